@@ -21,7 +21,7 @@ type Order struct {
 // anywhere and run again, by whomever, it goes on.
 //
 // No record of a chain goes while a slot below the chain's cut still stands, whether the slot
-// owes its rewrite or its grace (gap 18). Once a chain has no record, the irrevocable record is
+// owes its rewrite or its grace (G18). Once a chain has no record, the irrevocable record is
 // what watches the prefix, until two sweeps, one request lifetime apart, have deleted what came
 // back there.
 //
@@ -98,7 +98,7 @@ func (d *Decommission) Step(t core.Turn, e *core.Env, o *Order) core.Verdict {
 			}
 		case decommissionReportOwed: // 5. Gate: no slot owes its rewrite …
 			next, v = decommissionGateTrimmed, d.batches.reportOwed(t, e, o.Star, &d.Report)
-		case decommissionGateTrimmed: // … every slot below every cut has had its grace and is gone (gap 18) …
+		case decommissionGateTrimmed: // … every slot below every cut has had its grace and is gone (G18) …
 			next, v = decommissionReportIntents, d.gateTrimmed(t, e, o)
 		case decommissionReportIntents: // … and no rewrite of the star's chains is still to be judged.
 			next, v = decommissionDropMarkers, d.intents.find(t, e, o.Star, &d.Report)

@@ -11,7 +11,7 @@ import (
 	"nova/core/keys"
 )
 
-// Gap 18: the last batch marker is resolved, its trim-check stands, a reader has a
+// G18: the last batch marker is resolved, its trim-check stands, a reader has a
 // fresh plan for the slots. No record goes, and nothing is listed, until every
 // chain is trimmed to its cut; the laws hold the deletion of each slot to the
 // grace of its readers.

@@ -40,8 +40,8 @@ const maxStuck = 64
 // marker's rows have changed.
 const unparkTries = 6
 
-// Unpark gives parked markers back to their duties, once the cause is gone (specification gap
-// 8). Each goes back in one transaction, which compares the parked row and what stands at the
+// Unpark gives parked markers back to their duties, once the cause is gone
+// (G8). Each goes back in one transaction, which compares the parked row and what stands at the
 // marker's key. A marker that fails again is parked again.
 //
 // Done: every row that was meant is through; those that stay are in Stuck. Again: of a row

@@ -199,7 +199,7 @@ func gcReady(val string) core.Ms {
 }
 
 // park moves a marker to where only an operator brings it back. A batch marker and an intent
-// stay where they are, for other machines read them: only their schedule row goes (gap 13).
+// stay where they are, for other machines read them: only their schedule row goes (G13).
 func park(now core.Ms, due *Due, why string) []core.Write {
 	p := format.Parked{Reason: why, At: now, Value: due.Row.Val}
 	ws := []core.Write{core.If(due.Row.Version), core.Put(keys.Park(due.Queue, due.Row.Key), p.Encode())}

@@ -8,7 +8,7 @@ import (
 )
 
 // farAhead finds markers that no clock that is right can have dated, and dates them anew, as
-// if they were armed now (gap 11). A marker that was armed by a clock years ahead would not
+// if they were armed now (G11). A marker that was armed by a clock years ahead would not
 // be ripe for years, and what it watches would stand for as long.
 //
 // One look reads one page of each shard that the process holds. The next look finds the rest.

@@ -260,7 +260,7 @@ func TestOrphanSweep(t *testing.T) {
 	}
 }
 
-// TestOrphanMeetsRetry is gap 2: the judge condemns while a publisher is between
+// TestOrphanMeetsRetry is G2: the judge condemns while a publisher is between
 // publish and commit. The commit fails; the retry publishes under another key;
 // the judge's delete, however late, does not touch that.
 //
@@ -292,7 +292,7 @@ func TestOrphanMeetsRetry(t *testing.T) {
 	l.settleAll()
 }
 
-// TestOrphanLateLanding is gap 3 and C14: what is in flight when its intent is
+// TestOrphanLateLanding is G3 and C14: what is in flight when its intent is
 // condemned lands after the first look, and does not stay.
 //
 // Spec G3: A request outlives its judgement: two looks, rights with an admission bound, only a
@@ -318,7 +318,7 @@ func TestOrphanLateLanding(t *testing.T) {
 	}
 }
 
-// TestOrphanUploads is gap 1 and C22: cut after 2 of the parts, and once more on
+// TestOrphanUploads is G1 and C22: cut after 2 of the parts, and once more on
 // the retry. The third attempt finishes; no parts remain.
 //
 // Spec G1: An unfinished multipart upload is bytes that no listing of objects shows: the intent

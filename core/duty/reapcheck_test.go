@@ -145,7 +145,7 @@ func TestReapGone(t *testing.T) {
 	}
 }
 
-// TestReapArmedMeanwhile is gap 4: a killer arms the marker again while the duty
+// TestReapArmedMeanwhile is G4: a killer arms the marker again while the duty
 // works on it. It must not be resolved away, whatever the verdict was.
 //
 // Spec G4: A marker that is armed while it is being resolved: compare-and-delete on the revision

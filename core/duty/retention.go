@@ -11,7 +11,7 @@ import (
 // Retention enforces a stream's age policy: it raises the watermark past every record that
 // is too old, and retires the refs that lie wholly below (specification, duties: Retention).
 // One transaction resolves the marker and arms the next, so that a stream never has two
-// (gap 22).
+// (G22).
 //
 // The duty writes the watermark itself. A star that leads the stream reads it there.
 type Retention struct {

@@ -152,7 +152,7 @@ func TestRetentionResolves(t *testing.T) {
 	}
 }
 
-// Cut at every effect: one clock, never two (gap 22), and the same end.
+// Cut at every effect: one clock, never two (G22), and the same end.
 //
 // Spec RT13: Converges: the watermark is monotonic, the walk re-derives, arming is idempotent, the
 // next pass's walk repairs a pass that died between trim and walk

@@ -96,7 +96,7 @@ func (d *Settle) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				d.comeBack, d.step = d.settlement.Purge, settleComeBack
 			}
 			d.settlement = protocol.Settlement{}
-		case settleComeBack: // In one transaction: a cut between two would leave two markers, and each would come back for ever (gap 22).
+		case settleComeBack: // In one transaction: a cut between two would leave two markers, and each would come back for ever (G22).
 			return d.do(t, func() core.Op {
 				at := max(d.comeBack, t.Now)
 				return due.Resolve(core.Put(keys.DueSettle(due.Shard, at, due.Star, due.Epoch), format.SettleMarker{}.Encode()))

@@ -120,7 +120,7 @@ func TestSettleRewriteOfARipenedMarker(t *testing.T) {
 	}
 }
 
-// Gap 14: a marker that the checkpoint does not cover is left alone, and nothing
+// G14: a marker that the checkpoint does not cover is left alone, and nothing
 // is written for it.
 //
 // Spec G14.

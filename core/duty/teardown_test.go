@@ -132,7 +132,7 @@ func TestTeardownLife(t *testing.T) {
 	}
 }
 
-// A parked batch marker gates as well (gap 13), and is not ripened.
+// A parked batch marker gates as well (G13), and is not ripened.
 //
 // Spec G13, TD3.
 func TestTeardownGatesOnParkedMarkers(t *testing.T) {

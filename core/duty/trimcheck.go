@@ -17,7 +17,7 @@ import (
 // One pass raises rewritten to the first slot that is still owed, and writes down the time.
 // A pass that runs a read grace later deletes the slots from trimmed up to rewritten, and
 // raises trimmed. Only then does rewritten rise again: if every pass raised it, a busy
-// chain would renew the grace of its slots for ever (finding F1).
+// chain would renew the grace of its slots for ever (finding F9).
 type TrimCheck struct {
 	task
 	step       trimStep

@@ -155,7 +155,7 @@ func TestTrimCheckOfABusyChain(t *testing.T) {
 	}
 }
 
-// A parked batch marker still says that its slots are owed (gap 13).
+// A parked batch marker still says that its slots are owed (G13).
 //
 // Spec G13: Parking hides a flag: a parked denorm marker's due row stays, only its schedule row
 // goes
@@ -199,7 +199,7 @@ func TestTrimCheckAfterAWrongClock(t *testing.T) {
 	}
 }
 
-// A store that does not answer keeps the cursor where it is (C5, gap 10).
+// A store that does not answer keeps the cursor where it is (C5, G10).
 //
 // Spec C5, R56, TC8.
 func TestTrimCheckNeedsEveryStoreToAnswer(t *testing.T) {

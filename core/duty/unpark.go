@@ -8,8 +8,8 @@ import (
 	"nova/core/keys"
 )
 
-// PutBack is the transaction that undoes a parking, for an operator's command (specification
-// gap 8; core/admin). Park is the row under park/, marker the row at the marker's own key, as
+// PutBack is the transaction that undoes a parking, for an operator's command
+// (G8; core/admin). Park is the row under park/, marker the row at the marker's own key, as
 // they were read. The marker is ripe at once, and its failures are forgotten. Both rows are
 // compared: at every instant one of them watches.
 //

@@ -36,9 +36,9 @@ const absorbTries = 8
 // so does settlement (docs/protocols.md, section 2).
 //
 // Every transaction compares the chain's head as it was read: nothing is absorbed from a
-// chain that somebody else has moved on (gap 15). The last transaction also compares the
+// chain that somebody else has moved on (G15). The last transaction also compares the
 // batch marker: the checkpoint covers no slot that owes a rewrite without a marker that
-// says so (gap 14).
+// says so (G14).
 //
 // Done: the slots are absorbed, by whomever. Again: another absorber or another epoch was
 // there, or nothing definite came back. Broken: the slots do not continue what is absorbed,

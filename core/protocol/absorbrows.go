@@ -83,7 +83,7 @@ func (d *rowsDraft) addStream(e *core.Env, b *Batch, a *Absorb, id uint64, descr
 	for end < len(a.order) && a.order[end].stream == id {
 		end++
 	}
-	if descriptor.Rev == 0 { // An id is never given out again: nobody will ask for these records (gap 6).
+	if descriptor.Rev == 0 { // An id is never given out again: nobody will ask for these records (G6).
 		d.drop(end)
 		return core.Done
 	}

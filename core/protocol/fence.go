@@ -33,7 +33,7 @@ const (
 // between the read and the fence.
 const judgeTries = 8
 
-// JudgeSlot decides one slot of a chain that is being cut (gap 16). A slot that one store
+// JudgeSlot decides one slot of a chain that is being cut (G16). A slot that one store
 // calls absent was never acknowledged, for a commit writes to all stores. A fence takes the
 // slot's place there, so that the slot never will be. One fence in one store is enough.
 type JudgeSlot struct {
@@ -168,7 +168,7 @@ func (c *Chain) fence(e *core.Env, at core.Obj, slot uint64, confirmed core.Ms) 
 }
 
 // fenceWindow fences every slot of [from, to) in every store that answers, so that nothing
-// that is in flight on the chain lands as a slot (gap 5). What a store does not take now,
+// that is in flight on the chain lands as a slot (G5). What a store does not take now,
 // the second sweep of the garbage deletes.
 type fenceWindow struct{ creates core.Group[core.Call] }
 

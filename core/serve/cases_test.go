@@ -24,7 +24,7 @@ func (w *world) pausePut(p *proc) {
 	w.fate = nil
 }
 
-// C1, gap 5: a writer is paused before its PUT; its chain is settled; the PUT goes
+// C1, G5: a writer is paused before its PUT; its chain is settled; the PUT goes
 // through afterwards. It is not acknowledged, and nothing of it stays.
 //
 // Spec G5: A settled chain's writer is a zombie: every slot of the pipeline is fenced, fences go
@@ -67,7 +67,7 @@ func TestZombieWriter(t *testing.T) {
 	}
 }
 
-// Gap 16: a store of three is away. The star goes on without it, and loses nothing.
+// G16: a store of three is away. The star goes on without it, and loses nothing.
 //
 // Spec G16: A replicated slot is half there: write-all, read-any, fence-any
 func TestStoreAway(t *testing.T) {
@@ -125,7 +125,7 @@ func TestEveryStoreAway(t *testing.T) {
 	c.verify()
 }
 
-// Gap 19: a stream's tail lies in an epoch that two crashes have left behind.
+// G19: a stream's tail lies in an epoch that two crashes have left behind.
 //
 // Spec ST5: The commit gate settles an epoch that an open is waiting on; the duty drives every
 // other epoch to settled
@@ -252,7 +252,7 @@ func TestAnIdleStarRegistersAnew(t *testing.T) {
 	c.verify()
 }
 
-// Gap 20: record times do not decrease, and are not ahead of the star's clock.
+// G20: record times do not decrease, and are not ahead of the star's clock.
 //
 // Spec G20: A future record time: the star clamps record times
 func TestRecordTimesAreClamped(t *testing.T) {
@@ -294,7 +294,7 @@ func (w *world) batchOf(star string, epoch uint64, n int) (protocol.Chain, []pro
 	return c, slots
 }
 
-// Gaps 14 and 15: absorbers of one chain race with batches of different length,
+// G14 and G15: absorbers of one chain race with batches of different length,
 // and any of them may be cut anywhere. Every slot below the checkpoint owes its
 // rewrite to a standing marker, and every record stands once.
 //
@@ -358,7 +358,7 @@ func TestAbsorbersRace(t *testing.T) {
 	}
 }
 
-// The checkpoint goes nowhere without the marker as it was armed (gap 14).
+// The checkpoint goes nowhere without the marker as it was armed (G14).
 //
 // Spec G14: A batch marker resolved or overwritten before the checkpoint covers it: compared by
 // the checkpoint, merged by compare, skipped by eras

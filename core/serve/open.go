@@ -18,7 +18,7 @@ func Holder(e *core.Env, star string) string { return star + "\n" + e.Process }
 //
 // The writer record names the epoch whose slots may hold records of the stream that are
 // not absorbed. That epoch is settled until all of it is absorbed, and only then does the
-// stream go on here: otherwise a sequence number would be given out twice (gap 19). Each
+// stream go on here: otherwise a sequence number would be given out twice (G19). Each
 // open before this one did the same, so that no earlier epoch needs a look.
 //
 // An Open always ends Done. If Reason is None, the star leads the stream. If not, Reason

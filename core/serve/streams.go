@@ -56,7 +56,7 @@ func (s *openStream) accept(c *AppendChunk, limit core.Ms) (format.Chunk, format
 }
 
 // clamp makes record times non-decreasing within a stream and not ahead of limit
-// (gap 20). Where a stream's last record is ahead of it already, dated by another
+// (G20). Where a stream's last record is ahead of it already, dated by another
 // star's clock, the limit wins: one record must not hold retention for ever.
 func clamp(limit, last, oldest, newest core.Ms) (core.Ms, core.Ms) {
 	last = min(last, limit)

@@ -17,7 +17,7 @@ const dateTolerance = core.Ms(1500)
 // guardedByClock returns the stores and the metastore as an auditor may use them. Every grace is
 // measured by the clock of the process. So while that clock and the stores' clocks disagree by
 // more than the allowed skew, nothing is deleted, and no date is written by which something
-// will be deleted later: a watermark, a second look, the end of a grace (gap 11, C7).
+// will be deleted later: a watermark, a second look, the end of a grace (G11, C7).
 func (c *Cluster) guardedByClock(meta exec.Metastore) (map[core.Store]exec.ObjectStore, exec.Metastore) {
 	h := &clockGuard{skew: c.s3.Skew, allowed: c.Dials.Skew + dateTolerance, ask: c.askClock}
 	if c.Dials.Skew > 2*dateTolerance { // what cannot be read off a date comes out of the allowance

@@ -25,7 +25,7 @@ import (
 
 const nospaceQuota = 16 << 20
 
-// C36 and gap 9 on a real etcd: its quota is filled to the alarm by Nova's own
+// C36 and G9 on a real etcd: its quota is filled to the alarm by Nova's own
 // rows, and an auditor that starts then, which gets no lease, frees rows and
 // objects before anything is compacted. Once an operator has compacted,
 // defragmented and disarmed, puts succeed and everything converges.

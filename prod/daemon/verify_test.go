@@ -206,7 +206,7 @@ func TestVerifyBesideWork(t *testing.T) {
 	}
 }
 
-// An auditor does not delete by a clock that is off (gap 11).
+// An auditor does not delete by a clock that is off (G11).
 //
 // Spec C7: A process's clock jumps ten years ahead for one pass. Nothing is trimmed or reaped
 // because of it.

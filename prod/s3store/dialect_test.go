@@ -57,7 +57,7 @@ func put(t *testing.T, s *s3store.Store, key, val string) {
 	}
 }
 
-// Stores that the probe must refuse, and what it must name (gap 12, C40).
+// Stores that the probe must refuse, and what it must name (G12, C40).
 //
 // Spec G12: A store that does not honour conditions: probed at the start and refused, naming what
 // is missing
@@ -372,7 +372,7 @@ func TestDirectoryBucket(t *testing.T) {
 }
 
 // A server that says of every page that there is more, without a way to get it:
-// that is not "none" (gap 10).
+// that is not "none" (G10).
 func TestListThatNeverEnds(t *testing.T) {
 	s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("uploads") {

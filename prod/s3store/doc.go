@@ -37,7 +37,7 @@
 // # Requests that the store itself refuses when they are late
 //
 // A mutation's NotAfter is signed into its query (X-Amz-Date, X-Amz-Expires), so
-// that a request which was held up on the way is refused by the server (gap 3).
+// that a request which was held up on the way is refused by the server (G3).
 // The resolution is one second: a request with less than a second left is not
 // sent. Deletes and aborts name what never returns under its key, carry no bound
 // and are signed in their headers.

@@ -198,5 +198,5 @@ func (e *Endpoint) Serves(name core.Store) bool { return e.store(name) != nil }
 // Skew is how far the server's clock is ahead of the process's, measured from
 // the dates of answers to within a second or so, and false before the first. A
 // duty that deletes by its own clock must not run while it exceeds Dials.Skew
-// (gap 11, C7).
+// (G11, C7).
 func (e *Endpoint) Skew() (ahead core.Ms, known bool) { return e.clock.skew() }

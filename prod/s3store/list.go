@@ -54,7 +54,7 @@ func (s *Store) listObjects(ctx context.Context, prefix, after string, limit int
 }
 
 // brokenOff is the answer to a listing that says that it is not whole, and does
-// not say how to go on: what it shows is no proof of what it does not (gap 10).
+// not say how to go on: what it shows is no proof of what it does not (G10).
 func brokenOff(store core.Store, prefix string) (core.Reply, error) {
 	return core.Reply{Outcome: core.Unknown}, fmt.Errorf("list %s/%s*: the listing is cut off, and names no place to go on from", store, prefix)
 }

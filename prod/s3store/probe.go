@@ -37,7 +37,7 @@ type Abilities struct {
 // Nova cannot do without.
 var ErrAbility = errors.New("the store lacks an ability")
 
-// Probe finds out what the store can do, by doing it under ProbePrefix (gap 12).
+// Probe finds out what the store can do, by doing it under ProbePrefix (G12).
 // It refuses, naming what is missing, a store that does not keep create-once
 // promises (on put and on complete, a second writer included), that lets a
 // request in after its expiry, that has no suffix reads, that does not say

@@ -129,7 +129,7 @@ func TestProbeDegrades(t *testing.T) {
 }
 
 // What survives a signature's expiry, for every operation that is bounded: the
-// server itself refuses it (gap 3).
+// server itself refuses it (G3).
 //
 // Spec G3.
 func TestServerRefusesLateRequests(t *testing.T) {
