@@ -10,6 +10,7 @@ import (
 	"nova/core"
 	"nova/core/duty"
 	"nova/core/transcript"
+	"nova/prod/daemon/internal/auditlog"
 	"nova/prod/exec"
 )
 
@@ -27,7 +28,7 @@ type AuditorConfig struct {
 type Auditor struct {
 	id     string
 	host   *host
-	diary  *diary
+	diary  *auditlog.Diary
 	cancel context.CancelCauseFunc
 	done   chan struct{}
 	err    error
@@ -50,17 +51,17 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	a := &Auditor{id: cfg.ID, done: make(chan struct{})}
 	log := c.Log.With("auditor", cfg.ID)
 	var err error
-	if a.diary, err = c.newDiary(cfg.ID, log); err != nil {
+	if a.diary, err = auditlog.New(c.meta, &c.Dials, WallClock, cfg.ID, log); err != nil {
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
 	a.host, err = c.newHost(cfg.ID, cfg.Tally, log, func(o *exec.Options) {
 		count := o.OnNote
-		o.OnNote = func(n core.Note) { count(n); a.diary.note(n); c.auditing.note(a.diary.process, n, a.diary.while) }
+		o.OnNote = func(n core.Note) { count(n); a.diary.Note(n); c.auditing.note(a.diary.Process, n, a.diary.While) }
 		measure, jobs := o.OnAnswer, &jobTimes{measures: &cfg.Tally.measures}
 		o.OnAnswer = func(e core.Effect, r core.Reply, took time.Duration) {
 			measure(e, r, took)
 			jobs.answered(e, r, took)
-			a.diary.answered(e, r)
+			a.diary.Answered(e, r)
 		}
 		o.Cache = exec.NewCache(cfg.Cache)
 		o.Requests = make(map[core.Store]*exec.Budget, len(o.Stores))
@@ -75,7 +76,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
-	a.diary.process = a.host.env.Process
+	a.diary.Process = a.host.env.Process
 	c.auditing.begin(a.host.env.Process)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	a.cancel = cancel
@@ -87,7 +88,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		watching, stop := context.WithCancel(ctx)
 		var watch sync.WaitGroup
 		watch.Go(func() { a.watchQueues(watching) })
-		watch.Go(func() { a.diary.run(watching) })
+		watch.Go(func() { a.diary.Run(watching) })
 		defer watch.Wait()
 		defer stop()
 		a.err = c.runMachine(ctx, a.host, transcript.Begin{Role: transcript.Auditor, Queues: m.Queues}, m, func(t core.Turn) bool { return m.Step(t, &a.host.env) })
@@ -113,7 +114,7 @@ func (a *Auditor) Err() error {
 func (a *Auditor) Close(ctx context.Context) error {
 	a.cancel(errStopped)
 	<-a.done
-	a.diary.close(ctx)
+	a.diary.Close(ctx)
 	if err := a.host.releaseLeases(ctx); err != nil {
 		return fmt.Errorf("close auditor %s: %w", a.id, err)
 	}
@@ -124,6 +125,6 @@ func (a *Auditor) Close(ctx context.Context) error {
 func (a *Auditor) Kill() {
 	a.cancel(errStopped)
 	<-a.done
-	a.diary.drop()
+	a.diary.Drop()
 	a.host.endAsCrash()
 }

@@ -12,6 +12,7 @@ import (
 	"nova/core"
 	"nova/core/duty"
 	"nova/core/keys"
+	"nova/prod/daemon/internal/auditlog"
 )
 
 // Backlog is the markers of one queue that are past due.
@@ -84,34 +85,16 @@ func rangeEnd(_, end string) string    { return end }
 type auditing struct {
 	mu        sync.Mutex
 	processes []string
-	oldest    map[string]*[keys.Queues]overdue // of each process
-}
-
-// overdue is by how much the oldest marker of a queue was past due as a pass found it. A marker that
-// was put off because its work failed counts from when it was due at first. Passes do not see it
-// until it is ripe again: so the age stands for a while after a failure.
-type overdue struct{ age, failed core.Ms }
-
-// hear takes note of a failure, or of the oldest marker of a pass. It reports whether the age has
-// changed.
-func (o *overdue) hear(n core.Note, now, while core.Ms) bool {
-	switch {
-	case n.Kind == core.NoteDutyBackoff:
-		o.failed = now
-	case n.Kind == core.NoteOldest && core.Ms(n.N) != o.age && (core.Ms(n.N) > o.age || now-o.failed > while):
-		o.age = core.Ms(n.N)
-		return true
-	}
-	return false
+	oldest    map[string]*[keys.Queues]auditlog.Overdue // of each process
 }
 
 // note hears what an auditor notes of a queue.
 func (a *auditing) note(process string, n core.Note, while core.Ms) {
-	q, ok := queueOf(n.Key)
+	q, ok := auditlog.QueueOf(n.Key)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if of := a.oldest[process]; ok && of != nil {
-		of[q].hear(n, WallClock(), while)
+		of[q].Hear(n, WallClock(), while)
 	}
 }
 
@@ -120,7 +103,7 @@ func (a *auditing) oldestOf(q keys.Queue) (oldest core.Ms) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, of := range a.oldest {
-		oldest = max(oldest, of[q].age)
+		oldest = max(oldest, of[q].Age)
 	}
 	return oldest
 }
@@ -130,9 +113,9 @@ func (a *auditing) begin(process string) {
 	defer a.mu.Unlock()
 	a.processes = append(a.processes, process)
 	if a.oldest == nil {
-		a.oldest = map[string]*[keys.Queues]overdue{}
+		a.oldest = map[string]*[keys.Queues]auditlog.Overdue{}
 	}
-	a.oldest[process] = &[keys.Queues]overdue{}
+	a.oldest[process] = &[keys.Queues]auditlog.Overdue{}
 }
 
 func (a *auditing) end(process string) {

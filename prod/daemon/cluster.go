@@ -15,6 +15,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
 	"nova/prod/journal"
 	"nova/prod/s3store"
@@ -107,7 +108,7 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 func OpenMetastore(ctx context.Context, meta exec.Database, dials core.Dials, log *slog.Logger) (*Cluster, error) {
 	cl := &Cluster{Dials: dials, Log: log, meta: meta}
 	cl.life, cl.end = context.WithCancel(context.Background())
-	ctx, cancel := context.WithTimeoutCause(ctx, pageWithin, errEtcdSilent)
+	ctx, cancel := context.WithTimeoutCause(ctx, scan.Timeout, scan.ErrTimeout)
 	defer cancel()
 	session, err := cl.metastore()
 	if err == nil {

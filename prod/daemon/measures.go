@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/prod/daemon/internal/auditlog"
 )
 
 // measures are how long things took in a process. The zero value is ready.
@@ -104,7 +105,7 @@ func (j *jobTimes) answered(e core.Effect, r core.Reply, took time.Duration) {
 		}
 		j.began[lane] = began
 	}
-	if e.Op.Kind == core.KTxn && r.Outcome == core.OK && movesMarker(e.Op.Txn, q) {
+	if e.Op.Kind == core.KTxn && r.Outcome == core.OK && auditlog.MovesMarker(e.Op.Txn, q) {
 		delete(j.began, lane)
 		j.measures.ready().duties.WithLabelValues(q.String()).Observe(time.Since(began).Seconds())
 	}

@@ -361,16 +361,11 @@ func (n *outOfSpace) markers(q keys.Queue) (all int) {
 func (n *outOfSpace) objects(ids ...uint64) (all int) {
 	n.t.Helper()
 	for _, id := range ids {
-		have := 0
-		prefix := keys.StreamPrefix("b", id)
-		if err := n.c.listStore(n.ctx, "nova-standard", func(it core.Item) {
-			if strings.HasPrefix(it.Key, prefix) {
-				have = 1
-			}
-		}); err != nil {
+		r, err := n.c.objects["nova-standard"].Do(n.ctx, core.List("nova-standard", keys.StreamPrefix("b", id), "", 1), nil)
+		if err != nil {
 			n.t.Fatal(err)
 		}
-		all += have
+		all += len(r.Items)
 	}
 	return all
 }

@@ -10,6 +10,7 @@ import (
 	"nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/prod/daemon/internal/scan"
 )
 
 // Pause is one queue that auditors leave alone for a while.
@@ -54,8 +55,8 @@ func (c *Cluster) ResumeDuties(ctx context.Context, queues ...keys.Queue) error 
 
 // write sends a transaction that may be sent again, until its answer is definite.
 func (c *Cluster) write(ctx context.Context, what string, send func(context.Context, []core.Write) (core.Reply, error), ws []core.Write) error {
-	for range readTries {
-		within, cancel := context.WithTimeout(ctx, pageWithin)
+	for range scan.Tries {
+		within, cancel := context.WithTimeout(ctx, scan.Timeout)
 		r, err := send(within, ws)
 		cancel()
 		switch {
@@ -67,7 +68,7 @@ func (c *Cluster) write(ctx context.Context, what string, send func(context.Cont
 			return fmt.Errorf("%s: %s: %w", what, r.Outcome, err)
 		}
 	}
-	return fmt.Errorf("%s: %w: %w", what, ErrUndecided, errEtcdSilent)
+	return fmt.Errorf("%s: %w: %w", what, ErrUndecided, scan.ErrTimeout)
 }
 
 // Pauses lists the queues that are paused.

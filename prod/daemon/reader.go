@@ -8,6 +8,9 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/core/transcript"
+	"nova/prod/daemon/internal/readahead"
+	"nova/prod/daemon/internal/records"
+	"nova/prod/daemon/internal/scan"
 )
 
 // planChunks is for how many chunks a plan is made, about.
@@ -33,14 +36,14 @@ func (s *Session) Read(ctx context.Context, id, from, limit uint64, f func(*Reco
 			return next, nil
 		}
 		planned = max(planChunks, planChunks*((p.Next-next)/uint64(max(1, len(p.Extents)))))
-		at, err := s.follow(ctx, p, next, end, f)
+		at, err := readahead.Follow(ctx, s.c.Memory.Reads, s.fetchExtents, p, next, end, f)
 		if tries++; at > next {
 			tries = 0
 		}
 		next = at
 		switch r := Reason(err); {
 		case err == nil || r == serve.Expired: // a new plan
-		case r == serve.Undecided && tries < readTries:
+		case r == serve.Undecided && tries < scan.Tries:
 			s.Pause(ctx)
 		default:
 			return next, fmt.Errorf("read stream %d: %w", id, err)
@@ -63,20 +66,20 @@ func (t *Trimmed) Unwrap() error { return ReasonError(serve.Trimmed) }
 func (s *Session) ReadRecent(ctx context.Context, star *Star, id, from, end uint64, f func(*Record) error) (next uint64, err error) {
 	next = from
 	for next < end {
-		chunks := star.recent.find(id, next)
+		chunks := star.recent.Find(id, next)
 		if len(chunks) == 0 {
 			return next, nil
 		}
 		for i := range chunks {
 			c := &chunks[i]
-			if c.bytes == nil {
-				bytes, err := s.fetchExtents(ctx, []serve.Extent{c.extent}, WallClock()+s.c.Dials.PlanTTL)
+			if c.Bytes == nil {
+				bytes, err := s.fetchExtents(ctx, []serve.Extent{c.Extent}, WallClock()+s.c.Dials.PlanTTL)
 				if err != nil { // The slot may be gone: then the refs know better.
 					return next, nil
 				}
-				c.bytes = bytes[0]
+				c.Bytes = bytes[0]
 			}
-			if err := readChunk(&c.extent, c.bytes, &next, end, f); err != nil {
+			if err := records.ReadChunk(&c.Extent, c.Bytes, &next, end, f); err != nil {
 				return next, err
 			}
 		}
@@ -109,25 +112,4 @@ func (s *Session) planRead(ctx context.Context, id, from, limit uint64) (serve.R
 		return m, fmt.Errorf("%s: %w", doing, ReasonError(m.Reason))
 	}
 	return m, nil
-}
-
-// follow reads what a plan found.
-func (s *Session) follow(ctx context.Context, p serve.ReadPlan, from, end uint64, f func(*Record) error) (next uint64, err error) {
-	ctx, stop := context.WithCancel(ctx)
-	all := &windows{s: s, rest: mergeExtents(p.Extents), until: p.Until}
-	defer func() {
-		stop()
-		all.ahead.releaseMemory()
-	}()
-	for next = from; ; {
-		w, err := all.nextWindow(ctx)
-		if w == nil {
-			return next, err
-		}
-		next, err = w.readRecords(next, end, f)
-		w.releaseMemory()
-		if err != nil {
-			return next, err
-		}
-	}
 }

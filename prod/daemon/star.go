@@ -13,6 +13,7 @@ import (
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/core/transcript"
+	"nova/prod/daemon/internal/ingest"
 	"nova/prod/exec"
 )
 
@@ -32,7 +33,7 @@ type Star struct {
 	host       *host
 	log        *slog.Logger
 	batch      *Batcher
-	recent     *recent
+	recent     *ingest.Recent
 	queue      *exec.Queue
 	retryAfter time.Duration
 
@@ -62,11 +63,11 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	if cfg.Batch.Buffered <= 0 {
 		cfg.Batch.Buffered = c.Memory.Batches
 	}
-	s.recent = newRecent(cfg.ID, c.Memory.Recent)
-	s.batch = newBatcher(s.ctx, cfg.Batch, WallClock, s.recent, s.giveRequest)
+	s.recent = ingest.NewRecent(cfg.ID, c.Memory.Recent)
+	s.batch = ingest.NewBatcher(s.ctx, cfg.Batch, WallClock, s.recent, s.giveRequest)
 	s.retryAfter = time.Duration(c.Dials.BackoffFirst) * time.Millisecond
 	var err error
-	s.host, err = c.newHost(cfg.ID, cfg.Tally, log, func(o *exec.Options) { o.Blobs = s.batch.blobs })
+	s.host, err = c.newHost(cfg.ID, cfg.Tally, log, func(o *exec.Options) { o.Blobs = s.batch.Blobs() })
 	if err != nil {
 		return nil, fmt.Errorf("start star %s: %w", cfg.ID, err)
 	}
@@ -92,7 +93,7 @@ func (s *Star) runMachine(drive func() error) {
 	}
 	s.cancel(err)
 	answers.Wait()
-	s.batch.wait()
+	s.batch.Wait()
 	s.err = err
 	close(s.done)
 }
@@ -215,11 +216,14 @@ func (s *Star) Leads(stream uint64) bool {
 
 // Forget notes that the star does not lead a stream any more, or that the stream is deleted.
 func (s *Star) Forget(stream uint64) {
-	s.recent.forget(stream)
+	s.recent.Forget(stream)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.led, stream)
 }
+
+// Appender begins a session of appends to a stream.
+func (s *Star) Appender(stream uint64) *Appender { return s.batch.Appender(stream) }
 
 // Append appends one batch to a stream that the star has open. It blocks while too much is on
 // its way.
@@ -244,7 +248,7 @@ func (s *Star) Tail(ctx context.Context, stream uint64) (serve.Tail, error) {
 // Await returns once the star has acknowledged a record of a stream with this sequence number or
 // a higher one, or ctx has ended.
 func (s *Star) Await(ctx context.Context, stream, seq uint64) error {
-	return s.recent.await(ctx, stream, seq)
+	return s.recent.Await(ctx, stream, seq)
 }
 
 // Done is closed when the star's machine has ended; Err then says why.

@@ -208,3 +208,13 @@ func (c *Cluster) awaitStore(a *lateStore, s *s3store.Store, why error) {
 		}
 	}
 }
+
+// storeNames is the cluster's stores, in order.
+func (c *Cluster) storeNames() []core.Store {
+	all := make([]core.Store, 0, len(c.objects))
+	for name := range c.objects {
+		all = append(all, name)
+	}
+	slices.Sort(all)
+	return all
+}

@@ -1,11 +1,11 @@
 package daemon
 
 import (
-	"strings"
 	"sync/atomic"
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/prod/daemon/internal/auditlog"
 )
 
 // Tally counts the notes of a process's machines, and measures how long things take. Many goroutines may use it at the same time.
@@ -32,7 +32,7 @@ func (t *Tally) AddNote(n core.Note) {
 	}
 	t.notes[n.Kind].Add(n.N)
 	var count *atomic.Int64
-	q, ok := queueOf(n.Key)
+	q, ok := auditlog.QueueOf(n.Key)
 	switch {
 	case !ok:
 		return
@@ -57,21 +57,11 @@ func (t *Tally) Duty(q keys.Queue) DutyCount {
 	return DutyCount{Runs: d.runs.Load(), Backoffs: d.backoffs.Load(), Parked: d.parked.Load()}
 }
 
-// queueOf is the queue that a note's key names: by its name, or by a marker's key.
-func queueOf(key string) (keys.Queue, bool) {
-	word, rest, _ := strings.Cut(key, "/")
-	if word == "due" || word == "sched" || word == "park" {
-		word, _, _ = strings.Cut(rest, "/")
+// QueueNames is the names of all queues, in the order of the specification.
+func QueueNames() []string {
+	all := make([]string, keys.Queues)
+	for q := range all {
+		all[q] = keys.Queue(q).String()
 	}
-	return ParseQueue(word)
-}
-
-// ParseQueue is the queue with this name.
-func ParseQueue(name string) (keys.Queue, bool) {
-	for q := range keys.Queue(keys.Queues) {
-		if q.String() == name {
-			return q, true
-		}
-	}
-	return 0, false
+	return all
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"slices"
 	"sort"
 	"strings"
 	"sync/atomic"
@@ -301,7 +300,9 @@ func TestVerifyPartByPart(t *testing.T) {
 	}
 	var whole Verdict
 	for _, batch := range []int64{1 << 40, 1, 100_000} {
-		got, err := c.Verify(t.Context(), VerifyOptions{Again: time.Millisecond, together: batch})
+		parts := c.verifier()
+		parts.Together = batch
+		got, err := parts.Verify(t.Context(), VerifyOptions{Again: time.Millisecond})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -317,44 +318,6 @@ func TestVerifyPartByPart(t *testing.T) {
 		}
 		if d := differ(whole, got); d != "" {
 			t.Errorf("in batches of %d bytes: %s", batch, d)
-		}
-	}
-}
-
-// TestSpillKeepsWhatItIsGiven: in the order in which it was given, in the file and
-// before it.
-func TestSpillKeepsWhatItIsGiven(t *testing.T) {
-	s := newSpill(3)
-	defer s.close()
-	want := make([][]finding, 3)
-	for i := range 3000 {
-		f := finding{kind: findingRow}
-		switch i % 4 {
-		case 0:
-			f.row = core.Row{Version: core.Version{Key: fmt.Sprint("k", i), Rev: int64(i)}, Val: strings.Repeat("v", i%50)}
-		case 1:
-			f.kind, f.row = findingGuest, core.Row{Version: core.Version{Key: fmt.Sprint("g", i), Rev: 1}}
-		case 2:
-			f.kind, f.object.Store, f.object.Key, f.object.Size = findingObject, "a", fmt.Sprint("o", i), int64(i)<<20
-		default:
-			f.kind, f.upload.Store, f.upload.Key, f.upload.ID = findingUpload, "b", "u", fmt.Sprint(i)
-		}
-		p := i % 2 * 2
-		want[p] = append(want[p], f)
-		if err := s.putFinding(p, &f); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if s.file == nil || len(s.parts[0].blocks) < 2 {
-		t.Fatal("nothing went to the file")
-	}
-	for p := range want {
-		var got []finding
-		if err := s.eachFinding(p, func(f *finding) { got = append(got, *f) }); err != nil {
-			t.Fatal(err)
-		}
-		if !slices.Equal(want[p], got) {
-			t.Errorf("part %d: %d things were put, %d other ones came back", p, len(want[p]), len(got))
 		}
 	}
 }

@@ -70,8 +70,9 @@ func TestVerifyFindsWhatIsBroken(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		o.together = 1 // part by part
-		split, err := c.Verify(ctx, o)
+		parts := c.verifier()
+		parts.Together = 1
+		split, err := parts.Verify(ctx, o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -114,7 +115,7 @@ func TestVerifyFindsWhatIsBroken(t *testing.T) {
 		v := verify(o)
 		for _, b := range v.Breaches {
 			if b.Law == law && strings.Contains(b.Key, key) {
-				if v.OK || v.Looks != verifyLooks {
+				if v.OK || v.Looks != 3 {
 					t.Errorf("%s: OK is %v after %d looks", what, v.OK, v.Looks)
 				}
 				return

@@ -1,6 +1,7 @@
-package daemon
+package verify
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -98,7 +99,7 @@ func partOfMarker(key string) (part int, ok bool) {
 // judgeAll judges part after part, as many together as are small enough. A small cluster is
 // judged as a whole.
 func (l *look) judgeAll() error {
-	if l.parts.bytes <= l.options.together {
+	if l.parts.bytes <= cmp.Or(l.c.Together, judgedTogether) {
 		return l.judgeParts(0, 2*lookParts, law.Whole)
 	}
 	for _, scope := range []law.Scope{law.Streams, law.Chains} {
@@ -108,7 +109,7 @@ func (l *look) judgeAll() error {
 		}
 		for from < end {
 			to, bytes := from+1, l.parts.parts[from].bytes
-			for to < end && bytes+l.parts.parts[to].bytes <= l.options.together {
+			for to < end && bytes+l.parts.parts[to].bytes <= cmp.Or(l.c.Together, judgedTogether) {
 				bytes += l.parts.parts[to].bytes
 				to++
 			}

@@ -1,4 +1,4 @@
-package daemon
+package ingest
 
 import (
 	"context"
@@ -11,18 +11,18 @@ import (
 	"nova/core/serve"
 )
 
-// recent is what a star has acknowledged last. Readers find records here that no ref names yet,
+// Recent is what a star has acknowledged last. Readers find records here that no ref names yet,
 // and those who follow a stream need no store. The bytes go when others need their room. Where a
 // chunk stands is known until the chunk is absorbed: from then on the refs tell.
-type recent struct {
+type Recent struct {
 	star string
 	room int64 // bytes that may be kept
 
 	mu      sync.Mutex
 	used    int64
 	streams map[uint64]*recentStream
-	kept    []*recentChunk // that have their bytes, oldest first
-	bare    []*recentChunk // that have not and are not absorbed, oldest first
+	kept    []*RecentChunk // that have their bytes, oldest first
+	bare    []*RecentChunk // that have not and are not absorbed, oldest first
 
 	epoch      uint64 // of the last slot
 	checkpoint uint64 // slots of the epoch below it are absorbed
@@ -30,29 +30,30 @@ type recent struct {
 
 // recentStream is the last chunks of a stream. They ascend and touch.
 type recentStream struct {
-	chunks  []*recentChunk
+	chunks  []*RecentChunk
 	next    uint64        // the sequence number after the last acknowledged record; 0: none yet
 	waiters int           // who wait for a record
 	changed chan struct{} // closed and replaced when there is one
 }
 
-// recentChunk is one acknowledged chunk.
-type recentChunk struct {
+// RecentChunk is one acknowledged chunk.
+type RecentChunk struct {
 	stream      uint64
 	epoch, slot uint64
-	extent      serve.Extent // where the bytes stand in the chain
-	bytes       []byte       // nil: they had to go
+	Extent      serve.Extent // where the bytes stand in the chain
+	Bytes       []byte       // nil: they had to go
 }
 
-func newRecent(star string, room int64) *recent {
-	return &recent{star: star, room: room, streams: map[uint64]*recentStream{}}
+// NewRecent keeps at most room bytes of what the named star acknowledges.
+func NewRecent(star string, room int64) *Recent {
+	return &Recent{star: star, room: room, streams: map[uint64]*recentStream{}}
 }
 
 // absorbed reports whether refs name a chunk. r.mu is held.
-func (r *recent) absorbed(c *recentChunk) bool { return c.epoch != r.epoch || c.slot < r.checkpoint }
+func (r *Recent) absorbed(c *RecentChunk) bool { return c.epoch != r.epoch || c.slot < r.checkpoint }
 
 // stream is the entry of a stream, which is made if it is not there. r.mu is held.
-func (r *recent) stream(id uint64) *recentStream {
+func (r *Recent) stream(id uint64) *recentStream {
 	s := r.streams[id]
 	if s == nil {
 		s = &recentStream{changed: make(chan struct{})}
@@ -62,7 +63,7 @@ func (r *recent) stream(id uint64) *recentStream {
 }
 
 // add takes the chunks of a slot in that were acknowledged.
-func (r *recent) add(chunks []*chunk, a *serve.Answer) {
+func (r *Recent) add(chunks []*chunk, a *serve.Answer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(a.Place.Stores) > 0 {
@@ -76,9 +77,9 @@ func (r *recent) add(chunks []*chunk, a *serve.Answer) {
 	for i, c := range chunks {
 		ack := &a.Acks[i]
 		if ack.Reason == serve.None {
-			r.enter(&recentChunk{
-				stream: c.request.Stream, epoch: a.Place.Epoch, slot: a.Place.Slot, bytes: c.bytes,
-				extent: serve.Extent{First: ack.First, Count: uint64(c.request.Count), At: at, Off: off, Len: c.request.Len, CRC: c.request.CRC, Timestamp: max(ack.Timestamp, c.request.FirstTimestamp)},
+			r.enter(&RecentChunk{
+				stream: c.request.Stream, epoch: a.Place.Epoch, slot: a.Place.Slot, Bytes: c.bytes,
+				Extent: serve.Extent{First: ack.First, Count: uint64(c.request.Count), At: at, Off: off, Len: c.request.Len, CRC: c.request.CRC, Timestamp: max(ack.Timestamp, c.request.FirstTimestamp)},
 			})
 		}
 		if ack.Reason == serve.None || ack.Reason == serve.Deleted { // Chunks of a deleted stream are in the slot, too.
@@ -89,28 +90,28 @@ func (r *recent) add(chunks []*chunk, a *serve.Answer) {
 }
 
 // enter puts a chunk at the end of its stream. r.mu is held.
-func (r *recent) enter(c *recentChunk) {
+func (r *Recent) enter(c *RecentChunk) {
 	s := r.stream(c.stream)
-	if c.extent.First != s.next { // Others have led the stream meanwhile: what was before is absorbed.
+	if c.Extent.First != s.next { // Others have led the stream meanwhile: what was before is absorbed.
 		for _, old := range s.chunks {
-			r.used -= int64(len(old.bytes))
-			old.bytes = nil
+			r.used -= int64(len(old.Bytes))
+			old.Bytes = nil
 		}
 		s.chunks = nil
 	}
-	s.chunks, s.next = append(s.chunks, c), c.extent.End()
-	r.kept, r.used = append(r.kept, c), r.used+int64(len(c.bytes))
+	s.chunks, s.next = append(s.chunks, c), c.Extent.End()
+	r.kept, r.used = append(r.kept, c), r.used+int64(len(c.Bytes))
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
 // makeRoom lets the oldest bytes go, and forgets where chunks stand that are absorbed. r.mu is
 // held.
-func (r *recent) makeRoom() {
+func (r *Recent) makeRoom() {
 	for r.used > r.room && len(r.kept) > 0 {
 		c := r.kept[0]
-		r.kept, r.used = r.kept[1:], r.used-int64(len(c.bytes))
-		c.bytes = nil
+		r.kept, r.used = r.kept[1:], r.used-int64(len(c.Bytes))
+		c.Bytes = nil
 		r.bare = append(r.bare, c)
 	}
 	for len(r.bare) > 0 && r.absorbed(r.bare[0]) {
@@ -124,24 +125,24 @@ func (r *recent) makeRoom() {
 }
 
 // drop forgets a stream of which nothing is left and for which nobody waits. r.mu is held.
-func (r *recent) drop(id uint64, s *recentStream) {
+func (r *Recent) drop(id uint64, s *recentStream) {
 	if len(s.chunks) == 0 && s.waiters == 0 {
 		delete(r.streams, id)
 	}
 }
 
-// find returns the chunks of a stream from the one on that holds a record, as far as they have
+// Find returns the chunks of a stream from the one on that holds a record, as far as they have
 // their bytes; if the first has not, it alone. It returns none if the refs name the record.
-func (r *recent) find(stream, seq uint64) (chunks []recentChunk) {
+func (r *Recent) Find(stream, seq uint64) (chunks []RecentChunk) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.streams[stream]
 	if s == nil {
 		return nil
 	}
-	first := sort.Search(len(s.chunks), func(i int) bool { return s.chunks[i].extent.End() > seq })
+	first := sort.Search(len(s.chunks), func(i int) bool { return s.chunks[i].Extent.End() > seq })
 	for _, c := range s.chunks[first:] {
-		if c.extent.First > seq && len(chunks) == 0 || c.bytes == nil && len(chunks) > 0 || len(chunks) == findAtMost {
+		if c.Extent.First > seq && len(chunks) == 0 || c.Bytes == nil && len(chunks) > 0 || len(chunks) == findAtMost {
 			break
 		}
 		chunks = append(chunks, *c)
@@ -152,9 +153,9 @@ func (r *recent) find(stream, seq uint64) (chunks []recentChunk) {
 // findAtMost is how many chunks one find returns.
 const findAtMost = 256
 
-// await returns once a record with this sequence number or a higher one is acknowledged here, or
+// Await returns once a record with this sequence number or a higher one is acknowledged here, or
 // ctx has ended.
-func (r *recent) await(ctx context.Context, stream, seq uint64) error {
+func (r *Recent) Await(ctx context.Context, stream, seq uint64) error {
 	r.mu.Lock()
 	s := r.stream(stream)
 	s.waiters++
@@ -180,8 +181,8 @@ func (r *recent) await(ctx context.Context, stream, seq uint64) error {
 	return nil
 }
 
-// forget drops what is known of a stream that is deleted, and wakes whoever waits for it.
-func (r *recent) forget(stream uint64) {
+// Forget drops what is known of a stream that is deleted, and wakes whoever waits for it.
+func (r *Recent) Forget(stream uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.streams[stream]
@@ -189,11 +190,11 @@ func (r *recent) forget(stream uint64) {
 		return
 	}
 	for _, c := range s.chunks {
-		r.used -= int64(len(c.bytes))
-		c.bytes = nil
+		r.used -= int64(len(c.Bytes))
+		c.Bytes = nil
 	}
-	r.kept = slices.DeleteFunc(r.kept, func(c *recentChunk) bool { return c.stream == stream })
-	r.bare = slices.DeleteFunc(r.bare, func(c *recentChunk) bool { return c.stream == stream })
+	r.kept = slices.DeleteFunc(r.kept, func(c *RecentChunk) bool { return c.stream == stream })
+	r.bare = slices.DeleteFunc(r.bare, func(c *RecentChunk) bool { return c.stream == stream })
 	delete(r.streams, stream)
 	s.next = 1<<64 - 1
 	close(s.changed)

@@ -1,8 +1,7 @@
-package daemon
+package ingest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -10,23 +9,14 @@ import (
 	"nova/core/format"
 	"nova/core/serve"
 	"nova/prod/budget"
+	"nova/prod/daemon/internal/records"
 	"nova/prod/s2"
 )
 
 // Batch is records of one stream that are appended whole or not at all.
 type Batch struct {
-	Records   []Record // their timestamps do not fall; their sequence numbers do not count
+	Records   []records.Record // their timestamps do not fall; their sequence numbers do not count
 	Condition serve.Condition
-}
-
-// Bodies is a batch of records of this moment, without headers.
-func Bodies(bodies ...[]byte) Batch {
-	b := Batch{Records: make([]Record, len(bodies))}
-	now := uint64(WallClock())
-	for i, body := range bodies {
-		b.Records[i] = Record{Position: s2.Position{Timestamp: now}, Record: s2.Record{Body: body}}
-	}
-	return b
 }
 
 // Acked says where an acknowledged batch stands.
@@ -54,7 +44,7 @@ type Pending struct {
 	err   error
 }
 
-// Wait waits until the batch is acknowledged. After an error that wraps ErrUndecided the batch
+// Wait waits until the batch is acknowledged. After an error that wraps records.ErrUndecided the batch
 // may be in, or come in later; after any other it is not.
 func (p *Pending) Wait(ctx context.Context) (Acked, error) {
 	select {
@@ -66,16 +56,9 @@ func (p *Pending) Wait(ctx context.Context) (Acked, error) {
 	case <-p.done:
 		return p.acked, p.err
 	case <-ctx.Done():
-		return Acked{}, fmt.Errorf("await an acknowledgement: %w: %w", ErrUndecided, context.Cause(ctx))
+		return Acked{}, fmt.Errorf("await an acknowledgement: %w: %w", records.ErrUndecided, context.Cause(ctx))
 	}
 }
-
-// ErrUndecided is wrapped by errors after which nobody knows whether it happened.
-var ErrUndecided = errors.New("undecided: it may have happened, or may happen later")
-
-// ErrBehind is wrapped by the error of a batch that was not sent, because one before it in the
-// same session was not acknowledged. Whatever became of that one, this one is not in.
-var ErrBehind = errors.New("not appended, since an earlier batch of the session was not acknowledged")
 
 // session is what the batches of one caller have in common. Once one of them is not
 // acknowledged, none that he gave later is appended, though others go on with the stream. The
@@ -89,20 +72,20 @@ type session struct {
 // Appender appends batches to one stream that the star has open, in the order in which they are
 // given.
 type Appender struct {
-	star    *Star
+	batcher *Batcher
 	stream  uint64
 	session session
 }
 
 // Appender begins a session of appends to a stream.
-func (s *Star) Appender(stream uint64) *Appender {
-	return &Appender{star: s, stream: stream, session: session{number: s.batch.sessions.Add(1)}}
+func (b *Batcher) Appender(stream uint64) *Appender {
+	return &Appender{batcher: b, stream: stream, session: session{number: b.sessions.Add(1)}}
 }
 
 // Add gives the next batch, and blocks while too much is on its way. The batch must not change
 // until its append has ended.
 func (a *Appender) Add(ctx context.Context, b Batch) (*Pending, error) {
-	return a.star.batch.add(ctx, &a.session, a.stream, b)
+	return a.batcher.add(ctx, &a.session, a.stream, b)
 }
 
 // chunk is batches of one stream that go to the star as one.
@@ -147,7 +130,7 @@ func (c *chunk) write(blobs *Blobs) {
 	for _, p := range c.batches {
 		room += int(p.room)
 	}
-	c.bytes = append(make([]byte, 0, room), chunkVersion)
+	c.bytes = append(make([]byte, 0, room), records.ChunkVersion)
 	r := &c.request
 	r.Stream, r.Oldest = c.line.id, c.batches[0].arrived
 	timestamp := uint64(0)
@@ -160,8 +143,8 @@ func (c *chunk) write(blobs *Blobs) {
 			if i == 0 {
 				p.first = timestamp
 			}
-			written := Record{Position: s2.Position{Timestamp: timestamp}, Record: record.Record}
-			c.bytes = appendRecord(c.bytes, &written, before)
+			written := records.Record{Position: s2.Position{Timestamp: timestamp}, Record: record.Record}
+			c.bytes = records.Append(c.bytes, &written, before)
 			if command, ok := record.Command(); ok {
 				r.Orders = append(r.Orders, serve.Order{Record: r.Count, Fences: command.Name == s2.Fence, Token: command.Token, Trim: command.First})
 			}

@@ -1,4 +1,4 @@
-package daemon
+package auditlog
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -65,7 +66,9 @@ func TestDeletionsAreJoined(t *testing.T) {
 // auditor that starts again goes on after the last page.
 func TestADiaryIsBounded(t *testing.T) {
 	n := &notebook{map[string]string{}}
-	begin := func() *diary { return &diary{auditor: "a", meta: n, log: slog.New(slog.DiscardHandler)} }
+	begin := func() *Diary {
+		return &Diary{auditor: "a", meta: n, now: func() core.Ms { return core.Ms(time.Now().UnixMilli()) }, log: slog.New(slog.DiscardHandler)}
+	}
 	d := begin()
 	last := ""
 	for i := range 150 { // each is a page and a little more
@@ -74,7 +77,7 @@ func TestADiaryIsBounded(t *testing.T) {
 		}
 		for k := range 300 {
 			last = fmt.Sprintf("data/b/%d/%d-%s", i, k, strings.Repeat("x", 500))
-			d.answered(core.Effect{Path: core.Path{}.Then(core.Branch(keys.Reap)), Op: core.Delete(core.Obj{Key: last})}, core.Reply{})
+			d.Answered(core.Effect{Path: core.Path{}.Then(core.Branch(keys.Reap)), Op: core.Delete(core.Obj{Key: last})}, core.Reply{})
 		}
 		d.write(t.Context())
 	}

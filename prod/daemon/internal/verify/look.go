@@ -1,4 +1,4 @@
-package daemon
+package verify
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/prod/daemon/internal/scan"
 	"nova/prod/s3store"
 )
 
@@ -21,7 +22,7 @@ import (
 type look struct {
 	c       *Cluster
 	ctx     context.Context
-	options *VerifyOptions
+	options *Options
 	parts   *spill // those of streams first, then those of chains
 
 	shared        []core.Row // rows that bear on many parts: the generation, and irrevocable records
@@ -49,8 +50,8 @@ type streamRows struct {
 }
 
 // lookOnce looks at the cluster once, and judges what it has seen.
-func (c *Cluster) lookOnce(ctx context.Context, o *VerifyOptions) (*look, error) {
-	l := &look{c: c, ctx: ctx, options: o, parts: newSpill(2 * lookParts), latestDate: WallClock() + c.Dials.FarAhead}
+func (c *Cluster) lookOnce(ctx context.Context, o *Options) (*look, error) {
+	l := &look{c: c, ctx: ctx, options: o, parts: newSpill(2 * lookParts), latestDate: c.Now() + c.Dials.FarAhead}
 	defer l.parts.close()
 	l.checksums = checksummer{c: c, ctx: ctx}
 	defer l.checksums.close()
@@ -85,7 +86,7 @@ func (l *look) listObjects() error {
 // listUploads puts the unfinished uploads of every store into their parts.
 func (l *look) listUploads() error {
 	for _, name := range l.c.storeNames() {
-		u, ok := directStore(l.c.objects[name]).(uploader)
+		u, ok := l.c.Objects[name].(uploader)
 		if !ok {
 			continue
 		}
@@ -114,11 +115,11 @@ func (l *look) listUploads() error {
 // is judged there by these two rows.
 func (l *look) readRows() (err error) {
 	refs, refsEnd := keys.RefsRange()
-	if l.revision, err = l.c.Rows(l.ctx, 0, "", refs, l.addRow); err != nil {
+	if l.revision, err = scan.Rows(l.ctx, l.c.Meta, 0, "", refs, l.addRow); err != nil {
 		return err
 	}
 	l.descriptors, l.watermarks = l.column(keys.StreamsRange()), l.column(keys.TrimsRange())
-	if _, err = l.c.Rows(l.ctx, l.revision, refs, refsEnd, l.addRef); err != nil {
+	if _, err = scan.Rows(l.ctx, l.c.Meta, l.revision, refs, refsEnd, l.addRef); err != nil {
 		return err
 	}
 	for _, c := range []*column{&l.descriptors, &l.watermarks} {
@@ -129,7 +130,7 @@ func (l *look) readRows() (err error) {
 	streams, streamsEnd := keys.StreamsRange()
 	trims, trimsEnd := keys.TrimsRange()
 	for _, r := range [][2]string{{refsEnd, streams}, {streamsEnd, trims}, {trimsEnd, ""}} {
-		if _, err = l.c.Rows(l.ctx, l.revision, r[0], r[1], l.addRow); err != nil {
+		if _, err = scan.Rows(l.ctx, l.c.Meta, l.revision, r[0], r[1], l.addRow); err != nil {
 			return err
 		}
 	}
@@ -152,7 +153,7 @@ func (l *look) addRow(r core.Row) error {
 		l.judgeOfOthers = law.NewJudge(&l.c.Dials, &l.c.Stores, nil)
 	}
 	l.judgeOfOthers.Apply(law.Change{Kind: law.RowPut, Row: r})
-	if l.otherRows++; l.otherRows == rowPage {
+	if l.otherRows++; l.otherRows == scan.PageRows {
 		l.judgeOthers()
 	}
 	return nil
@@ -213,12 +214,12 @@ func (l *look) addRef(r core.Row) error {
 // column is the rows of one kind, of which each stream has one. They are read in step with the
 // streams' refs.
 type column struct {
-	pages rowPages
+	pages scan.Pages
 	rows  []core.Row
 }
 
 func (l *look) column(from, end string) column {
-	return column{pages: rowPages{meta: l.c.meta, rev: l.revision, from: from, end: end}}
+	return column{pages: scan.NewPages(l.c.Meta, l.revision, from, end)}
 }
 
 // rowOfKey returns the row of a key, or an empty one, and adds every row up to there to the look.
@@ -231,11 +232,11 @@ func (c *column) rowOfKey(l *look, key string) (core.Row, error) {
 				return r, err
 			}
 		}
-		if len(c.rows) > 0 || c.pages.done {
+		if len(c.rows) > 0 || c.pages.Done() {
 			return core.Row{}, nil
 		}
 		var err error
-		if c.rows, err = c.pages.next(l.ctx); err != nil {
+		if c.rows, err = c.pages.Next(l.ctx); err != nil {
 			return core.Row{}, err
 		}
 	}

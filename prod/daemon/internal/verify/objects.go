@@ -1,4 +1,4 @@
-package daemon
+package verify
 
 import (
 	"cmp"
@@ -7,75 +7,23 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"nova/core"
 	"nova/core/format"
 	"nova/core/law"
+	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
 
 const (
-	rowPage   = 1000 // rows of one read
 	listPage  = 1000 // objects of one listing
 	tailWidth = 32   // tails read abreast
 	tailFirst = 4096 // bytes of an object's tail that are asked for first
-	readTries = 4
 )
-
-// Rows calls f for every row in [from, end) at one revision (0: the newest), in the order of
-// their keys, and returns the revision. An empty end stands for the last row of the cluster.
-// Rows is for people who look at a live metastore, not for a path that must be quick.
-func (c *Cluster) Rows(ctx context.Context, rev int64, from, end string, f func(core.Row) error) (int64, error) {
-	page := rowPages{meta: c.meta, rev: rev, from: from, end: end}
-	for !page.done {
-		rows, err := page.next(ctx)
-		if err != nil {
-			return page.rev, err
-		}
-		for i := range rows {
-			if err := f(rows[i]); err != nil {
-				return page.rev, err
-			}
-		}
-	}
-	return page.rev, nil
-}
-
-// pageWithin bounds the read of one page of rows.
-const pageWithin = 10 * time.Second
-
-var errEtcdSilent = fmt.Errorf("etcd has not answered for %v: does it run?", pageWithin)
-
-// rowPages reads the rows of a range page by page, all at the same revision.
-type rowPages struct {
-	meta      exec.Database
-	rev       int64
-	from, end string
-	done      bool
-}
-
-func (p *rowPages) next(ctx context.Context) ([]core.Row, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, pageWithin, errEtcdSilent)
-	defer cancel()
-	r, err := p.meta.Rows(ctx, p.rev, p.from, p.end, rowPage)
-	if cause := context.Cause(ctx); err != nil && cause != nil {
-		err = cause
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read rows from %q at revision %d: %w", p.from, p.rev, err)
-	}
-	p.rev = r.Rev
-	if p.done = !r.More; !p.done {
-		p.from = r.Rows[len(r.Rows)-1].Key + "\x00"
-	}
-	return r.Rows, nil
-}
 
 // uploader is a store whose unfinished uploads can all be listed.
 type uploader interface {
@@ -86,7 +34,7 @@ type uploader interface {
 func readStore(ctx context.Context, s exec.ObjectStore, op core.Op) (core.Reply, error) {
 	var r core.Reply
 	var err error
-	for range readTries {
+	for range scan.Tries {
 		if r, err = s.Do(ctx, op, nil); r.Outcome != core.Unknown || ctx.Err() != nil {
 			break
 		}
@@ -102,7 +50,7 @@ func readStore(ctx context.Context, s exec.ObjectStore, op core.Op) (core.Reply,
 func (c *Cluster) listStore(ctx context.Context, name core.Store, f func(core.Item)) error {
 	after := ""
 	for {
-		r, err := readStore(ctx, c.objects[name], core.List(name, "", after, listPage))
+		r, err := readStore(ctx, c.Objects[name], core.List(name, "", after, listPage))
 		if err != nil {
 			return err
 		}
@@ -116,16 +64,6 @@ func (c *Cluster) listStore(ctx context.Context, name core.Store, f func(core.It
 		}
 		after = r.Items[len(r.Items)-1].Key
 	}
-}
-
-// storeNames is the cluster's stores, in order.
-func (c *Cluster) storeNames() []core.Store {
-	all := make([]core.Store, 0, len(c.objects))
-	for name := range c.objects {
-		all = append(all, name)
-	}
-	slices.Sort(all)
-	return all
 }
 
 // readTails reads the footers and trailers of all objects, and leaves out objects that have gone.
@@ -171,7 +109,7 @@ func (c *Cluster) readTails(ctx context.Context, s *law.Snapshot) error {
 func (c *Cluster) readTail(ctx context.Context, o *law.Object) (there bool, err error) {
 	at := core.Obj{Store: o.Store, Key: o.Key}
 	for n := int64(tailFirst); ; n = format.TailRead {
-		r, err := readStore(ctx, c.objects[o.Store], core.ReadTail(at, n))
+		r, err := readStore(ctx, c.Objects[o.Store], core.ReadTail(at, n))
 		switch {
 		case err != nil:
 			return false, err
@@ -196,7 +134,7 @@ func (c *Cluster) readTail(ctx context.Context, o *law.Object) (there bool, err 
 		case n < format.TailRead:
 			continue
 		}
-		w, err := readStore(ctx, c.objects[o.Store], core.ReadRange(at, t.Window.Off, t.Window.Len))
+		w, err := readStore(ctx, c.Objects[o.Store], core.ReadRange(at, t.Window.Off, t.Window.Len))
 		if err != nil || w.Outcome != core.OK {
 			return w.Outcome != core.Absent, err
 		}
@@ -226,7 +164,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // checksumOf is the CRC-32C of bytes [off, off+n) of an object; see law.Checksum.
 func (s *checksummer) checksumOf(o core.Obj, off, n int64) (uint32, bool) {
-	for range readTries {
+	for range scan.Tries {
 		crc, ok := s.tryChecksum(o, off, n)
 		if ok {
 			s.total += n
@@ -243,7 +181,7 @@ func (s *checksummer) checksumOf(o core.Obj, off, n int64) (uint32, bool) {
 func (s *checksummer) tryChecksum(o core.Obj, off, n int64) (uint32, bool) {
 	if s.reader == nil || s.object != o || s.offset != off || s.remaining < n {
 		s.close()
-		store, ok := s.c.objects[o.Store]
+		store, ok := s.c.Objects[o.Store]
 		if !ok {
 			return 0, false
 		}

@@ -1,4 +1,4 @@
-package daemon
+package records
 
 import (
 	"errors"
@@ -23,9 +23,9 @@ func ReasonError(r serve.Reason) error {
 	return refusal{r}
 }
 
-// ackError is the error for what became of a chunk, nil if it was acknowledged. Where a
+// AckError is the error for what became of a chunk, nil if it was acknowledged. Where a
 // condition did not hold, the error says what is.
-func ackError(k *serve.Ack) error {
+func AckError(k *serve.Ack) error {
 	switch k.Reason {
 	case serve.Moved:
 		return &s2.SeqNumMismatch{Next: k.First}
@@ -45,3 +45,10 @@ func Reason(err error) serve.Reason {
 	}
 	return serve.None
 }
+
+// ErrUndecided is wrapped by errors after which nobody knows whether it happened.
+var ErrUndecided = errors.New("undecided: it may have happened, or may happen later")
+
+// ErrBehind is wrapped by the error of a batch that was not sent, because one before it in the
+// same session was not acknowledged. Whatever became of that one, this one is not in.
+var ErrBehind = errors.New("not appended, since an earlier batch of the session was not acknowledged")

@@ -1,4 +1,6 @@
-package daemon
+// Package auditlog writes and reads the audit log: how the duties of each auditor fare, and what
+// they have deleted.
+package auditlog
 
 import (
 	"cmp"
@@ -15,18 +17,19 @@ import (
 	"nova/prod/exec"
 )
 
-// diary is what an auditor's host writes into the metastore for people: how the auditor's
+// Diary is what an auditor's host writes into the metastore for people: how the auditor's
 // duties fare, on page 0, and what they deleted, on the other pages, which are a ring. So it
 // never has more than keys.DiaryPages rows of some pageBytes each.
 //
 // Nothing depends on a diary, and no deletion waits for it. What cannot be written soon is
 // left out.
-type diary struct {
+type Diary struct {
 	auditor string
-	process string       // as the auditor registers: another name each time
+	Process string       // as the auditor registers: another name each time
 	meta    exec.Session // its lease outlives the auditor by diaryLife
 	pause   time.Duration
-	while   core.Ms // how long a failure says that its marker stands, unseen
+	now     func() core.Ms
+	While   core.Ms // how long a failure says that its marker stands, unseen
 	log     *slog.Logger
 
 	mu      sync.Mutex
@@ -61,40 +64,40 @@ type deletedKey struct {
 	key  string
 }
 
-// newDiary begins the diary of an auditor, or goes on with it.
-func (c *Cluster) newDiary(auditor string, log *slog.Logger) (*diary, error) {
-	meta, err := c.meta.Session(diaryLife, slog.New(slog.DiscardHandler))
+// New begins the diary of an auditor, or goes on with it.
+func New(db exec.Database, dials *core.Dials, now func() core.Ms, auditor string, log *slog.Logger) (*Diary, error) {
+	meta, err := db.Session(diaryLife, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err
 	}
-	return &diary{auditor: auditor, meta: meta, pause: max(time.Duration(c.Dials.PollEvery)*time.Millisecond, time.Second), while: 2 * c.Dials.BackoffMax, log: log}, nil
+	return &Diary{auditor: auditor, meta: meta, pause: max(time.Duration(dials.PollEvery)*time.Millisecond, time.Second), now: now, While: 2 * dials.BackoffMax, log: log}, nil
 }
 
-// note hears what the auditor's machines note.
-func (d *diary) note(n core.Note) {
-	q, ok := queueOf(n.Key)
+// Note hears what the auditor's machines note.
+func (d *Diary) Note(n core.Note) {
+	q, ok := QueueOf(n.Key)
 	if !ok {
 		return
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	w := &d.work[q]
-	if w.overdue.hear(n, WallClock(), d.while) {
-		w.Oldest, d.changed = w.overdue.age, true
+	if w.overdue.Hear(n, d.now(), d.While) {
+		w.Oldest, d.changed = w.overdue.Age, true
 	}
 	switch {
 	case n.Kind == core.NoteDutyBackoff && q == keys.GC: // Its marker is put off where it stands.
-		w.resolve(WallClock())
+		w.resolve(d.now())
 		fallthrough
 	case n.Kind == core.NoteDutyBackoff || n.Kind == core.NoteDutyParked:
-		w.fail(WallClock(), n.Kind == core.NoteDutyParked)
+		w.fail(d.now(), n.Kind == core.NoteDutyParked)
 		d.changed = true
 	}
 }
 
-// answered hears what became of the auditor's effects. The first branch of an effect's path is
+// Answered hears what became of the auditor's effects. The first branch of an effect's path is
 // the queue whose drain sent the effect.
-func (d *diary) answered(e core.Effect, r core.Reply) {
+func (d *Diary) Answered(e core.Effect, r core.Reply) {
 	if r.Outcome != core.OK || e.Path.Len() == 0 || int(e.Path.Branch(0)) >= keys.Queues {
 		return
 	}
@@ -118,7 +121,7 @@ func (d *diary) answered(e core.Effect, r core.Reply) {
 			d.mu.Lock()
 			defer d.mu.Unlock()
 			d.changed = true
-			d.work[q].resolve(WallClock())
+			d.work[q].resolve(d.now())
 			if q == keys.Teardown {
 				d.purgeStream(e.Op.Txn)
 			}
@@ -131,7 +134,7 @@ const mostNames = 1000
 
 // readStream remembers the name of a stream that is being taken apart: its last transaction
 // tells the number alone.
-func (d *diary) readStream(key, val string) {
+func (d *Diary) readStream(key, val string) {
 	id, err := keys.ParseStream(key)
 	if err != nil {
 		return
@@ -147,7 +150,7 @@ func (d *diary) readStream(key, val string) {
 }
 
 // purgeStream notes a stream whose last row has gone. d.mu is held.
-func (d *diary) purgeStream(ws []core.Write) {
+func (d *Diary) purgeStream(ws []core.Write) {
 	for i := range ws {
 		if id, err := keys.ParseStream(ws[i].Version.Key); err == nil && ws[i].Verb == core.VDel && d.names[id] != "" {
 			if len(d.streams) < mostDeleted {
@@ -163,8 +166,8 @@ func resolves(ws []core.Write, q keys.Queue) bool {
 	return slices.ContainsFunc(ws, func(w core.Write) bool { return w.Verb == core.VDel && isOf(w.Version.Key, q) })
 }
 
-// movesMarker reports whether a transaction takes a marker out of a queue, or puts it off.
-func movesMarker(ws []core.Write, q keys.Queue) bool {
+// MovesMarker reports whether a transaction takes a marker out of a queue, or puts it off.
+func MovesMarker(ws []core.Write, q keys.Queue) bool {
 	return slices.ContainsFunc(ws, func(w core.Write) bool { return w.Verb != core.VIf && isOf(w.Version.Key, q) })
 }
 
@@ -175,8 +178,8 @@ func isOf(key string, q keys.Queue) bool {
 	return (kind == "due" || kind == "sched") && queue == q.String()
 }
 
-// run writes now and then, until ctx ends.
-func (d *diary) run(ctx context.Context) {
+// Run writes now and then, until ctx ends.
+func (d *Diary) Run(ctx context.Context) {
 	for {
 		select {
 		case <-time.After(d.pause):
@@ -188,14 +191,14 @@ func (d *diary) run(ctx context.Context) {
 }
 
 // write writes down what has happened since the last time.
-func (d *diary) write(ctx context.Context) {
+func (d *Diary) write(ctx context.Context) {
 	d.mu.Lock()
 	if !d.changed {
 		d.mu.Unlock()
 		return
 	}
-	now := WallClock()
-	work := Work{Process: d.process, At: now, Duties: map[string]DutyWork{}}
+	now := d.now()
+	work := Work{Process: d.Process, At: now, Duties: map[string]DutyWork{}}
 	for q := range d.work {
 		if d.work[q].LastDone != 0 || d.work[q].Failed != 0 || d.work[q].Oldest != 0 {
 			work.Duties[keys.Queue(q).String()] = d.work[q].at(now)
@@ -219,7 +222,7 @@ func (d *diary) write(ctx context.Context) {
 
 // turnPage goes on to the next page of the ring when the current one is full or old. It
 // reports whether it is known where the ring stands.
-func (d *diary) turnPage(ctx context.Context, now core.Ms) bool {
+func (d *Diary) turnPage(ctx context.Context, now core.Ms) bool {
 	if d.page == 0 {
 		from, end := keys.DiaryRange(d.auditor)
 		all, err := d.meta.Scan(ctx, from, end, keys.DiaryPages)
@@ -243,14 +246,14 @@ func (d *diary) turnPage(ctx context.Context, now core.Ms) bool {
 	return true
 }
 
-// close writes what is left. The pages stay for diaryLife.
-func (d *diary) close(ctx context.Context) {
+// Close writes what is left. The pages stay for diaryLife.
+func (d *Diary) Close(ctx context.Context) {
 	d.write(ctx)
-	d.drop()
+	d.Drop()
 }
 
-// drop ends the diary as a crash would.
-func (d *diary) drop() {
+// Drop ends the diary as a crash would.
+func (d *Diary) Drop() {
 	gone, cancel := context.WithCancel(context.Background())
 	cancel()
 	_ = d.meta.Close(gone) // the lease is to run out by itself
@@ -262,7 +265,7 @@ type dutyRecord struct {
 	resolved     int64   // taken out of the queue, those that failed included
 	doneBefore   core.Ms // LastDone, if the marker that was taken out last turns out to have failed
 	done, failed lately
-	overdue      overdue
+	overdue      Overdue
 }
 
 func (r *dutyRecord) resolve(now core.Ms) {

@@ -1,14 +1,14 @@
-package daemon
+// Package readahead fetches the chunks that a read has planned, ahead of the reader.
+package readahead
 
 import (
 	"context"
 	"fmt"
-	"sync"
 
 	"nova/core"
 	"nova/core/serve"
-	"nova/core/transcript"
 	"nova/prod/budget"
+	"nova/prod/daemon/internal/records"
 )
 
 const (
@@ -25,10 +25,11 @@ const (
 // windows fetches what a plan found, some extents at a time. While one window is in hand, the
 // next is on its way, if there is memory for both.
 type windows struct {
-	s     *Session
-	rest  []piece // that no window has yet
-	until core.Ms // the plan may be used until then
-	ahead *window // the next one, or nil
+	memory *budget.Pool
+	fetch  Fetcher
+	rest   []piece // that no window has yet
+	until  core.Ms // the plan may be used until then
+	ahead  *window // the next one, or nil
 }
 
 // window is some pieces of a plan, and their bytes once they have been fetched.
@@ -42,7 +43,7 @@ type window struct {
 
 // nextWindow is the next window, and nil after the last or with an error. The caller drops it.
 func (r *windows) nextWindow(ctx context.Context) (*window, error) {
-	memory := r.s.c.Memory.Reads
+	memory := r.memory
 	w := r.ahead
 	if r.ahead = nil; w == nil {
 		if len(r.rest) == 0 {
@@ -87,18 +88,18 @@ func (r *windows) beginFetches(ctx context.Context, loan *budget.Loan) *window {
 		for i := range w.pieces {
 			extents[i] = w.pieces[i].extent
 		}
-		w.bytes, w.err = r.s.fetchExtents(ctx, extents, r.until)
+		w.bytes, w.err = r.fetch(ctx, extents, r.until)
 	}()
 	return w
 }
 
 // readRecords calls f for the records of a window that lie in [next, end), and returns the sequence
 // number after the last.
-func (w *window) readRecords(next, end uint64, f func(*Record) error) (uint64, error) {
+func (w *window) readRecords(next, end uint64, f func(*records.Record) error) (uint64, error) {
 	for i := range w.pieces {
 		err := w.pieces[i].each(w.bytes[i], func(x *serve.Extent, b []byte) error {
 			w.loan.Moved()
-			return readChunk(x, b, &next, end, f)
+			return records.ReadChunk(x, b, &next, end, f)
 		})
 		if err != nil {
 			return next, err
@@ -106,24 +107,6 @@ func (w *window) readRecords(next, end uint64, f func(*Record) error) (uint64, e
 		w.bytes[i] = nil
 	}
 	return next, nil
-}
-
-// readChunk calls f for the records of a chunk that lie in [*next, end), and moves next behind
-// each.
-func readChunk(x *serve.Extent, b []byte, next *uint64, end uint64, f func(*Record) error) error {
-	if x.End() <= *next || x.First >= end {
-		return nil
-	}
-	return decodeChunk(b, x.First, uint32(x.Count), x.Timestamp, func(r *Record) error {
-		if r.SeqNum < *next || r.SeqNum >= end {
-			return nil
-		}
-		if err := f(r); err != nil {
-			return err
-		}
-		*next = r.SeqNum + 1
-		return nil
-	})
 }
 
 // releaseMemory gives the memory of a window back, once nothing is on its way into it.
@@ -135,64 +118,26 @@ func (w *window) releaseMemory() {
 	}
 }
 
-// fetchExtents gets the bytes of some extents.
-func (s *Session) fetchExtents(ctx context.Context, extents []serve.Extent, until core.Ms) ([][]byte, error) {
-	base := s.sinks.reserve(len(extents))
-	var m serve.Fetch
-	err := s.driveMachine(ctx, transcript.Begin{Role: transcript.Fetch, Extents: extents, Until: until, Sink: base}, &m, func(t core.Turn) bool {
-		return m.Step(t, &s.host.env, extents, until, base)
-	})
-	bytes := s.sinks.takeBytes(base, len(extents))
-	if err == nil && m.Reason != serve.None {
-		x := &extents[m.Failed]
-		err = fmt.Errorf("records %d to %d of %s/%s: %w", x.First, x.End()-1, placeOf(x).Store, placeOf(x).Key, ReasonError(m.Reason))
+// Fetcher gets the bytes of extents of a plan that may be used until a time.
+type Fetcher func(ctx context.Context, extents []serve.Extent, until core.Ms) ([][]byte, error)
+
+// Follow reads what a plan found.
+func Follow(ctx context.Context, memory *budget.Pool, fetch Fetcher, p serve.ReadPlan, from, end uint64, f func(*records.Record) error) (next uint64, err error) {
+	ctx, stop := context.WithCancel(ctx)
+	all := &windows{memory: memory, fetch: fetch, rest: mergeExtents(p.Extents), until: p.Until}
+	defer func() {
+		stop()
+		all.ahead.releaseMemory()
+	}()
+	for next = from; ; {
+		w, err := all.nextWindow(ctx)
+		if w == nil {
+			return next, err
+		}
+		next, err = w.readRecords(next, end, f)
+		w.releaseMemory()
+		if err != nil {
+			return next, err
+		}
 	}
-	return bytes, err
-}
-
-// sinks takes the bytes that the driver fetches for reads; see exec.Sinks.
-type sinks struct {
-	mu   sync.Mutex
-	next int
-	got  map[int][]byte
-}
-
-// Put takes the bytes of one fetch.
-func (s *sinks) Put(sink int, b []byte) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.got[sink] = b
-	return nil
-}
-
-// reserve is the first of n sinks that nobody else uses.
-func (s *sinks) reserve(n int) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.next > 1<<30 { // operations carry 32 bits of it
-		s.next = 0
-	}
-	base := s.next
-	s.next += n
-	return base
-}
-
-// takeBytes takes n sinks' bytes out.
-func (s *sinks) takeBytes(base, n int) [][]byte {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	all := make([][]byte, n)
-	for i := range all {
-		all[i] = s.got[base+i]
-		delete(s.got, base+i)
-	}
-	return all
-}
-
-// placeOf is where an extent's bytes are, for messages.
-func placeOf(x *serve.Extent) core.Obj {
-	if len(x.At) == 0 {
-		return core.Obj{Store: "no store", Key: "no object"}
-	}
-	return x.At[0]
 }

@@ -1,4 +1,4 @@
-package daemon
+package ingest
 
 import (
 	"context"
@@ -23,33 +23,33 @@ func slotOf(stream, first uint64, size int, epoch, slot, checkpoint uint64) ([]*
 // What is acknowledged is found until refs name it, also when its bytes had to go: then by its
 // place in the chain.
 func TestRecentRecordsAreFoundUntilTheyAreAbsorbed(t *testing.T) {
-	r := newRecent("s1", 250)
+	r := NewRecent("s1", 250)
 	for i := range uint64(5) {
 		r.add(slotOf(7, i, 100, 1, i, 1))
 	}
 	for i := range uint64(5) {
-		chunks := r.find(7, i)
+		chunks := r.Find(7, i)
 		switch {
 		case i == 0 && len(chunks) != 0:
 			t.Errorf("record 0 is absorbed and has no bytes: %+v", chunks)
 		case i == 0:
-		case len(chunks) == 0 || chunks[0].extent.First != i:
+		case len(chunks) == 0 || chunks[0].Extent.First != i:
 			t.Errorf("record %d is found in %+v", i, chunks)
-		case (chunks[0].bytes == nil) != (i < 3):
-			t.Errorf("250 bytes are kept, and record %d has %d", i, len(chunks[0].bytes))
-		case chunks[0].extent.At[0].Key != fmt.Sprintf("chain/s1/0000000000000001/%016x", i):
-			t.Errorf("record %d is at %v", i, chunks[0].extent.At)
+		case (chunks[0].Bytes == nil) != (i < 3):
+			t.Errorf("250 bytes are kept, and record %d has %d", i, len(chunks[0].Bytes))
+		case chunks[0].Extent.At[0].Key != fmt.Sprintf("chain/s1/0000000000000001/%016x", i):
+			t.Errorf("record %d is at %v", i, chunks[0].Extent.At)
 		}
 	}
-	if len(r.find(7, 5)) != 0 || len(r.find(8, 0)) != 0 {
+	if len(r.Find(7, 5)) != 0 || len(r.Find(8, 0)) != 0 {
 		t.Error("a record is found that is not there")
 	}
 	r.add(slotOf(8, 0, 100, 2, 0, 0)) // another epoch: the old one was settled
-	if len(r.find(7, 1)) != 0 {
+	if len(r.Find(7, 1)) != 0 {
 		t.Error("record 1 is absorbed, and its place is still told")
 	}
-	r.forget(7)
-	r.forget(8)
+	r.Forget(7)
+	r.Forget(8)
 	if len(r.streams) != 0 || r.used != 0 || len(r.kept) != 0 || len(r.bare) != 0 {
 		t.Errorf("%d streams, %d bytes, %d and %d chunks are left", len(r.streams), r.used, len(r.kept), len(r.bare))
 	}
@@ -57,20 +57,20 @@ func TestRecentRecordsAreFoundUntilTheyAreAbsorbed(t *testing.T) {
 
 // Others may have led the stream meanwhile: what comes after a gap does not hide it.
 func TestRecentRecordsHaveNoGaps(t *testing.T) {
-	r := newRecent("s1", 1<<20)
+	r := NewRecent("s1", 1<<20)
 	r.add(slotOf(7, 0, 100, 1, 0, 0))
 	r.add(slotOf(7, 5, 100, 2, 0, 0))
-	if len(r.find(7, 0)) != 0 || len(r.find(7, 3)) != 0 || len(r.find(7, 5)) != 1 {
+	if len(r.Find(7, 0)) != 0 || len(r.Find(7, 3)) != 0 || len(r.Find(7, 5)) != 1 {
 		t.Errorf("%+v", r.streams[7])
 	}
 }
 
 func TestFollowersAreWoken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRecent("s1", 1<<20)
+		r := NewRecent("s1", 1<<20)
 		woken := make(chan error, 2)
 		for range 2 {
-			go func() { woken <- r.await(t.Context(), 7, 1) }()
+			go func() { woken <- r.Await(t.Context(), 7, 1) }()
 		}
 		synctest.Wait()
 		r.add(slotOf(7, 0, 10, 1, 0, 0))
@@ -86,7 +86,7 @@ func TestFollowersAreWoken(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := r.await(ctx, 9, 0); err == nil || len(r.streams) != 1 {
+		if err := r.Await(ctx, 9, 0); err == nil || len(r.streams) != 1 {
 			t.Errorf("%v, %d streams", err, len(r.streams))
 		}
 	})

@@ -1,26 +1,27 @@
-package daemon
+package records
 
 import (
 	"encoding/binary"
 	"errors"
 	"fmt"
 
+	"nova/core/serve"
 	"nova/prod/s2"
 )
 
 // Record is one record of a stream.
 type Record = s2.SequencedRecord
 
-// chunkVersion is the first byte of every chunk.
-const chunkVersion = 2
+// ChunkVersion is the first byte of every chunk.
+const ChunkVersion = 2
 
 // ErrChunk is wrapped by every error of a chunk that does not decode. Its bytes
 // matched their checksum, so a writer of another version made them.
 var ErrChunk = errors.New("not a chunk of this version")
 
-// appendRecord appends a record to a chunk's bytes. Its timestamp is not below the one of the
+// Append appends a record to a chunk's bytes. Its timestamp is not below the one of the
 // record before it, which is 0 for the first.
-func appendRecord(b []byte, r *Record, before uint64) []byte {
+func Append(b []byte, r *Record, before uint64) []byte {
 	b = binary.AppendUvarint(b, r.Timestamp-before)
 	b = binary.AppendUvarint(b, uint64(len(r.Headers)))
 	for _, h := range r.Headers {
@@ -31,8 +32,8 @@ func appendRecord(b []byte, r *Record, before uint64) []byte {
 
 func appendBytes(b, v []byte) []byte { return append(binary.AppendUvarint(b, uint64(len(v))), v...) }
 
-// recordRoom is the most bytes that a record adds to a chunk.
-func recordRoom(r *Record) int {
+// Room is the most bytes that a record adds to a chunk.
+func Room(r *Record) int {
 	n := 3*binary.MaxVarintLen64 + len(r.Body)
 	for _, h := range r.Headers {
 		n += 2*binary.MaxVarintLen32 + len(h.Name) + len(h.Value)
@@ -83,14 +84,14 @@ func (r *chunkReader) headers() []s2.Header {
 	return hs
 }
 
-// decodeChunk calls f for each of a chunk's records in order, until f fails. No record has a
+// DecodeChunk calls f for each of a chunk's records in order, until f fails. No record has a
 // timestamp below floor. The records share the chunk's bytes. A chunk that does not hold
 // exactly count records is ErrChunk.
-func decodeChunk(b []byte, first uint64, count uint32, floor uint64, f func(*Record) error) error {
+func DecodeChunk(b []byte, first uint64, count uint32, floor uint64, f func(*Record) error) error {
 	refuse := func(why string) error {
 		return fmt.Errorf("decode chunk of %d records from %d: %s: %w", count, first, why, ErrChunk)
 	}
-	if len(b) == 0 || b[0] != chunkVersion {
+	if len(b) == 0 || b[0] != ChunkVersion {
 		return refuse("unknown version")
 	}
 	r, timestamp := chunkReader{rest: b[1:]}, uint64(0)
@@ -110,4 +111,22 @@ func decodeChunk(b []byte, first uint64, count uint32, floor uint64, f func(*Rec
 		return refuse("it is longer than its records")
 	}
 	return nil
+}
+
+// ReadChunk calls f for the records of a chunk that lie in [*next, end), and moves next behind
+// each.
+func ReadChunk(x *serve.Extent, b []byte, next *uint64, end uint64, f func(*Record) error) error {
+	if x.End() <= *next || x.First >= end {
+		return nil
+	}
+	return DecodeChunk(b, x.First, uint32(x.Count), x.Timestamp, func(r *Record) error {
+		if r.SeqNum < *next || r.SeqNum >= end {
+			return nil
+		}
+		if err := f(r); err != nil {
+			return err
+		}
+		*next = r.SeqNum + 1
+		return nil
+	})
 }

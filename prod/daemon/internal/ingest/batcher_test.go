@@ -1,4 +1,4 @@
-package daemon
+package ingest
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/serve"
+	"nova/prod/daemon/internal/records"
 	"nova/prod/s2"
 )
 
@@ -86,7 +87,7 @@ func (s *counterStar) answer(slot int, r serve.Request) serve.Answer {
 		a.Acks = append(a.Acks, serve.Ack{First: s.next[c.Stream], Timestamp: 3})
 		s.session[c.Stream] = c.Session
 		s.next[c.Stream] += uint64(c.Count)
-		err := decodeChunk(bytes, 0, c.Count, 0, func(r *Record) error {
+		err := records.DecodeChunk(bytes, 0, c.Count, 0, func(r *records.Record) error {
 			s.held[c.Stream] = append(s.held[c.Stream], string(r.Body))
 			return nil
 		})
@@ -102,10 +103,10 @@ func batcherOn(t *testing.T, l BatchLimits) (*counterStar, *Batcher) {
 	s := &counterStar{t: t, next: map[uint64]uint64{}, held: map[uint64][]string{}, flying: map[uint64]int{}, session: map[uint64]uint64{},
 		latency: time.Millisecond, refuse: func(int, uint64) serve.Reason { return serve.None }}
 	ctx, cancel := context.WithCancelCause(t.Context())
-	s.b = newBatcher(ctx, l, func() core.Ms { return 5 }, newRecent("s1", 1<<20), s.give)
+	s.b = NewBatcher(ctx, l, func() core.Ms { return 5 }, NewRecent("s1", 1<<20), s.give)
 	t.Cleanup(func() {
-		cancel(errStarGone)
-		s.b.wait()
+		cancel(context.Canceled)
+		s.b.Wait()
 		if n := len(s.b.blobs.all); n != 0 {
 			t.Errorf("%d blobs are left", n)
 		}
@@ -119,11 +120,11 @@ func (b *Batcher) append(ctx context.Context, stream uint64, bodies ...string) (
 }
 
 func texts(bodies ...string) Batch {
-	var all [][]byte
+	var b Batch
 	for _, body := range bodies {
-		all = append(all, []byte(body))
+		b.Records = append(b.Records, records.Record{Record: s2.Record{Body: []byte(body)}})
 	}
-	return Bodies(all...)
+	return b
 }
 
 func TestTheBatcherKeepsTheOrder(t *testing.T) {
@@ -271,16 +272,16 @@ func TestNothingOfASessionFollowsAFailure(t *testing.T) {
 		one := add(&long, "one")
 		time.Sleep(10 * time.Millisecond) // the slot is on its way
 		two, others := add(&long, "two"), add(&other, "another's")
-		if _, err := one.Wait(t.Context()); !errors.Is(err, ErrUndecided) || Reason(err) != serve.Undecided {
+		if _, err := one.Wait(t.Context()); !errors.Is(err, records.ErrUndecided) || records.Reason(err) != serve.Undecided {
 			t.Errorf("the first: %v", err)
 		}
-		if _, err := two.Wait(t.Context()); !errors.Is(err, ErrBehind) || errors.Is(err, ErrUndecided) {
+		if _, err := two.Wait(t.Context()); !errors.Is(err, records.ErrBehind) || errors.Is(err, records.ErrUndecided) {
 			t.Errorf("the one behind it: %v", err)
 		}
 		if a, err := others.Wait(t.Context()); err != nil || a.Start.SeqNum != 0 {
 			t.Errorf("another caller's: %+v, %v", a, err)
 		}
-		if _, err := b.add(t.Context(), &long, 1, texts("three")); !errors.Is(err, ErrBehind) {
+		if _, err := b.add(t.Context(), &long, 1, texts("three")); !errors.Is(err, records.ErrBehind) {
 			t.Errorf("a later one of the session: %v", err)
 		}
 		if !slices.Equal(s.held[1], []string{"another's"}) {

@@ -1,4 +1,4 @@
-package daemon
+package auditlog
 
 import (
 	"bytes"
@@ -11,6 +11,8 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/prod/daemon/internal/scan"
+	"nova/prod/exec"
 )
 
 // Work is the first page of an auditor's diary: how the duties fare.
@@ -110,8 +112,8 @@ func decodePage[T any](val string) (v T, err error) {
 }
 
 // Works reads the first page of every diary.
-func (c *Cluster) Works(ctx context.Context) (all []Work, err error) {
-	err = c.diaries(ctx, func(_ string, page int, val string) {
+func Works(ctx context.Context, meta exec.Database) (all []Work, err error) {
+	err = diaries(ctx, meta, func(_ string, page int, val string) {
 		if page == 0 {
 			if w, err := decodePage[Work](val); err == nil {
 				all = append(all, w)
@@ -121,11 +123,11 @@ func (c *Cluster) Works(ctx context.Context) (all []Work, err error) {
 	return all, err
 }
 
-// Deletions lists what auditors have deleted since a time, the newest first, as far as their
+// Deleted lists what auditors have deleted since a time, the newest first, as far as their
 // diaries reach. Begins is when the oldest entry that still stands was written, whatever it is
 // about; 0: there is none.
-func (c *Cluster) Deletions(ctx context.Context, since core.Ms) (all []Deletions, begins core.Ms, err error) {
-	err = c.diaries(ctx, func(auditor string, page int, val string) {
+func Deleted(ctx context.Context, meta exec.Database, since core.Ms) (all []Deletions, begins core.Ms, err error) {
+	err = diaries(ctx, meta, func(auditor string, page int, val string) {
 		if page == 0 {
 			return
 		}
@@ -147,9 +149,9 @@ func (c *Cluster) Deletions(ctx context.Context, since core.Ms) (all []Deletions
 	return all, begins, err
 }
 
-func (c *Cluster) diaries(ctx context.Context, f func(auditor string, page int, val string)) error {
+func diaries(ctx context.Context, meta exec.Database, f func(auditor string, page int, val string)) error {
 	from, end := keys.DiariesRange()
-	_, err := c.Rows(ctx, 0, from, end, func(r core.Row) error {
+	_, err := scan.Rows(ctx, meta, 0, from, end, func(r core.Row) error {
 		if auditor, page, err := keys.ParseDiary(r.Key); err == nil {
 			f(auditor, page, r.Val)
 		}

@@ -1,4 +1,6 @@
-package daemon
+// Package ingest gathers the batches of many streams into the slots of one star, and keeps what
+// the star has acknowledged last for its readers.
+package ingest
 
 import (
 	"context"
@@ -12,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/prod/budget"
+	"nova/prod/daemon/internal/records"
 )
 
 // BatchLimits bounds what a Batcher gathers. A zero field takes its default.
@@ -47,8 +50,8 @@ type Batcher struct {
 	now      func() core.Ms
 	blobs    *Blobs
 	memory   *budget.Pool
-	send     sender
-	recent   *recent
+	send     Sender
+	recent   *Recent
 	ctx      context.Context
 	wg       sync.WaitGroup
 	sessions atomic.Uint64 // numbers that were given out
@@ -63,8 +66,8 @@ type Batcher struct {
 	timer   *time.Timer
 }
 
-// sender gives a request to the star, and returns what waits for the answer.
-type sender func(ctx context.Context, r serve.Request) (answer func() (serve.Answer, error), err error)
+// Sender gives a request to the star, and returns what waits for the answer.
+type Sender func(ctx context.Context, r serve.Request) (answer func() (serve.Answer, error), err error)
 
 // flight is a slot on its way. Slots reach the star in the order in which they were launched, and
 // their answers are heeded in the same order.
@@ -87,15 +90,18 @@ func (l *line) isReady() bool {
 	return len(l.batches) > 0 && (l.flying == 0 || l.batches[0].session == l.session)
 }
 
-// newBatcher makes a batcher whose slots go out by send, until ctx ends. What is acknowledged
+// NewBatcher makes a batcher whose slots go out by send, until ctx ends. What is acknowledged
 // goes to recent.
-func newBatcher(ctx context.Context, l BatchLimits, now func() core.Ms, recent *recent, send sender) *Batcher {
+func NewBatcher(ctx context.Context, l BatchLimits, now func() core.Ms, recent *Recent, send Sender) *Batcher {
 	l = l.orDefaults()
 	b := &Batcher{limits: l, now: now, blobs: newBlobs(), memory: budget.NewLasting(l.Buffered), send: send, recent: recent, ctx: ctx, lines: map[uint64]*line{}, room: make(chan struct{})}
 	b.timer = time.AfterFunc(time.Hour, b.flush)
 	b.timer.Stop()
 	return b
 }
+
+// Blobs holds the bytes of the chunks that are on their way.
+func (b *Batcher) Blobs() *Blobs { return b.blobs }
 
 // add gives a batch of a session to its stream. It blocks while too much is on its way.
 func (b *Batcher) add(ctx context.Context, s *session, stream uint64, batch Batch) (*Pending, error) {
@@ -104,7 +110,7 @@ func (b *Batcher) add(ctx context.Context, s *session, stream uint64, batch Batc
 	}
 	p := &Pending{session: s, batch: batch, done: make(chan struct{})}
 	for i := range batch.Records {
-		p.room += int64(recordRoom(&batch.Records[i]))
+		p.room += int64(records.Room(&batch.Records[i]))
 	}
 	var err error
 	if p.loan, err = b.loan(ctx, p.room); err == nil {
@@ -287,9 +293,9 @@ func (b *Batcher) fly(chunks []*chunk, before, f *flight) {
 // finish tells the batches of a slot what became of them.
 func (b *Batcher) finish(chunks []*chunk, a *serve.Answer, err error) {
 	if err == nil && (a.Outcome != serve.Acked || len(a.Acks) != len(chunks)) {
-		err = ReasonError(a.Reason)
+		err = records.ReasonError(a.Reason)
 		if a.Outcome != serve.Failed {
-			err = fmt.Errorf("append: the star answered with %d, %d chunks: %w", a.Outcome, len(a.Acks), ErrUndecided)
+			err = fmt.Errorf("append: the star answered with %d, %d chunks: %w", a.Outcome, len(a.Acks), records.ErrUndecided)
 		}
 	}
 	if err == nil {
@@ -302,7 +308,7 @@ func (b *Batcher) finish(chunks []*chunk, a *serve.Answer, err error) {
 		b.blobs.drop(c.request.Blob)
 		failed := err
 		if err == nil {
-			failed = ackError(&a.Acks[i])
+			failed = records.AckError(&a.Acks[i])
 		}
 		if failed == nil {
 			c.acknowledge(&a.Acks[i])
@@ -350,7 +356,7 @@ func (b *Batcher) land(l *line) {
 	}
 }
 
-func behind(err error) error { return fmt.Errorf("%w: %v", ErrBehind, err) }
+func behind(err error) error { return fmt.Errorf("%w: %v", records.ErrBehind, err) }
 
 // tell ends the wait for a batch, and gives its memory back. An error breaks its session. The
 // batcher's lock is held.
@@ -363,9 +369,9 @@ func (p *Pending) tell(err error) {
 	close(p.done)
 }
 
-// wait returns once nothing is on its way; the context must have ended. What was
+// Wait returns once nothing is on its way; the context must have ended. What was
 // never sent fails.
-func (b *Batcher) wait() {
+func (b *Batcher) Wait() {
 	b.wg.Wait()
 	b.mu.Lock()
 	defer b.mu.Unlock()

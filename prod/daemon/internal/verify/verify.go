@@ -1,9 +1,11 @@
-package daemon
+// Package verify checks the invariants of core/law on a live metastore and its stores.
+package verify
 
 import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"sort"
 	"strings"
@@ -11,10 +13,23 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/keys"
 	"nova/core/law"
+	"nova/prod/exec"
 	"nova/prod/s3store"
 )
+
+// Cluster is what Verify reads.
+type Cluster struct {
+	Meta     exec.Database
+	Objects  map[core.Store]exec.ObjectStore // the stores themselves, without caches before them
+	Dials    core.Dials
+	Stores   core.Stores
+	Identity format.Cluster
+	Now      func() core.Ms
+	Together int64 // bytes of what was found that are judged together; 0 is judgedTogether
+}
+
+func (c *Cluster) storeNames() []core.Store { return slices.Sorted(maps.Keys(c.Objects)) }
 
 // Standing is what stands in a cluster.
 type Standing struct {
@@ -45,15 +60,6 @@ func (s *Standing) countRow(key string) {
 	}
 }
 
-// QueueNames is the names of all queues, in the order of the specification.
-func QueueNames() []string {
-	all := make([]string, keys.Queues)
-	for q := range all {
-		all[q] = keys.Queue(q).String()
-	}
-	return all
-}
-
 // Verdict is what Verify found.
 type Verdict struct {
 	OK       bool         `json:"ok"`
@@ -69,12 +75,10 @@ type Verdict struct {
 	Seconds   float64       `json:"seconds"`
 }
 
-// VerifyOptions says how to look.
-type VerifyOptions struct {
+// Options says how to look.
+type Options struct {
 	Quick bool          // do not read the chunks' bytes: their checksums are not compared
 	Again time.Duration // pause before the next look at a breach; 0 is 2 s
-
-	together int64 // bytes of what was found that are judged together; 0 is batchBytes
 }
 
 // verifyLooks is in how many looks, one after the other, a breach must be seen to count.
@@ -90,12 +94,9 @@ const verifyLooks = 3
 // the other. So the memory that it needs is bounded by a part, and by the largest stream and
 // chain, whatever the size of the cluster (see lookParts). What does not fit goes to a
 // temporary file: about 250 bytes for each object, and the rows as they are.
-func (c *Cluster) Verify(ctx context.Context, o VerifyOptions) (Verdict, error) {
+func (c *Cluster) Verify(ctx context.Context, o Options) (Verdict, error) {
 	if o.Again <= 0 {
 		o.Again = 2 * time.Second
-	}
-	if o.together <= 0 {
-		o.together = judgedTogether
 	}
 	began := time.Now()
 	var v Verdict
@@ -136,7 +137,7 @@ func (c *Cluster) Verify(ctx context.Context, o VerifyOptions) (Verdict, error) 
 // neighbours says which other clusters have keys in the cluster's buckets.
 func (c *Cluster) neighbours(ctx context.Context) (notes []string, err error) {
 	for _, name := range c.storeNames() {
-		s, ok := directStore(c.objects[name]).(*s3store.Store)
+		s, ok := c.Objects[name].(*s3store.Store)
 		if !ok {
 			continue
 		}
@@ -145,7 +146,7 @@ func (c *Cluster) neighbours(ctx context.Context) (notes []string, err error) {
 			return nil, err
 		}
 		for _, other := range all {
-			if other != c.identity.Cluster {
+			if other != c.Identity {
 				notes = append(notes, fmt.Sprintf("bucket %s also holds %s", s.Bucket(), other))
 			}
 		}

@@ -1,4 +1,4 @@
-package daemon
+package records
 
 import (
 	"errors"
@@ -15,9 +15,9 @@ func drawBytes(t *rapid.T) []byte { return rapid.SliceOfN(rapid.Byte(), 0, 300).
 
 // encoded is a chunk of records, whose timestamps must not fall.
 func encoded(records ...Record) []byte {
-	b, before := []byte{chunkVersion}, uint64(0)
+	b, before := []byte{ChunkVersion}, uint64(0)
 	for i := range records {
-		b = appendRecord(b, &records[i], before)
+		b = Append(b, &records[i], before)
 		before = records[i].Timestamp
 	}
 	return b
@@ -35,14 +35,14 @@ func TestChunksComeBackAsTheyWere(t *testing.T) {
 			for range rapid.IntRange(0, 3).Draw(t, "headers") {
 				records[i].Headers = append(records[i].Headers, s2.Header{Name: drawBytes(t), Value: drawBytes(t)})
 			}
-			room += recordRoom(&records[i])
+			room += Room(&records[i])
 		}
 		b := encoded(records...)
 		if len(b) > room {
 			t.Fatalf("%d bytes, and room for %d", len(b), room)
 		}
 		var got []Record
-		if err := decodeChunk(b, 7, uint32(len(records)), floor, func(r *Record) error { got = append(got, *r); return nil }); err != nil {
+		if err := DecodeChunk(b, 7, uint32(len(records)), floor, func(r *Record) error { got = append(got, *r); return nil }); err != nil {
 			t.Fatal(err)
 		}
 		for i := range records {
@@ -65,11 +65,11 @@ func TestADamagedChunkIsRefused(t *testing.T) {
 		"cut short":                {whole[:len(whole)-1], 2},
 		"with more than its count": {whole, 1},
 		"with less than its count": {whole, 3},
-		"with a body beyond it":    {[]byte{chunkVersion, 0, 0, 0xff, 0xff, 0x7f}, 1},
-		"with headers beyond it":   {[]byte{chunkVersion, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0}, 1},
-		"with an overlong number":  {[]byte{chunkVersion, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 1}, 1},
+		"with a body beyond it":    {[]byte{ChunkVersion, 0, 0, 0xff, 0xff, 0x7f}, 1},
+		"with headers beyond it":   {[]byte{ChunkVersion, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0}, 1},
+		"with an overlong number":  {[]byte{ChunkVersion, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 1}, 1},
 	} {
-		if err := decodeChunk(c.bytes, 0, c.count, 0, func(*Record) error { return nil }); !errors.Is(err, ErrChunk) {
+		if err := DecodeChunk(c.bytes, 0, c.count, 0, func(*Record) error { return nil }); !errors.Is(err, ErrChunk) {
 			t.Errorf("a chunk %s: %v, want ErrChunk", name, err)
 		}
 	}
@@ -78,6 +78,6 @@ func TestADamagedChunkIsRefused(t *testing.T) {
 func FuzzDecodeChunk(f *testing.F) {
 	f.Add(encoded(Record{Record: s2.Record{Body: []byte("one")}}), uint32(1))
 	f.Fuzz(func(t *testing.T, b []byte, count uint32) {
-		_ = decodeChunk(b, 0, count, 0, func(*Record) error { return nil })
+		_ = DecodeChunk(b, 0, count, 0, func(*Record) error { return nil })
 	})
 }

@@ -1,0 +1,111 @@
+package daemon
+
+import (
+	"context"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/core/serve"
+	"nova/prod/daemon/internal/auditlog"
+	"nova/prod/daemon/internal/ingest"
+	"nova/prod/daemon/internal/records"
+	"nova/prod/daemon/internal/scan"
+	"nova/prod/daemon/internal/verify"
+	"nova/prod/exec"
+	"nova/prod/s2"
+)
+
+type (
+	// Record is one record of a stream.
+	Record = records.Record
+	// Batch is records of one stream that are appended whole or not at all.
+	Batch = ingest.Batch
+	// Acked says where an acknowledged batch stands.
+	Acked = ingest.Acked
+	// Pending is a batch on its way.
+	Pending = ingest.Pending
+	// Appender appends batches to one stream, in the order in which they are given.
+	Appender = ingest.Appender
+	// Batcher gathers the batches of many streams into slots.
+	Batcher = ingest.Batcher
+	// BatchLimits bounds what a Batcher gathers.
+	BatchLimits = ingest.BatchLimits
+	// Blobs holds the bytes of chunks until their append is answered.
+	Blobs = ingest.Blobs
+	// Verdict is what Verify found.
+	Verdict = verify.Verdict
+	// Standing counts the rows and objects of a cluster.
+	Standing = verify.Standing
+	// VerifyOptions says how thoroughly Verify checks.
+	VerifyOptions = verify.Options
+	// Work is how the duties of one auditor fare.
+	Work = auditlog.Work
+	// DutyWork is how one duty of one auditor fares.
+	DutyWork = auditlog.DutyWork
+	// Deletions is what one duty of one auditor deleted in a few seconds.
+	Deletions = auditlog.Deletions
+	// KeyRange is an object's key, or the keys of neighbouring slots.
+	KeyRange = auditlog.KeyRange
+)
+
+var (
+	// ErrChunk is wrapped by every error of a chunk that does not decode.
+	ErrChunk = records.ErrChunk
+	// ErrUndecided is wrapped by the error of a call that may have taken effect, or may do so later.
+	ErrUndecided = records.ErrUndecided
+	// ErrBehind is wrapped by the error of a batch that was not appended, because an earlier
+	// batch of its session was not acknowledged.
+	ErrBehind = records.ErrBehind
+)
+
+// Reason is the machine's reason in an error, serve.None without one.
+func Reason(err error) serve.Reason { return records.Reason(err) }
+
+// ReasonError is the error for a reason, nil for none.
+func ReasonError(r serve.Reason) error { return records.ReasonError(r) }
+
+// ParseQueue is the queue with this name.
+func ParseQueue(name string) (keys.Queue, bool) { return auditlog.ParseQueue(name) }
+
+// Bodies is a batch of records of this moment, without headers.
+func Bodies(bodies ...[]byte) Batch {
+	b := Batch{Records: make([]Record, len(bodies))}
+	now := uint64(WallClock())
+	for i, body := range bodies {
+		b.Records[i] = Record{Position: s2.Position{Timestamp: now}, Record: s2.Record{Body: body}}
+	}
+	return b
+}
+
+// Rows calls f for every row in [from, end) at one revision (0: the newest), in the order of
+// their keys, and returns the revision. An empty end stands for the last row of the cluster.
+// Rows is for people who look at a live metastore, not for a path that must be quick.
+func (c *Cluster) Rows(ctx context.Context, rev int64, from, end string, f func(core.Row) error) (int64, error) {
+	return scan.Rows(ctx, c.meta, rev, from, end, f)
+}
+
+// Verify checks the invariants on a live cluster. A violation counts when three checks in a row
+// show it, since concurrent work can look like one. Memory is bounded by the largest stream and
+// chain; the rest goes to a temporary file.
+func (c *Cluster) Verify(ctx context.Context, o VerifyOptions) (Verdict, error) {
+	return c.verifier().Verify(ctx, o)
+}
+
+func (c *Cluster) verifier() *verify.Cluster {
+	direct := make(map[core.Store]exec.ObjectStore, len(c.objects))
+	for name, store := range c.objects {
+		direct[name] = directStore(store)
+	}
+	return &verify.Cluster{Meta: c.meta, Objects: direct, Dials: c.Dials, Stores: c.Stores, Identity: c.identity.Cluster, Now: WallClock}
+}
+
+// Works reads how the duties of every auditor fare.
+func (c *Cluster) Works(ctx context.Context) (all []Work, err error) {
+	return auditlog.Works(ctx, c.meta)
+}
+
+// Deletions lists what auditors have deleted since a time, the newest first, as far as their
+// audit logs reach. Begins is when the oldest entry that still exists was written; 0: there is none.
+func (c *Cluster) Deletions(ctx context.Context, since core.Ms) (all []Deletions, begins core.Ms, err error) {
+	return auditlog.Deleted(ctx, c.meta, since)
+}
