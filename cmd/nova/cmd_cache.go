@@ -69,7 +69,7 @@ were given.
 
 Requests are checked, and signed again for the store with the credentials of
 AWS_ACCESS_KEY_ID and its kin. Other buckets than the cluster's are refused, and
-so is every write. Two key pairs are taken, from the environment:
+so is every write. Two access keys are accepted, from the environment:
 
   ` + cacheKeyEnv + `, ` + cacheSecretEnv + `
       reads and deletes. Auditors have it in their environment as well. None: the

@@ -25,7 +25,7 @@ func newDemo() *cobra.Command {
 and runs all of Nova in this one process: two stars take the records in, two
 auditors settle streams and reclaim dead data (one auditor is killed at work), and
 small streams are created, deleted and left to age. Every record is read back and
-compared, before the auditors work and afterwards. In the end the laws are checked,
+compared, before the auditors work and afterwards. In the end the invariants are checked,
 and a table says what each duty did.
 
 The exit code is 0 only if nothing leaked and nothing was lost.

@@ -50,7 +50,7 @@ func newPause() *cobra.Command {
 have begun they finish. To stop every deletion, pause all: ` + deleters + `.
 
 A pause is safe at any time: garbage stays, and slots wait to be rewritten. It ends by
-itself, by etcd's clock: if etcd elects another leader meanwhile, the time begins anew.
+itself, by etcd's clock: if etcd elects another leader meanwhile, the timer restarts.
 nova status shows it, nova resume ends it. A second pause takes the place of the first.
 
 Duties: all, ` + dutyNames() + `.`,

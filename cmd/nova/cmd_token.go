@@ -17,16 +17,16 @@ func newToken() *cobra.Command {
 	var may []string
 	c := &cobra.Command{
 		Use:   "token NAME --file FILE",
-		Short: "Make a token for clients, and write its right into a file",
+		Short: "Make a token for clients, and write its permissions into a file",
 		Long: `Makes a token, prints it, and appends a line to the file that stars are given with
 --tokens. The file has the token's hash only: nobody can read the token there, and it
 is not shown again. Stars read the file again when it changes.
 
-To take a token back, delete its line. For a second right, copy the line and change it.`,
+To take a token back, delete its line. For a second permission, copy the line and change it.`,
 		Args: args(cobra.ExactArgs(1)),
 	}
 	file := c.Flags().String("file", "", "file of tokens (it is created if it is not there)")
-	c.Flags().StringVarP(&right.Basin, "basin", "b", client.DefaultBasin, "basin in which the right holds (*: each)")
+	c.Flags().StringVarP(&right.Basin, "basin", "b", client.DefaultBasin, "basin in which the permission applies (*: each)")
 	c.Flags().StringVar(&right.Prefix, "prefix", "", "only for streams whose names begin so")
 	c.Flags().StringSliceVar(&may, "may", []string{"read"}, "what the holder may do: read, append and manage (create, configure, trim, delete)")
 	c.RunE = action(func(_ context.Context, c *cobra.Command, given []string) error {

@@ -22,14 +22,14 @@ func newVerify() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "verify [--json]",
-		Short: "Hold a live bucket and metastore to the laws",
+		Short: "Check the invariants on a live bucket and metastore",
 		Long: `Reads the metastore at one revision, lists every bucket, reads the footer of every
-object and the bytes of every chunk that is live, and checks the laws: no bytes
+object and the bytes of every chunk that is live, and checks the invariants: no bytes
 without a watcher, no ref without bytes that match it, cursors in order, one entry
-an object. It changes nothing. Other processes may be at work meanwhile: a breach
-counts only when three looks in a row show it.
+an object. It changes nothing. Other processes may be at work meanwhile: a violation
+counts only when three checks in a row show it.
 
-If a law is broken, the exit code is 1, and a list says where. Give the same dials and
+If there are violations, it lists them and exits with 1. Give the same settings and
 buckets as to the cluster's processes, or --data with the directory of nova demo or
 nova dev while that is not running.`,
 		Args: args(cobra.NoArgs),
@@ -72,7 +72,7 @@ nova dev while that is not running.`,
 	f := c.Flags()
 	f.BoolVar(&asJSON, "json", false, "one JSON object instead of text")
 	f.BoolVar(&o.Quick, "quick", false, "do not read the chunks' bytes: checksums are not compared")
-	f.DurationVar(&o.Again, "look-again", 2*time.Second, "pause before a breach is looked at again")
+	f.DurationVar(&o.Again, "look-again", 2*time.Second, "pause before a violation is checked again")
 	f.StringVar(&data, "data", "", "directory of a demo or of nova dev, instead of an etcd and S3 that run")
 	cl.register(f)
 	logs.register(f, "warn")

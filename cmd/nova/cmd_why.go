@@ -35,7 +35,7 @@ func newWhy() *cobra.Command {
 		Short: "Why does it exist, or not any more? When does it go?",
 		Long: `Explains a stream, a record, an object, a star or a marker: who needs it, since when
 nobody does, which duty comes to it, and when. Of what is gone it says when it went and
-why, as far as the auditors' diaries reach.
+why, as far as the auditors' audit logs reach.
 
 WHAT is one of these:
 
@@ -78,7 +78,7 @@ func newDeletions() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "deletions",
 		Short: "What was deleted lately, by which duty, and why?",
-		Long: `Lists what the auditors deleted, from their diaries. A diary has a bound: it reaches
+		Long: `Lists what the auditors deleted, from their audit logs. A log is bounded: it reaches
 back for hours where much is deleted, and for a day or more where little is. Of very
 many deletions at once it only counts some.`,
 		Args: args(cobra.NoArgs),
