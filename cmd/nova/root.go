@@ -1,10 +1,11 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"os"
+
+	"nova/cmd/internal/simcli"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -21,18 +22,15 @@ Begin with "nova dev", a whole cluster in one process: it needs nothing installe
 // newRoot is the tree of commands.
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
-		Use:           "nova",
-		Short:         "Append-only streams in object storage",
-		Long:          intro,
-		SilenceErrors: true,
-		SilenceUsage:  true,
-		Args:          cobra.NoArgs,
-		RunE:          func(c *cobra.Command, _ []string) error { return c.Help() },
+		Use:   "nova",
+		Short: "Append-only streams in object storage",
+		Long:  intro,
+		Args:  cobra.NoArgs,
+		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return usage(c, err) })
 	root.PersistentPreRunE = fromEnvironment
 	root.SetUsageTemplate(root.UsageTemplate() + aboutVariables)
-	root.AddCommand(newDemo(), newDev(), newInit(), newStar(), newAuditor(), newCache(), newStream(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newParked(), newLost(), newVerify(), newSim(), newVersion())
+	root.AddCommand(newDemo(), newDev(), newInit(), newStar(), newAuditor(), newCache(), newStream(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newParked(), newLost(), newVerify(), simcli.New(), newVersion())
 	return root
 }
 
@@ -58,9 +56,4 @@ func (l *logFlags) logger() (*slog.Logger, error) {
 		return slog.New(slog.NewJSONHandler(os.Stderr, o)), nil
 	}
 	return nil, fmt.Errorf("--log-format %q: give text or json", l.format)
-}
-
-// action makes a function a command's action.
-func action(f func(ctx context.Context, c *cobra.Command, given []string) error) func(*cobra.Command, []string) error {
-	return func(c *cobra.Command, given []string) error { return f(c.Context(), c, given) }
 }

@@ -18,7 +18,7 @@ func TestRun(t *testing.T) {
 
 func TestRunRefuses(t *testing.T) {
 	for _, args := range [][]string{
-		{}, {"walk"}, {"run", "-seeds", "5"}, {"run", "-seeds", "5..5"}, {"run", "-seeds", "x..5"},
+		{}, {"walk"}, {"run", "-seeds", "5..5"}, {"run", "-seeds", "x..5"},
 		{"run", "-plan", "x"}, {"run", "-at", "nowhere"}, {"run", "-nope"}, {"mutants", "-nope"}, {"mutants", "-from", "x"}, {"mutants", "-only", "no-such-bug"},
 	} {
 		var out, errs bytes.Buffer

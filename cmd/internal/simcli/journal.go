@@ -1,4 +1,4 @@
-package main
+package simcli
 
 import (
 	"bufio"
@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"nova/cmd/internal/cli"
 	"nova/sim/replay"
 )
 
@@ -62,7 +63,7 @@ func replayJournal(c *cobra.Command, dir string, r *recordingFlags, s *simFlags,
 		return err
 	}
 	if !res.OK() {
-		return exit(1)
+		return cli.Exit(1)
 	}
 	return nil
 }
@@ -75,11 +76,11 @@ func (r *recordingFlags) continueInSimulator(c *cobra.Command, dir string, s *si
 	cfg, err := s.config(r.seed)
 	switch {
 	case err != nil:
-		return usage(c, err)
+		return cli.Usage(c, err)
 	case r.from == 0:
-		return usage(c, errors.New("--from 0: turns are counted from 1"))
+		return cli.Usage(c, errors.New("--from 0: turns are counted from 1"))
 	case cfg.Plan != nil && cfg.Plan.Aimed():
-		return usage(c, fmt.Errorf("--plan: at=… does not go with --from: %s", ofOnward["at"]))
+		return cli.Usage(c, fmt.Errorf("--plan: at=… does not go with --from: %s", ofOnward["at"]))
 	}
 	out := c.OutOrStdout()
 	b := bufio.NewWriter(out)
@@ -101,7 +102,7 @@ func (r *recordingFlags) continueInSimulator(c *cobra.Command, dir string, s *si
 		}
 	}
 	if !on.Replay.OK() || on.Report == nil || on.Report.Breach != nil {
-		return exit(1)
+		return cli.Exit(1)
 	}
 	return nil
 }

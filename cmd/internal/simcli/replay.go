@@ -1,4 +1,4 @@
-package main
+package simcli
 
 import (
 	"bufio"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"nova/cmd/internal/cli"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/html"
@@ -22,7 +23,7 @@ import (
 
 func newSimReplay() *cobra.Command {
 	var flags simFlags
-	var log bool
+	var log, tell bool
 	var page, picture string
 	var recording recordingFlags
 	c := &cobra.Command{
@@ -41,10 +42,13 @@ it, steps them through what they were told, and names the first turn in which on
 asks for something else. With --from it goes on from a turn in the simulator.
 
 It exits 1 if a law is broken, or a machine diverges.`,
-		Args: args(cobra.ExactArgs(1)),
-		RunE: action(func(_ context.Context, c *cobra.Command, given []string) error {
+		Args: cli.Args(cobra.ExactArgs(1)),
+		RunE: cli.Action(func(_ context.Context, c *cobra.Command, given []string) error {
 			out := c.OutOrStdout()
 			info, gone := os.Stat(given[0])
+			if tell && (gone != nil || info.IsDir()) {
+				return cli.Usage(c, fmt.Errorf("--story needs a record's file, and %q is none", given[0]))
+			}
 			if gone == nil && info.IsDir() {
 				return replayJournal(c, given[0], &recording, &flags, log)
 			}
@@ -54,16 +58,16 @@ It exits 1 if a law is broken, or a machine diverges.`,
 			seed, err := strconv.ParseUint(given[0], 10, 64)
 			if err != nil {
 				if gone != nil {
-					return usage(c, fmt.Errorf("%q is no seed, and no file: %w", given[0], gone))
+					return cli.Usage(c, fmt.Errorf("%q is no seed, and no file: %w", given[0], gone))
 				}
 				if err := ofSeeds.check(c, "a record"); err != nil {
 					return err
 				}
-				return replayFile(out, given[0], log, page, picture)
+				return replayFile(out, given[0], log, tell, page, picture)
 			}
 			cfg, err := flags.config(seed)
 			if err != nil {
-				return usage(c, err)
+				return cli.Usage(c, err)
 			}
 			if page+picture != "" {
 				if err := writePages(out, page, picture, record.Run(cfg).Record); err != nil {
@@ -81,6 +85,7 @@ It exits 1 if a law is broken, or a machine diverges.`,
 	}
 	f := c.Flags()
 	f.BoolVar(&log, "log", false, "of a record, or beyond --from: print every event too (of a seed, it always does)")
+	f.BoolVar(&tell, "story", false, "of a record: tell the story of the violation")
 	f.StringVar(&page, "html", "", "of a seed or a record: write the run as a page, to be looked at in a browser")
 	f.StringVar(&picture, "picture", "", "of a seed or a record: draw the life of a slot, and of the object that replaces it, as an SVG")
 	flags.register(f)
@@ -89,7 +94,7 @@ It exits 1 if a law is broken, or a machine diverges.`,
 }
 
 // replayFile runs a record again.
-func replayFile(out io.Writer, path string, log bool, page, picture string) error {
+func replayFile(out io.Writer, path string, log, tell bool, page, picture string) error {
 	b := bufio.NewWriter(out)
 	var events io.Writer
 	if log {
@@ -108,10 +113,27 @@ func replayFile(out io.Writer, path string, log bool, page, picture string) erro
 	if err := b.Flush(); err != nil {
 		return err
 	}
-	if errors.Is(err, story.ErrBroken) {
-		return exit(1)
+	if !errors.Is(err, story.ErrBroken) {
+		return err
 	}
-	return err
+	if tell {
+		if err := tellStory(out, path); err != nil {
+			return err
+		}
+	}
+	return cli.Exit(1)
+}
+
+// tellStory prints the story of the violation in a record's file.
+func tellStory(out io.Writer, path string) error {
+	rec, err := record.Read(path)
+	if err != nil {
+		return err
+	}
+	if _, err := fmt.Fprintln(out); err != nil {
+		return err
+	}
+	return story.Print(out, rec, clients.Nova)
 }
 
 // writePage writes a run as a page.
@@ -146,8 +168,8 @@ func newSimShrink() *cobra.Command {
 		Long: `Takes faults, actors, requests, restarts and the order of moves out of the record of
 a run that breaks a law, for as long as what is left breaks the same law; writes what
 is left, and prints the story of the object in at most 20 lines.`,
-		Args: args(cobra.ExactArgs(1)),
-		RunE: action(func(_ context.Context, c *cobra.Command, given []string) error {
+		Args: cli.Args(cobra.ExactArgs(1)),
+		RunE: cli.Action(func(_ context.Context, c *cobra.Command, given []string) error {
 			out, path := c.OutOrStdout(), given[0]
 			if err := canWrite("--output", into); err != nil {
 				return err
@@ -155,7 +177,7 @@ is left, and prints the story of the object in at most 20 lines.`,
 			if seed, err := strconv.ParseUint(path, 10, 64); err == nil {
 				cfg, err := flags.config(seed)
 				if err != nil {
-					return usage(c, err)
+					return cli.Usage(c, err)
 				}
 				rec := record.Run(cfg).Record
 				if rec.Breach == nil {
@@ -166,23 +188,22 @@ is left, and prints the story of the object in at most 20 lines.`,
 					return err
 				}
 			} else if info, gone := os.Stat(path); gone != nil {
-				return usage(c, fmt.Errorf("%q is no seed, and no file: %w", path, gone))
+				return cli.Usage(c, fmt.Errorf("%q is no seed, and no file: %w", path, gone))
 			} else if info.IsDir() {
-				return usage(c, fmt.Errorf("%q is a directory: a seed, or a record's file, can be shrunk", path))
+				return cli.Usage(c, fmt.Errorf("%q is a directory: a seed, or a record's file, can be shrunk", path))
 			} else if err := ofSeeds.check(c, "a record"); err != nil {
 				return err
 			}
 			err := story.Shrink(out, path, into, budget, clients.Nova)
 			if errors.Is(err, shrink.ErrHolds) {
-				fmt.Fprintln(c.ErrOrStderr(), "nova:", err)
-				return exit(1)
+				return cli.Fail(c, err)
 			}
 			return err
 		}),
 	}
 	f := c.Flags()
 	f.DurationVar(&budget, "budget", time.Minute, "how long to look for less")
-	f.StringVar(&into, "output", "", "the file to write (none: FILE with .shrunk in its name)")
+	f.StringVarP(&into, "output", "o", "", "the file to write (none: FILE with .shrunk in its name)")
 	flags.register(f)
 	return c
 }
@@ -196,5 +217,5 @@ func verdictOf(out io.Writer, r *sim.Report) error {
 	if _, err := fmt.Fprintf(out, "seed %d breaks law %d after %d effects: %s\n", r.Seed, r.Breach.Law, r.Count.Effects, r.Breach.What); err != nil {
 		return err
 	}
-	return exit(1)
+	return cli.Exit(1)
 }

@@ -1,4 +1,4 @@
-package main
+package simcli
 
 import (
 	"errors"
@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"nova/cmd/internal/cli"
 	"nova/faults"
 	"nova/sim"
 	"nova/sim/clients"
@@ -28,7 +29,7 @@ type simFlags struct {
 }
 
 func (s *simFlags) register(f *pflag.FlagSet) {
-	f.StringVar(&s.plan, "plan", "", "the fault plan, instead of the seed's own")
+	f.StringVar(&s.plan, "plan", "", "the fault plan, instead of the seed's own; commas or blanks between the kinds")
 	f.StringVar(&s.at, "at", "", `cut there besides: a row of the crash table ("put-before-commit"), or a boundary of faults/boundaries/list.txt, perhaps with @ and one of its processes, and with =before, =after or =silent, or with what strikes there instead of a cut: =pause, =slow, =late, =lost-reply, =refusal or =jump (=every-pause: each time, not only the first, the second, the fourth, the eighth …)`)
 	f.IntVar(&s.effects, "effects", 0, "effects of a run before its faults stop (0: drawn)")
 	f.BoolVar(&s.instant, "instant", false, "end a run where its faults would stop: only what breaks at once is looked for")
@@ -45,7 +46,7 @@ func (s *simFlags) config(seed uint64) (sim.Config, error) {
 		return cfg, fmt.Errorf("--effects %d: give how many, up to %d, or 0 for what the seed draws", s.effects, maxEffects)
 	}
 	if s.plan != "" {
-		p, err := faults.Parse(s.plan)
+		p, err := faults.Parse(strings.ReplaceAll(s.plan, ",", " "))
 		if err != nil {
 			return cfg, fmt.Errorf("--plan: %w", err)
 		}
@@ -107,7 +108,7 @@ func (m ignoredFlags) check(c *cobra.Command, what string) error {
 	if errs == nil {
 		return nil
 	}
-	return usage(c, errors.Join(errs...))
+	return cli.Usage(c, errors.Join(errs...))
 }
 
 // canWrite reports why a file cannot be written. It is asked before a long run whose result goes

@@ -1,19 +1,19 @@
-package main
+package simcli
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"nova/cmd/internal/cli"
 	"nova/sim/explore"
 )
 
 // newSimExplore is `nova sim explore`.
-func newSimExplore() *cobra.Command {
+func newSimExplore(standalone bool) *cobra.Command {
 	var o explore.Command
 	var strategy string
 	var all, list bool
@@ -33,16 +33,16 @@ With --strategy the same worlds are walked instead: at random, with few preempti
 
 It exits 1 where a law breaks, and prints a shortest way there; and where a world
 has another number of states than it had when it was made.`,
-		Args: args(cobra.NoArgs),
-		RunE: action(func(_ context.Context, c *cobra.Command, _ []string) error {
+		Args: cli.Args(cobra.NoArgs),
+		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error {
 			out := c.OutOrStdout()
-			if list || len(o.Worlds) == 0 && !all {
+			if list || len(o.Worlds) == 0 && !all && !standalone {
 				fmt.Fprintln(out, strings.Join(explore.Names(), "\n"))
 				return nil
 			}
 			var err error
 			if o.Strategy, err = explore.ParseStrategy(strategy); err != nil {
-				return usage(c, err)
+				return cli.Usage(c, err)
 			}
 			if all {
 				err = ignoredFlags{}.because("it is every world", "world").check(c, "--all")
@@ -52,13 +52,12 @@ has another number of states than it had when it was made.`,
 			} else if err == nil {
 				err = ignoredFlags{}.because("it is of walks (--strategy)", "seed", "runs", "budget").check(c, "an exhaustive search")
 			}
-			if err != nil {
+			if err != nil && !standalone { // faults/mutants gives the same flags to every strategy.
 				return err
 			}
 			err = o.Do(out)
 			if errors.Is(err, explore.ErrBroken) || errors.Is(err, explore.ErrCount) {
-				fmt.Fprintln(os.Stderr, "nova:", err)
-				return exit(1)
+				return cli.Fail(c, err)
 			}
 			return err
 		}),
@@ -66,11 +65,12 @@ has another number of states than it had when it was made.`,
 	f := c.Flags()
 	f.StringSliceVar(&o.Worlds, "world", nil, "the worlds to search, by name")
 	f.BoolVar(&all, "all", false, "search every world")
-	f.BoolVar(&list, "list", false, "list the worlds (what it does without any other flag, too)")
+	f.BoolVar(&list, "list", false, "list the worlds")
 	f.StringVar(&strategy, "strategy", "exhaustive", "random, pct, guided or exhaustive")
 	f.Uint64Var(&o.Seed, "seed", 0, "of walks")
 	f.IntVar(&o.Runs, "runs", 0, "walks of each world, at most")
 	f.DurationVar(&o.Budget, "budget", 0, "processor time of each world's walks (default 10s, unless --runs is given)")
+	f.DurationVar(&o.Total, "total", 0, "processor time for all worlds in turn, a little of each at a time, until an invariant is violated")
 	f.BoolVar(&o.NoReduction, "whole", false, "without partial-order reduction")
 	f.IntVar(&o.Limit, "limit", 0, "states of each world, at most")
 	f.IntVar(&o.Parallel, "parallel", 1, "worlds side by side")

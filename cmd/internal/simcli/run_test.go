@@ -1,4 +1,4 @@
-package main
+package simcli
 
 import (
 	"os"
@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
+
+	"nova/cmd/internal/cli"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/record"
@@ -57,4 +60,18 @@ func TestSimProgress(t *testing.T) {
 	if p := newSimProgress(&out, false, 3); p != nil {
 		t.Error("it speaks unasked")
 	}
+}
+
+// nova runs one command line of `nova sim` in this process.
+func nova(t *testing.T, stdin string, args ...string) (code int, out, errs string) {
+	t.Helper()
+	var o, e strings.Builder
+	root := &cobra.Command{Use: "nova"}
+	root.AddCommand(New())
+	root.SetArgs(args)
+	root.SetIn(strings.NewReader(stdin))
+	root.SetOut(&o)
+	root.SetErr(&e)
+	code = cli.Execute(t.Context(), root, 1)
+	return code, o.String(), e.String()
 }

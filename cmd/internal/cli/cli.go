@@ -1,0 +1,69 @@
+// Package cli holds what the commands of nova and novasim share: usage errors and exit codes.
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+)
+
+// Execute runs a command tree, prints its error, and returns the process's exit code: 0 for
+// success, 2 for a usage error, the code of an Exit, and failure for any other error.
+func Execute(ctx context.Context, root *cobra.Command, failure int) int {
+	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SetFlagErrorFunc(Usage)
+	err := root.ExecuteContext(ctx)
+	if err == nil {
+		return 0
+	}
+	if code, ok := errors.AsType[Exit](err); ok {
+		return int(code)
+	}
+	root.PrintErrln(root.Name()+":", err)
+	if usage, ok := errors.AsType[usageError](err); ok {
+		root.PrintErrln("See: " + usage.command + " --help")
+		return 2
+	}
+	return failure
+}
+
+// Exit is an exit code whose reason was printed already.
+type Exit int
+
+func (e Exit) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
+
+// Fail prints an error and returns the exit code 1.
+func Fail(c *cobra.Command, err error) error {
+	c.PrintErrln(c.Root().Name()+":", err)
+	return Exit(1)
+}
+
+// usageError is a command line that is wrong: flags, arguments, or dials that
+// break a contract.
+type usageError struct {
+	command string
+	err     error
+}
+
+func (e usageError) Error() string { return e.err.Error() }
+func (e usageError) Unwrap() error { return e.err }
+
+// Usage marks an error of a command's flags or arguments.
+func Usage(c *cobra.Command, err error) error { return usageError{c.CommandPath(), err} }
+
+// Args makes a failed check of positional arguments a usage error.
+func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
+	return func(c *cobra.Command, given []string) error {
+		if err := check(c, given); err != nil {
+			return Usage(c, err)
+		}
+		return nil
+	}
+}
+
+// Action makes a function a command's action.
+func Action(f func(ctx context.Context, c *cobra.Command, given []string) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, given []string) error { return f(c.Context(), c, given) }
+}

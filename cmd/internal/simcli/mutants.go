@@ -1,0 +1,66 @@
+package simcli
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"nova/cmd/internal/cli"
+	"nova/faults/mutants"
+)
+
+func newSimMutants(standalone bool) *cobra.Command {
+	var so mutants.StrategiesOptions
+	o := &so.Options
+	var table bool
+	c := &cobra.Command{
+		Use:   "mutants",
+		Short: "Plant each known bug and require that the simulator finds it",
+		Long: `Builds the simulator once with each bug of faults/planted and runs it, on three
+ranges of seeds, until a law breaks; a seed that breaks it without the bug, too, does
+not count. It exits 1 unless each bug was killed on every range, by a law that it
+names. It must be run inside the source tree, with the Go toolchain.
+
+With --table it looks for each bug several times with each strategy (whole clusters
+by seed; small worlds at random, with few preemptions, guided, and exhaustively) and
+prints how many seeds, walks or states that took.`,
+		Args: cli.Args(cobra.NoArgs),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			var err error
+			if !table && !standalone {
+				err = ignoredFlags{}.because("it is of --table", "strategy", "repeat", "budget").check(c, "a hunt without --table")
+			}
+			if err != nil {
+				return err
+			}
+			if table {
+				err = mutants.Strategies(ctx, so, c.OutOrStdout())
+			} else {
+				err = mutants.Run(ctx, *o, c.OutOrStdout())
+			}
+			if errors.Is(err, mutants.ErrMutants) {
+				return cli.Fail(c, err)
+			}
+			return err
+		}),
+	}
+	f := c.Flags()
+	f.StringVar(&o.Dir, "dir", "", "folder of the planted bugs (none: faults/planted of the source tree)")
+	f.StringSliceVar(&o.Only, "only", nil, "names of bugs (none: all)")
+	f.IntVar(&o.Seeds, "seeds", 0, "seeds of a range, at most (0: 2,000)")
+	f.UintSliceVar(&o.From, "from", nil, "the first seed of each range of seeds (none: three ranges, from 0, 1000000 and 2000000)")
+	f.IntVar(&o.Parallel, "parallel", 0, "bugs side by side (0: 2)")
+	f.BoolVar(&table, "table", false, "a table of bugs and strategies")
+	f.StringSliceVar(&so.Strategies, "strategy", nil, "with --table: of seeds, random, pct, guided, exhaustive (none: all)")
+	f.Func("strategies", "short for --table --strategy; takes all, too", func(list string) error {
+		if table = list != ""; table && list != "all" {
+			so.Strategies = strings.Split(list, ",")
+		}
+		return nil
+	})
+	f.IntVar(&so.Repeat, "repeat", 3, "with --table: how often each strategy looks for each bug")
+	f.DurationVar(&so.Budget, "budget", 0, "with --table: processor time of one search of the small worlds (0: 10s)")
+	return c
+}

@@ -1,0 +1,190 @@
+package simcli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"nova/cmd/internal/cli"
+	"nova/faults"
+	"nova/sim"
+	"nova/sim/coverage"
+	"nova/sim/record"
+)
+
+func newSimRun(standalone bool) *cobra.Command {
+	var flags simFlags
+	o := simRun{record: "records", parallel: runtime.GOMAXPROCS(0)}
+	if standalone {
+		o = simRun{terse: true, parallel: 1}
+	}
+	var seeds string
+	c := &cobra.Command{
+		Use:   "run [--seeds A..B]",
+		Short: "Run seeds, and stop at the first that breaks a law",
+		Long: `Runs seeds in order, and says in the end what they reached: operations, outcomes,
+verdicts, faults, laws, requests, the work of each duty, the rows of the crash
+table, and how many of the places that emit an effect a process was cut at, before
+it, after it and before its reply.
+
+It exits 1 if a law was broken; and, from 100 seeds with their own plans on, if a
+law was never evaluated, a fault never struck, or a duty never worked. With --cover
+it repeats runs that came by places where none was cut, cuts them there, and exits
+1 if anything is left that is not excused.`,
+		Args: cli.Args(cobra.NoArgs),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			from, to, err := parseSeeds(seeds)
+			if err != nil {
+				return cli.Usage(c, err)
+			}
+			cfg, err := flags.config(from)
+			if err != nil {
+				return cli.Usage(c, err)
+			}
+			if err := errors.Join(canFill("--record", o.record), canWrite("--html", o.page)); err != nil {
+				return err
+			}
+			return o.seeds(ctx, c.OutOrStdout(), c.ErrOrStderr(), cfg, from, to)
+		}),
+	}
+	f := c.Flags()
+	f.StringVar(&seeds, "seeds", "0..100", "a seed, or A..B: from A up to, not including, B")
+	f.BoolVar(&o.all, "all", false, "go on after a law was broken")
+	f.BoolVar(&o.cover, "cover", false, "fail where something was not reached")
+	f.StringVar(&o.record, "record", o.record, "the folder into which the record of a run that breaks a law is written (none: nowhere)")
+	f.StringVar(&o.page, "html", "", "write a run as a page: the first that breaks a law, else the last")
+	f.IntVar(&o.parallel, "parallel", o.parallel, "seeds run side by side; what is said of them does not depend on it")
+	f.BoolVar(&o.progress, "progress", false, "say on stderr how far it has come")
+	f.StringVar(&o.planted, "planted", "", "the name of the mutant in this build, for the record")
+	flags.register(f)
+	return c
+}
+
+// parseSeeds reads "A..B" or "A".
+func parseSeeds(s string) (from, to uint64, err error) {
+	a, b, isRange := strings.Cut(s, "..")
+	from, err = strconv.ParseUint(a, 10, 64)
+	if to = from + 1; isRange && err == nil {
+		to, err = strconv.ParseUint(b, 10, 64)
+	}
+	if err != nil || to <= from {
+		return 0, 0, fmt.Errorf("--seeds %q: give a seed, or A..B with A below B", s)
+	}
+	return from, to, nil
+}
+
+// simRun is how seeds are run.
+type simRun struct {
+	all, cover, progress bool
+	parallel             int
+	record, page         string
+	planted              string
+	terse                bool // print the lines that faults/mutants reads, and no coverage unless asked
+}
+
+// writeRecord writes the record of a run that has broken a law.
+func (o *simRun) writeRecord(out io.Writer, c sim.Config, r *sim.Report) error {
+	if _, err := io.WriteString(out, o.describeViolation(&c, r)); err != nil || o.record == "" {
+		return err
+	}
+	rec := record.Run(c).Record
+	rec.Planted = o.planted
+	path, err := rec.Write(o.record)
+	if err != nil {
+		return err
+	}
+	line := "its record: %s (nova sim replay, nova sim shrink)\n"
+	if o.terse {
+		line = "  its record: %s\n"
+	}
+	_, err = fmt.Fprintf(out, line, path)
+	return err
+}
+
+// describeViolation says which invariant a run violated, and how to repeat the run.
+func (o *simRun) describeViolation(c *sim.Config, r *sim.Report) string {
+	if !o.terse {
+		return fmt.Sprintf("seed %d breaks law %d after %d effects: %s\nagain: %s\n or:   %s\n", c.Seed, r.Breach.Law, r.Count.Effects, r.Breach.What, repeatCommand(c, &r.Plan), r.Again())
+	}
+	text := fmt.Sprintf("broken: law=%d seed=%d effects=%d %s\n", r.Breach.Law, c.Seed, r.Count.Effects, strings.Join(strings.Fields(r.Breach.What), " "))
+	if c.Plan != nil || c.At != (faults.Aim{}) {
+		text += fmt.Sprintf("  with the plan %q\n", r.Plan.String())
+	}
+	return text
+}
+
+// seeds runs seeds in order.
+func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config, from, to uint64) error {
+	var failed error
+	var shown sim.Config // what the page shows
+	p := newSimProgress(errs, o.progress, to-from)
+	var reached coverage.Reached
+	broken := 0
+	goes := func() bool { return ctx.Err() == nil && failed == nil && (broken == 0 || o.all) }
+	took := func(c sim.Config, r *sim.Report) {
+		reached.Add(r)
+		if broken == 0 {
+			shown = c
+		}
+		if r.Breach != nil {
+			broken++
+			failed = o.writeRecord(out, c, r)
+		}
+		p.ran(&reached.Sum, broken)
+	}
+	cfg.Cover = o.cover || !o.terse
+	sim.CollectSeldom()
+	abreast(o.parallel, from, to, func(seed uint64) func() bool {
+		c := cfg
+		c.Seed = seed
+		r := sim.Guarded(c)
+		return func() bool {
+			took(c, r)
+			return goes()
+		}
+	})
+	if o.cover && goes() {
+		reached.Steer(cfg, func(c sim.Config) {
+			if goes() {
+				took(c, sim.Guarded(c))
+			}
+		})
+	}
+	p.end()
+	if failed != nil {
+		return failed
+	}
+	if o.page != "" && reached.Sum.Runs > 0 {
+		if err := writePage(out, o.page, record.Run(shown).Record); err != nil {
+			return err
+		}
+	}
+	sum := &reached.Sum
+	summary := fmt.Sprintf("%d runs, %d effects, %d turns, %d changes; %d broken", sum.Runs, sum.Effects, sum.Turns, sum.Changes, broken)
+	if o.terse {
+		summary = fmt.Sprintf("%d seeds, %d effects, %d broken", sum.Runs, sum.Effects, broken)
+	}
+	if _, err := fmt.Fprintln(out, summary); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return errors.New("interrupted")
+	}
+	whole := true
+	if cfg.Cover {
+		var err error
+		if whole, err = reached.End(out, o.cover); err != nil {
+			return err
+		}
+	}
+	if own := cfg.Plan == nil && cfg.Effects == 0 && cfg.At == (faults.Aim{}); broken > 0 || !whole && (own || o.cover) {
+		return cli.Exit(1)
+	}
+	return nil
+}
