@@ -33,8 +33,8 @@ clients: build ## S2's official client for TypeScript against nova dev (needs No
 	scenarios/clients/run.sh
 
 .PHONY: lint
-lint: check ## staticcheck, as pinned in go.mod
-	$(GO) tool staticcheck ./...
+lint: ## golangci-lint, on the code that is newer than the last release
+	GO=$(GO) .ci/lint
 
 .PHONY: checklist
 checklist: ## write CHECKLIST.md from the comments of the tests
