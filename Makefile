@@ -76,13 +76,15 @@ fuzz: ## every fuzz target for FUZZ=10s each
 	  done; done
 
 .PHONY: soak
-soak: ## the demo killed ten times, the host under faults 3000 times, a store that strays for a minute, a star beset by 1,800 clients, five million keys verified, then the conformance suite against SeaweedFS (its first build takes half an hour)
+soak: ## the demo killed ten times, the host under faults 3000 times, a store that strays for a minute, a star beset by 1,800 clients, five million keys verified, many small streams on default settings, then the conformance suite against SeaweedFS (its first build takes half an hour)
 	$(GO) test ./cmd/nova -run '^TestDemoSurvivesKills$$' -count 1 -timeout 20m -v -kills 10
 	$(GO) test ./cmd/nova -run '^TestAnAuditorWhoseStoreStrays$$' -count 1 -timeout 20m -v -stray-for 1m
 	$(GO) test ./cmd/nova -run '^TestMemoryIsBounded$$' -count 1 -timeout 20m -v -hostile 8
 	$(GO) test ./prod/daemon -run '^$$' -bench VerifyFiveMillion -benchtime 1x -timeout 60m
 	$(GO) test ./scenarios/host -count 1 -timeout 120m -runs 3000 -for 8s
 	$(GO) test ./sim -run '^TestRandomPlans$$' -count 1 -timeout 60m -random 20000
+	$(GO) test ./scenarios/soak -count 1 -timeout 120m -v -soak
+	$(GO) test ./scenarios/soak -run '^TestManySmallStreams$$' -count 1 -timeout 120m -v -soak -streams 20000 -quota-mib 640
 	GO=$(GO) scenarios/seaweed.sh
 
 .PHONY: clean

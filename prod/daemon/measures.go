@@ -18,6 +18,7 @@ type measures struct {
 	once     sync.Once
 	requests *prometheus.HistogramVec // to the stores and to etcd
 	duties   *prometheus.HistogramVec
+	refScans *prometheus.CounterVec
 	served   *prometheus.HistogramVec // requests of clients
 }
 
@@ -31,6 +32,7 @@ func (m *measures) ready() *measures {
 		}
 		m.requests = histogram("nova_request_duration_seconds", "How long operations on a store or on etcd took, the wait for a free place and the tries included", "of", "operation", "outcome")
 		m.duties = histogram("nova_duty_duration_seconds", "How long a duty worked on one marker", "duty")
+		m.refScans = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "nova_duty_ref_scans_total", Help: "Scans of refs in etcd that a duty made"}, []string{"duty"})
 		m.served = histogram("nova_http_request_duration_seconds", "How long requests of clients took", "route", "code")
 	})
 	return m
@@ -95,6 +97,9 @@ func (j *jobTimes) answered(e core.Effect, r core.Reply, took time.Duration) {
 		return
 	}
 	lane, q := [2]core.Branch{e.Path.Branch(0), e.Path.Branch(1)}, keys.Queue(e.Path.Branch(0))
+	if from, end := keys.RefsRange(); e.Op.Kind == core.KScan && e.Op.Key >= from && e.Op.Key < end {
+		j.measures.ready().refScans.WithLabelValues(q.String()).Inc()
+	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	began, working := j.began[lane]

@@ -53,7 +53,7 @@ func Metrics(t *Tally, cl *Cluster) (http.Handler, error) {
 	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "nova_build_info", Help: "Which program this is: always 1"}, []string{"version", "revision", "goversion"})
 	this := ThisBuild()
 	build.WithLabelValues(this.Version, this.Revision, this.Go).Set(1)
-	registry.MustRegister(of.requests, of.duties, of.served, build)
+	registry.MustRegister(of.requests, of.duties, of.refScans, of.served, build)
 	exporter, err := otelprom.New(otelprom.WithRegisterer(registry), otelprom.WithoutScopeInfo())
 	if err != nil {
 		return nil, fmt.Errorf("make the metrics' exporter: %w", err)

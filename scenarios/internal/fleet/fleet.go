@@ -1,0 +1,134 @@
+// Package fleet runs a cluster of real processes on loopback, for benchmarks and soak tests:
+// etcd, an S3 server, and stars and auditors with production defaults. Each nova process reaches
+// S3 through a proxy of its own, which adds the latency of a cloud and counts requests.
+// Everything ends with the test.
+package fleet
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"nova/prod/embedded"
+)
+
+// Config describes the stores of a fleet. The zero value is an etcd with its default quota and
+// five minutes of history.
+type Config struct {
+	QuotaBytes   int64
+	CompactEvery time.Duration // etcd is compacted this often, up to the revision of one period ago
+}
+
+// Fleet is the stores of one initialised cluster. Its methods fail the test on an error, so only
+// the test's goroutine may call them.
+type Fleet struct {
+	Etcd *clientv3.Client
+
+	tb  testing.TB
+	dir string
+	s3  embedded.Endpoint
+}
+
+// Start starts the stores and runs `nova init` of the given binary.
+func Start(tb testing.TB, nova Binary, c Config) *Fleet {
+	tb.Helper()
+	etcd, err := embedded.StartEtcdProcess(tb.Context(), embedded.ProcessConfig{QuotaBytes: c.QuotaBytes})
+	must(tb, err)
+	tb.Cleanup(func() { must(tb, etcd.Stop()) })
+	s3, err := embedded.StartVersityProcess(tb.Context(), embedded.ProcessConfig{Buckets: []string{"nova-standard", "nova-express"}})
+	must(tb, err)
+	tb.Cleanup(func() { must(tb, s3.Stop()) })
+
+	f := &Fleet{tb: tb, dir: tb.TempDir(), s3: s3.S3}
+	f.Etcd, err = clientv3.New(clientv3.Config{Endpoints: etcd.Etcd})
+	must(tb, err)
+	var compactor sync.WaitGroup
+	if c.CompactEvery > 0 {
+		compactor.Go(func() { f.compact(tb.Context(), c.CompactEvery) })
+	}
+	tb.Cleanup(func() {
+		compactor.Wait()
+		_ = f.Etcd.Close() // It reports its own cancellation.
+	})
+	if out, err := f.Run(nova, "init", "--name", "fleet"); err != nil {
+		tb.Fatalf("nova init: %v\n%s", err, out)
+	}
+	return f
+}
+
+// Run runs a nova command to its end, without added latency, and returns its output.
+func (f *Fleet) Run(nova Binary, args ...string) (string, error) {
+	out, err := f.command(nova, f.s3.URL, args).CombinedOutput()
+	return string(out), err
+}
+
+// command prepares a nova command that sees this fleet's stores and no settings of the user.
+func (f *Fleet) command(nova Binary, s3URL string, args []string) *exec.Cmd {
+	cmd := exec.CommandContext(f.tb.Context(), string(nova), args...)
+	cmd.Dir, cmd.SysProcAttr = f.dir, dieWithParent()
+	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool {
+		return strings.HasPrefix(v, "NOVA_") || strings.HasPrefix(v, "AWS_")
+	}),
+		"NOVA_ETCD="+f.Etcd.Endpoints()[0], "NOVA_S3="+s3URL, "AWS_EC2_METADATA_DISABLED=true",
+		"AWS_ACCESS_KEY_ID="+f.s3.AccessKey, "AWS_SECRET_ACCESS_KEY="+f.s3.SecretKey)
+	return cmd
+}
+
+// compact does what etcd's periodic compactor does.
+func (f *Fleet) compact(ctx context.Context, every time.Duration) {
+	var compacted, previous int64
+	for tick := time.Tick(every); ; {
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			return
+		}
+		now, err := f.Etcd.Get(ctx, "\x00")
+		if err == nil && previous > compacted {
+			_, err = f.Etcd.Compact(ctx, previous)
+			compacted = previous
+		}
+		if now != nil {
+			previous = now.Header.Revision
+		}
+		if err != nil && ctx.Err() == nil {
+			f.tb.Logf("compact etcd: %v", err)
+		}
+	}
+}
+
+// EtcdUse is how full etcd is.
+type EtcdUse struct {
+	FileBytes, UsedBytes int64
+	Alarms               []string
+}
+
+// EtcdUse asks etcd how full it is.
+func (f *Fleet) EtcdUse() EtcdUse {
+	f.tb.Helper()
+	s, err := f.Etcd.Status(f.tb.Context(), f.Etcd.Endpoints()[0])
+	must(f.tb, err)
+	return EtcdUse{FileBytes: s.DbSize, UsedBytes: s.DbSizeInUse, Alarms: s.Errors}
+}
+
+// Rows counts the cluster's rows whose keys begin with a prefix, such as "ref/".
+func (f *Fleet) Rows(prefix string) int64 {
+	f.tb.Helper()
+	r, err := f.Etcd.Get(f.tb.Context(), "nova/"+prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
+	must(f.tb, err)
+	return r.Count
+}
+
+func must(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
+}

@@ -1,0 +1,201 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"nova/prod/client"
+	"nova/prod/s2"
+)
+
+const (
+	recordBytes  = 100
+	loadRequests = 512 // in flight, at most
+)
+
+// NoRetries is the patience of a client that reports every refusal.
+const NoRetries time.Duration = -1
+
+// Client is a client of some stars that retries for the given time.
+func (f *Fleet) Client(patience time.Duration, stars ...*Process) *client.Client {
+	f.tb.Helper()
+	var urls []string
+	for _, star := range stars {
+		urls = append(urls, star.URL)
+	}
+	transport := &http.Transport{MaxIdleConnsPerHost: loadRequests, DisableCompression: true, IdleConnTimeout: time.Minute}
+	c, err := client.New(strings.Join(urls, ","), client.Patience(patience), client.Over(transport))
+	must(f.tb, err)
+	return c
+}
+
+// Load appends single records of 100 bytes to many streams in turn, and remembers every answer.
+// A record's body is the number of its append.
+type Load struct {
+	fleet   *Fleet
+	streams []*client.Stream
+	offered int // appends so far
+
+	mu        sync.Mutex
+	acked     []map[int]uint64 // by stream: the sequence number that each append got
+	undecided map[int]bool     // appends that may be in their stream
+	results   []result         // in the order of the answers
+}
+
+type result struct {
+	latency time.Duration
+	failure string // "": acknowledged
+}
+
+// NewLoad creates streams, and has a star open each.
+func (f *Fleet) NewLoad(c *client.Client, streams int) *Load {
+	f.tb.Helper()
+	l := &Load{fleet: f, undecided: map[int]bool{}}
+	for i := range streams {
+		l.streams = append(l.streams, c.Stream(client.DefaultBasin, fmt.Sprint("load/", i)))
+		l.acked = append(l.acked, map[int]uint64{})
+	}
+	must(f.tb, l.eachStream(streams, func(ctx context.Context, i int) error {
+		if err := l.streams[i].Create(ctx, s2.StreamConfig{}); err != nil {
+			return err
+		}
+		_, err := l.streams[i].Tail(ctx)
+		return err
+	}))
+	return l
+}
+
+func (l *Load) eachStream(n int, do func(ctx context.Context, i int) error) error {
+	group, ctx := errgroup.WithContext(l.fleet.tb.Context())
+	group.SetLimit(16)
+	for i := range min(n, len(l.streams)) {
+		group.Go(func() error {
+			if err := do(ctx, i); err != nil {
+				return fmt.Errorf("stream load/%d: %w", i, err)
+			}
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+// Offer appends at a fixed rate in the background. Latency counts from when an append was due, so
+// a stalled server cannot hide the queue before it. stop waits for the appends in flight.
+func (l *Load) Offer(perSecond int) (stop func()) {
+	ctx, cancel := context.WithCancel(l.fleet.tb.Context())
+	began, first := time.Now(), l.offered
+	due := func(n int) time.Time {
+		return began.Add(time.Duration(n-first) * time.Second / time.Duration(perSecond))
+	}
+	appends := make(chan int)
+	var running sync.WaitGroup
+	running.Go(func() {
+		defer close(appends)
+		for ; ctx.Err() == nil; l.offered++ {
+			time.Sleep(time.Until(due(l.offered)))
+			appends <- l.offered
+		}
+	})
+	for range loadRequests {
+		running.Go(func() {
+			for n := range appends {
+				l.append(n, due(n))
+			}
+		})
+	}
+	stop = func() { cancel(); running.Wait() }
+	l.fleet.tb.Cleanup(stop)
+	return stop
+}
+
+func (l *Load) append(n int, due time.Time) {
+	i := n % len(l.streams)
+	record := client.Bytes(fmt.Appendf(nil, "%0*d", recordBytes, n))
+	ack, err := l.streams[i].Append(l.fleet.tb.Context(), client.Batch{Records: []client.Record{record}})
+	r := result{latency: time.Since(due)}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var refusal *s2.Error
+	switch {
+	case err == nil:
+		l.acked[i][n] = ack.Start.SeqNum
+	case errors.Is(err, client.ErrUndecided) || !errors.As(err, &refusal):
+		l.undecided[n], r.failure = true, "undecided"
+	default:
+		r.failure = string(refusal.Code)
+	}
+	l.results = append(l.results, r)
+}
+
+// Stats summarises answers to appends.
+type Stats struct {
+	Acked         int
+	Failed        map[string]int // by error code, or "undecided"
+	P50, P99, Max time.Duration  // of all answers
+	end           int            // answers since the load began
+}
+
+func (s Stats) String() string {
+	return fmt.Sprintf("%d acked, failed %v, p50 %d ms, p99 %d ms, max %d ms", s.Acked, s.Failed, s.P50.Milliseconds(), s.P99.Milliseconds(), s.Max.Milliseconds())
+}
+
+// Stats summarises all answers so far.
+func (l *Load) Stats() Stats { return l.StatsSince(Stats{}) }
+
+// StatsSince summarises the answers that came after an earlier summary.
+func (l *Load) StatsSince(earlier Stats) Stats {
+	l.mu.Lock()
+	results := l.results
+	l.mu.Unlock()
+	s := Stats{Failed: map[string]int{}, end: len(results)}
+	var latencies []time.Duration
+	for _, r := range results[earlier.end:] {
+		if latencies = append(latencies, r.latency); r.failure == "" {
+			s.Acked++
+		} else {
+			s.Failed[r.failure]++
+		}
+	}
+	if n := len(latencies); n > 0 {
+		slices.Sort(latencies)
+		s.P50, s.P99, s.Max = latencies[n/2], latencies[n*99/100], latencies[n-1]
+	}
+	return s
+}
+
+// ReadBack reads the first n streams, while no load is offered. Every acknowledged record must be
+// at its sequence number, and any other must be of an undecided append, once.
+func (l *Load) ReadBack(n int) error {
+	return l.eachStream(n, func(ctx context.Context, i int) error {
+		missing, seen := len(l.acked[i]), map[int]bool{}
+		for r, err := range l.streams[i].Read(ctx, client.From(0)) {
+			if err != nil {
+				return err
+			}
+			n, err := strconv.Atoi(string(r.Body))
+			seq, acked := l.acked[i][n]
+			switch {
+			case err != nil || len(r.Body) != recordBytes || n%len(l.streams) != i || !acked && !l.undecided[n]:
+				return fmt.Errorf("record %d is %q, which was refused or never sent", r.SeqNum, r.Body)
+			case seen[n] || r.SeqNum != uint64(len(seen)) || acked && seq != r.SeqNum:
+				return fmt.Errorf("append %d is misplaced: it has number %d, after %d records", n, r.SeqNum, len(seen))
+			case acked:
+				missing--
+			}
+			seen[n] = true
+		}
+		if missing > 0 {
+			return fmt.Errorf("%d of %d acknowledged records are missing", missing, len(l.acked[i]))
+		}
+		return nil
+	})
+}

@@ -1,0 +1,186 @@
+package fleet
+
+import (
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// Process is a star or an auditor. Its addresses, log and request counts outlast a restart.
+type Process struct {
+	Name string
+	URL  string // where a star serves clients
+
+	fleet      *Fleet
+	args       []string
+	metricsURL string
+	proxy      *proxy
+	cmd        *exec.Cmd
+	exited     chan struct{}
+}
+
+// Star starts a star and waits until it is ready.
+func (f *Fleet) Star(nova Binary, name string, flags ...string) *Process {
+	f.tb.Helper()
+	address := f.freeAddress()
+	p := f.newProcess(name, append([]string{"star", "--star", name, "--listen", address}, flags...))
+	p.URL = "http://" + address
+	must(f.tb, p.Start(nova))
+	return p
+}
+
+// Auditor starts an auditor and waits until it is ready.
+func (f *Fleet) Auditor(nova Binary, name string, flags ...string) *Process {
+	f.tb.Helper()
+	p := f.newProcess(name, append([]string{"auditor", "--auditor", name}, flags...))
+	must(f.tb, p.Start(nova))
+	return p
+}
+
+func (f *Fleet) newProcess(name string, args []string) *Process {
+	proxy, metrics := f.startProxy(), f.freeAddress()
+	p := &Process{Name: name, fleet: f, args: append(args, "--metrics-listen", metrics), metricsURL: "http://" + metrics, proxy: proxy}
+	f.tb.Cleanup(func() {
+		if p.Kill(); f.tb.Failed() {
+			f.tb.Logf("the log of %s ends:\n%s", name, p.logTail())
+		}
+	})
+	return p
+}
+
+// freeAddress finds a port below the range of outgoing connections, so that none of them takes
+// the port while a process restarts.
+func (f *Fleet) freeAddress() string {
+	for try := 1; ; try++ {
+		address := fmt.Sprint("127.0.0.1:", 20_000+rand.N(12_000))
+		l, err := net.Listen("tcp", address)
+		if err == nil {
+			must(f.tb, l.Close())
+			return address
+		}
+		if try == 100 {
+			f.tb.Fatal(err)
+		}
+	}
+}
+
+// Start starts a stopped process with a binary, and waits until it is ready. If the process exits
+// instead, the error has the end of its log.
+func (p *Process) Start(nova Binary) error {
+	log, err := os.OpenFile(p.LogFile(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = log.Close() }() // The child has a descriptor of its own.
+	cmd, exited := p.fleet.command(nova, p.proxy.url, p.args), make(chan struct{})
+	cmd.Stdout, cmd.Stderr = log, log
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	p.cmd, p.exited = cmd, exited
+	go func() {
+		_ = cmd.Wait() // ProcessState has the result.
+		close(exited)
+	}()
+	for timeout := time.After(2 * time.Minute); ; {
+		if _, err = p.get("/readyz"); err == nil {
+			return nil
+		}
+		select {
+		case <-exited:
+			return fmt.Errorf("%s ended with %s:\n%s", p.Name, cmd.ProcessState, p.logTail())
+		case <-timeout:
+			return fmt.Errorf("%s is not ready: %w", p.Name, err)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+// Stop sends SIGTERM, waits for the exit, and expects it to be clean.
+func (p *Process) Stop() {
+	p.fleet.tb.Helper()
+	must(p.fleet.tb, p.cmd.Process.Signal(syscall.SIGTERM))
+	if <-p.exited; !p.cmd.ProcessState.Success() {
+		p.fleet.tb.Errorf("%s ended with %s", p.Name, p.cmd.ProcessState)
+	}
+}
+
+// Kill sends SIGKILL and waits for the exit.
+func (p *Process) Kill() {
+	if p.cmd != nil {
+		_ = p.cmd.Process.Kill() // It fails only if the process has exited.
+		<-p.exited
+	}
+}
+
+// Restart stops the process and starts it with a binary.
+func (p *Process) Restart(nova Binary) {
+	p.fleet.tb.Helper()
+	p.Stop()
+	must(p.fleet.tb, p.Start(nova))
+}
+
+// LogFile is the path of the process's output.
+func (p *Process) LogFile() string { return filepath.Join(p.fleet.dir, p.Name+".log") }
+
+func (p *Process) logTail() string {
+	log, err := os.ReadFile(p.LogFile())
+	if err != nil {
+		return err.Error()
+	}
+	return string(log[max(0, len(log)-4096):])
+}
+
+// Requests counts the S3 requests of the process so far.
+func (p *Process) Requests() Requests { return p.proxy.requests() }
+
+// PeakMiB is the highest resident memory since the last start. It needs Linux.
+func (p *Process) PeakMiB() int64 {
+	p.fleet.tb.Helper()
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	must(p.fleet.tb, err)
+	_, peak, _ := strings.Cut(string(status), "VmHWM:")
+	var kib int64
+	_, err = fmt.Sscan(peak, &kib)
+	must(p.fleet.tb, err)
+	return kib >> 10
+}
+
+// Metric adds up the series of a metric that have all the given labels, such as `duty="reap"`.
+func (p *Process) Metric(name string, labels ...string) (sum float64) {
+	p.fleet.tb.Helper()
+	page, err := p.get("/metrics")
+	must(p.fleet.tb, err)
+	for line := range strings.SplitSeq(page, "\n") {
+		named := strings.HasPrefix(line, name+"{") || strings.HasPrefix(line, name+" ")
+		if named && !slices.ContainsFunc(labels, func(l string) bool { return !strings.Contains(line, l) }) {
+			value, err := strconv.ParseFloat(line[strings.LastIndexByte(line, ' ')+1:], 64)
+			must(p.fleet.tb, err)
+			sum += value
+		}
+	}
+	return sum
+}
+
+func (p *Process) get(path string) (string, error) {
+	answer, err := (&http.Client{Timeout: time.Minute}).Get(p.metricsURL + path)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = answer.Body.Close() }()
+	body, err := io.ReadAll(answer.Body)
+	if err == nil && answer.StatusCode != http.StatusOK {
+		err = fmt.Errorf("GET %s: %s: %s", path, answer.Status, body)
+	}
+	return string(body), err
+}

@@ -1,0 +1,124 @@
+package fleet
+
+import (
+	"fmt"
+	"io"
+	"log"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// The latency that the proxy adds to each request.
+const (
+	WriteLatency = 30 * time.Millisecond
+	ReadLatency  = 15 * time.Millisecond
+)
+
+// Requests counts S3 requests by kind. A kind is a verb (GET, HEAD, LIST, PUT, PART, POST, DELETE)
+// and what it addresses (slot, settled, other), such as "GET slot". The request that completes a
+// multipart upload counts as a PUT.
+type Requests map[string]int64
+
+// Sum adds up the kinds that begin with a prefix.
+func (r Requests) Sum(prefix string) (n int64) {
+	for kind, count := range r {
+		if strings.HasPrefix(kind, prefix) {
+			n += count
+		}
+	}
+	return n
+}
+
+func (r Requests) String() string {
+	var parts []string
+	for _, kind := range slices.Sorted(maps.Keys(r)) {
+		parts = append(parts, fmt.Sprint(kind, " ", r[kind]))
+	}
+	return strings.Join(parts, ", ")
+}
+
+func kindOf(r *http.Request) string {
+	verb, query := r.Method, r.URL.Query()
+	switch {
+	case verb == http.MethodGet && (query.Has("list-type") || query.Has("uploads")):
+		verb = "LIST"
+	case verb == http.MethodPost && query.Has("delete"):
+		verb = http.MethodDelete
+	case verb == http.MethodPost && query.Has("uploadId"):
+		verb = http.MethodPut
+	case query.Has("partNumber"):
+		verb = "PART"
+	}
+	switch {
+	case strings.Contains(r.URL.Path, "/chain/"):
+		return verb + " slot"
+	case strings.Contains(r.URL.Path, "/data/"):
+		return verb + " settled"
+	}
+	return verb + " other"
+}
+
+// proxy delays and counts the S3 requests of one process.
+type proxy struct {
+	url     string
+	forward httputil.ReverseProxy
+
+	mu     sync.Mutex
+	counts Requests
+}
+
+func (f *Fleet) startProxy() *proxy {
+	target, err := url.Parse(f.s3.URL)
+	must(f.tb, err)
+	p := &proxy{counts: Requests{}, forward: httputil.ReverseProxy{
+		// The Host header is signed, so it stays.
+		Rewrite:    func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = target.Scheme, target.Host },
+		Transport:  &http.Transport{MaxIdleConnsPerHost: 1024, DisableCompression: true},
+		BufferPool: &buffers{},
+		ErrorLog:   log.New(io.Discard, "", 0),
+	}}
+	server := httptest.NewServer(p)
+	f.tb.Cleanup(server.Close)
+	p.url = server.URL
+	return p
+}
+
+func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	kind := kindOf(r)
+	p.mu.Lock()
+	p.counts[kind]++
+	p.mu.Unlock()
+	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+		time.Sleep(ReadLatency)
+	} else {
+		time.Sleep(WriteLatency)
+	}
+	p.forward.ServeHTTP(w, r)
+}
+
+func (p *proxy) requests() Requests {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return maps.Clone(p.counts)
+}
+
+// buffers saves the proxy an allocation for each request.
+type buffers struct{ pool sync.Pool }
+
+type buffer [64 << 10]byte
+
+func (b *buffers) Get() []byte {
+	if free, ok := b.pool.Get().(*buffer); ok {
+		return free[:]
+	}
+	return new(buffer)[:]
+}
+
+func (b *buffers) Put(used []byte) { b.pool.Put((*buffer)(used)) }
