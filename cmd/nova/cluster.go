@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -14,10 +13,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"nova/cmd/nova/demo"
+	"nova/cmd/internal/defaults"
 	"nova/core"
 	"nova/prod/daemon"
-	"nova/prod/embedded"
 	"nova/prod/etcdmeta"
 	"nova/prod/s3store"
 )
@@ -53,8 +51,8 @@ func (c *clusterFlags) register(f *pflag.FlagSet) {
 }
 
 func (c *clusterFlags) registerBuckets(f *pflag.FlagSet) {
-	f.StringSliceVar(&c.standard, "standard-bucket", demo.Buckets[core.Standard], "buckets of the standard class: the first is the home of settled objects, up to three hold a chain's slots; the same in every process")
-	f.StringSliceVar(&c.express, "express-bucket", demo.Buckets[core.Express], "buckets of the express class")
+	f.StringSliceVar(&c.standard, "standard-bucket", defaults.Buckets[core.Standard], "buckets of the standard class: the first is the home of settled objects, up to three hold a chain's slots; the same in every process")
+	f.StringSliceVar(&c.express, "express-bucket", defaults.Buckets[core.Express], "buckets of the express class")
 }
 
 // chosenDials returns the dials that the flags give. It fails if a dial or an address is refused.
@@ -93,6 +91,13 @@ func (c *clusterFlags) open(ctx context.Context, dials core.Dials, log *slog.Log
 	if err != nil {
 		return nil, err
 	}
+	return openConfig(ctx, cfg, done)
+}
+
+// openConfig opens a cluster. done is called when the cluster is closed, or cannot be opened.
+func openConfig(ctx context.Context, cfg daemon.Config, done func() error) (*cluster, error) {
+	ctx, cancel := context.WithTimeout(ctx, openWithin)
+	defer cancel()
 	cl, err := daemon.Open(ctx, cfg)
 	if err != nil {
 		return nil, errors.Join(err, done())
@@ -192,24 +197,4 @@ func (c *clusterFlags) s3(ctx context.Context) (s3store.Config, error) {
 		return s3store.Config{}, fmt.Errorf("find credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: %w", err)
 	}
 	return s3store.Config{URL: c.endpoint, Region: c.region, Credentials: cfg.Credentials, HostStyle: c.hostStyle}, nil
-}
-
-// openDataDirectory starts the embedded stack on a directory and opens the cluster there.
-func openDataDirectory(ctx context.Context, cfg embedded.Config, log *slog.Logger) (*cluster, *embedded.Stack, error) {
-	dir, err := filepath.Abs(cfg.Dir)
-	if err != nil {
-		return nil, nil, fmt.Errorf("make data directory %s absolute: %w", cfg.Dir, err)
-	}
-	cfg.Dir, cfg.Buckets = dir, demo.AllBuckets()
-	ctx, cancel := context.WithTimeout(ctx, openWithin)
-	defer cancel()
-	stack, err := embedded.Start(ctx, cfg)
-	if err != nil {
-		return nil, nil, fmt.Errorf("start the stores: %w", err)
-	}
-	cl, err := demo.OpenLocal(ctx, stack, daemon.Local(), log)
-	if err != nil {
-		return nil, nil, errors.Join(err, stack.Close())
-	}
-	return &cluster{cl, func() error { cl.Close(); return stack.Close() }}, stack, nil
 }

@@ -58,6 +58,7 @@ Every process of a cluster must be given the same buckets and the same dials.
 				}
 				defer end()
 				w := newWeb(log)
+				go w.watchFormat(on.Cluster)
 				w.Auditors = []*daemon.Auditor{auditor}
 				if err = metrics.serve(w, cfg.Tally, on.Cluster, console); err == nil {
 					log.Info("auditing", "auditor", cfg.ID)

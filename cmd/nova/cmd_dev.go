@@ -1,3 +1,5 @@
+//go:build !server
+
 package main
 
 import (
@@ -32,6 +34,8 @@ browser: /console/ of the same address shows how it fares, and explains streams 
 objects. With --tokens the console has an address of its own, which is printed. Metrics
 are at /metrics. Times are as short as in nova demo.
 
+A directory of an older release is upgraded first; that release cannot open it again.
+
 Other processes can join the cluster: give them the addresses that are printed, and
 --local-dials.
 
@@ -46,12 +50,13 @@ The directory journal in --data has a record of what happened last, of at most
 			if err != nil {
 				return usage(c, err)
 			}
-			on, stack, err := openDataDirectory(ctx, cfg, log)
+			on, stack, err := openDataDirectory(ctx, cfg, log, reportUpgrade(c))
 			if err != nil {
 				return err
 			}
 			on.Memory = memory.divide()
 			w := newWeb(log)
+			go w.watchFormat(on.Cluster)
 			d := &dev{Shutdown: w.Shutdown, on: on, tally: &daemon.Tally{}}
 			console := overview.NewConsole(localOverview(stack))
 			url, page := "", ""

@@ -73,6 +73,7 @@ Every process of a cluster must be given the same buckets and the same dials.
 				defer func() { _ = on.Journal.Close() }()
 				on.Memory = memory.divide()
 				tally, w := &daemon.Tally{}, newWeb(log)
+				go w.watchFormat(on.Cluster)
 				if w.Session, err = on.NewSession(tally); err != nil {
 					return err
 				}

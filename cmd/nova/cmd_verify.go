@@ -3,15 +3,11 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"nova/prod/daemon"
-	"nova/prod/embedded"
 )
 
 func newVerify() *cobra.Command {
@@ -40,10 +36,11 @@ nova dev while that is not running.`,
 			}
 			var on *cluster
 			if data != "" {
-				if _, err := os.Stat(filepath.Join(data, "etcd")); err != nil {
-					return usage(c, fmt.Errorf("--data %s holds no cluster: give the directory of a nova demo or nova dev: %w", data, err))
+				cfg, done, derr := dataConfig(ctx, c, data, log)
+				if derr != nil {
+					return derr
 				}
-				on, _, err = openDataDirectory(ctx, embedded.Config{Dir: data}, log)
+				on, err = openConfig(ctx, cfg, done)
 			} else {
 				dials, derr := cl.chosenDials()
 				if derr != nil {

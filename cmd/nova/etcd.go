@@ -16,7 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"nova/cmd/nova/demo"
+	"nova/cmd/internal/defaults"
 	"nova/prod/etcdmeta"
 )
 
@@ -34,7 +34,7 @@ type etcdFlags struct {
 
 func (e *etcdFlags) register(f *pflag.FlagSet) {
 	f.StringSliceVar(&e.etcd, "etcd", []string{"http://127.0.0.1:2379"}, "client addresses of etcd")
-	f.StringVar(&e.prefix, "etcd-prefix", demo.Prefix, "what stands before every key in etcd: one for each cluster")
+	f.StringVar(&e.prefix, "etcd-prefix", defaults.Prefix, "what stands before every key in etcd: one for each cluster")
 	f.StringVar(&e.user, "etcd-user", "", "user name for etcd")
 	f.StringVar(&e.passwordFile, "etcd-password-file", "", "file with the password of --etcd-user (none: it is in "+etcdPasswordEnv+")")
 	f.StringVar(&e.ca, "etcd-ca", "", "file with the certificate authority that etcd's certificate is checked against")

@@ -3,11 +3,9 @@ package main
 import (
 	"fmt"
 	"log/slog"
-	"path/filepath"
 
 	"github.com/spf13/pflag"
 
-	"nova/cmd/nova/demo"
 	"nova/prod/journal"
 )
 
@@ -36,9 +34,4 @@ func (j *journalFlags) open(log *slog.Logger) (*journal.Journal, error) {
 		return nil, nil
 	}
 	return journal.Open(journal.Config{Dir: j.dir, MaxBytes: j.maxMiB << 20, Log: log})
-}
-
-// journalData opens the journal of a cluster that lives in a data directory.
-func journalData(dir string, log *slog.Logger) (*journal.Journal, error) {
-	return journal.Open(journal.Config{Dir: filepath.Join(dir, demo.JournalDir), MaxBytes: demo.JournalCap, Log: log})
 }

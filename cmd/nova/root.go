@@ -5,8 +5,6 @@ import (
 	"log/slog"
 	"os"
 
-	"nova/cmd/internal/simcli"
-
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -30,7 +28,8 @@ func newRoot() *cobra.Command {
 	}
 	root.PersistentPreRunE = fromEnvironment
 	root.SetUsageTemplate(root.UsageTemplate() + aboutVariables)
-	root.AddCommand(newDemo(), newDev(), newInit(), newStar(), newAuditor(), newCache(), newStream(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newParked(), newLost(), newVerify(), simcli.New(), newVersion())
+	root.AddCommand(newInit(), newUpgrade(), newStar(), newAuditor(), newCache(), newStream(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newParked(), newLost(), newVerify(), newVersion())
+	root.AddCommand(localCommands()...)
 	return root
 }
 

@@ -32,6 +32,21 @@ func newWeb(log *slog.Logger) *web {
 	return &web{Shutdown: daemon.NewShutdown(log), log: log, failed: make(chan error, 1)}
 }
 
+// fail ends the process with an error, unless another has come first.
+func (w *web) fail(err error) {
+	select {
+	case w.failed <- err:
+	default:
+	}
+}
+
+// watchFormat ends the process if the cluster is switched to a format that it does not know.
+func (w *web) watchFormat(c *daemon.Cluster) {
+	if err := c.WatchFormat(); err != nil {
+		w.fail(err)
+	}
+}
+
 // serve serves a handler at an address, and returns the address with its port.
 func (w *web) serve(address, what string, h http.Handler) (string, error) {
 	return w.serveWith(nil, address, what, h)
@@ -55,10 +70,7 @@ func (w *web) serveWith(secure *tls.Config, address, what string, h http.Handler
 			serve = func(l net.Listener) error { return s.ServeTLS(l, "", "") }
 		}
 		if err := serve(l); !errors.Is(err, http.ErrServerClosed) {
-			select {
-			case w.failed <- fmt.Errorf("serve %s at %s: %w", what, address, err):
-			default:
-			}
+			w.fail(fmt.Errorf("serve %s at %s: %w", what, address, err))
 		}
 	}()
 	w.log.Info("listening", "for", what, "address", l.Addr().String())

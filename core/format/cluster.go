@@ -26,6 +26,7 @@ type Membership struct {
 	Cluster
 	Stores []core.Store
 	Agreement
+	Upgrade Upgrade
 }
 
 // MaxClusterStores is how many stores a cluster has at most.
@@ -34,12 +35,13 @@ const MaxClusterStores = 256
 // Encode is the value of the cluster's row.
 func (m Membership) Encode() string {
 	w := beginValue(tagMembership, 128+16*len(m.Stores))
+	name, agreement := m.stored()
 	w.text(m.ID)
-	w.text(m.Name)
+	w.text(name)
 	w.text(m.Made)
 	w.text(m.By)
 	w.stores(m.Stores)
-	w.agreement(m.Agreement)
+	w.agreement(agreement)
 	return w.end()
 }
 
@@ -57,6 +59,7 @@ func DecodeMembership(v string) (Membership, error) {
 	if err := r.finish(); err != nil {
 		return Membership{}, err
 	}
+	m.parseNotice()
 	return m, nil
 }
 

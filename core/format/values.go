@@ -8,10 +8,13 @@ func EncodeNumber(n uint64) string {
 	return w.end()
 }
 
-// DecodeNumber decodes EncodeNumber's value.
+// DecodeNumber decodes the value of EncodeNumber or of EncodeGeneration.
 func DecodeNumber(v string) (uint64, error) {
 	r := openValue(tagNumber, v)
 	n := r.uvarint()
+	if r.rest != "" && r.rest == Format2.Notice() {
+		r.rest = ""
+	}
 	return n, r.finish()
 }
 

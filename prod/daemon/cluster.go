@@ -41,6 +41,17 @@ type Config struct {
 	Dials            core.Dials
 	Log              *slog.Logger
 	Looks            bool // whoever opens the cluster only looks: nothing is written, not even to find out what a store can do
+	Migrating        bool // the caller is the migration: streams in format 0 are not refused
+}
+
+// Bucket returns the S3 bucket of a store.
+func (c *Config) Bucket(s core.Store) s3store.Bucket {
+	for _, b := range c.buckets() {
+		if b.Name == string(s) {
+			return b
+		}
+	}
+	return s3store.Bucket{Name: string(s)}
 }
 
 // Cluster is the metastore and the stores of a cluster as one process has opened them. All
@@ -103,7 +114,7 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 }
 
 // OpenMetastore opens a cluster without its stores, for those who only look at what the
-// metastore knows. It reads one row, and writes nothing. The dials that processes agree on are those of the
+// metastore knows. It reads two rows, and writes nothing. The dials that processes agree on are those of the
 // cluster.
 func OpenMetastore(ctx context.Context, meta exec.Database, dials core.Dials, log *slog.Logger) (*Cluster, error) {
 	cl := &Cluster{Dials: dials, Log: log, meta: meta}
@@ -111,6 +122,9 @@ func OpenMetastore(ctx context.Context, meta exec.Database, dials core.Dials, lo
 	ctx, cancel := context.WithTimeoutCause(ctx, scan.Timeout, scan.ErrTimeout)
 	defer cancel()
 	session, err := cl.metastore()
+	if err == nil {
+		err = checkNotFormat0(ctx, session)
+	}
 	if err == nil {
 		cl.identity, _, err = readMembership(ctx, session)
 		cl.identity.Adopt(&cl.Dials)
@@ -141,6 +155,11 @@ func (c *Cluster) open(ctx context.Context, from *Config) error {
 	if err != nil {
 		return err
 	}
+	if !from.Migrating {
+		if err := checkNotFormat0(ctx, meta); err != nil {
+			return err
+		}
+	}
 	if c.identity, _, err = readMembership(ctx, meta); err != nil {
 		return err
 	}
@@ -155,13 +174,13 @@ func (c *Cluster) open(ctx context.Context, from *Config) error {
 		return err
 	}
 	if !c.looks {
-		c.Generation, err = generation(ctx, meta)
+		c.Generation, err = generation(ctx, meta, c.identity.Format())
 	}
 	return err
 }
 
 // generation reads the cluster's generation, or begins with 1.
-func generation(ctx context.Context, m exec.Session) (uint32, error) {
+func generation(ctx context.Context, m exec.Session, v format.Version) (uint32, error) {
 	for {
 		rows, err := m.Get(ctx, []string{keys.GenerationKey})
 		switch {
@@ -174,7 +193,7 @@ func generation(ctx context.Context, m exec.Session) (uint32, error) {
 			}
 			return uint32(n), nil
 		}
-		r, err := m.Txn(ctx, []core.Write{core.IfMissing(keys.GenerationKey), core.Put(keys.GenerationKey, format.EncodeNumber(1))})
+		r, err := m.Txn(ctx, []core.Write{core.IfMissing(keys.GenerationKey), core.Put(keys.GenerationKey, format.EncodeGeneration(1, v))})
 		if err != nil && r.Outcome != core.Unknown {
 			return 0, fmt.Errorf("begin the cluster's generation: %w", err)
 		}
@@ -201,8 +220,11 @@ func (c *Cluster) metastore() (exec.Session, error) {
 	return c.meta.Session(c.Dials.SessionTTL, c.Log)
 }
 
-// processName names one start of one process: no other has this name, ever.
-func processName(id string) string { return id + "-" + strings.ToLower(rand.Text()[:10]) }
+// processName names one start of one process: no other has this name, ever. The name ends in
+// the highest format that the process knows, for nova upgrade.
+func processName(id string) string {
+	return id + "-" + strings.ToLower(rand.Text()[:10]) + format.Newest().ProcessSuffix()
+}
 
 // host is what every process of production has: a session of its own, a driver,
 // and the environment of its machines.

@@ -74,6 +74,11 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 	if err != nil {
 		return m, err
 	}
+	if !i.Migrating {
+		if err := checkNotFormat0(ctx, meta); err != nil {
+			return m, err
+		}
+	}
 	for {
 		m, at, err := readMembership(ctx, meta)
 		if err != nil {
@@ -103,6 +108,9 @@ func readMembership(ctx context.Context, meta exec.Session) (m format.Membership
 	}
 	if rows[0].Outcome == core.OK {
 		m, err = format.DecodeMembership(rows[0].Val)
+	}
+	if m.Format() > format.Newest() {
+		err = fmt.Errorf("%s is in format %s: %w", m.Cluster, m.Format(), ErrUnknownFormat)
 	}
 	return m, core.Version{Key: keys.ClusterKey, Rev: rows[0].Rev}, err
 }
@@ -143,12 +151,16 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 		if i.Name == "" {
 			return m, errors.New("etcd's prefix holds no cluster, and a new one needs a name: give --name")
 		}
+		if strings.HasSuffix(i.Name, format.Newest().Notice()) {
+			return m, fmt.Errorf("the name %q ends like the mark of a format: choose another", i.Name)
+		}
 		m.Cluster = format.Cluster{ID: s3store.NewID(), Name: i.Name, Made: time.UnixMilli(int64(WallClock())).UTC().Format(time.RFC3339), By: operator()}
+		m.Upgrade = format.Upgrade{To: format.Newest(), Unfinished: i.Migrating}
 		return m, nil
 	}
 	m.Stores = slices.Clone(m.Stores)
 	for _, s := range fresh {
-		if err := s.WriteCluster(ctx, m.Cluster); err != nil {
+		if err := s.WriteClusterIn(ctx, m.Cluster, m.Format()); err != nil {
 			return m, err
 		}
 		m.Stores = append(m.Stores, s.Name())

@@ -94,6 +94,7 @@ func memberLine(m *etcdmeta.Member) string {
 }
 
 func (s *Status) printParts(w io.Writer) {
+	_, _ = fmt.Fprintf(w, "format\t%s\n", s.formatLine()) // The caller's Flush reports errors.
 	for i, x := range s.Stores {
 		state := "answers, and is the cluster's"
 		if !x.Answers {

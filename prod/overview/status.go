@@ -12,6 +12,7 @@ import (
 
 	"nova/core"
 	"nova/core/duty"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
@@ -43,6 +44,9 @@ type Status struct {
 	Parked   int64             `json:"parked"`  // markers that failed for good
 	Missing  int64             `json:"missing"` // slots that every store calls absent
 	Unread   []string          `json:"unread"`  // what could not be read in time
+
+	Format       format.Version `json:"format"`
+	NeedsUpgrade []string       `json:"needs_upgrade"` // what is unavailable until nova upgrade has finished
 }
 
 // Auditor is an auditor that lives, and the part of every queue that it works on.
@@ -88,6 +92,14 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 			}
 		})
 	}
+	membership := o.Identity()
+	read("the format", func() error { // A console outlives the switch.
+		m, _, err := o.ReadMembership(ctx)
+		if err == nil {
+			membership = m
+		}
+		return err
+	})
 	var works []daemon.Work
 	read("the stores", func() error { s.Stores = o.lookAtStores(ctx); return nil })
 	read("stars and auditors", func() (err error) { s.Stars, s.Auditors, err = o.nodes(ctx); return err })
@@ -114,6 +126,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 			}
 		}
 	}
+	s.noteFormat(membership)
 	s.judge()
 	return s
 }

@@ -102,18 +102,44 @@ func (s *Store) readCluster(ctx context.Context, client *s3.Client, id string, o
 	if json.Unmarshal(text, &c) != nil || c.ID == "" {
 		return format.Cluster{ID: "?", Name: fmt.Sprintf("%.100s", text)}, nil
 	}
+	c.Name = strings.TrimSuffix(c.Name, format.Format2.Notice())
 	return c, nil
 }
 
 // WriteCluster makes the bucket one of a cluster's, unless it is one already. Any
 // endpoint can do it.
 func (s *Store) WriteCluster(ctx context.Context, c format.Cluster) error {
+	return s.WriteClusterIn(ctx, c, format.Format1)
+}
+
+// MarkFormat overwrites the cluster's object with that of format v, which older releases refuse.
+// It is the only write that replaces an object.
+func (s *Store) MarkFormat(ctx context.Context, c format.Cluster, v format.Version) error {
+	if err := s.BelongsTo(ctx, c); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookWithin)
+	defer cancel()
+	return s.putCluster(ctx, c, v, nil)
+}
+
+func (s *Store) putCluster(ctx context.Context, c format.Cluster, v format.Version, ifNoneMatch *string) error {
+	c.Name += v.Notice()
 	text, err := json.Marshal(c)
 	if err != nil {
 		return fmt.Errorf("write down %s: %w", c, err)
 	}
 	key := c.ID + "/" + clusterKey
-	_, err = s.e.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &s.bucket, Key: &key, Body: strings.NewReader(string(text)), IfNoneMatch: stringPointer("*")})
+	if _, err := s.e.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &s.bucket, Key: &key, Body: strings.NewReader(string(text)), IfNoneMatch: ifNoneMatch}); err != nil {
+		return fmt.Errorf("write %s in bucket %s at %q: %w", key, s.bucket, s.e.url, err)
+	}
+	return nil
+}
+
+// WriteClusterIn is WriteCluster for a cluster in format v.
+func (s *Store) WriteClusterIn(ctx context.Context, c format.Cluster, v format.Version) error {
+	key := c.ID + "/" + clusterKey
+	err := s.putCluster(ctx, c, v, stringPointer("*"))
 	// Whatever was answered, the object that stands is what counts.
 	got, rerr := s.readCluster(ctx, s.e.client, c.ID)
 	switch {

@@ -12,8 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"nova/cmd/internal/defaults"
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/upgrade"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/etcdmeta"
@@ -36,10 +38,10 @@ type Config struct {
 }
 
 // Buckets are the S3 buckets of a local cluster, by class.
-var Buckets = [core.Classes][]string{core.Standard: {"nova-standard"}, core.Express: {"nova-express"}}
+var Buckets = defaults.Buckets
 
 // Prefix is where a local cluster lives in its etcd.
-const Prefix = "nova/"
+const Prefix = defaults.Prefix
 
 // A cluster in a data directory records what its machines do, so that a failure can be looked at
 // afterwards: in the directory JournalDir, in at most JournalCap bytes.
@@ -51,15 +53,21 @@ const (
 // OpenLocal opens the cluster on an embedded stack, and makes it first if there is none. If
 // caches has addresses of object caches, deletes go through them.
 func OpenLocal(ctx context.Context, stack *embedded.Stack, dials core.Dials, log *slog.Logger, caches ...string) (*daemon.Cluster, error) {
-	c := daemon.Config{
-		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: Prefix},
-		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
-		Buckets: Buckets, Caches: caches, Dials: dials, Log: log,
-	}
-	if _, err := daemon.Init(ctx, c, daemon.InitOptions{Name: "local"}); err != nil {
+	c := LocalConfig(stack, dials, log)
+	c.Caches = caches
+	if _, err := daemon.Init(ctx, c, daemon.InitOptions{Name: upgrade.LocalName}); err != nil {
 		return nil, err
 	}
 	return daemon.Open(ctx, c)
+}
+
+// LocalConfig says where the cluster of an embedded stack is.
+func LocalConfig(stack *embedded.Stack, dials core.Dials, log *slog.Logger) daemon.Config {
+	return daemon.Config{
+		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: Prefix},
+		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
+		Buckets: Buckets, Dials: dials, Log: log,
+	}
 }
 
 // AllBuckets are the buckets that a local stack must have.

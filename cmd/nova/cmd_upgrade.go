@@ -1,0 +1,76 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"nova/core/format"
+	"nova/internal/upgrade"
+	"nova/prod/daemon"
+)
+
+// aboutFrozen is the one case that nova upgrade cannot rule out.
+const aboutFrozen = `An old process that is frozen (a suspended machine, SIGSTOP) is not registered, and
+could write again when it wakes. Changing etcd's password excludes it for certain.`
+
+func newUpgrade() *cobra.Command {
+	var cl clusterFlags
+	var logs logFlags
+	var o upgrade.Options
+	var data string
+	c := &cobra.Command{
+		Use:   "upgrade",
+		Short: "Switch a cluster to the newest format",
+		Long: `Switches a cluster to format 2. This cannot be undone: older releases refuse to start
+afterwards. Give the same dials and buckets as to the cluster's processes. If the
+command is interrupted, run it again.
+
+From format 1: first restart every star and auditor with this release, in any order.
+Until the switch you can go back. The cluster serves during the switch.
+
+From format 0: first stop every process. All records are copied and read back; the
+old objects are deleted only after that.
+
+` + aboutFrozen,
+		Args: args(cobra.NoArgs),
+		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			log, err := logs.logger()
+			dials, badDials := cl.chosenDials()
+			if err = errors.Join(err, badDials); err != nil {
+				return usage(c, err)
+			}
+			var cfg daemon.Config
+			var done func() error
+			if o.Offline = data != ""; o.Offline {
+				cfg, done, err = dataConfig(ctx, c, data, log)
+			} else {
+				cfg, done, err = cl.config(ctx, dials, log)
+			}
+			if err != nil {
+				return err
+			}
+			o.Report = reportUpgrade(c)
+			if err := errors.Join(upgrade.Run(ctx, cfg, o), done()); err != nil {
+				return err
+			}
+			if !o.Offline {
+				c.PrintErrln(aboutFrozen)
+			}
+			_, err = fmt.Fprintf(c.OutOrStdout(), "the cluster is in format %s\n", format.Newest())
+			return err
+		}),
+	}
+	f := c.Flags()
+	f.StringVar(&data, "data", "", "directory of a demo or of nova dev, instead of an etcd and S3 that run")
+	cl.register(f)
+	logs.register(f, "warn")
+	return c
+}
+
+// reportUpgrade prints the progress of an upgrade to standard error.
+func reportUpgrade(c *cobra.Command) func(string) {
+	return func(line string) { c.PrintErrln("upgrade:", line) }
+}

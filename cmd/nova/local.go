@@ -1,0 +1,101 @@
+//go:build !server
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"nova/cmd/internal/simcli"
+	"nova/cmd/nova/demo"
+	"nova/internal/upgrade"
+	"nova/prod/daemon"
+	"nova/prod/embedded"
+	"nova/prod/etcdmeta"
+	"nova/prod/journal"
+	"nova/prod/overview"
+	"nova/prod/s3store"
+)
+
+// localCommands returns the commands that the server-only build lacks.
+func localCommands() []*cobra.Command { return []*cobra.Command{newDemo(), newDev(), simcli.New()} }
+
+// startStores starts the embedded stack on a directory.
+func startStores(ctx context.Context, cfg embedded.Config) (*embedded.Stack, error) {
+	dir, err := filepath.Abs(cfg.Dir)
+	if err != nil {
+		return nil, fmt.Errorf("make data directory %s absolute: %w", cfg.Dir, err)
+	}
+	cfg.Dir, cfg.Buckets = dir, demo.AllBuckets()
+	ctx, cancel := context.WithTimeout(ctx, openWithin)
+	defer cancel()
+	stack, err := embedded.Start(ctx, cfg)
+	if err != nil {
+		return nil, fmt.Errorf("start the stores: %w", err)
+	}
+	return stack, nil
+}
+
+// dataConfig starts the stores of an existing data directory. done stops them.
+func dataConfig(ctx context.Context, c *cobra.Command, dir string, log *slog.Logger) (cfg daemon.Config, done func() error, err error) {
+	if _, err := os.Stat(filepath.Join(dir, "etcd")); err != nil {
+		return cfg, nil, usage(c, fmt.Errorf("--data %s holds no cluster: give the directory of a nova demo or nova dev: %w", dir, err))
+	}
+	stack, err := startStores(ctx, embedded.Config{Dir: dir})
+	if err != nil {
+		return cfg, nil, err
+	}
+	cfg = demo.LocalConfig(stack, daemon.Local(), log)
+	// The directory may have other dials, or a cluster that was left half made.
+	if _, err := daemon.Init(ctx, cfg, daemon.InitOptions{Name: upgrade.LocalName}); err != nil && !errors.Is(err, daemon.ErrFormat0) {
+		return cfg, nil, errors.Join(err, stack.Close())
+	}
+	return cfg, stack.Close, nil
+}
+
+// openDataDirectory starts the embedded stack on a directory, upgrades the cluster there, and opens it.
+func openDataDirectory(ctx context.Context, cfg embedded.Config, log *slog.Logger, report func(string)) (*cluster, *embedded.Stack, error) {
+	stack, err := startStores(ctx, cfg)
+	if err != nil {
+		return nil, nil, err
+	}
+	local := demo.LocalConfig(stack, daemon.Local(), log)
+	if err := upgrade.Local(ctx, local, report); err != nil {
+		return nil, nil, errors.Join(err, stack.Close())
+	}
+	on, err := openConfig(ctx, local, stack.Close)
+	return on, stack, err
+}
+
+// journalData opens the journal of a cluster that lives in a data directory.
+func journalData(dir string, log *slog.Logger) (*journal.Journal, error) {
+	return journal.Open(journal.Config{Dir: filepath.Join(dir, demo.JournalDir), MaxBytes: demo.JournalCap, Log: log})
+}
+
+// localOverview says where the cluster of an embedded stack is.
+func localOverview(stack *embedded.Stack) overview.Config {
+	return overview.Config{
+		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: demo.Prefix},
+		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
+		Buckets: demo.Buckets, Dials: daemon.Local(),
+	}
+}
+
+// serveConsole serves the console at the address for clients, and returns the URL that it has there.
+// With tokens, clients may not see everything, and the console asks for none: then it has an
+// address of its own, on loopback.
+func (c *clientFlags) serveConsole(w *web, console *overview.Console, beside map[string]http.Handler) (url string, err error) {
+	if c.tokens == "" {
+		beside["GET "+overview.ConsolePath] = console
+		return "", nil
+	}
+	address, err := w.serve("127.0.0.1:0", "the console", console)
+	return "http://" + address, err
+}

@@ -1,0 +1,27 @@
+package format0
+
+import (
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"nova/prod/client"
+	"nova/prod/s2"
+)
+
+func TestBucketsKeepTheirNames(t *testing.T) {
+	for bucket, basin := range map[string]string{"default": client.DefaultBasin, "telemetry": "telemetry", "logs": "format0-logs", "A_b": "format0x-415f62"} {
+		if Basin(bucket) != basin || Bucket(basin) != bucket {
+			t.Errorf("%q maps to %q, and %q back to %q", bucket, Basin(bucket), basin, Bucket(basin))
+		}
+	}
+}
+
+func TestEveryNameBecomesValid(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		name := string(rapid.SliceOfN(rapid.Byte(), 1, 1024).Draw(t, "name"))
+		if basin := Basin(name); s2.CheckBasinName(basin) != nil || Basin(Bucket(basin)) != basin || s2.CheckStreamName(Stream(name)) != nil {
+			t.Fatalf("basin %q, stream %q", basin, Stream(name))
+		}
+	})
+}

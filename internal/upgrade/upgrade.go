@@ -1,0 +1,104 @@
+// Package upgrade switches a cluster to the newest format: it is `nova upgrade`.
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"nova/core/format"
+	"nova/prod/daemon"
+	"nova/prod/s3store"
+)
+
+// Options say how to upgrade.
+type Options struct {
+	// Offline says that the caller has just started the stores, as nova dev does: no request of an
+	// old process can be in flight.
+	Offline bool
+	// Report takes a line for the operator before each step.
+	Report func(line string)
+}
+
+// run is one run of the steps.
+type run struct {
+	Options
+	config  daemon.Config
+	cluster *daemon.Cluster
+	session *daemon.Session
+	stores  []*s3store.Store // all of the cluster's, also those that the flags leave out
+}
+
+// steps is the upgrade to format 2. Every step is repeatable: each run takes all of them.
+var steps = []struct {
+	name string
+	do   func(*run, context.Context) error
+}{
+	{"check that every store answers", (*run).checkStores},
+	{"check that no old process is registered", (*run).checkProcesses},
+	{"switch the format in etcd", (*run).switchRows},
+	{"mark the buckets", (*run).markBuckets},
+	{"wait for requests of old processes to expire", (*run).awaitRequests},
+	{"check that no old process has started meanwhile", (*run).checkProcesses},
+	// From here on only new processes write. Steps that prepare a feature of format 2 go here.
+	{"record that the upgrade is finished", (*run).finish},
+}
+
+// Run upgrades a cluster while it serves. It may be interrupted anywhere, and finishes when it is
+// run again.
+func Run(ctx context.Context, c daemon.Config, o Options) (err error) {
+	r := &run{Options: o, config: c}
+	if r.cluster, err = daemon.Open(ctx, c); err != nil {
+		return err
+	}
+	defer r.cluster.Close()
+	if r.session, err = r.cluster.NewSession(nil); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, r.session.Close(ctx)) }()
+	endpoint, err := s3store.Connect(c.S3)
+	if err != nil {
+		return err
+	}
+	defer endpoint.Close()
+	for _, name := range r.cluster.Identity().Stores {
+		s, err := endpoint.Store(name, c.Bucket(name))
+		if err != nil {
+			return err
+		}
+		r.stores = append(r.stores, s)
+	}
+	for _, step := range steps {
+		o.Report(step.name)
+		if err := step.do(r, ctx); err != nil {
+			return fmt.Errorf("%s: %w; then run nova upgrade again", step.name, err)
+		}
+	}
+	return nil
+}
+
+// Needed reports whether Run has something left to do for a cluster.
+func Needed(m format.Membership) bool { return m.Format() < format.Newest() || m.Upgrade.Unfinished }
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Local prepares the cluster of a data directory, whose stores were just started: it makes the
+// cluster if there is none, and upgrades it if that is needed.
+func Local(ctx context.Context, c daemon.Config, report func(line string)) error {
+	m, err := daemon.Init(ctx, c, daemon.InitOptions{Name: LocalName})
+	if errors.Is(err, daemon.ErrFormat0) || err == nil && Needed(m) {
+		return Run(ctx, c, Options{Offline: true, Report: report})
+	}
+	return err
+}
+
+// LocalName is the name of the cluster in a data directory.
+const LocalName = "local"

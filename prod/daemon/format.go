@@ -1,0 +1,62 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/internal/format0"
+	"nova/prod/exec"
+)
+
+var (
+	// ErrFormat0 is wrapped by the error of whoever opens a cluster that awaits its migration.
+	ErrFormat0 = errors.New("etcd's prefix holds streams in format 0, which must be migrated first: stop every process of the cluster, and run nova upgrade with its flags (for a data directory: nova upgrade --data DIR)")
+	// ErrUnknownFormat is wrapped by the error of whoever meets a format of a later release.
+	ErrUnknownFormat = errors.New("this release is too old for it: upgrade nova")
+)
+
+// checkNotFormat0 refuses a cluster with streams in format 0, which would seem not to exist.
+func checkNotFormat0(ctx context.Context, meta exec.Metastore) error {
+	rows, err := meta.Get(ctx, []string{format0.CounterKey})
+	if err != nil {
+		return fmt.Errorf("read from etcd which format the cluster has: %w", err)
+	}
+	if rows[0].Outcome == core.OK {
+		return ErrFormat0
+	}
+	return nil
+}
+
+// ReadMembership reads the cluster's row as it is now. A transaction that depends on the format
+// compares the returned version, and so cannot miss the switch.
+func (c *Cluster) ReadMembership(ctx context.Context) (format.Membership, core.Version, error) {
+	meta, err := c.metastore()
+	if err != nil {
+		return format.Membership{}, core.Version{}, err
+	}
+	m, at, err := readMembership(ctx, meta)
+	return m, at, errors.Join(err, meta.Close(ctx))
+}
+
+// WatchFormat returns an ErrUnknownFormat once the cluster has a format of a later release: the
+// process must stop then. It returns nil when the cluster is closed.
+func (c *Cluster) WatchFormat() error {
+	every := time.Duration(c.Dials.SessionTTL) * time.Millisecond
+	for {
+		select {
+		case <-c.life.Done():
+			return nil
+		case <-time.After(every):
+		}
+		ctx, cancel := context.WithTimeout(c.life, every)
+		_, _, err := c.ReadMembership(ctx)
+		cancel()
+		if errors.Is(err, ErrUnknownFormat) {
+			return err
+		}
+	}
+}
