@@ -71,6 +71,13 @@ type Dials struct {
 	BackoffMax   Ms  // … but not longer than this
 	ParkAfter    int // definite failures before a marker is parked
 	FarAhead     Ms  // a marker that is due later than this was dated by a wrong clock
+
+	// Extensions of the specification (docs/findings.md). Zero turns each off.
+	StagedBytes   int64 // slots that rewrites may count on finding in the fetch cache; an auditor's host sets it, and only then are markers ripened early
+	SpreadSlots   int   // a stream with records in this many slots is rewritten after the linger
+	DenseStreams  int   // after a batch of this many streams, an era takes every ripe marker that follows
+	TailFillFloor int64 // before the age cap, a larger tail object is only filled with a proportionate amount
+	TrimBucket    Ms    // a trim brings the retention duty at the next multiple of this
 }
 
 // MaxEntriesPerRow is the highest Dials.EntriesPerRow: the transaction that deletes a row
@@ -100,6 +107,7 @@ func SpecDials() Dials {
 		Pipeline: 4, AbsorbEvery: second, Confirm: 30 * second, SessionTTL: 15 * second,
 		Shards: 16, DrainWidth: 16, ScanPage: 64, PollEvery: 5 * second,
 		BackoffFirst: second, BackoffMax: 10 * minute, ParkAfter: 3, FarAhead: 400 * 24 * hour,
+		SpreadSlots: 1024, DenseStreams: 16, TailFillFloor: mib, TrimBucket: 5 * minute,
 	}
 }
 
@@ -134,6 +142,8 @@ func (d *Dials) Check() error {
 		return fmt.Errorf("%d shards: 1 to 4096", d.Shards)
 	case d.Pipeline < 1 || d.Pipeline > 64:
 		return fmt.Errorf("pipeline of %d slots: 1 to 64", d.Pipeline)
+	case d.StagedBytes < 0 || d.SpreadSlots < 0 || d.DenseStreams < 0 || d.TailFillFloor < 0 || d.TrimBucket < 0:
+		return fmt.Errorf("one of StagedBytes, SpreadSlots, DenseStreams, TailFillFloor and TrimBucket is negative: give 0 to turn it off")
 	case d.MarkersPerEra < 1 || d.MemberWidth < 1 || d.DrainWidth < 1 || d.ScanPage < 1 || d.SettleBatch < 1 || d.DeleteBatch < 1 || d.DeleteBatch > 1000:
 		return fmt.Errorf("a width, page or batch is out of bounds: each is at least 1, a delete batch at most 1000")
 	}

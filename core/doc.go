@@ -57,8 +57,9 @@
 //   - Unknown is an outcome: the effect may have landed, may never land, or may land
 //     later, even after a restart of the process. But a mutation of the object store
 //     never lands later than its NotAfter plus Dials.Service.
-//   - Absent, Exists, Conflict, OutOfRange, Refused and NoSpace need a definite
-//     answer. Each means that the operation did not take effect and never will.
+//   - Absent, Exists, Conflict, OutOfRange and Refused need a definite answer. Each
+//     means that the operation did not take effect and never will. After NoSpace the
+//     transaction may have been applied.
 //   - One effect names one key. A host may gather effects into larger requests, but
 //     answers each effect on its own.
 //   - The Reply that Await returns is valid during the turn only.

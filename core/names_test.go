@@ -60,9 +60,9 @@ func TestNoteNamesMatchTheirConstants(t *testing.T) {
 }
 
 // Spec G10: "Not found" that isn't: three-valued replies, an answer a key
-func TestOnlyUnknownIsIndefinite(t *testing.T) {
+func TestOnlyUnknownAndNoSpaceAreIndefinite(t *testing.T) {
 	for o := core.OK; int(o) < core.Outcomes; o++ {
-		if o.Definite() != (o != core.Unknown) {
+		if o.Definite() != (o != core.Unknown && o != core.NoSpace) {
 			t.Errorf("%s: definite=%v", o, o.Definite())
 		}
 		r := core.Reply{Outcome: o, Rev: 3, Val: "v"}

@@ -17,7 +17,8 @@ const (
 	// Refused: definitely not applied, for another reason than those above: access
 	// denied, an expired signature, a request that the server rejects.
 	Refused
-	// NoSpace: the metastore is out of space and refused the write.
+	// NoSpace: the metastore is out of space. The transaction that exceeds the quota is
+	// applied all the same, so the write may have landed. It does not land later.
 	NoSpace
 	// Damaged: all bytes arrived, and their checksum is wrong.
 	Damaged
@@ -38,4 +39,4 @@ func (o Outcome) String() string {
 }
 
 // Definite reports whether the answer says what happened.
-func (o Outcome) Definite() bool { return o != Unknown }
+func (o Outcome) Definite() bool { return o != Unknown && o != NoSpace }

@@ -41,7 +41,23 @@ func DrawDials(t *Tape) core.Dials {
 	if t.Chance(1, 3) {
 		drawExtremes(t, &d)
 	}
+	drawExtensions(t, &d)
 	return d
+}
+
+// drawExtensions draws the dials that extend the specification. Each is off in some runs.
+func drawExtensions(t *Tape, d *core.Dials) {
+	d.StagedBytes = [...]int64{0, 0, 1500, 6000}[t.Choose(4)]
+	d.SpreadSlots = [...]int{0, 0, 3, 12}[t.Choose(4)]
+	d.DenseStreams = t.Choose(4)
+	d.TailFillFloor = [...]int64{0, 0, 200, 1500}[t.Choose(4)]
+	d.TrimBucket = [...]core.Ms{0, 150, 600, 1200}[t.Choose(4)]
+}
+
+// Space returns how full the metastore is. The quota follows from the dials, which a record has,
+// in the proportion of production's defaults. Only the fault NoSpace refuses puts.
+func (s *Sim) Space() core.Space {
+	return core.Space{InUse: s.World.Meta.InUse(), Quota: 16 * s.Dials.StagedBytes}
 }
 
 // drawExtremes sets each width, page and batch to 1, or to what production has. Only with such

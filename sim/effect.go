@@ -102,6 +102,10 @@ func (s *Sim) beginWait(e *Effect) {
 
 // takeRequest answers a take with the next request of its queue, as soon as there is one.
 func (s *Sim) takeRequest(e *Effect) {
+	if e.Op.Key == core.SpaceQueue {
+		s.answer(e, core.Reply{Val: s.Space().Encode()})
+		return
+	}
 	q := e.Proc.queue(e.Op.Key)
 	if len(q.requests) == 0 {
 		e.stage = stageWaiting

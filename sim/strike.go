@@ -162,7 +162,7 @@ func (s *Sim) beginOutage(k faults.Kind, e *Effect) {
 		s.Logf(nil, "down", "metastore for %d ms", long)
 		s.endOutageAfter("metastore down", long, func() { s.metaDown = false })
 	case faults.NoSpace:
-		s.World.Meta.SetNoSpace(true)
+		s.World.Meta.ExceedQuota(s.tape.Choose(5))
 		s.Logf(nil, "nospace", "for %d ms", long)
 		s.endOutageAfter("no space", long, func() { s.World.Meta.SetNoSpace(false) })
 	}

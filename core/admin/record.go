@@ -44,7 +44,7 @@ func (d *Decommission) writeRecord(t core.Turn, o *Order, phase format.Decommiss
 	if !answered {
 		return core.Working
 	}
-	astray := r.Outcome == core.Conflict || r.Outcome == core.Unknown
+	astray := r.Outcome == core.Conflict || !r.Outcome.Definite()
 	switch tries := d.tries + 1; {
 	case r.Outcome == core.OK:
 		switch phase {

@@ -178,7 +178,7 @@ func (m *putBack) run(t core.Turn, e *core.Env, row core.Row, u *Unpark) bool {
 			case m.givesUp(u, r.Outcome):
 				return true
 			}
-			m.wrote, m.step = m.wrote || r.Outcome == core.Unknown && !m.moot, putBackReadParked
+			m.wrote, m.step = m.wrote || !r.Outcome.Definite() && !m.moot, putBackReadParked
 		case putBackReadParked: // Did the write land, or was somebody else first?
 			r, answered := m.call.Await(t, core.Get(row.Key))
 			switch {
@@ -203,7 +203,7 @@ func (m *putBack) run(t core.Turn, e *core.Env, row core.Row, u *Unpark) bool {
 func (m *putBack) givesUp(u *Unpark, o core.Outcome) bool {
 	m.tries++
 	switch {
-	case o == core.Refused || o == core.NoSpace:
+	case o == core.Refused || o == core.NoSpace && m.tries > 1: // The first NoSpace is read back.
 		u.keep(m.parked.Key, "the metastore refused to put it back: "+o.String())
 	case m.tries == unparkTries:
 		u.unsure = true

@@ -93,14 +93,21 @@ type Auditor struct {
 	Queues QueueSet
 
 	registrar registrar
+	early     earlyRewrite
 	drains    Drains
 }
+
+// earlyBranch follows the branches of the queues and of the registrar.
+const earlyBranch = core.Branch(keys.Queues + 1)
 
 // Step never finishes.
 func (a *Auditor) Step(t core.Turn, e *core.Env) bool {
 	to, replied := t.Addressed()
 	if !replied || to == core.Branch(keys.Queues) {
 		a.registrar.step(t.Branch(core.Branch(keys.Queues)), e)
+	}
+	if e.Dials.StagedBytes > 0 && a.Queues.Has(keys.Denorm) && (!replied || to == earlyBranch) {
+		a.early.Step(t.Branch(earlyBranch), e)
 	}
 	for q := range keys.Queue(keys.Queues) {
 		if a.Queues.Has(q) && (!replied || to == core.Branch(q)) {

@@ -48,7 +48,7 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 	object := core.Obj{Store: e.Stores.Home(marker.Class), Key: due.Object}
 	for {
 		switch core.AtStep(&t, d.step) {
-		case reapProbe: // 1. The probe: one ranged read of the footer, then one lookup of refs for each chunk.
+		case reapProbe: // 1. The probe: one ranged read of the footer, then the refs of its chunks.
 			if !d.probe.Step(t, e, object, &name, marker.Footer) {
 				return core.Working
 			}

@@ -14,6 +14,9 @@ import (
 // (G22).
 //
 // The duty writes the watermark itself. A star that leads the stream reads it there.
+//
+// For a marker that a trim armed (plan.ArmTrim) the point is the watermark, rounded down to a
+// chunk, whatever the policy. Such a marker does not come back.
 type Retention struct {
 	task
 	step      retentionStep
@@ -44,10 +47,11 @@ const (
 
 // Step runs the duty for a marker of due/retention.
 func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
+	id, byTrim := due.Trimmed()
 	for {
 		switch core.AtStep(&t, d.step) {
 		case retentionReadStream: // 1. A deleted stream needs no retention, nor does one without a policy. A policy that was set since has a marker of its own.
-			stream, v := lookup(&d.task, t, keys.Stream(due.Stream), format.DecodeStream)
+			stream, v := lookup(&d.task, t, keys.Stream(id), format.DecodeStream)
 			if v != core.Done {
 				return v
 			}
@@ -58,24 +62,24 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			s := &stream.Val
 			d.stream, d.cutoff, d.step = stream, t.Now-s.MaxAge, retentionReadWatermark
-			if stream.Rev == 0 || s.Deleted || s.MaxAge == 0 || marker.Policy != s.Policy {
+			if stream.Rev == 0 || s.Deleted || !byTrim && (s.MaxAge == 0 || marker.Policy != s.Policy) {
 				d.step = retentionResolve
 			}
 		case retentionReadWatermark:
-			watermark, v := lookup(&d.task, t, keys.Trim(due.Stream), format.DecodeNumber)
+			watermark, v := lookup(&d.task, t, keys.Trim(id), format.DecodeNumber)
 			if v != core.Done {
 				return v
 			}
 			d.watermark, d.step = watermark, retentionFindPoint
 		case retentionFindPoint: // 2. Find the first record that has not expired.
 			page, v := d.scan(t, func() core.Op {
-				from, end := keys.RefRange(due.Stream, d.from)
+				from, end := keys.RefRange(id, d.from)
 				return core.Scan(from, end, e.Dials.ScanPage)
 			})
 			if v != core.Done {
 				return v
 			}
-			next, v := d.findPoint(page)
+			next, v := d.findPoint(page, byTrim)
 			if v != core.Done {
 				return v
 			}
@@ -83,13 +87,13 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 		case retentionReadFooter: // Within an entry the point is where a chunk begins. The footer of the object lists the chunks.
 			entry := &d.straddler.Entries[d.entry]
 			reply, answered := d.call.AwaitFunc(t, func() core.Op {
-				object := core.Obj{Store: e.Stores.Home(entry.Class), Key: plan.ObjectOf(d.stream.Val.Bucket, due.Stream, entry).Key()}
+				object := core.Obj{Store: e.Stores.Home(entry.Class), Key: plan.ObjectOf(d.stream.Val.Bucket, id, entry).Key()}
 				return core.ReadRange(object, entry.Footer.Off, entry.Footer.Len)
 			})
 			if !answered {
 				return core.Working
 			}
-			if !d.expireChunks(reply, due.Stream, entry) {
+			if !d.expireChunks(reply, id, entry, byTrim) {
 				return core.Again
 			}
 			d.straddler, d.step = plan.RefRow{}, retentionRaiseWatermark
@@ -101,7 +105,7 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			d.step = retentionRetireRefs
 		case retentionRetireRefs: // 4. Retire the refs that lie wholly below the point, in every pass.
-			refs := protocol.Retire{Bucket: d.stream.Val.Bucket, ID: due.Stream, Stream: d.stream.Version, Below: d.point}
+			refs := protocol.Retire{Bucket: d.stream.Val.Bucket, ID: id, Stream: d.stream.Version, Below: d.point}
 			v := d.walk.Step(t, e, &refs)
 			if v == core.Working {
 				return v
@@ -117,12 +121,16 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				d.step = retentionComeBack
 				continue
 			}
-			rev, v := d.commit(t, func() core.Op { return d.shed(t.Now, e, due, &kept, below) })
+			rev, v := d.commit(t, func() core.Op { return d.shed(t.Now, e, id, &kept, below) })
 			if v != core.Done {
 				return v
 			}
 			d.rest.Ref, d.rest.Rev, d.step = kept, rev, retentionComeBack
 		case retentionComeBack: // 5. The marker comes back for the next expiry.
+			if byTrim {
+				d.step = retentionResolve
+				continue
+			}
 			if d.startedEarly(t, due.At) {
 				return core.Again
 			}
@@ -142,13 +150,16 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 
 // findPoint raises the point over the expired records of a page of refs, and returns the
 // step that follows. No ref is decoded beyond the first that has not wholly expired.
-func (d *Retention) findPoint(page *core.Reply) (retentionStep, core.Verdict) {
+func (d *Retention) findPoint(page *core.Reply, byTrim bool) (retentionStep, core.Verdict) {
 	for i := range page.Rows {
 		ref, ok := d.decodeRef(page.Rows[i])
 		if !ok {
 			return 0, core.Broken
 		}
 		expired := plan.ExpireRow(&ref.Ref, d.cutoff)
+		if byTrim {
+			expired = plan.TrimRow(&ref.Ref, d.watermark.Val)
+		}
 		d.point, d.from = max(d.point, expired.Point), ref.End
 		switch {
 		case expired.Straddles:
@@ -167,10 +178,14 @@ func (d *Retention) findPoint(page *core.Reply) (retentionStep, core.Verdict) {
 // expireChunks raises the point over the expired chunks of an entry, and reports whether the
 // answer was definite. A footer that is damaged or gone leaves the point where the entry
 // begins: the whole entry goes when all of it is old.
-func (d *Retention) expireChunks(footer *core.Reply, stream uint64, entry *format.Entry) (definite bool) {
+func (d *Retention) expireChunks(footer *core.Reply, stream uint64, entry *format.Entry, byTrim bool) (definite bool) {
 	switch footer.Outcome {
 	case core.OK:
-		if f, err := format.DecodeFooter(footer.Val); err == nil {
+		switch f, err := format.DecodeFooter(footer.Val); {
+		case err != nil:
+		case byTrim:
+			d.point = max(d.point, plan.ChunkStart(f, stream, d.watermark.Val))
+		default:
 			d.point = max(d.point, plan.FirstUnexpired(f, stream, max(entry.First, entry.LiveFrom), d.cutoff))
 		}
 	case core.Absent, core.Damaged, core.OutOfRange:
@@ -214,11 +229,11 @@ func (d *Retention) splitRest() (kept format.Ref, below []format.Entry) {
 
 // shed writes what is kept of the first ref that the walk left, and arms the reap-checks of
 // the objects that lose records.
-func (d *Retention) shed(now core.Ms, e *core.Env, due *Due, kept *format.Ref, below []format.Entry) core.Op {
+func (d *Retention) shed(now core.Ms, e *core.Env, id uint64, kept *format.Ref, below []format.Entry) core.Op {
 	ws := []core.Write{core.If(d.stream.Version), core.If(d.rest.Version), core.Put(d.rest.Key, kept.Encode())}
 	for i := range below {
 		if b := &below[i]; !b.Lost {
-			ws = append(ws, plan.ArmReap(&e.Dials, plan.ObjectOf(d.stream.Val.Bucket, due.Stream, b).Key(), b, now))
+			ws = append(ws, plan.ArmReap(&e.Dials, plan.ObjectOf(d.stream.Val.Bucket, id, b).Key(), b, now))
 		}
 	}
 	return core.Txn(ws...)

@@ -45,6 +45,9 @@ type SettleRewrite struct {
 	batch      rewriteBatch  // the work on the current marker
 	progress   []streamRange // the streams that the era has rewritten, each up to its end; ascending; immutable
 	jobVerdict core.Verdict  // of the job's marker
+	// dense means that a batch had Dials.DenseStreams streams. The era then takes all ripe markers
+	// that follow: its progress spares them a lookup for every stream.
+	dense bool
 }
 
 // streamRange is the records [first, end) of one stream.
@@ -151,7 +154,11 @@ func (d *SettleRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				if !answered {
 					return core.Working
 				}
-				d.markers = appendRipe(d.markers, reply.Rows, t.Now, d.beganAt)
+				since := d.beganAt
+				if d.dense {
+					since = -1
+				}
+				d.markers = appendRipe(d.markers, reply.Rows, t.Now, since)
 			}
 			if d.step = rewriteReadCheckpoint; d.current == len(d.markers) {
 				d.step = rewriteReleaseLease

@@ -24,6 +24,9 @@ type rewriteBatch struct {
 	// ripeByLinger means that the batch has waited only for Dials.Linger, because it has a large
 	// stream. Then members with fewer bytes than Dials.SizeTrigger are left until the age cap.
 	ripeByLinger bool
+	early        bool   // the batch is younger than its age cap
+	dense        bool   // see SettleRewrite.dense
+	horizon      uint64 // see stagingHorizon
 
 	reads    core.Group[protocol.ReadSlot]
 	footers  core.Results[slotFooter] // of marker.Slots
@@ -35,6 +38,7 @@ type rewriteBatch struct {
 	judged  int           // streams[:judged] are judged
 	judging core.Group[streamLook]
 	page    core.Results[judgement] // of the streams that are being judged: streams[judged:]
+	covered core.Results[uint64]    // of streams, in a dense era: the lookup found no ref to the chain below this record
 
 	members  []streamRange // the plan: streams with refs to the chain, ascending; immutable
 	planFull bool          // more streams have refs to the chain than the plan has places
@@ -85,6 +89,7 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 		switch core.AtStep(&t, b.step) {
 		case batchBegin:
 			b.ripeByLinger = plan.RipeByLinger(&e.Dials, &b.marker, t.Now)
+			b.early = t.Now < plan.Ready(&e.Dials, b.marker.Class, b.marker.Birth, false)
 			b.footers.Make(len(b.marker.Slots))
 			b.step = batchReadFooters
 		case batchReadFooters: // 1. Judge, before any slot is fetched whole. A footer comes from any replica.
@@ -105,9 +110,7 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 			}
 			b.writeOff, b.step = writeOff{}, batchNameStreams
 		case batchNameStreams:
-			all := b.namedStreams()
-			b.streams = slices.DeleteFunc(all, func(s streamRange) bool { return progressOf(era.progress, s.id) >= s.end })
-			t.Note(core.NoteMemberCovered, int64(len(all)-len(b.streams)))
+			b.nameStreams(t, e, era)
 			b.footers, b.step = core.Results[slotFooter]{}, batchJudgeStreams
 		case batchJudgeStreams:
 			n := min(len(b.streams)-b.judged, judgePage)
@@ -118,6 +121,9 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 				v, answered := b.judgeStream(t, e, look, &b.streams[b.judged+i], &era.chain)
 				if answered {
 					b.page.Set(i, v)
+				}
+				if answered && b.dense && (v == judgedCovered || v == judgedDeleted) {
+					b.covered.Set(b.judged+i, look.from)
 				}
 				return answered
 			}) {
@@ -198,28 +204,6 @@ func (b *rewriteBatch) judgeFooters(t core.Turn, era *SettleRewrite) core.Verdic
 	return v
 }
 
-// namedStreams returns the streams that the footers name, each from its first to its last record in
-// the batch.
-func (b *rewriteBatch) namedStreams() (streams []streamRange) {
-	var chunks []streamRange
-	for i := range b.footers.Len() {
-		footer := &b.footers.At(i).footer
-		for k := range footer.Len() {
-			c := footer.Chunk(k)
-			chunks = append(chunks, streamRange{c.Stream, c.First, c.End()})
-		}
-	}
-	slices.SortStableFunc(chunks, func(x, y streamRange) int { return cmp.Compare(x.id, y.id) })
-	for _, c := range chunks {
-		if n := len(streams); n > 0 && streams[n-1].id == c.id {
-			streams[n-1].first, streams[n-1].end = min(streams[n-1].first, c.first), max(streams[n-1].end, c.end)
-			continue
-		}
-		streams = append(streams, c)
-	}
-	return streams
-}
-
 // planMembers adds the streams of the judged page that have refs to the chain to the plan. A plan
 // has at most Dials.MemberPlan members. It returns false if some stream has no definite answer.
 func (b *rewriteBatch) planMembers(t core.Turn, e *core.Env, era *SettleRewrite) bool {
@@ -255,7 +239,7 @@ func (b *rewriteBatch) planMembers(t core.Turn, e *core.Env, era *SettleRewrite)
 func (b *rewriteBatch) streamJob(i int, e *core.Env, era *SettleRewrite) streamJob {
 	job := streamJob{
 		star: era.chain.Star, epoch: era.chain.Epoch, id: b.members[i].id, batchEnd: b.members[i].end,
-		stopAfter: era.beganAt + e.Dials.JobDeadline/2, lease: era.lease,
+		stopAfter: era.beganAt + e.Dials.JobDeadline/2, lease: era.lease, early: b.early, horizon: b.horizon,
 	}
 	if b.ripeByLinger {
 		job.sizeTrigger = e.Dials.SizeTrigger
@@ -314,6 +298,10 @@ func (b *rewriteBatch) updatedMarker(now core.Ms) format.BatchMarker {
 
 // addProgress returns the era's progress with the members added.
 func (b *rewriteBatch) addProgress(before []streamRange) []streamRange {
+	if len(b.streams) == 0 {
+		return before
+	}
+	before = b.addCovered(before)
 	progress, k := make([]streamRange, 0, len(before)+len(b.members)), 0
 	for i, member := range b.members {
 		for k < len(before) && before[k].id < member.id {
@@ -330,6 +318,20 @@ func (b *rewriteBatch) addProgress(before []streamRange) []streamRange {
 		}
 	}
 	return append(progress, before[k:]...)
+}
+
+// addCovered returns the era's progress with what the lookups of covered streams have shown.
+func (b *rewriteBatch) addCovered(before []streamRange) []streamRange {
+	progress := slices.Clip(before)
+	for i, end := range b.covered.All() {
+		if end > b.streams[i].end {
+			progress = append(progress, streamRange{id: b.streams[i].id, end: end})
+		}
+	}
+	if len(progress) == len(before) {
+		return before
+	}
+	return uniteRanges(progress)
 }
 
 // progressOf returns the sequence number up to which the era has rewritten a stream, or 0.

@@ -51,29 +51,39 @@ func (b *rewriteBatch) judgeStream(t core.Turn, e *core.Env, look *streamLook, s
 		case !definite:
 			return judgedUnknown, true
 		case !present || tombstone(reply.Val):
+			look.from = ^uint64(0)
 			return judgedDeleted, true
 		}
 		look.live = true
 	}
 	for {
 		reply, answered := look.call.AwaitFunc(t, func() core.Op {
-			return core.Scan(keys.Ref(stream.id, max(stream.first, look.from)), keys.Ref(stream.id, stream.end-1)+"\x00", min(judgeRows, e.Dials.ScanPage))
+			from, end := keys.RefRange(stream.id, max(stream.first, look.from))
+			if !b.dense {
+				end = keys.Ref(stream.id, stream.end-1) + "\x00"
+			}
+			return core.Scan(from, end, min(judgeRows, e.Dials.ScanPage))
 		})
 		if !answered || reply.Outcome != core.OK {
 			return judgedUnknown, answered
 		}
-		if v, look.from = b.judgeRefs(reply, chain); v != judgedCovered || !reply.More {
+		v, look.from = b.judgeRefs(reply, stream, chain)
+		if v != judgedCovered || !reply.More || look.from >= stream.end {
 			return v, true
 		}
 	}
 }
 
 // judgeRefs judges a stream by a page of the refs in its part of the batch, and returns where
-// the page ends.
-func (b *rewriteBatch) judgeRefs(scan *core.Reply, chain *protocol.Chain) (v judgement, end uint64) {
-	v = judgedCovered
+// the page ends. In a dense era the page goes beyond the batch: end is then as far as the stream
+// is known to have no ref to the chain.
+func (b *rewriteBatch) judgeRefs(scan *core.Reply, stream *streamRange, chain *protocol.Chain) (v judgement, end uint64) {
+	v, lastKey := judgedCovered, keys.Ref(stream.id, stream.end-1)
 	for i := range scan.Rows {
 		ref, err := plan.DecodeRefRow(scan.Rows[i])
+		if scan.Rows[i].Key > lastKey && (err != nil || namesChain(&ref.Ref, chain.Star, chain.Epoch) && ref.First >= stream.end) {
+			return v, max(end, stream.end, ref.First)
+		}
 		end = ref.End
 		switch {
 		case err != nil:

@@ -33,7 +33,7 @@ func (d *SettleRewrite) takeLease(t core.Turn, e *core.Env, due *Due) core.Verdi
 			case reply.Outcome == core.OK:
 				d.lease.Rev = reply.Rev
 				return core.Done
-			case reply.Outcome != core.Conflict && reply.Outcome != core.Unknown:
+			case reply.Outcome != core.Conflict && reply.Outcome.Definite():
 				return core.Again
 			}
 			d.leaseStep = rewriteReadLease

@@ -24,7 +24,14 @@ type streamJob struct {
 	// stopAfter is when the rewrite stops, once it has reached batchEnd. Before this time it goes
 	// on with records of later batches.
 	stopAfter core.Ms
+	// horizon is the slot at which the rewrite stops, once it has leastWindow chunks; 0: none.
+	horizon uint64
+	early   bool // see plan.Candidates.Early
 }
+
+// leastWindow is how many chunks a window takes whatever the horizon: an output costs about as
+// much as so many reads. Dials.ScanPage bounds it.
+const leastWindow = 16
 
 // rewriteStream moves the records of one stream from the slots of one chain into settled objects
 // (specification, duties: Settle rewrite, step 3). It begins with the stream's first ref to the
@@ -101,7 +108,7 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 				m.covered = ^uint64(0)
 				return core.Done
 			}
-			m.candidates = plan.Candidates{Bucket: stream.Val.Bucket, ID: job.id, Descriptor: stream.Version, Trigger: job.sizeTrigger}
+			m.candidates = plan.Candidates{Bucket: stream.Val.Bucket, ID: job.id, Descriptor: stream.Version, Trigger: job.sizeTrigger, Early: job.early}
 			m.step = streamReadWatermark
 		case streamReadWatermark:
 			watermark, v := lookup(&m.task, t, keys.Trim(job.id), format.DecodeNumber)
@@ -193,8 +200,8 @@ func (m *rewriteStream) scanRefs(e *core.Env, job *streamJob) core.Op {
 }
 
 // addCandidates adds the refs of a page to the candidates. It returns ended if the window is
-// complete: the next ref is not to the chain, or names a missing slot, or the candidates fill an
-// object.
+// complete: the next ref is not to the chain, or names a missing slot, or lies beyond the horizon,
+// or the candidates fill an object.
 func (m *rewriteStream) addCandidates(page *core.Reply, e *core.Env, job *streamJob) (ended bool, err error) {
 	c := &m.candidates
 	c.Rows = slices.Clip(c.Rows)
@@ -205,6 +212,9 @@ func (m *rewriteStream) addCandidates(page *core.Reply, e *core.Env, job *stream
 		}
 		switch ofChain := namesChain(&ref.Ref, job.star, job.epoch); {
 		case ofChain && m.slotMissing && ref.First >= m.missingFrom:
+			return true, nil
+		case ofChain && job.horizon > 0 && ref.Spans[0].Slot >= job.horizon && (m.hasCommitted || m.candidateChunks >= min(leastWindow, e.Dials.ScanPage)):
+			m.chainEnd = ref.First
 			return true, nil
 		case ofChain:
 			c.Rows = append(c.Rows, ref)

@@ -29,6 +29,8 @@ type stagingSlot struct {
 // other in a slot, and together have at least Dials.PartMin bytes, are copied inside the store. The
 // process never reads them: staging their slot would fetch it for nothing.
 func (w *warmSet) addSources(e *core.Env, output *plan.Output) {
+	var added []string // ascending, as the sources are
+	w.waiting = slices.Clip(w.waiting)
 	for i := 0; i < len(output.Chunks); {
 		first, n, size := &output.Chunks[i], 1, output.Chunks[i].Chunk.Len
 		for i+n < len(output.Chunks) && output.Chunks[i+n].Source == first.Source && output.Chunks[i+n].Chunk.Off == first.Chunk.Off+size {
@@ -40,21 +42,37 @@ func (w *warmSet) addSources(e *core.Env, output *plan.Output) {
 			continue
 		}
 		if source := &output.Sources[first.Source]; size < e.Dials.PartMin || source.Replicas[0].Store != output.Home {
-			w.add(e, source)
+			added = w.add(e, source, added)
 		}
 	}
+	w.known = mergeSorted(w.known, added)
 }
 
-// add adds a slot, unless it was added before or there is no room.
-func (w *warmSet) add(e *core.Env, source *plan.Source) {
+// add adds a slot, unless it was added before or there is no room. It appends the slot's key to
+// added, the keys that known does not have yet.
+func (w *warmSet) add(e *core.Env, source *plan.Source, added []string) []string {
 	replica, size := source.Replicas[0], source.Footer.Off+source.Footer.Len+format.TrailerSize
-	i, known := slices.BinarySearch(w.known, replica.Key)
+	_, known := slices.BinarySearch(w.known, replica.Key)
+	known = known || len(added) > 0 && added[len(added)-1] == replica.Key
 	if known || w.bytes+size > e.Dials.WarmSet {
-		return
+		return added
 	}
-	w.known = slices.Insert(slices.Clone(w.known), i, replica.Key)
 	w.bytes += size
-	w.waiting = append(slices.Clip(w.waiting), stagingSlot{replica, size})
+	w.waiting = append(w.waiting, stagingSlot{replica, size})
+	return append(added, replica.Key)
+}
+
+// mergeSorted merges two ascending lists, and changes neither.
+func mergeSorted(many, few []string) []string {
+	if len(few) == 0 {
+		return many
+	}
+	all := make([]string, 0, len(many)+len(few))
+	for _, key := range few {
+		i, _ := slices.BinarySearch(many, key)
+		all, many = append(append(all, many[:i]...), key), many[i:]
+	}
+	return append(all, many...)
 }
 
 // Step reports whether every slot that was added is staged.

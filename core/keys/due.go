@@ -180,6 +180,19 @@ func DueRetention(shard int, at core.Ms, stream uint64) string {
 	return Due{Queue: Retention, Shard: shard, At: at, Stream: stream}.Key()
 }
 
+// trimBit is above every stream's id.
+const trimBit = 1 << 63
+
+// TrimOf stands in place of a stream's id in the retention marker that a trim arms. So the marker
+// never has the key of the age policy's, and a release that does not know it finds no such stream
+// and resolves it.
+func TrimOf(stream uint64) uint64 { return stream | trimBit }
+
+// Trimmed returns the stream of a retention marker, and whether a trim armed the marker.
+func (d Due) Trimmed() (stream uint64, byTrim bool) {
+	return d.Stream &^ trimBit, d.Stream&trimBit != 0
+}
+
 // DueGC is the key of a partly dead object's marker; more dead bytes sort first.
 func DueGC(shard int, dead int64, objectKey string) string {
 	return Due{Queue: GC, Shard: shard, Dead: dead, Object: objectKey}.Key()

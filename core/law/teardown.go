@@ -149,8 +149,8 @@ func (j *Judge) judgeRetentionPace(s *stream, m *streamMarker) {
 func (j *Judge) judgeMarkers(s *stream, bad []Breach) []Breach {
 	for i := range s.markers {
 		m := &s.markers[i]
-		switch {
-		case m.damaged:
+		switch _, byTrim := m.due.Trimmed(); {
+		case m.damaged, byTrim:
 		case m.due.Queue == keys.Teardown:
 			if !s.desc.ok() || !s.desc.v.Deleted {
 				continue

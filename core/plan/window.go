@@ -17,6 +17,7 @@ type Candidates struct {
 	Catalog    RefRow   // the catalog row right before Rows; Rev 0: none
 	Rows       []RefRow // span rows of one chain, ascending, from the first that stands
 	Trigger    int64    // rows with fewer live bytes wait for the age cap; 0: take everything
+	Early      bool     // the batch is younger than its age cap
 }
 
 // Action is what to do with a window.
@@ -69,7 +70,7 @@ func ChooseWindow(d *core.Dials, st *core.Stores, c *Candidates) (Window, error)
 	if n > 0 {
 		return Window{Action: RetireRows, Rows: rows[:n:n]}, nil
 	}
-	if c.Trigger > 0 && liveBytes(rows, c.Watermark) < c.Trigger {
+	if c.Trigger > 0 && liveBytes(rows, c.Watermark) < c.Trigger && !isSpread(d, rows) {
 		return Window{Action: LeaveRows, Rows: rows}, nil
 	}
 	o := Output{
@@ -81,7 +82,7 @@ func ChooseWindow(d *core.Dials, st *core.Stores, c *Candidates) (Window, error)
 	bytes, chunks := int64(0), 0
 	if endsAt(&c.Catalog, o.Key.First) {
 		o.Catalog = c.Catalog
-		if e := &c.Catalog.Entries[len(c.Catalog.Entries)-1]; canFill(e, c.Watermark) {
+		if e := &c.Catalog.Entries[len(c.Catalog.Entries)-1]; canFill(e, c.Watermark) && (!c.Early || worthFilling(d, e, rows, c.Watermark)) {
 			standing := chunkCount(e.Footer)
 			if e.Bytes+liveRowBytes(&rows[0], c.Watermark) <= d.OutputCap && standing+len(rows[0].Spans) <= d.OutputChunks {
 				o.revise(st, len(c.Catalog.Entries)-1)

@@ -167,7 +167,7 @@ func (a *Absorb) Step(t core.Turn, e *core.Env, b *Batch) core.Verdict {
 			}
 			a.reads, a.step = core.Group[core.Call]{}, absorbDeriveRows
 		case absorbDeriveRows:
-			v := a.deriveRows(e, b)
+			v := a.deriveRows(t.Now, e, b)
 			a.rows.Make(0)
 			if v != core.Done {
 				return v

@@ -16,13 +16,13 @@ const (
 // deriveRows makes the transaction of the current streams from what was read: for each stream
 // its refs and its writer record, as far as they fit. A stream that does not fit whole is gone
 // on with in the next transaction; its writer record says from where.
-func (a *Absorb) deriveRows(e *core.Env, b *Batch) core.Verdict {
+func (a *Absorb) deriveRows(now core.Ms, e *core.Env, b *Batch) core.Verdict {
 	for _, r := range a.rows.All() {
 		if !r.definite {
 			return core.Again
 		}
 	}
-	d := rowsDraft{next: a.next, thens: reserveOps, bytes: reserveBytes, writes: a.guards(b)}
+	d := rowsDraft{now: now, next: a.next, thens: reserveOps, bytes: reserveBytes, writes: a.guards(b)}
 	guards := len(d.writes)
 	for i, id := range a.streams {
 		descriptor, writer, watermark := a.rows.At(streamRows*i).row, a.rows.At(streamRows*i+1).row, a.rows.At(streamRows*i+2).row
@@ -40,19 +40,22 @@ func (a *Absorb) deriveRows(e *core.Env, b *Batch) core.Verdict {
 	}
 	// The marker says that a stream crossed in the transaction that resets the stream's count:
 	// between two transactions, a crash would lose the crossing.
-	if d.crossed && !a.marker.Val.Crossing {
-		d.writes = append(d.writes, a.ripenMarker(e, b)...)
+	if d.crossed || d.spread {
+		d.writes = append(d.writes, a.ripenMarker(e, b, d.crossed)...)
 	}
 	a.txn.writes = d.writes
 	return core.Done
 }
 
 // ripenMarker makes the marker ripe after the linger, because a stream has crossed the size
-// trigger. A marker that is ripe by then stays as it is: a teardown waits, and needs the whole batch
-// rewritten.
-func (a *Absorb) ripenMarker(e *core.Env, b *Batch) []core.Write {
+// trigger, or its spread is to be checked. A marker that is ripe by then stays as it is: a teardown
+// waits, and needs the whole batch rewritten.
+func (a *Absorb) ripenMarker(e *core.Env, b *Batch, crossed bool) []core.Write {
 	c, next := b.Chain, a.marker.Val
 	linger := plan.Ready(&e.Dials, c.Const.Class, next.Birth, true)
+	if !crossed {
+		linger = plan.SpreadReady(&e.Dials, &next)
+	}
 	if next.Ready <= linger {
 		return nil
 	}
@@ -68,12 +71,14 @@ func (a *Absorb) ripenMarker(e *core.Env, b *Batch) []core.Write {
 
 // rowsDraft is a transaction of rows in the making. It lives for one turn.
 type rowsDraft struct {
+	now     core.Ms
 	writes  []core.Write
 	thens   int  // writes that are no compares, with the reserve
 	bytes   int  // of them
 	next    int  // index into order: the first chunk that is not decided
 	full    bool // no other ref fits
 	crossed bool // a stream has crossed the size trigger
+	spread  bool // a chunk is one that plan.ChecksSpread
 	dropped int64
 }
 
@@ -105,7 +110,7 @@ func (d *rowsDraft) addStream(e *core.Env, b *Batch, a *Absorb, id uint64, descr
 		return core.Again
 	}
 	refs := refsDraft{chain: b.Chain, id: id, maxSpans: e.Dials.SpansPerRow, maxBytes: e.Dials.OutputCap / 4, open: record}
-	if !d.addChunks(b, a.order[:end], record.End, &refs) {
+	if !d.addChunks(e, b, a.order[:end], record.End, &refs) {
 		return core.Broken
 	}
 	if len(refs.done) == 0 {
@@ -123,8 +128,14 @@ func (d *rowsDraft) addStream(e *core.Env, b *Batch, a *Absorb, id uint64, descr
 	d.writes = append(d.writes, core.If(descriptor.Version), core.If(writer.Version))
 	d.writes = append(d.writes, refs.done...)
 	d.writes = append(d.writes, core.Put(writer.Key, record.Encode()))
-	d.writes = append(d.writes, trim...)
 	d.thens += 2
+	if trim > 0 {
+		d.writes = append(d.writes, core.If(watermark.Version), core.Put(watermark.Key, format.EncodeNumber(trim)))
+		if e.Dials.TrimBucket > 0 {
+			d.writes = append(d.writes, plan.ArmTrim(&e.Dials, id, trim, d.now))
+			d.thens++
+		}
+	}
 	if absorbed == 0 && stream.MaxAge > 0 {
 		d.writes = append(d.writes, armRetention(e, id, &stream, refs.newest))
 		d.thens++
@@ -133,9 +144,9 @@ func (d *rowsDraft) addStream(e *core.Env, b *Batch, a *Absorb, id uint64, descr
 }
 
 // obey carries out the commands of a stream's chunks that become visible: those after absorbed,
-// up to the end in the writer record. It returns the writes that raise the watermark, if a
-// command trims the stream, and false if the watermark's row does not decode.
-func obey(commands []streamCommand, id, absorbed uint64, writer *format.Writer, watermark core.Row) (trim []core.Write, ok bool) {
+// up to the end in the writer record. It returns the new watermark, or 0 if no command raises
+// it, and false if the watermark's row does not decode.
+func obey(commands []streamCommand, id, absorbed uint64, writer *format.Writer, watermark core.Row) (trim uint64, ok bool) {
 	first := uint64(0)
 	for _, c := range commands {
 		if c.stream != id || c.end <= absorbed || c.end > writer.End {
@@ -147,23 +158,23 @@ func obey(commands []streamCommand, id, absorbed uint64, writer *format.Writer, 
 		first = max(first, c.Trim)
 	}
 	if first == 0 {
-		return nil, true
+		return 0, true
 	}
 	if watermark.Rev != 0 {
 		switch now, err := format.DecodeNumber(watermark.Val); {
 		case err != nil:
-			return nil, false
+			return 0, false
 		case now >= first:
-			return nil, true
+			return 0, true
 		}
 	}
-	return []core.Write{core.If(watermark.Version), core.Put(watermark.Key, format.EncodeNumber(first))}, true
+	return first, true
 }
 
 // addChunks gathers a stream's chunks into refs, as far as these fit: the chunks from next to
 // the end of order, without those that are absorbed already. It reports whether the chunks go
 // on where the stream's refs end.
-func (d *rowsDraft) addChunks(b *Batch, order []batchChunk, absorbed uint64, refs *refsDraft) bool {
+func (d *rowsDraft) addChunks(e *core.Env, b *Batch, order []batchChunk, absorbed uint64, refs *refsDraft) bool {
 	for d.next < len(order) {
 		at := order[d.next]
 		slot := &b.Slots[at.slot]
@@ -179,6 +190,7 @@ func (d *rowsDraft) addChunks(b *Batch, order []batchChunk, absorbed uint64, ref
 		if refs.isFull(&chunk) && !d.closeRef(refs) {
 			break
 		}
+		d.spread = d.spread || plan.ChecksSpread(&e.Dials, &chunk)
 		refs.add(d.next, format.Span{Slot: slot.Slot, Footer: slot.Window, Chunk: chunk})
 		d.next++
 	}
@@ -195,11 +207,11 @@ func (d *rowsDraft) drop(end int) {
 }
 
 // closeRef closes the open ref, if the transaction has room for it, its stream's writer record,
-// watermark and retention marker, and three compares. If not, the transaction is full.
+// watermark and two retention markers, and three compares. If not, the transaction is full.
 func (d *rowsDraft) closeRef(refs *refsDraft) bool {
 	ref := refs.encode()
-	n := len(ref.Version.Key) + len(ref.Val) + 384
-	if d.thens+4 > core.TxnOps || d.bytes+n > core.TxnBytes {
+	n := len(ref.Version.Key) + len(ref.Val) + 512
+	if d.thens+5 > core.TxnOps || d.bytes+n > core.TxnBytes {
 		d.full = true
 		return false
 	}

@@ -47,7 +47,7 @@ func (c *Commit) Step(t core.Turn, e *core.Env, o *plan.Output, du *plan.Durable
 				return core.Working
 			case r.Outcome == core.OK:
 				return committed(t, o)
-			case r.Outcome != core.Conflict && r.Outcome != core.Unknown:
+			case r.Outcome != core.Conflict && r.Outcome.Definite():
 				return core.Again
 			}
 			c.unknown, c.step = r.Outcome == core.Unknown, commitFindEntry

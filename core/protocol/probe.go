@@ -10,7 +10,7 @@ import (
 )
 
 // Probe judges one settled object: it reads the footer, and then looks for the ref of each
-// chunk, Dials.ProbeWidth abreast. It only reads.
+// chunk. One lookup judges all chunks that its ref covers. A probe only reads.
 //
 // What a probe reads is no snapshot, and need not be. One catalog entry comes to name a
 // settled object when the object's commit lands, and never again. So a chunk that was seen
@@ -30,6 +30,7 @@ type Probe struct {
 	lookups core.Group[core.Call]
 	judged  core.Results[judgement] // by stream, then by chunk
 	deleted []bool                  // by stream
+	next    int                     // the first chunk that is not judged
 }
 
 // judgement is what a lookup says of one stream or of one chunk.
@@ -94,10 +95,8 @@ func (p *Probe) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.Settl
 			}
 			p.lookups = core.Group[core.Call]{}
 			p.step = p.takeStreams(t)
-		case probeFindRefs: // 3. One ref lookup for every other chunk.
-			if !p.lookups.Run(t, p.footer.Len(), e.Dials.ProbeWidth, func(i int, c *core.Call, t core.Turn) bool {
-				return p.findRef(t, name, i, c)
-			}) {
+		case probeFindRefs: // 3. The refs of all other chunks.
+			if !p.findRefs(t, e, name) {
 				return false
 			}
 			p.step = p.end(t, p.countChunks(e))
@@ -203,38 +202,58 @@ func (p *Probe) takeStreams(t core.Turn) probeStep {
 	return probeFindRefs
 }
 
-// findRef judges chunk i.
-func (p *Probe) findRef(t core.Turn, name *keys.Settled, i int, c *core.Call) bool {
-	chunk := p.footer.Chunk(i)
-	if k, _ := slices.BinarySearch(p.streams, chunk.Stream); p.deleted[k] {
-		p.judged.Set(i, judgedDead)
-		return true
+// findRefs judges the chunks in order, and reports whether it has finished. The first lookup
+// reads one ref, which covers all of an object that was ever visible. The records of an orphan
+// may be in many span rows: further lookups read pages.
+func (p *Probe) findRefs(t core.Turn, e *core.Env, name *keys.Settled) bool {
+	for p.next < p.footer.Len() {
+		chunk := p.footer.Chunk(p.next)
+		if k, _ := slices.BinarySearch(p.streams, chunk.Stream); p.deleted[k] {
+			p.judged.Set(p.next, judgedDead)
+			p.next++
+			continue
+		}
+		r, answered := p.call.AwaitFunc(t, func() core.Op {
+			from, end := keys.RefRange(chunk.Stream, chunk.First)
+			return core.Scan(from, end, min(p.next+1, e.Dials.ScanPage))
+		})
+		if !answered {
+			return false
+		}
+		if r.Outcome != core.OK || !p.judgePage(r, name, &chunk) {
+			break
+		}
 	}
-	r, answered := c.AwaitFunc(t, func() core.Op {
-		from, end := keys.RefRange(chunk.Stream, chunk.First)
-		return core.Scan(from, end, 1)
-	})
-	if answered {
-		p.judged.Set(i, judgeChunk(r, name, &chunk))
-	}
-	return answered
+	return true
 }
 
-func judgeChunk(r *core.Reply, name *keys.Settled, c *format.Chunk) judgement {
-	switch {
-	case r.Outcome != core.OK:
-		return judgedUnknown
-	case len(r.Rows) == 0:
-		return judgedDead
+// judgePage judges the chunks that a page of refs decides. The page begins at the chunk first.
+// It reports false if a ref is damaged.
+func (p *Probe) judgePage(page *core.Reply, name *keys.Settled, first *format.Chunk) bool {
+	rows, from := page.Rows, first.First
+	var ref plan.RefRow // the first that ends above from; zero: none
+	for ; p.next < p.footer.Len(); p.next++ {
+		c := p.footer.Chunk(p.next)
+		if c.Stream != first.Stream || c.First < from {
+			break
+		}
+		for from = c.First; ref.End <= from && len(rows) > 0; rows = rows[1:] {
+			var err error
+			if ref, err = plan.DecodeRefRow(rows[0]); err != nil {
+				p.judged.Set(p.next, judgedDamaged)
+				return false
+			}
+		}
+		switch {
+		case ref.End <= from && page.More:
+			return true
+		case plan.ChunkLives(&ref.Ref, name, &c):
+			p.judged.Set(p.next, judgedLive)
+		default:
+			p.judged.Set(p.next, judgedDead)
+		}
 	}
-	ref, err := format.DecodeRef(r.Rows[0].Val)
-	switch {
-	case err != nil:
-		return judgedDamaged
-	case plan.ChunkLives(&ref, name, c):
-		return judgedLive
-	}
-	return judgedDead
+	return true
 }
 
 // countChunks is the finding once every chunk was looked up. One lookup without a definite
@@ -250,10 +269,10 @@ func (p *Probe) countChunks(e *core.Env) plan.Finding {
 		}
 	}
 	switch all := p.judged.All(); {
-	case slices.Contains(all, judgedUnknown):
-		return plan.Failed
 	case slices.Contains(all, judgedDamaged):
 		return plan.Corrupted
+	case slices.Contains(all, judgedUnknown):
+		return plan.Failed
 	}
 	return plan.JudgeCounts(&e.Dials, p.Spans, p.Live, p.Dead)
 }

@@ -54,7 +54,7 @@ func (k *settleClaim) take(t core.Turn, e *core.Env, c *Chain, record core.Versi
 				return core.Working
 			case r.Outcome == core.OK:
 				return k.hold(t, core.Version{Key: key, Rev: r.Rev})
-			case r.Outcome != core.Conflict && r.Outcome != core.Unknown:
+			case r.Outcome != core.Conflict && r.Outcome.Definite():
 				return core.Again
 			}
 			k.step = claimReadKey

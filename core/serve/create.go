@@ -122,7 +122,7 @@ func (c *Create) Step(t core.Turn, e *core.Env, s Spec) core.Verdict {
 				return c.end(None, c.tried, core.Done)
 			case reply.Outcome == core.Conflict:
 				c.tried = 0
-			case reply.Outcome != core.Unknown:
+			case reply.Outcome.Definite():
 				return core.Again
 			}
 			if c.tries++; c.tries == verbTries {

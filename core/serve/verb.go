@@ -76,7 +76,7 @@ func (m *verb) commit(t core.Turn, txn func() core.Op) (retry bool, v core.Verdi
 }
 
 // retriable reports whether reading again can tell what a transaction did.
-func retriable(o core.Outcome) bool { return o == core.Conflict || o == core.Unknown }
+func retriable(o core.Outcome) bool { return o == core.Conflict || !o.Definite() }
 
 // maxPolicy is the longest age policy: sums with it stay numbers.
 const maxPolicy = core.Ms(1) << 60

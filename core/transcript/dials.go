@@ -16,19 +16,29 @@ var ErrDials = errors.New("recorded by a build that has other dials")
 
 // dialNames is a hash of the names of the dials, in their order. Dials are numbers
 // in that order: a build with others must not take one for another.
-var dialNames = func() uint64 {
+var dialNames = hashDialNames(allDials)
+
+// A journal of format 1 has only the first dials. The others are zero, which turns them off.
+const format1Dials = 49
+
+var (
+	allDials         = reflect.TypeFor[core.Dials]().NumField()
+	format1DialNames = hashDialNames(format1Dials)
+)
+
+func hashDialNames(fields int) uint64 {
 	h := fnv.New64a()
 	t := reflect.TypeFor[core.Dials]()
-	for i := range t.NumField() {
+	for i := range fields {
 		fmt.Fprint(h, t.Field(i).Name, " ", t.Field(i).Type, ";")
 	}
 	return h.Sum64()
-}()
+}
 
-// eachDial calls f for every number of the dials.
-func eachDial(d *core.Dials, f func(reflect.Value)) {
+// eachDial calls f for every number in the first fields of the dials.
+func eachDial(d *core.Dials, fields int, f func(reflect.Value)) {
 	v := reflect.ValueOf(d).Elem()
-	for i := range v.NumField() {
+	for i := range fields {
 		if x := v.Field(i); x.Kind() == reflect.Array {
 			for k := range x.Len() {
 				f(x.Index(k))
@@ -42,17 +52,21 @@ func eachDial(d *core.Dials, f func(reflect.Value)) {
 func (w *writer) dials(d *core.Dials) {
 	w.Uint(dialNames)
 	var n writer
-	eachDial(d, func(v reflect.Value) { n.Int(v.Int()) })
+	eachDial(d, allDials, func(v reflect.Value) { n.Int(v.Int()) })
 	w.Text(string(n.Writer))
 }
 
 // dials reports whether the dials have the names that this build's have.
 func (p *reader) dials(d *core.Dials) (known bool) {
 	names, in := p.Uint(), reader{wire.Reader{Rest: p.Text()}}
-	if p.Bad || names != dialNames {
+	if p.Bad || names != dialNames && names != format1DialNames {
 		return false
 	}
-	eachDial(d, func(v reflect.Value) { v.SetInt(in.Int()) })
+	fields := allDials
+	if names == format1DialNames {
+		fields = format1Dials
+	}
+	eachDial(d, fields, func(v reflect.Value) { v.SetInt(in.Int()) })
 	p.Need(in.Whole())
 	return true
 }

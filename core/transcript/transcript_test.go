@@ -91,7 +91,7 @@ func TestDialsOfAnotherBuild(t *testing.T) {
 		t.Errorf("other names: %v", err)
 	}
 	all := 0
-	eachDial(&r.Begin.Env.Dials, func(reflect.Value) { all++ })
+	eachDial(&r.Begin.Env.Dials, allDials, func(reflect.Value) { all++ })
 	if want := reflect.TypeFor[core.Dials]().NumField(); all < want || len(enc) > 1000 {
 		t.Errorf("%d numbers of %d dials, %d bytes", all, want, len(enc))
 	}

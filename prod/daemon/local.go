@@ -26,6 +26,7 @@ func Local() core.Dials {
 	d.MarkersPerEra, d.WarmSet, d.JobDeadline = 8, 64<<20, 10_000
 	d.PartMax, d.PartWidth = 16<<20, 2
 	d.GCMinDead, d.ReapBucket = 16<<10, 200
+	d.TrimBucket = 200
 
 	d.GateRetry, d.Quiesce, d.LiveHeadProbe = 500, 1000, 1000
 	d.AbsorbEvery, d.SessionTTL = 100, 2000

@@ -25,6 +25,7 @@ type Judge struct {
 	batch  []law.Change   // for ticks; kept for its memory
 	writes []law.RowWrite // of one transaction; kept for its memory
 	reads  reads
+	trims  trims
 }
 
 // NewJudge returns a judge of a run whose clients keep this ledger.
@@ -55,6 +56,7 @@ func (j *Judge) WorldChanged(s *sim.Sim, op *core.Op, cs []world.Change) {
 		}
 	}
 	j.judgeMarkers(s, cs)
+	j.trims.changed(cs)
 	judgeGraces(s, s.LandingEffect(), cs)
 	j.ledger.changed(s, cs)
 	j.check(s)
@@ -95,6 +97,7 @@ func (j *Judge) IsDead(object core.Obj) bool { return j.law.IsDead(object) }
 // SetStill begins or ends the still phase, in which nothing may be written but clocks.
 func (j *Judge) SetStill(on bool) {
 	if j.ticks = nil; on {
+		j.trims.judgeAtRest(j.sim)
 		j.ticks = law.NewTicks(Snapshot(j.sim.World), &j.sim.Dials)
 	}
 }

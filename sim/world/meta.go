@@ -23,17 +23,31 @@ type session struct {
 // Meta is the metastore: sorted rows, a revision for each transaction that changes something,
 // sessions, and an alarm for lack of space.
 type Meta struct {
-	rows     []*row
-	sessions []session // sorted by id
-	rev      int64
-	noSpace  bool
-	local    bool    // revisions are counted by key: see Local
-	floors   []floor // local: what the keys that stand no more have had; sorted by key
+	rows      []*row
+	sessions  []session // sorted by id
+	rev       int64
+	noSpace   bool
+	overdraft int     // transactions with puts that are still applied, though they are answered NoSpace
+	local     bool    // revisions are counted by key: see Local
+	floors    []floor // local: what the keys that stand no more have had; sorted by key
 }
 
 // SetNoSpace raises or lifts the alarm. While it is up, the metastore refuses new sessions and
 // every transaction that puts a row.
-func (m *Meta) SetNoSpace(up bool) { m.noSpace = up }
+func (m *Meta) SetNoSpace(up bool) { m.noSpace, m.overdraft = up, 0 }
+
+// ExceedQuota raises the alarm as etcd does: the next n transactions that put a row were admitted
+// before it. They are applied if their compares hold, and are answered NoSpace either way.
+func (m *Meta) ExceedQuota(n int) { m.noSpace, m.overdraft = true, n }
+
+// InUse is the bytes that the rows take, with etcd's overhead and without history.
+func (m *Meta) InUse() (bytes int64) {
+	const overhead = 80
+	for _, r := range m.rows {
+		bytes += int64(len(r.Key) + len(r.Val) + overhead)
+	}
+	return bytes
+}
 
 // NoSpace reports whether the alarm is up.
 func (m *Meta) NoSpace() bool { return m.noSpace }
@@ -113,14 +127,20 @@ func (w *World) txn(ws []core.Write, sess string) core.Reply {
 		w.breach("%v", err)
 		return core.Reply{Outcome: core.Refused, Val: err.Error()}
 	}
-	leased := false
-	for i := range ws {
-		put := ws[i].Verb == core.VPut || ws[i].Verb == core.VPutLeased
-		if put && m.noSpace {
-			return core.Reply{Outcome: core.NoSpace}
-		}
-		leased = leased || ws[i].Verb == core.VPutLeased
+	if !m.noSpace || !slices.ContainsFunc(ws, func(x core.Write) bool { return x.Verb == core.VPut || x.Verb == core.VPutLeased }) {
+		return w.applyTxn(ws, sess)
 	}
+	if m.overdraft > 0 {
+		m.overdraft--
+		w.applyTxn(ws, sess)
+	}
+	return core.Reply{Outcome: core.NoSpace}
+}
+
+// applyTxn applies a transaction that has been admitted.
+func (w *World) applyTxn(ws []core.Write, sess string) core.Reply {
+	m := &w.Meta
+	leased := slices.ContainsFunc(ws, func(x core.Write) bool { return x.Verb == core.VPutLeased })
 	for i := range ws {
 		if x := &ws[i]; x.Verb == core.VIf {
 			var have int64

@@ -1,0 +1,122 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	"nova/core"
+	"nova/core/format"
+)
+
+const (
+	// spanBytes is what a span row with one span takes in etcd.
+	spanBytes = 200
+	// StagedOverhead is what an object takes in the fetch cache beside its bytes.
+	StagedOverhead = 384
+)
+
+// SpanBudget is how many spans may wait for their age cap in the whole cluster. The budget
+// shrinks as other rows and history fill the metastore, but never to nothing: every rewrite
+// writes rows too.
+func SpanBudget(s core.Space) int64 {
+	share := int64(4)
+	switch {
+	case s.Reaches(core.RefuseAppends):
+		share = 64
+	case s.Reaches(core.RewriteSooner):
+		share = 8
+	}
+	return max(s.Quota/share/spanBytes, 1)
+}
+
+// SmallChunk is the length below which a chunk is not worth a request of its own.
+func SmallChunk(d *core.Dials) int64 { return d.SizeTrigger / 32 }
+
+// WaitsForAgeCap reports whether records of a batch stay in their slots until the age cap,
+// unless somebody ripens the marker. A marker that failed, or waits for a missing slot, has a
+// date of its own.
+func WaitsForAgeCap(d *core.Dials, b *format.BatchMarker, now core.Ms) bool {
+	switch {
+	case b.Parked || b.Missing != 0 || b.Attempts != 0:
+		return false
+	case b.Ready == Ready(d, b.Class, b.Birth, false):
+		return b.Ready > now
+	}
+	return RipeByLinger(d, b, now) || b.Ready > now+d.GateRetry
+}
+
+// Backlog sums the batches of one chain that wait for their age cap.
+type Backlog struct {
+	From, Last string // keys of the first and the last marker
+	Spans      int64  // an upper bound: a rewrite also takes the records of later batches
+	Staged     int64  // bytes that the slots of small chunks take in the fetch cache
+	Lingered   bool   // a batch is older than its linger
+}
+
+// Add counts the chain's next batch.
+func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core.Ms) {
+	l.From, l.Last = cmp.Or(l.From, key), key
+	l.Lingered = l.Lingered || now >= Ready(d, b.Class, b.Birth, true)
+	for i := range b.Slots {
+		footer := b.Slots[i].Footer
+		chunks := int64(chunkCount(footer))
+		l.Spans += chunks
+		if chunks > 1 && footer.Off < chunks*SmallChunk(d) {
+			l.Staged += footer.Off + footer.Len + StagedOverhead
+		}
+	}
+}
+
+// ChooseEarly returns the backlogs to rewrite before their age cap: the largest, until the rest
+// is within the span budget, and those that would soon outgrow the fetch cache.
+func ChooseEarly(d *core.Dials, s core.Space, backlogs []Backlog) (chosen []Backlog) {
+	var spans int64
+	for i := range backlogs {
+		spans += backlogs[i].Spans
+	}
+	largestFirst := func(a, b Backlog) int { return cmp.Compare(b.Spans, a.Spans) }
+	for _, l := range slices.SortedStableFunc(slices.Values(backlogs), largestFirst) {
+		if spans >= SpanBudget(s) || l.Lingered && l.Staged >= d.StagedBytes/4*3 {
+			chosen, spans = append(chosen, l), spans-l.Spans
+		}
+	}
+	return chosen
+}
+
+// ChecksSpread reports whether a chunk is one of those at which a rewrite checks over how many
+// slots the stream is spread: one chunk in Dials.SpreadSlots. The sequence numbers decide, so
+// that the absorb and the rewrite agree without a stored counter.
+func ChecksSpread(d *core.Dials, c *format.Chunk) bool {
+	every := uint64(d.SpreadSlots) * uint64(c.Count)
+	return every > 0 && c.First/every != c.End()/every
+}
+
+// SpreadReady is when a batch marker is ripe whose only crossing is a chunk that ChecksSpread.
+// The millisecond after the linger tells it from a marker in which a stream crossed the size
+// trigger, whose rewrite has to read the refs of every stream of the batch.
+func SpreadReady(d *core.Dials, b *format.BatchMarker) core.Ms {
+	return Ready(d, b.Class, b.Birth, true) + 1
+}
+
+// isSpread reports whether span rows name so many slots that they are slow to read.
+func isSpread(d *core.Dials, rows []RefRow) bool {
+	slots, last := 0, uint64(0)
+	for i := range rows {
+		for k := range rows[i].Spans {
+			if slot := rows[i].Spans[k].Slot; slots == 0 || slot != last {
+				slots, last = slots+1, slot
+			}
+		}
+	}
+	return d.SpreadSlots > 0 && slots >= d.SpreadSlots
+}
+
+// worthFilling reports whether a rewrite before the age cap may copy a tail object in order to
+// add rows to it. The ratio is that of a stream which meets the size trigger.
+func worthFilling(d *core.Dials, tail *format.Entry, rows []RefRow, floor uint64) bool {
+	if d.TailFillFloor == 0 || tail.Bytes <= d.TailFillFloor {
+		return true
+	}
+	added := liveBytes(rows, floor)
+	return added >= d.SizeTrigger || tail.Bytes <= added*(d.OutputCap/d.SizeTrigger)
+}

@@ -1,0 +1,48 @@
+package checks
+
+import (
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/sim"
+	"nova/sim/world"
+)
+
+// trims holds the invariant that a trim frees storage. It lists the watermarks that trim
+// commands have set: those that rose together with their stream's writer record.
+type trims []floor
+
+func (l *trims) changed(cs []world.Change) {
+	for i := range cs {
+		if cs[i].Kind != world.RowPut || !strings.HasPrefix(cs[i].Key, "trim/") {
+			continue
+		}
+		id, _ := keys.ParseTrim(cs[i].Key)
+		watermark, _ := format.DecodeNumber(cs[i].Val)
+		if slices.ContainsFunc(cs, func(c world.Change) bool { return c.Key == keys.Writer(id) }) {
+			*l = append(*l, floor{id, watermark})
+		}
+	}
+}
+
+// judgeAtRest judges that no catalog entry lies wholly below such a watermark. An object without
+// an entry breaks law.JudgeAtRest.
+func (l *trims) judgeAtRest(s *sim.Sim) {
+	if s.Dials.TrimBucket == 0 {
+		return
+	}
+	for _, trim := range *l {
+		s.Count.LawChecks[law.Drains]++
+		from, end := keys.RefRange(trim.stream, 0)
+		s.World.Meta.Range(from, end, func(r core.Row) bool {
+			if ref, _ := format.DecodeRef(r.Val); len(ref.Entries) > 0 && ref.Entries[0].End() <= trim.watermark {
+				s.BreakLaw(law.Drains, "%s: at rest it keeps an object whose records end at %d, and the stream was trimmed to %d", r.Key, ref.Entries[0].End(), trim.watermark)
+			}
+			return false
+		})
+	}
+}
