@@ -117,10 +117,10 @@ func (a *bodyReader) openRange(p *core.Piece) {
 		return
 	}
 	end, n := a.touchingPieces()
-	if n < minDirectRead || a.driver.cacheHolds(places) {
+	// A settled object has one reader, and would only push slots out of the cache.
+	if n < minDirectRead && !isSettled(p.From) || a.driver.cacheHolds(places) {
 		for _, o := range places {
-			if b, ok := a.driver.wholeObject(a.ctx, o); ok && p.Off+p.Len <= int64(len(b)) {
-				b = b[p.Off : p.Off+p.Len]
+			if b, ok := a.driver.cachedRange(a.ctx, o, p.Off, p.Len); ok {
 				if a.sum = checksum(b); p.NoCRC || a.sum == p.CRC {
 					a.reader, a.place, a.sumKnown = bytes.NewReader(b), o, true
 					return

@@ -4,8 +4,10 @@ import (
 	"container/list"
 	"context"
 	"sync"
+	"time"
 
 	"nova/core"
+	"nova/core/plan"
 )
 
 // Cache holds whole objects, so that their small pieces need no request each: a slot
@@ -16,11 +18,13 @@ import (
 type Cache struct {
 	maxBytes, maxObject int64 // bytes of all objects together, and of a single one
 
-	mu        sync.Mutex
-	usedBytes int64
-	objects   map[core.Obj]*cachedObject
-	recency   *list.List            // of *cachedObject with bytes, the least recently read first
-	tooLarge  map[core.Obj]struct{} // objects that do not fit
+	mu         sync.Mutex
+	usedBytes  int64
+	objects    map[core.Obj]*cachedObject
+	recency    *list.List // of *cachedObject with bytes, the least recently read first
+	large      *list.List // the same of large objects: see makeRoom
+	largeBytes int64
+	tooLarge   map[core.Obj]struct{} // objects that do not fit
 
 	footers footerCache
 }
@@ -33,7 +37,12 @@ type cachedObject struct {
 	bytes   []byte
 	ok      bool
 	element *list.Element
+	size    int64 // what it counts for in usedBytes
+	readAt  time.Time
+	kept    []keptRange // of a shrunk object, ascending; bytes is nil then
 }
+
+const objectOverhead = plan.StagedOverhead
 
 // maxTooLarge bounds how many objects Cache.tooLarge remembers.
 const maxTooLarge = 4096
@@ -41,23 +50,39 @@ const maxTooLarge = 4096
 // NewCache makes a cache of at most max bytes. An object of more than max/4 or more than
 // 64 MiB does not fit. Footers have room of their own, of max/16 bytes.
 func NewCache(max int64) *Cache {
-	return &Cache{maxBytes: max, maxObject: min(max/4, 64<<20), objects: map[core.Obj]*cachedObject{}, recency: list.New(), tooLarge: map[core.Obj]struct{}{},
+	return &Cache{maxBytes: max, maxObject: min(max/4, 64<<20), objects: map[core.Obj]*cachedObject{}, recency: list.New(), large: list.New(), tooLarge: map[core.Obj]struct{}{},
 		footers: footerCache{maxBytes: max / 16, footers: map[core.Obj]*list.Element{}, recency: list.New()}}
 }
 
-// lookUp returns the bytes of an object if the cache holds them.
+// lookUp returns the bytes of an object if the cache holds all of them.
 func (c *Cache) lookUp(o core.Obj) ([]byte, bool) {
+	if e := c.touch(o); e != nil {
+		return e.bytes, e.ok
+	}
+	return nil, false
+}
+
+// touch returns an object that has been fetched, and marks it as read; or nil.
+func (c *Cache) touch(o core.Obj) *cachedObject {
 	if c == nil {
-		return nil, false
+		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.objects[o]
 	if e == nil || e.element == nil {
-		return nil, false
+		return nil
 	}
-	c.recency.MoveToBack(e.element)
-	return e.bytes, true
+	e.readAt = time.Now()
+	c.listOf(e).MoveToBack(e.element)
+	return e
+}
+
+func (c *Cache) listOf(e *cachedObject) *list.List {
+	if len(e.bytes) >= largeBytes {
+		return c.large
+	}
+	return c.recency
 }
 
 // mayFit is false for an object that was found to be too large.
@@ -82,8 +107,6 @@ func (c *Cache) loadObject(ctx context.Context, o core.Obj, start func(func()), 
 		e = &cachedObject{key: o, ready: make(chan struct{})}
 		c.objects[o] = e
 		start(func() { c.fetchObject(e, fetch) })
-	} else if e.element != nil {
-		c.recency.MoveToBack(e.element)
 	}
 	c.mu.Unlock()
 	select {
@@ -99,7 +122,7 @@ func (c *Cache) fetchObject(e *cachedObject, fetch func(reserve func(n int64) bo
 	var reserved int64
 	b, ok := fetch(func(n int64) bool {
 		if c.reserve(e.key, n) {
-			reserved = n
+			reserved = n + objectOverhead
 			return true
 		}
 		return false
@@ -107,8 +130,10 @@ func (c *Cache) fetchObject(e *cachedObject, fetch func(reserve func(n int64) bo
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if ok {
-		e.bytes, e.ok = b, true
-		e.element = c.recency.PushBack(e)
+		e.bytes, e.ok, e.size, e.readAt = b, true, reserved, time.Now()
+		if e.element = c.listOf(e).PushBack(e); c.listOf(e) == c.large {
+			c.largeBytes += e.size
+		}
 	} else {
 		c.usedBytes -= reserved
 		delete(c.objects, e.key)
@@ -127,12 +152,10 @@ func (c *Cache) reserve(o core.Obj, n int64) bool {
 		c.tooLarge[o] = struct{}{}
 		return false
 	}
-	for c.usedBytes+n > c.maxBytes {
-		first := c.recency.Front()
-		if first == nil {
-			return false // all other bytes are reserved for objects that are being fetched
+	for n += objectOverhead; c.usedBytes+n > c.maxBytes; {
+		if !c.makeRoom() {
+			return false
 		}
-		c.evictObject(first.Value.(*cachedObject))
 	}
 	c.usedBytes += n
 	return true
@@ -153,9 +176,11 @@ func (c *Cache) forget(o core.Obj) {
 
 // evictObject drops an object. c.mu is held. Whoever reads the bytes may go on.
 func (c *Cache) evictObject(e *cachedObject) {
-	c.recency.Remove(e.element)
+	if c.listOf(e).Remove(e.element); c.listOf(e) == c.large {
+		c.largeBytes -= e.size
+	}
 	delete(c.objects, e.key)
-	c.usedBytes -= int64(len(e.bytes))
+	c.usedBytes -= e.size
 }
 
 // Used returns how many bytes of objects the cache holds or has reserved.

@@ -81,7 +81,11 @@ func (f *footerCache) evictFooter(o core.Obj) {
 	}
 }
 
-// readRange reads a footer, from the cache if the cache holds it.
+// smallSlot is the size up to which a slot is fetched whole for its footer: the request costs the
+// same, and its chunks need no second one.
+const smallSlot = 64 << 10
+
+// readRange reads a footer, from the cache if the cache holds the footer or its object.
 func (d *Driver) readRange(ctx context.Context, op *core.Op) core.Reply {
 	c := d.options.Cache
 	if c == nil {
@@ -89,6 +93,18 @@ func (d *Driver) readRange(ctx context.Context, op *core.Op) core.Reply {
 	}
 	if r, ok := c.footers.lookUp(op); ok {
 		return r
+	}
+	b, ok := c.lookUpRange(op.Obj(), op.Off, op.Len)
+	if !ok && op.Off+op.Len <= smallSlot && isSlot(op.Obj()) {
+		within, cancel := context.WithTimeout(ctx, d.readTimeout())
+		b, ok = d.cachedRange(within, op.Obj(), op.Off, op.Len)
+		cancel()
+	}
+	if ok {
+		if footer, err := format.DecodeFooter(string(b)); err == nil {
+			return core.Reply{Val: string(footer)}
+		}
+		c.forget(op.Obj()) // only a fresh read may call the footer damaged
 	}
 	r := d.readStore(ctx, op)
 	c.footers.keepFooter(op, r)

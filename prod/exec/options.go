@@ -19,6 +19,8 @@ type Options struct {
 	// Now is the process's clock; nil is the wall clock. A machine sees the time that
 	// the clock had when its turn began.
 	Now func() core.Ms
+	// Space answers a Take from core.SpaceQueue; nil leaves it unanswered.
+	Space func() core.Space
 	// Blobs gives the chunk bytes that clients append, Sinks takes the bytes that they
 	// read. A process that takes no records or serves no reads needs none.
 	Blobs Blobs

@@ -44,6 +44,9 @@ func (d *Driver) perform(ctx context.Context, op *core.Op) core.Reply {
 	case core.KWait:
 		return d.waitUntil(ctx, op.Until)
 	case core.KTake:
+		if op.Key == core.SpaceQueue && d.options.Space != nil {
+			return core.Reply{Val: d.options.Space().Encode()}
+		}
 		return d.QueueNamed(op.Key).takeRequest(ctx)
 	case core.KGive:
 		d.QueueNamed(op.Key).giveAnswer(op.Val)

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"nova/core"
+	"nova/core/keys"
 )
 
 // sourceError says why the bytes of an effect could not be read. The effect is answered
@@ -137,6 +139,24 @@ func (r *replicaReader) openPlace(o core.Obj) (opened bool, _ error) {
 	}
 	r.tryNextPlace(fmt.Errorf("open %s/%s: %w", o.Store, o.Key, err))
 	return false, nil
+}
+
+// cachedRange returns bytes of an object by way of the cache, like wholeObject.
+func (d *Driver) cachedRange(ctx context.Context, o core.Obj, off, n int64) ([]byte, bool) {
+	if b, ok := d.options.Cache.lookUpRange(o, off, n); ok {
+		return b, true
+	}
+	if b, ok := d.wholeObject(ctx, o); ok {
+		return cut(b, off, n)
+	}
+	return nil, false
+}
+
+func isSettled(o core.Obj) bool { return strings.HasPrefix(o.Key, "data/") }
+
+func isSlot(o core.Obj) bool {
+	_, _, _, err := keys.ParseSlot(o.Key)
+	return err == nil
 }
 
 // wholeObject returns the bytes of an object by way of the cache. It returns false if

@@ -1,0 +1,146 @@
+// Package pressure measures how full etcd is, and holds work back before it is full. The
+// thresholds are those of core.Space.
+package pressure
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"nova/core"
+)
+
+// Source is a metastore that can say how full it is. Quota 0 means that it reports none.
+type Source interface {
+	Space(ctx context.Context) (space core.Space, alarm bool, err error)
+}
+
+// DefaultQuota is that of etcd.
+const DefaultQuota = 2 << 30
+
+const (
+	sampleEvery = time.Second
+	// fullFor is how long etcd counts as full after its alarm was seen or a write got NoSpace.
+	fullFor = 3 * sampleEvery
+	// giveUpAfter is how long a request may still wait once etcd is full.
+	giveUpAfter = 2 * time.Second
+	// quotaFor is how long the smallest quota counts: each sample is of one member.
+	quotaFor = time.Minute
+)
+
+// ErrFull is the cause with which a context of UnlessFull ends.
+var ErrFull = errors.New("etcd is full: an operator has to compact and defragment it and disarm its alarm")
+
+// Gauge holds the last sample. The zero value admits everything.
+type Gauge struct {
+	mu        sync.Mutex
+	space     core.Space
+	quotaSeen time.Time
+	fullSeen  time.Time
+	room      context.Context // ends soon after etcd becomes full; nil: nobody waits
+	endRoom   context.CancelFunc
+}
+
+// Run samples until ctx ends. Quota counts where the source reports none; source may be nil.
+func (g *Gauge) Run(ctx context.Context, source Source, quota int64, log *slog.Logger) {
+	quota = cmp.Or(quota, DefaultQuota)
+	g.Record(core.Space{Quota: quota}, false)
+	g.mu.Lock()
+	g.quotaSeen = time.Time{}
+	g.mu.Unlock()
+	if source == nil {
+		return
+	}
+	tick := time.NewTicker(sampleEvery)
+	defer tick.Stop()
+	for refusing, failures := false, 0; ctx.Err() == nil; {
+		try, cancel := context.WithTimeout(ctx, fullFor)
+		space, alarm, err := source.Space(try)
+		cancel()
+		if failures++; err == nil {
+			space.Quota, failures = cmp.Or(space.Quota, quota), 0
+			g.Record(space, alarm)
+		} else if failures == 30 {
+			log.Warn("etcd does not report its size, so appends are not held back before it is full: may this etcd user call Status?", "err", err)
+		}
+		// The gap between the two thresholds keeps a cluster at its limit from filling the log.
+		switch space = g.Space(); {
+		case !refusing && space.Reaches(core.RefuseAppends):
+			refusing = true
+			log.Warn("etcd is nearly full: appends are refused until auditors have made room; see nova status", "in_use", space.InUse, "quota", space.Quota)
+		case refusing && !space.Reaches(core.RefuseCreates):
+			refusing = false
+			log.Info("etcd has room again", "in_use", space.InUse, "quota", space.Quota)
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Record takes a sample.
+func (g *Gauge) Record(space core.Space, alarm bool) {
+	if alarm {
+		g.NoteFull()
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.space.InUse = space.InUse
+	if space.Quota <= g.space.Quota || time.Since(g.quotaSeen) > quotaFor {
+		g.space.Quota, g.quotaSeen = space.Quota, time.Now()
+	}
+}
+
+// NoteFull records that etcd refuses puts.
+func (g *Gauge) NoteFull() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.fullSeen = time.Now()
+	if g.room != nil {
+		time.AfterFunc(giveUpAfter, g.endRoom)
+		g.room = nil
+	}
+}
+
+// Space returns the last sample.
+func (g *Gauge) Space() core.Space {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.space
+}
+
+// Full reports whether etcd refuses puts.
+func (g *Gauge) Full() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return time.Since(g.fullSeen) < fullFor
+}
+
+// Admit returns why work is refused that may use etcd up to a percentage of its quota, or nil.
+func (g *Gauge) Admit(percent int64) error {
+	if g.Full() {
+		return ErrFull
+	}
+	if s := g.Space(); s.Reaches(percent) {
+		return fmt.Errorf("etcd uses %d%% of its quota: retry when the auditors have made room (nova status says what fills it)", 100*s.InUse/s.Quota)
+	}
+	return nil
+}
+
+// UnlessFull returns a context that ends with ErrFull shortly after etcd is seen to be full. A star
+// whose absorb cannot write stops answering, and its clients must not wait for it.
+func (g *Gauge) UnlessFull(ctx context.Context) (_ context.Context, done func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.room == nil {
+		g.room, g.endRoom = context.WithCancel(context.Background())
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(g.room, func() { cancel(ErrFull) })
+	return ctx, func() { stop(); cancel(nil) }
+}
