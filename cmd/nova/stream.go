@@ -177,7 +177,10 @@ func (s *streamCommand) append() *cobra.Command {
 			options = append(options, client.Match(match))
 		}
 		w := st.Writer(ctx, options...)
-		err := addLines(w, s2.NewLineReader(c.InOrStdin(), media, nil))
+		skipped, err := addLines(w, s2.NewLineReader(c.InOrStdin(), media, nil))
+		if skipped > 0 {
+			c.PrintErrf("skipped %d trim or fence records that were copied from a read; they are not counted as lines. To apply one to this stream, remove its seq_num\n", skipped)
+		}
 		if failed := w.Close(); failed != nil {
 			err = failed
 		}
@@ -193,17 +196,21 @@ func (s *streamCommand) append() *cobra.Command {
 	return c
 }
 
-func addLines(w *client.Writer, lines *s2.LineReader) error {
+// addLines gives a Writer all lines but copied commands, which it counts.
+func addLines(w *client.Writer, lines *s2.LineReader) (skipped int, err error) {
 	for {
 		r, err := lines.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err == nil {
+		switch {
+		case errors.Is(err, io.EOF):
+			return skipped, nil
+		case errors.Is(err, s2.ErrCopiedCommand):
+			skipped++
+			continue
+		case err == nil:
 			err = w.Add(r)
 		}
 		if err != nil {
-			return err
+			return skipped, err
 		}
 	}
 }

@@ -113,3 +113,17 @@ func TestWhoIsLetIn(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyLeavesCommandsBehind(t *testing.T) {
+	does := serveMemory(t, front.Config{})
+	does("", 0, "", "create", "source")
+	does("", 0, "", "create", "target")
+	does("1\n2\n3\n", 0, "", "append", "source")
+	does("", 0, "", "trim", "source", "2")
+	does(`{"headers":[["","fence"]],"body":"mine"}`+"\n"+`{"body":"4"}`, 0, "appended 2", "append", "source", "--json")
+	does("own\n", 0, "", "append", "target")
+	does(does("", 0, "", "read", "source", "--json"), 0, "skipped 2 trim or fence records", "append", "target", "--json")
+	if got := does("", 0, "", "read", "target"); got != "own\n3\n4\n" {
+		t.Errorf("the target holds %q", got)
+	}
+}

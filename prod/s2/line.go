@@ -32,6 +32,15 @@ func (l *LineReader) Ready() bool {
 	return bytes.IndexByte(arrived, '\n') >= 0
 }
 
+// ErrCopiedCommand is wrapped by the error of a line that has both a command and a sequence number.
+// Such a line comes from a read: its trim or fence was meant for another stream. The caller may
+// skip the line and call Next again.
+var ErrCopiedCommand = errors.New("a trim or fence that was copied from a read would act on this stream: leave the line out, or remove its seq_num if you mean it")
+
+type copiedCommand struct{ error }
+
+func (c copiedCommand) Unwrap() []error { return []error{c.error, ErrCopiedCommand} }
+
 // Next returns the next record, or io.EOF after the last. An empty line of text is
 // a record without a body, and a last line needs no newline.
 func (l *LineReader) Next() (AppendRecord, error) {
@@ -42,7 +51,9 @@ func (l *LineReader) Next() (AppendRecord, error) {
 	var r AppendRecord
 	if l.media == Text {
 		r.Body = line
-	} else if r, err = decodeLine(line); err != nil {
+	} else if r, err = decodeLine(line); errors.Is(err, ErrCopiedCommand) {
+		return AppendRecord{}, copiedCommand{Errorf(CodeInvalid, "line %d: %v", l.count, err)}
+	} else if err != nil {
 		return AppendRecord{}, Errorf(CodeBadJSON, "line %d is not a record: %v", l.count, err)
 	}
 	if err := r.check(); err != nil {
@@ -93,7 +104,7 @@ type jsonLine struct {
 }
 
 // decodeLine decodes a record. A sequence number is passed over: so the lines of a
-// read can be appended to another stream.
+// read can be appended to another stream, except its commands.
 func decodeLine(line []byte) (AppendRecord, error) {
 	if err := checkJSON(line, 1, maxBatchElements); err != nil {
 		return AppendRecord{}, err
@@ -113,7 +124,11 @@ func decodeLine(line []byte) (AppendRecord, error) {
 	if sent.Body != nil {
 		body = []byte(*sent.Body)
 	}
-	return AppendRecord{Timestamp: sent.Timestamp, Record: Record{Headers: headers, Body: body}}, err
+	r := AppendRecord{Timestamp: sent.Timestamp, Record: Record{Headers: headers, Body: body}}
+	if sent.SeqNum != nil && r.isCommand() {
+		return AppendRecord{}, ErrCopiedCommand
+	}
+	return r, err
 }
 
 // AppendLine appends the record as a line of Text, which is its body, or of Lines.

@@ -55,6 +55,12 @@ func TestLinesOfJSON(t *testing.T) {
 		var body []byte
 		var want []AppendRecord
 		for _, r := range drawBatch(t).Records {
+			if r.isCommand() {
+				if _, err := NewLineReader(bytes.NewReader(r.AppendLine(nil, Lines)), Lines, nil).Next(); !errors.Is(err, ErrCopiedCommand) {
+					t.Fatalf("a copied command: %v", err)
+				}
+				continue
+			}
 			body = append(body, r.AppendLine(nil, Lines)...)
 			want = append(want, AppendRecord{&r.Timestamp, r.Record})
 		}
