@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -8,11 +9,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -25,13 +26,21 @@ func newBench() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure appends and reads of a running cluster",
-		Long: `Each client makes a stream of its own and appends to it, a batch after another.
-Then each reads its stream, 1,000 records at a time, again and again. The streams
-are deleted at the end.
+		Long: `Each client appends to streams of its own in turn, a batch after another. Then each
+reads its streams, 1,000 records at a time, again and again. The streams are deleted
+at the end.
+
+With --rate, appends are offered on a fixed schedule, and latency counts from when
+each was due: a cluster that falls behind shows it. For many small streams:
+
+  nova bench --streams 2000 --rate 1000 --for 5m
 
 A star may want a token: put it into the environment as NOVA_TOKEN.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			if !c.Flags().Changed("clients") {
+				b.clients = min(max(b.clients, b.rate/4), 1000) // enough for a latency of 250 ms
+			}
 			cl, err := s.client()
 			if err = errors.Join(err, b.check()); err != nil {
 				return usage(c, err)
@@ -47,7 +56,9 @@ A star may want a token: put it into the environment as NOVA_TOKEN.`,
 		}),
 	}
 	s.register(c.Flags())
-	c.Flags().IntVar(&b.clients, "clients", 16, "how many clients there are, with a stream each")
+	c.Flags().IntVar(&b.clients, "clients", 16, "concurrent clients, at most one for each stream; with --rate the default grows to a quarter of the rate")
+	c.Flags().IntVar(&b.streams, "streams", 0, "how many streams there are (0: one for each client)")
+	c.Flags().IntVar(&b.rate, "rate", 0, "appends a second, over all streams (0: as many as are answered)")
 	c.Flags().IntVar(&b.batch, "batch", 1, "records that are appended at once")
 	c.Flags().IntVar(&b.size, "size", 100, "bytes of a record")
 	c.Flags().DurationVar(&b.long, "for", 10*time.Second, "how long appends are measured, and how long reads")
@@ -57,12 +68,13 @@ A star may want a token: put it into the environment as NOVA_TOKEN.`,
 
 type benchCommand struct {
 	clients, batch, size int
+	streams, rate        int
 	long                 time.Duration
 }
 
 func (b *benchCommand) check() error {
-	if b.clients < 1 || b.long <= 0 || b.size < 0 {
-		return errors.New("--clients and --for must be more than 0, and --size not less")
+	if b.clients < 1 || b.long <= 0 || b.size < 0 || b.streams < 0 || b.rate < 0 {
+		return errors.New("--clients and --for must be more than 0, and --size, --streams and --rate not less")
 	}
 	if b.batch < 1 || b.batch > s2.MaxBatchRecords {
 		return fmt.Errorf("--batch is %d: give 1 to %d", b.batch, s2.MaxBatchRecords)
@@ -76,29 +88,44 @@ func (b *benchCommand) records() []client.Record {
 
 // run makes the streams, measures, and deletes them.
 func (b *benchCommand) run(ctx context.Context, c *client.Client, basin string) (appends, reads measure, err error) {
-	streams, prefix := make([]*client.Stream, b.clients), "nova-bench/"+rand.Text()
-	for i := range streams {
-		streams[i] = c.Stream(basin, fmt.Sprint(prefix, "/", i))
-		if err = streams[i].Create(ctx, s2.StreamConfig{}); err != nil {
-			streams = streams[:i]
-			break
-		}
-	}
+	streams, prefix := make([]*client.Stream, cmp.Or(b.streams, b.clients)), "nova-bench/"+rand.Text()
+	uninterrupted := context.WithoutCancel(ctx) // An interrupt must leave no stream behind.
 	defer func() {
-		for _, st := range streams {
-			if left := st.Delete(context.WithoutCancel(ctx)); left != nil {
-				err = errors.Join(err, fmt.Errorf("a stream below %s is left: %w", prefix, left))
-				return
+		if left := eachIndex(len(streams), func(i int) error {
+			if streams[i] == nil {
+				return nil
 			}
+			return streams[i].Delete(uninterrupted)
+		}); left != nil {
+			err = errors.Join(err, fmt.Errorf("a stream below %s is left: %w", prefix, left))
 		}
 	}()
+	err = eachIndex(len(streams), func(i int) error {
+		st := c.Stream(basin, fmt.Sprint(prefix, "/", i))
+		if err := st.Create(uninterrupted, s2.StreamConfig{}); err != nil {
+			return err
+		}
+		streams[i] = st
+		_, err := st.Tail(ctx) // A star opens the stream now, outside the measurement.
+		return err
+	})
 	if err != nil {
 		return appends, reads, err
 	}
-	if appends, err = b.measure(streams, b.appender(ctx)); err == nil {
-		reads, err = b.measure(streams, b.reader(ctx))
+	if appends, err = b.measure(ctx, streams, b.rate, b.appender(ctx)); err == nil {
+		reads, err = b.measure(ctx, streams, 0, b.reader(ctx))
 	}
 	return appends, reads, err
+}
+
+// eachIndex calls do for 0 to n-1, several at a time, and starts no more after an error.
+func eachIndex(n int, do func(i int) error) error {
+	group, failed := errgroup.WithContext(context.Background())
+	group.SetLimit(16)
+	for i := 0; i < n && failed.Err() == nil; i++ {
+		group.Go(func() error { return do(i) })
+	}
+	return group.Wait()
 }
 
 // benchRequest makes one request, and says how many records it moved.
@@ -138,23 +165,45 @@ func (b *benchCommand) reader(ctx context.Context) func(*client.Stream) benchReq
 	}
 }
 
-// measure has a client for each stream make requests, all at the same time.
-func (b *benchCommand) measure(streams []*client.Stream, requests func(*client.Stream) benchRequest) (measure, error) {
-	var all sync.WaitGroup
-	times, records, failures := make([][]time.Duration, len(streams)), make([]int, len(streams)), make([]error, len(streams))
+// measure has all clients make requests at the same time: so many a second together, or with a
+// rate of 0 each as soon as its last one is answered.
+func (b *benchCommand) measure(ctx context.Context, streams []*client.Stream, rate int, requests func(*client.Stream) benchRequest) (measure, error) {
+	clients := min(b.clients, len(streams))
+	times, records := make([][]time.Duration, clients), make([]int, clients)
+	all, ctx := errgroup.WithContext(ctx)
 	begun := time.Now()
-	for i, st := range streams {
-		request := requests(st)
-		all.Go(func() {
-			for at := time.Now(); at.Sub(begun) < b.long && failures[i] == nil; {
-				var n int
-				n, failures[i] = request()
-				now := time.Now()
-				times[i], records[i], at = append(times[i], now.Sub(at)), records[i]+n, now
+	for i := range clients {
+		var own []benchRequest
+		for k := i; k < len(streams); k += clients {
+			own = append(own, requests(streams[k]))
+		}
+		all.Go(func() error {
+			for turn := 0; turn == 0 || time.Since(begun) < b.long; turn++ {
+				due := time.Now()
+				if rate > 0 {
+					offset := time.Duration(turn*clients+i) * time.Second / time.Duration(rate)
+					due = begun.Add(min(offset, b.long))
+				}
+				select {
+				case <-time.After(time.Until(due)):
+				case <-ctx.Done():
+					return ctx.Err()
+				}
+				if rate > 0 && due.Sub(begun) == b.long {
+					break
+				}
+				n, err := own[turn%len(own)]()
+				if err != nil {
+					return err
+				}
+				times[i], records[i] = append(times[i], time.Since(due)), records[i]+n
 			}
+			return nil
 		})
 	}
-	all.Wait()
+	if err := all.Wait(); err != nil {
+		return measure{}, err
+	}
 	m := measure{Seconds: time.Since(begun).Seconds()}
 	for _, n := range records {
 		m.Records += n
@@ -165,7 +214,7 @@ func (b *benchCommand) measure(streams []*client.Stream, requests func(*client.S
 	m.MBPerSecond = m.RecordsPerSecond * float64(b.size) / 1e6
 	m.P50 = milliseconds(sorted[len(sorted)/2])
 	m.P99 = milliseconds(sorted[len(sorted)*99/100])
-	return m, errors.Join(failures...)
+	return m, nil
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
