@@ -11,7 +11,7 @@ import (
 // appendLines takes a body of lines, which may go on and on. What has arrived is appended while
 // the client sends more.
 func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address, m s2.Media) error {
-	_ = http.NewResponseController(w).EnableFullDuplex() // The client may be told of an error before it has sent everything.
+	fullDuplex(w, r) // The client may be told of an error before it has sent everything.
 	s, err := h.open(r.Context(), w, r, at, ToAppend, nil)
 	if err != nil {
 		return unlessForwarded(err)
@@ -50,6 +50,7 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address
 		}
 		c.done.AppendAck = s2.AppendAck{Start: tail, End: tail, Tail: tail}
 	}
+	from.keepConnection(w.Header())
 	return h.answerJSON(w, r, http.StatusOK, c.done)
 }
 

@@ -32,7 +32,7 @@ func (p pending) wait(ctx context.Context) (s2.AppendAck, error) {
 // appendSession takes frames of batches and answers each with a frame, in order, while more
 // come in. The first error ends the session.
 func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Address) error {
-	_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/2 always has it, and says that it cannot be enabled.
+	fullDuplex(w, r)
 	s, err := h.open(r.Context(), w, r, at, ToAppend, nil)
 	if err != nil {
 		return unlessForwarded(err)

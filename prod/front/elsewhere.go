@@ -86,6 +86,7 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 	up := &upload{r.Body, &interrupter{conn: http.NewResponseController(w), over: r.Body == http.NoBody || body != nil}}
 	r.Body = up
 	var failed error
+	connection := w.Header()["Connection"] // The proxy clears the header after a 100 Continue.
 	proxy := &httputil.ReverseProxy{
 		Transport:     h.Stars,
 		FlushInterval: -1, // at once
@@ -99,10 +100,14 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 			}
 		},
 		ModifyResponse: func(answer *http.Response) error {
+			w.Header()["Connection"] = connection
+			up.keepConnection(w.Header())
 			answer.Body = &download{ReadCloser: answer.Body, upload: up}
 			return nil
 		},
-		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { failed = err },
+		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) {
+			failed, w.Header()["Connection"] = err, connection
+		},
 	}
 	proxy.ServeHTTP(w, r)
 	switch {
