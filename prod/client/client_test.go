@@ -373,6 +373,8 @@ func (f *refusing) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	answer, err := f.RoundTripper.RoundTrip(r)
 	if err == nil {
+		// A session sends its header before it takes a batch. Only the body shows that the append is done.
+		_, _ = io.CopyN(io.Discard, answer.Body, 1)
 		answer.Body = &cut{answer.Body, 0}
 	}
 	return answer, err
@@ -414,18 +416,20 @@ func TestAWriterEndsWithItsContext(t *testing.T) {
 	if err := s.Create(t.Context(), s2.StreamConfig{}); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	w := s.Writer(ctx)
 	_ = w.Add(client.Text("a"))
+	bodies(t, s, client.Follow(), client.Count(1)) // The record is in, and its acknowledgement is delayed.
+	cancel()
 	if err := w.Close(); !errors.Is(err, client.ErrUndecided) || w.Progress().Undecided != 1 {
 		t.Errorf("%v, %+v", err, w.Progress())
 	}
 	idle := s.Writer(ctx)
-	if err := idle.Flush(); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+	if err := idle.Flush(); err != nil && !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
-	if err := idle.Close(); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+	if err := idle.Close(); err != nil && !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/core"
@@ -73,41 +74,43 @@ func TestAnAuditorIsNudged(t *testing.T) {
 // However much is written, the drains are woken once per gap; what leads to no
 // ripe marker wakes nobody.
 func TestNudgesAreRare(t *testing.T) {
-	d := core.SpecDials()
-	d.PollEvery = 1000
-	var pokes atomic.Int64
-	n := newNudger(&d, func() { pokes.Add(1) })
-	if n.pause != 100*time.Millisecond {
-		t.Fatalf("a gap of %v", n.pause)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan struct{})
-	go func() { n.pokeUntilDone(ctx); close(ended) }()
-	for _, key := range []string{
-		"due/nonsense", keys.DueReap(0, WallClock()+5000, "data/b/x"), // no marker; ripe when polling finds it
-		keys.DueDenorm(0, "s", 1, 0),             // its schedule row says when
-		keys.SchedOrphan(0, WallClock(), "data"), // born now: judged in an hour
-	} {
-		n.rowWritten(key)
-	}
-	time.Sleep(150 * time.Millisecond)
-	if p := pokes.Load(); p != 0 {
-		t.Errorf("%d pokes for nothing", p)
-	}
-	began := time.Now()
-	for time.Since(began) < 500*time.Millisecond {
-		n.rowWritten(keys.DueReap(0, WallClock(), "data/b/x"))
-		n.rowWritten(keys.SchedDenorm(0, WallClock(), "s", 1, 0))
-		n.rowWritten(keys.DueGC(0, 5, "data/b/x"))
-		n.rowWritten(keys.SchedOrphan(0, WallClock()-d.OrphanGrace, "data"))
-		n.rowWritten("")
-		time.Sleep(time.Millisecond)
-	}
-	time.Sleep(150 * time.Millisecond)
-	took := time.Since(began)
-	if p := pokes.Load(); p < 2 || p > int64(took/n.pause)+2 {
-		t.Errorf("%d pokes in %v", p, took)
-	}
-	cancel()
-	<-ended
+	synctest.Test(t, func(t *testing.T) {
+		d := core.SpecDials()
+		d.PollEvery = 1000
+		var pokes atomic.Int64
+		n := newNudger(&d, func() { pokes.Add(1) })
+		if n.pause != 100*time.Millisecond {
+			t.Fatalf("a gap of %v", n.pause)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan struct{})
+		go func() { n.pokeUntilDone(ctx); close(ended) }()
+		for _, key := range []string{
+			"due/nonsense", keys.DueReap(0, WallClock()+5000, "data/b/x"), // no marker; ripe when polling finds it
+			keys.DueDenorm(0, "s", 1, 0),             // its schedule row says when
+			keys.SchedOrphan(0, WallClock(), "data"), // born now: judged in an hour
+		} {
+			n.rowWritten(key)
+		}
+		time.Sleep(150 * time.Millisecond)
+		if p := pokes.Load(); p != 0 {
+			t.Errorf("%d pokes for nothing", p)
+		}
+		began := time.Now()
+		for time.Since(began) < 500*time.Millisecond {
+			n.rowWritten(keys.DueReap(0, WallClock(), "data/b/x"))
+			n.rowWritten(keys.SchedDenorm(0, WallClock(), "s", 1, 0))
+			n.rowWritten(keys.DueGC(0, 5, "data/b/x"))
+			n.rowWritten(keys.SchedOrphan(0, WallClock()-d.OrphanGrace, "data"))
+			n.rowWritten("")
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(150 * time.Millisecond)
+		took := time.Since(began)
+		if p := pokes.Load(); p < 2 || p > int64(took/n.pause)+2 {
+			t.Errorf("%d pokes in %v", p, took)
+		}
+		cancel()
+		<-ended
+	})
 }

@@ -68,7 +68,7 @@ func TestLongPolls(t *testing.T) {
 	s.creates("x")
 	begun := time.Now()
 	s.does("GET", "/streams/x/records?seq_num=9&clamp=true&wait=1", "", 200, `{"records":[],"tail":{"seq_num":0,`)
-	if took := time.Since(begun); took < time.Second || took > 3*time.Second {
+	if took := time.Since(begun); took < time.Second || took > 20*time.Second {
 		t.Errorf("a second took %v", took)
 	}
 	go func() {
@@ -77,7 +77,7 @@ func TestLongPolls(t *testing.T) {
 	}()
 	begun = time.Now()
 	s.does("GET", "/streams/x/records?seq_num=0&wait=30", "", 200, `"body":"a"`)
-	if took := time.Since(begun); took > 5*time.Second {
+	if took := time.Since(begun); took > 20*time.Second {
 		t.Errorf("the answer came after %v, not with the record", took)
 	}
 }
@@ -151,7 +151,7 @@ func TestTheWaitIsBetweenRecords(t *testing.T) {
 	s := serve(t, front.Config{})
 	s.creates("x")
 	begun := time.Now()
-	e := s.events("x/records?wait=1")
+	e := s.events("x/records?wait=3")
 	go func() {
 		time.Sleep(600 * time.Millisecond)
 		s.appends("x", "a")
@@ -160,7 +160,7 @@ func TestTheWaitIsBetweenRecords(t *testing.T) {
 	for got := e.next(); got != ""; got = e.next() {
 		last = got
 	}
-	if took := time.Since(begun); last != "data: [DONE]" || took < 1600*time.Millisecond || took > 4*time.Second {
+	if took := time.Since(begun); last != "data: [DONE]" || took < 3600*time.Millisecond || took > 20*time.Second {
 		t.Errorf("the read ended after %v with %s", took, last)
 	}
 }

@@ -320,16 +320,18 @@ func TestTheBatcherRefusesNothing(t *testing.T) {
 
 // An append blocks while too much is buffered, and no longer than its context.
 func TestTheBatcherIsBounded(t *testing.T) {
-	s, b := batcherOn(t, BatchLimits{Slot: 1 << 10, Buffered: 4 << 10, Flying: 1, Linger: time.Millisecond})
-	s.latency = 50 * time.Millisecond
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	var err error
-	n := 0
-	for ; err == nil && n < 100; n++ {
-		_, err = b.append(ctx, uint64(n), strings.Repeat("x", 512))
-	}
-	if !errors.Is(err, context.DeadlineExceeded) || n < 4 || n > 12 {
-		t.Errorf("%d appends of 512 bytes were taken into 4 KiB: %v", n, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s, b := batcherOn(t, BatchLimits{Slot: 1 << 10, Buffered: 4 << 10, Flying: 1, Linger: time.Millisecond})
+		s.latency = 50 * time.Millisecond
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		var err error
+		n := 0
+		for ; err == nil && n < 100; n++ {
+			_, err = b.append(ctx, uint64(n), strings.Repeat("x", 512))
+		}
+		if !errors.Is(err, context.DeadlineExceeded) || n < 4 || n > 12 {
+			t.Errorf("%d appends of 512 bytes were taken into 4 KiB: %v", n, err)
+		}
+	})
 }
