@@ -18,18 +18,20 @@ type Memory struct {
 	Batches int64
 	// Reads has chunks from when they are fetched to when their reader has taken them.
 	Reads *budget.Pool
+	// ReadCache is how many bytes of chunks and footers each session keeps for its readers.
+	ReadCache int64
 }
 
 // ProcessMemory is the memory of a process that was given no other bound.
 const ProcessMemory = 512 << 20
 
-// NewMemory divides the memory of a process. Half of it is for clients: what they
+// NewMemory divides the memory of a process. About half of it is for clients: what they
 // cause elsewhere, in buffers of connections, in copies for each store and as garbage, has the
 // rest.
 func NewMemory(process int64) *Memory {
 	part := process / 16
 	return &Memory{
 		Requests: budget.NewPool(part), Bodies: budget.NewPool(2 * part), Answers: budget.NewPool(part),
-		Recent: part, Batches: part, Reads: budget.NewPool(2 * part),
+		Recent: part, Batches: part, Reads: budget.NewPool(2 * part), ReadCache: part,
 	}
 }

@@ -1,14 +1,15 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"nova/core"
 	"nova/core/serve"
 	"nova/core/transcript"
-	"nova/prod/daemon/internal/readahead"
 	"nova/prod/daemon/internal/records"
 	"nova/prod/daemon/internal/scan"
 )
@@ -19,8 +20,32 @@ const planChunks = 4096
 // Read calls f for the records of a stream from a sequence number on, in order,
 // at most limit of them (0: all), and returns the sequence number after the last.
 // It ends with what is absorbed: records that were acknowledged a moment ago may
-// not be among them. A record's data does not change after the call.
+// not be among them. A record's data is shared with other readers: it does not change after the
+// call, and f must not change it.
 func (s *Session) Read(ctx context.Context, id, from, limit uint64, f func(*Record) error) (next uint64, err error) {
+	return s.ReadPage(ctx, id, from, limit, Page{}, f)
+}
+
+// Page is how much a reader expects to take before it stops; 0 is no bound. It decides what is
+// fetched when, and never what a read returns.
+type Page struct{ Records, Bytes uint64 }
+
+// ReadPage is Read for a reader who stops after a page, by an error of f. Little more than the page
+// is fetched, unless pages follow each other: then the next ones are read ahead.
+func (s *Session) ReadPage(ctx context.Context, id, from, limit uint64, page Page, f func(*Record) error) (next uint64, err error) {
+	var stopped error
+	next, err = s.readPlanned(ctx, id, from, limit, page, func(r *Record) error {
+		stopped = f(r)
+		return stopped
+	})
+	if stopped != nil && page.Records > 0 && page.Records <= planChunks {
+		s.reader.PageRead(s.life, id, from, next)
+	}
+	return next, err
+}
+
+// readPlanned reads plan after plan.
+func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page Page, f func(*Record) error) (next uint64, err error) {
 	if limit == 0 {
 		limit = 1 << 62
 	}
@@ -28,6 +53,9 @@ func (s *Session) Read(ctx context.Context, id, from, limit uint64, f func(*Reco
 	tries := 0
 	planned := uint64(planChunks) // records: each may be a chunk of its own
 	for next = from; next < end; {
+		if taken := next - from; taken < page.Records {
+			planned = min(planned, page.Records-taken)
+		}
 		p, err := s.planRead(ctx, id, next, min(end-next, planned))
 		if err != nil {
 			return next, err
@@ -36,7 +64,7 @@ func (s *Session) Read(ctx context.Context, id, from, limit uint64, f func(*Reco
 			return next, nil
 		}
 		planned = max(planChunks, planChunks*((p.Next-next)/uint64(max(1, len(p.Extents)))))
-		at, err := readahead.Follow(ctx, s.c.Memory.Reads, s.fetchExtents, p, next, end, f)
+		at, err := s.reader.Follow(ctx, p, next, end, cmp.Or(page.Bytes, math.MaxUint64), f)
 		if tries++; at > next {
 			tries = 0
 		}

@@ -1,16 +1,19 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/core/transcript"
+	"nova/prod/daemon/internal/readahead"
 	"nova/prod/exec"
 )
 
@@ -23,9 +26,10 @@ func (s stepper) Step(t core.Turn) bool { return s(t) }
 // Session runs the verbs of a stream's life and reads streams, one call at a time
 // or many abreast. It leads nothing and holds no lease.
 type Session struct {
-	host  *host
-	c     *Cluster
-	sinks *sinks
+	host   *host
+	c      *Cluster
+	sinks  *sinks
+	reader *readahead.Reader
 
 	life  context.Context // ends with Close
 	end   context.CancelFunc
@@ -37,10 +41,16 @@ type Session struct {
 func (c *Cluster) NewSession(tally *Tally) (*Session, error) {
 	s := &Session{c: c, sinks: &sinks{got: map[int][]byte{}}}
 	s.life, s.end = context.WithCancel(context.Background())
+	memory := cmp.Or(c.Memory, &Memory{}) // OpenMetastore sets none.
+	cache := readahead.NewCache(memory.ReadCache, time.Duration(c.Dials.FooterLife)*time.Millisecond)
+	s.reader = &readahead.Reader{Memory: memory.Reads, Cache: cache, Plan: s.planRead, Fetch: s.fetchExtents}
 	var err error
-	if s.host, err = c.newHost("session", tally, c.Log, func(o *exec.Options) { o.Sinks = s.sinks }); err != nil {
+	if s.host, err = c.newHost("session", tally, c.Log, func(o *exec.Options) {
+		o.Sinks, o.Stores, o.Widths.Fetches = s.sinks, cache.Footers(o.Stores), 2*readahead.Width
+	}); err != nil {
 		return nil, fmt.Errorf("make a session: %w", err)
 	}
+	s.host.env.Dials.FootersAbreast = readahead.Width // serve.Fetch takes its width from this dial.
 	return s, nil
 }
 
@@ -170,9 +180,23 @@ func (s *Session) Get(ctx context.Context, ks ...string) ([]core.Row, error) {
 		return nil, err
 	}
 	defer done()
+	// The reads of one turn share a request to etcd.
+	replies := make([]core.Reply, len(ks))
+	var reads core.Group[core.Call]
+	if err := s.host.driver.Run(ctx, stepper(func(t core.Turn) bool {
+		return reads.Run(t, len(ks), core.TxnOps, func(i int, c *core.Call, t core.Turn) bool {
+			r, answered := c.Await(t, core.Get(ks[i]))
+			if answered {
+				replies[i] = *r
+			}
+			return answered
+		})
+	})); err != nil {
+		return nil, fmt.Errorf("read rows %s: does etcd answer? %w", ks, err)
+	}
 	rows := make([]core.Row, len(ks))
 	for i, k := range ks {
-		r := s.host.driver.Do(ctx, core.Get(k))
+		r := &replies[i]
 		if _, definite := r.Found(); !definite {
 			return nil, fmt.Errorf("read row %s: %s: does etcd answer?", k, r.Outcome)
 		}

@@ -174,6 +174,9 @@ func (d *reading) catchUp(ctx context.Context) (tail *s2.Position, err error) {
 // for others who do the same.
 func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err error) {
 	defer d.memory.giveBack()
+	if p, ok := d.stream.(Pager); ok {
+		p.Expect(d.bounds.Left())
+	}
 	var failed error
 	next, tail, err := d.stream.Read(ctx, d.next, func(r s2.SequencedRecord) bool {
 		cost := int64(d.cost * r.MeteredSize())

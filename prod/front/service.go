@@ -106,6 +106,12 @@ type Stream interface {
 	Close()
 }
 
+// Pager is a Stream that fetches less if it knows how far a read will go.
+type Pager interface {
+	// Expect says that the next Read takes at most so many records and metered bytes.
+	Expect(records, bytes uint64)
+}
+
 // Appender appends batches to one stream, in the order in which they are given. Once one of
 // them is refused or fails, none that was given later is appended.
 type Appender interface {

@@ -51,6 +51,9 @@ func (g *Gatherer) Add(r SequencedRecord) bool {
 // batch that is gathered.
 func (g *Gatherer) Done() bool { return g.ended || g.count == 0 || g.bytes == 0 }
 
+// Left returns how many more records and metered bytes the bounds of the read allow.
+func (g *Gatherer) Left() (records, bytes uint64) { return g.count, g.bytes }
+
 // Batch returns the records that are gathered, and begins the next batch. last says
 // how far the read has come with them.
 func (g *Gatherer) Batch() (b ReadBatch, last EventID) {

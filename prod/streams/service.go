@@ -95,8 +95,11 @@ func (s *Service) read(ctx context.Context, at front.Address, id uint64) (*known
 	k := &known{id: id, stream: in.Stream, first: in.First, read: now}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.known) >= knownAtMost {
-		s.known = map[front.Address]*known{}
+	if s.known[at] == nil && len(s.known) >= knownAtMost {
+		for victim := range s.known { // Map order is random.
+			delete(s.known, victim)
+			break
+		}
 	}
 	s.known[at] = k
 	return k, nil

@@ -25,6 +25,7 @@ type stream struct {
 	// caughtUp says that the request has met the tail. Whoever has come so far gets everything
 	// that follows, trimmed or not.
 	caughtUp bool
+	page     daemon.Page // what the next Read is expected to take
 }
 
 func (s *stream) ID() string { return strconv.FormatUint(s.known.id, 10) }
@@ -79,6 +80,9 @@ var errEnough = errors.New("the reader wants no more")
 // refs have: they are being absorbed.
 const readWithin = 5 * time.Second
 
+// Expect notes how far the next Read will go; see front.Pager.
+func (s *stream) Expect(records, bytes uint64) { s.page = daemon.Page{Records: records, Bytes: bytes} }
+
 // Read reads from the star's memory what it has, and the rest by the refs.
 func (s *stream) Read(ctx context.Context, from uint64, take func(s2.SequencedRecord) bool) (uint64, *s2.Position, error) {
 	tail, err := s.Tail(ctx)
@@ -98,7 +102,7 @@ func (s *stream) Read(ctx context.Context, from uint64, take func(s2.SequencedRe
 	for next < tail.SeqNum {
 		before := next
 		if next, err = session.ReadRecent(ctx, s.star, s.known.id, next, tail.SeqNum, give); err == nil && next == before {
-			next, err = session.Read(ctx, s.known.id, next, tail.SeqNum-next, give)
+			next, err = session.ReadPage(ctx, s.known.id, next, tail.SeqNum-next, s.page, give)
 		}
 		var trimmed *daemon.Trimmed
 		switch {

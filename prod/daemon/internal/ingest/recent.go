@@ -44,6 +44,17 @@ type RecentChunk struct {
 	Bytes       []byte       // nil: they had to go
 }
 
+// chunkOverhead is the memory of a RecentChunk beside its bytes. For small appends it is the larger part.
+const chunkOverhead = 256
+
+// cost is the memory that a chunk is charged for while it has its bytes.
+func (c *RecentChunk) cost() int64 {
+	if c.Bytes == nil {
+		return 0
+	}
+	return int64(cap(c.Bytes)) + chunkOverhead
+}
+
 // NewRecent keeps at most room bytes of what the named star acknowledges.
 func NewRecent(star string, room int64) *Recent {
 	return &Recent{star: star, room: room, streams: map[uint64]*recentStream{}}
@@ -94,13 +105,13 @@ func (r *Recent) enter(c *RecentChunk) {
 	s := r.stream(c.stream)
 	if c.Extent.First != s.next { // Others have led the stream meanwhile: what was before is absorbed.
 		for _, old := range s.chunks {
-			r.used -= int64(len(old.Bytes))
+			r.used -= old.cost()
 			old.Bytes = nil
 		}
 		s.chunks = nil
 	}
 	s.chunks, s.next = append(s.chunks, c), c.Extent.End()
-	r.kept, r.used = append(r.kept, c), r.used+int64(len(c.Bytes))
+	r.kept, r.used = append(r.kept, c), r.used+c.cost()
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
@@ -110,7 +121,7 @@ func (r *Recent) enter(c *RecentChunk) {
 func (r *Recent) makeRoom() {
 	for r.used > r.room && len(r.kept) > 0 {
 		c := r.kept[0]
-		r.kept, r.used = r.kept[1:], r.used-int64(len(c.Bytes))
+		r.kept, r.used = r.kept[1:], r.used-c.cost()
 		c.Bytes = nil
 		r.bare = append(r.bare, c)
 	}
@@ -190,7 +201,7 @@ func (r *Recent) Forget(stream uint64) {
 		return
 	}
 	for _, c := range s.chunks {
-		r.used -= int64(len(c.Bytes))
+		r.used -= c.cost()
 		c.Bytes = nil
 	}
 	r.kept = slices.DeleteFunc(r.kept, func(c *RecentChunk) bool { return c.stream == stream })

@@ -23,7 +23,7 @@ func slotOf(stream, first uint64, size int, epoch, slot, checkpoint uint64) ([]*
 // What is acknowledged is found until refs name it, also when its bytes had to go: then by its
 // place in the chain.
 func TestRecentRecordsAreFoundUntilTheyAreAbsorbed(t *testing.T) {
-	r := NewRecent("s1", 250)
+	r := NewRecent("s1", 250+2*chunkOverhead)
 	for i := range uint64(5) {
 		r.add(slotOf(7, i, 100, 1, i, 1))
 	}

@@ -39,13 +39,10 @@ func touch(a, b *serve.Extent) bool {
 }
 
 // each calls f for the bytes of each chunk.
-func (p *piece) each(b []byte, f func(x *serve.Extent, b []byte) error) error {
+func (p *piece) each(b []byte, f func(x *serve.Extent, b []byte)) {
 	for i := range p.chunks {
 		x := &p.chunks[i]
-		if err := f(x, b[:x.Len:x.Len]); err != nil {
-			return err
-		}
+		f(x, b[:x.Len:x.Len])
 		b = b[x.Len:]
 	}
-	return nil
 }

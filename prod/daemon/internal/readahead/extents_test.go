@@ -26,12 +26,11 @@ func TestNeighboursAreFetchedTogether(t *testing.T) {
 		t.Errorf("%+v", x)
 	}
 	var got []string
-	_ = pieces[0].each(object, func(x *serve.Extent, b []byte) error {
+	pieces[0].each(object, func(x *serve.Extent, b []byte) {
 		if format.CRC(b) != x.CRC {
 			t.Errorf("%q is not chunk %d", b, x.First)
 		}
 		got = append(got, string(b))
-		return nil
 	})
 	if len(got) != 3 || got[2] != "three" {
 		t.Errorf("%q", got)

@@ -1,9 +1,11 @@
-// Package readahead fetches the chunks that a read has planned, ahead of the reader.
+// Package readahead turns read plans into records. It fetches many chunks at a time, keeps them in
+// a cache that all readers share, and fetches the next pages of a client that reads page by page.
 package readahead
 
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"nova/core"
 	"nova/core/serve"
@@ -12,6 +14,8 @@ import (
 )
 
 const (
+	// Width is how many requests one fetch has in flight, at most.
+	Width = 128
 	// readWindow is how many bytes of chunks a read has in hand, at most, while as many are on
 	// their way. One chunk may be larger.
 	readWindow = 8 << 20
@@ -19,125 +23,131 @@ const (
 	// the client.
 	readOverhead = 256 << 10
 	// extentOverhead is what a chunk costs beside its bytes.
-	extentOverhead = 256
+	extentOverhead = 512
+	// requestOverhead is what a request costs while it is in flight or waits for a connection.
+	requestOverhead = 16 << 10
 )
 
-// windows fetches what a plan found, some extents at a time. While one window is in hand, the
-// next is on its way, if there is memory for both.
-type windows struct {
-	memory *budget.Pool
-	fetch  Fetcher
-	rest   []piece // that no window has yet
-	until  core.Ms // the plan may be used until then
-	ahead  *window // the next one, or nil
+// Reader serves the reads of one process. Many goroutines may use it at the same time.
+type Reader struct {
+	Memory *budget.Pool // for chunks that are being fetched, or in a client's hands
+	Cache  *Cache
+	// Plan plans a read of at most limit records.
+	Plan func(ctx context.Context, stream, from, limit uint64) (serve.ReadPlan, error)
+	// Fetch gets the bytes of extents of a plan that may be used until a time.
+	Fetch func(ctx context.Context, extents []serve.Extent, until core.Ms) ([][]byte, error)
+
+	cursors cursors
 }
 
-// window is some pieces of a plan, and their bytes once they have been fetched.
-type window struct {
-	pieces  []piece
-	loan    *budget.Loan
-	fetched chan struct{} // closed when the following are set
-	bytes   [][]byte
-	err     error
+// Follow calls f for the records of a plan that lie in [from, end), and returns the sequence number
+// after the last. Chunks beyond the first expected bytes are fetched only if f gets that far.
+func (r *Reader) Follow(ctx context.Context, p serve.ReadPlan, from, end, expected uint64, f func(*records.Record) error) (next uint64, err error) {
+	n := min(1, len(p.Extents)) // The first chunk does not count: the read may begin at its end.
+	for size := uint64(0); n < len(p.Extents) && size <= expected; n++ {
+		size += uint64(p.Extents[n].Len)
+	}
+	if next, err = r.follow(ctx, p.Extents[:n], p.Until, from, end, f); err != nil {
+		return next, err
+	}
+	return r.follow(ctx, p.Extents[n:], p.Until, next, end, f)
 }
 
-// nextWindow is the next window, and nil after the last or with an error. The caller drops it.
-func (r *windows) nextWindow(ctx context.Context) (*window, error) {
-	memory := r.memory
-	w := r.ahead
-	if r.ahead = nil; w == nil {
-		if len(r.rest) == 0 {
-			return nil, nil
-		}
-		loan, err := memory.Borrow(ctx, r.leastBytes(), readOverhead+readWindow)
-		if err != nil {
-			return nil, fmt.Errorf("wait for memory: %w", err)
-		}
-		w = r.beginFetches(ctx, loan)
-	}
-	if <-w.fetched; w.err != nil {
-		w.releaseMemory()
-		return nil, w.err
-	}
-	if len(r.rest) > 0 {
-		if loan := memory.TryBorrow(ctx, r.leastBytes(), readOverhead+readWindow); loan != nil {
-			r.ahead = r.beginFetches(ctx, loan)
-		}
-	}
-	return w, nil
-}
-
-// leastBytes is what the next window needs to hold one piece.
-func (r *windows) leastBytes() int64 { return readOverhead + r.rest[0].room() }
-
-// room is the memory that a piece needs.
-func (p *piece) room() int64 { return p.extent.Len + int64(len(p.chunks))*extentOverhead }
-
-// beginFetches begins to fetch as many pieces as a loan has room for, and at least one.
-func (r *windows) beginFetches(ctx context.Context, loan *budget.Loan) *window {
-	n, room := 0, loan.Bytes()-readOverhead
-	for n < len(r.rest) && (n == 0 || r.rest[n].room() <= room) {
-		room -= r.rest[n].room()
-		n++
-	}
-	w := &window{pieces: r.rest[:n], loan: loan, fetched: make(chan struct{})}
-	r.rest = r.rest[n:]
-	go func() {
-		defer close(w.fetched)
-		extents := make([]serve.Extent, len(w.pieces))
-		for i := range w.pieces {
-			extents[i] = w.pieces[i].extent
-		}
-		w.bytes, w.err = r.fetch(ctx, extents, r.until)
+// follow reads extents window by window. While one window is in hand, the next is on its way, if
+// there is memory for both.
+func (r *Reader) follow(ctx context.Context, rest []serve.Extent, until core.Ms, next, end uint64, f func(*records.Record) error) (uint64, error) {
+	ctx, stop := context.WithCancel(ctx)
+	var current, ahead *window
+	defer func() {
+		stop()
+		current.release()
+		ahead.release()
 	}()
-	return w
-}
-
-// readRecords calls f for the records of a window that lie in [next, end), and returns the sequence
-// number after the last.
-func (w *window) readRecords(next, end uint64, f func(*records.Record) error) (uint64, error) {
-	for i := range w.pieces {
-		err := w.pieces[i].each(w.bytes[i], func(x *serve.Extent, b []byte) error {
-			w.loan.Moved()
-			return records.ReadChunk(x, b, &next, end, f)
-		})
-		if err != nil {
-			return next, err
+	for len(rest) > 0 || ahead != nil {
+		if current, ahead = ahead, nil; current == nil {
+			least, most := windowBytes(rest)
+			loan, err := r.Memory.Borrow(ctx, least, most)
+			if err != nil {
+				return next, fmt.Errorf("wait for memory: %w", err)
+			}
+			current, rest = r.startWindow(ctx, loan, rest, until)
 		}
-		w.bytes[i] = nil
+		if <-current.fetched; current.err != nil {
+			return next, current.err
+		}
+		ahead, rest = r.tryWindow(ctx, rest, until)
+		for i := range current.extents {
+			current.loan.Moved()
+			if err := records.ReadChunk(&current.extents[i], current.chunks[i], &next, end, f); err != nil {
+				return next, err
+			}
+			current.chunks[i] = nil
+		}
+		current.release()
 	}
 	return next, nil
 }
 
-// releaseMemory gives the memory of a window back, once nothing is on its way into it.
-func (w *window) releaseMemory() {
-	if w != nil {
-		<-w.fetched
-		w.bytes = nil
-		w.loan.Return()
-	}
+// window is some chunks of a plan, and their bytes once they have been fetched.
+type window struct {
+	extents []serve.Extent
+	loan    *budget.Loan
+	fetched chan struct{} // closed when the following are set
+	chunks  [][]byte
+	err     error
 }
 
-// Fetcher gets the bytes of extents of a plan that may be used until a time.
-type Fetcher func(ctx context.Context, extents []serve.Extent, until core.Ms) ([][]byte, error)
+// fit says how many of the first extents a window of so many bytes holds, at least one, and how
+// many bytes they need.
+func fit(extents []serve.Extent, room int64) (n int, need int64) {
+	need = readOverhead
+	for requests := 0; n < len(extents); n++ {
+		cost := extents[n].Len + extentOverhead
+		if requests < Width && (n == 0 || !slices.Equal(extents[n-1].At, extents[n].At)) {
+			cost, requests = cost+requestOverhead, requests+1
+		}
+		if n > 0 && need+cost > room {
+			break
+		}
+		need += cost
+	}
+	return n, need
+}
 
-// Follow reads what a plan found.
-func Follow(ctx context.Context, memory *budget.Pool, fetch Fetcher, p serve.ReadPlan, from, end uint64, f func(*records.Record) error) (next uint64, err error) {
-	ctx, stop := context.WithCancel(ctx)
-	all := &windows{memory: memory, fetch: fetch, rest: mergeExtents(p.Extents), until: p.Until}
-	defer func() {
-		stop()
-		all.ahead.releaseMemory()
+// windowBytes is how much memory the next window needs, and how much it can use.
+func windowBytes(extents []serve.Extent) (least, most int64) {
+	_, least = fit(extents, 0)
+	_, most = fit(extents, readOverhead+readWindow)
+	return least, most
+}
+
+// tryWindow starts the next window if there are extents left and memory is free. Else it returns nil.
+func (r *Reader) tryWindow(ctx context.Context, extents []serve.Extent, until core.Ms) (_ *window, rest []serve.Extent) {
+	if len(extents) > 0 {
+		least, most := windowBytes(extents)
+		if loan := r.Memory.TryBorrow(ctx, least, most); loan != nil {
+			return r.startWindow(ctx, loan, extents, until)
+		}
+	}
+	return nil, extents
+}
+
+// startWindow begins to fetch as many extents as a loan has room for.
+func (r *Reader) startWindow(ctx context.Context, loan *budget.Loan, extents []serve.Extent, until core.Ms) (_ *window, rest []serve.Extent) {
+	n, _ := fit(extents, loan.Bytes())
+	w := &window{extents: extents[:n], loan: loan, fetched: make(chan struct{})}
+	go func() {
+		defer close(w.fetched)
+		w.chunks, w.err = r.chunks(ctx, w.extents, until)
 	}()
-	for next = from; ; {
-		w, err := all.nextWindow(ctx)
-		if w == nil {
-			return next, err
-		}
-		next, err = w.readRecords(next, end, f)
-		w.releaseMemory()
-		if err != nil {
-			return next, err
-		}
+	return w, extents[n:]
+}
+
+// release gives the memory of a window back, once nothing is on its way into it.
+func (w *window) release() {
+	if w != nil {
+		<-w.fetched
+		w.chunks = nil
+		w.loan.Return()
 	}
 }

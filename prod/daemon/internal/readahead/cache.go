@@ -1,0 +1,141 @@
+package readahead
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/prod/exec"
+)
+
+// entryOverhead is what an entry costs beside its bytes and the name of its object.
+const entryOverhead = 256
+
+// span names bytes of an object. A chunk is the same in every replica, by its checksum, so only
+// the name of a footer includes its store.
+type span struct {
+	object   string
+	off, len int64
+	crc      uint32 // of a chunk
+	footer   bool
+}
+
+func (s *span) cost() int64 { return s.len + int64(len(s.object)) + entryOverhead }
+
+// entry is a chunk or a footer whose checksum was right.
+type entry struct {
+	span    span
+	chunk   []byte
+	footer  *core.Reply
+	expires time.Time
+	next    *entry // the next younger one
+}
+
+// Cache holds chunks and footers for all readers of a process. It never decides what a read
+// returns: each read makes a fresh plan from the refs, and objects do not change.
+//
+// Entries leave in the order in which they came, when the cache is full or their life is over. So
+// what was read ahead outlasts what was read before it, and deleted records leave memory as well.
+type Cache struct {
+	size int64
+	life time.Duration
+
+	mu               sync.Mutex
+	used             int64 // at most size
+	entries          map[span]*entry
+	oldest, youngest *entry
+	expiry           *time.Timer
+	flights          map[span]*flight // chunks that are being fetched
+}
+
+// NewCache makes a cache of size bytes. The read grace contract bounds the life of an entry by
+// Dials.FooterLife.
+func NewCache(size int64, life time.Duration) *Cache {
+	return &Cache{size: size, life: life, entries: map[span]*entry{}, flights: map[span]*flight{}}
+}
+
+// find returns an entry that is within its life, or nil. c.mu is held.
+func (c *Cache) find(s span, now time.Time) *entry {
+	if e := c.entries[s]; e != nil && now.Before(e.expires) {
+		return e
+	}
+	return nil
+}
+
+// add keeps an entry whose fetch began at a time. c.mu is held.
+func (c *Cache) add(e *entry, began time.Time) {
+	if c.entries[e.span] != nil || e.span.cost() > c.size/2 {
+		return
+	}
+	for c.used+e.span.cost() > c.size {
+		c.evictOldest()
+	}
+	if c.oldest == nil {
+		c.oldest = e
+	} else {
+		c.youngest.next = e
+	}
+	e.expires = began.Add(c.life)
+	c.entries[e.span], c.youngest, c.used = e, e, c.used+e.span.cost()
+	if c.expiry == nil {
+		c.expiry = time.AfterFunc(c.life, c.expire)
+	}
+}
+
+// evictOldest drops one entry. c.mu is held.
+func (c *Cache) evictOldest() {
+	e := c.oldest
+	delete(c.entries, e.span)
+	if c.oldest, c.used = e.next, c.used-e.span.cost(); c.oldest == nil {
+		c.youngest = nil
+	}
+	e.next = nil
+}
+
+func (c *Cache) expire() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for now := time.Now(); c.oldest != nil; c.evictOldest() {
+		if left := c.oldest.expires.Sub(now); left > 0 {
+			c.expiry.Reset(left)
+			return
+		}
+	}
+	c.expiry = nil
+}
+
+// Footers returns the stores with the cache before their ranged reads of footers.
+func (c *Cache) Footers(stores map[core.Store]exec.ObjectStore) map[core.Store]exec.ObjectStore {
+	cached := make(map[core.Store]exec.ObjectStore, len(stores))
+	for name, store := range stores {
+		cached[name] = footerStore{store, c}
+	}
+	return cached
+}
+
+type footerStore struct {
+	exec.ObjectStore
+	cache *Cache
+}
+
+func (s footerStore) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+	if op.Kind != core.KReadRange {
+		return s.ObjectStore.Do(ctx, op, body)
+	}
+	c, at, began := s.cache, span{object: string(op.Store) + "/" + op.Key, off: op.Off, len: op.Len, footer: true}, time.Now()
+	c.mu.Lock()
+	e := c.find(at, began)
+	c.mu.Unlock()
+	if e != nil {
+		return *e.footer, nil
+	}
+	reply, err := s.ObjectStore.Do(ctx, op, body)
+	if _, damaged := format.DecodeFooter(reply.Val); reply.Outcome == core.OK && damaged == nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.add(&entry{span: at, footer: &reply}, began)
+	}
+	return reply, err
+}

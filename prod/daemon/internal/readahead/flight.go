@@ -1,0 +1,113 @@
+package readahead
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"nova/core"
+	"nova/core/serve"
+)
+
+// joinTimeout is for how long after its start others wait for a fetch. Then they send requests of
+// their own, so one stalled connection does not stall every reader of a chunk.
+const joinTimeout = 2 * time.Second
+
+// flight is one call of Reader.Fetch. Its chunks are in the cache when it is done, unless it failed.
+type flight struct {
+	began time.Time
+	done  chan struct{}
+}
+
+func spanOf(x *serve.Extent) span {
+	if x.Lost || len(x.At) == 0 {
+		return span{} // Its fetch fails, so nothing is cached under this name.
+	}
+	return span{object: x.At[0].Key, off: x.Off, len: x.Len, crc: x.CRC}
+}
+
+// chunks returns the bytes of each extent: from the cache, by waiting for another reader who
+// fetches them, or from a store. An error is always that of the caller's own fetch.
+func (r *Reader) chunks(ctx context.Context, extents []serve.Extent, until core.Ms) ([][]byte, error) {
+	got := make([][]byte, len(extents))
+	others, err := r.fetchMissing(ctx, extents, until, got, true)
+	if err != nil || len(others) == 0 {
+		return got, err
+	}
+	for f := range others {
+		select {
+		case <-f.done:
+		case <-time.After(joinTimeout - time.Since(f.began)):
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+	_, err = r.fetchMissing(ctx, extents, until, got, false)
+	return got, err
+}
+
+// fetchMissing fills the empty places of got. With join, it leaves out what others are fetching,
+// and returns their flights.
+func (r *Reader) fetchMissing(ctx context.Context, extents []serve.Extent, until core.Ms, got [][]byte, join bool) (map[*flight]bool, error) {
+	c, own, others := r.Cache, &flight{began: time.Now(), done: make(chan struct{})}, map[*flight]bool{}
+	var missing []serve.Extent
+	var places []int // of the missing in got
+	c.mu.Lock()
+	for i := range extents {
+		if got[i] != nil {
+			continue
+		}
+		at := spanOf(&extents[i])
+		if e := c.find(at, own.began); e != nil {
+			got[i] = e.chunk
+		} else if f := c.flights[at]; join && f != nil && own.began.Sub(f.began) < joinTimeout {
+			others[f] = true
+		} else {
+			c.flights[at], missing, places = own, append(missing, extents[i]), append(places, i)
+		}
+	}
+	c.mu.Unlock()
+	if len(missing) == 0 {
+		return others, nil
+	}
+
+	fetched, err := r.fetchMerged(ctx, missing, until)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer close(own.done)
+	for k, i := range places {
+		at := spanOf(&extents[i])
+		if c.flights[at] == own {
+			delete(c.flights, at)
+		}
+		if err == nil {
+			got[i] = fetched[k]
+			c.add(&entry{span: at, chunk: got[i]}, own.began)
+		}
+	}
+	return others, err
+}
+
+// fetchMerged fetches neighbouring chunks with one request. Each chunk gets memory of its own, so
+// that none keeps more alive than it is charged for.
+func (r *Reader) fetchMerged(ctx context.Context, extents []serve.Extent, until core.Ms) ([][]byte, error) {
+	pieces := mergeExtents(extents)
+	requests := make([]serve.Extent, len(pieces))
+	for i := range pieces {
+		requests[i] = pieces[i].extent
+	}
+	fetched, err := r.Fetch(ctx, requests, until)
+	if err != nil {
+		return nil, err
+	}
+	chunks := make([][]byte, 0, len(extents))
+	for i := range pieces {
+		if len(pieces[i].chunks) == 1 {
+			chunks = append(chunks, fetched[i])
+			continue
+		}
+		pieces[i].each(fetched[i], func(_ *serve.Extent, b []byte) { chunks = append(chunks, bytes.Clone(b)) })
+		fetched[i] = nil
+	}
+	return chunks, nil
+}

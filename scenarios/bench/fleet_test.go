@@ -1,0 +1,125 @@
+package bench
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"nova/prod/client"
+	"nova/prod/s2"
+	"nova/scenarios/internal/fleet"
+)
+
+// The benchmarks of this file run real processes with production defaults and cloud latency. Each
+// measures the release of format 1 ("old") beside the working tree ("new").
+
+type version struct {
+	name string
+	nova fleet.Binary
+}
+
+func versions(b *testing.B) []version {
+	return []version{{"old", fleet.Release(b, fleet.Format1)}, {"new", fleet.Current(b)}}
+}
+
+func check(b *testing.B, err error) {
+	b.Helper()
+	if err != nil {
+		b.Fatal(err)
+	}
+}
+
+// BenchmarkFleetAppends offers 1,000 appends a second to 2,000 streams, for 10 s an iteration.
+func BenchmarkFleetAppends(b *testing.B) {
+	for _, v := range versions(b) {
+		b.Run(v.name, func(b *testing.B) {
+			f := fleet.Start(b, v.nova, fleet.Config{})
+			star, auditor := f.Star(v.nova, "star"), f.Auditor(v.nova, "auditor")
+			load := f.NewLoad(f.Client(fleet.NoRetries, star), 2000)
+			rows, stop := f.Rows(""), load.Offer(1000)
+			for b.Loop() {
+				time.Sleep(10 * time.Second)
+			}
+			stop()
+			stats, seconds := load.Stats(), b.Elapsed().Seconds()
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(float64(stats.Acked)/seconds, "appends/s")
+			b.ReportMetric(float64(stats.P50.Milliseconds()), "p50-ms")
+			b.ReportMetric(float64(stats.P99.Milliseconds()), "p99-ms")
+			b.ReportMetric(float64(star.Requests()["PUT slot"])/seconds, "slots/s")
+			b.ReportMetric(float64(f.Rows("")-rows)/float64(stats.Acked), "rows/append")
+			b.Logf("%v\nstar: %v\nauditor: %v", stats, star.Requests(), auditor.Requests())
+			check(b, load.ReadBack(16))
+		})
+	}
+}
+
+// BenchmarkFleetReads reads a stream page by page after a restart of its star, and then again. No
+// auditor runs, so every append stays in a slot of its own. The versions take turns on the same
+// data, and medians are reported.
+func BenchmarkFleetReads(b *testing.B) {
+	all := versions(b)
+	for _, w := range []struct {
+		name                 string
+		appends, batch, size int
+	}{{"singles", 1000, 1, 100}, {"bulk", 100, 250, 4000}} {
+		b.Run(w.name, func(b *testing.B) {
+			f := fleet.Start(b, all[0].nova, fleet.Config{})
+			star := f.Star(all[0].nova, "star")
+			stream := f.Client(time.Minute, star).Stream(client.DefaultBasin, "read")
+			check(b, stream.Create(b.Context(), s2.StreamConfig{}))
+			batch := client.Batch{Records: slices.Repeat([]client.Record{client.Text(strings.Repeat("x", w.size))}, w.batch)}
+			for range w.appends {
+				_, err := stream.Append(b.Context(), batch)
+				check(b, err)
+			}
+			samples := map[string][]float64{}
+			for b.Loop() {
+				for _, v := range all {
+					star.Restart(v.nova)
+					_, err := stream.Tail(b.Context()) // The star opens the stream.
+					check(b, err)
+					for _, pass := range []string{v.name, v.name + "-again"} {
+						gets, began := star.Requests().Sum("GET"), time.Now()
+						readPages(b, star, uint64(w.appends*w.batch))
+						samples[pass+"-ms"] = append(samples[pass+"-ms"], time.Since(began).Seconds()*1000)
+						samples[pass+"-GETs"] = append(samples[pass+"-GETs"], float64(star.Requests().Sum("GET")-gets))
+					}
+				}
+			}
+			median := func(unit string) float64 { return slices.Sorted(slices.Values(samples[unit]))[b.N/2] }
+			for unit := range samples {
+				b.ReportMetric(median(unit), unit)
+			}
+			b.ReportMetric(median("old-ms")/median("new-ms"), "speedup")
+			b.ReportMetric(0, "ns/op")
+		})
+	}
+}
+
+// readPages reads the stream with one unary JSON request after another.
+func readPages(b *testing.B, star *fleet.Process, records uint64) {
+	for next := uint64(0); next < records; {
+		request, err := http.NewRequestWithContext(b.Context(), http.MethodGet, fmt.Sprint(star.URL, "/v1/streams/read/records?seq_num=", next), nil)
+		check(b, err)
+		request.Header.Set("S2-Basin", client.DefaultBasin)
+		request.Header.Set("Accept-Encoding", "identity")
+		answer, err := http.DefaultClient.Do(request)
+		check(b, err)
+		body := make([]byte, answer.ContentLength)
+		_, err = io.ReadFull(answer.Body, body)
+		check(b, err)
+		check(b, answer.Body.Close())
+		var page struct{ Records []s2.Position }
+		check(b, json.Unmarshal(body, &page))
+		if len(page.Records) == 0 || page.Records[0].SeqNum != next {
+			b.Fatalf("the page from %d: %s, %.200s", next, answer.Status, body)
+		}
+		next += uint64(len(page.Records))
+	}
+}
