@@ -110,7 +110,7 @@ func openConfig(ctx context.Context, cfg daemon.Config, done func() error) (*clu
 func (c *clusterFlags) config(ctx context.Context, dials core.Dials, log *slog.Logger) (_ daemon.Config, done func() error, err error) {
 	cfg := daemon.Config{
 		Buckets:   [core.Classes][]string{core.Standard: c.standard, core.Express: c.express},
-		Directory: c.directory, Caches: c.dials.caches, Dials: dials, Log: log, Looks: c.looks,
+		Directory: c.directory, Caches: c.dials.caches, Dials: dials, Log: log, Looks: c.looks, EtcdQuota: c.quotaMiB << 20,
 	}
 	etcd, err := c.connect(ctx, log)
 	if err != nil {

@@ -12,6 +12,9 @@ import (
 	"nova/prod/daemon"
 )
 
+// auditorMemory is what an auditor needs beside its fetch cache.
+const auditorMemory = 128 << 20
+
 func newAuditor() *cobra.Command {
 	var cl clusterFlags
 	var logs logFlags
@@ -42,6 +45,7 @@ Every process of a cluster must be given the same buckets and the same dials.
 				return record.check()
 			}
 			cfg.Cache, cfg.BytesPerSecond = cacheMiB<<20, mibPerSecond*(1<<20)
+			limitMemory(cfg.Cache + cfg.Cache/8 + auditorMemory)
 			return cl.withCluster(ctx, c, &logs, check, func(on *cluster, log *slog.Logger) error {
 				var err error
 				if on.Journal, err = record.open(log); err != nil {

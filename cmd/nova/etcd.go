@@ -30,11 +30,13 @@ type etcdFlags struct {
 	prefix             string
 	user, passwordFile string
 	ca, cert, key      string
+	quotaMiB           int64
 }
 
 func (e *etcdFlags) register(f *pflag.FlagSet) {
 	f.StringSliceVar(&e.etcd, "etcd", []string{"http://127.0.0.1:2379"}, "client addresses of etcd")
 	f.StringVar(&e.prefix, "etcd-prefix", defaults.Prefix, "what stands before every key in etcd: one for each cluster")
+	f.Int64Var(&e.quotaMiB, "etcd-quota-mib", 2048, "etcd's --quota-backend-bytes in MiB, for an etcd that does not report it (before 3.6)")
 	f.StringVar(&e.user, "etcd-user", "", "user name for etcd")
 	f.StringVar(&e.passwordFile, "etcd-password-file", "", "file with the password of --etcd-user (none: it is in "+etcdPasswordEnv+")")
 	f.StringVar(&e.ca, "etcd-ca", "", "file with the certificate authority that etcd's certificate is checked against")
@@ -57,6 +59,8 @@ func (e *etcdFlags) check() error {
 	switch {
 	case len(e.etcd) == 0:
 		return errors.New("--etcd is empty: give the addresses of etcd")
+	case e.quotaMiB < 0 || e.quotaMiB > 1<<20:
+		return fmt.Errorf("--etcd-quota-mib is %d: give etcd's quota in MiB, such as 8192", e.quotaMiB)
 	case plain != "" && secure != "":
 		return fmt.Errorf("--etcd has %s, which is plain text, and %s: write https:// in all of them, or in none", plain, secure)
 	case (e.cert == "") != (e.key == ""):

@@ -31,8 +31,13 @@ func (m *memoryFlag) check(slotMiB int64) error {
 // divide is the memory as stars and sessions draw from it. Garbage is collected in time for
 // the process to stay within it, unless GOMEMLIMIT says otherwise.
 func (m *memoryFlag) divide() *daemon.Memory {
-	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(m.mib << 20 / 4 * 3)
-	}
+	limitMemory(m.mib << 20 / 4 * 3)
 	return daemon.NewMemory(m.mib << 20)
+}
+
+// limitMemory sets the garbage collector's soft limit, unless GOMEMLIMIT does.
+func limitMemory(bytes int64) {
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(bytes)
+	}
 }

@@ -42,6 +42,7 @@ var steps = []struct {
 	{"wait for requests of old processes to expire", (*run).awaitRequests},
 	{"check that no old process has started meanwhile", (*run).checkProcesses},
 	// From here on only new processes write. Steps that prepare a feature of format 2 go here.
+	{"schedule the storage of earlier trims to be freed", (*run).armTrims},
 	{"record that the upgrade is finished", (*run).finish},
 }
 

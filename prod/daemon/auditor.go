@@ -77,6 +77,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
 	a.diary.Process = a.host.env.Process
+	a.host.env.Dials.StagedBytes = cfg.Cache / 2
 	c.auditing.begin(a.host.env.Process)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	a.cancel = cancel

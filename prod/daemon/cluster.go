@@ -17,6 +17,7 @@ import (
 	"nova/core/keys"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
+	"nova/prod/internal/pressure"
 	"nova/prod/journal"
 	"nova/prod/s3store"
 )
@@ -40,8 +41,9 @@ type Config struct {
 	CacheCredentials aws.CredentialsProvider
 	Dials            core.Dials
 	Log              *slog.Logger
-	Looks            bool // whoever opens the cluster only looks: nothing is written, not even to find out what a store can do
-	Migrating        bool // the caller is the migration: streams in format 0 are not refused
+	Looks            bool  // whoever opens the cluster only looks: nothing is written, not even to find out what a store can do
+	Migrating        bool  // the caller is the migration: streams in format 0 are not refused
+	EtcdQuota        int64 // bytes; counts only if etcd reports no quota; 0 is etcd's default of 2 GiB
 }
 
 // Bucket returns the S3 bucket of a store.
@@ -75,6 +77,7 @@ type Cluster struct {
 
 	incidents exec.Incidents // of all that runs in this process
 	auditing  auditing
+	pressure  pressure.Gauge
 	looks     bool // nothing is written
 
 	life       context.Context // ends with Close
@@ -110,6 +113,9 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 		return nil, fmt.Errorf("open the cluster: %w", err)
 	}
 	cl.background.Go(cl.watchOutages)
+	if !c.Looks {
+		cl.watchSpace(c.EtcdQuota)
+	}
 	return cl, nil
 }
 
@@ -245,7 +251,7 @@ func (c *Cluster) newHost(id string, tally *Tally, log *slog.Logger, change func
 	if tally == nil {
 		tally = &Tally{}
 	}
-	o := exec.Options{Dials: c.Dials, Meta: meta, Stores: c.objects, Now: WallClock, OnNote: countAndLog(tally, log), OnAnswer: tally.measures.answered, Log: log, Incidents: &c.incidents}
+	o := exec.Options{Dials: c.Dials, Meta: pressure.Metastore{Metastore: meta, Gauge: &c.pressure}, Space: c.pressure.Space, Stores: c.objects, Now: WallClock, OnNote: countAndLog(tally, log), OnAnswer: tally.measures.answered, Log: log, Incidents: &c.incidents}
 	if change != nil {
 		change(&o)
 	}

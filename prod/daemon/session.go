@@ -11,9 +11,11 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 	"nova/core/serve"
 	"nova/core/transcript"
 	"nova/prod/daemon/internal/readahead"
+	"nova/prod/daemon/internal/unabsorbed"
 	"nova/prod/exec"
 )
 
@@ -30,6 +32,8 @@ type Session struct {
 	c      *Cluster
 	sinks  *sinks
 	reader *readahead.Reader
+
+	unabsorbed unabsorbed.Finder
 
 	life  context.Context // ends with Close
 	end   context.CancelFunc
@@ -51,6 +55,7 @@ func (c *Cluster) NewSession(tally *Tally) (*Session, error) {
 		return nil, fmt.Errorf("make a session: %w", err)
 	}
 	s.host.env.Dials.FootersAbreast = readahead.Width // serve.Fetch takes its width from this dial.
+	s.unabsorbed.Driver = s.host.driver
 	return s, nil
 }
 
@@ -147,7 +152,7 @@ func (s *Session) Delete(ctx context.Context, id uint64) error {
 
 // Trim raises a stream's watermark and returns it. Records that are acknowledged
 // and not yet absorbed cannot be trimmed (serve.BeyondEnd): the watermark that is
-// returned then is how far it could be.
+// returned then is how far it could be. Storage is freed once a call has succeeded.
 func (s *Session) Trim(ctx context.Context, id, to uint64) (mark uint64, err error) {
 	var m serve.Trim
 	err = s.runUntilDefinite(ctx, fmt.Sprintf("trim stream %d", id), transcript.Begin{Role: transcript.Trim, Stream: id, From: to}, &m, func() func(core.Turn, *core.Env) core.Verdict {
@@ -156,6 +161,9 @@ func (s *Session) Trim(ctx context.Context, id, to uint64) (mark uint64, err err
 	})
 	if err == nil {
 		err = ReasonError(m.Reason)
+	}
+	if err == nil && m.Watermark > 0 {
+		_, err = s.Commit(ctx, plan.ArmTrim(&s.c.Dials, id, m.Watermark, WallClock()))
 	}
 	return m.Watermark, err
 }

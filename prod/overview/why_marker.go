@@ -92,6 +92,9 @@ func target(k *keys.Due) string {
 	case keys.Denorm:
 		return fmt.Sprintf("the slots from %d on of star %s, epoch %d", k.Slot, k.Star, k.Epoch)
 	case keys.Teardown, keys.Retention:
+		if stream, byTrim := k.Trimmed(); byTrim {
+			return fmt.Sprintf("the trimmed records of stream number %d", stream)
+		}
 		return fmt.Sprintf("stream number %d", k.Stream)
 	}
 	return "object " + k.Object

@@ -92,6 +92,9 @@ const createTries = 5
 
 // create creates a stream in a basin. If the name is taken, the id is whose it is.
 func (s *Service) create(ctx context.Context, b *basin, name string, c s2.StreamConfig, request string) (id uint64, err error) {
+	if id, err = s.admitCreate(ctx, b.name, name); err != nil {
+		return id, err
+	}
 	for range createTries {
 		var spec serve.Spec
 		if spec, err = specOf(b.complete(c)); err != nil {

@@ -3,6 +3,7 @@
 //
 //	service.go  finds a stream, and the star that leads it
 //	stream.go   appends to an open stream, and reads it
+//	pressure.go the same while etcd is full, or nearly
 //	life.go     creates, configures and deletes streams
 //	basins.go   the same for basins
 //	config.go   configurations, as clients and as rows have them
@@ -23,6 +24,7 @@ import (
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/front"
+	"nova/prod/internal/pressure"
 	"nova/prod/s2"
 )
 
@@ -126,6 +128,9 @@ func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purp
 		}
 	}
 	star, err := s.lead(ctx, k)
+	if own := s.Star(k.stream.Class); err != nil && own != nil && s.Session.Pressure().Full() {
+		star, err = own, nil // Reads need no leader now, and appends are refused.
+	}
 	if err != nil {
 		return nil, tell(unopened(err, purpose), purpose, "open stream %s/%s", at.Basin, at.Stream)
 	}
@@ -143,7 +148,12 @@ func (s *Service) lead(ctx context.Context, k *known) (*daemon.Star, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, openWithin)
 	defer cancel()
+	ctx, done := s.Session.Pressure().UnlessFull(ctx)
+	defer done()
 	for {
+		if s.Session.Pressure().Full() {
+			return nil, s2.Errorf(s2.CodeRateLimited, "no star can open the stream: %v", pressure.ErrFull)
+		}
 		_, err := star.TryOpen(ctx, k.id)
 		if err == nil {
 			return star, nil

@@ -26,6 +26,8 @@ type stream struct {
 	// that follows, trimmed or not.
 	caughtUp bool
 	page     daemon.Page // what the next Read is expected to take
+	// unabsorbed is where the last records are, if the tail was found without the leader.
+	unabsorbed []serve.Extent
 }
 
 func (s *stream) ID() string { return strconv.FormatUint(s.known.id, 10) }
@@ -59,6 +61,14 @@ func (s *stream) Tail(ctx context.Context) (s2.Position, error) {
 		}
 		s.known = k
 	}
+	tail, err := s.findTail(ctx)
+	if err != nil {
+		return s2.Position{}, s.tell(err, front.ToRead, "ask for the tail of")
+	}
+	return s2.Position{SeqNum: tail.Next, Timestamp: tail.Timestamp}, nil
+}
+
+func (s *stream) askLeader(ctx context.Context) (serve.Tail, error) {
 	tail, err := s.star.Tail(ctx, s.known.id)
 	if daemon.Reason(err) == serve.NotOpen { // It may have lost its lease, and can lead the stream again.
 		s.star.Forget(s.known.id)
@@ -68,10 +78,7 @@ func (s *stream) Tail(ctx context.Context) (s2.Position, error) {
 			tail, err = star.Tail(ctx, s.known.id)
 		}
 	}
-	if err != nil {
-		return s2.Position{}, s.tell(err, front.ToRead, "ask for the tail of")
-	}
-	return s2.Position{SeqNum: tail.Next, Timestamp: tail.Timestamp}, nil
+	return tail, err
 }
 
 var errEnough = errors.New("the reader wants no more")
@@ -101,7 +108,7 @@ func (s *stream) Read(ctx context.Context, from uint64, take func(s2.SequencedRe
 	}
 	for next < tail.SeqNum {
 		before := next
-		if next, err = session.ReadRecent(ctx, s.star, s.known.id, next, tail.SeqNum, give); err == nil && next == before {
+		if next, err = s.readUnabsorbed(ctx, next, tail.SeqNum, give); err == nil && next == before {
 			next, err = session.ReadPage(ctx, s.known.id, next, tail.SeqNum-next, s.page, give)
 		}
 		var trimmed *daemon.Trimmed
@@ -203,6 +210,9 @@ func (s *stream) Appender(context.Context) front.Appender {
 // Add gives a batch to the star.
 func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, error) {
 	batch, err := a.batch(in)
+	if err == nil {
+		err = a.service.admitBatch(in)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -214,12 +224,14 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 		only = &batch
 	}
 	<-a.turn
-	pending, err := to.Add(ctx, batch)
+	waiting, done := a.service.Session.Pressure().UnlessFull(ctx)
+	defer done()
+	pending, err := to.Add(waiting, batch)
 	if err != nil {
 		return nil, a.tell(err, front.ToAppend, "append to")
 	}
 	return func(ctx context.Context) (s2.AppendAck, error) {
-		acked, err := pending.Wait(ctx)
+		acked, err := a.service.await(ctx, pending)
 		if only != nil && daemon.Reason(err) == serve.NotOpen {
 			acked, err = a.again(ctx, *only, err)
 		}
@@ -251,7 +263,7 @@ func (a *appender) again(ctx context.Context, batch daemon.Batch, refused error)
 	if err != nil {
 		return acked, err
 	}
-	return pending.Wait(ctx)
+	return a.service.await(ctx, pending)
 }
 
 // batch is a batch with the timestamps that the stream's configuration gives it.

@@ -27,9 +27,10 @@ const basinName = "test-basin"
 type fleet struct {
 	t       *testing.T
 	cluster *daemon.Cluster
+	stack   *embedded.Stack
 }
 
-func newFleet(t *testing.T) *fleet {
+func newFleet(t *testing.T, changes ...func(*daemon.Config)) *fleet {
 	t.Helper()
 	stack, err := embedded.Start(t.Context(), embedded.Config{Dir: t.TempDir(), Buckets: []string{"nova-standard", "nova-express"}, NoFsync: true})
 	if err != nil {
@@ -42,6 +43,9 @@ func newFleet(t *testing.T) *fleet {
 		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}},
 		Dials:   daemon.Brisk(), Log: slog.New(slog.DiscardHandler),
 	}
+	for _, change := range changes {
+		change(&config)
+	}
 	if _, err := daemon.Init(t.Context(), config, daemon.InitOptions{Name: "test"}); err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +54,7 @@ func newFleet(t *testing.T) *fleet {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	return &fleet{t, c}
+	return &fleet{t, c, stack}
 }
 
 // service starts a star of class standard, and what serves its clients.

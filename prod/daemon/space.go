@@ -1,0 +1,46 @@
+package daemon
+
+import (
+	"context"
+	"math"
+
+	"nova/core"
+	"nova/core/serve"
+	"nova/prod/internal/pressure"
+)
+
+// Space is how full etcd was a second ago, and whether it refuses puts. It is zero for a cluster
+// that was opened only to look.
+func (c *Cluster) Space() (_ core.Space, full bool) { return c.pressure.Space(), c.pressure.Full() }
+
+// watchSpace samples etcd's size until the cluster is closed.
+func (c *Cluster) watchSpace(quota int64) {
+	source, _ := c.meta.(pressure.Source)
+	c.background.Go(func() { c.pressure.Run(c.life, source, quota, c.Log) })
+}
+
+// Pressure says which requests etcd has room for.
+func (s *Session) Pressure() *pressure.Gauge { return &s.c.pressure }
+
+// TailWithoutLeader is Star.Tail by reads alone. It costs requests to the stores.
+func (s *Session) TailWithoutLeader(ctx context.Context, id uint64) (_ serve.Tail, unabsorbed []serve.Extent, err error) {
+	ctx, done, err := s.beginCall(ctx)
+	if err != nil {
+		return serve.Tail{}, nil, err
+	}
+	defer done()
+	end, err := s.unabsorbed.Find(ctx, id)
+	return end.Tail, end.Extents, err
+}
+
+// ReadExtents is ReadRecent for the extents that TailWithoutLeader has just returned.
+func (s *Session) ReadExtents(ctx context.Context, extents []serve.Extent, from, end uint64, f func(*Record) error) (next uint64, err error) {
+	for len(extents) > 0 && extents[0].End() <= from {
+		extents = extents[1:]
+	}
+	if len(extents) == 0 || extents[0].First > from {
+		return from, nil
+	}
+	plan := serve.ReadPlan{Extents: extents, Until: WallClock() + s.c.Dials.PlanTTL}
+	return s.reader.Follow(ctx, plan, from, end, math.MaxUint64, f)
+}

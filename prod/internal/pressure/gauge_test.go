@@ -1,0 +1,78 @@
+package pressure
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nova/core"
+	"nova/prod/exec"
+)
+
+type fakeEtcd struct {
+	exec.Metastore
+	space   core.Space
+	outcome core.Outcome
+}
+
+func (e fakeEtcd) Space(context.Context) (core.Space, bool, error) { return e.space, false, nil }
+
+func (e fakeEtcd) Txn(context.Context, []core.Write) (core.Reply, error) {
+	return core.Reply{Outcome: e.outcome}, nil
+}
+
+func TestTheFlagCountsOnlyWithoutAReportedQuota(t *testing.T) {
+	for _, c := range []struct{ reported, flag, want int64 }{{0, 0, DefaultQuota}, {0, 100, 100}, {50, 100, 50}, {500, 100, 500}} {
+		synctest.Test(t, func(t *testing.T) {
+			var g Gauge
+			go g.Run(t.Context(), fakeEtcd{space: core.Space{InUse: 7, Quota: c.reported}}, c.flag, slog.New(slog.DiscardHandler))
+			synctest.Wait()
+			if got := g.Space(); got != (core.Space{InUse: 7, Quota: c.want}) {
+				t.Errorf("%+v: %+v", c, got)
+			}
+		})
+	}
+}
+
+func TestNoSpaceEndsWaitsAndPasses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var g Gauge
+		waiting, done := g.UnlessFull(t.Context())
+		defer done()
+		began := time.Now()
+		_, _ = Metastore{fakeEtcd{outcome: core.NoSpace}, &g}.Txn(t.Context(), nil)
+		<-waiting.Done()
+		if err := g.Admit(100); !errors.Is(err, ErrFull) || !errors.Is(context.Cause(waiting), ErrFull) || time.Since(began) >= 5*time.Second {
+			t.Errorf("after %v: %v, %v", time.Since(began), err, context.Cause(waiting))
+		}
+		time.Sleep(fullFor)
+		if err := g.Admit(100); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestOnlyRangeDeletesWaitForRoom(t *testing.T) {
+	for _, c := range []struct {
+		percent int64
+		write   core.Write
+		want    time.Duration
+	}{
+		{core.SlowRewrites, core.DelRange("a", "b"), deleteDelay},
+		{core.SlowRewrites - 1, core.DelRange("a", "b"), 0},
+		{core.SlowRewrites, core.Put("a", ""), 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var g Gauge
+			g.Record(core.Space{InUse: c.percent, Quota: 100}, false)
+			began := time.Now()
+			_, _ = Metastore{fakeEtcd{}, &g}.Txn(t.Context(), []core.Write{c.write})
+			if got := time.Since(began); got != c.want {
+				t.Errorf("%+v: %v", c, got)
+			}
+		})
+	}
+}

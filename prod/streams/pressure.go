@@ -1,0 +1,71 @@
+package streams
+
+import (
+	"context"
+
+	"nova/core"
+	"nova/core/serve"
+	"nova/prod/daemon"
+	"nova/prod/s2"
+)
+
+// admit refuses a request for which etcd has no room, before anything of it is done.
+func (s *Service) admit(percent int64) error {
+	if err := s.Session.Pressure().Admit(percent); err != nil {
+		return s2.Errorf(s2.CodeRateLimited, "nothing was written: %v", err)
+	}
+	return nil
+}
+
+// admitBatch lets a trim use the reserve, since it makes room.
+func (s *Service) admitBatch(in *s2.AppendInput) error {
+	for i := range in.Records {
+		if command, ok := in.Records[i].Command(); !ok || command.Name != s2.Trim {
+			return s.admit(core.RefuseAppends)
+		}
+	}
+	return s.admit(core.RefuseTrims)
+}
+
+// admitCreate refuses a new stream. A name that is taken gets the answer of Session.Create.
+func (s *Service) admitCreate(ctx context.Context, basin, name string) (taken uint64, err error) {
+	refused := s.admit(core.RefuseCreates)
+	if refused == nil {
+		return 0, nil
+	}
+	if id, err := s.Session.Lookup(ctx, basin, name); err == nil {
+		return id, daemon.ReasonError(serve.NameTaken)
+	}
+	return 0, refused
+}
+
+// await waits for an append. If etcd becomes full meanwhile, the append is undecided.
+func (s *Service) await(ctx context.Context, p *daemon.Pending) (daemon.Acked, error) {
+	ctx, done := s.Session.Pressure().UnlessFull(ctx)
+	defer done()
+	return p.Wait(ctx)
+}
+
+// findTail asks the stream's leader for the tail. While etcd is full no star can become the
+// leader, and one that is may be stalled: then the stream's chain is read instead.
+func (s *stream) findTail(ctx context.Context) (tail serve.Tail, err error) {
+	gauge := s.service.Session.Pressure()
+	if s.unabsorbed = nil; !gauge.Full() {
+		waiting, done := gauge.UnlessFull(ctx)
+		defer done()
+		if tail, err = s.askLeader(waiting); err == nil || !gauge.Full() {
+			return tail, err
+		}
+	}
+	tail, s.unabsorbed, err = s.service.Session.TailWithoutLeader(ctx, s.known.id)
+	return tail, err
+}
+
+// readUnabsorbed reads the records that the refs may not have yet.
+func (s *stream) readUnabsorbed(ctx context.Context, from, end uint64, give func(*daemon.Record) error) (uint64, error) {
+	next, err := s.service.Session.ReadRecent(ctx, s.star, s.known.id, from, end, give)
+	if err != nil || next > from {
+		return next, err
+	}
+	return s.service.Session.ReadExtents(ctx, s.unabsorbed, from, end, give)
+}

@@ -1,0 +1,139 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"nova/core"
+	"nova/prod/daemon"
+	"nova/prod/etcdmeta"
+	"nova/prod/front"
+	"nova/prod/s2"
+)
+
+// sizedEtcd reports the percentage of its quota that a test chooses.
+type sizedEtcd struct {
+	etcdmeta.Database
+	percent *atomic.Int64
+}
+
+func (e sizedEtcd) Space(context.Context) (core.Space, bool, error) {
+	return core.Space{InUse: e.percent.Load() << 20, Quota: 100 << 20}, false, nil
+}
+
+func (f *fleet) eventually(what string, holds func() bool) {
+	f.t.Helper()
+	for deadline := time.Now().Add(2 * time.Minute); !holds(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			f.t.Fatalf("timeout: %s", what)
+		}
+	}
+}
+
+func isRateLimited(err error) bool {
+	var coded *s2.Error
+	return errors.As(err, &coded) && coded.Code == s2.CodeRateLimited
+}
+
+func trimRecord(first uint64) s2.AppendRecord {
+	return s2.AppendRecord{Record: s2.Command{Name: s2.Trim, First: first}.Record()}
+}
+
+func TestBackPressureKeepsAReserve(t *testing.T) {
+	var percent atomic.Int64
+	f := newFleet(t, func(c *daemon.Config) { c.Meta = sizedEtcd{c.Meta.(etcdmeta.Database), &percent} })
+	s, _ := f.service("a")
+	fill := func(p int64) {
+		percent.Store(p)
+		f.eventually("the sample arrives", func() bool { return s.Session.Pressure().Space().InUse == p<<20 })
+	}
+	f.create(s, "kept", s2.StreamConfig{})
+	f.create(s, "deleted", s2.StreamConfig{})
+	stream := f.open(s, "kept", front.ToAppend)
+
+	fill(core.RefuseCreates)
+	if _, err := s.CreateStream(t.Context(), basinName, s2.CreateStream{Stream: "new"}, ""); !isRateLimited(err) {
+		t.Errorf("create: %v", err)
+	}
+	if _, made, err := s.EnsureStream(t.Context(), front.Address{Basin: basinName, Stream: "kept"}, s2.StreamConfig{}); err != nil || made != front.Noop {
+		t.Errorf("ensure a stream that exists: %v, %v", made, err)
+	}
+	f.mustAppend(stream, text("a"))
+
+	fill(core.RefuseAppends)
+	if _, err := f.append(stream, trimRecord(1), text("refused")); !isRateLimited(err) {
+		t.Errorf("append: %v", err)
+	}
+	if got := f.read(f.open(s, "kept", front.ToRead), 0); !slices.Equal(got, []string{"a"}) {
+		t.Errorf("read %q", got)
+	}
+	f.mustAppend(stream, trimRecord(1))
+	if err := s.DeleteStream(t.Context(), front.Address{Basin: basinName, Stream: "deleted"}, ""); err != nil {
+		t.Error(err)
+	}
+
+	fill(core.RefuseAppends - 1)
+	if ack := f.mustAppend(stream, text("b")); ack.Start.SeqNum != 2 {
+		t.Errorf("the refused append took numbers: the next is at %d", ack.Start.SeqNum)
+	}
+}
+
+// Under etcd's space alarm every acknowledged record can be read: also one that is not absorbed,
+// after its star has died, through a star that cannot open the stream.
+func TestReadsWorkWhileEtcdIsFull(t *testing.T) {
+	f := newFleet(t, func(c *daemon.Config) { c.Dials.AbsorbEvery = 600_000 })
+	etcd, err := clientv3.New(clientv3.Config{Endpoints: f.stack.Etcd})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = etcd.Close() }()
+	alarm := func(action etcdserverpb.AlarmRequest_AlarmAction) {
+		request := &etcdserverpb.AlarmRequest{Action: action, Alarm: etcdserverpb.AlarmType_NOSPACE, MemberID: 1}
+		if _, err := etcdserverpb.NewMaintenanceClient(etcd.ActiveConnection()).Alarm(t.Context(), request); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a, star := f.service("a")
+	b, _ := f.service("b")
+	f.create(a, "s", s2.StreamConfig{})
+	f.create(a, "empty", s2.StreamConfig{})
+	var want []string
+	for i := range f.cluster.Dials.SettleBatch + 5 { // One batch is absorbed.
+		want = append(want, fmt.Sprint(i))
+		f.mustAppend(f.open(a, "s", front.ToAppend), text(want[i]))
+	}
+	alarm(etcdserverpb.AlarmRequest_ACTIVATE)
+	f.eventually("the alarm is seen", a.Session.Pressure().Full)
+	for _, s := range []*Service{a, b} {
+		if got := f.read(f.open(s, "s", front.ToRead), 0); !slices.Equal(got, want) {
+			t.Errorf("read %q", got)
+		}
+		if got := f.read(f.open(s, "empty", front.ToRead), 0); len(got) > 0 {
+			t.Errorf("read %q", got)
+		}
+		if _, err := f.append(f.open(s, "s", front.ToAppend), text("refused")); !isRateLimited(err) {
+			t.Errorf("append: %v", err)
+		}
+		star.Kill()
+	}
+	alarm(etcdserverpb.AlarmRequest_DEACTIVATE)
+	f.eventually("appends resume", func() bool {
+		stream, err := b.Open(t.Context(), front.Address{Basin: basinName, Stream: "s"}, front.ToAppend)
+		if err != nil {
+			return false
+		}
+		ack, err := f.append(stream, text("next"))
+		if err == nil && ack.Start.SeqNum != uint64(len(want)) {
+			t.Errorf("the next record is %d", ack.Start.SeqNum)
+		}
+		return err == nil
+	})
+}
