@@ -162,7 +162,7 @@ func (l *look) addRow(r core.Row) error {
 // judgeOthers judges the rows that belong to no part, as far as they have been read.
 func (l *look) judgeOthers() {
 	if l.judgeOfOthers != nil {
-		l.addVerdict(l.judgeOfOthers)
+		l.addVerdict(l.judgeOfOthers, l.judgeOfOthers.Check())
 	}
 	l.judgeOfOthers, l.otherRows = nil, 0
 }

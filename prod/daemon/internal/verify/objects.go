@@ -21,7 +21,7 @@ import (
 
 const (
 	listPage  = 1000 // objects of one listing
-	tailWidth = 32   // tails read abreast
+	tailWidth = 64   // tails read abreast
 	tailFirst = 4096 // bytes of an object's tail that are asked for first
 )
 
@@ -160,6 +160,9 @@ type checksummer struct {
 // sumAhead is how many bytes of an object one request asks for, at least.
 const sumAhead = 16 << 20
 
+// sumSkip is the longest gap between two chunks that is read in order to save a request.
+const sumSkip = 1 << 20
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // checksumOf is the CRC-32C of bytes [off, off+n) of an object; see law.Checksum.
@@ -179,6 +182,10 @@ func (s *checksummer) checksumOf(o core.Obj, off, n int64) (uint32, bool) {
 }
 
 func (s *checksummer) tryChecksum(o core.Obj, off, n int64) (uint32, bool) {
+	if gap := off - s.offset; s.reader != nil && s.object == o && gap > 0 && gap <= min(sumSkip, s.remaining) {
+		skipped, _ := io.CopyN(io.Discard, s.reader, gap) // If that fails, the read begins again below.
+		s.offset, s.remaining = s.offset+skipped, s.remaining-skipped
+	}
 	if s.reader == nil || s.object != o || s.offset != off || s.remaining < n {
 		s.close()
 		store, ok := s.c.Objects[o.Store]
@@ -193,7 +200,7 @@ func (s *checksummer) tryChecksum(o core.Obj, off, n int64) (uint32, bool) {
 		s.reader, s.object, s.offset, s.remaining = r, o, off, min(ask, reply.Size-off)
 	}
 	if s.buffer == nil {
-		s.buffer = make([]byte, 256<<10)
+		s.buffer = make([]byte, 64<<10)
 	}
 	crc := uint32(0)
 	for n > 0 {

@@ -160,28 +160,32 @@ func (l *look) judgeParts(from, to int, scope law.Scope) error {
 		l.standing.Objects++
 		l.standing.Bytes += s.Objects[i].Size
 	}
-	check := l.checksums.checksumOf
-	if l.options.Quick {
-		check = footerSums(&s)
-	}
-	j := law.NewJudge(&l.c.Dials, &l.c.Stores, check)
-	j.SetScope(scope)
-	for _, r := range l.shared {
-		j.AddGuest(r)
-	}
-	if scope == law.Chains {
-		for _, r := range guests {
+	judge := func(check law.Checksum) (*law.Judge, []law.Breach) {
+		j := law.NewJudge(&l.c.Dials, &l.c.Stores, check)
+		j.SetScope(scope)
+		for _, r := range l.shared {
 			j.AddGuest(r)
 		}
+		if scope == law.Chains {
+			for _, r := range guests {
+				j.AddGuest(r)
+			}
+		}
+		j.AddSnapshot(&s)
+		return j, j.Check()
 	}
-	j.AddSnapshot(&s)
-	l.addVerdict(j)
+	sums := chunkSums{}
+	j, breaches := judge(sums.assume(footerSums(&s)))
+	if !l.options.Quick && !sums.read(l) {
+		j, breaches = judge(sums.or(l.checksums.checksumOf))
+	}
+	l.addVerdict(j, breaches)
 	return l.ctx.Err()
 }
 
 // addVerdict adds what a judge has found to the look.
-func (l *look) addVerdict(j *law.Judge) {
-	l.breaches = append(l.breaches, j.Check()...)
+func (l *look) addVerdict(j *law.Judge, breaches []law.Breach) {
+	l.breaches = append(l.breaches, breaches...)
 	for i, n := range j.Report().Evaluated {
 		l.evaluated[i] += n
 	}
