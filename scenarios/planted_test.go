@@ -10,7 +10,7 @@ import (
 	"nova/faults/mutants"
 )
 
-// What only a host can get wrong has planted bugs too. TestTheHostsBugsAreSeen
+// What only a host can get wrong, or only a long load shows, has planted bugs too. TestTheHostsBugsAreSeen
 // plants each of the folder planted under the tests that must see it.
 //
 // Spec G12.
@@ -27,6 +27,7 @@ func TestTheHostsBugsAreSeen(t *testing.T) {
 		t.Fatal(err)
 	}
 	tests := map[string][]string{ // by bug: test, package, and flags
+		"spans-wait-for-the-age-cap":                  {"TestSteadyLoadBoundsSpanRows", "./sim/clients"},
 		"gap12-a-second-put-may-win":                  {"TestProbeRefuses", "./prod/s3store"},
 		"host-a-put-without-an-answer-is-done":        {"TestARecordWithoutAnAnswerMayBeIn", "./scenarios/host"},
 		"host-what-is-unsure-is-not-in":               {"TestARecordWithoutAnAnswerMayBeIn", "./scenarios/host"},

@@ -1,0 +1,98 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/core/serve"
+	"nova/prod/exec"
+)
+
+// readCounter counts the GETs of a store.
+type readCounter struct {
+	exec.ObjectStore
+	gets *atomic.Int64
+}
+
+func (s readCounter) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+	if op.Kind == core.KReadRange || op.Kind == core.KReadTail {
+		s.gets.Add(1)
+	}
+	return s.ObjectStore.Do(ctx, op, body)
+}
+
+func (s readCounter) Open(ctx context.Context, key string, off, n int64) (io.ReadCloser, core.Reply, error) {
+	s.gets.Add(1)
+	return s.ObjectStore.Open(ctx, key, off, n)
+}
+
+// A backlog of ten times the fetch cache is rewritten with requests by slot and object.
+func TestABacklogBeyondTheCacheCostsBySlot(t *testing.T) {
+	const streams, rounds, recordBytes = 48, 640, 100
+	c, ctx := cluster(t), t.Context()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	shards := c.Dials.Shards
+	c.Dials = core.SpecDials()
+	c.Dials.Shards, c.Dials.PollEvery, c.Dials.Linger[core.Standard], c.Dials.SettleBatch = shards, 100, 1, 8
+	s, err := c.NewSession(nil)
+	must(err)
+	defer func() { must(s.Close(ctx)) }()
+	tally := &Tally{}
+	star, err := c.StartStar(StarConfig{ID: "s", Tally: tally})
+	must(err)
+	var ids [streams]uint64
+	for i := range ids {
+		ids[i], err = s.Create(ctx, serve.Spec{Bucket: "b", Name: fmt.Sprint(i)})
+		must(err)
+		_, err = star.Open(ctx, ids[i])
+		must(err)
+	}
+	for range rounds {
+		var pending [streams]*Pending
+		for i, id := range ids {
+			pending[i], err = star.Append(ctx, id, Bodies([]byte(strings.Repeat("x", recordBytes))))
+			must(err)
+		}
+		for _, p := range pending {
+			_, err = p.Wait(ctx)
+			must(err)
+		}
+	}
+	must(star.Close(ctx))
+
+	var gets atomic.Int64
+	for name, store := range c.objects {
+		c.objects[name] = readCounter{store, &gets}
+	}
+	const backlog = streams * rounds * (recordBytes + 80) // with the footers
+	auditor, err := c.StartAuditor(AuditorConfig{ID: "a", Tally: tally, Cache: backlog / 10})
+	must(err)
+	defer auditor.Kill()
+	for deadline := time.Now().Add(5 * time.Minute); ; time.Sleep(50 * time.Millisecond) {
+		markers, err := c.Markers(ctx)
+		must(err)
+		if markers[keys.Denorm.String()] == 0 {
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("the backlog stands: %v", markers)
+		}
+	}
+	slots, outputs := tally.Of(core.NoteSlotCommitted), tally.Of(core.NoteSettleOutput)
+	t.Logf("%d GETs for %d slots, %d outputs and %d records", gets.Load(), slots, outputs, streams*rounds)
+	if gets.Load() > 2*slots+2*outputs || outputs > streams*rounds/16 || tally.Of(core.NoteSettleSpans) != streams*rounds {
+		t.Errorf("want at most 2 GETs a slot and 2 an output, and 16 records an output; %d spans were moved", tally.Of(core.NoteSettleSpans))
+	}
+}
