@@ -88,7 +88,8 @@ func (c *clusterFlags) overview(ctx context.Context, stores bool) (cfg overview.
 		return cfg, nil, err
 	}
 	cfg = overview.Config{
-		Meta: etcdmeta.Database{Client: etcd, Prefix: c.prefix}, Dials: dials,
+		EtcdQuota: c.quotaMiB << 20,
+		Meta:      etcdmeta.Database{Client: etcd, Prefix: c.prefix}, Dials: dials,
 		Buckets: [core.Classes][]string{core.Standard: c.standard, core.Express: c.express}, Directory: c.directory,
 	}
 	if cfg.NoS3 = overview.ErrNotWanted; stores {

@@ -86,6 +86,7 @@ func (m *metricsFlag) register(f *pflag.FlagSet) {
 
 // serve serves the metrics, and other paths beside them, if they are wanted.
 func (m *metricsFlag) serve(w *web, t *daemon.Tally, c *daemon.Cluster, beside map[string]http.Handler) error {
+	c.ReportUsage() // nova status needs it also where nobody scrapes.
 	if m.address == "" {
 		return nil
 	}

@@ -91,9 +91,10 @@ func TestMetricsAndAlerts(t *testing.T) {
 		t.Fatal(err)
 	}
 	told(t, h, `nova_duty_duration_seconds_count{duty="settle"}`)
+	told(t, h, `nova_etcd_rows{kind="streams"} 4`)
 	text := told(t, h, "nova_queue_backlog")
 	for _, want := range []string{
-		"nova_build_info{", `nova_outage{of="nova-standard"} 0`,
+		"nova_build_info{", `nova_s3_requests_total{kind="copy"}`, `nova_outage{of="nova-standard"} 0`,
 		`nova_http_request_duration_seconds_count{code="200",route="GET /records/{name}"} 1`,
 		`nova_request_duration_seconds_count{of="etcd",operation="txn",outcome="ok"}`,
 	} {

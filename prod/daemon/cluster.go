@@ -18,6 +18,7 @@ import (
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
 	"nova/prod/internal/pressure"
+	"nova/prod/internal/usage"
 	"nova/prod/journal"
 	"nova/prod/s3store"
 )
@@ -78,7 +79,9 @@ type Cluster struct {
 	incidents exec.Incidents // of all that runs in this process
 	auditing  auditing
 	pressure  pressure.Gauge
-	looks     bool // nothing is written
+	usageOnce sync.Once
+	usage     *usage.Monitor // nil until ReportUsage
+	looks     bool           // nothing is written
 
 	life       context.Context // ends with Close
 	end        context.CancelFunc

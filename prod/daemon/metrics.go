@@ -78,6 +78,9 @@ func Metrics(t *Tally, cl *Cluster) (http.Handler, error) {
 		return nil, err
 	}
 	if cl != nil {
+		if cl.ReportUsage(); cl.usage != nil {
+			registry.MustRegister(cl.usage)
+		}
 		if err := queueMetrics(m, cl); err != nil {
 			return nil, err
 		}

@@ -9,15 +9,21 @@ import (
 
 // point is one look at the cluster, for the charts. Numbers below zero are not known.
 type point struct {
-	at      core.Ms
-	garbage float64 // bytes
-	lag     float64 // milliseconds that the oldest marker is past due
+	at       core.Ms
+	garbage  float64 // bytes
+	lag      float64 // milliseconds that the oldest marker is past due
+	etcd     float64 // bytes in use
+	requests float64 // to S3, a second
 }
 
 func pointOf(s *Status) point {
-	p := point{at: s.At, garbage: -1, lag: -1}
+	p := point{at: s.At, garbage: -1, lag: -1, etcd: -1, requests: -1}
 	if s.Verdict == NoAnswer {
 		return p
+	}
+	p.etcd = float64(s.Usage.InUse)
+	for _, rate := range s.Usage.Requests {
+		p.requests = max(p.requests, 0) + rate
 	}
 	if !s.unread("live data and garbage") {
 		p.garbage = 0

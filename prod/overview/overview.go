@@ -27,7 +27,8 @@ type Config struct {
 	// Buckets are those of each class, as the cluster's processes have them. The first of the
 	// standard class is the home of settled objects.
 	Buckets   [core.Classes][]string
-	Directory bool // the express buckets are S3 directory buckets
+	Directory bool  // the express buckets are S3 directory buckets
+	EtcdQuota int64 // bytes; counts only if neither etcd nor a process reports a quota
 }
 
 // ErrNotWanted is the reason why the stores are not asked, if nobody wants to know.

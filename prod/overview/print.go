@@ -47,6 +47,10 @@ func (s *Status) Print(to io.Writer) error {
 		if err := s.printSpace(&b); err != nil {
 			return err
 		}
+		b.WriteByte('\n')
+		for _, line := range s.Usage.lines() {
+			fmt.Fprintf(&b, "%-14s%s\n", line.Name, line.Text)
+		}
 	}
 	_, err := to.Write(b.Bytes())
 	return err

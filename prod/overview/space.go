@@ -76,14 +76,17 @@ const (
 	refSections = 64     // of the sample
 )
 
+// refRows is the room that refs take in etcd.
+type refRows struct{ spans, catalog rowSum }
+
 // space adds up what is alive, what is garbage, and how many slots are missing.
-func (o *Overview) space(ctx context.Context, now core.Ms) (s Space, missing int64, err error) {
+func (o *Overview) space(ctx context.Context, now core.Ms, rows *refRows) (s Space, missing int64, err error) {
 	s = Space{Exact: true, Garbage: []Garbage{}}
 	suspects, err := o.suspects(ctx, &s)
 	if err != nil {
 		return s, 0, err
 	}
-	if err := o.refs(ctx, &s, suspects); err != nil {
+	if err := o.refs(ctx, &s, suspects, rows); err != nil {
 		return s, 0, err
 	}
 	objects, rework := Garbage{What: "objects that no stream names", Duty: keys.Reap.String()}, Garbage{What: "dead parts of objects that are taken apart next", Duty: keys.GC.String()}
@@ -140,7 +143,7 @@ func (o *Overview) suspects(ctx context.Context, s *Space) (map[entryID]*suspect
 }
 
 // refs adds up what refs name. Of many refs it reads a few of each part of the streams.
-func (o *Overview) refs(ctx context.Context, s *Space, suspects map[entryID]*suspect) error {
+func (o *Overview) refs(ctx context.Context, s *Space, suspects map[entryID]*suspect, rows *refRows) error {
 	from, end := keys.RefsRange()
 	n, err := o.Count(ctx, from, end)
 	if err != nil {
@@ -165,6 +168,11 @@ func (o *Overview) refs(ctx context.Context, s *Space, suspects map[entryID]*sus
 			ref, bad := format.DecodeRef(r.Val)
 			if err != nil || bad != nil {
 				return
+			}
+			if ref.Kind == format.SpanRow {
+				rows.spans.add(r, share)
+			} else {
+				rows.catalog.add(r, share)
 			}
 			for i := range ref.Spans {
 				inSlots += float64(ref.Spans[i].Chunk.Len) * share

@@ -41,6 +41,7 @@ type Status struct {
 	Duties   []Duty            `json:"duties"`
 	Pauses   []daemon.Pause    `json:"pauses"`
 	Space    Space             `json:"space"`
+	Usage    Usage             `json:"usage"`
 	Parked   int64             `json:"parked"`  // markers that failed for good
 	Missing  int64             `json:"missing"` // slots that every store calls absent
 	Unread   []string          `json:"unread"`  // what could not be read in time
@@ -113,8 +114,12 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 		s.Parked, err = o.Count(ctx, from, end)
 		return err
 	})
-	read("live data and garbage", func() (err error) { s.Space, s.Missing, err = o.space(ctx, s.At); return err })
+	var refs refRows
+	read("live data and garbage", func() (err error) { s.Space, s.Missing, err = o.space(ctx, s.At, &refs); return err })
+	read("the use of etcd", func() (err error) { s.Usage, err = o.usage(ctx, members); return err })
 	all.Wait()
+	s.Usage.addRows("spans", refs.spans)
+	s.Usage.addRows("catalog", refs.catalog)
 	slices.Sort(s.Unread)
 	for q := range s.Duties {
 		s.Duties[q].follow(s.At, works, s.Auditors, s.Pauses, &o.Dials)
@@ -162,10 +167,8 @@ func (s *Status) judge() {
 		for _, a := range m.Alarms {
 			look("etcd: member %s says: %s", m.Name, a)
 		}
-		if m.Quota > 0 && m.InUse > m.Quota/5*4 {
-			look("etcd: the database of member %s has %s in use, and with %s it is full: free space, or raise its quota", m.Name, Bytes(m.InUse), Bytes(m.Quota))
-		}
 	}
+	s.Reasons = append(s.Reasons, s.Usage.problems()...)
 	for i := range s.Stores {
 		if x := &s.Stores[i]; !x.Answers {
 			look("store %s: %s", x.Name, x.Problem)

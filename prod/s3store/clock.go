@@ -61,12 +61,14 @@ func (c *clock) skew() (core.Ms, bool) {
 
 // dated is a transport that shows every answer's date to a clock.
 type dated struct {
-	next  http.RoundTripper
-	clock *clock
+	next   http.RoundTripper
+	clock  *clock
+	counts *requestCounts
 }
 
-// RoundTrip sends a request and notes the date of its answer.
+// RoundTrip counts and sends a request, and notes the date of its answer.
 func (d *dated) RoundTrip(r *http.Request) (*http.Response, error) {
+	d.counts.of(r).Add(1)
 	sent := d.clock.mono()
 	resp, err := d.next.RoundTrip(r)
 	if err == nil && r.ContentLength <= 0 { // the answer to an upload comes long after it was sent

@@ -62,6 +62,7 @@ type Endpoint struct {
 	log     *slog.Logger
 	now     func() core.Ms
 	clock   clock
+	counts  requestCounts
 	life    context.Context // ends with Close
 	end     context.CancelFunc
 
@@ -122,7 +123,7 @@ func Connect(c Config) (*Endpoint, error) {
 // clientOver makes a client whose requests a transport sends. The caller holds mu, or is
 // alone.
 func (e *Endpoint) clientOver(t http.RoundTripper) (*s3.Client, *http.Client) {
-	h := &http.Client{Transport: &dated{next: t, clock: &e.clock}, CheckRedirect: noRedirect}
+	h := &http.Client{Transport: &dated{next: t, clock: &e.clock, counts: &e.counts}, CheckRedirect: noRedirect}
 	e.idle = append(e.idle, h)
 	return s3.New(e.options, func(o *s3.Options) { o.HTTPClient = h }), h
 }

@@ -223,6 +223,7 @@ func (g *guard) proveConnection(ctx context.Context, conn net.Conn) (net.Conn, e
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 	hangUp := context.AfterFunc(own, func() { _ = conn.Close() })
+	g.s.e.counts.get.Add(1) // This request bypasses the transport.
 	over := &oneConn{conn: conn, r: bufio.NewReader(conn)}
 	err := g.lookForCluster(own, func(o *s3.Options) {
 		o.HTTPClient = over

@@ -1,0 +1,33 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"nova/prod/internal/usage"
+)
+
+// ReportUsage publishes etcd's growth and this process's S3 requests for nova status, until the
+// cluster is closed. Metrics calls it too; only the first call counts.
+func (c *Cluster) ReportUsage() {
+	c.usageOnce.Do(func() {
+		etcd, ok := c.meta.(usage.Etcd)
+		if !ok || c.s3 == nil || c.looks {
+			return
+		}
+		session, err := c.meta.Session(c.Dials.SessionTTL, slog.New(slog.DiscardHandler))
+		if err != nil {
+			c.Log.Warn("this process does not report its usage", "err", err)
+			return
+		}
+		c.usage = &usage.Monitor{Etcd: etcd, Space: c.pressure.Space, Requests: c.s3.Requests, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
+		every := max(3*time.Duration(c.Dials.PollEvery)*time.Millisecond, time.Second)
+		c.background.Go(func() {
+			c.usage.Run(c.life, session, processName("process"), every, c.Log)
+			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+			defer cancel()
+			_ = session.Close(ctx) // If this fails, the lease runs out.
+		})
+	})
+}

@@ -1,0 +1,58 @@
+package usage
+
+import (
+	"math"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"nova/core"
+)
+
+var (
+	usedBytes   = prometheus.NewDesc("nova_etcd_used_bytes", "Bytes of etcd that hold rows and history", nil, nil)
+	quotaBytes  = prometheus.NewDesc("nova_etcd_quota_bytes", "Bytes at which etcd is full", nil, nil)
+	fullIn      = prometheus.NewDesc("nova_etcd_full_in_seconds", "When etcd is so full that appends are refused, at the growth of the last ten minutes; +Inf without growth", nil, nil)
+	uncompacted = prometheus.NewDesc("nova_etcd_uncompacted_seconds", "For how long this process has seen no compaction of etcd", nil, nil)
+	rowCount    = prometheus.NewDesc("nova_etcd_rows", "Rows of the whole cluster, which each auditor counts every five minutes", []string{"kind"}, nil)
+	s3Requests  = prometheus.NewDesc("nova_s3_requests_total", "HTTP requests that this process has sent to S3, retries included", []string{"kind"}, nil)
+)
+
+// SecondsLeft is how long it takes until appends are refused, at a growth in bytes a second. It is
+// +Inf without growth, and 0 while they are.
+func SecondsLeft(s core.Space, growth float64) float64 {
+	switch {
+	case s.Reaches(core.RefuseAppends):
+		return 0
+	case growth <= 0 || s.Quota == 0:
+		return math.Inf(1)
+	}
+	return (float64(s.Quota)*core.RefuseAppends/100 - float64(s.InUse)) / growth
+}
+
+// Describe implements prometheus.Collector.
+func (m *Monitor) Describe(to chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, s3Requests} {
+		to <- d
+	}
+}
+
+// Collect implements prometheus.Collector. It sends no request.
+func (m *Monitor) Collect(to chan<- prometheus.Metric) {
+	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
+		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
+	}
+	space, report := m.Space(), m.report()
+	gauge(usedBytes, float64(space.InUse))
+	gauge(quotaBytes, float64(space.Quota))
+	gauge(fullIn, SecondsLeft(space, report.Growth))
+	gauge(uncompacted, float64(report.Uncompacted)/1000)
+	for kind, n := range m.Requests() {
+		to <- prometheus.MustNewConstMetric(s3Requests, prometheus.CounterValue, float64(n), kind)
+	}
+	m.mu.Lock()
+	rows := m.rows
+	m.mu.Unlock()
+	for kind, n := range rows {
+		gauge(rowCount, float64(n), kind)
+	}
+}

@@ -1,0 +1,152 @@
+package usage
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/prod/exec"
+)
+
+const (
+	// Use rises and falls with rewrites and compactions. Growth is therefore how far the peak of
+	// peakWindow has risen within growthWindow.
+	peakWindow   = time.Hour
+	growthWindow = 10 * time.Minute
+	rateWindow   = time.Minute
+	// countEvery is the time between counts of rows, each of which walks etcd's index.
+	countEvery = 5 * time.Minute
+)
+
+// Etcd is what a Monitor needs of etcdmeta.Database.
+type Etcd interface {
+	exec.Database
+	History(ctx context.Context, knownOldest int64) (oldest, newest int64, err error)
+}
+
+// Monitor observes etcd and the S3 requests of one process. It is a prometheus.Collector.
+type Monitor struct {
+	Etcd       Etcd
+	Space      func() core.Space
+	Requests   func() map[string]int64 // so far, by kind
+	CountsRows func() bool             // whether this process reports the number of rows
+
+	mu        sync.Mutex
+	samples   []sample // of the last peakWindow, oldest first
+	oldest    int64    // revision that is not compacted
+	compacted time.Time
+	rows      map[string]int64 // by Kind
+	counted   time.Time
+}
+
+type sample struct {
+	at       time.Time
+	inUse    int64
+	requests map[string]int64
+}
+
+// Run samples and publishes at an interval, until ctx ends. The report goes with the session's lease.
+func (m *Monitor) Run(ctx context.Context, to exec.Metastore, process string, every time.Duration, log *slog.Logger) {
+	for tick := time.Tick(every); ctx.Err() == nil; {
+		try, cancel := context.WithTimeout(ctx, rateWindow)
+		m.sample()
+		if err := errors.Join(m.checkCompaction(try), m.publish(try, to, process), m.countRows(try)); err != nil {
+			log.Debug("the usage report is incomplete", "err", err)
+		}
+		cancel()
+		select {
+		case <-tick:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (m *Monitor) sample() {
+	s := sample{time.Now(), m.Space().InUse, m.Requests()}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.samples = append(slices.DeleteFunc(m.samples, func(old sample) bool { return s.at.Sub(old.at) > peakWindow }), s)
+}
+
+func (m *Monitor) checkCompaction(ctx context.Context) error {
+	oldest, _, err := m.Etcd.History(ctx, m.oldest)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err == nil && oldest != m.oldest {
+		m.oldest, m.compacted = oldest, time.Now()
+	}
+	return err
+}
+
+func (m *Monitor) publish(ctx context.Context, to exec.Metastore, process string) error {
+	report := m.report()
+	if report.Observed == 0 {
+		return nil
+	}
+	text, err := json.Marshal(report)
+	if err == nil {
+		_, err = to.Txn(ctx, []core.Write{core.PutLeased(reportKey(process), string(text))})
+	}
+	return err
+}
+
+func (m *Monitor) countRows(ctx context.Context) error {
+	if !m.CountsRows() || time.Since(m.counted) < countEvery {
+		return nil
+	}
+	rows := map[string]int64{}
+	for _, kind := range Kinds {
+		for _, prefix := range kind.Prefixes {
+			n, err := m.Etcd.Count(ctx, prefix, keys.PrefixEnd(prefix))
+			if err != nil {
+				return err
+			}
+			rows[kind.Name] += n
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.rows, m.counted = rows, time.Now()
+	return nil
+}
+
+func (m *Monitor) report() Report {
+	r := Report{Quota: m.Space().Quota, Requests: map[string]float64{}}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.compacted.IsZero() {
+		r.Uncompacted = core.Ms(time.Since(m.compacted).Milliseconds())
+	}
+	if len(m.samples) < 2 {
+		return r
+	}
+	first, last := m.samples[windowStart(m.samples, rateWindow)], m.samples[len(m.samples)-1]
+	for kind, n := range last.requests {
+		r.Requests[kind] = float64(n-first.requests[kind]) / last.at.Sub(first.at).Seconds()
+	}
+	r.Observed = core.Ms(last.at.Sub(m.samples[0].at).Milliseconds())
+	if known := slices.DeleteFunc(slices.Clone(m.samples), func(s sample) bool { return s.inUse == 0 }); len(known) > 1 {
+		i := windowStart(known, growthWindow)
+		r.Growth = float64(peak(known)-peak(known[:i+1])) / last.at.Sub(known[i].at).Seconds()
+	}
+	return r
+}
+
+// windowStart is the index of the first sample within a time of the last. It is never the last.
+func windowStart(samples []sample, window time.Duration) int {
+	last := len(samples) - 1
+	return min(last-1, slices.IndexFunc(samples, func(s sample) bool { return samples[last].at.Sub(s.at) <= window }))
+}
+
+func peak(samples []sample) (inUse int64) {
+	for _, s := range samples {
+		inUse = max(inUse, s.inUse)
+	}
+	return inUse
+}

@@ -1,0 +1,63 @@
+// Package usage tells operators what a cluster consumes: what fills etcd, how fast it grows, whether
+// it is compacted, and how many S3 requests are made. Nothing but displays and alerts depends on it.
+//
+// Rates need a past, which a command that has just started lacks. So every star and auditor runs a
+// Monitor, and keeps its latest Report in one leased row.
+package usage
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/prod/exec"
+)
+
+// Report is what one process has observed.
+type Report struct {
+	Observed    core.Ms            `json:"observed_ms"` // for how long, at most peakWindow
+	Quota       int64              `json:"quota"`
+	Growth      float64            `json:"growth"`         // of etcd's peak use, in bytes a second
+	Uncompacted core.Ms            `json:"uncompacted_ms"` // since the last compaction, or since the process started
+	Requests    map[string]float64 `json:"requests"`       // to S3, a second, by kind
+}
+
+// reportKey is the row of a process's report. It lies in the audit log, where every release accepts
+// pages that it cannot decode.
+func reportKey(process string) string { return keys.Diary("usage."+process, 1) }
+
+// maxReports bounds the processes whose reports are read.
+const maxReports = 10_000
+
+// Reports reads the reports of the live processes.
+func Reports(ctx context.Context, meta exec.Database) (all []Report, err error) {
+	prefix := strings.TrimSuffix(reportKey("x"), "x/01")
+	page, err := meta.Rows(ctx, 0, prefix, keys.PrefixEnd(prefix), maxReports)
+	for _, row := range page.Rows {
+		var r Report
+		if json.Unmarshal([]byte(row.Val), &r) == nil { // else it is a page of an auditor with such a name
+			all = append(all, r)
+		}
+	}
+	return all, err
+}
+
+// Kind is a kind of rows whose number grows with the use of a cluster.
+type Kind struct {
+	Name     string
+	Prefixes []string
+}
+
+// Refs is the name of the kind that has both span rows and catalog rows.
+const Refs = "refs"
+
+// Kinds lists the rows that can fill etcd.
+var Kinds = []Kind{
+	{Refs, []string{"ref/"}},
+	{"streams", []string{"basin/", "lease/", "name/", "producer/", "stream/", "trim/", "writer/"}},
+	{"markers", []string{"due/", "park/", "sched/"}},
+	{"chains", []string{"chain/"}},
+	{"audit-log", []string{"diary/"}},
+}

@@ -1,0 +1,195 @@
+package overview
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/prod/etcdmeta"
+	"nova/prod/internal/usage"
+)
+
+// Usage is what a cluster consumes of etcd and of S3. Rates come from the reports of its processes.
+type Usage struct {
+	InUse int64      `json:"etcd_in_use"` // of the fullest member
+	Quota int64      `json:"etcd_quota"`  // 0: unknown
+	Rows  []RowUsage `json:"etcd_rows"`   // the largest kind first
+
+	Revisions   int64   `json:"etcd_revisions"`      // that etcd keeps as history
+	Compacted   bool    `json:"etcd_compacted"`      // at least once
+	Uncompacted core.Ms `json:"etcd_uncompacted_ms"` // for so long no process has seen a compaction
+
+	Reports  int                `json:"reports"` // processes that report; without one, no rate is known
+	Growth   float64            `json:"etcd_bytes_per_second"`
+	FullIn   core.Ms            `json:"etcd_full_in_ms"` // until appends are refused; -1: not within a year
+	Requests map[string]float64 `json:"s3_requests_per_second"`
+}
+
+// RowUsage is the rows of one kind. Their size is estimated from a sample.
+type RowUsage struct {
+	Kind  string `json:"kind"`
+	Rows  int64  `json:"rows"`
+	Bytes int64  `json:"bytes"`
+}
+
+const (
+	rowOverhead  = 64  // bytes that etcd needs beside key and value, about
+	rowsToSample = 200 // of each prefix
+	// These two are also the thresholds of docs/alerts/nova.rules.yml.
+	warnFullIn      = 6 * 60 * minute
+	warnUncompacted = 3 * 60 * minute
+)
+
+// rowSum adds up sampled rows.
+type rowSum struct{ rows, bytes float64 }
+
+func (s *rowSum) add(r core.Row, share float64) {
+	s.rows += share
+	s.bytes += float64(len(r.Key)+len(r.Val)+rowOverhead) * share
+}
+
+func (u *Usage) addRows(kind string, sum rowSum) {
+	if sum.rows > 0 {
+		u.Rows = append(u.Rows, RowUsage{kind, int64(sum.rows + .5), int64(sum.bytes)})
+		slices.SortStableFunc(u.Rows, func(a, b RowUsage) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	}
+}
+
+// usage reads everything but the refs, which space samples anyway.
+func (o *Overview) usage(ctx context.Context, members []etcdmeta.Member) (Usage, error) {
+	reports, err := usage.Reports(ctx, o.config.Meta)
+	u := usageOf(members, reports, o.config.EtcdQuota)
+	if err != nil {
+		return u, err
+	}
+	oldest, newest, err := o.config.Meta.History(ctx, 0)
+	if err != nil {
+		return u, err
+	}
+	u.Revisions, u.Compacted = newest-oldest+1, oldest > 1
+	for _, kind := range usage.Kinds {
+		if kind.Name == usage.Refs {
+			continue
+		}
+		var sum rowSum
+		for _, prefix := range kind.Prefixes {
+			if _, err := o.sample(ctx, prefix, keys.PrefixEnd(prefix), rowsToSample, sum.add); err != nil {
+				return u, err
+			}
+		}
+		u.addRows(kind.Name, sum)
+	}
+	return u, nil
+}
+
+func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usage {
+	u := Usage{Rows: []RowUsage{}, Reports: len(reports), FullIn: -1, Requests: map[string]float64{}}
+	var longest usage.Report
+	for _, r := range reports {
+		for kind, rate := range r.Requests {
+			u.Requests[kind] += rate
+		}
+		if u.Uncompacted = max(u.Uncompacted, r.Uncompacted); r.Observed > longest.Observed {
+			longest = r
+		}
+	}
+	for _, m := range members {
+		if u.InUse = max(u.InUse, m.InUse); m.Quota > 0 {
+			u.Quota = min(m.Quota, cmp.Or(u.Quota, m.Quota))
+		}
+	}
+	u.Quota, u.Growth = cmp.Or(u.Quota, longest.Quota, quota), longest.Growth
+	if left := usage.SecondsLeft(u.space(), u.Growth); left < 365*24*3600 {
+		u.FullIn = core.Ms(left * 1000)
+	}
+	return u
+}
+
+func (u *Usage) space() core.Space { return core.Space{InUse: u.InUse, Quota: u.Quota} }
+
+// problems says why an operator must act. Below half of the quota growth is no problem: span rows
+// pile up until early rewrites begin.
+func (u *Usage) problems() (all []string) {
+	switch space := u.space(); {
+	case space.Reaches(core.RefuseAppends):
+		all = append(all, u.filling("appends and new streams are refused"))
+	case space.Reaches(core.RefuseCreates):
+		all = append(all, u.filling("new streams are refused"))
+	case space.Reaches(core.RewriteSooner) && u.FullIn >= 0 && u.FullIn < warnFullIn:
+		all = append(all, u.filling("at this rate appends are refused in "+Span(u.FullIn).String()))
+	}
+	if u.Uncompacted > warnUncompacted {
+		all = append(all, fmt.Sprintf("etcd has not been compacted for %s: start it with --auto-compaction-retention 5m", Span(u.Uncompacted)))
+	}
+	return all
+}
+
+// filling names the consequence of etcd's use, its largest cause, and the remedy.
+func (u *Usage) filling(consequence string) string {
+	cause, remedy := "history", "compact etcd more often"
+	if len(u.Rows) > 0 && u.Rows[0].Bytes > u.otherBytes()/2 { // Part of the rest is free space in the rows' pages.
+		switch cause = u.Rows[0].Kind; cause {
+		case "streams", "catalog":
+			remedy = "delete or trim streams"
+		default:
+			remedy = "run more auditors"
+		}
+	}
+	return fmt.Sprintf("etcd uses %d%% of its quota, mostly for %s, and %s: %s, or raise the quota", 100*u.InUse/u.Quota, cause, consequence, remedy)
+}
+
+// otherBytes is the part of etcd's use that the rows do not explain.
+func (u *Usage) otherBytes() int64 {
+	rest := u.InUse
+	for _, r := range u.Rows {
+		rest -= r.Bytes
+	}
+	return max(rest, 0)
+}
+
+// usageLine is one line of the status, and one row of the console.
+type usageLine struct{ Name, Text string }
+
+func (u *Usage) lines() []usageLine {
+	if u.Revisions == 0 { // Nothing was read.
+		return nil
+	}
+	var holds, requests []string
+	for _, r := range u.Rows {
+		holds = append(holds, fmt.Sprintf("%s %s (%s)", r.Kind, Bytes(r.Bytes), count(r.Rows, "row", "rows")))
+	}
+	holds = append(holds, "history and other "+Bytes(u.otherBytes()).String())
+	for _, kind := range slices.Sorted(maps.Keys(u.Requests)) {
+		if rate := u.Requests[kind]; rate >= .05 {
+			requests = append(requests, fmt.Sprintf("%s %.1f/s", strings.ToUpper(kind), rate))
+		}
+	}
+	history := "never compacted"
+	if u.Compacted {
+		history = "compacted"
+		if u.Uncompacted >= minute {
+			history += ", but not in the last " + Span(u.Uncompacted).String()
+		}
+	}
+	growth, s3 := "none above the peak of the last hour", cmp.Or(strings.Join(requests, ", "), "none")
+	switch {
+	case u.Reports == 0:
+		growth = "not known: no process has reported yet"
+		s3 = growth
+	case u.Growth > 0:
+		if growth = Bytes(u.Growth*3600).String() + " an hour"; u.FullIn > 0 {
+			growth += fmt.Sprintf("; at this rate too full for appends (%d%%) in %s", core.RefuseAppends, Span(u.FullIn))
+		}
+	}
+	return []usageLine{
+		{"etcd holds", strings.Join(holds, ", ")},
+		{"etcd history", count(u.Revisions, "revision", "revisions") + ", " + history},
+		{"etcd growth", growth},
+		{"S3 requests", s3},
+	}
+}

@@ -1,0 +1,65 @@
+package overview
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"nova/prod/etcdmeta"
+	"nova/prod/internal/usage"
+)
+
+func TestStatusTellsUsage(t *testing.T) {
+	b := newBench(t)
+	b.cluster.ReportUsage()
+	b.append("n", "one record")
+	compacted := b.newest()
+	_, err := stack.Client().Compact(b.ctx, compacted)
+	b.must(err)
+	var s Status
+	for ; s.Usage.Requests["put"] == 0; time.Sleep(200 * time.Millisecond) {
+		b.must(b.ctx.Err())
+		s = StatusOf(b.ctx, b.config)
+	}
+	for _, known := range []int64{0, compacted - 1, compacted} {
+		if oldest, newest, err := b.config.Meta.History(b.ctx, known); err != nil || oldest != compacted || newest <= oldest {
+			t.Errorf("compacted at %d, and the history is %d to %d: %v", compacted, oldest, newest, err)
+		}
+	}
+	rows := map[string]int64{}
+	for _, r := range s.Usage.Rows {
+		rows[r.Kind] = r.Rows
+	}
+	if rows["spans"] != 1 || rows["catalog"] != 0 || rows["streams"] != 3 || rows["markers"] == 0 || s.Usage.Reports != 1 {
+		t.Errorf("%+v", s.Usage)
+	}
+	var text strings.Builder
+	b.must(s.Print(&text))
+	for _, want := range []string{"etcd holds", ", compacted", "PUT "} {
+		if !strings.Contains(text.String(), want) {
+			t.Errorf("the status lacks %q:\n%s", want, &text)
+		}
+	}
+}
+
+func TestUsageProblems(t *testing.T) {
+	for _, c := range []struct {
+		inUse, spans int64
+		report       usage.Report
+		want         string
+	}{
+		{400, 300, usage.Report{Growth: 1}, ""},
+		{600, 300, usage.Report{}, ""},
+		{600, 300, usage.Report{Growth: 1}, "60% of its quota, mostly for spans, and at this rate appends are refused in 2m30s: run more auditors"},
+		{710, 10, usage.Report{}, "mostly for history, and new streams are refused: compact"},
+		{750, 600, usage.Report{}, "appends and new streams are refused"},
+		{10, 0, usage.Report{Uncompacted: 240 * minute}, "not been compacted for 4h"},
+	} {
+		c.report.Observed, c.report.Quota = minute, 1000 // This etcd reports no quota.
+		u := usageOf([]etcdmeta.Member{{InUse: c.inUse}, {InUse: 1}}, []usage.Report{c.report, {Observed: 1, Growth: 99}}, 2000)
+		u.addRows("spans", rowSum{1, float64(c.spans)})
+		if got := strings.Join(u.problems(), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
