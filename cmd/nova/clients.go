@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"nova/internal/format0/routes"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/front"
@@ -70,7 +71,7 @@ func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, t
 		return "", err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/", tally.Serve(front.New(config)))
+	mux.Handle("/", tally.Serve(routes.New(config, w.Session)))
 	w.Probes(mux, on)
 	for pattern, h := range beside {
 		mux.Handle(pattern, h)

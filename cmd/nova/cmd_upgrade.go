@@ -42,9 +42,13 @@ old objects are deleted only after that.
 			if err = errors.Join(err, badDials); err != nil {
 				return usage(c, err)
 			}
+			if data != "" && o.Name != "" {
+				return usage(c, errors.New("--name does not go with --data: the cluster of a directory is called "+upgrade.LocalName))
+			}
 			var cfg daemon.Config
 			var done func() error
 			if o.Offline = data != ""; o.Offline {
+				o.Sync = upgrade.SyncFiles
 				cfg, done, err = dataConfig(ctx, c, data, log)
 			} else {
 				cfg, done, err = cl.config(ctx, dials, log)
@@ -65,6 +69,8 @@ old objects are deleted only after that.
 	}
 	f := c.Flags()
 	f.StringVar(&data, "data", "", "directory of a demo or of nova dev, instead of an etcd and S3 that run")
+	f.StringVar(&o.Name, "name", "", "from format 0: the name that the cluster gets, for people (none: "+upgrade.LocalName+")")
+	f.BoolVar(&o.AcceptLost, "accept-lost", false, "from format 0: give up records whose objects are missing or damaged, instead of stopping")
 	cl.register(f)
 	logs.register(f, "warn")
 	return c

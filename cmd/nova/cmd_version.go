@@ -13,7 +13,7 @@ func newVersion() *cobra.Command {
 	c := &cobra.Command{
 		Use: "version", Short: "Which nova is this?", Args: args(cobra.NoArgs),
 		Long: `Says of which source this program was made, and by which Go. Processes of several
-versions may run beside each other only if their release notes say so.`,
+versions may run beside each other until nova upgrade switches the format.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if asJSON {
 				return printJSON(c.OutOrStdout(), daemon.ThisBuild())

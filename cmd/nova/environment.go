@@ -30,7 +30,8 @@ func fromEnvironment(c *cobra.Command, _ []string) error {
 		name := variable(f.Name)
 		text, set := os.LookupEnv(name)
 		_, required := f.Annotations[cobra.BashCompOneRequiredFlag]
-		if !set || f.Changed || required || f.Name == "help" {
+		_, deprecated := f.Annotations[replacedBy] // These never had a variable.
+		if !set || deprecated || f.Changed || required || f.Name == "help" {
 			return
 		}
 		if err := c.Flags().Set(f.Name, text); err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ type etcdFlags struct {
 	etcd               []string
 	prefix             string
 	user, passwordFile string
+	passwordFlag       string
 	ca, cert, key      string
 	quotaMiB           int64
 }
@@ -39,6 +41,7 @@ func (e *etcdFlags) register(f *pflag.FlagSet) {
 	f.Int64Var(&e.quotaMiB, "etcd-quota-mib", 2048, "etcd's --quota-backend-bytes in MiB, for an etcd that does not report it (before 3.6)")
 	f.StringVar(&e.user, "etcd-user", "", "user name for etcd")
 	f.StringVar(&e.passwordFile, "etcd-password-file", "", "file with the password of --etcd-user (none: it is in "+etcdPasswordEnv+")")
+	e.registerPassword(f)
 	f.StringVar(&e.ca, "etcd-ca", "", "file with the certificate authority that etcd's certificate is checked against")
 	f.StringVar(&e.cert, "etcd-cert", "", "file with this client's certificate")
 	f.StringVar(&e.key, "etcd-key", "", "file with the key of --etcd-cert")
@@ -93,7 +96,7 @@ func (e *etcdFlags) password() (string, error) {
 	if e.user == "" {
 		return "", nil
 	}
-	password := os.Getenv(etcdPasswordEnv)
+	password := cmp.Or(e.passwordFlag, os.Getenv(etcdPasswordEnv))
 	if e.passwordFile != "" {
 		text, err := os.ReadFile(e.passwordFile)
 		if err != nil {

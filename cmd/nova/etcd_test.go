@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Spec A3: No flag holds a password, and flags by which a secret would go out in plain
+// Spec A3: Only a deprecated flag holds a password, and flags by which a secret would go out in plain
 // text unsaid are refused
 func TestUnsafeAddressesAreRefused(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "k")
@@ -25,7 +25,7 @@ func TestUnsafeAddressesAreRefused(t *testing.T) {
 		code int
 		says string
 	}{
-		{"--etcd-user root --etcd-password geheim", 2, "unknown flag: --etcd-password"},
+		{"--etcd-user root --etcd-password geheim --etcd=", 2, "warning: --etcd-password is deprecated"},
 		{"--etcd http://127.0.0.1:1 --etcd-ca " + ca, 2, "http://127.0.0.1:1 is plain text: write https:// in --etcd"},
 		{"--etcd https://127.0.0.1:1,http://127.0.0.1:2", 2, "http://127.0.0.1:2, which is plain text, and https://127.0.0.1:1"},
 		{"--etcd https://127.0.0.1:1 --etcd-cert " + ca, 2, "a certificate and its key go together"},
@@ -54,6 +54,7 @@ func TestEtcdsPassword(t *testing.T) {
 		want  string
 	}{
 		{etcdFlags{user: "root"}, "from the environment"},
+		{etcdFlags{user: "root", passwordFlag: "from the flag"}, "from the flag"},
 		{etcdFlags{user: "root", passwordFile: file}, "from the file"},
 		{etcdFlags{}, ""},
 	} {

@@ -26,7 +26,10 @@ func newRoot() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	root.PersistentPreRunE = fromEnvironment
+	root.PersistentPreRunE = func(c *cobra.Command, given []string) error {
+		warnOfDeprecated(c)
+		return fromEnvironment(c, given)
+	}
 	root.SetUsageTemplate(root.UsageTemplate() + aboutVariables)
 	root.AddCommand(newInit(), newUpgrade(), newStar(), newAuditor(), newCache(), newStream(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newParked(), newLost(), newVerify(), newVersion())
 	root.AddCommand(localCommands()...)

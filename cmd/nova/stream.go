@@ -36,12 +36,14 @@ A star may want a token: put it into the environment as NOVA_TOKEN.`,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	s.register(c.PersistentFlags())
+	s.registerBucket(c)
 	c.AddCommand(s.create(), s.list(), s.append(), s.read(), s.trim(), s.set(), s.remove())
 	return c
 }
 
 type streamCommand struct {
 	server, basin string
+	isBucket      bool // the basin was named as a bucket of the first release
 }
 
 func (s *streamCommand) register(f *pflag.FlagSet) {
@@ -106,7 +108,12 @@ func (s *streamCommand) create() *cobra.Command {
 		if err = errors.Join(err, p.Check()); err != nil {
 			return usage(c, err)
 		}
-		if err := st.Create(ctx, p.Apply(s2.StreamConfig{})); err != nil {
+		if s.isBucket && !c.Flags().Changed("timestamps") {
+			err = s.createInBucket(ctx, given[0], class, flags.maxAge)
+		} else {
+			err = st.Create(ctx, p.Apply(s2.StreamConfig{}))
+		}
+		if err != nil {
 			return err
 		}
 		fmt.Fprintf(c.OutOrStdout(), "created %s/%s\n", s.basin, given[0])
@@ -135,10 +142,13 @@ func (s *streamCommand) set() *cobra.Command {
 }
 
 func (s *streamCommand) list() *cobra.Command {
-	var asJSON bool
+	var asJSON, all bool
 	c := &cobra.Command{
 		Use: "ls [PREFIX]", Short: "List the streams of a basin", Args: args(cobra.MaximumNArgs(1)),
 		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
+			if all {
+				return s.listAll(ctx, c, append(given, "")[0], asJSON)
+			}
 			cl, err := s.client()
 			if err != nil {
 				return usage(c, err)
@@ -162,6 +172,8 @@ func (s *streamCommand) list() *cobra.Command {
 		}),
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "a JSON object a line")
+	c.Flags().BoolVar(&all, "all", false, "")
+	deprecate(c.Flags(), "all", "--basin, for one basin at a time")
 	return c
 }
 

@@ -19,6 +19,9 @@ func (r *run) checkStores(ctx context.Context) error {
 }
 
 func (r *run) checkProcesses(ctx context.Context) error {
+	if r.config.Migrating {
+		return awaitNone(ctx, r.config, func(string) bool { return true }, "stop them, since format 0 is migrated offline")
+	}
 	return awaitNone(ctx, r.config, func(process string) bool { return format.KnownTo(process) < format.Newest() },
 		"restart them with this release")
 }
@@ -26,7 +29,7 @@ func (r *run) checkProcesses(ctx context.Context) error {
 // switchRows is the step that cannot be undone: no older release starts after it.
 func (r *run) switchRows(ctx context.Context) error {
 	return r.changeCluster(ctx, func(m *format.Membership) {
-		if m.Format() < format.Newest() {
+		if m.Format() < format.Newest() || r.config.Migrating {
 			m.Upgrade = format.Upgrade{To: format.Newest(), Unfinished: true}
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
 	"nova/core/format"
@@ -17,6 +18,12 @@ type Options struct {
 	// Offline says that the caller has just started the stores, as nova dev does: no request of an
 	// old process can be in flight.
 	Offline bool
+	// Name is the name that a cluster of format 0 gets; "" is LocalName.
+	Name string
+	// AcceptLost lets the migration from format 0 give up records that cannot be read.
+	AcceptLost bool
+	// Sync makes objects durable before the migration deletes their sources; nil: the store does.
+	Sync func()
 	// Report takes a line for the operator before each step.
 	Report func(line string)
 }
@@ -41,6 +48,7 @@ var steps = []struct {
 	{"mark the buckets", (*run).markBuckets},
 	{"wait for requests of old processes to expire", (*run).awaitRequests},
 	{"check that no old process has started meanwhile", (*run).checkProcesses},
+	{"migrate streams of format 0, if there are any", (*run).migrate},
 	// From here on only new processes write. Steps that prepare a feature of format 2 go here.
 	{"schedule the storage of earlier trims to be freed", (*run).armTrims},
 	{"record that the upgrade is finished", (*run).finish},
@@ -50,7 +58,10 @@ var steps = []struct {
 // run again.
 func Run(ctx context.Context, c daemon.Config, o Options) (err error) {
 	r := &run{Options: o, config: c}
-	if r.cluster, err = daemon.Open(ctx, c); err != nil {
+	if r.cluster, err = daemon.Open(ctx, c); errors.Is(err, daemon.ErrFormat0) {
+		r.cluster, err = r.openFormat0(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	defer r.cluster.Close()
@@ -96,10 +107,13 @@ func sleep(ctx context.Context, d time.Duration) error {
 func Local(ctx context.Context, c daemon.Config, report func(line string)) error {
 	m, err := daemon.Init(ctx, c, daemon.InitOptions{Name: LocalName})
 	if errors.Is(err, daemon.ErrFormat0) || err == nil && Needed(m) {
-		return Run(ctx, c, Options{Offline: true, Report: report})
+		return Run(ctx, c, Options{Offline: true, Report: report, Sync: SyncFiles})
 	}
 	return err
 }
+
+// SyncFiles is the Sync of a data directory: the embedded S3 server does not sync its files.
+func SyncFiles() { syscall.Sync() }
 
 // LocalName is the name of the cluster in a data directory.
 const LocalName = "local"

@@ -136,6 +136,16 @@ func (t *Tokens) rights(r *http.Request) (rights, error) {
 	return nil, s2.Errorf(s2.CodeAuthn, "send a token that is known here, as the header Authorization: Bearer TOKEN")
 }
 
+// Check says why the sender of a request may not do something with a stream. Without a stream the
+// address stands for a whole basin, and without a basin for all of them.
+func (t *Tokens) Check(r *http.Request, to Operation, at Address) error {
+	all, err := t.rights(r)
+	if err != nil {
+		return err
+	}
+	return all.check(to, at.Basin, at.Stream)
+}
+
 // check refuses an operation on all streams of a basin whose names have a prefix, unless a right
 // covers all of them.
 func (all rights) check(to Operation, basin, prefix string) error {

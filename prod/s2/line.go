@@ -109,9 +109,20 @@ func decodeLine(line []byte) (AppendRecord, error) {
 	if err := checkJSON(line, 1, maxBatchElements); err != nil {
 		return AppendRecord{}, err
 	}
-	var sent jsonLine
+	var sent struct {
+		jsonLine
+		// The fields of the first release. Only the data counts.
+		Data   *string `json:"data"`
+		Seq    uint64  `json:"seq"`
+		TimeMs int64   `json:"time_ms"`
+	}
 	if err := decodeOne(line, &sent, true); err != nil {
 		return AppendRecord{}, err
+	}
+	if sent.Body == nil {
+		sent.Body = sent.Data
+	} else if sent.Data != nil {
+		return AppendRecord{}, errors.New("it has both body and data: send only body")
 	}
 	if sent.Body != nil && sent.Base64 != nil || sent.Headers != nil && sent.Base64Headers != nil {
 		return AppendRecord{}, errors.New("it has both text and base64: send one of body and base64, and one of headers and base64_headers")

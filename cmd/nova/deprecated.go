@@ -1,0 +1,117 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+	"unicode"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"nova/internal/format0"
+	oldclient "nova/prod/format0/client"
+	"nova/prod/s2"
+)
+
+// This file has the flags of the first release that later ones replaced.
+
+// replacedBy is the annotation of a deprecated flag: what to use instead.
+const replacedBy = "replaced by"
+
+// deprecate marks a flag. pflag's own mark would print its warning to standard output, among records.
+func deprecate(f *pflag.FlagSet, name, instead string) {
+	flag := f.Lookup(name)
+	flag.Usage = "deprecated: use " + instead
+	flag.Annotations = map[string][]string{replacedBy: {instead}}
+}
+
+// warnOfDeprecated warns of each deprecated flag on the command line.
+func warnOfDeprecated(c *cobra.Command) {
+	c.Flags().Visit(func(f *pflag.Flag) {
+		if instead, ok := f.Annotations[replacedBy]; ok {
+			c.PrintErrf("nova: warning: --%s is deprecated: use %s\n", f.Name, instead[0])
+		}
+	})
+}
+
+// registerPassword adds --etcd-password.
+func (e *etcdFlags) registerPassword(f *pflag.FlagSet) {
+	f.StringVar(&e.passwordFlag, "etcd-password", "", "")
+	deprecate(f, "etcd-password", "--etcd-password-file or "+etcdPasswordEnv+", since everybody who lists processes sees a flag")
+}
+
+// registerBucket adds --bucket. It also lets -b, which was its short form, take a bucket's name.
+func (s *streamCommand) registerBucket(c *cobra.Command) {
+	bucket := c.PersistentFlags().String("bucket", oldclient.DefaultBucket, "")
+	deprecate(c.PersistentFlags(), "bucket", "--basin")
+	c.PersistentPreRunE = func(c *cobra.Command, given []string) error {
+		if s.isBucket = c.Flags().Changed("bucket"); s.isBucket && c.Flags().Changed("basin") {
+			return usage(c, errors.New("--bucket is the old name of --basin: give one of them"))
+		}
+		if err := c.Root().PersistentPreRunE(c, given); err != nil {
+			return err
+		}
+		if s.isBucket {
+			s.basin = format0.Basin(*bucket)
+		} else if basin := format0.Basin(s.basin); basin != s.basin && s.basin != "" {
+			c.PrintErrf("nova: warning: %v; it is taken for a bucket of the first release, whose basin is %s\n", s2.CheckBasinName(s.basin), basin)
+			s.basin, s.isBucket = basin, true
+		}
+		return nil
+	}
+}
+
+// oldClient is a client of the first server's old routes.
+func (s *streamCommand) oldClient() (*oldclient.Client, error) {
+	first, _, _ := strings.Cut(s.server, ",")
+	cl, err := oldclient.New(first)
+	if err == nil {
+		cl.Token = os.Getenv("NOVA_TOKEN")
+	}
+	return cl, err
+}
+
+// createInBucket creates a stream by the old route, which creates its basin too.
+func (s *streamCommand) createInBucket(ctx context.Context, name, class string, maxAge time.Duration) error {
+	cl, err := s.oldClient()
+	if err == nil {
+		_, err = cl.Create(ctx, oldclient.Stream{Bucket: s.basin, Name: name, Class: class, MaxAgeMs: maxAge.Milliseconds()})
+	}
+	return err
+}
+
+// listAll is `ls --all`, with the output that it had.
+func (s *streamCommand) listAll(ctx context.Context, c *cobra.Command, prefix string, asJSON bool) error {
+	cl, err := s.oldClient()
+	if err != nil {
+		return usage(c, err)
+	}
+	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
+	if !asJSON {
+		_, _ = fmt.Fprintln(w, "STREAM\tID\tCLASS\tFIRST\tEND\tBORN\tSTAR") // Flush reports errors.
+	}
+	if err := cl.Streams(ctx, "", func(st oldclient.Stream) error {
+		if !strings.HasPrefix(st.Name, prefix) {
+			return nil
+		}
+		if asJSON {
+			return json.NewEncoder(c.OutOrStdout()).Encode(st)
+		}
+		name, born := st.Bucket+"/"+st.Name, time.UnixMilli(st.BornMs).UTC().Format(time.RFC3339)
+		if strings.ContainsFunc(name, unicode.IsControl) {
+			name = strconv.Quote(name)
+		}
+		_, err := fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%s\t%s\n", name, st.ID, st.Class, st.First, st.End, born, st.Star)
+		return err
+	}); err != nil {
+		return err
+	}
+	return w.Flush()
+}

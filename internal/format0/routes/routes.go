@@ -1,0 +1,150 @@
+// Package routes serves the six HTTP routes of the first release, which prod/format0/client lists.
+// Appends, reads and deletions become requests to today's handler, and so share its tokens, its
+// memory bounds and its forwarding to other stars.
+package routes
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"nova/core/serve"
+	"nova/internal/format0"
+	"nova/prod/daemon"
+	"nova/prod/format0/client"
+	"nova/prod/front"
+	"nova/prod/s2"
+)
+
+type handler struct {
+	config  front.Config
+	today   http.Handler
+	session *daemon.Session
+}
+
+// New returns front.New(config) with the old routes added.
+func New(config front.Config, session *daemon.Session) http.Handler {
+	h := &handler{config: config, today: front.New(config), session: session}
+	routes := map[string]func(http.ResponseWriter, *http.Request) error{
+		"GET /v1/streams":    h.list,
+		"POST /v1/streams":   h.create,
+		"DELETE /v1/streams": h.remove,
+		"GET /v1/records":    h.read,
+		"POST /v1/records":   h.append,
+		"POST /v1/trim":      h.trim,
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		route := routes[r.Method+" "+r.URL.Path]
+		if route == nil || h.isS2(r) {
+			h.today.ServeHTTP(w, r)
+			return
+		}
+		r.Pattern = r.Method + " " + r.URL.Path // Metrics are labelled with it.
+		if _, token, ok := r.BasicAuth(); ok {  // Old clients know no tokens, but send the password of their URL.
+			r.Header.Set("Authorization", "Bearer "+token)
+		}
+		if err := route(w, r); err != nil {
+			status, p := problem(err)
+			answer(w, status, p)
+		}
+	})
+}
+
+// isS2 tells a request of the S2 API from an old one with the same path.
+func (h *handler) isS2(r *http.Request) bool {
+	_, noBasin := s2.RequestBasin(r, h.config.Domain)
+	q := r.URL.Query()
+	return noBasin == nil || r.Header.Get("S2-Basin") != "" || q.Has("prefix") || q.Has("start_after")
+}
+
+// address returns the stream that a request names, if the sender may do so with it.
+func (h *handler) address(r *http.Request, to front.Operation) (front.Address, error) {
+	q := r.URL.Query()
+	at := front.Address{Basin: format0.Basin(q.Get("bucket")), Stream: format0.Stream(q.Get("name"))}
+	err := h.config.Tokens.Check(r, to, at)
+	if err == nil && at.Stream == "" {
+		err = badRequest("the request names no stream: add name=…")
+	}
+	return at, err
+}
+
+// find is address for a stream that must exist.
+func (h *handler) find(r *http.Request, to front.Operation) (at front.Address, info daemon.Info, err error) {
+	if at, err = h.address(r, to); err == nil {
+		info, err = h.info(r, at)
+	}
+	return at, info, err
+}
+
+func (h *handler) info(r *http.Request, at front.Address) (daemon.Info, error) {
+	id, err := h.session.Lookup(r.Context(), at.Basin, at.Stream)
+	if err != nil {
+		return daemon.Info{}, err
+	}
+	return h.session.Info(r.Context(), id)
+}
+
+func number(r *http.Request, field string) (uint64, error) {
+	text := r.URL.Query().Get(field)
+	n, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 64)
+	if err != nil {
+		return 0, badRequest("%s=%.40q is no sequence number", field, text)
+	}
+	return n, nil
+}
+
+func answer[T client.Stream | client.Appended | *client.Problem](w http.ResponseWriter, status int, body T) {
+	w.Header().Set("Content-Type", client.TypeJSON)
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body) // An error means that the client has gone.
+}
+
+func badRequest(text string, args ...any) error {
+	return &client.Problem{Code: client.CodeBadRequest, Text: fmt.Sprintf(text, args...)}
+}
+
+var statuses = map[client.Code]int{
+	client.CodeBadRequest:  http.StatusBadRequest,
+	client.CodeNotFound:    http.StatusNotFound,
+	client.CodeExists:      http.StatusConflict,
+	client.CodeTrimmed:     http.StatusGone,
+	client.CodeLost:        http.StatusGone,
+	client.CodeUnknown:     http.StatusInternalServerError,
+	client.CodeUnavailable: http.StatusServiceUnavailable,
+}
+
+// problem returns an error as old clients expect it.
+func problem(err error) (status int, p *client.Problem) {
+	p, ok := errors.AsType[*client.Problem](err)
+	if !ok {
+		p = &client.Problem{Code: codeOf(err), Text: err.Error()}
+	}
+	if e, ok := errors.AsType[*s2.Error](err); ok && (e.Code == s2.CodeAuthn || e.Code == s2.CodePermissionDenied) {
+		return e.Status, p
+	}
+	return statuses[p.Code], p
+}
+
+func codeOf(err error) client.Code {
+	e, _ := errors.AsType[*s2.Error](err)
+	switch reason := daemon.Reason(err); {
+	case reason == serve.NoStream || reason == serve.Deleted:
+		return client.CodeNotFound
+	case reason == serve.Trimmed:
+		return client.CodeTrimmed
+	case e == nil || e.Code == s2.CodeOther:
+		return client.CodeUnknown
+	case e.Status == http.StatusNotFound:
+		return client.CodeNotFound
+	case e.Code == s2.CodeExists:
+		return client.CodeExists
+	case e.Code == s2.CodeLost:
+		return client.CodeLost
+	case e.Retryable():
+		return client.CodeUnavailable
+	}
+	return client.CodeBadRequest
+}
