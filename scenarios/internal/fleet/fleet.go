@@ -22,6 +22,7 @@ import (
 // Config describes the stores of a fleet. The zero value is an etcd with its default quota and
 // five minutes of history.
 type Config struct {
+	InitFlags    []string // further flags of nova init
 	QuotaBytes   int64
 	CompactEvery time.Duration // etcd is compacted this often, up to the revision of one period ago
 }
@@ -57,7 +58,7 @@ func Start(tb testing.TB, nova Binary, c Config) *Fleet {
 		compactor.Wait()
 		_ = f.Etcd.Close() // It reports its own cancellation.
 	})
-	if out, err := f.Run(nova, "init", "--name", "fleet"); err != nil {
+	if out, err := f.Run(nova, append([]string{"init", "--name", "fleet"}, c.InitFlags...)...); err != nil {
 		tb.Fatalf("nova init: %v\n%s", err, out)
 	}
 	return f

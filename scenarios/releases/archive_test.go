@@ -1,0 +1,75 @@
+package releases
+
+import (
+	"archive/zip"
+	"bytes"
+	"embed"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+//go:embed testdata
+var testdata embed.FS
+
+// mixed is the directory of release 0 after release 1 has run on it.
+const mixed = release0 + "-then-" + release1
+
+const manifestFile, tokensFile = "manifest.json", "tokens"
+
+// manifest is what a directory's clients were told.
+type manifest struct {
+	Streams []*stream
+	Token   string // in the directory's file of tokens, if it has one
+}
+
+type stream struct {
+	Bucket, Name, Class string
+	MaxAgeMs            int64
+	Fence               string
+	First               uint64
+	Records             []record // from sequence number 0 on
+}
+
+type record struct {
+	Time uint64 // 0: nobody has read the record
+	Data []byte
+}
+
+func (s *stream) end() uint64 { return uint64(len(s.Records)) }
+
+// pack stores a data directory as a fixture.
+func pack(t *testing.T, name, dir string, m *manifest) {
+	t.Helper()
+	text, err := json.Marshal(m)
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(dir, manifestFile), text, 0o600))
+	logs, err := filepath.Glob(filepath.Join(dir, "etcd/member/wal/*"))
+	must(t, err)
+	for _, log := range logs { // etcd preallocates 64 MB for each.
+		b, err := os.ReadFile(log)
+		must(t, err)
+		must(t, os.Truncate(log, int64(len(bytes.TrimRight(b, "\x00"))/4096+2)*4096))
+	}
+	var archive bytes.Buffer
+	w := zip.NewWriter(&archive)
+	must(t, w.AddFS(os.DirFS(dir)))
+	must(t, w.Close())
+	must(t, os.WriteFile(filepath.Join("testdata", name+".zip"), archive.Bytes(), 0o644))
+}
+
+// unpack returns a copy of a fixture.
+func unpack(t *testing.T, name string) (dir string, m *manifest) {
+	t.Helper()
+	archive, err := testdata.ReadFile("testdata/" + name + ".zip")
+	must(t, err)
+	files, err := zip.NewReader(bytes.NewReader(archive), int64(len(archive)))
+	must(t, err)
+	dir = t.TempDir()
+	must(t, os.CopyFS(dir, files))
+	text, err := os.ReadFile(filepath.Join(dir, manifestFile))
+	must(t, err)
+	must(t, json.Unmarshal(text, &m))
+	return dir, m
+}

@@ -1,0 +1,70 @@
+package releases
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+
+	oldclient "nova/prod/format0/client"
+	"nova/prod/s2"
+	"nova/scenarios/internal/fleet"
+)
+
+func TestTheFirstReleaseUsesItsMigratedDirectory(t *testing.T) {
+	needHistory(t)
+	old, nova := fleet.Release(t, release0), fleet.Current(t)
+	dir, m := writeDirectory(t, release0)
+	for _, step := range []string{"switch the format", "copy the streams", "read the copies back", "delete format 0"} {
+		killUpgradeAt(t, nova, dir, step)
+	}
+	d := startDev(t, nova, dir)
+	list := output(t, d.stream(old, "", "ls", "--all"))
+	for _, s := range m.Streams {
+		if !strings.Contains(list, "\n"+s.Bucket+"/"+s.Name+" ") {
+			t.Errorf("%s is not listed:\n%s", s.Name, list)
+		}
+		var got []s2.SequencedRecord
+		for line := range strings.Lines(output(t, d.stream(old, "", "read", "--bucket", s.Bucket, s.Name, "--json", "--from", fmt.Sprint(s.First)))) {
+			var r oldclient.Record
+			must(t, json.Unmarshal([]byte(line), &r))
+			got = append(got, s2.SequencedRecord{Position: s2.Position{SeqNum: r.Seq, Timestamp: uint64(r.TimeMs)}, Record: s2.Record{Body: r.Data}})
+		}
+		s.check(t, got)
+		if out := output(t, d.stream(old, "more\n", "append", "-b", s.Bucket, s.Name)); !strings.Contains(out, fmt.Sprintf("from %d,", s.end())) {
+			t.Errorf("%s ended at %d: %s", s.Name, s.end(), out)
+		}
+	}
+	for _, verb := range []string{"create new", "append new", "trim new 1", "read new --from 1", "delete new"} {
+		output(t, d.stream(old, "a\nb\n", strings.Fields(verb)...))
+	}
+	d.drain()
+	d.end(syscall.SIGTERM)
+
+	fresh := t.TempDir()
+	startDev(t, nova, fresh).end(syscall.SIGTERM)
+	for _, release := range []string{release0, release1} {
+		for _, dir := range []string{dir, fresh} {
+			refused(t, devCommand(t, fleet.Release(t, release), dir), "format 2: upgrade nova")
+		}
+	}
+}
+
+// killUpgradeAt sends SIGKILL as a step is announced. An earlier run may have passed the step already.
+func killUpgradeAt(t *testing.T, nova fleet.Binary, dir, step string) {
+	c := command(t, nova, "upgrade", "--data", dir)
+	progress, err := c.StderrPipe()
+	must(t, err)
+	must(t, c.Start())
+	for lines := bufio.NewScanner(progress); lines.Scan(); {
+		if strings.Contains(lines.Text(), step) {
+			must(t, c.Process.Kill())
+		}
+	}
+	if err := c.Wait(); c.ProcessState.Exited() {
+		must(t, err)
+	}
+	t.Logf("nova upgrade at %q: %s", step, c.ProcessState)
+}

@@ -1,0 +1,8 @@
+// Package releases tests that what earlier releases stored and offered still works.
+//
+// testdata has a data directory of each release, written by that release's own binary, and a
+// manifest of its streams. Tests that run old binaries build them from the git history:
+//
+//	go test ./scenarios/releases -history
+//	go test ./scenarios/releases -run TestWriteFixtures -write-fixtures
+package releases

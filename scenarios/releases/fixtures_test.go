@@ -1,0 +1,182 @@
+package releases
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/internal/format0"
+	"nova/internal/format0/stored"
+	"nova/prod/client"
+	oldclient "nova/prod/format0/client"
+	"nova/prod/s2"
+	"nova/scenarios/internal/fleet"
+	"nova/sim/replay"
+)
+
+// The subtests share one build of nova.
+func TestToday(t *testing.T) {
+	nova := fleet.Current(t)
+	for _, name := range []string{release0, mixed, release1} {
+		t.Run("opens "+name, func(t *testing.T) { t.Parallel(); testFixture(t, nova, name) })
+	}
+	t.Run("serves the old routes", func(t *testing.T) { t.Parallel(); testOldRoutes(t, nova) })
+}
+
+func testFixture(t *testing.T, nova fleet.Binary, name string) {
+	dir, m := unpack(t, name)
+	var flags []string
+	if name == release1 {
+		flags = []string{"--tokens", filepath.Join(dir, tokensFile)}
+		if r, err := replay.Replay(filepath.Join(dir, "journal"), replay.Options{}); err != nil || r.Turns == 0 {
+			t.Errorf("the journal does not open: %v", err) // It may diverge: machines change.
+		}
+	} else {
+		refused(t, command(t, nova, "verify", "--data", dir), "streams in format 0")
+	}
+	d := startDev(t, nova, dir, flags...)
+	d.token = m.Token
+	d.awaitRetention(m)
+	d.checkStreams(m)
+	for _, s := range m.Streams {
+		batch := client.Batch{Records: []client.Record{client.Text("today")}, Match: client.At(s.end()), Token: new("stranger")}
+		if _, err := d.open(s).Append(t.Context(), batch); !errors.As(err, new(*client.Fenced)) {
+			t.Errorf("%s takes a wrong fencing token: %v", s.Name, err)
+		}
+		batch.Token = &s.Fence
+		ack, err := d.open(s).Append(t.Context(), batch)
+		must(t, err)
+		if s.Records = append(s.Records, record{ack.Start.Timestamp, []byte("today")}); s.MaxAgeMs == 1000 {
+			s.First = s.end() // by the end of the drain
+		}
+	}
+	if left := d.drain("denorm", "trimcheck", "reap", "gc", "orphan", "teardown"); left.Parked > 0 || left.Streams != int64(len(m.Streams)) {
+		t.Errorf("after the drain: %+v\n%s", left, output(t, d.operate("parked", "ls")))
+	}
+	d.checkStreams(m)
+	if old := oldObjects(t, dir); len(old) > 0 {
+		t.Errorf("objects of format 0 remain: %q", old)
+	}
+}
+
+// awaitRetention waits until the records are gone that have expired since the fixture was written.
+// Release 0 allowed no age policy that outlasts a fixture.
+func (d *dev) awaitRetention(m *manifest) {
+	written := time.UnixMilli(int64(m.Streams[0].Records[0].Time))
+	for _, s := range m.Streams {
+		if age := time.Duration(s.MaxAgeMs) * time.Millisecond; age == 0 || time.Since(written) < age-2*time.Minute {
+			continue
+		}
+		s.First = s.end()
+		eventually(d.t, func() error {
+			for range d.open(s).Read(d.t.Context()) {
+				return fmt.Errorf("%s keeps expired records", s.Name)
+			}
+			return nil
+		})
+	}
+}
+
+func (d *dev) open(s *stream) *client.Stream {
+	c, err := client.New(d.url, client.Token(d.token))
+	must(d.t, err)
+	return c.Stream(format0.Basin(s.Bucket), s.Name)
+}
+
+func (d *dev) oldClient(token string) *oldclient.Client {
+	c, err := oldclient.New(d.url)
+	must(d.t, err)
+	c.Token = token
+	return c
+}
+
+// checkStreams compares the list of streams, their policies and all their records with a manifest.
+func (d *dev) checkStreams(m *manifest) {
+	t := d.t
+	var listed []oldclient.Stream
+	must(t, d.oldClient(d.token).Streams(t.Context(), "", func(s oldclient.Stream) error { listed = append(listed, s); return nil }))
+	for _, s := range m.Streams {
+		if len(listed) != len(m.Streams) || !slices.ContainsFunc(listed, func(l oldclient.Stream) bool {
+			return l.Bucket == s.Bucket && l.Name == s.Name && l.Class == s.Class && l.MaxAgeMs == s.MaxAgeMs && l.First == s.First
+		}) {
+			t.Fatalf("%s, from %d on, is not one of %d streams in %+v", s.Name, s.First, len(m.Streams), listed)
+		}
+		var got []s2.SequencedRecord
+		for r, err := range d.open(s).Read(t.Context()) {
+			must(t, err)
+			got = append(got, r)
+		}
+		s.check(t, got)
+	}
+}
+
+func (s *stream) check(t *testing.T, got []s2.SequencedRecord) {
+	t.Helper()
+	want := s.Records[s.First:]
+	if len(got) != len(want) {
+		t.Fatalf("%s has %d records, want %d", s.Name, len(got), len(want))
+	}
+	for i, r := range got {
+		if w := want[i]; r.SeqNum != s.First+uint64(i) || !bytes.Equal(r.Body, w.Data) || r.Timestamp == 0 || w.Time != 0 && r.Timestamp != w.Time {
+			t.Errorf("%s has %.40q at %+v, want %.40q at %d with time %d", s.Name, r.Body, r.Position, w.Data, s.First+uint64(i), w.Time)
+		}
+	}
+}
+
+// objects returns the files of a directory's objects whose keys match.
+func objects(t *testing.T, dir string, match func(key string) bool) (files []string) {
+	must(t, fs.WalkDir(os.DirFS(dir), "s3", func(path string, e fs.DirEntry, err error) error {
+		if parts := strings.SplitN(path, "/", 3); err == nil && !e.IsDir() && len(parts) == 3 && match(parts[2]) {
+			files = append(files, filepath.Join(dir, path))
+		}
+		if errors.Is(err, fs.ErrNotExist) { // An auditor is at work.
+			return nil
+		}
+		return err
+	}))
+	return files
+}
+
+func oldObjects(t *testing.T, dir string) []string {
+	return objects(t, dir, func(key string) bool { return strings.HasPrefix(key, "chain/") || strings.HasPrefix(key, "data/") })
+}
+
+func TestFixturesHoldEveryKindOfState(t *testing.T) {
+	for name, decodeWriter := range map[string]func(string) (format.Writer, error){release0: stored.DecodeWriter, release1: format.DecodeWriter} {
+		t.Run(name, func(t *testing.T) {
+			f := openFixture(t, name)
+			rows := stored.Rows{Meta: f.config.Meta}
+			var all strings.Builder
+			must(t, rows.Each(t.Context(), "", "", func(r core.Row) error { all.WriteString("\n" + r.Key); return nil }))
+			for _, kind := range []string{"ref/", "trim/", "due/denorm/", "due/settle/", "due/reap/", "due/trimcheck/", "due/retention/", "due/teardown/"} {
+				if !strings.Contains(all.String(), "\n"+kind) {
+					t.Errorf("no row under %s", kind)
+				}
+			}
+			row, err := rows.Get(t.Context(), keys.Writer(1))
+			must(t, err)
+			if w, err := decodeWriter(row.Val); err != nil || w.End >= f.Streams[0].end() {
+				t.Errorf("no slot is unabsorbed: %+v, %v", w, err)
+			}
+			if objects(t, f.dir, func(key string) bool { return strings.Contains(key, "~") }) == nil {
+				t.Error("no settled object has a revision")
+			}
+			if !slices.ContainsFunc(objects(t, f.dir, func(string) bool { return true }), func(file string) bool {
+				b, err := os.ReadFile(file)
+				return err == nil && bytes.HasPrefix(b, []byte("fence "))
+			}) {
+				t.Error("no chain has a fence")
+			}
+		})
+	}
+}

@@ -1,0 +1,165 @@
+package releases
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"nova/core"
+	"nova/core/serve"
+	"nova/internal/upgrade"
+	"nova/prod/daemon"
+	"nova/prod/exec"
+)
+
+var killEvery = flag.Int64("kill-every", 19, "kill the migration before every so-manieth write; 1: before each")
+
+// killer ends a run in place of one of its writes, to etcd or to S3. No later write lands.
+type killer struct {
+	exec.Database
+	left atomic.Int64
+	kill context.CancelFunc
+}
+
+func (k *killer) allows() bool {
+	if k.left.Add(-1) > 0 {
+		return true
+	}
+	k.kill()
+	return false
+}
+
+func (k *killer) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
+	s, err := k.Database.Session(ttl, log)
+	return killedSession{s, k}, err
+}
+
+type killedSession struct {
+	exec.Session
+	killer *killer
+}
+
+func (s killedSession) Txn(ctx context.Context, writes []core.Write) (core.Reply, error) {
+	if !s.killer.allows() {
+		return core.Reply{Outcome: core.Unknown}, context.Canceled
+	}
+	return s.Session.Txn(context.WithoutCancel(ctx), writes)
+}
+
+// upgradeUntil runs an upgrade until its n-th write, and reports whether that killed it.
+func (f *fixture) upgradeUntil(n int64, o upgrade.Options) (killed bool) {
+	ctx, cancel := context.WithCancel(f.t.Context())
+	defer cancel()
+	k := &killer{Database: f.config.Meta, kill: cancel}
+	k.left.Store(n)
+	target, err := url.Parse(f.config.S3.URL)
+	must(f.t, err)
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	proxy.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+	s3 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet && r.Method != http.MethodHead && !strings.Contains(r.URL.Path, "/nova/probe") && !k.allows() {
+			panic(http.ErrAbortHandler)
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	defer s3.Close()
+	config := f.config
+	config.Meta, config.S3.URL = k, s3.URL
+	if err := upgrade.Run(ctx, config, o); ctx.Err() == nil {
+		must(f.t, err)
+	}
+	f.expireLeases()
+	return ctx.Err() != nil
+}
+
+func TestAKilledMigrationFinishes(t *testing.T) {
+	for _, name := range []string{release0, mixed} {
+		for n, killed := *killEvery, true; killed && !t.Failed(); n += *killEvery {
+			killed = false
+			t.Run(fmt.Sprintf("%s before write %d", name, n), func(t *testing.T) {
+				f := openFixture(t, name)
+				before, verified, o := oldObjects(t, f.dir), false, f.options()
+				o.Sync = func() { verified = true }
+				if killed = f.upgradeUntil(n, o); !killed && n < 40 {
+					t.Fatal("too few writes were seen")
+				}
+				left := oldObjects(t, f.dir)
+				if !verified && !slices.Equal(before, left) {
+					t.Error("objects were deleted before the copies were verified")
+				}
+				if left != nil {
+					f.checkRefused()
+				}
+				must(t, f.upgrade())
+				f.checkMigrated()
+			})
+		}
+	}
+}
+
+// checkRefused requires that nothing shows the cluster as empty.
+func (f *fixture) checkRefused() {
+	_, open := daemon.Open(f.t.Context(), f.config)
+	_, look := daemon.OpenMetastore(f.t.Context(), f.config.Meta, f.config.Dials, f.config.Log)
+	_, init := daemon.Init(f.t.Context(), f.config, daemon.InitOptions{Name: upgrade.LocalName})
+	for _, err := range []error{open, look, init} {
+		if !errors.Is(err, daemon.ErrFormat0) {
+			f.t.Errorf("format 0 is not recognised: %v", err)
+		}
+	}
+}
+
+func TestALossNeedsTheOperator(t *testing.T) {
+	f := openFixture(t, release0)
+	for _, file := range objects(t, f.dir, func(key string) bool { return strings.HasPrefix(key, "data/default/0000000000000001/") }) {
+		must(t, os.Remove(file))
+	}
+	revision := func() int64 {
+		r, err := f.config.Meta.Rows(t.Context(), 0, "", "", 1)
+		must(t, err)
+		return r.Rev
+	}
+	before := revision()
+	if err := f.upgrade(); err == nil || !strings.Contains(err.Error(), "--accept-lost") || !strings.Contains(err.Error(), "default/logs") || revision() != before {
+		t.Fatalf("%v, after %d writes", err, revision()-before)
+	}
+	o := f.options()
+	o.AcceptLost = true
+	must(t, upgrade.Run(t.Context(), f.config, o))
+	_, session := f.open()
+	if _, err := f.read(session, f.Streams[0]); daemon.Reason(err) != serve.Lost {
+		t.Errorf("a read of lost records: %v", err)
+	}
+	f.Streams[0].First = 6 // The records in slots remain.
+	f.checkMigrated()
+}
+
+func TestABadCopyIsMadeAgain(t *testing.T) {
+	f := openFixture(t, release0)
+	before, o := oldObjects(t, f.dir), f.options()
+	o.Report = func(line string) {
+		if line == "read the copies back" {
+			file := objects(t, f.dir, func(key string) bool { return strings.Contains(key, "/data/telemetry/") })[0]
+			b, err := os.ReadFile(file)
+			must(t, err)
+			b[10]++
+			must(t, os.WriteFile(file, b, 0o600))
+		}
+	}
+	if err := upgrade.Run(t.Context(), f.config, o); err == nil || !strings.Contains(err.Error(), "does not read back") || !slices.Equal(before, oldObjects(t, f.dir)) {
+		t.Fatalf("with a damaged copy: %v", err)
+	}
+	must(t, f.upgrade())
+	f.checkMigrated()
+}

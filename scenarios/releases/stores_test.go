@@ -1,0 +1,88 @@
+package releases
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+
+	"nova/cmd/nova/demo"
+	"nova/internal/format0"
+	"nova/internal/upgrade"
+	"nova/prod/daemon"
+	"nova/prod/embedded"
+	"nova/prod/s2"
+)
+
+// fixture is the stores of a fixture, running in this process. Only one runs at a time.
+type fixture struct {
+	*manifest
+	t      *testing.T
+	dir    string
+	stack  *embedded.Stack
+	config daemon.Config
+}
+
+func openFixture(t *testing.T, name string) *fixture {
+	f := &fixture{t: t}
+	f.dir, f.manifest = unpack(t, name)
+	var err error
+	f.stack, err = embedded.Start(t.Context(), embedded.Config{Dir: f.dir, NoFsync: true})
+	must(t, err)
+	t.Cleanup(func() { must(t, f.stack.Close()) })
+	f.config = demo.LocalConfig(f.stack, daemon.Local(), slog.New(slog.DiscardHandler))
+	f.expireLeases()
+	return f
+}
+
+// expireLeases saves the wait for the leases of killed processes.
+func (f *fixture) expireLeases() {
+	all, err := f.stack.Client().Leases(f.t.Context())
+	must(f.t, err)
+	for _, lease := range all.Leases {
+		_, _ = f.stack.Client().Revoke(f.t.Context(), lease.ID) // It may have expired just now.
+	}
+}
+
+func (f *fixture) put(key, value string) {
+	_, err := f.stack.Client().Put(f.t.Context(), demo.Prefix+key, value)
+	must(f.t, err)
+}
+
+func (f *fixture) options() upgrade.Options {
+	return upgrade.Options{Offline: true, Report: func(string) {}}
+}
+
+func (f *fixture) upgrade() error { return upgrade.Run(f.t.Context(), f.config, f.options()) }
+
+func (f *fixture) open() (*daemon.Cluster, *daemon.Session) {
+	config := f.config
+	config.Looks = true
+	c, err := daemon.Open(f.t.Context(), config)
+	must(f.t, err)
+	s, err := c.NewSession(nil)
+	must(f.t, err)
+	f.t.Cleanup(func() { must(f.t, s.Close(context.Background())); c.Close() })
+	return c, s
+}
+
+func (f *fixture) read(session *daemon.Session, s *stream) (got []s2.SequencedRecord, err error) {
+	id, err := session.Lookup(f.t.Context(), format0.Basin(s.Bucket), s.Name)
+	must(f.t, err)
+	_, err = session.Read(f.t.Context(), id, s.First, 0, func(r *daemon.Record) error { got = append(got, *r); return nil })
+	return got, err
+}
+
+// checkMigrated requires every record, every invariant, and no object of format 0.
+func (f *fixture) checkMigrated() {
+	c, session := f.open()
+	for _, s := range f.Streams {
+		got, err := f.read(session, s)
+		must(f.t, err)
+		s.check(f.t, got)
+	}
+	v, err := c.Verify(f.t.Context(), daemon.VerifyOptions{})
+	must(f.t, err)
+	if old := oldObjects(f.t, f.dir); !v.OK || old != nil || upgrade.Needed(c.Identity()) {
+		f.t.Errorf("violations %v, old objects %q, %+v", v.Breaches, old, c.Identity().Upgrade)
+	}
+}

@@ -1,0 +1,74 @@
+package releases
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"nova/cmd/nova/demo"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/internal/upgrade"
+	"nova/prod/daemon"
+	"nova/prod/etcdmeta"
+	"nova/prod/overview"
+)
+
+func (f *fixture) checkStatus(want string) {
+	f.t.Helper()
+	status := overview.StatusOf(f.t.Context(), overview.Config{Meta: etcdmeta.Database{Client: f.stack.Client(), Prefix: demo.Prefix}, Dials: f.config.Dials, NoS3: overview.ErrNotWanted})
+	var out strings.Builder
+	must(f.t, status.Print(&out))
+	if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
+		f.t.Errorf("the status lacks %q:\n%s", want, out.String())
+	}
+}
+
+func TestTheSwitch(t *testing.T) {
+	f := openFixture(t, release1)
+	fails := func(err error, want string) {
+		t.Helper()
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Fatalf("%v, want %q", err, want)
+		}
+	}
+	register := func(process string) { f.put(keys.Star("old"), format.Star{Process: process}.Encode()) }
+	marks := objects(t, f.dir, func(key string) bool { return strings.HasSuffix(key, "/nova/cluster") })
+
+	without := f.config // The flags leave the express bucket out, and it is not the cluster's.
+	without.Buckets[1] = without.Buckets[0]
+	must(t, os.Rename(marks[0], marks[0]+"-"))
+	fails(upgrade.Run(t.Context(), without, f.options()), "nova-express")
+	must(t, os.Rename(marks[0]+"-", marks[0]))
+	register("old-abcdefghij")
+	fails(f.upgrade(), "star old")
+	f.checkStatus("format 1; format 2 (nova upgrade) is needed for")
+
+	register("new" + format.Format2.ProcessSuffix())
+	racing := f.options()
+	racing.Report = func(step string) {
+		if step == "mark the buckets" {
+			register("old-abcdefghij")
+		}
+	}
+	fails(upgrade.Run(t.Context(), f.config, racing), "star old")
+	f.checkStatus("the upgrade to format 2 is not finished")
+
+	register("new" + format.Format2.ProcessSuffix())
+	must(t, errors.Join(f.upgrade(), f.upgrade()))
+	f.checkStatus("format 2 stars")
+	for _, file := range marks {
+		if text, err := os.ReadFile(file); err != nil || !strings.Contains(string(text), `"local (format 2: upgrade nova)"`) {
+			t.Errorf("%s: %s, %v", file, text, err)
+		}
+	}
+
+	running, _ := f.open()
+	later := running.Identity()
+	later.Upgrade.To++
+	f.put(keys.ClusterKey, later.Encode())
+	if _, err := daemon.Open(t.Context(), f.config); !errors.Is(err, daemon.ErrUnknownFormat) || !errors.Is(running.WatchFormat(), daemon.ErrUnknownFormat) {
+		t.Errorf("on a later format: %v", err)
+	}
+}

@@ -1,0 +1,168 @@
+package releases
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"nova/internal/format0"
+	"nova/prod/client"
+	"nova/prod/s2"
+	"nova/scenarios/internal/fleet"
+)
+
+var writeFixtures = flag.Bool("write-fixtures", false, "write testdata again, with the binaries of the releases")
+
+// A kill decides which slots stay unabsorbed. TestFixturesHoldEveryKindOfState judges the result.
+func TestWriteFixtures(t *testing.T) {
+	if !*writeFixtures {
+		t.Skip("needs -write-fixtures")
+	}
+	dir, m := writeDirectory(t, release1)
+	pack(t, release1, dir, m)
+	dir, m = writeDirectory(t, release0)
+	must(t, os.RemoveAll(filepath.Join(dir, "journal"))) // Only release 0 replays its journals.
+	pack(t, release0, dir, m)
+	overwrite(t, dir, m)
+	must(t, os.RemoveAll(filepath.Join(dir, "journal")))
+	pack(t, mixed, dir, m)
+}
+
+// writer uses a release's `nova dev`, and keeps the manifest.
+type writer struct {
+	*dev
+	*manifest
+	release string
+}
+
+// writeDirectory has a release's binary fill a data directory, and kills it at work.
+func writeDirectory(t *testing.T, release string) (string, *manifest) {
+	nova, dir := fleet.Release(t, release), t.TempDir()
+	must(t, os.Mkdir(filepath.Join(dir, "objmeta"), 0o755)) // An archive keeps no extended attributes.
+	w := &writer{dev: startDev(t, nova, dir), manifest: &manifest{}, release: release}
+	if release == release1 {
+		w.Token = strings.TrimSpace(output(t, command(t, nova, "token", "all", "--file", filepath.Join(dir, tokensFile), "-b", "*", "--may", "read,append,manage")))
+	}
+	const year = 365 * 24 * time.Hour
+	logs := w.create("default", "logs", "standard", 0)
+	trimmed := w.create("default", "trimmed", "standard", 0)
+	w.create("default", "empty", "standard", 0)
+	w.create("ops", "also empty", "standard", year)
+	path := w.create("default", "a/b ü", "standard", 0)
+	kept := w.create("telemetry", "kept", "express", year)
+	expired := w.create("ops", "expired", "standard", time.Second)
+	deleted := w.create("default", "deleted", "standard", 0)
+	for round := range 2 { // The second round makes revisions.
+		for _, s := range []*stream{logs, trimmed, path, kept, expired, deleted} {
+			w.append(s, fmt.Sprint(s.Name, " ", round), "", "\xff\x00 two\nlines")
+		}
+		time.Sleep(3 * time.Second)
+		w.drain("denorm")
+	}
+	expired.First, trimmed.First = expired.end(), 4
+	w.verb(trimmed, "trim", "4")
+	if release == release1 {
+		trimmed.Records = append(trimmed.Records, record{Data: s2.Command{Name: s2.Trim, First: 4}.Record().Body})
+		w.fence(kept, "owner")
+	} else {
+		w.append(path, strings.Repeat("x", 1<<20+1)) // more than the S2 API takes
+	}
+	w.end(syscall.SIGTERM) // The next start fences the chains.
+	w.dev = startDev(t, nova, dir)
+	w.append(logs, "absorbed")
+	w.append(kept, "absorbed")
+	w.verb(deleted, "delete")
+	w.Streams = w.Streams[:len(w.Streams)-1]
+	time.Sleep(200 * time.Millisecond)
+	for _, s := range []*stream{logs, trimmed, kept} {
+		w.readTimes(s)
+	}
+	for range 3 {
+		w.append(logs, "last")
+		w.append(kept, "last")
+	}
+	w.end(os.Kill)
+	return dir, w.manifest
+}
+
+// overwrite does what a user of release 1 would on a directory of release 0, which seems empty.
+// The new streams take the ids of the first old ones.
+func overwrite(t *testing.T, dir string, m *manifest) {
+	w := &writer{dev: startDev(t, fleet.Release(t, release1), dir), manifest: &manifest{}, release: release1}
+	for _, name := range []string{"logs", "unusable"} { // Both fail over the old writer row, after they have replaced the descriptor.
+		w.request(http.MethodPost, "/v1/streams", `{"stream":"`+name+`"}`, "Content-Type", "application/json", "S2-Basin", client.DefaultBasin)
+	}
+	path := w.create("default", "a/b ü", "standard", 0)
+	time.Sleep(4 * time.Second) // The leases of the killed stars expire.
+	w.append(path, "newer")
+	w.readTimes(path)
+	time.Sleep(10 * time.Second) // The auditors cut the old chains, and park what they cannot decode.
+	w.end(syscall.SIGTERM)
+	for _, s := range m.Streams {
+		if s.Name == path.Name {
+			s.Name += ".format0"
+		}
+	}
+	m.Streams = append(m.Streams, path, &stream{Bucket: "default", Name: "unusable", Class: "standard"})
+}
+
+func (w *writer) verb(s *stream, verb string, args ...string) string {
+	bucket := s.Bucket
+	if w.release != release0 {
+		bucket = format0.Basin(bucket)
+	}
+	return output(w.t, w.stream(w.nova, "", append([]string{verb, "-b", bucket, s.Name}, args...)...))
+}
+
+func (w *writer) create(bucket, name, class string, maxAge time.Duration) *stream {
+	s := &stream{Bucket: bucket, Name: name, Class: class, MaxAgeMs: maxAge.Milliseconds()}
+	if w.release != release0 {
+		w.request(http.MethodPut, "/v1/basins/"+format0.Basin(bucket), "{}", "Content-Type", "application/json")
+	}
+	w.verb(s, "create", "--class", class, "--max-age", maxAge.String())
+	w.Streams = append(w.Streams, s)
+	return s
+}
+
+// append goes over HTTP: a process would take longer to end than a slot to be absorbed.
+func (w *writer) append(s *stream, bodies ...string) {
+	var lines strings.Builder
+	for _, body := range bodies {
+		must(w.t, json.NewEncoder(&lines).Encode(map[string][]byte{"base64": []byte(body)}))
+		s.Records = append(s.Records, record{Data: []byte(body)})
+	}
+	path := "/v1/streams/" + url.PathEscape(s.Name) + "/records"
+	if w.release == release0 {
+		path = "/v1/records?" + url.Values{"bucket": {s.Bucket}, "name": {s.Name}}.Encode()
+	}
+	if status, answer := w.request(http.MethodPost, path, lines.String(), "Content-Type", "application/x-ndjson", "S2-Basin", format0.Basin(s.Bucket)); status != http.StatusOK {
+		w.t.Fatalf("append to %s: %d %s", s.Name, status, answer)
+	}
+}
+
+func (w *writer) fence(s *stream, token string) {
+	_, err := w.open(s).Append(w.t.Context(), client.Batch{Records: []client.Record{{Record: s2.Command{Name: s2.Fence, Token: token}.Record()}}})
+	must(w.t, err)
+	s.Fence, s.Records = token, append(s.Records, record{Data: []byte(token)})
+}
+
+func (w *writer) readTimes(s *stream) {
+	seq := s.First
+	for line := range strings.Lines(w.verb(s, "read", "--json", "--from", fmt.Sprint(seq))) {
+		var r struct {
+			Timestamp uint64
+			TimeMs    uint64 `json:"time_ms"`
+		}
+		must(w.t, json.Unmarshal([]byte(line), &r))
+		s.Records[seq].Time = max(r.Timestamp, r.TimeMs)
+		seq++
+	}
+}
