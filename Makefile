@@ -6,6 +6,9 @@ INPUT   ?= $(sort $(wildcard testdata/demo/*.txt))
 SEEDS   ?= 1000
 FUZZ    ?= 10s
 TIMEOUT ?= 20m
+VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
+DIST    ?= dist
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .PHONY: help
 help: ## list the targets
@@ -19,8 +22,16 @@ run: build ## the demo: the whole life of streams made of testdata/demo, in DATA
 build: ## bin/nova
 	$(GO) build -o bin/nova ./cmd/nova
 
+.PHONY: install
+install: ## nova in Go's binary directory, or in PREFIX/bin
+	$(GO) $(if $(PREFIX),build -o "$(DESTDIR)$(PREFIX)/bin/nova",install) -ldflags '-X nova/prod/daemon.version=$(VERSION)' ./cmd/nova
+
+.PHONY: dist
+dist: ## archives of nova and nova-server for Linux and macOS, with checksums, in DIST=dist
+	GO=$(GO) deploy/dist.sh '$(VERSION)' "$(DIST)" $(PLATFORMS)
+
 .PHONY: test
-test: check ## gofmt, vet and every test (what CI runs)
+test: check ## gofmt, vet and every test
 	$(GO) test -timeout $(TIMEOUT) ./...
 
 .PHONY: check
@@ -36,6 +47,11 @@ clients: build ## S2's official client for TypeScript against nova dev (needs No
 lint: ## golangci-lint, on the code that is newer than the last release
 	GO=$(GO) .ci/lint
 
+.PHONY: compat
+compat: ## compare the Go API, flags, routes and metrics with the releases (needs the git history)
+	GO=$(GO) .ci/api
+	$(GO) test ./scenarios/releases -run '^(TestInterfacesRemain|TestTheFirstRelease.*)$$' -count 1 -timeout $(TIMEOUT) -history
+
 .PHONY: checklist
 checklist: ## write CHECKLIST.md from the comments of the tests
 	$(GO) test ./scenarios/tree -run TestEveryRequirementHasATest -rewrite
@@ -45,23 +61,23 @@ race: ## every test under the race detector
 	$(GO) test -race -timeout 20m ./...
 
 .PHONY: sim
-sim: ## SEEDS=1000 whole clusters under faults, cut at every crash point; the laws checked after every effect
+sim: ## SEEDS=1000 whole clusters under faults, cut at every crash point; invariants checked after every effect
 	$(GO) run ./cmd/novasim run -seeds 0..$(SEEDS) -all -cover
 
 .PHONY: explore
-explore: ## every small world, in every order of events
+explore: ## every bounded model, in every order of events
 	$(GO) run ./cmd/novasim explore -parallel 2
 
 .PHONY: mutants
-mutants: ## plant each known bug: on three ranges of seeds every one must break a law that it names (half an hour or so)
+mutants: ## each mutant, on three ranges of seeds, must violate an invariant that it names (half an hour or so)
 	$(GO) run ./cmd/novasim mutants
 
 .PHONY: sweep
-sweep: ## strike each duty at every pair of its effects (an hour or so)
+sweep: ## inject faults into each duty at every pair of its effects (an hour or so)
 	$(GO) test ./scenarios/script -run 'Pair|ErrorAndCut' -pairs -v -timeout 6h
 
 .PHONY: bench
-bench: ## an effect's cost, effects a second under the laws, settling beside a plain copy
+bench: ## an effect's cost, effects a second with invariant checks, settling beside a plain copy
 	$(GO) test ./core -run '^$$' -bench . -benchmem
 	$(GO) test ./scenarios/bench -run '^$$' -bench . -benchtime 5x -timeout 20m
 	$(GO) test ./sim/explore -run '^$$' -bench Walk -benchtime 100000x
@@ -76,7 +92,7 @@ fuzz: ## every fuzz target for FUZZ=10s each
 	  done; done
 
 .PHONY: soak
-soak: ## the demo killed ten times, the host under faults 3000 times, a store that strays for a minute, a star beset by 1,800 clients, five million keys verified, many small streams on default settings, then the conformance suite against SeaweedFS (its first build takes half an hour)
+soak: ## the demo killed ten times, the host under faults 3000 times, a wrong store for a minute, a star with 1,800 clients, five million keys verified, many small streams on default settings, a rolling upgrade, a migration killed at every write, then the conformance suite against SeaweedFS (its first build takes half an hour)
 	$(GO) test ./cmd/nova -run '^TestDemoSurvivesKills$$' -count 1 -timeout 20m -v -kills 10
 	$(GO) test ./cmd/nova -run '^TestAnAuditorWhoseStoreStrays$$' -count 1 -timeout 20m -v -stray-for 1m
 	$(GO) test ./cmd/nova -run '^TestMemoryIsBounded$$' -count 1 -timeout 20m -v -hostile 8
@@ -85,8 +101,9 @@ soak: ## the demo killed ten times, the host under faults 3000 times, a store th
 	$(GO) test ./sim -run '^TestRandomPlans$$' -count 1 -timeout 60m -random 20000
 	$(GO) test ./scenarios/soak -count 1 -timeout 120m -v -soak
 	$(GO) test ./scenarios/soak -run '^TestManySmallStreams$$' -count 1 -timeout 120m -v -soak -streams 20000 -quota-mib 640
+	$(GO) test ./scenarios/releases -run '^TestAKilledMigrationFinishes$$' -count 1 -timeout 60m -kill-every 1
 	GO=$(GO) scenarios/seaweed.sh
 
 .PHONY: clean
 clean: ## remove what make has built and run
-	rm -rf bin .nova
+	rm -rf bin dist .nova

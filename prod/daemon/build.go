@@ -15,6 +15,9 @@ type Build struct {
 	Go       string `json:"go"`
 }
 
+// version is set by the linker, in `make install` and `make dist`.
+var version string
+
 // ThisBuild is the build of this process.
 func ThisBuild() Build {
 	b := Build{Version: "unknown"}
@@ -22,7 +25,7 @@ func ThisBuild() Build {
 	if !ok {
 		return b
 	}
-	b.Version, b.Go = cmp.Or(strings.Trim(info.Main.Version, "()"), b.Version), info.GoVersion
+	b.Version, b.Go = cmp.Or(version, strings.Trim(info.Main.Version, "()"), b.Version), info.GoVersion
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":

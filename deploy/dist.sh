@@ -1,0 +1,29 @@
+#!/usr/bin/env bash
+# Builds the release archives and their checksums: dist.sh VERSION DIR OS/ARCH...
+set -euo pipefail
+version=$1
+mkdir -p "$2"
+out=$(cd "$2" && pwd)
+shift 2
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+stage=$(mktemp -d)
+trap 'rm -rf "$stage"' EXIT
+
+build() { # OS/ARCH, file, tags
+	CGO_ENABLED=${CGO_ENABLED:-0} GOOS=${1%/*} GOARCH=${1#*/} "${GO:-go}" build -trimpath="${TRIMPATH:-true}" -tags "$3" \
+		-ldflags "-s -w -X nova/prod/daemon.version=$version" -o "$2" ./cmd/nova
+}
+
+archives=()
+for platform in "$@"; do
+	name=nova-$version-${platform/\//-}
+	build "$platform" "$stage/$name/nova" ""
+	build "$platform" "$stage/$name/nova-server" server
+	cp -R LICENSE ./*.md docs deploy "$stage/$name"
+	rm "$stage/$name/deploy/dist.sh"
+	tar -C "$stage" -czf "$out/$name.tar.gz" "$name"
+	archives+=("$name.tar.gz")
+done
+
+cd "$out"
+if command -v sha256sum >/dev/null; then sha256sum "${archives[@]}"; else shasum -a 256 "${archives[@]}"; fi | tee SHA256SUMS
