@@ -18,9 +18,9 @@ const SpaceQueue = "space"
 // RefuseAppends is the reserve of absorbs and duties: deleting a row takes space until the next
 // compaction.
 const (
-	RewriteSooner = 50 // the span budget is halved
-	RefuseCreates = 70
-	RefuseAppends = 75
+	RewriteSooner = 50 // the span budget shrinks
+	RefuseCreates = 75
+	RefuseAppends = 80
 	SlowRewrites  = 88 // rewrites wait for the compaction of what they have deleted
 	RefuseTrims   = 94
 )

@@ -24,7 +24,7 @@ func SpanBudget(s core.Space) int64 {
 	case s.Reaches(core.RefuseAppends):
 		share = 64
 	case s.Reaches(core.RewriteSooner):
-		share = 8
+		share = 6
 	}
 	return max(s.Quota/share/spanBytes, 1)
 }

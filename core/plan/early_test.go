@@ -21,7 +21,7 @@ func TestChooseEarly(t *testing.T) {
 		{49, Backlog{From: "more", Spans: 194}, nil},
 		{49, Backlog{From: "more", Spans: 195}, []string{"large"}},
 		{50, Backlog{}, []string{"large"}},
-		{75, Backlog{}, []string{"large", "small"}},
+		{80, Backlog{}, []string{"large", "small"}},
 		{0, Backlog{From: "more", Staged: 2999, Lingered: true}, nil},
 		{0, Backlog{From: "more", Staged: 3000, Lingered: true}, []string{"more"}},
 	} {
