@@ -32,6 +32,10 @@ func PutBack(now core.Ms, e *core.Env, park, marker core.Row) (ws []core.Write, 
 		if err != nil {
 			return nil, false, err
 		}
+		// A marker that was parked because it did not decode has no such flag once it is restored.
+		if _, damaged := format.DecodeBatchMarker(due.Row.Val); !batch.Parked && damaged != nil {
+			return append(ws, core.Put(schedule(&due, batch.Ready), "")), false, nil
+		}
 		if !batch.Parked { // An absorb has armed the marker again.
 			return ws, true, nil
 		}

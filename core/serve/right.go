@@ -130,6 +130,7 @@ func (s *Star) answerTails() (moved bool) {
 // tellRefusal answers an append of which every chunk was refused in an epoch. If a condition did
 // not hold, the answer tells where the stream ends, or its token.
 func (s *Star) tellRefusal(r refusal, epoch uint64) {
+	s.streams.endSessions(r.request.Chunks...)
 	if slices.ContainsFunc(r.acks, func(a Ack) bool { return a.Reason == Moved || a.Reason == Fenced }) {
 		s.tails.add(question{Request: r.request, acks: r.acks, epoch: epoch})
 	} else {

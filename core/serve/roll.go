@@ -159,8 +159,10 @@ func (s *Star) failAppends() {
 	for p := &s.pipeline; p.first < p.next; p.drop() {
 		slot := p.at(p.first)
 		s.outbox.refuse(slot.request, Undecided)
+		s.streams.endSessions(slot.request.Chunks...)
 		for _, refused := range slot.refusals { // Nothing of them was sent: another star may take them.
 			s.outbox.refuse(refused.request, NotOpen)
+			s.streams.endSessions(refused.request.Chunks...)
 		}
 	}
 	for _, request := range s.roll.submit {

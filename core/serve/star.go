@@ -268,6 +268,7 @@ func (s *Star) answerFirst(t core.Turn, c *protocol.Chain, checkpoint uint64) {
 	taken := 0
 	for i := range slot.request.Chunks {
 		if reason := slot.acks[i].Reason; reason != None {
+			s.streams.endSessions(slot.request.Chunks[i])
 			continue
 		}
 		chunk := &slot.chunks[taken]

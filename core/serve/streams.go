@@ -153,3 +153,13 @@ func refusedBefore(chunks []AppendChunk, acks []Ack, session uint64) bool {
 	}
 	return false
 }
+
+// endSessions notes that chunks are answered without being appended. A roll goes back to the
+// session of the last acknowledged chunk, and must not let that session go on behind these.
+func (b *openStreams) endSessions(chunks ...AppendChunk) {
+	for i := range chunks {
+		if s := b.find(chunks[i].Stream); s != nil && s.tailSession == chunks[i].Session {
+			s.tailSession = 0
+		}
+	}
+}
