@@ -73,11 +73,11 @@ type Dials struct {
 	FarAhead     Ms  // a marker that is due later than this was dated by a wrong clock
 
 	// Extensions of the specification (docs/findings.md). Zero turns each off.
-	StagedBytes   int64 // slots that rewrites may count on finding in the fetch cache; an auditor's host sets it, and only then are markers ripened early
-	SpreadSlots   int   // a stream with records in this many slots is rewritten after the linger
-	DenseStreams  int   // after a batch of this many streams, an era takes every ripe marker that follows
-	TailFillFloor int64 // before the age cap, a larger tail object is only filled with a proportionate amount
-	TrimBucket    Ms    // a trim brings the retention duty at the next multiple of this
+	StagedBytes   int64 `json:",omitzero"` // slots that rewrites may count on finding in the fetch cache; an auditor's host sets it, and only then are markers ripened early
+	SpreadSlots   int   `json:",omitzero"` // a stream with records in this many slots is rewritten after the linger
+	DenseStreams  int   `json:",omitzero"` // after a batch of this many streams, an era takes every ripe marker that follows
+	TailFillFloor int64 `json:",omitzero"` // before the age cap, a larger tail object is only filled with a proportionate amount
+	TrimBucket    Ms    `json:",omitzero"` // a trim brings the retention duty at the next multiple of this
 }
 
 // MaxEntriesPerRow is the highest Dials.EntriesPerRow: the transaction that deletes a row

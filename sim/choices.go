@@ -117,7 +117,9 @@ func (d *tapeChoices) DoNext() bool {
 	if d.faulty && d.clients != nil && d.tape.Choose(100) >= 100-d.clientPercent {
 		d.clients.MakeRequest(d.Sim)
 	}
-	d.RunTimers()
+	if d.RunTimers(); d.breach != nil {
+		return false
+	}
 	if len(d.movable) == 0 {
 		at, ok := d.NextTimer()
 		d.PassTimeTo(at)

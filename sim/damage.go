@@ -5,15 +5,16 @@ import (
 	"strings"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/faults"
 )
 
-// answerDamaged damages the answer to a read of a footer, or of an object's last bytes. Half of the time the host notices
+// answerDamaged damages the answer to a read of a footer, or of an object's last bytes. Two times in five the host notices
 // the damage: the outcome is Damaged. Otherwise the outcome is OK, and one bit has changed, or the
 // end of the bytes is missing. Stores give no checksum for a part of an object: only the checksums
 // in the footer itself show the damage.
 func (s *Sim) answerDamaged(e *Effect) {
-	form := s.tape.Choose(4)
+	form := s.tape.Choose(5)
 	if form < 2 {
 		s.answer(e, core.Reply{Outcome: core.Damaged})
 		return
@@ -23,11 +24,14 @@ func (s *Sim) answerDamaged(e *Effect) {
 	if n := len(r.Val); r.Outcome == core.OK && n > 0 {
 		// Near the end, where the footer is: a tail may begin with bytes of chunks.
 		at := n - 1 - s.tape.Choose(min(n, damageDistance))
-		if form == 2 {
+		switch {
+		case form == 4 && e.Op.Kind == core.KReadTail: // Only the trailer, as of an object whose footer is longer than the read.
+			r.Val = r.Val[max(0, n-format.TrailerSize):]
+		case form == 2:
 			b := []byte(r.Val)
 			b[at] ^= 1 << s.tape.Choose(8)
 			r.Val = string(b)
-		} else {
+		default:
 			r.Val = r.Val[:at]
 		}
 	}
@@ -69,9 +73,9 @@ func (s *Sim) beginRowDamage(e *Effect) {
 }
 
 // isRestorable reports whether an operator could restore a row, from other rows or from a backup.
-// This holds for rows that say what is stored. Markers and leases change too fast.
+// This holds for rows that say what is stored. Leases, and markers whose keys hold a time, change too fast.
 func isRestorable(key string) bool {
-	for _, of := range [...]string{"stream/", "ref/", "trim/", "writer/", "chain/"} {
+	for _, of := range [...]string{"stream/", "ref/", "trim/", "writer/", "chain/", "counter/", "gone/", "due/denorm/", "due/orphan/"} {
 		if strings.HasPrefix(key, of) {
 			return true
 		}
@@ -87,7 +91,7 @@ func (s *Sim) damageReply(op *core.Op, r *core.Reply) {
 	if len(s.damagedRows) == 0 || r.Outcome != core.OK {
 		return
 	}
-	if op.Kind == core.KGet && slices.Contains(s.damagedRows, op.Key) {
+	if op.Kind == core.KGet && slices.Contains(s.damagedRows, op.Key) && !s.isMisdatedBatch(r.Val) {
 		r.Val = undecodable
 		s.countFault(faults.DamagedRow)
 	}
@@ -98,4 +102,11 @@ func (s *Sim) damageReply(op *core.Op, r *core.Reply) {
 			s.countFault(faults.DamagedRow)
 		}
 	}
+}
+
+// isMisdatedBatch reports whether a value is a batch marker dated by a wrong clock. If it were
+// damaged too, its schedule row would rightly move alone, and the laws see the marker undamaged.
+func (s *Sim) isMisdatedBatch(val string) bool {
+	marker, err := format.DecodeBatchMarker(val)
+	return err == nil && marker.Ready > s.now+s.Dials.FarAhead
 }

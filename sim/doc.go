@@ -3,8 +3,8 @@
 // machines of package core, as production runs them. Only the object stores and the metastore are
 // models (package world).
 //
-//	go test ./sim -run TestSeed -seed 17 -v   makes one run, and prints what happened
-//	go test ./sim -run TestSeed -runs 1000    makes a thousand runs
+//	go test ./sim -seed 17 -v   makes one run, and prints what happened
+//	go test ./sim -runs 1000    makes a thousand runs
 //
 // # A run
 //
@@ -71,4 +71,6 @@
 //	shrink, story, html   a record made short, told as a story, and shown (docs/reproduce.md)
 //	explore    small worlds, of which every state is visited
 //	replay     a journal of production, replayed and continued
+//	internal/oracle     compares answers and rows with the reference model of a stream
+//	internal/mutation   measures all this with mechanical mutants
 package sim

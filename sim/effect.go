@@ -14,6 +14,7 @@ type Effect struct {
 	Serial      uint64  // grows from effect to effect
 	SentByClock core.Ms // when the effect was sent, by the process's clock
 
+	sentLine   int        // the length of the log as the effect was sent
 	sentAt     core.Ms    // when the effect was sent, in true time
 	session    string     // of the process at that time
 	crashPoint int        // at which the effect was sent: an index of boundaries.CrashPoints, or -1
@@ -57,7 +58,7 @@ func (s *Sim) addEffect(p *Proc, sent *core.Effect, crashPoint int) {
 	s.lastSerial++
 	e := s.newEffect()
 	*e = Effect{Proc: p, Path: sent.Path, Op: sent.Op, Serial: s.lastSerial, SentByClock: p.Clock(),
-		sentAt: s.now, session: p.session, crashPoint: crashPoint, movableIndex: -1, inFlightIndex: len(p.inFlight)}
+		sentAt: s.now, sentLine: s.lines, session: p.session, crashPoint: crashPoint, movableIndex: -1, inFlightIndex: len(p.inFlight)}
 	s.Choices.EffectSent(e)
 	p.inFlight = append(p.inFlight, e)
 	s.Laws.EffectSent(s, e)

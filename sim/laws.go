@@ -47,7 +47,7 @@ func (s *Sim) LandingEffect() *Effect { return s.landing }
 // BreakLaw says that a law is broken. The first breach ends the run.
 func (s *Sim) BreakLaw(l law.Law, format string, args ...any) {
 	if s.breach == nil {
-		s.breach = &law.Breach{Law: l, What: fmt.Sprintf(format, args...)}
+		s.breach = &law.Breach{Law: l, What: printable(fmt.Sprintf(format, args...))}
 		s.logProcesses()
 		s.Logf(nil, "BREACH", "%s", s.breach)
 	}
@@ -55,3 +55,15 @@ func (s *Sim) BreakLaw(l law.Law, format string, args ...any) {
 
 // FoundBreach returns the breach that ended the run, or nil.
 func (s *Sim) FoundBreach() *law.Breach { return s.breach }
+
+// ReplyListener is what Laws implement that hear each reply before its process does.
+type ReplyListener interface {
+	ReplyDelivered(e *Effect, r *core.Reply)
+}
+
+// Intervene performs a write that no process has sent, and lets the laws judge it.
+func (s *Sim) Intervene(op core.Op) {
+	r := s.World.Apply(&op, world.When{Now: s.now, Admitted: s.now})
+	s.Logf(nil, "outside", "%s -> %s", &op, &r)
+	s.judgeChanges(nil)
+}

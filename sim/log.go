@@ -2,6 +2,8 @@ package sim
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"nova/core"
 	"nova/core/plain"
@@ -42,7 +44,7 @@ func (s *Sim) writeLine(p *Proc, what, text string) {
 	if p != nil {
 		name = p.Name
 	}
-	fmt.Fprintf(s.Log, "%6d %9d %-14s %-8s %s\n", s.lines, s.now-Epoch, name, what, text)
+	fmt.Fprintf(s.Log, "%6d %9d %-14s %-8s %s\n", s.lines, s.now-Epoch, name, what, printable(text))
 }
 
 // logGive writes that a process gives an answer to a client.
@@ -52,7 +54,7 @@ func (s *Sim) logGive(e *Effect) {
 	}
 	s.writeLine(e.Proc, "give", fmt.Sprintf("%s %s", e.Path, &e.Op))
 	if s.Watch != nil {
-		s.tellLanding(e.Proc, "give", e.Path, &e.Op, &core.Reply{})
+		s.tellLanding(e, "give", &core.Reply{})
 	}
 }
 
@@ -65,7 +67,7 @@ func (s *Sim) logLanding(what string, e *Effect, r *core.Reply) {
 	}
 	s.writeLine(e.Proc, what, fmt.Sprintf("%s %s -> %s", e.Path, &e.Op, r))
 	if s.Watch != nil {
-		s.tellLanding(e.Proc, what, e.Path, &e.Op, r)
+		s.tellLanding(e, what, r)
 	}
 }
 
@@ -150,6 +152,10 @@ type Event struct {
 	// Before and After are the process's state before and after its turn, if Config.States is on.
 	// Only "reply" has them.
 	Before, After string
+
+	SentLine int  // of "land", "late", "give": the last line of the log before the effect was sent
+	Broke    bool // of the same: this write or answer broke a law
+	Damaged  bool // of "land": a row of the reply does not decode
 }
 
 // tellWatcher hands an event to Config.Watch, if it is set.
@@ -164,7 +170,7 @@ func (s *Sim) tellWatcher(e *Event) *Event {
 
 // newEvent makes the event of the log's last line.
 func (s *Sim) newEvent(p *Proc, what, text string) *Event {
-	e := &Event{Line: s.lines, What: what, Text: text}
+	e := &Event{Line: s.lines, What: what, Text: printable(text)}
 	if p != nil {
 		e.Proc = p.Name
 	}
@@ -178,19 +184,22 @@ func (s *Sim) tellChanges(op *core.Op) {
 		return
 	}
 	if op == nil {
-		s.tellWatcher(&Event{What: "gone", Text: "with its session", Changes: append([]world.Change(nil), s.World.Changes...)})
+		s.tellWatcher(&Event{What: "gone", Text: "by no process", Changes: append([]world.Change(nil), s.World.Changes...)})
 		return
 	}
 	s.landedChanges = append(s.landedChanges, s.World.Changes...)
 }
 
 // tellLanding tells the watcher that an operation has landed, and what it has changed.
-func (s *Sim) tellLanding(p *Proc, what string, at core.Path, op *core.Op, r *core.Reply) {
+func (s *Sim) tellLanding(landed *Effect, what string, r *core.Reply) {
+	p, at, op := landed.Proc, landed.Path, &landed.Op
 	o, x := *op, *r
 	e := s.newEvent(p, what, fmt.Sprintf("%s -> %s", op, r))
 	e.Path, e.Op, e.Reply, e.Changes = at.String(), &o, &x, s.landedChanges
+	e.SentLine, e.Broke = landed.sentLine, landed == s.culprit
+	e.Damaged = r.Val == undecodable || slices.ContainsFunc(r.Rows, func(row core.Row) bool { return row.Val == undecodable })
 	s.landedChanges = nil
-	s.tellWatcher(e)
+	s.lastLanding = s.tellWatcher(e)
 }
 
 // processState returns the state of a process as text, or "" if nobody asked for states.
@@ -203,3 +212,6 @@ func (s *Sim) processState(p *Proc) string {
 	}
 	return ""
 }
+
+// printable escapes the NUL byte with which a scan begins after a key.
+func printable(text string) string { return strings.ReplaceAll(text, "\x00", `\x00`) }

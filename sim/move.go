@@ -64,6 +64,9 @@ func (s *Sim) landEffect(e *Effect) {
 		if g, ok := e.Proc.Actor.(AnswerListener); ok {
 			g.Gave(e.Proc, e.Op.Key, e.Op.Val)
 		}
+		if s.breach != nil && s.lastLanding != nil {
+			s.lastLanding.Broke = true
+		}
 		e.stage = stageLanded
 	case core.KStage, core.KWait, core.KTake: // These change nothing. KStage is a hint that bytes will soon be read.
 		e.stage = stageLanded
@@ -111,8 +114,12 @@ func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 		s.tellActorOfFetch(p, op, &r)
 	}
 	if op.Mutates() {
+		held := s.breach == nil
 		s.landing = e
 		s.judgeChanges(op)
+		if held && s.breach != nil {
+			s.culprit = e
+		}
 		s.landing = nil
 	}
 	return r
@@ -139,6 +146,9 @@ func (s *Sim) deliverReply(e *Effect) {
 	s.endEffect(e)
 	s.Count.Effects++
 	s.Count.Outcomes[e.Op.Kind][e.reply.Outcome]++
+	if l, ok := s.Laws.(ReplyListener); ok {
+		l.ReplyDelivered(e, &e.reply)
+	}
 	told := s.logReply(e)
 	p.exchange.Now = p.Clock()
 	s.takeTurn(p, p.exchange.Deliver(e.Path, e.reply))

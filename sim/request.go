@@ -32,6 +32,13 @@ type Request struct {
 	FollowUpAfter  core.Ms // 0: none follows
 	FollowUpSerial uint64
 	StopsAppends   bool // policy: clients append nothing to the stream until the policy is lifted
+
+	// Key is an object (lose, damage), a marker (misdate, unpark), a queue (unpark) or slots (accept).
+	// Lose and damage have the stores in Part, one bit each, and the time until the object is restored
+	// in HoldFor (0: never); damage has its kind in SeqNum.
+	Key    string
+	Limit  *uint64 // serve-read: records; nil: a million
+	Strays int     // decommission: slots that come back before each sweep
 }
 
 // RequestChunk is one chunk of an append.
@@ -49,7 +56,7 @@ type RequestChunk struct {
 func (c *RequestChunk) String() string {
 	b := fmt.Appendf(nil, "%s:%d:%d:%d:%d:%d", c.Stream, c.Count, c.Len, c.Oldest, c.Newest, c.Blob)
 	terms := &c.Terms
-	if terms.LastTimestamp > 0 {
+	if terms.FirstTimestamp > 0 || terms.LastTimestamp > 0 {
 		b = fmt.Appendf(b, ":stamps/%d/%d", terms.FirstTimestamp, terms.LastTimestamp)
 	}
 	if terms.Condition.HasNext {
@@ -101,7 +108,17 @@ func (r *Request) String() string {
 	str("name", r.Spec.Name)
 	num("class", int64(max(r.Spec.Class, r.Class)))
 	num("max-age", int64(r.Spec.MaxAge))
-	num("to", int64(r.SeqNum))
+	num("stamps", int64(r.Spec.Timestamps.Mode))
+	yes("uncapped", r.Spec.Timestamps.Uncapped)
+	str("request", r.Spec.Request)
+	str("key", r.Key)
+	if r.SeqNum > 0 {
+		str("to", strconv.FormatUint(r.SeqNum, 10))
+	}
+	if r.Limit != nil {
+		str("limit", strconv.FormatUint(*r.Limit, 10))
+	}
+	num("strays", int64(r.Strays))
 	num("hold", int64(r.HoldFor))
 	num("part", int64(r.Part))
 	num("lift", int64(r.FollowUpAfter))
@@ -156,10 +173,16 @@ const (
 	AskReopen       // a star starts again after it was closed
 	AskDecommission // an operator takes a star out of use
 	AskPause        // an operator pauses a queue
+	AskRenew        // a star's host says that its registration is gone
+	AskLose         // stores lose an object
+	AskDamage       // stores damage an object
+	AskAccept       // an operator accepts the loss of slots
+	AskMisdate      // a marker is dated years ahead
 	requestKinds
 )
 
-var requestKindNames = [requestKinds]string{"create", "open", "append", "tail", "trim", "delete", "policy", "read", "fetch", "serve-read", "unpark", "close", "reopen", "decommission", "pause"}
+var requestKindNames = [requestKinds]string{"create", "open", "append", "tail", "trim", "delete", "policy", "read", "fetch", "serve-read", "unpark", "close", "reopen", "decommission", "pause",
+	"renew", "lose", "damage", "accept", "misdate"}
 
 func (q RequestKind) String() string {
 	if q < requestKinds {

@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -21,6 +24,7 @@ import (
 	"nova/sim/coverage"
 	"nova/sim/record"
 	"nova/sim/shrink"
+	"nova/sim/story"
 )
 
 var (
@@ -30,8 +34,19 @@ var (
 	instantFlag = flag.Bool("instant", false, "end a run where its faults would stop")
 	planFlag    = flag.String("plan", "", "the fault plan, instead of the seed's own")
 	recordFlag  = flag.String("record", "", "write the record of every run that breaks a law into this folder")
-	linesFlag   = flag.Int("lines", 400, "lines of the story that are printed")
+	linesFlag   = flag.Int("lines", 400, "last lines of the log that -v prints")
 )
+
+// TestMain lets -seed and -runs select TestSeed alone, unless -run selects something else.
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if (isFlagGiven("seed") || isFlagGiven("runs")) && (!isFlagGiven("test.run") || flag.Lookup("test.run").Value.String() == "TestSeed") {
+		if err := flag.Set("test.run", "^TestSeed$"); err != nil {
+			panic(err)
+		}
+	}
+	m.Run()
+}
 
 func isFlagGiven(name string) (yes bool) {
 	flag.Visit(func(f *flag.Flag) { yes = yes || f.Name == name })
@@ -83,7 +98,7 @@ func TestSeed(t *testing.T) {
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
 			for seed := range seeds {
-				r := sim.Run(configOf(t, seed))
+				r := sim.Guarded(configOf(t, seed))
 				mu.Lock()
 				sum.Add(&r.Count)
 				if r.Breach != nil {
@@ -132,9 +147,10 @@ func TestSeedsRepeat(t *testing.T) {
 func printRun(t *testing.T, seed uint64) {
 	var log bytes.Buffer
 	c := configOf(t, seed)
-	c.Log = &log
-	r := sim.Run(c)
-	if testing.Verbose() || r.Breach != nil {
+	var events []*sim.Event
+	c.Log, c.Watch = &log, func(e *sim.Event) { events = append(events, e) }
+	r := sim.Guarded(c)
+	if testing.Verbose() || isFlagGiven("lines") {
 		fmt.Fprintln(os.Stdout, tail(log.String(), *linesFlag))
 		fmt.Printf("seed %d: a log of %d lines, sum %016x\n", seed, strings.Count(log.String(), "\n"), r.Sum)
 		fmt.Println("plan:", r.Plan)
@@ -143,7 +159,8 @@ func printRun(t *testing.T, seed uint64) {
 		fmt.Print(r.Count.String())
 	}
 	if r.Breach != nil {
-		t.Errorf("seed %d: %v\n    repeat it: %s%s", seed, r.Breach, r.Again(), writeRecord(t, c))
+		fmt.Println(strings.Join(story.Tell(events, r.Breach).Lines(), "\n"))
+		t.Errorf("seed %d: %v\n    repeat it: %s%s", seed, r.Breach, r.Again(), writeRecord(t, configOf(t, seed)))
 	}
 }
 
@@ -152,11 +169,15 @@ func writeRecord(t *testing.T, c sim.Config) string {
 	if *recordFlag == "" {
 		return ""
 	}
-	path, err := record.Run(c).Record.Write(*recordFlag)
+	dir := *recordFlag
+	if !filepath.IsAbs(dir) { // A test runs in its package's folder, and the command is typed in the root.
+		dir = filepath.Join("..", dir)
+	}
+	path, err := record.Run(c).Record.Write(dir)
 	if err != nil {
 		t.Error(err)
 	}
-	return "\n    its record: " + path
+	return "\n    its record: go run ./cmd/novasim replay --story " + strconv.Quote(filepath.Join(*recordFlag, filepath.Base(path)))
 }
 
 // breaches groups what was found: breaches that differ in their numbers only are
@@ -273,9 +294,17 @@ func checkCrashPointExcuses(t *testing.T, c *sim.Count) {
 	}
 	many := *c
 	many.Runs = coverage.RunsForRarePoints // what is rare may be reached
-	for _, i := range coverage.ExcusedCrashPoints(&many) {
+	for _, i := range slices.Concat(coverage.ExcusedCrashPoints(&many), coverage.UnreachableCrashPoints()) {
 		if n := c.CrashPoints[i].Passed; n > 0 {
 			t.Errorf("%s is excused, and was reached %d times", boundaries.CrashPoints()[i], n)
 		}
+	}
+}
+
+// With -seed the package runs that seed alone, and prints text.
+func TestSeedFlagRunsOneSeed(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), os.Args[0], "-seed", "7", "-effects", "1500", "-lines", "1000000", "-test.v").Output()
+	if tests := bytes.Count(out, []byte("=== RUN")); err != nil || tests != 1 || slices.Contains(out, 0) || !bytes.Contains(out, []byte("seed 7: a log of")) {
+		t.Errorf("%v: %d tests ran; the first NUL is at %d", err, tests, bytes.IndexByte(out, 0))
 	}
 }

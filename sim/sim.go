@@ -105,6 +105,8 @@ type Sim struct {
 	lines         int            // of the log
 	fingerprint   uint64         // see Report.Sum
 	landing       *Effect        // the effect that lands now, or nil
+	culprit       *Effect        // the write that broke a law, or nil
+	lastLanding   *Event         // that Watch got
 	landedChanges []world.Change // what the effect has changed, for Watch
 }
 

@@ -40,7 +40,11 @@ func TestPlantedAreKilled(t *testing.T) {
 		t.Fatalf("%d bugs are not in faults/kills.txt, or are planted no more: run go test ./faults/mutants -run TestPlantedAreKilled -rewrite: %v", len(stale), stale)
 	}
 	scratch := t.TempDir()
-	asIs, builds, err := buildAll(t.Context(), root, scratch, bugs)
+	swapped, err := Load(filepath.Join(root, "faults", "swapped"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	asIs, builds, err := buildAll(t.Context(), root, scratch, slices.Concat(bugs, swapped))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,6 +88,8 @@ func TestPlantedAreKilled(t *testing.T) {
 		t.Logf("killed, but not at the seeds of faults/kills.txt: %v", gone)
 	}
 	t.Logf("%d bugs killed", len(bugs))
+	t.Run("stories", func(t *testing.T) { checkStories(t, builds, results) })
+	t.Run("swapped reads", func(t *testing.T) { checkSwapped(t, builds, len(bugs)) })
 }
 
 // kill runs a bug at the seed where it is known to be killed; if it lives there, or

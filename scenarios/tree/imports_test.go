@@ -40,7 +40,7 @@ var layers = []layer{
 	{folder: "sim", may: []string{"core/...", "core/plain", "faults/...", "sim/world"}, tests: []string{"sim/..."}},
 	{folder: "sim/checks", may: []string{"core/...", "sim", "sim/world"}, tests: []string{"faults"}},
 	{folder: "sim/clients", may: []string{"core/...", "faults", "sim", "sim/checks", "sim/internal/oracle", "sim/world"}},
-	{folder: "sim/internal/oracle", may: []string{"core/...", "internal/model", "sim", "sim/checks", "sim/world"}},
+	{folder: "sim/internal/oracle", may: []string{"core/...", "faults", "internal/model", "sim", "sim/checks", "sim/world"}},
 	{folder: "sim/record", may: []string{"core/...", "faults", "sim", "sim/world"}, tests: []string{"sim/clients"}},
 	{folder: "sim/coverage", may: []string{"core/...", "faults/...", "sim"}, tests: []string{"sim/clients"}},
 	{folder: "sim/...", may: []string{"core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},

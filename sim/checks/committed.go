@@ -18,6 +18,7 @@ type commits struct {
 	changes   uint64            // how many there were; each change is known by its number
 	deletedAt map[uint64]uint64 // by stream: the change that deleted it
 	chains    map[*chainChunks]*chainCommits
+	fresh     []*world.Object // committed slots of which no observer has heard
 }
 
 // chainCommits says at which change each slot of a chain was committed, from slot 0 on.
@@ -63,6 +64,10 @@ func (m *commits) chain(way *chainChunks) *chainCommits {
 // commitBelow notes that all slots below end are committed.
 func (m *commits) commitBelow(way *chainChunks, end uint64) {
 	for c := m.chain(way); uint64(len(c.changes)) < end; {
+		if n := uint64(len(c.changes)); way.uncommitted[n] != nil {
+			m.fresh = append(m.fresh, way.uncommitted[n])
+			delete(way.uncommitted, n)
+		}
 		c.changes = append(c.changes, m.changes)
 	}
 }

@@ -26,6 +26,8 @@ type Judge struct {
 	writes []law.RowWrite // of one transaction; kept for its memory
 	reads  reads
 	trims  trims
+
+	observers []Observer
 }
 
 // NewJudge returns a judge of a run whose clients keep this ledger.
@@ -45,6 +47,9 @@ func (j *Judge) WorldChanged(s *sim.Sim, op *core.Op, cs []world.Change) {
 		c := LawChange(&cs[i])
 		j.law.Apply(c)
 		j.bodies.changed(s, &cs[i])
+		if why := PrematureDecommission(&s.World.Meta, &cs[i]); why != "" {
+			s.BreakLaw(law.Drains, "%s", why)
+		}
 		j.reads.changed(s, s.LandingEffect(), &cs[i])
 		if j.ticks != nil && !isPresenceRow(&cs[i]) {
 			j.batch = append(j.batch, c)
@@ -60,6 +65,7 @@ func (j *Judge) WorldChanged(s *sim.Sim, op *core.Op, cs []world.Change) {
 	judgeGraces(s, s.LandingEffect(), cs)
 	j.ledger.changed(s, cs)
 	j.check(s)
+	j.tellChanged(cs)
 }
 
 func (j *Judge) check(s *sim.Sim) {
@@ -85,7 +91,6 @@ func (j *Judge) Acked(s *sim.Sim, c *Chunk) {
 	}
 	j.law.Apply(law.Change{Kind: law.Acknowledged, Ack: law.Ack{Stream: c.Stream, First: c.First, Count: c.Count, CRC: c.CRC}})
 	j.check(s)
-	j.ledger.placeAcked(s)
 }
 
 // Asked tells what a client asks for, before any of it can come true.

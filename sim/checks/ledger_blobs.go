@@ -16,6 +16,8 @@ func (l *Ledger) SkipTo(blob uint64) {
 
 // ReadTwice judges that no chunk of a stream reads more often than it was submitted. Chunks of
 // a byte or two may be equal by chance, so equal chunks are counted together.
+//
+// Deprecated: the scene clients.Nova compares this with the reference model.
 func (l *Ledger) ReadTwice(s *sim.Sim, id uint64, got []format.Chunk) {
 	type bytes struct {
 		crc uint32

@@ -51,6 +51,7 @@ func newReads() reads {
 func (j *Judge) EffectSent(s *sim.Sim, e *sim.Effect) {
 	j.Budget.Sent(s, e)
 	j.reads.sent(s, e)
+	j.tellSent(e)
 	if op := &e.Op; op.Kind == core.KReadRange && strings.HasPrefix(op.Key, "data/") && e.Proc.Role(e.Path) == keys.Reap.String() {
 		object := core.Obj{Store: op.Store, Key: op.Key}
 		j.reads.probes[place{e.Proc, e.Path}] = probed{object, j.law.AsksForGC(object)}

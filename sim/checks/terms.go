@@ -12,6 +12,8 @@ import (
 // Told judges a number at which a star says that a stream ends. Records below the number are
 // in: a client was told so, or the stream's writer record says so. It returns what is wrong
 // with the number, or "".
+//
+// Deprecated: the scene clients.Nova compares this with the reference model.
 func (l *Ledger) Told(m *world.Meta, stream, next uint64) string {
 	live, _ := StreamState(m, stream)
 	if !live || next <= l.End(stream) {
@@ -36,6 +38,8 @@ func (l *Ledger) End(stream uint64) uint64 {
 
 // History follows the chunks of a stream in their order, and judges that each was taken under
 // its conditions.
+//
+// Deprecated: the scene clients.Nova compares this with the reference model.
 type History struct {
 	known bool   // the token is: the history began with the stream, or a fence has come
 	token string // the fencing token
@@ -85,6 +89,8 @@ func (h *History) End(m *world.Meta, stream uint64) string {
 
 // Refused judges the refusal of a chunk by its conditions. It returns what is wrong with it, or
 // "".
+//
+// Deprecated: the scene clients.Nova compares this with the reference model.
 func (l *Ledger) Refused(m *world.Meta, c *Chunk, ack serve.Ack) string {
 	want := &c.Terms.Condition
 	switch {

@@ -6,9 +6,8 @@ import (
 	"nova/core"
 	"nova/core/law"
 	"nova/core/serve"
-	"nova/faults"
 	"nova/sim"
-	"nova/sim/checks"
+	"nova/sim/internal/oracle"
 	"nova/sim/world"
 )
 
@@ -37,17 +36,29 @@ type verb struct {
 type reading struct {
 	plan    serve.ReadPlan
 	planned bool
-	hold    core.Ms // how long it holds the plan before it fetches
-	until   core.Ms // the end of that time
-	held    bool    // that time is over
+	limit   *uint64      // nil: a million records
+	judge   *oracle.Read // nil: nothing is judged
+	hold    core.Ms      // how long it holds the plan before it fetches
+	until   core.Ms      // the end of that time
+	held    bool         // that time is over
 	wait    core.Call
 	fetch   serve.Fetch
 }
 
+func (r *reading) records() uint64 {
+	if r.limit == nil {
+		return 1 << 20
+	}
+	return *r.limit
+}
+
 func (r *reading) step(t core.Turn, v *verb) core.Verdict {
 	if !r.planned {
-		if end := r.plan.Step(t, v.env, v.stream, v.to, 1<<20); end != core.Done {
+		if end := r.plan.Step(t, v.env, v.stream, v.to, r.records()); end != core.Done {
 			return end
+		}
+		if r.judge != nil {
+			r.judge.Planned(&r.plan)
 		}
 		r.planned, r.until = true, min(t.Now+r.hold, r.plan.Until)
 		if r.plan.Reason != serve.None {
@@ -87,7 +98,7 @@ type verbActor struct {
 	w    *Workload
 	name string
 	v    *verb
-	before
+	call oracle.Call
 }
 
 func (a *verbActor) Name() string     { return a.name }
@@ -104,7 +115,14 @@ func (a *verbActor) Timekeeping() sim.Timekeeping {
 
 func (a *verbActor) NewMachine(p *sim.Proc) core.Machine {
 	a.v.env = &p.Env
-	a.before = a.w.beginAsking(p.Sim, a.v)
+	if v := a.v; a.w.oracle != nil {
+		switch a.call = a.w.oracle.Begin(p); v.kind {
+		case sim.AskTrim:
+			a.call.Trims(v.stream, v.to)
+		case sim.AskServe:
+			v.read.judge = &oracle.Read{Call: a.call, Stream: v.stream, From: v.to, Limit: v.read.records()}
+		}
+	}
 	return a.v
 }
 
@@ -112,73 +130,30 @@ func (a *verbActor) NewMachine(p *sim.Proc) core.Machine {
 func (a *verbActor) ProcessEnded(p *sim.Proc, cut bool) {
 	v := a.v
 	p.Sim.Logf(p, "ended", "%s of stream %d: cut=%v %s", v.kind, v.stream, cut, v.end)
-	if cut || v.end != core.Done {
-		return
+	if v.create.ID != 0 {
+		a.w.addStream(v.create.ID, v.spec, a.name)
 	}
-	switch v.kind {
-	case sim.AskCreate:
-		if v.create.Reason == serve.None || v.create.Reason == serve.NameTaken {
-			a.w.addStream(v.create.ID, v.spec, a.name)
-		}
-	case sim.AskServe:
-		a.w.judgeRead(p, v)
-		a.judgeServed(p, v)
-	case sim.AskTrim:
-		a.judgeTrim(p, v)
-	case sim.AskPolicy:
-		a.judgePolicy(p, v)
-	case sim.AskDelete:
-		if v.delete.Reason == serve.None || v.delete.Reason == serve.Deleted {
-			if live, _ := checks.StreamState(&p.Sim.World.Meta, v.stream); live {
-				p.Sim.BreakLaw(law.Contract, "stream %d was deleted, and lives", v.stream)
-			}
-		}
+	switch {
+	case cut || a.w.oracle == nil:
+	case v.end != core.Done:
+		a.call.GaveUp(v.stream, v.end)
+	case v.kind == sim.AskCreate:
+		a.call.Created(v.spec, v.create.ID, v.create.Reason)
+	case v.kind == sim.AskServe:
+		v.read.judge.Ended(&v.read.plan, &v.read.fetch, func(key string) bool { return a.w.harmed[key] })
+	case v.kind == sim.AskTrim:
+		a.call.Trimmed(v.stream, v.to, &v.trim)
+	case v.kind == sim.AskPolicy:
+		a.call.PolicySet(v.stream, v.spec, v.policy.Reason)
+	case v.kind == sim.AskDelete:
+		a.call.Deleted(v.stream, v.delete.Reason)
 	}
 }
 
 // Fetched judges the bytes that a reader has fetched.
-func (a *verbActor) Fetched(p *sim.Proc, op *core.Op, out core.Outcome, body world.Body) {
-	if out != core.OK || a.v.kind != sim.AskServe {
-		return
-	}
-	a.fetched[op.Num]++
-	x := &a.v.read.plan.Extents[op.Num]
-	c := a.w.ledger.Whole(&body)
-	if c == nil || c.Stream != a.v.stream || uint64(c.Count) != x.Count || c.Acked && c.First != x.First {
-		p.Sim.BreakLaw(law.Bytes, "%s reads [%d, %d) of stream %d and gets %v", p.Name, x.First, x.End(), a.v.stream, c)
-	}
-}
-
-// judgeRead judges the end of a read.
-func (w *Workload) judgeRead(p *sim.Proc, v *verb) {
-	s, r := p.Sim, &v.read
-	s.Count.LawChecks[law.Reader]++
-	why := r.plan.Reason
-	if why == serve.None {
-		why = r.fetch.Reason
-		next := max(v.to, 0)
-		for i := range r.plan.Extents {
-			x := &r.plan.Extents[i]
-			if x.First > next || i > 0 && x.First != next {
-				s.BreakLaw(law.Acked, "%s reads stream %d from %d and skips from %d to %d", p.Name, v.stream, v.to, next, x.First)
-			}
-			next = x.End()
-		}
-	}
-	made := checks.PlanRead{StoodStill: p.Pauses() > 0}
-	if h, ok := s.Laws.(hearer); ok {
-		made = h.PlanRead(p)
-	}
-	if r.plan.Reason == serve.None && made.Rows != 0 {
-		if good := r.plan.Until - made.Rows; good > s.Dials.PlanTTL || good < s.Dials.PlanTTL-s.Dials.Skew {
-			s.BreakLaw(law.Reader, "%s has a plan of stream %d that is good until %d ms after its rows were read, and a plan is good for %d ms", p.Name, v.stream, good, s.Dials.PlanTTL)
-		}
-	}
-	// If a reader stood still while it made its plan, what it had read may be gone, and it is
-	// excused if it gets no plan. Once it has one, it knows until when the plan is good.
-	excused := made.StoodStill && r.plan.Reason != serve.None
-	if !excused && (why == serve.Missing || why == serve.Lost || why == serve.Damaged && !s.Plan.Has(faults.DamagedTail) && s.Count.Faults[faults.DamagedRow] == 0) {
-		s.BreakLaw(law.Reader, "%s reads stream %d from %d: %s", p.Name, v.stream, v.to, why)
+func (a *verbActor) Fetched(_ *sim.Proc, op *core.Op, out core.Outcome, body world.Body) {
+	if r := &a.v.read; r.judge != nil {
+		r.judge.Fetched(&r.plan, op, out, body)
 	}
 }
 
@@ -186,13 +161,8 @@ func (w *Workload) judgeRead(p *sim.Proc, v *verb) {
 func (w *Workload) startVerb(s *sim.Sim, v *verb) {
 	w.serial++
 	w.tellVerbRequest(s, v)
-	if h, ok := s.Laws.(hearer); ok {
-		switch v.kind {
-		case sim.AskTrim:
-			h.Asked(law.Ask{Stream: v.stream, Trim: v.to})
-		case sim.AskDelete:
-			h.Asked(law.Ask{Stream: v.stream, Delete: true})
-		}
+	if h, ok := s.Laws.(hearer); ok && v.kind == sim.AskDelete {
+		h.Asked(law.Ask{Stream: v.stream, Delete: true})
 	}
 	s.StartProcess(&verbActor{w: w, name: fmt.Sprintf("client-%d", w.serial), v: v})
 }

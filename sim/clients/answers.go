@@ -1,9 +1,8 @@
 package clients
 
 import (
-	"strings"
+	"fmt"
 
-	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/serve"
 	"nova/sim"
@@ -20,26 +19,20 @@ func (w *Workload) takeAnswer(s *sim.Sim, p *sim.Proc, val string) {
 	}
 	delete(w.requests, ans.ID)
 	w.unanswered[p]--
-	switch ans.Outcome {
-	case serve.Opened:
-		w.noteOpened(s, a, ans.Tail.Next)
-	case serve.Tailed:
-		w.noteTail(s, a, ans.Tail.Next)
-	case serve.Acked:
-		if len(ans.Acks) != len(a.chunks) {
-			s.BreakLaw(law.Contract, "%s acknowledges %d chunks of %d", p.Name, len(ans.Acks), len(a.chunks))
+	if w.oracle != nil {
+		if w.oracle.Answered(p, &ans); s.FoundBreach() != nil {
 			return
 		}
+	}
+	switch ans.Outcome {
+	case serve.Opened:
+		w.noteOpened(a)
+	case serve.Acked:
 		for i, k := range ans.Acks {
 			if k.Reason == serve.None {
 				w.noteAcked(s, a.chunks[i], k.First)
 			} else if k.Reason == serve.NotOpen || k.Reason == serve.Held {
 				w.forgetLeader(p, a.chunks[i].Stream)
-			}
-		}
-		for i, k := range ans.Acks {
-			if why := w.ledger.Refused(&s.World.Meta, a.chunks[i], k); why != "" {
-				s.BreakLaw(law.Contract, "%s: %s", p.Name, why)
 			}
 		}
 	case serve.Failed:
@@ -50,32 +43,11 @@ func (w *Workload) takeAnswer(s *sim.Sim, p *sim.Proc, val string) {
 	s.Logf(p, "answer", "%d: outcome %d tail %v acks %v reason %s", ans.ID, ans.Outcome, ans.Tail, ans.Acks, ans.Reason)
 }
 
-// noteOpened notes and judges that a star leads a stream.
-func (w *Workload) noteOpened(s *sim.Sim, a *request, next uint64) {
+// noteOpened notes that a star leads a stream.
+func (w *Workload) noteOpened(a *request) {
 	if a.stream.leader != a.star {
 		a.stream.former, a.stream.leader = a.stream.leader, a.star
 		w.noteTakeover(a.stream)
-	}
-	// A star that has lost its session without having noticed answers from memory;
-	// what counts is that nothing it appends is acknowledged.
-	if r, ok := s.World.Meta.Lookup(keys.StreamLease(a.stream.id)); !ok || !strings.HasSuffix(r.Val, "\n"+a.star.Name) {
-		return
-	}
-	if next < a.ended {
-		s.BreakLaw(law.Acked, "%s opens stream %d at %d; as it was asked, records up to %d were acknowledged", a.star.Name, a.stream.id, next, a.ended)
-	}
-}
-
-// noteTail judges where a star says that a stream ends: after every record that any client was
-// told of before the question, and not after one that nobody was told of.
-func (w *Workload) noteTail(s *sim.Sim, a *request, next uint64) {
-	s.Count.LawChecks[law.Acked]++
-	id := a.stream.id
-	if live, _ := checks.StreamState(&s.World.Meta, id); live && next < a.ended {
-		s.BreakLaw(law.Acked, "%s says that stream %d ends at %d; as it was asked, records up to %d were acknowledged", a.star.Name, id, next, a.ended)
-	}
-	if why := w.ledger.Told(&s.World.Meta, id, next); why != "" {
-		s.BreakLaw(law.Contract, "%s: %s", a.star.Name, why)
 	}
 }
 
@@ -104,6 +76,9 @@ func (w *Workload) forgetLeader(p *sim.Proc, id uint64) {
 // forgetStar notes that a star's process has ended: it leads no stream any more. Some clients
 // then delete a stream that it led.
 func (w *Workload) forgetStar(p *sim.Proc, cut bool) {
+	if left := w.unansweredBy(p); !cut && left != "" {
+		p.Sim.BreakLaw(law.Contract, "%s, and ends", left)
+	}
 	for _, st := range w.streams {
 		if st.leader != p {
 			continue
@@ -129,4 +104,14 @@ func (w *Workload) deleteLater(s *sim.Sim, st *streamState, d *sim.Request) {
 		w.repeatSerial(d)
 		w.startVerb(s, &verb{kind: sim.AskDelete, stream: st.id, causedBy: d})
 	})
+}
+
+// unansweredBy names a request that a star has yet to answer, or returns "".
+func (w *Workload) unansweredBy(p *sim.Proc) string {
+	if w.oracle != nil {
+		if id, ok := w.oracle.Unanswered(p); ok {
+			return fmt.Sprintf("%s has not answered request %d", p.Name, id)
+		}
+	}
+	return ""
 }

@@ -2,6 +2,7 @@ package clients
 
 import (
 	"fmt"
+	"math"
 
 	"nova/core"
 	"nova/core/keys"
@@ -27,7 +28,7 @@ func (w *Workload) create(s *sim.Sim) {
 	if w.profile.aging || t.Choose(3) == 2 {
 		spec.MaxAge = w.age(s)
 	}
-	w.startVerb(s, &verb{kind: sim.AskCreate, spec: spec})
+	w.startVerb(s, &verb{kind: sim.AskCreate, spec: specOrEdges(s, spec)})
 }
 
 // age draws an age policy of seconds, so that records become too old during the run.
@@ -55,6 +56,10 @@ func (w *Workload) append(s *sim.Sim) {
 	t := s.Tape()
 	p := w.star(s)
 	if p == nil {
+		return
+	}
+	if t.Chance(1, 48) {
+		w.oddRequest(s, p)
 		return
 	}
 	var led []*streamState
@@ -88,7 +93,7 @@ func (w *Workload) appendTo(s *sim.Sim, p *sim.Proc, led []*streamState) {
 		if t.Choose(12) == 11 || w.profile.fat && t.Choose(2) == 1 {
 			size = s.Dials.PartMin - 4 + int64(t.Choose(int(s.Dials.PartMax-s.Dials.PartMin)))
 		}
-		c := w.ledger.Submit(st.id, uint32(1+t.Choose(4)), size)
+		c := w.ledger.Submit(st.id, orEdge(s, 2048, uint32(1+t.Choose(4)), math.MaxUint32), size)
 		oldest, newest := w.recordTimes(s, st)
 		c.Terms = w.terms(s, st, c.Count)
 		a.chunks = append(a.chunks, c)
@@ -121,15 +126,14 @@ func (w *Workload) askTail(s *sim.Sim, p *sim.Proc, st *streamState) {
 func (w *Workload) trim(s *sim.Sim) {
 	st := w.stream(s)
 	as := w.ledger.Acked(st.id)
-	if len(as) == 0 {
-		return
-	}
 	s.Count.Requests[sim.AskTrim]++
 	if w.profile.aging {
 		as = as[len(as)*3/4:]
 	}
-	c := as[s.Tape().Choose(len(as))]
-	to := c.First + uint64(s.Tape().Choose(int(c.Count)+1))
+	to := w.seqNumOrEdge(s, 6, st, anyRecord(s, as))
+	if w.profile.keeps {
+		to = intoOldestObject(s, st)
+	}
 	w.startVerb(s, &verb{kind: sim.AskTrim, stream: st.id, to: to})
 }
 
@@ -167,7 +171,7 @@ func (w *Workload) rewritten(s *sim.Sim) *streamState {
 
 func (w *Workload) policy(s *sim.Sim) {
 	st := w.stream(s)
-	if w.profile.aging && st.hasPolicy && s.Tape().Choose(8) < 7 {
+	if (w.profile.keeps || w.profile.aging && st.hasPolicy) && s.Tape().Choose(8) < 7 {
 		return // a policy that is always new never comes to its first pass
 	}
 	s.Count.Requests[sim.AskPolicy]++
@@ -176,7 +180,7 @@ func (w *Workload) policy(s *sim.Sim) {
 		age = w.age(s)
 	}
 	st.hasPolicy = age > 0
-	v := &verb{kind: sim.AskPolicy, stream: st.id, spec: serve.Spec{MaxAge: age}}
+	v := &verb{kind: sim.AskPolicy, stream: st.id, spec: serve.Spec{MaxAge: ageOrEdge(s, age), Timestamps: drawTimestamps(s)}}
 	if age > 0 && !w.profile.aging && s.Tape().Choose(4) < 3 {
 		// This is to make work for a GC: the retention lets half of an object expire. Then the
 		// policy is lifted, so that the other half stays, and appends stop, so that no tail-fill
@@ -237,12 +241,10 @@ func (w *Workload) usePlan(s *sim.Sim) {
 func (w *Workload) readAsServer(s *sim.Sim) {
 	st := w.stream(s)
 	s.Count.Requests[sim.AskServe]++
-	from := uint64(0)
-	if as := w.ledger.Acked(st.id); len(as) > 0 {
-		_, mark := checks.StreamState(&s.World.Meta, st.id)
-		from = max(mark, as[s.Tape().Choose(len(as))].First)
-	}
-	w.startVerb(s, &verb{kind: sim.AskServe, stream: st.id, to: from, read: reading{hold: core.Ms(s.Tape().Choose(int(s.Dials.PlanTTL)))}})
+	_, mark := checks.StreamState(&s.World.Meta, st.id)
+	from := w.seqNumOrEdge(s, 4, st, max(mark, anyRecord(s, w.ledger.Acked(st.id))))
+	limit := orEdge(s, 2, uint64(1+s.Tape().Choose(24)), 0, 1, 1<<20, math.MaxUint64)
+	w.startVerb(s, &verb{kind: sim.AskServe, stream: st.id, to: from, read: reading{limit: &limit, hold: core.Ms(s.Tape().Choose(int(s.Dials.PlanTTL)))}})
 }
 
 // lastUse uses all of a plan in its last millisecond.
@@ -265,7 +267,7 @@ func (w *Workload) lastUse(s *sim.Sim, p *plan) {
 // operator instead.
 func (w *Workload) closeOrReopen(s *sim.Sim) {
 	if isAnythingParked(s) && s.Tape().Choose(2) == 1 {
-		w.unpark(s)
+		w.unparkSome(s)
 		return
 	}
 	if s.Tape().Choose(4) == 3 {
@@ -279,4 +281,13 @@ func (w *Workload) closeOrReopen(s *sim.Sim) {
 		return
 	}
 	w.reopen(s, a)
+}
+
+// anyRecord draws a sequence number in one of some chunks, or right behind it; 0 if there is none.
+func anyRecord(s *sim.Sim, chunks []*checks.Chunk) uint64 {
+	if len(chunks) == 0 {
+		return 0
+	}
+	c := chunks[s.Tape().Choose(len(chunks))]
+	return c.First + uint64(s.Tape().Choose(int(min(c.Count, 8))+1))
 }

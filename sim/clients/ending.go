@@ -10,12 +10,16 @@ import (
 	"nova/core/serve"
 	"nova/sim"
 	"nova/sim/checks"
+	"nova/sim/internal/oracle"
 )
 
 // StopRequests ends the requests of clients. Each star closes, or is cut and does not come back, or
 // lives on. Auditors that are gone are replaced.
 func (w *Workload) StopRequests(s *sim.Sim) {
 	w.stopped = true
+	for _, key := range w.temporary {
+		restore(s, key)
+	}
 	for i, a := range w.stars {
 		p := s.Running(a)
 		if p == nil {
@@ -75,13 +79,18 @@ func (w *Workload) isLiveEpoch(s *sim.Sim, star string, epoch uint64) bool {
 // UnfinishedWork returns what is left to do, or "".
 func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 	if isAnythingParked(s) && (w.unparker == nil || s.Running(w.unparker) == nil) {
-		w.unpark(s)
+		w.unpark(s, "")
 	}
+	w.acceptRest(s)
+	ripenSuperseded(s)
 	auditors := 0
 	for _, p := range s.Processes() {
 		audit, auditor := p.Actor.(*auditActor)
 		if a, star := p.Actor.(*starActor); !auditor && !(star && a.stays) {
 			return p.Name + " still runs"
+		}
+		if left := w.unansweredBy(p); left != "" {
+			return left
 		}
 		if auditor && !audit.blind {
 			auditors++
@@ -160,7 +169,7 @@ func (w *Workload) unsettled(s *sim.Sim) string {
 			left = r.Key + " still has a tombstone"
 			return false
 		}
-		if st.MaxAge > 0 {
+		if st.MaxAge > 0 && st.MaxAge < oracle.LongestPolicy {
 			a, b := keys.RefRange(id, 0)
 			m.Range(a, b, func(r core.Row) bool { left = r.Key + " is older than its policy"; return false })
 		}
@@ -172,8 +181,11 @@ func (w *Workload) unsettled(s *sim.Sim) string {
 // ReadEverything reads every stream back.
 func (w *Workload) ReadEverything(s *sim.Sim) {
 	for _, st := range w.streams {
-		if s.FoundBreach() == nil {
-			readBack(s, w.ledger, st.id)
+		if p := makePlan(s, st.id); p != nil && w.oracle != nil {
+			w.oracle.CheckAbsorbed(st.id)
+			for i := range p.parts {
+				p.use(s, w.ledger, &p.parts[i])
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/sim"
+	"nova/sim/internal/oracle"
 )
 
 // operatorActor is an operator who takes a star out of use. If the decommission is cut, the
@@ -26,7 +27,11 @@ func (a *operatorActor) Role(core.Path) string { return "decommission" }
 func (a *operatorActor) MayRestart() bool { return !a.done }
 
 func (a *operatorActor) NewMachine(p *sim.Proc) core.Machine {
-	return &operatorRoot{env: &p.Env, order: a.order}
+	r := &operatorRoot{env: &p.Env, order: a.order}
+	if a.w.oracle != nil {
+		r.call = new(a.w.oracle.Begin(p))
+	}
+	return r
 }
 
 // ProcessEnded notes that the decommission has ended, whether it succeeded or was refused because the
@@ -42,10 +47,15 @@ type operatorRoot struct {
 	env   *core.Env
 	order admin.Order
 	verb  admin.Decommission
+	call  *oracle.Call // nil: nothing is judged
 }
 
 func (r *operatorRoot) Step(t core.Turn) bool {
-	return r.verb.Step(t, r.env, &r.order) != core.Working
+	v := r.verb.Step(t, r.env, &r.order)
+	if v != core.Working && r.call != nil {
+		r.call.Decommissioned(&r.order, v, &r.verb.Report)
+	}
+	return v != core.Working
 }
 
 func (r *operatorRoot) State() any { return &r.verb }
@@ -62,6 +72,7 @@ func (w *Workload) decommission(s *sim.Sim) {
 	}
 	s.Count.Requests[sim.AskDecommission]++
 	x := &sim.Request{Kind: sim.AskDecommission.String(), Star: a.name, CoolDown: s.Tape().Choose(4) == 3, Force: s.Tape().Choose(4) == 3}
+	x.Strays = s.Tape().Choose(7)
 	if n := len(w.stars); n < maxStars {
 		x.Successor, x.Class = fmt.Sprintf("star-%d", n), core.Class(s.Tape().Choose(core.Classes))
 	}

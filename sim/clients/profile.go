@@ -1,6 +1,8 @@
 package clients
 
 import (
+	"math"
+
 	"nova/core"
 	"nova/sim"
 )
@@ -8,15 +10,17 @@ import (
 // profile is what the clients of one run are like. Runs differ in it as widely as in their
 // faults: what many small streams bring about is not what few large ones do.
 type profile struct {
-	weights [actionKinds]int // of actions; zero: drawn
-	streams int              // that live at a time, at most; 0: one to six
-	names   int              // that streams have in a bucket
-	bundle  int              // chunks of one append, at most
-	size    int              // bytes of a chunk, at most, but for one in twelve that is as long as a part
-	fat     bool             // half of the chunks are as long as a part
-	aging   bool             // every stream has an age policy that is longer than a read grace
-	bursts  bool             // clients write for a while, and then nothing for a while
-	imports bool             // records come late: each stream begins with old ones
+	weights  [actionKinds]int // of actions; zero: drawn
+	streams  int              // that live at a time, at most; 0: one to six
+	names    int              // that streams have in a bucket
+	bundle   int              // chunks of one append, at most
+	size     int              // bytes of a chunk, at most, but for one in twelve that is as long as a part
+	fat      bool             // half of the chunks are as long as a part
+	aging    bool             // every stream has an age policy that is longer than a read grace
+	bursts   bool             // clients write for a while, and then nothing for a while
+	sessions bool             // most chunks belong to a session, and follow each other
+	keeps    bool             // trims take only a part of the oldest object, so that streams grow long
+	imports  bool             // records come late: each stream begins with old ones
 }
 
 // crumbs is the profile of many tiny chunks in few streams.
@@ -62,6 +66,10 @@ func (w *Workload) drawProfile(s *sim.Sim) {
 		p.streams = 1 + t.Choose(6)
 	}
 	w.deletesMuch = t.Choose(4) == 3
+	if every := [...]int{0, 0, 0, 0, 40, 10}[t.Choose(6)]; !s.Plan.Quiet() && !s.NoLaws {
+		w.mishapEvery = every
+	}
+	p.sessions, p.keeps = t.Choose(6) == 5, t.Choose(5) >= 3
 	if p.weights == ([actionKinds]int{}) {
 		for i := range actions {
 			p.weights[i] = actions[i].weight << t.Choose(4)
@@ -98,6 +106,8 @@ func (w *Workload) recordTimes(s *sim.Sim, st *streamState) (oldest, newest core
 		case 28, 29, 30: // old ones, perhaps with a new one
 			oldest = s.Now() - core.Ms(t.Choose(8000))
 			newest = oldest + core.Ms(t.Choose(int(s.Now()-oldest)+1))
+		case 26:
+			oldest, newest = orEdge(s, 4, oldest, 0), orEdge(s, 4, newest, 0, math.MaxInt64)
 		case 27: // a client whose clock went back
 			newest = oldest - core.Ms(t.Choose(4000))
 		}

@@ -19,7 +19,7 @@ func (w *Workload) RepeatRequest(s *sim.Sim, a *sim.Request) string {
 	switch q {
 	case sim.AskCreate, sim.AskTrim, sim.AskDelete, sim.AskPolicy, sim.AskServe:
 		w.serial = a.Serial - 1
-		v := &verb{kind: q, spec: a.Spec, stream: id, to: a.SeqNum, read: reading{hold: a.HoldFor}}
+		v := &verb{kind: q, spec: a.Spec, stream: id, to: a.SeqNum, read: reading{limit: a.Limit, hold: a.HoldFor}}
 		st := w.byID[id]
 		if q == sim.AskDelete && st != nil {
 			st.deleted = true
@@ -40,11 +40,18 @@ func (w *Workload) RepeatRequest(s *sim.Sim, a *sim.Request) string {
 		w.fetch(s, p, a.Part)
 	case sim.AskUnpark:
 		w.serial = a.Serial - 1
-		w.unpark(s)
+		w.unpark(s, a.Key)
+	case sim.AskAccept:
+		w.serial = a.Serial - 1
+		return w.accept(s, a.Key)
+	case sim.AskLose, sim.AskDamage:
+		return w.harm(s, a)
+	case sim.AskMisdate:
+		return w.misdate(s, a.Key)
 	case sim.AskPause:
 		w.serial = a.Serial - 1
 		w.pause(s, a)
-	case sim.AskOpen, sim.AskAppend, sim.AskTail, sim.AskClose, sim.AskReopen, sim.AskDecommission:
+	case sim.AskOpen, sim.AskAppend, sim.AskTail, sim.AskClose, sim.AskRenew, sim.AskReopen, sim.AskDecommission:
 		return w.repeatAboutStar(s, q, id, a)
 	default:
 		return "no client asks for it"
@@ -88,6 +95,8 @@ func (w *Workload) repeatAboutStar(s *sim.Sim, q sim.RequestKind, id uint64, a *
 		w.askStar(p, serve.Request{Verb: serve.VerbOpen, Stream: id}, &request{stream: w.byID[id]})
 	case sim.AskClose:
 		w.askStar(p, serve.Request{Verb: serve.VerbClose}, &request{})
+	case sim.AskRenew:
+		w.askStar(p, serve.Request{Verb: serve.VerbRenew}, &request{})
 	case sim.AskTail:
 		w.askTail(s, p, w.byID[id])
 	default:
@@ -100,11 +109,10 @@ func (w *Workload) repeatAboutStar(s *sim.Sim, q sim.RequestKind, id uint64, a *
 			w.ledger.SkipTo(k.Blob)
 			c := w.ledger.Submit(id, k.Count, k.Len)
 			c.Terms = k.Terms
-			w.noteTrims(s, w.byID[id], &c.Terms)
 			x.chunks = append(x.chunks, c)
 			r.Chunks = append(r.Chunks, serve.AppendChunk{Stream: id, Count: c.Count, CRC: c.CRC, Len: c.Len, Blob: c.Blob, Oldest: s.Now() + k.Oldest, Newest: s.Now() + k.Newest, Terms: k.Terms})
 		}
-		if len(r.Chunks) == 0 {
+		if len(r.Chunks) == 0 && len(a.Chunks) > 0 {
 			return "none of its streams was made"
 		}
 		w.askStar(p, r, x)
@@ -128,6 +136,7 @@ func (w *Workload) sendOperator(s *sim.Sim, star *starActor, a *sim.Request) {
 	a.Serial = w.serial
 	s.TellRequest(a)
 	o := &operatorActor{w: w, name: fmt.Sprintf("operator-%d", w.serial), order: admin.Order{Star: star.name, Wait: true, CoolDown: a.CoolDown, Force: a.Force}}
+	w.strays[star.name] = max(w.strays[star.name], a.Strays)
 	w.operators = append(w.operators, o)
 	s.StartProcess(o)
 	if a.Successor != "" {

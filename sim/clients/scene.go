@@ -9,6 +9,8 @@ import (
 	"nova/core/serve"
 	"nova/sim"
 	"nova/sim/checks"
+	"nova/sim/internal/oracle"
+	"nova/sim/world"
 )
 
 // starActor is a star. Its processes follow one another under the same name.
@@ -111,8 +113,12 @@ func (r *blindRoot) Step(t core.Turn) bool {
 // Nova is the scene of a whole cluster: stars, auditors that share the shards, and clients.
 func Nova(s *sim.Sim) {
 	w := &Workload{ledger: checks.NewLedger(), byID: map[uint64]*streamState{}, streamsByMaker: map[string]uint64{}, requests: map[uint64]*request{}, unanswered: map[*sim.Proc]int{}}
+	w.harmed, w.strays, w.foreign = map[string]bool{}, map[string]int{}, map[string]bool{}
+	w.byID[noStream], w.streamsByMaker[""] = &streamState{id: noStream}, noStream
 	if !s.NoLaws {
-		s.Laws = checks.NewJudge(s, w.ledger)
+		judge := checks.NewJudge(s, w.ledger)
+		s.Laws, w.oracle = judge, oracle.New(s, judge, w.ledger)
+		judge.Observe(checks.Observer{Changed: func(cs []world.Change) { w.worldChanged(s, cs) }})
 	}
 	s.SetClients(w)
 	if s.Cast != nil {

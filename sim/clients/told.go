@@ -19,6 +19,8 @@ func (w *Workload) tellStarRequest(p *sim.Proc, r *serve.Request) {
 		x.Kind, x.Stream = sim.AskOpen.String(), w.makerOf(r.Stream)
 	case serve.VerbTail:
 		x.Kind, x.Stream = sim.AskTail.String(), w.makerOf(r.Stream)
+	case serve.VerbRenew:
+		x.Kind = sim.AskRenew.String()
 	case serve.VerbClose:
 		x.Kind = sim.AskClose.String()
 	default:
@@ -43,6 +45,7 @@ func (w *Workload) tellVerbRequest(s *sim.Sim, v *verb) {
 		a = &sim.Request{}
 	}
 	a.Kind, a.Serial, a.Stream, a.Spec, a.SeqNum, a.HoldFor = v.kind.String(), w.serial, w.makerOf(v.stream), v.spec, v.to, v.read.hold
+	a.Limit = v.read.limit
 	s.TellRequest(a)
 }
 

@@ -8,12 +8,14 @@ import (
 	"nova/core/serve"
 	"nova/sim"
 	"nova/sim/checks"
+	"nova/sim/internal/oracle"
 )
 
 // Workload is the clients of a run. They create, append, read, trim and delete, and remember
 // what they were told.
 type Workload struct {
 	ledger   *checks.Ledger
+	oracle   *oracle.Oracle // nil: nothing is judged
 	stars    []*starActor
 	auditors []sim.Actor
 
@@ -34,6 +36,11 @@ type Workload struct {
 	profile     profile
 	totalWeight int  // of the profile's actions
 	deletesMuch bool // clients delete streams whose star was cut, or that are being rewritten
+
+	losses
+	mishapEvery int             // one request in so many is a mishap; 0: none is
+	strays      map[string]int  // by star: slots that come back before each sweep of its decommission
+	foreign     map[string]bool // by star: an object that is no slot was put under its prefix
 
 	operators []*operatorActor
 	unparker  *unparkActor // the last operator who put parked markers back, or nil
@@ -62,7 +69,6 @@ type request struct {
 	star   *sim.Proc
 	stream *streamState
 	chunks []*checks.Chunk
-	ended  uint64 // of stream: up to there records were acknowledged as the client asked
 }
 
 // addStream adds a stream that a client has made.
@@ -88,7 +94,7 @@ const actionKinds = 11
 // actions lists what clients do, with the usual weights.
 var actions = [actionKinds]action{
 	{48, (*Workload).append}, {12, (*Workload).open}, {7, (*Workload).create},
-	{10, (*Workload).read}, {12, (*Workload).usePlan}, {1, (*Workload).readAsServer},
+	{10, (*Workload).read}, {12, (*Workload).usePlan}, {3, (*Workload).readAsServer},
 	{3, (*Workload).trim}, {1, (*Workload).delete}, {2, (*Workload).policy}, {2, (*Workload).closeOrReopen},
 	{4, (*Workload).tail},
 }
@@ -99,7 +105,7 @@ func (w *Workload) MakeRequest(s *sim.Sim) {
 		w.create(s)
 		return
 	}
-	if w.replaceDead(s) || w.pauseOnce(s) || w.turnAway(s) {
+	if w.replaceDead(s) || w.pauseOnce(s) || w.turnAway(s) || w.mishap(s) {
 		return
 	}
 	if len(w.next) > 0 {
@@ -140,9 +146,15 @@ func (w *Workload) reopen(s *sim.Sim, a sim.Actor) {
 	s.StartProcess(a)
 }
 
+// noStream is an id that no stream has.
+const noStream = 0
+
 // stream draws a stream, mostly one that nobody has asked to delete. Every other time it is the
 // last one again, so that requests to one stream meet.
 func (w *Workload) stream(s *sim.Sim) *streamState {
+	if s.Tape().Chance(1, 128) {
+		return w.byID[noStream]
+	}
 	if w.recent != nil && s.Tape().Choose(2) == 1 {
 		return w.recent
 	}
@@ -181,14 +193,16 @@ func (w *Workload) askStar(p *sim.Proc, r serve.Request, a *request) {
 	if w.unanswered[p] >= mostAsked && r.Verb != serve.VerbClose {
 		return // Clients wait for answers. So a star that is paused does not get ever more requests.
 	}
-	w.unanswered[p]++
 	w.serial++
 	r.ID = w.serial
 	a.verb, a.star = r.Verb, p
-	if a.stream != nil {
-		a.ended = w.ledger.End(a.stream.id)
+	if r.Verb != serve.VerbRenew {
+		w.unanswered[p]++
+		w.requests[r.ID] = a
 	}
-	w.requests[r.ID] = a
+	if w.oracle != nil {
+		w.oracle.Asked(p, r)
+	}
 	w.tellStarRequest(p, &r)
 	p.PushRequest(serve.Queue, r.Encode())
 }
@@ -199,8 +213,6 @@ type hearer interface {
 	Asked(a law.Ask)
 	// Acked tells that a client was told that a chunk is safe.
 	Acked(s *sim.Sim, c *checks.Chunk)
-	// PlanRead is how a reader of the core's own has made its plan.
-	PlanRead(p *sim.Proc) checks.PlanRead
 	// IsDead reports whether a settled object stands of which nothing is alive.
 	IsDead(object core.Obj) bool
 }

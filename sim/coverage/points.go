@@ -69,7 +69,8 @@ func Cutting(c *sim.Count) string {
 	fmt.Fprintf(&b, "\nrows stood at %d/%d", stood, faults.Rows)
 	points, _ := Uncut(c)
 	all := len(boundaries.CrashPoints())
-	of := all - len(ExcusedCrashPoints(c))
+	excused, unreachable := len(ExcusedCrashPoints(c)), len(UnreachableCrashPoints())
+	of := all - excused - unreachable
 	b.WriteString("; points cut")
 	for s := range faults.Side(faults.Sides) {
 		left := 0
@@ -80,15 +81,26 @@ func Cutting(c *sim.Count) string {
 		}
 		fmt.Fprintf(&b, " %s %d/%d,", s, of-left, of)
 	}
-	fmt.Fprintf(&b, " %d of the source's %d excused (coverage.CrashPointExcuses)\n", all-of, all)
+	fmt.Fprintf(&b, " %d of the source's %d excused (coverage.CrashPointExcuses), %d unreachable in their role\n", excused, all, unreachable)
 	return b.String()
 }
 
-// ExcusedCrashPoints returns the crash points at which these runs need not have been cut, as
-// indices of boundaries.CrashPoints.
+// ExcusedCrashPoints returns the crash points that a process can pass, and at which these runs
+// need not have been cut, as indices of boundaries.CrashPoints.
 func ExcusedCrashPoints(c *sim.Count) (points []int) {
 	for i, p := range boundaries.CrashPoints() {
-		if isExcused(c, p) {
+		if why, _ := excuseForPoint(p); isExcused(c, p) && !strings.HasPrefix(why, NeverPassed) {
+			points = append(points, i)
+		}
+	}
+	return points
+}
+
+// UnreachableCrashPoints returns the crash points that no process can pass, in production either:
+// see NeverPassed.
+func UnreachableCrashPoints() (points []int) {
+	for i, p := range boundaries.CrashPoints() {
+		if why, _ := excuseForPoint(p); strings.HasPrefix(why, NeverPassed) {
 			points = append(points, i)
 		}
 	}

@@ -49,6 +49,9 @@ func (x *tables) judgeChange(was *storage, old *history, c *world.Change, now co
 			x.reportBreach(bs[0].Law, "%s", bs[0].Text())
 		}
 		x.judged[5]++
+		if why := checks.PrematureDecommission(&was.world.Meta, c); why != "" {
+			x.reportBreach(law.Drains, "%s", why)
+		}
 	case world.ObjectDel:
 		x.judged[4]++
 		object := core.Obj{Store: c.Store, Key: c.Key}

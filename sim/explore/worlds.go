@@ -34,6 +34,7 @@ func Worlds() []*SmallWorld {
 	return []*SmallWorld{
 		reapTwo(), reapReader(), settleRetry(), settleTwo(), orphanLate(), orphanRetry(), uploadLeft(), trimTwo(), trimRewrite(), collect(), collectTwo(),
 		age(), buryTwo(), buryUnsettled(), settleZombie(), settleOpen(), absorbRewrite(), retire(), settleWide(),
+		orderTrim(), orderRewrite(), orderRetire(),
 	}
 }
 

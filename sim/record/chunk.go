@@ -16,7 +16,7 @@ func parseChunk(text string) (c sim.RequestChunk, ok bool) {
 		return c, false
 	}
 	c.Stream = fields[0]
-	if _, err := fmt.Sscanf(strings.Join(fields[1:6], " "), "%d %d %d %d %d", &c.Count, &c.Len, &c.Oldest, &c.Newest, &c.Blob); err != nil || c.Count == 0 || c.Len <= 0 || c.Blob > 1<<20 {
+	if _, err := fmt.Sscanf(strings.Join(fields[1:6], " "), "%d %d %d %d %d", &c.Count, &c.Len, &c.Oldest, &c.Newest, &c.Blob); err != nil || c.Len < 0 || c.Blob > 1<<20 {
 		return c, false
 	}
 	for _, term := range fields[6:] {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/sim"
 )
 
@@ -34,6 +35,21 @@ func parseAsked(words []string) (*sim.Request, error) {
 			a.Spec.Name = v
 		case "next":
 			a.Successor = v
+		case "key":
+			a.Key = v
+		case "request":
+			a.Spec.Request = v
+		case "uncapped":
+			a.Spec.Timestamps.Uncapped = true
+		case "to":
+			if a.SeqNum, err = strconv.ParseUint(v, 10, 64); err != nil {
+				return nil, bad
+			}
+		case "limit":
+			a.Limit = new(uint64)
+			if *a.Limit, err = strconv.ParseUint(v, 10, 64); err != nil {
+				return nil, bad
+			}
 		case "quiet":
 			a.StopsAppends = true
 		case "cool":
@@ -47,19 +63,21 @@ func parseAsked(words []string) (*sim.Request, error) {
 			}
 			a.Chunks = append(a.Chunks, c)
 		default:
-			if num, err = strconv.ParseInt(v, 10, 64); err != nil || num < 0 {
+			if num, err = strconv.ParseInt(v, 10, 64); err != nil || num < 0 && k != "max-age" {
 				return nil, bad
 			}
 			switch k {
 			case "class":
-				if num >= int64(core.Classes) {
+				if num > int64(core.Classes) || num == int64(core.Classes) && a.Kind != sim.AskCreate.String() {
 					return nil, bad
 				}
 				a.Spec.Class, a.Class = core.Class(num), core.Class(num)
 			case "max-age":
 				a.Spec.MaxAge = core.Ms(num)
-			case "to":
-				a.SeqNum = uint64(num)
+			case "stamps":
+				a.Spec.Timestamps.Mode = format.TimestampMode(num)
+			case "strays":
+				a.Strays = int(num)
 			case "hold":
 				a.HoldFor = core.Ms(num)
 			case "part":

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/faults"
@@ -151,29 +150,6 @@ func (s *Subject) writtenRecords(c *world.Change) (first, end uint64, ok bool) {
 		}
 	}
 	return first, end, ok
-}
-
-// addReads adds the reads on which the last write was based: those about the subjects that the
-// same process made before, at most three.
-func (s *Story) addReads(all []*sim.Event, last int, add func(int, *Event)) {
-	by := all[last].Proc
-	seen := map[string]bool{}
-	for i := last - 1; i >= 0 && len(seen) < 3; i-- {
-		e := all[i]
-		if e.Proc != by || e.What != "land" || e.Op == nil || e.Op.Mutates() || !isSameWork(e.Path, all[last].Path) {
-			continue
-		}
-		for k := range s.Subjects {
-			if key := e.Op.Kind.String() + record.Noun(e.Op.Key); s.Subjects[k].ReadMatters(e.Op) && !seen[key] {
-				seen[key] = true
-				out := e.Reply.Outcome.String()
-				if e.Op.Kind == core.KScan {
-					out = fmt.Sprintf("%d rows", len(e.Reply.Rows))
-				}
-				add(i, &Event{Verb: "reads", Object: e.Op.Kind.String() + " " + ShortKey(record.KeyOf(e.Op)), Outcome: out, Why: "on this it decides", weight: 82})
-			}
-		}
-	}
 }
 
 // isSameWork reports whether two paths of effects belong to the same run of a duty.

@@ -78,9 +78,15 @@ func Tell(all []*sim.Event, b *law.Breach) *Story {
 		}
 		events = append(events, *t)
 	}
-	last := -1
+	last, culprit := -1, findCulprit(all)
+	if culprit >= 0 {
+		all = all[:culprit+1]
+	}
 	for i, e := range all {
 		switch {
+		case i == culprit:
+			last, s.BrokenAt = i, e.At
+			add(i, s.tellCulprit(e))
 		case e.What == "BREACH":
 			s.BrokenAt = e.At
 		case e.What == "FAULT":
@@ -103,7 +109,7 @@ func Tell(all []*sim.Event, b *law.Breach) *Story {
 	})
 	events = slices.CompactFunc(events, func(a, b Event) bool { return a.index == b.index })
 	if n := len(events); n > 0 {
-		events[n-1].weight = 100 // the event that breaks the law
+		events[n-1].weight = culpritWeight
 	}
 	s.Events = heaviestEvents(events, MaxEvents)
 	s.Omitted = len(events) - len(s.Events)
@@ -213,6 +219,7 @@ var zerosPattern = regexp.MustCompile(`\b0{3,}([0-9a-f]+)`)
 
 // ShortKey returns a key without the leading zeros of its numbers.
 func ShortKey(key string) string {
+	key = strings.TrimSuffix(key, "\x00") // A scan begins after a key.
 	return zerosPattern.ReplaceAllStringFunc(key, func(s string) string { return cmp.Or(strings.TrimLeft(s, "0"), "0") })
 }
 
@@ -230,6 +237,9 @@ func (s *Story) Lines() []string {
 	if names != nil {
 		out = append(out, "the story of "+strings.Join(names, ", ")+":")
 	}
+	if s.Omitted > 0 {
+		out = append(out, fmt.Sprintf("  (%d events about it are left out)", s.Omitted))
+	}
 	w := [4]int{}
 	for _, e := range s.Events {
 		for i, c := range []string{e.Proc, e.Verb, e.Object, e.Outcome} {
@@ -238,9 +248,6 @@ func (s *Story) Lines() []string {
 	}
 	for _, e := range s.Events {
 		out = append(out, strings.TrimRight(fmt.Sprintf("%8d  %-*s  %-*s  %-*s  %-*s  %s", e.At, w[0], e.Proc, w[1], e.Verb, w[2], clip(e.Object, 64), w[3], e.Outcome, e.Why), " "))
-	}
-	if s.Omitted > 0 {
-		out = append(out, fmt.Sprintf("          (%d more events about it are left out)", s.Omitted))
 	}
 	return out
 }

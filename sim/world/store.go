@@ -44,10 +44,11 @@ type Part struct {
 // Bucket is one store: objects that are whole, and uploads that are not.
 type Bucket struct {
 	Name    core.Store
-	Down    bool      // every request is lost: Unknown, and nothing happens
-	objects []*Object // sorted by key
-	uploads []*Upload // sorted by key, then id
-	ended   []*Upload // aborted or completed: a part in flight may still find them
+	Down    bool               // every request is lost: Unknown, and nothing happens
+	harmed  map[string]*Object // what readers get instead of an object; nil: nothing
+	objects []*Object          // sorted by key
+	uploads []*Upload          // sorted by key, then id
+	ended   []*Upload          // aborted or completed: a part in flight may still find them
 }
 
 // Len is the number of objects.
@@ -90,7 +91,7 @@ func refused(format string, args ...any) core.Reply {
 }
 
 func (b *Bucket) stat(op *core.Op) core.Reply {
-	o := b.Lookup(op.Key)
+	o := b.Served(op.Key)
 	if o == nil {
 		return absent()
 	}
@@ -98,7 +99,7 @@ func (b *Bucket) stat(op *core.Op) core.Reply {
 }
 
 func (b *Bucket) readRange(op *core.Op) core.Reply {
-	o := b.Lookup(op.Key)
+	o := b.Served(op.Key)
 	switch {
 	case o == nil:
 		return absent()
@@ -111,7 +112,7 @@ func (b *Bucket) readRange(op *core.Op) core.Reply {
 // readTail answers a read of the last bytes. It returns the whole of a shorter object. Of an
 // empty one no server returns a range.
 func (b *Bucket) readTail(op *core.Op) core.Reply {
-	o := b.Lookup(op.Key)
+	o := b.Served(op.Key)
 	switch {
 	case o == nil:
 		return absent()
@@ -123,7 +124,7 @@ func (b *Bucket) readTail(op *core.Op) core.Reply {
 
 // fetch checks the bytes that a sink would get.
 func (b *Bucket) fetch(op *core.Op) core.Reply {
-	o := b.Lookup(op.Key)
+	o := b.Served(op.Key)
 	switch {
 	case o == nil:
 		return absent()
@@ -177,6 +178,7 @@ func (w *World) delete(b *Bucket, op *core.Op) core.Reply {
 	if i, ok := b.find(op.Key); ok {
 		o := b.objects[i]
 		b.objects = slices.Delete(b.objects, i, i+1)
+		b.Restore(op.Key)
 		w.Changes = append(w.Changes, Change{Kind: ObjectDel, Store: b.Name, Key: op.Key, Object: o})
 	}
 	return core.Reply{}
@@ -231,7 +233,7 @@ func (w *World) source(p *core.Piece) (Body, core.Reply) {
 			unsure = true
 			continue
 		}
-		if o := b.Lookup(from.Key); o != nil {
+		if o := b.Served(from.Key); o != nil {
 			if p.Off < 0 || p.Len < 0 || p.Off+p.Len > o.Size() {
 				return Body{}, core.Reply{Outcome: core.Damaged, Val: "source shorter than its range"}
 			}

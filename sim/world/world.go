@@ -2,6 +2,7 @@ package world
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"nova/core"
@@ -196,6 +197,7 @@ func (w *World) Clone() *World {
 	c.buckets = make([]*Bucket, len(w.buckets))
 	for i, b := range w.buckets {
 		nb := *b
+		nb.harmed = maps.Clone(b.harmed)
 		nb.objects, nb.uploads, nb.ended = slices.Clone(b.objects), slices.Clone(b.uploads), slices.Clone(b.ended)
 		c.buckets[i] = &nb
 	}

@@ -1,0 +1,91 @@
+package mutants
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var allStories = flag.Bool("stories", false, "check the story of every mutant, not of every sixteenth")
+
+const damagedDescriptor = "era-a-damaged-descriptor-is-a-tombstone"
+
+var (
+	// A write is logged when it has landed, and so right after the violation that it caused.
+	violatingWrite = regexp.MustCompile(`(?m)^ *\d+ +\d+ - +BREACH .*\n *\d+ +(\d+) (\S+) +(?:land|late) +\S+ ((?:txn|create|delete|complete|abort|upload-part|copy-part).*)`)
+	storyKey       = regexp.MustCompile(`\S+/[^\s…]+`)
+)
+
+// checkStories checks that each story ends with the write that the log has, after reads of the same process.
+func checkStories(t *testing.T, builds *Builds, results []Result) {
+	told, writes := 0, 0
+	for i, r := range results {
+		if r.Fate != Killed || !*allStories && i%16 != 0 && r.Bug.Name != damagedDescriptor {
+			continue
+		}
+		told++
+		log, story := replayWithStory(t, builds, i, r.Seed)
+		write := violatingWrite.FindStringSubmatch(log[max(0, strings.Index(log, " BREACH ")-64):])
+		if write == nil {
+			if r.Bug.Name == damagedDescriptor || strings.Contains(story, "this write") {
+				t.Errorf("%s: the log has no violating write:\n%s", r.Bug.Name, story)
+			}
+			continue
+		}
+		writes++
+		last := story[strings.LastIndexByte(story, '\n')+1:]
+		key := strings.ReplaceAll(storyKey.FindString(last), "0", "") // Stories shorten numbers.
+		if !slices.Equal(strings.Fields(last)[:2], write[1:3]) || key == "" || !strings.Contains(strings.ReplaceAll(write[3], "0", ""), key) {
+			t.Errorf("%s: the story does not end with %s:\n%s", r.Bug.Name, write[1:], story)
+		}
+		read := write[2] + " +reads "
+		if r.Bug.Name == damagedDescriptor {
+			read += ` *get stream/\w+ +damaged`
+			t.Log(story)
+		}
+		if !regexp.MustCompile(read).MatchString(story) {
+			t.Errorf("%s: the story lacks %q:\n%s", r.Bug.Name, read, story)
+		}
+	}
+	t.Logf("%d of %d mutants violate an invariant by a write", writes, told)
+}
+
+// replayWithStory returns the log and the story of a seed that kills mutant i.
+func replayWithStory(t *testing.T, builds *Builds, i int, seed uint64) (log, story string) {
+	a, _, err := builds.Wake(t.Context(), i)
+	if err != nil {
+		t.Fatal(err)
+	}
+	bug, dir := &builds.bugs[i], t.TempDir()
+	run := runSimulator(a.Command(t.Context(), builds.root, append(bug.args(seed, seed+1), "-record", dir)...))
+	files, err := os.ReadDir(dir)
+	if err != nil || len(files) != 1 {
+		t.Fatalf("%s leaves no record: %v %s", bug.Name, err, run.why)
+	}
+	out, err := a.Command(t.Context(), builds.root, "replay", "-log", "-story", filepath.Join(dir, files[0].Name())).Output()
+	at := strings.LastIndex(string(out), "\n\nlaw ")
+	if at < 0 || slices.Contains(out, 0) {
+		t.Fatalf("%s: no story, or a NUL byte: %v", bug.Name, err)
+	}
+	return string(out[:at]), strings.TrimSpace(string(out[at:]))
+}
+
+// checkSwapped checks that each mutant from first on is killed by the small world of its name.
+func checkSwapped(t *testing.T, builds *Builds, first int) {
+	for i, bug := range builds.bugs[first:] {
+		a, _, err := builds.Wake(t.Context(), first+i)
+		if err != nil {
+			t.Fatal(err)
+		}
+		run := runSimulator(a.Command(t.Context(), builds.root, "explore", "--world", bug.Name))
+		if len(run.broken) == 0 || run.passed == 0 || !slices.Contains(bug.Laws, run.broken[0].law) {
+			t.Errorf("%s is not killed by law %v: %+v", bug.Name, bug.Laws, run)
+			continue
+		}
+		t.Log(run.broken[0].why)
+	}
+}

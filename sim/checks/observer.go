@@ -1,0 +1,55 @@
+package checks
+
+import (
+	"nova/core"
+	"nova/core/law"
+	"nova/sim"
+	"nova/sim/world"
+)
+
+// Observer hears what a Judge has judged. Any function may be nil.
+type Observer struct {
+	Sent      func(e *sim.Effect)
+	Replied   func(e *sim.Effect, r *core.Reply)
+	Changed   func(cs []world.Change)
+	Committed func(slot *world.Object) // once for each slot, in the order of its chain
+}
+
+// Observe adds an observer.
+func (j *Judge) Observe(o Observer) { j.observers = append(j.observers, o) }
+
+// ReplyDelivered tells the observers of a reply.
+func (j *Judge) ReplyDelivered(e *sim.Effect, r *core.Reply) {
+	for _, o := range j.observers {
+		if o.Replied != nil {
+			o.Replied(e, r)
+		}
+	}
+}
+
+// LossAccepted tells that an operator accepts the loss of a slot.
+func (j *Judge) LossAccepted(slot law.Loss) {
+	j.law.Apply(law.Change{Kind: law.LossAccepted, Loss: slot})
+}
+
+func (j *Judge) tellSent(e *sim.Effect) {
+	for _, o := range j.observers {
+		if o.Sent != nil {
+			o.Sent(e)
+		}
+	}
+}
+
+func (j *Judge) tellChanged(cs []world.Change) {
+	for _, o := range j.observers {
+		if o.Committed != nil {
+			for _, slot := range j.ledger.commits.fresh {
+				o.Committed(slot)
+			}
+		}
+		if o.Changed != nil {
+			o.Changed(cs)
+		}
+	}
+	j.ledger.commits.fresh = j.ledger.commits.fresh[:0]
+}

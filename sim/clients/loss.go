@@ -1,0 +1,225 @@
+package clients
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/admin"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/sim"
+	"nova/sim/internal/oracle"
+	"nova/sim/world"
+)
+
+// losses is what the stores of a run have lost or damaged.
+type losses struct {
+	harmed    map[string]bool // keys of the objects; each is harmed once at most
+	temporary []string        // those that are restored when the faults end, if not before
+	acceptor  *acceptActor    // the last operator who accepted a loss, or nil
+}
+
+// everyStore is the set of all stores, one bit for each.
+const everyStore = 1<<6 - 1
+
+// harmObject draws an object, and what happens to which of its replicas.
+func (w *Workload) harmObject(s *sim.Sim) {
+	t := s.Tape()
+	b := s.World.Buckets()[t.Choose(len(s.World.Buckets()))]
+	if t.Choose(3) == 2 {
+		b = s.World.Bucket(s.Stores.Home(core.Standard))
+	}
+	if b.Len() == 0 {
+		return
+	}
+	// Later keys are newer objects, which more often have live records.
+	a := &sim.Request{Kind: sim.AskLose.String(), Key: b.Object(max(t.Choose(b.Len()), t.Choose(b.Len()))).Key, Part: everyStore}
+	if owed := slotsInState(s, format.SlotStands); owed != nil && t.Choose(2) == 1 {
+		slot := owed[t.Choose(len(owed))]
+		a.Key = keys.Slot(slot.Star, slot.Epoch, slot.Slot)
+	}
+	if t.Choose(3) == 2 {
+		a.Part = 1 + t.Choose(everyStore)
+	}
+	if t.Choose(4) == 3 {
+		a.Kind, a.SeqNum = sim.AskDamage.String(), uint64(t.Choose(damageKinds))
+	}
+	if a.Kind != sim.AskLose.String() || !isAbsorbed(s, a.Key) || t.Choose(3) == 2 {
+		a.HoldFor = core.Ms(1 + t.Choose(int(3*s.Dials.ReadGrace)))
+	}
+	if w.harm(s, a) == "" {
+		kind, _ := sim.RequestKindNamed(a.Kind)
+		s.Count.Requests[kind]++
+	}
+}
+
+// harm loses or damages replicas of an object. It returns why it cannot, or "".
+func (w *Workload) harm(s *sim.Sim, a *sim.Request) string {
+	loses := a.Kind == sim.AskLose.String()
+	if w.harmed[a.Key] || !isAbsorbed(s, a.Key) && (a.HoldFor == 0 || !strings.HasPrefix(a.Key, "data/") || awaitsProbe(s, a.Key)) {
+		return "the object cannot be harmed now"
+	}
+	s.TellRequest(a)
+	s.Logf(nil, a.Kind, "%s in the stores %06b, for %d ms", a.Key, a.Part, a.HoldFor)
+	w.harmed[a.Key] = true
+	for i, b := range s.World.Buckets() {
+		switch o := b.Lookup(a.Key); {
+		case o == nil || a.Part>>i&1 == 0:
+		case loses:
+			b.Lose(a.Key)
+		default:
+			b.Damage(a.Key, damaged(o, a.SeqNum, b.Name == s.Stores.Home(core.Standard)))
+		}
+	}
+	if a.HoldFor > 0 {
+		w.temporary = append(w.temporary, a.Key)
+		s.CallAfter(a.HoldFor, func() { restore(s, a.Key) })
+	}
+	return ""
+}
+
+// How an object is damaged.
+const (
+	emptied = iota
+	truncated
+	footerFlipped
+	recordFlipped
+	damageKinds
+)
+
+// damaged returns the bytes of a damaged object. No record is changed in the store that copies
+// ranges into outputs by itself: nothing checks such a copy (docs/laws.md).
+func damaged(o *world.Object, how uint64, copies bool) world.Body {
+	at := max(0, o.Size()-format.TrailerSize-1)
+	switch {
+	case how == emptied:
+		return world.Body{}
+	case how == truncated:
+		return o.Body.Slice(0, o.Size()/2)
+	case how == recordFlipped && !copies:
+		at = 0
+	}
+	return world.Join(o.Body.Slice(0, at), world.Literal(string([]byte{o.Body.Read(at, 1)[0] ^ 1})), o.Body.Slice(at+1, o.Size()-at-1))
+}
+
+func restore(s *sim.Sim, key string) {
+	for _, b := range s.World.Buckets() {
+		b.Restore(key)
+	}
+}
+
+// isAbsorbed reports whether a key is that of a slot below its chain's checkpoint. Above it, a
+// settlement takes an absent replica as proof that the slot was never acknowledged.
+func isAbsorbed(s *sim.Sim, key string) bool {
+	star, epoch, slot, err := keys.ParseSlot(key)
+	if err != nil {
+		return false
+	}
+	row, _ := s.World.Meta.Lookup(keys.ChainHead(star, epoch))
+	head, err := format.DecodeChainHead(row.Val)
+	return err == nil && slot < head.Checkpoint
+}
+
+// awaitsProbe reports whether an intent or a reap-check stands for a settled object. A probe
+// rightly forgets an object that is gone, so one that will come back must not be probed meanwhile.
+func awaitsProbe(s *sim.Sim, key string) bool {
+	settled, _ := keys.ParseSettled(key)
+	return slices.ContainsFunc(slices.Concat(rowsUnder(s, "due/orphan"), rowsUnder(s, "due/reap"), rowsUnder(s, "park")), func(r core.Row) bool {
+		return strings.Contains(r.Key, settled.Derived().Key())
+	})
+}
+
+// restoreBeforeProbe restores a settled object for which a reap-check is armed: see awaitsProbe.
+func (w *Workload) restoreBeforeProbe(s *sim.Sim, c *world.Change) {
+	if len(w.temporary) > 0 && strings.HasPrefix(c.Key, "due/reap/") {
+		due, _ := keys.ParseDue(c.Key)
+		restore(s, due.Object)
+	}
+}
+
+func rowsUnder(s *sim.Sim, prefix string) (rows []core.Row) {
+	s.World.Meta.Range(prefix+"/", prefix+"0", func(r core.Row) bool { rows = append(rows, r); return true })
+	return rows
+}
+
+// slotsInState returns the slots that batch markers have in a state.
+func slotsInState(s *sim.Sim, state format.SlotState) (slots []law.Loss) {
+	for _, r := range rowsUnder(s, "due/denorm") {
+		slots = append(slots, oracle.SlotsIn(r.Key, r.Val, state)...)
+	}
+	return slots
+}
+
+// acceptSome sends an operator who accepts the loss of all missing slots, or of a range that
+// holds one of them or just misses it.
+func (w *Workload) acceptSome(s *sim.Sim) {
+	t, missing := s.Tape(), slotsInState(s, format.SlotMissing)
+	if missing == nil {
+		return
+	}
+	slots := ""
+	if slot := missing[t.Choose(len(missing))]; t.Choose(4) > 0 {
+		from := max(slot.Slot+uint64(t.Choose(3)), 1) - 1
+		slots = admin.Loss{Star: slot.Star, Epoch: slot.Epoch, From: from, To: from + uint64(t.Between(1, 3))}.String()
+	}
+	if why := w.accept(s, slots); why != "" {
+		s.BreakLaw(law.Contract, "%s", why)
+	}
+}
+
+// acceptRest accepts, after the faults, the loss of whatever is still missing.
+func (w *Workload) acceptRest(s *sim.Sim) {
+	if len(w.harmed) > 0 && (w.acceptor == nil || s.Running(w.acceptor) == nil) && slotsInState(s, format.SlotMissing) != nil {
+		w.accept(s, "")
+	}
+}
+
+// accept sends an operator who accepts the loss of slots; "": of all that are missing. It returns
+// why it cannot, or "".
+func (w *Workload) accept(s *sim.Sim, slots string) string {
+	order, err := admin.ParseLoss(slots)
+	if slots != "" && (err != nil || order.String() != slots) {
+		return fmt.Sprintf("the slots %s are read as %s: %v", slots, order, err)
+	}
+	s.Count.Requests[sim.AskAccept]++
+	if w.serial++; !w.stopped {
+		s.TellRequest(&sim.Request{Kind: sim.AskAccept.String(), Serial: w.serial, Key: slots})
+	}
+	w.acceptor = &acceptActor{w: w, name: fmt.Sprintf("operator-%d", w.serial), order: order}
+	s.StartProcess(w.acceptor)
+	return ""
+}
+
+// acceptActor is an operator who accepts a loss, once. It is its own root machine.
+type acceptActor struct {
+	w     *Workload
+	name  string
+	order admin.Loss
+	env   *core.Env
+	verb  admin.AcceptLoss
+	call  oracle.Call
+}
+
+func (a *acceptActor) Name() string          { return a.name }
+func (a *acceptActor) Role(core.Path) string { return "accept" }
+func (a *acceptActor) MayRestart() bool      { return false }
+func (a *acceptActor) State() any            { return &a.verb }
+
+func (a *acceptActor) NewMachine(p *sim.Proc) core.Machine {
+	if a.env = &p.Env; a.w.oracle != nil {
+		a.call = a.w.oracle.Begin(p)
+		a.call.Accepts(&a.order)
+	}
+	return a
+}
+
+func (a *acceptActor) Step(t core.Turn) bool {
+	v := a.verb.Step(t, a.env, &a.order)
+	if v != core.Working && a.w.oracle != nil {
+		a.call.Accepted(v, a.verb.Accepted)
+	}
+	return v != core.Working
+}

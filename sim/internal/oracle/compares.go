@@ -1,0 +1,82 @@
+package oracle
+
+import (
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/law"
+	"nova/sim"
+	"nova/sim/world"
+)
+
+// A transaction compares the rows on which it was decided. A missing compare does harm only in a
+// rare race, so the rule is checked on every transaction, race or not.
+
+// guard says that whoever writes one kind of row compares another.
+type guard struct {
+	writes, compares string   // prefixes of keys
+	roles            []string // of which this is asked; nil: all
+}
+
+var (
+	absorbers = []string{"star", "settle", "decommission"}
+	guards    = []guard{
+		{"ref/", "stream/", nil},
+		{"trim/", "stream/", nil},
+		{"writer/", "stream/", nil},
+		{"ref/", "lease/chain/", []string{"denorm"}},
+		{"due/trimcheck/", "lease/chain/", []string{"denorm"}},
+		{"ref/", "chain/", absorbers},
+		{"due/denorm/", "chain/", []string{"star", "settle"}},
+		{"ref/", "lease/settle/", []string{"settle", "decommission"}},
+		{"chain/", "lease/settle/", []string{"settle"}},
+		{"sched/denorm/", "due/denorm/", nil},
+		{"sched/orphan/", "due/orphan/", nil},
+		{"park/", "due/", []string{"unpark"}},
+		{"mint/", "gone/", nil},
+		{"mint/", "star/", []string{"star"}},
+	}
+)
+
+// mayWriteBlind reports whether a row that stands may be changed without a compare of it.
+func mayWriteBlind(c *world.Change, role string) bool {
+	put := c.Kind == world.RowPut
+	switch kind, _, _ := strings.Cut(c.Key, "/"); kind {
+	case "due": // Arming a marker again is harmless. Batch markers and intents hold more than a date.
+		return put && !strings.HasPrefix(c.Key, "due/denorm/") && !strings.HasPrefix(c.Key, "due/orphan/")
+	case "sched": // An intent does not change when its schedule row moves.
+		return !strings.HasPrefix(c.Key, "sched/orphan/")
+	case "park":
+		return role != "unpark"
+	case "trim", "writer", "producer":
+		return role == "teardown"
+	case "lease", "mint":
+		return role == "decommission"
+	}
+	return role == "pause"
+}
+
+// checkCompares judges a transaction that has made changes.
+func (o *Oracle) checkCompares(e *sim.Effect, cs []world.Change) {
+	role := e.Proc.Role(e.Path)
+	compares := func(prefix string) bool {
+		return slices.ContainsFunc(e.Op.Txn, func(w core.Write) bool { return w.Verb == core.VIf && strings.HasPrefix(w.Version.Key, prefix) })
+	}
+	for i := range cs {
+		c := &cs[i]
+		// Of a range of refs, the first and the last are compared.
+		inside := func(w core.Write) bool { return w.Verb == core.VDelRange && w.Version.Key < c.Key && c.Key < w.Val }
+		if !c.New && !compares(c.Key) && !mayWriteBlind(c, role) && !slices.ContainsFunc(e.Op.Txn, inside) {
+			o.sim.BreakLaw(law.Cursors, "%s is changed by a transaction that does not compare it", c.Key)
+		}
+		if c.Was == c.Val && strings.HasPrefix(c.Key, "ref/") && role != "gc" {
+			o.sim.BreakLaw(law.Drains, "%s is written as it was", c.Key)
+		}
+		for _, g := range guards {
+			if c.Key[0] == g.writes[0] && strings.HasPrefix(c.Key, g.writes) && (g.roles == nil || slices.Contains(g.roles, role)) && !compares(g.compares) {
+				o.sim.BreakLaw(law.Cursors, "%s is written by a transaction that compares no row under %q", c.Key, g.compares)
+			}
+		}
+	}
+}

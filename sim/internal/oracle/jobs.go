@@ -1,0 +1,241 @@
+package oracle
+
+import (
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/faults"
+	"nova/sim"
+	"nova/sim/world"
+)
+
+// Retries hide mistakes: work that fails for no reason, or is done twice, still ends. So a failure
+// needs a cause here, as a refusal does, and no request is sent whose answer is known.
+
+// job is one lane of a drain while it works on a page of markers, one branch of a star, or the whole
+// of any other process.
+type job struct {
+	failed   bool           // an effect failed or lost a race
+	missed   bool           // something that others remove was absent
+	damage   int64          // damaged reads of the run as the job began
+	replaced []core.Version // the last rows that it has changed itself
+	staged   []string       // slots, since it read the footers of a batch
+	expired  uint64         // of a retention pass: the records below were too old as it began
+}
+
+// rememberedWrites bounds job.replaced.
+const rememberedWrites = 8
+
+// delivery is the reply of the turn that is under way.
+type delivery struct {
+	effect *sim.Effect
+	reply  *core.Reply
+}
+
+func isAuditor(p *sim.Proc) bool { return strings.HasPrefix(p.Name, "auditor") }
+
+// lanes returns the jobs of the branch that sent an effect.
+func (o *Oracle) lanes(e *sim.Effect) *[]*job {
+	p, branch := o.process(e.Proc), 0
+	if isAuditor(e.Proc) || strings.HasPrefix(e.Proc.Name, "star") {
+		branch = int(e.Path.Branch(0))
+	}
+	return grownTo(&p.jobs, branch)
+}
+
+func grownTo[T any](list *[]T, i int) *T {
+	if i >= len(*list) {
+		*list = append(*list, make([]T, i+1-len(*list))...)
+	}
+	return &(*list)[i]
+}
+
+func (o *Oracle) job(e *sim.Effect) *job {
+	lane := 0
+	if isAuditor(e.Proc) && e.Path.Len() > 1 {
+		lane = 1 + int(e.Path.Branch(1))
+	}
+	j := grownTo(o.lanes(e), lane)
+	if *j == nil {
+		*j = &job{damage: o.damagedReads()}
+	}
+	return *j
+}
+
+// noteReply keeps what a job has learnt from a reply.
+func (o *Oracle) noteReply(e *sim.Effect, r *core.Reply) {
+	o.turn = delivery{e, r}
+	switch op := &e.Op; {
+	case r.Outcome == core.Absent:
+		if !strings.HasPrefix(op.Key, "trim/") && !strings.HasPrefix(op.Key, "star/") {
+			o.job(e).missed = true
+		}
+	case r.Outcome != core.OK:
+		o.job(e).failed = true
+	case op.Kind == core.KScan && e.Path.Len() == 1 && len(r.Rows) > 0 && isAuditor(e.Proc) && !strings.HasPrefix(op.Key, "auditor/"):
+		clear(*o.lanes(e)) // A drain fills its next page.
+	case op.Kind == core.KTxn:
+		j := o.job(e)
+		for _, w := range op.Txn[:min(len(op.Txn), rememberedWrites)] {
+			if w.Verb == core.VIf && w.Version.Rev != 0 && slices.ContainsFunc(op.Txn, func(x core.Write) bool { return x.Verb != core.VIf && x.Version.Key == w.Version.Key }) {
+				j.replaced = append(j.replaced[max(0, len(j.replaced)-rememberedWrites):], w.Version)
+			}
+		}
+	}
+}
+
+// checkRequest judges an effect by what its job knows.
+func (o *Oracle) checkRequest(e *sim.Effect) {
+	op := &e.Op
+	if op.Kind == core.KWait || op.Kind == core.KTake || op.Kind == core.KGive {
+		return
+	}
+	j, why := o.job(e), ""
+	if last := o.turn.effect; last != nil && last.Proc == e.Proc && last.Path == e.Path {
+		why = whyFutile(&last.Op, o.turn.reply, op)
+	}
+	switch {
+	case op.Kind == core.KStage:
+		if slices.Contains(j.staged, op.Key) {
+			why = "it has staged the slot for this batch"
+		}
+		j.staged = append(j.staged, op.Key)
+	case op.Kind == core.KReadRange && e.Path.Len() == 3:
+		j.staged = nil
+	case op.Kind == core.KGet && strings.HasPrefix(op.Key, "trim/") && e.Proc.Role(e.Path) == keys.Retention.String():
+		j.expired = o.expiredBelow(e)
+	case !j.failed && o.damagedReads() == j.damage && !o.harmedObjects() && slices.ContainsFunc(op.Txn, func(w core.Write) bool { return w.Verb == core.VIf && slices.Contains(j.replaced, w.Version) }):
+		why = "it has itself changed a row that it compares"
+	}
+	if why != "" {
+		o.sim.BreakLaw(law.Drains, "%s sends %s, and %s", e.Proc.Name, op, why)
+	}
+}
+
+// whyFutile says why an operation must not follow the reply to another at once, or returns "".
+func whyFutile(last *core.Op, r *core.Reply, next *core.Op) string {
+	sameObject := last.Store == next.Store && last.Key == next.Key
+	switch {
+	case r.Outcome == core.Conflict && len(next.Txn) > 1 && sameCompares(last.Txn, next.Txn) && !strings.HasPrefix(next.Txn[0].Version.Key, "due/"):
+		return "the same compares have just failed"
+	case next.IsStore() && last.Kind == next.Kind && sameObject && last.Num == next.Num && last.End == next.End && next.Mutates() && (r.Outcome == core.OK || r.Outcome == core.Exists):
+		return "the same request was just answered"
+	case last.Kind == core.KGet && r.Outcome != core.OK && next.IsStore() && next.Until != 0 && strings.HasPrefix(last.Key, "due/orphan/"):
+		return "it has just failed to confirm its intent"
+	case last.Kind == core.KReadTail && next.Kind == core.KReadRange && sameObject && r.Outcome == core.OK && next.Off >= r.Size-int64(len(r.Val)):
+		return "it has just read these bytes"
+	}
+	return ""
+}
+
+func sameCompares(a, b []core.Write) bool {
+	return !slices.ContainsFunc(a, func(w core.Write) bool { return w.Verb == core.VIf && !slices.Contains(b, w) })
+}
+
+// expiredBelow returns the end of the absorbed records that are too old as a retention pass reads
+// the watermark.
+func (o *Oracle) expiredBelow(e *sim.Effect) (end uint64) {
+	id, _ := keys.ParseTrim(e.Op.Key)
+	absorbed, age := writer(o.row(keys.Writer(id)).Val).End, descriptor(o.row(keys.Stream(id)).Val).MaxAge
+	for _, c := range o.stream(id).chunks {
+		if c.stored.End() > absorbed || c.stored.Newest+age > e.SentByClock {
+			break
+		}
+		end = c.stored.End()
+	}
+	return end
+}
+
+// failuresOf returns how often a marker has failed, and how often definitely, by the row that counts it.
+func failuresOf(due *keys.Due, val string) (all, definite int) {
+	var n format.Attempts
+	switch q := due.Queue; {
+	case q == keys.Settle || q == keys.Orphan && due.Sched:
+		n = decoded(val, format.DecodeSettleMarker).Attempts
+	case q == keys.Denorm:
+		n = decoded(val, format.DecodeBatchMarker).Attempts
+	case q == keys.Reap || q == keys.GC:
+		n = decoded(val, format.DecodeReapMarker).Attempts
+	case q == keys.Retention:
+		n = decoded(val, format.DecodeRetentionMarker).Attempts
+	case q == keys.Teardown:
+		n = decoded(val, format.DecodeTeardownMarker).Attempts
+	case q == keys.TrimCheck:
+		n = decoded(val, format.DecodeTrimCheckMarker).Attempts
+	}
+	return int(n & 0xfff), int(n >> 12)
+}
+
+// checkMarkers judges what a duty's transaction has made of its marker.
+func (o *Oracle) checkMarkers(e *sim.Effect, cs []world.Change) {
+	var was, is struct{ all, definite int }
+	var next keys.Due
+	role := e.Proc.Role(e.Path)
+	for i := range cs {
+		c := &cs[i]
+		if c.Kind == world.RowPut && strings.HasPrefix(c.Key, "park/") {
+			if why := decoded(c.Val, format.DecodeParked).Reason; why == "" || why == "failed definitely" && role != keys.GC.String() || strings.HasSuffix(why, ": ") {
+				o.sim.BreakLaw(law.Drains, "%s does not say why it is parked: %q", c.Key, why)
+			}
+			return
+		}
+		if !strings.HasPrefix(c.Key, "due/") && !strings.HasPrefix(c.Key, "sched/") {
+			continue
+		}
+		due, _ := keys.ParseDue(c.Key)
+		if due.Queue.String() != role {
+			continue
+		}
+		if all, definite := failuresOf(&due, c.Was); all > 0 {
+			was.all, was.definite = all, definite
+		}
+		if all, definite := failuresOf(&due, c.Val); all > 0 {
+			is.all, is.definite = all, definite
+		}
+		if c.Kind == world.RowPut {
+			if next = due; is.all == 0 {
+				o.checkVerdict(e, &due, c)
+			}
+		}
+	}
+	if is.all == 0 || e.Ended() || e.HasLanded() { // The job of a write that lands late is over.
+		return
+	}
+	j, d := o.job(e), &o.sim.Dials
+	damaged := o.damagedReads() > j.damage || o.harmedObjects() || j.missed
+	wait := min(d.BackoffFirst<<min(is.all-1, 20), d.BackoffMax)
+	if next.Queue == keys.Orphan {
+		wait -= d.OrphanGrace
+	}
+	switch {
+	case is.all != was.all+1 || is.definite < was.definite:
+		o.sim.BreakLaw(law.Drains, "%s had failed %+v times, and now %+v", next.Key(), was, is)
+	case !damaged && (is.definite > was.definite || !j.failed && o.sim.Count.Faults[faults.Jump] == 0 && !racesUnseen(next.Queue)):
+		o.sim.BreakLaw(law.Drains, "%s has failed (%+v times) without cause", next.Key(), is)
+	case next.Queue != keys.GC && next.At != e.SentByClock+wait && o.sim.Count.Faults[faults.Jump] == 0:
+		o.sim.BreakLaw(law.Drains, "%s has failed %d times at %d, and its backoff is %d ms", next.Key(), is.all, e.SentByClock, wait)
+	}
+}
+
+// racesUnseen reports whether a duty can lose a race that only the value of a row shows: another
+// settler's claim, or a stream that was opened elsewhere.
+func racesUnseen(q keys.Queue) bool { return q == keys.Settle }
+
+// checkVerdict judges a marker that a duty puts when it has done its work.
+func (o *Oracle) checkVerdict(e *sim.Effect, due *keys.Due, c *world.Change) {
+	switch due.Queue {
+	case keys.Reap:
+		object := core.Obj{Store: o.sim.Stores.Home(core.Standard), Key: due.Object}
+		if decoded(c.Val, format.DecodeReapMarker).Confirmed && o.object(object) != nil && !o.judge.IsDead(object) {
+			o.sim.BreakLaw(law.Reader, "%s is confirmed as dead, and has live records", due.Object)
+		}
+	case keys.Retention:
+		if j := o.job(e); !e.Ended() && !j.failed && !j.missed && o.damagedReads() == j.damage && !o.harmedObjects() && number(o.row(keys.Trim(due.Stream)).Val) < j.expired {
+			o.sim.BreakLaw(law.Drains, "%s: a retention pass ends, and has not trimmed the records below %d, which were too old as it began", keys.Trim(due.Stream), j.expired)
+		}
+	}
+}

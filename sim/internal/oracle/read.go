@@ -1,0 +1,123 @@
+package oracle
+
+import (
+	"slices"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/core/serve"
+	"nova/sim/world"
+)
+
+// Read is a read of at most Limit records.
+type Read struct {
+	Call
+	Stream, From, Limit uint64
+
+	fetched map[int32]bool // by extent: its bytes have come
+	asked   map[int32]int  // by extent: replicas that were asked
+}
+
+// longestPlan is the number of extents after which a plan may stop short.
+const longestPlan = 1024
+
+// Planned judges a read plan as it is finished.
+func (r *Read) Planned(p *serve.ReadPlan) {
+	r.sim.Count.LawChecks[law.Reader]++
+	r.fetched, r.asked = map[int32]bool{}, map[int32]int{}
+	made, d := r.judge.PlanRead(r.proc), &r.sim.Dials
+	switch good := p.Until - made.Rows; {
+	case p.Reason != serve.None && p.Reason != serve.Trimmed:
+		// What a reader has read may be gone after it has stalled.
+		harmed := (p.Reason == serve.Missing || p.Reason == serve.Damaged) && (made.StoodStill || r.harmedObjects())
+		if !harmed && !r.mayRefuse(r.Stream, p.Reason) {
+			r.wrong(law.Reader, "a read of stream %d from %d fails without cause: %s", r.Stream, r.From, p.Reason)
+		}
+	case !r.wasLive(r.Stream) || !r.hadWatermark(r.Stream, p.Watermark) || (p.Reason == serve.Trimmed) != (r.From < p.Watermark):
+		r.wrong(law.Acked, "a read of stream %d from %d gives the watermark %d (reason: %s), which does not fit its rows", r.Stream, r.From, p.Watermark, p.Reason)
+	case p.Reason == serve.Trimmed:
+	case made.Rows != 0 && (good > d.PlanTTL || good < d.PlanTTL-d.Skew):
+		r.wrong(law.Reader, "a plan of stream %d is good until %d ms after its rows were read, not %d ms", r.Stream, good, d.PlanTTL)
+	default:
+		r.checkExtents(p)
+	}
+}
+
+// checkExtents compares a plan with what the model reads.
+func (r *Read) checkExtents(p *serve.ReadPlan) {
+	st, next := r.stream(r.Stream), r.From
+	wanted := r.From // the end of what the model reads
+	if entries := st.Covering(r.From, r.Limit); len(entries) > 0 {
+		wanted = entries[len(entries)-1].After.Next
+	}
+	for i := range p.Extents {
+		x := &p.Extents[i]
+		if next >= wanted || x.First > next || x.End() <= next || i > 0 && x.First != next || !r.describes(x, st.between(x.First, x.End())) {
+			r.wrong(law.Acked, "a read of %d records of stream %d from %d has, at %d, the extent %+v, which the model has not", r.Limit, r.Stream, r.From, next, *x)
+		}
+		next = x.End()
+	}
+	short := next < wanted && len(p.Extents) < longestPlan && !st.IsDeleted() && number(r.row(keys.Trim(r.Stream)).Val) <= next &&
+		!r.ever(keys.Writer(r.Stream), func(val string) bool { return writer(val).End <= next })
+	if short || p.Next != next {
+		r.wrong(law.Acked, "a read of stream %d from %d has records up to %d and ends at %d; the model reads up to %d", r.Stream, r.From, next, p.Next, wanted)
+	}
+}
+
+// describes reports whether an extent is one chunk, or chunks that were written off.
+func (r *Read) describes(x *serve.Extent, cs []*chunk) bool {
+	if x.Lost {
+		return cs != nil && !slices.ContainsFunc(cs, func(c *chunk) bool { return !c.writtenOff })
+	}
+	if len(cs) != 1 || len(x.At) == 0 {
+		return false
+	}
+	c := cs[0]
+	if slot := keys.Slot(c.slot.Star, c.slot.Epoch, c.slot.Slot); x.At[0].Key == slot {
+		stores := r.chain(c.slot.Star, c.slot.Epoch).Stores
+		if stores != nil && !slices.EqualFunc(x.At, stores, func(at core.Obj, s core.Store) bool { return at == core.Obj{Store: s, Key: slot} }) {
+			return false
+		}
+	}
+	return x.Len == c.Len && x.CRC == c.CRC && x.Timestamp == c.stored.FirstTimestamp
+}
+
+// Fetched judges the bytes that one replica has given.
+func (r *Read) Fetched(p *serve.ReadPlan, op *core.Op, out core.Outcome, body world.Body) {
+	if r.asked[op.Num]++; out != core.OK {
+		return
+	}
+	r.fetched[op.Num] = true
+	x := &p.Extents[op.Num]
+	if got, want := r.ledger.Whole(&body), r.stream(r.Stream).between(x.First, x.End()); got == nil || want == nil || got.Blob != want[0].Blob {
+		r.wrong(law.Bytes, "a read of [%d, %d) of stream %d gets %v", x.First, x.End(), r.Stream, got)
+	}
+}
+
+// Ended judges the end of a fetch. Harmed reports whether a store ever lost or damaged an object.
+func (r *Read) Ended(p *serve.ReadPlan, f *serve.Fetch, harmed func(key string) bool) {
+	whole := len(p.Extents)
+	if f.Reason != serve.None {
+		whole = f.Failed
+		x, ok := &p.Extents[f.Failed], false
+		switch {
+		case x.Lost:
+			ok = f.Reason == serve.Lost
+		case f.Reason == serve.Expired:
+			ok = r.proc.Clock()+r.sim.Dials.Skew > p.Until
+		case f.Reason == serve.Undecided:
+			ok = r.metFailure()
+		case f.Reason == serve.Missing || f.Reason == serve.Damaged:
+			ok = harmed(x.At[0].Key) && r.asked[int32(f.Failed)] == len(x.At) && !r.fetched[int32(f.Failed)]
+		}
+		if !ok {
+			r.wrong(law.Reader, "a read of [%d, %d) of stream %d fails without cause: %s", x.First, x.End(), r.Stream, f.Reason)
+		}
+	}
+	for i, x := range p.Extents[:whole] {
+		if !r.fetched[int32(i)] {
+			r.wrong(law.Acked, "a read of stream %d is said to have [%d, %d), whose bytes never came", r.Stream, x.First, x.End())
+		}
+	}
+}

@@ -1,0 +1,184 @@
+package oracle
+
+import (
+	"slices"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/internal/model"
+	"nova/sim/checks"
+	"nova/sim/world"
+)
+
+func footerOf(object *world.Object) format.Footer {
+	tail, err := format.ParseTail(object.Tail(format.TrailerSize), object.Size())
+	if err != nil {
+		return format.EncodeFooter(nil)
+	}
+	return format.Footer(object.Body.Read(tail.Window.Off, tail.Window.Len))
+}
+
+// committed appends the chunks of a slot to the model.
+func (o *Oracle) committed(slot *world.Object) {
+	star, epoch, n, _ := keys.ParseSlot(slot.Key)
+	footer := footerOf(slot)
+	for i := range footer.Len() {
+		stored := footer.Chunk(i)
+		body := slot.Body.Slice(stored.Off, stored.Len)
+		blob, _, _, _ := body.Blob()
+		switch c := o.chunks[blob]; {
+		case c == nil:
+			o.sim.BreakLaw(law.Bytes, "%s holds records of stream %d that no valid request had", slot.Key, stored.Stream)
+		case c.committed || c.refused:
+			o.sim.BreakLaw(law.Acked, "%s commits blob %d of stream %d, which was committed or refused before", slot.Key, blob, c.Stream)
+		default:
+			c.stored, c.slot = stored, law.Loss{Star: star, Epoch: epoch, Slot: n}
+			o.commit(c, slot.Key)
+		}
+	}
+}
+
+// commit appends one chunk, and compares the footer's entry with the model's.
+func (o *Oracle) commit(c *chunk, key string) {
+	o.sim.Count.LawChecks[law.Acked]++
+	st := o.stream(c.Stream)
+	e, why := st.Append(&c.batch)
+	if why != model.Accepted {
+		if why != model.Deleted {
+			o.sim.BreakLaw(law.Contract, "%s commits blob %d of stream %d, which the model refuses: %s", key, c.Blob, c.Stream, why)
+		}
+		return
+	}
+	c.committed, c.index, c.total = true, len(st.chunks), c.Len
+	if c.index > 0 {
+		c.total += st.chunks[c.index-1].total
+	}
+	st.chunks = append(st.chunks, c)
+	if e.After.Trim > e.Before.Trim {
+		o.judge.Asked(law.Ask{Stream: c.Stream, Trim: e.After.Trim})
+	}
+	got := c.stored
+	// A star may raise a record time to that of an earlier record, and lower it to its own clock.
+	latest := min(st.newest, o.sim.Now()+2*o.sim.Dials.Skew)
+	switch {
+	case got.Stream != c.Stream || got.First != e.Before.Next || got.Count != c.Count || got.Len != c.Len || got.CRC != c.CRC:
+		o.sim.BreakLaw(law.Acked, "%s has blob %d as %+v, and the model as [%d, %d) of stream %d", key, c.Blob, got, e.Before.Next, e.After.Next, c.Stream)
+	case got.FirstTimestamp != e.Timestamps[0] || got.LastTimestamp != e.After.Timestamp:
+		o.sim.BreakLaw(law.Cursors, "%s gives blob %d the timestamps [%d %d], and the model %d", key, c.Blob, got.FirstTimestamp, got.LastTimestamp, e.Timestamps)
+	case got.Oldest < min(c.Oldest, c.askedAt) || got.Newest < min(c.Newest, c.askedAt) || got.Newest > latest:
+		o.sim.BreakLaw(law.Cursors, "%s gives blob %d the record times %d to %d; it came at %d with %d to %d", key, c.Blob, got.Oldest, got.Newest, c.askedAt, c.Oldest, c.Newest)
+	}
+}
+
+// between returns the chunks that hold exactly the records [first, end), or nil.
+func (st *stream) between(first, end uint64) []*chunk {
+	from, last := st.Index(first), st.Index(end-1)
+	if from > last || last == len(st.chunks) || st.chunks[from].stored.First != first || st.chunks[last].stored.End() != end {
+		return nil
+	}
+	return st.chunks[from : last+1]
+}
+
+// checkWriter compares a writer record with the model's state at the record's end.
+func (o *Oracle) checkWriter(c *world.Change) {
+	id, _ := keys.ParseWriter(c.Key)
+	got, st := writer(c.Val), o.stream(id)
+	want := format.Writer{Star: got.Star, Epoch: got.Epoch, BytesAtCrossing: got.BytesAtCrossing}
+	n := st.Index(got.End)
+	state := st.StateAfter(n)
+	if n > 0 {
+		want.End, want.Timestamp, want.Token = state.Next, state.Timestamp, state.Token
+		want.Newest, want.AbsorbedBytes = st.chunks[n-1].stored.Newest, st.chunks[n-1].total
+	}
+	if got != want {
+		o.sim.BreakLaw(law.Contract, "%s is %+v, and by the model %+v", c.Key, got, want)
+	}
+	if state.Trim > 0 && number(o.row(keys.Trim(id)).Val) < state.Trim {
+		o.sim.BreakLaw(law.Contract, "%s covers a command that trims to %d, and the watermark is lower", c.Key, state.Trim)
+	}
+}
+
+// checkRef compares each field of a ref with the footers that it summarises.
+func (o *Oracle) checkRef(c *world.Change) {
+	id, _, _ := keys.ParseRef(c.Key)
+	ref, st := decoded(c.Val, format.DecodeRef), o.stream(id)
+	if ref.Kind == format.SpanRow {
+		if chain := o.chain(ref.Star, ref.Epoch); ref.Class != chain.Class || !slices.Equal(ref.Stores, chain.Stores) {
+			o.sim.BreakLaw(law.Bytes, "%s names class %d in %v, and its chain is %+v", c.Key, ref.Class, ref.Stores, chain)
+		}
+	}
+	for _, span := range ref.Spans {
+		cs := st.between(span.Chunk.First, span.Chunk.End())
+		if cs == nil || cs[0].stored != span.Chunk || cs[0].slot != (law.Loss{Star: ref.Star, Epoch: ref.Epoch, Slot: span.Slot}) {
+			o.sim.BreakLaw(law.Bytes, "%s has the span %+v, which was not committed", c.Key, span)
+		}
+	}
+	for _, e := range ref.Entries {
+		if e.LiveFrom = 0; o.checked[e] != id {
+			o.checked[e] = id
+			o.checkEntry(c.Key, id, e)
+		}
+	}
+}
+
+func (o *Oracle) chain(star string, epoch uint64) format.ChainConst {
+	return decoded(o.row(keys.ChainConst(star, epoch)).Val, format.DecodeChainConst)
+}
+
+func (o *Oracle) object(at core.Obj) *world.Object {
+	return o.sim.World.Bucket(at.Store).Lookup(at.Key)
+}
+
+// checkEntry compares a catalog entry, and the footer of its object, with the committed chunks.
+func (o *Oracle) checkEntry(key string, id uint64, e format.Entry) {
+	o.sim.Count.LawChecks[law.Bytes]++
+	cs := o.stream(id).between(e.First, e.End())
+	if !e.Lost {
+		object := o.object(checks.EntryObject(&o.sim.Stores, checks.BucketOf(&o.sim.World.Meta, id), id, &e))
+		if object == nil { // Package law knows whether it may be gone.
+			return
+		}
+		footer := footerOf(object).Chunks()
+		cs = cs[max(0, len(cs)-len(footer)):] // Dead chunks are not copied.
+		if !slices.EqualFunc(cs, footer, func(c *chunk, got format.Chunk) bool { got.Off = c.stored.Off; return got == c.stored }) {
+			cs = nil
+		}
+	}
+	if len(cs) == 0 {
+		o.sim.BreakLaw(law.Bytes, "%s: the entry for [%d, %d) does not hold the chunks that were committed there", key, e.First, e.End())
+		return
+	}
+	want, first, last := e, &cs[0].stored, &cs[len(cs)-1].stored
+	want.Oldest, want.Newest, want.FirstTimestamp, want.LastTimestamp = first.Oldest, last.Newest, first.FirstTimestamp, last.LastTimestamp
+	for _, c := range cs {
+		want.Oldest, want.Newest = min(want.Oldest, c.stored.Oldest), max(want.Newest, c.stored.Newest)
+		c.writtenOff = e.Lost
+	}
+	if e != want {
+		o.sim.BreakLaw(law.Bytes, "%s: the entry for [%d, %d) has times %d to %d and timestamps %d to %d, and its chunks %d to %d and %d to %d", key, e.First, e.End(),
+			e.Oldest, e.Newest, e.FirstTimestamp, e.LastTimestamp, want.Oldest, want.Newest, want.FirstTimestamp, want.LastTimestamp)
+	}
+}
+
+// CheckAbsorbed checks that the rows of a stream at rest reach the model's tail, and keep no chunk
+// alive that a command has trimmed.
+func (o *Oracle) CheckAbsorbed(id uint64) {
+	st := o.stream(id)
+	if end := writer(o.row(keys.Writer(id)).Val).End; !st.IsDeleted() && end != st.Tail().Next {
+		o.sim.BreakLaw(law.Acked, "stream %d rests at %d, and records up to %d were committed", id, end, st.Tail().Next)
+	}
+	if o.sim.Dials.TrimBucket == 0 || o.harmedObjects() || o.damagedReads() > 0 {
+		return
+	}
+	from, end := keys.RefRange(id, 0)
+	o.sim.World.Meta.Range(from, end, func(r core.Row) bool {
+		for _, e := range decoded(r.Val, format.DecodeRef).Entries {
+			if i := st.Index(max(e.First, e.LiveFrom)); e.LiveFrom < e.End() && st.chunks[i].stored.End() <= st.freed {
+				o.sim.BreakLaw(law.Drains, "%s keeps records from %d on alive at rest, and a command has trimmed to %d", r.Key, st.chunks[i].stored.First, st.freed)
+			}
+		}
+		return false
+	})
+}
