@@ -72,6 +72,10 @@ explore: ## every bounded model, in every order of events
 mutants: ## each mutant, on three ranges of seeds, must violate an invariant that it names (half an hour or so)
 	$(GO) run ./cmd/novasim mutants
 
+.PHONY: mutation
+mutation: ## 150 mutants drawn from the syntax of the core, and the share that the simulator kills (a quarter of an hour)
+	$(GO) run ./sim/internal/mutation
+
 .PHONY: sweep
 sweep: ## inject faults into each duty at every pair of its effects (an hour or so)
 	$(GO) test ./scenarios/script -run 'Pair|ErrorAndCut' -pairs -v -timeout 6h
@@ -99,6 +103,7 @@ soak: ## the demo killed ten times, the host under faults 3000 times, a wrong st
 	$(GO) test ./prod/daemon -run '^$$' -bench VerifyFiveMillion -benchtime 1x -timeout 60m
 	$(GO) test ./scenarios/host -count 1 -timeout 120m -runs 3000 -for 8s
 	$(GO) test ./sim -run '^TestRandomPlans$$' -count 1 -timeout 60m -random 20000
+	$(GO) test ./faults/mutants -run '^TestPlantedAreKilled$$' -count 1 -timeout 60m -stories
 	$(GO) test ./scenarios/soak -count 1 -timeout 120m -v -soak
 	$(GO) test ./scenarios/soak -run '^TestManySmallStreams$$' -count 1 -timeout 120m -v -soak -streams 20000 -quota-mib 640
 	$(GO) test ./scenarios/releases -run '^TestAKilledMigrationFinishes$$' -count 1 -timeout 60m -kill-every 1
