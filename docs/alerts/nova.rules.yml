@@ -52,12 +52,12 @@ groups:
           runbook: docs/alerts/NovaRecordsMissing.md
       - alert: NovaEtcdFilling
         expr: >-
-          max(nova_etcd_used_bytes / nova_etcd_quota_bytes) >= 0.7 or
+          max(nova_etcd_used_bytes / nova_etcd_quota_bytes) >= 0.75 or
           (max(nova_etcd_used_bytes / nova_etcd_quota_bytes) >= 0.5 and min(nova_etcd_full_in_seconds) < 6 * 3600)
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "etcd uses {{ $value | humanizePercentage }} of its quota: appends are refused from 75%"
+          summary: "etcd uses {{ $value | humanizePercentage }} of its quota: appends are refused from 80%"
           runbook: docs/alerts/NovaEtcdFilling.md
       - alert: NovaEtcdNotCompacted
         expr: max(nova_etcd_uncompacted_seconds) > 3 * 3600

@@ -50,11 +50,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page}
             exp_annotations: {summary: "Slots that hold records are in no store", runbook: docs/alerts/NovaRecordsMissing.md}
-  # etcd grows at 40% (normal), rests at 60%, grows at 60%, and rests at 72%. Its compaction has stopped.
+  # etcd grows at 40% (normal), rests at 60%, grows at 60%, and rests at 77%. Its compaction has stopped.
   - interval: 1m
     input_series:
       - {series: 'nova_etcd_quota_bytes{instance="a"}', values: '100x39'}
-      - {series: 'nova_etcd_used_bytes{instance="a"}', values: '40x9 60x9 60x9 72x9'}
+      - {series: 'nova_etcd_used_bytes{instance="a"}', values: '40x9 60x9 60x9 77x9'}
       - {series: 'nova_etcd_full_in_seconds{instance="a"}', values: '600x9 1e9x9 600x9 1e9x9'}
       - {series: 'nova_etcd_uncompacted_seconds{instance="a"}', values: '9600+60x39'}
     alert_rule_test:
@@ -65,12 +65,12 @@ tests:
         alertname: NovaEtcdFilling
         exp_alerts:
           - exp_labels: {severity: page}
-            exp_annotations: {summary: "etcd uses 60% of its quota: appends are refused from 75%", runbook: docs/alerts/NovaEtcdFilling.md}
+            exp_annotations: {summary: "etcd uses 60% of its quota: appends are refused from 80%", runbook: docs/alerts/NovaEtcdFilling.md}
       - eval_time: 39m
         alertname: NovaEtcdFilling
         exp_alerts:
           - exp_labels: {severity: page}
-            exp_annotations: {summary: "etcd uses 72% of its quota: appends are refused from 75%", runbook: docs/alerts/NovaEtcdFilling.md}
+            exp_annotations: {summary: "etcd uses 77% of its quota: appends are refused from 80%", runbook: docs/alerts/NovaEtcdFilling.md}
       - eval_time: 29m
         alertname: NovaEtcdNotCompacted
         exp_alerts:

@@ -50,9 +50,9 @@ func TestUsageProblems(t *testing.T) {
 	}{
 		{400, 300, usage.Report{Growth: 1}, ""},
 		{600, 300, usage.Report{}, ""},
-		{600, 300, usage.Report{Growth: 1}, "60% of its quota, mostly for spans, and at this rate appends are refused in 2m30s: run more auditors"},
-		{710, 10, usage.Report{}, "mostly for history, and new streams are refused: compact"},
-		{750, 600, usage.Report{}, "appends and new streams are refused"},
+		{600, 300, usage.Report{Growth: 1}, "60% of its quota, mostly for spans, and at this rate appends are refused in 3m20s: run more auditors"},
+		{760, 10, usage.Report{}, "mostly for history, and new streams are refused: compact"},
+		{800, 600, usage.Report{}, "appends and new streams are refused"},
 		{10, 0, usage.Report{Uncompacted: 240 * minute}, "not been compacted for 4h"},
 	} {
 		c.report.Observed, c.report.Quota = minute, 1000 // This etcd reports no quota.

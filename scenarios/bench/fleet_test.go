@@ -67,9 +67,15 @@ func BenchmarkFleetReads(b *testing.B) {
 	for _, w := range []struct {
 		name                 string
 		appends, batch, size int
-	}{{"singles", 1000, 1, 100}, {"bulk", 100, 250, 4000}} {
+		latency              time.Duration
+	}{
+		{"singles", 1000, 1, 100, fleet.ReadLatency},
+		// On few cores the S3 server's processor time bounds a wide fetch. Here latency does.
+		{"singles-slow-store", 1000, 1, 100, 10 * fleet.ReadLatency},
+		{"bulk", 100, 250, 4000, fleet.ReadLatency},
+	} {
 		b.Run(w.name, func(b *testing.B) {
-			f := fleet.Start(b, all[0].nova, fleet.Config{})
+			f := fleet.Start(b, all[0].nova, fleet.Config{ReadLatency: w.latency})
 			star := f.Star(all[0].nova, "star")
 			stream := f.Client(time.Minute, star).Stream(client.DefaultBasin, "read")
 			check(b, stream.Create(b.Context(), s2.StreamConfig{}))

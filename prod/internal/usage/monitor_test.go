@@ -26,11 +26,11 @@ func TestForecast(t *testing.T) {
 		inUse func(second int64) int64
 		left  float64
 	}{
-		"steady growth":          {func(s int64) int64 { return 10 * s }, 67_800},
+		"steady growth":          {func(s int64) int64 { return 10 * s }, 72_800},
 		"a level sawtooth":       {func(s int64) int64 { return 1 + s%1500*100 }, math.Inf(1)},
-		"growth for ten minutes": {func(s int64) int64 { return 90_000 + max(0, s-seconds+600)*100 }, 6000},
+		"growth for ten minutes": {func(s int64) int64 { return 90_000 + max(0, s-seconds+600)*100 }, 6500},
 		"a size that came late":  {func(s int64) int64 { return s / (seconds - 60) * 500_000 }, math.Inf(1)},
-		"appends are refused":    {func(int64) int64 { return 760_000 }, 0},
+		"appends are refused":    {func(int64) int64 { return 810_000 }, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			second := int64(0)

@@ -25,6 +25,7 @@ type Config struct {
 	InitFlags    []string // further flags of nova init
 	QuotaBytes   int64
 	CompactEvery time.Duration // etcd is compacted this often, up to the revision of one period ago
+	ReadLatency  time.Duration // 0: the constant ReadLatency
 }
 
 // Fleet is the stores of one initialised cluster. Its methods fail the test on an error, so only
@@ -32,9 +33,10 @@ type Config struct {
 type Fleet struct {
 	Etcd *clientv3.Client
 
-	tb  testing.TB
-	dir string
-	s3  embedded.Endpoint
+	tb     testing.TB
+	dir    string
+	config Config
+	s3     embedded.Endpoint
 }
 
 // Start starts the stores and runs `nova init` of the given binary.
@@ -47,7 +49,7 @@ func Start(tb testing.TB, nova Binary, c Config) *Fleet {
 	must(tb, err)
 	tb.Cleanup(func() { must(tb, s3.Stop()) })
 
-	f := &Fleet{tb: tb, dir: tb.TempDir(), s3: s3.S3}
+	f := &Fleet{tb: tb, config: c, dir: tb.TempDir(), s3: s3.S3}
 	f.Etcd, err = clientv3.New(clientv3.Config{Endpoints: etcd.Etcd})
 	must(tb, err)
 	var compactor sync.WaitGroup

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"log"
@@ -67,8 +68,9 @@ func kindOf(r *http.Request) string {
 
 // proxy delays and counts the S3 requests of one process.
 type proxy struct {
-	url     string
-	forward httputil.ReverseProxy
+	url         string
+	readLatency time.Duration
+	forward     httputil.ReverseProxy
 
 	mu     sync.Mutex
 	counts Requests
@@ -77,7 +79,7 @@ type proxy struct {
 func (f *Fleet) startProxy() *proxy {
 	target, err := url.Parse(f.s3.URL)
 	must(f.tb, err)
-	p := &proxy{counts: Requests{}, forward: httputil.ReverseProxy{
+	p := &proxy{readLatency: cmp.Or(f.config.ReadLatency, ReadLatency), counts: Requests{}, forward: httputil.ReverseProxy{
 		// The Host header is signed, so it stays.
 		Rewrite:    func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = target.Scheme, target.Host },
 		Transport:  &http.Transport{MaxIdleConnsPerHost: 1024, DisableCompression: true},
@@ -96,7 +98,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.counts[kind]++
 	p.mu.Unlock()
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
-		time.Sleep(ReadLatency)
+		time.Sleep(p.readLatency)
 	} else {
 		time.Sleep(WriteLatency)
 	}
