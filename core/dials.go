@@ -107,7 +107,7 @@ func SpecDials() Dials {
 		Pipeline: 4, AbsorbEvery: second, Confirm: 30 * second, SessionTTL: 15 * second,
 		Shards: 16, DrainWidth: 16, ScanPage: 64, PollEvery: 5 * second,
 		BackoffFirst: second, BackoffMax: 10 * minute, ParkAfter: 3, FarAhead: 400 * 24 * hour,
-		SpreadSlots: 1024, DenseStreams: 16, TailFillFloor: mib, TrimBucket: 5 * minute,
+		SpreadSlots: 512, DenseStreams: 16, TailFillFloor: mib, TrimBucket: 5 * minute,
 	}
 }
 
