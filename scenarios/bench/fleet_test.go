@@ -59,34 +59,54 @@ func BenchmarkFleetAppends(b *testing.B) {
 	}
 }
 
-// BenchmarkFleetReads reads a stream page by page after a restart of its star, and then again. No
-// auditor runs, so every append stays in a slot of its own. The versions take turns on the same
-// data, and medians are reported.
+// readWorkload is one stream, written by one append after another.
+type readWorkload struct {
+	name                 string
+	appends, batch, size int
+	readLatency          time.Duration
+	linger               time.Duration // an auditor runs, and gets time for what is due after this linger; 0: none runs
+}
+
+// write starts a fleet, writes the stream, and returns the star.
+func (w *readWorkload) write(b *testing.B, nova fleet.Binary) (*fleet.Process, *client.Stream) {
+	f := fleet.Start(b, nova, fleet.Config{ReadLatency: w.readLatency})
+	var flags []string
+	if w.linger > 0 {
+		flags = []string{"--denorm-linger", w.linger.String()}
+		f.Auditor(nova, "auditor", flags...)
+	}
+	star := f.Star(nova, "star", flags...)
+	stream := f.Client(time.Minute, star).Stream(client.DefaultBasin, "read")
+	check(b, stream.Create(b.Context(), s2.StreamConfig{}))
+	batch := client.Batch{Records: slices.Repeat([]client.Record{client.Text(strings.Repeat("x", w.size))}, w.batch)}
+	for range w.appends {
+		_, err := stream.Append(b.Context(), batch)
+		check(b, err)
+	}
+	time.Sleep(w.linger * 3 / 2)
+	return star, stream
+}
+
+// BenchmarkFleetReads reads a stream page by page after a restart of its star, and then again. The
+// versions take turns, and medians are reported.
 func BenchmarkFleetReads(b *testing.B) {
 	all := versions(b)
-	for _, w := range []struct {
-		name                 string
-		appends, batch, size int
-		latency              time.Duration
-	}{
-		{"singles", 1000, 1, 100, fleet.ReadLatency},
+	for _, w := range []readWorkload{
+		{name: "singles", appends: 1000, batch: 1, size: 100},
 		// On few cores the S3 server's processor time bounds a wide fetch. Here latency does.
-		{"singles-slow-store", 1000, 1, 100, 10 * fleet.ReadLatency},
-		{"bulk", 100, 250, 4000, fleet.ReadLatency},
+		{name: "singles-slow-store", appends: 1000, batch: 1, size: 100, readLatency: 10 * fleet.ReadLatency},
+		{name: "singles-after-linger", appends: 1000, batch: 1, size: 100, linger: 30 * time.Second},
+		{name: "bulk", appends: 100, batch: 250, size: 4000},
 	} {
 		b.Run(w.name, func(b *testing.B) {
-			f := fleet.Start(b, all[0].nova, fleet.Config{ReadLatency: w.latency})
-			star := f.Star(all[0].nova, "star")
-			stream := f.Client(time.Minute, star).Stream(client.DefaultBasin, "read")
-			check(b, stream.Create(b.Context(), s2.StreamConfig{}))
-			batch := client.Batch{Records: slices.Repeat([]client.Record{client.Text(strings.Repeat("x", w.size))}, w.batch)}
-			for range w.appends {
-				_, err := stream.Append(b.Context(), batch)
-				check(b, err)
+			stars, streams := make([]*fleet.Process, len(all)), make([]*client.Stream, len(all))
+			for i, v := range all {
+				stars[i], streams[i] = w.write(b, v.nova)
 			}
 			samples := map[string][]float64{}
 			for b.Loop() {
-				for _, v := range all {
+				for i, v := range all {
+					star, stream := stars[i], streams[i]
 					star.Restart(v.nova)
 					_, err := stream.Tail(b.Context()) // The star opens the stream.
 					check(b, err)
