@@ -178,11 +178,13 @@ const (
 	AskDamage       // stores damage an object
 	AskAccept       // an operator accepts the loss of slots
 	AskMisdate      // a marker is dated years ahead
+	AskSeek         // a reader seeks the timestamp in SeqNum
+	AskDeleteBasin  // a client deletes the basin, or a process joins its deletion
 	requestKinds
 )
 
 var requestKindNames = [requestKinds]string{"create", "open", "append", "tail", "trim", "delete", "policy", "read", "fetch", "serve-read", "unpark", "close", "reopen", "decommission", "pause",
-	"renew", "lose", "damage", "accept", "misdate"}
+	"renew", "lose", "damage", "accept", "misdate", "seek", "delete-basin"}
 
 func (q RequestKind) String() string {
 	if q < requestKinds {

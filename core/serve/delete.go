@@ -15,6 +15,7 @@ type Delete struct {
 	step   deleteStep
 	stream row[format.Stream]
 	name   row[format.Name] // whose the stream's address is
+	basin  core.Version     // set by ClearBasin: the marked row on which the deletion rests
 }
 
 type deleteStep uint8
@@ -54,6 +55,9 @@ func (d *Delete) Step(t core.Turn, e *core.Env, id uint64) core.Verdict {
 				}
 				if d.name.Val.ID == id { // Never another stream's address.
 					writes = append(writes, core.Del(d.name.Key))
+				}
+				if d.basin.Key != "" {
+					writes = append(writes, core.If(d.basin))
 				}
 				return core.Txn(writes...)
 			})

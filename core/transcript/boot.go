@@ -22,10 +22,12 @@ const (
 	ReadPlan
 	Fetch
 	Decommission
+	ClearBasin
+	Seek
 	roles
 )
 
-var roleNames = [roles]string{"none", "auditor", "star", "create", "delete", "trim", "set-policy", "read-plan", "fetch", "decommission"}
+var roleNames = [roles]string{"none", "auditor", "star", "create", "delete", "trim", "set-policy", "read-plan", "fetch", "decommission", "clear-basin", "seek"}
 
 func (r Role) String() string {
 	if r < roles {
@@ -41,12 +43,12 @@ type Begin struct {
 	Env  core.Env
 
 	Queues  duty.QueueSet  // Auditor
-	Name    string         // Star
+	Name    string         // Star, ClearBasin
 	Class   core.Class     // Star
 	URL     string         // Star
 	Spec    serve.Spec     // Create; SetPolicy: MaxAge and Timestamps
-	Stream  uint64         // Delete, Trim, SetPolicy, ReadPlan
-	From    uint64         // Trim: up to; ReadPlan
+	Stream  uint64         // Delete, Trim, SetPolicy, ReadPlan, Seek
+	From    uint64         // Trim: up to; ReadPlan; Seek: the timestamp
 	Limit   uint64         // ReadPlan
 	Extents []serve.Extent // Fetch
 	Until   core.Ms        // Fetch
@@ -103,6 +105,12 @@ func (b *Begin) Boot() (Machine, error) {
 	case ReadPlan:
 		m := &serve.ReadPlan{}
 		return verdict(m, func(t core.Turn) core.Verdict { return m.Step(t, e, b.Stream, b.From, b.Limit) })
+	case Seek:
+		m := &serve.Seek{}
+		return verdict(m, func(t core.Turn) core.Verdict { return m.Step(t, e, b.Stream, b.From) })
+	case ClearBasin:
+		m := &serve.ClearBasin{}
+		return verdict(m, func(t core.Turn) core.Verdict { return m.Step(t, e, b.Name) })
 	case Fetch:
 		m := &serve.Fetch{}
 		return Root(m, func(t core.Turn) bool { return m.Step(t, e, b.Extents, b.Until, b.Sink) }), nil
@@ -120,7 +128,9 @@ func (b *Begin) String() string {
 		return fmt.Sprintf("%s %s, class %s, process %s", b.Role, b.Name, b.Class, b.Env.Process)
 	case Create:
 		return fmt.Sprintf("%s %s/%s, process %s", b.Role, b.Spec.Bucket, b.Spec.Name, b.Env.Process)
-	case Delete, Trim, SetPolicy, ReadPlan:
+	case ClearBasin:
+		return fmt.Sprintf("%s %s, process %s", b.Role, b.Name, b.Env.Process)
+	case Delete, Trim, SetPolicy, ReadPlan, Seek:
 		return fmt.Sprintf("%s of stream %d, process %s", b.Role, b.Stream, b.Env.Process)
 	case Decommission:
 		return fmt.Sprintf("%s of star %s, process %s", b.Role, b.Order.Star, b.Env.Process)

@@ -38,7 +38,7 @@ func (s *Session) ReadPage(ctx context.Context, id, from, limit uint64, page Pag
 		stopped = f(r)
 		return stopped
 	})
-	if stopped != nil && page.Records > 0 && page.Records <= planChunks {
+	if stopped != nil && page.Records > 1 && page.Records <= planChunks {
 		s.reader.PageRead(s.life, id, from, next)
 	}
 	return next, err
@@ -78,6 +78,17 @@ func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page 
 		}
 	}
 	return next, nil
+}
+
+// Seek returns where a read by time begins: every record below is trimmed, or older than the
+// timestamp. The first records from there on may be older too; see serve.Seek.
+func (s *Session) Seek(ctx context.Context, id, timestamp uint64) (uint64, error) {
+	var m serve.Seek
+	err := s.runUntilDefinite(ctx, fmt.Sprintf("seek in stream %d", id), transcript.Begin{Role: transcript.Seek, Stream: id, From: timestamp}, &m, func() func(core.Turn, *core.Env) core.Verdict {
+		m = serve.Seek{}
+		return func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, id, timestamp) }
+	})
+	return m.SeqNum, cmp.Or(err, ReasonError(m.Reason))
 }
 
 // Trimmed is the error of a read that begins below the first record.

@@ -114,7 +114,7 @@ func (s *Session) runUntilDefinite(ctx context.Context, doing string, b transcri
 			return nil
 		case v == core.Broken:
 			return fmt.Errorf("%s: %w: see the log, and nova verify", doing, ReasonError(serve.Damaged))
-		case try == verbTries && b.Role == transcript.ReadPlan:
+		case try == verbTries && (b.Role == transcript.ReadPlan || b.Role == transcript.Seek):
 			return fmt.Errorf("%s: %s", doing, s.c.whoIsAway())
 		case try == verbTries:
 			return fmt.Errorf("%s: %w: %s", doing, ErrUndecided, s.c.whoIsAway())
@@ -148,6 +148,19 @@ func (s *Session) Delete(ctx context.Context, id uint64) error {
 		err = ReasonError(m.Reason)
 	}
 	return err
+}
+
+// ClearBasin deletes the streams of a basin that is marked as deleted, and then the basin.
+func (s *Session) ClearBasin(ctx context.Context, name string) error {
+	var m serve.ClearBasin
+	err := s.runUntilDefinite(ctx, "delete its streams", transcript.Begin{Role: transcript.ClearBasin, Name: name}, &m, func() func(core.Turn, *core.Env) core.Verdict {
+		m = serve.ClearBasin{}
+		return func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, name) }
+	})
+	if err = cmp.Or(err, ReasonError(m.Reason)); err != nil {
+		return fmt.Errorf("basin %s: %w", name, err)
+	}
+	return nil
 }
 
 // Trim raises a stream's watermark and returns it. Records that are acknowledged

@@ -12,7 +12,6 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -258,39 +257,28 @@ func (s *Service) clearBasins(ctx context.Context) error {
 			from = row.Key + "\x00"
 			name, err := keys.ParseBasin(row.Key)
 			if b, err2 := format.DecodeBasin(row.Val); err == nil && err2 == nil && b.DeletedAt != 0 {
-				failed = errors.Join(failed, s.clearBasin(ctx, name, row.Version))
+				failed = errors.Join(failed, s.clearBasin(ctx, name))
 			}
 		}
 	}
 	return failed
 }
 
-// clearBasin deletes every stream of a basin, and then its row. No stream is created in it any
-// more: each create compares the row.
-func (s *Service) clearBasin(ctx context.Context, name string, row core.Version) error {
-	from, end := keys.BucketNamesRange(name)
-	for more := true; more; {
-		var rows []core.Row
-		var err error
-		if rows, more, err = s.Session.Scan(ctx, from, end, s2.MaxPage); err != nil {
-			return err
-		}
-		for _, row := range rows {
-			from = row.Key + "\x00"
-			_, stream, err := keys.ParseName(row.Key)
-			if err != nil {
-				continue
-			}
-			at := front.Address{Basin: name, Stream: stream}
-			k, err := s.find(ctx, at)
-			if err == nil {
-				err = s.delete(ctx, at, k)
-			}
-			if r := daemon.Reason(err); err != nil && r != serve.NoStream && r != serve.Deleted {
-				return fmt.Errorf("delete stream %s/%s: %w", name, stream, err)
-			}
+// clearBasin runs the core's machine, and then drops what this process knew of the basin's streams.
+func (s *Service) clearBasin(ctx context.Context, name string) error {
+	doomed := map[front.Address]*known{}
+	s.mu.Lock()
+	for at, k := range s.known {
+		if at.Basin == name {
+			doomed[at] = k
 		}
 	}
-	_, err := s.Session.Commit(ctx, core.If(row), core.Del(row.Key))
-	return err
+	s.mu.Unlock()
+	if err := s.Session.ClearBasin(ctx, name); err != nil {
+		return err
+	}
+	for at, k := range doomed {
+		s.forgetDeleted(at, k)
+	}
+	return nil
 }

@@ -44,10 +44,19 @@ func (s *Service) page(ctx context.Context, prefix, end string, l s2.List) (rows
 	if l.StartAfter != "" {
 		from = max(from, prefix+l.StartAfter+"\x00")
 	}
-	if from >= end {
-		return nil, false, nil
+	// etcd counts the whole range, whatever the limit. So the scan begins with the names that share
+	// a long prefix with the last one, and widens until the page is full.
+	for shared := len(l.StartAfter); from < end && len(rows) <= l.Limit; {
+		shared = shared * 3 / 4
+		if near := min(end, keys.PrefixEnd(prefix+l.StartAfter[:shared])); near > from {
+			found, _, err := s.Session.Scan(ctx, from, near, l.Limit+1-len(rows))
+			if err != nil {
+				return nil, false, err
+			}
+			rows, from = append(rows, found...), near
+		}
 	}
-	return s.Session.Scan(ctx, from, end, l.Limit)
+	return rows[:min(len(rows), l.Limit)], len(rows) > l.Limit, nil
 }
 
 // CreateStream creates a stream.
@@ -207,9 +216,14 @@ func (s *Service) delete(ctx context.Context, at front.Address, k *known) error 
 	if err := s.Session.Delete(ctx, k.id); err != nil {
 		return err
 	}
+	s.forgetDeleted(at, k)
+	return nil
+}
+
+// forgetDeleted drops what is known of a stream, and wakes its followers.
+func (s *Service) forgetDeleted(at front.Address, k *known) {
 	s.forget(at)
 	if star := s.Star(k.stream.Class); star != nil {
 		star.Forget(k.id)
 	}
-	return nil
 }

@@ -3,13 +3,10 @@ package streams
 import (
 	"context"
 	"errors"
-	"fmt"
-	"sort"
 	"strconv"
 	"time"
 
 	"nova/core/format"
-	"nova/core/keys"
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/front"
@@ -138,59 +135,19 @@ func (s *stream) Await(ctx context.Context, seqNum uint64) error {
 	return s.star.Await(ctx, s.known.id, seqNum)
 }
 
-// Seek halves the range of the refs, a row a step, until it knows the row that a timestamp
-// falls into. There and behind the refs it reads.
+// Seek has the core find the chunk that a timestamp falls into. There and behind the refs it reads.
 func (s *stream) Seek(ctx context.Context, timestamp uint64) (uint64, error) {
-	from := s.known.first
-	rows, err := s.service.Session.Get(ctx, keys.Writer(s.known.id))
+	from, err := s.service.Session.Seek(ctx, s.known.id, timestamp)
 	if err != nil {
 		return 0, s.tell(err, front.ToRead, "seek in")
 	}
-	if writer, err := format.DecodeWriter(rows[0].Val); err == nil {
-		var failed error
-		from += uint64(sort.Search(int(writer.End-min(from, writer.End)), func(i int) bool {
-			if failed != nil {
-				return true
-			}
-			var last uint64
-			last, failed = s.lastTimestamp(ctx, from+uint64(i))
-			return last >= timestamp
-		}))
-		if failed != nil {
-			return 0, s.tell(failed, front.ToRead, "seek in")
-		}
-	}
-	found := *s // The request itself has not read anything yet.
+	found := *s                          // The request itself has not read anything yet.
+	found.page = daemon.Page{Records: 1} // which fetches one chunk
 	next, tail, err := found.Read(ctx, from, func(r s2.SequencedRecord) bool { return r.Timestamp < timestamp })
 	if err == nil && tail != nil {
 		next = tail.SeqNum
 	}
 	return next, err
-}
-
-// lastTimestamp is the timestamp of the last record in the part of a row that covers a sequence
-// number.
-func (s *stream) lastTimestamp(ctx context.Context, seq uint64) (uint64, error) {
-	from, end := keys.RefRange(s.known.id, seq)
-	rows, _, err := s.service.Session.Scan(ctx, from, end, 1)
-	if err != nil || len(rows) == 0 {
-		return 1<<64 - 1, err // It was trimmed just now: the search goes on before it.
-	}
-	ref, err := format.DecodeRef(rows[0].Val)
-	if err != nil {
-		return 0, fmt.Errorf("row %s: %w", rows[0].Key, err)
-	}
-	for i := range ref.Spans {
-		if c := &ref.Spans[i].Chunk; c.End() > seq {
-			return c.LastTimestamp, nil
-		}
-	}
-	for i := range ref.Entries {
-		if e := &ref.Entries[i]; e.End() > seq {
-			return e.LastTimestamp, nil
-		}
-	}
-	return 0, nil
 }
 
 // appender is a session of appends.

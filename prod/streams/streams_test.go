@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -329,5 +330,24 @@ func TestABusyStreamIsDeleted(t *testing.T) {
 			t.Fatal(err)
 		}
 		all.Wait()
+	}
+}
+
+func TestListsPageFromAnyName(t *testing.T) {
+	f := newFleet(t)
+	s, _ := f.service("one")
+	names := []string{"a", "device/0998", "device/0999", "device/1000", "devices", "e", "ü"}
+	for _, name := range names {
+		f.create(s, name, s2.StreamConfig{})
+	}
+	for _, prefix := range []string{"", "device/", "x"} {
+		for _, after := range append([]string{"", "device/09985", "üü"}, names...) {
+			want := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n <= after || !strings.HasPrefix(n, prefix) })
+			got, err := s.ListStreams(t.Context(), basinName, s2.List{Prefix: prefix, StartAfter: after, Limit: 2})
+			same := slices.EqualFunc(got.Streams, want[:min(2, len(want))], func(s s2.StreamInfo, name string) bool { return s.Name == name })
+			if err != nil || !same || got.HasMore != (len(want) > 2) {
+				t.Errorf("prefix %q after %q: %+v, %v", prefix, after, got, err)
+			}
+		}
 	}
 }

@@ -106,13 +106,13 @@ func groupAt(s *sim.Sim, root string, e *sim.Effect, level int) group {
 	d := &s.Dials
 	leaf := level == e.Path.Len()
 	switch root {
-	case "", "auditor", "create", "trim", "delete", "policy", "pause", "accept":
+	case "", "auditor", "create", "trim", "delete", "policy", "seek", "pause", "accept":
 		return group{}
 	case "star":
 		return starGroup(s, e, level)
 	case "read":
 		return group{"FootersAbreast", d.FootersAbreast, false}
-	case "unpark":
+	case "basin", "unpark":
 		return group{"DrainWidth", d.DrainWidth, false}
 	case "decommission":
 		switch {

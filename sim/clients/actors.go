@@ -25,6 +25,8 @@ type verb struct {
 	delete serve.Delete
 	policy serve.SetPolicy
 	read   reading
+	seek   serve.Seek
+	basin  serve.ClearBasin
 	end    core.Verdict
 
 	lift     *sim.Request // of a policy that will be lifted: its request, which says when
@@ -87,6 +89,10 @@ func (v *verb) Step(t core.Turn) bool {
 		v.end = v.delete.Step(t, v.env, v.stream)
 	case sim.AskServe:
 		v.end = v.read.step(t, v)
+	case sim.AskSeek:
+		v.end = v.seek.Step(t, v.env, v.stream, v.to)
+	case sim.AskDeleteBasin:
+		v.end = v.basin.Step(t, v.env, basinName)
 	case sim.AskPolicy:
 		v.end = v.policy.Step(t, v.env, v.stream, v.spec.MaxAge, v.spec.Timestamps)
 	}
@@ -106,11 +112,12 @@ func (a *verbActor) MayRestart() bool { return false }
 
 func (a *verbActor) Role(core.Path) string { return verbRoles[a.v.kind] }
 
-var verbRoles = map[sim.RequestKind]string{sim.AskCreate: "create", sim.AskTrim: "trim", sim.AskDelete: "delete", sim.AskPolicy: "policy", sim.AskServe: "read"}
+var verbRoles = map[sim.RequestKind]string{sim.AskCreate: "create", sim.AskTrim: "trim", sim.AskDelete: "delete", sim.AskPolicy: "policy", sim.AskServe: "read",
+	sim.AskSeek: "seek", sim.AskDeleteBasin: "basin"}
 
 // Timekeeping: the clock of a deletion or a policy does no more than date a marker.
 func (a *verbActor) Timekeeping() sim.Timekeeping {
-	return sim.Timekeeping{OnlyDatesMarkers: a.v.kind == sim.AskDelete || a.v.kind == sim.AskPolicy}
+	return sim.Timekeeping{OnlyDatesMarkers: a.v.kind == sim.AskDelete || a.v.kind == sim.AskDeleteBasin || a.v.kind == sim.AskPolicy}
 }
 
 func (a *verbActor) NewMachine(p *sim.Proc) core.Machine {
@@ -141,6 +148,10 @@ func (a *verbActor) ProcessEnded(p *sim.Proc, cut bool) {
 		a.call.Created(v.spec, v.create.ID, v.create.Reason)
 	case v.kind == sim.AskServe:
 		v.read.judge.Ended(&v.read.plan, &v.read.fetch, func(key string) bool { return a.w.harmed[key] })
+	case v.kind == sim.AskSeek:
+		a.call.Sought(v.stream, v.to, &v.seek)
+	case v.kind == sim.AskDeleteBasin:
+		a.call.Cleared(basinName, v.basin.Reason)
 	case v.kind == sim.AskTrim:
 		a.call.Trimmed(v.stream, v.to, &v.trim)
 	case v.kind == sim.AskPolicy:
@@ -161,6 +172,12 @@ func (a *verbActor) Fetched(_ *sim.Proc, op *core.Op, out core.Outcome, body wor
 func (w *Workload) startVerb(s *sim.Sim, v *verb) {
 	w.serial++
 	w.tellVerbRequest(s, v)
+	switch {
+	case v.kind == sim.AskDeleteBasin:
+		w.markBasin(s)
+	case v.spec.Bucket == basinName && !enterBasin(s, &v.spec):
+		return
+	}
 	if h, ok := s.Laws.(hearer); ok && v.kind == sim.AskDelete {
 		h.Asked(law.Ask{Stream: v.stream, Delete: true})
 	}

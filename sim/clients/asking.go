@@ -25,6 +25,9 @@ func (w *Workload) create(s *sim.Sim) {
 	s.Count.Requests[sim.AskCreate]++
 	t := s.Tape()
 	spec := serve.Spec{Bucket: fmt.Sprintf("b%d", t.Choose(2)), Name: fmt.Sprintf("n%d", t.Choose(w.profile.names)), Class: core.Class(t.Choose(core.Classes))}
+	if w.hasBasin && t.Chance(3, 4) {
+		spec.Bucket = basinName
+	}
 	if w.profile.aging || t.Choose(3) == 2 {
 		spec.MaxAge = w.age(s)
 	}
@@ -240,6 +243,10 @@ func (w *Workload) usePlan(s *sim.Sim) {
 // clients.
 func (w *Workload) readAsServer(s *sim.Sim) {
 	st := w.stream(s)
+	if s.Tape().Chance(1, 3) {
+		w.seek(s, st)
+		return
+	}
 	s.Count.Requests[sim.AskServe]++
 	_, mark := checks.StreamState(&s.World.Meta, st.id)
 	from := w.seqNumOrEdge(s, 4, st, max(mark, anyRecord(s, w.ledger.Acked(st.id))))

@@ -65,6 +65,7 @@ func (w *Workload) drawProfile(s *sim.Sim) {
 	if p.streams == 0 {
 		p.streams = 1 + t.Choose(6)
 	}
+	w.hasBasin = t.Chance(1, 8)
 	w.deletesMuch = t.Choose(4) == 3
 	if every := [...]int{0, 0, 0, 0, 40, 10}[t.Choose(6)]; !s.Plan.Quiet() && !s.NoLaws {
 		w.mishapEvery = every

@@ -17,7 +17,7 @@ func (w *Workload) RepeatRequest(s *sim.Sim, a *sim.Request) string {
 	}
 	s.Count.Requests[q]++
 	switch q {
-	case sim.AskCreate, sim.AskTrim, sim.AskDelete, sim.AskPolicy, sim.AskServe:
+	case sim.AskCreate, sim.AskTrim, sim.AskDelete, sim.AskPolicy, sim.AskServe, sim.AskSeek, sim.AskDeleteBasin:
 		w.serial = a.Serial - 1
 		v := &verb{kind: q, spec: a.Spec, stream: id, to: a.SeqNum, read: reading{limit: a.Limit, hold: a.HoldFor}}
 		st := w.byID[id]

@@ -35,6 +35,7 @@ type Workload struct {
 	// What the run draws for its clients.
 	profile     profile
 	totalWeight int  // of the profile's actions
+	hasBasin    bool // most streams are in a basin that clients delete now and then
 	deletesMuch bool // clients delete streams whose star was cut, or that are being rewritten
 
 	losses
@@ -105,7 +106,7 @@ func (w *Workload) MakeRequest(s *sim.Sim) {
 		w.create(s)
 		return
 	}
-	if w.replaceDead(s) || w.pauseOnce(s) || w.turnAway(s) || w.mishap(s) {
+	if w.replaceDead(s) || w.pauseOnce(s) || w.turnAway(s) || w.deleteBasinSometimes(s) || w.mishap(s) {
 		return
 	}
 	if len(w.next) > 0 {

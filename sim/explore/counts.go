@@ -6,6 +6,7 @@ package explore
 var counts = map[string]int{
 	"absorb-rewrite": 407742,
 	"age":            5184331,
+	"basin-again":    564,
 	"bury-two":       1375878,
 	"bury-unsettled": 1686252,
 	"collect":        9133,

@@ -33,7 +33,7 @@ const (
 func Worlds() []*SmallWorld {
 	return []*SmallWorld{
 		reapTwo(), reapReader(), settleRetry(), settleTwo(), orphanLate(), orphanRetry(), uploadLeft(), trimTwo(), trimRewrite(), collect(), collectTwo(),
-		age(), buryTwo(), buryUnsettled(), settleZombie(), settleOpen(), absorbRewrite(), retire(), settleWide(),
+		age(), buryTwo(), buryUnsettled(), settleZombie(), settleOpen(), absorbRewrite(), retire(), settleWide(), basinAgain(),
 		orderTrim(), orderRewrite(), orderRetire(),
 	}
 }

@@ -19,6 +19,8 @@ var otherMachines = map[string][]string{
 	"trim":         {"serve.Trim"},
 	"policy":       {"serve.SetPolicy"},
 	"read":         {"serve.ReadPlan", "serve.Fetch"},
+	"seek":         {"serve.Seek"},
+	"basin":        {"serve.ClearBasin"},
 	"decommission": {"admin.Decommission"},
 	"unpark":       {"admin.Unpark"},
 	"accept":       {"admin.AcceptLoss"},

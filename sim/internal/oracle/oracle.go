@@ -8,6 +8,7 @@
 //	rows.go       footers, refs and writer records
 //	star.go       answers of stars; append.go: those to appends
 //	verbs.go      create, trim, policy and delete; read.go: reads
+//	seek.go       seeks by time; basin.go: the deletion of a basin
 //	operator.go   decommission, unpark, and the acceptance of a loss
 //	compares.go   the compares of every transaction
 //	jobs.go       failures without cause, and futile requests
@@ -132,7 +133,11 @@ func (o *Oracle) changed(cs []world.Change) {
 		switch {
 		case kind == "park" || kind == "due":
 			o.checkOperatorWrite(c)
+		case kind == "basin" && c.Kind == world.RowDel:
+			o.checkBasinGone(c)
 		case c.Kind == world.RowDel:
+		case kind == "name":
+			o.checkNewName(c)
 		case kind == "ref":
 			o.checkRef(c)
 		case kind == "trim" && slices.Contains(absorbers, o.landingRole()):
