@@ -22,7 +22,7 @@ const (
 	RefuseCreates = 75
 	RefuseAppends = 80
 	SlowRewrites  = 88 // rewrites wait for the compaction of what they have deleted
-	RefuseTrims   = 94
+	RefuseTrims   = 94 // and no stream is opened any more
 )
 
 // Reaches reports whether at least this percentage of the quota is in use.

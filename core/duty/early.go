@@ -11,7 +11,8 @@ import (
 // age cap, and ripens those of the chains that plan.ChooseEarly names. The settle rewrite does
 // the rest. Ripening is always safe, so a failed effect is left to the next survey.
 //
-// The auditor that holds shard 0 surveys for all.
+// The auditor that holds shard 0 surveys for all. Once the metastore is half full every auditor
+// does, since that one may be of a release that has no survey.
 type earlyRewrite struct {
 	task
 	step  earlyStep
@@ -116,7 +117,7 @@ func (d *earlyRewrite) takeSpace(now core.Ms, e *core.Env, reply *core.Reply) ea
 }
 
 func (d *earlyRewrite) beginSurvey(now core.Ms, e *core.Env, auditors []core.Row) earlyStep {
-	if isPaused(auditors, keys.Denorm) || !holds(registered(auditors), e.Process, 0) {
+	if isPaused(auditors, keys.Denorm) || !holds(registered(auditors), e.Process, 0) && !d.space.Reaches(core.RewriteSooner) {
 		return earlyWait
 	}
 	d.surveyAt, d.leastUsed, d.budget = now, d.space.InUse, plan.SpanBudget(d.space)

@@ -103,10 +103,10 @@ func (w *writeOff) Step(t core.Turn, e *core.Env, chain *protocol.Chain, slots [
 			}
 			w.descriptor, w.step = reply.Row(key).Version, writeOffSplitRef
 			stream, err := format.DecodeStream(reply.Val)
-if present && err != nil { // It may be a tombstone.
-w.why = protocol.Undecoded(key, err)
-}
-if err != nil || stream.Deleted {
+			if present && err != nil { // It may be a tombstone.
+				w.why = protocol.Undecoded(key, err)
+			}
+			if err != nil || stream.Deleted {
 				w.currentRef, w.step = w.currentRef+1, writeOffReadStream
 			}
 		case writeOffSplitRef:

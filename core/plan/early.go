@@ -23,6 +23,10 @@ func SpanBudget(s core.Space) int64 {
 	switch {
 	case s.Reaches(core.RefuseAppends):
 		share = 64
+	case s.Reaches(core.RefuseAppends - 8):
+		share = 16
+	case s.Reaches(core.RefuseAppends - 15):
+		share = 8
 	case s.Reaches(core.RewriteSooner):
 		share = 6
 	}
@@ -114,9 +118,13 @@ func isSpread(d *core.Dials, rows []RefRow) bool {
 // worthFilling reports whether a rewrite before the age cap may copy a tail object in order to
 // add rows to it. The ratio is that of a stream which meets the size trigger.
 func worthFilling(d *core.Dials, tail *format.Entry, rows []RefRow, floor uint64) bool {
-	if d.TailFillFloor == 0 || tail.Bytes <= d.TailFillFloor {
+	copied := tail.Bytes
+	if floor > tail.First { // Trimmed records are not copied: assume equal sizes.
+		copied = int64(float64(copied) * float64(tail.End()-floor) / float64(tail.Count))
+	}
+	if d.TailFillFloor == 0 || copied <= d.TailFillFloor {
 		return true
 	}
 	added := liveBytes(rows, floor)
-	return added >= d.SizeTrigger || tail.Bytes <= added*(d.OutputCap/d.SizeTrigger)
+	return added >= d.SizeTrigger || copied <= added*(d.OutputCap/d.SizeTrigger)
 }

@@ -40,15 +40,17 @@ func TestEarlyTailFillsCopyInProportion(t *testing.T) {
 	for _, c := range []struct {
 		tail, added int64
 		early, want bool
+		watermark   uint64
 	}{
-		{500 << 10, 100, true, true},
-		{3 << 20, 100, true, false},
-		{3 << 20, 100 << 10, true, true},
-		{3 << 20, 100, false, true},
+		{500 << 10, 100, true, true, 0},
+		{3 << 20, 100, true, false, 0},
+		{2 << 20, 100, true, true, 2},
+		{3 << 20, 100 << 10, true, true, 0},
+		{3 << 20, 100, false, true, 0},
 	} {
 		l := newLane(0)
 		tail := l.catalogRow(c.tail)
-		w, err := ChooseWindow(&d, &stores, &Candidates{Bucket: "b", ID: id, Catalog: tail, Rows: []RefRow{l.spanRow(1, c.added)}, Early: c.early})
+		w, err := ChooseWindow(&d, &stores, &Candidates{Bucket: "b", ID: id, Catalog: tail, Rows: []RefRow{l.spanRow(1, c.added)}, Early: c.early, Watermark: c.watermark})
 		if err != nil || w.Output.Revise != c.want {
 			t.Errorf("%+v: tail-fill %v, %v", c, w.Output.Revise, err)
 		}

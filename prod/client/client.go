@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -39,7 +40,7 @@ func Token(token string) Option { return func(c *Client) { c.token = token } }
 func Over(t http.RoundTripper) Option { return func(c *Client) { c.http.Transport = t } }
 
 // Patience is how long a request is tried again while no star can do it. It outlasts the lease of
-// a star that has died.
+// a star that has died. To outlast back-pressure, give twice etcd's compaction interval.
 func Patience(d time.Duration) Option { return func(c *Client) { c.patience = d } }
 
 // New makes a client of stars: their addresses, with commas between them. The scheme http:// may
@@ -200,8 +201,12 @@ func (a *attempts) again(ctx context.Context, err error) error {
 		return err
 	}
 	a.c.turn.Add(1)
+	pause := min(10*time.Millisecond<<min(a.count, 6), 500*time.Millisecond)
+	if coded := (*s2.Error)(nil); errors.As(err, &coded) && coded.Code == s2.CodeRateLimited {
+		pause = time.Second + rand.N(time.Second/2) // A star's Retry-After, which a session's frames cannot carry.
+	}
 	select {
-	case <-time.After(min(10*time.Millisecond<<min(a.count, 6), 500*time.Millisecond)):
+	case <-time.After(pause):
 		return nil
 	case <-ctx.Done():
 		return err
@@ -210,6 +215,7 @@ func (a *attempts) again(ctx context.Context, err error) error {
 
 // do sends a request until a star has done it, or there is no hope.
 func (c *Client) do(ctx context.Context, r *request) (answer *http.Response, body []byte, err error) {
+	undecided := false // an attempt may have written
 	for a := (attempts{c: c}); ; {
 		if answer, body, err = c.attempt(ctx, r); err == nil {
 			return answer, body, nil
@@ -217,7 +223,11 @@ func (c *Client) do(ctx context.Context, r *request) (answer *http.Response, bod
 		if s2.Undecided(err) && !r.repeatable {
 			return nil, nil, fmt.Errorf("%w: %w", ErrUndecided, err)
 		}
+		undecided = undecided || r.method != http.MethodGet && s2.Undecided(err)
 		if err = a.again(ctx, err); err != nil {
+			if undecided && retryable(err) && !s2.Undecided(err) {
+				err = fmt.Errorf("%w: the last attempt: %w", ErrUndecided, err)
+			}
 			return nil, nil, err
 		}
 	}

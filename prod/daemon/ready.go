@@ -50,6 +50,8 @@ func (c *Cluster) registered(ctx context.Context, what string, done <-chan struc
 		return fmt.Errorf("%s: %w", what, context.Cause(ctx))
 	case err != nil || r.Outcome != core.OK:
 		return fmt.Errorf("%s: read its registration: %w", what, err)
+	case len(r.Rows) == 0 && process != "" && c.pressure.Full(): // A star cannot register now, and serves reads all the same.
+		return nil
 	case len(r.Rows) == 0:
 		return fmt.Errorf("%s is not registered: its lease is lost, or it has just started", what)
 	}

@@ -249,7 +249,7 @@ func TestSilentClientsGiveWay(t *testing.T) {
 		t.Errorf("there was memory after %v: the silent clients held none", took)
 	}
 	answer := <-silent
-	if b, _ := io.ReadAll(answer.Body); answer.StatusCode != 429 || !strings.Contains(string(b), `"records":1,"undecided":0`) {
+	if b, _ := io.ReadAll(answer.Body); answer.StatusCode != 429 || answer.Header.Get("Retry-After") != "" || !strings.Contains(string(b), `"records":1,"undecided":0`) {
 		t.Errorf("status %d, %s", answer.StatusCode, b)
 	}
 }

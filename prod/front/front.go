@@ -121,7 +121,8 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", "Bearer")
 	}
-	if status == http.StatusTooManyRequests {
+	var lines *s2.LinesError
+	if partly := errors.As(err, &lines) && lines.Done.Records > 0; status == http.StatusTooManyRequests && !partly {
 		w.Header().Set("Retry-After", "1")
 	}
 	h.answer(w, r, status, s2.JSON, body)

@@ -12,7 +12,7 @@ import (
 // admit refuses a request for which etcd has no room, before anything of it is done.
 func (s *Service) admit(percent int64) error {
 	if err := s.Session.Pressure().Admit(percent); err != nil {
-		return s2.Errorf(s2.CodeRateLimited, "nothing was written: %v", err)
+		return s2.Errorf(s2.CodeRateLimited, "%v", err)
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ func (s *stream) findTail(ctx context.Context) (tail serve.Tail, err error) {
 	if s.unabsorbed = nil; !gauge.Full() {
 		waiting, done := gauge.UnlessFull(ctx)
 		defer done()
-		if tail, err = s.askLeader(waiting); err == nil || !gauge.Full() {
+		if tail, err = s.askLeader(waiting); err == nil || gauge.Admit(core.RefuseTrims) == nil {
 			return tail, err
 		}
 	}

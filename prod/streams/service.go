@@ -24,7 +24,6 @@ import (
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/front"
-	"nova/prod/internal/pressure"
 	"nova/prod/s2"
 )
 
@@ -128,7 +127,7 @@ func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purp
 		}
 	}
 	star, err := s.lead(ctx, k)
-	if own := s.Star(k.stream.Class); err != nil && own != nil && s.Session.Pressure().Full() {
+	if own := s.Star(k.stream.Class); err != nil && own != nil && s.admit(core.RefuseTrims) != nil {
 		star, err = own, nil // Reads need no leader now, and appends are refused.
 	}
 	if err != nil {
@@ -151,8 +150,8 @@ func (s *Service) lead(ctx context.Context, k *known) (*daemon.Star, error) {
 	ctx, done := s.Session.Pressure().UnlessFull(ctx)
 	defer done()
 	for {
-		if s.Session.Pressure().Full() {
-			return nil, s2.Errorf(s2.CodeRateLimited, "no star can open the stream: %v", pressure.ErrFull)
+		if err := s.admit(core.RefuseTrims); err != nil { // An open writes two rows.
+			return nil, err
 		}
 		_, err := star.TryOpen(ctx, k.id)
 		if err == nil {

@@ -41,8 +41,8 @@ type Gauge struct {
 	space     core.Space
 	quotaSeen time.Time
 	fullSeen  time.Time
-	room      context.Context // ends soon after etcd becomes full; nil: nobody waits
-	endRoom   context.CancelFunc
+	room      context.Context    // ends soon after etcd becomes full; replaced when it has room again
+	endRoom   context.CancelFunc // nil once it is scheduled
 }
 
 // Run samples until ctx ends. Quota counts where the source reports none; source may be nil.
@@ -101,9 +101,9 @@ func (g *Gauge) NoteFull() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.fullSeen = time.Now()
-	if g.room != nil {
+	if g.endRoom != nil {
 		time.AfterFunc(giveUpAfter, g.endRoom)
-		g.room = nil
+		g.endRoom = nil
 	}
 }
 
@@ -137,7 +137,7 @@ func (g *Gauge) Admit(percent int64) error {
 func (g *Gauge) UnlessFull(ctx context.Context) (_ context.Context, done func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.room == nil {
+	if g.room == nil || g.endRoom == nil && time.Since(g.fullSeen) >= fullFor {
 		g.room, g.endRoom = context.WithCancel(context.Background())
 	}
 	ctx, cancel := context.WithCancelCause(ctx)

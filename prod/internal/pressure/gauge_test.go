@@ -45,6 +45,12 @@ func TestNoSpaceEndsWaitsAndPasses(t *testing.T) {
 		began := time.Now()
 		_, _ = Metastore{fakeEtcd{outcome: core.NoSpace}, &g}.Txn(t.Context(), nil)
 		<-waiting.Done()
+		for range 10 { // A request awaits its batches one after the other.
+			g.NoteFull()
+			next, done := g.UnlessFull(t.Context())
+			<-next.Done()
+			done()
+		}
 		if err := g.Admit(100); !errors.Is(err, ErrFull) || !errors.Is(context.Cause(waiting), ErrFull) || time.Since(began) >= 5*time.Second {
 			t.Errorf("after %v: %v, %v", time.Since(began), err, context.Cause(waiting))
 		}
@@ -52,18 +58,25 @@ func TestNoSpaceEndsWaitsAndPasses(t *testing.T) {
 		if err := g.Admit(100); err != nil {
 			t.Error(err)
 		}
+		later, done := g.UnlessFull(t.Context())
+		defer done()
+		if synctest.Wait(); later.Err() != nil {
+			t.Error("a wait ends though etcd has room again")
+		}
 	})
 }
 
-func TestOnlyRangeDeletesWaitForRoom(t *testing.T) {
+func TestOnlyDeletesOfRefsWaitForRoom(t *testing.T) {
 	for _, c := range []struct {
 		percent int64
 		write   core.Write
 		want    time.Duration
 	}{
-		{core.SlowRewrites, core.DelRange("a", "b"), deleteDelay},
-		{core.SlowRewrites - 1, core.DelRange("a", "b"), 0},
-		{core.SlowRewrites, core.Put("a", ""), 0},
+		{core.SlowRewrites, core.DelRange("ref/a", "ref/b"), deleteDelay},
+		{core.SlowRewrites - 1, core.DelRange("ref/a", "ref/b"), 0},
+		{core.SlowRewrites, core.Put("ref/a", ""), 0},
+		{core.SlowRewrites, core.Del("ref/a"), deleteDelay},
+		{core.SlowRewrites, core.Del("lease/a"), 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var g Gauge

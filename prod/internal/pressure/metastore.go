@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/keys"
 	"nova/prod/exec"
 )
 
-// Metastore tells a gauge of NoSpace, and slows range deletes down while etcd is nearly full.
-// Each deleted row takes space until the next compaction, so a rewrite of a large backlog could
+// Metastore tells a gauge of NoSpace, and slows deletes of refs down while etcd is nearly full.
+// Each deleted row takes space until the next compaction, so a large rewrite or teardown could
 // fill the etcd that it is about to empty.
 type Metastore struct {
 	exec.Metastore
@@ -22,8 +23,7 @@ const deleteDelay = 5 * time.Second
 
 // Txn implements exec.Metastore.
 func (m Metastore) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {
-	deletesRange := slices.ContainsFunc(ws, func(w core.Write) bool { return w.Verb == core.VDelRange })
-	if deletesRange && m.Gauge.Space().Reaches(core.SlowRewrites) && !m.Gauge.Full() {
+	if slices.ContainsFunc(ws, deletesRefs) && m.Gauge.Space().Reaches(core.SlowRewrites) && !m.Gauge.Full() {
 		delay := deleteDelay
 		if deadline, ok := ctx.Deadline(); ok {
 			delay = min(delay, time.Until(deadline)/2)
@@ -38,4 +38,10 @@ func (m Metastore) Txn(ctx context.Context, ws []core.Write) (core.Reply, error)
 		m.Gauge.NoteFull()
 	}
 	return reply, err
+}
+
+var refsFrom, refsEnd = keys.RefsRange()
+
+func deletesRefs(w core.Write) bool {
+	return (w.Verb == core.VDel || w.Verb == core.VDelRange) && refsFrom <= w.Version.Key && w.Version.Key < refsEnd
 }

@@ -117,10 +117,15 @@ func (f *Finder) committed(ctx context.Context, chain *protocol.Chain, slot uint
 		return footer, nil
 	}
 	if open {
+		var unavailable error
 		for i := range stores {
-			if footer, err = f.read(ctx, stores[i:i+1], key); footer == "" {
-				return "", err
+			if footer, err = f.read(ctx, stores[i:i+1], key); footer == "" && err == nil {
+				return "", nil
 			}
+			unavailable = errors.Join(unavailable, err)
+		}
+		if unavailable != nil {
+			return "", unavailable
 		}
 	} else if footer, err = f.read(ctx, stores, key); footer == "" {
 		return "", errors.Join(fmt.Errorf("slot %s is below its chain's cut and cannot be read", key), err)
