@@ -51,6 +51,7 @@ func (c *Cluster) NewSession(tally *Tally) (*Session, error) {
 	var err error
 	if s.host, err = c.newHost("session", tally, c.Log, func(o *exec.Options) {
 		o.Sinks, o.Stores, o.Widths.Fetches = s.sinks, cache.Footers(o.Stores), 2*readahead.Width
+		o.Widths.Gets = 2 // Most appends read their stream's rows: when etcd is slow, more of them share a request.
 	}); err != nil {
 		return nil, fmt.Errorf("make a session: %w", err)
 	}
