@@ -11,19 +11,23 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/format0/stored"
 	"nova/internal/upgrade"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 )
 
-var killEvery = flag.Int64("kill-every", 19, "kill the migration before every so-manieth write; 1: before each")
+var killEvery = flag.Int64("kill-every", 19, "kill the migration before every nth write")
 
 // killer ends a run in place of one of its writes, to etcd or to S3. No later write lands.
 type killer struct {
@@ -162,4 +166,40 @@ func TestABadCopyIsMadeAgain(t *testing.T) {
 	}
 	must(t, f.upgrade())
 	f.checkMigrated()
+}
+
+// The old release was killed in a settlement and in an upload, and shares its bucket with other files.
+func TestUnfinishedWorkIsMigrated(t *testing.T) {
+	f, ctx := openFixture(t, release0), t.Context()
+	roots, err := stored.Connect(f.config, format.Cluster{})
+	must(t, err)
+	defer roots.Close()
+	old, cuts := stored.Cluster{Rows: stored.Rows{Meta: f.config.Meta}, Buckets: roots}, 0
+	must(t, old.Chains(ctx, func(c stored.Chain) error {
+		_, unabsorbed, err := old.Slot(ctx, c, c.Head.Checkpoint)
+		if unabsorbed {
+			cuts++
+			c.Head.State, c.Head.Cut = format.ChainCut, c.Head.Checkpoint+1
+			f.put(keys.ChainHead(c.Star, c.Epoch), c.Head.Encode())
+		}
+		return err
+	}))
+	output := core.Obj{Store: roots.Home(core.Standard), Key: keys.Settled{Bucket: "default", Stream: 1, HasInc: true}.Key()}
+	_, err = roots.Do(ctx, core.CreateUpload(output, 0), nil)
+	must(t, err)
+	foreign := filepath.Join(f.dir, "s3", string(output.Store), "data", "report.csv")
+	must(t, os.WriteFile(foreign, []byte("not Nova's"), 0o600))
+
+	must(t, f.upgrade())
+	must(t, os.Remove(foreign)) // It is still there.
+	f.checkMigrated()
+	if uploads, err := roots.Do(ctx, core.ListUploads(output), nil); err != nil || len(uploads.Items) > 0 || cuts == 0 {
+		t.Errorf("%d chains were cut; uploads %v remain, %v", cuts, uploads.Items, err)
+	}
+	must(t, old.Chains(ctx, func(c stored.Chain) error {
+		if c.Head.State == format.ChainCut && c.Head.Checkpoint < c.Head.Cut {
+			t.Errorf("a settlement would look for deleted slots: %+v", c)
+		}
+		return nil
+	}))
 }
