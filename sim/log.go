@@ -44,7 +44,7 @@ func (s *Sim) writeLine(p *Proc, what, text string) {
 	if p != nil {
 		name = p.Name
 	}
-	fmt.Fprintf(s.Log, "%6d %9d %-14s %-8s %s\n", s.lines, s.now-Epoch, name, what, printable(text))
+	_, _ = fmt.Fprintf(s.Log, "%6d %9d %-14s %-8s %s\n", s.lines, s.now-Epoch, name, what, printable(text))
 }
 
 // logGive writes that a process gives an answer to a client.

@@ -128,6 +128,7 @@ func (a *verbActor) NewMachine(p *sim.Proc) core.Machine {
 			a.call.Trims(v.stream, v.to)
 		case sim.AskServe:
 			v.read.judge = &oracle.Read{Call: a.call, Stream: v.stream, From: v.to, Limit: v.read.records()}
+		default:
 		}
 	}
 	return a.v

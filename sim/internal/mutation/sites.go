@@ -157,6 +157,7 @@ func (s *site) wrapping(n int) (before, after string) {
 		return fmt.Sprintf("mutated.MutantBound(%d, ", n), ", " + s.shifted + ")"
 	case dropAssignment:
 		return fmt.Sprintf("if !mutated.Mutant(%d) { ", n), " }"
+	default:
 	}
 	return fmt.Sprintf("mutated.MutantWrite(%d, ", n), ")"
 }

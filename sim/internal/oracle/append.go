@@ -88,7 +88,7 @@ func (q *request) checkAcks(a *serve.Answer) {
 			c.acked, st.told, last = true, max(st.told, c.index+1), c
 		case ack == serve.Ack{Reason: serve.Deleted} && st.IsDeleted():
 		default:
-			if !(behind && ack == serve.Ack{Reason: serve.Behind}) && !q.mayRefuseChunk(c, ack) {
+			if (!behind || ack != serve.Ack{Reason: serve.Behind}) && !q.mayRefuseChunk(c, ack) {
 				q.wrong(law.Contract, "blob %d of stream %d is refused without cause: %+v; the model went from %+v to %+v", c.Blob, c.Stream, ack, st.StateAfter(c.told), st.Tail())
 			}
 			if q.refuse(c); c.Session != 0 {
@@ -138,6 +138,7 @@ func (q *request) mayRefuseChunk(c *chunk, ack serve.Ack) bool {
 			want = serve.Ack{Reason: serve.Fenced, Token: state.Token}
 		case model.WrongSeqNum:
 			want = serve.Ack{Reason: serve.Moved, First: state.Next}
+		default:
 		}
 		if ack == want {
 			return true
@@ -176,6 +177,7 @@ func (q *request) mayFailAppend(why serve.Reason) bool {
 		return q.hasRolled() || q.mayHaveAbandoned()
 	case serve.Closing, serve.Gone:
 		return q.mayHaveAbandoned()
+	default:
 	}
 	return false
 }

@@ -131,7 +131,7 @@ func (q *request) holds(lease string) bool { return strings.HasSuffix(lease, "\n
 // appends that are under way, and even if it has lost its lease unawares.
 func (q *request) checkOpened(tail serve.Tail) {
 	l, lease, st := q.process(q.proc).lead(q.Stream), q.row(keys.StreamLease(q.Stream)), q.stream(q.Stream)
-	if l.opened == nil && !(q.ever(keys.StreamLease(q.Stream), q.holds) && q.wasLive(q.Stream)) {
+	if l.opened == nil && (!q.ever(keys.StreamLease(q.Stream), q.holds) || !q.wasLive(q.Stream)) {
 		q.wrong(law.Contract, "stream %d is opened without its lease, or does not live", q.Stream)
 	}
 	least := 0

@@ -30,6 +30,7 @@ func (c *Call) mayRefuse(id uint64, why serve.Reason) bool {
 		return c.ever(keys.Stream(id), isAbsent)
 	case serve.Deleted:
 		return c.ever(keys.Stream(id), func(val string) bool { return descriptor(val).Deleted })
+	default:
 	}
 	return why == serve.Damaged && c.metDamage()
 }
@@ -84,6 +85,7 @@ func (c *Call) Trimmed(id, to uint64, m *serve.Trim) {
 		ok = c.wasLive(id) && m.Watermark >= to && c.hadWatermark(id, m.Watermark)
 	case serve.BeyondEnd:
 		ok = c.wasLive(id) && m.Watermark < to && c.ever(keys.Writer(id), func(val string) bool { return writer(val).End == m.Watermark })
+	default:
 	}
 	if !ok {
 		c.wrong(law.Contract, "a trim of stream %d to %d gives %d (reason: %s), which its rows never said", id, to, m.Watermark, m.Reason)

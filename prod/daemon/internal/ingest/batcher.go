@@ -356,7 +356,7 @@ func (b *Batcher) land(l *line) {
 	}
 }
 
-func behind(err error) error { return fmt.Errorf("%w: %v", records.ErrBehind, err) }
+func behind(err error) error { return fmt.Errorf("%w: %s", records.ErrBehind, fmt.Sprint(err)) }
 
 // tell ends the wait for a batch, and gives its memory back. An error breaks its session. The
 // batcher's lock is held.
