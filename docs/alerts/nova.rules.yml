@@ -50,10 +50,11 @@ groups:
         annotations:
           summary: "Slots that hold records are in no store"
           runbook: docs/alerts/NovaRecordsMissing.md
+      # The latest forecast counts: a process that has just started has not seen the usual peak yet.
       - alert: NovaEtcdFilling
         expr: >-
-          max(nova_etcd_used_bytes / nova_etcd_quota_bytes) >= 0.75 or
-          (max(nova_etcd_used_bytes / nova_etcd_quota_bytes) >= 0.5 and min(nova_etcd_full_in_seconds) < 6 * 3600)
+          max(max_over_time(nova_etcd_used_bytes[10m]) / nova_etcd_quota_bytes) >= 0.75 or
+          (max(max_over_time(nova_etcd_used_bytes[10m]) / nova_etcd_quota_bytes) >= 0.5 and max(nova_etcd_full_in_seconds) < 6 * 3600)
         for: 2m
         labels: {severity: page}
         annotations:

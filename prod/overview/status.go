@@ -118,6 +118,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	read("live data and garbage", func() (err error) { s.Space, s.Missing, err = o.space(ctx, s.At, &refs); return err })
 	read("the use of etcd", func() (err error) { s.Usage, err = o.usage(ctx, members); return err })
 	all.Wait()
+	s.Usage.Partial = s.unread("the use of etcd") || s.unread("live data and garbage")
 	s.Usage.addRows("spans", refs.spans)
 	s.Usage.addRows("catalog", refs.catalog)
 	slices.Sort(s.Unread)

@@ -16,9 +16,10 @@ import (
 
 // Usage is what a cluster consumes of etcd and of S3. Rates come from the reports of its processes.
 type Usage struct {
-	InUse int64      `json:"etcd_in_use"` // of the fullest member
-	Quota int64      `json:"etcd_quota"`  // 0: unknown
-	Rows  []RowUsage `json:"etcd_rows"`   // the largest kind first
+	InUse   int64      `json:"etcd_in_use"`       // of the fullest member
+	Quota   int64      `json:"etcd_quota"`        // 0: unknown
+	Rows    []RowUsage `json:"etcd_rows"`         // the largest kind first
+	Partial bool       `json:"etcd_rows_partial"` // some rows could not be read in time
 
 	Revisions   int64   `json:"etcd_revisions"`      // that etcd keeps as history
 	Compacted   bool    `json:"etcd_compacted"`      // at least once
@@ -132,7 +133,9 @@ func (u *Usage) problems() (all []string) {
 // filling names the consequence of etcd's use, its largest cause, and the remedy.
 func (u *Usage) filling(consequence string) string {
 	cause, remedy := "history", "compact etcd more often"
-	if len(u.Rows) > 0 && u.Rows[0].Bytes > u.otherBytes()/2 { // Part of the rest is free space in the rows' pages.
+	if u.Partial {
+		cause, remedy = "what could not be read", "check auditors and compaction"
+	} else if len(u.Rows) > 0 && u.Rows[0].Bytes > u.otherBytes()/2 { // Part of the rest is free space in the rows' pages.
 		switch cause = u.Rows[0].Kind; cause {
 		case "streams", "catalog":
 			remedy = "delete or trim streams"
@@ -163,7 +166,11 @@ func (u *Usage) lines() []usageLine {
 	for _, r := range u.Rows {
 		holds = append(holds, fmt.Sprintf("%s %s (%s)", r.Kind, Bytes(r.Bytes), count(r.Rows, "row", "rows")))
 	}
-	holds = append(holds, "history and other "+Bytes(u.otherBytes()).String())
+	rest := "history and other "
+	if u.Partial {
+		rest = "not read "
+	}
+	holds = append(holds, rest+Bytes(u.otherBytes()).String())
 	for _, kind := range slices.Sorted(maps.Keys(u.Requests)) {
 		if rate := u.Requests[kind]; rate >= .05 {
 			requests = append(requests, fmt.Sprintf("%s %.1f/s", strings.ToUpper(kind), rate))

@@ -12,6 +12,9 @@ import (
 func TestStatusTellsUsage(t *testing.T) {
 	b := newBench(t)
 	b.cluster.ReportUsage()
+	for ; StatusOf(b.ctx, b.config).Usage.Reports == 0; time.Sleep(200 * time.Millisecond) {
+		b.must(b.ctx.Err())
+	}
 	b.append("n", "one record")
 	compacted := b.newest()
 	_, err := stack.Client().Compact(b.ctx, compacted)

@@ -274,6 +274,9 @@ func (s *Service) clearBasin(ctx context.Context, name string) error {
 		}
 	}
 	s.mu.Unlock()
+	if b, err := s.look(ctx, name); err != nil || b.row.DeletedAt == 0 { // The streams may be those of a new basin.
+		return err
+	}
 	if err := s.Session.ClearBasin(ctx, name); err != nil {
 		return err
 	}

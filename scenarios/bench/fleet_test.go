@@ -122,6 +122,9 @@ func BenchmarkFleetReads(b *testing.B) {
 			for unit := range samples {
 				b.ReportMetric(median(unit), unit)
 			}
+			if w.batch == 1 && median("new-again-GETs") > 0 {
+				b.Error("a small stream is read again, and not from the cache")
+			}
 			b.ReportMetric(median("old-ms")/median("new-ms"), "speedup")
 			b.ReportMetric(0, "ns/op")
 		})

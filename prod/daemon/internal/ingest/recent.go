@@ -18,11 +18,12 @@ type Recent struct {
 	star string
 	room int64 // bytes that may be kept
 
-	mu      sync.Mutex
-	used    int64
-	streams map[uint64]*recentStream
-	kept    []*RecentChunk // that have their bytes, oldest first
-	bare    []*RecentChunk // that have not and are not absorbed, oldest first
+	mu        sync.Mutex
+	used      int64
+	streams   map[uint64]*recentStream
+	kept      []*RecentChunk // that have their bytes, oldest first
+	bare      []*RecentChunk // that have not and are not absorbed, oldest first
+	forgotten int            // chunks of deleted streams that may still be in kept
 
 	epoch      uint64 // of the last slot
 	checkpoint uint64 // slots of the epoch below it are absorbed
@@ -204,7 +205,9 @@ func (r *Recent) Forget(stream uint64) {
 		r.used -= c.cost()
 		c.Bytes = nil
 	}
-	r.kept = slices.DeleteFunc(r.kept, func(c *RecentChunk) bool { return c.stream == stream })
+	if r.forgotten += len(s.chunks); 4*r.forgotten > len(r.kept) { // One pass serves many deletions.
+		r.kept, r.forgotten = slices.DeleteFunc(r.kept, func(c *RecentChunk) bool { return c.Bytes == nil }), 0
+	}
 	r.bare = slices.DeleteFunc(r.bare, func(c *RecentChunk) bool { return c.stream == stream })
 	delete(r.streams, stream)
 	s.next = 1<<64 - 1

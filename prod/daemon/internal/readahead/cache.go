@@ -47,7 +47,7 @@ type Cache struct {
 	entries          map[span]*entry
 	oldest, youngest *entry
 	expiry           *time.Timer
-	flights          map[span]*flight // chunks that are being fetched
+	flights          map[span]*flight // what is being fetched
 }
 
 // NewCache makes a cache of size bytes. The read grace contract bounds the life of an entry by
@@ -126,15 +126,28 @@ func (s footerStore) Do(ctx context.Context, op core.Op, body *exec.Body) (core.
 	}
 	c, at, began := s.cache, span{object: string(op.Store) + "/" + op.Key, off: op.Off, len: op.Len, footer: true}, time.Now()
 	c.mu.Lock()
-	e := c.find(at, began)
-	c.mu.Unlock()
-	if e != nil {
+	if other := c.flights[at]; other != nil {
+		c.mu.Unlock()
+		other.await(ctx)
+		c.mu.Lock()
+	}
+	if e := c.find(at, time.Now()); e != nil {
+		c.mu.Unlock()
 		return *e.footer, nil
 	}
+	own := &flight{began: began, done: make(chan struct{})}
+	c.flights[at] = own
+	c.mu.Unlock()
+
 	reply, err := s.ObjectStore.Do(ctx, op, body)
-	if _, damaged := format.DecodeFooter(reply.Val); reply.Outcome == core.OK && damaged == nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
+	_, damaged := format.DecodeFooter(reply.Val)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer close(own.done)
+	if c.flights[at] == own {
+		delete(c.flights, at)
+	}
+	if reply.Outcome == core.OK && damaged == nil {
 		c.add(&entry{span: at, footer: &reply}, began)
 	}
 	return reply, err

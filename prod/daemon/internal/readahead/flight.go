@@ -13,10 +13,18 @@ import (
 // their own, so one stalled connection does not stall every reader of a chunk.
 const joinTimeout = 2 * time.Second
 
-// flight is one call of Reader.Fetch. Its chunks are in the cache when it is done, unless it failed.
+// flight is one fetch of chunks or of a footer. They are in the cache when it is done, unless it failed.
 type flight struct {
 	began time.Time
 	done  chan struct{}
+}
+
+func (f *flight) await(ctx context.Context) {
+	select {
+	case <-f.done:
+	case <-time.After(joinTimeout - time.Since(f.began)):
+	case <-ctx.Done():
+	}
 }
 
 func spanOf(x *serve.Extent) span {
@@ -35,12 +43,7 @@ func (r *Reader) chunks(ctx context.Context, extents []serve.Extent, until core.
 		return got, err
 	}
 	for f := range others {
-		select {
-		case <-f.done:
-		case <-time.After(joinTimeout - time.Since(f.began)):
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
+		f.await(ctx)
 	}
 	_, err = r.fetchMissing(ctx, extents, until, got, false)
 	return got, err
@@ -80,7 +83,7 @@ func (r *Reader) fetchMissing(ctx context.Context, extents []serve.Extent, until
 		if c.flights[at] == own {
 			delete(c.flights, at)
 		}
-		if err == nil {
+		if k < len(fetched) {
 			got[i] = fetched[k]
 			c.add(&entry{span: at, chunk: got[i]}, own.began)
 		}
@@ -89,7 +92,7 @@ func (r *Reader) fetchMissing(ctx context.Context, extents []serve.Extent, until
 }
 
 // fetchMerged fetches neighbouring chunks with one request. Each chunk gets memory of its own, so
-// that none keeps more alive than it is charged for.
+// that none keeps more alive than it is charged for. With an error, the chunks before it are returned.
 func (r *Reader) fetchMerged(ctx context.Context, extents []serve.Extent, until core.Ms) ([][]byte, error) {
 	pieces := mergeExtents(extents)
 	requests := make([]serve.Extent, len(pieces))
@@ -97,11 +100,8 @@ func (r *Reader) fetchMerged(ctx context.Context, extents []serve.Extent, until 
 		requests[i] = pieces[i].extent
 	}
 	fetched, err := r.Fetch(ctx, requests, until)
-	if err != nil {
-		return nil, err
-	}
 	chunks := make([][]byte, 0, len(extents))
-	for i := range pieces {
+	for i := 0; i < len(fetched) && fetched[i] != nil; i++ {
 		if len(pieces[i].chunks) == 1 {
 			chunks = append(chunks, fetched[i])
 			continue
@@ -109,5 +109,5 @@ func (r *Reader) fetchMerged(ctx context.Context, extents []serve.Extent, until 
 		pieces[i].each(fetched[i], func(_ *serve.Extent, b []byte) { chunks = append(chunks, bytes.Clone(b)) })
 		fetched[i] = nil
 	}
-	return chunks, nil
+	return chunks, err
 }

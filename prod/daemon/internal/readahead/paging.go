@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	maxCursors    = 256              // clients that are told apart; also bounds the prefetches in flight
+	maxCursors    = 256              // clients that are told apart
 	cursorLife    = 10 * time.Second // a client that pauses for longer begins again; also the timeout of a prefetch
 	maxPagesAhead = 16
+	maxPrefetches = 8 // in flight: each holds a plan, for which no memory is reserved
 )
 
 // cursor is where a client that reads page by page is expected next. Requests carry no identity, so
@@ -32,7 +33,7 @@ type cursors struct {
 }
 
 // advance notes a page. It returns the client's cursor, how many pages the client has read in a row,
-// and how many clients have read several. The cursor is nil if there is no room for another.
+// and how many clients have read several.
 func (cs *cursors) advance(stream, from, next uint64) (c *cursor, pages uint64, clients int64) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -45,11 +46,7 @@ func (cs *cursors) advance(stream, from, next uint64) (c *cursor, pages uint64, 
 		return o == c || now.Sub(o.seen) > cursorLife
 	})
 	if len(cs.all) == maxCursors {
-		idle := slices.IndexFunc(cs.all, func(o *cursor) bool { return !o.prefetching.Load() })
-		if idle < 0 {
-			return nil, 0, 0
-		}
-		cs.all = slices.Delete(cs.all, idle, idle+1)
+		cs.all = slices.Delete(cs.all, 0, 1)
 	}
 	if c == nil {
 		c = &cursor{stream: stream}
@@ -75,9 +72,17 @@ func (r *Reader) PageRead(ctx context.Context, stream, from, next uint64) {
 	}
 	go func() {
 		defer c.prefetching.Store(false)
+		defer r.prefetches.Add(-1)
+		if r.prefetches.Add(1) > maxPrefetches {
+			return
+		}
 		ctx, cancel := context.WithTimeout(ctx, cursorLife)
 		defer cancel()
-		end := r.prefetch(ctx, stream, next, (next+1-from)*min(2*pages, maxPagesAhead), r.Cache.size/2/clients)
+		page := next + 1 - from
+		end := r.prefetch(ctx, stream, next, page*min(2*pages, maxPagesAhead), r.Cache.size/2/clients)
+		if end-next < page/2 { // The plan was not worth its cost: pause for some pages.
+			end = next + maxPagesAhead*page
+		}
 		c.refillAt.Store(next + (end-next)/2)
 	}()
 }

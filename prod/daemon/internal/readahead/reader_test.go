@@ -13,9 +13,11 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/serve"
 	"nova/prod/budget"
 	"nova/prod/daemon/internal/records"
+	"nova/prod/exec"
 	"nova/prod/s2"
 )
 
@@ -75,6 +77,9 @@ func (s *fakeStore) fetch(ctx context.Context, extents []serve.Extent, _ core.Ms
 	time.Sleep(latency)
 	all := make([][]byte, len(extents))
 	for i, x := range extents {
+		if x.Lost {
+			return all, records.ReasonError(serve.Lost)
+		}
 		for seq := x.First; seq < x.End(); seq++ {
 			all[i] = append(all[i], chunk(x.At[0].Key, seq)...)
 		}
@@ -182,6 +187,49 @@ func TestPagesAreReadAhead(t *testing.T) {
 		readers.Wait()
 		if gets := s.gets.Load(); gets > clients*(pages+5)*page {
 			t.Errorf("%d GETs for %d chunks", gets, clients*pages*page)
+		}
+	})
+}
+
+func TestRecordsBeforeALossAreDelivered(t *testing.T) {
+	withStore(t, 1<<20, func(t *testing.T, s *fakeStore) {
+		p, _ := s.plan(t.Context(), 1, 0, 10)
+		p.Extents[7].Lost = true
+		if next, err := s.Follow(t.Context(), p, 0, 10, math.MaxUint64, func(*records.Record) error { return nil }); next != 7 || records.Reason(err) != serve.Lost {
+			t.Errorf("the read gets to %d: %v", next, err)
+		}
+	})
+}
+
+// footerSource has one footer under the key "good", and other bytes elsewhere.
+type footerSource struct {
+	exec.ObjectStore
+	gets *atomic.Int64
+}
+
+func (s footerSource) Do(_ context.Context, op core.Op, _ *exec.Body) (core.Reply, error) {
+	s.gets.Add(1)
+	time.Sleep(latency)
+	if op.Key != "good" {
+		return core.Reply{Val: "damaged"}, nil
+	}
+	return core.Reply{Val: string(format.EncodeFooter([]format.Chunk{{Stream: 1, Count: 1, Len: 1}}))}, nil
+}
+
+func TestReadersShareIntactFooters(t *testing.T) {
+	withStore(t, 1<<20, func(t *testing.T, s *fakeStore) {
+		store := s.Cache.Footers(map[core.Store]exec.ObjectStore{"a": footerSource{gets: &s.gets}})["a"]
+		for key, gets := range map[string]int64{"good": 1, "bad": 8} {
+			var readers sync.WaitGroup
+			for range 8 {
+				readers.Go(func() {
+					if r, err := store.Do(t.Context(), core.ReadRange(core.Obj{Store: "a", Key: key}, 0, 100), nil); err != nil || r.Val == "" {
+						t.Errorf("%+v, %v", r, err)
+					}
+				})
+			}
+			readers.Wait()
+			s.expectGets(key, gets)
 		}
 	})
 }

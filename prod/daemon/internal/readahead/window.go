@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"nova/core"
 	"nova/core/serve"
@@ -34,10 +35,12 @@ type Reader struct {
 	Cache  *Cache
 	// Plan plans a read of at most limit records.
 	Plan func(ctx context.Context, stream, from, limit uint64) (serve.ReadPlan, error)
-	// Fetch gets the bytes of extents of a plan that may be used until a time.
+	// Fetch gets the bytes of extents of a plan that may be used until a time. With an error
+	// it still returns those that came.
 	Fetch func(ctx context.Context, extents []serve.Extent, until core.Ms) ([][]byte, error)
 
-	cursors cursors
+	cursors    cursors
+	prefetches atomic.Int32 // in flight
 }
 
 // Follow calls f for the records of a plan that lie in [from, end), and returns the sequence number
@@ -72,12 +75,16 @@ func (r *Reader) follow(ctx context.Context, rest []serve.Extent, until core.Ms,
 			}
 			current, rest = r.startWindow(ctx, loan, rest, until)
 		}
-		if <-current.fetched; current.err != nil {
-			return next, current.err
+		if <-current.fetched; current.err == nil {
+			ahead, rest = r.tryWindow(ctx, rest, until)
 		}
-		ahead, rest = r.tryWindow(ctx, rest, until)
 		for i := range current.extents {
-			current.loan.Moved()
+			if current.err != nil && current.chunks[i] == nil { // What precedes a failure is delivered.
+				return next, current.err
+			}
+			if current.loan.Moved(); ahead != nil {
+				ahead.loan.Moved()
+			}
 			if err := records.ReadChunk(&current.extents[i], current.chunks[i], &next, end, f); err != nil {
 				return next, err
 			}
