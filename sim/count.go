@@ -36,6 +36,9 @@ type Count struct {
 // countNote counts a note of a machine.
 func (s *Sim) countNote(p *Proc, n *core.Note) {
 	s.Count.Notes[n.Kind]++
+	if l, ok := s.Laws.(NoteListener); ok {
+		l.NoteCounted(p, n)
+	}
 	if n.Kind == core.NoteDutyRun {
 		s.countDuty(n.Key)
 	}

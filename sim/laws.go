@@ -61,6 +61,11 @@ type ReplyListener interface {
 	ReplyDelivered(e *Effect, r *core.Reply)
 }
 
+// NoteListener is what Laws implement that hear each note that a machine counts.
+type NoteListener interface {
+	NoteCounted(p *Proc, n *core.Note)
+}
+
 // Intervene performs a write that no process has sent, and lets the laws judge it.
 func (s *Sim) Intervene(op core.Op) {
 	r := s.World.Apply(&op, world.When{Now: s.now, Admitted: s.now})

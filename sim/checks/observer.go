@@ -11,6 +11,7 @@ import (
 type Observer struct {
 	Sent      func(e *sim.Effect)
 	Replied   func(e *sim.Effect, r *core.Reply)
+	Noted     func(p *sim.Proc, n *core.Note)
 	Changed   func(cs []world.Change)
 	Committed func(slot *world.Object) // once for each slot, in the order of its chain
 }
@@ -23,6 +24,15 @@ func (j *Judge) ReplyDelivered(e *sim.Effect, r *core.Reply) {
 	for _, o := range j.observers {
 		if o.Replied != nil {
 			o.Replied(e, r)
+		}
+	}
+}
+
+// NoteCounted tells the observers of a note.
+func (j *Judge) NoteCounted(p *sim.Proc, n *core.Note) {
+	for _, o := range j.observers {
+		if o.Noted != nil {
+			o.Noted(p, n)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package clients
 
 import (
 	"fmt"
+	"slices"
 
 	"nova/core"
 	"nova/core/format"
@@ -91,6 +92,9 @@ func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 		}
 		if left := w.unansweredBy(p); left != "" {
 			return left
+		}
+		if auditor && slices.ContainsFunc(p.InFlight(), func(e *sim.Effect) bool { return e.Op.Kind == core.KWait && e.Path.Len() > 1 }) {
+			return "a duty of " + p.Name + " still waits"
 		}
 		if auditor && !audit.blind {
 			auditors++

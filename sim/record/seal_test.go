@@ -156,7 +156,7 @@ func TestTheRecordInTheGuide(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, shown, _ := strings.Cut(string(guide), "```\n")
+	_, shown, _ := strings.Cut(string(guide), "\n\n```\n")
 	shown, _, _ = strings.Cut(shown, "```")
 	keys := func(text string) (out []string) {
 		for l := range strings.Lines(text) {

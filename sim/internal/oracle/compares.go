@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
 	"nova/core/law"
 	"nova/sim"
 	"nova/sim/world"
@@ -60,23 +62,49 @@ func mayWriteBlind(c *world.Change, role string) bool {
 // checkCompares judges a transaction that has made changes.
 func (o *Oracle) checkCompares(e *sim.Effect, cs []world.Change) {
 	role := e.Proc.Role(e.Path)
-	compares := func(prefix string) bool {
-		return slices.ContainsFunc(e.Op.Txn, func(w core.Write) bool { return w.Verb == core.VIf && strings.HasPrefix(w.Version.Key, prefix) })
+	if prefix := guardOfStep(e, cs, role); !compares(&e.Op, prefix) && prefix != "" {
+		o.sim.BreakLaw(law.Cursors, "%s is written by a transaction that compares no row under %q", cs[0].Key, prefix)
 	}
 	for i := range cs {
 		c := &cs[i]
 		// Of a range of refs, the first and the last are compared.
 		inside := func(w core.Write) bool { return w.Verb == core.VDelRange && w.Version.Key < c.Key && c.Key < w.Val }
-		if !c.New && !compares(c.Key) && !mayWriteBlind(c, role) && !slices.ContainsFunc(e.Op.Txn, inside) {
+		if !c.New && !compares(&e.Op, c.Key) && !mayWriteBlind(c, role) && !slices.ContainsFunc(e.Op.Txn, inside) {
 			o.sim.BreakLaw(law.Cursors, "%s is changed by a transaction that does not compare it", c.Key)
 		}
 		if c.Was == c.Val && strings.HasPrefix(c.Key, "ref/") && role != "gc" {
 			o.sim.BreakLaw(law.Drains, "%s is written as it was", c.Key)
 		}
 		for _, g := range guards {
-			if c.Key[0] == g.writes[0] && strings.HasPrefix(c.Key, g.writes) && (g.roles == nil || slices.Contains(g.roles, role)) && !compares(g.compares) {
+			if c.Key[0] == g.writes[0] && strings.HasPrefix(c.Key, g.writes) && (g.roles == nil || slices.Contains(g.roles, role)) && !compares(&e.Op, g.compares) {
 				o.sim.BreakLaw(law.Cursors, "%s is written by a transaction that compares no row under %q", c.Key, g.compares)
 			}
 		}
 	}
+}
+
+// guardOfStep returns what a transaction must compare because of the step that it takes, or "".
+func guardOfStep(e *sim.Effect, cs []world.Change, role string) string {
+	c := &cs[0]
+	is := func(prefix string) bool { return c.Kind == world.RowPut && strings.HasPrefix(c.Key, prefix) }
+	switch {
+	case is("chain/") && strings.HasSuffix(c.Key, keys.PartHead) && !c.New: // A checkpoint rises, or a settler goes on.
+		if decoded(c.Val, format.DecodeChainHead).Checkpoint > decoded(c.Was, format.DecodeChainHead).Checkpoint {
+			return "due/denorm/"
+		}
+		return "lease/settle/"
+	case is("writer/") && len(cs) == 1: // An open.
+		return "lease/stream/"
+	case is("lease/stream/"):
+		return "stream/"
+	case is("lease/") && c.New, is("due/settle/") && role == "decommission":
+		return "chain/"
+	case is("star/"), role == "decommission" && strings.HasPrefix(c.Key, "chain/"):
+		return "gone/"
+	case is("gone/") && c.New:
+		return "star/"
+	case role == "denorm" && writes(&e.Op, "due/reap/"): // A commit that replaces an object.
+		return "due/orphan/"
+	}
+	return ""
 }

@@ -108,7 +108,8 @@ func (o *Oracle) checkRequest(e *sim.Effect) {
 		j.staged = nil
 	case op.Kind == core.KGet && strings.HasPrefix(op.Key, "trim/") && e.Proc.Role(e.Path) == keys.Retention.String():
 		j.expired = o.expiredBelow(e)
-	case !j.failed && o.damagedReads() == j.damage && !o.harmedObjects() && slices.ContainsFunc(op.Txn, func(w core.Write) bool { return w.Verb == core.VIf && slices.Contains(j.replaced, w.Version) }):
+		// An orphan duty that fails after condemning an intent tries to postpone the intent as it was.
+	case op.Kind == core.KTxn && e.Proc.Role(e.Path) != keys.Orphan.String() && slices.ContainsFunc(op.Txn, func(w core.Write) bool { return w.Verb == core.VIf && slices.Contains(j.replaced, w.Version) }):
 		why = "it has itself changed a row that it compares"
 	}
 	if why != "" {
@@ -126,6 +127,9 @@ func whyFutile(last *core.Op, r *core.Reply, next *core.Op) string {
 		return "the same request was just answered"
 	case last.Kind == core.KGet && r.Outcome != core.OK && next.IsStore() && next.Until != 0 && strings.HasPrefix(last.Key, "due/orphan/"):
 		return "it has just failed to confirm its intent"
+	case last.Kind == core.KGet && next.Kind == core.KGet && r.Outcome == core.Absent && strings.HasSuffix(last.Key, keys.PartConst) &&
+		next.Key == strings.TrimSuffix(last.Key, keys.PartConst)+keys.PartHead:
+		return "it has just found the chain gone"
 	case last.Kind == core.KReadTail && next.Kind == core.KReadRange && sameObject && r.Outcome == core.OK && next.Off >= r.Size-int64(len(r.Val)):
 		return "it has just read these bytes"
 	}

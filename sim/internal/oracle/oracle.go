@@ -11,7 +11,8 @@
 //	seek.go       seeks by time; basin.go: the deletion of a basin
 //	operator.go   decommission, unpark, and the acceptance of a loss
 //	compares.go   the compares of every transaction
-//	jobs.go       failures without cause, and futile requests
+//	jobs.go       failures without cause, and futile requests; shards.go: shared shards
+//	events.go     what machines count for their operators
 package oracle
 
 import (
@@ -41,6 +42,9 @@ type Oracle struct {
 	checked  map[format.Entry]uint64 // entries that were compared with their footer, and their stream
 	accepted map[law.Loss]bool
 
+	holders       map[shardView]*sim.Proc
+	sharedIntents bool // two attempts have worked under one intent
+
 	turn    delivery
 	changes uint64                // how often the world has changed
 	past    map[string][]oldValue // of the rows on which answers depend
@@ -58,6 +62,7 @@ type stream struct {
 // process is what the oracle knows of one process.
 type process struct {
 	failures int      // replies that failed, or lost a race
+	peers    string   // the auditors that it saw registered beside itself
 	jobs     [][]*job // by branch and lane
 	call     *Call    // of a client
 	star
@@ -74,8 +79,8 @@ type oldValue struct {
 // New returns an oracle that observes what a judge sees.
 func New(s *sim.Sim, j *checks.Judge, l *checks.Ledger) *Oracle {
 	o := &Oracle{sim: s, judge: j, ledger: l, streams: map[uint64]*stream{}, chunks: map[uint64]*chunk{}, procs: map[*sim.Proc]*process{},
-		checked: map[format.Entry]uint64{}, accepted: map[law.Loss]bool{}, past: map[string][]oldValue{}}
-	j.Observe(checks.Observer{Sent: o.sent, Replied: o.replied, Changed: o.changed, Committed: o.committed})
+		checked: map[format.Entry]uint64{}, accepted: map[law.Loss]bool{}, holders: map[shardView]*sim.Proc{}, past: map[string][]oldValue{}}
+	j.Observe(checks.Observer{Sent: o.sent, Replied: o.replied, Noted: o.noted, Changed: o.changed, Committed: o.committed})
 	return o
 }
 
@@ -104,6 +109,7 @@ func (o *Oracle) sent(e *sim.Effect) {
 
 func (o *Oracle) replied(e *sim.Effect, r *core.Reply) {
 	o.noteReply(e, r)
+	o.checkShards(e, r)
 	if e.Op.Kind == core.KReadTail && r.Outcome != core.OK && e.Path.Branch(0) >= firstSlotBranch {
 		o.process(e.Proc).blindAt = o.changes
 	}
@@ -132,6 +138,7 @@ func (o *Oracle) changed(cs []world.Change) {
 		}
 		switch {
 		case kind == "park" || kind == "due":
+			o.sharedIntents = o.sharedIntents || strings.HasPrefix(c.Key, "due/orphan/") && decoded(c.Val, format.DecodeIntent).Shared
 			o.checkOperatorWrite(c)
 		case kind == "basin" && c.Kind == world.RowDel:
 			o.checkBasinGone(c)
