@@ -37,6 +37,9 @@ func DrawDials(t *Tape) core.Dials {
 	d.Pipeline, d.AbsorbEvery, d.SessionTTL = t.Between(1, 4), core.Ms(t.Between(1, 6))*50, core.Ms(t.Between(2, 4))*75
 	d.Shards, d.DrainWidth, d.ScanPage = t.Between(1, 2), t.Between(1, 4), t.Between(1, 5)
 	d.PollEvery, d.BackoffFirst, d.BackoffMax = core.Ms(t.Between(2, 6))*150, 100, 1500
+	if d.ScanPage >= 4 { // Outputs of a chunk or two are shorter than a part, and go in one request.
+		d.PartMin = d.PartMax / 2
+	}
 	d.ParkAfter = 3
 	if t.Chance(1, 3) {
 		drawExtremes(t, &d)

@@ -139,6 +139,8 @@ func (d *Drain[M]) Pass(t core.Turn, e *core.Env, q keys.Queue, run Run[M]) bool
 				return false
 			}
 			d.jobs, d.page, d.lanes = core.Group[job[M]]{}, nil, nil
+			// A pass that began by a clock far ahead would chase the markers that it postpones, and never end.
+			d.began = min(d.began, t.Now)
 			d.step = drainFillPage
 			if d.paused {
 				d.shard, d.after = e.Dials.Shards, ""

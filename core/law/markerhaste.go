@@ -18,7 +18,7 @@ func (j *Judge) judgeRipened(w *RowWrite) {
 	}
 	was, err := format.DecodeBatchMarker(w.Was.Val)
 	is, err2 := format.DecodeBatchMarker(w.Is.Val)
-	if err != nil || err2 != nil || is.Attempts > 0 || was.Birth != is.Birth {
+	if err != nil || err2 != nil || is.Attempts > 0 || was.Birth != is.Birth || j.now != 0 && is.Birth > j.now+j.dials.FarAhead { // born by a wrong clock
 		return
 	}
 	j.evaluated(8)

@@ -8,7 +8,7 @@ var counts = map[string]int{
 	"age":            5184331,
 	"basin-again":    564,
 	"bury-two":       1375878,
-	"bury-unsettled": 1686252,
+	"bury-unsettled": 1700264,
 	"collect":        9133,
 	"collect-two":    2834578,
 	"order-retire":   967,
