@@ -24,14 +24,29 @@ type Count struct {
 	Notes      [core.NoteKinds]int64            // notes that machines counted
 	Faults     [faults.Kinds]int64              // faults that changed something
 	LawChecks  [law.Laws]int64                  // how often each law was evaluated
-	Requests   [requestKinds]int64              // of clients
+	Requests   [AskRenew]int64                  // of clients, of the kinds up to AskPause; RequestsOf has all
 	Duties     [keys.Queues]int64               // markers that each duty worked on
 	Situations [situations]int64
 
 	CrashPoints []CrashPointCount  // by index of boundaries.CrashPoints
 	TableRows   [faults.Rows]int64 // cuts that belong to each row of the crash table
 	Unlisted    []string           // crash points that runs passed, and that faults/boundaries/list.txt does not have
+
+	laterRequests [requestKinds - AskRenew]int64 // the length of Requests is part of the API
 }
+
+func (c *Count) requests(q RequestKind) *int64 {
+	if q < AskRenew {
+		return &c.Requests[q]
+	}
+	return &c.laterRequests[q-AskRenew]
+}
+
+// RequestsOf returns how many requests of a kind were made.
+func (c *Count) RequestsOf(q RequestKind) int64 { return *c.requests(q) }
+
+// CountRequest counts a request.
+func (s *Sim) CountRequest(q RequestKind) { *s.Count.requests(q)++ }
 
 // countNote counts a note of a machine.
 func (s *Sim) countNote(p *Proc, n *core.Note) {
@@ -86,8 +101,8 @@ func (c *Count) Add(o *Count) {
 	for i := range c.LawChecks {
 		c.LawChecks[i] += o.LawChecks[i]
 	}
-	for i := range c.Requests {
-		c.Requests[i] += o.Requests[i]
+	for q := range requestKinds {
+		*c.requests(q) += o.RequestsOf(q)
 	}
 	for i := range c.Situations {
 		c.Situations[i] += o.Situations[i]
@@ -142,7 +157,7 @@ func (c *Count) Missing() []string {
 		}
 	}
 	for q := range requestKinds {
-		if c.Requests[q] == 0 {
+		if c.RequestsOf(q) == 0 {
 			out = append(out, "request "+q.String())
 		}
 	}
@@ -195,8 +210,8 @@ func (c *Count) String() string {
 		}
 	})
 	line("requests:", func(add func(string, int64)) {
-		for q, n := range c.Requests {
-			add(RequestKind(q).String(), n)
+		for q := range requestKinds {
+			add(q.String(), c.RequestsOf(q))
 		}
 	})
 	line("situations:", func(add func(string, int64)) {

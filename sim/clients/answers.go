@@ -99,7 +99,7 @@ func (w *Workload) deleteLater(s *sim.Sim, st *streamState, d *sim.Request) {
 		if w.stopped || s.FoundBreach() != nil || st.deleted {
 			return
 		}
-		s.Count.Requests[sim.AskDelete]++
+		s.CountRequest(sim.AskDelete)
 		st.deleted = true
 		w.repeatSerial(d)
 		w.startVerb(s, &verb{kind: sim.AskDelete, stream: st.id, causedBy: d})

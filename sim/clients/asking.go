@@ -22,7 +22,7 @@ func (w *Workload) create(s *sim.Sim) {
 		w.append(s)
 		return
 	}
-	s.Count.Requests[sim.AskCreate]++
+	s.CountRequest(sim.AskCreate)
 	t := s.Tape()
 	spec := serve.Spec{Bucket: fmt.Sprintf("b%d", t.Choose(2)), Name: fmt.Sprintf("n%d", t.Choose(w.profile.names)), Class: core.Class(t.Choose(core.Classes))}
 	if w.hasBasin && t.Chance(3, 4) {
@@ -50,7 +50,7 @@ func (w *Workload) open(s *sim.Sim) {
 	if p == nil {
 		return
 	}
-	s.Count.Requests[sim.AskOpen]++
+	s.CountRequest(sim.AskOpen)
 	w.askStar(p, serve.Request{Verb: serve.VerbOpen, Stream: st.id}, &request{stream: st})
 }
 
@@ -76,7 +76,7 @@ func (w *Workload) append(s *sim.Sim) {
 		if t.Choose(4) > 0 { // it is being opened, or another leads it
 			return
 		}
-		s.Count.Requests[sim.AskOpen]++
+		s.CountRequest(sim.AskOpen)
 		w.askStar(p, serve.Request{Verb: serve.VerbOpen, Stream: st.id}, &request{stream: st})
 		return
 	}
@@ -86,7 +86,7 @@ func (w *Workload) append(s *sim.Sim) {
 // appendTo appends to some of the streams that a star leads.
 func (w *Workload) appendTo(s *sim.Sim, p *sim.Proc, led []*streamState) {
 	t := s.Tape()
-	s.Count.Requests[sim.AskAppend]++
+	s.CountRequest(sim.AskAppend)
 	r := serve.Request{Verb: serve.VerbAppend}
 	a := &request{}
 	for range 1 + t.Choose(w.profile.bundle) {
@@ -118,7 +118,7 @@ func (w *Workload) tail(s *sim.Sim) {
 	if p == nil || !p.Alive() {
 		return
 	}
-	s.Count.Requests[sim.AskTail]++
+	s.CountRequest(sim.AskTail)
 	w.askTail(s, p, st)
 }
 
@@ -129,7 +129,7 @@ func (w *Workload) askTail(s *sim.Sim, p *sim.Proc, st *streamState) {
 func (w *Workload) trim(s *sim.Sim) {
 	st := w.stream(s)
 	as := w.ledger.Acked(st.id)
-	s.Count.Requests[sim.AskTrim]++
+	s.CountRequest(sim.AskTrim)
 	if w.profile.aging {
 		as = as[len(as)*3/4:]
 	}
@@ -147,7 +147,7 @@ func (w *Workload) delete(s *sim.Sim) {
 			st = x
 		}
 	}
-	s.Count.Requests[sim.AskDelete]++
+	s.CountRequest(sim.AskDelete)
 	st.deleted = true
 	w.startVerb(s, &verb{kind: sim.AskDelete, stream: st.id})
 }
@@ -177,7 +177,7 @@ func (w *Workload) policy(s *sim.Sim) {
 	if (w.profile.keeps || w.profile.aging && st.hasPolicy) && s.Tape().Choose(8) < 7 {
 		return // a policy that is always new never comes to its first pass
 	}
-	s.Count.Requests[sim.AskPolicy]++
+	s.CountRequest(sim.AskPolicy)
 	age := core.Ms(0)
 	if !st.hasPolicy || s.Tape().Choose(3) == 2 {
 		age = w.age(s)
@@ -198,7 +198,7 @@ func (w *Workload) policy(s *sim.Sim) {
 // read makes a read plan at once, without a process. usePlan uses it at any time before its
 // end.
 func (w *Workload) read(s *sim.Sim) {
-	s.Count.Requests[sim.AskRead]++
+	s.CountRequest(sim.AskRead)
 	id := w.stream(s).id
 	w.keepPlan(s, id, makePlan(s, id))
 }
@@ -234,7 +234,7 @@ func (w *Workload) usePlan(s *sim.Sim) {
 	if len(w.plans) == 0 {
 		return
 	}
-	s.Count.Requests[sim.AskFetch]++
+	s.CountRequest(sim.AskFetch)
 	p := w.plans[s.Tape().Choose(len(w.plans))]
 	w.fetch(s, p, s.Tape().Choose(len(p.parts)))
 }
@@ -247,7 +247,7 @@ func (w *Workload) readAsServer(s *sim.Sim) {
 		w.seek(s, st)
 		return
 	}
-	s.Count.Requests[sim.AskServe]++
+	s.CountRequest(sim.AskServe)
 	_, mark := checks.StreamState(&s.World.Meta, st.id)
 	from := w.seqNumOrEdge(s, 4, st, max(mark, anyRecord(s, w.ledger.Acked(st.id))))
 	limit := orEdge(s, 2, uint64(1+s.Tape().Choose(24)), 0, 1, 1<<20, math.MaxUint64)
@@ -283,7 +283,7 @@ func (w *Workload) closeOrReopen(s *sim.Sim) {
 	}
 	a := w.stars[s.Tape().Choose(len(w.stars))]
 	if p := s.Running(a); p != nil {
-		s.Count.Requests[sim.AskClose]++
+		s.CountRequest(sim.AskClose)
 		w.askStar(p, serve.Request{Verb: serve.VerbClose}, &request{})
 		return
 	}

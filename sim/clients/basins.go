@@ -43,7 +43,7 @@ func (w *Workload) deleteBasinSometimes(s *sim.Sim) bool {
 	if !s.Tape().Chance(1, odds) {
 		return false
 	}
-	s.Count.Requests[sim.AskDeleteBasin]++
+	s.CountRequest(sim.AskDeleteBasin)
 	w.startVerb(s, &verb{kind: sim.AskDeleteBasin})
 	return true
 }

@@ -68,7 +68,7 @@ func (w *Workload) oddRequest(s *sim.Sim, p *sim.Proc) {
 		w.askStar(p, serve.Request{Verb: serve.VerbAppend}, &request{})
 		return
 	case 5:
-		s.Count.Requests[sim.AskRenew]++
+		s.CountRequest(sim.AskRenew)
 		w.askStar(p, serve.Request{Verb: serve.VerbRenew}, &request{})
 		return
 	}

@@ -35,7 +35,7 @@ func (w *Workload) StopRequests(s *sim.Sim) {
 			s.CutProcess(p)
 			continue
 		}
-		s.Count.Requests[sim.AskClose]++
+		s.CountRequest(sim.AskClose)
 		w.askStar(p, serve.Request{Verb: serve.VerbClose}, &request{})
 	}
 	for _, a := range w.auditors {

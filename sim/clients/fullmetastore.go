@@ -45,7 +45,11 @@ func (w *Workload) lookWhileFull(s *sim.Sim, owed []core.Obj, long core.Ms, look
 		// marker is the teardown's to arm, and that takes space.
 		watched := w.unconfirmedDead(s)
 		owed = slices.DeleteFunc(owed, func(object core.Obj) bool { return !slices.Contains(watched, object) })
-		if !went && len(owed) == 0 {
+		// A busy run that prefers its newest effects can keep one of the reap duty waiting all this time.
+		starved := slices.ContainsFunc(s.MovableEffects(), func(e *sim.Effect) bool {
+			return e.Proc.Role(e.Path) == keys.Reap.String() && e.Proc.Clock()-e.SentByClock > s.Dials.ReadGrace
+		})
+		if !went && (len(owed) == 0 || starved) {
 			return
 		}
 		if s.Count.LawChecks[law.Drains]++; !went {

@@ -52,7 +52,7 @@ func (w *Workload) harmObject(s *sim.Sim) {
 	}
 	if w.harm(s, a) == "" {
 		kind, _ := sim.RequestKindNamed(a.Kind)
-		s.Count.Requests[kind]++
+		s.CountRequest(kind)
 	}
 }
 
@@ -184,7 +184,7 @@ func (w *Workload) accept(s *sim.Sim, slots string) string {
 	if slots != "" && (err != nil || order.String() != slots) {
 		return fmt.Sprintf("the slots %s are read as %s: %v", slots, order, err)
 	}
-	s.Count.Requests[sim.AskAccept]++
+	s.CountRequest(sim.AskAccept)
 	if w.serial++; !w.stopped {
 		s.TellRequest(&sim.Request{Kind: sim.AskAccept.String(), Serial: w.serial, Key: slots})
 	}

@@ -70,7 +70,7 @@ func (w *Workload) decommission(s *sim.Sim) {
 	if _, out := s.World.Meta.Lookup(keys.Decommission(a.name)); out && s.Tape().Choose(4) < 3 {
 		return
 	}
-	s.Count.Requests[sim.AskDecommission]++
+	s.CountRequest(sim.AskDecommission)
 	x := &sim.Request{Kind: sim.AskDecommission.String(), Star: a.name, CoolDown: s.Tape().Choose(4) == 3, Force: s.Tape().Choose(4) == 3}
 	x.Strays = s.Tape().Choose(7)
 	if n := len(w.stars); n < maxStars {

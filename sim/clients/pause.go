@@ -18,7 +18,7 @@ func (w *Workload) pauseOnce(s *sim.Sim) (sent bool) {
 	if w.acts++; h%8 != 3 || w.acts != int(h>>3%64) {
 		return false
 	}
-	s.Count.Requests[sim.AskPause]++
+	s.CountRequest(sim.AskPause)
 	w.pause(s, &sim.Request{Kind: sim.AskPause.String(), Part: int(h >> 9 % uint64(keys.Queues)), HoldFor: core.Ms(2+h>>12%6) * d.PollEvery})
 	return true
 }

@@ -15,7 +15,7 @@ func (w *Workload) RepeatRequest(s *sim.Sim, a *sim.Request) string {
 	if a.Stream != "" && !known {
 		return "stream of " + a.Stream + " was not made"
 	}
-	s.Count.Requests[q]++
+	s.CountRequest(q)
 	switch q {
 	case sim.AskCreate, sim.AskTrim, sim.AskDelete, sim.AskPolicy, sim.AskServe, sim.AskSeek, sim.AskDeleteBasin:
 		w.serial = a.Serial - 1

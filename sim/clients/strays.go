@@ -25,7 +25,7 @@ func (w *Workload) mishap(s *sim.Sim) bool {
 	default:
 		rows := rowsUnder(s, [...]string{"due/settle", "due/reap", "due/trimcheck", "sched/denorm", "sched/orphan"}[s.Tape().Choose(5)])
 		if rows != nil && w.misdate(s, rows[s.Tape().Choose(len(rows))].Key) == "" {
-			s.Count.Requests[sim.AskMisdate]++
+			s.CountRequest(sim.AskMisdate)
 		}
 	}
 	return true

@@ -25,7 +25,7 @@ func (w *Workload) turnAway(s *sim.Sim) bool {
 		}
 		q := w.star(s)
 		if i := slices.IndexFunc(w.streams, func(st *streamState) bool { return st.leader == p && !st.deleted }); i >= 0 && q != nil && q != p {
-			s.Count.Requests[sim.AskOpen]++
+			s.CountRequest(sim.AskOpen)
 			w.askStar(q, serve.Request{Verb: serve.VerbOpen, Stream: w.streams[i].id}, &request{stream: w.streams[i]})
 			return true
 		}
@@ -49,7 +49,7 @@ func (w *Workload) noteTakeover(st *streamState) {
 // askFormer asks the star that led a stream before where the stream ends.
 func (w *Workload) askFormer(s *sim.Sim, st *streamState) {
 	if p := st.former; p != nil && p.Alive() {
-		s.Count.Requests[sim.AskTail]++
+		s.CountRequest(sim.AskTail)
 		w.askTail(s, p, st)
 	}
 }

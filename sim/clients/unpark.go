@@ -20,7 +20,7 @@ func isAnythingParked(s *sim.Sim) (yes bool) {
 // unpark sends an operator who puts parked markers back into their queues: one by its key, those
 // of a queue by its name, or with "" all.
 func (w *Workload) unpark(s *sim.Sim, which string) {
-	s.Count.Requests[sim.AskUnpark]++
+	s.CountRequest(sim.AskUnpark)
 	w.serial++
 	if !w.stopped {
 		s.TellRequest(&sim.Request{Kind: sim.AskUnpark.String(), Serial: w.serial, Key: which})

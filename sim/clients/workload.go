@@ -142,7 +142,7 @@ func (w *Workload) replaceDead(s *sim.Sim) bool {
 
 // reopen starts an actor that does not run.
 func (w *Workload) reopen(s *sim.Sim, a sim.Actor) {
-	s.Count.Requests[sim.AskReopen]++
+	s.CountRequest(sim.AskReopen)
 	s.TellRequest(&sim.Request{Kind: sim.AskReopen.String(), Star: a.Name()})
 	s.StartProcess(a)
 }

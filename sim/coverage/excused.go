@@ -30,8 +30,9 @@ var KindExcuses = map[string]string{
 // fails if a run passes one of them all the same, or if a reason names a test that does not
 // exist. A crash point that is rare is excused for fewer than RunsForRarePoints runs.
 var CrashPointExcuses = map[string]string{
-	"duty.gcArmTrimCheck:txn":          "no duty arms a GC of a chain slot; core/duty.TestGCOfAChainSlot",
-	"protocol.partConfirmRight:get@gc": "rare: a GC's right must become stale between two of its parts; core/protocol.TestRewriteConfirms",
+	"duty.gcArmTrimCheck:txn":                          "no duty arms a GC of a chain slot; core/duty.TestGCOfAChainSlot",
+	"protocol.publishReadStandingFooter:read-range@gc": "rare: a GC must lose a race for its key, and read too little of the winner; core/protocol.TestRewriteLargeFooter",
+	"protocol.partConfirmRight:get@gc":                 "rare: a GC's right must become stale between two of its parts; core/protocol.TestRewriteConfirms",
 
 	// Machines that a duty has, and steps of them that it cannot come to.
 	"duty.farDateAnew:txn@gc":                         ordered + "nothing is dated again",

@@ -241,5 +241,6 @@ func (o *Oracle) checkVerdict(e *sim.Effect, due *keys.Due, c *world.Change) {
 		if j := o.job(e); !e.Ended() && !j.failed && !j.missed && o.damagedReads() == j.damage && !o.harmedObjects() && number(o.row(keys.Trim(due.Stream)).Val) < j.expired {
 			o.sim.BreakLaw(law.Drains, "%s: a retention pass ends, and has not trimmed the records below %d, which were too old as it began", keys.Trim(due.Stream), j.expired)
 		}
+	default:
 	}
 }

@@ -177,5 +177,5 @@ func (c *Call) Decommissioned(order *admin.Order, v core.Verdict, r *admin.Repor
 
 // harmedObjects reports whether a store has lost or damaged an object in this run.
 func (o *Oracle) harmedObjects() bool {
-	return o.sim.Count.Requests[sim.AskLose]+o.sim.Count.Requests[sim.AskDamage] > 0
+	return o.sim.Count.RequestsOf(sim.AskLose)+o.sim.Count.RequestsOf(sim.AskDamage) > 0
 }
