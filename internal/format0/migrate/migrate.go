@@ -79,14 +79,14 @@ func (m *migration) checkStream(ctx context.Context, s *stored.Stream) error {
 	large := 0
 	err := m.old.Read(ctx, s, s.First, 0, func(r stored.Range) error {
 		for _, record := range r.Records {
-			if len(record.Data) > s2.MaxBatchSize {
+			if new(s2.Record).MeteredSize()+len(record.Data) > s2.MaxBatchSize {
 				large++
 			}
 		}
 		return nil
 	})
 	if large > 0 {
-		m.report("%q: %d records exceed 1 MiB; they are kept, but read sessions of the S2 API may refuse them: read them as JSON or as lines", address(s.Stream), large)
+		m.report("%q: %d records exceed 1 MiB; they are kept, but S2 clients may stop at them: read them as lines, or by the old routes", address(s.Stream), large)
 	}
 	return err
 }
