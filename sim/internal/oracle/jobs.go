@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"nova/core"
@@ -99,6 +100,8 @@ func (o *Oracle) checkRequest(e *sim.Effect) {
 		why = whyFutile(&last.Op, o.turn.reply, op)
 	}
 	switch {
+	case op.Kind == core.KScan && e.Path.Len() == 1 && o.scansTheFuture(e):
+		why = "those markers are not ripe before its next pass"
 	case op.Kind == core.KStage:
 		if slices.Contains(j.staged, op.Key) {
 			why = "it has staged the slot for this batch"
@@ -115,6 +118,16 @@ func (o *Oracle) checkRequest(e *sim.Effect) {
 	if why != "" {
 		o.sim.BreakLaw(law.Drains, "%s sends %s, and %s", e.Proc.Name, op, why)
 	}
+}
+
+// scansTheFuture reports whether a drain that has finished a page goes on to markers which are not
+// due within a poll. Such a pass meets each marker again that it postpones.
+func (o *Oracle) scansTheFuture(e *sim.Effect) bool {
+	if last := o.turn.effect; last == nil || last.Proc != e.Proc || last.Path.Len() < 2 || !isAuditor(e.Proc) {
+		return false
+	}
+	until, err := strconv.ParseInt(e.Op.End[strings.LastIndexByte(e.Op.End, '/')+1:], 10, 64)
+	return err == nil && core.Ms(until) > e.SentByClock+o.sim.Dials.PollEvery+1
 }
 
 // whyFutile says why an operation must not follow the reply to another at once, or returns "".
