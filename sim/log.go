@@ -213,5 +213,5 @@ func (s *Sim) processState(p *Proc) string {
 	return ""
 }
 
-// printable escapes the NUL byte with which a scan begins after a key.
-func printable(text string) string { return strings.ReplaceAll(text, "\x00", `\x00`) }
+// printable escapes the control characters in the bounds of scans.
+var printable = strings.NewReplacer("\x00", `\x00`, "\x7f", `\x7f`).Replace

@@ -99,6 +99,11 @@ func (q *request) checkAcks(a *serve.Answer) {
 	if last != nil {
 		q.checkPlace(&a.Place, last)
 	}
+	// Without a slot, only the chain's head shows that no other star has taken the stream over.
+	tellsState := slices.ContainsFunc(a.Acks, func(k serve.Ack) bool { return k.Reason == serve.Moved || k.Reason == serve.Fenced })
+	if tellsState && a.Place.Epoch == 0 && q.process(q.proc).headReads == q.headReads {
+		q.wrong(law.Acked, "request %d is refused from memory: the star may no longer lead stream %d", q.ID, q.chunks[0].Stream)
+	}
 }
 
 // refuse notes that a client was told that a chunk is not in its stream, and never will be.

@@ -126,7 +126,7 @@ func (o *Oracle) scansTheFuture(e *sim.Effect) bool {
 	if last := o.turn.effect; last == nil || last.Proc != e.Proc || last.Path.Len() < 2 || !isAuditor(e.Proc) {
 		return false
 	}
-	until, err := strconv.ParseInt(e.Op.End[strings.LastIndexByte(e.Op.End, '/')+1:], 10, 64)
+	until, err := strconv.ParseInt(strings.TrimSuffix(e.Op.End[strings.LastIndexByte(e.Op.End, '/')+1:], "\x7f"), 10, 64)
 	return err == nil && core.Ms(until) > e.SentByClock+o.sim.Dials.PollEvery+1
 }
 

@@ -99,6 +99,9 @@ func (o *Oracle) process(p *sim.Proc) *process { return entryOf(o.procs, p) }
 
 // sent judges an effect. It lets a client's trim count as asked for once it is sent, if the model allows it.
 func (o *Oracle) sent(e *sim.Effect) {
+	if e.Op.Kind == core.KGet && strings.HasSuffix(e.Op.Key, keys.PartHead) {
+		o.process(e.Proc).headReads++
+	}
 	if o.checkRequest(e); e.Op.Kind != core.KTxn {
 		return
 	}

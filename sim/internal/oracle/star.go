@@ -14,10 +14,11 @@ import (
 
 // star is what a star's process was asked, and what it has said.
 type star struct {
-	waiting []*request // not answered yet, in order
-	closing bool
-	blindAt uint64           // the last change before a read of one of its own slots brought nothing
-	leads   map[uint64]*lead // by stream
+	waiting   []*request // not answered yet, in order
+	closing   bool
+	headReads int              // reads of the heads of chains that it has sent
+	blindAt   uint64           // the last change before a read of one of its own slots brought nothing
+	leads     map[uint64]*lead // by stream
 }
 
 // firstSlotBranch is the branch of a star from which on each belongs to a slot of its pipeline.
@@ -44,6 +45,7 @@ type request struct {
 	Call
 	serve.Request
 	malformed bool
+	headReads int      // of the star, before the request
 	view               // of an open or a question for the tail
 	chunks    []*chunk // of an append
 }
@@ -64,7 +66,7 @@ func (o *Oracle) Asked(p *sim.Proc, r serve.Request) {
 	if s.closing || r.Verb == serve.VerbRenew { // A closing star takes no request; a renewal has no answer.
 		return
 	}
-	q := &request{Call: o.Begin(p), Request: r, view: o.view(p, r.Stream), malformed: isMalformed(&r)}
+	q := &request{Call: o.Begin(p), Request: r, view: o.view(p, r.Stream), malformed: isMalformed(&r), headReads: s.headReads}
 	s.waiting, s.closing = append(s.waiting, q), r.Verb == serve.VerbClose
 	if !q.malformed {
 		for i := range r.Chunks {
