@@ -63,6 +63,8 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 			jobs.answered(e, r, took)
 			a.diary.Answered(e, r)
 		}
+		// An era that begins looks up thousands of streams. Few at a time leave etcd to the appends.
+		o.Widths.Gets, o.Widths.Scans = 2, max(4, c.Dials.MemberWidth/2)
 		o.Cache = exec.NewCache(cfg.Cache)
 		o.Requests = make(map[core.Store]*exec.Budget, len(o.Stores))
 		for name := range o.Stores {
