@@ -94,7 +94,7 @@ func (s *Sim) admissionTime(e *Effect) core.Ms {
 // applyEffect performs an operation on the world, lets the laws judge the changes, and returns the
 // reply. The effect's process and session may have ended before.
 func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
-	p, op := e.Proc, &e.Op
+	p, op, held := e.Proc, &e.Op, s.breach == nil
 	if s.metaDown && op.IsMeta() {
 		s.countFault(faults.MetaDown)
 		return core.Reply{Outcome: core.Unknown}
@@ -114,7 +114,6 @@ func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 		s.tellActorOfFetch(p, op, &r)
 	}
 	if op.Mutates() {
-		held := s.breach == nil
 		s.landing = e
 		s.judgeChanges(op)
 		if held && s.breach != nil {

@@ -47,7 +47,8 @@ func checkStories(t *testing.T, builds *Builds, results []Result) {
 			read += ` *get stream/\w+ +damaged`
 			t.Log(story)
 		}
-		if !regexp.MustCompile(read).MatchString(story) {
+		// A star registers before it has read anything.
+		if !regexp.MustCompile(read).MatchString(story) && !strings.Contains(write[3], "put-leased(star/") {
 			t.Errorf("%s: the story lacks %q:\n%s", r.Bug.Name, read, story)
 		}
 	}

@@ -29,11 +29,13 @@ func findCulprit(all []*sim.Event) int {
 
 // tellCulprit makes the last event of a story.
 func (s *Story) tellCulprit(e *sim.Event) *Event {
-	if len(e.Changes) == 0 {
+	if e.Op.Kind == core.KGive {
 		return &Event{Verb: "answers", Object: "a client", Why: "this answer breaks the law", weight: culpritWeight}
 	}
 	t := s.tellChanges(e)
-	if t == nil {
+	if len(e.Changes) == 0 { // The store has refused it.
+		t = &Event{Verb: "sends", Object: ShortKey(record.KeyOf(e.Op)), Outcome: e.Reply.Outcome.String()}
+	} else if t == nil {
 		c := &e.Changes[0]
 		t = &Event{Verb: changeVerbs[c.Kind], Object: ShortKey(strings.TrimPrefix(string(c.Store)+"/"+c.Key, "/")), Outcome: e.Reply.Outcome.String()}
 	}
