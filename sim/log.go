@@ -154,7 +154,7 @@ type Event struct {
 	Before, After string
 
 	SentLine int  // of "land", "late", "give": the last line of the log before the effect was sent
-	Broke    bool // of the same: this write or answer broke a law
+	Broke    bool // of the same: this write or answer broke a law; of "reply": the turn did
 	Damaged  bool // of "land": a row of the reply does not decode
 }
 

@@ -152,7 +152,7 @@ func (s *Sim) deliverReply(e *Effect) {
 	p.exchange.Now = p.Clock()
 	s.takeTurn(p, p.exchange.Deliver(e.Path, e.reply))
 	if told != nil {
-		told.After = s.processState(p)
+		told.After, told.Broke = s.processState(p), s.breach != nil
 	}
 	if s.cutsAtMark(p, e) {
 		s.cutAtMark(p, e)

@@ -21,7 +21,7 @@ const (
 // mostReads is how many reads of the culprit a story has.
 const mostReads = 4
 
-// findCulprit returns the index of the write or the answer that broke the law, or -1: some laws
+// findCulprit returns the index of the write, answer or turn that broke the law, or -1: some laws
 // are broken by what does not happen.
 func findCulprit(all []*sim.Event) int {
 	return slices.IndexFunc(all, func(e *sim.Event) bool { return e.Broke })
@@ -29,6 +29,9 @@ func findCulprit(all []*sim.Event) int {
 
 // tellCulprit makes the last event of a story.
 func (s *Story) tellCulprit(e *sim.Event) *Event {
+	if e.What == "reply" {
+		return &Event{Verb: "hears", Object: e.Op.Kind.String() + " " + ShortKey(record.KeyOf(e.Op)), Outcome: e.Reply.Outcome.String(), Why: "this turn breaks the law", weight: culpritWeight}
+	}
 	if e.Op.Kind == core.KGive {
 		return &Event{Verb: "answers", Object: "a client", Why: "this answer breaks the law", weight: culpritWeight}
 	}
