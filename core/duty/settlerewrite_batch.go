@@ -243,6 +243,7 @@ func (b *rewriteBatch) streamJob(i int, e *core.Env, era *SettleRewrite) streamJ
 	}
 	if b.ripeByLinger {
 		job.sizeTrigger = e.Dials.SizeTrigger
+		job.horizon, job.reach = 0, b.horizon-min(b.horizon, b.marker.Slots[0].Slot)
 	}
 	return job
 }

@@ -15,7 +15,7 @@ func (b *rewriteBatch) nameStreams(t core.Turn, e *core.Env, era *SettleRewrite)
 	all := b.namedStreams()
 	era.dense = era.dense || e.Dials.DenseStreams > 0 && len(all) >= e.Dials.DenseStreams
 	b.dense = era.dense
-	if len(all) > 1 && !b.ripeByLinger {
+	if len(all) > 1 {
 		b.horizon = b.stagingHorizon(&e.Dials)
 	}
 	b.streams = slices.DeleteFunc(all, func(s streamRange) bool { return progressOf(era.progress, s.id) >= s.end })

@@ -26,7 +26,8 @@ type streamJob struct {
 	stopAfter core.Ms
 	// horizon is the slot at which the rewrite stops, once it has leastWindow chunks; 0: none.
 	horizon uint64
-	early   bool // see plan.Candidates.Early
+	reach   uint64 // see plan.Candidates.Reach
+	early   bool   // see plan.Candidates.Early
 }
 
 // leastWindow is how many chunks a window takes whatever the horizon: an output costs about as
@@ -108,7 +109,7 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 				m.covered = ^uint64(0)
 				return core.Done
 			}
-			m.candidates = plan.Candidates{Bucket: stream.Val.Bucket, ID: job.id, Descriptor: stream.Version, Trigger: job.sizeTrigger, Early: job.early}
+			m.candidates = plan.Candidates{Bucket: stream.Val.Bucket, ID: job.id, Descriptor: stream.Version, Trigger: job.sizeTrigger, Early: job.early, Reach: job.reach}
 			m.step = streamReadWatermark
 		case streamReadWatermark:
 			watermark, v := lookup(&m.task, t, keys.Trim(job.id), format.DecodeNumber)

@@ -11,6 +11,8 @@ import (
 const (
 	// spanBytes is what a span row with one span takes in etcd.
 	spanBytes = 200
+	// leastReach is a distance in slots that is cheap to fetch whatever the cache holds.
+	leastReach = 256
 	// StagedOverhead is what an object takes in the fetch cache beside its bytes.
 	StagedOverhead = 384
 )
@@ -102,8 +104,9 @@ func SpreadReady(d *core.Dials, b *format.BatchMarker) core.Ms {
 	return Ready(d, b.Class, b.Birth, true) + 1
 }
 
-// isSpread reports whether span rows name so many slots that they are slow to read.
-func isSpread(d *core.Dials, rows []RefRow) bool {
+// isSpread reports whether span rows name so many slots that they are slow to read, and lie
+// within Candidates.Reach.
+func isSpread(d *core.Dials, rows []RefRow, reach uint64) bool {
 	slots, last := 0, uint64(0)
 	for i := range rows {
 		for k := range rows[i].Spans {
@@ -112,7 +115,7 @@ func isSpread(d *core.Dials, rows []RefRow) bool {
 			}
 		}
 	}
-	return d.SpreadSlots > 0 && slots >= d.SpreadSlots
+	return d.SpreadSlots > 0 && slots >= d.SpreadSlots && (reach == 0 || last-rows[0].Spans[0].Slot < max(reach, leastReach))
 }
 
 // worthFilling reports whether a rewrite before the age cap may copy a tail object in order to

@@ -18,6 +18,10 @@ type Candidates struct {
 	Rows       []RefRow // span rows of one chain, ascending, from the first that stands
 	Trigger    int64    // rows with fewer live bytes wait for the age cap; 0: take everything
 	Early      bool     // the batch is younger than its age cap
+	// Reach is how many slots of the chain fit into the fetch cache; 0: no bound. Rows that lie
+	// further apart are not rewritten for their spread, which would cost a request each. Such a chain
+	// is ripened as a whole.
+	Reach uint64
 }
 
 // Action is what to do with a window.
@@ -70,7 +74,7 @@ func ChooseWindow(d *core.Dials, st *core.Stores, c *Candidates) (Window, error)
 	if n > 0 {
 		return Window{Action: RetireRows, Rows: rows[:n:n]}, nil
 	}
-	if c.Trigger > 0 && liveBytes(rows, c.Watermark) < c.Trigger && !isSpread(d, rows) {
+	if c.Trigger > 0 && liveBytes(rows, c.Watermark) < c.Trigger && !isSpread(d, rows, c.Reach) {
 		return Window{Action: LeaveRows, Rows: rows}, nil
 	}
 	o := Output{
