@@ -10,6 +10,7 @@ import (
 
 // RepeatRequest repeats a request of a record. It returns why it cannot, or "".
 func (w *Workload) RepeatRequest(s *sim.Sim, a *sim.Request) string {
+	w.followLaws(s)
 	q, _ := sim.RequestKindNamed(a.Kind)
 	id, known := w.streamsByMaker[a.Stream]
 	if a.Stream != "" && !known {

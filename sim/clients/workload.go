@@ -102,6 +102,7 @@ var actions = [actionKinds]action{
 
 // MakeRequest makes one request.
 func (w *Workload) MakeRequest(s *sim.Sim) {
+	w.followLaws(s)
 	if len(w.streams) == 0 {
 		w.create(s)
 		return
@@ -216,4 +217,11 @@ type hearer interface {
 	Acked(s *sim.Sim, c *checks.Chunk)
 	// IsDead reports whether a settled object stands of which nothing is alive.
 	IsDead(object core.Obj) bool
+}
+
+// followLaws turns the oracle off if a scene has replaced the judge through which it sees the run.
+func (w *Workload) followLaws(s *sim.Sim) {
+	if _, ok := s.Laws.(hearer); !ok {
+		w.oracle, w.mishapEvery = nil, 0
+	}
 }

@@ -165,7 +165,9 @@ func TestCoverageFails(t *testing.T) {
 		t.Errorf("many runs without faults, %v:\n%s", ok, text)
 	}
 	whole := few
-	whole.Sum.LawChecks[law.Strikes] = 1
+	for l := range law.Laws {
+		whole.Sum.LawChecks[l] = 1
+	}
 	for i := range whole.Sum.Faults {
 		whole.Sum.Faults[i] = 1
 	}
