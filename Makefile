@@ -31,8 +31,15 @@ dist: ## archives of nova and nova-server for Linux and macOS, with checksums, i
 	GO=$(GO) deploy/dist.sh '$(VERSION)' "$(DIST)" $(PLATFORMS)
 
 .PHONY: test
-test: check ## gofmt, vet and every test
-	$(GO) test -timeout $(TIMEOUT) ./...
+test: check ## gofmt, vet and every test but those of make kills
+	$(GO) test -timeout $(TIMEOUT) -skip '$(KILLS)' ./...
+
+# These tests compile the program again for their mutants, which takes minutes.
+KILLS := ^(TestPlantedAreKilled|TestTheHostsBugsAreSeen)$$
+
+.PHONY: kills
+kills: ## check that each known mutant still dies by its recorded seed or test
+	$(GO) test -timeout $(TIMEOUT) -run '$(KILLS)' ./faults/mutants ./scenarios
 
 .PHONY: check
 check: ## gofmt and vet only

@@ -13,7 +13,8 @@ import (
 )
 
 // etcd takes no more rows: what is acknowledged stands in slots, and cannot be absorbed. Its
-// star has it all the same. When the star is killed, no other can take the stream over.
+// star has it all the same. When the star is killed, no other can take the stream over:
+// a read finds the records in the chain.
 //
 // Spec W2: A read brings all that was acknowledged, absorbed or not. If it cannot, it says so
 func TestAReadLeavesNothingOut(t *testing.T) {
@@ -46,8 +47,8 @@ func TestAReadLeavesNothingOut(t *testing.T) {
 		}
 		r.die(u.at, starKilled)
 		time.Sleep(time.Second)
-		if err := read(); err == nil {
-			t.Errorf("two records stand where nobody can look yet, and a read brought %q as if that were all", got)
+		if err := read(); err != nil || len(got) != 3 {
+			t.Errorf("two records stand in a dead star's slot, a read brought %q, and said: %v", got, err)
 		}
 		r.s.space(true)
 		if err := read(); err != nil || len(got) != 3 {
