@@ -90,7 +90,11 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 		}
 		// Whoever else wrote the row meanwhile, and whatever became of the transaction:
 		// the next round shows.
-		r, err := meta.Txn(ctx, []core.Write{core.If(at), core.Put(keys.ClusterKey, next.Encode())})
+		writes := []core.Write{core.If(at), core.Put(keys.ClusterKey, next.Encode())}
+		if m.ID == "" && !i.Migrating { // A cluster of format 0 without streams has left this row, which is all that its release checks.
+			writes = append(writes, core.Put(keys.GenerationKey, format.EncodeGeneration(1, next.Format())))
+		}
+		r, err := meta.Txn(ctx, writes)
 		switch r.Outcome {
 		case core.OK, core.Conflict, core.Unknown:
 		default:

@@ -103,6 +103,9 @@ func (m *migration) retryParked(ctx context.Context) error {
 
 // deleteObjects deletes the slots, settled objects and unfinished uploads at the buckets' roots.
 func (m *migration) deleteObjects(ctx context.Context) error {
+	if m.plan.Shared {
+		return nil
+	}
 	for _, store := range m.cluster.Identity().Stores {
 		for _, prefix := range []string{"chain/", "data/"} {
 			if err := deleteUnder(ctx, m.old.Buckets, store, prefix); err != nil {

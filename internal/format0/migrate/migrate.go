@@ -73,11 +73,17 @@ func (m *migration) checkStream(ctx context.Context, s *stored.Stream) error {
 	if s.Overwritten {
 		m.report("%q: a later release overwrote its descriptor; it gets the standard class and no age policy (see nova stream set)", address(s.Stream))
 	}
+	if s.Overwritten && s.End == 0 {
+		m.report("%q has no records, and its next is number 0, even if it had some that expired", address(s.Stream))
+	}
 	if now := descriptor(s); address(now) != address(s.Stream) && (s.Bucket != "default" || now.Name != s.Name) {
 		m.report("%q becomes %q", address(s.Stream), address(now))
 	}
 	large := 0
 	err := m.old.Read(ctx, s, s.First, 0, func(r stored.Range) error {
+		if r.Records == nil {
+			m.report("%q: the records from %d to %d are lost", address(s.Stream), r.First, r.End-1)
+		}
 		for _, record := range r.Records {
 			if new(s2.Record).MeteredSize()+len(record.Data) > s2.MaxBatchSize {
 				large++
@@ -126,6 +132,13 @@ func (m *migration) copyAndVerify(ctx context.Context) error {
 	}
 	if m.Sync != nil {
 		m.Sync()
+	}
+	foreign, err := m.old.FindForeign(ctx, m.cluster.Identity().Stores)
+	if err != nil {
+		return err
+	}
+	if m.plan.Shared = foreign != ""; m.plan.Shared {
+		m.report("no row names %q, so another cluster may share the buckets: all old objects are kept. Delete chain/ and data/ at the buckets' roots once no cluster of format 0 uses them", foreign)
 	}
 	m.report("the copies are verified: delete format 0")
 	m.plan.Verified = true

@@ -27,12 +27,13 @@ type plan struct {
 	Epoch    uint64  // in the keys of the copies; no chain has it
 	Began    core.Ms // when the copies' retention markers are ripe
 	Verified bool    // the copies are complete, and format 0 may be partly deleted
+	Shared   bool    // the buckets may hold another cluster of format 0: no object is deleted
 }
 
-const planLayout = "base %d last %d epoch %d began %d verified %t"
+const planLayout = "base %d last %d epoch %d began %d verified %t shared %t"
 
 func (p plan) put() core.Write {
-	return core.Put(planKey, fmt.Sprintf(planLayout, p.Base, p.Last, p.Epoch, p.Began, p.Verified))
+	return core.Put(planKey, fmt.Sprintf(planLayout, p.Base, p.Last, p.Epoch, p.Began, p.Verified, p.Shared))
 }
 
 // takeLock keeps other runs out. It waits for the lease of a run that was killed.
@@ -59,7 +60,7 @@ func (m *migration) loadPlan(ctx context.Context) error {
 		return err
 	}
 	if row.Rev != 0 {
-		if _, err := fmt.Sscanf(row.Val, planLayout, &p.Base, &p.Last, &p.Epoch, &p.Began, &p.Verified); err != nil {
+		if _, err := fmt.Sscanf(row.Val, planLayout, &p.Base, &p.Last, &p.Epoch, &p.Began, &p.Verified, &p.Shared); err != nil {
 			return fmt.Errorf("row %s: %w", planKey, err)
 		}
 		return nil

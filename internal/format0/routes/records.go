@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"nova/core"
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/format0/client"
@@ -144,6 +145,9 @@ func (h *handler) trim(w http.ResponseWriter, r *http.Request) error {
 	before, err := number(r, "before")
 	if err != nil {
 		return err
+	}
+	if err := h.session.Pressure().Admit(core.RefuseTrims); err != nil {
+		return s2.Errorf(s2.CodeUnavailable, "%v", err)
 	}
 	for deadline := time.Now().Add(absorbWithin); ; h.session.Pause(r.Context()) {
 		if _, err = h.session.Trim(r.Context(), info.ID, before); daemon.Reason(err) != serve.BeyondEnd {

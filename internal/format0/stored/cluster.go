@@ -26,6 +26,9 @@ func (c *Cluster) Load(ctx context.Context) error {
 	return c.Chains(ctx, func(chain Chain) error {
 		for slot := chain.Head.Checkpoint; ; slot++ {
 			chunks, ok, err := c.Slot(ctx, chain, slot)
+			if !ok && err == nil {
+				ok, err = c.skipGap(ctx, chain, slot)
+			}
 			if !ok {
 				return err
 			}
@@ -37,12 +40,39 @@ func (c *Cluster) Load(ctx context.Context) error {
 	})
 }
 
+// skipGap reports whether a chain goes on after a slot that is absent. The slot was acknowledged,
+// and so is lost, if a later one is below the cut or a whole pipeline above it.
+func (c *Cluster) skipGap(ctx context.Context, chain Chain, gap uint64) (bool, error) {
+	after := gap + uint64(chain.Pipeline) - 1
+	if chain.Head.State != format.ChainOpen && gap < chain.Head.Cut {
+		after = gap
+	}
+	for _, store := range chain.Stores {
+		page, err := c.Buckets.Do(ctx, core.List(store, keys.ChainPrefix(chain.Star, chain.Epoch), keys.Slot(chain.Star, chain.Epoch, after), 1), nil)
+		if err != nil {
+			return false, err
+		}
+		for _, item := range page.Items {
+			switch kind, _, err := c.readTail(ctx, core.Obj{Store: store, Key: item.Key}); {
+			case err != nil && !IsLoss(err):
+				return false, err
+			case kind == format.SlotObject && c.AcceptLost:
+				return true, nil
+			case kind == format.SlotObject:
+				return false, fmt.Errorf("slot %d, which comes before %s: %w", gap, item.Key, ErrAbsent)
+			}
+		}
+	}
+	return false, nil
+}
+
 // Chain is a chain of either format.
 type Chain struct {
-	Star   string
-	Epoch  uint64
-	Stores []core.Store
-	Head   format.ChainHead
+	Star     string
+	Epoch    uint64
+	Stores   []core.Store
+	Head     format.ChainHead
+	Pipeline uint32
 }
 
 // Chains calls f for every chain.
@@ -57,7 +87,7 @@ func (c *Cluster) Chains(ctx context.Context, f func(Chain) error) error {
 		case keys.PartHead:
 			var head format.ChainHead
 			if head, err = format.DecodeChainHead(row.Val); err == nil {
-				err = f(Chain{star, epoch, constants.Stores, head})
+				err = f(Chain{star, epoch, constants.Stores, head, constants.Pipeline})
 			}
 		}
 		if err != nil {

@@ -2,6 +2,7 @@ package stored
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"nova/core"
@@ -92,6 +93,11 @@ func (r *reader) readEntry(ctx context.Context, e format.Entry) error {
 		Inc: keys.Incarnation{Generation: e.Generation, CreatedRev: e.CreatedRev}, HasInc: true,
 	}.Key()}
 	chunks, err := r.cluster.readFooter(ctx, o, e.Footer)
+	if errors.Is(err, ErrAbsent) {
+		if err := r.cluster.Buckets.checkNotElsewhere(ctx, o); err != nil {
+			return err
+		}
+	}
 	if err != nil {
 		return r.lose(e.End(), fmt.Errorf("the footer of %s: %w", o.Key, err))
 	}
