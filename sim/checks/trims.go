@@ -39,10 +39,12 @@ func (l *trims) judgeAtRest(s *sim.Sim) {
 		s.Count.LawChecks[law.Drains]++
 		from, end := keys.RefRange(trim.stream, 0)
 		s.World.Meta.Range(from, end, func(r core.Row) bool {
-			if ref, _ := format.DecodeRef(r.Val); len(ref.Entries) > 0 && ref.Entries[0].End() <= trim.watermark {
+			ref, _ := format.DecodeRef(r.Val)
+			ref.Entries = slices.DeleteFunc(ref.Entries, func(e format.Entry) bool { return e.Lost }) // These have no object.
+			if len(ref.Entries) > 0 && ref.Entries[0].End() <= trim.watermark {
 				s.BreakLaw(law.Drains, "%s: at rest it keeps an object whose records end at %d, and the stream was trimmed to %d", r.Key, ref.Entries[0].End(), trim.watermark)
 			}
-			return false
+			return len(ref.Entries) == 0 && ref.End < trim.watermark
 		})
 	}
 }
