@@ -16,7 +16,7 @@ import (
 // The duty writes the watermark itself. A star that leads the stream reads it there.
 //
 // For a marker that a trim armed (plan.ArmTrim) the point is the watermark, rounded down to a
-// chunk, whatever the policy. Such a marker does not come back.
+// chunk, whatever the policy. Such a marker comes back only to wait for a rewrite.
 type Retention struct {
 	task
 	step      retentionStep
@@ -25,7 +25,7 @@ type Retention struct {
 	cutoff    core.Ms     // a record of this time or an earlier one has expired
 	from      uint64      // where the next page of refs begins
 	point     uint64      // every record below has expired
-	straddler plan.RefRow // has an entry in which only some records have expired
+	straddler plan.RefRow // has an entry in which only some records have expired, or spans of which only some are trimmed
 	entry     int         // that entry of straddler
 	walk      protocol.Walk
 	rest      plan.RefRow // the first ref that the walk left; Rev 0: none
@@ -143,7 +143,7 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			return v
 		case retentionResolve:
-			return d.do(t, func() core.Op { return due.Resolve() })
+			return d.do(t, func() core.Op { return due.Resolve(d.awaitRewrite(t.Now, e, due)...) })
 		}
 	}
 }
@@ -166,6 +166,9 @@ func (d *Retention) findPoint(page *core.Reply, byTrim bool) (retentionStep, cor
 			d.straddler, d.entry = ref, expired.Entry
 			return retentionReadFooter, core.Done
 		case !expired.Whole:
+			if byTrim && len(ref.Spans) > 0 && ref.Spans[0].Chunk.End() <= d.watermark.Val {
+				d.straddler = ref
+			}
 			return retentionRaiseWatermark, core.Done
 		}
 	}
@@ -173,6 +176,17 @@ func (d *Retention) findPoint(page *core.Reply, byTrim bool) (retentionStep, cor
 		return retentionFindPoint, core.Done
 	}
 	return retentionRaiseWatermark, core.Done
+}
+
+// awaitRewrite arms a trim's marker again while a span row has trimmed chunks: a rewrite that read
+// the watermark before the trim may still copy them (F23).
+func (d *Retention) awaitRewrite(now core.Ms, e *core.Env, due *Due) []core.Write {
+	if d.straddler.Rev == 0 {
+		return nil
+	}
+	id, _ := due.Trimmed()
+	marker, _ := format.DecodeRetentionMarker(due.Row.Val) // The first step has checked it.
+	return []core.Write{core.If(d.stream.Version), plan.ArmTrim(&e.Dials, id, uint64(marker.Policy), max(now, due.At))}
 }
 
 // expireChunks raises the point over the expired chunks of an entry, and reports whether the

@@ -251,6 +251,9 @@ func (o *Oracle) checkVerdict(e *sim.Effect, due *keys.Due, c *world.Change) {
 			o.sim.BreakLaw(law.Reader, "%s is confirmed as dead, and has live records", due.Object)
 		}
 	case keys.Retention:
+		if _, byTrim := due.Trimmed(); byTrim { // It enforces no age policy. CheckAbsorbed judges its work.
+			return
+		}
 		if j := o.job(e); !e.Ended() && !j.failed && !j.missed && o.damagedReads() == j.damage && !o.harmedObjects() && number(o.row(keys.Trim(due.Stream)).Val) < j.expired {
 			o.sim.BreakLaw(law.Drains, "%s: a retention pass ends, and has not trimmed the records below %d, which were too old as it began", keys.Trim(due.Stream), j.expired)
 		}
