@@ -33,7 +33,7 @@ var history = flag.Bool("history", false, "run the tests that build old releases
 func needHistory(t *testing.T) {
 	t.Helper()
 	if !*history {
-		t.Skip("needs -history")
+		t.Skip("builds old releases from the git history: run make compat, or pass -history")
 	}
 }
 

@@ -24,7 +24,7 @@ var writeFixtures = flag.Bool("write-fixtures", false, "write testdata again, wi
 // A kill decides which slots stay unabsorbed. TestFixturesHoldEveryKindOfState judges the result.
 func TestWriteFixtures(t *testing.T) {
 	if !*writeFixtures {
-		t.Skip("needs -write-fixtures")
+		t.Skip("overwrites the committed fixtures: pass -write-fixtures to regenerate them")
 	}
 	dir, m := writeDirectory(t, release1)
 	pack(t, release1, dir, m)

@@ -34,7 +34,7 @@ type loadRun struct {
 
 func startLoadRun(t *testing.T) *loadRun {
 	if !*soak {
-		t.Skip("needs -soak")
+		t.Skip("runs a fleet under load for minutes: run make soak, or pass -soak")
 	}
 	r := &loadRun{t: t, nova: fleet.Current(t)}
 	r.Fleet = fleet.Start(t, r.nova, fleet.Config{QuotaBytes: *quotaMiB << 20, CompactEvery: 10 * time.Second})

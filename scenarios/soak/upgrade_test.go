@@ -11,7 +11,7 @@ import (
 // Two stars and two auditors of format 1 are rolled forward, back and forward under load, and switched.
 func TestRollingUpgrade(t *testing.T) {
 	if !*soak {
-		t.Skip("needs -soak")
+		t.Skip("runs a fleet under load for minutes: run make soak, or pass -soak")
 	}
 	const streams, perSecond = 20, 50
 	const short = "--local-dials" // Each release rewrites and deletes what the other wrote.
