@@ -78,6 +78,7 @@ type Dials struct {
 	DenseStreams  int   `json:",omitzero"` // after a batch of this many streams, an era takes every ripe marker that follows
 	TailFillFloor int64 `json:",omitzero"` // before the age cap, a larger tail object is only filled with a proportionate amount
 	TrimBucket    Ms    `json:",omitzero"` // a trim brings the retention duty at the next multiple of this
+	BackupEvery   Ms    `json:",omitzero"` // how often the metastore is backed up; a host that keeps the change log sets it, and only then do deletes wait for the floor
 }
 
 // MaxEntriesPerRow is the highest Dials.EntriesPerRow: the transaction that deletes a row

@@ -33,6 +33,7 @@ type orphanStep uint8
 const (
 	orphanChooseLook orphanStep = iota
 	orphanCondemn
+	orphanAskFloor
 	orphanProbe
 	orphanListUploads
 	orphanAbortUploads
@@ -78,7 +79,7 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			d.step = orphanCondemn
 			if j.intent.Condemned {
-				d.lookAnew, d.step = plan.LookedAhead(&e.Dials, &j.intent, t.Now), orphanProbe
+				d.lookAnew, d.step = plan.LookedAhead(&e.Dials, &j.intent, t.Now), orphanAskFloor
 			}
 		case orphanCondemn: // 2. From here on no commit under the intent can succeed.
 			rev, v := d.commit(t, func() core.Op { return d.condemn(t, e, &j) })
@@ -87,6 +88,13 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			t.Note(core.NoteOrphanCondemned, 1)
 			d.condemned.Rev, d.step = rev, orphanProbe
+		case orphanAskFloor: // Only the second look deletes, and never what the first found in use.
+			if j.secondLook && j.intent.Look != format.LookVisible {
+				if covered, v := d.backedUp(t, e, j.due.Row.Version); !covered {
+					return v
+				}
+			}
+			d.step = orphanProbe
 		case orphanProbe: // 3. Look at the object by its tail, then at the refs: they must be read after the condemning.
 			if !d.probe.Step(t, e, j.stored(), &j.object, format.FooterWindow{}) {
 				return core.Working

@@ -19,17 +19,22 @@ type ReapCheck struct {
 	task
 	step        reapStep
 	probe       protocol.Probe
-	confirmSent core.Ms // when the confirmed marker was sent
-	foundDead   core.Ms // first probe that found every chunk dead, kept here because the metastore is full; 0: none
+	confirmSent core.Ms      // when the confirmed marker was sent
+	foundDead   core.Ms      // first probe that found every chunk dead, kept here because the metastore is full; 0: none
+	deadBy      core.Version // with foundDead: a revision at which every chunk was dead
 }
 
 type reapStep uint8
 
 const (
-	reapProbe reapStep = iota
+	reapAskFloor reapStep = iota
+	reapProbe
 	reapChoose
 	reapConfirm
 	reapWaitGrace
+	reapReadRevision
+	reapAskFloorAgain
+	reapAwaitFloor
 	reapArmGC
 	reapDelete
 	reapResolve
@@ -48,6 +53,13 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 	object := core.Obj{Store: e.Stores.Home(marker.Class), Key: due.Object}
 	for {
 		switch core.AtStep(&t, d.step) {
+		case reapAskFloor: // Before the probe, so that waiting for a backup costs no read.
+			if marker.Confirmed {
+				if covered, v := d.backedUp(t, e, due.Row.Version); !covered {
+					return v
+				}
+			}
+			d.step = reapProbe
 		case reapProbe: // 1. The probe: one ranged read of the footer, then the refs of its chunks.
 			if !d.probe.Step(t, e, object, &name, marker.Footer) {
 				return core.Working
@@ -76,9 +88,31 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				// The grace counts from when the request was sent. The clock may have jumped back
 				// since (finding F13).
 				d.foundDead, d.step = d.confirmSent, reapWaitGrace
+				if e.Dials.BackupEvery > 0 {
+					d.step = reapReadRevision
+				}
 			default:
 				return core.Again
 			}
+		case reapReadRevision: // The marker may be older than the death, so the backups must cover the present.
+			rev, v := d.commit(t, core.ReadRevision)
+			if v != core.Done {
+				return v
+			}
+			d.deadBy, d.step = core.Version{Rev: rev}, reapAskFloorAgain
+		case reapAskFloorAgain:
+			covered, v := d.backedUp(t, e, d.deadBy)
+			if v != core.Done {
+				return v
+			}
+			if d.step = reapAwaitFloor; covered {
+				d.step = reapWaitGrace
+			}
+		case reapAwaitFloor:
+			if v := d.do(t, func() core.Op { return core.Wait(t.Now + e.Dials.PollEvery) }); v != core.Done {
+				return v
+			}
+			d.step = reapAskFloorAgain
 		case reapWaitGrace: // 3. No space for the marker: wait here, and probe again when the grace is over.
 			reply, answered := d.call.AwaitFunc(t, func() core.Op { return core.Wait(e.Dials.GraceEnd(d.foundDead)) })
 			if !answered {

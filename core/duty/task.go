@@ -72,6 +72,16 @@ func (d *task) scan(t core.Turn, op func() core.Op) (page *core.Reply, v core.Ve
 	return page, core.Done
 }
 
+// backedUp reports whether the backups cover the row on which a delete would rest. If not, the
+// verdict is the duty's own: the marker stays as it is, and the drain's next pass finds it again.
+func (d *task) backedUp(t core.Turn, e *core.Env, row core.Version) (bool, core.Verdict) {
+	covered, answered := protocol.BackedUp(&d.call, t, e, row)
+	if !answered {
+		return false, core.Working
+	}
+	return covered, core.Done
+}
+
 // decodeRef decodes a ref. If it reports false, the duty is Broken.
 func (d *task) decodeRef(r core.Row) (ref plan.RefRow, ok bool) {
 	ref, err := plan.DecodeRefRow(r)

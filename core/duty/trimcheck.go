@@ -36,6 +36,7 @@ const (
 	trimReadCheckpoint
 	trimReadCursors
 	trimChoosePass
+	trimAskFloor
 	trimDeleteSlots
 	trimRaiseTrimmed
 	trimFindOwed
@@ -70,7 +71,14 @@ func (d *TrimCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			d.cursors, d.step = cursors, trimChoosePass
 		case trimChoosePass:
-			d.step = d.choosePass(t.Now, e.Dials.ReadGrace)
+			if d.step = d.choosePass(t.Now, e.Dials.ReadGrace); d.step == trimDeleteSlots {
+				d.step = trimAskFloor
+			}
+		case trimAskFloor: // Once a run: each page rewrites the cursors.
+			if covered, v := d.backedUp(t, e, d.cursors.Version); !covered {
+				return v
+			}
+			d.step = trimDeleteSlots
 		case trimDeleteSlots: // 3. Delete one page of slots from every store of the set.
 			if !d.deleteSlots(t, e, due) {
 				return core.Working

@@ -23,6 +23,9 @@ type Batch struct {
 	Chain *Chain
 	Slots []SlotFooter
 	Claim core.Version // of the settler; Rev 0: the chain's own star absorbs, and holds no claim
+	// Restoring means that the writer records are those of a backup, which may lack the claims of
+	// streams. A stream whose next record is in the batch moves to the batch's chain.
+	Restoring bool
 }
 
 func (b *Batch) first() uint64 { return b.Slots[0].Slot }

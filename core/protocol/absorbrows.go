@@ -99,10 +99,10 @@ func (d *rowsDraft) addStream(e *core.Env, b *Batch, a *Absorb, id uint64, descr
 	case stream.Deleted:
 		d.drop(end)
 		return core.Done
-	case writer.Rev == 0: // A teardown came between the two reads.
+	case writer.Rev == 0 && !b.Restoring: // A teardown came between the two reads.
 		return core.Again
 	}
-	record, err := format.DecodeWriter(writer.Val)
+	record, err := b.decodeWriter(writer)
 	switch {
 	case err != nil:
 		return core.Broken
@@ -141,6 +141,17 @@ func (d *rowsDraft) addStream(e *core.Env, b *Batch, a *Absorb, id uint64, descr
 		d.thens++
 	}
 	return core.Done
+}
+
+// decodeWriter decodes a stream's writer record. A restore takes the stream as claimed.
+func (b *Batch) decodeWriter(row core.Row) (record format.Writer, err error) {
+	if row.Rev != 0 {
+		record, err = format.DecodeWriter(row.Val)
+	}
+	if b.Restoring {
+		record.Star, record.Epoch = b.Chain.Star, b.Chain.Epoch
+	}
+	return record, err
 }
 
 // obey carries out the commands of a stream's chunks that become visible: those after absorbed,

@@ -31,7 +31,7 @@ const (
 )
 
 // Step raises the watermark of stream id to a sequence number.
-func (m *Trim) Step(t core.Turn, _ *core.Env, id, to uint64) core.Verdict {
+func (m *Trim) Step(t core.Turn, e *core.Env, id, to uint64) core.Verdict {
 	for {
 		switch core.AtStep(&t, m.step) {
 		case trimReadStream:
@@ -54,13 +54,21 @@ func (m *Trim) Step(t core.Turn, _ *core.Env, id, to uint64) core.Verdict {
 			switch {
 			case reason != None:
 				return m.end(reason, 0, v)
-			case watermark.Rev != 0 && watermark.Val >= to:
+			case watermark.Rev != 0 && watermark.Val >= to && e.Dials.BackupEvery == 0: // With a change log it is written again: whoever raised it may not have logged it.
 				return m.end(None, watermark.Val, v)
 			}
 			m.row, m.step = watermark.Version, trimRaiseWatermark
+			m.Watermark = watermark.Val
 		case trimRaiseWatermark:
+			if e.Dials.BackupEvery > 0 {
+				to = max(to, m.Watermark)
+			}
 			retry, v := m.commit(t, func() core.Op {
-				return core.Txn(core.If(m.stream), core.If(m.row), core.Put(m.row.Key, format.EncodeNumber(to)))
+				writes := []core.Write{core.If(m.stream), core.If(m.row), core.Put(m.row.Key, format.EncodeNumber(to))}
+				if e.Dials.BackupEvery > 0 { // No slot records this trim.
+					writes = append(writes, core.IfMissing(keys.ChangePrefix))
+				}
+				return core.Txn(writes...)
 			})
 			if !retry {
 				return m.end(None, to, v)
