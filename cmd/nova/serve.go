@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/pprof"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -78,10 +79,14 @@ func (w *web) serveWith(secure *tls.Config, address, what string, h http.Handler
 }
 
 // metricsFlag is the address at which a process serves its metrics.
-type metricsFlag struct{ address string }
+type metricsFlag struct {
+	address string
+	pprof   bool
+}
 
 func (m *metricsFlag) register(f *pflag.FlagSet) {
 	f.StringVar(&m.address, "metrics-listen", "", "address for operators: /metrics for Prometheus, /healthz and /readyz for whoever watches processes, and of an auditor /console/ for a browser (none: it is not served)")
+	f.BoolVar(&m.pprof, "pprof", false, "serve Go's CPU, heap and goroutine profiles below /debug/pprof/ at --metrics-listen")
 }
 
 // serve serves the metrics, and other paths beside them, if they are wanted.
@@ -97,6 +102,10 @@ func (m *metricsFlag) serve(w *web, t *daemon.Tally, c *daemon.Cluster, beside m
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", h)
 	w.Probes(mux, c)
+	if m.pprof {
+		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+	}
 	for pattern, h := range beside {
 		mux.Handle(pattern, h)
 	}

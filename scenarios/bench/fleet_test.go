@@ -2,6 +2,7 @@ package bench
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -23,39 +24,29 @@ type version struct {
 	nova fleet.Binary
 }
 
-func versions(b *testing.B) []version {
-	return []version{{"old", fleet.Release(b, fleet.Format1)}, {"new", fleet.Current(b)}}
+var (
+	newBinary = flag.String("nova", "", "absolute path of a nova binary to measure instead of the working tree")
+	withOld   = flag.Bool("old", true, "also measure the release of format 1")
+)
+
+func current(b *testing.B) fleet.Binary {
+	if *newBinary != "" {
+		return fleet.Binary(*newBinary)
+	}
+	return fleet.Current(b)
+}
+
+func versions(b *testing.B) (all []version) {
+	if *withOld {
+		all = append(all, version{"old", fleet.Release(b, fleet.Format1)})
+	}
+	return append(all, version{"new", current(b)})
 }
 
 func check(b *testing.B, err error) {
 	b.Helper()
 	if err != nil {
 		b.Fatal(err)
-	}
-}
-
-// BenchmarkFleetAppends offers 1,000 appends a second to 2,000 streams, for 10 s an iteration.
-func BenchmarkFleetAppends(b *testing.B) {
-	for _, v := range versions(b) {
-		b.Run(v.name, func(b *testing.B) {
-			f := fleet.Start(b, v.nova, fleet.Config{})
-			star, auditor := f.Star(v.nova, "star"), f.Auditor(v.nova, "auditor")
-			load := f.NewLoad(f.Client(fleet.NoRetries, star), 2000)
-			rows, stop := f.Rows(""), load.Offer(1000)
-			for b.Loop() {
-				time.Sleep(10 * time.Second)
-			}
-			stop()
-			stats, seconds := load.Stats(), b.Elapsed().Seconds()
-			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(float64(stats.Acked)/seconds, "appends/s")
-			b.ReportMetric(float64(stats.P50.Milliseconds()), "p50-ms")
-			b.ReportMetric(float64(stats.P99.Milliseconds()), "p99-ms")
-			b.ReportMetric(float64(star.Requests()["PUT slot"])/seconds, "slots/s")
-			b.ReportMetric(float64(f.Rows("")-rows)/float64(stats.Acked), "rows/append")
-			b.Logf("%v\nstar: %v\nauditor: %v", stats, star.Requests(), auditor.Requests())
-			check(b, load.ReadBack(16))
-		})
 	}
 }
 
@@ -103,7 +94,7 @@ func BenchmarkFleetReads(b *testing.B) {
 			for i, v := range all {
 				stars[i], streams[i] = w.write(b, v.nova)
 			}
-			samples := map[string][]float64{}
+			results := samples{}
 			for b.Loop() {
 				for i, v := range all {
 					star, stream := stars[i], streams[i]
@@ -111,22 +102,22 @@ func BenchmarkFleetReads(b *testing.B) {
 					_, err := stream.Tail(b.Context()) // The star opens the stream.
 					check(b, err)
 					for _, pass := range []string{v.name, v.name + "-again"} {
+						profiled := func() {}
+						if pass == "new" {
+							profiled = profile(b, star, time.Second)
+						}
 						gets, began := star.Requests().Sum("GET"), time.Now()
 						readPages(b, star, uint64(w.appends*w.batch))
-						samples[pass+"-ms"] = append(samples[pass+"-ms"], time.Since(began).Seconds()*1000)
-						samples[pass+"-GETs"] = append(samples[pass+"-GETs"], float64(star.Requests().Sum("GET")-gets))
+						results.add(pass+"-ms", milliseconds(time.Since(began)))
+						results.add(pass+"-GETs", float64(star.Requests().Sum("GET")-gets))
+						profiled()
 					}
 				}
 			}
-			median := func(unit string) float64 { return slices.Sorted(slices.Values(samples[unit]))[b.N/2] }
-			for unit := range samples {
-				b.ReportMetric(median(unit), unit)
-			}
-			if w.batch == 1 && median("new-again-GETs") > 0 {
+			if w.batch == 1 && median(results["new-again-GETs"]) > 0 {
 				b.Error("a small stream is read again, and not from the cache")
 			}
-			b.ReportMetric(median("old-ms")/median("new-ms"), "speedup")
-			b.ReportMetric(0, "ns/op")
+			results.report(b, "ms")
 		})
 	}
 }

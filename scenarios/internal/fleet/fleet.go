@@ -79,7 +79,7 @@ func (f *Fleet) command(nova Binary, s3URL string, args []string) *exec.Cmd {
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "NOVA_") || strings.HasPrefix(v, "AWS_")
 	}),
-		"NOVA_ETCD="+f.Etcd.Endpoints()[0], "NOVA_S3="+s3URL, "AWS_EC2_METADATA_DISABLED=true",
+		"NOVA_ETCD="+f.Etcd.Endpoints()[0], "NOVA_S3="+s3URL, "NOVA_PPROF=true", "AWS_EC2_METADATA_DISABLED=true",
 		"AWS_ACCESS_KEY_ID="+f.s3.AccessKey, "AWS_SECRET_ACCESS_KEY="+f.s3.SecretKey)
 	return cmd
 }

@@ -172,6 +172,20 @@ func (p *Process) Metric(name string, labels ...string) (sum float64) {
 	return sum
 }
 
+// Profile writes a CPU profile of some whole seconds to path.cpu, and then a heap profile to path.heap.
+func (p *Process) Profile(path string, length time.Duration) error {
+	for _, kind := range [][2]string{{".cpu", fmt.Sprint("profile?seconds=", max(1, int(length.Seconds())))}, {".heap", "heap"}} {
+		profile, err := p.get("/debug/pprof/" + kind[1])
+		if err == nil {
+			err = os.WriteFile(path+kind[0], []byte(profile), 0o600)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (p *Process) get(path string) (string, error) {
 	answer, err := (&http.Client{Timeout: time.Minute}).Get(p.metricsURL + path)
 	if err != nil {

@@ -1,0 +1,160 @@
+package fleet
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"nova/prod/client"
+)
+
+// Request is a JSON request of the S2 API to the default basin. Path is relative to /v1.
+type Request struct{ Method, Path, Body string }
+
+// Conn is one HTTP/1.1 connection to any server of the S2 API. It costs less processor time than
+// an http.Client, which matters where load and server share the cores.
+type Conn struct {
+	net.Conn
+	in  *bufio.Reader
+	out []byte
+}
+
+// Dial connects to a server at http://HOST:PORT.
+func Dial(url string) (*Conn, error) {
+	c, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
+	if err != nil {
+		return nil, err
+	}
+	return &Conn{Conn: c, in: bufio.NewReader(c)}, nil
+}
+
+// Send sends a request that accepts a media type, and reads the head of the answer.
+func (c *Conn) Send(r Request, accept string) (*http.Response, error) {
+	c.out = fmt.Appendf(c.out[:0], "%s /v1%s HTTP/1.1\r\nHost: %s\r\nS2-Basin: %s\r\nAccept: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n",
+		r.Method, r.Path, c.RemoteAddr(), client.DefaultBasin, accept, len(r.Body))
+	c.out = append(c.out, r.Body...)
+	if err := c.SetDeadline(time.Now().Add(5 * time.Minute)); err != nil {
+		return nil, err
+	}
+	if _, err := c.Write(c.out); err != nil {
+		return nil, err
+	}
+	return http.ReadResponse(c.in, nil)
+}
+
+// Do sends a request, and fails unless the answer is a success.
+func (c *Conn) Do(r Request) error {
+	answer, err := c.Send(r, "application/json")
+	if err != nil {
+		return err
+	}
+	if answer.StatusCode/100 != 2 {
+		body, _ := io.ReadAll(answer.Body) // The status is the error.
+		return fmt.Errorf("%s %s: %s: %.300s", r.Method, r.Path, answer.Status, body)
+	}
+	return answer.Body.Close() // Close reads the rest.
+}
+
+// Unary is a load of requests by clients that each wait for an answer before they send again.
+type Unary struct {
+	Clients int
+	Count   int           // requests; 0: as many as are due within For
+	For     time.Duration // used if Count is 0
+	Rate    int           // requests a second, each timed from when it was due; 0: as fast as possible
+	Request func(i int) Request
+}
+
+// Timing is the result of a load.
+type Timing struct {
+	Requests      int
+	Took          time.Duration
+	P50, P99, Max time.Duration
+}
+
+// Run sends the load to a server. Connections are made before the timing begins.
+func (u Unary) Run(url string) (Timing, error) {
+	conns := make([]*Conn, u.Clients)
+	for i := range conns {
+		c, err := Dial(url)
+		if err != nil {
+			return Timing{}, err
+		}
+		defer func() { _ = c.Close() }()
+		conns[i] = c
+	}
+	var (
+		next      atomic.Int64
+		clients   errgroup.Group
+		mu        sync.Mutex
+		latencies []time.Duration
+		began     = time.Now()
+	)
+	for _, c := range conns {
+		clients.Go(func() error {
+			for {
+				i, due := int(next.Add(1)-1), time.Now()
+				if u.Rate > 0 {
+					due = began.Add(time.Duration(i) * time.Second / time.Duration(u.Rate))
+				}
+				if u.Count > 0 && i >= u.Count || u.Count == 0 && i > 0 && due.Sub(began) > u.For {
+					return nil
+				}
+				time.Sleep(time.Until(due))
+				if err := c.Do(u.Request(i)); err != nil {
+					return err
+				}
+				mu.Lock()
+				latencies = append(latencies, time.Since(due))
+				mu.Unlock()
+			}
+		})
+	}
+	if err := clients.Wait(); err != nil {
+		return Timing{}, err
+	}
+	took, n := time.Since(began), len(latencies)
+	slices.Sort(latencies)
+	return Timing{Requests: n, Took: took, P50: latencies[n/2], P99: latencies[n*99/100], Max: latencies[n-1]}, nil
+}
+
+// Streams is the streams Prefix0, Prefix1, and so on. Request i of a load goes to stream i mod Count.
+type Streams struct {
+	Prefix string
+	Count  int
+}
+
+// Records is the path of the records of a stream.
+func (s Streams) Records(i int) string {
+	return fmt.Sprintf("/streams/%s%d/records", s.Prefix, i%s.Count)
+}
+
+// Creates is the load that creates the streams.
+func (s Streams) Creates() Unary {
+	return Unary{Clients: min(128, s.Count), Count: s.Count, Request: func(i int) Request {
+		return Request{http.MethodPost, "/streams", fmt.Sprintf(`{"stream":"%s%d"}`, s.Prefix, i)}
+	}}
+}
+
+// FirstAppends is the load that appends one small record to each stream.
+func (s Streams) FirstAppends() Unary {
+	return Unary{Clients: min(256, s.Count), Count: s.Count, Request: s.Append(1, recordBytes)}
+}
+
+// Append makes requests that append a batch of records of a size.
+func (s Streams) Append(records, size int) func(i int) Request {
+	record := `{"body":"` + strings.Repeat("x", size) + `"}`
+	body := `{"records":[` + strings.Repeat(record+",", records-1) + record + `]}`
+	return func(i int) Request { return Request{http.MethodPost, s.Records(i), body} }
+}
+
+// Tail is the request for the tail of a stream.
+func (s Streams) Tail(i int) Request { return Request{http.MethodGet, s.Records(i) + "/tail", ""} }
