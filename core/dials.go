@@ -78,6 +78,8 @@ type Dials struct {
 	DenseStreams  int   `json:",omitzero"` // after a batch of this many streams, an era takes every ripe marker that follows
 	TailFillFloor int64 `json:",omitzero"` // before the age cap, a larger tail object is only filled with a proportionate amount
 	TrimBucket    Ms    `json:",omitzero"` // a trim brings the retention duty at the next multiple of this
+	StreamIdle    Ms    `json:",omitzero"` // a star drops a stream from memory that was not used for this long; zero also turns notices off
+	SlotsAhead    int   `json:",omitzero"` // slots that a settlement reads at the same time, at most; zero also has it absorb one transaction at a time
 	BackupEvery   Ms    `json:",omitzero"` // how often the metastore is backed up; a host that keeps the change log sets it, and only then do deletes wait for the floor
 }
 
@@ -145,11 +147,16 @@ func (d *Dials) Check() error {
 		return fmt.Errorf("pipeline of %d slots: 1 to 64", d.Pipeline)
 	case d.StagedBytes < 0 || d.SpreadSlots < 0 || d.DenseStreams < 0 || d.TailFillFloor < 0 || d.TrimBucket < 0:
 		return fmt.Errorf("one of StagedBytes, SpreadSlots, DenseStreams, TailFillFloor and TrimBucket is negative: give 0 to turn it off")
+	case d.StreamIdle < 0 || d.SlotsAhead < 0 || d.SlotsAhead > 1024:
+		return fmt.Errorf("streams are idle after %d ms, and %d slots are read ahead: give 0 or more, and at most 1024 slots", d.StreamIdle, d.SlotsAhead)
 	case d.MarkersPerEra < 1 || d.MemberWidth < 1 || d.DrainWidth < 1 || d.ScanPage < 1 || d.SettleBatch < 1 || d.DeleteBatch < 1 || d.DeleteBatch > 1000:
 		return fmt.Errorf("a width, page or batch is out of bounds: each is at least 1, a delete batch at most 1000")
 	}
 	return nil
 }
+
+// UsesNotices reports whether machines heed the notice rows. All processes of a cluster must agree.
+func (d *Dials) UsesNotices() bool { return d.StreamIdle > 0 }
 
 // NotAfter is the NotAfter of requests that are sent under a right, by the time of the
 // right's last confirmation.

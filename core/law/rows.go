@@ -186,6 +186,10 @@ func parseOther(head, key string) (err error) {
 		if _, err = keys.ParsePause(key); err != nil {
 			_, err = keys.ParseAuditor(key)
 		}
+	case "notice":
+		if key != keys.Notices {
+			_, err = keys.ParseNotice(key)
+		}
 	case "diary":
 		_, _, err = keys.ParseDiary(key)
 	case "lease":

@@ -19,6 +19,32 @@ type Spec struct {
 	Basin        core.Version // the bucket's configuration as the host read it; no key: the bucket has none
 }
 
+// check says why no stream can be created so, or None.
+func (s *Spec) check() Reason {
+	switch {
+	case keys.CheckBucket(s.Bucket) != nil || keys.CheckName(s.Name) != nil:
+		return BadName
+	case s.Class >= core.Classes:
+		return Malformed
+	case !policyFits(s.MaxAge):
+		return BadPolicy
+	}
+	return None
+}
+
+// Descriptor is that of the stream as it is created.
+func (s *Spec) Descriptor(birth core.Ms) format.Stream {
+	return format.Stream{Bucket: s.Bucket, Name: s.Name, Class: s.Class, MaxAge: s.MaxAge, Birth: birth, Timestamps: s.Timestamps, Request: s.Request}
+}
+
+// rows puts the rows of a new stream: at most three.
+func (s *Spec) rows(_ *core.Env, id uint64, birth core.Ms) []core.Write {
+	return []core.Write{
+		core.Put(keys.Name(s.Bucket, s.Name), format.Name{ID: id, Birth: birth}.Encode()),
+		core.Put(keys.Stream(id), s.Descriptor(birth).Encode()),
+	}
+}
+
 // Create makes a stream: a new id, never given out before, under an address that is free.
 // Nothing arms retention yet: the absorb that writes the stream's first ref does.
 //
@@ -49,13 +75,8 @@ func (c *Create) Step(t core.Turn, e *core.Env, s Spec) core.Verdict {
 	for {
 		switch core.AtStep(&t, c.step) {
 		case createCheckSpec:
-			switch {
-			case keys.CheckBucket(s.Bucket) != nil || keys.CheckName(s.Name) != nil:
-				return c.end(BadName, 0, core.Done)
-			case s.Class >= core.Classes:
-				return c.end(Malformed, 0, core.Done)
-			case !policyFits(s.MaxAge):
-				return c.end(BadPolicy, 0, core.Done)
+			if reason := s.check(); reason != None {
+				return c.end(reason, 0, core.Done)
 			}
 			c.step = createReadName
 		case createReadName:
@@ -104,12 +125,9 @@ func (c *Create) Step(t core.Turn, e *core.Env, s Spec) core.Verdict {
 		case createWriteStream:
 			reply, answered := c.call.AwaitFunc(t, func() core.Op {
 				c.tried = c.free.id
-				c.stream = format.Stream{Bucket: s.Bucket, Name: s.Name, Class: s.Class, MaxAge: s.MaxAge, Birth: t.Now, Timestamps: s.Timestamps, Request: s.Request}.Encode()
-				name := keys.Name(s.Bucket, s.Name)
-				writes := []core.Write{
-					core.If(c.free.counter), core.IfMissing(name), core.Put(c.free.counter.Key, format.EncodeNumber(c.tried)),
-					core.Put(name, format.Name{ID: c.tried, Birth: t.Now}.Encode()), core.Put(keys.Stream(c.tried), c.stream),
-				}
+				c.stream = s.Descriptor(t.Now).Encode()
+				writes := []core.Write{core.If(c.free.counter), core.IfMissing(keys.Name(s.Bucket, s.Name)), core.Put(c.free.counter.Key, format.EncodeNumber(c.tried))}
+				writes = append(writes, s.rows(e, c.tried, t.Now)...)
 				if s.Basin.Key != "" { // Somebody who deletes the basin may have looked for its streams already.
 					writes = append(writes, core.If(s.Basin))
 				}

@@ -4,6 +4,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 )
 
 // Delete deletes a stream. In one transaction the descriptor becomes the tombstone, the
@@ -12,10 +13,11 @@ import (
 // The reason Deleted also stands for an attempt of this verb whose answer was lost.
 type Delete struct {
 	verb
-	step   deleteStep
-	stream row[format.Stream]
-	name   row[format.Name] // whose the stream's address is
-	basin  core.Version     // set by ClearBasin: the marked row on which the deletion rests
+	step    deleteStep
+	stream  row[format.Stream]
+	name    row[format.Name] // whose the stream's address is
+	notices core.Version
+	basin   core.Version // set by ClearBasin: the marked row on which the deletion rests
 }
 
 type deleteStep uint8
@@ -23,6 +25,7 @@ type deleteStep uint8
 const (
 	deleteReadStream deleteStep = iota
 	deleteReadName
+	deleteReadNotices
 	deleteWriteTombstone
 	deleteDone
 )
@@ -42,7 +45,13 @@ func (d *Delete) Step(t core.Turn, e *core.Env, id uint64) core.Verdict {
 			if reason != None {
 				return d.end(reason, v)
 			}
-			d.name, d.step = name, deleteWriteTombstone
+			d.name, d.step = name, deleteReadNotices
+		case deleteReadNotices:
+			notices, v := readNotices(&d.call, t, e)
+			if v != core.Done {
+				return v
+			}
+			d.notices, d.step = notices, deleteWriteTombstone
 		case deleteWriteTombstone:
 			retry, v := d.commit(t, func() core.Op {
 				tombstone := d.stream.Val
@@ -59,6 +68,7 @@ func (d *Delete) Step(t core.Turn, e *core.Env, id uint64) core.Verdict {
 				if d.basin.Key != "" {
 					writes = append(writes, core.If(d.basin))
 				}
+				writes = append(writes, plan.NoticeIfEnabled(d.notices, id)...)
 				return core.Txn(writes...)
 			})
 			if !retry {

@@ -4,6 +4,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 )
 
 // SetPolicy changes the age policy of a stream, and how its records get timestamps. An age of 0
@@ -15,7 +16,8 @@ type SetPolicy struct {
 	verb
 	step      policyStep
 	stream    row[format.Stream] // with the new policy
-	retention core.Write         // arms retention, or compares that there is no ref yet; no key: neither is needed
+	notices   core.Version
+	retention core.Write // arms retention, or compares that there is no ref yet; no key: neither is needed
 }
 
 type policyStep uint8
@@ -23,6 +25,7 @@ type policyStep uint8
 const (
 	policyReadStream policyStep = iota
 	policyReadWriter
+	policyReadNotices
 	policyWriteStream
 	policyDone
 )
@@ -40,7 +43,7 @@ func (p *SetPolicy) Step(t core.Turn, e *core.Env, id uint64, maxAge core.Ms, ti
 				return p.end(reason, v)
 			}
 			stream.Val.Timestamps = timestamps
-			p.step = policyWriteStream // The marker of a policy that stays is armed already.
+			p.step = policyReadNotices // The marker of a policy that stays is armed already.
 			if stream.Val.MaxAge != maxAge {
 				// The new number supersedes the marker of the policy before, wherever it stands:
 				// two markers would renew themselves for ever.
@@ -56,17 +59,24 @@ func (p *SetPolicy) Step(t core.Turn, e *core.Env, id uint64, maxAge core.Ms, ti
 			if reason != None {
 				return p.end(reason, v)
 			}
-			p.retention, p.step = core.If(writer.Version), policyWriteStream
+			p.retention, p.step = core.If(writer.Version), policyReadNotices
 			if writer.Val.End > 0 {
 				marker := keys.DueRetention(keys.ShardOfStream(id, e.Dials.Shards), t.Now+e.Dials.RetentionWait(maxAge), id)
 				p.retention = core.Put(marker, format.RetentionMarker{Policy: p.stream.Val.Policy}.Encode())
 			}
+		case policyReadNotices:
+			notices, v := readNotices(&p.call, t, e)
+			if v != core.Done {
+				return v
+			}
+			p.notices, p.step = notices, policyWriteStream
 		case policyWriteStream:
 			retry, v := p.commit(t, func() core.Op {
 				writes := []core.Write{core.If(p.stream.Version), core.Put(p.stream.Key, p.stream.Val.Encode())}
 				if p.retention.Version.Key != "" {
 					writes = append(writes, p.retention)
 				}
+				writes = append(writes, plan.NoticeIfEnabled(p.notices, id)...)
 				return core.Txn(writes...)
 			})
 			if !retry {

@@ -52,6 +52,18 @@ func readStream(c *core.Call, t core.Turn, id uint64) (row[format.Stream], Reaso
 	return stream, reason, v
 }
 
+// readNotices reads what plan.NoticeIfEnabled needs.
+func readNotices(c *core.Call, t core.Turn, e *core.Env) (core.Version, core.Verdict) {
+	if !e.Dials.UsesNotices() {
+		return core.Version{}, core.Done
+	}
+	notices, v := protocol.Lookup(c, t, keys.Notices, numberOrZero)
+	return notices.Version, v
+}
+
+// needsLook reports whether a descriptor must be read again after each commit, even without a notice.
+func needsLook(s *format.Stream) bool { return s.Deleted }
+
 // numberOrZero decodes a number in a row whose damage stops nobody.
 func numberOrZero(val string) (uint64, error) {
 	n, err := format.DecodeNumber(val)

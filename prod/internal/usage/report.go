@@ -56,7 +56,7 @@ const Refs = "refs"
 // Kinds lists the rows that can fill etcd.
 var Kinds = []Kind{
 	{Refs, []string{"ref/"}},
-	{"streams", []string{"basin/", "lease/", "name/", "producer/", "stream/", "trim/", "writer/"}},
+	{"streams", []string{"basin/", "lease/", "name/", "notice/", "producer/", "stream/", "trim/", "writer/"}},
 	{"markers", []string{"due/", "park/", "sched/"}},
 	{"chains", []string{"chain/"}},
 	{"audit-log", []string{"diary/"}},
