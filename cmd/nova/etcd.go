@@ -145,7 +145,7 @@ func (e *etcdFlags) client(log *slog.Logger) (*clientv3.Client, error) {
 	if at := e.plainTextAddress(); at != "" && password != "" {
 		log.Warn("etcd's password goes over the network in plain text: let etcd serve TLS, and write https:// in --etcd", "etcd", at)
 	}
-	cfg := etcdmeta.ClientConfig(e.etcd)
+	cfg := etcdmeta.LoggedClientConfig(e.etcd, log)
 	cfg.Username, cfg.Password, cfg.Logger = e.user, password, zap.NewNop()
 	if e.certified() {
 		tls, err := transport.TLSInfo{CertFile: e.cert, KeyFile: e.key, TrustedCAFile: e.ca}.ClientConfig()

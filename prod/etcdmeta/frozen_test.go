@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,6 +14,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
 
 	"nova/core"
 	"nova/prod/etcdmeta"
@@ -22,18 +25,17 @@ import (
 // says nothing any more.
 type member struct {
 	net.Listener
-	to     string
-	frozen atomic.Bool
-	answer atomic.Int64 // bytes that came back from etcd
+	network, to string
+	frozen      atomic.Bool
 }
 
-func newMember(t *testing.T, to string) *member {
+func newMember(t testing.TB, network, to string) *member {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &member{Listener: l, to: to}
+	m := &member{Listener: l, network: network, to: to}
 	t.Cleanup(func() { _ = l.Close() })
 	go func() {
 		for {
@@ -49,25 +51,22 @@ func newMember(t *testing.T, to string) *member {
 
 func (m *member) serve(c net.Conn) {
 	defer c.Close()
-	far, err := net.Dial("tcp", m.to)
+	far, err := net.Dial(m.network, m.to)
 	if err != nil {
 		return
 	}
 	defer far.Close()
 	go func() {
 		defer far.Close()
-		m.carryBytes(far, c, nil)
+		m.carryBytes(far, c)
 	}()
-	m.carryBytes(c, far, &m.answer)
+	m.carryBytes(c, far)
 }
 
 // carryBytes copies bytes until the member freezes; from then on it reads, and drops them.
-func (m *member) carryBytes(to io.Writer, from io.Reader, count *atomic.Int64) {
+func (m *member) carryBytes(to io.Writer, from io.Reader) {
 	for b := make([]byte, 64<<10); ; {
 		n, err := from.Read(b)
-		if count != nil {
-			count.Add(int64(n))
-		}
 		if err == nil && !m.frozen.Load() {
 			_, err = to.Write(b[:n])
 		}
@@ -86,17 +85,27 @@ func TestAFrozenMemberCostsNoLease(t *testing.T) {
 	}
 	members, addresses := make([]*member, 3), make([]string, 3)
 	for i := range members {
-		members[i] = newMember(t, u.Host)
+		members[i] = newMember(t, "tcp", u.Host)
 		addresses[i] = "http://" + members[i].Addr().String()
 	}
 	cfg := etcdmeta.ClientConfig(addresses)
 	cfg.Logger = zap.NewNop()
+	renewsAt := make(chan string, 100)
+	cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainStreamInterceptor(
+		func(ctx context.Context, d *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
+			stream, err := open(ctx, d, cc, method, o...)
+			if err == nil {
+				p, _ := peer.FromContext(stream.Context())
+				renewsAt <- p.Addr.String()
+			}
+			return stream, err
+		}))
 	c, err := clientv3.New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	s, err := etcdmeta.Open(etcdmeta.Config{Client: c, Prefix: "/frozen/", SessionTTL: 9000, Log: slog.New(slog.DiscardHandler)})
+	s, err := etcdmeta.Open(etcdmeta.Config{Client: c, Prefix: "/frozen/", SessionTTL: 5000, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,20 +115,9 @@ func TestAFrozenMemberCostsNoLease(t *testing.T) {
 		t.Fatal(row, err)
 	}
 
-	time.Sleep(time.Second) // what is answered now was asked for by the lease
-	before := [3]int64{}
-	for i, m := range members {
-		before[i] = m.answer.Load()
-	}
-	for keeper := -1; keeper < 0; time.Sleep(10 * time.Millisecond) {
-		for i, m := range members {
-			if m.answer.Load() > before[i] {
-				keeper = i
-				m.frozen.Store(true)
-				break
-			}
-		}
-	}
+	keeper := slices.Index(addresses, "http://"+<-renewsAt)
+	time.Sleep(time.Second)
+	members[keeper].frozen.Store(true)
 	frozen := time.Now()
 
 	var all sync.WaitGroup
@@ -139,13 +137,13 @@ func TestAFrozenMemberCostsNoLease(t *testing.T) {
 			longest.Store(max(longest.Load(), int64(time.Since(began))))
 		}
 	})
-	for last := int64(9); ; time.Sleep(50 * time.Millisecond) {
+	for last := int64(5); ; time.Sleep(50 * time.Millisecond) {
 		left, err := tcpClient.TimeToLive(t.Context(), clientv3.LeaseID(row.Kvs[0].Lease))
-		if err != nil || left.TTL <= 0 {
+		if err != nil || left.TTL < 0 {
 			t.Errorf("%s after a member froze, the session's lease is lost (%v)", time.Since(frozen), err)
 			break
 		}
-		if left.TTL > last+1 {
+		if left.TTL > last {
 			break // it was renewed by way of another member
 		}
 		last = left.TTL

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/status"
 )
@@ -22,7 +23,7 @@ type Member struct {
 	Leads   bool     `json:"leads"`
 	Problem string   `json:"problem,omitempty"` // why it does not answer
 	Alarms  []string `json:"alarms,omitempty"`
-	Bytes   int64    `json:"bytes"`  // of its database, as a file
+	Bytes   int64    `json:"bytes"`  // of its database, as a file; 0 if the member does not tell
 	InUse   int64    `json:"in_use"` // of these
 	Quota   int64    `json:"quota"`  // with so many bytes it is full
 }
@@ -76,6 +77,9 @@ type healthCheck struct {
 // ask asks the member at an address.
 func (h *healthCheck) ask(ctx context.Context, id uint64, address string) {
 	r, err := h.client.Status(ctx, address)
+	if address != "" && errors.Is(etcdError(err), rpctypes.ErrPermissionDenied) {
+		r, err = h.identify(ctx, address)
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err != nil {
@@ -86,6 +90,18 @@ func (h *healthCheck) ask(ctx context.Context, id uint64, address string) {
 		Name: fmt.Sprintf("%x", r.Header.MemberId), Address: address, Answers: true, Leads: r.Leader == r.Header.MemberId,
 		Alarms: r.Errors, Bytes: r.DbSize, InUse: r.DbSizeInUse, Quota: r.DbSizeQuota,
 	}
+}
+
+// identify returns a status with the member's id alone. Some releases of etcd give the full status
+// only to root.
+func (h *healthCheck) identify(ctx context.Context, address string) (*clientv3.StatusResponse, error) {
+	conn, err := h.client.Dial(address)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = conn.Close() }()
+	r, err := etcdserverpb.NewClusterClient(conn).MemberList(ctx, &etcdserverpb.MemberListRequest{})
+	return &clientv3.StatusResponse{Header: r.GetHeader()}, err
 }
 
 // askOthers names the members that answered, and asks those that the flags do not name.

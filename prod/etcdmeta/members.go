@@ -2,6 +2,7 @@ package etcdmeta
 
 import (
 	"context"
+	"log/slog"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -9,17 +10,33 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 )
 
 // ClientConfig says how a process of production reaches etcd at the addresses of its
-// members. The client spreads its requests over the members that answer. A member that is
-// frozen takes requests and answers none: its connections are closed within seconds, and
-// the requests and the lease of the process go on at another member.
+// members. The client spreads its requests over the members that can reach a majority. If one
+// is frozen or cut off from its peers, requests, watches and leases move to the others within
+// about a second.
 func ClientConfig(addresses []string) clientv3.Config {
+	return LoggedClientConfig(addresses, slog.New(slog.DiscardHandler))
+}
+
+// LoggedClientConfig is ClientConfig with a log of the members that go out of use and come back.
+// A configuration serves one client.
+func LoggedClientConfig(addresses []string, log *slog.Logger) clientv3.Config {
+	m := newMonitor(log)
+	reconnect := backoff.DefaultConfig
+	reconnect.MaxDelay = 3 * time.Second // In a rolling restart, a member is needed soon after it returns.
 	return clientv3.Config{
 		Endpoints: addresses, DialTimeout: 5 * time.Second,
 		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 5 * time.Second, // less than 10 s gRPC does not allow
-		DialOptions: []grpc.DialOption{grpc.WithContextDialer(dialMember)},
+		DialOptions: []grpc.DialOption{
+			grpc.WithContextDialer(m.dialMember),
+			grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: 10 * time.Second}),
+			grpc.WithDisableServiceConfig(), // etcd's resolver asks for plain round robin.
+			grpc.WithDefaultServiceConfig(`{"loadBalancingPolicy": "` + balancerName + `"}`),
+			grpc.WithChainUnaryInterceptor(m.interceptCall), grpc.WithChainStreamInterceptor(m.interceptStream),
+		},
 	}
 }
 
@@ -31,22 +48,27 @@ const (
 	liveWithin = 2 * time.Second
 )
 
-// memberConn is a connection to one member. It closes itself when the member is frozen.
+// memberConn is a connection to one member. It closes itself when the member is frozen, which
+// the monitor cannot see if all members are behind one address.
 type memberConn struct {
 	net.Conn
+	monitor *monitor
 	address string
 	waiting atomic.Bool // something was written since the last byte was read
 	late    *time.Timer // runs while waiting is set
 }
 
 // dialMember connects to a member.
-func dialMember(ctx context.Context, address string) (net.Conn, error) {
+func (m *monitor) dialMember(ctx context.Context, address string) (net.Conn, error) {
 	conn, err := dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
-	c := &memberConn{Conn: conn, address: address}
+	c := &memberConn{Conn: conn, monitor: m, address: address}
 	c.late = time.AfterFunc(answerWithin, c.closeIfFrozen)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.conns[c] = struct{}{}
 	return c, nil
 }
 
@@ -78,6 +100,9 @@ func (c *memberConn) Read(p []byte) (int, error) {
 // Close closes the connection.
 func (c *memberConn) Close() error {
 	c.late.Stop()
+	c.monitor.mu.Lock()
+	delete(c.monitor.conns, c)
+	c.monitor.mu.Unlock()
 	return c.Conn.Close()
 }
 

@@ -87,15 +87,28 @@ func (s *session) grantLease() {
 	}
 }
 
-// keepAlive keeps a lease alive until it is lost or the session closes.
+// keepAlive keeps a lease alive until etcd says that it is gone, or the session closes. etcd's
+// client gives up after one TTL without an answer, but a new leader extends every lease.
 func (s *session) keepAlive(id clientv3.LeaseID) {
-	alive, err := s.client.KeepAlive(s.ctx, id)
-	if err == nil {
+	for ; s.ctx.Err() == nil; sleepFor(s.ctx, retryPause) {
+		alive, err := s.client.KeepAlive(s.ctx, id)
+		if err != nil { // the client is closed
+			s.forgetLease(id, err)
+			return
+		}
 		for range alive { //nolint:revive // an answer only says that the lease lives
 		}
-		err = errors.New("the lease was not kept alive in time, or was revoked")
+		if s.ctx.Err() != nil {
+			return
+		}
+		ctx, cancel := context.WithTimeout(s.ctx, time.Second)
+		_, err = s.client.KeepAliveOnce(ctx, id)
+		cancel()
+		if errors.Is(err, rpctypes.ErrLeaseNotFound) {
+			s.forgetLease(id, errors.New("the lease was not kept alive in time, or was revoked"))
+			return
+		}
 	}
-	s.forgetLease(id, err)
 }
 
 // checkRefusal forgets the lease if a transaction failed because the lease is gone. The

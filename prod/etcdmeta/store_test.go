@@ -35,7 +35,7 @@ func run(m *testing.M) int {
 		panic(err)
 	}
 	defer os.RemoveAll(dir)
-	stack, err = embedded.Start(context.Background(), embedded.Config{Dir: dir, NoFsync: true})
+	stack, err = embedded.Start(context.Background(), embedded.Config{Dir: dir, Buckets: []string{"nova-standard", "nova-express"}, NoFsync: true})
 	if err != nil {
 		panic(err)
 	}

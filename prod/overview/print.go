@@ -87,6 +87,9 @@ func memberLine(m *etcdmeta.Member) string {
 	if m.Leads {
 		line += ", the leader"
 	}
+	if m.Bytes == 0 {
+		return line + ", size unknown: this etcd user may not call Status"
+	}
 	line += ", " + Bytes(m.InUse).String() + " in use"
 	if m.Quota > 0 {
 		line += " of " + Bytes(m.Quota).String()
