@@ -93,7 +93,8 @@ func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, t
 	return scheme + net.JoinHostPort(host, port), nil
 }
 
-// beginBasins has the default basin stand, and finishes deletions of others until ctx ends.
+// beginBasins has the default basin stand, and finishes deletions of others and of expired
+// tokens until ctx ends.
 func beginBasins(ctx context.Context, s *streams.Service, log *slog.Logger) error {
 	if _, err := s.BasinConfig(ctx, client.DefaultBasin); err != nil {
 		if _, _, err := s.EnsureBasin(ctx, client.DefaultBasin, s2.EnsureBasin{}); err != nil {
@@ -101,6 +102,7 @@ func beginBasins(ctx context.Context, s *streams.Service, log *slog.Logger) erro
 		}
 	}
 	go s.ClearBasins(ctx, log)
+	go s.SweepTokens(ctx, log)
 	return nil
 }
 

@@ -116,6 +116,9 @@ func codecs() []codec {
 		of("Basin", Basin.Encode, DecodeBasin, func(t *rapid.T) Basin {
 			return Basin{drawText(t), drawMs(t), drawMs(t), drawText(t)}
 		}, Basin{"{}", 5, 9, "r"}, "0113027b7d0a120172"),
+		of("Token", Token.Encode, DecodeToken, func(t *rapid.T) Token {
+			return Token{drawText(t), drawText(t), drawMs(t), drawBool(t)}
+		}, Token{"h", "{}", 5, true}, "01160168027b7d0a01"),
 		of("Star", Star.Encode, DecodeStar, func(t *rapid.T) Star {
 			return Star{drawText(t), drawClass(t), drawText(t)}
 		}, Star{"p", core.Express, "u"}, "0114017001"+"0175"),

@@ -148,6 +148,15 @@ func (j *Judge) enterByKey(f *fact, add bool) {
 			_, err = format.DecodeBasin(f.row.Val)
 			f.check(err)
 		}
+	case "token":
+		if _, err = keys.ParseToken(key); f.check(err) {
+			_, err = format.DecodeToken(f.row.Val)
+			f.check(err)
+		}
+	case keys.RevocationKey:
+		if key != keys.RevocationKey {
+			f.refuse(0, "no row of nova has this key")
+		}
 	case "star":
 		if _, err = keys.ParseStar(key); f.check(err) {
 			_, err = format.DecodeStar(f.row.Val)

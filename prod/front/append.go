@@ -2,14 +2,13 @@ package front
 
 import (
 	"net/http"
-	"slices"
 
 	"nova/prod/s2"
 )
 
 // append takes a batch, a session of them, or lines.
 func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, MayAppend)
+	at, err := h.address(r, appendOps...)
 	if err != nil {
 		return err
 	}
@@ -40,7 +39,7 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := h.checkTrim(r, at, &in); err != nil {
+	if err := h.authorizeBatch(r, at, &in); err != nil {
 		return err
 	}
 	s, err := h.open(r.Context(), w, r, at, ToAppend, body)
@@ -59,20 +58,4 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	}
 	h.answer(w, r, http.StatusOK, answer.Media, ack.Encode(answer))
 	return nil
-}
-
-// checkTrim refuses a batch with a trim from whoever may only append: a trim makes records
-// disappear for good.
-func (h *handler) checkTrim(r *http.Request, at Address, in *s2.AppendInput) error {
-	if h.Tokens == nil || !slices.ContainsFunc(in.Records, func(r s2.AppendRecord) bool {
-		c, ok := r.Command()
-		return ok && c.Name == s2.Trim
-	}) {
-		return nil
-	}
-	rights, err := h.Tokens.rights(r)
-	if err != nil {
-		return err
-	}
-	return rights.check(MayManage, at.Basin, at.Stream)
 }

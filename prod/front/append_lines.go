@@ -65,10 +65,7 @@ func (h *handler) takeLines(r *http.Request, at Address, m s2.Media, from *sende
 	for {
 		in, end := lines.next()
 		if len(in.Records) > 0 {
-			if _, err := h.address(r, MayAppend); err != nil { // The token may have been taken back.
-				return err
-			}
-			if err := h.checkTrim(r, at, in); err != nil {
+			if err := h.authorizeBatch(r, at, in); err != nil {
 				return err
 			}
 			promise, err := a.Add(r.Context(), in)

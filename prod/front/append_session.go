@@ -95,10 +95,7 @@ func (h *handler) takeFrames(r *http.Request, at Address, from *sender, a Append
 		if in, err = s2.DecodeAppendInput(frame.Body, s2.Encoding{Media: s2.Session}); err != nil {
 			break
 		}
-		if _, err = h.address(r, MayAppend); err != nil { // The token may have been taken back.
-			break
-		}
-		if err = h.checkTrim(r, at, &in); err != nil {
+		if err = h.authorizeBatch(r, at, &in); err != nil {
 			break
 		}
 		var promise Promise

@@ -88,13 +88,15 @@ func (h *handler) routes() http.Handler {
 		"GET /v1/streams/{stream}/records":      h.read,
 		"GET /v1/streams/{stream}/records/tail": h.tail,
 
-		"/v1/access-tokens":  notHere,
-		"/v1/access-tokens/": notHere,
-		"/v1/locations":      notHere,
-		"/v1/locations/":     notHere,
-		"/v1/metrics":        notHere,
-		"/v1/metrics/":       notHere,
-		"/":                  noRoute,
+		"GET /v1/access-tokens":         h.listTokens,
+		"POST /v1/access-tokens":        h.issueToken,
+		"DELETE /v1/access-tokens/{id}": h.revokeToken,
+
+		"/v1/locations":  notHere,
+		"/v1/locations/": notHere,
+		"/v1/metrics":    notHere,
+		"/v1/metrics/":   notHere,
+		"/":              noRoute,
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			if err := serve(w, r); err != nil {
@@ -167,22 +169,6 @@ func (h *handler) answerFound(w http.ResponseWriter, r *http.Request, v any, err
 	return h.answerJSON(w, r, http.StatusOK, v)
 }
 
-// address returns the stream that a request is about, if its sender may do so with it.
-func (h *handler) address(r *http.Request, to Operation) (Address, error) {
-	rights, err := h.Tokens.rights(r)
-	if err != nil {
-		return Address{}, err
-	}
-	at := Address{Stream: r.PathValue("stream")}
-	if at.Basin, err = s2.RequestBasin(r, h.Domain); err != nil {
-		return Address{}, err
-	}
-	if err := s2.CheckStreamName(at.Stream); err != nil {
-		return Address{}, s2.Errorf(s2.CodeBadPath, "%v", err)
-	}
-	return at, rights.check(to, at.Basin, at.Stream)
-}
-
 // open opens the stream that a request is about. If another star serves it, the request goes
 // there, and open returns errForwarded. Body is what has been read of the request; nil: nothing.
 func (h *handler) open(ctx context.Context, w http.ResponseWriter, r *http.Request, at Address, purpose Purpose, body []byte) (Stream, error) {
@@ -203,7 +189,7 @@ func (h *handler) open(ctx context.Context, w http.ResponseWriter, r *http.Reque
 const streamIDHeader = "Nova-Stream-Id"
 
 func (h *handler) tail(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, MayRead)
+	at, err := h.address(r, s2.OpCheckTail)
 	if err != nil {
 		return err
 	}

@@ -159,7 +159,7 @@ func TestStreams(t *testing.T) {
 func TestWhatIsNotHere(t *testing.T) {
 	t.Parallel()
 	s := serve(t, front.Config{})
-	for _, path := range []string{"/access-tokens", "/access-tokens/x", "/locations", "/metrics", "/metrics/nova-default"} {
+	for _, path := range []string{"/access-tokens", "/locations", "/metrics", "/metrics/nova-default"} {
 		s.does("GET", path, "", 501, "not_implemented")
 	}
 	s.creates("x")

@@ -1,15 +1,17 @@
 package front
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 
+	"nova/prod/internal/access"
 	"nova/prod/s2"
 )
 
-// decode reads the body of a request about basins or streams. A request that may have none
-// keeps what v is.
-func decode(r *http.Request, mayBeEmpty bool, v interface{ Check() error }) error {
+// decode reads the body of a request about basins, streams or tokens. A request that may have
+// none keeps what v is.
+func (h *handler) decode(r *http.Request, mayBeEmpty bool, v interface{ Check() error }) error {
 	e, err := s2.RequestEncoding(r.Header)
 	if err != nil {
 		return err
@@ -20,6 +22,9 @@ func decode(r *http.Request, mayBeEmpty bool, v interface{ Check() error }) erro
 	body, err := s2.ReadBody(r, e, func(bytes int) error {
 		return s2.Errorf(s2.CodeInvalid, "the body is too long for a configuration: it takes more than %d bytes", s2.SmallBody)
 	})
+	if err == nil { // The token may have been revoked while the body was on its way.
+		_, err = h.Authenticate(r)
+	}
 	if err != nil || len(body) == 0 && mayBeEmpty {
 		return err
 	}
@@ -44,8 +49,8 @@ func CheckChange(old, changed s2.StreamConfig) error {
 }
 
 // basin returns the basin that a request's path names, if its sender may do so with it.
-func (h *handler) basin(r *http.Request, to Operation) (string, error) {
-	rights, err := h.Tokens.rights(r)
+func (h *handler) basin(r *http.Request, allOf ...s2.Op) (string, error) {
+	rights, err := h.Authenticate(r)
 	if err != nil {
 		return "", err
 	}
@@ -53,14 +58,14 @@ func (h *handler) basin(r *http.Request, to Operation) (string, error) {
 	if err := s2.CheckBasinName(basin); err != nil {
 		return "", s2.Errorf(s2.CodeBadPath, "%v", err)
 	}
-	return basin, rights.check(to, basin, "")
+	for _, op := range allOf {
+		err = cmp.Or(err, rights.Check(basin, "", op))
+	}
+	return basin, err
 }
 
 func (h *handler) listBasins(w http.ResponseWriter, r *http.Request) error {
-	rights, err := h.Tokens.rights(r)
-	if err == nil {
-		err = rights.check(MayRead, everyBasin, "")
-	}
+	rights, err := h.Authenticate(r)
 	if err != nil {
 		return err
 	}
@@ -68,20 +73,26 @@ func (h *handler) listBasins(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	page, err := h.Service.ListBasins(r.Context(), l)
-	return h.answerFound(w, r, page, err)
+	page, more, err := access.Listing[s2.BasinInfo]{
+		Op: s2.OpListBasins, Name: func(b s2.BasinInfo) string { return b.Name },
+		Fetch: func(l s2.List) ([]s2.BasinInfo, bool, error) {
+			page, err := h.Service.ListBasins(r.Context(), l)
+			return page.Basins, page.HasMore, err
+		},
+	}.Page(rights, l)
+	return h.answerFound(w, r, s2.BasinList{Basins: page, HasMore: more}, err)
 }
 
 func (h *handler) createBasin(w http.ResponseWriter, r *http.Request) error {
-	rights, err := h.Tokens.rights(r)
+	rights, err := h.Authenticate(r)
 	if err != nil {
 		return err
 	}
 	var ask s2.CreateBasin
-	if err := decode(r, false, &ask); err != nil {
+	if err := h.decode(r, false, &ask); err != nil {
 		return err
 	}
-	if err := rights.check(MayManage, ask.Basin, ""); err != nil {
+	if err := rights.Check(ask.Basin, "", s2.OpCreateBasin); err != nil {
 		return err
 	}
 	token, err := s2.RequestToken(r.Header)
@@ -109,12 +120,12 @@ func (h *handler) answerProvision(w http.ResponseWriter, r *http.Request, p Prov
 }
 
 func (h *handler) ensureBasin(w http.ResponseWriter, r *http.Request) error {
-	basin, err := h.basin(r, MayManage)
+	basin, err := h.basin(r, s2.OpCreateBasin, s2.OpReconfigureBasin)
 	if err != nil {
 		return err
 	}
 	var ask s2.EnsureBasin
-	if err := decode(r, true, &ask); err != nil {
+	if err := h.decode(r, true, &ask); err != nil {
 		return err
 	}
 	if ask.Config != nil {
@@ -130,7 +141,7 @@ func (h *handler) ensureBasin(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) basinConfig(w http.ResponseWriter, r *http.Request) error {
-	basin, err := h.basin(r, MayRead)
+	basin, err := h.basin(r, s2.OpGetBasinConfig)
 	if err != nil {
 		return err
 	}
@@ -139,12 +150,12 @@ func (h *handler) basinConfig(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) changeBasin(w http.ResponseWriter, r *http.Request) error {
-	basin, err := h.basin(r, MayManage)
+	basin, err := h.basin(r, s2.OpReconfigureBasin)
 	if err != nil {
 		return err
 	}
 	var patch s2.BasinPatch
-	if err := decode(r, false, &patch); err != nil {
+	if err := h.decode(r, false, &patch); err != nil {
 		return err
 	}
 	if err := checkBuilt(patch.Apply(s2.BasinConfig{}).DefaultStreamConfig); err != nil {
@@ -155,7 +166,7 @@ func (h *handler) changeBasin(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) deleteBasin(w http.ResponseWriter, r *http.Request) error {
-	basin, err := h.basin(r, MayManage)
+	basin, err := h.basin(r, s2.OpDeleteBasin)
 	if err == nil {
 		err = h.Service.DeleteBasin(r.Context(), basin)
 	}
@@ -166,7 +177,7 @@ func (h *handler) deleteBasin(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) listStreams(w http.ResponseWriter, r *http.Request) error {
-	rights, err := h.Tokens.rights(r)
+	rights, err := h.Authenticate(r)
 	if err != nil {
 		return err
 	}
@@ -178,15 +189,23 @@ func (h *handler) listStreams(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := rights.check(MayRead, basin, l.Prefix); err != nil {
-		return err
+	l.Prefix = rights.AutoPrefix + l.Prefix
+	l.StartAfter = rights.AutoPrefix + l.StartAfter // This also skips a stream whose whole name is the prefix.
+	page, more, err := access.Listing[s2.StreamInfo]{
+		Op: s2.OpListStreams, Basin: basin, Name: func(s s2.StreamInfo) string { return s.Name },
+		Fetch: func(l s2.List) ([]s2.StreamInfo, bool, error) {
+			page, err := h.Service.ListStreams(r.Context(), basin, l)
+			return page.Streams, page.HasMore, err
+		},
+	}.Page(rights, l)
+	for i := range page {
+		page[i].Name = strings.TrimPrefix(page[i].Name, rights.AutoPrefix)
 	}
-	page, err := h.Service.ListStreams(r.Context(), basin, l)
-	return h.answerFound(w, r, page, err)
+	return h.answerFound(w, r, s2.StreamList{Streams: page, HasMore: more}, err)
 }
 
 func (h *handler) createStream(w http.ResponseWriter, r *http.Request) error {
-	rights, err := h.Tokens.rights(r)
+	rights, err := h.Authenticate(r)
 	if err != nil {
 		return err
 	}
@@ -195,10 +214,11 @@ func (h *handler) createStream(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	var ask s2.CreateStream
-	if err := decode(r, false, &ask); err != nil {
+	if err := h.decode(r, false, &ask); err != nil {
 		return err
 	}
-	if err := rights.check(MayManage, basin, ask.Stream); err != nil {
+	ask.Stream = rights.AutoPrefix + ask.Stream
+	if err := cmp.Or(ask.Check(), rights.Check(basin, ask.Stream, s2.OpCreateStream)); err != nil {
 		return err
 	}
 	token, err := s2.RequestToken(r.Header)
@@ -212,16 +232,20 @@ func (h *handler) createStream(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	info.Name = strings.TrimPrefix(info.Name, rights.AutoPrefix)
 	return h.answerProvision(w, r, Created, info)
 }
 
 func (h *handler) ensureStream(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, MayManage)
+	at, rights, err := h.authorize(r, s2.OpCreateStream)
+	if err == nil {
+		err = rights.Check(at.Basin, at.Stream, s2.OpReconfigureStream)
+	}
 	if err != nil {
 		return err
 	}
 	var config s2.StreamConfig
-	if err := decode(r, true, &config); err != nil {
+	if err := h.decode(r, true, &config); err != nil {
 		return err
 	}
 	if err := checkBuilt(&config); err != nil {
@@ -231,11 +255,12 @@ func (h *handler) ensureStream(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	info.Name = strings.TrimPrefix(info.Name, rights.AutoPrefix)
 	return h.answerProvision(w, r, became, info)
 }
 
 func (h *handler) streamConfig(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, MayRead)
+	at, err := h.address(r, s2.OpGetStreamConfig)
 	if err != nil {
 		return err
 	}
@@ -244,12 +269,12 @@ func (h *handler) streamConfig(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) changeStream(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, MayManage)
+	at, err := h.address(r, s2.OpReconfigureStream)
 	if err != nil {
 		return err
 	}
 	var patch s2.StreamPatch
-	if err := decode(r, false, &patch); err != nil {
+	if err := h.decode(r, false, &patch); err != nil {
 		return err
 	}
 	sent := patch.Apply(s2.StreamConfig{})
@@ -261,7 +286,7 @@ func (h *handler) changeStream(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) deleteStream(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, MayManage)
+	at, err := h.address(r, s2.OpDeleteStream)
 	if err == nil {
 		err = h.Service.DeleteStream(r.Context(), at, strings.Trim(r.Header.Get("If-Match"), `"`))
 	}

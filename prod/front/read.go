@@ -1,6 +1,7 @@
 package front
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -12,7 +13,7 @@ import (
 
 // read answers with records: a batch, events, frames or lines.
 func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, MayRead)
+	at, err := h.address(r, s2.OpRead)
 	if err != nil {
 		return err
 	}
@@ -24,7 +25,10 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	ctx, done := budget.Recallable(r.Context())
+	original := r
+	allowed, stop := h.whileAllowed(r, s2.OpRead)
+	defer stop()
+	ctx, done := budget.Recallable(allowed)
 	defer done()
 	r = r.WithContext(ctx)
 	var out output
@@ -50,19 +54,21 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 		out = &lineOutput{flow: newFlow(ctx, w, e.Media)}
 	}
 
-	s, err := h.open(ctx, w, r, at, ToRead, nil)
+	s, err := h.open(original.Context(), w, original, at, ToRead, nil) // Another star ends the read itself, and says why.
 	if err != nil {
 		return unlessForwarded(err)
 	}
 	defer s.Close()
-	allowed := func() error { _, err := h.address(r, MayRead); return err }
-	d := &reading{h: h, allowed: allowed, stream: s, ask: ask, bounds: ask.Gather(), out: out, cost: 4}
+	d := &reading{h: h, stream: s, ask: ask, bounds: ask.Gather(), out: out, cost: 4}
 	if e.Media == s2.JSON || e.Media == s2.Events || e.Media == s2.Lines {
 		d.cost = 8 // Control characters become six times as long.
 	}
 	err = d.run(ctx)
 	if errors.Is(context.Cause(ctx), budget.ErrRecalled) {
 		err = s2.Errorf(s2.CodeRateLimited, "the read is cut off: %v", budget.ErrRecalled)
+	}
+	if err != nil {
+		err = cmp.Or(lapsed(ctx), err)
 	}
 	if err == nil || !out.started() {
 		return err
@@ -76,13 +82,12 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 // reading is one read of a stream: from where it begins to where its bounds end it, wherever
 // the records come from.
 type reading struct {
-	h       *handler
-	allowed func() error // that the sender may read
-	stream  Stream
-	ask     s2.Read
-	bounds  *s2.Gatherer
-	out     output
-	cost    int // how many times the size of a record its answer takes in memory
+	h      *handler
+	stream Stream
+	ask    s2.Read
+	bounds *s2.Gatherer
+	out    output
+	cost   int // how many times the size of a record its answer takes in memory
 
 	next     uint64 // records are missing from here on
 	gathered int    // records that bounds has taken and out has not
@@ -103,9 +108,6 @@ func (d *reading) run(ctx context.Context) error {
 	}
 	var waiting, heard time.Time // since when there is no new record; when the client heard of the stream last
 	for {
-		if err := d.allowed(); err != nil { // The token may have been taken back.
-			return err
-		}
 		before := d.next
 		tail, err := d.catchUp(ctx)
 		if err != nil {
@@ -192,7 +194,7 @@ func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err
 			} else if d.bounds.Done() {
 				return false
 			}
-			failed = d.send(nil)
+			failed = d.send(ctx, nil)
 		}
 		return false
 	})
@@ -200,7 +202,7 @@ func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err
 		d.next = max(d.next, next) // The last ones may have been trimmed.
 	}
 	if failed == nil && d.gathered > 0 {
-		failed = d.send(tail)
+		failed = d.send(ctx, tail)
 	}
 	if failed == nil && (err == nil || !d.complete) {
 		failed = err // A batch that is complete goes out all the same: the next read meets the error.
@@ -209,7 +211,10 @@ func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err
 }
 
 // send sends what is gathered.
-func (d *reading) send(tail *s2.Position) error {
+func (d *reading) send(ctx context.Context, tail *s2.Position) error {
+	if err := lapsed(ctx); err != nil {
+		return err
+	}
 	b, last := d.bounds.Batch()
 	b.Tail = tail
 	d.gathered = 0

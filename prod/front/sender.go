@@ -31,7 +31,7 @@ const (
 // soon after the process begins to end, and when the client is silent while others wait for
 // its memory. Either way the client can still be told how far it came.
 type sender struct {
-	ctx  context.Context // of the loans: it also ends when they are recalled
+	ctx  context.Context // of the loans: it also ends when they are recalled, or the token lapses
 	body interface{ Read([]byte) (int, error) }
 	interrupter
 
@@ -48,7 +48,9 @@ func (h *handler) receive(w http.ResponseWriter, r *http.Request, size int64) (*
 	if strings.EqualFold(strings.TrimSpace(r.Header.Get("Content-Encoding")), "zstd") {
 		size += zstdSize
 	}
-	ctx, done := budget.Recallable(r.Context())
+	allowed, stop := h.whileAllowed(r, appendOps...)
+	ctx, release := budget.Recallable(allowed)
+	done := func() { release(); stop() }
 	base, err := h.Memory.Requests.Borrow(ctx, size, size)
 	if err != nil {
 		done()
@@ -75,6 +77,8 @@ func (s *sender) Read(p []byte) (int, error) {
 	case !errors.Is(err, os.ErrDeadlineExceeded):
 		s.bodyEnded()
 		s.unhookAll()
+	case lapsed(s.ctx) != nil:
+		err = lapsed(s.ctx)
 	case errors.Is(context.Cause(s.ctx), budget.ErrRecalled):
 		err = s2.Errorf(s2.CodeRateLimited, "the request is cut off: %v: send what is not in again", budget.ErrRecalled)
 	default:

@@ -2,6 +2,7 @@ package front
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -13,6 +14,7 @@ import (
 	"os"
 	"strings"
 
+	"nova/prod/internal/access"
 	"nova/prod/s2"
 )
 
@@ -51,11 +53,10 @@ func NewToken(r Right) (token string, line []byte, err error) {
 	return token, append(line, '\n'), err
 }
 
-// hash needs no salt and no slowness: a token is as long as what would be guessed.
-func hash(token string) string {
-	sum := sha256.Sum256([]byte(token))
-	return hex.EncodeToString(sum[:])
-}
+func hash(token string) string { return hex.EncodeToString([]byte(access.Hash(token))) }
+
+// Scope returns what the right allows, in the terms of access tokens.
+func (r Right) Scope() s2.Scope { return access.FileScope(r.Basin, r.Prefix, r.May) }
 
 func (r Right) check() error {
 	if r.Basin != everyBasin {
@@ -80,21 +81,21 @@ func (r Right) check() error {
 // Tokens says who may do what, by a file that is read again when it changes. nil allows
 // everything to everybody.
 type Tokens struct {
-	file *changing[map[string]rights]
+	file *changing[map[string][]access.Grant]
 }
 
 // ReadTokens reads a file of tokens. If it cannot be read later, what it said last holds on.
 func ReadTokens(path string, log *slog.Logger) (*Tokens, error) {
-	file, err := newChanging(log, func() (map[string]rights, error) { return readTokens(path) }, path)
+	file, err := newChanging(log, func() (map[string][]access.Grant, error) { return readTokens(path) }, path)
 	return &Tokens{file}, err
 }
 
-func readTokens(path string) (map[string]rights, error) {
+func readTokens(path string) (map[string][]access.Grant, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
-	all := map[string]rights{}
+	all := map[string][]access.Grant{}
 	for i, line := range bytes.Split(text, []byte("\n")) {
 		if line = bytes.TrimSpace(line); len(line) == 0 || line[0] == '#' {
 			continue
@@ -110,53 +111,31 @@ func readTokens(path string) (map[string]rights, error) {
 			return nil, fmt.Errorf("line %d of %s: %w", i+1, path, err)
 		}
 		r.SHA256 = strings.ToLower(r.SHA256)
-		all[r.SHA256] = append(all[r.SHA256], r)
+		all[r.SHA256] = append(all[r.SHA256], r.grant())
 	}
 	return all, nil
 }
 
-// rights is what a request's sender may do.
-type rights []Right
-
-// everything is the rights of everybody where no tokens are.
-var everything = rights{{Basin: everyBasin, May: []Operation{MayRead, MayAppend, MayManage}}}
-
-// rights returns what the sender of a request may do. Who has no token that is known here learns
-// nothing else.
-func (t *Tokens) rights(r *http.Request) (rights, error) {
+// rights returns what a token of the file allows.
+func (t *Tokens) rights(token string) (Rights, error) {
 	if t == nil {
-		return everything, nil
+		return access.Everything, nil
 	}
-	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	if strings.EqualFold(scheme, "Bearer") {
-		if found := t.file.get()[hash(strings.TrimSpace(token))]; found != nil {
-			return found, nil
-		}
+	if grants := t.file.get()[hash(token)]; grants != nil && token != "" {
+		return Rights{Grants: grants}, nil
 	}
-	return nil, s2.Errorf(s2.CodeAuthn, "send a token that is known here, as the header Authorization: Bearer TOKEN")
+	return Rights{}, access.ErrUnknown
 }
 
 // Check says why the sender of a request may not do something with a stream. Without a stream the
-// address stands for a whole basin, and without a basin for all of them.
+// address stands for a whole basin, and without a basin for all of them. It knows only the tokens
+// of the file: Config.Authenticate knows issued ones too.
 func (t *Tokens) Check(r *http.Request, to Operation, at Address) error {
-	all, err := t.rights(r)
-	if err != nil {
-		return err
+	rights, err := t.rights(bearer(r))
+	if err == nil && !rights.Holds(Right{Basin: cmp.Or(at.Basin, everyBasin), Prefix: at.Stream, May: []Operation{to}}.grant()) {
+		err = s2.Errorf(s2.CodePermissionDenied, "the token does not have the right %q here", to)
 	}
-	return all.check(to, at.Basin, at.Stream)
+	return err
 }
 
-// check refuses an operation on all streams of a basin whose names have a prefix, unless a right
-// covers all of them.
-func (all rights) check(to Operation, basin, prefix string) error {
-	for _, r := range all {
-		if (r.Basin == everyBasin || r.Basin == basin) && strings.HasPrefix(prefix, r.Prefix) {
-			for _, may := range r.May {
-				if may == to {
-					return nil
-				}
-			}
-		}
-	}
-	return s2.Errorf(s2.CodePermissionDenied, "the token does not have the right %q here", to)
-}
+func (r Right) grant() access.Grant { return access.RightsOf(s2.TokenInfo{Scope: r.Scope()}).Grants[0] }

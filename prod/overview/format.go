@@ -10,6 +10,7 @@ import (
 var needFormat2 = []string{
 	"keeping older releases out",
 	"freeing the storage of trims that an older release handled",
+	"issuing access tokens",
 }
 
 // noteFormat enters the cluster's format, and what waits for the next one.

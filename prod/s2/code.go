@@ -18,6 +18,7 @@ const (
 	CodeInvalid              Code = "invalid" // the request parses, but asks for what cannot be
 	CodeBasinNotFound        Code = "basin_not_found"
 	CodeStreamNotFound       Code = "stream_not_found"
+	CodeTokenNotFound        Code = "access_token_not_found"
 	CodeExists               Code = "resource_already_exists"
 	CodeBasinDeletionPending Code = "basin_deletion_pending"
 	CodeTransactionConflict  Code = "transaction_conflict"
@@ -44,6 +45,7 @@ var statuses = map[Code]int{
 	CodeInvalid:              http.StatusUnprocessableEntity,
 	CodeBasinNotFound:        http.StatusNotFound,
 	CodeStreamNotFound:       http.StatusNotFound,
+	CodeTokenNotFound:        http.StatusNotFound,
 	CodeExists:               http.StatusConflict,
 	CodeBasinDeletionPending: http.StatusConflict,
 	CodeTransactionConflict:  http.StatusConflict,

@@ -6,6 +6,7 @@
 //	pressure.go the same while etcd is full, or nearly
 //	life.go     creates, configures and deletes streams
 //	basins.go   the same for basins
+//	tokens.go   issues, checks and revokes access tokens
 //	config.go   configurations, as clients and as rows have them
 //	errors.go   what clients are told
 package streams
@@ -24,6 +25,7 @@ import (
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/front"
+	"nova/prod/internal/access"
 	"nova/prod/s2"
 )
 
@@ -32,6 +34,8 @@ type Service struct {
 	Session *daemon.Session
 	// Star is the star of a class in this process, or nil if there is none. It may change.
 	Star func(core.Class) *daemon.Star
+
+	tokens *access.Cache
 
 	mu     sync.Mutex
 	known  map[front.Address]*known
@@ -42,7 +46,9 @@ var _ front.Service = (*Service)(nil)
 
 // New makes a service.
 func New(session *daemon.Session, star func(core.Class) *daemon.Star) *Service {
-	return &Service{Session: session, Star: star, known: map[front.Address]*known{}, marked: make(chan struct{}, 1)}
+	s := &Service{Session: session, Star: star, known: map[front.Address]*known{}, marked: make(chan struct{}, 1)}
+	s.tokens = access.NewCache(tokenSource{s})
+	return s
 }
 
 // known is what was read of a stream a moment ago.

@@ -46,7 +46,7 @@ var layers = []layer{
 	{folder: "sim/...", may: []string{"core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
 	{folder: "internal/format0/...", may: []string{"core/...", "internal/format0/...", "prod/..."}, foreign: []string{"golang.org/x/sync"}},
 	{folder: "internal/upgrade", may: []string{"core/...", "internal/format0/...", "prod/..."}},
-	{folder: "prod/...", may: []string{"internal/format0", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/model"}, foreign: []string{"*"}},
+	{folder: "prod/...", may: []string{"internal/format0", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/format0/routes", "internal/model"}, foreign: []string{"*"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
 }

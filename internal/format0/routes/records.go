@@ -14,12 +14,11 @@ import (
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/format0/client"
-	"nova/prod/front"
 	"nova/prod/s2"
 )
 
 func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, front.MayAppend)
+	at, err := h.address(r, s2.OpAppend)
 	if err != nil {
 		return err
 	}
@@ -50,7 +49,7 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
-	at, info, err := h.find(r, front.MayRead)
+	at, info, err := h.find(r, s2.OpRead)
 	if err != nil {
 		return err
 	}
@@ -138,7 +137,7 @@ const absorbWithin = 5 * time.Second
 // trim raises the watermark. Today's trim is a record, and would shift the sequence numbers that
 // an old client expects.
 func (h *handler) trim(w http.ResponseWriter, r *http.Request) error {
-	at, info, err := h.find(r, front.MayManage)
+	at, info, err := h.find(r, s2.OpTrim)
 	if err != nil {
 		return err
 	}

@@ -60,11 +60,23 @@ func (h *handler) isS2(r *http.Request) bool {
 	return noBasin == nil || r.Header.Get("S2-Basin") != "" || q.Has("prefix") || q.Has("start_after")
 }
 
+// authenticate returns what the sender of a request may do.
+func (h *handler) authenticate(r *http.Request) (front.Rights, error) {
+	rights, err := h.config.Authenticate(r)
+	if err == nil && rights.AutoPrefix != "" {
+		err = s2.Errorf(s2.CodePermissionDenied, "a token with auto_prefix_streams works only with the S2 API: send the header S2-Basin to /v1/streams")
+	}
+	return rights, err
+}
+
 // address returns the stream that a request names, if the sender may do so with it.
-func (h *handler) address(r *http.Request, to front.Operation) (front.Address, error) {
+func (h *handler) address(r *http.Request, to s2.Op) (front.Address, error) {
 	q := r.URL.Query()
 	at := front.Address{Basin: format0.Basin(q.Get("bucket")), Stream: format0.Stream(q.Get("name"))}
-	err := h.config.Tokens.Check(r, to, at)
+	rights, err := h.authenticate(r)
+	if err == nil {
+		err = rights.Check(at.Basin, at.Stream, to)
+	}
 	if err == nil && at.Stream == "" {
 		err = badRequest("the request names no stream: add name=…")
 	}
@@ -72,7 +84,7 @@ func (h *handler) address(r *http.Request, to front.Operation) (front.Address, e
 }
 
 // find is address for a stream that must exist.
-func (h *handler) find(r *http.Request, to front.Operation) (at front.Address, info daemon.Info, err error) {
+func (h *handler) find(r *http.Request, to s2.Op) (at front.Address, info daemon.Info, err error) {
 	if at, err = h.address(r, to); err == nil {
 		info, err = h.info(r, at)
 	}

@@ -25,16 +25,22 @@ func describe(in daemon.Info) client.Stream {
 }
 
 func (h *handler) list(w http.ResponseWriter, r *http.Request) error {
-	var basin string // "": all, which only a token for every basin may list
+	var basin string // "": all
 	if bucket := r.URL.Query().Get("bucket"); bucket != "" {
 		basin = format0.Basin(bucket)
 	}
-	if err := h.config.Tokens.Check(r, front.MayRead, front.Address{Basin: basin}); err != nil {
+	rights, err := h.authenticate(r)
+	if err := cmp.Or(err, rights.Check(basin, "", s2.OpListStreams)); err != nil {
 		return err
 	}
 	w.Header().Set("Content-Type", client.TypeLines)
 	begun := false
-	err := h.session.Streams(r.Context(), basin, func(in daemon.Info) error {
+	err = h.session.Streams(r.Context(), basin, func(in daemon.Info) error {
+		rights, err := h.authenticate(r) // A long list may outlast its token.
+		may := func(op s2.Op) bool { return rights.Check(in.Stream.Bucket, in.Stream.Name, op) == nil }
+		if err != nil || !may(s2.OpListStreams) {
+			return err
+		}
 		lease, err := h.session.Get(r.Context(), keys.StreamLease(in.ID))
 		if err != nil {
 			return err
@@ -45,7 +51,14 @@ func (h *handler) list(w http.ResponseWriter, r *http.Request) error {
 			}
 		}
 		begun = true
-		return json.NewEncoder(w).Encode(describe(in))
+		s := describe(in)
+		if !may(s2.OpCheckTail) {
+			s.First, s.End = 0, 0
+		}
+		if !may(s2.OpGetStreamConfig) {
+			s.Class, s.MaxAgeMs = "", 0
+		}
+		return json.NewEncoder(w).Encode(s)
 	})
 	if err != nil && begun {
 		panic(http.ErrAbortHandler) // The list must not look complete.
@@ -54,7 +67,7 @@ func (h *handler) list(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) create(w http.ResponseWriter, r *http.Request) error {
-	if err := h.config.Tokens.Check(r, front.MayManage, front.Address{}); hasCode(err, s2.CodeAuthn) {
+	if _, err := h.authenticate(r); err != nil {
 		return err // The body of a stranger is not read.
 	}
 	var s struct {
@@ -76,10 +89,11 @@ func (h *handler) create(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	at := front.Address{Basin: format0.Basin(s.Bucket), Stream: format0.Stream(s.Name)}
-	if err := h.config.Tokens.Check(r, front.MayManage, at); err != nil {
+	rights, err := h.authenticate(r)
+	if err := cmp.Or(err, rights.Check(at.Basin, at.Stream, s2.OpCreateStream)); err != nil {
 		return err
 	}
-	if err := h.ensureBasin(r, at.Basin); err != nil {
+	if err := h.ensureBasin(r, rights, at.Basin); err != nil {
 		return err
 	}
 	if _, err := h.config.Service.CreateStream(r.Context(), at.Basin, s2.CreateStream{Stream: at.Stream, Config: &config}, ""); err != nil {
@@ -111,11 +125,11 @@ func configOf(s client.Stream) (s2.StreamConfig, error) {
 }
 
 // ensureBasin creates a missing basin: buckets needed no creating.
-func (h *handler) ensureBasin(r *http.Request, basin string) error {
+func (h *handler) ensureBasin(r *http.Request, rights front.Rights, basin string) error {
 	if _, err := h.config.Service.BasinConfig(r.Context(), basin); !hasCode(err, s2.CodeBasinNotFound) {
 		return err
 	}
-	if err := h.config.Tokens.Check(r, front.MayManage, front.Address{Basin: basin}); err != nil {
+	if err := rights.Check(basin, "", s2.OpCreateBasin); err != nil {
 		return err
 	}
 	if _, err := h.config.Service.CreateBasin(r.Context(), s2.CreateBasin{Basin: basin}, ""); !hasCode(err, s2.CodeExists) {
@@ -130,7 +144,7 @@ func hasCode(err error, code s2.Code) bool {
 }
 
 func (h *handler) remove(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, front.MayManage)
+	at, err := h.address(r, s2.OpDeleteStream)
 	if err == nil {
 		_, err = h.relay(w, translate(r, http.MethodDelete, at, ""), nil)
 	}

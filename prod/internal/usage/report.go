@@ -59,5 +59,6 @@ var Kinds = []Kind{
 	{"streams", []string{"basin/", "lease/", "name/", "notice/", "producer/", "stream/", "trim/", "writer/"}},
 	{"markers", []string{"due/", "park/", "sched/"}},
 	{"chains", []string{"chain/"}},
+	{"tokens", []string{"token/"}},
 	{"audit-log", []string{"diary/"}},
 }

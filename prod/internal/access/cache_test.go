@@ -1,0 +1,139 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nova/prod/s2"
+)
+
+// metastore is a Source that counts reads.
+type metastore struct {
+	hashes                    sync.Map // by id
+	revocations, reads, polls atomic.Int64
+	down                      atomic.Bool
+	rights                    Rights
+	latency                   time.Duration // of the answer to a token's read
+}
+
+func (m *metastore) issue(id string) string {
+	token := NewToken(id)
+	m.hashes.Store(id, Hash(token))
+	return token
+}
+
+func (m *metastore) revoke(id string) {
+	m.hashes.Delete(id)
+	m.revocations.Add(1)
+}
+
+func (m *metastore) failure() error {
+	if m.down.Load() {
+		return errors.New("no connection")
+	}
+	return nil
+}
+
+func (m *metastore) ReadToken(_ context.Context, id string) (string, Rights, error) {
+	m.reads.Add(1)
+	stored, _ := m.hashes.Load(id)
+	hash, _ := stored.(string)
+	time.Sleep(m.latency)
+	return hash, m.rights, m.failure()
+}
+
+func (m *metastore) ReadRevocation(context.Context) (int64, error) {
+	m.polls.Add(1)
+	return m.revocations.Load() + 1, m.failure()
+}
+
+func TestATokenLapsesInTime(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		after, latency time.Duration
+		down, expires  bool
+		want           s2.Code
+	}{
+		{name: "revoked", after: time.Minute, want: s2.CodeAuthn},
+		{name: "revoked while its row is on its way", after: time.Millisecond, latency: 1900 * time.Millisecond, want: s2.CodeAuthn},
+		{name: "the answer is too old", after: time.Millisecond, latency: 6 * time.Second, want: s2.CodeHotServer},
+		{name: "revoked behind a partition", after: time.Minute, down: true, want: s2.CodeHotServer},
+		{name: "expired", after: time.Minute, expires: true, want: s2.CodeAuthn},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m, end := &metastore{rights: Everything, latency: c.latency}, time.Now().Add(c.after)
+			cache, token := NewCache(m), m.issue("a")
+			if c.expires {
+				m.rights.ExpiresAt = end
+			} else {
+				time.AfterFunc(c.after, func() { m.down.Store(c.down); m.revoke("a") })
+			}
+			time.AfterFunc(time.Second, func() { _, _ = cache.cached("another token causes a poll") })
+			for ; ; time.Sleep(100 * time.Millisecond) {
+				rights, err := cache.Rights(t.Context(), token)
+				if e, refused := errors.AsType[*s2.Error](err); refused {
+					if e.Code != c.want || time.Now().Before(end) {
+						t.Errorf("%s: after %v: %v", c.name, time.Since(end), err)
+					}
+					return
+				}
+				if max(time.Since(end), rights.TrustedUntil.Sub(end)) > 4*time.Second {
+					t.Fatalf("%s: still trusted after %v", c.name, time.Since(end))
+				}
+			}
+		})
+	}
+}
+
+func TestManyTokensAreReadOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &metastore{rights: Rights{Grants: []Grant{{Basins: Set{Name: "nova-default"}, Streams: Set{"tenants/0123456789/", true}}}}}
+		cache, tokens, began := NewCache(m), make([]string, 100_000), time.Now()
+		cache.poll(began)
+		for i := range tokens {
+			tokens[i] = m.issue(strconv.Itoa(i))
+		}
+		use := func(tokens ...string) {
+			for _, token := range tokens {
+				if _, err := cache.Rights(t.Context(), token); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		use(tokens...)
+		use(tokens...)
+		if took := time.Since(began); m.reads.Load() != 100_000 || took < 18*time.Second || m.polls.Load() > 2*int64(took.Seconds()) {
+			t.Errorf("%d reads and %d polls in %v", m.reads.Load(), m.polls.Load(), took)
+		}
+		for i := range 2 * maxInvalid {
+			use(m.issue(fmt.Sprint("more", i)))
+			if _, err := cache.Rights(t.Context(), NewToken("1")); !errors.Is(err, ErrUnknown) {
+				t.Fatalf("a wrong secret: %v", err)
+			}
+		}
+		use(tokens[1])
+		if len(cache.valid)*entryBytes > maxBytes || len(cache.invalid) > maxInvalid {
+			t.Errorf("%d valid and %d invalid tokens are cached", len(cache.valid), len(cache.invalid))
+		}
+	})
+}
+
+func FuzzIDOf(f *testing.F) {
+	f.Add("tenant/ä.1")
+	f.Add("nova..")
+	f.Fuzz(func(t *testing.T, text string) {
+		if id, issued := IDOf(text); issued && s2.CheckTokenID(id) != nil {
+			t.Errorf("the id of %q is %q", text, id)
+		}
+		if id, issued := IDOf(NewToken(text)); id != text || issued != (s2.CheckTokenID(text) == nil) {
+			t.Errorf("%q becomes %q, %t", text, id, issued)
+		}
+	})
+}

@@ -1,0 +1,214 @@
+package streams
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/daemon"
+	"nova/prod/front"
+	"nova/prod/internal/access"
+	"nova/prod/s2"
+)
+
+var _ front.AccessTokens = (*Service)(nil)
+
+// tokenSource reads what the cache of tokens needs.
+type tokenSource struct{ service *Service }
+
+func (t tokenSource) ReadToken(ctx context.Context, id string) (string, access.Rights, error) {
+	rows, err := t.service.Session.Get(ctx, keys.Token(id))
+	if err != nil || rows[0].Rev == 0 {
+		return "", access.Rights{}, err
+	}
+	stored, info, err := decodeToken(rows[0])
+	return stored.Hash, access.RightsOf(info), err
+}
+
+func (t tokenSource) ReadRevocation(ctx context.Context) (int64, error) {
+	rows, err := t.service.Session.Get(ctx, keys.RevocationKey)
+	if err != nil {
+		return 0, err
+	}
+	return rows[0].Rev + 1, nil
+}
+
+func decodeToken(row core.Row) (stored format.Token, info s2.TokenInfo, err error) {
+	id, badKey := keys.ParseToken(row.Key)
+	stored, err = format.DecodeToken(row.Val)
+	info = s2.TokenInfo{ID: id, AutoPrefixStreams: stored.AutoPrefix}
+	if stored.ExpiresAt != 0 {
+		info.ExpiresAt = new(time.UnixMilli(int64(stored.ExpiresAt)).UTC())
+	}
+	if err = cmp.Or(badKey, err, json.Unmarshal([]byte(stored.Scope), &info.Scope)); err != nil {
+		return format.Token{}, s2.TokenInfo{ID: id}, fmt.Errorf("row %q: %w", row.Key, err)
+	}
+	return stored, info, nil
+}
+
+// TokenRights returns what an issued token allows.
+func (s *Service) TokenRights(ctx context.Context, token string) (front.Rights, error) {
+	return s.tokens.Rights(ctx, token)
+}
+
+// IssueToken makes a token and stores its hash. The id of an expired token is free.
+func (s *Service) IssueToken(ctx context.Context, info s2.TokenInfo) (string, error) {
+	info.Scope.Ops = s2.Scope{Ops: info.Scope.Ops}.Allowed() // Repetitions would let the row grow.
+	scope, err := json.Marshal(info.Scope)
+	if err != nil {
+		return "", err
+	}
+	token := access.NewToken(info.ID)
+	row := format.Token{Hash: access.Hash(token), Scope: string(scope), AutoPrefix: info.AutoPrefixStreams}
+	if info.ExpiresAt != nil {
+		row.ExpiresAt = core.Ms(info.ExpiresAt.UnixMilli())
+	}
+	if err := s.commitRetrying(ctx, func() ([]core.Write, error) { return s.planIssue(ctx, info.ID, row) }); err != nil {
+		return "", tell(err, front.ToRead, "issue token %q", info.ID)
+	}
+	return token, nil
+}
+
+func (s *Service) planIssue(ctx context.Context, id string, token format.Token) ([]core.Write, error) {
+	rows, err := s.Session.Get(ctx, keys.Token(id), keys.ClusterKey)
+	if err != nil {
+		return nil, err
+	}
+	old, _ := format.DecodeToken(rows[0].Val) // A damaged row keeps its id until it is revoked.
+	switch cluster, err := format.DecodeMembership(rows[1].Val); {
+	case err != nil:
+		return nil, err
+	case cluster.Format() < format.Format2:
+		return nil, s2.Errorf(s2.CodeNotImplemented, "access tokens need format 2: run nova upgrade")
+	case old == token: // An earlier attempt was applied.
+		return nil, nil
+	case rows[0].Rev != 0 && !old.Expired(daemon.WallClock()):
+		return nil, s2.Errorf(s2.CodeExists, "a token with the id %q exists: revoke it, or choose another id", id)
+	}
+	return []core.Write{core.If(rows[0].Version), core.If(rows[1].Version), core.Put(keys.Token(id), token.Encode())}, s.admit(core.RefuseCreates)
+}
+
+// commitRetrying commits what plan returns, until that is applied or is empty.
+func (s *Service) commitRetrying(ctx context.Context, plan func() ([]core.Write, error)) error {
+	var failed error
+	for range createTries {
+		writes, err := plan()
+		if err != nil || len(writes) == 0 {
+			return err
+		}
+		var applied bool
+		if applied, failed = s.Session.Commit(ctx, writes...); applied {
+			return nil
+		}
+		s.Session.Pause(ctx)
+	}
+	return cmp.Or(failed, errors.New("others change the token at the same time: try again"))
+}
+
+// RevokeToken deletes a token. This star refuses it at once, and others within seconds.
+func (s *Service) RevokeToken(ctx context.Context, id string) error {
+	var found core.Row
+	err := s.commitRetrying(ctx, func() ([]core.Write, error) {
+		rows, err := s.Session.Get(ctx, keys.Token(id))
+		if err != nil {
+			return nil, err
+		}
+		if rows[0].Rev == 0 || found.Rev != 0 && rows[0].Rev != found.Rev {
+			// An earlier attempt may have deleted the row. Wait until the change log has that.
+			_, err := s.Session.Get(ctx, keys.StampKey)
+			return nil, err
+		}
+		found = rows[0]
+		return []core.Write{core.If(found.Version), core.Del(found.Key), core.Put(keys.RevocationKey, "")}, nil
+	})
+	if err != nil {
+		return tell(err, front.ToRead, "revoke token %q", id)
+	}
+	token, _ := format.DecodeToken(found.Val) // A damaged row is revoked like any other.
+	if found.Rev == 0 || token.Expired(daemon.WallClock()) {
+		return s2.Errorf(s2.CodeTokenNotFound, "there is no token with the id %q", id)
+	}
+	s.tokens.Reject(token.Hash)
+	return nil
+}
+
+// ListTokens lists the tokens that have not expired, by id.
+func (s *Service) ListTokens(ctx context.Context, l s2.List) (out s2.TokenList, err error) {
+	from, end := keys.TokensRange()
+	for limit, more := l.Limit, true; more; l.Limit = s2.MaxPage {
+		var rows []core.Row
+		if rows, more, err = s.page(ctx, from, end, l); err != nil {
+			return out, tell(err, front.ToRead, "list the tokens")
+		}
+		for _, row := range rows {
+			stored, info, _ := decodeToken(row) // A damaged row is listed with an empty scope.
+			if l.StartAfter = info.ID; stored.Expired(daemon.WallClock()) {
+				continue
+			}
+			if out.HasMore = len(out.AccessTokens) == limit; out.HasMore {
+				return out, nil
+			}
+			out.AccessTokens = append(out.AccessTokens, info)
+		}
+	}
+	return out, nil
+}
+
+const (
+	sweepEvery = 10 * time.Second // a star reads one page of tokens
+	sweepGrace = core.Ms(60_000)  // after the expiry, since clocks differ
+	sweepBatch = core.TxnOps / 4  // deletions in a transaction; the change log adds its own writes
+)
+
+// SweepTokens deletes the rows of expired tokens until ctx ends. All stars may do so at once.
+func (s *Service) SweepTokens(ctx context.Context, log *slog.Logger) {
+	var cursor string
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(sweepEvery):
+		}
+		var err error
+		if cursor, err = s.sweepTokens(ctx, cursor, daemon.WallClock()); err != nil && ctx.Err() == nil {
+			log.Debug("expired tokens cannot be deleted yet", "err", err) // The host reports outages of etcd.
+		}
+	}
+}
+
+// sweepTokens sweeps a page of tokens, and more while a tenth of each has expired: so it keeps up
+// with any rate of expiry. It returns where to go on.
+func (s *Service) sweepTokens(ctx context.Context, cursor string, now core.Ms) (string, error) {
+	from, end := keys.TokensRange()
+	for {
+		rows, more, err := s.Session.Scan(ctx, max(from, cursor), end, s2.MaxPage)
+		if err != nil {
+			return cursor, err
+		}
+		var expired [][]core.Write
+		for _, row := range rows {
+			if token, err := format.DecodeToken(row.Val); err == nil && token.Expired(now-sweepGrace) {
+				expired = append(expired, []core.Write{core.If(row.Version), core.Del(row.Key)})
+			}
+		}
+		for batch := range slices.Chunk(expired, sweepBatch) {
+			if _, err := s.Session.Commit(ctx, slices.Concat(batch...)...); err != nil { // A conflict is left to the next pass.
+				return cursor, err
+			}
+		}
+		if !more {
+			return "", nil
+		}
+		if cursor = rows[len(rows)-1].Key + "\x00"; len(expired) < len(rows)/10 {
+			return cursor, nil
+		}
+	}
+}
