@@ -37,6 +37,7 @@ func newStar() *cobra.Command {
 	var id, class string
 	var linger time.Duration
 	var slotMiB int64
+	var putsPerSecond int
 	c := &cobra.Command{
 		Use:   "star",
 		Short: "Run a star: it takes records in and serves reads",
@@ -63,6 +64,9 @@ Every process of a cluster must be given the same buckets and the same dials.
 				if linger <= 0 || slotMiB < 1 {
 					return fmt.Errorf("--append-linger is %v and --slot-mib %d: both are above zero", linger, slotMiB)
 				}
+				if putsPerSecond < 0 {
+					return fmt.Errorf("--slot-puts-per-second is %d: give a positive bound, or 0 for none", putsPerSecond)
+				}
 				return errors.Join(clients.check(), memory.check(slotMiB), record.check())
 			}
 			return cl.withCluster(ctx, c, &logs, check, func(on *cluster, log *slog.Logger) error {
@@ -87,7 +91,7 @@ Every process of a cluster must be given the same buckets and the same dials.
 				})
 				url, err := clients.serve(w, service, on.Cluster, tally, nil)
 				if err == nil {
-					star, err = on.StartStar(daemon.StarConfig{ID: id, Class: of, URL: url, Tally: tally, Batch: daemon.BatchLimits{Linger: linger, Slot: slotMiB << 20}})
+					star, err = on.StartStar(daemon.StarConfig{ID: id, Class: of, URL: url, Tally: tally, Batch: daemon.BatchLimits{Linger: linger, Slot: slotMiB << 20, PerSecond: putsPerSecond}})
 				}
 				if err == nil {
 					started.Store(star)
@@ -112,7 +116,8 @@ Every process of a cluster must be given the same buckets and the same dials.
 	f.StringVar(&id, "star", host, "name of the star: only one process at a time may have it")
 	f.StringVar(&class, "class", core.Standard.String(), "storage class of its chains: standard or express")
 	clients.register(f)
-	f.DurationVar(&linger, "append-linger", 4*time.Millisecond, "how long a record waits for others, to be written with them")
+	f.DurationVar(&linger, "append-linger", 4*time.Millisecond, "how long a record waits for others at least, while a slot is being written")
+	f.IntVar(&putsPerSecond, "slot-puts-per-second", 0, "most PUTs a second to each store for slots that are not full: fewer cost less, and appends wait longer (0: paced by the store's latency alone)")
 	f.Int64Var(&slotMiB, "slot-mib", 4, "size of a slot that is written at once, in MiB")
 	memory.register(f)
 	metrics.register(f)

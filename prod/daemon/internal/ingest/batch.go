@@ -66,6 +66,7 @@ func (p *Pending) Wait(ctx context.Context) (Acked, error) {
 type session struct {
 	number uint64 // 0: of a caller who gives one batch only
 	alone  bool   // its batches have chunks of their own
+	flying int    // its batches in flight
 	broken error
 }
 
@@ -91,12 +92,15 @@ func (a *Appender) Add(ctx context.Context, b Batch) (*Pending, error) {
 // chunk is batches of one stream that go to the star as one.
 type chunk struct {
 	line    *line
-	session uint64 // of all batches of its line that are on their way; 0: they are of several
+	session uint64 // as the star sees it; 0: none
 	follows bool   // others of the session are in an earlier slot that is on its way
 	alone   bool   // it has one batch, of a session that has had conditions
 	batches []*Pending
 	bytes   []byte
 	request serve.AppendChunk
+
+	err    error // why it was not appended
+	behind bool  // only because an earlier chunk with its session number was not
 }
 
 // chunksOf makes chunks of a stream's batches. A batch with a condition, or with commands, has a
@@ -155,7 +159,7 @@ func (c *chunk) write(blobs *Blobs) {
 	r.FirstTimestamp, r.LastTimestamp = c.batches[0].first, timestamp
 	r.Session, r.Follows = c.session, c.follows
 	if c.alone {
-		r.Condition, r.Session = c.batches[0].batch.Condition, c.batches[0].session.number
+		r.Condition = c.batches[0].batch.Condition
 	}
 	r.CRC, r.Len, r.Blob = format.CRC(c.bytes), int64(len(c.bytes)), blobs.put(c.bytes)
 }

@@ -19,10 +19,11 @@ import (
 
 // BatchLimits bounds what a Batcher gathers. A zero field takes its default.
 type BatchLimits struct {
-	Linger   time.Duration // while slots are on their way, a batch waits for company this long; 0 is 4 ms
-	Slot     int64         // bytes of records that close a slot; 0 is 4 MiB
-	Buffered int64         // bytes that wait or are on their way before Add blocks; 0 is 32 MiB
-	Flying   int           // slots on their way at once; 0 is 4
+	Linger    time.Duration // while slots are on their way, a batch waits for company at least this long; 0 is 4 ms
+	Slot      int64         // bytes of records that close a slot; 0 is 4 MiB
+	Buffered  int64         // bytes that wait or are on their way before Add blocks; 0 is 32 MiB
+	Flying    int           // slots on their way at once; 0 is 4
+	PerSecond int           // slots a second that are not full, at most; 0 is no bound
 }
 
 func (l BatchLimits) orDefaults() BatchLimits {
@@ -43,8 +44,7 @@ func (l BatchLimits) orDefaults() BatchLimits {
 
 // Batcher gathers the batches of many streams into slots. The batches of a session are
 // acknowledged in the order in which they were given, and when one is not, none that was given
-// after it is either. So a stream has one slot on its way at most; only a session that is alone with
-// its stream has several, for the star sees then whether a chunk follows one of its session.
+// after it is either.
 type Batcher struct {
 	limits   BatchLimits
 	now      func() core.Ms
@@ -58,9 +58,11 @@ type Batcher struct {
 
 	mu      sync.Mutex
 	lines   map[uint64]*line
-	ready   []*line // that have batches and none on their way, oldest first
+	ready   []*line // whose first batch may go, oldest first
 	waiting int64   // bytes of the ready lines' batches
+	batches int     // of the ready lines
 	flying  int
+	pace    pace
 	last    *flight       // the slot that was launched last
 	room    chan struct{} // closed and replaced when a slot has come back
 	timer   *time.Timer
@@ -74,20 +76,6 @@ type Sender func(ctx context.Context, r serve.Request) (answer func() (serve.Ans
 type flight struct {
 	given  chan struct{} // closed when the star has the request
 	landed chan struct{} // closed when the answer was heeded
-}
-
-// line is one stream's batches.
-type line struct {
-	id      uint64
-	batches []*Pending // that wait, in order
-	bytes   int64      // of them
-	flying  int        // slots on their way that have others
-	session *session   // of all that are on their way; nil: they are of several
-}
-
-// isReady reports whether the line's first batch may go now.
-func (l *line) isReady() bool {
-	return len(l.batches) > 0 && (l.flying == 0 || l.batches[0].session == l.session)
 }
 
 // NewBatcher makes a batcher whose slots go out by send, until ctx ends. What is acknowledged
@@ -182,7 +170,7 @@ func (b *Batcher) enter(stream uint64, p *Pending) {
 	l.batches, l.bytes = append(l.batches, p), l.bytes+p.room
 	switch {
 	case was:
-		b.waiting += p.room
+		b.waiting, b.batches = b.waiting+p.room, b.batches+1
 	case l.isReady():
 		b.makeReady(l)
 	}
@@ -191,7 +179,13 @@ func (b *Batcher) enter(stream uint64, p *Pending) {
 
 func (b *Batcher) makeReady(l *line) {
 	b.ready = append(b.ready, l)
-	b.waiting += l.bytes
+	b.count(l, 1)
+}
+
+// count adds a line to the totals of the ready lines, or with sign -1 takes it out.
+func (b *Batcher) count(l *line, sign int) {
+	b.waiting += int64(sign) * l.bytes
+	b.batches += sign * len(l.batches)
 }
 
 // flush sends what has waited long enough.
@@ -201,12 +195,12 @@ func (b *Batcher) flush() {
 	b.launch()
 }
 
-// launch sends slots as long as there is one to send. A batch goes at once if no slot is on its
-// way: nobody would come meanwhile. b.mu is held.
+// launch sends slots as long as one is full or due. b.mu is held.
 func (b *Batcher) launch() {
 	for len(b.ready) > 0 && b.flying < b.limits.Flying && b.ctx.Err() == nil {
-		if age := time.Since(b.ready[0].batches[0].since); b.flying > 0 && b.waiting < b.limits.Slot && age < b.limits.Linger {
-			b.timer.Reset(b.limits.Linger - age)
+		full := b.waiting >= b.limits.Slot || b.batches >= serve.MaxChunks
+		if wait := time.Until(b.pace.due(&b.limits, b.flying, b.waiting, b.ready[0].batches[0].since)); !full && wait > 0 {
+			b.timer.Reset(wait)
 			return
 		}
 		b.launchOne()
@@ -219,16 +213,16 @@ func (b *Batcher) launchOne() {
 	size, lines := int64(0), 0
 	for _, l := range b.ready {
 		n := 0
-		for n < len(l.batches) && (size == 0 || size+l.batches[n].room <= b.limits.Slot) && len(chunks)+n < serve.MaxChunks &&
-			(l.flying == 0 || l.batches[n].session == l.session) {
-			size += l.batches[n].room
-			n++
+		for with := size; n < len(l.batches) && (with == 0 || with+l.batches[n].room <= b.limits.Slot) && len(chunks)+n < serve.MaxChunks; n++ {
+			with += l.batches[n].room
 		}
 		if n == 0 {
 			break
 		}
-		b.waiting -= l.bytes
-		chunks = append(chunks, l.launch(n)...)
+		before := l.bytes
+		b.count(l, -1)
+		chunks = append(chunks, l.launch(n, b.sessions.Add(1))...)
+		size += before - l.bytes
 		lines++
 	}
 	launched := b.ready[:lines:lines]
@@ -239,37 +233,16 @@ func (b *Batcher) launchOne() {
 		}
 	}
 	b.flying++
+	b.pace.launched = time.Now()
 	before, f := b.last, &flight{make(chan struct{}), make(chan struct{})}
 	b.last = f
 	b.wg.Go(func() { b.fly(chunks, before, f) })
 }
 
-// launch takes the first n batches out of a line, and makes chunks of them.
-func (l *line) launch(n int) []*chunk {
-	batches := l.batches[:n:n]
-	l.batches = slices.Clone(l.batches[n:])
-	follows := l.flying > 0
-	if l.flying++; !follows {
-		l.session = batches[0].session
-	}
-	for _, p := range batches {
-		l.bytes -= p.room
-		if p.session != l.session {
-			l.session = nil
-		}
-	}
-	chunks := chunksOf(l, batches)
-	if l.session != nil {
-		for _, c := range chunks {
-			c.session, c.follows = l.session.number, follows
-		}
-	}
-	return chunks
-}
-
 // fly takes a slot to the star, and its answer to those who wait.
 func (b *Batcher) fly(chunks []*chunk, before, f *flight) {
-	r := serve.Request{Verb: serve.VerbAppend}
+	began := time.Now()
+	r := serve.Request{Verb: serve.VerbAppend, Chunks: make([]serve.AppendChunk, 0, len(chunks))}
 	for _, c := range chunks {
 		c.write(b.blobs)
 		r.Chunks = append(r.Chunks, c.request)
@@ -286,12 +259,12 @@ func (b *Batcher) fly(chunks []*chunk, before, f *flight) {
 	if before != nil {
 		<-before.landed
 	}
-	b.finish(chunks, &a, err)
+	b.finish(chunks, &a, err, time.Since(began))
 	close(f.landed)
 }
 
 // finish tells the batches of a slot what became of them.
-func (b *Batcher) finish(chunks []*chunk, a *serve.Answer, err error) {
+func (b *Batcher) finish(chunks []*chunk, a *serve.Answer, err error, took time.Duration) {
 	if err == nil && (a.Outcome != serve.Acked || len(a.Acks) != len(chunks)) {
 		err = records.ReasonError(a.Reason)
 		if a.Outcome != serve.Failed {
@@ -304,22 +277,21 @@ func (b *Batcher) finish(chunks []*chunk, a *serve.Answer, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.flying--
+	if err == nil && len(a.Place.Stores) > 0 { // Otherwise nothing was written.
+		b.pace.latencies.Add(took)
+	}
+	first := 0 // of the chunks of one line
 	for i, c := range chunks {
 		b.blobs.drop(c.request.Blob)
-		failed := err
-		if err == nil {
-			failed = records.AckError(&a.Acks[i])
+		if c.err = err; err == nil {
+			c.err, c.behind = records.AckError(&a.Acks[i]), a.Acks[i].Reason == serve.Behind
 		}
-		if failed == nil {
+		if c.err == nil {
 			c.acknowledge(&a.Acks[i])
 		}
-		for _, p := range c.batches {
-			p.tell(failed)
-		}
-	}
-	for i, c := range chunks {
-		if i == 0 || chunks[i-1].line != c.line {
-			b.land(c.line)
+		if i+1 == len(chunks) || chunks[i+1].line != c.line {
+			b.land(c.line, chunks[first:i+1])
+			first = i + 1
 		}
 	}
 	close(b.room)
@@ -327,25 +299,16 @@ func (b *Batcher) finish(chunks []*chunk, a *serve.Answer, err error) {
 	b.launch()
 }
 
-// land has a line go on after its slot has come back. Batches of sessions that are broken now
-// stay out. b.mu is held.
-func (b *Batcher) land(l *line) {
+// land has a line go on after its chunks of a slot have come back. b.mu is held.
+func (b *Batcher) land(l *line, chunks []*chunk) {
 	was := l.isReady()
 	if was {
-		b.waiting -= l.bytes
+		b.count(l, -1)
 	}
-	l.flying--
-	l.batches = slices.DeleteFunc(l.batches, func(p *Pending) bool {
-		if p.session.broken == nil {
-			return false
-		}
-		l.bytes -= p.room
-		p.tell(behind(p.session.broken))
-		return true
-	})
+	l.land(chunks)
 	switch is := l.isReady(); {
 	case is && was:
-		b.waiting += l.bytes
+		b.count(l, 1)
 	case is:
 		b.makeReady(l)
 	case was:

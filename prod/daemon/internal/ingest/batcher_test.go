@@ -27,7 +27,6 @@ type counterStar struct {
 
 	next    map[uint64]uint64
 	held    map[uint64][]string
-	flying  map[uint64]int    // chunks of each stream on their way
 	session map[uint64]uint64 // of each stream's last chunk, unless it was refused
 	slots   int
 	most    int // slots on their way at once, at most
@@ -42,12 +41,6 @@ func (s *counterStar) give(_ context.Context, r serve.Request) (func() (serve.An
 	s.slots++
 	s.now++
 	s.most = max(s.most, s.now)
-	for i, c := range r.Chunks {
-		if n := s.flying[c.Stream]; n > 0 && !c.Follows && !slices.ContainsFunc(r.Chunks[:i], func(o serve.AppendChunk) bool { return o.Stream == c.Stream }) {
-			s.t.Errorf("stream %d is in two slots on their way, and the second does not say that it follows", c.Stream)
-		}
-		s.flying[c.Stream]++
-	}
 	a := s.answer(slot, r)
 	s.mu.Unlock()
 	return func() (serve.Answer, error) {
@@ -55,16 +48,14 @@ func (s *counterStar) give(_ context.Context, r serve.Request) (func() (serve.An
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.now--
-		for _, c := range r.Chunks {
-			s.flying[c.Stream]--
-		}
 		return a, nil
 	}, nil
 }
 
 // answer gives numbers out, as a star does when it takes a request. s.mu is held.
 func (s *counterStar) answer(slot int, r serve.Request) serve.Answer {
-	a := serve.Answer{Outcome: serve.Acked}
+	a := serve.Answer{Outcome: serve.Acked, Place: serve.SlotPlace{Stores: []core.Store{"store"}}}
+	refused := map[uint64]bool{} // sessions
 	for _, c := range r.Chunks {
 		last := s.session[c.Stream]
 		s.session[c.Stream] = 0
@@ -72,7 +63,9 @@ func (s *counterStar) answer(slot int, r serve.Request) serve.Answer {
 		if !ok || int64(len(bytes)) != c.Len || format.CRC(bytes) != c.CRC {
 			s.t.Errorf("the blob of stream %d is not what its chunk says", c.Stream)
 		}
-		if c.Follows && last != c.Session {
+		behind := c.Session != 0 && refused[c.Session]
+		refused[c.Session] = true
+		if behind || c.Follows && last != c.Session {
 			a.Acks = append(a.Acks, serve.Ack{Reason: serve.Behind})
 			continue
 		}
@@ -85,7 +78,7 @@ func (s *counterStar) answer(slot int, r serve.Request) serve.Answer {
 			continue
 		}
 		a.Acks = append(a.Acks, serve.Ack{First: s.next[c.Stream], Timestamp: 3})
-		s.session[c.Stream] = c.Session
+		s.session[c.Stream], refused[c.Session] = c.Session, false
 		s.next[c.Stream] += uint64(c.Count)
 		err := records.DecodeChunk(bytes, 0, c.Count, 0, func(r *records.Record) error {
 			s.held[c.Stream] = append(s.held[c.Stream], string(r.Body))
@@ -100,7 +93,7 @@ func (s *counterStar) answer(slot int, r serve.Request) serve.Answer {
 
 func batcherOn(t *testing.T, l BatchLimits) (*counterStar, *Batcher) {
 	t.Helper()
-	s := &counterStar{t: t, next: map[uint64]uint64{}, held: map[uint64][]string{}, flying: map[uint64]int{}, session: map[uint64]uint64{},
+	s := &counterStar{t: t, next: map[uint64]uint64{}, held: map[uint64][]string{}, session: map[uint64]uint64{},
 		latency: time.Millisecond, refuse: func(int, uint64) serve.Reason { return serve.None }}
 	ctx, cancel := context.WithCancelCause(t.Context())
 	s.b = NewBatcher(ctx, l, func() core.Ms { return 5 }, NewRecent("s1", 1<<20), s.give)

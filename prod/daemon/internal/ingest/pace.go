@@ -1,0 +1,38 @@
+package ingest
+
+import (
+	"time"
+
+	"nova/prod/internal/latency"
+)
+
+const (
+	// gapPercent is the time between two small slots, in percent of a slot's latency. Above 50, a
+	// client that waits for each answer is back in time for every second slot.
+	gapPercent = 64
+	// smallSlot divides BatchLimits.Slot: a slot with more than this part is worth its PUT.
+	smallSlot = 8
+)
+
+// pace decides when a slot that is not full is sent.
+type pace struct {
+	latencies latency.Window // from the launch of a slot to its answer
+	launched  time.Time      // the last slot
+}
+
+// due is when to send so many waiting bytes, of which the oldest came at a time. With no slot in
+// flight, only the bound on PUTs delays them.
+func (p *pace) due(l *BatchLimits, flying int, waiting int64, oldest time.Time) time.Time {
+	var gap time.Duration
+	if l.PerSecond > 0 {
+		gap = time.Second / time.Duration(l.PerSecond)
+	}
+	if flying == 0 {
+		return p.launched.Add(gap)
+	}
+	if waiting < l.Slot/smallSlot {
+		// A low percentile, so that a stall does not delay the slots after it.
+		gap = max(gap, p.latencies.Percentile(25)*gapPercent/100)
+	}
+	return p.launched.Add(max(gap, oldest.Add(l.Linger).Sub(p.launched)))
+}

@@ -1,0 +1,123 @@
+package ingest
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nova/core/serve"
+)
+
+const putLatency = 30 * time.Millisecond
+
+func TestSlotsArePaced(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		streams, bound int
+		slots          int // in two seconds, at most
+		p50            time.Duration
+	}{
+		{"many streams", 500, 0, 110, 41 * time.Millisecond},
+		{"many writers of one stream", 1, 0, 110, 41 * time.Millisecond},
+		{"bounded", 500, 20, 41, 56 * time.Millisecond},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, b := batcherOn(t, BatchLimits{PerSecond: c.bound})
+			s.latency = putLatency
+			var clients sync.WaitGroup
+			took := make([]time.Duration, 2000)
+			for i := range took {
+				began, p := time.Now(), mustAppend(t, b, uint64(i%c.streams), "small")
+				clients.Go(func() {
+					if _, err := p.Wait(t.Context()); err != nil {
+						t.Error(err)
+					}
+					took[i] = time.Since(began)
+				})
+				time.Sleep(time.Millisecond)
+			}
+			clients.Wait()
+			if p50 := slices.Sorted(slices.Values(took))[len(took)/2]; s.slots > c.slots || p50 > c.p50 || took[0] != putLatency {
+				t.Errorf("%s: %d slots, p50 %v, the first append took %v", c.name, s.slots, p50, took[0])
+			}
+		})
+	}
+}
+
+// Full slots are neither paced nor bounded, and sessions that share a stream do not take turns.
+func TestFullSlotsOfSeveralSessionsGoAbreast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, b := batcherOn(t, BatchLimits{Slot: 1 << 10, PerSecond: 1})
+		s.latency = putLatency
+		writers := []*Appender{b.Appender(1), b.Appender(1)}
+		for i := range 4 {
+			if _, err := writers[i%2].Add(t.Context(), texts(strings.Repeat("x", 1<<10))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		synctest.Wait()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.now != 4 || len(s.held[1]) != 4 {
+			t.Errorf("%d slots are in flight with %d records, want 4 and 4", s.now, len(s.held[1]))
+		}
+	})
+}
+
+// Whatever becomes of other writers, a session's records are in the stream once and in order, up to
+// its own first failed condition.
+func TestWritersOfOneStreamFailAlone(t *testing.T) {
+	const writers, batches = 6, 20
+	for seed := range uint64(100) {
+		synctest.Test(t, func(t *testing.T) {
+			s, b := batcherOn(t, BatchLimits{Slot: 300, Linger: time.Millisecond})
+			s.latency = putLatency
+			var clients sync.WaitGroup
+			var want [writers][]string
+			for w := range uint64(writers) {
+				clients.Go(func() {
+					random, to := rand.New(rand.NewPCG(seed, w)), b.Appender(1)
+					failing := random.IntN(2 * batches)
+					for i := range batches {
+						body := fmt.Sprint(w, "-", i)
+						batch := texts(body)
+						if i < failing {
+							want[w] = append(want[w], body)
+						}
+						batch.Condition = serve.Condition{HasToken: w < seed%4}
+						if i == failing {
+							batch.Condition = serve.Condition{HasNext: true, Next: 1 << 40}
+						}
+						p, err := to.Add(t.Context(), batch)
+						clients.Go(func() {
+							if err == nil {
+								_, err = p.Wait(t.Context())
+							}
+							if (err == nil) != (i < failing) {
+								t.Errorf("seed %d: batch %s, where %d is the first to fail: %v", seed, body, failing, err)
+							}
+						})
+						time.Sleep(time.Duration(random.Int64N(int64(2 * putLatency))))
+					}
+				})
+			}
+			clients.Wait()
+			for w := range writers {
+				got := slices.DeleteFunc(slices.Clone(s.held[1]), func(body string) bool { return !strings.HasPrefix(body, fmt.Sprint(w, "-")) })
+				if !slices.Equal(got, want[w]) {
+					t.Errorf("seed %d: the stream holds %v, want %v", seed, got, want[w])
+				}
+			}
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			if b.waiting != 0 || len(b.lines) != 0 {
+				t.Errorf("seed %d: %d bytes and %d lines are left", seed, b.waiting, len(b.lines))
+			}
+		})
+	}
+}
