@@ -314,7 +314,8 @@ func (d *Driver) trySendBody(ctx context.Context, s *boundedStore, op *core.Op, 
 		return last
 	}
 	body := &Body{N: n}
-	if n <= d.options.Buffer {
+	buffered := n <= d.options.Buffer || isRepeatable(op)
+	if buffered {
 		b := make([]byte, n)
 		a := open()
 		_, err := io.ReadFull(a, b)
@@ -333,7 +334,7 @@ func (d *Driver) trySendBody(ctx context.Context, s *boundedStore, op *core.Op, 
 		body.Open = func() io.ReadCloser { return open() }
 	}
 	reply := d.sendOnce(ctx, s, op, body)
-	if n > d.options.Buffer && last != nil && reply.Outcome == core.Unknown {
+	if !buffered && last != nil && reply.Outcome == core.Unknown {
 		return reply, last.failure()
 	}
 	return reply, nil

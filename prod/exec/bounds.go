@@ -30,13 +30,16 @@ type boundedStore struct {
 	ObjectStore
 	requests *Budget
 	deletes  *deleteBatcher
+	backoff  time.Duration
+
+	readHedger, writeHedger hedger
 
 	reads, writes, rewrites, copies, multiDeletes, fetches gate
 }
 
 func (d *Driver) newBoundedStore(name core.Store, s ObjectStore) *boundedStore {
 	w := d.options.Widths
-	b := &boundedStore{ObjectStore: s, requests: d.options.Requests[name],
+	b := &boundedStore{ObjectStore: s, requests: d.options.Requests[name], backoff: d.options.Backoff,
 		reads: make(gate, w.Reads), writes: make(gate, w.Writes), rewrites: make(gate, w.Rewrites),
 		copies: make(gate, w.Copies), multiDeletes: make(gate, w.Deletes), fetches: make(gate, w.Fetches)}
 	b.deletes = &deleteBatcher{driver: d, name: name, store: b}

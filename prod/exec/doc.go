@@ -8,7 +8,9 @@
 //   - joins deletes into multi-deletes, and point reads into transactions;
 //   - bounds the requests in flight and the requests a second, for each store on its own,
 //     and the bytes a second;
-//   - retries what may safely be sent twice: reads, Delete, Abort;
+//   - retries what may safely be sent twice: reads, Delete, Abort, and the creates of slots
+//     and fences;
+//   - hedges slow reads and slow creates of slots and fences (hedge.go);
 //   - moves the chunk bytes that the core only names, and checks their checksums.
 //
 // The driver decides nothing. A mutation without an answer is Unknown, and the
