@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"os"
@@ -24,6 +26,7 @@ type clientFlags struct {
 	listen, url, domain string
 	tokens              string
 	cert, key           string
+	connections         uint
 	insecure            bool
 }
 
@@ -34,6 +37,7 @@ func (c *clientFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&c.tokens, "tokens", "", "file that says who may do what: nova token writes its lines (none: everybody may do everything)")
 	f.StringVar(&c.cert, "tls-cert", "", "file with the certificate for clients (none: no TLS)")
 	f.StringVar(&c.key, "tls-key", "", "file with the certificate's key")
+	f.UintVar(&c.connections, "max-connections", 0, fmt.Sprintf("connections of clients, beyond which a new one gets 503 (0: %d for each MiB of --memory-mib)", connectionsPerMiB))
 	f.BoolVar(&c.insecure, "insecure", false, "without --tokens, serve everybody who can reach --listen")
 }
 
@@ -76,7 +80,7 @@ func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, t
 	for pattern, h := range beside {
 		mux.Handle(pattern, h)
 	}
-	address, err := w.serveWith(secure, c.listen, "clients", mux)
+	address, err := w.serveWith(secure, cmp.Or(int(min(c.connections, math.MaxInt32)), connectionsPerMiB*int(on.Memory.Process>>20)), c.listen, "clients", mux)
 	if err != nil || c.url != "" {
 		return c.url, err
 	}

@@ -32,6 +32,9 @@ func (m *memoryFlag) check(slotMiB int64) error {
 // the process to stay within it, unless GOMEMLIMIT says otherwise.
 func (m *memoryFlag) divide() *daemon.Memory {
 	limitMemory(m.mib << 20 / 4 * 3)
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(300) // Each collection scans the stacks of all connections.
+	}
 	return daemon.NewMemory(m.mib << 20)
 }
 

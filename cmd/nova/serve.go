@@ -12,15 +12,18 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
-	"golang.org/x/net/netutil"
 
+	"nova/cmd/internal/connlimit"
 	"nova/prod/daemon"
 	"nova/prod/front"
 )
 
-// connections bounds how many clients a server has at the same time: each costs some 20 KiB
-// of memory, whatever it does. More wait until others have gone.
-const connections = 2048
+const (
+	// defaultConnections is the connection limit of a server that is not a star's.
+	defaultConnections = 2048
+	// connectionsPerMiB gives a star's limit by its memory. A follower takes about 40 KiB.
+	connectionsPerMiB = 12
+)
 
 // web is the HTTP servers of a process, and how the process ends.
 type web struct {
@@ -50,20 +53,22 @@ func (w *web) watchFormat(c *daemon.Cluster) {
 
 // serve serves a handler at an address, and returns the address with its port.
 func (w *web) serve(address, what string, h http.Handler) (string, error) {
-	return w.serveWith(nil, address, what, h)
+	return w.serveWith(nil, defaultConnections, address, what, h)
 }
 
 // serveWith is serve with TLS, unless secure is nil. All servers of a process are opened here, so
 // that each has a guard before it.
-func (w *web) serveWith(secure *tls.Config, address, what string, h http.Handler) (string, error) {
+func (w *web) serveWith(secure *tls.Config, connections int, address, what string, h http.Handler) (string, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return "", fmt.Errorf("listen for %s at %s: %w", what, address, err)
 	}
-	l = netutil.LimitListener(l, connections)
 	s := &http.Server{Handler: guard(h, address, l.Addr()), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10, ErrorLog: slog.NewLogLogger(w.log.Handler(), slog.LevelWarn)}
 	s.TLSConfig = secure
 	front.Speak(s)
+	if limit := connlimit.Apply(s, connections, w.log); limit < connections {
+		w.log.Info("the limit on open files lowers the connection limit", "limit", limit, "wanted", connections)
+	}
 	w.Doors = append(w.Doors, s)
 	go func() {
 		serve := s.Serve

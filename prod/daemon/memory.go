@@ -20,6 +20,8 @@ type Memory struct {
 	Reads *budget.Pool
 	// ReadCache is how many bytes of chunks and footers each session keeps for its readers.
 	ReadCache int64
+	// Process is the whole that was divided.
+	Process int64
 }
 
 // ProcessMemory is the memory of a process that was given no other bound.
@@ -32,6 +34,6 @@ func NewMemory(process int64) *Memory {
 	part := process / 16
 	return &Memory{
 		Requests: budget.NewPool(part), Bodies: budget.NewPool(2 * part), Answers: budget.NewPool(part),
-		Recent: part, Batches: part, Reads: budget.NewPool(2 * part), ReadCache: part,
+		Recent: part, Batches: part, Reads: budget.NewPool(2 * part), ReadCache: part, Process: process,
 	}
 }

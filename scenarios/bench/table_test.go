@@ -44,6 +44,8 @@ var table = []tableRow{
 	{"one-client", 1, appended, nil, appends(1, 0, 1, 100)},
 	{"one-stream", 1, appended, nil, appends(64, 0, 1, 100)},
 	{"steady", 2000, appended, nil, appends(500, 1000, 1, 100)},
+	{"bounded-20", 2000, appended, []string{"--slot-puts-per-second=20"}, appends(500, 1000, 1, 100)},
+	{"bounded-5", 2000, appended, []string{"--slot-puts-per-second=5"}, appends(500, 1000, 1, 100)},
 	{"peak", 2000, appended, nil, appends(1000, 0, 1, 100)},
 	{"tails", 2000, appended, nil, func(s fleet.Streams) fleet.Unary {
 		return fleet.Unary{Clients: 32, For: *sampleTime, Request: s.Tail}
@@ -121,8 +123,7 @@ func (r *tableRow) prepare(b *testing.B, s *subject) {
 	if r.before < appended || s.streams.Count == 0 {
 		s.streams = fleet.Streams{Prefix: rand.Text()[:6] + "-", Count: r.streams}
 		for _, load := range []fleet.Unary{s.streams.Creates(), s.streams.FirstAppends()}[:r.before] {
-			_, err := load.Run(s.url)
-			check(b, err)
+			offer(b, s.url, load)
 		}
 	}
 	time.Sleep(1500 * time.Millisecond) // The stars absorb what came before.
@@ -136,8 +137,7 @@ func (r *tableRow) sample(b *testing.B, s *subject, results samples) {
 	if s.name == "new" {
 		defer profile(b, s.star, cmp.Or(load.For, time.Second))()
 	}
-	timing, err := load.Run(s.url)
-	check(b, err)
+	timing := offer(b, s.url, load)
 	results.add(s.name+"-req/s", rate(int64(timing.Requests), timing.Took))
 	results.add(s.name+"-p50-ms", milliseconds(timing.P50))
 	results.add(s.name+"-p99-ms", milliseconds(timing.P99))

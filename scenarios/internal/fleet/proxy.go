@@ -72,8 +72,9 @@ type proxy struct {
 	readLatency time.Duration
 	forward     httputil.ReverseProxy
 
-	mu     sync.Mutex
-	counts Requests
+	mu        sync.Mutex
+	counts    Requests
+	stallNext bool
 }
 
 func (f *Fleet) startProxy() *proxy {
@@ -96,13 +97,33 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	kind := kindOf(r)
 	p.mu.Lock()
 	p.counts[kind]++
+	stall := p.stallNext && kind == "PUT slot"
+	if stall {
+		p.stallNext = false
+		p.counts[Stalled]++
+	}
 	p.mu.Unlock()
+	if stall {
+		_, _ = io.Copy(io.Discard, r.Body) // Only then does the server notice a closed connection.
+		<-r.Context().Done()
+		return
+	}
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
 		time.Sleep(p.readLatency)
 	} else {
 		time.Sleep(WriteLatency)
 	}
 	p.forward.ServeHTTP(w, r)
+}
+
+// Stalled is the kind under which Requests counts those that were never answered.
+const Stalled = "stalled"
+
+// StallNextSlot leaves the process's next PUT of a slot unanswered.
+func (p *Process) StallNextSlot() {
+	p.proxy.mu.Lock()
+	defer p.proxy.mu.Unlock()
+	p.proxy.stallNext = true
 }
 
 func (p *proxy) requests() Requests {

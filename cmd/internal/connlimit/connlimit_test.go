@@ -1,0 +1,91 @@
+package connlimit
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// pipes is a listener in memory.
+type pipes chan net.Conn
+
+func (p pipes) Addr() net.Addr { return &net.TCPAddr{} }
+func (p pipes) Close() error   { close(p); return nil }
+
+func (p pipes) Accept() (net.Conn, error) {
+	if c, ok := <-p; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (p pipes) dial() net.Conn {
+	near, far := net.Pipe()
+	p <- far
+	return near
+}
+
+func TestClientsBeyondTheLimit(t *testing.T) {
+	for _, http2 := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var protocols http.Protocols
+			protocols.SetHTTP1(!http2)
+			protocols.SetUnencryptedHTTP2(http2)
+			listener := make(pipes)
+			s := &http.Server{Protocols: &protocols, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == "/follow" {
+					w.(http.Flusher).Flush()
+					<-r.Context().Done()
+				}
+			})}
+			Apply(s, 2, slog.New(slog.DiscardHandler))
+			go func() { _ = s.Serve(listener) }()
+			defer func() { _ = s.Close(); time.Sleep(time.Minute) }()
+			client := func() *http.Client {
+				return &http.Client{Transport: &http.Transport{Protocols: &protocols, DialContext: func(context.Context, string, string) (net.Conn, error) { return listener.dial(), nil }}}
+			}
+			expect := func(c *http.Client, path string, status int, within time.Duration) *http.Response {
+				t.Helper()
+				began := time.Now()
+				answer, err := c.Get("http://localhost" + path)
+				if err != nil || answer.StatusCode != status || time.Since(began) > within {
+					t.Fatalf("HTTP/2 %v, %s: %v, %v after %v, want %d", http2, path, answer, err, time.Since(began), status)
+				}
+				t.Cleanup(func() { _ = answer.Body.Close() })
+				synctest.Wait()
+				return answer
+			}
+
+			first, idle := client(), client()
+			follower := expect(first, "/follow", 200, 0)
+			expect(idle, "/", 200, 0)
+			expect(client(), "/", 503, 0)
+			time.Sleep(minIdle)
+			second := client()
+			expect(second, "/follow", 200, 0) // The idle connection makes room; a follower never does.
+			time.Sleep(time.Minute)
+			expect(idle, "/", 503, 0)
+			expect(client(), "/healthz", 200, 0)
+
+			for range spareConns { // They send nothing.
+				listener.dial()
+			}
+			expect(client(), "/readyz", 200, spareLife)
+
+			_ = follower.Body.Close()
+			synctest.Wait()
+			first.CloseIdleConnections()
+			synctest.Wait()
+			expect(client(), "/follow", 200, 0)
+			if http2 {
+				expect(second, "/follow", 200, 0)
+				expect(second, "/follow", 200, 0)
+				expect(second, "/follow", 503, 0)
+			}
+		})
+	}
+}
