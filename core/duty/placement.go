@@ -78,3 +78,10 @@ func weight(id string, shard int) uint64 {
 	h *= 0xc4ceb9fe1a85ec53
 	return h ^ h>>33
 }
+
+// ScanAuditors reads the registrations of the auditors, and the pauses.
+func ScanAuditors() core.Op { return auditors() }
+
+// HoldsFirstShard reports, by the rows of ScanAuditors, whether an auditor does the work that has
+// no queue.
+func HoldsFirstShard(rows []core.Row, self string) bool { return holds(registered(rows), self, 0) }

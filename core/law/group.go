@@ -90,14 +90,14 @@ func (j *Judge) judgeGroup(g *group) (bad []Breach) {
 	untouchable := s != nil && s.damagedRefs > 0
 	for _, o := range g.objects {
 		j.evaluated(1)
-		if !untouchable && !j.objectWatched(g, o) {
+		if !untouchable && !j.objectWatched(g, o) && !j.awaitsSweep(o.key, o.addr.Store, false) {
 			bad = append(bad, Breach{1, objectName(o.addr), "no ref, no intent, and no marker names the object"})
 		}
 	}
 	for i := range g.uploads {
 		u := &g.uploads[i]
 		j.evaluated(1)
-		if !j.uploadWatched(g, u) {
+		if !j.uploadWatched(g, u) && !j.awaitsSweep(u.key, u.upload.Store, true) {
 			bad = append(bad, Breach{1, uploadName(u.upload), "no intent watches the unfinished upload"})
 		}
 	}

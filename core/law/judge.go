@@ -55,6 +55,7 @@ type Judge struct {
 	now           core.Ms // true time; 0: the host does not say
 	spread        core.Ms // how far the clocks of the processes differ, at most
 	generation    uint64
+	restores      []restore
 	rows          map[string]*fact // by key
 	objects       map[core.Obj]*object
 	streams       map[uint64]*stream

@@ -91,6 +91,8 @@ func (r *rest) leftOver(row *core.Row) string {
 	switch head, _, _ := strings.Cut(row.Key, "/"); head {
 	case "park":
 		return "a parked marker is left"
+	case "restore":
+		return "the sweep of a restore is not finished"
 	case "due", "sched":
 		if r.clock(row.Key) == "" {
 			return "a marker is left"
@@ -251,7 +253,7 @@ func JudgeUnchanged(prev, next *Snapshot) (bad []Breach) {
 
 // steadyKey is the key by which Fixed compares a row, or "" if the row may change.
 func (r *rest) steadyKey(key string) string {
-	for _, p := range [...]string{"lease/", "star/", "auditor/"} {
+	for _, p := range [...]string{"lease/", "star/", "auditor/", keys.ChangePrefix, keys.StampKey} {
 		if strings.HasPrefix(key, p) {
 			return ""
 		}

@@ -133,6 +133,9 @@ func (j *Judge) enterByKey(f *fact, add bool) {
 			_, err = format.DecodeNumber(f.row.Val)
 			f.check(err)
 		}
+	case "restore":
+		j.enterRestore(f, add)
+	case "change", keys.StampKey: // The rows that these copy are judged.
 	case "gone":
 		j.enterDecommission(f, add)
 	case "counter", "generation":

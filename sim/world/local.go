@@ -55,7 +55,8 @@ func (m *Meta) floor(key string) (int, bool) {
 
 // raise notes the cluster's revision.
 func (m *Meta) raise(rev int64) {
-	if !m.local {
+	if !m.local && m.rev != rev {
+		m.remember()
 		m.rev = rev
 	}
 }

@@ -27,9 +27,11 @@ type Meta struct {
 	sessions  []session // sorted by id
 	rev       int64
 	noSpace   bool
-	overdraft int     // transactions with puts that are still applied, though they are answered NoSpace
-	local     bool    // revisions are counted by key: see Local
-	floors    []floor // local: what the keys that stand no more have had; sorted by key
+	overdraft int        // transactions with puts that are still applied, though they are answered NoSpace
+	keep      int        // revisions in history
+	history   []revision // oldest first
+	local     bool       // revisions are counted by key: see Local
+	floors    []floor    // local: what the keys that stand no more have had; sorted by key
 }
 
 // SetNoSpace raises or lifts the alarm. While it is up, the metastore refuses new sessions and

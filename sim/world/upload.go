@@ -194,8 +194,8 @@ func (w *World) endUpload(b *Bucket, i int, at When) {
 
 func (b *Bucket) listUploads(op *core.Op) (r core.Reply) {
 	i, _ := b.upload(op.Key, "")
-	for ; i < len(b.uploads) && b.uploads[i].Key == op.Key; i++ {
-		r.Items = append(r.Items, core.Item{Key: op.Key, Upload: b.uploads[i].ID})
+	for ; i < len(b.uploads) && (b.uploads[i].Key == op.Key || op.Num > 0 && strings.HasPrefix(b.uploads[i].Key, op.Key)); i++ {
+		r.Items = append(r.Items, core.Item{Key: b.uploads[i].Key, Upload: b.uploads[i].ID})
 	}
 	return r
 }

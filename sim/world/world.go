@@ -120,6 +120,9 @@ func (w *World) apply(op *core.Op, at When) core.Reply {
 		if op.End == "" || op.Num < 1 {
 			w.breach("scan [%s, %s) limit %d: every range has an end and a limit", op.Key, op.End, op.Num)
 		}
+		if op.Off != 0 {
+			return w.Meta.scanAt(op)
+		}
 		return w.Meta.scan(op.Key, op.End, int(op.Num))
 	case core.KTxn:
 		return w.txn(op.Txn, at.Session)
@@ -193,6 +196,7 @@ func (w *World) Clone() *World {
 	c.Changes, c.Landed = nil, nil
 	c.Meta.rows = slices.Clone(w.Meta.rows)
 	c.Meta.sessions = slices.Clone(w.Meta.sessions)
+	c.Meta.history = slices.Clip(w.Meta.history)
 	c.Meta.floors = slices.Clone(w.Meta.floors)
 	c.buckets = make([]*Bucket, len(w.buckets))
 	for i, b := range w.buckets {

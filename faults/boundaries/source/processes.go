@@ -23,6 +23,10 @@ var otherMachines = map[string][]string{
 	"basin":        {"serve.ClearBasin"},
 	"decommission": {"admin.Decommission"},
 	"unpark":       {"admin.Unpark"},
+	"host":         {"backup.Check", "backup.Flush"},
+	"backup":       {"backup.Keeper"},
+	"restore":      {"restore.Restore"},
+	"sweep":        {"restore.Sweep"},
 	"accept":       {"admin.AcceptLoss"},
 }
 

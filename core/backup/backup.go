@@ -1,0 +1,244 @@
+package backup
+
+import (
+	"slices"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/internal/fanout"
+	"nova/core/keys"
+)
+
+// Every row's key is in [FirstKey, EndKey).
+const (
+	FirstKey = "\x00"
+	EndKey   = "\xff"
+)
+
+// backupTries is how often one step of a backup may fail.
+const backupTries = 4
+
+// pageRows is the limit of a scan over all rows.
+func pageRows(d *core.Dials) int { return 32 * d.ScanPage }
+
+// deadline is when no store admits a backup's manifest any more.
+func deadline(d *core.Dials, b keys.Backup) core.Ms { return b.Began + 4*d.JobDeadline }
+
+// Backup writes the rows of one revision to every standard store that takes all of them. It holds
+// one part in memory.
+//
+// Done: Name is whole. Again: Why says what failed. Broken: a later generation has begun.
+type Backup struct {
+	// A restore sets these. Its metastore has no cluster's row yet, and holds the restored rows only
+	// for as long as its claim is unchanged.
+	Cluster string
+	Claim   core.Version
+
+	step      backupStep
+	resume    backupStep
+	tries     uint8
+	calls     fanout.Calls
+	flush     Flush
+	confirmed core.Ms      // when the stores were last asked for a later generation
+	stores    []core.Store // that have taken everything so far; immutable
+	from      string       // where the scan goes on; "": it has ended
+	rows      []core.Row   // of the next part; immutable
+	bytes     int64        // of rows
+	part      string       // the sealed part that is being written
+
+	Name     keys.Backup
+	Manifest format.Manifest
+	Why      string
+}
+
+type backupStep uint8
+
+const (
+	backupBegin backupStep = iota
+	backupFindStores
+	backupStamp
+	backupReadRevision
+	backupFlushLog
+	backupReadRows
+	backupWritePart
+	backupConfirmGeneration
+	backupWriteManifest
+	backupRest
+	backupDone
+)
+
+// Step takes the backup.
+func (b *Backup) Step(t core.Turn, e *core.Env) core.Verdict {
+	for {
+		next, v := b.step, core.Done
+		switch core.AtStep(&t, b.step) {
+		case backupBegin:
+			b.Name = keys.Backup{Generation: e.Generation, Began: t.Now, Writer: format.CRC([]byte(e.Attempt(t)))}
+			b.Manifest = format.Manifest{Cluster: b.Cluster, Stores: e.Stores}
+			b.stores, b.from, next = e.Stores.ByClass[core.Standard], FirstKey, backupFindStores
+		case backupFindStores:
+			if next, v = backupStamp, b.confirm(t, e); b.Cluster != "" {
+				next = backupReadRevision
+			}
+		case backupStamp: // A metastore that is set back behind the backup then lacks a stamp.
+			var reply *core.Reply
+			reply, v = b.calls.One(t, func() core.Op { return core.Txn(stamp()...) })
+			switch b.Why = "etcd takes no writes"; {
+			case v == core.Done:
+				b.Name.Rev, next = reply.Rev, backupFlushLog
+			case v == core.Again && reply.Outcome == core.NoSpace: // The floor must rise all the same.
+				next, v = backupReadRevision, core.Done
+			}
+		case backupReadRevision:
+			var reply *core.Reply
+			if reply, v = b.calls.One(t, b.readRevision); v == core.Done {
+				b.Name.Rev, next = reply.Rev, backupFlushLog
+			}
+			b.Why = "etcd is unavailable"
+		case backupFlushLog:
+			answering := *e // The revision may be compacted while another store hangs.
+			answering.Stores.ByClass[core.Standard] = b.stores
+			if !b.flush.Step(t, &answering, b.confirmed) {
+				return core.Working
+			}
+			if next = backupReadRows; !b.flush.Logged {
+				b.Why, v = "the change log cannot be written", core.Again
+			}
+			b.flush = Flush{}
+		case backupReadRows:
+			next, v = b.readRows(t, e)
+		case backupWritePart:
+			next, v = b.writePart(t, e)
+		case backupConfirmGeneration: // Otherwise an old auditor raises its floor after a restore has chosen a backup.
+			next, v = backupWriteManifest, b.confirm(t, e)
+			b.Manifest.Took = max(t.Now-b.Name.Began, 0)
+		case backupWriteManifest:
+			key, notAfter := b.Name.Manifest(), min(e.Dials.NotAfter(b.confirmed), deadline(&e.Dials, b.Name))
+			next, v = backupDone, b.write(t, key, format.Seal(key, b.Manifest.Encode()), notAfter)
+		case backupRest:
+			if _, v = b.calls.One(t, func() core.Op { return core.Wait(t.Now + e.Dials.BackoffFirst) }); v != core.Done {
+				return v
+			}
+			b.step = b.resume
+			continue
+		case backupDone:
+			b.Why = ""
+			return core.Done
+		}
+		switch {
+		case v == core.Done:
+			b.step, b.tries = next, 0
+		case v == core.Again && b.tries+1 < backupTries:
+			b.step, b.resume, b.tries = backupRest, b.step, b.tries+1
+		default:
+			return v
+		}
+	}
+}
+
+func (b *Backup) readRevision() core.Op {
+	if b.Claim.Rev == 0 {
+		return core.ReadRevision()
+	}
+	return core.Txn(append(core.ReadRevision().Txn, core.If(b.Claim))...)
+}
+
+// confirm asks the stores for a later generation.
+func (b *Backup) confirm(t core.Turn, e *core.Env) core.Verdict {
+	if b.calls.Idle() {
+		b.confirmed = t.Now
+	}
+	replies, answered := b.calls.Run(t, len(b.stores), func(i int) core.Op { return listLater(b.stores[i], e.Generation) })
+	switch {
+	case !answered:
+		return core.Working
+	case slices.ContainsFunc(replies, hasLater):
+		b.Why = Superseded.String()
+		return core.Broken
+	case b.confirmed > t.Now+e.Dials.Skew:
+		b.Why = "the clock went back"
+		return core.Again
+	}
+	return b.keepStores(replies, "no standard store answers")
+}
+
+// keepStores goes on without the stores that have failed, unless all have.
+func (b *Backup) keepStores(replies []core.Reply, why string) core.Verdict {
+	var kept []core.Store
+	for i := range replies {
+		if stored(&replies[i]) {
+			kept = append(kept, b.stores[i])
+		}
+	}
+	if kept == nil {
+		b.Why = why
+		return core.Again
+	}
+	b.stores = kept
+	return core.Done
+}
+
+func (b *Backup) write(t core.Turn, key, object string, notAfter core.Ms) core.Verdict {
+	replies, answered := b.calls.Run(t, len(b.stores), func(i int) core.Op { return create(b.stores[i], key, object, notAfter) })
+	if !answered {
+		return core.Working
+	}
+	return b.keepStores(replies, "no standard store takes "+key)
+}
+
+// readRows adds one page to the next part, and seals the part once it is full or the last.
+func (b *Backup) readRows(t core.Turn, e *core.Env) (backupStep, core.Verdict) {
+	page, v := b.calls.One(t, func() core.Op { return core.ScanAt(b.from, EndKey, pageRows(&e.Dials), b.Name.Rev) })
+	if v != core.Done {
+		if b.Why = "etcd is unavailable"; v == core.Again && page.Outcome == core.Refused {
+			b.Why = "etcd compacted the revision before it was read: raise etcd's --auto-compaction-retention"
+		}
+		return 0, v
+	}
+	rows := slices.Grow(slices.Clip(b.rows), len(page.Rows))
+	for _, row := range page.Rows {
+		if row.Key == keys.ClusterKey {
+			b.Manifest.Cluster = row.Val
+		}
+		if Kept(row.Key) {
+			rows, b.bytes = append(rows, row), b.bytes+int64(len(row.Key)+len(row.Val))
+		}
+	}
+	if b.rows, b.from = rows, nextKey(page, b.from); b.from != "" && b.bytes < e.Dials.PartMin {
+		return backupReadRows, core.Done
+	}
+	if _, err := format.DecodeMembership(b.Manifest.Cluster); b.from == "" && err != nil {
+		// Two backups of an emptied etcd would replace the two that can restore it.
+		b.Why, b.tries = "etcd has no intact row of the cluster: run nova restore", backupTries
+		return 0, core.Again
+	}
+	b.part = format.Seal(b.Name.Part(b.Manifest.Parts), format.EncodeRows(rows))
+	b.Manifest.Rows += int64(len(rows))
+	b.Manifest.Bytes += int64(len(b.part))
+	b.rows, b.bytes = nil, 0
+	return backupWritePart, core.Done
+}
+
+// nextKey is where a scan that began at from goes on after a page; "": it has ended.
+func nextKey(page *core.Reply, from string) string {
+	switch {
+	case !page.More:
+		return ""
+	case page.Val != "":
+		return page.Val
+	case len(page.Rows) > 0:
+		return page.Rows[len(page.Rows)-1].Key + "\x00"
+	}
+	return from
+}
+
+func (b *Backup) writePart(t core.Turn, e *core.Env) (backupStep, core.Verdict) {
+	if v := b.write(t, b.Name.Part(b.Manifest.Parts), b.part, e.Dials.NotAfter(t.Now)); v != core.Done {
+		return 0, v
+	}
+	b.Manifest.Parts++
+	if b.part = ""; b.from == "" {
+		return backupConfirmGeneration, core.Done
+	}
+	return backupReadRows, core.Done
+}

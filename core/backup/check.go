@@ -1,0 +1,222 @@
+package backup
+
+import (
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/internal/fanout"
+	"nova/core/keys"
+)
+
+// Finding says why a process must not work on its metastore.
+type Finding uint8
+
+// The findings.
+const (
+	Sound      Finding = iota
+	Superseded         // a restore has begun a later generation
+	SetBack            // the metastore lacks something that was acted on
+)
+
+func (f Finding) String() string {
+	switch f {
+	case Superseded:
+		return "nova restore has replaced this etcd: start the process with the restored one, or run nova restore again if it did not finish"
+	case SetBack:
+		return "etcd is older than the buckets: run nova restore into an empty prefix"
+	default:
+		return "etcd matches the buckets"
+	}
+}
+
+func listLater(store core.Store, generation uint32) core.Op {
+	return core.List(store, keys.GenerationsPrefix, keys.GenerationObject(generation), listPage)
+}
+
+func hasLater(page core.Reply) bool {
+	return slices.ContainsFunc(page.Items, func(item core.Item) bool {
+		_, err := keys.ParseGenerationObject(item.Key)
+		return err == nil
+	})
+}
+
+// Depth says how much a Check compares. Each depth includes those before it. Only standard stores
+// have more than generations.
+type Depth uint8
+
+// The depths.
+const (
+	CheckGeneration Depth = iota // no later generation has begun
+	CheckLog                     // the metastore has the newest stamp of the log
+	CheckRows                    // and the rows of a backup that a full metastore could not stamp; for a start
+)
+
+// Check compares the metastore with one store. etcd's revision proves nothing, because the restore
+// of a snapshot can raise it. The revision of a row stays as it was.
+//
+// Done: Finding is the result. Again: something gave no answer.
+type Check struct {
+	step  checkStep
+	calls fanout.Calls
+	asked core.Ms
+	stamp int64 // as read last
+	ahead int64 // the stamp of a log object, which the metastore must have reached
+
+	list    List
+	read    Read
+	backups []keys.Backup // that are newer than the stamp; the first is being compared; immutable
+	parts   uint32
+	part    uint32
+	rows    []core.Row // of the part; immutable
+	from    string     // where the scan goes on
+
+	Confirmed core.Ms // when the store was asked that knew of no later generation; 0: it has not said so
+	Finding   Finding
+}
+
+type checkStep uint8
+
+const (
+	checkListGenerations checkStep = iota
+	checkListBackups
+	checkReadStamp
+	checkListLog
+	checkReadStampAgain
+	checkChooseBackup
+	checkReadRevision
+	checkReadManifest
+	checkReadPart
+	checkCompareRows
+	checkDone
+)
+
+// Step runs the check for the generation of e.
+func (c *Check) Step(t core.Turn, e *core.Env, store core.Store, depth Depth) core.Verdict {
+	for {
+		switch core.AtStep(&t, c.step) {
+		case checkListGenerations:
+			page, v := c.calls.One(t, func() core.Op { c.asked = t.Now; return listLater(store, e.Generation) })
+			switch {
+			case v != core.Done:
+				return v
+			case hasLater(*page):
+				c.step = c.find(Superseded)
+			default:
+				c.Confirmed, c.step = c.asked, [...]checkStep{checkDone, checkReadStamp, checkListBackups}[depth]
+			}
+		case checkListBackups: // Before the stamp is read, so that no stamped backup is newer.
+			if !c.list.Run(t, []core.Store{store}) {
+				return core.Working
+			}
+			if c.list.Answered == 0 {
+				return core.Again
+			}
+			c.backups, c.list, c.step = c.list.Newest(e.Generation), List{}, checkReadStamp
+		case checkReadStamp:
+			if v := c.readStamp(t); v != core.Done {
+				return v
+			}
+			c.step = checkListLog
+		case checkListLog:
+			page, v := c.calls.One(t, func() core.Op { return core.List(store, keys.LogsPrefix, keys.Log(e.Generation, c.stamp), listPage) })
+			if v != core.Done {
+				return v
+			}
+			c.step = checkChooseBackup
+			for _, item := range page.Items {
+				if generation, stamp, err := keys.ParseLog(item.Key); err == nil && generation == e.Generation {
+					c.ahead, c.step = stamp, checkReadStampAgain
+				}
+			}
+		case checkReadStampAgain: // The object may be of a change since the first read.
+			if v := c.readStamp(t); v != core.Done {
+				return v
+			}
+			if c.step = checkChooseBackup; c.stamp < c.ahead {
+				c.step = c.find(SetBack)
+			}
+		case checkChooseBackup:
+			if c.step = checkDone; len(c.backups) > 0 && c.backups[0].Rev > c.stamp {
+				c.part, c.from, c.step = 0, FirstKey, checkReadRevision
+			}
+		case checkReadRevision: // Revisions that the backup claims to cover must not be given out again.
+			reply, v := c.calls.One(t, core.ReadRevision)
+			if v != core.Done {
+				return v
+			}
+			if c.step = checkReadManifest; reply.Rev < c.backups[0].Rev {
+				c.step = c.find(SetBack)
+			}
+		case checkReadManifest:
+			manifest, v := c.read.Manifest(t, []core.Store{store}, c.backups[0])
+			if v == core.Working || v == core.Again {
+				return v
+			}
+			c.parts, c.step = manifest.Parts, c.unlessDamaged(v, checkReadPart)
+		case checkReadPart:
+			rows, v := c.read.Rows(t, []core.Store{store}, c.backups[0].Part(c.part))
+			if v == core.Working || v == core.Again {
+				return v
+			}
+			c.rows, c.step = rows, c.unlessDamaged(v, checkCompareRows)
+		case checkCompareRows:
+			page, v := c.calls.One(t, func() core.Op { return core.Scan(c.from, c.partEnd(), pageRows(&e.Dials)) })
+			if v != core.Done {
+				return v
+			}
+			c.step = c.compare(page)
+		case checkDone:
+			return core.Done
+		}
+	}
+}
+
+func (c *Check) find(f Finding) checkStep {
+	c.Finding = f
+	return checkDone
+}
+
+func (c *Check) readStamp(t core.Turn) core.Verdict {
+	reply, v := c.calls.One(t, func() core.Op { return core.Get(keys.StampKey) })
+	if v == core.Done {
+		c.stamp = reply.Row(keys.StampKey).Rev
+	}
+	return v
+}
+
+// unlessDamaged goes on with the backup before, if this one cannot be read.
+func (c *Check) unlessDamaged(v core.Verdict, next checkStep) checkStep {
+	if v == core.Broken {
+		c.backups = c.backups[1:]
+		return checkChooseBackup
+	}
+	return next
+}
+
+// partEnd is the end of the keys that the part covers.
+func (c *Check) partEnd() string {
+	if c.part+1 >= c.parts || len(c.rows) == 0 {
+		return EndKey
+	}
+	return c.rows[len(c.rows)-1].Key + "\x00"
+}
+
+// compare looks for a row that is not newer than the backup, and that the backup lacks. That row
+// was deleted or replaced before the backup, and has returned.
+func (c *Check) compare(page *core.Reply) checkStep {
+	for _, row := range page.Rows {
+		i, found := slices.BinarySearchFunc(c.rows, row.Key, func(r core.Row, key string) int { return strings.Compare(r.Key, key) })
+		if Kept(row.Key) && row.Rev <= c.backups[0].Rev && (!found || c.rows[i].Rev != row.Rev) {
+			return c.find(SetBack)
+		}
+	}
+	if c.from = nextKey(page, c.from); c.from != "" {
+		return checkCompareRows
+	}
+	if c.from = c.partEnd(); c.from == EndKey {
+		return checkDone
+	}
+	c.part++
+	return checkReadPart
+}

@@ -1,0 +1,95 @@
+package backup
+
+import (
+	"math"
+	"slices"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/internal/fanout"
+	"nova/core/keys"
+)
+
+// Flush writes the copies under keys.ChangePrefix to one object of the change log, and then deletes
+// them. Any number of flushes may run at once, in any processes: a copy goes only once it is
+// logged, so whatever an object lacks is in an earlier one.
+//
+// The object goes to every standard store, and one is enough. Logged is set as soon as one has it,
+// so that a store that hangs delays nobody.
+type Flush struct {
+	step    flushStep
+	calls   fanout.Calls
+	creates core.Group[core.Call]
+	rows    []core.Row // the copies, at one revision; immutable
+	stamp   core.Version
+	cleared bool
+
+	Covers int64 // every change up to this revision is in the log, if Logged
+	Logged bool
+}
+
+type flushStep uint8
+
+const (
+	flushReadChanges flushStep = iota
+	flushWriteLog
+)
+
+// Step reports whether the flush has ended. The generation was confirmed at a time.
+func (f *Flush) Step(t core.Turn, e *core.Env, confirmed core.Ms) bool {
+	for {
+		switch core.AtStep(&t, f.step) {
+		case flushReadChanges: // In one page, for one revision. Gate.Admit bounds it.
+			page, v := f.calls.One(t, func() core.Op {
+				return core.Scan(keys.ChangePrefix, keys.PrefixEnd(keys.ChangePrefix), math.MaxInt32)
+			})
+			if v != core.Done || page.More {
+				return v != core.Working
+			}
+			f.rows, f.step = page.Rows, flushWriteLog
+			if i := slices.IndexFunc(f.rows, func(r core.Row) bool { return r.Key == stampCopy }); i >= 0 {
+				f.stamp, f.rows = f.rows[i].Version, slices.Concat(f.rows[:i], f.rows[i+1:])
+			}
+			f.Covers, f.Logged = max(f.Covers, f.stamp.Rev), f.stamp.Rev == 0
+		case flushWriteLog:
+			written := f.stamp.Rev == 0 || f.write(t.Branch(0), e, confirmed)
+			if f.Logged && !f.cleared {
+				f.cleared = f.clear(t.Branch(1))
+			}
+			return written && f.cleared == f.Logged
+		}
+	}
+}
+
+// write reports whether every store has answered.
+func (f *Flush) write(t core.Turn, e *core.Env, confirmed core.Ms) bool {
+	stores := e.Stores.ByClass[core.Standard]
+	return f.creates.Run(t, len(stores), len(stores), func(i int, c *core.Call, t core.Turn) bool {
+		reply, answered := c.AwaitFunc(t, func() core.Op {
+			key := keys.Log(e.Generation, f.stamp.Rev)
+			return create(stores[i], key, format.Seal(key, format.EncodeRows(f.rows)), e.Dials.NotAfter(confirmed))
+		})
+		// A restore may have missed an object that landed after the confirmation ran out.
+		if answered && stored(reply) && confirmed-e.Dials.Skew <= t.Now && t.Now <= e.Dials.NotAfter(confirmed)+e.Dials.Service {
+			f.Logged = true
+		}
+		return answered
+	})
+}
+
+// clear deletes the copies that have not changed since. The next flush takes those that stay. The
+// stamp's copy changes most often, and so has a transaction of its own.
+func (f *Flush) clear(t core.Turn) bool {
+	batches := slices.Collect(slices.Chunk(f.rows, core.TxnOps))
+	if f.stamp.Rev != 0 {
+		batches = append(batches, []core.Row{{Version: f.stamp}})
+	}
+	_, answered := f.calls.Run(t, len(batches), func(i int) core.Op {
+		var writes []core.Write
+		for _, row := range batches[i] {
+			writes = append(writes, core.If(row.Version), core.Del(row.Key))
+		}
+		return core.Txn(writes...)
+	})
+	return answered
+}

@@ -1,0 +1,100 @@
+package backup
+
+import (
+	"nova/core"
+	"nova/core/duty"
+	"nova/core/internal/fanout"
+	"nova/core/keys"
+)
+
+const (
+	// Polls is how often the backups are listed within one Dials.BackupEvery.
+	Polls = 5
+	// restFactor times the duration of a backup passes before the next begins.
+	restFactor = 20
+)
+
+// Keeper takes a backup every Dials.BackupEvery, and deletes what the backups replace. Every
+// auditor runs one, and the one that holds shard 0 acts. Two that act at once only cost work, so
+// it needs no lease, and goes on while the metastore is out of space.
+type Keeper struct {
+	step   keeperStep
+	calls  fanout.Calls
+	backup Backup
+	prunes core.Group[prune]
+	list   List
+	began  core.Ms // this keeper's last attempt
+	took   core.Ms // of that attempt
+
+	Attempts int    // backups that have ended, whole or not
+	Why      string // why the last one failed; "": it did not
+}
+
+type keeperStep uint8
+
+const (
+	keeperReadAuditors keeperStep = iota
+	keeperListBackups
+	keeperTakeBackup
+	keeperListAgain
+	keeperPrune
+	keeperWait
+)
+
+// Step never finishes.
+func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
+	stores := e.Stores.ByClass[core.Standard]
+	for {
+		switch core.AtStep(&t, k.step) {
+		case keeperReadAuditors:
+			page, v := k.calls.One(t, duty.ScanAuditors)
+			if v == core.Working {
+				return false
+			}
+			if k.step = keeperWait; v == core.Done && duty.HoldsFirstShard(page.Rows, e.Process) {
+				k.step = keeperListBackups
+			}
+		case keeperListBackups:
+			if !k.list.Run(t, stores) {
+				return false
+			}
+			if k.step = keeperWait; k.due(e, t.Now) {
+				k.began, k.step = t.Now, keeperTakeBackup
+			}
+			k.list = List{}
+		case keeperTakeBackup:
+			if k.backup.Step(t, e) == core.Working {
+				return false
+			}
+			k.Attempts, k.Why, k.took = k.Attempts+1, k.backup.Why, t.Now-k.began
+			k.backup, k.step = Backup{}, keeperListAgain
+		case keeperListAgain:
+			if !k.list.Run(t, stores) {
+				return false
+			}
+			k.step = keeperPrune
+		case keeperPrune:
+			var oldest keys.Backup
+			if own := k.list.Newest(e.Generation); len(own) == Retained {
+				oldest = own[Retained-1]
+			}
+			if !k.prunes.Run(t, len(stores), len(stores), func(i int, p *prune, t core.Turn) bool { return p.run(t, e, stores[i], oldest) }) {
+				return false
+			}
+			k.prunes, k.list, k.step = core.Group[prune]{}, List{}, keeperWait
+		case keeperWait:
+			if _, v := k.calls.One(t, func() core.Op { return core.Wait(t.Now + e.Dials.BackupEvery/Polls) }); v == core.Working {
+				return false
+			}
+			k.step = keeperReadAuditors
+		}
+	}
+}
+
+// due reports whether it is time for a backup. A time in the future came from a wrong clock, and
+// delays nothing. A slow backup stretches the interval at most sixfold: garbage waits for two.
+func (k *Keeper) due(e *core.Env, now core.Ms) bool {
+	within := func(since, long core.Ms) bool { return since-e.Dials.Skew <= now && now < since+long }
+	own := k.list.Newest(e.Generation)
+	return !within(k.began, min(restFactor*k.took, 6*e.Dials.BackupEvery)) && (len(own) < Retained || !within(own[0].Began, e.Dials.BackupEvery))
+}

@@ -1,0 +1,124 @@
+package backup
+
+import (
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+)
+
+// listPage is the most keys that S3 lists at once.
+const listPage = 1000
+
+func create(store core.Store, key, object string, notAfter core.Ms) core.Op {
+	return core.Create(core.Obj{Store: store, Key: key}, core.LiteralBody(object), notAfter)
+}
+
+// stored reports whether a create has left its object. An object of the same name is as good.
+func stored(r *core.Reply) bool { return r.Outcome == core.OK || r.Outcome == core.Exists }
+
+// Read reads one object of a backup or of the log from the first store that has it intact.
+//
+// Again: none had it, and one gave no answer. Broken: it is absent or damaged in all.
+type Read struct {
+	call    core.Call
+	store   int
+	retried bool // this store's bytes were damaged once, perhaps on their way
+	unsure  bool
+}
+
+// Rows reads a part or a log object.
+func (r *Read) Rows(t core.Turn, stores []core.Store, key string) ([]core.Row, core.Verdict) {
+	return read(r, t, stores, key, format.DecodeRows)
+}
+
+// Manifest reads a backup's manifest.
+func (r *Read) Manifest(t core.Turn, stores []core.Store, b keys.Backup) (format.Manifest, core.Verdict) {
+	return read(r, t, stores, b.Manifest(), format.DecodeManifest)
+}
+
+func read[T any](r *Read, t core.Turn, stores []core.Store, key string, decode func(string) (T, error)) (none T, v core.Verdict) {
+	for r.store < len(stores) {
+		reply, answered := r.call.Await(t, core.ReadTail(core.Obj{Store: stores[r.store], Key: key}, format.MaxSealed))
+		if !answered {
+			return none, core.Working
+		}
+		switch reply.Outcome {
+		case core.OK, core.Damaged, core.OutOfRange:
+			val, unsealed := format.Unseal(key, reply.Val)
+			if decoded, err := decode(val); unsealed == nil && err == nil {
+				*r = Read{}
+				return decoded, core.Done
+			}
+			if r.retried = !r.retried; r.retried {
+				continue
+			}
+		case core.Absent:
+		default:
+			r.unsure = true
+		}
+		r.store, r.retried = r.store+1, false
+	}
+	if v = core.Broken; r.unsure {
+		v = core.Again
+	}
+	*r = Read{}
+	return none, v
+}
+
+// List finds the whole backups in some stores.
+type List struct {
+	stores core.Group[storeList]
+
+	Backups  []keys.Backup // newest first; immutable
+	Answered int           // stores that were listed to the end
+}
+
+type storeList struct {
+	call  core.Call
+	after string
+}
+
+// Run reports whether every store has been asked.
+func (l *List) Run(t core.Turn, stores []core.Store) bool {
+	return l.stores.Run(t, len(stores), max(len(stores), 1), func(i int, s *storeList, t core.Turn) bool {
+		for {
+			page, answered := s.call.Await(t, core.List(stores[i], keys.ManifestsPrefix, s.after, listPage))
+			if !answered || page.Outcome != core.OK {
+				return answered
+			}
+			found := slices.Clone(l.Backups)
+			for _, item := range page.Items {
+				if b, err := keys.ParseManifest(item.Key); err == nil {
+					found = append(found, b)
+				}
+				s.after = item.Key
+			}
+			slices.SortFunc(found, func(a, b keys.Backup) int { return strings.Compare(b.Manifest(), a.Manifest()) })
+			if l.Backups = slices.Compact(found); !page.More {
+				l.Answered++
+				return true
+			}
+		}
+	})
+}
+
+// Retained is how many backups each restore everything. So one of them may be damaged.
+const Retained = 2
+
+// Newest returns the retained backups of a generation, newest first.
+func (l *List) Newest(generation uint32) []keys.Backup {
+	own := slices.DeleteFunc(slices.Clone(l.Backups), func(b keys.Backup) bool { return b.Generation != generation })
+	return own[:min(len(own), Retained)]
+}
+
+// Floor returns the highest revision that all retained backups of a generation cover. A store
+// that did not answer can only make it lower.
+func (l *List) Floor(generation uint32) int64 {
+	if own := l.Newest(generation); len(own) == Retained {
+		return own[Retained-1].Rev
+	}
+	return 0
+}

@@ -1,0 +1,96 @@
+package backup
+
+import (
+	"slices"
+
+	"nova/core"
+	"nova/core/internal/fanout"
+	"nova/core/keys"
+)
+
+// prune deletes from one store what no restore will read: backups older than the retained ones,
+// parts that can never get a manifest, and log objects that the retained backups cover. What it
+// fails to delete waits for the next prune.
+type prune struct {
+	step     pruneStep
+	calls    fanout.Calls
+	list     List    // of this store alone
+	listedAt core.Ms // before list was sent
+	prefix   int     // index into prunedPrefixes
+	after    string
+	page     []core.Item // immutable
+	more     bool
+	dead     []string // immutable
+}
+
+type pruneStep uint8
+
+const (
+	pruneBegin pruneStep = iota
+	pruneListBackups
+	pruneListPage
+	pruneDeletePage
+)
+
+// prunedPrefixes has manifests first: a backup that has one is whole.
+var prunedPrefixes = [...]string{keys.ManifestsPrefix, keys.PartsPrefix, keys.LogsPrefix}
+
+// run reports whether the prune has ended. Oldest is the older retained backup, or zero.
+func (p *prune) run(t core.Turn, e *core.Env, store core.Store, oldest keys.Backup) bool {
+	for {
+		switch core.AtStep(&t, p.step) {
+		case pruneBegin:
+			p.listedAt, p.step = t.Now, pruneListBackups
+		case pruneListBackups:
+			if listed := p.list.Run(t, []core.Store{store}); !listed || p.list.Answered == 0 {
+				return listed
+			}
+			p.step = pruneListPage
+		case pruneListPage:
+			page, v := p.calls.One(t, func() core.Op { return core.List(store, prunedPrefixes[p.prefix], p.after, listPage) })
+			if v != core.Done {
+				return v == core.Again
+			}
+			p.page, p.more, p.step = page.Items, page.More, pruneDeletePage
+			p.dead = p.condemn(e, oldest, t.Now)
+		case pruneDeletePage:
+			_, v := p.calls.All(t, len(p.dead), func(i int) core.Op { return core.Delete(core.Obj{Store: store, Key: p.dead[i]}) })
+			if v != core.Done {
+				return v == core.Again
+			}
+			if p.step = pruneListPage; p.more && len(p.page) > 1 {
+				p.after = p.page[len(p.page)-2].Key // The last key is judged again, beside its successor.
+			} else if p.prefix, p.after = p.prefix+1, ""; p.prefix == len(prunedPrefixes) {
+				return true
+			}
+		}
+	}
+}
+
+// condemn returns the keys of the page that may go. Keys that Nova does not make stay.
+func (p *prune) condemn(e *core.Env, oldest keys.Backup, now core.Ms) (dead []string) {
+	covered := "" // a log object; it goes if a later one follows, because Check needs the newest
+	for _, item := range p.page {
+		if _, err := keys.ParseManifest(item.Key); err == nil && item.Key < oldest.Manifest() {
+			dead = append(dead, item.Key)
+		}
+		if b, _, err := keys.ParsePart(item.Key); err == nil && (b.Manifest() < oldest.Manifest() || p.abandoned(e, b, now)) {
+			dead = append(dead, item.Key)
+		}
+		if _, _, err := keys.ParseLog(item.Key); err == nil {
+			if covered != "" {
+				dead, covered = append(dead, covered), ""
+			}
+			if item.Key <= keys.Log(oldest.Generation, oldest.Rev) {
+				covered = item.Key
+			}
+		}
+	}
+	return dead
+}
+
+// abandoned reports whether the store had no manifest of a backup when none could land any more.
+// A clock that has gone back since was ahead at the listing, and proves nothing.
+func (p *prune) abandoned(e *core.Env, b keys.Backup, now core.Ms) bool {
+	return p.listedAt <= now && p.listedAt > deadline(&e.Dials, b)+e.Dials.RequestLife && !slices.Contains(p.list.Backups, b)
+}

@@ -1,0 +1,95 @@
+package keys
+
+import "nova/core"
+
+// Prefixes of the objects from which a metastore is restored (docs/backup.md). Within each, keys
+// sort by generation and then by revision.
+const (
+	OwnPrefix         = "nova/" // every object that holds no records
+	GenerationsPrefix = OwnPrefix + "gen/"
+	ManifestsPrefix   = OwnPrefix + "backup/"
+	PartsPrefix       = OwnPrefix + "part/"
+	LogsPrefix        = OwnPrefix + "log/"
+)
+
+// GenerationObject is the object that says that a generation has begun, which ends all before it.
+func GenerationObject(generation uint32) string {
+	return string(appendHex([]byte(GenerationsPrefix), uint64(generation), hexWidth32))
+}
+
+// ParseGenerationObject is the inverse of GenerationObject.
+func ParseGenerationObject(key string) (generation uint32, err error) {
+	c := keyReader{rest: key}
+	c.literal(GenerationsPrefix)
+	generation = uint32(c.hex(hexWidth32))
+	return generation, c.finish("generation", key)
+}
+
+func appendRevision(prefix string, generation uint32, rev int64) []byte {
+	return appendHex(append(appendHex([]byte(prefix), uint64(generation), hexWidth32), '-'), uint64(rev), hexWidth64)
+}
+
+func (c *keyReader) revision(prefix string) (generation uint32, rev int64) {
+	c.literal(prefix)
+	generation = uint32(c.hex(hexWidth32))
+	c.literal("-")
+	return generation, int64(c.hex(hexWidth64))
+}
+
+// Log is the object of the change log that completes it up to a revision of the stamp.
+func Log(generation uint32, stamp int64) string {
+	return string(appendRevision(LogsPrefix, generation, stamp))
+}
+
+// ParseLog is the inverse of Log.
+func ParseLog(key string) (generation uint32, stamp int64, err error) {
+	c := keyReader{rest: key}
+	generation, stamp = c.revision(LogsPrefix)
+	return generation, stamp, c.finish("change log", key)
+}
+
+// Backup names one attempt to back the metastore up.
+type Backup struct {
+	Generation uint32
+	Rev        int64 // the revision whose rows it holds
+	Began      core.Ms
+	Writer     uint32 // tells apart attempts that began at the same time
+}
+
+func (b Backup) key(prefix string) []byte {
+	key := appendHex(append(appendRevision(prefix, b.Generation, b.Rev), '-'), uint64(b.Began), hexWidth64)
+	return appendHex(append(key, '-'), uint64(b.Writer), hexWidth32)
+}
+
+func (c *keyReader) backup(prefix string) (b Backup) {
+	b.Generation, b.Rev = c.revision(prefix)
+	c.literal("-")
+	b.Began = core.Ms(c.hex(hexWidth64))
+	c.literal("-")
+	b.Writer = uint32(c.hex(hexWidth32))
+	return b
+}
+
+// Manifest is the object that is written last, and makes the backup whole.
+func (b Backup) Manifest() string { return string(b.key(ManifestsPrefix)) }
+
+// ParseManifest is the inverse of Backup.Manifest.
+func ParseManifest(key string) (Backup, error) {
+	c := keyReader{rest: key}
+	b := c.backup(ManifestsPrefix)
+	return b, c.finish("manifest", key)
+}
+
+// Part is the object with the n-th range of the backup's rows, from 0.
+func (b Backup) Part(n uint32) string {
+	return string(appendHex(append(b.key(PartsPrefix), '-'), uint64(n), hexWidth32))
+}
+
+// ParsePart is the inverse of Backup.Part.
+func ParsePart(key string) (b Backup, n uint32, err error) {
+	c := keyReader{rest: key}
+	b = c.backup(PartsPrefix)
+	c.literal("-")
+	n = uint32(c.hex(hexWidth32))
+	return b, n, c.finish("backup part", key)
+}

@@ -1,0 +1,162 @@
+package restore
+
+import (
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/plan"
+)
+
+// loadsAbreast is how many transactions of a part are in flight.
+const loadsAbreast = 16
+
+// emptyRows deletes what an earlier attempt or a damaged backup has left.
+func (r *Restore) emptyRows(t core.Turn) core.Verdict {
+	_, v := r.calls.One(t, func() core.Op {
+		return core.Txn(core.If(r.claim.mark), core.IfMissing(keys.ClusterKey),
+			core.DelRange(backup.FirstKey, keys.RestoringKey), core.DelRange(keys.RestoringKey+"\x00", backup.EndKey))
+	})
+	r.found, r.part = found{}, 0
+	r.Report.Phase, r.Report.Backup, r.Report.Rows, r.Report.Intents = Loading, r.candidates[0], 0, 0
+	return v
+}
+
+func (r *Restore) readManifest(t core.Turn, e *core.Env, o *Order) (restoreStep, core.Verdict) {
+	switch manifest, v := r.read.Manifest(t, o.standard(e), r.Report.Backup); v {
+	case core.Broken:
+		return r.fallBack(r.Report.Backup.Manifest())
+	case core.Done:
+		r.parts, r.found.cluster, r.Report.TotalRows = manifest.Parts, manifest.Cluster, manifest.Rows
+		return restoreReadPart, r.checkCluster(e, o)
+	default:
+		return 0, v
+	}
+}
+
+// fallBack goes on with the backup before. The floor does not protect an older one.
+func (r *Restore) fallBack(damaged string) (restoreStep, core.Verdict) {
+	r.Report.Damaged = append(slices.Clip(r.Report.Damaged), damaged)
+	if r.candidates = r.candidates[1:]; len(r.candidates) == 0 {
+		return 0, r.Report.refuse("no backup is intact: bring back one of " + strings.Join(r.Report.Damaged, " and "))
+	}
+	return restoreEmptyRows, core.Done
+}
+
+func (r *Restore) readPart(t core.Turn, e *core.Env, o *Order) (restoreStep, core.Verdict) {
+	if r.part == r.parts {
+		return restoreReplayLog, core.Done
+	}
+	key := r.Report.Backup.Part(r.part)
+	rows, v := r.read.Rows(t, o.standard(e), key)
+	if v == core.Broken {
+		return r.fallBack(key)
+	}
+	if v != core.Done {
+		return 0, v
+	}
+	writes := make([]core.Write, 0, len(rows))
+	for _, row := range rows {
+		r.found.note(row)
+		writes = r.appendLoaded(writes, &e.Dials, row, t.Now)
+	}
+	r.writes, r.part = intoTransactions(writes), r.part+1
+	r.Report.Rows += int64(len(rows))
+	return restoreLoadRows, core.Done
+}
+
+func (r *Restore) loadRows(t core.Turn) (restoreStep, core.Verdict) {
+	n := min(len(r.writes), loadsAbreast)
+	_, v := r.calls.All(t, n, func(i int) core.Op { return core.Txn(append(r.writes[i], core.If(r.claim.mark))...) })
+	if v != core.Done {
+		return 0, v
+	}
+	if r.writes = r.writes[n:]; len(r.writes) == 0 {
+		return restoreReadPart, core.Done
+	}
+	return restoreLoadRows, core.Done
+}
+
+// intoTransactions splits writes by the limits of a transaction. No slice has spare capacity.
+func intoTransactions(writes []core.Write) (txns [][]core.Write) {
+	for len(writes) > 0 {
+		n, bytes := 0, 0
+		for ; n < min(len(writes), core.TxnOps); n++ {
+			if bytes += len(writes[n].Version.Key) + len(writes[n].Val); n > 0 && bytes > core.TxnBytes/2 {
+				break
+			}
+		}
+		txns, writes = append(txns, writes[:n:n]), writes[n:]
+	}
+	return txns
+}
+
+// appendLoaded appends the writes that stand for one row of the backup.
+//
+// A live intent is condemned: its revision names its object, and the loaded row gets another.
+func (r *Restore) appendLoaded(writes []core.Write, d *core.Dials, row core.Row, now core.Ms) []core.Write {
+	due, object, live := liveIntent(row.Key)
+	switch {
+	case row.Key == keys.ClusterKey || live && (due.Sched || due.Key() != row.Key):
+		return writes
+	case !live:
+		return append(writes, core.Put(row.Key, row.Val))
+	}
+	intent, err := format.DecodeIntent(row.Val)
+	if err != nil { // The orphan duty will park it.
+		return append(writes, core.Put(row.Key, row.Val), core.Put(keys.SchedOrphan(due.Shard, now, due.Object), ""))
+	}
+	if !intent.Shared {
+		intent.CreatedRev = row.Rev
+	}
+	intent.Attempts, intent.Condemned, intent.JudgedAt = 0, true, now
+	key := object.WithIncarnation(keys.Incarnation{Generation: intent.Generation, CreatedRev: intent.CreatedRev}).Key()
+	r.Report.Intents++
+	return append(writes, core.Put(keys.DueOrphan(due.Shard, key), intent.Encode()), core.Put(keys.SchedOrphan(due.Shard, plan.OrphanAt(d, &intent), key), ""))
+}
+
+// liveIntent parses the key of an intent that is not condemned, or of its schedule or park row.
+func liveIntent(key string) (due keys.Due, object keys.Settled, ok bool) {
+	key = strings.TrimPrefix(key, "park/orphan/")
+	if !strings.HasPrefix(key, "due/orphan/") && !strings.HasPrefix(key, "sched/orphan/") {
+		return due, object, false
+	}
+	due, err := keys.ParseDue(key)
+	if err == nil {
+		object, err = keys.ParseSettled(due.Object)
+	}
+	return due, object, err == nil && !object.HasInc
+}
+
+// note takes the ids and chains from a row of the backup or of the log, at its old revision.
+func (f *found) note(row core.Row) {
+	switch kind, _, _ := strings.Cut(row.Key, "/"); kind {
+	case keys.ClusterKey:
+		f.cluster = row.Val
+	case "counter":
+		switch n, err := format.DecodeNumber(row.Val); {
+		case err != nil:
+		case row.Key == keys.CounterEpoch:
+			f.epoch = max(f.epoch, n)
+		default:
+			f.noteStream(n)
+		}
+	case "stream":
+		if id, err := keys.ParseStream(row.Key); err == nil {
+			f.noteStream(id)
+		}
+	case "chain":
+		f.noteChain(row)
+	}
+}
+
+// noteStream reports whether the id is above those that its counter was known to have given out.
+func (f *found) noteStream(id uint64) (above bool) {
+	highest := &f.streams[id%keys.StreamCounters]
+	above = id > *highest
+	*highest = max(*highest, id)
+	return above
+}

@@ -1,0 +1,159 @@
+package restore
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/internal/fanout"
+	"nova/core/keys"
+)
+
+// replay applies the change log above the backup, one page of objects at a time. Each object may
+// be in any one of the standard stores.
+type replay struct {
+	step    replayStep
+	calls   fanout.Calls
+	after   string   // the log is applied up to this key
+	last    string   // the last key of the page; "": the log ends with it
+	objects []string // of the page; immutable
+	reads   core.Group[backup.Read]
+	rows    core.Results[logObject]
+	changes []backup.Change // of the page that are not applied yet, by round; immutable
+	applies core.Group[apply]
+	failed  bool
+}
+
+type logObject struct {
+	rows    []core.Row // immutable
+	verdict core.Verdict
+}
+
+type replayStep uint8
+
+const (
+	replayListLog replayStep = iota
+	replayReadLog
+	replayApplyChanges
+)
+
+// readsAbreast is how many objects a restore reads at once.
+func readsAbreast(d *core.Dials) int { return 4 * d.FootersAbreast }
+
+func (r *replay) run(t core.Turn, e *core.Env, o *Order, claim core.Version, f *found, report *Report) core.Verdict {
+	report.Phase = Replaying
+	stores := o.standard(e)
+	for {
+		switch core.AtStep(&t, r.step) {
+		case replayListLog:
+			after := max(r.after, keys.Log(report.Backup.Generation, report.Backup.Rev))
+			pages, v := r.calls.All(t, len(stores), func(i int) core.Op {
+				return core.List(stores[i], keys.LogsPrefix, after, min(4*e.Dials.ScanPage, listPage))
+			})
+			if v == core.Done {
+				v = r.mergePages(pages, report)
+			}
+			if v != core.Done {
+				return v
+			}
+			r.rows.Make(len(r.objects))
+			r.step = replayReadLog
+		case replayReadLog:
+			if !r.reads.Run(t, len(r.objects), readsAbreast(&e.Dials), func(i int, read *backup.Read, t core.Turn) bool {
+				if object := r.rows.At(i); object.verdict != core.Done {
+					object.rows, object.verdict = read.Rows(t, stores, r.objects[i])
+				}
+				return r.rows.At(i).verdict != core.Working
+			}) {
+				return core.Working
+			}
+			r.reads = core.Group[backup.Read]{}
+			if slices.ContainsFunc(r.rows.All(), func(object logObject) bool { return object.verdict == core.Again }) {
+				return core.Again
+			}
+			r.changes, r.step = r.collect(f, report), replayApplyChanges
+		case replayApplyChanges:
+			if v := r.applyRounds(t, e, claim, report); v != core.Done || r.last == "" {
+				return v
+			}
+			*r = replay{after: r.last}
+		}
+	}
+}
+
+// mergePages takes the keys up to which every store's listing is complete.
+func (r *replay) mergePages(pages []core.Reply, report *Report) core.Verdict {
+	for _, page := range pages {
+		if n := len(page.Items); page.More && n > 0 && (r.last == "" || page.Items[n-1].Key < r.last) {
+			r.last = page.Items[n-1].Key
+		}
+	}
+	var objects []string
+	for _, page := range pages {
+		for _, item := range page.Items {
+			switch generation, _, err := keys.ParseLog(item.Key); {
+			case err != nil || r.last != "" && item.Key > r.last:
+			case generation != report.Backup.Generation:
+				return report.refuse("the log object " + item.Key + " is of a generation without an intact backup: bring one of its backups back")
+			default:
+				objects = append(objects, item.Key)
+			}
+		}
+	}
+	slices.Sort(objects)
+	r.objects = slices.Compact(objects)
+	return core.Done
+}
+
+// collect returns the newest change of each row in the page, by round. Chains and the cluster's
+// row are written later.
+func (r *replay) collect(f *found, report *Report) (changes []backup.Change) {
+	for i, object := range r.rows.All() {
+		if object.verdict == core.Broken {
+			report.lose("the log object " + r.objects[i] + " is damaged: the changes that only it held are undone")
+		}
+		for _, row := range object.rows {
+			if c, ok := backup.ChangeOf(row); ok && c.Rev > report.Backup.Rev {
+				changes = append(changes, c)
+			}
+		}
+	}
+	slices.SortFunc(changes, func(a, b backup.Change) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(b.Rev, a.Rev)) })
+	changes = slices.CompactFunc(changes, func(a, b backup.Change) bool { return a.Key == b.Key })
+	for _, c := range changes {
+		if !c.Deleted {
+			f.note(c.Row)
+		}
+	}
+	changes = slices.DeleteFunc(changes, func(c backup.Change) bool { return c.Key == keys.ClusterKey || strings.HasPrefix(c.Key, "chain/") })
+	slices.SortFunc(changes, func(a, b backup.Change) int {
+		return cmp.Or(cmp.Compare(roundOf(&a), roundOf(&b)), cmp.Compare(a.Rev, b.Rev), cmp.Compare(a.Key, b.Key))
+	})
+	report.Changes += int64(len(changes))
+	return changes
+}
+
+// applyRounds applies the changes of one round side by side, and the rounds in order.
+func (r *replay) applyRounds(t core.Turn, e *core.Env, claim core.Version, report *Report) core.Verdict {
+	for len(r.changes) > 0 {
+		round := r.changes[:min(len(r.changes), readsAbreast(&e.Dials))]
+		for roundOf(&round[len(round)-1]) != roundOf(&round[0]) {
+			round = round[:len(round)-1]
+		}
+		if !r.applies.Run(t, len(round), len(round), func(i int, a *apply, t core.Turn) bool {
+			v := a.run(t, e, claim, &round[i], report)
+			r.failed = r.failed || v == core.Again
+			return v != core.Working
+		}) {
+			return core.Working
+		}
+		if r.applies = (core.Group[apply]{}); r.failed {
+			r.failed = false
+			return core.Again
+		}
+		r.changes = r.changes[len(round):]
+	}
+	return core.Done
+}

@@ -1,0 +1,71 @@
+package restore
+
+import (
+	"fmt"
+	"slices"
+
+	"nova/core"
+	"nova/core/keys"
+)
+
+// Phase is how far a restore has come.
+type Phase uint8
+
+// The phases, in order.
+const (
+	Fencing Phase = iota
+	Waiting
+	Loading
+	Replaying
+	Absorbing
+	BackingUp
+	Finished
+)
+
+func (p Phase) String() string {
+	return [...]string{"ending the old generation", "waiting for old requests to expire", "loading the backup",
+		"replaying the change log", "absorbing slots", "backing up the result", "finished"}[min(p, Finished)]
+}
+
+// Report is the progress of a restore, and in the end its result.
+type Report struct {
+	Phase      Phase
+	Retries    int     // steps that got no answer, and were repeated
+	Generation uint32  // that the restore begins
+	WaitUntil  core.Ms // when Waiting ends
+
+	Backup    keys.Backup
+	Damaged   []string // objects because of which a backup was passed over; immutable
+	Rows      int64    // read from the backup
+	TotalRows int64
+	Intents   int64 // condemned
+	Changes   int64 // replayed
+	Chains    int64 // cut and absorbed
+	Slots     int64
+	Records   int64 // in those slots
+
+	Losses     []string // what needs a person, at most maxLosses; immutable
+	MoreLosses int
+	Why        string // the restore ended Broken
+}
+
+const maxLosses = 1000
+
+func (r *Report) refuse(why string) core.Verdict {
+	r.Why = why
+	return core.Broken
+}
+
+func (r *Report) lose(what string) {
+	switch {
+	case slices.Contains(r.Losses, what):
+	case len(r.Losses) < maxLosses:
+		r.Losses = append(slices.Clip(r.Losses), what)
+	default:
+		r.MoreLosses++
+	}
+}
+
+func streamName(id uint64, basin, name string) string {
+	return fmt.Sprintf("stream %q of basin %q (id %d)", name, basin, id)
+}

@@ -1,0 +1,299 @@
+// Package restore fills an empty metastore from the buckets (docs/backup.md): a backup, the change
+// log since, and the slots that the backup had not absorbed.
+//
+// A restore changes no slot and no settled object. Until its last transaction writes the cluster's
+// row, no process starts on the metastore, and another restore may take it over.
+package restore
+
+import (
+	"fmt"
+	"slices"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/core/internal/fanout"
+	"nova/core/keys"
+)
+
+// Order is what the operator asks for.
+type Order struct {
+	Lost       []core.Store // stores that are gone for good; the restore waits for every other
+	AcceptLoss bool         // finish although Report.Losses is not empty
+}
+
+// reachable returns the stores that are not lost, each once.
+func (o *Order) reachable(stores ...core.Store) (left []core.Store) {
+	for _, s := range stores {
+		if !slices.Contains(o.Lost, s) && !slices.Contains(left, s) {
+			left = append(left, s)
+		}
+	}
+	return left
+}
+
+func (o *Order) standard(e *core.Env) []core.Store {
+	return o.reachable(e.Stores.ByClass[core.Standard]...)
+}
+func (o *Order) all(e *core.Env) []core.Store {
+	return o.reachable(slices.Concat(e.Stores.ByClass[:]...)...)
+}
+
+// Restore is one attempt. Its dials must keep the cluster's agreement, which each manifest has. It
+// does not pass a backup.Gate, and retries for as long as a store or the metastore fails.
+//
+// Done: the cluster can start. Broken: Report.Why says what the operator has to do.
+type Restore struct {
+	step   restoreStep
+	resume restoreStep // after a rest, or once the claim is renewed
+	calls  fanout.Calls
+	claim  claim
+	list   backup.List
+	read   backup.Read
+	backup backup.Backup
+
+	candidates []keys.Backup // the first is being restored; immutable
+	parts      uint32
+	part       uint32
+	writes     [][]core.Write // transactions of the part that are not sent yet; immutable
+	found      found
+	replay     replay
+	search     search
+	settle     settle
+	backups    int // that this restore has written
+
+	Report Report
+}
+
+// found is what the backup and the log say that is not written row by row.
+type found struct {
+	cluster string
+	epoch   uint64                      // the highest given out
+	streams [keys.StreamCounters]uint64 // the highest id given out, by its remainder
+	chains  []chain                     // that may have slots to absorb; immutable
+}
+
+type restoreStep uint8
+
+const (
+	restoreFindBackups restoreStep = iota
+	restoreTakeClaim
+	restoreListGenerations
+	restoreBeginGeneration
+	restoreAwaitRequests
+	restoreListBackups
+	restoreEmptyRows
+	restoreReadManifest
+	restoreReadPart
+	restoreLoadRows
+	restoreReplayLog
+	restoreSearchChains
+	restoreSettleChains
+	restoreWriteCounters
+	restoreTakeBackup
+	restorePublish
+	restoreRest
+	restoreRenewClaim
+	restoreDone
+)
+
+// Step restores the metastore.
+func (r *Restore) Step(t core.Turn, e *core.Env, o *Order) core.Verdict {
+	for {
+		next, v := r.step+1, core.Done
+		switch core.AtStep(&t, r.step) {
+		case restoreFindBackups: // Without one, nothing changes: the cluster may be running.
+			v = r.listBackups(t, e, o)
+		case restoreTakeClaim:
+			v = r.claim.renew(t, e, &r.Report)
+		case restoreListGenerations:
+			v = r.chooseGeneration(t, e, o)
+		case restoreBeginGeneration:
+			v = r.beginGeneration(t, e, o)
+		case restoreAwaitRequests:
+			if _, v = r.calls.One(t, func() core.Op { return core.Wait(r.Report.WaitUntil) }); t.Now < r.Report.WaitUntil {
+				next = restoreAwaitRequests
+			}
+		case restoreListBackups: // Only now can no floor rise any more.
+			v = r.listBackups(t, e, o)
+		case restoreEmptyRows:
+			v = r.emptyRows(t)
+		case restoreReadManifest:
+			next, v = r.readManifest(t, e, o)
+		case restoreReadPart:
+			next, v = r.readPart(t, e, o)
+		case restoreLoadRows:
+			next, v = r.loadRows(t)
+		case restoreReplayLog:
+			if v = r.replay.run(t, e, o, r.claim.mark, &r.found, &r.Report); v == core.Done {
+				v = r.checkCluster(e, o)
+			}
+		case restoreSearchChains:
+			v = r.search.run(t, e, o, &r.found, &r.Report)
+		case restoreSettleChains:
+			if v = r.settle.run(t, e, o, r.claim.mark, &r.found, &r.Report); v == core.Done && len(r.Report.Losses) > 0 && !o.AcceptLoss {
+				v = r.Report.refuse("the buckets lack something that may have been acknowledged: bring it back, or accept the losses")
+			}
+		case restoreWriteCounters:
+			_, v = r.calls.One(t, func() core.Op { return core.Txn(r.counters(t.Now)...) })
+		case restoreTakeBackup:
+			next, v = r.takeBackup(t, e)
+		case restorePublish: // The stamp spares each start the comparison with the backups.
+			next = restoreDone
+			_, v = r.calls.One(t, func() core.Op {
+				return core.Txn(core.If(r.claim.mark), core.Del(keys.RestoringKey), core.Put(keys.ClusterKey, r.found.cluster), core.Put(keys.StampKey, ""))
+			})
+		case restoreRest:
+			if _, v = r.calls.One(t, func() core.Op { return core.Wait(t.Now + e.Dials.BackoffFirst) }); r.claim.mark.Rev == 0 {
+				next = r.resume
+			}
+		case restoreRenewClaim: // A transaction without an answer must not land after what follows it.
+			if next, v = r.resume, r.claim.renew(t, e, &r.Report); r.claim.published {
+				next = restoreDone
+			}
+		case restoreDone:
+			r.Report.Phase = Finished
+			return core.Done
+		}
+		switch v {
+		case core.Done:
+			r.step = next
+		case core.Again:
+			r.step = r.retry(r.step)
+		default:
+			return v
+		}
+	}
+}
+
+// retry chooses the step to repeat after a rest.
+func (r *Restore) retry(failed restoreStep) restoreStep {
+	r.Report.Retries++
+	switch failed {
+	case restoreRest, restoreRenewClaim:
+	case restoreBeginGeneration: // The number may be another restore's.
+		r.resume = restoreListGenerations
+	default:
+		r.resume = failed
+	}
+	return restoreRest
+}
+
+func (r *Restore) listBackups(t core.Turn, e *core.Env, o *Order) core.Verdict {
+	stores := o.standard(e)
+	if !r.list.Run(t, stores) {
+		return core.Working
+	}
+	list := r.list
+	r.list = backup.List{}
+	switch {
+	case list.Answered < len(stores):
+		return core.Again
+	case len(list.Backups) == 0:
+		return r.Report.refuse("the standard buckets hold no backup: name all of them; a cluster in format 1 has none before nova upgrade")
+	}
+	r.candidates = list.Backups[:min(len(list.Backups), backup.Retained)]
+	return core.Done
+}
+
+func (r *Restore) chooseGeneration(t core.Turn, e *core.Env, o *Order) core.Verdict {
+	stores := o.all(e)
+	highest := max(r.Report.Generation, r.candidates[0].Generation)
+	pages, v := r.calls.All(t, len(stores), func(i int) core.Op {
+		return core.List(stores[i], keys.GenerationsPrefix, keys.GenerationObject(highest), listPage)
+	})
+	if v != core.Done {
+		return v
+	}
+	for _, page := range pages {
+		for _, item := range page.Items {
+			if generation, err := keys.ParseGenerationObject(item.Key); err == nil {
+				highest = max(highest, generation)
+			}
+		}
+	}
+	r.Report.Generation = highest + 1
+	return core.Done
+}
+
+// listPage is the most keys that S3 lists at once.
+const listPage = 1000
+
+// beginGeneration ends the older generations in every store: a process asks any one of them.
+func (r *Restore) beginGeneration(t core.Turn, e *core.Env, o *Order) core.Verdict {
+	stores := o.all(e)
+	replies, v := r.calls.All(t, len(stores), func(i int) core.Op {
+		return core.Create(core.Obj{Store: stores[i], Key: keys.GenerationObject(r.Report.Generation)}, core.LiteralBody(r.claim.attempt), e.Dials.NotAfter(t.Now))
+	})
+	for i := range replies {
+		if replies[i].Outcome != core.OK && r.Report.Retries >= generationTries {
+			return r.Report.refuse(fmt.Sprintf("store %s takes no writes: repair it or name it as lost, and run nova restore again", stores[i]))
+		}
+	}
+	if v == core.Done {
+		r.Report.Phase, r.Report.WaitUntil = Waiting, t.Now+e.Dials.RequestLife
+	}
+	return v
+}
+
+// generationTries bounds the generations that one attempt begins.
+const generationTries = 8
+
+// checkCluster refuses dials and stores that are not the cluster's.
+func (r *Restore) checkCluster(e *core.Env, o *Order) core.Verdict {
+	m, err := format.DecodeMembership(r.found.cluster)
+	switch {
+	case err != nil:
+		return r.Report.refuse("the cluster's row in the buckets does not decode: " + err.Error())
+	case m.Format() > format.Newest():
+		return r.Report.refuse("the cluster has format " + m.Format().String() + ": upgrade nova")
+	case m.Agreement != format.AgreementOf(&e.Dials):
+		return r.Report.refuse(fmt.Sprintf("the cluster's graces and shards are %+v: restore with the same", m.Agreement))
+	}
+	for _, store := range o.reachable(m.Stores...) {
+		if !slices.Contains(o.all(e), store) {
+			return r.Report.refuse(fmt.Sprintf("the cluster also has the store %s: name it, or name it as lost", store))
+		}
+	}
+	return core.Done
+}
+
+// counters is the transaction that keeps the new generation from using an id or a key again.
+func (r *Restore) counters(now core.Ms) []core.Write {
+	from := r.Report.Backup
+	writes := []core.Write{
+		core.If(r.claim.mark),
+		core.Put(keys.GenerationKey, format.EncodeGeneration(r.Report.Generation, format.Format2)),
+		core.Put(keys.CounterEpoch, format.EncodeNumber(r.found.epoch)),
+		core.Put(keys.Restored(r.Report.Generation), format.Restored{Generation: from.Generation, Rev: from.Rev, At: now}.Encode()),
+	}
+	for _, id := range r.found.streams {
+		if id != 0 {
+			writes = append(writes, core.Put(keys.StreamCounter(id), format.EncodeNumber(id)))
+		}
+	}
+	return writes
+}
+
+// takeBackup gives the new generation all its retained backups before anything happens in it. So no
+// later restore has to replay the logs of two generations.
+func (r *Restore) takeBackup(t core.Turn, e *core.Env) (restoreStep, core.Verdict) {
+	restored := *e
+	restored.Generation = r.Report.Generation
+	r.Report.Phase, r.backup.Cluster, r.backup.Claim = BackingUp, r.found.cluster, r.claim.mark
+	v := r.backup.Step(t, &restored)
+	if v == core.Working {
+		return 0, v
+	}
+	switch r.backup = (backup.Backup{}); v {
+	case core.Broken:
+		return 0, r.Report.refuse(takenOver)
+	case core.Again:
+		return 0, v
+	default:
+	}
+	if r.resume, r.backups = restoreTakeBackup, r.backups+1; r.backups == backup.Retained {
+		r.resume = restorePublish
+	}
+	return restoreRenewClaim, core.Done // which also gives the next backup a revision of its own
+}

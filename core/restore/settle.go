@@ -1,0 +1,242 @@
+package restore
+
+import (
+	"fmt"
+	"slices"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/internal/fanout"
+	"nova/core/keys"
+	"nova/core/protocol"
+)
+
+// settle cuts and absorbs the chains that the backup had not swept, one after the other. It leaves
+// their garbage to the settle duty.
+//
+// It needs no fences, because no old process acknowledges anything any more. So a chain without
+// a logged cut ends at the first slot that no store has, and a lost replica loses nothing.
+type settle struct {
+	step   settleStep
+	calls  fanout.Calls
+	writes []core.Write // that record the chain; immutable
+	slot   uint64       // the checkpoint
+
+	window int // how many slots were read last
+	reads  core.Group[protocol.ReadSlot]
+	found  core.Results[readSlot]
+	ahead  []readSlot            // from slot on; immutable
+	batch  []protocol.SlotFooter // the first of them; immutable
+	skip   int                   // how many of them are lost
+	absorb protocol.Absorb
+	gaps   gaps
+}
+
+type readSlot struct {
+	protocol.SlotFooter
+	verdict core.Verdict
+	gone    bool
+}
+
+type settleStep uint8
+
+const (
+	settleReadChain settleStep = iota
+	settleRecordChain
+	settleChooseBatch
+	settleReadSlots
+	settleAbsorbBatch
+	settleFillGaps
+	settleListBeyond
+	settleSkipSlots
+	settlePublishCut
+)
+
+// batchesAhead bounds how far slots are read ahead.
+const batchesAhead = 16
+
+func (s *settle) run(t core.Turn, e *core.Env, o *Order, claim core.Version, f *found, report *Report) core.Verdict {
+	report.Phase = Absorbing
+	for len(f.chains) > 0 {
+		c := &f.chains[0]
+		if len(c.Const.Stores) == 0 {
+			report.lose(fmt.Sprintf("the constants of chain %q/%d are lost: it is not absorbed", c.Star, c.Epoch))
+			f.chains = f.chains[1:]
+			continue
+		}
+		stores := o.reachable(c.Const.Stores...)
+		next, v := settleChooseBatch, core.Done
+		switch core.AtStep(&t, s.step) {
+		case settleReadChain:
+			next, v = settleRecordChain, s.readChain(t, e, c, report)
+			if len(stores) == 0 {
+				report.lose(fmt.Sprintf("every store of chain %q/%d is lost, with the records that were not rewritten", c.Star, c.Epoch))
+			}
+		case settleRecordChain:
+			_, v = s.calls.One(t, func() core.Op { return core.Txn(append([]core.Write{core.If(claim)}, s.writes...)...) })
+		case settleChooseBatch:
+			next = s.chooseBatch(e, c)
+		case settleReadSlots:
+			v = s.readSlots(t, e, c, stores)
+		case settleAbsorbBatch:
+			if v = s.absorb.Step(t, e, &protocol.Batch{Chain: &c.Chain, Slots: s.batch, Claim: claim, Restoring: true}); v == core.Working {
+				return v
+			}
+			if s.absorb = (protocol.Absorb{}); v == core.Done {
+				s.finishBatch(f, report)
+			} else if v == core.Broken {
+				next, v = settleFillGaps, core.Done
+			}
+		case settleFillGaps:
+			if v = s.gaps.run(t, e, claim, c, s.batch, report); v == core.Done {
+				if !s.gaps.filled {
+					s.skip, next = len(s.batch), settleSkipSlots
+				}
+				s.gaps = gaps{}
+			}
+		case settleListBeyond: // Nothing is written a whole pipeline above a slot that was never committed.
+			var pages []core.Reply
+			pages, v = s.calls.All(t, len(stores), func(i int) core.Op {
+				return core.List(stores[i], keys.ChainPrefix(c.Star, c.Epoch), keys.Slot(c.Star, c.Epoch, s.slot+uint64(c.Const.Pipeline)-1), 1)
+			})
+			if next = settlePublishCut; slices.ContainsFunc(pages, listsSlot) {
+				next = settleSkipSlots
+			}
+		case settleSkipSlots:
+			v = s.skipSlots(t, e, claim, c, report)
+		case settlePublishCut:
+			head := format.ChainHead{State: format.ChainCut, Checkpoint: s.slot, Cut: s.slot, CutAt: t.Now}
+			if _, v = s.calls.One(t, func() core.Op { return core.Txn(core.If(claim), c.putHead(head)) }); v == core.Done {
+				*s, f.chains, next = settle{}, f.chains[1:], settleReadChain
+				report.Chains++
+			}
+		}
+		if v != core.Done {
+			return v
+		}
+		s.step = next
+	}
+	return core.Done
+}
+
+func listsSlot(page core.Reply) bool {
+	return slices.ContainsFunc(page.Items, func(item core.Item) bool {
+		_, _, _, err := keys.ParseSlot(item.Key)
+		return err == nil
+	})
+}
+
+func (c *chain) putHead(head format.ChainHead) core.Write {
+	return core.Put(keys.ChainHead(c.Star, c.Epoch), head.Encode())
+}
+
+// readChain takes the backup's checkpoint. A chain that was minted later gets the rows of a mint.
+func (s *settle) readChain(t core.Turn, e *core.Env, c *chain, report *Report) core.Verdict {
+	read := [...]string{keys.ChainHead(c.Star, c.Epoch), keys.Mint(c.Star, c.Const.Class)}
+	rows, v := s.calls.All(t, len(read), func(i int) core.Op { return core.Get(read[i]) })
+	if v != core.Done {
+		return v
+	}
+	newest, _ := format.DecodeNumber(rows[1].Val) // 0 if the row is absent
+	s.writes = []core.Write{core.Put(read[1], format.EncodeNumber(max(newest, c.Epoch)))}
+	if rows[0].Outcome == core.Absent {
+		s.writes = append(s.writes,
+			core.Put(keys.ChainConst(c.Star, c.Epoch), c.Const.Encode()),
+			c.putHead(format.ChainHead{State: format.ChainOpen}),
+			core.Put(keys.ChainTrim(c.Star, c.Epoch), format.ChainTrim{}.Encode()),
+			core.Put(keys.DueSettle(keys.ShardOfChain(c.Star, c.Epoch, e.Dials.Shards), t.Now, c.Star, c.Epoch), format.SettleMarker{}.Encode()))
+		return core.Done
+	}
+	head, err := format.DecodeChainHead(rows[0].Val)
+	if err != nil {
+		return report.refuse("the backup's " + protocol.Undecoded(read[0], err))
+	}
+	s.slot = head.Checkpoint
+	return core.Done
+}
+
+// chooseBatch takes the intact slots at the checkpoint.
+func (s *settle) chooseBatch(e *core.Env, c *chain) settleStep {
+	switch {
+	case c.cutRev != notCut && s.slot >= c.cut:
+		return settlePublishCut
+	case len(s.ahead) == 0: // Most chains are short, so the window begins small.
+		s.window = min(max(2*s.window, e.Dials.SettleBatch), batchesAhead*e.Dials.SettleBatch)
+		if c.cutRev != notCut {
+			s.window = int(min(uint64(s.window), c.cut-s.slot))
+		}
+		s.found.Make(s.window)
+		return settleReadSlots
+	}
+	s.batch, s.skip = nil, 1
+	for _, slot := range s.ahead[:min(len(s.ahead), e.Dials.SettleBatch)] {
+		if slot.gone || slot.verdict != core.Done {
+			break
+		}
+		s.batch = append(s.batch, slot.SlotFooter)
+	}
+	switch {
+	case s.batch != nil:
+		return settleAbsorbBatch
+	case c.cutRev == notCut && s.ahead[0].gone:
+		return settleListBeyond
+	}
+	return settleSkipSlots
+}
+
+// readSlots reads the window. A retry reads only the slots without a definite result.
+func (s *settle) readSlots(t core.Turn, e *core.Env, c *chain, stores []core.Store) core.Verdict {
+	if !s.reads.Run(t, s.window, readsAbreast(&e.Dials), func(i int, read *protocol.ReadSlot, t core.Turn) bool {
+		if s.found.At(i).verdict == core.Done {
+			return true
+		}
+		slot := s.slot + uint64(i)
+		v := read.Step(t, e, stores, keys.Slot(c.Star, c.Epoch, slot), format.FooterWindow{})
+		s.found.Set(i, readSlot{protocol.SlotFooter{Slot: slot, Window: read.Window, Footer: read.Footer}, v, read.Gone})
+		return v != core.Working
+	}) {
+		return core.Working
+	}
+	s.reads = core.Group[protocol.ReadSlot]{}
+	if slices.ContainsFunc(s.found.All(), func(slot readSlot) bool { return slot.verdict == core.Again }) {
+		return core.Again
+	}
+	s.ahead = slices.Clone(s.found.All())
+	s.found.Make(0)
+	return core.Done
+}
+
+func (s *settle) finishBatch(f *found, report *Report) {
+	for _, slot := range s.batch {
+		for i := range slot.Footer.Len() {
+			chunk := slot.Footer.Chunk(i)
+			report.Records += int64(chunk.Count)
+			if f.noteStream(chunk.Stream) {
+				report.lose(fmt.Sprintf("the log lacks the creation of stream %d: its records are dropped", chunk.Stream))
+			}
+		}
+	}
+	report.Slots += int64(len(s.batch))
+	s.slot, s.ahead, s.batch = s.slot+uint64(len(s.batch)), s.ahead[len(s.batch):], nil
+}
+
+// skipSlots moves the checkpoint over lost slots. A trim-check watches what is left of them.
+func (s *settle) skipSlots(t core.Turn, e *core.Env, claim core.Version, c *chain, report *Report) core.Verdict {
+	end := s.slot + uint64(s.skip)
+	_, v := s.calls.One(t, func() core.Op {
+		marker := keys.DueTrimCheck(keys.ShardOfChain(c.Star, c.Epoch, e.Dials.Shards), e.Dials.GraceEnd(t.Now), c.Star, c.Epoch)
+		return core.Txn(core.If(claim), c.putHead(format.ChainHead{State: format.ChainOpen, Checkpoint: end}), core.Put(marker, format.TrimCheckMarker{}.Encode()))
+	})
+	if v != core.Done {
+		return v
+	}
+	why := " is missing or damaged in every store: a stream whose last records it held ends before them"
+	if s.batch != nil {
+		why = " is in a batch that contradicts the restored rows: its records may be dropped"
+	}
+	for ; s.slot < end; s.slot++ {
+		report.lose("slot " + keys.Slot(c.Star, c.Epoch, s.slot) + why)
+	}
+	s.ahead = s.ahead[s.skip:]
+	return core.Done
+}

@@ -1,0 +1,132 @@
+package restore
+
+import (
+	"slices"
+
+	"nova/core"
+	"nova/core/duty"
+	"nova/core/format"
+	"nova/core/internal/fanout"
+	"nova/core/keys"
+)
+
+// settledPrefix begins the key of every settled object.
+const settledPrefix = "data/"
+
+// Sweep deletes the settled objects and uploads that a restore has left without an intent: those
+// announced after its backup. Their keys say so, and no probe is needed. It lists the settled
+// objects once for each restore, an orphan grace after it, and pauses with the orphan duty.
+//
+// Every auditor runs one, behind its backup.Gate, and the one that holds shard 0 acts.
+type Sweep struct {
+	step       sweepStep
+	calls      fanout.Calls
+	row        core.Version
+	generation uint32 // that the restore began
+	restored   format.Restored
+	orphans    []core.Item // of the last listing; immutable
+	more       bool
+}
+
+type sweepStep uint8
+
+const (
+	sweepReadRestores sweepStep = iota
+	sweepReadAuditors
+	sweepListObjects
+	sweepDeleteObjects
+	sweepListUploads
+	sweepAbortUploads
+	sweepSaveProgress
+	sweepWait
+)
+
+// Step never finishes.
+func (s *Sweep) Step(t core.Turn, e *core.Env) bool {
+	home := e.Stores.Home(core.Standard)
+	for {
+		var page *core.Reply
+		next, v := s.step+1, core.Done
+		switch core.AtStep(&t, s.step) {
+		case sweepReadRestores:
+			from, end := keys.RestoredRange()
+			if page, v = s.calls.One(t, func() core.Op { return core.Scan(from, end, 1) }); v == core.Done && !s.takeRipe(page.Rows, &e.Dials, t.Now) {
+				next = sweepWait
+			}
+		case sweepReadAuditors:
+			paused := func(row core.Row) bool { return row.Key == keys.Pause(keys.Orphan) }
+			if page, v = s.calls.One(t, duty.ScanAuditors); v == core.Done && (!duty.HoldsFirstShard(page.Rows, e.Process) || slices.ContainsFunc(page.Rows, paused)) {
+				next = sweepWait
+			}
+		case sweepListObjects:
+			if page, v = s.calls.One(t, func() core.Op { return core.List(home, settledPrefix, s.restored.Swept, e.Dials.DeleteBatch) }); v == core.Done {
+				if s.takeOrphans(page); len(page.Items) > 0 {
+					s.restored.Swept = page.Items[len(page.Items)-1].Key
+				}
+			}
+		case sweepDeleteObjects:
+			if _, v = s.calls.All(t, len(s.orphans), func(i int) core.Op { return core.Delete(core.Obj{Store: home, Key: s.orphans[i].Key}) }); v == core.Done {
+				for _, item := range s.orphans {
+					t.NoteOf(core.NoteOrphanReclaimed, 1, item.Key)
+				}
+			}
+			if s.more {
+				next = sweepSaveProgress
+			}
+		case sweepListUploads:
+			if page, v = s.calls.One(t, func() core.Op { return core.ListUploadsUnder(home, settledPrefix) }); v == core.Done {
+				s.takeOrphans(page)
+			}
+		case sweepAbortUploads:
+			_, v = s.calls.All(t, len(s.orphans), func(i int) core.Op {
+				return core.Abort(core.Obj{Store: home, Key: s.orphans[i].Key}, s.orphans[i].Upload)
+			})
+			if s.more || len(s.orphans) > 0 { // The row stays until a whole listing has none.
+				next = sweepWait
+			}
+		case sweepSaveProgress:
+			write := core.Del(s.row.Key)
+			if next = sweepReadRestores; s.more {
+				write = core.Put(s.row.Key, s.restored.Encode())
+			}
+			_, v = s.calls.One(t, func() core.Op { return core.Txn(core.If(s.row), write) })
+		case sweepWait:
+			next = sweepReadRestores
+			_, v = s.calls.One(t, func() core.Op { return core.Wait(t.Now + e.Dials.BackupEvery) })
+		}
+		switch v {
+		case core.Working:
+			return false
+		case core.Done:
+			s.step = next
+		default:
+			s.step = sweepWait
+		}
+	}
+}
+
+// takeRipe takes the oldest restore, and reports whether its grace is over. A time in the future
+// came from a wrong clock.
+func (s *Sweep) takeRipe(rows []core.Row, d *core.Dials, now core.Ms) bool {
+	if len(rows) == 0 {
+		return false
+	}
+	generation, badKey := keys.ParseRestored(rows[0].Key)
+	restored, badValue := format.DecodeRestored(rows[0].Val)
+	s.row, s.generation, s.restored = rows[0].Version, generation, restored
+	return badKey == nil && badValue == nil && max(now-restored.At, restored.At-now) >= d.OrphanGrace
+}
+
+func (s *Sweep) takeOrphans(page *core.Reply) {
+	s.orphans, s.more = nil, page.More
+	for _, item := range page.Items {
+		if object, err := keys.ParseSettled(item.Key); err == nil && object.HasInc && Orphaned(s.generation, s.restored, object.Inc) {
+			s.orphans = append(s.orphans, item)
+		}
+	}
+}
+
+// Orphaned reports whether the restore that began a generation has lost the intent of an incarnation.
+func Orphaned(generation uint32, restored format.Restored, inc keys.Incarnation) bool {
+	return inc.Generation < generation && (inc.Generation > restored.Generation || inc.Generation == restored.Generation && inc.CreatedRev > restored.Rev)
+}
