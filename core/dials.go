@@ -111,6 +111,7 @@ func SpecDials() Dials {
 		Shards: 16, DrainWidth: 16, ScanPage: 64, PollEvery: 5 * second,
 		BackoffFirst: second, BackoffMax: 10 * minute, ParkAfter: 3, FarAhead: 400 * 24 * hour,
 		SpreadSlots: 512, DenseStreams: 16, TailFillFloor: mib, TrimBucket: 5 * minute,
+		StreamIdle: 10 * minute, SlotsAhead: 128,
 	}
 }
 

@@ -55,6 +55,12 @@ func drawExtensions(t *Tape, d *core.Dials) {
 	d.DenseStreams = t.Choose(4)
 	d.TailFillFloor = [...]int64{0, 0, 200, 1500}[t.Choose(4)]
 	d.TrimBucket = [...]core.Ms{0, 150, 600, 1200}[t.Choose(4)]
+
+	// These follow from other dials, so that a run in which they are off draws nothing for them.
+	d.StreamIdle, d.SlotsAhead = 0, 0
+	if k := int(d.AbsorbEvery/50+d.PollEvery/150+d.LiveHeadProbe/200) % 6; k%3 > 0 {
+		d.StreamIdle, d.SlotsAhead = [...]core.Ms{100, 3000}[k/3], [...]int{2, 8}[k%2]
+	}
 }
 
 // Space returns how full the metastore is. The quota follows from the dials, which a record has,

@@ -19,7 +19,7 @@ type Request struct {
 
 	Chunks    []RequestChunk // append
 	Spec      serve.Spec     // create: of the stream; policy: its MaxAge
-	SeqNum    uint64         // trim: the first record that stays; serve-read: the first record to read
+	SeqNum    uint64         // trim: the first record that stays; serve-read: the first record to read; open: the epoch to take over; create: streams at once
 	HoldFor   core.Ms        // serve-read: the time between the plan and the fetches; pause: how long it lasts
 	Part      int            // fetch: the index of a part of the plan; pause: the queue
 	CoolDown  bool           // decommission
@@ -180,11 +180,12 @@ const (
 	AskMisdate      // a marker is dated years ahead
 	AskSeek         // a reader seeks the timestamp in SeqNum
 	AskDeleteBasin  // a client deletes the basin, or a process joins its deletion
+	AskSwitch       // the cluster switches to format 2: leases end, and notices begin
 	requestKinds
 )
 
 var requestKindNames = [requestKinds]string{"create", "open", "append", "tail", "trim", "delete", "policy", "read", "fetch", "serve-read", "unpark", "close", "reopen", "decommission", "pause",
-	"renew", "lose", "damage", "accept", "misdate", "seek", "delete-basin"}
+	"renew", "lose", "damage", "accept", "misdate", "seek", "delete-basin", "switch"}
 
 func (q RequestKind) String() string {
 	if q < requestKinds {

@@ -51,6 +51,7 @@ type Absorb struct {
 	step      absorbStep
 	call      core.Call
 	tries     uint8
+	share     absorbShare
 	head      Row[format.ChainHead]
 	marker    Row[format.BatchMarker] // its value is what the marker holds, or is about to hold
 	scheduled core.Ms                 // the time of the marker's schedule row, if one stands
@@ -155,7 +156,7 @@ func (a *Absorb) Step(t core.Turn, e *core.Env, b *Batch) core.Verdict {
 			a.marker.Rev, a.scheduled, a.step = r.Rev, a.marker.Val.Ready, absorbChooseStreams
 		case absorbChooseStreams: // 3. Write the rows, of some streams at a time, ascending by id.
 			if a.order == nil {
-				a.order, a.commands = chunksByStream(b), commandsOf(b)
+				a.order, a.commands = a.share.chunks(b), commandsOf(b)
 			}
 			if a.next >= len(a.order) {
 				a.order, a.commands, a.step = nil, nil, absorbMoveCheckpoint
@@ -194,6 +195,9 @@ func (a *Absorb) Step(t core.Turn, e *core.Env, b *Batch) core.Verdict {
 			a.finishStreams(t)
 			a.step = absorbChooseStreams
 		case absorbMoveCheckpoint: // 4. Over the head and the marker as they were read.
+			if a.share.noCheckpoint {
+				return core.Done
+			}
 			r, answered := a.call.AwaitFunc(t, func() core.Op {
 				head := a.head.Val
 				head.Checkpoint = b.end()

@@ -32,11 +32,12 @@ type Settlement struct {
 	cutKnown bool           // this settler published the cut, or has noted that it adopts one
 
 	slot   uint64 // the slots from the checkpoint up to slot were adopted; slot is judged next
+	ahead  slotsAhead
 	judge  JudgeSlot
 	fences fenceWindow
 
 	batch    slotBatch
-	absorb   Absorb
+	absorb   wideAbsorb
 	gone     bool   // a slot of the batch at goneFrom was gone or torn: once more, and it is lost
 	goneFrom uint64 // a checkpoint
 
@@ -56,6 +57,7 @@ const (
 	settlementTakeClaim
 	settlementReadHead
 	settlementConfirmClaim
+	settlementReadAhead
 	settlementJudgeSlot
 	settlementFenceSlots
 	settlementPublishCut
@@ -103,6 +105,11 @@ func (s *Settlement) Step(t core.Turn, e *core.Env, star string, epoch uint64, f
 			if s.step = s.resume; v != core.Done {
 				s.step = s.leave(core.Again)
 			}
+		case settlementReadAhead:
+			if e.Dials.SlotsAhead > 0 && !s.ahead.adopt(t, e, &s.chain, &s.slot) {
+				return core.Working
+			}
+			s.step = settlementJudgeSlot
 		case settlementJudgeSlot: // 3. Judge the slots upward from the checkpoint.
 			if !s.judge.Step(t, e, &s.chain, s.slot, s.claim.confirmed) {
 				return core.Working
@@ -128,16 +135,16 @@ func (s *Settlement) Step(t core.Turn, e *core.Env, star string, epoch uint64, f
 			s.step = next
 		case settlementReadFooters: // 4. Absorb the slots from the checkpoint up to the cut, batch by batch.
 			from := s.head.Val.Checkpoint
-			if !s.batch.read(t, e, &s.chain, from, min(s.head.Val.Cut, from+uint64(e.Dials.SettleBatch))) {
+			if !s.batch.read(t, e, &s.chain, from, min(s.head.Val.Cut, from+uint64(e.Dials.SettleBatch)), s.ahead.kept.All()) {
 				return core.Working
 			}
 			s.step = s.judgeBatch()
 		case settlementAbsorbBatch:
-			v := s.absorb.Step(t, e, &Batch{Chain: &s.chain, Slots: s.batch.footers(), Claim: s.claim.mark})
+			v := s.absorb.advance(t, e, &Batch{Chain: &s.chain, Slots: s.batch.footers(), Claim: s.claim.mark})
 			if v == core.Working {
 				return v
 			}
-			s.absorb, s.batch, s.step = Absorb{}, slotBatch{}, settlementReadHead
+			s.absorb, s.batch, s.step = wideAbsorb{}, slotBatch{}, settlementReadHead
 			if v != core.Done {
 				s.step = s.fail(v, fmt.Sprintf("the slots from %d on do not continue what is absorbed, or a row does not decode", s.head.Val.Checkpoint))
 			}
@@ -235,7 +242,7 @@ func (s *Settlement) nextPiece(now core.Ms, e *core.Env, full bool) settlementSt
 	head := &s.head.Val
 	switch {
 	case head.State == format.ChainOpen:
-		return settlementJudgeSlot
+		return settlementReadAhead
 	case head.State == format.ChainCut && head.Checkpoint < head.Cut:
 		return settlementReadFooters
 	case head.State == format.ChainCut:
@@ -260,7 +267,10 @@ func (s *Settlement) judged(fate Fate) settlementStep {
 	switch fate {
 	case FateAdopt:
 		s.slot++
-		return settlementJudgeSlot
+		if s.ahead.overtaken() {
+			break
+		}
+		return settlementReadAhead
 	case FateDead: // The first dead slot is the cut.
 		return settlementFenceSlots
 	case FateStale:

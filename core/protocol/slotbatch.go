@@ -1,6 +1,9 @@
 package protocol
 
 import (
+	"cmp"
+	"slices"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -19,14 +22,18 @@ type foundSlot struct {
 	gone    bool // no store has the slot
 }
 
-// read reads the slots [from, end), and reports whether all are read.
-func (b *slotBatch) read(t core.Turn, e *core.Env, c *Chain, from, end uint64) bool {
+// read reads the slots [from, end) that are not among those kept, and reports whether all are read.
+func (b *slotBatch) read(t core.Turn, e *core.Env, c *Chain, from, end uint64, kept []SlotFooter) bool {
 	n := int(end - from)
 	if b.found.Len() != n {
 		b.found.Make(n)
 	}
 	return b.reads.Run(t, n, e.Dials.FootersAbreast, func(i int, m *ReadSlot, t core.Turn) bool {
 		slot := from + uint64(i)
+		if k, ok := slices.BinarySearchFunc(kept, slot, func(s SlotFooter, slot uint64) int { return cmp.Compare(s.Slot, slot) }); ok {
+			b.found.Set(i, foundSlot{slot: kept[k], verdict: core.Done})
+			return true
+		}
 		v := m.Step(t, e, c.Const.Stores, keys.Slot(c.Star, c.Epoch, slot), format.FooterWindow{})
 		if v == core.Working {
 			return false

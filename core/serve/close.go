@@ -10,13 +10,16 @@ import (
 func (s *Star) close(t core.Turn, e *core.Env) starStep {
 	switch core.AtStep(&t, s.step) {
 	case starReturnLeases: // 1. Hand the streams back, so that others can open them at once.
-		streams := s.streams.rows.All()
+		if s.leases.Idle() && !s.right.leaseless {
+			s.leased = s.streams.all()
+		}
+		streams := s.leased
 		if !s.leases.Run(t, len(streams), e.Dials.DrainWidth, func(i int, m *leaseReturn, t core.Turn) bool {
 			return m.advance(t, streams[i].lease)
 		}) {
 			return starReturnLeases
 		}
-		s.leases = core.Group[leaseReturn]{}
+		s.leases, s.leased = core.Group[leaseReturn]{}, nil
 		s.streams.replace(nil)
 		return starDeregister
 	case starDeregister: // 2. Announce the chain and go, in one transaction: a settlement that still finds the star alive would be put off.

@@ -12,6 +12,8 @@ type intake struct {
 	again   []Request // appends of an epoch that was given up, in order; they get their places before any other; immutable
 	held    bool      // request has no place yet: nothing more is taken until it has one
 	request Request
+	claimed bool // the append that is next has asked for claims
+	claims  int  // those of them that have not ended
 }
 
 // takeRequests takes requests and finds each its place, and reports progress. An append
@@ -59,12 +61,14 @@ func (s *Star) place(t core.Turn, e *core.Env, r Request) bool {
 		s.closing, s.closeID = true, r.ID
 	case VerbRenew: // The next mint meets the registration that is gone.
 		s.right.lost = true
-	case VerbOpen:
+	case VerbOpen, VerbTakeOver:
 		switch {
 		case s.step == starRefuse:
 			s.outbox.refuse(r, Gone)
-		case len(s.opens.waiting) >= maxWaiting:
+		case len(s.opens.waiting) >= maxWaiting || s.claims.full():
 			s.outbox.refuse(r, Busy)
+		case s.right.leaseless:
+			s.claims.add(claimOf(&r))
 		default:
 			s.opens.add(r)
 		}
@@ -76,7 +80,11 @@ func (s *Star) place(t core.Turn, e *core.Env, r Request) bool {
 		}
 	case VerbAppend:
 		running := s.step == starRun && !s.rolling
-		if s.streams.leadsAny(r.Chunks) && (!running || s.pipeline.full() || !s.absorber.room(e)) {
+		mayClaim := s.right.leaseless && (running || s.rolling)
+		if (mayClaim || s.streams.leadsAny(r.Chunks)) && (!running || s.pipeline.full() || !s.absorber.room(e)) {
+			return false
+		}
+		if mayClaim && !s.claimForAppend(r.Chunks) {
 			return false
 		}
 		s.submit(t, e, r)

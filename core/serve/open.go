@@ -13,8 +13,8 @@ import (
 // stream.
 func Holder(e *core.Env, star string) string { return star + "\n" + e.Process }
 
-// Open makes a star the leader of a stream on one of its epochs
-// (docs/protocols.md, section 2).
+// Open makes a star the leader of a stream on one of its epochs, under a lease, as format 1
+// requires (docs/protocols.md, section 2). From format 2 on stars use claimBatch.
 //
 // The writer record names the epoch whose slots may hold records of the stream that are
 // not absorbed. That epoch is settled until all of it is absorbed, and only then does the
@@ -34,6 +34,7 @@ type Open struct {
 	settlement protocol.Settlement // of the epoch that the writer record names
 	settling   bool
 	others     settling // set by the star before every step
+	guarded    bool     // set by the star: no lease is taken once keys.Notices exists
 	settled    uint64   // an epoch that is known to be absorbed
 
 	Last   format.Writer // the stream's writer record: all of it is absorbed
@@ -92,9 +93,13 @@ func (o *Open) Step(t core.Turn, e *core.Env, star string, epoch, id uint64, reo
 				o.step = openReadLease
 			}
 		case openTakeLease: // 2. The lease.
-			reply, answered := o.call.Await(t, core.Txn(
-				core.IfMissing(keys.StreamLease(id)), core.If(o.stream),
-				core.PutLeased(keys.StreamLease(id), Holder(e, star))))
+			reply, answered := o.call.AwaitFunc(t, func() core.Op {
+				writes := []core.Write{core.IfMissing(keys.StreamLease(id)), core.If(o.stream), core.PutLeased(keys.StreamLease(id), Holder(e, star))}
+				if o.guarded {
+					writes = append(writes, core.IfMissing(keys.Notices))
+				}
+				return core.Txn(writes...)
+			})
 			switch {
 			case !answered:
 				return core.Working
@@ -198,7 +203,7 @@ func (o *Open) startOver() openStep {
 	if o.tries++; o.tries == verbTries {
 		return o.refuse(Undecided)
 	}
-	*o = Open{tries: o.tries, settled: o.settled, took: o.took, lease: o.lease}
+	*o = Open{guarded: o.guarded, tries: o.tries, settled: o.settled, took: o.took, lease: o.lease}
 	return openReadStream
 }
 

@@ -60,21 +60,27 @@ func (o *opens) settling(but int) (epochs settling) {
 // runOpens steps the opens, and reports progress. During a roll those that run go on,
 // and no new one begins.
 func (s *Star) runOpens(t core.Turn, e *core.Env) (moved bool) {
+	if s.right.leaseless && s.opens.idle() {
+		s.evictIdle(t.Now, e)
+		return s.runClaims(t, e)
+	}
+	takesLeases := !s.right.leaseless && (!e.Dials.UsesNotices() || s.right.passed > 0)
 	for i := range s.opens.running {
 		o := &s.opens.running[i]
-		if !o.runs() && !s.rolling {
+		if !o.runs() && !s.rolling && takesLeases {
 			moved = s.nextOpen(o) || moved
 		}
 		if !o.runs() {
 			continue
 		}
-		o.open.others = s.opens.settling(i)
+		o.open.others, o.open.guarded = s.opens.settling(i), e.Dials.UsesNotices()
 		if o.open.Step(t.Branch(branchOpens+core.Branch(i)), e, s.Name, s.chain.Epoch, o.request.Stream, core.Version{}) == core.Working {
 			continue
 		}
 		moved = true
 		if o.open.Reason != None {
 			s.outbox.refuse(o.request, o.open.Reason)
+			s.right.want = s.right.want || o.open.Reason == Undecided && e.Dials.UsesNotices() // Leases may have ended.
 		} else {
 			stream := o.open.opened(o.request.Stream)
 			s.streams.set(stream)
@@ -113,5 +119,8 @@ func (s *Star) refuseOpens(reason Reason) {
 	for _, r := range s.opens.waiting {
 		s.outbox.refuse(r, reason)
 	}
-	s.opens.waiting = nil
+	for _, c := range s.claims.waiting.All() {
+		s.refuseClaim(&c, reason)
+	}
+	s.opens.waiting, s.claims = nil, claims{}
 }

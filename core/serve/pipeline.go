@@ -5,6 +5,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/plan"
 	"nova/core/protocol"
 )
 
@@ -43,13 +44,15 @@ func (p *pipeline) drop() {
 }
 
 // advance takes every slot as far as it goes. With halt it sends nothing new.
-func (p *pipeline) advance(t core.Turn, e *core.Env, c *protocol.Chain, r *right, halt bool) {
+func (p *pipeline) advance(t core.Turn, e *core.Env, c *protocol.Chain, r *right, table *openStreams, halt bool) {
 	committed := true // every slot so far
 	for k := p.first; k < p.next; k++ {
 		s, t := p.at(k), p.turn(t, k)
 		s.store(t, e, c, r, halt)
 		if committed = committed && s.committed(c); committed {
-			s.deletions.find(t.Branch(branchLooks), e, s.streams, halt)
+			if s.deletions.awaitNotices(r, table, s.streams) {
+				s.deletions.find(t.Branch(branchLooks), e, s.streams, halt)
+			}
 		}
 	}
 }
@@ -156,6 +159,10 @@ type deletions struct {
 	deleted core.Results[bool] // by the index of the stream
 	known   bool
 	blind   bool // a read was given up
+
+	round     uint64       // the first confirmation of the right that begins after the commit
+	notices   plan.Notices // as it found them
+	unchanged []bool       // by the index of the stream: its descriptor needs no read; immutable
 }
 
 // streamLook reads the descriptor of one stream until the answer is definite.
@@ -181,6 +188,9 @@ func (d *deletions) find(t core.Turn, e *core.Env, streams []uint64, halt bool) 
 		d.deleted.Make(len(streams))
 	}
 	if !d.reads.Run(t, len(streams), len(streams), func(i int, m *streamLook, t core.Turn) bool {
+		if d.unchanged != nil && d.unchanged[i] {
+			return true
+		}
 		for m.call.Sent() || !halt {
 			switch core.AtStep(&t, m.step) {
 			case lookReadStream:

@@ -18,6 +18,9 @@ const (
 	VerbClose  Verb = 3 // absorb everything, hand the streams back, end
 	VerbTail   Verb = 4 // say where a stream ends
 	VerbRenew  Verb = 5 // the star's registration is gone: register anew. There is no answer
+	// VerbTakeOver is VerbOpen, and settles Request.Epoch even if that epoch's star is registered.
+	// If that star is alive after all, it rolls.
+	VerbTakeOver Verb = 6
 )
 
 // AppendChunk is consecutive records of one stream: the bytes are the host's. A chunk is
@@ -69,8 +72,9 @@ type Order struct {
 type Request struct {
 	Verb   Verb
 	ID     uint64
-	Stream uint64        // VerbOpen, VerbTail
+	Stream uint64        // VerbOpen, VerbTakeOver, VerbTail
 	Chunks []AppendChunk // VerbAppend: at least one; the host gathers many streams' into one slot
+	Epoch  uint64        // VerbTakeOver
 }
 
 // Outcome tells the answers apart.

@@ -18,6 +18,12 @@ type right struct {
 	confirmed core.Ms // when the last read was sent that found the head open
 	want      bool    // something waits for a new confirmation
 	lost      bool    // the head is not open any more, and never will be
+
+	// Each confirmation reads the notices beside the head.
+	notices   noticeReader
+	begun     uint64 // confirmations of this epoch that were begun
+	passed    uint64 // the last of them that succeeded
+	leaseless bool   // notices were seen to exist: the star takes no leases any more
 }
 
 type rightStep uint8
@@ -25,6 +31,7 @@ type rightStep uint8
 const (
 	rightIdle rightStep = iota
 	rightReadHead
+	rightAwaitNotices
 	rightRest
 )
 
@@ -41,15 +48,19 @@ func (r *right) fresh(t core.Turn, e *core.Env) bool {
 // no new confirmation. The tails hear which of them a confirmation is good for.
 func (r *right) confirm(t core.Turn, e *core.Env, c *protocol.Chain, tails *tails, halt bool) (moved bool) {
 	for {
+		noticesRead := r.notices.advance(t.Branch(0))
 		switch core.AtStep(&t, r.step) {
 		case rightIdle:
-			if !r.want && !tails.wantRight() || r.lost || halt {
+			if !r.want && !tails.wantRight() || r.lost || halt || !noticesRead {
 				return moved
 			}
 			r.asked, r.step = t.Now, rightReadHead
 			tails.rightAsked()
+			if e.Dials.UsesNotices() {
+				r.begun, r.notices.step = r.begun+1, noticeReadAny
+			}
 		case rightReadHead:
-			reply, answered := r.call.Await(t, core.Get(keys.ChainHead(c.Star, c.Epoch)))
+			reply, answered := r.call.AwaitFunc(t, func() core.Op { return core.Get(keys.ChainHead(c.Star, c.Epoch)) })
 			if !answered {
 				return moved
 			}
@@ -59,12 +70,22 @@ func (r *right) confirm(t core.Turn, e *core.Env, c *protocol.Chain, tails *tail
 			switch {
 			case reply.Outcome == core.OK && err == nil && head.State == format.ChainOpen:
 				r.confirmed = r.asked
-				tails.rightConfirmed()
+				r.step = rightAwaitNotices
 			case definite:
 				r.lost = true
 			default:
 				r.want, r.step = true, rightRest
 			}
+		case rightAwaitNotices:
+			if !noticesRead {
+				return moved
+			}
+			if moved = true; r.notices.failed {
+				r.want, r.step = true, rightRest
+				continue
+			}
+			r.passed, r.leaseless, r.step = r.begun, r.leaseless || r.notices.last.Rev != 0, rightIdle
+			tails.rightConfirmed()
 		case rightRest:
 			if _, answered := r.call.Await(t, core.Wait(t.Now+e.Dials.BackoffFirst)); !answered {
 				return moved
@@ -75,7 +96,7 @@ func (r *right) confirm(t core.Turn, e *core.Env, c *protocol.Chain, tails *tail
 }
 
 // idle reports whether nothing of the right is in flight.
-func (r *right) idle() bool { return !r.call.Sent() }
+func (r *right) idle() bool { return !r.call.Sent() && !r.notices.call.Sent() }
 
 // tails is the clients who are told where a stream ends: since they ask, or since their append
 // expected another end. Another star may have taken the stream over without this one having
@@ -109,18 +130,21 @@ func (a *tails) rightAsked() { a.asked = len(a.waiting) }
 func (a *tails) rightConfirmed() { a.confirmed = a.asked }
 
 // answerTails answers those who have waited for long enough, and reports progress.
-func (s *Star) answerTails() (moved bool) {
+func (s *Star) answerTails(now core.Ms) (moved bool) {
 	a := &s.tails
 	for ; a.confirmed > 0; moved = true {
 		r := a.waiting[0]
 		a.waiting, a.asked, a.confirmed = a.waiting[1:], a.asked-1, a.confirmed-1
-		stream := s.streams.find(r.Stream)
+		stream := s.streams.led(r.Stream)
 		switch {
 		case r.acks != nil && r.epoch == s.chain.Epoch:
 			s.outbox.add(Answer{Outcome: Acked, ID: r.ID, Acks: r.acks})
+		case r.acks == nil && s.right.leaseless && (stream == nil || !s.right.notices.last.Unchanged(r.Stream, stream.version)):
+			s.claims.add(claim{verb: VerbTail, request: r.ID, stream: r.Stream})
 		case stream == nil || r.acks != nil: // Or the proof is of another epoch than the refusal: others may have appended in between.
 			s.outbox.refuse(r.Request, NotOpen)
 		default:
+			stream.used = now
 			s.outbox.add(Answer{Outcome: Tailed, ID: r.ID, Tail: stream.tail})
 		}
 	}

@@ -88,8 +88,10 @@ func (s *Star) giveUpEpoch(t, root core.Turn, e *core.Env) starStep {
 			}
 		}
 		return starRollReopenStreams
-	case starRollReopenStreams: // 4. Open the streams on the new epoch.
-		if !s.reopenStreams(t, e) {
+	case starRollReopenStreams: // 4. Open the streams on the new epoch: without leases, each at its next request.
+		if s.right.leaseless {
+			s.streams.unclaim()
+		} else if !s.reopenStreams(t, e) {
 			return starRollReopenStreams
 		}
 		return starRollSubmit
@@ -222,7 +224,10 @@ func (m *reopening) advance(t core.Turn, e *core.Env, star string, old, epoch ui
 // reopenStreams opens every stream that the star leads on the new epoch, and reports whether
 // all are done. A stream that was deleted, or that others may have led since, is dropped.
 func (s *Star) reopenStreams(t core.Turn, e *core.Env) bool {
-	r, streams := &s.roll, s.streams.rows.All()
+	if s.roll.reopenings.Idle() {
+		s.leased = s.streams.all()
+	}
+	r, streams := &s.roll, s.leased
 	if r.reopened.Len() != len(streams) {
 		r.reopened.Make(len(streams))
 	}
@@ -235,14 +240,11 @@ func (s *Star) reopenStreams(t core.Turn, e *core.Env) bool {
 	}) {
 		return false
 	}
-	r.reopenings = core.Group[reopening]{}
+	r.reopenings, s.leased = core.Group[reopening]{}, nil
 	kept := make([]openStream, 0, len(streams))
 	for i, stream := range r.reopened.All() {
 		if stream.id != 0 {
-			stream.newest = max(stream.newest, streams[i].newest)
-			if stream.next == streams[i].tail.Next { // Chunks that follow are submitted again.
-				stream.session, stream.tailSession = streams[i].tailSession, streams[i].tailSession
-			}
+			stream.resume(&streams[i])
 			kept = append(kept, stream)
 		}
 	}

@@ -36,6 +36,7 @@ type Star struct {
 	right    right
 	streams  openStreams
 	opens    opens
+	claims   claims
 	tails    tails
 	pipeline pipeline
 	absorber absorber
@@ -43,6 +44,7 @@ type Star struct {
 	rolling  bool // the epoch is being given up: nothing new begins
 	roll     roll
 	leases   core.Group[leaseReturn]
+	leased   []openStream // that a roll opens again, or a close hands back; immutable
 }
 
 type starStep uint8
@@ -84,7 +86,8 @@ const (
 	branchPhase
 	branchRight
 	branchAbsorb
-	branchOpens = 8  // and one for each opening
+	branchClaims
+	branchOpens = 8  // and one for each opening or settler
 	branchSlots = 16 // and one for each place in the pipeline
 )
 
@@ -193,7 +196,7 @@ func (s *Star) mintEpoch(t core.Turn, e *core.Env, then starStep) starStep {
 	s.mint = Mint{}
 	switch {
 	case v == core.Done:
-		s.chain, s.right = mint.Chain, right{confirmed: mint.Confirmed}
+		s.chain, s.right = mint.Chain, right{confirmed: mint.Confirmed, want: e.Dials.UsesNotices(), notices: s.right.notices, leaseless: s.right.leaseless}
 		if then == starRun {
 			s.beginEpoch()
 		}
@@ -214,18 +217,19 @@ func (s *Star) beginEpoch() {
 // run steps what runs side by side on one epoch. It returns the next step, and reports
 // progress.
 func (s *Star) run(t core.Turn, e *core.Env) (next starStep, moved bool) {
-	s.pipeline.advance(t, e, &s.chain, &s.right, s.rolling)
+	s.pipeline.advance(t, e, &s.chain, &s.right, &s.streams, s.rolling)
 	moved = s.acknowledge(t)
 	moved = s.runOpens(t, e) || moved
 	absorbed, doubt := s.absorber.advance(t.Branch(branchAbsorb), e, &s.chain, s.closing, s.rolling)
 	s.right.want = s.right.want || doubt
 	moved = s.right.confirm(t.Branch(branchRight), e, &s.chain, &s.tails, s.rolling) || absorbed || moved
-	moved = s.answerTails() || moved
+	moved = s.answerTails(t.Now) || moved
 	switch {
 	case !s.rolling && s.mustRoll(t, e):
 		s.rolling = true
 		return starRun, true
 	case s.rolling && s.idle():
+		s.forgetAppendClaims()
 		return starRollMintEpoch, true
 	case !s.rolling && s.closing && s.finished():
 		return starReturnLeases, true
@@ -275,6 +279,7 @@ func (s *Star) answerFirst(t core.Turn, c *protocol.Chain, checkpoint uint64) {
 		taken++
 		if stream := s.streams.find(chunk.Stream); stream != nil {
 			stream.tail, stream.tailSession = Tail{Next: chunk.End(), Timestamp: chunk.LastTimestamp}, slot.request.Chunks[i].Session
+			stream.version = slot.deletions.notices.Version(chunk.Stream)
 		}
 	}
 	s.outbox.add(answer)
@@ -286,10 +291,10 @@ func (s *Star) answerFirst(t core.Turn, c *protocol.Chain, checkpoint uint64) {
 
 // idle reports whether nothing of the epoch is in flight.
 func (s *Star) idle() bool {
-	return s.pipeline.idle() && s.right.idle() && s.absorber.idle() && s.opens.idle()
+	return s.pipeline.idle() && s.right.idle() && s.absorber.idle() && s.opens.idle() && s.claims.idle()
 }
 
 // finished reports whether everything that was asked for is done and absorbed.
 func (s *Star) finished() bool {
-	return s.pipeline.first == s.pipeline.next && !s.intake.held && len(s.intake.again) == 0 && len(s.opens.waiting) == 0 && len(s.tails.waiting) == 0 && len(s.absorber.backlog) == 0 && s.idle()
+	return s.pipeline.first == s.pipeline.next && !s.intake.held && len(s.intake.again) == 0 && len(s.opens.waiting)+s.claims.waiting.Len() == 0 && len(s.tails.waiting) == 0 && len(s.absorber.backlog) == 0 && s.idle()
 }

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"cmp"
 	"slices"
 
 	"nova/core"
@@ -22,6 +21,12 @@ type openStream struct {
 	token     string  // the fencing token
 
 	tailSession uint64 // of the chunk before tail
+
+	// For a star without leases.
+	version   int64   // of the stream's notice when the descriptor was found live; 0: none
+	slotEnd   uint64  // the slot after the last that has a chunk of the stream
+	used      core.Ms // when the stream had its last request
+	unclaimed bool    // the stream was led on an earlier epoch: it is kept only for resume
 }
 
 // refuse says why a chunk cannot be appended now, or returns an Ack without a reason. This is
@@ -64,43 +69,12 @@ func clamp(limit, last, oldest, newest core.Ms) (core.Ms, core.Ms) {
 	return oldest, min(max(newest, oldest), limit)
 }
 
-// openStreams is the streams that the star leads, ascending by id.
-type openStreams struct{ rows core.Results[openStream] }
-
-func (b *openStreams) index(id uint64) (int, bool) {
-	return slices.BinarySearchFunc(b.rows.All(), id, func(s openStream, id uint64) int { return cmp.Compare(s.id, id) })
-}
-
-// find is the stream, to read it or to change it in place; nil: the star does not lead it.
-func (b *openStreams) find(id uint64) *openStream {
-	if k, ok := b.index(id); ok {
-		return b.rows.At(k)
+// resume goes on where the stream stood on the epoch that the star has given up.
+func (s *openStream) resume(before *openStream) {
+	s.newest = max(s.newest, before.newest)
+	if s.next == before.tail.Next { // Chunks that follow are submitted again.
+		s.session, s.tailSession = before.tailSession, before.tailSession
 	}
-	return nil
-}
-
-func (b *openStreams) set(s openStream) {
-	if k, ok := b.index(s.id); ok {
-		b.rows.Set(k, s)
-	} else {
-		b.rows.Insert(k, s)
-	}
-}
-
-func (b *openStreams) drop(id uint64) {
-	if k, ok := b.index(id); ok {
-		b.rows.Delete(k)
-	}
-}
-
-func (b *openStreams) replace(rows []openStream) {
-	b.rows.Make(len(rows))
-	copy(b.rows.All(), rows)
-}
-
-// leadsAny reports whether the star leads a stream of an append.
-func (b *openStreams) leadsAny(chunks []AppendChunk) bool {
-	return slices.ContainsFunc(chunks, func(c AppendChunk) bool { return b.find(c.Stream) != nil })
 }
 
 // newSlot makes a slot of an append. A slot without chunks is none: its acks say why each
@@ -108,25 +82,31 @@ func (b *openStreams) leadsAny(chunks []AppendChunk) bool {
 func (b *openStreams) newSlot(r Request, number uint64, limit core.Ms) pendingSlot {
 	s := pendingSlot{number: number, request: r, acks: make([]Ack, len(r.Chunks))}
 	size := int64(0)
+	var ended []uint64 // sessions of which a chunk was refused, ascending
 	var commands []format.ChunkCommand
 	for i := range r.Chunks {
 		c := &r.Chunks[i]
-		stream := b.find(c.Stream)
+		stream := b.led(c.Stream)
+		k, isEnded := slices.BinarySearch(ended, c.Session)
 		switch {
 		case stream == nil:
 			s.acks[i] = Ack{Reason: NotOpen}
-		case c.Session != 0 && refusedBefore(r.Chunks[:i], s.acks, c.Session):
+		case c.Session != 0 && isEnded:
 			s.acks[i] = Ack{Reason: Behind}
 		default:
 			s.acks[i] = stream.refuse(&c.Terms)
 		}
 		if s.acks[i].Reason != None {
+			if !isEnded {
+				ended = slices.Insert(ended, k, c.Session)
+			}
 			if stream != nil && stream.session == c.Session {
 				stream.session = 0
 			}
 			continue
 		}
 		s.acks[i].Timestamp = stream.timestamp
+		stream.used, stream.slotEnd = limit, number+1
 		chunk, command := stream.accept(c, limit)
 		if command != (format.Command{}) {
 			commands = append(commands, format.ChunkCommand{Chunk: len(s.chunks), Command: command})
@@ -142,16 +122,6 @@ func (b *openStreams) newSlot(r Request, number uint64, limit core.Ms) pendingSl
 		s.tail, s.window = format.EncodeTail(format.SlotObject, size, s.chunks, commands...)
 	}
 	return s
-}
-
-// refusedBefore reports whether a chunk of a session was refused already.
-func refusedBefore(chunks []AppendChunk, acks []Ack, session uint64) bool {
-	for i := range chunks {
-		if chunks[i].Session == session && acks[i].Reason != None {
-			return true
-		}
-	}
-	return false
 }
 
 // endSessions notes that chunks are answered without being appended. A roll goes back to the

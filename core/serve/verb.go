@@ -61,9 +61,6 @@ func readNotices(c *core.Call, t core.Turn, e *core.Env) (core.Version, core.Ver
 	return notices.Version, v
 }
 
-// needsLook reports whether a descriptor must be read again after each commit, even without a notice.
-func needsLook(s *format.Stream) bool { return s.Deleted }
-
 // numberOrZero decodes a number in a row whose damage stops nobody.
 func numberOrZero(val string) (uint64, error) {
 	n, err := format.DecodeNumber(val)

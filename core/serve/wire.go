@@ -26,6 +26,9 @@ func (r Request) Encode() string {
 	switch r.Verb {
 	case VerbOpen, VerbTail:
 		w.Uint(r.Stream)
+	case VerbTakeOver:
+		w.Uint(r.Stream)
+		w.Uint(r.Epoch)
 	case VerbAppend:
 		w.Uint(uint64(len(r.Chunks)))
 		for i := range r.Chunks {
@@ -89,6 +92,8 @@ func DecodeRequest(s string) (Request, error) {
 	switch r.Verb {
 	case VerbOpen, VerbTail:
 		r.Stream = p.Uint()
+	case VerbTakeOver:
+		r.Stream, r.Epoch = p.Uint(), p.Uint()
 	case VerbAppend:
 		r.Chunks = wire.List(&p, leastChunk, func() AppendChunk { return decodeChunk(&p) })
 		p.Need(len(r.Chunks) > 0 && len(r.Chunks) <= MaxChunks)

@@ -13,6 +13,7 @@ import (
 func base() core.Dials {
 	d := core.SpecDials()
 	d.Shards = 1
+	d.StreamIdle, d.SlotsAhead = 0, 0 // Scripts name the steps of the specification: leases, and one slot at a time.
 	d.PartMin, d.PartMax, d.OutputCap = 500, 2000, 4000
 	d.SizeTrigger, d.WarmSet, d.GCMinDead = 1000, 4000, 50
 	return d

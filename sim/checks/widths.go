@@ -47,6 +47,9 @@ func (b *Budget) Sent(s *sim.Sim, e *sim.Effect) {
 // three stores.
 func mostInFlight(d *core.Dials) int {
 	lane := max(d.ProbeWidth, d.MemberWidth*max(d.PartWidth, d.FootersAbreast, 2), 3*d.DeleteBatch, 3*d.Pipeline, 3*d.StreamsPerTxn, d.TeardownWidth*d.ProbeWidth)
+	if d.SlotsAhead > 0 {
+		lane = max(lane, 3*d.SlotsAhead, absorbLanes*3*d.StreamsPerTxn)
+	}
 	return 16 + 8*d.DrainWidth*lane + 8*d.Pipeline
 }
 
@@ -181,9 +184,9 @@ func settleGroup(s *sim.Sim, op *core.Op) group {
 	d, stores := &s.Dials, replicas(s)
 	switch kindOfLane(op) {
 	case core.KReadRange:
-		return group{"FootersAbreast, or replicas", max(d.FootersAbreast, stores), true}
+		return group{"FootersAbreast, or replicas", max(d.FootersAbreast, stores, stores*d.SlotsAhead), true}
 	case core.KGet:
-		return group{"StreamsPerTxn, three times", 3 * d.StreamsPerTxn, true}
+		return group{"StreamsPerTxn, three times", max(3*d.StreamsPerTxn, wideLanes(d)), true}
 	case core.KCreate:
 		return group{"Pipeline, for each store", stores * d.Pipeline, true}
 	case core.KDelete:
@@ -191,6 +194,11 @@ func settleGroup(s *sim.Sim, op *core.Op) group {
 	}
 	return group{}
 }
+
+// absorbLanes is how many transactions of one batch a settlement may have in flight, if it reads ahead.
+const absorbLanes = 7
+
+func wideLanes(d *core.Dials) int { return absorbLanes * min(d.SlotsAhead, 1) }
 
 // replicas returns to how many stores a slot goes at most.
 func replicas(s *sim.Sim) (n int) {
@@ -205,6 +213,7 @@ func replicas(s *sim.Sim) (n int) {
 const (
 	starPhase  = 3
 	starAbsorb = 5
+	starClaims = 6
 	starOpens  = 8
 	starLanes  = 16
 )
@@ -216,8 +225,10 @@ func starGroup(s *sim.Sim, e *sim.Effect, level int) group {
 		return group{"replicas", replicas(s), true}
 	case branch == starAbsorb && leaf && level == 2, branch >= starOpens && branch < starLanes && leaf && level == 2:
 		return settleGroup(s, &e.Op)
+	case branch == starClaims && level == 3:
+		return group{"StreamsPerTxn, twice", 2 * d.StreamsPerTxn, true}
 	case branch == starPhase && level == 2:
-		g := group{"DrainWidth", d.DrainWidth, leaf}
+		g := group{"DrainWidth", max(d.DrainWidth, wideLanes(d)), leaf}
 		if x := settleGroup(s, &e.Op); leaf && x.width > g.width {
 			return x
 		}

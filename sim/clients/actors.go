@@ -21,6 +21,7 @@ type verb struct {
 	to     uint64
 
 	create serve.Create
+	many   serve.CreateMany
 	trim   serve.Trim
 	delete serve.Delete
 	policy serve.SetPolicy
@@ -80,6 +81,9 @@ func (r *reading) step(t core.Turn, v *verb) core.Verdict {
 }
 
 func (v *verb) Step(t core.Turn) bool {
+	if v.createsMany() {
+		return v.many.Step(t, v.env, v.specs(), v.to%2)
+	}
 	switch v.kind {
 	case sim.AskCreate:
 		v.end = v.create.Step(t, v.env, v.spec)
@@ -138,6 +142,10 @@ func (a *verbActor) NewMachine(p *sim.Proc) core.Machine {
 func (a *verbActor) ProcessEnded(p *sim.Proc, cut bool) {
 	v := a.v
 	p.Sim.Logf(p, "ended", "%s of stream %d: cut=%v %s", v.kind, v.stream, cut, v.end)
+	if v.createsMany() {
+		a.endCreateMany(cut)
+		return
+	}
 	if v.create.ID != 0 {
 		a.w.addStream(v.create.ID, v.spec, a.name)
 	}

@@ -31,7 +31,7 @@ func (w *Workload) create(s *sim.Sim) {
 	if w.profile.aging || t.Choose(3) == 2 {
 		spec.MaxAge = w.age(s)
 	}
-	w.startVerb(s, &verb{kind: sim.AskCreate, spec: specOrEdges(s, spec)})
+	w.startVerb(s, &verb{kind: sim.AskCreate, spec: specOrEdges(s, spec), to: drawTogether(s)})
 }
 
 // age draws an age policy of seconds, so that records become too old during the run.
@@ -51,7 +51,7 @@ func (w *Workload) open(s *sim.Sim) {
 		return
 	}
 	s.CountRequest(sim.AskOpen)
-	w.askStar(p, serve.Request{Verb: serve.VerbOpen, Stream: st.id}, &request{stream: st})
+	w.askStar(p, openRequest(st.id, suspectedEpoch(s, st.id)), &request{stream: st})
 }
 
 // append sends chunks of one to three streams in one request.

@@ -47,6 +47,8 @@ func (w *Workload) RepeatRequest(s *sim.Sim, a *sim.Request) string {
 		return w.accept(s, a.Key)
 	case sim.AskLose, sim.AskDamage:
 		return w.harm(s, a)
+	case sim.AskSwitch:
+		enableNotices(s)
 	case sim.AskMisdate:
 		return w.misdate(s, a.Key)
 	case sim.AskPause:
@@ -93,7 +95,7 @@ func (w *Workload) repeatAboutStar(s *sim.Sim, q sim.RequestKind, id uint64, a *
 	w.serial = a.Serial - 1
 	switch q {
 	case sim.AskOpen:
-		w.askStar(p, serve.Request{Verb: serve.VerbOpen, Stream: id}, &request{stream: w.byID[id]})
+		w.askStar(p, openRequest(id, a.SeqNum), &request{stream: w.byID[id]})
 	case sim.AskClose:
 		w.askStar(p, serve.Request{Verb: serve.VerbClose}, &request{})
 	case sim.AskRenew:

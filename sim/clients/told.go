@@ -15,8 +15,8 @@ func (w *Workload) tellStarRequest(p *sim.Proc, r *serve.Request) {
 	s := p.Sim
 	x := &sim.Request{Serial: r.ID, Star: p.Actor.Name()}
 	switch r.Verb {
-	case serve.VerbOpen:
-		x.Kind, x.Stream = sim.AskOpen.String(), w.makerOf(r.Stream)
+	case serve.VerbOpen, serve.VerbTakeOver:
+		x.Kind, x.Stream, x.SeqNum = sim.AskOpen.String(), w.makerOf(r.Stream), r.Epoch
 	case serve.VerbTail:
 		x.Kind, x.Stream = sim.AskTail.String(), w.makerOf(r.Stream)
 	case serve.VerbRenew:

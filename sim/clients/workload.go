@@ -103,6 +103,9 @@ var actions = [actionKinds]action{
 // MakeRequest makes one request.
 func (w *Workload) MakeRequest(s *sim.Sim) {
 	w.followLaws(s)
+	if w.switchSometimes(s) {
+		return
+	}
 	if len(w.streams) == 0 {
 		w.create(s)
 		return

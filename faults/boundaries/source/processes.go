@@ -14,7 +14,7 @@ import (
 var otherMachines = map[string][]string{
 	"auditor":      {"duty.registrar", "duty.earlyRewrite"},
 	"star":         {"serve.Star"},
-	"create":       {"serve.Create"},
+	"create":       {"serve.Create", "serve.CreateMany"},
 	"delete":       {"serve.Delete"},
 	"trim":         {"serve.Trim"},
 	"policy":       {"serve.SetPolicy"},

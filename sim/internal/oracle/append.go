@@ -18,6 +18,7 @@ type chunk struct {
 	view
 	batch    model.Batch
 	star     *sim.Proc
+	request  *request
 	askedAt  core.Ms
 	previous *chunk // that its session sent to the same star and stream before, or nil
 
@@ -130,7 +131,7 @@ func (q *request) mayRefuseChunk(c *chunk, ack serve.Ack) bool {
 		return !q.mustLead(c.Stream, &c.view)
 	case st.IsDeleted(): // The star may not know, and count chunks that the model has refused.
 		return ack.Reason == serve.Behind || ack.Reason == serve.Moved || ack.Reason == serve.Fenced
-	case ack == serve.Ack{Reason: serve.Behind} && c.Follows && c.previous != nil && (!c.previous.acked || !q.mustLead(c.Stream, &c.previous.view)):
+	case ack == serve.Ack{Reason: serve.Behind} && c.Follows && c.previous != nil && (!c.previous.acked || q.mayForgetSession(c.previous) || !q.mustLead(c.Stream, &c.previous.view)):
 		return true // A star that has opened the stream again does not know whose chunk is the last.
 	}
 	from, to := st.statesMet(c)

@@ -49,6 +49,8 @@ func mayWriteBlind(c *world.Change, role string) bool {
 		return put && !strings.HasPrefix(c.Key, "due/denorm/") && !strings.HasPrefix(c.Key, "due/orphan/")
 	case "sched": // An intent does not change when its schedule row moves.
 		return !strings.HasPrefix(c.Key, "sched/orphan/")
+	case "notice":
+		return put
 	case "park":
 		return role != "unpark"
 	case "trim", "writer", "producer":
@@ -62,11 +64,12 @@ func mayWriteBlind(c *world.Change, role string) bool {
 // checkCompares judges a transaction that has made changes.
 func (o *Oracle) checkCompares(e *sim.Effect, cs []world.Change) {
 	role := e.Proc.Role(e.Path)
-	if prefix := guardOfStep(e, cs, role); !compares(&e.Op, prefix) && prefix != "" {
+	if prefix := guardOfStep(e, cs, role); !compares(&e.Op, prefix) && prefix != "" && (prefix != "lease/stream/" || !o.leaseless()) {
 		o.sim.BreakLaw(law.Cursors, "%s is written by a transaction that compares no row under %q", cs[0].Key, prefix)
 	}
 	for i := range cs {
 		c := &cs[i]
+		o.checkLeadership(e, c)
 		// Of a range of refs, the first and the last are compared.
 		inside := func(w core.Write) bool { return w.Verb == core.VDelRange && w.Version.Key < c.Key && c.Key < w.Val }
 		if !c.New && !compares(&e.Op, c.Key) && !mayWriteBlind(c, role) && !slices.ContainsFunc(e.Op.Txn, inside) {

@@ -7,6 +7,7 @@
 //	oracle.go     feeds the model, and remembers what rows have said
 //	rows.go       footers, refs and writer records
 //	star.go       answers of stars; append.go: those to appends
+//	claims.go     leadership without leases, and notices
 //	verbs.go      create, trim, policy and delete; read.go: reads
 //	seek.go       seeks by time; basin.go: the deletion of a basin
 //	operator.go   decommission, unpark, and the acceptance of a loss
@@ -136,7 +137,7 @@ func (o *Oracle) changed(cs []world.Change) {
 		}
 		kind, _, _ := strings.Cut(c.Key, "/")
 		switch kind {
-		case "stream", "trim", "writer", "lease", "name", "star", "mint", "counter", "basin":
+		case "stream", "trim", "writer", "lease", "name", "star", "mint", "counter", "notice", "basin":
 			o.past[c.Key] = append(o.past[c.Key], oldValue{o.changes, c.Was})
 		}
 		switch {

@@ -28,6 +28,7 @@ const firstSlotBranch = 16
 type lead struct {
 	opened   *request          // the last open that succeeded, or nil
 	lease    int64             // the revision of the stream's lease then
+	since    Call              // from the answer to that open
 	sessions map[uint64]*chunk // the last chunk that each session sent
 	sent     uint64            // records that clients sent
 	decided  uint64            // those of them that were answered
@@ -45,6 +46,7 @@ type request struct {
 	Call
 	serve.Request
 	malformed bool
+	noticed   bool     // there were notices before the request
 	headReads int      // of the star, before the request
 	view               // of an open or a question for the tail
 	chunks    []*chunk // of an append
@@ -66,11 +68,12 @@ func (o *Oracle) Asked(p *sim.Proc, r serve.Request) {
 	if s.closing || r.Verb == serve.VerbRenew { // A closing star takes no request; a renewal has no answer.
 		return
 	}
-	q := &request{Call: o.Begin(p), Request: r, view: o.view(p, r.Stream), malformed: isMalformed(&r), headReads: s.headReads}
+	q := &request{Call: o.Begin(p), Request: r, view: o.view(p, r.Stream), malformed: isMalformed(&r), headReads: s.headReads, noticed: o.leaseless()}
 	s.waiting, s.closing = append(s.waiting, q), r.Verb == serve.VerbClose
 	if !q.malformed {
 		for i := range r.Chunks {
 			q.chunks = append(q.chunks, o.submit(p, &r.Chunks[i]))
+			q.chunks[i].request = q
 		}
 	}
 }
@@ -104,9 +107,12 @@ func (o *Oracle) Answered(p *sim.Proc, a *serve.Answer) {
 		}
 	case a.Outcome == serve.Acked && q.Verb == serve.VerbAppend && !q.malformed && len(a.Acks) == len(q.chunks):
 		q.checkAcks(a)
-	case a.Outcome == serve.Opened && q.Verb == serve.VerbOpen:
+	case a.Outcome == serve.Opened && isOpen(q.Verb):
 		q.checkOpened(a.Tail)
 	case a.Outcome == serve.Tailed && q.Verb == serve.VerbTail:
+		if q.noticed && !q.wasLive(q.Stream) {
+			q.wrong(law.Acked, "stream %d has a tail, and was deleted before the request", q.Stream)
+		}
 		st := o.stream(q.Stream)
 		st.told = max(st.told, q.checkTail(a.Tail, q.told))
 	case a.Outcome == serve.Closed && q.Verb == serve.VerbClose:
@@ -133,11 +139,13 @@ func (q *request) holds(lease string) bool { return strings.HasSuffix(lease, "\n
 // appends that are under way, and even if it has lost its lease unawares.
 func (q *request) checkOpened(tail serve.Tail) {
 	l, lease, st := q.process(q.proc).lead(q.Stream), q.row(keys.StreamLease(q.Stream)), q.stream(q.Stream)
-	if l.opened == nil && (!q.ever(keys.StreamLease(q.Stream), q.holds) || !q.wasLive(q.Stream)) {
+	least := 0
+	if q.leaseless() {
+		least = q.checkClaimed(l.opened == nil)
+	} else if l.opened == nil && (!q.ever(keys.StreamLease(q.Stream), q.holds) || !q.wasLive(q.Stream)) {
 		q.wrong(law.Contract, "stream %d is opened without its lease, or does not live", q.Stream)
 	}
-	least := 0
-	l.opened, l.lease = q, -1
+	l.opened, l.lease, l.since = q, -1, q.Begin(q.proc)
 	if q.holds(lease.Val) {
 		least, l.lease = q.told, lease.Rev
 	}
@@ -172,10 +180,12 @@ func (q *request) mayFail(why serve.Reason) bool {
 		return q.process(q.proc).closing
 	case why == serve.Gone:
 		return q.row(keys.Decommission(q.proc.Actor.Name())).Rev != 0
-	case q.Verb == serve.VerbTail:
+	case q.Verb == serve.VerbTail && (why == serve.NotOpen || !q.leaseless()):
 		return why == serve.NotOpen && !q.mustLead(q.Stream, &q.view)
+	case why == serve.Busy: // Each settler is at work on another chain.
+		return q.leaseless() && len(q.process(q.proc).waiting) >= 4
 	case why == serve.Held:
-		return q.ever(keys.StreamLease(q.Stream), func(val string) bool { return val != "" && !q.holds(val) })
+		return q.leaseless() && q.mayBeHeld() || q.ever(keys.StreamLease(q.Stream), func(val string) bool { return val != "" && !q.holds(val) })
 	case why == serve.Undecided: // A teardown or a decommission may take rows from under a settlement.
 		return q.metFailure() || q.metDamage() || q.sim.Count.RequestsOf(sim.AskDelete)+q.sim.Count.RequestsOf(sim.AskDecommission) > 0
 	case why == serve.Damaged && q.harmedObjects():
@@ -186,7 +196,10 @@ func (q *request) mayFail(why serve.Reason) bool {
 
 // mustLead reports whether the star had said that it leads a stream, and nothing has ended that.
 func (q *request) mustLead(stream uint64, v *view) bool {
-	return v.lead.opened != nil && !q.stream(stream).IsDeleted() && q.row(keys.StreamLease(stream)).Rev == v.lead.lease && !v.lead.opened.mayHaveAbandoned()
+	if v.lead.opened == nil || q.stream(stream).IsDeleted() || v.lead.opened.mayHaveAbandoned() {
+		return false
+	}
+	return q.row(keys.StreamLease(stream)).Rev == v.lead.lease || q.mustHaveClaim(stream, v)
 }
 
 // mayHaveAbandoned reports whether the star had a cause to give up all its streams since the

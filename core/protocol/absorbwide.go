@@ -1,0 +1,73 @@
+package protocol
+
+import (
+	"slices"
+
+	"nova/core"
+)
+
+// absorbLanes is how many transactions of one batch a settlement has in flight. It is odd, because
+// streams that are created together have ids at a distance of a power of two.
+const absorbLanes = 7
+
+// absorbShare limits an Absorb to a part of the work. The zero value is all of it.
+type absorbShare struct {
+	limited      bool
+	lane         uint64 // if limited: the remainder of the streams that get their rows; absorbLanes: none does
+	noCheckpoint bool
+}
+
+// chunks is the share's part of chunksByStream.
+func (s absorbShare) chunks(b *Batch) []batchChunk {
+	return slices.DeleteFunc(chunksByStream(b), func(c batchChunk) bool { return s.limited && c.stream%absorbLanes != s.lane })
+}
+
+// wideAbsorb absorbs a batch of many streams in lanes that share no stream. One Absorb arms the
+// marker, one for each lane writes rows, and the last moves the checkpoint.
+type wideAbsorb struct {
+	step     wideStep
+	absorb   Absorb
+	lanes    core.Group[Absorb]
+	verdicts [absorbLanes]core.Verdict
+}
+
+type wideStep uint8
+
+const (
+	wideChoose wideStep = iota
+	wideArmMarker
+	wideWriteRows
+	wideFinish
+)
+
+// advance has the verdicts of Absorb.Step.
+func (w *wideAbsorb) advance(t core.Turn, e *core.Env, b *Batch) core.Verdict {
+	for {
+		switch core.AtStep(&t, w.step) {
+		case wideChoose:
+			w.step = wideFinish
+			if many := 2*e.Dials.StreamsPerTxn + 1; e.Dials.SlotsAhead > 0 && len(nextStreams(chunksByStream(b), 0, many)) == many {
+				w.absorb.share, w.step = absorbShare{limited: true, lane: absorbLanes, noCheckpoint: true}, wideArmMarker
+			}
+		case wideArmMarker:
+			if v := w.absorb.Step(t, e, b); v != core.Done {
+				return v
+			}
+			w.absorb, w.step = Absorb{share: absorbShare{limited: true, lane: absorbLanes}}, wideWriteRows
+		case wideWriteRows:
+			if !w.lanes.Run(t, absorbLanes, absorbLanes, func(i int, a *Absorb, t core.Turn) bool {
+				a.share = absorbShare{limited: true, lane: uint64(i), noCheckpoint: true}
+				w.verdicts[i] = a.Step(t, e, b)
+				return w.verdicts[i] != core.Working
+			}) {
+				return core.Working
+			}
+			if worst := slices.Max(w.verdicts[:]); worst != core.Done {
+				return worst
+			}
+			w.step = wideFinish
+		case wideFinish:
+			return w.absorb.Step(t, e, b)
+		}
+	}
+}

@@ -1,0 +1,91 @@
+package clients
+
+import (
+	"fmt"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	coreplan "nova/core/plan"
+	"nova/core/serve"
+	"nova/sim"
+)
+
+// switchSometimes ends the use of leases, as the switch to format 2 does: mostly before the first
+// stream, and else while stars serve.
+func (w *Workload) switchSometimes(s *sim.Sim) bool {
+	if _, done := s.World.Meta.Lookup(keys.Notices); done || !s.Dials.UsesNotices() {
+		return false
+	}
+	odds := 64
+	if w.serial == 0 {
+		odds = 2
+	}
+	if !s.Tape().Chance(1, odds) {
+		return false
+	}
+	s.CountRequest(sim.AskSwitch)
+	enableNotices(s)
+	return true
+}
+
+func enableNotices(s *sim.Sim) {
+	s.TellRequest(&sim.Request{Kind: sim.AskSwitch.String()})
+	s.Intervene(coreplan.EnableNotices())
+}
+
+// suspectedEpoch draws whether a host takes the star of a stream for dead, mostly by mistake. It
+// returns the epoch to take over, or 0.
+func suspectedEpoch(s *sim.Sim, stream uint64) uint64 {
+	if !s.Dials.UsesNotices() || !s.Tape().Chance(1, 6) {
+		return 0
+	}
+	row, _ := s.World.Meta.Lookup(keys.Writer(stream))
+	writer, _ := format.DecodeWriter(row.Val)
+	return writer.Epoch
+}
+
+func openRequest(stream, takeOver uint64) serve.Request {
+	if takeOver == 0 {
+		return serve.Request{Verb: serve.VerbOpen, Stream: stream}
+	}
+	return serve.Request{Verb: serve.VerbTakeOver, Stream: stream, Epoch: takeOver}
+}
+
+// drawTogether draws how many streams one client creates by serve.CreateMany; 0: it uses serve.Create.
+func drawTogether(s *sim.Sim) uint64 {
+	if !s.Dials.UsesNotices() {
+		return 0
+	}
+	return uint64(s.Tape().Choose(4))
+}
+
+// specs is the streams that a client creates together. Their addresses may be the same.
+func (v *verb) specs() []serve.Spec {
+	specs := []serve.Spec{v.spec}
+	for i := range v.to - 1 {
+		next := v.spec
+		next.Name = fmt.Sprintf("n%d", i)
+		specs = append(specs, next)
+	}
+	return specs
+}
+
+func (v *verb) createsMany() bool { return v.kind == sim.AskCreate && v.to > 0 }
+
+// endCreateMany notes and judges the streams that a client has created together.
+func (a *verbActor) endCreateMany(cut bool) {
+	specs := a.v.specs()
+	for i, r := range a.v.many.Results.All() {
+		if r.ID != 0 {
+			a.w.addStream(r.ID, specs[i], fmt.Sprintf("%s.%d", a.name, i))
+		}
+		switch {
+		case cut || a.w.oracle == nil:
+		case r.Verdict != core.Done:
+			a.call.GaveUp(0, r.Verdict)
+		default:
+			a.call.Created(specs[i], r.ID, r.Reason)
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package oracle
+
+import (
+	"strings"
+
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/core/serve"
+	"nova/faults"
+	"nova/sim"
+	"nova/sim/world"
+)
+
+// leaseless reports whether stars lead streams without leases by now.
+func (o *Oracle) leaseless() bool { return o.row(keys.Notices).Rev != 0 }
+
+// checkLeadership holds that a stream leaves only a chain that is swept, and, once there are
+// notices, that each change of a descriptor has one and no stream has a lease.
+func (o *Oracle) checkLeadership(e *sim.Effect, c *world.Change) {
+	if c.Kind != world.RowPut || !o.leaseless() {
+		return
+	}
+	switch {
+	case strings.HasPrefix(c.Key, "lease/stream/"):
+		o.sim.BreakLaw(law.Cursors, "%s is taken after leases have ended", c.Key)
+	case c.New:
+	case strings.HasPrefix(c.Key, "stream/"):
+		if id, _ := keys.ParseStream(c.Key); !descriptor(c.Was).Deleted && (!writes(&e.Op, keys.Notices) || !writes(&e.Op, keys.Notice(id))) {
+			o.sim.BreakLaw(law.Cursors, "%s is changed without a notice", c.Key)
+		}
+	case strings.HasPrefix(c.Key, "writer/") && e.Proc.Role(e.Path) == "star":
+		if was := writer(c.Was); was.Epoch != writer(c.Val).Epoch {
+			if state := o.chainState(was); state != 0 && state < format.ChainSwept {
+				o.sim.BreakLaw(law.Acked, "%s leaves epoch %d, which is not swept", c.Key, was.Epoch)
+			}
+		}
+	}
+}
+
+// chainState is the state of the chain that a writer record names; 0: there is none.
+func (o *Oracle) chainState(w format.Writer) format.ChainState {
+	return decoded(o.row(keys.ChainHead(w.Star, w.Epoch)).Val, format.DecodeChainHead).State
+}
+
+// namesStar reports whether a writer record names the star that was asked.
+func (q *request) namesStar(val string) bool { return writer(val).Star == q.proc.Actor.Name() }
+
+// checkClaimed judges an open without leases, and returns how many entries its answer must cover.
+func (q *request) checkClaimed(first bool) (least int) {
+	key := keys.Writer(q.Stream)
+	if first && (!q.ever(key, q.namesStar) || !q.wasLive(q.Stream)) {
+		q.wrong(law.Contract, "stream %d is opened without a claim, or does not live", q.Stream)
+	}
+	if val := q.row(key).Val; first || q.namesStar(val) && q.chainState(writer(val)) == format.ChainOpen && !q.hasRolled() {
+		return q.told
+	}
+	return 0
+}
+
+// mayBeHeld reports whether the stream was on a chain of another process that was registered, and
+// that the request did not ask to take over.
+func (q *request) mayBeHeld() bool {
+	return q.ever(keys.Writer(q.Stream), func(val string) bool {
+		w := writer(val)
+		return val != "" && w.Epoch != q.Epoch && q.ever(keys.Star(w.Star), func(val string) bool {
+			return val != "" && decoded(val, format.DecodeStar).Process != q.proc.Name
+		})
+	})
+}
+
+// mustHaveClaim is mustLead without leases: no other star has had the stream since it was opened.
+// After a roll or an eviction the star claims it again, unless that fails.
+func (q *request) mustHaveClaim(stream uint64, v *view) bool {
+	since := v.lead.since
+	return v.lead.opened.noticed && !q.metFailure() && !since.ever(keys.Writer(stream), func(val string) bool { return !q.namesStar(val) })
+}
+
+// mayForgetSession reports whether a star may have dropped a stream from memory since a chunk.
+func (q *request) mayForgetSession(c *chunk) bool {
+	return q.leaseless() && (q.sim.Now()-c.askedAt >= q.sim.Dials.StreamIdle || q.sim.Count.Faults[faults.Jump] > 0 ||
+		c.request.metFailure() && c.request.hasRolled())
+}
+
+func isOpen(v serve.Verb) bool { return v == serve.VerbOpen || v == serve.VerbTakeOver }
