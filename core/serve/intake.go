@@ -22,11 +22,13 @@ func (s *Star) takeRequests(t core.Turn, e *core.Env) (moved bool) {
 	core.AtStep(&t, starTakeRequest)
 	for in := &s.intake; ; {
 		if len(in.again) > 0 {
-			if !s.place(t, e, in.again[0]) {
+			if s.place(t, e, in.again[0]) {
+				in.again, moved = in.again[1:], true
+				continue
+			}
+			if !in.call.Sent() { // Else a request may still come. It is held behind these.
 				return moved
 			}
-			in.again, moved = in.again[1:], true
-			continue
 		}
 		if in.held {
 			if !s.place(t, e, in.request) {

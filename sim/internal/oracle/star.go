@@ -69,6 +69,11 @@ func (o *Oracle) Asked(p *sim.Proc, r serve.Request) {
 		return
 	}
 	q := &request{Call: o.Begin(p), Request: r, view: o.view(p, r.Stream), malformed: isMalformed(&r), headReads: s.headReads, noticed: o.leaseless()}
+	for _, earlier := range s.waiting { // An open may join the settlement of an earlier one, and share its fate.
+		if q.noticed && isOpen(q.Verb) && isOpen(earlier.Verb) {
+			q.failures, q.damage = min(q.failures, earlier.failures), min(q.damage, earlier.damage)
+		}
+	}
 	s.waiting, s.closing = append(s.waiting, q), r.Verb == serve.VerbClose
 	if !q.malformed {
 		for i := range r.Chunks {
