@@ -57,8 +57,9 @@ func drawExtensions(t *Tape, d *core.Dials) {
 	d.TrimBucket = [...]core.Ms{0, 150, 600, 1200}[t.Choose(4)]
 
 	// These follow from other dials, so that a run in which they are off draws nothing for them.
+	// The lowest draws, which are the defaults of a record, leave them off.
 	d.StreamIdle, d.SlotsAhead = 0, 0
-	if k := int(d.AbsorbEvery/50+d.PollEvery/150+d.LiveHeadProbe/200) % 6; k%3 > 0 {
+	if k := int(d.AbsorbEvery/50+d.PollEvery/150+d.LiveHeadProbe/200+2) % 6; k%3 > 0 {
 		d.StreamIdle, d.SlotsAhead = [...]core.Ms{100, 3000}[k/3], [...]int{2, 8}[k%2]
 	}
 }

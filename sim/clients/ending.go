@@ -62,7 +62,12 @@ func (w *Workload) staysAlive(s *sim.Sim, i int) bool {
 		}
 	}
 	_, out := s.World.Meta.Lookup(keys.Decommission(w.stars[i].name))
-	return !out
+	// A mistaken takeover that crashes may leave fences on an open chain. They go when the epoch ends.
+	return !out && !slices.ContainsFunc(w.takenOver, func(epoch uint64) bool {
+		row, _ := s.World.Meta.Lookup(keys.ChainHead(w.stars[i].name, epoch))
+		head, _ := format.DecodeChainHead(row.Val)
+		return head.State == format.ChainOpen
+	})
 }
 
 // isLiveEpoch reports whether a living star can still append to an epoch.

@@ -30,6 +30,7 @@ type Workload struct {
 	recent         *streamState            // that the last request was about
 	next           []func(*sim.Sim)        // what clients do before anything else, because of what they were told
 	stopped        bool                    // clients ask for nothing any more
+	takenOver      []uint64                // epochs that some star was asked to take over
 	acts           int                     // requests that were drawn so far
 
 	// What the run draws for its clients.
@@ -201,6 +202,9 @@ func (w *Workload) askStar(p *sim.Proc, r serve.Request, a *request) {
 	w.serial++
 	r.ID = w.serial
 	a.verb, a.star = r.Verb, p
+	if r.Verb == serve.VerbTakeOver {
+		w.takenOver = append(w.takenOver, r.Epoch)
+	}
 	if r.Verb != serve.VerbRenew {
 		w.unanswered[p]++
 		w.requests[r.ID] = a
