@@ -451,6 +451,7 @@ func TestSettleOverLostSlots(t *testing.T) {
 		t.Run(x.name, func(t *testing.T) {
 			w := newWorld(t, 1, "a", "b")
 			w.dials.AbsorbEvery = 1 << 40
+			w.dials.SlotsAhead = 0 // as for a settler that finds the cut published: it has kept no footer
 			c := newClient(w)
 			id := w.create("x")
 			p := w.star("p1", "s1")
