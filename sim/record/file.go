@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"nova/internal/linefile"
 )
 
 // Ext is the ending of a record's file.
@@ -31,7 +33,7 @@ func (r *Record) Write(dir string) (path string, err error) {
 
 // Read reads a record's file.
 func Read(path string) (*Record, error) {
-	text, err := os.ReadFile(path)
+	text, err := linefile.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read a record: %w", err)
 	}

@@ -1,4 +1,4 @@
-// Package cli holds what the commands of nova and novasim share: usage errors and exit codes.
+// Package cli holds what the commands of nova and novasim share: flag parsers, usage errors and exit codes.
 package cli
 
 import (
@@ -7,6 +7,8 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"nova/internal/human"
 )
 
 // Execute runs a command tree, prints its error, and returns the process's exit code: 0 for
@@ -14,6 +16,7 @@ import (
 func Execute(ctx context.Context, root *cobra.Command, failure int) int {
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetFlagErrorFunc(Usage)
+	tolerate(root)
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		return 0
@@ -21,7 +24,7 @@ func Execute(ctx context.Context, root *cobra.Command, failure int) int {
 	if code, ok := errors.AsType[Exit](err); ok {
 		return int(code)
 	}
-	root.PrintErrln(root.Name()+":", err)
+	root.PrintErrln(root.Name()+":", human.Escape(err.Error()))
 	if usage, ok := errors.AsType[usageError](err); ok {
 		root.PrintErrln("See: " + usage.command + " --help")
 		return 2
@@ -36,7 +39,7 @@ func (e Exit) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
 // Fail prints an error and returns the exit code 1.
 func Fail(c *cobra.Command, err error) error {
-	c.PrintErrln(c.Root().Name()+":", err)
+	c.PrintErrln(c.Root().Name()+":", human.Escape(err.Error()))
 	return Exit(1)
 }
 

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"nova/cmd/internal/cli"
+	"nova/internal/human"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/html"
@@ -55,7 +55,7 @@ It exits 1 if a law is broken, or a machine diverges.`,
 			if err := errors.Join(ofJournals.check(c, "a seed or a record"), canWrite("--html", page), canWrite("--picture", picture)); err != nil {
 				return err
 			}
-			seed, err := strconv.ParseUint(given[0], 10, 64)
+			seed, err := human.ParseUint(given[0])
 			if err != nil {
 				if gone != nil {
 					return cli.Usage(c, fmt.Errorf("%q is no seed, and no file: %w", given[0], gone))
@@ -174,7 +174,7 @@ is left, and prints the story of the object in at most 20 lines.`,
 			if err := canWrite("--output", into); err != nil {
 				return err
 			}
-			if seed, err := strconv.ParseUint(path, 10, 64); err == nil {
+			if seed, err := human.ParseUint(path); err == nil {
 				cfg, err := flags.config(seed)
 				if err != nil {
 					return cli.Usage(c, err)

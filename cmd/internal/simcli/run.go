@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"nova/cmd/internal/cli"
 	"nova/faults"
+	"nova/internal/human"
 	"nova/sim"
 	"nova/sim/coverage"
 	"nova/sim/record"
@@ -69,9 +69,9 @@ it repeats runs that came by places where none was cut, cuts them there, and exi
 // parseSeeds reads "A..B" or "A".
 func parseSeeds(s string) (from, to uint64, err error) {
 	a, b, isRange := strings.Cut(s, "..")
-	from, err = strconv.ParseUint(a, 10, 64)
+	from, err = human.ParseUint(a)
 	if to = from + 1; isRange && err == nil {
-		to, err = strconv.ParseUint(b, 10, 64)
+		to, err = human.ParseUint(b)
 	}
 	if err != nil || to <= from {
 		return 0, 0, fmt.Errorf("--seeds %q: give a seed, or A..B with A below B", s)

@@ -1,0 +1,133 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"nova/internal/human"
+)
+
+// tolerant is a flag whose text is rewritten into the form that pflag parses.
+type tolerant struct {
+	pflag.Value
+	rewrite func(string) (string, error)
+}
+
+func (v *tolerant) Set(text string) error {
+	text, err := v.rewrite(text)
+	if err != nil {
+		return err
+	}
+	if err = v.Value.Set(text); errors.As(err, new(*strconv.NumError)) {
+		return errors.New("the number is negative or too large")
+	}
+	return err
+}
+
+// tolerate gives every flag of a command tree the parser of package human for its kind.
+func tolerate(c *cobra.Command) {
+	wrap := func(f *pflag.Flag) {
+		if _, done := f.Value.(*tolerant); done || rewriterOf(f) == nil {
+			return
+		}
+		f.Value = &tolerant{f.Value, rewriterOf(f)}
+		if f.DefValue == "0s" || f.DefValue == "[]" { // Help leaves these out only for pflag's own types.
+			f.DefValue = ""
+		}
+	}
+	c.Flags().VisitAll(wrap)
+	c.PersistentFlags().VisitAll(wrap)
+	for _, sub := range c.Commands() {
+		tolerate(sub)
+	}
+}
+
+var addressFlag = regexp.MustCompile(`(^|-)(url|endpoint|server|s3|etcd|instances|origin)$`)
+
+// rewriterOf tells a flag's kind by its type and name. It returns nil for free text.
+func rewriterOf(f *pflag.Flag) func(string) (string, error) {
+	switch kind := strings.TrimRight(f.Value.Type(), "0123456789"); {
+	case kind == "duration":
+		return func(s string) (string, error) {
+			d, err := human.ParseDuration(s)
+			return d.String(), err
+		}
+	case kind == "int" || kind == "uint" || kind == "float":
+		return func(s string) (string, error) {
+			return rewriteNumber(s, kind != "float", strings.Contains(f.Name, "-mib"))
+		}
+	case kind == "bool":
+		return rewriteBool
+	case strings.HasSuffix(f.Name, "listen"):
+		return func(s string) (string, error) { return strings.TrimPrefix(human.Address(s), "http://"), nil }
+	case addressFlag.MatchString(f.Name):
+		return func(s string) (string, error) { return strings.Join(human.Addresses(s), ","), nil }
+	case kind == "stringSlice":
+		return func(s string) (string, error) {
+			return strings.Trim(comma.ReplaceAllString(strings.TrimSpace(s), ","), ","), nil
+		}
+	}
+	return nil
+}
+
+var comma = regexp.MustCompile(`\s*[,\n][\s,]*`)
+
+func rewriteNumber(s string, whole, isMiB bool) (string, error) {
+	parse, decimals := human.ParseNumber, 18
+	if whole {
+		parse, decimals = human.ParseInteger, 0
+	}
+	n, err := parse(s)
+	if mib, hasUnit := human.ParseMiB(s); isMiB && hasUnit {
+		if n, err = mib, nil; n.Sign() != 0 && n.FloatString(decimals) == "0" { // 0 often means no limit.
+			err = fmt.Errorf("%q is too small: give at least 1 MiB", s)
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	return n.FloatString(decimals), nil
+}
+
+func rewriteBool(s string) (string, error) {
+	switch strings.ToLower(human.Clean(s)) {
+	case "1", "t", "true", "yes", "on":
+		return "true", nil
+	case "0", "f", "false", "no", "off":
+		return "false", nil
+	}
+	return "", errors.New("give true or false")
+}
+
+// Which way a duration counts in a flag of TimeVar.
+const (
+	Past   = human.Past
+	Future = human.Future
+)
+
+// TimeVar defines a flag for a time. The variable keeps its value unless the flag is given.
+func TimeVar(f *pflag.FlagSet, t *time.Time, name string, toward human.Direction, usage string) {
+	f.Var(timeValue{t, toward}, name, usage)
+}
+
+type timeValue struct {
+	t      *time.Time
+	toward human.Direction
+}
+
+func (v timeValue) Set(s string) (err error) {
+	if s != "" {
+		*v.t, err = human.ParseTime(s, time.Now(), v.toward)
+	}
+	return err
+}
+
+func (timeValue) String() string { return "" }
+func (timeValue) Type() string   { return "time" }

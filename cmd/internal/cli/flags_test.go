@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+	"unicode"
+
+	"github.com/spf13/cobra"
+)
+
+func TestEveryFlagGetsTheParserOfItsKind(t *testing.T) {
+	for given, want := range map[string]string{
+		"for=1d": "24h0m0s", "for=1": "a unit", "limit=1,000": "1000", "limit=010": "10", "limit=-1": "negative",
+		"memory-mib=1.5 GiB": "1536", "memory-mib=512M": "512", "memory-mib=2,048": "2048", "memory-mib=1KiB": "at least 1 MiB",
+		"rate=0.25": "0.25", "json=Yes\r": "true", "json=maybe": "true or false", "name= a, b ": " a, b ", "may=read, append,": "[read,append]",
+		"etcd=http://a:1/, b:2": "[http://a:1,b:2]", "s3-listen=7": "127.0.0.1:7", "s3-listen=http://a:1/": "a:1",
+	} {
+		root, sub := &cobra.Command{}, &cobra.Command{Use: "sub", Run: func(*cobra.Command, []string) {}}
+		root.AddCommand(sub)
+		root.PersistentFlags().Duration("for", 0, "")
+		f := sub.Flags()
+		f.Uint64("limit", 0, "")
+		f.Int64("memory-mib", 0, "")
+		f.Float64("rate", 0, "")
+		f.Bool("json", false, "")
+		f.String("name", "", "")
+		f.String("s3-listen", "", "")
+		f.StringSlice("may", []string{"default"}, "")
+		f.StringSlice("etcd", nil, "")
+		var errs strings.Builder
+		root.SetErr(&errs)
+		root.SetArgs([]string{"sub", "--" + given})
+		code := Execute(t.Context(), root, 1)
+		name, _, _ := strings.Cut(given, "=")
+		_, refusal, _ := strings.Cut(errs.String(), " flag: ")
+		if got := f.Lookup(name).Value.String(); code == 0 && got != want || code != 0 && (!unicode.IsLetter(rune(want[0])) || !strings.Contains(refusal, want)) {
+			t.Errorf("--%s: %q %s, want %q", given, got, refusal, want)
+		}
+	}
+}

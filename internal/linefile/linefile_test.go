@@ -1,0 +1,44 @@
+package linefile
+
+import (
+	"errors"
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/iotest"
+)
+
+// However the bytes arrive, the lines and their numbers are those of a plain split.
+func FuzzReader(f *testing.F) {
+	f.Add(BOM + "a\r\n\r\n b \rc\n\t\n" + BOM + "d")
+	ends := regexp.MustCompile("\r\n|\r|\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		for _, from := range []io.Reader{strings.NewReader(text), iotest.OneByteReader(strings.NewReader(text))} {
+			r := NewReader(from, Options{})
+			for i, want := range ends.Split(text, -1) {
+				if want = strings.TrimFunc(want, isPadding); want == "" {
+					continue
+				}
+				if got, err := r.Next(); errors.Is(err, ErrUTF16) {
+					return
+				} else if err != nil || string(got) != want || r.Number() != i+1 {
+					t.Fatalf("line %d is %q, %v; want line %d, %q", r.Number(), got, err, i+1, want)
+				}
+			}
+			if got, err := r.Next(); !errors.Is(err, io.EOF) {
+				t.Fatalf("after the end: %q, %v", got, err)
+			}
+		}
+	})
+}
+
+// A caller that takes Ready at its word would hold back records until more input comes.
+func TestABlankLineIsNotReady(t *testing.T) {
+	r := NewReader(strings.NewReader("a\r\n\r\nb\r\n \r\nc"), Options{})
+	for _, want := range []bool{true, false} {
+		if line, err := r.Next(); err != nil || r.Ready() != want {
+			t.Errorf("after %q, %v: ready is %t", line, err, r.Ready())
+		}
+	}
+}
