@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"nova/internal/human"
 	"nova/prod/s2"
 )
 
@@ -47,15 +48,15 @@ func Patience(d time.Duration) Option { return func(c *Client) { c.patience = d 
 // be left out.
 func New(addresses string, options ...Option) (*Client, error) {
 	c := &Client{http: &http.Client{Transport: newTransport()}, patience: 20 * time.Second}
-	for _, address := range strings.Split(addresses, ",") {
-		if !strings.Contains(address, "://") {
-			address = "http://" + address
+	for _, address := range human.Addresses(addresses) {
+		star, err := human.StarURL(address, "http")
+		if err != nil {
+			return nil, err
 		}
-		u, err := url.Parse(address)
-		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return nil, fmt.Errorf("%q is no address of a star: give one like http://127.0.0.1:7070", address)
-		}
-		c.stars = append(c.stars, strings.TrimSuffix(u.String(), "/"))
+		c.stars = append(c.stars, star)
+	}
+	if len(c.stars) == 0 {
+		return nil, errors.New("there is no address of a star: give one like http://127.0.0.1:7070")
 	}
 	for _, o := range options {
 		o(c)
@@ -213,6 +214,19 @@ func (a *attempts) again(ctx context.Context, err error) error {
 	}
 }
 
+// undecidedChange is ErrUndecided for a request that has no records.
+type undecidedChange struct{}
+
+func (undecidedChange) Error() string { return "it is not known whether the request took effect" }
+func (undecidedChange) Unwrap() error { return ErrUndecided }
+
+func (r *request) undecided() error {
+	if strings.HasSuffix(r.path, "/records") {
+		return ErrUndecided
+	}
+	return undecidedChange{}
+}
+
 // do sends a request until a star has done it, or there is no hope.
 func (c *Client) do(ctx context.Context, r *request) (answer *http.Response, body []byte, err error) {
 	undecided := false // an attempt may have written
@@ -221,12 +235,12 @@ func (c *Client) do(ctx context.Context, r *request) (answer *http.Response, bod
 			return answer, body, nil
 		}
 		if s2.Undecided(err) && !r.repeatable {
-			return nil, nil, fmt.Errorf("%w: %w", ErrUndecided, err)
+			return nil, nil, fmt.Errorf("%w: %w", r.undecided(), err)
 		}
 		undecided = undecided || r.method != http.MethodGet && s2.Undecided(err)
 		if err = a.again(ctx, err); err != nil {
 			if undecided && retryable(err) && !s2.Undecided(err) {
-				err = fmt.Errorf("%w: the last attempt: %w", ErrUndecided, err)
+				err = fmt.Errorf("%w: the last attempt: %w", r.undecided(), err)
 			}
 			return nil, nil, err
 		}

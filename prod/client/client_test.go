@@ -124,7 +124,7 @@ func numbers(from, to int) []string {
 
 func TestAddresses(t *testing.T) {
 	t.Parallel()
-	for _, s := range []string{"", "http://", "://x", "http://[::1", "ftp://x", "http://a,"} {
+	for _, s := range []string{"", "http://", "://x", "http://[::1", "ftp://x", " , "} {
 		if _, err := client.New(s); err == nil {
 			t.Errorf("%q is taken for an address", s)
 		}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,7 +105,8 @@ type reader struct {
 	s     *Stream
 	ask   s2.Read // what is still to come
 	yield func([]s2.SequencedRecord, error) bool
-	heard int // frames
+	heard int    // frames
+	id    string // of the stream, so that a read does not go on in a successor of the same name
 }
 
 func (r *reader) follows() bool { return *r.ask.Wait > 0 }
@@ -117,12 +119,13 @@ func (r *reader) session(ctx context.Context) error {
 	defer mute.Stop()
 	answer, err := r.s.c.send(ctx, &request{
 		method: "GET", path: r.s.path() + "/records", query: r.ask.Query(), basin: r.s.basin,
-		fields: []string{"Content-Type", s2.Session.ContentType()},
+		fields: []string{"Content-Type", s2.Session.ContentType(), "If-Match", cmp.Or(r.id, "*")},
 	})
 	if err != nil {
 		return err
 	}
 	defer answer.Body.Close()
+	r.id = answer.Header.Get("Nova-Stream-Id")
 	for {
 		mute.Reset(silence)
 		f, err := s2.ReadFrame(answer.Body, nil)

@@ -18,6 +18,7 @@ func (w *Writer) session() error {
 	look := time.AfterFunc(ackWithin, func() { w.giveUp(ctx, cancel) })
 	defer look.Stop()
 	body, up := io.Pipe()
+	context.AfterFunc(ctx, func() { _ = body.Close() }) // net/http does not give up a request while it waits for its body.
 	uploaded := make(chan struct{})
 	go func() {
 		defer close(uploaded)

@@ -101,17 +101,31 @@ func (s *Stream) tail(ctx context.Context) (tail s2.Position, id string, err err
 }
 
 // Delete deletes the stream. The name is free at once. A successor of the same name is left
-// alone, even if the request has to be sent again.
+// alone: the request names the stream's id or, if the token may not read that, is not sent again
+// after a lost answer.
 func (s *Stream) Delete(ctx context.Context) error {
-	if _, err := s.Config(ctx); err != nil { // Asking for the tail may create a stream.
+	r := &request{method: "DELETE", path: s.path(), basin: s.basin}
+	var id string
+	_, err := s.Config(ctx) // Asking for the tail may create a stream.
+	if err == nil {
+		_, id, err = s.tail(ctx)
+	}
+	if err == nil {
+		r.repeatable, r.fields = true, []string{"If-Match", id}
+	} else if !s2.HasCode(err, s2.CodePermissionDenied) {
 		return err
 	}
-	_, id, err := s.tail(ctx)
-	if err != nil {
-		return err
-	}
-	_, err = s.c.call(ctx, &request{method: "DELETE", path: s.path(), basin: s.basin, repeatable: true, fields: []string{"If-Match", id}}, nil, nil)
+	_, err = s.c.call(ctx, r, nil, nil)
 	return err
+}
+
+// AppendNothing returns the tail to a token that may append, trim or fence. Like any append, it
+// creates a missing stream if the basin says so.
+func (s *Stream) AppendNothing(ctx context.Context) (s2.Position, error) {
+	var ack s2.LinesAck
+	r := &request{method: "POST", path: s.path() + "/records", basin: s.basin, repeatable: true, fields: []string{"Content-Type", s2.Text.ContentType()}}
+	_, err := s.c.call(ctx, r, nil, &ack)
+	return ack.Tail, err
 }
 
 // Trim drops the records below a sequence number, soon. The trim is itself a record.
@@ -123,25 +137,8 @@ func (s *Stream) Trim(ctx context.Context, first uint64) error {
 
 // Streams lists the streams of a basin whose names have a prefix.
 func (c *Client) Streams(ctx context.Context, basin, prefix string) iter.Seq2[s2.StreamInfo, error] {
-	return func(yield func(s2.StreamInfo, error) bool) {
-		for l := (s2.List{Prefix: prefix, Limit: s2.MaxPage}); ; {
-			var page s2.StreamList
-			_, err := c.call(ctx, &request{method: "GET", path: "/streams", query: l.Query(), basin: basin, repeatable: true}, nil, &page)
-			if err != nil {
-				yield(s2.StreamInfo{}, err)
-				return
-			}
-			for _, info := range page.Streams {
-				if !yield(info, nil) {
-					return
-				}
-				l.StartAfter = info.Name
-			}
-			if !page.HasMore || len(page.Streams) == 0 {
-				return
-			}
-		}
-	}
+	return list(ctx, c, "/streams", basin, prefix,
+		func(p s2.StreamList) ([]s2.StreamInfo, bool) { return p.Streams, p.HasMore }, func(s s2.StreamInfo) string { return s.Name })
 }
 
 // Batch is records that are appended whole or not at all.

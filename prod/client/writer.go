@@ -126,6 +126,9 @@ func (w *Writer) Close() error {
 	return w.err
 }
 
+// Done is closed when the Writer has ended, by Close or by an error that Close returns.
+func (w *Writer) Done() <-chan struct{} { return w.ended }
+
 // Progress says how far the Writer has come.
 func (w *Writer) Progress() Progress {
 	w.mu.Lock()
@@ -184,8 +187,10 @@ func (w *Writer) begin() error {
 		return nil
 	}
 	tail, err := w.s.Tail(w.ctx)
-	var coded *s2.Error
-	if errors.As(err, &coded) && coded.Code == s2.CodeStreamNotFound {
+	if s2.HasCode(err, s2.CodePermissionDenied) {
+		tail, err = w.s.AppendNothing(w.ctx)
+	}
+	if s2.HasCode(err, s2.CodeStreamNotFound) {
 		err = nil // The append may create it.
 	}
 	w.mu.Lock()

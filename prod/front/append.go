@@ -20,6 +20,9 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	case s2.Session:
 		return h.appendSession(w, r, at)
 	case s2.Text, s2.Lines:
+		if e.Base64 {
+			return s2.Errorf(s2.CodeBadHeader, `S2-Format does not apply to lines: leave it out, and send {"base64": "…"} as application/x-ndjson`)
+		}
 		return h.appendLines(w, r, at, e.Media)
 	}
 	answer, err := s2.AckEncoding(r.Header)

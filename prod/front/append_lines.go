@@ -34,7 +34,7 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address
 		}
 		counted <- c
 	}()
-	err = h.takeLines(r, at, m, from, s.Appender(r.Context()), onTheirWay)
+	warning, err := h.takeLines(r, at, m, from, s.Appender(r.Context()), onTheirWay)
 	close(onTheirWay)
 	c := <-counted
 	if c.err == nil {
@@ -51,14 +51,17 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address
 		c.done.AppendAck = s2.AppendAck{Start: tail, End: tail, Tail: tail}
 	}
 	from.keepConnection(w.Header())
-	return h.answerJSON(w, r, http.StatusOK, c.done)
+	return h.answerJSON(w, r, http.StatusOK, struct {
+		s2.LinesAck
+		Warning string `json:"warning,omitempty"`
+	}{c.done, warning})
 }
 
 // takeLines gives the lines to an appender, as many at a time as have arrived together.
-func (h *handler) takeLines(r *http.Request, at Address, m s2.Media, from *sender, a Appender, onTheirWay chan<- pending) error {
+func (h *handler) takeLines(r *http.Request, at Address, m s2.Media, from *sender, a Appender, onTheirWay chan<- pending) (warning string, err error) {
 	body, err := s2.OpenBody(r)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer body.Close()
 	lines := &lineBatches{from: s2.NewLineReader(body, m, from.room)}
@@ -66,20 +69,20 @@ func (h *handler) takeLines(r *http.Request, at Address, m s2.Media, from *sende
 		in, end := lines.next()
 		if len(in.Records) > 0 {
 			if err := h.authorizeBatch(r, at, in); err != nil {
-				return err
+				return "", err
 			}
 			promise, err := a.Add(r.Context(), in)
 			if err != nil {
-				return err
+				return "", err
 			}
 			from.appended()
 			onTheirWay <- pending{promise: promise, records: uint64(len(in.Records))}
 		}
 		if errors.Is(end, io.EOF) {
-			return nil
+			return lines.from.Warning(), nil
 		}
 		if end != nil {
-			return end
+			return "", end
 		}
 	}
 }

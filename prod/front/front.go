@@ -69,7 +69,7 @@ func newHandler(c Config) *handler {
 
 func (h *handler) routes() http.Handler {
 	mux := http.NewServeMux()
-	for pattern, serve := range map[string]func(http.ResponseWriter, *http.Request) error{
+	routes := map[string]route{
 		"GET /v1/basins":            h.listBasins,
 		"POST /v1/basins":           h.createBasin,
 		"PUT /v1/basins/{basin}":    h.ensureBasin,
@@ -97,9 +97,10 @@ func (h *handler) routes() http.Handler {
 		"/v1/metrics":    notHere,
 		"/v1/metrics/":   notHere,
 		"/":              noRoute,
-	} {
+	}
+	for pattern := range routes {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			if err := serve(w, r); err != nil {
+			if err := dispatch(routes, w, r); err != nil {
 				h.refuse(w, r, err)
 			}
 		})
@@ -113,7 +114,7 @@ func notHere(_ http.ResponseWriter, r *http.Request) error {
 }
 
 func noRoute(_ http.ResponseWriter, r *http.Request) error {
-	return s2.Errorf(s2.CodeBadPath, "there is no %s %.200s: streams are at /v1/streams, their records at /v1/streams/NAME/records", r.Method, r.URL.Path)
+	return s2.Errorf(s2.CodeBadPath, "there is no %s %.200s: streams are at /v1/streams, their records at /v1/streams/NAME/records, with each / in NAME written as %%2F", r.Method, r.URL.Path)
 }
 
 // refuse answers with an error.
@@ -122,6 +123,9 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	h.logFailure(r, status, err)
 	if status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", "Bearer")
+	}
+	if r.ProtoMajor == 1 && r.ContentLength < 0 { // Otherwise net/http holds the answer until an idle body ends.
+		w.Header().Set("Connection", "close")
 	}
 	var lines *s2.LinesError
 	if partly := errors.As(err, &lines) && lines.Done.Records > 0; status == http.StatusTooManyRequests && !partly {
@@ -145,7 +149,7 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request, status int, m s
 	if c != s2.NoCompression {
 		header.Set("Content-Encoding", c.String())
 	}
-	header.Set("Vary", "Accept, Accept-Encoding")
+	header.Add("Vary", "Accept, Accept-Encoding")
 	header.Set("Content-Type", m.ContentType())
 	header.Set("Content-Length", fmt.Sprint(len(packed)))
 	w.WriteHeader(status)

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"net/http"
+	"strings"
 	"time"
 
 	"nova/prod/budget"
@@ -24,6 +26,9 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 	e, err := s2.AnswerEncoding(r.Header)
 	if err != nil {
 		return err
+	}
+	if e.Media != s2.Events && r.Header.Get("Last-Event-ID") != "" {
+		return s2.Errorf(s2.CodeBadHeader, "Last-Event-ID resumes only events: send Accept: text/event-stream, or begin at seq_num")
 	}
 	original := r
 	allowed, stop := h.whileAllowed(r, s2.OpRead)
@@ -59,7 +64,10 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 		return unlessForwarded(err)
 	}
 	defer s.Close()
-	d := &reading{h: h, stream: s, ask: ask, bounds: ask.Gather(), out: out, cost: 4}
+	if id := strings.Trim(r.Header.Get("If-Match"), `"`); id != "" && id != "*" && id != s.ID() {
+		return s2.Errorf(s2.CodeStreamNotFound, "the stream with the id %.20q is deleted: another has its name", id)
+	}
+	d := &reading{dataOnly: e.Media == s2.Text, h: h, stream: s, ask: ask, bounds: ask.Gather(), out: out, cost: 4}
 	if e.Media == s2.JSON || e.Media == s2.Events || e.Media == s2.Lines {
 		d.cost = 8 // Control characters become six times as long.
 	}
@@ -89,6 +97,8 @@ type reading struct {
 	out    output
 	cost   int // how many times the size of a record its answer takes in memory
 
+	dataOnly bool // commands are neither sent nor counted
+
 	next     uint64 // records are missing from here on
 	gathered int    // records that bounds has taken and out has not
 	complete bool   // out takes no more
@@ -103,6 +113,9 @@ func (d *reading) run(ctx context.Context) error {
 		return err
 	}
 	d.next, err = d.ask.Begin(tail, func(timestamp uint64) (uint64, error) { return d.stream.Seek(ctx, timestamp) })
+	if err == nil && d.dataOnly && d.ask.From == s2.FromTail {
+		d.next, err = d.startOfLastData(ctx, tail.SeqNum)
+	}
 	if err != nil {
 		return err
 	}
@@ -137,6 +150,24 @@ func (d *reading) run(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// startOfLastData applies tail_offset to data records only.
+func (d *reading) startOfLastData(ctx context.Context, tail uint64) (uint64, error) {
+	return s2.StartOfLastData(tail, d.ask.Start, func(from, end uint64, visit func(*s2.SequencedRecord)) (err error) {
+		for reached := (*s2.Position)(nil); from < end && reached == nil && err == nil; {
+			if p, ok := d.stream.(Pager); ok {
+				p.Expect(end-from, math.MaxUint64)
+			}
+			_, reached, err = d.stream.Read(ctx, from, func(r s2.SequencedRecord) bool {
+				if from = r.SeqNum + 1; from <= end {
+					visit(&r)
+				}
+				return from < end
+			})
+		}
+		return err
+	})
 }
 
 // await waits for the next record, or for a time.
@@ -181,6 +212,12 @@ func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err
 	}
 	var failed error
 	next, tail, err := d.stream.Read(ctx, d.next, func(r s2.SequencedRecord) bool {
+		if d.dataOnly {
+			if _, isCommand := r.Command(); isCommand {
+				d.next = r.SeqNum + 1
+				return true
+			}
+		}
 		cost := int64(d.cost * r.MeteredSize())
 		for failed == nil && !d.complete {
 			if !d.memory.take(cost) {

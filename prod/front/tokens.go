@@ -8,12 +8,16 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"os"
 	"strings"
+	"unicode/utf8"
 
+	"nova/internal/linefile"
 	"nova/prod/internal/access"
 	"nova/prod/s2"
 )
@@ -96,24 +100,36 @@ func readTokens(path string) (map[string][]access.Grant, error) {
 		return nil, err
 	}
 	all := map[string][]access.Grant{}
-	for i, line := range bytes.Split(text, []byte("\n")) {
-		if line = bytes.TrimSpace(line); len(line) == 0 || line[0] == '#' {
-			continue
+	for lines := linefile.NewReader(bytes.NewReader(text), linefile.Options{}); ; {
+		line, err := lines.Next()
+		if errors.Is(err, io.EOF) {
+			return all, nil
 		}
-		var r Right
-		d := json.NewDecoder(bytes.NewReader(line))
-		d.DisallowUnknownFields()
-		err := d.Decode(&r)
-		if err == nil {
-			err = r.check()
+		if err == nil && line[0] != '#' {
+			var r Right
+			r, err = parseRight(line)
+			all[r.SHA256] = append(all[r.SHA256], r.grant())
 		}
 		if err != nil {
-			return nil, fmt.Errorf("line %d of %s: %w", i+1, path, err)
+			return nil, fmt.Errorf("line %d of %s: %w", lines.Number(), path, err)
 		}
-		r.SHA256 = strings.ToLower(r.SHA256)
-		all[r.SHA256] = append(all[r.SHA256], r.grant())
 	}
-	return all, nil
+}
+
+func parseRight(line []byte) (r Right, err error) {
+	d := json.NewDecoder(bytes.NewReader(line))
+	d.DisallowUnknownFields()
+	if err := d.Decode(&r); err != nil {
+		return r, fmt.Errorf(`it must be one object like {"name":"…","sha256":"…","basin":"*","prefix":"","may":["read"]}: %w`, err)
+	}
+	if rest := bytes.TrimLeft(line[d.InputOffset():], " \t,"); len(rest) > 0 && rest[0] != '#' {
+		return r, errors.New("text follows the object: put each object on a line of its own, and # before a comment")
+	}
+	if !utf8.Valid(line) && strings.ContainsRune(r.Prefix, utf8.RuneError) {
+		return r, errors.New("the prefix is not UTF-8: save the file as UTF-8")
+	}
+	r.SHA256 = strings.ToLower(r.SHA256)
+	return r, r.check()
 }
 
 // rights returns what a token of the file allows.

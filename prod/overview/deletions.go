@@ -7,6 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/human"
 	"nova/prod/daemon"
 )
 
@@ -63,7 +64,7 @@ func (d *Deletions) printNames(to io.Writer) {
 	for i := range d.All {
 		e := &d.All[i]
 		for _, name := range e.Streams {
-			fmt.Fprintf(to, "%s  %s  stream %s\n", Moment(e.At), e.Duty, name)
+			_, _ = fmt.Fprintf(to, "%s  %s  stream %s\n", Moment(e.At), e.Duty, human.Quote(name))
 		}
 		for _, k := range e.Keys {
 			until := ""

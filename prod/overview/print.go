@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/human"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 )
@@ -23,7 +24,7 @@ func (s *Status) Print(to io.Writer) error {
 	}
 	fmt.Fprintf(&b, "   %s\n", Moment(s.At))
 	for _, r := range s.Reasons {
-		fmt.Fprintf(&b, "  ! %s\n", r)
+		fmt.Fprintf(&b, "  ! %s\n", human.EscapeLine(r))
 	}
 	for _, p := range pausesOf(s.Pauses) {
 		fmt.Fprintf(&b, "  ‖ %s\n", p)
@@ -52,7 +53,7 @@ func (s *Status) Print(to io.Writer) error {
 			fmt.Fprintf(&b, "%-14s%s\n", line.Name, line.Text)
 		}
 	}
-	_, err := to.Write(b.Bytes())
+	_, err := io.WriteString(to, human.Escape(b.String()))
 	return err
 }
 
@@ -112,7 +113,7 @@ func (s *Status) printParts(w io.Writer) {
 	n := 0
 	for i := range s.Stars {
 		if x := &s.Stars[i]; isWorthALine(x) {
-			fmt.Fprintf(w, "%s\t%s\n", head(n, "stars"), starLine(x))
+			_, _ = fmt.Fprintf(w, "%s\t%s\n", head(n, "stars"), human.EscapeLine(starLine(x)))
 			n++
 		}
 	}
@@ -120,7 +121,7 @@ func (s *Status) printParts(w io.Writer) {
 		fmt.Fprintf(w, "stars\tnone\n")
 	}
 	for i, a := range s.Auditors {
-		fmt.Fprintf(w, "%s\t%s  holds %s of every duty\n", head(i, "auditors"), a.Name, shards(a.Shards))
+		_, _ = fmt.Fprintf(w, "%s\t%s  holds %s of every duty\n", head(i, "auditors"), human.Quote(a.Name), shards(a.Shards))
 	}
 	if len(s.Auditors) == 0 {
 		fmt.Fprintf(w, "auditors\tnone\n")
@@ -228,7 +229,7 @@ func pausesOf(all []daemon.Pause) (lines []string) {
 		if len(names) == keys.Queues {
 			what = "all duties"
 		}
-		lines = append(lines, fmt.Sprintf("%s paused by %s until %s: %s", what, first.By, Moment(first.Until), first.Reason))
+		lines = append(lines, fmt.Sprintf("%s paused by %s until %s: %s", what, human.Quote(first.By), Moment(first.Until), human.Quote(first.Reason)))
 	}
 	return lines
 }

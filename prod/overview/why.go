@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 
 	"nova/core"
 	"nova/core/admin"
 	"nova/core/keys"
+	"nova/internal/human"
 	"nova/prod/daemon"
 	"nova/prod/s3store"
 )
@@ -102,7 +102,7 @@ func (o *Overview) why(ctx context.Context, what string) (Explanation, error) {
 		return e, err
 	}
 	if i := strings.LastIndexByte(what, '@'); i > 0 {
-		if seq, err := strconv.ParseUint(what[i+1:], 10, 64); err == nil {
+		if seq, err := human.ParseUint(what[i+1:]); err == nil {
 			return o.whyRecord(ctx, what[:i], seq)
 		}
 	}
@@ -199,14 +199,14 @@ func tellReach(e *Explanation, begins core.Ms) {
 
 // Print writes the explanation for people.
 func (e *Explanation) Print(to io.Writer) error {
-	fmt.Fprintf(to, "%s %s: %s\n", e.Kind, e.Name, e.State)
+	_, _ = fmt.Fprintf(to, "%s %s: %s\n", e.Kind, human.Quote(e.Name), human.EscapeLine(e.State))
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	for _, f := range e.Facts {
 		at := ""
 		if f.At > 0 {
 			at = Moment(f.At).String()
 		}
-		fmt.Fprintf(w, "  %s\t%s\n", at, f.Text)
+		_, _ = fmt.Fprintf(w, "  %s\t%s\n", at, human.EscapeLine(f.Text))
 	}
 	return w.Flush()
 }

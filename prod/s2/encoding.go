@@ -66,7 +66,7 @@ func RequestEncoding(h http.Header) (Encoding, error) {
 	header := h.Get("Content-Type")
 	m, known := parseMedia(header)
 	if header != "" && (!known || m == Events) {
-		return Encoding{}, Errorf(CodeMediaType, "Content-Type %.100q is not understood: send application/json or application/protobuf, or lines as text/plain (with curl: -H 'Content-Type: text/plain')", header)
+		return Encoding{}, Errorf(CodeMediaType, "Content-Type %.100q is not understood: send application/json or application/protobuf, or lines as application/x-ndjson or text/plain (with curl: -H 'Content-Type: text/plain')", header)
 	}
 	return withFormat(m, h)
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+
+	"nova/internal/human"
 )
 
 // Error is an answer that tells of a failure by a code and a message. Three
@@ -22,11 +24,17 @@ func Errorf(code Code, format string, args ...any) error {
 	return &Error{Status: statuses[code], Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
+// HasCode reports whether err is an *Error with a code.
+func HasCode(err error, code Code) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Code == code
+}
+
 func (e *Error) Error() string {
 	if e.Code == "" {
-		return fmt.Sprintf("%s (status %d)", e.Message, e.Status)
+		return fmt.Sprintf("%s (status %d)", human.EscapeLine(e.Message), e.Status)
 	}
-	return fmt.Sprintf("%s (%s, status %d)", e.Message, e.Code, e.Status)
+	return fmt.Sprintf("%s (%s, status %d)", human.EscapeLine(e.Message), e.Code, e.Status)
 }
 
 // Retryable reports whether the same request may succeed later. S2's clients go

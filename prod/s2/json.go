@@ -2,15 +2,21 @@ package s2
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
+	"strings"
+	"time"
 	"unicode/utf8"
+
+	"nova/internal/linefile"
 )
 
 // encodeJSON is v as JSON on one line, with <, > and & as they are.
@@ -44,7 +50,7 @@ func checkJSON(body []byte, objects, elements int) error {
 				objects--
 			}
 			if elements--; elements < 0 || objects < 0 {
-				return Errorf(CodeInvalid, "the body has more elements than any allowed request: send less at once")
+				return Errorf(CodeInvalid, "the body has more elements than any allowed request: a batch has at most %d records, whose bodies and headers are strings", MaxBatchRecords)
 			}
 		}
 	}
@@ -106,15 +112,50 @@ func jsonError(err error) error {
 	switch {
 	case err == nil || errors.As(err, &coded):
 		return err
+	case errors.Is(err, errTrailing):
+		return Errorf(CodeBadJSON, "the body must be one JSON object, and %v: send a record a line as application/x-ndjson", err)
 	case errors.As(err, &notBase64):
 		return Errorf(CodeInvalid, "a record's header or body is not base64, as S2-Format says it is: %v", err)
 	}
 	return Errorf(CodeBadJSON, "the body is not the JSON that is expected here: %v", err)
 }
 
+var errTrailing = errors.New("something follows the value")
+
+func withoutBOM(body []byte) []byte { return bytes.TrimPrefix(body, []byte(linefile.BOM)) }
+
+// explainType words a value of the wrong type in the terms of the API, not those of Go.
+func explainType(err error) error {
+	if _, ok := errors.AsType[*time.ParseError](err); ok || strings.HasPrefix(err.Error(), "Time.UnmarshalJSON") {
+		return errors.New(`a time must be a string like "2030-01-31T12:00:00Z", with its zone`)
+	}
+	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	if !ok {
+		return err
+	}
+	field, want := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], "a whole number, 0 or more"
+	switch kind := wrong.Type.Kind(); {
+	case field == "timestamp":
+		want = "a whole number of milliseconds since 1970"
+	case field == "age" || strings.HasSuffix(field, "_secs"):
+		want = "a whole number of seconds"
+	case strings.HasSuffix(field, "headers"):
+		want = `pairs of strings, like [["name", "value"]]`
+	case kind == reflect.String || wrong.Type == reflect.TypeFor[[]byte]():
+		want = "a string"
+	case kind == reflect.Bool:
+		want = "true or false"
+	case kind == reflect.Slice:
+		want = "an array"
+	case kind == reflect.Struct || kind == reflect.Map:
+		want = "an object"
+	}
+	return fmt.Errorf("%s must be %s (found: %.40s)", cmp.Or(field, "the value"), want, wrong.Value)
+}
+
 // decodeOne decodes the one JSON value that body holds.
 func decodeOne(body []byte, v any, strict bool) error {
-	d := json.NewDecoder(bytes.NewReader(body))
+	d := json.NewDecoder(bytes.NewReader(withoutBOM(body)))
 	if strict {
 		d.DisallowUnknownFields()
 	}
@@ -122,10 +163,10 @@ func decodeOne(body []byte, v any, strict bool) error {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return errors.New("it ends too early")
 		}
-		return err
+		return explainType(err)
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return errors.New("something follows the value")
+		return errTrailing
 	}
 	return nil
 }
@@ -146,7 +187,7 @@ func DecodeJSON(body []byte, request interface{ Check() error }) error {
 		return jsonError(err)
 	}
 	var sent, kept any
-	if err := errors.Join(json.Unmarshal(body, &sent), json.Unmarshal(encodeJSON(request), &kept)); err != nil {
+	if err := errors.Join(json.Unmarshal(withoutBOM(body), &sent), json.Unmarshal(encodeJSON(request), &kept)); err != nil {
 		return jsonError(err)
 	}
 	if field := lostField(sent, kept); field != "" {

@@ -1,6 +1,9 @@
 package s2
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // jsonBytes is how bytes stand in JSON: as text, or as base64, which is what
 // encoding/json makes of a []byte.
@@ -31,6 +34,9 @@ func decodeAppendInput[T jsonBytes](body []byte) (AppendInput, error) {
 	}
 	var sent jsonAppendInput[T]
 	if err := decodeOne(body, &sent, true); err != nil {
+		if strings.Contains(err.Error(), "unknown field") {
+			err = fmt.Errorf(`%w: a batch is {"records": [{"body": "…"}]}, with optional match_seq_num and fencing_token`, err)
+		}
 		return AppendInput{}, jsonError(err)
 	}
 	in := AppendInput{Records: make([]AppendRecord, len(sent.Records)), MatchSeqNum: sent.MatchSeqNum, FencingToken: sent.FencingToken}

@@ -1,13 +1,14 @@
 package s2
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"unicode/utf8"
+
+	"nova/internal/linefile"
 )
 
 // Lines are for people with curl: a body of Text or Lines has a record on each
@@ -15,21 +16,31 @@ import (
 
 // LineReader reads the records of such a body.
 type LineReader struct {
-	r     *bufio.Reader
+	lines *linefile.Reader
 	media Media
-	room  Room
-	count int // lines
+	most  int // bytes of a line
 }
 
-// NewLineReader begins to read a body of Text or Lines.
+// NewLineReader begins to read a body of Text or Lines. Text is bytes, split at LF. Lines may have
+// any line ends, a byte order mark and blank lines.
 func NewLineReader(r io.Reader, m Media, room Room) *LineReader {
-	return &LineReader{r: bufio.NewReaderSize(r, SmallBody), media: m, room: room}
+	l := &LineReader{media: m, most: MaxBatchSize}
+	if m == Lines {
+		l.most = maxJSONBody
+	}
+	l.lines = linefile.NewReader(r, linefile.Options{Raw: m == Text, MaxBytes: l.most, BufferBytes: SmallBody, Grow: func() error { return room.ask(l.most) }})
+	return l
 }
 
 // Ready reports whether the next line has arrived whole: Next does not wait for it.
-func (l *LineReader) Ready() bool {
-	arrived, _ := l.r.Peek(l.r.Buffered())
-	return bytes.IndexByte(arrived, '\n') >= 0
+func (l *LineReader) Ready() bool { return l.lines.Ready() }
+
+// Warning says why the records so far may not be what their sender meant, or is empty.
+func (l *LineReader) Warning() string {
+	if l.media == Text && l.lines.IsUTF16() {
+		return "lines are stored as bytes, and " + linefile.ErrUTF16.Error()
+	}
+	return ""
 }
 
 // ErrCopiedCommand is wrapped by the error of a line that has both a command and a sequence number.
@@ -52,45 +63,32 @@ func (l *LineReader) Next() (AppendRecord, error) {
 	if l.media == Text {
 		r.Body = line
 	} else if r, err = decodeLine(line); errors.Is(err, ErrCopiedCommand) {
-		return AppendRecord{}, copiedCommand{Errorf(CodeInvalid, "line %d: %v", l.count, err)}
+		return AppendRecord{}, copiedCommand{Errorf(CodeInvalid, "line %d: %v", l.lines.Number(), err)}
 	} else if err != nil {
-		return AppendRecord{}, Errorf(CodeBadJSON, "line %d is not a record: %v", l.count, err)
+		return AppendRecord{}, Errorf(CodeBadJSON, "line %d is not a record: %v", l.lines.Number(), err)
 	}
 	if err := r.check(); err != nil {
-		return AppendRecord{}, Errorf(CodeInvalid, "line %d: %v", l.count, err)
+		return AppendRecord{}, Errorf(CodeInvalid, "line %d: %v", l.lines.Number(), err)
 	}
 	return r, nil
 }
 
 // line returns the next line without its newline, in memory of its own.
 func (l *LineReader) line() ([]byte, error) {
-	most := MaxBatchSize
-	if l.media == Lines {
-		most = maxJSONBody
-	}
-	l.count++
-	var line []byte
-	for {
-		part, err := l.r.ReadSlice('\n')
-		line = append(line, part...)
-		switch {
-		case len(line) > most:
-			return nil, Errorf(CodeInvalid, "line %d is longer than %d bytes: split it", l.count, most)
-		case err == nil:
-			return line[:len(line)-1], nil
-		case err == io.EOF && len(line) > 0:
-			return line, nil
-		case err == io.EOF:
-			return nil, io.EOF
-		case !errors.Is(err, bufio.ErrBufferFull):
-			return nil, fmt.Errorf("read line %d: %w", l.count, err)
-		case len(line) == len(part): // It is long, and this was its first part.
-			if err := l.room.ask(most); err != nil {
-				return nil, err
-			}
-		}
+	switch line, err := l.lines.Next(); {
+	case err == nil || errors.Is(err, io.EOF):
+		return line, err
+	case errors.Is(err, linefile.ErrTooLong):
+		return nil, Errorf(CodeInvalid, "line %d is longer than %d bytes: split it", l.lines.Number(), l.most)
+	case errors.Is(err, linefile.ErrUTF16):
+		return nil, Errorf(CodeBadJSON, "%v", err)
+	default:
+		return nil, fmt.Errorf("read line %d: %w", l.lines.Number(), err)
 	}
 }
+
+// lineForm is the remedy for a line that is not in the form of a record.
+const lineForm = `each line must be one object like {"body": "…"}; to store lines as they are, such as those of a log, send them as text/plain (nova stream append: without --json)`
 
 // jsonLine is a record on a line of its own. Text stands as it is, other bytes are
 // base64, in fields of other names.
@@ -106,7 +104,10 @@ type jsonLine struct {
 // decodeLine decodes a record. A sequence number is passed over: so the lines of a
 // read can be appended to another stream, except its commands.
 func decodeLine(line []byte) (AppendRecord, error) {
-	if err := checkJSON(line, 1, maxBatchElements); err != nil {
+	if !bytes.HasPrefix(line, []byte("{")) {
+		return AppendRecord{}, errors.New(lineForm)
+	}
+	if err := checkJSON(line, maxBatchElements, maxBatchElements); err != nil {
 		return AppendRecord{}, err
 	}
 	var sent struct {
@@ -116,8 +117,10 @@ func decodeLine(line []byte) (AppendRecord, error) {
 		Seq    uint64  `json:"seq"`
 		TimeMs int64   `json:"time_ms"`
 	}
-	if err := decodeOne(line, &sent, true); err != nil {
-		return AppendRecord{}, err
+	if err := decodeOne(line, &sent, true); errors.Is(err, errTrailing) {
+		return AppendRecord{}, fmt.Errorf("%w: send one object a line (curl -d removes newlines: use --data-binary)", err)
+	} else if err != nil {
+		return AppendRecord{}, fmt.Errorf("%w: %s", err, lineForm)
 	}
 	if sent.Body == nil {
 		sent.Body = sent.Data

@@ -78,7 +78,7 @@ func TestBadLinesAreRefused(t *testing.T) {
 	}{
 		{"a\n" + strings.Repeat("x", MaxBatchSize-7), Text, CodeInvalid},
 		{"a\n" + strings.Repeat("x", 4*MaxBatchSize), Text, CodeInvalid},
-		{"{}\n\n", Lines, CodeBadJSON},
+		{"{}\nnull", Lines, CodeBadJSON},
 		{"{}\n" + `{"text":"a"}`, Lines, CodeBadJSON},
 		{"{}\n" + `{"body":"a","base64":"YQ=="}`, Lines, CodeBadJSON},
 		{"{}\n" + `{"headers":[["a"]]}`, Lines, CodeBadJSON},

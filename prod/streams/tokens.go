@@ -184,8 +184,8 @@ func (s *Service) SweepTokens(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// sweepTokens sweeps a page of tokens, and more while a tenth of each has expired: so it keeps up
-// with any rate of expiry. It returns where to go on.
+// sweepTokens sweeps a page of tokens, and more while a tenth of each has expired: so its pace
+// follows the rate of expiry. It returns where to go on.
 func (s *Service) sweepTokens(ctx context.Context, cursor string, now core.Ms) (string, error) {
 	from, end := keys.TokensRange()
 	for {

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/format0/routes"
 	"nova/prod/daemon"
@@ -256,6 +257,13 @@ func TestLifeOfAToken(t *testing.T) {
 	if v, err := s.cluster.Verify(t.Context(), daemon.VerifyOptions{}); err != nil || len(v.Breaches) > 0 {
 		t.Errorf("verify: %+v, %v", v, err)
 	}
+
+	cluster, _, unread := s.cluster.ReadMembership(t.Context())
+	cluster.Upgrade = format.Upgrade{}
+	if _, err := s.stack.Client().Put(t.Context(), "nova/"+keys.ClusterKey, cluster.Encode()); err != nil || unread != nil {
+		t.Fatal(err, unread)
+	}
+	s.expect(s.admin, "POST /access-tokens", `{"id":"in format 1",`+scope+`}`, 501, "nova upgrade")
 }
 
 func TestARevocationEndsIdleRequestsOnAnotherStar(t *testing.T) {
@@ -277,4 +285,13 @@ func TestARevocationEndsIdleRequestsOnAnotherStar(t *testing.T) {
 		}
 	}
 	t.Logf("all ended after %v", time.Since(revoked))
+	for _, request := range []string{"POST /streams/x/records", "POST /records?bucket=test-basin&name=x"} {
+		idle, input := io.Pipe()
+		giveUp := time.AfterFunc(30*time.Second, func() { _ = input.Close() })
+		answer := s.send(0, token, request, idle, s2.Text)
+		if body := s.body(answer); !giveUp.Stop() || answer.StatusCode != 401 {
+			t.Errorf("%s is not refused before its body ends: %s", request, body)
+		}
+		_ = input.Close()
+	}
 }

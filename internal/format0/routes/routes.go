@@ -36,6 +36,7 @@ func New(config front.Config, session *daemon.Session) http.Handler {
 		"POST /v1/records":   h.append,
 		"POST /v1/trim":      h.trim,
 	}
+	honoured := map[string][]string{"GET /v1/records": {"from", "limit"}, "POST /v1/trim": {"before"}}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		route := routes[r.Method+" "+r.URL.Path]
 		if route == nil || h.isS2(r) {
@@ -46,7 +47,14 @@ func New(config front.Config, session *daemon.Session) http.Handler {
 		if _, token, ok := r.BasicAuth(); ok {  // Old clients know no tokens, but send the password of their URL.
 			r.Header.Set("Authorization", "Bearer "+token)
 		}
-		if err := route(w, r); err != nil {
+		err := s2.CheckConditions(r, honoured[r.Pattern]...)
+		if err == nil {
+			err = route(w, r)
+		}
+		if err != nil {
+			if r.ProtoMajor == 1 && r.ContentLength < 0 { // The answer must not wait for an idle body.
+				w.Header().Set("Connection", "close")
+			}
 			status, p := problem(err)
 			answer(w, status, p)
 		}
@@ -57,7 +65,7 @@ func New(config front.Config, session *daemon.Session) http.Handler {
 func (h *handler) isS2(r *http.Request) bool {
 	_, noBasin := s2.RequestBasin(r, h.config.Domain)
 	q := r.URL.Query()
-	return noBasin == nil || r.Header.Get("S2-Basin") != "" || q.Has("prefix") || q.Has("start_after")
+	return noBasin == nil || r.Header.Get("S2-Basin") != "" || q.Has("prefix") || q.Has("start_after") || r.URL.Path == "/v1/streams" && q.Has("limit")
 }
 
 // authenticate returns what the sender of a request may do.

@@ -3,7 +3,6 @@ package routes
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"net/http"
 
 	"nova/core/keys"
@@ -126,21 +125,16 @@ func configOf(s client.Stream) (s2.StreamConfig, error) {
 
 // ensureBasin creates a missing basin: buckets needed no creating.
 func (h *handler) ensureBasin(r *http.Request, rights front.Rights, basin string) error {
-	if _, err := h.config.Service.BasinConfig(r.Context(), basin); !hasCode(err, s2.CodeBasinNotFound) {
+	if _, err := h.config.Service.BasinConfig(r.Context(), basin); !s2.HasCode(err, s2.CodeBasinNotFound) {
 		return err
 	}
 	if err := rights.Check(basin, "", s2.OpCreateBasin); err != nil {
 		return err
 	}
-	if _, err := h.config.Service.CreateBasin(r.Context(), s2.CreateBasin{Basin: basin}, ""); !hasCode(err, s2.CodeExists) {
+	if _, err := h.config.Service.CreateBasin(r.Context(), s2.CreateBasin{Basin: basin}, ""); !s2.HasCode(err, s2.CodeExists) {
 		return err
 	}
 	return nil
-}
-
-func hasCode(err error, code s2.Code) bool {
-	e, ok := errors.AsType[*s2.Error](err)
-	return ok && e.Code == code
 }
 
 func (h *handler) remove(w http.ResponseWriter, r *http.Request) error {

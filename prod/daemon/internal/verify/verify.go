@@ -14,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/law"
+	"nova/internal/human"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -185,10 +186,10 @@ func (v *Verdict) Print(w io.Writer) error {
 	}
 	line := strings.TrimSuffix(b.String(), ",") + "\n"
 	for _, n := range v.Notes {
-		line += "note: " + n + "\n"
+		line += "note: " + human.EscapeLine(n) + "\n"
 	}
 	for _, br := range v.Breaches {
-		line += fmt.Sprintf("BROKEN %s\n", br)
+		line += fmt.Sprintf("BROKEN %s\n", human.EscapeLine(fmt.Sprint(br)))
 	}
 	if v.OK {
 		line += "verify: every law holds\n"
