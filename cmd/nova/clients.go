@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"nova/internal/format0/routes"
+	"nova/internal/human"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/front"
@@ -27,6 +28,7 @@ type clientFlags struct {
 	tokens              string
 	cert, key           string
 	connections         uint
+	origins             []string
 	insecure            bool
 }
 
@@ -38,6 +40,7 @@ func (c *clientFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&c.cert, "tls-cert", "", "file with the certificate for clients (none: no TLS)")
 	f.StringVar(&c.key, "tls-key", "", "file with the certificate's key")
 	f.UintVar(&c.connections, "max-connections", 0, fmt.Sprintf("connections of clients, beyond which a new one gets 503 (0: %d for each MiB of --memory-mib)", connectionsPerMiB))
+	f.StringSliceVar(&c.origins, "allow-origin", nil, "origins whose web pages may call the API, such as https://app.example.com (*: all; none: no page may)")
 	f.BoolVar(&c.insecure, "insecure", false, "without --tokens, serve everybody who can reach --listen")
 }
 
@@ -53,6 +56,24 @@ func (c *clientFlags) check() error {
 	}
 	if c.tokens == "" && !c.insecure && !isLoopback(host) {
 		return fmt.Errorf("--listen %s lets in everybody who can reach it: give --tokens FILE (nova token makes one), or --insecure if that is meant", c.listen)
+	}
+	if err := cmp.Or(c.checkOrigins(), c.checkURL()); err != nil {
+		return err
+	}
+	return nil
+}
+
+// checkURL completes --url. Other stars would find a mistake in it only when they forward.
+func (c *clientFlags) checkURL() (err error) {
+	if c.url == "" {
+		return nil
+	}
+	scheme := "http"
+	if c.cert != "" {
+		scheme = "https"
+	}
+	if c.url, err = human.StarURL(c.url, scheme); err != nil {
+		return fmt.Errorf("--url: %w", err)
 	}
 	return nil
 }
@@ -80,7 +101,7 @@ func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, t
 	for pattern, h := range beside {
 		mux.Handle(pattern, h)
 	}
-	address, err := w.serveWith(secure, cmp.Or(int(min(c.connections, math.MaxInt32)), connectionsPerMiB*int(on.Memory.Process>>20)), c.listen, "clients", mux)
+	address, err := w.serveWith(secure, cmp.Or(int(min(c.connections, math.MaxInt32)), connectionsPerMiB*int(on.Memory.Process>>20)), c.listen, "clients", crossOrigin{mux, c.origins})
 	if err != nil || c.url != "" {
 		return c.url, err
 	}

@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/admin"
 	"nova/core/keys"
+	"nova/internal/human"
 	"nova/prod/daemon"
 	"nova/prod/overview"
 )
@@ -130,7 +131,7 @@ func blockerLines(r *admin.Report) (lines []string) {
 func decommissionText(w io.Writer, star string, done bool, r *admin.Report, left *daemon.Left) error {
 	fmt.Fprintf(w, "settled %d epochs, ripened %d batches, resolved %d markers, removed %d chain records, swept %d objects\n", r.Settled, r.Ripened, r.Resolved, r.Reaped, r.Swept)
 	for _, o := range r.Named {
-		fmt.Fprintf(w, "foreign: %s/%s is no slot: left alone\n", o.Store, o.Key)
+		_, _ = fmt.Fprintf(w, "foreign: %s/%s is no slot: left alone\n", o.Store, human.Quote(o.Key))
 	}
 	if n := r.Foreign - int64(len(r.Named)); n > 0 {
 		fmt.Fprintf(w, "foreign: and %d more\n", n)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"nova/core/admin"
+	"nova/internal/human"
 	"nova/prod/daemon"
 )
 
@@ -49,7 +50,7 @@ func newLostList() *cobra.Command {
 					if m.Accepted {
 						accepted = "yes: an auditor looks once more"
 					}
-					_, err := fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", orNone(m.Stream), recordRange(&m), m.Slots, time.UnixMilli(int64(m.Since)).UTC().Format(time.RFC3339), accepted)
+					_, err := fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", orNone(human.Quote(m.Stream)), recordRange(&m), m.Slots, time.UnixMilli(int64(m.Since)).UTC().Format(time.RFC3339), accepted)
 					return err
 				}); err != nil {
 					return err
@@ -150,9 +151,9 @@ func acceptLost(ctx context.Context, c *cobra.Command, s *daemon.Session, l admi
 		case r.Stream == "":
 			fmt.Fprintf(c.OutOrStdout(), "%s: no stream had records there any more\n", r.Slots)
 		case r.Lost == 0:
-			fmt.Fprintf(c.OutOrStdout(), "%s: records %s: nothing is given up: they are back, or were trimmed\n", r.Stream, recordRange(&r.MissingRange))
+			_, _ = fmt.Fprintf(c.OutOrStdout(), "%s: records %s: nothing is given up: they are back, or were trimmed\n", human.Quote(r.Stream), recordRange(&r.MissingRange))
 		default:
-			fmt.Fprintf(c.OutOrStdout(), "%s: records %s: %d of %d are given up\n", r.Stream, recordRange(&r.MissingRange), r.Lost, n)
+			_, _ = fmt.Fprintf(c.OutOrStdout(), "%s: records %s: %d of %d are given up\n", human.Quote(r.Stream), recordRange(&r.MissingRange), r.Lost, n)
 		}
 	}
 	return nil

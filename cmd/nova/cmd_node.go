@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"nova/internal/human"
 	"nova/prod/daemon"
 	"nova/prod/overview"
 )
@@ -63,7 +64,7 @@ decommissioned, its own state is draining, and then swept.`,
 				fmt.Fprintln(w, "NODE\tKIND\tSTATE\tCLASSES\tEPOCHS\tLEFT TO DO\tIN THE WAY")
 				for i := range all {
 					n := &all[i]
-					fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, n.Kind, n.State, orDash(strings.Join(n.Classes, ",")), epochs(&n.Node), leftToDo(&n.Node, &n.Left), orDash(n.Left.Hindrance()))
+					_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", human.Quote(n.Name), n.Kind, n.State, orDash(strings.Join(n.Classes, ",")), epochs(&n.Node), leftToDo(&n.Node, &n.Left), orDash(n.Left.Hindrance()))
 				}
 				return w.Flush()
 			})

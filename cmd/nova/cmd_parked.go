@@ -13,6 +13,7 @@ import (
 	"nova/core"
 	"nova/core/admin"
 	"nova/core/keys"
+	"nova/internal/human"
 	"nova/prod/daemon"
 	"nova/prod/overview"
 )
@@ -105,14 +106,14 @@ func printParked(to io.Writer, all []daemon.ParkedMarker) error {
 		if sums[g].bytes > 0 {
 			size = overview.Bytes(sums[g].bytes).String()
 		}
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", g.duty, sums[g].markers, size, overview.Moment(sums[g].since), g.reason)
+		_, _ = fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", g.duty, sums[g].markers, size, overview.Moment(sums[g].since), human.EscapeLine(g.reason))
 	}
 	if err := w.Flush(); err != nil || len(all) == 0 {
 		return err
 	}
 	fmt.Fprintln(to, "\nOnce the cause is gone: nova parked retry --all, or these keys:")
 	for _, m := range all {
-		if _, err := fmt.Fprintf(to, "  %s\n", m.Key); err != nil {
+		if _, err := fmt.Fprintf(to, "  %s\n", human.Quote(m.Key)); err != nil {
 			return err
 		}
 	}
@@ -184,7 +185,7 @@ func retryParked(ctx context.Context, c *cobra.Command, s *daemon.Session, order
 		}
 		fmt.Fprintf(c.OutOrStdout(), "%s: %d to be tried again, %d not needed any more, %d stay parked\n", what, u.PutBack, u.Moot, u.Stays)
 		for _, x := range u.Stuck {
-			fmt.Fprintf(c.OutOrStdout(), "stays: %s: %s\n", x.Key, x.Why)
+			_, _ = fmt.Fprintf(c.OutOrStdout(), "stays: %s: %s\n", human.Quote(x.Key), human.EscapeLine(x.Why))
 		}
 		if n := u.Stays - int64(len(u.Stuck)); n > 0 {
 			fmt.Fprintf(c.OutOrStdout(), "stays: and %d more\n", n)

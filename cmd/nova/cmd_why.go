@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"nova/cmd/internal/cli"
 	"nova/core"
 	"nova/prod/daemon"
 	"nova/prod/overview"
@@ -74,7 +75,7 @@ func newDeletions() *cobra.Command {
 	var cl clusterFlags
 	var logs logFlags
 	var asJSON, all bool
-	var since time.Duration
+	since := time.Now().Add(-time.Hour)
 	c := &cobra.Command{
 		Use:   "deletions",
 		Short: "What was deleted lately, by which duty, and why?",
@@ -84,13 +85,13 @@ many deletions at once it only counts some.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			check := func() error {
-				if since <= 0 {
-					return errors.New("--since is not above zero: give a time such as 1h")
+				if since.After(time.Now()) {
+					return errors.New("--since is in the future: give a time such as 1h")
 				}
 				return nil
 			}
 			return cl.withRows(ctx, c, &logs, check, func(on *daemon.Cluster) error {
-				d := overview.Deletions{Since: daemon.WallClock() - core.Ms(since.Milliseconds())}
+				d := overview.Deletions{Since: core.Ms(since.UnixMilli())}
 				var err error
 				if d.All, d.Begins, err = on.Deletions(ctx, d.Since); err != nil {
 					return err
@@ -105,7 +106,7 @@ many deletions at once it only counts some.`,
 	f := c.Flags()
 	f.BoolVar(&asJSON, "json", false, "JSON instead of text, with all names")
 	f.BoolVar(&all, "names", false, "also name every stream and object")
-	f.DurationVar(&since, "since", time.Hour, "how far back to look")
+	cli.TimeVar(f, &since, "since", cli.Past, "how far back to look: 1d, or a time in UTC (default 1h)")
 	cl.register(f)
 	logs.register(f, "warn")
 	return c

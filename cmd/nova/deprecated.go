@@ -5,17 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"nova/internal/format0"
+	"nova/internal/human"
 	oldclient "nova/prod/format0/client"
 	"nova/prod/s2"
 )
@@ -71,9 +69,13 @@ func (s *streamCommand) registerBucket(c *cobra.Command) {
 // oldClient is a client of the first server's old routes.
 func (s *streamCommand) oldClient() (*oldclient.Client, error) {
 	first, _, _ := strings.Cut(s.server, ",")
-	cl, err := oldclient.New(first)
+	star, err := human.StarURL(first, "http")
+	if err != nil {
+		return nil, err
+	}
+	cl, err := oldclient.New(star)
 	if err == nil {
-		cl.Token = os.Getenv("NOVA_TOKEN")
+		cl.Token = accessToken()
 	}
 	return cl, err
 }
@@ -104,10 +106,7 @@ func (s *streamCommand) listAll(ctx context.Context, c *cobra.Command, prefix st
 		if asJSON {
 			return json.NewEncoder(c.OutOrStdout()).Encode(st)
 		}
-		name, born := st.Bucket+"/"+st.Name, time.UnixMilli(st.BornMs).UTC().Format(time.RFC3339)
-		if strings.ContainsFunc(name, unicode.IsControl) {
-			name = strconv.Quote(name)
-		}
+		name, born := human.Quote(st.Bucket+"/"+st.Name), time.UnixMilli(st.BornMs).UTC().Format(time.RFC3339)
 		_, err := fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%s\t%s\n", name, st.ID, st.Class, st.First, st.End, born, st.Star)
 		return err
 	}); err != nil {

@@ -21,6 +21,13 @@ Every flag can be set in the environment as well: --etcd-prefix is NOVA_ETCD_PRE
 command line comes first. What a command must be told, it must be told there.
 {{end}}`
 
+const noVariable = "no variable"
+
+// onlyOnCommandLine keeps the environment from setting a flag.
+func onlyOnCommandLine(f *pflag.FlagSet, name string) {
+	f.Lookup(name).Annotations = map[string][]string{noVariable: {}}
+}
+
 // fromEnvironment sets the flags that the command line does not have. A flag that a command
 // requires says what is to be done, and not how things are here: a star's own name in the
 // environment must not decide which star is taken out of use.
@@ -31,7 +38,7 @@ func fromEnvironment(c *cobra.Command, _ []string) error {
 		text, set := os.LookupEnv(name)
 		_, required := f.Annotations[cobra.BashCompOneRequiredFlag]
 		_, deprecated := f.Annotations[replacedBy] // These never had a variable.
-		if !set || deprecated || f.Changed || required || f.Name == "help" {
+		if !set || deprecated || f.Annotations[noVariable] != nil || f.Changed || required || f.Name == "help" {
 			return
 		}
 		if err := c.Flags().Set(f.Name, text); err != nil {

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"nova/cmd/internal/defaults"
+	"nova/internal/linefile"
 	"nova/prod/etcdmeta"
 )
 
@@ -98,7 +99,7 @@ func (e *etcdFlags) password() (string, error) {
 	}
 	password := cmp.Or(e.passwordFlag, os.Getenv(etcdPasswordEnv))
 	if e.passwordFile != "" {
-		text, err := os.ReadFile(e.passwordFile)
+		text, err := linefile.ReadFile(e.passwordFile)
 		if err != nil {
 			return "", fmt.Errorf("read the password of etcd's user %s: %w", e.user, err)
 		}

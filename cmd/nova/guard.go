@@ -13,7 +13,8 @@ import (
 // no password: whoever reaches one may trim and delete. And a browser reaches whatever its user
 // reaches, loopback first of all.
 //
-//   - A request that changes something, and comes from another origin, is refused.
+//   - A request that changes something, and comes from another origin, is refused, unless
+//     --allow-origin names that origin.
 //   - On loopback, so is a request for a host that is not loopback's: a page can let
 //     its own name lead to 127.0.0.1, and is then of the same origin (DNS rebinding).
 //
@@ -21,12 +22,13 @@ import (
 // at the address at which the server listens. Requests for the host in given are taken, too.
 func guard(h http.Handler, given string, at net.Addr) http.Handler {
 	origins := http.NewCrossOriginProtection()
+	api, _ := h.(crossOrigin) // Any other handler allows no origin.
 	named, _, _ := net.SplitHostPort(given)
 	tcp, ok := at.(*net.TCPAddr)
 	local := ok && tcp.IP.IsLoopback()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := origins.Check(r); err != nil {
-			http.Error(w, "refused: a page of another site asks for this: use a program, such as nova stream", http.StatusForbidden)
+		if !api.allows(r) && origins.Check(r) != nil {
+			http.Error(w, otherSite, http.StatusForbidden)
 			return
 		}
 		// Only a program leaves out the host, by HTTP/1.0: some health checks do.

@@ -3,17 +3,13 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"os"
-	"strconv"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"nova/internal/human"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -42,12 +38,13 @@ A star may want a token: put it into the environment as NOVA_TOKEN.`,
 }
 
 type streamCommand struct {
-	server, basin string
-	isBucket      bool // the basin was named as a bucket of the first release
+	remote
+	basin    string
+	isBucket bool // the basin was named as a bucket of the first release
 }
 
 func (s *streamCommand) register(f *pflag.FlagSet) {
-	f.StringVar(&s.server, "server", defaultServer, "addresses of stars, with commas between them")
+	s.remote.register(f)
 	f.StringVarP(&s.basin, "basin", "b", client.DefaultBasin, "basin of the streams")
 }
 
@@ -63,33 +60,39 @@ func (s *streamCommand) verb(use, short string, n int, run func(ctx context.Cont
 			if err != nil {
 				return usage(c, err)
 			}
-			return run(ctx, c, cl.Stream(s.basin, given[0]), given)
+			return withRemedy(run(ctx, c, cl.Stream(s.basin, given[0]), given))
 		}),
 	}
 }
 
-func (s *streamCommand) client() (*client.Client, error) {
-	return client.New(s.server, client.Token(os.Getenv("NOVA_TOKEN")))
-}
-
 // streamFlags are the parts of a configuration that have flags.
 type streamFlags struct {
-	maxAge     time.Duration
-	timestamps string
+	maxAge, deleteOnEmpty time.Duration
+	class, timestamps     string
 }
 
 func (c *streamFlags) register(f *pflag.FlagSet) {
-	f.DurationVar(&c.maxAge, "max-age", 0, "drop records older than this (0: keep them for ever)")
+	f.DurationVar(&c.maxAge, "max-age", 0, "drop records older than this, such as 12h or 7d (0: keep them for ever)")
+	f.DurationVar(&c.deleteOnEmpty, "delete-on-empty", 0, "delete a stream that is empty and was not written for this long (0: never)")
+	f.StringVar(&c.class, "class", string(s2.Standard), "storage class: standard or express")
 	f.StringVar(&c.timestamps, "timestamps", string(s2.ClientPrefer), "whose clock records go by: client-prefer, client-require or arrival")
 }
 
 // patch is what the flags that were given say.
 func (c *streamFlags) patch(f *pflag.FlagSet) (p s2.StreamPatch, err error) {
-	if f.Changed("max-age") {
-		if c.maxAge%time.Second != 0 || c.maxAge < 0 {
-			return p, fmt.Errorf("--max-age is %v: give whole seconds", c.maxAge)
+	for name, d := range map[string]time.Duration{"max-age": c.maxAge, "delete-on-empty": c.deleteOnEmpty} {
+		if d%time.Second != 0 || d < 0 {
+			return p, fmt.Errorf("--%s is %v: give whole seconds, 0 or more", name, d)
 		}
+	}
+	if f.Changed("max-age") {
 		p.RetentionPolicy = s2.To(s2.RetentionPolicy{AgeSecs: uint64(c.maxAge / time.Second)})
+	}
+	if f.Changed("delete-on-empty") {
+		p.DeleteOnEmpty = s2.To(s2.DeleteOnEmptyPatch{MinAgeSecs: s2.To(uint64(c.deleteOnEmpty / time.Second))})
+	}
+	if f.Changed("class") {
+		p.StorageClass = s2.To(s2.StorageClass(c.class))
 	}
 	if f.Changed("timestamps") {
 		p.Timestamping = s2.To(s2.TimestampingPatch{Mode: s2.To(s2.TimestampingMode(c.timestamps))})
@@ -98,28 +101,19 @@ func (c *streamFlags) patch(f *pflag.FlagSet) (p s2.StreamPatch, err error) {
 }
 
 func (s *streamCommand) create() *cobra.Command {
-	var class string
 	var flags streamFlags
 	c := s.verb("create NAME", "Create a stream", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, given []string) error {
 		p, err := flags.patch(c.Flags())
-		if c.Flags().Changed("class") {
-			p.StorageClass = s2.To(s2.StorageClass(class))
-		}
-		if err = errors.Join(err, p.Check()); err != nil {
+		if err != nil {
 			return usage(c, err)
 		}
-		if s.isBucket && !c.Flags().Changed("timestamps") {
-			err = s.createInBucket(ctx, given[0], class, flags.maxAge)
+		if s.isBucket && !p.Timestamping.Sent && !p.DeleteOnEmpty.Sent {
+			err = s.createInBucket(ctx, given[0], flags.class, flags.maxAge)
 		} else {
 			err = st.Create(ctx, p.Apply(s2.StreamConfig{}))
 		}
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(c.OutOrStdout(), "created %s/%s\n", s.basin, given[0])
-		return nil
+		return confirm(c, err, "created %s", s.basin+"/"+given[0])
 	})
-	c.Flags().StringVar(&class, "class", string(s2.Standard), "storage class of its chain: standard or express")
 	flags.register(c.Flags())
 	return c
 }
@@ -138,134 +132,48 @@ func (s *streamCommand) set() *cobra.Command {
 		return json.NewEncoder(c.OutOrStdout()).Encode(config)
 	})
 	flags.register(c.Flags())
+	onlyOnCommandLine(c.Flags(), "class") // NOVA_CLASS may be that of a star.
 	return c
 }
 
 func (s *streamCommand) list() *cobra.Command {
 	var asJSON, all bool
-	c := &cobra.Command{
-		Use: "ls [PREFIX]", Short: "List the streams of a basin", Args: args(cobra.MaximumNArgs(1)),
-		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
-			if all {
-				return s.listAll(ctx, c, append(given, "")[0], asJSON)
-			}
-			cl, err := s.client()
-			if err != nil {
-				return usage(c, err)
-			}
-			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
-			if !asJSON {
-				fmt.Fprintln(w, "STREAM\tCREATED")
-			}
-			for info, err := range cl.Streams(ctx, s.basin, append(given, "")[0]) {
-				if err == nil && asJSON {
-					err = json.NewEncoder(c.OutOrStdout()).Encode(info)
-				}
-				if err != nil {
-					return err
-				}
-				if !asJSON {
-					fmt.Fprintf(w, "%s\t%s\n", info.Name, info.CreatedAt.UTC().Format(time.RFC3339))
-				}
-			}
-			return w.Flush()
-		}),
-	}
+	c := s.call("ls [PREFIX]", "List the streams of a basin", nil, func(c *cobra.Command, cl *client.Client, prefix string) error {
+		if all {
+			return s.listAll(c.Context(), c, prefix, asJSON)
+		}
+		return printList(c.OutOrStdout(), asJSON, cl.Streams(c.Context(), s.basin, prefix), "STREAM\tCREATED", func(info s2.StreamInfo) []string {
+			return []string{human.Quote(info.Name), timeCell(&info.CreatedAt)}
+		})
+	})
 	c.Flags().BoolVar(&asJSON, "json", false, "a JSON object a line")
 	c.Flags().BoolVar(&all, "all", false, "")
 	deprecate(c.Flags(), "all", "--basin, for one basin at a time")
 	return c
 }
 
-func (s *streamCommand) append() *cobra.Command {
-	var asJSON bool
-	var match uint64
-	c := s.verb("append NAME", "Append the lines of standard input", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, _ []string) error {
-		media, options := s2.Text, []client.WriterOption{}
-		if asJSON {
-			media = s2.Lines
-		}
-		if c.Flags().Changed("match") {
-			options = append(options, client.Match(match))
-		}
-		w := st.Writer(ctx, options...)
-		skipped, err := addLines(w, s2.NewLineReader(c.InOrStdin(), media, nil))
-		if skipped > 0 {
-			c.PrintErrf("skipped %d trim or fence records that were copied from a read; they are not counted as lines. To apply one to this stream, remove its seq_num\n", skipped)
-		}
-		if failed := w.Close(); failed != nil {
-			err = failed
-		}
-		done := w.Progress()
-		if err != nil {
-			return fmt.Errorf("%s: %w", howFar(done), err)
-		}
-		fmt.Fprintf(c.OutOrStdout(), "appended %d records, sequence numbers from %d, the next is %d\n", done.Records, done.First.SeqNum, done.End.SeqNum)
-		return nil
-	})
-	c.Flags().BoolVar(&asJSON, "json", false, `the lines are JSON objects: {"body": "…"} or {"base64": "…"}, with "timestamp" and "headers" if you like`)
-	c.Flags().Uint64Var(&match, "match", 0, "append only if the first record gets this sequence number")
-	return c
-}
-
-// addLines gives a Writer all lines but copied commands, which it counts.
-func addLines(w *client.Writer, lines *s2.LineReader) (skipped int, err error) {
-	for {
-		r, err := lines.Next()
-		switch {
-		case errors.Is(err, io.EOF):
-			return skipped, nil
-		case errors.Is(err, s2.ErrCopiedCommand):
-			skipped++
-			continue
-		case err == nil:
-			err = w.Add(r)
-		}
-		if err != nil {
-			return skipped, err
-		}
-	}
-}
-
-// howFar says which lines are in after an append that failed.
-func howFar(p client.Progress) string {
-	in := "no line is in"
-	if p.Records > 0 {
-		in = fmt.Sprintf("the first %d lines are in, the last at sequence number %d", p.Records, p.End.SeqNum-1)
-	}
-	if p.Undecided > 0 {
-		in += fmt.Sprintf("; the next %d may be in, or come in later", p.Undecided)
-	}
-	return in
-}
-
 func (s *streamCommand) trim() *cobra.Command {
 	return s.verb("trim NAME SEQUENCE", "Drop the records below a sequence number", 2, func(ctx context.Context, c *cobra.Command, st *client.Stream, given []string) error {
-		first, err := strconv.ParseUint(given[1], 10, 64)
+		first, err := human.ParseUint(given[1])
 		if err != nil {
-			return usage(c, fmt.Errorf("%q is no sequence number", given[1]))
+			return usage(c, fmt.Errorf("%q is no sequence number: give a whole number, such as 2500", given[1]))
 		}
 		end, err := st.Tail(ctx)
+		if s2.HasCode(err, s2.CodePermissionDenied) {
+			end, err = st.AppendNothing(ctx)
+		}
 		if err != nil {
 			return err
 		}
 		if first > end.SeqNum {
 			return fmt.Errorf("%s/%s ends at %d, and %d lies beyond: to drop all of its records, give %d", s.basin, given[0], end.SeqNum, first, end.SeqNum)
 		}
-		if err := st.Trim(ctx, first); err != nil {
-			return err
-		}
-		fmt.Fprintf(c.OutOrStdout(), "trimmed %s/%s: the records below %d go within seconds\n", s.basin, given[0], first)
-		return nil
+		return confirm(c, st.Trim(ctx, first), fmt.Sprintf("trimmed %%s: the records below %d go within seconds", first), s.basin+"/"+given[0])
 	})
 }
 
 func (s *streamCommand) remove() *cobra.Command {
 	return s.verb("delete NAME", "Delete a stream; its name is free at once", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, given []string) error {
-		err := st.Delete(ctx)
-		if err == nil {
-			fmt.Fprintf(c.OutOrStdout(), "deleted %s/%s\n", s.basin, given[0])
-		}
-		return err
+		return confirm(c, st.Delete(ctx), "deleted %s", s.basin+"/"+given[0])
 	})
 }

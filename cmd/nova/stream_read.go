@@ -1,13 +1,21 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"errors"
+	"io"
+	"iter"
+	"math"
+	"os"
 	"time"
 
+	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"nova/cmd/internal/cli"
+	"nova/internal/human"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -16,34 +24,23 @@ func (s *streamCommand) read() *cobra.Command {
 	var which readFlags
 	var asJSON bool
 	c := s.verb("read NAME", "Write a stream's records to standard output", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, _ []string) error {
-		options, err := which.options(c.Flags(), time.Now())
+		options, err := which.options(c.Flags())
 		if err != nil {
 			return usage(c, err)
 		}
 		media := s2.Text
 		if asJSON {
 			media = s2.Lines
-		}
-		var lines []byte
-		for records, err := range st.ReadBatches(ctx, options...) {
-			if which.follow && ctx.Err() != nil {
-				return nil // Whoever follows ends it so.
-			}
-			if err != nil {
-				return err
-			}
-			lines = lines[:0]
-			for i := range records {
-				if _, is := records[i].Command(); is && !asJSON {
-					continue // Its body is nothing to read.
-				}
-				lines = records[i].AppendLine(lines, media)
-			}
-			if _, err := c.OutOrStdout().Write(lines); err != nil {
+		} else if which.last > 0 {
+			if options[0], err = lastData(ctx, st, which.last); err != nil {
 				return err
 			}
 		}
-		return nil
+		err = printRecords(c.OutOrStdout(), st.ReadBatches(ctx, options...), media, which.limit)
+		if which.follow && ctx.Err() != nil {
+			return nil // Whoever follows ends it so.
+		}
+		return err
 	})
 	which.register(c.Flags())
 	c.Flags().BoolVar(&asJSON, "json", false, "a JSON object a line, with sequence numbers, timestamps and headers")
@@ -53,51 +50,34 @@ func (s *streamCommand) read() *cobra.Command {
 // readFlags say which records are read.
 type readFlags struct {
 	from, last, limit uint64
-	since, until      string
+	since, until      time.Time
 	follow            bool
 }
 
 func (r *readFlags) register(f *pflag.FlagSet) {
 	f.Uint64Var(&r.from, "from", 0, "first sequence number")
 	f.Uint64Var(&r.last, "last", 0, "begin so many records before the end")
-	f.StringVar(&r.since, "since", "", "begin at a time: 2006-01-02T15:04:05Z, or 10m for ten minutes ago")
-	f.StringVar(&r.until, "until", "", "end before a time")
+	cli.TimeVar(f, &r.since, "since", cli.Past, "begin at a time: a date or 2006-01-02T15:04:05 (UTC unless it has a zone), milliseconds since 1970, or 10m for ten minutes ago")
+	cli.TimeVar(f, &r.until, "until", cli.Past, "end before a time")
 	f.Uint64Var(&r.limit, "limit", 0, "how many records at most (0: all)")
 	f.BoolVarP(&r.follow, "follow", "f", false, "wait for new records at the end")
 }
 
-func (r *readFlags) options(f *pflag.FlagSet, now time.Time) ([]client.ReadOption, error) {
-	var options []client.ReadOption
-	starts := 0
-	for flag, start := range map[string]func() (client.ReadOption, error){
-		"from": func() (client.ReadOption, error) { return client.From(r.from), nil },
-		"last": func() (client.ReadOption, error) { return client.Last(r.last), nil },
-		"since": func() (client.ReadOption, error) {
-			t, err := parseTime(r.since, now)
-			return client.Since(t), err
-		},
-	} {
-		if !f.Changed(flag) {
-			continue
+// options returns the start of the read, if one is given, and then its other options.
+func (r *readFlags) options(f *pflag.FlagSet) (options []client.ReadOption, err error) {
+	for flag, start := range map[string]client.ReadOption{"from": client.From(r.from), "last": client.Last(r.last), "since": client.Since(r.since)} {
+		if f.Changed(flag) {
+			options = append(options, start)
 		}
-		o, err := start()
-		if err != nil {
-			return nil, fmt.Errorf("--%s: %w", flag, err)
-		}
-		options, starts = append(options, o), starts+1
 	}
-	if starts > 1 {
-		return nil, fmt.Errorf("a read has one start: give only one of --from, --last and --since")
+	if f.Changed("since") && r.since.IsZero() {
+		return nil, errors.New("--since is empty: give a time, or 10m for ten minutes ago")
 	}
-	if r.until != "" {
-		t, err := parseTime(r.until, now)
-		if err != nil {
-			return nil, fmt.Errorf("--until: %w", err)
-		}
-		options = append(options, client.Until(t))
+	if len(options) > 1 {
+		return nil, errors.New("a read has one start: give only one of --from, --last and --since")
 	}
-	if r.limit > 0 {
-		options = append(options, client.Count(r.limit))
+	if !r.until.IsZero() {
+		options = append(options, client.Until(r.until))
 	}
 	if r.follow {
 		options = append(options, client.Follow())
@@ -105,14 +85,49 @@ func (r *readFlags) options(f *pflag.FlagSet, now time.Time) ([]client.ReadOptio
 	return options, nil
 }
 
-// parseTime reads a time, or how long ago it was.
-func parseTime(text string, now time.Time) (time.Time, error) {
-	if ago, err := time.ParseDuration(text); err == nil {
-		return now.Add(-ago), nil
+// lastData begins a read n data records before the end.
+func lastData(ctx context.Context, st *client.Stream, n uint64) (client.ReadOption, error) {
+	var tail uint64 // A token that may read need not be allowed to ask for the tail.
+	for r, err := range st.Read(ctx, client.Last(1), client.Count(1)) {
+		if err != nil {
+			return nil, err
+		}
+		tail = r.SeqNum + 1
 	}
-	t, err := time.Parse(time.RFC3339, text)
-	if err != nil {
-		return t, fmt.Errorf("%q is no time: give one like %s, or 10m for ten minutes ago", text, now.UTC().Format(time.RFC3339))
+	start, err := s2.StartOfLastData(tail, n, func(from, end uint64, visit func(*s2.SequencedRecord)) error {
+		for r, err := range st.Read(ctx, client.From(from), client.Count(end-from)) {
+			if err != nil || r.SeqNum >= end {
+				return err
+			}
+			visit(&r)
+		}
+		return nil
+	})
+	return client.From(start), err
+}
+
+// printRecords prints at most limit records; 0: all. Text has, and counts, only data records. A
+// terminal gets control characters as escapes, and a pipe or file the bytes as they are.
+func printRecords(to io.Writer, batches iter.Seq2[[]s2.SequencedRecord, error], media s2.Media, limit uint64) error {
+	file, isFile := to.(*os.File)
+	terminal, left := isFile && isatty.IsTerminal(file.Fd()), cmp.Or(limit, math.MaxUint64)
+	var lines []byte
+	for records, err := range batches {
+		if err != nil {
+			return err
+		}
+		lines = lines[:0]
+		for i := 0; i < len(records) && left > 0; i++ {
+			if _, isCommand := records[i].Command(); !isCommand || media != s2.Text {
+				lines, left = records[i].AppendLine(lines, media), left-1
+			}
+		}
+		if terminal {
+			lines = []byte(human.Escape(string(lines)))
+		}
+		if _, err := to.Write(lines); err != nil || left == 0 {
+			return err
+		}
 	}
-	return t, nil
+	return nil
 }

@@ -52,7 +52,7 @@ func TestStreamVerbs(t *testing.T) {
 		{"three\nfour\n", []string{"--from", "2"}},
 		{"four\n", []string{"--last", "1"}},
 		{"one\n", []string{"--limit", "1"}},
-		{"", []string{"--since", "-1h"}},
+		{"", []string{"--since", "+1h"}},
 		{"one\n\nthree\nfour\n", []string{"--since", "1h", "--until", time.Now().Add(time.Hour).Format(time.RFC3339)}},
 		{"one\n\n", []string{"--follow", "--limit", "2"}},
 	} {

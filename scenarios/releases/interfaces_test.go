@@ -73,7 +73,10 @@ func flags(t *testing.T, nova fleet.Binary, path ...string) (all []string) {
 	_, help, _ := strings.Cut(output(t, command(t, nova, slices.Concat(path, []string{"--help"})...)), "Usage:\n")
 	for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
 		for _, name := range strings.Fields(m[1] + " " + m[2]) {
-			all = append(all, strings.Join(path, " ")+" "+name+" "+m[3])
+			flag := strings.Join(path, " ") + " " + name + " "
+			if all = append(all, flag+m[3]); m[3] == "time" { // A time takes what these flags took under their earlier types.
+				all = append(all, flag+"string", flag+"duration")
+			}
 		}
 	}
 	_, commands, _ := strings.Cut(help, "Available Commands:\n")

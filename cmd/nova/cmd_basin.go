@@ -1,0 +1,99 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"nova/internal/human"
+	"nova/prod/client"
+	"nova/prod/s2"
+)
+
+func newBasin() *cobra.Command {
+	r := &remote{}
+	c := &cobra.Command{
+		Use:   "basin",
+		Short: "Create, list, configure and delete basins",
+		Long: `A basin is a group of streams, with defaults for those that are created in it. Its
+name has 8 to 48 lowercase letters, digits and hyphens.
+
+A star may want a token: put it into the environment as NOVA_TOKEN.`,
+		Args: args(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	r.register(c.PersistentFlags())
+	create := r.configureBasin("create NAME", "Create a basin, with defaults for its streams", func(c *cobra.Command, cl *client.Client, name string, p s2.BasinPatch) error {
+		return confirm(c, cl.CreateBasin(c.Context(), name, p.Apply(s2.BasinConfig{})), "created %s", name)
+	})
+	set := r.configureBasin("set NAME", "Change a basin's configuration, and show it; existing streams keep theirs", func(c *cobra.Command, cl *client.Client, name string, p s2.BasinPatch) error {
+		config, err := cl.ConfigureBasin(c.Context(), name, p)
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(c.OutOrStdout()).Encode(config)
+	})
+	c.AddCommand(create, r.listBasins(), set, r.deleteBasin())
+	return c
+}
+
+// configureBasin makes a command with the flags of a basin's configuration.
+func (r *remote) configureBasin(use, short string, run func(*cobra.Command, *client.Client, string, s2.BasinPatch) error) *cobra.Command {
+	var streams streamFlags
+	var onAppend, onRead bool
+	c := r.call(use, short, s2.CheckBasinName, func(c *cobra.Command, cl *client.Client, name string) error {
+		defaults, err := streams.patch(c.Flags())
+		if err != nil {
+			return usage(c, err)
+		}
+		var p s2.BasinPatch
+		if defaults != (s2.StreamPatch{}) {
+			p.DefaultStreamConfig = s2.To(defaults)
+		}
+		if c.Flags().Changed("create-on-append") {
+			p.CreateStreamOnAppend = s2.To(onAppend)
+		}
+		if c.Flags().Changed("create-on-read") {
+			p.CreateStreamOnRead = s2.To(onRead)
+		}
+		return run(c, cl, name, p)
+	})
+	streams.register(c.Flags())
+	onlyOnCommandLine(c.Flags(), "class") // NOVA_CLASS may be that of a star.
+	c.Flags().BoolVar(&onAppend, "create-on-append", false, "an append creates a missing stream")
+	c.Flags().BoolVar(&onRead, "create-on-read", false, "a read creates a missing stream")
+	return c
+}
+
+func (r *remote) listBasins() *cobra.Command {
+	var asJSON bool
+	c := r.call("ls [PREFIX]", "List basins", nil, func(c *cobra.Command, cl *client.Client, prefix string) error {
+		return printList(c.OutOrStdout(), asJSON, cl.Basins(c.Context(), prefix), "BASIN\tCREATED\tDELETING SINCE", func(b s2.BasinInfo) []string {
+			return []string{human.Quote(b.Name), timeCell(&b.CreatedAt), timeCell(b.DeletedAt)}
+		})
+	})
+	c.Flags().BoolVar(&asJSON, "json", false, "a JSON object a line")
+	return c
+}
+
+func (r *remote) deleteBasin() *cobra.Command {
+	var withStreams bool
+	c := r.call("delete NAME", "Delete a basin and all its streams", s2.CheckBasinName, func(c *cobra.Command, cl *client.Client, name string) error {
+		if !withStreams {
+			for stream, err := range cl.Streams(c.Context(), name, "") {
+				if err == nil {
+					return fmt.Errorf("%s has streams, such as %s: add --with-streams to delete them and their records", name, human.Quote(stream.Name))
+				} else if s2.HasCode(err, s2.CodePermissionDenied) {
+					return fmt.Errorf("cannot tell whether %s is empty; --with-streams deletes it either way: %w", name, err)
+				} else if !s2.HasCode(err, s2.CodeBasinDeletionPending) {
+					return err
+				}
+			}
+		}
+		return confirm(c, cl.DeleteBasin(c.Context(), name), "deleting %s: its name is free once its streams are deleted", name)
+	})
+	c.Flags().BoolVar(&withStreams, "with-streams", false, "do not refuse a basin in which streams are listed")
+	onlyOnCommandLine(c.Flags(), "with-streams")
+	return c
+}

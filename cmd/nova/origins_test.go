@@ -1,0 +1,101 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"nova/prod/client"
+	"nova/prod/front"
+	"nova/prod/front/memory"
+	"nova/prod/s2"
+)
+
+func TestOriginsAsPeopleWriteThem(t *testing.T) {
+	for text, want := range map[string]string{
+		"HTTPS://App.example:443/": "https://app.example", "http://localhost:8080": "http://localhost:8080",
+		"app.example": "", "localhost:80": "", "null": "", "https://*.example": "", "https://a.example/page": "", "*": "",
+	} {
+		c := clientFlags{origins: []string{text}}
+		if err := c.checkOrigins(); (err != nil) != (want == "") || err == nil && c.origins[0] != want {
+			t.Errorf("%s: %q, %v", text, c.origins, err)
+		}
+	}
+}
+
+// The star that a page calls decides, whatever the star to which it forwards allows.
+func TestOriginsThroughAForwardingStar(t *testing.T) {
+	w := newWeb(slog.New(slog.DiscardHandler))
+	defer func() { _ = w.Run() }()
+	const app, other = "https://app.example", "https://other.example"
+	star := ""
+	for _, origin := range []string{other, app} {
+		service, leader := memory.New(client.DefaultBasin), star
+		service.Elsewhere = func(front.Address) string { return leader }
+		_, uncreated := service.CreateStream(t.Context(), client.DefaultBasin, s2.CreateStream{Stream: "x"}, "")
+		at, err := w.serve("127.0.0.1:0", "clients", crossOrigin{front.New(front.Config{Service: service}), []string{origin}})
+		if err := errors.Join(uncreated, err); err != nil {
+			t.Fatal(err)
+		}
+		star = "http://" + at
+	}
+	const records = "/v1/streams/x/records"
+	for _, c := range []struct {
+		method, path, origin, allowed string
+		status                        int
+	}{
+		{"OPTIONS", records, app, app, 204}, {"POST", records, app, app, 200}, {"GET", "/v1/streams/none", app, app, 404},
+		{"OPTIONS", records, other, "", 403}, {"POST", records, other, "", 403}, {"GET", records + "/tail", other, "", 200},
+		{"GET", "/health", app, "", 200}, {"POST", "/console/", app, "", 403},
+	} {
+		r, err := http.NewRequestWithContext(t.Context(), c.method, star+c.path, strings.NewReader(`{"records":[{}]}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header = http.Header{"Origin": {c.origin}, "Sec-Fetch-Site": {"cross-site"}, "S2-Basin": {client.DefaultBasin}, "Access-Control-Request-Method": {"POST"}}
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = answer.Body.Close()
+		h := answer.Header
+		if answer.StatusCode != c.status || strings.Join(h["Access-Control-Allow-Origin"], ",") != c.allowed || c.method != "POST" && !slices.Contains(h["Vary"], "Origin") ||
+			strings.Contains(h.Get("Access-Control-Expose-Headers"), "Nova-Stream-Id") != (c.allowed != "") {
+			t.Errorf("%+v: %d %v", c, answer.StatusCode, h)
+		}
+	}
+}
+
+// The page of docs/access.md follows a stream beyond its token's expiry, from an allowed origin only.
+func TestTheExamplePageInABrowser(t *testing.T) {
+	site := http.NewServeMux()
+	allowed, other := httptest.NewServer(site), httptest.NewServer(site)
+	defer allowed.Close()
+	defer other.Close()
+	b := openBrowser(t)
+	u := newTerminal(t, "--allow-origin", allowed.URL)
+	page := strings.ReplaceAll(blocks(t, "../../docs/access.md", "html"), "http://127.0.0.1:7070", u.server)
+	site.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<!doctype html>"+page) })
+	var issued atomic.Int64
+	site.HandleFunc("POST /token", func(w http.ResponseWriter, r *http.Request) {
+		run(r.Context(), strings.Fields(fmt.Sprint("token issue --stream news --ops read --expires 2s page-", issued.Add(1))), nil, w, io.Discard)
+	})
+	u.does("", 0, "", "stream create news")
+	u.does("<b>one</b>", 0, "", "stream append news")
+
+	b.do("Page.navigate", map[string]string{"url": allowed.URL}, nil)
+	b.await("the first record", `window.log?.textContent == "<b>one</b>\n"`)
+	b.await("a new token", fmt.Sprint(`performance.getEntriesByName(origin + "/token").length > `, issued.Load()))
+	u.does("two", 0, "", "stream append news")
+	b.await("each record once", `log.textContent == "<b>one</b>\ntwo\n"`)
+
+	b.do("Page.navigate", map[string]string{"url": other.URL}, nil)
+	b.await("a refusal", `window.problem?.textContent.includes("Failed to fetch") && log.textContent == ""`)
+}

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"nova/internal/human"
+	"nova/prod/client"
+	"nova/prod/s2"
+)
+
+// remote is the stars that a command calls.
+type remote struct{ server string }
+
+func (r *remote) register(f *pflag.FlagSet) {
+	f.StringVar(&r.server, "server", defaultServer, "addresses of stars, with commas between them")
+}
+
+// accessToken is NOVA_TOKEN, without what was pasted along with it.
+func accessToken() string { return strings.TrimPrefix(human.Clean(os.Getenv("NOVA_TOKEN")), "Bearer ") }
+
+func (r *remote) client() (*client.Client, error) {
+	return client.New(r.server, client.Token(accessToken()))
+}
+
+// call makes a command that calls the stars about one name. Without check the name is optional.
+func (r *remote) call(use, short string, check func(string) error, run func(c *cobra.Command, cl *client.Client, name string) error) *cobra.Command {
+	c := &cobra.Command{Use: use, Short: short, Args: args(cobra.MaximumNArgs(1))}
+	if check != nil {
+		c.Args = args(cobra.MatchAll(cobra.ExactArgs(1), func(_ *cobra.Command, given []string) error { return check(given[0]) }))
+	}
+	c.RunE = func(c *cobra.Command, given []string) error {
+		cl, err := r.client()
+		if err != nil {
+			return usage(c, err)
+		}
+		return withRemedy(run(c, cl, append(given, "")[0]))
+	}
+	return c
+}
+
+// withRemedy adds to a star's refusal what to do about it on the command line.
+func withRemedy(err error) error {
+	switch {
+	case s2.HasCode(err, s2.CodeBasinNotFound):
+		return fmt.Errorf("%w\nnova basin ls lists the basins, and nova basin create makes one", err)
+	case s2.HasCode(err, s2.CodeAuthn):
+		return fmt.Errorf("%w\nThis command takes its token from NOVA_TOKEN", err)
+	}
+	return err
+}
+
+// printList prints a table, or a JSON object a line.
+func printList[T any](to io.Writer, asJSON bool, items iter.Seq2[T, error], heading string, cells func(T) []string) error {
+	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
+	if !asJSON {
+		_, _ = fmt.Fprintln(w, heading) // Flush reports errors.
+	}
+	for item, err := range items {
+		if err == nil && asJSON {
+			err = json.NewEncoder(to).Encode(item)
+		} else if err == nil {
+			_, err = fmt.Fprintln(w, strings.Join(cells(item), "\t"))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return w.Flush()
+}
+
+func timeCell(t *time.Time) string {
+	if t == nil {
+		return "-"
+	}
+	return t.UTC().Format(time.RFC3339)
+}
+
+// confirm prints what a command has done, unless it failed.
+func confirm(c *cobra.Command, failed error, layout, name string) error {
+	if failed == nil {
+		_, failed = fmt.Fprintf(c.OutOrStdout(), layout+"\n", human.Quote(name))
+	}
+	return failed
+}

@@ -1,0 +1,144 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"nova/prod/client"
+	"nova/prod/s2"
+)
+
+const (
+	flushWithin  = 2 * time.Second // after a signal, for the lines that were read
+	maxIdleCheck = 5 * time.Second // between two checks of an idle append's stream
+)
+
+func (s *streamCommand) append() *cobra.Command {
+	var asJSON bool
+	var match uint64
+	c := s.verb("append NAME", "Append the lines of standard input", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, _ []string) error {
+		media, options := s2.Text, []client.WriterOption{}
+		if asJSON {
+			media = s2.Lines
+		}
+		if c.Flags().Changed("match") {
+			options = append(options, client.Match(match))
+		}
+		done, err := appendInput(c, st, media, options)
+		if err == nil && done.Records == 0 {
+			done.End, err = st.AppendNothing(ctx)
+			if done.First = done.End; err == nil && c.Flags().Changed("match") && match != done.End.SeqNum {
+				err = &client.Moved{Next: done.End.SeqNum}
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", howFar(done), err)
+		}
+		_, err = fmt.Fprintf(c.OutOrStdout(), "appended %d records, sequence numbers from %d, the next is %d\n", done.Records, done.First.SeqNum, done.End.SeqNum)
+		return err
+	})
+	c.Flags().BoolVar(&asJSON, "json", false, `the lines are JSON objects: {"body": "…"} or {"base64": "…"}, with "timestamp" and "headers" if you like`)
+	c.Flags().Uint64Var(&match, "match", 0, "append only if the first record gets this sequence number")
+	return c
+}
+
+// appendInput appends standard input until its end, an error or a signal.
+func appendInput(c *cobra.Command, st *client.Stream, media s2.Media, options []client.WriterOption) (_ client.Progress, err error) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(c.Context()))
+	defer cancel()
+	defer context.AfterFunc(c.Context(), func() { time.AfterFunc(flushWithin, cancel) })()
+	w, ended := st.Writer(ctx, options...), make(chan error, 2)
+	in := &lineInput{lines: s2.NewLineReader(c.InOrStdin(), media, nil)}
+	go func() { ended <- in.addTo(w) }() // A read of standard input cannot be interrupted, so nothing waits for it.
+	go func() { ended <- watchIdle(ctx, st, w) }()
+	select {
+	case err = <-ended:
+	case <-w.Done():
+	case <-c.Context().Done():
+		err = context.Cause(c.Context())
+	}
+	err = cmp.Or(w.Close(), err)
+	if warning := in.warning.Load(); warning != nil {
+		c.PrintErrln("nova: warning:", *warning)
+	}
+	if n := in.skipped.Load(); n > 0 {
+		c.PrintErrf("skipped %d trim or fence records that were copied from a read; they are not counted as lines. To apply one to this stream, remove its seq_num\n", n)
+	}
+	return w.Progress(), err
+}
+
+// lineInput is the lines to append, and what the user should be told of them.
+type lineInput struct {
+	lines   *s2.LineReader
+	skipped atomic.Int64 // copied commands
+	warning atomic.Pointer[string]
+}
+
+func (in *lineInput) addTo(w *client.Writer) error {
+	for {
+		r, err := in.lines.Next()
+		if warning := in.lines.Warning(); warning != "" {
+			in.warning.Store(new(warning))
+		}
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case errors.Is(err, s2.ErrCopiedCommand):
+			in.skipped.Add(1)
+			continue
+		case err == nil:
+			err = w.Add(r)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// watchIdle returns why the next line of an idle writer would be refused. It sits out an outage once
+// the stream was found.
+func watchIdle(ctx context.Context, st *client.Stream, w *client.Writer) error {
+	var before uint64
+	found := false
+	for pause := 250 * time.Millisecond; ; pause = min(2*pause, maxIdleCheck) {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(pause):
+		}
+		if records := w.Progress().Records; records != before {
+			before, found = records, true
+			continue
+		}
+		var err error
+		if found {
+			_, err = st.Config(ctx) // Unlike an append, this never creates a deleted stream again.
+		}
+		if !found || s2.HasCode(err, s2.CodePermissionDenied) {
+			_, err = st.AppendNothing(ctx)
+		}
+		if e, ok := errors.AsType[*s2.Error](err); ok && (!e.Retryable() || !found && w.Progress().Records == 0 && e.Code == s2.CodeHotServer) {
+			return err
+		}
+		found = found || err == nil
+	}
+}
+
+// howFar says which lines are in after an append that failed.
+func howFar(p client.Progress) string {
+	in := "no line is in"
+	if p.Records > 0 {
+		in = fmt.Sprintf("the first %d lines are in, the last at sequence number %d", p.Records, p.End.SeqNum-1)
+	}
+	if p.Undecided > 0 {
+		in += fmt.Sprintf("; the next %d may be in, or come in later", p.Undecided)
+	}
+	return in
+}
