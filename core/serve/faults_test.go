@@ -126,7 +126,10 @@ func TestStorm(t *testing.T) {
 			w.auditor("aud1")
 			w.auditor("aud2")
 		}
-		for range 120 {
+		for i := range uint64(120) {
+			if i == seed%7*30 { // Some storms never leave format 1.
+				w.enableNotices()
+			}
 			s.act()
 			for range w.rng.IntN(30) {
 				w.turnOnce()

@@ -24,10 +24,11 @@ const (
 	Decommission
 	ClearBasin
 	Seek
+	CreateMany
 	roles
 )
 
-var roleNames = [roles]string{"none", "auditor", "star", "create", "delete", "trim", "set-policy", "read-plan", "fetch", "decommission", "clear-basin", "seek"}
+var roleNames = [roles]string{"none", "auditor", "star", "create", "delete", "trim", "set-policy", "read-plan", "fetch", "decommission", "clear-basin", "seek", "create-many"}
 
 func (r Role) String() string {
 	if r < roles {
@@ -48,12 +49,13 @@ type Begin struct {
 	URL     string         // Star
 	Spec    serve.Spec     // Create; SetPolicy: MaxAge and Timestamps
 	Stream  uint64         // Delete, Trim, SetPolicy, ReadPlan, Seek
-	From    uint64         // Trim: up to; ReadPlan; Seek: the timestamp
+	From    uint64         // Trim: up to; ReadPlan; Seek: the timestamp; CreateMany: the counter
 	Limit   uint64         // ReadPlan
 	Extents []serve.Extent // Fetch
 	Until   core.Ms        // Fetch
 	Sink    int            // Fetch: the first of its sinks
 	Order   admin.Order    // Decommission
+	Specs   []serve.Spec   // CreateMany
 }
 
 // Machine is a root machine that shows its state: a pointer to plain data.
@@ -93,6 +95,9 @@ func (b *Begin) Boot() (Machine, error) {
 	case Create:
 		m := &serve.Create{}
 		return verdict(m, func(t core.Turn) core.Verdict { return m.Step(t, e, b.Spec) })
+	case CreateMany:
+		m := &serve.CreateMany{}
+		return Root(m, func(t core.Turn) bool { return m.Step(t, e, b.Specs, b.From) }), nil
 	case Delete:
 		m := &serve.Delete{}
 		return verdict(m, func(t core.Turn) core.Verdict { return m.Step(t, e, b.Stream) })

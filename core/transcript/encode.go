@@ -112,9 +112,16 @@ func (p *reader) turn() (t Turn) {
 	return t
 }
 
+// hasSpecs is set in the byte of the role if Begin.Specs follows, which journals of format 1 lack.
+const hasSpecs = 0x80
+
 func (w *writer) begin(b *Begin) {
 	w.Uint(b.Root)
-	w.Byte(byte(b.Role))
+	if len(b.Specs) > 0 {
+		w.Byte(byte(b.Role) | hasSpecs)
+	} else {
+		w.Byte(byte(b.Role))
+	}
 	w.dials(&b.Env.Dials)
 	for _, of := range b.Env.Stores.ByClass {
 		w.Uint(uint64(len(of)))
@@ -128,14 +135,7 @@ func (w *writer) begin(b *Begin) {
 	w.Text(b.Name)
 	w.Byte(byte(b.Class))
 	w.Text(b.URL)
-	w.Text(b.Spec.Bucket)
-	w.Text(b.Spec.Name)
-	w.Byte(byte(b.Spec.Class))
-	w.Int(int64(b.Spec.MaxAge))
-	w.Byte(byte(b.Spec.Timestamps.Mode))
-	w.Flag(b.Spec.Timestamps.Uncapped)
-	w.Text(b.Spec.Request)
-	w.version(b.Spec.Basin)
+	w.spec(&b.Spec)
 	w.Uint(b.Stream)
 	w.Uint(b.From)
 	w.Uint(b.Limit)
@@ -149,11 +149,19 @@ func (w *writer) begin(b *Begin) {
 	w.Flag(b.Order.Force)
 	w.Flag(b.Order.CoolDown)
 	w.Flag(b.Order.Wait)
+	if len(b.Specs) > 0 {
+		w.Uint(uint64(len(b.Specs)))
+		for i := range b.Specs {
+			w.spec(&b.Specs[i])
+		}
+	}
 }
 
 func (p *reader) begin() (b Begin, err error) {
 	b.Root = p.Uint()
-	b.Role = Role(p.Below(int(roles)))
+	role := p.Byte()
+	b.Role = Role(role &^ hasSpecs)
+	p.Need(b.Role < roles)
 	known := p.dials(&b.Env.Dials)
 	for i := range b.Env.Stores.ByClass {
 		b.Env.Stores.ByClass[i] = list(p, 1, func() core.Store { return core.Store(p.Text()) })
@@ -166,10 +174,7 @@ func (p *reader) begin() (b Begin, err error) {
 	b.Name = p.Text()
 	b.Class = core.Class(p.Below(core.Classes))
 	b.URL = p.Text()
-	b.Spec = serve.Spec{Bucket: p.Text(), Name: p.Text(), Class: core.Class(p.Below(core.Classes)), MaxAge: core.Ms(p.Int())}
-	b.Spec.Timestamps = format.Timestamps{Mode: format.TimestampMode(p.Byte()), Uncapped: p.Flag()}
-	b.Spec.Request = p.Text()
-	b.Spec.Basin = p.version()
+	b.Spec = p.spec()
 	b.Stream = p.Uint()
 	b.From = p.Uint()
 	b.Limit = p.Uint()
@@ -180,6 +185,10 @@ func (p *reader) begin() (b Begin, err error) {
 	b.Order.Force = p.Flag()
 	b.Order.CoolDown = p.Flag()
 	b.Order.Wait = p.Flag()
+	if role&hasSpecs != 0 {
+		b.Specs = list(p, 8, p.spec)
+		p.Need(len(b.Specs) > 0)
+	}
 	if p.Bad {
 		return Begin{}, fmt.Errorf("%w: no beginning of a machine", ErrDamaged)
 	}
@@ -187,6 +196,25 @@ func (p *reader) begin() (b Begin, err error) {
 		return Begin{}, fmt.Errorf("%w (names, not values)", ErrDials)
 	}
 	return b, nil
+}
+
+func (w *writer) spec(s *serve.Spec) {
+	w.Text(s.Bucket)
+	w.Text(s.Name)
+	w.Byte(byte(s.Class))
+	w.Int(int64(s.MaxAge))
+	w.Byte(byte(s.Timestamps.Mode))
+	w.Flag(s.Timestamps.Uncapped)
+	w.Text(s.Request)
+	w.version(s.Basin)
+}
+
+func (p *reader) spec() (s serve.Spec) {
+	s = serve.Spec{Bucket: p.Text(), Name: p.Text(), Class: core.Class(p.Below(core.Classes)), MaxAge: core.Ms(p.Int())}
+	s.Timestamps = format.Timestamps{Mode: format.TimestampMode(p.Byte()), Uncapped: p.Flag()}
+	s.Request = p.Text()
+	s.Basin = p.version()
+	return s
 }
 
 func (w *writer) extent(x *serve.Extent) {

@@ -247,7 +247,11 @@ type host struct {
 // newHost makes a host for the process id. change may adjust the driver's
 // options.
 func (c *Cluster) newHost(id string, tally *Tally, log *slog.Logger, change func(*exec.Options)) (*host, error) {
-	meta, err := c.metastore()
+	return c.newHostWithTTL(c.Dials.SessionTTL, id, tally, log, change)
+}
+
+func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog.Logger, change func(*exec.Options)) (*host, error) {
+	meta, err := c.meta.Session(ttl, c.Log)
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,6 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/core/serve"
 )
 
 // keepRegistered looks now and then whether the star's registration stands, until the star ends.
@@ -15,16 +14,18 @@ import (
 func (s *Star) keepRegistered(every time.Duration) {
 	look := time.NewTicker(every)
 	defer look.Stop()
-	told := false
+	told, switched := false, false
 	for {
 		select {
 		case <-s.ctx.Done():
 			return
 		case <-look.C:
 		}
+		switched = switched || s.enableNotices()
+		s.forgetIdle()
 		r := s.host.driver.Do(s.ctx, core.Get(keys.Star(s.id)))
 		if r.Outcome == core.Absent {
-			s.queue.TryPush(serve.Request{Verb: serve.VerbRenew}.Encode())
+			s.Roll()
 		}
 		holder, err := format.DecodeStar(r.Val)
 		taken := r.Outcome == core.OK && err == nil && holder.Process != s.host.env.Process

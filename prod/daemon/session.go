@@ -34,6 +34,7 @@ type Session struct {
 	reader *readahead.Reader
 
 	unabsorbed unabsorbed.Finder
+	creates    creates
 
 	life  context.Context // ends with Close
 	end   context.CancelFunc
@@ -51,7 +52,7 @@ func (c *Cluster) NewSession(tally *Tally) (*Session, error) {
 	var err error
 	if s.host, err = c.newHost("session", tally, c.Log, func(o *exec.Options) {
 		o.Sinks, o.Stores, o.Widths.Fetches = s.sinks, cache.Footers(o.Stores), 2*readahead.Width
-		o.Widths.Gets = 2 // Most appends read their stream's rows: when etcd is slow, more of them share a request.
+		o.Widths.Gets = 2 // When etcd is slow, more reads share a request.
 	}); err != nil {
 		return nil, fmt.Errorf("make a session: %w", err)
 	}
@@ -127,6 +128,11 @@ func (s *Session) runUntilDefinite(ctx context.Context, doing string, b transcri
 // Create makes a stream and returns its id. When the address is taken the error
 // has the reason serve.NameTaken, and the id is whose it is.
 func (s *Session) Create(ctx context.Context, spec serve.Spec) (id uint64, err error) {
+	id, _, err = s.CreateStream(ctx, spec)
+	return id, err
+}
+
+func (s *Session) createAlone(ctx context.Context, spec serve.Spec) (id uint64, err error) {
 	var m serve.Create
 	err = s.runUntilDefinite(ctx, fmt.Sprintf("create stream %s/%s", spec.Bucket, spec.Name), transcript.Begin{Role: transcript.Create, Spec: spec}, &m, func() func(core.Turn, *core.Env) core.Verdict {
 		m = serve.Create{}

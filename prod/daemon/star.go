@@ -45,7 +45,7 @@ type Star struct {
 	lastID  atomic.Uint64
 	mu      sync.Mutex
 	waiting map[uint64]chan serve.Answer
-	led     map[uint64]struct{} // streams that the machine has opened, and not refused since
+	led     ledStreams
 }
 
 // errStarGone is the cause when a star's machine ended.
@@ -58,7 +58,7 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 		return nil, fmt.Errorf("start a star: %w", err)
 	}
 	log := c.Log.With("star", cfg.ID)
-	s := &Star{id: cfg.ID, log: log, done: make(chan struct{}), waiting: map[uint64]chan serve.Answer{}, led: map[uint64]struct{}{}}
+	s := &Star{id: cfg.ID, log: log, done: make(chan struct{}), waiting: map[uint64]chan serve.Answer{}}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	if cfg.Batch.Buffered <= 0 {
 		cfg.Batch.Buffered = c.Memory.Batches
@@ -66,15 +66,17 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	s.recent = ingest.NewRecent(cfg.ID, c.Memory.Recent)
 	s.batch = ingest.NewBatcher(s.ctx, cfg.Batch, WallClock, s.recent, s.giveRequest)
 	s.retryAfter = time.Duration(c.Dials.BackoffFirst) * time.Millisecond
+	ttl := min(c.Dials.SessionTTL, starTTL)
 	var err error
-	s.host, err = c.newHost(cfg.ID, cfg.Tally, log, func(o *exec.Options) { o.Blobs = s.batch.Blobs() })
+	s.host, err = c.newHostWithTTL(ttl, cfg.ID, cfg.Tally, log, func(o *exec.Options) { o.Blobs = s.batch.Blobs() })
 	if err != nil {
 		return nil, fmt.Errorf("start star %s: %w", cfg.ID, err)
 	}
 	s.queue = s.host.driver.QueueNamed(serve.Queue)
 	m := &serve.Star{Name: cfg.ID, Class: cfg.Class, URL: cfg.URL}
-	go s.keepRegistered(time.Duration(c.Dials.SessionTTL) * time.Millisecond / 3)
+	go s.keepRegistered(time.Duration(ttl) * time.Millisecond / 3)
 	go s.runMachine(func() error {
+		s.enableNotices() // If this fails, the star takes leases until keepRegistered succeeds.
 		return c.runMachine(s.ctx, s.host, transcript.Begin{Role: transcript.Star, Name: m.Name, Class: m.Class, URL: m.URL}, m, func(t core.Turn) bool { return m.Step(t, &s.host.env) })
 	})
 	return s, nil
@@ -174,7 +176,7 @@ func (s *Star) awaitAnswer(ctx context.Context, to <-chan serve.Answer) (serve.A
 
 // Open makes the star the leader of a stream, unless it is already, and returns the stream's
 // next sequence number. Where the stream was not open here, or its last append failed, that
-// number says which records are in. While the lease of another star runs out, or no answer is
+// number says which records are in. While another star leads it, or no answer is
 // definite, Open tries again until ctx ends.
 func (s *Star) Open(ctx context.Context, stream uint64) (next uint64, err error) {
 	for {
@@ -192,17 +194,7 @@ func (s *Star) Open(ctx context.Context, stream uint64) (next uint64, err error)
 
 // TryOpen is one try of Open.
 func (s *Star) TryOpen(ctx context.Context, stream uint64) (next uint64, err error) {
-	a, err := s.sendRequest(ctx, serve.Request{Verb: serve.VerbOpen, Stream: stream})
-	if err == nil && a.Outcome != serve.Opened {
-		err = ReasonError(a.Reason)
-	}
-	if err != nil {
-		return 0, fmt.Errorf("open stream %d on star %s: %w", stream, s.id, err)
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.led[stream] = struct{}{}
-	return a.Tail.Next, nil
+	return s.open(ctx, serve.Request{Verb: serve.VerbOpen, Stream: stream})
 }
 
 // Leads reports whether the star leads a stream, as far as this process knows. If not, the next
@@ -210,8 +202,7 @@ func (s *Star) TryOpen(ctx context.Context, stream uint64) (next uint64, err err
 func (s *Star) Leads(stream uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, led := s.led[stream]
-	return led
+	return s.led.use(stream)
 }
 
 // Forget notes that the star does not lead a stream any more, or that the stream is deleted.
@@ -219,7 +210,7 @@ func (s *Star) Forget(stream uint64) {
 	s.recent.Forget(stream)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.led, stream)
+	s.led.remove(stream)
 }
 
 // Appender begins a session of appends to a stream.

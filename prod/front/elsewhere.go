@@ -11,6 +11,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"nova/prod/s2"
@@ -47,6 +48,15 @@ func newStars() http.RoundTripper {
 type upload struct {
 	io.ReadCloser
 	*interrupter
+	sent *atomic.Bool
+}
+
+// Close leaves the body open if nothing was sent: this star may serve the request itself.
+func (u *upload) Close() error {
+	if !u.sent.Load() {
+		return nil
+	}
+	return u.ReadCloser.Close()
 }
 
 func (u *upload) Read(b []byte) (int, error) {
@@ -79,11 +89,13 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 	if err != nil {
 		return s2.Errorf(s2.CodeHotServer, "the star that serves the stream has a wrong address: %v", err)
 	}
+	ctx, stop := h.whileThere(r.Context(), to)
+	defer stop()
 	var sent atomic.Bool
-	r = r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{
+	r = r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		WroteHeaders: func() { sent.Store(true) },
 	}))
-	up := &upload{r.Body, &interrupter{conn: http.NewResponseController(w), over: r.Body == http.NoBody || body != nil}}
+	up := &upload{r.Body, &interrupter{conn: http.NewResponseController(w), over: r.Body == http.NoBody || body != nil}, &sent}
 	r.Body = up
 	var failed error
 	connection := w.Header()["Connection"] // The proxy clears the header after a 100 Continue.
@@ -114,7 +126,11 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 	case failed == nil:
 		return errForwarded
 	case !sent.Load():
-		return s2.Errorf(s2.CodeHotServer, "the star that serves the stream cannot be reached: %v", failed)
+		err := s2.Errorf(s2.CodeHotServer, "the star that serves the stream cannot be reached: %v", failed)
+		if errors.Is(failed, syscall.ECONNREFUSED) {
+			return refusedError{err}
+		}
+		return err
 	case r.Method == http.MethodPost:
 		return s2.Errorf(s2.CodeOther, "the star that serves the stream has not answered: %v", failed)
 	}

@@ -178,8 +178,12 @@ func (h *handler) answerFound(w http.ResponseWriter, r *http.Request, v any, err
 func (h *handler) open(ctx context.Context, w http.ResponseWriter, r *http.Request, at Address, purpose Purpose, body []byte) (Stream, error) {
 	s, err := h.Service.Open(ctx, at, purpose)
 	var elsewhere *Elsewhere
-	if errors.As(err, &elsewhere) {
-		return nil, h.forward(w, r, elsewhere.URL, body)
+	for try := 0; errors.As(err, &elsewhere); try++ {
+		err = h.forward(w, r, elsewhere.URL, body)
+		if peers, ok := h.Service.(Peers); ok && try == 0 && errors.As(err, &refusedError{}) {
+			peers.Refused(elsewhere.URL)
+			s, err = h.Service.Open(ctx, at, purpose)
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -192,12 +196,18 @@ func (h *handler) open(ctx context.Context, w http.ResponseWriter, r *http.Reque
 // successor: it sends the id back as If-Match.
 const streamIDHeader = "Nova-Stream-Id"
 
+type onlyTailKey struct{}
+
+// OnlyTail reports whether the stream that is opened with this context will be asked for its tail, once,
+// and for nothing else.
+func OnlyTail(ctx context.Context) bool { return ctx.Value(onlyTailKey{}) != nil }
+
 func (h *handler) tail(w http.ResponseWriter, r *http.Request) error {
 	at, err := h.address(r, s2.OpCheckTail)
 	if err != nil {
 		return err
 	}
-	s, err := h.open(r.Context(), w, r, at, ToRead, nil)
+	s, err := h.open(context.WithValue(r.Context(), onlyTailKey{}, true), w, r, at, ToRead, nil)
 	if err != nil {
 		return unlessForwarded(err)
 	}

@@ -47,14 +47,31 @@ func (o *Overview) whyStream(ctx context.Context, what string) (Explanation, err
 	if s.MaxAge > 0 {
 		e.tell(0, "its records are dropped when they are older than %s", Span(s.MaxAge))
 	}
-	if lease, held, err := o.value(ctx, keys.StreamLease(id)); err != nil {
+	if star, err := o.leader(ctx, id); err != nil {
 		return e, err
-	} else if star, _, _ := strings.Cut(lease.Val, "\n"); held {
+	} else if star != "" {
 		e.tell(0, "star %s leads it, and takes its records", star)
 	} else {
 		e.tell(0, "no star leads it now: the next append or read finds one")
 	}
 	return e, o.tellRecords(ctx, &e, id)
+}
+
+// leader names the star that leads a stream, or is "": the star is registered, and the chain of the
+// stream's writer record is open.
+func (o *Overview) leader(ctx context.Context, id uint64) (string, error) {
+	writer, found, err := decoded(ctx, o, keys.Writer(id), format.DecodeWriter)
+	if err != nil || !found {
+		return "", err
+	}
+	head, _, err := decoded(ctx, o, keys.ChainHead(writer.Star, writer.Epoch), format.DecodeChainHead)
+	if err != nil || head.State != format.ChainOpen {
+		return "", err
+	}
+	if _, registered, err := o.value(ctx, keys.Star(writer.Star)); err != nil || !registered {
+		return "", err
+	}
+	return writer.Star, nil
 }
 
 // tellRecords says which records a stream has, and where they are.

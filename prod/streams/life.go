@@ -82,6 +82,9 @@ func (s *Service) createStream(ctx context.Context, basin string, r s2.CreateStr
 	if err != nil && daemon.Reason(err) != serve.NameTaken {
 		return s2.StreamInfo{}, err
 	}
+	if k := s.cached(front.Address{Basin: basin, Stream: r.Stream}); err == nil && k != nil && k.id == id {
+		return infoOf(&k.stream), nil
+	}
 	in, gone := s.Session.Info(ctx, id)
 	switch {
 	case gone != nil:
@@ -110,7 +113,12 @@ func (s *Service) create(ctx context.Context, b *basin, name string, c s2.Stream
 			return 0, err
 		}
 		spec.Bucket, spec.Name, spec.Request, spec.Basin = b.name, name, request, b.version
-		if id, err = s.Session.Create(ctx, spec); daemon.Reason(err) != serve.Undecided {
+		notices, now := s.recentNotices(ctx), time.Now()
+		var birth core.Ms
+		if id, birth, err = s.Session.CreateStream(ctx, spec); birth != 0 {
+			s.remember(front.Address{Basin: b.name, Stream: name}, &known{id: id, stream: spec.Descriptor(birth), read: now, version: notices.Version(id)})
+		}
+		if daemon.Reason(err) != serve.Undecided {
 			return id, err
 		}
 		if b, err = s.basin(ctx, b.name); err != nil {
@@ -223,7 +231,9 @@ func (s *Service) delete(ctx context.Context, at front.Address, k *known) error 
 // forgetDeleted drops what is known of a stream, and wakes its followers.
 func (s *Service) forgetDeleted(at front.Address, k *known) {
 	s.forget(at)
-	if star := s.Star(k.stream.Class); star != nil {
-		star.Forget(k.id)
+	for class := range core.Class(core.Classes) {
+		if star := s.Star(class); star != nil {
+			star.Forget(k.id)
+		}
 	}
 }

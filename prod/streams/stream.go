@@ -25,6 +25,8 @@ type stream struct {
 	page     daemon.Page // what the next Read is expected to take
 	// unabsorbed is where the last records are, if the tail was found without the leader.
 	unabsorbed []serve.Extent
+	// tail is what Open has found for a request that asks for nothing else.
+	tail *s2.Position
 }
 
 func (s *stream) ID() string { return strconv.FormatUint(s.known.id, 10) }
@@ -51,7 +53,10 @@ const lookAgain = 2 * time.Second
 
 // Tail is where the stream ends.
 func (s *stream) Tail(ctx context.Context) (s2.Position, error) {
-	if time.Since(s.known.read) > lookAgain {
+	if s.tail != nil {
+		return *s.tail, nil
+	}
+	if time.Since(s.known.read) > lookAgain && (!s.caughtUp || !s.service.unchanged(ctx, s.known)) {
 		k, err := s.service.read(ctx, s.at, s.known.id)
 		if err != nil {
 			return s2.Position{}, s.tell(err, front.ToRead, "look at")
@@ -67,7 +72,7 @@ func (s *stream) Tail(ctx context.Context) (s2.Position, error) {
 
 func (s *stream) askLeader(ctx context.Context) (serve.Tail, error) {
 	tail, err := s.star.Tail(ctx, s.known.id)
-	if daemon.Reason(err) == serve.NotOpen { // It may have lost its lease, and can lead the stream again.
+	if daemon.Reason(err) == serve.NotOpen { // It may have lost its session, and can lead the stream again.
 		s.star.Forget(s.known.id)
 		var star *daemon.Star
 		if star, err = s.service.lead(ctx, s.known); err == nil {

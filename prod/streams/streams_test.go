@@ -192,7 +192,8 @@ func TestAnyStarKnowsWhoServes(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	f.create(two, "fast", s2.StreamConfig{StorageClass: new(s2.Express)})
-	_, err = two.Open(t.Context(), front.Address{Basin: basinName, Stream: "fast"}, front.ToAppend)
+	starless := New(two.Session, func(core.Class) *daemon.Star { return nil })
+	_, err = starless.Open(t.Context(), front.Address{Basin: basinName, Stream: "fast"}, front.ToAppend)
 	if said(err) != s2.CodeHotServer || !strings.Contains(err.Error(), "start one") {
 		t.Errorf("no star of its class: %v", err)
 	}

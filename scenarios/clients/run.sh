@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs S2's official client for TypeScript against nova dev, or against another server: SERVE is
 # the command that starts it, and the first address on loopback that it prints is the server's.
+# With arguments it runs that script of this folder instead, and starts no server.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 client=@s2-dev/streamstore@0.27.0
@@ -12,8 +13,12 @@ finish() {
 }
 trap finish EXIT
 
-cp s2.mjs "$dir"
+cp ./*.mjs "$dir"
 (cd "$dir" && npm install --no-audit --no-fund --silent "$client")
+if [ $# -gt 0 ]; then
+	(cd "$dir" && node "$@")
+	exit
+fi
 
 serve=${SERVE:-bin/nova dev --data "$dir/data" --listen 127.0.0.1:0}
 (cd ../.. && eval "exec $serve") >"$dir/server.txt" &

@@ -40,11 +40,11 @@ func (h *handler) list(w http.ResponseWriter, r *http.Request) error {
 		if err != nil || !may(s2.OpListStreams) {
 			return err
 		}
-		lease, err := h.session.Get(r.Context(), keys.StreamLease(in.ID))
+		star, err := h.session.Get(r.Context(), keys.Star(in.Star))
 		if err != nil {
 			return err
 		}
-		if lease[0].Rev != 0 { // Its star may have acknowledged more than is absorbed.
+		if star[0].Rev != 0 { // Its star may have acknowledged more than is absorbed.
 			if end, err := h.tail(w, r, front.Address{Basin: in.Stream.Bucket, Stream: in.Stream.Name}); err == nil {
 				in.End = end
 			}

@@ -123,6 +123,12 @@ func (p *Process) Kill() {
 	}
 }
 
+// Signal sends a signal to the process.
+func (p *Process) Signal(s os.Signal) {
+	p.fleet.tb.Helper()
+	must(p.fleet.tb, p.cmd.Process.Signal(s))
+}
+
 // Restart stops the process and starts it with a binary.
 func (p *Process) Restart(nova Binary) {
 	p.fleet.tb.Helper()

@@ -1,0 +1,170 @@
+package serve
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/core/plan"
+)
+
+func (w *world) enableNotices() { w.txn("operator", plan.EnableNotices().Txn) }
+
+// count counts, from now on, the effects of a kind whose first key has a prefix.
+func (w *world) count(kind core.Kind, prefix string) *int {
+	n := new(int)
+	w.fate = func(_ *proc, ef *core.Effect) fate {
+		key := ef.Op.Key
+		if len(ef.Op.Txn) > 0 {
+			key = ef.Op.Txn[0].Version.Key
+		}
+		if ef.Op.Kind == kind && strings.HasPrefix(key, prefix) {
+			*n++
+		}
+		return landed
+	}
+	return n
+}
+
+func (c *client) request(p *proc, r Request) Answer {
+	r.ID = c.next()
+	p.queue = append(p.queue, r.Encode())
+	return c.await(p, r.ID)
+}
+
+// leaseless starts a star that has opened n streams without leases, and absorbs only full batches.
+func leaseless(t *testing.T, n int) (w *world, c *client, p *proc, star *Star, ids []uint64) {
+	w, star = newWorld(t, 1), &Star{Name: "s1"}
+	w.dials.AbsorbEvery = 1 << 40
+	w.enableNotices()
+	for i := range n {
+		ids = append(ids, w.create(fmt.Sprint("x", i)))
+	}
+	c = newClient(w)
+	p = w.start("p1", func(p *proc) func(core.Turn) bool {
+		return func(t core.Turn) bool { return star.Step(t, &p.env) }
+	})
+	for _, id := range ids {
+		c.mustOpen(p, id)
+	}
+	return w, c, p, star, ids
+}
+
+func TestOnlyChangedDescriptorsAreRead(t *testing.T) {
+	w, c, p, _, ids := leaseless(t, 10)
+	reads := w.count(core.KGet, "stream/")
+	c.await(p, c.append(p, ids...))
+	if a := c.request(p, Request{Verb: VerbTail, Stream: ids[0]}); a.Outcome != Tailed || *reads != 0 || len(w.keys("lease/")) > 0 {
+		t.Fatalf("%+v after %d reads of descriptors, with leases %v", a, *reads, w.keys("lease/"))
+	}
+	for _, id := range ids[:2] {
+		var d Delete
+		once(w, "deleter", func(t core.Turn, e *core.Env) core.Verdict { return d.Step(t, e, id) })
+	}
+	*reads = 0
+	tail, a := c.request(p, Request{Verb: VerbTail, Stream: ids[0]}), c.await(p, c.append(p, ids[1:]...))
+	if tail.Reason != Deleted || a.Acks[0].Reason != Deleted || a.Acks[1].Reason != None || *reads != 2 {
+		t.Fatalf("%+v and %+v after %d reads of descriptors", tail, a, *reads)
+	}
+}
+
+func TestARollClaimsOnlyWhatIsUsed(t *testing.T) {
+	w, c, p, _, ids := leaseless(t, 100)
+	claims := w.count(core.KTxn, "stream/")
+	p.queue = append(p.queue, Request{Verb: VerbRenew}.Encode())
+	c.await(p, c.append(p, ids[:80]...))
+	if c.hear(); *claims != 2 || len(c.acked) != 80 {
+		t.Fatalf("%d transactions for %d acknowledged chunks, want 2 for 80", *claims, len(c.acked))
+	}
+}
+
+func TestIdleStreamsLeaveMemoryOnceAbsorbed(t *testing.T) {
+	w, c, p, star, ids := leaseless(t, 3)
+	for range w.dials.SettleBatch {
+		c.await(p, c.append(p, ids[0]))
+	}
+	w.until("the batch is absorbed", func() bool { return len(star.absorber.backlog) == 0 })
+	c.await(p, c.append(p, ids[1]))
+	w.now += 2 * w.dials.StreamIdle
+	c.request(p, Request{Verb: VerbTail, Stream: ids[1]})
+	if left := star.streams.all(); len(left) != 1 || left[0].id != ids[1] {
+		t.Fatalf("in memory: %+v; want only the stream that is not absorbed", left)
+	}
+	c.await(p, c.append(p, ids...))
+	c.await(p, c.close(p))
+	if c.verify(); len(c.acked) != w.dials.SettleBatch+4 {
+		t.Fatalf("%d chunks are acknowledged", len(c.acked))
+	}
+}
+
+func TestATakeOverReadsEachSlotOnce(t *testing.T) {
+	const slots = 20
+	w, c, p, _, ids := leaseless(t, 100)
+	for i := range slots {
+		c.await(p, c.append(p, ids[5*i:5*i+5]...))
+	}
+	p.kill()
+	q := w.star("p2", "s2")
+	if a := c.request(q, Request{Verb: VerbTakeOver, Stream: ids[0], Epoch: 77}); a.Reason != Held {
+		t.Fatalf("a takeover of another epoch: %+v", a)
+	}
+	reads := w.count(core.KReadTail, keys.Slot("s1", 1, slots-1))
+	if a := c.request(q, Request{Verb: VerbTakeOver, Stream: ids[0], Epoch: 1}); a.Outcome != Opened || *reads != 1 {
+		t.Fatalf("%+v after %d reads of the last slot", a, *reads)
+	}
+	c.verify()
+}
+
+func TestCreateMany(t *testing.T) {
+	for _, how := range []fate{landed, lost, dropped} {
+		w := newWorld(t, 1)
+		taken := w.create("taken")
+		specs := []Spec{{Bucket: "b", Name: "taken"}, {Bucket: "b"}}
+		for len(specs) < MaxCreates {
+			specs = append(specs, Spec{Bucket: "b", Name: fmt.Sprint(len(specs))})
+		}
+		txns := 0
+		w.fate = func(_ *proc, ef *core.Effect) fate {
+			if ef.Op.Kind == core.KTxn {
+				if txns++; txns == 1 {
+					return how
+				}
+			}
+			return landed
+		}
+		var m CreateMany
+		p := w.start("creator", func(p *proc) func(core.Turn) bool {
+			return func(t core.Turn) bool { return m.Step(t, &p.env, specs, 0) }
+		})
+		w.until("the streams are created", func() bool { return p.done })
+		got := m.Results.All()
+		failed := slices.ContainsFunc(got[2:], func(c Created) bool { return c.Verdict != core.Done || c.Reason != None })
+		if failed || got[0].Reason != NameTaken || got[0].ID != taken || got[1].Reason != BadName || len(w.keys("stream/")) != MaxCreates-1 || how != dropped && txns != 1 {
+			t.Errorf("fate %d: %+v in %d transactions", how, got, txns)
+		}
+	}
+}
+
+func TestTableOfManyPages(t *testing.T) {
+	var table openStreams
+	const n = 10 * pageStreams
+	ids := rand.New(rand.NewPCG(1, 2)).Perm(n)
+	for _, id := range ids {
+		table.set(openStream{id: uint64(id)})
+	}
+	stays := func(id int) bool { return id > n/2 && id%3 == 0 }
+	for _, id := range ids {
+		if !stays(id) {
+			table.drop(uint64(id))
+		}
+	}
+	for _, id := range ids {
+		if found := table.find(uint64(id)) != nil; found != stays(id) {
+			t.Fatalf("stream %d is found: %t", id, found)
+		}
+	}
+}

@@ -1,0 +1,89 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/plan"
+	"nova/core/serve"
+)
+
+// starTTL bounds a star's session: so long the streams of a frozen star have no leader.
+const starTTL = core.Ms(5000)
+
+// ledStreams is the streams that a star's machine has opened and not refused since. A stream that
+// nobody asks about for two periods drops out, before the machine drops it as idle.
+type ledStreams struct {
+	current, previous map[uint64]struct{}
+	rotated           time.Time
+}
+
+func (l *ledStreams) add(stream uint64) {
+	if l.current == nil {
+		l.current = map[uint64]struct{}{}
+	}
+	l.current[stream] = struct{}{}
+	delete(l.previous, stream)
+}
+
+func (l *ledStreams) use(stream uint64) bool {
+	if _, ok := l.previous[stream]; ok {
+		l.add(stream)
+	}
+	_, ok := l.current[stream]
+	return ok
+}
+
+func (l *ledStreams) remove(stream uint64) {
+	delete(l.current, stream)
+	delete(l.previous, stream)
+}
+
+// forgetIdle begins a new period if the last is over.
+func (s *Star) forgetIdle() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if period := time.Duration(s.host.env.Dials.StreamIdle/2) * time.Millisecond; period > 0 && time.Since(s.led.rotated) >= period {
+		s.led = ledStreams{previous: s.led.current, rotated: time.Now()}
+	}
+}
+
+// enableNotices ends the use of stream leases if the cluster has format 2. It reports whether
+// nothing is left to do.
+func (s *Star) enableNotices() bool {
+	if !s.host.env.Dials.UsesNotices() || s.host.driver.Do(s.ctx, core.Get(keys.Notices)).Outcome == core.OK {
+		return true
+	}
+	cluster, err := format.DecodeMembership(s.host.driver.Do(s.ctx, core.Get(keys.ClusterKey)).Val)
+	return err == nil && cluster.Format() >= format.Format2 && s.host.driver.Do(s.ctx, plan.EnableNotices()).Outcome == core.OK
+}
+
+// TakeOver is TryOpen for a stream whose leader is registered, and seems dead. It settles that
+// leader's epoch. A mistake is safe, and costs the leader a roll.
+func (s *Star) TakeOver(ctx context.Context, stream, epoch uint64) (next uint64, err error) {
+	return s.open(ctx, serve.Request{Verb: serve.VerbTakeOver, Stream: stream, Epoch: epoch})
+}
+
+// Roll asks the star to go on with a new epoch. Its streams go to the stars that get their next requests.
+func (s *Star) Roll() { s.queue.TryPush(serve.Request{Verb: serve.VerbRenew}.Encode()) }
+
+// Process names this start of the star, as its registration does.
+func (s *Star) Process() string { return s.host.env.Process }
+
+func (s *Star) open(ctx context.Context, r serve.Request) (next uint64, err error) {
+	a, err := s.sendRequest(ctx, r)
+	if err == nil && a.Outcome != serve.Opened {
+		err = ReasonError(a.Reason)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("open stream %d on star %s: %w", r.Stream, s.id, err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.led.add(r.Stream)
+	return a.Tail.Next, nil
+}

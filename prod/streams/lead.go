@@ -1,0 +1,158 @@
+package streams
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/serve"
+	"nova/prod/daemon"
+	"nova/prod/front"
+)
+
+const (
+	// openWithin bounds how long a request waits for a star to lead its stream. Clients give up
+	// after some five seconds.
+	openWithin = 4 * time.Second
+	// Between two tries to open a stream the pause doubles from the first to the longest.
+	firstPause, longestPause = 20 * time.Millisecond, 320 * time.Millisecond
+)
+
+// lead has a star of this process lead a stream. If another one does, the error says where it is.
+func (s *Service) lead(ctx context.Context, k *known) (*daemon.Star, error) {
+	own := s.Star(k.stream.Class)
+	if own != nil && own.Leads(k.id) {
+		return own, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, openWithin)
+	defer cancel()
+	if own != nil {
+		var done func()
+		ctx, done = s.Session.Pressure().UnlessFull(ctx)
+		defer done()
+	}
+	held := false
+	for pause := time.Duration(0); ; pause = min(max(2*pause, firstPause), longestPause) {
+		star, takeOver, err := s.route(ctx, k, held)
+		if err == nil {
+			err = s.openOn(ctx, star, k.id, takeOver)
+		}
+		switch daemon.Reason(err) {
+		case serve.Held:
+			held = true
+		case serve.Undecided, serve.Busy:
+		default:
+			return star, err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+		if ctx.Err() != nil {
+			return nil, err
+		}
+	}
+}
+
+func (s *Service) openOn(ctx context.Context, star *daemon.Star, id, takeOver uint64) error {
+	if star.Leads(id) {
+		return nil
+	}
+	err := s.admit(core.RefuseTrims) // An open writes a row.
+	switch {
+	case err != nil:
+	case takeOver != 0:
+		_, err = star.TakeOver(ctx, id, takeOver)
+	default:
+		_, err = star.TryOpen(ctx, id)
+	}
+	return err
+}
+
+// route chooses the star of this process that opens a stream, and an epoch that it takes over. Or it
+// returns a front.Elsewhere. A stream stays with its leader. One that has none goes to a star of its
+// class, and from format 2 on to any star if there is none.
+func (s *Service) route(ctx context.Context, k *known, held bool) (star *daemon.Star, takeOver uint64, err error) {
+	own := s.Star(k.stream.Class)
+	if own != nil && !held && k.leader.Load() == nil {
+		return own, 0, nil
+	}
+	stars, err := s.stars(ctx)
+	if err != nil {
+		return nil, 0, err
+	}
+	at, err := s.leaderOf(ctx, k, stars)
+	if err != nil {
+		return nil, 0, err
+	}
+	ofClass := s.peers.urlOfClass(stars, k.stream.Class)
+	leader, led := stars[at.star]
+	switch local := s.Star(leader.Class); {
+	case !led:
+	case local != nil && local.Process() == leader.Process:
+		if local != own && (own != nil || ofClass != "") && s.handsOver(local, at.epoch) {
+			return nil, 0, fmt.Errorf("the stream is moving to a star of class %s: %w", k.stream.Class, daemon.ReasonError(serve.Held))
+		}
+		return local, 0, nil
+	case s.peers.isEnding(leader.Process, at.epoch):
+		takeOver = at.epoch
+	case leader.URL != "":
+		return nil, 0, &front.Elsewhere{URL: leader.URL}
+	default:
+		return nil, 0, fmt.Errorf("star %s leads the stream, and says nowhere that it serves clients: %w", at.star, daemon.ReasonError(serve.Held))
+	}
+	switch other := s.Star((k.stream.Class + 1) % core.Classes); {
+	case own != nil:
+		return own, takeOver, nil
+	case ofClass != "":
+		return nil, 0, &front.Elsewhere{URL: ofClass}
+	case other != nil && s.recentNotices(ctx).Rev != 0:
+		return other, takeOver, nil
+	}
+	return nil, 0, fmt.Errorf("no star of class %s serves clients: start one: %w", k.stream.Class, daemon.ReasonError(serve.NotOpen))
+}
+
+// handsOver has a star that leads streams of another class roll, so that these can leave its chain.
+// It reports whether the epoch is ending.
+func (s *Service) handsOver(star *daemon.Star, epoch uint64) bool {
+	if epoch != 0 && s.peers.end(star.Process()) {
+		star.Roll()
+	}
+	return s.peers.isEnding(star.Process(), epoch)
+}
+
+// leaderOf returns the open chain of a registered star that has a stream; zero: there is none. A stream
+// stays on a chain while that is open, so its rows are read only once.
+func (s *Service) leaderOf(ctx context.Context, k *known, stars map[string]format.Star) (chain, error) {
+	serves := func(c chain) (bool, error) {
+		if _, registered := stars[c.star]; !registered {
+			return false, nil
+		}
+		return s.isOpen(ctx, c)
+	}
+	if last := k.leader.Load(); last != nil {
+		if ok, err := serves(*last); ok || err != nil {
+			return *last, err
+		}
+		k.leader.Store(nil)
+	}
+	rows, err := s.Session.Get(ctx, keys.Notices, keys.Writer(k.id), keys.StreamLease(k.id))
+	if err != nil {
+		return chain{}, err
+	}
+	if rows[0].Rev == 0 {
+		holder, _, _ := strings.Cut(rows[2].Val, "\n")
+		return chain{star: holder}, nil
+	}
+	writer, _ := format.DecodeWriter(rows[1].Val) // The open reports a damaged record.
+	c := chain{writer.Star, writer.Epoch}
+	if ok, err := serves(c); !ok {
+		return chain{}, err
+	}
+	k.leader.Store(&c)
+	return c, nil
+}

@@ -1,0 +1,129 @@
+package streams
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"nova/core"
+	"nova/prod/daemon"
+	"nova/prod/front"
+	"nova/prod/s2"
+)
+
+// serveHTTP gives a request to the front of a service.
+func serveHTTP(s *Service, method, path, body string) *httptest.ResponseRecorder {
+	r, w := httptest.NewRequest(method, "http://127.0.0.1/v1/streams"+path, strings.NewReader(body)), httptest.NewRecorder()
+	r.Header.Set("S2-Basin", basinName)
+	front.New(front.Config{Service: s}).ServeHTTP(w, r)
+	return w
+}
+
+// starAt starts another star, and a service that has only this one.
+func (f *fleet) starAt(session *daemon.Session, c daemon.StarConfig) (*Service, *daemon.Star) {
+	star, err := f.cluster.StartStar(c)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.t.Cleanup(star.Kill)
+	return New(session, func(class core.Class) *daemon.Star {
+		return map[core.Class]*daemon.Star{c.Class: star}[class]
+	}), star
+}
+
+// The leader stays alive and registered, so only its refusing port can explain the takeover.
+func TestAStarThatRefusesConnectionsIsTakenOver(t *testing.T) {
+	f := newFleet(t)
+	b, _ := f.service("b")
+	door := httptest.NewServer(http.NotFoundHandler())
+	a, _ := f.starAt(b.Session, daemon.StarConfig{ID: "a", URL: door.URL})
+	f.create(a, "x", s2.StreamConfig{})
+	f.mustAppend(f.open(a, "x", front.ToAppend), text("one"))
+	door.Close()
+	if w := serveHTTP(b, "POST", "/x/records", `{"records":[{"body":"two"}],"match_seq_num":1}`); w.Code != http.StatusOK {
+		t.Fatalf("%d %s", w.Code, w.Body)
+	}
+}
+
+func TestAForwardedRequestEndsWithItsStar(t *testing.T) {
+	f := newFleet(t)
+	b, _ := f.service("b")
+	var star *daemon.Star
+	started := make(chan struct{})
+	door := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		<-started
+		star.Kill()
+		<-r.Context().Done()
+	}))
+	defer door.Close()
+	a, star := f.starAt(b.Session, daemon.StarConfig{ID: "a", URL: door.URL})
+	close(started)
+	f.create(a, "x", s2.StreamConfig{})
+	f.mustAppend(f.open(a, "x", front.ToAppend), text("one"))
+	f.eventually("the tail comes from the other star", func() bool {
+		return strings.Contains(serveHTTP(b, "GET", "/x/records/tail", "").Body.String(), `"seq_num":1`)
+	})
+}
+
+func TestCachedStreamsFollowChangesMadeElsewhere(t *testing.T) {
+	f := newFleet(t)
+	a, _ := f.service("a")
+	b, _ := f.service("b")
+	at := front.Address{Basin: basinName, Stream: "x"}
+	f.eventually("notices exist", func() bool { return a.recentNotices(t.Context()).Rev != 0 })
+	f.create(b, "x", s2.StreamConfig{})
+	f.mustAppend(f.open(a, "x", front.ToAppend), text("one"))
+	if err := b.DeleteStream(t.Context(), at, ""); err != nil {
+		t.Fatal(err)
+	}
+	f.create(b, "x", s2.StreamConfig{})
+	if w := serveHTTP(a, "GET", "/x/records/tail", ""); !strings.Contains(w.Body.String(), `"seq_num":0`) {
+		t.Fatalf("the tail of the new stream: %d %s", w.Code, w.Body)
+	}
+	appendStatus := func() int { return serveHTTP(a, "POST", "/x/records", `{"records":[{}]}`).Code }
+	f.eventually("appends read no rows", func() bool { return appendStatus() == http.StatusOK && time.Since(a.cached(at).read) > 3*knownFor/2 })
+	if _, _, err := b.EnsureStream(t.Context(), at, s2.StreamConfig{Timestamping: &s2.Timestamping{Mode: new(s2.ClientRequire)}}); err != nil {
+		t.Fatal(err)
+	}
+	f.eventually("appends need timestamps", func() bool { return appendStatus() == http.StatusUnprocessableEntity })
+}
+
+func TestAStreamMovesToAStarOfItsClass(t *testing.T) {
+	f := newFleet(t)
+	a, _ := f.service("a")
+	f.eventually("notices exist", func() bool { return a.recentNotices(t.Context()).Rev != 0 })
+	f.create(a, "x", s2.StreamConfig{StorageClass: new(s2.Express)})
+	f.mustAppend(f.open(a, "x", front.ToAppend), text("one"))
+	b, _ := f.starAt(a.Session, daemon.StarConfig{ID: "b", Class: core.Express, URL: "http://b"})
+	f.eventually("the standard star sends clients on", func() bool {
+		_, err := a.Open(t.Context(), front.Address{Basin: basinName, Stream: "x"}, front.ToAppend)
+		var elsewhere *front.Elsewhere
+		return errors.As(err, &elsewhere) && elsewhere.URL == "http://b"
+	})
+	if ack := f.mustAppend(f.open(b, "x", front.ToAppend), text("two")); ack.Start.SeqNum != 1 {
+		t.Errorf("the express star goes on at %d", ack.Start.SeqNum)
+	}
+}
+
+func TestConcurrentCreatesOfOneNameHaveOneWinner(t *testing.T) {
+	f := newFleet(t)
+	a, _ := f.service("a")
+	errs := make([]error, 200)
+	var clients sync.WaitGroup
+	for i := range errs {
+		clients.Go(func() {
+			_, errs[i] = a.CreateStream(t.Context(), basinName, s2.CreateStream{Stream: fmt.Sprint(i / 2)}, "")
+		})
+	}
+	clients.Wait()
+	for i := 0; i < len(errs); i += 2 {
+		if said(errs[i])+said(errs[i+1]) != s2.CodeExists {
+			t.Errorf("stream %d: %v, and %v", i/2, errs[i], errs[i+1])
+		}
+	}
+}

@@ -1,0 +1,112 @@
+//go:build unix
+
+package soak
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"nova/scenarios/internal/fleet"
+)
+
+// BenchmarkFailover kills or freezes a star that leads 10,000 streams, right after a burst of appends
+// to all of them. It reports when another star has acknowledged an append to the first stream, and
+// to the last. Each of these appends must get the sequence number after the acknowledged records.
+func BenchmarkFailover(b *testing.B) {
+	nova, all := fleet.Current(b), fleet.Streams{Prefix: "s", Count: 10_000}
+	for name, signal := range map[string]syscall.Signal{"killed": syscall.SIGKILL, "frozen": syscall.SIGSTOP} {
+		b.Run(name, func(b *testing.B) {
+			f := fleet.Start(b, nova, fleet.Config{})
+			leader, other := f.Star(nova, "leader"), f.Star(nova, "other")
+			burst := all.FirstAppends()
+			burst.Clients = 1000
+			for _, load := range []fleet.Unary{all.Creates(), all.FirstAppends(), burst} {
+				if _, err := load.Run(leader.URL); err != nil {
+					b.Fatal(err)
+				}
+			}
+			leader.Signal(signal)
+			began := time.Now()
+			acknowledged := sync.OnceFunc(func() { b.ReportMetric(time.Since(began).Seconds(), "first-s") })
+			var next atomic.Int64
+			var clients errgroup.Group
+			for range burst.Clients {
+				clients.Go(func() error {
+					c, err := fleet.Dial(other.URL)
+					if err != nil {
+						return err
+					}
+					defer func() { _ = c.Close() }()
+					for i := int(next.Add(1)); i <= all.Count; {
+						switch err := c.Do(fleet.Request{Method: "POST", Path: all.Records(i), Body: `{"records":[{}],"match_seq_num":2}`}); {
+						case err == nil:
+							acknowledged()
+							i = int(next.Add(1))
+						case time.Since(began) > time.Minute:
+							return err
+						default:
+							time.Sleep(100 * time.Millisecond) // as S2's clients do
+						}
+					}
+					return nil
+				})
+			}
+			if err := clients.Wait(); err != nil {
+				b.Fatal(err)
+			}
+			b.ReportMetric(time.Since(began).Seconds(), "all-s")
+			b.ReportMetric(0, "ns/op")
+		})
+	}
+}
+
+// S2's client for TypeScript, with its default retries, sees no error while each of three stars
+// restarts twice.
+func TestOfficialClientInARollingRestart(t *testing.T) {
+	if _, err := exec.LookPath("npm"); err != nil || !*soak {
+		t.Skip("needs Node, and runs a fleet: run make soak, or pass -soak")
+	}
+	nova := fleet.Current(t)
+	f := fleet.Start(t, nova, fleet.Config{})
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	client := exec.CommandContext(ctx, "../clients/run.sh", "restart.mjs")
+	var stars []*fleet.Process
+	for i := range 3 {
+		stars = append(stars, f.Star(nova, fmt.Sprint("star-", i)))
+		client.Args = append(client.Args, stars[i].URL)
+	}
+	var out bytes.Buffer
+	client.Stdout, client.Stderr = &out, os.Stderr
+	input, err := client.StdinPipe()
+	if err == nil {
+		err = client.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for f.Rows("ref/") == 0 && ctx.Err() == nil {
+		time.Sleep(100 * time.Millisecond)
+	}
+	for i := range 2 * len(stars) {
+		stars[i%len(stars)].Restart(nova)
+		time.Sleep(2 * time.Second)
+	}
+	if err := input.Close(); err != nil {
+		t.Error(err)
+	}
+	if err := client.Wait(); err != nil {
+		t.Error(err)
+	}
+	t.Log(&out)
+}
