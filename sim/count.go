@@ -27,6 +27,7 @@ type Count struct {
 	Requests   [AskRenew]int64                  // of clients, of the kinds up to AskPause; RequestsOf has all
 	Duties     [keys.Queues]int64               // markers that each duty worked on
 	Situations [situations]int64
+	Restores   RestoreCount
 
 	CrashPoints []CrashPointCount  // by index of boundaries.CrashPoints
 	TableRows   [faults.Rows]int64 // cuts that belong to each row of the crash table
@@ -82,6 +83,7 @@ func (c *Count) noteUnlisted(point string) {
 // Add adds the counts of another run.
 func (c *Count) Add(o *Count) {
 	c.Runs += o.Runs
+	c.Restores.add(&o.Restores)
 	c.Effects += o.Effects
 	c.Turns += o.Turns
 	c.Changes += o.Changes

@@ -95,6 +95,9 @@ func (s *Sim) admissionTime(e *Effect) core.Ms {
 // reply. The effect's process and session may have ended before.
 func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 	p, op, held := e.Proc, &e.Op, s.breach == nil
+	if old := p.oldMetastore(); old != nil && op.IsMeta() {
+		return old.Apply(op, world.When{Now: s.now, Session: e.session})
+	}
 	if s.metaDown && op.IsMeta() {
 		s.countFault(faults.MetaDown)
 		return core.Reply{Outcome: core.Unknown}

@@ -40,6 +40,9 @@ func (r *Report) Again() string {
 	if r.given.Effects > 0 {
 		s += fmt.Sprintf(" -effects %d", r.given.Effects)
 	}
+	if r.given.Restores {
+		s += " -restores"
+	}
 	if r.given.Instant {
 		s += " -instant"
 	}

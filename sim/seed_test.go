@@ -32,6 +32,7 @@ var (
 	runsFlag    = flag.Int("runs", 0, "how many seeds to run (0: one, if -seed is given; else a few)")
 	effectsFlag = flag.Int("effects", 0, "effects of a run before its faults stop (0: the default)")
 	instantFlag = flag.Bool("instant", false, "end a run where its faults would stop")
+	restoreFlag = flag.Bool("restores", false, "lose the metastore, or set it back, several times in each run")
 	planFlag    = flag.String("plan", "", "the fault plan, instead of the seed's own")
 	recordFlag  = flag.String("record", "", "write the record of every run that breaks a law into this folder")
 	linesFlag   = flag.Int("lines", 400, "last lines of the log that -v prints")
@@ -54,7 +55,7 @@ func isFlagGiven(name string) (yes bool) {
 }
 
 func configOf(t testing.TB, seed uint64) sim.Config {
-	c := sim.Config{Seed: seed, Effects: *effectsFlag, Instant: *instantFlag, Scene: clients.Nova}
+	c := sim.Config{Seed: seed, Effects: *effectsFlag, Instant: *instantFlag, Restores: *restoreFlag, Scene: clients.Nova}
 	if *planFlag != "" {
 		p, err := faults.Parse(*planFlag)
 		if err != nil {

@@ -13,7 +13,7 @@ func FirstSession(process string) string { return process + "/0" }
 // keepAlive renews a process's session, and does so again after a third of the session's lifetime.
 // A process without a session gets a new one.
 func (s *Sim) keepAlive(p *Proc) {
-	if p.ended {
+	if p.ended || p.oldMetastore() != nil {
 		return
 	}
 	s.CallAfter(s.Dials.SessionTTL/3, func() { s.keepAlive(p) })

@@ -15,13 +15,14 @@ import (
 
 // Config is what a run is given. Whatever it leaves open is drawn from the seed.
 type Config struct {
-	Seed    uint64
-	Plan    *faults.Plan // nil: drawn
-	At      faults.Aim   // one aim more; it takes the place of the second if the plan has two; zero: none
-	Tape    []uint32     // the choices of an earlier run, to be made again; nil: the seed's choices
-	Dials   *core.Dials  // nil: drawn
-	Effects int          // replies that are delivered before the faults end; 0: drawn
-	Instant bool         // the run ends when the faults end
+	Seed     uint64
+	Plan     *faults.Plan // nil: drawn
+	At       faults.Aim   // one aim more; it takes the place of the second if the plan has two; zero: none
+	Tape     []uint32     // the choices of an earlier run, to be made again; nil: the seed's choices
+	Dials    *core.Dials  // nil: drawn
+	Effects  int          // replies that are delivered before the faults end; 0: drawn
+	Instant  bool         // the run ends when the faults end
+	Restores bool         // the cluster keeps backups, and its metastore is lost or set back again and again
 
 	// Patience is how long work may take to drain after the faults; 0: as long as the dials ask
 	// for.
@@ -134,6 +135,9 @@ func New(c Config) *Sim {
 	s.Dials = DrawDials(s.tape)
 	if c.Dials != nil {
 		s.Dials = *c.Dials
+	}
+	if c.Restores {
+		s.enableBackups()
 	}
 	if draw := s.tape.Choose(4); s.Config.Effects == 0 {
 		s.Config.Effects = [...]int{4000, 2000, 8000, 20000}[draw]

@@ -119,7 +119,7 @@ func (c *Check) Step(t core.Turn, e *core.Env, store core.Store, depth Depth) co
 			}
 			c.step = checkListLog
 		case checkListLog:
-			page, v := c.calls.One(t, func() core.Op { return core.List(store, keys.LogsPrefix, keys.Log(e.Generation, c.stamp), listPage) })
+			page, v := c.calls.One(t, func() core.Op { return core.List(store, keys.LogsPrefix, keys.LogEnd(e.Generation, c.stamp), listPage) })
 			if v != core.Done {
 				return v
 			}

@@ -12,7 +12,7 @@ import (
 
 // Flush writes the copies under keys.ChangePrefix to one object of the change log, and then deletes
 // them. Any number of flushes may run at once, in any processes: a copy goes only once it is
-// logged, so whatever an object lacks is in an earlier one.
+// logged, so whatever an object lacks is in another one.
 //
 // The object goes to every standard store, and one is enough. Logged is set as soon as one has it,
 // so that a store that hangs delays nobody.
@@ -66,7 +66,7 @@ func (f *Flush) write(t core.Turn, e *core.Env, confirmed core.Ms) bool {
 	stores := e.Stores.ByClass[core.Standard]
 	return f.creates.Run(t, len(stores), len(stores), func(i int, c *core.Call, t core.Turn) bool {
 		reply, answered := c.AwaitFunc(t, func() core.Op {
-			key := keys.Log(e.Generation, f.stamp.Rev)
+			key := keys.Log(e.Generation, f.stamp.Rev, len(f.rows))
 			return create(stores[i], key, format.Seal(key, format.EncodeRows(f.rows)), e.Dials.NotAfter(confirmed))
 		})
 		// A restore may have missed an object that landed after the confirmation ran out.

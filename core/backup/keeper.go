@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// Polls is how often the backups are listed within one Dials.BackupEvery.
+	// Polls is how often a host lists the backups within one Dials.BackupEvery, and a keeper at most.
 	Polls = 5
 	// restFactor times the duration of a backup passes before the next begins.
 	restFactor = 20
@@ -24,6 +24,7 @@ type Keeper struct {
 	prunes core.Group[prune]
 	list   List
 	began  core.Ms // this keeper's last attempt
+	wait   core.Ms // until the next look
 	took   core.Ms // of that attempt
 
 	Attempts int    // backups that have ended, whole or not
@@ -51,14 +52,14 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 			if v == core.Working {
 				return false
 			}
-			if k.step = keeperWait; v == core.Done && duty.HoldsFirstShard(page.Rows, e.Process) {
+			if k.step, k.wait = keeperWait, e.Dials.BackupEvery/2; v == core.Done && duty.HoldsFirstShard(page.Rows, e.Process) {
 				k.step = keeperListBackups
 			}
 		case keeperListBackups:
 			if !k.list.Run(t, stores) {
 				return false
 			}
-			if k.step = keeperWait; k.due(e, t.Now) {
+			if k.step, k.wait = keeperWait, k.untilDue(e, t.Now); k.wait == 0 {
 				k.began, k.step = t.Now, keeperTakeBackup
 			}
 			k.list = List{}
@@ -81,9 +82,10 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 			if !k.prunes.Run(t, len(stores), len(stores), func(i int, p *prune, t core.Turn) bool { return p.run(t, e, stores[i], oldest) }) {
 				return false
 			}
+			k.wait = k.untilDue(e, t.Now)
 			k.prunes, k.list, k.step = core.Group[prune]{}, List{}, keeperWait
 		case keeperWait:
-			if _, v := k.calls.One(t, func() core.Op { return core.Wait(t.Now + e.Dials.BackupEvery/Polls) }); v == core.Working {
+			if _, v := k.calls.One(t, func() core.Op { return core.Wait(t.Now + max(k.wait, e.Dials.BackupEvery/Polls)) }); v == core.Working {
 				return false
 			}
 			k.step = keeperReadAuditors
@@ -91,10 +93,19 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 	}
 }
 
-// due reports whether it is time for a backup. A time in the future came from a wrong clock, and
-// delays nothing. A slow backup stretches the interval at most sixfold: garbage waits for two.
-func (k *Keeper) due(e *core.Env, now core.Ms) bool {
-	within := func(since, long core.Ms) bool { return since-e.Dials.Skew <= now && now < since+long }
-	own := k.list.Newest(e.Generation)
-	return !within(k.began, min(restFactor*k.took, 6*e.Dials.BackupEvery)) && (len(own) < Retained || !within(own[0].Began, e.Dials.BackupEvery))
+// untilDue returns the time left before the next backup. A time in the future came from a wrong
+// clock, and delays nothing. A slow backup stretches the interval at most sixfold, because garbage
+// waits for two.
+func (k *Keeper) untilDue(e *core.Env, now core.Ms) core.Ms {
+	left := func(since, interval core.Ms) core.Ms {
+		if since > now+e.Dials.Skew {
+			return 0
+		}
+		return max(0, since+interval-now)
+	}
+	wait := left(k.began, min(restFactor*k.took, 6*e.Dials.BackupEvery))
+	if own := k.list.Newest(e.Generation); len(own) == Retained {
+		return max(wait, left(own[0].Began, e.Dials.BackupEvery))
+	}
+	return wait
 }

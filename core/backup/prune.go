@@ -81,7 +81,7 @@ func (p *prune) condemn(e *core.Env, oldest keys.Backup, now core.Ms) (dead []st
 			if covered != "" {
 				dead, covered = append(dead, covered), ""
 			}
-			if item.Key <= keys.Log(oldest.Generation, oldest.Rev) {
+			if item.Key < keys.LogEnd(oldest.Generation, oldest.Rev) {
 				covered = item.Key
 			}
 		}

@@ -36,15 +36,23 @@ func (c *keyReader) revision(prefix string) (generation uint32, rev int64) {
 	return generation, int64(c.hex(hexWidth64))
 }
 
-// Log is the object of the change log that completes it up to a revision of the stamp.
-func Log(generation uint32, stamp int64) string {
-	return string(appendRevision(LogsPrefix, generation, stamp))
+// Log is an object of the change log, which completes it up to a revision of the stamp. A flush
+// may find fewer rows than another of the same stamp, so their number is part of the key.
+func Log(generation uint32, stamp int64, rows int) string {
+	return string(appendHex(append(appendRevision(LogsPrefix, generation, stamp), '-'), uint64(rows), hexWidth32))
 }
 
-// ParseLog is the inverse of Log.
+// LogEnd sorts after every Log of a stamp, and before those of later stamps.
+func LogEnd(generation uint32, stamp int64) string {
+	return PrefixEnd(string(appendRevision(LogsPrefix, generation, stamp)) + "-")
+}
+
+// ParseLog returns the generation and the stamp of a Log.
 func ParseLog(key string) (generation uint32, stamp int64, err error) {
 	c := keyReader{rest: key}
 	generation, stamp = c.revision(LogsPrefix)
+	c.literal("-")
+	c.hex(hexWidth32)
 	return generation, stamp, c.finish("change log", key)
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // round orders the changes of a page. A tombstone frees a name that a descriptor may take, and a
-// watermark needs its stream.
+// watermark waits until its stream's records are absorbed.
 type round uint8
 
 const (
@@ -78,7 +78,7 @@ func (a *apply) run(t core.Turn, e *core.Env, claim core.Version, c *backup.Chan
 			case kind == roundSettings:
 				a.writes = []core.Write{core.Put(c.Key, c.Val)}
 			case kind == roundWatermarks:
-				a.writes = raiseWatermark(&e.Dials, id, c.Val, rows[0].Val, rows[3].Val, t.Now)
+				a.writes = raiseWatermark(&e.Dials, id, c.Val, rows[0].Val, rows[2].Val, rows[3].Val, t.Now)
 			case rows[0].Val != c.Val:
 				a.writes = a.putDescriptor(&e.Dials, id, &stream, rows[0].Val, rows[1].Row(read[1]), rows[2].Val, t.Now)
 			}
@@ -153,14 +153,16 @@ func putTombstone(d *core.Dials, id uint64, tombstone format.Stream, now core.Ms
 }
 
 // raiseWatermark returns the writes for a trim that no slot records.
-func raiseWatermark(d *core.Dials, id uint64, logged, descriptor, current string, now core.Ms) []core.Write {
+func raiseWatermark(d *core.Dials, id uint64, logged, descriptor, writer, current string, now core.Ms) []core.Write {
 	// A row that is absent or damaged decodes to 0.
 	to, _ := format.DecodeNumber(logged)
 	from, _ := format.DecodeNumber(current)
+	record, _ := format.DecodeWriter(writer)
+	to = min(to, record.End) // After a loss it must not hide the next appends.
 	if stream, err := format.DecodeStream(descriptor); err != nil || stream.Deleted || to <= from {
 		return nil
 	}
-	writes := []core.Write{core.Put(keys.Trim(id), logged)}
+	writes := []core.Write{core.Put(keys.Trim(id), format.EncodeNumber(to))}
 	if d.TrimBucket > 0 {
 		writes = append(writes, plan.ArmTrim(d, id, to, now))
 	}

@@ -48,7 +48,7 @@ func (r *replay) run(t core.Turn, e *core.Env, o *Order, claim core.Version, f *
 	for {
 		switch core.AtStep(&t, r.step) {
 		case replayListLog:
-			after := max(r.after, keys.Log(report.Backup.Generation, report.Backup.Rev))
+			after := max(r.after, keys.LogEnd(report.Backup.Generation, report.Backup.Rev))
 			pages, v := r.calls.All(t, len(stores), func(i int) core.Op {
 				return core.List(stores[i], keys.LogsPrefix, after, min(4*e.Dials.ScanPage, listPage))
 			})
@@ -107,8 +107,8 @@ func (r *replay) mergePages(pages []core.Reply, report *Report) core.Verdict {
 	return core.Done
 }
 
-// collect returns the newest change of each row in the page, by round. Chains and the cluster's
-// row are written later.
+// collect returns the newest change of each row in the page, by round. Chains, watermarks and the
+// cluster's row are written later.
 func (r *replay) collect(f *found, report *Report) (changes []backup.Change) {
 	for i, object := range r.rows.All() {
 		if object.verdict == core.Broken {
@@ -120,8 +120,7 @@ func (r *replay) collect(f *found, report *Report) (changes []backup.Change) {
 			}
 		}
 	}
-	slices.SortFunc(changes, func(a, b backup.Change) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(b.Rev, a.Rev)) })
-	changes = slices.CompactFunc(changes, func(a, b backup.Change) bool { return a.Key == b.Key })
+	changes = newestOfEach(changes)
 	for _, c := range changes {
 		if !c.Deleted {
 			f.note(c.Row)
@@ -132,7 +131,16 @@ func (r *replay) collect(f *found, report *Report) (changes []backup.Change) {
 		return cmp.Or(cmp.Compare(roundOf(&a), roundOf(&b)), cmp.Compare(a.Rev, b.Rev), cmp.Compare(a.Key, b.Key))
 	})
 	report.Changes += int64(len(changes))
+	if i := slices.IndexFunc(changes, func(c backup.Change) bool { return roundOf(&c) == roundWatermarks }); i >= 0 {
+		changes, f.watermarks = changes[:i], newestOfEach(slices.Concat(f.watermarks, changes[i:]))
+	}
 	return changes
+}
+
+// newestOfEach sorts changes by key, and keeps the newest of each row.
+func newestOfEach(changes []backup.Change) []backup.Change {
+	slices.SortFunc(changes, func(a, b backup.Change) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(b.Rev, a.Rev)) })
+	return slices.CompactFunc(changes, func(a, b backup.Change) bool { return a.Key == b.Key })
 }
 
 // applyRounds applies the changes of one round side by side, and the rounds in order.

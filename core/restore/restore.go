@@ -67,10 +67,11 @@ type Restore struct {
 
 // found is what the backup and the log say that is not written row by row.
 type found struct {
-	cluster string
-	epoch   uint64                      // the highest given out
-	streams [keys.StreamCounters]uint64 // the highest id given out, by its remainder
-	chains  []chain                     // that may have slots to absorb; immutable
+	cluster    string
+	epoch      uint64                      // the highest given out
+	streams    [keys.StreamCounters]uint64 // the highest id given out, by its remainder
+	watermarks []backup.Change             // immutable
+	chains     []chain                     // that may have slots to absorb; immutable
 }
 
 type restoreStep uint8
@@ -89,6 +90,7 @@ const (
 	restoreReplayLog
 	restoreSearchChains
 	restoreSettleChains
+	restoreRaiseWatermarks
 	restoreWriteCounters
 	restoreTakeBackup
 	restorePublish
@@ -134,6 +136,9 @@ func (r *Restore) Step(t core.Turn, e *core.Env, o *Order) core.Verdict {
 			if v = r.settle.run(t, e, o, r.claim.mark, &r.found, &r.Report); v == core.Done && len(r.Report.Losses) > 0 && !o.AcceptLoss {
 				v = r.Report.refuse("the buckets lack something that may have been acknowledged: bring it back, or accept the losses")
 			}
+			r.replay = replay{changes: r.found.watermarks}
+		case restoreRaiseWatermarks:
+			v = r.replay.applyRounds(t, e, r.claim.mark, &r.Report)
 		case restoreWriteCounters:
 			_, v = r.calls.One(t, func() core.Op { return core.Txn(r.counters(t.Now)...) })
 		case restoreTakeBackup:

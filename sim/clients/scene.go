@@ -10,6 +10,7 @@ import (
 	"nova/sim"
 	"nova/sim/checks"
 	"nova/sim/internal/oracle"
+	"nova/sim/internal/restores"
 	"nova/sim/world"
 )
 
@@ -111,7 +112,12 @@ func (r *blindRoot) Step(t core.Turn) bool {
 }
 
 // Nova is the scene of a whole cluster: stars, auditors that share the shards, and clients.
+// A cluster that keeps backups (sim.Config.Restores) has clients and an operator of its own.
 func Nova(s *sim.Sim) {
+	if s.Dials.BackupEvery > 0 {
+		restores.Scene(s)
+		return
+	}
 	w := &Workload{ledger: checks.NewLedger(), byID: map[uint64]*streamState{}, streamsByMaker: map[string]uint64{}, requests: map[uint64]*request{}, unanswered: map[*sim.Proc]int{}}
 	w.harmed, w.strays, w.foreign = map[string]bool{}, map[string]int{}, map[string]bool{}
 	w.byID[noStream], w.streamsByMaker[""] = &streamState{id: noStream}, noStream

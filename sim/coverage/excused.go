@@ -92,6 +92,9 @@ func Uncovered(c *sim.Count) []string {
 
 // neverCounted lists the kinds of things that no run has counted, with an excuse or without.
 func neverCounted(c *sim.Count) []string {
+	if c.Restores.Runs > 0 {
+		return neverRestored(c)
+	}
 	out := c.Missing()
 	for o := range core.Outcome(core.Outcomes) {
 		n := int64(0)

@@ -30,7 +30,7 @@ func excuseForPoint(p boundaries.CrashPoint) (why string, yes bool) {
 // isExcused reports whether this many runs need not have been cut at a crash point.
 func isExcused(c *sim.Count, p boundaries.CrashPoint) bool {
 	why, ok := excuseForPoint(p)
-	return ok && (c.Runs < RunsForRarePoints || !strings.HasPrefix(why, "rare"))
+	return ofOtherRuns(c, p) || ok && (c.Runs < RunsForRarePoints || !strings.HasPrefix(why, "rare"))
 }
 
 // Uncut lists the crash points, and the rows of the crash table, at which no run was cut and
@@ -47,7 +47,7 @@ func Uncut(c *sim.Count) (points []UncutSide, rows []int) {
 		}
 	}
 	for i, n := range c.TableRows {
-		if n == 0 {
+		if n == 0 && c.Restores.Runs == 0 {
 			rows = append(rows, i)
 		}
 	}
@@ -70,7 +70,12 @@ func Cutting(c *sim.Count) string {
 	points, _ := Uncut(c)
 	all := len(boundaries.CrashPoints())
 	excused, unreachable := len(ExcusedCrashPoints(c)), len(UnreachableCrashPoints())
-	of := all - excused - unreachable
+	of := 0
+	for _, p := range boundaries.CrashPoints() {
+		if !isExcused(c, p) {
+			of++
+		}
+	}
 	b.WriteString("; points cut")
 	for s := range faults.Side(faults.Sides) {
 		left := 0
@@ -81,7 +86,8 @@ func Cutting(c *sim.Count) string {
 		}
 		fmt.Fprintf(&b, " %s %d/%d,", s, of-left, of)
 	}
-	fmt.Fprintf(&b, " %d of the source's %d excused (coverage.CrashPointExcuses), %d unreachable in their role\n", excused, all, unreachable)
+	fmt.Fprintf(&b, " %d of the source's %d excused (coverage.CrashPointExcuses), %d unreachable in their role, %d left to runs %s\n",
+		excused, all, unreachable, all-of-excused-unreachable, otherRuns(c))
 	return b.String()
 }
 
@@ -89,7 +95,7 @@ func Cutting(c *sim.Count) string {
 // need not have been cut, as indices of boundaries.CrashPoints.
 func ExcusedCrashPoints(c *sim.Count) (points []int) {
 	for i, p := range boundaries.CrashPoints() {
-		if why, _ := excuseForPoint(p); isExcused(c, p) && !strings.HasPrefix(why, NeverPassed) {
+		if why, _ := excuseForPoint(p); isExcused(c, p) && !ofOtherRuns(c, p) && !strings.HasPrefix(why, NeverPassed) {
 			points = append(points, i)
 		}
 	}

@@ -73,6 +73,9 @@ func (c *Reached) End(out io.Writer, whole bool) (ok bool, err error) {
 // NeverWorked lists the laws that were never evaluated, the faults that never struck, and the
 // duties that never worked.
 func NeverWorked(c *sim.Count) (out []string) {
+	if c.Restores.Runs > 0 {
+		return neverRestored(c)
+	}
 	for _, what := range c.Missing() {
 		if kind, _, _ := strings.Cut(what, " "); kind == "law" || kind == "fault" || kind == "duty" {
 			out = append(out, what)

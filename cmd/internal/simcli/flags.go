@@ -22,16 +22,18 @@ import (
 
 // simFlags say which run belongs to a seed.
 type simFlags struct {
-	plan    string
-	at      string
-	effects int
-	instant bool
+	plan     string
+	at       string
+	effects  int
+	instant  bool
+	restores bool
 }
 
 func (s *simFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&s.plan, "plan", "", "the fault plan, instead of the seed's own; commas or blanks between the kinds")
 	f.StringVar(&s.at, "at", "", `cut there besides: a row of the crash table ("put-before-commit"), or a boundary of faults/boundaries/list.txt, perhaps with @ and one of its processes, and with =before, =after or =silent, or with what strikes there instead of a cut: =pause, =slow, =late, =lost-reply, =refusal or =jump (=every-pause: each time, not only the first, the second, the fourth, the eighth …)`)
 	f.IntVar(&s.effects, "effects", 0, "effects of a run before its faults stop (0: drawn)")
+	f.BoolVar(&s.restores, "restores", false, "keep backups, and lose the metastore or set it back several times in each run")
 	f.BoolVar(&s.instant, "instant", false, "end a run where its faults would stop: only what breaks at once is looked for")
 }
 
@@ -41,7 +43,7 @@ const maxEffects = 1 << 24
 
 // config is the run of a seed.
 func (s *simFlags) config(seed uint64) (sim.Config, error) {
-	cfg := sim.Config{Seed: seed, Effects: s.effects, Instant: s.instant, Scene: clients.Nova}
+	cfg := sim.Config{Seed: seed, Effects: s.effects, Instant: s.instant, Restores: s.restores, Scene: clients.Nova}
 	if s.effects < 0 || s.effects > maxEffects {
 		return cfg, fmt.Errorf("--effects %d: give how many, up to %d, or 0 for what the seed draws", s.effects, maxEffects)
 	}
@@ -71,6 +73,9 @@ func repeatCommand(c *sim.Config, plan *faults.Plan) string {
 	s := fmt.Sprintf("nova sim replay %d --plan %s", c.Seed, shellWord(plan.String()))
 	if c.Effects > 0 {
 		s += " --effects " + strconv.Itoa(c.Effects)
+	}
+	if c.Restores {
+		s += " --restores"
 	}
 	if c.Instant {
 		s += " --instant"

@@ -170,6 +170,9 @@ func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config,
 	if o.terse {
 		summary = fmt.Sprintf("%d seeds, %d effects, %d broken", sum.Runs, sum.Effects, broken)
 	}
+	if cfg.Restores {
+		summary += "\n" + sum.Restores.String()
+	}
 	if _, err := fmt.Fprintln(out, summary); err != nil {
 		return err
 	}

@@ -1,0 +1,40 @@
+package coverage
+
+import (
+	"slices"
+	"strings"
+
+	"nova/faults/boundaries"
+	"nova/sim"
+)
+
+// needsBackups reports whether only a run with sim.Config.Restores can pass a crash point.
+func needsBackups(p boundaries.CrashPoint) bool {
+	name := boundaries.All()[p.Boundary].Name
+	return slices.Contains([]string{"host", "backup", "restore", "sweep"}, p.Role) || strings.Contains(name, "Floor") || name == "duty.reapReadRevision:txn"
+}
+
+// ofOtherRuns reports whether a crash point is left to the other kind of run: those with restores
+// answer for the points that need backups, and those without for the rest.
+func ofOtherRuns(c *sim.Count, p boundaries.CrashPoint) bool {
+	return needsBackups(p) != (c.Restores.Runs > 0)
+}
+
+func otherRuns(c *sim.Count) string {
+	if c.Restores.Runs > 0 {
+		return "without --restores"
+	}
+	return "with --restores"
+}
+
+// neverRestored lists what runs with restores are for, and these have not done.
+func neverRestored(c *sim.Count) (out []string) {
+	r := &c.Restores
+	names := [...]string{"restore", "restore beside old processes", "trial restore", "accepted snapshot", "refused snapshot"}
+	for i, n := range [...]int64{r.Restored, r.WithOldProcesses, r.Trials, r.Accepted, r.Refused} {
+		if n == 0 {
+			out = append(out, names[i])
+		}
+	}
+	return out
+}

@@ -1,0 +1,144 @@
+package restores
+
+import (
+	"math/bits"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/core/restore"
+	"nova/sim/world"
+)
+
+// trials chooses the instants at which a copy of the buckets is restored. One run in everyChangeEvery
+// takes each change of the buckets. The others take the instants at which a mistake still shows.
+type trials struct {
+	manifest string // the newest that has landed
+	deleted  bool   // an object has gone since the older backup was last tried
+	unlogged uint   // acknowledgements while some change was not logged
+}
+
+const everyChangeEvery = 500
+
+// tryAfter tries the older backup at the last instant at which it is retained. No delete is ever
+// undone, so that judges all deletes under its floor.
+func (c *scene) tryAfter(change *world.Change) {
+	t := &c.trials
+	t.deleted = t.deleted || change.Kind == world.ObjectDel && holdsRecords(change.Key)
+	if c.judge == nil || change.Store == "" {
+		return
+	}
+	if c.Seed%everyChangeEvery == everyChangeEvery-1 && c.Faulty() {
+		c.tryRestore(c.World.Clone(), c.Count.Restores.Trials%2 == 0, "after "+change.String())
+	}
+	if _, err := keys.ParseManifest(change.Key); err == nil && change.Key > t.manifest {
+		if t.manifest = change.Key; t.deleted {
+			before := c.World.Clone()
+			before.Bucket(change.Store).Remove(change.Key)
+			t.deleted = false
+			c.tryRestore(before, true, "before "+change.Key)
+		}
+	}
+}
+
+// tryAcknowledged judges what a client has just been told. While a change is not logged, it tries
+// a restore: the first time, the second, the fourth and so on.
+func (c *scene) tryAcknowledged() {
+	if c.judge == nil {
+		return
+	}
+	c.judgeChanges(c.World, "at an acknowledgement")
+	if _, waits := c.World.Meta.Lookup(keys.ChangePrefix + keys.StampKey); waits {
+		if c.trials.unlogged++; bits.OnesCount(c.trials.unlogged) == 1 {
+			c.tryRestore(c.World.Clone(), false, "at an acknowledgement")
+		}
+	}
+}
+
+// tryRestore restores a copy of the world without faults, and judges the result.
+func (c *scene) tryRestore(w *world.World, fromOlder bool, when string) {
+	if c.FoundBreach() != nil {
+		return
+	}
+	c.Count.Restores.Trials++
+	if when = "a restore " + when; fromOlder {
+		when += ", from the older backup"
+		c.damageNewest(w)
+	}
+	switch report, v := c.restoreAlone(w, &restore.Order{}); {
+	case v != core.Done:
+		c.BreakLaw(law.Acked, "%s fails while %s: %s %v", when, report.Phase, report.Why, report.Losses)
+	case !fromOlder && report.Damaged != nil:
+		c.BreakLaw(law.Acked, "%s finds %s damaged", when, report.Damaged[0])
+	default:
+		c.judgeWorld(w, when)
+		c.judgeAbsorbed(w, when)
+	}
+}
+
+func (c *scene) restoreAlone(w *world.World, order *restore.Order) (restore.Report, core.Verdict) {
+	w.Meta = world.Meta{}
+	for _, bucket := range w.Buckets() {
+		bucket.Down = false
+	}
+	var r restore.Restore
+	v := c.runAlone(w, func(t core.Turn, e *core.Env) core.Verdict { return r.Step(t, e, order) })
+	return r.Report, v
+}
+
+// damageNewest damages the last part of the newest backup in every store.
+func (c *scene) damageNewest(w *world.World) {
+	newest, last := c.backups(w).Backups[0], uint32(0)
+	for _, bucket := range w.Buckets() {
+		for bucket.Lookup(newest.Part(last+1)) != nil {
+			last++
+		}
+	}
+	for _, bucket := range w.Buckets() {
+		if bucket.Lookup(newest.Part(last)) != nil {
+			bucket.Damage(newest.Part(last), world.Literal("damaged"))
+		}
+	}
+}
+
+// backups lists the backups in all standard stores, also in those that are down.
+func (c *scene) backups(w *world.World) *backup.List {
+	for _, bucket := range w.Buckets() {
+		if bucket.Down {
+			bucket.Down = false
+			defer func() { bucket.Down = true }()
+		}
+	}
+	var list backup.List
+	c.runAlone(w, func(t core.Turn, e *core.Env) core.Verdict {
+		if list.Run(t, e.Stores.ByClass[core.Standard]) {
+			return core.Done
+		}
+		return core.Working
+	})
+	return &list
+}
+
+// mostAlone bounds the effects of a machine that runs alone.
+const mostAlone = 100_000
+
+// runAlone runs a machine on a world, outside the run's time and without faults. It returns Working
+// for one that does not end.
+func (c *scene) runAlone(w *world.World, step func(core.Turn, *core.Env) core.Verdict) core.Verdict {
+	env := &core.Env{Dials: c.Dials, Stores: c.Stores, Process: "alone", Generation: 1}
+	x := core.Exchange{Now: c.Now()}
+	var inFlight []core.Effect
+	v := step(x.Start(), env)
+	for n := 0; v == core.Working && n < mostAlone; n++ {
+		inFlight = append(inFlight, x.Effects...)
+		effect, reply := &inFlight[len(inFlight)-1], core.Reply{}
+		if inFlight = inFlight[:len(inFlight)-1]; effect.Op.Kind == core.KWait {
+			x.Now = max(x.Now, effect.Op.Until)
+		} else {
+			reply = w.Apply(&effect.Op, world.When{Now: x.Now, Admitted: x.Now})
+		}
+		v = step(x.Deliver(effect.Path, reply), env)
+	}
+	return v
+}
