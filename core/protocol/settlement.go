@@ -65,7 +65,6 @@ const (
 	settlementAbsorbBatch
 	settlementSweepGarbage
 	settlementMarkSwept
-	settlementAskFloor
 	settlementPurgeGarbage
 	settlementMarkSettled
 	settlementReleaseClaim
@@ -154,14 +153,6 @@ func (s *Settlement) Step(t core.Turn, e *core.Env, star string, epoch uint64, f
 				return core.Working
 			}
 			s.sweep, s.step = sweepWindow{}, settlementMarkSwept
-		case settlementAskFloor: // The fences stay until the backups know the cut.
-			covered, answered := BackedUp(&s.call, t, e, s.head.Version)
-			if !answered {
-				return core.Working
-			}
-			if s.step = settlementPurgeGarbage; !covered {
-				s.Purge, s.step = t.Now+e.Dials.BackupEvery, s.leave(core.Done)
-			}
 		case settlementPurgeGarbage: // 6. Garbage, second time: the fences too, and every store must answer.
 			// A settler that published no cut may have judged a higher one, while a store was
 			// away that now says otherwise, and have fenced a pipeline from there. No slot lies a
@@ -230,8 +221,6 @@ func (s *Settlement) readHead(t core.Turn, e *core.Env, full bool) (next settlem
 		return s.leave(core.Done), true
 	case s.step == settlementGlance:
 		return settlementTakeClaim, true
-	case next == settlementPurgeGarbage:
-		return settlementAskFloor, true
 	}
 	return next, true
 }

@@ -63,6 +63,10 @@ var CrashPointExcuses = map[string]string{
 	"protocol.settlementPurgeGarbage:read-tail":       NeverPassed + "the second sweep spares no fence: it deletes without a look",
 	"protocol.settlementMarkSettled:txn@star":         halfway,
 	"protocol.slotReadWindow:read-range@decommission": unwindowed,
+	"protocol.slotReadWindow:read-range@restore":      unwindowed,
+	"backup.backupStamp:txn@restore":                  unlogged,
+	"backup.flushWriteLog:create@restore":             unlogged,
+	"backup.flushWriteLog:txn@restore":                unlogged,
 	"protocol.slotReadWindow:read-range@settle":       unwindowed,
 	"protocol.slotReadWindow:read-range@star":         unwindowed,
 }
@@ -75,6 +79,7 @@ const (
 	ordered    = NeverPassed + "the queue is ordered by size, and not by time: "
 	scanned    = NeverPassed + "the queue has no schedule: its scan brings the markers themselves"
 	windowed   = NeverPassed + "a reap-check carries the footer's window: no tail is read"
+	unlogged   = NeverPassed + "nothing is logged before a restore has finished"
 	halfway    = NeverPassed + "a star settles until the chain is swept, and no further"
 	unwindowed = NeverPassed + "a settlement has no inventory yet: it reads tails"
 )

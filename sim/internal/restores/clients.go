@@ -157,6 +157,8 @@ func (c *scene) changeBasin(f *fleet, key string) {
 func (c *scene) askStar(p *sim.Proc, kind sim.RequestKind, s *stream, r *sim.Request) {
 	asked, sent := &request{stream: s, end: s.end}, serve.Request{ID: r.Serial}
 	switch {
+	case kind == sim.AskOpen && r.SeqNum != 0:
+		sent.Verb, sent.Stream, sent.Epoch = serve.VerbTakeOver, s.id, r.SeqNum
 	case kind == sim.AskOpen:
 		sent.Verb, sent.Stream = serve.VerbOpen, s.id
 	case kind == sim.AskTail:

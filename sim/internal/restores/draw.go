@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/sim"
@@ -78,6 +79,10 @@ func (c *scene) drawWork(f *fleet, r *sim.Request) sim.RequestKind {
 	case n < 17:
 		return sim.AskClose
 	case n < 22 || leader == nil || !leader.Alive():
+		if row, _ := c.World.Meta.Lookup(keys.Writer(s.id)); c.Dials.UsesNotices() && tape.Chance(1, 4) {
+			writer, _ := format.DecodeWriter(row.Val) // An absent row has no epoch to take over.
+			r.SeqNum = writer.Epoch
+		}
 		return sim.AskOpen
 	}
 	if r.Star = leader.Actor.Name(); n < 30 {

@@ -17,6 +17,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/core/plan"
 	"nova/core/restore"
 	"nova/core/serve"
 	"nova/sim"
@@ -62,6 +63,9 @@ func newScene(s *sim.Sim) *scene {
 	cluster := format.Membership{Cluster: format.Cluster{ID: "sim"}, Stores: slices.Concat(s.Stores.ByClass[:]...),
 		Agreement: format.AgreementOf(&s.Dials), Upgrade: format.Upgrade{To: format.Format2}}
 	s.Intervene(core.Txn(core.Put(keys.ClusterKey, cluster.Encode()), core.Put(keys.GenerationKey, format.EncodeGeneration(1, format.Format2))))
+	if s.Dials.UsesNotices() {
+		s.Intervene(plan.EnableNotices())
+	}
 	for range backup.Retained { // as nova init does
 		var b backup.Backup
 		c.runAlone(s.World, func(t core.Turn, e *core.Env) core.Verdict { return b.Step(t, e) })
