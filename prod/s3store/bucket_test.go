@@ -94,6 +94,9 @@ func (a *aws) answer(resp *http.Response) error {
 	if a.version != "" && resp.Request.Method == http.MethodPut {
 		resp.Header.Set("X-Amz-Version-Id", a.version)
 	}
+	if a.version != "" && resp.Request.Method == http.MethodDelete {
+		resp.Header.Set("X-Amz-Delete-Marker", "true")
+	}
 	if a.aged && resp.Request.URL.Query().Has("list-type") {
 		b, err := io.ReadAll(resp.Body)
 		if err != nil {

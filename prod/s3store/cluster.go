@@ -75,10 +75,10 @@ func (s *Store) askCluster(ctx context.Context, client *s3.Client, want format.C
 		return wrong("bucket %s at %q answers with %q where the cluster's name stands: is this an S3 server?", s.bucket, s.e.url, got.Name)
 	case err == nil:
 		return wrong("bucket %s at %q holds in its place %s", s.bucket, s.e.url, got)
-	case !errors.As(err, &f) || outcome(f) == core.Unknown:
+	case !errors.As(err, &f) || outcome(f) == core.Unknown || f.Code == "ExpiredToken" || f.Code == "TokenRefreshRequired":
 		return err
 	case outcome(f) == core.Absent:
-		return wrong("bucket %s at %q has no object %s/%s", s.bucket, s.e.url, want.ID, clusterKey)
+		return wrong("bucket %s at %q has no object %s/%s", s.bucket, s.e.url, s.e.root+want.ID, clusterKey)
 	case f.Code == "NoSuchBucket":
 		return wrong("there is no bucket %s at %q", s.bucket, s.e.url)
 	}
@@ -87,7 +87,7 @@ func (s *Store) askCluster(ctx context.Context, client *s3.Client, want format.C
 
 // readCluster reads the object of a cluster.
 func (s *Store) readCluster(ctx context.Context, client *s3.Client, id string, o ...func(*s3.Options)) (c format.Cluster, err error) {
-	key := id + "/" + clusterKey
+	key := s.e.root + id + "/" + clusterKey
 	// No object has this tag. An object cache sends such a request on, and does not
 	// answer from its memory.
 	out, err := client.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.bucket, Key: &key, IfNoneMatch: stringPointer(`"none"`)}, o...)
@@ -129,16 +129,18 @@ func (s *Store) putCluster(ctx context.Context, c format.Cluster, v format.Versi
 	if err != nil {
 		return fmt.Errorf("write down %s: %w", c, err)
 	}
-	key := c.ID + "/" + clusterKey
-	if _, err := s.e.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &s.bucket, Key: &key, Body: strings.NewReader(string(text)), IfNoneMatch: ifNoneMatch}); err != nil {
-		return fmt.Errorf("write %s in bucket %s at %q: %w", key, s.bucket, s.e.url, err)
+	key := s.e.root + c.ID + "/" + clusterKey
+	in := s.putInput(key, strings.NewReader(string(text)))
+	in.IfNoneMatch = ifNoneMatch
+	if _, err := s.e.client.PutObject(ctx, in); err != nil {
+		return fmt.Errorf("write %s in bucket %s at %q (%s): %w", key, s.bucket, s.e.url, writesNeed, err)
 	}
 	return nil
 }
 
 // WriteClusterIn is WriteCluster for a cluster in format v.
 func (s *Store) WriteClusterIn(ctx context.Context, c format.Cluster, v format.Version) error {
-	key := c.ID + "/" + clusterKey
+	key := s.e.root + c.ID + "/" + clusterKey
 	err := s.putCluster(ctx, c, v, stringPointer("*"))
 	// Whatever was answered, the object that stands is what counts.
 	got, rerr := s.readCluster(ctx, s.e.client, c.ID)
@@ -155,7 +157,7 @@ func (s *Store) WriteClusterIn(ctx context.Context, c format.Cluster, v format.V
 // is, by name.
 func (s *Store) Clusters(ctx context.Context) ([]format.Cluster, error) {
 	var all []format.Cluster
-	in := &s3.ListObjectsV2Input{Bucket: &s.bucket, Delimiter: stringPointer("/")}
+	in := &s3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: &s.e.root, Delimiter: stringPointer("/")}
 	for {
 		out, err := s.e.client.ListObjectsV2(ctx, in)
 		if err != nil {
@@ -166,7 +168,7 @@ func (s *Store) Clusters(ctx context.Context) ([]format.Cluster, error) {
 			return nil, fmt.Errorf("look for clusters in bucket %s at %q: %w", s.bucket, s.e.url, f)
 		}
 		for i := range out.CommonPrefixes {
-			id := strings.TrimSuffix(aws.ToString(out.CommonPrefixes[i].Prefix), "/")
+			id := strings.TrimSuffix(strings.TrimPrefix(aws.ToString(out.CommonPrefixes[i].Prefix), s.e.root), "/")
 			if !isID(id) {
 				continue
 			}

@@ -45,6 +45,9 @@
 // # Checksums
 //
 // Bodies go unsigned, and a Create announces the CRC-32C of its bytes, which the
-// server checks. Parts announce none: a server that is given one at a part wants
+// server checks; if it refuses that header, their MD5. Parts announce none:
+// a server that is given one at a part wants
 // it at the complete as well, and refuses uploads that mix (facts of the field).
+// Without TLS a part's ETag is compared with the MD5 of what was sent, if the probe
+// found that the two agree.
 package s3store

@@ -3,17 +3,21 @@ package s3store
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
+	"regexp"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"nova/core"
 	"nova/core/format"
@@ -31,6 +35,14 @@ type Config struct {
 	// HostStyle puts the bucket into the host name. With a URL, path style is
 	// the default; AWS is always addressed by host.
 	HostStyle bool
+	// FIPS and DualStack choose among AWS's own endpoints. They do not count with a URL.
+	FIPS, DualStack bool
+	// RootCAs check the endpoint's certificate; nil are the system's.
+	RootCAs *x509.CertPool
+	// Prefix is a folder that holds all keys, such as "team/nova"; "" is the bucket's root.
+	Prefix string
+	// KMSKey is named in every write, for SSE-KMS; "" leaves encryption to the bucket.
+	KMSKey string
 	// Cluster is whose the buckets must be: its id stands before every key, and no
 	// answer counts that another's bucket may have given (see the package comment).
 	// Without one keys are as they are given, and every answer counts.
@@ -54,7 +66,10 @@ type Config struct {
 type Endpoint struct {
 	url     string
 	cluster format.Cluster
-	prefix  string     // of every key: the cluster's id and a slash, or nothing
+	root    string // Config.Root
+	prefix  string // of every key: the root, then the cluster's id and a slash
+	sse     types.ServerSideEncryption
+	kmsKey  *string
 	options s3.Options // of every client
 	client  *s3.Client // believes every answer: what it asks for is whose a bucket is
 	dial    dialer
@@ -71,8 +86,25 @@ type Endpoint struct {
 	idle   []*http.Client // whose idle connections Close closes
 }
 
+var validPrefix = regexp.MustCompile(`^(\w[\w.=-]*(/|$))*$`)
+
+// Root returns Prefix as it stands before keys: empty, or with a slash at its end.
+func (c Config) Root() (string, error) {
+	if len(c.Prefix) > 128 || !validPrefix.MatchString(c.Prefix) {
+		return "", fmt.Errorf("the key prefix %q is invalid: give folders such as team/nova, of letters, digits and _.=-, in at most 128 bytes", c.Prefix)
+	}
+	if c.Prefix == "" {
+		return "", nil
+	}
+	return strings.TrimSuffix(c.Prefix, "/") + "/", nil
+}
+
 // Connect prepares an endpoint. It sends nothing.
 func Connect(c Config) (*Endpoint, error) {
+	root, err := c.Root()
+	if err != nil {
+		return nil, err
+	}
 	if c.Region == "" {
 		c.Region = "us-east-1"
 	}
@@ -89,17 +121,22 @@ func Connect(c Config) (*Endpoint, error) {
 		return nil, fmt.Errorf("connect to S3 at %q: a transport of another's makes connections that have not shown whose the buckets are: give Dial", c.URL)
 	}
 	if c.Dial == nil {
-		c.Dial = (&net.Dialer{Timeout: 5 * time.Second, KeepAlive: 15 * time.Second}).DialContext
+		c.Dial = dialTCP
 	}
 	if c.Transport == nil {
-		c.Transport = newTransport(c.Dial)
+		t := newTransport(c.Dial)
+		t.TLSClientConfig = &tls.Config{RootCAs: c.RootCAs}
+		c.Transport = t
 	}
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}
-	e := &Endpoint{url: c.URL, cluster: c.Cluster, dial: c.Dial, tls: &tls.Config{}, log: c.Log, now: c.Now, stores: map[core.Store]*Store{}}
+	e := &Endpoint{url: c.URL, root: root, prefix: root, cluster: c.Cluster, dial: c.Dial, tls: &tls.Config{RootCAs: c.RootCAs}, log: c.Log, now: c.Now, stores: map[core.Store]*Store{}}
 	if c.Cluster.ID != "" {
-		e.prefix = c.Cluster.ID + "/"
+		e.prefix += c.Cluster.ID + "/"
+	}
+	if c.KMSKey != "" {
+		e.sse, e.kmsKey = types.ServerSideEncryptionAwsKms, &c.KMSKey
 	}
 	e.life, e.end = context.WithCancel(context.Background())
 	e.clock.now = c.Now
@@ -112,6 +149,13 @@ func Connect(c Config) (*Endpoint, error) {
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
 		HTTPSignerV4:               newSigner(c.Now),
+		ExpressCredentials:         &sessions{e: e, byBucket: map[string]*aws.CredentialsCache{}},
+	}
+	if c.URL == "" && c.FIPS {
+		e.options.EndpointOptions.UseFIPSEndpoint = aws.FIPSEndpointStateEnabled
+	}
+	if c.URL == "" && c.DualStack {
+		e.options.EndpointOptions.UseDualStackEndpoint = aws.DualStackEndpointStateEnabled
 	}
 	if c.URL != "" {
 		e.options.BaseEndpoint = aws.String(c.URL)
@@ -130,6 +174,16 @@ func (e *Endpoint) clientOver(t http.RoundTripper) (*s3.Client, *http.Client) {
 
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
+// dialTCP makes a connection that is reset when it is closed, or its process dies. Otherwise the
+// kernel would go on delivering an abandoned write for minutes.
+func dialTCP(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: 5 * time.Second, KeepAlive: 15 * time.Second}).DialContext(ctx, network, address)
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // It fails only on a broken connection.
+	}
+	return conn, err
+}
+
 // newTransport keeps as many idle connections as the driver has requests abreast.
 // They are dropped early: a mutation sent on a connection that the server has just
 // closed is an outcome that nobody knows. It uses no proxy.
@@ -139,7 +193,7 @@ func newTransport(dial dialer) *http.Transport {
 		TLSHandshakeTimeout:   5 * time.Second,
 		MaxIdleConns:          1024,
 		MaxIdleConnsPerHost:   512,
-		IdleConnTimeout:       20 * time.Second,
+		IdleConnTimeout:       4 * time.Second, // S3 is reported to close after 5 s at the earliest.
 		ExpectContinueTimeout: time.Second,
 		DisableCompression:    true,
 		WriteBufferSize:       64 << 10,

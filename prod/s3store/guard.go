@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"nova/core"
@@ -225,10 +224,7 @@ func (g *guard) proveConnection(ctx context.Context, conn net.Conn) (net.Conn, e
 	hangUp := context.AfterFunc(own, func() { _ = conn.Close() })
 	g.s.e.counts.get.Add(1) // This request bypasses the transport.
 	over := &oneConn{conn: conn, r: bufio.NewReader(conn)}
-	err := g.lookForCluster(own, func(o *s3.Options) {
-		o.HTTPClient = over
-		o.DisableS3ExpressSessionAuth = aws.Bool(true) // a session would want a connection
-	})
+	err := g.lookForCluster(own, func(o *s3.Options) { o.HTTPClient = over })
 	if err == nil && over.isSpent() {
 		err = fmt.Errorf("store %s at %q closes each connection after one answer, and each must first show the cluster's object: let the server keep connections alive", g.s.name, g.s.e.url)
 	}

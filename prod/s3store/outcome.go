@@ -25,7 +25,23 @@ func (f *Fault) Error() string {
 	if f.Status == 0 {
 		return fmt.Sprintf("%s: no answer: %v", f.Op, f.Err)
 	}
-	return fmt.Sprintf("%s: status %d, code %q: %v", f.Op, f.Status, f.Code, f.Err)
+	return fmt.Sprintf("%s: status %d, code %q%s: %v", f.Op, f.Status, f.Code, f.regionHint(), f.Err)
+}
+
+// WrongRegion reports whether the request was signed for another region than the bucket's.
+func (f *Fault) WrongRegion() bool {
+	return f.Code == "PermanentRedirect" || f.Code == "AuthorizationHeaderMalformed" || f.Code == "InvalidRegionName"
+}
+
+func (f *Fault) regionHint() string {
+	var resp *smithyhttp.ResponseError
+	if !f.WrongRegion() || !errors.As(f.Err, &resp) {
+		return ""
+	}
+	if region := resp.Response.Header.Get("X-Amz-Bucket-Region"); region != "" {
+		return fmt.Sprintf(" (set --s3-region to %q)", region)
+	}
+	return " (set --s3-region to the bucket's region)"
 }
 
 func (f *Fault) Unwrap() error { return f.Err }

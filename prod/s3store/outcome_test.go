@@ -176,7 +176,10 @@ func TestConditionalConflicts(t *testing.T) {
 			core.Exists:  func(w http.ResponseWriter, r *http.Request) { problem(w, r, 412, "PreconditionFailed") },
 			core.Unknown: func(w http.ResponseWriter, r *http.Request) { problem(w, r, 409, "ConditionalRequestConflict") },
 		} {
-			n := 0
+			n, sends := 0, map[core.Outcome]int{core.OK: 3, core.Exists: 3, core.Unknown: 5}[want]
+			if op.Kind == core.KComplete { // The upload must begin again.
+				want, sends = core.Unknown, 1
+			}
 			s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) {
 				if n++; n <= 2 {
 					problem(w, r, 409, "ConditionalRequestConflict")
@@ -187,7 +190,7 @@ func TestConditionalConflicts(t *testing.T) {
 			if r, err := s.Do(t.Context(), op, body("x")); r.Outcome != want {
 				t.Errorf("%s: %s, not %s (%v)", op.Kind, r.Outcome, want, err)
 			}
-			if want != core.Unknown && n != 3 || want == core.Unknown && n != 5 {
+			if n != sends {
 				t.Errorf("%s → %s: sent %d times", op.Kind, want, n)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"strings"
 	"time"
@@ -45,11 +46,12 @@ var ErrAbility = errors.New("the store lacks an ability")
 // object's bytes would stand for ever) or expires objects. Every process calls it at its
 // start.
 func (s *Store) Probe(ctx context.Context) (Abilities, error) {
-	p := &probe{s: s, ctx: ctx, base: ProbePrefix + strings.ToLower(rand.Text()) + "/"}
+	p := &probe{s: s, ctx: ctx}
 	checks := []struct {
 		name string
 		run  func() error
 	}{
+		{"permission to write", p.writes},
 		{"a bucket that does not keep versions", p.versions},
 		{"a bucket that does not expire objects", p.lifecycle},
 		{"create-once on put (If-None-Match)", p.createOnce},
@@ -63,11 +65,29 @@ func (s *Store) Probe(ctx context.Context) (Abilities, error) {
 	}
 	defer p.cleanUp()
 	for _, c := range checks {
-		if err := c.run(); err != nil {
+		if err := p.retry(c.run); err != nil {
 			return Abilities{}, fmt.Errorf("store %s (bucket %s at %q): %s: %w", s.name, s.bucket, s.e.url, c.name, err)
 		}
 	}
+	if p.keepsMarkers {
+		s.e.log.Warn("versioning is suspended, so every deleted object leaves a delete marker: add a lifecycle rule with ExpiredObjectDeleteMarker", "bucket", s.bucket)
+	}
 	return p.can, nil
+}
+
+// probeTries is how often a check is run that gets no definite answer.
+const probeTries = 3
+
+// retry runs a check, each time with new keys. MinIO resets a connection after a refused request,
+// which fails the next one.
+func (p *probe) retry(check func() error) error {
+	for try := 1; ; try++ {
+		p.base = ProbePrefix + strings.ToLower(rand.Text()) + "/"
+		err := check()
+		if err == nil || errors.Is(err, ErrAbility) || try == probeTries || p.ctx.Err() != nil {
+			return err
+		}
+	}
 }
 
 // probe is one run of Probe.
@@ -78,6 +98,10 @@ type probe struct {
 	keys []string
 	ups  []core.Op // aborts of the uploads that it began
 	can  Abilities
+
+	firstKey, firstVersion string   // of the first PUT; the key is complete
+	once                   core.Obj // holds probeBody
+	keepsMarkers           bool     // deletes leave markers that no rule expires
 }
 
 const probeBody = "0123456789abcdef"
@@ -97,9 +121,10 @@ func (p *probe) do(op core.Op, body string) (core.Reply, error) {
 	return p.s.Do(p.ctx, op, bodyOf(body))
 }
 
-// bodyOf is a body of literal bytes.
+// bodyOf is a body of literal bytes. It has a checksum, as a slot does.
 func bodyOf(b string) *exec.Body {
-	return &exec.Body{N: int64(len(b)), Open: func() io.ReadCloser { return io.NopCloser(bytes.NewReader([]byte(b))) }}
+	crc := crc32.Checksum([]byte(b), crc32.MakeTable(crc32.Castagnoli))
+	return &exec.Body{N: int64(len(b)), CRC: crc, HasCRC: true, Open: func() io.ReadCloser { return io.NopCloser(bytes.NewReader([]byte(b))) }}
 }
 
 // explain says what is wrong with a reply: it lacks an ability only if the answer
@@ -116,6 +141,7 @@ func explain(r core.Reply, err error, o core.Outcome, doing string) error {
 
 func (p *probe) createOnce() error {
 	o := p.obj("once")
+	p.once = o
 	r, err := p.do(core.Create(o, nil, p.soon()), probeBody)
 	if err := explain(r, err, core.OK, "the first put of a key"); err != nil {
 		return err
@@ -158,7 +184,7 @@ func (p *probe) raceCreates() error {
 }
 
 func (p *probe) tails() error {
-	o := core.Obj{Store: p.s.name, Key: p.base + "once"}
+	o := p.once
 	for n, tail := range map[int64]string{4: "cdef", 100: probeBody} {
 		r, err := p.do(core.ReadTail(o, n), "")
 		if err := explain(r, err, core.OK, fmt.Sprintf("reading the last %d bytes", n)); err != nil {
@@ -206,6 +232,9 @@ func (p *probe) upload(o core.Obj) (string, error) {
 
 func (p *probe) part(o core.Obj, up string) ([]string, error) {
 	r, err := p.do(core.UploadPart(o, up, 1, nil, p.soon()), probeBody)
+	digest := newPartDigest()
+	_, _ = io.WriteString(digest, probeBody) // A hash never fails.
+	p.s.checkParts.Store(isUnprotected(p.s.e.url) && digest.matches(r.Val))
 	return []string{r.Val}, explain(r, err, core.OK, "uploading a part")
 }
 

@@ -56,6 +56,11 @@ func (s *signer) SignHTTP(ctx context.Context, c aws.Credentials, r *http.Reques
 	}
 	q := r.URL.Query()
 	q.Set("X-Amz-Expires", strconv.FormatInt(min(expires, maxExpires), 10))
+	const session = "X-Amz-S3session-Token" // The SDK's presigned requests have it in the query.
+	if token := r.Header.Get(session); token != "" {
+		q.Set(session, token)
+		r.Header.Del(session)
+	}
 	r.URL.RawQuery = q.Encode()
 	r.Header.Del("X-Amz-Content-Sha256")
 	// Headers stay headers (some servers look for conditions and checksums only

@@ -17,15 +17,18 @@ import (
 // Store is one bucket. It implements exec.ObjectStore; all methods may be called
 // from many goroutines.
 type Store struct {
-	e       *Endpoint
-	name    core.Store
-	bucket  string
-	express bool
-	client  *s3.Client
-	http    *http.Client // the client's, if the store has one of its own
-	guard   *guard       // nil: the endpoint is nobody's
-	single  flag         // the server has no multi-delete
-	noCopy  flag         // the server copies no parts
+	e            *Endpoint
+	name         core.Store
+	bucket       string
+	express      bool
+	client       *s3.Client
+	http         *http.Client // the client's, if the store has one of its own
+	guard        *guard       // nil: the endpoint is nobody's
+	single       flag         // the server has no multi-delete
+	noCopy       flag         // the server copies no parts
+	noCRC        flag         // the server refuses CRC-32C
+	checkParts   flag         // the way to the server has no TLS, and a part's ETag is its MD5
+	partsRefused flag         // that was logged
 }
 
 var _ exec.ObjectStore = (*Store)(nil)
@@ -119,12 +122,12 @@ func refuse(format string, args ...any) (core.Reply, error) {
 // that another is in its way.
 const conflictTries = 5
 
-// conditional runs a create-once request, again while the store answers with a
+// conditional runs a create-once PUT, again while the store answers with a
 // conflict (409): none of those was applied, whatever the next says (C12).
-func conditional(ctx context.Context, kind core.Kind, send func() error) error {
+func conditional(ctx context.Context, send func() error) error {
 	for try := 1; ; try++ {
 		err := send()
-		if err == nil || try == conflictTries || !faultOf(kind, err).conflicted() {
+		if err == nil || try == conflictTries || !faultOf(core.KCreate, err).conflicted() {
 			return err
 		}
 		if sleepAbout(ctx, time.Duration(try)*20*time.Millisecond) != nil {

@@ -33,7 +33,7 @@ func run(m *testing.M) int {
 		panic(err)
 	}
 	defer os.RemoveAll(dir)
-	stack, err = embedded.Start(context.Background(), embedded.Config{Dir: dir, Buckets: []string{"one", "two", "aws", "poor"}, NoFsync: true})
+	stack, err = embedded.Start(context.Background(), embedded.Config{Dir: dir, Buckets: []string{"one", "two", "aws", "poor", "quirks"}, NoFsync: true})
 	if err != nil {
 		panic(err)
 	}

@@ -18,14 +18,22 @@ func (s *Store) Uploads(ctx context.Context, f func(core.Item)) (more bool, err 
 	if err != nil {
 		return false, err
 	}
-	if more, err = s.uploads(ctx, f); err != nil {
+	found := false
+	if more, err = s.uploads(ctx, s.e.prefix, func(it core.Item) { found = true; f(it) }); err != nil {
 		return more, err
+	}
+	if !found && !more && s.e.prefix != "" {
+		// MinIO lists nothing for a prefix that is not a whole key. A role that is limited to a
+		// prefix may be refused this listing.
+		if more, err = s.uploads(ctx, "", f); err != nil && outcome(faultOf(core.KListUploads, err)) != core.Refused {
+			return more, err
+		}
 	}
 	return more, s.guard.confirm(ctx, strays)
 }
 
-func (s *Store) uploads(ctx context.Context, f func(core.Item)) (more bool, err error) {
-	in := &s3.ListMultipartUploadsInput{Bucket: &s.bucket, Prefix: &s.e.prefix, MaxUploads: aws.Int32(listPage)}
+func (s *Store) uploads(ctx context.Context, prefix string, f func(core.Item)) (more bool, err error) {
+	in := &s3.ListMultipartUploadsInput{Bucket: &s.bucket, Prefix: &prefix, MaxUploads: aws.Int32(listPage)}
 	for page := 0; ; page++ {
 		out, err := s.client.ListMultipartUploads(ctx, in)
 		if err != nil {

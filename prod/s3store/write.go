@@ -2,9 +2,8 @@ package s3store
 
 import (
 	"context"
-	"encoding/base64"
-	"encoding/binary"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -17,25 +16,41 @@ import (
 
 // create writes a whole object unless one stands.
 func (s *Store) create(ctx context.Context, op *core.Op, body *exec.Body) (core.Reply, error) {
-	err := conditional(ctx, op.Kind, func() error {
-		r := body.Open()
-		defer func() { _ = r.Close() }()
-		in := &s3.PutObjectInput{Bucket: &s.bucket, Key: &op.Key, Body: r, ContentLength: &body.N, IfNoneMatch: stringPointer("*")}
-		if body.HasCRC {
-			in.ChecksumCRC32C = stringPointer(base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, body.CRC)))
+	useCRC := !s.noCRC.Load()
+	err := s.putOnce(ctx, op, body, useCRC)
+	if err != nil && useCRC && body.HasCRC && faultOf(op.Kind, err).mayLackCRC() {
+		if err = s.putOnce(ctx, op, body, false); err == nil && !s.noCRC.Swap(true) {
+			s.e.log.Info("a store refuses CRC-32C: PUTs carry an MD5 instead", "store", string(s.name))
 		}
-		_, err := s.client.PutObject(expireAt(ctx, op.Until), in, expiring)
-		return err
-	})
+	}
 	if err != nil {
 		return failed(op.Kind, err)
 	}
 	return core.Reply{}, nil
 }
 
+func (s *Store) putOnce(ctx context.Context, op *core.Op, body *exec.Body, useCRC bool) error {
+	return conditional(ctx, func() error {
+		in := s.putInput(op.Key, nil)
+		if err := announceChecksum(in, body, useCRC); err != nil {
+			return err
+		}
+		r := body.Open()
+		defer func() { _ = r.Close() }()
+		in.Body, in.ContentLength, in.IfNoneMatch = r, &body.N, stringPointer("*")
+		_, err := s.client.PutObject(expireAt(ctx, op.Until), in, expiring)
+		return err
+	})
+}
+
+// putInput has what every PUT needs. The key is complete.
+func (s *Store) putInput(key string, body io.Reader) *s3.PutObjectInput {
+	return &s3.PutObjectInput{Bucket: &s.bucket, Key: &key, Body: body, ServerSideEncryption: s.e.sse, SSEKMSKeyId: s.e.kmsKey}
+}
+
 func (s *Store) createUpload(ctx context.Context, op *core.Op) (core.Reply, error) {
 	out, err := s.client.CreateMultipartUpload(expireAt(ctx, op.Until),
-		&s3.CreateMultipartUploadInput{Bucket: &s.bucket, Key: &op.Key}, expiring)
+		&s3.CreateMultipartUploadInput{Bucket: &s.bucket, Key: &op.Key, ServerSideEncryption: s.e.sse, SSEKMSKeyId: s.e.kmsKey}, expiring)
 	if err != nil {
 		return failed(op.Kind, err)
 	}
@@ -48,15 +63,24 @@ func (s *Store) createUpload(ctx context.Context, op *core.Op) (core.Reply, erro
 func (s *Store) uploadPart(ctx context.Context, op *core.Op, body *exec.Body) (core.Reply, error) {
 	r := body.Open()
 	defer func() { _ = r.Close() }()
+	var sent io.Reader = r
+	var digest *partDigest
+	if s.checkParts.Load() {
+		digest = newPartDigest()
+		sent = io.TeeReader(r, digest)
+	}
 	out, err := s.client.UploadPart(expireAt(ctx, op.Until), &s3.UploadPartInput{
 		Bucket: &s.bucket, Key: &op.Key, UploadId: stringPointer(op.Upload()), PartNumber: &op.Num,
-		Body: r, ContentLength: &body.N,
+		Body: sent, ContentLength: &body.N,
 	}, expiring)
 	if err != nil {
 		return failed(op.Kind, err)
 	}
 	if aws.ToString(out.ETag) == "" {
 		return unknown("upload part %d of %s/%s: the answer has no tag", op.Num, s.name, op.Key)
+	}
+	if digest != nil && out.ServerSideEncryption == "" && !digest.matches(*out.ETag) {
+		return unknown("upload part %d of %s/%s: the store received other bytes than were sent: check the network, or use https", op.Num, s.name, op.Key)
 	}
 	return core.Reply{Val: *out.ETag}, nil
 }
@@ -134,15 +158,15 @@ func (s *Store) complete(ctx context.Context, op *core.Op) (core.Reply, error) {
 	for i := range op.Parts {
 		parts[i] = types.CompletedPart{ETag: &op.Parts[i], PartNumber: aws.Int32(int32(i + 1))}
 	}
-	var out *s3.CompleteMultipartUploadOutput
-	err := conditional(ctx, op.Kind, func() (err error) {
-		out, err = s.client.CompleteMultipartUpload(expireAt(ctx, op.Until), &s3.CompleteMultipartUploadInput{
-			Bucket: &s.bucket, Key: &op.Key, UploadId: stringPointer(op.Upload()), IfNoneMatch: stringPointer("*"),
-			MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
-		}, expiring)
-		return err
-	})
+	// It is not repeated after a 409: S3 then wants a new upload, which the next attempt begins.
+	out, err := s.client.CompleteMultipartUpload(expireAt(ctx, op.Until), &s3.CompleteMultipartUploadInput{
+		Bucket: &s.bucket, Key: &op.Key, UploadId: stringPointer(op.Upload()), IfNoneMatch: stringPointer("*"),
+		MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
+	}, expiring)
 	if err != nil {
+		if f := faultOf(op.Kind, err); f.Code == "InvalidPart" && len(parts) > 1 && !s.partsRefused.Swap(true) {
+			s.e.log.Warn("a store refuses the parts of an upload: if it demands parts of equal size, give auditors --s3-single-put", "store", string(s.name), "err", f)
+		}
 		return failed(op.Kind, err)
 	}
 	if aws.ToString(out.ETag) == "" { // a 200 whose body is no result says nothing
