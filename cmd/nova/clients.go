@@ -9,7 +9,6 @@ import (
 	"math"
 	"net"
 	"net/http"
-	"os"
 
 	"github.com/spf13/pflag"
 
@@ -24,6 +23,8 @@ import (
 
 // clientFlags say where a process serves clients, and whom.
 type clientFlags struct {
+	peers peerFlags
+
 	listen, url, domain string
 	tokens              string
 	cert, key           string
@@ -35,6 +36,7 @@ type clientFlags struct {
 func (c *clientFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&c.listen, "listen", defaultServer, "address for clients")
 	f.StringVar(&c.url, "url", "", "URL at which other stars reach this one, to send clients on (none: it follows from --listen)")
+	c.peers.register(f)
 	f.StringVar(&c.domain, "domain", "", "host name below which a basin's name may stand, instead of in the header S2-Basin")
 	f.StringVar(&c.tokens, "tokens", "", "file that says who may do what: nova token writes its lines (none: everybody may do everything)")
 	f.StringVar(&c.cert, "tls-cert", "", "file with the certificate for clients (none: no TLS)")
@@ -95,6 +97,9 @@ func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, t
 	if err != nil {
 		return "", err
 	}
+	if config.Stars, err = c.peers.transport(); err != nil {
+		return "", err
+	}
 	mux := http.NewServeMux()
 	mux.Handle("/", tally.Serve(routes.New(config, w.Session)))
 	w.Probes(mux, on)
@@ -102,16 +107,26 @@ func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, t
 		mux.Handle(pattern, h)
 	}
 	address, err := w.serveWith(secure, cmp.Or(int(min(c.connections, math.MaxInt32)), connectionsPerMiB*int(on.Memory.Process>>20)), c.listen, "clients", crossOrigin{mux, c.origins})
-	if err != nil || c.url != "" {
-		return c.url, err
+	if err != nil {
+		return "", err
+	}
+	url, err := c.ownURL(address, secure != nil)
+	on.CheckPeers(url, config.Stars)
+	return url, err
+}
+
+// ownURL is the URL of a star that listens at an address.
+func (c *clientFlags) ownURL(address string, secure bool) (_ string, err error) {
+	if c.url != "" {
+		return c.url, nil
 	}
 	scheme := "http://"
-	if secure != nil {
+	if secure {
 		scheme = "https://"
 	}
 	host, port, _ := net.SplitHostPort(address)
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
-		if host, err = os.Hostname(); err != nil {
+		if host, err = c.peers.ownHost(secure, net.InterfaceAddrs); err != nil {
 			return "", fmt.Errorf("give --url: this machine's name is not known: %w", err)
 		}
 	}

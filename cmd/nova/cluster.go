@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -17,7 +16,6 @@ import (
 	"nova/core"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
-	"nova/prod/s3store"
 )
 
 // openWithin bounds the opening of a cluster: every store is probed.
@@ -30,9 +28,8 @@ acknowledged records would be lost, and streams would stop taking new ones.`
 // clusterFlags say which cluster a process belongs to.
 type clusterFlags struct {
 	etcdFlags
+	s3Flags
 	dials             dialFlags
-	endpoint, region  string
-	hostStyle         bool
 	standard, express []string
 	directory         bool
 	local             bool
@@ -41,9 +38,7 @@ type clusterFlags struct {
 
 func (c *clusterFlags) register(f *pflag.FlagSet) {
 	c.etcdFlags.register(f)
-	f.StringVar(&c.endpoint, "s3", "", "address of the S3 endpoint (none: AWS); credentials come from AWS_ACCESS_KEY_ID and its kin")
-	f.StringVar(&c.region, "s3-region", "us-east-1", "region that requests are signed for")
-	f.BoolVar(&c.hostStyle, "s3-host-style", false, "the bucket goes into the host name, not into the path")
+	c.s3Flags.register(f)
 	c.registerBuckets(f)
 	f.BoolVar(&c.directory, "express-directory", false, "the express buckets are S3 directory buckets")
 	f.BoolVar(&c.local, "local-dials", false, "the short dials of nova dev and nova demo, for a process beside them; no other dial's flag counts then")
@@ -119,6 +114,7 @@ func (c *clusterFlags) config(ctx context.Context, dials core.Dials, log *slog.L
 	cfg.Meta = etcdmeta.Database{Client: etcd, Prefix: c.prefix}
 	if cfg.S3, err = c.s3(ctx); err == nil {
 		cfg.CacheCredentials, err = cacheCredentials()
+		err = errors.Join(err, c.fitParts(&cfg.Dials, cfg.S3.URL))
 	}
 	if err != nil {
 		return cfg, nil, errors.Join(err, etcd.Close())
@@ -186,15 +182,4 @@ func (c *clusterFlags) withSession(ctx context.Context, cmd *cobra.Command, logs
 		defer cancel()
 		return errors.Join(err, s.Close(end))
 	})
-}
-
-func (c *clusterFlags) s3(ctx context.Context) (s3store.Config, error) {
-	cfg, err := config.LoadDefaultConfig(ctx, config.WithRegion(c.region))
-	if err != nil {
-		return s3store.Config{}, fmt.Errorf("read the configuration of AWS: %w", err)
-	}
-	if _, err := cfg.Credentials.Retrieve(ctx); err != nil {
-		return s3store.Config{}, fmt.Errorf("find credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: %w", err)
-	}
-	return s3store.Config{URL: c.endpoint, Region: c.region, Credentials: cfg.Credentials, HostStyle: c.hostStyle}, nil
 }

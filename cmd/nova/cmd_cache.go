@@ -73,7 +73,7 @@ so is every write. Two access keys are accepted, from the environment:
 
   ` + cacheKeyEnv + `, ` + cacheSecretEnv + `
       reads and deletes. Auditors have it in their environment as well. None: the
-      credentials of the store.
+      credentials of the store, which will not do if those come from a role.
   ` + readerKeyEnv + `, ` + readerSecretEnv + `
       only reads. None: only the first is taken.`,
 		Args: args(cobra.NoArgs),
@@ -99,11 +99,17 @@ so is every write. Two access keys are accepted, from the environment:
 			if err != nil {
 				return err
 			}
-			prefix := ""
-			if cluster != "" {
-				prefix = cluster + "/"
+			prefix, err := s3.Root()
+			if prefix != "" && cluster == "" {
+				err = errors.New("--s3-prefix is given without --cluster: give the cluster's id, as nova init prints it")
 			}
-			p, err := cache.New(cache.Config{URL: s3.URL, Buckets: slices.Concat(cl.standard, cl.express), Prefix: prefix, Region: s3.Region,
+			if err != nil {
+				return usage(c, err)
+			}
+			if cluster != "" {
+				prefix += cluster + "/"
+			}
+			p, err := cache.New(cache.Config{URL: s3.URL, Buckets: slices.Concat(cl.standard, cl.express), Prefix: prefix, Region: s3.Region, RootCAs: s3.RootCAs,
 				Credentials: s3.Credentials, Auditors: auditors, Readers: readers, Bytes: cacheMiB << 20, Object: objectMiB << 20, Life: life, Log: log})
 			if err != nil {
 				return usage(c, err)
@@ -123,8 +129,7 @@ so is every write. Two access keys are accepted, from the environment:
 	}
 	f := c.Flags()
 	f.StringVar(&listen, "listen", "127.0.0.1:9300", "address for S3 clients")
-	f.StringVar(&cl.endpoint, "s3", "", "address of the store's S3 endpoint")
-	f.StringVar(&cl.region, "s3-region", "us-east-1", "region that requests are signed for")
+	cl.registerLocation(f, "address of the store's S3 endpoint")
 	cl.registerBuckets(f)
 	f.StringVar(&cluster, "cluster", "", "id of the cluster, as nova init prints it, where other clusters share its buckets (none: all objects of the buckets)")
 	f.Int64Var(&cacheMiB, "cache-mib", 1024, "memory for objects, in MiB")

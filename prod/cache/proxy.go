@@ -2,6 +2,8 @@ package cache
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -39,6 +41,7 @@ type Config struct {
 	Life time.Duration
 	// Region signs the cache's own reads; "" is us-east-1.
 	Region    string
+	RootCAs   *x509.CertPool    // of the default Transport; nil: the system's
 	Transport http.RoundTripper // nil: one with connections enough
 	Now       func() time.Time  // nil: the wall clock
 	Log       *slog.Logger
@@ -110,6 +113,7 @@ func New(c Config) (*Proxy, error) {
 	if c.Transport == nil {
 		t := http.DefaultTransport.(*http.Transport).Clone()
 		t.DisableCompression, t.MaxIdleConns, t.MaxIdleConnsPerHost, t.IdleConnTimeout = true, 512, 512, 20*time.Second
+		t.TLSClientConfig = &tls.Config{RootCAs: c.RootCAs}
 		c.Transport = t
 	}
 	return &Proxy{upstream: &url.URL{Scheme: u.Scheme, Host: u.Host}, region: c.Region, buckets: c.Buckets, prefix: c.Prefix,

@@ -69,7 +69,11 @@ func (p *Proxy) allowKey(key string, deleting bool) *problem {
 	if !strings.HasPrefix(key, p.prefix) || slices.Contains(strings.Split(key, "/"), "..") {
 		return denyRequest("AccessDenied", fmt.Sprintf("key %q is none of the cluster's, which begin with %q and have no .. in them", key, p.prefix))
 	}
-	if _, rest, _ := strings.Cut(key, "/"); deleting && strings.HasPrefix(rest, s3store.Reserved) {
+	_, rest, _ := strings.Cut(key, "/")
+	if strings.HasSuffix(p.prefix, "/") { // It may have folders before the cluster's id.
+		rest = key[len(p.prefix):]
+	}
+	if deleting && strings.HasPrefix(rest, s3store.Reserved) {
 		return denyRequest("AccessDenied", fmt.Sprintf("key %q says whose the bucket is: no auditor deletes it", key))
 	}
 	return nil

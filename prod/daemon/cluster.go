@@ -79,6 +79,7 @@ type Cluster struct {
 	incidents exec.Incidents // of all that runs in this process
 	auditing  auditing
 	pressure  pressure.Gauge
+	peers     usage.Peers
 	usageOnce sync.Once
 	usage     *usage.Monitor // nil until ReportUsage
 	looks     bool           // nothing is written

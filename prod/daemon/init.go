@@ -220,8 +220,11 @@ func listClusters(cs []format.Cluster) string {
 // strayedError says that a bucket of the cluster is not there, and what is there instead.
 func strayedError(ctx context.Context, s *s3store.Store, wrong error) error {
 	others, err := s.Clusters(ctx)
+	if f := (*s3store.Fault)(nil); errors.As(err, &f) && f.WrongRegion() {
+		return wrong // It names the remedy.
+	}
 	if err != nil || len(others) == 0 {
-		return fmt.Errorf("%w: is the store's address right, and the volume of the bucket mounted?", wrong)
+		return fmt.Errorf("%w: is the store's address right, and the volume of the bucket mounted? Is --s3-prefix that of nova init?", wrong)
 	}
 	return fmt.Errorf("%w, and holds %s: is the store's address right, or another --etcd or --etcd-prefix meant?", wrong, listClusters(others))
 }

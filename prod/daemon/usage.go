@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"log/slog"
+	"net/http"
 	"time"
 
 	"nova/prod/internal/usage"
@@ -21,7 +22,7 @@ func (c *Cluster) ReportUsage() {
 			c.Log.Warn("this process does not report its usage", "err", err)
 			return
 		}
-		c.usage = &usage.Monitor{Etcd: etcd, Space: c.pressure.Space, Requests: c.s3.Requests, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
+		c.usage = &usage.Monitor{Etcd: etcd, Peers: &c.peers, Space: c.pressure.Space, Requests: c.s3.Requests, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
 		every := max(3*time.Duration(c.Dials.PollEvery)*time.Millisecond, time.Second)
 		c.background.Go(func() {
 			c.usage.Run(c.life, session, processName("process"), every, c.Log)
@@ -31,3 +32,7 @@ func (c *Cluster) ReportUsage() {
 		})
 	})
 }
+
+// CheckPeers has the process's usage reports name a star that it cannot reach by a transport. url
+// is its own.
+func (c *Cluster) CheckPeers(url string, transport http.RoundTripper) { c.peers.Enable(url, transport) }

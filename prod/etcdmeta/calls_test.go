@@ -48,3 +48,10 @@ func TestAMemberThatDeniesItsStatusAnswers(t *testing.T) {
 		t.Errorf("%+v, %v", members, err)
 	}
 }
+
+func TestACompactedScanNamesTheRemedy(t *testing.T) {
+	r, err := etcdmeta.Database{Client: failingOnce(t, "/Range", rpctypes.ErrGRPCCompacted)}.Rows(t.Context(), 1, "a", "b", 1)
+	if r.Outcome != core.Refused || !strings.Contains(err.Error(), "--auto-compaction-retention") {
+		t.Error(r.Outcome, err)
+	}
+}

@@ -2,9 +2,11 @@ package etcdmeta
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
@@ -31,6 +33,9 @@ func (d Database) Rows(ctx context.Context, rev int64, from, end string, limit i
 		return core.Reply{Outcome: core.Refused}, fmt.Errorf("scan [%s, %s) for %d rows: the range is empty, or the limit is below 1", from, end, limit)
 	}
 	resp, err := d.Client.Get(ctx, d.Prefix+from, clientv3.WithRange(d.rangeEnd(end)), clientv3.WithLimit(int64(limit)), clientv3.WithRev(rev))
+	if errors.Is(err, rpctypes.ErrCompacted) {
+		err = fmt.Errorf("the rows took longer to read than etcd keeps its history: retry, or raise --auto-compaction-retention: %w", err)
+	}
 	if err != nil {
 		return core.Reply{Outcome: outcome(err)}, fmt.Errorf("scan [%s, %s): %w", from, end, err)
 	}

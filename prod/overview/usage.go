@@ -29,6 +29,8 @@ type Usage struct {
 	Growth   float64            `json:"etcd_bytes_per_second"`
 	FullIn   core.Ms            `json:"etcd_full_in_ms"` // until appends are refused; -1: not within a year
 	Requests map[string]float64 `json:"s3_requests_per_second"`
+
+	Unreachable []string `json:"unreachable_stars,omitempty"` // by the reports of other stars
 }
 
 // RowUsage is the rows of one kind. Their size is estimated from a sample.
@@ -92,6 +94,9 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 	u := Usage{Rows: []RowUsage{}, Reports: len(reports), FullIn: -1, Requests: map[string]float64{}}
 	var longest usage.Report
 	for _, r := range reports {
+		if r.Unreachable != "" {
+			u.Unreachable = append(u.Unreachable, r.Unreachable)
+		}
 		for kind, rate := range r.Requests {
 			u.Requests[kind] += rate
 		}
@@ -127,7 +132,7 @@ func (u *Usage) problems() (all []string) {
 	if u.Uncompacted > warnUncompacted {
 		all = append(all, fmt.Sprintf("etcd has not been compacted for %s: start it with --auto-compaction-retention 5m", Span(u.Uncompacted)))
 	}
-	return all
+	return append(all, u.Unreachable...)
 }
 
 // filling names the consequence of etcd's use, its largest cause, and the remedy.

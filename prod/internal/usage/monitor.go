@@ -36,6 +36,7 @@ type Monitor struct {
 	Space      func() core.Space
 	Requests   func() map[string]int64 // so far, by kind
 	CountsRows func() bool             // whether this process reports the number of rows
+	Peers      *Peers                  // may be nil
 
 	mu        sync.Mutex
 	samples   []sample // of the last peakWindow, oldest first
@@ -56,7 +57,7 @@ func (m *Monitor) Run(ctx context.Context, to exec.Metastore, process string, ev
 	for tick := time.Tick(every); ctx.Err() == nil; {
 		try, cancel := context.WithTimeout(ctx, rateWindow)
 		m.sample()
-		if err := errors.Join(m.checkCompaction(try), m.publish(try, to, process), m.countRows(try)); err != nil {
+		if err := errors.Join(m.checkCompaction(try), m.publish(try, to, process, m.Peers.check(try, m.Etcd, log)), m.countRows(try)); err != nil {
 			log.Debug("the usage report is incomplete", "err", err)
 		}
 		cancel()
@@ -84,8 +85,9 @@ func (m *Monitor) checkCompaction(ctx context.Context) error {
 	return err
 }
 
-func (m *Monitor) publish(ctx context.Context, to exec.Metastore, process string) error {
+func (m *Monitor) publish(ctx context.Context, to exec.Metastore, process, unreachable string) error {
 	report := m.report()
+	report.Unreachable = unreachable
 	if report.Observed == 0 {
 		return nil
 	}

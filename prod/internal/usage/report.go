@@ -19,9 +19,10 @@ import (
 type Report struct {
 	Observed    core.Ms            `json:"observed_ms"` // for how long, at most peakWindow
 	Quota       int64              `json:"quota"`
-	Growth      float64            `json:"growth"`         // of etcd's peak use, in bytes a second
-	Uncompacted core.Ms            `json:"uncompacted_ms"` // since the last compaction, or since the process started
-	Requests    map[string]float64 `json:"requests"`       // to S3, a second, by kind
+	Growth      float64            `json:"growth"`                // of etcd's peak use, in bytes a second
+	Uncompacted core.Ms            `json:"uncompacted_ms"`        // since the last compaction, or since the process started
+	Requests    map[string]float64 `json:"requests"`              // to S3, a second, by kind
+	Unreachable string             `json:"unreachable,omitempty"` // why this star cannot forward to another
 }
 
 // reportKey is the row of a process's report. It lies in the audit log, where every release accepts

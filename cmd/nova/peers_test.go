@@ -1,0 +1,100 @@
+package main
+
+import (
+	"cmp"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"nova/prod/embedded"
+)
+
+// emptyStores starts etcd and S3, and returns the flags that name them.
+func emptyStores(t *testing.T) []string {
+	stack, err := embedded.Start(t.Context(), embedded.Config{Dir: t.TempDir(), Buckets: []string{"nova-standard", "nova-express"}, NoFsync: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = stack.Close() })
+	t.Setenv("AWS_ACCESS_KEY_ID", stack.S3.AccessKey)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", stack.S3.SecretKey)
+	return []string{"--etcd", stack.Etcd[0], "--s3", stack.S3.URL}
+}
+
+func succeed(t *testing.T, stdin string, args ...string) {
+	t.Helper()
+	if code, out, errs := nova(t, stdin, args...); code != 0 {
+		t.Fatalf("nova %s: %d\n%s%s", args, code, out, errs)
+	}
+}
+
+func awaitCondition(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); !holds(); time.Sleep(300 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("timeout: ", what)
+		}
+	}
+}
+
+// One star has a private certificate for a public name alone. A star that knows both forwards to
+// it, and the status names a star that does not. All keys are below a prefix.
+func TestStarsWithAPrivateCertificate(t *testing.T) {
+	public, private, err1 := ed25519.GenerateKey(nil)
+	template := &x509.Certificate{DNSNames: []string{"nova.test"}, NotAfter: time.Now().Add(time.Hour)}
+	certDER, err2 := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	keyDER, err3 := x509.MarshalPKCS8PrivateKey(private)
+	if err := errors.Join(err1, err2, err3); err != nil {
+		t.Fatal(err)
+	}
+	cert := fileWith(t, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER}))
+	key := fileWith(t, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
+	on := append(emptyStores(t), "--local-dials", "--s3-prefix", "team/nova")
+	succeed(t, "", append([]string{"init", "--name", "test"}, on...)...)
+	star := func(flags ...string) string {
+		_, at := daemonOf(t, slices.Concat([]string{"star", "--listen=127.0.0.1:0"}, on, flags), `for=clients address=(\S+)`)
+		return at[0]
+	}
+	star("--star=secure", "--tls-cert", cert, "--tls-key", key)
+	trusting := star("--star=trusting", "--class=express", "--peer-ca", cert, "--peer-name=nova.test")
+	ignorant := star("--star=ignorant", "--class=express")
+	awaitCondition(t, "the status names the star", func() bool {
+		_, out, _ := nova(t, "", append([]string{"status", "--no-stores"}, on...)...)
+		return strings.Contains(out, ignorant+`" cannot reach`) && strings.Count(out, "cannot reach") == 1
+	})
+	succeed(t, "", "stream", "create", "logs", "--class=standard", "--server", trusting)
+	succeed(t, "hello\n", "stream", "append", "logs", "--server", trusting)
+}
+
+func TestTheHostThatAStarAdvertises(t *testing.T) {
+	machine, _ := os.Hostname()
+	for _, c := range []struct {
+		addresses  string
+		secure     bool
+		name, want string
+	}{
+		{"127.0.0.1 10.0.0.7 fe80::1 fd00::7", false, "", "10.0.0.7"},
+		{"::1 fd00::7", false, "", "fd00::7"},
+		{"10.0.0.7 172.17.0.1", false, "", ""},
+		{"10.0.0.7", true, "", ""},
+		{"10.0.0.7", true, "nova.test", "10.0.0.7"},
+	} {
+		got, err := (&peerFlags{name: c.name}).ownHost(c.secure, func() (all []net.Addr, _ error) {
+			for _, a := range strings.Fields(c.addresses) {
+				all = append(all, &net.IPNet{IP: net.ParseIP(a)})
+			}
+			return all, nil
+		})
+		if err != nil || got != cmp.Or(c.want, machine) {
+			t.Errorf("%+v: %q, %v", c, got, err)
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/spf13/pflag"
+
+	"nova/core"
+	"nova/prod/s3store"
+)
+
+const (
+	defaultRegion = "us-east-1"
+	// renewBefore is how long before they expire credentials are renewed. It exceeds the allowed
+	// clock skew. It is no longer because a provider that returns the same credentials again is
+	// asked at every request meanwhile.
+	renewBefore = time.Minute
+)
+
+// s3Flags say how the store is reached. What they leave open comes from AWS's usual settings.
+type s3Flags struct {
+	endpoint, region     string
+	regionFlag           *pflag.Flag
+	keyPrefix, kmsKey    string
+	hostStyle, singlePut bool
+}
+
+func (s *s3Flags) register(f *pflag.FlagSet) {
+	s.registerLocation(f, "address of the S3 endpoint (none: AWS_ENDPOINT_URL_S3, or AWS); credentials come from AWS_ACCESS_KEY_ID and its kin")
+	f.BoolVar(&s.hostStyle, "s3-host-style", false, "the bucket goes into the host name, not into the path")
+	f.StringVar(&s.kmsKey, "s3-kms-key", "", "KMS key that every write names, for bucket policies that demand one (none: the bucket's default encryption)")
+	f.BoolVar(&s.singlePut, "s3-single-put", false, "send each settled object in one request, without server-side copies; always on for Cloudflare R2")
+}
+
+func (s *s3Flags) registerLocation(f *pflag.FlagSet, aboutEndpoint string) {
+	f.StringVar(&s.endpoint, "s3", "", aboutEndpoint)
+	f.StringVar(&s.region, "s3-region", defaultRegion, "region that requests are signed for; AWS_REGION or the profile's region replaces the default")
+	s.regionFlag = f.Lookup("s3-region")
+	f.StringVar(&s.keyPrefix, "s3-prefix", "", "folder in every bucket that holds the cluster's keys, such as team/nova; the same in every process")
+}
+
+// s3 resolves the flags and AWS's settings, and makes sure that there are credentials.
+func (c *clusterFlags) s3(ctx context.Context) (s3store.Config, error) {
+	region := c.region
+	if c.regionFlag != nil && !c.regionFlag.Changed {
+		region = ""
+	}
+	loaded, err := config.LoadDefaultConfig(ctx, config.WithRegion(region), config.WithDefaultRegion(defaultRegion),
+		config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = renewBefore }))
+	if err != nil {
+		return s3store.Config{}, fmt.Errorf("read the configuration of AWS: %w", err)
+	}
+	if _, err := loaded.Credentials.Retrieve(ctx); err != nil {
+		return s3store.Config{}, fmt.Errorf("find credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: %w", err)
+	}
+	o := s3.NewFromConfig(loaded).Options()
+	cfg := s3store.Config{
+		URL: cmp.Or(c.endpoint, aws.ToString(o.BaseEndpoint)), Region: loaded.Region, Credentials: loaded.Credentials,
+		HostStyle: c.hostStyle, Prefix: c.keyPrefix, KMSKey: c.kmsKey,
+		FIPS:      o.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled,
+		DualStack: o.EndpointOptions.UseDualStackEndpoint == aws.DualStackEndpointStateEnabled,
+	}
+	if client, ok := loaded.HTTPClient.(*awshttp.BuildableClient); ok && client.GetTransport().TLSClientConfig != nil {
+		cfg.RootCAs = client.GetTransport().TLSClientConfig.RootCAs
+	}
+	if err := withoutPasswords([]string{cfg.URL}); err != nil {
+		return s3store.Config{}, err
+	}
+	// A machine's AWS settings may not be meant for the store that --s3 names.
+	if region == "" && cfg.Region != defaultRegion && c.endpoint != "" && len(c.standard) > 0 && refusesRegion(ctx, cfg, c.standard[0]) {
+		cfg.Region = defaultRegion
+	}
+	return cfg, nil
+}
+
+// refusesRegion reports whether a store answers that the region is wrong. Other failures are left
+// to whoever uses the store.
+func refusesRegion(ctx context.Context, cfg s3store.Config, bucket string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	endpoint, err := s3store.Connect(cfg)
+	if err != nil {
+		return false
+	}
+	defer endpoint.Close()
+	store, err := endpoint.Store(core.Store(bucket), s3store.Bucket{Name: bucket})
+	if err == nil {
+		_, err = store.Clusters(ctx)
+	}
+	var f *s3store.Fault
+	return errors.As(err, &f) && f.WrongRegion()
+}
+
+// fitParts sets the size of parts for the store at an endpoint. R2 demands parts of equal size.
+// Cutting such parts would split chunks and lose their checksums, so an output goes in one piece.
+func (s *s3Flags) fitParts(d *core.Dials, endpoint string) error {
+	if _, host := schemeAndHost(endpoint); !s.singlePut && !strings.HasSuffix(host, ".r2.cloudflarestorage.com") {
+		return nil
+	}
+	if d.OutputCap > 1<<30 {
+		return fmt.Errorf("--denorm-output-cap-mib is %d: give at most 1024 with --s3-single-put or on R2, where an object is one request", d.OutputCap>>20)
+	}
+	d.PartMin, d.PartMax = d.OutputCap, 4<<30
+	return nil
+}
