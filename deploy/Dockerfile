@@ -1,0 +1,17 @@
+# From the repository's root: docker build -f deploy/Dockerfile -t nova .
+FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+WORKDIR /src
+COPY go.mod go.sum ./
+RUN go mod download
+COPY . .
+ARG TARGETARCH
+ARG VERSION=devel
+RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -tags server -ldflags "-s -w -X nova/prod/daemon.version=$VERSION" -o /out/bin/nova ./cmd/nova
+RUN mkdir -m 1777 /out/tmp && cp --parents /etc/ssl/certs/ca-certificates.crt LICENSE /out
+
+FROM scratch
+COPY --from=build /out /
+ENV PATH=/bin
+USER 65532:65532
+EXPOSE 7070 7080
+ENTRYPOINT ["/bin/nova"]

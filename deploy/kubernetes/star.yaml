@@ -1,0 +1,53 @@
+# A star is named after its pod. etcd keeps rows for every name, so names must be stable.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: nova-star}
+spec:
+  replicas: 3
+  serviceName: nova
+  podManagementPolicy: Parallel
+  selector: {matchLabels: {app: nova-star}}
+  template:
+    metadata: {labels: {app: nova-star}}
+    spec:
+      enableServiceLinks: false # Their variables would begin with NOVA_, like settings.
+      serviceAccountName: nova
+      securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
+      terminationGracePeriodSeconds: 30
+      topologySpreadConstraints:
+        - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway, labelSelector: {matchLabels: {app: nova-star}}}
+      containers:
+        - name: star
+          image: nova
+          args: [star, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens]
+          envFrom:
+            - configMapRef: {name: nova}
+            - secretRef: {name: nova-credentials, optional: true}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          ports:
+            - {name: clients, containerPort: 7070}
+            - {name: metrics, containerPort: 7080}
+          startupProbe: {httpGet: {path: /healthz, port: metrics}, periodSeconds: 2, failureThreshold: 45}
+          livenessProbe: {httpGet: {path: /healthz, port: metrics}, timeoutSeconds: 5}
+          readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 5, timeoutSeconds: 5}
+          resources: {requests: {cpu: 500m, memory: 1Gi}, limits: {memory: 1Gi}}
+          lifecycle: {preStop: {sleep: {seconds: 5}}} # until the Service has stopped sending clients
+          volumeMounts:
+            - {name: tokens, mountPath: /etc/nova, readOnly: true}
+      volumes:
+        - {name: tokens, secret: {secretName: nova-tokens}}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: nova}
+spec:
+  selector: {app: nova-star}
+  ports:
+    - {name: clients, port: 7070, targetPort: clients}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: nova-star}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: nova-star}}
