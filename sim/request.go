@@ -108,6 +108,8 @@ func (r *Request) String() string {
 	str("name", r.Spec.Name)
 	num("class", int64(max(r.Spec.Class, r.Class)))
 	num("max-age", int64(r.Spec.MaxAge))
+	num("on-empty", int64(r.Spec.DeleteOnEmpty))
+	num("change", int64(r.Spec.Change))
 	num("stamps", int64(r.Spec.Timestamps.Mode))
 	yes("uncapped", r.Spec.Timestamps.Uncapped)
 	str("request", r.Spec.Request)

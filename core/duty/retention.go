@@ -16,19 +16,23 @@ import (
 // The duty writes the watermark itself. A star that leads the stream reads it there.
 //
 // For a marker that a trim armed (plan.ArmTrim) the point is the watermark, rounded down to a
-// chunk, whatever the policy. Such a marker comes back only to wait for a rewrite.
+// chunk, whatever the policy. Such a marker comes back only to wait for a rewrite. A marker of
+// delete-on-empty goes to emptyCheck.
 type Retention struct {
 	task
 	step      retentionStep
+	marker    format.RetentionMarker
 	stream    row[format.Stream] // every transaction compares it
 	watermark row[uint64]
-	cutoff    core.Ms     // a record of this time or an earlier one has expired
-	from      uint64      // where the next page of refs begins
-	point     uint64      // every record below has expired
-	straddler plan.RefRow // has an entry in which only some records have expired, or spans of which only some are trimmed
-	entry     int         // that entry of straddler
+	cutoff    core.Ms      // a record of this time or an earlier one has expired
+	from      uint64       // where the next page of refs begins
+	point     uint64       // every record below has expired
+	straddler format.Entry // in which only some records have expired
 	walk      protocol.Walk
 	rest      plan.RefRow // the first ref that the walk left; Rev 0: none
+
+	trimmedSpans bool // a span row stays, and some of its chunks are trimmed
+	empty        emptyCheck
 }
 
 type retentionStep uint8
@@ -47,6 +51,11 @@ const (
 
 // Step runs the duty for a marker of due/retention.
 func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
+	if id, onEmpty := due.Emptied(); onEmpty {
+		v := d.empty.run(t, e, due, id)
+		d.why = d.empty.why
+		return v
+	}
 	id, byTrim := due.Trimmed()
 	for {
 		switch core.AtStep(&t, d.step) {
@@ -61,6 +70,7 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				return core.Broken
 			}
 			s := &stream.Val
+			d.marker = marker
 			d.stream, d.cutoff, d.step = stream, t.Now-s.MaxAge, retentionReadWatermark
 			if stream.Rev == 0 || s.Deleted || !byTrim && (s.MaxAge == 0 || marker.Policy != s.Policy) {
 				d.step = retentionResolve
@@ -85,7 +95,7 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			d.step = next
 		case retentionReadFooter: // Within an entry the point is where a chunk begins. The footer of the object lists the chunks.
-			entry := &d.straddler.Entries[d.entry]
+			entry := &d.straddler
 			reply, answered := d.call.AwaitFunc(t, func() core.Op {
 				object := core.Obj{Store: e.Stores.Home(entry.Class), Key: plan.ObjectOf(d.stream.Val.Bucket, id, entry).Key()}
 				return core.ReadRange(object, entry.Footer.Off, entry.Footer.Len)
@@ -96,10 +106,10 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			if !d.expireChunks(reply, id, entry, byTrim) {
 				return core.Again
 			}
-			d.straddler, d.step = plan.RefRow{}, retentionRaiseWatermark
+			d.straddler, d.step = format.Entry{}, retentionRaiseWatermark
 		case retentionRaiseWatermark: // 3. Raise the watermark to the point, if the point is above it.
 			if d.point > d.watermark.Val {
-				if v := d.raiseWatermark(t); v != core.Done {
+				if v := d.raiseWatermark(t, e, id); v != core.Done {
 					return v
 				}
 			}
@@ -143,7 +153,7 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			return v
 		case retentionResolve:
-			return d.do(t, func() core.Op { return due.Resolve(d.awaitRewrite(t.Now, e, due)...) })
+			return d.do(t, func() core.Op { return due.Resolve(d.afterTrim(t.Now, e, due)...) })
 		}
 	}
 }
@@ -163,12 +173,10 @@ func (d *Retention) findPoint(page *core.Reply, byTrim bool) (retentionStep, cor
 		d.point, d.from = max(d.point, expired.Point), ref.End
 		switch {
 		case expired.Straddles:
-			d.straddler, d.entry = ref, expired.Entry
+			d.straddler = ref.Entries[expired.Entry]
 			return retentionReadFooter, core.Done
 		case !expired.Whole:
-			if byTrim && len(ref.Spans) > 0 && ref.Spans[0].Chunk.End() <= d.watermark.Val {
-				d.straddler = ref
-			}
+			d.trimmedSpans = byTrim && len(ref.Spans) > 0 && ref.Spans[0].Chunk.End() <= d.watermark.Val
 			return retentionRaiseWatermark, core.Done
 		}
 	}
@@ -178,15 +186,15 @@ func (d *Retention) findPoint(page *core.Reply, byTrim bool) (retentionStep, cor
 	return retentionRaiseWatermark, core.Done
 }
 
-// awaitRewrite arms a trim's marker again while a span row has trimmed chunks: a rewrite that read
-// the watermark before the trim may still copy them (F23).
-func (d *Retention) awaitRewrite(now core.Ms, e *core.Env, due *Due) []core.Write {
-	if d.straddler.Rev == 0 {
-		return nil
+// afterTrim returns the marker that follows a trim's, if any.
+func (d *Retention) afterTrim(now core.Ms, e *core.Env, due *Due) []core.Write {
+	switch id, byTrim := due.Trimmed(); {
+	case d.trimmedSpans: // A rewrite that read the watermark before the trim may still copy them (F23).
+		return []core.Write{core.If(d.stream.Version), plan.ArmTrim(&e.Dials, id, uint64(d.marker.Policy), max(now, due.At))}
+	case byTrim && d.point >= d.from: // Every ref was trimmed.
+		return plan.ArmEmpty(&e.Dials, id, &d.stream.Val, now)
 	}
-	id, _ := due.Trimmed()
-	marker, _ := format.DecodeRetentionMarker(due.Row.Val) // The first step has checked it.
-	return []core.Write{core.If(d.stream.Version), plan.ArmTrim(&e.Dials, id, uint64(marker.Policy), max(now, due.At))}
+	return nil
 }
 
 // expireChunks raises the point over the expired chunks of an entry, and reports whether the
@@ -211,12 +219,16 @@ func (d *Retention) expireChunks(footer *core.Reply, stream uint64, entry *forma
 
 // raiseWatermark raises the watermark to the point. In a metastore without space the point
 // falls to the watermark: what lies below that can go all the same.
-func (d *Retention) raiseWatermark(t core.Turn) core.Verdict {
+func (d *Retention) raiseWatermark(t core.Turn, e *core.Env, id uint64) core.Verdict {
 	if d.startedEarly(t, d.cutoff+d.stream.Val.MaxAge) { // The clock that took these records for old is right again.
 		return core.Again
 	}
 	reply, answered := d.call.AwaitFunc(t, func() core.Op {
-		return core.Txn(core.If(d.stream.Version), core.If(d.watermark.Version), core.Put(d.watermark.Key, format.EncodeNumber(d.point)))
+		ws := []core.Write{core.If(d.stream.Version), core.If(d.watermark.Version), core.Put(d.watermark.Key, format.EncodeNumber(d.point))}
+		if d.point == d.from { // Every ref has expired.
+			ws = append(ws, plan.ArmEmpty(&e.Dials, id, &d.stream.Val, t.Now)...)
+		}
+		return core.Txn(ws...)
 	})
 	if !answered {
 		return core.Working

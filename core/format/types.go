@@ -145,6 +145,10 @@ type Stream struct {
 
 	Timestamps Timestamps
 	Request    string // names the request that created the stream, so that it is known when it comes again
+
+	// DeleteOnEmpty is how long after its creation or its last record an empty stream is deleted;
+	// 0: never. Any other value needs format 2.
+	DeleteOnEmpty core.Ms `json:",omitzero"`
 }
 
 // Timestamps says how the records of a stream get their timestamps. The star's host goes by it.

@@ -104,10 +104,13 @@ func (s Stream) Encode() string {
 	w.ms(s.MaxAge)
 	w.ms(s.Birth)
 	w.uvarint(uint64(s.Policy))
-	w.flags(s.Deleted, s.Timestamps.Uncapped)
+	w.flags(s.Deleted, s.Timestamps.Uncapped, s.DeleteOnEmpty != 0)
 	w.ms(s.DeletedAt)
 	w.b = append(w.b, byte(s.Timestamps.Mode))
 	w.text(s.Request)
+	if s.DeleteOnEmpty != 0 {
+		w.ms(s.DeleteOnEmpty)
+	}
 	return w.end()
 }
 
@@ -121,10 +124,15 @@ func DecodeStream(v string) (Stream, error) {
 	s.MaxAge = r.ms()
 	s.Birth = r.ms()
 	s.Policy = r.uvarint32()
-	r.flags(&s.Deleted, &s.Timestamps.Uncapped)
+	var deletesOnEmpty bool
+	r.flags(&s.Deleted, &s.Timestamps.Uncapped, &deletesOnEmpty)
 	s.DeletedAt = r.ms()
 	s.Timestamps.Mode = TimestampMode(r.byte())
 	s.Request = r.text()
+	if deletesOnEmpty {
+		s.DeleteOnEmpty = r.ms()
+		r.check(s.DeleteOnEmpty > 0, "delete-on-empty without an age")
+	}
 	r.check(s.Timestamps.Mode < timestampModes, "timestamps of no mode")
 	r.check(s.MaxAge >= 0, "an age policy below zero")
 	if err := r.finish(); err != nil {

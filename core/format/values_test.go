@@ -108,8 +108,8 @@ func codecs() []codec {
 			return ChainTrim{rapid.Uint64().Draw(t, "trimmed"), rapid.Uint64().Draw(t, "rewritten"), drawMs(t)}
 		}, ChainTrim{1, 300, 5}, "010401ac020a"),
 		of("Stream", Stream.Encode, DecodeStream, func(t *rapid.T) Stream {
-			return Stream{drawText(t), drawText(t), drawClass(t), core.Ms(drawSize(t)), drawMs(t), rapid.Uint32().Draw(t, "policy"), drawBool(t), drawMs(t), drawTimestamps(t), drawText(t)}
-		}, Stream{"b", "n", core.Express, 60_000, 5, 2, true, 9, Timestamps{Arrival, true}, "r"}, "01050162016e01c0a9070a020312020172"),
+			return Stream{drawText(t), drawText(t), drawClass(t), core.Ms(drawSize(t)), drawMs(t), rapid.Uint32().Draw(t, "policy"), drawBool(t), drawMs(t), drawTimestamps(t), drawText(t), core.Ms(drawSize(t))}
+		}, Stream{"b", "n", core.Express, 60_000, 5, 2, true, 9, Timestamps{Arrival, true}, "r", 0}, "01050162016e01c0a9070a020312020172"),
 		of("Name", Name.Encode, DecodeName, func(t *rapid.T) Name {
 			return Name{rapid.Uint64().Draw(t, "id"), drawMs(t)}
 		}, Name{7, 5}, "0112070a"),

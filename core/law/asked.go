@@ -18,7 +18,7 @@ type Ask struct {
 // ExpectAsks promises the judge a change Asked for every request to remove records, before
 // the request is carried out. From then on law 3 also judges why records went. A
 // watermark may rise over records that a client asked to trim, or that are older
-// than the age policy. A tombstone needs a client's request. Only a host that plays
+// than the age policy. A tombstone needs a client's request, or delete-on-empty. Only a host that plays
 // the clients can keep this promise.
 func (j *Judge) ExpectAsks() { j.hearsAsks = true }
 
@@ -43,7 +43,8 @@ func (j *Judge) judgeTrim(was, is core.Row) {
 	}
 }
 
-// judgeTombstone judges law 3 as a tombstone is written: a client must have asked for it.
+// judgeTombstone judges law 3 as a tombstone is written: a client must have asked for it, or
+// the stream must have been empty for as long as its configuration says.
 func (j *Judge) judgeTombstone(was, is core.Row) {
 	id, err := keys.ParseStream(is.Key)
 	a, b, ok := both(format.DecodeStream, was, is)
@@ -51,8 +52,14 @@ func (j *Judge) judgeTombstone(was, is core.Row) {
 		return
 	}
 	j.evaluated(3)
-	if !j.stream(id).deleteAsked {
+	switch s := j.stream(id); {
+	case s.deleteAsked:
+	case a.DeleteOnEmpty == 0:
 		j.transient = append(j.transient, Breach{3, is.Key, "the stream is deleted, and no client asked for it"})
+	case s.watermark.v < s.writer.v.End:
+		j.transient = append(j.transient, Breach{3, is.Key, fmt.Sprintf("the stream is deleted as empty, and has records [%d, %d)", s.watermark.v, s.writer.v.End)})
+	case max(a.Birth, s.writer.v.Newest)+a.DeleteOnEmpty > j.now+j.dials.Skew:
+		j.transient = append(j.transient, Breach{3, is.Key, fmt.Sprintf("the stream is deleted as empty before its minimum age of %d ms", a.DeleteOnEmpty)})
 	}
 }
 

@@ -93,6 +93,8 @@ func (r *rest) leftOver(row *core.Row) string {
 		return "a parked marker is left"
 	case "restore":
 		return "the sweep of a restore is not finished"
+	case "empty":
+		return "a hint of delete-on-empty is left"
 	case "due", "sched":
 		if r.clock(row.Key) == "" {
 			return "a marker is left"

@@ -127,6 +127,9 @@ func (j *Judge) enterByKey(f *fact, add bool) {
 		j.enterDue(f, add)
 	case "park":
 		j.enterParked(f, add)
+	case "empty":
+		_, err = keys.ParseEmptyHint(key)
+		f.check(err)
 	case "mint":
 		_, _, err = keys.ParseMint(key)
 		if f.check(err) {

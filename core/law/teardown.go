@@ -149,8 +149,9 @@ func (j *Judge) judgeRetentionPace(s *stream, m *streamMarker) {
 func (j *Judge) judgeMarkers(s *stream, bad []Breach) []Breach {
 	for i := range s.markers {
 		m := &s.markers[i]
+		_, onEmpty := m.due.Emptied()
 		switch _, byTrim := m.due.Trimmed(); {
-		case m.damaged, byTrim:
+		case m.damaged, byTrim, onEmpty:
 		case m.due.Queue == keys.Teardown:
 			if !s.desc.ok() || !s.desc.v.Deleted {
 				continue

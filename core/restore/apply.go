@@ -124,7 +124,7 @@ func (a *apply) putDescriptor(d *core.Dials, id uint64, stream *format.Stream, b
 	if stream.MaxAge > 0 && stream.Policy != old.Policy && record.End > 0 { // Without refs, the first absorb arms retention.
 		writes = append(writes, armRetention(d, id, stream, now))
 	}
-	return writes
+	return append(writes, plan.ArmEmpty(d, id, stream, now)...)
 }
 
 func armRetention(d *core.Dials, id uint64, stream *format.Stream, now core.Ms) core.Write {

@@ -7,6 +7,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 )
 
 // Spec is what a stream is created as.
@@ -17,6 +18,9 @@ type Spec struct {
 	Timestamps   format.Timestamps
 	Request      string       // see format.Stream
 	Basin        core.Version // the bucket's configuration as the host read it; no key: the bucket has none
+
+	DeleteOnEmpty core.Ms  `json:",omitzero"` // see format.Stream
+	Change        Settings `json:",omitzero"` // for SetPolicy.Configure: which fields count
 }
 
 // check says why no stream can be created so, or None.
@@ -26,7 +30,7 @@ func (s *Spec) check() Reason {
 		return BadName
 	case s.Class >= core.Classes:
 		return Malformed
-	case !policyFits(s.MaxAge):
+	case !policyFits(s.MaxAge) || !policyFits(s.DeleteOnEmpty):
 		return BadPolicy
 	}
 	return None
@@ -34,19 +38,20 @@ func (s *Spec) check() Reason {
 
 // Descriptor is that of the stream as it is created.
 func (s *Spec) Descriptor(birth core.Ms) format.Stream {
-	return format.Stream{Bucket: s.Bucket, Name: s.Name, Class: s.Class, MaxAge: s.MaxAge, Birth: birth, Timestamps: s.Timestamps, Request: s.Request}
+	return format.Stream{Bucket: s.Bucket, Name: s.Name, Class: s.Class, MaxAge: s.MaxAge, Birth: birth, Timestamps: s.Timestamps, Request: s.Request, DeleteOnEmpty: s.DeleteOnEmpty}
 }
 
 // rows puts the rows of a new stream: at most three.
-func (s *Spec) rows(_ *core.Env, id uint64, birth core.Ms) []core.Write {
-	return []core.Write{
+func (s *Spec) rows(e *core.Env, id uint64, birth core.Ms) []core.Write {
+	stream := s.Descriptor(birth)
+	return append([]core.Write{
 		core.Put(keys.Name(s.Bucket, s.Name), format.Name{ID: id, Birth: birth}.Encode()),
-		core.Put(keys.Stream(id), s.Descriptor(birth).Encode()),
-	}
+		core.Put(keys.Stream(id), stream.Encode()),
+	}, plan.ArmEmpty(&e.Dials, id, &stream, birth)...)
 }
 
 // Create makes a stream: a new id, never given out before, under an address that is free.
-// Nothing arms retention yet: the absorb that writes the stream's first ref does.
+// Nothing arms the age policy yet: the absorb that writes the stream's first ref does.
 //
 // After Again the stream may exist; the same call then ends with NameTaken.
 type Create struct {

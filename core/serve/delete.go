@@ -5,6 +5,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/core/protocol"
 )
 
 // Delete deletes a stream. In one transaction the descriptor becomes the tombstone, the
@@ -54,17 +55,7 @@ func (d *Delete) Step(t core.Turn, e *core.Env, id uint64) core.Verdict {
 			d.notices, d.step = notices, deleteWriteTombstone
 		case deleteWriteTombstone:
 			retry, v := d.commit(t, func() core.Op {
-				tombstone := d.stream.Val
-				tombstone.Deleted, tombstone.DeletedAt = true, t.Now
-				teardown := keys.DueTeardown(keys.ShardOfStream(id, e.Dials.Shards), t.Now, id, false)
-				writes := []core.Write{
-					core.If(d.stream.Version), core.If(d.name.Version),
-					core.Put(d.stream.Key, tombstone.Encode()),
-					core.Put(teardown, format.TeardownMarker{DeletedAt: t.Now}.Encode()),
-				}
-				if d.name.Val.ID == id { // Never another stream's address.
-					writes = append(writes, core.Del(d.name.Key))
-				}
+				writes := protocol.Tombstone(&e.Dials, id, d.stream, d.name, t.Now)
 				if d.basin.Key != "" {
 					writes = append(writes, core.If(d.basin))
 				}

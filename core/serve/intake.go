@@ -63,6 +63,8 @@ func (s *Star) place(t core.Turn, e *core.Env, r Request) bool {
 		s.closing, s.closeID = true, r.ID
 	case VerbRenew: // The next mint meets the registration that is gone.
 		s.right.lost = true
+	case VerbExpire:
+		s.expiries.wanted = true
 	case VerbOpen, VerbTakeOver:
 		switch {
 		case s.step == starRefuse:

@@ -1,14 +1,47 @@
 package serve
 
 import (
+	"cmp"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
 )
 
-// SetPolicy changes the age policy of a stream, and how its records get timestamps. An age of 0
-// lifts the policy: the marker of retention that stands resolves itself.
+// Settings is a set of the fields of a stream's configuration. A change names its fields, so that
+// it does not undo a concurrent change of the others.
+type Settings uint8
+
+// The settings, each named after its field of Spec.
+const (
+	SetMaxAge Settings = 1 << iota
+	SetTimestamps
+	SetClass
+	SetDeleteOnEmpty
+)
+
+// Apply returns a descriptor with the fields that s.Change names. Zero stands for MaxAge and
+// Timestamps.
+func (s *Spec) Apply(to format.Stream) format.Stream {
+	change := cmp.Or(s.Change, SetMaxAge|SetTimestamps)
+	if change&SetMaxAge != 0 {
+		to.MaxAge = s.MaxAge
+	}
+	if change&SetTimestamps != 0 {
+		to.Timestamps = s.Timestamps
+	}
+	if change&SetClass != 0 {
+		to.Class = s.Class
+	}
+	if change&SetDeleteOnEmpty != 0 {
+		to.DeleteOnEmpty = s.DeleteOnEmpty
+	}
+	return to
+}
+
+// SetPolicy changes the configuration of a stream. An age of 0
+// lifts the age policy: the marker of retention that stands resolves itself.
 //
 // The same transaction arms retention if the stream has a ref. If not, the absorb that
 // writes the first ref does so.
@@ -32,24 +65,31 @@ const (
 
 // Step sets the policy of stream id.
 func (p *SetPolicy) Step(t core.Turn, e *core.Env, id uint64, maxAge core.Ms, timestamps format.Timestamps) core.Verdict {
+	return p.Configure(t, e, id, Spec{MaxAge: maxAge, Timestamps: timestamps})
+}
+
+// Configure is Step for any of the settings. Class and DeleteOnEmpty need format 2.
+func (p *SetPolicy) Configure(t core.Turn, e *core.Env, id uint64, s Spec) core.Verdict {
 	for {
 		switch core.AtStep(&t, p.step) {
 		case policyReadStream:
-			if !policyFits(maxAge) {
+			if s.Class >= core.Classes {
+				return p.end(Malformed, core.Done)
+			}
+			if !policyFits(s.MaxAge) || !policyFits(s.DeleteOnEmpty) {
 				return p.end(BadPolicy, core.Done)
 			}
 			stream, reason, v := readStream(&p.call, t, id)
-			if reason != None || stream.Val.MaxAge == maxAge && stream.Val.Timestamps == timestamps {
+			old := stream.Val
+			if stream.Val = s.Apply(old); reason != None || stream.Val == old {
 				return p.end(reason, v)
 			}
-			stream.Val.Timestamps = timestamps
 			p.step = policyReadNotices // The marker of a policy that stays is armed already.
-			if stream.Val.MaxAge != maxAge {
+			if stream.Val.MaxAge != old.MaxAge {
 				// The new number supersedes the marker of the policy before, wherever it stands:
 				// two markers would renew themselves for ever.
-				stream.Val.MaxAge = maxAge
 				stream.Val.Policy++
-				if maxAge > 0 {
+				if s.MaxAge > 0 {
 					p.step = policyReadWriter
 				}
 			}
@@ -61,7 +101,7 @@ func (p *SetPolicy) Step(t core.Turn, e *core.Env, id uint64, maxAge core.Ms, ti
 			}
 			p.retention, p.step = core.If(writer.Version), policyReadNotices
 			if writer.Val.End > 0 {
-				marker := keys.DueRetention(keys.ShardOfStream(id, e.Dials.Shards), t.Now+e.Dials.RetentionWait(maxAge), id)
+				marker := keys.DueRetention(keys.ShardOfStream(id, e.Dials.Shards), t.Now+e.Dials.RetentionWait(s.MaxAge), id)
 				p.retention = core.Put(marker, format.RetentionMarker{Policy: p.stream.Val.Policy}.Encode())
 			}
 		case policyReadNotices:
@@ -76,6 +116,7 @@ func (p *SetPolicy) Step(t core.Turn, e *core.Env, id uint64, maxAge core.Ms, ti
 				if p.retention.Version.Key != "" {
 					writes = append(writes, p.retention)
 				}
+				writes = append(writes, plan.ArmEmpty(&e.Dials, id, &p.stream.Val, t.Now)...)
 				writes = append(writes, plan.NoticeIfEnabled(p.notices, id)...)
 				return core.Txn(writes...)
 			})

@@ -21,6 +21,7 @@ const (
 	// VerbTakeOver is VerbOpen, and settles Request.Epoch even if that epoch's star is registered.
 	// If that star is alive after all, it rolls.
 	VerbTakeOver Verb = 6
+	VerbExpire   Verb = 7 // act on the hints of delete-on-empty. There is no answer
 )
 
 // AppendChunk is consecutive records of one stream: the bytes are the host's. A chunk is

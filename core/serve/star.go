@@ -40,6 +40,7 @@ type Star struct {
 	tails    tails
 	pipeline pipeline
 	absorber absorber
+	expiries expiries
 	failures failures
 	rolling  bool // the epoch is being given up: nothing new begins
 	roll     roll
@@ -87,6 +88,7 @@ const (
 	branchRight
 	branchAbsorb
 	branchClaims
+	branchExpiries
 	branchOpens = 8  // and one for each opening or settler
 	branchSlots = 16 // and one for each place in the pipeline
 )
@@ -220,6 +222,7 @@ func (s *Star) run(t core.Turn, e *core.Env) (next starStep, moved bool) {
 	s.pipeline.advance(t, e, &s.chain, &s.right, &s.streams, s.rolling)
 	moved = s.acknowledge(t)
 	moved = s.runOpens(t, e) || moved
+	s.runExpiries(t.Branch(branchExpiries), e)
 	absorbed, doubt := s.absorber.advance(t.Branch(branchAbsorb), e, &s.chain, s.closing, s.rolling)
 	s.right.want = s.right.want || doubt
 	moved = s.right.confirm(t.Branch(branchRight), e, &s.chain, &s.tails, s.rolling) || absorbed || moved
@@ -291,7 +294,7 @@ func (s *Star) answerFirst(t core.Turn, c *protocol.Chain, checkpoint uint64) {
 
 // idle reports whether nothing of the epoch is in flight.
 func (s *Star) idle() bool {
-	return s.pipeline.idle() && s.right.idle() && s.absorber.idle() && s.opens.idle() && s.claims.idle()
+	return s.pipeline.idle() && s.right.idle() && s.absorber.idle() && s.opens.idle() && s.claims.idle() && s.expiries.idle()
 }
 
 // finished reports whether everything that was asked for is done and absorbed.

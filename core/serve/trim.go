@@ -4,14 +4,15 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 )
 
 // Trim raises the watermark of a stream: records below the watermark are gone at once for
-// every reader. A trim moves nothing else, and arms nothing.
+// every reader. A trim moves nothing else, and arms nothing but delete-on-empty.
 type Trim struct {
 	verb
 	step   trimStep
-	stream core.Version
+	stream row[format.Stream]
 	row    core.Version
 
 	// Watermark is that of the stream if Reason is None; somebody may have raised it higher already.
@@ -39,7 +40,7 @@ func (m *Trim) Step(t core.Turn, e *core.Env, id, to uint64) core.Verdict {
 			if reason != None {
 				return m.end(reason, 0, v)
 			}
-			m.stream, m.step = stream.Version, trimReadWriter
+			m.stream, m.step = stream, trimReadWriter
 		case trimReadWriter:
 			writer, reason, v := lookup(&m.call, t, keys.Writer(id), format.DecodeWriter)
 			switch {
@@ -64,10 +65,11 @@ func (m *Trim) Step(t core.Turn, e *core.Env, id, to uint64) core.Verdict {
 				to = max(to, m.Watermark)
 			}
 			retry, v := m.commit(t, func() core.Op {
-				writes := []core.Write{core.If(m.stream), core.If(m.row), core.Put(m.row.Key, format.EncodeNumber(to))}
+				writes := []core.Write{core.If(m.stream.Version), core.If(m.row), core.Put(m.row.Key, format.EncodeNumber(to))}
 				if e.Dials.BackupEvery > 0 { // No slot records this trim.
 					writes = append(writes, core.IfMissing(keys.ChangePrefix))
 				}
+				writes = append(writes, plan.ArmEmpty(&e.Dials, id, &m.stream.Val, t.Now)...)
 				return core.Txn(writes...)
 			})
 			if !retry {

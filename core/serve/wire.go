@@ -97,7 +97,7 @@ func DecodeRequest(s string) (Request, error) {
 	case VerbAppend:
 		r.Chunks = wire.List(&p, leastChunk, func() AppendChunk { return decodeChunk(&p) })
 		p.Need(len(r.Chunks) > 0 && len(r.Chunks) <= MaxChunks)
-	case VerbClose, VerbRenew:
+	case VerbClose, VerbRenew, VerbExpire:
 	default:
 		p.Need(false)
 	}

@@ -47,7 +47,7 @@ type Begin struct {
 	Name    string         // Star, ClearBasin
 	Class   core.Class     // Star
 	URL     string         // Star
-	Spec    serve.Spec     // Create; SetPolicy: MaxAge and Timestamps
+	Spec    serve.Spec     // Create, SetPolicy
 	Stream  uint64         // Delete, Trim, SetPolicy, ReadPlan, Seek
 	From    uint64         // Trim: up to; ReadPlan; Seek: the timestamp; CreateMany: the counter
 	Limit   uint64         // ReadPlan
@@ -106,7 +106,7 @@ func (b *Begin) Boot() (Machine, error) {
 		return verdict(m, func(t core.Turn) core.Verdict { return m.Step(t, e, b.Stream, b.From) })
 	case SetPolicy:
 		m := &serve.SetPolicy{}
-		return verdict(m, func(t core.Turn) core.Verdict { return m.Step(t, e, b.Stream, b.Spec.MaxAge, b.Spec.Timestamps) })
+		return verdict(m, func(t core.Turn) core.Verdict { return m.Configure(t, e, b.Stream, b.Spec) })
 	case ReadPlan:
 		m := &serve.ReadPlan{}
 		return verdict(m, func(t core.Turn) core.Verdict { return m.Step(t, e, b.Stream, b.From, b.Limit) })

@@ -201,7 +201,7 @@ func (p *reader) begin() (b Begin, err error) {
 func (w *writer) spec(s *serve.Spec) {
 	w.Text(s.Bucket)
 	w.Text(s.Name)
-	w.Byte(byte(s.Class))
+	w.specClass(s)
 	w.Int(int64(s.MaxAge))
 	w.Byte(byte(s.Timestamps.Mode))
 	w.Flag(s.Timestamps.Uncapped)
@@ -210,11 +210,33 @@ func (w *writer) spec(s *serve.Spec) {
 }
 
 func (p *reader) spec() (s serve.Spec) {
-	s = serve.Spec{Bucket: p.Text(), Name: p.Text(), Class: core.Class(p.Below(core.Classes)), MaxAge: core.Ms(p.Int())}
+	s = serve.Spec{Bucket: p.Text(), Name: p.Text()}
+	p.specClass(&s)
+	s.MaxAge = core.Ms(p.Int())
 	s.Timestamps = format.Timestamps{Mode: format.TimestampMode(p.Byte()), Uncapped: p.Flag()}
 	s.Request = p.Text()
 	s.Basin = p.version()
 	return s
+}
+
+// specClass writes a spec's class. A byte of core.Classes or more says that the fields follow which
+// journals of format 1 lack.
+func (w *writer) specClass(s *serve.Spec) {
+	if s.DeleteOnEmpty == 0 && s.Change == 0 {
+		w.Byte(byte(s.Class))
+		return
+	}
+	w.Byte(byte(s.Class) + core.Classes)
+	w.Int(int64(s.DeleteOnEmpty))
+	w.Byte(byte(s.Change))
+}
+
+func (p *reader) specClass(s *serve.Spec) {
+	class := p.Below(2 * core.Classes)
+	if s.Class = core.Class(class % core.Classes); class >= core.Classes {
+		s.DeleteOnEmpty, s.Change = core.Ms(p.Int()), serve.Settings(p.Byte())
+		p.Need(s.DeleteOnEmpty != 0 || s.Change != 0)
+	}
 }
 
 func (w *writer) extent(x *serve.Extent) {

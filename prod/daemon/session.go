@@ -190,10 +190,15 @@ func (s *Session) Trim(ctx context.Context, id, to uint64) (mark uint64, err err
 
 // SetPolicy changes a stream's age policy, where 0 lifts it, and how its records get timestamps.
 func (s *Session) SetPolicy(ctx context.Context, id uint64, maxAge core.Ms, timestamps format.Timestamps) error {
+	return s.Configure(ctx, id, serve.Spec{MaxAge: maxAge, Timestamps: timestamps})
+}
+
+// Configure changes the settings of a stream that spec.Change names.
+func (s *Session) Configure(ctx context.Context, id uint64, spec serve.Spec) error {
 	var m serve.SetPolicy
-	err := s.runUntilDefinite(ctx, fmt.Sprintf("set the policy of stream %d", id), transcript.Begin{Role: transcript.SetPolicy, Stream: id, Spec: serve.Spec{MaxAge: maxAge, Timestamps: timestamps}}, &m, func() func(core.Turn, *core.Env) core.Verdict {
+	err := s.runUntilDefinite(ctx, fmt.Sprintf("set the policy of stream %d", id), transcript.Begin{Role: transcript.SetPolicy, Stream: id, Spec: spec}, &m, func() func(core.Turn, *core.Env) core.Verdict {
 		m = serve.SetPolicy{}
-		return func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, id, maxAge, timestamps) }
+		return func(t core.Turn, e *core.Env) core.Verdict { return m.Configure(t, e, id, spec) }
 	})
 	if err == nil {
 		err = ReasonError(m.Reason)

@@ -75,6 +75,7 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	s.queue = s.host.driver.QueueNamed(serve.Queue)
 	m := &serve.Star{Name: cfg.ID, Class: cfg.Class, URL: cfg.URL}
 	go s.keepRegistered(time.Duration(ttl) * time.Millisecond / 3)
+	go s.pollEmptyHints()
 	go s.runMachine(func() error {
 		s.enableNotices() // If this fails, the star takes leases until keepRegistered succeeds.
 		return c.runMachine(s.ctx, s.host, transcript.Begin{Role: transcript.Star, Name: m.Name, Class: m.Class, URL: m.URL}, m, func(t core.Turn) bool { return m.Step(t, &s.host.env) })

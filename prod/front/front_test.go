@@ -96,10 +96,10 @@ func TestBasins(t *testing.T) {
 	s.does("POST", "/basins", `{"basin":"my-basin"}`, 409, "resource_already_exists", "S2-Request-Token", "a")
 	s.does("POST", "/basins", `{"basin":"my"}`, 422, "8 to 48")
 	s.does("POST", "/basins", `{"basin":"my-basin","config":{"stream_cipher":"aes"}}`, 501, "not_implemented")
-	s.does("POST", "/basins", `{"basin":"basin-two","config":{"default_stream_config":{"delete_on_empty":{"min_age_secs":1}}}}`, 501, "not_implemented")
+	s.does("POST", "/basins", `{"basin":"on-empty","config":{"default_stream_config":{"delete_on_empty":{"min_age_secs":1}}}}`, 201, "on-empty")
 	s.does("GET", "/basins/my-basin", "", 200, `"create_stream_on_append":true`)
 	s.does("PATCH", "/basins/my-basin", `{"create_stream_on_append":null}`, 200, `"create_stream_on_append":false`)
-	s.does("PATCH", "/basins/my-basin", `{"default_stream_config":{"delete_on_empty":{"min_age_secs":1}}}`, 501, "not_implemented")
+	s.does("PATCH", "/basins/my-basin", `{"default_stream_config":{"delete_on_empty":{"min_age_secs":1}}}`, 200, `"min_age_secs":1`)
 	s.does("GET", "/basins/my-basin", "", 200, `"age":60`)
 	s.does("GET", "/basins/no-basin", "", 404, "basin_not_found")
 	s.does("GET", "/basins/NO", "", 400, "bad_path")
@@ -127,8 +127,12 @@ func TestStreams(t *testing.T) {
 	s.does("POST", "/streams", `{"stream":"a/b","config":{"timestamping":{"mode":"arrival"}}}`, 201, `"name":"a/b"`)
 	s.does("POST", "/streams", `{"stream":"a/b"}`, 409, "resource_already_exists")
 	s.does("POST", "/streams", `{"stream":"a/b","config":{"retention_policy":{"age":0}}}`, 422, "age 0")
-	s.does("POST", "/streams", `{"stream":"c","config":{"delete_on_empty":{"min_age_secs":5}}}`, 501, "not_implemented")
-	s.does("POST", "/streams", `{"stream":"c","config":{"delete_on_empty":{"min_age_secs":0}}}`, 201, `"name":"c"`)
+	s.does("POST", "/streams", `{"stream":"c","config":{"delete_on_empty":{"min_age_secs":5}}}`, 201, `"name":"c"`)
+	for _, want := range []string{"created", "noop"} {
+		if a := s.send("POST", "/streams", `{"stream":"d"}`, "S2-Request-Token", "t"); a.StatusCode != 201 || a.Header.Get("S2-Provision-Result") != want {
+			t.Errorf("a create with a token: status %d, %q, want %s", a.StatusCode, a.Header.Get("S2-Provision-Result"), want)
+		}
+	}
 	s.does("POST", "/streams", `stream`, 400, "bad_json")
 	s.does("POST", "/streams", `{"stream":"..","config":null}`, 422, "a folder")
 	s.does("POST", "/streams", `{"stream":"x"}`, 404, "basin_not_found", "S2-Basin", "no-basin")
@@ -138,8 +142,8 @@ func TestStreams(t *testing.T) {
 	s.does("GET", "/streams/a%2Fb", "", 200, `{"storage_class":"standard","retention_policy":{"infinite":{}},"timestamping":{"mode":"arrival","uncapped":false},"delete_on_empty":{"min_age_secs":0}}`)
 	s.does("PATCH", "/streams/a%2Fb", `{"retention_policy":{"age":5}}`, 200, `"age":5`)
 	s.does("PATCH", "/streams/a%2Fb", `{"timestamping":null}`, 200, `"age":5},"timestamping":{"mode":"client-prefer"`)
-	s.does("PATCH", "/streams/a%2Fb", `{"storage_class":"express"}`, 501, "not_implemented")
-	s.does("PUT", "/streams/a%2Fb", `{"storage_class":"express"}`, 501, "not_implemented")
+	s.does("PATCH", "/streams/a%2Fb", `{"storage_class":"express"}`, 200, `"storage_class":"express"`)
+	s.does("PUT", "/streams/a%2Fb", `{"storage_class":"express"}`, 200, `"name":"a/b"`)
 	s.does("PUT", "/streams/a%2Fb", "", 200, `"name":"a/b"`)
 	s.does("GET", "/streams/a%2Fb", "", 200, `"infinite"`)
 	s.does("PUT", "/streams/a%2Fd", `{"storage_class":"express"}`, 201, `"name":"a/d"`)

@@ -31,20 +31,10 @@ func (h *handler) decode(r *http.Request, mayBeEmpty bool, v interface{ Check() 
 	return s2.DecodeJSON(body, v)
 }
 
-// checkBuilt refuses what a configuration may ask for by S2's interface, and Nova does not do.
-func checkBuilt(c *s2.StreamConfig) error {
-	if c != nil && c.DeleteOnEmpty != nil && c.DeleteOnEmpty.MinAgeSecs > 0 {
-		return s2.Errorf(s2.CodeNotImplemented, "delete_on_empty has min_age_secs %d: empty streams are not deleted here, leave it out", c.DeleteOnEmpty.MinAgeSecs)
-	}
-	return nil
-}
-
-// CheckChange refuses the change of a stream's complete configuration to another that cannot
-// be made while the stream stands. Every Service asks it before it changes or replaces one.
-func CheckChange(old, changed s2.StreamConfig) error {
-	if *old.StorageClass != *changed.StorageClass {
-		return s2.Errorf(s2.CodeNotImplemented, "the stream's storage class is %s, and cannot become %s: create another stream", *old.StorageClass, *changed.StorageClass)
-	}
+// CheckChange returns nil.
+//
+// Deprecated: every field of a stream's configuration can be changed.
+func CheckChange(_, _ s2.StreamConfig) error {
 	return nil
 }
 
@@ -96,9 +86,6 @@ func (h *handler) createBasin(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	token, err := s2.RequestToken(r.Header)
-	if err == nil && ask.Config != nil {
-		err = checkBuilt(ask.Config.DefaultStreamConfig)
-	}
 	if err != nil {
 		return err
 	}
@@ -106,14 +93,22 @@ func (h *handler) createBasin(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return h.answerProvision(w, r, Created, info)
+	return h.answerProvision(w, r, createResult(info.Existed), info)
+}
+
+// createResult is the result of a create, which may repeat an earlier one with its request token.
+func createResult(existed bool) Provision {
+	if existed {
+		return Noop
+	}
+	return Created
 }
 
 // answerProvision answers a request to create or to ensure something.
 func (h *handler) answerProvision(w http.ResponseWriter, r *http.Request, p Provision, info any) error {
 	w.Header().Set("S2-Provision-Result", string(p))
 	status := http.StatusOK
-	if p == Created {
+	if p == Created || r.Method == http.MethodPost {
 		status = http.StatusCreated
 	}
 	return h.answerJSON(w, r, status, info)
@@ -127,11 +122,6 @@ func (h *handler) ensureBasin(w http.ResponseWriter, r *http.Request) error {
 	var ask s2.EnsureBasin
 	if err := h.decode(r, true, &ask); err != nil {
 		return err
-	}
-	if ask.Config != nil {
-		if err := checkBuilt(ask.Config.DefaultStreamConfig); err != nil {
-			return err
-		}
 	}
 	info, became, err := h.Service.EnsureBasin(r.Context(), basin, ask)
 	if err != nil {
@@ -156,9 +146,6 @@ func (h *handler) changeBasin(w http.ResponseWriter, r *http.Request) error {
 	}
 	var patch s2.BasinPatch
 	if err := h.decode(r, false, &patch); err != nil {
-		return err
-	}
-	if err := checkBuilt(patch.Apply(s2.BasinConfig{}).DefaultStreamConfig); err != nil {
 		return err
 	}
 	c, err := h.Service.ChangeBasin(r.Context(), basin, func(c s2.BasinConfig) (s2.BasinConfig, error) { return patch.Apply(c), nil })
@@ -222,9 +209,6 @@ func (h *handler) createStream(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	token, err := s2.RequestToken(r.Header)
-	if err == nil {
-		err = checkBuilt(ask.Config)
-	}
 	if err != nil {
 		return err
 	}
@@ -233,7 +217,7 @@ func (h *handler) createStream(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	info.Name = strings.TrimPrefix(info.Name, rights.AutoPrefix)
-	return h.answerProvision(w, r, Created, info)
+	return h.answerProvision(w, r, createResult(info.Existed), info)
 }
 
 func (h *handler) ensureStream(w http.ResponseWriter, r *http.Request) error {
@@ -246,9 +230,6 @@ func (h *handler) ensureStream(w http.ResponseWriter, r *http.Request) error {
 	}
 	var config s2.StreamConfig
 	if err := h.decode(r, true, &config); err != nil {
-		return err
-	}
-	if err := checkBuilt(&config); err != nil {
 		return err
 	}
 	info, became, err := h.Service.EnsureStream(r.Context(), at, config)
@@ -275,10 +256,6 @@ func (h *handler) changeStream(w http.ResponseWriter, r *http.Request) error {
 	}
 	var patch s2.StreamPatch
 	if err := h.decode(r, false, &patch); err != nil {
-		return err
-	}
-	sent := patch.Apply(s2.StreamConfig{})
-	if err := checkBuilt(&sent); err != nil {
 		return err
 	}
 	c, err := h.Service.ChangeStream(r.Context(), at, func(c s2.StreamConfig) (s2.StreamConfig, error) { return patch.Apply(c), nil })

@@ -12,6 +12,7 @@ var needFormat2 = []string{
 	"fast failover, and appends that read no descriptor",
 	"freeing the storage of trims that an older release handled",
 	"issuing access tokens",
+	"delete-on-empty and changes of storage class",
 }
 
 // noteFormat enters the cluster's format, and what waits for the next one.

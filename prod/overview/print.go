@@ -110,6 +110,9 @@ func (s *Status) printParts(w io.Writer) {
 		}
 		fmt.Fprintf(w, "%s\t%s  %s\n", head(i, "stores"), x.Name, state)
 	}
+	for _, class := range s.UnservedClasses {
+		_, _ = fmt.Fprintf(w, "classes\tno %s star runs: the other stars serve streams of that class\n", class)
+	}
 	n := 0
 	for i := range s.Stars {
 		if x := &s.Stars[i]; isWorthALine(x) {

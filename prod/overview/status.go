@@ -48,6 +48,8 @@ type Status struct {
 
 	Format       format.Version `json:"format"`
 	NeedsUpgrade []string       `json:"needs_upgrade"` // what is unavailable until nova upgrade has finished
+
+	UnservedClasses []string `json:"unserved_classes"` // their streams are served by stars of another class
 }
 
 // Auditor is an auditor that lives, and the part of every queue that it works on.
@@ -132,6 +134,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 			}
 		}
 	}
+	s.UnservedClasses = unservedClasses(s.Stars)
 	s.noteFormat(membership)
 	s.judge()
 	return s

@@ -95,6 +95,9 @@ func target(k *keys.Due) string {
 		if stream, byTrim := k.Trimmed(); byTrim {
 			return fmt.Sprintf("the trimmed records of stream number %d", stream)
 		}
+		if stream, onEmpty := k.Emptied(); onEmpty {
+			return fmt.Sprintf("stream number %d, to be deleted if it is empty", stream)
+		}
 		return fmt.Sprintf("stream number %d", k.Stream)
 	}
 	return "object " + k.Object

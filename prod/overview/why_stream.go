@@ -47,6 +47,9 @@ func (o *Overview) whyStream(ctx context.Context, what string) (Explanation, err
 	if s.MaxAge > 0 {
 		e.tell(0, "its records are dropped when they are older than %s", Span(s.MaxAge))
 	}
+	if s.DeleteOnEmpty > 0 {
+		e.tell(0, "it is deleted once it is empty and has had no append for %s", Span(s.DeleteOnEmpty))
+	}
 	if star, err := o.leader(ctx, id); err != nil {
 		return e, err
 	} else if star != "" {

@@ -61,6 +61,8 @@ type StreamInfo struct {
 	CreatedAt time.Time  `json:"created_at"`
 	DeletedAt *time.Time `json:"deleted_at"`
 	Cipher    *string    `json:"cipher"` // always nil: Nova does not encrypt
+
+	Existed bool `json:"-"` // in the result of a create: an earlier request with the same token made it
 }
 
 // BasinInfo describes a basin.
@@ -69,6 +71,8 @@ type BasinInfo struct {
 	Location  *string    `json:"location"` // always nil: Nova has one place
 	CreatedAt time.Time  `json:"created_at"`
 	DeletedAt *time.Time `json:"deleted_at"` // since when it is being deleted
+
+	Existed bool `json:"-"` // in the result of a create: an earlier request with the same token made it
 }
 
 // Page is one answer of a list.

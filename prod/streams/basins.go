@@ -74,6 +74,9 @@ func (b *basin) info() s2.BasinInfo {
 
 // put writes a basin's row over the one that was read, and reports whether that was still there.
 func (s *Service) put(ctx context.Context, b *basin) (written bool, err error) {
+	if _, err := s.checkedSpec(ctx, b.complete(s2.StreamConfig{})); err != nil && b.row.DeletedAt == 0 {
+		return false, err // No stream could be created with these defaults.
+	}
 	config, err := json.Marshal(b.config)
 	if err != nil {
 		return false, err
@@ -148,7 +151,9 @@ func (s *Service) CreateBasin(ctx context.Context, r s2.CreateBasin, token strin
 	if err != nil {
 		return s2.BasinInfo{}, tell(err, front.ToRead, "create basin %s", r.Basin)
 	}
-	return b.info(), nil
+	info := b.info()
+	info.Existed = b.version.Rev != 0
+	return info, nil
 }
 
 // EnsureBasin has a basin stand with a configuration.

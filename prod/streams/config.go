@@ -1,12 +1,14 @@
 package streams
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/keys"
 	"nova/core/serve"
 	"nova/prod/s2"
 )
@@ -15,16 +17,20 @@ var classes = map[s2.StorageClass]core.Class{s2.Standard: core.Standard, s2.Expr
 
 var modes = [...]s2.TimestampingMode{format.ClientPrefer: s2.ClientPrefer, format.ClientRequire: s2.ClientRequire, format.Arrival: s2.Arrival}
 
+// maxAgeSecs is 35,000 years, which does not overflow in milliseconds.
+const maxAgeSecs = 1 << 40
+
 // specOf is what a stream is created as that has a complete configuration.
 func specOf(c s2.StreamConfig) (serve.Spec, error) {
-	if c.DeleteOnEmpty.MinAgeSecs != 0 {
-		return serve.Spec{}, s2.Errorf(s2.CodeNotImplemented, "delete_on_empty.min_age_secs is %d: streams that are empty stay here, leave it out", c.DeleteOnEmpty.MinAgeSecs)
+	minAge := c.DeleteOnEmpty.MinAgeSecs
+	if minAge > maxAgeSecs {
+		return serve.Spec{}, s2.Errorf(s2.CodeInvalid, "delete_on_empty.min_age_secs is %d: give 0 to keep an empty stream for ever", minAge)
 	}
 	age := c.RetentionPolicy.AgeSecs
-	if age > 1<<40 { // 35,000 years: in milliseconds it still is a number
+	if age > maxAgeSecs {
 		return serve.Spec{}, s2.Errorf(s2.CodeInvalid, "the retention policy has age %d seconds: leave it out to keep records for ever", age)
 	}
-	spec := serve.Spec{Class: classes[*c.StorageClass], MaxAge: core.Ms(age) * 1000}
+	spec := serve.Spec{Class: classes[*c.StorageClass], MaxAge: core.Ms(age) * 1000, DeleteOnEmpty: core.Ms(minAge) * 1000}
 	for mode, name := range modes {
 		if name == *c.Timestamping.Mode {
 			spec.Timestamps.Mode = format.TimestampMode(mode)
@@ -32,6 +38,46 @@ func specOf(c s2.StreamConfig) (serve.Spec, error) {
 	}
 	spec.Timestamps.Uncapped = *c.Timestamping.Uncapped
 	return spec, nil
+}
+
+// checkedSpec is specOf, and refuses what the cluster's format cannot hold.
+func (s *Service) checkedSpec(ctx context.Context, c s2.StreamConfig) (serve.Spec, error) {
+	spec, err := specOf(c)
+	if err == nil && spec.DeleteOnEmpty > 0 {
+		err = s.needFormat2(ctx, "delete_on_empty")
+	}
+	return spec, err
+}
+
+// needFormat2 refuses a feature in a cluster of format 1. The switch is never undone, so the
+// answer needs no compare.
+func (s *Service) needFormat2(ctx context.Context, feature string) error {
+	if s.format2.Load() {
+		return nil
+	}
+	rows, err := s.Session.Get(ctx, keys.ClusterKey)
+	if err != nil {
+		return err
+	}
+	cluster, err := format.DecodeMembership(rows[0].Val)
+	if err != nil {
+		return fmt.Errorf("row %s: %w", keys.ClusterKey, err)
+	}
+	if cluster.Format() < format.Format2 {
+		return s2.Errorf(s2.CodeNotImplemented, "%s needs format 2, and the cluster has format 1: run nova upgrade", feature)
+	}
+	s.format2.Store(true)
+	return nil
+}
+
+// changedSettings returns the settings in which a spec differs from a descriptor.
+func changedSettings(old format.Stream, spec serve.Spec) (changed serve.Settings) {
+	for spec.Change = serve.SetMaxAge; spec.Change <= serve.SetDeleteOnEmpty; spec.Change <<= 1 {
+		if spec.Apply(old) != old {
+			changed |= spec.Change
+		}
+	}
+	return changed
 }
 
 // configOf is the complete configuration of a stream.
@@ -44,7 +90,7 @@ func configOf(s *format.Stream) s2.StreamConfig {
 		StorageClass:    &class,
 		RetentionPolicy: &s2.RetentionPolicy{AgeSecs: uint64(s.MaxAge+999) / 1000},
 		Timestamping:    &s2.Timestamping{Mode: new(modes[s.Timestamps.Mode]), Uncapped: new(s.Timestamps.Uncapped)},
-		DeleteOnEmpty:   &s2.DeleteOnEmpty{},
+		DeleteOnEmpty:   &s2.DeleteOnEmpty{MinAgeSecs: uint64(s.DeleteOnEmpty+999) / 1000},
 	}
 }
 

@@ -70,3 +70,15 @@ func tell(err error, purpose front.Purpose, doing string, args ...any) error {
 	}
 	return s2.Errorf(code, "%s: %v", fmt.Sprintf(doing, args...), err)
 }
+
+// orRecreate turns the "not found" of an append that lost the race with delete-on-empty into an
+// error that clients retry, if the retry will create the stream again.
+func (s *Service) orRecreate(ctx context.Context, k *known, err error) error {
+	if k == nil || k.stream.DeleteOnEmpty == 0 || !s2.HasCode(err, s2.CodeStreamNotFound) {
+		return err
+	}
+	if b, gone := s.basin(ctx, k.stream.Bucket); gone != nil || !b.config.CreateStreamOnAppend {
+		return err
+	}
+	return s2.Errorf(s2.CodeHotServer, "the stream has just been deleted: send the append again to create it")
+}

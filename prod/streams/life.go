@@ -92,7 +92,9 @@ func (s *Service) createStream(ctx context.Context, basin string, r s2.CreateStr
 	case err != nil && (name == "" || in.Stream.Request != name): // Else this request has created it before.
 		return s2.StreamInfo{}, err
 	}
-	return infoOf(&in.Stream), nil
+	info := infoOf(&in.Stream)
+	info.Existed = err != nil
+	return info, nil
 }
 
 func infoOf(s *format.Stream) s2.StreamInfo {
@@ -109,7 +111,7 @@ func (s *Service) create(ctx context.Context, b *basin, name string, c s2.Stream
 	}
 	for range createTries {
 		var spec serve.Spec
-		if spec, err = specOf(b.complete(c)); err != nil {
+		if spec, err = s.checkedSpec(ctx, b.complete(c)); err != nil {
 			return 0, err
 		}
 		spec.Bucket, spec.Name, spec.Request, spec.Basin = b.name, name, request, b.version
@@ -154,20 +156,19 @@ func (s *Service) configure(ctx context.Context, at front.Address, id uint64, ch
 	if err != nil {
 		return "", err
 	}
-	old := configOf(&in.Stream)
-	changed, err := change(old)
-	if err == nil {
-		err = front.CheckChange(old, changed)
-	}
+	changed, err := change(configOf(&in.Stream))
 	if err != nil {
 		return "", err
 	}
-	spec, err := specOf(changed)
-	if err != nil || spec.MaxAge == in.Stream.MaxAge && spec.Timestamps == in.Stream.Timestamps {
+	spec, err := s.checkedSpec(ctx, changed)
+	if err == nil && spec.Class != in.Stream.Class { // An older star would not find the leader.
+		err = s.needFormat2(ctx, "a change of storage_class")
+	}
+	if spec.Change = changedSettings(in.Stream, spec); err != nil || spec.Change == 0 {
 		return front.Noop, err
 	}
 	defer s.forget(at)
-	return front.Updated, s.Session.SetPolicy(ctx, id, spec.MaxAge, spec.Timestamps)
+	return front.Updated, s.Session.Configure(ctx, id, spec)
 }
 
 // StreamConfig is a stream's configuration.

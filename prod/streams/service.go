@@ -42,6 +42,8 @@ type Service struct {
 	mu     sync.Mutex
 	known  map[front.Address]*known
 	marked chan struct{} // a basin was marked
+
+	format2 atomic.Bool // the cluster is known to have format 2
 }
 
 var _ front.Service = (*Service)(nil)
@@ -144,7 +146,11 @@ func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purp
 		open, err = s.open(ctx, at, k, purpose)
 	}
 	if err != nil {
-		return nil, tell(err, purpose, "open stream %s/%s", at.Basin, at.Stream)
+		err = tell(err, purpose, "open stream %s/%s", at.Basin, at.Stream)
+		if purpose == front.ToAppend {
+			err = s.orRecreate(ctx, k, err)
+		}
+		return nil, err
 	}
 	return open, nil
 }

@@ -198,7 +198,7 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 			acked, err = a.again(ctx, *only, err)
 		}
 		if err != nil {
-			return s2.AppendAck{}, a.tell(err, front.ToAppend, "append to")
+			return s2.AppendAck{}, a.service.orRecreate(ctx, a.known, a.tell(err, front.ToAppend, "append to"))
 		}
 		return s2.AppendAck{Start: acked.Start, End: acked.End, Tail: acked.Tail}, nil
 	}, nil

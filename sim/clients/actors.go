@@ -98,7 +98,7 @@ func (v *verb) Step(t core.Turn) bool {
 	case sim.AskDeleteBasin:
 		v.end = v.basin.Step(t, v.env, basinName)
 	case sim.AskPolicy:
-		v.end = v.policy.Step(t, v.env, v.stream, v.spec.MaxAge, v.spec.Timestamps)
+		v.end = v.policy.Configure(t, v.env, v.stream, v.spec)
 	}
 	return v.end != core.Working
 }
@@ -181,6 +181,9 @@ func (a *verbActor) Fetched(_ *sim.Proc, op *core.Op, out core.Outcome, body wor
 func (w *Workload) startVerb(s *sim.Sim, v *verb) {
 	w.serial++
 	w.tellVerbRequest(s, v)
+	if v.spec.DeleteOnEmpty > 0 && !w.pollsHints {
+		w.pollHints(s)
+	}
 	switch {
 	case v.kind == sim.AskDeleteBasin:
 		w.markBasin(s)

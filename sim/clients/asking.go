@@ -31,6 +31,7 @@ func (w *Workload) create(s *sim.Sim) {
 	if w.profile.aging || t.Choose(3) == 2 {
 		spec.MaxAge = w.age(s)
 	}
+	spec.DeleteOnEmpty = drawDeleteOnEmpty(s)
 	w.startVerb(s, &verb{kind: sim.AskCreate, spec: specOrEdges(s, spec), to: drawTogether(s)})
 }
 
@@ -174,6 +175,9 @@ func (w *Workload) rewritten(s *sim.Sim) *streamState {
 
 func (w *Workload) policy(s *sim.Sim) {
 	st := w.stream(s)
+	if w.configureSometimes(s, st) {
+		return
+	}
 	if (w.profile.keeps || w.profile.aging && st.hasPolicy) && s.Tape().Choose(8) < 7 {
 		return // a policy that is always new never comes to its first pass
 	}

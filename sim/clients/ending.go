@@ -178,6 +178,9 @@ func (w *Workload) unsettled(s *sim.Sim) string {
 			left = r.Key + " still has a tombstone"
 			return false
 		}
+		if st.DeleteOnEmpty > 0 && isEmpty(s, id) {
+			left = r.Key + " is empty, and not deleted"
+		}
 		if st.MaxAge > 0 && st.MaxAge < oracle.LongestPolicy {
 			a, b := keys.RefRange(id, 0)
 			m.Range(a, b, func(r core.Row) bool { left = r.Key + " is older than its policy"; return false })

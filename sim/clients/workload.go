@@ -31,6 +31,7 @@ type Workload struct {
 	next           []func(*sim.Sim)        // what clients do before anything else, because of what they were told
 	stopped        bool                    // clients ask for nothing any more
 	takenOver      []uint64                // epochs that some star was asked to take over
+	pollsHints     bool                    // see pollHints
 	acts           int                     // requests that were drawn so far
 
 	// What the run draws for its clients.

@@ -7,6 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/serve"
 	"nova/sim"
 )
 
@@ -74,6 +75,10 @@ func parseAsked(words []string) (*sim.Request, error) {
 				a.Spec.Class, a.Class = core.Class(num), core.Class(num)
 			case "max-age":
 				a.Spec.MaxAge = core.Ms(num)
+			case "on-empty":
+				a.Spec.DeleteOnEmpty = core.Ms(num)
+			case "change":
+				a.Spec.Change = serve.Settings(num)
 			case "stamps":
 				a.Spec.Timestamps.Mode = format.TimestampMode(num)
 			case "strays":

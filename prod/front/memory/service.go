@@ -113,7 +113,9 @@ func (s *Service) CreateBasin(_ context.Context, r s2.CreateBasin, token string)
 	created := request(token, r.Config)
 	if b := s.basins[r.Basin]; b != nil && !s.isGone(b) {
 		if created != "" && b.created == created && b.info.DeletedAt == nil {
-			return b.info, nil
+			info := b.info
+			info.Existed = true
+			return info, nil
 		}
 		if _, err := s.standing(r.Basin); err != nil {
 			return s2.BasinInfo{}, err
@@ -224,7 +226,9 @@ func (s *Service) CreateStream(_ context.Context, name string, r s2.CreateStream
 	created := request(token, r.Config)
 	if st := b.streams[r.Stream]; st != nil {
 		if created != "" && st.created == created {
-			return st.info, nil
+			info := st.info
+			info.Existed = true
+			return info, nil
 		}
 		return s2.StreamInfo{}, s2.Errorf(s2.CodeExists, "the stream %s/%s exists already", name, r.Stream)
 	}
@@ -242,11 +246,7 @@ func (s *Service) EnsureStream(_ context.Context, at front.Address, c s2.StreamC
 	if st == nil {
 		return s.newStream(b, at.Stream, c, "").info, front.Created, nil
 	}
-	changed, err := st.configure(b.complete(c))
-	if err != nil {
-		return s2.StreamInfo{}, "", err
-	}
-	if changed {
+	if st.configure(b.complete(c)) {
 		return st.info, front.Updated, nil
 	}
 	return st.info, front.Noop, nil
@@ -283,7 +283,7 @@ func (s *Service) ChangeStream(_ context.Context, at front.Address, change func(
 	}
 	changed, err := change(st.configuration())
 	if err == nil {
-		_, err = st.configure(b.complete(changed))
+		st.configure(b.complete(changed))
 	}
 	return st.configuration(), err
 }

@@ -49,15 +49,12 @@ func (s *stream) configuration() s2.StreamConfig {
 }
 
 // configure puts a complete configuration in place, and reports whether it is another.
-func (s *stream) configure(c s2.StreamConfig) (changed bool, err error) {
+func (s *stream) configure(c s2.StreamConfig) (changed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := front.CheckChange(s.config, c); err != nil {
-		return false, err
-	}
 	changed = describe(s.config) != describe(c)
 	s.config = c
-	return changed, nil
+	return changed
 }
 
 func (s *stream) delete() {

@@ -57,7 +57,7 @@ const Refs = "refs"
 // Kinds lists the rows that can fill etcd.
 var Kinds = []Kind{
 	{Refs, []string{"ref/"}},
-	{"streams", []string{"basin/", "lease/", "name/", "notice/", "producer/", "stream/", "trim/", "writer/"}},
+	{"streams", []string{"basin/", "empty/", "lease/", "name/", "notice/", "producer/", "stream/", "trim/", "writer/"}},
 	{"markers", []string{"due/", "park/", "sched/"}},
 	{"chains", []string{"chain/"}},
 	{"tokens", []string{"token/"}},

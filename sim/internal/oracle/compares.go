@@ -51,6 +51,8 @@ func mayWriteBlind(c *world.Change, role string) bool {
 		return !strings.HasPrefix(c.Key, "sched/orphan/")
 	case "notice":
 		return put
+	case "empty": // Nothing is decided by a hint.
+		return true
 	case "park":
 		return role != "unpark"
 	case "trim", "writer", "producer":

@@ -9,7 +9,7 @@
 //	star.go       answers of stars; append.go: those to appends
 //	claims.go     leadership without leases, and notices
 //	verbs.go      create, trim, policy and delete; read.go: reads
-//	seek.go       seeks by time; basin.go: the deletion of a basin
+//	seek.go       seeks by time; basin.go: the deletion of a basin; empty.go: delete-on-empty
 //	operator.go   decommission, unpark, and the acceptance of a loss
 //	compares.go   the compares of every transaction
 //	jobs.go       failures without cause, and futile requests; shards.go: shared shards
@@ -106,6 +106,7 @@ func (o *Oracle) sent(e *sim.Effect) {
 	if o.checkRequest(e); e.Op.Kind != core.KTxn {
 		return
 	}
+	o.noteRelease(e)
 	if ask := o.process(e.Proc).trim; ask != nil && ask.Trim <= o.stream(ask.Stream).Tail().Next {
 		o.judge.Asked(*ask)
 	}
@@ -158,6 +159,7 @@ func (o *Oracle) changed(cs []world.Change) {
 			o.checkWriter(c)
 		case kind == "stream" && descriptor(c.Val).Deleted:
 			id, _ := keys.ParseStream(c.Key)
+			o.checkDeletedAsEmpty(id)
 			o.stream(id).Delete()
 		}
 	}

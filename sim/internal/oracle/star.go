@@ -32,6 +32,8 @@ type lead struct {
 	sessions map[uint64]*chunk // the last chunk that each session sent
 	sent     uint64            // records that clients sent
 	decided  uint64            // those of them that were answered
+
+	releasedAt uint64 // the first change after the star last tried to delete the stream as empty
 }
 
 func (s *star) lead(stream uint64) *lead {
@@ -201,7 +203,7 @@ func (q *request) mayFail(why serve.Reason) bool {
 
 // mustLead reports whether the star had said that it leads a stream, and nothing has ended that.
 func (q *request) mustLead(stream uint64, v *view) bool {
-	if v.lead.opened == nil || q.stream(stream).IsDeleted() || v.lead.opened.mayHaveAbandoned() {
+	if v.lead.opened == nil || q.stream(stream).IsDeleted() || v.lead.opened.mayHaveAbandoned() || q.process(q.proc).lead(stream).releasedAt > v.lead.opened.began {
 		return false
 	}
 	return q.row(keys.StreamLease(stream)).Rev == v.lead.lease || q.mustHaveClaim(stream, v)

@@ -60,7 +60,7 @@ func (c *Call) Created(spec serve.Spec, id uint64, why serve.Reason) {
 	case why == serve.None:
 		ok = hasAddress() && c.past[keys.Stream(id)][0].until > c.began && c.ever(keys.Stream(id), func(val string) bool {
 			got := descriptor(val)
-			return got == format.Stream{Bucket: spec.Bucket, Name: spec.Name, Class: spec.Class, MaxAge: spec.MaxAge, Timestamps: spec.Timestamps, Request: spec.Request, Birth: got.Birth}
+			return got == format.Stream{Bucket: spec.Bucket, Name: spec.Name, Class: spec.Class, MaxAge: spec.MaxAge, Timestamps: spec.Timestamps, Request: spec.Request, Birth: got.Birth, DeleteOnEmpty: spec.DeleteOnEmpty}
 		})
 	default:
 		ok = why == serve.Damaged && c.metDamage()
@@ -101,6 +101,10 @@ func (c *Call) PolicySet(id uint64, spec serve.Spec, why serve.Reason) {
 	case why == serve.None:
 		ok = c.ever(keys.Stream(id), func(val string) bool {
 			got := descriptor(val)
+			if spec.Change != 0 {
+				return val != "" && !got.Deleted && (spec.Change&serve.SetClass == 0 || got.Class == spec.Class) &&
+					(spec.Change&serve.SetDeleteOnEmpty == 0 || got.DeleteOnEmpty == spec.DeleteOnEmpty)
+			}
 			return val != "" && !got.Deleted && got.MaxAge == spec.MaxAge && got.Timestamps == spec.Timestamps
 		})
 	}

@@ -1,0 +1,78 @@
+package duty
+
+import (
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/plan"
+	"nova/core/protocol"
+)
+
+// emptyCheck is the retention duty's work for a marker of delete-on-empty (plan.ArmEmpty).
+//
+// Until the writer's chain is swept it may hold acknowledged records that no row shows. So the
+// duty deletes only a stream without such a chain. For any other it leaves a hint for the leader,
+// and comes back in case the leader does not act. A hint never exists without a marker.
+type emptyCheck struct {
+	task
+	step emptyStep
+	rows protocol.Emptiness
+}
+
+type emptyStep uint8
+
+const (
+	emptyReadRows emptyStep = iota
+	emptyReadHead
+	emptyDeleteStream
+	emptyAskLeader
+	emptyComeBack
+	emptyResolve
+)
+
+func (d *emptyCheck) run(t core.Turn, e *core.Env, due *Due, id uint64) core.Verdict {
+	stream, writer := &d.rows.Stream.Val, &d.rows.Writer.Val
+	for {
+		switch core.AtStep(&t, d.step) {
+		case emptyReadRows:
+			switch v := d.rows.Step(t, id); {
+			case v != core.Done:
+				d.why = d.rows.Why
+				return v
+			case !d.rows.Empty:
+				d.step = emptyResolve
+			case t.Now < d.rows.Deadline():
+				d.step = emptyComeBack
+			case d.rows.Writer.Rev == 0:
+				d.step = emptyDeleteStream
+			default:
+				d.step = emptyReadHead
+			}
+		case emptyReadHead: // A chain without a head was settled, and its star decommissioned.
+			head, v := lookup(&d.task, t, keys.ChainHead(writer.Star, writer.Epoch), format.DecodeChainHead)
+			if v != core.Done {
+				return v
+			}
+			d.step = emptyAskLeader
+			if head.Rev == 0 || head.Val.State >= format.ChainSwept {
+				d.step = emptyDeleteStream
+			}
+		case emptyDeleteStream:
+			if d.startedEarly(t, d.rows.Deadline()) {
+				return core.Again
+			}
+			return d.do(t, func() core.Op { return due.Resolve(d.rows.Delete(&e.Dials, id, t.Now)...) })
+		case emptyAskLeader:
+			return d.do(t, func() core.Op {
+				hint := core.Put(keys.EmptyHint(id), format.EncodeNumber(writer.Epoch))
+				return due.Resolve(hint, plan.EmptyMarker(&e.Dials, id, plan.NextTick(stream, e.Dials.GateRetry, t.Now)))
+			})
+		case emptyComeBack:
+			return d.do(t, func() core.Op {
+				return due.Resolve(plan.EmptyMarker(&e.Dials, id, plan.NextEmptyCheck(&e.Dials, stream, d.rows.Deadline(), t.Now)))
+			})
+		case emptyResolve: // Whoever empties the stream, or configures it, arms a new marker.
+			return d.do(t, func() core.Op { return due.Resolve(core.Del(keys.EmptyHint(id))) })
+		}
+	}
+}

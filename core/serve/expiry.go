@@ -1,0 +1,125 @@
+package serve
+
+import (
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/protocol"
+)
+
+// expiries is the leader's part of delete-on-empty: one pass over the retention duty's hints for
+// each VerbExpire. A hint only says where to look. The star decides by the stream's rows.
+type expiries struct {
+	step    expiriesStep
+	wanted  bool // the host has asked for a pass
+	call    core.Call
+	from    string   // where the next page begins; "": there is none
+	streams []uint64 // of the page's hints for the running epoch; immutable
+	running core.Group[expiry]
+}
+
+type expiriesStep uint8
+
+const (
+	expiriesIdle expiriesStep = iota
+	expiriesScanHints
+	expiriesCheckStreams
+)
+
+func (x *expiries) idle() bool { return x.step == expiriesIdle }
+
+// runExpiries steps the pass. A star that rolls or closes ends it after the current page.
+func (s *Star) runExpiries(t core.Turn, e *core.Env) {
+	for x := &s.expiries; ; {
+		switch core.AtStep(&t, x.step) {
+		case expiriesIdle:
+			if s.rolling || s.closing || x.from == "" && !x.wanted {
+				return
+			}
+			if x.from == "" {
+				x.from, _ = keys.EmptyHintsRange()
+				x.wanted = false
+			}
+			x.step = expiriesScanHints
+		case expiriesScanHints:
+			_, end := keys.EmptyHintsRange()
+			page, answered := x.call.Await(t, core.Scan(x.from, end, e.Dials.ScanPage))
+			if !answered {
+				return
+			}
+			x.from, x.streams, x.step = "", hintedAt(s.chain.Epoch, page.Rows), expiriesCheckStreams
+			if page.More {
+				x.from = page.Rows[len(page.Rows)-1].Key + "\x00"
+			}
+		case expiriesCheckStreams:
+			if !x.running.Run(t, len(x.streams), e.Dials.DrainWidth, func(i int, m *expiry, t core.Turn) bool {
+				return m.advance(t, e, s, x.streams[i])
+			}) {
+				return
+			}
+			*x = expiries{wanted: x.wanted, from: x.from}
+		}
+	}
+}
+
+// hintedAt returns the streams whose hints name an epoch.
+func hintedAt(epoch uint64, hints []core.Row) (streams []uint64) {
+	own := format.EncodeNumber(epoch)
+	for _, hint := range hints {
+		if id, err := keys.ParseEmptyHint(hint.Key); err == nil && hint.Val == own {
+			streams = append(streams, id)
+		}
+	}
+	return streams
+}
+
+// expiry deletes one stream if it is empty. After a failure the hint stays for the next pass.
+type expiry struct {
+	step expiryStep
+	call core.Call
+	rows protocol.Emptiness
+}
+
+type expiryStep uint8
+
+const (
+	expiryReadRows expiryStep = iota
+	expiryDeleteStream
+	expiryDropHint
+)
+
+// advance reports whether the machine has ended.
+func (m *expiry) advance(t core.Turn, e *core.Env, s *Star, id uint64) bool {
+	for {
+		switch core.AtStep(&t, m.step) {
+		case expiryReadRows:
+			switch v := m.rows.Step(t, id); {
+			case v != core.Done:
+				return v != core.Working
+			case !m.rows.Empty || t.Now < m.rows.Deadline() || m.rows.Writer.Val.Epoch != s.chain.Epoch:
+				m.step = expiryDropHint
+			case s.release(id, m.rows.Writer.Val.End):
+				m.step = expiryDeleteStream
+			default:
+				return true
+			}
+		case expiryDeleteStream:
+			_, answered := m.call.AwaitFunc(t, func() core.Op { return core.Txn(m.rows.Delete(&e.Dials, id, t.Now)...) })
+			return answered
+		case expiryDropHint:
+			_, answered := m.call.AwaitFunc(t, func() core.Op { return core.Txn(core.Del(keys.EmptyHint(id))) })
+			return answered
+		}
+	}
+}
+
+// release drops a stream from memory, unless the star is opening it or has numbered records beyond
+// those absorbed. The next append must then claim the stream, which writes the writer record: of
+// that claim and the deletion only one succeeds, however late either lands.
+func (s *Star) release(id, absorbed uint64) bool {
+	if led := s.streams.led(id); s.opens.opening(id) || s.claims.claiming(id) || led != nil && led.next != absorbed {
+		return false
+	}
+	s.streams.drop(id)
+	return true
+}

@@ -1,0 +1,82 @@
+package clients
+
+import (
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/serve"
+	"nova/sim"
+	"nova/sim/checks"
+)
+
+// usesDeleteOnEmpty holds in a quarter of the runs. The feature relies on the markers of trims.
+func usesDeleteOnEmpty(s *sim.Sim) bool { return s.Dials.TrimBucket == 1200 }
+
+// drawDeleteOnEmpty draws a minimum age, often so short that the deletion races with the first append.
+func drawDeleteOnEmpty(s *sim.Sim) core.Ms {
+	if !usesDeleteOnEmpty(s) {
+		return 0
+	}
+	return [...]core.Ms{0, 0, 1, 100, 400, 2500}[s.Tape().Choose(6)]
+}
+
+// configureSometimes takes the place of some changes of policy. It changes a stream's class, its
+// delete-on-empty, or both.
+func (w *Workload) configureSometimes(s *sim.Sim, st *streamState) bool {
+	if !usesDeleteOnEmpty(s) || s.Tape().Choose(2) == 0 {
+		return false
+	}
+	change := [...]serve.Settings{serve.SetDeleteOnEmpty, serve.SetClass, serve.SetDeleteOnEmpty | serve.SetClass}[s.Tape().Choose(3)]
+	spec := serve.Spec{Change: change, Class: core.Class(s.Tape().Choose(core.Classes)), DeleteOnEmpty: drawDeleteOnEmpty(s)}
+	s.CountRequest(sim.AskPolicy)
+	w.startVerb(s, &verb{kind: sim.AskPolicy, stream: st.id, spec: spec})
+	return true
+}
+
+// pollHints does for the rest of the run what the hosts of stars do: it wakes them while hints exist.
+// Meanwhile clients notice deletions, and append to the streams that are about to go.
+func (w *Workload) pollHints(s *sim.Sim) {
+	w.pollsHints = true
+	hinted := false
+	from, end := keys.EmptyHintsRange()
+	s.World.Meta.Range(from, end, func(r core.Row) bool {
+		hinted = true
+		id, _ := keys.ParseEmptyHint(r.Key)
+		if st := w.byID[id]; st != nil && len(w.next) == 0 {
+			w.next = append(w.next, func(s *sim.Sim) { w.raceDeletion(s, st) })
+		}
+		return true
+	})
+	for _, a := range w.stars {
+		if p := s.Running(a); hinted && p != nil && !p.Paused() {
+			p.PushRequest(serve.Queue, serve.Request{Verb: serve.VerbExpire}.Encode())
+		}
+	}
+	for _, st := range w.streams {
+		if !st.deleted {
+			alive, _ := checks.StreamState(&s.World.Meta, st.id)
+			st.deleted = !alive
+		}
+	}
+	s.CallAfter(s.Dials.GateRetry/2, func() { w.pollHints(s) })
+}
+
+// raceDeletion opens a stream again at its leader, and at times appends to it.
+func (w *Workload) raceDeletion(s *sim.Sim, st *streamState) {
+	if st.leader == nil || !st.leader.Alive() {
+		return
+	}
+	s.CountRequest(sim.AskOpen)
+	w.askStar(st.leader, serve.Request{Verb: serve.VerbOpen, Stream: st.id}, &request{stream: st})
+	if s.Tape().Choose(2) == 1 {
+		w.appendTo(s, st.leader, []*streamState{st})
+	}
+}
+
+// isEmpty reports whether every absorbed record of a stream is trimmed.
+func isEmpty(s *sim.Sim, id uint64) bool {
+	row, _ := s.World.Meta.Lookup(keys.Writer(id))
+	writer, _ := format.DecodeWriter(row.Val)
+	_, watermark := checks.StreamState(&s.World.Meta, id)
+	return watermark >= writer.End
+}

@@ -1,0 +1,35 @@
+package oracle
+
+import (
+	"strings"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/sim"
+)
+
+// checkDeletedAsEmpty judges a tombstone that a star or an auditor writes: every committed record
+// is trimmed, and a claim or an absorb would have stopped the deletion.
+func (o *Oracle) checkDeletedAsEmpty(id uint64) {
+	if role := o.landingRole(); role != "star" && role != keys.Retention.String() {
+		return
+	}
+	o.sim.Count.LawChecks[law.Acked]++
+	if first, end := number(o.row(keys.Trim(id)).Val), o.stream(id).Tail().Next; first < end {
+		o.sim.BreakLaw(law.Acked, "%s is deleted as empty, and the records [%d, %d) are committed", keys.Stream(id), first, end)
+	}
+	if !compares(&o.sim.LandingEffect().Op, keys.Writer(id)) {
+		o.sim.BreakLaw(law.Cursors, "%s is deleted as empty without a compare of its writer record", keys.Stream(id))
+	}
+}
+
+// noteRelease notes that a star which tries to delete a stream has dropped it from memory.
+func (o *Oracle) noteRelease(e *sim.Effect) {
+	for _, w := range e.Op.Txn {
+		if w.Verb == core.VPut && strings.HasPrefix(w.Version.Key, "stream/") {
+			id, _ := keys.ParseStream(w.Version.Key)
+			o.process(e.Proc).lead(id).releasedAt = o.changes + 1
+		}
+	}
+}
