@@ -15,6 +15,7 @@ func (o *Oracle) checkDeletedAsEmpty(id uint64) {
 	if role := o.landingRole(); role != "star" && role != keys.Retention.String() {
 		return
 	}
+	o.deletedEmpty = true
 	o.sim.Count.LawChecks[law.Acked]++
 	if first, end := number(o.row(keys.Trim(id)).Val), o.stream(id).Tail().Next; first < end {
 		o.sim.BreakLaw(law.Acked, "%s is deleted as empty, and the records [%d, %d) are committed", keys.Stream(id), first, end)

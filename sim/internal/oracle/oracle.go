@@ -45,6 +45,7 @@ type Oracle struct {
 
 	holders       map[shardView]*sim.Proc
 	sharedIntents bool // two attempts have worked under one intent
+	deletedEmpty  bool // some stream was deleted as empty
 
 	turn    delivery
 	changes uint64                // how often the world has changed

@@ -194,7 +194,7 @@ func (q *request) mayFail(why serve.Reason) bool {
 	case why == serve.Held:
 		return q.leaseless() && q.mayBeHeld() || q.ever(keys.StreamLease(q.Stream), func(val string) bool { return val != "" && !q.holds(val) })
 	case why == serve.Undecided: // A teardown or a decommission may take rows from under a settlement.
-		return q.metFailure() || q.metDamage() || q.sim.Count.RequestsOf(sim.AskDelete)+q.sim.Count.RequestsOf(sim.AskDecommission) > 0
+		return q.metFailure() || q.metDamage() || q.deletedEmpty || q.sim.Count.RequestsOf(sim.AskDelete)+q.sim.Count.RequestsOf(sim.AskDecommission) > 0
 	case why == serve.Damaged && q.harmedObjects():
 		return true
 	}
