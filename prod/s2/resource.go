@@ -75,6 +75,19 @@ type BasinInfo struct {
 	Existed bool `json:"-"` // in the result of a create: an earlier request with the same token made it
 }
 
+// MarshalJSON adds the field state, which S2 has deprecated and still sends for older clients.
+func (b BasinInfo) MarshalJSON() ([]byte, error) {
+	type fields BasinInfo
+	state := "active"
+	if b.DeletedAt != nil {
+		state = "deleting"
+	}
+	return json.Marshal(struct {
+		fields
+		State string `json:"state"`
+	}{fields(b), state})
+}
+
 // Page is one answer of a list.
 type Page[T any] []T
 

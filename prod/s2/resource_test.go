@@ -54,7 +54,7 @@ func TestListsAsClientsGetThem(t *testing.T) {
 		{StreamList{}, `{"streams":[],"has_more":false}`},
 		{BasinList{}, `{"basins":[],"has_more":false}`},
 		{StreamList{Streams: []StreamInfo{{Name: "a/b", CreatedAt: born}}, HasMore: true}, `{"streams":[{"name":"a/b","created_at":"2026-01-02T03:04:05.006Z","deleted_at":null,"cipher":null}],"has_more":true}`},
-		{BasinList{Basins: []BasinInfo{{Name: "nova-default", CreatedAt: born, DeletedAt: &born}}}, `{"basins":[{"name":"nova-default","location":null,"created_at":"2026-01-02T03:04:05.006Z","deleted_at":"2026-01-02T03:04:05.006Z"}],"has_more":false}`},
+		{BasinList{Basins: []BasinInfo{{Name: "nova-default", CreatedAt: born, DeletedAt: &born}}}, `{"basins":[{"name":"nova-default","location":null,"created_at":"2026-01-02T03:04:05.006Z","deleted_at":"2026-01-02T03:04:05.006Z","state":"deleting"}],"has_more":false}`},
 	} {
 		if got := string(encodeJSON(c.list)); got != c.want {
 			t.Errorf("%s\nwant %s", got, c.want)

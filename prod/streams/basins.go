@@ -41,6 +41,7 @@ func (s *Service) look(ctx context.Context, name string) (*basin, error) {
 	if err != nil {
 		return nil, fmt.Errorf("row %s: %w", rows[0].Key, err)
 	}
+	b.config = normalized(b.config)
 	return b, nil
 }
 
@@ -169,7 +170,7 @@ func (s *Service) EnsureBasin(ctx context.Context, name string, r s2.EnsureBasin
 			made = front.Created
 			return true, nil
 		}
-		if err := b.stands(); err != nil || reflect.DeepEqual(b.config, config) {
+		if err := b.stands(); err != nil || reflect.DeepEqual(b.config, normalized(config)) {
 			return false, err
 		}
 		b.config, made = config, front.Updated
@@ -203,7 +204,7 @@ func (s *Service) ChangeBasin(ctx context.Context, name string, change func(s2.B
 	if err != nil {
 		return s2.BasinConfig{}, tell(err, front.ToRead, "configure basin %s", name)
 	}
-	return b.config, nil
+	return normalized(b.config), nil
 }
 
 // DeleteBasin marks a basin: from now on nothing is created in it. Its streams go one by one, and

@@ -102,6 +102,22 @@ func (b *basin) complete(c s2.StreamConfig) s2.StreamConfig {
 	return c.Over(s2.DefaultStreamConfig())
 }
 
+// normalized drops the parts of a basin's defaults that set nothing, so that configurations with the
+// same meaning are equal.
+func normalized(c s2.BasinConfig) s2.BasinConfig {
+	if c.DefaultStreamConfig == nil {
+		return c
+	}
+	defaults := *c.DefaultStreamConfig
+	if t := defaults.Timestamping; t != nil && *t == (s2.Timestamping{}) {
+		defaults.Timestamping = nil
+	}
+	if c.DefaultStreamConfig = nil; defaults != (s2.StreamConfig{}) {
+		c.DefaultStreamConfig = &defaults
+	}
+	return c
+}
+
 // requestName names a request to create something, so that it is known when it is sent again; "":
 // it has no token. It goes by the configuration as it was sent.
 func requestName(token string, config any) (string, error) {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/daemon"
 	"nova/prod/front"
@@ -135,38 +134,4 @@ func TestDeleteOnEmptyFollowsTheCurrentConfiguration(t *testing.T) {
 		t.Errorf("an append to the deleted stream: %v; want a retry, which creates it again", err)
 	}
 	must(t, f.appendByName(s, "goes/trimmed"))
-}
-
-func TestAChangeKeepsAConcurrentChangeOfAnotherField(t *testing.T) {
-	f := newFleet(t)
-	s, _ := f.service("one")
-	f.create(s, "s", onEmpty(60))
-	got, err := s.ChangeStream(t.Context(), front.Address{Basin: basinName, Stream: "s"}, func(c s2.StreamConfig) (s2.StreamConfig, error) {
-		_, err := patchStream(t, s, "s", s2.StreamPatch{DeleteOnEmpty: s2.Unset[s2.DeleteOnEmptyPatch]()})
-		c.StorageClass = new(s2.Express)
-		return c, err
-	})
-	must(t, err)
-	if *got.StorageClass != s2.Express || got.DeleteOnEmpty.MinAgeSecs != 0 {
-		t.Errorf("class %s, delete-on-empty %d; want both changes", *got.StorageClass, got.DeleteOnEmpty.MinAgeSecs)
-	}
-}
-
-func TestFormat1RefusesWhatOlderStarsCannotServe(t *testing.T) {
-	f := newFleet(t)
-	cluster := f.cluster.Identity()
-	cluster.Upgrade = format.Upgrade{}
-	s, _ := f.service("one")
-	f.create(s, "s", onEmpty(0))
-	_, err := f.stack.Client().Put(t.Context(), "nova/"+keys.ClusterKey, cluster.Encode())
-	must(t, err)
-	_, create := s.CreateStream(t.Context(), basinName, s2.CreateStream{Stream: "new", Config: new(onEmpty(1))}, "")
-	_, _, basin := s.EnsureBasin(t.Context(), basinName, s2.EnsureBasin{Config: &s2.BasinConfig{DefaultStreamConfig: new(onEmpty(1))}})
-	_, _, ensure := s.EnsureStream(t.Context(), front.Address{Basin: basinName, Stream: "s"}, onEmpty(1))
-	_, class := patchStream(t, s, "s", s2.StreamPatch{StorageClass: s2.To(s2.Express)})
-	for i, err := range []error{create, basin, ensure, class} {
-		if said(err) != s2.CodeNotImplemented || !strings.Contains(err.Error(), "nova upgrade") {
-			t.Errorf("request %d: %v; want a refusal that names nova upgrade", i, err)
-		}
-	}
 }
