@@ -36,6 +36,9 @@ func (s *streamCommand) read() *cobra.Command {
 				return err
 			}
 		}
+		if asJSON && which.limit > 0 { // The star counts commands too, so it cannot bound text.
+			options = append(options, client.Count(which.limit))
+		}
 		err = printRecords(c.OutOrStdout(), st.ReadBatches(ctx, options...), media, which.limit)
 		if which.follow && ctx.Err() != nil {
 			return nil // Whoever follows ends it so.
