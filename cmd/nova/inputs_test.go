@@ -65,10 +65,12 @@ func TestCommandsAsPeopleTypeThem(t *testing.T) {
 func (u terminal) basins() {
 	u.does("", 1, "nova basin create", "stream create x -b my-basin")
 	u.does("", 2, "8 to 48", "basin create my")
-	u.does("", 0, "created my-basin", "basin create my-basin --max-age 1w")
+	u.does("", 0, "created my-basin", "basin create my-basin --max-age 1w --delete-on-empty 1d")
 	u.does("", 0, `"create_stream_on_append":true`, "basin set my-basin --create-on-append")
 	u.does("a", 0, "appended 1", "stream append x -b my-basin")
 	u.does("", 0, `"age":604800`, "stream set x -b my-basin")
+	u.does("", 0, `"min_age_secs":86400`, "stream set x -b my-basin")
+	u.does("", 0, `"express"`, "stream set x -b my-basin --class express")
 	u.does("", 0, "my-basin", "basin ls my")
 	u.Setenv("NOVA_WITH_STREAMS", "true")
 	u.does("", 1, "such as x", "basin delete my-basin")

@@ -46,6 +46,12 @@ func testOldRoutes(t *testing.T, nova fleet.Binary) {
 		if method == http.MethodGet {
 			others[reader] = c.status
 		}
+		if method == http.MethodGet && strings.HasPrefix(path, "/v1/streams") {
+			others[elsewhere], d.token = 200, elsewhere
+			if _, answer := d.request(method, path, ""); answer != "" {
+				t.Errorf("a token for another prefix lists %s", answer)
+			}
+		}
 		for d.token = range others {
 			if status, answer := d.request(method, path, c.body); status != others[d.token] {
 				t.Errorf("%s with a lesser token: %d %s, want %d", c.route, status, answer, others[d.token])
@@ -56,9 +62,13 @@ func testOldRoutes(t *testing.T, nova fleet.Binary) {
 			t.Fatalf("%s: %d %s, want %d and %s", c.route, status, answer, c.status, c.says)
 		}
 	}
-	if err := d.oldClient(reader).Streams(t.Context(), "", nil); err == nil {
-		t.Error("a token for one basin lists all")
+	created, _ := d.request(http.MethodPost, "/v1/streams", `{"bucket":"private","name":"p"}`)
+	d.token = reader
+	if status, answer := d.request(http.MethodGet, "/v1/streams", ""); created != 201 || status != 200 || answer != "" {
+		t.Errorf("a token for one basin lists others: %d, %d %s", created, status, answer)
 	}
+	d.token = admin
+	d.request(http.MethodDelete, "/v1/streams?bucket=private&name=p", "")
 	if status, answer := d.request(http.MethodPost, "/v1/streams", `{"stream":"s"}`); status != 400 || !strings.Contains(answer, "bad_header") {
 		t.Errorf("an S2 request without its basin: %d %s", status, answer)
 	}
