@@ -14,7 +14,7 @@ type Dials struct {
 	// Rights: how late a request may land.
 	RequestLife Ms // from the last confirmation of a right until nothing sent under it can land, skew included
 	Admission   Ms // a mutation's NotAfter is the confirmation of its right plus Admission; the store refuses it later
-	Service     Ms // a request that the store has admitted lands or fails within this time
+	Service     Ms // a request that the store has admitted lands or fails within this time, stragglers aside (LateSweep)
 	Skew        Ms // the clocks of two processes may differ by this much
 
 	OrphanGrace Ms // --auditor-orphan-grace
@@ -77,6 +77,8 @@ type Dials struct {
 	SpreadSlots   int   `json:",omitzero"` // a stream with records in this many slots is rewritten after the linger
 	DenseStreams  int   `json:",omitzero"` // after a batch of this many streams, an era takes every ripe marker that follows
 	TailFillFloor int64 `json:",omitzero"` // before the age cap, a larger tail object is only filled with a proportionate amount
+	LateSweep     Ms    `json:",omitzero"` // how often an auditor looks for writes that landed after RequestLife; hosts set it, and only then do stars doubt a late answer
+	LateRows      int   `json:",omitzero"` // keys of settled objects that stay watched for such writes
 	TrimBucket    Ms    `json:",omitzero"` // a trim brings the retention duty at the next multiple of this
 	StreamIdle    Ms    `json:",omitzero"` // a star drops a stream from memory that was not used for this long; zero also turns notices off
 	SlotsAhead    int   `json:",omitzero"` // slots that a settlement reads at the same time, at most; zero also has it absorb one transaction at a time

@@ -55,8 +55,11 @@
 //
 //   - Every effect gets exactly one event, whatever happened to the request.
 //   - Unknown is an outcome: the effect may have landed, may never land, or may land
-//     later, even after a restart of the process. But a mutation of the object store
-//     never lands later than its NotAfter plus Dials.Service.
+//     later, even after a restart of the process. An object store admits no mutation
+//     after its NotAfter. One that lands more than Dials.Service later is a straggler,
+//     which the machines survive if Dials.LateSweep is set.
+//   - The Create of a slot or a fence may be sent several times. After OK a copy may
+//     still land, and Exists may be the work of a copy.
 //   - Absent, Exists, Conflict, OutOfRange and Refused need a definite answer. Each
 //     means that the operation did not take effect and never will. After NoSpace the
 //     transaction may have been applied.

@@ -159,7 +159,7 @@ func Abort(o Obj, upload string) Op {
 func ListUploads(o Obj) Op { return Op{Kind: KListUploads, Store: o.Store, Key: o.Key} }
 
 // List lists at most limit objects whose keys begin with prefix and sort after the key
-// after. Only nova verify and the sweep of a decommission use it.
+// after.
 func List(s Store, prefix, after string, limit int) Op {
 	return Op{Kind: KList, Store: s, Key: prefix, End: after, Num: int32(limit)}
 }

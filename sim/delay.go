@@ -50,14 +50,23 @@ func (s *Sim) delayWrites(p *Proc) {
 	}
 }
 
-// delayEffect lets an effect land later: at most so many ms from now.
+// delayEffect lets an effect land later: at most so many ms from now, unless it straggles.
 func (s *Sim) delayEffect(e *Effect, most int) {
 	if most < 1 {
 		return
 	}
+	after := s.drawStraggler(e)
+	if after == 0 {
+		after = 1 + s.drawTimeBelow(most)
+	}
+	s.moveAfter(e, after)
+}
+
+// moveAfter holds an effect back for so many ms.
+func (s *Sim) moveAfter(e *Effect, after core.Ms) {
 	s.removeMovable(e)
 	e.stage = stageWaiting
-	s.CallAfter(1+s.drawTimeBelow(most), func() {
+	s.CallAfter(after, func() {
 		if !e.ended {
 			e.stage = stageSent
 			s.addMovable(e)
@@ -73,7 +82,11 @@ func (s *Sim) landLater(e *Effect) {
 	if left < 1 {
 		return
 	}
-	s.CallAt(s.now+1+s.drawTimeBelow(left), func() {
+	after := s.drawStraggler(e)
+	if after == 0 {
+		after = 1 + s.drawTimeBelow(left)
+	}
+	s.CallAfter(after, func() {
 		if s.breach != nil {
 			return
 		}

@@ -54,6 +54,9 @@ func drawExtensions(t *Tape, d *core.Dials) {
 	d.SpreadSlots = [...]int{0, 0, 3, 12}[t.Choose(4)]
 	d.DenseStreams = t.Choose(4)
 	d.TailFillFloor = [...]int64{0, 0, 200, 1500}[t.Choose(4)]
+	if d.GCDeadPart >= 16 { // Half of the runs.
+		d.LateSweep, d.LateRows = 2*d.ReadGrace, 1<<20
+	}
 	d.TrimBucket = [...]core.Ms{0, 150, 600, 1200}[t.Choose(4)]
 
 	// These follow from other dials, so that a run in which they are off draws nothing for them.

@@ -3,6 +3,7 @@ package sim
 import (
 	"nova/core"
 	"nova/core/law"
+	"nova/sim/world"
 )
 
 // Effect is one operation that a process has sent. The effect moves twice. First it lands: the
@@ -20,6 +21,9 @@ type Effect struct {
 	crashPoint int        // at which the effect was sent: an index of boundaries.CrashPoints, or -1
 	stage      stage      // what the next move is
 	reply      core.Reply // from stageLanded on
+
+	straggles bool
+	received  *world.Body // of a straggler: the bytes that the store has already, or nil
 
 	movableIndex  int  // in Sim.movable; -1: the effect cannot move now
 	inFlightIndex int  // in Proc.inFlight

@@ -84,6 +84,9 @@ func (s *Sim) admissionTime(e *Effect) core.Ms {
 	if !e.Op.IsStore() || !e.Op.Mutates() {
 		return s.now
 	}
+	if e.straggles {
+		return e.sentAt
+	}
 	first := max(e.sentAt, s.now-s.Dials.Service)
 	if first < s.now && s.Choices.AdmittedEarly(e) {
 		return first
@@ -105,7 +108,7 @@ func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 	if b := s.World.Bucket(op.Store); op.IsStore() && b != nil && b.Down {
 		s.countFault(faults.StoreDown)
 	}
-	r := s.World.Apply(op, world.When{Now: s.now, Admitted: admitted, Session: e.session})
+	r := s.World.Apply(op, world.When{Now: s.now, Admitted: admitted, Session: e.session, Received: e.received})
 	if s.World.Contract != nil {
 		s.BreakLaw(law.Contract, "%s: %v", p.Name, s.World.Contract)
 	}

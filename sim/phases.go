@@ -64,7 +64,7 @@ func (s *Sim) runHealedPhase() {
 			}
 		}
 		s.Count.LawChecks[law.Drains]++
-		if left = s.clients.UnfinishedWork(s); left == "" && s.now < s.faultsEndedAt+s.Dials.RequestLife {
+		if left = s.clients.UnfinishedWork(s); left == "" && s.now < max(s.faultsEndedAt, s.lastStraggler)+s.Dials.RequestLife {
 			left = "what was sent as the faults stopped may still land"
 		}
 		if left == "" {

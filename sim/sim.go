@@ -94,6 +94,7 @@ type Sim struct {
 	clocks        law.Clocks       // how far the processes' clocks differ
 
 	faulty        bool               // the run is in its faulty phase
+	lastStraggler core.Ms            // when it lands
 	faultsEndedAt core.Ms            // 0: they have not ended
 	aimStrikes    [2]strikeCount     // of each aim of the plan
 	tourStrikes   []strikeCount      // by crash point; nil: the run has no tour

@@ -40,8 +40,7 @@ func (s *Sim) applyFault(k faults.Kind, e *Effect) {
 	case faults.Dropped:
 		s.answer(e, core.Reply{Outcome: core.Unknown})
 	case faults.Late:
-		s.landLater(e)
-		s.answer(e, core.Reply{Outcome: core.Unknown})
+		s.answerLateWrite(e)
 	case faults.Slow:
 		s.delayEffect(e, s.timeLeftToLand(&e.Op, e.sentAt))
 	case faults.Refusal, faults.KeyNotDeleted:

@@ -5,8 +5,8 @@ import (
 	"nova/core/keys"
 )
 
-// sweep deletes what stands under a star's chain prefix, store by store, page by page. No other
-// part of the core lists a bucket; this prefix is finite, and nothing is written there any more.
+// sweep deletes what stands under a star's chain prefix, store by store, page by page. This
+// prefix is finite, and nothing is written there any more.
 // What is no slot of the star is foreign: it is counted, named, and left alone.
 type sweep struct {
 	call    core.Call

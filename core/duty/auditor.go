@@ -94,11 +94,14 @@ type Auditor struct {
 
 	registrar registrar
 	early     earlyRewrite
+	late      lateSweep
 	drains    Drains
 }
 
 // earlyBranch follows the branches of the queues and of the registrar.
 const earlyBranch = core.Branch(keys.Queues + 1)
+
+const lateBranch = core.Branch(keys.Queues + 4)
 
 // Step never finishes.
 func (a *Auditor) Step(t core.Turn, e *core.Env) bool {
@@ -108,6 +111,9 @@ func (a *Auditor) Step(t core.Turn, e *core.Env) bool {
 	}
 	if e.Dials.StagedBytes > 0 && a.Queues.Has(keys.Denorm) && (!replied || to == earlyBranch) {
 		a.early.Step(t.Branch(earlyBranch), e)
+	}
+	if e.Dials.LateSweep > 0 && a.Queues.Has(keys.TrimCheck) && (!replied || to == lateBranch) {
+		a.late.Step(t.Branch(lateBranch), e)
 	}
 	for q := range keys.Queue(keys.Queues) {
 		if a.Queues.Has(q) && (!replied || to == core.Branch(q)) {

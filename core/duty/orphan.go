@@ -14,8 +14,8 @@ import (
 //
 // The duty takes two looks, at least one read grace apart, and each is a run of its own. The
 // first run condemns the intent, looks, and writes down what it saw. The second looks again:
-// it deletes an object that no ref names, and resolves the intent once nothing is left that
-// could still land.
+// it deletes an object that no ref names, and resolves the intent once only a straggler
+// could still land. A row of late/ then watches the key.
 type Orphan struct {
 	task
 	step      orphanStep
@@ -25,6 +25,7 @@ type Orphan struct {
 	uploads   []core.Item // one listing of them; immutable
 	listings  uint8       // how many listings had uploads
 	aborts    core.Group[core.Call]
+	watchLate bool // the resolve puts a row of late/
 	unaborted bool // an upload of the listing may still stand
 }
 
@@ -40,6 +41,7 @@ const (
 	orphanRecordLook
 	orphanDecide
 	orphanDelete
+	orphanReadFormat
 	orphanResolve
 )
 
@@ -134,7 +136,7 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 		case orphanRecordLook: // 5. Write down the first look, and when. Nothing is deleted yet: what is dead now may have been visible a moment ago.
 			return d.do(t, func() core.Op { return d.recordLook(t, e, &j) })
 		case orphanDecide: // 6. The second look decides.
-			d.step = orphanResolve
+			d.step = orphanReadFormat
 			switch found := d.probe.Found; {
 			case found == plan.Stand || found == plan.GCWorthy || j.intent.Look == format.LookVisible:
 				t.Note(core.NoteOrphanVisible, 1) // Whoever has retired its last ref since has armed a reap-check.
@@ -151,12 +153,26 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				return v
 			}
 			t.NoteOf(core.NoteOrphanReclaimed, 1, j.due.Object)
+			d.step = orphanReadFormat
+		case orphanReadFormat: // Format 1 has no rows of late/.
+			if e.Dials.LateSweep > 0 {
+				cluster, v := lookup(&d.task, t, keys.ClusterKey, format.DecodeMembership)
+				if v != core.Done {
+					return v
+				}
+				d.watchLate = cluster.Rev == 0 || cluster.Val.Format() >= format.Format2
+			}
 			d.step = orphanResolve
-		case orphanResolve: // 7. A ref names the object, or it is gone; no upload is left, and nothing in flight can land any more.
+		case orphanResolve: // 7. A ref names the object, or it is gone; no upload is left.
 			if !d.call.Sent() && j.early(t, e) {
 				return core.Again
 			}
-			return d.do(t, func() core.Op { return j.due.Resolve() })
+			return d.do(t, func() core.Op {
+				if d.watchLate {
+					return j.due.Resolve(core.Put(keys.Late(j.object), j.due.Row.Val))
+				}
+				return j.due.Resolve()
+			})
 		}
 	}
 }

@@ -284,6 +284,9 @@ func FuzzParse(f *testing.F) {
 		if s, err := ParseAuditor(k); true {
 			try(Auditor(s), err)
 		}
+		if o, err := ParseLate(k); true {
+			try(Late(o), err)
+		}
 		if q, err := ParsePause(k); true {
 			try(Pause(q), err)
 		}

@@ -20,7 +20,7 @@ func TestEveryParserIsFuzzed(t *testing.T) {
 		t.Fatal("there is no FuzzParse in keys_test.go")
 	}
 	n := 0
-	for _, file := range []string{"due.go", "objects.go", "rows.go", "streams.go", "name.go", "shard.go", "keys.go", "diary.go", "pause.go"} {
+	for _, file := range []string{"due.go", "objects.go", "rows.go", "streams.go", "name.go", "shard.go", "keys.go", "diary.go", "pause.go", "late.go"} {
 		src, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

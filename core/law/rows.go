@@ -149,6 +149,11 @@ func (j *Judge) enterByKey(f *fact, add bool) {
 		}
 		_, err = format.DecodeMembership(f.row.Val)
 		f.check(err)
+	case "late":
+		if _, err = keys.ParseLate(key); f.check(err) {
+			_, err = format.DecodeIntent(f.row.Val)
+			f.check(err)
+		}
 	case "basin":
 		if _, err = keys.ParseBasin(key); f.check(err) {
 			_, err = format.DecodeBasin(f.row.Val)

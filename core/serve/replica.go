@@ -7,9 +7,10 @@ import (
 
 // replica is one object of a slot on its way to one store of the chain.
 type replica struct {
-	step  replicaStep
-	call  core.Call
-	tries uint8
+	step    replicaStep
+	call    core.Call
+	tries   uint8
+	writing bool // the replica was sent, and the chain's cut is not known
 }
 
 type replicaStep uint8
@@ -18,6 +19,7 @@ const (
 	replicaCreate replicaStep = iota
 	replicaReadTail
 	replicaRest
+	replicaConfirm
 	replicaStands
 	replicaFailed  // the store gave no definite answer: this replica is given up
 	replicaFenced  // a fence stands there, or nothing any more: the slot does not count
@@ -39,9 +41,10 @@ func (r *replica) advance(t core.Turn, e *core.Env, s *pendingSlot, obj core.Obj
 			if !answered {
 				return
 			}
+			r.writing = true
 			switch reply.Outcome {
 			case core.OK:
-				r.step = replicaStands
+				r.step = r.found(t.Now, &e.Dials, right)
 			case core.Exists: // An earlier attempt has landed, or a fence.
 				r.step = replicaReadTail
 			case core.Unknown:
@@ -55,9 +58,17 @@ func (r *replica) advance(t core.Turn, e *core.Env, s *pendingSlot, obj core.Obj
 				return
 			}
 			r.step = s.compare(reply)
+			if r.step == replicaStands {
+				r.step = r.found(t.Now, &e.Dials, right)
+			}
 			if reply.Outcome == core.Unknown {
 				r.step = r.retry(replicaReadTail)
 			}
+		case replicaConfirm:
+			if !right.fresh(t, e) {
+				return
+			}
+			r.step = replicaStands
 		case replicaRest:
 			if _, answered := r.call.AwaitFunc(t, func() core.Op { return core.Wait(t.Now + e.Dials.BackoffFirst<<(r.tries-1)) }); !answered {
 				return
@@ -67,6 +78,16 @@ func (r *replica) advance(t core.Turn, e *core.Env, s *pendingSlot, obj core.Obj
 			return
 		}
 	}
+}
+
+// found is the step after the store has said that it holds the slot. That proves a commit only
+// while a settler's fences would still be there. Later, a straggler may have landed above the cut,
+// so the chain must be seen open again.
+func (r *replica) found(now core.Ms, d *core.Dials, right *right) replicaStep {
+	if r.writing && d.LateSweep > 0 && now > d.NotAfter(right.confirmed)+d.Service {
+		return replicaConfirm
+	}
+	return replicaStands
 }
 
 // retry is the step that tries once more, or gives the replica up.

@@ -268,6 +268,7 @@ func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog
 		return nil, err
 	}
 	env := core.Env{Dials: c.Dials, Stores: c.Stores, Process: processName(id), Generation: c.Generation}
+	env.Dials.LateSweep, env.Dials.LateRows = 36*c.Dials.ReadGrace, 8192 // Six hours by default.
 	return &host{env: env, meta: meta, driver: d, tally: tally}, nil
 }
 

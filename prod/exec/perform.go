@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/keys"
 )
 
 // unknown is the reply to an effect that was not answered. An effect whose context
@@ -110,7 +111,11 @@ func (d *Driver) readStore(ctx context.Context, op *core.Op) core.Reply {
 	if !ok {
 		return d.refuseMissingStore(op)
 	}
-	return d.readWithRetry(ctx, op, s.reads, d.readTimeout(), s.requests, func(ctx context.Context) (core.Reply, error) {
+	timeout := d.readTimeout()
+	if op.Kind == core.KList && op.Key == keys.SlotsPrefix { // A directory bucket is walked whole for each page.
+		timeout = 10 * d.serviceTime()
+	}
+	return d.readWithRetry(ctx, op, s.reads, timeout, s.requests, func(ctx context.Context) (core.Reply, error) {
 		return s.Do(ctx, *op, nil)
 	})
 }

@@ -13,6 +13,7 @@ var needFormat2 = []string{
 	"freeing the storage of trims that an older release handled",
 	"issuing access tokens",
 	"delete-on-empty and changes of storage class",
+	"removing settled objects whose write landed very late",
 }
 
 // noteFormat enters the cluster's format, and what waits for the next one.

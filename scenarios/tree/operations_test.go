@@ -15,18 +15,18 @@ import (
 var destroyers = map[string][]string{
 	// A slot goes by the trim-check, above the cut by the settlement that published
 	// it, and with its whole star by decommission; a settled object by the reap-check
-	// and the orphan duty. The absorb never trims.
-	"core.Delete": {"core/admin/sweep.go", "core/duty/orphan.go", "core/duty/reapcheck.go", "core/duty/trimcheck.go", "core/protocol/fence.go"},
+	// and the orphan duty. The absorb never trims. The late sweep repeats deletes of slots.
+	"core.Delete": {"core/admin/sweep.go", "core/duty/late_slots.go", "core/duty/orphan.go", "core/duty/reapcheck.go", "core/duty/trimcheck.go", "core/protocol/fence.go"},
 	"core.Abort":  {"core/duty/orphan.go", "core/protocol/publish.go"},
-	// The one sanctioned listing is over a dead star's prefix: there is no periodic
-	// sweep of a bucket and no backstop.
-	"core.List": {"core/admin/sweep.go"},
+	// A dead star's prefix, and the first slot of each chain: there is no periodic
+	// listing of settled objects.
+	"core.List": {"core/admin/sweep.go", "core/duty/late_slots.go"},
 	// Of exactly one key's uploads.
-	"core.ListUploads": {"core/duty/orphan.go"},
+	"core.ListUploads": {"core/duty/late_outputs.go", "core/duty/orphan.go"},
 	// The trim cursors: made by the mint, moved by the trim-check alone.
-	"keys.ChainTrim": {"core/duty/trimcheck.go", "core/serve/mint.go"},
+	"keys.ChainTrim": {"core/duty/late_slots.go", "core/duty/trimcheck.go", "core/serve/mint.go"},
 	// An intent is announced by a publish, and by nothing else: slots have none.
-	"format.Intent": {"core/duty/orphan.go", "core/plan/ready.go", "core/protocol/announce.go", "core/protocol/publish.go"},
+	"format.Intent": {"core/duty/late_outputs.go", "core/duty/orphan.go", "core/plan/ready.go", "core/protocol/announce.go", "core/protocol/publish.go"},
 }
 
 // kinds are those by which an operation could be built without its

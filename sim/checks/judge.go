@@ -26,13 +26,14 @@ type Judge struct {
 	writes []law.RowWrite // of one transaction; kept for its memory
 	reads  reads
 	trims  trims
+	late   stragglers
 
 	observers []Observer
 }
 
 // NewJudge returns a judge of a run whose clients keep this ledger.
 func NewJudge(s *sim.Sim, l *Ledger) *Judge {
-	j := &Judge{law: law.NewJudge(&s.Dials, &s.Stores, s.World.Checksum), ledger: l, sim: s, reads: newReads()}
+	j := &Judge{law: law.NewJudge(&s.Dials, &s.Stores, s.World.Checksum), ledger: l, sim: s, reads: newReads(), late: stragglers{}}
 	j.law.ExpectAsks()
 	j.law.ExpectSizes()
 	return j
@@ -46,6 +47,7 @@ func (j *Judge) WorldChanged(s *sim.Sim, op *core.Op, cs []world.Change) {
 	for i := range cs {
 		c := LawChange(&cs[i])
 		j.law.Apply(c)
+		j.late.changed(s, &cs[i])
 		j.bodies.changed(s, &cs[i])
 		if why := PrematureDecommission(&s.World.Meta, &cs[i]); why != "" {
 			s.BreakLaw(law.Drains, "%s", why)
@@ -69,7 +71,7 @@ func (j *Judge) WorldChanged(s *sim.Sim, op *core.Op, cs []world.Change) {
 }
 
 func (j *Judge) check(s *sim.Sim) {
-	bs := j.law.Check()
+	bs := j.late.unwatched(s, j.law.Check())
 	ev := j.law.Report().Evaluated
 	for l, n := range ev {
 		s.Count.LawChecks[l] = max(s.Count.LawChecks[l], int64(n))

@@ -154,13 +154,27 @@ func (b *Bucket) list(op *core.Op) (r core.Reply) {
 // create is a PUT with If-None-Match.
 func (w *World) create(b *Bucket, op *core.Op, at When) core.Reply {
 	body, bad := w.assemble(op.Body)
-	if bad.Outcome != core.OK {
+	if at.Received != nil {
+		body = *at.Received
+	} else if bad.Outcome != core.OK {
 		return bad
 	}
 	if late := expired(op, at); late.Outcome != core.OK {
 		return late
 	}
 	return w.stand(b, &Object{Key: op.Key, Body: body, Born: at.Now})
+}
+
+// Receive reads the body of a Create that lands later, when its sources may be gone. It returns nil
+// for another operation, or if the body cannot be read.
+func (w *World) Receive(op *core.Op) *Body {
+	if op.Kind != core.KCreate {
+		return nil
+	}
+	if body, bad := w.assemble(op.Body); bad.Outcome == core.OK {
+		return &body
+	}
+	return nil
 }
 
 // stand puts an object under its key, unless one stands there.

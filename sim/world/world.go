@@ -37,6 +37,7 @@ type When struct {
 	Now      core.Ms // true time
 	Admitted core.Ms // when a store admitted the request: at most Now
 	Session  string  // of the process that sent it
+	Received *Body   // of a Create: what Receive returned earlier; nil: the pieces are read now
 }
 
 // World is a metastore and the store buckets. Copy it with Clone.

@@ -49,7 +49,7 @@ func mayWriteBlind(c *world.Change, role string) bool {
 		return put && !strings.HasPrefix(c.Key, "due/denorm/") && !strings.HasPrefix(c.Key, "due/orphan/")
 	case "sched": // An intent does not change when its schedule row moves.
 		return !strings.HasPrefix(c.Key, "sched/orphan/")
-	case "notice":
+	case "notice", "late":
 		return put
 	case "empty": // Nothing is decided by a hint.
 		return true

@@ -1,0 +1,115 @@
+package duty
+
+import (
+	"slices"
+	"strconv"
+	"testing"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+)
+
+// lateHost runs one part of the sweep over a lab's rows, without the lab's invariants.
+func lateHost(l *lab, step func(core.Turn, *core.Env) bool, store func(*core.Op) core.Reply) {
+	env, x := &core.Env{Dials: l.dials, Stores: l.stores}, core.Exchange{Now: l.now}
+	for t := x.Start(); !step(t, env); {
+		e := x.Effects[0]
+		var r core.Reply
+		if e.Op.IsMeta() {
+			r = l.performOp(&e.Op, "")
+		} else {
+			r = store(&e.Op)
+		}
+		x.Now = max(x.Now, e.Op.Until)
+		t = x.Deliver(e.Path, r)
+	}
+}
+
+func TestLateSlots(t *testing.T) {
+	l := newLab(t)
+	l.dials.LateSweep, l.dials.BackupEvery = 60_000, 1000
+	for star, state := range map[string]format.ChainState{"settled": format.ChainSettled, "swept": format.ChainSwept} {
+		l.putRow(keys.ChainHead(star, 1), format.ChainHead{State: state, Checkpoint: 1000, Cut: 1000}.Encode())
+		l.putRow(keys.ChainTrim(star, 1), format.ChainTrim{Trimmed: 10, Rewritten: 20}.Encode())
+	}
+	l.putRow(keys.Decommission("gone"), format.Decommission{Phase: format.DecommissionDone, Stores: []core.Store{"std"}}.Encode())
+	stragglers := []string{keys.Slot("gone", 1, 0), keys.Slot("settled", 1, 9), keys.Slot("settled", 1, 1000), keys.Slot("swept", 1, 9)}
+	objects := append([]string{"chain/notes", keys.Slot("swept", 1, 1000), keys.Slot("unrecorded", 1, 0)}, stragglers...)
+	for slot := uint64(10); slot < 1000; slot++ {
+		objects = append(objects, keys.Slot("settled", 1, slot), keys.Slot("swept", 1, slot))
+	}
+	slices.Sort(objects)
+	for _, backupComes := range []bool{true, false} {
+		var m lateSlots
+		var deleted, want []string
+		floor, lists := int64(0), 0
+		lateHost(l, func(t core.Turn, e *core.Env) bool { return m.Step(t, e, "std", l.now+l.dials.LateSweep) }, func(op *core.Op) (r core.Reply) {
+			switch op.Kind {
+			case core.KList:
+				lists++
+				if i, _ := slices.BinarySearch(objects, op.End+"\x00"); i < len(objects) {
+					r.Items = []core.Item{{Key: objects[i]}}
+				}
+			case core.KDelete:
+				deleted = append(deleted, op.Key)
+			case core.KTake:
+				r.Val = strconv.FormatInt(floor, 10)
+			default:
+				if backupComes {
+					floor = l.rev
+				}
+			}
+			return r
+		})
+		if backupComes {
+			want = stragglers
+		}
+		if !slices.Equal(deleted, want) || lists != 9 {
+			t.Errorf("%d listings deleted %v, want 9 and %v", lists, deleted, want)
+		}
+	}
+}
+
+// The oldest rows go, but not before their keys were seen empty.
+func TestLateRowsAreBounded(t *testing.T) {
+	l := newLab(t)
+	l.dials.LateRows = 2
+	object := func(rev int64) keys.Settled {
+		return keys.Settled{Bucket: "b", Stream: 1}.WithIncarnation(keys.Incarnation{CreatedRev: rev})
+	}
+	for rev := int64(1); rev <= 6; rev++ {
+		l.putRow(keys.Late(object(rev)), format.Intent{Store: "std", Condemned: true, CreatedRev: rev}.Encode())
+	}
+	var m lateOutputs
+	lateHost(l, m.Step, func(op *core.Op) (r core.Reply) {
+		switch {
+		case op.Key == object(1).Key():
+			r.Outcome = core.Unknown
+		case op.Kind == core.KReadTail:
+			r.Outcome = core.Absent
+		case op.Key == object(2).Key():
+			r.Items = []core.Item{{Key: op.Key, Upload: "late"}}
+		}
+		return r
+	})
+	want := []string{keys.Late(object(6)), keys.Late(object(5)), keys.Late(object(2)), keys.Late(object(1))}
+	if got := l.keys("late/"); !slices.Equal(got, want) || len(l.keys("due/orphan/")) != 1 {
+		t.Errorf("rows %v, want %v; intents %v, want one", got, want, l.keys("due/orphan/"))
+	}
+}
+
+func TestFormat1GetsNoLateRows(t *testing.T) {
+	for rows, upgrade := range []format.Upgrade{{}, {To: format.Format2}} {
+		l := newLab(t)
+		l.dials.LateSweep = 60_000
+		l.putRow(keys.ClusterKey, format.Membership{Cluster: format.Cluster{ID: "id", Name: "name"}, Stores: []core.Store{"std"}, Upgrade: upgrade}.Encode())
+		key := keys.Settled{Bucket: "b", Stream: 1}.Key()
+		shard := keys.ShardOfObject(key, l.dials.Shards)
+		l.putRow(keys.DueOrphan(shard, key), format.Intent{Store: "std", Birth: l.now}.Encode())
+		l.putRow(keys.SchedOrphan(shard, l.now, key), "")
+		if drainOrphans(l); len(l.keys("late/")) != rows {
+			t.Errorf("%+v: %v, want %d rows", upgrade, l.keys("late/"), rows)
+		}
+	}
+}

@@ -1,0 +1,54 @@
+package daemon
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+)
+
+// On a real store, an auditor removes what has landed after the duties had finished with its key.
+func TestStragglersAreRemoved(t *testing.T) {
+	c := cluster(t)
+	c.Dials = Brisk()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	h, err := c.newHost("writer", &Tally{}, c.Log, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer h.endAsCrash()
+	await := func(op core.Op, done func(core.Reply) bool) {
+		t.Helper()
+		for ; !done(h.driver.Do(ctx, op)); time.Sleep(200 * time.Millisecond) {
+			if ctx.Err() != nil {
+				t.Fatalf("%s never gets the expected answer", &op)
+			}
+		}
+	}
+	present := func(r core.Reply) bool { return r.Outcome == core.OK || r.Outcome == core.Exists }
+	store := c.Stores.Home(core.Standard)
+	output := keys.Settled{Bucket: "b", Stream: 1}.WithIncarnation(keys.Incarnation{Generation: c.Generation, CreatedRev: 1})
+	await(core.Txn(
+		core.Put(keys.ChainHead("s", 1), format.ChainHead{State: format.ChainSettled, Checkpoint: 9, Cut: 9}.Encode()),
+		core.Put(keys.ChainTrim("s", 1), format.ChainTrim{Trimmed: 5, Rewritten: 5}.Encode()),
+		core.Put(keys.Late(output), format.Intent{Store: store, Condemned: true, Generation: c.Generation, CreatedRev: 1}.Encode()),
+	), present)
+	live, late := keys.Slot("s", 1, 5), []string{keys.Slot("s", 1, 4), keys.Slot("s", 1, 9), output.Key()}
+	for _, key := range append(late, live) {
+		await(core.Create(core.Obj{Store: store, Key: key}, core.LiteralBody("bytes"), WallClock()+300_000), present)
+	}
+
+	auditor, err := c.StartAuditor(AuditorConfig{ID: "a"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = auditor.Close(ctx) }()
+	for _, key := range late {
+		await(core.Stat(core.Obj{Store: store, Key: key}), func(r core.Reply) bool { return r.Outcome == core.Absent })
+	}
+	await(core.Stat(core.Obj{Store: store, Key: live}), present)
+}
