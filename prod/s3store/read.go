@@ -174,7 +174,7 @@ func (s *Store) sendGet(ctx context.Context, kind core.Kind, key, rng string) (a
 	if rng != "" {
 		in.Range = &rng
 	}
-	out, err := s.client.GetObject(ctx, in)
+	out, err := s.getObject(ctx, in)
 	if err != nil {
 		return answer{}, err
 	}

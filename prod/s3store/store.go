@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -29,6 +30,7 @@ type Store struct {
 	noCRC        flag         // the server refuses CRC-32C
 	checkParts   flag         // the way to the server has no TLS, and a part's ETag is its MD5
 	partsRefused flag         // that was logged
+	gets         atomic.Pointer[getTemplate]
 }
 
 var _ exec.ObjectStore = (*Store)(nil)
