@@ -2,10 +2,12 @@ package exec
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"time"
 
 	"nova/core"
+	"nova/core/keys"
 )
 
 // keyRequest is an effect on one key that will share a request with others.
@@ -35,6 +37,20 @@ type getBatcher struct {
 	mu       sync.Mutex
 	waiting  []keyRequest
 	inFlight int
+}
+
+// batcherFor keeps the two reads that follow each slot apart from the thousands of an absorb or of
+// a burst of opens, which they would otherwise queue behind.
+func (d *Driver) batcherFor(key string) *getBatcher {
+	if key == keys.Notices || strings.HasPrefix(key, "chain/") && strings.HasSuffix(key, keys.PartHead) {
+		return d.ackBatches
+	}
+	return d.getBatches
+}
+
+func (d *Driver) flushGets() {
+	d.ackBatches.flush()
+	d.getBatches.flush()
 }
 
 func (b *getBatcher) add(request keyRequest) {

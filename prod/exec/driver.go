@@ -19,6 +19,7 @@ type Driver struct {
 	background sync.WaitGroup
 
 	getBatches *getBatcher
+	ackBatches *getBatcher // of the reads that acknowledgements wait for
 	stores     map[core.Store]*boundedStore
 	log        *limitedLog
 
@@ -41,7 +42,7 @@ func New(o Options) (*Driver, error) {
 	d := &Driver{options: o, queues: map[string]*Queue{}, nudge: make(chan struct{}), log: newLimitedLog(o.Log, o.Incidents)}
 	d.ctx, d.stop = context.WithCancel(context.Background())
 	d.scans, d.txns = make(gate, o.Widths.Scans), make(gate, o.Widths.Txns)
-	d.getBatches = &getBatcher{driver: d}
+	d.getBatches, d.ackBatches = &getBatcher{driver: d}, &getBatcher{driver: d}
 	d.stores = make(map[core.Store]*boundedStore, len(o.Stores))
 	for name, s := range o.Stores {
 		d.stores[name] = d.newBoundedStore(name, s)
@@ -145,7 +146,7 @@ func (r *machineRun) takeTurn(t core.Turn, first bool, effects *sync.WaitGroup) 
 			}
 		})
 	}
-	r.driver.getBatches.flush()
+	r.driver.flushGets()
 	switch {
 	case r.done && len(r.pending) > 0:
 		return fmt.Errorf("%w: it finished with %d effects in flight", ErrBrokenMachine, len(r.pending))
@@ -180,7 +181,7 @@ func (r *machineRun) stepMachine(t core.Turn, first bool) {
 func (d *Driver) Do(ctx context.Context, op core.Op) core.Reply {
 	done := make(chan core.Reply, 1)
 	d.startOp(ctx, op, new(sync.WaitGroup), func(r core.Reply) { done <- r })
-	d.getBatches.flush()
+	d.flushGets()
 	select {
 	case r := <-done:
 		return r
@@ -195,7 +196,7 @@ func (d *Driver) Do(ctx context.Context, op core.Op) core.Reply {
 func (d *Driver) startOp(ctx context.Context, op core.Op, wg *sync.WaitGroup, answer func(core.Reply)) {
 	switch op.Kind {
 	case core.KGet:
-		d.getBatches.add(keyRequest{ctx: ctx, key: op.Key, answer: answer})
+		d.batcherFor(op.Key).add(keyRequest{ctx: ctx, key: op.Key, answer: answer})
 	case core.KDelete:
 		if s, ok := d.stores[op.Store]; ok {
 			s.deletes.add(keyRequest{ctx: ctx, key: op.Key, answer: answer})
