@@ -123,8 +123,7 @@ func (o *Oracle) replied(e *sim.Effect, r *core.Reply) {
 		o.process(e.Proc).call.checkConflict(&e.Op)
 	}
 	switch {
-	case r.Outcome != core.OK && r.Outcome != core.Absent,
-		e.Op.Kind == core.KGet && strings.HasPrefix(e.Op.Key, "lease/settle/") && !strings.Contains(r.Val, e.Proc.Env.Process): // Its claim went with its session.
+	case r.Outcome != core.OK && r.Outcome != core.Absent:
 		o.process(e.Proc).failures++
 	case r.Outcome == core.Absent && strings.HasPrefix(e.Op.Key, "lease/settle/"): // A settler has lost its claim.
 		o.process(e.Proc).failures++

@@ -199,7 +199,7 @@ func (b *Batcher) flush() {
 func (b *Batcher) launch() {
 	for len(b.ready) > 0 && b.flying < b.limits.Flying && b.ctx.Err() == nil {
 		full := b.waiting >= b.limits.Slot || b.batches >= serve.MaxChunks
-		if wait := time.Until(b.pace.due(&b.limits, b.flying, b.batches, b.waiting, b.ready[0].batches[0].since)); !full && wait > 0 {
+		if wait := time.Until(b.pace.due(&b.limits, b.flying, b.waiting, b.ready[0].batches[0].since)); !full && wait > 0 {
 			b.timer.Reset(wait)
 			return
 		}

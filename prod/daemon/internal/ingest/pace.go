@@ -12,8 +12,6 @@ const (
 	gapPercent = 64
 	// smallSlot divides BatchLimits.Slot: a slot with more than this part is worth its PUT.
 	smallSlot = 8
-	// manyBatches are worth a PUT too.
-	manyBatches = 160
 )
 
 // pace decides when a slot that is not full is sent.
@@ -22,9 +20,9 @@ type pace struct {
 	launched  time.Time      // the last slot
 }
 
-// due is when to send the waiting batches and bytes, of which the oldest came at a time. With no slot in
+// due is when to send so many waiting bytes, of which the oldest came at a time. With no slot in
 // flight, only the bound on PUTs delays them.
-func (p *pace) due(l *BatchLimits, flying, batches int, waiting int64, oldest time.Time) time.Time {
+func (p *pace) due(l *BatchLimits, flying int, waiting int64, oldest time.Time) time.Time {
 	var gap time.Duration
 	if l.PerSecond > 0 {
 		gap = time.Second / time.Duration(l.PerSecond)
@@ -32,7 +30,7 @@ func (p *pace) due(l *BatchLimits, flying, batches int, waiting int64, oldest ti
 	if flying == 0 {
 		return p.launched.Add(gap)
 	}
-	if waiting < l.Slot/smallSlot && batches < manyBatches {
+	if waiting < l.Slot/smallSlot {
 		// A low percentile, so that a stall does not delay the slots after it.
 		gap = max(gap, p.latencies.Percentile(25)*gapPercent/100)
 	}
