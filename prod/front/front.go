@@ -142,6 +142,9 @@ func (h *handler) logFailure(r *http.Request, status int, err error) {
 	}
 }
 
+// bufferedAnswer is a length of body that fits into the buffers of net/http.
+const bufferedAnswer = 1 << 10
+
 // answer sends a whole body, compressed if the client likes that.
 func (h *handler) answer(w http.ResponseWriter, r *http.Request, status int, m s2.Media, body []byte) {
 	packed, c := s2.AnswerCompression(r.Header).Compress(body)
@@ -153,6 +156,10 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request, status int, m s
 	header.Set("Content-Type", m.ContentType())
 	header.Set("Content-Length", fmt.Sprint(len(packed)))
 	w.WriteHeader(status)
+	if status == http.StatusOK && len(packed) <= bufferedAnswer {
+		_, _ = w.Write(packed) // It cannot block: the server sends it when the handler has returned.
+		return
+	}
 	_ = write(r.Context(), w, packed) // An error means that the client has gone.
 }
 
