@@ -74,6 +74,12 @@ func (d *dated) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err == nil && r.ContentLength <= 0 { // the answer to an upload comes long after it was sent
 		d.clock.noteDate(resp.Header.Get("Date"), sent, d.clock.mono())
 	}
+	if err == nil && resp.StatusCode == http.StatusPreconditionFailed && resp.Header.Get("Server") == "MinIO" {
+		// MinIO hangs up after this answer without saying so, which would leave the next write
+		// undecided. An unread body keeps the connection out of the pool, and the status says all.
+		_ = resp.Body.Close()
+		resp.Body, resp.ContentLength = http.NoBody, 0
+	}
 	return resp, err
 }
 

@@ -78,8 +78,8 @@ func (s *Store) Probe(ctx context.Context) (Abilities, error) {
 // probeTries is how often a check is run that gets no definite answer.
 const probeTries = 3
 
-// retry runs a check, each time with new keys. MinIO resets a connection after a refused request,
-// which fails the next one.
+// retry runs a check, each time with new keys. One broken connection must not make a store
+// count as unavailable.
 func (p *probe) retry(check func() error) error {
 	for try := 1; ; try++ {
 		p.base = ProbePrefix + strings.ToLower(rand.Text()) + "/"

@@ -17,6 +17,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -284,4 +285,25 @@ func TestDirectoryBucketHostsAndSessions(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(err), "expires objects") || sessions.Load() != 1 {
 		t.Errorf("%d sessions: %v", sessions.Load(), err)
 	}
+}
+
+func TestMinIOsConnectionIsNotReusedAfterA412(t *testing.T) {
+	var used sync.Map
+	s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) {
+		if _, again := used.LoadOrStore(r.RemoteAddr, true); again {
+			panic(http.ErrAbortHandler)
+		}
+		w.Header().Set("Server", "MinIO")
+		problem(w, r, 412, "PreconditionFailed")
+	})
+	do(t, s, core.Create(obj, nil, soon()), body("x"), core.Exists)
+	do(t, s, core.Complete(obj, "u", []string{"a"}, soon()), nil, core.Exists)
+}
+
+func TestMinIOsTailOfAnEmptyObject(t *testing.T) {
+	s := fakeStore(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Range", "bytes 0--1/0")
+		w.WriteHeader(http.StatusPartialContent)
+	})
+	do(t, s, core.ReadTail(obj, 8), nil, core.OutOfRange)
 }

@@ -179,7 +179,7 @@ func (s *Store) sendGet(ctx context.Context, kind core.Kind, key, rng string) (a
 		return answer{}, err
 	}
 	a := answer{body: out.Body, size: -1}
-	if out.ContentRange == nil {
+	if out.ContentRange == nil || *out.ContentRange == "bytes 0--1/0" { // MinIO's suffix of an empty object
 		if out.ContentLength != nil {
 			a.size = *out.ContentLength
 		}
