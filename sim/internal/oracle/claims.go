@@ -73,13 +73,19 @@ func (q *request) mayBeHeld() bool {
 // After a roll or an eviction the star claims it again, unless that fails.
 func (q *request) mustHaveClaim(stream uint64, v *view) bool {
 	since := v.lead.since
-	return v.lead.opened.noticed && !q.metFailure() && !since.ever(keys.Writer(stream), func(val string) bool { return !q.namesStar(val) })
+	return v.lead.opened.noticed && !q.claimFailed() && !since.ever(keys.Writer(stream), func(val string) bool { return !q.namesStar(val) })
 }
 
 // mayForgetSession reports whether a star may have dropped a stream from memory since a chunk.
 func (q *request) mayForgetSession(c *chunk) bool {
 	return q.leaseless() && (q.sim.Now()-c.askedAt >= q.sim.Dials.StreamIdle || q.sim.Count.Faults[faults.Jump] > 0 ||
-		c.request.metFailure() && c.request.hasRolled())
+		c.request.claimFailed() && c.request.hasRolled())
 }
+
+// claimsBranch is the branch of a star in which it claims streams.
+const claimsBranch = 6
+
+// claimFailed reports whether an effect of a claim has failed since the request.
+func (q *request) claimFailed() bool { return q.process(q.proc).claimFailedAt >= q.began }
 
 func isOpen(v serve.Verb) bool { return v == serve.VerbOpen || v == serve.VerbTakeOver }

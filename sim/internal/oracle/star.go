@@ -14,11 +14,12 @@ import (
 
 // star is what a star's process was asked, and what it has said.
 type star struct {
-	waiting   []*request // not answered yet, in order
-	closing   bool
-	headReads int              // reads of the heads of chains that it has sent
-	blindAt   uint64           // the last change before a read of one of its own slots brought nothing
-	leads     map[uint64]*lead // by stream
+	waiting       []*request // not answered yet, in order
+	closing       bool
+	headReads     int              // reads of the heads of chains that it has sent
+	blindAt       uint64           // the last change before a read of one of its own slots brought nothing
+	claimFailedAt uint64           // the last change before an effect of a claim failed
+	leads         map[uint64]*lead // by stream
 }
 
 // firstSlotBranch is the branch of a star from which on each belongs to a slot of its pipeline.
