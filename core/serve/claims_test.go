@@ -82,6 +82,16 @@ func TestARollClaimsOnlyWhatIsUsed(t *testing.T) {
 	}
 }
 
+func TestASessionGoesOnOverARollWithoutLeases(t *testing.T) {
+	w, c, p, _, ids := leaseless(t, 1)
+	c.await(p, c.appendOn(p, Terms{Session: 7}, ids...))
+	p.queue = append(p.queue, Request{Verb: VerbRenew}.Encode())
+	w.until("the star has rolled", func() bool { return w.notes[core.NoteMinted] == 2 })
+	if a := c.await(p, c.appendOn(p, Terms{Session: 7, Follows: true}, ids...)); a.Acks[0].Reason != None {
+		t.Fatalf("%+v", a)
+	}
+}
+
 func TestIdleStreamsLeaveMemoryOnceAbsorbed(t *testing.T) {
 	w, c, p, star, ids := leaseless(t, 3)
 	for range w.dials.SettleBatch {

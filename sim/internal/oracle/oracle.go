@@ -116,6 +116,9 @@ func (o *Oracle) sent(e *sim.Effect) {
 func (o *Oracle) replied(e *sim.Effect, r *core.Reply) {
 	o.noteReply(e, r)
 	o.checkShards(e, r)
+	if r.Outcome != core.OK && r.Outcome != core.Absent && e.Path.Branch(0) == claimsBranch {
+		o.process(e.Proc).claimFailedAt = o.changes
+	}
 	if e.Op.Kind == core.KReadTail && r.Outcome != core.OK && e.Path.Branch(0) >= firstSlotBranch {
 		o.process(e.Proc).blindAt = o.changes
 	}
@@ -148,6 +151,7 @@ func (o *Oracle) changed(cs []world.Change) {
 		case kind == "park" || kind == "due":
 			o.sharedIntents = o.sharedIntents || strings.HasPrefix(c.Key, "due/orphan/") && decoded(c.Val, format.DecodeIntent).Shared
 			o.checkOperatorWrite(c)
+			o.checkTrimResolved(c)
 		case kind == "basin" && c.Kind == world.RowDel:
 			o.checkBasinGone(c)
 		case c.Kind == world.RowDel:

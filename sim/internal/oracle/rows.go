@@ -162,6 +162,35 @@ func (o *Oracle) checkEntry(key string, id uint64, e format.Entry) {
 	}
 }
 
+// checkTrimResolved holds that the last marker of a trim stays while a span row has trimmed chunks: a
+// rewrite that has read the watermark earlier may still copy them as live.
+func (o *Oracle) checkTrimResolved(c *world.Change) {
+	if c.Kind != world.RowDel || o.landingRole() != keys.Retention.String() || o.harmedObjects() || o.damagedReads() > 0 {
+		return
+	}
+	due, _ := keys.ParseDue(c.Key)
+	id, byTrim := due.Trimmed()
+	if !byTrim || o.stream(id).IsDeleted() {
+		return
+	}
+	unwatched, trimmed := false, min(o.stream(id).freed, number(o.row(keys.Trim(id)).Val))
+	from, end := keys.RefRange(id, 0)
+	o.sim.World.Meta.Range(from, end, func(r core.Row) bool {
+		spans := decoded(r.Val, format.DecodeRef).Spans
+		unwatched = len(spans) > 0 && spans[0].Chunk.End() <= trimmed
+		return false
+	})
+	from, end = keys.MarkersRange(keys.Retention, due.Shard)
+	o.sim.World.Meta.Range(from, end, func(r core.Row) bool {
+		other, _ := keys.ParseDue(r.Key)
+		unwatched = unwatched && other.Stream != due.Stream
+		return unwatched
+	})
+	if unwatched {
+		o.sim.BreakLaw(law.Drains, "%s is resolved, and a span row of stream %d still has trimmed chunks", c.Key, id)
+	}
+}
+
 // CheckAbsorbed checks that the rows of a stream at rest reach the model's tail, and keep no chunk
 // alive that a command has trimmed.
 func (o *Oracle) CheckAbsorbed(id uint64) {

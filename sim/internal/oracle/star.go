@@ -31,6 +31,7 @@ type lead struct {
 	lease    int64             // the revision of the stream's lease then
 	since    Call              // from the answer to that open
 	sessions map[uint64]*chunk // the last chunk that each session sent
+	claimed  bool              // an append or a tail may have claimed the stream
 	sent     uint64            // records that clients sent
 	decided  uint64            // those of them that were answered
 
@@ -77,11 +78,14 @@ func (o *Oracle) Asked(p *sim.Proc, r serve.Request) {
 			q.failures, q.damage = min(q.failures, earlier.failures), min(q.damage, earlier.damage)
 		}
 	}
+	if r.Verb == serve.VerbTail {
+		s.lead(r.Stream).claimed = true
+	}
 	s.waiting, s.closing = append(s.waiting, q), r.Verb == serve.VerbClose
 	if !q.malformed {
 		for i := range r.Chunks {
 			q.chunks = append(q.chunks, o.submit(p, &r.Chunks[i]))
-			q.chunks[i].request = q
+			q.chunks[i].request, s.lead(r.Chunks[i].Stream).claimed = q, true
 		}
 	}
 }
@@ -149,7 +153,7 @@ func (q *request) checkOpened(tail serve.Tail) {
 	l, lease, st := q.process(q.proc).lead(q.Stream), q.row(keys.StreamLease(q.Stream)), q.stream(q.Stream)
 	least := 0
 	if q.leaseless() {
-		least = q.checkClaimed(l.opened == nil)
+		least = q.checkClaimed(l.opened == nil && !l.claimed)
 	} else if l.opened == nil && (!q.ever(keys.StreamLease(q.Stream), q.holds) || !q.wasLive(q.Stream)) {
 		q.wrong(law.Contract, "stream %d is opened without its lease, or does not live", q.Stream)
 	}
