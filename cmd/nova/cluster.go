@@ -21,9 +21,9 @@ import (
 // openWithin bounds the opening of a cluster: every store is probed.
 const openWithin = time.Minute
 
-// neverRestore is what the help of every daemon says of etcd.
-const neverRestore = `Never start it on an etcd that was restored from a backup or a snapshot:
-acknowledged records would be lost, and streams would stop taking new ones.`
+// aboutLostEtcd is what the help of every daemon says of etcd.
+const aboutLostEtcd = `It refuses an etcd that is older than the buckets, such as a restored snapshot.
+If etcd is lost, nova restore rebuilds it from the buckets.`
 
 // clusterFlags say which cluster a process belongs to.
 type clusterFlags struct {

@@ -32,7 +32,7 @@ stopped or killed at any time: another goes on where it was.
 
 Every process of a cluster must be given the same buckets and the same dials.
 
-` + neverRestore,
+` + aboutLostEtcd,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			check := func() error {

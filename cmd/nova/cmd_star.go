@@ -50,7 +50,7 @@ its lease has run out.
 
 Every process of a cluster must be given the same buckets and the same dials.
 
-` + neverRestore,
+` + aboutLostEtcd,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			var of core.Class

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"nova/core"
+	"nova/prod/daemon"
 )
 
 // dialFlags are the dials that have a flag. Names and defaults are those of the specification.
@@ -15,6 +16,7 @@ type dialFlags struct {
 	readGrace, orphanGrace        time.Duration
 	linger, expressLinger         time.Duration
 	ageCap, expressAgeCap         time.Duration
+	backupEvery                   time.Duration
 	markersPerEra, memberParallel int
 	outputCapMiB                  int64
 	caches                        []string
@@ -24,6 +26,7 @@ type dialFlags struct {
 func (d *dialFlags) register(f *pflag.FlagSet) {
 	f.DurationVar(&d.readGrace, "auditor-read-grace", 10*time.Minute, "how long dead data stays readable before it may be deleted")
 	f.DurationVar(&d.orphanGrace, "auditor-orphan-grace", time.Hour, "how old an object may be that nothing names yet, before it is deleted; longer than the slowest write takes")
+	f.DurationVar(&d.backupEvery, "backup-every", time.Duration(daemon.DefaultBackupEvery)*time.Millisecond, "how often etcd is backed up to the standard buckets: a longer time loses nothing, but garbage stays longer and a restore takes longer")
 	f.IntVar(&d.markersPerEra, "auditor-markers-per-era", 1, "batch markers that one settle job takes on")
 	f.IntVar(&d.memberParallel, "auditor-member-parallel", 8, "streams that one settle job rewrites at the same time")
 	f.Int64Var(&d.outputCapMiB, "denorm-output-cap-mib", 256, "size of a settled object, at most, in MiB")
@@ -44,6 +47,7 @@ func (d *dialFlags) dials() (core.Dials, error) {
 	}{
 		{"auditor-read-grace", d.readGrace, &v.ReadGrace},
 		{"auditor-orphan-grace", d.orphanGrace, &v.OrphanGrace},
+		{"backup-every", d.backupEvery, &v.BackupEvery},
 		{"denorm-linger", d.linger, &v.Linger[core.Standard]},
 		{"express-denorm-linger", d.expressLinger, &v.Linger[core.Express]},
 		{"denorm-age-cap", d.ageCap, &v.AgeCap[core.Standard]},
@@ -61,6 +65,9 @@ func (d *dialFlags) dials() (core.Dials, error) {
 		if f.linger > f.cap {
 			return v, fmt.Errorf("--%s-linger is %v and --%s-age-cap %v: the linger must not exceed the cap, or no batch ever settles early", f.name, f.linger, f.name, f.cap)
 		}
+	}
+	if d.backupEvery < time.Second || d.backupEvery > 24*time.Hour {
+		return v, fmt.Errorf("--backup-every is %v: give a time from 1s to 24h", d.backupEvery)
 	}
 	if d.outputCapMiB < 1 || d.outputCapMiB > 1<<30 {
 		return v, fmt.Errorf("--denorm-output-cap-mib is %d: give a size of 1 MiB or more", d.outputCapMiB)

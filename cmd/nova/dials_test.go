@@ -30,19 +30,22 @@ func TestDefaultsAreTheSpecifications(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if d := cmp.Diff(core.SpecDials(), got); d != "" {
+	want := core.SpecDials()
+	want.BackupEvery = 300_000 // The specification has no backups.
+	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("the flags' defaults differ from the specification's dials:\n%s", d)
 	}
 }
 
 func TestEveryDialFlagReachesItsDial(t *testing.T) {
-	got, err := parseDials(t, "--auditor-read-grace=12m", "--auditor-orphan-grace=2h", "--auditor-markers-per-era=3",
+	got, err := parseDials(t, "--backup-every", "90s", "--auditor-read-grace=12m", "--auditor-orphan-grace=2h", "--auditor-markers-per-era=3",
 		"--auditor-member-parallel=4", "--denorm-output-cap-mib=64", "--denorm-linger=1m", "--express-denorm-linger=2m",
 		"--denorm-age-cap=3h", "--express-denorm-age-cap=30m")
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := core.SpecDials()
+	want.BackupEvery = 90_000
 	want.ReadGrace, want.OrphanGrace = 720_000, 7_200_000
 	want.MarkersPerEra, want.MemberWidth, want.OutputCap = 3, 4, 64<<20
 	want.Linger, want.AgeCap = [2]core.Ms{60_000, 120_000}, [2]core.Ms{10_800_000, 1_800_000}

@@ -51,6 +51,7 @@ var steps = []struct {
 	{"migrate streams of format 0, if there are any", (*run).migrate},
 	// From here on only new processes write. Steps that prepare a feature of format 2 go here.
 	{"schedule the storage of earlier trims to be freed", (*run).armTrims},
+	{"take the first backups of etcd", func(r *run, ctx context.Context) error { return r.cluster.BeginBackups(ctx) }},
 	{"record that the upgrade is finished", (*run).finish},
 }
 

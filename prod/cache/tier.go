@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"nova/core"
+	"nova/core/keys"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -55,7 +58,7 @@ func (t *Tier) Delete(ctx context.Context, keys []string) ([]core.Reply, error) 
 			owned[n] = append(owned[n], i)
 		}
 	}
-	if len(owned) == 0 {
+	if len(owned) == 0 || slices.ContainsFunc(keys, isOwn) {
 		return t.ObjectStore.Delete(ctx, keys)
 	}
 	replies := make([]core.Reply, len(keys))
@@ -151,3 +154,7 @@ func OwnerOf(addresses []string, bucket, key string) int {
 	}
 	return best
 }
+
+// isOwn reports whether an object is of a backup or the change log, which no cache may delete. Such
+// keys never share a request with those of records.
+func isOwn(key string) bool { return strings.HasPrefix(key, keys.OwnPrefix) }

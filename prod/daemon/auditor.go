@@ -51,7 +51,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	a := &Auditor{id: cfg.ID, done: make(chan struct{})}
 	log := c.Log.With("auditor", cfg.ID)
 	var err error
-	if a.diary, err = auditlog.New(c.meta, &c.Dials, WallClock, cfg.ID, log); err != nil {
+	if a.diary, err = auditlog.New(c.checkedMeta(), &c.Dials, WallClock, cfg.ID, log); err != nil {
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
 	a.host, err = c.newHost(cfg.ID, cfg.Tally, log, func(o *exec.Options) {
@@ -83,7 +83,6 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	c.auditing.begin(a.host.env.Process)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	a.cancel = cancel
-	m := &duty.Auditor{}
 	go func() {
 		defer close(a.done)
 		defer c.auditing.end(a.host.env.Process)
@@ -92,9 +91,13 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		var watch sync.WaitGroup
 		watch.Go(func() { a.watchQueues(watching) })
 		watch.Go(func() { a.diary.Run(watching) })
+		watch.Go(func() { c.keepBackups(watching, a.host, log) })
 		defer watch.Wait()
 		defer stop()
-		a.err = c.runMachine(ctx, a.host, transcript.Begin{Role: transcript.Auditor, Queues: m.Queues}, m, func(t core.Turn) bool { return m.Step(t, &a.host.env) })
+		a.err = a.host.acrossReconnections(ctx, func() error {
+			m := &duty.Auditor{}
+			return c.runMachine(ctx, a.host, transcript.Begin{Role: transcript.Auditor, Queues: m.Queues}, m, func(t core.Turn) bool { return m.Step(t, &a.host.env) })
+		})
 	}()
 	return a, nil
 }

@@ -15,6 +15,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/prod/daemon/internal/gate"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
 	"nova/prod/internal/pressure"
@@ -75,6 +76,8 @@ type Cluster struct {
 	s3       *s3store.Endpoint
 	caches   []*s3store.Endpoint
 	objects  map[core.Store]exec.ObjectStore
+	gate     *gate.Gate // nil for whoever only looks, or restores
+	unprobed bool       // the stores are not asked what they can do
 
 	incidents exec.Incidents // of all that runs in this process
 	auditing  auditing
@@ -95,9 +98,26 @@ func WallClock() core.Ms { return core.Ms(time.Now().UnixMilli()) }
 // Open opens a cluster that Init has made. It compares which cluster the metastore and every
 // bucket belong to, probes every store for the abilities that Nova needs, and reads the
 // generation, or begins with the first. It refuses dials that break a contract, a bucket of
-// another cluster, and a store that lacks an ability. A store that does not answer keeps no
-// process from starting: it counts as down until it answers.
+// another cluster, a store that lacks an ability, and an etcd that is older than the buckets. A
+// store that does not answer keeps no process from starting: it counts as down until it answers.
 func Open(ctx context.Context, c Config) (*Cluster, error) {
+	cl, err := newCluster(&c)
+	if err != nil {
+		return nil, err
+	}
+	if err := cl.open(ctx, &c); err != nil {
+		cl.Close()
+		return nil, fmt.Errorf("open the cluster: %w", err)
+	}
+	cl.background.Go(cl.watchOutages)
+	if !c.Looks {
+		cl.watchSpace(c.EtcdQuota)
+	}
+	return cl, nil
+}
+
+// newCluster fills in the defaults of c, and returns a cluster that has sent nothing yet.
+func newCluster(c *Config) (*Cluster, error) {
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}
@@ -110,16 +130,11 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 	if c.S3.Now == nil {
 		c.S3.Now = WallClock
 	}
+	if c.Dials.BackupEvery <= 0 {
+		c.Dials.BackupEvery = DefaultBackupEvery
+	}
 	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks}
 	cl.life, cl.end = context.WithCancel(context.Background())
-	if err := cl.open(ctx, &c); err != nil {
-		cl.Close()
-		return nil, fmt.Errorf("open the cluster: %w", err)
-	}
-	cl.background.Go(cl.watchOutages)
-	if !c.Looks {
-		cl.watchSpace(c.EtcdQuota)
-	}
 	return cl, nil
 }
 
@@ -176,21 +191,26 @@ func (c *Cluster) open(ctx context.Context, from *Config) error {
 	if err := c.checkAgreement(); err != nil {
 		return err
 	}
-	from.S3.Cluster, from.S3.Log = c.identity.Cluster, c.Log
-	if c.s3, err = s3store.Connect(from.S3); err != nil {
+	return c.connect(ctx, from)
+}
+
+// connect opens the stores of c.identity, and checks etcd against them.
+func (c *Cluster) connect(ctx context.Context, from *Config) error {
+	meta, err := c.metastore()
+	if err != nil {
 		return err
 	}
 	if err := c.openStores(ctx, from); err != nil {
 		return err
 	}
-	if !c.looks {
-		c.Generation, err = generation(ctx, meta, c.identity.Format())
+	if c.Generation, err = c.readGeneration(ctx, meta); err != nil {
+		return err
 	}
-	return err
+	return c.openGate(ctx)
 }
 
-// generation reads the cluster's generation, or begins with 1.
-func generation(ctx context.Context, m exec.Session, v format.Version) (uint32, error) {
+// readGeneration reads the cluster's generation, or begins with 1.
+func (c *Cluster) readGeneration(ctx context.Context, m exec.Session) (uint32, error) {
 	for {
 		rows, err := m.Get(ctx, []string{keys.GenerationKey})
 		switch {
@@ -202,8 +222,10 @@ func generation(ctx context.Context, m exec.Session, v format.Version) (uint32, 
 				return 0, fmt.Errorf("read the cluster's generation: row %s holds %q: does etcd's prefix lead to a cluster?", keys.GenerationKey, rows[0].Val)
 			}
 			return uint32(n), nil
+		case c.looks:
+			return 1, nil
 		}
-		r, err := m.Txn(ctx, []core.Write{core.IfMissing(keys.GenerationKey), core.Put(keys.GenerationKey, format.EncodeGeneration(1, v))})
+		r, err := m.Txn(ctx, []core.Write{core.IfMissing(keys.GenerationKey), core.Put(keys.GenerationKey, format.EncodeGeneration(1, c.identity.Format()))})
 		if err != nil && r.Outcome != core.Unknown {
 			return 0, fmt.Errorf("begin the cluster's generation: %w", err)
 		}
@@ -218,6 +240,9 @@ func generation(ctx context.Context, m exec.Session, v format.Version) (uint32, 
 func (c *Cluster) Close() {
 	c.end()
 	c.background.Wait()
+	if c.gate != nil {
+		c.gate.Close()
+	}
 	for _, end := range append(c.caches, c.s3) {
 		if end != nil {
 			end.Close()
@@ -227,7 +252,7 @@ func (c *Cluster) Close() {
 
 // metastore is a metastore with a session of its own. It sends nothing yet.
 func (c *Cluster) metastore() (exec.Session, error) {
-	return c.meta.Session(c.Dials.SessionTTL, c.Log)
+	return c.checkedMeta().Session(c.Dials.SessionTTL, c.Log)
 }
 
 // processName names one start of one process: no other has this name, ever. The name ends in
@@ -252,7 +277,7 @@ func (c *Cluster) newHost(id string, tally *Tally, log *slog.Logger, change func
 }
 
 func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog.Logger, change func(*exec.Options)) (*host, error) {
-	meta, err := c.meta.Session(ttl, c.Log)
+	meta, err := c.checkedMeta().Session(ttl, c.Log)
 	if err != nil {
 		return nil, err
 	}
@@ -260,6 +285,9 @@ func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog
 		tally = &Tally{}
 	}
 	o := exec.Options{Dials: c.Dials, Meta: pressure.Metastore{Metastore: meta, Gauge: &c.pressure}, Space: c.pressure.Space, Stores: c.objects, Now: WallClock, OnNote: countAndLog(tally, log), OnAnswer: tally.measures.answered, Log: log, Incidents: &c.incidents}
+	if c.gate != nil {
+		o.Interceptor = c.gate
+	}
 	if change != nil {
 		change(&o)
 	}

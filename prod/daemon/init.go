@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +44,7 @@ type InitOptions struct {
 
 // Init makes a cluster, or adds buckets to one. It writes the cluster's name and id into a row
 // of the metastore, and into an object in every bucket. No process of a cluster starts
-// without both.
+// without both. Last, it takes the first backups.
 //
 // Init may be interrupted anywhere, and finishes when it is run again. It writes the row
 // first, then the objects, and then it adds the buckets to the row. So every bucket that the
@@ -52,6 +53,9 @@ type InitOptions struct {
 func Init(ctx context.Context, c Config, o InitOptions) (format.Membership, error) {
 	i := initialization{Config: c, InitOptions: o}
 	m, err := i.run(ctx)
+	if err == nil {
+		err = i.backUp(ctx, m)
+	}
 	if err != nil {
 		return m, fmt.Errorf("make the cluster: %w", err)
 	}
@@ -90,15 +94,15 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 		}
 		// Whoever else wrote the row meanwhile, and whatever became of the transaction:
 		// the next round shows.
-		writes := []core.Write{core.If(at), core.Put(keys.ClusterKey, next.Encode())}
+		writes := []core.Write{core.If(at), core.IfMissing(keys.RestoringKey), core.Put(keys.ClusterKey, next.Encode())}
 		if m.ID == "" && !i.Migrating { // A cluster of format 0 without streams has left this row, which is all that its release checks.
 			writes = append(writes, core.Put(keys.GenerationKey, format.EncodeGeneration(1, next.Format())))
 		}
-		r, err := meta.Txn(ctx, writes)
+		r, err := i.commit(ctx, meta, m, next, writes)
 		switch r.Outcome {
 		case core.OK, core.Conflict, core.Unknown:
 		default:
-			return m, fmt.Errorf("write the row %s to etcd: %w", keys.ClusterKey, err)
+			return m, fmt.Errorf("write the row %s to etcd: %w", keys.ClusterKey, cmp.Or(err, errors.New(r.Outcome.String())))
 		}
 	}
 }
@@ -106,9 +110,12 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 // readMembership reads the row that says which cluster this is. If there is none, the id is
 // empty.
 func readMembership(ctx context.Context, meta exec.Session) (m format.Membership, at core.Version, err error) {
-	rows, err := meta.Get(ctx, []string{keys.ClusterKey})
+	rows, err := meta.Get(ctx, []string{keys.ClusterKey, keys.RestoringKey})
 	if err != nil {
 		return m, at, fmt.Errorf("read from etcd which cluster this is: %w", err)
+	}
+	if rows[1].Outcome == core.OK {
+		return m, at, ErrRestoring
 	}
 	if rows[0].Outcome == core.OK {
 		m, err = format.DecodeMembership(rows[0].Val)
@@ -205,7 +212,7 @@ func (i *initialization) checkUnused(ctx context.Context, s *s3store.Store, c fo
 
 // besideOthers says what to do when etcd holds no cluster, and a bucket does.
 const besideOthers = "give its --etcd and --etcd-prefix if it is the one that is meant, " +
-	"make and start nothing here if its etcd is lost (its records stand in the bucket, and restoring them is not built yet), " +
+	"run nova restore if its etcd is lost, " +
 	"or run nova init --beside for a second cluster in the same bucket"
 
 // listClusters names clusters in a sentence.

@@ -163,12 +163,16 @@ func TestABucketBelongsToItsCluster(t *testing.T) {
 type dying struct {
 	effects atomic.Int64 // that still happen
 	lands   bool         // the one that is cut happens, and is not answered
+	die     func()
 }
 
 var errDead = errors.New("the process is dead")
 
 // cut reports whether an effect is to happen, and whether it is answered.
 func (d *dying) cut(mutates bool) (happens, answered bool) {
+	if d.effects.Load() < 0 { // Retries would only cost time.
+		d.die()
+	}
 	if !mutates {
 		return d.effects.Load() >= 0, d.effects.Load() >= 0
 	}
@@ -218,7 +222,8 @@ func TestInitIsCutAndRunAgain(t *testing.T) {
 	for _, lands := range []bool{false, true} {
 		for n := int64(0); ; n++ {
 			name := fmt.Sprintf("%d-%v", n, lands)
-			d := &dying{lands: lands}
+			life, die := context.WithCancel(t.Context())
+			d := &dying{lands: lands, die: die}
 			d.effects.Store(n)
 			front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				happens, answered := d.cut(r.Method == http.MethodPut)
@@ -234,11 +239,12 @@ func TestInitIsCutAndRunAgain(t *testing.T) {
 			cfg := clusterAt(t, stack, name+"/", "nova-standard", "nova-express")
 			cut := cfg
 			cut.Meta, cut.S3.URL = dyingDatabase{cfg.Meta, d}, front.URL
-			first, err := Init(t.Context(), cut, InitOptions{Name: name, Beside: true})
+			first, err := Init(life, cut, InitOptions{Name: name, Beside: true})
+			die()
 			front.Close()
 			if err == nil {
-				if n != 4 {
-					t.Errorf("%d effects: a row, two objects and the row again are four", n)
+				if n < 14 {
+					t.Errorf("%d effects: a row, two objects and the row again are four, and each backup has five", n)
 				}
 				break
 			}
@@ -246,9 +252,13 @@ func TestInitIsCutAndRunAgain(t *testing.T) {
 			if err != nil || len(m.Stores) != 2 || first.ID != "" && first.ID != m.ID {
 				t.Fatalf("cut at effect %d: %+v, then %+v, %v", n, first, m, err)
 			}
+			cfg.Looks = n >= 4 // Probing the stores takes long.
 			c, err := Open(t.Context(), cfg)
 			if err != nil {
 				t.Fatalf("cut at effect %d: %v", n, err)
+			}
+			if list, err := c.listBackups(t.Context()); list.Floor(1) == 0 {
+				t.Errorf("cut at effect %d: the backups are %v: %v", n, list.Backups, err)
 			}
 			for _, store := range c.storeNames() {
 				all, err := directStore(c.objects[store]).(*s3store.Store).Clusters(t.Context())

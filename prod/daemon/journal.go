@@ -16,6 +16,8 @@ import (
 // with the host's environment must boot the very same one, for that is what a
 // replay of the journal does.
 func (c *Cluster) runMachine(ctx context.Context, h *host, b transcript.Begin, state any, step func(core.Turn) bool) error {
+	ctx, cancel := c.forMachine(ctx)
+	defer cancel()
 	m := transcript.Root(state, step)
 	if c.Journal == nil {
 		return h.driver.Run(ctx, m)

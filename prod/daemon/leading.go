@@ -72,7 +72,11 @@ func (s *Star) TakeOver(ctx context.Context, stream, epoch uint64) (next uint64,
 func (s *Star) Roll() { s.queue.TryPush(serve.Request{Verb: serve.VerbRenew}.Encode()) }
 
 // Process names this start of the star, as its registration does.
-func (s *Star) Process() string { return s.host.env.Process }
+func (s *Star) Process() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.host.env.Process
+}
 
 func (s *Star) open(ctx context.Context, r serve.Request) (next uint64, err error) {
 	a, err := s.sendRequest(ctx, r)

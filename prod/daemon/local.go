@@ -26,7 +26,7 @@ func Local() core.Dials {
 	d.MarkersPerEra, d.WarmSet, d.JobDeadline = 8, 64<<20, 10_000
 	d.PartMax, d.PartWidth = 16<<20, 2
 	d.GCMinDead, d.ReapBucket = 16<<10, 200
-	d.TrimBucket = 200
+	d.TrimBucket, d.BackupEvery = 200, 2500
 
 	d.GateRetry, d.Quiesce, d.LiveHeadProbe = 500, 1000, 1000
 	d.AbsorbEvery, d.SessionTTL = 100, 2000
@@ -47,5 +47,6 @@ func Brisk() core.Dials {
 	d.Linger, d.AgeCap = [core.Classes]core.Ms{100, 100}, [core.Classes]core.Ms{500, 400}
 	d.GateRetry, d.Quiesce, d.LiveHeadProbe = 200, 400, 400
 	d.SessionTTL, d.PollEvery, d.ReapBucket = 1000, 100, 50
+	d.BackupEvery = 1250
 	return d
 }

@@ -221,10 +221,10 @@ func (s *Session) acceptLoss(ctx context.Context, loss *admin.Loss, accepted map
 	}
 	var m admin.AcceptLoss
 	v := core.Working
-	err = h.driver.Run(ctx, stepper(func(t core.Turn) bool {
+	err = s.c.runUnrecorded(ctx, h, func(t core.Turn) bool {
 		v = m.Step(t, &h.env, loss)
 		return v != core.Working
-	}))
+	})
 	if err != nil {
 		h.endAsCrash()
 		return fmt.Errorf("accept a loss: %w: %w", ErrUndecided, err)

@@ -20,6 +20,7 @@ import (
 	"nova/core/serve"
 	"nova/prod/embedded"
 	"nova/prod/etcdmeta"
+	"nova/prod/exec"
 	"nova/prod/s3store"
 )
 
@@ -299,7 +300,7 @@ func (n *outOfSpace) runDuties(what string, done func() bool, only ...keys.Queue
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = h.driver.Run(ctx, stepper(func(t core.Turn) bool { return m.Step(t, &h.env) }))
+		_ = h.driver.Run(ctx, exec.StepFunc(func(t core.Turn) bool { return m.Step(t, &h.env) }))
 	}()
 	n.waitUntil(what, done)
 	cancel()

@@ -61,10 +61,10 @@ func (s *Session) Unpark(ctx context.Context, o admin.Unparking) (admin.Unpark, 
 		return m, fmt.Errorf("put parked markers back: %w", err)
 	}
 	v := core.Working
-	err = h.driver.Run(ctx, stepper(func(t core.Turn) bool {
+	err = s.c.runUnrecorded(ctx, h, func(t core.Turn) bool {
 		v = m.Step(t, &h.env, &o)
 		return v != core.Working
-	}))
+	})
 	if err != nil {
 		h.endAsCrash()
 		return m, fmt.Errorf("put parked markers back: %w: %w", ErrUndecided, err)

@@ -21,10 +21,15 @@ func (s *Shutdown) Ready(ctx context.Context, c *Cluster) error {
 	if s.begun.Err() != nil {
 		return errors.New("the process is about to end")
 	}
+	if c.gate != nil {
+		if err := c.gate.Err(); err != nil {
+			return err
+		}
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, readyWithin, fmt.Errorf("etcd has not answered for %v", readyWithin))
 	defer cancel()
 	for _, star := range s.Stars {
-		if err := c.registered(ctx, "star "+star.id, star.Done(), keys.Star(star.id), star.host.env.Process); err != nil {
+		if err := c.registered(ctx, "star "+star.id, star.Done(), keys.Star(star.id), star.Process()); err != nil {
 			return err
 		}
 	}

@@ -28,7 +28,7 @@ func (s *Star) keepRegistered(every time.Duration) {
 			s.Roll()
 		}
 		holder, err := format.DecodeStar(r.Val)
-		taken := r.Outcome == core.OK && err == nil && holder.Process != s.host.env.Process
+		taken := r.Outcome == core.OK && err == nil && holder.Process != s.Process()
 		if taken && !told {
 			s.log.Warn("another process has this star's name: this one waits until the other's lease has run out. Two stars need two names: see --star", "star", s.id, "holder", holder.Process)
 		}

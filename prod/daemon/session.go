@@ -19,12 +19,6 @@ import (
 	"nova/prod/exec"
 )
 
-// stepper makes a function a root machine.
-type stepper func(core.Turn) bool
-
-// Step calls the function.
-func (s stepper) Step(t core.Turn) bool { return s(t) }
-
 // Session runs the verbs of a stream's life and reads streams, one call at a time
 // or many abreast. It leads nothing and holds no lease.
 type Session struct {
@@ -216,7 +210,7 @@ func (s *Session) Get(ctx context.Context, ks ...string) ([]core.Row, error) {
 	// The reads of one turn share a request to etcd.
 	replies := make([]core.Reply, len(ks))
 	var reads core.Group[core.Call]
-	if err := s.host.driver.Run(ctx, stepper(func(t core.Turn) bool {
+	if err := s.host.driver.Run(ctx, exec.StepFunc(func(t core.Turn) bool {
 		return reads.Run(t, len(ks), core.TxnOps, func(i int, c *core.Call, t core.Turn) bool {
 			r, answered := c.Await(t, core.Get(ks[i]))
 			if answered {
@@ -234,6 +228,9 @@ func (s *Session) Get(ctx context.Context, ks ...string) ([]core.Row, error) {
 			return nil, fmt.Errorf("read row %s: %s: does etcd answer?", k, r.Outcome)
 		}
 		rows[i] = r.Row(k)
+	}
+	if lacksListed(rows) {
+		return rows, s.awaitLog(ctx)
 	}
 	return rows, nil
 }
@@ -267,7 +264,10 @@ func (s *Session) Scan(ctx context.Context, from, end string, limit int) (rows [
 	if r.Outcome != core.OK {
 		return nil, false, fmt.Errorf("read rows from %s on: %s: does etcd answer?", from, r.Outcome)
 	}
-	return r.Rows, r.More, nil
+	if isListed(from) {
+		err = s.awaitLog(ctx)
+	}
+	return r.Rows, r.More, err
 }
 
 // Lookup is the id of the stream at an address; serve.NoStream when there is none.
@@ -344,6 +344,9 @@ func (s *Session) Streams(ctx context.Context, bucket string, f func(Info) error
 		}
 		return f(in)
 	})
+	if err == nil {
+		_, err = s.Get(ctx, keys.StampKey) // See awaitLog.
+	}
 	return err
 }
 

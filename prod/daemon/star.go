@@ -42,6 +42,7 @@ type Star struct {
 	done   chan struct{} // closed when the machine has ended
 	err    error         // why, once done is closed
 
+	giving  sync.RWMutex // read-locked from a request's entry in waiting until it is queued
 	lastID  atomic.Uint64
 	mu      sync.Mutex
 	waiting map[uint64]chan serve.Answer
@@ -73,11 +74,11 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 		return nil, fmt.Errorf("start star %s: %w", cfg.ID, err)
 	}
 	s.queue = s.host.driver.QueueNamed(serve.Queue)
-	m := &serve.Star{Name: cfg.ID, Class: cfg.Class, URL: cfg.URL}
 	go s.keepRegistered(time.Duration(ttl) * time.Millisecond / 3)
 	go s.pollEmptyHints()
 	go s.runMachine(func() error {
 		s.enableNotices() // If this fails, the star takes leases until keepRegistered succeeds.
+		m := &serve.Star{Name: cfg.ID, Class: cfg.Class, URL: cfg.URL}
 		return c.runMachine(s.ctx, s.host, transcript.Begin{Role: transcript.Star, Name: m.Name, Class: m.Class, URL: m.URL}, m, func(t core.Turn) bool { return m.Step(t, &s.host.env) })
 	})
 	return s, nil
@@ -87,7 +88,7 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 func (s *Star) runMachine(drive func() error) {
 	var answers sync.WaitGroup
 	answers.Go(func() { s.deliver(s.ctx) })
-	err := drive()
+	err := s.acrossReconnections(drive)
 	if err == nil {
 		err = errStarGone
 		last, cancel := context.WithTimeout(context.Background(), lastAnswers)
@@ -138,6 +139,8 @@ func (s *Star) sendRequest(ctx context.Context, r serve.Request) (serve.Answer, 
 // giveRequest gives the machine a request, behind all that were given before, and returns what
 // waits for the answer.
 func (s *Star) giveRequest(ctx context.Context, r serve.Request) (answer func() (serve.Answer, error), err error) {
+	s.giving.RLock()
+	defer s.giving.RUnlock()
 	r.ID = s.lastID.Add(1)
 	to := make(chan serve.Answer, 1)
 	s.mu.Lock()

@@ -18,7 +18,11 @@ import (
 
 // openStores opens every bucket of the cluster. A store that answers wrongly keeps the process
 // from starting. One that does not answer does not: it counts as down until it has answered.
-func (c *Cluster) openStores(ctx context.Context, from *Config) error {
+func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
+	from.S3.Cluster, from.S3.Log = c.identity.Cluster, c.Log
+	if c.s3, err = s3store.Connect(from.S3); err != nil {
+		return err
+	}
 	if err := c.connectCaches(from); err != nil {
 		return err
 	}
@@ -103,7 +107,7 @@ func noClusterError(ctx context.Context, stores []*s3store.Store) error {
 	return errors.Join(errNoCluster, failed)
 }
 
-var errNoCluster = errors.New("etcd's prefix holds no cluster: make one with nova init, or give the --etcd and --etcd-prefix of the one that is meant")
+var errNoCluster = errors.New("etcd's prefix holds no cluster: make one with nova init, bring a lost one back with nova restore, or give the --etcd and --etcd-prefix of the one that is meant")
 
 // strangerError says that a bucket is none of the cluster's, and whose it is.
 func (c *Cluster) strangerError(ctx context.Context, s *s3store.Store) error {
@@ -125,7 +129,7 @@ func (c *Cluster) admitStore(ctx context.Context, s *s3store.Store) error {
 	} else if err != nil {
 		return err
 	}
-	if c.looks {
+	if c.looks || c.unprobed {
 		return nil
 	}
 	_, err := s.Probe(ctx)

@@ -17,7 +17,7 @@ func (c *Cluster) ReportUsage() {
 		if !ok || c.s3 == nil || c.looks {
 			return
 		}
-		session, err := c.meta.Session(c.Dials.SessionTTL, slog.New(slog.DiscardHandler))
+		session, err := c.checkedMeta().Session(c.Dials.SessionTTL, slog.New(slog.DiscardHandler))
 		if err != nil {
 			c.Log.Warn("this process does not report its usage", "err", err)
 			return

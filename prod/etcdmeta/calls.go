@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"nova/prod/exec"
 )
 
 // leaderWait is how long a call is repeated while there is no leader. etcd would hold it as long.
@@ -24,7 +26,7 @@ func (m *monitor) interceptCall(ctx context.Context, method string, req, reply a
 	if ctx.Value(routeKey{}) != nil { // a check of one member
 		return invoke(ctx, method, req, reply, cc, opts...)
 	}
-	ctx = withRoute(ctx, m.routeOf(cc))
+	ctx = withRoute(ctx, m.ifCallerAllows(ctx, m.routeOf(cc)))
 	if strings.HasPrefix(method, "/etcdserverpb.Maintenance/") || strings.HasPrefix(method, "/etcdserverpb.Cluster/") {
 		return invoke(ctx, method, req, reply, cc, opts...) // These explain an outage, so they must work in one.
 	}
@@ -41,6 +43,16 @@ func (m *monitor) interceptCall(ctx context.Context, method string, req, reply a
 		if !repeat || time.Since(began) > leaderWait {
 			return err
 		}
+	}
+}
+
+// ifCallerAllows asks the caller once a connection is chosen, which may be long after the call began.
+func (m *monitor) ifCallerAllows(ctx context.Context, r route) route {
+	return func(connected []string) []string {
+		if !exec.MayUseConnection(ctx, m.connection.Load()) {
+			return nil
+		}
+		return r(connected)
 	}
 }
 

@@ -2,6 +2,7 @@ package etcdmeta
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"strings"
@@ -46,6 +47,9 @@ const (
 	answerWithin = time.Second
 	// liveWithin is how long a member has for a sign of life.
 	liveWithin = 2 * time.Second
+	// redialAfter lets a process that was suspended see all of its broken connections before it
+	// replaces the first.
+	redialAfter = 50 * time.Millisecond
 )
 
 // memberConn is a connection to one member. It closes itself when the member is frozen, which
@@ -60,6 +64,10 @@ type memberConn struct {
 
 // dialMember connects to a member.
 func (m *monitor) dialMember(ctx context.Context, address string) (net.Conn, error) {
+	m.mu.Lock()
+	wait := time.Until(m.broke.Add(redialAfter))
+	m.mu.Unlock()
+	sleepFor(ctx, wait)
 	conn, err := dial(ctx, address)
 	if err != nil {
 		return nil, err
@@ -68,6 +76,9 @@ func (m *monitor) dialMember(ctx context.Context, address string) (net.Conn, err
 	c.late = time.AfterFunc(answerWithin, c.closeIfFrozen)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if len(m.conns) == 0 {
+		m.connection.Add(1)
+	}
 	m.conns[c] = struct{}{}
 	return c, nil
 }
@@ -93,6 +104,11 @@ func (c *memberConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 && c.waiting.CompareAndSwap(true, false) {
 		c.late.Stop()
+	}
+	if err != nil && !errors.Is(err, net.ErrClosed) {
+		c.monitor.mu.Lock()
+		c.monitor.broke = time.Now()
+		c.monitor.mu.Unlock()
 	}
 	return n, err
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -36,11 +37,14 @@ const (
 // Either would hold calls until etcd's own timeout of seven seconds.
 type monitor struct {
 	log *slog.Logger
+	// connection counts the connections that were made while there was none; see exec.MayUseConnection.
+	connection atomic.Uint64
 
 	mu      sync.Mutex
 	running bool
 	penalty map[string]int // by address, of every member that was ever connected
 	conns   map[*memberConn]struct{}
+	broke   time.Time       // when a member last ended a connection
 	term    uint64          // the highest raft term seen
 	inTerm  context.Context // ends shortly after a higher term is seen
 	endTerm context.CancelFunc

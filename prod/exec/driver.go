@@ -109,6 +109,9 @@ func (d *Driver) RunWithWitness(ctx context.Context, m core.Machine, w Witness) 
 		case <-ctx.Done():
 			return fmt.Errorf("run the machine: dropped with %d effects in flight: %w", len(r.pending), context.Cause(ctx))
 		case ev := <-r.events:
+			if ctx.Err() != nil { // A dropped machine takes no further turn.
+				continue
+			}
 			delete(r.pending, ev.Path)
 			r.exchange.Now = d.options.Now()
 			if err := r.takeTurn(r.exchange.Deliver(ev.Path, ev.Reply), false, &effects); err != nil {
@@ -194,6 +197,10 @@ func (d *Driver) Do(ctx context.Context, op core.Op) core.Reply {
 // goroutine. Point reads and deletes go into batches; every other operation runs in
 // wg and ends soon after ctx.
 func (d *Driver) startOp(ctx context.Context, op core.Op, wg *sync.WaitGroup, answer func(core.Reply)) {
+	if d.options.Interceptor != nil {
+		d.startIntercepted(ctx, op, wg, answer)
+		return
+	}
 	switch op.Kind {
 	case core.KGet:
 		d.batcherFor(op.Key).add(keyRequest{ctx: ctx, key: op.Key, answer: answer})

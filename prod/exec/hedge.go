@@ -3,10 +3,12 @@ package exec
 import (
 	"context"
 	"io"
+	"strings"
 	"sync"
 	"time"
 
 	"nova/core"
+	"nova/core/keys"
 	"nova/prod/internal/latency"
 )
 
@@ -150,8 +152,10 @@ func (r *hedged) sendCopy(ctx context.Context, index int) attempt {
 
 // isRepeatable reports whether a write may be sent several times. Whoever creates a slot or a fence
 // and hears Exists reads what is there. The publisher of a settled object may resolve its intent
-// only if no copy can land later.
-func isRepeatable(op *core.Op) bool { return op.Kind == core.KCreate && isSlot(op.Obj()) }
+// only if no copy can land later. For an object of the change log, Exists is success.
+func isRepeatable(op *core.Op) bool {
+	return op.Kind == core.KCreate && (isSlot(op.Obj()) || strings.HasPrefix(op.Key, keys.LogsPrefix))
+}
 
 // Do hedges reads of objects and repeatable writes.
 func (s *boundedStore) Do(ctx context.Context, op core.Op, body *Body) (core.Reply, error) {

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -21,6 +22,10 @@ type Options struct {
 	Now func() core.Ms
 	// Space answers a Take from core.SpaceQueue; nil leaves it unanswered.
 	Space func() core.Space
+	// ScanAt performs core.ScanAt; nil refuses it.
+	ScanAt func(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error)
+	// Interceptor sees every operation and its reply; nil is none.
+	Interceptor Interceptor
 	// Blobs gives the chunk bytes that clients append, Sinks takes the bytes that they
 	// read. A process that takes no records or serves no reads needs none.
 	Blobs Blobs

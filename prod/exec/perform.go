@@ -19,7 +19,13 @@ func (d *Driver) perform(ctx context.Context, op *core.Op) core.Reply {
 	switch op.Kind {
 	case core.KScan:
 		return d.readWithRetry(ctx, op, d.scans, d.metastoreTimeout(), nil, func(ctx context.Context) (core.Reply, error) {
-			return d.options.Meta.Scan(ctx, op.Key, op.End, int(op.Num))
+			switch {
+			case op.Off == 0:
+				return d.options.Meta.Scan(ctx, op.Key, op.End, int(op.Num))
+			case d.options.ScanAt == nil:
+				return core.Reply{Outcome: core.Refused}, errors.New("this driver reads no past revisions")
+			}
+			return d.options.ScanAt(ctx, op.Off, op.Key, op.End, int(op.Num))
 		})
 	case core.KTxn:
 		return d.sendTxn(ctx, op)

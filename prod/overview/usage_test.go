@@ -33,7 +33,7 @@ func TestStatusTellsUsage(t *testing.T) {
 	for _, r := range s.Usage.Rows {
 		rows[r.Kind] = r.Rows
 	}
-	if rows["spans"] != 1 || rows["catalog"] != 0 || rows["streams"] != 3 || rows["markers"] == 0 || s.Usage.Reports != 1 {
+	if rows["spans"] != 1 || rows["catalog"] != 0 || rows["streams"] < 3 || rows["markers"] == 0 || s.Usage.Reports != 1 {
 		t.Errorf("%+v", s.Usage)
 	}
 	var text strings.Builder

@@ -153,3 +153,16 @@ func (s *Store) listUploads(ctx context.Context, key string) (core.Reply, error)
 		in.KeyMarker, in.UploadIdMarker = out.NextKeyMarker, out.NextUploadIdMarker
 	}
 }
+
+// listUploadsUnder lists the unfinished uploads whose keys begin with prefix.
+func (s *Store) listUploadsUnder(ctx context.Context, prefix string) (reply core.Reply, err error) {
+	reply.More, err = s.uploads(ctx, s.e.prefix, func(it core.Item) {
+		if it.Key = s.e.prefix + it.Key; strings.HasPrefix(it.Key, prefix) {
+			reply.Items = append(reply.Items, it)
+		}
+	})
+	if err != nil {
+		return unsure(err)
+	}
+	return reply, nil
+}

@@ -95,6 +95,9 @@ func (s *Store) perform(ctx context.Context, op core.Op, body *exec.Body) (core.
 	case core.KAbort:
 		return s.abortUpload(ctx, &op)
 	case core.KListUploads:
+		if op.Num != 0 {
+			return s.listUploadsUnder(ctx, op.Key)
+		}
 		return s.listUploads(ctx, op.Key)
 	case core.KList:
 		return s.listObjects(ctx, op.Key, op.End, int(op.Num))

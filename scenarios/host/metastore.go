@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,11 +17,9 @@ import (
 
 // database is the metastore as one process reaches it.
 type database struct {
-	s    *stores
-	net  *network
-	p    *process
-	mu   sync.Mutex
-	past map[int64]*world.World // of revisions whose pages are being read
+	s   *stores
+	net *network
+	p   *process
 }
 
 var _ exec.Database = (*database)(nil)
@@ -79,27 +78,14 @@ func (d *database) Rows(ctx context.Context, rev int64, from, end string, limit 
 		end = "\xff"
 	}
 	if rev == 0 {
-		r, err := d.call(ctx, core.Scan(from, end, limit), "")
-		if r.Outcome != core.OK {
-			return r, fmt.Errorf("scan [%s, %s): %w", from, end, err)
-		}
+		d.s.mu.Lock()
+		rev = d.s.world.Meta.Rev()
+		d.s.mu.Unlock()
 	}
-	d.s.mu.Lock()
-	defer d.s.mu.Unlock()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	w := d.past[rev]
-	if rev == 0 {
-		if w, rev = d.s.world.Clone(), d.s.world.Meta.Rev(); d.past == nil || len(d.past) > 8 {
-			d.past = map[int64]*world.World{}
-		}
-		d.past[rev] = w
+	r, err := d.call(ctx, core.ScanAt(from, end, limit, rev), "")
+	if r.Outcome != core.OK {
+		return r, fmt.Errorf("scan [%s, %s): %w", from, end, cmp.Or(err, errors.New(r.Val)))
 	}
-	if w == nil {
-		return core.Reply{Outcome: core.Refused}, fmt.Errorf("scan [%s, %s): revision %d was compacted", from, end, rev)
-	}
-	op := core.Scan(from, end, limit)
-	r := w.Apply(&op, world.When{Now: now()})
 	r.Rev = rev
 	return r, nil
 }

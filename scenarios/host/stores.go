@@ -28,11 +28,15 @@ type stores struct {
 	fail   func()   // called at the first breach
 }
 
+// keptRevisions is how far back the metastore can be read.
+const keptRevisions = 256
+
 func newStores(d *core.Dials, buckets core.Stores) *stores {
 	s := &stores{watch: map[*watcher]bool{}}
 	all := append(append([]core.Store(nil), buckets.ByClass[core.Standard]...), buckets.ByClass[core.Express]...)
 	limits := world.LimitsOf(d)
 	s.world = world.New(limits, world.Dialect{RepeatComplete: core.Exists}, append([]core.Store(nil), all...)...)
+	s.world.Meta.KeepHistory(keptRevisions)
 	limits.PartMin, limits.PartMax = 1, 1<<40
 	s.beside = world.New(limits, world.Dialect{RepeatComplete: core.Exists}, all...)
 	s.judge = law.NewJudge(d, &buckets, s.world.Checksum)

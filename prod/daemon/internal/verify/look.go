@@ -146,7 +146,7 @@ func (l *look) addRow(r core.Row) error {
 	if ok {
 		return l.parts.putFinding(part, &finding{kind: findingRow, row: r})
 	}
-	if r.Key == keys.GenerationKey || strings.HasPrefix(r.Key, "gone/") || strings.HasPrefix(r.Key, "star/") || strings.HasPrefix(r.Key, "mint/") {
+	if r.Key == keys.GenerationKey || strings.HasPrefix(r.Key, "gone/") || strings.HasPrefix(r.Key, "star/") || strings.HasPrefix(r.Key, "mint/") || strings.HasPrefix(r.Key, "restore/") {
 		l.shared = append(l.shared, r)
 	}
 	if l.judgeOfOthers == nil {

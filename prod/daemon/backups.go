@@ -1,0 +1,177 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/restore"
+	"nova/prod/daemon/internal/gate"
+	"nova/prod/daemon/internal/scan"
+	"nova/prod/exec"
+)
+
+// DefaultBackupEvery stands for a Dials.BackupEvery of 0: production has no way to turn backups off.
+const DefaultBackupEvery = core.Ms(5 * 60 * 1000)
+
+// errNoBackups is the error of whoever asks for a backup while older releases may run.
+var errNoBackups = errors.New("the cluster has no backups before nova upgrade has finished: run it")
+
+func keepsBackups(m format.Membership) bool {
+	return m.Format() >= format.Format2 && !m.Upgrade.Unfinished
+}
+
+// newBackupHost makes a host for the machines of backup and restore, which do not pass the gate.
+func (c *Cluster) newBackupHost(log *slog.Logger) (*host, error) {
+	return c.newHost("backup", nil, log, func(o *exec.Options) {
+		o.Interceptor, o.ScanAt = nil, (&scan.Near{Meta: c.checkedMeta()}).ScanAt
+		o.Stores, _ = c.guardedByClock(o.Meta)
+	})
+}
+
+// runUnrecorded runs a machine that no journal records.
+func (c *Cluster) runUnrecorded(ctx context.Context, h *host, step exec.StepFunc) error {
+	ctx, cancel := c.forMachine(ctx)
+	defer cancel()
+	return h.driver.Run(ctx, step)
+}
+
+// runBackupMachine runs one machine of backup or restore to its verdict.
+func (c *Cluster) runBackupMachine(ctx context.Context, step func(core.Turn, *core.Env) core.Verdict) (v core.Verdict, err error) {
+	h, err := c.newBackupHost(c.Log)
+	if err != nil {
+		return v, err
+	}
+	defer h.endAsCrash() // It holds no lease.
+	err = c.runUnrecorded(ctx, h, func(t core.Turn) bool {
+		v = step(t, &h.env)
+		return v != core.Working
+	})
+	return v, err
+}
+
+// backupTries is how often a command begins a backup that fails.
+const backupTries = 3
+
+func (c *Cluster) takeBackup(ctx context.Context) (*backup.Backup, error) {
+	for try := 1; ; try++ {
+		var m backup.Backup
+		switch v, err := c.runBackupMachine(ctx, m.Step); {
+		case err != nil:
+			return nil, fmt.Errorf("back etcd up: %w", err)
+		case v == core.Done:
+			return &m, nil
+		case v == core.Broken || try == backupTries:
+			return nil, errors.New("back etcd up: " + m.Why)
+		}
+	}
+}
+
+// BeginBackups takes as many backups as are retained, so that garbage can go at once. It is for an
+// upgrade, which has made sure that no older release runs.
+func (c *Cluster) BeginBackups(ctx context.Context) error {
+	for range backup.Retained {
+		if _, err := c.takeBackup(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// listBackups lists the whole backups in the standard stores that answer.
+func (c *Cluster) listBackups(ctx context.Context) (list backup.List, err error) {
+	_, err = c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict {
+		if list.Run(t, e.Stores.ByClass[core.Standard]) {
+			return core.Done
+		}
+		return core.Working
+	})
+	if err == nil && list.Answered == 0 {
+		err = errors.New("list the backups: no standard store answers")
+	}
+	return list, err
+}
+
+func (c *Cluster) readManifest(ctx context.Context, b keys.Backup) (m format.Manifest, err error) {
+	var read backup.Read
+	v, err := c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) (v core.Verdict) {
+		m, v = read.Manifest(t, e.Stores.ByClass[core.Standard], b)
+		return v
+	})
+	return m, cmp.Or(err, readError(v, b.Manifest()))
+}
+
+// readError explains the verdict of a backup.Read.
+func readError(v core.Verdict, key string) error {
+	switch v {
+	case core.Done:
+		return nil
+	case core.Broken:
+		return fmt.Errorf("%s is missing or damaged in every standard store", key)
+	default:
+		return fmt.Errorf("%s cannot be read: a store is unavailable", key)
+	}
+}
+
+// keepBackups runs an auditor's backup.Keeper and restore.Sweep until ctx ends.
+func (c *Cluster) keepBackups(ctx context.Context, auditor *host, log *slog.Logger) {
+	for m := c.identity; !keepsBackups(m); m, _, _ = c.ReadMembership(ctx) { // A failed read is repeated.
+		select {
+		case <-time.After(time.Duration(c.Dials.BackupEvery/backup.Polls) * time.Millisecond):
+		case <-ctx.Done():
+			return
+		}
+	}
+	own, err := c.newBackupHost(log)
+	if err != nil {
+		log.Error("this auditor takes no backups", "err", err)
+		return
+	}
+	defer own.endAsCrash()
+	gated, err := c.newHost("sweep", auditor.tally, log, func(o *exec.Options) { o.Stores, o.Meta = c.guardedByClock(o.Meta) })
+	if err != nil {
+		log.Error("this auditor takes no backups", "err", err)
+		return
+	}
+	defer gated.endAsCrash()
+	keep := func(h *host, machine func(*core.Env, *slog.Logger) exec.StepFunc) {
+		err := gate.ErrReconnected
+		for errors.Is(err, gate.ErrReconnected) {
+			err = c.runUnrecorded(ctx, h, machine(&auditor.env, log))
+		}
+		if errors.Is(err, exec.ErrBrokenMachine) {
+			log.Error("a machine of the backups has failed: this is a bug", "err", err)
+		}
+	}
+	var both sync.WaitGroup
+	both.Go(func() { keep(own, newKeeper) })
+	both.Go(func() { keep(gated, newSweep) })
+	both.Wait()
+}
+
+func newKeeper(e *core.Env, log *slog.Logger) exec.StepFunc {
+	var k backup.Keeper
+	return func(t core.Turn) bool {
+		before := k.Why
+		done := k.Step(t, e)
+		if k.Why != before && k.Why != "" {
+			log.Warn("backups of etcd fail, and garbage stays until they succeed", "why", k.Why)
+		} else if k.Why != before {
+			log.Info("backups of etcd succeed again")
+		}
+		return done
+	}
+}
+
+func newSweep(e *core.Env, _ *slog.Logger) exec.StepFunc {
+	var s restore.Sweep
+	return func(t core.Turn) bool { return s.Step(t, e) }
+}

@@ -1,0 +1,127 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/core/serve"
+	"nova/prod/daemon/internal/gate"
+	"nova/prod/exec"
+)
+
+// Errors of Open and Init, and of a star or an auditor that has ended because of its etcd.
+var (
+	// ErrSetBack says that etcd lacks something that was acted on.
+	ErrSetBack = gate.ErrSetBack
+	// ErrSuperseded says that a restore has begun a later generation.
+	ErrSuperseded = gate.ErrSuperseded
+	// ErrReplaced says that the cluster has vanished from the etcd of a running process.
+	ErrReplaced = gate.ErrReplaced
+	// ErrRestoring says that a restore has not finished.
+	ErrRestoring = errors.New("etcd's prefix holds an unfinished restore: wait for it, or run nova restore again")
+)
+
+// openGate checks etcd against the buckets. Whoever only looks needs the gate for nothing more.
+func (c *Cluster) openGate(ctx context.Context) (err error) {
+	c.gate, err = gate.Open(ctx, gate.Config{
+		Env:       core.Env{Dials: c.Dials, Stores: c.Stores, Generation: c.Generation},
+		ClusterID: c.identity.ID, Meta: c.meta, Stores: c.objects, Now: WallClock, Log: c.Log, Incidents: &c.incidents,
+	})
+	if err == nil && c.looks {
+		c.gate.Close()
+		c.gate = nil
+	}
+	return err
+}
+
+// checkedMeta is the database for whoever writes.
+func (c *Cluster) checkedMeta() exec.Database {
+	if c.gate == nil {
+		return c.meta
+	}
+	return c.gate.Database()
+}
+
+// forMachine returns a context that ends when a machine must forget what it has read.
+func (c *Cluster) forMachine(ctx context.Context) (context.Context, context.CancelFunc) {
+	if c.gate == nil {
+		return ctx, func() {}
+	}
+	return c.gate.ForMachine(ctx)
+}
+
+// acrossReconnections calls run again, with a new lease, each time that the gate has dropped its
+// machine.
+func (h *host) acrossReconnections(ctx context.Context, run func() error) error {
+	for {
+		err := run()
+		session, gated := h.meta.(*gate.Session)
+		if !gated || !errors.Is(err, gate.ErrReconnected) {
+			return err
+		}
+		if err := session.Renew(ctx); ctx.Err() != nil {
+			return context.Cause(ctx)
+		} else if err != nil {
+			return err
+		}
+	}
+}
+
+// acrossReconnections runs the star's machine. Its successor is a new process to the cluster.
+func (s *Star) acrossReconnections(run func() error) error {
+	return s.host.acrossReconnections(s.ctx, func() error {
+		err := run()
+		if errors.Is(err, gate.ErrReconnected) {
+			s.abandonRequests()
+		}
+		return err
+	})
+}
+
+// abandonRequests answers every request as undecided. Those in the queue go too: the bytes of an
+// answered append are dropped.
+func (s *Star) abandonRequests() {
+	drained := make(chan struct{})
+	go func() {
+		defer close(drained)
+		for s.host.driver.Do(s.ctx, core.Take(serve.Queue)).Val != "" {
+			continue
+		}
+	}()
+	s.giving.Lock()
+	defer s.giving.Unlock()
+	_ = s.queue.Push(s.ctx, "") // It fails only with s.ctx, which ends the draining too.
+	<-drained
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, to := range s.waiting {
+		to <- serve.Answer{ID: id, Outcome: serve.Failed, Reason: serve.Undecided}
+	}
+	clear(s.waiting)
+	s.led = ledStreams{}
+	s.host.env.Process = processName(s.id)
+}
+
+// isListed reports whether clients are told if a row is absent.
+func isListed(key string) bool {
+	kind, _, _ := strings.Cut(key, "/")
+	return kind == "name" || kind == "basin" || kind == "token"
+}
+
+func lacksListed(rows []core.Row) bool {
+	return slices.ContainsFunc(rows, func(r core.Row) bool { return r.Rev == 0 && isListed(r.Key) })
+}
+
+// awaitLog returns once every change so far is in the change log. Whoever has deleted a row may have
+// died before that, and a restore would bring the row back.
+func (s *Session) awaitLog(ctx context.Context) error {
+	reply := s.host.driver.Do(ctx, core.Get(keys.StampKey))
+	if _, definite := reply.Found(); !definite {
+		return errors.New("the change log cannot be written: " + s.c.whoIsAway())
+	}
+	return nil
+}

@@ -1,0 +1,68 @@
+package daemon
+
+import (
+	"context"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/prod/exec"
+)
+
+// open opens the cluster as if its row said m. Open, which follows an Init, probes the stores.
+func (i *initialization) open(ctx context.Context, m format.Membership) (*Cluster, error) {
+	config := i.Config
+	c, err := newCluster(&config)
+	if err != nil {
+		return nil, err
+	}
+	c.identity, c.unprobed = m, true
+	if err := c.connect(ctx, &config); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// commit replaces the cluster's row. A cluster that has stores may have a past, so its etcd is
+// checked first, and the change is logged.
+func (i *initialization) commit(ctx context.Context, meta exec.Session, old, next format.Membership, writes []core.Write) (core.Reply, error) {
+	if len(old.Stores) == 0 {
+		return meta.Txn(ctx, writes)
+	}
+	refused := core.Reply{Outcome: core.Refused}
+	c, err := i.open(ctx, next)
+	if err != nil {
+		return refused, err
+	}
+	defer c.Close()
+	h, err := c.newHost("init", nil, c.Log, nil)
+	if err != nil {
+		return refused, err
+	}
+	defer h.endAsCrash() // It holds no lease.
+	return h.driver.Do(ctx, core.Txn(writes...)), nil
+}
+
+// backUp checks etcd, and takes backups unless the retained ones exist and have the cluster's row
+// as it is now: a restore takes its stores and dials from them.
+func (i *initialization) backUp(ctx context.Context, m format.Membership) error {
+	c, err := i.open(ctx, m)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if !keepsBackups(m) {
+		return nil
+	}
+	list, err := c.listBackups(ctx)
+	if err != nil {
+		return err
+	}
+	if own := list.Newest(c.Generation); len(own) == backup.Retained {
+		if older, err := c.readManifest(ctx, own[len(own)-1]); err == nil && older.Cluster == m.Encode() {
+			return nil
+		}
+	}
+	return c.BeginBackups(ctx)
+}

@@ -1,0 +1,191 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"nova/core"
+	"nova/core/backup"
+)
+
+// Errors that end a process.
+var (
+	ErrSuperseded = errors.New(backup.Superseded.String())
+	ErrSetBack    = errors.New(backup.SetBack.String())
+	ErrReplaced   = errors.New("etcd's prefix holds this cluster no more: run nova restore into an empty prefix")
+)
+
+const (
+	// slowStore is how long a check of all stores waits for the others once a standard store has passed.
+	slowStore = 3 * time.Second
+	// minCheckEvery spares idle processes with short dials. They confirm the generation on demand.
+	minCheckEvery = 5 * time.Second
+	// confirmWithin is how long an operation waits for the generation to be confirmed.
+	confirmWithin = time.Second
+	// askOthersAfter is how long it waits for one store before it asks all.
+	askOthersAfter = 100 * time.Millisecond
+)
+
+// keepChecked repeats the check of a start until it has passed, and after every reconnection.
+func (g *Gate) keepChecked() {
+	for g.life.Err() == nil {
+		if state := g.currentState(); state == checked || state == refused {
+			select {
+			case <-g.recheck:
+			case <-g.life.Done():
+			}
+		} else if !g.checkAll(g.life) {
+			sleep(g.life, duration(g.Env.Dials.BackoffFirst))
+		}
+	}
+}
+
+func (g *Gate) currentState() state {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.state
+}
+
+// checkAll compares etcd with every store that answers, and reports whether etcd has passed.
+func (g *Gate) checkAll(ctx context.Context) bool {
+	g.mu.Lock()
+	losses := g.losses
+	g.mu.Unlock()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if !g.readCluster(ctx, g.checker) {
+		return false
+	}
+	var first sync.Once
+	var passed core.Store
+	var confirmed core.Ms
+	var all sync.WaitGroup
+	for store := range g.Stores {
+		all.Go(func() {
+			if c, ok := g.check(ctx, store, backup.CheckRows); ok && g.isStandard(store) {
+				first.Do(func() { passed, confirmed = store, c.Confirmed; time.AfterFunc(slowStore, cancel) })
+			}
+		})
+	}
+	all.Wait()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if passed == "" || g.state == refused || g.losses != losses {
+		return false
+	}
+	if g.state == reconnected {
+		g.Log.Info("etcd matches the buckets: work goes on")
+		g.rules = backup.Gate{}
+	}
+	g.state, g.confirmer = checked, passed
+	g.rules.Confirm(confirmed, g.Now())
+	g.wake()
+	return true
+}
+
+func (g *Gate) isStandard(store core.Store) bool {
+	return slices.Contains(g.Env.Stores.ByClass[core.Standard], store)
+}
+
+// check compares etcd with one store, and reports whether etcd has passed.
+func (g *Gate) check(ctx context.Context, store core.Store, depth backup.Depth) (c backup.Check, ok bool) {
+	if !g.isStandard(store) {
+		depth = backup.CheckGeneration
+	}
+	v, told := core.Working, false
+	g.run(ctx, g.checker, func(t core.Turn) bool {
+		if v = c.Step(t, &g.Env, store, depth); c.Confirmed != 0 && !told { // etcd may take long to answer the rest.
+			told = true
+			g.confirm(store, c.Confirmed)
+		}
+		return v != core.Working
+	})
+	switch c.Finding {
+	case backup.Superseded:
+		g.refuse(ErrSuperseded)
+	case backup.SetBack:
+		g.refuse(ErrSetBack)
+	default:
+		ok = v == core.Done
+	}
+	return c, ok
+}
+
+func (g *Gate) confirm(store core.Store, asked core.Ms) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.state == checked {
+		g.rules.Confirm(asked, g.Now())
+		g.confirmer = store
+		g.wake()
+	}
+}
+
+func (g *Gate) confirmed() core.Ms {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.rules.Confirmed()
+}
+
+// refuse ends all work of the process.
+func (g *Gate) refuse(why error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.state != refused {
+		g.state, g.refusal = refused, why
+		g.dropMachines(why)
+	}
+}
+
+// watch checks one store periodically, and has it confirm the generation when asked.
+func (g *Gate) watch(store core.Store) {
+	due := time.NewTicker(max(duration(g.Env.Dials.Confirm), minCheckEvery))
+	defer due.Stop()
+	for g.currentState() != refused {
+		depth := backup.CheckGeneration
+		select {
+		case <-due.C:
+			depth = backup.CheckLog
+		case <-g.asks[store]:
+		case <-g.life.Done():
+			return
+		}
+		if _, ok := g.check(g.life, store, depth); !ok {
+			sleep(g.life, duration(g.Env.Dials.BackoffFirst))
+			continue
+		}
+		select {
+		case <-g.asks[store]: // The check has answered this.
+		default:
+		}
+	}
+}
+
+// awaitConfirmation returns once the generation is confirmed recently enough, or after
+// confirmWithin. A write expires with the confirmation, and so needs a more recent one.
+func (g *Gate) awaitConfirmation(ctx context.Context, forWrite bool) {
+	d := &g.Env.Dials
+	usable := d.Admission
+	if forWrite {
+		usable = min(usable, 2*d.Confirm)
+	}
+	began, everywhere := g.Now(), false
+	fresh := func() bool {
+		age := began - g.rules.Confirmed()
+		if !g.rules.Current(d, g.Now()) {
+			age = usable
+		}
+		for store, ask := range g.asks {
+			if age >= usable*3/4 && (everywhere || store == g.confirmer) && g.state == checked {
+				signal(ask)
+			}
+		}
+		return age < usable || g.state == refused
+	}
+	if everywhere = !g.await(ctx, askOthersAfter, fresh); everywhere {
+		g.await(ctx, confirmWithin, fresh)
+	}
+}

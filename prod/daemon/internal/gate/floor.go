@@ -1,0 +1,66 @@
+package gate
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/keys"
+)
+
+// listWithin is how long a machine waits for a listing of the backups. It then gets the last floor.
+const listWithin = 500 * time.Millisecond
+
+// floor is the last listing of the backups.
+type floor struct {
+	list    backup.List
+	began   time.Time
+	listing bool
+}
+
+// currentFloor returns the highest revision on whose strength an object may be deleted.
+func (g *Gate) currentFloor(ctx context.Context) int64 {
+	if _, logs := g.format(); !logs {
+		if !g.readCluster(ctx, g.driver) {
+			return 0
+		}
+		if _, logs = g.format(); !logs { // The machine's row is older than any backup will be.
+			return math.MaxInt64
+		}
+	}
+	list := g.list(ctx)
+	return list.Floor(g.Env.Generation)
+}
+
+// Backups returns the retained backups by a recent listing, newest first, and reports whether a
+// store has answered it.
+func (g *Gate) Backups(ctx context.Context) (_ []keys.Backup, known bool) {
+	list := g.list(ctx)
+	return list.Newest(g.Env.Generation), list.Answered > 0
+}
+
+func (g *Gate) list(ctx context.Context) (list backup.List) {
+	g.mu.Lock()
+	if !g.floor.listing && !g.flushes.closed && time.Since(g.floor.began) >= duration(g.Env.Dials.BackupEvery/backup.Polls) {
+		g.floor.listing, g.floor.began = true, time.Now()
+		g.running.Go(g.listBackups)
+	}
+	deadline := g.floor.began.Add(listWithin)
+	g.mu.Unlock()
+	g.await(ctx, time.Until(deadline), func() bool { list = g.floor.list; return !g.floor.listing })
+	return list
+}
+
+// listBackups does not wait long for a store that hangs: without it the floor can only be lower.
+func (g *Gate) listBackups() {
+	ctx, cancel := context.WithTimeout(g.life, max(slowStore, duration(g.Env.Dials.BackupEvery/backup.Polls)))
+	defer cancel()
+	var list backup.List
+	g.run(ctx, g.driver, func(t core.Turn) bool { return list.Run(t, g.Env.Stores.ByClass[core.Standard]) })
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.floor.list, g.floor.listing = list, false
+	g.wake()
+}

@@ -1,0 +1,239 @@
+// Package gate is the host's side of package core/backup: it stands between the machines of a
+// process and etcd and the stores, so that a restore undoes nothing that they have acted on.
+//
+//	gate.go      admits operations, and holds replies until the change log has them
+//	flush.go     writes the change log
+//	check.go     compares etcd with the buckets
+//	session.go   keeps requests from an etcd that has not passed that check
+//	floor.go     answers core.FloorQueue
+//	format1.go   a cluster that has no log yet
+package gate
+
+import (
+	"context"
+	"log/slog"
+	"strconv"
+	"sync"
+	"time"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/prod/exec"
+)
+
+// Config says which cluster a gate protects.
+type Config struct {
+	Env       core.Env
+	ClusterID string
+	Meta      exec.Database
+	Stores    map[core.Store]exec.ObjectStore
+	Now       func() core.Ms
+	Log       *slog.Logger
+	Incidents *exec.Incidents
+}
+
+// Gate serves all drivers of one process. It implements exec.Interceptor.
+type Gate struct {
+	Config
+	driver   *exec.Driver // for flushes and the floor
+	checker  *exec.Driver // for checks, which alone may ask an unchecked etcd
+	life     context.Context
+	end      context.CancelFunc
+	running  sync.WaitGroup
+	flushing sync.WaitGroup
+	recheck  chan struct{}
+	asks     map[core.Store]chan struct{} // a token has the store confirm the generation
+
+	mu         sync.Mutex
+	changed    chan struct{} // closed and replaced whenever a waiter should look again
+	rules      backup.Gate
+	state      state
+	refusal    error  // in state refused
+	connection uint64 // see exec.MayUseConnection; 0: none seen yet
+	losses     int    // of all connections to etcd
+	machines   map[*context.CancelCauseFunc]struct{}
+	confirmer  core.Store // that has confirmed the generation last
+	flushes    flushes
+	floor      floor
+	cluster    core.Version // the cluster's row as read last in format 1
+	logs       bool         // the cluster is known to be in format 2
+}
+
+// state says what may be sent to etcd.
+type state uint8
+
+const (
+	starting    state = iota // reads only: no standard store has answered yet
+	checked                  // everything
+	reconnected              // nothing until the next check
+	refused                  // nothing, for good
+)
+
+var unknown = core.Reply{Outcome: core.Unknown}
+
+// Open checks etcd against the buckets, and goes on doing so until Close. If no standard store
+// answers, the gate opens all the same, and lets nothing be written until one does.
+func Open(ctx context.Context, c Config) (*Gate, error) {
+	g := &Gate{Config: c, changed: make(chan struct{}), recheck: make(chan struct{}, 1),
+		asks: map[core.Store]chan struct{}{}, machines: map[*context.CancelCauseFunc]struct{}{}}
+	var err error
+	if g.driver, err = g.newDriver(false); err != nil {
+		return nil, err
+	}
+	if g.checker, err = g.newDriver(true); err != nil {
+		g.driver.Close()
+		return nil, err
+	}
+	g.life, g.end = context.WithCancel(context.Background())
+	if g.checkAll(ctx); g.state == refused || ctx.Err() != nil {
+		g.Close()
+		if g.refusal != nil {
+			return nil, g.refusal
+		}
+		return nil, context.Cause(ctx)
+	}
+	for store := range c.Stores {
+		g.asks[store] = make(chan struct{}, 1)
+	}
+	for store := range c.Stores {
+		g.running.Go(func() { g.watch(store) })
+	}
+	g.running.Go(g.keepChecked)
+	return g, nil
+}
+
+// newDriver returns a driver whose session never takes a lease.
+func (g *Gate) newDriver(forChecks bool) (*exec.Driver, error) {
+	s, err := g.newSession(g.Env.Dials.SessionTTL, g.Log)
+	if err != nil {
+		return nil, err
+	}
+	s.forChecks = forChecks
+	return exec.New(exec.Options{Dials: g.Env.Dials, Meta: s, Stores: g.Stores, Now: g.Now, Log: g.Log, Incidents: g.Incidents})
+}
+
+// Close lets the log reach the slower stores, and ends the gate. No driver may use it any more.
+func (g *Gate) Close() {
+	g.mu.Lock()
+	g.flushes.closed = true
+	g.mu.Unlock()
+	patience := time.AfterFunc(time.Second, g.end)
+	g.flushing.Wait()
+	patience.Stop()
+	g.end()
+	g.running.Wait()
+	g.driver.Close()
+	g.checker.Close()
+}
+
+// Perform sends an operation, if it may be sent, and returns what the machine may see of its reply.
+func (g *Gate) Perform(ctx context.Context, op core.Op, send func(core.Op) core.Reply) core.Reply {
+	switch {
+	case op.Kind == core.KTake && op.Key == core.FloorQueue:
+		return core.Reply{Val: strconv.FormatInt(g.currentFloor(ctx), 10)}
+	case op.Kind == core.KTxn:
+		if reply, sent := g.commitInFormat1(ctx, op, send); sent {
+			return reply
+		}
+	case op.IsStore():
+		g.awaitConfirmation(ctx, op.Until != 0)
+	case !op.IsMeta():
+		return send(op)
+	}
+	admitted, ok := g.admit(op)
+	if !ok && op.Kind == core.KTxn && g.awaitFlush(ctx, 0) { // The backlog is gone.
+		admitted, ok = g.admit(op)
+	}
+	if !ok {
+		return unknown
+	}
+	reply := send(admitted)
+	if g.Passes(&admitted, &reply) {
+		return reply
+	}
+	return g.Hold(ctx, &admitted, reply)
+}
+
+func (g *Gate) admit(op core.Op) (core.Op, bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	ok := g.rules.Admit(&g.Env.Dials, g.Now(), &op)
+	return op, ok
+}
+
+// Passes reports whether a machine may see a reply at once.
+func (g *Gate) Passes(op *core.Op, reply *core.Reply) bool {
+	unlogged, trusted := g.judge(op, reply)
+	return unlogged == 0 && trusted || reply.Outcome == core.Unknown
+}
+
+func (g *Gate) judge(op *core.Op, reply *core.Reply) (unlogged int64, trusted bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.rules.Holds(op, reply), g.rules.Trusts(&g.Env.Dials, g.Now(), op)
+}
+
+// Hold returns a reply once a machine may see it, or Unknown.
+func (g *Gate) Hold(ctx context.Context, op *core.Op, reply core.Reply) core.Reply {
+	unlogged, trusted := g.judge(op, &reply)
+	if !trusted { // A later confirmation also covers the time of the reply.
+		g.awaitConfirmation(ctx, false)
+		unlogged, trusted = g.judge(op, &reply)
+	}
+	if !trusted || unlogged != 0 && !g.awaitLogged(ctx, unlogged) {
+		return unknown
+	}
+	return reply
+}
+
+// wake makes all waiters look again. g.mu is held.
+func (g *Gate) wake() {
+	close(g.changed)
+	g.changed = make(chan struct{})
+}
+
+// await reports whether a condition comes to hold in time. The condition is called under g.mu.
+func (g *Gate) await(ctx context.Context, within time.Duration, holds func() bool) bool {
+	var timeout <-chan time.Time
+	for {
+		g.mu.Lock()
+		ok, changed := holds(), g.changed
+		g.mu.Unlock()
+		if ok {
+			return true
+		}
+		if timeout == nil {
+			timeout = time.After(within)
+		}
+		select {
+		case <-changed:
+		case <-timeout:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// run drives a machine. Its state says how far it came if ctx ends first.
+func (g *Gate) run(ctx context.Context, d *exec.Driver, step exec.StepFunc) {
+	if err := d.Run(ctx, step); err != nil && ctx.Err() == nil {
+		g.Log.Error("a machine of the change log has failed: this is a bug", "err", err)
+	}
+}
+
+func duration(ms core.Ms) time.Duration { return time.Duration(ms) * time.Millisecond }
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
