@@ -17,7 +17,7 @@ import (
 // Retries hide mistakes: work that fails for no reason, or is done twice, still ends. So a failure
 // needs a cause here, as a refusal does, and no request is sent whose answer is known.
 
-// job is one lane of a drain while it works on a page of markers, one branch of a star, or the whole
+// job is one lane of a drain while it works on a page of markers, one branch of a star or a create, or the whole
 // of any other process.
 type job struct {
 	failed   bool           // an effect failed or lost a race
@@ -42,7 +42,7 @@ func isAuditor(p *sim.Proc) bool { return strings.HasPrefix(p.Name, "auditor") }
 // lanes returns the jobs of the branch that sent an effect.
 func (o *Oracle) lanes(e *sim.Effect) *[]*job {
 	p, branch := o.process(e.Proc), 0
-	if isAuditor(e.Proc) || strings.HasPrefix(e.Proc.Name, "star") {
+	if isAuditor(e.Proc) || strings.HasPrefix(e.Proc.Name, "star") || e.Proc.Role(e.Path) == "create" {
 		branch = int(e.Path.Branch(0))
 	}
 	return grownTo(&p.jobs, branch)
