@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/cmd/internal/defaults"
 	"nova/core"
@@ -34,6 +35,7 @@ type clusterFlags struct {
 	directory         bool
 	local             bool
 	looks             bool // the command writes nothing
+	withoutEtcd       bool // the command sends nothing to etcd
 }
 
 func (c *clusterFlags) register(f *pflag.FlagSet) {
@@ -107,8 +109,10 @@ func (c *clusterFlags) config(ctx context.Context, dials core.Dials, log *slog.L
 		Buckets:   [core.Classes][]string{core.Standard: c.standard, core.Express: c.express},
 		Directory: c.directory, Caches: c.dials.caches, Dials: dials, Log: log, Looks: c.looks, EtcdQuota: c.quotaMiB << 20,
 	}
-	etcd, err := c.connect(ctx, log)
-	if err != nil {
+	var etcd *clientv3.Client
+	if c.withoutEtcd {
+		etcd = clientv3.NewCtxClient(ctx)
+	} else if etcd, err = c.connect(ctx, log); err != nil {
 		return cfg, nil, err
 	}
 	cfg.Meta = etcdmeta.Database{Client: etcd, Prefix: c.prefix}
@@ -117,7 +121,8 @@ func (c *clusterFlags) config(ctx context.Context, dials core.Dials, log *slog.L
 		err = errors.Join(err, c.fitParts(&cfg.Dials, cfg.S3.URL))
 	}
 	if err != nil {
-		return cfg, nil, errors.Join(err, etcd.Close())
+		_ = etcd.Close() // It can only report its own cancellation.
+		return cfg, nil, err
 	}
 	return cfg, etcd.Close, nil
 }

@@ -25,6 +25,7 @@ func newDev() *cobra.Command {
 	cfg := embedded.Config{}
 	var clients clientFlags
 	var memory memoryFlag
+	var restores, acceptLoss bool
 	c := &cobra.Command{
 		Use:   "dev [--data DIR]",
 		Short: "A whole cluster in one process, kept running",
@@ -50,7 +51,14 @@ The directory journal in --data has a record of what happened last, of at most
 			if err != nil {
 				return usage(c, err)
 			}
-			on, stack, err := openDataDirectory(ctx, cfg, log, reportUpgrade(c))
+			var restore *daemon.RestoreOptions
+			if restores {
+				restore = &daemon.RestoreOptions{}
+				restore.AcceptLoss = acceptLoss
+			} else if acceptLoss {
+				return usage(c, errors.New("--accept-loss needs --restore"))
+			}
+			on, stack, err := openDataDirectory(ctx, c, cfg, log, restore)
 			if err != nil {
 				return err
 			}
@@ -89,6 +97,8 @@ The directory journal in --data has a record of what happened last, of at most
 	}
 	f := c.Flags()
 	f.StringVar(&cfg.Dir, "data", ".nova/dev", "directory for everything that is kept")
+	f.BoolVar(&restores, "restore", false, "rebuild the lost etcd of --data from its buckets first, as nova restore does")
+	f.BoolVar(&acceptLoss, "accept-loss", false, aboutAcceptLoss)
 	clients.register(f)
 	f.StringVar(&cfg.EtcdAddr, "etcd-listen", "", "loopback address of etcd (none: a free port)")
 	f.StringVar(&cfg.S3Addr, "s3-listen", "", "loopback address of S3 (none: a free port)")

@@ -10,6 +10,9 @@ import (
 	"nova/prod/daemon"
 )
 
+// initWithin leaves time for two backups of a large cluster.
+const initWithin = 10 * openWithin
+
 func newInit() *cobra.Command {
 	var cl clusterFlags
 	var logs logFlags
@@ -36,7 +39,7 @@ are to share it: each then sees only its own.`,
 			if err != nil {
 				return usage(c, err)
 			}
-			ctx, cancel := context.WithTimeout(ctx, openWithin)
+			ctx, cancel := context.WithTimeout(ctx, initWithin)
 			defer cancel()
 			cfg, done, err := cl.config(ctx, dials, log)
 			if err != nil {

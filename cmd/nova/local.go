@@ -55,23 +55,41 @@ func dataConfig(ctx context.Context, c *cobra.Command, dir string, log *slog.Log
 	cfg = demo.LocalConfig(stack, daemon.Local(), log)
 	// The directory may have other dials, or a cluster that was left half made.
 	if _, err := daemon.Init(ctx, cfg, daemon.InitOptions{Name: upgrade.LocalName}); err != nil && !errors.Is(err, daemon.ErrFormat0) {
-		return cfg, nil, errors.Join(err, stack.Close())
+		return cfg, nil, errors.Join(withLocalRemedy(err, stack.Dir), stack.Close())
 	}
 	return cfg, stack.Close, nil
 }
 
 // openDataDirectory starts the embedded stack on a directory, upgrades the cluster there, and opens it.
-func openDataDirectory(ctx context.Context, cfg embedded.Config, log *slog.Logger, report func(string)) (*cluster, *embedded.Stack, error) {
+// If restore is not nil, etcd is restored first.
+func openDataDirectory(ctx context.Context, c *cobra.Command, cfg embedded.Config, log *slog.Logger, restore *daemon.RestoreOptions) (*cluster, *embedded.Stack, error) {
 	stack, err := startStores(ctx, cfg)
 	if err != nil {
 		return nil, nil, err
 	}
 	local := demo.LocalConfig(stack, daemon.Local(), log)
-	if err := upgrade.Local(ctx, local, report); err != nil {
+	if restore != nil {
+		err = runRestore(ctx, c, local, *restore, false)
+	}
+	if err == nil {
+		err = withLocalRemedy(upgrade.Local(ctx, local, reportUpgrade(c)), stack.Dir)
+	}
+	if err != nil {
 		return nil, nil, errors.Join(err, stack.Close())
 	}
 	on, err := openConfig(ctx, local, stack.Close)
 	return on, stack, err
+}
+
+// withLocalRemedy replaces an error whose remedy is nova restore by one that fits a data directory.
+func withLocalRemedy(err error, dir string) error {
+	switch {
+	case errors.Is(err, daemon.ErrOnlyInBucket), errors.Is(err, daemon.ErrRestoring):
+		return fmt.Errorf("%s has the buckets of a cluster, but not its etcd: nova dev --restore rebuilds that from them", dir)
+	case errors.Is(err, daemon.ErrSetBack), errors.Is(err, daemon.ErrSuperseded):
+		return fmt.Errorf("%s is older than the buckets: move it away, and run nova dev --restore", filepath.Join(dir, "etcd"))
+	}
+	return err
 }
 
 // journalData opens the journal of a cluster that lives in a data directory.

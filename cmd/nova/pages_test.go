@@ -63,17 +63,9 @@ func TestExamplesOfTheReadme(t *testing.T) {
 }
 
 // The commands of docs/operate.md make a fleet and answer an operator's questions, as they are
-// printed. Only the ports are others: each ten of the page become ten free ones.
+// printed.
 func TestFleetOfTheOperatorsPage(t *testing.T) {
-	tens, next := map[string]string{}, 1100+os.Getpid()%1000
-	script := regexp.MustCompile(`127\.0\.0\.1:\d{3}`).ReplaceAllStringFunc("set -e\n"+blocks(t, "../../docs/operate.md", "sh"), func(printed string) string {
-		if tens[printed] == "" {
-			next = freeTen(t, next)
-			tens[printed] = fmt.Sprintf("127.0.0.1:%d", next)
-		}
-		return tens[printed]
-	})
-	out := runFleet(t, script)
+	out := runFleet(t, scriptOf(t, "../../docs/operate.md"))
 	for _, want := range []string{
 		"(?m)^HEALTHY ", "star-1 +alive", "star-2 +alive", "star-3 +alive", "auditor-1-", "auditor-2-", "auditor-3-",
 		"(?m)^hello$", "record nova-default/logs@0: alive", "all duties paused by", "no longer paused",
@@ -85,6 +77,19 @@ func TestFleetOfTheOperatorsPage(t *testing.T) {
 	if t.Failed() || testing.Verbose() {
 		t.Log(out)
 	}
+}
+
+// scriptOf returns the commands of a page. Only the ports are others: each ten of the page become
+// ten free ones.
+func scriptOf(t *testing.T, page string) string {
+	tens, next := map[string]string{}, 1100+os.Getpid()%1000
+	return regexp.MustCompile(`127\.0\.0\.1:\d{3}`).ReplaceAllStringFunc("set -e\n"+blocks(t, page, "sh"), func(printed string) string {
+		if tens[printed] == "" {
+			next = freeTen(t, next)
+			tens[printed] = fmt.Sprintf("127.0.0.1:%d", next)
+		}
+		return tens[printed]
+	})
 }
 
 // runFleet runs a script that leaves processes behind, ends them, and returns what was printed.

@@ -66,3 +66,10 @@ groups:
         annotations:
           summary: "etcd is not being compacted: its history will fill it"
           runbook: docs/alerts/NovaEtcdNotCompacted.md
+      - alert: NovaBackupStale
+        expr: min(nova_backup_age_seconds) > 12 * max(nova_backup_interval_seconds)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "etcd is not being backed up: garbage stays"
+          runbook: docs/alerts/NovaBackupStale.md

@@ -76,3 +76,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations: {summary: "etcd is not being compacted: its history will fill it", runbook: docs/alerts/NovaEtcdNotCompacted.md}
+  # Backups stop.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_backup_age_seconds{instance="a"}', values: '0+60x70'}
+      - {series: 'nova_backup_interval_seconds{instance="a"}', values: '300x70'}
+    alert_rule_test:
+      - {eval_time: 59m, alertname: NovaBackupStale}
+      - eval_time: 69m
+        alertname: NovaBackupStale
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: "etcd is not being backed up: garbage stays", runbook: docs/alerts/NovaBackupStale.md}

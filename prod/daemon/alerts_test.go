@@ -92,6 +92,7 @@ func TestMetricsAndAlerts(t *testing.T) {
 	}
 	told(t, h, `nova_duty_duration_seconds_count{duty="settle"}`)
 	told(t, h, `nova_etcd_rows{kind="streams"} 4`)
+	told(t, h, "nova_backup_age_seconds")
 	text := told(t, h, "nova_queue_backlog")
 	for _, want := range []string{
 		"nova_build_info{", `nova_s3_requests_total{kind="copy"}`, `nova_outage{of="nova-standard"} 0`,

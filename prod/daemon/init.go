@@ -207,13 +207,13 @@ func (i *initialization) checkUnused(ctx context.Context, s *s3store.Store, c fo
 	if len(others) == 0 {
 		return nil
 	}
-	return fmt.Errorf("bucket %s holds %s: %s", s.Bucket(), listClusters(others), besideOthers)
+	return fmt.Errorf("bucket %s holds %s: %w", s.Bucket(), listClusters(others), ErrOnlyInBucket)
 }
 
-// besideOthers says what to do when etcd holds no cluster, and a bucket does.
-const besideOthers = "give its --etcd and --etcd-prefix if it is the one that is meant, " +
+// ErrOnlyInBucket says what to do when a bucket holds a cluster that etcd does not.
+var ErrOnlyInBucket = errors.New("give its --etcd and --etcd-prefix if it is the one that is meant, " +
 	"run nova restore if its etcd is lost, " +
-	"or run nova init --beside for a second cluster in the same bucket"
+	"or run nova init --beside for a second cluster in the same bucket")
 
 // listClusters names clusters in a sentence.
 func listClusters(cs []format.Cluster) string {

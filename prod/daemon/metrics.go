@@ -87,6 +87,9 @@ func Metrics(t *Tally, cl *Cluster) (http.Handler, error) {
 		if err := outageMetrics(m, cl); err != nil {
 			return nil, err
 		}
+		if err := backupMetrics(m, cl); err != nil {
+			return nil, fmt.Errorf("make the metrics of backups: %w", err)
+		}
 		if err := journalMetrics(m, cl.Journal); err != nil {
 			return nil, err
 		}

@@ -100,7 +100,7 @@ func noClusterError(ctx context.Context, stores []*s3store.Store) error {
 	for _, s := range stores {
 		others, err := s.Clusters(ctx)
 		if len(others) > 0 {
-			return fmt.Errorf("etcd's prefix holds no cluster, and bucket %s holds %s: %s", s.Bucket(), listClusters(others), besideOthers)
+			return fmt.Errorf("etcd's prefix holds no cluster, and bucket %s holds %s: %w", s.Bucket(), listClusters(others), ErrOnlyInBucket)
 		}
 		failed = errors.Join(failed, err)
 	}

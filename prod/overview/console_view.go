@@ -19,14 +19,15 @@ func nowMs() core.Ms { return daemon.WallClock() }
 // statusView is a status as the page shows it.
 type statusView struct {
 	*Status
-	Pauses []string
-	Charts []chart
-	Usage  []usageLine
-	Stars  []daemon.Node // without those of which nothing is left
+	Pauses  []string
+	Backups string
+	Charts  []chart
+	Usage   []usageLine
+	Stars   []daemon.Node // without those of which nothing is left
 }
 
 func viewOf(s *Status, points []point) statusView {
-	v := statusView{Status: s, Pauses: pausesOf(s.Pauses), Usage: s.Usage.lines(), Charts: []chart{
+	v := statusView{Status: s, Backups: s.backupLine(), Pauses: pausesOf(s.Pauses), Usage: s.Usage.lines(), Charts: []chart{
 		chartOf("Garbage, waiting to be deleted", points, s.At, func(p *point) float64 { return p.garbage }, func(v float64) string { return Bytes(v).String() }),
 		chartOf("Oldest work that is due", points, s.At, func(p *point) float64 { return p.lag }, func(v float64) string { return Span(v).String() }),
 		chartOf("etcd in use", points, s.At, func(p *point) float64 { return p.etcd }, func(v float64) string { return Bytes(v).String() }),

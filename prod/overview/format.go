@@ -9,6 +9,7 @@ import (
 // needFormat2 lists what a cluster lacks until its upgrade to format 2 is finished.
 var needFormat2 = []string{
 	"keeping older releases out",
+	"backups of etcd",
 	"fast failover, and appends that read no descriptor",
 	"freeing the storage of trims that an older release handled",
 	"issuing access tokens",

@@ -102,7 +102,7 @@ func memberLine(m *etcdmeta.Member) string {
 }
 
 func (s *Status) printParts(w io.Writer) {
-	_, _ = fmt.Fprintf(w, "format\t%s\n", s.formatLine()) // The caller's Flush reports errors.
+	_, _ = fmt.Fprintf(w, "format\t%s\nbackups\t%s\n", s.formatLine(), s.backupLine()) // The caller's Flush reports errors.
 	for i, x := range s.Stores {
 		state := "answers, and is the cluster's"
 		if !x.Answers {

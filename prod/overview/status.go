@@ -46,6 +46,8 @@ type Status struct {
 	Missing  int64             `json:"missing"` // slots that every store calls absent
 	Unread   []string          `json:"unread"`  // what could not be read in time
 
+	Backups Backups `json:"backups"`
+
 	Format       format.Version `json:"format"`
 	NeedsUpgrade []string       `json:"needs_upgrade"` // what is unavailable until nova upgrade has finished
 
@@ -107,6 +109,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	read("the stores", func() error { s.Stores = o.lookAtStores(ctx); return nil })
 	read("stars and auditors", func() (err error) { s.Stars, s.Auditors, err = o.nodes(ctx); return err })
 	read("the auditors' diaries", func() (err error) { works, err = o.Works(ctx); return err })
+	read("the backups", func() (err error) { s.Backups, err = o.backups(ctx); return err })
 	read("pauses", func() (err error) { s.Pauses, err = o.Pauses(ctx); return err })
 	for q := range keys.Queue(keys.Queues) {
 		read("queue "+q.String(), func() (err error) { s.Duties[q], err = o.duty(ctx, q); return err })
@@ -136,6 +139,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	}
 	s.UnservedClasses = unservedClasses(s.Stars)
 	s.noteFormat(membership)
+	s.judgeBackups(&o.Dials)
 	s.judge()
 	return s
 }

@@ -60,6 +60,9 @@ func (o *Overview) whyMarker(ctx context.Context, key string) (Explanation, erro
 		e.is("waits: due %s", When(at, now))
 	}
 	e.tell(at, "it is due")
+	if m, err := format.DecodeReapMarker(row.Val); err == nil && m.Confirmed {
+		o.tellFloor(ctx, &e, marker, at)
+	}
 	if times > 0 {
 		e.tell(0, "its work failed %s. It is tried again at least every %s: the auditors' logs say why it fails", count(int64(times), "time", "times"), Span(o.Dials.BackoffMax))
 	}

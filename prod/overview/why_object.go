@@ -129,6 +129,7 @@ func (o *Overview) whyAbsorbed(ctx context.Context, e *Explanation, c *chain, st
 	now, grace := daemon.WallClock(), o.Dials.ReadGrace
 	switch {
 	case marker == "" && slot < c.trim.Rewritten:
+		o.tellFloor(ctx, e, keys.ChainTrim(star, epoch), c.trim.RewrittenAt+grace)
 		e.is("garbage: it goes %s", When(c.trim.RewrittenAt+grace, now))
 		e.tell(c.trim.RewrittenAt, "all of its records were found to be in objects of their own streams")
 		e.tell(c.trim.RewrittenAt+grace, "the duty trimcheck deletes it: readers may still use it until then")
@@ -255,6 +256,9 @@ func (o *Overview) whySettled(ctx context.Context, k keys.Settled) (Explanation,
 		store = core.Store(o.config.Buckets[core.Standard][0])
 	}
 	watched, err := o.tellWatchers(ctx, &e, &k, &store)
+	if err == nil && !watched && !e.Found {
+		watched, err = o.tellSweep(ctx, &e, &k)
+	}
 	if err != nil {
 		return e, err
 	}
@@ -285,6 +289,9 @@ func (o *Overview) tellWatchers(ctx context.Context, e *Explanation, k *keys.Set
 		if stands {
 			found, *store = true, x.Store
 			at := plan.OrphanAt(&o.Dials, &x) + o.Dials.OrphanGrace
+			if x.Condemned && !e.Found {
+				o.tellFloor(ctx, e, key, at)
+			}
 			e.is("being written, or left over: the duty orphan judges it %s", When(at, now))
 			e.tell(x.Birth, "a rewrite announced that it would write it: marker %s", key)
 			if x.Condemned {
@@ -307,6 +314,9 @@ func (o *Overview) tellWatchers(ctx context.Context, e *Explanation, k *keys.Set
 				return err
 			}
 			found = true
+			if m.Confirmed {
+				o.tellFloor(ctx, e, r.Key, due.At)
+			}
 			o.tellReap(e, &due, &m, r.Key, now)
 			return errEnough
 		})

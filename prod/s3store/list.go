@@ -156,7 +156,7 @@ func (s *Store) listUploads(ctx context.Context, key string) (core.Reply, error)
 
 // listUploadsUnder lists the unfinished uploads whose keys begin with prefix.
 func (s *Store) listUploadsUnder(ctx context.Context, prefix string) (reply core.Reply, err error) {
-	reply.More, err = s.uploads(ctx, s.e.prefix, func(it core.Item) {
+	reply.More, err = s.Uploads(ctx, func(it core.Item) {
 		if it.Key = s.e.prefix + it.Key; strings.HasPrefix(it.Key, prefix) {
 			reply.Items = append(reply.Items, it)
 		}

@@ -12,7 +12,7 @@ import (
 
 // Uploads calls f for every unfinished multipart upload of the bucket. More is
 // set when the server lists only the first of them (one refuses a second page).
-// For verify only: a duty knows the keys that it asks for.
+// For verify and the sweep of a restore: a duty knows the keys that it asks for.
 func (s *Store) Uploads(ctx context.Context, f func(core.Item)) (more bool, err error) {
 	strays, err := s.guard.admitRequest(ctx)
 	if err != nil {

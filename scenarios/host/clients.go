@@ -117,6 +117,7 @@ func (u *user) create(ctx context.Context, s *stream) {
 	if id = u.r.told.id(name); id == 0 {
 		u.r.s.say(fmt.Sprintf("stream %s was created, its client was told (%v), and there is none", name, err))
 	}
+	u.r.told.stream(id).created = true
 }
 
 // append appends some records, and holds the answer to the world.
@@ -321,7 +322,7 @@ func (u *user) operate(ctx context.Context, s *stream) {
 		return // it is tried again, some time
 	}
 	u.r.s.mu.Lock()
-	if u.r.told.lives(id) {
+	if u.r.told.stream(id).deleted = true; u.r.told.lives(id) {
 		u.r.s.say(fmt.Sprintf("stream %d was deleted, its client was told, and it stands", id))
 	}
 	u.r.s.mu.Unlock()
@@ -330,8 +331,8 @@ func (u *user) operate(ctx context.Context, s *stream) {
 
 // work does one thing after another until ctx ends. What is under way then is ended
 // by its own time.
-func (u *user) work(until time.Time, pause time.Duration, do func()) {
-	for time.Now().Before(until) {
+func (u *user) work(until context.Context, pause time.Duration, do func()) {
+	for until.Err() == nil {
 		do()
 		time.Sleep(time.Duration(u.rng.Int64N(int64(2 * pause))))
 	}

@@ -4,7 +4,8 @@
 // testing/synctest. A minute of a cluster's life takes a second.
 //
 // The network between them loses, delays and breaks things, by seed; processes are
-// killed and frozen; stores go away, hang and refuse (network.go, life.go). Two
+// killed and frozen; stores go away, hang and refuse (network.go, life.go); the
+// metastore is lost and restored, or set back (disaster.go). Two
 // judges look on: core/law after each change of the world, and a ledger of what
 // clients were told (ledger.go). A goroutine that is left over fails the run.
 //

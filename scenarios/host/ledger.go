@@ -23,6 +23,7 @@ type ledger struct {
 	s       *stores
 	records map[string]*record   // by name: each is sent once
 	streams map[uint64]*appended // by id
+	judged  []law.Change         // what the judge was told, for that of the next metastore
 }
 
 // record is one record that a client has sent.
@@ -58,6 +59,9 @@ type appended struct {
 	end   uint64             // of what was acknowledged, by whichever star
 	asked map[uint64]bool    // trims to these numbers
 	trim  uint64             // that was acknowledged
+
+	created, deleted bool // as acknowledged
+	doomed           bool // its deletion was asked for
 }
 
 func newLedger(s *stores) *ledger {
@@ -169,7 +173,7 @@ func (l *ledger) isIn(r *record, told string) {
 	}
 	l.numbered(r, last.seq)
 	l.s.judge.SetTime(now())
-	l.s.judge.Apply(law.Change{Kind: law.Acknowledged, Ack: last.chunk})
+	l.tell(law.Change{Kind: law.Acknowledged, Ack: last.chunk})
 	l.s.check()
 }
 
@@ -271,8 +275,23 @@ func (l *ledger) lives(stream uint64) bool {
 
 // asks notes what a client is about to ask for.
 func (l *ledger) asks(a law.Ask) {
-	l.s.judge.Apply(law.Change{Kind: law.Asked, Ask: a})
+	l.tell(law.Change{Kind: law.Asked, Ask: a})
+	l.stream(a.Stream).doomed = l.stream(a.Stream).doomed || a.Delete
 	l.stream(a.Stream).asked[a.Trim] = true
+}
+
+func (l *ledger) tell(c law.Change) {
+	l.judged = append(l.judged, c)
+	l.s.judge.Apply(c)
+}
+
+// checkLives holds the metastore to the acknowledged creates and deletes.
+func (l *ledger) checkLives() {
+	for id, s := range l.streams {
+		if lives := l.lives(id); s.deleted && lives || s.created && !s.doomed && !lives {
+			l.s.say(fmt.Sprintf("stream %d exists: %v; its client was told otherwise", id, lives))
+		}
+	}
 }
 
 // trimmed notes that a trim was acknowledged. Its records go soon, and not at once.

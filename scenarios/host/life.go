@@ -42,12 +42,13 @@ type Report struct {
 
 // run runs a cluster under faults, lets it come to rest, and reads everything back. It must be
 // called in a bubble of testing/synctest.
-func (l Life) run() Report {
+func (l Life) run(disasters ...disaster) Report {
 	r := l.begin()
 	streams := []*stream{{number: 0}, {number: 1, maxAge: 3 * time.Second}, {number: 2, class: core.Express}}
 	r.net.faulty.Store(true)
-	until := time.Now().Add(l.For)
 	ctx := context.Background()
+	until, over := context.WithCancel(ctx)
+	defer over()
 	var users sync.WaitGroup
 	for i, s := range streams {
 		for w := range 2 {
@@ -59,7 +60,13 @@ func (l Life) run() Report {
 	}
 	u := r.user(50, "operator")
 	users.Go(func() { u.work(until, time.Second, func() { u.operate(ctx, streams[u.rng.IntN(len(streams))]) }) })
-	users.Go(func() { r.havoc(until) })
+	for _, d := range disasters {
+		time.Sleep(time.Duration(r.rng.IntN(4000)) * time.Millisecond)
+		r.havoc(time.Now().Add(l.For))
+		r.suffer(d)
+	}
+	time.AfterFunc(l.For, over)
+	r.havoc(time.Now().Add(l.For))
 	users.Wait()
 	r.net.faulty.Store(false)
 	return r.end(streams)
@@ -154,6 +161,9 @@ func (g *group) end() {
 	g.stop()
 	g.all.Wait()
 }
+
+// longestFault bounds the faults of havoc.
+const longestFault = 3 * time.Second
 
 // havoc kills and freezes processes, and takes stores away, until a time.
 func (r *run) havoc(until time.Time) {

@@ -17,9 +17,10 @@ import (
 
 // database is the metastore as one process reaches it.
 type database struct {
-	s   *stores
-	net *network
-	p   *process
+	s       *stores
+	net     *network
+	p       *process
+	address *metaAddress
 }
 
 var _ exec.Database = (*database)(nil)
@@ -39,6 +40,11 @@ func (d *database) call(ctx context.Context, op core.Op, lease string) (core.Rep
 			return unknown, ctx.Err()
 		}
 	}
+	var connection uint64
+	d.s.locked(func() { connection = d.address.connection })
+	if !exec.MayUseConnection(ctx, connection) {
+		return unknown, errLost
+	}
 	way := d.net.metaWay(d.p)
 	if way.lost {
 		select {
@@ -51,7 +57,7 @@ func (d *database) call(ctx context.Context, op core.Op, lease string) (core.Rep
 	landed := make(chan core.Reply, 1)
 	d.net.landing.Go(func() {
 		time.Sleep(way.there)
-		landed <- d.s.apply(op, world.When{Admitted: now(), Session: lease})
+		landed <- d.s.applyAt(d.address, connection, op, world.When{Admitted: now(), Session: lease})
 	})
 	select {
 	case r := <-landed:
@@ -79,7 +85,7 @@ func (d *database) Rows(ctx context.Context, rev int64, from, end string, limit 
 	}
 	if rev == 0 {
 		d.s.mu.Lock()
-		rev = d.s.world.Meta.Rev()
+		rev = d.s.at(d.address).Meta.Rev()
 		d.s.mu.Unlock()
 	}
 	r, err := d.call(ctx, core.ScanAt(from, end, limit, rev), "")
@@ -133,7 +139,7 @@ func (s *session) Get(ctx context.Context, ks []string) ([]core.Reply, error) {
 	defer s.s.mu.Unlock()
 	for i, k := range ks {
 		op := core.Get(k)
-		rs[i] = s.s.world.Apply(&op, world.When{Now: now()})
+		rs[i] = s.s.at(s.address).Apply(&op, world.When{Now: now()})
 	}
 	return rs, nil
 }
@@ -178,7 +184,7 @@ func (s *session) hold(ctx context.Context) (string, error) {
 	s.taken++
 	id := fmt.Sprintf("%s.%d", s.name, s.taken)
 	s.s.mu.Lock()
-	ok := s.s.world.Meta.Grant(id, now()+s.ttl)
+	ok := s.s.at(s.address).Meta.Grant(id, now()+s.ttl)
 	s.s.mu.Unlock()
 	if !ok {
 		return "", errors.New("no lease was granted")
@@ -205,7 +211,7 @@ func (s *session) keep(id string) {
 			continue
 		}
 		s.s.mu.Lock()
-		ok := s.s.world.Meta.Renew(id, now()+s.ttl)
+		ok := s.s.at(s.address).Meta.Renew(id, now()+s.ttl)
 		s.s.mu.Unlock()
 		if !ok {
 			return
@@ -238,7 +244,7 @@ func (s *session) Close(ctx context.Context) error {
 	}
 	s.s.mu.Lock()
 	defer s.s.mu.Unlock()
-	s.s.world.Revoke(id)
+	s.s.at(s.address).Revoke(id)
 	s.s.changed()
 	return nil
 }

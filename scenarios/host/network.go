@@ -167,6 +167,7 @@ func (n *network) metaWay(p *process) way {
 // process is one process of the cluster, as far as the network sees it.
 type process struct {
 	name   string
+	runs   atomic.Bool  // it has opened the cluster, and not ended
 	frozen atomic.Int64 // until this true time, in ns
 	cut    atomic.Int64 // from the metastore, until this true time, in ns
 }

@@ -83,8 +83,10 @@ const openWithin = 5 * time.Second
 
 // config is how a process reaches the cluster.
 func (r *run) config(p *process) daemon.Config {
+	r.s.mu.Lock()
+	defer r.s.mu.Unlock()
 	return daemon.Config{
-		Meta: &database{s: r.s, net: r.net, p: p}, Dials: r.dials, Buckets: buckets, Log: r.log.With("process", p.name),
+		Meta: &database{s: r.s, net: r.net, p: p, address: r.s.address}, Dials: r.dials, Buckets: buckets, Log: r.log.With("process", p.name),
 		S3: s3store.Config{URL: "http://s3", AccessKey: "key", SecretKey: "secret", Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			to := r.s3
 			if r.net.lasts(storeEmpty) {
@@ -111,6 +113,9 @@ func (r *run) open(ctx context.Context, p *process) *daemon.Cluster {
 			return c
 		}
 		r.log.Info("a process could not open the cluster", "process", p.name, "err", err)
+		if r.refusesMetastore(err) { // Each start probes the stores, which is costly.
+			sleep(ctx, 2*time.Second)
+		}
 		sleep(ctx, 300*time.Millisecond)
 	}
 	return nil
@@ -129,7 +134,9 @@ func (r *run) keep(ctx context.Context, n *node, live func(ctx context.Context, 
 		p := &process{name: fmt.Sprintf("%s#%d", n.name, life)}
 		n.p.Store(p)
 		if c := r.open(ctx, p); c != nil {
+			p.runs.Store(true)
 			live(ctx, n, p, c)
+			p.runs.Store(false)
 			c.Close()
 		}
 		sleep(ctx, 50*time.Millisecond)
@@ -229,7 +236,9 @@ func (r *run) auditor(ctx context.Context, n *node, _ *process, c *daemon.Cluste
 	case <-n.kill:
 	case <-ctx.Done():
 	case <-a.Done():
-		r.s.blame(fmt.Sprintf("an auditor has ended: %v", a.Err()))
+		if !r.refusesMetastore(a.Err()) {
+			r.s.blame(fmt.Sprintf("an auditor has ended: %v", a.Err()))
+		}
 	}
 	a.Kill()
 }

@@ -17,22 +17,25 @@ func now() core.Ms { return core.Ms(time.Now().UnixMilli()) }
 // stores is the model of the metastore and of the object stores that a run's
 // processes call, and the judge who looks at each change of it.
 type stores struct {
-	mu     sync.Mutex
-	world  *world.World // what the cluster wrote
-	beside *world.World // what else is in its buckets: probes, and whose they are
-	judge  *law.Judge
-	told   *ledger
-	watch  map[*watcher]bool
-	breach []string // what was broken first
-	n      int      // operations that landed
-	fail   func()   // called at the first breach
+	mu         sync.Mutex
+	world      *world.World // what the cluster wrote
+	beside     *world.World // what else is in its buckets: probes, and whose they are
+	address    *metaAddress // at which new processes find the metastore
+	generation uint32
+	restores   bool // a restore has begun
+	judge      *law.Judge
+	told       *ledger
+	watch      map[*watcher]bool
+	breach     []string // what was broken first
+	n          int      // operations that landed
+	fail       func()   // called at the first breach
 }
 
 // keptRevisions is how far back the metastore can be read.
 const keptRevisions = 256
 
 func newStores(d *core.Dials, buckets core.Stores) *stores {
-	s := &stores{watch: map[*watcher]bool{}}
+	s := &stores{address: &metaAddress{connection: 1}, generation: 1, watch: map[*watcher]bool{}}
 	all := append(append([]core.Store(nil), buckets.ByClass[core.Standard]...), buckets.ByClass[core.Express]...)
 	limits := world.LimitsOf(d)
 	s.world = world.New(limits, world.Dialect{RepeatComplete: core.Exists}, append([]core.Store(nil), all...)...)
@@ -48,6 +51,10 @@ func newStores(d *core.Dials, buckets core.Stores) *stores {
 func (s *stores) apply(op core.Op, at world.When) core.Reply {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.applyLocked(op, at)
+}
+
+func (s *stores) applyLocked(op core.Op, at world.When) core.Reply {
 	at.Now = now()
 	s.n++
 	r := s.world.Apply(&op, at)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
 
 	"nova/prod/embedded"
 )
@@ -37,20 +38,24 @@ type Fleet struct {
 	dir    string
 	config Config
 	s3     embedded.Endpoint
+	s3Dir  string
+	etcd   *embedded.EtcdProcess
 }
 
 // Start starts the stores and runs `nova init` of the given binary.
 func Start(tb testing.TB, nova Binary, c Config) *Fleet {
 	tb.Helper()
-	etcd, err := embedded.StartEtcdProcess(tb.Context(), embedded.ProcessConfig{QuotaBytes: c.QuotaBytes})
+	f := &Fleet{tb: tb, config: c, dir: tb.TempDir()}
+	etcd, err := embedded.StartEtcdProcess(tb.Context(), embedded.ProcessConfig{Dir: tb.TempDir(), Addr: f.freeAddress(), QuotaBytes: c.QuotaBytes})
 	must(tb, err)
-	tb.Cleanup(func() { must(tb, etcd.Stop()) })
+	f.etcd = etcd
+	tb.Cleanup(f.KillEtcd)
 	s3, err := embedded.StartVersityProcess(tb.Context(), embedded.ProcessConfig{Buckets: []string{"nova-standard", "nova-express"}})
 	must(tb, err)
 	tb.Cleanup(func() { must(tb, s3.Stop()) })
 
-	f := &Fleet{tb: tb, config: c, dir: tb.TempDir(), s3: s3.S3}
-	f.Etcd, err = clientv3.New(clientv3.Config{Endpoints: etcd.Etcd})
+	f.s3, f.s3Dir = s3.S3, s3.Dir
+	f.Etcd, err = clientv3.New(clientv3.Config{Endpoints: etcd.Etcd, Logger: zap.NewNop()})
 	must(tb, err)
 	var compactor sync.WaitGroup
 	if c.CompactEvery > 0 {

@@ -1,0 +1,143 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"nova/internal/human"
+	"nova/prod/daemon"
+	"nova/prod/overview"
+)
+
+const aboutWhichCluster = "name or id of the cluster, if the buckets hold several"
+
+func newBackup() *cobra.Command {
+	c := &cobra.Command{
+		Use: "backup", Short: "List, take and verify backups of etcd", Args: args(cobra.NoArgs),
+		Long: `An auditor backs etcd up to the standard buckets every few minutes, and keeps the
+newest two. Either of them, with the change log and the slots, lets nova restore
+bring back everything that was acknowledged. ls and verify work without etcd.`,
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(newBackupNow(),
+		newBackupReader("ls", "List the backups, newest first", listBackups),
+		newBackupReader("verify", "Read both backups and the change log; exit with 1 if anything is damaged", verifyBackups))
+	return c
+}
+
+func newBackupNow() *cobra.Command {
+	var cl clusterFlags
+	var logs logFlags
+	var asJSON bool
+	c := &cobra.Command{
+		Use: "now", Short: "Take a backup", Args: args(cobra.NoArgs),
+		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			return cl.withCluster(ctx, c, &logs, nil, func(on *cluster, _ *slog.Logger) error {
+				b, err := on.BackUp(ctx)
+				switch {
+				case err != nil:
+					return err
+				case asJSON:
+					return printJSON(c.OutOrStdout(), b)
+				}
+				return printBackups(c.OutOrStdout(), b)
+			})
+		}),
+	}
+	c.Flags().BoolVar(&asJSON, "json", false, "JSON instead of a table")
+	cl.register(c.Flags())
+	logs.register(c.Flags(), "warn")
+	return c
+}
+
+// newBackupReader makes a command that needs only the standard buckets.
+func newBackupReader(use, short string, work func(ctx context.Context, on *daemon.Cluster, out io.Writer, asJSON bool) error) *cobra.Command {
+	cl := clusterFlags{looks: true, withoutEtcd: true}
+	var logs logFlags
+	var which string
+	var asJSON bool
+	c := &cobra.Command{
+		Use: use, Short: short, Args: args(cobra.NoArgs),
+		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			return cl.withConfig(ctx, c, &logs, func(cfg daemon.Config) error {
+				on, err := daemon.OpenBackups(ctx, cfg, which)
+				if err != nil {
+					return err
+				}
+				defer on.Close()
+				return work(ctx, on, c.OutOrStdout(), asJSON)
+			})
+		}),
+	}
+	c.Flags().BoolVar(&asJSON, "json", false, "JSON instead of text")
+	c.Flags().StringVar(&which, "cluster", "", aboutWhichCluster)
+	cl.register(c.Flags())
+	logs.register(c.Flags(), "warn")
+	return c
+}
+
+// withConfig connects for the work of a command that opens the cluster in its own way.
+func (c *clusterFlags) withConfig(ctx context.Context, cmd *cobra.Command, logs *logFlags, work func(daemon.Config) error) error {
+	log, err := logs.logger()
+	dials, badDials := c.chosenDials()
+	if err = errors.Join(err, badDials); err != nil {
+		return usage(cmd, err)
+	}
+	cfg, done, err := c.config(ctx, dials, log)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = done() }() // The work's result does not depend on it.
+	return work(cfg)
+}
+
+func listBackups(ctx context.Context, on *daemon.Cluster, out io.Writer, asJSON bool) error {
+	switch all, err := on.Backups(ctx); {
+	case err != nil:
+		return err
+	case asJSON:
+		return printJSON(out, all)
+	default:
+		return printBackups(out, all...)
+	}
+}
+
+func printBackups(out io.Writer, all ...daemon.Backup) error {
+	text := "BEGAN\tAGE\tGENERATION\tREVISION\tROWS\tSIZE\tTOOK\n"
+	for _, b := range all {
+		contents := fmt.Sprintf("%d\t%s\t%s", b.Rows, overview.Bytes(b.Bytes), overview.Span(b.Took))
+		if b.Problem != "" {
+			contents = "-\t-\t" + b.Problem
+		}
+		text += fmt.Sprintf("%s\t%s\t%d\t%d\t%s\n", overview.Moment(b.Began), overview.Span(max(daemon.WallClock()-b.Began, 0)), b.Generation, b.Revision, contents)
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	_, err := io.WriteString(w, text)
+	return errors.Join(err, w.Flush())
+}
+
+func verifyBackups(ctx context.Context, on *daemon.Cluster, out io.Writer, asJSON bool) error {
+	v, err := on.VerifyBackups(ctx)
+	if err != nil {
+		return err
+	}
+	text, verdict := fmt.Sprintf("read %d backups with %d rows, and %d objects of the change log\n", v.Backups, v.Rows, v.LogObjects), "all intact"
+	for _, problem := range v.Problems {
+		text, verdict = text+"  ! "+human.EscapeLine(problem)+"\n", "while etcd is there, running nova backup now twice replaces all of these"
+	}
+	if asJSON {
+		err = printJSON(out, v)
+	} else {
+		_, err = fmt.Fprintln(out, text+verdict)
+	}
+	if err == nil && len(v.Problems) > 0 {
+		return exit(1)
+	}
+	return err
+}

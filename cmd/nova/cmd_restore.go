@@ -1,0 +1,189 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/restore"
+	"nova/internal/human"
+	"nova/prod/daemon"
+	"nova/prod/overview"
+)
+
+const aboutAcceptLoss = "finish a restore although the buckets lack something that may have been acknowledged"
+
+func newRestore() *cobra.Command {
+	var cl clusterFlags
+	var logs logFlags
+	var o daemon.RestoreOptions
+	var lost []string
+	var asJSON bool
+	c := &cobra.Command{
+		Use:   "restore",
+		Short: "Rebuild a lost etcd from the buckets",
+		Long: `Fills an empty etcd prefix from the newest intact backup, the change log and the
+slots. Every acknowledged record and change comes back. Name the new etcd, the S3
+endpoint and a standard bucket: the backup knows the other buckets and the settings.
+
+Stars and auditors that still use the old etcd stop for good, even if it is healthy.
+The command waits 4 minutes for their requests to expire. Afterwards start them with
+the new etcd. If the command is interrupted, run it again. A prefix that is in use is
+refused, and nothing changes.
+
+If the buckets are damaged, it lists what is missing and exits with 1.`,
+		Args: args(cobra.NoArgs),
+		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			for _, bucket := range lost {
+				o.Lost = append(o.Lost, core.Store(bucket))
+			}
+			return cl.withConfig(ctx, c, &logs, func(cfg daemon.Config) error { return runRestore(ctx, c, cfg, o, asJSON) })
+		}),
+	}
+	f := c.Flags()
+	f.StringVar(&o.Cluster, "cluster", "", aboutWhichCluster)
+	f.StringSliceVar(&lost, "lost-bucket", nil, "buckets that are gone for good: what only they held is lost")
+	f.BoolVar(&o.AcceptLoss, "accept-loss", false, aboutAcceptLoss)
+	f.BoolVar(&asJSON, "json", false, "the report as one JSON object")
+	cl.register(f)
+	logs.register(f, "warn")
+	return c
+}
+
+// progressEvery is how often a long phase of a restore is reported.
+const progressEvery = 10 * time.Second
+
+// runRestore prints the progress to standard error, and the report to standard output.
+func runRestore(ctx context.Context, c *cobra.Command, cfg daemon.Config, o daemon.RestoreOptions, asJSON bool) error {
+	var mu sync.Mutex
+	var last restore.Report
+	o.Progress = func(r restore.Report) {
+		mu.Lock()
+		defer mu.Unlock()
+		if r.Phase != last.Phase && r.Phase != restore.Finished {
+			c.PrintErrln("restore:", progressOf(&r))
+		}
+		last = r
+	}
+	var r daemon.Restored
+	ended := make(chan error)
+	go func() {
+		var err error
+		r, err = daemon.Restore(ctx, cfg, o)
+		ended <- err
+	}()
+	for tick := time.Tick(progressEvery); ; {
+		select {
+		case <-tick:
+			mu.Lock()
+			c.PrintErrln("restore:", progressOf(&last))
+			mu.Unlock()
+		case err := <-ended:
+			report := reportOf(&r, &o, err)
+			if asJSON {
+				return errors.Join(err, printJSON(c.OutOrStdout(), report))
+			}
+			return errors.Join(err, report.print(c.OutOrStdout()))
+		}
+	}
+}
+
+func progressOf(r *restore.Report) string {
+	line := r.Phase.String()
+	switch r.Phase {
+	case restore.Waiting:
+		line += fmt.Sprintf(": %s left", overview.Span(max(r.WaitUntil-daemon.WallClock(), 0)))
+	case restore.Loading:
+		if r.TotalRows > 0 {
+			line += fmt.Sprintf(": %d of %d rows", r.Rows, r.TotalRows)
+		}
+	case restore.Replaying:
+		line += fmt.Sprintf(": %d changes so far", r.Changes)
+	case restore.Absorbing:
+		line += fmt.Sprintf(": %d so far", r.Slots)
+	default:
+	}
+	if r.Retries > 0 {
+		line += fmt.Sprintf(" (%d steps were retried: do etcd and all buckets answer?)", r.Retries)
+	}
+	return line
+}
+
+// undoneByRestore is what no backup and no log has.
+var undoneByRestore = []string{
+	"all pauses, and the log of nova deletions",
+	"nova parked retry, nova lost accept and nova node decommission since the backup: run them again",
+	"expiry since the backup: such records are readable until the next retention pass, or stay if their policy was lifted",
+}
+
+type restoreReport struct {
+	Restored   bool           `json:"restored"`
+	Error      string         `json:"error,omitempty"`
+	Cluster    format.Cluster `json:"cluster"`
+	Generation uint32         `json:"generation"`
+	Standard   []string       `json:"standard_buckets"`
+	Express    []string       `json:"express_buckets"`
+	BackupAt   core.Ms        `json:"backup_ms"`
+	Rows       int64          `json:"rows"`
+	Changes    int64          `json:"changes"`
+	Slots      int64          `json:"slots"`
+	Records    int64          `json:"records"`
+	Damaged    []string       `json:"damaged"`
+	Losses     []string       `json:"losses"`
+	Undone     []string       `json:"undone"`
+}
+
+func reportOf(r *daemon.Restored, o *daemon.RestoreOptions, err error) *restoreReport {
+	report := &restoreReport{
+		Restored: err == nil, Cluster: r.Cluster, Generation: r.Generation, Standard: r.Buckets[core.Standard], Express: r.Buckets[core.Express],
+		BackupAt: r.Backup.Began, Rows: r.Rows, Changes: r.Changes, Slots: r.Slots, Records: r.Records,
+		Damaged: append([]string{}, r.Damaged...), Losses: append([]string{}, r.Losses...), Undone: []string{},
+	}
+	if r.MoreLosses > 0 {
+		report.Losses = append(report.Losses, fmt.Sprintf("and %d more", r.MoreLosses))
+	}
+	if err != nil {
+		report.Error = err.Error()
+		return report
+	}
+	report.Undone = append(report.Undone, undoneByRestore...)
+	if len(o.Lost) > 0 {
+		report.Undone = append(report.Undone, fmt.Sprintf("any change that was logged only in %q", o.Lost))
+	}
+	return report
+}
+
+func (r *restoreReport) print(out io.Writer) error {
+	var b strings.Builder
+	lines := func(head string, all ...string) {
+		for _, line := range all {
+			fmt.Fprintf(&b, "%-10s%s\n", head, human.EscapeLine(line))
+			head = ""
+		}
+	}
+	if r.Restored {
+		lines("restored", fmt.Sprintf("%s, as generation %d", r.Cluster, r.Generation))
+		lines("from", fmt.Sprintf("%d rows of the backup of %s, %d later changes, and %d records in %d slots", r.Rows, overview.Moment(r.BackupAt), r.Changes, r.Records, r.Slots))
+		lines("buckets", fmt.Sprintf("standard: %s; express: %s", strings.Join(r.Standard, ", "), strings.Join(r.Express, ", ")))
+	}
+	lines("damaged", r.Damaged...)
+	lines("lost", r.Losses...)
+	if r.Restored && len(r.Losses) == 0 {
+		lines("lost", "nothing")
+	}
+	if lines("undone", r.Undone...); r.Restored {
+		lines("next", "start the stars and auditors with this etcd, and run nova verify")
+	} else if len(r.Losses) > 0 {
+		lines("next", "put these objects back, or run the restore again with --accept-loss")
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"bufio"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// The drill of docs/backup.md runs as it is printed.
+func TestDrillOfTheBackupPage(t *testing.T) {
+	out := runFleet(t, scriptOf(t, "../../docs/backup.md"))
+	for _, want := range []string{"all intact", "as generation 2", "lost +nothing", "sequence numbers? (from )?1", "(?m)^before\nafter$"} {
+		if !regexp.MustCompile(want).MatchString(out) {
+			t.Errorf("nothing printed is like %q:\n%s", want, out)
+		}
+	}
+}
+
+func TestDevRestoresItsEtcd(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	dev := []string{"dev", "--data", dir, "--listen", "127.0.0.1:0"}
+	restore := append([]string{"dev", "--restore"}, dev[1:]...)
+	stream := func(t *testing.T, in, verb, server string) string {
+		code, out, errs := nova(t, in, "stream", verb, "kept", "--server", server)
+		if code != 0 {
+			t.Fatal(errs)
+		}
+		return out
+	}
+	fails := func(args []string, says string) {
+		t.Helper()
+		if out, err := command(t, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), says) {
+			t.Fatalf("nova %s: %v, want %q:\n%s", args, err, says, out)
+		}
+	}
+	t.Run("before", func(t *testing.T) {
+		_, at := daemonOf(t, dev, `--server (\S+)`)
+		stream(t, "", "create", at[0])
+		stream(t, "a record\n", "append", at[0])
+	})
+	fails(restore, "in use")
+	if err := os.RemoveAll(filepath.Join(dir, "etcd")); err != nil {
+		t.Fatal(err)
+	}
+	fails(dev, "nova dev --restore")
+
+	killed := command(t, restore...)
+	progress, err := killed.StderrPipe()
+	if err != nil || killed.Start() != nil {
+		t.Fatal("nova does not start: ", err)
+	}
+	for lines := bufio.NewScanner(progress); lines.Scan() && !strings.Contains(lines.Text(), "restore: waiting"); {
+		t.Log(lines.Text())
+	}
+	if err := killed.Process.Kill(); err != nil || killed.Wait() == nil {
+		t.Fatal("the restore was not killed: ", err)
+	}
+	fails(dev, "nova dev --restore")
+
+	_, at := daemonOf(t, restore, `--server (\S+)`, `as generation (3)`)
+	if out := stream(t, "", "read", at[0]); out != "a record\n" {
+		t.Errorf("the stream has %q", out)
+	}
+}

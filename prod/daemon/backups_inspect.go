@@ -1,0 +1,176 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/core/keys"
+)
+
+// Backup describes one whole backup of the metastore.
+type Backup struct {
+	Key        string  `json:"key"` // of its manifest
+	Generation uint32  `json:"generation"`
+	Revision   int64   `json:"revision"`
+	Began      core.Ms `json:"began_ms"`
+	Took       core.Ms `json:"took_ms"`
+	Rows       int64   `json:"rows"`
+	Bytes      int64   `json:"bytes"`
+	Problem    string  `json:"problem,omitempty"` // why its manifest cannot be read
+}
+
+func describeBackup(b keys.Backup, m format.Manifest) Backup {
+	return Backup{Key: b.Manifest(), Generation: b.Generation, Revision: b.Rev, Began: b.Began, Took: m.Took, Rows: m.Rows, Bytes: m.Bytes}
+}
+
+// BackUp takes a backup now.
+func (c *Cluster) BackUp(ctx context.Context) (Backup, error) {
+	if m, _, err := c.ReadMembership(ctx); err != nil || !keepsBackups(m) {
+		return Backup{}, cmp.Or(err, errNoBackups)
+	}
+	b, err := c.takeBackup(ctx)
+	if err != nil {
+		return Backup{}, err
+	}
+	return describeBackup(b.Name, b.Manifest), nil
+}
+
+// Backups lists the whole backups, newest first.
+func (c *Cluster) Backups(ctx context.Context) ([]Backup, error) {
+	list, err := c.listBackups(ctx)
+	all := make([]Backup, len(list.Backups))
+	for i, b := range list.Backups {
+		m, err := c.readManifest(ctx, b)
+		if all[i] = describeBackup(b, m); err != nil {
+			all[i].Problem = err.Error()
+		}
+	}
+	return all, err
+}
+
+// BackupVerdict is what VerifyBackups has found.
+type BackupVerdict struct {
+	Backups    int      `json:"backups"`
+	Rows       int64    `json:"rows"`
+	LogObjects int      `json:"log_objects"`
+	Problems   []string `json:"problems"`
+}
+
+// VerifyBackups reads the retained backups and the change log since, as a restore would.
+func (c *Cluster) VerifyBackups(ctx context.Context) (v BackupVerdict, err error) {
+	var verified []keys.Backup
+	for range backupTries { // An auditor may delete a backup while it is read.
+		list, err := c.listBackups(ctx)
+		retained := list.Backups[:min(len(list.Backups), backup.Retained)]
+		if err != nil || len(retained) == 0 {
+			return v, cmp.Or(err, errNoBackupFound)
+		}
+		if slices.Equal(retained, verified) {
+			break
+		}
+		v, verified = BackupVerdict{Backups: len(retained), Problems: []string{}}, retained
+		if len(retained) < backup.Retained {
+			v.Problems = append(v.Problems, "there is only one backup")
+		}
+		for _, b := range retained {
+			c.verifyBackup(ctx, b, &v)
+		}
+		for _, store := range c.Stores.ByClass[core.Standard] {
+			c.verifyLog(ctx, store, retained[len(retained)-1], &v)
+		}
+		slices.Sort(v.Problems) // Several stores list the same log object.
+		if v.Problems = slices.Compact(v.Problems); len(v.Problems) == 0 {
+			break
+		}
+	}
+	return v, ctx.Err()
+}
+
+func (c *Cluster) verifyBackup(ctx context.Context, b keys.Backup, v *BackupVerdict) {
+	m, err := c.readManifest(ctx, b)
+	if err != nil {
+		v.Problems = append(v.Problems, err.Error())
+		return
+	}
+	parts := make([]string, m.Parts)
+	for i := range m.Parts {
+		parts[i] = b.Part(i)
+	}
+	rows, problems := c.countRows(ctx, parts, 2)
+	if problems == nil && rows != m.Rows {
+		problems = []string{fmt.Sprintf("%s counts %d rows, and its parts have %d", b.Manifest(), m.Rows, rows)}
+	}
+	v.Rows, v.Problems = v.Rows+rows, append(v.Problems, problems...)
+}
+
+func (c *Cluster) verifyLog(ctx context.Context, store core.Store, since keys.Backup, v *BackupVerdict) {
+	for after, more := keys.LogEnd(since.Generation, since.Rev), true; more; {
+		page, err := c.objects[store].Do(ctx, core.List(store, keys.LogsPrefix, after, 1000), nil)
+		if page.Outcome != core.OK {
+			v.Problems = append(v.Problems, fmt.Sprintf("the change log in bucket %s cannot be listed: %v", store, err))
+			return
+		}
+		var objects []string
+		for _, item := range page.Items {
+			if _, _, err := keys.ParseLog(item.Key); err == nil {
+				objects = append(objects, item.Key)
+			}
+			after = item.Key
+		}
+		_, problems := c.countRows(ctx, objects, 64)
+		v.LogObjects, v.Problems, more = v.LogObjects+len(objects), append(v.Problems, problems...), page.More
+	}
+}
+
+// countRows reads parts or log objects.
+func (c *Cluster) countRows(ctx context.Context, objects []string, abreast int) (n int64, problems []string) {
+	var reads core.Group[backup.Read]
+	if _, err := c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict {
+		if !reads.Run(t, len(objects), abreast, func(i int, read *backup.Read, t core.Turn) bool {
+			rows, v := read.Rows(t, e.Stores.ByClass[core.Standard], objects[i])
+			if n += int64(len(rows)); v != core.Working && v != core.Done {
+				problems = append(problems, readError(v, objects[i]).Error())
+			}
+			return v != core.Working
+		}) {
+			return core.Working
+		}
+		return core.Done
+	}); err != nil {
+		problems = append(problems, err.Error())
+	}
+	return n, problems
+}
+
+// backupMetrics are reported by auditors, unless no store answers or the format has no backups.
+func backupMetrics(m metric.Meter, c *Cluster) error {
+	age, err := m.Float64ObservableGauge("nova.backup.age", metric.WithUnit("s"), metric.WithDescription("time since the newest whole backup of etcd began; infinite without one"))
+	if err != nil {
+		return err
+	}
+	interval, err := m.Float64ObservableGauge("nova.backup.interval", metric.WithUnit("s"), metric.WithDescription("the setting --backup-every"))
+	if err != nil {
+		return err
+	}
+	_, err = m.RegisterCallback(func(ctx context.Context, o metric.Observer) error {
+		if c.gate == nil || len(c.auditing.all()) == 0 {
+			return nil
+		}
+		o.ObserveFloat64(interval, float64(c.Dials.BackupEvery)/1000)
+		if all, known := c.gate.Backups(ctx); len(all) > 0 {
+			o.ObserveFloat64(age, float64(max(WallClock()-all[0].Began, 0))/1000)
+		} else if known && keepsBackups(c.identity) {
+			o.ObserveFloat64(age, math.Inf(1))
+		}
+		return nil
+	}, age, interval)
+	return err
+}

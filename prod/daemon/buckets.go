@@ -1,0 +1,98 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/prod/s3store"
+)
+
+// findCluster returns the cluster with a name or id, or else the only one, in the standard buckets
+// that answer.
+func findCluster(ctx context.Context, c *Config, which string) (format.Cluster, error) {
+	endpoint, err := s3store.Connect(c.S3)
+	if err != nil {
+		return format.Cluster{}, err
+	}
+	defer endpoint.Close()
+	var all []format.Cluster
+	var failed error
+	for _, name := range c.Buckets[core.Standard] {
+		store, err := endpoint.Store(core.Store(name), s3store.Bucket{Name: name})
+		if err != nil {
+			return format.Cluster{}, err
+		}
+		within, cancel := context.WithTimeout(ctx, admitWithin)
+		found, err := store.Clusters(within)
+		cancel()
+		failed = errors.Join(failed, err)
+		all = append(all, slices.DeleteFunc(found, func(f format.Cluster) bool { return slices.Contains(all, f) })...)
+	}
+	meant := slices.DeleteFunc(slices.Clone(all), func(f format.Cluster) bool { return which != "" && which != f.ID && which != f.Name })
+	switch {
+	case len(meant) == 1:
+		return meant[0], nil
+	case len(all) > 0:
+		return format.Cluster{}, fmt.Errorf("the buckets hold %s: give --cluster with the id of the one that is meant", listClusters(all))
+	}
+	return format.Cluster{}, errors.Join(fmt.Errorf("no cluster is found in the buckets %q: check --s3, --s3-prefix and --standard-bucket", c.Buckets[core.Standard]), failed)
+}
+
+// openBuckets opens the stores of a cluster without asking etcd. A class without buckets gets the
+// standard ones.
+func openBuckets(ctx context.Context, c Config, cluster format.Cluster) (*Cluster, error) {
+	if c.Caches = nil; len(c.Buckets[core.Express]) == 0 {
+		c.Buckets[core.Express] = c.Buckets[core.Standard]
+	}
+	cl, err := newCluster(&c)
+	if err != nil {
+		return nil, err
+	}
+	cl.identity.Cluster, cl.unprobed = cluster, true
+	for _, b := range c.buckets() {
+		cl.identity.Stores = append(cl.identity.Stores, core.Store(b.Name))
+	}
+	if err := cl.openStores(ctx, &c); err != nil {
+		cl.Close()
+		return nil, err
+	}
+	return cl, nil
+}
+
+// OpenBackups opens the standard buckets alone, for Backups and VerifyBackups. It sends nothing to
+// etcd. Which is the cluster's name or id; it may be empty if the buckets hold only one.
+func OpenBackups(ctx context.Context, c Config, which string) (*Cluster, error) {
+	cluster, err := findCluster(ctx, &c, which)
+	if err != nil {
+		return nil, err
+	}
+	c.Buckets[core.Express] = nil
+	return openBuckets(ctx, c, cluster)
+}
+
+var errNoBackupFound = errors.New("the standard buckets hold no backup: name all of them; a cluster in format 1 has none before nova upgrade")
+
+// newestManifest reads the manifest of the newest retained backup that has an intact one.
+func (c *Cluster) newestManifest(ctx context.Context) (format.Manifest, error) {
+	list, failed := c.listBackups(ctx)
+	for _, b := range list.Backups[:min(len(list.Backups), backup.Retained)] {
+		m, err := c.readManifest(ctx, b)
+		if err == nil {
+			return m, nil
+		}
+		failed = errors.Join(failed, err)
+	}
+	return format.Manifest{}, cmp.Or(failed, errNoBackupFound)
+}
+
+// hasBucket reports whether a bucket says that it is the cluster's.
+func (c *Cluster) hasBucket(ctx context.Context, b s3store.Bucket) bool {
+	store, err := c.s3.Store(core.Store(b.Name), b)
+	return err == nil && store.BelongsTo(ctx, c.identity.Cluster) == nil
+}

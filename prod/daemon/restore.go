@@ -1,0 +1,139 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/restore"
+)
+
+// RestoreOptions say what to restore, and what may be missing.
+type RestoreOptions struct {
+	Cluster string // name or id; may be empty if the buckets hold only one
+	restore.Order
+	// Progress is called after every step, and must not block; nil: nobody asks.
+	Progress func(restore.Report)
+}
+
+// Restored is how far a restore has come.
+type Restored struct {
+	Cluster format.Cluster
+	Buckets [core.Classes][]string // without the lost ones
+	restore.Report
+}
+
+// Restore fills the empty metastore of c from the buckets, and ends every process that still uses
+// the old one. One standard bucket of c is enough: the backups name the others, and the dials. If
+// Restore is interrupted, it can be run again.
+func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err error) {
+	losses, err := r.configure(ctx, &c, &o)
+	if err != nil {
+		return r, fmt.Errorf("restore: nothing was changed: %w", err)
+	}
+	cl, err := openBuckets(ctx, c, r.Cluster)
+	if err == nil {
+		defer cl.Close()
+		err = cl.checkAllAnswer()
+	}
+	if err != nil {
+		return r, fmt.Errorf("restore: nothing was changed: %w; a bucket that is gone for good needs --lost-bucket", err)
+	}
+	m := restore.Restore{Report: restore.Report{Losses: losses}}
+	v, err := cl.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict {
+		v := m.Step(t, e, &o.Order)
+		if o.Progress != nil {
+			o.Progress(m.Report)
+		}
+		return v
+	})
+	switch r.Report = m.Report; {
+	case err != nil:
+		return r, fmt.Errorf("restore: interrupted while %s: run nova restore again: %w", r.Phase, cmp.Or(context.Cause(ctx), err))
+	case v != core.Done:
+		return r, errors.New("restore: " + r.Why)
+	}
+	return r, nil
+}
+
+func (c *Cluster) checkAllAnswer() error {
+	for _, name := range c.storeNames() {
+		if _, late := c.objects[name].(*lateStore); late {
+			return fmt.Errorf("bucket %s does not answer", name)
+		}
+	}
+	return nil
+}
+
+// configure finds the cluster, and gives c its buckets and dials. It returns what the lost stores
+// are known to cost.
+func (r *Restored) configure(ctx context.Context, c *Config, o *RestoreOptions) (losses []string, err error) {
+	isLost := func(bucket string) bool { return slices.Contains(o.Lost, core.Store(bucket)) }
+	for class := range c.Buckets {
+		c.Buckets[class] = slices.DeleteFunc(slices.Clone(c.Buckets[class]), isLost)
+	}
+	cl, err := OpenBackups(ctx, *c, o.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	r.Cluster = cl.identity.Cluster
+	manifest, err := cl.newestManifest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m, err := format.DecodeMembership(manifest.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	for class, stores := range manifest.Stores.ByClass {
+		for _, store := range stores {
+			if !isLost(string(store)) {
+				r.Buckets[class] = append(r.Buckets[class], string(store))
+			}
+		}
+		for _, named := range c.Buckets[class] { // It may have been added since, or be a default that nobody means.
+			if !slices.Contains(r.Buckets[class], named) && (core.Class(class) == core.Standard || cl.hasBucket(ctx, c.Bucket(core.Store(named)))) {
+				r.Buckets[class] = append(r.Buckets[class], named)
+			}
+		}
+	}
+	c.Buckets, c.Dials = r.Buckets, agreedDials(m.Agreement, c.Dials)
+	if home := manifest.Stores.Home(core.Standard); isLost(string(home)) {
+		if losses = []string{fmt.Sprintf("bucket %s held all settled objects, whose records are lost with it", home)}; !o.AcceptLoss {
+			return nil, errors.New(losses[0] + ": bring it back, or give --accept-loss")
+		}
+	}
+	return losses, r.checkMembership(m, o.Lost)
+}
+
+// checkMembership refuses early what the restore would refuse after it has ended the old processes.
+func (r *Restored) checkMembership(m format.Membership, lost []core.Store) error {
+	switch {
+	case m.ID != r.Cluster.ID:
+		return fmt.Errorf("the backups of %s are those of %s", r.Cluster, m.Cluster)
+	case m.Format() > format.Newest():
+		return fmt.Errorf("%s is in format %s: %w", m.Cluster, m.Format(), ErrUnknownFormat)
+	}
+	for _, store := range m.Stores {
+		if !slices.Contains(lost, store) && !slices.Contains(slices.Concat(r.Buckets[:]...), string(store)) {
+			return fmt.Errorf("the cluster also has the bucket %s: name it with --standard-bucket, --express-bucket or --lost-bucket", store)
+		}
+	}
+	return nil
+}
+
+// agreedDials returns dials that keep a cluster's agreement.
+func agreedDials(a format.Agreement, given core.Dials) core.Dials {
+	for _, d := range []core.Dials{given, core.SpecDials(), Local(), Brisk()} {
+		if a.Adopt(&d); d.Check() == nil {
+			return d
+		}
+	}
+	a.Adopt(&given)
+	return given // Their check says what is wrong.
+}

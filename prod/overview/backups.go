@@ -1,0 +1,107 @@
+package overview
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/restore"
+	"nova/prod/daemon"
+	"nova/prod/exec"
+)
+
+// Backups is how well etcd is backed up.
+type Backups struct {
+	Known  bool    `json:"known"`     // a store has answered
+	Newest core.Ms `json:"newest_ms"` // when it began; 0: there is none
+	Floor  int64   `json:"floor"`     // rows up to this revision are in both retained backups
+}
+
+// staleBackups is how many intervals old the newest backup may be, as for the alert NovaBackupStale.
+const staleBackups = 12
+
+// backups lists the backups in the stores that answer in time.
+func (o *Overview) backups(ctx context.Context) (b Backups, err error) {
+	generation, _, err := decoded(ctx, o, keys.GenerationKey, format.DecodeNumber)
+	if err != nil || len(o.stores) == 0 {
+		return b, err
+	}
+	options := exec.Options{Dials: core.SpecDials(), Stores: map[core.Store]exec.ObjectStore{}, Log: slog.New(slog.DiscardHandler), Tries: 1}
+	if options.Meta, err = o.config.Meta.Session(options.Dials.SessionTTL, options.Log); err != nil {
+		return b, err
+	}
+	for name, store := range o.stores {
+		options.Stores[name] = store
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeWithin)
+	defer cancel()
+	var list backup.List
+	if err := exec.Run(ctx, exec.StepFunc(func(t core.Turn) bool { return list.Run(t, o.Identity().Stores) }), options); err != nil && ctx.Err() == nil {
+		return b, err
+	}
+	b.Known, b.Floor = list.Answered == len(o.stores), list.Floor(uint32(generation))
+	if own := list.Newest(uint32(generation)); len(own) > 0 {
+		b.Known, b.Newest = true, own[0].Began
+	}
+	return b, nil
+}
+
+// judgeBackups follows noteFormat.
+func (s *Status) judgeBackups(d *core.Dials) {
+	stale := max(staleBackups*cmp.Or(d.BackupEvery, daemon.DefaultBackupEvery), 60_000)
+	if len(s.NeedsUpgrade) == 0 && s.Backups.Known && s.At-s.Backups.Newest > stale {
+		s.Reasons = append(s.Reasons, "backups of etcd: "+s.backupLine()+". Garbage stays until there are new ones: nova backup now takes one, or says why it cannot")
+	}
+}
+
+func (s *Status) backupLine() string {
+	switch {
+	case len(s.NeedsUpgrade) > 0:
+		return "none: etcd is not protected before nova upgrade"
+	case !s.Backups.Known:
+		return "unknown without the stores"
+	case s.Backups.Newest == 0:
+		return "none: etcd is not protected"
+	}
+	return fmt.Sprintf("the newest began %s", ago(s.Backups.Newest, s.At))
+}
+
+// tellFloor says so if a deletion that is due at a time rests on a row that the backups lack.
+func (o *Overview) tellFloor(ctx context.Context, e *Explanation, key string, due core.Ms) {
+	row, _, err := o.value(ctx, key)
+	if err != nil || o.Identity().Format() < format.Format2 {
+		return
+	}
+	if b, err := o.backups(ctx); err != nil || !b.Known || row.Rev <= b.Floor {
+		return
+	}
+	if due <= daemon.WallClock() {
+		e.is("garbage: it waits for a backup of etcd")
+	}
+	e.tell(0, "the object is deleted only once two backups of etcd know that it is dead, which is not so yet: see nova backup ls")
+}
+
+// tellSweep reports whether the sweep of a restore watches an object.
+func (o *Overview) tellSweep(ctx context.Context, e *Explanation, k *keys.Settled) (watched bool, err error) {
+	from, end := keys.RestoredRange()
+	_, err = o.Rows(ctx, 0, from, end, func(r core.Row) error {
+		generation, badKey := keys.ParseRestored(r.Key)
+		restored, badValue := format.DecodeRestored(r.Val)
+		if badKey != nil || badValue != nil || !k.HasInc || !restore.Orphaned(generation, restored, k.Inc) || k.Key() <= restored.Swept {
+			return nil
+		}
+		watched = true
+		at := restored.At + o.Dials.OrphanGrace
+		e.is("left over from before a restore: it goes %s", When(at, daemon.WallClock()))
+		e.tell(restored.At, "etcd was restored from a backup that is older than the object. Its records are read from where they were then")
+		e.watched("marker", r.Key, restored.At, 0)
+		e.goes(at)
+		return errEnough
+	})
+	return watched, unlessEnough(err)
+}

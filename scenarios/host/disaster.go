@@ -1,0 +1,210 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/prod/daemon"
+	"nova/sim/checks"
+	"nova/sim/world"
+)
+
+// metaAddress is where processes find a metastore. The lock of the stores guards it.
+type metaAddress struct {
+	unjudged   *world.World // what answers there; nil: the metastore that the judge and the ledger follow
+	down       bool
+	tooOld     bool   // no process may write to it
+	connection uint64 // see exec.MayUseConnection
+}
+
+// at returns the world with the metastore at an address. s.mu is held.
+func (s *stores) at(a *metaAddress) *world.World {
+	if a.unjudged != nil {
+		return a.unjudged
+	}
+	return s.world
+}
+
+func (s *stores) locked(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
+}
+
+// applyAt lands a request that was sent to an address over a connection.
+func (s *stores) applyAt(a *metaAddress, connection uint64, op core.Op, when world.When) core.Reply {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case a.down || a.connection != connection:
+		return core.Reply{Outcome: core.Unknown}
+	case a.unjudged == nil:
+		return s.applyLocked(op, when)
+	}
+	when.Now, a.unjudged.Changes = now(), nil
+	r := a.unjudged.Apply(&op, when)
+	if a.tooOld && len(a.unjudged.Changes) > 0 {
+		s.say("a metastore that is older than the buckets was written to: " + op.String())
+	}
+	return r
+}
+
+// follow makes a metastore the cluster's, and holds it to all that clients were told. s.mu is held.
+func (r *run) follow(meta world.Meta) {
+	s, all := r.s, storesOf(buckets)
+	s.world.Meta = meta
+	s.judge = law.JudgeOf(checks.Snapshot(s.world), &r.dials, &all, s.world.Checksum)
+	s.judge.SetTime(now())
+	s.judge.ExpectAsks()
+	for _, c := range r.told.judged {
+		s.judge.Apply(c)
+	}
+	s.check()
+	r.told.checkLives()
+}
+
+// disaster is a way to lose the metastore.
+type disaster int
+
+const (
+	metastoreDeleted  disaster = iota
+	metastoreOutlived          // the old one goes on serving the old processes
+	snapshotAccepted           // it lacks only what nobody has acted on
+	snapshotRefused
+	numDisasters
+)
+
+// suffer has a disaster happen, and does what an operator would.
+func (r *run) suffer(d disaster) {
+	switch d {
+	case metastoreDeleted:
+		r.s.locked(func() { r.s.address.down = true })
+	case snapshotAccepted, snapshotRefused:
+		if r.setBack(d == snapshotRefused) {
+			return
+		}
+	default:
+	}
+	r.restore()
+}
+
+// setBack replaces the metastore by a snapshot under the running processes, and reports whether
+// they may go on with it.
+func (r *run) setBack(tooOld bool) (usable bool) {
+	s, a := r.s, r.s.address
+	s.locked(func() { a.down = true })
+	// Not covered (docs/backup.md): a log object that lands later, or is only in a store that fails.
+	defer r.net.faulty.Store(r.net.faulty.Swap(false))
+	time.Sleep(longestFault + time.Duration(r.dials.RequestLife)*time.Millisecond)
+	s.locked(func() {
+		newest := s.world.Meta.Rev()
+		logged := s.newestLogged()
+		rev := logged + r.rng.Int64N((newest-logged)/2+1)
+		if tooOld {
+			rev = logged - 1 - r.rng.Int64N(3)
+		}
+		rev = max(rev, newest-keptRevisions, 1)
+		meta, _ := s.world.Meta.At(rev)
+		snapshot := &world.World{Meta: meta}
+		if r.rng.IntN(2) == 0 {
+			snapshot.Raise(newest + 1<<20)
+		}
+		a.down, a.connection = false, a.connection+1
+		if usable = rev >= logged; usable {
+			r.follow(snapshot.Meta)
+		} else {
+			a.unjudged, a.tooOld = snapshot, true
+		}
+	})
+	if !usable {
+		r.awaitEnd(r.processes(), "the metastore was set back")
+	}
+	return usable
+}
+
+// newestLogged is the highest stamp in the change log of the current generation. s.mu is held.
+func (s *stores) newestLogged() (rev int64) {
+	cluster, _ := s.world.Meta.Lookup(keys.ClusterKey)
+	for _, b := range s.beside.Buckets() {
+		op := core.List(b.Name, "", "", 1000)
+		for _, item := range s.beside.Apply(&op, world.When{Now: now()}).Items {
+			_, key, _ := strings.Cut(item.Key, "/")
+			if generation, stamp, err := keys.ParseLog(key); err == nil && generation == s.generation {
+				rev = max(rev, stamp)
+			}
+		}
+	}
+	return max(rev, cluster.Rev)
+}
+
+// restore runs nova restore, under faults and perhaps interrupted, until it has succeeded.
+func (r *run) restore() {
+	s, fresh := r.s, &metaAddress{unjudged: &world.World{}, connection: 1}
+	fresh.unjudged.Meta.KeepHistory(keptRevisions)
+	s.locked(func() { s.restores = true })
+	p := &process{name: "restore"}
+	config := r.config(p)
+	config.Meta, config.Buckets = &database{s: s, net: r.net, p: p, address: fresh}, [core.Classes][]string{core.Standard: buckets[core.Standard][:1]}
+	patience := time.Duration(r.rng.IntN(5000)) * time.Millisecond
+	for try := 1; ; try, patience = try+1, time.Minute {
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		report, err := daemon.Restore(ctx, config, daemon.RestoreOptions{})
+		cancel()
+		r.log.Info("a restore has ended", "report", report, "err", err)
+		if err != nil {
+			time.Sleep(time.Second) // Its last transaction may land still.
+		}
+		published := false
+		s.locked(func() { _, published = fresh.unjudged.Meta.Lookup(keys.ClusterKey) })
+		if published {
+			s.generation = report.Generation
+			break
+		}
+		if len(report.Losses) > 0 || try == 20 {
+			s.blame(fmt.Sprintf("the restore fails: %v %q", err, report.Losses))
+			return
+		}
+	}
+	old := r.processes()
+	s.locked(func() {
+		if s.address.unjudged == nil {
+			s.address.unjudged = &world.World{Meta: s.world.Meta}
+		}
+		r.follow(fresh.unjudged.Meta)
+		fresh.unjudged, s.address = nil, fresh
+	})
+	r.awaitEnd(old, "a restore")
+}
+
+// processes returns those that have opened the cluster.
+func (r *run) processes() (all []*process) {
+	for _, n := range slices.Concat(r.stars, r.auditors) {
+		if p := n.p.Load(); p.runs.Load() {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// awaitEnd waits until some processes have stopped by themselves.
+func (r *run) awaitEnd(old []*process, after string) {
+	for began := time.Now(); slices.ContainsFunc(old, func(p *process) bool { return p.runs.Load() }); time.Sleep(100 * time.Millisecond) {
+		if time.Since(began) > time.Minute {
+			r.s.blame("an old process still runs a minute after " + after)
+			return
+		}
+	}
+}
+
+// refusesMetastore reports whether a process has had good reason to end with an error.
+func (r *run) refusesMetastore(err error) (justly bool) {
+	r.s.locked(func() { justly = r.s.address.tooOld || r.s.restores })
+	return justly && (errors.Is(err, daemon.ErrSuperseded) || errors.Is(err, daemon.ErrSetBack) || errors.Is(err, daemon.ErrReplaced))
+}

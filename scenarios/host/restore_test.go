@@ -1,0 +1,138 @@
+package host
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/core/restore"
+	"nova/prod/client"
+	"nova/prod/daemon"
+	"nova/prod/s2"
+	"nova/sim/world"
+)
+
+// damageNewest replaces the last object under a prefix by other bytes, in every bucket.
+func (s *stores) damageNewest(prefix string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	apply := func(op core.Op) core.Reply { return s.beside.Apply(&op, world.When{Now: now(), Admitted: now()}) }
+	for _, bucket := range storesOf(buckets).ByClass[core.Standard] {
+		for _, item := range slices.Backward(apply(core.List(bucket, "", "", 1000)).Items) {
+			if object := (core.Obj{Store: bucket, Key: item.Key}); strings.Contains(item.Key, prefix) {
+				apply(core.Delete(object))
+				apply(core.Create(object, core.LiteralBody("other bytes"), now()+1))
+				break
+			}
+		}
+	}
+}
+
+func TestRestoreFromDamagedBuckets(t *testing.T) {
+	lost := func(store core.Store) restore.Order { return restore.Order{Lost: []core.Store{store}} }
+	for name, c := range map[string]struct {
+		damage, hang, cluster string
+		order                 restore.Order
+		fails                 string
+		damaged, losses       int
+	}{
+		"manifest":      {damage: keys.ManifestsPrefix, damaged: 1},
+		"part":          {damage: keys.PartsPrefix, damaged: 1},
+		"log":           {damage: keys.LogsPrefix, fails: "accept the losses", losses: 1},
+		"log-accepted":  {damage: keys.LogsPrefix, order: restore.Order{AcceptLoss: true}, losses: 1},
+		"bucket-away":   {hang: "exp", fails: "nothing was changed: bucket exp does not answer"},
+		"bucket-lost":   {hang: "std2", order: lost("std2")},
+		"home-lost":     {hang: "std", order: lost("std"), fails: "held all settled objects"},
+		"wrong-cluster": {cluster: "another", fails: "--cluster"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 1, func(l Life) Report {
+				l.Dials = func(d *core.Dials) { d.BackupEvery = 60_000 }
+				r, ctx := l.begin(), context.Background()
+				api, over := r.client(r.stars...)
+				defer over.CloseIdleConnections()
+				for _, name := range []string{"kept", "last"} {
+					if err := api.Stream(basin, name).Create(ctx, s2.StreamConfig{}); err != nil {
+						t.Error(err)
+					}
+				}
+				r.serving.end()
+				r.auditing.end()
+				p, fresh := &process{name: "restore"}, &world.World{}
+				config := r.config(p)
+				config.Meta = &database{s: r.s, net: r.net, p: p, address: &metaAddress{unjudged: fresh}}
+				if c.damage != "" {
+					r.s.damageNewest(c.damage)
+					expectOneProblem(t, config, c.damage)
+				}
+				r.net.hang(c.hang)
+				report, err := daemon.Restore(ctx, config, daemon.RestoreOptions{Cluster: c.cluster, Order: c.order})
+				_, published := fresh.Meta.Lookup(keys.ClusterKey)
+				_, kept := fresh.Meta.Lookup(keys.Name(basin, "kept"))
+				if succeeds := c.fails == ""; (err == nil) != succeeds || published != succeeds || succeeds && !kept ||
+					err != nil && !strings.Contains(err.Error(), c.fails) || len(report.Damaged) != c.damaged || len(report.Losses) != c.losses {
+					t.Errorf("%v; published %v, stream %v: %+v", err, published, kept, report)
+				}
+				r.net.hang("")
+				r.outside.end()
+				r.net.landing.Wait()
+				return Report{Breach: r.s.breach}
+			})
+		})
+	}
+}
+
+func expectOneProblem(t *testing.T, config daemon.Config, about string) {
+	on, err := daemon.OpenBackups(context.Background(), config, "")
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	defer on.Close()
+	if v, err := on.VerifyBackups(context.Background()); len(v.Problems) != 1 || !strings.Contains(v.Problems[0], about) {
+		t.Errorf("nova backup verify: %+v, %v", v, err)
+	}
+}
+
+// While a deletion is not in the change log, no star says that the stream is gone.
+func TestAnUnloggedDeletionIsNotTold(t *testing.T) {
+	bubble(t, 1, func(l Life) Report {
+		r, ctx := l.begin(), context.Background()
+		var stars []*client.Client
+		for _, n := range r.stars {
+			c, over := r.client(n)
+			defer over.CloseIdleConnections()
+			stars = append(stars, c)
+		}
+		if err := stars[0].Stream(basin, "s").Create(ctx, s2.StreamConfig{}); err != nil {
+			t.Error(err)
+		}
+		_, _ = stars[1].Stream(basin, "other").Config(ctx) // This star knows that the basin is logged.
+		var id uint64
+		r.s.locked(func() { id = r.told.id("s"); r.told.asks(law.Ask{Stream: id, Delete: true}) })
+		r.net.begin(storeAway, time.Hour)
+		if err := stars[0].Stream(basin, "s").Delete(ctx); err == nil || isCode(err, s2.CodeStreamNotFound) {
+			t.Errorf("the deletion is answered with %v", err)
+		}
+		if _, err := stars[1].Stream(basin, "s").Config(ctx); err == nil || isCode(err, s2.CodeStreamNotFound) {
+			t.Errorf("another star answers %v", err)
+		}
+		var unlisted error
+		for _, err := range stars[1].Streams(ctx, basin, "") {
+			unlisted = err
+		}
+		if unlisted == nil {
+			t.Error("another star lists the streams")
+		}
+		r.net.begin(storeAway, 0)
+		if _, err := stars[1].Stream(basin, "s").Config(ctx); !isCode(err, s2.CodeStreamNotFound) {
+			t.Errorf("with the stores back, the answer is %v", err)
+		}
+		return r.end(nil)
+	})
+}
