@@ -109,14 +109,18 @@ func TestAnUnloggedDeletionIsNotTold(t *testing.T) {
 			defer over.CloseIdleConnections()
 			stars = append(stars, c)
 		}
-		if err := stars[0].Stream(basin, "s").Create(ctx, s2.StreamConfig{}); err != nil {
+		s := stars[0].Stream(basin, "s")
+		if err := s.Create(ctx, s2.StreamConfig{}); err != nil {
+			t.Error(err)
+		}
+		if _, err := s.Tail(ctx); err != nil { // The client learns the id, which a deletion names.
 			t.Error(err)
 		}
 		_, _ = stars[1].Stream(basin, "other").Config(ctx) // This star knows that the basin is logged.
 		var id uint64
 		r.s.locked(func() { id = r.told.id("s"); r.told.asks(law.Ask{Stream: id, Delete: true}) })
 		r.net.begin(storeAway, time.Hour)
-		if err := stars[0].Stream(basin, "s").Delete(ctx); err == nil || isCode(err, s2.CodeStreamNotFound) {
+		if err := s.Delete(ctx); err == nil || isCode(err, s2.CodeStreamNotFound) {
 			t.Errorf("the deletion is answered with %v", err)
 		}
 		if _, err := stars[1].Stream(basin, "s").Config(ctx); err == nil || isCode(err, s2.CodeStreamNotFound) {

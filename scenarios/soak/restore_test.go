@@ -189,6 +189,9 @@ func (d *disaster) restoreSnapshot(path string, bump uint64) {
 // Processes go on after a restart of etcd, and start on a snapshot that lacks nothing. A snapshot that
 // lacks something ends them, and none starts on it.
 func TestSnapshotsOfEtcd(t *testing.T) {
+	if !*soak {
+		t.Skip("takes a minute: run make soak, or pass -soak")
+	}
 	t.Parallel()
 	const refusal = "etcd is older than the buckets: run nova restore"
 	d := newDisaster(t, fleet.Current(t))
