@@ -32,6 +32,8 @@ func TestTheHostsBugsAreSeen(t *testing.T) {
 		"host-a-put-without-an-answer-is-done":        {"TestARecordWithoutAnAnswerMayBeIn", "./scenarios/host"},
 		"host-what-is-unsure-is-not-in":               {"TestARecordWithoutAnAnswerMayBeIn", "./scenarios/host"},
 		"host-a-slot-is-read-for-ever":                {"TestAHangingBucketHoldsUpNoDeleteAtAnother", "./scenarios/host"},
+		"host-an-unlogged-deletion-is-told":           {"TestAnUnloggedDeletionIsNotTold", "./scenarios/host"},
+		"host-a-new-connection-is-trusted":            {"TestTheHostOutlivesItsMetastore", "./scenarios/host", "-first", "3", "-runs", "1"},
 		"host-a-tail-from-memory":                     {"TestATailIsNotFromMemory", "./scenarios/host"},
 		"host-a-read-leaves-out-what-is-not-absorbed": {"TestAReadLeavesNothingOut", "./scenarios/host"},
 	}

@@ -9,6 +9,7 @@ import (
 	"math"
 	"net"
 	"net/http"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -135,15 +136,27 @@ func (c *clientFlags) ownURL(address string, secure bool) (_ string, err error) 
 
 // beginBasins has the default basin stand, and finishes deletions of others and of expired
 // tokens until ctx ends.
-func beginBasins(ctx context.Context, s *streams.Service, log *slog.Logger) error {
-	if _, err := s.BasinConfig(ctx, client.DefaultBasin); err != nil {
-		if _, _, err := s.EnsureBasin(ctx, client.DefaultBasin, s2.EnsureBasin{}); err != nil {
-			return err
-		}
+func beginBasins(ctx context.Context, s *streams.Service, log *slog.Logger) {
+	if err := makeDefaultBasin(ctx, s); err != nil { // An unavailable store keeps no star from starting.
+		log.Warn("the default basin cannot be read or made yet", "err", err)
+		go func() {
+			for ctx.Err() == nil && makeDefaultBasin(ctx, s) != nil {
+				s.Session.Pause(ctx)
+			}
+		}()
 	}
 	go s.ClearBasins(ctx, log)
 	go s.SweepTokens(ctx, log)
-	return nil
+}
+
+func makeDefaultBasin(ctx context.Context, s *streams.Service) error {
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+	defer cancel()
+	_, err := s.CreateBasin(ctx, s2.CreateBasin{Basin: client.DefaultBasin}, "")
+	if s2.HasCode(err, s2.CodeExists) {
+		return nil
+	}
+	return err
 }
 
 func (c *clientFlags) certificate(log *slog.Logger) (*tls.Config, error) {

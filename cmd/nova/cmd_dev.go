@@ -139,5 +139,6 @@ func (d *dev) start(ctx context.Context, clients *clientFlags, w *web, beside ma
 		}
 		d.Auditors = append(d.Auditors, a)
 	}
-	return url, beginBasins(ctx, service, log)
+	beginBasins(ctx, service, log)
+	return url, nil
 }

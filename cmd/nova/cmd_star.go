@@ -96,7 +96,8 @@ Every process of a cluster must be given the same buckets and the same dials.
 				if err == nil {
 					started.Store(star)
 					w.Stars = []*daemon.Star{star}
-					err = errors.Join(beginBasins(ctx, service, log), metrics.serve(w, tally, on.Cluster, nil))
+					beginBasins(ctx, service, log)
+					err = metrics.serve(w, tally, on.Cluster, nil)
 				}
 				if err == nil {
 					select {

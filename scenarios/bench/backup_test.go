@@ -24,7 +24,7 @@ import (
 
 var (
 	backupRows = flag.Int("backup-rows", 1_000_000, "rows in etcd for BenchmarkBackupAndRestore")
-	slotsFor   = flag.Duration("slots-for", 5*time.Minute, "length of the load between its backup and its restore")
+	slotsFor   = flag.Duration("slots-for", 5*time.Minute, "length of the load between its backup and its restore; 0: no restore")
 )
 
 // fillEtcd writes the descriptors and names of idle streams. A row has about 200 bytes.
@@ -78,14 +78,16 @@ func BenchmarkBackupAndRestore(b *testing.B) {
 	b.Logf("alone: %v\nbeside: %v\n%s", alone, beside, out)
 
 	time.Sleep(time.Until(began.Add(*slotsFor)))
-	stop()
+	b.ReportMetric(0, "ns/op")
+	if stop(); *slotsFor == 0 {
+		return
+	}
 	star.Kill()
 	f.DeleteEtcd()
 	f.StartEtcd()
 	timeRestore(b, f, nova)
 	check(b, star.Start(nova))
 	check(b, load.ReadBack(5))
-	b.ReportMetric(0, "ns/op")
 }
 
 func timeRestore(b *testing.B, f *fleet.Fleet, nova fleet.Binary) {

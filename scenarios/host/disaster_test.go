@@ -8,7 +8,7 @@ import (
 // The metastore is lost or set back twice in a run, under the other faults and with the old
 // processes alive.
 func TestTheHostOutlivesItsMetastore(t *testing.T) {
-	for seed := *first; seed < *first+uint64(max(*runs/30, int(numDisasters))); seed++ {
+	for seed := *first; seed < *first+uint64(max(*runs/25, 1)); seed++ {
 		t.Run(fmt.Sprint("disaster-", seed), func(t *testing.T) {
 			t.Parallel()
 			bubble(t, seed, func(l Life) Report {

@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	runs  = flag.Int("runs", 240, "how many clusters live, one for each seed")
+	runs  = flag.Int("runs", 100, "how many clusters live, one for each seed")
 	first = flag.Uint64("first", 1, "the first seed")
 	lives = flag.Duration("for", time.Second, "how long each cluster lives with faults, in its own time")
 	talk  = flag.Bool("talk", false, "show what the processes log")

@@ -26,10 +26,16 @@ type Near struct {
 
 const landmarkPages = 4
 
+// largeKinds are the landmarks of a first scan: the bounds of the kinds of rows that can be many.
+var largeKinds = []string{"name/", "name0", "ref/", "ref0", "stream/", "stream0", "writer/"}
+
 // ScanAt reads one page.
 func (n *Near) ScanAt(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
 	if rev != n.rev {
 		*n = Near{Meta: n.Meta, rev: rev, landmarks: n.nextLandmarks}
+		if n.landmarks == nil {
+			n.landmarks = largeKinds
+		}
 	}
 	near := end
 	if n.depth = min(n.depth, len(from)); n.depth > 0 {

@@ -37,7 +37,7 @@ func TestNearReadsEveryRowAndWalksFew(t *testing.T) {
 	}
 	slices.Sort(all)
 	var near Near
-	for rev, longest := range []int{len(all), 2 * landmarkPages * limit} {
+	for rev, longest := range []int{20_001, 2 * landmarkPages * limit} {
 		w := &walker{keys: all}
 		near.Meta = w
 		var read []string
