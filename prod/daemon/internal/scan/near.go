@@ -32,7 +32,7 @@ var largeKinds = []string{"name/", "name0", "ref/", "ref0", "stream/", "stream0"
 // ScanAt reads one page.
 func (n *Near) ScanAt(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
 	if rev != n.rev {
-		*n = Near{Meta: n.Meta, rev: rev, landmarks: n.nextLandmarks}
+		*n = Near{Meta: n.Meta, rev: rev, landmarks: n.nextLandmarks, nextLandmarks: []string{}}
 		if n.landmarks == nil {
 			n.landmarks = largeKinds
 		}
@@ -50,22 +50,26 @@ func (n *Near) ScanAt(ctx context.Context, rev int64, from, end string, limit in
 	if err != nil {
 		return page, err
 	}
-	n.adapt(&page, limit)
+	n.adapt(&page, limit, len(from) == n.depth)
 	if !page.More && near < end {
 		page.More, page.Val = true, near
 	}
 	return page, nil
 }
 
-func (n *Near) adapt(page *core.Reply, limit int) {
+// adapt chooses the next prefix. A sparse page counts only if it began with its prefix: otherwise it
+// may be the rest of a dense range.
+func (n *Near) adapt(page *core.Reply, limit int, wholePrefix bool) {
 	rows := page.Rows
 	switch {
 	case page.More && len(rows) > 0:
-		n.depth, n.sparse = max(n.depth, sharedBytes(rows[len(rows)/2].Key, rows[len(rows)-1].Key)), 0
-	case len(rows) <= limit/16: // The first may be the rest of a dense range.
-		n.depth, n.sparse = max(n.depth-(n.sparse+2)/3, 0), n.sparse+1
-	default:
+		last := len(rows) - 1
+		shared := func(back int) int { return sharedBytes(rows[last-back].Key, rows[last].Key) }
+		n.depth, n.sparse = max(n.depth, shared(last/2), shared(last/48)-1), 0 // A dense range may have just begun.
+	case len(rows) > limit/8:
 		n.sparse = 0
+	case wholePrefix:
+		n.depth, n.sparse = max(n.depth-1-n.sparse/3, 0), n.sparse+1
 	}
 	if n.sinceLandmark += len(rows); n.sinceLandmark >= landmarkPages*limit {
 		n.nextLandmarks, n.sinceLandmark = append(n.nextLandmarks, rows[len(rows)-1].Key), 0
