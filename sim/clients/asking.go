@@ -100,6 +100,7 @@ func (w *Workload) appendTo(s *sim.Sim, p *sim.Proc, led []*streamState) {
 		c := w.ledger.Submit(st.id, orEdge(s, 2048, uint32(1+t.Choose(4)), math.MaxUint32), size)
 		oldest, newest := w.recordTimes(s, st)
 		c.Terms = w.terms(s, st, c.Count)
+		abandonSometimes(s, st, c)
 		a.chunks = append(a.chunks, c)
 		r.Chunks = append(r.Chunks, serve.AppendChunk{Stream: st.id, Count: c.Count, CRC: c.CRC, Len: c.Len, Blob: c.Blob, Oldest: oldest, Newest: newest, Terms: c.Terms})
 	}

@@ -47,6 +47,8 @@ func specOrEdges(s *sim.Sim, spec serve.Spec) serve.Spec {
 		MaxAge:     ageOrEdge(s, spec.MaxAge),
 		Timestamps: drawTimestamps(s),
 		Request:    orEdge(s, 4, "", "r0", "r1"),
+
+		DeleteOnEmpty: spec.DeleteOnEmpty,
 	}
 }
 

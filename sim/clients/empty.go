@@ -1,6 +1,9 @@
 package clients
 
 import (
+	"math"
+	"slices"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -17,7 +20,7 @@ func drawDeleteOnEmpty(s *sim.Sim) core.Ms {
 	if !usesDeleteOnEmpty(s) {
 		return 0
 	}
-	return [...]core.Ms{0, 0, 1, 100, 400, 2500}[s.Tape().Choose(6)]
+	return [...]core.Ms{0, 0, 1, 400, 2500, 6000}[s.Tape().Choose(6)]
 }
 
 // configureSometimes takes the place of some changes of policy. It changes a stream's class, its
@@ -33,6 +36,22 @@ func (w *Workload) configureSometimes(s *sim.Sim, st *streamState) bool {
 	return true
 }
 
+// abandonSometimes has chunks trim their whole stream, and makes some the last for a while. Most
+// streams are first left to lose their marker, so that the trim must arm a new one.
+func abandonSometimes(s *sim.Sim, st *streamState, c *checks.Chunk) {
+	isMarker := func(r core.Row) bool {
+		due, _ := keys.ParseDue(r.Key)
+		return due.Stream == keys.EmptyOf(st.id)
+	}
+	if st.spec.DeleteOnEmpty == 0 || st.id%4 != 2 && slices.ContainsFunc(rowsUnder(s, "due/retention"), isMarker) {
+		return
+	}
+	c.Terms.Orders = []serve.Order{{Record: c.Count - 1, Trim: math.MaxUint64}}
+	if s.Tape().Choose(2) == 1 {
+		st.restsUntil = s.Now() + 2*s.Dials.ReadGrace
+	}
+}
+
 // pollHints does for the rest of the run what the hosts of stars do: it wakes them while hints exist.
 // Meanwhile clients notice deletions, and append to the streams that are about to go.
 func (w *Workload) pollHints(s *sim.Sim) {
@@ -43,7 +62,7 @@ func (w *Workload) pollHints(s *sim.Sim) {
 		hinted = true
 		id, _ := keys.ParseEmptyHint(r.Key)
 		if st := w.byID[id]; st != nil && len(w.next) == 0 {
-			w.next = append(w.next, func(s *sim.Sim) { w.raceDeletion(s, st) })
+			w.next = append(w.next, func(s *sim.Sim) { w.raceDeletion(s, st, 3) })
 		}
 		return true
 	})
@@ -61,15 +80,17 @@ func (w *Workload) pollHints(s *sim.Sim) {
 	s.CallAfter(s.Dials.GateRetry/2, func() { w.pollHints(s) })
 }
 
-// raceDeletion opens a stream again at its leader, and at times appends to it.
-func (w *Workload) raceDeletion(s *sim.Sim, st *streamState) {
+// raceDeletion opens a stream several times at its leader, and at times appends to it.
+func (w *Workload) raceDeletion(s *sim.Sim, st *streamState, times int) {
 	if st.leader == nil || !st.leader.Alive() {
 		return
 	}
 	s.CountRequest(sim.AskOpen)
 	w.askStar(st.leader, serve.Request{Verb: serve.VerbOpen, Stream: st.id}, &request{stream: st})
-	if s.Tape().Choose(2) == 1 {
+	if s.Tape().Choose(4) == 3 {
 		w.appendTo(s, st.leader, []*streamState{st})
+	} else if times > 1 {
+		w.next = append(w.next, func(s *sim.Sim) { w.raceDeletion(s, st, times-1) })
 	}
 }
 

@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"slices"
 	"strings"
 
 	"nova/core"
@@ -31,6 +32,18 @@ func (o *Oracle) noteRelease(e *sim.Effect) {
 		if w.Verb == core.VPut && strings.HasPrefix(w.Version.Key, "stream/") {
 			id, _ := keys.ParseStream(w.Version.Key)
 			o.process(e.Proc).lead(id).releasedAt = o.changes + 1
+			if slices.ContainsFunc(e.Proc.InFlight(), func(x *sim.Effect) bool { return writes(&x.Op, keys.Writer(id)) && !writes(&x.Op, "ref/") }) {
+				o.sim.BreakLaw(law.Acked, "%s deletes %s as empty while it claims the stream", e.Proc.Name, keys.Stream(id))
+			}
 		}
+	}
+}
+
+// checkReclaimed judges an open that follows the star's own try to delete the stream. That deletion
+// may still land, unless the writer record has been written since.
+func (q *request) checkReclaimed() {
+	past := q.past[keys.Writer(q.Stream)]
+	if len(past) > 0 && past[len(past)-1].until < q.lead.releasedAt {
+		q.wrong(law.Acked, "%s is opened from memory after the star has sent its deletion", keys.Stream(q.Stream))
 	}
 }

@@ -120,6 +120,7 @@ func (o *Oracle) Answered(p *sim.Proc, a *serve.Answer) {
 	case a.Outcome == serve.Acked && q.Verb == serve.VerbAppend && !q.malformed && len(a.Acks) == len(q.chunks):
 		q.checkAcks(a)
 	case a.Outcome == serve.Opened && isOpen(q.Verb):
+		q.checkReclaimed()
 		q.checkOpened(a.Tail)
 	case a.Outcome == serve.Tailed && q.Verb == serve.VerbTail:
 		if q.noticed && !q.wasLive(q.Stream) {
