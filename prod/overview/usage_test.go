@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"nova/core"
+	"nova/core/keys"
 	"nova/prod/etcdmeta"
 	"nova/prod/internal/usage"
 )
@@ -19,6 +21,7 @@ func TestStatusTellsUsage(t *testing.T) {
 	compacted := b.newest()
 	_, err := stack.Client().Compact(b.ctx, compacted)
 	b.must(err)
+	b.put(core.Put(keys.RevocationKey, "")) // a revision after the compacted one
 	var s Status
 	for ; s.Usage.Requests["put"] == 0; time.Sleep(200 * time.Millisecond) {
 		b.must(b.ctx.Err())

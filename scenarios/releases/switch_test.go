@@ -57,7 +57,7 @@ func TestTheSwitch(t *testing.T) {
 
 	register("new" + format.Format2.ProcessSuffix())
 	must(t, errors.Join(f.upgrade(), f.upgrade()))
-	f.checkStatus("format 2 stars")
+	f.checkStatus("format 2 backups")
 	for _, file := range marks {
 		if text, err := os.ReadFile(file); err != nil || !strings.Contains(string(text), `"local (format 2: upgrade nova)"`) {
 			t.Errorf("%s: %s, %v", file, text, err)
