@@ -34,7 +34,7 @@ const restoreEffects = 7000
 func (s *Sim) enableBackups() {
 	s.Dials.LateSweep = 0 // A restore can lose the intent of a straggler (docs/decisions/0120-stragglers.md).
 	if s.Dials.BackupEvery == 0 {
-		s.Dials.BackupEvery = [...]core.Ms{300, 700}[s.Seed%2]
+		s.Dials.BackupEvery = [...]core.Ms{400, 1600}[s.Seed%2]
 	}
 	if s.Config.Effects == 0 {
 		s.Config.Effects = restoreEffects

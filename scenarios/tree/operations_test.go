@@ -16,15 +16,18 @@ var destroyers = map[string][]string{
 	// A slot goes by the trim-check, above the cut by the settlement that published
 	// it, and with its whole star by decommission; a settled object by the reap-check
 	// and the orphan duty. The absorb never trims. The late sweep repeats deletes of slots.
-	"core.Delete": {"core/admin/sweep.go", "core/duty/late_slots.go", "core/duty/orphan.go", "core/duty/reapcheck.go", "core/duty/trimcheck.go", "core/protocol/fence.go"},
-	"core.Abort":  {"core/duty/orphan.go", "core/protocol/publish.go"},
+	// Backups and the log go by the keeper, and what a restore has orphaned by its sweep.
+	"core.Delete": {"core/admin/sweep.go", "core/backup/prune.go", "core/duty/late_slots.go", "core/duty/orphan.go", "core/duty/reapcheck.go", "core/duty/trimcheck.go", "core/protocol/fence.go", "core/restore/sweep.go"},
+	"core.Abort":  {"core/duty/orphan.go", "core/protocol/publish.go", "core/restore/sweep.go"},
 	// A dead star's prefix, and the first slot of each chain: there is no periodic
 	// listing of settled objects.
-	"core.List": {"core/admin/sweep.go", "core/duty/late_slots.go"},
+	// Backups list their own objects, and a restore lists the rest once.
+	"core.List": {"core/admin/sweep.go", "core/backup/check.go", "core/backup/objects.go", "core/backup/prune.go", "core/duty/late_slots.go", "core/internal/fanout/fanout.go", "core/restore/chains.go", "core/restore/replay.go", "core/restore/restore.go", "core/restore/settle.go", "core/restore/sweep.go"},
 	// Of exactly one key's uploads.
-	"core.ListUploads": {"core/duty/late_outputs.go", "core/duty/orphan.go"},
+	"core.ListUploads":      {"core/duty/late_outputs.go", "core/duty/orphan.go"},
+	"core.ListUploadsUnder": {"core/restore/sweep.go"},
 	// The trim cursors: made by the mint, moved by the trim-check alone.
-	"keys.ChainTrim": {"core/duty/late_slots.go", "core/duty/trimcheck.go", "core/serve/mint.go"},
+	"keys.ChainTrim": {"core/duty/late_slots.go", "core/duty/trimcheck.go", "core/restore/settle.go", "core/serve/mint.go"},
 	// An intent is announced by a publish, and by nothing else: slots have none.
 	"format.Intent": {"core/duty/late_outputs.go", "core/duty/orphan.go", "core/plan/ready.go", "core/protocol/announce.go", "core/protocol/publish.go"},
 }

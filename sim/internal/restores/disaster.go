@@ -1,6 +1,8 @@
 package restores
 
 import (
+	"strings"
+
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/keys"
@@ -45,7 +47,7 @@ func (c *scene) strike(r *sim.Request) (whyNot string) {
 		c.World.Meta.ExceedQuota(0)
 		c.CallAfter(r.HoldFor, func() { c.World.Meta.SetNoSpace(false) })
 	case loseRevisions:
-		c.setBack(max(c.World.Meta.Rev()-int64(min(r.SeqNum, keptRevisions)), c.fleet().firstRev), r.Force)
+		c.setBack(r.SeqNum, r.Force)
 	default:
 		if c.retire(r.Force); r.Part == 1 {
 			c.damageNewest(c.World)
@@ -85,9 +87,12 @@ func (c *scene) operate(role string, begin func() stepper) {
 func (c *scene) startRestore() {
 	c.operate(roleRestore, func() stepper {
 		var r restore.Restore
-		mayFail := c.Faulty()
+		mayFail, fleet := c.Faulty(), c.fleet().number
 		return func(t core.Turn, e *core.Env) bool {
 			v := r.Step(t, e, &restore.Order{})
+			if r.Report.Phase > restore.Waiting {
+				c.fenced = max(c.fenced, fleet)
+			}
 			if v == core.Broken && !mayFail && c.judge == nil {
 				c.BreakLaw(law.Acked, "the restore fails: %s %v", r.Report.Why, r.Report.Losses)
 			}
@@ -96,10 +101,22 @@ func (c *scene) startRestore() {
 	})
 }
 
+// judgeFence judges an object that lands. A restore that has chosen its backup would miss it. Only
+// a part of a backup does no harm, without its manifest.
+func (c *scene) judgeFence(change *world.Change) {
+	if change.Kind != world.ObjectPut || strings.HasPrefix(change.Key, keys.PartsPrefix) {
+		return
+	}
+	if p := c.LandingEffect().Proc; p.Actor.(*actor).fleet.number < c.fenced {
+		c.BreakLaw(law.Acked, "%s of an ended generation writes %s after the restore's wait", p.Name, change.Key)
+	}
+}
+
 // setBack replaces the metastore by a snapshot. Its processes lose their connections, and so drop
 // their machines. It is back after their requests have expired (docs/backup.md has that limit).
-func (c *scene) setBack(rev int64, bump bool) {
-	snapshot, _ := c.World.Meta.At(rev) // The caller keeps to the history.
+func (c *scene) setBack(revisions uint64, bump bool) {
+	rev := max(c.World.Meta.Rev()-int64(min(revisions, keptRevisions)), c.fleet().firstRev)
+	snapshot, _ := c.World.Meta.At(rev) // The history reaches that far.
 	whole := rev == c.World.Meta.Rev()
 	c.retire(false)
 	if c.World.Meta = snapshot; bump {

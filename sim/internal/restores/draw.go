@@ -62,6 +62,8 @@ func (c *scene) drawWork(f *fleet, r *sim.Request) sim.RequestKind {
 	r.Stream = s.maker
 	leader := f.leaders[s.id]
 	switch {
+	case f.old != nil && c.hardship() == onlyTailsFromOld:
+		return sim.AskTail
 	case n < 7:
 		return sim.AskDelete
 	case n < 10:

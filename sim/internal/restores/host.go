@@ -76,7 +76,9 @@ func (h *host) Step(t core.Turn) bool {
 		h.stepMachine(h.inner.Start())
 	}
 	if h.started && h.actor.role == roleAuditor {
+		before := len(h.outer.Effects)
 		h.keeper.Step(t.Branch(branchKeeper), &h.proc.Env)
+		h.actor.scene.delayBackups(h.outer.Effects[before:])
 	}
 	for moved := true; moved; {
 		moved = false

@@ -154,6 +154,7 @@ func (c *scene) WorldChanged(_ *sim.Sim, _ *core.Op, changes []world.Change) {
 		c.judgeAbsorbed(c.World, "after the restore")
 		c.resume()
 	}
+	c.judgeFence(&changes[0])
 	c.tryAfter(&changes[0])
 }
 

@@ -39,6 +39,10 @@ type scene struct {
 	nextDisaster int64 // in effects
 	stopped      bool
 	trials       trials
+
+	fenced         int // fleets below this number must write nothing that a restore reads
+	noBackupsUntil core.Ms
+	fullUntil      core.Ms
 }
 
 // fleet is the processes that were started on one metastore.
@@ -85,6 +89,9 @@ func (c *scene) resume() {
 	generation, _ := format.DecodeNumber(row.Val) // The judge reports a damaged row.
 	f.generation, f.firstRev, f.leaders = uint32(generation), c.World.Meta.Rev(), map[uint64]*sim.Proc{}
 	c.judge, c.nextDisaster = c.judgeWorld(c.World, "on the new metastore"), 0
+	if c.hardship() == noBackupsAtFirst {
+		c.noBackupsUntil = c.hardshipEnd()
+	}
 	for i, class := range []core.Class{core.Standard, core.Class(c.Seed / 2 % 2)} {
 		f.stars = append(f.stars, c.newStar(f, fmt.Sprint("star-", i), class))
 	}
@@ -96,7 +103,7 @@ func (c *scene) resume() {
 			c.ensureRunning(a)
 		}
 	})
-	c.CallAfter(c.Dials.RequestLife, func() { c.cutAll(func(a *actor) bool { return a.fleet.number < f.number }) })
+	c.CallAfter(c.Dials.ReadGrace, func() { c.cutAll(func(a *actor) bool { return a.fleet.number < f.number }) })
 }
 
 func (c *scene) ensureRunning(a *actor) {
@@ -133,6 +140,7 @@ func (c *scene) newAuditor(f *fleet, name string) *actor {
 // StopRequests cuts the stars, so that every chain must be settled and trimmed.
 func (c *scene) StopRequests(*sim.Sim) {
 	c.stopped = true
+	c.beginLastHardship()
 	c.cutAll(func(a *actor) bool { return a.role == roleStar })
 }
 
@@ -142,7 +150,7 @@ func (c *scene) UnfinishedWork(*sim.Sim) string {
 	for _, a := range f.auditors {
 		c.ensureRunning(a)
 	}
-	if c.judge == nil {
+	if c.judge == nil || c.fullUntil != 0 {
 		return "the metastore is not back"
 	}
 	for _, p := range c.Processes() {

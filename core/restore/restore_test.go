@@ -1,0 +1,134 @@
+package restore
+
+import (
+	"bytes"
+	"reflect"
+	"strings"
+	"testing"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/keys"
+	"nova/core/plain"
+	"nova/core/serve"
+	"nova/sim/world"
+)
+
+func TestMachinesArePlain(t *testing.T) {
+	for _, machine := range []reflect.Type{reflect.TypeFor[Restore](), reflect.TypeFor[Sweep](), reflect.TypeFor[backup.Keeper](), reflect.TypeFor[backup.Check]()} {
+		if err := plain.Check(machine); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestARefusedRestoreChangesNothing(t *testing.T) {
+	for name, test := range map[string]struct {
+		prepare func(*cluster)
+		why     string
+	}{
+		"a cluster": {func(*cluster) {}, "in use"},
+		"a foreign row": {func(c *cluster) {
+			c.Meta = world.Meta{}
+			c.apply(core.Txn(core.Put("zzz", "")))
+		}, "in use"},
+		"no backup": {func(c *cluster) {
+			c.Meta = world.Meta{}
+			for _, key := range c.keysUnder(keys.ManifestsPrefix) {
+				c.remove(key)
+			}
+		}, "no backup"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			test.prepare(c)
+			before := c.Append(nil)
+			if report, v := c.restore(Order{}); v != core.Broken || !strings.Contains(report.Why, test.why) {
+				t.Errorf("the restore ends %s: %q, want %q", v, report.Why, test.why)
+			}
+			if !bytes.Equal(before, c.Append(nil)) {
+				t.Error("the restore has changed something")
+			}
+		})
+	}
+}
+
+func TestOneCopyOfEverythingIsEnough(t *testing.T) {
+	c := newCluster(t)
+	id := c.create("s")
+	c.fill(id, 70)
+	for i, key := range c.keysUnder("") {
+		c.Buckets()[i%2].Remove(key)
+	}
+	c.Meta = world.Meta{}
+	if report, v := c.restore(Order{}); v != core.Done || c.end(id) != 70 || report.Slots != 70 || report.Records != 70 {
+		t.Errorf("the restore ends %s with %d of 70 records: %+v", v, c.end(id), report)
+	}
+	c.verify()
+}
+
+func TestARestoreWaitsForAStoreThatIsNotNamedAsLost(t *testing.T) {
+	c := newCluster(t)
+	id := c.create("s")
+	c.fill(id, 3)
+	c.Meta, c.Bucket("b").Down = world.Meta{}, true
+	if _, v := c.restore(Order{}); v != core.Working {
+		t.Fatalf("the restore ends %s, want it to wait", v)
+	}
+	if report, v := c.restore(Order{Lost: []core.Store{"b"}, AcceptLoss: true}); v != core.Done || c.end(id) != 3 {
+		t.Errorf("the restore ends %s with %d of 3 records: %+v", v, c.end(id), report)
+	}
+}
+
+func TestALossNeedsAPerson(t *testing.T) {
+	for name, test := range map[string]struct {
+		lose func(c *cluster, id uint64)
+		says string
+		end  uint64
+	}{
+		"a slot": {func(c *cluster, id uint64) {
+			c.fill(id, 8)
+			c.remove(keys.Slot("s", 1, 2))
+			c.remove(keys.Slot("s", 1, 3))
+		}, `records 2 to 3 of stream "s"`, 8},
+		"a mint": {func(c *cluster, id uint64) {
+			c.fill(id, 8)
+			c.remove(c.newestLog())
+		}, `lacks chain "s"/1`, 8},
+		"a create": {func(c *cluster, id uint64) {
+			c.remove(c.newestLog())
+			c.fill(id, 8)
+		}, "lacks the creation of stream 1", 0},
+		"a delete": {func(c *cluster, id uint64) {
+			var verb serve.Delete
+			c.must(true, func(t core.Turn, e *core.Env) core.Verdict { return verb.Step(t, e, id) })
+			c.remove(c.newestLog())
+			c.create("s")
+		}, `lacks the deletion of stream "s" of basin "b" (id 1)`, 0},
+		"a damaged log": {func(c *cluster, id uint64) {
+			c.fill(id, 8)
+			c.create("other")
+			for _, bucket := range c.Buckets() {
+				bucket.Damage(c.newestLog(), world.Literal("damaged"))
+			}
+		}, "is damaged", 8},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			id := c.create("s")
+			test.lose(c, id)
+			c.Meta = world.Meta{}
+			report, v := c.restore(Order{})
+			if v != core.Broken || c.has(keys.ClusterKey) || !strings.Contains(strings.Join(report.Losses, "\n"), test.says) {
+				t.Fatalf("the restore ends %s with the losses %q, want it to stop and say %q", v, report.Losses, test.says)
+			}
+			if report, v = c.restore(Order{AcceptLoss: true}); v != core.Done || !c.has(keys.ClusterKey) || c.end(id) != test.end {
+				t.Fatalf("accepted, the restore ends %s at record %d, want %d: %+v", v, c.end(id), test.end, report)
+			}
+			c.verify()
+			if next := c.create("next"); next == id {
+				t.Errorf("the id %d is given out again", id)
+			}
+		})
+	}
+}

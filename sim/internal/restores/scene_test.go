@@ -1,0 +1,38 @@
+package restores
+
+import (
+	"testing"
+
+	"nova/sim"
+	"nova/sim/record"
+)
+
+func TestRestoresViolateNothing(t *testing.T) {
+	var sum sim.Count
+	for seed := range uint64(42) {
+		r := sim.Guarded(sim.Config{Seed: seed, Restores: true, Scene: Scene})
+		if sum.Add(&r.Count); r.Breach != nil {
+			t.Errorf("%s\n%s", r.Breach, r.Again())
+		}
+	}
+	if c := sum.Restores; c.Restored <= c.Runs || c.WithOldProcesses == 0 || c.Trials == 0 || c.Accepted == 0 || c.Refused == 0 {
+		t.Errorf("%d runs had %s: want some of each, and more restores than runs", c.Runs, c)
+	}
+}
+
+func TestARunWithRestoresReplays(t *testing.T) {
+	for seed := range uint64(3) {
+		first := record.Run(sim.Config{Seed: seed, Restores: true, Scene: Scene})
+		path, err := first.Record.Write(t.TempDir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		read, err := record.Read(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if again := record.Repeat(read, sim.Config{Scene: Scene}); again.Sum != first.Sum || again.Count.Restores != first.Count.Restores {
+			t.Errorf("seed %d had %s, and its replay %s: %s", seed, first.Count.Restores, again.Count.Restores, again.Fit)
+		}
+	}
+}
