@@ -11,6 +11,7 @@
 //     says no, the machine gets Unknown.
 //   - It holds a reply for as long as Gate.Holds says, and runs a Flush meanwhile. If that fails, the
 //     machine gets Unknown. So no machine acts on a change that a restore would undo.
+//     While Gate.Backlogged, it also flushes although no reply is held.
 //   - It reads keys.StampKey in that way before it tells a client that something does not exist.
 //   - It answers core.FloorQueue with the Floor of a recent List.
 //

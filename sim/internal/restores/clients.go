@@ -16,6 +16,7 @@ import (
 type request struct {
 	stream *stream
 	end    uint64 // of the stream's acknowledged records, as it was made
+	fenced int    // scene.fenced at that time
 	chunk  *checks.Chunk
 }
 
@@ -155,7 +156,7 @@ func (c *scene) changeBasin(f *fleet, key string) {
 }
 
 func (c *scene) askStar(p *sim.Proc, kind sim.RequestKind, s *stream, r *sim.Request) {
-	asked, sent := &request{stream: s, end: s.end}, serve.Request{ID: r.Serial}
+	asked, sent := &request{stream: s, end: s.end, fenced: c.fenced}, serve.Request{ID: r.Serial}
 	switch {
 	case kind == sim.AskOpen && r.SeqNum != 0:
 		sent.Verb, sent.Stream, sent.Epoch = serve.VerbTakeOver, s.id, r.SeqNum
@@ -188,6 +189,8 @@ func (c *scene) takeAnswer(f *fleet, p *sim.Proc, val string) {
 	switch s := r.stream; {
 	case answer.Outcome == serve.Opened:
 		f.leaders[s.id] = p
+	case answer.Outcome == serve.Tailed && f.number < r.fenced:
+		c.BreakLaw(law.Acked, "%s of an ended generation answers a tail after the restore's wait", p.Name)
 	case answer.Outcome == serve.Tailed:
 		if answer.Tail.Next < r.end {
 			c.BreakLaw(law.Acked, "%s says that stream %d ends at %d, and %d was acknowledged before", p.Name, s.id, answer.Tail.Next, r.end)

@@ -63,6 +63,7 @@ func newScene(s *sim.Sim) *scene {
 	c := &scene{Sim: s, ledger: ledger{chunks: checks.NewLedger()}, requests: map[uint64]*request{}}
 	s.Count.Restores.Runs = 1
 	s.SetClients(c)
+	s.World.Raise(1 << 16) // A restored metastore has far lower revisions than the old one.
 	s.World.Meta.KeepHistory(keptRevisions)
 	cluster := format.Membership{Cluster: format.Cluster{ID: "sim"}, Stores: slices.Concat(s.Stores.ByClass[:]...),
 		Agreement: format.AgreementOf(&s.Dials), Upgrade: format.Upgrade{To: format.Format2}}
