@@ -113,7 +113,7 @@ func (b *Backup) Step(t core.Turn, e *core.Env) core.Verdict {
 			next, v = backupWriteManifest, b.confirm(t, e)
 			b.Manifest.Took = max(t.Now-b.Name.Began, 0)
 		case backupWriteManifest:
-			key, notAfter := b.Name.Manifest(), min(e.Dials.NotAfter(b.confirmed), deadline(&e.Dials, b.Name))
+			key, notAfter := b.Name.Manifest(), min(expiry(&e.Dials, b.confirmed, t.Now), deadline(&e.Dials, b.Name))
 			next, v = backupDone, b.write(t, key, format.Seal(key, b.Manifest.Encode()), notAfter)
 		case backupRest:
 			if _, v = b.calls.One(t, func() core.Op { return core.Wait(t.Now + e.Dials.BackoffFirst) }); v != core.Done {

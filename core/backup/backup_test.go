@@ -51,3 +51,16 @@ func TestABackloggedLogRefusesOnlyChanges(t *testing.T) {
 		t.Error("a change is refused after a flush")
 	}
 }
+
+func TestAConfirmationByAClockThatWasAheadAdmitsNoLog(t *testing.T) {
+	e := &core.Env{Dials: core.SpecDials()}
+	e.Stores.ByClass[core.Standard] = []core.Store{"a"}
+	const now, ahead = 100_000_000, 200_000_000
+	x := core.Exchange{Now: now}
+	var f Flush
+	f.Step(x.Start(), e, ahead)
+	f.Step(x.Deliver(x.Effects[0].Path, core.Reply{Rows: []core.Row{{Version: core.Version{Key: stampCopy, Rev: 1}}}}), e, ahead)
+	if op := x.Effects[0].Op; op.Kind != core.KCreate || op.Until >= now-e.Dials.Skew {
+		t.Errorf("at %d it sends %s, want an expired create", now, op)
+	}
+}

@@ -67,10 +67,10 @@ func (f *Flush) write(t core.Turn, e *core.Env, confirmed core.Ms) bool {
 	return f.creates.Run(t, len(stores), len(stores), func(i int, c *core.Call, t core.Turn) bool {
 		reply, answered := c.AwaitFunc(t, func() core.Op {
 			key := keys.Log(e.Generation, f.stamp.Rev, len(f.rows))
-			return create(stores[i], key, format.Seal(key, format.EncodeRows(f.rows)), e.Dials.NotAfter(confirmed))
+			return create(stores[i], key, format.Seal(key, format.EncodeRows(f.rows)), expiry(&e.Dials, confirmed, t.Now))
 		})
 		// A restore may have missed an object that landed after the confirmation ran out.
-		if answered && stored(reply) && confirmed-e.Dials.Skew <= t.Now && t.Now <= e.Dials.NotAfter(confirmed)+e.Dials.Service {
+		if answered && stored(reply) && t.Now <= expiry(&e.Dials, confirmed, t.Now)+e.Dials.Service {
 			f.Logged = true
 		}
 		return answered

@@ -16,6 +16,15 @@ func create(store core.Store, key, object string, notAfter core.Ms) core.Op {
 	return core.Create(core.Obj{Store: store, Key: key}, core.LiteralBody(object), notAfter)
 }
 
+// expiry is the NotAfter of a write under a confirmation of the generation. A confirmation in the
+// future came from a clock that was ahead, and admits nothing.
+func expiry(d *core.Dials, confirmed, now core.Ms) core.Ms {
+	if confirmed > now+d.Skew {
+		return now - d.RequestLife
+	}
+	return d.NotAfter(confirmed)
+}
+
 // stored reports whether a create has left its object. An object of the same name is as good.
 func stored(r *core.Reply) bool { return r.Outcome == core.OK || r.Outcome == core.Exists }
 

@@ -109,4 +109,6 @@ func timeRestore(b *testing.B, f *fleet.Fleet, nova fleet.Binary) {
 }
 
 // peakMiB is the highest resident memory of a process on Linux.
-func peakMiB(p *os.ProcessState) float64 { return float64(p.SysUsage().(*syscall.Rusage).Maxrss) / 1024 }
+func peakMiB(p *os.ProcessState) float64 {
+	return float64(p.SysUsage().(*syscall.Rusage).Maxrss) / 1024
+}

@@ -158,6 +158,16 @@ func (c *scene) WorldChanged(_ *sim.Sim, _ *core.Op, changes []world.Change) {
 	c.tryAfter(&changes[0])
 }
 
-func (c *scene) EffectSent(*sim.Sim, *sim.Effect) {}
+// EffectSent holds the orphan duty to the floor. A trial seldom shows that mistake: the object must
+// have lost its ref under an intent, just after the older backup.
+func (c *scene) EffectSent(_ *sim.Sim, e *sim.Effect) {
+	if e.Op.Kind != core.KDelete || e.Proc.Role(e.Path) != keys.Orphan.String() || e.Proc.Actor.(*actor).fleet.old != nil {
+		return
+	}
+	intent, _ := c.World.Meta.Lookup(keys.DueOrphan(keys.ShardOfObject(e.Op.Key, c.Dials.Shards), e.Op.Key))
+	if floor := c.backups(c.World).Floor(e.Proc.Env.Generation); intent.Rev > floor {
+		c.BreakLaw(law.Bytes, "%s deletes %s under revision %d, and the floor is %d", e.Proc.Name, e.Op.Key, intent.Rev, floor)
+	}
+}
 
 func (c *scene) SetStill(bool) {}
