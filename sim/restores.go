@@ -36,8 +36,8 @@ func (s *Sim) enableBackups() {
 	if s.Dials.BackupEvery == 0 {
 		s.Dials.BackupEvery = [...]core.Ms{400, 1600}[s.Seed%2]
 	}
-	if s.Config.Effects == 0 {
-		s.Config.Effects = restoreEffects
+	if s.Effects == 0 {
+		s.Effects = restoreEffects
 	}
 }
 
