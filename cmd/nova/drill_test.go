@@ -63,7 +63,8 @@ func TestTheStoreIsAwayForAMinute(t *testing.T) {
 		t.Errorf("%d of %d records are in", n, records)
 	}
 	if fired := ask(`max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[5m]))`); len(fired) != 1 || fired[0] != "NovaStoreAway" {
-		t.Errorf("alerts %v have fired, want NovaStoreAway alone", fired)
+		t.Errorf("alerts %v have fired, want NovaStoreAway alone; pending: %v, outages reported: %d, processes with a failed scrape: %d", fired,
+			ask(`max_over_time(ALERTS{alertstate="pending"}[5m])`), len(ask(`max_over_time(nova_outage[5m]) == 1`)), len(ask(`min_over_time(up[5m]) == 0`)))
 	}
 	if still := ask(`ALERTS{alertstate="firing"}`); len(still) > 0 {
 		t.Errorf("the store is back, and %v fires", still)
