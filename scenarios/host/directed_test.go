@@ -76,7 +76,7 @@ func TestASmallByteBudgetIsEnough(t *testing.T) {
 	bubble(t, 1, func(l Life) Report {
 		l.Bytes = 1000
 		l.Dials = func(d *core.Dials) {
-			d.OrphanGrace = 60_000 // nobody takes the output's intent away meanwhile
+			d.OrphanGrace = 150_000 // nobody takes the output's intent away meanwhile: a part that the store finds expired is paid again
 			d.Admission, d.Confirm = 3000, 500
 			d.RequestLife = d.Admission + d.Service + 2*d.Skew
 			d.ReadGrace = 2*d.RequestLife + 20

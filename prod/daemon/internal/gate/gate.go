@@ -148,10 +148,24 @@ func (g *Gate) Perform(ctx context.Context, op core.Op, send func(core.Op) core.
 		return unknown
 	}
 	reply := send(admitted)
+	if reply.Outcome == core.Refused && g.expiredEarly(ctx, op.Until, admitted.Until) {
+		return g.Perform(ctx, op, send)
+	}
 	if g.Passes(&admitted, &reply) {
 		return reply
 	}
 	return g.Hold(ctx, &admitted, reply)
+}
+
+// expiredEarly reports whether a write was too late only for the expiry that the gate gave it, and
+// can have a later one now. Its machine would take the refusal for a failure, and abandon an upload.
+func (g *Gate) expiredEarly(ctx context.Context, asked, given core.Ms) bool {
+	const storeClock = 1000 // stores read the time to the second
+	if now := g.Now() + storeClock; now < given || now >= asked {
+		return false
+	}
+	g.awaitConfirmation(ctx, true)
+	return g.Env.Dials.NotAfter(g.confirmed()) > given
 }
 
 func (g *Gate) admit(op core.Op) (core.Op, bool) {
