@@ -197,14 +197,16 @@ func (d *Driver) Do(ctx context.Context, op core.Op) core.Reply {
 // goroutine. Point reads and deletes go into batches; every other operation runs in
 // wg and ends soon after ctx.
 func (d *Driver) startOp(ctx context.Context, op core.Op, wg *sync.WaitGroup, answer func(core.Reply)) {
-	if d.options.Interceptor != nil {
-		d.startIntercepted(ctx, op, wg, answer)
-		return
-	}
-	switch op.Kind {
-	case core.KGet:
-		d.batcherFor(op.Key).add(keyRequest{ctx: ctx, key: op.Key, answer: answer})
-	case core.KDelete:
+	switch intercepted := d.options.Interceptor != nil; {
+	case op.Kind == core.KGet:
+		request := keyRequest{ctx: ctx, key: op.Key, answer: answer}
+		if intercepted {
+			request.answer = d.interceptGet(ctx, op, answer)
+		}
+		d.batcherFor(op.Key).add(request)
+	case intercepted:
+		wg.Go(func() { answer(d.intercept(ctx, op)) })
+	case op.Kind == core.KDelete:
 		if s, ok := d.stores[op.Store]; ok {
 			s.deletes.add(keyRequest{ctx: ctx, key: op.Key, answer: answer})
 			return

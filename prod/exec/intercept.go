@@ -2,7 +2,6 @@ package exec
 
 import (
 	"context"
-	"sync"
 
 	"nova/core"
 )
@@ -24,20 +23,21 @@ type Interceptor interface {
 	Hold(ctx context.Context, op *core.Op, reply core.Reply) core.Reply
 }
 
-// startIntercepted is startOp for a driver with an Interceptor.
-func (d *Driver) startIntercepted(ctx context.Context, op core.Op, wg *sync.WaitGroup, answer func(core.Reply)) {
+// interceptGet returns an answer that first takes the reply to a KGet through the Interceptor.
+func (d *Driver) interceptGet(ctx context.Context, op core.Op, answer func(core.Reply)) func(core.Reply) {
 	interceptor := d.options.Interceptor
-	if op.Kind != core.KGet {
-		wg.Go(func() { answer(interceptor.Perform(ctx, op, func(op core.Op) core.Reply { return d.send(ctx, op) })) })
-		return
-	}
-	d.getBatches.add(keyRequest{ctx: ctx, key: op.Key, answer: func(reply core.Reply) {
+	return func(reply core.Reply) {
 		if interceptor.Passes(&op, &reply) {
 			answer(reply)
 			return
 		}
 		d.background.Go(func() { answer(interceptor.Hold(ctx, &op, reply)) })
-	}})
+	}
+}
+
+// intercept has the Interceptor perform any operation but a KGet.
+func (d *Driver) intercept(ctx context.Context, op core.Op) core.Reply {
+	return d.options.Interceptor.Perform(ctx, op, func(op core.Op) core.Reply { return d.send(ctx, op) })
 }
 
 // send performs any operation but a KGet.
