@@ -12,7 +12,7 @@ type Incarnation struct {
 func ChainPrefix(star string, epoch uint64) string { return chainKey(star, epoch, "") }
 
 // StarPrefix is the prefix of every slot of a star, in every store. It ends in
-// "/". Only a decommission lists the objects under it.
+// "/". A decommission lists the objects under it.
 func StarPrefix(star string) string { return "chain/" + escape(star) + "/" }
 
 // Slot is the object key of one slot of a chain.
