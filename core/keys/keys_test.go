@@ -3,6 +3,7 @@ package keys
 import (
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -259,7 +260,8 @@ func FuzzParse(f *testing.F) {
 		Settled{Bucket: "b", Revision: 1}.WithIncarnation(Incarnation{1, 2}).Key(), DueReap(1, 2, "o"), DueGC(1, 2, "o"), SchedDenorm(1, 2, "s", 3, 4),
 		DueTeardown(1, 2, 3, true), Park(GC, "x"), Name(strings.Repeat("~", 300), "="), Decommission("s"), Auditor("a/0"), Pause(GC), Diary("a/0", 7),
 		Stream(1), Trim(1 << 63), Producer(0), Writer(7), StreamLease(9), ChainLease("s/t", 2), SettleClaim("s", 1<<40),
-		ChainConst("s", 1), ChainTrim("s", 1)} {
+		ChainConst("s", 1), ChainTrim("s", 1), EmptyHint(3), Notice(250), Token("t"), Restored(2), GenerationObject(2), Log(1, 2, 3),
+		Backup{1, 2, 3, 4}.Manifest(), Backup{1, 2, 3, 4}.Part(5)} {
 		f.Add(k)
 		f.Add(k[:len(k)-1])
 		f.Add(k + "0")
@@ -287,6 +289,25 @@ func FuzzParse(f *testing.F) {
 		if o, err := ParseLate(k); true {
 			try(Late(o), err)
 		}
+		if id, err := ParseToken(k); true {
+			try(Token(id), err)
+		}
+		if g, err := ParseRestored(k); true {
+			try(Restored(g), err)
+		}
+		if g, err := ParseGenerationObject(k); true {
+			try(GenerationObject(g), err)
+		}
+		if g, stamp, err := ParseLog(k); true {
+			rows, _ := strconv.ParseUint(k[strings.LastIndex(k, "-")+1:], 16, 32) // ParseLog does not return them.
+			try(Log(g, stamp, int(rows)), err)
+		}
+		if b, err := ParseManifest(k); true {
+			try(b.Manifest(), err)
+		}
+		if b, n, err := ParsePart(k); true {
+			try(b.Part(n), err)
+		}
 		if q, err := ParsePause(k); true {
 			try(Pause(q), err)
 		}
@@ -296,7 +317,8 @@ func FuzzParse(f *testing.F) {
 		for _, of := range []struct {
 			make  func(uint64) string
 			parse func(string) (uint64, error)
-		}{{Stream, ParseStream}, {Trim, ParseTrim}, {Producer, ParseProducer}, {Writer, ParseWriter}, {StreamLease, ParseStreamLease}} {
+		}{{Stream, ParseStream}, {Trim, ParseTrim}, {Producer, ParseProducer}, {Writer, ParseWriter}, {StreamLease, ParseStreamLease},
+			{EmptyHint, ParseEmptyHint}, {Notice, ParseNotice}} {
 			id, err := of.parse(k)
 			try(of.make(id), err)
 		}

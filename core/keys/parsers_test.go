@@ -2,6 +2,7 @@ package keys
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -19,8 +20,12 @@ func TestEveryParserIsFuzzed(t *testing.T) {
 	if !found {
 		t.Fatal("there is no FuzzParse in keys_test.go")
 	}
+	files, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
 	n := 0
-	for _, file := range []string{"due.go", "objects.go", "rows.go", "streams.go", "name.go", "shard.go", "keys.go", "diary.go", "pause.go", "late.go"} {
+	for _, file := range files {
 		src, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -243,7 +243,7 @@ func TestInitIsCutAndRunAgain(t *testing.T) {
 			die()
 			front.Close()
 			if err == nil {
-				if n < 14 {
+				if n != 14 {
 					t.Errorf("%d effects: a row, two objects and the row again are four, and each backup has five", n)
 				}
 				break

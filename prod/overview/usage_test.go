@@ -36,7 +36,8 @@ func TestStatusTellsUsage(t *testing.T) {
 	for _, r := range s.Usage.Rows {
 		rows[r.Kind] = r.Rows
 	}
-	if rows["spans"] != 1 || rows["catalog"] != 0 || rows["streams"] < 3 || rows["markers"] == 0 || s.Usage.Reports != 1 {
+	// The rows of streams are a name, a descriptor, a writer record and notice/any.
+	if rows["spans"] != 1 || rows["catalog"] != 0 || rows["streams"] != 4 || rows["markers"] == 0 || s.Usage.Reports != 1 {
 		t.Errorf("%+v", s.Usage)
 	}
 	var text strings.Builder

@@ -143,7 +143,7 @@ func TestEtcdIsLost(t *testing.T) {
 
 func TestEtcdIsLostAfterAnUpgrade(t *testing.T) {
 	if !*soak {
-		t.Skip("needs the git history: run make soak, or pass -soak")
+		t.Skip("builds release 1876dfd from the git history, which a shallow clone lacks: run make soak, or pass -soak")
 	}
 	t.Parallel()
 	nova := fleet.Current(t)
@@ -190,7 +190,7 @@ func (d *disaster) restoreSnapshot(path string, bump uint64) {
 // lacks something ends them, and none starts on it.
 func TestSnapshotsOfEtcd(t *testing.T) {
 	if !*soak {
-		t.Skip("takes a minute: run make soak, or pass -soak")
+		t.Skip("takes a minute, which make test cannot spare: run .ci/run, or pass -soak")
 	}
 	t.Parallel()
 	const refusal = "etcd is older than the buckets: run nova restore"
