@@ -27,8 +27,7 @@ type Keeper struct {
 	wait   core.Ms // until the next look
 	took   core.Ms // of that attempt
 
-	Attempts int    // backups that have ended, whole or not
-	Why      string // why the last one failed; "": it did not
+	Why string // why the last backup failed; "": it did not
 }
 
 type keeperStep uint8
@@ -67,7 +66,7 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 			if k.backup.Step(t, e) == core.Working {
 				return false
 			}
-			k.Attempts, k.Why, k.took = k.Attempts+1, k.backup.Why, t.Now-k.began
+			k.Why, k.took = k.backup.Why, t.Now-k.began
 			k.backup, k.step = Backup{}, keeperListAgain
 		case keeperListAgain:
 			if !k.list.Run(t, stores) {

@@ -117,6 +117,9 @@ func (l *List) Run(t core.Turn, stores []core.Store) bool {
 // Retained is how many backups each restore everything. So one of them may be damaged.
 const Retained = 2
 
+// Restorable returns the backups that a restore may begin from, of any generation, newest first.
+func (l *List) Restorable() []keys.Backup { return l.Backups[:min(len(l.Backups), Retained)] }
+
 // Newest returns the retained backups of a generation, newest first.
 func (l *List) Newest(generation uint32) []keys.Backup {
 	own := slices.DeleteFunc(slices.Clone(l.Backups), func(b keys.Backup) bool { return b.Generation != generation })

@@ -117,7 +117,7 @@ func (d *earlyRewrite) takeSpace(now core.Ms, e *core.Env, reply *core.Reply) ea
 }
 
 func (d *earlyRewrite) beginSurvey(now core.Ms, e *core.Env, auditors []core.Row) earlyStep {
-	if isPaused(auditors, keys.Denorm) || !holds(registered(auditors), e.Process, 0) && !d.space.Reaches(core.RewriteSooner) {
+	if isPaused(auditors, keys.Denorm) || !HoldsFirstShard(auditors, e.Process) && !d.space.Reaches(core.RewriteSooner) {
 		return earlyWait
 	}
 	d.surveyAt, d.leastUsed, d.budget = now, d.space.InUse, plan.SpanBudget(d.space)

@@ -51,7 +51,7 @@ func (d *lateSweep) Step(t core.Turn, e *core.Env) {
 			if v == core.Working {
 				return
 			}
-			if d.step = lateWait; v == core.Done && holds(registered(page.Rows), e.Process, 0) {
+			if d.step = lateWait; v == core.Done && HoldsFirstShard(page.Rows, e.Process) {
 				if d.step = lateSweepOutputs; !isPaused(page.Rows, keys.TrimCheck) {
 					d.stores = slices.Compact(slices.Sorted(slices.Values(slices.Concat(e.Stores.ByClass[:]...))))
 				}

@@ -197,7 +197,7 @@ func (r *Restore) listBackups(t core.Turn, e *core.Env, o *Order) core.Verdict {
 	case len(list.Backups) == 0:
 		return r.Report.refuse("the standard buckets hold no backup: name all of them; a cluster in format 1 has none before nova upgrade")
 	}
-	r.candidates = list.Backups[:min(len(list.Backups), backup.Retained)]
+	r.candidates = list.Restorable()
 	return core.Done
 }
 

@@ -69,7 +69,7 @@ func (c *Cluster) VerifyBackups(ctx context.Context) (v BackupVerdict, err error
 	var verified []keys.Backup
 	for range backupTries { // An auditor may delete a backup while it is read.
 		list, err := c.listBackups(ctx)
-		retained := list.Backups[:min(len(list.Backups), backup.Retained)]
+		retained := list.Restorable()
 		if err != nil || len(retained) == 0 {
 			return v, cmp.Or(err, errNoBackupFound)
 		}

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"nova/core"
-	"nova/core/backup"
 	"nova/core/format"
 	"nova/prod/s3store"
 )
@@ -81,7 +80,7 @@ var errNoBackupFound = errors.New("the standard buckets hold no backup: name all
 // newestManifest reads the manifest of the newest retained backup that has an intact one.
 func (c *Cluster) newestManifest(ctx context.Context) (format.Manifest, error) {
 	list, failed := c.listBackups(ctx)
-	for _, b := range list.Backups[:min(len(list.Backups), backup.Retained)] {
+	for _, b := range list.Restorable() {
 		m, err := c.readManifest(ctx, b)
 		if err == nil {
 			return m, nil

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/prod/exec"
 )
 
@@ -123,7 +123,7 @@ func (p *probe) do(op core.Op, body string) (core.Reply, error) {
 
 // bodyOf is a body of literal bytes. It has a checksum, as a slot does.
 func bodyOf(b string) *exec.Body {
-	crc := crc32.Checksum([]byte(b), crc32.MakeTable(crc32.Castagnoli))
+	crc := format.CRC([]byte(b))
 	return &exec.Body{N: int64(len(b)), CRC: crc, HasCRC: true, Open: func() io.ReadCloser { return io.NopCloser(bytes.NewReader([]byte(b))) }}
 }
 

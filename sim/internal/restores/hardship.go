@@ -36,10 +36,10 @@ func (c *scene) beginLastHardship() {
 	if h != fullWithoutBackup && h != fullThenSetBack {
 		return
 	}
-	c.fullUntil = c.hardshipEnd()
+	c.quotaHardship = true
 	c.CallAfter(c.Dials.ReadGrace/2, func() { meta.ExceedQuota(0) })
-	c.CallAt(c.fullUntil, func() {
-		if c.fullUntil = 0; h == fullThenSetBack {
+	c.CallAt(c.hardshipEnd(), func() {
+		if c.quotaHardship = false; h == fullThenSetBack {
 			stamp, _ := meta.Lookup(keys.StampKey)
 			c.setBack(uint64(meta.Rev()-stamp.Rev), c.Seed%3 > 0)
 		}

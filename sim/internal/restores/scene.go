@@ -42,7 +42,7 @@ type scene struct {
 
 	fenced         int // fleets below this number must write nothing that a restore reads
 	noBackupsUntil core.Ms
-	fullUntil      core.Ms
+	quotaHardship  bool // the metastore is full, or is about to be
 }
 
 // fleet is the processes that were started on one metastore.
@@ -57,9 +57,7 @@ type fleet struct {
 }
 
 // Scene sets a run up. Its dials must have BackupEvery.
-func Scene(s *sim.Sim) { newScene(s) }
-
-func newScene(s *sim.Sim) *scene {
+func Scene(s *sim.Sim) {
 	c := &scene{Sim: s, ledger: ledger{chunks: checks.NewLedger()}, requests: map[uint64]*request{}}
 	s.Count.Restores.Runs = 1
 	s.SetClients(c)
@@ -78,7 +76,6 @@ func newScene(s *sim.Sim) *scene {
 	s.World.Changes, s.Laws = nil, c
 	c.fleets = []*fleet{{}}
 	c.resume()
-	return c
 }
 
 func (c *scene) fleet() *fleet { return c.fleets[len(c.fleets)-1] }
@@ -151,7 +148,7 @@ func (c *scene) UnfinishedWork(*sim.Sim) string {
 	for _, a := range f.auditors {
 		c.ensureRunning(a)
 	}
-	if c.judge == nil || c.fullUntil != 0 {
+	if c.judge == nil || c.quotaHardship {
 		return "the metastore is not back"
 	}
 	for _, p := range c.Processes() {
