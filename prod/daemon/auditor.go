@@ -122,7 +122,7 @@ func (a *Auditor) Close(ctx context.Context) error {
 	<-a.done
 	a.diary.Close(ctx)
 	if err := a.host.releaseLeases(ctx); err != nil {
-		return fmt.Errorf("close auditor %s: %w", a.id, err)
+		return errors.Join(a.Err(), fmt.Errorf("close auditor %s: %w", a.id, err))
 	}
 	return a.Err()
 }

@@ -276,7 +276,7 @@ func (s *Star) Close(ctx context.Context) error {
 		return fmt.Errorf("close star %s: %w", s.id, context.Cause(ctx))
 	}
 	if err := s.host.releaseLeases(ctx); err != nil {
-		return fmt.Errorf("close star %s: %w", s.id, err)
+		return errors.Join(s.Err(), fmt.Errorf("close star %s: %w", s.id, err))
 	}
 	return s.Err()
 }

@@ -147,7 +147,7 @@ func (s *Store) Close(ctx context.Context) error {
 	if ctx.Err() != nil { // a server in this process would take the request all the same
 		return fmt.Errorf("the session's lease is not revoked: its keys go within its TTL: %w", ctx.Err())
 	}
-	if _, err := s.session.client.Revoke(ctx, id); err != nil {
+	if _, err := s.session.client.Revoke(ctx, id); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
 		return fmt.Errorf("revoke the session's lease: its keys go within its TTL: %w", err)
 	}
 	return nil

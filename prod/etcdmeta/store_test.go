@@ -267,6 +267,22 @@ func TestSession(t *testing.T) {
 	})
 }
 
+func TestASessionClosesAfterItsLeaseIsGone(t *testing.T) {
+	inProcessAndTCP(t, func(t *testing.T, s *etcdmeta.Store, c *clientv3.Client, prefix string) {
+		txn(t, s, core.OK, core.PutLeased("lease/1", "me"))
+		kv, err := c.Get(t.Context(), prefix+"lease/1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Revoke(t.Context(), clientv3.LeaseID(kv.Kvs[0].Lease)); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Close(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // Without space, puts and leases are answered NoSpace, and deletions succeed.
 //
 // Spec C36.
