@@ -68,8 +68,9 @@ func (d *Driver) payForWrite(ctx context.Context, op *core.Op, b *Budget, n int6
 		return unknown, false
 	}
 	refusal = core.Reply{Outcome: core.Refused}
-	d.log.logReply(op, refusal, fmt.Errorf("%w: it is %d ms past its NotAfter", errNotSent, -left))
+	d.log.logReply(op, refusal, fmt.Errorf("%w: it is %d ms past its NotAfter", ErrNotSent, -left))
 	return refusal, false
 }
 
-var errNotSent = errors.New("not sent")
+// ErrNotSent is wrapped by the error of a write that expired before it was sent.
+var ErrNotSent = errors.New("not sent")

@@ -51,10 +51,10 @@ func (i *Incidents) Hear(log *slog.Logger, op *core.Op, r core.Reply, err error)
 	what := string(op.Store)
 	if op.IsMeta() {
 		what = MetastoreAnswers
-	} else if what == "" {
+	} else if what == "" || errors.Is(err, ErrNotSent) {
 		return false
 	}
-	if bringsBytes(op) && r.Val == "" && !errors.Is(err, errNotSent) { // else the store refused nothing
+	if bringsBytes(op) && r.Val == "" { // else the store refused nothing
 		defer i.hearWrite(log, what, r, err)
 	}
 	switch {

@@ -86,3 +86,17 @@ func TestAnOutageIsToldInTwoLines(t *testing.T) {
 		lines("etcd-space is back")
 	})
 }
+
+// During an outage writes expire before they are sent. Their refusal is no answer of the store.
+func TestAnUnsentWriteHidesNoOutage(t *testing.T) {
+	var incidents Incidents
+	log, write := slog.New(slog.DiscardHandler), core.Create(core.Obj{Store: "s", Key: "k"}, nil, 0)
+	read := core.Stat(core.Obj{Store: "s", Key: "k"})
+	for range outageRequests {
+		incidents.Hear(log, &read, unknown, errors.New("connection refused"))
+		incidents.Hear(log, &write, core.Reply{Outcome: core.Refused}, ErrNotSent)
+	}
+	if away := incidents.Away(); len(away) != 1 || away[0] != "s" {
+		t.Errorf("unavailable: %q, want the store", away)
+	}
+}

@@ -2,7 +2,6 @@ package s3store
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -14,11 +13,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"nova/core"
+	"nova/prod/exec"
 )
 
 // errTooLate is why a mutation was not sent: its NotAfter has come, or is less
 // than a second away, which a signature cannot express.
-var errTooLate = errors.New("not sent: its time has run out (NotAfter)")
+var errTooLate = fmt.Errorf("%w: its time has run out (NotAfter)", exec.ErrNotSent)
 
 // maxExpires is the longest life that a signature in a query may have.
 const maxExpires = 7 * 24 * 60 * 60
