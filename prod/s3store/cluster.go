@@ -59,14 +59,14 @@ func (w *WrongStore) Error() string {
 func (s *Store) BelongsTo(ctx context.Context, c format.Cluster) error {
 	ctx, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
-	return s.askCluster(ctx, s.e.client, c)
+	return s.askCluster(ctx, s.getUnguarded, c)
 }
 
-func (s *Store) askCluster(ctx context.Context, client *s3.Client, want format.Cluster, o ...func(*s3.Options)) error {
+func (s *Store) askCluster(ctx context.Context, get getter, want format.Cluster) error {
 	wrong := func(format string, args ...any) error {
 		return &WrongStore{s.name, want, fmt.Sprintf(format, args...)}
 	}
-	got, err := s.readCluster(ctx, client, want.ID, o...)
+	got, err := s.readCluster(ctx, get, want.ID)
 	var f *Fault
 	switch {
 	case err == nil && got == want:
@@ -86,11 +86,11 @@ func (s *Store) askCluster(ctx context.Context, client *s3.Client, want format.C
 }
 
 // readCluster reads the object of a cluster.
-func (s *Store) readCluster(ctx context.Context, client *s3.Client, id string, o ...func(*s3.Options)) (c format.Cluster, err error) {
+func (s *Store) readCluster(ctx context.Context, get getter, id string) (c format.Cluster, err error) {
 	key := s.e.root + id + "/" + clusterKey
 	// No object has this tag. An object cache sends such a request on, and does not
 	// answer from its memory.
-	out, err := client.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.bucket, Key: &key, IfNoneMatch: stringPointer(`"none"`)}, o...)
+	out, err := get(ctx, &s3.GetObjectInput{Bucket: &s.bucket, Key: &key, IfNoneMatch: stringPointer(`"none"`)})
 	if err != nil {
 		return c, fmt.Errorf("read %s in bucket %s at %q: %w", key, s.bucket, s.e.url, faultOf(core.KFetch, err))
 	}
@@ -143,7 +143,7 @@ func (s *Store) WriteClusterIn(ctx context.Context, c format.Cluster, v format.V
 	key := s.e.root + c.ID + "/" + clusterKey
 	err := s.putCluster(ctx, c, v, stringPointer("*"))
 	// Whatever was answered, the object that stands is what counts.
-	got, rerr := s.readCluster(ctx, s.e.client, c.ID)
+	got, rerr := s.readCluster(ctx, s.getUnguarded, c.ID)
 	switch {
 	case rerr != nil:
 		return errors.Join(err, rerr)
@@ -172,7 +172,7 @@ func (s *Store) Clusters(ctx context.Context) ([]format.Cluster, error) {
 			if !isID(id) {
 				continue
 			}
-			c, err := s.readCluster(ctx, s.e.client, id)
+			c, err := s.readCluster(ctx, s.getUnguarded, id)
 			var f *Fault
 			if err == nil {
 				all = append(all, c)

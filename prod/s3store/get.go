@@ -32,26 +32,41 @@ func (g *getTemplate) SignHTTP(ctx context.Context, c aws.Credentials, r *http.R
 	return g.signer.SignHTTP(ctx, c, r, hash, service, region, t, o...)
 }
 
+// getter sends a GET.
+type getter func(context.Context, *s3.GetObjectInput) (*s3.GetObjectOutput, error)
+
 // getObject is GetObject of a key and a range. It gives the body, its length and its range.
 func (s *Store) getObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
-	if s.express || s.http == nil { // A directory bucket needs the SDK's sessions.
-		return s.client.GetObject(ctx, in)
+	if s.http == nil {
+		return s.getUnguarded(ctx, in)
+	}
+	return s.getOver(ctx, s.http, in)
+}
+
+// getUnguarded uses connections that have not shown the cluster's object.
+func (s *Store) getUnguarded(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
+	return s.e.client.GetObject(ctx, in)
+}
+
+func (s *Store) getOver(ctx context.Context, over s3.HTTPClient, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
+	if s.express { // A directory bucket needs the SDK's sessions.
+		return s.client.GetObject(ctx, in, func(o *s3.Options) { o.HTTPClient = over })
 	}
 	path, g := httpbinding.EscapePath(*in.Key, false), s.gets.Load()
 	if g == nil {
 		g = &getTemplate{signer: s.e.options.HTTPSignerV4}
-		out, err := s.client.GetObject(ctx, in, func(o *s3.Options) { o.HTTPSignerV4 = g })
+		out, err := s.client.GetObject(ctx, in, func(o *s3.Options) { o.HTTPClient, o.HTTPSignerV4 = over, g })
 		if base, plain := strings.CutSuffix(g.url, path); err == nil && plain && g.service == "s3" {
 			g.url = base
 			s.gets.Store(g)
 		}
 		return out, err
 	}
-	request, err := g.request(ctx, s.e.options.Credentials, path, in.Range)
+	request, err := g.request(ctx, s.e.options.Credentials, path, in)
 	if err != nil {
 		return nil, fmt.Errorf("sign a GET of %s: %w", *in.Key, err)
 	}
-	answer, err := s.http.Do(request)
+	answer, err := over.Do(request)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +83,7 @@ func (s *Store) getObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 	return out, nil
 }
 
-func (g *getTemplate) request(ctx context.Context, from aws.CredentialsProvider, path string, span *string) (*http.Request, error) {
+func (g *getTemplate) request(ctx context.Context, from aws.CredentialsProvider, path string, in *s3.GetObjectInput) (*http.Request, error) {
 	credentials, err := from.Retrieve(ctx)
 	if err != nil {
 		return nil, err
@@ -79,8 +94,11 @@ func (g *getTemplate) request(ctx context.Context, from aws.CredentialsProvider,
 	}
 	r.URL.RawQuery = g.query
 	r.Header = http.Header{"User-Agent": {g.agent}, "Accept-Encoding": {"identity"}, "X-Amz-Content-Sha256": {g.hash}}
-	if span != nil {
-		r.Header.Set("Range", *span)
+	if in.Range != nil {
+		r.Header.Set("Range", *in.Range)
+	}
+	if in.IfNoneMatch != nil {
+		r.Header.Set("If-None-Match", *in.IfNoneMatch)
 	}
 	return r, g.signer.SignHTTP(ctx, credentials, r, g.hash, g.service, g.region, time.Now(), g.options...)
 }

@@ -48,12 +48,12 @@ type sharedLook struct {
 }
 
 // lookForCluster reads the cluster's object, and remembers what it found.
-func (g *guard) lookForCluster(ctx context.Context, o ...func(*s3.Options)) error {
+func (g *guard) lookForCluster(ctx context.Context, get getter) error {
 	g.mu.Lock()
 	g.looks++
 	nr := g.looks
 	g.mu.Unlock()
-	err := g.s.askCluster(ctx, g.s.client, g.s.e.cluster, o...)
+	err := g.s.askCluster(ctx, get, g.s.e.cluster)
 	var wrong *WrongStore
 	if err == nil || errors.As(err, &wrong) {
 		g.noteFinding(nr, err)
@@ -162,7 +162,7 @@ func (g *guard) lookForAll() {
 			return
 		}
 		ctx, cancel := context.WithTimeout(g.s.e.life, lookWithin)
-		l.err = g.lookForCluster(ctx)
+		l.err = g.lookForCluster(ctx, g.s.getObject)
 		cancel()
 		close(l.done)
 	}
@@ -224,7 +224,9 @@ func (g *guard) proveConnection(ctx context.Context, conn net.Conn) (net.Conn, e
 	hangUp := context.AfterFunc(own, func() { _ = conn.Close() })
 	g.s.e.counts.get.Add(1) // This request bypasses the transport.
 	over := &oneConn{conn: conn, r: bufio.NewReader(conn)}
-	err := g.lookForCluster(own, func(o *s3.Options) { o.HTTPClient = over })
+	err := g.lookForCluster(own, func(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
+		return g.s.getOver(ctx, over, in)
+	})
 	if err == nil && over.isSpent() {
 		err = fmt.Errorf("store %s at %q closes each connection after one answer, and each must first show the cluster's object: let the server keep connections alive", g.s.name, g.s.e.url)
 	}
