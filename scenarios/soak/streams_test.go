@@ -59,9 +59,9 @@ func (r *loadRun) watch(done func(fleet.Stats) bool) bool {
 			r.etcdUsed = append(r.etcdUsed, r.EtcdUse().UsedBytes)
 		}
 		r.last = r.load.StatsSince(r.last)
-		use := r.EtcdUse()
-		line := fmt.Sprintf("%4.0fs etcd %.1f MiB (file %.1f) %v, %d rows, %d refs, %d markers | %v", time.Since(r.began).Seconds(),
-			mib(use.UsedBytes), mib(use.FileBytes), use.Alarms, r.Rows(""), r.Rows("ref/"), r.Rows("due/"), r.last)
+		use := r.EtcdUse() // Refs are not counted: etcd holds up all requests while it walks them.
+		line := fmt.Sprintf("%4.0fs etcd %.1f MiB (file %.1f) %v, %d markers | %v", time.Since(r.began).Seconds(),
+			mib(use.UsedBytes), mib(use.FileBytes), use.Alarms, r.Rows("due/"), r.last)
 		for _, p := range r.processes {
 			line += fmt.Sprintf(" | %s peak %d MiB: %v", p.Name, p.PeakMiB(), p.Requests())
 		}
