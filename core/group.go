@@ -90,6 +90,9 @@ func (r *Results[T]) Insert(i int, v T) { r.own = slices.Insert(r.own, i, v) }
 // Delete drops value i. All after it move down.
 func (r *Results[T]) Delete(i int) { r.own = slices.Delete(r.own, i, i+1) }
 
+// DeleteFirst drops the first n values.
+func (r *Results[T]) DeleteFirst(n int) { r.own = slices.Delete(r.own, 0, n) }
+
 // At returns a pointer to value i, to read it or to change it in place.
 func (r *Results[T]) At(i int) *T { return &r.own[i] }
 

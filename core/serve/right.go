@@ -106,9 +106,9 @@ func (r *right) idle() bool { return !r.call.Sent() && !r.notices.call.Sent() }
 //
 //	confirmed ≤ asked ≤ len(waiting)
 type tails struct {
-	waiting   []question // in order; immutable
-	asked     int        // the first ones: a read of the head was sent since they came
-	confirmed int        // the first ones: such a read found the head open
+	waiting   core.Results[question] // in order
+	asked     int                    // the first ones: a read of the head was sent since they came
+	confirmed int                    // the first ones: such a read found the head open
 }
 
 // question is a request that waits for the proof.
@@ -118,13 +118,13 @@ type question struct {
 	epoch uint64 // in which it was refused
 }
 
-func (a *tails) add(r question) { a.waiting = append(slices.Clip(a.waiting), r) }
+func (a *tails) add(r question) { a.waiting.Insert(a.waiting.Len(), r) }
 
 // wantRight reports whether somebody waits for a read of the head that is not sent yet.
-func (a *tails) wantRight() bool { return a.confirmed < len(a.waiting) }
+func (a *tails) wantRight() bool { return a.confirmed < a.waiting.Len() }
 
 // rightAsked notes that the head is being read.
-func (a *tails) rightAsked() { a.asked = len(a.waiting) }
+func (a *tails) rightAsked() { a.asked = a.waiting.Len() }
 
 // rightConfirmed notes that the head was open.
 func (a *tails) rightConfirmed() { a.confirmed = a.asked }
@@ -132,9 +132,10 @@ func (a *tails) rightConfirmed() { a.confirmed = a.asked }
 // answerTails answers those who have waited for long enough, and reports progress.
 func (s *Star) answerTails(now core.Ms) (moved bool) {
 	a := &s.tails
-	for ; a.confirmed > 0; moved = true {
-		r := a.waiting[0]
-		a.waiting, a.asked, a.confirmed = a.waiting[1:], a.asked-1, a.confirmed-1
+	if a.confirmed == 0 {
+		return false
+	}
+	for _, r := range a.waiting.All()[:a.confirmed] {
 		stream := s.streams.led(r.Stream)
 		switch {
 		case r.acks != nil && r.epoch == s.chain.Epoch:
@@ -148,7 +149,9 @@ func (s *Star) answerTails(now core.Ms) (moved bool) {
 			s.outbox.add(Answer{Outcome: Tailed, ID: r.ID, Tail: stream.tail})
 		}
 	}
-	return moved
+	a.waiting.DeleteFirst(a.confirmed)
+	a.asked, a.confirmed = a.asked-a.confirmed, 0
+	return true
 }
 
 // tellRefusal answers an append of which every chunk was refused in an epoch. If a condition did
@@ -164,7 +167,7 @@ func (s *Star) tellRefusal(r refusal, epoch uint64) {
 
 // refuseTails answers everybody who waits.
 func (s *Star) refuseTails(reason Reason) {
-	for _, r := range s.tails.waiting {
+	for _, r := range s.tails.waiting.All() {
 		s.outbox.refuse(r.Request, reason)
 	}
 	s.tails = tails{}

@@ -299,5 +299,5 @@ func (s *Star) idle() bool {
 
 // finished reports whether everything that was asked for is done and absorbed.
 func (s *Star) finished() bool {
-	return s.pipeline.first == s.pipeline.next && !s.intake.held && len(s.intake.again) == 0 && len(s.opens.waiting)+s.claims.waiting.Len() == 0 && len(s.tails.waiting) == 0 && len(s.absorber.backlog) == 0 && s.idle()
+	return s.pipeline.first == s.pipeline.next && !s.intake.held && len(s.intake.again) == 0 && len(s.opens.waiting)+s.claims.waiting.Len() == 0 && s.tails.waiting.Len() == 0 && len(s.absorber.backlog) == 0 && s.idle()
 }
