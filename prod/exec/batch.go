@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -98,6 +99,8 @@ func (b *getBatcher) send(batch []keyRequest) {
 	for i := range batch {
 		keys[i] = batch[i].key
 	}
+	slices.Sort(keys)
+	keys = slices.Compact(keys) // Concurrent requests all read their basin's row.
 	replies := make([]core.Reply, len(keys))
 	for i := range replies {
 		replies[i] = unknown
@@ -117,8 +120,9 @@ func (b *getBatcher) send(batch []keyRequest) {
 	})
 	for i := range batch {
 		op := core.Get(batch[i].key)
-		b.driver.log.logReply(&op, replies[i], err)
-		batch[i].answer(replies[i])
+		at, _ := slices.BinarySearch(keys, op.Key)
+		b.driver.log.logReply(&op, replies[at], err)
+		batch[i].answer(replies[at])
 	}
 }
 

@@ -38,3 +38,25 @@ func TestReadsAfterASlotDoNotQueueBehindOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestABatchReadsEachKeyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, func(o *Options) { o.Widths.Gets = 1 })
+		f.Do(t.Context(), core.Txn(core.Put("a", "a"), core.Put("b", "b")))
+		release := make(chan struct{})
+		f.meta.before = func(string) core.Outcome { <-release; return core.OK }
+		for _, key := range []string{"a", "b", "a", "b"} { // The first is sent alone.
+			go func() {
+				if reply := f.Do(t.Context(), core.Get(key)); reply.Val != key {
+					t.Errorf("row %s is read as %q", key, reply.Val)
+				}
+			}()
+			synctest.Wait()
+		}
+		close(release)
+		synctest.Wait()
+		if got, want := slices.Concat(f.meta.gets...), []string{"a", "a", "b"}; !slices.Equal(got, want) {
+			t.Errorf("the metastore was asked for %q, want %q", got, want)
+		}
+	})
+}

@@ -138,16 +138,9 @@ func (r *machineRun) takeTurn(t core.Turn, first bool, effects *sync.WaitGroup) 
 			return fmt.Errorf("%w: %s and %s are both in flight at %s", ErrBrokenMachine, k, e.Op.Kind, e.Path)
 		}
 		r.pending[e.Path] = e.Op.Kind
-		sent := time.Now()
-		r.driver.startOp(r.ctx, e.Op, effects, func(reply core.Reply) {
-			if r.driver.options.OnAnswer != nil {
-				r.driver.options.OnAnswer(e, reply, time.Since(sent))
-			}
-			select {
-			case r.events <- core.Event{Path: e.Path, Reply: reply}:
-			case <-r.ctx.Done():
-			}
-		})
+		if !r.answerAtOnce(&e, effects) {
+			r.startEffect(e, effects)
+		}
 	}
 	r.driver.flushGets()
 	switch {
@@ -157,6 +150,42 @@ func (r *machineRun) takeTurn(t core.Turn, first bool, effects *sync.WaitGroup) 
 		return fmt.Errorf("%w: it waits for nothing", ErrBrokenMachine)
 	}
 	return nil
+}
+
+func (r *machineRun) startEffect(e core.Effect, effects *sync.WaitGroup) {
+	sent := time.Now()
+	r.driver.startOp(r.ctx, e.Op, effects, func(reply core.Reply) {
+		if r.driver.options.OnAnswer != nil {
+			r.driver.options.OnAnswer(e, reply, time.Since(sent))
+		}
+		r.deliver(core.Event{Path: e.Path, Reply: reply})
+	})
+}
+
+// answerAtOnce performs an operation on a queue if it need not wait, which saves two goroutines for
+// each request of a client. The reply queues behind those that have come already.
+func (r *machineRun) answerAtOnce(e *core.Effect, effects *sync.WaitGroup) bool {
+	reply, ok := r.driver.tryQueueOp(&e.Op)
+	if !ok {
+		return false
+	}
+	if r.driver.options.OnAnswer != nil {
+		r.driver.options.OnAnswer(*e, reply, 0)
+	}
+	select {
+	case r.events <- core.Event{Path: e.Path, Reply: reply}:
+	default:
+		event := core.Event{Path: e.Path, Reply: reply}
+		effects.Go(func() { r.deliver(event) })
+	}
+	return true
+}
+
+func (r *machineRun) deliver(event core.Event) {
+	select {
+	case r.events <- event:
+	case <-r.ctx.Done():
+	}
 }
 
 // stepMachine steps the machine and tells the witness what came of the step.

@@ -15,7 +15,8 @@ func (f StepFunc) Step(t core.Turn) bool { return f(t) }
 // Interceptor stands between the machines of a driver and its requests. While it waits, an
 // operation takes up none of the driver's Widths.
 type Interceptor interface {
-	// Perform answers any operation but a KGet. It may call send several times, or not at all.
+	// Perform answers any operation but a KGet and those on a Queue that need not wait. It may call
+	// send several times, or not at all.
 	Perform(ctx context.Context, op core.Op, send func(core.Op) core.Reply) core.Reply
 	// Passes reports, without blocking, whether the reply to a KGet may be delivered as it is.
 	Passes(op *core.Op, reply *core.Reply) bool

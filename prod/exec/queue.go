@@ -75,6 +75,21 @@ func (q *Queue) Answer(ctx context.Context) (string, error) {
 	return val, nil
 }
 
+// tryQueueOp performs a KGive, or a KTake for which a request waits, and reports whether op was one.
+func (d *Driver) tryQueueOp(op *core.Op) (reply core.Reply, ok bool) {
+	if op.Kind == core.KGive {
+		d.QueueNamed(op.Key).giveAnswer(op.Val)
+		return reply, true
+	}
+	if op.Kind == core.KTake {
+		select {
+		case reply.Val, ok = <-d.QueueNamed(op.Key).in:
+		default:
+		}
+	}
+	return reply, ok
+}
+
 // takeRequest performs KTake: it blocks until there is a request.
 func (q *Queue) takeRequest(ctx context.Context) core.Reply {
 	select {
