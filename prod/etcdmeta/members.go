@@ -34,6 +34,7 @@ func LoggedClientConfig(addresses []string, log *slog.Logger) clientv3.Config {
 		DialOptions: []grpc.DialOption{
 			grpc.WithContextDialer(m.dialMember),
 			grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: 10 * time.Second}),
+			grpc.WithStaticStreamWindowSize(receiveWindow), grpc.WithStaticConnWindowSize(receiveWindow),
 			grpc.WithDisableServiceConfig(), // etcd's resolver asks for plain round robin.
 			grpc.WithDefaultServiceConfig(`{"loadBalancingPolicy": "` + balancerName + `"}`),
 			grpc.WithChainUnaryInterceptor(m.interceptCall), grpc.WithChainStreamInterceptor(m.interceptStream),
@@ -42,6 +43,8 @@ func LoggedClientConfig(addresses []string, log *slog.Logger) clientv3.Config {
 }
 
 const (
+	// receiveWindow is fixed, because gRPC measures an adaptive one with a ping after every answer.
+	receiveWindow = 4 << 20
 	// answerWithin is how long a connection may be silent after a request, until the member
 	// is asked whether it lives.
 	answerWithin = time.Second

@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
+	"strconv"
 	"time"
 
 	"nova/prod/budget"
@@ -154,9 +154,9 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request, status int, m s
 	}
 	header.Add("Vary", "Accept, Accept-Encoding")
 	header.Set("Content-Type", m.ContentType())
-	header.Set("Content-Length", fmt.Sprint(len(packed)))
+	header.Set("Content-Length", strconv.Itoa(len(packed)))
 	w.WriteHeader(status)
-	if status == http.StatusOK && len(packed) <= bufferedAnswer {
+	if status < http.StatusMultipleChoices && len(packed) <= bufferedAnswer {
 		_, _ = w.Write(packed) // It cannot block: the server sends it when the handler has returned.
 		return
 	}
