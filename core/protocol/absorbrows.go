@@ -136,8 +136,8 @@ func (d *rowsDraft) addStream(e *core.Env, b *Batch, a *Absorb, id uint64, descr
 			d.thens++
 		}
 	}
-	if absorbed == 0 && stream.MaxAge > 0 {
-		d.writes = append(d.writes, armRetention(e, id, &stream, refs.newest))
+	if absorbed == 0 && stream.MaxAge > 0 { // A policy that is set later compares the writer record, and arms its own.
+		d.writes = append(d.writes, plan.ArmRetention(&e.Dials, id, &stream, refs.newest))
 		d.thens++
 	}
 	return core.Done
@@ -230,15 +230,6 @@ func (d *rowsDraft) closeRef(refs *refsDraft) bool {
 	d.bytes += n
 	refs.close(ref)
 	return true
-}
-
-// armRetention begins a stream's retention clock, in the transaction that writes the stream's
-// first ref: the clock strikes when that ref has expired. A policy that is set later compares
-// the writer record, whose end this transaction raises. So every stream with refs and a policy
-// has one clock, which the retention duty keeps from here on.
-func armRetention(e *core.Env, id uint64, stream *format.Stream, newest core.Ms) core.Write {
-	key := keys.DueRetention(keys.ShardOfStream(id, e.Dials.Shards), newest+e.Dials.RetentionWait(stream.MaxAge), id)
-	return core.Put(key, format.RetentionMarker{Policy: stream.Policy}.Encode())
 }
 
 // refsDraft gathers the chunks of one stream into refs.

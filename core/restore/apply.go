@@ -114,22 +114,17 @@ func (a *apply) putDescriptor(d *core.Dials, id uint64, stream *format.Stream, b
 	case old.Deleted:
 		return nil
 	case stream.Deleted && named.ID == id:
-		return append(putTombstone(d, id, *stream, now), core.Del(name.Key))
+		return append(plan.PutTombstone(d, id, *stream, now), core.Del(name.Key))
 	case stream.Deleted:
-		return putTombstone(d, id, *stream, now)
+		return plan.PutTombstone(d, id, *stream, now)
 	case named.ID != id:
 		a.holder = named.ID
 	}
 	writes := []core.Write{core.If(name.Version), core.Put(keys.Stream(id), stream.Encode()), core.Put(name.Key, format.Name{ID: id, Birth: stream.Birth}.Encode())}
 	if stream.MaxAge > 0 && stream.Policy != old.Policy && record.End > 0 { // Without refs, the first absorb arms retention.
-		writes = append(writes, armRetention(d, id, stream, now))
+		writes = append(writes, plan.ArmRetention(d, id, stream, now))
 	}
 	return append(writes, plan.ArmEmpty(d, id, stream, now)...)
-}
-
-func armRetention(d *core.Dials, id uint64, stream *format.Stream, now core.Ms) core.Write {
-	key := keys.DueRetention(keys.ShardOfStream(id, d.Shards), now+d.RetentionWait(stream.MaxAge), id)
-	return core.Put(key, format.RetentionMarker{Policy: stream.Policy}.Encode())
 }
 
 // dropEarlier returns the writes that leave a name to the later of two streams, without the compare.
@@ -142,14 +137,7 @@ func (a *apply) dropEarlier(d *core.Dials, id uint64, stream, other format.Strea
 	}
 	report.lose("the log lacks the deletion of " + streamName(id, stream.Bucket, stream.Name) + ": a later stream has its name, so it is deleted")
 	stream.Deleted, stream.DeletedAt = true, now
-	return append(putTombstone(d, id, stream, now), kept...)
-}
-
-func putTombstone(d *core.Dials, id uint64, tombstone format.Stream, now core.Ms) []core.Write {
-	return []core.Write{
-		core.Put(keys.Stream(id), tombstone.Encode()),
-		core.Put(keys.DueTeardown(keys.ShardOfStream(id, d.Shards), now, id, false), format.TeardownMarker{DeletedAt: tombstone.DeletedAt}.Encode()),
-	}
+	return append(plan.PutTombstone(d, id, stream, now), kept...)
 }
 
 // raiseWatermark returns the writes for a trim that no slot records.

@@ -9,6 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/internal/fanout"
 	"nova/core/keys"
+	"nova/core/plan"
 	"nova/core/protocol"
 )
 
@@ -70,7 +71,7 @@ func (g *gaps) run(t core.Turn, e *core.Env, claim core.Version, c *chain, batch
 // lostBefore returns the writes that mark the records from a stream's end up to a chunk as lost.
 func lostBefore(d *core.Dials, next *format.Chunk, stream *format.Stream, record format.Writer, now core.Ms) (writes []core.Write) {
 	if record.End == 0 && stream.MaxAge > 0 { // The stream's first ref arms retention.
-		writes = append(writes, armRetention(d, next.Stream, stream, now))
+		writes = append(writes, plan.ArmRetention(d, next.Stream, stream, now))
 	}
 	ref := format.Ref{Kind: format.CatalogRow, First: record.End, End: next.First, Entries: []format.Entry{{
 		Epoch: record.Epoch, First: record.End, Count: next.First - record.End, LiveFrom: record.End, Lost: true,
