@@ -26,6 +26,7 @@ type Batch struct {
 	// Restoring means that the writer records are those of a backup, which may lack the claims of
 	// streams. A stream whose next record is in the batch moves to the batch's chain.
 	Restoring bool
+	Dropped   []uint64 // streams whose chunks a restore leaves without refs
 }
 
 func (b *Batch) first() uint64 { return b.Slots[0].Slot }
@@ -65,6 +66,7 @@ type Absorb struct {
 	txn      absorbTxn
 
 	Checkpoint uint64 // the chain's, as it was read last; 0: never
+	Unfit      uint64 // the stream because of which a restore's batch is Broken; 0: none
 }
 
 type absorbStep uint8

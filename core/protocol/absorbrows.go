@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"slices"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -27,6 +29,9 @@ func (a *Absorb) deriveRows(now core.Ms, e *core.Env, b *Batch) core.Verdict {
 	for i, id := range a.streams {
 		descriptor, writer, watermark := a.rows.At(streamRows*i).row, a.rows.At(streamRows*i+1).row, a.rows.At(streamRows*i+2).row
 		v := d.addStream(e, b, a, id, descriptor, writer, watermark)
+		if v == core.Broken && b.Restoring {
+			a.Unfit = id
+		}
 		if v != core.Done {
 			return v
 		}
@@ -94,11 +99,11 @@ func (d *rowsDraft) addStream(e *core.Env, b *Batch, a *Absorb, id uint64, descr
 	}
 	stream, err := format.DecodeStream(descriptor.Val)
 	switch {
-	case err != nil:
-		return core.Broken
-	case stream.Deleted:
+	case err == nil && stream.Deleted || slices.Contains(b.Dropped, id):
 		d.drop(end)
 		return core.Done
+	case err != nil:
+		return core.Broken
 	case writer.Rev == 0 && !b.Restoring: // A teardown came between the two reads.
 		return core.Again
 	}

@@ -19,6 +19,8 @@ type cluster struct {
 	*world.World
 	env core.Env
 	now core.Ms
+
+	fails func(*core.Op) bool // sees each operation of a machine first; true: the reply is Unknown
 }
 
 var stores = []core.Store{"a", "b"}
@@ -31,10 +33,15 @@ func newCluster(t *testing.T) *cluster {
 	c.Meta.KeepHistory(16)
 	m := format.Membership{Cluster: format.Cluster{ID: "c"}, Stores: stores, Agreement: format.AgreementOf(&c.env.Dials), Upgrade: format.Upgrade{To: format.Format2}}
 	c.apply(core.Txn(core.Put(keys.ClusterKey, m.Encode())))
+	c.backUp()
+	return c
+}
+
+// backUp replaces the retained backups.
+func (c *cluster) backUp() {
 	for range backup.Retained {
 		c.must(false, new(backup.Backup).Step)
 	}
-	return c
 }
 
 func (c *cluster) apply(op core.Op) core.Reply {
@@ -53,9 +60,12 @@ func (c *cluster) run(logged bool, step func(core.Turn, *core.Env) core.Verdict)
 		if inFlight = inFlight[1:]; logged {
 			effect.Op.Txn, _ = backup.Amend(effect.Op.Txn)
 		}
-		if effect.Op.Kind == core.KWait {
+		switch {
+		case c.fails != nil && c.fails(&effect.Op):
+			reply.Outcome = core.Unknown
+		case effect.Op.Kind == core.KWait:
 			c.now = max(c.now, effect.Op.Until)
-		} else {
+		default:
 			reply = c.apply(effect.Op)
 		}
 		x.Now = c.now
@@ -88,17 +98,26 @@ func (c *cluster) create(name string) uint64 {
 }
 
 // fill mints epoch 1 of star s, and writes one record of a stream to each of n slots.
-func (c *cluster) fill(stream, n uint64) {
+func (c *cluster) fill(stream, n uint64) { c.fillChain("s", 1, 0, n, stream) }
+
+// fillChain mints the next epoch. Each of its n slots gets one record of each stream, from first on.
+func (c *cluster) fillChain(star string, epoch, first, n uint64, streams ...uint64) {
 	var mint serve.Mint
 	c.must(true, func(t core.Turn, e *core.Env) core.Verdict {
-		return mint.Step(t, e, "s", core.Standard, core.Version{Key: keys.Star("s")}, stores)
+		return mint.Step(t, e, star, core.Standard, core.Version{Key: keys.Star(star)}, stores)
 	})
 	for slot := range n {
-		const body = "record"
-		chunk := format.Chunk{Stream: stream, First: slot, Count: 1, CRC: format.CRC([]byte(body)), Len: int64(len(body)), Oldest: c.now, Newest: c.now}
-		tail, _ := format.EncodeTail(format.SlotObject, chunk.Len, []format.Chunk{chunk})
+		const record = "record"
+		var body string
+		var chunks []format.Chunk
+		for _, id := range streams {
+			chunks = append(chunks, format.Chunk{Stream: id, First: first + slot, Count: 1, CRC: format.CRC([]byte(record)),
+				Off: int64(len(body)), Len: int64(len(record)), Oldest: c.now, Newest: c.now})
+			body += record
+		}
+		tail, _ := format.EncodeTail(format.SlotObject, int64(len(body)), chunks)
 		for _, store := range stores {
-			c.PutObject(store, keys.Slot("s", 1, slot), world.Literal(body+tail), c.now)
+			c.PutObject(store, keys.Slot(star, epoch, slot), world.Literal(body+tail), c.now)
 		}
 	}
 }

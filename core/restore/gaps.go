@@ -15,12 +15,16 @@ import (
 
 // gaps marks as lost the records that are missing before a batch, so that the records after them
 // keep their numbers. A read of the gap returns an error that names it.
+//
+// Unless it is forced, it stops at a gap whose records another chain may have. That is any gap of a
+// stream that has not reached this chain yet.
 type gaps struct {
 	step   gapsStep
 	calls  fanout.Calls
 	firsts []format.Chunk // the first chunk of each stream that is not judged yet; immutable
 	writes []core.Write   // immutable
-	filled bool           // there was a gap
+	filled bool           // a gap is marked
+	open   bool           // it has stopped at a gap
 }
 
 type gapsStep uint8
@@ -31,7 +35,7 @@ const (
 	gapsWriteLoss
 )
 
-func (g *gaps) run(t core.Turn, e *core.Env, claim core.Version, c *chain, batch []protocol.SlotFooter, report *Report) core.Verdict {
+func (g *gaps) run(t core.Turn, e *core.Env, claim core.Version, c *chain, batch []protocol.SlotFooter, forced bool, report *Report) core.Verdict {
 	for {
 		switch core.AtStep(&t, g.step) {
 		case gapsBegin:
@@ -55,6 +59,9 @@ func (g *gaps) run(t core.Turn, e *core.Env, claim core.Version, c *chain, batch
 			stream, noStream := format.DecodeStream(rows[0].Val)
 			record, err := format.DecodeWriter(rows[1].Val)
 			if noStream == nil && !stream.Deleted && (err == nil || rows[1].Outcome == core.Absent) && record.End < next.First {
+				if g.open = !forced && (record.Star != c.Star || record.Epoch != c.Epoch); g.open {
+					return core.Done
+				}
 				report.lose(fmt.Sprintf("records %d to %d of %s are in no slot", record.End, next.First-1, streamName(next.Stream, stream.Bucket, stream.Name)))
 				record.Star, record.Epoch = c.Star, c.Epoch
 				g.writes, g.filled, g.step = lostBefore(&e.Dials, &next, &stream, record, t.Now), true, gapsWriteLoss

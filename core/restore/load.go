@@ -48,6 +48,7 @@ func (r *Restore) fallBack(damaged string) (restoreStep, core.Verdict) {
 
 func (r *Restore) readPart(t core.Turn, e *core.Env, o *Order) (restoreStep, core.Verdict) {
 	if r.part == r.parts {
+		r.found.backedUp = r.found.streams
 		return restoreReplayLog, core.Done
 	}
 	key := r.Report.Backup.Part(r.part)
@@ -153,10 +154,13 @@ func (f *found) note(row core.Row) {
 	}
 }
 
-// noteStream reports whether the id is above those that its counter was known to have given out.
-func (f *found) noteStream(id uint64) (above bool) {
+func (f *found) noteStream(id uint64) {
 	highest := &f.streams[id%keys.StreamCounters]
-	above = id > *highest
 	*highest = max(*highest, id)
-	return above
+}
+
+// wasCreated reports whether the backup or the log knows of a stream, which may be deleted since.
+func (f *found) wasCreated(id uint64) bool {
+	_, logged := slices.BinarySearch(f.logged, id)
+	return logged || id <= f.backedUp[id%keys.StreamCounters]
 }

@@ -121,11 +121,17 @@ func (r *replay) collect(f *found, report *Report) (changes []backup.Change) {
 		}
 	}
 	changes = newestOfEach(changes)
+	streams := slices.Clone(f.logged)
 	for _, c := range changes {
 		if !c.Deleted {
 			f.note(c.Row)
 		}
+		if id, err := keys.ParseStream(c.Key); err == nil {
+			streams = append(streams, id)
+		}
 	}
+	slices.Sort(streams)
+	f.logged = slices.Compact(streams)
 	changes = slices.DeleteFunc(changes, func(c backup.Change) bool { return c.Key == keys.ClusterKey || strings.HasPrefix(c.Key, "chain/") })
 	slices.SortFunc(changes, func(a, b backup.Change) int {
 		return cmp.Or(cmp.Compare(roundOf(&a), roundOf(&b)), cmp.Compare(a.Rev, b.Rev), cmp.Compare(a.Key, b.Key))

@@ -70,6 +70,8 @@ type found struct {
 	cluster    string
 	epoch      uint64                      // the highest given out
 	streams    [keys.StreamCounters]uint64 // the highest id given out, by its remainder
+	backedUp   [keys.StreamCounters]uint64 // the same, by the backup alone
+	logged     []uint64                    // the streams in the log, sorted; immutable
 	watermarks []backup.Change             // immutable
 	chains     []chain                     // that may have slots to absorb; immutable
 }

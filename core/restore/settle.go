@@ -17,19 +17,23 @@ import (
 // It needs no fences, because no old process acknowledges anything any more. So a chain without
 // a logged cut ends at the first slot that no store has, and a lost replica loses nothing.
 type settle struct {
+	schedule schedule // the other fields are about its current chain
+
 	step   settleStep
 	calls  fanout.Calls
 	writes []core.Write // that record the chain; immutable
 	slot   uint64       // the checkpoint
 
-	window int // how many slots were read last
-	reads  core.Group[protocol.ReadSlot]
-	found  core.Results[readSlot]
-	ahead  []readSlot            // from slot on; immutable
-	batch  []protocol.SlotFooter // the first of them; immutable
-	skip   int                   // how many of them are lost
-	absorb protocol.Absorb
-	gaps   gaps
+	window  int // how many slots were read last
+	reads   core.Group[protocol.ReadSlot]
+	found   core.Results[readSlot]
+	ahead   []readSlot            // from slot on; immutable
+	batch   []protocol.SlotFooter // the first of them; immutable
+	skip    int                   // how many of them are lost
+	absorb  protocol.Absorb
+	gaps    gaps
+	unfit   uint64   // see Absorb.Unfit
+	dropped []uint64 // see Batch.Dropped; immutable
 }
 
 type readSlot struct {
@@ -58,10 +62,10 @@ const batchesAhead = 16
 func (s *settle) run(t core.Turn, e *core.Env, o *Order, claim core.Version, f *found, report *Report) core.Verdict {
 	report.Phase = Absorbing
 	for len(f.chains) > 0 {
-		c := &f.chains[0]
+		c := &f.chains[s.schedule.current]
 		if len(c.Const.Stores) == 0 {
 			report.lose(fmt.Sprintf("the constants of chain %q/%d are lost: it is not absorbed", c.Star, c.Epoch))
-			f.chains = f.chains[1:]
+			s.schedule.finish(f)
 			continue
 		}
 		stores := o.reachable(c.Const.Stores...)
@@ -79,19 +83,17 @@ func (s *settle) run(t core.Turn, e *core.Env, o *Order, claim core.Version, f *
 		case settleReadSlots:
 			v = s.readSlots(t, e, c, stores)
 		case settleAbsorbBatch:
-			if v = s.absorb.Step(t, e, &protocol.Batch{Chain: &c.Chain, Slots: s.batch, Claim: claim, Restoring: true}); v == core.Working {
+			if v = s.absorb.Step(t, e, &protocol.Batch{Chain: &c.Chain, Slots: s.batch, Claim: claim, Restoring: true, Dropped: s.dropped}); v == core.Working {
 				return v
 			}
-			if s.absorb = (protocol.Absorb{}); v == core.Done {
+			if s.unfit, s.absorb = s.absorb.Unfit, (protocol.Absorb{}); v == core.Done {
 				s.finishBatch(f, report)
 			} else if v == core.Broken {
 				next, v = settleFillGaps, core.Done
 			}
 		case settleFillGaps:
-			if v = s.gaps.run(t, e, claim, c, s.batch, report); v == core.Done {
-				if !s.gaps.filled {
-					s.skip, next = len(s.batch), settleSkipSlots
-				}
+			if v = s.gaps.run(t, e, claim, c, s.batch, s.schedule.forced, report); v == core.Done {
+				next = s.afterGaps(f, c, report)
 				s.gaps = gaps{}
 			}
 		case settleListBeyond: // Nothing is written a whole pipeline above a slot that was never committed.
@@ -107,7 +109,8 @@ func (s *settle) run(t core.Turn, e *core.Env, o *Order, claim core.Version, f *
 		case settlePublishCut:
 			head := format.ChainHead{State: format.ChainCut, Checkpoint: s.slot, Cut: s.slot, CutAt: t.Now}
 			if _, v = s.calls.One(t, func() core.Op { return core.Txn(core.If(claim), c.putHead(head)) }); v == core.Done {
-				*s, f.chains, next = settle{}, f.chains[1:], settleReadChain
+				s.schedule.finish(f)
+				*s, next = settle{schedule: s.schedule}, settleReadChain
 				report.Chains++
 			}
 		}
@@ -117,6 +120,25 @@ func (s *settle) run(t core.Turn, e *core.Env, o *Order, claim core.Version, f *
 		s.step = next
 	}
 	return core.Done
+}
+
+// afterGaps decides how a batch goes on that could not be absorbed.
+func (s *settle) afterGaps(f *found, c *chain, report *Report) settleStep {
+	switch {
+	case s.gaps.open:
+		s.schedule.pass(f)
+		*s = settle{schedule: s.schedule}
+		return settleReadChain
+	case s.gaps.filled:
+		s.schedule.deferred = s.schedule.deferred && !s.schedule.forced
+	case s.unfit != 0:
+		report.lose(fmt.Sprintf("the rows of stream %d are damaged or contradict chain %q/%d: its records there may be dropped", s.unfit, c.Star, c.Epoch))
+		s.dropped = append(slices.Clip(s.dropped), s.unfit)
+	default:
+		s.skip = len(s.batch)
+		return settleSkipSlots
+	}
+	return settleAbsorbBatch
 }
 
 func listsSlot(page core.Reply) bool {
@@ -130,28 +152,29 @@ func (c *chain) putHead(head format.ChainHead) core.Write {
 	return core.Put(keys.ChainHead(c.Star, c.Epoch), head.Encode())
 }
 
-// readChain takes the backup's checkpoint. A chain that was minted later gets the rows of a mint.
+// readChain takes the backup's checkpoint. A chain that was minted later gets the rows of a mint. One
+// whose head is damaged is absorbed again from its first slot that is not rewritten.
 func (s *settle) readChain(t core.Turn, e *core.Env, c *chain, report *Report) core.Verdict {
-	read := [...]string{keys.ChainHead(c.Star, c.Epoch), keys.Mint(c.Star, c.Const.Class)}
+	read := [...]string{keys.ChainHead(c.Star, c.Epoch), keys.Mint(c.Star, c.Const.Class), keys.ChainTrim(c.Star, c.Epoch)}
 	rows, v := s.calls.All(t, len(read), func(i int) core.Op { return core.Get(read[i]) })
 	if v != core.Done {
 		return v
 	}
 	newest, _ := format.DecodeNumber(rows[1].Val) // 0 if the row is absent
 	s.writes = []core.Write{core.Put(read[1], format.EncodeNumber(max(newest, c.Epoch)))}
-	if rows[0].Outcome == core.Absent {
-		s.writes = append(s.writes,
-			core.Put(keys.ChainConst(c.Star, c.Epoch), c.Const.Encode()),
-			c.putHead(format.ChainHead{State: format.ChainOpen}),
-			core.Put(keys.ChainTrim(c.Star, c.Epoch), format.ChainTrim{}.Encode()),
-			core.Put(keys.DueSettle(keys.ShardOfChain(c.Star, c.Epoch, e.Dials.Shards), t.Now, c.Star, c.Epoch), format.SettleMarker{}.Encode()))
+	switch head, err := format.DecodeChainHead(rows[0].Val); {
+	case err == nil:
+		s.slot = head.Checkpoint
 		return core.Done
+	case rows[0].Outcome == core.Absent:
+		s.writes = append(s.writes, core.Put(keys.ChainConst(c.Star, c.Epoch), c.Const.Encode()), core.Put(read[2], format.ChainTrim{}.Encode()))
+	default:
+		report.lose(fmt.Sprintf("the head of chain %q/%d is damaged: it is rebuilt from the slots that are left", c.Star, c.Epoch))
+		cursors, _ := format.DecodeChainTrim(rows[2].Val) // 0 if this row is damaged too
+		s.slot = cursors.Rewritten
 	}
-	head, err := format.DecodeChainHead(rows[0].Val)
-	if err != nil {
-		return report.refuse("the backup's " + protocol.Undecoded(read[0], err))
-	}
-	s.slot = head.Checkpoint
+	s.writes = append(s.writes, c.putHead(format.ChainHead{State: format.ChainOpen, Checkpoint: s.slot}),
+		core.Put(keys.DueSettle(keys.ShardOfChain(c.Star, c.Epoch, e.Dials.Shards), t.Now, c.Star, c.Epoch), format.SettleMarker{}.Encode()))
 	return core.Done
 }
 
@@ -168,7 +191,7 @@ func (s *settle) chooseBatch(e *core.Env, c *chain) settleStep {
 		s.found.Make(s.window)
 		return settleReadSlots
 	}
-	s.batch, s.skip = nil, 1
+	s.batch, s.dropped, s.skip = nil, nil, 1
 	for _, slot := range s.ahead[:min(len(s.ahead), e.Dials.SettleBatch)] {
 		if slot.gone || slot.verdict != core.Done {
 			break
@@ -207,11 +230,15 @@ func (s *settle) readSlots(t core.Turn, e *core.Env, c *chain, stores []core.Sto
 }
 
 func (s *settle) finishBatch(f *found, report *Report) {
+	if c := &f.chains[0]; s.schedule.current == 0 && s.schedule.deferred {
+		report.lose(fmt.Sprintf("the log lacks the cut of a chain before %q/%d, whose slots are absorbed all the same: other changes of that time may be undone", c.Star, c.Epoch))
+		s.schedule.deferred = false
+	}
 	for _, slot := range s.batch {
 		for i := range slot.Footer.Len() {
 			chunk := slot.Footer.Chunk(i)
 			report.Records += int64(chunk.Count)
-			if f.noteStream(chunk.Stream) {
+			if f.noteStream(chunk.Stream); !f.wasCreated(chunk.Stream) {
 				report.lose(fmt.Sprintf("the log lacks the creation of stream %d: its records are dropped", chunk.Stream))
 			}
 		}
@@ -232,7 +259,7 @@ func (s *settle) skipSlots(t core.Turn, e *core.Env, claim core.Version, c *chai
 	}
 	why := " is missing or damaged in every store: a stream whose last records it held ends before them"
 	if s.batch != nil {
-		why = " is in a batch that contradicts the restored rows: its records may be dropped"
+		why = " is in a batch whose marker is damaged: its records may be dropped"
 	}
 	for ; s.slot < end; s.slot++ {
 		report.lose("slot " + keys.Slot(c.Star, c.Epoch, s.slot) + why)
