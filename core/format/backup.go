@@ -135,6 +135,7 @@ type Restored struct {
 	Rev        int64  // of the backup
 	At         core.Ms
 	Swept      string // such objects are deleted up to this key
+	Lossy      bool   // the restore may have lost slots, whose only copies are such objects
 }
 
 // Encode is the value of the row.
@@ -144,6 +145,7 @@ func (x Restored) Encode() string {
 	w.size(x.Rev)
 	w.ms(x.At)
 	w.text(x.Swept)
+	w.flags(x.Lossy)
 	return w.end()
 }
 
@@ -151,5 +153,6 @@ func (x Restored) Encode() string {
 func DecodeRestored(v string) (Restored, error) {
 	r := openValue(tagRestored, v)
 	x := Restored{Generation: r.uvarint32(), Rev: r.size(), At: r.ms(), Swept: r.text()}
+	r.flags(&x.Lossy)
 	return x, r.finish()
 }

@@ -176,3 +176,15 @@ func (c *cluster) verify() {
 		c.Error(violation)
 	}
 }
+
+// runFor steps a machine that never finishes.
+func (c *cluster) runFor(span core.Ms, step func(core.Turn, *core.Env) bool) {
+	c.Helper()
+	end := c.now + span
+	c.must(false, func(t core.Turn, e *core.Env) core.Verdict {
+		if step(t, e); t.Now > end {
+			return core.Done
+		}
+		return core.Working
+	})
+}

@@ -142,7 +142,7 @@ func (r *Restore) Step(t core.Turn, e *core.Env, o *Order) core.Verdict {
 		case restoreRaiseWatermarks:
 			v = r.replay.applyRounds(t, e, r.claim.mark, &r.Report)
 		case restoreWriteCounters:
-			_, v = r.calls.One(t, func() core.Op { return core.Txn(r.counters(t.Now)...) })
+			_, v = r.calls.One(t, func() core.Op { return core.Txn(r.counters(o, t.Now)...) })
 		case restoreTakeBackup:
 			next, v = r.takeBackup(t, e)
 		case restorePublish: // The stamp spares each start the comparison with the backups.
@@ -266,13 +266,13 @@ func (r *Restore) checkCluster(e *core.Env, o *Order) core.Verdict {
 }
 
 // counters is the transaction that keeps the new generation from using an id or a key again.
-func (r *Restore) counters(now core.Ms) []core.Write {
-	from := r.Report.Backup
+func (r *Restore) counters(o *Order, now core.Ms) []core.Write {
+	from, lossy := r.Report.Backup, len(r.Report.Losses) > 0 || len(o.Lost) > 0
 	writes := []core.Write{
 		core.If(r.claim.mark),
 		core.Put(keys.GenerationKey, format.EncodeGeneration(r.Report.Generation, format.Format2)),
 		core.Put(keys.CounterEpoch, format.EncodeNumber(r.found.epoch)),
-		core.Put(keys.Restored(r.Report.Generation), format.Restored{Generation: from.Generation, Rev: from.Rev, At: now}.Encode()),
+		core.Put(keys.Restored(r.Report.Generation), format.Restored{Generation: from.Generation, Rev: from.Rev, At: now, Lossy: lossy}.Encode()),
 	}
 	for _, id := range r.found.streams {
 		if id != 0 {

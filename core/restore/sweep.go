@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"math"
 	"slices"
 
 	"nova/core"
@@ -50,7 +51,7 @@ func (s *Sweep) Step(t core.Turn, e *core.Env) bool {
 		switch core.AtStep(&t, s.step) {
 		case sweepReadRestores:
 			from, end := keys.RestoredRange()
-			if page, v = s.calls.One(t, func() core.Op { return core.Scan(from, end, 1) }); v == core.Done && !s.takeRipe(page.Rows, &e.Dials, t.Now) {
+			if page, v = s.calls.One(t, func() core.Op { return core.Scan(from, end, math.MaxInt32) }); v == core.Done && !s.takeRipe(page.Rows[Held(page.Rows):], &e.Dials, t.Now) {
 				next = sweepWait
 			}
 		case sweepReadAuditors:
@@ -103,6 +104,17 @@ func (s *Sweep) Step(t core.Turn, e *core.Env) bool {
 			s.step = sweepWait
 		}
 	}
+}
+
+// Held returns how many of the rows in keys.RestoredRange are never swept: those up to the last
+// restore that may have lost slots. Their objects may be the only copies of records.
+func Held(rows []core.Row) (n int) {
+	for i, row := range rows {
+		if restored, err := format.DecodeRestored(row.Val); err != nil || restored.Lossy {
+			n = i + 1
+		}
+	}
+	return n
 }
 
 // takeRipe takes the oldest restore, and reports whether its grace is over. A time in the future

@@ -89,19 +89,25 @@ func (o *Overview) tellFloor(ctx context.Context, e *Explanation, key string, du
 // tellSweep reports whether the sweep of a restore watches an object.
 func (o *Overview) tellSweep(ctx context.Context, e *Explanation, k *keys.Settled) (watched bool, err error) {
 	from, end := keys.RestoredRange()
-	_, err = o.Rows(ctx, 0, from, end, func(r core.Row) error {
+	var rows []core.Row
+	if _, err = o.Rows(ctx, 0, from, end, func(r core.Row) error { rows = append(rows, r); return nil }); err != nil {
+		return false, err
+	}
+	for i, r := range rows {
 		generation, badKey := keys.ParseRestored(r.Key)
 		restored, badValue := format.DecodeRestored(r.Val)
 		if badKey != nil || badValue != nil || !k.HasInc || !restore.Orphaned(generation, restored, k.Inc) || k.Key() <= restored.Swept {
-			return nil
+			continue
 		}
-		watched = true
-		at := restored.At + o.Dials.OrphanGrace
-		e.is("left over from before a restore: it goes %s", When(at, daemon.WallClock()))
 		e.tell(restored.At, "etcd was restored from a backup that is older than the object. Its records are read from where they were then")
 		e.watched("marker", r.Key, restored.At, 0)
-		e.goes(at)
-		return errEnough
-	})
-	return watched, unlessEnough(err)
+		if at := restored.At + o.Dials.OrphanGrace; i < restore.Held(rows) {
+			e.is("left over from before a restore: it may hold lost records, and stays until you delete it")
+		} else {
+			e.is("left over from before a restore: it goes %s", When(at, daemon.WallClock()))
+			e.goes(at)
+		}
+		return true, nil
+	}
+	return false, nil
 }

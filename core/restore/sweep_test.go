@@ -1,0 +1,41 @@
+package restore
+
+import (
+	"slices"
+	"testing"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/sim/world"
+)
+
+func TestTheSweepKeepsWhatWasRewrittenBeforeALoss(t *testing.T) {
+	for name, lose := range map[string]func(*cluster) Order{
+		"a slot": func(c *cluster) Order {
+			c.fill(c.create("s"), 8)
+			c.remove(keys.Slot("s", 1, 2))
+			return Order{AcceptLoss: true}
+		},
+		"a store": func(*cluster) Order { return Order{Lost: []core.Store{"b"}} },
+	} {
+		c := newCluster(t)
+		var objects []string
+		for ; c.env.Generation <= 3; c.env.Generation++ { // Only the second restore has a loss.
+			var order Order
+			if c.env.Generation == 2 {
+				order = lose(c)
+			}
+			key := keys.Settled{Bucket: "b", Stream: 1, Epoch: 1}.WithIncarnation(keys.Incarnation{Generation: c.env.Generation, CreatedRev: 1000}).Key()
+			c.PutObject("a", key, world.Literal("rewritten"), c.now)
+			c.Meta, objects = world.Meta{}, append(objects, key)
+			if report, v := c.restore(order); v != core.Done {
+				t.Fatalf("%s: the restore ends %s: %+v", name, v, report)
+			}
+		}
+		c.now += c.env.Dials.OrphanGrace
+		c.runFor(c.env.Dials.BackupEvery, new(Sweep).Step)
+		if left := c.keysUnder(settledPrefix); !slices.Equal(left, objects[:2]) {
+			t.Errorf("%s: %q are left, want %q", name, left, objects[:2])
+		}
+	}
+}
