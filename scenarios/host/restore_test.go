@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/restore"
@@ -138,5 +140,51 @@ func TestAnUnloggedDeletionIsNotTold(t *testing.T) {
 			t.Errorf("with the stores back, the answer is %v", err)
 		}
 		return r.end(nil)
+	})
+}
+
+// Until their next check, processes do not know that their prefix was emptied.
+func TestNoChangeLandsInAnEmptiedPrefix(t *testing.T) {
+	t.Run("empty", func(t *testing.T) {
+		expectNoChangeAfter(t, func(string) core.Op { return core.Txn(core.DelRange(backup.FirstKey, backup.EndKey)) })
+	})
+	t.Run("restored", func(t *testing.T) {
+		expectNoChangeAfter(t, func(cluster string) core.Op {
+			return core.Txn(core.Put(keys.ClusterKey, cluster), core.Put(keys.GenerationKey, format.EncodeGeneration(2, format.Format2)))
+		})
+	})
+}
+
+// expectNoChangeAfter replaces rows under a running process, which then tries to change a setting.
+func expectNoChangeAfter(t *testing.T, replace func(clusterRow string) core.Op) {
+	bubble(t, 1, func(l Life) Report {
+		r, ctx := l.begin(), context.Background()
+		r.serving.end()
+		r.auditing.end()
+		p, own := &process{name: "client"}, &world.World{}
+		r.s.locked(func() { own.Meta = r.s.world.Clone().Meta })
+		config := r.config(p)
+		config.Meta = &database{s: r.s, net: r.net, p: p, address: &metaAddress{unjudged: own}}
+		cluster, err := daemon.Open(ctx, config)
+		if err != nil {
+			panic(err)
+		}
+		session, err := cluster.NewSession(nil)
+		if err != nil {
+			panic(err)
+		}
+		r.s.locked(func() {
+			row, _ := own.Meta.Lookup(keys.ClusterKey)
+			own.Apply(new(replace(row.Val)), world.When{Now: now()})
+		})
+		applied, err := session.Commit(ctx, core.Put(keys.Basin("late"), ""))
+		_ = session.Close(ctx) // It holds no lease.
+		cluster.Close()
+		if _, landed := own.Meta.Lookup(keys.Basin("late")); applied || landed {
+			t.Errorf("the change is answered with %v, %v; landed: %v", applied, err, landed)
+		}
+		r.outside.end()
+		r.net.landing.Wait()
+		return Report{Breach: r.s.breach}
 	})
 }

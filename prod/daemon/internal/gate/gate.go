@@ -6,7 +6,7 @@
 //	check.go     compares etcd with the buckets
 //	session.go   keeps requests from an etcd that has not passed that check
 //	floor.go     answers core.FloorQueue
-//	format1.go   a cluster that has no log yet
+//	cluster.go   ties changes to the cluster's row and its format
 package gate
 
 import (
@@ -55,7 +55,7 @@ type Gate struct {
 	confirmer  core.Store // that has confirmed the generation last
 	flushes    flushes
 	floor      floor
-	cluster    core.Version // the cluster's row as read last in format 1
+	cluster    core.Version // the cluster's row as read last
 	logs       bool         // the cluster is known to be in format 2
 }
 
@@ -132,14 +132,19 @@ func (g *Gate) Perform(ctx context.Context, op core.Op, send func(core.Op) core.
 	case op.Kind == core.KTake && op.Key == core.FloorQueue:
 		return core.Reply{Val: strconv.FormatInt(g.currentFloor(ctx), 10)}
 	case op.Kind == core.KTxn:
-		if reply, sent := g.commitInFormat1(ctx, op, send); sent {
-			return reply
+		if _, stamped := backup.Amend(op.Txn); stamped {
+			return g.commitChange(ctx, op, send)
 		}
 	case op.IsStore():
 		g.awaitConfirmation(ctx, op.Until != 0)
 	case !op.IsMeta():
 		return send(op)
 	}
+	return g.sendAdmitted(ctx, op, send)
+}
+
+// sendAdmitted applies the rules of backup.Gate to an operation and its reply.
+func (g *Gate) sendAdmitted(ctx context.Context, op core.Op, send func(core.Op) core.Reply) core.Reply {
 	admitted, ok := g.admit(op)
 	if !ok && op.Kind == core.KTxn && g.awaitFlush(ctx, 0) { // The backlog is gone.
 		admitted, ok = g.admit(op)
