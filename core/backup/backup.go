@@ -29,6 +29,8 @@ func deadline(d *core.Dials, b keys.Backup) core.Ms { return b.Began + 4*d.JobDe
 //
 // Done: Name is whole. Again: Why says what failed. Broken: a later generation has begun.
 type Backup struct {
+	ClusterID string // whose row the metastore must have; "": any cluster's
+
 	// A restore sets these. Its metastore has no cluster's row yet, and holds the restored rows only
 	// for as long as its claim is unchanged.
 	Cluster string
@@ -36,6 +38,8 @@ type Backup struct {
 
 	step      backupStep
 	resume    backupStep
+	failed    backupStep   // the furthest step that has failed, and not succeeded since
+	guard     core.Version // the cluster's row, or Claim
 	tries     uint8
 	calls     fanout.Calls
 	flush     Flush
@@ -55,6 +59,7 @@ type backupStep uint8
 
 const (
 	backupBegin backupStep = iota
+	backupReadCluster
 	backupFindStores
 	backupStamp
 	backupReadRevision
@@ -74,15 +79,19 @@ func (b *Backup) Step(t core.Turn, e *core.Env) core.Verdict {
 		switch core.AtStep(&t, b.step) {
 		case backupBegin:
 			b.Name = keys.Backup{Generation: e.Generation, Began: t.Now, Writer: format.CRC([]byte(e.Attempt(t)))}
-			b.Manifest = format.Manifest{Cluster: b.Cluster, Stores: e.Stores}
-			b.stores, b.from, next = e.Stores.ByClass[core.Standard], FirstKey, backupFindStores
+			b.guard, b.Manifest = b.Claim, format.Manifest{Cluster: b.Cluster, Stores: e.Stores}
+			b.stores, b.from, next = e.Stores.ByClass[core.Standard], FirstKey, backupReadCluster
+		case backupReadCluster: // Before the confirmation, which rules out that a restore wrote the row.
+			if next = backupFindStores; b.Cluster == "" {
+				v = b.readCluster(t)
+			}
 		case backupFindStores:
 			if next, v = backupStamp, b.confirm(t, e); b.Cluster != "" {
 				next = backupReadRevision
 			}
 		case backupStamp: // A metastore that is set back behind the backup then lacks a stamp.
 			var reply *core.Reply
-			reply, v = b.calls.One(t, func() core.Op { return core.Txn(stamp()...) })
+			reply, v = b.calls.One(t, func() core.Op { return core.Txn(append(stamp(), core.If(b.guard))...) })
 			switch b.Why = "etcd takes no writes"; {
 			case v == core.Done:
 				b.Name.Rev, next = reply.Rev, backupFlushLog
@@ -94,7 +103,9 @@ func (b *Backup) Step(t core.Turn, e *core.Env) core.Verdict {
 			if reply, v = b.calls.One(t, b.readRevision); v == core.Done {
 				b.Name.Rev, next = reply.Rev, backupFlushLog
 			}
-			b.Why = "etcd is unavailable"
+			if b.Why = "etcd is unavailable"; b.Cluster != "" { // A restore has nothing to log.
+				next = backupReadRows
+			}
 		case backupFlushLog:
 			answering := *e // The revision may be compacted while another store hangs.
 			answering.Stores.ByClass[core.Standard] = b.stores
@@ -126,21 +137,47 @@ func (b *Backup) Step(t core.Turn, e *core.Env) core.Verdict {
 			return core.Done
 		}
 		switch {
+		case v == core.Done && b.step < b.failed:
+			b.step = next
 		case v == core.Done:
-			b.step, b.tries = next, 0
+			b.step, b.failed, b.tries = next, backupBegin, 0
 		case v == core.Again && b.tries+1 < backupTries:
-			b.step, b.resume, b.tries = backupRest, b.step, b.tries+1
+			b.step, b.resume, b.failed, b.tries = backupRest, retryFrom(b.step), max(b.failed, b.step), b.tries+1
 		default:
 			return v
 		}
 	}
 }
 
-func (b *Backup) readRevision() core.Op {
-	if b.Claim.Rev == 0 {
-		return core.ReadRevision()
+// retryFrom returns the step with which a failed one is tried again. A compare needs a new read, and
+// a write that expires with the confirmation needs a new one.
+func retryFrom(failed backupStep) backupStep {
+	switch {
+	case failed <= backupFlushLog:
+		return backupReadCluster
+	case failed == backupWriteManifest:
+		return backupConfirmGeneration
 	}
-	return core.Txn(append(core.ReadRevision().Txn, core.If(b.Claim))...)
+	return failed
+}
+
+// readCluster reads the row that the backup's transaction compares. Two backups of an emptied
+// metastore would replace the two that can restore it.
+func (b *Backup) readCluster(t core.Turn) core.Verdict {
+	reply, v := b.calls.One(t, func() core.Op { return core.Get(keys.ClusterKey) })
+	if b.Why = "etcd is unavailable"; v != core.Done {
+		return v
+	}
+	if m, err := format.DecodeMembership(reply.Val); err != nil || b.ClusterID != "" && m.ID != b.ClusterID {
+		b.Why, b.tries = "etcd has no intact row of the cluster: run nova restore", backupTries
+		return core.Again
+	}
+	b.guard, b.Manifest.Cluster = reply.Row(keys.ClusterKey).Version, reply.Val
+	return core.Done
+}
+
+func (b *Backup) readRevision() core.Op {
+	return core.Txn(append(core.ReadRevision().Txn, core.If(b.guard))...)
 }
 
 // confirm asks the stores for a later generation.
@@ -197,20 +234,12 @@ func (b *Backup) readRows(t core.Turn, e *core.Env) (backupStep, core.Verdict) {
 	}
 	rows := slices.Grow(slices.Clip(b.rows), len(page.Rows))
 	for _, row := range page.Rows {
-		if row.Key == keys.ClusterKey {
-			b.Manifest.Cluster = row.Val
-		}
 		if Kept(row.Key) {
 			rows, b.bytes = append(rows, row), b.bytes+int64(len(row.Key)+len(row.Val))
 		}
 	}
 	if b.rows, b.from = rows, nextKey(page, b.from); b.from != "" && b.bytes < e.Dials.PartMin {
 		return backupReadRows, core.Done
-	}
-	if _, err := format.DecodeMembership(b.Manifest.Cluster); b.from == "" && err != nil {
-		// Two backups of an emptied etcd would replace the two that can restore it.
-		b.Why, b.tries = "etcd has no intact row of the cluster: run nova restore", backupTries
-		return 0, core.Again
 	}
 	b.part = format.Seal(b.Name.Part(b.Manifest.Parts), format.EncodeRows(rows))
 	b.Manifest.Rows += int64(len(rows))

@@ -59,7 +59,7 @@ func TestAConfirmationByAClockThatWasAheadAdmitsNoLog(t *testing.T) {
 	x := core.Exchange{Now: now}
 	var f Flush
 	f.Step(x.Start(), e, ahead)
-	f.Step(x.Deliver(x.Effects[0].Path, core.Reply{Rows: []core.Row{{Version: core.Version{Key: stampCopy, Rev: 1}}}}), e, ahead)
+	f.Step(x.Deliver(x.Effects[0].Path, core.Reply{Rows: []core.Row{{Version: core.Version{Key: stampCopy, Rev: 1}}, {Version: core.Version{Key: keys.ClusterKey}}}}), e, ahead)
 	if op := x.Effects[0].Op; op.Kind != core.KCreate || op.Until >= now-e.Dials.Skew {
 		t.Errorf("at %d it sends %s, want an expired create", now, op)
 	}

@@ -3,6 +3,7 @@ package backup
 import (
 	"math"
 	"slices"
+	"strings"
 
 	"nova/core"
 	"nova/core/format"
@@ -41,12 +42,16 @@ func (f *Flush) Step(t core.Turn, e *core.Env, confirmed core.Ms) bool {
 		switch core.AtStep(&t, f.step) {
 		case flushReadChanges: // In one page, for one revision. Gate.Admit bounds it.
 			page, v := f.calls.One(t, func() core.Op {
-				return core.Scan(keys.ChangePrefix, keys.PrefixEnd(keys.ChangePrefix), math.MaxInt32)
+				return core.Scan(keys.ChangePrefix, keys.ClusterKey+"\x00", math.MaxInt32) // the row after the copies
 			})
 			if v != core.Done || page.More {
 				return v != core.Working
 			}
-			f.rows, f.step = page.Rows, flushWriteLog
+			if !slices.ContainsFunc(page.Rows, func(r core.Row) bool { return r.Key == keys.ClusterKey }) {
+				return true // The prefix was emptied, perhaps with copies that are not logged.
+			}
+			copies := slices.IndexFunc(page.Rows, func(r core.Row) bool { return !strings.HasPrefix(r.Key, keys.ChangePrefix) })
+			f.rows, f.step = page.Rows[:copies:copies], flushWriteLog
 			if i := slices.IndexFunc(f.rows, func(r core.Row) bool { return r.Key == stampCopy }); i >= 0 {
 				f.stamp, f.rows = f.rows[i].Version, slices.Concat(f.rows[:i], f.rows[i+1:])
 			}

@@ -12,20 +12,26 @@ const (
 	Polls = 5
 	// restFactor times the duration of a backup passes before the next begins.
 	restFactor = 20
+	// overdue is after how many intervals without a backup any auditor takes one.
+	overdue = 8
 )
 
 // Keeper takes a backup every Dials.BackupEvery, and deletes what the backups replace. Every
-// auditor runs one, and the one that holds shard 0 acts. Two that act at once only cost work, so
-// it needs no lease, and goes on while the metastore is out of space.
+// auditor runs one, and the one that holds shard 0 acts. The others act once a backup is overdue.
+// Two that act at once only cost work, so it needs no lease, and goes on while the metastore is out
+// of space.
 type Keeper struct {
-	step   keeperStep
-	calls  fanout.Calls
-	backup Backup
-	prunes core.Group[prune]
-	list   List
-	began  core.Ms // this keeper's last attempt
-	wait   core.Ms // until the next look
-	took   core.Ms // of that attempt
+	ClusterID string // see Backup
+
+	standby bool // another auditor holds shard 0
+	step    keeperStep
+	calls   fanout.Calls
+	backup  Backup
+	prunes  core.Group[prune]
+	list    List
+	began   core.Ms // this keeper's last attempt
+	wait    core.Ms // until the next look
+	took    core.Ms // of that attempt
 
 	Why string // why the last backup failed; "": it did not
 }
@@ -51,15 +57,15 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 			if v == core.Working {
 				return false
 			}
-			if k.step, k.wait = keeperWait, e.Dials.BackupEvery/2; v == core.Done && duty.HoldsFirstShard(page.Rows, e.Process) {
-				k.step = keeperListBackups
+			if k.step, k.wait = keeperWait, e.Dials.BackupEvery/2; v == core.Done {
+				k.standby, k.step = !duty.HoldsFirstShard(page.Rows, e.Process), keeperListBackups
 			}
 		case keeperListBackups:
 			if !k.list.Run(t, stores) {
 				return false
 			}
 			if k.step, k.wait = keeperWait, k.untilDue(e, t.Now); k.wait == 0 {
-				k.began, k.step = t.Now, keeperTakeBackup
+				k.backup.ClusterID, k.began, k.step = k.ClusterID, t.Now, keeperTakeBackup
 			}
 			k.list = List{}
 		case keeperTakeBackup:
@@ -103,7 +109,10 @@ func (k *Keeper) untilDue(e *core.Env, now core.Ms) core.Ms {
 		return max(0, since+interval-now)
 	}
 	wait := left(k.began, min(restFactor*k.took, 6*e.Dials.BackupEvery))
-	if own := k.list.Newest(e.Generation); len(own) == Retained {
+	switch own := k.list.Newest(e.Generation); {
+	case k.standby && len(own) > 0: // It may hold the shard by its next look.
+		return min(max(wait, left(own[0].Began, overdue*e.Dials.BackupEvery)), e.Dials.BackupEvery/2)
+	case len(own) == Retained:
 		return max(wait, left(own[0].Began, e.Dials.BackupEvery))
 	}
 	return wait

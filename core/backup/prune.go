@@ -67,8 +67,12 @@ func (p *prune) run(t core.Turn, e *core.Env, store core.Store, oldest keys.Back
 	}
 }
 
-// condemn returns the keys of the page that may go. Keys that Nova does not make stay.
+// condemn returns the keys of the page that may go. Keys that Nova does not make stay. A store that
+// has missed the retained backups keeps its newest, and the log since.
 func (p *prune) condemn(e *core.Env, oldest keys.Backup, now core.Ms) (dead []string) {
+	if own := p.list.Backups; len(own) > 0 && own[0].Manifest() < oldest.Manifest() {
+		oldest = own[0]
+	}
 	covered := "" // a log object; it goes if a later one follows, because Check needs the newest
 	for _, item := range p.page {
 		if _, err := keys.ParseManifest(item.Key); err == nil && item.Key < oldest.Manifest() {

@@ -63,7 +63,7 @@ const backupTries = 3
 
 func (c *Cluster) takeBackup(ctx context.Context) (*backup.Backup, error) {
 	for try := 1; ; try++ {
-		var m backup.Backup
+		m := backup.Backup{ClusterID: c.identity.ID}
 		switch v, err := c.runBackupMachine(ctx, m.Step); {
 		case err != nil:
 			return nil, fmt.Errorf("back etcd up: %w", err)
@@ -152,13 +152,13 @@ func (c *Cluster) keepBackups(ctx context.Context, auditor *host, log *slog.Logg
 		}
 	}
 	var both sync.WaitGroup
-	both.Go(func() { keep(own, newKeeper) })
+	both.Go(func() { keep(own, c.newKeeper) })
 	both.Go(func() { keep(gated, newSweep) })
 	both.Wait()
 }
 
-func newKeeper(e *core.Env, log *slog.Logger) exec.StepFunc {
-	var k backup.Keeper
+func (c *Cluster) newKeeper(e *core.Env, log *slog.Logger) exec.StepFunc {
+	k := backup.Keeper{ClusterID: c.identity.ID}
 	return func(t core.Turn) bool {
 		before := k.Why
 		done := k.Step(t, e)

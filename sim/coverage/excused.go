@@ -71,6 +71,8 @@ var CrashPointExcuses = map[string]string{
 	"protocol.slotReadWindow:read-range@decommission": unwindowed,
 	"protocol.slotReadWindow:read-range@restore":      unwindowed,
 	"backup.backupStamp:txn@restore":                  unlogged,
+	"backup.backupReadCluster:get@restore":            NeverPassed + "a restore writes the cluster's row last",
+	"backup.flushReadChanges:scan@restore":            unlogged,
 	"backup.flushWriteLog:create@restore":             unlogged,
 	"backup.flushWriteLog:txn@restore":                unlogged,
 	"protocol.slotReadWindow:read-range@settle":       unwindowed,
