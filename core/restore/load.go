@@ -20,53 +20,19 @@ func (r *Restore) emptyRows(t core.Turn) core.Verdict {
 		return core.Txn(core.If(r.claim.mark), core.IfMissing(keys.ClusterKey),
 			core.DelRange(backup.FirstKey, keys.RestoringKey), core.DelRange(keys.RestoringKey+"\x00", backup.EndKey))
 	})
-	r.found, r.part = found{}, 0
-	r.Report.Phase, r.Report.Backup, r.Report.Rows, r.Report.Intents = Loading, r.candidates[0], 0, 0
+	r.found, r.Report.Phase, r.Report.Rows, r.Report.Intents = found{}, Loading, 0, 0
 	return v
 }
 
-func (r *Restore) readManifest(t core.Turn, e *core.Env, o *Order) (restoreStep, core.Verdict) {
-	switch manifest, v := r.read.Manifest(t, o.standard(e), r.Report.Backup); v {
-	case core.Broken:
-		return r.fallBack(r.Report.Backup.Manifest())
-	case core.Done:
-		r.parts, r.found.cluster, r.Report.TotalRows = manifest.Parts, manifest.Cluster, manifest.Rows
-		return restoreReadPart, r.checkCluster(e, o)
-	default:
-		return 0, v
-	}
-}
-
-// fallBack goes on with the backup before. The floor does not protect an older one.
-func (r *Restore) fallBack(damaged string) (restoreStep, core.Verdict) {
-	r.Report.Damaged = append(slices.Clip(r.Report.Damaged), damaged)
-	if r.candidates = r.candidates[1:]; len(r.candidates) == 0 {
-		return 0, r.Report.refuse("no backup is intact: bring back one of " + strings.Join(r.Report.Damaged, " and "))
-	}
-	return restoreEmptyRows, core.Done
-}
-
-func (r *Restore) readPart(t core.Turn, e *core.Env, o *Order) (restoreStep, core.Verdict) {
-	if r.part == r.parts {
-		r.found.backedUp = r.found.streams
-		return restoreReplayLog, core.Done
-	}
-	key := r.Report.Backup.Part(r.part)
-	rows, v := r.read.Rows(t, o.standard(e), key)
-	if v == core.Broken {
-		return r.fallBack(key)
-	}
-	if v != core.Done {
-		return 0, v
-	}
+// takePart prepares the transactions that load the rows of a part.
+func (r *Restore) takePart(d *core.Dials, rows []core.Row, now core.Ms) {
 	writes := make([]core.Write, 0, len(rows))
 	for _, row := range rows {
 		r.found.note(row)
-		writes = r.appendLoaded(writes, &e.Dials, row, t.Now)
+		writes = r.appendLoaded(writes, d, row, now)
 	}
-	r.writes, r.part = intoTransactions(writes), r.part+1
+	r.writes = intoTransactions(writes)
 	r.Report.Rows += int64(len(rows))
-	return restoreLoadRows, core.Done
 }
 
 func (r *Restore) loadRows(t core.Turn) (restoreStep, core.Verdict) {

@@ -13,7 +13,8 @@ type Phase uint8
 
 // The phases, in order.
 const (
-	Fencing Phase = iota
+	Checking Phase = iota
+	Fencing
 	Waiting
 	Loading
 	Replaying
@@ -23,7 +24,7 @@ const (
 )
 
 func (p Phase) String() string {
-	return [...]string{"ending the old generation", "waiting for old requests to expire", "loading the backup",
+	return [...]string{"checking the backup", "ending the old generation", "waiting for old requests to expire", "loading the backup",
 		"replaying the change log", "absorbing slots", "backing up the result", "finished"}[min(p, Finished)]
 }
 

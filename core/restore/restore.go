@@ -53,6 +53,9 @@ type Restore struct {
 	backup backup.Backup
 
 	candidates []keys.Backup // the first is being restored; immutable
+	unanswered int           // reads of the first candidate, in a row
+	lastBroken keys.Backup   // with which the check last ran out of candidates
+	wait       wait
 	parts      uint32
 	part       uint32
 	writes     [][]core.Write // transactions of the part that are not sent yet; immutable
@@ -106,8 +109,8 @@ func (r *Restore) Step(t core.Turn, e *core.Env, o *Order) core.Verdict {
 	for {
 		next, v := r.step+1, core.Done
 		switch core.AtStep(&t, r.step) {
-		case restoreFindBackups: // Without one, nothing changes: the cluster may be running.
-			v = r.listBackups(t, e, o)
+		case restoreFindBackups: // One is read whole before anything changes: the cluster may be running.
+			next, v = restoreReadManifest, r.listBackups(t, e, o)
 		case restoreTakeClaim:
 			v = r.claim.renew(t, e, &r.Report)
 		case restoreListGenerations:
@@ -115,9 +118,7 @@ func (r *Restore) Step(t core.Turn, e *core.Env, o *Order) core.Verdict {
 		case restoreBeginGeneration:
 			v = r.beginGeneration(t, e, o)
 		case restoreAwaitRequests:
-			if _, v = r.calls.One(t, func() core.Op { return core.Wait(r.Report.WaitUntil) }); t.Now < r.Report.WaitUntil {
-				next = restoreAwaitRequests
-			}
+			v = r.wait.run(t, &r.Report)
 		case restoreListBackups: // Only now can no floor rise any more.
 			v = r.listBackups(t, e, o)
 		case restoreEmptyRows:
@@ -199,7 +200,7 @@ func (r *Restore) listBackups(t core.Turn, e *core.Env, o *Order) core.Verdict {
 	case len(list.Backups) == 0:
 		return r.Report.refuse("the standard buckets hold no backup: name all of them; a cluster in format 1 has none before nova upgrade")
 	}
-	r.candidates = list.Restorable()
+	r.candidates, r.Report.Damaged = list.Restorable(), nil
 	return core.Done
 }
 
@@ -238,7 +239,7 @@ func (r *Restore) beginGeneration(t core.Turn, e *core.Env, o *Order) core.Verdi
 		}
 	}
 	if v == core.Done {
-		r.Report.Phase, r.Report.WaitUntil = Waiting, t.Now+e.Dials.RequestLife
+		r.Report.Phase, r.wait = Waiting, waitFor(e.Dials.RequestLife)
 	}
 	return v
 }

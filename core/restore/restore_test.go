@@ -38,6 +38,16 @@ func TestARefusedRestoreChangesNothing(t *testing.T) {
 				c.remove(key)
 			}
 		}, "no backup"},
+		"no intact backup": {func(c *cluster) {
+			c.Meta = world.Meta{}
+			for _, key := range c.keysUnder(keys.PartsPrefix) {
+				c.remove(key)
+			}
+		}, "no backup is intact"},
+		"other dials": {func(c *cluster) {
+			c.Meta = world.Meta{}
+			c.env.Dials.Shards++
+		}, "restore with the same"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
@@ -130,5 +140,40 @@ func TestALossNeedsAPerson(t *testing.T) {
 				t.Errorf("the id %d is given out again", id)
 			}
 		})
+	}
+}
+
+func TestAnUnreadableBackupIsPassedOver(t *testing.T) {
+	c := newCluster(t)
+	id := c.create("s")
+	c.fill(id, 3)
+	newest := c.keysUnder(keys.PartsPrefix)[1]
+	c.fails = func(op *core.Op) bool { return op.Key == newest }
+	c.restoreWith()
+	c.wantEnd(id, 3)
+}
+
+func TestAnUnreadableBackupIsTriedAgainIfTheOtherIsDamaged(t *testing.T) {
+	c := newCluster(t)
+	parts, until := c.keysUnder(keys.PartsPrefix), c.now+20*c.env.Dials.BackoffFirst
+	c.remove(parts[0])
+	c.fails = func(op *core.Op) bool { return op.Key == parts[1] && c.now < until }
+	c.restoreWith()
+}
+
+func TestAClockStepDoesNotShortenTheWait(t *testing.T) {
+	c := newCluster(t)
+	life, waited, stepped := c.env.Dials.RequestLife, core.Ms(0), false
+	c.fails = func(op *core.Op) bool {
+		if op.Kind == core.KWait {
+			if !stepped {
+				c.now, stepped = c.now+life, true
+			}
+			waited += max(op.Until-c.now, 0)
+		}
+		return false
+	}
+	if c.restoreWith(); waited < life {
+		t.Errorf("the restore waits %d ms, want %d", waited, life)
 	}
 }
