@@ -40,6 +40,7 @@ type Backup struct {
 	resume    backupStep
 	failed    backupStep   // the furthest step that has failed, and not succeeded since
 	guard     core.Version // the cluster's row, or Claim
+	stamps    bool         // not in a restore, nor in a metastore that is out of space
 	tries     uint8
 	calls     fanout.Calls
 	flush     Flush
@@ -61,8 +62,7 @@ const (
 	backupBegin backupStep = iota
 	backupReadCluster
 	backupFindStores
-	backupStamp
-	backupReadRevision
+	backupTakeRevision
 	backupFlushLog
 	backupReadRows
 	backupWritePart
@@ -82,28 +82,13 @@ func (b *Backup) Step(t core.Turn, e *core.Env) core.Verdict {
 			b.guard, b.Manifest = b.Claim, format.Manifest{Cluster: b.Cluster, Stores: e.Stores}
 			b.stores, b.from, next = e.Stores.ByClass[core.Standard], FirstKey, backupReadCluster
 		case backupReadCluster: // Before the confirmation, which rules out that a restore wrote the row.
-			if next = backupFindStores; b.Cluster == "" {
+			if next, b.stamps = backupFindStores, b.Cluster == ""; b.stamps {
 				v = b.readCluster(t)
 			}
 		case backupFindStores:
-			if next, v = backupStamp, b.confirm(t, e); b.Cluster != "" {
-				next = backupReadRevision
-			}
-		case backupStamp: // A metastore that is set back behind the backup then lacks a stamp.
-			var reply *core.Reply
-			reply, v = b.calls.One(t, func() core.Op { return core.Txn(append(stamp(), core.If(b.guard))...) })
-			switch b.Why = "etcd takes no writes"; {
-			case v == core.Done:
-				b.Name.Rev, next = reply.Rev, backupFlushLog
-			case v == core.Again && reply.Outcome == core.NoSpace: // The floor must rise all the same.
-				next, v = backupReadRevision, core.Done
-			}
-		case backupReadRevision:
-			var reply *core.Reply
-			if reply, v = b.calls.One(t, b.readRevision); v == core.Done {
-				b.Name.Rev, next = reply.Rev, backupFlushLog
-			}
-			if b.Why = "etcd is unavailable"; b.Cluster != "" { // A restore has nothing to log.
+			next, v = backupTakeRevision, b.confirm(t, e)
+		case backupTakeRevision:
+			if next, v = backupFlushLog, b.takeRevision(t); b.Cluster != "" { // A restore has nothing to log.
 				next = backupReadRows
 			}
 		case backupFlushLog:
@@ -176,8 +161,23 @@ func (b *Backup) readCluster(t core.Turn) core.Verdict {
 	return core.Done
 }
 
-func (b *Backup) readRevision() core.Op {
-	return core.Txn(append(core.ReadRevision().Txn, core.If(b.guard))...)
+// takeRevision stamps if it can: a metastore that is set back behind the backup then lacks a stamp.
+func (b *Backup) takeRevision(t core.Turn) core.Verdict {
+	for {
+		writes := core.ReadRevision().Txn
+		if b.stamps {
+			writes = stamp()
+		}
+		reply, v := b.calls.One(t, func() core.Op { return core.Txn(append(writes, core.If(b.guard))...) })
+		switch b.Why = "etcd takes no writes"; {
+		case v == core.Done:
+			b.Name.Rev = reply.Rev
+		case v == core.Again && reply.Outcome == core.NoSpace && b.stamps: // The floor must rise all the same.
+			b.stamps = false
+			continue
+		}
+		return v
+	}
 }
 
 // confirm asks the stores for a later generation.

@@ -70,7 +70,6 @@ var CrashPointExcuses = map[string]string{
 	"protocol.settlementMarkSettled:txn@star":         halfway,
 	"protocol.slotReadWindow:read-range@decommission": unwindowed,
 	"protocol.slotReadWindow:read-range@restore":      unwindowed,
-	"backup.backupStamp:txn@restore":                  unlogged,
 	"backup.backupReadCluster:get@restore":            NeverPassed + "a restore writes the cluster's row last",
 	"backup.flushReadChanges:scan@restore":            unlogged,
 	"backup.flushWriteLog:create@restore":             unlogged,
