@@ -144,6 +144,10 @@ func (r *tableRow) sample(b *testing.B, s *subject, results samples) {
 	if s.star != nil {
 		results.add(s.name+"-PUTs/s", rate(s.star.Requests().Sum("PUT")-puts, timing.Took))
 	}
+	if r.flags != nil { // The server's own time comes on top of the added latency.
+		const metric, create = "nova_request_duration_seconds", `operation="create"`
+		results.add("PUT-ms", 1000*s.star.Metric(metric+"_sum", create)/s.star.Metric(metric+"_count", create))
+	}
 }
 
 // profile begins a CPU profile of a process, if profiles are wanted.
