@@ -25,10 +25,11 @@ const (
 	ClearBasin
 	Seek
 	CreateMany
+	SweepTokens
 	roles
 )
 
-var roleNames = [roles]string{"none", "auditor", "star", "create", "delete", "trim", "set-policy", "read-plan", "fetch", "decommission", "clear-basin", "seek", "create-many"}
+var roleNames = [roles]string{"none", "auditor", "star", "create", "delete", "trim", "set-policy", "read-plan", "fetch", "decommission", "clear-basin", "seek", "create-many", "sweep-tokens"}
 
 func (r Role) String() string {
 	if r < roles {
@@ -44,7 +45,7 @@ type Begin struct {
 	Env  core.Env
 
 	Queues  duty.QueueSet  // Auditor
-	Name    string         // Star, ClearBasin
+	Name    string         // Star, ClearBasin; SweepTokens: the cursor
 	Class   core.Class     // Star
 	URL     string         // Star
 	Spec    serve.Spec     // Create, SetPolicy
@@ -116,6 +117,9 @@ func (b *Begin) Boot() (Machine, error) {
 	case ClearBasin:
 		m := &serve.ClearBasin{}
 		return verdict(m, func(t core.Turn) core.Verdict { return m.Step(t, e, b.Name) })
+	case SweepTokens:
+		m := &serve.SweepTokens{Cursor: b.Name}
+		return verdict(m, m.Step)
 	case Fetch:
 		m := &serve.Fetch{}
 		return Root(m, func(t core.Turn) bool { return m.Step(t, e, b.Extents, b.Until, b.Sink) }), nil

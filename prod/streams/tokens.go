@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"nova/core"
@@ -162,11 +161,7 @@ func (s *Service) ListTokens(ctx context.Context, l s2.List) (out s2.TokenList, 
 	return out, nil
 }
 
-const (
-	sweepEvery = 10 * time.Second // a star reads one page of tokens
-	sweepGrace = core.Ms(60_000)  // after the expiry, since clocks differ
-	sweepBatch = core.TxnOps / 4  // deletions in a transaction; the change log adds its own writes
-)
+const sweepEvery = 10 * time.Second
 
 // SweepTokens deletes the rows of expired tokens until ctx ends. All stars may do so at once.
 func (s *Service) SweepTokens(ctx context.Context, log *slog.Logger) {
@@ -178,37 +173,8 @@ func (s *Service) SweepTokens(ctx context.Context, log *slog.Logger) {
 		case <-time.After(sweepEvery):
 		}
 		var err error
-		if cursor, err = s.sweepTokens(ctx, cursor, daemon.WallClock()); err != nil && ctx.Err() == nil {
+		if cursor, err = s.Session.SweepTokens(ctx, cursor); err != nil && ctx.Err() == nil {
 			log.Debug("expired tokens cannot be deleted yet", "err", err) // The host reports outages of etcd.
-		}
-	}
-}
-
-// sweepTokens sweeps a page of tokens, and more while a tenth of each has expired: so its pace
-// follows the rate of expiry. It returns where to go on.
-func (s *Service) sweepTokens(ctx context.Context, cursor string, now core.Ms) (string, error) {
-	from, end := keys.TokensRange()
-	for {
-		rows, more, err := s.Session.Scan(ctx, max(from, cursor), end, s2.MaxPage)
-		if err != nil {
-			return cursor, err
-		}
-		var expired [][]core.Write
-		for _, row := range rows {
-			if token, err := format.DecodeToken(row.Val); err == nil && token.Expired(now-sweepGrace) {
-				expired = append(expired, []core.Write{core.If(row.Version), core.Del(row.Key)})
-			}
-		}
-		for batch := range slices.Chunk(expired, sweepBatch) {
-			if _, err := s.Session.Commit(ctx, slices.Concat(batch...)...); err != nil { // A conflict is left to the next pass.
-				return cursor, err
-			}
-		}
-		if !more {
-			return "", nil
-		}
-		if cursor = rows[len(rows)-1].Key + "\x00"; len(expired) < len(rows)/10 {
-			return cursor, nil
 		}
 	}
 }

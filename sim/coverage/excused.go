@@ -40,6 +40,9 @@ var CrashPointExcuses = map[string]string{
 	"protocol.probeReadFooter:read-range@auditor": "rare: a watched key must hold an object, and its tail be read short; core/protocol.TestProbeLargeFooter",
 	"protocol.probeReadWindow:read-range@auditor": NeverPassed + "a row of late/ has no footer window: the sweep reads the tail",
 
+	"serve.walkScanTokens:scan":  "runs have no access tokens; the bounded model token-again, and core/serve.TestSweepTokens",
+	"serve.walkDeleteTokens:txn": "runs have no access tokens; the bounded model token-again, and core/serve.TestSweepTokens",
+
 	// Machines that a duty has, and steps of them that it cannot come to.
 	"duty.farDateAnew:txn@gc":                         ordered + "nothing is dated again",
 	"protocol.probeReadFooter:read-range@reap":        windowed,

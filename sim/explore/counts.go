@@ -24,6 +24,7 @@ var counts = map[string]int{
 	"settle-two":     4486814,
 	"settle-wide":    971896,
 	"settle-zombie":  10538,
+	"token-again":    2175,
 	"trim-rewrite":   7403940,
 	"trim-two":       989128,
 	"upload-left":    508702,

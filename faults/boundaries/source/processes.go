@@ -21,6 +21,7 @@ var otherMachines = map[string][]string{
 	"read":         {"serve.ReadPlan", "serve.Fetch"},
 	"seek":         {"serve.Seek"},
 	"basin":        {"serve.ClearBasin"},
+	"tokens":       {"serve.SweepTokens"},
 	"decommission": {"admin.Decommission"},
 	"unpark":       {"admin.Unpark"},
 	"host":         {"backup.Check", "backup.Flush"},
