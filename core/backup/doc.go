@@ -8,7 +8,7 @@
 //     the metastore, and then every Dials.Confirm. It tells the Gate of each confirmation, and stops
 //     the process on a Finding.
 //   - It passes each operation through Gate.Admit, and each reply through Gate.Trusts. Where either
-//     says no, the machine gets Unknown.
+//     says no, it waits briefly for a confirmation. Without one, the machine gets Unknown.
 //   - It has each transaction that Amend stamps compare the cluster's row: the prefix may be emptied.
 //   - It holds a reply for as long as Gate.Holds says, and runs a Flush meanwhile. If that fails, the
 //     machine gets Unknown. So no machine acts on a change that a restore would undo.

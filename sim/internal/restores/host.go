@@ -35,14 +35,17 @@ type host struct {
 	outer *core.Exchange // with the simulator
 	sent  map[core.Path]sent
 	held  []held
+	// untrusted replies came after the confirmation ran out. They wait for the next one.
+	untrusted []core.Event
 
-	gate    backup.Gate
-	flushes [2]flush
-	keeper  backup.Keeper
-	check   backup.Check
-	checks  int // that have ended
-	rest    core.Call
-	restFor core.Ms // 0: a check runs
+	gate         backup.Gate
+	flushes      [2]flush
+	keeper       backup.Keeper
+	check        backup.Check
+	checks       int // that have ended
+	failedChecks int
+	rest         core.Call
+	restFor      core.Ms // 0: a check runs
 }
 
 // sent is an operation of the machine that is in flight.
@@ -68,9 +71,15 @@ func (h *host) Step(t core.Turn) bool {
 	if branch, _ := t.Addressed(); !t.Consumed() && branch < branchKeeper {
 		event := t.Event
 		t = h.outer.Start() // takes the event
-		h.receive(event)
+		h.receive(event, true)
 	}
+	failed := h.failedChecks
 	checking := h.stepCheck(t.Branch(branchCheck))
+	waiting := h.untrusted
+	h.untrusted = nil
+	for _, event := range waiting {
+		h.receive(event, h.failedChecks == failed)
+	}
 	if !h.started && h.gate.Confirmed() != 0 {
 		h.started = true
 		h.stepMachine(h.inner.Start())
@@ -116,10 +125,15 @@ func (h *host) stepMachine(t core.Turn) {
 	}
 }
 
-func (h *host) receive(event core.Event) {
+func (h *host) receive(event core.Event, mayWait bool) {
 	s := h.sent[event.Path]
+	trusted := h.gate.Trusts(&h.proc.Env.Dials, h.outer.Now, &s.op)
+	if s.admitted && !trusted && mayWait {
+		h.untrusted = append(h.untrusted, event)
+		return
+	}
 	delete(h.sent, event.Path)
-	if !s.admitted || !h.gate.Trusts(&h.proc.Env.Dials, h.outer.Now, &s.op) {
+	if !s.admitted || !trusted {
 		event.Reply = core.Reply{Outcome: core.Unknown}
 	}
 	if rev := h.gate.Holds(&s.op, &event.Reply); rev != 0 {
@@ -190,6 +204,9 @@ func (h *host) stepCheck(t core.Turn) bool {
 		}
 		if h.restFor = min(env.Dials.Confirm, env.Dials.Admission/2); v != core.Done {
 			h.restFor = refusalDelay
+		}
+		if h.check.Confirmed == 0 {
+			h.failedChecks++
 		}
 		h.check, h.checks = backup.Check{}, h.checks+1
 	}
