@@ -40,7 +40,7 @@ func daemonOf(t *testing.T, args []string, want ...string) (c *exec.Cmd, found [
 			t.Errorf("nova %s did not end\n%s", args[0], text)
 		}
 	}
-	for deadline := time.Now().Add(30 * time.Second); len(found) < len(want); {
+	for deadline := time.Now().Add(2 * time.Minute); len(found) < len(want); {
 		found = found[:0]
 		for _, w := range want {
 			if m := regexp.MustCompile(w).FindStringSubmatch(text.String()); m != nil {

@@ -66,9 +66,7 @@ func TestTheStoreIsAwayForAMinute(t *testing.T) {
 		t.Errorf("alerts %v have fired, want NovaStoreAway alone; pending: %v, outages reported: %d, processes with a failed scrape: %d", fired,
 			ask(`max_over_time(ALERTS{alertstate="pending"}[5m])`), len(ask(`max_over_time(nova_outage[5m]) == 1`)), len(ask(`min_over_time(up[5m]) == 0`)))
 	}
-	if still := ask(`ALERTS{alertstate="firing"}`); len(still) > 0 {
-		t.Errorf("the store is back, and %v fires", still)
-	}
+	awaitCondition(t, "no alert fires once the store is back", func() bool { return len(ask(`ALERTS{alertstate="firing"}`)) == 0 })
 }
 
 // watch runs a Prometheus with Nova's alert rules over some processes. The function that it

@@ -45,6 +45,7 @@ func TestABacklogBeyondTheCacheCostsBySlot(t *testing.T) {
 	}
 	shards := c.Dials.Shards
 	c.Dials = core.SpecDials()
+	c.Dials.BackupEvery = DefaultBackupEvery
 	c.Dials.Shards, c.Dials.PollEvery, c.Dials.Linger[core.Standard], c.Dials.SettleBatch = shards, 100, 1, 8
 	// A spread check can put its marker back to the age cap while the survey ripens the others. One
 	// marker is no backlog, and would rightly wait for a day.

@@ -4,14 +4,16 @@ import (
 	"strings"
 	"testing"
 
+	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/s2"
 )
 
 func TestARepeatedRequestIsANoop(t *testing.T) {
-	s, _ := newFleet(t).service("one")
+	s, _ := newFleet(t, func(c *daemon.Config) { c.Dials = core.SpecDials() }).service("one")
 	for _, again := range []bool{false, true} {
 		basin, err := s.CreateBasin(t.Context(), s2.CreateBasin{Basin: "repeated"}, "token")
 		must(t, err)

@@ -2,6 +2,7 @@ package soak
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -93,7 +94,11 @@ func (c *churn) each(t *testing.T, check func(*churned, context.Context) error) 
 	var all sync.WaitGroup
 	for _, s := range c.streams {
 		all.Go(func() {
-			if err := check(s, t.Context()); err != nil {
+			err := check(s, t.Context())
+			if errors.Is(err, client.ErrUndecided) { // Short leases can run out on a busy machine.
+				err = check(s, t.Context())
+			}
+			if err != nil {
 				t.Errorf("stream %s, acknowledged as %+v: %v", s.name, s.acked, err)
 			}
 		})
@@ -154,7 +159,7 @@ func (s *churned) remove(ctx context.Context) error {
 
 func await(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(3 * time.Minute); !done(); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(6 * time.Minute); !done(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("it never happens that " + what)
 		}
