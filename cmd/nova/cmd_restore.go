@@ -125,26 +125,27 @@ var undoneByRestore = []string{
 }
 
 type restoreReport struct {
-	Restored   bool           `json:"restored"`
-	Error      string         `json:"error,omitempty"`
-	Cluster    format.Cluster `json:"cluster"`
-	Generation uint32         `json:"generation"`
-	Standard   []string       `json:"standard_buckets"`
-	Express    []string       `json:"express_buckets"`
-	BackupAt   core.Ms        `json:"backup_ms"`
-	Rows       int64          `json:"rows"`
-	Changes    int64          `json:"changes"`
-	Slots      int64          `json:"slots"`
-	Records    int64          `json:"records"`
-	Damaged    []string       `json:"damaged"`
-	Losses     []string       `json:"losses"`
-	Undone     []string       `json:"undone"`
+	Restored    bool           `json:"restored"`
+	Error       string         `json:"error,omitempty"`
+	Cluster     format.Cluster `json:"cluster"`
+	Generation  uint32         `json:"generation"`
+	Standard    []string       `json:"standard_buckets"`
+	Express     []string       `json:"express_buckets"`
+	LostBuckets []core.Store   `json:"lost_buckets,omitempty"`
+	BackupAt    core.Ms        `json:"backup_ms"`
+	Rows        int64          `json:"rows"`
+	Changes     int64          `json:"changes"`
+	Slots       int64          `json:"slots"`
+	Records     int64          `json:"records"`
+	Damaged     []string       `json:"damaged"`
+	Losses      []string       `json:"losses"`
+	Undone      []string       `json:"undone"`
 }
 
 func reportOf(r *daemon.Restored, o *daemon.RestoreOptions, err error) *restoreReport {
 	report := &restoreReport{
 		Restored: err == nil, Cluster: r.Cluster, Generation: r.Generation, Standard: r.Buckets[core.Standard], Express: r.Buckets[core.Express],
-		BackupAt: r.Backup.Began, Rows: r.Rows, Changes: r.Changes, Slots: r.Slots, Records: r.Records,
+		LostBuckets: o.Lost, BackupAt: r.Backup.Began, Rows: r.Rows, Changes: r.Changes, Slots: r.Slots, Records: r.Records,
 		Damaged: append([]string{}, r.Damaged...), Losses: append([]string{}, r.Losses...), Undone: []string{},
 	}
 	if r.MoreLosses > 0 {
@@ -176,7 +177,9 @@ func (r *restoreReport) print(out io.Writer) error {
 	}
 	lines("damaged", r.Damaged...)
 	lines("lost", r.Losses...)
-	if r.Restored && len(r.Losses) == 0 {
+	if r.Restored && len(r.LostBuckets) > 0 {
+		lines("unknown", fmt.Sprintf("what only %q held. If the backup is older than you expect, later records may be missing", r.LostBuckets))
+	} else if r.Restored && len(r.Losses) == 0 {
 		lines("lost", "nothing")
 	}
 	if lines("undone", r.Undone...); r.Restored {

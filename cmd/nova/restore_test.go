@@ -7,12 +7,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"nova/prod/daemon"
 )
 
 // The drill of docs/backup.md runs as it is printed.
 func TestDrillOfTheBackupPage(t *testing.T) {
 	out := runFleet(t, scriptOf(t, "../../docs/backup.md"))
-	for _, want := range []string{"all intact", "as generation 2", "lost +nothing", "sequence numbers? (from )?1", "(?m)^before\nafter$"} {
+	for _, want := range []string{"all intact", "as generation [2-9]", "lost +nothing", "sequence numbers? (from )?1", "(?m)^before\nafter$"} {
 		if !regexp.MustCompile(want).MatchString(out) {
 			t.Errorf("nothing printed is like %q:\n%s", want, out)
 		}
@@ -61,8 +63,18 @@ func TestDevRestoresItsEtcd(t *testing.T) {
 	}
 	fails(dev, "nova dev --restore")
 
-	_, at := daemonOf(t, restore, `--server (\S+)`, `as generation (3)`)
+	_, at := daemonOf(t, restore, `--server (\S+)`, `as generation ([3-9])`)
 	if out := stream(t, "", "read", at[0]); out != "a record\n" {
 		t.Errorf("the stream has %q", out)
+	}
+}
+
+func TestARestoreWithoutABucketDoesNotRuleOutLosses(t *testing.T) {
+	var out strings.Builder
+	var o daemon.RestoreOptions
+	o.Lost = append(o.Lost, "gone")
+	err := reportOf(&daemon.Restored{}, &o, nil).print(&out)
+	if err != nil || strings.Contains(out.String(), "nothing") || !strings.Contains(out.String(), `only ["gone"] held`) {
+		t.Errorf("error %v, report:\n%s", err, &out)
 	}
 }

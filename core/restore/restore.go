@@ -55,6 +55,7 @@ type Restore struct {
 	candidates []keys.Backup // the first is being restored; immutable
 	unanswered int           // reads of the first candidate, in a row
 	lastBroken keys.Backup   // with which the check last ran out of candidates
+	begun      int           // generations that this attempt has tried to begin
 	wait       wait
 	parts      uint32
 	part       uint32
@@ -221,6 +222,7 @@ func (r *Restore) chooseGeneration(t core.Turn, e *core.Env, o *Order) core.Verd
 		}
 	}
 	r.Report.Generation = highest + 1
+	r.begun++
 	return core.Done
 }
 
@@ -234,7 +236,7 @@ func (r *Restore) beginGeneration(t core.Turn, e *core.Env, o *Order) core.Verdi
 		return core.Create(core.Obj{Store: stores[i], Key: keys.GenerationObject(r.Report.Generation)}, core.LiteralBody(r.claim.attempt), e.Dials.NotAfter(t.Now))
 	})
 	for i := range replies {
-		if replies[i].Outcome != core.OK && r.Report.Retries >= generationTries {
+		if replies[i].Outcome != core.OK && r.begun >= generationTries {
 			return r.Report.refuse(fmt.Sprintf("store %s takes no writes: repair it or name it as lost, and run nova restore again", stores[i]))
 		}
 	}

@@ -177,3 +177,14 @@ func TestAClockStepDoesNotShortenTheWait(t *testing.T) {
 		t.Errorf("the restore waits %d ms, want %d", waited, life)
 	}
 }
+
+func TestEarlierRetriesLeaveTriesForTheGeneration(t *testing.T) {
+	c := newCluster(t)
+	until, failed := c.now+2*generationTries*c.env.Dials.BackoffFirst, false
+	c.fails = func(op *core.Op) bool {
+		first := !failed && op.Kind == core.KCreate
+		failed = failed || first
+		return first || op.Kind == core.KList && c.now < until
+	}
+	c.restoreWith()
+}
