@@ -57,7 +57,7 @@ it repeats runs that came by places where none was cut, cuts them there, and exi
 	f.StringVar(&seeds, "seeds", "0..100", "a seed, or A..B: from A up to, not including, B")
 	f.BoolVar(&o.all, "all", false, "go on after a law was broken")
 	f.BoolVar(&o.cover, "cover", false, "fail where something was not reached")
-	f.StringVar(&o.record, "record", o.record, "the folder into which the record of a run that breaks a law is written (none: nowhere)")
+	f.StringVar(&o.record, "record", o.record, "the folder into which the record of a run that breaks a law is written (empty: nowhere)")
 	f.StringVar(&o.page, "html", "", "write a run as a page: the first that breaks a law, else the last")
 	f.IntVar(&o.parallel, "parallel", o.parallel, "seeds run side by side; what is said of them does not depend on it")
 	f.BoolVar(&o.progress, "progress", false, "say on stderr how far it has come")
