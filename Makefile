@@ -103,12 +103,14 @@ fuzz: ## every fuzz target for FUZZ=10s each
 	  done; done
 
 .PHONY: soak
-soak: ## the demo killed ten times, the host under faults 3000 times, a wrong store for a minute, a star with 1,800 clients, five million keys verified, many small streams on default settings, a rolling upgrade, etcd lost ten times, a migration killed at every write, then the conformance suite against SeaweedFS (its first build takes half an hour)
+soak: ## the demo killed ten times, the host under faults 3000 times, linearizable histories, 10,000 seeds with restores, a wrong store for a minute, a star with 1,800 clients, five million keys verified, many small streams on default settings, a rolling upgrade, etcd lost ten times, a migration killed at every write, then the conformance suite against SeaweedFS (its first build takes half an hour)
 	$(GO) test ./cmd/nova -run '^TestDemoSurvivesKills$$' -count 1 -timeout 20m -v -kills 10
 	$(GO) test ./cmd/nova -run '^TestAnAuditorWhoseStoreStrays$$' -count 1 -timeout 20m -v -stray-for 1m
 	$(GO) test ./cmd/nova -run '^TestMemoryIsBounded$$' -count 1 -timeout 20m -v -hostile 8
 	$(GO) test ./prod/daemon -run '^$$' -bench VerifyFiveMillion -benchtime 1x -timeout 60m
-	$(GO) test ./scenarios/host -count 1 -timeout 120m -runs 3000 -for 8s
+	$(GO) test ./scenarios/host -count 1 -timeout 120m -runs 3000 -for 8s -histories 1000
+	$(GO) test ./cmd/nova -run '^TestStarsThatAreKilledAndStopped$$' -count 1 -timeout 60m -histories 30
+	$(GO) run ./cmd/novasim run -seeds 0..10000 -restores -all -cover -parallel 2
 	$(GO) test ./sim -run '^TestRandomPlans$$' -count 1 -timeout 60m -random 20000
 	$(GO) test ./faults/mutants -run '^TestPlantedAreKilled$$' -count 1 -timeout 60m -stories
 	$(GO) test ./prod/streams -run '^TestEmptyStreamsLeaveNothing$$' -count 1 -timeout 60m -v -empty-streams 10000

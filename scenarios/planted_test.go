@@ -34,6 +34,9 @@ func TestTheHostsBugsAreSeen(t *testing.T) {
 		"host-a-slot-is-read-for-ever":                {"TestAHangingBucketHoldsUpNoDeleteAtAnother", "./scenarios/host"},
 		"host-an-unlogged-deletion-is-told":           {"TestAnUnloggedDeletionIsNotTold", "./scenarios/host"},
 		"host-a-new-connection-is-trusted":            {"TestTheHostOutlivesItsMetastore", "./scenarios/host", "-first", "3", "-runs", "1"},
+		"host-a-change-ignores-the-cluster":           {"TestNoChangeLandsInAnEmptiedPrefix", "./scenarios/host"},
+		"sweep-goes-on-after-a-loss":                  {"TestTheSweepKeepsWhatWasRewrittenBeforeALoss", "./core/restore"},
+		"log-an-emptied-prefix-is-logged":             {"TestAnEmptiedPrefixIsNotTakenForLogged", "./core/restore"},
 		"host-a-tail-from-memory":                     {"TestATailIsNotFromMemory", "./scenarios/host"},
 		"host-a-read-leaves-out-what-is-not-absorbed": {"TestAReadLeavesNothingOut", "./scenarios/host"},
 	}
