@@ -58,6 +58,9 @@ func AcceptLoss(now core.Ms, row core.Row, slots []uint64) core.Op {
 			marker.Slots[i].State = format.SlotAccepted
 		}
 	}
+	if marker.Encode() == row.Val { // Accepting again must not send the marker to the end of the queue.
+		now = min(now, marker.Ready)
+	}
 	return putRipe(now, row, marker)
 }
 
