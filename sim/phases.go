@@ -93,7 +93,8 @@ func (s *Sim) drainTime() core.Ms {
 		return s.Patience
 	}
 	d := &s.Dials
-	return 2*(max(d.AgeCap[0], d.AgeCap[1])+d.OrphanGrace+8*d.ReadGrace+4*d.RequestLife+4*d.LiveHeadProbe+d.GateRetry+d.Quiesce+10*d.BackoffMax) + 20_000
+	losses := core.Ms(*s.Count.requests(AskLose)) * 2 * d.ReadGrace // Each holds up the later batches of its chain.
+	return 2*(max(d.AgeCap[0], d.AgeCap[1])+d.OrphanGrace+8*d.ReadGrace+4*d.RequestLife+4*d.LiveHeadProbe+d.GateRetry+d.Quiesce+10*d.BackoffMax) + losses + 20_000
 }
 
 // runStillPhase runs for a while in which no row may be written but a clock's: a marker that always

@@ -71,7 +71,7 @@ func (w *Workload) harm(s *sim.Sim, a *sim.Request) string {
 		case loses:
 			b.Lose(a.Key)
 		default:
-			b.Damage(a.Key, damaged(o, a.SeqNum, b.Name == s.Stores.Home(core.Standard)))
+			b.Damage(a.Key, damaged(o, a.SeqNum, b.Name == s.Stores.Home(core.Standard) || mayBeSplit(&s.Dials, o)))
 		}
 	}
 	if a.HoldFor > 0 {
@@ -90,16 +90,22 @@ const (
 	damageKinds
 )
 
-// damaged returns the bytes of a damaged object. No record is changed in the store that copies
-// ranges into outputs by itself: nothing checks such a copy (docs/laws.md).
-func damaged(o *world.Object, how uint64, copies bool) world.Body {
+// mayBeSplit reports whether an object has a first chunk that an upload may split over two parts.
+func mayBeSplit(d *core.Dials, o *world.Object) bool {
+	tail, err := format.ParseTail(o.Body.Read(0, o.Size()), o.Size())
+	return err == nil && slices.ContainsFunc(tail.Footer.Chunks(), func(c format.Chunk) bool { return c.Off == 0 && c.Len > d.PartMax-d.PartMin })
+}
+
+// damaged returns the bytes of a damaged object. No record is changed that may be copied without its
+// checksum (docs/laws.md).
+func damaged(o *world.Object, how uint64, unchecked bool) world.Body {
 	at := max(0, o.Size()-format.TrailerSize-1)
 	switch {
 	case how == emptied:
 		return world.Body{}
 	case how == truncated:
 		return o.Body.Slice(0, o.Size()/2)
-	case how == recordFlipped && !copies:
+	case how == recordFlipped && !unchecked:
 		at = 0
 	}
 	return world.Join(o.Body.Slice(0, at), world.Literal(string([]byte{o.Body.Read(at, 1)[0] ^ 1})), o.Body.Slice(at+1, o.Size()-at-1))

@@ -28,6 +28,9 @@ func (o *Oracle) checkDeletedAsEmpty(id uint64) {
 
 // noteRelease notes that a star which tries to delete a stream has dropped it from memory.
 func (o *Oracle) noteRelease(e *sim.Effect) {
+	if e.Proc.Role(e.Path) != "star" {
+		return
+	}
 	for _, w := range e.Op.Txn {
 		if w.Verb == core.VPut && strings.HasPrefix(w.Version.Key, "stream/") {
 			id, _ := keys.ParseStream(w.Version.Key)

@@ -128,7 +128,7 @@ func (o *Oracle) replied(e *sim.Effect, r *core.Reply) {
 	switch {
 	case r.Outcome != core.OK && r.Outcome != core.Absent:
 		o.process(e.Proc).failures++
-	case r.Outcome == core.Absent && strings.HasPrefix(e.Op.Key, "lease/settle/"): // A settler has lost its claim.
+	case e.Op.Kind == core.KGet && strings.HasPrefix(e.Op.Key, "lease/settle/") && !strings.HasPrefix(r.Val, e.Proc.Env.Process+"/"): // A settler has lost its claim.
 		o.process(e.Proc).failures++
 	case e.Op.Mutates():
 		o.process(e.Proc).countWrite(&e.Op)
