@@ -3,6 +3,7 @@ package oracle
 import (
 	"strings"
 
+	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
@@ -84,6 +85,18 @@ func (q *request) mayForgetSession(c *chunk) bool {
 
 // claimsBranch is the branch of a star in which it claims streams.
 const claimsBranch = 6
+
+// rollBranch is the branch of a star in which a roll opens leased streams again.
+const rollBranch = 3
+
+// noteLeaseGone notes that a roll drops a stream: its star has yet to hear that leases have ended.
+func (o *Oracle) noteLeaseGone(e *sim.Effect, r *core.Reply) {
+	if descriptor, isLease := strings.CutPrefix(e.Op.Key, "lease/"); isLease && r.Outcome == core.Absent && e.Path.Branch(0) == rollBranch && o.leaseless() {
+		if id, err := keys.ParseStream(descriptor); err == nil {
+			o.process(e.Proc).lead(id).releasedAt = o.changes + 1
+		}
+	}
+}
 
 // claimFailed reports whether an effect of a claim has failed since the request.
 func (q *request) claimFailed() bool { return q.process(q.proc).claimFailedAt >= q.began }

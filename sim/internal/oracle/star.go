@@ -35,7 +35,7 @@ type lead struct {
 	sent     uint64            // records that clients sent
 	decided  uint64            // those of them that were answered
 
-	releasedAt uint64 // the first change after the star last tried to delete the stream as empty
+	releasedAt uint64 // the first change after the star last dropped the stream: as empty, or with its lease
 }
 
 func (s *star) lead(stream uint64) *lead {
