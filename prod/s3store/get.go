@@ -25,11 +25,13 @@ type getTemplate struct {
 	options               []func(*v4.SignerOptions)
 }
 
-// SignHTTP signs a request of the SDK, and fills the template from it.
-func (g *getTemplate) SignHTTP(ctx context.Context, c aws.Credentials, r *http.Request, hash, service, region string, t time.Time, o ...func(*v4.SignerOptions)) error {
+// templateKey marks the context of a GET from which the signer fills a *getTemplate. The SDK ignores
+// a signer that is given for one call.
+type templateKey struct{}
+
+func (g *getTemplate) fill(r *http.Request, hash, service, region string, o []func(*v4.SignerOptions)) {
 	g.url, g.query, _ = strings.Cut(r.URL.String(), "?")
 	g.agent, g.hash, g.service, g.region, g.options = r.UserAgent(), hash, service, region, slices.Clip(o)
-	return g.signer.SignHTTP(ctx, c, r, hash, service, region, t, o...)
 }
 
 // getter sends a GET.
@@ -55,7 +57,7 @@ func (s *Store) getOver(ctx context.Context, over s3.HTTPClient, in *s3.GetObjec
 	path, g := httpbinding.EscapePath(*in.Key, false), s.gets.Load()
 	if g == nil {
 		g = &getTemplate{signer: s.e.options.HTTPSignerV4}
-		out, err := s.client.GetObject(ctx, in, func(o *s3.Options) { o.HTTPClient, o.HTTPSignerV4 = over, g })
+		out, err := s.client.GetObject(context.WithValue(ctx, templateKey{}, g), in, func(o *s3.Options) { o.HTTPClient = over })
 		if base, plain := strings.CutSuffix(g.url, path); err == nil && plain && g.service == "s3" {
 			g.url = base
 			s.gets.Store(g)

@@ -17,10 +17,14 @@ func TestLaterGetsAreLikeTheFirst(t *testing.T) {
 		do(t, s, core.ReadTail(object, 3), nil, core.Absent)
 		put(t, s, key, "value")
 		home.requests()
+		before := home.sdkGets.Load()
 		if r := do(t, s, core.ReadRange(object, 1, 3), nil, core.OK); r.Val != "alu" || r.Size != 5 {
 			t.Errorf("%s: %q of %d bytes", key, r.Val, r.Size)
 		}
 		do(t, s, core.ReadRange(object, 9, 3), nil, core.OutOfRange)
+		if after := home.sdkGets.Load(); before == 0 || after != before {
+			t.Errorf("%s: the SDK sent %d GETs at first and %d later, want some and none", key, before, after-before)
+		}
 		if got, want := home.requests(), "GET /bucket/"+mine.ID+"/"+key; !slices.Equal(got, []string{want, want}) {
 			t.Errorf("requests %q, want %q twice", got, want)
 		}

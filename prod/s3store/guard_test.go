@@ -34,6 +34,7 @@ type shop struct {
 	full, bare http.Handler // the bucket with what was written, and an empty one
 	empty      atomic.Bool
 	looks      atomic.Int64 // at the cluster's object
+	sdkGets    atomic.Int64 // that passed the SDK's middleware
 
 	mu    sync.Mutex
 	other []string // requests for anything else
@@ -50,6 +51,9 @@ func newShop(t *testing.T, owners ...format.Cluster) *shop {
 	}
 	s := &shop{full: bucket(), bare: bucket()}
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet && r.Header.Get("Amz-Sdk-Invocation-Id") != "" {
+			s.sdkGets.Add(1)
+		}
 		if strings.HasSuffix(r.URL.Path, "/nova/cluster") {
 			s.looks.Add(1)
 		} else {

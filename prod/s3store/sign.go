@@ -41,6 +41,9 @@ func newSigner(now func() core.Ms) *signer { return &signer{v4: v4.NewSigner(), 
 // SignHTTP signs r in place. The SDK calls it for every attempt, whatever scheme
 // the bucket wants (an Express session's token is in the credentials).
 func (s *signer) SignHTTP(ctx context.Context, c aws.Credentials, r *http.Request, hash, service, region string, t time.Time, opts ...func(*v4.SignerOptions)) error {
+	if g, ok := ctx.Value(templateKey{}).(*getTemplate); ok {
+		g.fill(r, hash, service, region, opts)
+	}
 	until, ok := ctx.Value(notAfterKey{}).(core.Ms)
 	if !ok {
 		return s.v4.SignHTTP(ctx, c, r, hash, service, region, t, opts...)
