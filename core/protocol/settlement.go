@@ -26,6 +26,7 @@ type Settlement struct {
 	chain   Chain
 	record  core.Version // the chain's constants, as they were read
 	head    Row[format.ChainHead]
+	headAt  core.Ms // the head was read no earlier
 
 	claim    settleClaim
 	resume   settlementStep // the step to go on with once the claim is confirmed
@@ -103,6 +104,10 @@ func (s *Settlement) Step(t core.Turn, e *core.Env, star string, epoch uint64, f
 			}
 			if s.step = s.resume; v != core.Done {
 				s.step = s.leave(core.Again)
+			}
+			// A live star may have absorbed the slot since, and a fence must land before its trim.
+			if v == core.Done && s.claim.confirmed > s.headAt+e.Dials.RequestLife {
+				s.judge, s.step = JudgeSlot{}, settlementReadHead
 			}
 		case settlementReadAhead:
 			if e.Dials.SlotsAhead > 0 && !s.ahead.adopt(t, e, &s.chain, &s.slot) {
@@ -215,6 +220,7 @@ func (s *Settlement) readHead(t core.Turn, e *core.Env, full bool) (next settlem
 			s.cutKnown = true
 		}
 		s.slot = max(s.slot, head.Val.Checkpoint)
+		s.headAt = s.claim.confirmed
 	}
 	switch next = s.nextPiece(t.Now, e, full); {
 	case next == settlementDone:

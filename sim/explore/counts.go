@@ -19,7 +19,7 @@ var counts = map[string]int{
 	"reap-reader":    265640,
 	"reap-two":       109292,
 	"retire":         3089968,
-	"settle-open":    793516,
+	"settle-open":    799359,
 	"settle-retry":   384277,
 	"settle-two":     4486814,
 	"settle-wide":    971896,
