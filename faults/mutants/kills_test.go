@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "look for every planted bug anew, and write faults/kills.txt")
+var rewrite = flag.Bool("rewrite", false, "find new seeds for the planted bugs that need one, and write faults/kills.txt")
 
 // stalest is how many bugs may be gone from their seeds before the list has to be
 // made anew: each is looked for anew.
@@ -92,8 +92,8 @@ func TestPlantedAreKilled(t *testing.T) {
 	t.Run("swapped reads", func(t *testing.T) { checkSwapped(t, builds, len(bugs)) })
 }
 
-// kill runs a bug at the seed where it is known to be killed; if it lives there, or
-// the list is made anew, on one range after the other.
+// kill runs a bug at the seed where it is known to be killed; if it lives there,
+// on one range after the other.
 func (o *Options) kill(t *testing.T, builds *Builds, i int, asIs *sound, seeds map[string]uint64) Result {
 	r := Result{Bug: &builds.bugs[i]}
 	a, fate, err := builds.Wake(t.Context(), i)
@@ -101,7 +101,7 @@ func (o *Options) kill(t *testing.T, builds *Builds, i int, asIs *sound, seeds m
 		r.Fate, r.Why = fate, err.Error()
 		return r
 	}
-	if seed, ok := seeds[r.Bug.Name]; ok && !*rewrite {
+	if seed, ok := seeds[r.Bug.Name]; ok {
 		one := *o
 		r.From, one.Seeds = seed, 1
 		if one.hunt(t.Context(), a, &r, asIs); r.Fate == Killed && !r.wrongLaw() {
