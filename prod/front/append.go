@@ -29,7 +29,7 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	from, err := h.receive(w, r, requestSize)
+	from, err := h.receiveBatch(w, r)
 	if err != nil {
 		return err
 	}

@@ -13,9 +13,13 @@ import (
 )
 
 const (
-	// requestSize is what a request costs that sends records, however small they are: buffers
-	// of its connection and of its body, and the records of a small body.
+	// requestSize is what a request costs that sends records, unless it is known to be short:
+	// buffers of its connection and of its body, and the records of a small body.
 	requestSize = 160 << 10
+	// A short batch costs shortSize, and shortCost times its length.
+	shortSize, shortCost = 16 << 10, 8
+	// longestBatch is how much s2.ReadBody reads at most.
+	longestBatch = 8 << 20
 	// sessionSize is the same for a session. It may stand idle for hours.
 	sessionSize = 32 << 10
 	// zstdSize is what unpacking costs besides, where the body is compressed by zstd: its window.
@@ -35,28 +39,49 @@ type sender struct {
 	body interface{ Read([]byte) (int, error) }
 	interrupter
 
-	bodies *budget.Pool
+	bodies *budget.Pool // nil: base covers the whole body
 	base   *budget.Loan // for as long as the request takes
 	long   *budget.Loan // for a long body, until its records are appended
 	unhook []func() (called bool)
 	done   context.CancelFunc
 }
 
+// receiveBatch is receive for a single batch. Only this kind of request holds memory while it is
+// forwarded. It then arrives unpacked and with its length, and takes all it needs in one loan.
+func (h *handler) receiveBatch(w http.ResponseWriter, r *http.Request) (*sender, error) {
+	if r.ContentLength < 0 || r.Header.Get("Content-Encoding") != "" {
+		return h.receive(w, r, requestSize)
+	}
+	length := min(r.ContentLength, longestBatch)
+	size := min(requestSize, shortSize+shortCost*length)
+	if r.Header.Get(forwardedHeader) == "" {
+		return h.receive(w, r, size)
+	}
+	if length > s2.SmallBody {
+		size += bodyCost * length
+	}
+	return h.receiveInto(w, r, size, h.Memory.Forwarded, nil)
+}
+
 // receive begins to take a request's body, as soon as there is memory for it. From then on
 // the request's body is the sender.
 func (h *handler) receive(w http.ResponseWriter, r *http.Request, size int64) (*sender, error) {
+	return h.receiveInto(w, r, size, h.Memory.Requests, h.Memory.Bodies)
+}
+
+func (h *handler) receiveInto(w http.ResponseWriter, r *http.Request, size int64, requests, bodies *budget.Pool) (*sender, error) {
 	if strings.EqualFold(strings.TrimSpace(r.Header.Get("Content-Encoding")), "zstd") {
 		size += zstdSize
 	}
 	allowed, stop := h.whileAllowed(r, appendOps...)
 	ctx, release := budget.Recallable(allowed)
 	done := func() { release(); stop() }
-	base, err := h.Memory.Requests.Borrow(ctx, size, size)
+	base, err := requests.Borrow(ctx, size, size)
 	if err != nil {
 		done()
 		return nil, s2.Errorf(s2.CodeRateLimited, "too many requests send records at the same time: %v", err)
 	}
-	s := &sender{ctx: ctx, body: r.Body, interrupter: interrupter{conn: http.NewResponseController(w)}, bodies: h.Memory.Bodies, base: base, done: done}
+	s := &sender{ctx: ctx, body: r.Body, interrupter: interrupter{conn: http.NewResponseController(w)}, bodies: bodies, base: base, done: done}
 	s.unhook = []func() bool{
 		onEnd(h.Ending, func() { _ = s.conn.SetReadDeadline(time.Now().Add(lastWords)) }),
 		onEnd(ctx, s.interrupt),
@@ -109,6 +134,9 @@ func (s *sender) Close() error {
 
 // room waits for the memory of a long body, a frame or a line. It is an s2.Room.
 func (s *sender) room(bytes int) error {
+	if s.bodies == nil {
+		return nil
+	}
 	s.appended()
 	need := int64(bytes) * bodyCost
 	var err error
