@@ -71,14 +71,17 @@ func tell(err error, purpose front.Purpose, doing string, args ...any) error {
 	return s2.Errorf(code, "%s: %v", fmt.Sprintf(doing, args...), err)
 }
 
-// orRecreate turns the "not found" of an append that lost the race with delete-on-empty into an
-// error that clients retry, if the retry will create the stream again.
-func (s *Service) orRecreate(ctx context.Context, k *known, err error) error {
-	if k == nil || k.stream.DeleteOnEmpty == 0 || !s2.HasCode(err, s2.CodeStreamNotFound) {
+// orRetry turns the "not found" of an append to a deleted stream into an error that clients retry,
+// if the retry will find another stream of that name, or create one.
+func (s *Service) orRetry(ctx context.Context, at front.Address, k *known, err error) error {
+	if k == nil || !s2.HasCode(err, s2.CodeStreamNotFound) {
 		return err
 	}
-	if b, gone := s.basin(ctx, k.stream.Bucket); gone != nil || !b.config.CreateStreamOnAppend {
-		return err
+	id, missing := s.Session.Lookup(ctx, at.Basin, at.Stream)
+	if daemon.Reason(missing) == serve.NoStream || missing == nil && id == k.id {
+		if b, gone := s.basin(ctx, at.Basin); gone != nil || !b.config.CreateStreamOnAppend {
+			return err
+		}
 	}
-	return s2.Errorf(s2.CodeHotServer, "the stream has just been deleted: send the append again to create it")
+	return s2.Errorf(s2.CodeHotServer, "stream %s/%s has just been deleted, so nothing was appended: send the append again, for the next stream of that name", at.Basin, at.Stream)
 }

@@ -148,7 +148,7 @@ func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purp
 	if err != nil {
 		err = tell(err, purpose, "open stream %s/%s", at.Basin, at.Stream)
 		if purpose == front.ToAppend {
-			err = s.orRecreate(ctx, k, err)
+			err = s.orRetry(ctx, at, k, err)
 		}
 		return nil, err
 	}

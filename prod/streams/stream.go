@@ -198,7 +198,12 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 			acked, err = a.again(ctx, *only, err)
 		}
 		if err != nil {
-			return s2.AppendAck{}, a.service.orRecreate(ctx, a.known, a.tell(err, front.ToAppend, "append to"))
+			err = a.tell(err, front.ToAppend, "append to")
+			// A session that has appended must hear that a client has deleted its stream.
+			if only != nil || a.known.stream.DeleteOnEmpty != 0 {
+				err = a.service.orRetry(ctx, a.at, a.known, err)
+			}
+			return s2.AppendAck{}, err
 		}
 		return s2.AppendAck{Start: acked.Start, End: acked.End, Tail: acked.Tail}, nil
 	}, nil

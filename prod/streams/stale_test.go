@@ -1,0 +1,54 @@
+package streams
+
+import (
+	"testing"
+
+	"nova/prod/front"
+	"nova/prod/s2"
+)
+
+// Star a has opened a stream for an append by what it knew, and the stream was deleted through b.
+func TestAnAppendToAReplacedStreamIsRetried(t *testing.T) {
+	f := newFleet(t)
+	a, _ := f.service("a")
+	b, _ := f.service("b")
+	for _, c := range []struct {
+		name                         string
+		recreated, onAppend, hasAcks bool
+		want                         s2.Code
+	}{
+		{name: "recreated", recreated: true, want: s2.CodeHotServer},
+		{name: "created on append", onAppend: true, want: s2.CodeHotServer},
+		{name: "deleted", want: s2.CodeStreamNotFound},
+		{name: "a session that has appended", recreated: true, hasAcks: true, want: s2.CodeStreamNotFound},
+	} {
+		_, _, err := b.EnsureBasin(t.Context(), basinName, s2.EnsureBasin{Config: &s2.BasinConfig{CreateStreamOnAppend: c.onAppend}})
+		must(t, err)
+		f.create(a, c.name, s2.StreamConfig{})
+		session := f.open(a, c.name, front.ToAppend).Appender(t.Context())
+		if c.hasAcks {
+			must(t, f.add(session, text("one")))
+		}
+		must(t, b.DeleteStream(t.Context(), front.Address{Basin: basinName, Stream: c.name}, ""))
+		if c.recreated {
+			f.create(b, c.name, s2.StreamConfig{})
+		}
+		if err := f.add(session, text("two")); said(err) != c.want {
+			t.Errorf("%s: %v; want %s", c.name, err, c.want)
+		}
+		if c.want == s2.CodeHotServer {
+			if ack := f.mustAppend(f.open(a, c.name, front.ToAppend), text("two")); ack.Start.SeqNum != 0 {
+				t.Errorf("%s: the retry is at %d", c.name, ack.Start.SeqNum)
+			}
+		}
+	}
+}
+
+// add appends a batch in a session.
+func (f *fleet) add(session front.Appender, records ...s2.AppendRecord) error {
+	promise, err := session.Add(f.t.Context(), &s2.AppendInput{Records: records})
+	if err == nil {
+		_, err = promise(f.t.Context())
+	}
+	return err
+}
