@@ -2,6 +2,8 @@ package streams
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"nova/core"
 	"nova/core/serve"
@@ -51,14 +53,41 @@ func (s *Service) await(ctx context.Context, p *daemon.Pending) (daemon.Acked, e
 func (s *stream) findTail(ctx context.Context) (tail serve.Tail, err error) {
 	gauge := s.service.Session.Pressure()
 	if s.unabsorbed = nil; !gauge.Full() {
-		waiting, done := gauge.UnlessFull(ctx)
-		defer done()
-		if tail, err = s.askLeader(waiting); err == nil || gauge.Admit(core.RefuseTrims) == nil {
+		waiting := s.service.tailContext()
+		if tail, err = s.askLeader(waiting); err == nil {
+			return tail, nil
+		}
+		if gauge.Admit(core.RefuseTrims) == nil {
+			if errors.Is(waiting.Err(), context.DeadlineExceeded) {
+				err = s2.Errorf(s2.CodeUnavailable, "the star of stream %s/%s has not told its tail within %v, and may be unable to write to its buckets or to etcd: try again", s.at.Basin, s.at.Stream, openWithin)
+			}
 			return tail, err
 		}
 	}
 	tail, s.unabsorbed, err = s.service.Session.TailWithoutLeader(ctx, s.known.id)
 	return tail, err
+}
+
+// sharedFor is how long new tails join the same tailWait.
+const sharedFor = 250 * time.Millisecond
+
+// tailWait is a context that many tails share, so that none needs a timer of its own.
+type tailWait struct {
+	ctx   context.Context
+	begun time.Time
+}
+
+// tailContext returns a context that ends after about openWithin, or when etcd becomes full. It
+// does not end with the request: a tail whose client has gone waits as long as the others.
+func (s *Service) tailContext() context.Context {
+	if w := s.tails.Load(); w != nil && time.Since(w.begun) < sharedFor && w.ctx.Err() == nil {
+		return w.ctx
+	}
+	limited, cancel := context.WithTimeout(context.Background(), openWithin+sharedFor)
+	ctx, done := s.Session.Pressure().UnlessFull(limited)
+	context.AfterFunc(ctx, func() { done(); cancel() })
+	s.tails.Store(&tailWait{ctx, time.Now()})
+	return ctx
 }
 
 // readUnabsorbed reads the records that the refs may not have yet.

@@ -38,6 +38,7 @@ type Service struct {
 	peers    peers
 	notices  atomic.Pointer[noticeCopy]
 	renewing sync.Mutex // held while the notices are read
+	tails    atomic.Pointer[tailWait]
 
 	mu     sync.Mutex
 	known  map[front.Address]*known

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -107,4 +108,45 @@ func (r *run) standing(s core.Store, stream uint64) (n int) {
 		}
 	}
 	return n
+}
+
+// The only bucket of a star's class hangs, so that the star cannot finish its roll.
+func TestReadsEndWhileAStarCannotWrite(t *testing.T) {
+	bubble(t, 1, func(l Life) Report {
+		r := l.begin()
+		c, over := r.client(r.stars[1])
+		defer over.CloseIdleConnections()
+		s := c.Stream(basin, "s")
+		if err := s.Create(context.Background(), s2.StreamConfig{StorageClass: new(s2.Express)}); err != nil {
+			t.Error(err)
+		}
+		if _, err := s.Append(context.Background(), batch("one")); err != nil {
+			t.Error(err)
+		}
+		r.net.hang("exp")
+		ask := func(method, path, body string) (status int) {
+			ctx, cancel := context.WithTimeout(context.Background(), 6*time.Second)
+			defer cancel()
+			q, _ := http.NewRequestWithContext(ctx, method, "http://"+r.stars[1].name+"/v1/streams/s/records"+path, strings.NewReader(body))
+			q.Header.Set("S2-Basin", basin)
+			answer, err := over.RoundTrip(q)
+			if err != nil {
+				return 0
+			}
+			_ = answer.Body.Close()
+			return answer.StatusCode
+		}
+		ask("POST", "", `{"records":[{"body":"two"}]}`)
+		for _, path := range []string{"/tail", "?seq_num=0", "/tail"} {
+			if status := ask("GET", path, ""); status != http.StatusServiceUnavailable {
+				t.Errorf("%s: status %d within six seconds, want 503", path, status)
+			}
+		}
+		r.net.hang("")
+		time.Sleep(10 * time.Second)
+		if status := ask("GET", "/tail", ""); status != http.StatusOK {
+			t.Errorf("the bucket is back: status %d", status)
+		}
+		return r.end(nil)
+	})
 }
