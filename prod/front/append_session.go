@@ -60,8 +60,10 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Addre
 		}
 		<-ended
 	}()
+	draining, stop := h.untilDrained(r)
+	defer stop()
 	for p := range onTheirWay {
-		ack, err := p.wait(r.Context())
+		ack, err := p.wait(draining)
 		var frame []byte
 		if err == nil {
 			frame, err = s2.EncodeFrame(ack.Encode(s2.Encoding{Media: s2.Session}), s2.NoCompression, h.Ending.Err() != nil)

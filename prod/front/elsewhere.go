@@ -1,7 +1,9 @@
 package front
 
 import (
+	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -10,6 +12,7 @@ import (
 	"net/http/httptrace"
 	"net/http/httputil"
 	"net/url"
+	"os"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -48,7 +51,12 @@ func newStars() http.RoundTripper {
 type upload struct {
 	io.ReadCloser
 	*interrupter
-	sent *atomic.Bool
+	sent atomic.Bool
+
+	// An append session's upload is cut soon after ending is over: the leader sees its end, and
+	// acknowledges the whole frames. Other uploads have no ending, since half a line is a record.
+	ending context.Context
+	cut    atomic.Bool
 }
 
 // Close leaves the body open if nothing was sent: this star may serve the request itself.
@@ -61,6 +69,10 @@ func (u *upload) Close() error {
 
 func (u *upload) Read(b []byte) (int, error) {
 	n, err := u.ReadCloser.Read(b)
+	if u.ending != nil && errors.Is(err, os.ErrDeadlineExceeded) && u.ending.Err() != nil {
+		u.cut.Store(true)
+		return n, io.EOF
+	}
 	if err != nil {
 		u.bodyEnded()
 	}
@@ -89,13 +101,21 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 	if err != nil {
 		return s2.Errorf(s2.CodeHotServer, "the star that serves the stream has a wrong address: %v", err)
 	}
-	ctx, stop := h.whileThere(r.Context(), to)
+	ctx := r.Context()
+	up := &upload{ReadCloser: r.Body, interrupter: &interrupter{conn: http.NewResponseController(w), over: r.Body == http.NoBody || body != nil}}
+	session := body == nil && isAppendSession(r)
+	if session {
+		var drained func()
+		ctx, drained = h.untilDrained(r)
+		defer drained()
+		up.ending = h.Ending
+		defer onEnd(h.Ending, func() { up.interruptIn(lastWords) })()
+	}
+	ctx, stop := h.whileThere(ctx, to)
 	defer stop()
-	var sent atomic.Bool
 	r = r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		WroteHeaders: func() { sent.Store(true) },
+		WroteHeaders: func() { up.sent.Store(true) },
 	}))
-	up := &upload{r.Body, &interrupter{conn: http.NewResponseController(w), over: r.Body == http.NoBody || body != nil}, &sent}
 	r.Body = up
 	var failed error
 	connection := w.Header()["Connection"] // The proxy clears the header after a 100 Continue.
@@ -106,6 +126,9 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host = star.Scheme, star.Host
 			p.Out.Header.Set(forwardedHeader, "1")
+			if session && p.Out.Body != nil {
+				p.Out.ContentLength = -1 // It may be cut.
+			}
 			if body != nil {
 				p.Out.Body, p.Out.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 				p.Out.Header.Del("Content-Encoding")
@@ -114,6 +137,9 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 		ModifyResponse: func(answer *http.Response) error {
 			w.Header()["Connection"] = connection
 			up.keepConnection(w.Header())
+			if session && answer.StatusCode == http.StatusOK {
+				answer.Body = &acks{Closer: answer.Body, from: bufio.NewReader(answer.Body), upload: up}
+			}
 			answer.Body = &download{ReadCloser: answer.Body, upload: up}
 			return nil
 		},
@@ -125,7 +151,7 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 	switch {
 	case failed == nil:
 		return errForwarded
-	case !sent.Load():
+	case !up.sent.Load():
 		err := s2.Errorf(s2.CodeHotServer, "the star that serves the stream cannot be reached: %v", failed)
 		if errors.Is(failed, syscall.ECONNREFUSED) {
 			return refusedError{err}

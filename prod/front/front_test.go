@@ -1,9 +1,11 @@
 package front_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -21,6 +23,7 @@ type server struct {
 	*httptest.Server
 	t       *testing.T
 	service *memory.Service
+	dial    func(ctx context.Context, network, address string) (net.Conn, error) // of sessions; nil: TCP
 }
 
 // heartbeat is how long clients of the test server hear nothing.

@@ -16,11 +16,13 @@ type interrupter struct {
 }
 
 // interrupt has no more read from the client.
-func (i *interrupter) interrupt() {
+func (i *interrupter) interrupt() { i.interruptIn(0) }
+
+func (i *interrupter) interruptIn(d time.Duration) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if !i.over {
-		_ = i.conn.SetReadDeadline(time.Now())
+		_ = i.conn.SetReadDeadline(time.Now().Add(d))
 	}
 }
 

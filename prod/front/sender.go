@@ -107,7 +107,7 @@ func (s *sender) Read(p []byte) (int, error) {
 	case errors.Is(context.Cause(s.ctx), budget.ErrRecalled):
 		err = s2.Errorf(s2.CodeRateLimited, "the request is cut off: %v: send what is not in again", budget.ErrRecalled)
 	default:
-		err = s2.Errorf(s2.CodeHotServer, "this star is closing: send what is not in to another")
+		err = errCutShort
 	}
 	return n, err
 }

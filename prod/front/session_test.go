@@ -29,7 +29,7 @@ func (s *server) session(set func(*http.Protocols), method, path string, fields 
 	s.t.Helper()
 	var p http.Protocols
 	set(&p)
-	transport := &http.Transport{Protocols: &p}
+	transport := &http.Transport{Protocols: &p, DialContext: s.dial}
 	s.t.Cleanup(transport.CloseIdleConnections)
 	body, up := io.Pipe()
 	r, _ := http.NewRequest(method, s.URL+"/v1/streams/"+path, body)
