@@ -40,3 +40,8 @@ func (s *Service) unchanged(ctx context.Context, k *known) bool {
 	n := s.recentNotices(ctx)
 	return time.Since(n.read) <= knownFor && n.Unchanged(k.id, k.version)
 }
+
+// current reports whether an append may go by what is known of its stream.
+func (s *Service) current(ctx context.Context, k *known) bool {
+	return time.Since(k.read) <= knownFor || s.unchanged(ctx, k)
+}

@@ -159,7 +159,7 @@ func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purp
 // openKnown opens a stream for an append or a tail without reading its rows: the star checks for
 // both that the stream is not deleted. It returns neither a stream nor an error if the rows must be read.
 func (s *Service) openKnown(ctx context.Context, at front.Address, k *known, purpose front.Purpose) (front.Stream, error) {
-	forAppend := purpose == front.ToAppend && (time.Since(k.read) <= knownFor || s.unchanged(ctx, k))
+	forAppend := purpose == front.ToAppend && s.current(ctx, k)
 	forTail := purpose == front.ToRead && front.OnlyTail(ctx) && s.unchanged(ctx, k) && s.admit(core.RefuseAppends) == nil
 	if !forAppend && !forTail {
 		return nil, nil

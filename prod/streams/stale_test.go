@@ -7,6 +7,8 @@ import (
 	"nova/prod/s2"
 )
 
+var atX = front.Address{Basin: basinName, Stream: "x"}
+
 // Star a has opened a stream for an append by what it knew, and the stream was deleted through b.
 func TestAnAppendToAReplacedStreamIsRetried(t *testing.T) {
 	f := newFleet(t)
@@ -51,4 +53,16 @@ func (f *fleet) add(session front.Appender, records ...s2.AppendRecord) error {
 		_, err = promise(f.t.Context())
 	}
 	return err
+}
+
+func TestASessionFollowsTheTimestampConfiguration(t *testing.T) {
+	f := newFleet(t)
+	a, _ := f.service("a")
+	b, _ := f.service("b")
+	f.create(a, "x", s2.StreamConfig{})
+	session := f.open(a, "x", front.ToAppend).Appender(t.Context())
+	must(t, f.add(session, text("one")))
+	_, _, err := b.EnsureStream(t.Context(), atX, s2.StreamConfig{Timestamping: &s2.Timestamping{Mode: new(s2.ClientRequire)}})
+	must(t, err)
+	f.eventually("the session needs timestamps", func() bool { return said(f.add(session, text("two"))) == s2.CodeInvalid })
 }

@@ -158,6 +158,8 @@ func (s *stream) Seek(ctx context.Context, timestamp uint64) (uint64, error) {
 // appender is a session of appends.
 type appender struct {
 	*stream
+	// config is the stream as Add has last read it. Promises use known, on another goroutine.
+	config *known
 
 	turn  chan struct{} // holds a token while somebody uses the following: that may take seconds
 	to    *daemon.Appender
@@ -166,11 +168,14 @@ type appender struct {
 
 // Appender begins a session of appends.
 func (s *stream) Appender(context.Context) front.Appender {
-	return &appender{stream: s, turn: make(chan struct{}, 1), to: s.star.Appender(s.known.id)}
+	return &appender{stream: s, config: s.known, turn: make(chan struct{}, 1), to: s.star.Appender(s.known.id)}
 }
 
 // Add gives a batch to the star.
 func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, error) {
+	if err := a.renewConfig(ctx); err != nil {
+		return nil, err
+	}
 	batch, err := a.batch(in)
 	if err == nil {
 		err = a.service.admitBatch(in)
@@ -209,6 +214,21 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 	}, nil
 }
 
+// renewConfig reads the stream's rows again if its configuration may have changed.
+func (a *appender) renewConfig(ctx context.Context) error {
+	if a.service.current(ctx, a.config) {
+		return nil
+	}
+	k, err := a.service.read(ctx, a.at, a.config.id)
+	switch reason := daemon.Reason(err); {
+	case err == nil:
+		a.config = k
+	case reason != serve.Deleted && reason != serve.NoStream: // The star reports a deletion.
+		return s2.Errorf(s2.CodeHotServer, "the configuration of stream %s/%s cannot be read, so the batch was not appended: send it again: %v", a.at.Basin, a.at.Stream, err)
+	}
+	return nil
+}
+
 // again gives the first batch once more: its star did not lead the stream any more, so that nothing
 // was appended. Batches that come meanwhile follow it. If one has come before, it was refused, and
 // the client is told so of both: then nothing of the request is in.
@@ -242,7 +262,7 @@ func (a *appender) batch(in *s2.AppendInput) (daemon.Batch, error) {
 	if in.FencingToken != nil {
 		b.Condition.HasToken, b.Condition.Token = true, *in.FencingToken
 	}
-	arrival, last, of := uint64(daemon.WallClock()), uint64(0), a.known.stream.Timestamps
+	arrival, last, of := uint64(daemon.WallClock()), uint64(0), a.config.stream.Timestamps
 	for i := range in.Records {
 		r, timestamp := &in.Records[i], arrival
 		switch {
