@@ -110,7 +110,11 @@ func (s *Service) read(ctx context.Context, at front.Address, id uint64) (*known
 func (s *Service) remember(at front.Address, k *known) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.known[at] == nil && len(s.known) >= knownAtMost {
+	old := s.known[at]
+	if old != nil && old.id == k.id {
+		k.leader.Store(old.leader.Load())
+	}
+	if old == nil && len(s.known) >= knownAtMost {
 		for victim := range s.known { // Map order is random.
 			delete(s.known, victim)
 			break

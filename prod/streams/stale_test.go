@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"errors"
 	"testing"
 
 	"nova/prod/front"
@@ -65,4 +66,28 @@ func TestASessionFollowsTheTimestampConfiguration(t *testing.T) {
 	_, _, err := b.EnsureStream(t.Context(), atX, s2.StreamConfig{Timestamping: &s2.Timestamping{Mode: new(s2.ClientRequire)}})
 	must(t, err)
 	f.eventually("the session needs timestamps", func() bool { return said(f.add(session, text("two"))) == s2.CodeInvalid })
+}
+
+func TestAForwardedReadKeepsTheLeader(t *testing.T) {
+	f := newFleet(t)
+	a, _ := f.service("a")
+	b, _ := f.service("b")
+	f.eventually("notices exist", func() bool { return a.recentNotices(t.Context()).Rev != 0 })
+	f.create(a, "x", s2.StreamConfig{})
+	f.mustAppend(f.open(a, "x", front.ToAppend), text("one"))
+	var elsewhere *front.Elsewhere
+	if _, err := b.Open(t.Context(), atX, front.ToRead); !errors.As(err, &elsewhere) {
+		t.Fatal(err)
+	}
+	leader := b.cached(atX).leader.Load()
+	k, err := b.find(t.Context(), atX)
+	must(t, err)
+	if got := k.leader.Load(); got == nil || got != leader {
+		t.Errorf("the leader is %v after the rows were read again, and was %v", got, leader)
+	}
+	must(t, a.DeleteStream(t.Context(), atX, ""))
+	f.create(a, "x", s2.StreamConfig{})
+	if k, err = b.find(t.Context(), atX); err != nil || k.leader.Load() != nil {
+		t.Errorf("a successor has the leader of the deleted stream, or: %v", err)
+	}
 }
