@@ -18,6 +18,10 @@ const (
 // backupTries is how often one step of a backup may fail.
 const backupTries = 4
 
+// partBytes is the size at which a part takes no more rows, however large Dials.PartMin and the rows
+// of a page are. With its last row, a part stays far below format.MaxSealed.
+const partBytes = 5 << 20
+
 // pageRows is the limit of a scan over all rows.
 func pageRows(d *core.Dials) int { return 32 * d.ScanPage }
 
@@ -233,12 +237,17 @@ func (b *Backup) readRows(t core.Turn, e *core.Env) (backupStep, core.Verdict) {
 		return 0, v
 	}
 	rows := slices.Grow(slices.Clip(b.rows), len(page.Rows))
+	b.from = nextKey(page, b.from)
 	for _, row := range page.Rows {
+		if b.bytes >= partBytes {
+			b.from = row.Key
+			break
+		}
 		if Kept(row.Key) {
 			rows, b.bytes = append(rows, row), b.bytes+int64(len(row.Key)+len(row.Val))
 		}
 	}
-	if b.rows, b.from = rows, nextKey(page, b.from); b.from != "" && b.bytes < e.Dials.PartMin {
+	if b.rows = rows; b.from != "" && b.bytes < min(e.Dials.PartMin, partBytes) {
 		return backupReadRows, core.Done
 	}
 	b.part = format.Seal(b.Name.Part(b.Manifest.Parts), format.EncodeRows(rows))

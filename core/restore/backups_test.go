@@ -2,12 +2,14 @@ package restore
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/duty"
+	"nova/core/format"
 	"nova/core/keys"
 )
 
@@ -96,5 +98,25 @@ func TestAnyAuditorTakesAnOverdueBackup(t *testing.T) {
 	}
 	if c.runFor(4*c.env.Dials.BackupEvery, new(backup.Keeper).Step); slices.Equal(c.keysUnder(keys.ManifestsPrefix), before) {
 		t.Error("it takes no backup")
+	}
+}
+
+// On R2 and with --s3-single-put, PartMin exceeds what a restore reads.
+func TestPartsAreSmallWhateverTheDials(t *testing.T) {
+	c := newCluster(t)
+	c.env.Dials.PartMin = 2 * format.MaxSealed
+	const rows = 12 // of 1 MiB, in one page
+	for i := range rows {
+		c.apply(core.Txn(core.Put(keys.Basin(strconv.Itoa(i)), strings.Repeat("v", 1<<20))))
+	}
+	var b backup.Backup
+	if c.must(false, b.Step); b.Manifest.Parts != 3 || b.Manifest.Rows != rows+1 {
+		t.Errorf("%d rows are in %d parts, want %d in 3", b.Manifest.Rows, b.Manifest.Parts, rows+1)
+	}
+	c.restoreWith()
+	for i := range rows {
+		if !c.has(keys.Basin(strconv.Itoa(i))) {
+			t.Errorf("row %d is not restored", i)
+		}
 	}
 }
