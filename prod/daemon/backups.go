@@ -62,6 +62,9 @@ func (c *Cluster) runBackupMachine(ctx context.Context, step func(core.Turn, *co
 const backupTries = 3
 
 func (c *Cluster) takeBackup(ctx context.Context) (*backup.Backup, error) {
+	if err := c.awaitFirstCheck(ctx); err != nil {
+		return nil, fmt.Errorf("back etcd up: %w", err)
+	}
 	for try := 1; ; try++ {
 		m := backup.Backup{ClusterID: c.identity.ID}
 		switch v, err := c.runBackupMachine(ctx, m.Step); {

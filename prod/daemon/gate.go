@@ -38,6 +38,14 @@ func (c *Cluster) openGate(ctx context.Context) (err error) {
 	return err
 }
 
+// awaitFirstCheck is for commands, which give up after a few writes that the gate has held back.
+func (c *Cluster) awaitFirstCheck(ctx context.Context) error {
+	if c.gate == nil {
+		return nil
+	}
+	return c.gate.AwaitFirstCheck(ctx)
+}
+
 // checkedMeta is the database for whoever writes.
 func (c *Cluster) checkedMeta() exec.Database {
 	if c.gate == nil {

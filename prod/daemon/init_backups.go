@@ -17,7 +17,10 @@ func (i *initialization) open(ctx context.Context, m format.Membership) (*Cluste
 		return nil, err
 	}
 	c.identity, c.unprobed = m, true
-	if err := c.connect(ctx, &config); err != nil {
+	if err = c.connect(ctx, &config); err == nil {
+		err = c.awaitFirstCheck(ctx)
+	}
+	if err != nil {
 		c.Close()
 		return nil, err
 	}

@@ -19,6 +19,9 @@ var (
 )
 
 const (
+	// checkAtOpen is how long Open waits for the first check. After etcd's space alarm that compares
+	// every row with a backup, which can take minutes.
+	checkAtOpen = 10 * time.Second
 	// slowStore is how long a check of all stores waits for the others once a standard store has passed.
 	slowStore = 3 * time.Second
 	// minCheckEvery spares idle processes with short dials. They confirm the generation on demand.
@@ -31,6 +34,8 @@ const (
 
 // keepChecked repeats the check of a start until it has passed, and after every reconnection.
 func (g *Gate) keepChecked() {
+	g.checkAll(g.life)
+	close(g.tried)
 	for g.life.Err() == nil {
 		if state := g.currentState(); state == checked || state == refused {
 			select {
@@ -41,6 +46,19 @@ func (g *Gate) keepChecked() {
 			sleep(g.life, duration(g.Env.Dials.BackoffFirst))
 		}
 	}
+}
+
+// AwaitFirstCheck waits until the check that Open began has ended, and returns why etcd is refused.
+// It does not wait for a store that fails.
+func (g *Gate) AwaitFirstCheck(ctx context.Context) error {
+	select {
+	case <-g.tried:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.refusal
 }
 
 func (g *Gate) currentState() state {

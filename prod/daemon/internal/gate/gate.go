@@ -10,6 +10,7 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"strconv"
@@ -42,6 +43,7 @@ type Gate struct {
 	running  sync.WaitGroup
 	flushing sync.WaitGroup
 	recheck  chan struct{}
+	tried    chan struct{}                // closed when the first check has ended, with any result
 	asks     map[core.Store]chan struct{} // a token has the store confirm the generation
 
 	mu         sync.Mutex
@@ -63,7 +65,7 @@ type Gate struct {
 type state uint8
 
 const (
-	starting    state = iota // reads only: no standard store has answered yet
+	starting    state = iota // reads only: the first check has not passed yet
 	checked                  // everything
 	reconnected              // nothing until the next check
 	refused                  // nothing, for good
@@ -72,9 +74,10 @@ const (
 var unknown = core.Reply{Outcome: core.Unknown}
 
 // Open checks etcd against the buckets, and goes on doing so until Close. If no standard store
-// answers, the gate opens all the same, and lets nothing be written until one does.
+// answers, or the check takes longer than checkAtOpen, the gate opens all the same, and lets nothing
+// be written until the check has passed.
 func Open(ctx context.Context, c Config) (*Gate, error) {
-	g := &Gate{Config: c, changed: make(chan struct{}), recheck: make(chan struct{}, 1),
+	g := &Gate{Config: c, changed: make(chan struct{}), recheck: make(chan struct{}, 1), tried: make(chan struct{}),
 		asks: map[core.Store]chan struct{}{}, machines: map[*context.CancelCauseFunc]struct{}{}}
 	var err error
 	if g.driver, err = g.newDriver(false); err != nil {
@@ -85,20 +88,21 @@ func Open(ctx context.Context, c Config) (*Gate, error) {
 		return nil, err
 	}
 	g.life, g.end = context.WithCancel(context.Background())
-	if g.checkAll(ctx); g.state == refused || ctx.Err() != nil {
-		g.Close()
-		if g.refusal != nil {
-			return nil, g.refusal
-		}
-		return nil, context.Cause(ctx)
-	}
 	for store := range c.Stores {
 		g.asks[store] = make(chan struct{}, 1)
+	}
+	g.running.Go(g.keepChecked)
+	brief, cancel := context.WithTimeout(ctx, checkAtOpen)
+	defer cancel()
+	if err = g.AwaitFirstCheck(brief); err != nil && (ctx.Err() != nil || g.currentState() == refused) {
+		g.Close()
+		return nil, cmp.Or(g.refusal, err)
+	} else if err != nil {
+		g.Log.Warn("etcd is still being compared with the buckets: nothing is written until that has ended")
 	}
 	for store := range c.Stores {
 		g.running.Go(func() { g.watch(store) })
 	}
-	g.running.Go(g.keepChecked)
 	return g, nil
 }
 

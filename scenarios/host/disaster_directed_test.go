@@ -1,0 +1,113 @@
+package host
+
+import (
+	"context"
+	"log/slog"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/prod/daemon"
+	"nova/prod/exec"
+	"nova/sim/world"
+)
+
+// hooked is a metastore whose sessions call the test first.
+type hooked struct {
+	exec.Database
+	beforeScan func(ctx context.Context, from string)
+	full       *atomic.Bool // puts are refused
+}
+
+func (h hooked) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
+	s, err := h.Database.Session(ttl, log)
+	return hookedSession{s, h}, err
+}
+
+type hookedSession struct {
+	exec.Session
+	hooks hooked
+}
+
+func (s hookedSession) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
+	s.hooks.beforeScan(ctx, from)
+	return s.Session.Scan(ctx, from, end, limit)
+}
+
+func (s hookedSession) Txn(ctx context.Context, writes []core.Write) (core.Reply, error) {
+	for _, w := range writes {
+		if w.Verb == core.VPut && s.hooks.full != nil && s.hooks.full.Load() {
+			return core.Reply{Outcome: core.NoSpace}, nil
+		}
+	}
+	return s.Session.Txn(ctx, writes)
+}
+
+// stopped runs a test on a cluster whose processes have ended. Nothing judges its metastore.
+func stopped(t *testing.T, test func(ctx context.Context, r *run, config daemon.Config, at *metaAddress)) {
+	bubble(t, 1, func(l Life) Report {
+		r := l.begin()
+		r.serving.end()
+		r.auditing.end()
+		p, at := &process{name: "test"}, &metaAddress{unjudged: &world.World{}, connection: 1}
+		r.s.locked(func() { at.unjudged.Meta = r.s.world.Clone().Meta })
+		at.unjudged.Meta.KeepHistory(keptRevisions)
+		config := r.config(p)
+		config.Meta = &database{s: r.s, net: r.net, p: p, address: at}
+		test(context.Background(), r, config, at)
+		r.outside.end()
+		r.net.landing.Wait()
+		return Report{Breach: r.s.breach}
+	})
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// A backup of a full metastore has no stamp, so the next start compares all rows with it.
+func TestALongCheckKeepsNoProcessFromStarting(t *testing.T) {
+	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
+		var full atomic.Bool
+		config.Meta = hooked{config.Meta, func(ctx context.Context, from string) {
+			if from == backup.FirstKey || strings.HasPrefix(from, "z") {
+				sleep(ctx, 200*time.Millisecond)
+			}
+		}, &full}
+		r.s.locked(func() {
+			for i := range 400 * 32 { // 400 pages
+				at.unjudged.Apply(new(core.Txn(core.Put("z"+strconv.Itoa(i), ""))), world.When{Now: now()})
+			}
+		})
+		config.Dials.ScanPage = 1
+		before := must(daemon.Open(ctx, config))
+		full.Store(true)
+		must(before.BackUp(ctx))
+		before.Close()
+
+		within, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		c, err := daemon.Open(within, config)
+		if err != nil {
+			t.Errorf("the process does not start: %v", err)
+			return
+		}
+		defer c.Close()
+		if err := daemon.NewShutdown(c.Log).Ready(ctx, c); err == nil {
+			t.Error("the process is ready before the check has passed")
+		}
+		if _, err := c.BackUp(ctx); err != nil || within.Err() == nil {
+			t.Errorf("the backup ends with %v; it has waited for the check: %v", err, within.Err() != nil)
+		}
+		if err := daemon.NewShutdown(c.Log).Ready(ctx, c); err != nil {
+			t.Errorf("after the check the process is not ready: %v", err)
+		}
+	})
+}
