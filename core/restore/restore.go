@@ -39,8 +39,9 @@ func (o *Order) all(e *core.Env) []core.Store {
 	return o.reachable(slices.Concat(e.Stores.ByClass[:]...)...)
 }
 
-// Restore is one attempt. Its dials must keep the cluster's agreement, which each manifest has. It
-// does not pass a backup.Gate, and retries for as long as a store or the metastore fails.
+// Restore is one attempt. Its dials must have the cluster's shards; the graces come from the
+// cluster's row. It does not pass a backup.Gate, and retries for as long as a store or the metastore
+// fails.
 //
 // Done: the cluster can start. Broken: Report.Why says what the operator has to do.
 type Restore struct {
@@ -52,11 +53,13 @@ type Restore struct {
 	read   backup.Read
 	backup backup.Backup
 
-	candidates []keys.Backup // the first is being restored; immutable
-	unanswered int           // reads of the first candidate, in a row
-	lastBroken keys.Backup   // with which the check last ran out of candidates
-	begun      int           // generations that this attempt has tried to begin
+	candidates []keys.Backup    // the first is being restored; immutable
+	unanswered int              // reads of the first candidate, in a row
+	lastBroken keys.Backup      // with which the check last ran out of candidates
+	begun      int              // generations that this attempt has tried to begin
+	agreed     format.Agreement // of the cluster's row as read last, with the longest request lifetime so far
 	wait       wait
+	waited     core.Ms // the request lifetime for which it has waited
 	parts      uint32
 	part       uint32
 	writes     [][]core.Write // transactions of the part that are not sent yet; immutable
@@ -106,8 +109,12 @@ const (
 )
 
 // Step restores the metastore.
-func (r *Restore) Step(t core.Turn, e *core.Env, o *Order) core.Verdict {
+func (r *Restore) Step(t core.Turn, given *core.Env, o *Order) core.Verdict {
+	e := new(*given)
 	for {
+		if r.agreed.Shards != 0 {
+			r.agreed.Adopt(&e.Dials)
+		}
 		next, v := r.step+1, core.Done
 		switch core.AtStep(&t, r.step) {
 		case restoreFindBackups: // One is read whole before anything changes: the cluster may be running.
@@ -119,7 +126,7 @@ func (r *Restore) Step(t core.Turn, e *core.Env, o *Order) core.Verdict {
 		case restoreBeginGeneration:
 			v = r.beginGeneration(t, e, o)
 		case restoreAwaitRequests:
-			v = r.wait.run(t, &r.Report)
+			v, r.waited = r.wait.run(t, &r.Report), e.Dials.RequestLife
 		case restoreListBackups: // Only now can no floor rise any more.
 			v = r.listBackups(t, e, o)
 		case restoreEmptyRows:
@@ -131,9 +138,7 @@ func (r *Restore) Step(t core.Turn, e *core.Env, o *Order) core.Verdict {
 		case restoreLoadRows:
 			next, v = r.loadRows(t)
 		case restoreReplayLog:
-			if v = r.replay.run(t, e, o, r.claim.mark, &r.found, &r.Report); v == core.Done {
-				v = r.checkCluster(e, o)
-			}
+			next, v = r.replayLog(t, e, o)
 		case restoreSearchChains:
 			v = r.search.run(t, e, o, &r.found, &r.Report)
 		case restoreSettleChains:
@@ -249,7 +254,21 @@ func (r *Restore) beginGeneration(t core.Turn, e *core.Env, o *Order) core.Verdi
 // generationTries bounds the generations that one attempt begins.
 const generationTries = 8
 
-// checkCluster refuses dials and stores that are not the cluster's.
+// replayLog begins again with the wait if the log has raised the lifetime of requests.
+func (r *Restore) replayLog(t core.Turn, e *core.Env, o *Order) (restoreStep, core.Verdict) {
+	v := r.replay.run(t, e, o, r.claim.mark, &r.found, &r.Report)
+	if v == core.Done {
+		v = r.checkCluster(e, o)
+	}
+	if v != core.Done || r.agreed.RequestLife <= r.waited {
+		return restoreSearchChains, v
+	}
+	r.replay, r.wait = replay{}, waitFor(r.agreed.RequestLife-r.waited)
+	r.Report.Phase, r.Report.Changes = Waiting, 0
+	return restoreAwaitRequests, v
+}
+
+// checkCluster refuses shards and stores that are not the cluster's, and takes its graces.
 func (r *Restore) checkCluster(e *core.Env, o *Order) core.Verdict {
 	m, err := format.DecodeMembership(r.found.cluster)
 	switch {
@@ -257,9 +276,11 @@ func (r *Restore) checkCluster(e *core.Env, o *Order) core.Verdict {
 		return r.Report.refuse("the cluster's row in the buckets does not decode: " + err.Error())
 	case m.Format() > format.Newest():
 		return r.Report.refuse("the cluster has format " + m.Format().String() + ": upgrade nova")
-	case m.Agreement != format.AgreementOf(&e.Dials):
-		return r.Report.refuse(fmt.Sprintf("the cluster's graces and shards are %+v: restore with the same", m.Agreement))
+	case m.Shards != uint64(e.Dials.Shards):
+		return r.Report.refuse(fmt.Sprintf("the cluster has %d shards: restore with the same", m.Shards))
 	}
+	r.agreed = m.Agreement
+	r.agreed.RequestLife = max(m.RequestLife, e.Dials.RequestLife)
 	for _, store := range o.reachable(m.Stores...) {
 		if !slices.Contains(o.all(e), store) {
 			return r.Report.refuse(fmt.Sprintf("the cluster also has the store %s: name it, or name it as lost", store))

@@ -3,11 +3,14 @@ package restore
 import (
 	"bytes"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
 	"nova/core"
 	"nova/core/backup"
+	"nova/core/format"
+	"nova/core/internal/fanout"
 	"nova/core/keys"
 	"nova/core/plain"
 	"nova/core/serve"
@@ -187,4 +190,43 @@ func TestEarlierRetriesLeaveTriesForTheGeneration(t *testing.T) {
 		return first || op.Kind == core.KList && c.now < until
 	}
 	c.restoreWith()
+}
+
+// nova init has changed the graces, and the backup that is restored has the old ones.
+func TestARestoreOutlivesAChangeOfGraces(t *testing.T) {
+	for name, inNewerBackup := range map[string]bool{"in the log alone": false, "in a damaged backup": true} {
+		for _, givenNew := range []bool{false, true} {
+			c := newCluster(t)
+			row, _ := c.Meta.Lookup(keys.ClusterKey)
+			m, _ := format.DecodeMembership(row.Val)
+			m.ReadGrace, m.RequestLife = 3*m.ReadGrace, 3*m.RequestLife
+			var calls fanout.Calls
+			c.must(true, func(t core.Turn, _ *core.Env) core.Verdict {
+				_, v := calls.One(t, func() core.Op { return core.Txn(core.Put(keys.ClusterKey, m.Encode())) })
+				return v
+			})
+			if inNewerBackup {
+				var b backup.Backup
+				c.must(false, b.Step)
+				c.remove(b.Name.Part(0))
+			}
+			id := c.create("s")
+			c.fill(id, 3)
+			if givenNew {
+				m.Adopt(&c.env.Dials)
+			}
+			began, lastLoad := c.now, core.Ms(0)
+			c.fails = func(op *core.Op) bool {
+				if op.Kind == core.KTxn && slices.Contains(op.Txn, core.DelRange(backup.FirstKey, keys.RestoringKey)) {
+					lastLoad = c.now
+				}
+				return false
+			}
+			c.restoreWith()
+			c.wantEnd(id, 3)
+			if row, _ = c.Meta.Lookup(keys.ClusterKey); row.Val != m.Encode() || lastLoad-began < m.RequestLife {
+				t.Errorf("%s, given the new graces: %v: the row is %q, and loaded after %d ms of %d", name, givenNew, row.Val, lastLoad-began, m.RequestLife)
+			}
+		}
+	}
 }
