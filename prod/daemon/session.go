@@ -66,9 +66,20 @@ func (s *Session) Close(ctx context.Context) error {
 
 var errSessionClosed = errors.New("the session is closed")
 
-// beginCall begins a call's work in the driver: its context ends with the session, too. The
-// caller must call done before it begins anything else.
+// beginCall is enter for a call that uses the driver directly. Like a machine, it ends when the
+// process reconnects: the change log of another etcd says nothing about its replies.
 func (s *Session) beginCall(ctx context.Context) (_ context.Context, done func(), err error) {
+	ctx, leave, err := s.enter(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := s.c.forMachine(ctx)
+	return ctx, func() { cancel(); leave() }, nil
+}
+
+// enter begins a call's work in the driver: its context ends with the session, too. The caller
+// must call done before it begins anything else.
+func (s *Session) enter(ctx context.Context) (_ context.Context, done func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.life.Err() != nil {
@@ -82,7 +93,7 @@ func (s *Session) beginCall(ctx context.Context) (_ context.Context, done func()
 
 // driveMachine runs one machine; see Cluster.run.
 func (s *Session) driveMachine(ctx context.Context, b transcript.Begin, m any, step func(core.Turn) bool) error {
-	ctx, done, err := s.beginCall(ctx)
+	ctx, done, err := s.enter(ctx)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
+	"nova/core/keys"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 	"nova/sim/world"
@@ -108,6 +110,30 @@ func TestALongCheckKeepsNoProcessFromStarting(t *testing.T) {
 		}
 		if err := daemon.NewShutdown(c.Log).Ready(ctx, c); err != nil {
 			t.Errorf("after the check the process is not ready: %v", err)
+		}
+	})
+}
+
+// The metastore is set back between a transaction and its flush. The snapshot passes the check, and
+// has no change that waits for the log.
+func TestAChangeThatASnapshotUndidIsNotAcknowledged(t *testing.T) {
+	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
+		var snapshot atomic.Pointer[world.World]
+		config.Meta = hooked{Database: config.Meta, beforeScan: func(_ context.Context, from string) {
+			if from == keys.ChangePrefix && snapshot.Load() != nil {
+				r.s.locked(func() { at.unjudged, at.connection = snapshot.Swap(nil), at.connection+1 })
+			}
+		}}
+		c := must(daemon.Open(ctx, config))
+		defer c.Close()
+		session := must(c.NewSession(nil))
+		defer func() { _ = session.Close(ctx) }() // It holds no lease.
+		r.s.locked(func() { snapshot.Store(at.unjudged.Clone()) })
+		if applied, err := session.Commit(ctx, core.Put(keys.Basin("undone"), "")); !errors.Is(err, daemon.ErrUndecided) {
+			t.Errorf("the change is answered with %v, %v", applied, err)
+		}
+		if applied, err := session.Commit(ctx, core.Put(keys.Basin("next"), "")); !applied {
+			t.Errorf("the next change fails: %v", err)
 		}
 	})
 }
