@@ -34,6 +34,9 @@ func deadline(d *core.Dials, b keys.Backup) core.Ms { return b.Began + 4*d.JobDe
 // Done: Name is whole. Again: Why says what failed. Broken: a later generation has begun.
 type Backup struct {
 	ClusterID string // whose row the metastore must have; "": any cluster's
+	// Known is the layout of an earlier manifest. Its stores stay first in the new one, because the
+	// first is the home of settled objects, and a command may have been given only some.
+	Known core.Stores
 
 	// A restore sets these. Its metastore has no cluster's row yet, and holds the restored rows only
 	// for as long as its claim is unchanged.
@@ -83,7 +86,7 @@ func (b *Backup) Step(t core.Turn, e *core.Env) core.Verdict {
 		switch core.AtStep(&t, b.step) {
 		case backupBegin:
 			b.Name = keys.Backup{Generation: e.Generation, Began: t.Now, Writer: format.CRC([]byte(e.Attempt(t)))}
-			b.guard, b.Manifest = b.Claim, format.Manifest{Cluster: b.Cluster, Stores: e.Stores}
+			b.guard, b.Manifest = b.Claim, format.Manifest{Cluster: b.Cluster, Stores: extend(b.Known, e.Stores)}
 			b.stores, b.from, next = e.Stores.ByClass[core.Standard], FirstKey, backupReadCluster
 		case backupReadCluster: // Before the confirmation, which rules out that a restore wrote the row.
 			if next, b.stamps = backupFindStores, b.Cluster == ""; b.stamps {
@@ -136,6 +139,18 @@ func (b *Backup) Step(t core.Turn, e *core.Env) core.Verdict {
 			return v
 		}
 	}
+}
+
+// extend returns a layout with the stores of another one that it lacks.
+func extend(layout, other core.Stores) core.Stores {
+	for class, stores := range other.ByClass {
+		for _, store := range stores {
+			if !slices.Contains(layout.ByClass[class], store) {
+				layout.ByClass[class] = append(slices.Clip(layout.ByClass[class]), store)
+			}
+		}
+	}
+	return layout
 }
 
 // retryFrom returns the step with which a failed one is tried again. A compare needs a new read, and

@@ -61,12 +61,14 @@ func (c *Cluster) runBackupMachine(ctx context.Context, step func(core.Turn, *co
 // backupTries is how often a command begins a backup that fails.
 const backupTries = 3
 
+// takeBackup is for commands. Only the backups of auditors and restores drop or reorder buckets.
 func (c *Cluster) takeBackup(ctx context.Context) (*backup.Backup, error) {
 	if err := c.awaitFirstCheck(ctx); err != nil {
 		return nil, fmt.Errorf("back etcd up: %w", err)
 	}
+	known, _ := c.newestManifest(ctx) // Missing or damaged backups must not prevent a new one.
 	for try := 1; ; try++ {
-		m := backup.Backup{ClusterID: c.identity.ID}
+		m := backup.Backup{ClusterID: c.identity.ID, Known: known.Stores}
 		switch v, err := c.runBackupMachine(ctx, m.Step); {
 		case err != nil:
 			return nil, fmt.Errorf("back etcd up: %w", err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/keys"
+	"nova/core/restore"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 	"nova/sim/world"
@@ -135,5 +137,25 @@ func TestAChangeThatASnapshotUndidIsNotAcknowledged(t *testing.T) {
 		if applied, err := session.Commit(ctx, core.Put(keys.Basin("next"), "")); !applied {
 			t.Errorf("the next change fails: %v", err)
 		}
+	})
+}
+
+func TestABackupWithSomeBucketsKeepsTheLayout(t *testing.T) {
+	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
+		backUpAndRestore := func(order restore.Order, want ...string) {
+			c := must(daemon.Open(ctx, config))
+			must(c.BackUp(ctx))
+			c.Close()
+			r.s.locked(func() { at.unjudged = &world.World{} })
+			at.unjudged.Meta.KeepHistory(keptRevisions)
+			got, err := daemon.Restore(ctx, config, daemon.RestoreOptions{Order: order})
+			if err != nil || !slices.Equal(got.Buckets[core.Standard], want) {
+				t.Errorf("the restore ends with %v and the standard buckets %q, want %q", err, got.Buckets[core.Standard], want)
+			}
+		}
+		config.Buckets[core.Standard] = []string{"std2"}
+		backUpAndRestore(restore.Order{}, "std", "std2")
+		backUpAndRestore(restore.Order{Lost: []core.Store{"std"}, AcceptLoss: true}, "std2")
+		backUpAndRestore(restore.Order{Lost: []core.Store{"std"}}, "std2") // It is the home no more.
 	})
 }
