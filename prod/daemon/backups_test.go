@@ -1,6 +1,9 @@
 package daemon
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"nova/core"
@@ -12,6 +15,27 @@ func TestADirectoryBucketIsKnownByItsName(t *testing.T) {
 	for store, want := range map[core.Store]bool{"a": false, "b--use1-az4--x-s3": true, "c": false} {
 		if got := c.Bucket(store).Express; got != want {
 			t.Errorf("%s is a directory bucket: %v", store, got)
+		}
+	}
+}
+
+func TestOnlyAnAbsentBucketIsCalledLost(t *testing.T) {
+	_, stack := clusterOn(t)
+	for code, status := range map[string]int{"NoSuchBucket": http.StatusNotFound, "AccessDenied": http.StatusForbidden} {
+		others := leadingTo(t, stack)
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if !strings.HasPrefix(r.URL.Path, "/nova-express") {
+				others.ServeHTTP(w, r)
+				return
+			}
+			http.Error(w, "<Error><Code>"+code+"</Code></Error>", status)
+		}))
+		defer server.Close()
+		config := clusterAt(t, stack, "restored/", "nova-standard", "nova-express")
+		config.S3.URL = server.URL
+		_, err := Restore(t.Context(), config, RestoreOptions{})
+		if err == nil || !strings.Contains(err.Error(), "nova-express") || strings.Contains(err.Error(), "--lost-bucket") != (code == "NoSuchBucket") {
+			t.Errorf("%s: %v", code, err)
 		}
 	}
 }

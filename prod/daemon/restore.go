@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"nova/core"
 	"nova/core/format"
 	"nova/core/restore"
+	"nova/prod/s3store"
 )
 
 // RestoreOptions say what to restore, and what may be missing.
@@ -39,9 +41,11 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 	if err == nil {
 		defer cl.Close()
 		err = cl.checkAllAnswer()
+	} else if ctx.Err() == nil && isGone(err) {
+		err = fmt.Errorf("%w; %s", err, aboutLostBucket)
 	}
 	if err != nil {
-		return r, fmt.Errorf("restore: nothing was changed: %w; a bucket that is gone for good needs --lost-bucket", err)
+		return r, fmt.Errorf("restore: nothing was changed: %w", err)
 	}
 	m := restore.Restore{Report: restore.Report{Losses: losses}}
 	v, err := cl.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict {
@@ -60,10 +64,18 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 	return r, nil
 }
 
+const aboutLostBucket = "a bucket that is gone for good needs --lost-bucket"
+
+// isGone reports whether a bucket or its contents are absent. One that denies access may be intact.
+func isGone(err error) bool {
+	var wrong *s3store.WrongStore
+	return errors.As(err, &wrong) && !strings.Contains(wrong.Found, "does not let it be seen")
+}
+
 func (c *Cluster) checkAllAnswer() error {
 	for _, name := range c.storeNames() {
 		if _, late := c.objects[name].(*lateStore); late {
-			return fmt.Errorf("bucket %s does not answer", name)
+			return fmt.Errorf("bucket %s does not answer; %s", name, aboutLostBucket)
 		}
 	}
 	return nil

@@ -230,13 +230,13 @@ func (s *Session) Get(ctx context.Context, ks ...string) ([]core.Row, error) {
 			return answered
 		})
 	})); err != nil {
-		return nil, fmt.Errorf("read rows %s: does etcd answer? %w", ks, err)
+		return nil, fmt.Errorf("read rows %s: %w: %s", ks, err, s.c.whoIsAway())
 	}
 	rows := make([]core.Row, len(ks))
 	for i, k := range ks {
 		r := &replies[i]
 		if _, definite := r.Found(); !definite {
-			return nil, fmt.Errorf("read row %s: %s: does etcd answer?", k, r.Outcome)
+			return nil, fmt.Errorf("read row %s: %s: %s", k, r.Outcome, s.c.whoIsAway())
 		}
 		rows[i] = r.Row(k)
 	}
@@ -259,6 +259,8 @@ func (s *Session) Commit(ctx context.Context, writes ...core.Write) (applied boo
 		return true, nil
 	case core.Conflict:
 		return false, nil
+	case core.Unknown:
+		return false, fmt.Errorf("commit a change: %w: %s", ErrUndecided, s.c.whoIsAway())
 	default:
 		return false, fmt.Errorf("write to etcd: %s: %w", r.Outcome, ErrUndecided)
 	}
@@ -273,7 +275,7 @@ func (s *Session) Scan(ctx context.Context, from, end string, limit int) (rows [
 	defer done()
 	r := s.host.driver.Do(ctx, core.Scan(from, end, limit))
 	if r.Outcome != core.OK {
-		return nil, false, fmt.Errorf("read rows from %s on: %s: does etcd answer?", from, r.Outcome)
+		return nil, false, fmt.Errorf("read rows from %s on: %s: %s", from, r.Outcome, s.c.whoIsAway())
 	}
 	if isListed(from) {
 		err = s.awaitLog(ctx)

@@ -159,3 +159,22 @@ func TestABackupWithSomeBucketsKeepsTheLayout(t *testing.T) {
 		backUpAndRestore(restore.Order{Lost: []core.Store{"std"}}, "std2") // It is the home no more.
 	})
 }
+
+func TestErrorsNameTheStoresThatAreAway(t *testing.T) {
+	stopped(t, func(ctx context.Context, r *run, config daemon.Config, _ *metaAddress) {
+		c := must(daemon.Open(ctx, config))
+		defer c.Close()
+		session := must(c.NewSession(nil))
+		defer func() { _ = session.Close(ctx) }() // It holds no lease.
+		r.net.begin(storeAway, time.Hour)
+		key := keys.Basin("unlogged")
+		_, commit := session.Commit(ctx, core.Put(key, ""))
+		_, get := session.Get(ctx, key)
+		_, _, scan := session.Scan(ctx, key, key+"\x00", 1)
+		for _, err := range []error{commit, get, scan} {
+			if err == nil || !strings.Contains(err.Error(), "std") && !strings.Contains(err.Error(), "the stores") {
+				t.Errorf("without the stores: %v", err)
+			}
+		}
+	})
+}
