@@ -135,6 +135,9 @@ func (c *Cluster) keepBackups(ctx context.Context, auditor *host, log *slog.Logg
 			return
 		}
 	}
+	if c.gate != nil {
+		c.gate.ExpectBackups()
+	}
 	own, err := c.newBackupHost(log)
 	if err != nil {
 		log.Error("this auditor takes no backups", "err", err)

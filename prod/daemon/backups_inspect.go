@@ -165,9 +165,9 @@ func backupMetrics(m metric.Meter, c *Cluster) error {
 			return nil
 		}
 		o.ObserveFloat64(interval, float64(c.Dials.BackupEvery)/1000)
-		if all, known := c.gate.Backups(ctx); len(all) > 0 {
+		if all, missing := c.gate.Backups(ctx); len(all) > 0 {
 			o.ObserveFloat64(age, float64(max(WallClock()-all[0].Began, 0))/1000)
-		} else if known && keepsBackups(c.identity) {
+		} else if missing {
 			o.ObserveFloat64(age, math.Inf(1))
 		}
 		return nil

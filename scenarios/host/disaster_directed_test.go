@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +16,8 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
+	"nova/core/duty"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/restore"
 	"nova/prod/daemon"
@@ -175,6 +180,59 @@ func TestErrorsNameTheStoresThatAreAway(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), "std") && !strings.Contains(err.Error(), "the stores") {
 				t.Errorf("without the stores: %v", err)
 			}
+		}
+	})
+}
+
+func TestTheAgeOfBackupsAcrossAnUpgrade(t *testing.T) {
+	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
+		setUnfinished := func(unfinished bool) {
+			r.s.locked(func() {
+				row, _ := at.unjudged.Meta.Lookup(keys.ClusterKey)
+				m := must(format.DecodeMembership(row.Val))
+				m.Upgrade.Unfinished = unfinished
+				at.unjudged.Apply(new(core.Txn(core.Put(keys.ClusterKey, m.Encode()))), world.When{Now: now()})
+			})
+		}
+		setUnfinished(true)
+		r.s.locked(func() {
+			for _, bucket := range r.s.beside.Buckets() {
+				for _, item := range r.s.beside.Apply(new(core.List(bucket.Name, "", "", 1000)), world.When{Now: now()}).Items {
+					if strings.Contains(item.Key, keys.ManifestsPrefix) {
+						bucket.Remove(item.Key)
+					}
+				}
+			}
+		})
+		config.Meta = hooked{Database: config.Meta, beforeScan: func(ctx context.Context, from string) {
+			if from == duty.ScanAuditors().Key { // So the auditor takes no backup.
+				<-ctx.Done()
+			}
+		}}
+		config.Dials.BackupEvery = 60_000
+		c := must(daemon.Open(ctx, config))
+		defer c.Close()
+		defer must(c.StartAuditor(daemon.AuditorConfig{ID: "upgraded"})).Kill()
+		metrics := must(daemon.Metrics(&daemon.Tally{}, c))
+		ageAfter := func(wait time.Duration) (seconds float64) { // 0: it is not reported
+			time.Sleep(wait)
+			w := httptest.NewRecorder()
+			metrics.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", http.NoBody))
+			if _, rest, ok := strings.Cut(w.Body.String(), "\nnova_backup_age_seconds "); ok {
+				return must(strconv.ParseFloat(strings.Fields(rest)[0], 64))
+			}
+			return 0
+		}
+		if age := ageAfter(time.Second); age != 0 {
+			t.Errorf("during the upgrade the age is %v", age)
+		}
+		setUnfinished(false)
+		if age := ageAfter(20 * time.Second); !math.IsInf(age, 1) {
+			t.Errorf("without a backup the age is %v", age)
+		}
+		must(c.BackUp(ctx))
+		if age := ageAfter(20 * time.Second); age < 20 || age > 25 {
+			t.Errorf("20 seconds after a backup the age is %v", age)
 		}
 	})
 }

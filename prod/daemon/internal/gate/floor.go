@@ -15,9 +15,10 @@ const listWithin = 500 * time.Millisecond
 
 // floor is the last listing of the backups.
 type floor struct {
-	list    backup.List
-	began   time.Time
-	listing bool
+	list     backup.List
+	began    time.Time
+	listing  bool
+	expected bool // the cluster keeps backups
 }
 
 // currentFloor returns the highest revision on whose strength an object may be deleted.
@@ -34,11 +35,21 @@ func (g *Gate) currentFloor(ctx context.Context) int64 {
 	return list.Floor(g.Env.Generation)
 }
 
-// Backups returns the retained backups by a recent listing, newest first, and reports whether a
-// store has answered it.
-func (g *Gate) Backups(ctx context.Context) (_ []keys.Backup, known bool) {
+// ExpectBackups says that the cluster keeps backups from now on.
+func (g *Gate) ExpectBackups() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.floor.expected = true
+}
+
+// Backups returns the retained backups by a recent listing, newest first. It reports whether
+// backups are expected, and the stores that answer have none.
+func (g *Gate) Backups(ctx context.Context) (own []keys.Backup, missing bool) {
 	list := g.list(ctx)
-	return list.Newest(g.Env.Generation), list.Answered > 0
+	own = list.Newest(g.Env.Generation)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return own, g.floor.expected && list.Answered > 0 && len(own) == 0
 }
 
 func (g *Gate) list(ctx context.Context) (list backup.List) {
