@@ -121,26 +121,41 @@ func (r *replay) collect(f *found, report *Report) (changes []backup.Change) {
 		}
 	}
 	changes = newestOfEach(changes)
-	streams := slices.Clone(f.logged)
+	var page replayed
 	for _, c := range changes {
 		if !c.Deleted {
 			f.note(c.Row)
 		}
 		if id, err := keys.ParseStream(c.Key); err == nil {
-			streams = append(streams, id)
+			page.streams = append(page.streams, id)
 		}
 	}
-	slices.Sort(streams)
-	f.logged = slices.Compact(streams)
 	changes = slices.DeleteFunc(changes, func(c backup.Change) bool { return c.Key == keys.ClusterKey || strings.HasPrefix(c.Key, "chain/") })
 	slices.SortFunc(changes, func(a, b backup.Change) int {
 		return cmp.Or(cmp.Compare(roundOf(&a), roundOf(&b)), cmp.Compare(a.Rev, b.Rev), cmp.Compare(a.Key, b.Key))
 	})
 	report.Changes += int64(len(changes))
 	if i := slices.IndexFunc(changes, func(c backup.Change) bool { return roundOf(&c) == roundWatermarks }); i >= 0 {
-		changes, f.watermarks = changes[:i], newestOfEach(slices.Concat(f.watermarks, changes[i:]))
+		changes, page.watermarks = changes[:i], slices.Clone(changes[i:])
 	}
+	f.pages = append(slices.Clip(f.pages), page)
 	return changes
+}
+
+// replayed is what one page adds to found.logged and found.watermarks.
+type replayed struct {
+	streams    []uint64        // immutable
+	watermarks []backup.Change // immutable
+}
+
+// joinPages sorts once what all pages have found.
+func (f *found) joinPages() {
+	var all replayed
+	for _, page := range f.pages {
+		all.streams, all.watermarks = append(all.streams, page.streams...), append(all.watermarks, page.watermarks...)
+	}
+	slices.Sort(all.streams)
+	f.logged, f.watermarks, f.pages = slices.Compact(all.streams), newestOfEach(all.watermarks), nil
 }
 
 // newestOfEach sorts changes by key, and keeps the newest of each row.

@@ -80,6 +80,7 @@ type found struct {
 	backedUp   [keys.StreamCounters]uint64 // the same, by the backup alone
 	logged     []uint64                    // the streams in the log, sorted; immutable
 	watermarks []backup.Change             // immutable
+	pages      []replayed                  // of the log, until it is replayed; immutable
 	chains     []chain                     // that may have slots to absorb; immutable
 }
 
@@ -258,6 +259,7 @@ const generationTries = 8
 func (r *Restore) replayLog(t core.Turn, e *core.Env, o *Order) (restoreStep, core.Verdict) {
 	v := r.replay.run(t, e, o, r.claim.mark, &r.found, &r.Report)
 	if v == core.Done {
+		r.found.joinPages()
 		v = r.checkCluster(e, o)
 	}
 	if v != core.Done || r.agreed.RequestLife <= r.waited {
