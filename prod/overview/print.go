@@ -94,6 +94,8 @@ func memberLine(m *etcdmeta.Member) string {
 	line += ", " + Bytes(m.InUse).String() + " in use"
 	if m.Quota > 0 {
 		line += " of " + Bytes(m.Quota).String()
+	} else {
+		line += ", quota unknown (each process goes by its --etcd-quota-mib)"
 	}
 	if len(m.Alarms) == 0 {
 		line += ", no alarm"

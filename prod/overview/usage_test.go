@@ -70,3 +70,11 @@ func TestUsageProblems(t *testing.T) {
 		}
 	}
 }
+
+func TestAMemberWithoutAQuotaNamesTheFlag(t *testing.T) {
+	for quota, want := range map[int64]string{0: "quota unknown (each process goes by its --etcd-quota-mib)", 1 << 30: "in use of 1"} {
+		if line := memberLine(&etcdmeta.Member{Answers: true, Bytes: 1, Quota: quota}); !strings.Contains(line, want) {
+			t.Errorf("%q lacks %q", line, want)
+		}
+	}
+}
