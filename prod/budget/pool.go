@@ -66,6 +66,7 @@ type Loan struct {
 	// When the pool last looked, there had been so many moves, and none since a time.
 	seenMoves uint32
 	stillFrom time.Time
+	recalled  bool
 }
 
 // request is somebody who waits for a loan.
@@ -95,7 +96,7 @@ func (p *Pool) Borrow(ctx context.Context, least, most int64) (*Loan, error) {
 			return r.loan, nil
 		case <-look.C:
 			p.mu.Lock()
-			p.recallStill()
+			p.recallStill(0)
 			p.mu.Unlock()
 		case <-ctx.Done():
 			p.giveUp(r)
@@ -157,24 +158,40 @@ func (p *Pool) giveBytes(l *Loan, least, most int64) {
 	p.taken += l.bytes
 	p.loans[l] = struct{}{}
 	if l.bytes < most/4 { // others hold what this one could well use
-		p.recallStill()
+		p.recallStill(share * min(most, p.size))
 	}
 }
 
-// recallStill recalls the loans that have stood still for too long. p.mu is held.
-func (p *Pool) recallStill() {
+// recallStill recalls loans that have stood still for too long: enough to serve those who wait,
+// and to leave spare bytes free. p.mu is held.
+func (p *Pool) recallStill(spare int64) {
 	now := time.Now()
 	if p.lasting || now.Sub(p.looked) < Patience/5 {
 		return
 	}
 	p.looked = now
+	missing := p.taken + spare - p.size
+	for _, r := range p.waiting {
+		missing += r.least
+	}
+	var still []*Loan
 	for l := range p.loans {
 		switch moves := l.moves.Load(); {
+		case l.recalled: // It has not come back, and the next may not either.
+			missing += l.bytes
 		case l.stillFrom.IsZero() || moves != l.seenMoves:
 			l.seenMoves, l.stillFrom = moves, now
 		case l.recall != nil && now.Sub(l.stillFrom) >= Patience:
-			l.recall(ErrRecalled)
+			still = append(still, l)
 		}
+	}
+	slices.SortFunc(still, func(a, b *Loan) int { return a.stillFrom.Compare(b.stillFrom) })
+	for _, l := range still {
+		if missing <= 0 {
+			return
+		}
+		l.recall(ErrRecalled)
+		l.recalled, missing = true, missing-l.bytes
 	}
 }
 

@@ -143,3 +143,41 @@ func TestAPoolIsNeverOverdrawn(t *testing.T) {
 		t.Errorf("of 1000 bytes %d were held at once; in the end %d are lent, and %d wait", most.Load(), p.UsedBytes(), len(p.waiting))
 	}
 }
+
+func TestNoMoreIsRecalledThanIsWaitedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := NewPool(1000)
+		var recalled atomic.Int64
+		for range 100 {
+			ctx, done := Recallable(context.Background())
+			defer done()
+			l := take(t, ctx, p, 10, 10)
+			context.AfterFunc(ctx, func() { recalled.Add(1); l.Return() })
+		}
+		var waiters sync.WaitGroup
+		for _, n := range []int64{10, 25} {
+			waiters.Go(func() { take(t, t.Context(), p, n, n) })
+		}
+		waiters.Wait()
+		if time.Sleep(time.Minute); recalled.Load() != 4 {
+			t.Errorf("%d loans of 10 bytes were recalled for 35", recalled.Load())
+		}
+	})
+}
+
+// A recalled loan may wait for something else than its client, and stand.
+func TestLoansThatDoNotComeBackHoldUpNoRecall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := NewPool(1000)
+		for i := range 1000 {
+			ctx, done := Recallable(context.Background())
+			defer done()
+			if l := take(t, ctx, p, 1, 1); i == 0 {
+				context.AfterFunc(ctx, l.Return)
+			}
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 4*Patience)
+		defer cancel()
+		take(t, ctx, p, 1, 1)
+	})
+}

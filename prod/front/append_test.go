@@ -226,8 +226,10 @@ func TestSilentClientsGiveWay(t *testing.T) {
 	s := serve(t, front.Config{Memory: front.Memory{Requests: budget.NewPool(400 << 10), Bodies: budget.NewPool(4 << 20)}})
 	s.creates("x")
 	silent := make(chan *http.Response, 2)
+	var senders []io.Closer
 	for range 2 {
 		body, in := io.Pipe()
+		senders = append(senders, in)
 		r, _ := http.NewRequest("POST", s.URL+"/v1/streams/x/records", body)
 		r.Header.Set("S2-Basin", basin)
 		r.Header.Set("Content-Type", "text/plain")
@@ -252,6 +254,13 @@ func TestSilentClientsGiveWay(t *testing.T) {
 	if b, _ := io.ReadAll(answer.Body); answer.StatusCode != 429 || answer.Header.Get("Retry-After") != "" || !strings.Contains(string(b), `"records":1,"undecided":0`) {
 		t.Errorf("status %d, %s", answer.StatusCode, b)
 	}
+	for _, in := range senders {
+		_ = in.Close()
+	}
+	if answer = <-silent; answer.StatusCode != 200 {
+		t.Errorf("nobody needed the other silent client's memory, and it has status %d", answer.StatusCode)
+	}
+	_ = answer.Body.Close()
 }
 
 // Lines that fail after their end leave the connection as it was: the next request on it is served.
