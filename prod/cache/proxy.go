@@ -112,7 +112,8 @@ func New(c Config) (*Proxy, error) {
 	}
 	if c.Transport == nil {
 		t := http.DefaultTransport.(*http.Transport).Clone()
-		t.DisableCompression, t.MaxIdleConns, t.MaxIdleConnsPerHost, t.IdleConnTimeout = true, 512, 512, 20*time.Second
+		t.Proxy, t.IdleConnTimeout = nil, 4*time.Second // as in package s3store
+		t.DisableCompression, t.MaxIdleConns, t.MaxIdleConnsPerHost = true, 512, 512
 		t.TLSClientConfig = &tls.Config{RootCAs: c.RootCAs}
 		c.Transport = t
 	}

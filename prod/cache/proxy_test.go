@@ -334,3 +334,10 @@ func TestNewRefuses(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCacheConnectsAsOtherProcessesDo(t *testing.T) {
+	to := newRig(t, nil).proxy.http.(*http.Transport)
+	if to.Proxy != nil || to.IdleConnTimeout != 4*time.Second {
+		t.Errorf("uses the environment's proxy: %v; keeps idle connections for %v", to.Proxy != nil, to.IdleConnTimeout)
+	}
+}

@@ -132,3 +132,26 @@ func TestAStoreInSimulatedTime(t *testing.T) {
 		_ = srv.Close()
 	})
 }
+
+// S3 may close a connection after five idle seconds, and a write that meets this is undecided.
+func TestIdleConnectionsEndAfterFourSeconds(t *testing.T) {
+	h := ownersBucket(t)
+	synctest.Test(t, func(t *testing.T) {
+		door := make(pipes)
+		var closed atomic.Bool
+		srv := &http.Server{Handler: h, ConnState: func(_ net.Conn, s http.ConnState) { closed.Store(s == http.StateClosed) }}
+		go func() { _ = srv.Serve(door) }()
+		s := storeAt(t, Config{URL: "http://store", Cluster: owner, Dial: door.dial})
+		if r, err := s.Do(t.Context(), core.Stat(core.Obj{Store: "st", Key: "k"}), nil); r.Outcome != core.Absent {
+			t.Errorf("%v: %v", r.Outcome, err)
+		}
+		if time.Sleep(3900 * time.Millisecond); closed.Load() {
+			t.Error("the connection has ended before four seconds")
+		}
+		if time.Sleep(200 * time.Millisecond); !closed.Load() {
+			t.Error("the connection is open after four seconds")
+		}
+		s.e.Close()
+		_ = srv.Close()
+	})
+}
