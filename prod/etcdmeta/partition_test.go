@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -39,6 +40,27 @@ type trio struct {
 	servers []*embed.Etcd
 	proxies []*member
 	client  *clientv3.Client
+	log     clientLog
+
+	isolated string // the address of the member that is cut off
+}
+
+// clientLog is what the client has logged of its members.
+type clientLog struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *clientLog) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(b)
+}
+
+func (l *clientLog) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
 }
 
 func startTrio(t testing.TB) *trio {
@@ -68,7 +90,7 @@ func startTrio(t testing.TB) *trio {
 	for _, e := range c.servers {
 		<-e.Server.ReadyNotify()
 	}
-	cfg := etcdmeta.ClientConfig(addresses)
+	cfg := etcdmeta.LoggedClientConfig(addresses, slog.New(slog.NewTextHandler(&c.log, nil)))
 	cfg.Logger = zap.NewNop()
 	c.client, err = clientv3.New(cfg)
 	must(t, err)
@@ -82,6 +104,7 @@ func (c *trio) cutOff(role string) {
 	i := max(0, slices.IndexFunc(c.servers, func(e *embed.Etcd) bool {
 		return (e.Server.Leader() == e.Server.MemberID()) == (role == "leader")
 	}))
+	c.isolated = c.servers[i].Clients[0].Addr().String()
 	c.proxies[i].frozen.Store(true)
 	for _, e := range c.servers {
 		e.Server.CutPeer(c.servers[i].Server.MemberID())
@@ -165,6 +188,10 @@ func TestAMemberIsCutOffFromItsPeers(t *testing.T) {
 			}
 			if get(t, s, "lease").Val != "me" {
 				t.Error("the lease is lost")
+			}
+			warning := regexp.MustCompile(`level=WARN .*cut off from its peers.* member=\S*` + regexp.QuoteMeta(c.isolated) + `\b`)
+			if log := c.log.String(); !warning.MatchString(log) {
+				t.Errorf("no warning names the member %s:\n%s", c.isolated, log)
 			}
 		})
 	}

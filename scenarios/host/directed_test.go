@@ -27,6 +27,8 @@ func TestManyCreateStreamsAtOnce(t *testing.T) {
 		r := l.begin()
 		var all sync.WaitGroup
 		var failed atomic.Int64
+		var before, after int64
+		r.s.locked(func() { before = r.s.world.Meta.Rev() })
 		for k := range 128 {
 			all.Go(func() {
 				c, over := r.client(r.stars[k%len(r.stars)])
@@ -42,6 +44,52 @@ func TestManyCreateStreamsAtOnce(t *testing.T) {
 		began := time.Now()
 		all.Wait()
 		t.Logf("%d of 1280 streams were not created; it took %s", failed.Load(), time.Since(began))
+		r.s.locked(func() { after = r.s.world.Meta.Rev() })
+		t.Logf("%d transactions", after-before)
+		if after-before > 1280/2 {
+			t.Errorf("1280 creates took %d transactions: they share too few", after-before)
+		}
+		return r.end(nil)
+	})
+}
+
+func TestIdleStreamsLeaveTheHost(t *testing.T) {
+	bubble(t, 1, func(l Life) Report {
+		const idle = 4 * time.Second
+		l.Dials = func(d *core.Dials) { d.StreamIdle = core.Ms(idle.Milliseconds()) }
+		ctx := context.Background()
+		r := l.begin()
+		c, over := r.client(r.stars[0])
+		defer over.CloseIdleConnections()
+		use := func(name string) {
+			if _, err := c.Stream(basin, name).Append(ctx, batch("one")); err != nil {
+				t.Error(err)
+			}
+		}
+		leads := func(name string) bool {
+			var id uint64
+			r.s.locked(func() { id = r.told.id(name) })
+			return r.stars[0].star.Load().Leads(id)
+		}
+		for _, name := range []string{"idle", "busy"} {
+			if err := c.Stream(basin, name).Create(ctx, s2.StreamConfig{}); err != nil {
+				t.Error(err)
+			}
+			use(name)
+		}
+		if !leads("idle") {
+			t.Error("the star does not lead a stream that it has just appended to")
+		}
+		for range 16 {
+			if time.Sleep(idle / 8); !leads("busy") {
+				t.Error("a stream in use has left the star's memory")
+			}
+			use("busy")
+		}
+		if leads("idle") {
+			t.Error("an idle stream is still in the star's memory")
+		}
+		use("idle")
 		return r.end(nil)
 	})
 }

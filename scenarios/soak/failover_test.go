@@ -73,8 +73,11 @@ func BenchmarkFailover(b *testing.B) {
 // S2's client for TypeScript, with its default retries, sees no error while each of three stars
 // restarts twice.
 func TestOfficialClientInARollingRestart(t *testing.T) {
-	if _, err := exec.LookPath("npm"); err != nil || !*soak {
-		t.Skip("needs Node, and runs a fleet: run make soak, or pass -soak")
+	if !*soak {
+		t.Skip("runs a fleet: run make soak, or pass -soak")
+	}
+	if _, err := exec.LookPath("npm"); err != nil {
+		t.Fatalf("S2's client needs npm: install Node: %v", err)
 	}
 	nova := fleet.Current(t)
 	f := fleet.Start(t, nova, fleet.Config{})
