@@ -3,6 +3,8 @@ package s2
 import (
 	"fmt"
 	"strings"
+
+	jsonv2 "github.com/go-json-experiment/json"
 )
 
 // jsonBytes is how bytes stand in JSON: as text, or as base64, which is what
@@ -32,8 +34,8 @@ func decodeAppendInput[T jsonBytes](body []byte) (AppendInput, error) {
 	if err := checkJSON(body, 1+MaxBatchRecords, maxBatchElements); err != nil {
 		return AppendInput{}, jsonError(err)
 	}
-	var sent jsonAppendInput[T]
-	if err := decodeOne(body, &sent, true); err != nil {
+	sent, err := unmarshalBatch[T](body)
+	if err != nil {
 		if strings.Contains(err.Error(), "unknown field") {
 			err = fmt.Errorf(`%w: a batch is {"records": [{"body": "…"}]}, with optional match_seq_num and fencing_token`, err)
 		}
@@ -49,6 +51,18 @@ func decodeAppendInput[T jsonBytes](body []byte) (AppendInput, error) {
 	}
 	return in, nil
 }
+
+// unmarshalBatch tries the second version of encoding/json first, which is several times faster
+// and accepts less. The first version decides the rest, and words the errors.
+func unmarshalBatch[T jsonBytes](body []byte) (sent jsonAppendInput[T], err error) {
+	if jsonv2.Unmarshal(body, &sent, onlyKnownFields) != nil {
+		sent = jsonAppendInput[T]{}
+		err = decodeOne(body, &sent, true)
+	}
+	return sent, err
+}
+
+var onlyKnownFields = jsonv2.RejectUnknownMembers(true)
 
 func decodeHeaders[T jsonBytes](pairs [][]T) ([]Header, error) {
 	var headers []Header

@@ -186,6 +186,28 @@ func TestTheFullestBatchIsTaken(t *testing.T) {
 	}
 }
 
+func FuzzBothVersionsOfJSONAgree(f *testing.F) {
+	for _, record := range []string{
+		`{"timestamp":7,"headers":[["YQ==",null]],"body":"aGk="}`, `{"body":"a\"\u00e9\ud83d\ude00\n"}`, `{"body":"aG\nk="}`, `{"body":"aGl="}`,
+		`{"body":"aGk"}`, `{"body":[1]}`, `{"Body":"aGk="}`, `{"body":"aGk=","body":""}`, `{"b\u006fdy":null}`, `{"bodies":""}`, `null`,
+		`{"timestamp":1.0}`, `{"timestamp":1e2}`, `{"timestamp":-0}`, `{"timestamp":"1"}`, `{"timestamp":18446744073709551616}`, `{}]} {"records":[{}`,
+	} {
+		f.Add([]byte(`{"records":[` + record + `],"match_seq_num":3,"fencing_token":null}`))
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		agreesWithVersion1[string](t, body)
+		agreesWithVersion1[[]byte](t, body)
+	})
+}
+
+func agreesWithVersion1[T jsonBytes](t *testing.T, body []byte) {
+	var want jsonAppendInput[T]
+	refused := decodeOne(body, &want, true)
+	if got, err := unmarshalBatch[T](body); (err == nil) != (refused == nil) || !cmp.Equal(got, want, emptyIsNil) {
+		t.Errorf("%s: %v, want %v\n%s", body, err, refused, cmp.Diff(want, got))
+	}
+}
+
 func FuzzDecodeJSON(f *testing.F) {
 	f.Add([]byte(`{"records":[{"timestamp":0,"headers":[["YQ==","Yg=="]],"body":"aGk="}],"match_seq_num":3,"fencing_token":""}`), true)
 	f.Add([]byte(`{"records":[{"headers":[["","fence"]],"body":"\ud83d\ude00"}]}`), false)
