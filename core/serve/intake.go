@@ -82,6 +82,10 @@ func (s *Star) place(t core.Turn, e *core.Env, r Request) bool {
 		} else {
 			s.tails.add(question{Request: r})
 		}
+	case VerbTails:
+		for _, tail := range r.Tails {
+			s.place(t, e, Request{Verb: VerbTail, ID: tail.ID, Stream: tail.Stream})
+		}
 	case VerbAppend:
 		running := s.step == starRun && !s.rolling
 		mayClaim := s.right.leaseless && (running || s.rolling)

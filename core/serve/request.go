@@ -22,6 +22,7 @@ const (
 	// If that star is alive after all, it rolls.
 	VerbTakeOver Verb = 6
 	VerbExpire   Verb = 7 // act on the hints of delete-on-empty. There is no answer
+	VerbTails    Verb = 8 // a VerbTail for each of Request.Tails: they share one read of the chain's head
 )
 
 // AppendChunk is consecutive records of one stream: the bytes are the host's. A chunk is
@@ -76,7 +77,11 @@ type Request struct {
 	Stream uint64        // VerbOpen, VerbTakeOver, VerbTail
 	Chunks []AppendChunk // VerbAppend: at least one; the host gathers many streams' into one slot
 	Epoch  uint64        // VerbTakeOver
+	Tails  []TailRequest // VerbTails; immutable
 }
+
+// TailRequest is one of the requests in a VerbTails. It has an answer of its own.
+type TailRequest struct{ ID, Stream uint64 }
 
 // Outcome tells the answers apart.
 type Outcome uint8

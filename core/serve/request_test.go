@@ -25,6 +25,7 @@ func requests() []Request {
 			{Stream: 2, Count: 1, Len: 1, Terms: Terms{Condition: Condition{HasNext: true}}},
 		}},
 		{Verb: VerbTail, ID: 5, Stream: 9},
+		{Verb: VerbTails, Tails: []TailRequest{{ID: 6, Stream: 9}, {ID: 1 << 40, Stream: 1}}},
 		{Verb: VerbRenew},
 	}
 }

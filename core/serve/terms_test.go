@@ -320,6 +320,30 @@ func TestNoStaleTail(t *testing.T) {
 	}
 }
 
+func TestTailsThatComeTogetherShareOneRead(t *testing.T) {
+	for seed := range uint64(10) {
+		w, c, p, x := ledStream(t, seed)
+		id := c.append(p, x)
+		end := c.await(p, id).Acks[0].First + uint64(c.sent[id].chunks[0].Count)
+		tails := []TailRequest{{c.next(), x}, {c.next(), x + 1}, {c.next(), x}}
+		p.queue = append(p.queue, Request{Verb: VerbTails, Tails: tails}.Encode())
+		reads := 0
+		w.fate = func(_ *proc, effect *core.Effect) fate {
+			if effect.Op.Kind == core.KGet && strings.HasSuffix(effect.Op.Key, keys.PartHead) {
+				reads++
+			}
+			return landed
+		}
+		first, last := c.await(p, tails[0].ID), c.await(p, tails[2].ID)
+		if reads != 1 || first.Outcome != Tailed || first.Tail.Next != end || last.Tail != first.Tail {
+			w.fail("seed %d: %+v and %+v after %d reads, want %d", seed, first, last, reads, end)
+		}
+		if a := c.await(p, tails[1].ID); a.Outcome != Failed {
+			w.fail("seed %d: the tail of no stream: %+v", seed, a)
+		}
+	}
+}
+
 // A star refuses an append for where the stream ends. One that lost the stream without having noticed
 // does not know that.
 func TestNoStaleRefusal(t *testing.T) {

@@ -17,6 +17,7 @@ const (
 	leastChunk = 13 // bytes that a chunk has at least, encoded
 	leastOrder = 3
 	leastAck   = 4
+	leastTail  = 2
 )
 
 // Encode is the request as a queue carries it.
@@ -33,6 +34,12 @@ func (r Request) Encode() string {
 		w.Uint(uint64(len(r.Chunks)))
 		for i := range r.Chunks {
 			r.Chunks[i].encode(&w)
+		}
+	case VerbTails:
+		w.Uint(uint64(len(r.Tails)))
+		for _, tail := range r.Tails {
+			w.Uint(tail.ID)
+			w.Uint(tail.Stream)
 		}
 	}
 	return string(w)
@@ -97,6 +104,8 @@ func DecodeRequest(s string) (Request, error) {
 	case VerbAppend:
 		r.Chunks = wire.List(&p, leastChunk, func() AppendChunk { return decodeChunk(&p) })
 		p.Need(len(r.Chunks) > 0 && len(r.Chunks) <= MaxChunks)
+	case VerbTails:
+		r.Tails = wire.List(&p, leastTail, func() TailRequest { return TailRequest{ID: p.Uint(), Stream: p.Uint()} })
 	case VerbClose, VerbRenew, VerbExpire:
 	default:
 		p.Need(false)

@@ -5,4 +5,5 @@
 // The core names bytes and never holds them. The mechanisms that do are in internal packages:
 // ingest gathers records into slots, readahead fetches what a read has planned, and records
 // encodes both. The packages verify and auditlog serve operators. api.go exports their types.
+// Package tails lets concurrent requests share a read of etcd.
 package daemon

@@ -14,6 +14,7 @@ import (
 	"nova/core/serve"
 	"nova/core/transcript"
 	"nova/prod/daemon/internal/ingest"
+	"nova/prod/daemon/internal/tails"
 	"nova/prod/exec"
 )
 
@@ -47,6 +48,7 @@ type Star struct {
 	mu      sync.Mutex
 	waiting map[uint64]chan serve.Answer
 	led     ledStreams
+	tails   *tails.Gatherer
 }
 
 // errStarGone is the cause when a star's machine ended.
@@ -73,7 +75,8 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start star %s: %w", cfg.ID, err)
 	}
-	s.queue = s.host.driver.QueueNamed(serve.Queue)
+	s.queue, s.tails = s.host.driver.QueueNamed(serve.Queue), tails.NewGatherer()
+	go s.tails.Run(s.ctx, s.sendTails)
 	go s.keepRegistered(time.Duration(ttl) * time.Millisecond / 3)
 	go s.pollEmptyHints()
 	go s.runMachine(func() error {
@@ -141,11 +144,8 @@ func (s *Star) sendRequest(ctx context.Context, r serve.Request) (serve.Answer, 
 func (s *Star) giveRequest(ctx context.Context, r serve.Request) (answer func() (serve.Answer, error), err error) {
 	s.giving.RLock()
 	defer s.giving.RUnlock()
-	r.ID = s.lastID.Add(1)
-	to := make(chan serve.Answer, 1)
-	s.mu.Lock()
-	s.waiting[r.ID] = to
-	s.mu.Unlock()
+	var to <-chan serve.Answer
+	r.ID, to = s.expectAnswer()
 	if err := s.queue.Push(ctx, r.Encode()); err != nil {
 		s.forgetRequest(r.ID)
 		return nil, fmt.Errorf("ask star %s: %w: %w", s.id, ErrUndecided, err)
@@ -154,6 +154,15 @@ func (s *Star) giveRequest(ctx context.Context, r serve.Request) (answer func() 
 		defer s.forgetRequest(r.ID)
 		return s.awaitAnswer(ctx, to)
 	}, nil
+}
+
+// expectAnswer returns the ID for a request, and where its answer will come.
+func (s *Star) expectAnswer() (id uint64, answer <-chan serve.Answer) {
+	id, to := s.lastID.Add(1), make(chan serve.Answer, 1)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waiting[id] = to
+	return id, to
 }
 
 func (s *Star) forgetRequest(id uint64) {
@@ -230,7 +239,11 @@ func (s *Star) Append(ctx context.Context, stream uint64, b Batch) (*Pending, er
 // the call, by whomever, is below it. If the star does not lead the stream any more, the error
 // has the reason serve.NotOpen.
 func (s *Star) Tail(ctx context.Context, stream uint64) (serve.Tail, error) {
-	a, err := s.sendRequest(ctx, serve.Request{Verb: serve.VerbTail, Stream: stream})
+	id, answer := s.expectAnswer()
+	defer s.forgetRequest(id)
+	s.tails.Begin(id, stream)
+	defer s.tails.End(id)
+	a, err := s.awaitAnswer(ctx, answer)
 	if err == nil && a.Outcome != serve.Tailed {
 		err = ReasonError(a.Reason)
 	}
@@ -238,6 +251,12 @@ func (s *Star) Tail(ctx context.Context, stream uint64) (serve.Tail, error) {
 		return serve.Tail{}, fmt.Errorf("ask star %s where stream %d ends: %w", s.id, stream, err)
 	}
 	return a.Tail, nil
+}
+
+// sendTails does without s.giving: a tail changes nothing, so it may reach a new machine although
+// its caller was told that it is undecided.
+func (s *Star) sendTails(all []serve.TailRequest) {
+	_ = s.queue.Push(s.ctx, serve.Request{Verb: serve.VerbTails, Tails: all}.Encode()) // It fails only with s.ctx, which the callers see.
 }
 
 // Await returns once the star has acknowledged a record of a stream with this sequence number or
