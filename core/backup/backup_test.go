@@ -64,3 +64,49 @@ func TestAConfirmationByAClockThatWasAheadAdmitsNoLog(t *testing.T) {
 		t.Errorf("at %d it sends %s, want an expired create", now, op)
 	}
 }
+
+func TestOverlappingFlushesDeleteEachCopyOnce(t *testing.T) {
+	e := &core.Env{Dials: core.SpecDials()}
+	e.Stores.ByClass[core.Standard] = []core.Store{"a"}
+	const now = 100_000_000
+	var g Gate
+	// begin reads a copy for each revision. end answers the PUT, and returns the copies by transaction.
+	begin := func(revs ...int64) (end func(core.Outcome) [][]int64) {
+		f, x := g.BeginFlush(), core.Exchange{Now: now}
+		var rows []core.Row
+		for _, rev := range revs {
+			rows = append(rows, core.Row{Version: core.Version{Key: keys.ChangePrefix + keys.Stream(uint64(rev)), Rev: rev}})
+		}
+		rows = append(rows, core.Row{Version: core.Version{Key: stampCopy, Rev: slices.Max(revs)}}, core.Row{Version: core.Version{Key: keys.ClusterKey}})
+		f.Step(x.Start(), e, now)
+		f.Step(x.Deliver(x.Effects[0].Path, core.Reply{Rows: rows}), e, now)
+		g.Divide(&f)
+		return func(put core.Outcome) (deleted [][]int64) {
+			f.Step(x.Deliver(x.Effects[0].Path, core.Reply{Outcome: put}), e, now)
+			g.Divide(&f)
+			g.EndFlush(&f)
+			for _, effect := range x.Effects {
+				var revs []int64
+				for _, w := range effect.Op.Txn {
+					if w.Verb == core.VIf && w.Version.Key != stampCopy {
+						revs = append(revs, w.Version.Rev)
+					}
+				}
+				if revs != nil {
+					deleted = append(deleted, revs)
+				}
+			}
+			return deleted
+		}
+	}
+	expect := func(what string, got [][]int64, want ...[]int64) {
+		if !slices.EqualFunc(got, want, slices.Equal) {
+			t.Errorf("%s deletes %v, want %v", what, got, want)
+		}
+	}
+	first, second, third := begin(1, 2), begin(1, 2, 3), begin(1, 2, 3, 4, 5)
+	expect("the first", first(core.OK), []int64{1, 2})
+	expect("one that fails", second(core.Refused))
+	expect("the third", third(core.OK), []int64{4, 5})
+	expect("the next", begin(3, 6)(core.OK), []int64{3}, []int64{6})
+}

@@ -24,6 +24,10 @@ type Flush struct {
 	rows    []core.Row // the copies, at one revision; immutable
 	stamp   core.Version
 	cleared bool
+	divided bool
+	// The copies with a revision in (logged, shared] are another flush's to delete. Those up to
+	// logged may be, and so must not share a transaction with the newer ones.
+	logged, shared int64
 
 	Covers int64 // every change up to this revision is in the log, if Logged
 	Logged bool
@@ -85,7 +89,7 @@ func (f *Flush) write(t core.Turn, e *core.Env, confirmed core.Ms) bool {
 // clear deletes the copies that have not changed since. The next flush takes those that stay. The
 // stamp's copy changes most often, and so has a transaction of its own.
 func (f *Flush) clear(t core.Turn) bool {
-	batches := slices.Collect(slices.Chunk(f.rows, core.TxnOps))
+	batches := slices.Concat(f.batchesOf(0, f.logged), f.batchesOf(f.shared, math.MaxInt64))
 	if f.stamp.Rev != 0 {
 		batches = append(batches, []core.Row{{Version: f.stamp}})
 	}
@@ -97,4 +101,10 @@ func (f *Flush) clear(t core.Turn) bool {
 		return core.Txn(writes...)
 	})
 	return answered
+}
+
+// batchesOf returns the copies with a revision in (after, upTo], by transaction.
+func (f *Flush) batchesOf(after, upTo int64) [][]core.Row {
+	rows := slices.DeleteFunc(slices.Clone(f.rows), func(r core.Row) bool { return r.Rev <= after || r.Rev > upTo })
+	return slices.Collect(slices.Chunk(rows, core.TxnOps))
 }

@@ -15,6 +15,7 @@ type Gate struct {
 	confirmed core.Ms // when a store was last asked that knew of no later generation
 	seen      int64   // the highest revision in any reply
 	logged    int64   // every change up to this revision is in the log; at most seen
+	read      int64   // flushes have read every change up to this revision; 0 after one has failed
 	waiting   int     // changes that the last flush failed to log
 }
 
@@ -81,10 +82,19 @@ func (g *Gate) Holds(op *core.Op, reply *core.Reply) (rev int64) {
 // BeginFlush returns a flush for every reply that is held now.
 func (g *Gate) BeginFlush() Flush { return Flush{Covers: g.seen} }
 
+// Divide leaves the copies that two flushes of the process have read to the first one for deletion:
+// otherwise each would fail the compares of the other. The host calls it after every step of a flush.
+func (g *Gate) Divide(f *Flush) {
+	if f.step == flushWriteLog && !f.divided && !f.Logged {
+		f.divided, f.logged, f.shared = true, g.logged, max(g.logged, g.read)
+		g.read = max(g.read, f.Covers)
+	}
+}
+
 // EndFlush takes a flush that has set Logged, or has ended without.
 func (g *Gate) EndFlush(f *Flush) {
 	if !f.Logged {
-		g.waiting = max(g.waiting, len(f.rows))
+		g.read, g.waiting = 0, max(g.waiting, len(f.rows))
 		return
 	}
 	g.seen, g.logged, g.waiting = max(g.seen, f.Covers), max(g.logged, f.Covers), 0

@@ -152,7 +152,8 @@ func (h *host) stepFlush(t core.Turn, f *flush) (moved bool) {
 		}
 		*f = flush{h.gate.BeginFlush(), true, h.gate.Confirmed()}
 	}
-	if f.running = !f.Step(t, &h.proc.Env, f.confirmed); f.running && !f.Logged {
+	f.running = !f.Step(t, &h.proc.Env, f.confirmed)
+	if h.gate.Divide(&f.Flush); f.running && !f.Logged {
 		return false
 	}
 	h.gate.EndFlush(&f.Flush)

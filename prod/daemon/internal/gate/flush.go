@@ -104,6 +104,7 @@ func (g *Gate) flush(f *flush) {
 	released := false
 	g.run(ctx, g.driver, func(t core.Turn) bool {
 		ended := m.Step(t, &g.Env, g.confirmed())
+		g.noteStep(ctx, f, &m)
 		if m.Logged && !released {
 			released = true
 			g.release(ctx, f, &m)
@@ -113,6 +114,16 @@ func (g *Gate) flush(f *flush) {
 	})
 	if !released {
 		g.release(ctx, f, &m)
+	}
+}
+
+// noteStep lets a flush that has read the copies take the waiters for all of them.
+func (g *Gate) noteStep(ctx context.Context, f *flush, m *backup.Flush) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if ctx.Err() == nil { // Otherwise its revisions may be those of another etcd.
+		g.rules.Divide(m)
+		f.covers = m.Covers
 	}
 }
 
