@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"time"
 
 	"nova/core"
 	"nova/core/keys"
@@ -13,15 +14,21 @@ import (
 	"nova/core/transcript"
 )
 
-// createsAbreast bounds the transactions that create streams at the same time.
-const createsAbreast = 16
+const (
+	// createsAbreast bounds the transactions that create streams at the same time.
+	createsAbreast = 16
+	// createSpacing is the least time between two transactions that are not full.
+	createSpacing = 4 * time.Millisecond
+)
 
 // creates gathers the streams that callers create at the same time into few transactions.
 type creates struct {
 	mu      sync.Mutex
 	waiting []pendingCreate
 	running int
-	counter uint64 // of the last batch; the next takes the next counter
+	counter uint64    // of the last batch; the next takes the next counter
+	began   time.Time // the last batch
+	delayed bool      // a timer will begin the next batch
 }
 
 type pendingCreate struct {
@@ -31,43 +38,81 @@ type pendingCreate struct {
 }
 
 // CreateStream is Create, and also returns when the stream was created; 0 if only its descriptor can
-// tell. A create that is alone goes at once, and takes the lowest free id.
+// tell. A create that is alone goes at once, and takes the lowest free id. If the basin is not at
+// spec.Basin any more, the error has the reason serve.Undecided.
 func (s *Session) CreateStream(ctx context.Context, spec serve.Spec) (id uint64, birth core.Ms, err error) {
-	c, p := &s.creates, pendingCreate{ctx, spec, make(chan serve.Created, 1)}
-	c.mu.Lock()
-	if c.running == 0 {
-		c.running, c.counter = 1, rand.Uint64N(keys.StreamCounters) // Other processes begin elsewhere.
-		c.mu.Unlock()
-		defer s.createsEnded()
-		id, err = s.createAlone(ctx, spec)
-		return id, 0, err
-	}
-	c.waiting = append(c.waiting, p)
-	s.beginCreates()
-	c.mu.Unlock()
-	select {
-	case <-ctx.Done():
-		return 0, 0, fmt.Errorf("create stream %s/%s: %w: %w", spec.Bucket, spec.Name, ErrUndecided, context.Cause(ctx))
-	case r := <-p.result:
-		if r.Verdict == core.Done {
-			return r.ID, r.Birth, ReasonError(r.Reason)
+	r, err := s.tryCreate(ctx, spec)
+	switch {
+	case err != nil:
+		return 0, 0, fmt.Errorf("create stream %s/%s: %w: %w", spec.Bucket, spec.Name, ErrUndecided, err)
+	case r.Verdict == core.Done:
+		return r.ID, r.Birth, ReasonError(r.Reason)
+	case spec.Basin.Key != "":
+		if rows, err := s.Get(ctx, spec.Basin.Key); err == nil && rows[0].Version != spec.Basin {
+			return 0, 0, ReasonError(serve.Undecided)
 		}
 	}
 	id, err = s.createAlone(ctx, spec)
 	return id, 0, err
 }
 
-// beginCreates lets batches grow with the load: the more are running, the more creates must wait.
-// The lock is held.
+// tryCreate runs a machine once: for this stream, or for a batch if others are being created.
+func (s *Session) tryCreate(ctx context.Context, spec serve.Spec) (r serve.Created, err error) {
+	c := &s.creates
+	c.mu.Lock()
+	if c.running == 0 && len(c.waiting) == 0 {
+		c.running, c.counter = 1, rand.Uint64N(keys.StreamCounters) // Other processes begin elsewhere.
+		c.mu.Unlock()
+		defer s.createsEnded()
+		var m serve.Create
+		err = s.driveMachine(ctx, transcript.Begin{Role: transcript.Create, Spec: spec}, &m, func(t core.Turn) bool {
+			r.Verdict = m.Step(t, &s.host.env, spec)
+			return r.Verdict != core.Working
+		})
+		r.ID, r.Reason = m.ID, m.Reason
+		return r, err
+	}
+	p := pendingCreate{ctx, spec, make(chan serve.Created, 1)}
+	c.waiting = append(c.waiting, p)
+	s.beginCreates()
+	c.mu.Unlock()
+	select {
+	case r = <-p.result:
+		return r, nil
+	case <-ctx.Done():
+		return r, context.Cause(ctx)
+	}
+}
+
+// beginCreates begins the batches that are full or due. The lock is held.
 func (s *Session) beginCreates() {
 	c := &s.creates
 	c.waiting = slices.DeleteFunc(c.waiting, func(p pendingCreate) bool { return p.ctx.Err() != nil })
-	for c.running < createsAbreast && len(c.waiting) > 0 && len(c.waiting) >= min(c.running*c.running/4, serve.MaxCreates) {
+	for c.running < createsAbreast && len(c.waiting) > 0 {
 		n := min(len(c.waiting), serve.MaxCreates)
-		c.running, c.counter = c.running+1, c.counter+1
+		if wait := createSpacing - time.Since(c.began); wait > 0 && n < serve.MaxCreates {
+			s.delayCreates(wait)
+			return
+		}
+		c.running, c.counter, c.began = c.running+1, c.counter+1, time.Now()
 		go s.createBatch(slices.Clone(c.waiting[:n]), c.counter)
 		c.waiting = slices.Delete(c.waiting, 0, n)
 	}
+}
+
+// delayCreates calls beginCreates later. The lock is held.
+func (s *Session) delayCreates(wait time.Duration) {
+	c := &s.creates
+	if c.delayed {
+		return
+	}
+	c.delayed = true
+	time.AfterFunc(wait, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.delayed = false
+		s.beginCreates()
+	})
 }
 
 func (s *Session) createsEnded() {

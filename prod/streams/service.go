@@ -5,7 +5,7 @@
 //	lead.go     finds the star that leads it; peers.go: what is known of other stars
 //	stream.go   appends to an open stream, and reads it
 //	pressure.go the same while etcd is full, or nearly
-//	life.go     creates, configures and deletes streams
+//	life.go     lists, configures and deletes streams; create.go creates them
 //	basins.go   the same for basins
 //	tokens.go   issues, checks and revokes access tokens
 //	config.go   configurations, as clients and as rows have them
@@ -36,6 +36,7 @@ type Service struct {
 	tokens *access.Cache
 
 	peers    peers
+	creating creating
 	notices  atomic.Pointer[noticeCopy]
 	renewing sync.Mutex // held while the notices are read
 	tails    atomic.Pointer[tailWait]

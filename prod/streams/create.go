@@ -1,0 +1,115 @@
+package streams
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/serve"
+	"nova/prod/daemon"
+	"nova/prod/front"
+	"nova/prod/s2"
+)
+
+// creating lets creates that overlap share one read of their basin. Each transaction compares the
+// basin's row, so a stale copy creates nothing.
+type creating struct {
+	active atomic.Int64
+	basin  atomic.Pointer[basin] // read for one of them; or nil
+}
+
+// CreateStream creates a stream.
+func (s *Service) CreateStream(ctx context.Context, basin string, r s2.CreateStream, token string) (s2.StreamInfo, error) {
+	info, err := s.createStream(ctx, basin, r, token)
+	return info, tell(err, front.ToRead, "create stream %s/%s", basin, r.Stream)
+}
+
+func (s *Service) createStream(ctx context.Context, basin string, r s2.CreateStream, token string) (s2.StreamInfo, error) {
+	name, err := requestName(token, r.Config)
+	if err != nil {
+		return s2.StreamInfo{}, err
+	}
+	config := s2.StreamConfig{}
+	if r.Config != nil {
+		config = *r.Config
+	}
+	id, err := s.createIn(ctx, basin, r.Stream, config, name)
+	if err != nil && daemon.Reason(err) != serve.NameTaken {
+		return s2.StreamInfo{}, err
+	}
+	if k := s.cached(front.Address{Basin: basin, Stream: r.Stream}); err == nil && k != nil && k.id == id {
+		return infoOf(&k.stream), nil
+	}
+	in, gone := s.Session.Info(ctx, id)
+	switch {
+	case gone != nil:
+		return s2.StreamInfo{}, gone
+	case err != nil && (name == "" || in.Stream.Request != name): // Else this request has created it before.
+		return s2.StreamInfo{}, err
+	}
+	info := infoOf(&in.Stream)
+	info.Existed = err != nil
+	return info, nil
+}
+
+func infoOf(s *format.Stream) s2.StreamInfo {
+	return s2.StreamInfo{Name: s.Name, CreatedAt: timeOf(s.Birth)}
+}
+
+// createIn is create in a basin that is yet to be read.
+func (s *Service) createIn(ctx context.Context, basin, name string, c s2.StreamConfig, request string) (id uint64, err error) {
+	shared := &s.creating
+	if shared.active.Add(1) == 1 {
+		shared.basin.Store(nil)
+	}
+	defer shared.active.Add(-1)
+	copied := shared.basin.Load()
+	if copied != nil && copied.name == basin {
+		if id, err = s.create(ctx, copied, name, c, request); err == nil {
+			return id, nil
+		}
+	}
+	b, unusable := s.basin(ctx, basin)
+	if err != nil && (b == nil || b.version == copied.version) { // The failure stands unless the copy was stale.
+		return id, err
+	}
+	if unusable != nil {
+		shared.basin.CompareAndSwap(copied, nil)
+		return 0, unusable
+	}
+	shared.basin.Store(b)
+	return s.create(ctx, b, name, c, request)
+}
+
+// createTries bounds how often a stream is created anew because its basin has changed meanwhile.
+const createTries = 5
+
+// create creates a stream in a basin. If the name is taken, the id is whose it is.
+func (s *Service) create(ctx context.Context, b *basin, name string, c s2.StreamConfig, request string) (id uint64, err error) {
+	if id, err = s.admitCreate(ctx, b.name, name); err != nil {
+		return id, err
+	}
+	for range createTries {
+		var spec serve.Spec
+		if spec, err = s.checkedSpec(ctx, b.complete(c)); err != nil {
+			return 0, err
+		}
+		spec.Bucket, spec.Name, spec.Request, spec.Basin = b.name, name, request, b.version
+		notices, now := s.recentNotices(ctx), time.Now()
+		var birth core.Ms
+		if id, birth, err = s.Session.CreateStream(ctx, spec); birth != 0 {
+			s.remember(front.Address{Basin: b.name, Stream: name}, &known{id: id, stream: spec.Descriptor(birth), read: now, version: notices.Version(id)})
+		}
+		if daemon.Reason(err) != serve.Undecided {
+			return id, err
+		}
+		stale := b
+		if b, err = s.basin(ctx, b.name); err != nil {
+			return 0, err
+		}
+		s.creating.basin.CompareAndSwap(stale, b)
+	}
+	return 0, daemon.ReasonError(serve.Undecided)
+}
