@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -17,6 +18,8 @@ import (
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
+
+var lossRounds = flag.Int("losses", 10, "with -soak, how often a fleet loses its etcd")
 
 const localDials = "--local-dials" // Rewrites, deletes and backups happen within seconds.
 
@@ -86,7 +89,7 @@ func (d *disaster) restore() {
 	d.churn.each(d.t, (*churned).check)
 }
 
-// lose kills everything at a random instant within a time, just after a token was revoked.
+// lose kills everything at a random instant within a time after a token was revoked.
 func (d *disaster) lose(round int, within time.Duration) {
 	ctx, c, revoked, kept := d.t.Context(), d.churn.client, fmt.Sprint(round, "-revoked"), fmt.Sprint(round, "-kept")
 	issue := func(id string) {
@@ -96,9 +99,9 @@ func (d *disaster) lose(round int, within time.Duration) {
 	issue(revoked)
 	d.run(true, "", "backup", "now", localDials)
 	stop := d.work()
-	time.Sleep(rand.N(within))
 	issue(kept)
 	d.must(c.RevokeToken(ctx, revoked))
+	time.Sleep(rand.N(within)) // Last, because a change of a token flushes the whole change log.
 	d.KillEtcd()
 	d.killAll()
 	stop()
@@ -131,7 +134,7 @@ func TestEtcdIsLost(t *testing.T) {
 	t.Parallel()
 	rounds, within := 1, 2*time.Second
 	if *soak {
-		rounds, within = 10, 12*time.Second
+		rounds, within = *lossRounds, 12*time.Second
 	}
 	d := newDisaster(t, fleet.Current(t))
 	for round := range rounds {
@@ -160,7 +163,9 @@ func TestEtcdIsLostAfterAnUpgrade(t *testing.T) {
 	}
 	d.run(true, "format 2", "upgrade", localDials)
 	stop()
-	d.lose(0, 5*time.Second)
+	for round := range *lossRounds {
+		d.lose(round, 5*time.Second)
+	}
 	d.finish()
 }
 
