@@ -76,6 +76,9 @@ func BenchmarkBackupAndRestore(b *testing.B) {
 	b.ReportMetric(peakMiB(backup.ProcessState), "backup-MiB")
 	b.ReportMetric(float64(beside.P99)/float64(alone.P99), "p99-beside/alone")
 	b.Logf("alone: %v\nbeside: %v\n%s", alone, beside, out)
+	if len(beside.Failed) > 0 {
+		b.Errorf("appends failed beside the backup: %v", beside.Failed)
+	}
 
 	time.Sleep(time.Until(began.Add(*slotsFor)))
 	b.ReportMetric(0, "ns/op")

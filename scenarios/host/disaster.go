@@ -70,29 +70,44 @@ func (r *run) follow(meta world.Meta) {
 	r.told.checkLives()
 }
 
-// disaster is a way to lose the metastore.
-type disaster int
+// disaster is one loss of the metastore.
+type disaster struct {
+	kind  disasterKind
+	ended *recoveries
+}
+
+// recoveries counts how the disasters of a run have ended.
+type recoveries struct {
+	restores          int
+	accepted, refused int // snapshots
+}
+
+type disasterKind int
 
 const (
-	metastoreDeleted  disaster = iota
-	metastoreOutlived          // the old one goes on serving the old processes
-	snapshotAccepted           // it lacks only what nobody has acted on
+	metastoreDeleted  disasterKind = iota
+	metastoreOutlived              // the old one goes on serving the old processes
+	snapshotAccepted               // it lacks only what nobody has acted on
 	snapshotRefused
 	numDisasters
 )
 
 // suffer has a disaster happen, and does what an operator would.
 func (r *run) suffer(d disaster) {
-	switch d {
+	switch d.kind {
 	case metastoreDeleted:
 		r.s.locked(func() { r.s.address.down = true })
 	case snapshotAccepted, snapshotRefused:
-		if r.setBack(d == snapshotRefused) {
+		if r.setBack(d.kind == snapshotRefused) {
+			d.ended.accepted++
 			return
 		}
+		d.ended.refused++
 	default:
 	}
-	r.restore()
+	if r.restore() {
+		d.ended.restores++
+	}
 }
 
 // setBack replaces the metastore by a snapshot under the running processes, and reports whether
@@ -144,8 +159,8 @@ func (s *stores) newestLogged() (rev int64) {
 	return max(rev, cluster.Rev)
 }
 
-// restore runs nova restore, under faults and perhaps interrupted, until it has succeeded.
-func (r *run) restore() {
+// restore runs nova restore, under faults and perhaps interrupted, until it succeeds or is hopeless.
+func (r *run) restore() (succeeded bool) {
 	s, fresh := r.s, &metaAddress{unjudged: &world.World{}, connection: 1}
 	fresh.unjudged.Meta.KeepHistory(keptRevisions)
 	s.locked(func() { s.restores = true })
@@ -169,7 +184,7 @@ func (r *run) restore() {
 		}
 		if len(report.Losses) > 0 || try == 20 {
 			s.blame(fmt.Sprintf("the restore fails: %v %q", err, report.Losses))
-			return
+			return false
 		}
 	}
 	old := r.processes()
@@ -181,6 +196,7 @@ func (r *run) restore() {
 		fresh.unjudged, s.address = nil, fresh
 	})
 	r.awaitEnd(old, "a restore")
+	return true
 }
 
 // processes returns those that have opened the cluster.

@@ -2,6 +2,7 @@ package host
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 )
 
@@ -12,9 +13,15 @@ func TestTheHostOutlivesItsMetastore(t *testing.T) {
 		t.Run(fmt.Sprint("disaster-", seed), func(t *testing.T) {
 			t.Parallel()
 			bubble(t, seed, func(l Life) Report {
-				n := disaster(seed)
-				rep := l.run(n%numDisasters, (n+n/numDisasters+1)%numDisasters)
-				t.Logf("%d of %d records were acknowledged", rep.In, rep.Sent)
+				n := disasterKind(seed)
+				kinds := []disasterKind{n % numDisasters, (n + n/numDisasters + 1) % numDisasters}
+				var got recoveries
+				rep := l.run(disaster{kinds[0], &got}, disaster{kinds[1], &got})
+				t.Logf("%d of %d records were acknowledged; %+v", rep.In, rep.Sent, got)
+				if got.restores+got.accepted != len(kinds) || got.accepted == 0 && slices.Contains(kinds, snapshotAccepted) ||
+					got.restores == 0 && slices.Min(kinds) < snapshotAccepted {
+					t.Errorf("the disasters %v have ended with %+v", kinds, got)
+				}
 				return rep
 			})
 		})
