@@ -39,6 +39,13 @@ func TestTheHostsBugsAreSeen(t *testing.T) {
 		"log-an-emptied-prefix-is-logged":             {"TestAnEmptiedPrefixIsNotTakenForLogged", "./core/restore"},
 		"host-a-tail-from-memory":                     {"TestATailIsNotFromMemory", "./scenarios/host"},
 		"host-a-read-leaves-out-what-is-not-absorbed": {"TestAReadLeavesNothingOut", "./scenarios/host"},
+		"log-a-mint-is-not-held":                      {"TestTheGateHoldsWhatARestoreCouldUndo", "./core/backup"},
+		"log-a-read-cut-is-not-held":                  {"TestTheGateHoldsWhatARestoreCouldUndo", "./core/backup"},
+		"log-a-read-intent-is-not-held":               {"TestTheGateHoldsWhatARestoreCouldUndo", "./core/backup"},
+		"gate-writes-outlive-the-confirmation":        {"TestAWriteExpiresWithTheConfirmation", "./core/backup"},
+		"restore-chooses-before-the-wait":             {"TestABackupIsChosenAfterTheWait", "./core/restore"},
+		"straggler-sweep-ignores-the-floor":           {"TestLateSlots", "./core/duty"},
+		"host-a-store-has-no-guard":                   {"TestNoRequestReachesAWrongStore", "./prod/s3store"},
 	}
 	if len(bugs) != len(tests) {
 		t.Errorf("%d bugs, and %d of them with a test", len(bugs), len(tests))

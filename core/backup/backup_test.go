@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 )
 
@@ -109,4 +110,53 @@ func TestOverlappingFlushesDeleteEachCopyOnce(t *testing.T) {
 	expect("one that fails", second(core.Refused))
 	expect("the third", third(core.OK), []int64{4, 5})
 	expect("the next", begin(3, 6)(core.OK), []int64{3}, []int64{6})
+}
+
+// The simulator rarely shows these alone: a later change of the same machine is mostly held too.
+func TestTheGateHoldsWhatARestoreCouldUndo(t *testing.T) {
+	d := core.SpecDials()
+	const rev = 7
+	head, intent := keys.ChainHead("s", 1), keys.DueOrphan(0, "data/b/x")
+	for name, test := range map[string]struct {
+		key, val string
+		held     bool
+	}{
+		"a mint":             {keys.ChainConst("s", 1), "", true},
+		"a cut":              {head, format.ChainHead{State: format.ChainCut}.Encode(), true},
+		"an open head":       {head, format.ChainHead{State: format.ChainOpen}.Encode(), false},
+		"an intent":          {intent, format.Intent{Store: "a"}.Encode(), true},
+		"a condemned intent": {intent, format.Intent{Store: "a", Condemned: true}.Encode(), false},
+	} {
+		row := core.Row{Version: core.Version{Key: test.key, Rev: rev}, Val: test.val}
+		for _, x := range []struct {
+			op    core.Op
+			reply core.Reply
+		}{
+			{core.Txn(core.Put(row.Key, row.Val)), core.Reply{Rev: rev}},
+			{core.Get(row.Key), core.Reply{Rev: rev, Val: row.Val}},
+			{core.Scan(FirstKey, EndKey, 1), core.Reply{Rows: []core.Row{row}}},
+		} {
+			var g Gate
+			g.Admit(&d, 1, &x.op)
+			if held := g.Holds(&x.op, &x.reply) == rev; held != test.held {
+				t.Errorf("%s: the reply to %s is held: %v", name, x.op, held)
+			}
+			if g.EndFlush(&Flush{Covers: rev, Logged: true}); g.Holds(&x.op, &x.reply) != 0 {
+				t.Errorf("%s: the reply to %s is held after a flush", name, x.op)
+			}
+		}
+	}
+}
+
+// A restore waits one request lifetime from the end of the generation, not from the last write.
+func TestAWriteExpiresWithTheConfirmation(t *testing.T) {
+	d := core.SpecDials()
+	const confirmed = 100_000_000
+	var g Gate
+	g.Confirm(confirmed, confirmed)
+	now := d.NotAfter(confirmed) - 1
+	op := create("a", keys.Slot("s", 1, 0), "", d.NotAfter(now))
+	if admitted := g.Admit(&d, now, &op); !admitted || op.Until != d.NotAfter(confirmed) {
+		t.Errorf("admitted: %v, until %d, want %d", admitted, op.Until, d.NotAfter(confirmed))
+	}
 }

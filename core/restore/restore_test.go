@@ -230,3 +230,24 @@ func TestARestoreOutlivesAChangeOfGraces(t *testing.T) {
 		}
 	}
 }
+
+// An old auditor raises the floor just before its generation ends, and may then delete what only
+// the earlier backups need.
+func TestABackupIsChosenAfterTheWait(t *testing.T) {
+	c := newCluster(t)
+	old, newest := c.Meta, backup.Backup{}
+	c.Meta = world.Meta{}
+	c.Meta.KeepHistory(16)
+	c.fails = func(op *core.Op) bool {
+		if op.Kind == core.KCreate {
+			c.fails, c.Meta, old = nil, old, c.Meta
+			c.backUp()
+			c.must(false, newest.Step)
+			c.Meta = old
+		}
+		return false
+	}
+	if report, v := c.restore(Order{}); v != core.Done || report.Backup != newest.Name {
+		t.Errorf("the restore ends %s from %+v, want %+v", v, report.Backup, newest.Name)
+	}
+}

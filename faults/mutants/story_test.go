@@ -1,6 +1,7 @@
 package mutants
 
 import (
+	"cmp"
 	"flag"
 	"os"
 	"path/filepath"
@@ -38,7 +39,8 @@ func checkStories(t *testing.T, builds *Builds, results []Result) {
 		}
 		writes++
 		last := story[strings.LastIndexByte(story, '\n')+1:]
-		key := strings.ReplaceAll(storyKey.FindString(last), "0", "") // Stories shorten numbers.
+		key := cmp.Or(storyKey.FindString(last), strings.Fields(last)[3]) // A key may have no slash.
+		key = strings.ReplaceAll(key, "0", "")                            // Stories shorten numbers.
 		if !slices.Equal(strings.Fields(last)[:2], write[1:3]) || key == "" || !strings.Contains(strings.ReplaceAll(write[3], "0", ""), key) {
 			t.Errorf("%s: the story does not end with %s:\n%s", r.Bug.Name, write[1:], story)
 		}
