@@ -5,8 +5,10 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/prod/daemon"
 )
 
 func TestStatusTellsTheAgeOfBackups(t *testing.T) {
@@ -29,5 +31,41 @@ func TestWhyAnObjectWaitsForABackup(t *testing.T) {
 		b.why(o, slot, want)
 		_, err := b.cluster.BackUp(b.ctx)
 		b.must(err)
+	}
+}
+
+func TestWhyASettledObjectAndItsMarkerWaitForABackup(t *testing.T) {
+	b := newBench(t)
+	o := b.open()
+	object := keys.Settled{Bucket: "b", Stream: 7, Epoch: 1}.WithIncarnation(keys.Incarnation{Generation: 1, CreatedRev: 9}).Key()
+	marker := keys.DueReap(keys.ShardOfObject(object, o.Dials.Shards), daemon.WallClock()-5000, object)
+	b.put(core.Put(marker, format.ReapMarker{Confirmed: true}.Encode()))
+	for backups := range backup.Retained + 1 {
+		for _, what := range []string{object, marker} {
+			e, err := o.Why(b.ctx, what)
+			b.must(err)
+			if waits := strings.Contains(text(&e), "only once two backups"); waits != (backups < backup.Retained) {
+				t.Errorf("after %d backups:\n%s", backups, text(&e))
+			}
+		}
+		_, err := b.cluster.BackUp(b.ctx)
+		b.must(err)
+	}
+}
+
+func TestWhyAnObjectIsLeftOverFromBeforeARestore(t *testing.T) {
+	b := newBench(t)
+	o := b.open()
+	object := keys.Settled{Bucket: "b", Stream: 7, Epoch: 1}.WithIncarnation(keys.Incarnation{Generation: 1, CreatedRev: 9}).Key()
+	for want, restored := range map[string]format.Restored{
+		"left over from before a restore: it goes": {Generation: 1, Rev: 8},
+		"stays until you delete it":                {Generation: 1, Rev: 8, Lossy: true},
+		"nothing watches it":                       {Generation: 1, Rev: 9}, // The backup has its intent.
+	} {
+		restored.At = daemon.WallClock()
+		b.put(core.Put(keys.Restored(2), restored.Encode()))
+		if e, err := o.Why(b.ctx, object); err != nil || !strings.Contains(text(&e), want) {
+			t.Errorf("no %q (%v):\n%s", want, err, text(&e))
+		}
 	}
 }

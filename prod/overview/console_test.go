@@ -59,6 +59,7 @@ func TestConsole(t *testing.T) {
 		{"status", "no auditor runs: nothing is rewritten"},
 		{"status", "1 markers failed for good"},
 		{"status", "gc paused by "},
+		{"status", "<td>backups</td><td>the newest began "},
 		{"status", "<td>nova-standard<small>answers, and is the cluster's</small></td>"},
 		{"status", "live, in slots, to be rewritten"},
 		{"streams", `<td class="n">2</td>`},
