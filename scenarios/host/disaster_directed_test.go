@@ -148,6 +148,9 @@ func TestAChangeThatASnapshotUndidIsNotAcknowledged(t *testing.T) {
 func TestABackupWithSomeBucketsKeepsTheLayout(t *testing.T) {
 	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
 		backUpAndRestore := func(order restore.Order, want ...string) {
+			if t.Failed() {
+				return
+			}
 			c := must(daemon.Open(ctx, config))
 			must(c.BackUp(ctx))
 			c.Close()
