@@ -32,7 +32,6 @@ const restoreEffects = 7000
 
 // enableBackups sets the dials of a run with restores.
 func (s *Sim) enableBackups() {
-	s.Dials.LateSweep = 0 // A restore can lose the intent of a straggler (docs/decisions/0120-stragglers.md).
 	if s.Dials.BackupEvery == 0 {
 		s.Dials.BackupEvery = [...]core.Ms{400, 1600}[s.Seed%2]
 	}

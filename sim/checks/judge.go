@@ -26,14 +26,14 @@ type Judge struct {
 	writes []law.RowWrite // of one transaction; kept for its memory
 	reads  reads
 	trims  trims
-	late   stragglers
+	late   Stragglers
 
 	observers []Observer
 }
 
 // NewJudge returns a judge of a run whose clients keep this ledger.
 func NewJudge(s *sim.Sim, l *Ledger) *Judge {
-	j := &Judge{law: law.NewJudge(&s.Dials, &s.Stores, s.World.Checksum), ledger: l, sim: s, reads: newReads(), late: stragglers{}}
+	j := &Judge{law: law.NewJudge(&s.Dials, &s.Stores, s.World.Checksum), ledger: l, sim: s, reads: newReads(), late: Stragglers{}}
 	j.law.ExpectAsks()
 	j.law.ExpectSizes()
 	return j
@@ -47,7 +47,7 @@ func (j *Judge) WorldChanged(s *sim.Sim, op *core.Op, cs []world.Change) {
 	for i := range cs {
 		c := LawChange(&cs[i])
 		j.law.Apply(c)
-		j.late.changed(s, &cs[i])
+		j.late.Changed(s, &cs[i])
 		j.bodies.changed(s, &cs[i])
 		if why := PrematureDecommission(&s.World.Meta, &cs[i]); why != "" {
 			s.BreakLaw(law.Drains, "%s", why)
@@ -71,7 +71,7 @@ func (j *Judge) WorldChanged(s *sim.Sim, op *core.Op, cs []world.Change) {
 }
 
 func (j *Judge) check(s *sim.Sim) {
-	bs := j.late.unwatched(s, j.law.Check())
+	bs := j.late.Unwatched(&s.World.Meta, j.law.Check())
 	ev := j.law.Report().Evaluated
 	for l, n := range ev {
 		s.Count.LawChecks[l] = max(s.Count.LawChecks[l], int64(n))

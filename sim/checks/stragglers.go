@@ -10,12 +10,13 @@ import (
 	"nova/sim/world"
 )
 
-// stragglers is the keys of what stragglers have written, by the name that a violation gives the
+// Stragglers is the keys of what stragglers have written, by the name that a violation gives the
 // object or upload. The late sweep counts as a watcher of these alone: it must not hide what a duty
 // has leaked. That they go in the end is invariant 8.
-type stragglers map[string]string
+type Stragglers map[string]string
 
-func (st stragglers) changed(s *sim.Sim, c *world.Change) {
+// Changed takes a change of the world.
+func (st Stragglers) Changed(s *sim.Sim, c *world.Change) {
 	e := s.LandingEffect()
 	late := e != nil && e.Straggles()
 	if !late && len(st) == 0 || c.Kind == world.RowPut || c.Kind == world.RowDel {
@@ -32,11 +33,11 @@ func (st stragglers) changed(s *sim.Sim, c *world.Change) {
 	}
 }
 
-// unwatched drops the violations of invariant 1 by stragglers that a row leads the sweep to.
-func (st stragglers) unwatched(s *sim.Sim, all []law.Breach) []law.Breach {
+// Unwatched drops the violations of invariant 1 by stragglers that a row leads the sweep to.
+func (st Stragglers) Unwatched(m *world.Meta, all []law.Breach) []law.Breach {
 	return slices.DeleteFunc(all, func(b law.Breach) bool {
 		key, late := st[b.Key]
-		return late && b.Law == 1 && isSweptLate(&s.World.Meta, key)
+		return late && b.Law == 1 && isSweptLate(m, key)
 	})
 }
 

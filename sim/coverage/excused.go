@@ -34,8 +34,6 @@ var CrashPointExcuses = map[string]string{
 	"protocol.publishReadStandingFooter:read-range@gc": "rare: a GC must lose a race for its key, and read too little of the winner; core/protocol.TestRewriteLargeFooter",
 	"protocol.partConfirmRight:get@gc":                 "rare: a GC's right must become stale between two of its parts; core/protocol.TestRewriteConfirms",
 
-	"duty.lateAskFloor:take":                      "runs with backups have no stragglers; core/duty.TestLateSlots",
-	"duty.lateAwaitFloor:wait":                    "runs with backups have no stragglers; core/duty.TestLateSlots",
 	"duty.lateDropRow:txn":                        "runs keep every row of late/, so that every straggler is watched; core/duty.TestLateRowsAreBounded",
 	"protocol.probeReadFooter:read-range@auditor": "rare: a watched key must hold an object, and its tail be read short; core/protocol.TestProbeLargeFooter",
 	"protocol.probeReadWindow:read-range@auditor": NeverPassed + "a row of late/ has no footer window: the sweep reads the tail",

@@ -215,7 +215,7 @@ func (c *scene) acknowledge(s *stream, chunk *checks.Chunk, first uint64) {
 	}
 	if c.judge != nil {
 		c.judge.Apply(ackOf(chunk))
-		c.check(c.judge, "")
+		c.check(c.judge, c.World, "")
 	}
 	c.tryAcknowledged()
 }

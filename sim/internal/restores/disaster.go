@@ -102,9 +102,9 @@ func (c *scene) startRestore() {
 }
 
 // judgeFence judges an object that lands. A restore that has chosen its backup would miss it. Only
-// a part of a backup does no harm, without its manifest.
+// a part of a backup does no harm, without its manifest, and a straggler, which nobody acknowledges.
 func (c *scene) judgeFence(change *world.Change) {
-	if change.Kind != world.ObjectPut || strings.HasPrefix(change.Key, keys.PartsPrefix) {
+	if change.Kind != world.ObjectPut || strings.HasPrefix(change.Key, keys.PartsPrefix) || c.LandingEffect().Straggles() {
 		return
 	}
 	if p := c.LandingEffect().Proc; p.Actor.(*actor).fleet.number < c.fenced {

@@ -126,12 +126,12 @@ func (c *scene) judgeWorld(w *world.World, when string) *law.Judge {
 			j.Apply(ackOf(chunk))
 		}
 	}
-	c.check(j, when+": ")
+	c.check(j, w, when+": ")
 	return j
 }
 
-func (c *scene) check(j *law.Judge, prefix string) {
-	if violations := j.Check(); len(violations) > 0 {
+func (c *scene) check(j *law.Judge, w *world.World, prefix string) {
+	if violations := c.late.Unwatched(&w.Meta, j.Check()); len(violations) > 0 {
 		c.BreakLaw(violations[0].Law, "%s%s", prefix, violations[0].Text())
 	}
 	for l, n := range j.Report().Evaluated {
@@ -141,6 +141,9 @@ func (c *scene) check(j *law.Judge, prefix string) {
 
 // WorldChanged follows the cluster while it has a metastore, and notices the end of a restore.
 func (c *scene) WorldChanged(_ *sim.Sim, _ *core.Op, changes []world.Change) {
+	for i := range changes {
+		c.late.Changed(c.Sim, &changes[i])
+	}
 	if c.judge != nil {
 		c.judge.SetTime(c.Now())
 		for i := range changes {
@@ -148,7 +151,7 @@ func (c *scene) WorldChanged(_ *sim.Sim, _ *core.Op, changes []world.Change) {
 				c.judge.Apply(checks.LawChange(&changes[i]))
 			}
 		}
-		c.check(c.judge, "")
+		c.check(c.judge, c.World, "")
 	} else if slices.ContainsFunc(changes, func(change world.Change) bool { return change.Key == keys.ClusterKey }) {
 		c.Count.Restores.Restored++
 		c.judgeAbsorbed(c.World, "after the restore")

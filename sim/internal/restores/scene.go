@@ -39,6 +39,7 @@ type scene struct {
 	nextDisaster int64 // in effects
 	stopped      bool
 	trials       trials
+	late         checks.Stragglers
 
 	fenced         int // fleets below this number must write nothing that a restore reads
 	noBackupsUntil core.Ms
@@ -58,7 +59,7 @@ type fleet struct {
 
 // Scene sets a run up. Its dials must have BackupEvery.
 func Scene(s *sim.Sim) {
-	c := &scene{Sim: s, ledger: ledger{chunks: checks.NewLedger()}, requests: map[uint64]*request{}}
+	c := &scene{Sim: s, ledger: ledger{chunks: checks.NewLedger()}, requests: map[uint64]*request{}, late: checks.Stragglers{}}
 	s.Count.Restores.Runs = 1
 	s.SetClients(c)
 	s.World.Raise(1 << 16) // A restored metastore has far lower revisions than the old one.
