@@ -24,10 +24,12 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address
 	defer from.Close()
 
 	onTheirWay, counted := make(chan pending, maxPending), make(chan lineCount)
+	draining, stop := h.untilDrained(r)
+	defer stop()
 	go func() {
 		var c lineCount
 		for p := range onTheirWay {
-			ack, err := p.wait(r.Context())
+			ack, err := p.wait(draining)
 			if c.add(p.records, ack, err); c.err != nil {
 				from.interrupt()
 			}
