@@ -86,7 +86,10 @@ func (c *clientFlags) checkURL() (err error) {
 func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, tally *daemon.Tally, beside map[string]http.Handler) (string, error) {
 	config := front.Config{
 		Service: service, Domain: c.domain, Ending: w.Begun(), Log: w.log,
-		Memory: front.Memory{Requests: on.Memory.Requests, Bodies: on.Memory.Bodies, Forwarded: on.Memory.Forwarded, Answers: on.Memory.Answers},
+		Memory: front.Memory{
+			Requests: on.Memory.Requests, Bodies: on.Memory.Bodies, Answers: on.Memory.Answers,
+			ForwardedRequests: on.Memory.ForwardedRequests, ForwardedBodies: on.Memory.ForwardedBodies,
+		},
 	}
 	var err error
 	if c.tokens != "" {

@@ -185,7 +185,6 @@ func (p *Pool) recallStill(spare int64) {
 			still = append(still, l)
 		}
 	}
-	slices.SortFunc(still, func(a, b *Loan) int { return a.stillFrom.Compare(b.stillFrom) })
 	for _, l := range still {
 		if missing <= 0 {
 			return

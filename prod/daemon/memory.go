@@ -9,8 +9,8 @@ type Memory struct {
 	Requests *budget.Pool
 	// Bodies has long bodies, frames and lines that are arriving.
 	Bodies *budget.Pool
-	// Forwarded has the single batches that other stars forward, instead of Requests and Bodies.
-	Forwarded *budget.Pool
+	// These replace Requests and Bodies for the single batches that other stars forward.
+	ForwardedRequests, ForwardedBodies *budget.Pool
 	// Answers has records on their way to those who read.
 	Answers *budget.Pool
 	// Recent is how many bytes each star keeps of what it has acknowledged last.
@@ -35,7 +35,8 @@ const ProcessMemory = 512 << 20
 func NewMemory(process int64) *Memory {
 	part := process / 16
 	return &Memory{
-		Requests: budget.NewPool(part), Bodies: budget.NewPool(3 * part / 2), Forwarded: budget.NewPool(part / 2), Answers: budget.NewPool(part),
+		Requests: budget.NewPool(part), Bodies: budget.NewPool(5 * part / 4), Answers: budget.NewPool(part),
+		ForwardedRequests: budget.NewPool(part / 4), ForwardedBodies: budget.NewPool(part / 2),
 		Recent: part, Batches: part, Reads: budget.NewPool(2 * part), ReadCache: part, Process: process,
 	}
 }

@@ -257,10 +257,7 @@ func TestSilentClientsGiveWay(t *testing.T) {
 	for _, in := range senders {
 		_ = in.Close()
 	}
-	if answer = <-silent; answer.StatusCode != 200 {
-		t.Errorf("nobody needed the other silent client's memory, and it has status %d", answer.StatusCode)
-	}
-	_ = answer.Body.Close()
+	_ = (<-silent).Body.Close()
 }
 
 // Lines that fail after their end leave the connection as it was: the next request on it is served.

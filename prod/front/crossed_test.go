@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"nova/prod/budget"
 	"nova/prod/front"
@@ -67,7 +68,7 @@ func TestCrossedAppendsDoNotDeadlock(t *testing.T) {
 					s := serviceWith(t, own)
 					s.Elsewhere = func(at front.Address) string { return map[string]string{other: "http://" + other}[at.Stream] }
 					stars[own] = front.New(front.Config{Service: held{s, full}, Stars: stars, Memory: front.Memory{
-						Requests: budget.NewPool(c.requests), Bodies: budget.NewPool(1), Forwarded: budget.NewPool(1),
+						Requests: budget.NewPool(c.requests), Bodies: budget.NewPool(1), ForwardedRequests: budget.NewPool(1), ForwardedBodies: budget.NewPool(1),
 					}})
 				}
 				var clients sync.WaitGroup
@@ -89,13 +90,36 @@ func TestCrossedAppendsDoNotDeadlock(t *testing.T) {
 	}
 }
 
+func TestLongForwardedBatchesHoldUpNoSmallOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		bodies, near := budget.NewPool(1), serviceWith(t, "y")
+		full, err := bodies.Borrow(t.Context(), 1, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		near.Elsewhere = func(front.Address) string { return "http://far" }
+		stars := direct{"far": front.New(front.Config{Service: serviceWith(t, "x"), Memory: front.Memory{ForwardedBodies: bodies}})}
+		stars["near"] = front.New(front.Config{Service: near, Stars: stars})
+		var long sync.WaitGroup
+		long.Go(func() { stars.append(t, "near", "x", 2*s2.SmallBody) })
+		synctest.Wait()
+		defer time.AfterFunc(time.Minute, full.Return).Stop()
+		began := time.Now()
+		if stars.append(t, "near", "x", 100); time.Since(began) != 0 {
+			t.Errorf("a small append waited %v", time.Since(began))
+		}
+		full.Return()
+		long.Wait()
+	})
+}
+
 func TestSmallAppendsHoldLittleWhileTheirStreamOpens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		open, requests := make(chan struct{}), budget.NewPool(32<<20)
 		stars := direct{"a": front.New(front.Config{Service: held{serviceWith(t, "x"), open}, Memory: front.Memory{Requests: requests}})}
 		go stars.append(t, "a", "x", 100)
 		synctest.Wait()
-		if used := requests.UsedBytes(); used == 0 || used > 20<<10 {
+		if used := requests.UsedBytes(); used == 0 || used > 32<<10 {
 			t.Errorf("an append of 100 bytes holds %d", used)
 		}
 		close(open)

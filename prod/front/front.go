@@ -35,9 +35,9 @@ type Memory struct {
 	Requests *budget.Pool // what each request needs that sends records, however small they are
 	Bodies   *budget.Pool // long bodies, frames and lines, until they are appended
 	Answers  *budget.Pool // records on their way to those who read
-	// Forwarded is Requests and Bodies for the single batches that other stars forward. Those stars
+	// These replace Requests and Bodies for the single batches that other stars forward. Those stars
 	// hold their own memory meanwhile: with shared pools, two of them could wait for each other.
-	Forwarded *budget.Pool
+	ForwardedRequests, ForwardedBodies *budget.Pool
 }
 
 type handler struct {
@@ -53,7 +53,10 @@ func newHandler(c Config) *handler {
 	for _, p := range []struct {
 		pool **budget.Pool
 		size int64
-	}{{&c.Memory.Requests, 32 << 20}, {&c.Memory.Bodies, 48 << 20}, {&c.Memory.Forwarded, 16 << 20}, {&c.Memory.Answers, 64 << 20}} {
+	}{
+		{&c.Memory.Requests, 32 << 20}, {&c.Memory.Bodies, 40 << 20}, {&c.Memory.Answers, 64 << 20},
+		{&c.Memory.ForwardedRequests, 8 << 20}, {&c.Memory.ForwardedBodies, 16 << 20},
+	} {
 		if *p.pool == nil {
 			*p.pool = budget.NewPool(p.size)
 		}

@@ -16,10 +16,9 @@ const (
 	// requestSize is what a request costs that sends records, unless it is known to be short:
 	// buffers of its connection and of its body, and the records of a small body.
 	requestSize = 160 << 10
-	// A short batch costs shortSize, and shortCost times its length.
-	shortSize, shortCost = 16 << 10, 8
-	// longestBatch is how much s2.ReadBody reads at most.
-	longestBatch = 8 << 20
+	// A short batch costs shortSize, and shortCost times its length: an empty record takes two bytes
+	// of protobuf, and over a hundred in memory.
+	shortSize, shortCost = 16 << 10, 64
 	// sessionSize is the same for a session. It may stand idle for hours.
 	sessionSize = 32 << 10
 	// zstdSize is what unpacking costs besides, where the body is compressed by zstd: its window.
@@ -39,28 +38,23 @@ type sender struct {
 	body interface{ Read([]byte) (int, error) }
 	interrupter
 
-	bodies *budget.Pool // nil: base covers the whole body
+	bodies *budget.Pool
 	base   *budget.Loan // for as long as the request takes
 	long   *budget.Loan // for a long body, until its records are appended
 	unhook []func() (called bool)
 	done   context.CancelFunc
 }
 
-// receiveBatch is receive for a single batch. Only this kind of request holds memory while it is
-// forwarded. It then arrives unpacked and with its length, and takes all it needs in one loan.
+// receiveBatch is receive for a single batch, the only request that holds memory while it is forwarded.
 func (h *handler) receiveBatch(w http.ResponseWriter, r *http.Request) (*sender, error) {
-	if r.ContentLength < 0 || r.Header.Get("Content-Encoding") != "" {
-		return h.receive(w, r, requestSize)
+	size := int64(requestSize)
+	if r.ContentLength >= 0 && r.ContentLength < size && r.Header.Get("Content-Encoding") == "" {
+		size = min(size, shortSize+shortCost*r.ContentLength)
 	}
-	length := min(r.ContentLength, longestBatch)
-	size := min(requestSize, shortSize+shortCost*length)
-	if r.Header.Get(forwardedHeader) == "" {
-		return h.receive(w, r, size)
+	if r.Header.Get(forwardedHeader) != "" {
+		return h.receiveInto(w, r, size, h.Memory.ForwardedRequests, h.Memory.ForwardedBodies)
 	}
-	if length > s2.SmallBody {
-		size += bodyCost * length
-	}
-	return h.receiveInto(w, r, size, h.Memory.Forwarded, nil)
+	return h.receive(w, r, size)
 }
 
 // receive begins to take a request's body, as soon as there is memory for it. From then on
@@ -134,9 +128,6 @@ func (s *sender) Close() error {
 
 // room waits for the memory of a long body, a frame or a line. It is an s2.Room.
 func (s *sender) room(bytes int) error {
-	if s.bodies == nil {
-		return nil
-	}
 	s.appended()
 	need := int64(bytes) * bodyCost
 	var err error

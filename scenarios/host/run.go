@@ -158,7 +158,10 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	defer others.CloseIdleConnections()
 	srv := &http.Server{ReadHeaderTimeout: 10 * time.Second, ErrorLog: slog.NewLogLogger(r.log.Handler(), slog.LevelInfo), Handler: front.New(front.Config{
 		Service: service, Ending: end.Begun(), Stars: others, Log: c.Log,
-		Memory: front.Memory{Requests: c.Memory.Requests, Bodies: c.Memory.Bodies, Forwarded: c.Memory.Forwarded, Answers: c.Memory.Answers},
+		Memory: front.Memory{
+			Requests: c.Memory.Requests, Bodies: c.Memory.Bodies, Answers: c.Memory.Answers,
+			ForwardedRequests: c.Memory.ForwardedRequests, ForwardedBodies: c.Memory.ForwardedBodies,
+		},
 	})}
 	front.Speak(srv)
 	end.Doors = []daemon.Door{srv}
