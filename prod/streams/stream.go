@@ -173,9 +173,7 @@ func (s *stream) Appender(context.Context) front.Appender {
 
 // Add gives a batch to the star.
 func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, error) {
-	if err := a.renewConfig(ctx); err != nil {
-		return nil, err
-	}
+	a.renewConfig(ctx)
 	batch, err := a.batch(in)
 	if err == nil {
 		err = a.service.admitBatch(in)
@@ -214,19 +212,17 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 	}, nil
 }
 
-// renewConfig reads the stream's rows again if its configuration may have changed.
-func (a *appender) renewConfig(ctx context.Context) error {
+// renewConfig reads the stream's rows again if its configuration may have changed. A read that
+// fails ends no session: the next batch tries again, and the star reports a deletion.
+func (a *appender) renewConfig(ctx context.Context) {
 	if a.service.current(ctx, a.config) {
-		return nil
+		return
 	}
-	k, err := a.service.read(ctx, a.at, a.config.id)
-	switch reason := daemon.Reason(err); {
-	case err == nil:
+	if k := a.service.cached(a.at); k != nil && k.id == a.config.id && a.service.current(ctx, k) {
 		a.config = k
-	case reason != serve.Deleted && reason != serve.NoStream: // The star reports a deletion.
-		return s2.Errorf(s2.CodeHotServer, "the configuration of stream %s/%s cannot be read, so the batch was not appended: send it again: %v", a.at.Basin, a.at.Stream, err)
+	} else if k, err := a.service.read(ctx, a.at, a.config.id); err == nil {
+		a.config = k
 	}
-	return nil
 }
 
 // again gives the first batch once more: its star did not lead the stream any more, so that nothing
