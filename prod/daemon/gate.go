@@ -32,6 +32,7 @@ func (c *Cluster) openGate(ctx context.Context) (err error) {
 		ClusterID: c.identity.ID, Meta: c.meta, Stores: c.objects, Now: WallClock, Log: c.Log, Incidents: &c.incidents,
 	})
 	if err == nil && c.looks {
+		err = c.gate.AwaitFirstCheck(ctx)
 		c.gate.Close()
 		c.gate = nil
 	}
