@@ -66,8 +66,14 @@ func (c *Cluster) takeBackup(ctx context.Context) (*backup.Backup, error) {
 	if err := c.awaitFirstCheck(ctx); err != nil {
 		return nil, fmt.Errorf("back etcd up: %w", err)
 	}
-	known, _ := c.newestManifest(ctx) // Missing or damaged backups must not prevent a new one.
 	for try := 1; ; try++ {
+		known, err := c.newestManifest(ctx) // Missing or damaged backups must not prevent a new one.
+		if errors.Is(err, errStoreUnavailable) {
+			if try == backupTries {
+				return nil, fmt.Errorf("back etcd up: %w", err)
+			}
+			continue
+		}
 		m := backup.Backup{ClusterID: c.identity.ID, Known: known.Stores}
 		switch v, err := c.runBackupMachine(ctx, m.Step); {
 		case err != nil:
@@ -100,7 +106,7 @@ func (c *Cluster) listBackups(ctx context.Context) (list backup.List, err error)
 		return core.Working
 	})
 	if err == nil && list.Answered == 0 {
-		err = errors.New("list the backups: no standard store answers")
+		err = fmt.Errorf("list the backups: no standard store answers: %w", errStoreUnavailable)
 	}
 	return list, err
 }
@@ -114,6 +120,8 @@ func (c *Cluster) readManifest(ctx context.Context, b keys.Backup) (m format.Man
 	return m, cmp.Or(err, readError(v, b.Manifest()))
 }
 
+var errStoreUnavailable = errors.New("a store is unavailable")
+
 // readError explains the verdict of a backup.Read.
 func readError(v core.Verdict, key string) error {
 	switch v {
@@ -122,7 +130,7 @@ func readError(v core.Verdict, key string) error {
 	case core.Broken:
 		return fmt.Errorf("%s is missing or damaged in every standard store", key)
 	default:
-		return fmt.Errorf("%s cannot be read: a store is unavailable", key)
+		return fmt.Errorf("%s cannot be read: %w", key, errStoreUnavailable)
 	}
 }
 

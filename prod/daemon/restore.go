@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"nova/core"
 	"nova/core/format"
@@ -69,7 +68,7 @@ const aboutLostBucket = "a bucket that is gone for good needs --lost-bucket"
 // isGone reports whether a bucket or its contents are absent. One that denies access may be intact.
 func isGone(err error) bool {
 	var wrong *s3store.WrongStore
-	return errors.As(err, &wrong) && !strings.Contains(wrong.Found, "does not let it be seen")
+	return errors.As(err, &wrong) && !wrong.Denied
 }
 
 func (c *Cluster) checkAllAnswer() error {

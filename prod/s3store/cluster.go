@@ -48,6 +48,7 @@ type WrongStore struct {
 	Store   core.Store
 	Cluster format.Cluster // whose it should be
 	Found   string         // in its place
+	Denied  bool           // the bucket refuses the read, and may be the right one
 }
 
 func (w *WrongStore) Error() string {
@@ -64,7 +65,7 @@ func (s *Store) BelongsTo(ctx context.Context, c format.Cluster) error {
 
 func (s *Store) askCluster(ctx context.Context, get getter, want format.Cluster) error {
 	wrong := func(format string, args ...any) error {
-		return &WrongStore{s.name, want, fmt.Sprintf(format, args...)}
+		return &WrongStore{Store: s.name, Cluster: want, Found: fmt.Sprintf(format, args...)}
 	}
 	got, err := s.readCluster(ctx, get, want.ID)
 	var f *Fault
@@ -82,7 +83,7 @@ func (s *Store) askCluster(ctx context.Context, get getter, want format.Cluster)
 	case f.Code == "NoSuchBucket":
 		return wrong("there is no bucket %s at %q", s.bucket, s.e.url)
 	}
-	return wrong("bucket %s at %q does not let it be seen: %v", s.bucket, s.e.url, f)
+	return &WrongStore{Store: s.name, Cluster: want, Denied: true, Found: fmt.Sprintf("bucket %s at %q does not let it be seen: %v", s.bucket, s.e.url, f)}
 }
 
 // readCluster reads the object of a cluster.
