@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -69,17 +68,13 @@ func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
 	return nil
 }
 
-// directorySuffix ends the name of every directory bucket, and S3 allows it for no other. A restore
-// has only the names.
-const directorySuffix = "--x-s3"
-
 // buckets is every bucket once, in order. Each is the store of its own name.
 func (c *Config) buckets() []s3store.Bucket {
 	var all []s3store.Bucket
 	for class, names := range c.Buckets {
 		for _, name := range names {
 			if !slices.ContainsFunc(all, func(b s3store.Bucket) bool { return b.Name == name }) {
-				directory := c.Directory || strings.HasSuffix(name, directorySuffix)
+				directory := c.Directory || s3store.NamesDirectory(name)
 				all = append(all, s3store.Bucket{Name: name, Express: directory && core.Class(class) == core.Express})
 			}
 		}

@@ -59,7 +59,7 @@ func Open(ctx context.Context, c Config) (*Overview, error) {
 		return o, nil
 	}
 	for _, name := range cl.Identity().Stores {
-		express := c.Directory && slices.Contains(c.Buckets[core.Express], string(name))
+		express := s3store.NamesDirectory(string(name)) || c.Directory && slices.Contains(c.Buckets[core.Express], string(name))
 		if o.stores[name], err = o.endpoint.Store(name, s3store.Bucket{Name: string(name), Express: express}); err != nil {
 			o.Close()
 			return nil, err

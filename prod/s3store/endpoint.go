@@ -209,6 +209,10 @@ type Bucket struct {
 	Express bool
 }
 
+// NamesDirectory reports whether a name is that of a directory bucket. S3 gives its suffix to all of
+// them, and to no other.
+func NamesDirectory(name string) bool { return strings.HasSuffix(name, "--x-s3") }
+
 // Store makes a store of one of the endpoint's buckets, known to the core as
 // name.
 func (e *Endpoint) Store(name core.Store, b Bucket) (*Store, error) {
