@@ -69,13 +69,13 @@ func (w *web) serveWith(secure *tls.Config, connections int, address, what strin
 	if limit := connlimit.Apply(s, connections, w.log); limit < connections {
 		w.log.Info("the limit on open files lowers the connection limit", "limit", limit, "wanted", connections)
 	}
-	w.Doors = append(w.Doors, s)
+	w.Doors, w.Listeners = append(w.Doors, s), append(w.Listeners, l)
 	go func() {
 		serve := s.Serve
 		if secure != nil {
 			serve = func(l net.Listener) error { return s.ServeTLS(l, "", "") }
 		}
-		if err := serve(l); !errors.Is(err, http.ErrServerClosed) {
+		if err := serve(l); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 			w.fail(fmt.Errorf("serve %s at %s: %w", what, address, err))
 		}
 	}()

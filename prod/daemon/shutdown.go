@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"sync"
 	"time"
@@ -21,6 +22,9 @@ type Door interface {
 // what serves them. Each phase has a time of its own, so that whatever hangs in one of
 // them, a silent client or a store that is away, takes no time from the next.
 type Shutdown struct {
+	// Listeners are those of the Doors. They close before any client is told to connect again.
+	Listeners []io.Closer
+
 	Doors    []Door
 	Stars    []*Star
 	Auditors []*Auditor
@@ -52,6 +56,9 @@ type phase struct {
 // Run ends everything. Its error says what did not end in good order; no record that was
 // acknowledged is lost by that.
 func (s *Shutdown) Run() error {
+	for _, l := range s.Listeners {
+		_ = l.Close() // Its server may have closed it.
+	}
 	s.begin()
 	var failed error
 	for _, p := range []phase{
@@ -70,8 +77,16 @@ func (s *Shutdown) Run() error {
 	return failed
 }
 
+// beforeGoAway is the time that clients have to hear of the shutdown from their sessions, and to stop
+// using the connection. An HTTP/2 request that crosses the GOAWAY is refused, and S2's client for
+// TypeScript does not repeat it.
+const beforeGoAway = 100 * time.Millisecond
+
 // endClients lets clients finish. Whoever has not done so in time is cut off.
 func (s *Shutdown) endClients(ctx context.Context) error {
+	if len(s.Listeners) > 0 {
+		time.Sleep(beforeGoAway)
+	}
 	var all sync.WaitGroup
 	for _, d := range s.Doors {
 		all.Go(func() {
