@@ -66,7 +66,7 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Addre
 		ack, err := p.wait(draining)
 		var frame []byte
 		if err == nil {
-			frame, err = s2.EncodeFrame(ack.Encode(s2.Encoding{Media: s2.Session}), s2.NoCompression, h.Ending.Err() != nil)
+			frame, err = s2.EncodeFrame(ack.Encode(s2.Encoding{Media: s2.Session}), s2.NoCompression, h.advisesReconnect(r))
 		}
 		if err != nil {
 			status, _ := s2.EncodeError(err)

@@ -15,6 +15,19 @@ import (
 // errCutShort ends a body that the client was still sending when the process began to end.
 var errCutShort = s2.Errorf(s2.CodeHotServer, "this star is closing: send what is not in to another")
 
+// A read ends with one of these when the process ends.
+var (
+	errClosing       = s2.Errorf(s2.CodeServerDraining, "this star is closing: ask another")
+	errLeaderClosing = s2.Errorf(s2.CodeUnavailable, "the star that serves the stream is closing: ask again")
+)
+
+// advisesReconnect reports whether a request's client should give up its connection. That of a
+// forwarded request is connected to another star. If it closed that connection, it could cut off the
+// requests that it has just moved there.
+func (h *handler) advisesReconnect(r *http.Request) bool {
+	return h.Ending.Err() != nil && !wasForwarded(r)
+}
+
 // drainWithin bounds how long a closing star waits for the acknowledgements of a session.
 const drainWithin = time.Second
 

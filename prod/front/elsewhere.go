@@ -24,6 +24,8 @@ import (
 // two stars that take each other for a stream's server would send it to and fro.
 const forwardedHeader = "Nova-Forwarded"
 
+func wasForwarded(r *http.Request) bool { return r.Header.Get(forwardedHeader) != "" }
+
 // errForwarded says that another star has answered the request.
 var errForwarded = errors.New("another star has answered the request")
 
@@ -94,7 +96,7 @@ func (d *download) Close() error {
 // forward sends a request on to the star at a URL, and its answer back. body is what has been
 // read of the request, unpacked; nil: nothing.
 func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, body []byte) error {
-	if r.Header.Get(forwardedHeader) != "" {
+	if wasForwarded(r) {
 		return s2.Errorf(s2.CodeHotServer, "the stream has just moved to another star: ask again")
 	}
 	star, err := url.Parse(to)

@@ -1,7 +1,6 @@
 package front
 
 import (
-	"context"
 	"net/http"
 	"time"
 
@@ -74,13 +73,13 @@ func (o *eventOutput) fail(err error) { _ = o.send(s2.EncodeErrorEvent(err)) }
 type frameOutput struct {
 	*flow
 	compression s2.Compression
-	ending      context.Context // Clients are advised to connect elsewhere once it is over.
+	reconnect   func() bool // whether the client is advised to connect elsewhere
 }
 
 func (o *frameOutput) started() bool { return o.begun }
 
 func (o *frameOutput) batch(b *s2.ReadBatch, _ s2.EventID) (bool, error) {
-	frame, err := s2.EncodeFrame(b.Encode(s2.Encoding{Media: s2.Session}), o.compression, o.ending.Err() != nil)
+	frame, err := s2.EncodeFrame(b.Encode(s2.Encoding{Media: s2.Session}), o.compression, o.reconnect())
 	if err != nil {
 		return false, err
 	}

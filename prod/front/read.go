@@ -51,7 +51,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 		}
 		out = &eventOutput{flow: newFlow(ctx, w, e.Media), encoding: e}
 	case s2.Session:
-		out = &frameOutput{flow: newFlow(ctx, w, e.Media), compression: s2.AnswerCompression(r.Header), ending: h.Ending}
+		out = &frameOutput{flow: newFlow(ctx, w, e.Media), compression: s2.AnswerCompression(r.Header), reconnect: func() bool { return h.advisesReconnect(r) }}
 	default:
 		if ask.Wait == nil {
 			ask.Wait = new(time.Duration(0)) // Lines end at the tail, unless the client wants to wait.
@@ -71,7 +71,9 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 	if e.Media == s2.JSON || e.Media == s2.Events || e.Media == s2.Lines {
 		d.cost = 8 // Control characters become six times as long.
 	}
-	err = d.run(ctx)
+	if err = d.run(ctx); errors.Is(err, errClosing) && !h.advisesReconnect(r) {
+		err = errLeaderClosing
+	}
 	if errors.Is(context.Cause(ctx), budget.ErrRecalled) {
 		err = s2.Errorf(s2.CodeRateLimited, "the read is cut off: %v", budget.ErrRecalled)
 	}
@@ -104,8 +106,6 @@ type reading struct {
 	complete bool   // out takes no more
 	memory   allowance
 }
-
-var errClosing = s2.Errorf(s2.CodeServerDraining, "this star is closing: ask another")
 
 func (d *reading) run(ctx context.Context) error {
 	tail, err := d.stream.Tail(ctx)

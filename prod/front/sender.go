@@ -51,7 +51,7 @@ func (h *handler) receiveBatch(w http.ResponseWriter, r *http.Request) (*sender,
 	if r.ContentLength >= 0 && r.ContentLength < size && r.Header.Get("Content-Encoding") == "" {
 		size = min(size, shortSize+shortCost*r.ContentLength)
 	}
-	if r.Header.Get(forwardedHeader) != "" {
+	if wasForwarded(r) {
 		return h.receiveInto(w, r, size, h.Memory.ForwardedRequests, h.Memory.ForwardedBodies)
 	}
 	return h.receive(w, r, size)
