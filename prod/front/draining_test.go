@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -67,38 +66,6 @@ func (s slowAppender) Add(ctx context.Context, in *s2.AppendInput) (front.Promis
 			return s2.AppendAck{}, ctx.Err()
 		}
 	}, err
-}
-
-func TestAClosingLeaderLeavesConnectionsToOtherStarsAlone(t *testing.T) {
-	for protocol, set := range protocols {
-		t.Run(protocol, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				ending, end := context.WithCancel(t.Context())
-				defer end()
-				far, service := serveOverPipes(t, front.Config{Service: serviceWith(t, "x"), Ending: ending}), serviceWith(t, "y")
-				service.Elsewhere = func(front.Address) string { return far.URL }
-				near := serveOverPipes(t, front.Config{Service: service, Stars: &http.Transport{DialContext: far.dial}})
-				a := near.session(set, "POST", "x/records")
-				a.send(batch("in"))
-				a.acked(0)
-				r := near.session(set, "GET", "x/records?seq_num=0")
-				r.frame()
-				end()
-				a.send(batch("the last one"))
-				if f := a.frame(); f.Status != 0 || f.Reconnect {
-					t.Errorf("%+v: want an acknowledgement without advice", f)
-				}
-				a.ended(502, "hot_server")
-				f := r.frame()
-				for f.Status == 0 && !f.Reconnect {
-					f = r.frame()
-				}
-				if !strings.Contains(string(f.Body), `"unavailable"`) {
-					t.Errorf("the read ends with %+v", f)
-				}
-			})
-		})
-	}
 }
 
 // A closing star acknowledges what a session has sent and then ends it, whichever star leads.

@@ -142,6 +142,9 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 			if session && answer.StatusCode == http.StatusOK {
 				answer.Body = &acks{Closer: answer.Body, from: bufio.NewReader(answer.Body), upload: up}
 			}
+			if answer.Header.Get("Content-Type") == s2.Session.ContentType() {
+				answer.Body = &relay{ReadCloser: answer.Body, request: r}
+			}
 			answer.Body = &download{ReadCloser: answer.Body, upload: up}
 			return nil
 		},
@@ -159,8 +162,6 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 			return refusedError{err}
 		}
 		return err
-	case r.Method == http.MethodPost:
-		return s2.Errorf(s2.CodeOther, "the star that serves the stream has not answered: %v", failed)
 	}
-	return s2.Errorf(s2.CodeUnavailable, "the star that serves the stream has not answered: %v", failed)
+	return unanswered(r, failed)
 }

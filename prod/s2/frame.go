@@ -58,6 +58,35 @@ func appendFrameHead(dst []byte, flags byte, body int) []byte {
 	return append(dst, byte(length>>16), byte(length>>8), byte(length), flags)
 }
 
+func frameLength(head [frameHead]byte) int { return int(head[0])<<16 | int(head[1])<<8 | int(head[2]) }
+
+// FrameCursor follows the frames of a session without keeping them.
+type FrameCursor struct {
+	head   [frameHead]byte // of the last frame
+	inHead int             // bytes of a head that is not whole yet
+	left   int             // bytes of the body
+}
+
+// Skip takes the next bytes of the session.
+func (c *FrameCursor) Skip(b []byte) {
+	for len(b) > 0 {
+		n := min(c.left, len(b))
+		if c.left -= n; n == 0 {
+			n = copy(c.head[c.inHead:], b)
+			if c.inHead += n; c.inHead == frameHead {
+				c.inHead, c.left = 0, max(frameLength(c.head)-1, 0)
+			}
+		}
+		b = b[n:]
+	}
+}
+
+// Between reports whether every frame so far is whole.
+func (c *FrameCursor) Between() bool { return c.inHead == 0 && c.left == 0 }
+
+// Ended reports whether the last frame was whole, and has ended the session.
+func (c *FrameCursor) Ended() bool { return c.Between() && c.head[3]&flagEnd != 0 }
+
 // ReadFrame reads the next frame of a session and unpacks it. Between frames, the
 // end of r is io.EOF.
 func ReadFrame(r io.Reader, room Room) (Frame, error) {
@@ -65,7 +94,7 @@ func ReadFrame(r io.Reader, room Room) (Frame, error) {
 	if n, err := io.ReadFull(r, head[:]); err != nil {
 		return Frame{}, frameReadError(err, n == 0)
 	}
-	length := int(head[0])<<16 | int(head[1])<<8 | int(head[2])
+	length := frameLength(head)
 	if length == 0 || length > maxFrame {
 		return Frame{}, Errorf(CodeBadFrame, "a frame has length %d: it must be 1 to %d", length, maxFrame)
 	}

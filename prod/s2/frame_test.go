@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -156,4 +157,21 @@ func FuzzReadFrame(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestAFrameCursorFindsTheBoundaries(t *testing.T) {
+	empty, _ := EncodeFrame(nil, NoCompression, false)
+	long, _ := EncodeFrame(bytes.Repeat([]byte{flagEnd}, 300), NoCompression, true)
+	session := slices.Concat(empty, long, EncodeEnd(io.ErrClosedPipe))
+	for size := 1; size <= len(session); size++ {
+		var c FrameCursor
+		at := 0
+		for piece := range slices.Chunk(session, size) {
+			c.Skip(piece)
+			at += len(piece)
+			if ended := at == len(session); c.Ended() != ended || c.Between() != (ended || at == len(empty) || at == len(empty)+len(long)) {
+				t.Fatalf("after %d bytes in pieces of %d: %+v", at, size, c)
+			}
+		}
+	}
 }

@@ -1,0 +1,64 @@
+package front_test
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+
+	"nova/prod/front"
+	"nova/prod/s2"
+)
+
+// forwardedSessions opens an append session and a read session through a star that forwards both.
+func forwardedSessions(t *testing.T, leader *server, set func(*http.Protocols)) (appends, reads *session) {
+	t.Helper()
+	leader.creates("x")
+	near := serve(t, front.Config{})
+	near.service.Elsewhere = func(front.Address) string { return leader.URL }
+	appends = near.session(set, "POST", "x/records")
+	appends.send(batch("in"))
+	appends.acked(0)
+	return appends, near.session(set, "GET", "x/records?seq_num=0")
+}
+
+// lastFrame returns the frame that ends a session, or advises to reconnect.
+func lastFrame(s *session) s2.Frame {
+	for {
+		if f := s.frame(); f.Status != 0 || f.Reconnect {
+			return f
+		}
+	}
+}
+
+func TestAClosingLeaderLeavesConnectionsToOtherStarsAlone(t *testing.T) {
+	for protocol, set := range protocols {
+		t.Run(protocol, func(t *testing.T) {
+			ending, end := context.WithCancel(t.Context())
+			defer end()
+			appends, reads := forwardedSessions(t, serve(t, front.Config{Ending: ending}), set)
+			end()
+			appends.send(batch("the last one"))
+			for code, s := range map[s2.Code]*session{s2.CodeHotServer: appends, s2.CodeUnavailable: reads} {
+				if f := lastFrame(s); !strings.Contains(string(f.Body), string(code)) {
+					t.Errorf("%+v: want the end with %s", f, code)
+				}
+			}
+		})
+	}
+}
+
+func TestForwardedSessionsEndWithAnErrorWhenTheirLeaderDies(t *testing.T) {
+	for protocol, set := range protocols {
+		t.Run(protocol, func(t *testing.T) {
+			leader := serve(t, front.Config{})
+			appends, reads := forwardedSessions(t, leader, set)
+			reads.frame()
+			leader.CloseClientConnections()
+			appends.ended(500, "has not answered")
+			if f := lastFrame(reads); f.Status != 503 {
+				t.Errorf("the read ends with %d %s", f.Status, f.Body)
+			}
+		})
+	}
+}
