@@ -113,7 +113,9 @@ func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 	// A cheap look first: the whole judgement reads every row.
 	left := ""
 	s.World.Meta.Range("due/", "due0", func(r core.Row) bool {
-		if d, err := keys.ParseDue(r.Key); err == nil && (d.Queue == keys.Retention || d.Queue == keys.Settle && w.isLiveEpoch(s, d.Star, d.Epoch)) {
+		d, err := keys.ParseDue(r.Key)
+		isClock := err == nil && (d.Queue == keys.Retention || d.Queue == keys.Settle && w.isLiveEpoch(s, d.Star, d.Epoch))
+		if isClock && d.At <= s.Now()+s.Dials.FarAhead+s.Dials.Skew { // A later one is yet to be dated again.
 			return true
 		}
 		left = r.Key + " stands"
