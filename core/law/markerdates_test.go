@@ -82,6 +82,7 @@ func TestARipenedBatchStaysRipe(t *testing.T) {
 		{"ripened for the large streams only", "only its large streams", format.BatchMarker{Ready: linger, Crossing: true}, format.BatchMarker{Ready: 7, Crossing: true}},
 		{"what the linger left", "", format.BatchMarker{Ready: linger, Crossing: true}, format.BatchMarker{Ready: ageCap}},
 		{"missing slots", "", format.BatchMarker{Ready: 7}, format.BatchMarker{Ready: 7 + d.GateRetry}},
+		{"missing slots, tried again at the age cap", "", format.BatchMarker{Ready: 7}, format.BatchMarker{Ready: ageCap, Missing: 7}},
 		{"a failure", "", format.BatchMarker{Ready: 7}, format.BatchMarker{Ready: ageCap, Attempts: 1}},
 		{"born again", "", format.BatchMarker{Ready: 7}, format.BatchMarker{Birth: 5, Ready: ageCap + 5}},
 	} {

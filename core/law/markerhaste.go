@@ -26,6 +26,7 @@ func (j *Judge) judgeRipened(w *RowWrite) {
 	switch {
 	case is.Crossing && is.Ready < linger:
 		j.transient = append(j.transient, Breach{8, w.Is.Key, fmt.Sprintf("the batch marker was made ripe at %d, and only its large streams are rewritten then", is.Ready)})
+	case is.Missing != 0: // Its next try may fall on its age cap.
 	case is.Ready == ageCap && was.Ready < ageCap && !(was.Crossing && was.Ready >= linger):
 		j.transient = append(j.transient, Breach{8, w.Is.Key, fmt.Sprintf("the batch marker was made ripe at %d, and waits for its age cap again, until %d", was.Ready, is.Ready)})
 	}
