@@ -22,6 +22,13 @@ const manifestFile, tokensFile = "manifest.json", "tokens"
 type manifest struct {
 	Streams []*stream
 	Token   string // in the directory's file of tokens, if it has one
+	Issued  []issuedToken
+}
+
+// issuedToken is a token that was issued through the API.
+type issuedToken struct {
+	Secret  string
+	Revoked bool
 }
 
 type stream struct {

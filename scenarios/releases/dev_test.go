@@ -26,6 +26,7 @@ import (
 const (
 	release0 = "22a9a43"
 	release1 = fleet.Format1
+	release2 = fleet.Format2
 )
 
 var history = flag.Bool("history", false, "run the tests that build old releases from the git history")

@@ -4,5 +4,5 @@
 // manifest of its streams. Tests that run old binaries build them from the git history:
 //
 //	go test ./scenarios/releases -history
-//	go test ./scenarios/releases -run TestWriteFixtures -write-fixtures
+//	go test ./scenarios/releases -run TestWriteFixtures/COMMIT -write-fixtures
 package releases

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,16 +28,17 @@ import (
 // The subtests share one build of nova.
 func TestToday(t *testing.T) {
 	nova := fleet.Current(t)
-	for _, name := range []string{release0, mixed, release1} {
+	for _, name := range []string{release0, mixed, release1, release2} {
 		t.Run("opens "+name, func(t *testing.T) { t.Parallel(); testFixture(t, nova, name) })
 	}
+	t.Run("restores "+release2, func(t *testing.T) { t.Parallel(); testRestore(t, nova) })
 	t.Run("serves the old routes", func(t *testing.T) { t.Parallel(); testOldRoutes(t, nova) })
 }
 
 func testFixture(t *testing.T, nova fleet.Binary, name string) {
 	dir, m := unpack(t, name)
 	var flags []string
-	if name == release1 {
+	if name == release1 || name == release2 {
 		flags = []string{"--tokens", filepath.Join(dir, tokensFile)}
 		if r, err := replay.Replay(filepath.Join(dir, "journal"), replay.Options{}); err != nil || r.Turns == 0 {
 			t.Errorf("the journal does not open: %v", err) // It may diverge: machines change.
@@ -48,6 +50,7 @@ func testFixture(t *testing.T, nova fleet.Binary, name string) {
 	d.token = m.Token
 	d.awaitRetention(m)
 	d.checkStreams(m)
+	d.checkTokens(m)
 	for _, s := range m.Streams {
 		batch := client.Batch{Records: []client.Record{client.Text("today")}, Match: client.At(s.end()), Token: new("stranger")}
 		if _, err := d.open(s).Append(t.Context(), batch); !errors.As(err, new(*client.Fenced)) {
@@ -66,6 +69,33 @@ func testFixture(t *testing.T, nova fleet.Binary, name string) {
 	d.checkStreams(m)
 	if old := oldObjects(t, dir); len(old) > 0 {
 		t.Errorf("objects of format 0 remain: %q", old)
+	}
+}
+
+// testRestore rebuilds etcd from the backups, change log and slots that a release wrote.
+func testRestore(t *testing.T, nova fleet.Binary) {
+	dir, m := unpack(t, release2)
+	must(t, os.RemoveAll(filepath.Join(dir, "etcd")))
+	d := startDev(t, nova, dir, "--restore", "--tokens", filepath.Join(dir, tokensFile))
+	d.token = m.Token
+	d.awaitRetention(m)
+	d.checkStreams(m)
+	d.checkTokens(m)
+	d.drain()
+}
+
+// checkTokens requires that the issued tokens work, except the revoked ones.
+func (d *dev) checkTokens(m *manifest) {
+	for i, token := range m.Issued {
+		want := http.StatusOK
+		if token.Revoked {
+			want = http.StatusUnauthorized
+		}
+		status, answer := d.request(http.MethodGet, "/v1/streams/logs/records/tail", "",
+			"S2-Basin", client.DefaultBasin, "Authorization", "Bearer "+token.Secret)
+		if status != want {
+			d.t.Errorf("issued token %d: %d %s, want %d", i, status, answer, want)
+		}
 	}
 }
 
@@ -152,7 +182,7 @@ func oldObjects(t *testing.T, dir string) []string {
 }
 
 func TestFixturesHoldEveryKindOfState(t *testing.T) {
-	for name, decodeWriter := range map[string]func(string) (format.Writer, error){release0: stored.DecodeWriter, release1: format.DecodeWriter} {
+	for name, decodeWriter := range map[string]func(string) (format.Writer, error){release0: stored.DecodeWriter, release1: format.DecodeWriter, release2: format.DecodeWriter} {
 		t.Run(name, func(t *testing.T) {
 			f := openFixture(t, name)
 			rows := stored.Rows{Meta: f.config.Meta}
@@ -176,6 +206,11 @@ func TestFixturesHoldEveryKindOfState(t *testing.T) {
 				return err == nil && bytes.HasPrefix(b, []byte("fence "))
 			}) {
 				t.Error("no chain has a fence")
+			}
+			for _, kind := range []string{"/nova/backup/", "/nova/part/", "/nova/log/"} {
+				if name == release2 && objects(t, f.dir, func(key string) bool { return strings.Contains(key, kind) }) == nil {
+					t.Errorf("no object under %s", kind)
+				}
 			}
 		})
 	}

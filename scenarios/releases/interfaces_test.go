@@ -17,20 +17,28 @@ import (
 // .ci/api compares the Go API.
 func TestInterfacesRemain(t *testing.T) {
 	needHistory(t)
-	old, nova := fleet.Release(t, release1), fleet.Current(t)
+	nova := fleet.Current(t)
 	t.Run("flags", func(t *testing.T) {
 		today := flags(t, nova)
-		must(t, missing(flags(t, fleet.Release(t, release0)), today, 300))
-		must(t, missing(flags(t, old), today, 600))
+		for release, atLeast := range map[string]int{release0: 300, release1: 600, release2: 600} {
+			must(t, missing(flags(t, fleet.Release(t, release)), today, atLeast))
+		}
 		output(t, command(t, nova, "demo", "--brisk", "--help")) // the one hidden flag
-		for _, f := range inSource(t, `fs\.\w+\((?:&[\w.]+, )?"([\w-]+)"`, "cmd/novasim") {
+		for _, f := range inSource(t, release1, `fs\.\w+\((?:&[\w.]+, )?"([\w-]+)"`, "cmd/novasim") {
 			if !slices.ContainsFunc(today, func(line string) bool { return strings.HasPrefix(line, "sim ") && strings.Contains(line, "-"+f[1]+" ") }) {
 				t.Errorf("novasim has lost -%s", f[1])
 			}
 		}
 	})
-	before, after := startDev(t, old, t.TempDir()), startDev(t, nova, t.TempDir())
-	t.Run("routes", func(t *testing.T) { must(t, missing(before.routes(), after.routes(), 20)) })
+	for _, release := range []string{release1, release2} {
+		t.Run(release, func(t *testing.T) { compareServers(t, release, nova) })
+	}
+}
+
+// compareServers compares the routes and metrics of a release's `nova dev` with today's.
+func compareServers(t *testing.T, release string, nova fleet.Binary) {
+	before, after := startDev(t, fleet.Release(t, release), t.TempDir()), startDev(t, nova, t.TempDir())
+	t.Run("routes", func(t *testing.T) { must(t, missing(before.routes(release), after.routes(release), 20)) })
 	t.Run("metrics", func(t *testing.T) {
 		for _, d := range []*dev{before, after} { // Some metrics appear with their first sample.
 			output(t, d.stream(d.nova, "", "create", "m"))
@@ -55,9 +63,9 @@ func missing(released, today []string, atLeast int) error {
 	return nil
 }
 
-// inSource returns the matches of a pattern in the product's source of release 1.
-func inSource(t *testing.T, pattern string, paths ...string) [][]string {
-	c := exec.CommandContext(t.Context(), "git", slices.Concat([]string{"grep", "-h", "", release1, "--", ":!*_test.go"}, paths)...)
+// inSource returns the matches of a pattern in the product's source of a release.
+func inSource(t *testing.T, release, pattern string, paths ...string) [][]string {
+	c := exec.CommandContext(t.Context(), "git", slices.Concat([]string{"grep", "-h", "", release, "--", ":!*_test.go"}, paths)...)
 	c.Dir = "../.."
 	found := regexp.MustCompile(pattern).FindAllStringSubmatch(output(t, c), -1)
 	if found == nil {
@@ -87,10 +95,10 @@ func flags(t *testing.T, nova fleet.Binary, path ...string) (all []string) {
 	return all
 }
 
-// routes sends a request to each route of release 1, and lists the status and error code of each answer.
-func (d *dev) routes() (all []string) {
-	placeholders := strings.NewReplacer(`"+ConsolePath+"`, "/console/", "{$}", "", "{basin}", "some-basin", "{stream}", "s")
-	for _, m := range inSource(d.t, `"(GET|PUT|POST|PATCH|DELETE) ((?:/|"\+ConsolePath\+")[^" ]*)"`, "cmd", "prod") {
+// routes sends a request to each route of a release, and lists the status and error code of each answer.
+func (d *dev) routes(release string) (all []string) {
+	placeholders := strings.NewReplacer(`"+ConsolePath+"`, "/console/", "{$}", "", "{basin}", "some-basin", "{stream}", "s", "{id}", "some-token")
+	for _, m := range inSource(d.t, release, `"(GET|PUT|POST|PATCH|DELETE) ((?:/|"\+ConsolePath\+")[^" ]*)"`, "cmd", "prod") {
 		status, body := d.request(m[1], placeholders.Replace(m[2]), "{}", "S2-Basin", client.DefaultBasin, "Content-Type", "application/json")
 		if status == http.StatusServiceUnavailable && m[2] == "/readyz" { // The process has only just started.
 			status = http.StatusOK

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -26,14 +27,20 @@ func TestWriteFixtures(t *testing.T) {
 	if !*writeFixtures {
 		t.Skip("overwrites the committed fixtures: pass -write-fixtures to regenerate them")
 	}
-	dir, m := writeDirectory(t, release1)
-	pack(t, release1, dir, m)
-	dir, m = writeDirectory(t, release0)
-	must(t, os.RemoveAll(filepath.Join(dir, "journal"))) // Only release 0 replays its journals.
-	pack(t, release0, dir, m)
-	overwrite(t, dir, m)
-	must(t, os.RemoveAll(filepath.Join(dir, "journal")))
-	pack(t, mixed, dir, m)
+	for _, release := range []string{release1, release2} {
+		t.Run(release, func(t *testing.T) {
+			dir, m := writeDirectory(t, release)
+			pack(t, release, dir, m)
+		})
+	}
+	t.Run(release0, func(t *testing.T) {
+		dir, m := writeDirectory(t, release0)
+		must(t, os.RemoveAll(filepath.Join(dir, "journal"))) // Only release 0 replays its journals.
+		pack(t, release0, dir, m)
+		overwrite(t, dir, m)
+		must(t, os.RemoveAll(filepath.Join(dir, "journal")))
+		pack(t, mixed, dir, m)
+	})
 }
 
 // writer uses a release's `nova dev`, and keeps the manifest.
@@ -48,7 +55,7 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 	nova, dir := fleet.Release(t, release), t.TempDir()
 	must(t, os.Mkdir(filepath.Join(dir, "objmeta"), 0o755)) // An archive keeps no extended attributes.
 	w := &writer{dev: startDev(t, nova, dir), manifest: &manifest{}, release: release}
-	if release == release1 {
+	if release != release0 {
 		w.Token = strings.TrimSpace(output(t, command(t, nova, "token", "all", "--file", filepath.Join(dir, tokensFile), "-b", "*", "--may", "read,append,manage")))
 	}
 	const year = 365 * 24 * time.Hour
@@ -69,7 +76,7 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 	}
 	expired.First, trimmed.First = expired.end(), 4
 	w.verb(trimmed, "trim", "4")
-	if release == release1 {
+	if release != release0 {
 		trimmed.Records = append(trimmed.Records, record{Data: s2.Command{Name: s2.Trim, First: 4}.Record().Body})
 		w.fence(kept, "owner")
 	} else {
@@ -77,10 +84,13 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 	}
 	w.end(syscall.SIGTERM) // The next start fences the chains.
 	w.dev = startDev(t, nova, dir)
+	if release == release2 {
+		w.changeAroundABackup()
+	}
 	w.append(logs, "absorbed")
 	w.append(kept, "absorbed")
 	w.verb(deleted, "delete")
-	w.Streams = w.Streams[:len(w.Streams)-1]
+	w.Streams = slices.DeleteFunc(w.Streams, func(s *stream) bool { return s == deleted })
 	time.Sleep(200 * time.Millisecond)
 	for _, s := range []*stream{logs, trimmed, kept} {
 		w.readTimes(s)
@@ -91,6 +101,20 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 	}
 	w.end(os.Kill)
 	return dir, w.manifest
+}
+
+// changeAroundABackup leaves some changes in a backup, and others only in the change log.
+func (w *writer) changeAroundABackup() {
+	token := func(args ...string) string {
+		c := command(w.t, w.nova, slices.Concat([]string{"token"}, args, []string{"--server", w.url})...)
+		return strings.TrimSpace(output(w.t, c))
+	}
+	issue := func(id string) string { return token("issue", id, "--prefix", "logs", "--ops", "check-tail") }
+	w.Issued = []issuedToken{{Secret: issue("backed-up")}, {Secret: issue("revoked"), Revoked: true}}
+	output(w.t, w.operate("backup", "now"))
+	w.Issued = append(w.Issued, issuedToken{Secret: issue("logged")})
+	token("revoke", "revoked")
+	w.append(w.create("late", "logged", "standard", 0), "after the backup")
 }
 
 // overwrite does what a user of release 1 would on a directory of release 0, which seems empty.

@@ -16,6 +16,9 @@ type Binary string
 // Format1 is the commit of the release that introduced format 1.
 const Format1 = "1876dfd"
 
+// Format2 is the commit of the release that introduced format 2.
+const Format2 = "296b210"
+
 // Current builds nova from the working tree.
 func Current(tb testing.TB) Binary {
 	tb.Helper()
