@@ -16,23 +16,12 @@ import (
 // its number.
 const which = "NOVA_PLANTED"
 
-// The blend's mark stands where the mark of a single bug does, and counts for the
-// bug that is awake; nothing of another is ever run.
-const (
-	blendText = markText + `
+// blendText replaces the mark in a blend. It reads the environment itself, so that a
+// mutant can be enabled in any binary that links the core, a test's too.
+var blendText = strings.Replace(markText, "\n", "\n\nimport (\"os\"; \"strconv\")\n", 1) + `
 // PlantedBug is the number of the bug that is awake; 0: none is.
-var PlantedBug int
+var PlantedBug, _ = strconv.Atoi(os.Getenv("` + which + `"))
 `
-	blendExitText = exitText + `
-func init() {
-	if n := os.Getenv("` + which + `"); n != "" {
-		if _, err := fmt.Sscan(n, &core.PlantedBug); err != nil {
-			panic("` + which + `: " + err.Error())
-		}
-	}
-}
-`
-)
 
 // Blend plants many bugs side by side, asleep: each function that a bug changes is
 // there as it was and as the bug makes it, and begins by asking which bug is awake.
@@ -63,7 +52,7 @@ func Blend(root, scratch string, bugs []Planted) (overlay string, alone []int, e
 			}
 		}
 	}
-	texts := map[string]string{markFile: blendText, exitFile: blendExitText}
+	texts := map[string]string{markFile: blendText, exitFile: exitText}
 	for file, b := range blends {
 		texts[file] = b.text(func(n int) bool { return apart[n-1] })
 	}

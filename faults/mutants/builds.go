@@ -14,6 +14,8 @@ type Builds struct {
 	bugs          []Planted
 	blend         string // the binary of them all
 	alone         []bool // by bug: it is not in it
+	overlay       string // of the blend
+	blendErr      error  // why the blend does not compile
 }
 
 // NewBuilds builds the common binary in a scratch folder. If it does not compile, each bug is
@@ -27,7 +29,11 @@ func NewBuilds(ctx context.Context, root, scratch string, bugs []Planted) (*Buil
 	for _, i := range alone {
 		b.alone[i] = true
 	}
-	if len(alone) < len(bugs) && Build(ctx, root, overlay, b.blend) != nil {
+	b.overlay = overlay
+	if len(alone) < len(bugs) {
+		b.blendErr = Build(ctx, root, overlay, b.blend)
+	}
+	if b.blendErr != nil {
 		for i := range b.alone {
 			b.alone[i] = true
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,6 +19,7 @@ import (
 // it breaks all, it would not notice one that is half deaf. The bounds are far from
 // what is seen (17), for the core may change.
 const (
+	canary       = "some-chains-have-no-marker"
 	canarySeeds  = 50
 	canaryFewest = 5
 	canaryMost   = 40
@@ -29,7 +31,8 @@ func TestCanary(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bugs, err := mutants.Load(filepath.Join(root, "faults", "canary"))
+	bugs, err := mutants.Load(filepath.Join(root, "faults", "planted"))
+	bugs = slices.DeleteFunc(bugs, func(p mutants.Planted) bool { return p.Name != canary })
 	if err != nil || len(bugs) != 1 {
 		t.Fatalf("%d canaries, %v", len(bugs), err)
 	}

@@ -3,107 +3,149 @@ package mutants
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+
+	"nova/faults"
 )
 
-var rewrite = flag.Bool("rewrite", false, "find new seeds for the planted bugs that need one, and write faults/kills.txt")
+var (
+	rewrite = flag.Bool("rewrite", false, "write the seeds that kill the mutants into faults/kills.txt")
+	only    = flag.String("only", "", "run only the mutants whose names match this regular expression")
+)
 
-// stalest is how many bugs may be gone from their seeds before the list has to be
-// made anew: each is looked for anew.
+// stalest is how many lines of faults/kills.txt may be missing or out of date. Each costs a search.
 const stalest = 8
 
-// Every planted bug is killed, by a law that it names. Where, kills.txt says, so
-// that one run is enough for each.
+// Every mutant is killed by each check that it names. For seeds, kills.txt says which one
+// does it, so that one run is enough.
 //
 // Spec I17: Every planted bug names its law and is killed by it: in every test at a seed that is
 // known, by `nova sim mutants` on three ranges of seeds
 // Spec I20: What a client is told is held to the world: a trim, a policy, a plan that is empty,
 // bytes that never came
-// Spec F3.
+// Spec F3, F4, F9, F10, G11, G12, G21.
 func TestPlantedAreKilled(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a run of the simulator for every bug")
 	}
-	var o Options
-	root, bugs, err := o.load()
-	if err != nil {
-		t.Fatal(err)
-	}
+	root, all := loadAll(t)
 	file := filepath.Join(root, "faults", "kills.txt")
-	seeds := readKills(t, file)
-	if stale := staleNames(bugs, seeds); len(stale) > stalest && !*rewrite {
-		t.Fatalf("%d bugs are not in faults/kills.txt, or are planted no more: run go test ./faults/mutants -run TestPlantedAreKilled -rewrite: %v", len(stale), stale)
+	kills := readKills(t, file)
+	maps.DeleteFunc(kills, func(name string, _ kill) bool {
+		return !slices.ContainsFunc(all, func(p Planted) bool { return p.Name == name && p.killedBySeeds() })
+	})
+	selected := regexp.MustCompile(*only)
+	bugs := slices.DeleteFunc(all, func(p Planted) bool { return !selected.MatchString(p.Name) })
+	if len(bugs) == 0 {
+		t.Fatalf("no mutant matches %q", *only)
 	}
-	scratch := t.TempDir()
-	swapped, err := Load(filepath.Join(root, "faults", "swapped"))
+	asIs, builds, err := buildAll(t.Context(), root, t.TempDir(), bugs)
 	if err != nil {
 		t.Fatal(err)
 	}
-	asIs, builds, err := buildAll(t.Context(), root, scratch, slices.Concat(bugs, swapped))
+	if builds.blendErr != nil {
+		t.Fatalf("a mutant does not compile: %v", builds.blendErr)
+	}
+	if slices.Contains(builds.alone, false) {
+		asleepIsAsIs(t, builds, asIs)
+	}
+	results := killAll(t, builds, asIs, kills)
+
+	var stale []string
+	for _, r := range results {
+		if r.Fate != Killed || r.wrongLaw() {
+			continue
+		}
+		if was, ok := kills[r.Bug.Name]; !ok || was.seed != r.Seed {
+			stale = append(stale, r.Bug.Name)
+		}
+		kills[r.Bug.Name] = kill{r.Law, r.Seed}
+	}
+	switch {
+	case *rewrite: // Also after a failure, so that only the survivors need another search.
+		writeKills(t, file, kills)
+	case len(stale) > stalest:
+		t.Errorf("killed, but not at the seeds of faults/kills.txt: run this test with -rewrite: %v", stale)
+	case len(stale) > 0:
+		t.Logf("killed, but not at the seeds of faults/kills.txt: %v", stale)
+	}
+	t.Logf("%d mutants", len(bugs))
+	t.Run("stories", func(t *testing.T) { checkStories(t, builds, results) })
+}
+
+// loadAll returns the module's root and every written mutant.
+func loadAll(t *testing.T) (root string, bugs []Planted) {
+	root, err := faults.ModuleRoot(".")
 	if err != nil {
 		t.Fatal(err)
 	}
-	asleepIsAsIs(t, builds, asIs)
-	results := make([]Result, len(bugs))
+	bugs, err = Load(filepath.Join(root, "faults", "planted"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return root, bugs
+}
+
+// killAll runs every mutant under its killers, and returns what the seeds did to each.
+func killAll(t *testing.T, builds *Builds, asIs *sound, kills map[string]kill) []Result {
+	var o Options
+	o.setDefaults()
+	others := checks{Builds: builds, binaries: map[[2]string]func() (string, error){}}
+	results := make([]Result, len(builds.bugs))
+	one := func(i int) {
+		bug := &builds.bugs[i]
+		for _, k := range bug.killedBy {
+			if err := others.survives(t.Context(), i, k); err != nil {
+				t.Errorf("%s: %v\n  breaks: %s", bug.Name, err, bug.Breaks)
+			}
+		}
+		if !bug.killedBySeeds() {
+			return
+		}
+		r := o.kill(t, builds, i, asIs, kills)
+		if r.Fate != Killed || r.wrongLaw() {
+			t.Errorf("%s: %s by law %s at seed %d: %s\n  breaks: %s", bug.Name, r.Fate, r.byLaw(), r.Seed, r.Why, bug.Breaks)
+		} else if *rewrite {
+			t.Logf("%s: law %d, seed %d, %s", bug.Name, r.Law, r.Seed, r.Took)
+		}
+		results[i] = r
+	}
 	next := make(chan int)
 	var lanes sync.WaitGroup
 	for range o.Parallel {
 		lanes.Go(func() {
 			for i := range next {
-				results[i] = o.kill(t, builds, i, asIs, seeds)
+				one(i)
 			}
 		})
 	}
-	for i := range bugs {
+	for i := range results {
 		next <- i
 	}
 	close(next)
 	lanes.Wait()
-	var text strings.Builder
-	var gone []string
-	for i := range results {
-		r := &results[i]
-		if r.Fate != Killed || r.wrongLaw() {
-			t.Errorf("%s: %s by law %s at seed %d: %s\n  breaks: %s", r.Bug.Name, r.Fate, r.byLaw(), r.Seed, r.Why, r.Bug.Breaks)
-			continue
-		}
-		fmt.Fprintf(&text, "%s %d %d\n", r.Bug.Name, r.Law, r.Seed)
-		if seed, ok := seeds[r.Bug.Name]; !ok || seed != r.Seed {
-			gone = append(gone, r.Bug.Name)
-		}
-	}
-	switch {
-	case *rewrite && !t.Failed():
-		if err := os.WriteFile(file, []byte(killsHead+text.String()), 0o666); err != nil {
-			t.Fatal(err)
-		}
-	case len(gone) > stalest:
-		t.Errorf("%d bugs are killed, but not at the seeds of faults/kills.txt: run go test ./faults/mutants -run TestPlantedAreKilled -rewrite: %v", len(gone), gone)
-	case len(gone) > 0:
-		t.Logf("killed, but not at the seeds of faults/kills.txt: %v", gone)
-	}
-	t.Logf("%d bugs killed", len(bugs))
-	t.Run("stories", func(t *testing.T) { checkStories(t, builds, results) })
-	t.Run("swapped reads", func(t *testing.T) { checkSwapped(t, builds, len(bugs)) })
+	return results
 }
 
 // kill runs a bug at the seed where it is known to be killed; if it lives there,
 // on one range after the other.
-func (o *Options) kill(t *testing.T, builds *Builds, i int, asIs *sound, seeds map[string]uint64) Result {
+func (o *Options) kill(t *testing.T, builds *Builds, i int, asIs *sound, kills map[string]kill) Result {
 	r := Result{Bug: &builds.bugs[i]}
 	a, fate, err := builds.Wake(t.Context(), i)
 	if err != nil {
 		r.Fate, r.Why = fate, err.Error()
 		return r
 	}
-	if seed, ok := seeds[r.Bug.Name]; ok {
+	if known, ok := kills[r.Bug.Name]; ok {
 		one := *o
-		r.From, one.Seeds = seed, 1
+		r.From, one.Seeds = known.seed, 1
 		if one.hunt(t.Context(), a, &r, asIs); r.Fate == Killed && !r.wrongLaw() {
 			return r
 		}
@@ -136,40 +178,38 @@ func asleepIsAsIs(t *testing.T, builds *Builds, asIs *sound) {
 
 const killsHead = "# Where each planted bug is killed: its name, the law, the seed.\n# Made by go test ./faults/mutants -run TestPlantedAreKilled -rewrite.\n"
 
-func readKills(t *testing.T, file string) map[string]uint64 {
-	seeds := map[string]uint64{}
+// kill is a line of faults/kills.txt.
+type kill struct {
+	law  int
+	seed uint64
+}
+
+func readKills(t *testing.T, file string) map[string]kill {
+	kills := map[string]kill{}
 	text, err := os.ReadFile(file)
 	if err != nil && !*rewrite {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(text)) {
-		var name string
-		var law int
-		var seed uint64
 		if strings.HasPrefix(line, "#") {
 			continue
 		}
-		if _, err := fmt.Sscan(line, &name, &law, &seed); err != nil {
+		var name string
+		var k kill
+		if _, err := fmt.Sscan(line, &name, &k.law, &k.seed); err != nil {
 			t.Fatalf("%s: %q: %v", file, line, err)
 		}
-		seeds[name] = seed
+		kills[name] = k
 	}
-	return seeds
+	return kills
 }
 
-// staleNames are the bugs that the list does not know, and the names in it that no
-// bug has.
-func staleNames(bugs []Planted, seeds map[string]uint64) (stale []string) {
-	for i := range bugs {
-		if _, ok := seeds[bugs[i].Name]; !ok {
-			stale = append(stale, bugs[i].Name)
-		}
+func writeKills(t *testing.T, file string, kills map[string]kill) {
+	text := []byte(killsHead)
+	for _, name := range slices.Sorted(maps.Keys(kills)) {
+		text = fmt.Appendf(text, "%s %d %d\n", name, kills[name].law, kills[name].seed)
 	}
-	for name := range seeds {
-		if !slices.ContainsFunc(bugs, func(p Planted) bool { return p.Name == name }) {
-			stale = append(stale, name)
-		}
+	if err := os.WriteFile(file, text, 0o666); err != nil {
+		t.Fatal(err)
 	}
-	slices.Sort(stale)
-	return stale
 }

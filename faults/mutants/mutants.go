@@ -47,7 +47,7 @@ type Options struct {
 	Dir      string        // of the planted bugs; "": faults/planted in the module
 	Seeds    int           // that each bug has to survive; 0: 2,000
 	From     []uint        // the first seed of each range; none: Ranges
-	Only     []string      // names; none: all
+	Only     []string      // names; none: all that seeds must kill
 	Parallel int           // bugs built and run side by side; 0: 2
 	Timeout  time.Duration // for one bug on one range; 0: ten minutes
 }
@@ -107,14 +107,7 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 	return report(out, results)
 }
 
-// load fills in the defaults, and reads the bugs.
-func (o *Options) load() (root string, bugs []Planted, err error) {
-	if root, err = faults.ModuleRoot("."); err != nil {
-		return "", nil, err
-	}
-	if o.Dir == "" {
-		o.Dir = filepath.Join(root, "faults", "planted")
-	}
+func (o *Options) setDefaults() {
 	if o.Seeds == 0 {
 		o.Seeds = 2000
 	}
@@ -127,6 +120,17 @@ func (o *Options) load() (root string, bugs []Planted, err error) {
 	if o.Timeout == 0 {
 		o.Timeout = 10 * time.Minute
 	}
+}
+
+// load fills in the defaults, and reads the mutants that Only names, or else all that seeds must kill.
+func (o *Options) load() (root string, bugs []Planted, err error) {
+	if root, err = faults.ModuleRoot("."); err != nil {
+		return "", nil, err
+	}
+	if o.Dir == "" {
+		o.Dir = filepath.Join(root, "faults", "planted")
+	}
+	o.setDefaults()
 	if bugs, err = Load(o.Dir); err != nil {
 		return "", nil, err
 	}
@@ -137,6 +141,8 @@ func (o *Options) load() (root string, bugs []Planted, err error) {
 			}
 		}
 		bugs = slices.DeleteFunc(bugs, func(p Planted) bool { return !slices.Contains(o.Only, p.Name) })
+	} else {
+		bugs = slices.DeleteFunc(bugs, func(p Planted) bool { return !p.killedBySeeds() })
 	}
 	return root, bugs, nil
 }

@@ -31,13 +31,16 @@ import (
 // The text is found by its tokens: comments and line breaks do not count. Without a
 // function the whole file is searched. One of the edits calls core.Planted, so that a run
 // can tell "never reached" from "not noticed". Several laws have blanks between them: any
-// of them must notice. A line `with:` has flags for the simulator's run.
+// of them must notice. A line `with:` has flags for the simulator's run. Lines `killed-by:`
+// name what must kill the mutant, if not seeds alone: see faults/planted/README.md.
 type Planted struct {
 	Name   string // of its file, without .txt
 	Breaks string
 	Laws   []int    // one of which must catch it; none: it is a production host's, whose own tests must see it
 	With   []string // flags for the simulator's run that make it likely to be reached
 	Edits  []Edit
+
+	killedBy []killer // none: seeds
 }
 
 // Edit replaces a piece of a function by another, or adds declarations to a file.
@@ -97,7 +100,7 @@ func ParsePlanted(name, text string) (p Planted, err error) {
 		err = fmt.Errorf("it changes nothing: an edit begins with %score/… and a function", mark)
 	case p.Breaks == "":
 		err = errors.New("it does not say what it breaks")
-	case len(p.Laws) == 0 && slices.ContainsFunc(p.Edits, func(e Edit) bool { return strings.HasPrefix(e.File, "core/") }):
+	case len(p.Laws) == 0 && p.needsLaw() && slices.ContainsFunc(p.Edits, func(e Edit) bool { return strings.HasPrefix(e.File, "core/") }):
 		err = errors.New("it does not say which law must see it")
 	case !slices.ContainsFunc(p.Edits, func(e Edit) bool { return strings.Contains(e.Replace, call) }):
 		err = fmt.Errorf("no edit passes the mark: call core.%s", call)
@@ -122,6 +125,12 @@ func (p *Planted) headers(text string) error {
 			p.Breaks = val
 		case ok && key == "with":
 			p.With = strings.Fields(val)
+		case ok && key == "killed-by":
+			k, err := parseKiller(val)
+			if err != nil {
+				return err
+			}
+			p.killedBy = append(p.killedBy, k)
 		case ok && key == "law":
 			for n := range strings.FieldsSeq(val) {
 				law, err := strconv.Atoi(n)
@@ -131,7 +140,7 @@ func (p *Planted) headers(text string) error {
 				p.Laws = append(p.Laws, law)
 			}
 		default:
-			return fmt.Errorf("the line %q is no header: breaks, law, with", line)
+			return fmt.Errorf("the line %q is no header: breaks, law, with, killed-by", line)
 		}
 	}
 	return nil

@@ -36,7 +36,7 @@ func TestPlantedShrink(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seeds := readKills(t, filepath.Join(root, "faults", "kills.txt"))
+	kills := readKills(t, filepath.Join(root, "faults", "kills.txt"))
 	builds, err := NewBuilds(t.Context(), root, t.TempDir(), bugs)
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func TestPlantedShrink(t *testing.T) {
 	for range o.Parallel {
 		lanes.Go(func() {
 			for i := range next {
-				events[i], why[i] = shrinks(t, builds, i, seeds[bugs[i].Name], budget)
+				events[i], why[i] = shrinks(t, builds, i, kills[bugs[i].Name].seed, budget)
 				t.Logf("%s: %d %s", bugs[i].Name, events[i], why[i])
 			}
 		})
@@ -64,7 +64,7 @@ func TestPlantedShrink(t *testing.T) {
 			t.Errorf("%s: %s", bugs[i].Name, why[i])
 		case events[i] > shrunkTo:
 			over++
-			t.Errorf("%s: at seed %d it shrinks to %d events", bugs[i].Name, seeds[bugs[i].Name], events[i])
+			t.Errorf("%s: at seed %d it shrinks to %d events", bugs[i].Name, kills[bugs[i].Name].seed, events[i])
 		}
 	}
 	slices.Sort(events)

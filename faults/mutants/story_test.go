@@ -76,19 +76,3 @@ func replayWithStory(t *testing.T, builds *Builds, i int, seed uint64) (log, sto
 	}
 	return string(out[:at]), strings.TrimSpace(string(out[at:]))
 }
-
-// checkSwapped checks that each mutant from first on is killed by the small world of its name.
-func checkSwapped(t *testing.T, builds *Builds, first int) {
-	for i, bug := range builds.bugs[first:] {
-		a, _, err := builds.Wake(t.Context(), first+i)
-		if err != nil {
-			t.Fatal(err)
-		}
-		run := runSimulator(a.Command(t.Context(), builds.root, "explore", "--world", bug.Name))
-		if len(run.broken) == 0 || run.passed == 0 || !slices.Contains(bug.Laws, run.broken[0].law) {
-			t.Errorf("%s is not killed by law %v: %+v", bug.Name, bug.Laws, run)
-			continue
-		}
-		t.Log(run.broken[0].why)
-	}
-}

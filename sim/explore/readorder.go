@@ -10,7 +10,7 @@ import (
 )
 
 // In these worlds a machine relies on reading one row before another, and a second process changes
-// both in between. For each, faults/swapped has the mutant that reads in the other order.
+// both in between. For each, faults/planted has the mutant that reads in the other order.
 
 func orderTrim() *SmallWorld {
 	b := newBuilder("order-trim", "a trim-check reads the checkpoint, then the batch markers, while a star absorbs", auditor("auditor-a", duty.TrimCheckWork))
