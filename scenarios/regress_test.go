@@ -103,6 +103,7 @@ func TestRegressPlanted(t *testing.T) {
 		}
 		_, told, ok := strings.Cut(string(out), "\n\n")
 		told, _, _ = strings.Cut(told, "planted passed")
+		told, _, _ = strings.Cut(told, "\n\n") // The mutations of the job follow.
 		lines := strings.Split(strings.TrimSpace(told), "\n")
 		events := 0
 		for _, l := range lines {

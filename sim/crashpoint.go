@@ -11,14 +11,25 @@ import (
 	"nova/faults/boundaries"
 )
 
-// crashPointOf returns the crash point at which the process's last turn has sent an effect, as an
-// index of boundaries.CrashPoints. The effect is an index of the turn's effects. It returns -1 if
-// no machine of the core has sent the effect, or if the run does not count crash points.
-func (s *Sim) crashPointOf(p *Proc, effect int) int {
-	if p.exchange.Number == nil || p.exchange.Steps[effect] == 0 {
+// namesSteps reports whether the run needs to know which step has sent each effect.
+func (s *Sim) namesSteps() bool { return s.Cover || s.Plan.Aimed() || s.Log != nil || s.Watch != nil }
+
+// stepOf returns the step that sent an effect of the process's last turn (boundaries.StepNumber),
+// or 0 if that is not known.
+func (p *Proc) stepOf(effect int) uint32 {
+	if p.exchange.Number == nil {
+		return 0
+	}
+	return p.exchange.Steps[effect]
+}
+
+// crashPointOf returns the crash point at which a step has sent an effect, as an index of
+// boundaries.CrashPoints. It returns -1 if no machine of the core has sent the effect, or if the
+// run does not count crash points.
+func (s *Sim) crashPointOf(p *Proc, e *core.Effect, step uint32) int {
+	if step == 0 || !s.Cover && !s.Plan.Aimed() {
 		return -1
 	}
-	step, e := p.exchange.Steps[effect], &p.exchange.Effects[effect]
 	role := p.Role(e.Path)
 	crashPoint := boundaries.CrashPointIndex(boundaries.IndexAt(step, e.Op.Kind), role)
 	if crashPoint < 0 && role != "" {

@@ -212,7 +212,7 @@ func TestRandomPlans(t *testing.T) {
 			Scene:   clients.Nova,
 		}
 		if r := sim.Run(c); r.Breach != nil {
-			t.Fatalf("plan %q, effects %d: %v", p, c.Effects, r.Breach)
+			t.Fatalf("plan %q, effects %d: %v%s", p, c.Effects, r.Breach, writeRecord(t, c))
 		}
 	})
 }

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"strconv"
+
 	"nova/core"
 	"nova/core/law"
 	"nova/sim/world"
@@ -18,6 +20,7 @@ type Effect struct {
 	sentLine   int        // the length of the log as the effect was sent
 	sentAt     core.Ms    // when the effect was sent, in true time
 	session    string     // of the process at that time
+	step       uint32     // that sent the effect (boundaries.StepNumber); 0: not known
 	crashPoint int        // at which the effect was sent: an index of boundaries.CrashPoints, or -1
 	stage      stage      // what the next move is
 	reply      core.Reply // from stageLanded on
@@ -51,8 +54,9 @@ func (e *Effect) CanMove() bool { return e.movableIndex >= 0 }
 // Ended reports whether the reply was delivered, or the process has ended.
 func (e *Effect) Ended() bool { return e.ended }
 
-// addEffect puts an effect in flight. The crash point is an index of boundaries.CrashPoints, or -1.
-func (s *Sim) addEffect(p *Proc, sent *core.Effect, crashPoint int) {
+// addEffect puts an effect in flight. The step has sent it, or is 0.
+func (s *Sim) addEffect(p *Proc, sent *core.Effect, step uint32) {
+	crashPoint := s.crashPointOf(p, sent, step)
 	for _, o := range p.inFlight {
 		if o.Path == sent.Path {
 			s.BreakLaw(law.Contract, "%s: %s is in flight at %s already, and now %s", p.Name, &o.Op, sent.Path, &sent.Op)
@@ -62,7 +66,7 @@ func (s *Sim) addEffect(p *Proc, sent *core.Effect, crashPoint int) {
 	s.lastSerial++
 	e := s.newEffect()
 	*e = Effect{Proc: p, Path: sent.Path, Op: sent.Op, Serial: s.lastSerial, SentByClock: p.Clock(),
-		sentAt: s.now, sentLine: s.lines, session: p.session, crashPoint: crashPoint, movableIndex: -1, inFlightIndex: len(p.inFlight)}
+		sentAt: s.now, sentLine: s.lines, session: p.session, step: step, crashPoint: crashPoint, movableIndex: -1, inFlightIndex: len(p.inFlight)}
 	s.Choices.EffectSent(e)
 	p.inFlight = append(p.inFlight, e)
 	s.Laws.EffectSent(s, e)
@@ -109,6 +113,10 @@ func (s *Sim) beginWait(e *Effect) {
 func (s *Sim) takeRequest(e *Effect) {
 	if e.Op.Key == core.SpaceQueue {
 		s.answer(e, core.Reply{Val: s.Space().Encode()})
+		return
+	}
+	if f, ok := e.Proc.Actor.(FloorSource); ok && e.Op.Key == core.FloorQueue {
+		s.answer(e, core.Reply{Val: strconv.FormatInt(f.Floor(e.Proc), 10)})
 		return
 	}
 	q := e.Proc.queue(e.Op.Key)

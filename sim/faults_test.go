@@ -27,7 +27,7 @@ func TestFalseAlarms(t *testing.T) {
 			c.Plan = &p
 		}
 		if r := sim.Run(c); r.Breach != nil || r.Count.Effects < 1000 {
-			t.Errorf("seed %d, %d effects: %v", run.seed, r.Count.Effects, r.Breach)
+			t.Errorf("seed %d, %d effects: %v%s", run.seed, r.Count.Effects, r.Breach, writeRecord(t, c))
 		}
 	}
 }

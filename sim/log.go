@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/plain"
 	"nova/faults"
+	"nova/faults/boundaries"
 	"nova/sim/world"
 )
 
@@ -44,7 +45,7 @@ func (s *Sim) writeLine(p *Proc, what, text string) {
 	if p != nil {
 		name = p.Name
 	}
-	_, _ = fmt.Fprintf(s.Log, "%6d %9d %-14s %-8s %s\n", s.lines, s.now-Epoch, name, what, printable(text))
+	_, _ = fmt.Fprintf(s.Log, "%6d %9d %-14s %-8s %s\n", s.lines, s.now-s.began, name, what, printable(text))
 }
 
 // logGive writes that a process gives an answer to a client.
@@ -65,10 +66,18 @@ func (s *Sim) logLanding(what string, e *Effect, r *core.Reply) {
 	if !s.beginLine(what) {
 		return
 	}
-	s.writeLine(e.Proc, what, fmt.Sprintf("%s %s -> %s", e.Path, &e.Op, r))
+	s.writeLine(e.Proc, what, fmt.Sprintf("%s %s -> %s%s", e.Path, &e.Op, r, e.inStep()))
 	if s.Watch != nil {
 		s.tellLanding(e, what, r)
 	}
+}
+
+// inStep returns the end of a line that names the step that sent the effect, if that is known.
+func (e *Effect) inStep() string {
+	if e.step == 0 {
+		return ""
+	}
+	return " in " + boundaries.StepName(e.step)
 }
 
 // logFault writes that a fault strikes an effect.
@@ -76,11 +85,11 @@ func (s *Sim) logFault(k faults.Kind, e *Effect) {
 	if !s.beginLine("FAULT") {
 		return
 	}
-	s.writeLine(e.Proc, "FAULT", fmt.Sprintf("%s at %s %s", k, e.Path, &e.Op))
+	s.writeLine(e.Proc, "FAULT", fmt.Sprintf("%s at %s %s%s", k, e.Path, &e.Op, e.inStep()))
 	if s.Watch != nil {
 		op := e.Op
 		event := s.newEvent(e.Proc, "FAULT", k.String())
-		event.Path, event.Op = e.Path.String(), &op
+		event.Path, event.Op, event.Step = e.Path.String(), &op, boundaries.StepName(e.step)
 		s.tellWatcher(event)
 	}
 }
@@ -109,7 +118,7 @@ type StateHolder interface{ State() any }
 func (s *Sim) logProcesses() {
 	for _, p := range s.processes {
 		for _, e := range p.inFlight {
-			s.Logf(p, "pending", "%s %s sent at %d, stage %d", e.Path, &e.Op, e.sentAt-Epoch, e.stage)
+			s.Logf(p, "pending", "%s %s sent at %d, stage %d", e.Path, &e.Op, e.sentAt-s.began, e.stage)
 		}
 		if holder, ok := p.root.(StateHolder); ok && s.beginLine("state") {
 			s.endLine(p, "state", plain.Print(holder.State()))
@@ -143,7 +152,9 @@ type Event struct {
 	What string  // as in the log: "land", "reply", "FAULT", "cut", "ask", …
 	Text string
 
+	Actor   string         // the name of the process's actor, or ""
 	Path    string         // of the effect
+	Step    string         // of "land", "late", "give", "FAULT": the step that sent the effect, or ""
 	Op      *core.Op       // of "land", "late", "give", "reply", "FAULT"
 	Reply   *core.Reply    // of "land", "late", "reply"
 	Request *Request       // of "ask"
@@ -163,7 +174,7 @@ func (s *Sim) tellWatcher(e *Event) *Event {
 	if s.Watch == nil {
 		return e
 	}
-	e.At = s.now - Epoch
+	e.At = s.now - s.began
 	s.Watch(e)
 	return e
 }
@@ -172,7 +183,7 @@ func (s *Sim) tellWatcher(e *Event) *Event {
 func (s *Sim) newEvent(p *Proc, what, text string) *Event {
 	e := &Event{Line: s.lines, What: what, Text: printable(text)}
 	if p != nil {
-		e.Proc = p.Name
+		e.Proc, e.Actor = p.Name, p.Actor.Name()
 	}
 	return e
 }
@@ -196,6 +207,7 @@ func (s *Sim) tellLanding(landed *Effect, what string, r *core.Reply) {
 	o, x := *op, *r
 	e := s.newEvent(p, what, fmt.Sprintf("%s -> %s", op, r))
 	e.Path, e.Op, e.Reply, e.Changes = at.String(), &o, &x, s.landedChanges
+	e.Step = boundaries.StepName(landed.step)
 	e.SentLine, e.Broke = landed.sentLine, landed == s.culprit
 	e.Damaged = r.Val == undecodable || slices.ContainsFunc(r.Rows, func(row core.Row) bool { return row.Val == undecodable })
 	s.landedChanges = nil

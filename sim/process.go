@@ -61,7 +61,7 @@ func (s *Sim) StartProcess(a Actor) *Proc {
 	p.root = a.NewMachine(p)
 	s.Logf(p, "start", "")
 	p.exchange.Now = p.Clock()
-	if s.Cover || s.Plan.Aimed() {
+	if s.namesSteps() {
 		p.exchange.Number = boundaries.StepNumber
 	}
 	s.takeTurn(p, p.exchange.Start())
@@ -89,7 +89,7 @@ func (s *Sim) takeTurn(p *Proc, t core.Turn) {
 		s.countNote(p, &p.exchange.Notes[i])
 	}
 	for i := range p.exchange.Effects {
-		s.addEffect(p, &p.exchange.Effects[i], s.crashPointOf(p, i))
+		s.addEffect(p, &p.exchange.Effects[i], p.stepOf(i))
 	}
 	if done {
 		if len(p.inFlight) > 0 {
@@ -205,6 +205,10 @@ type (
 	RoleNamer interface {
 		Role(at core.Path) string
 	}
+	// FloorSource answers core.FloorQueue for an actor whose host keeps no backups.
+	FloorSource interface {
+		Floor(p *Proc) int64
+	}
 	// Timekeeper says how wrong the clocks of the actor's processes may be. Without the method,
 	// they are off by no more than the skew that the dials allow.
 	Timekeeper interface {
@@ -242,7 +246,7 @@ func (p *Proc) timekeeping() (k Timekeeping) {
 // BeginIn lets a run begin at another time than Epoch, in a world that is not empty. A scene calls
 // BeginIn before it starts any actor.
 func (s *Sim) BeginIn(now core.Ms, stores core.Stores, w *world.World) {
-	s.now, s.Stores, s.World = now, stores, w
+	s.now, s.began, s.Stores, s.World = now, now, stores, w
 }
 
 // ResumeProcess adds a process in the middle of its life, with its name, its machine and the
@@ -259,11 +263,11 @@ func (s *Sim) ResumeProcess(a Actor, name string, m core.Machine, inFlight []cor
 	p.root = m
 	s.Logf(p, "resume", "%d effects in flight", len(inFlight))
 	p.exchange.Now = p.Clock()
-	if s.Cover || s.Plan.Aimed() {
+	if s.namesSteps() {
 		p.exchange.Number = boundaries.StepNumber
 	}
 	for i := range inFlight {
-		s.addEffect(p, &inFlight[i], -1)
+		s.addEffect(p, &inFlight[i], 0)
 	}
 	return p
 }

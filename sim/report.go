@@ -28,7 +28,7 @@ type Report struct {
 
 func (s *Sim) report() *Report {
 	s.Count.Runs = 1
-	return &Report{Seed: s.Seed, Plan: s.Plan, Breach: s.breach, Count: s.Count, Lines: s.lines, Sum: s.fingerprint, Duration: s.now - Epoch, FaultsEndedAt: s.faultsEndedAt, Tape: s.tape.DrawnChoices(), StruckAims: s.struckAims, given: s.given}
+	return &Report{Seed: s.Seed, Plan: s.Plan, Breach: s.breach, Count: s.Count, Lines: s.lines, Sum: s.fingerprint, Duration: s.now - s.began, FaultsEndedAt: s.faultsEndedAt, Tape: s.tape.DrawnChoices(), StruckAims: s.struckAims, given: s.given}
 }
 
 // Again returns the command that makes the run again.

@@ -34,7 +34,7 @@ var (
 	instantFlag = flag.Bool("instant", false, "end a run where its faults would stop")
 	restoreFlag = flag.Bool("restores", false, "lose the metastore, or set it back, several times in each run")
 	planFlag    = flag.String("plan", "", "the fault plan, instead of the seed's own")
-	recordFlag  = flag.String("record", "", "write the record of every run that breaks a law into this folder")
+	recordFlag  = flag.String("record", "records", "the folder for the record of a run that violates an invariant (empty: none)")
 	linesFlag   = flag.Int("lines", 400, "last lines of the log that -v prints")
 )
 
@@ -105,7 +105,6 @@ func TestSeed(t *testing.T) {
 				if r.Breach != nil {
 					bad++
 					kinds.add(seed, r)
-					writeRecord(t, configOf(t, seed))
 				}
 				mu.Unlock()
 			}
@@ -117,7 +116,7 @@ func TestSeed(t *testing.T) {
 	close(seeds)
 	wg.Wait()
 	if bad > 0 {
-		t.Errorf("%d of %d seeds broke a law:\n%s", bad, runs, kinds)
+		t.Errorf("%d of %d seeds broke a law:\n%s", bad, runs, kinds.text(t))
 	}
 	if testing.Verbose() {
 		took := time.Since(begin)
@@ -160,13 +159,13 @@ func printRun(t *testing.T, seed uint64) {
 		fmt.Print(r.Count.String())
 	}
 	if r.Breach != nil {
-		fmt.Println(strings.Join(story.Tell(events, r.Breach).Lines(), "\n"))
+		fmt.Println(story.Tell(events, r.Breach).Text())
 		t.Errorf("seed %d: %v\n    repeat it: %s%s", seed, r.Breach, r.Again(), writeRecord(t, configOf(t, seed)))
 	}
 }
 
-// writeRecord runs what broke a law again, and writes its record, if a folder is given.
-func writeRecord(t *testing.T, c sim.Config) string {
+// writeRecord runs what broke a law again, and writes its record, unless -record is empty.
+func writeRecord(t interface{ Error(...any) }, c sim.Config) string {
 	if *recordFlag == "" {
 		return ""
 	}
@@ -204,13 +203,15 @@ func (b breaches) add(seed uint64, r *sim.Report) {
 	}
 }
 
-func (b breaches) String() string {
+// text lists the kinds, and writes the record of each.
+func (b breaches) text(t *testing.T) string {
 	keys := slices.Collect(maps.Keys(b))
 	slices.SortFunc(keys, func(x, y string) int { return cmp.Or(b[y].n-b[x].n, strings.Compare(x, y)) })
 	var out strings.Builder
 	for _, k := range keys {
 		f := b[k]
-		fmt.Fprintf(&out, "%5d ×  seed %d (%s): %v\n         repeat it: %s\n", f.n, f.seed, f.r.Plan, f.r.Breach, f.r.Again())
+		fmt.Fprintf(&out, "%5d ×  seed %d (%s): %v\n         repeat it: %s%s\n",
+			f.n, f.seed, f.r.Plan, f.r.Breach, f.r.Again(), writeRecord(t, configOf(t, f.seed)))
 	}
 	return out.String()
 }
@@ -256,7 +257,7 @@ func TestSeedsReachEverything(t *testing.T) {
 				sum.Add(&r.Count)
 				lengths = append(lengths, r.Count.Effects)
 				if r.Breach != nil {
-					t.Errorf("seed %d: law %d: %s", seed, r.Breach.Law, r.Breach.What)
+					t.Errorf("seed %d: law %d: %s%s", seed, r.Breach.Law, r.Breach.What, writeRecord(t, c))
 				}
 				mu.Unlock()
 			}

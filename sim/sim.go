@@ -33,6 +33,8 @@ type Config struct {
 	Scene func(*Sim)
 	// Cast lists the actors that the scene starts first; nil: the scene draws them.
 	Cast []CastMember
+	// Origin is the state in which the scene begins; nil: an empty cluster.
+	Origin []OriginLine
 	// Chooser returns what decides the run, in place of the tape, or around it; nil: the tape
 	// decides.
 	Chooser func(*Sim, Choices) Choices
@@ -49,6 +51,12 @@ type CastMember struct {
 	Name  string
 	Role  string // "star", "auditor", or "blind": an auditor that does not register; "" in a scene that has neither
 	Class core.Class
+}
+
+// OriginLine is one line of the state in which a run begins. Only the scene reads its text.
+type OriginLine struct {
+	Group string // the lines of a group can be left out together; "": the line is always needed
+	Text  string
 }
 
 // Clients makes the requests of a run.
@@ -80,6 +88,7 @@ type Sim struct {
 	clients Clients
 	tape    *Tape
 	now     core.Ms     // the true time; each process has a clock of its own
+	began   core.Ms     // the true time at the beginning of the run
 	breach  *law.Breach // ended the run; nil: every law holds so far
 
 	movable       []*Effect // effects that can land now, or whose reply can be delivered now
@@ -117,7 +126,7 @@ const Epoch = core.Ms(1_000_000)
 
 // New prepares a run. Its first choices are the dials and the dialect of the stores.
 func New(c Config) *Sim {
-	s := &Sim{Config: c, given: c, now: Epoch, running: map[string]*Proc{}, startsByActor: map[string]int{}}
+	s := &Sim{Config: c, given: c, now: Epoch, began: Epoch, running: map[string]*Proc{}, startsByActor: map[string]int{}}
 	s.Count.CrashPoints = make([]CrashPointCount, len(boundaries.CrashPoints()))
 	s.tape = NewTape(c.Seed)
 	if c.Tape != nil {
@@ -177,6 +186,9 @@ func Run(c Config) *Report {
 
 // Now returns the true time.
 func (s *Sim) Now() core.Ms { return s.now }
+
+// Began returns the true time at which the run began: Epoch, unless the scene has called BeginIn.
+func (s *Sim) Began() core.Ms { return s.began }
 
 // Faulty reports whether the run is in its faulty phase.
 func (s *Sim) Faulty() bool { return s.faulty }

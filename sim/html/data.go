@@ -28,6 +28,7 @@ type Data struct {
 	Window  string   `json:"window"` // which part of the run is shown
 	Breach  *Breach  `json:"breach,omitempty"`
 	Story   []string `json:"story"`
+	Job     []string `json:"job,omitempty"` // the mutations of the violating job
 	Laws    []Law    `json:"laws"`
 	Lanes   []Lane   `json:"lanes"`
 	Events  []Event  `json:"events"`
@@ -80,6 +81,7 @@ type Event struct {
 	What    string   `json:"what"`
 	Text    string   `json:"text"`
 	Path    string   `json:"path,omitempty"`
+	Step    string   `json:"step,omitempty"`
 	Op      string   `json:"op,omitempty"`
 	Key     string   `json:"key,omitempty"`
 	Out     string   `json:"out,omitempty"`
@@ -140,7 +142,7 @@ func DataOf(rec *record.Record, scene func(*sim.Sim)) *Data {
 	var st *story.Story
 	if r.Breach != nil {
 		st = story.Tell(all, r.Breach)
-		d.Story = st.Lines()
+		d.Story, d.Job = st.Lines(), st.JobLines()
 		d.Breach = &Breach{Law: r.Breach.Law.String(), What: r.Breach.What, Event: len(d.Events) - 1}
 		for i := range d.Events {
 			if d.Events[i].What == "BREACH" {
@@ -183,7 +185,7 @@ func (d *Data) addEvents(all []*sim.Event, from, to int) {
 			continue
 		}
 		k := i - from
-		x := Event{N: e.Line, At: e.At, Proc: e.Proc, What: e.What, Text: clip(e.Text, 400), Path: e.Path}
+		x := Event{N: e.Line, At: e.At, Proc: e.Proc, What: e.What, Text: clip(e.Text, 400), Path: e.Path, Step: e.Step}
 		if e.Op != nil {
 			x.Op, x.Key = e.Op.Kind.String(), record.KeyOf(e.Op)
 			x.Writes = e.Op.Mutates()

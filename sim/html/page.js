@@ -16,7 +16,7 @@ if (data.breach) {
   verdict.append(element("b", "", "Every law holds."));
 }
 for (const f of data.facts) byId("facts").append(element("dt", "", f.name), element("dd", "", f.text));
-byId("story").querySelector("pre").textContent = data.story.join("\n");
+byId("story").querySelector("pre").textContent = [...data.story, ...(data.job ? ["", ...data.job] : [])].join("\n");
 byId("story").hidden = !data.story.length;
 byId("story").open = data.story.length > 0;
 for (const l of data.laws) {
@@ -225,6 +225,7 @@ function pickEvent(i) {
   const put = (name, text) => { if (text) d.append(element("h4", "", name), element("p", "mono", text)); };
   put("process", e.proc + (e.path ? "  at " + e.path : ""));
   put("key", e.key);
+  if (e.step) put("step", e.step);
   put("what", e.text);
   if (e.changes) { const u = element("ul", "mono"); for (const c of e.changes) u.append(element("li", "", shortKey(c))); d.append(element("h4", "", "it changed"), u); }
   if (e.proc) {

@@ -1,9 +1,6 @@
 package record
 
-import (
-	"fmt"
-	"nova/sim"
-)
+import "fmt"
 
 // Fit says how far a record still fits the code that replays it.
 type Fit struct {
@@ -49,7 +46,7 @@ func (pl *player) addMissing(l *Line, why string) {
 func (pl *player) finishFit() *Fit {
 	pl.fit.Reached = pl.next
 	for _, l := range pl.anywhere {
-		if l.At < pl.sim.Now()-sim.Epoch {
+		if l.At < pl.sim.Now()-pl.sim.Began() {
 			pl.addMissing(l, "nothing such moved")
 		}
 	}

@@ -19,7 +19,7 @@ var facts = [...]string{"seed", "plan", "commit", "go", "effects", "instant", "s
 
 // once refuses a fact that a head has twice.
 func once(seen map[string]bool, key string) error {
-	if seen[key] && key != "actor" {
+	if seen[key] && key != "actor" && key != "origin" {
 		return fmt.Errorf("there is a second line %s", clipped(key))
 	}
 	seen[key] = true
@@ -79,6 +79,9 @@ func (r *Record) head(key, val string) (err error) {
 			}
 		}
 		err = fmt.Errorf("no store answers %s", clipped(out))
+	case "origin":
+		group, text, _ := strings.Cut(val, " ")
+		r.Origin = append(r.Origin, sim.OriginLine{Group: strings.TrimPrefix(group, "-"), Text: text})
 	case "actor":
 		var c sim.CastMember
 		var class int

@@ -122,7 +122,7 @@ var unnamedFate = &Line{Reply: true}
 // takeAnywhere takes the next line that strikes any effect like this one (Anywhere), or returns nil.
 func (pl *player) takeAnywhere(e *sim.Effect) *Line {
 	for i, l := range pl.anywhere {
-		if pl.sim.Now() >= sim.Epoch+l.At && l.ID.Kind == e.Op.Kind && l.Key == noteOf(e).key && l.Actor() == e.Proc.Actor.Name() && (l.Do == DoLand) != e.HasLanded() {
+		if pl.sim.Now() >= pl.sim.Began()+l.At && l.ID.Kind == e.Op.Kind && l.Key == noteOf(e).key && l.Actor() == e.Proc.Actor.Name() && (l.Do == DoLand) != e.HasLanded() {
 			pl.anywhere = slices.Delete(pl.anywhere, i, i+1)
 			return l
 		}
@@ -183,7 +183,7 @@ func (pl *player) FaultsEndNow() bool {
 	if l == nil {
 		return true
 	}
-	if l.Do != DoCalm && l.Do != DoEnd || pl.sim.Now() < sim.Epoch+l.At {
+	if l.Do != DoCalm && l.Do != DoEnd || pl.sim.Now() < pl.sim.Began()+l.At {
 		return false
 	}
 	pl.next++
@@ -203,7 +203,7 @@ func (pl *player) nextLine() *Line {
 // DoNext does what the next line says, or moves an effect that no line names.
 func (pl *player) DoNext() bool {
 	s, w := pl.sim, pl.nextLine()
-	if w != nil && w.Do == DoAsk && sim.Epoch+w.At <= s.Now() {
+	if w != nil && w.Do == DoAsk && s.Began()+w.At <= s.Now() {
 		pl.next++
 		if why := s.RepeatRequest(w.Ask); why != "" {
 			pl.addMissing(w, why)
@@ -223,21 +223,21 @@ func (pl *player) DoNext() bool {
 	if w.moves() {
 		if e := pl.seen[w.ID]; e != nil && e.CanMove() && e.HasLanded() == (w.Do != DoLand) {
 			pl.next++
-			s.PassTimeTo(sim.Epoch + w.At)
+			s.PassTimeTo(s.Began() + w.At)
 			pl.lastMoved = e.Proc
 			s.MoveEffect(e)
 			return true
 		}
 	}
-	if stands && timer <= sim.Epoch+w.At {
+	if stands && timer <= s.Began()+w.At {
 		s.PassTimeTo(timer)
 		return true
 	}
-	if w.moves() || s.Now() >= sim.Epoch+w.At && (w.Do == DoEnd || !s.Faulty()) {
+	if w.moves() || s.Now() >= s.Began()+w.At && (w.Do == DoEnd || !s.Faulty()) {
 		pl.next++ // the effect is not there, and if it comes later it moves at once; or the faults have stopped already
 		return true
 	}
-	s.PassTimeTo(sim.Epoch + w.At)
+	s.PassTimeTo(s.Began() + w.At)
 	return true
 }
 

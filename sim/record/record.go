@@ -26,6 +26,7 @@ type Record struct {
 
 	Sum    uint64 // the run's fingerprint
 	Breach *law.Breach
+	Origin []sim.OriginLine // nil: the run began in an empty cluster
 	Actors []sim.CastMember
 	Lines  []*Line
 	Tape   []uint32 // the raw choices; nil in a record that was edited
@@ -73,7 +74,7 @@ var doNames = [dos]string{"?", "ask", "start", "land", "reply", "hold", "slow", 
 
 // Line is one choice.
 type Line struct {
-	At    core.Ms // true time, since Epoch
+	At    core.Ms // true time, since the run began
 	Do    Do
 	ID    ID     // of the effect
 	Key   string // of the effect, with its numbers

@@ -17,7 +17,7 @@ type recorder struct {
 func newRecorder(s *sim.Sim, decides sim.Choices) *recorder {
 	r := &recorder{Choices: decides, sim: s}
 	r.Seed, r.Plan, r.Effects, r.Instant = s.Seed, s.Plan, s.Given().Effects, s.Instant
-	r.Dials, r.Dialect = s.Dials, s.World.Dialect
+	r.Dials, r.Dialect, r.Origin = s.Dials, s.World.Dialect, s.Origin
 	return r
 }
 
@@ -60,7 +60,7 @@ func noteOf(e *sim.Effect) *note {
 }
 
 func (r *recorder) add(l *Line) *Line {
-	l.At = r.sim.Now() - sim.Epoch
+	l.At = r.sim.Now() - r.sim.Began()
 	r.Lines = append(r.Lines, l)
 	return l
 }

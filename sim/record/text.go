@@ -46,6 +46,9 @@ func (r *Record) Encode() []byte {
 	}
 	f("dials %s", dials)
 	f("world repeat-complete=%s late-parts=%v", r.Dialect.RepeatComplete, r.Dialect.LateParts)
+	for _, l := range r.Origin {
+		f("origin %s %s", orDash(l.Group), l.Text)
+	}
 	for _, c := range r.Actors {
 		f("actor %s %s class=%d", bare(c.Name), orDash(c.Role), c.Class)
 	}
@@ -137,7 +140,7 @@ func Decode(text []byte) (*Record, error) {
 		return nil, fmt.Errorf("%w: %w", ErrText, err)
 	}
 	in := bufio.NewScanner(bytes.NewReader(body))
-	in.Buffer(nil, 1<<20)
+	in.Buffer(nil, len(body)+1) // A line of the origin may hold the state of a machine.
 	r := &Record{Dials: sim.DrawDials(sim.ReplayTape(nil))}
 	n, lines, tape, seen := 1, -1, "", map[string]bool{} // the first line was read
 	fail := func(err error) (*Record, error) {

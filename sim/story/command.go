@@ -61,6 +61,6 @@ func Print(out io.Writer, rec *record.Record, scene func(*sim.Sim)) error {
 		_, err := fmt.Fprintf(out, "there is no story: every law holds, %d effects\n", r.Count.Effects)
 		return err
 	}
-	_, err := fmt.Fprintln(out, strings.Join(s.Lines(), "\n"))
+	_, err := fmt.Fprintln(out, s.Text())
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"nova/core"
@@ -79,29 +78,21 @@ func (s *Story) addReads(all []*sim.Event, write int, add func(int, *Event)) {
 	}
 }
 
-// firstHostBranch begins the branches of the machines that run beside an auditor. Each is one job.
-const firstHostBranch = 0xff00
-
 // readsBefore returns the last read of each key by the job that sent a write, the latest first.
 func readsBefore(all []*sim.Event, write int) (reads []int) {
 	w, seen := all[write], map[string]bool{}
-	drain, _, _ := strings.Cut(w.Path, ".")
-	job := w.Path
-	if branch, _ := strconv.Atoi(drain); branch >= firstHostBranch {
-		job = drain
-	}
+	job := jobOf(w)
 	for i := write - 1; i >= 0; i-- {
 		e := all[i]
 		if e.Proc != w.Proc || e.What != "land" || e.Op == nil || e.Op.Mutates() || w.SentLine > 0 && e.Line > w.SentLine {
 			continue
 		}
 		// The branches of a star or of a client share what they read; the jobs of an auditor do not.
-		isJob := strings.HasPrefix(w.Proc, "auditor")
-		if key := record.KeyOf(e.Op); !seen[key] && (!isJob || isSameWork(e.Path, job)) {
+		if key := record.KeyOf(e.Op); !seen[key] && (!job.isDuty || job.has(e)) {
 			reads, seen[key] = append(reads, i), true
 		}
-		if isJob && e.Path == drain && len(e.Reply.Rows) > 0 && !strings.HasPrefix(e.Op.Key, "auditor/") {
-			break // The scan that found the job's marker.
+		if job.isDuty && job.beginsAfter(e) {
+			break
 		}
 	}
 	return reads

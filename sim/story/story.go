@@ -29,6 +29,7 @@ type Story struct {
 	Subjects []Subject
 	Events   []Event // those that matter, in the order in which they happened
 	Omitted  int     // how many events about the subjects were left out
+	Job      Job     // of the write, answer or turn that caused the breach
 }
 
 // Event is one event of a story.
@@ -81,6 +82,7 @@ func Tell(all []*sim.Event, b *law.Breach) *Story {
 	last, culprit := -1, findCulprit(all)
 	if culprit >= 0 {
 		all = all[:culprit+1]
+		s.Job, _ = JobOf(all)
 	}
 	for i, e := range all {
 		switch {
@@ -250,6 +252,16 @@ func (s *Story) Lines() []string {
 		out = append(out, strings.TrimRight(fmt.Sprintf("%8d  %-*s  %-*s  %-*s  %-*s  %s", e.At, w[0], e.Proc, w[1], e.Verb, w[2], clip(e.Object, 64), w[3], e.Outcome, e.Why), " "))
 	}
 	return out
+}
+
+// JobLines lists the mutations of the violating job, or nothing if it has none.
+func (s *Story) JobLines() []string {
+	return s.Job.Lines(func(e *sim.Event) string { return fmt.Sprintf("%8d  %s", e.At, e.Proc) })
+}
+
+// Text returns the story, and then the mutations of the violating job.
+func (s *Story) Text() string {
+	return strings.TrimSpace(strings.Join(slices.Concat(s.Lines(), []string{""}, s.JobLines()), "\n"))
 }
 
 func clip(s string, n int) string {
