@@ -66,6 +66,14 @@ func build(ctx context.Context, root, scratch string, sources map[string]string,
 	for _, m := range drawn {
 		texts[m.file] = blend(m.file, sources[m.file], drawn)
 	}
+	// Amend changes a transaction that exists, so the filter of core.Txn does not see its writes.
+	const amendFile, amended = "core/backup/changes.go", "slices.Concat(txn, copies, stamp())"
+	if text, blended := texts[amendFile]; blended {
+		if !strings.Contains(text, amended) {
+			return "", fmt.Errorf("%s no longer has %s", amendFile, amended)
+		}
+		texts[amendFile] = strings.Replace(text, amended, "core.Txn("+amended+"...).Txn", 1)
+	}
 	replace := map[string]string{}
 	for file, text := range texts {
 		at := filepath.Join(scratch, strings.ReplaceAll(file, "/", "~"))

@@ -14,7 +14,7 @@ import (
 )
 
 // packages lists the folders of core that are mutated.
-var packages = []string{"admin", "duty", "plan", "protocol", "serve"}
+var packages = []string{"admin", "backup", "duty", "plan", "protocol", "restore", "serve"}
 
 // operator is a kind of mutation.
 type operator string
