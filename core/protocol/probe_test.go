@@ -5,6 +5,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/plan"
 )
@@ -14,14 +15,14 @@ func probed(t *testing.T) (*rig, keys.Settled, format.Entry) {
 	r := newRig(t)
 	r.putSpanRow(0, 0, 300, 300, 10, 10)
 	r.settle()
-	r.lawless = true
+	r.Unchecked = true
 	e := r.rowsOfStream()[0].Entries[0]
 	return r, plan.ObjectOf("b", rigStream, &e), e
 }
 
-func (r *rig) probe(o keys.Settled, w format.FooterWindow) (*Probe, *rigActor) {
+func (r *rig) probe(o keys.Settled, w format.FooterWindow) (*Probe, *machinetest.Process) {
 	p := &Probe{}
-	a := r.actor("judge", func(t core.Turn, e *core.Env) bool {
+	a := r.Start("judge", func(t core.Turn, e *core.Env) bool {
 		return p.Step(t, e, core.Obj{Store: "std", Key: o.Key()}, &o, w)
 	})
 	r.runActors(inOrder, a)
@@ -33,7 +34,7 @@ func (r *rig) setEntry(change func(e *format.Entry)) {
 	es := append([]format.Entry(nil), h.Entries...)
 	change(&es[0])
 	h.Entries = es
-	r.putRow(h.Key, h.Ref.Encode())
+	r.PutRow(h.Key, h.Ref.Encode())
 }
 
 // Spec R37: A probe costs one ranged GET of the footer
@@ -50,7 +51,7 @@ func TestProbe(t *testing.T) {
 		lands  int // reads of the probe by window: footer, descriptor, ref
 	}{
 		"live":    {func(*rig, keys.Settled) {}, plan.Stand, 620, 0, 3},
-		"no rows": {func(r *rig, _ keys.Settled) { r.apply(core.Txn(core.Del(r.rowsOfStream()[0].Key))) }, plan.Reapable, 0, 620, 3},
+		"no rows": {func(r *rig, _ keys.Settled) { r.Must(core.Txn(core.Del(r.rowsOfStream()[0].Key))) }, plan.Reapable, 0, 620, 3},
 		"partly dead": {func(r *rig, _ keys.Settled) {
 			r.setEntry(func(e *format.Entry) { e.LiveFrom = 3 })
 		}, plan.Stand, 320, 300, 3},
@@ -67,14 +68,14 @@ func TestProbe(t *testing.T) {
 			r.setEntry(func(e *format.Entry) { e.CreatedRev++ })
 		}, plan.Reapable, 0, 620, 3},
 		"tombstone": {func(r *rig, _ keys.Settled) {
-			r.putRow(keys.Stream(rigStream), format.Stream{Bucket: "b", Name: "n", Deleted: true}.Encode())
+			r.PutRow(keys.Stream(rigStream), format.Stream{Bucket: "b", Name: "n", Deleted: true}.Encode())
 		}, plan.Reapable, 0, 620, 2},
-		"released": {func(r *rig, _ keys.Settled) { r.apply(core.Txn(core.Del(keys.Stream(rigStream)))) }, plan.Reapable, 0, 620, 2},
-		"gone":     {func(r *rig, o keys.Settled) { r.apply(core.Delete(core.Obj{Store: "std", Key: o.Key()})) }, plan.Gone, 0, 0, 1},
+		"released": {func(r *rig, _ keys.Settled) { r.Must(core.Txn(core.Del(keys.Stream(rigStream)))) }, plan.Reapable, 0, 620, 2},
+		"gone":     {func(r *rig, o keys.Settled) { r.Must(core.Delete(core.Obj{Store: "std", Key: o.Key()})) }, plan.Gone, 0, 0, 1},
 		"a row that does not decode": {func(r *rig, _ keys.Settled) {
-			r.putRow(r.rowsOfStream()[0].Key, "?")
+			r.PutRow(r.rowsOfStream()[0].Key, "?")
 		}, plan.Corrupted, 0, 0, 3},
-		"a descriptor that does not decode": {func(r *rig, _ keys.Settled) { r.putRow(keys.Stream(rigStream), "?") }, plan.Corrupted, 0, 0, 2},
+		"a descriptor that does not decode": {func(r *rig, _ keys.Settled) { r.PutRow(keys.Stream(rigStream), "?") }, plan.Corrupted, 0, 0, 2},
 	} {
 		for _, byTail := range []bool{false, true} {
 			r, o, e := probed(t)
@@ -87,8 +88,8 @@ func TestProbe(t *testing.T) {
 			if p.Found != c.want || p.Live != c.live || p.Dead != c.dead {
 				t.Errorf("%s: %v, %d live, %d dead; want %v, %d, %d", name, p.Found, p.Live, p.Dead, c.want, c.live, c.dead)
 			}
-			if a.lands != c.lands {
-				t.Errorf("%s: %d reads, want %d", name, a.lands, c.lands)
+			if a.Replies != c.lands {
+				t.Errorf("%s: %d reads, want %d", name, a.Replies, c.lands)
 			}
 			if c.want != plan.Gone && c.want != plan.Corrupted && p.Window != e.Footer {
 				t.Errorf("%s: window %+v", name, p.Window)
@@ -108,8 +109,8 @@ func TestProbeTorn(t *testing.T) {
 		for _, named := range []bool{false, true} {
 			r, o, e := probed(t)
 			obj := core.Obj{Store: "std", Key: o.Key()}
-			r.apply(core.Delete(obj))
-			r.apply(core.Create(obj, core.LiteralBody(stands), r.now+1))
+			r.Must(core.Delete(obj))
+			r.Must(core.Create(obj, core.LiteralBody(stands), r.Now+1))
 			want := plan.Corrupted
 			if !named {
 				r.setEntry(func(e *format.Entry) { e.Revision++ })
@@ -141,18 +142,17 @@ func TestProbeAnswers(t *testing.T) {
 					w = format.FooterWindow{}
 				}
 				p, struck := &Probe{}, false
-				a := r.actor("judge", func(t core.Turn, e *core.Env) bool {
+				a := r.Start("judge", func(t core.Turn, e *core.Env) bool {
 					return p.Step(t, e, core.Obj{Store: "std", Key: obj.Key()}, &obj, w)
 				})
 				var kind core.Kind
-				for n := 0; !a.over(); n++ {
-					x := a.pending[0]
-					a.pending = a.pending[1:]
-					rep := r.w.Apply(&x.Op, rigWhen(r))
+				for n := 0; !a.Over(); n++ {
+					x := a.Pending[0]
+					rep := a.Perform(x.Op)
 					if n == k {
 						struck, kind, rep = true, x.Op.Kind, core.Reply{Outcome: o}
 					}
-					r.turn(a, &core.Event{Path: x.Path, Reply: rep})
+					a.Deliver(0, rep)
 				}
 				if !struck {
 					break
@@ -179,8 +179,8 @@ func TestProbeAnswers(t *testing.T) {
 // Spec R60.
 func TestProbeLargeFooter(t *testing.T) {
 	r := newRig(t)
-	r.lawless = true
-	r.dials.OutputCap = 1 << 20
+	r.Unchecked = true
+	r.Dials.OutputCap = 1 << 20
 	end := uint64(0)
 	for i := range uint64(40) {
 		sizes := make([]int64, 40)
@@ -196,8 +196,8 @@ func TestProbeLargeFooter(t *testing.T) {
 // Spec R40: The lookups run 128 abreast (an object of one catalog row needs only one)
 func TestProbeScansOnceForACatalogRow(t *testing.T) {
 	r := newRig(t)
-	r.lawless = true
-	r.dials.OutputCap, r.dials.ProbeWidth = 1<<20, core.SpecDials().ProbeWidth
+	r.Unchecked = true
+	r.Dials.OutputCap, r.Dials.ProbeWidth = 1<<20, core.SpecDials().ProbeWidth
 	end := uint64(0)
 	for i := range uint64(10) {
 		end = r.putSpanRow(end, 100*i, make([]int64, 40)...)
@@ -206,13 +206,13 @@ func TestProbeScansOnceForACatalogRow(t *testing.T) {
 	e := r.rowsOfStream()[0].Entries[0]
 	o := plan.ObjectOf("b", rigStream, &e)
 	p, window := &Probe{}, e.Footer
-	a := r.actor("judge", func(t core.Turn, e *core.Env) bool {
+	a := r.Start("judge", func(t core.Turn, e *core.Env) bool {
 		return p.Step(t, e, core.Obj{Store: "std", Key: o.Key()}, &o, window)
 	})
 	most, reads := 0, 0
-	for ; !a.over(); reads++ {
-		most = max(most, len(a.pending))
-		r.landLawless(a)
+	for ; !a.Over(); reads++ {
+		most = max(most, len(a.Pending))
+		a.Answer(0)
 	}
 	if most != 1 || reads != 3 || p.Found != plan.Stand || p.Spans != 400 {
 		t.Errorf("%d abreast, %d reads of 400 chunks, %v", most, reads, p.Found)

@@ -8,6 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/plain"
 )
@@ -56,17 +57,17 @@ func TestRewriteLife(t *testing.T) {
 			o := r.output()
 			a, m, v := r.rewrite("p", o)
 			r.runActors(inOrder, a)
-			if *v != core.Done || m.Durable.Rows != len(o.Rows) || a.noted(core.NoteIntentResolved) != 1 {
+			if *v != core.Done || m.Durable.Rows != len(o.Rows) || a.Notes[core.NoteIntentResolved] != 1 {
 				t.Fatalf("%v %+v", *v, m)
 			}
 			r.checkCatalog(end)
 			from, _ := keys.MarkersRange(keys.Orphan, 0)
-			if rows := r.rows(from, from[:len(from)-2]+"~"); len(rows) != 0 {
+			if rows := r.Rows(from, from[:len(from)-2]+"~"); len(rows) != 0 {
 				t.Errorf("an intent is left: %v", rows)
 			}
 			if name == "tail-fill" {
 				old := o.BaseKey().Key()
-				arm := r.row(keys.DueReap(keys.ShardOfObject(old, r.dials.Shards), r.dials.GraceEnd(r.now), old))
+				arm := r.Row(keys.DueReap(keys.ShardOfObject(old, r.Dials.Shards), r.Dials.GraceEnd(r.Now), old))
 				if mark, err := format.DecodeReapMarker(arm.Val); err != nil || mark.Confirmed || mark.Footer != o.Base().Footer {
 					t.Errorf("the superseded object is not armed: %+v %v", mark, err)
 				}
@@ -87,14 +88,14 @@ func TestRewriteLife(t *testing.T) {
 // Spec R4.
 func TestRewriteSweep(t *testing.T) {
 	for name, scene := range scenes {
-		for f := rigCutBefore; int(f) < rigFaults; f++ {
+		for f := machinetest.CrashBefore; f <= machinetest.CrashDelayed; f++ {
 			for k := 0; ; k++ {
 				r, end := scene(t)
 				a, m, v := r.rewrite("p", r.output())
 				struck := false
-				a.fault = func(n int, op *core.Op) rigFault {
-					if n != k {
-						return rigFine
+				r.Fault = func(p *machinetest.Process, _ *core.Op) machinetest.Fault {
+					if p != a || p.Replies != k {
+						return machinetest.NoFault
 					}
 					struck = true
 					return f
@@ -103,16 +104,16 @@ func TestRewriteSweep(t *testing.T) {
 				if !struck {
 					break
 				}
-				if !a.dead && *v == core.Broken {
+				if !a.Dead && *v == core.Broken {
 					t.Fatalf("%s, fault %d at effect %d: broken, %v", name, f, k, m.Fault)
 				}
 				half := func() { r.settle(); r.checkCatalog(end) }
 				if k%2 == 0 {
-					r.landLate()
+					r.LandDelayed()
 					half()
 				} else {
 					half()
-					r.landLate()
+					r.LandDelayed()
 					half()
 				}
 			}
@@ -137,32 +138,29 @@ func TestRewriteRaces(t *testing.T) {
 		}
 		a, am, av := r.rewrite("a", r.output())
 		for range rapid.IntRange(0, 12).Draw(rt, "head start") {
-			if !a.over() {
-				r.landEffect(a, pick(len(a.pending)))
+			if !a.Over() {
+				a.Answer(pick(len(a.Pending)))
 			}
 		}
 		if c := r.choice(); len(c.Rows) == 0 {
 			return
 		}
 		b, bm, bv := r.rewrite("b", r.output())
-		for _, x := range []*rigActor{a, b} {
-			at, f := rapid.IntRange(0, 30).Draw(rt, "at"), rigFault(rapid.IntRange(0, rigFaults-1).Draw(rt, "fault"))
-			x.fault = func(n int, op *core.Op) rigFault {
-				if n == at {
-					return f
-				}
-				return rigFine
-			}
+		faults := map[*machinetest.Process]map[int]machinetest.Fault{}
+		for _, x := range []*machinetest.Process{a, b} {
+			at, f := rapid.IntRange(0, 30).Draw(rt, "at"), rapid.IntRange(0, int(machinetest.CrashDelayed)).Draw(rt, "fault")
+			faults[x] = map[int]machinetest.Fault{at: machinetest.Fault(f)}
 		}
+		r.Fault = func(p *machinetest.Process, _ *core.Op) machinetest.Fault { return faults[p][p.Replies] }
 		r.runActors(pick, a, b)
 		if *av == core.Broken || *bv == core.Broken {
 			rt.Fatalf("broken: %v %v", am.Fault, bm.Fault)
 		}
 		if rapid.Bool().Draw(rt, "late first") {
-			r.landLate()
+			r.LandDelayed()
 		}
 		r.settle()
-		r.landLate()
+		r.LandDelayed()
 		r.checkCatalog(end)
 	})
 }
@@ -176,15 +174,15 @@ func TestRewriteTruncates(t *testing.T) {
 	r := newRig(t)
 	mid := r.putSpanRow(0, 0, 150, 7)
 	a, _, _ := r.rewrite("a", r.output())
-	for !a.over() && a.noted(core.NotePublishMultipart) == 0 {
-		r.landEffect(a, 0)
+	for !a.Over() && a.Notes[core.NotePublishMultipart] == 0 {
+		a.Answer(0)
 	}
-	a.dead = true // published, not committed
+	a.Dead = true // published, not committed
 	end := r.putSpanRow(mid, 10, 40)
 	o := r.output()
 	b, m, v := r.rewrite("b", o)
 	r.runActors(inOrder, b)
-	if *v != core.Done || m.Durable.Rows != 1 || len(o.Rows) != 2 || b.noted(core.NotePublishTruncated) != 1 || b.noted(core.NoteIntentLeft) != 1 {
+	if *v != core.Done || m.Durable.Rows != 1 || len(o.Rows) != 2 || b.Notes[core.NotePublishTruncated] != 1 || b.Notes[core.NoteIntentLeft] != 1 {
 		t.Fatalf("%v, %d rows of %d", *v, m.Durable.Rows, len(o.Rows))
 	}
 	r.settle()
@@ -215,12 +213,12 @@ func TestRewriteRefuses(t *testing.T) {
 		r := newRig(t)
 		r.putSpanRow(0, 0, 20, 1)
 		a, m, v := r.rewrite("a", r.output())
-		for a.pending[0].Op.Kind != core.KCreate {
-			r.landEffect(a, 0)
+		for a.Pending[0].Op.Kind != core.KCreate {
+			a.Answer(0)
 		}
-		op := a.pending[0].Op
+		op := a.Pending[0].Op
 		tail := op.Body[len(op.Body)-1].Bytes
-		r.apply(core.Create(op.Obj(), core.LiteralBody(c.stands(m, tail)), r.now+1))
+		r.PutObject(op.Obj(), c.stands(m, tail))
 		r.runActors(inOrder, a)
 		if *v != core.Broken || m.Fault != c.fault {
 			t.Errorf("%s: %v %v", name, *v, m.Fault)
@@ -242,38 +240,39 @@ func TestRewriteSources(t *testing.T) {
 		want   core.Verdict
 		fault  Fault
 	}{
-		"one replica gone": {func(r *rig) { r.apply(core.Delete(core.Obj{Store: "std", Key: slot(1)})) }, core.Done, NoFault},
+		"one replica gone": {func(r *rig) { r.Must(core.Delete(core.Obj{Store: "std", Key: slot(1)})) }, core.Done, NoFault},
 		"both gone": {func(r *rig) {
-			r.apply(core.Delete(core.Obj{Store: "std", Key: slot(1)}))
-			r.apply(core.Delete(core.Obj{Store: "x1", Key: slot(1)}))
+			r.Must(core.Delete(core.Obj{Store: "std", Key: slot(1)}))
+			r.Must(core.Delete(core.Obj{Store: "x1", Key: slot(1)}))
 		}, core.Broken, SourceGone},
 		"one gone, one down": {func(r *rig) {
-			r.apply(core.Delete(core.Obj{Store: "x1", Key: slot(1)}))
-			r.w.Bucket("std").Down = true
+			r.Must(core.Delete(core.Obj{Store: "x1", Key: slot(1)}))
+			r.Bucket("std").Down = true
 		}, core.Again, NoFault},
 		"one gone, one damaged": {func(r *rig) {
-			r.apply(core.Delete(core.Obj{Store: "x1", Key: slot(1)}))
-			r.apply(core.Delete(core.Obj{Store: "std", Key: slot(1)}))
-			r.apply(core.Create(core.Obj{Store: "std", Key: slot(1)}, core.LiteralBody(string(make([]byte, 1000))), r.now+1))
+			r.Must(core.Delete(core.Obj{Store: "x1", Key: slot(1)}))
+			r.Must(core.Delete(core.Obj{Store: "std", Key: slot(1)}))
+			r.Must(core.Create(core.Obj{Store: "std", Key: slot(1)}, core.LiteralBody(string(make([]byte, 1000))), r.Now+1))
 		}, core.Broken, SourceDamaged},
 		"one gone, one short": {func(r *rig) {
-			r.apply(core.Delete(core.Obj{Store: "x1", Key: slot(1)}))
-			r.apply(core.Delete(core.Obj{Store: "std", Key: slot(1)}))
-			r.apply(core.Create(core.Obj{Store: "std", Key: slot(1)}, nil, r.now+1))
+			r.Must(core.Delete(core.Obj{Store: "x1", Key: slot(1)}))
+			r.Must(core.Delete(core.Obj{Store: "std", Key: slot(1)}))
+			r.Must(core.Create(core.Obj{Store: "std", Key: slot(1)}, nil, r.Now+1))
 		}, core.Broken, SourceDamaged},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
 			r.putSpanRow(0, 0, 20, 1)
 			o := r.output()
+			r.Unchecked = true // The sources are damaged on purpose.
 			c.change(r)
 			m, v := &Rewrite{}, core.Working
-			a := r.actor("a", func(t core.Turn, e *core.Env) bool {
+			a := r.Start("a", func(t core.Turn, e *core.Env) bool {
 				v = m.Step(t, e, &o, core.Version{})
 				return v != core.Working
 			})
-			for !a.over() {
-				r.landLawless(a)
+			for !a.Over() {
+				a.Answer(0)
 			}
 			if v != c.want || m.Fault != c.fault || v == core.Broken && m.Source != 1 {
 				t.Errorf("%v %v of source %d, want %v %v", v, m.Fault, m.Source, c.want, c.fault)
@@ -289,17 +288,10 @@ func TestRewriteOtherStore(t *testing.T) {
 	r.putSpanRow(0, 0, 20, 1)
 	o := r.output()
 	derived := o.Key.Key()
-	r.putRow(keys.DueOrphan(keys.ShardOfObject(derived, r.dials.Shards), derived), format.Intent{Store: "x1", Birth: r.now, Generation: 1}.Encode())
+	r.PutRow(keys.DueOrphan(keys.ShardOfObject(derived, r.Dials.Shards), derived), format.Intent{Store: "x1", Birth: r.Now, Generation: 1}.Encode())
 	a, _, v := r.rewrite("a", o)
 	r.runActors(inOrder, a)
-	if *v != core.Again || a.lands != 4 {
-		t.Errorf("%v after %d effects", *v, a.lands)
+	if *v != core.Again || a.Replies != 4 {
+		t.Errorf("%v after %d effects", *v, a.Replies)
 	}
-}
-
-// landLawless lands an effect in a world that was broken on purpose.
-func (r *rig) landLawless(a *rigActor) {
-	e := a.pending[0]
-	a.pending = a.pending[1:]
-	r.turn(a, &core.Event{Path: e.Path, Reply: r.w.Apply(&e.Op, rigWhen(r))})
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 )
 
@@ -103,56 +104,51 @@ func TestRewriteTable(t *testing.T) {
 // reply was lost.
 func tableCase(t *testing.T, scene string, k int, o core.Outcome) (step, end string) {
 	r, m, v, a := tableScene(t, scene)
-	r.now += 5
+	r.Now += 5
 	o2 := o
 	landed := o == core.Outcome(core.Outcomes)
 	if landed {
 		o2 = core.Unknown
 	}
 	kind := core.KNone
-	for n := 0; !a.over(); n++ {
-		e := a.pending[0]
-		a.pending = a.pending[1:]
+	for n := 0; !a.Over(); n++ {
+		e := a.Pending[0]
 		rep := core.Reply{Outcome: o2}
 		if n == k {
 			step = stepName(m, &e.Op)
 			kind = e.Op.Kind
 		}
 		if n != k || landed {
-			got := r.w.Apply(&e.Op, rigWhen(r))
-			r.checkLaws(&e.Op)
+			got := a.Perform(e.Op)
 			if n != k {
 				rep = got
 			}
 		}
-		r.now++
-		r.turn(a, &core.Event{Path: e.Path, Reply: rep})
+		r.Now++
+		a.Deliver(0, rep)
 	}
 	switch scene {
 	case "multipart", "tail-fill", "stale": // alone: its own upload goes whatever failed, unless it never heard of it
-		if o2 != core.Unknown && step != "abort" && (step != "complete" || o2 != core.Absent) && len(r.w.Bucket("std").Uploads()) > 0 {
+		if o2 != core.Unknown && step != "abort" && (step != "complete" || o2 != core.Absent) && len(r.Bucket("std").Uploads()) > 0 {
 			t.Errorf("%s: %v at %q left its upload", scene, o2, step)
 		}
-	}
-	if len(r.broken) > 0 {
-		t.Errorf("%s: %v", scene, r.broken)
 	}
 	end = v.String()
 	if m.Fault != NoFault {
 		end += " (" + m.Fault.String() + ")"
 	}
-	if a.noted(core.NoteIntentResolved) > 0 {
+	if a.Notes[core.NoteIntentResolved] > 0 {
 		if end += ", resolved"; o2 == core.Unknown && kind >= core.KCreate {
 			t.Errorf("%s: the intent went after %s was not answered", scene, kind)
 		}
 	}
-	if _, ok := r.w.Meta.Lookup(m.Durable.Intent.Key); !ok && m.Durable.Intent.Key != "" && *v != core.Done && kind != core.KTxn {
+	if _, ok := r.Meta.Lookup(m.Durable.Intent.Key); !ok && m.Durable.Intent.Key != "" && *v != core.Done && kind != core.KTxn {
 		t.Errorf("%s: no intent after %s was answered %v", scene, kind, o)
 	}
 	return step, end
 }
 
-func tableScene(t *testing.T, scene string) (*rig, *Rewrite, *core.Verdict, *rigActor) {
+func tableScene(t *testing.T, scene string) (*rig, *Rewrite, *core.Verdict, *machinetest.Process) {
 	base, ok := map[string]string{"adopted": "single", "lost race": "multipart", "unsure": "single", "shared meanwhile": "single"}[scene]
 	switch {
 	case ok:
@@ -162,9 +158,9 @@ func tableScene(t *testing.T, scene string) (*rig, *Rewrite, *core.Verdict, *rig
 		base = "multipart"
 	}
 	r, _ := scenes[base](t)
-	until := func(a *rigActor, kind core.Kind) *rigActor {
-		for !a.over() && a.pending[0].Op.Kind != kind {
-			r.landEffect(a, 0)
+	until := func(a *machinetest.Process, kind core.Kind) *machinetest.Process {
+		for !a.Over() && a.Pending[0].Op.Kind != kind {
+			a.Answer(0)
 		}
 		return a
 	}
@@ -176,44 +172,42 @@ func tableScene(t *testing.T, scene string) (*rig, *Rewrite, *core.Verdict, *rig
 	case "adopted", "adopted multipart":
 		a, _, _ := r.rewrite("first", r.output())
 		until(a, core.KTxn)
-		r.landEffect(a, 0)
+		a.Answer(0)
 	case "lost race":
 		a, _, _ := r.rewrite("first", r.output())
 		until(a, core.KComplete)
 		b, m, v := r.rewrite("second", r.output())
 		until(b, core.KComplete)
-		r.landEffect(a, 0)
+		a.Answer(0)
 		return r, m, v, b
 	case "aborted":
 		a, m, v := r.rewrite("first", r.output())
 		until(a, last)
-		b := r.w.Bucket("std").Uploads()[0]
-		r.apply(core.Abort(core.Obj{Store: "std", Key: b.Key}, b.ID))
+		b := r.Bucket("std").Uploads()[0]
+		r.Must(core.Abort(core.Obj{Store: "std", Key: b.Key}, b.ID))
 		return r, m, v, a
 	case "unsure":
 		a, m, v := r.rewrite("first", r.output())
 		until(a, last)
-		a.fault = func(int, *core.Op) rigFault { return rigLost }
-		r.landEffect(a, 0)
-		a.fault = nil
+		a.Inject(0, machinetest.ReplyLost)
 		return r, m, v, a
 	case "shared meanwhile":
 		a, m, v := r.rewrite("first", r.output())
 		until(a, core.KTxn)
-		r.landEffect(a, 0)
+		a.Answer(0)
 		until(a, core.KTxn) // about to commit
 		b, _, _ := r.rewrite("second", r.output())
 		for range 2 { // its announce, and its share
 			until(b, core.KTxn)
-			r.landEffect(b, 0)
+			b.Answer(0)
 		}
 		return r, m, v, a
 	case "stale":
 		a, m, v := r.rewrite("first", r.output())
-		for !a.over() && a.pending[0].Op.Kind != core.KUploadPart && a.pending[0].Op.Kind != core.KCopyPart {
-			r.landEffect(a, 0)
+		for !a.Over() && a.Pending[0].Op.Kind != core.KUploadPart && a.Pending[0].Op.Kind != core.KCopyPart {
+			a.Answer(0)
 		}
-		r.now += r.dials.Confirm
+		r.Now += r.Dials.Confirm
 		return r, m, v, a
 	}
 	a, m, v := r.rewrite("only", r.output())
@@ -232,41 +226,41 @@ func TestRewriteConfirms(t *testing.T) {
 			a, _, v := r.rewrite("a", o)
 			confirms, gone := 0, false
 			seen := map[core.Path]bool{}
-			for n := 0; !a.over(); n++ {
-				for _, e := range a.pending { // what was sent at this very time
+			for n := 0; !a.Over(); n++ {
+				for _, e := range a.Pending { // what was sent at this very time
 					op := &e.Op
 					if seen[e.Path] || !op.Mutates() || !op.IsStore() || op.Kind == core.KAbort {
 						continue
 					}
-					if fresh := r.now + r.dials.Admission; op.Until > fresh || op.Until <= fresh-2*r.dials.Confirm { // what was confirmed may have taken a while to answer
-						t.Errorf("%s is sent at %d under a stale right", op, r.now)
+					if fresh := r.Now + r.Dials.Admission; op.Until > fresh || op.Until <= fresh-2*r.Dials.Confirm { // what was confirmed may have taken a while to answer
+						t.Errorf("%s is sent at %d under a stale right", op, r.Now)
 					}
 					if gone {
 						t.Errorf("sent without a right: %s", op)
 					}
 					seen[e.Path] = true
 				}
-				e := a.pending[0]
-				a.pending = a.pending[1:]
+				e := a.Pending[0]
 				delete(seen, e.Path)
 				if !e.Op.Mutates() && e.Op.Kind == core.KGet {
 					confirms++
 				}
-				rep := r.w.Apply(&e.Op, rigWhen(r))
+				rep := a.Perform(e.Op)
 				if e.Op.Kind != core.KGet {
-					r.now += r.dials.Confirm
+					r.Now += r.Dials.Confirm
 				}
 				if condemn && n == len(o.Sources) && !gone { // every footer but the last has been read, or all
 					derived := o.Key.Key()
-					r.apply(core.Txn(core.Del(keys.DueOrphan(keys.ShardOfObject(derived, r.dials.Shards), derived))))
+					r.DeleteRow(keys.DueOrphan(keys.ShardOfObject(derived, r.Dials.Shards), derived))
+					r.Unchecked = true // Nothing watches what is still in flight.
 					gone = true
 				}
-				r.turn(a, &core.Event{Path: e.Path, Reply: rep})
+				a.Deliver(0, rep)
 			}
 			switch {
 			case condemn && *v != core.Again:
 				t.Errorf("%s without its right: %v", name, *v)
-			case condemn && len(r.w.Bucket("std").Uploads()) > 0:
+			case condemn && len(r.Bucket("std").Uploads()) > 0:
 				t.Errorf("%s left its upload", name)
 			case !condemn && (*v != core.Done || confirms == 0):
 				t.Errorf("%s: %v after %d confirmations", name, *v, confirms)
@@ -280,23 +274,23 @@ func TestRewriteConfirms(t *testing.T) {
 // TestRewriteLargeFooter: the footer of what stands may be longer than a tail.
 func TestRewriteLargeFooter(t *testing.T) {
 	r := newRig(t)
-	r.dials.OutputCap, r.lawless = 1<<20, true
+	r.Dials.OutputCap, r.Unchecked = 1<<20, true
 	end := uint64(0)
 	for i := range uint64(40) {
 		end = r.putSpanRow(end, 100*i, slices.Repeat([]int64{1}, 40)...)
 	}
 	a, _, _ := r.rewrite("a", r.output())
-	for !a.over() && a.noted(core.NotePublishMultipart) == 0 {
-		r.landEffect(a, 0)
+	for !a.Over() && a.Notes[core.NotePublishMultipart] == 0 {
+		a.Answer(0)
 	}
-	a.dead = true
-	r.dials.OutputCap = 900 // this attempt sees fewer rows than the winner: it must not guess
+	a.Dead = true
+	r.Dials.OutputCap = 900 // this attempt sees fewer rows than the winner: it must not guess
 	b, _, v := r.rewrite("b", r.output())
 	r.runActors(inOrder, b)
 	if *v != core.Again {
 		t.Errorf("%v", *v)
 	}
-	r.dials.OutputCap = 1 << 20
+	r.Dials.OutputCap = 1 << 20
 	r.settle()
 	r.checkCatalog(end)
 }

@@ -13,13 +13,13 @@ import (
 	"nova/core/keys"
 )
 
-func (c *cluster) emptyPrefix() { c.apply(core.Txn(core.DelRange(backup.FirstKey, backup.EndKey))) }
+func (c *cluster) emptyPrefix() { c.Land(core.Txn(core.DelRange(backup.FirstKey, backup.EndKey))) }
 
 func TestABackupLeavesAnEmptiedPrefixAlone(t *testing.T) {
 	c := newCluster(t)
 	before := c.keysUnder("")
 	c.fails = func(op *core.Op) bool {
-		if op.Kind == core.KTxn && c.has(keys.ClusterKey) {
+		if op.Kind == core.KTxn && c.HasRow(keys.ClusterKey) {
 			c.emptyPrefix()
 		}
 		return false
@@ -32,7 +32,7 @@ func TestABackupLeavesAnEmptiedPrefixAlone(t *testing.T) {
 func TestTheRowsOfAnotherClusterAreNotBackedUp(t *testing.T) {
 	c := newCluster(t)
 	before, keeper := c.keysUnder(keys.ManifestsPrefix), backup.Keeper{ClusterID: "another"}
-	if c.runFor(2*c.env.Dials.BackupEvery, keeper.Step); keeper.Why == "" || !slices.Equal(c.keysUnder(keys.ManifestsPrefix), before) {
+	if c.runFor(2*c.Dials.BackupEvery, keeper.Step); keeper.Why == "" || !slices.Equal(c.keysUnder(keys.ManifestsPrefix), before) {
 		t.Error("the keeper takes a backup")
 	}
 }
@@ -42,7 +42,7 @@ func TestAnEmptiedPrefixIsNotTakenForLogged(t *testing.T) {
 	c.emptyPrefix()
 	var flush backup.Flush
 	c.must(false, func(t core.Turn, e *core.Env) core.Verdict {
-		if flush.Step(t, e, c.now) {
+		if flush.Step(t, e, c.Now) {
 			return core.Done
 		}
 		return core.Working
@@ -57,7 +57,7 @@ func TestABackupConfirmsItsGenerationAgainBeforeARetry(t *testing.T) {
 		c, hung := newCluster(t), false
 		c.fails = func(op *core.Op) bool {
 			if !hung && strings.HasPrefix(op.Key, prefix) {
-				c.now, hung = c.now+c.env.Dials.RequestLife, true
+				c.Now, hung = c.Now+c.Dials.RequestLife, true
 			}
 			return false
 		}
@@ -79,7 +79,7 @@ func TestAStoreThatMissesBackupsKeepsOne(t *testing.T) {
 	c.fails = func(op *core.Op) bool {
 		return op.Kind == core.KCreate && op.Store == "a" && strings.HasPrefix(op.Key, keys.PartsPrefix)
 	}
-	c.runFor(4*c.env.Dials.BackupEvery, new(backup.Keeper).Step)
+	c.runFor(4*c.Dials.BackupEvery, new(backup.Keeper).Step)
 	c.emptyPrefix()
 	c.fails = nil
 	if report, v := c.restore(Order{Lost: []core.Store{"b"}}); v != core.Done || c.end(id) != 3 {
@@ -89,14 +89,14 @@ func TestAStoreThatMissesBackupsKeepsOne(t *testing.T) {
 
 func TestAnyAuditorTakesAnOverdueBackup(t *testing.T) {
 	c := newCluster(t)
-	for name := "faulty"; duty.HoldsFirstShard(c.apply(duty.ScanAuditors()).Rows, c.env.Process); name += "x" {
-		c.apply(core.Txn(core.Put(keys.Auditor(name), "")))
+	for name := "faulty"; duty.HoldsFirstShard(c.Land(duty.ScanAuditors()).Rows, c.Process); name += "x" {
+		c.Land(core.Txn(core.Put(keys.Auditor(name), "")))
 	}
 	before := c.keysUnder(keys.ManifestsPrefix)
-	if c.runFor(6*c.env.Dials.BackupEvery, new(backup.Keeper).Step); !slices.Equal(c.keysUnder(keys.ManifestsPrefix), before) {
+	if c.runFor(6*c.Dials.BackupEvery, new(backup.Keeper).Step); !slices.Equal(c.keysUnder(keys.ManifestsPrefix), before) {
 		t.Error("it takes a backup that is not overdue")
 	}
-	if c.runFor(4*c.env.Dials.BackupEvery, new(backup.Keeper).Step); slices.Equal(c.keysUnder(keys.ManifestsPrefix), before) {
+	if c.runFor(4*c.Dials.BackupEvery, new(backup.Keeper).Step); slices.Equal(c.keysUnder(keys.ManifestsPrefix), before) {
 		t.Error("it takes no backup")
 	}
 }
@@ -104,10 +104,10 @@ func TestAnyAuditorTakesAnOverdueBackup(t *testing.T) {
 // On R2 and with --s3-single-put, PartMin exceeds what a restore reads.
 func TestPartsAreSmallWhateverTheDials(t *testing.T) {
 	c := newCluster(t)
-	c.env.Dials.PartMin = 2 * format.MaxSealed
+	c.Dials.PartMin = 2 * format.MaxSealed
 	const rows = 12 // of 1 MiB, in one page
 	for i := range rows {
-		c.apply(core.Txn(core.Put(keys.Basin(strconv.Itoa(i)), strings.Repeat("v", 1<<20))))
+		c.Land(core.Txn(core.Put(keys.Basin(strconv.Itoa(i)), strings.Repeat("v", 1<<20))))
 	}
 	var b backup.Backup
 	if c.must(false, b.Step); b.Manifest.Parts != 3 || b.Manifest.Rows != rows+1 {
@@ -115,7 +115,7 @@ func TestPartsAreSmallWhateverTheDials(t *testing.T) {
 	}
 	c.restoreWith()
 	for i := range rows {
-		if !c.has(keys.Basin(strconv.Itoa(i))) {
+		if !c.HasRow(keys.Basin(strconv.Itoa(i))) {
 			t.Errorf("row %d is not restored", i)
 		}
 	}

@@ -1,14 +1,13 @@
 package restore
 
 import (
-	"strings"
 	"testing"
 
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
-	"nova/core/law"
 	"nova/core/serve"
 	"nova/sim/world"
 )
@@ -16,9 +15,7 @@ import (
 // cluster has two backups from before its first stream, so a restore needs all its log and slots.
 type cluster struct {
 	*testing.T
-	*world.World
-	env core.Env
-	now core.Ms
+	*machinetest.Cluster
 
 	fails func(*core.Op) bool // sees each operation of a machine first; true: the reply is Unknown
 }
@@ -26,13 +23,17 @@ type cluster struct {
 var stores = []core.Store{"a", "b"}
 
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{T: t, now: 1_000_000, env: core.Env{Dials: core.SpecDials(), Process: "p", Generation: 1}}
-	c.env.Stores.ByClass = [core.Classes][]core.Store{stores, stores}
-	c.env.Dials.BackupEvery, c.env.Dials.Pipeline = 1000, 2
-	c.World = world.New(world.LimitsOf(&c.env.Dials), world.Dialect{}, stores...)
+	dials := core.SpecDials()
+	dials.BackupEvery, dials.Pipeline = 1000, 2
+	c := &cluster{T: t, Cluster: machinetest.New(t, dials, core.Stores{ByClass: [core.Classes][]core.Store{stores, stores}})}
+	c.Process = "p"
+	c.Unchecked = true // The tests replace the metastore, and call verify after a restore.
+	c.Deny = func(_ *machinetest.Process, op *core.Op) (core.Outcome, bool) {
+		return core.Unknown, c.fails != nil && c.fails(op)
+	}
 	c.Meta.KeepHistory(16)
-	m := format.Membership{Cluster: format.Cluster{ID: "c"}, Stores: stores, Agreement: format.AgreementOf(&c.env.Dials), Upgrade: format.Upgrade{To: format.Format2}}
-	c.apply(core.Txn(core.Put(keys.ClusterKey, m.Encode())))
+	m := format.Membership{Cluster: format.Cluster{ID: "c"}, Stores: stores, Agreement: format.AgreementOf(&c.Dials), Upgrade: format.Upgrade{To: format.Format2}}
+	c.Land(core.Txn(core.Put(keys.ClusterKey, m.Encode())))
 	c.backUp()
 	return c
 }
@@ -44,42 +45,26 @@ func (c *cluster) backUp() {
 	}
 }
 
-func (c *cluster) apply(op core.Op) core.Reply {
-	return c.Apply(&op, world.When{Now: c.now, Admitted: c.now})
-}
-
 // run steps a machine to its end. With logged, its changes are in the log afterwards.
 func (c *cluster) run(logged bool, step func(core.Turn, *core.Env) core.Verdict) core.Verdict {
-	c.now++
-	x := core.Exchange{Now: c.now}
-	var inFlight []core.Effect
-	v := step(x.Start(), &c.env)
-	for n := 0; v == core.Working && n < 10_000; n++ {
-		inFlight = append(inFlight, x.Effects...)
-		effect, reply := inFlight[0], core.Reply{}
-		if inFlight = inFlight[1:]; logged {
-			effect.Op.Txn, _ = backup.Amend(effect.Op.Txn)
+	c.Now++
+	p, v := c.StartJob(c.Process, step)
+	for !p.Done && p.Replies < 10_000 {
+		if op := &p.Pending[0].Op; logged {
+			op.Txn, _ = backup.Amend(op.Txn)
 		}
-		switch {
-		case c.fails != nil && c.fails(&effect.Op):
-			reply.Outcome = core.Unknown
-		case effect.Op.Kind == core.KWait:
-			c.now = max(c.now, effect.Op.Until)
-		default:
-			reply = c.apply(effect.Op)
-		}
-		x.Now = c.now
-		v = step(x.Deliver(effect.Path, reply), &c.env)
+		p.Answer(0)
 	}
+	p.Exit()
 	if flush := new(backup.Flush); logged {
 		c.must(false, func(t core.Turn, e *core.Env) core.Verdict {
-			if flush.Step(t, e, c.now) && flush.Logged {
+			if flush.Step(t, e, c.Now) && flush.Logged {
 				return core.Done
 			}
 			return core.Working
 		})
 	}
-	return v
+	return *v
 }
 
 func (c *cluster) must(logged bool, step func(core.Turn, *core.Env) core.Verdict) {
@@ -112,19 +97,19 @@ func (c *cluster) fillChain(star string, epoch, first, n uint64, streams ...uint
 		var chunks []format.Chunk
 		for _, id := range streams {
 			chunks = append(chunks, format.Chunk{Stream: id, First: first + slot, Count: 1, CRC: format.CRC([]byte(record)),
-				Off: int64(len(body)), Len: int64(len(record)), Oldest: c.now, Newest: c.now})
+				Off: int64(len(body)), Len: int64(len(record)), Oldest: c.Now, Newest: c.Now})
 			body += record
 		}
 		tail, _ := format.EncodeTail(format.SlotObject, int64(len(body)), chunks)
 		for _, store := range stores {
-			c.PutObject(store, keys.Slot(star, epoch, slot), world.Literal(body+tail), c.now)
+			c.World.PutObject(store, keys.Slot(star, epoch, slot), world.Literal(body+tail), c.Now)
 		}
 	}
 }
 
 // keysUnder returns the keys of store a that have a prefix.
 func (c *cluster) keysUnder(prefix string) (found []string) {
-	for _, item := range c.apply(core.List("a", prefix, "", listPage)).Items {
+	for _, item := range c.Land(core.List("a", prefix, "", listPage)).Items {
 		found = append(found, item.Key)
 	}
 	return found
@@ -147,11 +132,6 @@ func (c *cluster) restore(order Order) (Report, core.Verdict) {
 	return r.Report, v
 }
 
-func (c *cluster) has(key string) bool {
-	_, ok := c.Meta.Lookup(key)
-	return ok
-}
-
 // end is the sequence number of a stream's next record.
 func (c *cluster) end(stream uint64) uint64 {
 	row, _ := c.Meta.Lookup(keys.Writer(stream))
@@ -161,30 +141,19 @@ func (c *cluster) end(stream uint64) uint64 {
 
 func (c *cluster) verify() {
 	c.Helper()
-	var s law.Snapshot
-	for i := range c.Meta.Len() {
-		s.Rows = append(s.Rows, c.Meta.Row(i))
-	}
-	for _, bucket := range c.Buckets() {
-		for i := range bucket.Len() {
-			if o := bucket.Object(i); !strings.HasPrefix(o.Key, keys.OwnPrefix) {
-				s.Objects = append(s.Objects, law.Object{Store: bucket.Name, Key: o.Key, Size: o.Size(), Tail: o.Tail(o.Size())})
-			}
-		}
-	}
-	for _, violation := range law.JudgeSnapshot(&s, &c.env.Dials, &c.env.Stores, c.Checksum) {
+	for _, violation := range c.Violations() {
 		c.Error(violation)
 	}
 }
 
 // runFor steps a machine that never finishes.
-func (c *cluster) runFor(span core.Ms, step func(core.Turn, *core.Env) bool) {
+func (c *cluster) runFor(span core.Ms, step machinetest.Step) {
 	c.Helper()
-	end := c.now + span
-	c.must(false, func(t core.Turn, e *core.Env) core.Verdict {
-		if step(t, e); t.Now > end {
-			return core.Done
+	end := c.Now + span
+	c.Now++
+	for p := c.Start(c.Process, step); c.Now <= end; p.Answer(0) {
+		if p.Replies == 10_000 {
+			c.Fatal("the machine never waits")
 		}
-		return core.Working
-	})
+	}
 }

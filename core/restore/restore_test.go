@@ -33,7 +33,7 @@ func TestARefusedRestoreChangesNothing(t *testing.T) {
 		"a cluster": {func(*cluster) {}, "in use"},
 		"a foreign row": {func(c *cluster) {
 			c.Meta = world.Meta{}
-			c.apply(core.Txn(core.Put("zzz", "")))
+			c.Land(core.Txn(core.Put("zzz", "")))
 		}, "in use"},
 		"no backup": {func(c *cluster) {
 			c.Meta = world.Meta{}
@@ -49,7 +49,7 @@ func TestARefusedRestoreChangesNothing(t *testing.T) {
 		}, "no backup is intact"},
 		"other dials": {func(c *cluster) {
 			c.Meta = world.Meta{}
-			c.env.Dials.Shards++
+			c.Dials.Shards++
 		}, "restore with the same"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -132,10 +132,10 @@ func TestALossNeedsAPerson(t *testing.T) {
 			test.lose(c, id)
 			c.Meta = world.Meta{}
 			report, v := c.restore(Order{})
-			if v != core.Broken || c.has(keys.ClusterKey) || !strings.Contains(strings.Join(report.Losses, "\n"), test.says) {
+			if v != core.Broken || c.HasRow(keys.ClusterKey) || !strings.Contains(strings.Join(report.Losses, "\n"), test.says) {
 				t.Fatalf("the restore ends %s with the losses %q, want it to stop and say %q", v, report.Losses, test.says)
 			}
-			if report, v = c.restore(Order{AcceptLoss: true}); v != core.Done || !c.has(keys.ClusterKey) || c.end(id) != test.end {
+			if report, v = c.restore(Order{AcceptLoss: true}); v != core.Done || !c.HasRow(keys.ClusterKey) || c.end(id) != test.end {
 				t.Fatalf("accepted, the restore ends %s at record %d, want %d: %+v", v, c.end(id), test.end, report)
 			}
 			c.verify()
@@ -158,21 +158,21 @@ func TestAnUnreadableBackupIsPassedOver(t *testing.T) {
 
 func TestAnUnreadableBackupIsTriedAgainIfTheOtherIsDamaged(t *testing.T) {
 	c := newCluster(t)
-	parts, until := c.keysUnder(keys.PartsPrefix), c.now+20*c.env.Dials.BackoffFirst
+	parts, until := c.keysUnder(keys.PartsPrefix), c.Now+20*c.Dials.BackoffFirst
 	c.remove(parts[0])
-	c.fails = func(op *core.Op) bool { return op.Key == parts[1] && c.now < until }
+	c.fails = func(op *core.Op) bool { return op.Key == parts[1] && c.Now < until }
 	c.restoreWith()
 }
 
 func TestAClockStepDoesNotShortenTheWait(t *testing.T) {
 	c := newCluster(t)
-	life, waited, stepped := c.env.Dials.RequestLife, core.Ms(0), false
+	life, waited, stepped := c.Dials.RequestLife, core.Ms(0), false
 	c.fails = func(op *core.Op) bool {
 		if op.Kind == core.KWait {
 			if !stepped {
-				c.now, stepped = c.now+life, true
+				c.Now, stepped = c.Now+life, true
 			}
-			waited += max(op.Until-c.now, 0)
+			waited += max(op.Until-c.Now, 0)
 		}
 		return false
 	}
@@ -183,11 +183,11 @@ func TestAClockStepDoesNotShortenTheWait(t *testing.T) {
 
 func TestEarlierRetriesLeaveTriesForTheGeneration(t *testing.T) {
 	c := newCluster(t)
-	until, failed := c.now+2*generationTries*c.env.Dials.BackoffFirst, false
+	until, failed := c.Now+2*generationTries*c.Dials.BackoffFirst, false
 	c.fails = func(op *core.Op) bool {
 		first := !failed && op.Kind == core.KCreate
 		failed = failed || first
-		return first || op.Kind == core.KList && c.now < until
+		return first || op.Kind == core.KList && c.Now < until
 	}
 	c.restoreWith()
 }
@@ -213,12 +213,12 @@ func TestARestoreOutlivesAChangeOfGraces(t *testing.T) {
 			id := c.create("s")
 			c.fill(id, 3)
 			if givenNew {
-				m.Adopt(&c.env.Dials)
+				m.Adopt(&c.Dials)
 			}
-			began, lastLoad := c.now, core.Ms(0)
+			began, lastLoad := c.Now, core.Ms(0)
 			c.fails = func(op *core.Op) bool {
 				if op.Kind == core.KTxn && slices.Contains(op.Txn, core.DelRange(backup.FirstKey, keys.RestoringKey)) {
-					lastLoad = c.now
+					lastLoad = c.Now
 				}
 				return false
 			}

@@ -74,7 +74,7 @@ func TestADamagedRowCostsOnlyItsStream(t *testing.T) {
 	for _, row := range []func(uint64) string{keys.Stream, keys.Writer} {
 		c := newCluster(t)
 		before, damaged, after := c.create("before"), c.create("damaged"), c.create("after")
-		c.apply(core.Txn(core.Put(row(damaged), "damaged")))
+		c.Land(core.Txn(core.Put(row(damaged), "damaged")))
 		c.backUp()
 		c.fillChain("s", 1, 0, 40, before, damaged, after)
 		c.restoreWith("rows of stream 2 ")
@@ -89,9 +89,9 @@ func TestADamagedHeadIsRebuilt(t *testing.T) {
 		id := c.create("s")
 		if c.fill(id, 40); absorbed {
 			c.restoreWith()
-			c.env.Generation++
+			c.Generation++
 		}
-		c.apply(core.Txn(core.Put(keys.ChainHead("s", 1), "damaged")))
+		c.Land(core.Txn(core.Put(keys.ChainHead("s", 1), "damaged")))
 		c.backUp()
 		c.restoreWith(`head of chain "s"/1`)
 		c.wantEnd(id, 40)

@@ -20,20 +20,20 @@ func TestTheSweepKeepsWhatWasRewrittenBeforeALoss(t *testing.T) {
 	} {
 		c := newCluster(t)
 		var objects []string
-		for ; c.env.Generation <= 3; c.env.Generation++ { // Only the second restore has a loss.
+		for ; c.Generation <= 3; c.Generation++ { // Only the second restore has a loss.
 			var order Order
-			if c.env.Generation == 2 {
+			if c.Generation == 2 {
 				order = lose(c)
 			}
-			key := keys.Settled{Bucket: "b", Stream: 1, Epoch: 1}.WithIncarnation(keys.Incarnation{Generation: c.env.Generation, CreatedRev: 1000}).Key()
-			c.PutObject("a", key, world.Literal("rewritten"), c.now)
+			key := keys.Settled{Bucket: "b", Stream: 1, Epoch: 1}.WithIncarnation(keys.Incarnation{Generation: c.Generation, CreatedRev: 1000}).Key()
+			c.World.PutObject("a", key, world.Literal("rewritten"), c.Now)
 			c.Meta, objects = world.Meta{}, append(objects, key)
 			if report, v := c.restore(order); v != core.Done {
 				t.Fatalf("%s: the restore ends %s: %+v", name, v, report)
 			}
 		}
-		c.now += c.env.Dials.OrphanGrace
-		c.runFor(c.env.Dials.BackupEvery, new(Sweep).Step)
+		c.Now += c.Dials.OrphanGrace
+		c.runFor(c.Dials.BackupEvery, new(Sweep).Step)
 		if left := c.keysUnder(settledPrefix); !slices.Equal(left, objects[:2]) {
 			t.Errorf("%s: %q are left, want %q", name, left, objects[:2])
 		}
