@@ -14,8 +14,8 @@ import (
 	"nova/core/law"
 	"nova/faults"
 	"nova/faults/mutants"
-	"nova/sim/clients"
 	"nova/sim/record"
+	"nova/sim/replay"
 	"nova/sim/story"
 )
 
@@ -51,7 +51,7 @@ func TestRegress(t *testing.T) {
 			if rec.Breach == nil || rec.Tape != nil {
 				t.Error("it is not the shrunk record of a breach")
 			}
-			x := record.Replay(rec, clients.Nova, nil)
+			x := record.Replay(rec, replay.Scene, nil)
 			if x.Report.Breach != nil {
 				t.Errorf("%s", x.Says())
 			}

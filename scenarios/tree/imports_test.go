@@ -46,6 +46,7 @@ var layers = []layer{
 	{folder: "sim/internal/oracle", may: []string{"core/...", "faults", "internal/model", "sim", "sim/checks", "sim/world"}},
 	{folder: "sim/record", may: []string{"internal/linefile", "core/...", "faults", "sim", "sim/world"}, tests: []string{"sim/clients"}},
 	{folder: "sim/coverage", may: []string{"core/...", "faults/...", "sim"}, tests: []string{"sim/clients"}},
+	{folder: "sim/replay", may: []string{"internal/human", "core/...", "core/plain", "faults/...", "sim/..."}},
 	{folder: "sim/...", may: []string{"core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
 	{folder: "internal/format0/...", may: []string{"core/...", "internal/format0/...", "prod/..."}, foreign: []string{"golang.org/x/sync"}},
 	{folder: "internal/upgrade", may: []string{"core/...", "internal/format0/...", "prod/..."}},

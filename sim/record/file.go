@@ -16,6 +16,9 @@ func (r *Record) Name() string {
 	if r.Breach == nil {
 		return fmt.Sprintf("seed-%d%s", r.Seed, Ext)
 	}
+	if r.Origin != nil {
+		return fmt.Sprintf("law-%d-journal-%08x%s", r.Breach.Law, uint32(r.Sum), Ext)
+	}
 	return fmt.Sprintf("law-%d-seed-%d%s", r.Breach.Law, r.Seed, Ext)
 }
 

@@ -2,6 +2,8 @@ package replay
 
 import (
 	"fmt"
+	"slices"
+	"strconv"
 
 	"nova/core"
 	"nova/core/format"
@@ -32,42 +34,63 @@ func (c *clients) MakeRequest(s *sim.Sim) {
 	t := s.Tape()
 	id := ids[t.Choose(len(ids))]
 	c.requests++
+	r := &sim.Request{Serial: c.requests, Stream: strconv.FormatUint(id, 10)}
+	var kind sim.RequestKind
 	switch k := t.Choose(16); {
+	case k < 9 && len(c.stars) > 0:
+		kind, r.Star = sim.AskAppend, c.stars[t.Choose(len(c.stars))].name
+		r.Chunks = []sim.RequestChunk{{Stream: r.Stream, Count: uint32(1 + t.Choose(4)), Len: int64(40 + t.Choose(400)), Blob: r.Serial}}
 	case k < 9:
-		c.append(s, id)
+		return
 	case k < 11:
-		c.startVerb(s, transcript.Begin{Role: transcript.ReadPlan, Stream: id, Limit: 1 << 20})
+		kind = sim.AskServe
 	case k < 13:
-		c.startVerb(s, transcript.Begin{Role: transcript.Trim, Stream: id, From: c.absorbedEnd(id)})
+		kind, r.SeqNum = sim.AskTrim, c.absorbedEnd(id)
 	case k < 14:
-		c.startVerb(s, transcript.Begin{Role: transcript.SetPolicy, Stream: id, Spec: serve.Spec{MaxAge: core.Ms(t.Choose(2)) * s.Dials.ReadGrace}})
+		kind, r.Spec.MaxAge = sim.AskPolicy, core.Ms(t.Choose(2))*s.Dials.ReadGrace
 	case k < 15:
-		c.startVerb(s, transcript.Begin{Role: transcript.Delete, Stream: id})
+		kind = sim.AskDelete
 	default:
-		c.startVerb(s, transcript.Begin{Role: transcript.Create, Spec: serve.Spec{Bucket: "incident", Name: fmt.Sprint(c.requests), Class: core.Class(t.Choose(core.Classes))}})
+		kind, r.Spec = sim.AskCreate, serve.Spec{Bucket: "incident", Name: fmt.Sprint(c.requests), Class: core.Class(t.Choose(core.Classes))}
 	}
+	r.Kind = kind.String()
+	c.RepeatRequest(s, r)
+}
+
+var verbRoles = map[sim.RequestKind]transcript.Role{sim.AskServe: transcript.ReadPlan, sim.AskTrim: transcript.Trim,
+	sim.AskPolicy: transcript.SetPolicy, sim.AskDelete: transcript.Delete, sim.AskCreate: transcript.Create}
+
+// RepeatRequest makes a request, which names its stream by id. It returns why it cannot, or "".
+func (c *clients) RepeatRequest(s *sim.Sim, r *sim.Request) string {
+	kind, _ := sim.RequestKindNamed(r.Kind)
+	id, err := strconv.ParseUint(r.Stream, 10, 64)
+	role, isVerb := verbRoles[kind]
+	switch {
+	case err == nil && kind == sim.AskAppend && len(r.Chunks) == 1:
+		return c.append(s, r, id)
+	case err != nil || !isVerb:
+		return "no client of a journal asks for it"
+	}
+	s.TellRequest(r)
+	b := transcript.Begin{Root: firstRequestID + r.Serial, Role: role, Env: c.scene.live[0].begin.Env,
+		Stream: id, From: r.SeqNum, Limit: 1 << 20, Spec: r.Spec}
+	s.StartProcess(&actor{begin: b, name: fmt.Sprintf("client-%d", r.Serial)})
+	return ""
 }
 
 // append asks a star to open a stream, and sends records for it.
-func (c *clients) append(s *sim.Sim, id uint64) {
-	t := s.Tape()
-	if len(c.stars) == 0 {
-		return
+func (c *clients) append(s *sim.Sim, r *sim.Request, id uint64) string {
+	i := slices.IndexFunc(c.stars, func(a *actor) bool { return a.name == r.Star })
+	if i < 0 || s.Running(c.stars[i]) == nil {
+		return r.Star + " does not run"
 	}
-	p := s.Running(c.stars[t.Choose(len(c.stars))])
-	if p == nil {
-		return
-	}
-	p.PushRequest(serve.Queue, serve.Request{Verb: serve.VerbOpen, ID: firstRequestID + 2*c.requests, Stream: id}.Encode())
-	p.PushRequest(serve.Queue, serve.Request{Verb: serve.VerbAppend, ID: firstRequestID + 2*c.requests + 1, Chunks: []serve.AppendChunk{{
-		Stream: id, Count: uint32(1 + t.Choose(4)), CRC: uint32(c.requests), Len: int64(40 + t.Choose(400)), Blob: c.requests, Oldest: s.Now(), Newest: s.Now(),
+	s.TellRequest(r)
+	p, k := s.Running(c.stars[i]), r.Chunks[0]
+	p.PushRequest(serve.Queue, serve.Request{Verb: serve.VerbOpen, ID: firstRequestID + 2*r.Serial, Stream: id}.Encode())
+	p.PushRequest(serve.Queue, serve.Request{Verb: serve.VerbAppend, ID: firstRequestID + 2*r.Serial + 1, Chunks: []serve.AppendChunk{{
+		Stream: id, Count: k.Count, CRC: uint32(k.Blob), Len: k.Len, Blob: k.Blob, Oldest: s.Now(), Newest: s.Now(),
 	}}}.Encode())
-}
-
-// startVerb starts a machine that performs one request of a client.
-func (c *clients) startVerb(s *sim.Sim, b transcript.Begin) {
-	b.Env, b.Root = c.scene.live[0].begin.Env, firstRequestID+c.requests
-	s.StartProcess(&actor{begin: b})
+	return ""
 }
 
 // streams returns the streams that exist.

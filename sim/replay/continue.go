@@ -10,7 +10,7 @@ import (
 	"nova/core"
 	"nova/faults"
 	"nova/sim"
-	"nova/sim/world"
+	"nova/sim/record"
 )
 
 // ContinueOptions says from where and how to continue.
@@ -25,6 +25,9 @@ type ContinueOptions struct {
 	Whole bool
 	// Clients adds clients who append, trim, delete and read.
 	Clients bool
+	// Others are the journals of the cluster's other processes. With them, the stars and auditors
+	// of all journals start again at the turn, as after a crash.
+	Others []string
 }
 
 // Continuation says what has happened after the turn.
@@ -39,7 +42,8 @@ type Continuation struct {
 	Uploads      int
 	UnsureWrites int // earlier writes that may or may not have landed: the run assumes that they have not
 	Whole        bool
-	Report       *sim.Report // nil if the replay has diverged before the turn
+	Report       *sim.Report    // nil if the replay has diverged before the turn
+	Record       *record.Record // of the run, if it has violated an invariant; its scene is Scene
 }
 
 // ErrNotWhole is wrapped by Continue's error if the world is said to be whole and is not: the
@@ -51,14 +55,36 @@ var ErrNoMachine = errors.New("no machine of the journal is at work there")
 
 // Continue replays a journal up to a turn, and lets the simulator continue from there.
 func Continue(dir string, o ContinueOptions) (*Continuation, error) {
+	result := &Continuation{Whole: o.Whole}
+	x, err := resumeAt(dir, o, result)
+	switch {
+	case err != nil:
+		return nil, err
+	case x == nil:
+		return result, nil
+	}
+	if err := x.build(); err != nil {
+		return nil, err
+	}
+	c := x.config()
+	c.Log = o.Log
+	result.Report = sim.Guarded(c)
+	if result.Report.Breach != nil {
+		result.Record = record.Run(c).Record
+	}
+	return result, nil
+}
+
+// resumeAt replays a journal up to a turn, and returns the scene there, or nil after a divergence.
+func resumeAt(dir string, o ContinueOptions, result *Continuation) (*scene, error) {
 	p := newPlayer(Options{To: o.From})
 	p.known = newKnowledge()
 	if err := p.readJournal(dir); err != nil {
 		return nil, err
 	}
-	result := &Continuation{Replay: &p.result, Whole: o.Whole, UnsureWrites: p.known.unsureWrites}
+	result.Replay, result.UnsureWrites = &p.result, p.known.unsureWrites
 	if p.result.Divergence != nil {
-		return result, nil
+		return nil, nil
 	}
 	if why := p.result.whyNotWhole(); o.Whole && why != "" {
 		return nil, fmt.Errorf("go on from turn %d: %w: %s", o.From, ErrNotWhole, why)
@@ -66,19 +92,36 @@ func Continue(dir string, o ContinueOptions) (*Continuation, error) {
 	if p.result.LastTurn < o.From {
 		return nil, fmt.Errorf("go on from turn %d: %w: its last turn is %d", o.From, ErrPastEnd, p.result.LastTurn)
 	}
-	live := p.resumable(result)
-	if len(live) == 0 {
+	if len(o.Others) > 0 {
+		return restartFleet(append([]string{dir}, o.Others...), o, result)
+	}
+	x := newScene(o, result, p.known)
+	x.live = p.resumable(result)
+	if len(x.live) == 0 {
 		return nil, fmt.Errorf("go on from turn %d: %w (its first turn is %d)", o.From, ErrNoMachine, p.result.FirstTurn)
 	}
-	scene := &scene{options: o, result: result, live: live, known: p.known, bodies: map[core.Obj]*world.Body{}}
-	if err := scene.build(); err != nil {
+	return x, nil
+}
+
+// restartFleet returns the scene of several journals at a turn of the first.
+func restartFleet(dirs []string, o ContinueOptions, result *Continuation) (*scene, error) {
+	h, err := readHistory(dirs, 0)
+	if err != nil {
 		return nil, err
 	}
-	if o.Effects == 0 {
-		o.Effects = 4000
+	x, err := h.sceneAt(h[0], o.From, nil)
+	if err != nil {
+		return nil, err
 	}
-	result.Report = sim.Guarded(sim.Config{Seed: o.Seed, Plan: o.Plan, Dials: &live[0].begin.Env.Dials, Effects: o.Effects, Log: o.Log, Instant: true, Scene: scene.start})
-	return result, nil
+	if o.Whole && !x.options.Whole {
+		return nil, fmt.Errorf("go on from turn %d: %w: the journals show writes that they have not recorded", o.From, ErrNotWhole)
+	}
+	result.Now = x.result.Now
+	x.options, x.result = o, result
+	for _, c := range x.live {
+		result.Resumed = append(result.Resumed, c.begin.String()+", starts again")
+	}
+	return x, nil
 }
 
 // resumable returns the machines that can go on, stars and auditors first.

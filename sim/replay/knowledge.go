@@ -1,6 +1,9 @@
 package replay
 
 import (
+	"cmp"
+	"maps"
+	"slices"
 	"sort"
 
 	"nova/core"
@@ -318,4 +321,11 @@ func (k *knowledge) standingRows() (all []*rowFact) {
 	}
 	sort.Slice(all, func(i, j int) bool { return all[i].row.Key < all[j].row.Key })
 	return all
+}
+
+// uploadIDs returns the unfinished uploads, sorted.
+func (k *knowledge) uploadIDs() []uploadID {
+	return slices.SortedFunc(maps.Keys(k.uploads), func(a, b uploadID) int {
+		return cmp.Or(compareObjects(a.obj, b.obj), cmp.Compare(a.id, b.id))
+	})
 }

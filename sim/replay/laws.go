@@ -49,7 +49,7 @@ func judgedLaws(whole bool) string {
 	if whole {
 		return "contract, 1 watched, 2 bytes, 3 acked (what is in rows), 4 reader, 5 cursors, 6 immutable, 7 budget"
 	}
-	return "contract, 4 reader (of refs that are known), 5 cursors, 6 immutable, 7 budget"
+	return "contract, 1 (of settled objects whose watchers are known), 4 reader (of refs that are known), 5 cursors, 6 immutable, 7 budget"
 }
 
 // WorldChanged judges some changes of the world.
@@ -62,7 +62,9 @@ func (l *partialLaws) WorldChanged(s *sim.Sim, _ *core.Op, cs []world.Change) {
 		l.judge.Apply(checks.LawChange(&cs[i]))
 	}
 	for _, b := range l.judge.Check() {
-		if l.judges(b.Law) && !l.brokenBefore[fmt.Sprint(b.Law, b.Key)] {
+		// A settled object that a known row watches keeps a watcher, whatever else is unknown.
+		judged := l.judges(b.Law) || b.Law == law.Watched && isSettledName(b.Key)
+		if judged && !l.brokenBefore[fmt.Sprint(b.Law, b.Key)] {
 			s.BreakLaw(b.Law, "%s", b.Text())
 			return
 		}

@@ -3,6 +3,7 @@ package replay
 import (
 	"fmt"
 	"slices"
+	"sort"
 
 	"nova/core"
 	"nova/core/plain"
@@ -18,7 +19,7 @@ type sentEffect struct {
 // rootMachine is a machine of the journal, after its last turn.
 type rootMachine struct {
 	begin        transcript.Begin
-	machine      transcript.Machine
+	machine      transcript.Machine // nil, in a scene: it starts again
 	exchange     core.Exchange
 	turns        uint64 // how many it has taken
 	lastTime     core.Ms
@@ -76,6 +77,15 @@ func (c *rootMachine) noteTurn(t *transcript.Turn, k *knowledge) {
 	if t.Done {
 		c.pending = nil
 	}
+}
+
+// inFlight returns the effects in flight, in the order of their paths.
+func (c *rootMachine) inFlight() (all []core.Effect) {
+	for at, e := range c.pending {
+		all = append(all, core.Effect{Path: at, Op: e.op})
+	}
+	sort.Slice(all, func(i, j int) bool { return all[i].Path.Less(all[j].Path) })
+	return all
 }
 
 // sameEffects reports whether two sets of effects are equal. The order does not matter.

@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/plain"
 	"nova/core/transcript"
+	"nova/faults/boundaries"
 )
 
 // Divergence is the first turn in which a machine did not do what was recorded.
@@ -27,11 +28,12 @@ type Divergence struct {
 // player steps the machines of a journal.
 type player struct {
 	options    Options
-	machines   map[uint64]*rootMachine // by their numbers, until they end
-	beginOrder []uint64                // numbers of the machines, in the order in which they began
-	unwanted   map[uint64]bool         // machines that the options exclude
-	known      *knowledge              // what the journal tells of the world; nil if nobody asks
-	processes  map[string]bool         // that have a machine in the journal
+	machines   map[uint64]*rootMachine               // by their numbers, until they end
+	beginOrder []uint64                              // numbers of the machines, in the order in which they began
+	unwanted   map[uint64]bool                       // machines that the options exclude
+	known      *knowledge                            // what the journal tells of the world; nil if nobody asks
+	processes  map[string]bool                       // that have a machine in the journal
+	afterTurn  func(serial uint64, x *core.Exchange) // gets each turn that has not diverged, with its steps; may be nil
 	result     Result
 	continuity
 }
@@ -205,6 +207,9 @@ func (p *player) playTurn(pos Position, t *transcript.Turn) *Divergence {
 	if c.pending == nil {
 		return p.newDivergence(pos, c, t, "the journal has another turn, but the machine had ended")
 	}
+	if p.afterTurn != nil {
+		c.exchange.Number = boundaries.StepNumber
+	}
 	panicText, done := c.step(t)
 	what := c.difference(t, panicText, done)
 	c.noteTurn(t, p.known)
@@ -212,6 +217,9 @@ func (p *player) playTurn(pos Position, t *transcript.Turn) *Divergence {
 		d := p.newDivergence(pos, c, t, what)
 		d.Want, d.Got = effectDifference(t.Out, c.exchange.Effects)
 		return d
+	}
+	if p.afterTurn != nil {
+		p.afterTurn(t.Serial, &c.exchange)
 	}
 	if panicText != "" {
 		c.pending = nil

@@ -1,8 +1,11 @@
 package replay
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
+	"maps"
+	"slices"
 	"sort"
 	"strings"
 
@@ -25,6 +28,17 @@ type scene struct {
 	laws    *partialLaws
 }
 
+func newScene(o ContinueOptions, result *Continuation, known *knowledge) *scene {
+	return &scene{options: o, result: result, known: known, bodies: map[core.Obj]*world.Body{}}
+}
+
+// config returns a run that begins in the scene.
+func (x *scene) config() sim.Config {
+	o := &x.options
+	return sim.Config{Seed: o.Seed, Plan: o.Plan, Dials: &x.live[0].begin.Env.Dials, Dialect: new(dialectOf(o.Seed)),
+		Effects: cmp.Or(o.Effects, 4000), Instant: true, Scene: Scene, Origin: x.origin()}
+}
+
 // build makes the world from what is known of it.
 func (x *scene) build() error {
 	d := &x.live[0].begin.Env.Dials
@@ -36,8 +50,7 @@ func (x *scene) build() error {
 	for _, of := range x.stores.ByClass {
 		names = append(names, of...)
 	}
-	dialect := world.Dialect{RepeatComplete: []core.Outcome{core.Absent, core.Exists, core.OK}[x.options.Seed%3], LateParts: x.options.Seed%2 == 0}
-	x.world = world.New(world.LimitsOf(d), dialect, names...)
+	x.world = world.New(world.LimitsOf(d), dialectOf(x.options.Seed), names...)
 	x.laws = &partialLaws{whole: x.options.Whole, brokenBefore: map[string]bool{}, absentObjects: map[core.Obj]bool{}}
 	x.fillRows()
 	x.fillStores()
@@ -46,18 +59,22 @@ func (x *scene) build() error {
 	return x.laws.judgeBeginning(x, d)
 }
 
-// fillRows puts the rows that stand. A leased row belongs to the session of its process if the
-// journal has that process; if the process has ended, the row goes with the session soon. The
-// owner of a leased row that was only read is not known, so such a row stays.
-func (x *scene) fillRows() {
-	alive := map[string]bool{}
-	for _, c := range x.live {
-		alive[c.begin.Env.Process] = true
+// leaseOf returns the process with whose session a row goes, or "". The owner of a leased row that
+// was only read is not known, so such a row stays.
+func (x *scene) leaseOf(f *rowFact) string {
+	owns := func(c *rootMachine) bool { return c.begin.Env.Process == f.lease }
+	if f.lease != "" && (x.known.endedProcesses[f.lease] || slices.ContainsFunc(x.live, owns)) {
+		return f.lease
 	}
+	return ""
+}
+
+// fillRows puts the rows that exist. If the process of a leased row has ended, the row goes soon.
+func (x *scene) fillRows() {
 	for _, f := range x.known.standingRows() {
-		lease := ""
-		if alive[f.lease] || x.known.endedProcesses[f.lease] {
-			lease = sim.FirstSession(f.lease)
+		lease := x.leaseOf(f)
+		if lease != "" {
+			lease = sim.FirstSession(lease)
 			x.world.Meta.Grant(lease, x.result.Now+x.live[0].begin.Env.Dials.SessionTTL)
 		}
 		x.world.PutRow(f.row, lease)
@@ -68,14 +85,7 @@ func (x *scene) fillRows() {
 
 // fillStores puts the objects whose footers are known, and the unfinished uploads.
 func (x *scene) fillStores() {
-	objs := make([]core.Obj, 0, len(x.known.objects))
-	for o := range x.known.objects {
-		objs = append(objs, o)
-	}
-	sort.Slice(objs, func(i, j int) bool {
-		return objs[i].Store < objs[j].Store || objs[i].Store == objs[j].Store && objs[i].Key < objs[j].Key
-	})
-	for _, o := range objs {
+	for _, o := range slices.SortedFunc(maps.Keys(x.known.objects), compareObjects) {
 		if !x.known.objects[o].stands {
 			x.laws.absentObjects[o] = true
 			continue
@@ -87,7 +97,8 @@ func (x *scene) fillStores() {
 			x.result.Dark++
 		}
 	}
-	for id, u := range x.known.uploads {
+	for _, id := range x.known.uploadIDs() {
+		u := x.known.uploads[id]
 		var parts []world.Part
 		for n, p := range u.parts {
 			var b world.Body
@@ -168,17 +179,23 @@ func (x *scene) start(s *sim.Sim) {
 	s.Laws = x.laws
 	s.ExpireSessionsAt(x.result.Now + s.Dials.SessionTTL)
 	asking := &clients{scene: x}
+	counts := map[transcript.Role]int{}
 	for _, c := range x.live {
-		a := &actor{begin: c.begin}
+		a := &actor{begin: c.begin, name: fmt.Sprintf("%s-%d", c.begin.Role, counts[c.begin.Role])}
+		counts[c.begin.Role]++
+		member := sim.CastMember{Name: a.name, Role: c.begin.Role.String(), Class: c.begin.Class}
+		if s.Cast != nil && !slices.Contains(s.Cast, member) {
+			continue
+		}
+		s.StartedCast = append(s.StartedCast, member)
 		if c.begin.Role == transcript.Star {
 			asking.stars = append(asking.stars, a)
 		}
-		flying := make([]core.Effect, 0, len(c.pending))
-		for at, e := range c.pending {
-			flying = append(flying, core.Effect{Path: at, Op: e.op})
+		if c.machine == nil {
+			s.StartProcess(a)
+		} else {
+			s.ResumeProcess(a, c.begin.Env.Process, c.machine, c.inFlight())
 		}
-		sort.Slice(flying, func(i, j int) bool { return flying[i].Path.Less(flying[j].Path) })
-		s.ResumeProcess(a, c.begin.Env.Process, c.machine, flying)
 	}
 	if x.options.Clients {
 		s.SetClients(asking)
@@ -186,10 +203,16 @@ func (x *scene) start(s *sim.Sim) {
 }
 
 // actor runs a machine of the journal in the simulator.
-type actor struct{ begin transcript.Begin }
+type actor struct {
+	begin transcript.Begin
+	name  string
+}
 
 // Name returns a name that no other machine has.
-func (a *actor) Name() string { return fmt.Sprintf("%s.%d", a.begin.Role, a.begin.Root) }
+func (a *actor) Name() string { return a.name }
+
+// Floor returns the current revision. A journal has no backups, so they count as up to date.
+func (a *actor) Floor(p *sim.Proc) int64 { return p.Sim.World.Meta.Rev() }
 
 // NewMachine boots the same machine anew, after the simulator has cut its process.
 func (a *actor) NewMachine(p *sim.Proc) core.Machine {

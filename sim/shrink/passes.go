@@ -173,6 +173,33 @@ func (s *search) dropActors() {
 	}
 }
 
+// dropOrigin drops groups of lines from the state in which the run begins: first all, then halves,
+// quarters and so on.
+func (s *search) dropOrigin() {
+	var groups []string
+	for _, l := range s.best.Origin {
+		if l.Group != "" {
+			groups = append(groups, l.Group)
+		}
+	}
+	groups = slices.Compact(slices.Sorted(slices.Values(groups)))
+	for size := len(groups); size > 0; size /= 2 {
+		for from := 0; from < len(groups) && !s.isOver(); {
+			end, x := min(len(groups), from+size), *s.best
+			x.Origin = slices.DeleteFunc(slices.Clone(x.Origin), func(l sim.OriginLine) bool {
+				_, gone := slices.BinarySearch(groups[from:end], l.Group)
+				return gone
+			})
+			if r := s.run(&x); isSameBreach(r, s.best) {
+				x.Breach = r.Breach
+				s.best, s.bestReport, groups = &x, r, slices.Delete(groups, from, end)
+			} else {
+				from = end
+			}
+		}
+	}
+}
+
 // simplifyDetails makes the remaining lines simpler: appends get fewer chunks, clocks become
 // right, and lines that then say nothing go. The plan of faults goes too if the breach does not
 // need it.

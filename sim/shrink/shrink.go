@@ -36,15 +36,20 @@ type Options struct {
 // Size counts the lines of a record by what they say.
 type Size struct {
 	Actors, Requests, Faults, Restarts, Moves int
+	Origin                                    int // lines of the state in which the run begins
 }
 
 func (c Size) String() string {
-	return fmt.Sprintf("%d actors, %d requests, %d faults, %d restarts, %d moves", c.Actors, c.Requests, c.Faults, c.Restarts, c.Moves)
+	text := fmt.Sprintf("%d actors, %d requests, %d faults, %d restarts, %d moves", c.Actors, c.Requests, c.Faults, c.Restarts, c.Moves)
+	if c.Origin > 0 {
+		text += fmt.Sprintf(", %d lines of origin", c.Origin)
+	}
+	return text
 }
 
 // SizeOf returns the size of a record.
 func SizeOf(r *record.Record) (c Size) {
-	c.Actors = len(r.Actors)
+	c.Actors, c.Origin = len(r.Actors), len(r.Origin)
 	for _, l := range r.Lines {
 		switch {
 		case l.Do == record.DoAsk:
@@ -79,13 +84,14 @@ func Shrink(rec *record.Record, o Options) (*record.Record, *record.Report, int,
 	end := s.until
 	s.aims = faultAims(rec, o.Scene)
 	from := rec
-	if len(rec.Lines) > longRecord {
+	hasSeed := rec.Origin == nil // Other seeds begin in an empty cluster.
+	if hasSeed && len(rec.Lines) > longRecord {
 		from = s.findShorterRun(rec)
 	}
 	s.until = time.Now().Add(time.Until(end) / 3)
 	small, report, err := s.reduce(from)
 	// If the record has not become short, the run of another seed may.
-	for err == nil && SizeOf(small).events() > fewEvents && time.Until(end) > o.Budget/6 && s.runs < o.Runs {
+	for hasSeed && err == nil && SizeOf(small).events() > fewEvents && time.Until(end) > o.Budget/6 && s.runs < o.Runs {
 		s.until = end
 		from := s.findShorterRun(rec)
 		if from == rec {
@@ -131,6 +137,9 @@ func (s *search) reduce(rec *record.Record) (*record.Record, *record.Report, err
 		before := SizeOf(s.best)
 		s.pass("order", s.dropAllMoves)
 		s.pass("actors", s.dropActors)
+		if s.best.Origin != nil {
+			s.pass("origin", s.dropOrigin)
+		}
 		s.pass("requests", s.dropRequests)
 		s.pass("faults", s.dropFaults)
 		s.pass("restarts", s.dropRestarts)
@@ -212,6 +221,8 @@ func isSameBreach(r *record.Report, rec *record.Record) bool {
 	switch {
 	case r.Breach == nil || r.Breach.Law != rec.Breach.Law:
 		return false
+	case rec.Origin != nil: // A smaller origin may violate the invariant for another reason.
+		return BreachKind(r.Breach) == BreachKind(rec.Breach)
 	case r.Breach.Law == law.Drains:
 		return BreachKind(r.Breach) == BreachKind(rec.Breach) && (hasAuditor(rec) || rec.Actors == nil)
 	}

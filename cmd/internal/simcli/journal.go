@@ -4,17 +4,22 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"nova/cmd/internal/cli"
+	"nova/sim/record"
 	"nova/sim/replay"
 )
 
 // recordingFlags say how a journal of production is replayed.
 type recordingFlags struct {
 	process  string
+	key      string
+	record   string
 	to, from uint64
 	seed     uint64
 	whole    bool
@@ -23,6 +28,8 @@ type recordingFlags struct {
 
 func (r *recordingFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&r.process, "process", "", "of a journal: replay only this star, auditor, process or role")
+	f.StringVar(&r.key, "key", "", "of journals: only list the turns that read or write this object or row; a part of a key will do")
+	f.StringVar(&r.record, "record", "records", "of journals: the folder for the record of a violation (empty: write none)")
 	f.Uint64Var(&r.to, "to", 0, "of a journal: stop after this turn (0: at its end)")
 	f.Uint64Var(&r.from, "from", 0, "of a journal: replay up to this turn, and go on from there in the simulator, under the faults of --seed or --plan")
 	f.Uint64Var(&r.seed, "seed", 0, "with --from: the seed of what happens then")
@@ -32,12 +39,14 @@ func (r *recordingFlags) register(f *pflag.FlagSet) {
 
 // Which flags would be ignored, and why.
 var (
-	ofJournals = ignoredFlags{}.because("it is of a journal of production", "process", "to", "from", "seed", "whole", "clients")
+	ofJournals = ignoredFlags{}.because("it is of a journal of production", "process", "to", "from", "seed", "whole", "clients", "key", "record")
 	ofSeeds    = ignoredFlags{}.because("the record says itself what its run was given", "plan", "at", "effects", "instant", "restores")
 	ofReplay   = ignoredFlags{}.
 			because("it says what happens from a turn on, and --from is not given", "seed", "plan", "at", "effects", "instant", "restores", "whole", "clients").
 			because("events are the simulator's, which goes on with --from; a divergence is printed whole", "log").
 			because("a page shows a run of the simulator: a seed, or a record", "html", "picture")
+	ofKey    = ignoredFlags{}.because("the turns are only listed", "process", "from", "record")
+	ofFleet  = ignoredFlags{}.because("each journal numbers its own turns", "to")
 	ofOnward = ignoredFlags{}.
 			because("every machine is replayed up to that turn", "to", "process").
 			because("the simulator does not know in which duty a machine of a journal comes by a place", "at").
@@ -46,31 +55,105 @@ var (
 			because("a page shows a run of the simulator: a seed, or a record", "html", "picture")
 )
 
-// replayJournal steps the machines of a journal through it again and, where it is
-// asked to, goes on in the simulator.
-func replayJournal(c *cobra.Command, dir string, r *recordingFlags, s *simFlags, log bool) error {
-	out := c.OutOrStdout()
+// replayJournals replays and judges the journals of a cluster, or does what the flags ask for instead.
+func replayJournals(c *cobra.Command, dirs []string, r *recordingFlags, s *simFlags, log bool) error {
+	if err := r.check(c, dirs); err != nil {
+		return err
+	}
 	if c.Flags().Changed("from") {
-		return r.continueInSimulator(c, dir, s, log)
+		return r.continueInSimulator(c, dirs, s, log)
 	}
 	if err := ofReplay.check(c, "a journal"); err != nil {
 		return err
 	}
-	res, err := replay.Replay(dir, replay.Options{Process: r.process, To: r.to})
+	out := c.OutOrStdout()
+	if c.Flags().Changed("key") {
+		return replay.PrintKey(out, dirs, r.to, r.key)
+	}
+	same, err := r.compare(out, dirs)
 	if err != nil {
 		return err
 	}
-	if err := res.Print(out); err != nil {
-		return err
-	}
-	if !res.OK() {
+	holds, err := r.judge(out, dirs)
+	if err == nil && (!same || !holds) {
 		return cli.Exit(1)
 	}
-	return nil
+	return err
 }
 
-// continueInSimulator replays a journal up to a turn, and lets the simulator go on from there.
-func (r *recordingFlags) continueInSimulator(c *cobra.Command, dir string, s *simFlags, log bool) error {
+// check refuses arguments and flags that do not go together.
+func (r *recordingFlags) check(c *cobra.Command, dirs []string) error {
+	for _, dir := range dirs {
+		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+			return cli.Usage(c, fmt.Errorf("%q is no directory: give one seed, one record, or the directories of journals", dir))
+		}
+	}
+	if len(dirs) > 1 {
+		if err := ofFleet.check(c, "several journals"); err != nil {
+			return err
+		}
+	}
+	switch {
+	case !c.Flags().Changed("key"):
+		return nil
+	case r.key == "":
+		return cli.Usage(c, fmt.Errorf("--key is empty: %w", replay.ErrNoSuchKey))
+	}
+	return ofKey.check(c, "--key")
+}
+
+// compare steps the machines through each journal, and reports whether they did as recorded.
+func (r *recordingFlags) compare(out io.Writer, dirs []string) (same bool, err error) {
+	same, compared := true, false
+	for _, dir := range dirs {
+		res, err := replay.Replay(dir, replay.Options{Process: r.process, To: r.to})
+		if err == nil && len(dirs) > 1 {
+			_, err = fmt.Fprintf(out, "%s:\n", shellWord(dir))
+		}
+		if err == nil {
+			err = res.Print(out)
+		}
+		if err != nil {
+			return false, err
+		}
+		elsewhere := r.process != "" && res.Turns == 0 && res.Whole() // The process may be in another journal.
+		same, compared = same && (res.OK() || elsewhere), compared || res.Turns > 0
+	}
+	return same && compared, nil
+}
+
+// judge reports whether the recorded writes keep the invariants. If not, it tries to write a record.
+func (r *recordingFlags) judge(out io.Writer, dirs []string) (holds bool, err error) {
+	verdict, err := replay.Judge(dirs, r.to)
+	if err != nil {
+		return false, err
+	}
+	if err := verdict.Print(out); err != nil || verdict.Violation == nil || r.record == "" {
+		return verdict.Violation == nil, err
+	}
+	rec, err := verdict.Violation.Record()
+	if errors.Is(err, replay.ErrNotReproduced) {
+		_, err = fmt.Fprintf(out, "no record: %v\n", err)
+	} else if err == nil {
+		err = r.writeRecord(out, rec)
+	}
+	return false, err
+}
+
+// writeRecord writes a record, unless --record is empty.
+func (r *recordingFlags) writeRecord(out io.Writer, rec *record.Record) error {
+	if r.record == "" {
+		return nil
+	}
+	path, err := rec.Write(r.record)
+	if err == nil {
+		_, err = fmt.Fprintf(out, "its record: %s (nova sim replay, nova sim shrink)\n", path)
+	}
+	return err
+}
+
+// continueInSimulator replays journals up to a turn of the first, and lets the simulator go on from there.
+func (r *recordingFlags) continueInSimulator(c *cobra.Command, dirs []string, s *simFlags, log bool) error {
 	if err := ofOnward.check(c, "--from"); err != nil {
 		return err
 	}
@@ -85,11 +168,11 @@ func (r *recordingFlags) continueInSimulator(c *cobra.Command, dir string, s *si
 	}
 	out := c.OutOrStdout()
 	b := bufio.NewWriter(out)
-	g := replay.ContinueOptions{From: r.from, Seed: r.seed, Plan: cfg.Plan, Effects: s.effects, Whole: r.whole, Clients: r.clients}
+	g := replay.ContinueOptions{From: r.from, Seed: r.seed, Plan: cfg.Plan, Effects: s.effects, Whole: r.whole, Clients: r.clients, Others: dirs[1:]}
 	if log {
 		g.Log = b
 	}
-	on, err := replay.Continue(dir, g)
+	on, err := replay.Continue(dirs[0], g)
 	if err := errors.Join(err, b.Flush()); err != nil {
 		return err
 	}
@@ -97,8 +180,10 @@ func (r *recordingFlags) continueInSimulator(c *cobra.Command, dir string, s *si
 		return err
 	}
 	if on.Report != nil && on.Report.Breach != nil {
-		// No record holds such a run: its beginning is the journal's.
-		if _, err := fmt.Fprintf(out, "again: %s\n", r.showCommand(dir, s)); err != nil {
+		if _, err := fmt.Fprintf(out, "again: %s\n", r.showCommand(dirs, s)); err != nil {
+			return err
+		}
+		if err := r.writeRecord(out, on.Record); err != nil {
 			return err
 		}
 	}
@@ -109,8 +194,12 @@ func (r *recordingFlags) continueInSimulator(c *cobra.Command, dir string, s *si
 }
 
 // showCommand is the command line that repeats such a run and shows each of its events.
-func (r *recordingFlags) showCommand(dir string, s *simFlags) string {
-	b := fmt.Sprintf("nova sim replay %s --from %d --seed %d", shellWord(dir), r.from, r.seed)
+func (r *recordingFlags) showCommand(dirs []string, s *simFlags) string {
+	b := "nova sim replay"
+	for _, dir := range dirs {
+		b += " " + shellWord(dir)
+	}
+	b += fmt.Sprintf(" --from %d --seed %d", r.from, r.seed)
 	if s.plan != "" {
 		b += " --plan " + shellWord(s.plan)
 	}

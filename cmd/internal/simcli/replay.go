@@ -14,9 +14,9 @@ import (
 	"nova/cmd/internal/cli"
 	"nova/internal/human"
 	"nova/sim"
-	"nova/sim/clients"
 	"nova/sim/html"
 	"nova/sim/record"
+	"nova/sim/replay"
 	"nova/sim/shrink"
 	"nova/sim/story"
 )
@@ -27,7 +27,7 @@ func newSimReplay() *cobra.Command {
 	var page, picture string
 	var recording recordingFlags
 	c := &cobra.Command{
-		Use:   "replay SEED|FILE|JOURNAL",
+		Use:   "replay SEED|FILE|JOURNAL...",
 		Short: "Run one seed, the record of a run, or a journal of production, again",
 		Long: `With a seed: runs it and prints every event of it.
 
@@ -39,18 +39,22 @@ were made about; what no longer matches is said, and goes by default.
 With a journal's directory (--journal of nova star and nova auditor; journal in the
 data directory of nova demo and nova dev): boots the machines that are recorded in
 it, steps them through what they were told, and names the first turn in which one
-asks for something else. With --from it goes on from a turn in the simulator.
+asks for something else. It also checks the invariants on the recorded writes, and
+names the first turn that violates one; it then reproduces the violation in the
+simulator, and writes a record that can be shrunk. Give the journals of all processes
+of a cluster together. --key lists the turns of one object or row. With --from it
+goes on from a turn in the simulator.
 
 It exits 1 if a law is broken, or a machine diverges.`,
-		Args: cli.Args(cobra.ExactArgs(1)),
+		Args: cli.Args(cobra.MinimumNArgs(1)),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, given []string) error {
 			out := c.OutOrStdout()
 			info, gone := os.Stat(given[0])
 			if tell && (gone != nil || info.IsDir()) {
 				return cli.Usage(c, fmt.Errorf("--story needs a record's file, and %q is none", given[0]))
 			}
-			if gone == nil && info.IsDir() {
-				return replayJournal(c, given[0], &recording, &flags, log)
+			if gone == nil && info.IsDir() || len(given) > 1 {
+				return replayJournals(c, given, &recording, &flags, log)
 			}
 			if err := errors.Join(ofJournals.check(c, "a seed or a record"), canWrite("--html", page), canWrite("--picture", picture)); err != nil {
 				return err
@@ -109,7 +113,7 @@ func replayFile(out io.Writer, path string, log, tell bool, page, picture string
 			return err
 		}
 	}
-	err := story.Replay(b, events, path, clients.Nova)
+	err := story.Replay(b, events, path, replay.Scene)
 	if err := b.Flush(); err != nil {
 		return err
 	}
@@ -133,12 +137,12 @@ func tellStory(out io.Writer, path string) error {
 	if _, err := fmt.Fprintln(out); err != nil {
 		return err
 	}
-	return story.Print(out, rec, clients.Nova)
+	return story.Print(out, rec, replay.Scene)
 }
 
 // writePage writes a run as a page.
 func writePage(out io.Writer, path string, rec *record.Record) error {
-	if err := html.Write(path, rec, clients.Nova); err != nil {
+	if err := html.Write(path, rec, replay.Scene); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(out, "page: %s\n", path)
@@ -148,7 +152,7 @@ func writePage(out io.Writer, path string, rec *record.Record) error {
 // writePages writes a run as a page, and as a picture, where a path is given.
 func writePages(out io.Writer, page, picture string, rec *record.Record) error {
 	if picture != "" {
-		if err := html.WritePicture(picture, rec, clients.Nova); err != nil {
+		if err := html.WritePicture(picture, rec, replay.Scene); err != nil {
 			return err
 		}
 	}
@@ -194,7 +198,7 @@ is left, and prints the story of the object in at most 20 lines.`,
 			} else if err := ofSeeds.check(c, "a record"); err != nil {
 				return err
 			}
-			err := story.Shrink(out, path, into, budget, clients.Nova)
+			err := story.Shrink(out, path, into, budget, replay.Scene)
 			if errors.Is(err, shrink.ErrHolds) {
 				return cli.Fail(c, err)
 			}
