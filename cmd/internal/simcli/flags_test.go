@@ -53,6 +53,11 @@ func TestFlagsThatDoNotApply(t *testing.T) {
 		{"replay " + on + " --from 3 --instant", 2, "--instant does not go with --from: it always ends"},
 		{"replay " + on + " --from 3 --html " + page, 2, "--html does not go with --from: "},
 		{"replay " + on + " --from 3 --process star", 2, "--process does not go with --from: "},
+		{"replay " + on + " --key k --from 3", 2, "--from does not go with --key: "},
+		{"replay " + on + " --key=", 2, "--key is empty: give the key"},
+		{"replay " + on + " " + on + " --to 3", 2, "--to does not go with several journals: "},
+		{"replay " + on + " " + file, 2, "is no directory: give one seed"},
+		{"replay 6 --key k", 2, "--key does not go with a seed or a record: "},
 		{"replay " + on + " --from 0", 2, "turns are counted from 1"},
 		{"replay " + file + " --plan none", 2, "--plan does not go with a record: "},
 		{"replay " + file + " --effects 7", 2, "--effects does not go with a record: "},
@@ -154,10 +159,10 @@ func words(s string) (out []string) {
 func TestOnwardAgain(t *testing.T) {
 	r := recordingFlags{from: 31, seed: 7, whole: true, clients: true}
 	s := simFlags{plan: "late=5 cut-after=7", effects: 90}
-	if got, want := r.showCommand("a journal", &s), "nova sim replay 'a journal' --from 31 --seed 7 --plan 'late=5 cut-after=7' --effects 90 --whole --clients --log"; got != want {
+	if got, want := r.showCommand([]string{"a journal"}, &s), "nova sim replay 'a journal' --from 31 --seed 7 --plan 'late=5 cut-after=7' --effects 90 --whole --clients --log"; got != want {
 		t.Errorf("%s", got)
 	}
-	if got, want := (&recordingFlags{from: 1}).showCommand("j", &simFlags{}), "nova sim replay j --from 1 --seed 0 --log"; got != want {
+	if got, want := (&recordingFlags{from: 1}).showCommand([]string{"j"}, &simFlags{}), "nova sim replay j --from 1 --seed 0 --log"; got != want {
 		t.Errorf("%s", got)
 	}
 }
