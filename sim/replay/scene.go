@@ -11,6 +11,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/keys"
 	"nova/core/transcript"
 	"nova/sim"
 	"nova/sim/world"
@@ -52,11 +53,30 @@ func (x *scene) build() error {
 	}
 	x.world = world.New(world.LimitsOf(d), dialectOf(x.options.Seed), names...)
 	x.laws = &partialLaws{whole: x.options.Whole, brokenBefore: map[string]bool{}, absentObjects: map[core.Obj]bool{}}
+	x.raiseCounters()
 	x.fillRows()
 	x.fillStores()
 	x.world.Blob = func(p *core.Piece) world.Body { return world.Forge(p.Len, p.CRC) }
 	x.world.Dark = func(o core.Obj) bool { return !x.options.Whole && !x.laws.absentObjects[o] }
 	return x.laws.judgeBeginning(x, d)
+}
+
+// raiseCounters keeps the ids of known streams from being given out again. The journal may not
+// show the write of a counter.
+func (x *scene) raiseCounters() {
+	for _, f := range x.known.standingRows() {
+		id, err := keys.ParseStream(f.row.Key)
+		if err != nil {
+			continue
+		}
+		counter := core.Row{Version: core.Version{Key: keys.StreamCounter(id), Rev: f.row.Rev}, Val: format.EncodeNumber(id)}
+		if known := x.known.rows[counter.Key]; known != nil {
+			if last, err := format.DecodeNumber(known.row.Val); err == nil && last >= id {
+				continue
+			}
+		}
+		x.known.rows[counter.Key] = &rowFact{row: counter}
+	}
 }
 
 // leaseOf returns the process with whose session a row goes, or "". The owner of a leased row that

@@ -94,10 +94,10 @@ func (v *Violation) findJob() error {
 
 // Print writes the verdict for people.
 func (v *Verdict) Print(w io.Writer) error {
-	lines := []string{fmt.Sprintf("invariants: %d recorded writes judged by invariants 0 to 6", v.Writes)}
+	lines := []string{fmt.Sprintf("invariants: %d recorded writes were judged", v.Writes)}
 	if v.PartialFrom != nil {
 		lines = append(lines, fmt.Sprintf("note: at %s the journals lack turns, or show a write that they have not recorded; "+
-			"from there on, only 5 is judged, and 1 and 4 for objects that were written after the last such turn", v.PartialFrom))
+			"from there on, only invariant 5 is judged, and 1 and 4 for objects that were written after the last such turn", v.PartialFrom))
 	}
 	if x := v.Violation; x == nil {
 		lines = append(lines, "invariants: no recorded write violates one")
