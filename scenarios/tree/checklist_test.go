@@ -28,6 +28,7 @@ var rewrite = flag.Bool("rewrite", false, "write CHECKLIST.md anew")
 type requirement struct {
 	id, text, decision string
 	tests              []string
+	departs            bool // the table of departures names it
 }
 
 // families is what the requirements are numbered by, in the order of the table, and
@@ -142,6 +143,37 @@ func (c checklist) read(t *testing.T) {
 	}
 }
 
+// departures is the heading of the table in docs/findings.md that says where Nova differs.
+const departures = "\n## Departures\n"
+
+// departureRow has the requirements, their sentence, what Nova does, the reason, and the tests.
+var departureRow = regexp.MustCompile(`^\| ([A-Z]+[0-9]+(?:, [A-Z]+[0-9]+)*): [^|]+ \| [^|]+ \| [^|]+ \| [^|]+ \|$`)
+
+// markDepartures marks the requirements that the table of departures names, and returns its faults.
+func (c checklist) markDepartures(findings string) (faults []string) {
+	_, section, _ := strings.Cut(findings, departures)
+	_, table, found := strings.Cut(section, "---|\n")
+	if !found {
+		return []string{"docs/findings.md has no table of departures"}
+	}
+	table, _, _ = strings.Cut(table, "\n\n")
+	for row := range strings.SplitSeq(table, "\n") {
+		m := departureRow.FindStringSubmatch(row)
+		if m == nil {
+			faults = append(faults, fmt.Sprintf("the departure %q needs four cells: \"R1, R2: sentence\", Nova, reason and test", row))
+			continue
+		}
+		for id := range strings.SplitSeq(m[1], ", ") {
+			if c[id] == nil {
+				faults = append(faults, fmt.Sprintf("a departure names %s, which is no requirement", id))
+				continue
+			}
+			c[id].departs = true
+		}
+	}
+	return faults
+}
+
 // faults says which requirement nobody holds, and which is unknown.
 func (c checklist) faults() (out []string) {
 	known := map[string]bool{}
@@ -158,6 +190,9 @@ func (c checklist) faults() (out []string) {
 		}
 	}
 	for id, r := range c {
+		if r.decision != "" && !r.departs {
+			out = append(out, fmt.Sprintf("requirement %s is kept in another way: add it to the departures in docs/findings.md", id))
+		}
 		if !known[id] {
 			out = append(out, fmt.Sprintf("%s names requirement %s, which the families do not count: raise the count", r.tests[0], id))
 		}
@@ -173,6 +208,10 @@ const preamble = `# Checklist
 
 Every requirement and the tests that fail without it. ` + "`make checklist`" + ` writes this page from
 the comments of the tests; there, each requirement stands above the test that holds it.
+
+A **departure** is a sentence of the specification that the product does not keep as written. Its
+tests hold a part of it, or what replaces it. [One table](docs/findings.md#departures) says what
+Nova does instead, and why.
 
 `
 
@@ -191,6 +230,9 @@ func (c checklist) page() string {
 			if r.decision != "" {
 				text += " (decision " + r.decision + ")"
 			}
+			if r.departs {
+				text = "**[Departure](docs/findings.md#departures).** " + text
+			}
 			fmt.Fprintf(&b, "| %s | %s | `%s` |\n", r.id, text, strings.Join(r.tests, "` `"))
 		}
 		b.WriteString("\n")
@@ -201,7 +243,11 @@ func (c checklist) page() string {
 func TestEveryRequirementHasATest(t *testing.T) {
 	c := checklist{}
 	c.read(t)
-	for _, fault := range c.faults() {
+	findings, err := os.ReadFile("docs/findings.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, fault := range append(c.markDepartures(string(findings)), c.faults()...) {
 		t.Error(fault)
 	}
 	want := c.page()
@@ -211,7 +257,7 @@ func TestEveryRequirementHasATest(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile("CHECKLIST.md"); err != nil || string(got) != want {
-		t.Errorf("CHECKLIST.md is not what the tests' comments say (%v): run make checklist", err)
+		t.Errorf("CHECKLIST.md is not what the tests' comments and the departures say (%v): run make checklist", err)
 	}
 }
 
@@ -250,11 +296,27 @@ func TestAHoleInTheChecklistIsSeen(t *testing.T) {
 		"no test holds requirement R5:":                     func() { delete(c, "R5") },
 		"requirement R6 is written out above no test":       func() { c["R6"].text = "" },
 		"names requirement R900, which the families do not": func() { c["R900"] = &requirement{id: "R900", text: "?", tests: []string{"p.T"}} },
+		"requirement R8 is kept in another way":             func() { c["R8"].decision = "0023" },
 		"requirement R7 is decided by 9999":                 func() { c["R7"].decision = "9999" },
 	} {
 		do()
 		if out := strings.Join(c.faults(), "\n"); !strings.Contains(out, id) {
 			t.Errorf("%q is not reported: %s", id, out)
+		}
+	}
+}
+
+func TestDeparturesAreMarked(t *testing.T) {
+	for row, want := range map[string]string{
+		"| R1: says | does | why | test |":     "| R1 | **[Departure]",
+		"| R1: says | does |  | test |":        "needs four cells",
+		"| Some words | does | why | test |":   "needs four cells",
+		"| R1, R0: says | does | why | test |": "names R0, which is no requirement",
+	} {
+		c := checklist{"R1": {id: "R1", text: "one"}, "R2": {id: "R2", text: "two"}}
+		got := strings.Join(c.markDepartures(departures+"\n|---|\n"+row+"\n\n| R2: a | b | c | d |"), "\n") + c.page()
+		if !strings.Contains(got, want) || !strings.Contains(got, "| R2 | two |") {
+			t.Errorf("%s: want %q in:\n%s", row, want, got)
 		}
 	}
 }
