@@ -43,6 +43,9 @@ func testFixture(t *testing.T, nova fleet.Binary, name string) {
 		if r, err := replay.Replay(filepath.Join(dir, "journal"), replay.Options{}); err != nil || r.Turns == 0 {
 			t.Errorf("the journal does not open: %v", err) // It may diverge: machines change.
 		}
+		if v, err := replay.Judge([]string{filepath.Join(dir, "journal")}, 0); err != nil || v.Writes == 0 || v.Violation != nil {
+			t.Errorf("the journal's writes: %+v, %v", v, err)
+		}
 	} else {
 		refused(t, command(t, nova, "verify", "--data", dir), "streams in format 0")
 	}

@@ -25,9 +25,6 @@ type ContinueOptions struct {
 	Whole bool
 	// Clients adds clients who append, trim, delete and read.
 	Clients bool
-	// Others are the journals of the cluster's other processes. With them, the stars and auditors
-	// of all journals start again at the turn, as after a crash.
-	Others []string
 }
 
 // Continuation says what has happened after the turn.
@@ -55,8 +52,17 @@ var ErrNoMachine = errors.New("no machine of the journal is at work there")
 
 // Continue replays a journal up to a turn, and lets the simulator continue from there.
 func Continue(dir string, o ContinueOptions) (*Continuation, error) {
+	return ContinueFleet([]string{dir}, o)
+}
+
+// ContinueFleet is Continue for the journals of a cluster, from a turn of the first. If there are
+// several, the stars and auditors of all start again at that turn, as after a crash.
+func ContinueFleet(dirs []string, o ContinueOptions) (*Continuation, error) {
+	if len(dirs) == 0 {
+		return nil, ErrNoJournal
+	}
 	result := &Continuation{Whole: o.Whole}
-	x, err := resumeAt(dir, o, result)
+	x, err := resumeAt(dirs, o, result)
 	switch {
 	case err != nil:
 		return nil, err
@@ -75,11 +81,11 @@ func Continue(dir string, o ContinueOptions) (*Continuation, error) {
 	return result, nil
 }
 
-// resumeAt replays a journal up to a turn, and returns the scene there, or nil after a divergence.
-func resumeAt(dir string, o ContinueOptions, result *Continuation) (*scene, error) {
+// resumeAt replays the first journal up to a turn, and returns the scene there, or nil after a divergence.
+func resumeAt(dirs []string, o ContinueOptions, result *Continuation) (*scene, error) {
 	p := newPlayer(Options{To: o.From})
 	p.known = newKnowledge()
-	if err := p.readJournal(dir); err != nil {
+	if err := p.readJournal(dirs[0]); err != nil {
 		return nil, err
 	}
 	result.Replay, result.UnsureWrites = &p.result, p.known.unsureWrites
@@ -92,8 +98,8 @@ func resumeAt(dir string, o ContinueOptions, result *Continuation) (*scene, erro
 	if p.result.LastTurn < o.From {
 		return nil, fmt.Errorf("go on from turn %d: %w: its last turn is %d", o.From, ErrPastEnd, p.result.LastTurn)
 	}
-	if len(o.Others) > 0 {
-		return restartFleet(append([]string{dir}, o.Others...), o, result)
+	if len(dirs) > 1 {
+		return restartFleet(dirs, o, result)
 	}
 	x := newScene(o, result, p.known)
 	x.live = p.resumable(result)

@@ -197,9 +197,11 @@ func TestAContinuationReaps(t *testing.T) {
 	s.run(60_000) // The recorder never answers for the floor, so the duties are waiting for it now.
 	fleet := s.split(0, unchanged)
 	auditorsTurns := mustReplay(t, fleet[0], Options{}).LastTurn
+	restarted, err := ContinueFleet(fleet, ContinueOptions{From: auditorsTurns, Whole: true, Plan: &faults.Plan{}})
+	must(t, err)
 	for name, on := range map[string]*Continuation{
 		"one journal": mustContinue(t, s.dir(), ContinueOptions{From: s.lastSerial, Whole: true, Plan: &faults.Plan{}}),
-		"a fleet":     mustContinue(t, fleet[0], ContinueOptions{From: auditorsTurns, Whole: true, Plan: &faults.Plan{}, Others: fleet[1:]}),
+		"a fleet":     restarted,
 	} {
 		if r := on.Report; r.Breach != nil || r.Count.Notes[core.NoteReapDeleted] != 1 {
 			t.Errorf("%s: %d objects were reaped, %v", name, r.Count.Notes[core.NoteReapDeleted], r.Breach)
@@ -221,7 +223,7 @@ func (noDeletions) WorldChanged(s *sim.Sim, _ *core.Op, changes []world.Change) 
 // The record of a continuation repeats it from its text, with faults and clients, and shrinks.
 func TestTheRecordOfAContinuation(t *testing.T) {
 	s := recordStarAndAuditor(t)
-	x, err := resumeAt(s.dir(), ContinueOptions{From: s.lastSerial, Whole: true, Clients: true, Effects: 1500}, &Continuation{})
+	x, err := resumeAt([]string{s.dir()}, ContinueOptions{From: s.lastSerial, Whole: true, Clients: true, Effects: 1500}, &Continuation{})
 	must(t, err)
 	c := x.config()
 	c.Scene = func(s *sim.Sim) {

@@ -31,7 +31,7 @@ func (v *Violation) Record() (*record.Record, error) {
 	scenes := []*scene{restarted}
 	if len(v.history) == 1 && v.began > 1 {
 		// This fails where the journal diverges, or lacks the states.
-		if x, _ := resumeAt(line.dir, ContinueOptions{From: v.began - 1, Whole: restarted.options.Whole}, &Continuation{}); x != nil {
+		if x, _ := resumeAt([]string{line.dir}, ContinueOptions{From: v.began - 1, Whole: restarted.options.Whole}, &Continuation{}); x != nil {
 			scenes = append(scenes, x)
 		}
 	}

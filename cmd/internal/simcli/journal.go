@@ -168,11 +168,11 @@ func (r *recordingFlags) continueInSimulator(c *cobra.Command, dirs []string, s 
 	}
 	out := c.OutOrStdout()
 	b := bufio.NewWriter(out)
-	g := replay.ContinueOptions{From: r.from, Seed: r.seed, Plan: cfg.Plan, Effects: s.effects, Whole: r.whole, Clients: r.clients, Others: dirs[1:]}
+	g := replay.ContinueOptions{From: r.from, Seed: r.seed, Plan: cfg.Plan, Effects: s.effects, Whole: r.whole, Clients: r.clients}
 	if log {
 		g.Log = b
 	}
-	on, err := replay.Continue(dirs[0], g)
+	on, err := replay.ContinueFleet(dirs, g)
 	if err := errors.Join(err, b.Flush()); err != nil {
 		return err
 	}
