@@ -161,6 +161,10 @@ func (d *Dials) Check() error {
 // UsesNotices reports whether machines heed the notice rows. All processes of a cluster must agree.
 func (d *Dials) UsesNotices() bool { return d.StreamIdle > 0 }
 
+// KeepsBackups reports whether a host keeps the change log and answers FloorQueue. Every host of
+// production does.
+func (d *Dials) KeepsBackups() bool { return d.BackupEvery > 0 }
+
 // NotAfter is the NotAfter of requests that are sent under a right, by the time of the
 // right's last confirmation.
 func (d *Dials) NotAfter(confirmed Ms) Ms { return confirmed + d.Admission }

@@ -1,8 +1,8 @@
 // Package backup keeps in the buckets what a lost metastore is restored from (docs/backup.md):
 // backups of its rows, and a log of the changes since that no slot records.
 //
-// The other machines know nothing of the log. A host that sets Dials.BackupEvery stands between
-// them and the stores, and does this for each process:
+// The other machines do not write the log; serve.Trim only marks its transaction for it. A host
+// that keeps backups stands between them and the stores, and does this for each process:
 //
 //   - It runs a Check on each store before the first write, after every loss of all connections to
 //     the metastore, and then every Dials.Confirm. It tells the Gate of each confirmation, and stops

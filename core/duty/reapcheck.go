@@ -88,7 +88,7 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				// The grace counts from when the request was sent. The clock may have jumped back
 				// since (finding F13).
 				d.foundDead, d.step = d.confirmSent, reapWaitGrace
-				if e.Dials.BackupEvery > 0 {
+				if e.Dials.KeepsBackups() {
 					d.step = reapReadRevision
 				}
 			default:

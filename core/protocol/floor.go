@@ -12,7 +12,7 @@ import (
 // A duty whose row is not covered must leave that row as it is. A rewrite would give the row a
 // new revision, which is not covered either.
 func BackedUp(c *core.Call, t core.Turn, e *core.Env, row core.Version) (covered, answered bool) {
-	if e.Dials.BackupEvery == 0 {
+	if !e.Dials.KeepsBackups() {
 		return true, true
 	}
 	reply, answered := c.Await(t, core.Take(core.FloorQueue))

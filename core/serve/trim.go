@@ -55,18 +55,18 @@ func (m *Trim) Step(t core.Turn, e *core.Env, id, to uint64) core.Verdict {
 			switch {
 			case reason != None:
 				return m.end(reason, 0, v)
-			case watermark.Rev != 0 && watermark.Val >= to && e.Dials.BackupEvery == 0: // With a change log it is written again: whoever raised it may not have logged it.
+			case watermark.Rev != 0 && watermark.Val >= to && !e.Dials.KeepsBackups(): // With a change log it is written again: whoever raised it may not have logged it.
 				return m.end(None, watermark.Val, v)
 			}
 			m.row, m.step = watermark.Version, trimRaiseWatermark
 			m.Watermark = watermark.Val
 		case trimRaiseWatermark:
-			if e.Dials.BackupEvery > 0 {
+			if e.Dials.KeepsBackups() {
 				to = max(to, m.Watermark)
 			}
 			retry, v := m.commit(t, func() core.Op {
 				writes := []core.Write{core.If(m.stream.Version), core.If(m.row), core.Put(m.row.Key, format.EncodeNumber(to))}
-				if e.Dials.BackupEvery > 0 { // No slot records this trim.
+				if e.Dials.KeepsBackups() { // No slot records this trim.
 					writes = append(writes, core.IfMissing(keys.ChangePrefix))
 				}
 				writes = append(writes, plan.ArmEmpty(&e.Dials, id, &m.stream.Val, t.Now)...)

@@ -116,6 +116,16 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 	return cl, nil
 }
 
+// productionDials turns on what no process of production runs without: backups, and the sweep for
+// stragglers.
+func productionDials(d core.Dials) core.Dials {
+	if !d.KeepsBackups() {
+		d.BackupEvery = DefaultBackupEvery
+	}
+	d.LateSweep, d.LateRows = 36*d.ReadGrace, 8192 // Six hours by default.
+	return d
+}
+
 // newCluster fills in the defaults of c, and returns a cluster that has sent nothing yet.
 func newCluster(c *Config) (*Cluster, error) {
 	if c.Log == nil {
@@ -130,9 +140,7 @@ func newCluster(c *Config) (*Cluster, error) {
 	if c.S3.Now == nil {
 		c.S3.Now = WallClock
 	}
-	if c.Dials.BackupEvery <= 0 {
-		c.Dials.BackupEvery = DefaultBackupEvery
-	}
+	c.Dials = productionDials(c.Dials)
 	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks}
 	cl.life, cl.end = context.WithCancel(context.Background())
 	return cl, nil
@@ -295,8 +303,7 @@ func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog
 	if err != nil {
 		return nil, err
 	}
-	env := core.Env{Dials: c.Dials, Stores: c.Stores, Process: processName(id), Generation: c.Generation}
-	env.Dials.LateSweep, env.Dials.LateRows = 36*c.Dials.ReadGrace, 8192 // Six hours by default.
+	env := core.Env{Dials: productionDials(c.Dials), Stores: c.Stores, Process: processName(id), Generation: c.Generation}
 	return &host{env: env, meta: meta, driver: d, tally: tally}, nil
 }
 
