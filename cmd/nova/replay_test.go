@@ -258,6 +258,15 @@ func TestDaemonsKeepJournals(t *testing.T) {
 			t.Errorf("%s: %d\n%s%s", name, code, out, errs)
 		}
 	}
+	fleet := []string{"sim", "replay", filepath.Join(dir, "auditor"), filepath.Join(dir, "star"), filepath.Join(dir, "data", demo.JournalDir)}
+	code, out, errs := nova(t, "", fleet...)
+	if code != 0 || strings.Count(out, "no divergence") != 3 || !strings.Contains(out, "no recorded write violates one") {
+		t.Errorf("all journals together: %d\n%s%s", code, out, errs)
+	}
+	code, out, errs = nova(t, "", append(fleet, "--key", "chain/extra/")...)
+	if code != 0 || !strings.Contains(out, "put chain/extra/") {
+		t.Errorf("the turns of a key: %d\n%s%s", code, out, errs)
+	}
 	for _, args := range [][]string{{"auditor", "--auditor", "a"}, {"star", "--star", "s"}} {
 		if code, _, errs := nova(t, "", append(args, "--journal", dir, "--journal-max-mib", "0")...); code != 2 || !strings.Contains(errs, "--journal-max-mib") {
 			t.Errorf("%v with a journal of no size: %d\n%s", args, code, errs)
