@@ -7,47 +7,30 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 )
 
-// cut is how a run is cut at its k-th effect.
-type cut uint8
-
-const (
-	cutBefore  cut = iota // the process dies, and the effect with it
-	cutAfter              // the effect lands, then the process dies
-	cutLate               // the process dies, and the effect lands a while later
-	lostReply             // the effect lands, and the process is told that nothing is known
-	lostEffect            // the effect never lands, and the process is told that nothing is known
-
-	cuts
-)
-
-func (c cut) String() string {
-	return [...]string{"cut before", "cut after", "cut, landing late", "reply lost", "effect lost"}[c]
+// cuts are the faults that each effect meets. CrashBefore comes first.
+var cuts = []machinetest.Fault{
+	machinetest.CrashBefore, machinetest.CrashAfter, machinetest.CrashDelayed, machinetest.ReplyLost, machinetest.Dropped,
 }
 
 // cutAtEffect runs the operator's k-th effect into a cut; it reports whether there was a
-// k-th. What landed late is left in late.
-func (r *rig) cutAtEffect(p *rigProc, k int, how cut) (struck bool, late *core.Op) {
-	r.runUntil("the cut", func() bool {
-		q, i, _, ok := r.nextEffect()
-		if p.done || !ok || q != p || p.effects != k {
-			return p.done
+// k-th. What is to land late is left in late.
+func (r *rig) cutAtEffect(p *machinetest.Process, k int, how machinetest.Fault) (struck bool, late *core.Op) {
+	r.Until("the cut", func() bool {
+		q, i, _ := r.Next()
+		if q != p || p.Replies != k {
+			return p.Done
 		}
 		struck = true
-		op := p.pending[i].Op
-		if how == cutAfter || how == lostReply {
-			p.do(&op)
-		}
-		switch {
-		case how == cutLate && op.Mutates():
+		if op := p.Pending[i].Op; how == machinetest.CrashDelayed && op.Mutates() {
 			late = &op
-			fallthrough
-		case how < lostReply:
-			p.endProcess()
-		default:
-			p.deliver(i, core.Reply{Outcome: core.Unknown})
+		}
+		p.Inject(i, how)
+		if p.Dead {
+			p.Exit()
 		}
 		return true
 	})
@@ -72,14 +55,14 @@ func TestConvergesAfterEveryCut(t *testing.T) {
 	// Of a read that is cut it does not matter whether it landed.
 	mutates := map[int]bool{}
 	n := 0
-	for how := range cuts {
+	for _, how := range cuts {
 		for k := 0; ; k++ {
-			if read := !mutates[k]; how != cutBefore && read && how != lostReply && k < len(mutates) {
+			if read := !mutates[k]; how != machinetest.CrashBefore && read && how != machinetest.ReplyLost && k < len(mutates) {
 				continue
 			}
 			r := base.cloneWorld()
 			reaped := false
-			r.seen = func(*core.Op) {
+			r.AfterWrite = func(*core.Op) {
 				if _, ok := r.row(keys.ChainConst("s1", 1)); !ok && !reaped {
 					reaped = true
 					ghost(r)
@@ -87,10 +70,10 @@ func TestConvergesAfterEveryCut(t *testing.T) {
 			}
 			r.auditor()
 			p, d, v := r.operator(Order{Star: "s1", Wait: true})
-			if how == cutBefore {
-				r.deny = func(q *rigProc, op *core.Op) (core.Outcome, bool) {
+			if how == machinetest.CrashBefore {
+				r.Deny = func(q *machinetest.Process, op *core.Op) (core.Outcome, bool) {
 					if q == p {
-						mutates[p.effects] = op.Mutates()
+						mutates[p.Replies] = op.Mutates()
 					}
 					return 0, false
 				}
@@ -101,29 +84,27 @@ func TestConvergesAfterEveryCut(t *testing.T) {
 			}
 			n++
 			if late != nil {
-				at := r.now + r.dials.RequestLife/2
-				r.start("late", func(lp *rigProc) func(core.Turn) bool {
-					var wait, land core.Call
-					waited := false
-					return func(t core.Turn) bool {
-						if !waited {
-							if _, ok := wait.Await(t, core.Wait(at)); !ok {
-								return false
-							}
-							waited = true
+				at := r.Now + r.Dials.RequestLife/2
+				var wait, land core.Call
+				waited := false
+				r.start("late", func(t core.Turn, _ *core.Env) bool {
+					if !waited {
+						if _, ok := wait.Await(t, core.Wait(at)); !ok {
+							return false
 						}
-						_, ok := land.Await(t, *late)
-						return ok
+						waited = true
 					}
+					_, ok := land.Await(t, *late)
+					return ok
 				})
 			}
-			if p.done {
+			if p.Over() {
 				d, *v = r.decommission(Order{Star: "s1", Wait: true})
 			} else {
-				r.runUntil("the end of the decommission", func() bool { return p.done })
+				r.Until("the end of the decommission", func() bool { return p.Done })
 			}
 			if late != nil {
-				r.passTime(r.dials.RequestLife)
+				r.passTime(r.Dials.RequestLife)
 			}
 			r.finished(d, *v, a, b)
 			if t.Failed() {
@@ -151,14 +132,14 @@ func TestUnderEveryAnswer(t *testing.T) {
 			n := 0
 			r.auditor()
 			p, d, v := r.operator(Order{Star: "s1", Wait: true})
-			r.deny = func(q *rigProc, op *core.Op) (core.Outcome, bool) {
+			r.Deny = func(q *machinetest.Process, op *core.Op) (core.Outcome, bool) {
 				if q != p || op.Kind == core.KWait || !possible(o, op) {
 					return 0, false
 				}
 				n++
 				return o, n == k+1
 			}
-			r.runUntil(fmt.Sprintf("%s at %d: the end", o, k), func() bool { return p.done })
+			r.Until(fmt.Sprintf("%s at %d: the end", o, k), func() bool { return p.Done })
 			if n <= k {
 				break
 			}
@@ -198,16 +179,16 @@ func TestTwoOperators(t *testing.T) {
 	a, b := drained(base)
 	for seed := range uint64(seeds) {
 		r := base.cloneWorld()
-		r.rng = rand.New(rand.NewPCG(seed, 1))
+		r.Rand = rand.New(rand.NewPCG(seed, 1))
 		r.auditor()
 		r.auditor()
 		p, d, v := r.operator(Order{Star: "s1", Wait: true})
 		q, d2, v2 := r.operator(Order{Star: "s1", Wait: true, CoolDown: seed%2 == 1, Force: seed%3 == 2})
 		if seed%2 == 0 {
-			r.runUntil("the record", func() bool { _, ok := r.row(keys.Decommission("s1")); return ok })
+			r.Until("the record", func() bool { _, ok := r.row(keys.Decommission("s1")); return ok })
 			r.star("s1")
 		}
-		r.runUntil(fmt.Sprintf("seed %d: the end", seed), func() bool { return p.done && q.done })
+		r.Until(fmt.Sprintf("seed %d: the end", seed), func() bool { return p.Done && q.Done })
 		r.finished(d, *v, a, b)
 		r.finished(d2, *v2, a, b)
 	}

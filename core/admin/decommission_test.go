@@ -19,16 +19,16 @@ func TestTheMachineIsPlain(t *testing.T) {
 
 // finished holds a world to what a decommission of s1 must leave.
 func (r *rig) finished(d *Decommission, v core.Verdict, a, b uint64) {
-	r.t.Helper()
+	r.T.Helper()
 	if v != core.Done || d.Report.Phase != format.DecommissionDone {
-		r.fail("it ended %s in phase %d: %+v", v, d.Report.Phase, d.Report.Blockers)
+		r.Failf("it ended %s in phase %d: %+v", v, d.Report.Phase, d.Report.Blockers)
 	}
 	if ks := r.keysOf("s1"); !slices.Equal(ks, []string{keys.Decommission("s1")}) {
-		r.fail("left of the star: %v", ks)
+		r.Failf("left of the star: %v", ks)
 	}
 	for id, want := range map[uint64]uint64{a: 8, b: 4} {
 		if n, spans := r.content(id); n != want || spans != 0 {
-			r.fail("stream %d has %d records, %d spans", id, n, spans)
+			r.Failf("stream %d has %d records, %d spans", id, n, spans)
 		}
 	}
 }
@@ -41,20 +41,20 @@ func (r *rig) finished(d *Decommission, v core.Verdict, a, b uint64) {
 func TestDecommission(t *testing.T) {
 	r := newRig(t)
 	a, b := drained(r)
-	began := r.now
+	began := r.Now
 	r.auditor()
 	d, v := r.decommission(Order{Star: "s1", Wait: true})
 	r.finished(d, v, a, b)
 	if rep := &d.Report; rep.Ripened == 0 || rep.Reaped != 2 || rep.Foreign != 0 {
 		t.Errorf("it reports %+v", rep)
 	}
-	if age := r.dials.AgeCap[core.Standard]; r.now-began > age/2 {
-		t.Errorf("it took %d ms, and the age cap is %d: nothing was ripened", r.now-began, age)
+	if age := r.Dials.AgeCap[core.Standard]; r.Now-began > age/2 {
+		t.Errorf("it took %d ms, and the age cap is %d: nothing was ripened", r.Now-began, age)
 	}
 	// The name never serves again, and the verb says so again.
 	s := r.star("s1")
 	r.passTime(3000)
-	if ks := r.keysOf("s1"); len(ks) != 1 || s.p.notes[core.NoteStarRefused] != 1 {
+	if ks := r.keysOf("s1"); len(ks) != 1 || s.p.Notes[core.NoteStarRefused] != 1 {
 		t.Errorf("a star of that name: %v", ks)
 	}
 	if d, v := r.decommission(Order{Star: "s1"}); v != core.Done || d.Report.Phase != format.DecommissionDone {
@@ -79,27 +79,27 @@ func TestRefusals(t *testing.T) {
 	r := newRig(t)
 	refused := func(o Order, v core.Verdict, why ...Reason) {
 		t.Helper()
-		rows, rev := r.w.Meta.Len(), r.w.Meta.Rev()
+		rows, rev := r.Meta.Len(), r.Meta.Rev()
 		d, got := r.decommission(o)
 		if got != v || !slices.Equal(r.reasons(d), why) {
-			r.fail("%+v: %s, %+v", o, got, d.Report.Blockers)
+			r.Failf("%+v: %s, %+v", o, got, d.Report.Blockers)
 		}
-		if r.w.Meta.Len() != rows || r.w.Meta.Rev() != rev || r.lists > 0 {
-			r.fail("%+v wrote, or listed a bucket", o)
+		if r.Meta.Len() != rows || r.Meta.Rev() != rev || r.lists > 0 {
+			r.Failf("%+v wrote, or listed a bucket", o)
 		}
 	}
 	for _, force := range []bool{false, true} {
 		refused(Order{Star: "s1", Force: force, Wait: true}, core.Broken, NoSuchStar)
 	}
 	s := r.star("s1")
-	r.runUntil("it has minted", func() bool { _, ok := r.row(keys.Mint("s1", core.Standard)); return ok })
+	r.Until("it has minted", func() bool { _, ok := r.row(keys.Mint("s1", core.Standard)); return ok })
 	refused(Order{Star: "s1"}, core.Again, NotDrained)
 	refused(Order{Star: "s1", Wait: true}, core.Again, NotDrained)
 	refused(Order{Star: "s1", Force: true}, core.Again, Unsettled, NotDrained)
 	refused(Order{Star: "s"}, core.Broken, NoSuchStar)
 	s.close()
-	r.lax = "damaged"
-	r.putRow(keys.ChainHead("s1", 1), "?")
+	r.Tolerated = []string{"damaged"}
+	r.PutRow(keys.ChainHead("s1", 1), "?")
 	refused(Order{Star: "s1", Wait: true}, core.Broken, Damaged)
 }
 
@@ -120,20 +120,20 @@ func TestTheListOfReasons(t *testing.T) {
 		t.Helper()
 		d, v := r.decommission(Order{Star: "s1"})
 		if v != core.Again || !slices.Equal(r.reasons(d), want) || r.lists > 0 {
-			r.fail("%s %+v, want %v", v, d.Report.Blockers, want)
+			r.Failf("%s %+v, want %v", v, d.Report.Blockers, want)
 		}
 		return d
 	}
 	// No auditor runs: the verb settles the chains itself, their garbage twice.
 	d := run(Unsettled)
 	cut := r.head(2)
-	if u := d.Report.Blockers[len(d.Report.Blockers)-1]; u.Until != cut.SweptAt+r.dials.RequestLife || cut.State != format.ChainSwept {
+	if u := d.Report.Blockers[len(d.Report.Blockers)-1]; u.Until != cut.SweptAt+r.Dials.RequestLife || cut.State != format.ChainSwept {
 		t.Errorf("unsettled until %+v, the head is %+v", u, cut)
 	}
 	if d.Report.Phase != 0 {
 		t.Errorf("a record of an unsettled star")
 	}
-	r.passTime(r.dials.RequestLife)
+	r.passTime(r.Dials.RequestLife)
 	d = run(Owes, Untrimmed) // the record is written now, the schedule ripened
 	if d.Report.Settled != 2 || d.Report.Ripened < 2 || d.Report.Phase != format.DecommissionDraining {
 		t.Errorf("it reports %+v", d.Report)
@@ -147,12 +147,12 @@ func TestTheListOfReasons(t *testing.T) {
 	r.unparkBatch(parkedKey, val)
 
 	aud := r.auditor()
-	r.runUntil("every batch is settled", func() bool { return r.count("due/denorm/") == 0 })
-	aud.endProcess()
+	r.Until("every batch is settled", func() bool { return len(r.Keys("due/denorm/")) == 0 })
+	aud.Exit()
 	run(Untrimmed) // the grace of what was rewritten is not over
 	aud = r.auditor()
-	r.runUntil("every slot is trimmed", func() bool { return r.count("due/trimcheck/") == 0 })
-	aud.endProcess()
+	r.Until("every slot is trimmed", func() bool { return len(r.Keys("due/trimcheck/")) == 0 })
+	aud.Exit()
 	r.passTime(1)
 	// An output of the chain whose intent is not judged yet; another star's, a
 	// later revision's and a condemned one are nobody's business here.
@@ -165,15 +165,15 @@ func TestTheListOfReasons(t *testing.T) {
 	if d.Report.Blockers[0].Key != live || d.Report.Blocked != 1 {
 		t.Errorf("the intents in the way: %+v", d.Report.Blockers)
 	}
-	r.applyTxn(core.Del(live), core.Del(sched))
+	r.Land(core.Txn(core.Del(live), core.Del(sched)))
 
 	d, v := r.decommission(Order{Star: "s1"})
 	if v != core.Again || !slices.Equal(r.reasons(d), []Reason{Unswept}) || d.Report.Reaped != 2 || d.Report.Phase != format.DecommissionSwept {
-		r.fail("%s %+v", v, d.Report)
+		r.Failf("%s %+v", v, d.Report)
 	}
-	r.passTime(d.Report.Blockers[0].Until - r.now - 1)
+	r.passTime(d.Report.Blockers[0].Until - r.Now - 1)
 	if d, v = r.decommission(Order{Star: "s1"}); v != core.Again || !slices.Equal(r.reasons(d), []Reason{Unswept}) {
-		r.fail("a millisecond too early: %s %+v", v, d.Report)
+		r.Failf("a millisecond too early: %s %+v", v, d.Report)
 	}
 	r.passTime(1)
 	d, v = r.decommission(Order{Star: "s1"})
@@ -194,7 +194,7 @@ func TestForce(t *testing.T) {
 		t.Errorf("%s %+v, and the head is %+v", v, d.Report, r.head(2))
 	}
 	for _, epoch := range []uint64{1, 2} { // it is announced to the duty, though
-		if _, ok := r.row(keys.DueSettle(keys.ShardOfChain("s1", epoch, r.dials.Shards), r.now, "s1", epoch)); !ok && r.head(epoch).State == format.ChainOpen {
+		if _, ok := r.row(keys.DueSettle(keys.ShardOfChain("s1", epoch, r.Dials.Shards), r.Now, "s1", epoch)); !ok && r.head(epoch).State == format.ChainOpen {
 			t.Errorf("no settle marker of epoch %d is ripe", epoch)
 		}
 	}
@@ -202,13 +202,13 @@ func TestForce(t *testing.T) {
 	s.open(a)
 	p, d, verdict := r.operator(Order{Star: "s1", Force: true, Wait: true})
 	r.auditor()
-	r.passTime(4 * r.dials.LiveHeadProbe)
-	if p.done || d.Report.Phase != 0 || !slices.Contains(r.reasons(d), NotDrained) {
+	r.passTime(4 * r.Dials.LiveHeadProbe)
+	if p.Done || d.Report.Phase != 0 || !slices.Contains(r.reasons(d), NotDrained) {
 		t.Fatalf("%s %+v", *verdict, d.Report)
 	}
 	s.append(a) // and it goes on serving
 	s.close()
-	r.runUntil("the end", func() bool { return p.done })
+	r.Until("the end", func() bool { return p.Done })
 	if d.Report.Settled != 0 {
 		t.Errorf("the verb settled %d epochs", d.Report.Settled)
 	}
@@ -225,11 +225,11 @@ func TestForce(t *testing.T) {
 func TestCoolDown(t *testing.T) {
 	r := newRig(t)
 	a, b := drained(r)
-	began := r.now
+	began := r.Now
 	r.auditor()
 	d, v := r.decommission(Order{Star: "s1", Wait: true, CoolDown: true})
 	r.finished(d, v, a, b)
-	if age := r.dials.AgeCap[core.Standard]; r.now-began < age || d.Report.Ripened != 0 {
-		t.Errorf("it took %d ms of an age cap of %d, and ripened %d", r.now-began, age, d.Report.Ripened)
+	if age := r.Dials.AgeCap[core.Standard]; r.Now-began < age || d.Report.Ripened != 0 {
+		t.Errorf("it took %d ms of an age cap of %d, and ripened %d", r.Now-began, age, d.Report.Ripened)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/serve"
@@ -14,84 +15,73 @@ import (
 // serving is a star that runs, and the client that uses it.
 type serving struct {
 	r    *rig
-	p    *rigProc
+	p    *machinetest.Process
 	ids  uint64
 	blob uint64
 }
 
 func (r *rig) star(name string) *serving {
 	s := &serving{r: r, blob: uint64(r.starts) << 20}
-	s.p = r.start(name, func(p *rigProc) func(core.Turn) bool {
-		m := &serve.Star{Name: name}
-		return func(t core.Turn) bool { return m.Step(t, &p.env) }
-	})
+	s.p = r.start(name, (&serve.Star{Name: name}).Step)
 	return s
 }
 
 func (s *serving) ask(q serve.Request) serve.Answer {
-	s.r.t.Helper()
+	s.r.T.Helper()
 	s.ids++
 	q.ID = s.ids
-	s.p.queue = append(s.p.queue, q.Encode())
-	find := func() *serve.Answer {
-		for i := range s.p.answers {
-			if s.p.answers[i].ID == q.ID {
-				return &s.p.answers[i]
-			}
-		}
-		return nil
+	s.p.Queue = append(s.p.Queue, q.Encode())
+	given := len(s.p.Given)
+	s.r.Until(fmt.Sprintf("an answer to %+v", q), func() bool { return len(s.p.Given) > given })
+	a, err := serve.DecodeAnswer(s.p.Given[given])
+	if err != nil || a.ID != q.ID {
+		s.r.Failf("the answer to %+v is %+v: %v", q, a, err)
 	}
-	s.r.runUntil(fmt.Sprintf("an answer to %+v", q), func() bool { return find() != nil })
-	return *find()
+	return a
 }
 
 func (s *serving) open(id uint64) {
-	s.r.t.Helper()
+	s.r.T.Helper()
 	if a := s.ask(serve.Request{Verb: serve.VerbOpen, Stream: id}); a.Outcome != serve.Opened {
-		s.r.fail("open stream %d: %+v", id, a)
+		s.r.Failf("open stream %d: %+v", id, a)
 	}
 }
 
 // append gives a slot with one chunk of each stream.
 func (s *serving) append(ids ...uint64) {
-	s.r.t.Helper()
+	s.r.T.Helper()
 	q := serve.Request{Verb: serve.VerbAppend}
 	for _, id := range ids {
 		s.blob++
-		q.Chunks = append(q.Chunks, serve.AppendChunk{Stream: id, Count: 2, CRC: world.BlobCRC(s.blob, 0, 30), Len: 30, Blob: s.blob, Oldest: s.r.now, Newest: s.r.now})
+		q.Chunks = append(q.Chunks, serve.AppendChunk{Stream: id, Count: 2, CRC: world.BlobCRC(s.blob, 0, 30), Len: 30, Blob: s.blob, Oldest: s.r.Now, Newest: s.r.Now})
 	}
 	a := s.ask(q)
 	if a.Outcome != serve.Acked {
-		s.r.fail("append: %+v", a)
+		s.r.Failf("append: %+v", a)
 	}
 	for i, k := range a.Acks {
 		if k.Reason != serve.None {
-			s.r.fail("append: %+v", a)
+			s.r.Failf("append: %+v", a)
 		}
-		ack := law.Ack{Stream: ids[i], First: k.First, Count: 2, CRC: q.Chunks[i].CRC}
-		s.r.acks = append(s.r.acks, ack)
-		s.r.judge.Apply(law.Change{Kind: law.Acknowledged, Ack: ack})
+		s.r.Acknowledge(law.Ack{Stream: ids[i], First: k.First, Count: 2, CRC: q.Chunks[i].CRC})
 	}
-	s.r.changed("an acknowledgement")
 }
 
 func (s *serving) close() {
-	s.r.t.Helper()
+	s.r.T.Helper()
 	if a := s.ask(serve.Request{Verb: serve.VerbClose}); a.Outcome != serve.Closed {
-		s.r.fail("close: %+v", a)
+		s.r.Failf("close: %+v", a)
 	}
-	s.r.runUntil("the star ends", func() bool { return s.p.done })
+	s.r.Until("the star ends", func() bool { return s.p.Done })
 }
 
 func (r *rig) create(name string) uint64 {
-	r.t.Helper()
+	r.T.Helper()
 	var c serve.Create
-	p := r.start("client", func(p *rigProc) func(core.Turn) bool {
-		return func(t core.Turn) bool {
-			return c.Step(t, &p.env, serve.Spec{Bucket: "b", Name: name}) != core.Working
-		}
+	p := r.start("client", func(t core.Turn, e *core.Env) bool {
+		return c.Step(t, e, serve.Spec{Bucket: "b", Name: name}) != core.Working
 	})
-	r.runUntil("create "+name, func() bool { return p.done })
+	r.Until("create "+name, func() bool { return p.Done })
 	return c.ID
 }
 
@@ -105,7 +95,7 @@ func drained(r *rig) (a, b uint64) {
 	s.append(a, b)
 	s.append(a)
 	s.append(b)
-	s.p.endProcess()
+	s.p.Exit()
 	s = r.star("s1")
 	s.open(a)
 	s.append(a)
@@ -118,10 +108,10 @@ func drained(r *rig) (a, b uint64) {
 // with what was acknowledged.
 func (r *rig) content(id uint64) (n uint64, spans int) {
 	from, end := keys.RefRange(id, 0)
-	r.w.Meta.Range(from, end, func(row core.Row) bool {
+	r.Meta.Range(from, end, func(row core.Row) bool {
 		x, err := format.DecodeRef(row.Val)
 		if err != nil {
-			r.fail("%s: %v", row.Key, err)
+			r.Failf("%s: %v", row.Key, err)
 		}
 		n += x.End - x.First
 		spans += len(x.Spans)
@@ -130,32 +120,9 @@ func (r *rig) content(id uint64) (n uint64, spans int) {
 	return n, spans
 }
 
-func (r *rig) count(prefix string) (n int) {
-	r.w.Meta.Range(prefix, keys.PrefixEnd(prefix), func(core.Row) bool { n++; return true })
-	return n
-}
-
 func (r *rig) first(prefix string) (key string) {
-	r.w.Meta.Range(prefix, keys.PrefixEnd(prefix), func(x core.Row) bool { key = x.Key; return false })
+	r.Meta.Range(prefix, keys.PrefixEnd(prefix), func(x core.Row) bool { key = x.Key; return false })
 	return key
-}
-
-// objects counts what stands under a prefix, in all stores.
-func (r *rig) objects(prefix string) (n int) {
-	for _, b := range r.w.Buckets() {
-		for i := range b.Len() {
-			if k := b.Object(i).Key; len(k) >= len(prefix) && k[:len(prefix)] == prefix {
-				n++
-			}
-		}
-	}
-	return n
-}
-
-// applyTxn writes, as a test.
-func (r *rig) applyTxn(ws ...core.Write) {
-	op := core.Txn(ws...)
-	r.land(&op, "")
 }
 
 // parkBatch parks a batch marker, as a drain does; unparkBatch puts it back.
@@ -165,21 +132,21 @@ func (r *rig) parkBatch(key string) {
 	m, _ := format.DecodeBatchMarker(val)
 	sched := keys.SchedDenorm(d.Shard, m.Ready, d.Star, d.Epoch, d.Slot)
 	m.Parked = true
-	r.applyTxn(core.Put(key, m.Encode()), core.Del(sched), core.Put(keys.Park(keys.Denorm, key), format.Parked{Reason: "it fails", Value: val}.Encode()))
+	r.Land(core.Txn(core.Put(key, m.Encode()), core.Del(sched), core.Put(keys.Park(keys.Denorm, key), format.Parked{Reason: "it fails", Value: val}.Encode())))
 }
 
 func (r *rig) unparkBatch(key, val string) {
 	d, _ := keys.ParseDue(key)
 	m, _ := format.DecodeBatchMarker(val)
-	r.applyTxn(core.Put(key, val), core.Put(keys.SchedDenorm(d.Shard, m.Ready, d.Star, d.Epoch, d.Slot), ""), core.Del(keys.Park(keys.Denorm, key)))
+	r.Land(core.Txn(core.Put(key, val), core.Put(keys.SchedDenorm(d.Shard, m.Ready, d.Star, d.Epoch, d.Slot), ""), core.Del(keys.Park(keys.Denorm, key))))
 }
 
 // intent puts a write intent, as a publish does.
 func (r *rig) intent(at keys.Settled, condemned bool) string {
-	shard := keys.ShardOfObject(at.Key(), r.dials.Shards)
-	x := format.Intent{Store: "std-a", Birth: r.now, Attempt: "p/1", Condemned: condemned, Generation: at.Inc.Generation, CreatedRev: at.Inc.CreatedRev}
+	shard := keys.ShardOfObject(at.Key(), r.Dials.Shards)
+	x := format.Intent{Store: "std-a", Birth: r.Now, Attempt: "p/1", Condemned: condemned, Generation: at.Inc.Generation, CreatedRev: at.Inc.CreatedRev}
 	key := keys.DueOrphan(shard, at.Key())
-	r.applyTxn(core.Put(key, x.Encode()), core.Put(keys.SchedOrphan(shard, r.now, at.Key()), ""))
+	r.Land(core.Txn(core.Put(key, x.Encode()), core.Put(keys.SchedOrphan(shard, r.Now, at.Key()), "")))
 	return key
 }
 

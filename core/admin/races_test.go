@@ -6,6 +6,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 )
 
@@ -23,17 +24,17 @@ func TestTheStarComesBackBeforeTheRecord(t *testing.T) {
 		r := newRig(t)
 		a, b := drained(r)
 		r.decommission(Order{Star: "s1"}) // settles
-		r.passTime(r.dials.RequestLife)
+		r.passTime(r.Dials.RequestLife)
 		back := (*serving)(nil)
-		r.deny = func(p *rigProc, op *core.Op) (core.Outcome, bool) {
+		r.Deny = func(p *machinetest.Process, op *core.Op) (core.Outcome, bool) {
 			if writes(op, keys.Decommission("s1")) && back == nil {
-				p.frozen = true
+				p.Paused = true
 				back = r.star("s1")
 				back.open(a)
 				if closes {
 					back.close()
 				}
-				p.frozen = false
+				p.Paused = false
 			}
 			return 0, false
 		}
@@ -43,9 +44,9 @@ func TestTheStarComesBackBeforeTheRecord(t *testing.T) {
 			want = Unsettled
 		}
 		if back == nil || v != core.Again || !slices.Equal(r.reasons(d), []Reason{want}) || d.Report.Phase != 0 {
-			r.fail("closes=%v: %s %+v", closes, v, d.Report)
+			r.Failf("closes=%v: %s %+v", closes, v, d.Report)
 		}
-		r.deny = nil
+		r.Deny = nil
 		if !closes {
 			back.close()
 		}
@@ -60,15 +61,15 @@ func TestTheStarRegistersBeforeTheRecord(t *testing.T) {
 	r := newRig(t)
 	drained(r)
 	r.decommission(Order{Star: "s1"})
-	r.passTime(r.dials.RequestLife)
-	r.deny = func(_ *rigProc, op *core.Op) (core.Outcome, bool) {
+	r.passTime(r.Dials.RequestLife)
+	r.Deny = func(_ *machinetest.Process, op *core.Op) (core.Outcome, bool) {
 		if writes(op, keys.Decommission("s1")) {
-			r.putRow(keys.Star("s1"), format.Star{Process: "another process"}.Encode())
+			r.PutRow(keys.Star("s1"), format.Star{Process: "another process"}.Encode())
 		}
 		return 0, false
 	}
 	if d, v := r.decommission(Order{Star: "s1"}); v != core.Again || !slices.Equal(r.reasons(d), []Reason{NotDrained}) || d.Report.Phase != 0 {
-		r.fail("%s %+v", v, d.Report)
+		r.Failf("%s %+v", v, d.Report)
 	}
 }
 
@@ -77,11 +78,11 @@ func TestTheStarRegistersBeforeTheRecord(t *testing.T) {
 func TestNoUnsettledChainIsReaped(t *testing.T) {
 	r := newRig(t)
 	epoch := uint64(4)
-	shard := keys.ShardOfChain("s1", epoch, r.dials.Shards)
-	head := format.ChainHead{State: format.ChainSwept, CutAt: r.now, SweptAt: r.now}
-	r.applyTxn(core.Put(keys.ChainConst("s1", epoch), format.ChainConst{Stores: r.stores.ByClass[0], Pipeline: 2}.Encode()),
+	shard := keys.ShardOfChain("s1", epoch, r.Dials.Shards)
+	head := format.ChainHead{State: format.ChainSwept, CutAt: r.Now, SweptAt: r.Now}
+	r.Edit(core.Put(keys.ChainConst("s1", epoch), format.ChainConst{Stores: r.Stores.ByClass[0], Pipeline: 2}.Encode()),
 		core.Put(keys.ChainHead("s1", epoch), head.Encode()), core.Put(keys.ChainTrim("s1", epoch), format.ChainTrim{}.Encode()),
-		core.Put(keys.DueSettle(shard, r.now+r.dials.RequestLife, "s1", epoch), format.SettleMarker{}.Encode()))
+		core.Put(keys.DueSettle(shard, r.Now+r.Dials.RequestLife, "s1", epoch), format.SettleMarker{}.Encode()))
 	reaped(r)
 	if d, v := r.decommission(Order{Star: "s1"}); v != core.Again || !slices.Equal(r.reasons(d), []Reason{Untrimmed}) || d.Report.Resolved != 0 {
 		t.Fatalf("%s %+v", v, d.Report)
@@ -95,17 +96,17 @@ func TestNoUnsettledChainIsReaped(t *testing.T) {
 // through is a rig whose star's one chain has nothing left to do, and stands.
 func through(r *rig) (epoch uint64, shard int) {
 	epoch = 4
-	r.applyTxn(core.Put(keys.ChainConst("s1", epoch), format.ChainConst{Stores: r.stores.ByClass[0], Pipeline: 2}.Encode()),
+	r.Edit(core.Put(keys.ChainConst("s1", epoch), format.ChainConst{Stores: r.Stores.ByClass[0], Pipeline: 2}.Encode()),
 		core.Put(keys.ChainHead("s1", epoch), format.ChainHead{State: format.ChainSettled, Checkpoint: 3, Cut: 3}.Encode()),
 		core.Put(keys.ChainTrim("s1", epoch), format.ChainTrim{Trimmed: 3, Rewritten: 3}.Encode()))
 	reaped(r)
-	return epoch, keys.ShardOfChain("s1", epoch, r.dials.Shards)
+	return epoch, keys.ShardOfChain("s1", epoch, r.Dials.Shards)
 }
 
 func (r *rig) onlyTheRecord(d *Decommission, v core.Verdict) {
-	r.t.Helper()
+	r.T.Helper()
 	if ks := r.keysOf("s1"); v != core.Done || !slices.Equal(ks, []string{keys.Decommission("s1")}) {
-		r.fail("%s %+v left %v", v, d.Report, ks)
+		r.Failf("%s %+v left %v", v, d.Report, ks)
 	}
 }
 
@@ -117,28 +118,26 @@ func (r *rig) onlyTheRecord(d *Decommission, v core.Verdict) {
 func TestWhatStandsOfTheStarGoes(t *testing.T) {
 	r := newRig(t)
 	epoch, shard := through(r)
-	r.start("forgetful", func(*rigProc) func(core.Turn) bool {
-		var c, w core.Call
-		put := false
-		return func(t core.Turn) bool {
-			if !put {
-				_, put = c.Await(t, core.Txn(core.PutLeased(keys.ChainLease("s1", epoch), "x"), core.PutLeased(keys.SettleClaim("s1", epoch), "x")))
-			}
-			if put {
-				w.Await(t, core.Wait(1<<60))
-			}
-			return false
+	var c, w core.Call
+	put := false
+	r.start("forgetful", func(t core.Turn, _ *core.Env) bool {
+		if !put {
+			_, put = c.Await(t, core.Txn(core.PutLeased(keys.ChainLease("s1", epoch), "x"), core.PutLeased(keys.SettleClaim("s1", epoch), "x")))
 		}
+		if put {
+			w.Await(t, core.Wait(1<<60))
+		}
+		return false
 	})
 	mark := format.SettleMarker{}.Encode()
-	others := []string{keys.DueSettle(keys.ShardOfChain("s10", 4, r.dials.Shards), 5, "s10", 4)}
+	others := []string{keys.DueSettle(keys.ShardOfChain("s10", 4, r.Dials.Shards), 5, "s10", 4)}
 	for i := range core.Ms(7) {
-		others = append(others, keys.DueTrimCheck(keys.ShardOfChain("t", uint64(i), r.dials.Shards), 10+i, "t", uint64(i)))
-		r.putRow(keys.DueSettle(shard, r.now+i<<40, "s1", epoch), mark)
-		r.putRow(keys.DueTrimCheck(shard, r.now+i<<40, "s1", epoch), format.TrimCheckMarker{}.Encode())
+		others = append(others, keys.DueTrimCheck(keys.ShardOfChain("t", uint64(i), r.Dials.Shards), 10+i, "t", uint64(i)))
+		r.PutRow(keys.DueSettle(shard, r.Now+i<<40, "s1", epoch), mark)
+		r.PutRow(keys.DueTrimCheck(shard, r.Now+i<<40, "s1", epoch), format.TrimCheckMarker{}.Encode())
 		for _, key := range []string{keys.DueSettle(shard, i, "s1", epoch), keys.DueTrimCheck(shard, i, "s1", epoch)} {
 			d, _ := keys.ParseDue(key)
-			r.putRow(keys.Park(d.Queue, key), format.Parked{Reason: "it fails"}.Encode())
+			r.PutRow(keys.Park(d.Queue, key), format.Parked{Reason: "it fails"}.Encode())
 		}
 	}
 	for _, k := range others {
@@ -146,7 +145,7 @@ func TestWhatStandsOfTheStarGoes(t *testing.T) {
 		if d, _ := keys.ParseDue(k); d.Queue == keys.TrimCheck {
 			val = format.TrimCheckMarker{}.Encode()
 		}
-		r.putRow(k, val)
+		r.PutRow(k, val)
 	}
 	d, v := r.decommission(Order{Star: "s1", Wait: true})
 	r.onlyTheRecord(d, v)
@@ -166,27 +165,27 @@ func TestWhatStandsOfTheStarGoes(t *testing.T) {
 func TestMarkersThatMove(t *testing.T) {
 	r := newRig(t)
 	epoch, shard := through(r)
-	r.dials.ScanPage = 5
+	r.Dials.ScanPage = 5
 	key := func(at core.Ms) string { return keys.DueSettle(shard, at, "s1", epoch) }
 	val := format.SettleMarker{}.Encode()
 	for _, at := range []core.Ms{1, 2, 3, 9} {
-		r.putRow(key(at), val)
+		r.PutRow(key(at), val)
 	}
 	moved, late := 0, false
-	r.deny = func(_ *rigProc, op *core.Op) (core.Outcome, bool) {
+	r.Deny = func(_ *machinetest.Process, op *core.Op) (core.Outcome, bool) {
 		if op.Kind == core.KTxn && len(op.Txn) == 2 && op.Txn[1].Verb == core.VDel && op.Txn[1].Version.Key == key(core.Ms(1+moved)) && moved < 2 {
 			moved++
-			r.applyTxn(core.Del(op.Txn[1].Version.Key), core.Put(key(4+core.Ms(moved)), val))
+			r.Land(core.Txn(core.Del(op.Txn[1].Version.Key), core.Put(key(4+core.Ms(moved)), val)))
 		}
 		return 0, false
 	}
-	r.seen = func(op *core.Op) {
+	r.AfterWrite = func(op *core.Op) {
 		if _, ok := r.row(keys.ChainConst("s1", epoch)); !ok && !late {
-			if n := r.count("due/settle/"); n > 0 {
-				r.fail("the record went under %d markers", n)
+			if n := len(r.Keys("due/settle/")); n > 0 {
+				r.Failf("the record went under %d markers", n)
 			}
 			late = true
-			r.putRow(key(r.now+7), val)
+			r.PutRow(key(r.Now+7), val)
 		}
 	}
 	d, v := r.decommission(Order{Star: "s1", Wait: true})
@@ -201,15 +200,15 @@ func TestRipenLeavesTheBackoff(t *testing.T) {
 	r := newRig(t)
 	drained(r)
 	r.decommission(Order{Star: "s1"})
-	r.passTime(r.dials.RequestLife)
+	r.passTime(r.Dials.RequestLife)
 	failing := r.first("due/denorm/")
 	d, _ := keys.ParseDue(failing)
 	val, _ := r.row(failing)
 	m, _ := format.DecodeBatchMarker(val)
 	was := keys.SchedDenorm(d.Shard, m.Ready, d.Star, d.Epoch, d.Slot)
-	m.Attempts, m.Ready = 3, r.now+5000
-	r.applyTxn(core.Put(failing, m.Encode()), core.Del(was), core.Put(keys.SchedDenorm(d.Shard, m.Ready, d.Star, d.Epoch, d.Slot), ""))
-	n := r.count("due/denorm/")
+	m.Attempts, m.Ready = 3, r.Now+5000
+	r.Land(core.Txn(core.Put(failing, m.Encode()), core.Del(was), core.Put(keys.SchedDenorm(d.Shard, m.Ready, d.Star, d.Epoch, d.Slot), "")))
+	n := len(r.Keys("due/denorm/"))
 	rep, v := r.decommission(Order{Star: "s1"})
 	if got, _ := r.row(failing); got != m.Encode() || v != core.Again || rep.Report.Ripened != int64(n-1) {
 		t.Errorf("%s %+v of %d markers", v, rep.Report, n)

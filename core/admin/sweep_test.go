@@ -34,21 +34,21 @@ func TestNoRecordGoesUnderATrimCheck(t *testing.T) {
 		return true
 	}
 	trimmed, rewrittenAt, reapedAt := false, core.Ms(0), core.Ms(0)
-	r.seen = func(*core.Op) {
-		if rewrittenAt == 0 && d.Report.Phase == format.DecommissionDraining && r.count("due/denorm/") == 0 {
-			rewrittenAt = r.now
+	r.AfterWrite = func(*core.Op) {
+		if rewrittenAt == 0 && d.Report.Phase == format.DecommissionDraining && len(r.Keys("due/denorm/")) == 0 {
+			rewrittenAt = r.Now
 		}
 		if _, ok := r.row(keys.ChainConst("s1", 1)); !ok && reapedAt == 0 {
-			if reapedAt = r.now; !trimmed {
-				r.fail("a record went before both chains were trimmed to their cuts")
+			if reapedAt = r.Now; !trimmed {
+				r.Failf("a record went before both chains were trimmed to their cuts")
 			}
 		}
 		trimmed = trimmed || whole()
 	}
-	r.runUntil("the end", func() bool { return p.done })
+	r.Until("the end", func() bool { return p.Done })
 	r.finished(d, *v, a, b)
-	if rewrittenAt == 0 || reapedAt-rewrittenAt < r.dials.ReadGrace {
-		t.Errorf("rewritten at %d, reaped at %d: less than a grace of %d", rewrittenAt, reapedAt, r.dials.ReadGrace)
+	if rewrittenAt == 0 || reapedAt-rewrittenAt < r.Dials.ReadGrace {
+		t.Errorf("rewritten at %d, reaped at %d: less than a grace of %d", rewrittenAt, reapedAt, r.Dials.ReadGrace)
 	}
 }
 
@@ -66,12 +66,12 @@ func TestASlotThatComesBackIsSwept(t *testing.T) {
 	}
 	var swept []core.Ms
 	step := 0
-	r.seen = func(op *core.Op) {
+	r.AfterWrite = func(op *core.Op) {
 		_, standing := r.row(keys.ChainConst("s1", 2))
 		val, _ := r.row(keys.Decommission("s1"))
 		g, _ := format.DecodeDecommission(val)
 		switch {
-		case step == 0 && g.Phase == format.DecommissionDraining && r.count("due/denorm/") == 0 && r.count("due/trimcheck/") == 0:
+		case step == 0 && g.Phase == format.DecommissionDraining && len(r.Keys("due/denorm/")) == 0 && len(r.Keys("due/trimcheck/")) == 0:
 			step++
 			come("std-a", 1, 0) // below trimmed
 			come("std-b", 2, 9) // above the cut, where no purge reaches
@@ -79,31 +79,31 @@ func TestASlotThatComesBackIsSwept(t *testing.T) {
 			step++
 			come("std-b", 1, 1)
 		case step == 2 && g.Phase == format.DecommissionSwept:
-			if r.objects("chain/s1/") > 0 {
-				r.fail("the first sweep left something")
+			if len(r.Objects("chain/s1/")) > 0 {
+				r.Failf("the first sweep left something")
 			}
-			swept = append(swept, r.now)
+			swept = append(swept, r.Now)
 			step++
 			come("std-a", 2, 0)
 		case step == 3 && g.Phase == format.DecommissionDone:
-			swept = append(swept, r.now)
+			swept = append(swept, r.Now)
 			step++
 		}
 	}
-	r.runUntil("the end", func() bool { return p.done })
+	r.Until("the end", func() bool { return p.Done })
 	r.finished(d, *v, a, b)
 	if step != 4 || d.Report.Swept != 4 {
 		t.Errorf("at %d, %+v", step, d.Report)
 	}
-	if swept[1]-swept[0] < r.dials.RequestLife {
-		t.Errorf("the sweeps lie %d ms apart, and a request lives %d", swept[1]-swept[0], r.dials.RequestLife)
+	if swept[1]-swept[0] < r.Dials.RequestLife {
+		t.Errorf("the sweeps lie %d ms apart, and a request lives %d", swept[1]-swept[0], r.Dials.RequestLife)
 	}
 }
 
 // reaped is a rig whose star has nothing left but its prefix.
 func reaped(r *rig) {
-	r.putRow(keys.Mint("s1", core.Standard), format.EncodeNumber(3))
-	r.putRow(keys.Decommission("s1"), format.Decommission{Phase: format.DecommissionDraining, Since: 1, Stores: []core.Store{"std-a", "std-b", "exp-a"}}.Encode())
+	r.PutRow(keys.Mint("s1", core.Standard), format.EncodeNumber(3))
+	r.PutRow(keys.Decommission("s1"), format.Decommission{Phase: format.DecommissionDraining, Since: 1, Stores: []core.Store{"std-a", "std-b", "exp-a"}}.Encode())
 }
 
 // C24: two of 10,000 keys in a dead star's prefix are foreign. They are reported,
@@ -114,9 +114,9 @@ func reaped(r *rig) {
 // Spec ND3.
 func TestForeignKeysStopNobody(t *testing.T) {
 	r := newRig(t)
-	r.dials.DeleteBatch = 1000
+	r.Dials.DeleteBatch = 1000
 	reaped(r)
-	r.unjudged = true // ten thousand judgements, of no interest here
+	r.Unchecked = true // ten thousand judgements, of no interest here
 	foreign := []core.Obj{
 		{Store: "std-a", Key: "chain/s1/backup.tar"},
 		{Store: "std-b", Key: keys.ChainPrefix("s1", 2) + "0000000000000001.bak"},
@@ -134,10 +134,10 @@ func TestForeignKeysStopNobody(t *testing.T) {
 	}
 	d, v := r.decommission(Order{Star: "s1", Wait: true})
 	if v != core.Done || d.Report.Swept != 9998 || d.Report.Foreign != 2 || !slices.Equal(d.Report.Named, foreign) {
-		r.fail("%s: swept %d, foreign %d %v", v, d.Report.Swept, d.Report.Foreign, d.Report.Named)
+		r.Failf("%s: swept %d, foreign %d %v", v, d.Report.Swept, d.Report.Foreign, d.Report.Named)
 	}
 	for _, o := range append(foreign, others...) {
-		if r.w.Bucket(o.Store).Lookup(o.Key) == nil {
+		if r.Bucket(o.Store).Lookup(o.Key) == nil {
 			t.Errorf("%v is gone", o)
 		}
 	}
@@ -154,13 +154,13 @@ func TestAStoreThatIsAway(t *testing.T) {
 	for _, st := range []core.Store{"std-a", "std-b"} {
 		r.object(core.Obj{Store: st, Key: keys.Slot("s1", 1, 0)}, format.EncodeFence("s1", 1, 0))
 	}
-	r.w.Bucket("std-a").Down = true
+	r.Bucket("std-a").Down = true
 	d, v := r.decommission(Order{Star: "s1"})
-	if v != core.Again || !slices.Equal(r.reasons(d), []Reason{Unanswered}) || d.Report.Blockers[0].Key != "std-a" || r.objects("chain/s1/") != 1 {
-		t.Fatalf("%s %+v, %d left", v, d.Report, r.objects("chain/s1/"))
+	if v != core.Again || !slices.Equal(r.reasons(d), []Reason{Unanswered}) || d.Report.Blockers[0].Key != "std-a" || len(r.Objects("chain/s1/")) != 1 {
+		t.Fatalf("%s %+v, %d left", v, d.Report, len(r.Objects("chain/s1/")))
 	}
-	r.w.Bucket("std-a").Down = false
-	if d, v := r.decommission(Order{Star: "s1", Wait: true}); v != core.Done || r.objects("chain/s1/") != 0 {
+	r.Bucket("std-a").Down = false
+	if d, v := r.decommission(Order{Star: "s1", Wait: true}); v != core.Done || len(r.Objects("chain/s1/")) != 0 {
 		t.Fatalf("%s %+v", v, d.Report)
 	}
 }
@@ -170,10 +170,10 @@ func TestAStoreThatIsAway(t *testing.T) {
 func TestASweepFromTheFuture(t *testing.T) {
 	r := newRig(t)
 	reaped(r)
-	r.putRow(keys.Decommission("s1"), format.Decommission{Phase: format.DecommissionSwept, SweptAt: r.now + 1<<40, Stores: []core.Store{"std-a"}}.Encode())
-	began := r.now
-	if d, v := r.decommission(Order{Star: "s1", Wait: true}); v != core.Done || r.now-began != r.dials.RequestLife {
-		t.Errorf("%s %+v after %d ms", v, d.Report, r.now-began)
+	r.PutRow(keys.Decommission("s1"), format.Decommission{Phase: format.DecommissionSwept, SweptAt: r.Now + 1<<40, Stores: []core.Store{"std-a"}}.Encode())
+	began := r.Now
+	if d, v := r.decommission(Order{Star: "s1", Wait: true}); v != core.Done || r.Now-began != r.Dials.RequestLife {
+		t.Errorf("%s %+v after %d ms", v, d.Report, r.Now-began)
 	}
 }
 

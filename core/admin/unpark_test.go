@@ -9,6 +9,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/plain"
 )
@@ -51,11 +52,11 @@ func parkedRows(now core.Ms) []parkedRow {
 }
 
 func parkAll(r *rig, ps []parkedRow) {
-	r.unjudged = true // the markers watch nothing
+	r.Unchecked = true // the markers watch nothing
 	for _, p := range ps {
-		r.putRow(p.park(), format.Parked{Reason: "why", At: r.now, Value: p.value}.Encode())
+		r.PutRow(p.park(), format.Parked{Reason: "why", At: r.Now, Value: p.value}.Encode())
 		if p.flag != "" {
-			r.putRow(p.marker, p.flag)
+			r.PutRow(p.marker, p.flag)
 		}
 	}
 }
@@ -63,24 +64,22 @@ func parkAll(r *rig, ps []parkedRow) {
 // unpark runs the verb to its end.
 func (r *rig) unpark(o Unparking) (*Unpark, core.Verdict) {
 	u, v, p := r.unparker(o)
-	r.runUntil("the end of the unparking", func() bool { return p.done })
+	r.Until("the end of the unparking", func() bool { return p.Done })
 	return u, *v
 }
 
-func (r *rig) unparker(o Unparking) (*Unpark, *core.Verdict, *rigProc) {
+func (r *rig) unparker(o Unparking) (*Unpark, *core.Verdict, *machinetest.Process) {
 	u, v := &Unpark{}, new(core.Verdict)
-	p := r.start("operator", func(p *rigProc) func(core.Turn) bool {
-		return func(t core.Turn) bool {
-			*v = u.Step(t, &p.env, &o)
-			return *v != core.Working
-		}
+	p := r.start("operator", func(t core.Turn, e *core.Env) bool {
+		*v = u.Step(t, e, &o)
+		return *v != core.Working
 	})
 	return u, v, p
 }
 
 func (r *rig) keys(prefix string) (ks []string) {
-	for i := range r.w.Meta.Len() {
-		if k := r.w.Meta.Row(i).Key; strings.HasPrefix(k, prefix) {
+	for i := range r.Meta.Len() {
+		if k := r.Meta.Row(i).Key; strings.HasPrefix(k, prefix) {
 			ks = append(ks, k)
 		}
 	}
@@ -95,14 +94,14 @@ func (p *parkedRow) isBack(r *rig, now core.Ms) error {
 		return fmt.Errorf("no marker %s", p.marker)
 	}
 	ripe := false
-	for shard := range r.dials.Shards {
+	for shard := range r.Dials.Shards {
 		until := now
 		if p.q == keys.Orphan {
-			until -= r.dials.OrphanGrace
+			until -= r.Dials.OrphanGrace
 		}
 		from, end := keys.DrainRange(p.q, shard, until)
-		for i := range r.w.Meta.Len() {
-			k := r.w.Meta.Row(i).Key
+		for i := range r.Meta.Len() {
+			k := r.Meta.Row(i).Key
 			ripe = ripe || k >= from && k < end
 		}
 	}
@@ -153,14 +152,14 @@ func (p *parkedRow) isBack(r *rig, now core.Ms) error {
 // Spec G8.
 func TestUnpark(t *testing.T) {
 	r := newRig(t)
-	ps := parkedRows(r.now)
+	ps := parkedRows(r.Now)
 	parkAll(r, ps)
 	u, v := r.unpark(Unparking{})
 	if v != core.Done || u.PutBack != int64(len(ps)) || u.Moot+u.Stays != 0 || len(r.keys("park/")) != 0 {
 		t.Fatalf("%s %+v, left %v", v, u, r.keys("park/"))
 	}
 	for _, p := range ps {
-		if err := p.isBack(r, r.now); err != nil {
+		if err := p.isBack(r, r.Now); err != nil {
 			t.Errorf("%s: %v", p.q, err)
 		}
 	}
@@ -172,7 +171,7 @@ func TestUnpark(t *testing.T) {
 		r := newRig(t)
 		parkAll(r, ps)
 		u, v := r.unpark(o)
-		if v != core.Done || u.PutBack != 1 || len(r.keys("park/")) != len(ps)-1 || ps[3].isBack(r, r.now) != nil {
+		if v != core.Done || u.PutBack != 1 || len(r.keys("park/")) != len(ps)-1 || ps[3].isBack(r, r.Now) != nil {
 			t.Errorf("%s: %s %+v, %v", name, v, u, r.keys("park/"))
 		}
 	}
@@ -185,16 +184,16 @@ func TestUnpark(t *testing.T) {
 // back; what does not decode stays parked and is named.
 func TestUnparkOfWhatHasMovedOn(t *testing.T) {
 	r := newRig(t)
-	ps := parkedRows(r.now)
+	ps := parkedRows(r.Now)
 	parkAll(r, ps)
 	fresh := format.ReapMarker{Dead: 5}.Encode()
-	r.putRow(ps[3].marker, fresh)
+	r.PutRow(ps[3].marker, fresh)
 	unflagged := format.BatchMarker{Birth: 1, Ready: 2, Slots: []format.BatchSlot{{Slot: 4}}}.Encode()
-	r.putRow(ps[6].marker, unflagged)
+	r.PutRow(ps[6].marker, unflagged)
 	op := core.Txn(core.Del(ps[7].marker))
-	r.land(&op, "")
-	r.putRow(ps[0].park(), format.Parked{Reason: "the marker does not decode", Value: "\xff"}.Encode())
-	r.putRow("park/reap/nonsense", "?")
+	r.Land(op)
+	r.PutRow(ps[0].park(), format.Parked{Reason: "the marker does not decode", Value: "\xff"}.Encode())
+	r.PutRow("park/reap/nonsense", "?")
 	u, v := r.unpark(Unparking{})
 	if v != core.Done || u.PutBack != 4 || u.Moot != 3 || u.Stays != 2 || len(u.Stuck) != 2 {
 		t.Errorf("%s %+v", v, u)
@@ -218,20 +217,20 @@ func TestUnparkOfWhatHasMovedOn(t *testing.T) {
 //
 // Spec G8.
 func TestUnparkConvergesAfterEveryCut(t *testing.T) {
-	for how := range cuts {
+	for _, how := range cuts {
 		for k := 0; ; k++ {
 			r := newRig(t)
-			ps := parkedRows(r.now)
+			ps := parkedRows(r.Now)
 			parkAll(r, ps)
 			watched := func(*core.Op) {
 				for _, p := range ps {
 					_, parked := r.row(p.park())
-					if !parked && p.isBack(r, r.now+1) != nil {
+					if !parked && p.isBack(r, r.Now+1) != nil {
 						t.Fatalf("%s effect %d: nothing watches for %s", how, k, p.marker)
 					}
 				}
 			}
-			r.seen = watched
+			r.AfterWrite = watched
 			_, v, p := r.unparker(Unparking{})
 			struck, late := r.cutAtEffect(p, k, how)
 			if !struck {
@@ -240,12 +239,12 @@ func TestUnparkConvergesAfterEveryCut(t *testing.T) {
 				}
 				break
 			}
-			r.now++ // the next put has another time
+			r.Now++ // the next put has another time
 			_, v2 := r.unpark(Unparking{})
 			if late != nil {
-				r.land(late, "")
+				r.Land(*late)
 			}
-			r.runUntil("both ended", func() bool { return p.done })
+			r.Until("both ended", func() bool { return p.Over() })
 			if v2 != core.Done || len(r.keys("park/")) != 0 {
 				t.Fatalf("%s effect %d: %s then %s, parked %v", how, k, *v, v2, r.keys("park/"))
 			}
@@ -260,14 +259,18 @@ func TestUnparkConvergesAfterEveryCut(t *testing.T) {
 // Without space nothing is put back, and it says so.
 func TestUnparkWithoutSpace(t *testing.T) {
 	r := newRig(t)
-	ps := parkedRows(r.now)
+	ps := parkedRows(r.Now)
 	parkAll(r, ps)
-	r.deny = func(_ *rigProc, op *core.Op) (core.Outcome, bool) { return core.NoSpace, op.Kind == core.KTxn }
+	r.Deny = func(_ *machinetest.Process, op *core.Op) (core.Outcome, bool) {
+		return core.NoSpace, op.Kind == core.KTxn
+	}
 	u, v := r.unpark(Unparking{})
 	if v != core.Done || u.PutBack != 0 || u.Stays != int64(len(ps)) || !strings.Contains(u.Stuck[0].Why, "no-space") || len(r.keys("park/")) != len(ps) {
 		t.Errorf("%s %+v", v, u)
 	}
-	r.deny = func(_ *rigProc, op *core.Op) (core.Outcome, bool) { return core.Unknown, op.Kind == core.KScan }
+	r.Deny = func(_ *machinetest.Process, op *core.Op) (core.Outcome, bool) {
+		return core.Unknown, op.Kind == core.KScan
+	}
 	if u, v := r.unpark(Unparking{}); v != core.Again || u.PutBack != 0 {
 		t.Errorf("of a page that cannot be read: %s %+v", v, u)
 	}

@@ -11,19 +11,19 @@ import (
 
 // answered runs a machine and answers its k-th effect with an outcome, as if it
 // had not taken effect; it reports whether there was a k-th.
-func (p *labProc) answered(k int, o core.Outcome) bool {
-	for n := 0; !p.done; n++ {
-		i := p.nextEffect(pickFirst)
+func answered(p *labProc, k int, o core.Outcome) bool {
+	for n := 0; !p.Done; n++ {
+		i := nextEffect(p, pickFirst)
 		if i < 0 {
 			return false
 		}
 		if n != k {
-			p.answer(i)
+			p.Answer(i)
 			continue
 		}
-		p.deliver(i, core.Reply{Outcome: o})
-		p.runUntilWait()
-		p.l.expire(p.env.Process)
+		p.Deliver(i, core.Reply{Outcome: o})
+		p.RunUntilWait()
+		p.LoseSession()
 		return true
 	}
 	return false
@@ -49,7 +49,7 @@ func TestEveryAnswerOfEveryDuty(t *testing.T) {
 		"settle rewrite": {smallRewrite, (*lab).settleRewrite, (*lab).settledCheck},
 		"settle rewrite multipart": {func() *lab {
 			l := smallRewrite()
-			l.dials.PartMin, l.dials.PartMax = recordSize, 2*recordSize
+			l.Dials.PartMin, l.Dials.PartMax = recordSize, 2*recordSize
 			return l
 		}, (*lab).settleRewrite, (*lab).settledCheck},
 		"gc":        {func() *lab { l, _ := gcWorld(t); return l }, (*lab).gc, (*lab).settledCheck},
@@ -63,8 +63,8 @@ func TestEveryAnswerOfEveryDuty(t *testing.T) {
 			l, a, b := trimWorld(t)
 			l.complete(a)
 			l.complete(b)
-			l.putRow(keys.ChainTrim("s", 1), format.ChainTrim{Rewritten: 2, RewrittenAt: l.now - l.dials.ReadGrace}.Encode())
-			l.now = l.dials.GraceEnd(l.now)
+			l.PutRow(keys.ChainTrim("s", 1), format.ChainTrim{Rewritten: 2, RewrittenAt: l.Now - l.Dials.ReadGrace}.Encode())
+			l.Now = l.Dials.GraceEnd(l.Now)
 			return l
 		}, func(l *lab) *labProc { return l.startProcess(startPass(keys.TrimCheck, runTrimCheck)) }, func(l *lab, at string) {
 			if l.slots() != 0 {
@@ -79,7 +79,7 @@ func TestEveryAnswerOfEveryDuty(t *testing.T) {
 			}
 			for k := 0; ; k++ {
 				l := world.cloneWorld()
-				if !duty.start(l).answered(k, o) {
+				if !answered(duty.start(l), k, o) {
 					break
 				}
 				n++
@@ -107,24 +107,24 @@ func TestAnHourOfOneAnswer(t *testing.T) {
 				continue // definite: markers are parked
 			}
 			l := rewriteWorld(t)
-			l.dials.PollEvery = 300_000
+			l.Dials.PollEvery = 300_000
 			l.ripe(core.Express)
 			l.remove(2)
 			p := l.auditor(0)
 			l.deny = func(op *core.Op) (core.Outcome, bool) {
 				return o, store && op.IsStore() || !store && op.IsMeta()
 			}
-			objs := len(l.objs)
-			l.runProcessesUntil(l.now+3_600_000, p)
-			if len(l.objs) != objs {
-				t.Errorf("%s, store %v: %d objects of %d", o, store, len(l.objs), objs)
+			objs := len(l.Objects(""))
+			l.runProcessesUntil(l.Now+3_600_000, p)
+			if len(l.Objects("")) != objs {
+				t.Errorf("%s, store %v: %d objects of %d", o, store, len(l.Objects("")), objs)
 			}
-			if n := len(l.keys("park/")); n != 0 {
-				t.Errorf("%s, store %v: parked %v", o, store, l.keys("park/"))
+			if n := len(l.Keys("park/")); n != 0 {
+				t.Errorf("%s, store %v: parked %v", o, store, l.Keys("park/"))
 			}
 			l.deny = nil
-			l.runProcessesUntil(l.now+24*3_600_000, p)
-			l.expire(p.env.Process)
+			l.runProcessesUntil(l.Now+24*3_600_000, p)
+			p.LoseSession()
 			l.settledCheck(fmt.Sprintf("%s, store %v", o, store))
 		}
 	}

@@ -9,34 +9,27 @@ import (
 	"nova/core/keys"
 )
 
-type labAuditor struct {
-	a Auditor
-	e *core.Env
-}
-
-func (x *labAuditor) Step(t core.Turn) bool { return x.a.Step(t, x.e) }
-
 func (l *lab) auditor(qs QueueSet) *labProc {
-	return l.startProcess(func(e *core.Env) core.Machine { return &labAuditor{Auditor{Queues: qs}, e} })
+	return l.startProcess((&Auditor{Queues: qs}).Step)
 }
 
 // runProcessesUntil lets processes run until a time: everything that is pending first, then
 // the clock moves to the first wait.
 func (l *lab) runProcessesUntil(until core.Ms, ps ...*labProc) {
-	l.t.Helper()
-	for l.now < until {
+	l.T.Helper()
+	for l.Now < until {
 		next := until
 		for _, p := range ps {
-			p.runUntilWait()
-			for i := range p.pending {
-				next = min(next, p.pending[i].Op.Until)
+			p.RunUntilWait()
+			for i := range p.Pending {
+				next = min(next, p.Pending[i].Op.Until)
 			}
 		}
-		l.now = max(l.now, next)
+		l.Now = max(l.Now, next)
 		for _, p := range ps {
-			for i := 0; i < len(p.pending); i++ {
-				if p.pending[i].Op.Kind == core.KWait && p.pending[i].Op.Until <= l.now {
-					p.deliver(i, core.Reply{})
+			for i := 0; i < len(p.Pending); i++ {
+				if p.Pending[i].Op.Kind == core.KWait && p.Pending[i].Op.Until <= l.Now {
+					p.Deliver(i, core.Reply{})
 					i = -1
 				}
 			}
@@ -52,13 +45,13 @@ func (l *lab) runProcessesUntil(until core.Ms, ps ...*labProc) {
 // Spec L8.
 func TestAuditorsToTheFixedPoint(t *testing.T) {
 	l := rewriteWorld(t)
-	l.dials.PollEvery = 30_000
+	l.Dials.PollEvery = 30_000
 	l.create(9, 0)
 	l.addBatch("s", 1, true, []append1{{9, 2}, {1, 1}})
 	ps := []*labProc{l.auditor(0), l.auditor(0)}
-	begin := l.now
+	begin := l.Now
 	l.runProcessesUntil(begin+600_000, ps...)
-	if n := len(l.keys("auditor/")); n != 2 {
+	if n := len(l.Keys("auditor/")); n != 2 {
 		t.Errorf("%d auditors are registered", n)
 	}
 	l.remove(9)
@@ -67,10 +60,10 @@ func TestAuditorsToTheFixedPoint(t *testing.T) {
 		t.Errorf("left of the deleted stream: %v", left)
 	}
 	l.settledCheck("end")
-	wrote := l.wrote
-	l.runProcessesUntil(l.now+3_600_000, ps...)
-	if l.wrote != wrote {
-		t.Errorf("%d writes at the fixed point", l.wrote-wrote)
+	wrote := l.Writes
+	l.runProcessesUntil(l.Now+3_600_000, ps...)
+	if l.Writes != wrote {
+		t.Errorf("%d writes at the fixed point", l.Writes-wrote)
 	}
 }
 
@@ -79,8 +72,8 @@ func TestAuditorRunsItsQueuesOnly(t *testing.T) {
 	l := rewriteWorld(t)
 	l.ripe(core.Express)
 	p := l.auditor(Only(keys.TrimCheck, keys.Reap))
-	l.runProcessesUntil(l.now+3_600_000, p)
-	if n := len(l.keys("due/denorm")); n != 3 {
+	l.runProcessesUntil(l.Now+3_600_000, p)
+	if n := len(l.Keys("due/denorm")); n != 3 {
 		t.Errorf("%d of 3 batch markers stand", n)
 	}
 }
@@ -90,10 +83,10 @@ func TestAuditorRunsItsQueuesOnly(t *testing.T) {
 func TestAuditorRegisters(t *testing.T) {
 	l := newLab(t)
 	p := l.auditor(Only(keys.TrimCheck))
-	p.runUntilWait()
-	l.expire(p.env.Process)
-	l.runProcessesUntil(l.now+2*l.dials.SessionTTL, p)
-	if n := len(l.keys("auditor/")); n != 1 {
+	p.RunUntilWait()
+	p.LoseSession()
+	l.runProcessesUntil(l.Now+2*l.Dials.SessionTTL, p)
+	if n := len(l.Keys("auditor/")); n != 1 {
 		t.Errorf("%d registrations", n)
 	}
 	l, a, b := trimWorld(t)
@@ -102,7 +95,7 @@ func TestAuditorRegisters(t *testing.T) {
 	l.deny = func(op *core.Op) (core.Outcome, bool) {
 		return core.NoSpace, op.Kind == core.KTxn && op.Txn[len(op.Txn)-1].Verb == core.VPutLeased
 	}
-	l.runProcessesUntil(l.now+3_600_000, l.auditor(0))
+	l.runProcessesUntil(l.Now+3_600_000, l.auditor(0))
 	if l.slots() != 0 {
 		t.Errorf("%d slots are left", l.slots())
 	}
@@ -116,15 +109,15 @@ func TestAuditorRegisters(t *testing.T) {
 // age cap
 func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 	l := rewriteWorld(t)
-	l.dials.PollEvery = 30_000
+	l.Dials.PollEvery = 30_000
 	born := map[core.Obj]core.Ms{}
 	settled := 0
 	l.deny = func(*core.Op) (core.Outcome, bool) {
-		trim, err := format.DecodeChainTrim(l.rows[keys.ChainTrim("s", 1)].Val)
+		trim, err := format.DecodeChainTrim(l.Row(keys.ChainTrim("s", 1)).Val)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for o := range l.objs {
+		for _, o := range l.Objects("") {
 			if o.Store == "std" {
 				settled++
 				continue
@@ -134,13 +127,13 @@ func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 				t.Fatalf("%v is no chain slot", o)
 			}
 			if _, ok := born[o]; !ok {
-				born[o] = l.now
+				born[o] = l.Now
 			}
 			if slot < trim.Trimmed {
 				t.Fatalf("%v stands below the trimmed cursor %d", o, trim.Trimmed)
 			}
-			if most := l.dials.AgeCap[core.Express] + 2*(l.dials.ReadGrace+l.dials.ReapBucket) + 10*l.dials.PollEvery; l.now-born[o] > most {
-				t.Fatalf("%v has stood for %d ms: the age cap is %d", o, l.now-born[o], l.dials.AgeCap[core.Express])
+			if most := l.Dials.AgeCap[core.Express] + 2*(l.Dials.ReadGrace+l.Dials.ReapBucket) + 10*l.Dials.PollEvery; l.Now-born[o] > most {
+				t.Fatalf("%v has stood for %d ms: the age cap is %d", o, l.Now-born[o], l.Dials.AgeCap[core.Express])
 			}
 		}
 		return core.OK, false
@@ -148,9 +141,9 @@ func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 	ps := []*labProc{l.auditor(0), l.auditor(0)}
 	for i := range 6 { // the stream goes on, with batches that cross and batches that do not
 		l.addBatch("s", 1, i%2 == 0, []append1{{1, 2}, {2, 1}}, []append1{{3, 1}})
-		l.runProcessesUntil(l.now+20*60_000, ps...)
+		l.runProcessesUntil(l.Now+20*60_000, ps...)
 	}
-	l.runProcessesUntil(l.now+4*3_600_000, ps...)
+	l.runProcessesUntil(l.Now+4*3_600_000, ps...)
 	if len(born) < 12 || settled == 0 || l.slots() != 0 {
 		t.Errorf("%d express objects were seen, %d slots are left, settled objects were seen %d times", len(born), l.slots(), settled)
 	}
@@ -166,12 +159,12 @@ func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 // marker or a ref
 func TestAuditorsSendNothingToTheStoresOnTheirOwn(t *testing.T) {
 	l := rewriteWorld(t)
-	l.dials.PollEvery = 60_000
+	l.Dials.PollEvery = 60_000
 	ps := []*labProc{l.auditor(0), l.auditor(0)}
-	l.runProcessesUntil(l.now+12*3_600_000, ps...)
+	l.runProcessesUntil(l.Now+12*3_600_000, ps...)
 	l.settledCheck("settled")
 	stray := core.Obj{Store: "std", Key: keys.Settled{Bucket: "b", Stream: 77, Epoch: 1, HasInc: true}.Key()}
-	l.objs[stray] = "no row names it"
+	l.PutObject(stray, "no row names it")
 	passes := 0
 	l.deny = func(op *core.Op) (core.Outcome, bool) {
 		if op.IsStore() || op.Kind == core.KStage {
@@ -185,9 +178,9 @@ func TestAuditorsSendNothingToTheStoresOnTheirOwn(t *testing.T) {
 		}
 		return core.OK, false
 	}
-	wrote := l.wrote
-	l.runProcessesUntil(l.now+10*24*3_600_000, ps...)
-	if l.wrote != wrote || passes < 1000 || l.objs[stray] == "" {
-		t.Errorf("%d writes in %d scans of ten quiet days; the stray object stands: %v", l.wrote-wrote, passes, l.objs[stray] != "")
+	wrote := l.Writes
+	l.runProcessesUntil(l.Now+10*24*3_600_000, ps...)
+	if l.Writes != wrote || passes < 1000 || l.Object(stray) == "" {
+		t.Errorf("%d writes in %d scans of ten quiet days; the stray object stands: %v", l.Writes-wrote, passes, l.Object(stray) != "")
 	}
 }

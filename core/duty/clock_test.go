@@ -14,27 +14,26 @@ const tenYears = core.Ms(10 * 365 * 86_400_000)
 // first operation that back picks, and wrong and right again before those that the
 // others pick in their turn. While it is wrong its host lets nothing out that changes
 // anything.
-func (p *labProc) runWithClockAhead(back func(op *core.Op) bool, others ...func(op *core.Op) bool) (all bool) {
-	l := p.l
+func (l *lab) runWithClockAhead(p *labProc, back func(op *core.Op) bool, others ...func(op *core.Op) bool) (all bool) {
 	turns, wrong := append([]func(*core.Op) bool{back}, others...), true
-	for !p.done {
-		i := p.nextEffect(pickFirst)
+	for !p.Done {
+		i := nextEffect(p, pickFirst)
 		if i < 0 {
 			break
 		}
-		op, sentWrong := &p.pending[i].Op, wrong
+		op, sentWrong := &p.Pending[i].Op, wrong
 		if len(turns) > 0 && turns[0](op) {
 			if turns, wrong = turns[1:], !wrong; wrong {
-				l.now += tenYears
+				l.Now += tenYears
 			} else {
-				l.now -= tenYears
+				l.Now -= tenYears
 			}
 		}
 		if sentWrong && op.Mutates() {
-			p.deliver(i, core.Reply{Outcome: core.Refused})
+			p.Deliver(i, core.Reply{Outcome: core.Refused})
 			continue
 		}
-		p.answer(i)
+		p.Answer(i)
 	}
 	return len(turns) == 0
 }
@@ -47,23 +46,23 @@ func (p *labProc) runWithClockAhead(back func(op *core.Op) bool, others ...func(
 // Spec C7.
 func TestAReapThatAWrongClockBegan(t *testing.T) {
 	l, e, obj := worldWithReapCheck(t, false)
-	for _, k := range l.keys("due/reap/") {
-		delete(l.rows, k)
+	for _, k := range l.Keys("due/reap/") {
+		l.DeleteRow(k)
 	}
-	ripe := l.dials.GraceEnd(l.now)
-	key := keys.DueReap(keys.ShardOfObject(obj.Key, l.dials.Shards), ripe, obj.Key)
-	l.putRow(key, format.ReapMarker{Class: e.Class, Footer: e.Footer, Confirmed: true}.Encode())
-	l.now += tenYears
-	if !reapPass(l).runWithClockAhead(func(op *core.Op) bool { return op.Kind == core.KReadRange }) {
+	ripe := l.Dials.GraceEnd(l.Now)
+	key := keys.DueReap(keys.ShardOfObject(obj.Key, l.Dials.Shards), ripe, obj.Key)
+	l.PutRow(key, format.ReapMarker{Class: e.Class, Footer: e.Footer, Confirmed: true}.Encode())
+	l.Now += tenYears
+	if !l.runWithClockAhead(reapPass(l), func(op *core.Op) bool { return op.Kind == core.KReadRange }) {
 		t.Fatal("the clock was never set right")
 	}
 	ms, dues := l.markers()
-	if _, stands := l.objs[obj]; !stands || len(ms) != 1 || !ms[0].Confirmed || dues[0].At != ripe {
-		t.Fatalf("the object stands: %v; the markers are %+v at %v, want one at %d", stands, ms, dues, ripe)
+	if !l.HasObject(obj) || len(ms) != 1 || !ms[0].Confirmed || dues[0].At != ripe {
+		t.Fatalf("the object stands: %v; the markers are %+v at %v, want one at %d", l.HasObject(obj), ms, dues, ripe)
 	}
-	l.now = ripe
+	l.Now = ripe
 	drainReap(l)
-	if _, stands := l.objs[obj]; stands {
+	if l.HasObject(obj) {
 		t.Error("its grace is over, and it stands")
 	}
 }
@@ -74,22 +73,22 @@ func TestAReapThatAWrongClockBegan(t *testing.T) {
 // Spec C7.
 func TestATrimThatAWrongClockBegan(t *testing.T) {
 	l, a, b := trimWorld(t)
-	l.dials.DeleteBatch = 1
+	l.Dials.DeleteBatch = 1
 	l.complete(a)
 	l.complete(b)
-	rewritten := l.now
-	l.putRow(keys.ChainTrim("s", 1), format.ChainTrim{Rewritten: 4, RewrittenAt: rewritten}.Encode())
+	rewritten := l.Now
+	l.PutRow(keys.ChainTrim("s", 1), format.ChainTrim{Rewritten: 4, RewrittenAt: rewritten}.Encode())
 	all := l.slots()
-	l.now += tenYears
-	if !l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).runWithClockAhead(func(op *core.Op) bool { return op.Kind == core.KDelete }) {
+	l.Now += tenYears
+	if !l.runWithClockAhead(l.startProcess(startPass(keys.TrimCheck, runTrimCheck)), func(op *core.Op) bool { return op.Kind == core.KDelete }) {
 		t.Fatal("the clock was never set right")
 	}
 	if l.slots() != all {
-		t.Fatalf("%d of %d slots stand %d ms after they were seen to be rewritten", l.slots(), all, l.now-rewritten)
+		t.Fatalf("%d of %d slots stand %d ms after they were seen to be rewritten", l.slots(), all, l.Now-rewritten)
 	}
 	l.drainTrim(1 << 60)
-	if l.slots() != 0 || l.now < rewritten+l.dials.ReadGrace {
-		t.Errorf("%d slots after %d ms", l.slots(), l.now-rewritten)
+	if l.slots() != 0 || l.Now < rewritten+l.Dials.ReadGrace {
+		t.Errorf("%d slots after %d ms", l.slots(), l.Now-rewritten)
 	}
 }
 
@@ -99,23 +98,26 @@ func TestATrimThatAWrongClockBegan(t *testing.T) {
 // Spec C7.
 func TestADrainDoesNotSleepForTenYears(t *testing.T) {
 	l := newLab(t)
-	l.now += tenYears
-	d := &foreverDrain[toy]{q: keys.Reap, run: toyRun(allDone)}
-	p := l.startProcess(func(e *core.Env) core.Machine { d.e = e; return d })
+	l.Now += tenYears
+	var d Drain[toy]
+	p := l.startProcess(func(t core.Turn, e *core.Env) bool {
+		d.Step(t, e, keys.Reap, toyRun(allDone))
+		return false
+	})
 	scans := 0
-	p.runWithClockAhead(func(op *core.Op) bool {
+	l.runWithClockAhead(p, func(op *core.Op) bool {
 		if op.Kind == core.KScan {
 			scans++
 		}
 		return scans == 2 // the first asks who is alive
 	})
-	if len(p.pending) != 1 || p.pending[0].Op.Kind != core.KWait || p.pending[0].Op.Until > l.now+l.dials.PollEvery {
-		t.Fatalf("at %d it waits for %v", l.now, p.pending)
+	if len(p.Pending) != 1 || p.Pending[0].Op.Kind != core.KWait || p.Pending[0].Op.Until > l.Now+l.Dials.PollEvery {
+		t.Fatalf("at %d it waits for %v", l.Now, p.Pending)
 	}
-	d.d.looked = l.now + tenYears // it looked by a wrong clock
-	p.endFirstWait()
-	p.runUntilWait()
-	if d.d.looked > l.now {
+	d.looked = l.Now + tenYears // it looked by a wrong clock
+	l.endFirstWait(p)
+	p.RunUntilWait()
+	if d.looked > l.Now {
 		t.Error("it will not look for what is dated far ahead for ten years")
 	}
 }
@@ -128,19 +130,19 @@ func TestAJudgementThatAWrongClockBegan(t *testing.T) {
 	for what, back := range map[string]core.Kind{"tail": core.KReadTail, "listing": core.KListUploads} {
 		l := transit(t)
 		_, p := l.move()
-		p.runPast(core.KComplete)
-		l.now += l.dials.OrphanGrace + 1
-		orphanPass(l).runUntilWait()
-		looked := l.now
-		l.now += tenYears
-		if !orphanPass(l).runWithClockAhead(func(op *core.Op) bool { return op.Kind == back }) {
+		p.RunPast(core.KComplete)
+		l.Now += l.Dials.OrphanGrace + 1
+		orphanPass(l).RunUntilWait()
+		looked := l.Now
+		l.Now += tenYears
+		if !l.runWithClockAhead(orphanPass(l), func(op *core.Op) bool { return op.Kind == back }) {
 			t.Fatal("the clock was never set right")
 		}
-		if l.settledObjects() != 1 || len(l.keys("due/orphan/")) != 1 {
-			t.Errorf("%s: %d objects, intents %v", what, l.settledObjects(), l.keys("due/orphan/"))
+		if l.settledObjects() != 1 || len(l.Keys("due/orphan/")) != 1 {
+			t.Errorf("%s: %d objects, intents %v", what, l.settledObjects(), l.Keys("due/orphan/"))
 		}
-		l.now = looked + l.dials.ReadGrace
-		orphanPass(l).runUntilWait()
+		l.Now = looked + l.Dials.ReadGrace
+		orphanPass(l).RunUntilWait()
 		if l.settledObjects() != 0 {
 			t.Errorf("%s: its grace is over, and it stands", what)
 		}
@@ -157,23 +159,23 @@ func TestAFinalWalkThatAWrongClockBegan(t *testing.T) {
 	for _, k := range markers {
 		l.resolve(k)
 	}
-	l.startProcess(startPass(keys.Teardown, runTeardown)).runUntilWait()
-	from, _ := keys.RipeMarkersRange(keys.Teardown, keys.ShardOfStream(1, l.dials.Shards), 0)
-	final := l.keys(from)
+	l.startProcess(startPass(keys.Teardown, runTeardown)).RunUntilWait()
+	from, _ := keys.RipeMarkersRange(keys.Teardown, keys.ShardOfStream(1, l.Dials.Shards), 0)
+	final := l.Keys(from)
 	if len(final) != 1 {
 		t.Fatalf("the final walk is armed as %v", final)
 	}
-	quiet := l.now + l.dials.Quiesce
-	l.now += tenYears
-	if !l.startProcess(startPass(keys.Teardown, runTeardown)).runWithClockAhead(func(op *core.Op) bool { return op.Kind == core.KGet && op.Key == keys.Stream(1) }) {
+	quiet := l.Now + l.Dials.Quiesce
+	l.Now += tenYears
+	if !l.runWithClockAhead(l.startProcess(startPass(keys.Teardown, runTeardown)), func(op *core.Op) bool { return op.Kind == core.KGet && op.Key == keys.Stream(1) }) {
 		t.Fatal("the clock was never set right")
 	}
-	if _, ok := l.rows[keys.Stream(1)]; !ok {
-		t.Fatalf("the tombstone is gone %d ms too early", quiet-l.now)
+	if !l.HasRow(keys.Stream(1)) {
+		t.Fatalf("the tombstone is gone %d ms too early", quiet-l.Now)
 	}
 	l.drainTeardown(1 << 60)
-	if left := l.rowsOfStream(1); len(left) != 0 || l.now < quiet {
-		t.Errorf("after all, at %d of %d: %v", l.now, quiet, left)
+	if left := l.rowsOfStream(1); len(left) != 0 || l.Now < quiet {
+		t.Errorf("after all, at %d of %d: %v", l.Now, quiet, left)
 	}
 }
 
@@ -184,19 +186,19 @@ func TestAFinalWalkThatAWrongClockBegan(t *testing.T) {
 // Spec C7, F11.
 func TestAPurgeThatAWrongClockBegan(t *testing.T) {
 	l := settleWorld(t)
-	l.dials.FootersAbreast = 1
-	l.now += tenYears
+	l.Dials.FootersAbreast = 1
+	l.Now += tenYears
 	standing := 0
 	once := func(*core.Op) bool { return true }
 	swept := func(op *core.Op) bool {
-		standing = len(l.objs)
+		standing = len(l.Objects(""))
 		return op.Kind == core.KGet && op.Key == keys.ChainHead("s", 1) && l.head().State == format.ChainSwept
 	}
-	if !settlePass(l).runWithClockAhead(once, swept, func(op *core.Op) bool { return op.Kind == core.KDelete }) {
+	if !l.runWithClockAhead(settlePass(l), once, swept, func(op *core.Op) bool { return op.Kind == core.KDelete }) {
 		t.Fatal("the clock was not set right, wrong and right again")
 	}
-	if h := l.head(); h.State != format.ChainSwept || len(l.objs) != standing {
-		t.Fatalf("%d ms after it was swept the chain is %v, and %d of %d objects stand", l.now-h.SweptAt, h.State, len(l.objs), standing)
+	if h := l.head(); h.State != format.ChainSwept || len(l.Objects("")) != standing {
+		t.Fatalf("%d ms after it was swept the chain is %v, and %d of %d objects stand", l.Now-h.SweptAt, h.State, len(l.Objects("")), standing)
 	}
 	l.drainSettle()
 	settledWell(l, "in the end")
@@ -211,13 +213,13 @@ func TestARetentionThatAWrongClockBegan(t *testing.T) {
 		if what == "none" {
 			l.create(1, testAge)
 		}
-		due := keys.DueRetention(keys.ShardOfStream(1, l.dials.Shards), l.now+testAge/2, 1)
-		l.putRow(due, format.RetentionMarker{}.Encode())
-		l.now += tenYears
-		if !l.retention().runWithClockAhead(func(op *core.Op) bool { return op.Kind == core.KGet && op.Key == keys.Trim(1) }) {
+		due := keys.DueRetention(keys.ShardOfStream(1, l.Dials.Shards), l.Now+testAge/2, 1)
+		l.PutRow(due, format.RetentionMarker{}.Encode())
+		l.Now += tenYears
+		if !l.runWithClockAhead(l.retention(), func(op *core.Op) bool { return op.Kind == core.KGet && op.Key == keys.Trim(1) }) {
 			t.Fatalf("%s: the clock was never set right", what)
 		}
-		if ks := l.keys("due/retention"); l.mark(1) != 0 || len(ks) != 1 || ks[0] < due {
+		if ks := l.Keys("due/retention"); l.mark(1) != 0 || len(ks) != 1 || ks[0] < due {
 			t.Errorf("%s: the watermark is %d, the markers are %v, want none before %s", what, l.mark(1), ks, due)
 		}
 	}
@@ -239,26 +241,26 @@ func TestAReapWhoseAnswerCameByAWrongClock(t *testing.T) {
 		}
 		return core.OK, false
 	}
-	seen, asked := l.now, false
+	seen, asked := l.Now, false
 	p := reapPass(l)
-	for !p.done {
-		i := p.nextEffect(pickFirst)
+	for !p.Done {
+		i := nextEffect(p, pickFirst)
 		if i < 0 {
 			break
 		}
-		r := l.apply(&p.pending[i].Op, p.env.Process)
+		r := p.Perform(p.Pending[i].Op)
 		if r.Outcome != core.NoSpace {
-			p.deliver(i, r)
+			p.Deliver(i, r)
 			continue
 		}
-		l.now -= 6 * 3_600_000
-		p.deliver(i, r)
-		l.now += 6 * 3_600_000
-		for k := range p.pending {
-			if op := &p.pending[k].Op; op.Kind == core.KWait {
+		l.Now -= 6 * 3_600_000
+		p.Deliver(i, r)
+		l.Now += 6 * 3_600_000
+		for k := range p.Pending {
+			if op := &p.Pending[k].Op; op.Kind == core.KWait {
 				asked = true
-				if op.Until < seen+l.dials.ReadGrace {
-					t.Errorf("it waits until %d; it was seen at %d, and the read grace is %d", op.Until, seen, l.dials.ReadGrace)
+				if op.Until < seen+l.Dials.ReadGrace {
+					t.Errorf("it waits until %d; it was seen at %d, and the read grace is %d", op.Until, seen, l.Dials.ReadGrace)
 				}
 			}
 		}
@@ -266,9 +268,9 @@ func TestAReapWhoseAnswerCameByAWrongClock(t *testing.T) {
 	if !asked {
 		t.Fatal("it never waited")
 	}
-	l.now = seen + l.dials.ReadGrace - 1
-	p.runUntilWait()
-	if _, stands := l.objs[obj]; !stands {
-		t.Errorf("the object went %d ms after it was seen to be dead, and the read grace is %d", l.now-seen, l.dials.ReadGrace)
+	l.Now = seen + l.Dials.ReadGrace - 1
+	p.RunUntilWait()
+	if !l.HasObject(obj) {
+		t.Errorf("the object went %d ms after it was seen to be dead, and the read grace is %d", l.Now-seen, l.Dials.ReadGrace)
 	}
 }

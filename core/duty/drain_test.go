@@ -7,6 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 )
 
@@ -29,36 +30,37 @@ func toyRun(verdict func(due *Due) core.Verdict) Run[toy] {
 
 func allDone(*Due) core.Verdict { return core.Done }
 
-// armMarker puts marker i of a queue, ripe at a time, and its schedule row.
+// armMarker puts marker i of a queue, ripe at a time, and its schedule row. All are in shard 0.
 func (l *lab) armMarker(q keys.Queue, i int, at core.Ms) (marker string) {
+	l.Tolerated = []string{"in a shard where no duty looks", "names no incarnation"}
 	object := fmt.Sprintf("data/b/%016x/%016x/%016x", i, 1, 0)
 	switch q {
 	case keys.Teardown:
 		marker = keys.DueTeardown(0, at, uint64(i), false)
-		l.putRow(marker, format.TeardownMarker{DeletedAt: 7}.Encode())
+		l.PutRow(marker, format.TeardownMarker{DeletedAt: 7}.Encode())
 	case keys.Settle:
 		marker = keys.DueSettle(0, at, "s", uint64(i))
-		l.putRow(marker, format.SettleMarker{}.Encode())
+		l.PutRow(marker, format.SettleMarker{}.Encode())
 	case keys.Retention:
 		marker = keys.DueRetention(0, at, uint64(i))
-		l.putRow(marker, format.RetentionMarker{}.Encode())
+		l.PutRow(marker, format.RetentionMarker{}.Encode())
 	case keys.Reap:
 		marker = keys.DueReap(0, at, object)
-		l.putRow(marker, format.ReapMarker{Confirmed: true}.Encode())
+		l.PutRow(marker, format.ReapMarker{Confirmed: true}.Encode())
 	case keys.TrimCheck:
 		marker = keys.DueTrimCheck(0, at, "s", uint64(i))
-		l.putRow(marker, format.TrimCheckMarker{}.Encode())
+		l.PutRow(marker, format.TrimCheckMarker{}.Encode())
 	case keys.Denorm:
 		marker = keys.DueDenorm(0, "s", uint64(i), 0)
-		l.putRow(marker, format.BatchMarker{Ready: at, Slots: []format.BatchSlot{{Slot: 0}}}.Encode())
-		l.putRow(keys.SchedDenorm(0, at, "s", uint64(i), 0), "")
+		l.PutRow(marker, format.BatchMarker{Ready: at, Slots: []format.BatchSlot{{Slot: 0}}}.Encode())
+		l.PutRow(keys.SchedDenorm(0, at, "s", uint64(i), 0), "")
 	case keys.GC:
 		marker = keys.DueGC(0, int64(1_000_000-i), object)
-		l.putRow(marker, format.ReapMarker{NotBefore: at}.Encode())
+		l.PutRow(marker, format.ReapMarker{NotBefore: at}.Encode())
 	case keys.Orphan:
 		marker = keys.DueOrphan(0, object)
-		l.putRow(marker, format.Intent{Birth: at - l.dials.OrphanGrace}.Encode())
-		l.putRow(keys.SchedOrphan(0, at-l.dials.OrphanGrace, object), "")
+		l.PutRow(marker, format.Intent{Birth: at - l.Dials.OrphanGrace}.Encode())
+		l.PutRow(keys.SchedOrphan(0, at-l.Dials.OrphanGrace, object), "")
 	}
 	return marker
 }
@@ -77,28 +79,29 @@ func eachQueue(t *testing.T, f func(t *testing.T, q keys.Queue)) {
 func TestDamagedHeadDoesNotStarve(t *testing.T) {
 	eachQueue(t, func(t *testing.T, q keys.Queue) {
 		l := newLab(t)
-		head := l.armMarker(q, 0, l.now-1000)
+		head := l.armMarker(q, 0, l.Now-1000)
 		for i := 1; i <= 200; i++ {
-			l.armMarker(q, i, l.now-500)
+			l.armMarker(q, i, l.Now-500)
 		}
-		l.putRow(head, "damaged")
+		l.PutRow(head, "damaged")
 		p := l.startProcess(startPass(q, toyRun(allDone)))
-		p.runUntilWait()
-		if !p.done || p.notes[core.NoteDutyRun] != 200 || p.notes[core.NoteDutyParked] != 1 {
-			t.Fatalf("done=%v, ran %d of 200, parked %d", p.done, p.notes[core.NoteDutyRun], p.notes[core.NoteDutyParked])
+		p.RunUntilWait()
+		if !p.Done || p.Notes[core.NoteDutyRun] != 200 || p.Notes[core.NoteDutyParked] != 1 {
+			t.Fatalf("done=%v, ran %d of 200, parked %d", p.Done, p.Notes[core.NoteDutyRun], p.Notes[core.NoteDutyParked])
 		}
-		row, ok := l.rows[keys.Park(q, head)]
+		row := l.Row(keys.Park(q, head))
+		ok := row.Rev != 0
 		if !ok {
-			t.Fatalf("not parked: %v", l.keys("park/"))
+			t.Fatalf("not parked: %v", l.Keys("park/"))
 		}
 		park, err := format.DecodeParked(row.Val)
 		if err != nil || park.Value != "damaged" || !strings.Contains(park.Reason, "decode") {
 			t.Errorf("parked as %+v (%v)", park, err)
 		}
-		if _, stands := l.rows[head]; stands != q.Scheduled() {
+		if stands := l.HasRow(head); stands != q.Scheduled() {
 			t.Errorf("the due row stands: %v", stands)
 		}
-		if left := len(l.keys("sched/")); left != 0 {
+		if left := len(l.Keys("sched/")); left != 0 {
 			t.Errorf("%d schedule rows are left", left)
 		}
 	})
@@ -112,51 +115,49 @@ func TestDamagedHeadDoesNotStarve(t *testing.T) {
 func TestFailedMarkersThinOutAndPark(t *testing.T) {
 	eachQueue(t, func(t *testing.T, q keys.Queue) {
 		l := newLab(t)
-		l.armMarker(q, 0, l.now-1000)
+		l.armMarker(q, 0, l.Now-1000)
 		runs, verdict := 0, core.Again
-		p := l.startProcess(func(e *core.Env) core.Machine {
-			return &foreverDrain[toy]{e: e, q: q, run: toyRun(func(*Due) core.Verdict { runs++; return verdict })}
-		})
-		begin := l.now
-		for l.now < begin+3_600_000 {
-			p.runUntilWait()
-			p.endFirstWait()
+		p := l.startProcess(drainForever(q, toyRun(func(*Due) core.Verdict { runs++; return verdict })))
+		begin := l.Now
+		for l.Now < begin+3_600_000 {
+			p.RunUntilWait()
+			l.endFirstWait(p)
 		}
 		if runs < 8 || runs > 20 {
 			t.Errorf("%d runs in an hour of Again", runs)
 		}
-		if n := len(l.keys("park/")); n != 0 {
+		if n := len(l.Keys("park/")); n != 0 {
 			t.Errorf("parked without one definite failure")
 		}
 		runs, verdict = 0, core.Broken
-		for l.now < begin+3*3_600_000 {
-			p.runUntilWait()
-			p.endFirstWait()
+		for l.Now < begin+3*3_600_000 {
+			p.RunUntilWait()
+			l.endFirstWait(p)
 		}
-		if runs != l.dials.ParkAfter || len(l.keys("park/")) != 1 {
-			t.Errorf("%d runs of Broken, parked %v", runs, l.keys("park/"))
+		if runs != l.Dials.ParkAfter || len(l.Keys("park/")) != 1 {
+			t.Errorf("%d runs of Broken, parked %v", runs, l.Keys("park/"))
 		}
-		for _, k := range l.keys("park/") {
-			if park, err := format.DecodeParked(l.rows[k].Val); err != nil || park.Reason != "a toy that breaks" {
+		for _, k := range l.Keys("park/") {
+			if park, err := format.DecodeParked(l.Row(k).Val); err != nil || park.Reason != "a toy that breaks" {
 				t.Errorf("parked as %+v (%v)", park, err)
 			}
 		}
 		if q == keys.Denorm {
-			if m, err := format.DecodeBatchMarker(l.rows[keys.DueDenorm(0, "s", 0, 0)].Val); err != nil || !m.Parked {
+			if m, err := format.DecodeBatchMarker(l.Row(keys.DueDenorm(0, "s", 0, 0)).Val); err != nil || !m.Parked {
 				t.Errorf("the due row is not flagged: %+v %v", m, err)
 			}
 		}
-		if q == keys.Orphan && len(l.keys("due/orphan/")) != 1 {
+		if q == keys.Orphan && len(l.Keys("due/orphan/")) != 1 {
 			t.Errorf("the parked intent went")
 		}
 		// Parked: nothing writes any more.
-		wrote := l.wrote
+		wrote := l.Writes
 		for range 50 {
-			p.runUntilWait()
-			p.endFirstWait()
+			p.RunUntilWait()
+			l.endFirstWait(p)
 		}
-		if l.wrote != wrote {
-			t.Errorf("%d writes after parking", l.wrote-wrote)
+		if l.Writes != wrote {
+			t.Errorf("%d writes after parking", l.Writes-wrote)
 		}
 	})
 }
@@ -171,22 +172,20 @@ func TestDrainLevels(t *testing.T) {
 	eachQueue(t, func(t *testing.T, q keys.Queue) {
 		l := newLab(t)
 		for i := range 3 {
-			l.armMarker(q, i, l.now-1000)
+			l.armMarker(q, i, l.Now-1000)
 		}
-		p := l.startProcess(func(e *core.Env) core.Machine {
-			return &foreverDrain[toy]{e: e, q: q, run: toyRun(func(*Due) core.Verdict { return core.Again })}
-		})
-		begin, last := l.now, int64(0)
-		for l.now < begin+3_600_000 {
-			p.notes = map[core.NoteKind]int64{}
-			p.runUntilWait()
-			if n := p.notes[core.NoteBacklog]; n > 0 {
-				if age := p.notes[core.NoteOldest]; n != 3 || age < last {
+		p := l.startProcess(drainForever(q, toyRun(func(*Due) core.Verdict { return core.Again })))
+		begin, last := l.Now, int64(0)
+		for l.Now < begin+3_600_000 {
+			p.Notes = map[core.NoteKind]int64{}
+			p.RunUntilWait()
+			if n := p.Notes[core.NoteBacklog]; n > 0 {
+				if age := p.Notes[core.NoteOldest]; n != 3 || age < last {
 					t.Fatalf("backlog %d, oldest %d ms after %d", n, age, last)
 				}
-				last = p.notes[core.NoteOldest]
+				last = p.Notes[core.NoteOldest]
 			}
-			p.endFirstWait()
+			l.endFirstWait(p)
 		}
 		if last < 2_400_000 {
 			t.Errorf("the oldest is %d ms overdue after an hour", last)
@@ -194,16 +193,13 @@ func TestDrainLevels(t *testing.T) {
 	})
 }
 
-type foreverDrain[M any] struct {
-	d   Drain[M]
-	e   *core.Env
-	q   keys.Queue
-	run Run[M]
-}
-
-func (f *foreverDrain[M]) Step(t core.Turn) bool {
-	f.d.Step(t, f.e, f.q, f.run)
-	return false
+// drainForever is a root machine: one drain that never ends.
+func drainForever[M any](q keys.Queue, run Run[M]) machinetest.Step {
+	var d Drain[M]
+	return func(t core.Turn, e *core.Env) bool {
+		d.Step(t, e, q, run)
+		return false
+	}
 }
 
 // C29: draining costs what is ripe, not what stands.
@@ -216,17 +212,18 @@ func TestDrainReadsWhatIsRipe(t *testing.T) {
 			t.Skip("every GC marker is ready; few stand")
 		}
 		l := newLab(t)
+		l.Unchecked = true // The markers watch nothing.
 		for i := range 2000 {
-			l.armMarker(q, i, l.now+3_600_000+core.Ms(i))
+			l.armMarker(q, i, l.Now+3_600_000+core.Ms(i))
 		}
 		for i := range 10 {
-			l.armMarker(q, 10_000+i, l.now-1)
+			l.armMarker(q, 10_000+i, l.Now-1)
 		}
-		l.reads = 0
+		l.Reads = 0
 		p := l.startProcess(startPass(q, toyRun(allDone)))
-		p.runUntilWait()
-		if p.notes[core.NoteDutyRun] != 10 || l.reads > 30 {
-			t.Errorf("ran %d of 10, read %d rows", p.notes[core.NoteDutyRun], l.reads)
+		p.RunUntilWait()
+		if p.Notes[core.NoteDutyRun] != 10 || l.Reads > 30 {
+			t.Errorf("ran %d of 10, read %d rows", p.Notes[core.NoteDutyRun], l.Reads)
 		}
 	})
 }
@@ -240,7 +237,7 @@ func TestGCIsDrainedBiggestFirst(t *testing.T) {
 		l.armMarker(keys.GC, i, 0) // marker i has 1,000,000 − i dead bytes
 	}
 	var order []int64
-	l.startProcess(startPass(keys.GC, toyRun(func(d *Due) core.Verdict { order = append(order, d.Dead); return core.Done }))).runUntilWait()
+	l.startProcess(startPass(keys.GC, toyRun(func(d *Due) core.Verdict { order = append(order, d.Dead); return core.Done }))).RunUntilWait()
 	for i := 1; i < len(order); i++ {
 		if order[i] > order[i-1] {
 			t.Fatalf("order %v", order)
@@ -250,22 +247,22 @@ func TestGCIsDrainedBiggestFirst(t *testing.T) {
 
 func TestStraySchedulesGo(t *testing.T) {
 	l := newLab(t)
-	l.putRow(keys.SchedDenorm(0, l.now-5, "s", 1, 0), "") // its batch marker is gone
-	l.putRow(keys.SchedOrphan(0, l.now-l.dials.OrphanGrace-5, "data/b/x"), "")
-	m := l.armMarker(keys.Denorm, 2, l.now+9000) // its schedule says another time
-	delete(l.rows, keys.SchedDenorm(0, l.now+9000, "s", 2, 0))
-	l.putRow(keys.SchedDenorm(0, l.now-3, "s", 2, 0), "")
+	l.PutRow(keys.SchedDenorm(0, l.Now-5, "s", 1, 0), "") // its batch marker is gone
+	l.PutRow(keys.SchedOrphan(0, l.Now-l.Dials.OrphanGrace-5, "data/b/x"), "")
+	m := l.armMarker(keys.Denorm, 2, l.Now+9000) // its schedule says another time
+	l.DeleteRow(keys.SchedDenorm(0, l.Now+9000, "s", 2, 0))
+	l.PutRow(keys.SchedDenorm(0, l.Now-3, "s", 2, 0), "")
 	p := l.startProcess(startPass(keys.Denorm, toyRun(allDone)))
-	p.runUntilWait()
-	l.startProcess(startPass(keys.Orphan, toyRun(allDone))).runUntilWait()
-	if p.notes[core.NoteDutyRun] != 0 {
+	p.RunUntilWait()
+	l.startProcess(startPass(keys.Orphan, toyRun(allDone))).RunUntilWait()
+	if p.Notes[core.NoteDutyRun] != 0 {
 		t.Errorf("a duty ran")
 	}
-	want := keys.SchedDenorm(0, l.now+9000, "s", 2, 0)
-	if ks := l.keys("sched/"); len(ks) != 1 || ks[0] != want {
+	want := keys.SchedDenorm(0, l.Now+9000, "s", 2, 0)
+	if ks := l.Keys("sched/"); len(ks) != 1 || ks[0] != want {
 		t.Errorf("schedule rows %v, want %s", ks, want)
 	}
-	if _, ok := l.rows[m]; !ok {
+	if !l.HasRow(m) {
 		t.Errorf("the marker went")
 	}
 }
@@ -278,15 +275,13 @@ func TestForeignKeysAreOnlyReported(t *testing.T) {
 		if q.Scheduled() {
 			foreign = "sched/" + q.String() + "/0000/" + "0000000000000000001!"
 		}
-		l.putRow(foreign, "x")
-		p := l.startProcess(func(e *core.Env) core.Machine {
-			return &foreverDrain[toy]{e: e, q: q, run: toyRun(allDone)}
-		})
-		p.runUntilWait()
-		if p.notes[core.NoteForeign] != 1 {
-			t.Errorf("foreign: %d", p.notes[core.NoteForeign])
+		l.PutRow(foreign, "x")
+		p := l.startProcess(drainForever(q, toyRun(allDone)))
+		p.RunUntilWait()
+		if p.Notes[core.NoteForeign] != 1 {
+			t.Errorf("foreign: %d", p.Notes[core.NoteForeign])
 		}
-		if _, ok := l.rows[foreign]; !ok || l.wrote != 0 || p.notes[core.NoteDutyRun] != 0 {
+		if !l.HasRow(foreign) || l.Writes != 0 || p.Notes[core.NoteDutyRun] != 0 {
 			t.Errorf("it was touched")
 		}
 	})
@@ -298,15 +293,15 @@ func TestForeignKeysAreOnlyReported(t *testing.T) {
 func TestOneChainRunsInOneLane(t *testing.T) {
 	l := newLab(t)
 	for _, epoch := range []uint64{1, 2, 1, 1, 2} {
-		slot := uint64(len(l.rows))
-		l.putRow(keys.DueDenorm(0, "s", epoch, slot), format.BatchMarker{Ready: l.now - 9, Slots: []format.BatchSlot{{Slot: slot}}}.Encode())
-		l.putRow(keys.SchedDenorm(0, l.now-9, "s", epoch, slot), "")
+		slot := uint64(l.Meta.Len())
+		l.PutRow(keys.DueDenorm(0, "s", epoch, slot), format.BatchMarker{Ready: l.Now - 9, Slots: []format.BatchSlot{{Slot: slot}}}.Encode())
+		l.PutRow(keys.SchedDenorm(0, l.Now-9, "s", epoch, slot), "")
 	}
 	p := l.startProcess(startPass(keys.Denorm, toyRun(allDone)))
 	most := 0
-	for !p.done {
+	for !p.Done {
 		busy := map[string]int{}
-		for _, e := range p.pending {
+		for _, e := range p.Pending {
 			if e.Op.Kind == core.KTxn {
 				d, _ := keys.ParseDue(e.Op.Txn[0].Version.Key)
 				k := fmt.Sprint(d.Epoch)
@@ -316,10 +311,10 @@ func TestOneChainRunsInOneLane(t *testing.T) {
 			}
 		}
 		most = max(most, len(busy))
-		p.answer(p.nextEffect(pickFirst))
+		p.Answer(nextEffect(p, pickFirst))
 	}
-	if p.notes[core.NoteDutyRun] != 5 || len(l.keys("due/")) != 0 {
-		t.Errorf("ran %d of 5, left %v", p.notes[core.NoteDutyRun], l.keys("due/"))
+	if p.Notes[core.NoteDutyRun] != 5 || len(l.Keys("due/")) != 0 {
+		t.Errorf("ran %d of 5, left %v", p.Notes[core.NoteDutyRun], l.Keys("due/"))
 	}
 }
 
@@ -330,13 +325,13 @@ func TestOneChainRunsInOneLane(t *testing.T) {
 func TestOneSettlementOfAChain(t *testing.T) {
 	l := newLab(t)
 	for i, epoch := range []uint64{1, 2, 1, 1} {
-		l.putRow(keys.DueSettle(0, l.now-core.Ms(9+i), "s", epoch), format.SettleMarker{}.Encode())
+		l.PutRow(keys.DueSettle(0, l.Now-core.Ms(9+i), "s", epoch), format.SettleMarker{}.Encode())
 	}
 	p := l.startProcess(startPass(keys.Settle, toyRun(allDone)))
 	most := 0
-	for !p.done {
+	for !p.Done {
 		busy := map[uint64]int{}
-		for _, e := range p.pending {
+		for _, e := range p.Pending {
 			if e.Op.Kind == core.KTxn {
 				d, _ := keys.ParseDue(e.Op.Txn[0].Version.Key)
 				if busy[d.Epoch]++; busy[d.Epoch] > 1 {
@@ -345,22 +340,22 @@ func TestOneSettlementOfAChain(t *testing.T) {
 			}
 		}
 		most = max(most, len(busy))
-		p.answer(p.nextEffect(pickFirst))
+		p.Answer(nextEffect(p, pickFirst))
 	}
-	if p.notes[core.NoteDutyRun] != 4 || most != 2 {
-		t.Errorf("ran %d of 4, %d chains abreast", p.notes[core.NoteDutyRun], most)
+	if p.Notes[core.NoteDutyRun] != 4 || most != 2 {
+		t.Errorf("ran %d of 4, %d chains abreast", p.Notes[core.NoteDutyRun], most)
 	}
 	// With the duty itself: three markers of a dead star's chain, one claim.
 	l = newLab(t)
 	l.mintChain("s", 1, core.Standard)
-	shard := keys.ShardOfChain("s", 1, l.dials.Shards)
+	shard := keys.ShardOfChain("s", 1, l.Dials.Shards)
 	for i := range 3 {
-		l.putRow(keys.DueSettle(shard, l.now-core.Ms(i), "s", 1), format.SettleMarker{}.Encode())
+		l.PutRow(keys.DueSettle(shard, l.Now-core.Ms(i), "s", 1), format.SettleMarker{}.Encode())
 	}
 	p = l.startProcess(startPass(keys.Settle, (*Settle).Step))
-	p.runUntilWait()
-	if p.notes[core.NoteClaimed] != 1 || p.notes[core.NoteClaimLost] != 0 || p.notes[core.NoteDutyBackoff] != 0 {
-		t.Errorf("%d claims, %d lost, %d backoffs", p.notes[core.NoteClaimed], p.notes[core.NoteClaimLost], p.notes[core.NoteDutyBackoff])
+	p.RunUntilWait()
+	if p.Notes[core.NoteClaimed] != 1 || p.Notes[core.NoteClaimLost] != 0 || p.Notes[core.NoteDutyBackoff] != 0 {
+		t.Errorf("%d claims, %d lost, %d backoffs", p.Notes[core.NoteClaimed], p.Notes[core.NoteClaimLost], p.Notes[core.NoteDutyBackoff])
 	}
 }
 
@@ -371,7 +366,7 @@ func TestTeardownGroups(t *testing.T) {
 	l := newLab(t)
 	const streams = 40
 	for i := range streams {
-		l.armMarker(keys.Teardown, i+1, l.now-1)
+		l.armMarker(keys.Teardown, i+1, l.Now-1)
 	}
 	scans := 0
 	l.deny = func(op *core.Op) (core.Outcome, bool) {
@@ -384,18 +379,18 @@ func TestTeardownGroups(t *testing.T) {
 	}
 	most := 0
 	p := l.startProcess(startPass(keys.Teardown, toyRun(allDone)))
-	for !p.done {
+	for !p.Done {
 		walks := 0
-		for _, e := range p.pending {
+		for _, e := range p.Pending {
 			if e.Op.Kind == core.KTxn {
 				walks++
 			}
 		}
 		most = max(most, walks)
-		p.answer(p.nextEffect(pickFirst))
+		p.Answer(nextEffect(p, pickFirst))
 	}
-	if most != 8 || p.notes[core.NoteDutyRun] != streams || scans < 3 {
-		t.Errorf("%d abreast, %d of %d ran, %d groups were scanned", most, p.notes[core.NoteDutyRun], streams, scans)
+	if most != 8 || p.Notes[core.NoteDutyRun] != streams || scans < 3 {
+		t.Errorf("%d abreast, %d of %d ran, %d groups were scanned", most, p.Notes[core.NoteDutyRun], streams, scans)
 	}
 }
 
@@ -443,15 +438,15 @@ func TestPlacement(t *testing.T) {
 // Spec G4.
 func TestBackoffDoesNotOverwrite(t *testing.T) {
 	l := newLab(t)
-	m := l.armMarker(keys.Reap, 0, l.now-1)
+	m := l.armMarker(keys.Reap, 0, l.Now-1)
 	d, _ := keys.ParseDue(m)
-	d.At = l.now + l.dials.BackoffFirst
-	l.putRow(d.Key(), format.ReapMarker{}.Encode())
-	l.startProcess(startPass(keys.Reap, toyRun(func(*Due) core.Verdict { return core.Again }))).runUntilWait()
-	if got, _ := format.DecodeReapMarker(l.rows[d.Key()].Val); got.Confirmed {
+	d.At = l.Now + l.Dials.BackoffFirst
+	l.PutRow(d.Key(), format.ReapMarker{}.Encode())
+	l.startProcess(startPass(keys.Reap, toyRun(func(*Due) core.Verdict { return core.Again }))).RunUntilWait()
+	if got, _ := format.DecodeReapMarker(l.Row(d.Key()).Val); got.Confirmed {
 		t.Errorf("the other marker was overwritten")
 	}
-	if _, ok := l.rows[m]; !ok {
+	if !l.HasRow(m) {
 		t.Errorf("the marker went")
 	}
 }
@@ -460,12 +455,12 @@ func TestBackoffDoesNotOverwrite(t *testing.T) {
 func TestDrainOnUnknown(t *testing.T) {
 	eachQueue(t, func(t *testing.T, q keys.Queue) {
 		l := newLab(t)
-		l.armMarker(q, 0, l.now-1)
+		l.armMarker(q, 0, l.Now-1)
 		l.deny = func(op *core.Op) (core.Outcome, bool) { return core.Unknown, true }
 		p := l.startProcess(startPass(q, toyRun(allDone)))
-		p.runUntilWait()
-		if !p.done || l.wrote != 0 || p.notes[core.NoteDutyRun] != 0 {
-			t.Errorf("done=%v wrote %d", p.done, l.wrote)
+		p.RunUntilWait()
+		if !p.Done || l.Writes != 0 || p.Notes[core.NoteDutyRun] != 0 {
+			t.Errorf("done=%v wrote %d", p.Done, l.Writes)
 		}
 	})
 }

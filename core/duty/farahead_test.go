@@ -40,34 +40,32 @@ func TestAMarkerOfAWrongClockIsDatedAnew(t *testing.T) {
 			return // its markers have no time
 		}
 		l := newLab(t)
-		l.dials.PollEvery = max(l.dials.PollEvery, honest(&l.dials, q)/50)
-		near := l.armMarker(q, 1, l.now+honest(&l.dials, q)+l.dials.Skew)
-		far := l.armMarker(q, 2, l.now+10*365*24*3_600_000)
+		l.Dials.PollEvery = max(l.Dials.PollEvery, honest(&l.Dials, q)/50)
+		near := l.armMarker(q, 1, l.Now+honest(&l.Dials, q)+l.Dials.Skew)
+		far := l.armMarker(q, 2, l.Now+10*365*24*3_600_000)
 		ran := map[string]core.Ms{}
-		p := l.startProcess(func(e *core.Env) core.Machine {
-			return &foreverDrain[toy]{e: e, q: q, run: toyRun(func(d *Due) core.Verdict {
-				ran[d.identity()] = l.now
-				return core.Done
-			})}
-		})
-		begin := l.now
-		p.runUntilWait()
-		if p.notes[core.NoteFarAhead] != 1 {
-			t.Errorf("%d markers were found far ahead", p.notes[core.NoteFarAhead])
+		p := l.startProcess(drainForever(q, toyRun(func(d *Due) core.Verdict {
+			ran[d.identity()] = l.Now
+			return core.Done
+		})))
+		begin := l.Now
+		p.RunUntilWait()
+		if p.Notes[core.NoteFarAhead] != 1 {
+			t.Errorf("%d markers were found far ahead", p.Notes[core.NoteFarAhead])
 		}
-		if _, ok := l.rows[near]; !ok {
+		if !l.HasRow(near) {
 			t.Errorf("the honest one was touched")
 		}
-		l.runProcessesUntil(begin+honest(&l.dials, q)+l.dials.Skew+3*l.dials.PollEvery, p)
+		l.runProcessesUntil(begin+honest(&l.Dials, q)+l.Dials.Skew+3*l.Dials.PollEvery, p)
 		d, err := keys.ParseDue(far)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if at, ok := ran[(&Due{Due: d}).identity()]; !ok || at > begin+honest(&l.dials, q)+2*l.dials.PollEvery {
-			t.Errorf("armed far ahead, it ran at %d (%v), armed at %d: %v", at, ok, begin, l.keys("due/"))
+		if at, ok := ran[(&Due{Due: d}).identity()]; !ok || at > begin+honest(&l.Dials, q)+2*l.Dials.PollEvery {
+			t.Errorf("armed far ahead, it ran at %d (%v), armed at %d: %v", at, ok, begin, l.Keys("due/"))
 		}
-		if len(ran) != 2 || p.notes[core.NoteFarAhead] != 1 {
-			t.Errorf("%d of 2 markers ran, %d were found far ahead", len(ran), p.notes[core.NoteFarAhead])
+		if len(ran) != 2 || p.Notes[core.NoteFarAhead] != 1 {
+			t.Errorf("%d of 2 markers ran, %d were found far ahead", len(ran), p.Notes[core.NoteFarAhead])
 		}
 	})
 }
@@ -85,18 +83,16 @@ func (d *Due) identity() string {
 // Spec G11.
 func TestAReapCheckDatedAnewIsUnconfirmed(t *testing.T) {
 	l := newLab(t)
-	l.armMarker(keys.Reap, 1, l.now+10*365*24*3_600_000)
-	l.startProcess(func(e *core.Env) core.Machine {
-		return &foreverDrain[toy]{e: e, q: keys.Reap, run: toyRun(allDone)}
-	}).runUntilWait()
-	ks := l.keys("due/reap/")
+	l.armMarker(keys.Reap, 1, l.Now+10*365*24*3_600_000)
+	l.startProcess(drainForever(keys.Reap, toyRun(allDone))).RunUntilWait()
+	ks := l.Keys("due/reap/")
 	if len(ks) != 1 {
 		t.Fatalf("markers %v", ks)
 	}
 	d, _ := keys.ParseDue(ks[0])
-	m, err := format.DecodeReapMarker(l.rows[ks[0]].Val)
-	if err != nil || m.Confirmed || d.At != l.dials.GraceEnd(l.now) {
-		t.Errorf("at %d: %+v, %v; want an unconfirmed one at %d", d.At, m, err, l.dials.GraceEnd(l.now))
+	m, err := format.DecodeReapMarker(l.Row(ks[0]).Val)
+	if err != nil || m.Confirmed || d.At != l.Dials.GraceEnd(l.Now) {
+		t.Errorf("at %d: %+v, %v; want an unconfirmed one at %d", d.At, m, err, l.Dials.GraceEnd(l.Now))
 	}
 }
 
@@ -107,36 +103,36 @@ func TestAReapCheckDatedAnewIsUnconfirmed(t *testing.T) {
 func TestAnIntentOfAWrongClockIsJudged(t *testing.T) {
 	for _, condemned := range []bool{false, true} {
 		l := newLab(t)
-		years := l.now + 10*365*24*3_600_000
+		years := l.Now + 10*365*24*3_600_000
 		x := format.Intent{Store: "std", Birth: years, Attempt: "a", Generation: 1}
 		o := keys.Settled{Bucket: "b", Stream: 7, Epoch: 1}
 		if condemned {
 			x.Condemned, x.CreatedRev, x.JudgedAt, x.Look = true, 5, years, format.LookDead
 			o = o.WithIncarnation(keys.Incarnation{Generation: 1, CreatedRev: 5})
 		}
-		shard := keys.ShardOfObject(keys.Settled{Bucket: "b", Stream: 7, Epoch: 1}.Key(), l.dials.Shards)
-		due := l.putRow(keys.DueOrphan(shard, o.Key()), x.Encode())
-		l.putRow(keys.SchedOrphan(shard, plan.OrphanAt(&l.dials, &x), o.Key()), "")
+		shard := keys.ShardOfObject(keys.Settled{Bucket: "b", Stream: 7, Epoch: 1}.Key(), l.Dials.Shards)
+		due := l.PutRow(keys.DueOrphan(shard, o.Key()), x.Encode())
+		l.PutRow(keys.SchedOrphan(shard, plan.OrphanAt(&l.Dials, &x), o.Key()), "")
 		at := o
 		if !condemned {
 			at = o.WithIncarnation(keys.Incarnation{Generation: 1, CreatedRev: due.Rev})
 		}
 		obj := core.Obj{Store: "std", Key: at.Key()}
-		l.objs[obj] = "torn"
-		begin, p := l.now, l.auditor(Only(keys.Orphan))
-		for l.objs[obj] != "" && l.now < begin+10*3_600_000 {
-			l.runProcessesUntil(l.now+60_000, p)
+		l.PutObject(obj, "torn")
+		begin, p := l.Now, l.auditor(Only(keys.Orphan))
+		for l.Object(obj) != "" && l.Now < begin+10*3_600_000 {
+			l.runProcessesUntil(l.Now+60_000, p)
 		}
-		took := l.now - begin
-		least := l.dials.ReadGrace
+		took := l.Now - begin
+		least := l.Dials.ReadGrace
 		if !condemned {
-			least += l.dials.OrphanGrace
+			least += l.Dials.OrphanGrace
 		}
-		if l.objs[obj] != "" || took < least || took > least+l.dials.OrphanGrace+l.dials.BackoffMax {
-			t.Errorf("condemned %v: the object went after %d ms (%v left), want at least %d", condemned, took, l.objs[obj] != "", least)
+		if l.Object(obj) != "" || took < least || took > least+l.Dials.OrphanGrace+l.Dials.BackoffMax {
+			t.Errorf("condemned %v: the object went after %d ms (%v left), want at least %d", condemned, took, l.Object(obj) != "", least)
 		}
-		l.runProcessesUntil(l.now+60_000, p)
-		if left := append(l.keys("due/orphan"), l.keys("sched/orphan")...); len(left) != 0 {
+		l.runProcessesUntil(l.Now+60_000, p)
+		if left := append(l.Keys("due/orphan"), l.Keys("sched/orphan")...); len(left) != 0 {
 			t.Errorf("condemned %v: left %v", condemned, left)
 		}
 	}

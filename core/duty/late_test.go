@@ -10,14 +10,14 @@ import (
 	"nova/core/keys"
 )
 
-// lateHost runs one part of the sweep over a lab's rows, without the lab's invariants.
+// lateHost runs one part of the sweep over a lab's rows, with a store of the test's own.
 func lateHost(l *lab, step func(core.Turn, *core.Env) bool, store func(*core.Op) core.Reply) {
-	env, x := &core.Env{Dials: l.dials, Stores: l.stores}, core.Exchange{Now: l.now}
+	env, x := &core.Env{Dials: l.Dials, Stores: l.Stores}, core.Exchange{Now: l.Now}
 	for t := x.Start(); !step(t, env); {
 		e := x.Effects[0]
 		var r core.Reply
 		if e.Op.IsMeta() {
-			r = l.performOp(&e.Op, "")
+			r = l.Land(e.Op)
 		} else {
 			r = store(&e.Op)
 		}
@@ -28,12 +28,12 @@ func lateHost(l *lab, step func(core.Turn, *core.Env) bool, store func(*core.Op)
 
 func TestLateSlots(t *testing.T) {
 	l := newLab(t)
-	l.dials.LateSweep, l.dials.BackupEvery = 60_000, 1000
+	l.Dials.LateSweep, l.Dials.BackupEvery = 60_000, 1000
 	for star, state := range map[string]format.ChainState{"settled": format.ChainSettled, "swept": format.ChainSwept} {
-		l.putRow(keys.ChainHead(star, 1), format.ChainHead{State: state, Checkpoint: 1000, Cut: 1000}.Encode())
-		l.putRow(keys.ChainTrim(star, 1), format.ChainTrim{Trimmed: 10, Rewritten: 20}.Encode())
+		l.PutRow(keys.ChainHead(star, 1), format.ChainHead{State: state, Checkpoint: 1000, Cut: 1000}.Encode())
+		l.PutRow(keys.ChainTrim(star, 1), format.ChainTrim{Trimmed: 10, Rewritten: 20}.Encode())
 	}
-	l.putRow(keys.Decommission("gone"), format.Decommission{Phase: format.DecommissionDone, Stores: []core.Store{"std"}}.Encode())
+	l.PutRow(keys.Decommission("gone"), format.Decommission{Phase: format.DecommissionDone, Stores: []core.Store{"std"}}.Encode())
 	stragglers := []string{keys.Slot("gone", 1, 0), keys.Slot("settled", 1, 9), keys.Slot("settled", 1, 1000), keys.Slot("swept", 1, 9)}
 	objects := append([]string{"chain/notes", keys.Slot("swept", 1, 1000), keys.Slot("unrecorded", 1, 0)}, stragglers...)
 	for slot := uint64(10); slot < 1000; slot++ {
@@ -44,7 +44,7 @@ func TestLateSlots(t *testing.T) {
 		var m lateSlots
 		var deleted, want []string
 		floor, lists := int64(0), 0
-		lateHost(l, func(t core.Turn, e *core.Env) bool { return m.Step(t, e, "std", l.now+l.dials.LateSweep) }, func(op *core.Op) (r core.Reply) {
+		lateHost(l, func(t core.Turn, e *core.Env) bool { return m.Step(t, e, "std", l.Now+l.Dials.LateSweep) }, func(op *core.Op) (r core.Reply) {
 			switch op.Kind {
 			case core.KList:
 				lists++
@@ -57,7 +57,7 @@ func TestLateSlots(t *testing.T) {
 				r.Val = strconv.FormatInt(floor, 10)
 			default:
 				if backupComes {
-					floor = l.rev
+					floor = l.Meta.Rev()
 				}
 			}
 			return r
@@ -74,12 +74,12 @@ func TestLateSlots(t *testing.T) {
 // The oldest rows go, but not before their keys were seen empty.
 func TestLateRowsAreBounded(t *testing.T) {
 	l := newLab(t)
-	l.dials.LateRows = 2
+	l.Dials.LateRows = 2
 	object := func(rev int64) keys.Settled {
 		return keys.Settled{Bucket: "b", Stream: 1}.WithIncarnation(keys.Incarnation{CreatedRev: rev})
 	}
 	for rev := int64(1); rev <= 6; rev++ {
-		l.putRow(keys.Late(object(rev)), format.Intent{Store: "std", Condemned: true, CreatedRev: rev}.Encode())
+		l.PutRow(keys.Late(object(rev)), format.Intent{Store: "std", Condemned: true, CreatedRev: rev}.Encode())
 	}
 	var m lateOutputs
 	lateHost(l, m.Step, func(op *core.Op) (r core.Reply) {
@@ -94,22 +94,22 @@ func TestLateRowsAreBounded(t *testing.T) {
 		return r
 	})
 	want := []string{keys.Late(object(6)), keys.Late(object(5)), keys.Late(object(2)), keys.Late(object(1))}
-	if got := l.keys("late/"); !slices.Equal(got, want) || len(l.keys("due/orphan/")) != 1 {
-		t.Errorf("rows %v, want %v; intents %v, want one", got, want, l.keys("due/orphan/"))
+	if got := l.Keys("late/"); !slices.Equal(got, want) || len(l.Keys("due/orphan/")) != 1 {
+		t.Errorf("rows %v, want %v; intents %v, want one", got, want, l.Keys("due/orphan/"))
 	}
 }
 
 func TestFormat1GetsNoLateRows(t *testing.T) {
 	for rows, upgrade := range []format.Upgrade{{}, {To: format.Format2}} {
 		l := newLab(t)
-		l.dials.LateSweep = 60_000
-		l.putRow(keys.ClusterKey, format.Membership{Cluster: format.Cluster{ID: "id", Name: "name"}, Stores: []core.Store{"std"}, Upgrade: upgrade}.Encode())
+		l.Dials.LateSweep = 60_000
+		l.PutRow(keys.ClusterKey, format.Membership{Cluster: format.Cluster{ID: "id", Name: "name"}, Stores: []core.Store{"std"}, Upgrade: upgrade}.Encode())
 		key := keys.Settled{Bucket: "b", Stream: 1}.Key()
-		shard := keys.ShardOfObject(key, l.dials.Shards)
-		l.putRow(keys.DueOrphan(shard, key), format.Intent{Store: "std", Birth: l.now}.Encode())
-		l.putRow(keys.SchedOrphan(shard, l.now, key), "")
-		if drainOrphans(l); len(l.keys("late/")) != rows {
-			t.Errorf("%+v: %v, want %d rows", upgrade, l.keys("late/"), rows)
+		shard := keys.ShardOfObject(key, l.Dials.Shards)
+		l.PutRow(keys.DueOrphan(shard, key), format.Intent{Store: "std", Birth: l.Now}.Encode())
+		l.PutRow(keys.SchedOrphan(shard, l.Now, key), "")
+		if drainOrphans(l); len(l.Keys("late/")) != rows {
+			t.Errorf("%+v: %v, want %d rows", upgrade, l.Keys("late/"), rows)
 		}
 	}
 }

@@ -19,53 +19,52 @@ func orphanPass(l *lab) *labProc {
 
 // drainOrphans runs orphan passes, as time goes by, until no intent is left.
 func drainOrphans(l *lab) {
-	l.t.Helper()
+	l.T.Helper()
 	for range 40 {
-		if len(l.keys("due/orphan/")) == 0 {
-			if left := l.keys("sched/orphan/"); len(left) > 0 {
-				l.t.Fatalf("schedule rows without an intent: %v", left)
+		if len(l.Keys("due/orphan/")) == 0 {
+			if left := l.Keys("sched/orphan/"); len(left) > 0 {
+				l.T.Fatalf("schedule rows without an intent: %v", left)
 			}
 			return
 		}
-		l.now += l.dials.OrphanGrace
-		orphanPass(l).runUntilWait()
+		l.Now += l.Dials.OrphanGrace
+		orphanPass(l).RunUntilWait()
 	}
-	l.t.Fatalf("the orphan queue does not drain: %v", l.keys("due/orphan/"))
+	l.T.Fatalf("the orphan queue does not drain: %v", l.Keys("due/orphan/"))
 }
 
 // transit is a world with a stream whose records lie in slots: small parts, so
 // that an output of it is a multipart upload.
 func transit(t *testing.T) *lab {
 	l := newLab(t)
-	l.dials.PartMin, l.dials.PartMax, l.dials.OutputCap = 100, 300, 100_000
+	l.Dials.PartMin, l.Dials.PartMax, l.Dials.OutputCap = 100, 300, 100_000
 	l.mintChain("a", 4, core.Standard)
 	l.create(1, 0)
 	l.addBatch("a", 4, false, []append1{{1, 10}}, []append1{{1, 3}, {2, 1}})
-	l.putRow(keys.ChainLease("a", 4), "era")
+	l.PutRow(keys.ChainLease("a", 4), "era")
 	return l
 }
 
 // mover is a root machine that rewrites one output of stream 1.
 type mover struct {
-	e     *core.Env
 	o     plan.Output
 	lease core.Version
 	w     protocol.Rewrite
 	v     core.Verdict
 }
 
-func (m *mover) Step(t core.Turn) bool {
-	m.v = m.w.Step(t, m.e, &m.o, m.lease)
+func (m *mover) Step(t core.Turn, e *core.Env) bool {
+	m.v = m.w.Step(t, e, &m.o, m.lease)
 	return m.v != core.Working
 }
 
 // nextOutput is the next output of stream 1, as a member would derive it now.
 func (l *lab) nextOutput() (plan.Output, bool) {
-	c := plan.Candidates{Bucket: "b", ID: 1, Descriptor: l.rows[keys.Stream(1)].Version, Watermark: l.mark(1)}
-	for _, k := range l.keys(fmt.Sprintf("ref/%016x/", 1)) {
-		h, err := plan.DecodeRefRow(l.rows[k])
+	c := plan.Candidates{Bucket: "b", ID: 1, Descriptor: l.Row(keys.Stream(1)).Version, Watermark: l.mark(1)}
+	for _, k := range l.Keys(fmt.Sprintf("ref/%016x/", 1)) {
+		h, err := plan.DecodeRefRow(l.Row(k))
 		if err != nil {
-			l.t.Fatal(err)
+			l.T.Fatal(err)
 		}
 		if h.Kind == format.SpanRow {
 			c.Rows = append(c.Rows, h)
@@ -73,66 +72,48 @@ func (l *lab) nextOutput() (plan.Output, bool) {
 			c.Catalog = h
 		}
 	}
-	w, err := plan.ChooseWindow(&l.dials, &l.stores, &c)
+	w, err := plan.ChooseWindow(&l.Dials, &l.Stores, &c)
 	if err != nil {
-		l.t.Fatal(err)
+		l.T.Fatal(err)
 	}
 	return w.Output, w.Action == plan.RewriteRows
 }
 
 func (l *lab) move() (*mover, *labProc) {
-	m := &mover{lease: l.rows[keys.ChainLease("a", 4)].Version}
+	m := &mover{lease: l.Row(keys.ChainLease("a", 4)).Version}
 	m.o, _ = l.nextOutput()
-	return m, l.startProcess(func(e *core.Env) core.Machine { m.e = e; return m })
-}
-
-// runBefore runs a process until an effect of a kind is about to land.
-func (p *labProc) runBefore(k core.Kind) *labProc {
-	p.l.t.Helper()
-	for !p.done && p.pending[0].Op.Kind != k {
-		p.answer(0)
-	}
-	if p.done {
-		p.l.t.Fatalf("no %s", k)
-	}
-	return p
-}
-
-// runPast runs a process until an effect of a kind has landed.
-func (p *labProc) runPast(k core.Kind) *labProc {
-	p.runBefore(k).answer(0)
-	return p
+	return m, l.startProcess(m.Step)
 }
 
 // settleAll finishes the rewrite of stream 1, and checks what a reader gets.
 func (l *lab) settleAll() {
-	l.t.Helper()
+	l.T.Helper()
 	for range 20 {
 		if _, ok := l.nextOutput(); !ok {
 			if got := l.readStream(1); got != l.want[1] {
-				l.t.Fatalf("a reader gets %q of %q", got, l.want[1])
+				l.T.Fatalf("a reader gets %q of %q", got, l.want[1])
 			}
 			return
 		}
 		m, p := l.move()
-		if p.runUntilWait(); m.v == core.Broken {
-			l.t.Fatalf("broken: %v", m.w.Fault)
+		if p.RunUntilWait(); m.v == core.Broken {
+			l.T.Fatalf("broken: %v", m.w.Fault)
 		}
 	}
-	l.t.Fatal("it does not settle")
+	l.T.Fatal("it does not settle")
 }
 
 // landRequest lands a request that was admitted in time, however late it is now.
 func (l *lab) landRequest(op core.Op) core.Reply {
 	if op.Until != 0 {
-		op.Until = max(op.Until, l.now)
+		op.Until = max(op.Until, l.Now)
 	}
-	return l.apply(&op, "late")
+	return l.Land(op)
 }
 
 // settledObjects are the objects under data/.
 func (l *lab) settledObjects() (n int) {
-	for o := range l.objs {
+	for _, o := range l.Objects("") {
 		if o.Key[:5] == "data/" {
 			n++
 		}
@@ -142,19 +123,19 @@ func (l *lab) settledObjects() (n int) {
 
 // onlyIntent decodes the only intent.
 func (l *lab) onlyIntent() (format.Intent, keys.Settled) {
-	l.t.Helper()
-	ks := l.keys("due/orphan/")
+	l.T.Helper()
+	ks := l.Keys("due/orphan/")
 	if len(ks) != 1 {
-		l.t.Fatalf("%d intents", len(ks))
+		l.T.Fatalf("%d intents", len(ks))
 	}
-	x, err := format.DecodeIntent(l.rows[ks[0]].Val)
+	x, err := format.DecodeIntent(l.Row(ks[0]).Val)
 	if err != nil {
-		l.t.Fatal(err)
+		l.T.Fatal(err)
 	}
 	d, _ := keys.ParseDue(ks[0])
 	o, err := keys.ParseSettled(d.Object)
 	if err != nil {
-		l.t.Fatal(err)
+		l.T.Fatal(err)
 	}
 	return x, o
 }
@@ -176,44 +157,42 @@ func TestOrphanFindings(t *testing.T) {
 		look  format.Look
 		stays int
 	}{
-		{"nothing", func(l *lab) { _, p := l.move(); p.runPast(core.KTxn) }, format.LookNothing, 0},
-		{"parts", func(l *lab) { _, p := l.move(); p.runPast(core.KCopyPart) }, format.LookNothing, 0},
-		{"an object", func(l *lab) { _, p := l.move(); p.runPast(core.KComplete) }, format.LookDead, 0},
-		{"a visible object", func(l *lab) { _, p := l.move(); p.runPast(core.KComplete).runPast(core.KTxn) }, format.LookVisible, 1},
+		{"nothing", func(l *lab) { _, p := l.move(); p.RunPast(core.KTxn) }, format.LookNothing, 0},
+		{"parts", func(l *lab) { _, p := l.move(); p.RunPast(core.KCopyPart) }, format.LookNothing, 0},
+		{"an object", func(l *lab) { _, p := l.move(); p.RunPast(core.KComplete) }, format.LookDead, 0},
+		{"a visible object", func(l *lab) { _, p := l.move(); p.RunPast(core.KComplete).RunPast(core.KTxn) }, format.LookVisible, 1},
 		{"a torn object", func(l *lab) {
-			m, p := l.move()
-			p.runPast(core.KTxn)
-			l.landRequest(core.Create(core.Obj{Store: "std", Key: m.w.Durable.Obj.Key}, core.LiteralBody("torn"), 0))
+			_, p := l.move()
+			p.RunPast(core.KTxn)
 			_, o := l.onlyIntent()
-			inc := keys.Incarnation{Generation: 1, CreatedRev: l.rows[l.keys("due/orphan/")[0]].Rev}
-			l.objs[core.Obj{Store: "std", Key: o.WithIncarnation(inc).Key()}] = "torn"
-			delete(l.objs, core.Obj{Store: "std"})
+			inc := keys.Incarnation{Generation: 1, CreatedRev: l.Row(l.Keys("due/orphan/")[0]).Rev}
+			l.PutObject(core.Obj{Store: "std", Key: o.WithIncarnation(inc).Key()}, "torn")
 		}, format.LookDead, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := transit(t)
 			c.leave(l)
-			l.now += l.dials.OrphanGrace - 1
-			orphanPass(l).runUntilWait()
+			l.Now += l.Dials.OrphanGrace - 1
+			orphanPass(l).RunUntilWait()
 			if x, _ := l.onlyIntent(); x.Condemned {
 				t.Fatal("condemned before its grace was over")
 			}
-			l.now += 2
-			orphanPass(l).runUntilWait()
+			l.Now += 2
+			orphanPass(l).RunUntilWait()
 			x, o := l.onlyIntent()
-			if !x.Condemned || x.Look != c.look || x.JudgedAt != l.now || o.Inc.CreatedRev != x.CreatedRev {
+			if !x.Condemned || x.Look != c.look || x.JudgedAt != l.Now || o.Inc.CreatedRev != x.CreatedRev {
 				t.Fatalf("%+v, want look %v", x, c.look)
 			}
 			if c.look == format.LookDead && l.settledObjects() != 1 {
 				t.Fatal("deleted at the first look: a reader may still hold a plan")
 			}
-			l.now += l.dials.ReadGrace - 1
-			orphanPass(l).runUntilWait()
+			l.Now += l.Dials.ReadGrace - 1
+			orphanPass(l).RunUntilWait()
 			l.onlyIntent()
-			l.now++
-			orphanPass(l).runUntilWait()
-			if n := l.settledObjects(); n != c.stays || len(l.uploads) != 0 || len(l.keys("due/orphan/"))+len(l.keys("sched/orphan/")) != 0 {
-				t.Fatalf("%d objects, %d uploads, left %v %v", n, len(l.uploads), l.keys("due/orphan/"), l.keys("sched/orphan/"))
+			l.Now++
+			orphanPass(l).RunUntilWait()
+			if n := l.settledObjects(); n != c.stays || len(l.Uploads()) != 0 || len(l.Keys("due/orphan/"))+len(l.Keys("sched/orphan/")) != 0 {
+				t.Fatalf("%d objects, %d uploads, left %v %v", n, len(l.Uploads()), l.Keys("due/orphan/"), l.Keys("sched/orphan/"))
 			}
 			l.settleAll()
 			drainOrphans(l)
@@ -235,24 +214,24 @@ func TestOrphanSweep(t *testing.T) {
 		l := transit(t)
 		m, p := l.move()
 		for range k {
-			if !p.done {
-				p.answer(0)
+			if !p.Done {
+				p.Answer(0)
 			}
 		}
-		if p.done {
+		if p.Done {
 			break
 		}
 		_ = m
 		then := func(l *lab) { drainOrphans(l); l.settleAll(); drainOrphans(l) }
 		check := func(l *lab, at string) {
-			if l.settledObjects() != 1 || len(l.uploads) != 0 {
-				t.Errorf("publisher cut after %d, judge %s: %d objects, %d uploads", k, at, l.settledObjects(), len(l.uploads))
+			if l.settledObjects() != 1 || len(l.Uploads()) != 0 {
+				t.Errorf("publisher cut after %d, judge %s: %d objects, %d uploads", k, at, l.settledObjects(), len(l.Uploads()))
 			}
 		}
-		l.now += l.dials.OrphanGrace + 1
+		l.Now += l.Dials.OrphanGrace + 1
 		n += sweepCuts(l, orphanPass, then, check)
-		orphanPass(l).runUntilWait()
-		l.now += l.dials.ReadGrace + 1
+		orphanPass(l).RunUntilWait()
+		l.Now += l.Dials.ReadGrace + 1
 		n += sweepCuts(l, orphanPass, then, check)
 	}
 	if n < 300 {
@@ -269,24 +248,24 @@ func TestOrphanSweep(t *testing.T) {
 func TestOrphanMeetsRetry(t *testing.T) {
 	l := transit(t)
 	m, p := l.move()
-	p.runPast(core.KComplete).runBefore(core.KTxn)
-	l.now += l.dials.OrphanGrace + 1
-	orphanPass(l).runUntilWait()
+	p.RunPast(core.KComplete).RunBefore(core.KTxn)
+	l.Now += l.Dials.OrphanGrace + 1
+	orphanPass(l).RunUntilWait()
 	first := m.w.Durable.Obj
-	if p.runUntilWait(); m.v != core.Again {
+	if p.RunUntilWait(); m.v != core.Again {
 		t.Fatalf("a commit under a condemned intent: %v", m.v)
 	}
 	l.settleAll()
 	o, _ := l.onlyIntent()
-	if _, ok := l.objs[first]; !ok || !o.Condemned || l.settledObjects() != 2 {
+	if !l.HasObject(first) || !o.Condemned || l.settledObjects() != 2 {
 		t.Fatal("the condemned object should still stand, beside the new one")
 	}
-	l.now += l.dials.ReadGrace
-	j := orphanPass(l).runBefore(core.KDelete)
-	late := j.pending[0].Op
-	j.runUntilWait()
+	l.Now += l.Dials.ReadGrace
+	j := orphanPass(l).RunBefore(core.KDelete)
+	late := j.Pending[0].Op
+	j.RunUntilWait()
 	l.landRequest(late)
-	if _, ok := l.objs[first]; ok || l.settledObjects() != 1 {
+	if l.HasObject(first) || l.settledObjects() != 1 {
 		t.Error("the condemned object is left, or more is gone")
 	}
 	l.settleAll()
@@ -303,15 +282,15 @@ func TestOrphanLateLanding(t *testing.T) {
 	for _, kind := range []core.Kind{core.KCreateUpload, core.KCopyPart, core.KUploadPart, core.KComplete} {
 		l := transit(t)
 		_, p := l.move()
-		p.runBefore(kind)
-		late := p.pending[0].Op
-		l.now += l.dials.OrphanGrace + 1
-		orphanPass(l).runUntilWait()
-		l.now += l.dials.RequestLife
+		p.RunBefore(kind)
+		late := p.Pending[0].Op
+		l.Now += l.Dials.OrphanGrace + 1
+		orphanPass(l).RunUntilWait()
+		l.Now += l.Dials.RequestLife
 		l.landRequest(late)
 		drainOrphans(l)
-		if l.settledObjects() != 0 || len(l.uploads) != 0 {
-			t.Errorf("%s: %d objects, %d uploads are left", kind, l.settledObjects(), len(l.uploads))
+		if l.settledObjects() != 0 || len(l.Uploads()) != 0 {
+			t.Errorf("%s: %d objects, %d uploads are left", kind, l.settledObjects(), len(l.Uploads()))
 		}
 		l.settleAll()
 		drainOrphans(l)
@@ -328,18 +307,18 @@ func TestOrphanUploads(t *testing.T) {
 	l := transit(t)
 	for range 2 {
 		_, p := l.move()
-		p.runPast(core.KCopyPart).runPast(core.KUploadPart)
+		p.RunPast(core.KCopyPart).RunPast(core.KUploadPart)
 	}
-	if len(l.uploads) != 2 {
-		t.Fatalf("%d uploads", len(l.uploads))
+	if len(l.Uploads()) != 2 {
+		t.Fatalf("%d uploads", len(l.Uploads()))
 	}
 	l.settleAll()
 	if x, _ := l.onlyIntent(); !x.Shared {
 		t.Error("an adopted intent is not shared")
 	}
 	drainOrphans(l)
-	if l.settledObjects() != 1 || len(l.uploads) != 0 {
-		t.Errorf("%d objects, %d uploads are left", l.settledObjects(), len(l.uploads))
+	if l.settledObjects() != 1 || len(l.Uploads()) != 0 {
+		t.Errorf("%d objects, %d uploads are left", l.settledObjects(), len(l.Uploads()))
 	}
 	l.settleAll()
 }
@@ -351,21 +330,21 @@ func TestOrphanUploads(t *testing.T) {
 func TestOrphanUploadsComeBack(t *testing.T) {
 	l := transit(t)
 	_, p := l.move()
-	p.runPast(core.KCopyPart)
-	l.now += l.dials.OrphanGrace + 1
-	orphanPass(l).runUntilWait()
-	if len(l.uploads) != 0 {
+	p.RunPast(core.KCopyPart)
+	l.Now += l.Dials.OrphanGrace + 1
+	orphanPass(l).RunUntilWait()
+	if len(l.Uploads()) != 0 {
 		t.Fatal("the first look aborts")
 	}
-	l.now += l.dials.ReadGrace
+	l.Now += l.Dials.ReadGrace
 	_, o := l.onlyIntent()
-	l.uploads["zombie"] = &labUpload{core.Obj{Store: "std", Key: o.Key()}, map[int32]string{}}
+	l.Must(core.CreateUpload(core.Obj{Store: "std", Key: o.Key()}, l.Now))
 	l.deny = func(op *core.Op) (core.Outcome, bool) { return core.Refused, op.Kind == core.KAbort }
-	orphanPass(l).runUntilWait()
+	orphanPass(l).RunUntilWait()
 	l.onlyIntent()
 	l.deny = nil
 	drainOrphans(l)
-	if len(l.uploads) != 0 {
+	if len(l.Uploads()) != 0 {
 		t.Error("an upload is left")
 	}
 }
@@ -377,18 +356,17 @@ func TestOrphanUploadsComeBack(t *testing.T) {
 func TestOrphanWasVisible(t *testing.T) {
 	l := transit(t)
 	_, p := l.move()
-	p.runPast(core.KComplete).runPast(core.KTxn) // committed, cut before the intent went
-	l.now += l.dials.OrphanGrace + 1
-	l.checkLaws(&core.Op{})
-	l.putRow(keys.Trim(1), format.EncodeNumber(13)) // a client trims, and retention retires the row at once
-	e := l.keys(fmt.Sprintf("ref/%016x/", 1))
-	row, err := format.DecodeRef(l.rows[e[0]].Val)
+	p.RunPast(core.KComplete).RunPast(core.KTxn) // committed, cut before the intent went
+	l.Now += l.Dials.OrphanGrace + 1
+	l.PutRow(keys.Trim(1), format.EncodeNumber(13)) // a client trims, and retention retires the row at once
+	e := l.Keys(fmt.Sprintf("ref/%016x/", 1))
+	row, err := format.DecodeRef(l.Row(e[0]).Val)
 	if err != nil || len(e) != 1 {
 		t.Fatal(err)
 	}
-	l.armReap(&row.Entries[0], l.dials.GraceEnd(l.now))
-	delete(l.rows, e[0])
-	orphanPass(l).runUntilWait()
+	l.armReap(&row.Entries[0], l.Dials.GraceEnd(l.Now))
+	l.DeleteRow(e[0])
+	orphanPass(l).RunUntilWait()
 	if l.settledObjects() != 1 {
 		t.Fatal("deleted at once")
 	}
@@ -406,22 +384,21 @@ func TestOrphanWasVisible(t *testing.T) {
 func TestOrphanVisibleThenKilled(t *testing.T) {
 	l := transit(t)
 	_, p := l.move()
-	p.runPast(core.KComplete).runPast(core.KTxn)
-	l.now += l.dials.OrphanGrace + 1
-	orphanPass(l).runUntilWait()
-	l.now += l.dials.ReadGrace
-	l.checkLaws(&core.Op{})
-	k := l.keys(fmt.Sprintf("ref/%016x/", 1))
-	row, err := format.DecodeRef(l.rows[k[0]].Val)
+	p.RunPast(core.KComplete).RunPast(core.KTxn)
+	l.Now += l.Dials.OrphanGrace + 1
+	orphanPass(l).RunUntilWait()
+	l.Now += l.Dials.ReadGrace
+	k := l.Keys(fmt.Sprintf("ref/%016x/", 1))
+	row, err := format.DecodeRef(l.Row(k[0]).Val)
 	if err != nil || len(k) != 1 {
 		t.Fatal(err)
 	}
-	l.putRow(keys.Trim(1), format.EncodeNumber(13))
-	l.armReap(&row.Entries[0], l.dials.GraceEnd(l.now))
-	delete(l.rows, k[0])
+	l.PutRow(keys.Trim(1), format.EncodeNumber(13))
+	l.armReap(&row.Entries[0], l.Dials.GraceEnd(l.Now))
+	l.DeleteRow(k[0])
 	p = orphanPass(l)
-	p.runUntilWait()
-	if l.settledObjects() != 1 || p.notes[core.NoteOrphanVisible] != 1 || len(l.keys("due/orphan/")) != 0 {
+	p.RunUntilWait()
+	if l.settledObjects() != 1 || p.Notes[core.NoteOrphanVisible] != 1 || len(l.Keys("due/orphan/")) != 0 {
 		t.Fatal("the judge should leave it to the reap-check")
 	}
 	drainReap(l)
@@ -443,9 +420,9 @@ func TestOrphanAnswers(t *testing.T) {
 		name string
 		cut  func(p *labProc)
 	}{
-		{"object", func(p *labProc) { p.runPast(core.KComplete) }},
-		{"visible", func(p *labProc) { p.runPast(core.KComplete).runPast(core.KTxn) }},
-		{"parts", func(p *labProc) { p.runPast(core.KCopyPart) }},
+		{"object", func(p *labProc) { p.RunPast(core.KComplete) }},
+		{"visible", func(p *labProc) { p.RunPast(core.KComplete).RunPast(core.KTxn) }},
+		{"parts", func(p *labProc) { p.RunPast(core.KCopyPart) }},
 	}
 	for _, s := range states {
 		for _, second := range []bool{false, true} {
@@ -454,26 +431,26 @@ func TestOrphanAnswers(t *testing.T) {
 					l := transit(t)
 					_, p := l.move()
 					s.cut(p)
-					l.now += l.dials.OrphanGrace + 1
+					l.Now += l.Dials.OrphanGrace + 1
 					if second {
-						orphanPass(l).runUntilWait()
-						l.now += l.dials.ReadGrace
+						orphanPass(l).RunUntilWait()
+						l.Now += l.Dials.ReadGrace
 					}
-					objects, uploads := l.settledObjects(), len(l.uploads)
+					objects, uploads := l.settledObjects(), len(l.Uploads())
 					j, struck := orphanPass(l), core.KNone
-					for n := 0; !j.done; n++ {
-						i := j.nextEffect(pickFirst)
+					for n := 0; !j.Done; n++ {
+						i := nextEffect(j, pickFirst)
 						if i < 0 {
 							break
 						}
 						if n == k {
-							struck = j.pending[i].Op.Kind
+							struck = j.Pending[i].Op.Kind
 							if o == core.Absent && (struck == core.KGet || struck == core.KReadTail) {
 								break // a definite absence is believed
 							}
-							j.deliver(i, core.Reply{Outcome: o})
+							j.Deliver(i, core.Reply{Outcome: o})
 						} else {
-							j.answer(i)
+							j.Answer(i)
 						}
 					}
 					if struck == core.KNone {
@@ -483,9 +460,9 @@ func TestOrphanAnswers(t *testing.T) {
 					if s.name == "visible" && l.settledObjects() != objects {
 						t.Errorf("%s: a visible object was deleted", what)
 					}
-					relieved := len(l.keys("due/orphan/")) == 0
-					if relieved && l.settledObjects() > 0 && s.name == "object" || relieved && len(l.uploads) > 0 {
-						t.Errorf("%s: relieved over %d objects and %d uploads (%d before)", what, l.settledObjects(), len(l.uploads), uploads)
+					relieved := len(l.Keys("due/orphan/")) == 0
+					if relieved && l.settledObjects() > 0 && s.name == "object" || relieved && len(l.Uploads()) > 0 {
+						t.Errorf("%s: relieved over %d objects and %d uploads (%d before)", what, l.settledObjects(), len(l.Uploads()), uploads)
 					}
 					if s.name == "visible" && (o == core.OutOfRange || o == core.Damaged) {
 						continue // torn and named: parked, for an operator
@@ -503,6 +480,7 @@ func TestOrphanAnswers(t *testing.T) {
 // parked and touched by nobody.
 func TestOrphanDamaged(t *testing.T) {
 	l := newLab(t)
+	l.Tolerated = []string{"not a key of nova"} // A retry moves the damaged key.
 	good := format.Intent{Store: "std", Birth: 1, Generation: 1}
 	d := keys.Settled{Bucket: "b", Stream: 1}
 	bad := map[string]string{
@@ -512,16 +490,16 @@ func TestOrphanDamaged(t *testing.T) {
 		keys.Slot("a", 1, 2): good.Encode(),
 	}
 	for k, v := range bad {
-		shard := keys.ShardOfObject(k, l.dials.Shards)
-		l.putRow(keys.DueOrphan(shard, k), v)
-		l.putRow(keys.SchedOrphan(shard, 1, k), "")
+		shard := keys.ShardOfObject(k, l.Dials.Shards)
+		l.PutRow(keys.DueOrphan(shard, k), v)
+		l.PutRow(keys.SchedOrphan(shard, 1, k), "")
 	}
 	for range 10 {
-		l.now += l.dials.BackoffMax
-		orphanPass(l).runUntilWait()
+		l.Now += l.Dials.BackoffMax
+		orphanPass(l).RunUntilWait()
 	}
-	if n := len(l.keys("park/orphan/")); n != len(bad) || len(l.keys("due/orphan/")) != len(bad) || len(l.keys("sched/")) != 0 {
-		t.Errorf("%d parked; left %v %v", n, l.keys("due/"), l.keys("sched/"))
+	if n := len(l.Keys("park/orphan/")); n != len(bad) || len(l.Keys("due/orphan/")) != len(bad) || len(l.Keys("sched/")) != 0 {
+		t.Errorf("%d parked; left %v %v", n, l.Keys("due/"), l.Keys("sched/"))
 	}
 }
 
@@ -536,7 +514,7 @@ func TestOrphanAndPublishers(t *testing.T) {
 		l := transit(t)
 		var procs []*labProc
 		var late []core.Op
-		jumps := []core.Ms{1, 10, l.dials.Confirm, l.dials.Admission, l.dials.RequestLife, l.dials.ReadGrace, l.dials.OrphanGrace}
+		jumps := []core.Ms{1, 10, l.Dials.Confirm, l.Dials.Admission, l.Dials.RequestLife, l.Dials.ReadGrace, l.Dials.OrphanGrace}
 		for range rapid.IntRange(5, 80).Draw(rt, "steps") {
 			switch rapid.IntRange(0, 9).Draw(rt, "what") {
 			case 0: // time goes by; what is in flight lands in time, or never
@@ -544,13 +522,13 @@ func TestOrphanAndPublishers(t *testing.T) {
 				kept := late[:0:0]
 				for _, op := range late {
 					switch {
-					case op.Until == 0 || l.now+dt <= op.Until+l.dials.Service:
+					case op.Until == 0 || l.Now+dt <= op.Until+l.Dials.Service:
 						kept = append(kept, op)
 					case rapid.Bool().Draw(rt, "lands"):
 						l.landRequest(op)
 					}
 				}
-				late, l.now = kept, l.now+dt
+				late, l.Now = kept, l.Now+dt
 			case 1:
 				if _, ok := l.nextOutput(); ok && len(procs) < 4 {
 					_, p := l.move()
@@ -576,12 +554,12 @@ func TestOrphanAndPublishers(t *testing.T) {
 				}
 				k := rapid.IntRange(0, len(procs)-1).Draw(rt, "proc")
 				p := procs[k]
-				i := p.nextEffect(func(n int) int { return rapid.IntRange(0, n-1).Draw(rt, "effect") })
-				if p.done || i < 0 {
+				i := nextEffect(p, func(n int) int { return rapid.IntRange(0, n-1).Draw(rt, "effect") })
+				if p.Done || i < 0 {
 					procs = append(procs[:k:k], procs[k+1:]...)
 					continue
 				}
-				op := p.pending[i].Op
+				op := p.Pending[i].Op
 				switch rapid.IntRange(0, 14).Draw(rt, "fault") {
 				case 0:
 					procs = append(procs[:k:k], procs[k+1:]...)
@@ -589,15 +567,15 @@ func TestOrphanAndPublishers(t *testing.T) {
 						late = append(late, op)
 					}
 				case 1:
-					p.deliver(i, core.Reply{Outcome: core.Unknown})
+					p.Deliver(i, core.Reply{Outcome: core.Unknown})
 					if rapid.Bool().Draw(rt, "in flight") && op.Mutates() {
 						late = append(late, op)
 					}
 				case 2:
-					l.apply(&op, p.env.Process)
-					p.deliver(i, core.Reply{Outcome: core.Unknown})
+					p.Perform(op)
+					p.Deliver(i, core.Reply{Outcome: core.Unknown})
 				default:
-					p.answer(i)
+					p.Answer(i)
 				}
 			}
 			if t.Failed() {
@@ -620,12 +598,12 @@ func TestOrphanAndPublishers(t *testing.T) {
 		drainOrphans(l)
 		drainReap(l)
 		named := 0
-		for _, k := range l.keys("ref/") {
-			row, _ := format.DecodeRef(l.rows[k].Val)
+		for _, k := range l.Keys("ref/") {
+			row, _ := format.DecodeRef(l.Row(k).Val)
 			named += len(row.Entries)
 		}
-		if n := l.settledObjects(); n != named || len(l.uploads) != 0 {
-			rt.Fatalf("%d objects for %d entries, %d uploads", n, named, len(l.uploads))
+		if n := l.settledObjects(); n != named || len(l.Uploads()) != 0 {
+			rt.Fatalf("%d objects for %d entries, %d uploads", n, named, len(l.Uploads()))
 		}
 	})
 }

@@ -14,24 +14,24 @@ func TestAPausedQueueBeginsNothing(t *testing.T) {
 	eachQueue(t, func(t *testing.T, q keys.Queue) {
 		l := newLab(t)
 		for i := range 3 {
-			l.armMarker(q, i, l.now-1000)
+			l.armMarker(q, i, l.Now-1000)
 		}
-		l.putRow(keys.Pause(q), format.Pause{}.Encode())
-		p := l.startProcess(func(e *core.Env) core.Machine { return &foreverDrain[toy]{e: e, q: q, run: toyRun(allDone)} })
+		l.PutRow(keys.Pause(q), format.Pause{}.Encode())
+		p := l.startProcess(drainForever(q, toyRun(allDone)))
 		for range 5 {
-			p.runUntilWait()
-			p.endFirstWait()
+			p.RunUntilWait()
+			l.endFirstWait(p)
 		}
-		if n := p.notes[core.NoteDutyRun]; n != 0 {
+		if n := p.Notes[core.NoteDutyRun]; n != 0 {
 			t.Errorf("%d markers were begun during the pause", n)
 		}
-		delete(l.rows, keys.Pause(q))
-		l.putRow(keys.Pause((q+1)%keys.Queue(keys.Queues)), format.Pause{}.Encode())
+		l.DeleteRow(keys.Pause(q))
+		l.PutRow(keys.Pause((q+1)%keys.Queue(keys.Queues)), format.Pause{}.Encode())
 		for range 2 {
-			p.runUntilWait()
-			p.endFirstWait()
+			p.RunUntilWait()
+			l.endFirstWait(p)
 		}
-		if n := p.notes[core.NoteDutyRun]; n != 3 {
+		if n := p.Notes[core.NoteDutyRun]; n != 3 {
 			t.Errorf("%d markers of 3 were begun after the pause", n)
 		}
 	})
@@ -42,22 +42,20 @@ func TestAPausedQueueBeginsNothing(t *testing.T) {
 func TestALongPassHearsOfAPause(t *testing.T) {
 	eachQueue(t, func(t *testing.T, q keys.Queue) {
 		l := newLab(t)
-		e := &core.Env{Dials: l.dials}
+		e := &core.Env{Dials: l.Dials}
 		most := width(e, q) + 2 // in flight as the pause is heard of
 		for i := range 5 * most {
-			l.armMarker(q, i, l.now-1000)
+			l.armMarker(q, i, l.Now-1000)
 		}
 		runs := 0
-		p := l.startProcess(func(e *core.Env) core.Machine {
-			return &foreverDrain[toy]{e: e, q: q, run: toyRun(func(*Due) core.Verdict {
-				if runs++; runs == 1 {
-					l.putRow(keys.Pause(q), format.Pause{}.Encode())
-					l.now += l.dials.PollEvery
-				}
-				return core.Done
-			})}
-		})
-		p.runUntilWait()
+		p := l.startProcess(drainForever(q, toyRun(func(*Due) core.Verdict {
+			if runs++; runs == 1 {
+				l.PutRow(keys.Pause(q), format.Pause{}.Encode())
+				l.Now += l.Dials.PollEvery
+			}
+			return core.Done
+		})))
+		p.RunUntilWait()
 		if runs == 0 || runs > 2*most {
 			t.Errorf("%d markers of %d were begun, and %d run at the same time", runs, 5*most, width(e, q))
 		}

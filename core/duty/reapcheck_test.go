@@ -26,35 +26,35 @@ func reapPass(l *lab) *labProc {
 // whether a ref still names it is the caller's choice.
 func worldWithReapCheck(t *testing.T, named bool) (*lab, format.Entry, core.Obj) {
 	l := newLab(t)
-	l.dials.GCMinDead = 100
+	l.Dials.GCMinDead = 100
 	l.create(1, 0)
 	e := l.settled(1, []int{4, 4, 2})
-	if named {
-		l.catalog(1, e)
+	l.catalog(1, e)
+	if !named { // The last ref went just now.
+		l.DeleteRow(keys.Ref(1, e.End()-1))
 	}
-	l.armReap(&e, l.now)
-	l.checkLaws(&core.Op{})
+	l.armReap(&e, l.Now)
 	return l, e, core.Obj{Store: "std", Key: objectKey(1, &e)}
 }
 
 // armReap puts an unconfirmed reap-check that is ripe at a time.
 func (l *lab) armReap(e *format.Entry, at core.Ms) string {
 	o := objectKey(1, e)
-	key := keys.DueReap(keys.ShardOfObject(o, l.dials.Shards), at, o)
-	l.putRow(key, format.ReapMarker{Class: e.Class, Footer: e.Footer}.Encode())
+	key := keys.DueReap(keys.ShardOfObject(o, l.Dials.Shards), at, o)
+	l.PutRow(key, format.ReapMarker{Class: e.Class, Footer: e.Footer}.Encode())
 	return key
 }
 
 // markers decodes what stands in the reap queue.
 func (l *lab) markers() (ms []format.ReapMarker, dues []keys.Due) {
-	for _, k := range l.keys("due/reap/") {
-		m, err := format.DecodeReapMarker(l.rows[k].Val)
+	for _, k := range l.Keys("due/reap/") {
+		m, err := format.DecodeReapMarker(l.Row(k).Val)
 		if err != nil {
-			l.t.Fatal(err)
+			l.T.Fatal(err)
 		}
 		d, err := keys.ParseDue(k)
 		if err != nil {
-			l.t.Fatal(err)
+			l.T.Fatal(err)
 		}
 		ms, dues = append(ms, m), append(dues, d)
 	}
@@ -68,10 +68,10 @@ func drainReap(l *lab) {
 		if len(dues) == 0 {
 			return
 		}
-		l.now = max(l.now, dues[0].At)
-		reapPass(l).runUntilWait()
+		l.Now = max(l.Now, dues[0].At)
+		reapPass(l).RunUntilWait()
 	}
-	l.t.Fatal("the reap queue does not drain")
+	l.T.Fatal("the reap queue does not drain")
 }
 
 // TestReapTwoPhases: an all-dead probe arms the confirmed marker, and only that
@@ -83,26 +83,25 @@ func drainReap(l *lab) {
 // Spec RC4: Deletes once every span is dead and the read grace has provably passed
 func TestReapTwoPhases(t *testing.T) {
 	l, _, obj := worldWithReapCheck(t, false)
-	l.named[obj] = l.now // the last ref went just now
 	p := reapPass(l)
-	p.runUntilWait()
+	p.RunUntilWait()
 	ms, dues := l.markers()
-	if len(ms) != 1 || !ms[0].Confirmed || dues[0].At != l.dials.GraceEnd(l.now) || p.notes[core.NoteReapConfirmArmed] != 1 {
+	if len(ms) != 1 || !ms[0].Confirmed || dues[0].At != l.Dials.GraceEnd(l.Now) || p.Notes[core.NoteReapConfirmArmed] != 1 {
 		t.Fatalf("%+v %+v", ms, dues)
 	}
-	if l.objs[obj] == "" {
+	if l.Object(obj) == "" {
 		t.Fatal("an unconfirmed marker deleted")
 	}
-	l.now = dues[0].At - 1
-	reapPass(l).runUntilWait()
-	if l.objs[obj] == "" {
+	l.Now = dues[0].At - 1
+	reapPass(l).RunUntilWait()
+	if l.Object(obj) == "" {
 		t.Fatal("deleted before its grace was over")
 	}
-	l.now++
+	l.Now++
 	p = reapPass(l)
-	p.runUntilWait()
-	if l.objs[obj] != "" || len(l.keys("due/")) != 0 || p.notes[core.NoteReapDeleted] != 1 {
-		t.Fatalf("left: %v", l.keys("due/"))
+	p.RunUntilWait()
+	if l.Object(obj) != "" || len(l.Keys("due/")) != 0 || p.Notes[core.NoteReapDeleted] != 1 {
+		t.Fatalf("left: %v", l.Keys("due/"))
 	}
 }
 
@@ -111,9 +110,9 @@ func TestReapTwoPhases(t *testing.T) {
 // Spec RC10: A premature marker finds a live span and stands down at the cost of one GET
 func TestReapStands(t *testing.T) {
 	l, _, obj := worldWithReapCheck(t, true)
-	reapPass(l).runUntilWait()
-	if len(l.keys("due/")) != 0 || l.objs[obj] == "" {
-		t.Fatalf("left: %v", l.keys("due/"))
+	reapPass(l).RunUntilWait()
+	if len(l.Keys("due/")) != 0 || l.Object(obj) == "" {
+		t.Fatalf("left: %v", l.Keys("due/"))
 	}
 }
 
@@ -124,13 +123,13 @@ func TestReapHandsToGC(t *testing.T) {
 	l, e, obj := worldWithReapCheck(t, true)
 	e.LiveFrom = e.First + 8
 	l.catalog(1, e)
-	l.putRow(keys.Trim(1), format.EncodeNumber(e.LiveFrom))
-	reapPass(l).runUntilWait()
-	want := keys.DueGC(keys.ShardOfObject(obj.Key, l.dials.Shards), 8*recordSize, obj.Key)
-	if ks := l.keys("due/"); len(ks) != 1 || ks[0] != want {
+	l.PutRow(keys.Trim(1), format.EncodeNumber(e.LiveFrom))
+	reapPass(l).RunUntilWait()
+	want := keys.DueGC(keys.ShardOfObject(obj.Key, l.Dials.Shards), 8*recordSize, obj.Key)
+	if ks := l.Keys("due/"); len(ks) != 1 || ks[0] != want {
 		t.Fatalf("%v, want %s", ks, want)
 	}
-	if m, err := format.DecodeReapMarker(l.rows[want].Val); err != nil || m.Dead != 8*recordSize || m.Footer != e.Footer {
+	if m, err := format.DecodeReapMarker(l.Row(want).Val); err != nil || m.Dead != 8*recordSize || m.Footer != e.Footer {
 		t.Errorf("%+v %v", m, err)
 	}
 }
@@ -138,9 +137,9 @@ func TestReapHandsToGC(t *testing.T) {
 // Spec R44.
 func TestReapGone(t *testing.T) {
 	l, _, obj := worldWithReapCheck(t, false)
-	delete(l.objs, obj)
-	reapPass(l).runUntilWait()
-	if ks := l.keys("due/"); len(ks) != 0 {
+	l.DeleteObject(obj)
+	reapPass(l).RunUntilWait()
+	if ks := l.Keys("due/"); len(ks) != 0 {
 		t.Errorf("left: %v", ks)
 	}
 }
@@ -155,12 +154,12 @@ func TestReapArmedMeanwhile(t *testing.T) {
 	for _, named := range []bool{false, true} {
 		l, e, _ := worldWithReapCheck(t, named)
 		p := reapPass(l)
-		for p.pending[0].Op.Kind != core.KTxn {
-			p.answer(0)
+		for p.Pending[0].Op.Kind != core.KTxn {
+			p.Answer(0)
 		}
-		key := l.armReap(&e, l.now) // the same key
-		p.runUntilWait()
-		if _, ok := l.rows[key]; !ok && len(l.keys("due/reap/")) == 0 {
+		key := l.armReap(&e, l.Now) // the same key
+		p.RunUntilWait()
+		if !l.HasRow(key) && len(l.Keys("due/reap/")) == 0 {
 			t.Errorf("named %v: the kill has no watcher", named)
 		}
 		drainReap(l)
@@ -175,19 +174,18 @@ func TestReapArmedMeanwhile(t *testing.T) {
 // resolves
 // Spec R48.
 func TestReapSweep(t *testing.T) {
-	l, _, obj := worldWithReapCheck(t, false)
-	l.named[obj] = l.now
+	l, _, _ := worldWithReapCheck(t, false)
 	n := sweepCuts(l, reapPass, drainReap, func(w *lab, at string) {
-		if len(w.objs) != 0 || len(w.keys("due/")) != 0 {
-			t.Errorf("first phase, %s: left %v", at, w.keys("due/"))
+		if len(w.Objects("")) != 0 || len(w.Keys("due/")) != 0 {
+			t.Errorf("first phase, %s: left %v", at, w.Keys("due/"))
 		}
 	})
-	reapPass(l).runUntilWait()
+	reapPass(l).RunUntilWait()
 	_, dues := l.markers()
-	l.now = dues[0].At
+	l.Now = dues[0].At
 	n += sweepCuts(l, reapPass, drainReap, func(w *lab, at string) {
-		if len(w.objs) != 0 || len(w.keys("due/")) != 0 {
-			t.Errorf("second phase, %s: left %v", at, w.keys("due/"))
+		if len(w.Objects("")) != 0 || len(w.Keys("due/")) != 0 {
+			t.Errorf("second phase, %s: left %v", at, w.Keys("due/"))
 		}
 	})
 	if n < 60 {
@@ -205,20 +203,20 @@ func TestReapAnswers(t *testing.T) {
 			for k := 0; ; k++ {
 				l, e, obj := worldWithReapCheck(t, true)
 				if confirmed {
-					l.putRow(l.armReap(&e, l.now), format.ReapMarker{Class: e.Class, Footer: e.Footer, Confirmed: true}.Encode())
+					l.PutRow(l.armReap(&e, l.Now), format.ReapMarker{Class: e.Class, Footer: e.Footer, Confirmed: true}.Encode())
 				}
 				p, struck := reapPass(l), false
-				for n := 0; !p.done; n++ {
-					if op := &p.pending[0].Op; n == k {
+				for n := 0; !p.Done; n++ {
+					if op := &p.Pending[0].Op; n == k {
 						struck = true
 						if o == core.Absent && (op.Key == keys.Stream(1) || op.Kind == core.KReadRange) {
 							break // the absence of the descriptor, or of the object, is believed
 						}
-						p.deliver(0, core.Reply{Outcome: o})
+						p.Deliver(0, core.Reply{Outcome: o})
 						continue
 					}
-					p.answer(0)
-					if l.objs[obj] == "" {
+					p.Answer(0)
+					if l.Object(obj) == "" {
 						t.Fatalf("confirmed %v, %s to effect %d: deleted a live object", confirmed, o, k)
 					}
 				}
@@ -237,7 +235,7 @@ func TestReapAnswers(t *testing.T) {
 // Spec C21.
 func TestReapRefusedDeletes(t *testing.T) {
 	l, _, obj := worldWithReapCheck(t, false)
-	l.dials.PollEvery = l.dials.BackoffMax
+	l.Dials.PollEvery = l.Dials.BackoffMax
 	tries := 0
 	l.deny = func(op *core.Op) (core.Outcome, bool) {
 		if op.Kind == core.KDelete {
@@ -246,17 +244,17 @@ func TestReapRefusedDeletes(t *testing.T) {
 		}
 		return core.OK, false
 	}
-	for end := l.now + 3_600_000; l.now < end; l.now += 1000 {
-		if _, dues := l.markers(); dues[0].At <= l.now {
-			reapPass(l).runUntilWait()
+	for end := l.Now + 3_600_000; l.Now < end; l.Now += 1000 {
+		if _, dues := l.markers(); dues[0].At <= l.Now {
+			reapPass(l).RunUntilWait()
 		}
 	}
-	if l.objs[obj] == "" || tries < 5 || tries > 20 {
+	if l.Object(obj) == "" || tries < 5 || tries > 20 {
 		t.Fatalf("%d tries in an hour", tries)
 	}
 	l.deny = nil
 	drainReap(l)
-	if len(l.objs) != 0 {
+	if len(l.Objects("")) != 0 {
 		t.Error("the object is left")
 	}
 }
@@ -276,38 +274,37 @@ func TestReapWithoutSpace(t *testing.T) {
 		return core.OK, false
 	}
 	l, _, obj := worldWithReapCheck(t, false)
-	l.named[obj] = l.now
 	l.deny = full
 	p := reapPass(l)
-	p.runUntilWait()
-	if p.done || len(l.keys("due/reap/")) != 1 {
+	p.RunUntilWait()
+	if p.Done || len(l.Keys("due/reap/")) != 1 {
 		t.Fatal("it should wait, and its marker stand")
 	}
-	began := l.now
-	for !p.done {
-		p.endFirstWait()
-		p.runUntilWait()
+	began := l.Now
+	for !p.Done {
+		l.endFirstWait(p)
+		p.RunUntilWait()
 	}
-	if l.objs[obj] != "" || len(l.keys("due/")) != 0 || l.now < began+l.dials.ReadGrace {
-		t.Errorf("at %d after %d: left %v", l.now, began, l.keys("due/"))
+	if l.Object(obj) != "" || len(l.Keys("due/")) != 0 || l.Now < began+l.Dials.ReadGrace {
+		t.Errorf("at %d after %d: left %v", l.Now, began, l.Keys("due/"))
 	}
 
 	l, _, obj = worldWithReapCheck(t, false) // nudged too early: it goes on waiting
-	l.named[obj], l.deny = l.now, full
+	l.deny = full
 	p = reapPass(l)
-	p.runUntilWait()
-	p.deliver(0, core.Reply{})
-	if p.done || l.objs[obj] == "" || p.pending[0].Op.Kind != core.KWait {
+	p.RunUntilWait()
+	p.Deliver(0, core.Reply{})
+	if p.Done || l.Object(obj) == "" || p.Pending[0].Op.Kind != core.KWait {
 		t.Error("a nudge is no grace")
 	}
 
 	l, e, _ := worldWithReapCheck(t, true) // what GC would need cannot be written: the marker stays
 	e.LiveFrom = e.First + 8
 	l.catalog(1, e)
-	l.putRow(keys.Trim(1), format.EncodeNumber(e.LiveFrom))
+	l.PutRow(keys.Trim(1), format.EncodeNumber(e.LiveFrom))
 	l.deny = full
-	reapPass(l).runUntilWait()
-	if len(l.keys("due/reap/")) != 1 {
+	reapPass(l).RunUntilWait()
+	if len(l.Keys("due/reap/")) != 1 {
 		t.Error("the marker is gone, and no GC marker stands")
 	}
 }
@@ -315,15 +312,16 @@ func TestReapWithoutSpace(t *testing.T) {
 // TestReapDamaged: what cannot be read is not touched, and parked.
 func TestReapDamaged(t *testing.T) {
 	l, e, obj := worldWithReapCheck(t, true)
-	l.putRow(keys.Ref(1, e.End()-1), "?")
-	l.putRow(keys.DueReap(0, l.now, "no settled object"), format.ReapMarker{}.Encode())
-	l.putRow(keys.DueReap(1, l.now, obj.Key), "?")
+	l.Tolerated = []string{"not a key of nova"} // A retry moves the damaged key.
+	l.PutRow(keys.Ref(1, e.End()-1), "?")
+	l.PutRow(keys.DueReap(0, l.Now, "no settled object"), format.ReapMarker{}.Encode())
+	l.PutRow(keys.DueReap(1, l.Now, obj.Key), "?")
 	for range 10 {
-		l.now += l.dials.BackoffMax
-		reapPass(l).runUntilWait()
+		l.Now += l.Dials.BackoffMax
+		reapPass(l).RunUntilWait()
 	}
-	if len(l.keys("due/")) != 0 || len(l.keys("park/")) < 2 || l.objs[obj] == "" {
-		t.Errorf("left: %v %v", l.keys("due/"), l.keys("park/"))
+	if len(l.Keys("due/")) != 0 || len(l.Keys("park/")) < 2 || l.Object(obj) == "" {
+		t.Errorf("left: %v %v", l.Keys("due/"), l.Keys("park/"))
 	}
 }
 
@@ -336,16 +334,16 @@ func TestReapResolvesItsClass(t *testing.T) {
 	l.create(1, 0)
 	e := l.settled(1, []int{2})
 	key := objectKey(1, &e)
-	std, xp := core.Obj{Store: "std", Key: key}, core.Obj{Store: l.stores.Home(core.Express), Key: key}
-	l.objs[xp] = l.objs[std]
-	shard := keys.ShardOfObject(key, l.dials.Shards)
-	l.putRow(keys.DueReap(shard, l.now+l.dials.ReadGrace, key), format.ReapMarker{Class: core.Standard, Footer: e.Footer}.Encode())
-	l.putRow(keys.DueReap(shard, l.now-1, key), format.ReapMarker{Class: core.Express, Footer: e.Footer, Confirmed: true}.Encode())
-	l.startProcess(startPass(keys.Reap, runReap)).runUntilWait()
-	if _, ok := l.objs[xp]; ok {
+	std, xp := core.Obj{Store: "std", Key: key}, core.Obj{Store: l.Stores.Home(core.Express), Key: key}
+	l.PutObject(xp, l.Object(std))
+	shard := keys.ShardOfObject(key, l.Dials.Shards)
+	l.PutRow(keys.DueReap(shard, l.Now+l.Dials.ReadGrace, key), format.ReapMarker{Class: core.Standard, Footer: e.Footer}.Encode())
+	l.PutRow(keys.DueReap(shard, l.Now-1, key), format.ReapMarker{Class: core.Express, Footer: e.Footer, Confirmed: true}.Encode())
+	l.startProcess(startPass(keys.Reap, runReap)).RunUntilWait()
+	if l.HasObject(xp) {
 		t.Error("the object of the marker's class stands")
 	}
-	if _, ok := l.objs[std]; !ok {
+	if !l.HasObject(std) {
 		t.Error("the object of the other class went")
 	}
 }

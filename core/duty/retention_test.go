@@ -18,7 +18,7 @@ const testAge = 3_600_000
 
 // armRetention arms the retention of a stream.
 func (l *lab) armRetention(id uint64) {
-	l.putRow(keys.DueRetention(keys.ShardOfStream(id, l.dials.Shards), l.now, id), format.RetentionMarker{}.Encode())
+	l.PutRow(keys.DueRetention(keys.ShardOfStream(id, l.Dials.Shards), l.Now, id), format.RetentionMarker{}.Encode())
 }
 
 func (l *lab) retention() *labProc { return l.startProcess(startPass(keys.Retention, runRetention)) }
@@ -30,7 +30,7 @@ func retentionWorld(t *testing.T) *lab {
 	l := newLab(t)
 	l.create(1, testAge)
 	l.mintChain("s", 1, core.Standard)
-	cut := l.now - testAge
+	cut := l.Now - testAge
 	l.catalog(1, l.settled(1, []int{1, 1}, cut-9, cut-8), l.settled(1, []int{2, 2, 2}, cut-7, cut-6, cut+5))
 	l.catalog(1, l.settled(1, []int{3}, cut+6))
 	l.addBatch("s", 1, false, []append1{{1, 2}})
@@ -48,20 +48,20 @@ func retentionWorld(t *testing.T) *lab {
 func TestRetentionLife(t *testing.T) {
 	l := retentionWorld(t)
 	l.armRetention(1)
-	begin := l.now
+	begin := l.Now
 	p := l.retention()
-	p.runUntilWait()
+	p.RunUntilWait()
 	if got := l.mark(1); got != 6 {
 		t.Errorf("watermark %d, want 6: the chunk boundary inside the second object", got)
 	}
-	row, _ := format.DecodeRef(l.rows[l.keys("ref/")[0]].Val)
+	row, _ := format.DecodeRef(l.Row(l.Keys("ref/")[0]).Val)
 	if len(row.Entries) != 1 || row.Entries[0].LiveFrom != 6 || row.First != 2 {
 		t.Errorf("the straddling row is %+v", row)
 	}
-	if n := len(l.keys("due/reap")); n != 2 {
+	if n := len(l.Keys("due/reap")); n != 2 {
 		t.Errorf("%d reap-checks, want those of the first object and the second", n)
 	}
-	due := l.keys("due/retention")
+	due := l.Keys("due/retention")
 	if len(due) != 1 {
 		t.Fatalf("retention markers: %v", due)
 	}
@@ -69,13 +69,13 @@ func TestRetentionLife(t *testing.T) {
 		t.Errorf("comes back %d ms from now, want 5: when the second object expires as a whole", d.At-begin)
 	}
 	// C27: the second pass in a row writes nothing but its next marker.
-	reap := l.keys("due/reap")
+	reap := l.Keys("due/reap")
 	l.armRetention(1)
-	delete(l.rows, due[0])
-	wrote := l.wrote
-	l.retention().runUntilWait()
-	if l.wrote != wrote+1 || len(l.keys("due/reap")) != len(reap) {
-		t.Errorf("%d writes in the second pass", l.wrote-wrote)
+	l.DeleteRow(due[0])
+	wrote := l.Writes
+	l.retention().RunUntilWait()
+	if l.Writes != wrote+1 || len(l.Keys("due/reap")) != len(reap) {
+		t.Errorf("%d writes in the second pass", l.Writes-wrote)
 	}
 }
 
@@ -85,28 +85,28 @@ func TestRetentionOfDecades(t *testing.T) {
 	const decades = core.Ms(30*365*24) * 3_600_000
 	l := newLab(t)
 	l.create(1, decades)
-	l.catalog(1, l.settled(1, []int{1, 1}, l.now, l.now))
+	l.catalog(1, l.settled(1, []int{1, 1}, l.Now, l.Now))
 	l.armRetention(1)
-	begin, passes := l.now, 0
-	for ; len(l.keys("ref/")) > 0; passes++ {
-		if l.now > begin+2*decades {
+	begin, passes := l.Now, 0
+	for ; len(l.Keys("ref/")) > 0; passes++ {
+		if l.Now > begin+2*decades {
 			t.Fatal("the records stand for twice their age")
 		}
-		l.retention().runUntilWait()
-		due := l.keys("due/retention")
+		l.retention().RunUntilWait()
+		due := l.Keys("due/retention")
 		if len(due) != 1 {
 			t.Fatalf("retention markers: %v", due)
 		}
 		d, err := keys.ParseDue(due[0])
-		if err != nil || d.At > l.now+l.dials.FarAhead-2*l.dials.Skew {
-			t.Fatalf("the marker is due %d ms from now: %v", d.At-l.now, err)
+		if err != nil || d.At > l.Now+l.Dials.FarAhead-2*l.Dials.Skew {
+			t.Fatalf("the marker is due %d ms from now: %v", d.At-l.Now, err)
 		}
-		if len(l.keys("ref/")) > 0 {
-			l.now = d.At
+		if len(l.Keys("ref/")) > 0 {
+			l.Now = d.At
 		}
 	}
-	if l.now < begin+decades || passes < 10 {
-		t.Errorf("the records went after %d ms and %d passes", l.now-begin, passes)
+	if l.Now < begin+decades || passes < 10 {
+		t.Errorf("the records went after %d ms and %d passes", l.Now-begin, passes)
 	}
 }
 
@@ -120,18 +120,18 @@ func TestRetentionOfDecades(t *testing.T) {
 func TestRetentionToTheEnd(t *testing.T) {
 	l := retentionWorld(t)
 	l.armRetention(1)
-	begin := l.now
-	for l.now < begin+3*testAge+3*l.dials.AgeCap[core.Standard] {
-		l.retention().runUntilWait()
+	begin := l.Now
+	for l.Now < begin+3*testAge+3*l.Dials.AgeCap[core.Standard] {
+		l.retention().RunUntilWait()
 		l.settleDown()
-		l.now += testAge / 4
+		l.Now += testAge / 4
 	}
 	if got, want := l.mark(1), uint64(len(l.want[1])/recordSize); got != want {
 		t.Errorf("watermark %d of %d", got, want)
 	}
 	l.settledCheck("end")
-	if len(l.objs) != 0 || len(l.keys("ref/")) != 0 || len(l.keys("due/")) != 1 {
-		t.Errorf("left %v %v", l.keys("ref/"), l.keys("due/"))
+	if len(l.Objects("")) != 0 || len(l.Keys("ref/")) != 0 || len(l.Keys("due/")) != 1 {
+		t.Errorf("left %v %v", l.Keys("ref/"), l.Keys("due/"))
 	}
 }
 
@@ -139,14 +139,14 @@ func TestRetentionToTheEnd(t *testing.T) {
 func TestRetentionResolves(t *testing.T) {
 	for _, lift := range []func(l *lab){
 		func(l *lab) { l.remove(1) },
-		func(l *lab) { delete(l.rows, keys.Stream(1)) },
+		func(l *lab) { l.DeleteRow(keys.Stream(1)) },
 		func(l *lab) { l.create(1, 0) },
 	} {
 		l := retentionWorld(t)
 		lift(l)
 		l.armRetention(1)
-		l.retention().runUntilWait()
-		if n := len(l.keys("due/retention")); n != 0 || l.mark(1) != 0 {
+		l.retention().RunUntilWait()
+		if n := len(l.Keys("due/retention")); n != 0 || l.mark(1) != 0 {
 			t.Errorf("%d markers, watermark %d", n, l.mark(1))
 		}
 	}
@@ -163,12 +163,12 @@ func TestRetentionCrashSweep(t *testing.T) {
 	n := sweepCuts(l, func(l *lab) *labProc { return l.retention() },
 		func(l *lab) {
 			for range 3 {
-				l.now += 2000
-				l.retention().runUntilWait()
+				l.Now += 2000
+				l.retention().RunUntilWait()
 			}
 		},
 		func(l *lab, at string) {
-			if m := l.keys("due/retention"); len(m) != 1 {
+			if m := l.Keys("due/retention"); len(m) != 1 {
 				t.Errorf("%s: markers %v", at, m)
 			}
 			if got := l.readStream(1); l.mark(1) < 6 || got != l.want[1][l.mark(1)*recordSize:] {
@@ -181,7 +181,7 @@ func TestRetentionCrashSweep(t *testing.T) {
 // Without space nothing above the standing watermark may go.
 func TestRetentionWithoutSpace(t *testing.T) {
 	l := retentionWorld(t)
-	l.putRow(keys.Trim(1), format.EncodeNumber(1))
+	l.PutRow(keys.Trim(1), format.EncodeNumber(1))
 	l.armRetention(1)
 	l.deny = func(op *core.Op) (core.Outcome, bool) {
 		for i := range op.Txn {
@@ -191,23 +191,24 @@ func TestRetentionWithoutSpace(t *testing.T) {
 		}
 		return 0, false
 	}
-	rows := len(l.keys("ref/"))
-	l.retention().runUntilWait()
-	if len(l.keys("ref/")) != rows || len(l.keys("due/retention")) != 1 {
-		t.Errorf("rows %v", l.keys("ref/"))
+	rows := len(l.Keys("ref/"))
+	l.retention().RunUntilWait()
+	if len(l.Keys("ref/")) != rows || len(l.Keys("due/retention")) != 1 {
+		t.Errorf("rows %v", l.Keys("ref/"))
 	}
 }
 
 // gcWorld has a stream whose first object is half dead, and a GC marker for it.
 func gcWorld(t *testing.T) (l *lab, source core.Obj) {
 	l = newLab(t)
+	l.Dials.GCMinDead = 4 * recordSize
 	l.create(1, 0)
 	a, b := l.settled(1, []int{2, 2, 3}), l.settled(1, []int{1})
 	a.LiveFrom = 4
-	l.putRow(keys.Trim(1), format.EncodeNumber(4))
+	l.PutRow(keys.Trim(1), format.EncodeNumber(4))
 	l.catalog(1, a, b)
 	key := objectKey(1, &a)
-	l.putRow(keys.DueGC(keys.ShardOfObject(key, l.dials.Shards), 64, key), format.ReapMarker{Class: a.Class, Footer: a.Footer, Dead: 64}.Encode())
+	l.PutRow(keys.DueGC(keys.ShardOfObject(key, l.Dials.Shards), 64, key), format.ReapMarker{Class: a.Class, Footer: a.Footer, Dead: 64}.Encode())
 	return l, core.Obj{Store: "std", Key: key}
 }
 
@@ -229,20 +230,20 @@ func (l *lab) gc() *labProc { return l.startProcess(startPass(keys.GC, runGC)) }
 func TestGCLife(t *testing.T) {
 	l, source := gcWorld(t)
 	p := l.gc()
-	p.runUntilWait()
-	row, _ := format.DecodeRef(l.rows[l.keys("ref/")[0]].Val)
+	p.RunUntilWait()
+	row, _ := format.DecodeRef(l.Row(l.Keys("ref/")[0]).Val)
 	if e := row.Entries[0]; e.Revision != 1 || e.First != 0 || e.LiveFrom != 4 || e.Count != 7 {
 		t.Errorf("the entry is %+v", e)
 	}
-	if p.notes[core.NoteGCMoved] == 0 || len(l.keys("due/gc")) != 0 || len(l.keys("due/orphan")) != 1 {
-		t.Errorf("moved %d, intents %v", p.notes[core.NoteGCMoved], l.keys("due/orphan"))
+	if p.Notes[core.NoteGCMoved] == 0 || len(l.Keys("due/gc")) != 0 || len(l.Keys("due/orphan")) != 1 {
+		t.Errorf("moved %d, intents %v", p.Notes[core.NoteGCMoved], l.Keys("due/orphan"))
 	}
-	if ks := l.keys("due/reap"); len(ks) != 1 {
+	if ks := l.Keys("due/reap"); len(ks) != 1 {
 		t.Errorf("reap-checks: %v", ks)
 	}
 	l.settleDown()
 	l.settledCheck("end")
-	if _, ok := l.objs[source]; ok {
+	if l.HasObject(source) {
 		t.Errorf("the husk stands")
 	}
 }
@@ -254,7 +255,7 @@ func TestGCCrashSweep(t *testing.T) {
 	l, source := gcWorld(t)
 	n := sweepCuts(l, func(l *lab) *labProc { return l.gc() }, (*lab).settleDown, func(l *lab, at string) {
 		l.settledCheck(at)
-		if _, ok := l.objs[source]; ok {
+		if l.HasObject(source) {
 			t.Errorf("%s: the husk stands", at)
 		}
 	})
@@ -269,19 +270,19 @@ func TestGCOfFodder(t *testing.T) {
 	for name, change := range map[string]func(l *lab){
 		"deleted": func(l *lab) { l.remove(1) },
 		"retired": func(l *lab) {
-			k := l.keys("ref/")[0]
-			row, _ := format.DecodeRef(l.rows[k].Val)
+			k := l.Keys("ref/")[0]
+			row, _ := format.DecodeRef(l.Row(k).Val)
 			row.Entries, row.First = row.Entries[1:], 7
-			l.putRow(keys.Trim(1), format.EncodeNumber(7))
-			l.putRow(k, row.Encode())
+			l.PutRow(keys.Trim(1), format.EncodeNumber(7))
+			l.PutRow(k, row.Encode())
 		},
 	} {
 		l, _ := gcWorld(t)
 		change(l)
 		p := l.gc()
-		p.runUntilWait()
-		if p.notes[core.NoteGCMoved] != 0 || len(l.keys("due/reap")) != 1 || len(l.keys("due/gc")) != 0 {
-			t.Errorf("%s: moved %d, reaps %v", name, p.notes[core.NoteGCMoved], l.keys("due/reap"))
+		p.RunUntilWait()
+		if p.Notes[core.NoteGCMoved] != 0 || len(l.Keys("due/reap")) != 1 || len(l.Keys("due/gc")) != 0 {
+			t.Errorf("%s: moved %d, reaps %v", name, p.Notes[core.NoteGCMoved], l.Keys("due/reap"))
 		}
 	}
 }
@@ -289,10 +290,10 @@ func TestGCOfFodder(t *testing.T) {
 // Trimmed to its end, the entry is buried where it is.
 func TestGCOfNothingLive(t *testing.T) {
 	l, source := gcWorld(t)
-	l.putRow(keys.Trim(1), format.EncodeNumber(7))
-	l.gc().runUntilWait()
+	l.PutRow(keys.Trim(1), format.EncodeNumber(7))
+	l.gc().RunUntilWait()
 	l.settleDown()
-	if _, ok := l.objs[source]; ok {
+	if l.HasObject(source) {
 		t.Errorf("the husk stands")
 	}
 	if got := l.readStream(1); got != record(1, 7) {
@@ -310,17 +311,17 @@ func TestTwoGCsOfOneObject(t *testing.T) {
 	for seed := range 40 {
 		l, source := gcWorld(t)
 		ps := []*labProc{l.gc(), l.gc()}
-		for r := seed + 1; !ps[0].done || !ps[1].done; r = (r*1103515245 + 12345) & (1<<31 - 1) {
+		for r := seed + 1; !ps[0].Done || !ps[1].Done; r = (r*1103515245 + 12345) & (1<<31 - 1) {
 			p := ps[r>>8&1]
-			if p.done {
+			if p.Done {
 				p = ps[1-(r>>8&1)]
 			}
-			p.answer(p.nextEffect(func(n int) int { return r >> 9 % n }))
+			p.Answer(nextEffect(p, func(n int) int { return r >> 9 % n }))
 		}
 		l.settleDown()
 		l.settledCheck("two")
-		if _, ok := l.objs[source]; ok || t.Failed() {
-			t.Fatalf("seed %d: the husk stands: %v", seed, ok)
+		if l.HasObject(source) || t.Failed() {
+			t.Fatalf("seed %d: the husk stands: %v", seed, l.HasObject(source))
 		}
 	}
 }
@@ -336,24 +337,24 @@ func TestGCOfAChainSlot(t *testing.T) {
 	l.create(1, 0)
 	l.addBatch("s", 3, false, []append1{{1, 2}})
 	slot := keys.Slot("s", 3, 0)
-	l.putRow(keys.DueGC(keys.ShardOfObject(slot, l.dials.Shards), 64, slot), format.ReapMarker{Dead: 64}.Encode())
+	l.PutRow(keys.DueGC(keys.ShardOfObject(slot, l.Dials.Shards), 64, slot), format.ReapMarker{Dead: 64}.Encode())
 	l.deny = func(op *core.Op) (core.Outcome, bool) {
 		if op.IsStore() {
 			t.Errorf("it sends %s", op)
 		}
 		return core.OK, false
 	}
-	want := keys.DueTrimCheck(keys.ShardOfChain("s", 3, l.dials.Shards), l.dials.GraceEnd(l.now), "s", 3)
+	want := keys.DueTrimCheck(keys.ShardOfChain("s", 3, l.Dials.Shards), l.Dials.GraceEnd(l.Now), "s", 3)
 	watched := func(l *lab, at string) {
-		if _, ok := l.rows[want]; !ok && len(l.keys("due/gc/")) == 0 {
-			t.Errorf("%s: the slot's marker went, and no trim-check stands: %v", at, l.keys("due/"))
+		if !l.HasRow(want) && len(l.Keys("due/gc/")) == 0 {
+			t.Errorf("%s: the slot's marker went, and no trim-check stands: %v", at, l.Keys("due/"))
 		}
 	}
-	n := sweepCuts(l, func(l *lab) *labProc { return l.gc() }, func(l *lab) { watched(l, "cut"); l.gc().runUntilWait() }, watched)
+	n := sweepCuts(l, func(l *lab) *labProc { return l.gc() }, func(l *lab) { watched(l, "cut"); l.gc().RunUntilWait() }, watched)
 	p := l.gc()
-	p.runUntilWait()
-	if _, ok := l.rows[want]; !ok || len(l.keys("due/gc/")) != 0 || len(l.keys("park/")) != 0 {
-		t.Errorf("left %v, want %s", l.keys("due/"), want)
+	p.RunUntilWait()
+	if !l.HasRow(want) || len(l.Keys("due/gc/")) != 0 || len(l.Keys("park/")) != 0 {
+		t.Errorf("left %v, want %s", l.Keys("due/"), want)
 	}
 	t.Logf("%d cuts", n)
 }

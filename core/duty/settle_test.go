@@ -19,20 +19,20 @@ func settlePass(l *lab) *labProc { return l.startProcess(startPass(keys.Settle, 
 func settleWorld(t *testing.T) *lab {
 	l := newLab(t)
 	l.mintChain("s", 1, core.Express)
-	l.putRow(keys.Mint("s", core.Express), format.EncodeNumber(1))
+	l.PutRow(keys.Mint("s", core.Express), format.EncodeNumber(1))
 	l.create(1, 0)
 	l.create(2, 0)
 	l.addBatch("s", 1, false, []append1{{1, 2}, {2, 1}})
 	l.putUnabsorbedSlot("s", 1, 1, 2, append1{1, 3}, append1{2, 1})
 	l.putUnabsorbedSlot("s", 1, 2, 2, append1{2, 2})
 	l.putUnabsorbedSlot("s", 1, 3, 1, append1{1, 4})
-	l.markSettle(l.now)
+	l.markSettle(l.Now)
 	return l
 }
 
 // putUnabsorbedSlot puts a slot that is not absorbed into the first n stores of its chain.
 func (l *lab) putUnabsorbedSlot(star string, epoch, slot uint64, n int, ps ...append1) {
-	c, _ := format.DecodeChainConst(l.rows[keys.ChainConst(star, epoch)].Val)
+	c, _ := format.DecodeChainConst(l.Row(keys.ChainConst(star, epoch)).Val)
 	body := ""
 	var chunks []format.Chunk
 	for _, p := range ps {
@@ -43,26 +43,26 @@ func (l *lab) putUnabsorbedSlot(star string, epoch, slot uint64, n int, ps ...ap
 		}
 		l.want[p.stream] += data
 		chunks = append(chunks, format.Chunk{Stream: p.stream, First: at, Count: uint32(p.count), CRC: format.CRC([]byte(data)),
-			Off: int64(len(body)), Len: int64(len(data)), Oldest: l.now, Newest: l.now})
+			Off: int64(len(body)), Len: int64(len(data)), Oldest: l.Now, Newest: l.Now})
 		body += data
 	}
 	tail, _ := format.EncodeTail(format.SlotObject, int64(len(body)), chunks)
 	for i, st := range c.Stores {
 		o := core.Obj{Store: st, Key: keys.Slot(star, epoch, slot)}
-		if l.taken[o] = i >= n; i < n {
-			l.objs[o] = body + tail
+		if i < n {
+			l.PutObject(o, body+tail)
 		}
 	}
 }
 
 func (l *lab) markSettle(at core.Ms) string {
-	k := keys.DueSettle(keys.ShardOfChain("s", 1, l.dials.Shards), at, "s", 1)
-	l.putRow(k, format.SettleMarker{}.Encode())
+	k := keys.DueSettle(keys.ShardOfChain("s", 1, l.Dials.Shards), at, "s", 1)
+	l.PutRow(k, format.SettleMarker{}.Encode())
 	return k
 }
 
 func (l *lab) head() format.ChainHead {
-	h, _ := format.DecodeChainHead(l.rows[keys.ChainHead("s", 1)].Val)
+	h, _ := format.DecodeChainHead(l.Row(keys.ChainHead("s", 1)).Val)
 	return h
 }
 
@@ -70,10 +70,10 @@ func (l *lab) head() format.ChainHead {
 // acknowledged, since one store has it not: it is cut off, or, where that store did
 // not answer, adopted.
 func settledWell(l *lab, at string) {
-	l.t.Helper()
+	l.T.Helper()
 	h := l.head()
 	if h.State != format.ChainSettled || h.Cut < 3 || h.Cut > 4 || h.Checkpoint != h.Cut {
-		l.t.Errorf("%s: the head is %+v", at, h)
+		l.T.Errorf("%s: the head is %+v", at, h)
 	}
 	for id := range uint64(3) {
 		want := l.want[id]
@@ -81,21 +81,21 @@ func settledWell(l *lab, at string) {
 			want = want[:len(want)-4*recordSize]
 		}
 		if got := l.readStream(id); got != want {
-			l.t.Errorf("%s: stream %d reads %q, not %q", at, id, got, want)
+			l.T.Errorf("%s: stream %d reads %q, not %q", at, id, got, want)
 		}
 	}
-	for o := range l.objs {
+	for _, o := range l.Objects("") {
 		if _, _, slot, err := keys.ParseSlot(o.Key); err == nil && slot >= h.Cut {
-			l.t.Errorf("%s: %v stands above the cut", at, o)
+			l.T.Errorf("%s: %v stands above the cut", at, o)
 		}
 	}
-	if ks := append(l.keys("due/settle/"), l.keys("lease/")...); len(ks) > 0 {
-		l.t.Errorf("%s: left %v", at, ks)
+	if ks := append(l.Keys("due/settle/"), l.Keys("lease/")...); len(ks) > 0 {
+		l.T.Errorf("%s: left %v", at, ks)
 	}
 }
 
 func (l *lab) drainSettle() {
-	l.t.Helper()
+	l.T.Helper()
 	l.drainAll(keys.Settle, 1<<60, func() *labProc { return settlePass(l) })
 }
 
@@ -111,17 +111,17 @@ func (l *lab) drainSettle() {
 // Spec G17, ST5.
 func TestSettleDeadStar(t *testing.T) {
 	l := settleWorld(t)
-	settlePass(l).runUntilWait()
+	settlePass(l).RunUntilWait()
 	h := l.head()
 	if h.State != format.ChainSwept || h.Checkpoint != 3 {
 		t.Fatalf("after one pass: %+v", h)
 	}
-	again := keys.DueSettle(keys.ShardOfChain("s", 1, l.dials.Shards), h.SweptAt+l.dials.RequestLife, "s", 1)
-	if ks := l.keys("due/settle/"); len(ks) != 1 || ks[0] != again {
+	again := keys.DueSettle(keys.ShardOfChain("s", 1, l.Dials.Shards), h.SweptAt+l.Dials.RequestLife, "s", 1)
+	if ks := l.Keys("due/settle/"); len(ks) != 1 || ks[0] != again {
 		t.Fatalf("re-armed as %v, not %s", ks, again)
 	}
-	l.now = h.SweptAt + l.dials.RequestLife - 1
-	settlePass(l).runUntilWait()
+	l.Now = h.SweptAt + l.Dials.RequestLife - 1
+	settlePass(l).RunUntilWait()
 	if h := l.head(); h.State != format.ChainSwept {
 		t.Fatalf("one tick too early: %+v", h)
 	}
@@ -138,21 +138,21 @@ func TestSettleDeadStar(t *testing.T) {
 // Spec ST8: 1. The class head of a live star defers 5 minutes and resolves
 func TestSettleDefersTheLiveHead(t *testing.T) {
 	l := settleWorld(t)
-	l.putRow(keys.Star("s"), format.Star{Process: "p"}.Encode())
+	l.PutRow(keys.Star("s"), format.Star{Process: "p"}.Encode())
 	for range 3 {
-		wrote, was := l.wrote, l.now
+		wrote, was := l.Writes, l.Now
 		p := settlePass(l)
-		p.runUntilWait()
-		if l.wrote != wrote+1 || p.notes[core.NoteSettleDeferred] != 1 {
-			t.Fatalf("%d writes, deferred %d times", l.wrote-wrote, p.notes[core.NoteSettleDeferred])
+		p.RunUntilWait()
+		if l.Writes != wrote+1 || p.Notes[core.NoteSettleDeferred] != 1 {
+			t.Fatalf("%d writes, deferred %d times", l.Writes-wrote, p.Notes[core.NoteSettleDeferred])
 		}
-		ks := l.keys("due/settle/")
-		if want := keys.DueSettle(keys.ShardOfChain("s", 1, l.dials.Shards), was+l.dials.LiveHeadProbe, "s", 1); len(ks) != 1 || ks[0] != want {
+		ks := l.Keys("due/settle/")
+		if want := keys.DueSettle(keys.ShardOfChain("s", 1, l.Dials.Shards), was+l.Dials.LiveHeadProbe, "s", 1); len(ks) != 1 || ks[0] != want {
 			t.Fatalf("deferred to %v", ks)
 		}
-		l.now += l.dials.LiveHeadProbe
+		l.Now += l.Dials.LiveHeadProbe
 	}
-	l.putRow(keys.Mint("s", core.Express), format.EncodeNumber(2))
+	l.PutRow(keys.Mint("s", core.Express), format.EncodeNumber(2))
 	l.drainSettle()
 	settledWell(l, "superseded")
 }
@@ -163,19 +163,19 @@ func TestSettleDefersTheLiveHead(t *testing.T) {
 func TestSettleResolves(t *testing.T) {
 	l := settleWorld(t)
 	l.drainSettle()
-	l.markSettle(l.now)
-	wrote := l.wrote
-	settlePass(l).runUntilWait()
-	if len(l.keys("due/settle/")) != 0 || l.wrote != wrote+1 {
-		t.Errorf("a settled chain: %v, %d writes", l.keys("due/settle/"), l.wrote-wrote)
+	l.markSettle(l.Now)
+	wrote := l.Writes
+	settlePass(l).RunUntilWait()
+	if len(l.Keys("due/settle/")) != 0 || l.Writes != wrote+1 {
+		t.Errorf("a settled chain: %v, %d writes", l.Keys("due/settle/"), l.Writes-wrote)
 	}
 	for _, part := range []string{keys.ChainConst("s", 1), keys.ChainHead("s", 1), keys.ChainTrim("s", 1)} {
-		delete(l.rows, part)
+		l.DeleteRow(part)
 	}
-	l.markSettle(l.now)
-	settlePass(l).runUntilWait()
-	if len(l.keys("due/settle/")) != 0 {
-		t.Errorf("a reaped chain: %v", l.keys("due/settle/"))
+	l.markSettle(l.Now)
+	settlePass(l).RunUntilWait()
+	if len(l.Keys("due/settle/")) != 0 {
+		t.Errorf("a reaped chain: %v", l.Keys("due/settle/"))
 	}
 }
 
@@ -190,16 +190,16 @@ func TestSettleConvergesAfterEveryCut(t *testing.T) {
 	l := settleWorld(t)
 	n := sweepCuts(l, settlePass, func(l *lab) { l.drainSettle() }, settledWell)
 	swept := settleWorld(t)
-	settlePass(swept).runUntilWait()
-	swept.now = swept.head().SweptAt + swept.dials.RequestLife
+	settlePass(swept).RunUntilWait()
+	swept.Now = swept.head().SweptAt + swept.Dials.RequestLife
 	n += sweepCuts(swept, settlePass, func(l *lab) { l.drainSettle() }, settledWell)
 	live := settleWorld(t)
-	live.putRow(keys.Star("s"), format.Star{Process: "p"}.Encode())
+	live.PutRow(keys.Star("s"), format.Star{Process: "p"}.Encode())
 	n += sweepCuts(live, settlePass, func(l *lab) {
-		if ks := l.keys("due/settle/"); len(ks) != 1 {
-			l.t.Errorf("%d clocks: %v", len(ks), ks)
+		if ks := l.Keys("due/settle/"); len(ks) != 1 {
+			l.T.Errorf("%d clocks: %v", len(ks), ks)
 		}
-		delete(l.rows, keys.Star("s"))
+		l.DeleteRow(keys.Star("s"))
 		l.drainSettle()
 	}, settledWell)
 	if n < 250 {
@@ -225,7 +225,7 @@ func TestSettleUnderEveryAnswer(t *testing.T) {
 				n++
 				return o, n == k+1
 			}
-			settlePass(l).runUntilWait()
+			settlePass(l).RunUntilWait()
 			l.deny = nil
 			if n <= k {
 				break
@@ -249,9 +249,9 @@ func TestSettleUnderEveryAnswer(t *testing.T) {
 func TestSettleWaitsForAStore(t *testing.T) {
 	l := settleWorld(t)
 	l.deny = func(op *core.Op) (core.Outcome, bool) { return core.Unknown, op.IsStore() }
-	settlePass(l).runUntilWait()
-	if h := l.head(); h.State != format.ChainOpen || h.Checkpoint != 1 || len(l.keys("due/settle/")) != 1 || len(l.keys("lease/")) != 0 {
-		t.Fatalf("with no store: %+v, %v, %v", h, l.keys("due/settle/"), l.keys("lease/"))
+	settlePass(l).RunUntilWait()
+	if h := l.head(); h.State != format.ChainOpen || h.Checkpoint != 1 || len(l.Keys("due/settle/")) != 1 || len(l.Keys("lease/")) != 0 {
+		t.Fatalf("with no store: %+v, %v, %v", h, l.Keys("due/settle/"), l.Keys("lease/"))
 	}
 	l.deny = nil
 	l.drainSettle()

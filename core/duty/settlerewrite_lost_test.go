@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/law"
 )
 
 // C25: one of twenty sources of a rewrite is truly gone. The others settle in the
@@ -33,30 +34,30 @@ func TestSettleRewriteOfALostSlot(t *testing.T) {
 	l.loseSlot(core.Express, 7)
 	l.ripe(core.Express)
 	// However often every store says that the slot is absent, nothing is written off.
-	began := l.now
-	for range 2 * l.dials.ParkAfter {
+	began := l.Now
+	for range 2 * l.Dials.ParkAfter {
 		p := l.settleRewrite()
-		p.runUntilWait()
+		p.RunUntilWait()
 		spans := 0
-		for _, k := range l.keys("ref/") {
-			if row, _ := format.DecodeRef(l.rows[k].Val); row.Kind == format.SpanRow {
+		for _, k := range l.Keys("ref/") {
+			if row, _ := format.DecodeRef(l.Row(k).Val); row.Kind == format.SpanRow {
 				spans++
 			}
 		}
-		if spans != 3 || p.notes[core.NoteLost] != 0 || p.notes[core.NoteMissing] != 1 {
-			t.Errorf("%d streams are not settled, and 3 are named by the slot; %d records lost, %d slots missing", spans, p.notes[core.NoteLost], p.notes[core.NoteMissing])
+		if spans != 3 || p.Notes[core.NoteLost] != 0 || p.Notes[core.NoteMissing] != 1 {
+			t.Errorf("%d streams are not settled, and 3 are named by the slot; %d records lost, %d slots missing", spans, p.Notes[core.NoteLost], p.Notes[core.NoteMissing])
 		}
 		m := l.batchMark()
-		if m.Parked || m.Ready != l.now+l.dials.GateRetry || m.Missing != began || m.Slots[7].State != format.SlotMissing || m.Slots[6].State != format.SlotStands {
+		if m.Parked || m.Ready != l.Now+l.Dials.GateRetry || m.Missing != began || m.Slots[7].State != format.SlotMissing || m.Slots[6].State != format.SlotStands {
 			t.Errorf("the marker: %+v", m)
 		}
-		l.now = m.Ready
+		l.Now = m.Ready
 	}
 	// A person accepts the loss, and only then the rows say so.
 	l.acceptLoss(7)
 	p := l.settleRewrite()
-	if p.runUntilWait(); p.notes[core.NoteLost] != 4 || len(l.keys("due/denorm")) != 0 {
-		t.Errorf("%d records lost, markers %v", p.notes[core.NoteLost], l.keys("due/denorm"))
+	if p.RunUntilWait(); p.Notes[core.NoteLost] != 4 || len(l.Keys("due/denorm")) != 0 {
+		t.Errorf("%d records lost, markers %v", p.Notes[core.NoteLost], l.Keys("due/denorm"))
 	}
 	l.settleDown()
 	want := map[uint64]string{3: "[lost 1-2]", 13: "[lost 1-2]", 300: "[lost 0-2]"}
@@ -77,19 +78,18 @@ func TestSettleRewriteOfALostTailObject(t *testing.T) {
 	l.create(1, 0)
 	l.addBatch("s", 1, false, []append1{{1, 3}})
 	l.ripe(core.Standard)
-	l.settleRewrite().runUntilWait()
-	for o := range l.objs {
+	l.settleRewrite().RunUntilWait()
+	for _, o := range l.Objects("") {
 		if strings.HasPrefix(o.Key, "data/") {
-			delete(l.objs, o)
-			l.taken[o] = true
+			l.DeleteObject(o)
 		}
 	}
 	l.addBatch("s", 1, false, []append1{{1, 2}})
 	l.ripe(core.Standard)
 	p := l.settleRewrite()
-	p.runUntilWait()
-	if p.notes[core.NoteMissing] != 1 || len(l.keys("due/denorm")) != 0 {
-		t.Errorf("%d objects reported missing, markers %v", p.notes[core.NoteMissing], l.keys("due/denorm"))
+	p.RunUntilWait()
+	if p.Notes[core.NoteMissing] != 1 || len(l.Keys("due/denorm")) != 0 {
+		t.Errorf("%d objects reported missing, markers %v", p.Notes[core.NoteMissing], l.Keys("due/denorm"))
 	}
 	l.settleDown()
 	if got := l.readStream(1); got != l.want[1][3*recordSize:] {
@@ -101,56 +101,57 @@ func TestSettleRewriteOfALostTailObject(t *testing.T) {
 // slots stay.
 func TestSettleRewriteOfADamagedRow(t *testing.T) {
 	l := rewriteWorld(t)
-	k := l.keys("ref/0000000000000002/")[0]
-	good := l.rows[k].Val
-	l.putRow(k, "damaged")
+	k := l.Keys("ref/0000000000000002/")[0]
+	good := l.Row(k).Val
+	l.PutRow(k, "damaged")
 	l.ripe(core.Express)
 	for range 8 {
-		l.settleRewrite().runUntilWait()
-		l.now += 600_000
+		l.settleRewrite().RunUntilWait()
+		l.Now += 600_000
 	}
-	if n := len(l.keys("park/denorm")); n != 2 {
-		t.Errorf("parked %v", l.keys("park/"))
+	if n := len(l.Keys("park/denorm")); n != 2 {
+		t.Errorf("parked %v", l.Keys("park/"))
 	}
 	if got := l.readStream(1); got != l.want[1] || strings.Count(got, "#") != 9 {
 		t.Errorf("stream 1 reads %q", got)
 	}
-	for _, r := range l.keys("ref/0000000000000001/") {
-		if row, _ := format.DecodeRef(l.rows[r].Val); row.Kind != format.CatalogRow {
+	for _, r := range l.Keys("ref/0000000000000001/") {
+		if row, _ := format.DecodeRef(l.Row(r).Val); row.Kind != format.CatalogRow {
 			t.Errorf("stream 1 is not settled")
 		}
 	}
-	l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).runUntilWait()
-	l.now += l.dials.ReadGrace * 2
+	l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).RunUntilWait()
+	l.Now += l.Dials.ReadGrace * 2
 	l.drainTrim(math.MaxInt64)
 	if l.slots() != 10 {
 		t.Errorf("%d of 10 slots stand", l.slots())
 	}
-	l.putRow(k, good)
+	l.PutRow(k, good)
 }
 
 // batchMark is the only batch marker that stands.
 func (l *lab) batchMark() format.BatchMarker {
-	l.t.Helper()
-	ks := l.keys("due/denorm")
+	l.T.Helper()
+	ks := l.Keys("due/denorm")
 	if len(ks) != 1 {
-		l.t.Fatalf("batch markers: %v", ks)
+		l.T.Fatalf("batch markers: %v", ks)
 	}
-	m, err := format.DecodeBatchMarker(l.rows[ks[0]].Val)
+	m, err := format.DecodeBatchMarker(l.Row(ks[0]).Val)
 	if err != nil {
-		l.t.Fatal(err)
+		l.T.Fatal(err)
 	}
 	return m
 }
 
 // acceptLoss is a person who accepts that a slot of the only batch is lost.
 func (l *lab) acceptLoss(slot uint64) {
-	l.t.Helper()
-	marker := l.rows[l.keys("due/denorm")[0]]
+	l.T.Helper()
+	marker := l.Row(l.Keys("due/denorm")[0])
 	slots := MissingIn(marker, slot, slot+1)
-	op := AcceptLoss(l.now, marker, slots)
-	if r := l.apply(&op, "person"); len(slots) != 1 || r.Outcome != core.OK {
-		l.t.Fatalf("slots %v accepted: %s", slots, r.Outcome)
+	l.AcceptLoss(law.Loss{Star: "s", Epoch: 1, Slot: slot})
+	op := AcceptLoss(l.Now, marker, slots)
+	if r := l.Land(op); len(slots) != 1 || r.Outcome != core.OK {
+		l.T.Fatalf("slots %v accepted: %s", slots, r.Outcome)
 	}
 }
 
@@ -159,26 +160,25 @@ func (l *lab) acceptLoss(slot uint64) {
 // batch holds up the rest of its own records, and no other stream's.
 func TestSettleRewriteOfASlotThatComesBack(t *testing.T) {
 	l := newLab(t)
-	l.dials.MemberPlan, l.dials.MarkersPerEra = 1, 4
+	l.Dials.MemberPlan, l.Dials.MarkersPerEra = 1, 4
 	l.mintChain("s", 1, core.Standard)
 	for id := range uint64(4) {
 		l.create(id+1, 0)
 	}
 	l.addBatch("s", 1, false, []append1{{1, 1}, {2, 1}}, []append1{{3, 1}})
 	l.addBatch("s", 1, false, []append1{{1, 1}, {2, 1}, {3, 1}, {4, 1}})
-	o := core.Obj{Store: l.stores.ByClass[core.Standard][0], Key: keys.Slot("s", 1, 0)}
-	bytes := l.objs[o]
-	delete(l.objs, o)
-	l.taken[o] = true
+	o := core.Obj{Store: l.Stores.ByClass[core.Standard][0], Key: keys.Slot("s", 1, 0)}
+	bytes := l.Object(o)
+	l.DeleteObject(o)
 	l.ripe(core.Standard)
 	for range 5 {
-		l.settleRewrite().runUntilWait()
-		l.now += l.dials.GateRetry
+		l.settleRewrite().RunUntilWait()
+		l.Now += l.Dials.GateRetry
 	}
 	for id, spans := range map[uint64]int{1: 2, 2: 2, 3: 0, 4: 0} {
 		have := 0
-		for _, k := range l.keys(fmt.Sprintf("ref/%016x/", id)) {
-			if row, _ := format.DecodeRef(l.rows[k].Val); row.Kind == format.SpanRow {
+		for _, k := range l.Keys(fmt.Sprintf("ref/%016x/", id)) {
+			if row, _ := format.DecodeRef(l.Row(k).Val); row.Kind == format.SpanRow {
 				have++
 			}
 		}
@@ -186,8 +186,7 @@ func TestSettleRewriteOfASlotThatComesBack(t *testing.T) {
 			t.Errorf("stream %d has %d span rows, want %d", id, have, spans)
 		}
 	}
-	l.objs[o] = bytes
-	delete(l.taken, o)
+	l.PutObject(o, bytes)
 	l.settleDown()
 	l.settledCheck("end")
 }
@@ -201,17 +200,17 @@ func TestADamagedRefKeepsALostSlotsMarker(t *testing.T) {
 	l.create(2, 0)
 	l.addBatch("s", 1, false, []append1{{1, 1}}, []append1{{2, 1}})
 	l.loseSlot(core.Standard, 1)
-	damaged := l.keys("ref/0000000000000002/")[0]
-	good := l.rows[damaged].Val
+	damaged := l.Keys("ref/0000000000000002/")[0]
+	good := l.Row(damaged).Val
 	l.ripe(core.Standard)
-	l.settleRewrite().runUntilWait()
+	l.settleRewrite().RunUntilWait()
 	l.acceptLoss(1)
-	l.putRow(damaged, "damaged")
-	l.settleRewrite().runUntilWait()
-	if n := len(l.keys("due/denorm")) + len(l.keys("park/denorm")); n != 1 {
+	l.PutRow(damaged, "damaged")
+	l.settleRewrite().RunUntilWait()
+	if n := len(l.Keys("due/denorm")) + len(l.Keys("park/denorm")); n != 1 {
 		t.Errorf("%d batch markers stand beside a ref that does not decode", n)
 	}
-	l.putRow(damaged, good)
+	l.PutRow(damaged, good)
 	l.settleDown()
 	if got := l.readStream(2); !strings.Contains(got, "[lost 0-1]") {
 		t.Errorf("stream 2 reads %q", got)
@@ -222,7 +221,7 @@ func TestADamagedRefKeepsALostSlotsMarker(t *testing.T) {
 // is full and the marker stays.
 func TestAWriteOffIsRemembered(t *testing.T) {
 	l := newLab(t)
-	l.dials.MemberPlan = 1
+	l.Dials.MemberPlan = 1
 	l.mintChain("s", 1, core.Standard)
 	var first []append1
 	for id := range uint64(5) {
@@ -231,22 +230,21 @@ func TestAWriteOffIsRemembered(t *testing.T) {
 	}
 	l.addBatch("s", 1, true, first, []append1{{1, 1}})
 	l.loseSlot(core.Standard, 1)
-	l.now = l.batchMark().Ready // by the linger: the streams are small, and wait for the age cap
-	l.settleRewrite().runUntilWait()
+	l.Now = l.batchMark().Ready // by the linger: the streams are small, and wait for the age cap
+	l.settleRewrite().RunUntilWait()
 	l.acceptLoss(1)
 	l.ripe(core.Standard)
-	l.settleRewrite().runUntilWait()
-	if m := l.batchMark(); m.Slots[1].State != format.SlotWrittenOff || m.Ready > l.now {
-		t.Errorf("the marker says %v of the slot that was written off, and is ripe at %d, at %d", m.Slots[1].State, m.Ready, l.now)
+	l.settleRewrite().RunUntilWait()
+	if m := l.batchMark(); m.Slots[1].State != format.SlotWrittenOff || m.Ready > l.Now {
+		t.Errorf("the marker says %v of the slot that was written off, and is ripe at %d, at %d", m.Slots[1].State, m.Ready, l.Now)
 	}
 	l.settleDown()
 }
 
 // loseSlot takes a slot of chain s/1 out of every store of a class.
 func (l *lab) loseSlot(class core.Class, slot uint64) {
-	for _, st := range l.stores.ByClass[class] {
+	for _, st := range l.Stores.ByClass[class] {
 		o := core.Obj{Store: st, Key: keys.Slot("s", 1, slot)}
-		delete(l.objs, o)
-		l.taken[o] = true
+		l.DeleteObject(o)
 	}
 }

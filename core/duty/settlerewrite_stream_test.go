@@ -21,7 +21,7 @@ func TestSettleRewriteWarms(t *testing.T) {
 		}
 		return 0, false
 	}
-	l.settleRewrite().runUntilWait()
+	l.settleRewrite().RunUntilWait()
 	if len(staged) != 5 {
 		t.Errorf("staged %v", staged)
 	}
@@ -32,14 +32,14 @@ func TestSettleRewriteWarms(t *testing.T) {
 	}
 	l = rewriteWorld(t)
 	l.ripe(core.Express)
-	l.dials.WarmSet = 10
+	l.Dials.WarmSet = 10
 	l.deny = func(op *core.Op) (core.Outcome, bool) {
 		if op.Kind == core.KStage {
 			t.Errorf("staged over the bound")
 		}
 		return 0, false
 	}
-	l.settleRewrite().runUntilWait()
+	l.settleRewrite().RunUntilWait()
 }
 
 // What the store itself copies is not staged: chunks, or runs of them, as long as a
@@ -55,7 +55,7 @@ func TestSettleRewriteWarmsNotWhatIsCopied(t *testing.T) {
 		{[][]append1{{{1, 4}, {2, 8}, {1, 4}}}, 1},
 	} {
 		l := newLab(t)
-		l.dials.PartMin = 8 * recordSize
+		l.Dials.PartMin = 8 * recordSize
 		l.mintChain("s", 1, core.Standard)
 		l.create(1, 0)
 		l.create(2, 0)
@@ -68,7 +68,7 @@ func TestSettleRewriteWarmsNotWhatIsCopied(t *testing.T) {
 			}
 			return 0, false
 		}
-		l.settleRewrite().runUntilWait()
+		l.settleRewrite().RunUntilWait()
 		if staged != c.want {
 			t.Errorf("%v: %d staged, not %d", c.slots, staged, c.want)
 		}
@@ -88,13 +88,13 @@ func TestSettleRewriteTailFill(t *testing.T) {
 	for range 4 {
 		l.addBatch("s", 1, false, []append1{{1, 3}})
 		l.ripe(core.Standard)
-		l.settleRewrite().runUntilWait()
+		l.settleRewrite().RunUntilWait()
 	}
-	rows := l.keys("ref/")
+	rows := l.Keys("ref/")
 	if len(rows) != 1 {
 		t.Fatalf("rows: %v", rows)
 	}
-	row, _ := format.DecodeRef(l.rows[rows[0]].Val)
+	row, _ := format.DecodeRef(l.Row(rows[0]).Val)
 	if len(row.Entries) != 1 || row.Entries[0].Revision != 3 || row.Entries[0].Count != 12 {
 		t.Errorf("entries: %+v", row.Entries)
 	}
@@ -108,7 +108,7 @@ func TestSettleRewriteTailFill(t *testing.T) {
 // `--denorm-output-cap-mib`
 func TestSettleRewriteSplitsByTheCap(t *testing.T) {
 	l := newLab(t)
-	l.dials.OutputCap = 6 * recordSize
+	l.Dials.OutputCap = 6 * recordSize
 	l.mintChain("s", 1, core.Standard)
 	l.create(1, 0)
 	for range 7 {
@@ -116,9 +116,9 @@ func TestSettleRewriteSplitsByTheCap(t *testing.T) {
 	}
 	l.ripe(core.Standard)
 	p := l.settleRewrite()
-	p.runUntilWait()
-	if p.notes[core.NoteSettleOutput] != 3 {
-		t.Errorf("%d outputs", p.notes[core.NoteSettleOutput])
+	p.RunUntilWait()
+	if p.Notes[core.NoteSettleOutput] != 3 {
+		t.Errorf("%d outputs", p.Notes[core.NoteSettleOutput])
 	}
 	l.settleDown()
 	l.settledCheck("end")
@@ -129,11 +129,11 @@ func TestSettleRewriteSplitsByTheCap(t *testing.T) {
 // Spec R9.
 func TestSettleRewriteMultipart(t *testing.T) {
 	l := rewriteWorld(t)
-	l.dials.PartMin, l.dials.PartMax = 3*recordSize, 5*recordSize
+	l.Dials.PartMin, l.Dials.PartMax = 3*recordSize, 5*recordSize
 	l.ripe(core.Express)
 	p := l.settleRewrite()
-	p.runUntilWait()
-	if p.notes[core.NotePublishMultipart] == 0 {
+	p.RunUntilWait()
+	if p.Notes[core.NotePublishMultipart] == 0 {
 		t.Errorf("no multipart")
 	}
 	l.settleDown()
@@ -151,11 +151,11 @@ func TestSettleRewriteOfAStreamThatIsDeletedMeanwhile(t *testing.T) {
 		l.ripe(core.Express)
 		p := l.settleRewrite()
 		n := 0
-		for ; !p.done; n++ {
+		for ; !p.Done; n++ {
 			if n == k {
 				l.remove(1)
 			}
-			p.answer(p.nextEffect(pickFirst))
+			p.Answer(nextEffect(p, pickFirst))
 		}
 		if n <= k {
 			break
@@ -176,12 +176,12 @@ func TestSettleRewriteOfAStreamThatIsDeletedMeanwhile(t *testing.T) {
 // Spec R8.
 func TestSettleRewriteBelowTheWatermark(t *testing.T) {
 	l := rewriteWorld(t)
-	l.putRow(keys.Trim(1), format.EncodeNumber(4)) // inside the second batch's row
-	l.putRow(keys.Trim(2), format.EncodeNumber(3)) // everything
+	l.PutRow(keys.Trim(1), format.EncodeNumber(4)) // inside the second batch's row
+	l.PutRow(keys.Trim(2), format.EncodeNumber(3)) // everything
 	l.ripe(core.Express)
 	p := l.settleRewrite()
-	p.runUntilWait()
-	if p.notes[core.NoteMemberTrimmed] == 0 {
+	p.RunUntilWait()
+	if p.Notes[core.NoteMemberTrimmed] == 0 {
 		t.Errorf("nothing was retired")
 	}
 	l.settleDown()
@@ -202,10 +202,10 @@ func TestSettleRewriteSettlesMembersAbreast(t *testing.T) {
 	l.addBatch("s", 1, false, all)
 	l.ripe(core.Express)
 	most, p := 0, l.settleRewrite()
-	for !p.done {
+	for !p.Done {
 		creates, other := 0, -1
-		for i := range p.pending {
-			if p.pending[i].Op.Kind == core.KCreate {
+		for i := range p.Pending {
+			if p.Pending[i].Op.Kind == core.KCreate {
 				creates++
 			} else {
 				other = i
@@ -215,10 +215,10 @@ func TestSettleRewriteSettlesMembersAbreast(t *testing.T) {
 		if other < 0 { // every member that runs is at its publish
 			other = 0
 		}
-		p.answer(other)
+		p.Answer(other)
 	}
-	if most != l.dials.MemberWidth || l.dials.MemberWidth != 8 {
-		t.Errorf("%d members abreast, want %d, which is 8 by the specification", most, l.dials.MemberWidth)
+	if most != l.Dials.MemberWidth || l.Dials.MemberWidth != 8 {
+		t.Errorf("%d members abreast, want %d, which is 8 by the specification", most, l.Dials.MemberWidth)
 	}
 	l.settleDown()
 	l.settledCheck("end")
@@ -242,7 +242,7 @@ func TestSettleRewriteReadsEachFooterOnce(t *testing.T) {
 		}
 		return core.OK, false
 	}
-	l.settleRewrite().runUntilWait()
+	l.settleRewrite().RunUntilWait()
 	// The first slot is a source of two outputs, the second of one.
 	if a, b := reads[keys.Slot("s", 1, 0)], reads[keys.Slot("s", 1, 1)]; a != 3 || b != 2 {
 		t.Errorf("the slots' footers were read %d and %d times: %v", a, b, reads)

@@ -19,9 +19,9 @@ func rewriteWorld(t *testing.T) *lab {
 		l.create(id+1, 0)
 	}
 	l.addBatch("s", 1, false, []append1{{1, 2}, {2, 1}}, []append1{{1, 1}, {3, 1}})
-	l.now += 1000
+	l.Now += 1000
 	l.addBatch("s", 1, false, []append1{{1, 3}})
-	l.now += 1000
+	l.Now += 1000
 	l.addBatch("s", 1, false, []append1{{2, 2}, {1, 1}}, []append1{{3, 1}, {1, 2}})
 	return l
 }
@@ -44,24 +44,24 @@ func TestSettleRewriteLife(t *testing.T) {
 	l := rewriteWorld(t)
 	l.ripe(core.Express)
 	p := l.settleRewrite()
-	p.runUntilWait()
-	if n := p.notes[core.NoteSettleOutput]; n != 3 {
+	p.RunUntilWait()
+	if n := p.Notes[core.NoteSettleOutput]; n != 3 {
 		t.Errorf("%d outputs for 3 streams: the first marker moves everything", n)
 	}
-	if got := p.notes[core.NoteMemberCovered]; got != 4 {
+	if got := p.Notes[core.NoteMemberCovered]; got != 4 {
 		t.Errorf("%d of 4 streams of the later markers were covered", got)
 	}
-	if ks := l.keys("due/denorm"); len(ks) != 0 {
+	if ks := l.Keys("due/denorm"); len(ks) != 0 {
 		t.Errorf("markers left: %v", ks)
 	}
-	if ks := l.keys("due/trimcheck"); len(ks) != 1 {
+	if ks := l.Keys("due/trimcheck"); len(ks) != 1 {
 		t.Errorf("trim-checks: %v", ks)
 	}
-	if ks := l.keys("due/orphan"); len(ks) != 0 {
+	if ks := l.Keys("due/orphan"); len(ks) != 0 {
 		t.Errorf("intents left: %v", ks)
 	}
-	if p.notes[core.NoteSettleBytes] != 14*recordSize || p.notes[core.NoteSettleSpans] != 9 {
-		t.Errorf("counted %d bytes and %d spans", p.notes[core.NoteSettleBytes], p.notes[core.NoteSettleSpans])
+	if p.Notes[core.NoteSettleBytes] != 14*recordSize || p.Notes[core.NoteSettleSpans] != 9 {
+		t.Errorf("counted %d bytes and %d spans", p.Notes[core.NoteSettleBytes], p.Notes[core.NoteSettleSpans])
 	}
 	l.settleDown()
 	l.settledCheck("end")
@@ -76,23 +76,23 @@ func TestSettleRewriteLife(t *testing.T) {
 // never resolved early and never left permanently ripe
 func TestSettleRewriteLinger(t *testing.T) {
 	l := newLab(t)
-	l.dials.SizeTrigger = 5 * recordSize
+	l.Dials.SizeTrigger = 5 * recordSize
 	l.mintChain("s", 1, core.Standard)
 	l.create(1, 0)
 	l.create(2, 0)
 	m := l.addBatch("s", 1, true, []append1{{1, 3}, {2, 1}}, []append1{{1, 2}})
-	born := l.now
-	l.now += l.dials.Linger[core.Standard]
+	born := l.Now
+	l.Now += l.Dials.Linger[core.Standard]
 	p := l.settleRewrite()
-	p.runUntilWait()
-	if p.notes[core.NoteSettleOutput] != 1 || p.notes[core.NoteResidue] != 1 {
-		t.Errorf("%d outputs, %d residue", p.notes[core.NoteSettleOutput], p.notes[core.NoteResidue])
+	p.RunUntilWait()
+	if p.Notes[core.NoteSettleOutput] != 1 || p.Notes[core.NoteResidue] != 1 {
+		t.Errorf("%d outputs, %d residue", p.Notes[core.NoteSettleOutput], p.Notes[core.NoteResidue])
 	}
-	b, err := format.DecodeBatchMarker(l.rows[m].Val)
-	if err != nil || b.Crossing || b.Ready != born+l.dials.AgeCap[core.Standard] {
+	b, err := format.DecodeBatchMarker(l.Row(m).Val)
+	if err != nil || b.Crossing || b.Ready != born+l.Dials.AgeCap[core.Standard] {
 		t.Errorf("re-stamped as %+v (%v)", b, err)
 	}
-	if ks := l.keys("sched/denorm"); len(ks) != 1 {
+	if ks := l.Keys("sched/denorm"); len(ks) != 1 {
 		t.Errorf("schedule: %v", ks)
 	}
 	l.settleDown()
@@ -107,16 +107,16 @@ func TestSettleRewriteOfARipenedMarker(t *testing.T) {
 	l.create(2, 0)
 	l.addBatch("s", 1, true, []append1{{1, 1}, {2, 1}})
 	l.remove(1)
-	begin := l.now
-	l.startProcess(startPass(keys.Teardown, runTeardown)).runUntilWait()
-	l.settleRewrite().runUntilWait()
-	if ks := l.keys("due/denorm"); len(ks) != 0 {
+	begin := l.Now
+	l.startProcess(startPass(keys.Teardown, runTeardown)).RunUntilWait()
+	l.settleRewrite().RunUntilWait()
+	if ks := l.Keys("due/denorm"); len(ks) != 0 {
 		t.Errorf("left %v", ks)
 	}
 	l.settleDown()
 	l.settledCheck("end")
-	if len(l.rowsOfStream(1)) != 0 || l.now-begin > 3*3_600_000 {
-		t.Errorf("left %v after %d ms", l.rowsOfStream(1), l.now-begin)
+	if len(l.rowsOfStream(1)) != 0 || l.Now-begin > 3*3_600_000 {
+		t.Errorf("left %v after %d ms", l.rowsOfStream(1), l.Now-begin)
 	}
 }
 
@@ -127,21 +127,21 @@ func TestSettleRewriteOfARipenedMarker(t *testing.T) {
 func TestSettleRewriteSkipsWhatIsNotBelowTheCheckpoint(t *testing.T) {
 	l := rewriteWorld(t)
 	l.ripe(core.Express)
-	h, _ := format.DecodeChainHead(l.rows[keys.ChainHead("s", 1)].Val)
+	h, _ := format.DecodeChainHead(l.Row(keys.ChainHead("s", 1)).Val)
 	h.Checkpoint--
-	l.putRow(keys.ChainHead("s", 1), h.Encode())
+	l.PutRow(keys.ChainHead("s", 1), h.Encode())
 	p := l.settleRewrite()
-	p.runUntilWait()
-	if p.notes[core.NoteEraNotBelow] != 1 || len(l.keys("due/denorm")) != 1 {
-		t.Errorf("not below %d, markers %v", p.notes[core.NoteEraNotBelow], l.keys("due/denorm"))
+	p.RunUntilWait()
+	if p.Notes[core.NoteEraNotBelow] != 1 || len(l.Keys("due/denorm")) != 1 {
+		t.Errorf("not below %d, markers %v", p.Notes[core.NoteEraNotBelow], l.Keys("due/denorm"))
 	}
-	wrote := l.wrote
-	l.settleRewrite().runUntilWait()
-	if l.wrote != wrote {
-		t.Errorf("%d writes for a marker that is skipped", l.wrote-wrote)
+	wrote := l.Writes
+	l.settleRewrite().RunUntilWait()
+	if l.Writes != wrote {
+		t.Errorf("%d writes for a marker that is skipped", l.Writes-wrote)
 	}
 	h.Checkpoint++
-	l.putRow(keys.ChainHead("s", 1), h.Encode())
+	l.PutRow(keys.ChainHead("s", 1), h.Encode())
 	l.settleDown()
 	l.settledCheck("end")
 }
@@ -151,12 +151,12 @@ func TestSettleRewriteSkipsWhatIsNotBelowTheCheckpoint(t *testing.T) {
 func TestSettleRewriteSkipsALeasedChain(t *testing.T) {
 	l := rewriteWorld(t)
 	l.ripe(core.Express)
-	l.putRow(keys.ChainLease("s", 1), "other/0.1/"+strconv.FormatInt(int64(l.now), 36))
-	wrote := l.wrote
+	l.PutRow(keys.ChainLease("s", 1), "other/0.1/"+strconv.FormatInt(int64(l.Now), 36))
+	wrote := l.Writes
 	p := l.settleRewrite()
-	p.runUntilWait()
-	if p.notes[core.NoteEraSkipped] != 3 || l.wrote != wrote || len(l.keys("due/denorm")) != 3 {
-		t.Errorf("skipped %d, %d writes", p.notes[core.NoteEraSkipped], l.wrote-wrote)
+	p.RunUntilWait()
+	if p.Notes[core.NoteEraSkipped] != 3 || l.Writes != wrote || len(l.Keys("due/denorm")) != 3 {
+		t.Errorf("skipped %d, %d writes", p.Notes[core.NoteEraSkipped], l.Writes-wrote)
 	}
 }
 
@@ -170,15 +170,15 @@ func TestSettleRewriteWithoutItsLease(t *testing.T) {
 	l := rewriteWorld(t)
 	l.ripe(core.Express)
 	p := l.settleRewrite()
-	for !p.done {
-		i := p.nextEffect(pickFirst)
-		if op := &p.pending[i].Op; op.Kind == core.KCreate && l.rows[keys.ChainLease("s", 1)].Rev != 0 {
-			delete(l.rows, keys.ChainLease("s", 1))
+	for !p.Done {
+		i := nextEffect(p, pickFirst)
+		if op := &p.Pending[i].Op; op.Kind == core.KCreate && l.Row(keys.ChainLease("s", 1)).Rev != 0 {
+			l.DeleteRow(keys.ChainLease("s", 1))
 		}
-		p.answer(i)
+		p.Answer(i)
 	}
-	if p.notes[core.NoteCommit] != 0 {
-		t.Errorf("%d commits without the lease", p.notes[core.NoteCommit])
+	if p.Notes[core.NoteCommit] != 0 {
+		t.Errorf("%d commits without the lease", p.Notes[core.NoteCommit])
 	}
 	l.settleDown()
 	l.settledCheck("end")
@@ -199,21 +199,21 @@ func TestSettleRewriteWithoutItsLease(t *testing.T) {
 // referenced stay under their intents
 func TestSettleRewriteCrashSweep(t *testing.T) {
 	for name, make := range map[string]func() *lab{
-		"first": func() *lab { l := rewriteWorld(t); l.dials.MarkersPerEra = 3; return l },
+		"first": func() *lab { l := rewriteWorld(t); l.Dials.MarkersPerEra = 3; return l },
 		"tail-fill": func() *lab {
 			l := newLab(t)
 			l.mintChain("s", 1, core.Standard)
 			l.create(1, 0)
 			l.addBatch("s", 1, false, []append1{{1, 3}})
 			l.ripe(core.Standard)
-			l.settleRewrite().runUntilWait()
+			l.settleRewrite().RunUntilWait()
 			l.addBatch("s", 1, false, []append1{{1, 2}}, []append1{{1, 1}})
-			l.now += l.dials.AgeCap[core.Standard] - l.dials.AgeCap[core.Express]
+			l.Now += l.Dials.AgeCap[core.Standard] - l.Dials.AgeCap[core.Express]
 			return l
 		},
 		"multipart": func() *lab {
 			l := rewriteWorld(t)
-			l.dials.PartMin, l.dials.PartMax = 3*recordSize, 5*recordSize
+			l.Dials.PartMin, l.Dials.PartMax = 3*recordSize, 5*recordSize
 			return l
 		},
 	} {
@@ -236,12 +236,12 @@ func TestTwoErasOfOneChain(t *testing.T) {
 		l := rewriteWorld(t)
 		l.ripe(core.Express)
 		ps := []*labProc{l.settleRewrite(), l.settleRewrite()}
-		for r := seed + 1; !ps[0].done || !ps[1].done; r = (r*1103515245 + 12345) & math.MaxInt32 {
+		for r := seed + 1; !ps[0].Done || !ps[1].Done; r = (r*1103515245 + 12345) & math.MaxInt32 {
 			p := ps[r>>8&1]
-			if p.done {
+			if p.Done {
 				p = ps[1-(r>>8&1)]
 			}
-			p.answer(p.nextEffect(func(n int) int { return r >> 9 % n }))
+			p.Answer(nextEffect(p, func(n int) int { return r >> 9 % n }))
 		}
 		l.settleDown()
 		l.settledCheck("two auditors")
@@ -256,10 +256,10 @@ func TestTwoErasOfOneChain(t *testing.T) {
 // Spec SR28.
 func TestSettleRewritePlanCap(t *testing.T) {
 	l := rewriteWorld(t)
-	l.dials.MemberPlan = 1
+	l.Dials.MemberPlan = 1
 	l.ripe(core.Express)
-	l.settleRewrite().runUntilWait()
-	if n := len(l.keys("due/denorm")); n == 0 {
+	l.settleRewrite().RunUntilWait()
+	if n := len(l.Keys("due/denorm")); n == 0 {
 		t.Errorf("a cut plan resolved its marker")
 	}
 	l.settleDown()
@@ -273,7 +273,7 @@ func TestSettleRewritePlanCap(t *testing.T) {
 // Spec SR13, SR28.
 func TestSettleRewritePlansNoStreamThatIsRewritten(t *testing.T) {
 	l := newLab(t)
-	l.dials.MemberPlan, l.dials.EntriesPerRow = 1, 1
+	l.Dials.MemberPlan, l.Dials.EntriesPerRow = 1, 1
 	l.mintChain("s", 1, core.Standard)
 	l.create(1, 0)
 	l.create(2, 0)
@@ -284,8 +284,8 @@ func TestSettleRewritePlansNoStreamThatIsRewritten(t *testing.T) {
 		l.catalog(1, l.settled(1, []int{1}))
 	}
 	l.ripe(core.Standard)
-	l.settleRewrite().runUntilWait()
-	if left := l.keys("due/denorm/"); len(left) != 0 {
+	l.settleRewrite().RunUntilWait()
+	if left := l.Keys("due/denorm/"); len(left) != 0 {
 		t.Errorf("the markers %v stand", left)
 	}
 	l.settleDown()
@@ -301,22 +301,22 @@ func TestSettleRewritePlansNoStreamThatIsRewritten(t *testing.T) {
 // the job deadline
 // Spec SR12: 1. A stream that the era already settled past this marker is covered without a read
 func TestSettleRewriteExtends(t *testing.T) {
-	half := newLab(t).dials.JobDeadline / 2
+	half := newLab(t).Dials.JobDeadline / 2
 	for _, c := range []struct {
 		after core.Ms // the second marker ripens so long after the era began
 		left  int
 	}{{1000, 1}, {half + 1000, 2}} {
 		l := rewriteWorld(t)
-		l.now += l.dials.AgeCap[core.Express] - 2000 // only the first is ripe
+		l.Now += l.Dials.AgeCap[core.Express] - 2000 // only the first is ripe
 		p := l.settleRewrite()
-		for moved := false; !p.done; {
-			i := p.nextEffect(pickFirst)
-			if !moved && p.pending[i].Op.Kind == core.KCreate {
-				l.now, moved = l.now+c.after, true
+		for moved := false; !p.Done; {
+			i := nextEffect(p, pickFirst)
+			if !moved && p.Pending[i].Op.Kind == core.KCreate {
+				l.Now, moved = l.Now+c.after, true
 			}
-			p.answer(i)
+			p.Answer(i)
 		}
-		if n := len(l.keys("due/denorm")); n != c.left {
+		if n := len(l.Keys("due/denorm")); n != c.left {
 			t.Errorf("the second marker ripens after %d ms: %d markers are left, want %d", c.after, n, c.left)
 		}
 		l.settleDown()
@@ -331,19 +331,19 @@ func TestSettleRewriteTakesNoLeaseOfAReapedChain(t *testing.T) {
 	l.mintChain("s", 1, core.Standard)
 	l.create(1, 0)
 	l.addBatch("s", 1, false, []append1{{1, 2}})
-	l.now += l.dials.AgeCap[core.Standard]
+	l.Now += l.Dials.AgeCap[core.Standard]
 	reaped, leased := false, false
 	l.deny = func(op *core.Op) (core.Outcome, bool) {
-		leased = leased || len(l.keys("lease/")) > 0
+		leased = leased || len(l.Keys("lease/")) > 0
 		if op.Kind == core.KTxn && !reaped && strings.HasPrefix(op.Txn[0].Version.Key, keys.ChainLease("s", 1)) {
 			reaped = true
-			delete(l.rows, keys.ChainConst("s", 1))
+			l.DeleteRow(keys.ChainConst("s", 1))
 		}
 		return 0, false
 	}
 	p := l.startProcess(startPass(keys.Denorm, (*SettleRewrite).Step))
-	p.runUntilWait()
-	if !reaped || leased || len(l.keys("due/denorm/")) != 1 {
+	p.RunUntilWait()
+	if !reaped || leased || len(l.Keys("due/denorm/")) != 1 {
 		t.Errorf("reaped=%v, leased=%v", reaped, leased)
 	}
 }

@@ -17,13 +17,13 @@ func runTeardown(d *Teardown, t core.Turn, e *core.Env, due *Due) core.Verdict {
 // remove deletes a stream: the tombstone, and the teardown marker.
 func (l *lab) remove(id uint64) {
 	s, _, _ := l.stream(id)
-	s.Deleted, s.DeletedAt = true, l.now
-	l.putRow(keys.Stream(id), s.Encode())
-	l.putRow(keys.DueTeardown(keys.ShardOfStream(id, l.dials.Shards), l.now, id, false), format.TeardownMarker{DeletedAt: l.now}.Encode())
+	s.Deleted, s.DeletedAt = true, l.Now
+	l.PutRow(keys.Stream(id), s.Encode())
+	l.PutRow(keys.DueTeardown(keys.ShardOfStream(id, l.Dials.Shards), l.Now, id, false), format.TeardownMarker{DeletedAt: l.Now}.Encode())
 }
 
 func (l *lab) drainTeardown(until core.Ms) {
-	l.t.Helper()
+	l.T.Helper()
 	l.drainAll(keys.Teardown, until, func() *labProc { return l.startProcess(startPass(keys.Teardown, runTeardown)) })
 }
 
@@ -36,8 +36,8 @@ func teardownWorld(t *testing.T) (l *lab, markers []string) {
 	l.mintChain("s", 1, core.Standard)
 	l.mintChain("s", 2, core.Express)
 	l.catalog(1, l.settled(1, []int{3, 2}), l.settled(1, []int{4}))
-	l.putRow(keys.Trim(1), format.EncodeNumber(1))
-	l.putRow(keys.Producer(1), "p")
+	l.PutRow(keys.Trim(1), format.EncodeNumber(1))
+	l.PutRow(keys.Producer(1), "p")
 	markers = []string{
 		l.addBatch("s", 1, true, []append1{{1, 2}, {2, 1}}, []append1{{1, 1}}),
 		l.addBatch("s", 1, false, []append1{{1, 2}}),
@@ -51,21 +51,21 @@ func teardownWorld(t *testing.T) (l *lab, markers []string) {
 // streams out and settled the others.
 func (l *lab) resolve(marker string) {
 	d, _ := keys.ParseDue(marker)
-	m, _ := format.DecodeBatchMarker(l.rows[marker].Val)
-	l.putRow(keys.DueTrimCheck(d.Shard, l.dials.GraceEnd(l.now), d.Star, d.Epoch), format.TrimCheckMarker{}.Encode())
-	delete(l.rows, marker)
-	delete(l.rows, keys.SchedDenorm(d.Shard, m.Ready, d.Star, d.Epoch, d.Slot))
+	m, _ := format.DecodeBatchMarker(l.Row(marker).Val)
+	l.PutRow(keys.DueTrimCheck(d.Shard, l.Dials.GraceEnd(l.Now), d.Star, d.Epoch), format.TrimCheckMarker{}.Encode())
+	l.DeleteRow(marker)
+	l.DeleteRow(keys.SchedDenorm(d.Shard, m.Ready, d.Star, d.Epoch, d.Slot))
 }
 
 // rowsOfStream is what the metastore still holds of a stream.
 func (l *lab) rowsOfStream(id uint64) (left []string) {
 	for _, k := range []string{keys.Stream(id), keys.Trim(id), keys.Producer(id), keys.Writer(id)} {
-		if _, ok := l.rows[k]; ok {
+		if l.HasRow(k) {
 			left = append(left, k)
 		}
 	}
-	left = append(left, l.keys(strings.TrimSuffix(keys.Ref(id, 0), keys.Ref(0, 0)[len(keys.Ref(0, 0))-16:]))...)
-	for _, k := range append(l.keys("due/"), l.keys("park/")...) {
+	left = append(left, l.Keys(strings.TrimSuffix(keys.Ref(id, 0), keys.Ref(0, 0)[len(keys.Ref(0, 0))-16:]))...)
+	for _, k := range append(l.Keys("due/"), l.Keys("park/")...) {
 		if d, err := keys.ParseDue(k); err == nil && d.Stream == id {
 			left = append(left, k)
 		}
@@ -93,25 +93,25 @@ func (l *lab) rowsOfStream(id uint64) (left []string) {
 func TestTeardownLife(t *testing.T) {
 	l, markers := teardownWorld(t)
 	l.remove(1)
-	begin := l.now
+	begin := l.Now
 	p := l.startProcess(startPass(keys.Teardown, runTeardown))
-	p.runUntilWait()
-	if p.notes[core.NoteTeardownGated] != 1 || len(l.keys("due/reap/")) != 0 || len(l.keys("ref/0000000000000001/")) != 4 {
-		t.Fatalf("gated %d, reaps %v", p.notes[core.NoteTeardownGated], l.keys("due/reap/"))
+	p.RunUntilWait()
+	if p.Notes[core.NoteTeardownGated] != 1 || len(l.Keys("due/reap/")) != 0 || len(l.Keys("ref/0000000000000001/")) != 4 {
+		t.Fatalf("gated %d, reaps %v", p.Notes[core.NoteTeardownGated], l.Keys("due/reap/"))
 	}
 	for i, k := range markers {
-		m, err := format.DecodeBatchMarker(l.rows[k].Val)
-		if err != nil || m.Ready != l.now || m.Crossing {
+		m, err := format.DecodeBatchMarker(l.Row(k).Val)
+		if err != nil || m.Ready != l.Now || m.Crossing {
 			t.Errorf("marker %d was not ripened: %+v (%v)", i, m, err)
 		}
 	}
-	if ripe := len(l.keys("sched/denorm/")); ripe != 4 {
+	if ripe := len(l.Keys("sched/denorm/")); ripe != 4 {
 		t.Errorf("%d schedule rows", ripe)
 	}
-	from, _ := keys.RipeMarkersRange(keys.Teardown, keys.ShardOfStream(1, l.dials.Shards), 0)
-	if ks := l.keys(from); len(ks) != 1 || !strings.Contains(ks[0], "~0000000000000001") {
+	from, _ := keys.RipeMarkersRange(keys.Teardown, keys.ShardOfStream(1, l.Dials.Shards), 0)
+	if ks := l.Keys(from); len(ks) != 1 || !strings.Contains(ks[0], "~0000000000000001") {
 		t.Fatalf("re-armed as %v", ks)
-	} else if m, err := format.DecodeTeardownMarker(l.rows[ks[0]].Val); err != nil || m.DeletedAt != begin {
+	} else if m, err := format.DecodeTeardownMarker(l.Row(ks[0]).Val); err != nil || m.DeletedAt != begin {
 		t.Errorf("the deletion time got lost: %+v %v", m, err)
 	}
 	for _, k := range markers {
@@ -121,11 +121,11 @@ func TestTeardownLife(t *testing.T) {
 	if left := l.rowsOfStream(1); len(left) != 0 {
 		t.Errorf("left of the stream: %v", left)
 	}
-	if n := len(l.keys("due/reap/")); n != 2 {
+	if n := len(l.Keys("due/reap/")); n != 2 {
 		t.Errorf("%d reap-checks for 2 objects", n)
 	}
-	if l.now-begin < l.dials.GateRetry+l.dials.Quiesce {
-		t.Errorf("all over after %d ms", l.now-begin)
+	if l.Now-begin < l.Dials.GateRetry+l.Dials.Quiesce {
+		t.Errorf("all over after %d ms", l.Now-begin)
 	}
 	if got := l.readStream(2); got != l.want[2] {
 		t.Errorf("the other stream reads %q", got)
@@ -140,16 +140,16 @@ func TestTeardownGatesOnParkedMarkers(t *testing.T) {
 	for _, k := range markers[1:] {
 		l.resolve(k)
 	}
-	m, _ := format.DecodeBatchMarker(l.rows[markers[0]].Val)
+	m, _ := format.DecodeBatchMarker(l.Row(markers[0]).Val)
 	m.Parked = true
-	l.putRow(markers[0], m.Encode())
+	l.PutRow(markers[0], m.Encode())
 	l.remove(1)
 	p := l.startProcess(startPass(keys.Teardown, runTeardown))
-	p.runUntilWait()
-	if p.notes[core.NoteTeardownGated] != 1 || len(l.keys("ref/0000000000000001/")) != 4 {
+	p.RunUntilWait()
+	if p.Notes[core.NoteTeardownGated] != 1 || len(l.Keys("ref/0000000000000001/")) != 4 {
 		t.Errorf("not gated")
 	}
-	if got, _ := format.DecodeBatchMarker(l.rows[markers[0]].Val); got.Ready != m.Ready {
+	if got, _ := format.DecodeBatchMarker(l.Row(markers[0]).Val); got.Ready != m.Ready {
 		t.Errorf("a parked marker was ripened")
 	}
 }
@@ -164,7 +164,7 @@ func TestTeardownGatesOnParkedMarkers(t *testing.T) {
 // Spec C35, G9, TD7.
 func TestTeardownOfManyRows(t *testing.T) {
 	l := newLab(t)
-	l.dials.ScanPage = 8
+	l.Dials.ScanPage = 8
 	l.create(1, 0)
 	objects := 0
 	for i := range 40 {
@@ -177,13 +177,13 @@ func TestTeardownOfManyRows(t *testing.T) {
 	}
 	l.remove(1)
 	p := l.startProcess(startPass(keys.Teardown, runTeardown))
-	p.runUntilWait()
-	if n := len(l.keys("due/reap/")); n != objects || len(l.keys("ref/")) != 0 {
-		t.Fatalf("%d reap-checks for %d objects, %d rows left", n, objects, len(l.keys("ref/")))
+	p.RunUntilWait()
+	if n := len(l.Keys("due/reap/")); n != objects || len(l.Keys("ref/")) != 0 {
+		t.Fatalf("%d reap-checks for %d objects, %d rows left", n, objects, len(l.Keys("ref/")))
 	}
 	l.catalog(1, l.settled(1, []int{1})) // a commit whose guards read before the walk
 	l.drainTeardown(math.MaxInt64)
-	if n := len(l.keys("due/reap/")); n != objects+1 || len(l.rowsOfStream(1)) != 0 {
+	if n := len(l.Keys("due/reap/")); n != objects+1 || len(l.rowsOfStream(1)) != 0 {
 		t.Errorf("%d reap-checks for %d objects, left %v", n, objects+1, l.rowsOfStream(1))
 	}
 }
@@ -198,21 +198,21 @@ func TestTeardownOfADamagedRow(t *testing.T) {
 		l.resolve(k)
 	}
 	l.remove(1)
-	k := l.keys("ref/0000000000000001/")[1]
-	good := l.rows[k].Val
-	l.putRow(k, "damaged")
+	k := l.Keys("ref/0000000000000001/")[1]
+	good := l.Row(k).Val
+	l.PutRow(k, "damaged")
 	for range 20 {
-		l.startProcess(startPass(keys.Teardown, runTeardown)).runUntilWait()
-		l.now += 60_000
+		l.startProcess(startPass(keys.Teardown, runTeardown)).RunUntilWait()
+		l.Now += 60_000
 	}
-	if n := len(l.keys("park/teardown/")); n != 1 {
-		t.Fatalf("parked: %v", l.keys("park/"))
+	if n := len(l.Keys("park/teardown/")); n != 1 {
+		t.Fatalf("parked: %v", l.Keys("park/"))
 	}
-	p, err := format.DecodeParked(l.rows[l.keys("park/teardown/")[0]].Val)
+	p, err := format.DecodeParked(l.Row(l.Keys("park/teardown/")[0]).Val)
 	if err != nil || !strings.Contains(p.Reason, k) {
 		t.Errorf("parked: %q, %v, which does not name row %s", p.Reason, err, k)
 	}
-	l.putRow(k, good)
+	l.PutRow(k, good)
 }
 
 // Cut at every effect, in every way: nothing is lost, and the end is the same.
@@ -229,7 +229,7 @@ func TestTeardownCrashSweep(t *testing.T) {
 		l.remove(1)
 		ungate := func(l *lab) {
 			for _, k := range markers {
-				if _, ok := l.rows[k]; ok {
+				if l.HasRow(k) {
 					l.resolve(k)
 				}
 			}
@@ -238,8 +238,8 @@ func TestTeardownCrashSweep(t *testing.T) {
 			ungate(l)
 		}
 		if phase == "final" {
-			l.startProcess(startPass(keys.Teardown, runTeardown)).runUntilWait()
-			l.now += l.dials.Quiesce
+			l.startProcess(startPass(keys.Teardown, runTeardown)).RunUntilWait()
+			l.Now += l.Dials.Quiesce
 			l.catalog(1, l.settled(1, []int{1}))
 		}
 		n := sweepCuts(l, func(l *lab) *labProc { return l.startProcess(startPass(keys.Teardown, runTeardown)) },
@@ -269,7 +269,7 @@ func TestTeardownReadErrors(t *testing.T) {
 		}
 		for k := 0; ; k++ {
 			l, markers := teardownWorld(t)
-			l.dials.ScanPage = 2
+			l.Dials.ScanPage = 2
 			for _, m := range markers {
 				l.resolve(m)
 			}
@@ -282,7 +282,7 @@ func TestTeardownReadErrors(t *testing.T) {
 				n++
 				return o, n == k+1
 			}
-			l.startProcess(startPass(keys.Teardown, runTeardown)).runUntilWait()
+			l.startProcess(startPass(keys.Teardown, runTeardown)).RunUntilWait()
 			reads := n
 			l.deny = nil
 			l.drainTeardown(math.MaxInt64)
@@ -313,8 +313,8 @@ func TestTeardownWithoutSpace(t *testing.T) {
 		}
 		return 0, false
 	}
-	l.startProcess(startPass(keys.Teardown, runTeardown)).runUntilWait()
-	if ks := l.keys("ref/0000000000000001/"); len(ks) != 1 {
+	l.startProcess(startPass(keys.Teardown, runTeardown)).RunUntilWait()
+	if ks := l.Keys("ref/0000000000000001/"); len(ks) != 1 {
 		t.Errorf("rows left: %v", ks)
 	}
 	l.deny = nil

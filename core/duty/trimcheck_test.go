@@ -27,25 +27,25 @@ func trimWorld(t *testing.T) (l *lab, a, b string) {
 // complete does what an era does when a batch is rewritten.
 func (l *lab) complete(marker string) {
 	d, _ := keys.ParseDue(marker)
-	m, _ := format.DecodeBatchMarker(l.rows[marker].Val)
-	for _, k := range l.keys("ref/") {
-		row, _ := format.DecodeRef(l.rows[k].Val)
+	m, _ := format.DecodeBatchMarker(l.Row(marker).Val)
+	for _, k := range l.Keys("ref/") {
+		row, _ := format.DecodeRef(l.Row(k).Val)
 		if row.Kind == format.SpanRow && row.Spans[0].Slot >= m.Slots[0].Slot && row.Spans[0].Slot < m.End() {
-			delete(l.rows, k) // its records are in a settled object that this test does without
+			l.DeleteRow(k) // its records are in a settled object that this test does without
 		}
 	}
-	l.putRow(keys.DueTrimCheck(d.Shard, l.dials.GraceEnd(l.now), d.Star, d.Epoch), format.TrimCheckMarker{}.Encode())
-	delete(l.rows, marker)
-	delete(l.rows, keys.SchedDenorm(d.Shard, m.Ready, d.Star, d.Epoch, d.Slot))
+	l.PutRow(keys.DueTrimCheck(d.Shard, l.Dials.GraceEnd(l.Now), d.Star, d.Epoch), format.TrimCheckMarker{}.Encode())
+	l.DeleteRow(marker)
+	l.DeleteRow(keys.SchedDenorm(d.Shard, m.Ready, d.Star, d.Epoch, d.Slot))
 }
 
 func (l *lab) trim(star string, epoch uint64) format.ChainTrim {
-	t, _ := format.DecodeChainTrim(l.rows[keys.ChainTrim(star, epoch)].Val)
+	t, _ := format.DecodeChainTrim(l.Row(keys.ChainTrim(star, epoch)).Val)
 	return t
 }
 
 func (l *lab) slots() (n int) {
-	for o := range l.objs {
+	for _, o := range l.Objects("") {
 		if _, _, _, err := keys.ParseSlot(o.Key); err == nil {
 			n++
 		}
@@ -56,11 +56,11 @@ func (l *lab) slots() (n int) {
 // drainAll runs passes of a queue, advancing the clock from marker to marker,
 // until the queue is empty or a time has come.
 func (l *lab) drainAll(q keys.Queue, until core.Ms, start func() *labProc) {
-	l.t.Helper()
+	l.T.Helper()
 	for range 100 {
-		start().runUntilWait()
+		start().RunUntilWait()
 		next := core.Ms(-1)
-		for _, k := range append(l.keys("due/"+q.String()), l.keys("sched/"+q.String())...) {
+		for _, k := range append(l.Keys("due/"+q.String()), l.Keys("sched/"+q.String())...) {
 			if d, err := keys.ParseDue(k); err == nil && (next < 0 || d.At < next) && (d.Sched || !q.Scheduled()) {
 				next = d.At
 			}
@@ -68,13 +68,13 @@ func (l *lab) drainAll(q keys.Queue, until core.Ms, start func() *labProc) {
 		if next < 0 || next > until {
 			return
 		}
-		l.now = max(l.now+1, next)
+		l.Now = max(l.Now+1, next)
 	}
-	l.t.Fatalf("queue %s does not drain: %v", q, l.keys("due/"+q.String()))
+	l.T.Fatalf("queue %s does not drain: %v", q, l.Keys("due/"+q.String()))
 }
 
 func (l *lab) drainTrim(until core.Ms) {
-	l.t.Helper()
+	l.T.Helper()
 	l.drainAll(keys.TrimCheck, until, func() *labProc { return l.startProcess(startPass(keys.TrimCheck, runTrimCheck)) })
 }
 
@@ -108,7 +108,7 @@ func TestTrimCheckLife(t *testing.T) {
 	if c := l.trim("s", 1); c.Trimmed != 4 || c.Rewritten != 4 || l.slots() != 0 {
 		t.Fatalf("with nothing owed: %+v, %d slots", c, l.slots())
 	}
-	if ks := l.keys("due/"); len(ks) != 0 {
+	if ks := l.Keys("due/"); len(ks) != 0 {
 		t.Errorf("left: %v", ks)
 	}
 }
@@ -120,16 +120,16 @@ func TestTrimCheckLife(t *testing.T) {
 func TestTrimCheckGivesEachBatchItsGrace(t *testing.T) {
 	l, a, b := trimWorld(t)
 	l.complete(a)
-	l.now = l.dials.GraceEnd(l.now) - 500
+	l.Now = l.Dials.GraceEnd(l.Now) - 500
 	l.complete(b)
-	done := l.now
+	done := l.Now
 	slot := core.Obj{Store: "xp1", Key: keys.Slot("s", 1, 2)}
-	for l.now < done+l.dials.ReadGrace-1 {
-		l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).runUntilWait()
-		if _, ok := l.objs[slot]; !ok {
-			t.Fatalf("slot 2 went %d ms after its batch completed", l.now-done)
+	for l.Now < done+l.Dials.ReadGrace-1 {
+		l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).RunUntilWait()
+		if !l.HasObject(slot) {
+			t.Fatalf("slot 2 went %d ms after its batch completed", l.Now-done)
 		}
-		l.now += 10_000
+		l.Now += 10_000
 	}
 	l.drainTrim(1 << 60)
 	if l.slots() != 0 {
@@ -144,13 +144,13 @@ func TestTrimCheckOfABusyChain(t *testing.T) {
 	l.create(1, 0)
 	for range 200 {
 		l.complete(l.addBatch("s", 1, false, []append1{{1, 1}}))
-		l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).runUntilWait()
-		l.now += 20_000
+		l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).RunUntilWait()
+		l.Now += 20_000
 	}
 	if c := l.trim("s", 1); c.Trimmed < 100 {
 		t.Errorf("after 200 batches over 66 minutes: %+v", c)
 	}
-	if n := len(l.keys("due/trimcheck/")); n > 22 {
+	if n := len(l.Keys("due/trimcheck/")); n > 22 {
 		t.Errorf("%d trim-checks stand for one chain", n)
 	}
 }
@@ -163,9 +163,9 @@ func TestTrimCheckOfABusyChain(t *testing.T) {
 func TestTrimCheckSeesParkedMarkers(t *testing.T) {
 	l, a, b := trimWorld(t)
 	l.complete(b)
-	m, _ := format.DecodeBatchMarker(l.rows[a].Val)
+	m, _ := format.DecodeBatchMarker(l.Row(a).Val)
 	m.Parked = true
-	l.putRow(a, m.Encode())
+	l.PutRow(a, m.Encode())
 	l.drainTrim(1 << 60)
 	if l.slots() != 8 {
 		t.Errorf("%d of 8 slots stand", l.slots())
@@ -175,11 +175,11 @@ func TestTrimCheckSeesParkedMarkers(t *testing.T) {
 // Spec TC4: 1. Reads the chain's constants; a reaped epoch resolves the marker
 func TestTrimCheckOfAReapedEpoch(t *testing.T) {
 	l := newLab(t)
-	l.putRow(keys.DueTrimCheck(0, l.now-1, "gone", 9), format.TrimCheckMarker{}.Encode())
+	l.PutRow(keys.DueTrimCheck(0, l.Now-1, "gone", 9), format.TrimCheckMarker{}.Encode())
 	p := l.startProcess(startPass(keys.TrimCheck, runTrimCheck))
-	p.runUntilWait()
-	if len(l.rows) != 0 || p.notes[core.NoteDutyBackoff] != 0 {
-		t.Errorf("left %v", l.keys(""))
+	p.RunUntilWait()
+	if l.Meta.Len() != 0 || p.Notes[core.NoteDutyBackoff] != 0 {
+		t.Errorf("left %v", l.Keys(""))
 	}
 }
 
@@ -191,11 +191,11 @@ func TestTrimCheckAfterAWrongClock(t *testing.T) {
 	l, a, b := trimWorld(t)
 	l.complete(a)
 	l.complete(b)
-	l.putRow(keys.ChainTrim("s", 1), format.ChainTrim{Rewritten: 4, RewrittenAt: l.now + 10*365*86_400_000}.Encode())
-	begin := l.now
+	l.PutRow(keys.ChainTrim("s", 1), format.ChainTrim{Rewritten: 4, RewrittenAt: l.Now + 10*365*86_400_000}.Encode())
+	begin := l.Now
 	l.drainTrim(1 << 60)
-	if l.slots() != 0 || l.now < begin+l.dials.ReadGrace || l.now > begin+4*l.dials.ReadGrace {
-		t.Errorf("%d slots after %d ms", l.slots(), l.now-begin)
+	if l.slots() != 0 || l.Now < begin+l.Dials.ReadGrace || l.Now > begin+4*l.Dials.ReadGrace {
+		t.Errorf("%d slots after %d ms", l.slots(), l.Now-begin)
 	}
 }
 
@@ -209,8 +209,8 @@ func TestTrimCheckNeedsEveryStoreToAnswer(t *testing.T) {
 		l.complete(b)
 		l.deny = func(op *core.Op) (core.Outcome, bool) { return o, op.Kind == core.KDelete && op.Store == "xp2" }
 		for range 40 {
-			l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).runUntilWait()
-			l.now += 60_000
+			l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).RunUntilWait()
+			l.Now += 60_000
 		}
 		if c := l.trim("s", 1); c.Trimmed != 0 {
 			t.Errorf("deletes answer %s: %+v", o, c)
@@ -233,19 +233,19 @@ func TestTrimCheckNeedsEveryStoreToAnswer(t *testing.T) {
 func TestTrimCheckCrashSweep(t *testing.T) {
 	for _, phase := range []string{"advance", "delete"} {
 		l, a, b := trimWorld(t)
-		l.dials.DeleteBatch = 2 // one slot a page
+		l.Dials.DeleteBatch = 2 // one slot a page
 		l.complete(a)
 		l.complete(b)
-		l.now = l.dials.GraceEnd(l.now)
+		l.Now = l.Dials.GraceEnd(l.Now)
 		if phase == "delete" {
-			l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).runUntilWait()
-			l.now = l.dials.GraceEnd(l.now)
+			l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).RunUntilWait()
+			l.Now = l.Dials.GraceEnd(l.Now)
 		}
 		n := sweepCuts(l, func(l *lab) *labProc { return l.startProcess(startPass(keys.TrimCheck, runTrimCheck)) },
 			func(l *lab) { l.drainTrim(1 << 60) },
 			func(l *lab, at string) {
-				if c := l.trim("s", 1); c.Trimmed != 4 || l.slots() != 0 || len(l.keys("due/")) != 0 {
-					t.Errorf("%s: %+v, %d slots, %v", at, c, l.slots(), l.keys("due/"))
+				if c := l.trim("s", 1); c.Trimmed != 4 || l.slots() != 0 || len(l.Keys("due/")) != 0 {
+					t.Errorf("%s: %+v, %d slots, %v", at, c, l.slots(), l.Keys("due/"))
 				}
 			})
 		t.Logf("%s: %d cuts", phase, n)
@@ -262,16 +262,16 @@ func TestTwoTrimChecksOfOneChain(t *testing.T) {
 		l, a, b := trimWorld(t)
 		l.complete(a)
 		l.complete(b)
-		for l.slots() > 0 && l.now < 1_100_000_000 {
+		for l.slots() > 0 && l.Now < 1_100_000_000 {
 			p, q := l.startProcess(startPass(keys.TrimCheck, runTrimCheck)), l.startProcess(startPass(keys.TrimCheck, runTrimCheck))
-			for r := seed; !p.done || !q.done; r = r*5 + 1 {
+			for r := seed; !p.Done || !q.Done; r = r*5 + 1 {
 				x := p
-				if (r>>2)%2 == 0 && !q.done || p.done {
+				if (r>>2)%2 == 0 && !q.Done || p.Done {
 					x = q
 				}
-				x.answer(x.nextEffect(func(n int) int { return r % n }))
+				x.Answer(nextEffect(x, func(n int) int { return r % n }))
 			}
-			l.now += 30_000
+			l.Now += 30_000
 		}
 		if c := l.trim("s", 1); c.Trimmed != 4 || l.slots() != 0 {
 			t.Fatalf("seed %d: %+v, %d slots", seed, c, l.slots())

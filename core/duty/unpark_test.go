@@ -6,6 +6,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 )
 
@@ -17,7 +18,7 @@ func TestAParkedMarkerSaysWhichRow(t *testing.T) {
 	for _, x := range []struct {
 		q    keys.Queue
 		rows []string
-		pass func(e *core.Env) core.Machine
+		pass machinetest.Step
 	}{
 		{keys.Teardown, []string{keys.Stream(1)}, startPass(keys.Teardown, (*Teardown).Step)},
 		{keys.Retention, []string{keys.Stream(1), keys.Trim(1)}, startPass(keys.Retention, (*Retention).Step)},
@@ -27,18 +28,18 @@ func TestAParkedMarkerSaysWhichRow(t *testing.T) {
 			l := newLab(t)
 			l.create(1, 1000)
 			l.mintChain("s", 1, core.Standard)
-			l.armMarker(x.q, 1, l.now-1)
-			l.putRow(row, "\xff damaged")
+			l.armMarker(x.q, 1, l.Now-1)
+			l.PutRow(row, "\xff damaged")
 			for range 20 {
-				l.startProcess(x.pass).runUntilWait()
-				l.now += l.dials.BackoffMax
+				l.startProcess(x.pass).RunUntilWait()
+				l.Now += l.Dials.BackoffMax
 			}
-			ks := l.keys("park/" + x.q.String())
+			ks := l.Keys("park/" + x.q.String())
 			if len(ks) != 1 {
-				t.Errorf("%s, %s damaged: parked %v, due %v", x.q, row, ks, l.keys("due/"))
+				t.Errorf("%s, %s damaged: parked %v, due %v", x.q, row, ks, l.Keys("due/"))
 				continue
 			}
-			p, err := format.DecodeParked(l.rows[ks[0]].Val)
+			p, err := format.DecodeParked(l.Row(ks[0]).Val)
 			if err != nil || !strings.Contains(p.Reason, row) {
 				t.Errorf("%s, %s damaged: parked because %q (%v)", x.q, row, p.Reason, err)
 			}

@@ -7,21 +7,22 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/protocol"
 )
 
 // pausePut pauses a process just before it delivers its next slot PUT.
 func (w *world) pausePut(p *proc) {
-	w.fate = func(q *proc, ef *core.Effect) fate {
-		if q == p && ef.Op.Kind == core.KCreate {
-			p.paused = true
-			return frozen
+	w.Fault = func(q *proc, op *core.Op) machinetest.Fault {
+		if q == p && op.Kind == core.KCreate {
+			p.Paused = true
+			return machinetest.Stalled
 		}
-		return landed
+		return machinetest.NoFault
 	}
-	w.until("a put is held", func() bool { return p.paused })
-	w.fate = nil
+	w.Until("a put is held", func() bool { return p.Paused })
+	w.Fault = nil
 }
 
 // C1, G5: a writer is paused before its PUT; its chain is settled; the PUT goes
@@ -36,7 +37,6 @@ func (w *world) pausePut(p *proc) {
 func TestZombieWriter(t *testing.T) {
 	for _, late := range []core.Ms{1000, 60_000, 600_000, 3_600_000} {
 		w := newWorld(t, 3, "a", "b")
-		w.check = w.laws
 		c := newClient(w)
 		x := w.create("x")
 		p := w.star("p1", "s1")
@@ -51,8 +51,8 @@ func TestZombieWriter(t *testing.T) {
 		}
 		c.await(q, c.append(q, x))
 		w.auditor("aud")
-		w.run(late)
-		p.paused = false
+		w.RunFor(late)
+		p.Paused = false
 		a := c.await(p, held)
 		if a.Outcome == Acked && a.Acks[0].Reason == None {
 			t.Fatalf("%d ms late: acknowledged %+v", late, a)
@@ -61,7 +61,7 @@ func TestZombieWriter(t *testing.T) {
 		if a := c.await(p, c.close(p)); a.Outcome != Closed {
 			t.Fatalf("the zombie does not close: %+v", a)
 		}
-		w.run(20 * 60_000)
+		w.RunFor(20 * 60_000)
 		w.settled()
 		c.verify()
 	}
@@ -72,28 +72,27 @@ func TestZombieWriter(t *testing.T) {
 // Spec G16: A replicated slot is half there: write-all, read-any, fence-any
 func TestStoreAway(t *testing.T) {
 	w := newWorld(t, 5, "a", "b", "c")
-	w.check = w.laws
 	c := newClient(w)
 	x := w.create("x")
 	p := w.star("p1", "s1")
 	c.mustOpen(p, x)
 	c.await(p, c.append(p, x))
-	w.down["b"] = true
+	w.Bucket("b").Down = true
 	for range 9 {
 		c.append(p, x)
 	}
 	if a := c.await(p, c.append(p, x)); a.Outcome != Acked || a.Acks[0].Reason != None {
 		t.Fatalf("append with a store away: %+v", a)
 	}
-	ks := w.keys("chain/s1/")
-	con, err := format.DecodeChainConst(w.rows[ks[3]].val)
+	ks := w.Keys("chain/s1/")
+	con, err := format.DecodeChainConst(w.Row(ks[3]).Val)
 	if err != nil || len(con.Stores) != 2 || con.Stores[0] != "a" || con.Stores[1] != "c" {
 		t.Fatalf("the second epoch is on %v: %v", con.Stores, err)
 	}
 	c.await(p, c.close(p))
 	w.auditor("aud")
-	w.run(10 * 60_000)
-	w.down["b"] = false
+	w.RunFor(10 * 60_000)
+	w.Bucket("b").Down = false
 	w.settled()
 	c.verify()
 	if len(c.acked) != 11 {
@@ -104,18 +103,17 @@ func TestStoreAway(t *testing.T) {
 // Every store is away, for a while: appends wait, and nothing is lost.
 func TestEveryStoreAway(t *testing.T) {
 	w := newWorld(t, 5, "a")
-	w.check = w.laws
 	c := newClient(w)
 	x := w.create("x")
 	p := w.star("p1", "s1")
 	c.mustOpen(p, x)
-	w.down["a"] = true
+	w.Bucket("a").Down = true
 	id := c.append(p, x)
-	w.run(10 * 60_000)
+	w.RunFor(10 * 60_000)
 	if a, ok := answerTo(p, id); ok {
 		t.Fatalf("answered %+v with no store", a)
 	}
-	w.down["a"] = false
+	w.Bucket("a").Down = false
 	if a := c.await(p, id); a.Outcome != Acked || a.Acks[0] != (Ack{}) {
 		t.Fatalf("append: %+v", a)
 	}
@@ -132,7 +130,6 @@ func TestEveryStoreAway(t *testing.T) {
 // Spec G19: An open settles every epoch up to the one its writer record names
 func TestOpenAfterTwoCrashes(t *testing.T) {
 	w := newWorld(t, 9, "a")
-	w.check = w.laws
 	c := newClient(w)
 	x, y := w.create("x"), w.create("y")
 	var next uint64
@@ -149,8 +146,8 @@ func TestOpenAfterTwoCrashes(t *testing.T) {
 			c.mustOpen(p, y)
 			c.await(p, c.append(p, y))
 		}
-		p.kill()
-		w.expire(p.env.Process)
+		p.Crash()
+		w.expire(p.Env.Process)
 	}
 	w.auditor("aud")
 	w.settled()
@@ -165,7 +162,6 @@ func TestOpenAfterTwoCrashes(t *testing.T) {
 // Spec F10, G6.
 func TestAppendAfterTombstone(t *testing.T) {
 	w := newWorld(t, 11, "a")
-	w.check = w.laws
 	c := newClient(w)
 	x, y := w.create("x"), w.create("y")
 	p := w.star("p1", "s1")
@@ -185,7 +181,7 @@ func TestAppendAfterTombstone(t *testing.T) {
 	}
 	c.await(p, c.close(p))
 	c.verify(x)
-	if n := w.notes[core.NoteAbsorbDropped]; n == 0 {
+	if n := w.noted(core.NoteAbsorbDropped); n == 0 {
 		t.Error("nothing of the deleted stream was dropped")
 	}
 }
@@ -220,35 +216,34 @@ func TestOneLeader(t *testing.T) {
 func TestRegistrationWaits(t *testing.T) {
 	w := newWorld(t, 15, "a")
 	p := w.star("p1", "s1")
-	w.until("p1 is registered", func() bool { return w.rows[keys.Star("s1")].owner == "p1" })
+	w.Until("p1 is registered", func() bool { return w.registered("s1") == "p1" })
 	w.star("p2", "s1")
-	w.run(60_000)
-	if w.rows[keys.Star("s1")].owner != "p1" {
+	w.RunFor(60_000)
+	if w.registered("s1") != "p1" {
 		t.Fatal("the registration was overwritten")
 	}
-	p.kill()
+	p.Crash()
 	w.expire("p1")
-	w.until("p2 is registered", func() bool { return w.rows[keys.Star("s1")].owner == "p2" })
+	w.Until("p2 is registered", func() bool { return w.registered("s1") == "p2" })
 }
 
 // A star that nobody asks for anything loses its registration. Its host notices.
 func TestAnIdleStarRegistersAnew(t *testing.T) {
 	w := newWorld(t, 16, "a")
-	w.check = w.laws
 	c := newClient(w)
 	x := w.create("x")
 	p := w.star("p1", "s1")
 	c.mustOpen(p, x)
 	c.await(p, c.append(p, x))
-	delete(w.rows, keys.Star("s1"))
-	delete(w.rows, keys.StreamLease(x))
-	w.run(1000)
-	p.queue = append(p.queue, Request{Verb: VerbRenew}.Encode())
-	w.until("it is registered again", func() bool { return w.rows[keys.Star("s1")].owner == "p1" })
+	w.DeleteRow(keys.Star("s1"))
+	w.DeleteRow(keys.StreamLease(x))
+	w.RunFor(1000)
+	p.Queue = append(p.Queue, Request{Verb: VerbRenew}.Encode())
+	w.Until("it is registered again", func() bool { return w.registered("s1") == "p1" })
 	c.mustOpen(p, x)
 	c.await(p, c.append(p, x))
 	c.await(p, c.close(p))
-	w.until("the star is done", func() bool { return p.done })
+	w.Until("the star is done", func() bool { return p.Done })
 	c.verify()
 }
 
@@ -273,21 +268,22 @@ func TestRecordTimesAreClamped(t *testing.T) {
 
 // batchOf is the committed slots of a chain from its checkpoint on.
 func (w *world) batchOf(star string, epoch uint64, n int) (protocol.Chain, []protocol.SlotFooter) {
-	con, err := format.DecodeChainConst(w.rows[keys.ChainConst(star, epoch)].val)
+	con, err := format.DecodeChainConst(w.Row(keys.ChainConst(star, epoch)).Val)
 	if err != nil {
-		w.fail("%v", err)
+		w.Failf("%v", err)
 	}
-	h, _ := format.DecodeChainHead(w.rows[keys.ChainHead(star, epoch)].val)
+	h, _ := format.DecodeChainHead(w.Row(keys.ChainHead(star, epoch)).Val)
 	c := protocol.Chain{Star: star, Epoch: epoch, Const: con}
 	var slots []protocol.SlotFooter
 	for k := h.Checkpoint; len(slots) < n; k++ {
-		body, ok := w.objects[c.Slot(0, k)]
+		at := c.Slot(0, k)
+		body, ok := w.Object(at), w.HasObject(at)
 		if !ok {
 			break
 		}
 		tail, err := format.ParseTail(body, int64(len(body)))
 		if err != nil {
-			w.fail("%v", err)
+			w.Failf("%v", err)
 		}
 		slots = append(slots, protocol.SlotFooter{Slot: k, Window: tail.Window, Footer: tail.Footer})
 	}
@@ -306,9 +302,8 @@ func (w *world) batchOf(star string, epoch uint64, n int) (protocol.Chain, []pro
 func TestAbsorbersRace(t *testing.T) {
 	for seed := range uint64(150) {
 		w := newWorld(t, seed, "a")
-		w.dials.StreamsPerTxn, w.dials.SpansPerRow, w.dials.SizeTrigger = 2, 2+int(seed%3), 300
-		w.dials.AbsorbEvery = 1 << 40 // the star itself does not
-		w.check = w.laws
+		w.Dials.StreamsPerTxn, w.Dials.SpansPerRow, w.Dials.SizeTrigger = 2, 2+int(seed%3), 300
+		w.Dials.AbsorbEvery = 1 << 40 // the star itself does not
 		c := newClient(w)
 		var ids []uint64
 		p := (*proc)(nil)
@@ -323,34 +318,32 @@ func TestAbsorbersRace(t *testing.T) {
 			c.await(p, c.append(p, ids[i%3], ids[(i+1)%3], ids[i%3]))
 		}
 		c.hear()
-		p.kill()
+		p.Crash()
 		absorber := func(name string, n int) *proc {
 			chain, slots := w.batchOf("s1", 1, n)
-			return w.start(name, func(p *proc) func(core.Turn) bool {
-				var a protocol.Absorb
-				v := core.Working
-				return func(t core.Turn) bool {
-					if len(slots) > 0 && v == core.Working {
-						v = a.Step(t, &p.env, &protocol.Batch{Chain: &chain, Slots: slots})
-					}
-					if v == core.Broken {
-						w.fail("broken")
-					}
-					return v != core.Working || len(slots) == 0
+			var a protocol.Absorb
+			v := core.Working
+			return w.Start(name, func(t core.Turn, e *core.Env) bool {
+				if len(slots) > 0 && v == core.Working {
+					v = a.Step(t, e, &protocol.Batch{Chain: &chain, Slots: slots})
 				}
+				if v == core.Broken {
+					w.Failf("broken")
+				}
+				return v != core.Working || len(slots) == 0
 			})
 		}
-		w.fate = func(_ *proc, ef *core.Effect) fate {
-			return []fate{landed, landed, landed, landed, landed, landed, landed, lost, dropped, cutAfter}[w.rng.IntN(10)]
+		w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
+			return []machinetest.Fault{machinetest.NoFault, machinetest.NoFault, machinetest.NoFault, machinetest.NoFault, machinetest.NoFault, machinetest.NoFault, machinetest.NoFault, machinetest.ReplyLost, machinetest.Dropped, machinetest.CrashAfter}[w.Rand.IntN(10)]
 		}
 		x, y := absorber("x", 1+int(seed%3)), absorber("y", 2+int(seed%5))
-		for !(x.done || x.dead) || !(y.done || y.dead) {
-			if !w.turnOnce() {
+		for !x.Over() || !y.Over() {
+			if !w.Step() {
 				break
 			}
 		}
-		w.fate = nil
-		w.late = nil
+		w.Fault = nil
+		w.DropDelayed()
 		w.expire("p1")
 		w.auditor("aud")
 		w.settled()
@@ -365,28 +358,27 @@ func TestAbsorbersRace(t *testing.T) {
 // Spec R53, R54.
 func TestCheckpointComparesTheMarker(t *testing.T) {
 	w := newWorld(t, 21, "a")
-	w.dials.AbsorbEvery = 1 << 40
-	w.check = w.laws
+	w.Dials.AbsorbEvery = 1 << 40
 	c := newClient(w)
 	x := w.create("x")
 	p := w.star("p1", "s1")
 	c.mustOpen(p, x)
 	c.await(p, c.append(p, x))
-	p.kill()
+	p.Crash()
 	chain, slots := w.batchOf("s1", 1, 9)
 	hit := false
-	w.fate = func(p *proc, ef *core.Effect) fate {
-		if ef.Op.Kind == core.KTxn && !hit {
-			for _, ws := range ef.Op.Txn {
+	w.Fault = func(p *proc, op *core.Op) machinetest.Fault {
+		if op.Kind == core.KTxn && !hit {
+			for _, ws := range op.Txn {
 				if ws.Version.Key == keys.ChainHead("s1", 1) && ws.Verb == core.VPut { // just before: an era resolves the marker
 					hit = true
-					for _, k := range append(w.keys("due/denorm/"), w.keys("sched/denorm/")...) {
-						delete(w.rows, k)
+					for _, k := range append(w.Keys("due/denorm/"), w.Keys("sched/denorm/")...) {
+						w.DeleteRow(k)
 					}
 				}
 			}
 		}
-		return landed
+		return machinetest.NoFault
 	}
 	var a protocol.Absorb
 	if v := once(w, "x", func(t core.Turn, e *core.Env) core.Verdict {
@@ -394,7 +386,6 @@ func TestCheckpointComparesTheMarker(t *testing.T) {
 	}); v != core.Done || !hit {
 		t.Fatalf("absorb: %s, %v", v, hit)
 	}
-	w.laws()
 	c.verify()
 }
 
@@ -415,20 +406,19 @@ func TestWideAndDeepBatches(t *testing.T) {
 	for _, id := range ids {
 		c.open(p, id)
 	}
-	w.until("all are open", func() bool { return w.notes[core.NoteOpened] == 300 })
+	w.Until("all are open", func() bool { return w.noted(core.NoteOpened) == 300 })
 	c.append(p, ids...)
 	c.append(p, ids...)
 	deep := make([]uint64, 2000)
 	for i := range deep {
 		deep[i] = ids[7]
 	}
-	w.dials.SpansPerRow = 8
-	p.env.Dials.SpansPerRow = 8
+	w.Dials.SpansPerRow = 8
+	p.Env.Dials.SpansPerRow = 8
 	c.await(p, c.append(p, deep...))
 	c.await(p, c.close(p))
 	c.verify()
-	w.laws()
-	if n := len(w.keys(fmt.Sprintf("ref/%016x/", ids[7]))); n < 200 {
+	if n := len(w.Keys(fmt.Sprintf("ref/%016x/", ids[7]))); n < 200 {
 		t.Fatalf("the deep stream has %d rows", n)
 	}
 }
@@ -441,17 +431,17 @@ func TestSettleOverLostSlots(t *testing.T) {
 		harm func(w *world, slot [2]core.Obj)
 		want core.Verdict
 	}{
-		{"gone here", func(w *world, o [2]core.Obj) { delete(w.objects, o[0]) }, core.Done},
-		{"torn here", func(w *world, o [2]core.Obj) { w.objects[o[0]] = "torn" }, core.Done},
-		{"empty there", func(w *world, o [2]core.Obj) { w.objects[o[1]] = "" }, core.Done},
-		{"gone", func(w *world, o [2]core.Obj) { delete(w.objects, o[0]); delete(w.objects, o[1]) }, core.Broken},
-		{"torn", func(w *world, o [2]core.Obj) { w.objects[o[0]], w.objects[o[1]] = "torn", "" }, core.Broken},
-		{"away", func(w *world, o [2]core.Obj) { w.down["a"], w.down["b"] = true, true }, core.Again},
+		{"gone here", func(w *world, o [2]core.Obj) { w.DeleteObject(o[0]) }, core.Done},
+		{"torn here", func(w *world, o [2]core.Obj) { w.PutObject(o[0], "torn") }, core.Done},
+		{"empty there", func(w *world, o [2]core.Obj) { w.PutObject(o[1], "") }, core.Done},
+		{"gone", func(w *world, o [2]core.Obj) { w.DeleteObject(o[0]); w.DeleteObject(o[1]) }, core.Broken},
+		{"torn", func(w *world, o [2]core.Obj) { w.PutObject(o[0], "torn"); w.PutObject(o[1], "") }, core.Broken},
+		{"away", func(w *world, o [2]core.Obj) { w.Bucket("a").Down, w.Bucket("b").Down = true, true }, core.Again},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			w := newWorld(t, 1, "a", "b")
-			w.dials.AbsorbEvery = 1 << 40
-			w.dials.SlotsAhead = 0 // as for a settler that finds the cut published: it has kept no footer
+			w.Dials.AbsorbEvery = 1 << 40
+			w.Dials.SlotsAhead = 0 // as for a settler that finds the cut published: it has kept no footer
 			c := newClient(w)
 			id := w.create("x")
 			p := w.star("p1", "s1")
@@ -459,30 +449,30 @@ func TestSettleOverLostSlots(t *testing.T) {
 			for range 6 {
 				c.await(p, c.append(p, id))
 			}
-			p.kill()
+			p.Crash()
 			w.expire("p1")
-			w.late = nil
+			w.DropDelayed()
 			// The cut is published; then harm is done to a slot below it.
-			w.fate = func(q *proc, ef *core.Effect) fate {
-				h, _ := format.DecodeChainHead(w.rows[keys.ChainHead("s1", 1)].val)
+			w.Fault = func(q *proc, op *core.Op) machinetest.Fault {
+				h, _ := format.DecodeChainHead(w.Row(keys.ChainHead("s1", 1)).Val)
 				if h.State == format.ChainCut && x.harm != nil {
 					x.harm(w, [2]core.Obj{{Store: "a", Key: keys.Slot("s1", 1, 2)}, {Store: "b", Key: keys.Slot("s1", 1, 2)}})
 					x.harm = nil
 				}
-				return landed
+				return machinetest.NoFault
 			}
 			var s protocol.Settlement
 			v := once(w, "settler", func(t core.Turn, e *core.Env) core.Verdict { return s.Step(t, e, "s1", 1, true) })
 			if v != x.want || (v == core.Broken) != (s.Why != "") {
 				t.Fatalf("%s, %q; want %s", v, s.Why, x.want)
 			}
-			if len(w.keys("lease/settle/")) > 0 {
+			if len(w.Keys("lease/settle/")) > 0 {
 				t.Fatal("the claim was left behind")
 			}
 			if v == core.Done {
 				c.verify()
-			} else if len(w.keys("ref/")) > 0 {
-				t.Fatalf("absorbed over what is lost: %v", w.keys("ref/"))
+			} else if len(w.Keys("ref/")) > 0 {
+				t.Fatalf("absorbed over what is lost: %v", w.Keys("ref/"))
 			}
 		})
 	}
@@ -497,8 +487,7 @@ func TestSettleOverLostSlots(t *testing.T) {
 func TestTwoSettlers(t *testing.T) {
 	for k := range 120 {
 		w := newWorld(t, uint64(k), "a", "b")
-		w.dials.AbsorbEvery, w.dials.SettleBatch, w.dials.Pipeline = 1<<40, 2, 2
-		w.check = w.laws
+		w.Dials.AbsorbEvery, w.Dials.SettleBatch, w.Dials.Pipeline = 1<<40, 2, 2
 		c := newClient(w)
 		x := w.create("x")
 		p := w.star("p1", "s1")
@@ -506,50 +495,48 @@ func TestTwoSettlers(t *testing.T) {
 		for range 5 {
 			c.append(p, x, x)
 		}
-		w.run(core.Ms(k%7) * 3)
-		p.kill()
+		w.RunFor(core.Ms(k%7) * 3)
+		p.Crash()
 		w.expire("p1")
 		settler := func(name string) (*proc, *core.Verdict) {
 			v := core.Working
-			return w.start(name, func(p *proc) func(core.Turn) bool {
-				var s protocol.Settlement
-				return func(t core.Turn) bool {
-					if v == core.Working {
-						v = s.Step(t, &p.env, "s1", 1, true)
-					}
-					return v != core.Working
+			var s protocol.Settlement
+			return w.Start(name, func(t core.Turn, e *core.Env) bool {
+				if v == core.Working {
+					v = s.Step(t, e, "s1", 1, true)
 				}
+				return v != core.Working
 			}), &v
 		}
 		q, v := settler("q1")
 		n := 0
-		w.fate = func(p *proc, _ *core.Effect) fate {
+		w.Fault = func(p *proc, op *core.Op) machinetest.Fault {
 			if p == q {
 				if n++; n == k/2+1 {
-					q.paused = true
-					return frozen
+					q.Paused = true
+					return machinetest.Stalled
 				}
 			}
-			return landed
+			return machinetest.NoFault
 		}
-		w.until("paused or done", func() bool { return q.done || q.paused })
-		w.fate = nil
+		w.Until("paused or done", func() bool { return q.Done || q.Paused })
+		w.Fault = nil
 		w.expire("q1")
 		r, u := settler("q2")
-		w.until("the second is done", func() bool { return r.done })
+		w.Until("the second is done", func() bool { return r.Done })
 		if *u != core.Done {
 			t.Fatalf("paused at %d: the second ends %s", k/2, *u)
 		}
-		w.now += core.Ms(k%3) * 100_000
-		q.paused = false
-		w.until("the first is done", func() bool { return q.done })
+		w.Now += core.Ms(k%3) * 100_000
+		q.Paused = false
+		w.Until("the first is done", func() bool { return q.Done })
 		if *v == core.Broken {
 			t.Fatalf("paused at %d: the first ends %s", k/2, *v)
 		}
 		w.auditor("aud")
 		w.settled()
 		c.verify()
-		w.until("the claim is given back", func() bool { return len(w.keys("lease/settle/")) == 0 })
+		w.Until("the claim is given back", func() bool { return len(w.Keys("lease/settle/")) == 0 })
 	}
 }
 
@@ -564,7 +551,7 @@ func TestTwoSettlers(t *testing.T) {
 func TestRetentionIsArmedAtTheBirthCommit(t *testing.T) {
 	for seed := range uint64(60) {
 		w := newWorld(t, seed, "a")
-		w.dials.PlanTTL = 1
+		w.Dials.PlanTTL = 1
 		made := func(name string, age core.Ms) (id uint64) {
 			var c Create
 			if v := once(w, "create "+name, creating(&c, Spec{Bucket: "b", Name: name, MaxAge: age})); v != core.Done || c.Reason != None {
@@ -573,7 +560,7 @@ func TestRetentionIsArmedAtTheBirthCommit(t *testing.T) {
 			return c.ID
 		}
 		aged, late, never := made("aged", 5_000_000), made("late", 0), made("never", 0)
-		if n := len(w.keys("due/retention/")); n != 0 {
+		if n := len(w.Keys("due/retention/")); n != 0 {
 			t.Fatalf("an empty stream has %d clocks", n)
 		}
 		c, p := newClient(w), w.star("p1", "s1")
@@ -581,62 +568,60 @@ func TestRetentionIsArmedAtTheBirthCommit(t *testing.T) {
 			c.mustOpen(p, id)
 		}
 		first := map[uint64]bool{} // whether the transaction that first wrote a ref of it armed it
-		w.check = func() {
+		w.AfterWrite = func(*core.Op) {
 			for _, id := range []uint64{aged, late} {
-				refs := len(w.keys(fmt.Sprintf("ref/%016x/", id)))
-				d, err := format.DecodeStream(w.rows[keys.Stream(id)].val)
+				refs := len(w.Keys(fmt.Sprintf("ref/%016x/", id)))
+				d, err := format.DecodeStream(w.Row(keys.Stream(id)).Val)
 				if err != nil {
-					w.fail("descriptor: %v", err)
+					w.Failf("descriptor: %v", err)
 				}
 				clocks := 0
-				for _, k := range w.keys("due/retention/") {
-					m, err := format.DecodeRetentionMarker(w.rows[k].val)
+				for _, k := range w.Keys("due/retention/") {
+					m, err := format.DecodeRetentionMarker(w.Row(k).Val)
 					if due, err2 := keys.ParseDue(k); err != nil || err2 != nil {
-						w.fail("%s: %v %v", k, err, err2)
+						w.Failf("%s: %v %v", k, err, err2)
 					} else if due.Stream == id && m.Policy == d.Policy {
 						clocks++
 					}
 				}
 				if want := min(1, refs) * int(min(1, d.MaxAge)); clocks != want {
-					w.fail("seed %d: stream %d has %d rows, a policy of %d and %d clocks", seed, id, refs, d.MaxAge, clocks)
+					w.Failf("seed %d: stream %d has %d rows, a policy of %d and %d clocks", seed, id, refs, d.MaxAge, clocks)
 				}
 				first[id] = first[id] || refs > 0
 			}
 		}
-		lossy := w.rng.IntN(2) == 0
-		w.fate = func(_ *proc, ef *core.Effect) fate {
-			if lossy && ef.Op.Kind == core.KTxn {
-				return []fate{landed, landed, lost, dropped}[w.rng.IntN(4)]
+		lossy := w.Rand.IntN(2) == 0
+		w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
+			if lossy && op.Kind == core.KTxn {
+				return []machinetest.Fault{machinetest.NoFault, machinetest.NoFault, machinetest.ReplyLost, machinetest.Dropped}[w.Rand.IntN(4)]
 			}
-			return landed
+			return machinetest.NoFault
 		}
-		at := w.now
+		at := w.Now
 		c.append(p, aged, late, never)
 		var pol SetPolicy
 		v := core.Working
-		w.start("policy", func(p *proc) func(core.Turn) bool { // races the birth commit
-			return func(t core.Turn) bool {
-				if v == core.Working || v == core.Again {
-					v = pol.Step(t, &p.env, late, 7_000_000, format.Timestamps{})
-				}
-				return v != core.Working
+		w.Start("policy", func(t core.Turn, e *core.Env) bool { // races the birth commit
+			if v == core.Working || v == core.Again {
+				v = pol.Step(t, e, late, 7_000_000, format.Timestamps{})
 			}
+			return v != core.Working
 		})
 		for range 4 {
-			w.now += 3000
+			w.Now += 3000
 			c.append(p, aged, late)
 		}
 		c.await(p, c.close(p))
-		w.until("the policy is set", func() bool { return v != core.Working })
+		w.Until("the policy is set", func() bool { return v != core.Working })
 		if v == core.Done && pol.Reason != None {
 			t.Fatalf("policy: %s", pol.Reason)
 		}
 		if !first[aged] || !first[late] {
 			t.Fatal("nothing was absorbed")
 		}
-		for _, k := range w.keys("due/retention/") {
+		for _, k := range w.Keys("due/retention/") {
 			due, _ := keys.ParseDue(k)
-			if due.Stream == aged && (due.At < at+5_000_000 || due.At > w.now+5_000_000) {
+			if due.Stream == aged && (due.At < at+5_000_000 || due.At > w.Now+5_000_000) {
 				t.Errorf("seed %d: armed at %d, appended at %d", seed, due.At, at)
 			}
 		}
@@ -652,13 +637,13 @@ func TestRetentionFollowsRecordTime(t *testing.T) {
 	once(w, "create", creating(&cr, Spec{Bucket: "b", Name: "n", MaxAge: 1000}))
 	c, p := newClient(w), w.star("p1", "s1")
 	c.mustOpen(p, cr.ID)
-	old := w.now - 400_000
-	w.now = old // the records say so
+	old := w.Now - 400_000
+	w.Now = old // the records say so
 	c.append(p, cr.ID)
-	w.now = old + 400_000
+	w.Now = old + 400_000
 	c.await(p, c.close(p))
-	ks := w.keys("due/retention/")
-	want := keys.DueRetention(keys.ShardOfStream(cr.ID, w.dials.Shards), old+1000, cr.ID)
+	ks := w.Keys("due/retention/")
+	want := keys.DueRetention(keys.ShardOfStream(cr.ID, w.Dials.Shards), old+1000, cr.ID)
 	if len(ks) != 1 || ks[0] != want {
 		t.Errorf("armed %v, want %s", ks, want)
 	}
@@ -671,7 +656,6 @@ func TestRetentionFollowsRecordTime(t *testing.T) {
 func TestOpensShareOneWalk(t *testing.T) {
 	for seed := range uint64(20) {
 		w := newWorld(t, seed, "a")
-		w.check = w.laws
 		c := newClient(w)
 		p := w.star("p1", "s1")
 		var ids []uint64
@@ -682,9 +666,9 @@ func TestOpensShareOneWalk(t *testing.T) {
 		for range 5 {
 			c.await(p, c.append(p, ids...))
 		}
-		p.kill()
+		p.Crash()
 		w.expire("p1")
-		before := w.notes[core.NoteClaimed]
+		before := w.noted(core.NoteClaimed)
 		q := w.star("p2", "s2")
 		var opens []uint64
 		for _, id := range ids {
@@ -692,11 +676,11 @@ func TestOpensShareOneWalk(t *testing.T) {
 		}
 		for _, o := range opens {
 			if a := c.await(q, o); a.Outcome != Opened {
-				w.fail("seed %d: open: %+v", seed, a)
+				w.Failf("seed %d: open: %+v", seed, a)
 			}
 		}
-		if n := w.notes[core.NoteClaimed] - before; n != 1 || w.notes[core.NoteClaimLost] != 0 {
-			t.Errorf("seed %d: %d claims, %d lost", seed, n, w.notes[core.NoteClaimLost])
+		if n := w.noted(core.NoteClaimed) - before; n != 1 || w.noted(core.NoteClaimLost) != 0 {
+			t.Errorf("seed %d: %d claims, %d lost", seed, n, w.noted(core.NoteClaimLost))
 		}
 	}
 }
@@ -709,17 +693,17 @@ func TestTheAbsorbNeverTrims(t *testing.T) {
 	w := newWorld(t, 3, "a", "b")
 	c := newClient(w)
 	x := w.create("x")
-	w.fate = func(p *proc, ef *core.Effect) fate {
-		if ef.Op.Kind == core.KDelete || ef.Op.Kind == core.KAbort {
-			w.fail("%s sends %s", p.env.Process, ef.Op)
+	w.Fault = func(p *proc, op *core.Op) machinetest.Fault {
+		if op.Kind == core.KDelete || op.Kind == core.KAbort {
+			w.Failf("%s sends %s", p.Env.Process, op)
 		}
-		for i := range ef.Op.Txn {
-			x := &ef.Op.Txn[i]
-			if x.Verb != core.VIf && x.Version.Key == keys.ChainTrim("s1", 1) && w.rows[x.Version.Key].rev != 0 {
-				w.fail("%s moves the trim cursors: %s", p.env.Process, ef.Op)
+		for i := range op.Txn {
+			x := op.Txn[i]
+			if x.Verb != core.VIf && x.Version.Key == keys.ChainTrim("s1", 1) && w.Row(x.Version.Key).Rev != 0 {
+				w.Failf("%s moves the trim cursors: %s", p.Env.Process, op)
 			}
 		}
-		return landed
+		return machinetest.NoFault
 	}
 	p := w.star("p1", "s1")
 	c.mustOpen(p, x)
@@ -727,13 +711,13 @@ func TestTheAbsorbNeverTrims(t *testing.T) {
 		c.await(p, c.append(p, x))
 	}
 	c.await(p, c.close(p))
-	h, err := format.DecodeChainHead(w.rows[keys.ChainHead("s1", 1)].val)
+	h, err := format.DecodeChainHead(w.Row(keys.ChainHead("s1", 1)).Val)
 	if err != nil || h.Checkpoint < 90 {
 		t.Fatalf("absorbed to %d, %v", h.Checkpoint, err)
 	}
 	for slot := range h.Checkpoint {
 		for _, store := range []core.Store{"a", "b"} {
-			if _, ok := w.objects[core.Obj{Store: store, Key: keys.Slot("s1", 1, slot)}]; !ok {
+			if !w.HasObject(core.Obj{Store: store, Key: keys.Slot("s1", 1, slot)}) {
 				t.Fatalf("slot %d is gone from %s", slot, store)
 			}
 		}
@@ -749,25 +733,25 @@ func TestMintAnnouncesOlderEpochs(t *testing.T) {
 	for epoch := uint64(1); epoch <= 3; epoch++ {
 		process := fmt.Sprint("p", epoch)
 		p := w.star(process, "s1")
-		w.until("an epoch is minted", func() bool { return w.rows[keys.ChainHead("s1", epoch)].rev != 0 })
+		w.Until("an epoch is minted", func() bool { return w.Row(keys.ChainHead("s1", epoch)).Rev != 0 })
 		at := map[uint64][]core.Ms{}
-		for _, k := range w.keys("due/settle/") {
+		for _, k := range w.Keys("due/settle/") {
 			d, err := keys.ParseDue(k)
 			if err != nil || d.Star != "s1" {
 				t.Fatalf("%s: %v", k, err)
 			}
 			at[d.Epoch] = append(at[d.Epoch], d.At)
 		}
-		if got := at[epoch]; len(got) != 1 || got[0] != w.now+w.dials.LiveHeadProbe {
-			t.Errorf("the marker of epoch %d is ripe at %v, minted at %d", epoch, got, w.now)
+		if got := at[epoch]; len(got) != 1 || got[0] != w.Now+w.Dials.LiveHeadProbe {
+			t.Errorf("the marker of epoch %d is ripe at %v, minted at %d", epoch, got, w.Now)
 		}
 		for old := range epoch - 1 {
-			if !slices.Contains(at[old+1], w.now) {
-				t.Errorf("epoch %d was announced at %v; epoch %d was minted at %d", old+1, at[old+1], epoch, w.now)
+			if !slices.Contains(at[old+1], w.Now) {
+				t.Errorf("epoch %d was announced at %v; epoch %d was minted at %d", old+1, at[old+1], epoch, w.Now)
 			}
 		}
-		p.kill()
+		p.Crash()
 		w.expire(process)
-		w.now += 1000
+		w.Now += 1000
 	}
 }

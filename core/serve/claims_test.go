@@ -8,46 +8,45 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/plan"
 )
 
-func (w *world) enableNotices() { w.txn("operator", plan.EnableNotices().Txn) }
+func (w *world) enableNotices() { w.Edit(plan.EnableNotices().Txn...) }
 
 // count counts, from now on, the effects of a kind whose first key has a prefix.
 func (w *world) count(kind core.Kind, prefix string) *int {
 	n := new(int)
-	w.fate = func(_ *proc, ef *core.Effect) fate {
-		key := ef.Op.Key
-		if len(ef.Op.Txn) > 0 {
-			key = ef.Op.Txn[0].Version.Key
+	w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
+		key := op.Key
+		if len(op.Txn) > 0 {
+			key = op.Txn[0].Version.Key
 		}
-		if ef.Op.Kind == kind && strings.HasPrefix(key, prefix) {
+		if op.Kind == kind && strings.HasPrefix(key, prefix) {
 			*n++
 		}
-		return landed
+		return machinetest.NoFault
 	}
 	return n
 }
 
 func (c *client) request(p *proc, r Request) Answer {
 	r.ID = c.next()
-	p.queue = append(p.queue, r.Encode())
+	p.Queue = append(p.Queue, r.Encode())
 	return c.await(p, r.ID)
 }
 
 // leaseless starts a star that has opened n streams without leases, and absorbs only full batches.
 func leaseless(t *testing.T, n int) (w *world, c *client, p *proc, star *Star, ids []uint64) {
 	w, star = newWorld(t, 1), &Star{Name: "s1"}
-	w.dials.AbsorbEvery = 1 << 40
+	w.Dials.AbsorbEvery = 1 << 40
 	w.enableNotices()
 	for i := range n {
 		ids = append(ids, w.create(fmt.Sprint("x", i)))
 	}
 	c = newClient(w)
-	p = w.start("p1", func(p *proc) func(core.Turn) bool {
-		return func(t core.Turn) bool { return star.Step(t, &p.env) }
-	})
+	p = w.Start("p1", func(t core.Turn, e *core.Env) bool { return star.Step(t, e) })
 	for _, id := range ids {
 		c.mustOpen(p, id)
 	}
@@ -58,8 +57,8 @@ func TestOnlyChangedDescriptorsAreRead(t *testing.T) {
 	w, c, p, _, ids := leaseless(t, 10)
 	reads := w.count(core.KGet, "stream/")
 	c.await(p, c.append(p, ids...))
-	if a := c.request(p, Request{Verb: VerbTail, Stream: ids[0]}); a.Outcome != Tailed || *reads != 0 || len(w.keys("lease/")) > 0 {
-		t.Fatalf("%+v after %d reads of descriptors, with leases %v", a, *reads, w.keys("lease/"))
+	if a := c.request(p, Request{Verb: VerbTail, Stream: ids[0]}); a.Outcome != Tailed || *reads != 0 || len(w.Keys("lease/")) > 0 {
+		t.Fatalf("%+v after %d reads of descriptors, with leases %v", a, *reads, w.Keys("lease/"))
 	}
 	for _, id := range ids[:2] {
 		var d Delete
@@ -75,7 +74,7 @@ func TestOnlyChangedDescriptorsAreRead(t *testing.T) {
 func TestARollClaimsOnlyWhatIsUsed(t *testing.T) {
 	w, c, p, _, ids := leaseless(t, 100)
 	claims := w.count(core.KTxn, "stream/")
-	p.queue = append(p.queue, Request{Verb: VerbRenew}.Encode())
+	p.Queue = append(p.Queue, Request{Verb: VerbRenew}.Encode())
 	c.await(p, c.append(p, ids[:80]...))
 	if c.hear(); *claims != 2 || len(c.acked) != 80 {
 		t.Fatalf("%d transactions for %d acknowledged chunks, want 2 for 80", *claims, len(c.acked))
@@ -85,8 +84,8 @@ func TestARollClaimsOnlyWhatIsUsed(t *testing.T) {
 func TestASessionGoesOnOverARollWithoutLeases(t *testing.T) {
 	w, c, p, _, ids := leaseless(t, 1)
 	c.await(p, c.appendOn(p, Terms{Session: 7}, ids...))
-	p.queue = append(p.queue, Request{Verb: VerbRenew}.Encode())
-	w.until("the star has rolled", func() bool { return w.notes[core.NoteMinted] == 2 })
+	p.Queue = append(p.Queue, Request{Verb: VerbRenew}.Encode())
+	w.Until("the star has rolled", func() bool { return w.noted(core.NoteMinted) == 2 })
 	if a := c.await(p, c.appendOn(p, Terms{Session: 7, Follows: true}, ids...)); a.Acks[0].Reason != None {
 		t.Fatalf("%+v", a)
 	}
@@ -94,19 +93,19 @@ func TestASessionGoesOnOverARollWithoutLeases(t *testing.T) {
 
 func TestIdleStreamsLeaveMemoryOnceAbsorbed(t *testing.T) {
 	w, c, p, star, ids := leaseless(t, 3)
-	for range w.dials.SettleBatch {
+	for range w.Dials.SettleBatch {
 		c.await(p, c.append(p, ids[0]))
 	}
-	w.until("the batch is absorbed", func() bool { return len(star.absorber.backlog) == 0 })
+	w.Until("the batch is absorbed", func() bool { return len(star.absorber.backlog) == 0 })
 	c.await(p, c.append(p, ids[1]))
-	w.now += 2 * w.dials.StreamIdle
+	w.Now += 2 * w.Dials.StreamIdle
 	c.request(p, Request{Verb: VerbTail, Stream: ids[1]})
 	if left := star.streams.all(); len(left) != 1 || left[0].id != ids[1] {
 		t.Fatalf("in memory: %+v; want only the stream that is not absorbed", left)
 	}
 	c.await(p, c.append(p, ids...))
 	c.await(p, c.close(p))
-	if c.verify(); len(c.acked) != w.dials.SettleBatch+4 {
+	if c.verify(); len(c.acked) != w.Dials.SettleBatch+4 {
 		t.Fatalf("%d chunks are acknowledged", len(c.acked))
 	}
 }
@@ -117,7 +116,7 @@ func TestATakeOverReadsEachSlotOnce(t *testing.T) {
 	for i := range slots {
 		c.await(p, c.append(p, ids[5*i:5*i+5]...))
 	}
-	p.kill()
+	p.Crash()
 	q := w.star("p2", "s2")
 	if a := c.request(q, Request{Verb: VerbTakeOver, Stream: ids[0], Epoch: 77}); a.Reason != Held {
 		t.Fatalf("a takeover of another epoch: %+v", a)
@@ -130,7 +129,7 @@ func TestATakeOverReadsEachSlotOnce(t *testing.T) {
 }
 
 func TestCreateMany(t *testing.T) {
-	for _, how := range []fate{landed, lost, dropped} {
+	for _, how := range []machinetest.Fault{machinetest.NoFault, machinetest.ReplyLost, machinetest.Dropped} {
 		w := newWorld(t, 1)
 		taken := w.create("taken")
 		specs := []Spec{{Bucket: "b", Name: "taken"}, {Bucket: "b"}}
@@ -138,22 +137,20 @@ func TestCreateMany(t *testing.T) {
 			specs = append(specs, Spec{Bucket: "b", Name: fmt.Sprint(len(specs))})
 		}
 		txns := 0
-		w.fate = func(_ *proc, ef *core.Effect) fate {
-			if ef.Op.Kind == core.KTxn {
+		w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
+			if op.Kind == core.KTxn {
 				if txns++; txns == 1 {
 					return how
 				}
 			}
-			return landed
+			return machinetest.NoFault
 		}
 		var m CreateMany
-		p := w.start("creator", func(p *proc) func(core.Turn) bool {
-			return func(t core.Turn) bool { return m.Step(t, &p.env, specs, 0) }
-		})
-		w.until("the streams are created", func() bool { return p.done })
+		p := w.Start("creator", func(t core.Turn, e *core.Env) bool { return m.Step(t, e, specs, 0) })
+		w.Until("the streams are created", func() bool { return p.Done })
 		got := m.Results.All()
 		failed := slices.ContainsFunc(got[2:], func(c Created) bool { return c.Verdict != core.Done || c.Reason != None })
-		if failed || got[0].Reason != NameTaken || got[0].ID != taken || got[1].Reason != BadName || len(w.keys("stream/")) != MaxCreates-1 || how != dropped && txns != 1 {
+		if failed || got[0].Reason != NameTaken || got[0].ID != taken || got[1].Reason != BadName || len(w.Keys("stream/")) != MaxCreates-1 || how != machinetest.Dropped && txns != 1 {
 			t.Errorf("fate %d: %+v in %d transactions", how, got, txns)
 		}
 	}

@@ -6,15 +6,17 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 )
 
 // slotOfAnother is a whole slot as another cluster writes it, whose star has the
 // same name: one record of a stream that has the same number.
-func slotOfAnother(stream, first uint64) string {
+func slotOfAnother(stream, first uint64, now core.Ms) string {
 	body := fmt.Sprintf("record %d of another cluster", first)
 	tail, _ := format.EncodeTail(format.SlotObject, int64(len(body)), []format.Chunk{{
 		Stream: stream, First: first, Count: 1, CRC: format.CRC([]byte(body)), Len: int64(len(body)),
+		Oldest: now, Newest: now,
 	}})
 	return body + tail
 }
@@ -51,14 +53,14 @@ func TestAnothersSlotIsNotAcknowledged(t *testing.T) {
 					a := c.await(p, c.append(p, x))
 					next = a.Acks[0].First + 1
 				}
-				w.objects[core.Obj{Store: at.foreign, Key: keys.Slot("s1", 1, slot)}] = slotOfAnother(x, next)
+				w.PutObject(core.Obj{Store: at.foreign, Key: keys.Slot("s1", 1, slot)}, slotOfAnother(x, next, w.Now))
 				puts := 0
-				w.fate = func(_ *proc, ef *core.Effect) fate {
-					if at.silent && ef.Op.Kind == core.KCreate && ef.Op.Store == at.foreign && puts < putTries {
+				w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
+					if at.silent && op.Kind == core.KCreate && op.Store == at.foreign && puts < putTries {
 						puts++
-						return dropped
+						return machinetest.Dropped
 					}
-					return landed
+					return machinetest.NoFault
 				}
 				c.ids += 2 - c.ids%3
 				taken := c.append(p, x)
@@ -90,8 +92,8 @@ func TestAnothersSlotIsNotAcknowledged(t *testing.T) {
 // names reports whether a row of the stream says that these bytes stand where they
 // were acknowledged.
 func (w *world) names(stream uint64, a ackedChunk) bool {
-	for _, k := range w.keys(fmt.Sprintf("ref/%016x/", stream)) {
-		row, _ := format.DecodeRef(w.rows[k].val)
+	for _, k := range w.Keys(fmt.Sprintf("ref/%016x/", stream)) {
+		row, _ := format.DecodeRef(w.Row(k).Val)
 		for _, s := range row.Spans {
 			if s.Chunk.First == a.first {
 				return s.Chunk.CRC == format.CRC([]byte(a.bytes))

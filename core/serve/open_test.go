@@ -24,14 +24,14 @@ func TestADamagedDescriptorAcknowledgesNothing(t *testing.T) {
 	if v := once(w, "del", func(t core.Turn, e *core.Env) core.Verdict { return d.Step(t, e, x) }); v != core.Done || d.Reason != None {
 		t.Fatalf("delete: %s, %s", v, d.Reason)
 	}
-	tombstone := w.rows[keys.Stream(x)]
+	tombstone := w.Row(keys.Stream(x))
 	damaged := tombstone
-	damaged.val = "?"
-	w.rows[keys.Stream(x)] = damaged
+	damaged.Val = "?"
+	w.PutRow(keys.Stream(x), damaged.Val)
 	if a := c.await(p, c.append(p, x)); a.Outcome == Acked && a.Acks[0].Reason == None {
 		t.Fatalf("while the descriptor does not decode: %+v", a)
 	}
-	w.rows[keys.Stream(x)] = tombstone
+	w.PutRow(keys.Stream(x), tombstone.Val)
 	if a := c.await(p, c.append(p, x)); a.Outcome == Acked && a.Acks[0].Reason == None {
 		t.Fatalf("once it is restored: %+v", a)
 	}
@@ -50,14 +50,14 @@ func TestTimesRiseOverAnOpen(t *testing.T) {
 	c.await(p, c.close(p))
 	q := w.star("p2", "s2")
 	c.mustOpen(q, x)
-	w.now -= 5000 // the client's record is older than the last one
+	w.Now -= 5000 // the client's record is older than the last one
 	id := c.append(q, x)
-	w.now += 5000
+	w.Now += 5000
 	c.await(q, id)
 	c.await(q, c.close(q))
 	last, chunks := core.Ms(0), 0
-	for _, key := range w.keys(strings.TrimSuffix(keys.Ref(x, 0), "0000000000000000")) {
-		ref, err := format.DecodeRef(w.rows[key].val)
+	for _, key := range w.Keys(strings.TrimSuffix(keys.Ref(x, 0), "0000000000000000")) {
+		ref, err := format.DecodeRef(w.Row(key).Val)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -85,21 +85,20 @@ func TestADamagedWriterRecordOpensNothing(t *testing.T) {
 	c.mustOpen(p, x)
 	c.await(p, c.append(p, x))
 	c.await(p, c.close(p))
-	writer := w.rows[keys.Writer(x)]
+	writer := w.Row(keys.Writer(x))
 	damaged := writer
-	damaged.val = "?"
-	w.rows[keys.Writer(x)] = damaged
+	damaged.Val = "?"
+	w.PutRow(keys.Writer(x), damaged.Val)
 	q := w.star("p2", "s2")
 	if a := c.await(q, c.open(q, x)); a.Outcome != Failed || a.Reason != Damaged {
 		t.Errorf("while the writer record does not decode: %+v", a)
 	}
-	w.rows[keys.Writer(x)] = writer
+	w.PutRow(keys.Writer(x), writer.Val)
 	c.mustOpen(q, x)
 }
 
 func (w *world) goneFor(star string) {
-	w.rev++
-	w.rows[keys.Decommission(star)] = rowOf{format.Decommission{Phase: format.DecommissionDraining, Since: w.now, Stores: w.stores.ByClass[0]}.Encode(), w.rev, ""}
+	w.PutRow(keys.Decommission(star), format.Decommission{Phase: format.DecommissionDraining, Since: w.Now, Stores: w.Stores.ByClass[0]}.Encode())
 }
 
 // A star that was decommissioned does not register again: it refuses what it is
@@ -108,7 +107,6 @@ func (w *world) goneFor(star string) {
 // Spec ND1.
 func TestADecommissionedStarRefuses(t *testing.T) {
 	w := newWorld(t, 1)
-	w.check = w.laws
 	c := newClient(w)
 	x := w.create("x")
 	w.goneFor("s1")
@@ -123,52 +121,50 @@ func TestADecommissionedStarRefuses(t *testing.T) {
 	if a := c.await(p, c.open(p, x)); a.Outcome != Failed || a.Reason != Gone {
 		t.Fatalf("another open: %+v", a)
 	}
-	if ks := append(w.keys("star/"), w.keys("mint/")...); len(ks) > 0 || w.notes[core.NoteStarRefused] != 1 {
+	if ks := append(w.Keys("star/"), w.Keys("mint/")...); len(ks) > 0 || w.noted(core.NoteStarRefused) != 1 {
 		t.Fatalf("it left %v", ks)
 	}
 	if a := c.await(p, c.close(p)); a.Outcome != Closed {
 		t.Fatalf("a close: %+v", a)
 	}
-	w.until("it is done", func() bool { return p.done })
+	w.Until("it is done", func() bool { return p.Done })
 }
 
 // A star that serves, loses its registration, and is decommissioned before it has
 // noticed: it mints nothing, and what it could not absorb is undecided.
 func TestAStarIsDecommissionedUnderItself(t *testing.T) {
 	w := newWorld(t, 2)
-	w.check = w.laws
 	c := newClient(w)
 	x := w.create("x")
 	p := w.star("p1", "s1")
 	c.mustOpen(p, x)
-	epoch := w.rows[keys.CounterEpoch].val
-	delete(w.rows, keys.Star("s1"))
-	delete(w.rows, keys.StreamLease(x))
+	epoch := w.Row(keys.CounterEpoch).Val
+	w.DeleteRow(keys.Star("s1"))
+	w.DeleteRow(keys.StreamLease(x))
 	w.goneFor("s1")
 	w.auditor("aud") // settles the chain of a dead star
-	w.run(2 * w.dials.LiveHeadProbe)
+	w.RunFor(2 * w.Dials.LiveHeadProbe)
 	c.append(p, x) // it learns that its chain is cut
-	w.until("it refuses", func() bool { return w.notes[core.NoteStarRefused] > 0 })
+	w.Until("it refuses", func() bool { return w.noted(core.NoteStarRefused) > 0 })
 	if a := c.await(p, c.open(p, x)); a.Outcome != Failed || a.Reason != Gone {
 		t.Fatalf("an open: %+v", a)
 	}
-	if w.rows[keys.CounterEpoch].val != epoch || len(w.keys("star/")) > 0 {
-		t.Fatalf("it minted, or registered: %v", w.keys("star/"))
+	if w.Row(keys.CounterEpoch).Val != epoch || len(w.Keys("star/")) > 0 {
+		t.Fatalf("it minted, or registered: %v", w.Keys("star/"))
 	}
 	c.await(p, c.close(p))
-	w.until("it is done", func() bool { return p.done })
+	w.Until("it is done", func() bool { return p.Done })
 }
 
 // The mint compares the record itself, beside the registration.
 func TestMintComparesTheRecord(t *testing.T) {
 	w := newWorld(t, 3)
-	w.rev++
-	w.rows[keys.Star("s1")] = rowOf{"p", w.rev, "p"}
-	reg := core.Version{Key: keys.Star("s1"), Rev: w.rev}
+	w.PutRow(keys.Star("s1"), "p")
+	reg := core.Version{Key: keys.Star("s1"), Rev: w.Meta.Rev()}
 	w.goneFor("s1")
 	var m Mint
-	v := once(w, "p", func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, "s1", 0, reg, w.stores.ByClass[0]) })
-	if v == core.Done || len(w.keys("chain/")) > 0 {
-		t.Fatalf("%s: minted %v", v, w.keys("chain/"))
+	v := once(w, "p", func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, "s1", 0, reg, w.Stores.ByClass[0]) })
+	if v == core.Done || len(w.Keys("chain/")) > 0 {
+		t.Fatalf("%s: minted %v", v, w.Keys("chain/"))
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 )
 
@@ -37,7 +38,7 @@ func fetched(w *world, p ReadPlan) (string, Fetch) {
 // half in slots.
 func shelf(t *testing.T) (w *world, id uint64, all string, mid, end uint64, obj core.Obj) {
 	w = newWorld(t, 31, "a", "b")
-	w.dials.SettleBatch, w.dials.SpansPerRow, w.dials.ScanPage = 2, 2, 2
+	w.Dials.SettleBatch, w.Dials.SpansPerRow, w.Dials.ScanPage = 2, 2, 2
 	c := newClient(w)
 	id = w.create("x")
 	p := w.star("p1", "s1")
@@ -47,7 +48,7 @@ func shelf(t *testing.T) (w *world, id uint64, all string, mid, end uint64, obj 
 	}
 	c.await(p, c.close(p))
 	c.verify()
-	rows := w.keys("ref/")
+	rows := w.Keys("ref/")
 	var chunks []format.Chunk
 	var body strings.Builder
 	for i, x := range w.content(id) {
@@ -62,22 +63,21 @@ func shelf(t *testing.T) (w *world, id uint64, all string, mid, end uint64, obj 
 	tail, win := format.EncodeTail(format.SettledObject, int64(body.Len()), chunks)
 	s := keys.Settled{Bucket: "b", Stream: id, Epoch: 1, Inc: keys.Incarnation{Generation: 1, CreatedRev: 5}, HasInc: true}
 	obj = core.Obj{Store: "a", Key: s.Key()}
-	w.objects[obj] = body.String() + tail
+	w.PutObject(obj, body.String()+tail)
 	e := format.Entry{Epoch: 1, Count: mid, Generation: 1, CreatedRev: 5, Footer: win, Bytes: int64(body.Len() + len(tail))}
 	for _, k := range rows {
-		if row, _ := format.DecodeRef(w.rows[k].val); row.End <= mid {
-			delete(w.rows, k)
+		if row, _ := format.DecodeRef(w.Row(k).Val); row.End <= mid {
+			w.DeleteRow(k)
 		}
 	}
-	w.rev++
-	w.rows[keys.Ref(id, mid-1)] = rowOf{val: format.Ref{Kind: format.CatalogRow, End: mid, Entries: []format.Entry{e}}.Encode(), rev: w.rev}
+	w.PutRow(keys.Ref(id, mid-1), format.Ref{Kind: format.CatalogRow, End: mid, Entries: []format.Entry{e}}.Encode())
 	return w, id, all, mid, end, obj
 }
 
 func TestReadBack(t *testing.T) {
 	w, id, all, mid, end, _ := shelf(t)
 	p, v := planned(w, id, 0, 1<<40)
-	if v != core.Done || p.Reason != None || p.Next != end || p.Until != w.now+w.dials.PlanTTL {
+	if v != core.Done || p.Reason != None || p.Next != end || p.Until != w.Now+w.Dials.PlanTTL {
 		t.Fatalf("plan: %s %s, next %d of %d, until %d", v, p.Reason, p.Next, end, p.Until)
 	}
 	got, f := fetched(w, p)
@@ -136,7 +136,7 @@ func TestReadRefuses(t *testing.T) {
 	})
 	t.Run("missing object", func(t *testing.T) {
 		w, id, _, mid, _, obj := shelf(t)
-		delete(w.objects, obj)
+		w.DeleteObject(obj)
 		if p, v := planned(w, id, 0, 10); v != core.Done || p.Reason != Missing {
 			t.Fatalf("%s %+v", v, p)
 		}
@@ -146,7 +146,7 @@ func TestReadRefuses(t *testing.T) {
 	})
 	t.Run("hole", func(t *testing.T) {
 		w, id, _, _, _, _ := shelf(t)
-		delete(w.rows, w.keys("ref/")[1])
+		w.DeleteRow(w.Keys("ref/")[1])
 		if p, v := planned(w, id, 0, 1<<40); v != core.Done || p.Reason != Missing {
 			t.Fatalf("%s %+v", v, p)
 		}
@@ -154,9 +154,9 @@ func TestReadRefuses(t *testing.T) {
 	t.Run("lost range", func(t *testing.T) {
 		w, id, _, mid, end, _ := shelf(t)
 		k := keys.Ref(id, mid-1)
-		row, _ := format.DecodeRef(w.rows[k].val)
+		row, _ := format.DecodeRef(w.Row(k).Val)
 		row.Entries[0].Lost = true
-		w.rows[k] = rowOf{val: row.Encode(), rev: 1 << 40}
+		w.PutRow(k, row.Encode())
 		p, v := planned(w, id, 0, 1<<40)
 		if v != core.Done || p.Reason != None || p.Next != end || !p.Extents[0].Lost || p.Extents[0].End() != mid {
 			t.Fatalf("%s %+v", v, p)
@@ -168,7 +168,7 @@ func TestReadRefuses(t *testing.T) {
 	t.Run("damaged bytes", func(t *testing.T) {
 		w, id, _, _, _, obj := shelf(t)
 		p, _ := planned(w, id, 0, 3)
-		w.objects[obj] = "?" + w.objects[obj][1:]
+		w.PutObject(obj, "?"+w.Object(obj)[1:])
 		if _, f := fetched(w, p); f.Reason != Damaged || f.Failed != 0 {
 			t.Fatalf("%+v", f)
 		}
@@ -176,7 +176,7 @@ func TestReadRefuses(t *testing.T) {
 	t.Run("expired", func(t *testing.T) {
 		w, id, _, _, _, _ := shelf(t)
 		p, _ := planned(w, id, 0, 3)
-		w.now = p.Until + 1
+		w.Now = p.Until + 1
 		if _, f := fetched(w, p); f.Reason != Expired {
 			t.Fatalf("%+v", f)
 		}
@@ -185,11 +185,11 @@ func TestReadRefuses(t *testing.T) {
 		w, id, _, _, _, _ := shelf(t)
 		for k := range 12 { // C4: any read of it may fail
 			n := 0
-			w.fate = func(_ *proc, ef *core.Effect) fate {
+			w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
 				if n++; n == k+1 {
-					return dropped
+					return machinetest.Dropped
 				}
-				return landed
+				return machinetest.NoFault
 			}
 			if p, v := planned(w, id, 0, 1<<40); v == core.Done && p.Reason != None {
 				t.Fatalf("read %d fails: %+v", k, p.Reason)
@@ -209,11 +209,11 @@ func TestReadAnyReplica(t *testing.T) {
 	for i, x := range p.Extents {
 		switch i % 3 {
 		case 0:
-			delete(w.objects, x.At[0])
+			w.DeleteObject(x.At[0])
 		case 1:
-			w.objects[x.At[0]] = format.EncodeFence("s1", 1, 3)
+			w.PutObject(x.At[0], format.EncodeFence("s1", 1, 3))
 		case 2:
-			w.objects[x.At[0]] = "torn"
+			w.PutObject(x.At[0], "torn")
 		}
 	}
 	got, f := fetched(w, p)
@@ -231,7 +231,6 @@ func TestReadAnyReplica(t *testing.T) {
 // straight to the metastore when the stream is vacant
 func TestAWatermarkNeedsNoLeader(t *testing.T) {
 	w := newWorld(t, 5, "a")
-	w.check = w.laws
 	c := newClient(w)
 	x := w.create("x")
 	p := w.star("p1", "s1")
@@ -239,11 +238,11 @@ func TestAWatermarkNeedsNoLeader(t *testing.T) {
 	for range 6 {
 		c.await(p, c.append(p, x))
 	}
-	w.until("all is absorbed", func() bool { return w.notes[core.NoteAbsorbed] >= 6 })
+	w.Until("all is absorbed", func() bool { return w.noted(core.NoteAbsorbed) >= 6 })
 	if q, v := planned(w, x, 0, 100); v != core.Done || q.Reason != None {
 		t.Fatalf("before: %s %s", v, q.Reason)
 	}
-	w.txn("another", []core.Write{core.IfMissing(keys.Trim(x)), core.Put(keys.Trim(x), format.EncodeNumber(3))})
+	w.Edit(core.IfMissing(keys.Trim(x)), core.Put(keys.Trim(x), format.EncodeNumber(3)))
 	if q, v := planned(w, x, 2, 100); v != core.Done || q.Reason != Trimmed || q.Watermark != 3 {
 		t.Errorf("below the watermark: %s %s, at %d", v, q.Reason, q.Watermark)
 	}

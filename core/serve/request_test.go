@@ -99,10 +99,10 @@ func TestMalformedRequest(t *testing.T) {
 	c := newClient(w)
 	x := w.create("x")
 	p := w.star("p1", "s1")
-	p.queue = append(p.queue, "", "nonsense", Request{Verb: VerbAppend, ID: 77}.Encode())
+	p.Queue = append(p.Queue, "", "nonsense", Request{Verb: VerbAppend, ID: 77}.Encode())
 	c.mustOpen(p, x)
 	if a, ok := answerTo(p, 77); !ok || a.Outcome != Failed || a.Reason != Malformed {
-		t.Fatalf("%+v", p.answers)
+		t.Fatalf("%+v", answersOf(p))
 	}
 }
 

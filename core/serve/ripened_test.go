@@ -6,6 +6,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/protocol"
 )
@@ -17,23 +18,22 @@ import (
 // Spec TD4.
 func TestACrossingLeavesAMarkerThatIsRipe(t *testing.T) {
 	w := newWorld(t, 22, "a")
-	w.dials.AbsorbEvery, w.dials.SizeTrigger = 1<<40, 1
-	w.check = w.laws
+	w.Dials.AbsorbEvery, w.Dials.SizeTrigger = 1<<40, 1
 	c := newClient(w)
 	x := w.create("x")
 	p := w.star("p1", "s1")
 	c.mustOpen(p, x)
 	c.await(p, c.append(p, x))
-	p.kill()
+	p.Crash()
 	chain, slots := w.batchOf("s1", 1, 9)
 	ripened := ""
-	w.fate = func(_ *proc, ef *core.Effect) fate {
-		for _, write := range ef.Op.Txn {
+	w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
+		for _, write := range op.Txn {
 			if ripened == "" && write.Verb == core.VPut && strings.HasPrefix(write.Version.Key, "ref/") {
 				ripened = w.ripen()
 			}
 		}
-		return landed
+		return machinetest.NoFault
 	}
 	var a protocol.Absorb
 	if v := once(w, "x", func(t core.Turn, e *core.Env) core.Verdict {
@@ -41,7 +41,7 @@ func TestACrossingLeavesAMarkerThatIsRipe(t *testing.T) {
 	}); v != core.Done || ripened == "" {
 		t.Fatalf("absorb: %s, the marker %q was made ripe", v, ripened)
 	}
-	if marker, err := format.DecodeBatchMarker(w.rows[ripened].val); err != nil || marker.Crossing || marker.Ready > w.now {
+	if marker, err := format.DecodeBatchMarker(w.Row(ripened).Val); err != nil || marker.Crossing || marker.Ready > w.Now {
 		t.Errorf("the marker is %+v, %v", marker, err)
 	}
 	c.verify()
@@ -49,19 +49,18 @@ func TestACrossingLeavesAMarkerThatIsRipe(t *testing.T) {
 
 // ripen makes the only batch marker ripe, as a teardown does, and returns the marker's key.
 func (w *world) ripen() string {
-	key, sched := w.keys("due/denorm/")[0], w.keys("sched/denorm/")[0]
+	key, sched := w.Keys("due/denorm/")[0], w.Keys("sched/denorm/")[0]
 	due, err := keys.ParseDue(key)
 	if err != nil {
-		w.fail("%v", err)
+		w.Failf("%v", err)
 	}
-	marker, err := format.DecodeBatchMarker(w.rows[key].val)
+	marker, err := format.DecodeBatchMarker(w.Row(key).Val)
 	if err != nil {
-		w.fail("%v", err)
+		w.Failf("%v", err)
 	}
-	marker.Ready, marker.Crossing = w.now, false
-	w.rev++
-	delete(w.rows, sched)
-	w.rows[key] = rowOf{val: marker.Encode(), rev: w.rev}
-	w.rows[keys.SchedDenorm(due.Shard, w.now, due.Star, due.Epoch, due.Slot)] = rowOf{rev: w.rev}
+	marker.Ready, marker.Crossing = w.Now, false
+	w.DeleteRow(sched)
+	w.PutRow(key, marker.Encode())
+	w.PutRow(keys.SchedDenorm(due.Shard, w.Now, due.Star, due.Epoch, due.Slot), "")
 	return key
 }

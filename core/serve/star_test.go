@@ -14,7 +14,6 @@ import (
 // Spec OR3: Chain slots publish no intents: their commit is the PUT itself
 func TestLife(t *testing.T) {
 	w := newWorld(t, 1, "a", "b", "c")
-	w.check = w.laws
 	c := newClient(w)
 	x, y := w.create("x"), w.create("y")
 	p := w.star("p1", "s1")
@@ -32,18 +31,18 @@ func TestLife(t *testing.T) {
 	if a := c.await(p, c.close(p)); a.Outcome != Closed {
 		t.Fatalf("close: %+v", a)
 	}
-	w.until("the star is done", func() bool { return p.done })
+	w.Until("the star is done", func() bool { return p.Done })
 	c.verify()
 	if len(c.acked) != 81 {
 		t.Fatalf("%d chunks acknowledged", len(c.acked))
 	}
-	if ks := append(w.keys("star/"), w.keys("lease/")...); len(ks) > 0 {
+	if ks := append(w.Keys("star/"), w.Keys("lease/")...); len(ks) > 0 {
 		t.Fatalf("left behind: %v", ks)
 	}
 	w.auditor("aud")
 	w.settled()
 	c.verify()
-	if n := w.notes[core.NoteAcked]; n == 0 {
+	if n := w.noted(core.NoteAcked); n == 0 {
 		t.Fatal("nothing was counted")
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 )
 
@@ -42,11 +43,11 @@ func TestOneOfManyIsFirst(t *testing.T) {
 			case a.Acks[0].Reason == None && a.Acks[0].First == 0:
 				won++
 			case i == 0 || a.Acks[0].Reason != Moved || a.Acks[0].First != uint64(c.sent[ids[0]].chunks[0].Count):
-				w.fail("append %d: %+v", i, a)
+				w.Failf("append %d: %+v", i, a)
 			}
 		}
 		if won != 1 {
-			w.fail("%d appends are at 0", won)
+			w.Failf("%d appends are at 0", won)
 		}
 		c.await(p, c.close(p))
 		c.verify()
@@ -58,16 +59,16 @@ func TestOneOfManyIsFirst(t *testing.T) {
 func TestARefusalWaitsForWhatItTellsOf(t *testing.T) {
 	w, c, p, x := ledStream(t, 1)
 	hold := true
-	w.fate = func(_ *proc, ef *core.Effect) fate {
-		if hold && ef.Op.Kind == core.KCreate {
-			return frozen
+	w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
+		if hold && op.Kind == core.KCreate {
+			return machinetest.Stalled
 		}
-		return landed
+		return machinetest.NoFault
 	}
 	first := c.append(p, x)
 	refused := c.appendOn(p, next(0), x)
 	for range 200 {
-		w.turnOnce()
+		w.Step()
 	}
 	if _, answered := answerTo(p, refused); answered {
 		t.Fatal("a client was told of a record that may yet be lost")
@@ -90,18 +91,18 @@ func TestARefusalIsSubmittedAgain(t *testing.T) {
 	c.mustOpen(p, x)
 	c.mustOpen(p, y)
 	refusals := 0 // as many as the star makes tries
-	w.fate = func(_ *proc, ef *core.Effect) fate {
-		if ef.Op.Kind == core.KCreate && ef.Op.Store == "b" && strings.HasSuffix(ef.Op.Key, "/0000000000000000") && refusals < putTries {
+	w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
+		if op.Kind == core.KCreate && op.Store == "b" && strings.HasSuffix(op.Key, "/0000000000000000") && refusals < putTries {
 			refusals++
-			return dropped
+			return machinetest.Dropped
 		}
-		return landed
+		return machinetest.NoFault
 	}
 	c.append(p, x)
 	refused := c.appendOn(p, next(9), x)
 	other := c.append(p, y)
-	if a := c.await(p, refused); a.Acks[0].Reason != Moved || w.notes[core.NoteMinted] < 2 {
-		w.fail("%+v after %d epochs", a, w.notes[core.NoteMinted])
+	if a := c.await(p, refused); a.Acks[0].Reason != Moved || w.noted(core.NoteMinted) < 2 {
+		w.Failf("%+v after %d epochs", a, w.noted(core.NoteMinted))
 	}
 	c.await(p, other)
 	c.await(p, c.close(p))
@@ -117,18 +118,18 @@ func TestMoreIsSubmittedAgainThanThePipelineHolds(t *testing.T) {
 		p := w.star("p1", "s1")
 		c.mustOpen(p, x)
 		open := false
-		w.fate = func(_ *proc, ef *core.Effect) fate {
+		w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
 			switch {
-			case ef.Op.Kind != core.KCreate || ef.Op.Store != "b" || w.notes[core.NoteMinted] > 1:
-				return landed
+			case op.Kind != core.KCreate || op.Store != "b" || w.noted(core.NoteMinted) > 1:
+				return machinetest.NoFault
 			case open:
-				return dropped // until the star gives up the epoch
+				return machinetest.Dropped // until the star gives up the epoch
 			}
-			return frozen
+			return machinetest.Stalled
 		}
 		c.append(p, x)
 		var refused []uint64
-		for range 3 * w.dials.Pipeline { // The star does not lead y yet.
+		for range 3 * w.Dials.Pipeline { // The star does not lead y yet.
 			refused = append(refused, c.append(p, y))
 		}
 		c.mustOpen(p, y)
@@ -137,7 +138,7 @@ func TestMoreIsSubmittedAgainThanThePipelineHolds(t *testing.T) {
 		for i, id := range append(refused, after) {
 			a := c.await(p, id)
 			if a.Outcome != Acked || a.Acks[0].Reason != None || a.Acks[0].First != end {
-				w.fail("seed %d: append %d, which begins at %d: %+v", seed, i, end, a)
+				w.Failf("seed %d: append %d, which begins at %d: %+v", seed, i, end, a)
 			}
 			end += uint64(c.sent[id].chunks[0].Count)
 		}
@@ -157,7 +158,7 @@ func TestASessionStopsAtARefusal(t *testing.T) {
 		terms.Session = max(terms.Session, 5)
 		r.chunks[i].Terms = terms
 	}
-	p.queue[len(p.queue)-1] = Request{Verb: VerbAppend, ID: id, Chunks: r.chunks}.Encode()
+	p.Queue[len(p.Queue)-1] = Request{Verb: VerbAppend, ID: id, Chunks: r.chunks}.Encode()
 	a := c.await(p, id)
 	for i, want := range []Reason{None, Moved, Behind, Behind, None} {
 		if a.Acks[i].Reason != want {
@@ -247,14 +248,14 @@ func TestTrimsByCommand(t *testing.T) {
 			end = min(trim, c.await(p, id).Acks[0].First+1)
 		}
 		if seed%2 == 0 { // the star dies before it absorbs, and another star settles its chain
-			p.kill()
+			p.Crash()
 			w.expire("p1")
 			p = w.star("p2", "s2")
 			c.mustOpen(p, x)
 		}
 		c.await(p, c.close(p))
-		if mark, err := format.DecodeNumber(w.rows[keys.Trim(x)].val); err != nil || mark != end {
-			w.fail("seed %d: the watermark is %d, want %d: %v", seed, mark, end, err)
+		if mark, err := format.DecodeNumber(w.Row(keys.Trim(x)).Val); err != nil || mark != end {
+			w.Failf("seed %d: the watermark is %d, want %d: %v", seed, mark, end, err)
 		}
 	}
 }
@@ -273,8 +274,8 @@ func TestTimestamps(t *testing.T) {
 	}
 	c.await(p, c.close(p))
 	var got [][2]uint64
-	for _, k := range w.keys("ref/") {
-		ref, err := format.DecodeRef(w.rows[k].val)
+	for _, k := range w.Keys("ref/") {
+		ref, err := format.DecodeRef(w.Row(k).Val)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -300,11 +301,11 @@ func TestNoStaleTail(t *testing.T) {
 		end := c.await(p, id).Acks[0].First + uint64(c.sent[id].chunks[0].Count)
 		ask := func(p *proc) Answer {
 			id := c.next()
-			p.queue = append(p.queue, Request{Verb: VerbTail, ID: id, Stream: x}.Encode())
+			p.Queue = append(p.Queue, Request{Verb: VerbTail, ID: id, Stream: x}.Encode())
 			return c.await(p, id)
 		}
 		if a := ask(p); a.Outcome != Tailed || a.Tail.Next != end {
-			w.fail("seed %d: %+v, want %d", seed, a, end)
+			w.Failf("seed %d: %+v, want %d", seed, a, end)
 		}
 		w.expire("p1") // the star does not know
 		q := w.star("p2", "s2")
@@ -312,10 +313,10 @@ func TestNoStaleTail(t *testing.T) {
 		id = c.append(q, x)
 		end = c.await(q, id).Acks[0].First + uint64(c.sent[id].chunks[0].Count)
 		if a := ask(p); a.Outcome == Tailed && a.Tail.Next != end {
-			w.fail("seed %d: the stream ends at %d, and its former star says %+v", seed, end, a)
+			w.Failf("seed %d: the stream ends at %d, and its former star says %+v", seed, end, a)
 		}
 		if a := ask(q); a.Outcome != Tailed || a.Tail.Next != end {
-			w.fail("seed %d: %+v, want %d", seed, a, end)
+			w.Failf("seed %d: %+v, want %d", seed, a, end)
 		}
 	}
 }
@@ -326,20 +327,20 @@ func TestTailsThatComeTogetherShareOneRead(t *testing.T) {
 		id := c.append(p, x)
 		end := c.await(p, id).Acks[0].First + uint64(c.sent[id].chunks[0].Count)
 		tails := []TailRequest{{c.next(), x}, {c.next(), x + 1}, {c.next(), x}}
-		p.queue = append(p.queue, Request{Verb: VerbTails, Tails: tails}.Encode())
+		p.Queue = append(p.Queue, Request{Verb: VerbTails, Tails: tails}.Encode())
 		reads := 0
-		w.fate = func(_ *proc, effect *core.Effect) fate {
-			if effect.Op.Kind == core.KGet && strings.HasSuffix(effect.Op.Key, keys.PartHead) {
+		w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
+			if op.Kind == core.KGet && strings.HasSuffix(op.Key, keys.PartHead) {
 				reads++
 			}
-			return landed
+			return machinetest.NoFault
 		}
 		first, last := c.await(p, tails[0].ID), c.await(p, tails[2].ID)
 		if reads != 1 || first.Outcome != Tailed || first.Tail.Next != end || last.Tail != first.Tail {
-			w.fail("seed %d: %+v and %+v after %d reads, want %d", seed, first, last, reads, end)
+			w.Failf("seed %d: %+v and %+v after %d reads, want %d", seed, first, last, reads, end)
 		}
 		if a := c.await(p, tails[1].ID); a.Outcome != Failed {
-			w.fail("seed %d: the tail of no stream: %+v", seed, a)
+			w.Failf("seed %d: the tail of no stream: %+v", seed, a)
 		}
 	}
 }
@@ -356,7 +357,7 @@ func TestNoStaleRefusal(t *testing.T) {
 		id := c.append(q, x)
 		end := c.await(q, id).Acks[0].First + uint64(c.sent[id].chunks[0].Count)
 		if a := c.await(p, c.appendOn(p, next(end), x)); a.Outcome == Acked && a.Acks[0].Reason == Moved {
-			w.fail("seed %d: the stream ends at %d, and its former star says %+v", seed, end, a)
+			w.Failf("seed %d: the stream ends at %d, and its former star says %+v", seed, end, a)
 		}
 	}
 }
@@ -366,13 +367,13 @@ func TestTailOfAStarThatEnds(t *testing.T) {
 	w, c, p, x := ledStream(t, 4)
 	ask := func() uint64 {
 		id := c.next()
-		p.queue = append(p.queue, Request{Verb: VerbTail, ID: id, Stream: x}.Encode())
+		p.Queue = append(p.Queue, Request{Verb: VerbTail, ID: id, Stream: x}.Encode())
 		return id
 	}
 	before := ask()
 	closed := c.close(p)
 	if a := c.await(p, before); a.Outcome != Tailed {
-		w.fail("%+v", a)
+		w.Failf("%+v", a)
 	}
 	c.await(p, closed)
 	if !strings.HasPrefix(Reason(Behind).String(), "an earlier") {

@@ -12,22 +12,20 @@ import (
 
 func TestSweepTokens(t *testing.T) {
 	w := newWorld(t, 1)
-	put := func(id, val string) { w.txn("client", []core.Write{core.Put(keys.Token(id), val)}) }
-	expired := format.Token{ExpiresAt: w.now - tokenGrace}.Encode()
+	put := func(id, val string) { w.Edit(core.Put(keys.Token(id), val)) }
+	expired := format.Token{ExpiresAt: w.Now - tokenGrace}.Encode()
 	for i := range tokenPage {
 		put(fmt.Sprint("a", i), expired)
 		put(fmt.Sprint("b", i), format.Token{}.Encode())
 	}
 	put("damaged", "?")
 	put("expired", expired)
-	put("just expired", format.Token{ExpiresAt: w.now}.Encode())
+	put("just expired", format.Token{ExpiresAt: w.Now}.Encode())
 	sweep := func(cursor string) (next string, left []string) {
 		m := SweepTokens{Cursor: cursor}
-		p := w.start("sweeper"+cursor, func(*proc) func(core.Turn) bool {
-			return func(t core.Turn) bool { return m.Step(t) != core.Working }
-		})
-		w.until("the sweep has ended", func() bool { return p.done })
-		return m.Cursor, w.keys(keys.Token(""))
+		p := w.Start("sweeper"+cursor, func(t core.Turn, _ *core.Env) bool { return m.Step(t) != core.Working })
+		w.Until("the sweep has ended", func() bool { return p.Done })
+		return m.Cursor, w.Keys(keys.Token(""))
 	}
 
 	cursor, left := sweep("")

@@ -6,6 +6,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 )
 
@@ -42,8 +43,8 @@ func TestCreateRefuses(t *testing.T) {
 func TestCreateRaces(t *testing.T) {
 	for seed := range uint64(200) {
 		w := newWorld(t, seed, "a")
-		w.fate = func(_ *proc, ef *core.Effect) fate {
-			return []fate{landed, landed, landed, landed, lost, dropped, delayed}[w.rng.IntN(7)]
+		w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
+			return []machinetest.Fault{machinetest.NoFault, machinetest.NoFault, machinetest.NoFault, machinetest.NoFault, machinetest.ReplyLost, machinetest.Dropped, machinetest.Delayed}[w.Rand.IntN(7)]
 		}
 		made := map[string]int{}
 		var procs []*proc
@@ -51,44 +52,42 @@ func TestCreateRaces(t *testing.T) {
 			var c Create
 			name := fmt.Sprint("n", i%3)
 			v := core.Working
-			procs = append(procs, w.start(fmt.Sprint("p", i), func(p *proc) func(core.Turn) bool {
-				return func(t core.Turn) bool {
-					if v == core.Working {
-						if v = c.Step(t, &p.env, Spec{Bucket: "b", Name: name, MaxAge: core.Ms(1000 + i)}); v == core.Done && c.Reason == None {
-							made[name]++
-							d, err := format.DecodeStream(w.rows[keys.Stream(c.ID)].val)
-							if err != nil || d.MaxAge != core.Ms(1000+i) {
-								w.fail("created %d, stands %+v: %v", c.ID, d, err)
-							}
+			procs = append(procs, w.Start(fmt.Sprint("p", i), func(t core.Turn, e *core.Env) bool {
+				if v == core.Working {
+					if v = c.Step(t, e, Spec{Bucket: "b", Name: name, MaxAge: core.Ms(1000 + i)}); v == core.Done && c.Reason == None {
+						made[name]++
+						d, err := format.DecodeStream(w.Row(keys.Stream(c.ID)).Val)
+						if err != nil || d.MaxAge != core.Ms(1000+i) {
+							w.Failf("created %d, stands %+v: %v", c.ID, d, err)
 						}
 					}
-					return v != core.Working
 				}
+				return v != core.Working
 			}))
 		}
-		for w.turnOnce() {
+		for w.Step() {
 		}
 		_ = procs
 		for n, k := range made {
 			if k > 1 {
-				w.fail("seed %d: %s was created %d times", seed, n, k)
+				w.Failf("seed %d: %s was created %d times", seed, n, k)
 			}
 		}
 		ids := map[uint64]bool{}
-		for _, k := range w.keys("name/") {
-			name, _ := format.DecodeName(w.rows[k].val)
+		for _, k := range w.Keys("name/") {
+			name, _ := format.DecodeName(w.Row(k).Val)
 			id := name.ID
 			if ids[id] {
-				w.fail("seed %d: two names of stream %d", seed, id)
+				w.Failf("seed %d: two names of stream %d", seed, id)
 			}
 			ids[id] = true
-			d, err := format.DecodeStream(w.rows[keys.Stream(id)].val)
+			d, err := format.DecodeStream(w.Row(keys.Stream(id)).Val)
 			if err != nil || keys.Name(d.Bucket, d.Name) != k {
-				w.fail("seed %d: %s names %+v", seed, k, d)
+				w.Failf("seed %d: %s names %+v", seed, k, d)
 			}
 		}
-		if len(ids) != len(w.keys("stream/")) {
-			w.fail("seed %d: %d names, %d streams", seed, len(ids), len(w.keys("stream/")))
+		if len(ids) != len(w.Keys("stream/")) {
+			w.Failf("seed %d: %d names, %d streams", seed, len(ids), len(w.Keys("stream/")))
 		}
 	}
 }
@@ -114,9 +113,9 @@ func TestDelete(t *testing.T) {
 	if r := deleting(); r != None {
 		t.Fatalf("delete: %s", r)
 	}
-	at := keys.DueTeardown(keys.ShardOfStream(x, w.dials.Shards), w.now, x, false)
-	m, err := format.DecodeTeardownMarker(w.rows[at].val)
-	if err != nil || m.DeletedAt != w.now {
+	at := keys.DueTeardown(keys.ShardOfStream(x, w.Dials.Shards), w.Now, x, false)
+	m, err := format.DecodeTeardownMarker(w.Row(at).Val)
+	if err != nil || m.DeletedAt != w.Now {
 		t.Fatalf("teardown marker: %+v, %v", m, err)
 	}
 	if y := w.create("x"); y == x {
@@ -125,7 +124,7 @@ func TestDelete(t *testing.T) {
 	if r := deleting(); r != Deleted {
 		t.Fatalf("a second delete: %s", r)
 	}
-	if len(w.keys("name/")) != 1 {
+	if len(w.Keys("name/")) != 1 {
 		t.Fatal("the second delete took the new stream's name")
 	}
 	x = 77
@@ -145,8 +144,8 @@ func TestSetPolicy(t *testing.T) {
 		}
 		return p.Reason
 	}
-	if r := set(5000); r != None || len(w.keys("due/retention/")) != 0 {
-		t.Fatalf("policy of an empty stream: %s; %v", r, w.keys("due/retention/"))
+	if r := set(5000); r != None || len(w.Keys("due/retention/")) != 0 {
+		t.Fatalf("policy of an empty stream: %s; %v", r, w.Keys("due/retention/"))
 	}
 	c, p := newClient(w), w.star("p1", "s1")
 	c.mustOpen(p, x)
@@ -155,12 +154,12 @@ func TestSetPolicy(t *testing.T) {
 	if r := set(0); r != None {
 		t.Fatalf("lifting: %s", r)
 	}
-	if r := set(5000); r != None || w.rows[keys.DueRetention(keys.ShardOfStream(x, w.dials.Shards), w.now+5000, x)].rev == 0 {
-		t.Fatalf("policy: %s; %v", r, w.keys("due/retention/"))
+	if r := set(5000); r != None || w.Row(keys.DueRetention(keys.ShardOfStream(x, w.Dials.Shards), w.Now+5000, x)).Rev == 0 {
+		t.Fatalf("policy: %s; %v", r, w.Keys("due/retention/"))
 	}
-	rev := w.rev
-	if r := set(5000); r != None || w.rev != rev {
-		t.Fatalf("the same policy again: %s, wrote %v", r, w.rev != rev)
+	rev := w.Meta.Rev()
+	if r := set(5000); r != None || w.Meta.Rev() != rev {
+		t.Fatalf("the same policy again: %s, wrote %v", r, w.Meta.Rev() != rev)
 	}
 	if r := set(-1); r != BadPolicy {
 		t.Fatalf("a negative policy: %s", r)
@@ -168,7 +167,7 @@ func TestSetPolicy(t *testing.T) {
 	if r := set(0); r != None {
 		t.Fatalf("lifting: %s", r)
 	}
-	if d, _ := format.DecodeStream(w.rows[keys.Stream(x)].val); d.MaxAge != 0 {
+	if d, _ := format.DecodeStream(w.Row(keys.Stream(x)).Val); d.MaxAge != 0 {
 		t.Fatalf("lifted, and it is %d", d.MaxAge)
 	}
 }
@@ -204,16 +203,16 @@ func TestTrim(t *testing.T) {
 			t.Fatalf("trim to %d: %s %+v, want %s at %d", k.to, v, m, k.want, k.mark)
 		}
 	}
-	for _, f := range []fate{lost, dropped} {
+	for _, f := range []machinetest.Fault{machinetest.ReplyLost, machinetest.Dropped} {
 		once1 := false
-		w.fate = func(_ *proc, ef *core.Effect) fate {
-			if ef.Op.Kind == core.KTxn && !once1 {
+		w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
+			if op.Kind == core.KTxn && !once1 {
 				once1 = true
 				return f
 			}
-			return landed
+			return machinetest.NoFault
 		}
-		n, _ := format.DecodeNumber(w.rows[keys.Trim(x)].val)
+		n, _ := format.DecodeNumber(w.Row(keys.Trim(x)).Val)
 		if m, v := trimTo(w, x, n+1); v != core.Done || m.Reason != None || m.Watermark != n+1 {
 			t.Fatalf("trim with a reply %d: %s %+v", f, v, m)
 		}

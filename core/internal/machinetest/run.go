@@ -115,3 +115,22 @@ func (p *Process) RunUntilWait() {
 		p.Answer(ready[0])
 	}
 }
+
+// RunBefore answers the effects of this process alone, until the oldest is of a kind.
+func (p *Process) RunBefore(kind core.Kind) *Process {
+	p.cluster.T.Helper()
+	for !p.Over() && p.Pending[0].Op.Kind != kind {
+		p.Answer(0)
+	}
+	if p.Over() {
+		p.cluster.Failf("%s has ended without %s", p.Env.Process, kind)
+	}
+	return p
+}
+
+// RunPast is RunBefore, and answers that effect too.
+func (p *Process) RunPast(kind core.Kind) *Process {
+	p.cluster.T.Helper()
+	p.RunBefore(kind).Answer(0)
+	return p
+}
