@@ -28,6 +28,10 @@ func dials(args []string) (core.Dials, error) {
 		if k == "stores" || k == "express" {
 			continue
 		}
+		if a == "notices" {
+			d.StreamIdle, d.SlotsAhead = core.SpecDials().StreamIdle, core.SpecDials().SlotsAhead
+			continue
+		}
 		if !ok || !set(&d, k, v) {
 			return d, fmt.Errorf("no dial %q", a)
 		}

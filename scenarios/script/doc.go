@@ -13,6 +13,7 @@
 // # Scene
 //
 //	scene [stores=a,b] [express=x,y] [dial=number or time ...]   begin; see dials.go
+//	scene notices ...   streams are led by claims and notices (format 2), not by leases
 //	setup           its lines are commands; nothing of them is printed
 //	log all         print reads as well (log writes: no longer)
 //	tick 10m        time passes: sessions end, what was late lands, who waits wakes

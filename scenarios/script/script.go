@@ -8,6 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/law"
+	"nova/core/plan"
 	"nova/sim/checks"
 	"nova/sim/world"
 )
@@ -156,6 +157,11 @@ func (s *Script) scene(args []string) error {
 	}
 	*s = Script{Dials: d, Stores: st, now: epoch, said: epoch, past: s.Evaluated()}
 	s.begin(world.New(world.LimitsOf(&d), world.Dialect{RepeatComplete: core.Absent, LateParts: true}, slices.Concat(st.ByClass[0], st.ByClass[1])...))
+	if d.UsesNotices() {
+		enable := plan.EnableNotices()
+		s.apply(&enable, "", s.now)
+		s.judged()
+	}
 	return nil
 }
 

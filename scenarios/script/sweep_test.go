@@ -32,29 +32,41 @@ var least = map[string][2]int{
 	"decommission-ends":        {9, 1},
 }
 
+// leastWithNotices replaces least for the stages that write no leases then.
+var leastWithNotices = map[string][2]int{"absorb": {41, 15}, "append": {28, 12}, "open": {77, 21}}
+
 // TestEveryCut cuts each stage's process at every effect, in each way, until a run
-// ends uncut.
+// ends uncut: with format 1's leases, and with format 2's claims and notices.
 //
-// Spec D2, ND1, ND2, ND3, R66, ST5.
-func TestEveryCut(t *testing.T) { strikeEverywhere(t, cuts) }
+// Spec D2: Each duty has a marker that arms it, steps, what it arms next, and converges when it is
+// run again after a crash
+// Spec ND1, ND2, ND3, R66, ST5.
+func TestEveryCut(t *testing.T) {
+	t.Run("leases", func(t *testing.T) { strikeEverywhere(t, "", cuts) })
+	t.Run("notices", func(t *testing.T) { strikeEverywhere(t, " notices", cuts) })
+}
 
 // TestEveryError answers each effect of each stage's process badly, in each way,
 // until a run has no such effect.
 //
 // Spec C5, D2, ND1, ND2, ND3, R66, ST5.
-func TestEveryError(t *testing.T) { strikeEverywhere(t, answers) }
+func TestEveryError(t *testing.T) { strikeEverywhere(t, "", answers) }
 
 // strikeEverywhere strikes at every effect. What was struck is run again, and everything comes
-// to rest.
-func strikeEverywhere(t *testing.T, ways []way) {
-	for i := range stages {
-		d := &stages[i]
+// to rest. Each stage's scene gets more arguments.
+func strikeEverywhere(t *testing.T, scene string, ways []way) {
+	for _, d := range stages {
+		d.scene += scene
+		want, known := leastWithNotices[d.name]
+		if scene == "" || !known {
+			want, known = least[d.name]
+		}
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
 			base := d.playSetup(t)
 			effects, changes := d.countEffects(t, base.Fork())
-			if min, ok := least[d.name]; !ok || effects < min[0] || changes < min[1] {
-				t.Errorf("an undisturbed run has %d effects and %d changes: there were %d and %d", effects, changes, min[0], min[1])
+			if !known || effects < want[0] || changes < want[1] {
+				t.Errorf("an undisturbed run has %d effects and %d changes: there were %d and %d", effects, changes, want[0], want[1])
 			}
 			ran := 0
 			for i := range ways {

@@ -8,6 +8,7 @@ import (
 	"nova/core/admin"
 	"nova/core/duty"
 	"nova/core/keys"
+	"nova/core/law"
 	"nova/core/plain"
 	"nova/core/serve"
 )
@@ -23,8 +24,11 @@ type Actor struct {
 	newMachine func() unsafe.Pointer
 	step       func(m unsafe.Pointer, t core.Turn, e *core.Env) (done bool)
 	violation  func(m unsafe.Pointer) string
-	queue      keys.Queue // of an auditor: ripe markers in this queue end its waits
-	isAuditor  bool
+	violates   law.Law // the invariant of violation
+	// host, if not nil, answers an effect within the turn that sends it, or later within any turn.
+	host      func(m unsafe.Pointer, op *core.Op) (val string, answered bool)
+	queue     keys.Queue // of an auditor: ripe markers in this queue end its waits
+	isAuditor bool
 }
 
 // newActor makes an actor of a machine with the state M.
@@ -40,6 +44,7 @@ func newActor[M any](name string, step func(m *M, t core.Turn, e *core.Env) (don
 // withViolation adds a check of the machine's state after each turn. A text that violation
 // returns is a breach of law 4. Readers need it.
 func withViolation[M any](a Actor, violation func(m *M) string) Actor {
+	a.violates = law.Reader
 	a.violation = func(m unsafe.Pointer) string { return violation((*M)(m)) }
 	return a
 }

@@ -9,7 +9,8 @@
 // that need no history. Every write is held to law 4 (deletions and readers) and law 5.
 // The laws that need a longer history are left to the runs by seed (package sim): law 3,
 // who asked that records go; law 6, an object stays what it was; law 7, widths; the part
-// of law 8 about clocks and the quiesce; and what reads back in the end.
+// of law 8 about clocks and the quiesce; and what reads back in the end. Only the models
+// of claims.go run whole stars, with claims and notices. No model keeps backups.
 //
 // # Speed
 //

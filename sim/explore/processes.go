@@ -127,9 +127,23 @@ func (x *tables) takeTurn(p *proc, t core.Turn) {
 	case p.done && len(p.pending) > 0:
 		x.reportBreach(0, "%s ended with an effect in flight at %s", p.env.Process, p.pending[0].path)
 	case a.violation != nil:
-		x.judged[4]++
+		x.judged[a.violates]++
 		if why := a.violation(p.machine); why != "" {
-			x.reportBreach(4, "%s: %s", p.env.Process, why)
+			x.reportBreach(a.violates, "%s: %s", p.env.Process, why)
+		}
+	}
+	if a.host != nil {
+		x.answerAsHost(p)
+	}
+}
+
+// answerAsHost delivers the first effect that the actor's own host answers.
+func (x *tables) answerAsHost(p *proc) {
+	for i, e := range p.pending {
+		if val, answered := x.world.Actors[p.actor].host(p.machine, &x.ops.values[e.op].op); answered {
+			p.pending = slices.Delete(p.pending, i, i+1)
+			x.takeTurn(p, x.exchange.Deliver(e.path, core.Reply{Val: val}))
+			return
 		}
 	}
 }

@@ -34,7 +34,7 @@ func Worlds() []*SmallWorld {
 	return []*SmallWorld{
 		reapTwo(), reapReader(), settleRetry(), settleTwo(), orphanLate(), orphanRetry(), uploadLeft(), trimTwo(), trimRewrite(), collect(), collectTwo(),
 		age(), buryTwo(), buryUnsettled(), settleZombie(), settleOpen(), absorbRewrite(), retire(), settleWide(), basinAgain(),
-		orderTrim(), orderRewrite(), orderRetire(), tokenAgain(),
+		orderTrim(), orderRewrite(), orderRetire(), tokenAgain(), claimTwo(), claimSettle(), claimEmpty(),
 	}
 }
 
