@@ -15,6 +15,7 @@ import (
 
 	"nova/core"
 	"nova/prod/embedded"
+	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
 	"nova/prod/s3store"
@@ -227,20 +228,7 @@ var names = [2]string{"alpha", "beta-1"}
 
 // Spec R15.
 func TestEmbeddedConforms(t *testing.T) {
-	dir, err := os.MkdirTemp("", "conform")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	stack, err := embedded.Start(t.Context(), embedded.Config{Dir: dir, Buckets: names[:], NoFsync: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := stack.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	stack := embeddedtest.Start(t, names[:]...)
 	conform(t, newReal(t, stack.Client(), stack.Etcd, config(stack.S3), names), wall, core.SpecDials().PartMin)
 }
 

@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"nova/internal/format0/routes"
 	"nova/internal/human"
 	"nova/prod/client"
 	"nova/prod/daemon"
@@ -105,7 +104,7 @@ func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, t
 		return "", err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/", tally.Serve(routes.New(config, w.Session)))
+	mux.Handle("/", tally.Serve(streams.NewHandler(config, w.Session)))
 	w.Probes(mux, on)
 	for pattern, h := range beside {
 		mux.Handle(pattern, h)

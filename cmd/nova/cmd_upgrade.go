@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"nova/cmd/internal/upgrade"
 	"nova/core/format"
-	"nova/internal/upgrade"
 	"nova/prod/daemon"
 )
 

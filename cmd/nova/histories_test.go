@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os/exec"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"nova/internal/child"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/history"
@@ -25,7 +25,7 @@ type mortal struct {
 	address string
 	on      []string // flags that name the stores
 	lives   int
-	process *exec.Cmd
+	process *child.Process
 }
 
 // newMortal finds an address for a star. The flags on name its stores.
@@ -41,22 +41,22 @@ func newMortal(t *testing.T, name string, on []string) *mortal {
 // live starts a star. Nobody waits for the lease of the last one, since it has another name.
 func (m *mortal) live() {
 	m.lives++
-	m.process = command(m.t, append([]string{"star", "--star", fmt.Sprint(m.name, m.lives), "--listen", m.address}, m.on...)...)
-	if err := m.process.Start(); err != nil {
+	star := append([]string{"star", "--star", fmt.Sprint(m.name, m.lives), "--listen", m.address}, m.on...)
+	started, err := child.Start(command(m.t, star...))
+	if err != nil {
 		m.t.Error(err)
+		return
 	}
+	m.process = started
 }
 
-func (m *mortal) die() {
-	_ = m.process.Process.Kill()
-	_ = m.process.Wait()
-}
+func (m *mortal) die() { m.process.Kill() }
 
 // stop has the star do nothing for a while.
 func (m *mortal) stop(d time.Duration) {
-	_ = m.process.Process.Signal(syscall.SIGSTOP)
+	_ = m.process.Signal(syscall.SIGSTOP)
 	time.Sleep(d)
-	_ = m.process.Process.Signal(syscall.SIGCONT)
+	_ = m.process.Signal(syscall.SIGCONT)
 }
 
 // Clients use streams through two stars that are processes of their own, while these are killed, and

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"nova/cmd/internal/simcli"
+	"nova/cmd/internal/upgrade"
 	"nova/cmd/nova/demo"
-	"nova/internal/upgrade"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/etcdmeta"

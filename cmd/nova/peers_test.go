@@ -14,16 +14,12 @@ import (
 	"testing"
 	"time"
 
-	"nova/prod/embedded"
+	"nova/prod/embedded/embeddedtest"
 )
 
 // emptyStores starts etcd and S3, and returns the flags that name them.
 func emptyStores(t *testing.T) []string {
-	stack, err := embedded.Start(t.Context(), embedded.Config{Dir: t.TempDir(), Buckets: []string{"nova-standard", "nova-express"}, NoFsync: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = stack.Close() })
+	stack := embeddedtest.Start(t)
 	t.Setenv("AWS_ACCESS_KEY_ID", stack.S3.AccessKey)
 	t.Setenv("AWS_SECRET_ACCESS_KEY", stack.S3.SecretKey)
 	return []string{"--etcd", stack.Etcd[0], "--s3", stack.S3.URL}

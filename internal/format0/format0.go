@@ -1,5 +1,5 @@
 // Package format0 relates the names of the first release, which wrote format 0, to today's.
-// Its subpackages read that format (stored), migrate it (migrate) and serve its routes (routes).
+// cmd/internal/format0 reads and migrates that format; prod/streams/internal/routes serves its routes.
 package format0
 
 import (
@@ -7,7 +7,7 @@ import (
 	"encoding/hex"
 	"strings"
 
-	"nova/prod/s2"
+	"nova/internal/s2name"
 )
 
 // CounterKey is the row by which format 0 is recognised. It exists from a cluster's first stream
@@ -28,7 +28,7 @@ func Basin(bucket string) string {
 		return defaultBasin
 	}
 	for _, name := range []string{bucket, plainPrefix + bucket, hexPrefix + hex.EncodeToString([]byte(bucket))} {
-		if s2.CheckBasinName(name) == nil {
+		if s2name.CheckBasin(name) == nil {
 			return name
 		}
 	}
@@ -48,7 +48,7 @@ func Bucket(basin string) string {
 
 // Stream returns today's name of a stream: its own, unless the S2 API forbids that name.
 func Stream(name string) string {
-	if name == "" || s2.CheckStreamName(name) == nil {
+	if name == "" || s2name.CheckStream(name) == nil {
 		return name
 	}
 	return hashed(name)

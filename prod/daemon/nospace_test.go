@@ -19,6 +19,7 @@ import (
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/prod/embedded"
+	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
 	"nova/prod/s3store"
@@ -36,15 +37,7 @@ func TestOutOfSpace(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it waits for a read grace")
 	}
-	stack, err := embedded.Start(t.Context(), embedded.Config{Dir: t.TempDir(), Buckets: []string{"nova-standard", "nova-express"}, NoFsync: true, QuotaBytes: nospaceQuota})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := stack.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	stack := embeddedtest.StartWith(t, embedded.Config{QuotaBytes: nospaceQuota})
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()
 	n := &outOfSpace{t: t, ctx: ctx, stack: stack}

@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/prod/embedded"
+	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 	"nova/prod/s3store"
 )
@@ -24,15 +25,7 @@ func cluster(t *testing.T) *Cluster {
 // clusterOn runs an embedded stack and opens the cluster on it.
 func clusterOn(t *testing.T) (*Cluster, *embedded.Stack) {
 	t.Helper()
-	stack, err := embedded.Start(t.Context(), embedded.Config{Dir: t.TempDir(), Buckets: []string{"nova-standard", "nova-express"}, NoFsync: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := stack.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	stack := embeddedtest.Start(t)
 	level := slog.LevelError
 	if testing.Verbose() {
 		level = slog.LevelInfo

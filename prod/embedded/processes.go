@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"nova/internal/child"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"time"
 )
@@ -41,9 +41,8 @@ type Process struct {
 	// Dir is its data directory, absolute.
 	Dir string
 
-	cmd  *exec.Cmd
-	temp bool
-	done chan struct{}
+	child *child.Process
+	temp  bool
 }
 
 // EtcdProcess is an etcd server of its own.
@@ -122,8 +121,7 @@ func StartVersityProcess(ctx context.Context, pc ProcessConfig) (*VersityProcess
 // Stop kills the process (SIGKILL) and waits for its end; a temporary directory
 // goes too. Calling it again does nothing.
 func (p *Process) Stop() error {
-	_ = p.cmd.Process.Kill() // fails only when it is dead
-	<-p.done
+	p.child.Kill()
 	if !p.temp {
 		return nil
 	}
@@ -134,10 +132,10 @@ func (p *Process) Stop() error {
 }
 
 // PID is the process's id, for signals such as SIGSTOP.
-func (p *Process) PID() int { return p.cmd.Process.Pid }
+func (p *Process) PID() int { return p.child.PID() }
 
 // Done is closed when the process has ended, whoever ended it.
-func (p *Process) Done() <-chan struct{} { return p.done }
+func (p *Process) Done() <-chan struct{} { return p.child.Done() }
 
 // startProcess builds the server, runs it with args, and waits until it answers
 // 200 on health. A free port may be gone by the time the server binds it, so
@@ -197,31 +195,16 @@ func (p *Process) run(ctx context.Context, exe string, args []string, url string
 		return fmt.Errorf("create log file: %w", err)
 	}
 	defer func() { _ = log.Close() }()
-	p.cmd = exec.Command(exe, args...)
-	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = p.Dir, log, log
-	p.cmd.SysProcAttr = dieWithParent()
-	p.done = make(chan struct{})
-	started := make(chan error, 1)
-	go func() {
-		// The kernel ties the child's life to the thread that forked it, so this
-		// one is kept until the child has ended.
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		err := p.cmd.Start()
-		started <- err
-		if err == nil {
-			_ = p.cmd.Wait()
-		}
-		close(p.done)
-	}()
-	if err := <-started; err != nil {
+	cmd := exec.Command(exe, args...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = p.Dir, log, log
+	p.child, err = child.Start(cmd)
+	if err != nil {
 		return fmt.Errorf("run %s: %w", exe, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, serverReady)
 	defer cancel()
 	if err := p.answers(ctx, url); err != nil {
-		_ = p.cmd.Process.Kill()
-		<-p.done
+		p.child.Kill()
 		return fmt.Errorf("%w; its log ends: %s", err, endOfFile(name))
 	}
 	return nil
@@ -243,8 +226,8 @@ func (p *Process) answers(ctx context.Context, url string) error {
 			}
 		}
 		select {
-		case <-p.done:
-			return fmt.Errorf("the server ended: %s", p.cmd.ProcessState)
+		case <-p.child.Done():
+			return fmt.Errorf("the server ended: %s", p.child.Wait())
 		case <-ctx.Done():
 			return fmt.Errorf("wait for %s to answer: %w", url, ctx.Err())
 		case <-ticker.C:

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,6 +18,7 @@ import (
 
 	"nova/core"
 	"nova/prod/embedded"
+	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 )
 
@@ -27,24 +27,16 @@ var (
 	tcpClient *clientv3.Client
 )
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
-
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "etcdmeta")
-	if err != nil {
-		panic(err)
-	}
-	defer os.RemoveAll(dir)
-	stack, err = embedded.Start(context.Background(), embedded.Config{Dir: dir, Buckets: []string{"nova-standard", "nova-express"}, NoFsync: true})
-	if err != nil {
-		panic(err)
-	}
-	defer stack.Close()
-	if tcpClient, err = clientv3.New(clientv3.Config{Endpoints: stack.Etcd}); err != nil {
-		panic(err)
-	}
-	defer tcpClient.Close()
-	return m.Run()
+func TestMain(m *testing.M) {
+	embeddedtest.Main(func(s *embedded.Stack) int {
+		client, err := clientv3.New(clientv3.Config{Endpoints: s.Etcd})
+		if err != nil {
+			panic(err)
+		}
+		defer func() { _ = client.Close() }()
+		stack, tcpClient = s, client
+		return m.Run()
+	})
 }
 
 var runs atomic.Int64 // so that -count may be more than 1

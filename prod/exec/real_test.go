@@ -6,13 +6,12 @@ import (
 	"hash/crc32"
 	"log/slog"
 	"math/rand/v2"
-	"os"
 	"sync"
 	"testing"
 	"time"
 
 	"nova/core"
-	"nova/prod/embedded"
+	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
 	"nova/prod/s3store"
@@ -45,20 +44,7 @@ type real struct {
 
 func newReal(t *testing.T) *real {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "exec")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	stack, err := embedded.Start(t.Context(), embedded.Config{Dir: dir, Buckets: []string{"one", "two"}, NoFsync: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := stack.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	stack := embeddedtest.Start(t, "one", "two")
 	log := slog.New(slog.DiscardHandler)
 	meta, err := etcdmeta.Open(etcdmeta.Config{Client: stack.Client(), Prefix: "/nova/", SessionTTL: 2000, Log: log})
 	if err != nil {

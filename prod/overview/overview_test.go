@@ -2,10 +2,8 @@ package overview
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -20,6 +18,7 @@ import (
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
+	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 	"nova/prod/s3store"
 )
@@ -27,18 +26,10 @@ import (
 var stack *embedded.Stack
 
 func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "overview-test")
-	if err == nil {
-		stack, err = embedded.Start(context.Background(), embedded.Config{Dir: dir, Buckets: []string{"nova-standard", "nova-express"}, NoFsync: true})
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	code := m.Run()
-	_ = stack.Close()
-	_ = os.RemoveAll(dir)
-	os.Exit(code)
+	embeddedtest.Main(func(s *embedded.Stack) int {
+		stack = s
+		return m.Run()
+	})
 }
 
 // bench is a cluster of its own on the embedded stores, and how it is looked at.

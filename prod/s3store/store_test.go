@@ -1,15 +1,12 @@
 package s3store_test
 
 import (
-	"context"
-	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -19,29 +16,18 @@ import (
 
 	"nova/core"
 	"nova/prod/embedded"
+	"nova/prod/embedded/embeddedtest"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
 
 var stack *embedded.Stack
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
-
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "s3store")
-	if err != nil {
-		panic(err)
-	}
-	defer os.RemoveAll(dir)
-	stack, err = embedded.Start(context.Background(), embedded.Config{Dir: dir, Buckets: []string{"one", "two", "aws", "poor", "quirks"}, NoFsync: true})
-	if err != nil {
-		panic(err)
-	}
-	code := m.Run()
-	if err := stack.Close(); err != nil {
-		fmt.Println(err)
-	}
-	return code
+func TestMain(m *testing.M) {
+	embeddedtest.Main(func(s *embedded.Stack) int {
+		stack = s
+		return m.Run()
+	}, "one", "two", "aws", "poor", "quirks")
 }
 
 // versity is the embedded gateway's stores "one" and "two".

@@ -16,6 +16,7 @@ import (
 	"nova/core/keys"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
+	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -33,11 +34,7 @@ type fleet struct {
 
 func newFleet(t *testing.T, changes ...func(*daemon.Config)) *fleet {
 	t.Helper()
-	stack, err := embedded.Start(t.Context(), embedded.Config{Dir: t.TempDir(), Buckets: []string{"nova-standard", "nova-express"}, NoFsync: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = stack.Close() })
+	stack := embeddedtest.Start(t)
 	config := daemon.Config{
 		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: "nova/"},
 		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},

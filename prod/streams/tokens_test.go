@@ -17,7 +17,6 @@ import (
 
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/format0/routes"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/access"
@@ -51,7 +50,7 @@ func newSecured(t *testing.T) *secured {
 		t.Fatal(err)
 	}
 	listen := func(service front.Service, session *daemon.Session) {
-		server := httptest.NewServer(routes.New(front.Config{Service: service, Tokens: tokens}, session))
+		server := httptest.NewServer(NewHandler(front.Config{Service: service, Tokens: tokens}, session))
 		t.Cleanup(server.Close)
 		s.urls = append(s.urls, server.URL)
 	}

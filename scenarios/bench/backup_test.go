@@ -17,6 +17,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/restore"
+	"nova/internal/novabin"
 	"nova/prod/client"
 	"nova/prod/s3store"
 	"nova/scenarios/internal/fleet"
@@ -93,7 +94,7 @@ func BenchmarkBackupAndRestore(b *testing.B) {
 	check(b, load.ReadBack(5))
 }
 
-func timeRestore(b *testing.B, f *fleet.Fleet, nova fleet.Binary) {
+func timeRestore(b *testing.B, f *fleet.Fleet, nova novabin.Binary) {
 	cmd, began := f.Command(nova, "restore"), time.Now()
 	out, err := cmd.StdoutPipe()
 	check(b, err)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/novabin"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
@@ -21,7 +22,7 @@ import (
 
 type version struct {
 	name string
-	nova fleet.Binary
+	nova novabin.Binary
 }
 
 var (
@@ -29,16 +30,16 @@ var (
 	withOld   = flag.Bool("old", true, "also measure the release of format 1")
 )
 
-func current(b *testing.B) fleet.Binary {
+func current(b *testing.B) novabin.Binary {
 	if *newBinary != "" {
-		return fleet.Binary(*newBinary)
+		return novabin.Binary(*newBinary)
 	}
-	return fleet.Current(b)
+	return novabin.Current(b)
 }
 
 func versions(b *testing.B) (all []version) {
 	if *withOld {
-		all = append(all, version{"old", fleet.Release(b, fleet.Format1)})
+		all = append(all, version{"old", novabin.Release(b, novabin.Format1)})
 	}
 	return append(all, version{"new", current(b)})
 }
@@ -59,7 +60,7 @@ type readWorkload struct {
 }
 
 // write starts a fleet, writes the stream, and returns the star.
-func (w *readWorkload) write(b *testing.B, nova fleet.Binary) (*fleet.Process, *client.Stream) {
+func (w *readWorkload) write(b *testing.B, nova novabin.Binary) (*fleet.Process, *client.Stream) {
 	f := fleet.Start(b, nova, fleet.Config{ReadLatency: w.readLatency})
 	var flags []string
 	if w.linger > 0 {

@@ -12,7 +12,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/prod/embedded"
+	"nova/prod/embedded/embeddedtest"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -23,11 +23,7 @@ import (
 //	guarded/bare   of the times: puts and reads are to stay near 1; an answer that
 //	               something is absent waits for a look, which many share
 func BenchmarkGuard(b *testing.B) {
-	stack, err := embedded.Start(b.Context(), embedded.Config{Dir: b.TempDir(), Buckets: []string{bucket}, NoFsync: true})
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { _ = stack.Close() })
+	stack := embeddedtest.Start(b, bucket)
 	mine := format.Cluster{ID: s3store.NewID(), Name: "bench"}
 	connect := func(c format.Cluster) *s3store.Store {
 		end, err := s3store.Connect(s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey, Cluster: c})

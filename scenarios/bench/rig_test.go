@@ -17,6 +17,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/embedded"
+	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
 	"nova/prod/s3store"
@@ -62,15 +63,7 @@ type rig struct {
 
 func newRig(b *testing.B, s shape) *rig {
 	b.Helper()
-	stack, err := embedded.Start(b.Context(), embedded.Config{Dir: b.TempDir(), Buckets: []string{bucket}, NoFsync: true})
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() {
-		if err := stack.Close(); err != nil {
-			b.Error(err)
-		}
-	})
+	stack := embeddedtest.Start(b, bucket)
 	log := slog.New(slog.DiscardHandler)
 	r := &rig{shape: s, stack: stack}
 	r.env = core.Env{Dials: core.SpecDials(), Process: "auditor-1", Generation: 1}

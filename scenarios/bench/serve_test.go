@@ -21,7 +21,7 @@ import (
 	"nova/core"
 	"nova/prod/client"
 	"nova/prod/daemon"
-	"nova/prod/embedded"
+	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -44,15 +44,13 @@ func newServed(b *testing.B) served {
 			b.Fatal(err)
 		}
 	}
-	stack, err := embedded.Start(b.Context(), embedded.Config{Dir: b.TempDir(), Buckets: []string{bucket, "nova-express"}, NoFsync: true})
-	must(err)
-	b.Cleanup(func() { _ = stack.Close() })
+	stack := embeddedtest.Start(b, bucket, "nova-express")
 	config := daemon.Config{
 		Meta: etcdmeta.Database{Client: stack.Client(), Prefix: "nova/"}, Dials: core.SpecDials(), Log: slog.New(slog.DiscardHandler),
 		S3:      configOf(stack.S3),
 		Buckets: [core.Classes][]string{{bucket}, {"nova-express"}},
 	}
-	_, err = daemon.Init(b.Context(), config, daemon.InitOptions{Name: "bench"})
+	_, err := daemon.Init(b.Context(), config, daemon.InitOptions{Name: "bench"})
 	must(err)
 	on, err := daemon.Open(b.Context(), config)
 	must(err)

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"nova/internal/novabin"
 	"nova/scenarios/internal/fleet"
 )
 
@@ -23,7 +24,7 @@ import (
 // to all of them. It reports when another star has acknowledged an append to the first stream, and
 // to the last. Each of these appends must get the sequence number after the acknowledged records.
 func BenchmarkFailover(b *testing.B) {
-	nova, all := fleet.Current(b), fleet.Streams{Prefix: "s", Count: 10_000}
+	nova, all := novabin.Current(b), fleet.Streams{Prefix: "s", Count: 10_000}
 	for name, signal := range map[string]syscall.Signal{"killed": syscall.SIGKILL, "frozen": syscall.SIGSTOP} {
 		b.Run(name, func(b *testing.B) {
 			f := fleet.Start(b, nova, fleet.Config{})
@@ -79,7 +80,7 @@ func TestOfficialClientInARollingRestart(t *testing.T) {
 	if _, err := exec.LookPath("npm"); err != nil {
 		t.Fatalf("S2's client needs npm: install Node: %v", err)
 	}
-	nova := fleet.Current(t)
+	nova := novabin.Current(t)
 	f := fleet.Start(t, nova, fleet.Config{})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.uber.org/zap"
 
+	"nova/internal/novabin"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
@@ -27,12 +28,12 @@ const localDials = "--local-dials" // Rewrites, deletes and backups happen withi
 type disaster struct {
 	*fleet.Fleet
 	t         *testing.T
-	nova      fleet.Binary
+	nova      novabin.Binary
 	processes []*fleet.Process
 	churn     churn
 }
 
-func newDisaster(t *testing.T, nova fleet.Binary) *disaster {
+func newDisaster(t *testing.T, nova novabin.Binary) *disaster {
 	d := &disaster{Fleet: fleet.Start(t, nova, fleet.Config{InitFlags: []string{localDials}}), t: t, nova: nova}
 	d.processes = []*fleet.Process{d.Star(nova, "star-a", localDials), d.Star(nova, "star-b", localDials), d.Auditor(nova, "auditor", localDials)}
 	d.churn.client = d.Client(time.Minute, d.processes[:2]...)
@@ -136,7 +137,7 @@ func TestEtcdIsLost(t *testing.T) {
 	if *soak {
 		rounds, within = *lossRounds, 12*time.Second
 	}
-	d := newDisaster(t, fleet.Current(t))
+	d := newDisaster(t, novabin.Current(t))
 	for round := range rounds {
 		d.lose(round, within)
 	}
@@ -149,8 +150,8 @@ func TestEtcdIsLostAfterAnUpgrade(t *testing.T) {
 		t.Skip("builds release 1876dfd from the git history, which a shallow clone lacks: run make soak, or pass -soak")
 	}
 	t.Parallel()
-	nova := fleet.Current(t)
-	d := newDisaster(t, fleet.Release(t, fleet.Format1))
+	nova := novabin.Current(t)
+	d := newDisaster(t, novabin.Release(t, novabin.Format1))
 	stop := d.work()
 	d.nova = nova
 	for _, p := range d.processes {
@@ -199,7 +200,7 @@ func TestSnapshotsOfEtcd(t *testing.T) {
 	}
 	t.Parallel()
 	const refusal = "etcd is older than the buckets: run nova restore"
-	d := newDisaster(t, fleet.Current(t))
+	d := newDisaster(t, novabin.Current(t))
 	for _, bump := range []uint64{0, 1_000_000_000} {
 		stop := d.work()
 		d.KillEtcd()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/novabin"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
@@ -24,7 +25,7 @@ var (
 type loadRun struct {
 	*fleet.Fleet
 	t         *testing.T
-	nova      fleet.Binary
+	nova      novabin.Binary
 	load      *fleet.Load
 	processes []*fleet.Process // the star first
 	began     time.Time
@@ -36,7 +37,7 @@ func startLoadRun(t *testing.T) *loadRun {
 	if !*soak {
 		t.Skip("runs a fleet under load for minutes: run make soak, or pass -soak")
 	}
-	r := &loadRun{t: t, nova: fleet.Current(t)}
+	r := &loadRun{t: t, nova: novabin.Current(t)}
 	r.Fleet = fleet.Start(t, r.nova, fleet.Config{QuotaBytes: *quotaMiB << 20, CompactEvery: 10 * time.Second})
 	star := r.Star(r.nova, "star")
 	r.processes = []*fleet.Process{star}

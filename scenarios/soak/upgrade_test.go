@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/novabin"
 	"nova/scenarios/internal/fleet"
 )
 
@@ -15,9 +16,9 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	const streams, perSecond = 20, 50
 	const short = "--local-dials" // Each release rewrites and deletes what the other wrote.
-	old, nova := fleet.Release(t, fleet.Format1), fleet.Current(t)
+	old, nova := novabin.Release(t, novabin.Format1), novabin.Current(t)
 	f := fleet.Start(t, old, fleet.Config{InitFlags: []string{short}})
-	run := func(b fleet.Binary, command string, succeeds bool, says string) {
+	run := func(b novabin.Binary, command string, succeeds bool, says string) {
 		t.Helper()
 		if out, err := f.Run(b, command, short); (err == nil) != succeeds || !strings.Contains(out, says) {
 			t.Fatalf("nova %s: %v, want %q:\n%s", command, err, says, out)
@@ -37,7 +38,7 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 		t.Logf("after %s: %v", after, load.Stats())
 	}
-	roll := func(direction string, to fleet.Binary, processes []*fleet.Process) {
+	roll := func(direction string, to novabin.Binary, processes []*fleet.Process) {
 		for _, p := range processes {
 			p.Restart(to)
 			serve(p.Name + " went " + direction)

@@ -35,6 +35,10 @@ var layers = []layer{
 	{folder: "core/internal/machinetest", may: []string{"core", "core/format", "core/keys", "core/law", "sim/world"}},
 	{folder: "core/...", pure: true, may: []string{"core/..."}, tests: []string{"core/plain", "sim/world"}},
 	{folder: "drawing"},
+	{folder: "internal/child"},
+	{folder: "internal/format0", may: []string{"internal/s2name"}, tests: []string{"prod/client", "prod/s2"}},
+	{folder: "internal/novabin"},
+	{folder: "internal/s2name"},
 	{folder: "internal/human"},
 	{folder: "internal/linefile"},
 	{folder: "internal/model", pure: true},
@@ -48,9 +52,7 @@ var layers = []layer{
 	{folder: "sim/coverage", may: []string{"core/...", "faults/...", "sim"}, tests: []string{"sim/clients"}},
 	{folder: "sim/replay", may: []string{"internal/human", "core/...", "core/plain", "faults/...", "sim/..."}},
 	{folder: "sim/...", may: []string{"core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
-	{folder: "internal/format0/...", may: []string{"core/...", "internal/format0/...", "prod/..."}, foreign: []string{"golang.org/x/sync"}},
-	{folder: "internal/upgrade", may: []string{"core/...", "internal/format0/...", "prod/..."}},
-	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/format0", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/format0/routes", "internal/model"}, foreign: []string{"*"}},
+	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/format0", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/model"}, foreign: []string{"*"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
 }
@@ -224,6 +226,7 @@ func TestTheTableRefuses(t *testing.T) {
 		{"scenarios", "nova/sim", false, false},
 		{"scenarios", "nova/prod/s3store", true, false},
 		{"cmd/nova", "nova/sim", false, false},
+		{"internal/format0", "nova/prod/s2", false, true},
 		{"elsewhere", "fmt", false, true},
 	} {
 		if why := judge(c.pkg, c.imported, c.test); (why != "") != c.refused {

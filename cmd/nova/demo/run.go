@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"nova/cmd/internal/defaults"
+	"nova/cmd/internal/upgrade"
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/upgrade"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/etcdmeta"

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"nova/internal/novabin"
 	"nova/prod/embedded"
 )
 
@@ -37,7 +38,7 @@ func (f *Fleet) Objects(pattern string) []string {
 }
 
 // Command prepares a nova command that reaches S3 with the latency of a cloud.
-func (f *Fleet) Command(nova Binary, args ...string) *exec.Cmd {
+func (f *Fleet) Command(nova novabin.Binary, args ...string) *exec.Cmd {
 	return f.command(nova, f.startProxy().url, args)
 }
 
@@ -45,8 +46,8 @@ func (f *Fleet) Command(nova Binary, args ...string) *exec.Cmd {
 func (p *Process) AwaitFailure() string {
 	p.fleet.tb.Helper()
 	select {
-	case <-p.exited:
-		if p.cmd.ProcessState.Success() {
+	case <-p.child.Done():
+		if p.child.Wait() == nil {
 			p.fleet.tb.Errorf("%s has exited with 0", p.Name)
 		}
 	case <-time.After(2 * time.Minute):

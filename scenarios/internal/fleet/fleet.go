@@ -17,6 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"nova/internal/novabin"
 	"nova/prod/embedded"
 )
 
@@ -43,7 +44,7 @@ type Fleet struct {
 }
 
 // Start starts the stores and runs `nova init` of the given binary.
-func Start(tb testing.TB, nova Binary, c Config) *Fleet {
+func Start(tb testing.TB, nova novabin.Binary, c Config) *Fleet {
 	tb.Helper()
 	f := &Fleet{tb: tb, config: c, dir: tb.TempDir()}
 	etcd, err := embedded.StartEtcdProcess(tb.Context(), embedded.ProcessConfig{Dir: tb.TempDir(), Addr: f.freeAddress(), QuotaBytes: c.QuotaBytes})
@@ -72,13 +73,13 @@ func Start(tb testing.TB, nova Binary, c Config) *Fleet {
 }
 
 // Run runs a nova command to its end, without added latency, and returns its output.
-func (f *Fleet) Run(nova Binary, args ...string) (string, error) {
+func (f *Fleet) Run(nova novabin.Binary, args ...string) (string, error) {
 	out, err := f.command(nova, f.s3.URL, args).CombinedOutput()
 	return string(out), err
 }
 
 // command prepares a nova command that sees this fleet's stores and no settings of the user.
-func (f *Fleet) command(nova Binary, s3URL string, args []string) *exec.Cmd {
+func (f *Fleet) command(nova novabin.Binary, s3URL string, args []string) *exec.Cmd {
 	cmd := exec.CommandContext(f.tb.Context(), string(nova), args...)
 	cmd.Dir, cmd.SysProcAttr = f.dir, dieWithParent()
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool {

@@ -6,8 +6,9 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"nova/internal/child"
+	"nova/internal/novabin"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -25,12 +26,11 @@ type Process struct {
 	args       []string
 	metricsURL string
 	proxy      *proxy
-	cmd        *exec.Cmd
-	exited     chan struct{}
+	child      *child.Process
 }
 
 // Star starts a star and waits until it is ready.
-func (f *Fleet) Star(nova Binary, name string, flags ...string) *Process {
+func (f *Fleet) Star(nova novabin.Binary, name string, flags ...string) *Process {
 	f.tb.Helper()
 	address := f.freeAddress()
 	p := f.newProcess(name, append([]string{"star", "--star", name, "--listen", address}, flags...))
@@ -40,7 +40,7 @@ func (f *Fleet) Star(nova Binary, name string, flags ...string) *Process {
 }
 
 // Auditor starts an auditor and waits until it is ready.
-func (f *Fleet) Auditor(nova Binary, name string, flags ...string) *Process {
+func (f *Fleet) Auditor(nova novabin.Binary, name string, flags ...string) *Process {
 	f.tb.Helper()
 	p := f.newProcess(name, append([]string{"auditor", "--auditor", name}, flags...))
 	must(f.tb, p.Start(nova))
@@ -76,28 +76,25 @@ func (f *Fleet) freeAddress() string {
 
 // Start starts a stopped process with a binary, and waits until it is ready. If the process exits
 // instead, the error has the end of its log.
-func (p *Process) Start(nova Binary) error {
+func (p *Process) Start(nova novabin.Binary) error {
 	log, err := os.OpenFile(p.LogFile(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = log.Close() }() // The child has a descriptor of its own.
-	cmd, exited := p.fleet.command(nova, p.proxy.url, p.args), make(chan struct{})
+	cmd := p.fleet.command(nova, p.proxy.url, p.args)
 	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
+	started, err := child.Start(cmd)
+	if err != nil {
 		return err
 	}
-	p.cmd, p.exited = cmd, exited
-	go func() {
-		_ = cmd.Wait() // ProcessState has the result.
-		close(exited)
-	}()
+	p.child = started
 	for timeout := time.After(2 * time.Minute); ; {
 		if _, err = p.get("/readyz"); err == nil {
 			return nil
 		}
 		select {
-		case <-exited:
+		case <-started.Done():
 			return fmt.Errorf("%s ended with %s:\n%s", p.Name, cmd.ProcessState, p.logTail())
 		case <-timeout:
 			return fmt.Errorf("%s is not ready: %w", p.Name, err)
@@ -109,28 +106,27 @@ func (p *Process) Start(nova Binary) error {
 // Stop sends SIGTERM, waits for the exit, and expects it to be clean.
 func (p *Process) Stop() {
 	p.fleet.tb.Helper()
-	must(p.fleet.tb, p.cmd.Process.Signal(syscall.SIGTERM))
-	if <-p.exited; !p.cmd.ProcessState.Success() {
-		p.fleet.tb.Errorf("%s ended with %s", p.Name, p.cmd.ProcessState)
+	p.Signal(syscall.SIGTERM)
+	if err := p.child.Wait(); err != nil {
+		p.fleet.tb.Errorf("%s ended with %v", p.Name, err)
 	}
 }
 
 // Kill sends SIGKILL and waits for the exit.
 func (p *Process) Kill() {
-	if p.cmd != nil {
-		_ = p.cmd.Process.Kill() // It fails only if the process has exited.
-		<-p.exited
+	if p.child != nil {
+		p.child.Kill()
 	}
 }
 
 // Signal sends a signal to the process.
 func (p *Process) Signal(s os.Signal) {
 	p.fleet.tb.Helper()
-	must(p.fleet.tb, p.cmd.Process.Signal(s))
+	must(p.fleet.tb, p.child.Signal(s))
 }
 
 // Restart stops the process and starts it with a binary.
-func (p *Process) Restart(nova Binary) {
+func (p *Process) Restart(nova novabin.Binary) {
 	p.fleet.tb.Helper()
 	p.Stop()
 	must(p.fleet.tb, p.Start(nova))
@@ -153,7 +149,7 @@ func (p *Process) Requests() Requests { return p.proxy.requests() }
 // PeakMiB is the highest resident memory since the last start. It needs Linux.
 func (p *Process) PeakMiB() int64 {
 	p.fleet.tb.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.child.PID()))
 	must(p.fleet.tb, err)
 	_, peak, _ := strings.Cut(string(status), "VmHWM:")
 	var kib int64

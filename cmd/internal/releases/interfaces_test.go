@@ -10,18 +10,18 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/novabin"
 	"nova/prod/client"
-	"nova/scenarios/internal/fleet"
 )
 
 // .ci/api compares the Go API.
 func TestInterfacesRemain(t *testing.T) {
 	needHistory(t)
-	nova := fleet.Current(t)
+	nova := novabin.Current(t)
 	t.Run("flags", func(t *testing.T) {
 		today := flags(t, nova)
 		for release, atLeast := range map[string]int{release0: 300, release1: 600, release2: 600} {
-			must(t, missing(flags(t, fleet.Release(t, release)), today, atLeast))
+			must(t, missing(flags(t, novabin.Release(t, release)), today, atLeast))
 		}
 		output(t, command(t, nova, "demo", "--brisk", "--help")) // the one hidden flag
 		for _, f := range inSource(t, release1, `fs\.\w+\((?:&[\w.]+, )?"([\w-]+)"`, "cmd/novasim") {
@@ -36,8 +36,8 @@ func TestInterfacesRemain(t *testing.T) {
 }
 
 // compareServers compares the routes and metrics of a release's `nova dev` with today's.
-func compareServers(t *testing.T, release string, nova fleet.Binary) {
-	before, after := startDev(t, fleet.Release(t, release), t.TempDir()), startDev(t, nova, t.TempDir())
+func compareServers(t *testing.T, release string, nova novabin.Binary) {
+	before, after := startDev(t, novabin.Release(t, release), t.TempDir()), startDev(t, nova, t.TempDir())
 	t.Run("routes", func(t *testing.T) { must(t, missing(before.routes(release), after.routes(release), 20)) })
 	t.Run("metrics", func(t *testing.T) {
 		for _, d := range []*dev{before, after} { // Some metrics appear with their first sample.
@@ -66,7 +66,7 @@ func missing(released, today []string, atLeast int) error {
 // inSource returns the matches of a pattern in the product's source of a release.
 func inSource(t *testing.T, release, pattern string, paths ...string) [][]string {
 	c := exec.CommandContext(t.Context(), "git", slices.Concat([]string{"grep", "-h", "", release, "--", ":!*_test.go"}, paths)...)
-	c.Dir = "../.."
+	c.Dir = "../../.."
 	found := regexp.MustCompile(pattern).FindAllStringSubmatch(output(t, c), -1)
 	if found == nil {
 		t.Fatalf("nothing in %s matches %s", paths, pattern)
@@ -77,7 +77,7 @@ func inSource(t *testing.T, release, pattern string, paths ...string) [][]string
 var flagLine = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[\w-]+) (\w*)`)
 
 // flags lists the flags of a command and its subcommands, as "command flag type".
-func flags(t *testing.T, nova fleet.Binary, path ...string) (all []string) {
+func flags(t *testing.T, nova novabin.Binary, path ...string) (all []string) {
 	_, help, _ := strings.Cut(output(t, command(t, nova, slices.Concat(path, []string{"--help"})...)), "Usage:\n")
 	for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
 		for _, name := range strings.Fields(m[1] + " " + m[2]) {

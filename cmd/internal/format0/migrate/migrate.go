@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"nova/cmd/internal/format0/stored"
 	"nova/core"
 	"nova/core/format"
-	"nova/internal/format0/stored"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 )

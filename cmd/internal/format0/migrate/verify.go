@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"hash"
 
+	"nova/cmd/internal/format0/stored"
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/format0/stored"
 	"nova/prod/daemon"
 )
 

@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 
+	"nova/cmd/internal/format0/migrate"
+	"nova/cmd/internal/format0/stored"
 	"nova/core/keys"
-	"nova/internal/format0/migrate"
-	"nova/internal/format0/stored"
 	"nova/prod/daemon"
 )
 

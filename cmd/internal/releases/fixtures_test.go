@@ -13,21 +13,21 @@ import (
 	"testing"
 	"time"
 
+	"nova/cmd/internal/format0/stored"
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/format0"
-	"nova/internal/format0/stored"
+	"nova/internal/novabin"
 	"nova/prod/client"
 	oldclient "nova/prod/format0/client"
 	"nova/prod/s2"
-	"nova/scenarios/internal/fleet"
 	"nova/sim/replay"
 )
 
 // The subtests share one build of nova.
 func TestToday(t *testing.T) {
-	nova := fleet.Current(t)
+	nova := novabin.Current(t)
 	for _, name := range []string{release0, mixed, release1, release2} {
 		t.Run("opens "+name, func(t *testing.T) { t.Parallel(); testFixture(t, nova, name) })
 	}
@@ -35,7 +35,7 @@ func TestToday(t *testing.T) {
 	t.Run("serves the old routes", func(t *testing.T) { t.Parallel(); testOldRoutes(t, nova) })
 }
 
-func testFixture(t *testing.T, nova fleet.Binary, name string) {
+func testFixture(t *testing.T, nova novabin.Binary, name string) {
 	dir, m := unpack(t, name)
 	var flags []string
 	if name == release1 || name == release2 {
@@ -76,7 +76,7 @@ func testFixture(t *testing.T, nova fleet.Binary, name string) {
 }
 
 // testRestore rebuilds etcd from the backups, change log and slots that a release wrote.
-func testRestore(t *testing.T, nova fleet.Binary) {
+func testRestore(t *testing.T, nova novabin.Binary) {
 	dir, m := unpack(t, release2)
 	must(t, os.RemoveAll(filepath.Join(dir, "etcd")))
 	d := startDev(t, nova, dir, "--restore", "--tokens", filepath.Join(dir, tokensFile))

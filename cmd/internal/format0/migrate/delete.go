@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
+	"nova/cmd/internal/format0/stored"
 	"nova/core"
 	"nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/format0/stored"
 	"nova/prod/daemon"
 )
 

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"nova/internal/format0"
+	"nova/internal/novabin"
 	"nova/prod/client"
 	"nova/prod/s2"
-	"nova/scenarios/internal/fleet"
 )
 
 var writeFixtures = flag.Bool("write-fixtures", false, "write testdata again, with the binaries of the releases")
@@ -52,7 +52,7 @@ type writer struct {
 
 // writeDirectory has a release's binary fill a data directory, and kills it at work.
 func writeDirectory(t *testing.T, release string) (string, *manifest) {
-	nova, dir := fleet.Release(t, release), t.TempDir()
+	nova, dir := novabin.Release(t, release), t.TempDir()
 	must(t, os.Mkdir(filepath.Join(dir, "objmeta"), 0o755)) // An archive keeps no extended attributes.
 	w := &writer{dev: startDev(t, nova, dir), manifest: &manifest{}, release: release}
 	if release != release0 {
@@ -82,7 +82,7 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 	} else {
 		w.append(path, strings.Repeat("x", 1<<20+1)) // more than the S2 API takes
 	}
-	w.end(syscall.SIGTERM) // The next start fences the chains.
+	must(t, w.child.End(syscall.SIGTERM)) // The next start fences the chains.
 	w.dev = startDev(t, nova, dir)
 	if release == release2 {
 		w.changeAroundABackup()
@@ -99,7 +99,7 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 		w.append(logs, "last")
 		w.append(kept, "last")
 	}
-	w.end(os.Kill)
+	w.child.Kill()
 	return dir, w.manifest
 }
 
@@ -120,7 +120,7 @@ func (w *writer) changeAroundABackup() {
 // overwrite does what a user of release 1 would on a directory of release 0, which seems empty.
 // The new streams take the ids of the first old ones.
 func overwrite(t *testing.T, dir string, m *manifest) {
-	w := &writer{dev: startDev(t, fleet.Release(t, release1), dir), manifest: &manifest{}, release: release1}
+	w := &writer{dev: startDev(t, novabin.Release(t, release1), dir), manifest: &manifest{}, release: release1}
 	for _, name := range []string{"logs", "unusable"} { // Both fail over the old writer row, after they have replaced the descriptor.
 		w.request(http.MethodPost, "/v1/streams", `{"stream":"`+name+`"}`, "Content-Type", "application/json", "S2-Basin", client.DefaultBasin)
 	}
@@ -129,7 +129,7 @@ func overwrite(t *testing.T, dir string, m *manifest) {
 	w.append(path, "newer")
 	w.readTimes(path)
 	time.Sleep(10 * time.Second) // The auditors cut the old chains, and park what they cannot decode.
-	w.end(syscall.SIGTERM)
+	must(t, w.child.End(syscall.SIGTERM))
 	for _, s := range m.Streams {
 		if s.Name == path.Name {
 			s.Name += ".format0"

@@ -9,24 +9,23 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
+	"nova/internal/child"
+	"nova/internal/novabin"
 	"nova/prod/daemon"
-	"nova/scenarios/internal/fleet"
 )
 
 // The commits of the releases.
 const (
 	release0 = "22a9a43"
-	release1 = fleet.Format1
-	release2 = fleet.Format2
+	release1 = novabin.Format1
+	release2 = novabin.Format2
 )
 
 var history = flag.Bool("history", false, "run the tests that build old releases from the git history")
@@ -57,7 +56,7 @@ func eventually(t *testing.T, check func() error) {
 }
 
 // command prepares a command that sees no settings of the user, and ends with the test.
-func command(t *testing.T, nova fleet.Binary, args ...string) *exec.Cmd {
+func command(t *testing.T, nova novabin.Binary, args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	t.Cleanup(cancel)
 	c := exec.CommandContext(ctx, string(nova), args...)
@@ -88,24 +87,26 @@ func refused(t *testing.T, c *exec.Cmd, text string) {
 // dev is a running `nova dev`.
 type dev struct {
 	t             *testing.T
-	nova          fleet.Binary
+	nova          novabin.Binary
 	cmd           *exec.Cmd
+	child         *child.Process
 	url, etcd, s3 string
 	token         string // sent with every request
 }
 
-func devCommand(t *testing.T, nova fleet.Binary, dir string, flags ...string) *exec.Cmd {
+func devCommand(t *testing.T, nova novabin.Binary, dir string, flags ...string) *exec.Cmd {
 	return command(t, nova, append([]string{"dev", "--data", dir, "--listen", "127.0.0.1:0"}, flags...)...)
 }
 
-func startDev(t *testing.T, nova fleet.Binary, dir string, flags ...string) *dev {
+func startDev(t *testing.T, nova novabin.Binary, dir string, flags ...string) *dev {
 	t.Helper()
 	d := &dev{t: t, nova: nova, cmd: devCommand(t, nova, dir, flags...)}
 	d.cmd.Stderr = t.Output()
 	out, err := d.cmd.StdoutPipe()
 	must(t, err)
-	must(t, d.cmd.Start())
-	t.Cleanup(func() { d.end(os.Kill) })
+	d.child, err = child.Start(d.cmd)
+	must(t, err)
+	t.Cleanup(d.child.Kill)
 	addresses := map[string]*string{"server": &d.url, "etcd": &d.etcd, "s3": &d.s3}
 	printed := regexp.MustCompile(`--(server|etcd|s3) (?:http://)?(\S+)`)
 	for lines := bufio.NewScanner(out); d.s3 == "" && lines.Scan(); {
@@ -114,21 +115,13 @@ func startDev(t *testing.T, nova fleet.Binary, dir string, flags ...string) *dev
 		}
 	}
 	if d.s3 == "" {
-		t.Fatalf("nova dev has not started: %v", d.cmd.Wait())
+		t.Fatalf("nova dev has not started: %v", d.child.Wait())
 	}
 	return d
 }
 
-func (d *dev) end(s os.Signal) {
-	if d.cmd.Process.Signal(s) == nil {
-		if err := d.cmd.Wait(); s == syscall.SIGTERM {
-			must(d.t, err)
-		}
-	}
-}
-
 // stream prepares `nova stream` of a binary.
-func (d *dev) stream(nova fleet.Binary, stdin string, args ...string) *exec.Cmd {
+func (d *dev) stream(nova novabin.Binary, stdin string, args ...string) *exec.Cmd {
 	c := command(d.t, nova, slices.Concat([]string{"stream", "--server", d.url}, args)...)
 	c.Env, c.Stdin = append(c.Env, "NOVA_TOKEN="+d.token), strings.NewReader(stdin)
 	return c

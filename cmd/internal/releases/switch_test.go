@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"nova/cmd/internal/upgrade"
 	"nova/cmd/nova/demo"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/upgrade"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 	"nova/prod/overview"

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/novabin"
 	oldclient "nova/prod/format0/client"
-	"nova/scenarios/internal/fleet"
 )
 
-func testOldRoutes(t *testing.T, nova fleet.Binary) {
+func testOldRoutes(t *testing.T, nova novabin.Binary) {
 	tokens := filepath.Join(t.TempDir(), tokensFile)
 	token := func(flags ...string) string {
 		return strings.TrimSpace(output(t, command(t, nova, append([]string{"token", "t", "--file", tokens}, flags...)...)))

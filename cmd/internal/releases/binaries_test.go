@@ -8,14 +8,14 @@ import (
 	"syscall"
 	"testing"
 
+	"nova/internal/novabin"
 	oldclient "nova/prod/format0/client"
 	"nova/prod/s2"
-	"nova/scenarios/internal/fleet"
 )
 
 func TestTheFirstReleaseUsesItsMigratedDirectory(t *testing.T) {
 	needHistory(t)
-	old, nova := fleet.Release(t, release0), fleet.Current(t)
+	old, nova := novabin.Release(t, release0), novabin.Current(t)
 	dir, m := writeDirectory(t, release0)
 	for _, step := range []string{"switch the format", "copy the streams", "read the copies back", "delete format 0"} {
 		killUpgradeAt(t, nova, dir, step)
@@ -41,19 +41,19 @@ func TestTheFirstReleaseUsesItsMigratedDirectory(t *testing.T) {
 		output(t, d.stream(old, "a\nb\n", strings.Fields(verb)...))
 	}
 	d.drain()
-	d.end(syscall.SIGTERM)
+	must(t, d.child.End(syscall.SIGTERM))
 
 	fresh := t.TempDir()
-	startDev(t, nova, fresh).end(syscall.SIGTERM)
+	must(t, startDev(t, nova, fresh).child.End(syscall.SIGTERM))
 	for _, release := range []string{release0, release1} {
 		for _, dir := range []string{dir, fresh} {
-			refused(t, devCommand(t, fleet.Release(t, release), dir), "format 2: upgrade nova")
+			refused(t, devCommand(t, novabin.Release(t, release), dir), "format 2: upgrade nova")
 		}
 	}
 }
 
 // killUpgradeAt sends SIGKILL as a step is announced. An earlier run may have passed the step already.
-func killUpgradeAt(t *testing.T, nova fleet.Binary, dir, step string) {
+func killUpgradeAt(t *testing.T, nova novabin.Binary, dir, step string) {
 	c := command(t, nova, "upgrade", "--data", dir)
 	progress, err := c.StderrPipe()
 	must(t, err)

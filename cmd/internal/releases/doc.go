@@ -3,6 +3,6 @@
 // testdata has a data directory of each release, written by that release's own binary, and a
 // manifest of its streams. Tests that run old binaries build them from the git history:
 //
-//	go test ./scenarios/releases -history
-//	go test ./scenarios/releases -run TestWriteFixtures/COMMIT -write-fixtures
+//	go test ./cmd/internal/releases -history
+//	go test ./cmd/internal/releases -run TestWriteFixtures/COMMIT -write-fixtures
 package releases

@@ -6,11 +6,11 @@ import (
 	"encoding/binary"
 	"io"
 
+	"nova/cmd/internal/format0/stored"
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/format0"
-	"nova/internal/format0/stored"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 )

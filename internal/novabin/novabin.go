@@ -1,4 +1,5 @@
-package fleet
+// Package novabin builds nova for tests: from the working tree, or from a release.
+package novabin
 
 import (
 	"os"
@@ -44,7 +45,9 @@ func Release(tb testing.TB, commit string) Binary {
 	runTool(tb, moduleRoot(tb), "git", "archive", "--output", archive, commit)
 	runTool(tb, source, "tar", "-xf", archive)
 	build(tb, source, unfinished)
-	must(tb, os.Rename(unfinished, exe))
+	if err := os.Rename(unfinished, exe); err != nil {
+		tb.Fatal(err)
+	}
 	return Binary(exe)
 }
 

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"testing"
 
+	"nova/cmd/internal/upgrade"
 	"nova/cmd/nova/demo"
 	"nova/internal/format0"
-	"nova/internal/upgrade"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/s2"

@@ -17,12 +17,12 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"nova/cmd/internal/format0/stored"
+	"nova/cmd/internal/upgrade"
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/internal/format0/stored"
-	"nova/internal/upgrade"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 )

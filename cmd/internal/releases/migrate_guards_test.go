@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"nova/cmd/internal/upgrade"
 	"nova/core"
-	"nova/internal/upgrade"
 )
 
 func TestAMigrationKeepsTheObjectsOfASharedBucket(t *testing.T) {
