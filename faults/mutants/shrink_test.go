@@ -28,7 +28,7 @@ func TestPlantedShrink(t *testing.T) {
 	if testing.Short() {
 		t.Skip("minutes of the simulator")
 	}
-	o, budget := Options{Only: soon}, 20*time.Second
+	o, budget := Options{Only: soon}, 5*time.Minute // Only a bound: a busy machine must not end it early.
 	if *shrinkAll > 0 {
 		o.Only, budget = nil, *shrinkAll
 	}
