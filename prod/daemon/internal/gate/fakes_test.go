@@ -1,0 +1,146 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"nova/core"
+	"nova/prod/exec"
+)
+
+var errUnavailable = errors.New("unavailable")
+
+// etcd is a database and each of its sessions, in memory.
+type etcd struct {
+	exec.Database // The gate reads no pages of it.
+	connection    atomic.Uint64
+
+	mu   sync.Mutex
+	rev  int64
+	rows map[string]core.Row
+}
+
+func (e *etcd) Session(core.Ms, *slog.Logger) (exec.Session, error) { return e, nil }
+func (e *etcd) Close(context.Context) error                         { return nil }
+func (e *etcd) Watch(ctx context.Context, _, _ string, wrote func(string)) {
+	wrote("")
+	<-ctx.Done()
+}
+
+// request runs f unless the gate stops the request.
+func (e *etcd) request(ctx context.Context, f func() core.Reply) (core.Reply, error) {
+	if !exec.MayUseConnection(ctx, e.connection.Load()) {
+		return unknown, errUnavailable
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return f(), nil
+}
+
+func (e *etcd) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
+	replies := slices.Repeat([]core.Reply{unknown}, len(keys))
+	_, err := e.request(ctx, func() core.Reply {
+		for i, key := range keys {
+			replies[i] = core.Reply{Outcome: core.Absent}
+			if row, exists := e.rows[key]; exists {
+				replies[i] = core.Reply{Rev: row.Rev, Val: row.Val}
+			}
+		}
+		return core.Reply{}
+	})
+	return replies, err
+}
+
+func (e *etcd) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
+	return e.request(ctx, func() (r core.Reply) {
+		for _, key := range slices.Sorted(maps.Keys(e.rows)) {
+			if from <= key && key < end {
+				r.Rows = append(r.Rows, e.rows[key])
+			}
+		}
+		r.Rows, r.More = r.Rows[:min(limit, len(r.Rows))], len(r.Rows) > limit
+		return r
+	})
+}
+
+func (e *etcd) Txn(ctx context.Context, writes []core.Write) (core.Reply, error) {
+	return e.request(ctx, func() core.Reply {
+		for _, w := range writes {
+			if w.Verb == core.VIf && e.rows[w.Version.Key].Rev != w.Version.Rev {
+				return core.Reply{Outcome: core.Conflict}
+			}
+		}
+		e.rev++
+		for _, w := range writes {
+			switch key := w.Version.Key; w.Verb {
+			case core.VPut:
+				e.rows[key] = core.Row{Version: core.Version{Key: key, Rev: e.rev}, Val: w.Val}
+			case core.VDel:
+				delete(e.rows, key)
+			default:
+			}
+		}
+		return core.Reply{Rev: e.rev}
+	})
+}
+
+// snapshot returns a copy of the rows.
+func (e *etcd) snapshot() map[string]core.Row {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return maps.Clone(e.rows)
+}
+
+func (e *etcd) replace(rows map[string]core.Row) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.rows = rows
+}
+
+// bucket is an object store that creates and lists.
+type bucket struct {
+	exec.ObjectStore
+	unavailable, refusesWrites atomic.Bool
+
+	mu      sync.Mutex
+	objects map[string]string
+}
+
+func (b *bucket) Do(_ context.Context, op core.Op, body *exec.Body) (r core.Reply, err error) {
+	if b.unavailable.Load() || op.Kind == core.KCreate && b.refusesWrites.Load() {
+		return unknown, errUnavailable
+	}
+	if op.Kind == core.KCreate {
+		text, err := io.ReadAll(body.Open())
+		b.put(op.Key, string(text))
+		return r, err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, key := range slices.Sorted(maps.Keys(b.objects)) {
+		if strings.HasPrefix(key, op.Key) && key > op.End {
+			r.Items = append(r.Items, core.Item{Key: key})
+		}
+	}
+	return r, nil
+}
+
+func (b *bucket) put(key, text string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.objects[key] = text
+}
+
+// holds reports whether an object has a text.
+func (b *bucket) holds(text string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.ContainsFunc(slices.Collect(maps.Values(b.objects)), func(o string) bool { return strings.Contains(o, text) })
+}

@@ -1,0 +1,259 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/exec"
+)
+
+// rig is a gate before an etcd and two standard buckets, with a driver that passes it.
+type rig struct {
+	*testing.T
+	*Gate
+	etcd    *etcd
+	buckets [2]*bucket
+	driver  *exec.Driver
+}
+
+func wallClock() core.Ms { return core.Ms(time.Now().UnixMilli()) }
+
+func clusterRow(v format.Version) string {
+	m := format.Membership{Cluster: format.Cluster{ID: "id"}, Stores: []core.Store{"a", "b"}}
+	m.Agreement = format.AgreementOf(new(core.SpecDials()))
+	if v > format.Format1 {
+		m.Upgrade.To = v
+	}
+	return m.Encode()
+}
+
+// withGate runs a test in fake time. before may prepare the stores.
+func withGate(t *testing.T, v format.Version, before, test func(*rig)) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &rig{T: t, etcd: &etcd{rows: map[string]core.Row{}}}
+		r.etcd.connection.Store(1)
+		r.buckets = [2]*bucket{{objects: map[string]string{}}, {objects: map[string]string{}}}
+		r.write(core.Put(keys.ClusterKey, clusterRow(v)), core.Put(keys.GenerationKey, format.EncodeGeneration(1, v)))
+		if before != nil {
+			before(r)
+		}
+		var err error
+		r.Gate, err = Open(t.Context(), r.config())
+		r.must(err)
+		defer r.Close()
+		session, err := r.Database().Session(1000, r.Gate.Log)
+		r.must(err)
+		r.driver, err = exec.New(exec.Options{
+			Dials: r.Env.Dials, Meta: session, Stores: r.Stores, Now: wallClock, Log: r.Gate.Log, Interceptor: r.Gate,
+		})
+		r.must(err)
+		defer r.driver.Close()
+		test(r)
+	})
+}
+
+func (r *rig) config() Config {
+	env := core.Env{Dials: core.SpecDials(), Generation: 1}
+	env.Dials.BackupEvery, env.Stores.ByClass[core.Standard] = 60_000, []core.Store{"a", "b"}
+	return Config{
+		Env: env, ClusterID: "id", Meta: r.etcd, Now: wallClock, Log: slog.New(slog.DiscardHandler),
+		Stores: map[core.Store]exec.ObjectStore{"a": r.buckets[0], "b": r.buckets[1]},
+	}
+}
+
+func (r *rig) must(err error) {
+	r.Helper()
+	if err != nil {
+		r.Fatal(err)
+	}
+}
+
+// write writes to etcd as another process does.
+func (r *rig) write(writes ...core.Write) {
+	_, err := r.etcd.Txn(r.Context(), writes)
+	r.must(err)
+}
+
+// change sends a transaction that the change log needs, and requires an outcome.
+func (r *rig) change(basin string, want core.Outcome) {
+	r.Helper()
+	r.expect(core.Txn(core.Put(keys.Basin(basin), "")), want)
+}
+
+func (r *rig) expect(op core.Op, want core.Outcome) {
+	r.Helper()
+	if got := r.driver.Do(r.Context(), op).Outcome; got != want {
+		r.Errorf("%v: %v, want %v", op, got, want)
+	}
+}
+
+func (r *rig) expectErr(want error) {
+	r.Helper()
+	if err := r.Err(); !errors.Is(err, want) {
+		r.Errorf("the gate says %v, want %v", err, want)
+	}
+}
+
+func (r *rig) has(key string) bool { return r.etcd.snapshot()[key].Rev != 0 }
+
+func (r *rig) setAll(flag func(*bucket) *atomic.Bool, to bool) {
+	for _, b := range r.buckets {
+		flag(b).Store(to)
+	}
+}
+
+func unavailable(b *bucket) *atomic.Bool   { return &b.unavailable }
+func refusesWrites(b *bucket) *atomic.Bool { return &b.refusesWrites }
+
+func TestEveryAcknowledgedChangeIsInTheLog(t *testing.T) {
+	withGate(t, format.Format2, nil, func(r *rig) {
+		r.buckets[0].unavailable.Store(true) // One bucket is enough.
+		var all sync.WaitGroup
+		for i := range 50 {
+			all.Go(func() {
+				time.Sleep(time.Duration(i) * time.Millisecond)
+				name := fmt.Sprintf("b%02d", i)
+				if r.change(name, core.OK); !r.buckets[1].holds(keys.Basin(name)) {
+					r.Errorf("%s is acknowledged, and not in the log", name)
+				}
+			})
+		}
+		all.Wait()
+	})
+}
+
+func TestAnUnloggedChangeIsNeitherAcknowledgedNorRead(t *testing.T) {
+	withGate(t, format.Format2, nil, func(r *rig) {
+		r.setAll(refusesWrites, true)
+		r.change("b", core.Unknown)
+		r.expect(core.Get(keys.Basin("b")), core.Unknown)
+		r.expect(core.Txn(core.Put("other", "")), core.OK)
+		r.setAll(refusesWrites, false)
+		r.expect(core.Get(keys.Basin("b")), core.OK)
+		if !r.buckets[0].holds(keys.Basin("b")) && !r.buckets[1].holds(keys.Basin("b")) {
+			r.Error("the row was read, and is not in the log")
+		}
+	})
+}
+
+func TestNothingIsWrittenBeforeTheFirstCheck(t *testing.T) {
+	withGate(t, format.Format2, func(r *rig) { r.setAll(unavailable, true) }, func(r *rig) {
+		r.expectErr(errUnchecked)
+		r.expect(core.Get(keys.GenerationKey), core.OK)
+		if r.expect(core.Txn(core.Put("other", "")), core.Unknown); r.has("other") {
+			r.Error("an unchecked etcd was written to")
+		}
+		r.setAll(unavailable, false)
+		r.change("b", core.OK)
+		r.expectErr(nil)
+	})
+}
+
+func TestAReconnectionDropsMachinesAndChecksAgain(t *testing.T) {
+	for _, setBack := range []bool{false, true} {
+		withGate(t, format.Format2, nil, func(r *rig) {
+			machine, done := r.ForMachine(r.Context())
+			defer done()
+			old := r.etcd.snapshot()
+			r.change("b", core.OK)
+			synctest.Wait()
+			if setBack {
+				r.etcd.replace(old)
+			}
+			r.etcd.connection.Add(1)
+			r.driver.Do(r.Context(), core.Txn(core.Put("first", "")))
+			if !errors.Is(context.Cause(machine), ErrReconnected) || setBack && r.has("first") {
+				r.Errorf("the machine ends with %v; written: %v", context.Cause(machine), r.has("first"))
+			}
+			synctest.Wait()
+			if !setBack {
+				r.change("c", core.OK)
+				return
+			}
+			r.expectErr(ErrSetBack)
+			if _, err := Open(r.Context(), r.config()); !errors.Is(err, ErrSetBack) {
+				r.Errorf("another process opens with %v", err)
+			}
+		})
+	}
+}
+
+func TestALaterGenerationEndsTheProcess(t *testing.T) {
+	withGate(t, format.Format2, nil, func(r *rig) {
+		r.buckets[1].put(keys.GenerationObject(2), "")
+		time.Sleep(duration(r.Env.Dials.Confirm) + time.Second)
+		r.expectErr(ErrSuperseded)
+		machine, done := r.ForMachine(r.Context())
+		defer done()
+		if cause := context.Cause(machine); !errors.Is(cause, ErrSuperseded) {
+			r.Errorf("a new machine gets %v", cause)
+		}
+		r.expect(core.Get(keys.GenerationKey), core.Unknown)
+	})
+}
+
+func TestAChangeComparesTheClustersRow(t *testing.T) {
+	restored := []core.Write{
+		core.Put(keys.ClusterKey, clusterRow(format.Format2)), core.Put(keys.GenerationKey, format.EncodeGeneration(2, format.Format2)),
+	}
+	for want, writes := range map[error][]core.Write{ErrReplaced: {core.Del(keys.ClusterKey)}, ErrSuperseded: restored} {
+		withGate(t, format.Format2, nil, func(r *rig) {
+			r.write(writes...)
+			if r.change("b", core.Unknown); r.has(keys.Basin("b")) {
+				r.Error("the change has landed")
+			}
+			r.expectErr(want)
+		})
+	}
+}
+
+func TestTheLogAndTheFloorBeginWithFormat2(t *testing.T) {
+	withGate(t, format.Format1, nil, func(r *rig) {
+		floor := func() string { return r.driver.Do(r.Context(), core.Take(core.FloorQueue)).Val }
+		if r.change("b", core.OK); r.has(keys.StampKey) || floor() != fmt.Sprint(int64(math.MaxInt64)) {
+			r.Errorf("in format 1: stamp %v, floor %s", r.has(keys.StampKey), floor())
+		}
+		r.write(core.Put(keys.ClusterKey, clusterRow(format.Format2)))
+		if r.change("c", core.OK); !r.has(keys.StampKey) || floor() != "0" {
+			r.Errorf("in format 2, without a backup: stamp %v, floor %s", r.has(keys.StampKey), floor())
+		}
+		r.expect(core.Txn(core.IfMissing(keys.Basin("c")), core.Put(keys.Basin("c"), "")), core.Conflict)
+		_, missing := r.Backups(r.Context())
+		r.ExpectBackups()
+		if _, nowMissing := r.Backups(r.Context()); missing || !nowMissing {
+			r.Errorf("backups are missing: %v before they are expected, %v after", missing, nowMissing)
+		}
+	})
+}
+
+func TestStoreWritesEndWithTheConfirmation(t *testing.T) {
+	withGate(t, format.Format2, nil, func(r *rig) {
+		var sent []core.Ms
+		create := func() core.Outcome {
+			op := core.Create(core.Obj{Store: "a", Key: "k"}, core.LiteralBody("x"), math.MaxInt64)
+			return r.Perform(r.Context(), op, func(op core.Op) core.Reply {
+				sent = append(sent, op.Until)
+				return core.Reply{}
+			}).Outcome
+		}
+		if got, want := create(), wallClock()+r.Env.Dials.Admission; got != core.OK || sent[0] > want {
+			r.Errorf("%v, until %v, want %d at most", got, sent, want)
+		}
+		r.setAll(unavailable, true)
+		time.Sleep(duration(r.Env.Dials.Admission))
+		if got := create(); got != core.Unknown || len(sent) > 1 {
+			r.Errorf("without a confirmation: %v, sent %v", got, sent)
+		}
+	})
+}
