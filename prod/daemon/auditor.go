@@ -51,7 +51,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	a := &Auditor{id: cfg.ID, done: make(chan struct{})}
 	log := c.Log.With("auditor", cfg.ID)
 	var err error
-	if a.diary, err = auditlog.New(c.checkedMeta(), &c.Dials, WallClock, cfg.ID, log); err != nil {
+	if a.diary, err = auditlog.New(c.checkedMeta(), &c.Dials, c.now, cfg.ID, log); err != nil {
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
 	a.host, err = c.newHost(cfg.ID, cfg.Tally, log, func(o *exec.Options) {

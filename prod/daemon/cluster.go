@@ -46,6 +46,8 @@ type Config struct {
 	Looks            bool  // whoever opens the cluster only looks: nothing is written, not even to find out what a store can do
 	Migrating        bool  // the caller is the migration: streams in format 0 are not refused
 	EtcdQuota        int64 // bytes; counts only if etcd reports no quota; 0 is etcd's default of 2 GiB
+	// Clock is the clock of the process's stars, auditors and sessions; nil is WallClock.
+	Clock func() core.Ms
 }
 
 // Bucket returns the S3 bucket of a store.
@@ -72,6 +74,7 @@ type Cluster struct {
 	Memory *Memory
 
 	identity format.Membership // as it was read at the start
+	clock    func() core.Ms    // nil is WallClock
 	meta     exec.Database
 	s3       *s3store.Endpoint
 	caches   []*s3store.Endpoint
@@ -94,6 +97,14 @@ type Cluster struct {
 
 // WallClock is the clock of every process of production: the wall clock in ms.
 func WallClock() core.Ms { return core.Ms(time.Now().UnixMilli()) }
+
+// now reads the clock of the process.
+func (c *Cluster) now() core.Ms {
+	if c.clock == nil {
+		return WallClock()
+	}
+	return c.clock()
+}
 
 // Open opens a cluster that Init has made. It compares which cluster the metastore and every
 // bucket belong to, probes every store for the abilities that Nova needs, and reads the
@@ -137,11 +148,11 @@ func newCluster(c *Config) (*Cluster, error) {
 	if c.Meta == nil {
 		return nil, errors.New("open the cluster: no metastore given")
 	}
-	if c.S3.Now == nil {
-		c.S3.Now = WallClock
-	}
 	c.Dials = productionDials(c.Dials)
-	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks}
+	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks, clock: c.Clock}
+	if c.S3.Now == nil {
+		c.S3.Now = cl.now
+	}
 	cl.life, cl.end = context.WithCancel(context.Background())
 	return cl, nil
 }
@@ -292,7 +303,7 @@ func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog
 	if tally == nil {
 		tally = &Tally{}
 	}
-	o := exec.Options{Dials: c.Dials, Meta: pressure.Metastore{Metastore: meta, Gauge: &c.pressure}, Space: c.pressure.Space, Stores: c.objects, Now: WallClock, OnNote: countAndLog(tally, log), OnAnswer: tally.measures.answered, Log: log, Incidents: &c.incidents}
+	o := exec.Options{Dials: c.Dials, Meta: pressure.Metastore{Metastore: meta, Gauge: &c.pressure}, Space: c.pressure.Space, Stores: c.objects, Now: c.now, OnNote: countAndLog(tally, log), OnAnswer: tally.measures.answered, Log: log, Incidents: &c.incidents}
 	if c.gate != nil {
 		o.Interceptor = c.gate
 	}

@@ -73,7 +73,7 @@ func (c *Cluster) storeOfWrites(what string) (core.Store, bool) {
 // tryToWrite writes a small object, and deletes it.
 func (c *Cluster) tryToWrite(ctx context.Context, store core.Store) (core.Op, core.Reply, error) {
 	key := s3store.ProbePrefix + strings.ToLower(rand.Text())
-	op := core.Create(core.Obj{Store: store, Key: key}, core.LiteralBody("x"), WallClock()+c.Dials.Admission)
+	op := core.Create(core.Obj{Store: store, Key: key}, core.LiteralBody("x"), c.now()+c.Dials.Admission)
 	r, err := c.objects[store].Do(ctx, op, &exec.Body{N: 1, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader("x")) }})
 	if r.Outcome == core.OK {
 		_, _ = c.objects[store].Delete(ctx, []string{key}) // If it stays, the next process to start deletes it.

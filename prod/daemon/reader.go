@@ -112,7 +112,7 @@ func (s *Session) ReadRecent(ctx context.Context, star *Star, id, from, end uint
 		for i := range chunks {
 			c := &chunks[i]
 			if c.Bytes == nil {
-				bytes, err := s.fetchExtents(ctx, []serve.Extent{c.Extent}, WallClock()+s.c.Dials.PlanTTL)
+				bytes, err := s.fetchExtents(ctx, []serve.Extent{c.Extent}, s.c.now()+s.c.Dials.PlanTTL)
 				if err != nil { // The slot may be gone: then the refs know better.
 					return next, nil
 				}

@@ -67,7 +67,7 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 		cfg.Batch.Buffered = c.Memory.Batches
 	}
 	s.recent = ingest.NewRecent(cfg.ID, c.Memory.Recent)
-	s.batch = ingest.NewBatcher(s.ctx, cfg.Batch, WallClock, s.recent, s.giveRequest)
+	s.batch = ingest.NewBatcher(s.ctx, cfg.Batch, c.now, s.recent, s.giveRequest)
 	s.retryAfter = time.Duration(c.Dials.BackoffFirst) * time.Millisecond
 	ttl := min(c.Dials.SessionTTL, starTTL)
 	var err error
