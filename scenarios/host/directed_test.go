@@ -156,7 +156,7 @@ func TestCountingDoesNotWaitForEtcd(t *testing.T) {
 	bubble(t, 1, func(l Life) Report {
 		ctx := context.Background()
 		r := l.begin()
-		u := r.user(0, "w")
+		u := r.caller()
 		u.create(ctx, &stream{number: 0, class: core.Standard})
 		c := r.open(ctx, &process{name: "watched"})
 		defer c.Close()
@@ -212,9 +212,9 @@ func TestSilentClientsDoNotHoldUpTheEnd(t *testing.T) {
 	bubble(t, 1, func(l Life) Report {
 		ctx := context.Background()
 		r := l.begin()
-		u, s := r.user(0, "w"), &stream{number: 0, class: core.Standard}
+		u, s := r.caller(), &stream{number: 0, class: core.Standard}
 		u.create(ctx, s)
-		_, name := s.now()
+		name := s.name()
 		if _, err := u.c.Stream(basin, name).Append(ctx, batch("one")); err != nil {
 			t.Fatal(err)
 		}

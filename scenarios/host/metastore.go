@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -30,6 +31,11 @@ var errLost = errors.New("the network lost it")
 // call sends one request to the metastore. What was sent may land though its sender
 // has gone.
 func (d *database) call(ctx context.Context, op core.Op, lease string) (core.Reply, error) {
+	return d.callAnd(ctx, op, lease, func() {})
+}
+
+// callAnd is call that also runs a function, under the lock of the stores, as the request lands.
+func (d *database) callAnd(ctx context.Context, op core.Op, lease string, also func()) (core.Reply, error) {
 	unknown := core.Reply{Outcome: core.Unknown}
 	d.p.thaw()
 	if ctx.Err() != nil {
@@ -57,14 +63,19 @@ func (d *database) call(ctx context.Context, op core.Op, lease string) (core.Rep
 	landed := make(chan core.Reply, 1)
 	d.net.landing.Go(func() {
 		time.Sleep(way.there)
-		landed <- d.s.applyAt(d.address, connection, op, world.When{Admitted: now(), Session: lease})
+		d.s.locked(func() {
+			landed <- d.s.applyAt(d.address, connection, op, world.When{Admitted: now(), Session: lease})
+			also()
+		})
 	})
 	select {
 	case r := <-landed:
 		if way.unanswered {
 			return unknown, errLost
 		}
-		time.Sleep(way.back)
+		if sleep(ctx, way.back); ctx.Err() != nil {
+			return unknown, ctx.Err()
+		}
 		d.p.thaw()
 		if r.Outcome == core.Unknown {
 			return r, errLost
@@ -102,6 +113,20 @@ func (d *database) Count(ctx context.Context, from, end string) (int64, error) {
 	return int64(len(r.Rows)), err
 }
 
+// Space reports how full the metastore is; see pressure.Source.
+func (d *database) Space(context.Context) (space core.Space, alarm bool, err error) {
+	const quota = 100 << 20
+	if d.net.during(metastoreAway) {
+		return space, false, errLost
+	}
+	space.Quota = quota
+	if d.net.lasts(metastoreNearlyFull) {
+		space.InUse = d.net.percentFull.Load() * quota / 100
+	}
+	d.s.locked(func() { alarm = d.s.at(d.address).Meta.NoSpace() })
+	return space, alarm, nil
+}
+
 // Session begins a session; see exec.Database.
 func (d *database) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
 	s := &session{database: d, ttl: ttl, log: log, name: d.net.name()}
@@ -128,18 +153,14 @@ type session struct {
 // Get reads rows at one revision.
 func (s *session) Get(ctx context.Context, ks []string) ([]core.Reply, error) {
 	rs := make([]core.Reply, len(ks))
-	r, err := s.call(ctx, core.Get(ks[0]), "")
-	if r.Outcome == core.Unknown {
-		for i := range rs {
-			rs[i] = r
+	r, err := s.callAnd(ctx, core.Get(ks[0]), "", func() {
+		for i, k := range ks {
+			op := core.Get(k)
+			rs[i] = s.s.at(s.address).Apply(&op, world.When{Now: now()})
 		}
-		return rs, err
-	}
-	s.s.mu.Lock()
-	defer s.s.mu.Unlock()
-	for i, k := range ks {
-		op := core.Get(k)
-		rs[i] = s.s.at(s.address).Apply(&op, world.When{Now: now()})
+	})
+	if r.Outcome == core.Unknown {
+		return slices.Repeat([]core.Reply{r}, len(ks)), err
 	}
 	return rs, nil
 }

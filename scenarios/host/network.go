@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"nova/core"
 )
 
 // fault is one kind of thing that goes wrong around a process.
@@ -23,24 +25,37 @@ const (
 	auditorKilled
 	metastoreAway
 	storeAway
-	storeHung       // it takes requests, and never answers
-	storeEmpty      // another server answers at its address
-	refusedOnce     // 403
-	busyOnce        // 503
-	bodyBroke       // an answer ended half-way
-	clientLeft      // half-way through a request
-	clientCut       // a star's answer is lost, with the connection
-	starCut         // a star cannot reach the metastore, and its clients can reach the star
-	numFaults   int = iota
+	storeHung      // it takes requests, and never answers
+	storeEmpty     // another server answers at its address
+	refusedOnce    // 403
+	busyOnce       // 503
+	bodyBroke      // an answer ended half-way
+	clientLeft     // half-way through a request
+	clientCut      // a star's answer is lost, with the connection
+	starCut        // a star cannot reach the metastore, and its clients can reach the star
+	starRestarted  // in good order
+	slowAnswer     // so that requests end out of order
+	keyRefused     // one key of a multi-delete is refused, or left out of the answer
+	pageCut        // a listing has fewer keys than were asked for
+	completeFailed // the end of an upload is answered with 200 and an error
+	bucketAway     // one bucket of several
+	cacheAway
+	metastoreReconnected // all connections to it are lost
+	metastoreFull
+	metastoreNearlyFull
+	numFaults int = iota
 )
 
 var faultNames = [numFaults]string{"slow request", "request lost", "answer lost", "landed late", "keep-alive broke", "process froze",
-	"star killed", "auditor killed", "metastore away", "store away", "store hung", "store empty", "refused once", "busy once", "body broke", "client left", "client cut", "star cut"}
+	"star killed", "auditor killed", "metastore away", "store away", "store hung", "store empty", "refused once", "busy once", "body broke", "client left", "client cut", "star cut",
+	"star restarted", "slow answer", "key refused", "page cut", "complete failed", "bucket away", "cache away",
+	"metastore reconnected", "metastore full", "metastore nearly full"}
 
 func (f fault) String() string { return faultNames[f] }
 
 // odds is how often a request is struck, in parts of a thousand.
-var odds = map[fault]int{slowRequest: 20, requestLost: 8, answerLost: 8, landedLate: 6, keepAliveBroke: 15, refusedOnce: 2, busyOnce: 4, bodyBroke: 10, clientCut: 5}
+var odds = map[fault]int{slowRequest: 20, requestLost: 8, answerLost: 8, landedLate: 6, keepAliveBroke: 15, refusedOnce: 2, busyOnce: 4, bodyBroke: 10, clientCut: 5,
+	clientLeft: 30, slowAnswer: 20, keyRefused: 150, pageCut: 100, completeFailed: 100}
 
 // network is what lies between the processes of a run, and what goes wrong there.
 type network struct {
@@ -49,6 +64,9 @@ type network struct {
 	names   atomic.Int64
 	silent  atomic.Bool    // the metastore takes requests, and answers none
 	landing sync.WaitGroup // what a server is still at, whoever waits for it
+
+	percentFull atomic.Int64           // during metastoreNearlyFull
+	awayBucket  atomic.Pointer[string] // during bucketAway
 
 	mu    sync.Mutex
 	rng   *rand.Rand
@@ -153,6 +171,9 @@ func (n *network) way() way {
 	if n.strikes(slowRequest) {
 		w.there += n.between(0, 800*time.Millisecond)
 	}
+	if n.strikes(slowAnswer) {
+		w.back += n.between(0, 300*time.Millisecond)
+	}
 	w.lost, w.unanswered = n.strikes(requestLost), n.strikes(answerLost)
 	return w
 }
@@ -167,6 +188,7 @@ func (n *network) metaWay(p *process) way {
 // process is one process of the cluster, as far as the network sees it.
 type process struct {
 	name   string
+	ahead  core.Ms      // of the true time, by its clock
 	runs   atomic.Bool  // it has opened the cluster, and not ended
 	frozen atomic.Int64 // until this true time, in ns
 	cut    atomic.Int64 // from the metastore, until this true time, in ns

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
@@ -14,7 +15,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/prod/client"
+	"nova/prod/budget"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/journal"
@@ -23,7 +24,7 @@ import (
 	"nova/prod/streams"
 )
 
-// buckets are the buckets of each class.
+// buckets are those of each class, unless the shape of a run has others.
 var buckets = [core.Classes][]string{core.Standard: {"std", "std2"}, core.Express: {"exp"}}
 
 func storesOf(buckets [core.Classes][]string) (all core.Stores) {
@@ -49,23 +50,31 @@ func dials() core.Dials {
 type run struct {
 	seed  uint64
 	dials core.Dials
+	shape shape
 	bytes float64 // a second, that pass through each auditor at most
 	s     *stores
 	net   *network
 	s3    *door
+	cache *door
 	empty *door // another server, with empty buckets of the same names
 	log   *slog.Logger
 	turns *journal.Journal
 	rng   *rand.Rand
 
 	told *ledger
+	// disturbed has the names whose streams may be deleted or moved under their requests. The lock
+	// of the stores guards it.
+	disturbed map[string]bool
+
+	admin      credential
+	tokensFile string // "": stars allow everything
 
 	stars    []*node
 	auditors []*node
 
 	outside, serving, auditing group
 
-	sent, in, failed atomic.Int64
+	throughCache atomic.Int64 // requests
 }
 
 // node is the place of one process: when that ends, another takes it.
@@ -75,7 +84,7 @@ type node struct {
 	p     atomic.Pointer[process]
 	door  atomic.Pointer[door]
 	star  atomic.Pointer[daemon.Star] // that of the first class it serves
-	kill  chan struct{}               // a token has the process die
+	kill  chan fault                  // ends the process
 }
 
 // openWithin is when a process that has not come up is given up, and begun anew.
@@ -85,21 +94,39 @@ const openWithin = 5 * time.Second
 func (r *run) config(p *process) daemon.Config {
 	r.s.mu.Lock()
 	defer r.s.mu.Unlock()
-	return daemon.Config{
-		Meta: &database{s: r.s, net: r.net, p: p, address: r.s.address}, Dials: r.dials, Buckets: buckets, Log: r.log.With("process", p.name),
-		S3: s3store.Config{URL: "http://s3", AccessKey: "key", SecretKey: "secret", Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			to := r.s3
-			if r.net.lasts(storeEmpty) {
-				to = r.empty
-			}
-			w, err := to.dial(ctx, p)
-			if err != nil {
-				return nil, err
-			}
-			r.net.joined(w)
-			return w, nil
-		}},
+	c := daemon.Config{
+		Meta: &database{s: r.s, net: r.net, p: p, address: r.s.address}, Dials: r.dials, Buckets: r.shape.buckets,
+		Log: r.log.With("process", p.name), Clock: func() core.Ms { return now() + p.ahead },
+		S3: s3store.Config{URL: "http://s3", AccessKey: "key", SecretKey: "secret"},
 	}
+	c.S3.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return r.dialStore(ctx, p, address) }
+	if r.shape.cache && strings.HasPrefix(p.name, "auditor") {
+		c.Caches = []string{"http://cache"}
+	}
+	return c
+}
+
+// dialStore connects a process to the buckets, or to the cache before them.
+func (r *run) dialStore(ctx context.Context, p *process, address string) (net.Conn, error) {
+	to := r.s3
+	if strings.HasPrefix(address, "cache:") {
+		to = r.cache
+	} else if r.net.lasts(storeEmpty) {
+		to = r.empty
+	}
+	w, err := to.dial(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	r.net.joined(w)
+	return w, nil
+}
+
+// serve serves at a door until ctx ends.
+func serve(ctx context.Context, at *door, h http.Handler) {
+	srv := &http.Server{Handler: h, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
+	context.AfterFunc(ctx, func() { _ = srv.Close() })
+	_ = srv.Serve(at) // It ends only by Close.
 }
 
 // open opens the cluster for a process, as long as it takes.
@@ -109,7 +136,7 @@ func (r *run) open(ctx context.Context, p *process) *daemon.Cluster {
 		c, err := daemon.Open(within, r.config(p))
 		cancel()
 		if err == nil {
-			c.Journal = r.turns
+			c.Journal, c.Memory = r.turns, r.shape.memory()
 			return c
 		}
 		r.log.Info("a process could not open the cluster", "process", p.name, "err", err)
@@ -132,6 +159,7 @@ func sleep(ctx context.Context, d time.Duration) {
 func (r *run) keep(ctx context.Context, n *node, live func(ctx context.Context, n *node, p *process, c *daemon.Cluster)) {
 	for life := 1; ctx.Err() == nil; life++ {
 		p := &process{name: fmt.Sprintf("%s#%d", n.name, life)}
+		p.ahead = core.Ms(r.net.between(0, time.Duration(r.shape.skew))) - r.shape.skew/2
 		n.p.Store(p)
 		if c := r.open(ctx, p); c != nil {
 			p.runs.Store(true)
@@ -143,7 +171,7 @@ func (r *run) keep(ctx context.Context, n *node, live func(ctx context.Context, 
 	}
 }
 
-// star is the life of a star's process. It ends in good order with ctx.
+// star is the life of a star's process. It ends in good order with ctx, or when it is restarted.
 func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) {
 	sess, err := c.NewSession(nil)
 	if err != nil {
@@ -154,10 +182,17 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	end.Session = sess
 	var started [core.Classes]atomic.Pointer[daemon.Star]
 	service := streams.New(sess, func(c core.Class) *daemon.Star { return started[c].Load() })
-	others := r.toStars(p)
+	var tokens *front.Tokens
+	if r.tokensFile != "" {
+		if tokens, err = front.ReadTokens(r.tokensFile, c.Log); err != nil {
+			r.s.blame(err.Error())
+			return
+		}
+	}
+	others := r.toStars(p, r.shape.http1)
 	defer others.CloseIdleConnections()
 	srv := &http.Server{ReadHeaderTimeout: 10 * time.Second, ErrorLog: slog.NewLogLogger(r.log.Handler(), slog.LevelInfo), Handler: front.New(front.Config{
-		Service: service, Ending: end.Begun(), Stars: others, Log: c.Log,
+		Service: service, Ending: end.Begun(), Stars: others, Log: c.Log, Tokens: tokens,
 		Memory: front.Memory{
 			Requests: c.Memory.Requests, Bodies: c.Memory.Bodies, Answers: c.Memory.Answers,
 			ForwardedRequests: c.Memory.ForwardedRequests, ForwardedBodies: c.Memory.ForwardedBodies,
@@ -166,7 +201,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	front.Speak(srv)
 	end.Doors = []daemon.Door{srv}
 	for _, class := range n.class {
-		star, err := c.StartStar(daemon.StarConfig{ID: n.name + "-" + class.String(), Class: class, URL: "http://" + n.name})
+		star, err := c.StartStar(daemon.StarConfig{ID: n.name + "-" + class.String(), Class: class, URL: "http://" + n.name, Batch: r.shape.batch})
 		if err != nil {
 			r.s.blame("a star did not start: " + err.Error())
 			return
@@ -177,44 +212,53 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	n.star.Store(end.Stars[0])
 	d := newDoor(p)
 	d.loses = func() bool { return r.net.strikes(clientCut) }
+	end.Listeners = []io.Closer{d}
 	n.door.Store(d)
 	var all sync.WaitGroup
 	all.Go(func() { _ = srv.Serve(d) })
 	life, stop := context.WithCancel(context.Background())
 	all.Go(func() { keepBasins(life, service, c.Log) })
-	ended, killed := make(chan struct{}, len(end.Stars)), make(chan struct{})
+	all.Go(func() { service.SweepTokens(life, c.Log) })
+	ended := make(chan struct{}, len(end.Stars))
 	for _, s := range end.Stars {
 		all.Go(func() { <-s.Done(); ended <- struct{}{} })
 	}
-	go func() {
-		select {
-		case <-n.kill:
-		case <-ended: // the process ends as well, and answers first who waits
-			within, cancel := context.WithTimeout(context.Background(), time.Second)
-			defer cancel()
-			_ = srv.Shutdown(within)
-		case <-ctx.Done():
-			return
-		}
-		close(killed)
-	}()
-	dead, cancel := context.WithCancel(context.Background())
-	cancel()
+	how := starRestarted
 	select {
-	case <-killed:
-		stop()
-		_ = srv.Close()
-		for _, s := range end.Stars {
-			s.Kill()
-		}
-		_ = sess.Close(dead)
+	case how = <-n.kill:
+	case <-ended: // As in production, the process ends with any of its stars.
 	case <-ctx.Done():
-		stop()
-		if err := end.Run(); err != nil {
-			r.s.blame("a star's process did not end in good order: " + err.Error())
-		}
+	}
+	stop()
+	if how == starKilled {
+		crash(srv, end)
+	} else if err := end.Run(); err != nil && (r.shape.weather != stormy || !r.net.faulty.Load() && ctx.Err() != nil) {
+		r.s.blame("a star's process did not end in good order: " + err.Error())
 	}
 	all.Wait()
+	if r.shape.weather == calm {
+		r.checkReturned(c.Memory)
+	}
+}
+
+// crash ends a star's process as a kill does.
+func crash(srv *http.Server, parts *daemon.Shutdown) {
+	dead, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = srv.Close()
+	for _, s := range parts.Stars {
+		s.Kill()
+	}
+	_ = parts.Session.Close(dead)
+}
+
+// checkReturned requires that a process without requests holds no memory for them.
+func (r *run) checkReturned(m *daemon.Memory) {
+	for i, pool := range []*budget.Pool{m.Requests, m.Bodies, m.ForwardedRequests, m.ForwardedBodies, m.Answers, m.Reads} {
+		if n := pool.UsedBytes(); n > 0 {
+			r.s.blame(fmt.Sprintf("a star has ended, and %d bytes of its pool %d are still lent", n, i))
+		}
+	}
 }
 
 // keepBasins has the basin of all streams stand, and deletes basins that are marked.
@@ -261,9 +305,10 @@ func (n *node) dial(ctx context.Context, caller *process) (net.Conn, error) {
 
 // toStars carries requests of a process to the stars, whose nodes' names are their hosts. A
 // client is no process: nil.
-func (r *run) toStars(from *process) *http.Transport {
+func (r *run) toStars(from *process, http1 bool) *http.Transport {
 	var p http.Protocols
-	p.SetUnencryptedHTTP2(true)
+	p.SetHTTP1(http1)
+	p.SetUnencryptedHTTP2(!http1)
 	return &http.Transport{Protocols: &p, DisableCompression: true, IdleConnTimeout: time.Minute, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 		host, _, _ := net.SplitHostPort(address)
 		for _, n := range r.stars {
@@ -273,18 +318,4 @@ func (r *run) toStars(from *process) *http.Transport {
 		}
 		return nil, fmt.Errorf("no star has the address %s", address)
 	}}
-}
-
-// client is a client of some stars, over connections of its own. It asks the first one first.
-func (r *run) client(stars ...*node) (*client.Client, *http.Transport) {
-	var hosts []string
-	for _, n := range stars {
-		hosts = append(hosts, n.name)
-	}
-	over := r.toStars(nil)
-	c, err := client.New(strings.Join(hosts, ","), client.Over(over), client.Patience(3*time.Second))
-	if err != nil {
-		panic(err)
-	}
-	return c, over
 }

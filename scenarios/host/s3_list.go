@@ -17,7 +17,7 @@ type entry struct {
 	LastModified string
 }
 
-func (b *bucketServer) list(q *request) responder {
+func (b *bucketServer) list(q *s3Request) responder {
 	v := q.r.URL.Query()
 	out := struct {
 		XMLName               xml.Name `xml:"ListBucketResult"`
@@ -42,6 +42,9 @@ func (b *bucketServer) list(q *request) responder {
 	if most == 0 {
 		most = 1000
 	}
+	if b.net.strikes(pageCut) {
+		most = 1
+	}
 	after := max(v.Get("start-after"), v.Get("continuation-token"))
 	op := core.List(core.Store(q.bucket), v.Get("prefix"), after, most)
 	if _, own := ownKey(v.Get("prefix")); own {
@@ -61,7 +64,7 @@ func (b *bucketServer) list(q *request) responder {
 	return document(out)
 }
 
-func (b *bucketServer) uploads(q *request) responder {
+func (b *bucketServer) uploads(q *s3Request) responder {
 	prefix := q.r.URL.Query().Get("prefix")
 	out := struct {
 		XMLName     xml.Name `xml:"ListMultipartUploadsResult"`
@@ -82,7 +85,7 @@ func (b *bucketServer) uploads(q *request) responder {
 	return document(out)
 }
 
-func (b *bucketServer) deleteMany(q *request) responder {
+func (b *bucketServer) deleteMany(q *s3Request) responder {
 	var in struct{ Object []struct{ Key string } }
 	if err := xml.Unmarshal([]byte(q.body), &in); err != nil {
 		return q.error(http.StatusBadRequest, "MalformedXML", err.Error())
@@ -90,8 +93,15 @@ func (b *bucketServer) deleteMany(q *request) responder {
 	out := struct {
 		XMLName xml.Name `xml:"DeleteResult"`
 		Deleted []struct{ Key string }
+		Error   []struct{ Key, Code string }
 	}{}
 	for _, o := range in.Object {
+		if b.net.strikes(keyRefused) {
+			if b.net.between(0, 1) == 0 {
+				out.Error = append(out.Error, struct{ Key, Code string }{o.Key, "InternalError"})
+			}
+			continue
+		}
 		if b.apply(q, core.Delete(core.Obj{Store: core.Store(q.bucket), Key: o.Key})).Outcome == core.OK {
 			out.Deleted = append(out.Deleted, struct{ Key string }{o.Key})
 		}

@@ -21,9 +21,9 @@ func TestAReadLeavesNothingOut(t *testing.T) {
 	bubble(t, 1, func(l Life) Report {
 		ctx := context.Background()
 		r := l.begin()
-		u, s := r.user(0, "w"), &stream{number: 0, class: core.Standard}
+		u, s := r.caller(), &stream{number: 0, class: core.Standard}
 		u.create(ctx, s)
-		_, name := s.now()
+		name := s.name()
 		if _, err := u.c.Stream(basin, name).Append(ctx, batch("one")); err != nil {
 			t.Fatal(err)
 		}
@@ -66,11 +66,11 @@ func TestARefusedLineHidesNothing(t *testing.T) {
 	bubble(t, 1, func(l Life) Report {
 		ctx := context.Background()
 		r := l.begin()
-		u, s := r.user(0, "w"), &stream{number: 0, class: core.Standard}
+		u, s := r.caller(), &stream{number: 0, class: core.Standard}
 		u.create(ctx, s)
-		_, name := s.now()
+		name := s.name()
 		a, err := u.appendLines(ctx, name, `{"body":"one"}`+"\n"+`{"body":"two"}`+"\n{\n"+`{"body":"four"}`)
-		if !isCode(err, s2.CodeBadJSON) || a != (appendAnswer{records: 2, end: 2}) {
+		if !isCode(err, s2.CodeBadJSON) || a.Records == nil || *a.Records != 2 || a.Undecided != 0 || a.Start.SeqNum != 0 || a.End.SeqNum != 2 {
 			t.Errorf("two lines are in before one that is no record, and the answer is %+v, %v", a, err)
 		}
 		u.done()
@@ -85,9 +85,9 @@ func TestARecordWithoutAnAnswerMayBeIn(t *testing.T) {
 	bubble(t, 1, func(l Life) Report {
 		ctx := context.Background()
 		r := l.begin()
-		u, s := r.user(0, "w"), &stream{number: 0, class: core.Standard}
+		u, s := r.caller(), &stream{number: 0, class: core.Standard}
 		u.create(ctx, s)
-		_, name := s.now()
+		name := s.name()
 		if _, err := u.c.Stream(basin, name).Append(ctx, batch("one")); err != nil {
 			t.Fatal(err)
 		}

@@ -52,8 +52,10 @@ func (w *wire) Read(p []byte) (int, error) {
 func (w *wire) Write(p []byte) (int, error) {
 	w.owner.thaw()
 	if w.loses != nil && w.loses() {
-		w.breakOff()
-		return len(p), nil // The other end never hears of it.
+		_, _ = w.out.write(p[:len(p)/2]) // Either way the other end never gets the rest.
+		w.out.finish(io.ErrUnexpectedEOF)
+		w.in.finish(syscall.ECONNRESET)
+		return len(p), nil
 	}
 	return w.out.write(p)
 }
@@ -164,7 +166,12 @@ func newDoor(server *process) *door {
 // dial connects to the server behind the door.
 func (d *door) dial(ctx context.Context, caller *process) (*wire, error) {
 	near, far := connect(caller, d.server)
-	far.loses = d.loses
+	near.loses, far.loses = d.loses, d.loses
+	select {
+	case <-d.shut:
+		return nil, syscall.ECONNREFUSED
+	default:
+	}
 	select {
 	case d.calls <- far:
 		return near, nil

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -22,6 +23,7 @@ type search struct {
 
 	taken, passed, failed atomic.Uint64
 	processor             atomic.Int64 // nanoseconds of all runs
+	coverage              coverage
 }
 
 // runSeeds prints each failure with the command that repeats it, and then a summary.
@@ -36,6 +38,11 @@ func (s *search) runSeeds(ctx context.Context) error {
 		return fmt.Errorf("interrupted after %d seeds", s.passed.Load()+s.failed.Load())
 	case s.failed.Load() > 0:
 		return fmt.Errorf("%d seeds failed, %d passed", s.failed.Load(), s.passed.Load())
+	}
+	if s.cover {
+		if err := s.coverage.report(os.Stdout, s.root); err != nil {
+			return err
+		}
 	}
 	verdict := "passed"
 	if s.twice {
@@ -107,6 +114,10 @@ func (s *search) runOnce(ctx context.Context, seed uint64, trace string) error {
 		}
 		args = append(args, "-trace="+path)
 	}
+	profile := filepath.Join(s.scratch, fmt.Sprint(seed, ".cover"))
+	if s.cover {
+		args = append(args, "-test.coverprofile="+profile)
+	}
 	cmd := exec.CommandContext(ctx, s.binary, args...)
 	cmd.Dir = filepath.Join(s.root, "scenarios/host")
 	out, err := cmd.CombinedOutput()
@@ -116,7 +127,14 @@ func (s *search) runOnce(ctx context.Context, seed uint64, trace string) error {
 	if err != nil {
 		return fmt.Errorf("%w\n%.6000s", err, out)
 	}
-	return nil
+	if !s.cover {
+		return nil
+	}
+	text, err := os.ReadFile(profile)
+	if err != nil {
+		return err
+	}
+	return errors.Join(s.coverage.add(string(text)), os.Remove(profile))
 }
 
 // compareTraces reports the first line in which two traces differ.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -33,6 +34,25 @@ func TestAToolchainInTheModuleCacheIsRefused(t *testing.T) {
 	_, err := toolchain{GOROOT: "/mod/golang.org/toolchain", GOMODCACHE: "/mod"}.editedFiles()
 	if err == nil || !strings.Contains(err.Error(), "module cache") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestCoverageIsTheUnionOfTheSeeds(t *testing.T) {
+	root := t.TempDir()
+	if err := os.WriteFile(filepath.Join(root, "x.go"), []byte("one\ntwo\nif err != nil {\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var c coverage
+	for _, counts := range []string{"10", "01"} {
+		profile := fmt.Sprintf("mode: set\nnova/x.go:1.1,1.3 1 %c\nnova/x.go:2.1,2.3 2 %c\nnova/x.go:3.15,4.1 1 0\n", counts[0], counts[1])
+		if err := c.add(profile); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var out strings.Builder
+	const want = "not entered: x.go:3: if err != nil {\n 75.0% of    4 statements: .\n 75.0% of    4 statements: all\n"
+	if err := c.report(&out, root); err != nil || out.String() != want {
+		t.Errorf("%v:\n%s", err, &out)
 	}
 }
 

@@ -1,0 +1,156 @@
+package host
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"nova/internal/model"
+	"nova/prod/s2"
+)
+
+// reading is a read, and what it has brought.
+type reading struct {
+	ask     s2.Read
+	media   s2.Media
+	began   time.Time
+	records []s2.SequencedRecord // of text: only bodies
+	arrived []time.Time          // of each record
+	tails   []s2.Position
+	err     error
+	prompt  bool // nothing is wrong in the cluster, so a follower gets each record soon
+}
+
+// promptly is how soon a follower gets an acknowledged record while nothing is wrong.
+const promptly = 2 * time.Second
+
+func (d *reading) answer() answer {
+	a := answer{what: fmt.Sprintf("a read of %s as %s", d.ask.Query().Encode(), d.media.ContentType()), judge: d.judge}
+	for _, r := range d.records {
+		if d.media != s2.Text {
+			a.reaches, a.stamps = max(a.reaches, r.SeqNum+1), append(a.stamps, r.Position)
+		}
+	}
+	for _, tail := range d.tails {
+		a.reaches, a.stamps = max(a.reaches, tail.SeqNum), append(a.stamps, lastRecord(tail)...)
+	}
+	return a
+}
+
+// judge requires a state of the model in which the read, begun there, brings what it has brought.
+func (d *reading) judge(ref *reference, a answer) error {
+	for _, tail := range d.tails {
+		if err := ref.judgeTail(a.window, tail); err != nil {
+			return err
+		}
+	}
+	states, err := ref.states(a.window), errors.New("the model has no state for it")
+	if len(states) == 0 {
+		return err
+	}
+	gone, mayBeGone := ref.l.watermarks(ref.id, a.window)
+	mayBeGone = max(mayBeGone, states[len(states)-1].Trim)
+	for _, state := range slices.Backward(states) {
+		if err = d.judgeFrom(ref, state, gone, mayBeGone); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+// shows reports whether a record is part of an answer in the read's form.
+func (d *reading) shows(r *s2.SequencedRecord) bool {
+	_, isCommand := r.Command()
+	return !isCommand || d.media != s2.Text
+}
+
+// start returns where the read begins in a state, and whether that is beyond the tail.
+func (d *reading) start(ref *reference, state model.State) (seq uint64, beyond bool) {
+	switch d.ask.From {
+	case s2.FromSeqNum:
+		return min(d.ask.Start, state.Next), d.ask.Start > state.Next
+	case s2.FromTimestamp:
+		for seq < state.Next && ref.records[seq].Timestamp < d.ask.Start {
+			seq++
+		}
+		return seq, d.ask.Start > state.Timestamp
+	case s2.FromTail:
+		seq = state.Next
+		for left := d.ask.Start; left > 0 && seq > 0; {
+			if seq--; d.shows(&ref.records[seq]) {
+				left--
+			}
+		}
+	}
+	return seq, false
+}
+
+// judgeFrom compares the read with one that begins in a state. The records below gone were trimmed
+// before it, and those below mayBeGone may have been trimmed by its end.
+func (d *reading) judgeFrom(ref *reference, state model.State, gone, mayBeGone uint64) error {
+	next, beyond := d.start(ref, state)
+	unary := d.media == s2.JSON || d.media == s2.Protobuf
+	bounded := unary || d.ask.Count != nil || d.ask.Bytes != nil || d.ask.Until != nil
+	waits := d.ask.Wait != nil && *d.ask.Wait > 0
+	if _, outOfRange := errors.AsType[*s2.OutOfRange](d.err); outOfRange {
+		if beyond && !d.ask.Clamp || bounded && !waits && (next == state.Next || mayBeGone >= state.Next) {
+			return nil
+		}
+		return fmt.Errorf("it is out of range, and the model begins it at %d of %d", next, state.Next)
+	}
+	if d.err == nil && (beyond && !d.ask.Clamp || bounded && !waits && next == state.Next) {
+		return fmt.Errorf("it is served, and the model has it out of range at %d", state.Next)
+	}
+	var size uint64
+	fits := func(count int, r *s2.SequencedRecord) bool {
+		return (d.ask.Count == nil || uint64(count) < *d.ask.Count) &&
+			(d.ask.Bytes == nil || size+uint64(r.MeteredSize()) <= *d.ask.Bytes) &&
+			(d.ask.Until == nil || r.Timestamp < *d.ask.Until)
+	}
+	next = max(next, gone)
+	for i := range d.records {
+		got, end := &d.records[i], uint64(len(ref.records))
+		for next < end && !d.same(got, &ref.records[next]) && (next < mayBeGone || !d.shows(&ref.records[next])) {
+			next++
+		}
+		if next >= end || !d.same(got, &ref.records[next]) {
+			return fmt.Errorf("its record %d is %v %.30q, which is not the model's at %d", i, got.Position, got.Body, next)
+		}
+		if !fits(i, &ref.records[next]) {
+			return fmt.Errorf("record %d is beyond its bounds", next)
+		}
+		acked := ref.sources[next].ackedAt
+		if d.prompt && !acked.IsZero() && d.arrived[i].Sub(acked) > promptly && d.arrived[i].Sub(d.began) > promptly {
+			return fmt.Errorf("record %d came %v after its acknowledgement", next, d.arrived[i].Sub(acked))
+		}
+		size += uint64(ref.records[next].MeteredSize())
+		next++
+	}
+	if d.err != nil || unary && len(d.records) > 0 && len(d.tails) == 0 { // One batch may stop short.
+		return nil
+	}
+	owed := state.Next
+	for _, tail := range d.tails {
+		owed = max(owed, tail.SeqNum)
+	}
+	for ; next < owed; next++ {
+		switch r := &ref.records[next]; {
+		case !d.shows(r):
+		case !fits(len(d.records), r):
+			return nil
+		case next >= mayBeGone:
+			return fmt.Errorf("it ends at %d as if that were all, and there are records to %d", next, owed)
+		}
+	}
+	return nil
+}
+
+func (d *reading) same(got, want *s2.SequencedRecord) bool {
+	if d.media == s2.Text {
+		return d.shows(want) && bytes.Equal(got.Body, want.Body)
+	}
+	sameHeader := func(a, b s2.Header) bool { return bytes.Equal(a.Name, b.Name) && bytes.Equal(a.Value, b.Value) }
+	return got.Position == want.Position && bytes.Equal(got.Body, want.Body) && slices.EqualFunc(got.Headers, want.Headers, sameHeader)
+}

@@ -1,0 +1,93 @@
+package host
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"nova/core"
+	"nova/prod/budget"
+	"nova/prod/daemon"
+)
+
+func newRand(seed, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, stream)) }
+
+// weather is what goes wrong in a run.
+type weather int
+
+const (
+	stormy   weather = iota // everything
+	restarts                // stars are restarted in good order, and nothing else
+	calm                    // nothing: so no request may fail
+)
+
+// maxSkew is the largest Dials.Skew of a run.
+const maxSkew = 200
+
+// shape is the configuration of a run's cluster. The zero value is that of the directed tests.
+type shape struct {
+	weather weather
+	buckets [core.Classes][]string
+	tokens  bool    // stars have a tokens file
+	cache   bool    // auditors delete through the object cache
+	http1   bool    // stars forward by HTTP/1.1, as in production
+	skew    core.Ms // between the clocks of two processes, at most
+	batch   daemon.BatchLimits
+	// Bytes of Memory.Recent, ReadCache, Reads, Answers and Requests; 0 is the default.
+	recent, readCache, reads, answers, requests int64
+	scanPage, spansPerRow, deleteBatch          int // dials; 0 is the default
+}
+
+// drawShape draws a configuration in which any size limit may be small.
+func drawShape(seed uint64) shape {
+	rng := newRand(seed, 3)
+	return shape{
+		weather: pick(rng, stormy, stormy, stormy, restarts, calm),
+		buckets: [core.Classes][]string{
+			core.Standard: []string{"std", "std2", "std22"}[:pick(rng, 1, 1, 2, 2, 3)],
+			core.Express:  []string{"exp", "exp2"}[:pick(rng, 1, 1, 1, 2)],
+		},
+		tokens: pick(rng, false, true), cache: pick(rng, false, false, true), http1: pick(rng, false, true, true),
+		skew: pick[core.Ms](rng, 0, 40, maxSkew),
+		batch: daemon.BatchLimits{
+			Slot: pick[int64](rng, 0, 0, 600, 4<<10), Buffered: pick[int64](rng, 0, 0, 2<<10, 16<<10),
+			Flying: pick(rng, 0, 0, 1, 2), PerSecond: pick(rng, 0, 20, 40), Linger: pick(rng, 0, time.Millisecond),
+		},
+		recent: pick[int64](rng, 0, 1, 1, 4<<10), readCache: pick[int64](rng, 0, 1, 4<<10),
+		reads: pick[int64](rng, 0, 0, 1, 600<<10), answers: pick[int64](rng, 0, 0, 40<<10),
+		requests: pick[int64](rng, 0, 0, 0, 1<<20),
+		scanPage: pick(rng, 0, 0, 8), spansPerRow: pick(rng, 0, 2), deleteBatch: pick(rng, 0, 2),
+	}
+}
+
+// adjust applies the shape to the dials.
+func (s *shape) adjust(d *core.Dials) {
+	if s.skew > d.Skew {
+		d.Skew = s.skew
+		d.RequestLife = d.Admission + d.Service + 2*d.Skew
+		d.ReadGrace, d.OrphanGrace = 2*d.RequestLife+20, d.RequestLife+100
+		d.PlanTTL, d.FooterLife = d.ReadGrace/2, d.ReadGrace/2-d.Skew-20
+	}
+	shrink(&d.ScanPage, s.scanPage)
+	shrink(&d.SpansPerRow, s.spansPerRow)
+	shrink(&d.DeleteBatch, s.deleteBatch)
+}
+
+func shrink[T int | int64](limit *T, to T) {
+	if to > 0 {
+		*limit = to
+	}
+}
+
+// memory is that of one process.
+func (s *shape) memory() *daemon.Memory {
+	m := daemon.NewMemory(daemon.ProcessMemory)
+	shrink(&m.Recent, s.recent)
+	shrink(&m.ReadCache, s.readCache)
+	pools := []**budget.Pool{&m.Reads, &m.Answers, &m.Requests}
+	for i, size := range []int64{s.reads, s.answers, s.requests} {
+		if size > 0 {
+			*pools[i] = budget.NewPool(size)
+		}
+	}
+	return m
+}
