@@ -15,6 +15,9 @@ import (
 
 const goldenScripts = "./scenarios/golden"
 
+// seededHost stands for the tests of scenarios/host as make host builds them.
+const seededHost = "./scenarios/host/seeded"
+
 // checks runs the models, scripts and tests that mutants name.
 type checks struct {
 	*Builds
@@ -30,6 +33,8 @@ func (c *checks) survives(ctx context.Context, i int, k killer) error {
 		return c.model(ctx, i, k.name)
 	case byScript:
 		return c.test(ctx, i, goldenScripts, `Test\w+/`+k.name, nil)
+	case byHost:
+		return c.test(ctx, i, seededHost, "TestTheHostKeepsItsWord", []string{"-runs=1", "-first=" + k.name})
 	case byTest:
 		return c.test(ctx, i, k.pkg, k.name, k.flags)
 	}
@@ -86,6 +91,9 @@ func (c *checks) testBinary(ctx context.Context, overlay, pkg string) (string, e
 		binary := filepath.Join(c.scratch, fmt.Sprintf("%d.test", len(c.binaries)))
 		c.binaries[key] = sync.OnceValues(func() (string, error) {
 			cmd := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", binary, pkg)
+			if pkg == seededHost {
+				cmd = exec.CommandContext(ctx, "go", "run", pkg, "-overlay", overlay, "-build", binary)
+			}
 			cmd.Dir = c.root
 			if out, err := cmd.CombinedOutput(); err != nil {
 				return "", fmt.Errorf("build the tests of %s: %w\n%s", pkg, err, out)

@@ -64,7 +64,7 @@ func build(ctx context.Context, root, scratch string, sources map[string]string,
 		return "", err
 	}
 	for _, m := range drawn {
-		texts[m.file] = blend(m.file, sources[m.file], drawn)
+		texts[m.file] = coreTarget.blend(m.file, sources[m.file], drawn)
 	}
 	// Amend changes a transaction that exists, so the filter of core.Txn does not see its writes.
 	const amendFile, amended = "core/backup/changes.go", "slices.Concat(txn, copies, stamp())"
@@ -74,6 +74,21 @@ func build(ctx context.Context, root, scratch string, sources map[string]string,
 		}
 		texts[amendFile] = strings.Replace(text, amended, "core.Txn("+amended+"...).Txn", 1)
 	}
+	overlay, err := writeOverlay(root, scratch, texts)
+	if err != nil {
+		return "", err
+	}
+	binary := filepath.Join(scratch, "worker")
+	cmd := exec.CommandContext(ctx, "go", "build", "-overlay", overlay, "-o", binary, "./"+self)
+	cmd.Dir = root
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build the mutants: %w\n%s", err, out)
+	}
+	return binary, nil
+}
+
+// writeOverlay writes files that replace those of the module, and returns the overlay that lists them.
+func writeOverlay(root, scratch string, texts map[string]string) (string, error) {
 	replace := map[string]string{}
 	for file, text := range texts {
 		at := filepath.Join(scratch, strings.ReplaceAll(file, "/", "~"))
@@ -82,18 +97,10 @@ func build(ctx context.Context, root, scratch string, sources map[string]string,
 			return "", err
 		}
 	}
-	overlay, binary := filepath.Join(scratch, "overlay.json"), filepath.Join(scratch, "worker")
 	text, err := json.Marshal(struct{ Replace map[string]string }{replace})
 	if err != nil {
 		return "", err
 	}
-	if err := os.WriteFile(overlay, text, 0o600); err != nil {
-		return "", err
-	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-overlay", overlay, "-o", binary, "./"+self)
-	cmd.Dir = root
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build the mutants: %w\n%s", err, out)
-	}
-	return binary, nil
+	overlay := filepath.Join(scratch, "overlay.json")
+	return overlay, os.WriteFile(overlay, text, 0o600)
 }

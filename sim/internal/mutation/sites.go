@@ -9,12 +9,26 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
 
-// packages lists the folders of core that are mutated.
-var packages = []string{"admin", "backup", "duty", "plan", "protocol", "restore", "serve"}
+// target is the code that a sample is drawn from.
+type target struct {
+	packages []string
+	switches string // the package that has the mutants' switches in a blended build
+}
+
+var (
+	coreTarget = target{switches: "nova/core", packages: []string{
+		"core/admin", "core/backup", "core/duty", "core/plan", "core/protocol", "core/restore", "core/serve",
+	}}
+	hostTarget = target{switches: "nova/" + hostSwitchesFolder, packages: []string{
+		"prod/daemon/internal/gate", "prod/daemon/internal/ingest", "prod/daemon/internal/readahead",
+		"prod/front", "prod/streams",
+	}}
+)
 
 // operator is a kind of mutation.
 type operator string
@@ -50,15 +64,15 @@ var (
 )
 
 // readSites returns every site of the mutated packages, and their sources by file.
-func readSites(root string) (sites []site, sources map[string]string, err error) {
+func (t target) readSites(root string) (sites []site, sources map[string]string, err error) {
 	sources = map[string]string{}
-	for _, pkg := range packages {
-		entries, err := os.ReadDir(filepath.Join(root, "core", pkg))
+	for _, pkg := range t.packages {
+		entries, err := os.ReadDir(filepath.Join(root, pkg))
 		if err != nil {
 			return nil, nil, err
 		}
 		for _, e := range entries {
-			file := "core/" + pkg + "/" + e.Name()
+			file := pkg + "/" + e.Name()
 			if !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
 				continue
 			}
@@ -163,13 +177,13 @@ func (s *site) wrapping(n int) (before, after string) {
 }
 
 // blend returns a file's source with all its mutants, each behind a switch.
-func blend(file, src string, mutants []site) string {
+func (t target) blend(file, src string, mutants []site) string {
 	type insertion struct {
 		at, order int
 		text      string
 	}
-	clause := "package " + filepath.Base(filepath.Dir(file)) + "\n"
-	all := []insertion{{strings.Index(src, clause) + len(clause) - 1, 0, `; import mutated "nova/core"`}}
+	clause := regexp.MustCompile(`(?m)^package \w+$`).FindStringIndex(src)
+	all := []insertion{{clause[1], 0, fmt.Sprintf("; import mutated %q", t.switches)}}
 	for n, m := range mutants {
 		if m.file == file {
 			before, after := m.wrapping(n)
