@@ -40,8 +40,9 @@ type Star struct {
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	done   chan struct{} // closed when the machine has ended
-	err    error         // why, once done is closed
+	done   chan struct{}  // closed when the machine has ended
+	err    error          // why, once done is closed
+	polls  sync.WaitGroup // They use the driver, which may be closed as soon as done is.
 
 	giving  sync.RWMutex // read-locked from a request's entry in waiting until it is queued
 	lastID  atomic.Uint64
@@ -77,8 +78,8 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	}
 	s.queue, s.tails = s.host.driver.QueueNamed(serve.Queue), tails.NewGatherer()
 	go s.tails.Run(s.ctx, s.sendTails)
-	go s.keepRegistered(time.Duration(ttl) * time.Millisecond / 3)
-	go s.pollEmptyHints()
+	s.polls.Go(func() { s.keepRegistered(time.Duration(ttl) * time.Millisecond / 3) })
+	s.polls.Go(s.pollEmptyHints)
 	go s.runMachine(func() error {
 		s.enableNotices() // If this fails, the star takes leases until keepRegistered succeeds.
 		m := &serve.Star{Name: cfg.ID, Class: cfg.Class, URL: cfg.URL}
@@ -101,6 +102,7 @@ func (s *Star) runMachine(drive func() error) {
 	s.cancel(err)
 	answers.Wait()
 	s.batch.Wait()
+	s.polls.Wait()
 	s.err = err
 	close(s.done)
 }
