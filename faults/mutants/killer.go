@@ -20,9 +20,10 @@ const (
 // killer is a check that must fail under a mutant.
 type killer struct {
 	kind  killerKind
-	name  string   // of the model, script or test; or the host's seed
+	name  string   // of the model, script or test
 	pkg   string   // of the test, as in ./core/duty
 	flags []string // for the test's binary
+	seeds []string // of the host: one of them must fail, since a seed's run changes with the code
 }
 
 // parseKiller parses the value of a killed-by header.
@@ -31,12 +32,14 @@ func parseKiller(text string) (killer, error) {
 	k, args := killer{kind: killerKind(kind)}, strings.Fields(rest)
 	switch {
 	case k.kind == bySeeds && len(args) == 0:
-	case (k.kind == byModel || k.kind == byScript || k.kind == byHost) && len(args) == 1:
+	case (k.kind == byModel || k.kind == byScript) && len(args) == 1:
 		k.name = args[0]
+	case k.kind == byHost && len(args) > 0:
+		k.seeds = args
 	case k.kind == byTest && len(args) >= 2 && strings.HasPrefix(args[0], "./"):
 		k.pkg, k.name, k.flags = args[0], args[1], args[2:]
 	default:
-		const want = "seeds, model NAME, script NAME, host SEED, or test ./PACKAGE NAME [FLAGS]"
+		const want = "seeds, model NAME, script NAME, host SEED..., or test ./PACKAGE NAME [FLAGS]"
 		return killer{}, fmt.Errorf("killed-by %q: want %s", text, want)
 	}
 	return k, nil

@@ -34,11 +34,21 @@ func (c *checks) survives(ctx context.Context, i int, k killer) error {
 	case byScript:
 		return c.test(ctx, i, goldenScripts, `Test\w+/`+k.name, nil)
 	case byHost:
-		return c.test(ctx, i, seededHost, "TestTheHostKeepsItsWord", []string{"-runs=1", "-first=" + k.name})
+		return c.hostSeeds(ctx, i, k.seeds)
 	case byTest:
 		return c.test(ctx, i, k.pkg, k.name, k.flags)
 	}
 	return nil
+}
+
+// hostSeeds runs seeds of the host until one fails under mutant i.
+func (c *checks) hostSeeds(ctx context.Context, i int, seeds []string) (err error) {
+	for _, seed := range seeds {
+		if err = c.test(ctx, i, seededHost, "TestTheHostKeepsItsWord", []string{"-runs=1", "-first=" + seed}); err == nil {
+			break
+		}
+	}
+	return err
 }
 
 // model searches a bounded model, which must violate an invariant that mutant i names.

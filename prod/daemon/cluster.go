@@ -48,6 +48,8 @@ type Config struct {
 	EtcdQuota        int64 // bytes; counts only if etcd reports no quota; 0 is etcd's default of 2 GiB
 	// Clock is the clock of the process's stars, auditors and sessions; nil is WallClock.
 	Clock func() core.Ms
+	// Unprobed skips the probe of what the stores can do. It is for stores that are known to pass.
+	Unprobed bool
 }
 
 // Bucket returns the S3 bucket of a store.
@@ -150,6 +152,7 @@ func newCluster(c *Config) (*Cluster, error) {
 	}
 	c.Dials = productionDials(c.Dials)
 	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks, clock: c.Clock}
+	cl.unprobed = c.Unprobed
 	if c.S3.Now == nil {
 		c.S3.Now = cl.now
 	}

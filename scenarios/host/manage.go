@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"time"
 
 	"nova/core"
 	"nova/core/format"
@@ -99,7 +101,14 @@ func (u *user) configure(method, basin, name string, s settings) {
 	x.expect(basin, name, func(l *ledger, w window) bool { return l.hadSettings(basin, name, w, s) })
 }
 
-// deleteStream deletes the stream that has a name now, and no successor.
+func (u *user) showStream(basin, name string) {
+	var got s2.StreamConfig
+	x := call(u, request{method: http.MethodGet, path: streamPath(name), basin: basin}, "", &got)
+	x.expect(basin, name, func(l *ledger, w window) bool { return l.hadSettings(basin, name, w, settingsOf(got)) })
+}
+
+// deleteStream deletes the stream that has a name now, and no successor. Others ask for the stream
+// meanwhile, so that some do between the deletion and its entry in the change log.
 func (u *user) deleteStream(basin, name string) {
 	var id uint64
 	u.r.s.locked(func() {
@@ -107,6 +116,15 @@ func (u *user) deleteStream(basin, name string) {
 		id = version{val: row.Val}.streamID()
 		u.r.told.asks(law.Ask{Stream: id, Delete: true})
 	})
+	var others sync.WaitGroup
+	defer others.Wait()
+	for i := 0; i < 6 && id != 0; i++ {
+		other := &user{r: u.r, rng: newRand(u.rng.Uint64(), 0), over: u.over, credential: u.credential}
+		others.Go(func() {
+			other.pause(30 * time.Millisecond)
+			other.showStream(basin, name)
+		})
+	}
 	header := []string{"If-Match", strconv.FormatUint(id, 10)}
 	x := call[nothing](u, request{method: http.MethodDelete, path: streamPath(name), basin: basin, header: header}, "", nil)
 	if s2.HasCode(x.err, s2.CodeStreamNotFound) {
@@ -146,9 +164,7 @@ func (u *user) manage() {
 	case 2:
 		u.configure(http.MethodPatch, in, name, s)
 	case 3:
-		var got s2.StreamConfig
-		x := call(u, request{method: http.MethodGet, path: streamPath(name), basin: in}, "", &got)
-		x.expect(in, name, func(l *ledger, w window) bool { return l.hadSettings(in, name, w, settingsOf(got)) })
+		u.showStream(in, name)
 	case 4:
 		u.deleteStream(in, name)
 	case 5:

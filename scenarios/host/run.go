@@ -96,7 +96,7 @@ func (r *run) config(p *process) daemon.Config {
 	defer r.s.mu.Unlock()
 	c := daemon.Config{
 		Meta: &database{s: r.s, net: r.net, p: p, address: r.s.address}, Dials: r.dials, Buckets: r.shape.buckets,
-		Log: r.log.With("process", p.name), Clock: func() core.Ms { return now() + p.ahead },
+		Log: r.log.With("process", p.name), Clock: func() core.Ms { return now() + p.ahead }, Unprobed: r.shape.unprobed,
 		S3: s3store.Config{URL: "http://s3", AccessKey: "key", SecretKey: "secret"},
 	}
 	c.S3.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return r.dialStore(ctx, p, address) }
