@@ -34,7 +34,7 @@ func (r *rig) setEntry(change func(e *format.Entry)) {
 	es := append([]format.Entry(nil), h.Entries...)
 	change(&es[0])
 	h.Entries = es
-	r.PutRow(h.Key, h.Ref.Encode())
+	r.PutRow(h.Key, h.Encode())
 }
 
 // Spec R37: A probe costs one ranged GET of the footer

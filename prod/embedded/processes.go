@@ -227,7 +227,7 @@ func (p *Process) answers(ctx context.Context, url string) error {
 		}
 		select {
 		case <-p.child.Done():
-			return fmt.Errorf("the server ended: %s", p.child.Wait())
+			return errors.Join(errors.New("the server ended"), p.child.Wait())
 		case <-ctx.Done():
 			return fmt.Errorf("wait for %s to answer: %w", url, ctx.Err())
 		case <-ticker.C:
