@@ -58,7 +58,7 @@ func (s *Sim) beginRowDamage(e *Effect) {
 		most--
 		return most > 0
 	})
-	if keys == nil || s.Dials.BackupEvery > 0 { // A backup would keep the damage for good.
+	if keys == nil {
 		return
 	}
 	key := keys[s.tape.Choose(len(keys))]

@@ -40,9 +40,10 @@ type Effect struct {
 type stage uint8
 
 const (
-	stageSent    stage = iota // the effect lands
-	stageLanded               // the reply is delivered
-	stageWaiting              // none yet: a wait, a take from an empty queue, or a slow request
+	stageSent     stage = iota // the effect lands
+	stageLanded                // the reply is delivered
+	stageWithheld              // none yet: a gate keeps the reply
+	stageWaiting               // none yet: a wait, a take from an empty queue, or a slow request
 )
 
 // HasLanded reports whether the next move is that the reply is delivered.
@@ -72,6 +73,9 @@ func (s *Sim) addEffect(p *Proc, sent *core.Effect, step uint32) {
 	s.Laws.EffectSent(s, e)
 	s.Count.Ops[e.Op.Kind]++
 	s.countFullTxn(&e.Op)
+	if !s.passesGate(e) {
+		return
+	}
 	switch e.Op.Kind {
 	case core.KWait:
 		s.beginWait(e)

@@ -115,7 +115,9 @@ func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 	if r.Outcome == core.NoSpace {
 		s.countFault(faults.NoSpace)
 	}
-	s.damageReply(op, &r)
+	if !e.OfGate() { // A backup would keep the damage for good.
+		s.damageReply(op, &r)
+	}
 	if op.Kind == core.KFetch {
 		s.tellActorOfFetch(p, op, &r)
 	}
@@ -147,6 +149,9 @@ func (s *Sim) tellActorOfFetch(p *Proc, op *core.Op, r *core.Reply) {
 // deliverReply lets the process take a turn with the reply. After a turn that has counted a note,
 // the process may be cut (crashpoint.go).
 func (s *Sim) deliverReply(e *Effect) {
+	if s.isWithheld(e) {
+		return
+	}
 	p := e.Proc
 	s.endEffect(e)
 	s.Count.Effects++

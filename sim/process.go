@@ -22,6 +22,7 @@ type Proc struct {
 	ID   string // "star-0/2": the actor's second start; records use this name, for the number depends on all other starts
 
 	root     core.Machine // nil: the process has ended
+	gate     Gate         // steps root; nil: there is none
 	exchange core.Exchange
 	queues   map[string]*requestQueue // by name
 	inFlight []*Effect                // sent, and no reply delivered yet
@@ -59,6 +60,9 @@ func (s *Sim) StartProcess(a Actor) *Proc {
 	s.running[a.Name()] = p
 	s.keepAlive(p)
 	p.root = a.NewMachine(p)
+	if s.NewGate != nil {
+		p.gate = s.NewGate(p, p.root)
+	}
 	s.Logf(p, "start", "")
 	p.exchange.Now = p.Clock()
 	if s.namesSteps() {
@@ -79,7 +83,11 @@ func (s *Sim) nameProcess(p *Proc) {
 
 // takeTurn steps the process's machine, and puts the effects that the machine sends in flight.
 func (s *Sim) takeTurn(p *Proc, t core.Turn) {
-	done := p.root.Step(t)
+	root := p.root
+	if p.gate != nil {
+		root = p.gate
+	}
+	done := root.Step(t)
 	s.Count.Turns++
 	if !p.exchange.Consumed() {
 		s.BreakLaw(law.Contract, "%s: the machine did not take the reply at %s: it has dropped the part of itself that asked", p.Name, p.exchange.Event.Path)
@@ -220,6 +228,9 @@ type (
 // queue ("gc"), or "star", "create" and so on; "" if the actor does not say. A boundary and a role
 // are a crash point (package boundaries).
 func (p *Proc) Role(at core.Path) string {
+	if p.gate != nil && at.Branch(0) >= GateBranch {
+		return p.gate.Role(at.Branch(0))
+	}
 	if a, ok := p.Actor.(RoleNamer); ok {
 		return a.Role(at)
 	}

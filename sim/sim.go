@@ -75,13 +75,15 @@ type Clients interface {
 // Sim is one run. Dials and Plan are those of the run: what Config gives, or what was drawn.
 type Sim struct {
 	Config
-	Dials       core.Dials
-	Plan        faults.Plan
-	Stores      core.Stores
-	World       *world.World // the object stores and the metastore
-	Laws        Laws
-	Choices     Choices
-	Count       Count
+	Dials   core.Dials
+	Plan    faults.Plan
+	Stores  core.Stores
+	World   *world.World // the object stores and the metastore
+	Laws    Laws
+	Choices Choices
+	Count   Count
+	// NewGate returns the gate of a new process, or nil. A scene that keeps backups sets it.
+	NewGate     func(*Proc, core.Machine) Gate
 	StartedCast []CastMember // actors that the scene has started first
 
 	given   Config // as it was given to New
@@ -147,7 +149,7 @@ func New(c Config) *Sim {
 		s.Dials = *c.Dials
 	}
 	if c.Restores {
-		s.enableBackups()
+		s.enableRestores()
 	}
 	if draw := s.tape.Choose(4); s.Config.Effects == 0 {
 		s.Config.Effects = [...]int{4000, 2000, 8000, 20000}[draw]

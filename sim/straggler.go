@@ -13,12 +13,12 @@ import (
 // Straggles reports whether the effect is a straggler.
 func (e *Effect) Straggles() bool { return e.straggles }
 
-// mayStraggle reports whether an effect writes a slot, a fence or a settled object. Runs with backups
+// mayStraggle reports whether an effect writes a slot, a fence or a settled object. Runs with restores
 // leave the last out: a restore can lose its intent (docs/decisions/0120-stragglers.md).
 func (s *Sim) mayStraggle(e *Effect) bool {
 	op := &e.Op
 	return s.Dials.LateSweep > 0 && op.IsStore() && op.Until >= e.sentAt &&
-		(strings.HasPrefix(op.Key, keys.SlotsPrefix) || s.Dials.BackupEvery == 0 && strings.HasPrefix(op.Key, "data/"))
+		(strings.HasPrefix(op.Key, keys.SlotsPrefix) || !s.LosesMetastore() && strings.HasPrefix(op.Key, "data/"))
 }
 
 // drawStraggler makes a straggler of half of the writes, and returns in how many ms it lands, or 0.

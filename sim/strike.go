@@ -95,7 +95,7 @@ func (s *Sim) changesSomething(k faults.Kind, e *Effect) bool {
 func (s *Sim) CutProcess(p *Proc) {
 	s.Logf(p, "cut", "%d effects in flight", len(p.inFlight))
 	for _, e := range p.inFlight {
-		if e.ended || e.stage == stageLanded || !e.Op.Mutates() || s.breach != nil {
+		if e.ended || e.stage == stageLanded || e.stage == stageWithheld || !e.Op.Mutates() || s.breach != nil {
 			continue
 		}
 		fate, over := s.Choices.FateOf(e)

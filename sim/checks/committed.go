@@ -64,9 +64,8 @@ func (m *commits) chain(way *chainChunks) *chainCommits {
 // commitBelow notes that all slots below end are committed.
 func (m *commits) commitBelow(way *chainChunks, end uint64) {
 	for c := m.chain(way); uint64(len(c.changes)) < end; {
-		if n := uint64(len(c.changes)); way.uncommitted[n] != nil {
-			m.fresh = append(m.fresh, way.uncommitted[n])
-			delete(way.uncommitted, n)
+		if n := uint64(len(c.changes)); way.slots[n] != nil {
+			m.fresh = append(m.fresh, way.slots[n])
 		}
 		c.changes = append(c.changes, m.changes)
 	}

@@ -28,6 +28,10 @@ type Judge struct {
 	trims  trims
 	late   Stragglers
 
+	lost   bool           // the metastore is: see Suspend
+	ofGate bool           // the turn under way has a reply for a gate
+	kept   []world.Change // see ofMachines; kept for its memory
+
 	observers []Observer
 }
 
@@ -40,7 +44,21 @@ func NewJudge(s *sim.Sim, l *Ledger) *Judge {
 }
 
 // WorldChanged judges changes of the world.
-func (j *Judge) WorldChanged(s *sim.Sim, op *core.Op, cs []world.Change) {
+func (j *Judge) WorldChanged(s *sim.Sim, _ *core.Op, all []world.Change) {
+	switch cs := j.ofMachines(all); {
+	case j.lost:
+		j.followBuckets(s, cs)
+	case len(cs) > 0:
+		j.judgeChanges(s, cs)
+	}
+	for _, o := range j.observers {
+		if o.AllChanges != nil {
+			o.AllChanges(all)
+		}
+	}
+}
+
+func (j *Judge) judgeChanges(s *sim.Sim, cs []world.Change) {
 	j.law.SetTime(s.Now())
 	j.law.AllowSpread(s.Clocks().Spread())
 	j.batch = j.batch[:0]
@@ -49,6 +67,7 @@ func (j *Judge) WorldChanged(s *sim.Sim, op *core.Op, cs []world.Change) {
 		j.law.Apply(c)
 		j.late.Changed(s, &cs[i])
 		j.bodies.changed(s, &cs[i])
+		judgeOnlyCopy(s, &cs[i])
 		if why := PrematureDecommission(&s.World.Meta, &cs[i]); why != "" {
 			s.BreakLaw(law.Drains, "%s", why)
 		}
@@ -88,10 +107,13 @@ func (j *Judge) check(s *sim.Sim) {
 
 // Acked tells that a client was told that a chunk is safe.
 func (j *Judge) Acked(s *sim.Sim, c *Chunk) {
+	if j.lost {
+		return
+	}
 	if why := j.ledger.whyLate(c); why != "" {
 		s.BreakLaw(law.Acked, "%s", why)
 	}
-	j.law.Apply(law.Change{Kind: law.Acknowledged, Ack: law.Ack{Stream: c.Stream, First: c.First, Count: c.Count, CRC: c.CRC}})
+	j.law.Apply(c.acknowledged())
 	j.check(s)
 }
 
@@ -156,7 +178,7 @@ func lawObject(st core.Store, o *world.Object) law.Object {
 	return x
 }
 
-// Snapshot returns a world as nova verify sees it.
+// Snapshot returns a world as nova verify sees it: without backups and the change log.
 func Snapshot(w *world.World) *law.Snapshot {
 	var sn law.Snapshot
 	for i := range w.Meta.Len() {
@@ -164,7 +186,9 @@ func Snapshot(w *world.World) *law.Snapshot {
 	}
 	for _, b := range w.Buckets() {
 		for i := range b.Len() {
-			sn.Objects = append(sn.Objects, lawObject(b.Name, b.Object(i)))
+			if o := b.Object(i); HoldsRecords(o.Key) {
+				sn.Objects = append(sn.Objects, lawObject(b.Name, o))
+			}
 		}
 		for _, u := range b.Uploads() {
 			sn.Uploads = append(sn.Uploads, law.Upload{Store: b.Name, Key: u.Key, ID: u.ID})

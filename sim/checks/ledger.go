@@ -23,6 +23,8 @@ type Chunk struct {
 	Terms  serve.Terms
 	Acked  bool
 	First  uint64 // the number of its first record; set once it is acknowledged
+
+	lost bool // a person has accepted the loss of its slot
 }
 
 // Ledger is what the clients know: what they have submitted, and what they were told is safe.
@@ -39,7 +41,7 @@ type Ledger struct {
 // chainChunks is the slots of one chain.
 type chainChunks struct {
 	constKey, headKey string
-	uncommitted       map[uint64]*world.Object // by number
+	slots             map[uint64]*world.Object // by number
 }
 
 // slotPlace is a slot that has held a blob.
@@ -59,7 +61,7 @@ func (l *Ledger) chain(key string) *chainChunks {
 	prefix := key[:strings.LastIndexByte(key, '/')+1]
 	c := l.chains[prefix]
 	if c == nil {
-		c = &chainChunks{constKey: prefix + keys.PartConst, headKey: prefix + keys.PartHead, uncommitted: map[uint64]*world.Object{}}
+		c = &chainChunks{constKey: prefix + keys.PartConst, headKey: prefix + keys.PartHead, slots: map[uint64]*world.Object{}}
 		l.chains[prefix] = c
 	}
 	return c
@@ -126,7 +128,7 @@ func (l *Ledger) noteSlot(c *world.Change) {
 	if err != nil || t.Kind != format.SlotObject {
 		return
 	}
-	l.chain(c.Key).uncommitted[slot] = c.Object
+	l.chain(c.Key).slots[slot] = c.Object
 	for i := range t.Footer.Len() {
 		k := t.Footer.Chunk(i)
 		b := c.Object.Body.Slice(k.Off, k.Len)

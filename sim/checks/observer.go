@@ -9,11 +9,12 @@ import (
 
 // Observer hears what a Judge has judged. Any function may be nil.
 type Observer struct {
-	Sent      func(e *sim.Effect)
-	Replied   func(e *sim.Effect, r *core.Reply)
-	Noted     func(p *sim.Proc, n *core.Note)
-	Changed   func(cs []world.Change)
-	Committed func(slot *world.Object) // once for each slot, in the order of its chain
+	Sent       func(e *sim.Effect)
+	Replied    func(e *sim.Effect, r *core.Reply)
+	Noted      func(p *sim.Proc, n *core.Note)
+	Changed    func(cs []world.Change)
+	AllChanges func(cs []world.Change)  // also those of gates, and while the metastore is lost
+	Committed  func(slot *world.Object) // once for each slot, in the order of its chain
 }
 
 // Observe adds an observer.
@@ -21,6 +22,9 @@ func (j *Judge) Observe(o Observer) { j.observers = append(j.observers, o) }
 
 // ReplyDelivered tells the observers of a reply.
 func (j *Judge) ReplyDelivered(e *sim.Effect, r *core.Reply) {
+	if j.ofGate = !j.judges(e); j.ofGate {
+		return
+	}
 	for _, o := range j.observers {
 		if o.Replied != nil {
 			o.Replied(e, r)
@@ -30,6 +34,9 @@ func (j *Judge) ReplyDelivered(e *sim.Effect, r *core.Reply) {
 
 // NoteCounted tells the observers of a note.
 func (j *Judge) NoteCounted(p *sim.Proc, n *core.Note) {
+	if j.ofGate || p.IsOld() {
+		return
+	}
 	for _, o := range j.observers {
 		if o.Noted != nil {
 			o.Noted(p, n)
@@ -39,6 +46,7 @@ func (j *Judge) NoteCounted(p *sim.Proc, n *core.Note) {
 
 // LossAccepted tells that an operator accepts the loss of a slot.
 func (j *Judge) LossAccepted(slot law.Loss) {
+	j.ledger.noteAccepted(slot)
 	j.law.Apply(law.Change{Kind: law.LossAccepted, Loss: slot})
 }
 

@@ -49,6 +49,9 @@ func newReads() reads {
 
 // EffectSent judges a process as it sends an effect.
 func (j *Judge) EffectSent(s *sim.Sim, e *sim.Effect) {
+	if !j.judges(e) {
+		return
+	}
 	j.Budget.Sent(s, e)
 	j.reads.sent(s, e)
 	j.tellSent(e)

@@ -25,7 +25,7 @@ func (b *Budget) Sent(s *sim.Sim, e *sim.Effect) {
 		b.most = mostInFlight(&s.Dials)
 	}
 	s.Count.LawChecks[law.Budget]++
-	if len(p.InFlight()) > b.most {
+	if len(p.InFlight()) > b.most && ofMachine(p) > b.most {
 		s.BreakLaw(law.Budget, "%s has %d effects in flight, more than any of its widths allow (%d)", p.Name, len(p.InFlight()), b.most)
 	}
 	root := p.Role(e.Path)
@@ -40,6 +40,16 @@ func (b *Budget) Sent(s *sim.Sim, e *sim.Effect) {
 			return
 		}
 	}
+}
+
+// ofMachine returns how many effects a process has in flight beside those of its gate.
+func ofMachine(p *sim.Proc) (n int) {
+	for _, e := range p.InFlight() {
+		if !e.OfGate() {
+			n++
+		}
+	}
+	return n
 }
 
 // mostInFlight returns how many effects a process may have in flight: for each queue, each
@@ -66,7 +76,7 @@ func (b *Budget) countLanes(e *sim.Effect, level int, leaf bool) int {
 next:
 	for _, o := range e.Proc.InFlight() {
 		switch {
-		case o.Path.Len() < level || leaf && (o.Path.Len() != level || kindOfLane(&o.Op) != kindOfLane(&e.Op)):
+		case o.OfGate() || o.Path.Len() < level || leaf && (o.Path.Len() != level || kindOfLane(&o.Op) != kindOfLane(&e.Op)):
 			continue
 		}
 		for i := range level - 1 {
@@ -183,7 +193,7 @@ func dutyGroup(s *sim.Sim, queue string, op *core.Op) group {
 func settleGroup(s *sim.Sim, op *core.Op) group {
 	d, stores := &s.Dials, replicas(s)
 	switch kindOfLane(op) {
-	case core.KReadRange:
+	case core.KReadRange, core.KList:
 		return group{"FootersAbreast, or replicas", max(d.FootersAbreast, stores, stores*d.SlotsAhead), true}
 	case core.KGet:
 		return group{"StreamsPerTxn, three times", max(3*d.StreamsPerTxn, wideLanes(d)), true}

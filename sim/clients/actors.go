@@ -30,6 +30,8 @@ type verb struct {
 	basin  serve.ClearBasin
 	end    core.Verdict
 
+	answered func() // called as the verb ends; may be nil
+
 	lift     *sim.Request // of a policy that will be lifted: its request, which says when
 	causedBy *sim.Request // the earlier request from which this one follows, or nil
 }
@@ -60,7 +62,7 @@ func (r *reading) step(t core.Turn, v *verb) core.Verdict {
 		if end := r.plan.Step(t, v.env, v.stream, v.to, r.records()); end != core.Done {
 			return end
 		}
-		if r.judge != nil {
+		if r.judge != nil && r.judge.IsJudged() {
 			r.judge.Planned(&r.plan)
 		}
 		r.planned, r.until = true, min(t.Now+r.hold, r.plan.Until)
@@ -81,6 +83,14 @@ func (r *reading) step(t core.Turn, v *verb) core.Verdict {
 }
 
 func (v *verb) Step(t core.Turn) bool {
+	done := v.step(t)
+	if done && v.answered != nil {
+		v.answered()
+	}
+	return done
+}
+
+func (v *verb) step(t core.Turn) bool {
 	if v.createsMany() {
 		return v.many.Step(t, v.env, v.specs(), v.to%2)
 	}
@@ -119,9 +129,11 @@ func (a *verbActor) Role(core.Path) string { return verbRoles[a.v.kind] }
 var verbRoles = map[sim.RequestKind]string{sim.AskCreate: "create", sim.AskTrim: "trim", sim.AskDelete: "delete", sim.AskPolicy: "policy", sim.AskServe: "read",
 	sim.AskSeek: "seek", sim.AskDeleteBasin: "basin"}
 
-// Timekeeping: the clock of a deletion or a policy does no more than date a marker.
+// Timekeeping: the clock of a deletion or a policy does no more than date a marker, unless a gate
+// needs it.
 func (a *verbActor) Timekeeping() sim.Timekeeping {
-	return sim.Timekeeping{OnlyDatesMarkers: a.v.kind == sim.AskDelete || a.v.kind == sim.AskDeleteBasin || a.v.kind == sim.AskPolicy}
+	dates := a.v.kind == sim.AskDelete || a.v.kind == sim.AskDeleteBasin || a.v.kind == sim.AskPolicy
+	return sim.Timekeeping{OnlyDatesMarkers: dates && a.w.cluster == nil}
 }
 
 func (a *verbActor) NewMachine(p *sim.Proc) core.Machine {
@@ -143,14 +155,14 @@ func (a *verbActor) ProcessEnded(p *sim.Proc, cut bool) {
 	v := a.v
 	p.Sim.Logf(p, "ended", "%s of stream %d: cut=%v %s", v.kind, v.stream, cut, v.end)
 	if v.createsMany() {
-		a.endCreateMany(cut)
+		a.endCreateMany(!cut && a.w.oracleOf(p) != nil)
 		return
 	}
 	if v.create.ID != 0 {
 		a.w.addStream(v.create.ID, v.spec, a.name)
 	}
 	switch {
-	case cut || a.w.oracle == nil:
+	case cut || a.w.oracleOf(p) == nil:
 	case v.end != core.Done:
 		a.call.GaveUp(v.stream, v.end)
 	case v.kind == sim.AskCreate:
@@ -172,13 +184,16 @@ func (a *verbActor) ProcessEnded(p *sim.Proc, cut bool) {
 
 // Fetched judges the bytes that a reader has fetched.
 func (a *verbActor) Fetched(_ *sim.Proc, op *core.Op, out core.Outcome, body world.Body) {
-	if r := &a.v.read; r.judge != nil {
+	if r := &a.v.read; r.judge != nil && r.judge.IsJudged() {
 		r.judge.Fetched(&r.plan, op, out, body)
 	}
 }
 
 // startVerb starts a client that carries out a verb.
 func (w *Workload) startVerb(s *sim.Sim, v *verb) {
+	if !w.cluster.TakesClients() || !w.cluster.Serves() && v.spec.Bucket == basinName {
+		return
+	}
 	w.serial++
 	w.tellVerbRequest(s, v)
 	if v.spec.DeleteOnEmpty > 0 && !w.pollsHints {
@@ -192,6 +207,9 @@ func (w *Workload) startVerb(s *sim.Sim, v *verb) {
 	}
 	if h, ok := s.Laws.(hearer); ok && v.kind == sim.AskDelete {
 		h.Asked(law.Ask{Stream: v.stream, Delete: true})
+	}
+	if w.cluster != nil {
+		v.answered = w.noteVerb(s, v)
 	}
 	s.StartProcess(&verbActor{w: w, name: fmt.Sprintf("client-%d", w.serial), v: v})
 }

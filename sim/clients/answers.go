@@ -19,7 +19,7 @@ func (w *Workload) takeAnswer(s *sim.Sim, p *sim.Proc, val string) {
 	}
 	delete(w.requests, ans.ID)
 	w.unanswered[p]--
-	if w.oracle != nil {
+	if w.oracleOf(p) != nil {
 		if w.oracle.Answered(p, &ans); s.FoundBreach() != nil {
 			return
 		}
@@ -40,12 +40,15 @@ func (w *Workload) takeAnswer(s *sim.Sim, p *sim.Proc, val string) {
 			a.stream.deleted = true
 		}
 	}
+	if w.cluster != nil {
+		w.noteAnswer(s, a, &ans)
+	}
 	s.Logf(p, "answer", "%d: outcome %d tail %v acks %v reason %s", ans.ID, ans.Outcome, ans.Tail, ans.Acks, ans.Reason)
 }
 
 // noteOpened notes that a star leads a stream.
 func (w *Workload) noteOpened(a *request) {
-	if a.stream.leader != a.star {
+	if a.stream.leader != a.star && (!a.star.IsOld() || !w.cluster.Serves()) {
 		a.stream.former, a.stream.leader = a.stream.leader, a.star
 		w.noteTakeover(a.stream)
 	}
@@ -79,6 +82,9 @@ func (w *Workload) forgetStar(p *sim.Proc, cut bool) {
 	if left := w.unansweredBy(p); !cut && left != "" {
 		p.Sim.BreakLaw(law.Contract, "%s, and ends", left)
 	}
+	if cut && !w.stopped && w.mishapEvery > 0 && w.cluster.Serves() { // Now its last slots are in no ref.
+		w.next = append([]func(*sim.Sim){w.harmObject}, w.next...)
+	}
 	for _, st := range w.streams {
 		if st.leader != p {
 			continue
@@ -108,7 +114,7 @@ func (w *Workload) deleteLater(s *sim.Sim, st *streamState, d *sim.Request) {
 
 // unansweredBy names a request that a star has yet to answer, or returns "".
 func (w *Workload) unansweredBy(p *sim.Proc) string {
-	if w.oracle != nil {
+	if w.oracleOf(p) != nil {
 		if id, ok := w.oracle.Unanswered(p); ok {
 			return fmt.Sprintf("%s has not answered request %d", p.Name, id)
 		}

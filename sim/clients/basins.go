@@ -23,7 +23,7 @@ func lookupBasin(s *sim.Sim) (row core.Row, marked bool) {
 // its row. It reports whether the basin takes streams.
 func enterBasin(s *sim.Sim, spec *serve.Spec) bool {
 	if row, _ := lookupBasin(s); row.Rev == 0 {
-		s.Intervene(core.Txn(core.Put(keys.Basin(basinName), format.Basin{Birth: s.Now()}.Encode())))
+		writeAsHost(s, core.Put(keys.Basin(basinName), format.Basin{Birth: s.Now()}.Encode()))
 	}
 	row, marked := lookupBasin(s)
 	spec.Basin = row.Version
@@ -51,7 +51,7 @@ func (w *Workload) deleteBasinSometimes(s *sim.Sim) bool {
 // markBasin marks the basin as deleted, which asks for the deletion of the streams that it has now.
 func (w *Workload) markBasin(s *sim.Sim) {
 	if row, marked := lookupBasin(s); row.Rev != 0 && !marked {
-		s.Intervene(core.Txn(core.Put(row.Key, format.Basin{DeletedAt: s.Now()}.Encode())))
+		writeAsHost(s, core.Put(row.Key, format.Basin{DeletedAt: s.Now()}.Encode()))
 	}
 	if _, marked := lookupBasin(s); !marked { // The metastore may be full.
 		return

@@ -72,7 +72,7 @@ func (w *Workload) pollHints(s *sim.Sim) {
 		}
 	}
 	for _, st := range w.streams {
-		if !st.deleted {
+		if !st.deleted && w.cluster.Serves() {
 			alive, _ := checks.StreamState(&s.World.Meta, st.id)
 			st.deleted = !alive
 		}

@@ -21,6 +21,14 @@ func (w *Workload) StopRequests(s *sim.Sim) {
 	for _, key := range w.temporary {
 		restore(s, key)
 	}
+	if w.cluster.Serves() {
+		w.endWork(s)
+	}
+}
+
+// endWork does the work of StopRequests, as soon as the cluster serves. A hardship may end with
+// one more restore, and then it does so again.
+func (w *Workload) endWork(s *sim.Sim) {
 	for i, a := range w.stars {
 		p := s.Running(a)
 		if p == nil {
@@ -44,7 +52,13 @@ func (w *Workload) StopRequests(s *sim.Sim) {
 		}
 	}
 	w.finishDecommissions(s)
-	w.keepFull(s)
+	switch {
+	case !s.LosesMetastore():
+		w.keepFull(s)
+	case !w.ended:
+		w.cluster.BeginLastHardship()
+	}
+	w.ended = true
 }
 
 // staysAlive reports whether a star lives on after the clients: in every third run some do, so
@@ -84,6 +98,12 @@ func (w *Workload) isLiveEpoch(s *sim.Sim, star string, epoch uint64) bool {
 
 // UnfinishedWork returns what is left to do, or "".
 func (w *Workload) UnfinishedWork(s *sim.Sim) string {
+	if w.cluster != nil {
+		if left := w.cluster.UnfinishedWork(); left != "" {
+			return left
+		}
+	}
+	w.deleteHeldCopies(s)
 	if isAnythingParked(s) && (w.unparker == nil || s.Running(w.unparker) == nil) {
 		w.unpark(s, "")
 	}
@@ -98,7 +118,7 @@ func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 		if left := w.unansweredBy(p); left != "" {
 			return left
 		}
-		if auditor && slices.ContainsFunc(p.InFlight(), func(e *sim.Effect) bool { return e.Op.Kind == core.KWait && e.Path.Len() > 1 }) {
+		if auditor && slices.ContainsFunc(p.InFlight(), func(e *sim.Effect) bool { return e.Op.Kind == core.KWait && e.Path.Len() > 1 && !e.OfGate() }) {
 			return "a duty of " + p.Name + " still waits"
 		}
 		if auditor && !audit.blind {
@@ -127,7 +147,10 @@ func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 	if bad := law.JudgeAtRest(checks.Snapshot(s.World), &s.Dials); len(bad) > 0 {
 		return bad[0].String()
 	}
-	return w.unsettled(s)
+	if left = w.unsettled(s); left == "" && w.cluster != nil {
+		return w.cluster.Unpruned()
+	}
+	return left
 }
 
 // registered returns how many auditors are registered.
@@ -194,6 +217,9 @@ func (w *Workload) unsettled(s *sim.Sim) string {
 
 // ReadEverything reads every stream back.
 func (w *Workload) ReadEverything(s *sim.Sim) {
+	if w.cluster != nil {
+		w.cluster.TryAtRest()
+	}
 	for _, st := range w.streams {
 		if p := makePlan(s, st.id); p != nil && w.oracle != nil {
 			w.oracle.CheckAbsorbed(st.id)

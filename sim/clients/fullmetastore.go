@@ -25,7 +25,7 @@ func (w *Workload) keepFull(s *sim.Sim) {
 	}
 	// The reap duty may be in the middle of a pass, which can take two graces. Only its next pass
 	// comes to the first of these objects.
-	long := 2*(d.ReadGrace+d.ReapBucket) + 2*d.PollEvery + 2*d.RequestLife + d.BackoffMax
+	long := 2*(d.ReadGrace+d.ReapBucket) + 2*d.PollEvery + 2*d.RequestLife + d.BackoffMax + 4*d.BackupEvery
 	s.World.Meta.SetNoSpace(true)
 	s.Logf(nil, "nospace", "for %d ms, and %d dead objects wait", long, len(owed))
 	w.lookWhileFull(s, owed, long, 3)

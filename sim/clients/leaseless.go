@@ -74,14 +74,14 @@ func (v *verb) specs() []serve.Spec {
 func (v *verb) createsMany() bool { return v.kind == sim.AskCreate && v.to > 0 }
 
 // endCreateMany notes and judges the streams that a client has created together.
-func (a *verbActor) endCreateMany(cut bool) {
+func (a *verbActor) endCreateMany(judged bool) {
 	specs := a.v.specs()
 	for i, r := range a.v.many.Results.All() {
 		if r.ID != 0 {
 			a.w.addStream(r.ID, specs[i], fmt.Sprintf("%s.%d", a.name, i))
 		}
 		switch {
-		case cut || a.w.oracle == nil:
+		case !judged:
 		case r.Verdict != core.Done:
 			a.call.GaveUp(0, r.Verdict)
 		default:

@@ -18,6 +18,7 @@ import (
 // losses is what the stores of a run have lost or damaged.
 type losses struct {
 	harmed    map[string]bool // keys of the objects; each is harmed once at most
+	slots     []string        // those that are slots
 	temporary []string        // those that are restored when the faults end, if not before
 	acceptor  *acceptActor    // the last operator who accepted a loss, or nil
 }
@@ -41,13 +42,16 @@ func (w *Workload) harmObject(s *sim.Sim) {
 		slot := owed[t.Choose(len(owed))]
 		a.Key = keys.Slot(slot.Star, slot.Epoch, slot.Slot)
 	}
+	if slots := unabsorbedSlots(s); slots != nil && t.Choose(2) == 1 {
+		a.Key = slots[min(t.Choose(len(slots)), t.Choose(len(slots)))]
+	}
 	if t.Choose(3) == 2 {
 		a.Part = 1 + t.Choose(everyStore)
 	}
 	if t.Choose(4) == 3 {
 		a.Kind, a.SeqNum = sim.AskDamage.String(), uint64(t.Choose(damageKinds))
 	}
-	if a.Kind != sim.AskLose.String() || !isAbsorbed(s, a.Key) || t.Choose(3) == 2 {
+	if a.Kind != sim.AskLose.String() || !isAbsorbed(s, a.Key) && w.successorsOf(s, a.Key) == nil || t.Choose(3) == 2 {
 		a.HoldFor = core.Ms(1 + t.Choose(int(3*s.Dials.ReadGrace)))
 	}
 	if w.harm(s, a) == "" {
@@ -59,12 +63,16 @@ func (w *Workload) harmObject(s *sim.Sim) {
 // harm loses or damages replicas of an object. It returns why it cannot, or "".
 func (w *Workload) harm(s *sim.Sim, a *sim.Request) string {
 	loses := a.Kind == sim.AskLose.String()
-	if w.harmed[a.Key] || !isAbsorbed(s, a.Key) && (a.HoldFor == 0 || !strings.HasPrefix(a.Key, "data/") || awaitsProbe(s, a.Key)) {
+	settled := strings.HasPrefix(a.Key, "data/") && a.HoldFor > 0 && !awaitsProbe(s, a.Key)
+	if w.harmed[a.Key] || !settled && !isAbsorbed(s, a.Key) && !w.mayHarmUnabsorbed(s, a) {
 		return "the object cannot be harmed now"
 	}
 	s.TellRequest(a)
 	s.Logf(nil, a.Kind, "%s in the stores %06b, for %d ms", a.Key, a.Part, a.HoldFor)
 	w.harmed[a.Key] = true
+	if !settled {
+		w.slots = append(w.slots, a.Key)
+	}
 	for i, b := range s.World.Buckets() {
 		switch o := b.Lookup(a.Key); {
 		case o == nil || a.Part>>i&1 == 0:
@@ -117,16 +125,10 @@ func restore(s *sim.Sim, key string) {
 	}
 }
 
-// isAbsorbed reports whether a key is that of a slot below its chain's checkpoint. Above it, a
-// settlement takes an absent replica as proof that the slot was never acknowledged.
+// isAbsorbed reports whether a key is that of a slot below its chain's checkpoint.
 func isAbsorbed(s *sim.Sim, key string) bool {
-	star, epoch, slot, err := keys.ParseSlot(key)
-	if err != nil {
-		return false
-	}
-	row, _ := s.World.Meta.Lookup(keys.ChainHead(star, epoch))
-	head, err := format.DecodeChainHead(row.Val)
-	return err == nil && slot < head.Checkpoint
+	c, slot := chainOf(s, key)
+	return slot < c.head.Checkpoint
 }
 
 // awaitsProbe reports whether an intent or a reap-check stands for a settled object. A probe
@@ -224,7 +226,7 @@ func (a *acceptActor) NewMachine(p *sim.Proc) core.Machine {
 
 func (a *acceptActor) Step(t core.Turn) bool {
 	v := a.verb.Step(t, a.env, &a.order)
-	if v != core.Working && a.w.oracle != nil {
+	if v != core.Working && a.w.oracle != nil && a.call.IsJudged() {
 		a.call.Accepted(v, a.verb.Accepted)
 	}
 	return v != core.Working

@@ -24,7 +24,7 @@ func (a *operatorActor) Name() string { return a.name }
 
 func (a *operatorActor) Role(core.Path) string { return "decommission" }
 
-func (a *operatorActor) MayRestart() bool { return !a.done }
+func (a *operatorActor) MayRestart() bool { return !a.done && a.w.cluster.Serves() }
 
 func (a *operatorActor) NewMachine(p *sim.Proc) core.Machine {
 	r := &operatorRoot{env: &p.Env, order: a.order}
@@ -52,7 +52,7 @@ type operatorRoot struct {
 
 func (r *operatorRoot) Step(t core.Turn) bool {
 	v := r.verb.Step(t, r.env, &r.order)
-	if v != core.Working && r.call != nil {
+	if v != core.Working && r.call != nil && r.call.IsJudged() {
 		r.call.Decommissioned(&r.order, v, &r.verb.Report)
 	}
 	return v != core.Working
@@ -72,7 +72,9 @@ func (w *Workload) decommission(s *sim.Sim) {
 	}
 	s.CountRequest(sim.AskDecommission)
 	x := &sim.Request{Kind: sim.AskDecommission.String(), Star: a.name, CoolDown: s.Tape().Choose(4) == 3, Force: s.Tape().Choose(4) == 3}
-	x.Strays = s.Tape().Choose(7)
+	if !s.LosesMetastore() { // A restore would take them for a chain that the log lacks.
+		x.Strays = s.Tape().Choose(7)
+	}
 	if n := len(w.stars); n < maxStars {
 		x.Successor, x.Class = fmt.Sprintf("star-%d", n), core.Class(s.Tape().Choose(core.Classes))
 	}

@@ -16,8 +16,16 @@ func (w *Workload) RepeatRequest(s *sim.Sim, a *sim.Request) string {
 	if a.Stream != "" && !known {
 		return "stream of " + a.Stream + " was not made"
 	}
+	if !w.cluster.Serves() && !survivorsTake(q) || w.cluster == nil && q >= sim.AskDisaster {
+		return "the cluster has no metastore, or no backups"
+	}
 	s.CountRequest(q)
 	switch q {
+	case sim.AskDisaster:
+		w.cluster.Inject(a)
+	case sim.AskSetting:
+		w.serial = a.Serial - 1
+		w.changeSetting(s, a.Key)
 	case sim.AskCreate, sim.AskTrim, sim.AskDelete, sim.AskPolicy, sim.AskServe, sim.AskSeek, sim.AskDeleteBasin:
 		w.serial = a.Serial - 1
 		v := &verb{kind: q, spec: a.Spec, stream: id, to: a.SeqNum, read: reading{limit: a.Limit, hold: a.HoldFor}}

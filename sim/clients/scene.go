@@ -24,7 +24,7 @@ type starActor struct {
 
 func (a *starActor) Name() string { return a.name }
 
-func (a *starActor) MayRestart() bool { return !a.w.stopped }
+func (a *starActor) MayRestart() bool { return !a.w.stopped && a.w.cluster.Serves() }
 
 func (a *starActor) NewMachine(p *sim.Proc) core.Machine {
 	return &starRoot{env: &p.Env, star: serve.Star{Name: a.name, Class: a.class}}
@@ -56,11 +56,14 @@ func (r *starRoot) State() any { return &r.star }
 // the metastore, and works on every shard beside the others. Safety must not depend on who
 // holds a shard.
 type auditActor struct {
+	w     *Workload
 	name  string
 	blind bool
 }
 
 func (a *auditActor) Name() string { return a.name }
+
+func (a *auditActor) MayRestart() bool { return a.w.cluster.Serves() }
 
 func (a *auditActor) NewMachine(p *sim.Proc) core.Machine {
 	if a.blind {
@@ -112,19 +115,20 @@ func (r *blindRoot) Step(t core.Turn) bool {
 }
 
 // Nova is the scene of a whole cluster: stars, auditors that share the shards, and clients.
-// A cluster that keeps backups (sim.Config.Restores) has clients and an operator of its own.
+// Most clusters keep backups, and some of those lose their metastore (sim.Sim.DrawBackups).
 func Nova(s *sim.Sim) {
-	if s.Dials.BackupEvery > 0 {
-		restores.Scene(s)
-		return
-	}
+	s.DrawBackups()
 	w := &Workload{ledger: checks.NewLedger(), byID: map[uint64]*streamState{}, streamsByMaker: map[string]uint64{}, requests: map[uint64]*request{}, unanswered: map[*sim.Proc]int{}}
 	w.harmed, w.strays, w.foreign = map[string]bool{}, map[string]int{}, map[string]bool{}
 	w.byID[noStream], w.streamsByMaker[""] = &streamState{id: noStream}, noStream
+	var judge *checks.Judge
 	if !s.NoLaws {
-		judge := checks.NewJudge(s, w.ledger)
+		judge = checks.NewJudge(s, w.ledger)
 		s.Laws, w.oracle = judge, oracle.New(s, judge, w.ledger)
-		judge.Observe(checks.Observer{Changed: func(cs []world.Change) { w.worldChanged(s, cs) }})
+		judge.Observe(checks.Observer{Changed: func(cs []world.Change) { w.worldChanged(s, cs) }, Replied: w.restoreIfUnread})
+	}
+	if s.Dials.KeepsBackups() {
+		w.cluster = restores.New(s, fleet{w, s}, judge, w.ledger)
 	}
 	s.SetClients(w)
 	if s.Cast != nil {
@@ -161,7 +165,7 @@ func (w *Workload) startCast(s *sim.Sim, cast []sim.CastMember) {
 			s.StartProcess(a)
 			continue
 		}
-		a := &auditActor{c.Name, c.Role == roleBlind}
+		a := &auditActor{w, c.Name, c.Role == roleBlind}
 		w.auditors = append(w.auditors, a)
 		s.StartProcess(a)
 	}

@@ -96,6 +96,7 @@ func (w *Workload) worldChanged(s *sim.Sim, cs []world.Change) {
 	for i := range cs {
 		if c := &cs[i]; c.Kind == world.RowPut {
 			w.restoreBeforeProbe(s, c)
+			w.restoreIfAccepted(s, c)
 			w.leaveStrays(s, c)
 		}
 	}

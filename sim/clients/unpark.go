@@ -66,7 +66,7 @@ type unparkRoot struct {
 
 func (r *unparkRoot) Step(t core.Turn) bool {
 	v := r.verb.Step(t, r.env, r.order)
-	if v != core.Working && r.call != nil {
+	if v != core.Working && r.call != nil && r.call.IsJudged() {
 		r.call.Unparked(v, &r.verb)
 	}
 	return v != core.Working

@@ -9,13 +9,15 @@ import (
 	"nova/sim"
 	"nova/sim/checks"
 	"nova/sim/internal/oracle"
+	"nova/sim/internal/restores"
 )
 
 // Workload is the clients of a run. They create, append, read, trim and delete, and remember
 // what they were told.
 type Workload struct {
 	ledger   *checks.Ledger
-	oracle   *oracle.Oracle // nil: nothing is judged
+	oracle   *oracle.Oracle    // nil: nothing is judged
+	cluster  *restores.Cluster // nil: it keeps no backups
 	stars    []*starActor
 	auditors []sim.Actor
 
@@ -29,6 +31,7 @@ type Workload struct {
 	serial         uint64                  // of the last request or client
 	recent         *streamState            // that the last request was about
 	next           []func(*sim.Sim)        // what clients do before anything else, because of what they were told
+	ended          bool                    // see endWork
 	stopped        bool                    // clients ask for nothing any more
 	takenOver      []uint64                // epochs that some star was asked to take over
 	pollsHints     bool                    // see pollHints
@@ -72,6 +75,7 @@ type request struct {
 	star   *sim.Proc
 	stream *streamState
 	chunks []*checks.Chunk
+	fenced bool // a restore had waited for the star's last write as the request was made
 }
 
 // addStream adds a stream that a client has made.
@@ -105,7 +109,7 @@ var actions = [actionKinds]action{
 // MakeRequest makes one request.
 func (w *Workload) MakeRequest(s *sim.Sim) {
 	w.followLaws(s)
-	if w.switchSometimes(s) {
+	if w.askAboutBackups(s) || w.switchSometimes(s) {
 		return
 	}
 	if len(w.streams) == 0 {
@@ -202,7 +206,7 @@ func (w *Workload) askStar(p *sim.Proc, r serve.Request, a *request) {
 	}
 	w.serial++
 	r.ID = w.serial
-	a.verb, a.star = r.Verb, p
+	a.verb, a.star, a.fenced = r.Verb, p, w.cluster.IsFenced(p)
 	if r.Verb == serve.VerbTakeOver {
 		w.takenOver = append(w.takenOver, r.Epoch)
 	}
@@ -210,8 +214,17 @@ func (w *Workload) askStar(p *sim.Proc, r serve.Request, a *request) {
 		w.unanswered[p]++
 		w.requests[r.ID] = a
 	}
-	if w.oracle != nil {
-		w.oracle.Asked(p, r)
+	if o := w.oracleOf(p); o != nil {
+		o.Asked(p, r)
+	} else if w.oracle != nil {
+		w.oracle.Submitted(p, &r)
+	}
+	for i := range r.Chunks {
+		for _, order := range r.Chunks[i].Terms.Orders {
+			if w.cluster != nil {
+				w.cluster.Stream(r.Chunks[i].Stream).MayTrim(order.Trim)
+			}
+		}
 	}
 	w.tellStarRequest(p, &r)
 	p.PushRequest(serve.Queue, r.Encode())

@@ -8,10 +8,11 @@ import (
 	"nova/sim"
 )
 
-// needsBackups reports whether only a run with sim.Config.Restores can pass a crash point.
+// needsBackups reports whether only a run with sim.Config.Restores passes a crash point often.
 func needsBackups(p boundaries.CrashPoint) bool {
 	name := boundaries.All()[p.Boundary].Name
-	return slices.Contains([]string{"host", "backup", "restore", "sweep"}, p.Role) || strings.Contains(name, "Floor") || name == "duty.reapReadRevision:txn"
+	return slices.Contains([]string{"host", "backup", "restore", "sweep"}, p.Role) || strings.HasPrefix(name, "protocol.duplicate") ||
+		strings.HasPrefix(name, "protocol.slot") && p.Role == "orphan"
 }
 
 // ofOtherRuns reports whether a crash point is left to the other kind of run: those with restores

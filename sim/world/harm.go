@@ -35,3 +35,10 @@ func (b *Bucket) Remove(key string) bool {
 	}
 	return ok
 }
+
+// RestoreAll undoes every Lose and Damage.
+func (w *World) RestoreAll() {
+	for _, b := range w.buckets {
+		b.harmed = nil
+	}
+}

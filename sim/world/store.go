@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"nova/core"
+	"nova/core/keys"
 )
 
 // Object is one whole object; immutable, shared by clones.
@@ -180,6 +181,12 @@ func (w *World) Receive(op *core.Op) *Body {
 // stand puts an object under its key, unless one stands there.
 func (w *World) stand(b *Bucket, o *Object) core.Reply {
 	i, ok := b.find(o.Key)
+	if ok && b.Served(o.Key) == nil && strings.HasPrefix(o.Key, keys.SlotsPrefix) { // The key of a lost slot is free.
+		if b.harm(o.Key, o); o.Body.Equal(&b.objects[i].Body) {
+			b.Restore(o.Key)
+		}
+		return core.Reply{}
+	}
 	if ok {
 		return core.Reply{Outcome: core.Exists}
 	}

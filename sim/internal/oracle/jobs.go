@@ -227,6 +227,7 @@ func (o *Oracle) checkMarkers(e *sim.Effect, cs []world.Change) {
 	}
 	j, d := o.job(e), &o.sim.Dials
 	damaged := o.damagedReads() > j.damage || o.harmedObjects() || j.missed
+	damaged = damaged || next.Queue == keys.Orphan && e.Proc.Env.Generation > 1 // It may wait for a rewrite.
 	wait := min(d.BackoffFirst<<min(is.all-1, 20), d.BackoffMax)
 	if next.Queue == keys.Orphan {
 		wait -= d.OrphanGrace

@@ -101,6 +101,8 @@ func (o *Oracle) checkOperatorWrite(c *world.Change) {
 			default:
 				if o.accepted[slot] = true; !o.isServed(slot) { // A slot that is back must be rewritten, not written off.
 					o.judge.LossAccepted(slot)
+					head := decoded(o.row(keys.ChainHead(slot.Star, slot.Epoch)).Val, format.DecodeChainHead)
+					o.holes[slot] = o.holes[slot] || slot.Slot >= head.Checkpoint
 				}
 			}
 		}

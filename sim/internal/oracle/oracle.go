@@ -14,6 +14,7 @@
 //	compares.go   the compares of every transaction
 //	jobs.go       failures without cause, and futile requests; shards.go: shared shards
 //	events.go     what machines count for their operators
+//	restore.go    a metastore that is back after a loss
 package oracle
 
 import (
@@ -31,7 +32,7 @@ import (
 	"nova/sim/world"
 )
 
-// Oracle judges one run. None of its maps is ranged over.
+// Oracle judges one run. Nothing depends on the order of its maps.
 type Oracle struct {
 	sim    *sim.Sim
 	judge  *checks.Judge
@@ -42,6 +43,7 @@ type Oracle struct {
 	procs    map[*sim.Proc]*process
 	checked  map[format.Entry]uint64 // entries that were compared with their footer, and their stream
 	accepted map[law.Loss]bool
+	holes    map[law.Loss]bool // those of them that were not absorbed
 
 	holders       map[shardView]*sim.Proc
 	sharedIntents bool // two attempts have worked under one intent
@@ -80,10 +82,16 @@ type oldValue struct {
 
 // New returns an oracle that observes what a judge sees.
 func New(s *sim.Sim, j *checks.Judge, l *checks.Ledger) *Oracle {
-	o := &Oracle{sim: s, judge: j, ledger: l, streams: map[uint64]*stream{}, chunks: map[uint64]*chunk{}, procs: map[*sim.Proc]*process{},
-		checked: map[format.Entry]uint64{}, accepted: map[law.Loss]bool{}, holders: map[shardView]*sim.Proc{}, past: map[string][]oldValue{}}
+	o := &Oracle{sim: s, judge: j, ledger: l, streams: map[uint64]*stream{}, chunks: map[uint64]*chunk{}, accepted: map[law.Loss]bool{}, holes: map[law.Loss]bool{}}
+	o.forgetRows()
 	j.Observe(checks.Observer{Sent: o.sent, Replied: o.replied, Noted: o.noted, Changed: o.changed, Committed: o.committed})
 	return o
+}
+
+// forgetRows drops what the oracle knows of one metastore, and of the processes that use it.
+func (o *Oracle) forgetRows() {
+	o.procs, o.holders = map[*sim.Proc]*process{}, map[shardView]*sim.Proc{}
+	o.checked, o.past = map[format.Entry]uint64{}, map[string][]oldValue{}
 }
 
 // entryOf returns the value of a key, which it makes if there is none.
@@ -196,6 +204,9 @@ func (o *Oracle) Begin(p *sim.Proc) Call {
 	}
 	return c
 }
+
+// IsJudged reports whether the metastore that answers the call is still the cluster's.
+func (c *Call) IsJudged() bool { return !c.proc.IsOld() }
 
 func (o *Oracle) damagedReads() int64 {
 	return o.sim.Count.Faults[faults.DamagedRow] + o.sim.Count.Faults[faults.DamagedTail]

@@ -12,36 +12,37 @@ import (
 	"nova/sim/world"
 )
 
-func footerOf(object *world.Object) format.Footer {
-	tail, err := format.ParseTail(object.Tail(format.TrailerSize), object.Size())
-	if err != nil {
-		return format.EncodeFooter(nil)
-	}
-	return format.Footer(object.Body.Read(tail.Window.Off, tail.Window.Len))
-}
-
 // committed appends the chunks of a slot to the model.
 func (o *Oracle) committed(slot *world.Object) {
+	for _, c := range o.chunksOf(slot) {
+		o.commit(c)
+	}
+}
+
+// chunksOf returns the chunks of a committed slot, and notes in each where it is stored.
+func (o *Oracle) chunksOf(slot *world.Object) (chunks []*chunk) {
 	star, epoch, n, _ := keys.ParseSlot(slot.Key)
-	footer := footerOf(slot)
-	for i := range footer.Len() {
-		stored := footer.Chunk(i)
+	for _, stored := range checks.FooterOf(slot).Chunks() {
 		body := slot.Body.Slice(stored.Off, stored.Len)
 		blob, _, _, _ := body.Blob()
-		switch c := o.chunks[blob]; {
-		case c == nil:
+		c := o.chunks[blob]
+		if c == nil {
 			o.sim.BreakLaw(law.Bytes, "%s holds records of stream %d that no valid request had", slot.Key, stored.Stream)
-		case c.committed || c.refused:
-			o.sim.BreakLaw(law.Acked, "%s commits blob %d of stream %d, which was committed or refused before", slot.Key, blob, c.Stream)
-		default:
-			c.stored, c.slot = stored, law.Loss{Star: star, Epoch: epoch, Slot: n}
-			o.commit(c, slot.Key)
+			continue
 		}
+		c.stored, c.slot = stored, law.Loss{Star: star, Epoch: epoch, Slot: n}
+		chunks = append(chunks, c)
 	}
+	return chunks
 }
 
 // commit appends one chunk, and compares the footer's entry with the model's.
-func (o *Oracle) commit(c *chunk, key string) {
+func (o *Oracle) commit(c *chunk) {
+	key := keys.Slot(c.slot.Star, c.slot.Epoch, c.slot.Slot)
+	if c.committed || c.refused {
+		o.sim.BreakLaw(law.Acked, "%s commits blob %d of stream %d, which was committed or refused before", key, c.Blob, c.Stream)
+		return
+	}
 	o.sim.Count.LawChecks[law.Acked]++
 	st := o.stream(c.Stream)
 	e, why := st.Append(&c.batch)
@@ -81,6 +82,9 @@ func (st *stream) between(first, end uint64) []*chunk {
 	return st.chunks[from : last+1]
 }
 
+// inHole reports whether a chunk was given up before its slot was absorbed.
+func (o *Oracle) inHole(c *chunk) bool { return o.holes[c.slot] }
+
 // checkWriter compares a writer record with the model's state at the record's end.
 func (o *Oracle) checkWriter(c *world.Change) {
 	id, _ := keys.ParseWriter(c.Key)
@@ -91,6 +95,12 @@ func (o *Oracle) checkWriter(c *world.Change) {
 	if n > 0 {
 		want.End, want.Timestamp, want.Token = state.Next, state.Timestamp, state.Token
 		want.Newest, want.AbsorbedBytes = st.chunks[n-1].stored.Newest, st.chunks[n-1].total
+	}
+	if len(o.holes) > 0 && slices.ContainsFunc(st.chunks[:n], o.inHole) { // Nobody knows the bytes and times of those.
+		want.AbsorbedBytes = min(want.AbsorbedBytes, got.AbsorbedBytes)
+		if o.inHole(st.chunks[n-1]) {
+			want.Newest, want.Timestamp = got.Newest, got.Timestamp
+		}
 	}
 	if got != want {
 		o.sim.BreakLaw(law.Contract, "%s is %+v, and by the model %+v", c.Key, got, want)
@@ -140,7 +150,7 @@ func (o *Oracle) checkEntry(key string, id uint64, e format.Entry) {
 		if object == nil { // Package law knows whether it may be gone.
 			return
 		}
-		footer := footerOf(object).Chunks()
+		footer := checks.FooterOf(object).Chunks()
 		cs = cs[max(0, len(cs)-len(footer)):] // Dead chunks are not copied.
 		if !slices.EqualFunc(cs, footer, func(c *chunk, got format.Chunk) bool { got.Off = c.stored.Off; return got == c.stored }) {
 			cs = nil
@@ -156,7 +166,7 @@ func (o *Oracle) checkEntry(key string, id uint64, e format.Entry) {
 		want.Oldest, want.Newest = min(want.Oldest, c.stored.Oldest), max(want.Newest, c.stored.Newest)
 		c.writtenOff = e.Lost
 	}
-	if e != want {
+	if e != want && (!e.Lost || !slices.ContainsFunc(cs, o.inHole)) {
 		o.sim.BreakLaw(law.Bytes, "%s: the entry for [%d, %d) has times %d to %d and timestamps %d to %d, and its chunks %d to %d and %d to %d", key, e.First, e.End(),
 			e.Oldest, e.Newest, e.FirstTimestamp, e.LastTimestamp, want.Oldest, want.Newest, want.FirstTimestamp, want.LastTimestamp)
 	}

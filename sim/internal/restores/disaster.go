@@ -1,6 +1,7 @@
 package restores
 
 import (
+	"cmp"
 	"strings"
 
 	"nova/core"
@@ -12,16 +13,30 @@ import (
 	"nova/sim/world"
 )
 
-// What a request of the kind "lose" names in Key.
+// What a request of the kind sim.AskDisaster names in Key.
 const (
 	loseMetastore = "metastore" // Force: the old processes go on; Part 1: the newest backup is damaged
 	loseRevisions = "revisions" // the last SeqNum of them; Force: the snapshot's revision is bumped
 	loseSpace     = "space"     // for HoldFor
 )
 
-func (c *scene) drawDisaster() *sim.Request {
+// DrawDisaster returns the request for a disaster if one is due, and otherwise nil.
+func (c *Cluster) DrawDisaster() *sim.Request {
+	if !c.Serves() || c.judge == nil || !c.LosesMetastore() {
+		return nil
+	}
 	tape, meta := c.Tape(), &c.World.Meta
-	r := &sim.Request{Kind: sim.AskLose.String(), Force: tape.Chance(1, 2)}
+	if c.nextDisaster == 0 {
+		within := 2 * c.Config.Effects
+		if c.Restores {
+			within = c.Config.Effects / 2
+		}
+		c.nextDisaster = c.Count.Effects + 1 + int64(tape.Choose(max(within>>tape.Choose(2), 1)))
+	}
+	if c.Count.Effects < c.nextDisaster {
+		return nil
+	}
+	r := &sim.Request{Kind: sim.AskDisaster.String(), Force: tape.Chance(1, 2)}
 	switch n := tape.Choose(8); {
 	case n == 7 && !meta.NoSpace():
 		r.Key, r.HoldFor = loseSpace, 8*c.Dials.ReadGrace
@@ -37,11 +52,11 @@ func (c *scene) drawDisaster() *sim.Request {
 	return r
 }
 
-func (c *scene) strike(r *sim.Request) (whyNot string) {
-	if c.judge == nil {
-		return "the metastore is lost already"
-	}
+// Inject makes a disaster happen. The cluster must serve.
+func (c *Cluster) Inject(r *sim.Request) {
 	c.nextDisaster = 0
+	c.TellRequest(r)
+	c.Logf(nil, "disaster", "%s", r)
 	switch r.Key {
 	case loseSpace:
 		c.World.Meta.ExceedQuota(0)
@@ -54,46 +69,103 @@ func (c *scene) strike(r *sim.Request) (whyNot string) {
 		}
 		c.startRestore()
 	}
-	return ""
 }
 
 // retire leaves the metastore to the processes that use it, and gives the cluster an empty one.
-func (c *scene) retire(survivors bool) {
-	f := c.fleet()
-	f.old, c.World.Meta, c.judge = &world.World{Meta: c.World.Meta}, world.Meta{}, nil
+func (c *Cluster) retire(survivors bool) {
+	f := cmp.Or(c.next, c.fleet)
+	f.old, f.survives, c.World.Meta = &world.World{Meta: c.World.Meta}, survivors, world.Meta{}
 	c.World.Meta.KeepHistory(keptRevisions)
-	c.fleets = append(c.fleets, &fleet{number: f.number + 1, generation: f.generation})
+	c.next, c.lost = &fleet{number: f.number + 1, generation: f.generation}, true
+	c.judge.Suspend()
+	c.workload.MetastoreLost(survivors)
 	if survivors {
 		c.Count.Restores.WithOldProcesses++
+		c.CallAfter(3*c.Dials.ReadGrace, func() { c.stop(f) })
 	} else {
-		c.cutAll(func(*actor) bool { return true })
+		c.cutAll(func(*sim.Proc) bool { return true })
 	}
 }
 
-// operate runs a command of the operator again and again, until the metastore is back or replaced.
-func (c *scene) operate(role string, begin func() stepper) {
-	a := &actor{scene: c, fleet: c.fleet(), name: "operator", role: role, begin: begin}
-	a.ended = func() {
-		c.CallAfter(c.Dials.BackoffFirst, func() {
-			if c.judge == nil && a.fleet.old == nil && c.FoundBreach() == nil {
-				c.StartProcess(a)
-			}
-		})
-	}
-	a.ended()
+// resume judges a metastore that is back. The operator takes a while to start the stars and auditors
+// on it.
+func (c *Cluster) resume() {
+	f := c.next
+	c.lost = false
+	c.takeMetastore(f)
+	c.judgeChanges(c.World, "on the new metastore")
+	c.workload.MetastoreBack(c.judge.Resume())
+	c.CallAfter(c.Dials.RequestLife/2, func() {
+		if c.FoundBreach() != nil {
+			return
+		}
+		c.cutAll(func(p *sim.Proc) bool { return c.fleets[p] == nil })
+		c.fleet, c.next = f, nil
+		c.workload.StartServers()
+	})
+}
+
+// stop ends the processes that have outlived their metastore.
+func (c *Cluster) stop(f *fleet) {
+	f.survives = false
+	c.cutAll(func(p *sim.Proc) bool { return c.fleets[p] == f })
+}
+
+const (
+	roleRestore = "restore"
+	roleHost    = "host"
+)
+
+// stepper steps a machine, and reports whether it has finished.
+type stepper func(core.Turn, *core.Env) bool
+
+// operator runs a command again and again, until the metastore is back or replaced. The command
+// passes no gate. It runs in a gate's branch, where the reference model does not look.
+type operator struct {
+	cluster *Cluster
+	fleet   *fleet
+	role    string
+	begin   func() stepper // returns the machine of a new process
+	machine stepper
+	env     *core.Env
+}
+
+func (o *operator) Name() string               { return "restorer" }
+func (o *operator) Role(core.Path) string      { return o.role }
+func (o *operator) MayRestart() bool           { return false }
+func (o *operator) OldMetastore() *world.World { return o.fleet.old }
+func (o *operator) Step(t core.Turn) bool      { return o.machine(t.Branch(sim.GateBranch), o.env) }
+
+func (o *operator) NewMachine(p *sim.Proc) core.Machine {
+	p.Env.Generation = o.fleet.generation
+	o.machine, o.env = o.begin(), &p.Env
+	return o
+}
+
+func (o *operator) ProcessEnded(*sim.Proc, bool) {
+	c := o.cluster
+	c.CallAfter(c.Dials.BackoffFirst, func() {
+		if c.lost && o.fleet.old == nil && c.FoundBreach() == nil {
+			c.StartProcess(o)
+		}
+	})
+}
+
+func (c *Cluster) operate(role string, begin func() stepper) {
+	(&operator{cluster: c, fleet: c.next, role: role, begin: begin}).ProcessEnded(nil, false)
 }
 
 // startRestore restores the metastore. A fault may make an attempt give up, as a damaged read does.
-func (c *scene) startRestore() {
+func (c *Cluster) startRestore() {
 	c.operate(roleRestore, func() stepper {
 		var r restore.Restore
-		mayFail, fleet := c.Faulty(), c.fleet().number
+		mayFail, fleet := c.Faulty(), c.next.number
 		return func(t core.Turn, e *core.Env) bool {
 			v := r.Step(t, e, &restore.Order{})
 			if r.Report.Phase > restore.Waiting {
 				c.fenced = max(c.fenced, fleet)
 			}
-			if v == core.Broken && !mayFail && c.judge == nil {
+			if v == core.Broken && !mayFail && c.lost {
 				c.BreakLaw(law.Acked, "the restore fails: %s %v", r.Report.Why, r.Report.Losses)
 			}
 			return v != core.Working
@@ -103,19 +175,20 @@ func (c *scene) startRestore() {
 
 // judgeFence judges an object that lands. A restore that has chosen its backup would miss it. Only
 // a part of a backup does no harm, without its manifest, and a straggler, which nobody acknowledges.
-func (c *scene) judgeFence(change *world.Change) {
-	if change.Kind != world.ObjectPut || strings.HasPrefix(change.Key, keys.PartsPrefix) || c.LandingEffect().Straggles() {
+func (c *Cluster) judgeFence(change *world.Change) {
+	e := c.LandingEffect()
+	if change.Kind != world.ObjectPut || strings.HasPrefix(change.Key, keys.PartsPrefix) || e == nil || e.Straggles() {
 		return
 	}
-	if p := c.LandingEffect().Proc; p.Actor.(*actor).fleet.number < c.fenced {
+	if p := e.Proc; c.fleets[p] != nil && c.IsFenced(p) {
 		c.BreakLaw(law.Acked, "%s of an ended generation writes %s after the restore's wait", p.Name, change.Key)
 	}
 }
 
 // setBack replaces the metastore by a snapshot. Its processes lose their connections, and so drop
 // their machines. It is back after their requests have expired (docs/backup.md has that limit).
-func (c *scene) setBack(revisions uint64, bump bool) {
-	rev := max(c.World.Meta.Rev()-int64(min(revisions, keptRevisions)), c.fleet().firstRev)
+func (c *Cluster) setBack(revisions uint64, bump bool) {
+	rev := max(c.World.Meta.Rev()-int64(min(revisions, keptRevisions)), c.fleet.firstRev)
 	snapshot, _ := c.World.Meta.At(rev) // The history reaches that far.
 	whole := rev == c.World.Meta.Rev()
 	c.retire(false)
@@ -127,7 +200,7 @@ func (c *scene) setBack(revisions uint64, bump bool) {
 
 // checkSnapshot is the check of a process that starts. If it passes, the cluster goes on, and is
 // judged as ever. If not, the operator restores.
-func (c *scene) checkSnapshot(whole bool) stepper {
+func (c *Cluster) checkSnapshot(whole bool) stepper {
 	var check backup.Check
 	stores := c.Stores.ByClass[core.Standard]
 	return func(t core.Turn, e *core.Env) bool {
@@ -146,7 +219,7 @@ func (c *scene) checkSnapshot(whole bool) stepper {
 			}
 		}
 		c.Count.Restores.Accepted++
-		c.resume()
+		c.CallAfter(0, c.resume)
 		return true
 	}
 }

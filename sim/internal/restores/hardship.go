@@ -6,7 +6,7 @@ import (
 )
 
 // hardship is a condition that outlasts several graces, which no ordinary fault does. Only then does
-// a delete depend on the floor. It follows from the seed, which a record has.
+// a delete depend on the floor. It follows from the dials, which a record has.
 type hardship uint8
 
 const (
@@ -19,13 +19,21 @@ const (
 	hardships = 7 // the others are none
 )
 
-func (c *scene) hardship() hardship { return hardship(c.Seed % hardships) }
+func (c *Cluster) hardship() hardship {
+	if !c.LosesMetastore() {
+		return hardships
+	}
+	return hardship(c.ByDials("hardship", hardships))
+}
+
+// OnlyTails reports whether the stars that have outlived their metastore are asked for nothing else.
+func (c *Cluster) OnlyTails() bool { return c.hardship() == onlyTailsFromOld }
 
 // hardshipEnd is when one ends that begins now.
-func (c *scene) hardshipEnd() core.Ms { return c.Now() + 5*c.Dials.ReadGrace }
+func (c *Cluster) hardshipEnd() core.Ms { return c.Now() + 5*c.Dials.ReadGrace }
 
-// beginLastHardship is called when the faults have ended.
-func (c *scene) beginLastHardship() {
+// BeginLastHardship is called once, when the faults have ended and the cluster serves.
+func (c *Cluster) BeginLastHardship() {
 	h, meta := c.hardship(), &c.World.Meta
 	if c.judge == nil {
 		return
@@ -41,14 +49,14 @@ func (c *scene) beginLastHardship() {
 	c.CallAt(c.hardshipEnd(), func() {
 		if c.quotaHardship = false; h == fullThenSetBack {
 			stamp, _ := meta.Lookup(keys.StampKey)
-			c.setBack(uint64(meta.Rev()-stamp.Rev), c.Seed%3 > 0)
+			c.setBack(uint64(meta.Rev()-stamp.Rev), c.ByDials("bump", 3) > 0)
 		}
 		meta.SetNoSpace(false)
 	})
 }
 
 // delayBackups lengthens the waits among a keeper's effects.
-func (c *scene) delayBackups(effects []core.Effect) {
+func (c *Cluster) delayBackups(effects []core.Effect) {
 	for i := range effects {
 		if op := &effects[i].Op; op.Kind == core.KWait {
 			op.Until = max(op.Until, c.noBackupsUntil)

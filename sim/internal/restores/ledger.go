@@ -3,7 +3,6 @@ package restores
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"nova/core"
 	"nova/core/format"
@@ -15,28 +14,82 @@ import (
 	"nova/sim/world"
 )
 
-// ledger is what clients asked for and what they were told, over all generations.
-type ledger struct {
+// Ledger is what clients asked for and what they were told, over all generations.
+type Ledger struct {
 	chunks  *checks.Ledger
-	streams []*stream
+	streams []*Stream
 	basins  []*basin
+	clock   int // orders requests and answers
 }
 
-// stream is a stream that a client was told exists.
-type stream struct {
+// Stream is what clients know of one stream.
+type Stream struct {
 	removal
-	id    uint64
-	maker string
-	spec  serve.Spec
-	end   uint64 // of the acknowledged records
+	ledger *Ledger
+	id     uint64
+	name   string // the key of its name's row; "": no client was told that it exists
 
-	ages        []core.Ms // the policies that it may have
-	undecided   []core.Ms // policies that were asked for without an answer
-	configuring bool
-	expires     bool   // it may ever have had a policy
-	trimAsked   uint64 // the highest watermark that anybody asked for
-	trimmed     uint64 // the highest that a verb acknowledged
-	commanded   uint64 // the highest of an acknowledged record, which holds once it is absorbed
+	policies  []*policy // that were asked for
+	known     bool      // one of them is in force
+	settledAt int       // the last acknowledged policy was asked for then
+	expires   bool      // it may ever have had a policy
+	trimAsked uint64    // the highest watermark that anybody asked for
+	trimmed   uint64    // the highest that a verb acknowledged
+}
+
+type policy struct {
+	age        core.Ms
+	answeredAt int // 0: it may still land
+}
+
+// Stream returns the entry of a stream.
+func (l *Ledger) Stream(id uint64) *Stream {
+	i := slices.IndexFunc(l.streams, func(s *Stream) bool { return s.id == id })
+	if i < 0 {
+		i, l.streams = len(l.streams), append(l.streams, &Stream{ledger: l, id: id})
+	}
+	return l.streams[i]
+}
+
+// Exists notes that a client was told of a stream: it has created it, or found its name taken. It
+// reports false if the id belongs to another stream.
+func (s *Stream) Exists(spec *serve.Spec, created bool) bool {
+	name := keys.Name(spec.Bucket, spec.Name)
+	ok := s.name == "" || s.name == name
+	s.name = name
+	if created && !s.known { // Any other policy came later.
+		s.policies, s.known = append(s.policies, &policy{spec.MaxAge, 1}), true
+	}
+	s.expires = s.expires || spec.MaxAge > 0 || !s.known
+	s.asked = s.asked || spec.DeleteOnEmpty > 0 || !s.known
+	return ok
+}
+
+// MayGo notes that a client has asked for something that deletes the stream.
+func (s *Stream) MayGo() { s.asked = true }
+
+// Deleted notes that a client was told that the stream is deleted.
+func (s *Stream) Deleted() { s.asked, s.acknowledged = true, true }
+
+// MayTrim notes that a client has asked for a watermark.
+func (s *Stream) MayTrim(to uint64) { s.trimAsked = max(s.trimAsked, to) }
+
+// Trimmed notes that a client was told of a watermark.
+func (s *Stream) Trimmed(to uint64) { s.trimmed = max(s.trimmed, to) }
+
+// MaySetPolicy notes that a client asks for an age policy. The caller reports its acknowledgement.
+func (s *Stream) MaySetPolicy(age core.Ms) (acknowledged func()) {
+	s.ledger.clock += 2
+	p, askedAt := &policy{age: age}, s.ledger.clock
+	s.policies, s.expires = append(s.policies, p), s.expires || age > 0
+	return func() { p.answeredAt, s.settledAt = s.ledger.clock+1, max(s.settledAt, askedAt) }
+}
+
+// mayHavePolicy reports whether an age was asked for, and not definitely replaced.
+func (s *Stream) mayHavePolicy(age core.Ms) bool {
+	return !s.known || slices.ContainsFunc(s.policies, func(p *policy) bool {
+		return p.age == age && (p.answeredAt == 0 || p.answeredAt > s.settledAt)
+	})
 }
 
 // basin is a basin's row whose put was acknowledged.
@@ -58,7 +111,10 @@ func (r removal) wrong(exists bool) string {
 	return ""
 }
 
-func (s *stream) wrong(m *world.Meta) string {
+func (s *Stream) wrong(m *world.Meta) string {
+	if s.name == "" {
+		return ""
+	}
 	live, watermark := checks.StreamState(m, s.id)
 	if why := s.removal.wrong(live); why != "" || !live {
 		return why
@@ -66,13 +122,13 @@ func (s *stream) wrong(m *world.Meta) string {
 	// Package law reports rows that do not decode.
 	row, _ := m.Lookup(keys.Stream(s.id))
 	descriptor, _ := format.DecodeStream(row.Val)
-	row, _ = m.Lookup(keys.Name(s.spec.Bucket, s.spec.Name))
+	row, _ = m.Lookup(s.name)
 	name, _ := format.DecodeName(row.Val)
 	switch {
-	case name.ID != s.id || descriptor.Name != s.spec.Name:
+	case name.ID != s.id || keys.Name(descriptor.Bucket, descriptor.Name) != s.name:
 		return "has lost its name"
-	case s.ages != nil && !slices.Contains(s.ages, descriptor.MaxAge):
-		return fmt.Sprintf("has the age policy %d, want one of %v", descriptor.MaxAge, s.ages)
+	case !s.mayHavePolicy(descriptor.MaxAge):
+		return fmt.Sprintf("has the age policy %d, which was replaced", descriptor.MaxAge)
 	case watermark < s.trimmed || !s.expires && watermark > s.trimAsked:
 		return fmt.Sprintf("has the watermark %d, want %d to %d", watermark, s.trimmed, s.trimAsked)
 	}
@@ -80,7 +136,7 @@ func (s *stream) wrong(m *world.Meta) string {
 }
 
 // judgeChanges holds a metastore to the acknowledged creates, deletes and settings.
-func (c *scene) judgeChanges(w *world.World, when string) {
+func (c *Cluster) judgeChanges(w *world.World, when string) {
 	for _, s := range c.streams {
 		if why := s.wrong(&w.Meta); why != "" {
 			c.BreakLaw(law.Acked, "%s: stream %d %s", when, s.id, why)
@@ -95,64 +151,25 @@ func (c *scene) judgeChanges(w *world.World, when string) {
 }
 
 // judgeAbsorbed holds a world whose slots are all absorbed to the acknowledged records and trims.
-func (c *scene) judgeAbsorbed(w *world.World, when string) {
+func (c *Cluster) judgeAbsorbed(w *world.World, when string) {
 	for _, s := range c.streams {
 		row, _ := w.Meta.Lookup(keys.Writer(s.id))
 		writer, _ := format.DecodeWriter(row.Val) // An absent row is a stream without records.
-		if live, watermark := checks.StreamState(&w.Meta, s.id); live && (writer.End < s.end || watermark < s.commanded) {
-			c.BreakLaw(law.Acked, "%s: stream %d has [%d, %d), and [%d, %d) was acknowledged", when, s.id, watermark, writer.End, s.commanded, s.end)
-		}
-	}
-}
-
-func holdsRecords(key string) bool { return !strings.HasPrefix(key, keys.OwnPrefix) }
-
-func snapshot(w *world.World) *law.Snapshot {
-	s := checks.Snapshot(w)
-	s.Objects = slices.DeleteFunc(s.Objects, func(o law.Object) bool { return !holdsRecords(o.Key) })
-	return s
-}
-
-func ackOf(c *checks.Chunk) law.Change {
-	return law.Change{Kind: law.Acknowledged, Ack: law.Ack{Stream: c.Stream, First: c.First, Count: c.Count, CRC: c.CRC}}
-}
-
-// judgeWorld holds a world to the invariants and to the ledger, and returns a judge that can follow it.
-func (c *scene) judgeWorld(w *world.World, when string) *law.Judge {
-	c.judgeChanges(w, when)
-	j := law.JudgeOf(snapshot(w), &c.Dials, &c.Stores, w.Checksum)
-	for _, s := range c.streams {
+		end, commanded := c.chunks.End(s.id), uint64(0)
 		for _, chunk := range c.chunks.Acked(s.id) {
-			j.Apply(ackOf(chunk))
-		}
-	}
-	c.check(j, w, when+": ")
-	return j
-}
-
-func (c *scene) check(j *law.Judge, w *world.World, prefix string) {
-	if violations := c.late.Unwatched(&w.Meta, j.Check()); len(violations) > 0 {
-		c.BreakLaw(violations[0].Law, "%s%s", prefix, violations[0].Text())
-	}
-	for l, n := range j.Report().Evaluated {
-		c.Count.LawChecks[l] = max(c.Count.LawChecks[l], int64(n))
-	}
-}
-
-// WorldChanged follows the cluster while it has a metastore, and notices the end of a restore.
-func (c *scene) WorldChanged(_ *sim.Sim, _ *core.Op, changes []world.Change) {
-	for i := range changes {
-		c.late.Changed(c.Sim, &changes[i])
-	}
-	if c.judge != nil {
-		c.judge.SetTime(c.Now())
-		for i := range changes {
-			if holdsRecords(changes[i].Key) {
-				c.judge.Apply(checks.LawChange(&changes[i]))
+			for _, order := range chunk.Terms.Orders {
+				commanded = max(commanded, min(order.Trim, chunk.First+uint64(order.Record)+1))
 			}
 		}
-		c.check(c.judge, c.World, "")
-	} else if slices.ContainsFunc(changes, func(change world.Change) bool { return change.Key == keys.ClusterKey }) {
+		if live, watermark := checks.StreamState(&w.Meta, s.id); live && (writer.End < end || watermark < commanded) {
+			c.BreakLaw(law.Acked, "%s: stream %d has [%d, %d), and [%d, %d) was acknowledged", when, s.id, watermark, writer.End, commanded, end)
+		}
+	}
+}
+
+// worldChanged notices the end of a restore, and the instants at which to try one.
+func (c *Cluster) worldChanged(changes []world.Change) {
+	if c.lost && slices.ContainsFunc(changes, func(change world.Change) bool { return change.Key == keys.ClusterKey }) {
 		c.Count.Restores.Restored++
 		c.judgeAbsorbed(c.World, "after the restore")
 		c.resume()
@@ -161,10 +178,10 @@ func (c *scene) WorldChanged(_ *sim.Sim, _ *core.Op, changes []world.Change) {
 	c.tryAfter(&changes[0])
 }
 
-// EffectSent holds the orphan duty to the floor. A trial seldom shows that mistake: the object must
+// effectSent holds the orphan duty to the floor. A trial seldom shows that mistake: the object must
 // have lost its ref under an intent, just after the older backup.
-func (c *scene) EffectSent(_ *sim.Sim, e *sim.Effect) {
-	if e.Op.Kind != core.KDelete || e.Proc.Role(e.Path) != keys.Orphan.String() || e.Proc.Actor.(*actor).fleet.old != nil {
+func (c *Cluster) effectSent(e *sim.Effect) {
+	if e.Op.Kind != core.KDelete || e.Proc.Role(e.Path) != keys.Orphan.String() {
 		return
 	}
 	intent, _ := c.World.Meta.Lookup(keys.DueOrphan(keys.ShardOfObject(e.Op.Key, c.Dials.Shards), e.Op.Key))
@@ -172,5 +189,3 @@ func (c *scene) EffectSent(_ *sim.Sim, e *sim.Effect) {
 		c.BreakLaw(law.Bytes, "%s deletes %s under revision %d, and the floor is %d", e.Proc.Name, e.Op.Key, intent.Rev, floor)
 	}
 }
-
-func (c *scene) SetStill(bool) {}

@@ -8,6 +8,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/restore"
+	"nova/sim/checks"
 	"nova/sim/world"
 )
 
@@ -23,13 +24,13 @@ const everyChangeEvery = 500
 
 // tryAfter tries the older backup at the last instant at which it is retained. No delete is ever
 // undone, so that judges all deletes under its floor.
-func (c *scene) tryAfter(change *world.Change) {
+func (c *Cluster) tryAfter(change *world.Change) {
 	t := &c.trials
-	t.deleted = t.deleted || change.Kind == world.ObjectDel && holdsRecords(change.Key)
-	if c.judge == nil || change.Store == "" {
+	t.deleted = t.deleted || change.Kind == world.ObjectDel && checks.HoldsRecords(change.Key)
+	if c.lost || change.Store == "" || !c.LosesMetastore() {
 		return
 	}
-	if c.Seed%everyChangeEvery == everyChangeEvery-1 && c.Faulty() {
+	if c.Faulty() && c.ByDials("every change", everyChangeEvery) == 0 {
 		c.tryRestore(c.World.Clone(), c.Count.Restores.Trials%2 == 0, "after "+change.String())
 	}
 	if _, err := keys.ParseManifest(change.Key); err == nil && change.Key > t.manifest {
@@ -42,13 +43,12 @@ func (c *scene) tryAfter(change *world.Change) {
 	}
 }
 
-// tryAcknowledged judges what a client has just been told. While a change is not logged, it tries
-// a restore: the first time, the second, the fourth and so on.
-func (c *scene) tryAcknowledged() {
-	if c.judge == nil {
+// TryAcknowledged is called when a client has been told something. While a change is not logged, it
+// tries a restore: the first time, the second, the fourth and so on.
+func (c *Cluster) TryAcknowledged() {
+	if c.lost {
 		return
 	}
-	c.judgeChanges(c.World, "at an acknowledgement")
 	if _, waits := c.World.Meta.Lookup(keys.ChangePrefix + keys.StampKey); waits {
 		if c.trials.unlogged++; bits.OnesCount(c.trials.unlogged) == 1 {
 			c.tryRestore(c.World.Clone(), false, "at an acknowledgement")
@@ -56,11 +56,15 @@ func (c *scene) tryAcknowledged() {
 	}
 }
 
+// TryAtRest restores a copy of the cluster at rest.
+func (c *Cluster) TryAtRest() { c.tryRestore(c.World.Clone(), false, "at rest") }
+
 // tryRestore restores a copy of the world without faults, and judges the result.
-func (c *scene) tryRestore(w *world.World, fromOlder bool, when string) {
-	if c.FoundBreach() != nil {
+func (c *Cluster) tryRestore(w *world.World, fromOlder bool, when string) {
+	if c.FoundBreach() != nil || c.judge == nil || !c.LosesMetastore() {
 		return
 	}
+	w.RestoreAll()
 	c.Count.Restores.Trials++
 	if when = "a restore " + when; fromOlder {
 		when += ", from the older backup"
@@ -72,12 +76,13 @@ func (c *scene) tryRestore(w *world.World, fromOlder bool, when string) {
 	case !fromOlder && report.Damaged != nil:
 		c.BreakLaw(law.Acked, "%s finds %s damaged", when, report.Damaged[0])
 	default:
-		c.judgeWorld(w, when)
+		c.judgeChanges(w, when)
+		c.judge.JudgeCopy(w, when)
 		c.judgeAbsorbed(w, when)
 	}
 }
 
-func (c *scene) restoreAlone(w *world.World, order *restore.Order) (restore.Report, core.Verdict) {
+func (c *Cluster) restoreAlone(w *world.World, order *restore.Order) (restore.Report, core.Verdict) {
 	w.Meta = world.Meta{}
 	for _, bucket := range w.Buckets() {
 		bucket.Down = false
@@ -88,7 +93,7 @@ func (c *scene) restoreAlone(w *world.World, order *restore.Order) (restore.Repo
 }
 
 // damageNewest damages the last part of the newest backup in every store.
-func (c *scene) damageNewest(w *world.World) {
+func (c *Cluster) damageNewest(w *world.World) {
 	newest, last := c.backups(w).Backups[0], uint32(0)
 	for _, bucket := range w.Buckets() {
 		for bucket.Lookup(newest.Part(last+1)) != nil {
@@ -103,7 +108,7 @@ func (c *scene) damageNewest(w *world.World) {
 }
 
 // backups lists the backups in all standard stores, also in those that are down.
-func (c *scene) backups(w *world.World) *backup.List {
+func (c *Cluster) backups(w *world.World) *backup.List {
 	for _, bucket := range w.Buckets() {
 		if bucket.Down {
 			bucket.Down = false
@@ -125,7 +130,7 @@ const mostAlone = 100_000
 
 // runAlone runs a machine on a world, outside the run's time and without faults. It returns Working
 // for one that does not end.
-func (c *scene) runAlone(w *world.World, step func(core.Turn, *core.Env) core.Verdict) core.Verdict {
+func (c *Cluster) runAlone(w *world.World, step func(core.Turn, *core.Env) core.Verdict) core.Verdict {
 	env := &core.Env{Dials: c.Dials, Stores: c.Stores, Process: "alone", Generation: 1}
 	x := core.Exchange{Now: c.Now()}
 	var inFlight []core.Effect

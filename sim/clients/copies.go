@@ -1,0 +1,77 @@
+package clients
+
+import (
+	"slices"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/law"
+	restored "nova/core/restore"
+	"nova/faults"
+	"nova/sim"
+	"nova/sim/checks"
+)
+
+// loseCopiedSlot is called after a restore. In some runs the stores lose a slot that the restored
+// refs name, and whose records were rewritten after the backup. The settled object, which no ref
+// names any more, is then their only copy.
+func (w *Workload) loseCopiedSlot(s *sim.Sim) {
+	if s.ByDials("only copy", 3) > 0 {
+		return
+	}
+	home := s.World.Bucket(s.Stores.Home(core.Standard))
+	for i := range home.Len() {
+		for _, chunk := range checks.LiveChunks(&s.World.Meta, home.Object(i)) {
+			key, _ := checks.PlaceOf(&s.World.Meta, &chunk)
+			if key == "" || w.harmed[key] || !isAbsorbed(s, key) {
+				continue
+			}
+			s.CountRequest(sim.AskLose)
+			s.Logf(nil, "lose", "%s, whose records %s has too", key, home.Object(i).Key)
+			w.harmed[key], w.slots = true, append(w.slots, key)
+			for _, b := range s.World.Buckets() {
+				if b.Lookup(key) != nil {
+					b.Lose(key)
+				}
+			}
+			return
+		}
+	}
+}
+
+// deleteHeldCopies does after the faults what an operator does with the objects that Nova keeps
+// because they may be the only copies of lost records.
+func (w *Workload) deleteHeldCopies(s *sim.Sim) {
+	home := s.World.Bucket(s.Stores.Home(core.Standard))
+	for _, r := range rowsUnder(s, "park/orphan") {
+		_, marker, _ := keys.ParsePark(r.Key)
+		due, _ := keys.ParseDue(marker)
+		if o := home.Lookup(due.Object); o != nil && checks.WhyOnlyCopy(s.World, o) != "" {
+			s.Intervene(core.Delete(core.Obj{Store: home.Name, Key: o.Key}))
+		}
+	}
+	rows := rowsUnder(s, "restore")
+	for _, r := range rows[:restored.Held(rows)] {
+		if len(w.slots)+len(w.temporary) == 0 && s.Count.Faults[faults.DamagedTail] == 0 {
+			s.BreakLaw(law.Drains, "%s keeps its objects for good, and no store has lost anything", r.Key)
+		}
+		generation, _ := keys.ParseRestored(r.Key)
+		restore, _ := format.DecodeRestored(r.Val)
+		orphaned := func(key string) bool {
+			object, err := keys.ParseSettled(key)
+			return err == nil && restored.Orphaned(generation, restore, object.Inc)
+		}
+		for i := home.Len() - 1; i >= 0; i-- {
+			if key := home.Object(i).Key; orphaned(key) {
+				s.Intervene(core.Delete(core.Obj{Store: home.Name, Key: key}))
+			}
+		}
+		for _, u := range slices.Clone(home.Uploads()) {
+			if orphaned(u.Key) {
+				s.Intervene(core.Abort(core.Obj{Store: home.Name, Key: u.Key}, u.ID))
+			}
+		}
+		s.Intervene(core.Txn(core.Del(r.Key)))
+	}
+}

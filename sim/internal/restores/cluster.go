@@ -1,0 +1,166 @@
+// Package restores makes the cluster of a run keep backups, as production does: each process runs
+// behind a gate (gate.go), and deletes wait for the floor. In some runs the cluster also loses its
+// metastore, or has it set back to a snapshot. Those hold two more invariants:
+//
+//   - Each retained backup restores, with every acknowledged record and change (trial.go).
+//   - A metastore that was set back is refused, or violates nothing (disaster.go).
+package restores
+
+import (
+	"fmt"
+	"slices"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/plan"
+	"nova/sim"
+	"nova/sim/checks"
+	"nova/sim/world"
+)
+
+// keptRevisions is how far back the metastore can be read before it compacts.
+const keptRevisions = 256
+
+// Workload is the clients and the processes of a Cluster.
+type Workload interface {
+	// Kind says what a new process is.
+	Kind(p *sim.Proc) (server, auditor bool)
+	// MetastoreLost is called before the operator brings a metastore back.
+	MetastoreLost(survivors bool)
+	// MetastoreBack is called as the judge takes the new metastore, with every committed slot.
+	MetastoreBack(committed []*world.Object)
+	// StartServers starts the stars and auditors on the new metastore.
+	StartServers()
+}
+
+// Cluster is the gates, the operator and the judge of restores.
+type Cluster struct {
+	*sim.Sim
+	Ledger
+	workload Workload
+	judge    *checks.Judge // nil: nothing is judged
+
+	fleet        *fleet // to which a new process belongs
+	next         *fleet // that will start on the cluster's metastore; nil: fleet uses that
+	fleets       map[*sim.Proc]*fleet
+	lost         bool  // the metastore is lost, and not back yet
+	nextDisaster int64 // in effects
+	trials       trials
+
+	fenced         int // fleets below this number must write nothing that a restore reads
+	noBackupsUntil core.Ms
+	quotaHardship  bool // the metastore is full, or is about to be
+}
+
+// fleet is the processes that were started on one metastore.
+type fleet struct {
+	number     int
+	generation uint32
+	firstRev   int64        // at which the metastore was ready for them
+	old        *world.World // holds their metastore once the cluster has lost it
+	survives   bool         // they go on with it
+}
+
+// New does what nova init does, and puts a gate before every process that starts from now on.
+func New(s *sim.Sim, w Workload, judge *checks.Judge, chunks *checks.Ledger) *Cluster {
+	c := &Cluster{Sim: s, Ledger: Ledger{chunks: chunks}, workload: w, judge: judge, fleet: &fleet{}, fleets: map[*sim.Proc]*fleet{}}
+	s.World.Raise(1 << 16) // A restored metastore has far lower revisions than the old one.
+	s.World.Meta.KeepHistory(keptRevisions)
+	cluster := format.Membership{Cluster: format.Cluster{ID: "sim"}, Stores: slices.Concat(s.Stores.ByClass[:]...),
+		Agreement: format.AgreementOf(&s.Dials), Upgrade: format.Upgrade{To: format.Format2}}
+	s.Intervene(core.Txn(core.Put(keys.ClusterKey, cluster.Encode()), core.Put(keys.GenerationKey, format.EncodeGeneration(1, format.Format2))))
+	if s.Dials.UsesNotices() {
+		s.Intervene(plan.EnableNotices())
+	}
+	for range backup.Retained {
+		var b backup.Backup
+		c.runAlone(s.World, b.Step)
+	}
+	s.World.Changes, s.NewGate = nil, c.newGate
+	if s.Restores {
+		s.Count.Restores.Runs = 1
+	}
+	if judge != nil {
+		judge.Observe(checks.Observer{Sent: c.effectSent, AllChanges: c.worldChanged})
+	}
+	c.takeMetastore(c.fleet)
+	return c
+}
+
+// takeMetastore gives a fleet the cluster's metastore, which is ready.
+func (c *Cluster) takeMetastore(f *fleet) {
+	row, _ := c.World.Meta.Lookup(keys.GenerationKey)
+	generation, _ := format.DecodeNumber(row.Val) // The judge reports a damaged row.
+	f.generation, f.firstRev, c.nextDisaster = uint32(generation), c.World.Meta.Rev(), 0
+	if c.hardship() == noBackupsAtFirst {
+		c.noBackupsUntil = c.hardshipEnd()
+	}
+}
+
+func (c *Cluster) newGate(p *sim.Proc, m core.Machine) sim.Gate {
+	if _, ungated := p.Actor.(*operator); ungated {
+		return nil
+	}
+	g := &gate{cluster: c, fleet: c.fleet, proc: p, machine: m}
+	g.server, g.auditor = c.workload.Kind(p)
+	p.Env.Generation, c.fleets[p] = c.fleet.generation, c.fleet
+	return g
+}
+
+// Serves reports whether the processes that start now use the cluster's metastore. A nil Cluster
+// never loses it.
+func (c *Cluster) Serves() bool { return c == nil || c.next == nil }
+
+// mostProcesses bounds the clients that wait for the log, and whose checks would starve all other work.
+const mostProcesses = 20
+
+// TakesClients reports whether a client may start: also beside processes that have outlived their
+// metastore.
+func (c *Cluster) TakesClients() bool {
+	return c == nil || (c.Serves() || c.fleet.survives) && len(c.Processes()) < mostProcesses
+}
+
+// IsFenced reports whether a restore has waited for the last request of a process.
+func (c *Cluster) IsFenced(p *sim.Proc) bool { return c != nil && c.fleets[p].number < c.fenced }
+
+func (c *Cluster) cutAll(which func(*sim.Proc) bool) {
+	for _, p := range slices.Clone(c.Processes()) {
+		if p.Alive() && which(p) {
+			c.CutProcess(p)
+		}
+	}
+}
+
+// UnfinishedWork says what keeps the cluster from serving, or "".
+func (c *Cluster) UnfinishedWork() string {
+	if !c.Serves() || c.quotaHardship {
+		return "the metastore is not back"
+	}
+	for _, p := range c.Processes() {
+		if f := c.fleets[p]; f != c.fleet {
+			return p.Name + " still runs"
+		}
+	}
+	return ""
+}
+
+// Unpruned names an object of a backup or of the log that no restore would read, or "".
+func (c *Cluster) Unpruned() string {
+	retained := c.backups(c.World).Newest(c.fleet.generation)
+	oldest := retained[len(retained)-1]
+	for _, bucket := range c.World.Buckets() {
+		for i := range bucket.Len() {
+			key := bucket.Object(i).Key
+			manifest, noManifest := keys.ParseManifest(key)
+			part, _, noPart := keys.ParsePart(key)
+			_, _, noLog := keys.ParseLog(key)
+			if noManifest == nil && !slices.Contains(retained, manifest) || noPart == nil && part.Manifest() < oldest.Manifest() ||
+				noLog == nil && key < keys.LogEnd(oldest.Generation, oldest.Rev) {
+				return fmt.Sprintf("%s/%s is not pruned", bucket.Name, key)
+			}
+		}
+	}
+	return ""
+}

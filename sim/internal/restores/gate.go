@@ -1,0 +1,207 @@
+package restores
+
+import (
+	"slices"
+	"strconv"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/law"
+	"nova/core/restore"
+	"nova/sim"
+	"nova/sim/world"
+)
+
+// Branches of a process beside those of its machine.
+const (
+	branchSweep = sim.GateBranch + iota
+	branchKeeper
+	branchCheck
+	branchFlush // and one for each further flush
+)
+
+// checkRetry is after how long a check that failed is repeated.
+const checkRetry = 60
+
+// gate is the sim.Gate of a process. It does for its machine what package backup asks of a host.
+// Unlike the gate of production, it goes on after it has found a later generation, like a process
+// that has not noticed yet. It also has no connections to lose, and neither compares the cluster's
+// row nor reads the stamp: scenarios/host runs the real gate.
+type gate struct {
+	cluster *Cluster
+	fleet   *fleet
+	proc    *sim.Proc
+	server  bool // a star or an auditor
+	auditor bool
+	machine core.Machine
+	started bool
+	done    bool
+
+	rules     backup.Gate
+	held      []held // wait for the log
+	untrusted []held // came after the confirmation ran out, and wait for the next one
+	flushes   [2]flush
+	keeper    backup.Keeper
+	sweep     restore.Sweep
+
+	check   backup.Check
+	checks  int // that have ended
+	rest    core.Call
+	restFor core.Ms // 0: a check runs
+}
+
+// held is a reply that the machine may not see yet.
+type held struct {
+	effect *sim.Effect
+	reply  core.Reply
+	rev    int64 // that the log must reach
+}
+
+type flush struct {
+	backup.Flush
+	running   bool
+	confirmed core.Ms
+}
+
+func (g *gate) OldMetastore() *world.World { return g.fleet.old }
+
+func (g *gate) Role(branch core.Branch) string {
+	switch branch {
+	case branchKeeper:
+		return "backup"
+	case branchSweep:
+		return "sweep"
+	}
+	return roleHost
+}
+
+func (g *gate) Admit(op *core.Op) bool {
+	env := &g.proc.Env
+	if op.Kind == core.KTake && op.Key == core.FloorQueue { // An older listing could only be lower.
+		floor := g.cluster.backups(g.cluster.World).Floor(env.Generation)
+		g.proc.PushRequest(core.FloorQueue, strconv.FormatInt(floor, 10))
+	}
+	return g.rules.Admit(&env.Dials, g.proc.Clock(), op)
+}
+
+func (g *gate) Withholds(e *sim.Effect, r *core.Reply) bool {
+	if r.Outcome != core.Unknown && !g.rules.Trusts(&g.proc.Env.Dials, g.proc.Clock(), &e.Op) {
+		g.untrusted = append(g.untrusted, held{effect: e, reply: *r})
+		return true
+	}
+	rev := g.rules.Holds(&e.Op, r)
+	if rev != 0 {
+		g.held = append(g.held, held{e, *r, rev})
+	}
+	return rev != 0
+}
+
+func (g *gate) Step(t core.Turn) bool {
+	env := &g.proc.Env
+	if branch, _ := t.Addressed(); !t.Consumed() && branch < sim.GateBranch {
+		g.done = g.machine.Step(t)
+	}
+	checking := g.stepCheck(t.Branch(branchCheck))
+	if !g.started && g.rules.Confirmed() != 0 {
+		g.started = true
+		g.done = g.machine.Step(t)
+	}
+	if g.started && g.auditor {
+		g.sweep.Step(t.Branch(branchSweep), env)
+		before := len(t.Effects)
+		g.keeper.Step(t.Branch(branchKeeper), env)
+		g.cluster.delayBackups(t.Effects[before:])
+	}
+	for moved := true; moved; {
+		moved = false
+		for i := range g.flushes {
+			moved = g.stepFlush(t.Branch(branchFlush+core.Branch(i)), &g.flushes[i]) || moved
+		}
+	}
+	return g.done && !checking && !slices.ContainsFunc(g.flushes[:], func(f flush) bool { return f.running })
+}
+
+// stepFlush begins a flush if a reply needs one, and releases the replies that the flush decides.
+// It reports whether another may have to begin.
+func (g *gate) stepFlush(t core.Turn, f *flush) (moved bool) {
+	if !f.running {
+		if !slices.ContainsFunc(g.held, g.needsFlush) {
+			return false
+		}
+		*f = flush{g.rules.BeginFlush(), true, g.rules.Confirmed()}
+	}
+	f.running = !f.Step(t, &g.proc.Env, f.confirmed)
+	g.rules.Divide(&f.Flush)
+	if f.running && !f.Logged {
+		return false
+	}
+	g.rules.EndFlush(&f.Flush)
+	g.held = slices.DeleteFunc(g.held, func(h held) bool {
+		switch {
+		case g.rules.Logged(h.rev):
+			g.cluster.Release(h.effect, h.reply)
+		case h.rev <= f.Covers:
+			g.cluster.Release(h.effect, core.Reply{Outcome: core.Unknown})
+		default:
+			return false
+		}
+		return true
+	})
+	return !f.running
+}
+
+func (g *gate) needsFlush(h held) bool {
+	return !slices.ContainsFunc(g.flushes[:], func(f flush) bool { return f.running && f.Covers >= h.rev })
+}
+
+// stepCheck asks one standard store after the other, and reports whether an effect is in flight.
+func (g *gate) stepCheck(t core.Turn) bool {
+	env := &g.proc.Env
+	stores := env.Stores.ByClass[core.Standard]
+	for {
+		if g.restFor > 0 {
+			if g.done && !g.rest.Sent() {
+				return false
+			}
+			if _, over := g.rest.Await(t, core.Wait(t.Now+g.restFor)); !over || g.done {
+				return !over
+			}
+			g.restFor = 0
+		}
+		depth := backup.CheckGeneration
+		if g.checks%16 == 0 && g.server {
+			depth = backup.CheckRows
+		}
+		v := g.check.Step(t, env, stores[g.checks%len(stores)], depth)
+		g.rules.Confirm(g.check.Confirmed, t.Now)
+		g.releaseUntrusted(t.Now, v != core.Working && g.check.Confirmed == 0)
+		if v == core.Working {
+			return true
+		}
+		if finding := g.check.Finding; finding == backup.SetBack || finding == backup.Superseded && g.fleet.old == nil {
+			g.cluster.BreakLaw(law.Drains, "%s refuses a sound metastore: %s", g.proc.Name, finding)
+		}
+		g.done = g.done || !g.started && g.check.Finding == backup.Superseded // It does not start.
+		g.restFor = min(env.Dials.Confirm, env.Dials.Admission/2)
+		if v != core.Done {
+			g.restFor = checkRetry
+		}
+		g.check, g.checks = backup.Check{}, g.checks+1
+	}
+}
+
+// releaseUntrusted releases the replies that wait for a confirmation: as they are once there is
+// one, and as Unknown if a check has failed.
+func (g *gate) releaseUntrusted(now core.Ms, failed bool) {
+	g.untrusted = slices.DeleteFunc(g.untrusted, func(h held) bool {
+		switch {
+		case g.rules.Trusts(&g.proc.Env.Dials, now, &h.effect.Op):
+			g.cluster.Release(h.effect, h.reply)
+		case failed:
+			g.cluster.Release(h.effect, core.Reply{Outcome: core.Unknown})
+		default:
+			return false
+		}
+		return true
+	})
+}
