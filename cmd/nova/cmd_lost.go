@@ -21,7 +21,10 @@ func newLost() *cobra.Command {
 They are not given up: perhaps an address is wrong, or a store will come back.
 Auditors look for them again every few minutes. Until they are found, their chain
 keeps all of its slots, and a deleted stream, or a star that is decommissioned, may
-have to wait.`,
+have to wait.
+
+If a slot was lost before etcd had its refs, its records are unknown, and the streams
+that its star led are not served until it is put back or its loss is accepted.`,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.AddCommand(newLostList(), newLostAccept())
@@ -50,7 +53,7 @@ func newLostList() *cobra.Command {
 					if m.Accepted {
 						accepted = "yes: an auditor looks once more"
 					}
-					_, err := fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", orNone(human.Quote(m.Stream)), recordRange(&m), m.Slots, time.UnixMilli(int64(m.Since)).UTC().Format(time.RFC3339), accepted)
+					_, err := fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", streamOf(&m), recordRange(&m), m.Slots, time.UnixMilli(int64(m.Since)).UTC().Format(time.RFC3339), accepted)
 					return err
 				}); err != nil {
 					return err
@@ -65,16 +68,23 @@ func newLostList() *cobra.Command {
 	return c
 }
 
-func orNone(stream string) string {
-	if stream == "" {
+// streamOf names the stream of a range.
+func streamOf(m *daemon.MissingRange) string {
+	switch {
+	case m.Unabsorbed:
+		return "(any stream of the chain)"
+	case m.Stream == "":
 		return "(no stream)"
 	}
-	return stream
+	return human.Quote(m.Stream)
 }
 
 // recordRange writes the sequence numbers of a range.
 func recordRange(m *daemon.MissingRange) string {
-	if m.Stream == "" {
+	switch {
+	case m.Unabsorbed:
+		return "unknown"
+	case m.Stream == "":
 		return "none"
 	}
 	return fmt.Sprintf("%d-%d", m.First, m.Last)
@@ -91,6 +101,10 @@ func newLostAccept() *cobra.Command {
 Records that are still missing are given up for good: whoever reads them is told so,
 even if the bytes come back later. Give slots as nova lost ls prints them. A slot may
 have records of several streams.
+
+If the records of a slot are listed as unknown, each stream's gap is marked as lost
+where later records show it. A stream whose last records were in the slot ends before
+them, and their sequence numbers are given out again.
 
 The command waits until an auditor has looked, and says what was given up.`,
 		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
@@ -148,6 +162,8 @@ func acceptLost(ctx context.Context, c *cobra.Command, s *daemon.Session, l admi
 	for i := range ranges {
 		r := &ranges[i]
 		switch n := r.Last - r.First + 1; {
+		case r.Unabsorbed:
+			_, _ = fmt.Fprintf(c.OutOrStdout(), "%s: given up, unless it was back: the streams of its chain are served again\n", r.Slots)
 		case r.Stream == "":
 			fmt.Fprintf(c.OutOrStdout(), "%s: no stream had records there any more\n", r.Slots)
 		case r.Lost == 0:

@@ -22,6 +22,7 @@ type Orphan struct {
 	condemned core.Row // the intent as this run condemned it; Rev 0: this run has not
 	lookAnew  bool     // a wrong clock dated the first look, so this run takes it again
 	probe     protocol.Probe
+	duplicate protocol.Duplicate
 	uploads   []core.Item // one listing of them; immutable
 	listings  uint8       // how many listings had uploads
 	aborts    core.Group[core.Call]
@@ -43,6 +44,7 @@ const (
 	orphanDelete
 	orphanReadFormat
 	orphanResolve
+	orphanFindCopy
 )
 
 // abortRounds is how often one run lists and aborts the uploads of a key.
@@ -142,9 +144,17 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				t.Note(core.NoteOrphanVisible, 1) // Whoever has retired its last ref since has armed a reap-check.
 			case found == plan.Gone:
 				t.Note(core.NoteOrphanNothing, 1)
+			case j.intent.Generation < e.Generation: // A restore may have undone its commit.
+				d.step = orphanFindCopy
 			default:
 				d.step = orphanDelete
 			}
+		case orphanFindCopy:
+			if v := d.duplicate.Step(t, e, j.stored(), &j.object); v != core.Done {
+				d.why = d.duplicate.Why
+				return v
+			}
+			d.duplicate, d.step = protocol.Duplicate{}, orphanDelete
 		case orphanDelete:
 			if !d.call.Sent() && j.early(t, e) {
 				return core.Again

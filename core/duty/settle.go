@@ -87,7 +87,13 @@ func (d *Settle) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				d.step = settleEndEpoch
 			}
 		case settleEndEpoch: // 2. Settle.
-			if v := d.settlement.Step(t, e, due.Star, due.Epoch, true); v != core.Done {
+			v := d.settlement.Step(t, e, due.Star, due.Epoch, true)
+			if v == core.Broken && d.settlement.Missing { // Streams wait, so it looks again soon, and is never parked.
+				d.comeBack, d.step = t.Now+min(e.Dials.PollEvery, e.Dials.LiveHeadProbe), settleComeBack
+				d.settlement = protocol.Settlement{}
+				continue
+			}
+			if v != core.Done {
 				d.why = d.settlement.Why
 				return v
 			}

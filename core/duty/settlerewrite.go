@@ -100,7 +100,9 @@ func (d *SettleRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				next = rewriteTakeLease
 			}
 			d.step = d.stepAfter(v, next)
-			if v == core.Done && d.batch.marker.End() > head.Val.Checkpoint {
+			// Later batches may have gaps, and only the marker tells their settler that these are accepted.
+			needed := head.Val.Checkpoint < head.Val.Cut && protocol.HasAccepted(&d.batch.marker)
+			if v == core.Done && (d.batch.marker.End() > head.Val.Checkpoint || needed) {
 				t.Note(core.NoteEraNotBelow, 1)
 				d.step = rewriteReleaseLease
 			}

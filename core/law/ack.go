@@ -126,7 +126,7 @@ func (j *Judge) judgeAck(s *stream, p *ackedChunk) {
 	}
 	j.evaluated(3)
 	why := j.whyUnreachable(s, &p.Ack)
-	if why == "" {
+	if why == "" || why == noRow && s.lossAccepted(&p.Ack) { // The next chunk of the stream brings the row.
 		p.waitsIn = nil
 		return
 	}
@@ -142,12 +142,14 @@ func (j *Judge) judgeAck(s *stream, p *ackedChunk) {
 	}
 }
 
+const noRow = "no row covers them"
+
 // whyUnreachable says why the stream's rows do not lead to an acknowledged chunk; "" if
 // they do.
 func (j *Judge) whyUnreachable(s *stream, a *Ack) string {
 	i, _ := s.findRef(a.First)
 	if i == len(s.refs) || s.refs[i].row.First > a.First {
-		return "no row covers them"
+		return noRow
 	}
 	row := &s.refs[i].row
 	for k := range row.Spans {

@@ -116,7 +116,7 @@ func (j *Judge) Apply(c Change) {
 	case Asked:
 		j.noteAsk(c.Ask)
 	case LossAccepted:
-		j.accepted[c.Loss] = true
+		j.acceptLoss(c.Loss)
 	case Acknowledged:
 		s := j.stream(c.Ack.Stream)
 		j.markAck(s.addAck(c.Ack))

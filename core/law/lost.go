@@ -17,6 +17,24 @@ type Loss struct {
 // reach is the records [first, end).
 type reach struct{ first, end uint64 }
 
+// acceptLoss notes that a person has accepted the loss of a slot. No ref names one that is not
+// absorbed, so its own footer says which records go with it.
+func (j *Judge) acceptLoss(loss Loss) {
+	j.accepted[loss] = true
+	c := j.chains[chainID{loss.Star, loss.Epoch}]
+	if c == nil || loss.Slot < c.head.v.Checkpoint {
+		return
+	}
+	if i, found := c.findSlot(loss.Slot); found {
+		for _, o := range c.slots[i].objects {
+			for _, chunk := range o.chunks {
+				s := j.stream(chunk.Stream)
+				s.losses = append(s.losses, reach{chunk.First, chunk.End()})
+			}
+		}
+	}
+}
+
 // lossAccepted reports whether an acknowledged chunk was in a slot whose loss a person
 // has accepted.
 func (s *stream) lossAccepted(a *Ack) bool {

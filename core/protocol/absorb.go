@@ -27,6 +27,9 @@ type Batch struct {
 	// streams. A stream whose next record is in the batch moves to the batch's chain.
 	Restoring bool
 	Dropped   []uint64 // streams whose chunks a restore leaves without refs
+	// AfterLoss means that a person has accepted the loss of a slot of the chain. Records that are
+	// missing before a chunk are then marked as lost.
+	AfterLoss bool
 }
 
 func (b *Batch) first() uint64 { return b.Slots[0].Slot }

@@ -200,6 +200,9 @@ func (d *rowsDraft) addChunks(e *core.Env, b *Batch, order []batchChunk, absorbe
 			d.next++
 			continue
 		}
+		if b.AfterLoss && chunk.First > refs.open.End && !d.addLost(refs, &chunk) {
+			break
+		}
 		if chunk.First != refs.open.End {
 			return false // A gap, or records that were absorbed in part.
 		}
@@ -222,10 +225,19 @@ func (d *rowsDraft) drop(end int) {
 	d.next = end
 }
 
-// closeRef closes the open ref, if the transaction has room for it, its stream's writer record,
-// watermark and two retention markers, and three compares. If not, the transaction is full.
+// closeRef closes the open ref, if the transaction has room for it.
 func (d *rowsDraft) closeRef(refs *refsDraft) bool {
 	ref := refs.encode()
+	if !d.reserve(ref) {
+		return false
+	}
+	refs.close(ref)
+	return true
+}
+
+// reserve counts a ref, if the transaction has room for it, its stream's writer record, watermark
+// and two retention markers, and three compares. If not, the transaction is full.
+func (d *rowsDraft) reserve(ref core.Write) bool {
 	n := len(ref.Version.Key) + len(ref.Val) + 512
 	if d.thens+5 > core.TxnOps || d.bytes+n > core.TxnBytes {
 		d.full = true
@@ -233,7 +245,6 @@ func (d *rowsDraft) closeRef(refs *refsDraft) bool {
 	}
 	d.thens++
 	d.bytes += n
-	refs.close(ref)
 	return true
 }
 

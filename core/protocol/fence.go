@@ -12,10 +12,10 @@ type Fate uint8
 
 const (
 	FateUnknown Fate = iota // nothing definite: judge again, later
-	FateAdopt               // every store that answers holds the slot, and one does
-	FateDead                // a fence holds one replica: the slot is never committed
+	FateAdopt               // a store holds the slot, or a later slot proves that it was committed
+	FateDead                // no store that answers holds the slot, and one holds a fence: it is never committed
 	FateStale               // the claim must be confirmed before a fence is sent: confirm it, and step on
-	FateTorn                // every store answers, and what stands is no slot
+	FateTorn                // every store answers, none holds the slot or a fence, and one holds something else
 )
 
 // replica is what one store says about a slot.
@@ -33,13 +33,15 @@ const (
 // between the read and the fence.
 const judgeTries = 8
 
-// JudgeSlot decides one slot of a chain that is being cut (G16). A slot that one store
-// calls absent was never acknowledged, for a commit writes to all stores. A fence takes the
-// slot's place there, so that the slot never will be. One fence in one store is enough.
+// JudgeSlot decides one slot of a chain that is being cut (G16). Any replica is adopted, because
+// the others may be lost. So is a slot without a replica that a later slot proves committed. Any
+// other slot was never acknowledged. A fence takes its place, so that it never will be. One fence in
+// one store is enough.
 type JudgeSlot struct {
 	step     judgeStep
 	reads    core.Group[core.Call]
 	replicas core.Results[replica] // what each store says
+	beyond   slotsBeyond
 	call     core.Call
 	store    uint8 // the store that gets the fence, if it called the slot absent
 	tries    uint8
@@ -54,6 +56,7 @@ const (
 	judgeChooseFate
 	judgeFenceAbsent
 	judgeDone
+	judgeLookBeyond
 )
 
 // Step judges the slot, and reports whether Fate is decided. A fence is sent under a claim
@@ -76,6 +79,20 @@ func (j *JudgeSlot) Step(t core.Turn, e *core.Env, c *Chain, slot uint64, confir
 				return false
 			}
 			j.reads, j.store, j.step = core.Group[core.Call]{}, 0, judgeChooseFate
+			if !slices.Contains(j.replicas.All(), replicaSlot) {
+				j.step = judgeLookBeyond
+			}
+		case judgeLookBeyond:
+			if !j.beyond.look(t, e, c, slot, j.replicas.All()) {
+				return false
+			}
+			switch {
+			case j.beyond.found:
+				return j.end(FateAdopt)
+			case j.beyond.unsure:
+				return j.end(FateUnknown)
+			}
+			j.beyond, j.step = slotsBeyond{}, judgeChooseFate
 		case judgeChooseFate:
 			fate, fence := fateOf(j.replicas.All())
 			if !fence {
@@ -127,12 +144,12 @@ func (j *JudgeSlot) end(fate Fate) bool {
 func fateOf(replicas []replica) (fate Fate, fence bool) {
 	has := func(r replica) bool { return slices.Contains(replicas, r) }
 	switch {
-	case has(replicaFence):
-		return FateDead, false
-	case has(replicaAbsent):
-		return FateUnknown, true
 	case has(replicaSlot):
 		return FateAdopt, false
+	case has(replicaFence):
+		return FateDead, false
+	case has(replicaAbsent) && !has(replicaTorn): // What is torn may be the last replica.
+		return FateUnknown, true
 	case has(replicaUnknown):
 		return FateUnknown, false
 	}

@@ -18,7 +18,8 @@ import (
 //
 // Done: State says how far the chain is. State is at least ChainSwept, which is all that
 // an open waits for, or 0 where there is no such chain. Again: another process settles the
-// chain, or nothing definite came back. Broken: Why says what an operator has to restore.
+// chain, or nothing definite came back. Broken: Why says what an operator has to restore, or,
+// with Missing, may accept as lost.
 type Settlement struct {
 	step    settlementStep
 	call    core.Call
@@ -41,6 +42,7 @@ type Settlement struct {
 	absorb   wideAbsorb
 	gone     bool   // a slot of the batch at goneFrom was gone or torn: once more, and it is lost
 	goneFrom uint64 // a checkpoint
+	missing  missingSlots
 
 	sweep sweepWindow
 
@@ -48,6 +50,8 @@ type Settlement struct {
 	Cut   uint64
 	Purge core.Ms // Swept: when the garbage goes for the second time
 	Why   string  // Broken: what an operator needs to know
+	// Missing means that slots below the cut are in no store, and that their batch marker says so.
+	Missing bool
 }
 
 type settlementStep uint8
@@ -70,6 +74,9 @@ const (
 	settlementMarkSettled
 	settlementReleaseClaim
 	settlementDone
+	settlementReadMissing
+	settlementReportMissing
+	settlementFindAccepted
 )
 
 // Step settles the chain of a star's epoch until the chain is swept. With full it goes on
@@ -144,14 +151,23 @@ func (s *Settlement) Step(t core.Turn, e *core.Env, star string, epoch uint64, f
 			}
 			s.step = s.judgeBatch()
 		case settlementAbsorbBatch:
-			v := s.absorb.advance(t, e, &Batch{Chain: &s.chain, Slots: s.batch.footers(), Claim: s.claim.mark})
+			v := s.absorb.advance(t, e, &Batch{Chain: &s.chain, Slots: s.batch.footers(), Claim: s.claim.mark, AfterLoss: s.missing.accepted})
 			if v == core.Working {
 				return v
 			}
 			s.absorb, s.batch, s.step = wideAbsorb{}, slotBatch{}, settlementReadHead
-			if v != core.Done {
-				s.step = s.fail(v, fmt.Sprintf("the slots from %d on do not continue what is absorbed, or a row does not decode", s.head.Val.Checkpoint))
+			switch {
+			case v == core.Broken && !s.missing.accepted:
+				s.step = settlementFindAccepted
+			case v != core.Done:
+				s.step = s.failBatch(v)
 			}
+		case settlementReadMissing, settlementReportMissing, settlementFindAccepted:
+			next, answered := s.stepMissing(t, e)
+			if !answered {
+				return core.Working
+			}
+			s.step = next
 		case settlementSweepGarbage: // 5. Garbage, first time: the fences stay. A store that does not answer holds nobody up: the second time counts.
 			cut := s.head.Val.Cut
 			if !s.sweep.step(t, e, &s.chain, cut+1, cut+uint64(s.chain.Const.Pipeline), false, 0) {
@@ -175,7 +191,7 @@ func (s *Settlement) Step(t core.Turn, e *core.Env, star string, epoch uint64, f
 				return core.Working
 			}
 			v := s.verdict
-			*s = Settlement{State: s.State, Cut: s.Cut, Purge: s.Purge, Why: s.Why}
+			*s = Settlement{State: s.State, Cut: s.Cut, Purge: s.Purge, Why: s.Why, Missing: s.Missing}
 			if v == core.Done {
 				s.step = settlementDone
 			}
@@ -271,28 +287,10 @@ func (s *Settlement) judged(fate Fate) settlementStep {
 	case FateStale:
 		return s.confirmThen(settlementJudgeSlot)
 	case FateTorn:
-		return s.fail(core.Broken, fmt.Sprintf("slot %d is torn in every store of %v: look at what stands at its key", s.slot, s.chain.Const.Stores))
+		return s.fail(core.Broken, fmt.Sprintf("slot %d is torn, and no store of %v has it intact: look at what stands at its key", s.slot, s.chain.Const.Stores))
 	case FateUnknown:
 	}
 	return s.leave(core.Again)
-}
-
-// judgeBatch says whether the batch can be absorbed, and returns the next step.
-func (s *Settlement) judgeBatch() settlementStep {
-	from := s.head.Val.Checkpoint
-	switch v := s.batch.verdict(); {
-	case v == core.Done:
-		return settlementAbsorbBatch
-	case v == core.Again:
-		return s.leave(v)
-	case s.gone && s.goneFrom == from:
-		return s.fail(v, fmt.Sprintf("a slot of %d to %d below the cut is gone or torn in every store of %v: restore a replica",
-			from, from+uint64(s.batch.found.Len())-1, s.chain.Const.Stores))
-	}
-	// Perhaps another process absorbed these slots, and they were rewritten and trimmed,
-	// while this settler was paused. The head says so.
-	s.gone, s.goneFrom, s.batch = true, from, slotBatch{}
-	return s.confirmThen(settlementReadHead)
 }
 
 // writeHead writes down what is done: over the head as it was read, and under the claim.

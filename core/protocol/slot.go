@@ -13,6 +13,7 @@ import (
 // answer. Broken: every store answered, and what one of them holds is no slot.
 type ReadSlot struct {
 	step    slotStep
+	settled bool // it reads a settled object, and no slot
 	call    core.Call
 	replica uint8       // index of the store that is asked
 	unsure  bool        // a store gave no definite answer
@@ -73,7 +74,7 @@ func (r *ReadSlot) Step(t core.Turn, _ *core.Env, stores []core.Store, key strin
 			}
 			tail, err := format.ParseTail(reply.Val, reply.Size)
 			switch {
-			case err != nil || tail.Kind == format.SettledObject:
+			case err != nil || (tail.Kind == format.SettledObject) != r.settled:
 				r.step = r.miss(core.Damaged)
 			case tail.Kind == format.FenceObject:
 				r.step = r.miss(core.Absent)

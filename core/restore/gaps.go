@@ -80,10 +80,6 @@ func lostBefore(d *core.Dials, next *format.Chunk, stream *format.Stream, record
 	if record.End == 0 && stream.MaxAge > 0 { // The stream's first ref arms retention.
 		writes = append(writes, plan.ArmRetention(d, next.Stream, stream, now))
 	}
-	ref := format.Ref{Kind: format.CatalogRow, First: record.End, End: next.First, Entries: []format.Entry{{
-		Epoch: record.Epoch, First: record.End, Count: next.First - record.End, LiveFrom: record.End, Lost: true,
-		Oldest: next.Oldest, Newest: next.Oldest, FirstTimestamp: record.Timestamp, LastTimestamp: next.FirstTimestamp,
-	}}}
-	record.End, record.Newest, record.Timestamp = next.First, next.Oldest, next.FirstTimestamp
-	return append(writes, core.Put(keys.Ref(next.Stream, next.First-1), ref.Encode()), core.Put(keys.Writer(next.Stream), record.Encode()))
+	ref := plan.LostBefore(next, &record)
+	return append(writes, ref, core.Put(keys.Writer(next.Stream), record.Encode()))
 }

@@ -9,24 +9,31 @@ import (
 	"nova/core/format"
 	"nova/core/internal/fanout"
 	"nova/core/keys"
+	"nova/core/protocol"
 )
 
 // settledPrefix begins the key of every settled object.
 const settledPrefix = "data/"
 
 // Sweep deletes the settled objects and uploads that a restore has left without an intent: those
-// announced after its backup. Their keys say so, and no probe is needed. It lists the settled
-// objects once for each restore, an orphan grace after it, and pauses with the orphan duty.
+// announced after its backup. Their keys say so. It lists the settled objects once for each
+// restore, an orphan grace after it, and pauses with the orphan duty.
+//
+// An object goes only once its records are in another (protocol.Duplicate). The sweep waits for that
+// at the object's page. If an object is an only copy, the restore counts as lossy: see Held.
 //
 // Every auditor runs one, behind its backup.Gate, and the one that holds shard 0 acts.
 type Sweep struct {
 	step       sweepStep
 	calls      fanout.Calls
-	row        core.Version
+	row        core.Row
 	generation uint32 // that the restore began
 	restored   format.Restored
 	orphans    []core.Item // of the last listing; immutable
 	more       bool
+	judges     core.Group[protocol.Duplicate]
+	verdicts   core.Results[core.Verdict] // of the orphans
+	doubts     int                        // passes in a row that have met an only copy
 }
 
 type sweepStep uint8
@@ -35,6 +42,7 @@ const (
 	sweepReadRestores sweepStep = iota
 	sweepReadAuditors
 	sweepListObjects
+	sweepJudgeObjects
 	sweepDeleteObjects
 	sweepListUploads
 	sweepAbortUploads
@@ -65,14 +73,16 @@ func (s *Sweep) Step(t core.Turn, e *core.Env) bool {
 					s.restored.Swept = page.Items[len(page.Items)-1].Key
 				}
 			}
+		case sweepJudgeObjects:
+			v = s.judgeOrphans(t, e, home)
 		case sweepDeleteObjects:
 			if _, v = s.calls.All(t, len(s.orphans), func(i int) core.Op { return core.Delete(core.Obj{Store: home, Key: s.orphans[i].Key}) }); v == core.Done {
 				for _, item := range s.orphans {
 					t.NoteOf(core.NoteOrphanReclaimed, 1, item.Key)
 				}
 			}
-			if s.more {
-				next = sweepSaveProgress
+			if v != core.Working {
+				next = s.afterDeletes(&e.Dials)
 			}
 		case sweepListUploads:
 			if page, v = s.calls.One(t, func() core.Op { return core.ListUploadsUnder(home, settledPrefix) }); v == core.Done {
@@ -87,10 +97,10 @@ func (s *Sweep) Step(t core.Turn, e *core.Env) bool {
 			}
 		case sweepSaveProgress:
 			write := core.Del(s.row.Key)
-			if next = sweepReadRestores; s.more {
+			if next = sweepReadRestores; s.more || s.restored.Lossy {
 				write = core.Put(s.row.Key, s.restored.Encode())
 			}
-			_, v = s.calls.One(t, func() core.Op { return core.Txn(core.If(s.row), write) })
+			_, v = s.calls.One(t, func() core.Op { return core.Txn(core.If(s.row.Version), write) })
 		case sweepWait:
 			next = sweepReadRestores
 			_, v = s.calls.One(t, func() core.Op { return core.Wait(t.Now + e.Dials.BackupEvery) })
@@ -104,6 +114,48 @@ func (s *Sweep) Step(t core.Turn, e *core.Env) bool {
 			s.step = sweepWait
 		}
 	}
+}
+
+// judgeOrphans leaves those of the orphans that may go.
+func (s *Sweep) judgeOrphans(t core.Turn, e *core.Env, home core.Store) core.Verdict {
+	if s.judges.Idle() {
+		s.verdicts.Make(len(s.orphans))
+	}
+	if !s.judges.Run(t, len(s.orphans), e.Dials.DrainWidth, func(i int, d *protocol.Duplicate, t core.Turn) bool {
+		name, _ := keys.ParseSettled(s.orphans[i].Key) // takeOrphans has parsed it.
+		v := d.Step(t, e, core.Obj{Store: home, Key: s.orphans[i].Key}, &name)
+		s.verdicts.Set(i, v)
+		return v != core.Working
+	}) {
+		return core.Working
+	}
+	var duplicates []core.Item
+	for i, v := range s.verdicts.All() {
+		if v == core.Done {
+			duplicates = append(duplicates, s.orphans[i])
+		}
+	}
+	s.judges, s.orphans = core.Group[protocol.Duplicate]{}, duplicates
+	return core.Done
+}
+
+// afterDeletes returns the step that follows the deletes of a page. A read can be damaged on its
+// way, so an only copy must be met several times.
+func (s *Sweep) afterDeletes(d *core.Dials) sweepStep {
+	if s.doubts++; !slices.Contains(s.verdicts.All(), core.Broken) {
+		s.doubts = 0
+	}
+	switch {
+	case s.doubts >= d.ParkAfter:
+		s.restored, _ = format.DecodeRestored(s.row.Val) // takeRipe has decoded it. The page is not swept.
+		s.doubts, s.restored.Lossy = 0, true
+		return sweepSaveProgress
+	case len(s.orphans) < s.verdicts.Len():
+		return sweepWait
+	case s.more:
+		return sweepSaveProgress
+	}
+	return sweepListUploads
 }
 
 // Held returns how many of the rows in keys.RestoredRange are never swept: those up to the last
@@ -125,7 +177,7 @@ func (s *Sweep) takeRipe(rows []core.Row, d *core.Dials, now core.Ms) bool {
 	}
 	generation, badKey := keys.ParseRestored(rows[0].Key)
 	restored, badValue := format.DecodeRestored(rows[0].Val)
-	s.row, s.generation, s.restored = rows[0].Version, generation, restored
+	s.row, s.generation, s.restored = rows[0], generation, restored
 	return badKey == nil && badValue == nil && max(now-restored.At, restored.At-now) >= d.OrphanGrace
 }
 

@@ -24,6 +24,9 @@ type MissingRange struct {
 	Slots    admin.Loss `json:"slots"` // as text: what a person accepts
 	Since    core.Ms    `json:"since_ms"`
 	Accepted bool       `json:"accepted"` // a person has accepted the loss, and no auditor has looked since
+	// Unabsorbed means that the slots were lost before their refs were written. Their streams and
+	// records may be unknown, and no stream of their chain is served.
+	Unabsorbed bool `json:"unabsorbed,omitempty"`
 }
 
 // slotID names one slot.
@@ -40,7 +43,7 @@ type missingSlot struct {
 }
 
 // Missing calls f for every range of records that is missing, stream by stream, and then for
-// missing slots in which no stream has records any more. If any slot is missing, Missing reads
+// missing slots in which no stream has records any more, or which are not absorbed. If any slot is missing, Missing reads
 // all refs of the cluster.
 func (c *Cluster) Missing(ctx context.Context, f func(MissingRange) error) error {
 	slots := map[slotID]*missingSlot{}
@@ -88,13 +91,27 @@ func (c *Cluster) Missing(ctx context.Context, f func(MissingRange) error) error
 		return fmt.Errorf("list missing records: %w", err)
 	}
 	for _, id := range order {
-		if s := slots[id]; !s.named {
-			if err := f(MissingRange{Slots: admin.Loss{Star: id.star, Epoch: id.epoch, From: id.slot, To: id.slot + 1}, Since: s.since, Accepted: s.accepted}); err != nil {
-				return err
-			}
+		s := slots[id]
+		m := MissingRange{Slots: admin.Loss{Star: id.star, Epoch: id.epoch, From: id.slot, To: id.slot + 1}, Since: s.since, Accepted: s.accepted}
+		if m.Unabsorbed, err = c.isUnabsorbed(ctx, id); err == nil && (!s.named || m.Unabsorbed) {
+			err = f(m)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// isUnabsorbed reports whether a slot is at or above its chain's checkpoint.
+func (c *Cluster) isUnabsorbed(ctx context.Context, id slotID) (yes bool, err error) {
+	key := keys.ChainHead(id.star, id.epoch)
+	_, err = c.Rows(ctx, 0, key, key+"\x00", func(r core.Row) error {
+		head, damaged := format.DecodeChainHead(r.Val) // nova verify reports such a row
+		yes = damaged == nil && id.slot >= head.Checkpoint
+		return nil
+	})
+	return yes, err
 }
 
 // missingOf finds the records of a ref that lie in missing slots. Records in neighbouring slots

@@ -1,0 +1,136 @@
+package protocol
+
+import (
+	"fmt"
+	"slices"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/plan"
+)
+
+// Duplicate judges a settled object from before a restore that no ref names. The restored refs name
+// its sources again, and one of those may be lost. So the object may go only if each of its live
+// chunks is in another settled object that a ref names.
+//
+// Done: the object may go. Again: its records are not rewritten yet, or nothing definite came back.
+// Broken: it may be the only copy, and Why says of what.
+type Duplicate struct {
+	step   duplicateStep
+	call   core.Call
+	read   ReadSlot
+	chunks []format.Chunk // that are not found elsewhere yet; immutable
+	entry  format.Entry   // that covers the first of them
+
+	Why string
+}
+
+type duplicateStep uint8
+
+const (
+	duplicateReadObject duplicateStep = iota
+	duplicateReadStream
+	duplicateFindEntry
+	duplicateReadOther
+	duplicateReadWatermark
+)
+
+// Step judges the object, whose key says what is in name.
+func (d *Duplicate) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.Settled) core.Verdict {
+	for {
+		switch core.AtStep(&t, d.step) {
+		case duplicateReadObject:
+			v := d.readFooter(t, e, object)
+			if v == core.Broken {
+				d.Why = "its footer is damaged, and it may be the only copy of records"
+			}
+			if v != core.Done {
+				return v
+			}
+			d.chunks, d.step = d.read.Footer.Chunks(), duplicateReadStream
+		case duplicateReadStream:
+			stream, v := Lookup(&d.call, t, keys.Stream(name.Stream), format.DecodeStream)
+			if v != core.Done {
+				return min(v, core.Again)
+			}
+			if stream.Rev == 0 || stream.Val.Deleted {
+				return core.Done
+			}
+			d.step = duplicateReadWatermark
+		case duplicateReadWatermark:
+			watermark, v := Lookup(&d.call, t, keys.Trim(name.Stream), format.DecodeNumber)
+			if v != core.Done {
+				return min(v, core.Again)
+			}
+			d.drop(func(c format.Chunk) bool { return c.End() <= watermark.Val })
+			d.step = duplicateFindEntry
+		case duplicateFindEntry:
+			if len(d.chunks) == 0 {
+				return core.Done
+			}
+			from, end := keys.RefRange(name.Stream, d.chunks[0].First)
+			page, answered := d.call.Await(t, core.Scan(from, end, 1))
+			if !answered {
+				return core.Working
+			}
+			if v := d.takeEntry(page); v != core.Done {
+				return v
+			}
+			d.step = duplicateReadOther
+		case duplicateReadOther: // If it is gone or damaged, it may be replaced or put back.
+			other := plan.ObjectOf(name.Bucket, name.Stream, &d.entry).Key()
+			if v := d.readFooter(t, e, core.Obj{Store: e.Stores.Home(d.entry.Class), Key: other}); v != core.Done {
+				return min(v, core.Again)
+			}
+			if d.read.Gone || other == object.Key {
+				return core.Again
+			}
+			has, first := map[format.Chunk]bool{}, d.chunks[0]
+			for _, c := range d.read.Footer.Chunks() {
+				has[withoutPlace(c)] = true
+			}
+			if d.drop(func(c format.Chunk) bool { return has[withoutPlace(c)] }); !has[withoutPlace(first)] {
+				return d.onlyCopy(&first)
+			}
+			d.step = duplicateFindEntry
+		}
+	}
+}
+
+func withoutPlace(c format.Chunk) format.Chunk {
+	c.Off = 0
+	return c
+}
+
+func (d *Duplicate) readFooter(t core.Turn, e *core.Env, object core.Obj) core.Verdict {
+	d.read.settled = true
+	return d.read.Step(t, e, []core.Store{object.Store}, object.Key, format.FooterWindow{})
+}
+
+func (d *Duplicate) drop(safe func(format.Chunk) bool) {
+	d.chunks, d.read = slices.DeleteFunc(slices.Clone(d.chunks), safe), ReadSlot{}
+}
+
+// takeEntry takes the catalog entry that covers the first chunk.
+func (d *Duplicate) takeEntry(page *core.Reply) core.Verdict {
+	first := &d.chunks[0]
+	if page.Outcome != core.OK || len(page.Rows) == 0 { // Its slot may not be absorbed again yet.
+		return core.Again
+	}
+	ref, err := format.DecodeRef(page.Rows[0].Val)
+	i := slices.IndexFunc(ref.Entries, func(e format.Entry) bool { return e.LiveFrom <= first.First && first.First < e.End() })
+	switch {
+	case err != nil || i < 0: // A slot has it, or it was trimmed just now.
+		return core.Again
+	case ref.Entries[i].Lost:
+		return d.onlyCopy(first)
+	}
+	d.entry = ref.Entries[i]
+	return core.Done
+}
+
+func (d *Duplicate) onlyCopy(c *format.Chunk) core.Verdict {
+	d.Why = fmt.Sprintf("it is the only copy of records %d to %d of %s: save it, then delete it yourself", c.First, c.End()-1, keys.Stream(c.Stream))
+	return core.Broken
+}
