@@ -17,7 +17,7 @@ import (
 type rig struct {
 	*machinetest.Cluster
 	starts int
-	lists  int // listings that were answered
+	lists  int // listings of the star's prefix that were answered
 }
 
 func rigDials() core.Dials {
@@ -38,7 +38,7 @@ func newRig(t *testing.T) *rig {
 	stores := core.Stores{ByClass: [core.Classes][]core.Store{{"std-a", "std-b"}, {"exp-a"}}}
 	r := &rig{Cluster: machinetest.New(t, rigDials(), stores)}
 	r.Landed = func(op *core.Op, _ world.When, _ core.Outcome) {
-		if op.Kind == core.KList {
+		if op.Kind == core.KList && op.Key == keys.StarPrefix("s1") {
 			r.lists++
 		}
 	}

@@ -67,8 +67,8 @@ func (l *lab) head() format.ChainHead {
 }
 
 // settledWell holds a world to what settling it must leave. Slot 3 was not
-// acknowledged, since one store has it not: it is cut off, or, where that store did
-// not answer, adopted.
+// acknowledged, since one store has it not: it is adopted, or cut off where the
+// other store did not answer.
 func settledWell(l *lab, at string) {
 	l.T.Helper()
 	h := l.head()
@@ -113,7 +113,7 @@ func TestSettleDeadStar(t *testing.T) {
 	l := settleWorld(t)
 	settlePass(l).RunUntilWait()
 	h := l.head()
-	if h.State != format.ChainSwept || h.Checkpoint != 3 {
+	if h.State != format.ChainSwept || h.Checkpoint != 4 {
 		t.Fatalf("after one pass: %+v", h)
 	}
 	again := keys.DueSettle(keys.ShardOfChain("s", 1, l.Dials.Shards), h.SweptAt+l.Dials.RequestLife, "s", 1)

@@ -28,7 +28,7 @@ func TestAStalledSettlerFencesNoTrimmedSlot(t *testing.T) {
 				t.Errorf("the first fence is %s, want %s", op.Key, want)
 			}
 			return
-		case op.IsStore():
+		case op.Kind == core.KReadTail:
 			if reply.Outcome = core.Absent; head.Checkpoint == 0 {
 				head.Checkpoint, x.Now = absorbed, x.Now+e.Dials.ReadGrace
 			}

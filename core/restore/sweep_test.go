@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/sim/world"
 )
 
 func TestTheSweepKeepsWhatWasRewrittenBeforeALoss(t *testing.T) {
+	rewritten, _ := format.EncodeTail(format.SettledObject, 0, nil)
 	for name, lose := range map[string]func(*cluster) Order{
 		"a slot": func(c *cluster) Order {
 			c.fill(c.create("s"), 8)
@@ -26,7 +28,7 @@ func TestTheSweepKeepsWhatWasRewrittenBeforeALoss(t *testing.T) {
 				order = lose(c)
 			}
 			key := keys.Settled{Bucket: "b", Stream: 1, Epoch: 1}.WithIncarnation(keys.Incarnation{Generation: c.Generation, CreatedRev: 1000}).Key()
-			c.World.PutObject("a", key, world.Literal("rewritten"), c.Now)
+			c.World.PutObject("a", key, world.Literal(rewritten), c.Now)
 			c.Meta, objects = world.Meta{}, append(objects, key)
 			if report, v := c.restore(order); v != core.Done {
 				t.Fatalf("%s: the restore ends %s: %+v", name, v, report)

@@ -90,10 +90,8 @@ func TestARefusalIsSubmittedAgain(t *testing.T) {
 	p := w.star("p1", "s1")
 	c.mustOpen(p, x)
 	c.mustOpen(p, y)
-	refusals := 0 // as many as the star makes tries
 	w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
-		if op.Kind == core.KCreate && op.Store == "b" && strings.HasSuffix(op.Key, "/0000000000000000") && refusals < putTries {
-			refusals++
+		if op.Kind == core.KCreate && strings.HasSuffix(op.Key, "/0000000000000000") && w.noted(core.NoteMinted) < 2 {
 			return machinetest.Dropped
 		}
 		return machinetest.NoFault
@@ -120,7 +118,7 @@ func TestMoreIsSubmittedAgainThanThePipelineHolds(t *testing.T) {
 		open := false
 		w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
 			switch {
-			case op.Kind != core.KCreate || op.Store != "b" || w.noted(core.NoteMinted) > 1:
+			case op.Kind != core.KCreate || w.noted(core.NoteMinted) > 1:
 				return machinetest.NoFault
 			case open:
 				return machinetest.Dropped // until the star gives up the epoch
