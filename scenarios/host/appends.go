@@ -166,6 +166,7 @@ type upload struct {
 	mu      sync.Mutex
 	batches []*sentBatch // that were begun
 	spoilt  bool         // it has ended with something that is no batch
+	cut     bool         // it was not sent whole
 	done    chan struct{}
 	body    *io.PipeReader
 }
@@ -188,6 +189,7 @@ func (u *user) startUpload(next func(u *user, previous *sentBatch) (*sentBatch, 
 			up.mu.Unlock()
 			for _, half := range [][]byte{text[:len(text)/2], text[len(text)/2:]} {
 				if _, err := to.Write(half); err != nil {
+					up.cut = true
 					return
 				}
 				writer.pause(pause)
@@ -211,10 +213,11 @@ func (up *upload) batch(n int) *sentBatch {
 	return up.batches[n]
 }
 
-// stop returns when nothing more is sent.
-func (up *upload) stop() {
+// stop returns when nothing more is sent, and reports whether the body may not have ended in good order.
+func (up *upload) stop() (cutShort bool) {
 	_ = up.body.Close()
 	<-up.done
+	return up.cut || up.spoilt
 }
 
 // appendSession sends batches without waiting for their acknowledgements.
@@ -244,7 +247,7 @@ func (u *user) appendSession(t *topic) {
 		x.judgeAppend(t, up.batch(acked), ack, nil)
 		acked++
 	}
-	up.stop()
+	x.cutShort = up.stop()
 	switch b := up.batch(acked); {
 	case errors.Is(err, errEnded) && (b != nil || up.spoilt):
 		u.r.s.blame(x.what + ": the session has ended in good order before its last frame was answered")
@@ -317,7 +320,7 @@ func (u *user) appendLines(t *topic) {
 			x.err = malformed(err)
 		}
 	}
-	up.stop()
+	x.cutShort = up.stop()
 	x.judge(func(l *ledger, w window) { x.judgeLines(l, w, t, up, told) })
 }
 

@@ -147,15 +147,24 @@ func (u *user) operate(t *topic) {
 		u.deleteStream(basin, t.name)
 		_ = u.createStream(basin, t.name, s)
 	default:
-		s.class = pick(u.rng, core.Standard, core.Express)
+		s.class = u.drawClass(t.class)
 		u.configure(http.MethodPatch, basin, t.name, s)
 	}
+}
+
+// drawClass keeps the usual class in a calm run: a star that hands one stream over to another class
+// begins a new chain, which interrupts all of its streams.
+func (u *user) drawClass(usual core.Class) core.Class {
+	if u.r.shape.weather == calm {
+		return usual
+	}
+	return pick(u.rng, core.Standard, core.Express)
 }
 
 // manage does something with a basin or a stream that nobody appends to.
 func (u *user) manage() {
 	in, name := pick(u.rng, basin, basinNames[0], pick(u.rng, basinNames...)), pick(u.rng, streamNames...)
-	s := settings{pick(u.rng, core.Standard, core.Express), pick(u.rng, 0, 3600, 7200)}
+	s := settings{u.drawClass(core.Standard), pick(u.rng, 0, 3600, 7200)}
 	switch u.rng.IntN(12) {
 	case 0:
 		_ = u.createStream(in, name, s) // It is judged, and nothing depends on it.

@@ -75,6 +75,9 @@ type exchange struct {
 	body   io.Reader // if err is nil
 	stream uint64    // by the answer's header; or 0
 	close  func()
+	// cutShort says that the answer ended while the body was still sent. A write that fails makes
+	// net/http close an HTTP/1 connection, perhaps before the refusal on it is read.
+	cutShort bool
 }
 
 // patience is how long a user waits for an answer.
@@ -182,7 +185,7 @@ func (x *exchange) judgeError(l *ledger, w window, basin, name string, err error
 	case s2.HasCode(err, s2.CodeAuthn):
 		justified = x.user.tokenID != "" && l.had(keys.Token(x.user.tokenID), w, absent)
 	case isTransient(err):
-		justified = x.user.r.shape.weather != calm || x.user.r.disturbed[name]
+		justified = x.user.r.shape.weather != calm || x.user.r.disturbed[name] || x.cutShort && s2.Undecided(err)
 	}
 	if !justified {
 		l.sayf("%s: nothing justifies the answer: %v", x.what, err)
@@ -195,6 +198,9 @@ func (x *exchange) record(l *ledger, w window, name string, a answer) {
 	named.ret = w.ret
 	if !l.had(keys.Name(basin, name), named, func(v version) bool { return v.exists && v.streamID() == x.stream }) {
 		l.sayf("%s: %s is of stream %d, which did not have the name", x.what, a.what, x.stream)
+	}
+	if l.emptied && a.reaches == 0 { // While etcd is full, a stream without rows is reported as empty.
+		return
 	}
 	a.window = w
 	l.stream(x.stream).answers = append(l.stream(x.stream).answers, a)

@@ -84,7 +84,7 @@ func (c *check) run(ctx context.Context, mutant int, within time.Duration, notes
 // kills reports why the check fails with a mutant. A test has to fail twice, since its order of
 // goroutines is not fixed.
 func (c *check) kills(ctx context.Context, mutant int) (failure string) {
-	within := 15*time.Second + 4*c.took
+	within := 10*time.Second + 3*c.took
 	failure = c.run(ctx, mutant, within, "")
 	if failure != "" && !c.isSeed {
 		failure = c.run(ctx, mutant, within, "")
@@ -111,7 +111,7 @@ func (o *options) measureHost(ctx context.Context, root, scratch string, sources
 	}
 	count := map[fate]int{}
 	for n := range drawn {
-		what, why := o.fateOnHost(ctx, checks, n)
+		what, why := o.fateOnHost(ctx, checks, n, filepath.Join(root, filepath.Dir(drawn[n].file)))
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -123,16 +123,21 @@ func (o *options) measureHost(ctx context.Context, root, scratch string, sources
 	return nil
 }
 
-func (o *options) fateOnHost(ctx context.Context, checks []*check, mutant int) (fate, string) {
-	var seeds, tests uint
+// fateOnHost gives a mutant all tests of its own folder, some seeds, and half as many other tests.
+func (o *options) fateOnHost(ctx context.Context, checks []*check, mutant int, dir string) (fate, string) {
+	var seeds, tests, others uint
 	for _, c := range checks {
 		switch {
-		case !slices.Contains(c.reached, strconv.Itoa(mutant)), c.isSeed && seeds == o.each:
+		case !slices.Contains(c.reached, strconv.Itoa(mutant)):
 			continue
-		case c.isSeed:
-			seeds++
-		default:
+		case c.dir == dir:
 			tests++
+		case c.isSeed && seeds < o.each:
+			seeds++
+		case !c.isSeed && others < o.each/2:
+			tests, others = tests+1, others+1
+		default:
+			continue
 		}
 		if failure := c.kills(ctx, mutant); failure != "" {
 			return killed, c.name + ": " + failure
