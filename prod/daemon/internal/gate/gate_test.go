@@ -147,6 +147,15 @@ func TestAnUnloggedChangeIsNeitherAcknowledgedNorRead(t *testing.T) {
 	})
 }
 
+func TestALoggedRowIsReadWithoutAFlush(t *testing.T) {
+	withGate(t, format.Format2, nil, func(r *rig) {
+		r.change("logged", core.OK)
+		r.setAll(refusesWrites, true)
+		r.change("unlogged", core.Unknown) // So any further flush fails.
+		r.expect(core.Get(keys.Basin("logged")), core.OK)
+	})
+}
+
 func TestNothingIsWrittenBeforeTheFirstCheck(t *testing.T) {
 	withGate(t, format.Format2, func(r *rig) { r.setAll(unavailable, true) }, func(r *rig) {
 		r.expectErr(errUnchecked)
