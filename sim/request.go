@@ -183,13 +183,14 @@ const (
 	AskSeek         // a reader seeks the timestamp in SeqNum
 	AskDeleteBasin  // a client deletes the basin, or a process joins its deletion
 	AskSwitch       // the cluster switches to format 2: leases end, and notices begin
+	AskEnd          // a reader finds the end of a stream without its leader
 	AskDisaster     // the metastore is lost, set back or filled
 	AskSetting      // a client puts or deletes the row in Key, which only the change log keeps
 	requestKinds
 )
 
 var requestKindNames = [requestKinds]string{"create", "open", "append", "tail", "trim", "delete", "policy", "read", "fetch", "serve-read", "unpark", "close", "reopen", "decommission", "pause",
-	"renew", "lose", "damage", "accept", "misdate", "seek", "delete-basin", "switch", "disaster", "setting"}
+	"renew", "lose", "damage", "accept", "misdate", "seek", "delete-basin", "switch", "find-end", "disaster", "setting"}
 
 func (q RequestKind) String() string {
 	if q < requestKinds {

@@ -15,7 +15,6 @@ import (
 	"nova/core/serve"
 	"nova/core/transcript"
 	"nova/prod/daemon/internal/readahead"
-	"nova/prod/daemon/internal/unabsorbed"
 	"nova/prod/exec"
 )
 
@@ -27,8 +26,8 @@ type Session struct {
 	sinks  *sinks
 	reader *readahead.Reader
 
-	unabsorbed unabsorbed.Finder
-	creates    creates
+	footers knownFooters
+	creates creates
 
 	life  context.Context // ends with Close
 	end   context.CancelFunc
@@ -51,7 +50,6 @@ func (c *Cluster) NewSession(tally *Tally) (*Session, error) {
 		return nil, fmt.Errorf("make a session: %w", err)
 	}
 	s.host.env.Dials.FootersAbreast = readahead.Width // serve.Fetch takes its width from this dial.
-	s.unabsorbed.Driver = s.host.driver
 	return s, nil
 }
 

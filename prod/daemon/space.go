@@ -2,10 +2,13 @@ package daemon
 
 import (
 	"context"
+	"fmt"
 	"math"
+	"sync"
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/core/transcript"
 	"nova/prod/internal/pressure"
 )
 
@@ -29,8 +32,42 @@ func (s *Session) TailWithoutLeader(ctx context.Context, id uint64) (_ serve.Tai
 		return serve.Tail{}, nil, err
 	}
 	defer done()
-	end, err := s.unabsorbed.Find(ctx, id)
-	return end.Tail, end.Extents, err
+	var m serve.FindEnd
+	verdict, known := core.Working, s.footers.get()
+	// The journal has no record of it, because the known footers are an input of many megabytes.
+	err = s.host.driver.Run(ctx, transcript.Root(&m, func(t core.Turn) bool {
+		verdict = m.Step(t, &s.host.env, id, known)
+		return verdict != core.Working
+	}))
+	switch {
+	case err != nil:
+		return serve.Tail{}, nil, fmt.Errorf("find the end of stream %d: %w", id, err)
+	case verdict != core.Done:
+		return serve.Tail{}, nil, fmt.Errorf("find the end of stream %d: %s", id, s.c.whoIsAway())
+	}
+	s.footers.add(m.Footers)
+	return m.Tail, m.Extents, ReasonError(m.Reason)
+}
+
+// knownFooters spares TailWithoutLeader the slots that it has read before.
+type knownFooters struct {
+	mu    sync.Mutex
+	known serve.KnownFooters
+}
+
+// footerBytes bounds knownFooters.
+const footerBytes = 8 << 20
+
+func (k *knownFooters) get() serve.KnownFooters {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.known
+}
+
+func (k *knownFooters) add(c serve.ChainFooters) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.known = k.known.With(c, footerBytes)
 }
 
 // ReadExtents is ReadRecent for the extents that TailWithoutLeader has just returned.

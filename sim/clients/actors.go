@@ -27,6 +27,7 @@ type verb struct {
 	policy serve.SetPolicy
 	read   reading
 	seek   serve.Seek
+	tail   findingEnd
 	basin  serve.ClearBasin
 	end    core.Verdict
 
@@ -105,6 +106,8 @@ func (v *verb) step(t core.Turn) bool {
 		v.end = v.read.step(t, v)
 	case sim.AskSeek:
 		v.end = v.seek.Step(t, v.env, v.stream, v.to)
+	case sim.AskEnd:
+		v.end = v.tail.find.Step(t, v.env, v.stream, v.tail.known)
 	case sim.AskDeleteBasin:
 		v.end = v.basin.Step(t, v.env, basinName)
 	case sim.AskPolicy:
@@ -127,7 +130,7 @@ func (a *verbActor) MayRestart() bool { return false }
 func (a *verbActor) Role(core.Path) string { return verbRoles[a.v.kind] }
 
 var verbRoles = map[sim.RequestKind]string{sim.AskCreate: "create", sim.AskTrim: "trim", sim.AskDelete: "delete", sim.AskPolicy: "policy", sim.AskServe: "read",
-	sim.AskSeek: "seek", sim.AskDeleteBasin: "basin"}
+	sim.AskSeek: "seek", sim.AskEnd: "end", sim.AskDeleteBasin: "basin"}
 
 // Timekeeping: the clock of a deletion or a policy does no more than date a marker, unless a gate
 // needs it.
@@ -144,6 +147,8 @@ func (a *verbActor) NewMachine(p *sim.Proc) core.Machine {
 			a.call.Trims(v.stream, v.to)
 		case sim.AskServe:
 			v.read.judge = &oracle.Read{Call: a.call, Stream: v.stream, From: v.to, Limit: v.read.records()}
+		case sim.AskEnd:
+			v.tail.known, v.tail.judge = a.w.knownFooters, a.call.FindsEnd(v.stream)
 		default:
 		}
 	}
@@ -163,6 +168,8 @@ func (a *verbActor) ProcessEnded(p *sim.Proc, cut bool) {
 	}
 	switch {
 	case cut || a.w.oracleOf(p) == nil:
+	case v.kind == sim.AskEnd:
+		a.w.foundEnd(&v.tail, v.end)
 	case v.end != core.Done:
 		a.call.GaveUp(v.stream, v.end)
 	case v.kind == sim.AskCreate:

@@ -109,7 +109,12 @@ func (w *Workload) appendTo(s *sim.Sim, p *sim.Proc, led []*streamState) {
 }
 
 // tail asks a star where a stream ends: the one that leads it, the one that did before, or any.
+// At times it asks none.
 func (w *Workload) tail(s *sim.Sim) {
+	if s.Tape().Chance(1, 3) {
+		w.findEnd(s)
+		return
+	}
 	p, st := w.star(s), w.stream(s)
 	switch t := s.Tape().Choose(4); {
 	case t < 2 && st.leader != nil:

@@ -26,7 +26,7 @@ func (w *Workload) RepeatRequest(s *sim.Sim, a *sim.Request) string {
 	case sim.AskSetting:
 		w.serial = a.Serial - 1
 		w.changeSetting(s, a.Key)
-	case sim.AskCreate, sim.AskTrim, sim.AskDelete, sim.AskPolicy, sim.AskServe, sim.AskSeek, sim.AskDeleteBasin:
+	case sim.AskCreate, sim.AskTrim, sim.AskDelete, sim.AskPolicy, sim.AskServe, sim.AskSeek, sim.AskEnd, sim.AskDeleteBasin:
 		w.serial = a.Serial - 1
 		v := &verb{kind: q, spec: a.Spec, stream: id, to: a.SeqNum, read: reading{limit: a.Limit, hold: a.HoldFor}}
 		st := w.byID[id]

@@ -50,6 +50,8 @@ type Workload struct {
 
 	operators []*operatorActor
 	unparker  *unparkActor // the last operator who put parked markers back, or nil
+
+	knownFooters serve.KnownFooters // what the searches for ends have read
 }
 
 // streamState is what clients know of one stream.

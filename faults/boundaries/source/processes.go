@@ -20,6 +20,7 @@ var otherMachines = map[string][]string{
 	"policy":       {"serve.SetPolicy"},
 	"read":         {"serve.ReadPlan", "serve.Fetch"},
 	"seek":         {"serve.Seek"},
+	"end":          {"serve.FindEnd"},
 	"basin":        {"serve.ClearBasin"},
 	"tokens":       {"serve.SweepTokens"},
 	"decommission": {"admin.Decommission"},

@@ -10,6 +10,7 @@
 //	claims.go     leadership without leases, and notices
 //	verbs.go      create, trim, policy and delete; read.go: reads
 //	seek.go       seeks by time; basin.go: the deletion of a basin; empty.go: delete-on-empty
+//	end.go        the end of a stream, found without its leader
 //	operator.go   decommission, unpark, and the acceptance of a loss
 //	compares.go   the compares of every transaction
 //	jobs.go       failures without cause, and futile requests; shards.go: shared shards
@@ -153,7 +154,7 @@ func (o *Oracle) changed(cs []world.Change) {
 		}
 		kind, _, _ := strings.Cut(c.Key, "/")
 		switch kind {
-		case "stream", "trim", "writer", "lease", "name", "star", "mint", "counter", "notice", "basin":
+		case "stream", "trim", "writer", "lease", "name", "star", "mint", "counter", "notice", "basin", "chain":
 			o.past[c.Key] = append(o.past[c.Key], oldValue{o.changes, c.Was})
 		}
 		switch {

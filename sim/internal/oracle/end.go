@@ -1,0 +1,77 @@
+package oracle
+
+import (
+	"nova/core"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/core/serve"
+)
+
+// End is a search for the end of a stream without its leader.
+type End struct {
+	Read
+	least uint64 // the model's tail at the request: every acknowledged record is below it
+}
+
+// FindsEnd notes that the call searches for the end of a stream.
+func (c *Call) FindsEnd(id uint64) *End {
+	return &End{Read{Call: *c, Stream: id}, c.stream(id).Tail().Next}
+}
+
+// Found judges the answer.
+func (q *End) Found(m *serve.FindEnd, v core.Verdict) {
+	q.sim.Count.LawChecks[law.Acked]++
+	id, st := q.Stream, q.stream(q.Stream)
+	switch {
+	case v != core.Done:
+		if v != core.Again || !q.chainChanged() {
+			q.GaveUp(id, v)
+		}
+		return
+	case m.Reason != serve.None:
+		harmed := (m.Reason == serve.Missing || m.Reason == serve.Damaged) && q.harmedObjects()
+		if !harmed && !q.mayRefuse(id, m.Reason) {
+			q.wrong(law.Reader, "a search for the end of stream %d fails without cause: %s", id, m.Reason)
+		}
+		return
+	}
+	next := m.Tail.Next
+	state := st.StateAfter(st.Index(next))
+	switch {
+	case !q.wasLive(id):
+		q.wrong(law.Acked, "stream %d is deleted, and is said to end at %d", id, next)
+	case next < q.least && !q.harmedObjects():
+		q.wrong(law.Acked, "stream %d is said to end at %d, and had records up to %d before the request", id, next, q.least)
+	case next != state.Next || m.Tail.Timestamp != state.Timestamp && !q.harmedObjects():
+		q.wrong(law.Acked, "stream %d is said to end at %+v; what is committed there ends at %d with timestamp %d", id, m.Tail, state.Next, state.Timestamp)
+	}
+	for i := len(m.Extents) - 1; i >= 0; i-- {
+		x := &m.Extents[i]
+		if x.End() != next || !q.describesSlot(x, st.between(x.First, x.End())) {
+			q.wrong(law.Acked, "the end of stream %d has, before %d, the extent %+v, which the model has not", id, next, *x)
+		}
+		next = x.First
+	}
+	if absorbed := writer(q.row(keys.Writer(id)).Val).End; next > absorbed && !st.IsDeleted() {
+		q.wrong(law.Acked, "the end of stream %d has no extent for the records [%d, %d), which are not absorbed", id, absorbed, next)
+	}
+}
+
+// describesSlot reports whether an extent is one chunk, at its place in its slot.
+func (q *End) describesSlot(x *serve.Extent, cs []*chunk) bool {
+	if x.Lost || !q.describes(x, cs) {
+		return false
+	}
+	c := cs[0]
+	return x.Off == c.stored.Off && x.At[0].Key == keys.Slot(c.slot.Star, c.slot.Epoch, c.slot.Slot)
+}
+
+// chainChanged reports whether the stream's writer record, or the head of its chain, changed during
+// the call.
+func (q *End) chainChanged() bool {
+	changed := func(key string) bool {
+		return q.ever(key, func(val string) bool { return val != q.row(key).Val })
+	}
+	w := writer(q.row(keys.Writer(q.Stream)).Val)
+	return changed(keys.Writer(q.Stream)) || changed(keys.ChainHead(w.Star, w.Epoch))
+}
