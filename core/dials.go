@@ -110,7 +110,7 @@ func SpecDials() Dials {
 		GateRetry: 5 * minute, Quiesce: 3 * minute, TeardownGroup: 16, TeardownWidth: 8,
 		LiveHeadProbe: 5 * minute, SettleBatch: 32, StreamsPerTxn: 40, SpansPerRow: 64, EntriesPerRow: 64, FootersAbreast: 16,
 		Pipeline: 4, AbsorbEvery: second, Confirm: 30 * second, SessionTTL: 15 * second,
-		Shards: 16, DrainWidth: 16, ScanPage: 64, PollEvery: 5 * second,
+		Shards: 16, DrainWidth: 16, ScanPage: specScanPage, PollEvery: 5 * second,
 		BackoffFirst: second, BackoffMax: 10 * minute, ParkAfter: 3, FarAhead: 400 * 24 * hour,
 		SpreadSlots: 512, DenseStreams: 16, TailFillFloor: mib, TrimBucket: 5 * minute,
 		StreamIdle: 10 * minute, SlotsAhead: 128,
@@ -156,6 +156,26 @@ func (d *Dials) Check() error {
 		return fmt.Errorf("a width, page or batch is out of bounds: each is at least 1, a delete batch at most 1000")
 	}
 	return nil
+}
+
+// specScanPage is production's Dials.ScanPage.
+const specScanPage = 64
+
+// Limit returns a size limit that has no dial of its own: most, with production's pages. With
+// shorter pages it is two of them, so that a simulated run reaches it.
+func (d *Dials) Limit(most int) int {
+	if d.ScanPage >= specScanPage {
+		return most
+	}
+	return min(most, 2*d.ScanPage)
+}
+
+// LimitBytes is Limit for a number of bytes.
+func (d *Dials) LimitBytes(most int64) int64 {
+	if d.ScanPage >= specScanPage {
+		return most
+	}
+	return min(most, d.PartMin*int64(d.Limit(specScanPage)))
 }
 
 // UsesNotices reports whether machines heed the notice rows. All processes of a cluster must agree.

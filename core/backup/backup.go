@@ -254,7 +254,7 @@ func (b *Backup) readRows(t core.Turn, e *core.Env) (backupStep, core.Verdict) {
 	rows := slices.Grow(slices.Clip(b.rows), len(page.Rows))
 	b.from = nextKey(page, b.from)
 	for _, row := range page.Rows {
-		if b.bytes >= partBytes {
+		if b.bytes >= e.Dials.LimitBytes(partBytes) {
 			b.from = row.Key
 			break
 		}

@@ -106,7 +106,7 @@ func (c *Check) Step(t core.Turn, e *core.Env, store core.Store, depth Depth) co
 				c.Confirmed, c.step = c.asked, [...]checkStep{checkDone, checkReadStamp, checkListBackups}[depth]
 			}
 		case checkListBackups: // Before the stamp is read, so that no stamped backup is newer.
-			if !c.list.Run(t, []core.Store{store}) {
+			if !c.list.RunWith(t, &e.Dials, []core.Store{store}) {
 				return core.Working
 			}
 			if c.list.Answered == 0 {

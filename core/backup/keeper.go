@@ -61,7 +61,7 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 				k.standby, k.step = !duty.HoldsFirstShard(page.Rows, e.Process), keeperListBackups
 			}
 		case keeperListBackups:
-			if !k.list.Run(t, stores) {
+			if !k.list.RunWith(t, &e.Dials, stores) {
 				return false
 			}
 			if k.step, k.wait = keeperWait, k.untilDue(e, t.Now); k.wait == 0 {
@@ -75,7 +75,7 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 			k.Why, k.took = k.backup.Why, t.Now-k.began
 			k.backup, k.step = Backup{}, keeperListAgain
 		case keeperListAgain:
-			if !k.list.Run(t, stores) {
+			if !k.list.RunWith(t, &e.Dials, stores) {
 				return false
 			}
 			k.step = keeperPrune

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -79,7 +80,8 @@ func read[T any](r *Read, t core.Turn, stores []core.Store, key string, decode f
 
 // List finds the whole backups in some stores.
 type List struct {
-	stores core.Group[storeList]
+	stores   core.Group[storeList]
+	pageKeys int // 0: listPage
 
 	Backups  []keys.Backup // newest first; immutable
 	Answered int           // stores that were listed to the end
@@ -90,11 +92,17 @@ type storeList struct {
 	after string
 }
 
+// RunWith is Run with the pages that some dials give.
+func (l *List) RunWith(t core.Turn, d *core.Dials, stores []core.Store) bool {
+	l.pageKeys = d.Limit(listPage)
+	return l.Run(t, stores)
+}
+
 // Run reports whether every store has been asked.
 func (l *List) Run(t core.Turn, stores []core.Store) bool {
 	return l.stores.Run(t, len(stores), max(len(stores), 1), func(i int, s *storeList, t core.Turn) bool {
 		for {
-			page, answered := s.call.Await(t, core.List(stores[i], keys.ManifestsPrefix, s.after, listPage))
+			page, answered := s.call.Await(t, core.List(stores[i], keys.ManifestsPrefix, s.after, cmp.Or(l.pageKeys, listPage)))
 			if !answered || page.Outcome != core.OK {
 				return answered
 			}

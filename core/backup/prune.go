@@ -42,12 +42,12 @@ func (p *prune) run(t core.Turn, e *core.Env, store core.Store, oldest keys.Back
 		case pruneBegin:
 			p.listedAt, p.step = t.Now, pruneListBackups
 		case pruneListBackups:
-			if listed := p.list.Run(t, []core.Store{store}); !listed || p.list.Answered == 0 {
+			if listed := p.list.RunWith(t, &e.Dials, []core.Store{store}); !listed || p.list.Answered == 0 {
 				return listed
 			}
 			p.step = pruneListPage
 		case pruneListPage:
-			page, v := p.calls.One(t, func() core.Op { return core.List(store, prunedPrefixes[p.prefix], p.after, listPage) })
+			page, v := p.calls.One(t, func() core.Op { return core.List(store, prunedPrefixes[p.prefix], p.after, e.Dials.Limit(listPage)) })
 			if v != core.Done {
 				return v == core.Again
 			}

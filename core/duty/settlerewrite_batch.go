@@ -113,7 +113,7 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 			b.nameStreams(t, e, era)
 			b.footers, b.step = core.Results[slotFooter]{}, batchJudgeStreams
 		case batchJudgeStreams:
-			n := min(len(b.streams)-b.judged, judgePage)
+			n := min(len(b.streams)-b.judged, e.Dials.Limit(judgePage))
 			if b.page.Len() != n {
 				b.page.Make(n)
 			}

@@ -78,14 +78,14 @@ func (w *writeOff) Step(t core.Turn, e *core.Env, chain *protocol.Chain, slots [
 				}
 				return core.Done
 			}
-			reply, answered := w.call.AwaitFunc(t, w.scanRefs)
+			reply, answered := w.call.AwaitFunc(t, func() core.Op { return w.scanRefs(&e.Dials) })
 			if !answered {
 				return core.Working
 			}
 			if reply.Outcome != core.OK {
 				return core.Again
 			}
-			w.takePage(reply, chain, slots)
+			w.takePage(&e.Dials, reply, chain, slots)
 			w.step = writeOffReadStream
 		case writeOffReadStream: // The refs of a deleted stream are left to its teardown.
 			if w.currentRef == len(w.refs) {
@@ -125,16 +125,16 @@ func (w *writeOff) Step(t core.Turn, e *core.Env, chain *protocol.Chain, slots [
 }
 
 // scanRefs returns the read of the next page of refs.
-func (w *writeOff) scanRefs() core.Op {
-	from, end := keys.Ref(w.firstStream, 0), keys.Ref(w.firstStream+writeOffStreams, 0)
+func (w *writeOff) scanRefs(d *core.Dials) core.Op {
+	from, end := keys.Ref(w.firstStream, 0), keys.Ref(w.firstStream+uint64(d.Limit(writeOffStreams)), 0)
 	if w.afterRef != "" {
 		from = w.afterRef + "\x00"
 	}
-	return core.Scan(from, end, writeOffRefs)
+	return core.Scan(from, end, d.Limit(writeOffRefs))
 }
 
 // takePage keeps the refs of a page that name one of the slots.
-func (w *writeOff) takePage(page *core.Reply, chain *protocol.Chain, slots []uint64) {
+func (w *writeOff) takePage(d *core.Dials, page *core.Reply, chain *protocol.Chain, slots []uint64) {
 	w.refs, w.currentRef = nil, 0
 	for i := range page.Rows {
 		w.afterRef = page.Rows[i].Key
@@ -148,7 +148,7 @@ func (w *writeOff) takePage(page *core.Reply, chain *protocol.Chain, slots []uin
 		}
 	}
 	if !page.More {
-		w.firstStream, w.afterRef = w.firstStream+writeOffStreams, ""
+		w.firstStream, w.afterRef = w.firstStream+uint64(d.Limit(writeOffStreams)), ""
 	}
 }
 

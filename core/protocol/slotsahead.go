@@ -44,7 +44,7 @@ func (a *slotsAhead) adopt(t core.Turn, e *core.Env, c *Chain, slot *uint64) boo
 				*a = slotsAhead{kept: a.kept, bytes: a.bytes, stops: a.stops + 1}
 				return true
 			}
-			a.keep(a.footers.All()[i : i+stores])
+			a.keep(&e.Dials, a.footers.All()[i:i+stores])
 			*slot++
 		}
 		if a.window == e.Dials.SlotsAhead { // A long chain, whose stops came from failed reads.
@@ -75,9 +75,9 @@ func (a *slotsAhead) read(t core.Turn, c *Chain, from uint64) bool {
 }
 
 // keep keeps the footer of a slot's first replica that has one.
-func (a *slotsAhead) keep(replicas []SlotFooter) {
+func (a *slotsAhead) keep(d *core.Dials, replicas []SlotFooter) {
 	for _, s := range replicas {
-		if s.Footer != "" && a.bytes+len(s.Footer) <= keptFooters {
+		if s.Footer != "" && int64(a.bytes+len(s.Footer)) <= d.LimitBytes(keptFooters) {
 			a.kept.Insert(a.kept.Len(), s)
 			a.bytes += len(s.Footer)
 			return

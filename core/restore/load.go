@@ -35,8 +35,8 @@ func (r *Restore) takePart(d *core.Dials, rows []core.Row, now core.Ms) {
 	r.Report.Rows += int64(len(rows))
 }
 
-func (r *Restore) loadRows(t core.Turn) (restoreStep, core.Verdict) {
-	n := min(len(r.writes), loadsAbreast)
+func (r *Restore) loadRows(t core.Turn, e *core.Env) (restoreStep, core.Verdict) {
+	n := min(len(r.writes), e.Dials.Limit(loadsAbreast))
 	_, v := r.calls.All(t, n, func(i int) core.Op { return core.Txn(append(r.writes[i], core.If(r.claim.mark))...) })
 	if v != core.Done {
 		return 0, v

@@ -137,7 +137,7 @@ func (r *Restore) Step(t core.Turn, given *core.Env, o *Order) core.Verdict {
 		case restoreReadPart:
 			next, v = r.readPart(t, e, o)
 		case restoreLoadRows:
-			next, v = r.loadRows(t)
+			next, v = r.loadRows(t, e)
 		case restoreReplayLog:
 			next, v = r.replayLog(t, e, o)
 		case restoreSearchChains:
@@ -196,7 +196,7 @@ func (r *Restore) retry(failed restoreStep) restoreStep {
 
 func (r *Restore) listBackups(t core.Turn, e *core.Env, o *Order) core.Verdict {
 	stores := o.standard(e)
-	if !r.list.Run(t, stores) {
+	if !r.list.RunWith(t, &e.Dials, stores) {
 		return core.Working
 	}
 	list := r.list

@@ -90,7 +90,7 @@ func (s *Star) runClaims(root core.Turn, e *core.Env) (moved bool) {
 // mayBeginBatch lets batches grow with the load: the more are running, the more claims must wait.
 func (s *Star) mayBeginBatch(e *core.Env) bool {
 	running, waiting := s.claims.batches.Len(), s.claims.waiting.Len()
-	return running < maxBatches && waiting > 0 && (s.intake.claims > 0 || waiting >= min(running*running/2, e.Dials.StreamsPerTxn))
+	return running < e.Dials.Limit(maxBatches) && waiting > 0 && (s.intake.claims > 0 || waiting >= min(running*running/2, e.Dials.StreamsPerTxn))
 }
 
 // nextBatch takes the first claims whose streams no batch has. On its way it answers those that need

@@ -60,7 +60,7 @@ func (m *Mint) Step(t core.Turn, e *core.Env, star string, class core.Class, reg
 				return m.end(core.Again)
 			}
 			m.unsettled = append(slices.Clip(m.unsettled), unsettled(reply.Rows)...)
-			m.unsettled = m.unsettled[max(0, len(m.unsettled)-announced):]
+			m.unsettled = m.unsettled[max(0, len(m.unsettled)-e.Dials.Limit(announced)):]
 			m.from, m.step = "", mintReadCounter
 			if reply.More && len(reply.Rows) > 0 {
 				m.from, m.step = reply.Rows[len(reply.Rows)-1].Key+"\x00", mintReadChains

@@ -114,7 +114,7 @@ func (p *ReadPlan) Step(t core.Turn, e *core.Env, id, from, limit uint64) core.V
 			}
 			if reason := p.addRows(e, reply.Rows, id, from, limit); reason != None {
 				p.step = p.startOver(reason)
-			} else if !reply.More || len(reply.Rows) == 0 || p.full(from, limit) {
+			} else if !reply.More || len(reply.Rows) == 0 || p.full(&e.Dials, from, limit) {
 				p.step = planReadFooters
 			}
 		case planReadFooters: // 4. The footers of settled objects: which chunk lies where.
@@ -158,8 +158,8 @@ func (p *ReadPlan) startOver(misfit Reason) planStep {
 }
 
 // full reports whether the plan needs no more parts.
-func (p *ReadPlan) full(from, limit uint64) bool {
-	return len(p.parts) >= planParts || p.covered-from >= limit
+func (p *ReadPlan) full(d *core.Dials, from, limit uint64) bool {
+	return len(p.parts) >= d.Limit(planParts) || p.covered-from >= limit
 }
 
 // addRows adds the parts of a page of rows. The reason says what does not fit.
@@ -167,7 +167,7 @@ func (p *ReadPlan) addRows(e *core.Env, rows []core.Row, id, from, limit uint64)
 	n := len(p.parts)
 	p.parts = p.parts[:n:n]
 	for _, r := range rows {
-		if p.full(from, limit) {
+		if p.full(&e.Dials, from, limit) {
 			return None
 		}
 		row, err := plan.DecodeRefRow(r)

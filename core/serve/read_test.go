@@ -11,7 +11,19 @@ import (
 	"nova/core/keys"
 )
 
+// planned joins the plans that a reader makes one after another: with short pages, each is short.
 func planned(w *world, id, from, limit uint64) (ReadPlan, core.Verdict) {
+	p, v := onePlan(w, id, from, limit)
+	for last := p; len(last.Extents) >= w.Dials.Limit(planParts) && p.Next-from < limit; {
+		if last, v = onePlan(w, id, p.Next, limit-(p.Next-from)); v != core.Done || last.Reason != None {
+			return last, v
+		}
+		p.Extents, p.Next = append(p.Extents, last.Extents...), last.Next
+	}
+	return p, v
+}
+
+func onePlan(w *world, id, from, limit uint64) (ReadPlan, core.Verdict) {
 	var p ReadPlan
 	v := once(w, "reader", func(t core.Turn, e *core.Env) core.Verdict { return p.Step(t, e, id, from, limit) })
 	return p, v

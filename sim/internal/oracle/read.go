@@ -58,7 +58,7 @@ func (r *Read) checkExtents(p *serve.ReadPlan) {
 		}
 		next = x.End()
 	}
-	short := next < wanted && len(p.Extents) < longestPlan && !st.IsDeleted() && number(r.row(keys.Trim(r.Stream)).Val) <= next &&
+	short := next < wanted && len(p.Extents) < r.sim.Dials.Limit(longestPlan) && !st.IsDeleted() && number(r.row(keys.Trim(r.Stream)).Val) <= next &&
 		!r.ever(keys.Writer(r.Stream), func(val string) bool { return writer(val).End <= next })
 	if short || p.Next != next {
 		r.wrong(law.Acked, "a read of stream %d from %d has records up to %d and ends at %d; the model reads up to %d", r.Stream, r.From, next, p.Next, wanted)
