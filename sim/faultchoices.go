@@ -6,14 +6,18 @@ import (
 )
 
 // FaultFor draws the fault that strikes an effect as it lands. The run's aims and its tour come
-// first. Then come the faults of a process whose network is bad, and the kinds that strike only one
-// kind of operation. One last draw decides among all other kinds.
+// first. Then come the outages that are held over a duty, the faults of a process whose network is
+// bad, and the kinds that strike only one kind of operation.
+// One last draw decides among all other kinds.
 func (d *tapeChoices) FaultFor(e *Effect) faults.Kind {
 	if k := d.faultOfAims(e); k != faults.None {
 		return k
 	}
 	if !d.faulty || d.Plan.Quiet() || e.Op.Kind == core.KGive || e.Op.Kind == core.KStage {
 		return faults.None
+	}
+	if k := d.heldOutage(e); k != faults.None {
+		return k
 	}
 	if e.Proc.flakyUntil > d.now && d.tape.Choose(3) == 2 {
 		return d.drawNetworkFault(e)

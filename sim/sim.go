@@ -104,16 +104,17 @@ type Sim struct {
 	startsByActor map[string]int   // by the actor's name; never ranged over
 	clocks        law.Clocks       // how far the processes' clocks differ
 
-	faulty        bool               // the run is in its faulty phase
-	lastStraggler core.Ms            // when it lands
-	faultsEndedAt core.Ms            // 0: they have not ended
-	aimStrikes    [2]strikeCount     // of each aim of the plan
-	tourStrikes   []strikeCount      // by crash point; nil: the run has no tour
-	struckAims    []faults.Aim       // with which another run is struck as this one was
-	outageEnds    map[string]core.Ms // when each outage ends, by its name; never ranged over
-	metaDown      bool               // every request to the metastore is lost
-	slowStore     core.Store         // "": none
-	damagedRows   []string           // keys of the rows that do not decode now
+	faulty        bool                    // the run is in its faulty phase
+	lastStraggler core.Ms                 // when it lands
+	faultsEndedAt core.Ms                 // 0: they have not ended
+	aimStrikes    [2]strikeCount          // of each aim of the plan
+	tourStrikes   []strikeCount           // by crash point; nil: the run has no tour
+	struckAims    []faults.Aim            // with which another run is struck as this one was
+	outageEnds    map[string]core.Ms      // when each outage ends, by its name; never ranged over
+	outagesHeld   [len(heldOutages)]uint8 // how often each has begun
+	metaDown      bool                    // every request to the metastore is lost
+	slowStore     core.Store              // "": none
+	damagedRows   []string                // keys of the rows that do not decode now
 
 	lines         int            // of the log
 	fingerprint   uint64         // see Report.Sum

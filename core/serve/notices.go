@@ -51,6 +51,15 @@ func (n *noticeReader) advance(t core.Turn) bool {
 	}
 }
 
+// NoticeVersion returns the version of a stream's notice at which the star last found the stream
+// live, or 0. The simulator checks it.
+func (s *Star) NoticeVersion(id uint64) int64 {
+	if stream := s.streams.find(id); stream != nil {
+		return stream.version
+	}
+	return 0
+}
+
 // awaitNotices spares a committed slot the reads of descriptors that have not changed. It reports
 // whether the remaining reads may go on: the notices must have been read after the commit.
 func (d *deletions) awaitNotices(r *right, table *openStreams, streams []uint64) bool {

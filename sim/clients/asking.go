@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"fmt"
 	"math"
 
 	"nova/core"
@@ -24,7 +23,7 @@ func (w *Workload) create(s *sim.Sim) {
 	}
 	s.CountRequest(sim.AskCreate)
 	t := s.Tape()
-	spec := serve.Spec{Bucket: fmt.Sprintf("b%d", t.Choose(2)), Name: fmt.Sprintf("n%d", t.Choose(w.profile.names)), Class: core.Class(t.Choose(core.Classes))}
+	spec := serve.Spec{Bucket: bucketNames[t.Choose(len(bucketNames))], Name: streamName(t.Choose(w.profile.names)), Class: core.Class(t.Choose(core.Classes))}
 	if w.hasBasin && t.Chance(3, 4) {
 		spec.Bucket = basinName
 	}

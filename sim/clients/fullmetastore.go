@@ -45,9 +45,12 @@ func (w *Workload) lookWhileFull(s *sim.Sim, owed []core.Obj, long core.Ms, look
 		// marker is the teardown's to arm, and that takes space.
 		watched := w.unconfirmedDead(s)
 		owed = slices.DeleteFunc(owed, func(object core.Obj) bool { return !slices.Contains(watched, object) })
-		// A busy run that prefers its newest effects can keep one of the reap duty waiting all this time.
+		// A busy run that prefers its newest effects can keep one of the reap duty waiting all this time,
+		// or one of the backups that the duty waits for.
 		starved := slices.ContainsFunc(s.MovableEffects(), func(e *sim.Effect) bool {
-			return e.Proc.Role(e.Path) == keys.Reap.String() && e.Proc.Clock()-e.SentByClock > s.Dials.ReadGrace
+			role, now := e.Proc.Role(e.Path), e.Proc.Clock()
+			return role == keys.Reap.String() && now-e.SentByClock > s.Dials.ReadGrace ||
+				role == "backup" && now-max(e.SentByClock, e.Op.Until) > s.Dials.ReadGrace
 		})
 		if !went && (len(owed) == 0 || starved) {
 			return

@@ -65,7 +65,7 @@ func (v *verb) specs() []serve.Spec {
 	specs := []serve.Spec{v.spec}
 	for i := range v.to - 1 {
 		next := v.spec
-		next.Name = fmt.Sprintf("n%d", i)
+		next.Name = streamName(int(i))
 		specs = append(specs, next)
 	}
 	return specs

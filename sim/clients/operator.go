@@ -76,7 +76,7 @@ func (w *Workload) decommission(s *sim.Sim) {
 		x.Strays = s.Tape().Choose(7)
 	}
 	if n := len(w.stars); n < maxStars {
-		x.Successor, x.Class = fmt.Sprintf("star-%d", n), core.Class(s.Tape().Choose(core.Classes))
+		x.Successor, x.Class = starName(n), core.Class(s.Tape().Choose(core.Classes))
 	}
 	w.sendOperator(s, a, x)
 }

@@ -27,7 +27,13 @@ func (a *starActor) Name() string { return a.name }
 func (a *starActor) MayRestart() bool { return !a.w.stopped && a.w.cluster.Serves() }
 
 func (a *starActor) NewMachine(p *sim.Proc) core.Machine {
-	return &starRoot{env: &p.Env, star: serve.Star{Name: a.name, Class: a.class}}
+	r := &starRoot{env: &p.Env, star: serve.Star{Name: a.name, Class: a.class}}
+	r.judge = func() {
+		if o := a.w.oracleOf(p); o != nil {
+			o.CheckVersions(p, &r.star)
+		}
+	}
+	return r
 }
 
 func (a *starActor) Role(core.Path) string { return "star" }
@@ -42,12 +48,17 @@ func (a *starActor) Gave(p *sim.Proc, queue, val string) {
 func (a *starActor) ProcessEnded(p *sim.Proc, cut bool) { a.w.forgetStar(p, cut) }
 
 type starRoot struct {
-	env  *core.Env
-	star serve.Star
+	env   *core.Env
+	star  serve.Star
+	judge func() // called after each turn
 }
 
 // Step steps the star.
-func (r *starRoot) Step(t core.Turn) bool { return r.star.Step(t, r.env) }
+func (r *starRoot) Step(t core.Turn) bool {
+	done := r.star.Step(t, r.env)
+	r.judge()
+	return done
+}
 
 // State is the machine.
 func (r *starRoot) State() any { return &r.star }
@@ -137,7 +148,7 @@ func Nova(s *sim.Sim) {
 	}
 	w.drawProfile(s)
 	for i := range 1 + s.Tape().Choose(3) {
-		w.startCast(s, []sim.CastMember{{Name: fmt.Sprintf("star-%d", i), Role: roleStar, Class: core.Class(s.Tape().Choose(core.Classes))}})
+		w.startCast(s, []sim.CastMember{{Name: starName(i), Role: roleStar, Class: core.Class(s.Tape().Choose(core.Classes))}})
 	}
 	for i := range 1 + s.Tape().Choose(3) {
 		role := roleAuditor

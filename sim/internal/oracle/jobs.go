@@ -110,7 +110,7 @@ func (o *Oracle) checkRequest(e *sim.Effect) {
 			why = "it has staged the slot for this batch"
 		}
 		j.staged = append(j.staged, op.Key)
-	case op.Kind == core.KReadRange && e.Path.Len() == 3:
+	case (op.Kind == core.KReadRange || op.Kind == core.KReadTail) && e.Path.Len() == 3:
 		j.staged = nil
 	case op.Kind == core.KGet && strings.HasPrefix(op.Key, "trim/") && e.Proc.Role(e.Path) == keys.Retention.String():
 		j.expired = o.expiredBelow(e)

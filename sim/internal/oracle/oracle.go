@@ -14,6 +14,8 @@
 //	operator.go   decommission, unpark, and the acceptance of a loss
 //	compares.go   the compares of every transaction
 //	jobs.go       failures without cause, and futile requests; shards.go: shared shards
+//	resolved.go   what is true when a marker goes; passes.go: when a pass ends
+//	versions.go   the versions of notices that stars remember
 //	events.go     what machines count for their operators
 //	restore.go    a metastore that is back after a loss
 package oracle
@@ -50,6 +52,8 @@ type Oracle struct {
 	sharedIntents bool // two attempts have worked under one intent
 	deletedEmpty  bool // some stream was deleted as empty
 
+	tombstones []tombstone
+
 	turn    delivery
 	changes uint64                // how often the world has changed
 	past    map[string][]oldValue // of the rows on which answers depend
@@ -66,10 +70,11 @@ type stream struct {
 
 // process is what the oracle knows of one process.
 type process struct {
-	failures int      // replies that failed, or lost a race
-	peers    string   // the auditors that it saw registered beside itself
-	jobs     [][]*job // by branch and lane
-	call     *Call    // of a client
+	failures int           // replies that failed, or lost a race
+	peers    string        // the auditors that it saw registered beside itself
+	jobs     [][]*job      // by branch and lane
+	call     *Call         // of a client
+	passes   map[lane]pass // of an auditor
 	star
 	operator
 	trim *law.Ask // what a trimming client asks for
@@ -92,6 +97,7 @@ func New(s *sim.Sim, j *checks.Judge, l *checks.Ledger) *Oracle {
 // forgetRows drops what the oracle knows of one metastore, and of the processes that use it.
 func (o *Oracle) forgetRows() {
 	o.procs, o.holders = map[*sim.Proc]*process{}, map[shardView]*sim.Proc{}
+	o.tombstones = nil
 	o.checked, o.past = map[format.Entry]uint64{}, map[string][]oldValue{}
 }
 
@@ -113,6 +119,7 @@ func (o *Oracle) sent(e *sim.Effect) {
 	if e.Op.Kind == core.KGet && strings.HasSuffix(e.Op.Key, keys.PartHead) {
 		o.process(e.Proc).headReads++
 	}
+	o.notePass(e)
 	if o.checkRequest(e); e.Op.Kind != core.KTxn {
 		return
 	}
@@ -178,12 +185,14 @@ func (o *Oracle) changed(cs []world.Change) {
 			id, _ := keys.ParseStream(c.Key)
 			o.checkDeletedAsEmpty(id)
 			o.stream(id).Delete()
+			o.noteTombstone(id)
 		}
 	}
 	if e := o.sim.LandingEffect(); e != nil && e.Op.Kind == core.KTxn {
 		o.checkCompares(e, cs)
 		if isAuditor(e.Proc) && e.Path.Len() == 2 {
 			o.checkMarkers(e, cs)
+			o.checkResolution(e, cs)
 		}
 	}
 }
