@@ -163,7 +163,7 @@ func acceptLost(ctx context.Context, c *cobra.Command, s *daemon.Session, l admi
 		r := &ranges[i]
 		switch n := r.Last - r.First + 1; {
 		case r.Unabsorbed:
-			_, _ = fmt.Fprintf(c.OutOrStdout(), "%s: given up, unless it was back: the streams of its chain are served again\n", r.Slots)
+			_, _ = fmt.Fprintf(c.OutOrStdout(), "%s: accepted: the streams of its chain are served again once nova lost ls lists no more of its slots\n", r.Slots)
 		case r.Stream == "":
 			fmt.Fprintf(c.OutOrStdout(), "%s: no stream had records there any more\n", r.Slots)
 		case r.Lost == 0:

@@ -80,9 +80,12 @@ func TestSettleWaitsAtAHoleUntilTheSlotIsBack(t *testing.T) {
 	for class := range core.Class(core.Classes) {
 		l := unabsorbedWorld(t, class)
 		putBack := l.hideSlot(1)
-		l.missingMarker(1)
+		marker := l.missingMarker(1)
 		putBack()
 		l.drainSettle()
+		if missing := MissingIn(l.Row(marker.Key), 0, 13); missing != nil {
+			t.Errorf("class %d: the slots %v are still listed as missing", class, missing)
+		}
 		for id := range uint64(3) {
 			if got := l.readStream(id); got != l.want[id] {
 				t.Errorf("class %d: stream %d reads %q, want %q", class, id, got, l.want[id])
@@ -110,5 +113,18 @@ func TestAnAcceptedHoleLeavesTheNumbersOfLaterRecords(t *testing.T) {
 		if got += fmt.Sprint("ends at ", writer.End); got != want {
 			t.Errorf("stream %d: %s, want %s", id, got, want)
 		}
+	}
+}
+
+func TestSettleCutsBehindALongHole(t *testing.T) {
+	l := unabsorbedWorld(t, core.Standard)
+	l.Dials.SlotsAhead = 8
+	for slot := uint64(13); slot < 80; slot++ {
+		l.putUnabsorbedSlot("s", 1, slot, format.MaxStores, append1{1, 1})
+		l.hideSlot(slot - 10)
+	}
+	settlePass(l).RunUntilWait()
+	if h := l.head(); h.State != format.ChainCut || h.Cut != 80 {
+		t.Errorf("the head is %+v, want it cut at 80", h)
 	}
 }

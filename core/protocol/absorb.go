@@ -270,7 +270,11 @@ func (a *Absorb) addSlots(now core.Ms, e *core.Env, b *Batch) (stands bool) {
 		}
 	}
 	slices.SortFunc(slots, func(x, y format.BatchSlot) int { return cmp.Compare(x.Slot, y.Slot) })
-	stands = a.marker.Rev != 0 && len(slots) == len(m.Slots) && !m.Parked
+	found := m.Missing != 0 && markFound(slots, b)
+	if found && !slices.ContainsFunc(slots, func(s format.BatchSlot) bool { return s.State != format.SlotStands }) {
+		m.Missing = 0
+	}
+	stands = a.marker.Rev != 0 && len(slots) == len(m.Slots) && !m.Parked && !found
 	m.Slots, m.Parked = slots, false
 	a.marker.Val = m
 	return stands

@@ -15,7 +15,8 @@ import (
 // chunks is in another settled object that a ref names.
 //
 // Done: the object may go. Again: its records are not rewritten yet, or nothing definite came back.
-// Broken: it may be the only copy, and Why says of what.
+// Broken: it may be the only copy, and Why says of what. A trim between two reads looks the same, so
+// callers ask more than once.
 type Duplicate struct {
 	step   duplicateStep
 	call   core.Call
@@ -115,8 +116,11 @@ func (d *Duplicate) drop(safe func(format.Chunk) bool) {
 // takeEntry takes the catalog entry that covers the first chunk.
 func (d *Duplicate) takeEntry(page *core.Reply) core.Verdict {
 	first := &d.chunks[0]
-	if page.Outcome != core.OK || len(page.Rows) == 0 { // Its slot may not be absorbed again yet.
+	if page.Outcome != core.OK {
 		return core.Again
+	}
+	if len(page.Rows) == 0 { // The restore has absorbed every slot that was left.
+		return d.onlyCopy(first)
 	}
 	ref, err := format.DecodeRef(page.Rows[0].Val)
 	i := slices.IndexFunc(ref.Entries, func(e format.Entry) bool { return e.LiveFrom <= first.First && first.First < e.End() })

@@ -45,6 +45,7 @@ type JudgeSlot struct {
 	call     core.Call
 	store    uint8 // the store that gets the fence, if it called the slot absent
 	tries    uint8
+	proven   bool // the slot is adopted without a replica
 
 	Fate Fate
 }
@@ -88,7 +89,9 @@ func (j *JudgeSlot) Step(t core.Turn, e *core.Env, c *Chain, slot uint64, confir
 			}
 			switch {
 			case j.beyond.found:
-				return j.end(FateAdopt)
+				j.end(FateAdopt)
+				j.proven = true
+				return true
 			case j.beyond.unsure:
 				return j.end(FateUnknown)
 			}

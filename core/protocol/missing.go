@@ -127,11 +127,8 @@ func (s *Settlement) reportMissing(now core.Ms, e *core.Env) []core.Write {
 	marker := &a.marker.Val
 	for i := range marker.Slots {
 		slot := &marker.Slots[i]
-		switch k := int(slot.Slot - s.goneFrom); {
-		case k >= s.batch.found.Len():
-		case !s.batch.found.At(k).gone:
-			slot.State = format.SlotStands
-		case slot.State == format.SlotStands:
+		k := int(slot.Slot - s.goneFrom)
+		if k < s.batch.found.Len() && s.batch.found.At(k).gone && slot.State == format.SlotStands {
 			slot.State = format.SlotMissing
 		}
 	}
@@ -142,6 +139,18 @@ func (s *Settlement) reportMissing(now core.Ms, e *core.Env) []core.Write {
 		return nil
 	}
 	return a.armMarker(e, b)
+}
+
+// markFound corrects the slots of a marker that were missing and that a batch has. It reports
+// whether there were any.
+func markFound(slots []format.BatchSlot, b *Batch) (found bool) {
+	for i, s := range slots {
+		k := s.Slot - b.first()
+		if s.State != format.SlotStands && k < uint64(len(b.Slots)) && b.Slots[k].Footer != "" {
+			slots[i], found = format.BatchSlot{Slot: s.Slot, Footer: b.Slots[k].Window}, true
+		}
+	}
+	return found
 }
 
 // addLost closes a ref that marks the records before a chunk as lost, if the transaction has room.

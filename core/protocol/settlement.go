@@ -278,6 +278,9 @@ func (s *Settlement) judged(fate Fate) settlementStep {
 	switch fate {
 	case FateAdopt:
 		s.slot++
+		if s.judge.proven { // A hole is no sign of a living star.
+			s.ahead.stops--
+		}
 		if s.ahead.overtaken() {
 			break
 		}

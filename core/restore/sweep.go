@@ -125,6 +125,9 @@ func (s *Sweep) judgeOrphans(t core.Turn, e *core.Env, home core.Store) core.Ver
 		name, _ := keys.ParseSettled(s.orphans[i].Key) // takeOrphans has parsed it.
 		v := d.Step(t, e, core.Obj{Store: home, Key: s.orphans[i].Key}, &name)
 		s.verdicts.Set(i, v)
+		if v == core.Broken && s.doubts+1 >= e.Dials.ParkAfter {
+			t.NoteOf(core.NoteMissing, 1, s.orphans[i].Key+" stays: "+d.Why)
+		}
 		return v != core.Working
 	}) {
 		return core.Working

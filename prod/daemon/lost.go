@@ -205,12 +205,8 @@ func (s *Session) AcceptLost(ctx context.Context, loss admin.Loss) (ranges []Acc
 		return nil, errors.New("accept a loss: no marker of these slots waits for them any more: list again what is missing; nova parked ls names markers that are parked")
 	}
 	for waiting := true; waiting; {
-		waiting = false
-		if err := s.c.batchMarks(ctx, func(k keys.Due, m format.BatchMarker) {
-			for _, x := range m.Slots {
-				waiting = waiting || x.State == format.SlotAccepted && accepted[slotID{k.Star, k.Epoch, x.Slot}]
-			}
-		}); err != nil {
+		var err error
+		if waiting, err = s.c.awaitsAuditor(ctx, accepted); err != nil {
 			return nil, err
 		}
 		if waiting {
@@ -227,6 +223,32 @@ func (s *Session) AcceptLost(ctx context.Context, loss admin.Loss) (ranges []Acc
 		}
 	}
 	return ranges, nil
+}
+
+// awaitsAuditor reports whether one of the accepted slots has yet to be looked for. While a later slot
+// of a chain is missing and not absorbed, nothing more happens to those before it.
+func (c *Cluster) awaitsAuditor(ctx context.Context, accepted map[slotID]bool) (bool, error) {
+	var waiting, missing []slotID
+	if err := c.batchMarks(ctx, func(k keys.Due, m format.BatchMarker) {
+		for _, x := range m.Slots {
+			switch id := (slotID{k.Star, k.Epoch, x.Slot}); {
+			case x.State == format.SlotAccepted && accepted[id]:
+				waiting = append(waiting, id)
+			case x.State == format.SlotMissing:
+				missing = append(missing, id)
+			}
+		}
+	}); err != nil {
+		return false, err
+	}
+	for _, id := range missing {
+		blocks, err := c.isUnabsorbed(ctx, id)
+		if err != nil {
+			return false, err
+		}
+		waiting = slices.DeleteFunc(waiting, func(w slotID) bool { return blocks && w.star == id.star && w.epoch == id.epoch })
+	}
+	return len(waiting) > 0, nil
 }
 
 // acceptLoss writes down that a loss is accepted, and adds the slots that it covers.

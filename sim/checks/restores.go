@@ -80,6 +80,11 @@ func (l *Ledger) noteAccepted(loss law.Loss) {
 	}
 }
 
+// HasLosses reports whether a person has accepted the loss of some chunk.
+func (l *Ledger) HasLosses() bool {
+	return slices.ContainsFunc(l.chunks, func(c *Chunk) bool { return c.lost })
+}
+
 // recommit derives anew which slots are committed, and returns them. A restore undoes the cuts and
 // the deletions that were not logged. A chain without rows was decommissioned, and stays as it was.
 func (l *Ledger) recommit(s *sim.Sim) []*world.Object {

@@ -155,13 +155,16 @@ func (c *Cluster) operate(role string, begin func() stepper) {
 	(&operator{cluster: c, fleet: c.next, role: role, begin: begin}).ProcessEnded(nil, false)
 }
 
+// order accepts again what a person has accepted before: a backup may have the gap of a lost slot.
+func (c *Cluster) order() *restore.Order { return &restore.Order{AcceptLoss: c.chunks.HasLosses()} }
+
 // startRestore restores the metastore. A fault may make an attempt give up, as a damaged read does.
 func (c *Cluster) startRestore() {
 	c.operate(roleRestore, func() stepper {
 		var r restore.Restore
-		mayFail, fleet := c.Faulty(), c.next.number
+		mayFail, fleet, order := c.Faulty(), c.next.number, c.order()
 		return func(t core.Turn, e *core.Env) bool {
-			v := r.Step(t, e, &restore.Order{})
+			v := r.Step(t, e, order)
 			if r.Report.Phase > restore.Waiting {
 				c.fenced = max(c.fenced, fleet)
 			}

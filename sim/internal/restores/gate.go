@@ -81,7 +81,7 @@ func (g *gate) Admit(op *core.Op) bool {
 		floor := g.cluster.backups(g.cluster.World).Floor(env.Generation)
 		g.proc.PushRequest(core.FloorQueue, strconv.FormatInt(floor, 10))
 	}
-	return g.rules.Admit(&env.Dials, g.proc.Clock(), op)
+	return g.rules.Admit(&env.Dials, g.proc.Clock(), op) || op.Kind == core.KGet // Its reply waits for a confirmation.
 }
 
 func (g *gate) Withholds(e *sim.Effect, r *core.Reply) bool {

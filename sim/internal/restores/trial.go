@@ -70,7 +70,7 @@ func (c *Cluster) tryRestore(w *world.World, fromOlder bool, when string) {
 		when += ", from the older backup"
 		c.damageNewest(w)
 	}
-	switch report, v := c.restoreAlone(w, &restore.Order{}); {
+	switch report, v := c.restoreAlone(w, c.order()); {
 	case v != core.Done:
 		c.BreakLaw(law.Acked, "%s fails while %s: %s %v", when, report.Phase, report.Why, report.Losses)
 	case !fromOlder && report.Damaged != nil:
