@@ -43,6 +43,9 @@ func (r *Report) Again() string {
 	if r.given.Restores {
 		s += " -restores"
 	}
+	if r.given.NoBackups {
+		s += " -no-backups"
+	}
 	if r.given.Instant {
 		s += " -instant"
 	}

@@ -46,7 +46,7 @@ func (s *Sim) enableRestores() {
 // set NewGate before it starts any actor.
 func (s *Sim) DrawBackups() {
 	d := &s.Dials
-	if s.given.Dials != nil || d.KeepsBackups() {
+	if s.given.Dials != nil || s.NoBackups || d.KeepsBackups() {
 		return
 	}
 	d.BackupEvery = [...]core.Ms{400, 1600, 0, 0, d.ReadGrace / 2, d.ReadGrace / 2}[s.ByDials("backups", 6)]

@@ -33,6 +33,7 @@ var (
 	effectsFlag = flag.Int("effects", 0, "effects of a run before its faults stop (0: the default)")
 	instantFlag = flag.Bool("instant", false, "end a run where its faults would stop")
 	restoreFlag = flag.Bool("restores", false, "lose the metastore, or set it back, several times in each run")
+	bareFlag    = flag.Bool("no-backups", false, "keep no backups in any run")
 	planFlag    = flag.String("plan", "", "the fault plan, instead of the seed's own")
 	recordFlag  = flag.String("record", "records", "the folder for the record of a run that violates an invariant (empty: none)")
 	linesFlag   = flag.Int("lines", 400, "last lines of the log that -v prints")
@@ -55,7 +56,7 @@ func isFlagGiven(name string) (yes bool) {
 }
 
 func configOf(t testing.TB, seed uint64) sim.Config {
-	c := sim.Config{Seed: seed, Effects: *effectsFlag, Instant: *instantFlag, Restores: *restoreFlag, Scene: clients.Nova}
+	c := sim.Config{Seed: seed, Effects: *effectsFlag, Instant: *instantFlag, Restores: *restoreFlag, NoBackups: *bareFlag, Scene: clients.Nova}
 	if *planFlag != "" {
 		p, err := faults.Parse(*planFlag)
 		if err != nil {

@@ -15,14 +15,15 @@ import (
 
 // Config is what a run is given. Whatever it leaves open is drawn from the seed.
 type Config struct {
-	Seed     uint64
-	Plan     *faults.Plan // nil: drawn
-	At       faults.Aim   // one aim more; it takes the place of the second if the plan has two; zero: none
-	Tape     []uint32     // the choices of an earlier run, to be made again; nil: the seed's choices
-	Dials    *core.Dials  // nil: drawn
-	Effects  int          // replies that are delivered before the faults end; 0: drawn
-	Instant  bool         // the run ends when the faults end
-	Restores bool         // the cluster keeps backups, and its metastore is lost or set back again and again
+	Seed      uint64
+	Plan      *faults.Plan // nil: drawn
+	At        faults.Aim   // one aim more; it takes the place of the second if the plan has two; zero: none
+	Tape      []uint32     // the choices of an earlier run, to be made again; nil: the seed's choices
+	Dials     *core.Dials  // nil: drawn
+	Effects   int          // replies that are delivered before the faults end; 0: drawn
+	Instant   bool         // the run ends when the faults end
+	Restores  bool         // the cluster keeps backups, and its metastore is lost or set back again and again
+	NoBackups bool         // the cluster keeps none, whatever the seed says
 
 	// Patience is how long work may take to drain after the faults; 0: as long as the dials ask
 	// for.

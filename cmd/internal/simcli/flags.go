@@ -27,6 +27,7 @@ type simFlags struct {
 	effects  int
 	instant  bool
 	restores bool
+	bare     bool
 }
 
 func (s *simFlags) register(f *pflag.FlagSet) {
@@ -34,6 +35,7 @@ func (s *simFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&s.at, "at", "", `cut there besides: a row of the crash table ("put-before-commit"), or a boundary of faults/boundaries/list.txt, perhaps with @ and one of its processes, and with =before, =after or =silent, or with what strikes there instead of a cut: =pause, =slow, =late, =lost-reply, =refusal or =jump (=every-pause: each time, not only the first, the second, the fourth, the eighth …)`)
 	f.IntVar(&s.effects, "effects", 0, "effects of a run before its faults stop (0: drawn)")
 	f.BoolVar(&s.restores, "restores", false, "keep backups, and lose the metastore or set it back several times in each run")
+	f.BoolVar(&s.bare, "no-backups", false, "keep no backups in any run, so that no delete waits for one")
 	f.BoolVar(&s.instant, "instant", false, "end a run where its faults would stop: only what breaks at once is looked for")
 }
 
@@ -43,7 +45,10 @@ const maxEffects = 1 << 24
 
 // config is the run of a seed.
 func (s *simFlags) config(seed uint64) (sim.Config, error) {
-	cfg := sim.Config{Seed: seed, Effects: s.effects, Instant: s.instant, Restores: s.restores, Scene: clients.Nova}
+	cfg := sim.Config{Seed: seed, Effects: s.effects, Instant: s.instant, Restores: s.restores, NoBackups: s.bare, Scene: clients.Nova}
+	if s.restores && s.bare {
+		return cfg, errors.New("--restores needs backups: leave --no-backups out")
+	}
 	if s.effects < 0 || s.effects > maxEffects {
 		return cfg, fmt.Errorf("--effects %d: give how many, up to %d, or 0 for what the seed draws", s.effects, maxEffects)
 	}
@@ -76,6 +81,9 @@ func repeatCommand(c *sim.Config, plan *faults.Plan) string {
 	}
 	if c.Restores {
 		s += " --restores"
+	}
+	if c.NoBackups {
+		s += " --no-backups"
 	}
 	if c.Instant {
 		s += " --instant"
