@@ -116,12 +116,15 @@ func (u *user) deleteStream(basin, name string) {
 		id = version{val: row.Val}.streamID()
 		u.r.told.asks(law.Ask{Stream: id, Delete: true})
 	})
+	if id != 0 && u.r.net.faulty.Load() {
+		u.r.net.begin(logSlow, 100*time.Millisecond)
+	}
 	var others sync.WaitGroup
 	defer others.Wait()
 	for i := 0; i < 6 && id != 0; i++ {
 		other := &user{r: u.r, rng: newRand(u.rng.Uint64(), 0), over: u.over, credential: u.credential}
 		others.Go(func() {
-			other.pause(30 * time.Millisecond)
+			other.pause(100 * time.Millisecond)
 			other.showStream(basin, name)
 		})
 	}
@@ -175,6 +178,10 @@ func (u *user) manage() {
 	case 3:
 		u.showStream(in, name)
 	case 4:
+		if u.oneIn(2) {
+			in = basin
+			_ = u.createStream(in, name, s)
+		}
 		u.deleteStream(in, name)
 	case 5:
 		u.list("/streams", in, func(name string) string { return keys.Name(in, name) }, pick(u.rng, "", "s", "s/a"), pick(u.rng, "", "s", "s/"))

@@ -39,6 +39,7 @@ const (
 	pageCut        // a listing has fewer keys than were asked for
 	completeFailed // the end of an upload is answered with 200 and an error
 	bucketAway     // one bucket of several
+	logSlow        // writes of the change log take long
 	cacheAway
 	metastoreReconnected // all connections to it are lost
 	metastoreFull
@@ -48,7 +49,7 @@ const (
 
 var faultNames = [numFaults]string{"slow request", "request lost", "answer lost", "landed late", "keep-alive broke", "process froze",
 	"star killed", "auditor killed", "metastore away", "store away", "store hung", "store empty", "refused once", "busy once", "body broke", "client left", "client cut", "star cut",
-	"star restarted", "slow answer", "key refused", "page cut", "complete failed", "bucket away", "cache away",
+	"star restarted", "slow answer", "key refused", "page cut", "complete failed", "bucket away", "log slow", "cache away",
 	"metastore reconnected", "metastore full", "metastore nearly full"}
 
 func (f fault) String() string { return faultNames[f] }
