@@ -163,6 +163,7 @@ func (c *Cluster) startRestore() {
 	c.operate(roleRestore, func() stepper {
 		var r restore.Restore
 		mayFail, fleet, order := c.Faulty(), c.next.number, c.order()
+		order.AcceptLoss = order.AcceptLoss && !mayFail // A damaged read would be accepted too.
 		return func(t core.Turn, e *core.Env) bool {
 			v := r.Step(t, e, order)
 			if r.Report.Phase > restore.Waiting {
