@@ -96,7 +96,9 @@ func (w *Workload) askSurvivors(s *sim.Sim) {
 }
 
 // survivorsTake reports whether a request can be made while the cluster does not serve.
-func survivorsTake(q sim.RequestKind) bool { return q <= sim.AskPolicy || q == sim.AskRenew }
+func survivorsTake(q sim.RequestKind) bool {
+	return q <= sim.AskPolicy || q == sim.AskRenew || q == sim.AskEnd
+}
 
 func (w *Workload) changeSetting(s *sim.Sim, key string) {
 	w.serial++
