@@ -56,6 +56,7 @@
 //	effect.go, move.go       how an effect is sent, lands, and brings its reply
 //	choices.go       what is left open in a run, and how a tape decides it; faultchoices.go: the faults
 //	strike.go        what each fault does; delay.go, damage.go, clock.go: some of them in detail
+//	gate.go, restores.go     what a run with backups adds to a process, and which runs have them
 //	aim.go, crashpoint.go    faults at one place, and the count of what was cut where
 //	request.go       what clients ask for, as data
 //	laws.go, count.go, report.go       what comes of a run
@@ -72,5 +73,6 @@
 //	explore    small worlds, of which every state is visited
 //	replay     a journal of production, replayed and continued
 //	internal/oracle     compares answers and rows with the reference model of a stream
+//	internal/restores   the gates, backups and restores of the scene Nova
 //	internal/mutation   measures all this with mechanical mutants
 package sim

@@ -16,7 +16,7 @@ func needsBackups(p boundaries.CrashPoint) bool {
 }
 
 // ofOtherRuns reports whether a crash point is left to the other kind of run: those with restores
-// answer for the points that need backups, and those without for the rest.
+// answer for the points of backups and restores, and those without for the rest.
 func ofOtherRuns(c *sim.Count, p boundaries.CrashPoint) bool {
 	return needsBackups(p) != (c.Restores.Runs > 0)
 }
