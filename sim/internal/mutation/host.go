@@ -54,6 +54,8 @@ func MutantWrite(n int, w core.Write) core.Write {
 }
 `
 
+const endless = "it does not end"
+
 // check is one test of a package, or one seed of the host, and what it did without a mutant.
 type check struct {
 	name, binary, dir string
@@ -76,18 +78,18 @@ func (c *check) run(ctx context.Context, mutant int, within time.Duration, notes
 	case err == nil:
 		return ""
 	case ctx.Err() != nil:
-		return "it does not end"
+		return endless
 	}
 	return cmp.Or(string(regexp.MustCompile(`(panic|fatal error|\w+\.go:\d+): .*`).Find(out)), err.Error())
 }
 
 // kills reports why the check fails with a mutant. A test has to fail twice, since its order of
-// goroutines is not fixed.
+// goroutines is not fixed. A check that runs out of time gets much more: the machine may be busy.
 func (c *check) kills(ctx context.Context, mutant int) (failure string) {
 	within := 10*time.Second + 3*c.took
 	failure = c.run(ctx, mutant, within, "")
-	if failure != "" && !c.isSeed {
-		failure = c.run(ctx, mutant, within, "")
+	if failure == endless || failure != "" && !c.isSeed {
+		failure = c.run(ctx, mutant, time.Minute+within, "")
 	}
 	return failure
 }
