@@ -118,7 +118,7 @@ func TestPage(t *testing.T) {
 func TestPageOpensAtTheFirstFault(t *testing.T) {
 	plan := faults.Plan{}
 	plan.Rate[faults.CutAfter] = 20_000
-	for _, c := range []sim.Config{{Seed: 11, Effects: 500, Plan: &plan, Scene: clients.Nova}, {Seed: 1, Effects: 300, Plan: &faults.Plan{}, Scene: clients.Nova}} {
+	for _, c := range []sim.Config{{Seed: 11, Effects: 500, Plan: &plan, Scene: clients.Nova}, {Seed: 2, Effects: 300, Plan: &faults.Plan{}, Scene: clients.Nova}} {
 		d := html.DataOf(record.Run(c).Record, clients.Nova)
 		struck := slices.IndexFunc(d.Events, func(e html.Event) bool { return e.What == "FAULT" || e.What == "cut" })
 		if (struck > 0) != (c.Plan.Rate[faults.CutAfter] > 0) || d.OpensAt != max(0, struck) || d.Breach != nil {
