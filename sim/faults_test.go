@@ -76,7 +76,7 @@ func TestDamagedAnswers(t *testing.T) {
 				delete(struck, at)
 			}
 		}
-		if r := sim.Run(sim.Config{Seed: seed, Scene: clients.Nova, Plan: &plan, Watch: watch}); r.Breach != nil {
+		if r := sim.Run(sim.Config{Seed: seed, Scene: clients.Nova, Plan: &plan, Watch: watch, NoBackups: true}); r.Breach != nil {
 			t.Errorf("seed %d: %v", seed, r.Breach)
 		}
 	}
