@@ -198,11 +198,11 @@ func (a *verbActor) Fetched(_ *sim.Proc, op *core.Op, out core.Outcome, body wor
 
 // startVerb starts a client that carries out a verb.
 func (w *Workload) startVerb(s *sim.Sim, v *verb) {
+	w.serial++
+	w.tellVerbRequest(s, v)
 	if !w.cluster.TakesClients() || !w.cluster.Serves() && v.spec.Bucket == basinName {
 		return
 	}
-	w.serial++
-	w.tellVerbRequest(s, v)
 	if v.spec.DeleteOnEmpty > 0 && !w.pollsHints {
 		w.pollHints(s)
 	}

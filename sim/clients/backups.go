@@ -163,6 +163,15 @@ func (w *Workload) noteCreated(s *sim.Sim, v core.Verdict, id uint64, spec serve
 	}
 }
 
+// noteTrims tells the ledger of restores of the trim commands in an append.
+func (w *Workload) noteTrims(chunks []serve.AppendChunk) {
+	for i := range chunks {
+		for _, order := range chunks[i].Orders {
+			w.cluster.Stream(chunks[i].Stream).MayTrim(order.Trim)
+		}
+	}
+}
+
 // noteAnswer tells the ledger of restores what a star has answered, and judges a tail that the
 // oracle does not.
 func (w *Workload) noteAnswer(s *sim.Sim, a *request, answer *serve.Answer) {

@@ -221,12 +221,8 @@ func (w *Workload) askStar(p *sim.Proc, r serve.Request, a *request) {
 	} else if w.oracle != nil {
 		w.oracle.Submitted(p, &r)
 	}
-	for i := range r.Chunks {
-		for _, order := range r.Chunks[i].Terms.Orders {
-			if w.cluster != nil {
-				w.cluster.Stream(r.Chunks[i].Stream).MayTrim(order.Trim)
-			}
-		}
+	if w.cluster != nil {
+		w.noteTrims(r.Chunks)
 	}
 	w.tellStarRequest(p, &r)
 	p.PushRequest(serve.Queue, r.Encode())

@@ -70,9 +70,7 @@ func newPlayer(r *Record) *player {
 		case DoLeft:
 			p := place(l.ID)
 			p.land = append(p.land, i) // the effect waits for this line too, although it did not move there
-			if p.reply < 0 {
-				p.reply = i
-			}
+			p.reply = i // an earlier reply was withheld by a gate
 		case DoInFlight:
 			pl.inFlight[l.ID] = l
 		case DoSlow:

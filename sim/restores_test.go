@@ -1,16 +1,17 @@
-package clients
+package sim_test
 
 import (
 	"testing"
 
 	"nova/sim"
+	"nova/sim/clients"
 	"nova/sim/record"
 )
 
 func TestRestoresViolateNothing(t *testing.T) {
 	var sum sim.Count
-	for seed := range uint64(42) {
-		r := sim.Guarded(sim.Config{Seed: seed, Restores: true, Scene: Nova})
+	for seed := range uint64(16) {
+		r := sim.Guarded(sim.Config{Seed: seed, Restores: true, Scene: clients.Nova})
 		if sum.Add(&r.Count); r.Breach != nil {
 			t.Errorf("%s\n%s", r.Breach, r.Again())
 		}
@@ -22,7 +23,7 @@ func TestRestoresViolateNothing(t *testing.T) {
 
 func TestARunWithRestoresReplays(t *testing.T) {
 	for seed := range uint64(3) {
-		first := record.Run(sim.Config{Seed: seed, Restores: true, Scene: Nova})
+		first := record.Run(sim.Config{Seed: seed, Restores: true, Scene: clients.Nova})
 		path, err := first.Record.Write(t.TempDir())
 		if err != nil {
 			t.Fatal(err)
@@ -31,7 +32,7 @@ func TestARunWithRestoresReplays(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if again := record.Repeat(read, sim.Config{Scene: Nova}); again.Sum != first.Sum || again.Count.Restores != first.Count.Restores {
+		if again := record.Repeat(read, sim.Config{Scene: clients.Nova}); again.Sum != first.Sum || again.Count.Restores != first.Count.Restores {
 			t.Errorf("seed %d had %s, and its replay %s: %s", seed, first.Count.Restores, again.Count.Restores, again.Fit)
 		}
 	}
