@@ -39,7 +39,7 @@ func (w *Workload) endWork(s *sim.Sim) {
 			s.Logf(p, "stays", "with nothing to do")
 			continue
 		}
-		if s.Choices.CutAtEnd(a) {
+		if !w.ended && s.Choices.CutAtEnd(a) { // A record has one answer for each star.
 			s.CutProcess(p)
 			continue
 		}
