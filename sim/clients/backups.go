@@ -146,7 +146,7 @@ func (w *Workload) noteVerb(s *sim.Sim, v *verb) (answered func()) {
 		default:
 			return
 		}
-		w.cluster.TryAcknowledged()
+		w.cluster.TryAcknowledged(v.kind)
 	}
 }
 
@@ -158,7 +158,7 @@ func (w *Workload) noteCreated(s *sim.Sim, v core.Verdict, id uint64, spec serve
 	if !st.Exists(&spec, why == serve.None) {
 		s.BreakLaw(law.Acked, "the id %d was given out twice", id)
 	}
-	if spec.Bucket == basinName {
+	if spec.Bucket == basinName || why != serve.None && usesDeleteOnEmpty(s) {
 		st.MayGo()
 	}
 }
@@ -183,5 +183,5 @@ func (w *Workload) noteAnswer(s *sim.Sim, a *request, answer *serve.Answer) {
 	case answer.Outcome != serve.Acked:
 		return
 	}
-	w.cluster.TryAcknowledged()
+	w.cluster.TryAcknowledged(sim.AskAppend)
 }

@@ -61,7 +61,7 @@ func (s *Stream) Exists(spec *serve.Spec, created bool) bool {
 		s.policies, s.known = append(s.policies, &policy{spec.MaxAge, 1}), true
 	}
 	s.expires = s.expires || spec.MaxAge > 0 || !s.known
-	s.asked = s.asked || spec.DeleteOnEmpty > 0 || !s.known
+	s.asked = s.asked || spec.DeleteOnEmpty > 0
 	return ok
 }
 

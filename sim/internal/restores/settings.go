@@ -52,7 +52,7 @@ func (s *setter) Step(t core.Turn) bool {
 	reply, done := s.call.Await(t, s.op)
 	if done && reply.Outcome == core.OK {
 		s.answered()
-		s.cluster.TryAcknowledged()
+		s.cluster.TryAcknowledged(sim.AskSetting)
 	}
 	return done
 }

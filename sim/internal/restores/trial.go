@@ -8,6 +8,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/restore"
+	"nova/sim"
 	"nova/sim/checks"
 	"nova/sim/world"
 )
@@ -15,9 +16,9 @@ import (
 // trials chooses the instants at which a copy of the buckets is restored. One run in everyChangeEvery
 // takes each change of the buckets. The others take the instants at which a mistake still shows.
 type trials struct {
-	manifest string // the newest that has landed
-	deleted  bool   // an object has gone since the older backup was last tried
-	unlogged uint   // acknowledgements while some change was not logged
+	manifest string                   // the newest that has landed
+	deleted  bool                     // an object has gone since the older backup was last tried
+	unlogged [sim.AskSetting + 1]uint // acknowledgements while some change was not logged
 }
 
 const everyChangeEvery = 500
@@ -44,13 +45,14 @@ func (c *Cluster) tryAfter(change *world.Change) {
 }
 
 // TryAcknowledged is called when a client has been told something. While a change is not logged, it
-// tries a restore: the first time, the second, the fourth and so on.
-func (c *Cluster) TryAcknowledged() {
+// tries a restore: the first time, the second, the fourth and so on, for each kind of request.
+func (c *Cluster) TryAcknowledged(q sim.RequestKind) {
 	if c.lost {
 		return
 	}
 	if _, waits := c.World.Meta.Lookup(keys.ChangePrefix + keys.StampKey); waits {
-		if c.trials.unlogged++; bits.OnesCount(c.trials.unlogged) == 1 {
+		c.trials.unlogged[q]++
+		if bits.OnesCount(c.trials.unlogged[q]) == 1 {
 			c.tryRestore(c.World.Clone(), false, "at an acknowledgement")
 		}
 	}
