@@ -70,7 +70,7 @@ func newPlayer(r *Record) *player {
 		case DoLeft:
 			p := place(l.ID)
 			p.land = append(p.land, i) // the effect waits for this line too, although it did not move there
-			p.reply = i // an earlier reply was withheld by a gate
+			p.reply = i                // an earlier reply was withheld by a gate
 		case DoInFlight:
 			pl.inFlight[l.ID] = l
 		case DoSlow:
