@@ -113,3 +113,21 @@ func TestFormat1GetsNoLateRows(t *testing.T) {
 		}
 	}
 }
+
+func TestADeadObjectAtAWatchedKeyGetsItsIntentBack(t *testing.T) {
+	l := newLab(t)
+	l.Dials.LateRows = 1
+	object := keys.Settled{Bucket: "b", Stream: 1}.WithIncarnation(keys.Incarnation{CreatedRev: 1})
+	l.PutRow(keys.Late(object), format.Intent{Store: "std", Condemned: true, CreatedRev: 1}.Encode())
+	tail, _ := format.EncodeTail(format.SettledObject, 1, []format.Chunk{{Stream: 1, Count: 1, Len: 1}})
+	var m lateOutputs
+	lateHost(l, m.Step, func(op *core.Op) (r core.Reply) {
+		if op.Kind == core.KReadTail {
+			r.Val, r.Size = "x"+tail, int64(1+len(tail))
+		}
+		return r
+	})
+	if intents := l.Keys("due/orphan/"); len(intents) != 1 {
+		t.Errorf("intents %v, want one", intents)
+	}
+}

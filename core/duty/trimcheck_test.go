@@ -278,3 +278,21 @@ func TestTwoTrimChecksOfOneChain(t *testing.T) {
 		}
 	}
 }
+
+// A clock that is ahead takes the grace for over, and is right again before the next delete (F11).
+func TestTrimCheckStopsWhenTheClockGoesBack(t *testing.T) {
+	l, a, b := trimWorld(t)
+	l.complete(a)
+	l.complete(b)
+	l.Dials.DeleteBatch = 1
+	l.Tolerated = []string{"after its last death"} // The invariants go by the wrong clock too.
+	l.PutRow(keys.ChainTrim("s", 1), format.ChainTrim{Rewritten: 4, RewrittenAt: l.Now}.Encode())
+	right, slots := l.Now, l.slots()
+	l.Now += 3 * l.Dials.ReadGrace
+	pass := l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).RunPast(core.KDelete)
+	l.Now = right
+	pass.RunUntilWait()
+	if trimmed := l.trim("s", 1).Trimmed; trimmed > 1 || l.slots() < slots-2 {
+		t.Errorf("%d slots are trimmed, and %d of %d are left", trimmed, l.slots(), slots)
+	}
+}
