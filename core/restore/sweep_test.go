@@ -41,3 +41,25 @@ func TestTheSweepKeepsWhatWasRewrittenBeforeALoss(t *testing.T) {
 		}
 	}
 }
+
+// Records 0 to 7 are in slots, which are not rewritten again yet. No slot has record 100.
+func TestTheSweepKeepsWhatMayBeTheOnlyCopy(t *testing.T) {
+	for _, first := range []uint64{0, 100} {
+		c := newCluster(t)
+		stream := c.create("s")
+		c.fill(stream, 8)
+		tail, _ := format.EncodeTail(format.SettledObject, 1, []format.Chunk{{Stream: stream, First: first, Count: 1, Len: 1}})
+		key := keys.Settled{Bucket: "b", Stream: stream, Epoch: 1, First: first}.WithIncarnation(keys.Incarnation{Generation: 1, CreatedRev: 1000}).Key()
+		c.World.PutObject("a", key, world.Literal("x"+tail), c.Now)
+		c.Meta = world.Meta{}
+		if report, v := c.restore(Order{}); v != core.Done {
+			t.Fatalf("the restore ends %s: %+v", v, report)
+		}
+		c.Generation, c.Now = 2, c.Now+c.Dials.OrphanGrace
+		c.runFor(core.Ms(c.Dials.ParkAfter+1)*c.Dials.BackupEvery, new(Sweep).Step)
+		rows := c.Rows(keys.RestoredRange())
+		if left := c.keysUnder(settledPrefix); len(left) != 1 || len(rows) != 1 || (Held(rows) == 1) != (first == 100) {
+			t.Errorf("record %d: %q are left, and %d of %d restores are held", first, left, Held(rows), len(rows))
+		}
+	}
+}
