@@ -4,14 +4,14 @@ package explore
 // run `go test ./sim/explore -run TestWorlds -all -rewrite`, and explain each difference
 // before you commit it.
 var counts = map[string]int{
-	"absorb-rewrite": 407742,
+	"absorb-rewrite": 407745,
 	"age":            5184331,
 	"basin-again":    564,
 	"bury-two":       1375878,
 	"bury-unsettled": 1700264,
 	"claim-empty":    123495,
-	"claim-settle":   366301,
-	"claim-two":      48647,
+	"claim-settle":   373273,
+	"claim-two":      49187,
 	"collect":        9133,
 	"collect-two":    2834578,
 	"order-retire":   967,
@@ -26,7 +26,7 @@ var counts = map[string]int{
 	"settle-retry":   384277,
 	"settle-two":     4486814,
 	"settle-wide":    971896,
-	"settle-zombie":  10538,
+	"settle-zombie":  10647,
 	"token-again":    2175,
 	"trim-rewrite":   7403940,
 	"trim-two":       989128,
