@@ -32,6 +32,7 @@ func TestARunWithRestoresReplays(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		first.Count.Restores.Runs = 0 // A record has the disasters, and not the flag that forced them.
 		if again := record.Repeat(read, sim.Config{Scene: clients.Nova}); again.Sum != first.Sum || again.Count.Restores != first.Count.Restores {
 			t.Errorf("seed %d had %s, and its replay %s: %s", seed, first.Count.Restores, again.Count.Restores, again.Fit)
 		}
