@@ -29,7 +29,7 @@ func TestReplayAndShrink(t *testing.T) {
 		{"replay -story -html " + page + " " + path, 0, "identical"},
 		{"shrink " + path, 1, "the record has no breach"},
 		{"replay", 2, "requires at least 1 arg"},
-		{"shrink", 2, "requires at least 1 arg"},
+		{"shrink", 2, "accepts 1 arg"},
 		{"replay -nope", 2, "-nope"},
 		{"replay " + filepath.Join(dir, "none"), 2, "no such file"},
 		{"shrink " + filepath.Join(dir, "none"), 2, "no such file"},
