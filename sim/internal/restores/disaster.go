@@ -27,9 +27,9 @@ func (c *Cluster) DrawDisaster() *sim.Request {
 	}
 	tape, meta := c.Tape(), &c.World.Meta
 	if c.nextDisaster == 0 {
-		within := 2 * c.Config.Effects
+		within := 2 * c.Effects
 		if c.Restores {
-			within = c.Config.Effects / 2
+			within = c.Effects / 2
 		}
 		c.nextDisaster = c.Count.Effects + 1 + int64(tape.Choose(max(within>>tape.Choose(2), 1)))
 	}
