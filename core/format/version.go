@@ -11,6 +11,7 @@ type Version uint32
 const (
 	Format1 Version = 1
 	Format2 Version = 2
+	Format3 Version = 3
 )
 
 // Newest returns the highest format that this release knows. New clusters begin in it.
