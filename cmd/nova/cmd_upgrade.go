@@ -24,12 +24,12 @@ func newUpgrade() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "upgrade",
 		Short: "Switch a cluster to the newest format",
-		Long: `Switches a cluster to format 2. This cannot be undone: older releases refuse to start
+		Long: `Switches a cluster to format 3. This cannot be undone: older releases refuse to start
 afterwards. Give the same dials and buckets as to the cluster's processes. If the
 command is interrupted, run it again.
 
-From format 1: first restart every star and auditor with this release, in any order.
-Until the switch you can go back. The cluster serves during the switch.
+From format 1 or 2: first restart every star and auditor with this release, in any
+order. Until the switch you can go back. The cluster serves during the switch.
 
 From format 0: first stop every process. All records are copied and read back; the
 old objects are deleted only after that.

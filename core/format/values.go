@@ -12,7 +12,7 @@ func EncodeNumber(n uint64) string {
 func DecodeNumber(v string) (uint64, error) {
 	r := openValue(tagNumber, v)
 	n := r.uvarint()
-	if r.rest != "" && r.rest == Format2.Notice() {
+	if r.rest != "" && CutNotice(r.rest) == "" {
 		r.rest = ""
 	}
 	return n, r.finish()

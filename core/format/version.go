@@ -15,7 +15,7 @@ const (
 )
 
 // Newest returns the highest format that this release knows. New clusters begin in it.
-func Newest() Version { return Format2 }
+func Newest() Version { return Format3 }
 
 // String returns the number.
 func (v Version) String() string { return strconv.FormatUint(uint64(v), 10) }
@@ -30,6 +30,16 @@ func (v Version) Notice() string {
 	return noticeBegin + v.String() + ": upgrade nova)"
 }
 
+// CutNotice returns s without the Notice of a format that this release knows.
+func CutNotice(s string) string {
+	for v := Format2; v <= Newest(); v++ {
+		if before, ok := strings.CutSuffix(s, v.Notice()); ok {
+			return before
+		}
+	}
+	return s
+}
+
 // Upgrade is how far a cluster has come beyond format 1. The zero value is format 1.
 type Upgrade struct {
 	To         Version // Format2 or higher
@@ -38,6 +48,15 @@ type Upgrade struct {
 
 // Format returns the format that the cluster's processes write.
 func (m Membership) Format() Version { return max(m.Upgrade.To, Format1) }
+
+// Finished returns the highest format whose upgrade is finished. An upgrade passes through every
+// format, and begins one only when it has finished the one before.
+func (m Membership) Finished() Version {
+	if m.Upgrade.Unfinished {
+		return m.Format() - 1
+	}
+	return m.Format()
+}
 
 // The cluster's row has the layout of format 1 in every format, because a release of format 1
 // would call any other layout damaged. The format follows the name, as a notice, and the orphan

@@ -43,9 +43,10 @@ func (c *claim) renew(t core.Turn, e *core.Env, report *Report) core.Verdict {
 				return v
 			}
 			restoring, cluster, held := rows[0].Row(read[0]), rows[1].Row(read[1]), c.mark.Rev != 0
+			generation, _ := format.DecodeNumber(rows[2].Val) // 0 if the row is missing
 			c.read, c.step = restoring.Version, claimWriteRow
 			switch {
-			case held && restoring.Rev == 0 && rows[2].Val == format.EncodeGeneration(report.Generation, format.Format2):
+			case held && restoring.Rev == 0 && generation != 0 && generation == uint64(report.Generation):
 				if c.step, c.published = claimReadRows, cluster.Rev != 0; !c.published {
 					return core.Again // The last transaction landed between the reads.
 				}

@@ -294,9 +294,10 @@ func (r *Restore) checkCluster(e *core.Env, o *Order) core.Verdict {
 // counters is the transaction that keeps the new generation from using an id or a key again.
 func (r *Restore) counters(o *Order, now core.Ms) []core.Write {
 	from, lossy := r.Report.Backup, len(r.Report.Losses) > 0 || len(o.Lost) > 0
+	cluster, _ := format.DecodeMembership(r.found.cluster) // checkCluster has decoded it.
 	writes := []core.Write{
 		core.If(r.claim.mark),
-		core.Put(keys.GenerationKey, format.EncodeGeneration(r.Report.Generation, format.Format2)),
+		core.Put(keys.GenerationKey, format.EncodeGeneration(r.Report.Generation, cluster.Format())),
 		core.Put(keys.CounterEpoch, format.EncodeNumber(r.found.epoch)),
 		core.Put(keys.Restored(r.Report.Generation), format.Restored{Generation: from.Generation, Rev: from.Rev, At: now, Lossy: lossy}.Encode()),
 	}

@@ -251,3 +251,18 @@ func TestABackupIsChosenAfterTheWait(t *testing.T) {
 		t.Errorf("the restore ends %s from %+v, want %+v", v, report.Backup, newest.Name)
 	}
 }
+
+func TestARestoreKeepsTheFormat(t *testing.T) {
+	for v := format.Format2; v <= format.Newest(); v++ {
+		c := newCluster(t)
+		row, _ := c.Meta.Lookup(keys.ClusterKey)
+		m, _ := format.DecodeMembership(row.Val)
+		m.Upgrade.To = v
+		c.Land(core.Txn(core.Put(keys.ClusterKey, m.Encode())))
+		c.backUp()
+		c.restoreWith()
+		if row, _ = c.Meta.Lookup(keys.GenerationKey); row.Val != format.EncodeGeneration(2, v) {
+			t.Errorf("in format %s the generation's row is %q", v, row.Val)
+		}
+	}
+}

@@ -25,9 +25,7 @@ const DefaultBackupEvery = core.Ms(5 * 60 * 1000)
 // errNoBackups is the error of whoever asks for a backup while older releases may run.
 var errNoBackups = errors.New("the cluster has no backups before nova upgrade has finished: run it")
 
-func keepsBackups(m format.Membership) bool {
-	return m.Format() >= format.Format2 && !m.Upgrade.Unfinished
-}
+func keepsBackups(m format.Membership) bool { return m.Finished() >= format.Format2 }
 
 // newBackupHost makes a host for the machines of backup and restore, which do not pass the gate.
 func (c *Cluster) newBackupHost(log *slog.Logger) (*host, error) {

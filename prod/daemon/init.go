@@ -162,11 +162,13 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 		if i.Name == "" {
 			return m, errors.New("etcd's prefix holds no cluster, and a new one needs a name: give --name")
 		}
-		if strings.HasSuffix(i.Name, format.Newest().Notice()) {
+		if format.CutNotice(i.Name) != i.Name {
 			return m, fmt.Errorf("the name %q ends like the mark of a format: choose another", i.Name)
 		}
 		m.Cluster = format.Cluster{ID: s3store.NewID(), Name: i.Name, Made: time.UnixMilli(int64(WallClock())).UTC().Format(time.RFC3339), By: operator()}
-		m.Upgrade = format.Upgrade{To: format.Newest(), Unfinished: i.Migrating}
+		if m.Upgrade = (format.Upgrade{To: format.Newest()}); i.Migrating {
+			m.Upgrade = format.Upgrade{To: format.Format2, Unfinished: true}
+		}
 		return m, nil
 	}
 	m.Stores = slices.Clone(m.Stores)

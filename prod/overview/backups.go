@@ -54,14 +54,14 @@ func (o *Overview) backups(ctx context.Context) (b Backups, err error) {
 // judgeBackups follows noteFormat.
 func (s *Status) judgeBackups(d *core.Dials) {
 	stale := max(staleBackups*cmp.Or(d.BackupEvery, daemon.DefaultBackupEvery), 60_000)
-	if len(s.NeedsUpgrade) == 0 && s.Backups.Known && s.At-s.Backups.Newest > stale {
+	if s.keepsBackups() && s.Backups.Known && s.At-s.Backups.Newest > stale {
 		s.Reasons = append(s.Reasons, "backups of etcd: "+s.backupLine()+". Garbage stays until there are new ones: nova backup now takes one, or says why it cannot")
 	}
 }
 
 func (s *Status) backupLine() string {
 	switch {
-	case len(s.NeedsUpgrade) > 0:
+	case !s.keepsBackups():
 		return "none: etcd is not protected before nova upgrade"
 	case !s.Backups.Known:
 		return "unknown without the stores"

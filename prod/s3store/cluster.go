@@ -103,7 +103,7 @@ func (s *Store) readCluster(ctx context.Context, get getter, id string) (c forma
 	if json.Unmarshal(text, &c) != nil || c.ID == "" {
 		return format.Cluster{ID: "?", Name: fmt.Sprintf("%.100s", text)}, nil
 	}
-	c.Name = strings.TrimSuffix(c.Name, format.Format2.Notice())
+	c.Name = format.CutNotice(c.Name)
 	return c, nil
 }
 

@@ -193,7 +193,7 @@ func TestTheAgeOfBackupsAcrossAnUpgrade(t *testing.T) {
 			r.s.locked(func() {
 				row, _ := at.unjudged.Meta.Lookup(keys.ClusterKey)
 				m := must(format.DecodeMembership(row.Val))
-				m.Upgrade.Unfinished = unfinished
+				m.Upgrade = format.Upgrade{To: format.Format2, Unfinished: unfinished}
 				at.unjudged.Apply(new(core.Txn(core.Put(keys.ClusterKey, m.Encode()))), world.When{Now: now()})
 			})
 		}

@@ -150,7 +150,7 @@ func TestNoChangeLandsInAnEmptiedPrefix(t *testing.T) {
 	})
 	t.Run("restored", func(t *testing.T) {
 		expectNoChangeAfter(t, func(cluster string) core.Op {
-			return core.Txn(core.Put(keys.ClusterKey, cluster), core.Put(keys.GenerationKey, format.EncodeGeneration(2, format.Format2)))
+			return core.Txn(core.Put(keys.ClusterKey, cluster), core.Put(keys.GenerationKey, format.EncodeGeneration(2, format.Newest())))
 		})
 	})
 }

@@ -162,7 +162,7 @@ func TestEtcdIsLostAfterAnUpgrade(t *testing.T) {
 	if n := d.Rows("stamp") + d.Rows("change/"); n > 0 {
 		t.Errorf("format 1 has %d rows of the change log", n)
 	}
-	d.run(true, "format 2", "upgrade", localDials)
+	d.run(true, "format 3", "upgrade", localDials)
 	stop()
 	for round := range *lossRounds {
 		d.lose(round, 5*time.Second)

@@ -51,10 +51,10 @@ func TestRollingUpgrade(t *testing.T) {
 	roll("forward", nova, all[:3])
 	run(nova, "upgrade", false, "auditor auditor-b")
 	roll("forward", nova, all[3:])
-	run(nova, "upgrade", true, "the cluster is in format 2")
+	run(nova, "upgrade", true, "the cluster is in format 3")
 	serve("the switch")
 
-	const notice = "format 2: upgrade nova"
+	const notice = "format 3: upgrade nova"
 	run(old, "init", false, notice)
 	for _, p := range all[:2] {
 		p.Stop()

@@ -45,9 +45,10 @@ func TestTheFirstReleaseUsesItsMigratedDirectory(t *testing.T) {
 
 	fresh := t.TempDir()
 	must(t, startDev(t, nova, fresh).child.End(syscall.SIGTERM))
-	for _, release := range []string{release0, release1} {
+	const notice = "format 3: upgrade nova"
+	for release, says := range map[string]string{release0: notice, release1: notice, release2: "is in format 3"} {
 		for _, dir := range []string{dir, fresh} {
-			refused(t, devCommand(t, novabin.Release(t, release), dir), "format 2: upgrade nova")
+			refused(t, devCommand(t, novabin.Release(t, release), dir), says)
 		}
 	}
 }

@@ -43,9 +43,9 @@ func TestTheSwitch(t *testing.T) {
 	must(t, os.Rename(marks[0]+"-", marks[0]))
 	register("old-abcdefghij")
 	fails(f.upgrade(), "star old")
-	f.checkStatus("format 1; format 2 (nova upgrade) is needed for")
+	f.checkStatus("format 1; format 3 (nova upgrade) is needed for")
 
-	register("new" + format.Format2.ProcessSuffix())
+	register("new" + format.Newest().ProcessSuffix())
 	racing := f.options()
 	racing.Report = func(step string) {
 		if step == "mark the buckets" {
@@ -55,11 +55,11 @@ func TestTheSwitch(t *testing.T) {
 	fails(upgrade.Run(t.Context(), f.config, racing), "star old")
 	f.checkStatus("the upgrade to format 2 is not finished")
 
-	register("new" + format.Format2.ProcessSuffix())
+	register("new" + format.Newest().ProcessSuffix())
 	must(t, errors.Join(f.upgrade(), f.upgrade()))
-	f.checkStatus("format 2 backups")
+	f.checkStatus("format 3 backups")
 	for _, file := range marks {
-		if text, err := os.ReadFile(file); err != nil || !strings.Contains(string(text), `"local (format 2: upgrade nova)"`) {
+		if text, err := os.ReadFile(file); err != nil || !strings.Contains(string(text), `"local (format 3: upgrade nova)"`) {
 			t.Errorf("%s: %s, %v", file, text, err)
 		}
 	}
@@ -71,4 +71,27 @@ func TestTheSwitch(t *testing.T) {
 	if _, err := daemon.Open(t.Context(), f.config); !errors.Is(err, daemon.ErrUnknownFormat) || !errors.Is(running.WatchFormat(), daemon.ErrUnknownFormat) {
 		t.Errorf("on a later format: %v", err)
 	}
+}
+
+func TestTheSwitchFromFormat2KeepsItsFeatures(t *testing.T) {
+	f := openFixture(t, release2)
+	f.checkStatus("format 2; format 3 (nova upgrade) is needed for keeping older releases out")
+	interrupted := f.options()
+	interrupted.Report = func(step string) {
+		if step == "mark the buckets" {
+			f.put(keys.Star("old"), format.Star{Process: "old" + format.Format2.ProcessSuffix()}.Encode())
+		}
+	}
+	if err := upgrade.Run(t.Context(), f.config, interrupted); err == nil || !strings.Contains(err.Error(), "star old") {
+		t.Fatalf("beside a star of format 2: %v", err)
+	}
+	f.checkStatus("the upgrade to format 3 is not finished")
+	f.checkStatus("format 3; format 3 (nova upgrade) is needed for keeping older releases out")
+	unfinished, _ := f.open()
+	if _, err := unfinished.BackUp(t.Context()); err != nil {
+		t.Errorf("a backup during the upgrade: %v", err)
+	}
+	f.put(keys.Star("old"), format.Star{Process: "new" + format.Newest().ProcessSuffix()}.Encode())
+	must(t, f.upgrade())
+	f.checkStatus("format 3 backups")
 }

@@ -26,11 +26,22 @@ func (r *run) checkProcesses(ctx context.Context) error {
 		"restart them with this release")
 }
 
-// switchRows is the step that cannot be undone: no older release starts after it.
+// switchRows is the step that cannot be undone: no older release starts after it. It begins the
+// format after the finished one, so that the features of that one stay on.
 func (r *run) switchRows(ctx context.Context) error {
 	return r.changeCluster(ctx, func(m *format.Membership) {
-		if m.Format() < format.Newest() || r.config.Migrating {
-			m.Upgrade = format.Upgrade{To: format.Newest(), Unfinished: true}
+		if m.Finished() < format.Newest() {
+			m.Upgrade = format.Upgrade{To: m.Finished() + 1, Unfinished: true}
+		}
+	})
+}
+
+// finishFormat2 takes a cluster that came from format 0 or 1 on to format 3. It needs no second
+// wait: the marks of the buckets have kept the releases of format 2 out as well.
+func (r *run) finishFormat2(ctx context.Context) error {
+	return r.changeCluster(ctx, func(m *format.Membership) {
+		if m.Format() == format.Format2 {
+			m.Upgrade = format.Upgrade{To: format.Format3, Unfinished: true}
 		}
 	})
 }

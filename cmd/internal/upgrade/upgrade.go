@@ -37,7 +37,7 @@ type run struct {
 	stores  []*s3store.Store // all of the cluster's, also those that the flags leave out
 }
 
-// steps is the upgrade to format 2. Every step is repeatable: each run takes all of them.
+// steps is the upgrade to the newest format. Every step is repeatable: each run takes all of them.
 var steps = []struct {
 	name string
 	do   func(*run, context.Context) error
@@ -49,9 +49,11 @@ var steps = []struct {
 	{"wait for requests of old processes to expire", (*run).awaitRequests},
 	{"check that no old process has started meanwhile", (*run).checkProcesses},
 	{"migrate streams of format 0, if there are any", (*run).migrate},
-	// From here on only new processes write. Steps that prepare a feature of format 2 go here.
+	// From here on only new processes write.
 	{"schedule the storage of earlier trims to be freed", (*run).armTrims},
-	{"take the first backups of etcd", func(r *run, ctx context.Context) error { return r.cluster.BeginBackups(ctx) }},
+	{"record that the features of format 2 are ready", (*run).finishFormat2},
+	// Steps that prepare a feature of format 3 go here.
+	{"take backups of etcd", func(r *run, ctx context.Context) error { return r.cluster.BeginBackups(ctx) }},
 	{"record that the upgrade is finished", (*run).finish},
 }
 
@@ -92,7 +94,7 @@ func Run(ctx context.Context, c daemon.Config, o Options) (err error) {
 }
 
 // Needed reports whether Run has something left to do for a cluster.
-func Needed(m format.Membership) bool { return m.Format() < format.Newest() || m.Upgrade.Unfinished }
+func Needed(m format.Membership) bool { return m.Finished() < format.Newest() }
 
 func sleep(ctx context.Context, d time.Duration) error {
 	select {

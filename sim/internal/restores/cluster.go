@@ -69,8 +69,8 @@ func New(s *sim.Sim, w Workload, judge *checks.Judge, chunks *checks.Ledger) *Cl
 	s.World.Raise(1 << 16) // A restored metastore has far lower revisions than the old one.
 	s.World.Meta.KeepHistory(keptRevisions)
 	cluster := format.Membership{Cluster: format.Cluster{ID: "sim"}, Stores: slices.Concat(s.Stores.ByClass[:]...),
-		Agreement: format.AgreementOf(&s.Dials), Upgrade: format.Upgrade{To: format.Format2}}
-	s.Intervene(core.Txn(core.Put(keys.ClusterKey, cluster.Encode()), core.Put(keys.GenerationKey, format.EncodeGeneration(1, format.Format2))))
+		Agreement: format.AgreementOf(&s.Dials), Upgrade: format.Upgrade{To: format.Newest()}}
+	s.Intervene(core.Txn(core.Put(keys.ClusterKey, cluster.Encode()), core.Put(keys.GenerationKey, format.EncodeGeneration(1, format.Newest()))))
 	if s.Dials.UsesNotices() {
 		s.Intervene(plan.EnableNotices())
 	}
