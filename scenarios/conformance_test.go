@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -33,9 +34,12 @@ var blob = sync.OnceValue(func() string {
 var buckets = [2]core.Store{"alpha", "beta"}
 
 // conform runs every case, each under a prefix of its own.
-func conform(t *testing.T, h scenarios.Host, now func() core.Ms, partMin int64) {
+func conform(t *testing.T, h scenarios.Host, now func() core.Ms, partMin int64, except ...string) {
 	for i, c := range scenarios.Cases() {
 		t.Run(strings.ReplaceAll(c.Name, " ", "-"), func(t *testing.T) {
+			if slices.Contains(except, c.Name) {
+				t.Skip("the server is known to differ")
+			}
 			c.Run(t, scenarios.Setting{Host: h, Stores: buckets, Prefix: fmt.Sprintf("c%02d/", i), Now: now, PartMin: partMin,
 				Blob: func(off, n int64) string { return blob()[off : off+n] }})
 		})
@@ -221,7 +225,7 @@ func newReal(t *testing.T, client *clientv3.Client, endpoints []string, s3 s3sto
 func wall() core.Ms { return core.Ms(time.Now().UnixMilli()) }
 
 func config(e embedded.Endpoint) s3store.Config {
-	return s3store.Config{URL: e.URL, Region: e.Region, AccessKey: e.AccessKey, SecretKey: e.SecretKey}
+	return s3store.Config{URL: e.URL, Region: e.Region, AccessKey: e.AccessKey, SecretKey: e.SecretKey, AllowVersioning: e.Versioned}
 }
 
 var names = [2]string{"alpha", "beta-1"}
@@ -230,6 +234,13 @@ var names = [2]string{"alpha", "beta-1"}
 func TestEmbeddedConforms(t *testing.T) {
 	stack := embeddedtest.Start(t, names[:]...)
 	conform(t, newReal(t, stack.Client(), stack.Etcd, config(stack.S3), names), wall, core.SpecDials().PartMin)
+}
+
+// The gateway creates nothing over a delete marker, which Nova does not need.
+func TestVersionedBucketsConform(t *testing.T) {
+	stack := embeddedtest.StartWith(t, embedded.Config{Buckets: names[:], Versioned: true})
+	conform(t, newReal(t, stack.Client(), stack.Etcd, config(stack.S3), names), wall, core.SpecDials().PartMin,
+		"delete: what stands, and what does not; then the key is free")
 }
 
 func TestProcessesConform(t *testing.T) {

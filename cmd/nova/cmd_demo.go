@@ -73,8 +73,10 @@ The times are short (a read grace of seven seconds), so it takes about a minute.
 	f.BoolVar(&asJSON, "json", false, "one JSON object instead of the table")
 	f.DurationVar(&cfg.Drain, "drain-within", 30*time.Second, "give up when the auditors have made no progress for this long")
 	f.BoolVar(&cfg.ObjectCache, "object-cache", false, "run an object cache too: deletes go through it")
+	f.BoolVar(&cfg.Versioned, "versioned", false, "turn versioning on in the buckets: deleted objects then stay in --data")
 	f.BoolVar(&brisk, "brisk", false, "even shorter times, for tests on an idle machine")
 	_ = f.MarkHidden("brisk")
+	c.MarkFlagsMutuallyExclusive("versioned", "json") // The gateway prints a line to standard output.
 	logs.register(f, "error")
 	return c
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -123,4 +124,19 @@ func (w *watched) String() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.text.String()
+}
+
+var versionedDemo = flag.Bool("versioned-demo", false, "run the demo on versioned buckets")
+
+func TestDemoOnVersionedBuckets(t *testing.T) {
+	if !*versionedDemo {
+		t.Skip("takes half a minute: run make soak, or pass -versioned-demo")
+	}
+	dir := t.TempDir()
+	if out, err := command(t, "demo", "--data", dir, "--versioned").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	if kept, _ := filepath.Glob(filepath.Join(dir, "versions", "nova-standard", "*")); len(kept) == 0 {
+		t.Error("the bucket has kept no version")
+	}
 }

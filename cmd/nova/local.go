@@ -21,7 +21,6 @@ import (
 	"nova/prod/etcdmeta"
 	"nova/prod/journal"
 	"nova/prod/overview"
-	"nova/prod/s3store"
 )
 
 // localCommands returns the commands that the server-only build lacks.
@@ -101,7 +100,7 @@ func journalData(dir string, log *slog.Logger) (*journal.Journal, error) {
 func localOverview(stack *embedded.Stack) overview.Config {
 	return overview.Config{
 		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: demo.Prefix},
-		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
+		S3:      demo.LocalConfig(stack, daemon.Local(), nil).S3,
 		Buckets: demo.Buckets, Dials: daemon.Local(),
 	}
 }

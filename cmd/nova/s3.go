@@ -32,12 +32,14 @@ type s3Flags struct {
 	regionFlag           *pflag.Flag
 	keyPrefix, kmsKey    string
 	hostStyle, singlePut bool
+	allowVersioning      bool
 }
 
 func (s *s3Flags) register(f *pflag.FlagSet) {
 	s.registerLocation(f, "address of the S3 endpoint (none: AWS_ENDPOINT_URL_S3, or AWS); credentials come from AWS_ACCESS_KEY_ID and its kin")
 	f.BoolVar(&s.hostStyle, "s3-host-style", false, "the bucket goes into the host name, not into the path")
 	f.StringVar(&s.kmsKey, "s3-kms-key", "", "KMS key that every write names, for bucket policies that demand one (none: the bucket's default encryption)")
+	f.BoolVar(&s.allowVersioning, "s3-allow-versioning", false, "accept a versioned bucket although no lifecycle rule is seen to expire noncurrent versions: deletes then free no storage by themselves")
 	f.BoolVar(&s.singlePut, "s3-single-put", false, "send each settled object in one request, without server-side copies; always on for Cloudflare R2")
 }
 
@@ -65,7 +67,7 @@ func (c *clusterFlags) s3(ctx context.Context) (s3store.Config, error) {
 	o := s3.NewFromConfig(loaded).Options()
 	cfg := s3store.Config{
 		URL: cmp.Or(c.endpoint, aws.ToString(o.BaseEndpoint)), Region: loaded.Region, Credentials: loaded.Credentials,
-		HostStyle: c.hostStyle, Prefix: c.keyPrefix, KMSKey: c.kmsKey,
+		HostStyle: c.hostStyle, Prefix: c.keyPrefix, KMSKey: c.kmsKey, AllowVersioning: c.allowVersioning,
 		FIPS:      o.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled,
 		DualStack: o.EndpointOptions.UseDualStackEndpoint == aws.DualStackEndpointStateEnabled,
 	}

@@ -31,6 +31,13 @@ func createBuckets(ctx context.Context, e Endpoint, buckets []string) error {
 		if err != nil && !errors.As(err, &owned) {
 			return fmt.Errorf("create bucket %q at %s (names follow S3's rules: 3 to 63 of a-z, 0-9, - and .): %w", bucket, e.URL, err)
 		}
+		if !e.Versioned {
+			continue
+		}
+		on := &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}
+		if _, err := client.PutBucketVersioning(ctx, &s3.PutBucketVersioningInput{Bucket: &bucket, VersioningConfiguration: on}); err != nil {
+			return fmt.Errorf("turn versioning on in bucket %q at %s: %w", bucket, e.URL, err)
+		}
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 )
 
@@ -37,12 +38,16 @@ type Config struct {
 	// SideCar keeps object metadata in files even where the file system has
 	// extended attributes. A directory that once was started so stays so.
 	SideCar bool
+	// Versioned turns versioning on in the buckets. A directory that once was started so stays so.
+	Versioned bool
 }
 
 // Endpoint is how an S3 client reaches a gateway: path-style addressing over
 // plain HTTP.
 type Endpoint struct {
 	URL, AccessKey, SecretKey, Region string
+	// Versioned says that the buckets keep versions. The gateway has no lifecycle rules.
+	Versioned bool
 }
 
 // resolve returns c with absolute paths and its defaults filled in, or an error
@@ -56,6 +61,9 @@ func (c Config) resolve() (Config, error) {
 		return c, fmt.Errorf("make data directory %q absolute: %w", c.Dir, err)
 	}
 	c.Dir = dir
+	if _, err := os.Stat(c.versionsDir()); err == nil {
+		c.Versioned = true
+	}
 	if c.QuotaBytes < 0 {
 		return c, fmt.Errorf("embedded: etcd quota of %d bytes is negative: use 0 for the default", c.QuotaBytes)
 	}
@@ -86,6 +94,16 @@ func loopback(addr string) (string, error) {
 
 func (c Config) etcdDir() string { return filepath.Join(c.Dir, "etcd") }
 func (c Config) s3Dir() string   { return filepath.Join(c.Dir, "s3") }
+
+func (c Config) versionsDir() string { return filepath.Join(c.Dir, "versions") }
+
+// makeVersionsDir returns where the gateway keeps noncurrent versions, or "" if it keeps none.
+func (c Config) makeVersionsDir() (string, error) {
+	if !c.Versioned {
+		return "", nil
+	}
+	return c.versionsDir(), os.MkdirAll(c.versionsDir(), 0o755)
+}
 
 // metaDir is the side-car directory. The gateway's program takes any path that
 // begins with the text of s3Dir for one inside it, so "s3meta" would not do.

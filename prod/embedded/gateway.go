@@ -91,8 +91,13 @@ func runGateway(ctx context.Context, c Config, addr string) (*gateway, error) {
 	if err := repair(c.s3Dir(), sideCar); err != nil {
 		return nil, err
 	}
+	versions, err := c.makeVersionsDir()
+	if err != nil {
+		return nil, err
+	}
 	// The options leave SideCarDir out: it only makes posix.New print a line.
 	backend, err := posix.New(c.s3Dir(), store, posix.PosixOpts{
+		VersioningDir:       versions,
 		CopyObjectThreshold: gatewayMaxCopy,
 		IOBufferSize:        gatewayBuffer,
 		ForceNoObjLockFile:  true, // the directory's lock already keeps other processes out

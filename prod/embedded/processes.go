@@ -31,6 +31,8 @@ type ProcessConfig struct {
 	QuotaBytes int64
 	// SideCar keeps object metadata in files (gateway only).
 	SideCar bool
+	// Versioned turns versioning on in the buckets (gateway only).
+	Versioned bool
 }
 
 // Process is a server that runs as a process of its own. It dies with the
@@ -106,12 +108,16 @@ func StartVersityProcess(ctx context.Context, pc ProcessConfig) (*VersityProcess
 		if sideCar != "" {
 			args = append(args, "--sidecar", sideCar)
 		}
-		return append(args, c.s3Dir()), nil
+		versions, err := c.makeVersionsDir()
+		if versions != "" {
+			args = append(args, "--versioning-dir", versions)
+		}
+		return append(args, c.s3Dir()), err
 	})
 	if err != nil {
 		return nil, err
 	}
-	v := &VersityProcess{Process: p, S3: Endpoint{URL: "http://" + p.Addr, AccessKey: accessKey, SecretKey: secretKey, Region: region}}
+	v := &VersityProcess{Process: p, S3: Endpoint{URL: "http://" + p.Addr, AccessKey: accessKey, SecretKey: secretKey, Region: region, Versioned: pc.Versioned}}
 	if err := createBuckets(ctx, v.S3, pc.Buckets); err != nil {
 		return nil, errors.Join(err, v.Stop())
 	}
@@ -158,7 +164,7 @@ func startProcess(ctx context.Context, b binary, pc ProcessConfig, health string
 		}
 		return Process{}, err
 	}
-	c, err := Config{Dir: p.Dir, S3Addr: pc.Addr, QuotaBytes: pc.QuotaBytes, SideCar: pc.SideCar}.resolve()
+	c, err := Config{Dir: p.Dir, S3Addr: pc.Addr, QuotaBytes: pc.QuotaBytes, SideCar: pc.SideCar, Versioned: pc.Versioned}.resolve()
 	if err != nil {
 		return undo(err)
 	}

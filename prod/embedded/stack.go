@@ -70,7 +70,7 @@ func (s *Stack) serve(ctx context.Context, c Config) error {
 	}()
 	var err error
 	if s.gateway, err = startGateway(ctx, c); err == nil {
-		s.S3 = Endpoint{URL: s.gateway.url, AccessKey: accessKey, SecretKey: secretKey, Region: region}
+		s.S3 = Endpoint{URL: s.gateway.url, AccessKey: accessKey, SecretKey: secretKey, Region: region, Versioned: c.Versioned}
 		err = createBuckets(ctx, s.S3, c.Buckets)
 	}
 	<-etcdUp

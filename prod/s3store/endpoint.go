@@ -43,6 +43,9 @@ type Config struct {
 	Prefix string
 	// KMSKey is named in every write, for SSE-KMS; "" leaves encryption to the bucket.
 	KMSKey string
+	// AllowVersioning accepts a versioned bucket although no lifecycle rule is seen to expire its
+	// noncurrent versions.
+	AllowVersioning bool
 	// Cluster is whose the buckets must be: its id stands before every key, and no
 	// answer counts that another's bucket may have given (see the package comment).
 	// Without one keys are as they are given, and every answer counts.
@@ -80,6 +83,8 @@ type Endpoint struct {
 	counts  requestCounts
 	life    context.Context // ends with Close
 	end     context.CancelFunc
+
+	allowVersioning bool
 
 	mu     sync.Mutex
 	stores map[core.Store]*Store
@@ -139,7 +144,7 @@ func Connect(c Config) (*Endpoint, error) {
 		e.sse, e.kmsKey = types.ServerSideEncryptionAwsKms, &c.KMSKey
 	}
 	e.life, e.end = context.WithCancel(context.Background())
-	e.clock.now = c.Now
+	e.clock.now, e.allowVersioning = c.Now, c.AllowVersioning
 	e.options = s3.Options{
 		Region:       c.Region,
 		Credentials:  c.Credentials,

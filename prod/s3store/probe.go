@@ -12,6 +12,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"nova/core"
 	"nova/core/format"
@@ -42,9 +43,8 @@ var ErrAbility = errors.New("the store lacks an ability")
 // It refuses, naming what is missing, a store that does not keep create-once
 // promises (on put and on complete, a second writer included), that lets a
 // request in after its expiry, that has no suffix reads, that does not say
-// definitely that an object is absent, or whose bucket keeps versions (a deleted
-// object's bytes would stand for ever) or expires objects. Every process calls it at its
-// start.
+// definitely that an object is absent, or whose bucket keeps versions for ever
+// or expires objects. Every process calls it at its start.
 func (s *Store) Probe(ctx context.Context) (Abilities, error) {
 	p := &probe{s: s, ctx: ctx}
 	checks := []struct {
@@ -52,8 +52,10 @@ func (s *Store) Probe(ctx context.Context) (Abilities, error) {
 		run  func() error
 	}{
 		{"permission to write", p.writes},
-		{"a bucket that does not keep versions", p.versions},
+		{"whether the bucket keeps versions", p.versions},
 		{"a bucket that does not expire objects", p.lifecycle},
+		{"a bucket that frees deleted objects", p.versionsExpire},
+		{"delete markers that hide their objects", p.deleteMarkers},
 		{"create-once on put (If-None-Match)", p.createOnce},
 		{"one winner among concurrent creates", p.raceCreates},
 		{"suffix reads", p.tails},
@@ -69,9 +71,7 @@ func (s *Store) Probe(ctx context.Context) (Abilities, error) {
 			return Abilities{}, fmt.Errorf("store %s (bucket %s at %q): %s: %w", s.name, s.bucket, s.e.url, c.name, err)
 		}
 	}
-	if p.keepsMarkers {
-		s.e.log.Warn("versioning is suspended, so every deleted object leaves a delete marker: add a lifecycle rule with ExpiredObjectDeleteMarker", "bucket", s.bucket)
-	}
+	p.warnOfMarkers()
 	return p.can, nil
 }
 
@@ -101,7 +101,9 @@ type probe struct {
 
 	firstKey, firstVersion string   // of the first PUT; the key is complete
 	once                   core.Obj // holds probeBody
-	keepsMarkers           bool     // deletes leave markers that no rule expires
+
+	versioning types.BucketVersioningStatus // "": never on, or hidden
+	rules      []*types.LifecycleRule       // enabled, and about the cluster's objects
 }
 
 const probeBody = "0123456789abcdef"

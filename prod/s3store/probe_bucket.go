@@ -1,8 +1,10 @@
 package s3store
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -33,34 +35,6 @@ func (p *probe) writes() error {
 	return explain(core.Reply{Outcome: outcome(f)}, f, core.OK, "a put")
 }
 
-// versions refuses a bucket that keeps what is deleted. A policy may hide the bucket's state, but
-// not the delete marker. A version id alone proves nothing: R2 sends one and keeps no versions.
-//
-// A bucket's settings are read without the guard, because those of a directory bucket are at
-// another host, which serves no objects.
-func (p *probe) versions() error {
-	refused := fmt.Errorf("%w: versioning is on: suspend it, or deleted bytes stand for ever", ErrAbility)
-	if !p.s.express {
-		out, err := p.s.e.client.GetBucketVersioning(p.ctx, &s3.GetBucketVersioningInput{Bucket: &p.s.bucket})
-		if err == nil && out.Status == types.BucketVersioningStatusEnabled {
-			return refused
-		}
-		p.keepsMarkers = err == nil && out.Status == types.BucketVersioningStatusSuspended
-	}
-	if p.firstVersion == "" || p.firstVersion == "null" {
-		return nil
-	}
-	out, err := p.s.client.DeleteObject(p.ctx, &s3.DeleteObjectInput{Bucket: &p.s.bucket, Key: &p.firstKey})
-	if err != nil {
-		reply, err := failed(core.KDelete, err)
-		return explain(reply, err, core.OK, "a delete")
-	}
-	if aws.ToBool(out.DeleteMarker) {
-		return refused
-	}
-	return nil
-}
-
 // lifecycle refuses a bucket with a rule that takes live objects away. Rules that abort
 // incomplete uploads may stay: the shortest gives them a day, Nova's take minutes, and
 // one that is gone begins anew.
@@ -68,7 +42,11 @@ func (p *probe) lifecycle() error {
 	out, err := p.s.e.client.GetBucketLifecycleConfiguration(p.ctx, &s3.GetBucketLifecycleConfigurationInput{Bucket: &p.s.bucket})
 	if err != nil {
 		// Other answers are those of a bucket without rules, or of a server without any.
-		if f := faultOf(core.KList, err); f.Status == http.StatusForbidden || outcome(f) == core.Unknown {
+		f := faultOf(core.KList, err)
+		if outcome(f) == core.Unknown && p.versioning == types.BucketVersioningStatusEnabled && !p.s.e.allowVersioning {
+			return explain(core.Reply{Outcome: core.Unknown}, f, core.OK, "reading the lifecycle rules of a versioned bucket")
+		}
+		if f.Status == http.StatusForbidden || outcome(f) == core.Unknown {
 			p.s.e.log.Warn("nobody can see whether a lifecycle rule expires objects of this bucket: allow s3:GetLifecycleConfiguration (s3express: for a directory bucket), or make sure that there is none",
 				"store", string(p.s.name), "bucket", p.s.bucket, "err", f)
 		}
@@ -76,12 +54,13 @@ func (p *probe) lifecycle() error {
 	}
 	for i := range out.Rules {
 		r := &out.Rules[i]
-		if r.Expiration != nil && aws.ToBool(r.Expiration.ExpiredObjectDeleteMarker) && r.Status == types.ExpirationStatusEnabled && p.touches(r) {
-			p.keepsMarkers = false
+		if r.Status != types.ExpirationStatusEnabled || !p.touches(r) {
+			continue
 		}
-		if does := ruleEffect(r); does != "" && r.Status == types.ExpirationStatusEnabled && p.touches(r) {
+		if does := ruleEffect(r); does != "" {
 			return fmt.Errorf("%w: its lifecycle rule %q %s, and would take live data: remove the rule, or limit it to a prefix that is not Nova's", ErrAbility, aws.ToString(r.ID), does)
 		}
+		p.rules = append(p.rules, r)
 	}
 	return nil
 }
@@ -97,24 +76,34 @@ func ruleEffect(r *types.LifecycleRule) string {
 	return ""
 }
 
+// ruleFilter says which objects a rule is about.
+type ruleFilter struct {
+	prefix        string
+	byTag, bySize bool
+}
+
+func filterOf(r *types.LifecycleRule) ruleFilter {
+	//lint:ignore SA1019 rules that were written long ago still have it
+	out := ruleFilter{prefix: aws.ToString(r.Prefix)} // where old rules have it
+	f := cmp.Or(r.Filter, &types.LifecycleRuleFilter{})
+	and := cmp.Or(f.And, &types.LifecycleRuleAndOperator{})
+	out.prefix += aws.ToString(f.Prefix) + aws.ToString(and.Prefix)
+	out.byTag = f.Tag != nil || len(and.Tags) > 0
+	for _, size := range []*int64{f.ObjectSizeGreaterThan, f.ObjectSizeLessThan, and.ObjectSizeGreaterThan, and.ObjectSizeLessThan} {
+		out.bySize = out.bySize || aws.ToInt64(size) > 0
+	}
+	return out
+}
+
+// folders hold all of the cluster's objects.
+func (p *probe) folders() []string {
+	return []string{p.s.e.prefix + "chain/", p.s.e.prefix + "data/", p.s.e.prefix + Reserved}
+}
+
 // touches reports whether a rule may be about an object of the cluster's. None has a tag.
 func (p *probe) touches(r *types.LifecycleRule) bool {
-	//lint:ignore SA1019 rules that were written long ago still have it
-	prefix := aws.ToString(r.Prefix) // where old rules have it
-	if f := r.Filter; f != nil {
-		prefix += aws.ToString(f.Prefix)
-		if f.And != nil {
-			prefix += aws.ToString(f.And.Prefix)
-		}
-		if f.Tag != nil || f.And != nil && len(f.And.Tags) > 0 {
-			return false
-		}
-	}
-	for _, ours := range []string{"chain/", "data/", Reserved} {
-		ours = p.s.e.prefix + ours
-		if strings.HasPrefix(prefix, ours) || strings.HasPrefix(ours, prefix) {
-			return true
-		}
-	}
-	return false
+	f := filterOf(r)
+	return !f.byTag && slices.ContainsFunc(p.folders(), func(ours string) bool {
+		return strings.HasPrefix(f.prefix, ours) || strings.HasPrefix(ours, f.prefix)
+	})
 }

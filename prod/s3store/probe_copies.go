@@ -1,6 +1,7 @@
 package s3store
 
 import (
+	"errors"
 	"strings"
 	"time"
 
@@ -31,7 +32,11 @@ func (p *probe) copies() error {
 			return err
 		}
 		// Whoever asked at the same time has written the same.
-		_, _ = p.do(core.Create(o, nil, p.soon()), r.Val)
+		if _, err := p.do(core.Create(o, nil, p.soon()), r.Val); errors.Is(err, errUnderMarker) {
+			in := p.s.putInput(p.s.e.prefix+CopiesKey, strings.NewReader(r.Val))
+			in.IfNoneMatch = nil
+			_, _ = p.s.client.PutObject(p.ctx, in) // If it fails, the next process asks again.
+		}
 	} else if err := explain(r, err, core.OK, "reading whether parts are copied"); err != nil {
 		return err
 	}

@@ -30,6 +30,7 @@ type Store struct {
 	noCRC        flag         // the server refuses CRC-32C
 	checkParts   flag         // the way to the server has no TLS, and a part's ETag is its MD5
 	partsRefused flag         // that was logged
+	markersBlock flag         // a delete marker fails a conditional create
 	gets         atomic.Pointer[getTemplate]
 }
 
@@ -62,6 +63,9 @@ func (s *Store) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply
 	}
 	answered := s.guard.expectAnswer()
 	reply, err := s.perform(ctx, op, body)
+	if reply.Outcome == core.Exists && s.markersBlock.Load() {
+		reply, err = s.confirmExists(ctx, op.Key, err)
+	}
 	answered()
 	if missing(op.Kind, reply.Outcome) {
 		if err := s.guard.confirm(ctx, strays); err != nil {

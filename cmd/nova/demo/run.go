@@ -35,6 +35,8 @@ type Config struct {
 	Drain time.Duration
 	// ObjectCache runs one instance of an object cache; deletes go through it.
 	ObjectCache bool
+	// Versioned turns versioning on in the buckets.
+	Versioned bool
 }
 
 // Buckets are the S3 buckets of a local cluster, by class.
@@ -65,7 +67,7 @@ func OpenLocal(ctx context.Context, stack *embedded.Stack, dials core.Dials, log
 func LocalConfig(stack *embedded.Stack, dials core.Dials, log *slog.Logger) daemon.Config {
 	return daemon.Config{
 		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: Prefix},
-		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
+		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey, AllowVersioning: stack.S3.Versioned},
 		Buckets: Buckets, Dials: dials, Log: log,
 	}
 }
@@ -121,7 +123,7 @@ func Run(ctx context.Context, cfg Config) (report *Report, err error) {
 	d.progress = newProgress(cfg.Progress, d.state)
 	defer d.progress.close()
 	d.progress.enter("starting etcd and S3 in %s", cfg.Data)
-	stack, err := start(ctx, embedded.Config{Dir: cfg.Data, Buckets: AllBuckets(), NoFsync: true})
+	stack, err := start(ctx, embedded.Config{Dir: cfg.Data, Buckets: AllBuckets(), NoFsync: true, Versioned: cfg.Versioned})
 	if err != nil {
 		return nil, fmt.Errorf("start the stores: %w", err)
 	}
