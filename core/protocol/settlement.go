@@ -114,7 +114,7 @@ func (s *Settlement) Step(t core.Turn, e *core.Env, star string, epoch uint64, f
 			}
 			// A live star may have absorbed the slot since, and a fence must land before its trim.
 			if v == core.Done && s.claim.confirmed > s.headAt+e.Dials.RequestLife {
-				s.judge, s.step = JudgeSlot{}, settlementReadHead
+				s.step = settlementReadHead
 			}
 		case settlementReadAhead:
 			if e.Dials.SlotsAhead > 0 && !s.ahead.adopt(t, e, &s.chain, &s.slot) {
@@ -235,7 +235,9 @@ func (s *Settlement) readHead(t core.Turn, e *core.Env, full bool) (next settlem
 			t.Note(core.NoteCutAdopted, 1)
 			s.cutKnown = true
 		}
-		s.slot = max(s.slot, head.Val.Checkpoint)
+		if s.slot < head.Val.Checkpoint || head.Val.State != format.ChainOpen {
+			s.slot, s.judge = max(s.slot, head.Val.Checkpoint), JudgeSlot{}
+		}
 		s.headAt = s.claim.confirmed
 	}
 	switch next = s.nextPiece(t.Now, e, full); {
@@ -252,6 +254,8 @@ func (s *Settlement) readHead(t core.Turn, e *core.Env, full bool) (next settlem
 func (s *Settlement) nextPiece(now core.Ms, e *core.Env, full bool) settlementStep {
 	head := &s.head.Val
 	switch {
+	case head.State == format.ChainOpen && s.judge.Fate == FateStale: // Slow stores would be read again for ever.
+		return settlementJudgeSlot
 	case head.State == format.ChainOpen:
 		return settlementReadAhead
 	case head.State == format.ChainCut && head.Checkpoint < head.Cut:
