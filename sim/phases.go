@@ -58,10 +58,8 @@ func (s *Sim) runHealedPhase() {
 	left := "nothing yet"
 	for s.breach == nil && s.now < end {
 		next := s.now + 500
-		for s.breach == nil && s.now < next {
-			if !s.Choices.DoNext() {
-				s.now = next // Nothing can move any more, but UnfinishedWork may wait for a time to come.
-			}
+		if !s.runUntil(next) {
+			s.now = next // Nothing can move any more, but UnfinishedWork may wait for a time to come.
 		}
 		s.Count.LawChecks[law.Drains]++
 		if left = s.clients.UnfinishedWork(s); left == "" && s.now < max(s.faultsEndedAt, s.lastStraggler)+s.Dials.RequestLife {
@@ -103,7 +101,25 @@ func (s *Sim) drainTime() core.Ms {
 func (s *Sim) runStillPhase() {
 	d := &s.Dials
 	s.Laws.SetStill(true)
-	for end := s.now + 2*d.ReadGrace + 4*d.LiveHeadProbe; s.breach == nil && s.now < end && s.Choices.DoNext(); {
-	}
+	s.runUntil(s.now + 2*d.ReadGrace + 4*d.LiveHeadProbe)
 	s.Laws.SetStill(false)
+}
+
+// mostMovesAtOnce bounds the moves at one instant. A tape that has ended lets no time pass while an
+// effect can move, so a process that never waits would keep the run from ending.
+const mostMovesAtOnce = 100_000
+
+// runUntil runs until a time, or a breach. It returns false if nothing can move before then.
+func (s *Sim) runUntil(end core.Ms) bool {
+	for at, moves := s.now, 0; s.breach == nil && s.now < end; moves++ {
+		if !s.Choices.DoNext() {
+			return false
+		}
+		if s.now != at {
+			at, moves = s.now, 0
+		} else if moves == mostMovesAtOnce {
+			s.BreakLaw(law.Drains, "%d effects have moved at one instant: a process repeats its work without waiting", moves)
+		}
+	}
+	return true
 }

@@ -48,8 +48,8 @@ func (s *Star) close(t core.Turn, e *core.Env) starStep {
 		switch {
 		case !definite:
 			return s.restThen(starReadDeregistration)
-		case reply.Row(s.registration.Key).Version == s.registration:
-			return starDeregister
+		case reply.Row(s.registration.Key).Version == s.registration: // The metastore may be out of space.
+			return s.restThen(starDeregister)
 		}
 	case starAnswerClose: // 3. Answer.
 		s.refuseOpens(Closing)
