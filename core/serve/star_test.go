@@ -46,3 +46,20 @@ func TestLife(t *testing.T) {
 		t.Fatal("nothing was counted")
 	}
 }
+
+func TestAClosingStarWaitsForSpace(t *testing.T) {
+	w := newWorld(t, 1)
+	c, p := newClient(w), w.star("p1", "s1")
+	c.mustOpen(p, w.create("x"))
+	tries, full := w.count(core.KTxn, "star/"), w.Now
+	w.Meta.SetNoSpace(true)
+	closing := c.close(p)
+	w.Until("the star has tried five times to go", func() bool { return *tries == 5 })
+	if waited := w.Now - full; waited < 4*p.Env.Dials.BackoffFirst {
+		t.Errorf("five tries took %d ms", waited)
+	}
+	w.Meta.SetNoSpace(false)
+	if a := c.await(p, closing); a.Outcome != Closed {
+		t.Errorf("close: %+v", a)
+	}
+}
