@@ -1,0 +1,88 @@
+package streams
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/prod/daemon"
+	"nova/prod/etcdmeta"
+	"nova/prod/exec"
+	"nova/prod/s2"
+)
+
+// overtakenEtcd runs a function once, just before the next transaction that names a row.
+type overtakenEtcd struct {
+	etcdmeta.Database
+	row   string
+	first *atomic.Pointer[func()]
+}
+
+type overtakenSession struct {
+	exec.Session
+	etcd overtakenEtcd
+}
+
+func (e overtakenEtcd) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
+	s, err := e.Database.Session(ttl, log)
+	return overtakenSession{s, e}, err
+}
+
+func (s overtakenSession) Txn(ctx context.Context, writes []core.Write) (core.Reply, error) {
+	if slices.ContainsFunc(writes, func(w core.Write) bool { return w.Version.Key == s.etcd.row }) {
+		if first := s.etcd.first.Swap(nil); first != nil {
+			(*first)()
+		}
+	}
+	return s.Session.Txn(ctx, writes)
+}
+
+// Another star changes a token between a request's read and its write.
+func TestAnOvertakenRequestLeavesTheNewerToken(t *testing.T) {
+	var first atomic.Pointer[func()]
+	f := newFleet(t, func(c *daemon.Config) {
+		database, _ := c.Meta.(etcdmeta.Database)
+		c.Meta = overtakenEtcd{database, keys.Token("app"), &first}
+	})
+	a, _ := f.service("a")
+	b, _ := f.service("b")
+	ctx, info := t.Context(), s2.TokenInfo{ID: "app", Scope: s2.Scope{Ops: []s2.Op{s2.OpRead, s2.OpRead}}}
+	var newer atomic.Pointer[string]
+	issue := func() {
+		token, err := b.IssueToken(ctx, info)
+		if newer.Store(&token); err != nil {
+			t.Error(err)
+		}
+	}
+	checkNewer := func(after string) {
+		t.Helper()
+		if _, err := a.TokenRights(ctx, *newer.Load()); err != nil {
+			t.Errorf("after %s, the newer token is refused: %v", after, err)
+		}
+	}
+
+	first.Store(&issue)
+	if _, err := a.IssueToken(ctx, info); said(err) != s2.CodeExists {
+		t.Errorf("the second issue of one id: %v", err)
+	}
+	checkNewer("an issue")
+
+	first.Store(new(func() {
+		if err := b.RevokeToken(ctx, info.ID); err != nil {
+			t.Error(err)
+		}
+		issue()
+	}))
+	must(t, a.RevokeToken(ctx, info.ID))
+	checkNewer("the revocation of the older one")
+
+	list, err := a.ListTokens(ctx, s2.List{Limit: 10})
+	must(t, err)
+	if len(list.AccessTokens) != 1 || !slices.Equal(list.AccessTokens[0].Scope.Ops, []s2.Op{s2.OpRead}) {
+		t.Errorf("the tokens are %+v, want one that has its operation once", list.AccessTokens)
+	}
+}
