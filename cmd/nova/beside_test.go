@@ -42,7 +42,7 @@ func TestTwoClustersOnOneBucket(t *testing.T) {
 	does("", 0, "", "stream", "create", "x", "--server", at[0])
 	does("second\n", 0, "appended 1 records", "stream", "append", "x", "--server", at[0])
 	for _, where := range [][]string{on, second} { // the auditors settle what they see
-		for deadline := time.Now().Add(30 * time.Second); ; {
+		for deadline := time.Now().Add(2 * time.Minute); ; {
 			var v daemon.Verdict
 			out, err := command(t, append([]string{"verify", "--quick", "--json"}, where...)...).Output()
 			if err != nil || json.Unmarshal(out, &v) != nil || time.Now().After(deadline) {

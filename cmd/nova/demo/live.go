@@ -22,7 +22,7 @@ const smallBucket = "demo-lives"
 const waitAtMost = 90 * time.Second
 
 // runSmallStreams runs small streams through their lives: the star of one is killed, the
-// address of another is used again, and the records of a third become too old.
+// address of another is used again, the records of a third become too old, and a fourth is trimmed.
 func (d *demo) runSmallStreams(ctx context.Context) error {
 	// Streams that an earlier run has left are deleted first.
 	err := d.session.Streams(ctx, smallBucket, func(in daemon.Info) error { return d.session.Delete(ctx, in.ID) })
@@ -42,6 +42,12 @@ func (d *demo) runSmallStreams(ctx context.Context) error {
 	g.Go(func() error {
 		if err := d.ageRecords(ctx); err != nil {
 			return fmt.Errorf("a stream ages: %w", err)
+		}
+		return nil
+	})
+	g.Go(func() error {
+		if err := d.trimRecords(ctx); err != nil {
+			return fmt.Errorf("a stream is trimmed: %w", err)
 		}
 		return nil
 	})
@@ -118,6 +124,24 @@ func (d *demo) reuseAddress(ctx context.Context) error {
 		return err
 	}
 	return d.session.Delete(ctx, next.id)
+}
+
+// trimRecords trims the older part of a stream's one object, and GC moves the rest into a new one.
+func (d *demo) trimRecords(ctx context.Context) error {
+	const trimmed = 400
+	old := text("this line is trimmed", trimmed)
+	var in *input
+	for _, lines := range []string{old, old + text("this line stays", 100)} {
+		in = d.smallInput("trimmed", core.Standard, lines)
+		if err := d.take(ctx, in); err != nil {
+			return err
+		}
+		if err := d.waitSettled(ctx, in); err != nil {
+			return err
+		}
+	}
+	_, err := d.session.Trim(ctx, in.id, trimmed)
+	return err
 }
 
 // ageRecords gives a stream an age policy for a while. The older part of its one object dies by
