@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 
@@ -34,7 +35,7 @@ A star may want a token: put it into the environment as NOVA_TOKEN.`,
 		}
 		return json.NewEncoder(c.OutOrStdout()).Encode(config)
 	})
-	c.AddCommand(create, r.listBasins(), set, r.deleteBasin())
+	c.AddCommand(create, r.listBasins(), set, mayAsk(r.deleteBasin()))
 	return c
 }
 
@@ -90,6 +91,8 @@ func (r *remote) deleteBasin() *cobra.Command {
 					return err
 				}
 			}
+		} else if err := askToDrop(c, "Deleting "+name+" with its streams", func(ctx context.Context) (uint64, error) { return basinRecords(ctx, cl, name) }); err != nil {
+			return err
 		}
 		return confirm(c, cl.DeleteBasin(c.Context(), name), "deleting %s: its name is free once its streams are deleted", name)
 	})

@@ -26,7 +26,7 @@ func newRestore() *cobra.Command {
 	var logs logFlags
 	var o daemon.RestoreOptions
 	var lost []string
-	var asJSON bool
+	var asJSON, force bool
 	c := &cobra.Command{
 		Use:   "restore",
 		Short: "Rebuild a lost etcd from the buckets",
@@ -35,7 +35,8 @@ slots. Every acknowledged record and change comes back. Name the new etcd, the S
 endpoint and a standard bucket: the backup knows the other buckets and the settings.
 
 Stars and auditors that still use the old etcd stop for good, even if it is healthy.
-The command waits 4 minutes for their requests to expire. Afterwards start them with
+So the command first asks for 40 seconds whether any runs, and refuses if one does.
+It then waits 4 minutes for old requests to expire. Afterwards start the processes with
 the new etcd. If the command is interrupted, run it again. A prefix that is in use is
 refused, and nothing changes.
 
@@ -45,6 +46,7 @@ If the buckets are damaged, it lists what is missing and exits with 1.`,
 			for _, bucket := range lost {
 				o.Lost = append(o.Lost, core.Store(bucket))
 			}
+			o.RefuseAlive = !force
 			return cl.withConfig(ctx, c, &logs, func(cfg daemon.Config) error { return runRestore(ctx, c, cfg, o, asJSON) })
 		}),
 	}
@@ -52,6 +54,9 @@ If the buckets are damaged, it lists what is missing and exits with 1.`,
 	f.StringVar(&o.Cluster, "cluster", "", aboutWhichCluster)
 	f.StringSliceVar(&lost, "lost-bucket", nil, "buckets that are gone for good: what only they held is lost")
 	f.BoolVar(&o.AcceptLoss, "accept-loss", false, aboutAcceptLoss)
+	f.BoolVar(&force, "force", false, "do not ask whether stars or auditors run: end them for good")
+	onlyOnCommandLine(f, "force")
+	f.BoolVar(&o.CheckOnly, "dry-run", false, "check etcd, the buckets, the backup and the change log, name the running processes, and restore nothing")
 	f.BoolVar(&asJSON, "json", false, "the report as one JSON object")
 	cl.register(f)
 	logs.register(f, "warn")
@@ -126,6 +131,8 @@ var undoneByRestore = []string{
 
 type restoreReport struct {
 	Restored    bool           `json:"restored"`
+	DryRun      bool           `json:"dry_run,omitempty"`
+	Alive       []string       `json:"alive,omitempty"`
 	Error       string         `json:"error,omitempty"`
 	Cluster     format.Cluster `json:"cluster"`
 	Generation  uint32         `json:"generation"`
@@ -144,9 +151,13 @@ type restoreReport struct {
 
 func reportOf(r *daemon.Restored, o *daemon.RestoreOptions, err error) *restoreReport {
 	report := &restoreReport{
-		Restored: err == nil, Cluster: r.Cluster, Generation: r.Generation, Standard: r.Buckets[core.Standard], Express: r.Buckets[core.Express],
+		Restored: err == nil && !o.CheckOnly, DryRun: o.CheckOnly, Alive: r.Alive,
+		Cluster: r.Cluster, Generation: r.Generation, Standard: r.Buckets[core.Standard], Express: r.Buckets[core.Express],
 		LostBuckets: o.Lost, BackupAt: r.Backup.Began, Rows: r.Rows, Changes: r.Changes, Slots: r.Slots, Records: r.Records,
 		Damaged: append([]string{}, r.Damaged...), Losses: append([]string{}, r.Losses...), Undone: []string{},
+	}
+	if o.CheckOnly {
+		report.Rows = r.TotalRows
 	}
 	if r.MoreLosses > 0 {
 		report.Losses = append(report.Losses, fmt.Sprintf("and %d more", r.MoreLosses))
@@ -170,9 +181,17 @@ func (r *restoreReport) print(out io.Writer) error {
 			head = ""
 		}
 	}
+	wouldRestore := r.DryRun && r.Error == ""
+	if wouldRestore {
+		lines("dry run", fmt.Sprintf("nothing was changed. A restore would bring back %s", r.Cluster))
+		lines("from", fmt.Sprintf("%d rows of the backup of %s, the change log, and slots, which were not read", r.Rows, overview.Moment(r.BackupAt)))
+		lines("ends", r.Alive...)
+	}
 	if r.Restored {
 		lines("restored", fmt.Sprintf("%s, as generation %d", r.Cluster, r.Generation))
 		lines("from", fmt.Sprintf("%d rows of the backup of %s, %d later changes, and %d records in %d slots", r.Rows, overview.Moment(r.BackupAt), r.Changes, r.Records, r.Slots))
+	}
+	if r.Restored || wouldRestore {
 		lines("buckets", fmt.Sprintf("standard: %s; express: %s", strings.Join(r.Standard, ", "), strings.Join(r.Express, ", ")))
 	}
 	lines("damaged", r.Damaged...)
@@ -182,7 +201,9 @@ func (r *restoreReport) print(out io.Writer) error {
 	} else if r.Restored && len(r.Losses) == 0 {
 		lines("lost", "nothing")
 	}
-	if lines("undone", r.Undone...); r.Restored {
+	if wouldRestore {
+		lines("undoes", r.Undone...)
+	} else if lines("undone", r.Undone...); r.Restored {
 		lines("next", "start the stars and auditors with this etcd, and run nova verify")
 	} else if len(r.Losses) > 0 {
 		lines("next", "put these objects back, or run the restore again with --accept-loss")

@@ -33,7 +33,7 @@ A star may want a token: put it into the environment as NOVA_TOKEN.`,
 	}
 	s.register(c.PersistentFlags())
 	s.registerBucket(c)
-	c.AddCommand(s.create(), s.list(), s.append(), s.read(), s.trim(), s.set(), s.remove())
+	c.AddCommand(s.create(), s.list(), s.append(), s.read(), mayAsk(s.trim()), mayAsk(s.set()), mayAsk(s.remove()))
 	return c
 }
 
@@ -120,10 +120,16 @@ func (s *streamCommand) create() *cobra.Command {
 
 func (s *streamCommand) set() *cobra.Command {
 	var flags streamFlags
-	c := s.verb("set NAME", "Change a stream's configuration, and show it", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, _ []string) error {
+	c := s.verb("set NAME", "Change a stream's configuration, and show it", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, given []string) error {
 		p, err := flags.patch(c.Flags())
 		if err != nil {
 			return usage(c, err)
+		}
+		if flags.maxAge > 0 {
+			action := fmt.Sprintf("Within a minute, an age of %v for %s", flags.maxAge, human.Quote(s.basin+"/"+given[0]))
+			if err := askToDrop(c, action, func(ctx context.Context) (uint64, error) { return agedRecords(ctx, st, flags.maxAge) }); err != nil {
+				return err
+			}
 		}
 		config, err := st.Configure(ctx, p)
 		if err != nil {
@@ -168,12 +174,18 @@ func (s *streamCommand) trim() *cobra.Command {
 		if first > end.SeqNum {
 			return fmt.Errorf("%s/%s ends at %d, and %d lies beyond: to drop all of its records, give %d", s.basin, given[0], end.SeqNum, first, end.SeqNum)
 		}
+		if err := askToDrop(c, "Trimming "+human.Quote(s.basin+"/"+given[0]), func(ctx context.Context) (uint64, error) { return recordsBelow(ctx, st, first) }); err != nil {
+			return err
+		}
 		return confirm(c, st.Trim(ctx, first), fmt.Sprintf("trimmed %%s: the records below %d go within seconds", first), s.basin+"/"+given[0])
 	})
 }
 
 func (s *streamCommand) remove() *cobra.Command {
 	return s.verb("delete NAME", "Delete a stream; its name is free at once", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, given []string) error {
+		if err := askToDrop(c, "Deleting "+human.Quote(s.basin+"/"+given[0]), func(ctx context.Context) (uint64, error) { return allRecords(ctx, st) }); err != nil {
+			return err
+		}
 		return confirm(c, st.Delete(ctx), "deleted %s", s.basin+"/"+given[0])
 	})
 }

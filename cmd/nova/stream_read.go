@@ -7,10 +7,8 @@ import (
 	"io"
 	"iter"
 	"math"
-	"os"
 	"time"
 
-	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -112,8 +110,7 @@ func lastData(ctx context.Context, st *client.Stream, n uint64) (client.ReadOpti
 // printRecords prints at most limit records; 0: all. Text has, and counts, only data records. A
 // terminal gets control characters as escapes, and a pipe or file the bytes as they are.
 func printRecords(to io.Writer, batches iter.Seq2[[]s2.SequencedRecord, error], media s2.Media, limit uint64) error {
-	file, isFile := to.(*os.File)
-	terminal, left := isFile && isatty.IsTerminal(file.Fd()), cmp.Or(limit, math.MaxUint64)
+	terminal, left := isTerminal(to), cmp.Or(limit, math.MaxUint64)
 	var lines []byte
 	for records, err := range batches {
 		if err != nil {

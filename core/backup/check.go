@@ -41,6 +41,15 @@ func hasLater(page core.Reply) bool {
 	})
 }
 
+func lastQuestion(page *core.Reply) (last core.Ms) {
+	for _, item := range page.Items {
+		if asked, err := keys.ParseQuestion(item.Key); err == nil {
+			last = asked
+		}
+	}
+	return last
+}
+
 // Depth says how much a Check compares. Each depth includes those before it. Only standard stores
 // have more than generations.
 type Depth uint8
@@ -73,6 +82,7 @@ type Check struct {
 
 	Confirmed core.Ms // when the store was asked that knew of no later generation; 0: it has not said so
 	Finding   Finding
+	Question  core.Ms // when a restore last asked in this store who is alive; 0: none asks
 }
 
 type checkStep uint8
@@ -104,6 +114,7 @@ func (c *Check) Step(t core.Turn, e *core.Env, store core.Store, depth Depth) co
 				c.step = c.find(Superseded)
 			default:
 				c.Confirmed, c.step = c.asked, [...]checkStep{checkDone, checkReadStamp, checkListBackups}[depth]
+				c.Question = lastQuestion(page)
 			}
 		case checkListBackups: // Before the stamp is read, so that no stamped backup is newer.
 			if !c.list.RunWith(t, &e.Dials, []core.Store{store}) {

@@ -25,6 +25,8 @@ func (r *Restore) readManifest(t core.Turn, e *core.Env, o *Order) (restoreStep,
 func (r *Restore) readPart(t core.Turn, e *core.Env, o *Order) (restoreStep, core.Verdict) {
 	switch {
 	case r.part < r.parts:
+	case o.CheckOnly:
+		return restoreDone, core.Done
 	case r.Report.Phase == Checking:
 		r.Report.Phase = Fencing
 		return restoreTakeClaim, core.Done

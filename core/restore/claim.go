@@ -8,10 +8,10 @@ import (
 	"nova/core/keys"
 )
 
-const (
-	inUse     = "etcd's prefix is in use: restore into an empty etcd, or choose another prefix"
-	takenOver = "another nova restore has begun since: let that one finish"
-)
+// InUse is why a restore refuses a metastore that is not empty.
+const InUse = "etcd's prefix is in use: restore into an empty etcd, or choose another prefix"
+
+const takenOver = "another nova restore has begun since: let that one finish"
 
 // claim is the row that every transaction of a restore compares. Rewriting it fails all that are
 // still in flight, of this attempt and of earlier ones.
@@ -54,7 +54,7 @@ func (c *claim) renew(t core.Turn, e *core.Env, report *Report) core.Verdict {
 			case held && restoring.Val != c.attempt:
 				return report.refuse(takenOver)
 			case !held && cluster.Rev != 0:
-				return report.refuse(inUse)
+				return report.refuse(InUse)
 			case restoring.Rev == 0:
 				c.step = claimScanPrefix
 			}
@@ -64,7 +64,7 @@ func (c *claim) renew(t core.Turn, e *core.Env, report *Report) core.Verdict {
 				return v
 			}
 			if c.step = claimWriteRow; len(page.Rows) > 0 && page.Rows[0].Key != keys.RestoringKey {
-				return report.refuse(inUse)
+				return report.refuse(InUse)
 			}
 		case claimWriteRow:
 			if c.attempt == "" {

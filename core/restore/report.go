@@ -21,11 +21,13 @@ const (
 	Absorbing
 	BackingUp
 	Finished
+	// Asking comes before Checking, in a host that looks for running processes.
+	Asking
 )
 
 func (p Phase) String() string {
 	return [...]string{"checking the backup", "ending the old generation", "waiting for old requests to expire", "loading the backup",
-		"replaying the change log", "absorbing slots", "backing up the result", "finished"}[min(p, Finished)]
+		"replaying the change log", "absorbing slots", "backing up the result", "finished", "asking whether stars or auditors still run"}[min(p, Asking)]
 }
 
 // Report is the progress of a restore, and in the end its result.

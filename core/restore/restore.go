@@ -20,6 +20,7 @@ import (
 type Order struct {
 	Lost       []core.Store // stores that are gone for good; the restore waits for every other
 	AcceptLoss bool         // finish although Report.Losses is not empty
+	CheckOnly  bool         // end once a backup is found intact, before anything changes
 }
 
 // reachable returns the stores that are not lost, each once.

@@ -83,6 +83,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	c.auditing.begin(a.host.env.Process)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	a.cancel = cancel
+	c.running.add(ctx, "auditor "+cfg.ID)
 	go func() {
 		defer close(a.done)
 		defer c.auditing.end(a.host.env.Process)

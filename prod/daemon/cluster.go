@@ -86,6 +86,7 @@ type Cluster struct {
 
 	incidents exec.Incidents // of all that runs in this process
 	auditing  auditing
+	running   running
 	pressure  pressure.Gauge
 	peers     usage.Peers
 	usageOnce sync.Once

@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"nova/core"
+	"nova/core/backup"
 	"nova/core/format"
+	"nova/core/keys"
 	"nova/core/restore"
 	"nova/prod/s3store"
 )
@@ -17,6 +20,9 @@ import (
 type RestoreOptions struct {
 	Cluster string // name or id; may be empty if the buckets hold only one
 	restore.Order
+	// RefuseAlive refuses if a star or an auditor of the cluster runs. Asking takes a little longer
+	// than the dial Confirm. With CheckOnly the restore asks in any case.
+	RefuseAlive bool
 	// Progress is called after every step, and must not block; nil: nobody asks.
 	Progress func(restore.Report)
 }
@@ -25,6 +31,7 @@ type RestoreOptions struct {
 type Restored struct {
 	Cluster format.Cluster
 	Buckets [core.Classes][]string // without the lost ones
+	Alive   []string               // the processes that have answered
 	restore.Report
 }
 
@@ -43,6 +50,9 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 	} else if ctx.Err() == nil && isGone(err) {
 		err = fmt.Errorf("%w; %s", err, aboutLostBucket)
 	}
+	if err == nil && (o.RefuseAlive || o.CheckOnly) {
+		err = r.lookFirst(ctx, cl, &o)
+	}
 	if err != nil {
 		return r, fmt.Errorf("restore: nothing was changed: %w", err)
 	}
@@ -59,8 +69,49 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 		return r, fmt.Errorf("restore: interrupted while %s: run nova restore again: %w", r.Phase, cmp.Or(context.Cause(ctx), err))
 	case v != core.Done:
 		return r, errors.New("restore: " + r.Why)
+	case o.CheckOnly:
+		return r, r.checkLog(ctx, cl, &o)
 	}
 	return r, nil
+}
+
+// lookFirst refuses a prefix that is in use, before the wait for the answers of processes.
+func (r *Restored) lookFirst(ctx context.Context, cl *Cluster, o *RestoreOptions) error {
+	within, cancel := context.WithTimeout(ctx, admitWithin)
+	defer cancel()
+	first, err := cl.meta.Rows(within, 0, backup.FirstKey, backup.EndKey, 1)
+	if err != nil {
+		return err
+	}
+	unfinished, err := cl.meta.Count(within, keys.RestoringKey, keys.RestoringKey+"\x00")
+	if err != nil {
+		return err
+	} else if len(first.Rows) > 0 && unfinished == 0 {
+		return errors.New(restore.InUse)
+	}
+	if o.Progress != nil {
+		o.Progress(restore.Report{Phase: restore.Asking})
+	}
+	if r.Alive, err = cl.findAlive(ctx, !o.RefuseAlive); err != nil {
+		return fmt.Errorf("ask whether stars or auditors still run: %w", err)
+	}
+	if len(r.Alive) > 0 && o.RefuseAlive {
+		return fmt.Errorf("processes of %s are running, such as %s: %w", r.Cluster, strings.Join(r.Alive, ", "), ErrAlive)
+	}
+	return nil
+}
+
+// checkLog reads the change log that a restore would replay.
+func (r *Restored) checkLog(ctx context.Context, cl *Cluster, o *RestoreOptions) error {
+	var v BackupVerdict
+	for _, store := range cl.Stores.ByClass[core.Standard] {
+		cl.verifyLog(ctx, store, r.Backup, &v)
+	}
+	slices.Sort(v.Problems) // Several stores list the same log object.
+	if r.Losses = append(r.Losses, slices.Compact(v.Problems)...); len(v.Problems) > 0 && !o.AcceptLoss {
+		return errors.New("restore: nothing was changed: the change log is not intact")
+	}
+	return ctx.Err()
 }
 
 const aboutLostBucket = "a bucket that is gone for good needs --lost-bucket"

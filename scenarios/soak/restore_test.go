@@ -84,7 +84,7 @@ func (d *disaster) restore() {
 	d.DeleteEtcd()
 	d.StartEtcd()
 	d.run(false, "nova restore", "auditor", localDials)
-	d.t.Log(d.run(true, "lost      nothing", "restore"))
+	d.t.Log(d.run(true, "lost      nothing", "restore", "--force"))
 	d.run(true, "", "verify", localDials)
 	d.startAll()
 	d.churn.each(d.t, (*churned).check)

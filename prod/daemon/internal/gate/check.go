@@ -118,6 +118,9 @@ func (g *Gate) check(ctx context.Context, store core.Store, depth backup.Depth) 
 		if v = c.Step(t, &g.Env, store, depth); c.Confirmed != 0 && !told { // etcd may take long to answer the rest.
 			told = true
 			g.confirm(store, c.Confirmed)
+			if asked := c.Question; asked != 0 {
+				g.running.Go(func() { g.answer(g.life, store, asked) })
+			}
 		}
 		return v != core.Working
 	})
@@ -160,7 +163,7 @@ func (g *Gate) refuse(why error) {
 
 // watch checks one store periodically, and has it confirm the generation when asked.
 func (g *Gate) watch(store core.Store) {
-	due := time.NewTicker(max(duration(g.Env.Dials.Confirm), minCheckEvery))
+	due := time.NewTicker(CheckEvery(&g.Env.Dials))
 	defer due.Stop()
 	for g.currentState() != refused {
 		depth := backup.CheckGeneration

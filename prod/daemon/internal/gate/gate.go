@@ -5,6 +5,7 @@
 //	flush.go     writes the change log
 //	check.go     compares etcd with the buckets
 //	session.go   keeps requests from an etcd that has not passed that check
+//	alive.go     tells a restore that the process runs
 //	floor.go     answers core.FloorQueue
 //	cluster.go   ties changes to the cluster's row and its format
 package gate
@@ -31,6 +32,7 @@ type Config struct {
 	Now       func() core.Ms
 	Log       *slog.Logger
 	Incidents *exec.Incidents
+	Running   func() string // describes the process's stars and auditors; "" or nil: it has none
 }
 
 // Gate serves all drivers of one process. It implements exec.Interceptor.
@@ -54,7 +56,8 @@ type Gate struct {
 	connection uint64 // see exec.MayUseConnection; 0: none seen yet
 	losses     int    // of all connections to etcd
 	machines   map[*context.CancelCauseFunc]struct{}
-	confirmer  core.Store // that has confirmed the generation last
+	confirmer  core.Store             // that has confirmed the generation last
+	answered   map[core.Store]core.Ms // the last question of a restore
 	flushes    flushes
 	floor      floor
 	cluster    core.Version // the cluster's row as read last
@@ -78,7 +81,7 @@ var unknown = core.Reply{Outcome: core.Unknown}
 // be written until the check has passed.
 func Open(ctx context.Context, c Config) (*Gate, error) {
 	g := &Gate{Config: c, changed: make(chan struct{}), recheck: make(chan struct{}, 1), tried: make(chan struct{}),
-		asks: map[core.Store]chan struct{}{}, machines: map[*context.CancelCauseFunc]struct{}{}}
+		asks: map[core.Store]chan struct{}{}, answered: map[core.Store]core.Ms{}, machines: map[*context.CancelCauseFunc]struct{}{}}
 	var err error
 	if g.driver, err = g.newDriver(false); err != nil {
 		return nil, err

@@ -1,0 +1,123 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"nova/prod/front"
+	"nova/prod/front/memory"
+)
+
+// atTerminal runs a command line on a pseudo-terminal at which something is typed. Without
+// anything typed, the command is interrupted when it asks.
+func atTerminal(t *testing.T, typed string, args ...string) (code int, screen string) {
+	t.Helper()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	check(err)
+	defer func() { check(keyboard.Close()) }()
+	check(unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
+	n, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
+	check(err)
+	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0)
+	check(err)
+	ctx, interrupt := context.WithTimeout(t.Context(), time.Minute)
+	defer interrupt()
+	shown, ended := &watched{want: "[y/N]", seen: make(chan struct{})}, make(chan struct{})
+	go func() {
+		defer close(ended)
+		_, _ = io.Copy(shown, keyboard) // It fails when the terminal is closed.
+	}()
+	go func() {
+		select {
+		case <-shown.seen:
+			if _, err := keyboard.WriteString(typed); err != nil || typed == "" {
+				interrupt()
+			}
+		case <-ended:
+		}
+	}()
+	code = run(ctx, args, terminal, terminal, terminal)
+	_, err = keyboard.WriteString("\n") // An interrupted command still reads.
+	check(err)
+	check(terminal.Close())
+	<-ended
+	return code, shown.String()
+}
+
+func TestVerbsAskAtATerminalBeforeTheyDropRecords(t *testing.T) {
+	service := memory.New("nova-default", "my-basin")
+	service.TrimAfter = 0
+	s := httptest.NewUnstartedServer(front.New(front.Config{Service: service}))
+	front.Speak(s.Config)
+	s.Start()
+	defer s.Close()
+	line := func(words string) []string { return append(strings.Fields(words), "--server", s.URL) }
+	piped := func(stdin, words string) string {
+		t.Helper()
+		code, out, errs := nova(t, stdin, line(words)...)
+		if code != 0 || strings.Contains(errs, "Go on") {
+			t.Fatalf("nova %s: %d, %s", words, code, errs)
+		}
+		return out
+	}
+	for _, stream := range []string{"a", "b", "c", "x -b my-basin", "y -b my-basin"} {
+		piped("", "stream create "+stream)
+		piped(strings.Repeat("record\n", 10), "stream append "+stream)
+	}
+	piped("", "stream create empty")
+	piped("", "stream create old")
+	ago := func(d time.Duration) string {
+		return fmt.Sprintf(`{"body":"x","timestamp":%d}`+"\n", time.Now().Add(-d).UnixMilli())
+	}
+	piped(ago(50*time.Hour)+ago(49*time.Hour)+ago(time.Hour), "stream append old --json")
+
+	for _, c := range []struct {
+		words, typed string
+		asks         string // "": no question
+		code         int
+	}{
+		{"stream delete a", "\n", "Deleting nova-default/a drops 10 records", 1},
+		{"stream delete a", "no\n", "drops 10 records", 1},
+		{"stream delete a", "\x04", "drops 10 records", 1},
+		{"stream delete a", "", "drops 10 records", 1},
+		{"stream trim a 4", "n\n", "drops 4 records", 1},
+		{"stream set a --max-age 7s", "n\n", "drops 10 records", 1},
+		{"stream trim a 4", "y\n", "drops 4 records", 0},
+		{"stream trim a 5", "n\n", "drops 1 record.", 1},
+		{"stream trim a 3", "", "", 0},
+		{"stream set a --max-age 7d", "", "", 0},
+		{"stream set a --max-age 0", "", "", 0},
+		{"stream set a --timestamps arrival", "", "", 0},
+		{"stream set old --max-age 1d", "YES\n", "drops 2 records", 0},
+		{"stream set old --max-age 2d", "", "", 0},
+		{"stream delete empty", "", "", 0},
+		{"stream delete missing", "", "", 1},
+		{"stream delete b --yes", "", "", 0},
+		{"stream delete a", "y\n", "drops 8 records", 0}, // two of them trims
+		{"basin delete my-basin --with-streams", "n\n", "drops 20 records", 1},
+		{"basin delete my-basin --with-streams", "y\n", "drops 20 records", 0},
+	} {
+		code, screen := atTerminal(t, c.typed, line(c.words)...)
+		if code != c.code || !strings.Contains(screen, c.asks) || strings.Contains(screen, "Go on") != (c.asks != "") {
+			t.Errorf("nova %s, answered %q: exit code %d, want %d and %q:\n%s", c.words, c.typed, code, c.code, c.asks, screen)
+		}
+	}
+	piped("", "stream delete c")
+	if left := piped("", "stream ls --json"); strings.Count(left, "\n") != 1 || !strings.Contains(left, `"old"`) {
+		t.Errorf("these streams are left:\n%s", left)
+	}
+}
