@@ -83,6 +83,7 @@ type Dials struct {
 	StreamIdle    Ms    `json:",omitzero"` // a star drops a stream from memory that was not used for this long; zero also turns notices off
 	SlotsAhead    int   `json:",omitzero"` // slots that a settlement reads at the same time, at most; zero also has it absorb one transaction at a time
 	BackupEvery   Ms    `json:",omitzero"` // how often the metastore is backed up; a host that keeps the change log sets it, and only then do deletes wait for the floor
+	MinReplicas   int   `json:",omitzero"` // a star acknowledges no slot that is in fewer stores, and refuses appends while its chain has fewer
 }
 
 // MaxEntriesPerRow is the highest Dials.EntriesPerRow: the transaction that deletes a row

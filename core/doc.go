@@ -63,6 +63,7 @@
 //   - Absent, Exists, Conflict, OutOfRange and Refused need a definite answer. Each
 //     means that the operation did not take effect and never will. After NoSpace the
 //     transaction may have been applied.
+//   - A store that an operator has retired is not asked: the answer is RetiredReply.
 //   - One effect names one key. A host may gather effects into larger requests, but
 //     answers each effect on its own.
 //   - The Reply that Await returns is valid during the turn only.

@@ -61,3 +61,19 @@ func (r *Reply) String() string {
 	}
 	return s
 }
+
+// retired marks the Unknown of a store that an operator has retired.
+const retired = "the store is retired"
+
+// RetiredReply is a host's answer to an operation on a retired store, which is not asked. What was
+// to be removed counts as removed. Nothing else is known: the store may still have its objects.
+func RetiredReply(op *Op) Reply {
+	if op.Kind == KDelete || op.Kind == KAbort {
+		return Reply{}
+	}
+	return Reply{Outcome: Unknown, Val: retired}
+}
+
+// Retired reports whether the reply is an Unknown that no retry will improve on. A machine that
+// waits for every store need not wait for this one.
+func (r *Reply) Retired() bool { return r.Outcome == Unknown && r.Val == retired }

@@ -35,6 +35,7 @@ type clusterFlags struct {
 	directory         bool
 	local             bool
 	looks             bool // the command writes nothing
+	anyHome           bool // the command touches no settled object
 	withoutEtcd       bool // the command sends nothing to etcd
 }
 
@@ -48,7 +49,7 @@ func (c *clusterFlags) register(f *pflag.FlagSet) {
 }
 
 func (c *clusterFlags) registerBuckets(f *pflag.FlagSet) {
-	f.StringSliceVar(&c.standard, "standard-bucket", defaults.Buckets[core.Standard], "buckets of the standard class: the first is the home of settled objects, up to three hold a chain's slots; the same in every process")
+	f.StringSliceVar(&c.standard, "standard-bucket", defaults.Buckets[core.Standard], "buckets of the standard class: the first is the cluster's home of settled objects, up to three hold a chain's slots; the same in every process")
 	f.StringSliceVar(&c.express, "express-bucket", defaults.Buckets[core.Express], "buckets of the express class")
 }
 
@@ -88,7 +89,13 @@ func (c *clusterFlags) open(ctx context.Context, dials core.Dials, log *slog.Log
 	if err != nil {
 		return nil, err
 	}
-	return openConfig(ctx, cfg, done)
+	on, err := openConfig(ctx, cfg, done)
+	if err == nil && !c.anyHome {
+		if err = on.CheckHome(); err != nil {
+			return nil, errors.Join(err, on.close())
+		}
+	}
+	return on, err
 }
 
 // openConfig opens a cluster. done is called when the cluster is closed, or cannot be opened.

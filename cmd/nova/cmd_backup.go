@@ -32,7 +32,7 @@ bring back everything that was acknowledged. ls and verify work without etcd.`,
 }
 
 func newBackupNow() *cobra.Command {
-	var cl clusterFlags
+	cl := clusterFlags{anyHome: true}
 	var logs logFlags
 	var asJSON bool
 	c := &cobra.Command{

@@ -37,7 +37,7 @@ func newStar() *cobra.Command {
 	var id, class string
 	var linger time.Duration
 	var slotMiB int64
-	var putsPerSecond int
+	var putsPerSecond, minReplicas int
 	c := &cobra.Command{
 		Use:   "star",
 		Short: "Run a star: it takes records in and serves reads",
@@ -67,6 +67,9 @@ Every process of a cluster must be given the same buckets and the same dials.
 				if putsPerSecond < 0 {
 					return fmt.Errorf("--slot-puts-per-second is %d: give a positive bound, or 0 for none", putsPerSecond)
 				}
+				if minReplicas < 1 {
+					return fmt.Errorf("--min-replicas is %d: give 1 or more", minReplicas)
+				}
 				return errors.Join(clients.check(), memory.check(slotMiB), record.check())
 			}
 			return cl.withCluster(ctx, c, &logs, check, func(on *cluster, log *slog.Logger) error {
@@ -75,7 +78,7 @@ Every process of a cluster must be given the same buckets and the same dials.
 					return err
 				}
 				defer func() { _ = on.Journal.Close() }()
-				on.Memory = memory.divide()
+				on.Memory, on.Dials.MinReplicas = memory.divide(), minReplicas
 				tally, w := &daemon.Tally{}, newWeb(log)
 				go w.watchFormat(on.Cluster)
 				if w.Session, err = on.NewSession(tally); err != nil {
@@ -120,6 +123,7 @@ Every process of a cluster must be given the same buckets and the same dials.
 	f.DurationVar(&linger, "append-linger", 4*time.Millisecond, "how long a record waits for others at least, while a slot is being written")
 	f.IntVar(&putsPerSecond, "slot-puts-per-second", 0, "most PUTs a second to each store for slots that are not full: fewer cost less, and appends wait longer (0: paced by the store's latency alone)")
 	f.Int64Var(&slotMiB, "slot-mib", 4, "size of a slot that is written at once, in MiB")
+	f.IntVar(&minReplicas, "min-replicas", 1, "acknowledge no record that is in fewer buckets: while fewer take writes, appends are refused")
 	memory.register(f)
 	metrics.register(f)
 	record.register(f)

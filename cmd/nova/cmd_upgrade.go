@@ -70,6 +70,7 @@ old objects are deleted only after that.
 	f := c.Flags()
 	f.StringVar(&data, "data", "", "directory of a demo or of nova dev, instead of an etcd and S3 that run")
 	f.StringVar(&o.Name, "name", "", "from format 0: the name that the cluster gets, for people (none: "+upgrade.LocalName+")")
+	f.StringSliceVar(&o.LostBuckets, "lost-bucket", nil, "a bucket that is gone for good: go on without it, and retire it afterwards with nova bucket retire")
 	f.BoolVar(&o.AcceptLost, "accept-lost", false, "from format 0: give up records whose objects are missing or damaged, instead of stopping")
 	cl.register(f)
 	logs.register(f, "warn")

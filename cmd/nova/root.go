@@ -31,7 +31,7 @@ func newRoot() *cobra.Command {
 		return fromEnvironment(c, given)
 	}
 	root.SetUsageTemplate(root.UsageTemplate() + aboutVariables)
-	root.AddCommand(newInit(), newUpgrade(), newBackup(), newRestore(), newStar(), newAuditor(), newCache(), newStream(), newBasin(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newParked(), newLost(), newVerify(), newVersion())
+	root.AddCommand(newInit(), newUpgrade(), newBackup(), newRestore(), newStar(), newAuditor(), newCache(), newStream(), newBasin(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newBucket(), newParked(), newLost(), newVerify(), newVersion())
 	root.AddCommand(localCommands()...)
 	return root
 }

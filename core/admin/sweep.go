@@ -35,7 +35,9 @@ func (w *sweep) step(t core.Turn, e *core.Env, star string, stores []core.Store,
 				return core.Working
 			}
 			if r.Outcome != core.OK { // The other stores do not wait for this one.
-				w.unsure = string(store)
+				if !r.Retired() {
+					w.unsure = string(store)
+				}
 				w.nextStore()
 				continue
 			}

@@ -66,6 +66,7 @@ func (d *task) scan(t core.Turn, op func() core.Op) (page *core.Reply, v core.Ve
 	switch {
 	case !answered:
 		return nil, core.Working
+	case page.Retired(): // A listing is for finding garbage, and no duty removes any from there.
 	case page.Outcome != core.OK:
 		return nil, core.Again
 	}

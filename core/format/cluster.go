@@ -2,6 +2,7 @@ package format
 
 import (
 	"fmt"
+	"slices"
 
 	"nova/core"
 )
@@ -24,10 +25,30 @@ func (c Cluster) String() string {
 // that carry the same in an object, and what its processes agree on.
 type Membership struct {
 	Cluster
-	Stores []core.Store
+	Stores []core.Store // the first is the home of settled objects
 	Agreement
 	Upgrade Upgrade
+	Retired []core.Store // those of Stores that are out of use for good; only from Format3 on
 }
+
+// Home is the store of the settled objects, or "" while the cluster has no store.
+func (m Membership) Home() core.Store {
+	if len(m.Stores) == 0 {
+		return ""
+	}
+	return m.Stores[0]
+}
+
+// WithHome returns the row with another of its stores as the home.
+func (m Membership) WithHome(home core.Store) Membership {
+	if i := slices.Index(m.Stores, home); i > 0 {
+		m.Stores = slices.Concat([]core.Store{home}, m.Stores[:i], m.Stores[i+1:])
+	}
+	return m
+}
+
+// IsRetired reports whether a store is out of use for good.
+func (m Membership) IsRetired(s core.Store) bool { return slices.Contains(m.Retired, s) }
 
 // MaxClusterStores is how many stores a cluster has at most.
 const MaxClusterStores = 256
@@ -42,6 +63,9 @@ func (m Membership) Encode() string {
 	w.text(m.By)
 	w.stores(m.Stores)
 	w.agreement(agreement)
+	if len(m.Retired) > 0 {
+		w.stores(m.Retired)
+	}
 	return w.end()
 }
 
@@ -55,6 +79,10 @@ func DecodeMembership(v string) (Membership, error) {
 	m.By = r.text()
 	m.Stores = r.storesUpTo(MaxClusterStores)
 	m.Agreement = r.agreement()
+	if r.rest != "" {
+		m.Retired = r.storesUpTo(MaxClusterStores)
+		r.check(len(m.Retired) > 0, "an empty list of retired stores")
+	}
 	r.check(m.ID != "", "a cluster without an id")
 	if err := r.finish(); err != nil {
 		return Membership{}, err

@@ -131,8 +131,8 @@ func codecs() []codec {
 		}, Decommission{DecommissionSwept, 5, 9, []core.Store{"a", "b"}}, "0110020a120201610162"),
 		of("Membership", Membership.Encode, DecodeMembership, func(t *rapid.T) Membership {
 			id := rapid.StringN(1, -1, -1).Draw(t, "id")
-			return Membership{Cluster{id, drawText(t), drawText(t), drawText(t)}, drawStores(t), Agreement{drawMs(t), drawMs(t), drawMs(t), drawMs(t), drawMs(t), drawMs(t), rapid.Uint64().Draw(t, "shards")}, Upgrade{}}
-		}, Membership{Cluster{"i", "n", "m", "b"}, []core.Store{"a"}, Agreement{1, 2, 3, 4, 5, 6, 7}, Upgrade{}}, "01110169016e016d0162010161"+"02040608"+"0a0c07"),
+			return Membership{Cluster{id, drawText(t), drawText(t), drawText(t)}, drawStores(t), Agreement{drawMs(t), drawMs(t), drawMs(t), drawMs(t), drawMs(t), drawMs(t), rapid.Uint64().Draw(t, "shards")}, Upgrade{}, nil}
+		}, Membership{Cluster{"i", "n", "m", "b"}, []core.Store{"a"}, Agreement{1, 2, 3, 4, 5, 6, 7}, Upgrade{}, nil}, "01110169016e016d0162010161"+"02040608"+"0a0c07"),
 		of("RetentionMark", RetentionMarker.Encode, DecodeRetentionMarker, func(t *rapid.T) RetentionMarker {
 			return RetentionMarker{drawAttempts(t), rapid.Uint32().Draw(t, "policy")}
 		}, RetentionMarker{2, 3}, "010f0203"),

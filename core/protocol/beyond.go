@@ -24,7 +24,7 @@ func (b *slotsBeyond) look(t core.Turn, e *core.Env, c *Chain, slot uint64, repl
 		n *= e.Dials.FootersAbreast
 	}
 	return b.calls.Run(t, n, max(e.Dials.FootersAbreast, len(replicas)), func(i int, call *core.Call, t core.Turn) bool {
-		if replicas[i%len(replicas)] == replicaUnknown {
+		if !replicas[i%len(replicas)].answers() {
 			return true
 		}
 		obj, later := c.replica(from, i)

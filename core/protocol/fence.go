@@ -27,7 +27,11 @@ const (
 	replicaSlot
 	replicaFence
 	replicaTorn
+	replicaRetired
 )
+
+// answers reports whether the store has said anything about the slot.
+func (r replica) answers() bool { return r != replicaUnknown && r != replicaRetired }
 
 // judgeTries bounds how often one slot is read again because its writer created the slot
 // between the read and the fence.
@@ -46,6 +50,7 @@ type JudgeSlot struct {
 	store    uint8 // the store that gets the fence, if it called the slot absent
 	tries    uint8
 	proven   bool // the slot is adopted without a replica
+	silent   bool // no store has answered for the slot
 
 	Fate Fate
 }
@@ -80,6 +85,7 @@ func (j *JudgeSlot) Step(t core.Turn, e *core.Env, c *Chain, slot uint64, confir
 				return false
 			}
 			j.reads, j.store, j.step = core.Group[core.Call]{}, 0, judgeChooseFate
+			j.silent = !slices.ContainsFunc(j.replicas.All(), replica.answers)
 			if !slices.Contains(j.replicas.All(), replicaSlot) {
 				j.step = judgeLookBeyond
 			}
@@ -138,7 +144,7 @@ func (j *JudgeSlot) Step(t core.Turn, e *core.Env, c *Chain, slot uint64, confir
 }
 
 func (j *JudgeSlot) end(fate Fate) bool {
-	*j = JudgeSlot{step: judgeDone, Fate: fate}
+	*j = JudgeSlot{step: judgeDone, silent: j.silent, Fate: fate}
 	return true
 }
 
@@ -155,6 +161,8 @@ func fateOf(replicas []replica) (fate Fate, fence bool) {
 		return FateUnknown, true
 	case has(replicaUnknown):
 		return FateUnknown, false
+	case !has(replicaTorn): // Every store is retired, so no star can commit the slot any more.
+		return FateDead, false
 	}
 	return FateTorn, false
 }
@@ -168,6 +176,9 @@ func judgeReplica(re *core.Reply) replica {
 		return replicaTorn
 	case core.OK:
 	default:
+		if re.Retired() {
+			return replicaRetired
+		}
 		return replicaUnknown
 	}
 	tail, err := format.ParseTail(re.Val, re.Size)
@@ -233,7 +244,7 @@ func (w *sweepWindow) step(t core.Turn, e *core.Env, c *Chain, from, to uint64, 
 			case replicaUnknown:
 				w.unsure++
 				return true
-			case replicaAbsent, replicaFence:
+			case replicaAbsent, replicaFence, replicaRetired:
 				return true
 			case replicaSlot, replicaTorn:
 			}

@@ -143,6 +143,9 @@ func (p *Probe) takeFooter(t core.Turn, r *core.Reply, noFooter plan.Finding) pr
 		return p.end(t, plan.Gone)
 	case core.OutOfRange, core.Damaged:
 	default:
+		if r.Retired() { // Only an intent can name such a store, and no ref leads there.
+			return p.end(t, plan.Gone)
+		}
 		return p.end(t, plan.Failed)
 	}
 	if noFooter == plan.Torn {

@@ -52,6 +52,8 @@ type Settlement struct {
 	Why   string  // Broken: what an operator needs to know
 	// Missing means that slots below the cut are in no store, and that their batch marker says so.
 	Missing bool
+	// Silent means, with Again, that no store of the chain answers.
+	Silent bool
 }
 
 type settlementStep uint8
@@ -191,7 +193,7 @@ func (s *Settlement) Step(t core.Turn, e *core.Env, star string, epoch uint64, f
 				return core.Working
 			}
 			v := s.verdict
-			*s = Settlement{State: s.State, Cut: s.Cut, Purge: s.Purge, Why: s.Why, Missing: s.Missing}
+			*s = Settlement{State: s.State, Cut: s.Cut, Purge: s.Purge, Why: s.Why, Missing: s.Missing, Silent: s.Silent}
 			if v == core.Done {
 				s.step = settlementDone
 			}
@@ -296,6 +298,7 @@ func (s *Settlement) judged(fate Fate) settlementStep {
 	case FateTorn:
 		return s.fail(core.Broken, fmt.Sprintf("slot %d is torn, and no store of %v has it intact: look at what stands at its key", s.slot, s.chain.Const.Stores))
 	case FateUnknown:
+		s.Silent = s.judge.silent
 	}
 	return s.leave(core.Again)
 }

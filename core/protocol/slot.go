@@ -61,7 +61,7 @@ func (r *ReadSlot) Step(t core.Turn, _ *core.Env, stores []core.Store, key strin
 			case core.OutOfRange, core.Damaged:
 				r.step = slotReadTail
 			default:
-				r.step = r.miss(reply.Outcome)
+				r.step = r.pass(reply)
 			}
 		case slotReadTail:
 			reply, answered := r.call.Await(t, core.ReadTail(core.Obj{Store: stores[r.replica], Key: key}, format.TailRead))
@@ -69,7 +69,7 @@ func (r *ReadSlot) Step(t core.Turn, _ *core.Env, stores []core.Store, key strin
 				return core.Working
 			}
 			if reply.Outcome != core.OK {
-				r.step = r.miss(reply.Outcome)
+				r.step = r.pass(reply)
 				continue
 			}
 			tail, err := format.ParseTail(reply.Val, reply.Size)
@@ -100,6 +100,15 @@ func (r *ReadSlot) Step(t core.Turn, _ *core.Env, stores []core.Store, key strin
 			r.step = r.miss(outcome)
 		}
 	}
+}
+
+// pass goes on after a read that has failed. Nobody waits for a retired store: a slot that only it
+// may have is reported as missing, and a person decides.
+func (r *ReadSlot) pass(reply *core.Reply) slotStep {
+	if reply.Retired() {
+		return r.miss(core.Absent)
+	}
+	return r.miss(reply.Outcome)
 }
 
 // miss notes why a store has no slot, and goes on to the next store.

@@ -21,12 +21,13 @@ type Order struct {
 	Lost       []core.Store // stores that are gone for good; the restore waits for every other
 	AcceptLoss bool         // finish although Report.Losses is not empty
 	CheckOnly  bool         // end once a backup is found intact, before anything changes
+	Retired    []core.Store // stores that the cluster has given up before: their loss is no news
 }
 
 // reachable returns the stores that are not lost, each once.
 func (o *Order) reachable(stores ...core.Store) (left []core.Store) {
 	for _, s := range stores {
-		if !slices.Contains(o.Lost, s) && !slices.Contains(left, s) {
+		if !slices.Contains(o.Lost, s) && !slices.Contains(o.Retired, s) && !slices.Contains(left, s) {
 			left = append(left, s)
 		}
 	}
@@ -288,6 +289,9 @@ func (r *Restore) checkCluster(e *core.Env, o *Order) core.Verdict {
 		if !slices.Contains(o.all(e), store) {
 			return r.Report.refuse(fmt.Sprintf("the cluster also has the store %s: name it, or name it as lost", store))
 		}
+	}
+	if standard := o.standard(e); slices.Contains(o.Lost, m.Home()) && len(standard) > 0 {
+		r.found.cluster = m.WithHome(standard[0]).Encode()
 	}
 	return core.Done
 }

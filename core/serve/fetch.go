@@ -77,7 +77,7 @@ func (m *extentFetch) step(t core.Turn, x *Extent, until core.Ms, sink int) (rea
 		case core.Damaged, core.OutOfRange: // A fence, or torn bytes: the next replica has them.
 			m.damaged = true
 		default:
-			m.unsure = true
+			m.unsure = m.unsure || !reply.Retired()
 		}
 	}
 	switch {

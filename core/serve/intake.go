@@ -63,6 +63,8 @@ func (s *Star) place(t core.Turn, e *core.Env, r Request) bool {
 		s.closing, s.closeID = true, r.ID
 	case VerbRenew: // The next mint meets the registration that is gone.
 		s.right.lost = true
+	case VerbStores:
+		s.takeAnswering(t.Now, e, &r)
 	case VerbExpire:
 		s.expiries.wanted = true
 	case VerbOpen, VerbTakeOver:
@@ -91,6 +93,11 @@ func (s *Star) place(t core.Turn, e *core.Env, r Request) bool {
 		mayClaim := s.right.leaseless && (running || s.rolling)
 		if (mayClaim || s.streams.leadsAny(r.Chunks)) && (!running || s.pipeline.full() || !s.absorber.room(e)) {
 			return false
+		}
+		if running && len(s.chain.Const.Stores) < e.Dials.MinReplicas {
+			s.outbox.refuse(r, FewReplicas)
+			s.streams.endSessions(r.Chunks...)
+			return true
 		}
 		if mayClaim && !s.claimForAppend(r.Chunks) {
 			return false

@@ -48,7 +48,9 @@ func (r *replica) advance(t core.Turn, e *core.Env, s *pendingSlot, obj core.Obj
 			case core.Exists: // An earlier attempt has landed, or a fence.
 				r.step = replicaReadTail
 			case core.Unknown:
-				r.step = r.retry(replicaRest)
+				if r.step = r.retry(replicaRest); reply.Retired() {
+					r.step = replicaFailed
+				}
 			default: // The right had ended when the request arrived, or the store refuses the object.
 				r.step = replicaFailed
 			}

@@ -23,6 +23,9 @@ const (
 	VerbTakeOver Verb = 6
 	VerbExpire   Verb = 7 // act on the hints of delete-on-empty. There is no answer
 	VerbTails    Verb = 8 // a VerbTail for each of Request.Tails: they share one read of the chain's head
+	// VerbStores says that of the star's class only Request.Answering take writes. If its epoch is
+	// still Request.Epoch and a new one would have other stores, it rolls. There is no answer.
+	VerbStores Verb = 9
 )
 
 // AppendChunk is consecutive records of one stream: the bytes are the host's. A chunk is
@@ -76,8 +79,10 @@ type Request struct {
 	ID     uint64
 	Stream uint64        // VerbOpen, VerbTakeOver, VerbTail
 	Chunks []AppendChunk // VerbAppend: at least one; the host gathers many streams' into one slot
-	Epoch  uint64        // VerbTakeOver
+	Epoch  uint64        // VerbTakeOver, VerbStores
 	Tails  []TailRequest // VerbTails; immutable
+
+	Answering []core.Store // VerbStores; immutable
 }
 
 // TailRequest is one of the requests in a VerbTails. It has an answer of its own.
@@ -172,6 +177,8 @@ const (
 	Moved            // append: the next record gets another sequence number than was expected
 	Fenced           // append: the stream has another fencing token than was expected
 	Behind           // append: an earlier chunk of the same session was refused
+	// FewReplicas refuses an append: the star's chain has fewer stores than Dials.MinReplicas.
+	FewReplicas
 
 	reasons
 )
@@ -180,7 +187,7 @@ var reasonNames = [reasons]string{"none", "no such stream", "the stream is delet
 	"undecided", "the star is closing", "the star is busy", "damaged", "malformed", "the address is taken", "the name cannot be a key",
 	"the age policy is out of bounds", "beyond the end", "trimmed", "lost", "missing", "the plan has expired",
 	"the star was decommissioned: start it under another name", "the stream has moved on", "the stream has another fencing token",
-	"an earlier append of the session was refused"}
+	"an earlier append of the session was refused", "nothing was appended: fewer buckets take writes than the star's --min-replicas asks for"}
 
 func (r Reason) String() string {
 	if r < reasons {

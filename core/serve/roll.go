@@ -55,9 +55,14 @@ func (s *Star) giveUpEpoch(t, root core.Turn, e *core.Env) starStep {
 		if v == core.Working {
 			return starRollSettleEpoch
 		}
-		state, cut := r.settlement.State, r.settlement.Cut
+		state, cut, silent := r.settlement.State, r.settlement.Cut, r.settlement.Silent
 		r.settlement = protocol.Settlement{}
 		switch {
+		case v == core.Again && silent && s.right.leaseless && s.hasOtherStore(&r.old):
+			// Only the streams of the old epoch need its cut. Each waits for it at its next open.
+			s.abandon()
+			s.beginEpoch()
+			return starRun
 		case v == core.Again:
 			return s.restThen(starRollSettleEpoch)
 		case v == core.Broken:
@@ -77,7 +82,7 @@ func (s *Star) giveUpEpoch(t, root core.Turn, e *core.Env) starStep {
 		if !s.acknowledgeBelowCut(root, e) {
 			return starRollAcknowledge
 		}
-		if p.first < r.cut { // This slot is another's: nobody can say what became of the append, or of those after it.
+		if p.first < r.cut { // This slot is another's, or has too few replicas: nobody can say what became of the append, or of those after it.
 			s.failAppends()
 		}
 		for ; p.first < p.next; p.drop() {
@@ -118,7 +123,7 @@ func (s *Star) acknowledgeBelowCut(root core.Turn, e *core.Env) bool {
 		slot.deletions.find(t.Branch(branchLooks), e, slot.streams, false)
 		all = all && slot.deletions.known && slot.idle()
 	}
-	for all && p.first < r.cut && p.at(p.first).own(&r.old) {
+	for all && p.first < r.cut && p.at(p.first).own(&r.old) && p.at(p.first).standing(&r.old) >= e.Dials.MinReplicas {
 		s.answerFirst(root, &r.old, r.cut)
 	}
 	return all

@@ -205,6 +205,7 @@ func (s *Star) mintEpoch(t core.Turn, e *core.Env, then starStep) starStep {
 		return then
 	case mint.Lost: // Somebody else may lead the streams by now: begin anew.
 		s.abandon()
+		s.failures = failures{} // The first chain of a registration shows which stores the star has.
 		return starRegister
 	}
 	return s.restThen(s.step)

@@ -41,6 +41,12 @@ func (r Request) Encode() string {
 			w.Uint(tail.ID)
 			w.Uint(tail.Stream)
 		}
+	case VerbStores:
+		w.Uint(r.Epoch)
+		w.Uint(uint64(len(r.Answering)))
+		for _, store := range r.Answering {
+			w.Text(string(store))
+		}
 	}
 	return string(w)
 }
@@ -106,6 +112,10 @@ func DecodeRequest(s string) (Request, error) {
 		p.Need(len(r.Chunks) > 0 && len(r.Chunks) <= MaxChunks)
 	case VerbTails:
 		r.Tails = wire.List(&p, leastTail, func() TailRequest { return TailRequest{ID: p.Uint(), Stream: p.Uint()} })
+	case VerbStores:
+		r.Epoch = p.Uint()
+		r.Answering = wire.List(&p, 1, func() core.Store { return core.Store(p.Text()) })
+		p.Need(len(r.Answering) > 0)
 	case VerbClose, VerbRenew, VerbExpire:
 	default:
 		p.Need(false)

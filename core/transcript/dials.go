@@ -18,12 +18,13 @@ var ErrDials = errors.New("recorded by a build that has other dials")
 // in that order: a build with others must not take one for another.
 var dialNames = hashDialNames(allDials)
 
-// A journal of format 1 has only the first dials. The others are zero, which turns them off.
-const format1Dials = 49
+// A journal of an earlier release has only the first dials. The others are zero, which turns them off.
+const format1Dials, format2Dials = 49, 59
 
 var (
 	allDials         = reflect.TypeFor[core.Dials]().NumField()
 	format1DialNames = hashDialNames(format1Dials)
+	format2DialNames = hashDialNames(format2Dials)
 )
 
 func hashDialNames(fields int) uint64 {
@@ -59,12 +60,16 @@ func (w *writer) dials(d *core.Dials) {
 // dials reports whether the dials have the names that this build's have.
 func (p *reader) dials(d *core.Dials) (known bool) {
 	names, in := p.Uint(), reader{wire.Reader{Rest: p.Text()}}
-	if p.Bad || names != dialNames && names != format1DialNames {
-		return false
-	}
 	fields := allDials
-	if names == format1DialNames {
+	switch {
+	case p.Bad:
+		return false
+	case names == format1DialNames:
 		fields = format1Dials
+	case names == format2DialNames:
+		fields = format2Dials
+	case names != dialNames:
+		return false
 	}
 	eachDial(d, fields, func(v reflect.Value) { v.SetInt(in.Int()) })
 	p.Need(in.Whole())

@@ -39,6 +39,9 @@ const defaultCache = 256 << 20
 // StartAuditor starts an auditor. It runs until Close or Kill, or its machine
 // breaks a contract; Done says so.
 func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
+	if err := c.CheckHome(); err != nil {
+		return nil, fmt.Errorf("start an auditor: %w", err)
+	}
 	if cfg.ID == "" {
 		return nil, errors.New("start an auditor: it has no name")
 	}

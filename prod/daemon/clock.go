@@ -25,6 +25,9 @@ func (c *Cluster) guardedByClock(meta exec.Metastore) (map[core.Store]exec.Objec
 	}
 	all := make(map[core.Store]exec.ObjectStore, len(c.objects))
 	for name, s := range c.objects {
+		if home := c.Stores.Home(core.Standard); name != home {
+			s = &slotKeeper{ObjectStore: s, home: home, ask: c.objects[home]}
+		}
 		all[name] = &guardedStore{ObjectStore: s, clockGuard: h}
 	}
 	return all, &guardedMetastore{Metastore: meta, clockGuard: h}

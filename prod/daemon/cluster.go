@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -84,6 +85,9 @@ type Cluster struct {
 	gate     *gate.Gate // nil for whoever only looks, or restores
 	unprobed bool       // the stores are not asked what they can do
 
+	latest       atomic.Pointer[format.Membership] // as it was read last; nil: as at the start
+	replications replications
+
 	incidents exec.Incidents // of all that runs in this process
 	auditing  auditing
 	running   running
@@ -126,6 +130,7 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 	cl.background.Go(cl.watchOutages)
 	if !c.Looks {
 		cl.watchSpace(c.EtcdQuota)
+		cl.background.Go(cl.watchRetirements)
 	}
 	return cl, nil
 }
@@ -307,7 +312,7 @@ func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog
 	if tally == nil {
 		tally = &Tally{}
 	}
-	o := exec.Options{Dials: c.Dials, Meta: pressure.Metastore{Metastore: meta, Gauge: &c.pressure}, Space: c.pressure.Space, Stores: c.objects, Now: c.now, OnNote: countAndLog(tally, log), OnAnswer: tally.measures.answered, Log: log, Incidents: &c.incidents}
+	o := exec.Options{Dials: c.Dials, Meta: pressure.Metastore{Metastore: meta, Gauge: &c.pressure}, Space: c.pressure.Space, Stores: c.objects, Retired: c.isRetired, Now: c.now, OnNote: countAndLog(tally, log), OnAnswer: tally.measures.answered, Log: log, Incidents: &c.incidents}
 	if c.gate != nil {
 		o.Interceptor = c.gate
 	}

@@ -42,8 +42,8 @@ func (c *Cluster) ReadMembership(ctx context.Context) (format.Membership, core.V
 	return m, at, errors.Join(err, meta.Close(ctx))
 }
 
-// WatchFormat returns an ErrUnknownFormat once the cluster has a format of a later release: the
-// process must stop then. It returns nil when the cluster is closed.
+// WatchFormat returns an ErrUnknownFormat once the cluster has a format of a later release, and
+// another error once it has another home: the process must stop then. It returns nil when the cluster is closed.
 func (c *Cluster) WatchFormat() error {
 	every := time.Duration(c.Dials.SessionTTL) * time.Millisecond
 	for {
@@ -53,10 +53,13 @@ func (c *Cluster) WatchFormat() error {
 		case <-time.After(every):
 		}
 		ctx, cancel := context.WithTimeout(c.life, every)
-		_, _, err := c.ReadMembership(ctx)
+		m, _, err := c.ReadMembership(ctx)
 		cancel()
 		if errors.Is(err, ErrUnknownFormat) {
 			return err
+		}
+		if err == nil && m.Home() != c.identity.Home() {
+			return fmt.Errorf("the home of settled objects is bucket %s now: start the process with it as the first --standard-bucket", m.Home())
 		}
 	}
 }

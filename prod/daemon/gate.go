@@ -29,7 +29,7 @@ var (
 func (c *Cluster) openGate(ctx context.Context) (err error) {
 	c.gate, err = gate.Open(ctx, gate.Config{
 		Env:       core.Env{Dials: c.Dials, Stores: c.Stores, Generation: c.Generation},
-		ClusterID: c.identity.ID, Meta: c.meta, Stores: c.objects, Now: c.now, Log: c.Log, Incidents: &c.incidents,
+		ClusterID: c.identity.ID, Meta: c.meta, Stores: c.objects, Retired: c.isRetired, Now: c.now, Log: c.Log, Incidents: &c.incidents,
 		Running: c.running.describe,
 	})
 	if err == nil && c.looks {

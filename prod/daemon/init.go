@@ -132,8 +132,16 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 	if m.ID != "" && i.Name != "" && i.Name != m.Name {
 		return m, fmt.Errorf("etcd's prefix is that of %s: give its name, or none, to add buckets to it, or choose another --etcd-prefix for %q", m.Cluster, i.Name)
 	}
+	if standard := withoutRetired(m, i.Buckets[core.Standard]); slices.Contains(standard, string(m.Home())) { // Without the home, Init adds the successor of one that is lost.
+		if err := checkHome(m, core.Store(standard[0])); err != nil {
+			return m, err
+		}
+	}
 	var fresh []*s3store.Store
 	for _, b := range i.buckets() {
+		if m.IsRetired(core.Store(b.Name)) {
+			continue
+		}
 		s, err := i.endpoint.Store(core.Store(b.Name), b)
 		if err != nil {
 			return m, err

@@ -87,6 +87,9 @@ func Metrics(t *Tally, cl *Cluster) (http.Handler, error) {
 		if err := outageMetrics(m, cl); err != nil {
 			return nil, err
 		}
+		if err := replicaMetrics(m, cl); err != nil {
+			return nil, err
+		}
 		if err := backupMetrics(m, cl); err != nil {
 			return nil, fmt.Errorf("make the metrics of backups: %w", err)
 		}

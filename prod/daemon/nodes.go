@@ -26,6 +26,12 @@ type Node struct {
 	Unsettled int      `json:"unsettled"` // not settled, the open ones included
 	ToAbsorb  uint64   `json:"to_absorb"` // slots below a published cut that are not absorbed
 	ToTrim    uint64   `json:"to_trim"`   // slots that are absorbed and not deleted yet
+	// Of a star that is alive: the buckets in use that its open chain writes to, and how many those
+	// are when all answer.
+	Replicas           []core.Store `json:"replicas,omitempty"`
+	ConfiguredReplicas int          `json:"configured_replicas,omitempty"`
+
+	registered int64 // the revision of a star's registration
 }
 
 // Nodes lists the auditors that are alive, and every star that is alive, has a
@@ -33,7 +39,8 @@ type Node struct {
 func (c *Cluster) Nodes(ctx context.Context) ([]Node, error) {
 	f := nodeFold{stars: map[string]*Node{}}
 	var rev int64
-	for _, r := range []func() (from, end string){keys.StarsRange, keys.AuditorsRange, keys.DecommissionsRange, keys.MintsRange, keys.ChainsRange} {
+	cluster := func() (from, end string) { return keys.ClusterKey, keys.ClusterKey + "\x00" }
+	for _, r := range []func() (from, end string){cluster, keys.StarsRange, keys.AuditorsRange, keys.DecommissionsRange, keys.MintsRange, keys.ChainsRange} {
 		from, end := r()
 		var err error
 		if rev, err = c.Rows(ctx, rev, from, end, f.takeRow); err != nil {
@@ -48,6 +55,7 @@ func (c *Cluster) Nodes(ctx context.Context) ([]Node, error) {
 type nodeFold struct {
 	stars      map[string]*Node
 	auditors   []Node
+	cluster    format.Membership
 	checkpoint uint64 // of the chain whose head was read last: the chain's trim row comes next
 }
 
@@ -62,7 +70,9 @@ func (f *nodeFold) star(name string) *Node {
 func (f *nodeFold) takeRow(r core.Row) error {
 	if name, err := keys.ParseStar(r.Key); err == nil {
 		n := f.star(name)
-		n.Alive, n.State = true, "alive"
+		n.Alive, n.State, n.registered = true, "alive", r.Rev
+	} else if r.Key == keys.ClusterKey {
+		f.cluster, _ = format.DecodeMembership(r.Val)
 	} else if name, err := keys.ParseAuditor(r.Key); err == nil {
 		f.auditors = append(f.auditors, Node{Name: name, Kind: "auditor", State: "alive", Alive: true})
 	} else if name, err := keys.ParseDecommission(r.Key); err == nil {
@@ -74,6 +84,7 @@ func (f *nodeFold) takeRow(r core.Row) error {
 		n.Classes = append(n.Classes, class.String())
 	} else if name, _, part, err := keys.ParseChain(r.Key); err == nil {
 		f.chain(f.star(name), part, r.Val)
+		f.replicas(f.star(name), part, r)
 	}
 	return nil
 }
@@ -109,6 +120,18 @@ func (f *nodeFold) chain(n *Node, part, val string) {
 		if t, err := format.DecodeChainTrim(val); err == nil && f.checkpoint > t.Trimmed {
 			n.ToTrim += f.checkpoint - t.Trimmed
 		}
+	}
+}
+
+// replicas takes the constants of the chains that a star has begun since it registered. The first of
+// them has all the star's stores, and the last is open.
+func (f *nodeFold) replicas(n *Node, part string, r core.Row) {
+	if part != keys.PartConst || !n.Alive || r.Rev < n.registered {
+		return
+	}
+	if c, err := format.DecodeChainConst(r.Val); err == nil {
+		n.Replicas = slices.DeleteFunc(c.Stores, f.cluster.IsRetired)
+		n.ConfiguredReplicas = max(n.ConfiguredReplicas, len(n.Replicas))
 	}
 }
 

@@ -152,6 +152,7 @@ func (r *Restored) configure(ctx context.Context, c *Config, o *RestoreOptions) 
 	if err != nil {
 		return nil, err
 	}
+	o.Lost, o.Retired = slices.DeleteFunc(slices.Clone(o.Lost), m.IsRetired), m.Retired
 	for class, stores := range manifest.Stores.ByClass {
 		for _, store := range stores {
 			if !isLost(string(store)) {
@@ -163,14 +164,18 @@ func (r *Restored) configure(ctx context.Context, c *Config, o *RestoreOptions) 
 				r.Buckets[class] = append(r.Buckets[class], named)
 			}
 		}
+		r.Buckets[class] = withoutRetired(m, r.Buckets[class])
+	}
+	if home := string(m.Home()); slices.Contains(r.Buckets[core.Standard], home) { // An auditor of an earlier release may have had another first.
+		r.Buckets[core.Standard] = append([]string{home}, slices.DeleteFunc(r.Buckets[core.Standard], func(b string) bool { return b == home })...)
 	}
 	c.Buckets, c.Dials = r.Buckets, agreedDials(m.Agreement, c.Dials)
-	if home := manifest.Stores.Home(core.Standard); isLost(string(home)) {
+	if home := m.Home(); isLost(string(home)) {
 		if losses = []string{fmt.Sprintf("bucket %s held all settled objects, whose records are lost with it", home)}; !o.AcceptLoss {
 			return nil, errors.New(losses[0] + ": bring it back, or give --accept-loss")
 		}
 	}
-	return losses, r.checkMembership(m, o.Lost)
+	return losses, r.checkMembership(m, slices.Concat(o.Lost, o.Retired))
 }
 
 // checkMembership refuses early what the restore would refuse after it has ended the old processes.

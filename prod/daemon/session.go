@@ -37,6 +37,9 @@ type Session struct {
 
 // NewSession makes a session.
 func (c *Cluster) NewSession(tally *Tally) (*Session, error) {
+	if err := c.CheckHome(); err != nil {
+		return nil, err
+	}
 	s := &Session{c: c, sinks: &sinks{got: map[int][]byte{}}}
 	s.life, s.end = context.WithCancel(context.Background())
 	memory := cmp.Or(c.Memory, &Memory{}) // OpenMetastore sets none.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/core/transcript"
@@ -61,6 +62,12 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	if err := keys.CheckStar(cfg.ID); err != nil {
 		return nil, fmt.Errorf("start a star: %w", err)
 	}
+	if err := c.CheckHome(); err != nil {
+		return nil, fmt.Errorf("start star %s: %w", cfg.ID, err)
+	}
+	if most := min(len(c.Stores.ByClass[cfg.Class]), format.MaxStores); c.Dials.MinReplicas > most {
+		return nil, fmt.Errorf("start star %s: --min-replicas is %d, and its chains can have %d: give more buckets of class %s, or a lower number", cfg.ID, c.Dials.MinReplicas, most, cfg.Class)
+	}
 	log := c.Log.With("star", cfg.ID)
 	s := &Star{id: cfg.ID, log: log, done: make(chan struct{}), waiting: map[uint64]chan serve.Answer{}}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
@@ -81,10 +88,16 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	go s.tails.Run(s.ctx, s.sendTails)
 	s.polls.Go(func() { s.keepRegistered(time.Duration(ttl) * time.Millisecond / 3) })
 	s.polls.Go(s.pollEmptyHints)
+	replicas := &replication{c: c, star: s, class: cfg.Class}
+	s.polls.Go(replicas.keep)
 	go s.runMachine(func() error {
 		s.enableNotices() // If this fails, the star takes leases until keepRegistered succeeds.
 		m := &serve.Star{Name: cfg.ID, Class: cfg.Class, URL: cfg.URL}
-		return c.runMachine(s.ctx, s.host, transcript.Begin{Role: transcript.Star, Name: m.Name, Class: m.Class, URL: m.URL}, m, func(t core.Turn) bool { return m.Step(t, &s.host.env) })
+		return c.runMachine(s.ctx, s.host, transcript.Begin{Role: transcript.Star, Name: m.Name, Class: m.Class, URL: m.URL}, m, func(t core.Turn) bool {
+			done := m.Step(t, &s.host.env)
+			replicas.note(m.Chain())
+			return done
+		})
 	})
 	return s, nil
 }

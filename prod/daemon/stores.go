@@ -26,6 +26,9 @@ func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
 	if err := c.connectCaches(from); err != nil {
 		return err
 	}
+	if err := c.dropRetired(from); err != nil {
+		return err
+	}
 	for class, buckets := range from.Buckets {
 		if len(buckets) == 0 {
 			return fmt.Errorf("no bucket for class %s: give it at least one", core.Class(class))

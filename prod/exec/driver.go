@@ -227,6 +227,8 @@ func (d *Driver) Do(ctx context.Context, op core.Op) core.Reply {
 // wg and ends soon after ctx.
 func (d *Driver) startOp(ctx context.Context, op core.Op, wg *sync.WaitGroup, answer func(core.Reply)) {
 	switch intercepted := d.options.Interceptor != nil; {
+	case op.Store != "" && d.options.Retired(op.Store):
+		wg.Go(func() { answer(core.RetiredReply(&op)) })
 	case op.Kind == core.KGet:
 		request := keyRequest{ctx: ctx, key: op.Key, answer: answer}
 		if intercepted {

@@ -152,6 +152,14 @@ func (i *Incidents) answer(log *slog.Logger, what string) {
 	}
 }
 
+// Forget ends the outages of a store that is retired.
+func (i *Incidents) Forget(store core.Store) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	delete(i.all, string(store))
+	delete(i.all, WritesTo(string(store)))
+}
+
 // Away lists what is away now.
 func (i *Incidents) Away() (all []string) {
 	i.mu.Lock()

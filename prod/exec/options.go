@@ -26,6 +26,9 @@ type Options struct {
 	ScanAt func(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error)
 	// Interceptor sees every operation and its reply; nil is none.
 	Interceptor Interceptor
+	// Retired reports whether an operator has retired a store, which need not be among Stores. Its
+	// operations get core.RetiredReply. It must not block; nil: none is.
+	Retired func(core.Store) bool
 	// Blobs gives the chunk bytes that clients append, Sinks takes the bytes that they
 	// read. A process that takes no records or serves no reads needs none.
 	Blobs Blobs
@@ -104,6 +107,9 @@ func (o *Options) checkAndFillDefaults() error {
 	}
 	if o.Now == nil {
 		o.Now = func() core.Ms { return core.Ms(time.Now().UnixMilli()) }
+	}
+	if o.Retired == nil {
+		o.Retired = func(core.Store) bool { return false }
 	}
 	if o.Tries <= 0 {
 		o.Tries = 4

@@ -111,7 +111,7 @@ func (r *replicaReader) openAnyReplica() error {
 // openPlace tries one place. An error ends the search for all places.
 func (r *replicaReader) openPlace(o core.Obj) (opened bool, _ error) {
 	store, ok := r.driver.stores[o.Store]
-	if !ok {
+	if !ok || r.driver.options.Retired(o.Store) {
 		r.tryNextPlace(fmt.Errorf("the process has no store %s", o.Store))
 		return false, nil
 	}
@@ -177,7 +177,7 @@ func (d *Driver) wholeObject(ctx context.Context, o core.Obj) ([]byte, bool) {
 // When the request fails, the caller reads the bytes directly.
 func (d *Driver) fetchWholeObject(o core.Obj, reserve func(int64) bool) ([]byte, bool) {
 	store, ok := d.stores[o.Store]
-	if !ok || store.fetches.enter(d.ctx) != nil {
+	if !ok || d.options.Retired(o.Store) || store.fetches.enter(d.ctx) != nil {
 		return nil, false
 	}
 	defer store.fetches.leave()

@@ -12,6 +12,7 @@ var needs = [...][]string{format.Format2: needFormat2, format.Format3: needForma
 
 var needFormat3 = []string{
 	"keeping older releases out",
+	"retiring a bucket",
 }
 
 const needBackups = "backups of etcd"

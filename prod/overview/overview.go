@@ -82,6 +82,8 @@ type Store struct {
 	Answers bool    `json:"answers"` // it answers, and is the cluster's
 	Took    core.Ms `json:"took_ms"`
 	Problem string  `json:"problem,omitempty"`
+	Home    bool    `json:"home,omitempty"`    // of settled objects
+	Retired bool    `json:"retired,omitempty"` // it is not asked
 }
 
 // storeWithin bounds the look at a store.
@@ -92,10 +94,16 @@ func (o *Overview) lookAtStores(ctx context.Context) []Store {
 	if errors.Is(o.noStores, ErrNotWanted) {
 		return nil
 	}
+	m, _, err := o.ReadMembership(ctx) // A console outlives a retirement.
+	if err != nil {
+		m = o.Identity()
+	}
 	all := make([]Store, len(o.Identity().Stores))
 	var looks sync.WaitGroup
 	for i, name := range o.Identity().Stores {
-		all[i].Name = string(name)
+		if all[i] = (Store{Name: string(name), Home: name == m.Home(), Retired: m.IsRetired(name)}); all[i].Retired {
+			continue
+		}
 		if o.noStores != nil {
 			all[i].Problem = fmt.Sprintf("not asked: %v", o.noStores)
 			continue

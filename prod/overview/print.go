@@ -106,11 +106,7 @@ func memberLine(m *etcdmeta.Member) string {
 func (s *Status) printParts(w io.Writer) {
 	_, _ = fmt.Fprintf(w, "format\t%s\nbackups\t%s\n", s.formatLine(), s.backupLine()) // The caller's Flush reports errors.
 	for i, x := range s.Stores {
-		state := "answers, and is the cluster's"
-		if !x.Answers {
-			state = "NOT USABLE"
-		}
-		fmt.Fprintf(w, "%s\t%s  %s\n", head(i, "stores"), x.Name, state)
+		fmt.Fprintf(w, "%s\t%s  %s\n", head(i, "stores"), x.Name, x.State())
 	}
 	for _, class := range s.UnservedClasses {
 		_, _ = fmt.Fprintf(w, "classes\tno %s star runs: the other stars serve streams of that class\n", class)
@@ -143,10 +139,28 @@ func starLine(n *daemon.Node) string {
 	if len(n.Classes) > 0 {
 		line += ", " + strings.Join(n.Classes, " and ")
 	}
+	if n.ConfiguredReplicas > 1 {
+		line += ", " + replicasOf(n)
+	}
 	if !n.Alive && n.Unsettled > 0 {
 		line += fmt.Sprintf(". Other stars lead its streams, and the settle duty ends %s of it. Start it again, or: nova node decommission --star %s", count(int64(n.Unsettled), "chain", "chains"), n.Name)
 	}
 	return line
+}
+
+func replicasOf(n *daemon.Node) string {
+	return fmt.Sprintf("%d of %d replicas", len(n.Replicas), n.ConfiguredReplicas)
+}
+
+// State says in a few words whether the store can be used.
+func (s *Store) State() string {
+	switch {
+	case s.Retired:
+		return "retired"
+	case !s.Answers:
+		return "NOT USABLE"
+	}
+	return "answers, and is the cluster's"
 }
 
 func shards(held []int) string {

@@ -178,8 +178,13 @@ func (s *Status) judge() {
 	}
 	s.Reasons = append(s.Reasons, s.Usage.problems()...)
 	for i := range s.Stores {
-		if x := &s.Stores[i]; !x.Answers {
+		if x := &s.Stores[i]; !x.Answers && !x.Retired {
 			look("store %s: %s", x.Name, x.Problem)
+		}
+	}
+	for i := range s.Stars {
+		if n := &s.Stars[i]; len(n.Replicas) < n.ConfiguredReplicas {
+			look("star %s writes %s. It takes a bucket back once that accepts writes; for one that is lost: nova bucket retire", n.Name, replicasOf(n))
 		}
 	}
 	if s.Auditors == nil && !s.unread("stars and auditors") {

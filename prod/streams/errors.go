@@ -30,6 +30,8 @@ var codes = map[serve.Reason]s2.Code{
 	serve.BadName:   s2.CodeInvalid,
 	serve.BadPolicy: s2.CodeInvalid,
 	serve.Malformed: s2.CodeInvalid,
+
+	serve.FewReplicas: s2.CodeUnavailable,
 }
 
 // unopened is the error of a stream that no star has opened in time. Nothing was appended to it,

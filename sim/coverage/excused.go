@@ -25,6 +25,8 @@ var KindExcuses = map[string]string{
 	"note publish-truncated": "rare: a lost race against a shorter window; scenarios/golden/crash-03 holds it",
 }
 
+const misplaced = "no run has a process with another home; host seeds do, and core/admin.TestRepairSurvivesEveryCut"
+
 // CrashPointExcuses lists the crash points at which no run need be cut, each with the reason. A
 // name without a role ("…@gc") is a boundary, and stands for all of its crash points. A test
 // fails if a run passes one of them all the same, or if a reason names a test that does not
@@ -40,6 +42,25 @@ var CrashPointExcuses = map[string]string{
 
 	"serve.walkScanTokens:scan":  "runs have no access tokens; the bounded model token-again, and core/serve.TestSweepTokens",
 	"serve.walkDeleteTokens:txn": "runs have no access tokens; the bounded model token-again, and core/serve.TestSweepTokens",
+
+	"admin.repairListObjects:list":               misplaced,
+	"admin.moveReadIntent:get":                   misplaced,
+	"admin.moveReadCondemned:get":                misplaced,
+	"admin.moveReadTrailer:read-tail":            misplaced,
+	"admin.moveReadFooter:read-range":            misplaced,
+	"admin.moveCreateCopy:create":                misplaced,
+	"admin.moveCheckTail:read-tail":              misplaced,
+	"admin.moveCheckChunks:fetch":                misplaced,
+	"admin.moveReadRef:scan":                     misplaced,
+	"admin.moveReadRestores:scan":                misplaced,
+	"admin.moveArmReap:txn":                      misplaced,
+	"admin.moveDeleteSource:delete":              misplaced,
+	"protocol.probeReadWindow:read-range@repair": misplaced,
+	"protocol.probeReadTail:read-tail@repair":    misplaced,
+	"protocol.probeReadFooter:read-range@repair": misplaced,
+	"protocol.probeReadStreams:get@repair":       misplaced,
+	"protocol.probeFindRefs:scan@repair":         misplaced,
+	"protocol.probeFindEntry:scan@repair":        misplaced,
 
 	// Machines that a duty has, and steps of them that it cannot come to.
 	"duty.farDateAnew:txn@gc":                         ordered + "nothing is dated again",

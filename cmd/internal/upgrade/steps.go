@@ -76,7 +76,7 @@ func (r *run) changeCluster(ctx context.Context, change func(*format.Membership)
 		if err != nil {
 			return err
 		}
-		if len(m.Stores) != len(r.stores) {
+		if len(m.Stores) != len(r.cluster.Identity().Stores) {
 			return errors.New("a bucket was added to the cluster meanwhile")
 		}
 		change(&m)

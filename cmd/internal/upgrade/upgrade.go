@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
@@ -22,6 +23,8 @@ type Options struct {
 	Name string
 	// AcceptLost lets the migration from format 0 give up records that cannot be read.
 	AcceptLost bool
+	// LostBuckets are gone for good, and are not marked. Only format 3 can retire them.
+	LostBuckets []string
 	// Sync makes objects durable before the migration deletes their sources; nil: the store does.
 	Sync func()
 	// Report takes a line for the operator before each step.
@@ -60,6 +63,9 @@ var steps = []struct {
 // Run upgrades a cluster while it serves. It may be interrupted anywhere, and finishes when it is
 // run again.
 func Run(ctx context.Context, c daemon.Config, o Options) (err error) {
+	for class, names := range c.Buckets {
+		c.Buckets[class] = slices.DeleteFunc(slices.Clone(names), func(b string) bool { return slices.Contains(o.LostBuckets, b) })
+	}
 	r := &run{Options: o, config: c}
 	if r.cluster, err = daemon.Open(ctx, c); errors.Is(err, daemon.ErrFormat0) {
 		r.cluster, err = r.openFormat0(ctx)
@@ -78,6 +84,9 @@ func Run(ctx context.Context, c daemon.Config, o Options) (err error) {
 	}
 	defer endpoint.Close()
 	for _, name := range r.cluster.Identity().Stores {
+		if r.cluster.Identity().IsRetired(name) || slices.Contains(o.LostBuckets, string(name)) {
+			continue
+		}
 		s, err := endpoint.Store(name, c.Bucket(name))
 		if err != nil {
 			return err

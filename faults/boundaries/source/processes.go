@@ -29,6 +29,7 @@ var otherMachines = map[string][]string{
 	"backup":       {"backup.Keeper"},
 	"restore":      {"restore.Restore"},
 	"sweep":        {"restore.Sweep"},
+	"repair":       {"admin.Repair"},
 	"accept":       {"admin.AcceptLoss"},
 }
 

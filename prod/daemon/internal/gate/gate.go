@@ -29,6 +29,7 @@ type Config struct {
 	ClusterID string
 	Meta      exec.Database
 	Stores    map[core.Store]exec.ObjectStore
+	Retired   func(core.Store) bool // see exec.Options
 	Now       func() core.Ms
 	Log       *slog.Logger
 	Incidents *exec.Incidents
@@ -116,7 +117,7 @@ func (g *Gate) newDriver(forChecks bool) (*exec.Driver, error) {
 		return nil, err
 	}
 	s.forChecks = forChecks
-	return exec.New(exec.Options{Dials: g.Env.Dials, Meta: s, Stores: g.Stores, Now: g.Now, Log: g.Log, Incidents: g.Incidents})
+	return exec.New(exec.Options{Dials: g.Env.Dials, Meta: s, Stores: g.Stores, Retired: g.Retired, Now: g.Now, Log: g.Log, Incidents: g.Incidents})
 }
 
 // Close lets the log reach the slower stores, and ends the gate. No driver may use it any more.

@@ -1,0 +1,245 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"nova/internal/human"
+	"nova/prod/daemon"
+	"nova/prod/overview"
+)
+
+func newBucket() *cobra.Command {
+	c := &cobra.Command{
+		Use: "bucket", Short: "List the cluster's buckets, retire one, or move misplaced objects home", Args: args(cobra.NoArgs),
+		Long: `Slots are written to up to three buckets of a class. Settled objects are in one
+bucket alone, the home: the first --standard-bucket. nova init adds buckets.`,
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(newBucketList(), newBucketRetire(), newBucketRepair())
+	return c
+}
+
+func newBucketList() *cobra.Command {
+	var cl clusterFlags
+	var asJSON bool
+	c := &cobra.Command{
+		Use: "ls", Short: "List the buckets, and what the cluster has in each", Args: args(cobra.NoArgs),
+		Long: `Lists every bucket of the cluster, whatever the bucket flags say. CHAINS may still
+have slots in the bucket, and STARS write to it now. MISPLACED counts settled objects
+outside the home, which nobody can read: nova bucket repair moves them.`,
+		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			cfg, done, err := cl.overview(ctx, true)
+			if err != nil {
+				return usage(c, err)
+			}
+			defer done()
+			o, err := overview.Open(ctx, cfg)
+			if err != nil {
+				return err
+			}
+			defer o.Close()
+			switch all, err := o.Buckets(ctx); {
+			case err != nil:
+				return err
+			case asJSON:
+				return printJSON(c.OutOrStdout(), all)
+			default:
+				return printBuckets(c.OutOrStdout(), all)
+			}
+		}),
+	}
+	c.Flags().BoolVar(&asJSON, "json", false, "JSON instead of a table")
+	cl.register(c.Flags())
+	return c
+}
+
+func printBuckets(out io.Writer, all []overview.Bucket) error {
+	table, notes := "BUCKET\tHOME\tSTATE\tCHAINS\tMISPLACED\tSTARS\n", ""
+	for _, b := range all {
+		home, state, misplaced := "-", b.State(), "-"
+		if b.Home {
+			home = "yes"
+		} else if b.Answers {
+			misplaced = fmt.Sprint(b.Misplaced)
+		}
+		if b.Misplaced == overview.MostMisplaced {
+			misplaced += " or more"
+		}
+		if b.Problem != "" {
+			notes += "  ! " + human.EscapeLine(b.Name+": "+b.Problem) + "\n"
+		} else if b.Misplaced > 0 {
+			notes += "  ! " + human.EscapeLine(b.Name) + " has settled objects that nobody can read there: run nova bucket repair\n"
+		}
+		table += fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\n", human.EscapeLine(b.Name), home, state, b.Chains, misplaced, human.EscapeLine(cmp.Or(strings.Join(b.Stars, " "), "-")))
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	_, err := io.WriteString(w, table+notes)
+	return errors.Join(err, w.Flush())
+}
+
+func newBucketRetire() *cobra.Command {
+	var cl clusterFlags
+	var logs logFlags
+	var o daemon.RetireOptions
+	var asJSON bool
+	c := &cobra.Command{
+		Use: "retire BUCKET", Short: "Take a bucket out of use for good", Args: args(cobra.ExactArgs(1)),
+		Long: `Marks a bucket as retired, which cannot be undone. Within seconds no process sends
+it a request any more, and nothing waits for it: garbage goes from the other buckets,
+and chains settle. Nothing is deleted from the bucket. Flags may go on naming it.
+
+It is refused if the bucket still answers, or has the only copy of any records. It
+then says which records those are, and changes nothing.
+
+If the bucket is the home of settled objects, stop all stars and auditors first. The
+first other --standard-bucket becomes the home. It gets every settled object that a
+bucket still has, and new ones for the records that are still in a slot. Readers of
+the other records get an error that says they are lost. If you have a copy of the old
+home, put its data/ folder into the new one beforehand.`,
+		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
+			o.Bucket = given[0]
+			return cl.withConfig(ctx, c, &logs, func(cfg daemon.Config) error {
+				r, err := daemon.RetireBucket(ctx, cfg, o)
+				refused := errors.Is(err, daemon.ErrStillAnswers) || errors.Is(err, daemon.ErrOnlyCopies)
+				switch {
+				case err != nil && !refused:
+					return err
+				case asJSON:
+					return errors.Join(printJSON(c.OutOrStdout(), r), err)
+				}
+				_, unwritten := io.WriteString(c.OutOrStdout(), retirementText(&r))
+				return errors.Join(unwritten, err)
+			})
+		}),
+	}
+	f := c.Flags()
+	f.BoolVar(&o.Force, "force", false, "retire it although it still answers")
+	f.BoolVar(&o.AcceptLoss, "accept-loss", false, "retire it although it has the only copy of records")
+	f.BoolVar(&o.DryRun, "dry-run", false, "only say what would be lost")
+	f.BoolVar(&asJSON, "json", false, "one JSON object instead of text")
+	cl.register(f)
+	logs.register(f, "warn")
+	return c
+}
+
+func retirementText(r *daemon.Retirement) string {
+	var lines []string
+	for _, silent := range r.Silent {
+		lines = append(lines, fmt.Sprintf("bucket %s does not answer either: its copies do not count", silent))
+	}
+	lines = append(lines, lossLines(&r.Loss, r.Retired)...)
+	switch {
+	case !r.Retired:
+		lines = append(lines, "nothing was changed")
+	case r.NewHome != "":
+		lines = append(lines, fmt.Sprintf("bucket %s is retired, and %s is the home: start the stars and auditors", r.Bucket, r.NewHome))
+	default:
+		lines = append(lines, fmt.Sprintf("bucket %s is retired", r.Bucket))
+	}
+	if r.Retired && r.Loss.Any() {
+		lines = append(lines, "slots that were only there appear in nova lost ls once their rewrite is due: accept them there")
+	}
+	return escapedLines(lines)
+}
+
+// lossLines says what is lost, or would be.
+func lossLines(l *daemon.BucketLoss, done bool) (lines []string) {
+	lost, rebuilt := "would be lost", "would be rebuilt"
+	if done {
+		lost, rebuilt = "lost", "rebuilt"
+	}
+	listed := uint64(0)
+	for _, r := range l.Ranges {
+		lines = append(lines, fmt.Sprintf("%s: records %d to %d of stream %s/%s", lost, r.First, r.Last, r.Basin, r.Stream))
+		listed += r.Last - r.First + 1
+	}
+	if listed < l.Records {
+		lines = append(lines, fmt.Sprintf("%s: %d more records", lost, l.Records-listed))
+	}
+	for _, chain := range l.Chains {
+		lines = append(lines, fmt.Sprintf("%s: the last slots of chain %s, if any are not absorbed; their sequence numbers are given out again", lost, chain))
+	}
+	if l.Rebuilt > 0 {
+		lines = append(lines, fmt.Sprintf("%s from slots: %d records", rebuilt, l.Rebuilt))
+	}
+	if !l.Any() && !done {
+		lines = append(lines, "no record would be lost")
+	}
+	return lines
+}
+
+func escapedLines(lines []string) (text string) {
+	for _, line := range lines {
+		text += human.EscapeLine(line) + "\n"
+	}
+	return text
+}
+
+func newBucketRepair() *cobra.Command {
+	var cl clusterFlags
+	var logs logFlags
+	var o daemon.RepairOptions
+	var asJSON bool
+	c := &cobra.Command{
+		Use: "repair", Short: "Move settled objects that are in the wrong bucket into the home", Args: args(cobra.NoArgs),
+		Long: `An earlier release wrote settled objects to its first --standard-bucket, even if that
+was not the cluster's home. This command copies such objects into the home, reads each
+copy back against its checksums, and only then deletes the misplaced object. It may
+run beside stars and auditors, and again at any time. The exit code is 1 if an object
+could not be moved.
+
+--accept-loss is for the time after nova restore has replaced a lost home, before any
+star or auditor is started. It rebuilds from slots what it can of the settled objects
+that no bucket has, and marks their other records as lost.`,
+		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			return cl.withCluster(ctx, c, &logs, nil, func(on *cluster, _ *slog.Logger) error {
+				r, err := on.RepairBuckets(ctx, o)
+				switch {
+				case err != nil:
+					return fmt.Errorf("repair the buckets: %w", err)
+				case asJSON:
+					err = printJSON(c.OutOrStdout(), r)
+				default:
+					_, err = io.WriteString(c.OutOrStdout(), repairText(&r, o))
+				}
+				if err == nil && r.Left > 0 {
+					return exit(1)
+				}
+				return err
+			})
+		}),
+	}
+	f := c.Flags()
+	f.BoolVar(&o.DryRun, "dry-run", false, "only say what would be done")
+	f.BoolVar(&o.AcceptLoss, "accept-loss", false, "also give up the settled objects that no bucket has, keeping what slots still hold of them")
+	f.BoolVar(&asJSON, "json", false, "one JSON object instead of text")
+	cl.register(f)
+	logs.register(f, "warn")
+	return c
+}
+
+func repairText(r *daemon.Repaired, o daemon.RepairOptions) string {
+	lines := []string{fmt.Sprintf("found %d settled objects (%s) outside the home, and moved %d", r.Found, overview.Bytes(r.Bytes), r.Moved)}
+	if r.Watched > 0 {
+		lines = append(lines, fmt.Sprintf("%d have no ref, and are left to the orphan duty", r.Watched))
+	}
+	for _, left := range r.Named {
+		lines = append(lines, fmt.Sprintf("  ! %s/%s stays: %s", left.Store, left.Key, left.Why))
+	}
+	if n := r.Left - int64(len(r.Named)); n > 0 {
+		lines = append(lines, fmt.Sprintf("  ! and %d more", n))
+	}
+	if o.AcceptLoss {
+		lines = append(lines, lossLines(&r.Loss, !o.DryRun)...)
+	}
+	return escapedLines(lines)
+}

@@ -1,0 +1,184 @@
+package admin
+
+import (
+	"slices"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/internal/fanout"
+	"nova/core/keys"
+	"nova/core/plan"
+	"nova/core/protocol"
+)
+
+// move moves one object into the home.
+type move struct {
+	step    moveStep
+	calls   fanout.Calls
+	probe   protocol.Probe
+	window  format.FooterWindow
+	footer  format.Footer
+	checked int // chunks of the copy
+}
+
+type moveStep uint8
+
+const (
+	moveReadIntent moveStep = iota
+	moveReadCondemned
+	moveProbe
+	moveReadTrailer
+	moveReadFooter
+	moveCreateCopy
+	moveCheckTail
+	moveCheckChunks
+	moveReadRef
+	moveReadRestores
+	moveArmReap
+	moveDeleteSource
+	moveDone
+)
+
+// run reports whether the object is dealt with, and then enters it in the report.
+func (m *move) run(t core.Turn, e *core.Env, from core.Obj, keep bool, report *RepairReport) bool {
+	name, _ := keys.ParseSettled(from.Key) // takePage has parsed it.
+	home := core.Obj{Store: e.Stores.Home(core.Standard), Key: from.Key}
+	shard := keys.ShardOfObject(name.Derived().Key(), e.Dials.Shards)
+	for {
+		var r *core.Reply
+		v := core.Done
+		switch core.AtStep(&t, m.step) {
+		case moveReadIntent:
+			r, v = m.calls.One(t, func() core.Op { return core.Get(keys.DueOrphan(shard, name.Derived().Key())) })
+		case moveReadCondemned: // In this order: a condemned intent moves here.
+			r, v = m.calls.One(t, func() core.Op { return core.Get(keys.DueOrphan(shard, from.Key)) })
+		case moveProbe: // Under an intent a dead object may yet be committed, so no reap-check may judge it.
+			if !m.probe.Step(t, e, from, &name, format.FooterWindow{}) {
+				return false
+			}
+			switch m.probe.Found {
+			case plan.Stand, plan.GCWorthy, plan.Corrupted:
+				r = &core.Reply{}
+			case plan.Failed:
+				r = &core.Reply{Outcome: core.Unknown}
+			default:
+				report.Watched++
+				return true
+			}
+		case moveReadTrailer:
+			r, v = m.calls.One(t, func() core.Op { return core.ReadTail(from, format.TrailerSize) })
+		case moveReadFooter:
+			r, v = m.calls.One(t, func() core.Op { return core.ReadRange(from, m.window.Off, m.window.Len) })
+		case moveCreateCopy:
+			r, v = m.calls.One(t, func() core.Op { return core.Create(home, m.body(from), e.Dials.NotAfter(t.Now)) })
+		case moveCheckTail:
+			r, v = m.calls.One(t, func() core.Op { return core.ReadTail(home, int64(len(m.tail()))) })
+		case moveCheckChunks:
+			r, v = m.calls.One(t, func() core.Op { return m.fetchNext(home) })
+		case moveReadRef:
+			first, end := keys.RefRange(name.Stream, name.First)
+			r, v = m.calls.One(t, func() core.Op { return core.Scan(first, end, 1) })
+		case moveReadRestores:
+			first, end := keys.RestoredRange()
+			r, v = m.calls.One(t, func() core.Op { return core.Scan(first, end, 1) })
+		case moveArmReap: // Its last ref may have gone while it was misplaced.
+			r, v = m.calls.One(t, func() core.Op {
+				return core.Txn(plan.ArmReap(&e.Dials, from.Key, &format.Entry{Class: core.Standard, Footer: m.window}, t.Now))
+			})
+		case moveDeleteSource:
+			r, v = m.calls.One(t, func() core.Op { return core.Delete(from) })
+		case moveDone:
+			report.Moved++
+			return true
+		}
+		if v == core.Working {
+			return false
+		}
+		if why := m.judge(r); why != "" {
+			return report.leave(from, why)
+		}
+		if m.step = m.next(r, &name, e.Generation); keep && m.step == moveDeleteSource {
+			m.step = moveDone
+		}
+	}
+}
+
+// judge takes the reply of a step, and says why the object must stay, if it must.
+func (m *move) judge(r *core.Reply) (why string) {
+	damaged := r.Outcome == core.Damaged || r.Outcome == core.OutOfRange
+	var err error
+	switch ok := r.Outcome == core.OK; {
+	case ok && m.step == moveReadTrailer:
+		var tail format.Tail
+		tail, err = format.ParseTail(r.Val, r.Size)
+		m.window = tail.Window
+	case ok && m.step == moveReadFooter:
+		m.footer, err = format.DecodeFooter(r.Val)
+	case ok && m.step == moveCheckTail:
+		damaged = r.Val != m.tail()
+	case ok, damaged, m.step == moveCreateCopy, r.Outcome == core.Absent && m.step <= moveReadCondemned: // After a create, what stands decides.
+	default:
+		return "a request has failed: try again"
+	}
+	switch {
+	case err == nil && !damaged:
+		return ""
+	case m.step > moveCreateCopy:
+		return "the home has other bytes under its key"
+	}
+	return "it is damaged"
+}
+
+// next is the step after one that has succeeded.
+func (m *move) next(r *core.Reply, name *keys.Settled, generation uint32) moveStep {
+	switch {
+	case m.step <= moveReadCondemned && r.Outcome == core.OK:
+		return moveProbe
+	case m.step == moveReadCondemned:
+		return moveReadTrailer
+	case m.step == moveCheckTail || m.step == moveCheckChunks:
+		if m.checked < m.footer.Len() {
+			return moveCheckChunks
+		}
+		return moveReadRef
+	case m.step == moveReadRef && hasLoss(r.Rows, name), m.step == moveReadRestores && len(r.Rows) > 0 && name.Inc.Generation < generation:
+		return moveDeleteSource // It may be the only copy of records that no ref leads to: no reap-check may have it.
+	}
+	return m.step + 1
+}
+
+// hasLoss reports whether the ref of an object's first record says that this record is lost.
+func hasLoss(refs []core.Row, name *keys.Settled) bool {
+	return slices.ContainsFunc(refs, func(row core.Row) bool {
+		ref, _ := format.DecodeRef(row.Val) // The reap-check leaves an object alone whose ref is damaged.
+		return slices.ContainsFunc(ref.Entries, func(x format.Entry) bool { return x.Lost && x.First <= name.First && name.First < x.End() })
+	})
+}
+
+func (m *move) tail() string {
+	return string(m.footer) + format.EncodeTrailer(format.SettledObject, m.window, m.footer)
+}
+
+// body is the object once more. The host checks each chunk as it passes.
+func (m *move) body(from core.Obj) (body []core.Piece) {
+	for _, c := range m.footer.Chunks() {
+		body = append(body, core.Piece{Kind: core.Range, From: from, Off: c.Off, Len: c.Len, CRC: c.CRC})
+	}
+	return append(body, core.LiteralBody(m.tail())...)
+}
+
+// fetchBytes is how many bytes of a copy are checked at once, unless one chunk has more.
+const fetchBytes = 8 << 20
+
+// fetchNext reads the next chunks of the copy.
+func (m *move) fetchNext(home core.Obj) core.Op {
+	run := m.footer.Chunk(m.checked)
+	for m.checked++; m.checked < m.footer.Len(); m.checked++ {
+		c := m.footer.Chunk(m.checked)
+		if c.Off != run.Off+run.Len || run.Len+c.Len > fetchBytes {
+			break
+		}
+		run.CRC, run.Len = format.CombineCRC(run.CRC, c.CRC, c.Len), run.Len+c.Len
+	}
+	return core.Fetch(home, run.Off, run.Len, run.CRC, 0)
+}

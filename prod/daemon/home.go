@@ -1,0 +1,116 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/exec"
+)
+
+// ErrOtherHome is wrapped by the error of a process whose first standard bucket is not the
+// cluster's home. A catalog entry names no store, so nobody would find what that process writes.
+var ErrOtherHome = errors.New("give the home as the first --standard-bucket, even while it is down. " +
+	"If a process has run with another first bucket, run nova bucket repair. If the home is lost for good, see nova bucket retire --help")
+
+// CheckHome refuses a cluster that was opened with another home than its own. No star, auditor or
+// session starts on it. Backups may be taken all the same.
+func (c *Cluster) CheckHome() error {
+	if len(c.Stores.ByClass[core.Standard]) == 0 { // OpenMetastore opens no stores.
+		return nil
+	}
+	return checkHome(c.identity, c.Stores.Home(core.Standard))
+}
+
+func checkHome(m format.Membership, first core.Store) error {
+	if first != m.Home() {
+		return fmt.Errorf("%s keeps its settled objects in bucket %s, and this process would look for them in %s: %w", m.Cluster, m.Home(), first, ErrOtherHome)
+	}
+	return nil
+}
+
+func withoutRetired(m format.Membership, buckets []string) []string {
+	return slices.DeleteFunc(slices.Clone(buckets), func(b string) bool { return m.IsRetired(core.Store(b)) })
+}
+
+// dropRetired takes the retired buckets out of a configuration, which may go on naming them.
+func (c *Cluster) dropRetired(from *Config) error {
+	for class, given := range from.Buckets {
+		if from.Buckets[class] = withoutRetired(c.identity, given); len(given) > 0 && len(from.Buckets[class]) == 0 {
+			return fmt.Errorf("every bucket of class %s is retired (%s): give --%[1]s-bucket one that is in use; nova bucket ls lists them", core.Class(class), strings.Join(given, ", "))
+		}
+	}
+	return nil
+}
+
+// isRetired reports whether a store is retired, as far as the process knows.
+func (c *Cluster) isRetired(s core.Store) bool {
+	if m := c.latest.Load(); m != nil {
+		return m.IsRetired(s)
+	}
+	return c.identity.IsRetired(s)
+}
+
+// watchRetirements reads the cluster's row now and then, until the cluster is closed. Until a process
+// knows that a store is retired, it treats the store as before.
+func (c *Cluster) watchRetirements() {
+	every := min(time.Duration(c.Dials.SessionTTL)*time.Millisecond, outageWithin)
+	for {
+		select {
+		case <-c.life.Done():
+			return
+		case <-time.After(every):
+		}
+		ctx, cancel := context.WithTimeout(c.life, outageWithin)
+		r, err := c.checkedMeta().Rows(ctx, 0, keys.ClusterKey, keys.ClusterKey+"\x00", 1)
+		cancel()
+		if err != nil || len(r.Rows) == 0 {
+			continue
+		}
+		if m, err := format.DecodeMembership(r.Rows[0].Val); err == nil && m.ID == c.identity.ID {
+			c.noteRetired(m)
+		}
+	}
+}
+
+func (c *Cluster) noteRetired(m format.Membership) {
+	for _, store := range m.Retired {
+		if !c.isRetired(store) {
+			c.Log.Info("a bucket is retired, and gets no more requests", "store", string(store))
+		}
+		c.incidents.Forget(store)
+	}
+	c.latest.Store(&m)
+}
+
+// slotKeeper is another store than the home, as an auditor may use it: no slot is deleted from it
+// while the home does not answer. If the home is lost, those slots are the last copies of their records.
+type slotKeeper struct {
+	exec.ObjectStore
+	home core.Store
+	ask  exec.ObjectStore // the home
+}
+
+// Delete deletes, unless that would take a slot while the home does not answer.
+func (s *slotKeeper) Delete(ctx context.Context, objects []string) ([]core.Reply, error) {
+	if !slices.ContainsFunc(objects, func(key string) bool { return strings.HasPrefix(key, keys.SlotsPrefix) }) {
+		return s.ObjectStore.Delete(ctx, objects)
+	}
+	asking, cancel := context.WithTimeout(ctx, outageWithin)
+	defer cancel()
+	r, _ := s.ask.Do(asking, core.Stat(core.Obj{Store: s.home, Key: keys.GenerationKey}), nil) // It need not be there.
+	if _, definite := r.Found(); definite {
+		return s.ObjectStore.Delete(ctx, objects)
+	}
+	replies := make([]core.Reply, len(objects))
+	for i := range replies {
+		replies[i].Outcome = core.Refused
+	}
+	return replies, fmt.Errorf("%d deletes were not sent: slots stay while the home, bucket %s, does not answer", len(objects), s.home)
+}

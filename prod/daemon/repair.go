@@ -1,0 +1,192 @@
+package daemon
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/admin"
+	"nova/core/keys"
+	"nova/prod/daemon/internal/salvage"
+	"nova/prod/exec"
+	"nova/prod/s3store"
+)
+
+type (
+	// BucketLoss is what a cluster loses with a bucket.
+	BucketLoss = salvage.Loss
+	// LostRange is consecutive records of a BucketLoss.
+	LostRange = salvage.Range
+)
+
+// allBuckets is a host over every bucket of the cluster that answers, whether its flags name it or not.
+type allBuckets struct {
+	*host
+	c         *Cluster
+	answering []core.Store
+	silent    []core.Store // in use, and not answering
+}
+
+// dropSink takes bytes that are only read for their checksum.
+type dropSink struct{}
+
+// Put drops the bytes; see exec.Sinks.
+func (dropSink) Put(int, []byte) error { return nil }
+
+func (c *Cluster) openAllBuckets(ctx context.Context) (*allBuckets, error) {
+	if err := c.awaitFirstCheck(ctx); err != nil {
+		return nil, err
+	}
+	b, stores := &allBuckets{c: c}, maps.Clone(c.objects)
+	for _, name := range c.inUse(c.identity.Stores) {
+		if _, opened := stores[name]; !opened {
+			s, err := c.s3.Store(name, s3store.Bucket{Name: string(name), Express: s3store.NamesDirectory(string(name))})
+			if err != nil {
+				return nil, err
+			}
+			stores[name] = s
+		}
+		if answers(ctx, name, stores[name]) {
+			b.answering = append(b.answering, name)
+		} else {
+			b.silent = append(b.silent, name)
+		}
+	}
+	var err error
+	b.host, err = c.newHost("bucket", nil, c.Log, func(o *exec.Options) { o.Stores, o.Sinks = stores, dropSink{} })
+	return b, errors.Join(err, ctx.Err())
+}
+
+// answerTries is how often a bucket is asked before it counts as silent.
+const answerTries = 3
+
+// answers reports whether a store gives a definite answer, which it does only as the cluster's.
+func answers(ctx context.Context, name core.Store, s exec.ObjectStore) bool {
+	for range answerTries {
+		asking, cancel := context.WithTimeout(ctx, outageWithin)
+		r, _ := directStore(s).Do(asking, core.Stat(core.Obj{Store: name, Key: keys.GenerationKey}), nil) // It need not be there.
+		cancel()
+		if _, definite := r.Found(); definite {
+			return true
+		}
+	}
+	return false
+}
+
+// probeHome refuses a home that does not take writes, or that is another bucket under a second name:
+// its objects would pass for their own copies.
+func (b *allBuckets) probeHome(ctx context.Context) error {
+	probe := core.Obj{Store: b.c.Stores.Home(core.Standard), Key: s3store.ProbePrefix + strings.ToLower(rand.Text())}
+	if r := b.driver.Do(ctx, core.Create(probe, core.LiteralBody("x"), b.c.Dials.NotAfter(b.c.now()))); r.Outcome != core.OK && r.Outcome != core.Exists {
+		return fmt.Errorf("bucket %s takes no writes (%s), and is needed as the home of settled objects", probe.Store, r.Outcome)
+	}
+	defer b.driver.Do(ctx, core.Delete(probe)) // If it stays, the next process to start deletes it.
+	for _, other := range without(b.answering, probe.Store) {
+		switch b.driver.Do(ctx, core.Stat(core.Obj{Store: other, Key: probe.Key})).Outcome {
+		case core.Absent:
+		case core.OK:
+			return fmt.Errorf("what is written to bucket %s appears in %s: they are one bucket, or one mirrors the other", probe.Store, other)
+		default:
+			return fmt.Errorf("bucket %s has stopped answering: try again", other)
+		}
+	}
+	return nil
+}
+
+func without(stores []core.Store, s core.Store) []core.Store {
+	return slices.DeleteFunc(slices.Clone(stores), func(x core.Store) bool { return x == s })
+}
+
+func (b *allBuckets) moveHome(ctx context.Context, o admin.RepairOrder) (admin.RepairReport, error) {
+	var m admin.Repair
+	err := b.c.runUnrecorded(ctx, b.host, func(t core.Turn) bool { return m.Step(t, &b.env, &o) })
+	return m.Report, err
+}
+
+func (b *allBuckets) salvage(stores []core.Store) *salvage.Cluster {
+	return &salvage.Cluster{Meta: b.c.checkedMeta(), Driver: b.driver, Env: &b.env, Stores: stores, Now: b.c.now}
+}
+
+// checkStopped refuses while a star or an auditor is registered.
+func (c *Cluster) checkStopped(ctx context.Context) error {
+	nodes, err := c.Nodes(ctx)
+	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Alive }); i >= 0 {
+		return fmt.Errorf("%s %s is running: stop every star and auditor first", nodes[i].Kind, nodes[i].Name)
+	}
+	return err
+}
+
+// RepairOptions say how far a repair goes.
+type RepairOptions struct {
+	DryRun bool // change nothing
+	// AcceptLoss also replaces the settled objects that no bucket has: what slots still have is
+	// rebuilt, and the rest is marked as lost. No star or auditor may be running.
+	AcceptLoss bool
+}
+
+// Repaired is what a repair has found and done.
+type Repaired struct {
+	admin.RepairReport
+	Loss BucketLoss `json:"loss"` // with AcceptLoss
+}
+
+// RepairBuckets moves the settled objects that stand outside the home into it. It may run beside
+// stars and auditors, and be run again.
+func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaired, err error) {
+	if err := c.CheckHome(); err != nil {
+		return r, err
+	}
+	b, err := c.openAllBuckets(ctx)
+	if err != nil {
+		return r, err
+	}
+	defer b.endAsCrash() // It holds no lease.
+	if !o.DryRun {
+		if err := b.probeHome(ctx); err != nil {
+			return r, err
+		}
+	}
+	if o.AcceptLoss && !o.DryRun {
+		if err := c.checkStopped(ctx); err != nil {
+			return r, err
+		}
+	}
+	r.RepairReport, err = b.moveHome(ctx, admin.RepairOrder{Stores: c.inUse(c.identity.Stores), DryRun: o.DryRun})
+	switch {
+	case err != nil || !o.AcceptLoss:
+		return r, err
+	case o.DryRun:
+		return r, b.salvage(b.answering).Settled(ctx, b.answering, &r.Loss)
+	}
+	if err := b.checkMoved(&r.RepairReport); err != nil {
+		return r, err
+	}
+	if err := b.salvage(b.answering).Rebuild(ctx, &r.Loss); err != nil {
+		return r, err
+	}
+	return r, c.renewBackups(ctx)
+}
+
+// checkMoved refuses to give records up while a bucket that answers may yet yield them.
+func (b *allBuckets) checkMoved(r *admin.RepairReport) error {
+	for _, left := range r.Named {
+		if !slices.Contains(b.silent, left.Store) {
+			return fmt.Errorf("%s could not be copied from bucket %s: %s; to give it up, delete it there", left.Key, left.Store, left.Why)
+		}
+	}
+	return nil
+}
+
+// renewBackups replaces the retained backups, so that no restore undoes a change that the log lacks, or
+// needs a log object of a bucket that is gone.
+func (c *Cluster) renewBackups(ctx context.Context) error {
+	if !keepsBackups(c.identity) {
+		return nil
+	}
+	return c.BeginBackups(ctx)
+}

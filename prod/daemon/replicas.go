@@ -1,0 +1,171 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/serve"
+)
+
+const (
+	// rejoinEvery is the pause between two writes that test a store which a star's chain lacks.
+	rejoinEvery = time.Second
+	// rejoinAfter is how many of them in a row the store must take. The number doubles each time that
+	// the store fails again soon, because each failure holds appends up.
+	rejoinAfter = 2
+)
+
+// replication gives a star's chain its stores back after an outage.
+type replication struct {
+	c     *Cluster
+	star  *Star
+	class core.Class
+	chain atomic.Pointer[starChain] // nil: the star has none yet
+
+	trials map[core.Store]*storeTrial // only keep uses it
+}
+
+type starChain struct {
+	epoch  uint64
+	stores []core.Store
+}
+
+// storeTrial is how a store has fared since a chain first lacked it.
+type storeTrial struct {
+	taken, needed int       // writes in a row
+	offered       time.Time // when the star was last told that the store answers; zero once it has failed again
+}
+
+// note takes the star's chain after a turn of its machine.
+func (r *replication) note(epoch uint64, stores []core.Store) {
+	if known := r.chain.Load(); epoch != 0 && (known == nil || known.epoch != epoch) {
+		r.chain.Store(&starChain{epoch, stores})
+	}
+}
+
+// count returns how many stores in use a chain has, and how many it should have.
+func (r *replication) count(chain *starChain) (have, configured int) {
+	return len(r.c.inUse(chain.stores)), min(len(r.c.inUse(r.c.Stores.ByClass[r.class])), format.MaxStores)
+}
+
+func (c *Cluster) inUse(stores []core.Store) []core.Store {
+	return slices.DeleteFunc(slices.Clone(stores), c.isRetired)
+}
+
+// keep runs until the star ends.
+func (r *replication) keep() {
+	r.c.replications.add(r)
+	defer r.c.replications.remove(r)
+	r.trials = map[core.Store]*storeTrial{}
+	for short := false; ; {
+		select {
+		case <-r.star.ctx.Done():
+			return
+		case <-time.After(rejoinEvery):
+		}
+		chain := r.chain.Load()
+		if chain == nil {
+			continue
+		}
+		have, configured := r.count(chain)
+		if short != (have < configured) {
+			if short = !short; short {
+				r.star.log.Warn("the star's chain has fewer replicas than configured", "stores", chain.stores, "configured", configured)
+			} else {
+				r.star.log.Info("the star's chain has all its replicas again", "stores", chain.stores)
+			}
+		}
+		if answering := r.c.inUse(chain.stores); short {
+			if answering = append(answering, r.findReturned(chain)...); len(answering) > have {
+				r.star.queue.TryPush(serve.Request{Verb: serve.VerbStores, Epoch: chain.epoch, Answering: answering}.Encode())
+			}
+		}
+	}
+}
+
+// findReturned tests each store that the chain lacks, and returns those that have passed often enough.
+func (r *replication) findReturned(chain *starChain) (returned []core.Store) {
+	longest := time.Duration(r.c.Dials.LiveHeadProbe) * time.Millisecond
+	for _, store := range r.c.inUse(r.c.Stores.ByClass[r.class]) {
+		if slices.Contains(chain.stores, store) {
+			continue
+		}
+		trial := r.trials[store]
+		switch {
+		case trial == nil || !trial.offered.IsZero() && time.Since(trial.offered) > longest:
+			trial = &storeTrial{needed: rejoinAfter}
+		case !trial.offered.IsZero():
+			trial = &storeTrial{needed: max(min(2*trial.needed, int(longest/rejoinEvery)), rejoinAfter)}
+		}
+		r.trials[store] = trial
+		ctx, cancel := context.WithTimeout(r.star.ctx, outageWithin)
+		_, reply, _ := r.c.tryToWrite(ctx, store) // The outage is in the log already.
+		cancel()
+		if trial.taken++; reply.Outcome != core.OK {
+			trial.taken = 0
+		}
+		if trial.taken >= trial.needed {
+			returned, trial.offered = append(returned, store), time.Now()
+		}
+	}
+	return returned
+}
+
+// replications are those of the stars that run in a process.
+type replications struct {
+	mu   sync.Mutex
+	list []*replication
+}
+
+func (l *replications) add(r *replication) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.list = append(l.list, r)
+}
+
+func (l *replications) remove(r *replication) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.list = slices.DeleteFunc(l.list, func(x *replication) bool { return x == r })
+}
+
+func (l *replications) all() []*replication {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.list)
+}
+
+// replicaMetrics say how many replicas the chain of each star of the process has.
+func replicaMetrics(m metric.Meter, c *Cluster) error {
+	have, err := m.Int64ObservableGauge("nova.star.replicas", metric.WithDescription("buckets to which the star writes each slot"))
+	if err != nil {
+		return fmt.Errorf("make metric nova.star.replicas: %w", err)
+	}
+	configured, err := m.Int64ObservableGauge("nova.star.replicas.configured", metric.WithDescription("buckets to which the star writes each slot when all answer"))
+	if err == nil {
+		_, err = m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
+			for _, r := range c.replications.all() {
+				if chain := r.chain.Load(); chain != nil {
+					star := metric.WithAttributes(attribute.String("star", r.star.id))
+					n, of := r.count(chain)
+					o.ObserveInt64(have, int64(n), star)
+					o.ObserveInt64(configured, int64(of), star)
+				}
+			}
+			return nil
+		}, have, configured)
+	}
+	if err != nil {
+		return fmt.Errorf("make metric nova.star.replicas.configured: %w", err)
+	}
+	return nil
+}

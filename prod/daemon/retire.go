@@ -1,0 +1,181 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"nova/core"
+	"nova/core/admin"
+	"nova/core/format"
+	"nova/core/keys"
+)
+
+// RetireOptions say which bucket to retire, and what may be lost.
+type RetireOptions struct {
+	Bucket     string
+	Force      bool // although it answers
+	AcceptLoss bool // although it has only copies
+	DryRun     bool // change nothing
+}
+
+// Retirement is what retiring a bucket means, and how far it has come.
+type Retirement struct {
+	Bucket  string       `json:"bucket"`
+	Answers bool         `json:"answers"`
+	Silent  []core.Store `json:"silent"`             // other buckets that do not answer: their copies do not count
+	NewHome core.Store   `json:"new_home,omitempty"` // if the bucket was the home
+	Loss    BucketLoss   `json:"loss"`
+	Retired bool         `json:"retired"`
+}
+
+// Errors of RetireBucket that an option overrides. Nothing has changed after them.
+var (
+	ErrStillAnswers = errors.New("it still answers: give --force to retire it all the same")
+	ErrOnlyCopies   = errors.New("it has the only copy of records: bring it back, or give --accept-loss")
+)
+
+var errRetireNeedsFormat = errors.New("retiring a bucket needs format 3: run nova upgrade, with --lost-bucket if the bucket is gone, and then this command again")
+
+// RetireBucket takes a bucket out of use for good. From then on no process sends it a request, and
+// nothing waits for it. If it is the home, the first other standard bucket of c succeeds it, and no
+// star or auditor may be running. RetireBucket can be run again at any time.
+func RetireBucket(ctx context.Context, c Config, o RetireOptions) (Retirement, error) {
+	r := Retirement{Bucket: o.Bucket}
+	for class, names := range c.Buckets {
+		if c.Buckets[class] = slices.DeleteFunc(slices.Clone(names), func(b string) bool { return b == o.Bucket }); len(c.Buckets[class]) == 0 {
+			return r, fmt.Errorf("retire bucket %s: class %s would have none: give --%[2]s-bucket another bucket of the cluster; nova init adds a new one", o.Bucket, core.Class(class))
+		}
+	}
+	cl, err := Open(ctx, c)
+	if err == nil {
+		defer cl.Close()
+		err = cl.retire(ctx, &o, &r)
+	}
+	if err != nil {
+		return r, fmt.Errorf("retire bucket %s: %w", o.Bucket, err)
+	}
+	return r, nil
+}
+
+func (c *Cluster) retire(ctx context.Context, o *RetireOptions, r *Retirement) error {
+	m, gone, home := c.identity, core.Store(o.Bucket), c.Stores.Home(core.Standard)
+	switch {
+	case !slices.Contains(m.Stores, gone):
+		return fmt.Errorf("it is none of %s: nova bucket ls lists them", m.Cluster)
+	case gone == m.Home():
+		r.NewHome = home
+	case home != m.Home():
+		return c.CheckHome()
+	case m.Format() < format.Format3 && !o.DryRun:
+		return errRetireNeedsFormat
+	}
+	if r.Retired = m.IsRetired(gone); !r.Retired {
+		b, err := c.openAllBuckets(ctx)
+		if err != nil {
+			return err
+		}
+		defer b.endAsCrash() // It holds no lease.
+		if err := b.survey(ctx, gone, r); err != nil || o.DryRun {
+			return err
+		}
+		if err := b.retire(ctx, o, r); err != nil {
+			return err
+		}
+	}
+	if o.DryRun {
+		return nil
+	}
+	if err := c.renewBackups(ctx); err != nil {
+		return fmt.Errorf("%w: run this command again", err)
+	}
+	if !r.Retired {
+		return fmt.Errorf("bucket %s is the home now, but %w", home, errRetireNeedsFormat)
+	}
+	return nil
+}
+
+// survey finds out what is lost with a bucket.
+func (b *allBuckets) survey(ctx context.Context, gone core.Store, r *Retirement) error {
+	r.Answers, r.Silent = slices.Contains(b.answering, gone), without(b.silent, gone)
+	s := b.salvage(without(b.answering, gone))
+	if err := s.Slots(ctx, gone, &r.Loss); err != nil {
+		return err
+	}
+	switch {
+	case r.NewHome != "": // Its objects are copied to the new home if it answers.
+		return s.Settled(ctx, b.answering, &r.Loss)
+	case !r.Answers:
+		return nil
+	}
+	misplaced, err := b.moveHome(ctx, admin.RepairOrder{Stores: []core.Store{gone}, DryRun: true})
+	if err == nil && misplaced.Found+misplaced.Left > 0 {
+		err = errors.New("it has settled objects that belong in the home, or cannot be listed: run nova bucket repair first")
+	}
+	return err
+}
+
+func (b *allBuckets) retire(ctx context.Context, o *RetireOptions, r *Retirement) error {
+	var refused error
+	if r.Answers && !o.Force {
+		refused = ErrStillAnswers
+	}
+	if r.Loss.Any() && !o.AcceptLoss {
+		refused = errors.Join(refused, ErrOnlyCopies)
+	}
+	if refused != nil {
+		return refused
+	}
+	if r.NewHome != "" {
+		if err := b.fillHome(ctx, o, r); err != nil {
+			return err
+		}
+	}
+	return b.markRetired(ctx, core.Store(o.Bucket), r)
+}
+
+// fillHome gives the new home every settled object that can be had.
+func (b *allBuckets) fillHome(ctx context.Context, o *RetireOptions, r *Retirement) error {
+	if err := b.c.checkStopped(ctx); err != nil {
+		return fmt.Errorf("it is the home of settled objects, and %w", err)
+	}
+	if err := b.probeHome(ctx); err != nil {
+		return err
+	}
+	moved, err := b.moveHome(ctx, admin.RepairOrder{Stores: b.answering, Keep: true})
+	if err == nil {
+		err = b.checkMoved(&moved)
+	}
+	if err != nil {
+		return err
+	}
+	gone := core.Store(o.Bucket)
+	s := b.salvage(without(b.answering, gone))
+	r.Loss = BucketLoss{} // A damaged slot shows only now.
+	if err := s.Slots(ctx, gone, &r.Loss); err != nil {
+		return err
+	}
+	return s.Rebuild(ctx, &r.Loss)
+}
+
+// markRetired changes the cluster's row. Before format 3 only the home changes.
+func (b *allBuckets) markRetired(ctx context.Context, gone core.Store, r *Retirement) error {
+	for range verbTries {
+		m, at, err := b.c.ReadMembership(ctx)
+		if err != nil {
+			return err
+		}
+		if m.Home() != b.c.identity.Home() && m.Home() != r.NewHome || m.IsRetired(r.NewHome) {
+			return errors.New("another bucket has been retired meanwhile: run this command again")
+		}
+		if m = m.WithHome(r.NewHome); m.Format() >= format.Format3 && !m.IsRetired(gone) {
+			m.Retired = append(m.Retired, gone)
+		}
+		if b.driver.Do(ctx, core.Txn(core.If(at), core.Put(keys.ClusterKey, m.Encode()))).Outcome == core.OK {
+			r.Retired = m.IsRetired(gone)
+			return nil
+		}
+	}
+	return fmt.Errorf("write the cluster's row: %w: %s", ErrUndecided, b.c.whoIsAway())
+}
