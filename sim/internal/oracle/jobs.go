@@ -70,6 +70,7 @@ func (o *Oracle) job(e *sim.Effect) *job {
 // noteReply keeps what a job has learnt from a reply.
 func (o *Oracle) noteReply(e *sim.Effect, r *core.Reply) {
 	o.turn = delivery{e, r}
+	o.checkRetries(e, r)
 	switch op := &e.Op; {
 	case r.Outcome == core.Absent:
 		if !strings.HasPrefix(op.Key, "trim/") && !strings.HasPrefix(op.Key, "star/") {
@@ -92,6 +93,36 @@ func (o *Oracle) noteReply(e *sim.Effect, r *core.Reply) {
 	}
 }
 
+// mostRetries is more than the tries of any one piece of work.
+const mostRetries = 16
+
+// retry is an effect's path and its first key.
+type retry struct {
+	path core.Path
+	key  string
+}
+
+// checkRetries requires a pause between the attempts at work that keeps failing.
+func (o *Oracle) checkRetries(e *sim.Effect, r *core.Reply) {
+	p, op := o.process(e.Proc), &e.Op
+	switch {
+	case op.Kind == core.KWait || op.Kind == core.KTake:
+		p.retries = nil
+	case r.Outcome.Definite():
+	case op.Mutates() || strings.HasPrefix(op.Key, "chain/"): // Many clients may ask for one stream in a row.
+		at := retry{e.Path, op.Key}
+		if len(op.Txn) > 0 {
+			at.key = op.Txn[0].Version.Key
+		}
+		if p.retries == nil {
+			p.retries = map[retry]int{}
+		}
+		if p.retries[at]++; p.retries[at] > mostRetries {
+			o.sim.BreakLaw(law.Drains, "%s has failed %d times without a pause, last with %s", e.Proc.Name, mostRetries, op)
+		}
+	}
+}
+
 // checkRequest judges an effect by what its job knows.
 func (o *Oracle) checkRequest(e *sim.Effect) {
 	op := &e.Op
@@ -101,6 +132,9 @@ func (o *Oracle) checkRequest(e *sim.Effect) {
 	j, why := o.job(e), ""
 	if last := o.turn.effect; last != nil && last.Proc == e.Proc && last.Path == e.Path {
 		why = whyFutile(&last.Op, o.turn.reply, op)
+		if isAuditor(e.Proc) && op.Kind == core.KGet && last.Op.Kind == core.KGet && last.Op.Key == op.Key && o.turn.reply.Outcome == core.Absent {
+			why = "it has just found the row absent"
+		}
 	}
 	switch {
 	case op.Kind == core.KScan && e.Path.Len() == 1 && o.scansTheFuture(e):

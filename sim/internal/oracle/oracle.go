@@ -75,6 +75,7 @@ type process struct {
 	jobs     [][]*job      // by branch and lane
 	call     *Call         // of a client
 	passes   map[lane]pass // of an auditor
+	retries  map[retry]int // indefinite replies since it last waited
 	star
 	operator
 	trim *law.Ask // what a trimming client asks for
