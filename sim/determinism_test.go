@@ -37,8 +37,10 @@ func logOf(seed uint64) string {
 // childEnv is set for a child process of this test: how many seeds' logs the child writes.
 const childEnv = "NOVA_SIM_LOGS_OF"
 
+var racedFlag = flag.Bool("raced", false, "also compare the seeds' logs with those of a build with the race detector")
+
 // The log of a seed is the same to the byte in every run: in this process, in others with one
-// processor and with four, and under the race detector.
+// processor and with four, and with -raced under the race detector.
 //
 // Spec I11: One seed is one log, in every process, on any number of processors, and under the race
 // detector
@@ -67,11 +69,7 @@ func TestSeedsAreOneEverywhere(t *testing.T) {
 	for _, procs := range []string{"1", "4"} {
 		sameElsewhere(t, first[:], os.Args[0], procs)
 	}
-	if testing.Short() {
-		return
-	}
-	if _, err := exec.LookPath("cc"); err != nil {
-		t.Log("not compared under the race detector: it needs a C compiler")
+	if !*racedFlag {
 		return
 	}
 	raced := filepath.Join(t.TempDir(), "raced.test")

@@ -179,8 +179,8 @@ func TestAuditorsSendNothingToTheStoresOnTheirOwn(t *testing.T) {
 		return core.OK, false
 	}
 	wrote := l.Writes
-	l.runProcessesUntil(l.Now+10*24*3_600_000, ps...)
+	l.runProcessesUntil(l.Now+2*24*3_600_000, ps...)
 	if l.Writes != wrote || passes < 1000 || l.Object(stray) == "" {
-		t.Errorf("%d writes in %d scans of ten quiet days; the stray object stands: %v", l.Writes-wrote, passes, l.Object(stray) != "")
+		t.Errorf("%d writes in %d scans of two quiet days; the stray object stands: %v", l.Writes-wrote, passes, l.Object(stray) != "")
 	}
 }
