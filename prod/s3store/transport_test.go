@@ -15,6 +15,8 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
+	"google.golang.org/grpc/test/bufconn"
+
 	"nova/core"
 	"nova/core/format"
 )
@@ -76,30 +78,19 @@ func TestTheGuardOverTLS(t *testing.T) {
 	}
 }
 
-// pipes is a listener whose connections are pipes.
-type pipes chan net.Conn
+// pipes is a listener in memory.
+type pipes struct{ *bufconn.Listener }
 
-func (p pipes) Accept() (net.Conn, error) {
-	if c, ok := <-p; ok {
-		return c, nil
-	}
-	return nil, net.ErrClosed
-}
-func (p pipes) Close() error   { close(p); return nil }
-func (p pipes) Addr() net.Addr { return &net.UnixAddr{Name: "pipes"} }
+func newPipes() pipes { return pipes{bufconn.Listen(64 << 10)} }
 
-func (p pipes) dial(context.Context, string, string) (net.Conn, error) {
-	near, far := net.Pipe()
-	p <- far
-	return near, nil
-}
+func (p pipes) dial(ctx context.Context, _, _ string) (net.Conn, error) { return p.DialContext(ctx) }
 
 // A store works where time is simulated, over connections that are none, and leaves no
 // goroutine behind: one that was left would end this test with a panic.
 func TestAStoreInSimulatedTime(t *testing.T) {
 	h := ownersBucket(t)
 	synctest.Test(t, func(t *testing.T) {
-		net := make(pipes)
+		net := newPipes()
 		var hangs atomic.Bool
 		srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if hangs.Load() {
@@ -137,7 +128,7 @@ func TestAStoreInSimulatedTime(t *testing.T) {
 func TestIdleConnectionsEndAfterFourSeconds(t *testing.T) {
 	h := ownersBucket(t)
 	synctest.Test(t, func(t *testing.T) {
-		door := make(pipes)
+		door := newPipes()
 		var closed atomic.Bool
 		srv := &http.Server{Handler: h, ConnState: func(_ net.Conn, s http.ConnState) { closed.Store(s == http.StateClosed) }}
 		go func() { _ = srv.Serve(door) }()
