@@ -22,7 +22,7 @@ const (
 	KComplete     // Obj, Upload, Parts, Until → OK, Exists, or Absent: no such upload
 	KAbort        // Obj, Upload → OK, also if the upload was gone
 	KListUploads  // Obj → Items: the unfinished uploads of exactly this key
-	KList         // Store, Key: prefix, End: the key to begin after, Num: limit → Items, More
+	KList         // Store, Key: prefix, End: the key to begin after, Num: limit, Off: 1 for ListChain → Items, More
 	KDelete       // Obj → OK, also if the object was absent
 	// The process itself.
 	KWait  // Until → OK, then or at a nudge
@@ -162,6 +162,14 @@ func ListUploads(o Obj) Op { return Op{Kind: KListUploads, Store: o.Store, Key: 
 // after.
 func List(s Store, prefix, after string, limit int) Op {
 	return Op{Kind: KList, Store: s, Key: prefix, End: after, Num: int32(limit)}
+}
+
+// ListChain is a List of one slot, for whoever wants only the next chain: a store whose listings
+// have no order may answer with any slot of that chain.
+func ListChain(s Store, prefix, after string) Op {
+	op := List(s, prefix, after, 1)
+	op.Off = 1
+	return op
 }
 
 // Delete removes an object; absence is success.

@@ -36,6 +36,9 @@ Every process of a cluster must be given the same buckets and the same dials.
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			check := func() error {
+				if cfg.DeletesPerSecond < 0 {
+					return fmt.Errorf("--deletes-per-second is %g: give a rate, or 0 for no bound", cfg.DeletesPerSecond)
+				}
 				if cacheMiB < 1 || mibPerSecond < 0 || cfg.RequestsPerSecond < 0 {
 					return fmt.Errorf("--fetch-cache-mib is %d, --rewrite-mib-per-second %g, --requests-per-second %g: the cache has at least 1 MiB, and no rate is below zero", cacheMiB, mibPerSecond, cfg.RequestsPerSecond)
 				}
@@ -82,6 +85,7 @@ Every process of a cluster must be given the same buckets and the same dials.
 	f.StringVar(&cfg.ID, "auditor", host, "name of the auditor, for logs and placement")
 	f.Int64Var(&cacheMiB, "fetch-cache-mib", 256, "memory for objects of which many pieces are read, in MiB")
 	f.Float64Var(&mibPerSecond, "rewrite-mib-per-second", 0, "data that rewrites may move through the process, in MiB a second (0: no bound)")
+	f.Float64Var(&cfg.DeletesPerSecond, "deletes-per-second", 1000, "keys deleted in each store, at most, and no more than --requests-per-second (0: as many as it takes)")
 	f.Float64Var(&cfg.RequestsPerSecond, "requests-per-second", 0, "requests to each store, at most (0: as many as it takes)")
 	metrics.register(f)
 	record.register(f)

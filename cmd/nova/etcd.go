@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -146,16 +147,18 @@ func (e *etcdFlags) client(log *slog.Logger) (*clientv3.Client, error) {
 	if at := e.plainTextAddress(); at != "" && password != "" {
 		log.Warn("etcd's password goes over the network in plain text: let etcd serve TLS, and write https:// in --etcd", "etcd", at)
 	}
-	cfg := etcdmeta.LoggedClientConfig(e.etcd, log)
-	cfg.Username, cfg.Password, cfg.Logger = e.user, password, zap.NewNop()
+	var certificates *tls.Config
 	if e.certified() {
-		tls, err := transport.TLSInfo{CertFile: e.cert, KeyFile: e.key, TrustedCAFile: e.ca}.ClientConfig()
+		certificates, err = transport.TLSInfo{CertFile: e.cert, KeyFile: e.key, TrustedCAFile: e.ca}.ClientConfig()
 		if err != nil {
 			return nil, fmt.Errorf("read the certificates for etcd: %w", err)
 		}
-		cfg.TLS = tls
 	}
-	cl, err := clientv3.New(cfg)
+	cl, err := etcdmeta.Connect(func() clientv3.Config {
+		cfg := etcdmeta.LoggedClientConfig(e.etcd, log)
+		cfg.Username, cfg.Password, cfg.Logger, cfg.TLS = e.user, password, zap.NewNop(), certificates
+		return cfg
+	})
 	if err != nil {
 		return nil, fmt.Errorf("connect to etcd at %s: %w", strings.Join(e.etcd, ", "), err)
 	}

@@ -298,6 +298,9 @@ func FuzzParse(f *testing.F) {
 		if g, err := ParseGenerationObject(k); true {
 			try(GenerationObject(g), err)
 		}
+		if asked, err := ParseQuestion(k); true {
+			try(Question(asked), err)
+		}
 		if g, stamp, err := ParseLog(k); true {
 			rows, _ := strconv.ParseUint(k[strings.LastIndex(k, "-")+1:], 16, 32) // ParseLog does not return them.
 			try(Log(g, stamp, int(rows)), err)

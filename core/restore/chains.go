@@ -88,7 +88,7 @@ func (s *search) run(t core.Turn, e *core.Env, o *Order, f *found, report *Repor
 	for stores := o.all(e); s.store < len(stores); {
 		switch core.AtStep(&t, s.step) {
 		case searchListSlot:
-			page, v := s.calls.One(t, func() core.Op { return core.List(stores[s.store], keys.SlotsPrefix, s.after, 1) })
+			page, v := s.calls.One(t, func() core.Op { return core.ListChain(stores[s.store], keys.SlotsPrefix, s.after) })
 			if v != core.Done {
 				return v
 			}

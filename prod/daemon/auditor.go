@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,10 @@ type AuditorConfig struct {
 	// Bytes a second that transit the process, and requests a second to each
 	// store, at most; 0 is no bound (requests settle near what a store takes).
 	BytesPerSecond, RequestsPerSecond float64
-	Tally                             *Tally // may be shared; nil makes one
+	// DeletesPerSecond is the same for the keys that are deleted in each store. RequestsPerSecond
+	// bounds them too.
+	DeletesPerSecond float64
+	Tally            *Tally // may be shared; nil makes one
 }
 
 // Auditor runs the eight duties in this process.
@@ -73,6 +77,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		for name := range o.Stores {
 			o.Requests[name] = exec.NewBudget(cfg.RequestsPerSecond, 64)
 		}
+		o.DeletesPerSecond = min(cmp.Or(cfg.DeletesPerSecond, cfg.RequestsPerSecond), cmp.Or(cfg.RequestsPerSecond, cfg.DeletesPerSecond))
 		if cfg.BytesPerSecond > 0 {
 			o.Bytes = exec.NewBudget(cfg.BytesPerSecond, int(min(cfg.BytesPerSecond, 8<<20)))
 		}

@@ -26,7 +26,11 @@ func (m *monitor) interceptCall(ctx context.Context, method string, req, reply a
 	if ctx.Value(routeKey{}) != nil { // a check of one member
 		return invoke(ctx, method, req, reply, cc, opts...)
 	}
-	ctx = withRoute(ctx, m.ifCallerAllows(ctx, m.routeOf(cc)))
+	to := m.routeOf(cc)
+	if method == "/etcdserverpb.Auth/Authenticate" { // Checks need the token, and so must not begin yet.
+		to = m.healthiest
+	}
+	ctx = withRoute(ctx, m.ifCallerAllows(ctx, to))
 	if strings.HasPrefix(method, "/etcdserverpb.Maintenance/") || strings.HasPrefix(method, "/etcdserverpb.Cluster/") {
 		return invoke(ctx, method, req, reply, cc, opts...) // These explain an outage, so they must work in one.
 	}

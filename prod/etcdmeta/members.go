@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -156,4 +157,19 @@ func answersAnything(address string) bool {
 	_, _ = conn.Write([]byte(greeting)) // if it fails, so does the read
 	n, _ := conn.Read(make([]byte, 1))
 	return n > 0 || ctx.Err() == nil
+}
+
+// loginTries is how often Connect logs in.
+const loginTries = 3
+
+// Connect makes a client, with a new configuration for each try. It tries again if the login fails
+// before its timeout, and not for its password.
+func Connect(config func() clientv3.Config) (*clientv3.Client, error) {
+	for try := 1; ; try++ {
+		cfg := config()
+		c, err := clientv3.New(cfg)
+		if err == nil || cfg.Username == "" || try == loginTries || errors.Is(err, rpctypes.ErrAuthFailed) || errors.Is(err, context.DeadlineExceeded) {
+			return c, err
+		}
+	}
 }

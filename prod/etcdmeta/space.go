@@ -14,12 +14,18 @@ import (
 // Space asks one member how full it is, and whether etcd's space alarm is raised. Quota is 0 if
 // the member reports none. Unlike Health it opens no connection, so it can be called every second.
 func (d Database) Space(ctx context.Context) (space core.Space, alarm bool, err error) {
+	_, space, alarm, err = d.MemberSpace(ctx)
+	return space, alarm, err
+}
+
+// MemberSpace is Space with the id of the member that has answered.
+func (d Database) MemberSpace(ctx context.Context) (member uint64, space core.Space, alarm bool, err error) {
 	r, err := d.status(ctx)
 	if err != nil {
-		return space, false, fmt.Errorf("ask etcd for its size: %w", err)
+		return 0, space, false, fmt.Errorf("ask etcd for its size: %w", err)
 	}
 	alarm = slices.ContainsFunc(r.Errors, func(e string) bool { return strings.Contains(e, etcdserverpb.AlarmType_NOSPACE.String()) })
-	return core.Space{InUse: r.DbSizeInUse, Quota: max(r.DbSizeQuota, 0)}, alarm, nil
+	return r.GetHeader().GetMemberId(), core.Space{InUse: r.DbSizeInUse, Quota: max(r.DbSizeQuota, 0)}, alarm, nil
 }
 
 func (d Database) status(ctx context.Context) (*etcdserverpb.StatusResponse, error) {

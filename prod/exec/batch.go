@@ -132,6 +132,7 @@ type deleteBatcher struct {
 	driver *Driver
 	name   core.Store
 	store  *boundedStore
+	keys   *Budget
 
 	mu      sync.Mutex
 	waiting []keyRequest
@@ -190,6 +191,10 @@ func (b *deleteBatcher) send(batch []keyRequest) {
 	}
 	defer b.store.multiDeletes.leave()
 	left := dropCancelled(batch)
+	if b.keys.Wait(b.driver.ctx, int64(len(left))) != nil {
+		answerAll(left, unknown)
+		return
+	}
 	err := b.driver.tryUntilDone(b.driver.ctx, b.store.requests, b.driver.serviceTime(), func(ctx context.Context) (bool, error) {
 		if left = dropCancelled(left); len(left) == 0 {
 			return true, nil

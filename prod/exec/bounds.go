@@ -33,6 +33,7 @@ type boundedStore struct {
 	backoff  time.Duration
 
 	readHedger, writeHedger hedger
+	logWrites               logWrites
 
 	reads, writes, rewrites, copies, multiDeletes, fetches gate
 }
@@ -42,7 +43,7 @@ func (d *Driver) newBoundedStore(name core.Store, s ObjectStore) *boundedStore {
 	b := &boundedStore{ObjectStore: s, requests: d.options.Requests[name], backoff: d.options.Backoff,
 		reads: make(gate, w.Reads), writes: make(gate, w.Writes), rewrites: make(gate, w.Rewrites),
 		copies: make(gate, w.Copies), multiDeletes: make(gate, w.Deletes), fetches: make(gate, w.Fetches)}
-	b.deletes = &deleteBatcher{driver: d, name: name, store: b}
+	b.deletes = &deleteBatcher{driver: d, name: name, store: b, keys: NewBudget(d.options.DeletesPerSecond, 1)}
 	return b
 }
 

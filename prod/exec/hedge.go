@@ -54,6 +54,12 @@ func (h *hedger) answered(took time.Duration) {
 	h.debt = max(h.debt-1, 0)
 }
 
+func (h *hedger) hasCredit() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.debt+hedgeCost <= hedgeBurst*hedgeCost
+}
+
 // allow reports whether another copy may be sent, and counts it.
 func (h *hedger) allow() bool {
 	h.mu.Lock()
@@ -103,6 +109,11 @@ func (h *hedger) do(ctx context.Context, r hedged) (_ attempt, cancel context.Ca
 		select {
 		case last = <-results:
 			flying--
+			if isConflict(last.err) && len(cancels) < maxCopies && h.hasCredit() { // An older copy may hold the key.
+				for _, cancel := range cancels[:last.index] {
+					cancel()
+				}
+			}
 			// A refusal of one copy says nothing of the others, which may still land.
 			if last.reply.Outcome == core.Refused && len(cancels) > 1 {
 				last.reply = unknown
@@ -115,7 +126,9 @@ func (h *hedger) do(ctx context.Context, r hedged) (_ attempt, cancel context.Ca
 				// Without credit a write gets one copy after some seconds: all appends wait for
 				// it, so that no answer brings new credit.
 				if h.allow() || flying == 1 && delay > 2*firstHedge && r.backoff > 0 {
-					start()
+					if start(); len(cancels) == maxCopies && r.backoff > 0 { // The others may wait for the first.
+						cancels[0]()
+					}
 				}
 				delay *= 2
 				next.Reset(delay)
@@ -169,9 +182,15 @@ func (s *boundedStore) Do(ctx context.Context, op core.Op, body *Body) (core.Rep
 	case op.Kind != core.KStat && op.Kind != core.KReadTail && op.Kind != core.KReadRange:
 		return s.ObjectStore.Do(ctx, op, body)
 	}
-	a, cancel := h.do(ctx, r)
-	cancel()
-	return a.reply, a.err
+	send := func() (core.Reply, error) {
+		a, cancel := h.do(ctx, r)
+		cancel()
+		return a.reply, a.err
+	}
+	if op.Kind == core.KCreate && strings.HasPrefix(op.Key, keys.LogsPrefix) {
+		return s.logWrites.once(ctx, op.Key, send)
+	}
+	return send()
 }
 
 // Open hedges the wait for the head of the answer. A body that stalls fails, so that its reader

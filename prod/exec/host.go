@@ -106,3 +106,9 @@ func isThrottled(err error) bool {
 	var t interface{ Throttled() bool }
 	return errors.As(err, &t) && t.Throttled()
 }
+
+// isConflict reports whether a store refused a write because another one of the key was in progress.
+func isConflict(err error) bool {
+	var c interface{ Conflicted() bool }
+	return errors.As(err, &c) && c.Conflicted()
+}

@@ -42,7 +42,10 @@ type Options struct {
 	// has no bound. Give the serving side no budget of the auditor's: when a store asks for
 	// fewer requests, the auditor must slow down, and clients must not wait longer.
 	Requests map[core.Store]*Budget
-	Widths   Widths
+	// DeletesPerSecond bounds the keys that are deleted in each store; 0 is no bound. S3 counts each
+	// key of a multi-delete against the writes that it allows.
+	DeletesPerSecond float64
+	Widths           Widths
 	// Tries is how often a read, a Delete or an Abort is sent at most; 0 is 4.
 	Tries int
 	// Backoff is the pause before the second try, doubled each time; 0 is 50 ms.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"nova/core"
@@ -118,7 +119,7 @@ func (d *Driver) readStore(ctx context.Context, op *core.Op) core.Reply {
 		return d.refuseMissingStore(op)
 	}
 	timeout := d.readTimeout()
-	if op.Kind == core.KList && op.Key == keys.SlotsPrefix { // A directory bucket is walked whole for each page.
+	if op.Kind == core.KList && strings.HasPrefix(op.Key, keys.SlotsPrefix) { // In a directory bucket a page takes a walk of the whole chain.
 		timeout = 10 * d.serviceTime()
 	}
 	return d.readWithRetry(ctx, op, s.reads, timeout, s.requests, func(ctx context.Context) (core.Reply, error) {

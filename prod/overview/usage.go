@@ -45,6 +45,7 @@ const (
 	rowsToSample = 200 // of each prefix
 	// These two are also the thresholds of docs/alerts/nova.rules.yml.
 	warnFullIn      = 6 * 60 * minute
+	shortHistory    = 10 * minute // twice the compaction interval that the manual advises
 	warnUncompacted = 3 * 60 * minute
 )
 
@@ -147,6 +148,8 @@ func (u *Usage) filling(consequence string) string {
 		default:
 			remedy = "run more auditors"
 		}
+	} else if u.Uncompacted <= shortHistory {
+		cause, remedy = "history or partly empty pages", "run etcdctl defrag on one member at a time, and if that frees little, compact etcd more often"
 	}
 	return fmt.Sprintf("etcd uses %d%% of its quota, mostly for %s, and %s: %s, or raise the quota", 100*u.InUse/u.Quota, cause, consequence, remedy)
 }

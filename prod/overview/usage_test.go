@@ -58,7 +58,8 @@ func TestUsageProblems(t *testing.T) {
 		{400, 300, usage.Report{Growth: 1}, ""},
 		{600, 300, usage.Report{}, ""},
 		{600, 300, usage.Report{Growth: 1}, "60% of its quota, mostly for spans, and at this rate appends are refused in 3m20s: run more auditors"},
-		{760, 10, usage.Report{}, "mostly for history, and new streams are refused: compact"},
+		{760, 10, usage.Report{Uncompacted: 30 * minute}, "mostly for history, and new streams are refused: compact"},
+		{760, 10, usage.Report{Uncompacted: 2 * minute}, "mostly for history or partly empty pages, and new streams are refused: run etcdctl defrag"},
 		{800, 600, usage.Report{}, "appends and new streams are refused"},
 		{10, 0, usage.Report{Uncompacted: 240 * minute}, "not been compacted for 4h"},
 	} {

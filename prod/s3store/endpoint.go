@@ -154,7 +154,7 @@ func Connect(c Config) (*Endpoint, error) {
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
 		HTTPSignerV4:               newSigner(c.Now),
-		ExpressCredentials:         &sessions{e: e, byBucket: map[string]*aws.CredentialsCache{}},
+		ExpressCredentials:         &sessions{e: e, byBucket: map[string]*session{}},
 	}
 	if c.URL == "" && c.FIPS {
 		e.options.EndpointOptions.UseFIPSEndpoint = aws.FIPSEndpointStateEnabled

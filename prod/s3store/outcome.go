@@ -64,6 +64,10 @@ func (f *Fault) conflicted() bool {
 		f.Status == http.StatusConflict && f.Code == ""
 }
 
+// Conflicted reports whether another write of the key was in the way: the driver then cancels its
+// own older one.
+func (f *Fault) Conflicted() bool { return f.conflicted() }
+
 // lacking reports whether the answer says that the server does not have the operation at
 // all.
 func (f *Fault) lacking() bool {

@@ -17,20 +17,72 @@ type sessions struct {
 	e *Endpoint
 
 	mu       sync.Mutex
-	byBucket map[string]*aws.CredentialsCache
+	byBucket map[string]*session
 }
 
-// Retrieve returns a bucket's session, and renews it a minute before it expires.
+const (
+	// A session is renewed in the background from renewAhead before it expires, at most once in
+	// renewPause. From sessionMargin before, requests wait for a new one.
+	renewAhead    = 2 * time.Minute
+	renewPause    = time.Second
+	sessionMargin = 30 * time.Second
+)
+
+// session is the credentials of one bucket.
+type session struct {
+	credentials aws.Credentials
+	renewal     *renewal  // that is running, or nil
+	ended       time.Time // the last renewal
+}
+
+type renewal struct {
+	done        chan struct{}
+	credentials aws.Credentials
+	err         error
+}
+
+// Retrieve returns a bucket's session.
 func (s *sessions) Retrieve(ctx context.Context, bucket string) (aws.Credentials, error) {
-	s.mu.Lock()
-	cache := s.byBucket[bucket]
-	if cache == nil {
-		create := func(context.Context) (aws.Credentials, error) { return s.create(bucket) }
-		cache = aws.NewCredentialsCache(aws.CredentialsProviderFunc(create), func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = time.Minute })
-		s.byBucket[bucket] = cache
+	current, awaited := s.look(bucket)
+	if awaited == nil {
+		return current, nil
 	}
-	s.mu.Unlock()
-	return cache.Retrieve(ctx)
+	select {
+	case <-awaited.done:
+		return awaited.credentials, awaited.err
+	case <-ctx.Done():
+		return aws.Credentials{}, ctx.Err()
+	}
+}
+
+// look begins a renewal if one is due, and returns it if the credentials are of no more use.
+func (s *sessions) look(bucket string) (aws.Credentials, *renewal) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := s.byBucket[bucket]
+	if b == nil {
+		b = &session{}
+		s.byBucket[bucket] = b
+	}
+	left := time.Until(b.credentials.Expires)
+	if b.renewal == nil && (left < sessionMargin || left < renewAhead && time.Since(b.ended) >= renewPause) {
+		b.renewal = &renewal{done: make(chan struct{})}
+		go s.renew(bucket, b, b.renewal)
+	}
+	if left < sessionMargin {
+		return b.credentials, b.renewal
+	}
+	return b.credentials, nil
+}
+
+func (s *sessions) renew(bucket string, b *session, r *renewal) {
+	r.credentials, r.err = s.create(bucket)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if b.renewal, b.ended = nil, time.Now(); r.err == nil {
+		b.credentials = r.credentials
+	}
+	close(r.done)
 }
 
 func (s *sessions) create(bucket string) (aws.Credentials, error) {

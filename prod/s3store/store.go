@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"nova/core"
+	"nova/core/keys"
 	"nova/prod/exec"
 )
 
@@ -104,6 +105,9 @@ func (s *Store) perform(ctx context.Context, op core.Op, body *exec.Body) (core.
 		}
 		return s.listUploads(ctx, op.Key)
 	case core.KList:
+		if s.express && op.Num == 1 && op.Key == s.e.prefix+keys.SlotsPrefix {
+			return (&slotSearch{s: s, after: op.End, anySlot: op.Off == 1}).run(ctx, op.Key)
+		}
 		return s.listObjects(ctx, op.Key, op.End, int(op.Num))
 	case core.KDelete:
 		return s.deleteOne(ctx, op.Key)

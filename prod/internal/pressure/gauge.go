@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
 
@@ -28,6 +29,8 @@ const (
 	fullFor = 3 * sampleEvery
 	// giveUpAfter is how long a request may still wait once etcd is full.
 	giveUpAfter = 2 * time.Second
+	// sampleFor is how long the sample of a member counts that has not answered since.
+	sampleFor = 30 * sampleEvery
 	// quotaFor is how long the smallest quota counts: each sample is of one member.
 	quotaFor = time.Minute
 )
@@ -55,11 +58,12 @@ func (g *Gauge) Run(ctx context.Context, source Source, quota int64, log *slog.L
 	if source == nil {
 		return
 	}
+	members := members{}
 	tick := time.NewTicker(sampleEvery)
 	defer tick.Stop()
 	for refusing, failures := false, 0; ctx.Err() == nil; {
 		try, cancel := context.WithTimeout(ctx, fullFor)
-		space, alarm, err := source.Space(try)
+		space, alarm, err := members.fullest(try, source)
 		cancel()
 		if failures++; err == nil {
 			space.Quota, failures = cmp.Or(space.Quota, quota), 0
@@ -81,6 +85,35 @@ func (g *Gauge) Run(ctx context.Context, source Source, quota int64, log *slog.L
 		case <-ctx.Done():
 		}
 	}
+}
+
+// members is the last sample of each member. They differ by their partly empty pages, which only a
+// defragmentation frees.
+type members map[uint64]sample
+
+type sample struct {
+	inUse int64
+	at    time.Time
+}
+
+// fullest asks one member, and returns the use of the fullest that has answered recently.
+func (m members) fullest(ctx context.Context, source Source) (core.Space, bool, error) {
+	several, ok := source.(interface {
+		MemberSpace(context.Context) (uint64, core.Space, bool, error)
+	})
+	if !ok {
+		return source.Space(ctx)
+	}
+	member, space, alarm, err := several.MemberSpace(ctx)
+	if err != nil {
+		return space, alarm, err
+	}
+	m[member] = sample{space.InUse, time.Now()}
+	maps.DeleteFunc(m, func(_ uint64, s sample) bool { return time.Since(s.at) > sampleFor })
+	for _, s := range m {
+		space.InUse = max(space.InUse, s.inUse)
+	}
+	return space, alarm, nil
 }
 
 // Record takes a sample.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -88,4 +89,47 @@ func TestOnlyDeletesOfRefsWaitForRoom(t *testing.T) {
 			}
 		})
 	}
+}
+
+// trio is three members that answer in turn. One of them is defragmented.
+type trio struct {
+	fakeEtcd
+	mu    sync.Mutex
+	inUse []int64 // of those that are up
+	next  int
+}
+
+func (e *trio) Space(ctx context.Context) (core.Space, bool, error) {
+	_, space, alarm, err := e.MemberSpace(ctx)
+	return space, alarm, err
+}
+
+func (e *trio) MemberSpace(context.Context) (uint64, core.Space, bool, error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.next = (e.next + 1) % len(e.inUse)
+	return uint64(e.next), core.Space{InUse: e.inUse[e.next], Quota: 100}, false, nil
+}
+
+func TestTheFullestMemberCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var g Gauge
+		e := &trio{inUse: []int64{41, 81, 81}}
+		go g.Run(t.Context(), e, 0, slog.New(slog.DiscardHandler))
+		becomes := func(want int64, within time.Duration, inUse ...int64) {
+			t.Helper()
+			e.mu.Lock()
+			e.inUse = inUse
+			e.mu.Unlock()
+			time.Sleep(within)
+			for range 6 {
+				if time.Sleep(sampleEvery); g.Space().InUse != want {
+					t.Fatalf("of %v the gauge shows %d, want %d", inUse, g.Space().InUse, want)
+				}
+			}
+		}
+		becomes(81, 3*sampleEvery, 41, 81, 81)
+		becomes(60, 3*sampleEvery, 41, 41, 60)
+		becomes(41, time.Minute, 41, 41) // The third is gone.
+	})
 }
