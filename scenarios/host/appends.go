@@ -120,8 +120,10 @@ func (b *sentBatch) encodeJSON() []byte {
 	return encodeJSON(in)
 }
 
-func (u *user) appendBatch(t *topic) {
-	b := u.newBatch(t, nil)
+func (u *user) appendBatch(t *topic) { u.sendBatch(t, u.newBatch(t, nil), nil) }
+
+// sendBatch sends a batch to a star; nil is any.
+func (u *user) sendBatch(t *topic, b *sentBatch, to *node) {
 	body, header := b.EncodeProto(), []string{"Content-Type", s2.Protobuf.ContentType()}
 	if u.oneIn(2) {
 		body, header = b.encodeJSON(), []string{"Content-Type", s2.JSON.ContentType(), "S2-Format", "base64"}
@@ -134,7 +136,7 @@ func (u *user) appendBatch(t *topic) {
 		body, header = packed.Bytes(), append(header, "Content-Encoding", "gzip")
 	}
 	var ack s2.AppendAck
-	x := call(u, request{method: http.MethodPost, path: streamPath(t.name) + "/records", header: header}, string(body), &ack)
+	x := call(u, request{method: http.MethodPost, path: streamPath(t.name) + "/records", header: header, to: to}, string(body), &ack)
 	x.judgeAppend(t, b, ack, x.err)
 }
 

@@ -25,6 +25,7 @@ import (
 // five minutes of history.
 type Config struct {
 	InitFlags    []string // further flags of nova init
+	Buckets      []string // that exist beside nova-standard and nova-express
 	QuotaBytes   int64
 	CompactEvery time.Duration // etcd is compacted this often, up to the revision of one period ago
 	ReadLatency  time.Duration // 0: the constant ReadLatency
@@ -51,7 +52,7 @@ func Start(tb testing.TB, nova novabin.Binary, c Config) *Fleet {
 	must(tb, err)
 	f.etcd = etcd
 	tb.Cleanup(f.KillEtcd)
-	s3, err := embedded.StartVersityProcess(tb.Context(), embedded.ProcessConfig{Buckets: []string{"nova-standard", "nova-express"}})
+	s3, err := embedded.StartVersityProcess(tb.Context(), embedded.ProcessConfig{Buckets: append([]string{"nova-standard", "nova-express"}, c.Buckets...)})
 	must(tb, err)
 	tb.Cleanup(func() { must(tb, s3.Stop()) })
 

@@ -1,0 +1,246 @@
+//go:build unix
+
+package soak
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"nova/internal/novabin"
+	"nova/prod/client"
+	"nova/prod/s2"
+	"nova/scenarios/internal/fleet"
+)
+
+const (
+	homeBucket, secondBucket = "nova-standard", "second"
+	bothBuckets              = "--standard-bucket=" + homeBucket + "," + secondBucket
+	otherOrder               = "--standard-bucket=" + secondBucket + "," + homeBucket
+	// releaseWithoutHomeCheck takes any order of the buckets, and has format 2.
+	releaseWithoutHomeCheck = "296b210"
+)
+
+// twoBuckets is a cluster with two standard buckets and a star. Each record is its own number.
+type twoBuckets struct {
+	disaster
+	star *fleet.Process
+	root string // has a folder for each bucket
+	c    *client.Client
+}
+
+// newTwoBuckets has one release make the cluster, and runs this one's star.
+func newTwoBuckets(t *testing.T, maker string, starFlags ...string) *twoBuckets {
+	if !*soak {
+		t.Skip("runs a fleet for a minute: run make soak, or pass -soak")
+	}
+	nova := novabin.Current(t)
+	first := nova
+	if maker != "" {
+		first = novabin.Release(t, maker)
+	}
+	f := fleet.Start(t, first, fleet.Config{Buckets: []string{secondBucket}, InitFlags: []string{localDials, bothBuckets}, ReadLatency: time.Millisecond})
+	b := &twoBuckets{disaster: disaster{Fleet: f, t: t, nova: nova}, root: filepath.Join(f.Objects("nova")[0], "..", "..", "..")}
+	b.star = f.Star(nova, "star", append([]string{localDials, bothBuckets}, starFlags...)...)
+	b.c = f.Client(time.Minute, b.star)
+	return b
+}
+
+func (b *twoBuckets) says(succeeds bool, text string, args ...string) string {
+	b.t.Helper()
+	return b.run(succeeds, text, append(args, localDials, bothBuckets)...)
+}
+
+func (b *twoBuckets) awaitStatus(text string) {
+	b.t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
+		out, _ := b.Run(b.nova, "status") // Its exit code is the verdict, and it needs no bucket flags.
+		if strings.Contains(out, text) {
+			return
+		}
+		if time.Now().After(deadline) {
+			b.t.Fatalf("status does not come to say %q:\n%s", text, out)
+		}
+	}
+}
+
+func (b *twoBuckets) takeAway(bucket string) (bringBack func()) {
+	here, there := filepath.Join(b.root, bucket), filepath.Join(b.root, "..", bucket+".away")
+	b.must(os.Rename(here, there))
+	return func() { b.must(os.Rename(there, here)) }
+}
+
+// files counts the objects of a bucket whose keys match a pattern.
+func (b *twoBuckets) files(bucket, pattern string) int {
+	found, err := filepath.Glob(filepath.Join(b.root, bucket, "*", pattern))
+	b.must(err)
+	return len(found)
+}
+
+const anySlot, anySettled = "chain/*/*/*", "data/*/*/*"
+
+// add appends the records [from, end), each in a slot of its own.
+func (b *twoBuckets) add(name string, from, end uint64) {
+	b.t.Helper()
+	s := b.c.Stream(client.DefaultBasin, name)
+	if from == 0 {
+		b.must(s.Create(b.t.Context(), s2.StreamConfig{}))
+	}
+	for n := from; n < end; n++ {
+		_, err := s.Append(b.t.Context(), client.Batch{Records: []client.Record{client.Text(fmt.Sprint(n))}, Match: client.At(n)})
+		b.must(err)
+	}
+}
+
+// reads reads a stream through the star, which remembers nothing, up to the first error.
+func (b *twoBuckets) reads(name string, from, end uint64, code s2.Code) {
+	b.t.Helper()
+	b.star.Restart(b.nova)
+	var failed error
+	for record, err := range b.Client(3*time.Second, b.star).Stream(client.DefaultBasin, name).Read(b.t.Context(), client.From(from)) {
+		if failed = err; err != nil || string(record.Body) != fmt.Sprint(from) {
+			break
+		}
+		from++
+	}
+	if from != end || code == "" && failed != nil || code != "" && !s2.HasCode(failed, code) {
+		b.t.Fatalf("%s is read up to %d, with %v; want %d and %q", name, from, failed, end, code)
+	}
+}
+
+func (b *twoBuckets) awaitRewrite() {
+	await(b.t, "the slots are absorbed and rewritten", func() bool {
+		time.Sleep(500 * time.Millisecond)
+		return b.Rows("due/denorm/") == 0
+	})
+}
+
+func TestBucketOrder(t *testing.T) {
+	b := newTwoBuckets(t, releaseWithoutHomeCheck)
+	for _, command := range [][]string{{"auditor"}, {"star", "--listen=127.0.0.1:0"}, {"verify"}, {"init"}, {"bucket", "repair"}} {
+		b.run(false, "keeps its settled objects in bucket nova-standard", append(command, localDials, otherOrder)...)
+	}
+	b.run(false, "give the home as the first --standard-bucket", "auditor", localDials, "--standard-bucket="+secondBucket)
+
+	old := b.Auditor(novabin.Release(t, releaseWithoutHomeCheck), "old", localDials, otherOrder)
+	b.add("kept", 0, 100)
+	b.add("deleted", 0, 10)
+	b.awaitRewrite()
+	old.Stop()
+	b.Auditor(b.nova, "auditor", localDials, bothBuckets)
+	b.must(b.c.Stream(client.DefaultBasin, "deleted").Delete(t.Context()))
+	await(t, "the reap-checks have found nothing in the home", func() bool { return b.Rows("due/teardown/")+b.Rows("due/reap/") == 0 })
+	b.reads("kept", 0, 0, s2.CodeUnavailable)
+	b.says(true, "run nova bucket repair", "bucket", "ls")
+	b.says(true, "and moved 0", "bucket", "repair", "--dry-run")
+	b.says(true, "outside the home", "bucket", "repair")
+	b.reads("kept", 0, 100, "")
+	await(t, "only the live object is left", func() bool { return b.files(homeBucket, anySettled) == 1 && b.files(secondBucket, anySettled) == 0 })
+	b.says(true, "every law holds", "verify")
+}
+
+func TestReplicasReturn(t *testing.T) {
+	b := newTwoBuckets(t, "")
+	b.Auditor(b.nova, "auditor", localDials, bothBuckets)
+	replicas := func(n float64) {
+		await(t, fmt.Sprint("the metric shows ", n, " of 2"), func() bool {
+			return b.star.Metric("nova_star_replicas") == n && b.star.Metric("nova_star_replicas_configured") == 2
+		})
+	}
+	b.add("s", 0, 5)
+	back := b.takeAway(secondBucket)
+	b.add("s", 5, 10)
+	replicas(1)
+	b.awaitStatus("star star writes 1 of 2 replicas")
+	back()
+	replicas(2)
+	b.awaitStatus("HEALTHY")
+
+	back = b.takeAway(homeBucket)
+	b.add("s", 10, 15)
+	b.add("new", 0, 5)
+	back()
+	replicas(2)
+	b.reads("s", 0, 15, "")
+	b.reads("new", 0, 5, "")
+}
+
+func TestMinReplicas(t *testing.T) {
+	b := newTwoBuckets(t, "", "--min-replicas=2")
+	b.says(false, "its chains can have 2", "star", "--star=other", "--listen=127.0.0.1:0", "--min-replicas=3")
+	b.add("s", 0, 5)
+	back := b.takeAway(secondBucket)
+	s := b.Client(fleet.NoRetries, b.star).Stream(client.DefaultBasin, "s")
+	await(t, "appends are refused", func() bool {
+		_, err := s.Append(t.Context(), client.Batch{Records: []client.Record{client.Text("5")}})
+		if err == nil {
+			t.Fatal("a record in one bucket is acknowledged")
+		}
+		return strings.Contains(err.Error(), "--min-replicas")
+	})
+	tail, err := s.Tail(t.Context()) // The first append was undecided.
+	b.must(err)
+	back()
+	b.add("s", tail.SeqNum, 10)
+	b.reads("s", 0, 10, "")
+}
+
+func TestBucketGone(t *testing.T) {
+	b := newTwoBuckets(t, releaseWithoutHomeCheck)
+	auditor := b.Auditor(b.nova, "auditor", localDials, bothBuckets)
+	b.add("kept", 0, 10)
+	b.says(true, "no record would be lost", "bucket", "retire", secondBucket, "--dry-run")
+	b.says(true, "paused", "pause", "--reason=test", "--for=1h", "trimcheck")
+	b.add("deleted", 0, 600) // more than a page of the trim-check
+	b.takeAway(secondBucket)
+	b.must(b.c.Stream(client.DefaultBasin, "deleted").Delete(t.Context()))
+	b.add("kept", 10, 20)
+	b.says(false, "run nova upgrade", "bucket", "retire", secondBucket)
+	b.says(true, "", "upgrade", "--lost-bucket="+secondBucket)
+	b.says(true, "bucket second is retired", "bucket", "retire", secondBucket)
+	b.says(true, "", "resume", "all")
+	b.run(false, "it still answers", "bucket", "retire", "nova-express", localDials, "--express-bucket="+homeBucket)
+	await(t, "the slots go from the home", func() bool { return b.files(homeBucket, anySlot) == 0 })
+	b.awaitStatus("HEALTHY")
+	b.says(true, "retired", "bucket", "ls")
+	b.reads("kept", 0, 20, "")
+	b.says(true, "every law holds", "verify")
+	b.star.Stop()
+	b.says(true, "star star is decommissioned", "node", "decommission", "--star=star", "--wait")
+
+	auditor.Stop()
+	b.DeleteEtcd()
+	b.StartEtcd()
+	b.run(true, "", "restore")
+	b.says(true, "retired", "bucket", "ls")
+	b.star = b.Star(b.nova, "next", localDials, bothBuckets)
+	b.reads("kept", 0, 20, "")
+}
+
+func TestHomeLost(t *testing.T) {
+	b := newTwoBuckets(t, "")
+	auditor := b.Auditor(b.nova, "auditor", localDials, bothBuckets)
+	b.add("s", 0, 10)
+	await(t, "the first slots go", func() bool { return b.files(secondBucket, anySlot) == 0 })
+	b.add("s", 10, 100)
+	b.awaitRewrite()
+	b.takeAway(homeBucket)
+	b.add("s", 100, 110)
+	time.Sleep(20 * time.Second) // Two read graces, after which the slots would be deleted.
+	b.says(false, "would be lost: records 0 to 9 of stream "+client.DefaultBasin+"/s", "bucket", "retire", homeBucket)
+	b.says(false, "stop every star and auditor", "bucket", "retire", homeBucket, "--accept-loss")
+	b.star.Stop()
+	auditor.Stop()
+	b.says(true, "rebuilt from slots: 90 records", "bucket", "retire", homeBucket, "--accept-loss")
+	b.must(b.star.Start(b.nova))
+	b.must(auditor.Start(b.nova))
+	b.add("s", 110, 120)
+	await(t, "all slots are rewritten and go", func() bool { return b.files(secondBucket, anySlot) == 0 })
+	b.reads("s", 0, 0, s2.CodeLost)
+	b.reads("s", 10, 120, "")
+	b.awaitStatus("HEALTHY")
+	b.says(true, "every law holds", "verify")
+}
