@@ -207,7 +207,7 @@ func (j *Judge) readIntent(f *fact, key keys.Settled) intent {
 	x := intent{objectMarker: objectMarker{fact: f, key: key, store: v.Store}, damaged: !f.check(err)}
 	switch {
 	case x.damaged:
-	case v.Class != core.Standard || v.Store != j.home(core.Standard):
+	case v.Class != core.Standard || v.Store != j.home(core.Standard) && j.inUse(v.Store): // A former home is retired.
 		f.refuse(6, "it announces an output elsewhere than in standard storage")
 	case v.Condemned != key.HasInc:
 		f.refuse(0, "its key and its value disagree on whether it is condemned")
@@ -222,6 +222,11 @@ func (j *Judge) readIntent(f *fact, key keys.Settled) intent {
 		x.currentGeneration = v.Generation == 0
 	}
 	return x
+}
+
+// inUse reports whether a store serves a class.
+func (j *Judge) inUse(s core.Store) bool {
+	return slices.ContainsFunc(j.stores.ByClass[:], func(class []core.Store) bool { return slices.Contains(class, s) })
 }
 
 // home is the store of a class's settled objects, or "" if the class has no store.

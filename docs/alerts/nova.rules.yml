@@ -9,6 +9,13 @@ groups:
         annotations:
           summary: "Store {{ $labels.of }} does not answer"
           runbook: docs/alerts/NovaStoreAway.md
+      - alert: NovaFewReplicas
+        expr: max by (star) (nova_star_replicas_configured - nova_star_replicas) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Star {{ $labels.star }} writes fewer replicas than configured"
+          runbook: docs/alerts/NovaFewReplicas.md
       - alert: NovaEtcdAway
         expr: max(nova_outage{of="etcd"}) == 1
         for: 30s

@@ -76,6 +76,21 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations: {summary: "etcd is not being compacted: its history will fill it", runbook: docs/alerts/NovaEtcdNotCompacted.md}
+  # One star goes without a bucket for ten minutes, and another for two.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_star_replicas{star="a",instance="a"}', values: '2 1x9 2x10'}
+      - {series: 'nova_star_replicas_configured{star="a",instance="a"}', values: '2x21'}
+      - {series: 'nova_star_replicas{star="b",instance="b"}', values: '2x5 1 1 2x13'}
+      - {series: 'nova_star_replicas_configured{star="b",instance="b"}', values: '2x21'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: NovaFewReplicas}
+      - eval_time: 7m
+        alertname: NovaFewReplicas
+        exp_alerts:
+          - exp_labels: {severity: ticket, star: a}
+            exp_annotations: {summary: "Star a writes fewer replicas than configured", runbook: docs/alerts/NovaFewReplicas.md}
+      - {eval_time: 13m, alertname: NovaFewReplicas}
   # Backups stop.
   - interval: 1m
     input_series:
