@@ -9,18 +9,25 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-// Two stars and two auditors of format 1 are rolled forward, back and forward under load, and switched.
+// Two stars and two auditors of each release are rolled forward, back and forward, and switched.
+// Meanwhile clients append, and create, trim, configure and delete streams.
 func TestRollingUpgrade(t *testing.T) {
 	if !*soak {
 		t.Skip("runs a fleet under load for minutes: run make soak, or pass -soak")
 	}
+	t.Run(novabin.Format1, func(t *testing.T) { rollAndSwitch(t, novabin.Format1, "format 3: upgrade nova") })
+	t.Run(novabin.Format2, func(t *testing.T) { rollAndSwitch(t, novabin.Format2, "is in format 3") })
+}
+
+// rollAndSwitch ends with the old release being refused, with a notice.
+func rollAndSwitch(t *testing.T, release, notice string) {
 	const streams, perSecond = 20, 50
 	const short = "--local-dials" // Each release rewrites and deletes what the other wrote.
-	old, nova := novabin.Release(t, novabin.Format1), novabin.Current(t)
+	old, nova := novabin.Release(t, release), novabin.Current(t)
 	f := fleet.Start(t, old, fleet.Config{InitFlags: []string{short}})
 	run := func(b novabin.Binary, command string, succeeds bool, says string) {
 		t.Helper()
-		if out, err := f.Run(b, command, short); (err == nil) != succeeds || !strings.Contains(out, says) {
+		if out, err := f.Run(b, append(strings.Fields(command), short)...); (err == nil) != succeeds || !strings.Contains(out, says) {
 			t.Fatalf("nova %s: %v, want %q:\n%s", command, err, says, out)
 		}
 	}
@@ -28,10 +35,13 @@ func TestRollingUpgrade(t *testing.T) {
 	all := []*fleet.Process{a, f.Auditor(old, "auditor-a", short), b, f.Auditor(old, "auditor-b", short)}
 	load := f.NewLoad(f.Client(time.Minute, a, b), streams)
 	stop := load.Offer(perSecond)
+	changes := churn{client: f.Client(time.Minute, a, b)}
+	stopChanges := changes.start(t.Context())
+	defer stopChanges()
 	serve := func(after string) {
 		t.Helper()
-		before := load.Stats()
-		for deadline := time.Now().Add(time.Minute); load.StatsSince(before).Acked < 5*perSecond; time.Sleep(100 * time.Millisecond) {
+		before, changed := load.Stats(), changes.acked.Load()
+		for deadline := time.Now().Add(time.Minute); load.StatsSince(before).Acked < 5*perSecond || changes.acked.Load() < changed+30; time.Sleep(100 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatalf("appends stall after %s: %v", after, load.StatsSince(before))
 			}
@@ -54,7 +64,6 @@ func TestRollingUpgrade(t *testing.T) {
 	run(nova, "upgrade", true, "the cluster is in format 3")
 	serve("the switch")
 
-	const notice = "format 3: upgrade nova"
 	run(old, "init", false, notice)
 	for _, p := range all[:2] {
 		p.Stop()
@@ -67,10 +76,22 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	serve("the refusals")
 	stop()
+	stopChanges()
+	changes.each(t, (*churned).check)
+	trimmed := 0
+	for _, s := range changes.streams {
+		if s.acked.first > 0 {
+			trimmed++
+		}
+	}
+	if t.Logf("%d of %d streams are trimmed", trimmed, len(changes.streams)); trimmed == 0 {
+		t.Error("no stream was trimmed")
+	}
 	if err := load.ReadBack(streams); err != nil {
 		t.Fatal(err)
 	}
 	run(nova, "verify", true, "")
+	run(nova, "backup verify", true, "all intact")
 	if parked := f.Rows("park/"); parked > 0 {
 		t.Errorf("%d markers are parked", parked)
 	}
