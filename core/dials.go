@@ -84,6 +84,7 @@ type Dials struct {
 	SlotsAhead    int   `json:",omitzero"` // slots that a settlement reads at the same time, at most; zero also has it absorb one transaction at a time
 	BackupEvery   Ms    `json:",omitzero"` // how often the metastore is backed up; a host that keeps the change log sets it, and only then do deletes wait for the floor
 	MinReplicas   int   `json:",omitzero"` // a star acknowledges no slot that is in fewer stores, and refuses appends while its chain has fewer
+	DamageEvery   Ms    `json:",omitzero"` // how often an auditor reads the rows of damage/; hosts set it, and only then are copies read back, and damage is recorded and passed over
 }
 
 // MaxEntriesPerRow is the highest Dials.EntriesPerRow: the transaction that deletes a row
@@ -185,6 +186,10 @@ func (d *Dials) UsesNotices() bool { return d.StreamIdle > 0 }
 // KeepsBackups reports whether a host keeps the change log and answers FloorQueue. Every host of
 // production does.
 func (d *Dials) KeepsBackups() bool { return d.BackupEvery > 0 }
+
+// ChecksDamage reports whether machines check what they copy, and record and pass over damaged
+// objects. In production they do.
+func (d *Dials) ChecksDamage() bool { return d.DamageEvery > 0 }
 
 // NotAfter is the NotAfter of requests that are sent under a right, by the time of the
 // right's last confirmation.

@@ -189,6 +189,12 @@ func Fetch(o Obj, off, n int64, crc uint32, sink int) Op {
 	return Op{Kind: KFetch, Store: o.Store, Key: o.Key, Off: off, Len: n, CRC: crc, Num: int32(sink)}
 }
 
+// NoSink is the sink of a Check.
+const NoSink = -1
+
+// Check is a Fetch that keeps no bytes, and that no cache answers: it only compares the checksum.
+func Check(o Obj, off, n int64, crc uint32) Op { return Fetch(o, off, n, crc, NoSink) }
+
 // Stage hints that an object of n bytes will soon be read.
 func Stage(o Obj, n int64) Op { return Op{Kind: KStage, Store: o.Store, Key: o.Key, Len: n} }
 

@@ -110,3 +110,8 @@ func (s *Sim) isMisdatedBatch(val string) bool {
 	marker, err := format.DecodeBatchMarker(val)
 	return err == nil && marker.Ready > s.now+s.Dials.FarAhead
 }
+
+// MetDamage reports whether a store has lost or damaged an object in this run, or damaged an answer.
+func (s *Sim) MetDamage() bool {
+	return s.Count.RequestsOf(AskLose)+s.Count.RequestsOf(AskDamage)+s.Count.Faults[faults.DamagedTail] > 0
+}

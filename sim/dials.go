@@ -57,6 +57,9 @@ func drawExtensions(t *Tape, d *core.Dials) {
 	if d.GCDeadPart >= 16 { // Half of the runs.
 		d.LateSweep, d.LateRows = 2*d.ReadGrace, 1<<20
 	}
+	if d.GCMinDead > 1 { // Four runs in five.
+		d.DamageEvery = d.PollEvery
+	}
 	d.TrimBucket = [...]core.Ms{0, 150, 600, 1200}[t.Choose(4)]
 
 	// These follow from other dials, so that a run in which they are off draws nothing for them.

@@ -118,7 +118,7 @@ func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 	if !e.OfGate() { // A backup would keep the damage for good.
 		s.damageReply(op, &r)
 	}
-	if op.Kind == core.KFetch {
+	if op.Kind == core.KFetch && op.Num != core.NoSink {
 		s.tellActorOfFetch(p, op, &r)
 	}
 	if op.Mutates() {

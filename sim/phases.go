@@ -91,8 +91,8 @@ func (s *Sim) drainTime() core.Ms {
 		return s.Patience
 	}
 	d := &s.Dials
-	losses := core.Ms(*s.Count.requests(AskLose)) * 2 * d.ReadGrace // Each holds up the later batches of its chain.
-	losses += 16 * d.BackupEvery                                    // Each delete waits for two backups, and a hardship delays those.
+	losses := core.Ms(*s.Count.requests(AskLose)+*s.Count.requests(AskDamage)) * 2 * d.ReadGrace // Each holds up the later batches of its chain.
+	losses += 16 * d.BackupEvery                                                                 // Each delete waits for two backups, and a hardship delays those.
 	return 2*(max(d.AgeCap[0], d.AgeCap[1])+d.OrphanGrace+8*d.ReadGrace+4*d.RequestLife+4*d.LiveHeadProbe+d.GateRetry+d.Quiesce+10*d.BackoffMax) + losses + 20_000
 }
 

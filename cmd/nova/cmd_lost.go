@@ -1,15 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"nova/core/admin"
+	"nova/core/keys"
 	"nova/internal/human"
 	"nova/prod/daemon"
 )
@@ -17,11 +20,11 @@ import (
 func newLost() *cobra.Command {
 	c := &cobra.Command{
 		Use: "lost", Short: "List records whose bytes are missing; accept that they are lost", Args: args(cobra.NoArgs),
-		Long: `Records are missing when every store that should have them says that it does not.
-They are not given up: perhaps an address is wrong, or a store will come back.
-Auditors look for them again every few minutes. Until they are found, their chain
-keeps all of its slots, and a deleted stream, or a star that is decommissioned, may
-have to wait.
+		Long: `Records are missing when no store has an intact copy: their slot or settled object is
+gone, or its bytes have changed. Readers, rewrites and nova verify --report record it.
+They are not given up: perhaps an address is wrong, or the object can be put back.
+Auditors look for them again every few minutes. Until then a deleted stream, or a star
+that is decommissioned, may have to wait.
 
 If a slot was lost before etcd had its refs, its records are unknown, and the streams
 that its star led are not served until it is put back or its loss is accepted.`,
@@ -34,11 +37,14 @@ that its star led are not served until it is put back or its loss is accepted.`,
 func newLostList() *cobra.Command {
 	var cl clusterFlags
 	var logs logFlags
-	var asJSON bool
+	var asJSON, copies bool
 	c := &cobra.Command{
-		Use: "ls", Short: "List missing records: stream, sequence numbers, slots, since when", Args: args(cobra.NoArgs),
+		Use: "ls", Short: "List missing records: stream, sequence numbers, object, since when", Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			return cl.withRows(ctx, c, &logs, nil, func(on *daemon.Cluster) error {
+				if copies {
+					return listCopies(ctx, on, c.OutOrStdout(), asJSON)
+				}
 				if asJSON {
 					all := []daemon.MissingRange{}
 					if err := on.Missing(ctx, func(m daemon.MissingRange) error { all = append(all, m); return nil }); err != nil {
@@ -47,13 +53,13 @@ func newLostList() *cobra.Command {
 					return printJSON(c.OutOrStdout(), all)
 				}
 				w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
-				fmt.Fprintln(w, "STREAM\tRECORDS\tSLOTS\tMISSING SINCE\tACCEPTED")
+				fmt.Fprintln(w, "STREAM\tRECORDS\tSLOTS OR OBJECT\tMISSING SINCE\tACCEPTED\tPROBLEM")
 				if err := on.Missing(ctx, func(m daemon.MissingRange) error {
 					accepted := "no"
 					if m.Accepted {
 						accepted = "yes: an auditor looks once more"
 					}
-					_, err := fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", streamOf(&m), recordRange(&m), m.Slots, time.UnixMilli(int64(m.Since)).UTC().Format(time.RFC3339), accepted)
+					_, err := fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", streamOf(&m), recordRange(&m), m.Handle(), time.UnixMilli(int64(m.Since)).UTC().Format(time.RFC3339), accepted, m.Problem())
 					return err
 				}); err != nil {
 					return err
@@ -63,9 +69,26 @@ func newLostList() *cobra.Command {
 		}),
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "JSON instead of a table")
+	c.Flags().BoolVar(&copies, "copies", false, "list instead the slots, backups and objects of the change log that lack an intact copy in some store")
 	cl.register(c.Flags())
 	logs.register(c.Flags(), "warn")
 	return c
+}
+
+// listCopies prints the objects that lack an intact copy in some store.
+func listCopies(ctx context.Context, on *daemon.Cluster, out io.Writer, asJSON bool) error {
+	all, text := []daemon.DamagedObject{}, ""
+	if err := on.DamagedObjects(ctx, func(d daemon.DamagedObject) error {
+		all, text = append(all, d), text+human.EscapeLine(d.String())+"\n"
+		return nil
+	}); err != nil {
+		return err
+	}
+	if asJSON {
+		return printJSON(out, all)
+	}
+	_, err := io.WriteString(out, cmp.Or(text, "no copy is known to be missing or damaged\n"))
+	return err
 }
 
 // streamOf names the stream of a range.
@@ -95,12 +118,12 @@ func newLostAccept() *cobra.Command {
 	var logs logFlags
 	var all bool
 	c := &cobra.Command{
-		Use:   "accept SLOTS... | --all",
+		Use:   "accept SLOTS|OBJECT... | --all",
 		Short: "Accept that missing records are lost for good",
-		Long: `Has an auditor look for the slots once more. Records that it finds are not lost.
+		Long: `Has an auditor look for the records once more. Records that it finds are not lost.
 Records that are still missing are given up for good: whoever reads them is told so,
-even if the bytes come back later. Give slots as nova lost ls prints them. A slot may
-have records of several streams.
+even if the bytes come back later. Give slots or objects as nova lost ls prints them.
+A slot may have records of several streams. Intact records of a damaged object stay.
 
 If the records of a slot are listed as unknown, each stream's gap is marked as lost
 where later records show it. A stream whose last records were in the slot ends before
@@ -108,7 +131,7 @@ them, and their sequence numbers are given out again.
 
 The command waits until an auditor has looked, and says what was given up.`,
 		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
-			var losses []admin.Loss
+			var losses []loss
 			check := func() (err error) { losses, err = parseLosses(given, all); return err }
 			return cl.withSession(ctx, c, &logs, check, func(s *daemon.Session) error {
 				for _, l := range losses {
@@ -126,37 +149,54 @@ The command waits until an auditor has looked, and says what was given up.`,
 	return c
 }
 
-// parseLosses reads which slots a command line accepts as lost.
-func parseLosses(given []string, all bool) (losses []admin.Loss, err error) {
+// loss is what one argument accepts as lost: a settled object if it has an incarnation, else slots.
+type loss struct {
+	slots  admin.Loss
+	object keys.Settled
+}
+
+// parseLosses reads what a command line accepts as lost.
+func parseLosses(given []string, all bool) (losses []loss, err error) {
 	switch {
 	case all && len(given) > 0:
 		return nil, errors.New("give slots or --all, not both")
 	case all:
-		return []admin.Loss{{}}, nil
+		return []loss{{}}, nil
 	case len(given) == 0:
 		return nil, errors.New("which? Give slots as nova lost ls prints them, or --all")
 	}
 	for _, text := range given {
-		l, err := admin.ParseLoss(text)
-		if err != nil {
-			return nil, err
+		if object, err := keys.ParseSettled(text); err == nil && object.HasInc {
+			losses = append(losses, loss{object: object})
+			continue
 		}
-		losses = append(losses, l)
+		slots, err := admin.ParseLoss(text)
+		if err != nil {
+			return nil, fmt.Errorf("%w, or the key of a settled object", err)
+		}
+		losses = append(losses, loss{slots: slots})
 	}
 	return losses, nil
 }
 
-func acceptLost(ctx context.Context, c *cobra.Command, s *daemon.Session, l admin.Loss) error {
-	ranges, err := s.AcceptLost(ctx, l)
+func acceptLost(ctx context.Context, c *cobra.Command, s *daemon.Session, l loss) (err error) {
+	var ranges []daemon.AcceptedRange
+	name := l.slots.String()
+	if l.object.HasInc {
+		name = l.object.Key()
+		ranges, err = s.AcceptDamage(ctx, l.object)
+	} else {
+		ranges, err = s.AcceptLost(ctx, l.slots)
+	}
 	if err != nil {
 		return err
 	}
 	if len(ranges) == 0 {
-		if l.Star == "" {
+		if l == (loss{}) {
 			fmt.Fprintln(c.OutOrStdout(), "nothing is missing")
 			return nil
 		}
-		fmt.Fprintf(c.OutOrStdout(), "%s: not missing: nothing is given up\n", l)
+		fmt.Fprintf(c.OutOrStdout(), "%s: not missing: nothing is given up\n", name)
 		return exit(1)
 	}
 	for i := range ranges {
@@ -167,7 +207,7 @@ func acceptLost(ctx context.Context, c *cobra.Command, s *daemon.Session, l admi
 		case r.Stream == "":
 			fmt.Fprintf(c.OutOrStdout(), "%s: no stream had records there any more\n", r.Slots)
 		case r.Lost == 0:
-			_, _ = fmt.Fprintf(c.OutOrStdout(), "%s: records %s: nothing is given up: they are back, or were trimmed\n", human.Quote(r.Stream), recordRange(&r.MissingRange))
+			_, _ = fmt.Fprintf(c.OutOrStdout(), "%s: records %s: nothing is given up: they are back or were trimmed, unless nova lost ls lists more of their object\n", human.Quote(r.Stream), recordRange(&r.MissingRange))
 		default:
 			_, _ = fmt.Fprintf(c.OutOrStdout(), "%s: records %s: %d of %d are given up\n", human.Quote(r.Stream), recordRange(&r.MissingRange), r.Lost, n)
 		}

@@ -1,12 +1,17 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"nova/core/keys"
+	"nova/core/law"
 	"nova/prod/daemon"
 )
 
@@ -16,25 +21,32 @@ func newVerify() *cobra.Command {
 	var o daemon.VerifyOptions
 	var data string
 	var asJSON bool
+	var scrub scrubFlags
 	c := &cobra.Command{
 		Use:   "verify [--json]",
-		Short: "Check the invariants on a live bucket and metastore",
-		Long: `Reads the metastore at one revision, lists every bucket, reads the footer of every
-object and the bytes of every chunk that is live, and checks the invariants: no bytes
-without a watcher, no ref without bytes that match it, cursors in order, one entry
-an object. It changes nothing. Other processes may be at work meanwhile: a violation
-counts only when three checks in a row show it.
+		Short: "Scrub the stored records, and check the invariants on a live cluster",
+		Long: `First the scrub reads every live record and the backups of etcd, in every store that
+should have them, and names what is missing or damaged. With --report it records that
+for nova status, nova lost and the alerts. Otherwise nothing is changed.
 
-If there are violations, it lists them and exits with 1. Give the same settings and
+Then it reads the metastore at one revision, lists every bucket, reads the footer of
+every object, and checks the invariants: no bytes without a watcher, no ref without an
+object that matches it, cursors in order, one entry an object. Other processes may be
+at work meanwhile: a violation counts only when three checks in a row show it. With
+--basin, --rate-mib or --resume, only the scrub runs.
+
+It exits with 1 if there are violations, or if something has no intact copy. A bad copy
+beside an intact one is only listed. Give the same settings and
 buckets as to the cluster's processes, or --data with the directory of nova demo or
 nova dev while that is not running.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			log, err := logs.logger()
-			if err != nil {
+			if err = errors.Join(err, scrub.check(o.Quick)); err != nil {
 				return usage(c, err)
 			}
 			var on *cluster
+			cl.looks = !scrub.report
 			if data != "" {
 				cfg, done, derr := dataConfig(ctx, c, data, log)
 				if derr != nil {
@@ -51,14 +63,14 @@ nova dev while that is not running.`,
 			if err != nil {
 				return err
 			}
-			v, err := on.Verify(ctx, o)
+			v, err := verifyAndScrub(ctx, on.Cluster, o, &scrub, c.ErrOrStderr())
 			if err = errors.Join(err, on.close()); err != nil {
 				return err
 			}
 			if asJSON {
 				err = printJSON(c.OutOrStdout(), v)
 			} else {
-				err = v.Print(c.OutOrStdout())
+				err = v.print(c.OutOrStdout(), &scrub)
 			}
 			if err == nil && !v.OK {
 				err = exit(1)
@@ -68,10 +80,55 @@ nova dev while that is not running.`,
 	}
 	f := c.Flags()
 	f.BoolVar(&asJSON, "json", false, "one JSON object instead of text")
-	f.BoolVar(&o.Quick, "quick", false, "do not read the chunks' bytes: checksums are not compared")
+	f.BoolVar(&o.Quick, "quick", false, "leave the scrub out: the checksums of records are not compared")
 	f.DurationVar(&o.Again, "look-again", 2*time.Second, "pause before a violation is checked again")
 	f.StringVar(&data, "data", "", "directory of a demo or of nova dev, instead of an etcd and S3 that run")
+	scrub.register(f)
 	cl.register(f)
 	logs.register(f, "warn")
 	return c
+}
+
+// verified is what nova verify has found.
+type verified struct {
+	daemon.Verdict
+	Scrub *daemon.Scrubbed `json:"scrub,omitempty"`
+}
+
+// verifyAndScrub runs the scrub and the check of the invariants, as far as the flags ask for them.
+func verifyAndScrub(ctx context.Context, on *daemon.Cluster, o daemon.VerifyOptions, scrub *scrubFlags, progress io.Writer) (v verified, err error) {
+	var unscrubbed error
+	if !o.Quick {
+		v.Scrub, unscrubbed = scrub.run(ctx, on, progress)
+	}
+	v.OK, v.Breaches, o.Quick = true, []law.Breach{}, true
+	if !scrub.alone() {
+		v.Verdict, err = on.Verify(ctx, o)
+	}
+	if unscrubbed != nil && !v.OK { // The invariants name a row that does not decode.
+		v.Notes, v.Scrub = append(v.Notes, unscrubbed.Error()), nil
+		return v, err
+	}
+	if err = cmp.Or(unscrubbed, err); err != nil || v.Scrub == nil {
+		return v, err
+	}
+	for i := range v.Scrub.Missing {
+		m := &v.Scrub.Missing[i]
+		what := fmt.Sprintf("records [%d, %d) of stream %s: %s is %s", m.First, m.Last+1, m.Stream, m.Object, m.Problem())
+		if m.Damaged || scrub.alone() { // The invariants have found the others.
+			v.Breaches = append(v.Breaches, law.Breach{Law: law.Bytes, Key: keys.Stream(m.ID), What: what})
+		}
+	}
+	v.OK, v.Summed = v.OK && v.Scrub.Intact(), v.Scrub.Bytes
+	return v, nil
+}
+
+func (v *verified) print(out io.Writer, scrub *scrubFlags) (err error) {
+	if v.Scrub != nil {
+		err = scrub.print(out, v.Scrub)
+	}
+	if err == nil && !scrub.alone() {
+		err = v.Print(out)
+	}
+	return err
 }

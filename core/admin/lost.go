@@ -42,6 +42,12 @@ func (o Loss) String() string {
 // MarshalText makes the loss its String in JSON.
 func (o Loss) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
 
+// UnmarshalText is the inverse of MarshalText.
+func (o *Loss) UnmarshalText(text []byte) (err error) {
+	*o, err = ParseLoss(string(text))
+	return err
+}
+
 // ParseLoss reads slots of a chain: star/epoch/slot, or star/epoch/first-last.
 func ParseLoss(text string) (o Loss, err error) {
 	parts := strings.Split(text, "/")

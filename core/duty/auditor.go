@@ -95,6 +95,7 @@ type Auditor struct {
 	registrar registrar
 	early     earlyRewrite
 	late      lateSweep
+	damage    damageWatch
 	drains    Drains
 }
 
@@ -102,6 +103,8 @@ type Auditor struct {
 const earlyBranch = core.Branch(keys.Queues + 1)
 
 const lateBranch = core.Branch(keys.Queues + 4)
+
+const damageBranch = core.Branch(keys.Queues + 5)
 
 // Step never finishes.
 func (a *Auditor) Step(t core.Turn, e *core.Env) bool {
@@ -114,6 +117,9 @@ func (a *Auditor) Step(t core.Turn, e *core.Env) bool {
 	}
 	if e.Dials.LateSweep > 0 && a.Queues.Has(keys.TrimCheck) && (!replied || to == lateBranch) {
 		a.late.Step(t.Branch(lateBranch), e)
+	}
+	if e.Dials.ChecksDamage() && a.Queues.Has(keys.Reap) && (!replied || to == damageBranch) {
+		a.damage.Step(t.Branch(damageBranch), e)
 	}
 	for q := range keys.Queue(keys.Queues) {
 		if a.Queues.Has(q) && (!replied || to == core.Branch(q)) {

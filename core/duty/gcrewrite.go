@@ -27,6 +27,7 @@ type GCRewrite struct {
 	publish protocol.Publish
 	durable plan.DurableObject // what stands once publish is done
 	swap    protocol.Commit
+	damage  RecordCheck
 }
 
 type gcStep uint8
@@ -40,6 +41,8 @@ const (
 	gcEmptyEntry
 	gcArmReap
 	gcArmTrimCheck // the only step of a marker that names a slot
+	gcCheckDamage
+	gcResolve
 )
 
 // Step runs the duty for a marker of due/gc.
@@ -89,7 +92,8 @@ func (d *GCRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				return v
 			}
 			d.output = plan.GCOutput(&e.Stores, d.stream.Val.Bucket, object.Stream, d.stream.Version, watermark.Val, d.ref, d.entry)
-			d.step = gcPublish
+			failed, _ := Failures(due) // Perhaps the store damaged a copy.
+			d.output.NoCopy, d.step = e.Dials.ChecksDamage() && failed > 0, gcPublish
 		case gcPublish: // 3. Write the next revision, under an intent.
 			v := d.publish.Step(t, e, &d.output)
 			if v == core.Working {
@@ -102,6 +106,8 @@ func (d *GCRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				d.step = gcSwapEntry
 			case v == core.Broken && fault == protocol.NothingLives:
 				d.step = gcEmptyEntry
+			case v == core.Broken && suspectsSources(e, fault):
+				d.step = gcCheckDamage
 			default:
 				d.why = fault.String()
 				return v
@@ -121,6 +127,20 @@ func (d *GCRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			d.step = gcArmReap
 		case gcEmptyEntry: // Nothing lies above the watermark: the entry is marked so, and the object is for the reap-check.
 			return d.do(t, func() core.Op { return d.emptyEntry(t.Now, e, due) })
+		case gcCheckDamage:
+			v := d.damage.Step(t, e, Suspect{Stream: object.Stream, Record: object.First})
+			switch d.why = d.damage.why; {
+			case v != core.Done:
+				return v
+			case d.damage.Found.Object != due.Object:
+				return core.Again
+			case !d.damage.Recorded:
+				d.why = "the object is missing or damaged: put it back, or run nova upgrade and see nova lost ls"
+				return core.Broken
+			}
+			d.step = gcResolve
+		case gcResolve: // The object gets a reap-check when it is back, or when its loss is accepted.
+			return d.do(t, func() core.Op { return due.Resolve(core.If(d.damage.row.Version)) })
 		case gcArmReap: // 4. Arm the reap-check of the old object (the swap has armed one too; a second one does no harm), and resolve.
 			return d.do(t, func() core.Op { return due.Resolve(armReap(t.Now, e, due)) })
 		}

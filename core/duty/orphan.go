@@ -23,6 +23,7 @@ type Orphan struct {
 	lookAnew  bool     // a wrong clock dated the first look, so this run takes it again
 	probe     protocol.Probe
 	duplicate protocol.Duplicate
+	damage    RecordCheck
 	uploads   []core.Item // one listing of them; immutable
 	listings  uint8       // how many listings had uploads
 	aborts    core.Group[core.Call]
@@ -45,6 +46,7 @@ const (
 	orphanReadFormat
 	orphanResolve
 	orphanFindCopy
+	orphanCheckDamage
 )
 
 // abortRounds is how often one run lists and aborts the uploads of a key.
@@ -103,6 +105,10 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			if !d.probe.Step(t, e, j.stored(), &j.object, format.FooterWindow{}) {
 				return core.Working
 			}
+			if e.Dials.ChecksDamage() && d.probe.Unreadable { // A ref names it, and watches it.
+				d.probe.Found, d.step = plan.Stand, orphanCheckDamage
+				continue
+			}
 			switch d.step = orphanListUploads; d.probe.Found {
 			case plan.Failed:
 				return core.Again
@@ -110,6 +116,12 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				d.why = "a row that may name the object does not decode, or names it and its footer does not: it is not touched"
 				return core.Broken
 			}
+		case orphanCheckDamage:
+			if v := d.damage.Step(t, e, Suspect{Stream: j.object.Stream, Record: j.object.First}); v != core.Done {
+				d.why = d.damage.why
+				return v
+			}
+			d.damage, d.step = RecordCheck{}, orphanListUploads
 		case orphanListUploads: // 4. Abort the key's unfinished uploads, until a listing is empty.
 			listing, v := d.scan(t, func() core.Op { return core.ListUploads(j.stored()) })
 			if v != core.Done {

@@ -22,6 +22,7 @@ type ReapCheck struct {
 	confirmSent core.Ms      // when the confirmed marker was sent
 	foundDead   core.Ms      // first probe that found every chunk dead, kept here because the metastore is full; 0: none
 	deadBy      core.Version // with foundDead: a revision at which every chunk was dead
+	damage      RecordCheck
 }
 
 type reapStep uint8
@@ -38,6 +39,7 @@ const (
 	reapArmGC
 	reapDelete
 	reapResolve
+	reapCheckDamage
 )
 
 // Step runs the duty for a marker of due/reap.
@@ -66,11 +68,28 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			d.step = reapChoose
 		case reapChoose: // 2. Act on what the probe found.
+			if e.Dials.ChecksDamage() && (d.probe.Found == plan.Gone || d.probe.Unreadable) {
+				d.step = reapCheckDamage
+				continue
+			}
 			next, v := d.choose(t.Now, e.Dials.ReadGrace, marker.Confirmed, due.At)
 			if v != core.Done {
 				return v
 			}
 			d.step = next
+		case reapCheckDamage: // A ref that names the object watches it, and whoever drops the ref arms another marker.
+			v := d.damage.Step(t, e, Suspect{Stream: name.Stream, Record: name.First})
+			switch d.why = d.damage.why; {
+			case v != core.Done:
+				return v
+			case !d.damage.names(due.Object) || d.damage.Recorded:
+			case d.damage.Found.Ranges == nil: // It is back.
+				return core.Again
+			default:
+				d.why = "the object is missing or its footer is damaged, and a ref names it: put it back, or run nova upgrade and see nova lost ls"
+				return core.Broken
+			}
+			d.step = reapResolve
 		case reapConfirm: // 3. Everything is dead for the first time: a confirmed marker, one read grace from now.
 			reply, answered := d.call.AwaitFunc(t, func() core.Op {
 				d.confirmSent = t.Now
@@ -153,7 +172,7 @@ func (d *ReapCheck) choose(now, grace core.Ms, confirmed bool, ripe core.Ms) (re
 		return reapResolve, core.Done
 	case plan.GCWorthy:
 		return reapArmGC, core.Done
-	case plan.Reapable:
+	case plan.Reapable, plan.Torn:
 	case plan.Corrupted:
 		d.why = "the object's footer or a row that may name it does not decode: it is not touched"
 		return 0, core.Broken

@@ -224,6 +224,9 @@ func (d *SettleRewrite) closeMarker(now core.Ms, e *core.Env) core.Op {
 	switch {
 	case d.batch.mustStand():
 		next.Ready = now + e.Dials.GateRetry
+		if e.Dials.ChecksDamage() && d.batch.marker.Missing == 0 { // Later batches may have waited for this one.
+			guards = append(guards, armTrimCheck(e.Dials.GraceEnd(now), &marker))
+		}
 	case d.batch.staysRipe():
 		// Only its slots change: some were written off. If the marker did not say so, the next era
 		// would write them off again, and read every ref of the cluster for that.

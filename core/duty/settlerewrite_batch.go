@@ -33,6 +33,7 @@ type rewriteBatch struct {
 	missing  []uint64                 // slots that every store calls absent, ascending; immutable
 	accepted []uint64                 // the same, of slots whose loss a person has accepted
 	writeOff writeOff                 // of the accepted slots
+	torn     []uint64                 // slots whose footer is damaged in every replica, ascending; immutable
 
 	streams []streamRange // named by the footers, and not rewritten by this era yet; ascending; immutable
 	judged  int           // streams[:judged] are judged
@@ -51,6 +52,7 @@ type rewriteBatch struct {
 	// missing: they cannot be rewritten now.
 	waitsForSlot   bool
 	waitsForAgeCap bool // records of a member wait for the age cap
+	holdsDamage    bool // a ref to this batch was passed over: the marker has Missing set, even without a missing slot
 }
 
 // slotFooter is what came of reading the footer of one slot.
@@ -78,6 +80,7 @@ const (
 	batchNameStreams
 	batchJudgeStreams
 	batchRewriteMembers
+	batchFindSpans
 )
 
 // judgePage is how many streams are judged at a time. Once the plan is full, no more are judged.
@@ -96,7 +99,7 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 			if !b.readFooters(t, e, &era.chain) {
 				return core.Working
 			}
-			if v := b.judgeFooters(t, era); v != core.Done {
+			if v := b.judgeFooters(t, e, era); v != core.Done {
 				return v
 			}
 			if b.step = batchNameStreams; len(b.accepted) > 0 {
@@ -109,7 +112,20 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 				return v
 			}
 			b.writeOff, b.step = writeOff{}, batchNameStreams
+		case batchFindSpans: // Only the refs still say which streams have records in a torn slot.
+			b.writeOff.onlyFinds = true
+			if v := b.writeOff.Step(t, e, &era.chain, b.torn, era.lease); v != core.Done {
+				era.why = b.writeOff.why
+				return v
+			}
+			first := slices.IndexFunc(b.marker.Slots, func(s format.BatchSlot) bool { return s.Slot == b.torn[0] })
+			b.footers.At(first).footer = format.EncodeFooter(b.writeOff.found)
+			b.writeOff, b.torn, b.step = writeOff{}, nil, batchNameStreams
 		case batchNameStreams:
+			if len(b.torn) > 0 {
+				b.step = batchFindSpans
+				continue
+			}
 			b.nameStreams(t, e, era)
 			b.footers, b.step = core.Results[slotFooter]{}, batchJudgeStreams
 		case batchJudgeStreams:
@@ -154,7 +170,9 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 			if staged := b.warm.Step(t.Branch(0), e); !rewritten || !staged {
 				return core.Working
 			}
-			return b.membersVerdict(era)
+			v := b.membersVerdict(era)
+			b.holdsDamage = b.waitsForSlot && e.Dials.ChecksDamage()
+			return v
 		}
 	}
 }
@@ -182,13 +200,15 @@ func (b *rewriteBatch) readFooters(t core.Turn, e *core.Env, chain *protocol.Cha
 // judgeFooters finds the slots that are missing, and those whose loss a person has accepted. A
 // missing slot is never given up without a person, however often every store calls it absent: the
 // process may be asking the wrong stores.
-func (b *rewriteBatch) judgeFooters(t core.Turn, era *SettleRewrite) core.Verdict {
+func (b *rewriteBatch) judgeFooters(t core.Turn, e *core.Env, era *SettleRewrite) core.Verdict {
 	v := core.Done
 	for i := range b.marker.Slots {
 		read, slot := b.footers.At(i), &b.marker.Slots[i]
 		switch {
 		case read.verdict == core.Again:
 			return core.Again
+		case read.verdict == core.Broken && e.Dials.ChecksDamage():
+			b.torn = append(slices.Clip(b.torn), slot.Slot)
 		case read.verdict == core.Broken:
 			era.why = "slot " + strconv.FormatUint(slot.Slot, 10) + ": something else stands at its key, and no replica has the slot"
 			v = core.Broken
@@ -238,7 +258,7 @@ func (b *rewriteBatch) planMembers(t core.Turn, e *core.Env, era *SettleRewrite)
 // streamJob returns what the era wants of member i.
 func (b *rewriteBatch) streamJob(i int, e *core.Env, era *SettleRewrite) streamJob {
 	job := streamJob{
-		star: era.chain.Star, epoch: era.chain.Epoch, id: b.members[i].id, batchEnd: b.members[i].end,
+		star: era.chain.Star, epoch: era.chain.Epoch, id: b.members[i].id, batchFirst: b.members[i].first, batchEnd: b.members[i].end,
 		stopAfter: era.beganAt + e.Dials.JobDeadline/2, lease: era.lease, early: b.early, horizon: b.horizon,
 	}
 	if b.ripeByLinger {
@@ -289,7 +309,7 @@ func (b *rewriteBatch) updatedMarker(now core.Ms) format.BatchMarker {
 		}
 	}
 	switch {
-	case len(b.missing) == 0:
+	case len(b.missing) == 0 && !b.holdsDamage:
 		next.Missing = 0
 	case next.Missing == 0:
 		next.Missing = now

@@ -17,7 +17,7 @@ const (
 	judgedUnknown judgement = iota // no definite answer
 	judgedCovered                  // no: no ref of the stream names a slot of the batch any more
 	judgedDeleted                  // no: the stream is deleted, and its teardown removes the refs
-	judgedWaiting                  // not now: the first ref names a missing slot
+	judgedWaiting                  // not now: its refs name missing slots
 	judgedMember                   // yes: a ref names a slot of the batch
 	judgedDamaged                  // unclear: a ref does not decode
 )
@@ -27,9 +27,10 @@ const judgeRows = 8
 
 // streamLook judges one stream: it reads the descriptor, and then refs, page by page.
 type streamLook struct {
-	live bool   // the descriptor was read, and the stream is not deleted
-	from uint64 // the records below this number are rewritten
-	call core.Call
+	live  bool   // the descriptor was read, and the stream is not deleted
+	from  uint64 // the records below this number are rewritten
+	waits bool   // a ref names a missing slot
+	call  core.Call
 }
 
 // judgeStream looks for a ref of this chain within the stream's part of the batch. A ref's
@@ -67,8 +68,11 @@ func (b *rewriteBatch) judgeStream(t core.Turn, e *core.Env, look *streamLook, s
 		if !answered || reply.Outcome != core.OK {
 			return judgedUnknown, answered
 		}
-		v, look.from = b.judgeRefs(reply, stream, chain)
-		if v != judgedCovered || !reply.More || look.from >= stream.end {
+		v, look.from = b.judgeRefs(reply, stream, chain, e.Dials.ChecksDamage())
+		if look.waits = look.waits || v == judgedWaiting; look.waits && v == judgedCovered {
+			v = judgedWaiting
+		}
+		if goesOn := v == judgedCovered || v == judgedWaiting && e.Dials.ChecksDamage(); !goesOn || !reply.More || look.from >= stream.end {
 			return v, true
 		}
 	}
@@ -76,8 +80,8 @@ func (b *rewriteBatch) judgeStream(t core.Turn, e *core.Env, look *streamLook, s
 
 // judgeRefs judges a stream by a page of the refs in its part of the batch, and returns where
 // the page ends. In a dense era the page goes beyond the batch: end is then as far as the stream
-// is known to have no ref to the chain.
-func (b *rewriteBatch) judgeRefs(scan *core.Reply, stream *streamRange, chain *protocol.Chain) (v judgement, end uint64) {
+// is known to have no ref to the chain. With skips, refs behind one that names a missing slot count.
+func (b *rewriteBatch) judgeRefs(scan *core.Reply, stream *streamRange, chain *protocol.Chain, skips bool) (v judgement, end uint64) {
 	v, lastKey := judgedCovered, keys.Ref(stream.id, stream.end-1)
 	for i := range scan.Rows {
 		ref, err := plan.DecodeRefRow(scan.Rows[i])
@@ -88,7 +92,7 @@ func (b *rewriteBatch) judgeRefs(scan *core.Reply, stream *streamRange, chain *p
 		switch {
 		case err != nil:
 			return judgedDamaged, end
-		case v != judgedCovered || !namesChain(&ref.Ref, chain.Star, chain.Epoch):
+		case v == judgedMember || v == judgedWaiting && !skips || !namesChain(&ref.Ref, chain.Star, chain.Epoch):
 		case b.namesMissing(&ref.Ref):
 			v = judgedWaiting
 		default:

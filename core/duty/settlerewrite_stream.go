@@ -12,11 +12,12 @@ import (
 
 // streamJob is what an era wants of one stream.
 type streamJob struct {
-	star     string // with epoch: the chain whose slots are replaced
-	epoch    uint64
-	id       uint64       // of the stream
-	batchEnd uint64       // the sequence number after the stream's last record in the batch
-	lease    core.Version // the chain's; every commit compares it
+	star       string // with epoch: the chain whose slots are replaced
+	epoch      uint64
+	id         uint64       // of the stream
+	batchFirst uint64       // the stream's first record in the batch
+	batchEnd   uint64       // the sequence number after the stream's last record in the batch
+	lease      core.Version // the chain's; every commit compares it
 
 	// sizeTrigger is the least number of bytes that are worth an object now. Fewer are left until
 	// the batch's age cap. 0: every record is taken.
@@ -55,10 +56,9 @@ type rewriteStream struct {
 
 	window  plan.Window
 	rewrite protocol.Rewrite
+	damage  findDamage
 
-	// Why records are left over after Done.
-	waitsForAgeCap bool // they have fewer bytes than streamJob.sizeTrigger
-	waitsForSlot   bool // they begin in a missing slot
+	waitsForAgeCap bool // records are left over after Done: they have fewer bytes than streamJob.sizeTrigger
 }
 
 // streamProgress is what a stream's rewrite remembers from one window to the next.
@@ -70,13 +70,16 @@ type streamProgress struct {
 	// chainEnd is where the stream's refs to the chain ended when they were first read to the end;
 	// 0: not yet. The rewrite stops there: a live star adds refs all the time.
 	chainEnd uint64
-	// noTailFill means that the stream's last settled object is missing: the next output does not
-	// replace it.
+	// noTailFill means that the stream's last settled object is missing or damaged: the next output
+	// does not replace it.
 	noTailFill bool
-	// slotMissing means that a slot is missing. The ref that names it begins with the record
-	// missingFrom: only the refs before can be replaced.
-	slotMissing bool
-	missingFrom uint64
+	noCopy     bool // see plan.Output.NoCopy
+	// slotMissing means that a slot is missing or damaged. The ref that names it has the records
+	// [missingFrom, missingEnd): the refs before are replaced first.
+	slotMissing             bool
+	missingFrom, missingEnd uint64
+	skipped                 uint64 // refs that end at or below this record stay, whatever covered says
+	waitsForSlot            bool   // records of the batch are left over after Done, in such a ref
 }
 
 type streamStep uint8
@@ -88,6 +91,7 @@ const (
 	streamChooseWindow
 	streamRetireWindow
 	streamRewriteWindow
+	streamFindDamage
 )
 
 // maxLostRaces is after how many lost races the rewrite of a stream gives up, for a later job.
@@ -140,7 +144,11 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 			}
 			switch m.window.Action {
 			case plan.NoRows:
-				if m.waitsForSlot = m.slotMissing && m.covered < job.batchEnd; !m.waitsForSlot {
+				if m.skipMissing(e, job) {
+					*m = m.nextWindow()
+					continue
+				}
+				if m.waitsForSlot = m.waitsForSlot || m.slotMissing && m.covered < job.batchEnd; !m.waitsForSlot {
 					m.covered = max(m.covered, job.batchEnd)
 				}
 				return core.Done
@@ -152,7 +160,7 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 				m.step = streamRetireWindow
 			case plan.RewriteRows:
 				warm.addSources(e, &m.window.Output)
-				m.step = streamRewriteWindow
+				m.window.Output.NoCopy, m.step = m.noCopy, streamRewriteWindow
 			}
 		case streamRetireWindow: // All records lie below the watermark: the refs go, and nothing is copied.
 			rows := m.window.Rows
@@ -176,7 +184,22 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 			if v == core.Working {
 				return v
 			}
+			// The batch's marker records a slot that is gone.
+			if o, w := &m.window.Output, &m.rewrite; v == core.Broken && suspectsSources(e, w.Fault) && (w.Fault != protocol.SourceGone || o.Revise && w.Source == 0) {
+				m.damage, m.step = findDamage{places: o.Places(w.Source)}, streamFindDamage
+				continue
+			}
+			m.noCopy = m.noCopy || v == core.Again && e.Dials.ChecksDamage() // A store does not say why it refuses a copy.
 			if v = m.judgeOutput(t, v, job); v != core.Working {
+				return v
+			}
+			*m = m.nextWindow()
+		case streamFindDamage:
+			v := m.damage.Step(t, e, job.id)
+			if v == core.Working {
+				return v
+			}
+			if v = m.avoidDamage(v); v != core.Working {
 				return v
 			}
 			*m = m.nextWindow()
@@ -187,7 +210,7 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 // nextWindow returns the machine as it begins with the next window. Its first page of refs begins
 // with the catalog row that the last commit has put.
 func (m *rewriteStream) nextWindow() rewriteStream {
-	return rewriteStream{streamProgress: m.streamProgress, nextRecord: max(m.covered, 1) - 1}
+	return rewriteStream{streamProgress: m.streamProgress, nextRecord: max(max(m.covered, 1)-1, m.skipped)}
 }
 
 // scanRefs returns the read of the next page of refs.
@@ -307,8 +330,8 @@ func noteOutput(t core.Turn, output *plan.Output, rows int) {
 //
 //   - The stream's last settled object: the next output does not replace it, and its entry stays, for the
 //     process may be asking the wrong store.
-//   - A slot: the refs before the first that names the slot are rewritten. The others wait until the slot is
-//     back, or a person accepts its loss.
+//   - A slot: the refs before the first that names the slot are rewritten. That ref waits until the slot is
+//     back, or a person accepts its loss; see skipMissing for those after it.
 //
 // Any other fault is Broken.
 func (m *rewriteStream) leaveMissing(t core.Turn) core.Verdict {
@@ -326,6 +349,6 @@ func (m *rewriteStream) leaveMissing(t core.Turn) core.Verdict {
 	if i < 0 {
 		return core.Broken
 	}
-	m.slotMissing, m.missingFrom = true, output.Rows[output.Chunks[i].Row].First
+	m.stopBefore(&output.Rows[output.Chunks[i].Row].Ref)
 	return core.Working
 }

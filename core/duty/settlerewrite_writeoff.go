@@ -30,6 +30,10 @@ type writeOff struct {
 	refs        []plan.RefRow // refs of the last page that name one of the slots; immutable
 	currentRef  int           // index of the ref that is being split
 	descriptor  core.Version  // of the current ref's stream
+
+	// With onlyFinds nothing is given up: found gets the chunks that refs name in the slots.
+	onlyFinds bool
+	found     []format.Chunk // immutable
 }
 
 type writeOffStep uint8
@@ -145,6 +149,13 @@ func (w *writeOff) takePage(d *core.Dials, page *core.Reply, chain *protocol.Cha
 		}
 		if _, n := plan.SplitLost(&ref.Ref, isOneOf(slots)); n > 0 && namesChain(&ref.Ref, chain.Star, chain.Epoch) {
 			w.refs = append(w.refs, ref)
+		}
+	}
+	for ; w.onlyFinds && len(w.refs) > 0; w.refs = w.refs[1:] {
+		for _, span := range w.refs[0].Spans {
+			if isOneOf(slots)(span.Slot) {
+				w.found = append(slices.Clip(w.found), span.Chunk)
+			}
 		}
 	}
 	if !page.More {

@@ -27,6 +27,7 @@ type TrimCheck struct {
 	rewritten  uint64                // the new value that this pass writes
 	deletes    core.Group[core.Call]
 	undeleted  bool // a slot of the page may still stand
+	ahead      trimAhead
 }
 
 type trimStep uint8
@@ -43,6 +44,7 @@ const (
 	trimRaiseRewritten
 	trimComeBack
 	trimResolve
+	trimPassHeld
 )
 
 // Step runs the duty for a marker of due/trimcheck.
@@ -80,7 +82,7 @@ func (d *TrimCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			d.step = trimDeleteSlots
 		case trimDeleteSlots: // 3. Delete one page of slots from every store of the set.
-			if !d.deleteSlots(t, e, due) {
+			if !d.deleteSlots(t, e, due, d.cursors.Val.Range()) {
 				return core.Working
 			}
 			if d.undeleted {
@@ -88,7 +90,7 @@ func (d *TrimCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			d.step = trimRaiseTrimmed
 		case trimRaiseTrimmed: // If this write is lost, the page is deleted once more, which harms nobody.
-			n, next := d.pageSize(e), d.cursors
+			n, next := d.pageSize(e, d.cursors.Val.Range()), d.cursors
 			next.Val.Trimmed += uint64(n)
 			rev, v := d.commit(t, func() core.Op { return core.Txn(core.If(d.cursors.Version), core.Put(next.Key, next.Val.Encode())) })
 			if v != core.Done {
@@ -114,7 +116,11 @@ func (d *TrimCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			d.step = trimResolve
 			if d.rewritten > d.cursors.Val.Rewritten {
 				d.step = trimRaiseRewritten
+			} else if e.Dials.ChecksDamage() && len(reply.Rows) > 0 && isHeld(reply.Rows[0]) {
+				d.step = trimPassHeld
 			}
+		case trimPassHeld:
+			return d.ahead.run(t, e, due, d)
 		case trimRaiseRewritten: // These slots go one grace from now, and so the marker comes back then.
 			v := d.do(t, func() core.Op {
 				next := d.cursors.Val
@@ -151,21 +157,21 @@ func (d *TrimCheck) choosePass(now, grace core.Ms) trimStep {
 }
 
 // pageSize is how many slots are deleted before trimmed is raised over them.
-func (d *TrimCheck) pageSize(e *core.Env) int {
-	left := d.cursors.Val.Rewritten - d.cursors.Val.Trimmed
+func (d *TrimCheck) pageSize(e *core.Env, r format.TrimRange) int {
+	left := r.Rewritten - r.Trimmed
 	return int(min(left, uint64(max(e.Dials.DeleteBatch/len(d.stores), 1))))
 }
 
 // deleteSlots deletes one page of slots, and reports whether every delete was answered.
-func (d *TrimCheck) deleteSlots(t core.Turn, e *core.Env, due *Due) bool {
+func (d *TrimCheck) deleteSlots(t core.Turn, e *core.Env, due *Due, r format.TrimRange) bool {
 	replicas := len(d.stores)
-	if !d.deletes.Run(t, d.pageSize(e)*replicas, e.Dials.DeleteBatch, func(i int, c *core.Call, t core.Turn) bool {
-		if !c.Sent() && t.Now < d.cursors.Val.RewrittenAt+e.Dials.ReadGrace { // The clock went back: the grace is not over after all.
+	if !d.deletes.Run(t, d.pageSize(e, r)*replicas, e.Dials.DeleteBatch, func(i int, c *core.Call, t core.Turn) bool {
+		if !c.Sent() && t.Now < r.RewrittenAt+e.Dials.ReadGrace { // The clock went back: the grace is not over after all.
 			d.undeleted = true
 			return true
 		}
 		reply, answered := c.AwaitFunc(t, func() core.Op {
-			slot := d.cursors.Val.Trimmed + uint64(i/replicas)
+			slot := r.Trimmed + uint64(i/replicas)
 			return core.Delete(core.Obj{Store: d.stores[i%replicas], Key: keys.Slot(due.Star, due.Epoch, slot)})
 		})
 		d.undeleted = d.undeleted || answered && reply.Outcome != core.OK

@@ -131,7 +131,20 @@ type ChainTrim struct {
 	Trimmed     uint64
 	Rewritten   uint64
 	RewrittenAt core.Ms // when Rewritten last rose; slots below Rewritten go one read grace later
+
+	// Ahead is later slots that go while a batch with missing or damaged slots holds Rewritten. It
+	// needs format 3.
+	Ahead TrimRange `json:",omitzero"`
 }
+
+// TrimRange is the slots [Trimmed, Rewritten), which go one read grace after RewrittenAt.
+type TrimRange struct {
+	Trimmed, Rewritten uint64
+	RewrittenAt        core.Ms
+}
+
+// Range is the slots between the chain's cursors.
+func (t *ChainTrim) Range() TrimRange { return TrimRange{t.Trimmed, t.Rewritten, t.RewrittenAt} }
 
 // Stream is the value of stream/{id}: the descriptor, and once Deleted the tombstone.
 type Stream struct {

@@ -79,6 +79,11 @@ func (t ChainTrim) Encode() string {
 	w.uvarint(t.Trimmed)
 	w.uvarint(t.Rewritten)
 	w.ms(t.RewrittenAt)
+	if t.Ahead.Rewritten != 0 {
+		w.uvarint(t.Ahead.Trimmed)
+		w.uvarint(t.Ahead.Rewritten)
+		w.ms(t.Ahead.RewrittenAt)
+	}
 	return w.end()
 }
 
@@ -89,6 +94,10 @@ func DecodeChainTrim(v string) (ChainTrim, error) {
 	t.Trimmed = r.uvarint()
 	t.Rewritten = r.uvarint()
 	t.RewrittenAt = r.ms()
+	if r.rest != "" {
+		t.Ahead = TrimRange{r.uvarint(), r.uvarint(), r.ms()}
+		r.check(t.Ahead.Rewritten != 0, "no slots ahead")
+	}
 	if err := r.finish(); err != nil {
 		return ChainTrim{}, err
 	}

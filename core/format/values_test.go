@@ -105,8 +105,16 @@ func codecs() []codec {
 			return ChainHead{ChainState(rapid.IntRange(1, 4).Draw(t, "state")), rapid.Uint64().Draw(t, "checkpoint"), rapid.Uint64().Draw(t, "cut"), drawMs(t), drawMs(t)}
 		}, ChainHead{ChainCut, 5, 9, 1000, 0}, "0103020509d00f00"),
 		of("ChainTrim", ChainTrim.Encode, DecodeChainTrim, func(t *rapid.T) ChainTrim {
-			return ChainTrim{rapid.Uint64().Draw(t, "trimmed"), rapid.Uint64().Draw(t, "rewritten"), drawMs(t)}
-		}, ChainTrim{1, 300, 5}, "010401ac020a"),
+			return ChainTrim{rapid.Uint64().Draw(t, "trimmed"), rapid.Uint64().Draw(t, "rewritten"), drawMs(t), TrimRange{}}
+		}, ChainTrim{1, 300, 5, TrimRange{}}, "010401ac020a"),
+		of("DamagedRecords", DamagedRecords.Encode, DecodeDamagedRecords, func(t *rapid.T) DamagedRecords {
+			first := rapid.Uint64Max(1<<62).Draw(t, "first")
+			return DamagedRecords{drawText(t), []Records{{first, first + 2}, {first + 3, first + 9}}, drawBool(t), drawBool(t), drawMs(t)}
+		}, DamagedRecords{"o", []Records{{3, 5}}, false, true, 5}, "011a016f020a010305"),
+		of("DamagedCopies", DamagedCopies.Encode, DecodeDamagedCopies, func(t *rapid.T) DamagedCopies {
+			stores := []core.Store{"one", "other"}
+			return DamagedCopies{stores, stores[rapid.IntRange(0, 1).Draw(t, "intact"):], drawMs(t)}
+		}, DamagedCopies{[]core.Store{"a", "b"}, []core.Store{"b"}, 5}, "011b0a02016100016201"),
 		of("Stream", Stream.Encode, DecodeStream, func(t *rapid.T) Stream {
 			return Stream{drawText(t), drawText(t), drawClass(t), core.Ms(drawSize(t)), drawMs(t), rapid.Uint32().Draw(t, "policy"), drawBool(t), drawMs(t), drawTimestamps(t), drawText(t), core.Ms(drawSize(t))}
 		}, Stream{"b", "n", core.Express, 60_000, 5, 2, true, 9, Timestamps{Arrival, true}, "r", 0}, "01050162016e01c0a9070a020312020172"),

@@ -286,6 +286,12 @@ func FuzzParse(f *testing.F) {
 		if s, err := ParseAuditor(k); true {
 			try(Auditor(s), err)
 		}
+		if id, first, err := ParseDamagedRecords(k); true {
+			try(DamagedRecords(id, first), err)
+		}
+		if o, err := ParseDamagedCopies(k); true {
+			try(DamagedCopies(o), err)
+		}
 		if o, err := ParseLate(k); true {
 			try(Late(o), err)
 		}

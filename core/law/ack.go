@@ -182,7 +182,7 @@ func (j *Judge) whyUnreachable(s *stream, a *Ack) string {
 		if found < 0 {
 			return "the object does not hold them"
 		}
-		if c := &o.chunks[found]; c.Count != a.Count || c.CRC != a.CRC {
+		if c := &o.chunks[found]; c.Count != a.Count || c.CRC != a.CRC && (!c.Lost() || !s.lossAccepted(a)) {
 			return "the object holds other bytes"
 		}
 		return ""

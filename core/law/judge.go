@@ -9,15 +9,16 @@ import (
 type ChangeKind uint8
 
 const (
-	RowPut       ChangeKind = iota + 1 // Row was written
-	RowGone                            // the row Row.Key was deleted
-	ObjectPut                          // Object was written
-	ObjectGone                         // the object Object.Key in Object.Store was deleted
-	UploadPut                          // Upload was begun
-	UploadGone                         // Upload was completed or aborted
-	Acknowledged                       // a star acknowledged Ack to a client
-	Asked                              // a client sent Ask; nothing of it is done yet
-	LossAccepted                       // a person accepted that the records of the missing slot Loss are lost
+	RowPut          ChangeKind = iota + 1 // Row was written
+	RowGone                               // the row Row.Key was deleted
+	ObjectPut                             // Object was written
+	ObjectGone                            // the object Object.Key in Object.Store was deleted
+	UploadPut                             // Upload was begun
+	UploadGone                            // Upload was completed or aborted
+	Acknowledged                          // a star acknowledged Ack to a client
+	Asked                                 // a client sent Ask; nothing of it is done yet
+	LossAccepted                          // a person accepted that the records of the missing slot Loss are lost
+	RecordsAccepted                       // a person accepted that the damaged chunk Ack is lost
 )
 
 // Change is one write that took effect, or one word from or to a client.
@@ -117,6 +118,9 @@ func (j *Judge) Apply(c Change) {
 		j.noteAsk(c.Ask)
 	case LossAccepted:
 		j.acceptLoss(c.Loss)
+	case RecordsAccepted:
+		s := j.stream(c.Ack.Stream)
+		s.losses = append(s.losses, reach{c.Ack.First, c.Ack.End()})
 	case Acknowledged:
 		s := j.stream(c.Ack.Stream)
 		j.markAck(s.addAck(c.Ack))

@@ -41,6 +41,18 @@ func (s *stream) lossAccepted(a *Ack) bool {
 	return slices.ContainsFunc(s.losses, func(r reach) bool { return r.first <= a.First && a.End() <= r.end })
 }
 
+// acceptedUpTo returns the first record, from one on, that is neither dead nor accepted as lost.
+func (s *stream) acceptedUpTo(record uint64) uint64 {
+	record = max(record, s.watermark.v)
+	for {
+		i := slices.IndexFunc(s.losses, func(r reach) bool { return r.first <= record && record < r.end })
+		if i < 0 {
+			return record
+		}
+		record = s.losses[i].end
+	}
+}
+
 // judgeLost judges law 3 on an entry that says that records are lost. What stood there
 // before said so already, or it named slots whose loss a person has accepted. Only a
 // judge that follows a world in time (Judge.Now) sees what stood there before.
@@ -54,7 +66,8 @@ func (j *Judge) judgeLost(s *stream, r *ref, e *format.Entry) {
 		was = append([]*ref{x}, was...)
 	}
 	refuse := func(first, end uint64, why string) {
-		if first < e.End() && end > e.First {
+		first = s.acceptedUpTo(max(first, e.First))
+		if first < end && first < e.End() && end > e.First {
 			j.transient = append(j.transient, Breach{3, r.fact.row.Key, fmt.Sprintf("records [%d, %d) are written off as lost, and %s", max(first, e.First), min(end, e.End()), why)})
 		}
 	}

@@ -91,6 +91,8 @@ func (r *rest) leftOver(row *core.Row) string {
 	switch head, _, _ := strings.Cut(row.Key, "/"); head {
 	case "park":
 		return "a parked marker is left"
+	case "damage":
+		return "damage is still recorded"
 	case "restore":
 		return "the sweep of a restore is not finished"
 	case "empty":

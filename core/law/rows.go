@@ -153,6 +153,8 @@ func (j *Judge) enterByKey(f *fact, add bool) {
 			_, err = format.DecodeIntent(f.row.Val)
 			f.check(err)
 		}
+	case "damage":
+		f.check(decodeDamage(f.row))
 	case "basin":
 		if _, err = keys.ParseBasin(key); f.check(err) {
 			_, err = format.DecodeBasin(f.row.Val)

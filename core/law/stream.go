@@ -274,6 +274,9 @@ func (j *Judge) chunkBroken(o *object, sp *format.Span) string {
 }
 
 func (j *Judge) bytesBroken(o *object, i int) string {
+	if o.chunks[i].Lost() {
+		return ""
+	}
 	switch j.verify(o, i) {
 	case differs:
 		return fmt.Sprintf("the bytes of chunk %d in %s are not what the footer says", i, objectName(o.addr))

@@ -51,7 +51,9 @@ func LayOut(o *Output, to core.Store, reads []SourceRead) (Layout, error) {
 	l.Body = make([]Stretch, 0, len(l.Chunks)-l.DeadChunks+1)
 	for i := l.DeadChunks; i < len(l.Chunks); i++ {
 		c := l.Chunks[i]
-		l.Body = append(l.Body, stretch(to, &o.Sources[from[i]], reads[from[i]].Replica, &c))
+		if !c.Lost() {
+			l.Body = append(l.Body, stretch(to, &o.Sources[from[i]], reads[from[i]].Replica, &c))
+		}
 		c.Off = l.Size
 		l.Size += c.Len
 		kept = append(kept, c)

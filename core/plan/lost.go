@@ -10,10 +10,15 @@ import (
 // stays a span row. The parts ascend, touch, and cover the same records. lost says
 // which slots are gone; ranges is the number of lost runs.
 func SplitLost(row *format.Ref, lost func(slot uint64) bool) (parts []format.Ref, ranges int) {
+	return SplitSpans(row, func(s *format.Span) bool { return lost(s.Slot) })
+}
+
+// SplitSpans is SplitLost for single spans.
+func SplitSpans(row *format.Ref, lost func(*format.Span) bool) (parts []format.Ref, ranges int) {
 	for i := 0; i < len(row.Spans); {
-		gone := lost(row.Spans[i].Slot)
+		gone := lost(&row.Spans[i])
 		j := i + 1
-		for j < len(row.Spans) && lost(row.Spans[j].Slot) == gone {
+		for j < len(row.Spans) && lost(&row.Spans[j]) == gone {
 			j++
 		}
 		run := row.Spans[i:j:j]

@@ -72,6 +72,7 @@ type Output struct {
 	Revise     bool         // the output replaces entry Index of Catalog; that entry's object is source 0
 	Index      int
 	Rows       []RefRow // the span rows that the output replaces; they ascend and touch
+	NoCopy     bool     // every byte goes through the process, which checks it
 
 	Sources []Source
 	Chunks  []PlannedChunk // the chunks of Rows, in order

@@ -22,6 +22,8 @@ type Probe struct {
 	Dead   int64               // bytes of dead chunks
 	Spans  int                 // live chunks
 	Window format.FooterWindow // of the footer
+	// Unreadable, with Corrupted, means that an entry names the object and its footer is damaged.
+	Unreadable bool
 
 	step    probeStep
 	call    core.Call
@@ -70,7 +72,11 @@ func (p *Probe) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.Settl
 				return false
 			}
 			p.Window = window
-			p.step = p.takeFooter(t, r, plan.Corrupted)
+			noFooter := plan.Corrupted
+			if e.Dials.ChecksDamage() {
+				noFooter = plan.Torn
+			}
+			p.step = p.takeFooter(t, r, noFooter)
 		case probeReadTail: // … or by the object's tail.
 			r, answered := p.call.Await(t, core.ReadTail(object, format.TailRead))
 			if !answered {
@@ -109,6 +115,7 @@ func (p *Probe) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.Settl
 				return false
 			}
 			p.step = p.end(t, judgeTorn(r, name))
+			p.Unreadable, _ = namedBy(r, name)
 		case probeDone:
 			return true
 		}

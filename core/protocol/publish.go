@@ -19,9 +19,10 @@ const (
 	ForeignObject       // something else stands at the output's key
 	MidRow              // an output that ends inside a row stands at the key
 	NothingLives        // no chunk outlives the watermark: there is nothing to publish
+	OutputDamaged       // what stands at the key is damaged, or not the output; a source may be the cause
 )
 
-var faultNames = [...]string{"none", "source-gone", "source-damaged", "contradiction", "foreign-object", "mid-row", "nothing-lives"}
+var faultNames = [...]string{"none", "source-gone", "source-damaged", "contradiction", "foreign-object", "mid-row", "nothing-lives", "output-damaged"}
 
 func (f Fault) String() string {
 	if int(f) < len(faultNames) {
@@ -62,6 +63,8 @@ type Publish struct {
 	parts        core.Group[partSend]
 	tags         core.Results[string] // of the parts
 	standing     format.Tail          // of the object that stands at the key
+	readBack     Checksums
+	sched        core.Version // the intent's schedule row
 }
 
 // request is a call, and when it was sent.
@@ -84,6 +87,9 @@ const (
 	publishReadStandingFooter
 	publishAbortUpload
 	publishDone
+	publishReadBack
+	publishFindSchedule
+	publishCondemnOutput
 )
 
 // Step publishes the output.
@@ -120,7 +126,7 @@ func (p *Publish) Step(t core.Turn, e *core.Env, o *plan.Output) core.Verdict {
 				p.step = p.confirmThen(publishCreateObject)
 				continue
 			}
-			p.step = p.created(t, o, r.Outcome)
+			p.step = p.created(t, e, o, r.Outcome)
 		case publishBeginUpload: // 3. Assemble the output: begin its upload …
 			r, answered := p.call.AwaitFunc(t, func() core.Op { return core.CreateUpload(p.Durable.Obj, e.Dials.NotAfter(p.confirmed)) })
 			if !answered {
@@ -146,7 +152,7 @@ func (p *Publish) Step(t core.Turn, e *core.Env, o *plan.Output) core.Verdict {
 			if !answered {
 				return core.Working
 			}
-			p.step = p.completed(t, o, r.Outcome)
+			p.step = p.completed(t, e, o, r.Outcome)
 		case publishReadStanding: // 4. Whose object is it? Its own trailer and footer say.
 			r, answered := p.call.AwaitFunc(t, func() core.Op {
 				return core.ReadTail(p.Durable.Obj, max(format.TailRead, p.layout.Window.Len+format.TrailerSize))
@@ -154,13 +160,13 @@ func (p *Publish) Step(t core.Turn, e *core.Env, o *plan.Output) core.Verdict {
 			if !answered {
 				return core.Working
 			}
-			p.step = p.takeStanding(t, o, r)
+			p.step = p.takeStanding(t, e, o, r)
 		case publishReadStandingFooter: // The footer is longer than what was read.
 			r, answered := p.call.Await(t, core.ReadRange(p.Durable.Obj, p.standing.Window.Off, p.standing.Window.Len))
 			if !answered {
 				return core.Working
 			}
-			p.step = p.takeFooter(t, o, r)
+			p.step = p.takeFooter(t, e, o, r)
 		case publishAbortUpload: // Nobody will complete the upload any more.
 			r, answered := p.call.Await(t, core.Abort(p.Durable.Obj, p.upload))
 			if !answered {
@@ -170,6 +176,25 @@ func (p *Publish) Step(t core.Turn, e *core.Env, o *plan.Output) core.Verdict {
 			if p.step = publishReadStanding; p.verdict != core.Working {
 				p.step = p.leave(p.verdict)
 			}
+		case publishReadBack: // Before the commit, which lets the sources go.
+			v := p.readBack.Step(t, p.Durable.Obj, p.Durable.Footer, AllRecords(), true)
+			if v == core.Working {
+				return v
+			}
+			p.step = p.afterReadBack(v)
+		case publishFindSchedule: // Without the row, the orphan duty is at work on the intent already.
+			r, answered := p.call.AwaitFunc(t, func() core.Op { return core.Get(p.schedule(e)) })
+			if !answered {
+				return core.Working
+			}
+			if p.sched, p.step = r.Row(p.schedule(e)).Version, publishCondemnOutput; r.Outcome != core.OK {
+				p.step = p.fail(OutputDamaged, -1)
+			}
+		case publishCondemnOutput: // If this fails, the next attempt meets the same object, and tries again.
+			if _, answered := p.call.AwaitFunc(t, func() core.Op { return p.condemn(t.Now, e) }); !answered {
+				return core.Working
+			}
+			p.step = p.fail(OutputDamaged, -1)
 		case publishDone:
 			return p.verdict
 		}
@@ -179,11 +204,15 @@ func (p *Publish) Step(t core.Turn, e *core.Env, o *plan.Output) core.Verdict {
 // layOut plans the output's bytes, once every footer is read.
 func (p *Publish) layOut(e *core.Env, o *plan.Output) publishStep {
 	reads := make([]plan.SourceRead, len(o.Sources))
-	fault, source := NoFault, 0
+	fault, source, noCopy := NoFault, 0, o.NoCopy
 	for i := range reads {
 		switch f := p.footers.At(i); {
 		case f.unsure && f.read.Footer == "":
 			return p.leave(core.Again)
+		case f.read.Footer == "" && f.fault == SourceDamaged && e.Dials.ChecksDamage() && (i > 0 || !o.Revise):
+			// The spans say where a slot's chunks are, and their checksums whether they are intact.
+			f.read.Footer = o.FooterOfSpans(i)
+			reads[i], noCopy = f.read, true
 		case f.read.Footer == "" && fault == NoFault:
 			fault, source = f.fault, i
 		default:
@@ -199,6 +228,11 @@ func (p *Publish) layOut(e *core.Env, o *plan.Output) publishStep {
 		return p.fail(NothingLives, -1)
 	case err != nil:
 		return p.fail(Contradiction, -1)
+	}
+	for i := range layout.Body { // The store would copy a damaged replica, where the process passes over it.
+		if s := &layout.Body[i]; noCopy || e.Dials.ChecksDamage() && len(s.Also) > 0 {
+			s.Copyable = false
+		}
 	}
 	p.assembly = plan.Assemble(&e.Dials, layout.Body)
 	layout.Body = nil
@@ -227,11 +261,11 @@ func (p *Publish) confirmThen(step publishStep) publishStep {
 }
 
 // created is the step after a Create.
-func (p *Publish) created(t core.Turn, o *plan.Output, outcome core.Outcome) publishStep {
+func (p *Publish) created(t core.Turn, e *core.Env, o *plan.Output, outcome core.Outcome) publishStep {
 	switch outcome {
 	case core.OK:
 		t.Note(core.NotePublishPut, 1)
-		return p.finishWithOwnObject(o)
+		return p.finishWithOwnObject(e, o)
 	case core.Exists:
 		return p.loseRace(t)
 	case core.Unknown: // It may have landed, or land later: what stands decides, never a second blind try.
@@ -255,12 +289,12 @@ func (p *Publish) uploadBegun(r *core.Reply) publishStep {
 }
 
 // completed is the step after a Complete.
-func (p *Publish) completed(t core.Turn, o *plan.Output, outcome core.Outcome) publishStep {
+func (p *Publish) completed(t core.Turn, e *core.Env, o *plan.Output, outcome core.Outcome) publishStep {
 	switch outcome {
 	case core.OK:
 		t.Note(core.NotePublishMultipart, 1)
 		p.upload = ""
-		return p.finishWithOwnObject(o)
+		return p.finishWithOwnObject(e, o)
 	case core.Exists: // The parts are of no use to anybody.
 		p.loseRace(t)
 		return publishAbortUpload
@@ -282,10 +316,10 @@ func (p *Publish) loseRace(t core.Turn) publishStep {
 }
 
 // finishWithOwnObject ends a publish whose object the store has acknowledged.
-func (p *Publish) finishWithOwnObject(o *plan.Output) publishStep {
+func (p *Publish) finishWithOwnObject(e *core.Env, o *plan.Output) publishStep {
 	p.Durable.Footer, p.Durable.Window, p.Durable.Size = p.layout.Footer, p.layout.Window, p.layout.Size
 	p.Durable.Rows, p.Durable.LiveFrom = len(o.Rows), p.layout.LiveFrom()
-	return p.leave(core.Done)
+	return p.finish(e, !p.sentUnchecked())
 }
 
 // fail ends the publish for good.

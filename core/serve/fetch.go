@@ -11,6 +11,8 @@ type Fetch struct {
 
 	Failed int    // the first extent that is not in its sink
 	Reason Reason // why not: Lost, Missing, Damaged, Expired or Undecided; None: every extent is in its sink
+	// Degraded is 1 + the index of an extent that one replica lacked and another had; 0: there is none.
+	Degraded int
 }
 
 // Step fetches the extents of a plan that may be used until a time, and reports whether
@@ -27,17 +29,20 @@ func (f *Fetch) Step(t core.Turn, e *core.Env, extents []Extent, until core.Ms, 
 		if done {
 			f.reasons.Set(i, reason)
 		}
+		if done && reason == None && m.replica > 0 && !m.unsure {
+			f.Degraded = max(f.Degraded, i+1)
+		}
 		return done
 	}) {
 		return false
 	}
 	for i, reason := range f.reasons.All() {
 		if reason != None {
-			*f = Fetch{done: true, Failed: i, Reason: reason}
+			*f = Fetch{done: true, Failed: i, Reason: reason, Degraded: f.Degraded}
 			return true
 		}
 	}
-	*f = Fetch{done: true}
+	*f = Fetch{done: true, Degraded: f.Degraded}
 	return true
 }
 

@@ -124,6 +124,9 @@ func (p *ReadPlan) Step(t core.Turn, e *core.Env, id, from, limit uint64) core.V
 			p.step = planMakeExtents
 		case planMakeExtents:
 			extents, next, reason := p.extents(id, from, limit)
+			if unreadable := reason == Missing || reason == Damaged; unreadable && e.Dials.ChecksDamage() && p.tries > 0 && next > from {
+				reason = None // The records before the object are read. The next plan begins with it, and fails.
+			}
 			switch reason {
 			case None:
 				*p = ReadPlan{step: planDone, Extents: extents, Next: next, Watermark: p.Watermark, Until: p.Until}
@@ -208,7 +211,7 @@ func (p *ReadPlan) addRows(e *core.Env, rows []core.Row, id, from, limit uint64)
 
 // extentOf is one chunk of the objects at a place.
 func extentOf(c *format.Chunk, at []core.Obj) Extent {
-	return Extent{First: c.First, Count: uint64(c.Count), At: at, Off: c.Off, Len: c.Len, CRC: c.CRC, Timestamp: c.FirstTimestamp}
+	return Extent{First: c.First, Count: uint64(c.Count), At: at, Off: c.Off, Len: c.Len, CRC: c.CRC, Timestamp: c.FirstTimestamp, Lost: c.Lost()}
 }
 
 // readFooters reads the footers that have to say where chunks lie, and reports whether
@@ -259,7 +262,7 @@ func (p *ReadPlan) extents(id, from, limit uint64) (extents []Extent, next uint6
 		part, read := &p.parts[i], p.footers.At(i)
 		switch {
 		case read.reason != None:
-			return nil, 0, read.reason
+			return extents, next, read.reason
 		case !part.cut && part.extent.First > next:
 			return nil, 0, Missing
 		case !part.cut:

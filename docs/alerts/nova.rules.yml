@@ -52,11 +52,17 @@ groups:
           summary: "{{ $value }} markers of duty {{ $labels.queue }} failed for good"
           runbook: docs/alerts/NovaMarkersParked.md
       - alert: NovaRecordsMissing
-        expr: sum(increase(nova_auditor_slots_missing_total[15m])) > 0
+        expr: max(nova_damage_records) > 0 or sum(increase(nova_auditor_slots_missing_total[15m])) > 0
         labels: {severity: page}
         annotations:
-          summary: "Slots that hold records are in no store"
+          summary: "Records have no intact copy in any store"
           runbook: docs/alerts/NovaRecordsMissing.md
+      - alert: NovaCopyDamaged
+        expr: max(max_over_time(nova_damage_copies[1h])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "A store has lost or damaged its copy of a slot, a backup or the change log"
+          runbook: docs/alerts/NovaCopyDamaged.md
       # The latest forecast counts: a process that has just started has not seen the usual peak yet.
       - alert: NovaEtcdFilling
         expr: >-

@@ -49,7 +49,24 @@ tests:
         alertname: NovaRecordsMissing
         exp_alerts:
           - exp_labels: {severity: page}
-            exp_annotations: {summary: "Slots that hold records are in no store", runbook: docs/alerts/NovaRecordsMissing.md}
+            exp_annotations: {summary: "Records have no intact copy in any store", runbook: docs/alerts/NovaRecordsMissing.md}
+  # A reader has met a damaged object, which is put back. A scrub has found a damaged replica.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_damage_records{instance="a"}', values: '0 1x4 0x10'}
+      - {series: 'nova_damage_copies{instance="a"}', values: '0 1 0x14'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: NovaRecordsMissing
+        exp_alerts:
+          - exp_labels: {severity: page}
+            exp_annotations: {summary: "Records have no intact copy in any store", runbook: docs/alerts/NovaRecordsMissing.md}
+      - {eval_time: 10m, alertname: NovaRecordsMissing}
+      - eval_time: 10m
+        alertname: NovaCopyDamaged
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: "A store has lost or damaged its copy of a slot, a backup or the change log", runbook: docs/alerts/NovaCopyDamaged.md}
   # etcd grows at 40% (normal), rests at 60%, grows at 60%, and rests at 77%. Its compaction has stopped.
   - interval: 1m
     input_series:

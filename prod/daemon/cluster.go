@@ -135,13 +135,14 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 	return cl, nil
 }
 
-// productionDials turns on what no process of production runs without: backups, and the sweep for
-// stragglers.
+// productionDials turns on what no process of production runs without: backups, the sweep for
+// stragglers, and the checks for damage.
 func productionDials(d core.Dials) core.Dials {
 	if !d.KeepsBackups() {
 		d.BackupEvery = DefaultBackupEvery
 	}
 	d.LateSweep, d.LateRows = 36*d.ReadGrace, 8192 // Six hours by default.
+	d.DamageEvery = d.PollEvery
 	return d
 }
 

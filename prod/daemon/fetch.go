@@ -18,6 +18,9 @@ func (s *Session) fetchExtents(ctx context.Context, extents []serve.Extent, unti
 		return m.Step(t, &s.host.env, extents, until, base)
 	})
 	bytes := s.sinks.takeBytes(base, len(extents))
+	if m.Degraded > 0 {
+		s.suspectReplicas(extents[m.Degraded-1].At)
+	}
 	if err == nil && m.Reason != serve.None {
 		x := &extents[m.Failed]
 		err = fmt.Errorf("records %d to %d of %s/%s: %w", x.First, x.End()-1, placeOf(x).Store, placeOf(x).Key, ReasonError(m.Reason))

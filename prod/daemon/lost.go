@@ -5,28 +5,58 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"nova/core"
 	"nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/serve"
 	"nova/prod/exec"
 )
 
-// MissingRange is a range of records whose slots are absent in every store that should have
-// them. The records are not given up: auditors look for the slots again and again.
+// MissingRange is a range of records that no store has intact. The records are not given up:
+// auditors look for them again and again.
 type MissingRange struct {
 	Stream   string     `json:"stream"` // bucket/name; "": no stream that lives has records in these slots
+	Basin    string     `json:"basin"`  // with Name: the two parts of Stream
+	Name     string     `json:"name"`
 	ID       uint64     `json:"id"`
 	First    uint64     `json:"first"` // sequence numbers
 	Last     uint64     `json:"last"`
-	Slots    admin.Loss `json:"slots"` // as text: what a person accepts
+	Slots    admin.Loss `json:"slots,omitzero"` // as text: what a person accepts; zero: the records are in a settled object
 	Since    core.Ms    `json:"since_ms"`
 	Accepted bool       `json:"accepted"` // a person has accepted the loss, and no auditor has looked since
 	// Unabsorbed means that the slots were lost before their refs were written. Their streams and
 	// records may be unknown, and no stream of their chain is served.
 	Unabsorbed bool `json:"unabsorbed,omitempty"`
+
+	Object  string `json:"object,omitempty"`  // the key of the slot or settled object; "": see Slots
+	Damaged bool   `json:"damaged,omitempty"` // a store has the object, with other bytes
+
+	Row string `json:"-"` // the row of damage/records that says so; "": a batch marker does
+}
+
+func (m *MissingRange) setStream(address string) {
+	m.Stream = address
+	m.Basin, m.Name, _ = strings.Cut(address, "/")
+}
+
+// Handle is what nova lost accept takes for the range: its slots, or its settled object.
+func (m *MissingRange) Handle() string {
+	if m.Slots.Star == "" {
+		return m.Object
+	}
+	return m.Slots.String()
+}
+
+// Problem says in a word what is wrong with the range's object.
+func (m *MissingRange) Problem() string {
+	if m.Damaged {
+		return "damaged"
+	}
+	return "missing"
 }
 
 // slotID names one slot.
@@ -42,11 +72,26 @@ type missingSlot struct {
 	named    bool // a stream that lives has records in it
 }
 
-// Missing calls f for every range of records that is missing, stream by stream, and then for
-// missing slots in which no stream has records any more, or which are not absorbed. If any slot is missing, Missing reads
-// all refs of the cluster.
+// Missing calls f for every range of records that has no intact copy: first for those in slots that
+// are gone, then for the others.
 func (c *Cluster) Missing(ctx context.Context, f func(MissingRange) error) error {
 	slots := map[slotID]*missingSlot{}
+	if err := c.missingInSlots(ctx, slots, f); err != nil {
+		return err
+	}
+	from, end := keys.DamagedRecordsRange()
+	return c.damagedRanges(ctx, from, end, func(m MissingRange) error {
+		if slots[slotID{m.Slots.Star, m.Slots.Epoch, m.Slots.From}] != nil {
+			return nil
+		}
+		return f(m)
+	})
+}
+
+// missingInSlots calls f for the records in slots that batch markers call missing, stream by stream,
+// and then for those slots in which no stream has records any more, or which are not absorbed. It adds
+// the slots to a map. If there are any, it reads all refs of the cluster.
+func (c *Cluster) missingInSlots(ctx context.Context, slots map[slotID]*missingSlot, f func(MissingRange) error) error {
 	var order []slotID
 	if err := c.batchMarks(ctx, func(k keys.Due, m format.BatchMarker) {
 		for _, s := range m.Slots {
@@ -80,7 +125,8 @@ func (c *Cluster) Missing(ctx context.Context, f func(MissingRange) error) error
 			for slot := m.Slots.From; slot < m.Slots.To; slot++ {
 				slots[slotID{row.Star, row.Epoch, slot}].named = true
 			}
-			m.ID, m.Stream = at.ID, at.Stream
+			m.ID = at.ID
+			m.setStream(at.Stream)
 			if err := f(m); err != nil {
 				return err
 			}
@@ -173,13 +219,13 @@ type AcceptedRange struct {
 	Lost uint64 `json:"lost"` // records that are given up; the others were back, or had gone by a trim
 }
 
-// AcceptLost has auditors give up the records in missing slots: those that loss names, or all
-// that are missing now if it names no star. An auditor looks for each slot once more before,
+// AcceptLost has auditors give up the records in missing or damaged slots: those that loss names,
+// or all that are missing now, also in settled objects, if it names no star. An auditor looks for each slot once more before,
 // and settles those that are back. AcceptLost waits until auditors have done so. If ctx ends
 // before, the error is ErrUndecided, and the acceptance stands.
 func (s *Session) AcceptLost(ctx context.Context, loss admin.Loss) (ranges []AcceptedRange, err error) {
 	if err := s.c.Missing(ctx, func(m MissingRange) error {
-		if loss.Wants(m.Slots.Star, m.Slots.Epoch) && m.Slots.From < loss.End() && m.Slots.To > loss.From {
+		if loss.Star == "" || loss.Wants(m.Slots.Star, m.Slots.Epoch) && m.Slots.From < loss.End() && m.Slots.To > loss.From {
 			ranges = append(ranges, AcceptedRange{MissingRange: m})
 		}
 		return nil
@@ -190,7 +236,7 @@ func (s *Session) AcceptLost(ctx context.Context, loss admin.Loss) (ranges []Acc
 	if loss.Star == "" { // all that was listed, and nothing that is found missing later
 		losses = nil
 		for i := range ranges {
-			if !slices.Contains(losses, ranges[i].Slots) {
+			if ranges[i].Slots.Star != "" && !slices.Contains(losses, ranges[i].Slots) {
 				losses = append(losses, ranges[i].Slots)
 			}
 		}
@@ -201,7 +247,7 @@ func (s *Session) AcceptLost(ctx context.Context, loss admin.Loss) (ranges []Acc
 			return nil, err
 		}
 	}
-	if len(accepted) == 0 {
+	if len(accepted) == 0 && !slices.ContainsFunc(ranges, func(r AcceptedRange) bool { return r.Row != "" }) {
 		return nil, errors.New("accept a loss: no marker of these slots waits for them any more: list again what is missing; nova parked ls names markers that are parked")
 	}
 	for waiting := true; waiting; {
@@ -217,10 +263,8 @@ func (s *Session) AcceptLost(ctx context.Context, loss admin.Loss) (ranges []Acc
 			}
 		}
 	}
-	for i := range ranges {
-		if ranges[i].Lost, err = s.c.lostIn(ctx, &ranges[i].MissingRange); err != nil {
-			return nil, err
-		}
+	if err := s.acceptRanges(ctx, ranges); err != nil {
+		return nil, err
 	}
 	return ranges, nil
 }
@@ -282,33 +326,26 @@ func (s *Session) acceptLoss(ctx context.Context, loss *admin.Loss, accepted map
 	return nil
 }
 
-// errBeyond ends a scan of rows at the first that is not asked for.
-var errBeyond = errors.New("beyond the range")
-
-// lostIn counts the records of a range that the refs of its stream call lost.
-func (c *Cluster) lostIn(ctx context.Context, m *MissingRange) (n uint64, err error) {
-	if m.Stream == "" {
-		return 0, nil
-	}
-	from, _ := keys.RefRange(m.ID, m.First)
-	_, err = c.Rows(ctx, 0, from, keys.Ref(m.ID+1, 0), func(r core.Row) error {
-		row, err := format.DecodeRef(r.Val)
-		if err != nil {
-			return err
+// lostIn counts the records of a range of which readers are told that they are lost.
+func (s *Session) lostIn(ctx context.Context, m *MissingRange) (n uint64, err error) {
+	for next := m.First; m.Stream != "" && next <= m.Last; {
+		p, err := s.planRead(ctx, m.ID, next, m.Last+1-next)
+		var trimmed *Trimmed
+		switch reason := Reason(err); {
+		case errors.As(err, &trimmed):
+			next = trimmed.First
+			continue
+		case reason != serve.None && reason != serve.Undecided || err == nil && p.Next <= next: // Deleted, or not given up.
+			return n, nil
+		case err != nil:
+			return n, err
 		}
-		if row.First > m.Last {
-			return errBeyond
-		}
-		for i := range row.Entries {
-			e := &row.Entries[i]
-			if first, end := max(e.First, m.First), min(e.End(), m.Last+1); e.Lost && first < end {
-				n += end - first
+		for _, x := range p.Extents {
+			if x.Lost {
+				n += min(x.End(), m.Last+1) - max(x.First, next)
 			}
 		}
-		return nil
-	})
-	if errors.Is(err, errBeyond) {
-		err = nil
+		next = p.Next
 	}
-	return n, err
+	return n, nil
 }

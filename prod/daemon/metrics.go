@@ -35,7 +35,7 @@ var counters = []struct {
 	{"nova.auditor.objects.reaped", "settled objects deleted by the reap-check", []core.NoteKind{core.NoteReapDeleted}, "", nil},
 	{"nova.auditor.orphans", "what became of aged intents", []core.NoteKind{core.NoteOrphanCondemned, core.NoteOrphanReclaimed, core.NoteOrphanVisible, core.NoteOrphanNothing, core.NoteOrphanUploadAborted},
 		"outcome", []string{"condemned", "reclaimed", "visible", "nothing", "upload-aborted"}},
-	{"nova.auditor.slots.missing", "looks at slots that no store has", []core.NoteKind{core.NoteMissing}, "", nil},
+	{"nova.auditor.slots.missing", "looks at slots and settled objects of which no store has an intact copy", []core.NoteKind{core.NoteMissing}, "", nil},
 	{"nova.auditor.ranges.lost", "ranges of records whose bytes are truly gone", []core.NoteKind{core.NoteLost}, "", nil},
 	{"nova.auditor.chains.settled", "chain epochs settled", []core.NoteKind{core.NoteChainSettled}, "", nil},
 	{"nova.auditor.markers.far", "markers dated by a wrong clock", []core.NoteKind{core.NoteFarAhead}, "", nil},
@@ -92,6 +92,9 @@ func Metrics(t *Tally, cl *Cluster) (http.Handler, error) {
 		}
 		if err := backupMetrics(m, cl); err != nil {
 			return nil, fmt.Errorf("make the metrics of backups: %w", err)
+		}
+		if err := damageMetrics(m, cl); err != nil {
+			return nil, fmt.Errorf("make the metrics of damage: %w", err)
 		}
 		if err := journalMetrics(m, cl.Journal); err != nil {
 			return nil, err

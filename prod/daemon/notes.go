@@ -16,7 +16,7 @@ var loggedNotes = map[core.NoteKind]struct {
 	core.NoteOrphanReclaimed:     {slog.LevelInfo, "reclaim: orphan reclaimed"},
 	core.NoteOrphanUploadAborted: {slog.LevelInfo, "reclaim: unfinished uploads aborted"},
 	core.NotePublishMidRow:       {slog.LevelError, "a swap was refused: the object that stands at its key ends in the middle of a row"},
-	core.NoteMissing:             {slog.LevelError, "objects are missing: no store has them. They are not given up, but looked for again and again: nova lost ls says which records they hold"},
+	core.NoteMissing:             {slog.LevelError, "objects are missing or damaged: no store has them intact. They are not given up, but looked for again and again: nova lost ls says which records they hold"},
 	core.NoteHeld:                {slog.LevelWarn, "work waits for missing objects: nova lost ls names them"},
 	core.NoteLost:                {slog.LevelError, "records are lost, as a person has accepted: reads of them say so"},
 	core.NoteDutyParked:          {slog.LevelWarn, "a marker failed for good and is parked: nova parked ls says why"},

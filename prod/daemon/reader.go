@@ -38,6 +38,7 @@ func (s *Session) ReadPage(ctx context.Context, id, from, limit uint64, page Pag
 		stopped = f(r)
 		return stopped
 	})
+	s.suspectRecord(id, next, err)
 	if stopped != nil && page.Records > 1 && page.Records <= planChunks {
 		s.reader.PageRead(s.life, id, from, next)
 	}

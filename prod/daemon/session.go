@@ -29,6 +29,8 @@ type Session struct {
 	footers knownFooters
 	creates creates
 
+	suspects suspects
+
 	life  context.Context // ends with Close
 	end   context.CancelFunc
 	mu    sync.Mutex     // guards that no call begins once Close waits

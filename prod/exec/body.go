@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 
@@ -24,11 +26,11 @@ const minDirectRead = 1 << 20
 // An HTTP transport may go on reading for a moment after its request has ended, hence
 // the lock.
 type bodyReader struct {
-	driver        *Driver
-	ctx           context.Context
-	cancel        context.CancelFunc
-	pieces        []core.Piece
-	damagedPlaces map[core.Obj]bool // not read again
+	driver *Driver
+	ctx    context.Context
+	cancel context.CancelFunc
+	pieces []core.Piece
+	damage bodyDamage
 
 	mu      sync.Mutex
 	readErr *sourceError
@@ -42,6 +44,10 @@ type bodyReader struct {
 	directRead *replicaReader // reads the pieces up to directEnd with one request, or nil
 	directEnd  int
 }
+
+// bodyDamage has, for each place that gave wrong bytes, the indices of those pieces. Its other
+// pieces may be the only intact ones, so it is still read, but last.
+type bodyDamage map[core.Obj][]int
 
 // Read fails with a *sourceError; failure returns the same error.
 func (a *bodyReader) Read(p []byte) (int, error) {
@@ -111,7 +117,7 @@ func (a *bodyReader) openRange(p *core.Piece) {
 		a.reader, a.place = a.directRead, a.directRead.places[a.directRead.current]
 		return
 	}
-	places := a.undamagedPlaces(p)
+	places := a.undamagedPlaces(a.current)
 	if len(places) == 0 {
 		a.readErr = &sourceError{outcome: core.Damaged, place: p.From, err: fmt.Errorf("every place of %s/%s is damaged", p.From.Store, p.From.Key)}
 		return
@@ -145,13 +151,10 @@ func (d *Driver) cacheHolds(places []core.Obj) bool {
 }
 
 // undamagedPlaces returns the places of a Range piece whose bytes were not found damaged.
-func (a *bodyReader) undamagedPlaces(p *core.Piece) []core.Obj {
-	places := make([]core.Obj, 0, 1+len(p.Also))
-	for _, o := range append([]core.Obj{p.From}, p.Also...) {
-		if !a.damagedPlaces[o] {
-			places = append(places, o)
-		}
-	}
+func (a *bodyReader) undamagedPlaces(piece int) []core.Obj {
+	p := &a.pieces[piece]
+	places := slices.DeleteFunc(append([]core.Obj{p.From}, p.Also...), func(o core.Obj) bool { return slices.Contains(a.damage[o], piece) })
+	slices.SortStableFunc(places, func(x, y core.Obj) int { return len(a.damage[x]) - len(a.damage[y]) })
 	return places
 }
 
@@ -163,6 +166,9 @@ func (a *bodyReader) touchingPieces() (end int, n int64) {
 	for end = a.current; end < len(a.pieces); end++ {
 		p := &a.pieces[end]
 		if p.Kind != core.Range || p.From != first.From || p.Off != first.Off+n || len(p.Also) != len(first.Also) {
+			break
+		}
+		if len(a.damage) > 0 && !slices.Equal(a.undamagedPlaces(end), a.undamagedPlaces(a.current)) {
 			break
 		}
 		n += p.Len
@@ -196,12 +202,18 @@ func (a *bodyReader) noteFailure(err error) {
 	if a.readErr.outcome == core.OutOfRange { // the object is not what its footer says
 		a.readErr.outcome = core.Damaged
 	}
+	if p := &a.pieces[a.current]; a.readErr.outcome == core.Absent && len(a.undamagedPlaces(a.current)) <= len(p.Also) {
+		a.readErr.outcome = core.Damaged // at some places, and absent at the others
+	}
 }
 
 // failure returns why the body could not be read, or nil.
 func (a *bodyReader) failure() *sourceError {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.readErr != nil {
+		a.readErr.piece = a.current
+	}
 	return a.readErr
 }
 
@@ -263,14 +275,14 @@ func (d *Driver) sendBody(ctx context.Context, op *core.Op) core.Reply {
 			return refusal
 		}
 	}
-	damaged := map[core.Obj]bool{}
+	damaged := bodyDamage{}
 	for {
 		reply, failed := d.trySendBody(ctx, s, op, damaged)
 		if failed == nil {
 			return reply
 		}
-		if failed.outcome == core.Damaged && !damaged[failed.place] && hasReplica(op.Body, failed.place) {
-			damaged[failed.place] = true
+		if failed.outcome == core.Damaged && !slices.Contains(damaged[failed.place], failed.piece) && hasReplica(op.Body, failed.place) {
+			damaged[failed.place] = append(damaged[failed.place], failed.piece)
 			continue
 		}
 		d.forgetSources(op.Body)
@@ -305,12 +317,12 @@ func hasReplica(body []core.Piece, o core.Obj) bool {
 
 // trySendBody sends a body without the damaged places. It fails if the body could not
 // be read; then the store has no object.
-func (d *Driver) trySendBody(ctx context.Context, s *boundedStore, op *core.Op, damaged map[core.Obj]bool) (core.Reply, *sourceError) {
+func (d *Driver) trySendBody(ctx context.Context, s *boundedStore, op *core.Op, damaged bodyDamage) (core.Reply, *sourceError) {
 	n := core.BodySize(op.Body)
 	var last *bodyReader
 	open := func() *bodyReader {
 		actx, cancel := context.WithTimeout(ctx, d.serviceTime())
-		last = &bodyReader{driver: d, ctx: actx, cancel: cancel, pieces: op.Body, damagedPlaces: damaged}
+		last = &bodyReader{driver: d, ctx: actx, cancel: cancel, pieces: op.Body, damage: maps.Clone(damaged)}
 		return last
 	}
 	body := &Body{N: n}

@@ -60,6 +60,9 @@ func (d *Driver) perform(ctx context.Context, op *core.Op) core.Reply {
 		d.QueueNamed(op.Key).giveAnswer(op.Val)
 		return core.Reply{}
 	case core.KFetch:
+		if op.Num == core.NoSink {
+			return d.check(ctx, op)
+		}
 		return d.fetchToSink(ctx, op)
 	case core.KStage:
 		d.stageObject(op)

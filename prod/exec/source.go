@@ -17,6 +17,7 @@ import (
 type sourceError struct {
 	outcome core.Outcome // Absent: every place has answered that there is no such object
 	place   core.Obj     // with OutOfRange and Damaged: the object
+	piece   int          // of a body: the index of the piece
 	err     error
 }
 

@@ -104,7 +104,7 @@ func (o *Overview) tellSweep(ctx context.Context, e *Explanation, k *keys.Settle
 		if at := restored.At + o.Dials.OrphanGrace; i < restore.Held(rows) {
 			e.is("left over from before a restore: it may hold lost records, and stays until you delete it")
 		} else {
-			e.is("left over from before a restore: it goes %s", When(at, daemon.WallClock()))
+			e.is("left over from before a restore: it goes %s, unless it is the only copy of live records", When(at, daemon.WallClock()))
 			e.goes(at)
 		}
 		return true, nil

@@ -11,6 +11,7 @@ import (
 var needs = [...][]string{format.Format2: needFormat2, format.Format3: needFormat3}
 
 var needFormat3 = []string{
+	"listing and accepting damaged records, and deleting slots behind a missing one",
 	"keeping older releases out",
 	"retiring a bucket",
 }

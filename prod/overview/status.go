@@ -47,6 +47,7 @@ type Status struct {
 	Unread   []string          `json:"unread"`  // what could not be read in time
 
 	Backups Backups `json:"backups"`
+	Damage  Damage  `json:"damage"`
 
 	Format       format.Version `json:"format"`
 	NeedsUpgrade []string       `json:"needs_upgrade"` // what is unavailable until nova upgrade has finished
@@ -110,6 +111,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	read("stars and auditors", func() (err error) { s.Stars, s.Auditors, err = o.nodes(ctx); return err })
 	read("the auditors' diaries", func() (err error) { works, err = o.Works(ctx); return err })
 	read("the backups", func() (err error) { s.Backups, err = o.backups(ctx); return err })
+	read("damage", func() (err error) { s.Damage.Records, s.Damage.Copies, err = o.CountDamage(ctx); return err })
 	read("pauses", func() (err error) { s.Pauses, err = o.Pauses(ctx); return err })
 	for q := range keys.Queue(keys.Queues) {
 		read("queue "+q.String(), func() (err error) { s.Duties[q], err = o.duty(ctx, q); return err })
@@ -204,6 +206,7 @@ func (s *Status) judge() {
 	if s.Missing > 0 {
 		look("%d slots are missing in every store: nova lost ls says which records they hold", s.Missing)
 	}
+	s.Reasons = append(s.Reasons, s.Damage.problems()...)
 	for _, what := range s.Unread {
 		look("not read: %s", what)
 	}

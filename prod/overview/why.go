@@ -68,6 +68,9 @@ func (e *Explanation) order() {
 // star, or a marker.
 func (o *Overview) Why(ctx context.Context, what string) (Explanation, error) {
 	e, err := o.why(ctx, what)
+	if err == nil {
+		err = o.tellCopies(ctx, &e, o.ownKey(what))
+	}
 	e.order()
 	if err != nil || !e.Found {
 		return e, err

@@ -159,8 +159,8 @@ func (o *Overview) whyAbsorbed(ctx context.Context, e *Explanation, c *chain, st
 		e.watched("ref", "refs of its streams", batch.Birth, 0)
 		e.watched("marker", marker, 0, 0)
 	case batch.Missing != 0:
-		e.is("in use, and slots beside it are missing")
-		e.tell(batch.Missing, "slots of the same batch are in no store: nova lost ls names them. They are looked for again %s", When(batch.Ready, now))
+		e.is("in use, and slots of its batch are missing or damaged")
+		e.tell(batch.Missing, "slots of the same batch are in no store, or damaged: nova lost ls names them. They are looked for again %s", When(batch.Ready, now))
 		e.watched("ref", "refs of its streams", batch.Birth, 0)
 		e.watched("marker", marker, 0, 0)
 	default:
@@ -227,6 +227,11 @@ func (o *Overview) whySettled(ctx context.Context, k keys.Settled) (Explanation,
 		return e, err
 	}
 	e.tell(0, "it belongs to %s", stream)
+	if damaged, err := o.tellDamage(ctx, &e, k.Stream, func(m *daemon.MissingRange) bool { return m.Object == e.Name }); err != nil {
+		return e, err
+	} else if damaged {
+		e.is("in use, and missing or damaged")
+	}
 	from, end := keys.RefRange(k.Stream, k.First)
 	_, err = o.Rows(ctx, 0, from, end, func(r core.Row) error {
 		ref, err := format.DecodeRef(r.Val)

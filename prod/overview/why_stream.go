@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 	"nova/prod/client"
 	"nova/prod/daemon"
 )
@@ -56,6 +57,9 @@ func (o *Overview) whyStream(ctx context.Context, what string) (Explanation, err
 		e.tell(0, "star %s leads it, and takes its records", star)
 	} else {
 		e.tell(0, "no star leads it now: the next append or read finds one")
+	}
+	if _, err := o.tellDamage(ctx, &e, id, func(*daemon.MissingRange) bool { return true }); err != nil {
+		return e, err
 	}
 	return e, o.tellRecords(ctx, &e, id)
 }
@@ -197,6 +201,10 @@ func (o *Overview) whyRecord(ctx context.Context, what string, seq uint64) (Expl
 		e.is("dead: it was trimmed, or was too old")
 		e.tell(0, "the stream begins at %d", mark)
 	}
+	if damaged, err := o.tellDamage(ctx, &e, id, func(m *daemon.MissingRange) bool { return m.First <= seq && seq <= m.Last }); err != nil || damaged {
+		e.is("unreadable: no store has an intact copy")
+		return e, err
+	}
 	return e, o.tellPlace(ctx, &e, id, seq)
 }
 
@@ -225,7 +233,7 @@ func (o *Overview) tellPlace(ctx context.Context, e *Explanation, id, seq uint64
 			if x.First > seq || seq >= x.End() {
 				continue
 			}
-			if x.Lost {
+			if x.Lost || o.isLostChunk(ctx, plan.ObjectOf(stream.Bucket, id, x).Key(), x.Footer, seq) {
 				e.is("lost, as a person accepted: readers are told so")
 				return errEnough
 			}

@@ -14,7 +14,7 @@ import (
 // which it was sent by the clock of its sender.
 func (j *Judge) judgeMarkers(s *sim.Sim, cs []world.Change) {
 	e := s.LandingEffect()
-	if e == nil {
+	if e == nil || refusesOutput(s, e) {
 		return
 	}
 	j.writes = j.writes[:0]
@@ -40,6 +40,17 @@ func (j *Judge) judgeMarkers(s *sim.Sim, cs []world.Change) {
 			j.judgeStand(s, e, &due)
 		}
 	}
+}
+
+// refusesOutput reports whether a rewrite condemns the intent of its output, which needs no
+// grace, in a run in which the object may be damaged.
+func refusesOutput(s *sim.Sim, e *sim.Effect) bool {
+	n := len(e.Op.Txn)
+	if n < 2 || e.Proc.Role(e.Path) == keys.Orphan.String() || !s.Dials.ChecksDamage() {
+		return false
+	}
+	due, err := keys.ParseDue(e.Op.Txn[n-2].Version.Key)
+	return err == nil && due.Queue == keys.Orphan && s.MetDamage()
 }
 
 // isMarker reports whether a row is a marker, parked or not, or a schedule row.

@@ -2,6 +2,7 @@ package checks
 
 import (
 	"nova/core"
+	"nova/core/format"
 	"nova/core/law"
 	"nova/sim"
 	"nova/sim/world"
@@ -48,6 +49,11 @@ func (j *Judge) NoteCounted(p *sim.Proc, n *core.Note) {
 func (j *Judge) LossAccepted(slot law.Loss) {
 	j.ledger.noteAccepted(slot)
 	j.law.Apply(law.Change{Kind: law.LossAccepted, Loss: slot})
+}
+
+// RecordsAccepted tells that an operator accepts the loss of a damaged chunk.
+func (j *Judge) RecordsAccepted(c *format.Chunk) {
+	j.law.Apply(law.Change{Kind: law.RecordsAccepted, Ack: law.Ack{Stream: c.Stream, First: c.First, Count: c.Count}})
 }
 
 func (j *Judge) tellSent(e *sim.Effect) {

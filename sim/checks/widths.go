@@ -119,7 +119,7 @@ func groupAt(s *sim.Sim, root string, e *sim.Effect, level int) group {
 	d := &s.Dials
 	leaf := level == e.Path.Len()
 	switch root {
-	case "", "auditor", "create", "trim", "delete", "policy", "seek", "end", "pause", "accept":
+	case "", "auditor", "create", "trim", "delete", "policy", "seek", "end", "pause", "accept", "scrub":
 		return group{}
 	case "star":
 		return starGroup(s, e, level)

@@ -107,8 +107,11 @@ func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 	if isAnythingParked(s) && (w.unparker == nil || s.Running(w.unparker) == nil) {
 		w.unpark(s, "")
 	}
-	w.acceptRest(s)
 	ripenSuperseded(s)
+	if left := w.finishDamage(s); left != "" {
+		return left
+	}
+	w.acceptRest(s)
 	auditors := 0
 	for _, p := range s.Processes() {
 		audit, auditor := p.Actor.(*auditActor)

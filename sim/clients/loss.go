@@ -21,6 +21,7 @@ type losses struct {
 	slots     []string        // those that are slots
 	temporary []string        // those that are restored when the faults end, if not before
 	acceptor  *acceptActor    // the last operator who accepted a loss, or nil
+	damages
 }
 
 // everyStore is the set of all stores, one bit for each.
@@ -48,11 +49,14 @@ func (w *Workload) harmObject(s *sim.Sim) {
 	if t.Choose(3) == 2 {
 		a.Part = 1 + t.Choose(everyStore)
 	}
-	if t.Choose(4) == 3 {
+	if n := t.Choose(4); n == 3 || n == 2 && harmsForGood(s) {
 		a.Kind, a.SeqNum = sim.AskDamage.String(), uint64(t.Choose(damageKinds))
 	}
 	if a.Kind != sim.AskLose.String() || !isAbsorbed(s, a.Key) && w.successorsOf(s, a.Key) == nil || t.Choose(3) == 2 {
 		a.HoldFor = core.Ms(1 + t.Choose(int(3*s.Dials.ReadGrace)))
+	}
+	if harmsForGood(s) && (strings.HasPrefix(a.Key, "data/") || isAbsorbed(s, a.Key)) && t.Choose(2) == 1 {
+		a.HoldFor = 0
 	}
 	if w.harm(s, a) == "" {
 		kind, _ := sim.RequestKindNamed(a.Kind)
@@ -64,6 +68,7 @@ func (w *Workload) harmObject(s *sim.Sim) {
 func (w *Workload) harm(s *sim.Sim, a *sim.Request) string {
 	loses := a.Kind == sim.AskLose.String()
 	settled := strings.HasPrefix(a.Key, "data/") && a.HoldFor > 0 && !awaitsProbe(s, a.Key)
+	settled = settled || a.HoldFor == 0 && harmsForGood(s) && strings.HasPrefix(a.Key, "data/") && isNamedLive(s, a.Key)
 	if w.harmed[a.Key] || !settled && !isAbsorbed(s, a.Key) && !w.mayHarmUnabsorbed(s, a) {
 		return "the object cannot be harmed now"
 	}
@@ -78,11 +83,13 @@ func (w *Workload) harm(s *sim.Sim, a *sim.Request) string {
 		case o == nil || a.Part>>i&1 == 0:
 		case loses:
 			b.Lose(a.Key)
+		case a.SeqNum >= recordFlipped && s.Dials.ChecksDamage() && (settled || !mayBeSplit(&s.Dials, o)):
+			b.Damage(a.Key, withChunkFlipped(o, inSome(a.Key, 1000)+i*inSome(a.Key, 2)))
 		default:
 			b.Damage(a.Key, damaged(o, a.SeqNum, b.Name == s.Stores.Home(core.Standard) || mayBeSplit(&s.Dials, o)))
 		}
 	}
-	if a.HoldFor > 0 {
+	if w.followHarm(s, a.Key); a.HoldFor > 0 {
 		w.temporary = append(w.temporary, a.Key)
 		s.CallAfter(a.HoldFor, func() { restore(s, a.Key) })
 	}
@@ -98,10 +105,10 @@ const (
 	damageKinds
 )
 
-// mayBeSplit reports whether an object has a first chunk that an upload may split over two parts.
+// mayBeSplit reports whether an object has a chunk that an upload may split over two parts.
 func mayBeSplit(d *core.Dials, o *world.Object) bool {
 	tail, err := format.ParseTail(o.Body.Read(0, o.Size()), o.Size())
-	return err == nil && slices.ContainsFunc(tail.Footer.Chunks(), func(c format.Chunk) bool { return c.Off == 0 && c.Len > d.PartMax-d.PartMin })
+	return err == nil && slices.ContainsFunc(tail.Footer.Chunks(), func(c format.Chunk) bool { return (c.Off == 0 || d.ChecksDamage()) && c.Len > d.PartMax-d.PartMin })
 }
 
 // damaged returns the bytes of a damaged object. No record is changed that may be copied without its
@@ -116,6 +123,11 @@ func damaged(o *world.Object, how uint64, unchecked bool) world.Body {
 	case how == recordFlipped && !unchecked:
 		at = 0
 	}
+	return flipped(o, at)
+}
+
+// flipped returns the bytes of an object with one bit changed.
+func flipped(o *world.Object, at int64) world.Body {
 	return world.Join(o.Body.Slice(0, at), world.Literal(string([]byte{o.Body.Read(at, 1)[0] ^ 1})), o.Body.Slice(at+1, o.Size()-at-1))
 }
 
@@ -140,11 +152,15 @@ func awaitsProbe(s *sim.Sim, key string) bool {
 	})
 }
 
-// restoreBeforeProbe restores a settled object for which a reap-check is armed: see awaitsProbe.
+// restoreBeforeProbe restores a settled object for which a reap-check is armed: see awaitsProbe. One
+// that is lost for good is restored only to be deleted, since the invariants still see it.
 func (w *Workload) restoreBeforeProbe(s *sim.Sim, c *world.Change) {
-	if len(w.temporary) > 0 && strings.HasPrefix(c.Key, "due/reap/") {
+	if len(w.harmed) > 0 && strings.HasPrefix(c.Key, "due/reap/") {
 		due, _ := keys.ParseDue(c.Key)
-		restore(s, due.Object)
+		gone := s.World.Bucket(s.Stores.Home(core.Standard)).Served(due.Object) == nil
+		if slices.Contains(w.temporary, due.Object) || w.harmed[due.Object] && gone && !isNamedLive(s, due.Object) {
+			restore(s, due.Object)
+		}
 	}
 }
 

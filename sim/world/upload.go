@@ -85,7 +85,7 @@ func (w *World) copied(op *core.Op) (Body, core.Reply) {
 	if src == nil || src.Down {
 		return Body{}, refused(SourceUnavailable)
 	}
-	o := src.Lookup(p.From.Key)
+	o := src.Served(p.From.Key)
 	switch {
 	case o == nil && w.unlit(src, p.From.Key):
 		return Body{}, refused(SourceUnavailable)

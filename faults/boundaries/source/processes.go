@@ -12,7 +12,7 @@ import (
 // otherMachines lists the root machines of the roles that are no duty. The machines of the
 // duties are the drains of duty.Drains, and their roles are the names of its fields.
 var otherMachines = map[string][]string{
-	"auditor":      {"duty.registrar", "duty.earlyRewrite", "duty.lateSweep"},
+	"auditor":      {"duty.registrar", "duty.earlyRewrite", "duty.lateSweep", "duty.damageWatch"},
 	"star":         {"serve.Star"},
 	"create":       {"serve.Create", "serve.CreateMany"},
 	"delete":       {"serve.Delete"},
@@ -30,6 +30,7 @@ var otherMachines = map[string][]string{
 	"restore":      {"restore.Restore"},
 	"sweep":        {"restore.Sweep"},
 	"repair":       {"admin.Repair"},
+	"scrub":        {"duty.RecordCheck", "duty.CopyCheck"},
 	"accept":       {"admin.AcceptLoss"},
 }
 

@@ -57,8 +57,8 @@ func mayWriteBlind(c *world.Change, role string) bool {
 		return role != "unpark"
 	case "trim", "writer", "producer":
 		return role == "teardown"
-	case "lease", "mint":
-		return role == "decommission"
+	case "lease", "mint": // Giving up a span ends the era of its chain.
+		return role == "decommission" || role == "auditor" && !put && strings.HasPrefix(c.Key, "lease/chain/")
 	}
 	return role == "pause"
 }

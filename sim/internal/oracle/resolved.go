@@ -90,6 +90,7 @@ func (o *Oracle) whyNotResolved(e *sim.Effect, r *resolution) (law.Law, string) 
 		if state := o.head(due.Star, due.Epoch).State; state != 0 && state != format.ChainSettled {
 			return law.Drains, "the chain is not settled"
 		}
+	case due.Queue == keys.GC && compares(&e.Op, "damage/records/"): // The row brings a reap-check.
 	case due.Queue == keys.GC:
 		if name, err := keys.ParseSettled(due.Object); err == nil && (!r.armsReap || o.hasLiveEntry(name.Stream, due.Object)) {
 			return law.Drains, "the object still has live records, or gets no reap-check"

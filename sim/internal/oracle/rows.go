@@ -152,7 +152,12 @@ func (o *Oracle) checkEntry(key string, id uint64, e format.Entry) {
 		}
 		footer := checks.FooterOf(object).Chunks()
 		cs = cs[max(0, len(cs)-len(footer)):] // Dead chunks are not copied.
-		if !slices.EqualFunc(cs, footer, func(c *chunk, got format.Chunk) bool { got.Off = c.stored.Off; return got == c.stored }) {
+		if !slices.EqualFunc(cs, footer, func(c *chunk, got format.Chunk) bool {
+			if got.Off = c.stored.Off; got.Lost() { // Package law knows whether that was accepted.
+				c.writtenOff, got.Len, got.CRC = true, c.stored.Len, c.stored.CRC
+			}
+			return got == c.stored
+		}) {
 			cs = nil
 		}
 	}
@@ -164,9 +169,9 @@ func (o *Oracle) checkEntry(key string, id uint64, e format.Entry) {
 	want.Oldest, want.Newest, want.FirstTimestamp, want.LastTimestamp = first.Oldest, last.Newest, first.FirstTimestamp, last.LastTimestamp
 	for _, c := range cs {
 		want.Oldest, want.Newest = min(want.Oldest, c.stored.Oldest), max(want.Newest, c.stored.Newest)
-		c.writtenOff = e.Lost
+		c.writtenOff = c.writtenOff || e.Lost
 	}
-	if e != want && (!e.Lost || !slices.ContainsFunc(cs, o.inHole)) {
+	if e != want && (!e.Lost || e.Bytes == 0 && !slices.ContainsFunc(cs, o.inHole)) { // An entry that had an object keeps its times.
 		o.sim.BreakLaw(law.Bytes, "%s: the entry for [%d, %d) has times %d to %d and timestamps %d to %d, and its chunks %d to %d and %d to %d", key, e.First, e.End(),
 			e.Oldest, e.Newest, e.FirstTimestamp, e.LastTimestamp, want.Oldest, want.Newest, want.FirstTimestamp, want.LastTimestamp)
 	}

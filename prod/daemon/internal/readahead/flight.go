@@ -3,10 +3,12 @@ package readahead
 import (
 	"bytes"
 	"context"
+	"slices"
 	"time"
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/prod/daemon/internal/records"
 )
 
 // joinTimeout is for how long after its start others wait for a fetch. Then they send requests of
@@ -109,5 +111,23 @@ func (r *Reader) fetchMerged(ctx context.Context, extents []serve.Extent, until 
 		pieces[i].each(fetched[i], func(_ *serve.Extent, b []byte) { chunks = append(chunks, bytes.Clone(b)) })
 		fetched[i] = nil
 	}
+	if reason := records.Reason(err); len(pieces) < len(extents) && (reason == serve.Damaged || reason == serve.Missing) {
+		// One damaged chunk fails its neighbours, and each of them may be intact in another replica.
+		return r.fetchSingly(ctx, chunks, extents, until)
+	}
 	return chunks, err
+}
+
+// fetchSingly adds the rest of the extents' chunks to those that have come, with a request each.
+func (r *Reader) fetchSingly(ctx context.Context, chunks [][]byte, extents []serve.Extent, until core.Ms) ([][]byte, error) {
+	for rest := range slices.Chunk(extents[len(chunks):], Width) {
+		fetched, err := r.Fetch(ctx, rest, until)
+		for i := 0; i < len(fetched) && fetched[i] != nil; i++ {
+			chunks = append(chunks, fetched[i])
+		}
+		if err != nil {
+			return chunks, err
+		}
+	}
+	return chunks, nil
 }

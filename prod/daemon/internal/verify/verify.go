@@ -167,7 +167,7 @@ func footerSums(s *law.Snapshot) law.Checksum {
 	}
 	return func(o core.Obj, off, n int64) (uint32, bool) {
 		f := tails[o]
-		k := sort.Search(f.Len(), func(i int) bool { return f.Chunk(i).Off >= off })
+		k := sort.Search(f.Len(), func(i int) bool { c := f.Chunk(i); return c.Off > off || c.Off == off && !c.Lost() })
 		if k == f.Len() || f.Chunk(k).Off != off || f.Chunk(k).Len != n {
 			return 0, false
 		}

@@ -1,0 +1,69 @@
+package plan
+
+import (
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+)
+
+// Place is one span or one catalog entry of a ref: records of a stream, and the object that holds
+// them.
+type Place struct {
+	format.Records
+	LiveFrom uint64              // records below it are dead
+	Replicas []core.Obj          // immutable
+	Footer   format.FooterWindow // of a settled object; zero for a span
+	Chunk    format.Chunk        // of a span
+}
+
+// InSlot reports whether the place is a span.
+func (p *Place) InSlot() bool { return p.Footer.Len == 0 }
+
+// Places returns the spans or entries of a stream's ref that have live records.
+func Places(st *core.Stores, bucket string, id uint64, ref *format.Ref, watermark uint64) (live []Place) {
+	for i := range ref.Spans {
+		s := &ref.Spans[i]
+		if s.Chunk.End() <= watermark {
+			continue
+		}
+		p := Place{Records: format.Records{First: s.Chunk.First, End: s.Chunk.End()}, LiveFrom: max(s.Chunk.First, watermark), Chunk: s.Chunk}
+		for _, store := range ref.Stores {
+			p.Replicas = append(p.Replicas, core.Obj{Store: store, Key: keys.Slot(ref.Star, ref.Epoch, s.Slot)})
+		}
+		live = append(live, p)
+	}
+	for i := range ref.Entries {
+		e := &ref.Entries[i]
+		if from := max(e.First, e.LiveFrom, watermark); !e.Lost && from < e.End() {
+			object := core.Obj{Store: st.Home(e.Class), Key: ObjectOf(bucket, id, e).Key()}
+			live = append(live, Place{Records: format.Records{First: e.First, End: e.End()}, LiveFrom: from, Replicas: []core.Obj{object}, Footer: e.Footer})
+		}
+	}
+	return live
+}
+
+// Places returns what an output copies: the entry that it replaces, and then its live spans. With
+// a source of 0 or more it returns only the places in that source.
+func (o *Output) Places(source int) (places []Place) {
+	if o.Revise && source <= 0 {
+		e := o.Base()
+		places = append(places, Place{Records: format.Records{First: e.First, End: e.End()}, LiveFrom: o.Floor, Replicas: o.Sources[0].Replicas, Footer: e.Footer})
+	}
+	for i := range o.Chunks {
+		if c := &o.Chunks[i]; c.Source >= 0 && (source < 0 || source == c.Source) {
+			places = append(places, Place{Records: format.Records{First: c.Chunk.First, End: c.Chunk.End()}, LiveFrom: c.Chunk.First, Replicas: o.Sources[c.Source].Replicas, Chunk: c.Chunk})
+		}
+	}
+	return places
+}
+
+// FooterOfSpans returns a footer with the chunks that the output's rows claim of one slot.
+func (o *Output) FooterOfSpans(source int) format.Footer {
+	var chunks []format.Chunk
+	for i := range o.Chunks {
+		if o.Chunks[i].Source == source {
+			chunks = append(chunks, o.Chunks[i].Chunk)
+		}
+	}
+	return format.EncodeFooter(chunks)
+}

@@ -1,0 +1,259 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"nova/core"
+	"nova/core/admin"
+	"nova/core/duty"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/plan"
+	"nova/prod/exec"
+)
+
+// DamagedObject is a slot, or an object of a backup or the change log, whose copy is missing or
+// damaged in some stores.
+type DamagedObject struct {
+	Object string       `json:"object"`
+	Kind   string       `json:"kind"` // slot, backup or change log
+	Bad    []core.Store `json:"bad_in"`
+	Stores []core.Store `json:"stores"` // that should have it
+	Since  core.Ms      `json:"since_ms"`
+}
+
+func describeCopies(object string, d format.DamagedCopies) DamagedObject {
+	kind := "slot"
+	if strings.HasPrefix(object, keys.LogsPrefix) {
+		kind = "change log"
+	} else if strings.HasPrefix(object, keys.OwnPrefix) {
+		kind = "backup"
+	}
+	return DamagedObject{Object: object, Kind: kind, Bad: d.Bad, Stores: d.Stores, Since: d.Since}
+}
+
+// String says in one line what is wrong.
+func (d DamagedObject) String() string {
+	return fmt.Sprintf("%s %s: no intact copy in %s, of %s", d.Kind, d.Object, d.Bad, d.Stores)
+}
+
+// DamagedObjects calls f for every object that is recorded as lacking a copy.
+func (c *Cluster) DamagedObjects(ctx context.Context, f func(DamagedObject) error) error {
+	from, end := keys.DamagedCopiesRange()
+	_, err := c.Rows(ctx, 0, from, end, func(r core.Row) error {
+		object, badKey := keys.ParseDamagedCopies(r.Key)
+		if d, badValue := format.DecodeDamagedCopies(r.Val); badKey == nil && badValue == nil { // nova verify reports others.
+			return f(describeCopies(object, d))
+		}
+		return nil
+	})
+	return err
+}
+
+// CountDamage counts the spans and entries that have records without an intact copy, and the objects
+// that lack a copy, as far as they are recorded.
+func (c *Cluster) CountDamage(ctx context.Context) (records, copies int64, err error) {
+	from, end := keys.DamagedRecordsRange()
+	if records, err = c.Count(ctx, from, end); err != nil {
+		return 0, 0, err
+	}
+	from, end = keys.DamagedCopiesRange()
+	copies, err = c.Count(ctx, from, end)
+	return records, copies, err
+}
+
+// DamageIn calls f for the recorded ranges of a stream that have no intact copy.
+func (c *Cluster) DamageIn(ctx context.Context, stream uint64, f func(MissingRange) error) error {
+	from, end := keys.StreamDamageRange(stream)
+	return c.damagedRanges(ctx, from, end, f)
+}
+
+// damagedRanges calls f for the live records that rows of damage/records name.
+func (c *Cluster) damagedRanges(ctx context.Context, from, end string, f func(MissingRange) error) error {
+	_, err := c.Rows(ctx, 0, from, end, func(r core.Row) error {
+		id, first, badKey := keys.ParseDamagedRecords(r.Key)
+		damage, badValue := format.DecodeDamagedRecords(r.Val)
+		if badKey != nil || badValue != nil {
+			return nil // nova verify reports such a row
+		}
+		stream, places, err := c.placesAt(ctx, id, first, 1)
+		i := slices.IndexFunc(places, func(p plan.Place) bool { return p.First == first && p.Replicas[0].Key == damage.Object })
+		if err != nil || i < 0 { // An auditor deletes a row that has outlived its records.
+			return err
+		}
+		for _, m := range rangesOf(id, &stream, &places[i], &damage) {
+			m.Row = r.Key
+			if err := f(m); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return err
+}
+
+// rangesOf describes the live records among the damaged ones of a place.
+func rangesOf(id uint64, stream *format.Stream, place *plan.Place, damage *format.DamagedRecords) (all []MissingRange) {
+	m := MissingRange{ID: id, Object: damage.Object, Damaged: !damage.Absent, Since: damage.Since, Accepted: damage.Accepted}
+	m.setStream(stream.Bucket + "/" + stream.Name)
+	if star, epoch, slot, err := keys.ParseSlot(damage.Object); err == nil {
+		m.Slots = admin.Loss{Star: star, Epoch: epoch, From: slot, To: slot + 1}
+	}
+	for _, r := range damage.Ranges {
+		if m.First, m.Last = max(r.First, place.LiveFrom), r.End-1; m.First <= m.Last {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// placesAt reads some refs of a stream, from the one that covers a record, and returns where their
+// live records are. It returns none only if the stream has no more, or is deleted.
+func (c *Cluster) placesAt(ctx context.Context, id, record uint64, refs int) (stream format.Stream, places []plan.Place, err error) {
+	descriptor, err := c.row(ctx, keys.Stream(id))
+	if err != nil || descriptor.Rev == 0 {
+		return stream, nil, err
+	}
+	if stream, err = format.DecodeStream(descriptor.Val); err != nil || stream.Deleted {
+		return stream, nil, err
+	}
+	trim, err := c.row(ctx, keys.Trim(id))
+	watermark, _ := format.DecodeNumber(trim.Val) // Without one, every record counts as live.
+	stores := c.Stores
+	if len(stores.ByClass[core.Standard]) == 0 { // Whoever opens etcd alone needs only the objects' keys.
+		stores.ByClass[core.Standard] = []core.Store{""}
+	}
+	for record = max(record, watermark); err == nil && places == nil; {
+		from, end := keys.RefRange(id, record)
+		page, err := c.meta.Rows(ctx, 0, from, end, refs)
+		if err != nil || len(page.Rows) == 0 {
+			return stream, nil, err
+		}
+		for _, r := range page.Rows {
+			ref, err := plan.DecodeRefRow(r)
+			if err != nil {
+				return stream, nil, err
+			}
+			record, places = ref.End, append(places, plan.Places(&stores, stream.Bucket, id, &ref.Ref, watermark)...)
+		}
+	}
+	return stream, places, err
+}
+
+// row reads one row. Rev 0 means that it is absent.
+func (c *Cluster) row(ctx context.Context, key string) (row core.Row, err error) {
+	_, err = c.Rows(ctx, 0, key, key+"\x00", func(r core.Row) error { row = r; return nil })
+	return row, err
+}
+
+// AcceptDamage is AcceptLost for the damaged or missing records of one settled object.
+func (s *Session) AcceptDamage(ctx context.Context, object keys.Settled) (ranges []AcceptedRange, err error) {
+	if err := s.c.DamageIn(ctx, object.Stream, func(m MissingRange) error {
+		if m.Object == object.Key() {
+			ranges = append(ranges, AcceptedRange{MissingRange: m})
+		}
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	return ranges, s.acceptRanges(ctx, ranges)
+}
+
+// acceptRanges accepts the loss of the ranges that rows of damage/records name, waits until an
+// auditor has acted, and counts what is lost of each range.
+func (s *Session) acceptRanges(ctx context.Context, ranges []AcceptedRange) (err error) {
+	listed := map[string][]format.Records{}
+	for i := range ranges {
+		if r := &ranges[i]; r.Row != "" {
+			listed[r.Row] = append(listed[r.Row], format.Records{First: r.First, End: r.Last + 1})
+		}
+	}
+	accepted := map[string]core.Ms{}
+	for key, shown := range listed {
+		if accepted[key], err = s.acceptRow(ctx, key, shown); err != nil {
+			return err
+		}
+	}
+	for key, since := range accepted {
+		if err := s.awaitGiveUp(ctx, key, since); err != nil {
+			return err
+		}
+	}
+	for i := range ranges {
+		if ranges[i].Lost, err = s.lostIn(ctx, &ranges[i].MissingRange); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// acceptRow marks a row as accepted, unless it names live records beyond those that were shown. It
+// returns since when the row stands.
+func (s *Session) acceptRow(ctx context.Context, key string, shown []format.Records) (since core.Ms, err error) {
+	for range verbTries {
+		row, err := s.c.row(ctx, key)
+		damage, gone := format.DecodeDamagedRecords(row.Val)
+		if err != nil || gone != nil {
+			return 0, err
+		}
+		if err := s.c.damagedRanges(ctx, key, key+"\x00", func(m MissingRange) error {
+			if !(&format.DamagedRecords{Ranges: shown}).Covers(m.First, m.Last+1) {
+				return fmt.Errorf("accept a loss: more records of %s were found damaged just now: list again what is missing", m.Object)
+			}
+			return nil
+		}); err != nil {
+			return 0, err
+		}
+		if applied, err := s.Commit(ctx, duty.AcceptDamage(row.Version, damage).Txn...); applied || err != nil {
+			return damage.Since, err
+		}
+	}
+	return 0, fmt.Errorf("accept a loss: row %s keeps changing: %w", key, ErrUndecided)
+}
+
+// awaitGiveUp waits until an accepted row has gone, or says something else.
+func (s *Session) awaitGiveUp(ctx context.Context, key string, since core.Ms) error {
+	for {
+		row, err := s.c.row(ctx, key)
+		if damage, _ := format.DecodeDamagedRecords(row.Val); err == nil && (!damage.Accepted || damage.Since != since) {
+			return nil
+		}
+		select {
+		case <-time.After(time.Duration(s.c.Dials.PollEvery) * time.Millisecond / 2):
+		case <-ctx.Done():
+			return fmt.Errorf("%w: the loss is accepted, and no auditor has given the records up yet: does one run? %w", ErrUndecided, errors.Join(err, ctx.Err()))
+		}
+	}
+}
+
+// damageMetrics are reported by auditors, while etcd answers.
+func damageMetrics(m metric.Meter, c *Cluster) error {
+	records, err := m.Int64ObservableGauge("nova.damage.records", metric.WithDescription("chunks of slots, and settled objects, with records that have no intact copy and are not given up: the same in every auditor"))
+	if err != nil {
+		return err
+	}
+	copies, err := m.Int64ObservableGauge("nova.damage.copies", metric.WithDescription("slots and objects of backups or the change log whose copy in some store is missing or damaged: the same in every auditor"))
+	if err != nil {
+		return err
+	}
+	_, err = m.RegisterCallback(func(ctx context.Context, o metric.Observer) error {
+		if len(c.auditing.all()) == 0 || slices.Contains(c.incidents.Away(), exec.MetastoreAnswers) {
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+		defer cancel()
+		if r, n, err := c.CountDamage(ctx); err == nil {
+			o.ObserveInt64(records, r)
+			o.ObserveInt64(copies, n)
+		}
+		return nil
+	}, records, copies)
+	return err
+}

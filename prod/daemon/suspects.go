@@ -1,0 +1,95 @@
+package daemon
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"nova/core"
+	"nova/core/duty"
+	"nova/core/keys"
+	"nova/core/serve"
+)
+
+const (
+	// mostDamageRows bounds each kind of row that readers and scrubs put under damage/. Without a
+	// bound, the loss of a bucket would add a row for every object to etcd.
+	mostDamageRows = 10_000
+	// mostSuspects is how many reports of its readers a process follows up within one pause.
+	mostSuspects = 64
+)
+
+// suspects is what the readers of a process have reported lately. Reports are checked in the
+// background, one at a time. A reader who fails comes again, so a report may be dropped.
+type suspects struct {
+	mu       sync.Mutex
+	since    time.Time
+	reported map[string]bool
+	checking sync.Mutex
+}
+
+// admit reports whether a report is new, and has room.
+func (s *suspects) admit(name string, pause time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.since) > pause && s.checking.TryLock() {
+		s.checking.Unlock()
+		s.since, s.reported = time.Now(), map[string]bool{}
+	}
+	if s.reported[name] || len(s.reported) == mostSuspects {
+		return false
+	}
+	s.reported[name] = true
+	return true
+}
+
+// suspectRecord has a record checked whose read has failed with err.
+func (s *Session) suspectRecord(id, record uint64, err error) {
+	if r := Reason(err); r == serve.Missing || r == serve.Damaged {
+		var m duty.RecordCheck
+		s.followUp(keys.DamagedRecords(id, record), keys.DamagedRecordsRange, func(t core.Turn) core.Verdict {
+			return m.Step(t, &s.host.env, duty.Suspect{Stream: id, Record: record})
+		})
+	}
+}
+
+// suspectReplicas has a slot checked that a reader got from a later replica only.
+func (s *Session) suspectReplicas(replicas []core.Obj) {
+	var m duty.CopyCheck
+	stores := s.c.storesOf(replicas)
+	s.followUp(replicas[0].Key, keys.DamagedCopiesRange, func(t core.Turn) core.Verdict {
+		return m.Step(t, &s.host.env, replicas[0].Key, stores, false)
+	})
+}
+
+// storesOf returns the stores of some replicas, but for those that are retired.
+func (c *Cluster) storesOf(replicas []core.Obj) (stores []core.Store) {
+	for _, r := range replicas {
+		if !c.isRetired(r.Store) {
+			stores = append(stores, r.Store)
+		}
+	}
+	return stores
+}
+
+// followUp runs a check in the background, unless the rows that it may add to are too many.
+func (s *Session) followUp(name string, rows func() (from, end string), check func(core.Turn) core.Verdict) {
+	if !s.suspects.admit(name, time.Duration(s.c.Dials.PollEvery)*time.Millisecond) {
+		return
+	}
+	ctx, done, err := s.enter(context.Background())
+	if err != nil {
+		return
+	}
+	go func() {
+		defer done()
+		s.suspects.checking.Lock()
+		defer s.suspects.checking.Unlock()
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(s.c.Dials.JobDeadline)*time.Millisecond)
+		defer cancel()
+		from, end := rows()
+		if n, err := s.c.Count(ctx, from, end); err == nil && n < mostDamageRows {
+			_ = s.c.runUnrecorded(ctx, s.host, func(t core.Turn) bool { return check(t) != core.Working }) // The next reader reports it again.
+		}
+	}()
+}

@@ -1,0 +1,295 @@
+package clients
+
+import (
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/duty"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/faults"
+	"nova/sim"
+	"nova/sim/checks"
+	"nova/sim/world"
+)
+
+// damages is what a run knows of objects that stay lost or damaged, and of the scrubs that find them.
+type damages struct {
+	copied   map[string]bool      // uploads, by id, with a part that the store has copied
+	writers  map[string]*sim.Proc // of settled objects, by key
+	unusable map[string]bool      // outputs that were damaged before anybody could commit them
+	judge    *checks.Judge
+	scrubber *scrubActor // the last one, or nil
+}
+
+// harmsForGood reports whether objects of a run may stay lost or damaged, whatever their kind. A
+// restore would undo the acceptance.
+func harmsForGood(s *sim.Sim) bool { return s.Dials.ChecksDamage() && !s.LosesMetastore() }
+
+// inSome makes a choice below n that follows from a key. A record repeats it.
+func inSome(key string, n int) int { return int(crc32.ChecksumIEEE([]byte(key)) >> 8 % uint32(n)) }
+
+// withChunkFlipped returns the bytes of an object with one bit of one chunk changed.
+func withChunkFlipped(o *world.Object, which int) world.Body {
+	chunks := slices.DeleteFunc(checks.FooterOf(o).Chunks(), func(c format.Chunk) bool { return c.Len == 0 })
+	if len(chunks) == 0 {
+		return o.Body
+	}
+	return flipped(o, chunks[which%len(chunks)].Off)
+}
+
+// harmOutput damages some outputs that nobody has checked: one that the store has just copied, or one
+// that is adopted after its writer has died. No ref may ever name them.
+func (w *Workload) harmOutput(s *sim.Sim, c *world.Change) {
+	e, home := s.LandingEffect(), s.World.Bucket(s.Stores.Home(core.Standard))
+	if e == nil || w.stopped || !harmsForGood(s) || s.ByDials("damaged outputs", 2) > 0 {
+		return
+	}
+	key := ""
+	switch {
+	case c.Kind == world.UploadPut && e.Op.Kind == core.KCopyPart:
+		w.copied[c.Upload.ID] = true
+	case c.Kind == world.ObjectPut && strings.HasPrefix(c.Key, "data/"):
+		if w.writers[c.Key] = e.Proc; e.Op.Kind == core.KComplete && w.copied[e.Op.Upload()] && inSome(c.Key, 3) == 0 {
+			key = c.Key
+		}
+	case c.Kind == world.RowPut && !c.New && strings.HasPrefix(c.Key, "due/orphan/"):
+		due, _ := keys.ParseDue(c.Key)
+		name, _ := keys.ParseSettled(due.Object)
+		intent, _ := format.DecodeIntent(c.Val)
+		adopted := name.WithIncarnation(keys.Incarnation{Generation: intent.Generation, CreatedRev: intent.CreatedRev}).Key()
+		if p := w.writers[adopted]; p != nil && !intent.Condemned && !slices.Contains(s.Processes(), p) && !isNamedLive(s, adopted) {
+			key = adopted
+		}
+	}
+	if o := home.Lookup(key); o != nil && !w.harmed[key] {
+		s.CountRequest(sim.AskDamage)
+		s.Logf(nil, "damage", "%s, which nobody has checked", key)
+		w.harmed[key], w.unusable[key] = true, true
+		home.Damage(key, withChunkFlipped(o, inSome(key, 1000)))
+	}
+}
+
+// judgeRef holds that no ref comes to name an output that was damaged before its commit.
+func (w *Workload) judgeRef(s *sim.Sim, c *world.Change) {
+	id, _, err := keys.ParseRef(c.Key)
+	if len(w.unusable) == 0 || err != nil {
+		return
+	}
+	s.Count.LawChecks[law.Bytes]++
+	ref, _ := format.DecodeRef(c.Val)
+	for i := range ref.Entries {
+		if key := checks.EntryObject(&s.Stores, checks.BucketOf(&s.World.Meta, id), id, &ref.Entries[i]).Key; w.unusable[key] {
+			s.BreakLaw(law.Bytes, "%s names %s, whose bytes were damaged before its commit", c.Key, key)
+		}
+	}
+}
+
+// held is a live chunk, and where the refs have it.
+type held struct {
+	format.Chunk
+	place  uint64 // the first record of its span or entry
+	object string
+	intact bool // some store gives readers its bytes
+}
+
+// heldChunks returns the live chunks that refs have in an object; "": in any that was harmed.
+func (w *Workload) heldChunks(s *sim.Sim, object string) (all []held) {
+	for _, r := range rowsUnder(s, "ref") {
+		id, _, _ := keys.ParseRef(r.Key)
+		ref, _ := format.DecodeRef(r.Val)
+		live, watermark := checks.StreamState(&s.World.Meta, id)
+		wanted := func(key string) bool { return live && (key == object || object == "" && w.harmed[key]) }
+		for _, span := range ref.Spans {
+			if key := keys.Slot(ref.Star, ref.Epoch, span.Slot); wanted(key) && span.Chunk.End() > watermark {
+				intact := slices.ContainsFunc(ref.Stores, func(st core.Store) bool { return hasChunk(s.World.Bucket(st).Served(key), &span.Chunk) })
+				all = append(all, held{span.Chunk, span.Chunk.First, key, intact})
+			}
+		}
+		for _, e := range ref.Entries {
+			at := checks.EntryObject(&s.Stores, checks.BucketOf(&s.World.Meta, id), id, &e)
+			b := s.World.Bucket(at.Store)
+			if e.Lost || !wanted(at.Key) || b.Lookup(at.Key) == nil {
+				continue
+			}
+			footer, served := checks.FooterOf(b.Lookup(at.Key)), b.Served(at.Key)
+			readable := hasChunk(served, &format.Chunk{Off: e.Footer.Off, Len: e.Footer.Len, CRC: format.CRC([]byte(footer))})
+			for _, c := range footer.Chunks() {
+				if c.End() > max(watermark, e.LiveFrom) && (!c.Lost() || !readable) {
+					all = append(all, held{c, e.First, at.Key, readable && hasChunk(served, &c)})
+				}
+			}
+		}
+	}
+	return all
+}
+
+func hasChunk(o *world.Object, c *format.Chunk) bool {
+	return o != nil && c.Off+c.Len <= o.Size() && o.Body.CRC(c.Off, c.Len) == c.CRC
+}
+
+// isNamedLive reports whether an entry that is not lost names a settled object.
+func isNamedLive(s *sim.Sim, key string) bool {
+	name, _ := keys.ParseSettled(key)
+	return slices.ContainsFunc(rowsUnder(s, "ref"), func(r core.Row) bool {
+		ref, _ := format.DecodeRef(r.Val)
+		return slices.ContainsFunc(ref.Entries, func(e format.Entry) bool {
+			return !e.Lost && checks.EntryObject(&s.Stores, name.Bucket, name.Stream, &e).Key == key
+		})
+	})
+}
+
+// followHarm has some harmed objects scrubbed while the faults last, and what is found accepted.
+func (w *Workload) followHarm(s *sim.Sim, key string) {
+	if !s.Dials.ChecksDamage() || inSome(key, 3) == 0 {
+		return
+	}
+	after := core.Ms(1 + inSome(key, int(s.Dials.GateRetry)))
+	s.CallAfter(after, func() {
+		if !w.stopped && w.cluster.Serves() {
+			w.scrub(s, key)
+		}
+	})
+	s.CallAfter(after+s.Dials.GateRetry, func() {
+		if !w.stopped && harmsForGood(s) {
+			w.acceptDamage(s)
+		}
+	})
+}
+
+// acceptDamage accepts every row of damage/records. The invariants hear only of the records that are
+// damaged indeed: the others must not be given up, unless their footer arrives damaged.
+func (w *Workload) acceptDamage(s *sim.Sim) {
+	for _, r := range rowsUnder(s, "damage/records") {
+		id, _, _ := keys.ParseDamagedRecords(r.Key)
+		damage, _ := format.DecodeDamagedRecords(r.Val)
+		if damage.Accepted {
+			continue
+		}
+		for _, c := range w.heldChunks(s, damage.Object) {
+			if w.judge != nil && c.Stream == id && damage.Covers(c.First, c.End()) && (!c.intact || s.Count.Faults[faults.DamagedTail] > 0) {
+				w.judge.RecordsAccepted(&c.Chunk)
+			}
+		}
+		s.Intervene(duty.AcceptDamage(r.Version, damage))
+	}
+}
+
+// finishDamage does after the faults what an operator does about damage: it scrubs, and accepts what
+// is found. It first waits for all work that damage must not hold up, and returns what is left.
+func (w *Workload) finishDamage(s *sim.Sim) (left string) {
+	if !s.Dials.ChecksDamage() || len(w.harmed) == 0 {
+		return ""
+	}
+	if left = w.heldUp(s); left != "" {
+		return left
+	}
+	if w.scrubber != nil && s.Running(w.scrubber) != nil {
+		return ""
+	}
+	if slices.ContainsFunc(w.heldChunks(s, ""), func(c held) bool { return !c.intact }) {
+		w.scrub(s, "")
+	}
+	w.acceptDamage(s)
+	return ""
+}
+
+// heldUp names a ref or a slot that waits, although its own batch has no harmed slot. It returns ""
+// while a chain waits for a slot that is not absorbed: nothing of that chain can go on.
+func (w *Workload) heldUp(s *sim.Sim) string {
+	if slices.ContainsFunc(slices.Concat(slotsInState(s, format.SlotMissing), slotsInState(s, format.SlotAccepted)), func(l law.Loss) bool {
+		return !isAbsorbed(s, keys.Slot(l.Star, l.Epoch, l.Slot))
+	}) {
+		return ""
+	}
+	inBatch := map[string]bool{}
+	for _, r := range rowsUnder(s, "due/denorm") {
+		due, _ := keys.ParseDue(r.Key)
+		marker, _ := format.DecodeBatchMarker(r.Val)
+		harmed := false
+		for _, slot := range marker.Slots {
+			key := keys.Slot(due.Star, due.Epoch, slot.Slot)
+			inBatch[key], harmed = true, harmed || w.harmed[key]
+		}
+		if !harmed || marker.Missing == 0 {
+			return r.Key + " is neither rewritten nor waits for a slot of its own"
+		}
+	}
+	for _, b := range s.World.Buckets() {
+		for i := range b.Len() {
+			key := b.Object(i).Key
+			if c, slot := chainOf(s, key); strings.HasPrefix(key, keys.SlotsPrefix) && slot < c.head.Checkpoint && !inBatch[key] {
+				row, _ := s.World.Meta.Lookup(keys.ChainTrim(c.Star, c.Epoch))
+				if cursors, _ := format.DecodeChainTrim(row.Val); slot >= max(cursors.Trimmed, cursors.Ahead.Trimmed) {
+					return key + " is rewritten, and not deleted"
+				}
+			}
+		}
+	}
+	return ""
+}
+
+// scrub starts a process that checks the live records of an object, and its copies if it is a slot;
+// "": of all that were harmed.
+func (w *Workload) scrub(s *sim.Sim, object string) {
+	a := &scrubActor{w: w, sim: s, name: fmt.Sprintf("scrub-%d-%d", s.Now(), inSome(object, 1000)), exact: w.stopped}
+	for _, c := range w.heldChunks(s, object) {
+		a.m.suspects = append(a.m.suspects, duty.Suspect{Stream: c.Stream, Record: c.place})
+	}
+	a.m.suspects = slices.Compact(a.m.suspects)
+	if c, _ := chainOf(s, object); strings.HasPrefix(object, keys.SlotsPrefix) {
+		a.m.slot, a.m.stores = object, c.Const.Stores
+	}
+	w.scrubber = a
+	s.StartProcess(a)
+}
+
+// scrubActor is one scrub. It is its own root machine.
+type scrubActor struct {
+	w     *Workload
+	sim   *sim.Sim
+	name  string
+	exact bool // no object changes any more, so each finding is compared with the stores
+	env   *core.Env
+	m     struct {
+		suspects []duty.Suspect
+		records  duty.RecordCheck
+		slot     string
+		stores   []core.Store
+		copies   duty.CopyCheck
+	}
+}
+
+func (a *scrubActor) Name() string                        { return a.name }
+func (a *scrubActor) Role(core.Path) string               { return "scrub" }
+func (a *scrubActor) MayRestart() bool                    { return false }
+func (a *scrubActor) State() any                          { return &a.m }
+func (a *scrubActor) NewMachine(p *sim.Proc) core.Machine { a.env = &p.Env; return a }
+
+func (a *scrubActor) Step(t core.Turn) bool {
+	m := &a.m
+	for ; len(m.suspects) > 0; m.suspects, m.records = m.suspects[1:], (duty.RecordCheck{}) {
+		v := m.records.Step(t, a.env, m.suspects[0])
+		if v == core.Working {
+			return false
+		}
+		if v == core.Done && a.exact && m.records.Place.Replicas != nil {
+			a.judge(m.suspects[0].Stream, &m.records)
+		}
+	}
+	return m.slot == "" || m.copies.Step(t, a.env, m.slot, m.stores, false) != core.Working
+}
+
+// judge holds that a check has found and recorded exactly the chunks without an intact copy.
+func (a *scrubActor) judge(id uint64, check *duty.RecordCheck) {
+	a.sim.Count.LawChecks[law.Acked]++
+	for _, c := range a.w.heldChunks(a.sim, check.Place.Replicas[0].Key) {
+		if found := check.Found.Covers(c.First, c.End()) && check.Recorded; c.Stream == id && c.place == check.Place.First && found == c.intact {
+			a.sim.BreakLaw(law.Acked, "%s: records [%d, %d) of stream %d in %s are intact: %t, and recorded as damaged: %t", a.name, c.First, c.End(), id, c.object, c.intact, found)
+		}
+	}
+}
