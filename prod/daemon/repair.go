@@ -166,7 +166,7 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	if err := b.checkMoved(&r.RepairReport); err != nil {
 		return r, err
 	}
-	if err := b.salvage(b.answering).Rebuild(ctx, &r.Loss); err != nil {
+	if err := b.salvage(b.answering).Rebuild(ctx, true, &r.Loss); err != nil {
 		return r, err
 	}
 	return r, c.renewBackups(ctx)

@@ -156,7 +156,7 @@ func (b *allBuckets) fillHome(ctx context.Context, o *RetireOptions, r *Retireme
 	if err := s.Slots(ctx, gone, &r.Loss); err != nil {
 		return err
 	}
-	return s.Rebuild(ctx, &r.Loss)
+	return s.Rebuild(ctx, o.AcceptLoss, &r.Loss)
 }
 
 // markRetired changes the cluster's row. Before format 3 only the home changes.

@@ -179,3 +179,46 @@ func (r *run) restoreWithoutHome(t *testing.T) {
 		}
 	})
 }
+
+// A bucket that nova init adds succeeds the only standard one: with all its objects if that still
+// answers, and without if it is lost.
+func TestANewBucketBecomesTheHome(t *testing.T) {
+	for name, lost := range map[string]bool{"answers": false, "lost": true} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 1, func(l Life) Report {
+				l.shape = shape{unprobed: true, buckets: [core.Classes][]string{{home}, {"exp"}}, spare: []core.Store{second}}
+				r, ctx := l.begin(), context.Background()
+				c, over := r.client(r.stars[0])
+				defer over.CloseIdleConnections()
+				s, add := r.numbered(t, c, s2.Standard)
+				add(4)
+				r.serving.end()
+				r.waitForRest()
+				r.auditing.end()
+				time.Sleep(2 * time.Second)
+				resume, first := r.suspendLaws(), uint64(0)
+				if lost {
+					r.takeAway(home)
+					first = 4
+				}
+				r.s.locked(func() { r.shape.buckets[core.Standard] = []string{second} })
+				config := r.config(&process{name: "operator"})
+				if _, err := daemon.Init(ctx, config, daemon.InitOptions{}); err != nil {
+					t.Error(err)
+				}
+				got, err := daemon.RetireBucket(ctx, config, daemon.RetireOptions{Bucket: home, Force: !lost, AcceptLoss: lost})
+				if err != nil || got.NewHome != second || got.Loss.Records != first {
+					t.Errorf("%+v, %v", got, err)
+				}
+				r.takeObjects(home, "", "")
+				resume()
+				r.startProcesses()
+				add(1)
+				if next, err := readAll(t, s, first); next != 5 || err != nil {
+					t.Errorf("the records are read up to %d: %v", next, err)
+				}
+				return r.end(nil)
+			})
+		})
+	}
+}

@@ -27,12 +27,13 @@ const maxSkew = 200
 type shape struct {
 	weather  weather
 	buckets  [core.Classes][]string
-	unprobed bool    // processes start without probing the stores, which costs more than the rest of a run
-	hurried  bool    // the run ends without waiting until the auditors have nothing left to do, which is costly
-	tokens   bool    // stars have a tokens file
-	cache    bool    // auditors delete through the object cache
-	http1    bool    // stars forward by HTTP/1.1, as in production
-	skew     core.Ms // between the clocks of two processes, at most
+	spare    []core.Store // buckets that exist, and are not the cluster's
+	unprobed bool         // processes start without probing the stores, which costs more than the rest of a run
+	hurried  bool         // the run ends without waiting until the auditors have nothing left to do, which is costly
+	tokens   bool         // stars have a tokens file
+	cache    bool         // auditors delete through the object cache
+	http1    bool         // stars forward by HTTP/1.1, as in production
+	skew     core.Ms      // between the clocks of two processes, at most
 	batch    daemon.BatchLimits
 	// Bytes of Memory.Recent, ReadCache, Reads, Answers and Requests; 0 is the default.
 	recent, readCache, reads, answers, requests int64

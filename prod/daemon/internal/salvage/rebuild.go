@@ -26,6 +26,7 @@ type copyInSlot struct {
 type rebuild struct {
 	*Cluster
 	write   bool
+	accept  bool // a damaged chunk may be given up
 	loss    *Loss
 	settled map[string]bool         // keys of the objects that are not lost
 	chunks  map[uint64][]copyInSlot // of the streams that have lost an object, ascending
@@ -39,8 +40,9 @@ func (c *Cluster) Settled(ctx context.Context, stores []core.Store, loss *Loss) 
 // Rebuild replaces each catalog entry whose object the home lacks. The records that are still in slots
 // get new objects, and the others are marked as lost. No auditor may be running: an object has no
 // intent between its write and its ref. If Rebuild is interrupted, the next one writes the same keys.
-func (c *Cluster) Rebuild(ctx context.Context, loss *Loss) error {
-	return (&rebuild{Cluster: c, loss: loss, write: true}).run(ctx, []core.Store{c.Env.Stores.Home(core.Standard)})
+// Settled cannot see that a chunk in a slot is damaged: giving that up needs acceptLoss.
+func (c *Cluster) Rebuild(ctx context.Context, acceptLoss bool, loss *Loss) error {
+	return (&rebuild{Cluster: c, loss: loss, write: true, accept: acceptLoss}).run(ctx, []core.Store{c.Env.Stores.Home(core.Standard)})
 }
 
 func (r *rebuild) run(ctx context.Context, stores []core.Store) (err error) {
@@ -197,7 +199,7 @@ func (r *rebuild) replaceEntry(ctx context.Context, s *stream, old *format.Entry
 	return entries, nil
 }
 
-var errDamagedChunk = errors.New("a chunk is damaged in every bucket")
+var errDamagedChunk = errors.New("a slot that a settled object is rebuilt from is damaged in every bucket: give --accept-loss")
 
 // keep writes an object for each run of intact chunks that touch, and returns their entries.
 func (r *rebuild) keep(ctx context.Context, s *stream, old *format.Entry, chunks []copyInSlot) ([]format.Entry, error) {
@@ -211,7 +213,7 @@ func (r *rebuild) keep(ctx context.Context, s *stream, old *format.Entry, chunks
 	if n == len(chunks) {
 		e, err := r.writeObject(ctx, s, old, chunks)
 		switch {
-		case !errors.Is(err, errDamagedChunk):
+		case !errors.Is(err, errDamagedChunk) || !r.accept:
 			return []format.Entry{e}, err
 		case n == 1:
 			return nil, nil
