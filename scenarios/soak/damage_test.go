@@ -35,8 +35,8 @@ func newDamaged(t *testing.T, flags []string, starFlags ...string) *damaged {
 	if !*soak {
 		t.Skip("runs a fleet: run make soak, or pass -soak")
 	}
-	t.Parallel()
 	nova := novabin.Current(t)
+	t.Parallel() // They mostly wait for graces.
 	flags = append([]string{localDials}, flags...)
 	d := &damaged{disaster: &disaster{Fleet: fleet.Start(t, nova, fleet.Config{InitFlags: flags, Buckets: []string{"second"}}), t: t, nova: nova}, flags: flags, written: map[string]int{}}
 	d.star, d.auditor = d.Star(nova, "star", slices.Concat(flags, starFlags)...), d.Auditor(nova, "auditor", flags...)
@@ -258,7 +258,7 @@ func TestDamagedTail(t *testing.T) {
 // Each replica of a slot that is large enough for a server-side copy has another record damaged.
 // Readers and the rewrite take each record from the replica that has it.
 func TestCopyUnchecked(t *testing.T) {
-	d := newDamaged(t, twoReplicas, "--slot-mib=16", "--append-linger=1s")
+	d := newDamaged(t, twoReplicas, "--slot-mib=8", "--append-linger=1s")
 	d.add("logs", 1, 0)
 	d.auditor.Stop()
 	writer := d.churn.client.Stream(client.DefaultBasin, "logs").Writer(t.Context())
@@ -324,8 +324,9 @@ func TestScrubResumes(t *testing.T) {
 	}
 	d.auditor.Stop()
 	d.flip(d.settled("s0", 0), inRecord("s0", 0))
-	parts := d.Objects("nova/part/*")
-	d.flip(parts[len(parts)-1], func([]byte) int { return 3 })
+	for _, part := range d.Objects("nova/part/*") {
+		d.flip(part, func([]byte) int { return 3 })
+	}
 	position := filepath.Join(t.TempDir(), "position")
 	first := d.Command(d.nova, "verify", localDials, "--resume", position, "--rate-mib=0.2", "--report")
 	d.must(first.Start())

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -164,6 +165,12 @@ func TestAHoleInAnUnabsorbedChain(t *testing.T) {
 				t.Fatalf("%d records were acknowledged, and the tail is %d", l.acked, tail.SeqNum)
 			}
 			l.awaitLost(true)
+			if table := l.operate("lost", "ls"); !regexp.MustCompile(`\n\(any stream of the chain\) +unknown +star/\d+/\d+ .* no +missing\n`).MatchString(table) {
+				t.Errorf("nova lost ls does not say that the slot's records are unknown:\n%s", table)
+			}
+			if list := l.operate("lost", "ls", "--json"); !strings.Contains(list, `"unabsorbed": true`) || !strings.Contains(list, `"stream": ""`) {
+				t.Errorf("nova lost ls --json does not say that the slot is not absorbed:\n%s", list)
+			}
 			if status := l.operate("status"); strings.Contains(status, "HEALTHY") || !strings.Contains(status, "nova lost") {
 				t.Errorf("the status hides the loss:\n%s", status)
 			}
@@ -171,7 +178,7 @@ func TestAHoleInAnUnabsorbedChain(t *testing.T) {
 			if end == "put back" {
 				putBack()
 			} else {
-				l.run(true, "accepted", "lost", "accept", "--all")
+				l.run(true, "accepted: the streams of its chain are served again", "lost", "accept", "--all")
 			}
 			l.awaitLost(false)
 			l.appendNext(l.stream())

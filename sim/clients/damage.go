@@ -19,11 +19,11 @@ import (
 
 // damages is what a run knows of objects that stay lost or damaged, and of the scrubs that find them.
 type damages struct {
-	copied   map[string]bool      // uploads, by id, with a part that the store has copied
-	writers  map[string]*sim.Proc // of settled objects, by key
-	unusable map[string]bool      // outputs that were damaged before anybody could commit them
-	judge    *checks.Judge
-	scrubber *scrubActor // the last one, or nil
+	copied        map[string]bool      // uploads, by id, with a part that the store has copied
+	unchecked     map[string]committer // outputs that were damaged before their commit, and who must notice
+	harmedOutputs int
+	judge         *checks.Judge
+	scrubber      *scrubActor // the last one, or nil
 }
 
 // harmsForGood reports whether objects of a run may stay lost or damaged, whatever their kind. A
@@ -42,50 +42,94 @@ func withChunkFlipped(o *world.Object, which int) world.Body {
 	return flipped(o, chunks[which%len(chunks)].Off)
 }
 
-// harmOutput damages some outputs that nobody has checked: one that the store has just copied, or one
-// that is adopted after its writer has died. No ref may ever name them.
-func (w *Workload) harmOutput(s *sim.Sim, c *world.Change) {
-	e, home := s.LandingEffect(), s.World.Bucket(s.Stores.Home(core.Standard))
-	if e == nil || w.stopped || !harmsForGood(s) || s.ByDials("damaged outputs", 2) > 0 {
+// harmsOutputs reports whether new settled objects may be harmed now. Most are written after the
+// faults, so that goes on until the last scrubs begin, for a few objects.
+func (w *Workload) harmsOutputs(s *sim.Sim) bool {
+	return harmsForGood(s) && s.ByDials("damaged outputs", 3) == 0 && w.harmedOutputs < 6 && (w.scrubber == nil || !w.scrubber.exact)
+}
+
+// harmCommitted loses or damages for good some objects that a ref has just come to name.
+func (w *Workload) harmCommitted(s *sim.Sim, c *world.Change) {
+	id, _, err := keys.ParseRef(c.Key)
+	if err != nil || !w.harmsOutputs(s) {
 		return
 	}
-	key := ""
-	switch {
+	ref, _ := format.DecodeRef(c.Val)
+	for _, e := range ref.Entries {
+		at := checks.EntryObject(&s.Stores, checks.BucketOf(&s.World.Meta, id), id, &e)
+		b, how := s.World.Bucket(at.Store), inSome(at.Key, 12)
+		o := b.Lookup(at.Key)
+		if o == nil || e.Lost || w.harmed[at.Key] || how > 5 {
+			continue
+		}
+		w.harmed[at.Key], w.harmedOutputs = true, w.harmedOutputs+1
+		s.CountRequest(sim.AskDamage)
+		s.Logf(nil, "damage", "%s for good, in way %d", at.Key, how)
+		switch how {
+		case 0:
+			b.Lose(at.Key)
+		case 1:
+			b.Damage(at.Key, damaged(o, footerFlipped, false))
+		default:
+			b.Damage(at.Key, withChunkFlipped(o, inSome(at.Key, 1001)))
+		}
+		w.followHarm(s, at.Key)
+	}
+}
+
+// harmCopy damages some outputs as the store completes them from parts that it has copied.
+func (w *Workload) harmCopy(s *sim.Sim, c *world.Change) {
+	switch e := s.LandingEffect(); {
+	case e == nil:
 	case c.Kind == world.UploadPut && e.Op.Kind == core.KCopyPart:
 		w.copied[c.Upload.ID] = true
-	case c.Kind == world.ObjectPut && strings.HasPrefix(c.Key, "data/"):
-		if w.writers[c.Key] = e.Proc; e.Op.Kind == core.KComplete && w.copied[e.Op.Upload()] && inSome(c.Key, 3) == 0 {
-			key = c.Key
-		}
-	case c.Kind == world.RowPut && !c.New && strings.HasPrefix(c.Key, "due/orphan/"):
-		due, _ := keys.ParseDue(c.Key)
-		name, _ := keys.ParseSettled(due.Object)
-		intent, _ := format.DecodeIntent(c.Val)
-		adopted := name.WithIncarnation(keys.Incarnation{Generation: intent.Generation, CreatedRev: intent.CreatedRev}).Key()
-		if p := w.writers[adopted]; p != nil && !intent.Condemned && !slices.Contains(s.Processes(), p) && !isNamedLive(s, adopted) {
-			key = adopted
-		}
+	case c.Kind == world.ObjectPut && e.Op.Kind == core.KComplete && w.copied[e.Op.Upload()] && inSome(c.Key, 3) == 0:
+		w.harmUnchecked(s, c.Key, nil)
 	}
-	if o := home.Lookup(key); o != nil && !w.harmed[key] {
+}
+
+// harmAdopted damages an output as a rewrite hears that another attempt has written it.
+func (w *Workload) harmAdopted(e *sim.Effect, r *core.Reply) {
+	if key := e.Op.Key; r.Outcome == core.Exists && strings.HasPrefix(key, "data/") && !isNamedLive(e.Proc.Sim, key) {
+		w.harmUnchecked(e.Proc.Sim, key, e)
+	}
+}
+
+// harmUnchecked damages an output that the sender of an effect has not checked; nil: that nobody has.
+func (w *Workload) harmUnchecked(s *sim.Sim, key string, by *sim.Effect) {
+	home := s.World.Bucket(s.Stores.Home(core.Standard))
+	if o := home.Lookup(key); o != nil && !w.harmed[key] && w.harmsOutputs(s) {
 		s.CountRequest(sim.AskDamage)
-		s.Logf(nil, "damage", "%s, which nobody has checked", key)
-		w.harmed[key], w.unusable[key] = true, true
+		s.Logf(nil, "damage", "%s, before its commit", key)
+		w.harmed[key], w.unchecked[key], w.harmedOutputs = true, committer{}, w.harmedOutputs+1
+		if by != nil {
+			w.unchecked[key] = committer{by.Proc, by.Path}
+		}
 		home.Damage(key, withChunkFlipped(o, inSome(key, 1000)))
 	}
 }
 
-// judgeRef holds that no ref comes to name an output that was damaged before its commit.
+// committer is one rewrite of one process. The zero value stands for all.
+type committer struct {
+	proc *sim.Proc
+	path core.Path
+}
+
+// judgeRef holds that no rewrite commits an output that was damaged before it could check it.
 func (w *Workload) judgeRef(s *sim.Sim, c *world.Change) {
 	id, _, err := keys.ParseRef(c.Key)
-	if len(w.unusable) == 0 || err != nil {
+	e := s.LandingEffect()
+	if len(w.unchecked) == 0 || err != nil || e == nil {
 		return
 	}
 	s.Count.LawChecks[law.Bytes]++
 	ref, _ := format.DecodeRef(c.Val)
 	for i := range ref.Entries {
-		if key := checks.EntryObject(&s.Stores, checks.BucketOf(&s.World.Meta, id), id, &ref.Entries[i]).Key; w.unusable[key] {
+		key := checks.EntryObject(&s.Stores, checks.BucketOf(&s.World.Meta, id), id, &ref.Entries[i]).Key
+		if by, harmed := w.unchecked[key]; harmed && (by.proc == nil || by == committer{e.Proc, e.Path}) {
 			s.BreakLaw(law.Bytes, "%s names %s, whose bytes were damaged before its commit", c.Key, key)
 		}
+		delete(w.unchecked, key)
 	}
 }
 
@@ -274,10 +318,10 @@ func (a *scrubActor) Step(t core.Turn) bool {
 	m := &a.m
 	for ; len(m.suspects) > 0; m.suspects, m.records = m.suspects[1:], (duty.RecordCheck{}) {
 		v := m.records.Step(t, a.env, m.suspects[0])
-		if v == core.Working {
-			return false
+		if v != core.Done { // After a failure, another scrub comes later.
+			return v != core.Working
 		}
-		if v == core.Done && a.exact && m.records.Place.Replicas != nil {
+		if a.exact && m.records.Place.Replicas != nil {
 			a.judge(m.suspects[0].Stream, &m.records)
 		}
 	}

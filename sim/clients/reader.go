@@ -85,7 +85,7 @@ func (p *plan) use(s *sim.Sim, l *checks.Ledger, it *planPart) {
 		return
 	}
 	for i := range t.Footer.Len() {
-		if c := t.Footer.Chunk(i); c.End() > max(it.entry.LiveFrom, p.watermark) {
+		if c := t.Footer.Chunk(i); c.End() > max(it.entry.LiveFrom, p.watermark) && !c.Lost() {
 			p.verify(s, l, o, &c)
 		}
 	}

@@ -130,7 +130,7 @@ func (r *blindRoot) Step(t core.Turn) bool {
 func Nova(s *sim.Sim) {
 	s.DrawBackups()
 	w := &Workload{ledger: checks.NewLedger(), byID: map[uint64]*streamState{}, streamsByMaker: map[string]uint64{}, requests: map[uint64]*request{}, unanswered: map[*sim.Proc]int{}}
-	w.copied, w.writers, w.unusable = map[string]bool{}, map[string]*sim.Proc{}, map[string]bool{}
+	w.copied, w.unchecked = map[string]bool{}, map[string]committer{}
 	w.harmed, w.strays, w.foreign = map[string]bool{}, map[string]int{}, map[string]bool{}
 	w.byID[noStream], w.streamsByMaker[""] = &streamState{id: noStream}, noStream
 	var judge *checks.Judge
@@ -138,6 +138,7 @@ func Nova(s *sim.Sim) {
 		judge = checks.NewJudge(s, w.ledger)
 		s.Laws, w.oracle, w.judge = judge, oracle.New(s, judge, w.ledger), judge
 		judge.Observe(checks.Observer{Changed: func(cs []world.Change) { w.worldChanged(s, cs) }, Replied: w.restoreIfUnread})
+		judge.Observe(checks.Observer{Replied: w.harmAdopted})
 	}
 	if s.Dials.KeepsBackups() {
 		w.cluster = restores.New(s, fleet{w, s}, judge, w.ledger)

@@ -94,9 +94,10 @@ func (w *Workload) leaveStrays(s *sim.Sim, c *world.Change) {
 // worldChanged is told of every change of the world.
 func (w *Workload) worldChanged(s *sim.Sim, cs []world.Change) {
 	for i := range cs {
-		w.harmOutput(s, &cs[i])
+		w.harmCopy(s, &cs[i])
 		if c := &cs[i]; c.Kind == world.RowPut {
 			w.judgeRef(s, c)
+			w.harmCommitted(s, c)
 			w.restoreBeforeProbe(s, c)
 			w.restoreIfAccepted(s, c)
 			w.leaveStrays(s, c)

@@ -27,6 +27,13 @@ var KindExcuses = map[string]string{
 
 const misplaced = "no run has a process with another home; host seeds do, and core/admin.TestRepairSurvivesEveryCut"
 
+const (
+	unscrubbed = "runs scrub no backups; core/duty.TestDamagedLogObject"
+	rareDamage = "rare: this role must be the first to meet damage, or its end; scenarios/soak.TestObjectLost"
+	rareGiveUp = "rare: the rewrite of a partly damaged object must fail or lose a race; core/protocol.TestRewriteLife"
+	tailOnly   = NeverPassed + "the check of a slot's copies reads tails"
+)
+
 // CrashPointExcuses lists the crash points at which no run need be cut, each with the reason. A
 // name without a role ("…@gc") is a boundary, and stands for all of its crash points. A test
 // fails if a run passes one of them all the same, or if a reason names a test that does not
@@ -62,6 +69,38 @@ var CrashPointExcuses = map[string]string{
 	"protocol.probeFindRefs:scan@repair":         misplaced,
 	"protocol.probeFindEntry:scan@repair":        misplaced,
 
+	"duty.copyCheckReadSealed:read-tail":                    unscrubbed,
+	"duty.damageJobAskFloor:take":                           unscrubbed,
+	"duty.damageJobDropRow:txn":                             unscrubbed,
+	"duty.gcResolve:txn":                                    rareDamage,
+	"duty.recordCheckDropRow:txn@denorm":                    rareDamage,
+	"duty.recordCheckDropRow:txn@gc":                        rareDamage,
+	"duty.recordCheckDropRow:txn@orphan":                    rareDamage,
+	"duty.recordCheckDropRow:txn@reap":                      rareDamage,
+	"duty.recordCheckDropRow:txn@scrub":                     rareDamage,
+	"duty.recordCheckPutRow:txn@auditor":                    rareDamage,
+	"duty.recordCheckPutRow:txn@gc":                         rareDamage,
+	"duty.recordCheckReadFormat:get@auditor":                rareDamage,
+	"duty.recordCheckReadFormat:get@gc":                     rareDamage,
+	"protocol.inspectCheckSpan:fetch@gc":                    rareDamage,
+	"protocol.inspectCheckSpan:fetch@orphan":                rareDamage,
+	"protocol.inspectCheckSpan:fetch@reap":                  rareDamage,
+	"protocol.announceReadIntent:get@auditor":               rareGiveUp,
+	"protocol.announceShareIntent:txn@auditor":              rareGiveUp,
+	"protocol.commitFindEntry:scan@auditor":                 rareGiveUp,
+	"protocol.commitReadIntent:get@auditor":                 rareGiveUp,
+	"protocol.partConfirmRight:get@auditor":                 rareGiveUp,
+	"protocol.publishAbortUpload:abort@auditor":             rareGiveUp,
+	"protocol.publishCondemnOutput:txn@auditor":             rareGiveUp,
+	"protocol.publishConfirmRight:get@auditor":              rareGiveUp,
+	"protocol.publishFindSchedule:get@auditor":              rareGiveUp,
+	"protocol.publishReadStanding:read-tail@auditor":        rareGiveUp,
+	"protocol.publishReadStandingFooter:read-range@auditor": rareGiveUp,
+	"protocol.partSendBytes:copy-part@auditor":              NeverPassed + "the store copies nothing of a damaged object",
+	"protocol.publishReadSources:read-range@auditor":        NeverPassed + "the check has read the footer of a damaged object",
+	"protocol.slotReadWindow:read-range@auditor":            tailOnly,
+	"protocol.slotReadWindow:read-range@scrub":              tailOnly,
+
 	// Machines that a duty has, and steps of them that it cannot come to.
 	"duty.farDateAnew:txn@gc":                         ordered + "nothing is dated again",
 	"protocol.probeReadFooter:read-range@reap":        windowed,
@@ -85,7 +124,6 @@ var CrashPointExcuses = map[string]string{
 	"duty.jobStraighten:txn@teardown":                 scanned,
 	"duty.jobStraighten:txn@trimcheck":                scanned,
 	"protocol.probeReadTail:read-tail@reap":           windowed,
-	"protocol.probeFindEntry:scan@reap":               windowed,
 	"protocol.probeReadWindow:read-range@orphan":      NeverPassed + "an intent knows no footer window: the judge reads the tail",
 	"protocol.settlementPurgeGarbage:delete@star":     halfway,
 	"protocol.settlementPurgeGarbage:read-tail":       NeverPassed + "the second sweep spares no fence: it deletes without a look",
