@@ -13,12 +13,12 @@ import (
 
 // move moves one object into the home.
 type move struct {
-	step    moveStep
-	calls   fanout.Calls
-	probe   protocol.Probe
-	window  format.FooterWindow
-	footer  format.Footer
-	checked int // chunks of the copy
+	step   moveStep
+	calls  fanout.Calls
+	probe  protocol.Probe
+	window format.FooterWindow
+	footer format.Footer
+	unread []format.Chunk // of the copy, without those that have no bytes; immutable
 }
 
 type moveStep uint8
@@ -114,6 +114,7 @@ func (m *move) judge(r *core.Reply) (why string) {
 		m.window = tail.Window
 	case ok && m.step == moveReadFooter:
 		m.footer, err = format.DecodeFooter(r.Val)
+		m.unread = slices.DeleteFunc(m.footer.Chunks(), func(c format.Chunk) bool { return c.Len == 0 })
 	case ok && m.step == moveCheckTail:
 		damaged = r.Val != m.tail()
 	case ok, damaged, m.step == moveCreateCopy, r.Outcome == core.Absent && m.step <= moveReadCondemned: // After a create, what stands decides.
@@ -137,7 +138,7 @@ func (m *move) next(r *core.Reply, name *keys.Settled, generation uint32) moveSt
 	case m.step == moveReadCondemned:
 		return moveReadTrailer
 	case m.step == moveCheckTail || m.step == moveCheckChunks:
-		if m.checked < m.footer.Len() {
+		if len(m.unread) > 0 {
 			return moveCheckChunks
 		}
 		return moveReadRef
@@ -161,7 +162,7 @@ func (m *move) tail() string {
 
 // body is the object once more. The host checks each chunk as it passes.
 func (m *move) body(from core.Obj) (body []core.Piece) {
-	for _, c := range m.footer.Chunks() {
+	for _, c := range m.unread {
 		body = append(body, core.Piece{Kind: core.Range, From: from, Off: c.Off, Len: c.Len, CRC: c.CRC})
 	}
 	return append(body, core.LiteralBody(m.tail())...)
@@ -172,13 +173,13 @@ const fetchBytes = 8 << 20
 
 // fetchNext reads the next chunks of the copy.
 func (m *move) fetchNext(home core.Obj) core.Op {
-	run := m.footer.Chunk(m.checked)
-	for m.checked++; m.checked < m.footer.Len(); m.checked++ {
-		c := m.footer.Chunk(m.checked)
+	run := m.unread[0]
+	for m.unread = m.unread[1:]; len(m.unread) > 0; m.unread = m.unread[1:] {
+		c := &m.unread[0]
 		if c.Off != run.Off+run.Len || run.Len+c.Len > fetchBytes {
 			break
 		}
 		run.CRC, run.Len = format.CombineCRC(run.CRC, c.CRC, c.Len), run.Len+c.Len
 	}
-	return core.Fetch(home, run.Off, run.Len, run.CRC, 0)
+	return core.Check(home, run.Off, run.Len, run.CRC)
 }

@@ -42,7 +42,6 @@ const mostNamed = 20
 //
 // A misplaced object is deleted only after its copy in the home has been read back, and every chunk
 // has its checksum. Dead objects are moved too: a reap-check judges each copy by the usual rules.
-// The host must accept the bytes of a Fetch into sink 0, and may drop them.
 type Repair struct {
 	step  repairStep
 	call  core.Call

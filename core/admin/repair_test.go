@@ -25,7 +25,8 @@ func newMisplaced(t *testing.T) *misplaced {
 	m.from, m.home = core.Obj{Store: "other", Key: m.name.Key()}, core.Obj{Store: "home", Key: m.name.Key()}
 	tail, _ := format.EncodeTail(format.SettledObject, 6, []format.Chunk{
 		{Stream: 1, Count: 1, Len: 3, CRC: format.CRC([]byte("one"))},
-		{Stream: 1, First: 1, Count: 1, Off: 3, Len: 3, CRC: format.CRC([]byte("two"))},
+		{Stream: 1, First: 1, Count: 1, Off: 3, CRC: 1<<32 - 1}, // lost
+		{Stream: 1, First: 2, Count: 1, Off: 3, Len: 3, CRC: format.CRC([]byte("two"))},
 	})
 	m.body = "onetwo" + tail
 	m.PutObject(m.from, m.body)

@@ -30,8 +30,6 @@ type Node struct {
 	// are when all answer.
 	Replicas           []core.Store `json:"replicas,omitempty"`
 	ConfiguredReplicas int          `json:"configured_replicas,omitempty"`
-
-	registered int64 // the revision of a star's registration
 }
 
 // Nodes lists the auditors that are alive, and every star that is alive, has a
@@ -55,6 +53,7 @@ func (c *Cluster) Nodes(ctx context.Context) ([]Node, error) {
 type nodeFold struct {
 	stars      map[string]*Node
 	auditors   []Node
+	registered map[string]int64 // by star: the revision of its registration; nil: none is alive
 	cluster    format.Membership
 	checkpoint uint64 // of the chain whose head was read last: the chain's trim row comes next
 }
@@ -70,7 +69,11 @@ func (f *nodeFold) star(name string) *Node {
 func (f *nodeFold) takeRow(r core.Row) error {
 	if name, err := keys.ParseStar(r.Key); err == nil {
 		n := f.star(name)
-		n.Alive, n.State, n.registered = true, "alive", r.Rev
+		n.Alive, n.State = true, "alive"
+		if f.registered == nil {
+			f.registered = map[string]int64{}
+		}
+		f.registered[name] = r.Rev
 	} else if r.Key == keys.ClusterKey {
 		f.cluster, _ = format.DecodeMembership(r.Val)
 	} else if name, err := keys.ParseAuditor(r.Key); err == nil {
@@ -126,7 +129,7 @@ func (f *nodeFold) chain(n *Node, part, val string) {
 // replicas takes the constants of the chains that a star has begun since it registered. The first of
 // them has all the star's stores, and the last is open.
 func (f *nodeFold) replicas(n *Node, part string, r core.Row) {
-	if part != keys.PartConst || !n.Alive || r.Rev < n.registered {
+	if part != keys.PartConst || !n.Alive || r.Rev < f.registered[n.Name] {
 		return
 	}
 	if c, err := format.DecodeChainConst(r.Val); err == nil {

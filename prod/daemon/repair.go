@@ -32,12 +32,6 @@ type allBuckets struct {
 	silent    []core.Store // in use, and not answering
 }
 
-// dropSink takes bytes that are only read for their checksum.
-type dropSink struct{}
-
-// Put drops the bytes; see exec.Sinks.
-func (dropSink) Put(int, []byte) error { return nil }
-
 func (c *Cluster) openAllBuckets(ctx context.Context) (*allBuckets, error) {
 	if err := c.awaitFirstCheck(ctx); err != nil {
 		return nil, err
@@ -58,7 +52,7 @@ func (c *Cluster) openAllBuckets(ctx context.Context) (*allBuckets, error) {
 		}
 	}
 	var err error
-	b.host, err = c.newHost("bucket", nil, c.Log, func(o *exec.Options) { o.Stores, o.Sinks = stores, dropSink{} })
+	b.host, err = c.newHost("bucket", nil, c.Log, func(o *exec.Options) { o.Stores = stores })
 	return b, errors.Join(err, ctx.Err())
 }
 

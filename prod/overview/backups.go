@@ -35,16 +35,23 @@ func (o *Overview) backups(ctx context.Context) (b Backups, err error) {
 	if options.Meta, err = o.config.Meta.Session(options.Dials.SessionTTL, options.Log); err != nil {
 		return b, err
 	}
+	m, _, err := o.ReadMembership(ctx) // A console outlives a retirement.
+	if err != nil {
+		return b, err
+	}
+	var inUse []core.Store
 	for name, store := range o.stores {
-		options.Stores[name] = store
+		if options.Stores[name] = store; !m.IsRetired(name) {
+			inUse = append(inUse, name)
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeWithin)
 	defer cancel()
 	var list backup.List
-	if err := exec.Run(ctx, exec.StepFunc(func(t core.Turn) bool { return list.Run(t, o.Identity().Stores) }), options); err != nil && ctx.Err() == nil {
+	if err := exec.Run(ctx, exec.StepFunc(func(t core.Turn) bool { return list.Run(t, inUse) }), options); err != nil && ctx.Err() == nil {
 		return b, err
 	}
-	b.Known, b.Floor = list.Answered == len(o.stores), list.Floor(uint32(generation))
+	b.Known, b.Floor = list.Answered == len(inUse), list.Floor(uint32(generation))
 	if own := list.Newest(uint32(generation)); len(own) > 0 {
 		b.Known, b.Newest = true, own[0].Began
 	}

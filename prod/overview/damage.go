@@ -54,13 +54,13 @@ func (o *Overview) tellDamage(ctx context.Context, e *Explanation, id uint64, wa
 
 // isLostChunk reports whether a settled object marks a record as lost, if its store answers.
 func (o *Overview) isLostChunk(ctx context.Context, key string, window format.FooterWindow, seq uint64) bool {
-	homes := o.config.Buckets[core.Standard]
-	if len(homes) == 0 || o.stores[core.Store(homes[0])] == nil {
+	home := o.Identity().Home()
+	if o.stores[home] == nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeWithin)
 	defer cancel()
-	at := core.Obj{Store: core.Store(homes[0]), Key: key}
+	at := core.Obj{Store: home, Key: key}
 	reply, _ := o.stores[at.Store].Do(ctx, core.ReadRange(at, window.Off, window.Len), nil) // tellStanding names a failure.
 	footer, _ := format.DecodeFooter(reply.Val)
 	return slices.ContainsFunc(footer.Chunks(), func(c format.Chunk) bool { return c.Lost() && c.First <= seq && seq < c.End() })

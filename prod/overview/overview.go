@@ -24,8 +24,7 @@ type Config struct {
 	// With ErrNotWanted a status leaves the stores out.
 	S3   s3store.Config
 	NoS3 error
-	// Buckets are those of each class, as the cluster's processes have them. The first of the
-	// standard class is the home of settled objects.
+	// Buckets are those of each class, as the cluster's processes have them.
 	Buckets   [core.Classes][]string
 	Directory bool  // the express buckets are S3 directory buckets
 	EtcdQuota int64 // bytes; counts only if neither etcd nor a process reports a quota
@@ -59,6 +58,9 @@ func Open(ctx context.Context, c Config) (*Overview, error) {
 		return o, nil
 	}
 	for _, name := range cl.Identity().Stores {
+		if cl.Identity().IsRetired(name) {
+			continue
+		}
 		express := s3store.NamesDirectory(string(name)) || c.Directory && slices.Contains(c.Buckets[core.Express], string(name))
 		if o.stores[name], err = o.endpoint.Store(name, s3store.Bucket{Name: string(name), Express: express}); err != nil {
 			o.Close()

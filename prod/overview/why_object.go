@@ -256,10 +256,7 @@ func (o *Overview) whySettled(ctx context.Context, k keys.Settled) (Explanation,
 	if !e.Found {
 		e.tell(0, "no ref of the stream names it")
 	}
-	store := core.Store("")
-	if len(o.config.Buckets[core.Standard]) > 0 {
-		store = core.Store(o.config.Buckets[core.Standard][0])
-	}
+	store := o.Identity().Home()
 	watched, err := o.tellWatchers(ctx, &e, &k, &store)
 	if err == nil && !watched && !e.Found {
 		watched, err = o.tellSweep(ctx, &e, &k)
