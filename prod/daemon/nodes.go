@@ -129,7 +129,7 @@ func (f *nodeFold) chain(n *Node, part, val string) {
 // replicas takes the constants of the chains that a star has begun since it registered. The first of
 // them has all the star's stores, and the last is open.
 func (f *nodeFold) replicas(n *Node, part string, r core.Row) {
-	if part != keys.PartConst || !n.Alive || r.Rev < f.registered[n.Name] {
+	if part != keys.PartConst || !n.Alive || r.Rev <= f.registered[n.Name] {
 		return
 	}
 	if c, err := format.DecodeChainConst(r.Val); err == nil {
