@@ -84,7 +84,7 @@ type ruleFilter struct {
 
 func filterOf(r *types.LifecycleRule) ruleFilter {
 	//lint:ignore SA1019 rules that were written long ago still have it
-	out := ruleFilter{prefix: aws.ToString(r.Prefix)} // where old rules have it
+	out := ruleFilter{prefix: aws.ToString(r.Prefix)} //nolint:staticcheck // Old rules have it there.
 	f := cmp.Or(r.Filter, &types.LifecycleRuleFilter{})
 	and := cmp.Or(f.And, &types.LifecycleRuleAndOperator{})
 	out.prefix += aws.ToString(f.Prefix) + aws.ToString(and.Prefix)

@@ -35,8 +35,8 @@ var destroyers = map[string][]string{
 }
 
 // kinds are those by which an operation could be built without its
-// constructor.
-var kinds = map[string]string{"core.KDelete": "core.Delete", "core.KList": "core.List", "core.KAbort": "core.Abort", "core.KListUploads": "core.ListUploads"}
+// constructor, and other constructors of the same kind.
+var kinds = map[string]string{"core.KDelete": "core.Delete", "core.KList": "core.List", "core.ListChain": "core.List", "core.KAbort": "core.Abort", "core.KListUploads": "core.ListUploads"}
 
 // Spec ND5, OR3, R58.
 func TestWhoDestroysAndWhoLists(t *testing.T) {
