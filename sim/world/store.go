@@ -243,7 +243,7 @@ func (w *World) assemble(pieces []core.Piece) (body Body, bad core.Reply) {
 
 // source reads a piece from the first store that has it intact.
 func (w *World) source(p *core.Piece) (Body, core.Reply) {
-	unsure, damaged := false, false
+	unsure, damage := false, ""
 	for k := -1; k < len(p.Also); k++ {
 		from := p.From
 		if k >= 0 {
@@ -255,18 +255,22 @@ func (w *World) source(p *core.Piece) (Body, core.Reply) {
 			continue
 		}
 		if o := b.Served(from.Key); o != nil {
-			if p.Off >= 0 && p.Len >= 0 && p.Off+p.Len <= o.Size() && (p.NoCRC || o.Body.CRC(p.Off, p.Len) == p.CRC) {
+			switch {
+			case p.Off < 0 || p.Len < 0 || p.Off+p.Len > o.Size():
+				damage = "source shorter than its range"
+			case !p.NoCRC && o.Body.CRC(p.Off, p.Len) != p.CRC:
+				damage = "checksum of a piece"
+			default:
 				return o.Body.Slice(p.Off, p.Len), core.Reply{}
 			}
-			damaged = true
 		}
 		unsure = unsure || w.unlit(b, from.Key)
 	}
 	if unsure {
 		return Body{}, refused(SourceUnavailable)
 	}
-	if damaged {
-		return Body{}, core.Reply{Outcome: core.Damaged, Val: "checksum of a piece"}
+	if damage != "" {
+		return Body{}, core.Reply{Outcome: core.Damaged, Val: damage}
 	}
 	return Body{}, refused(SourceAbsent)
 }
