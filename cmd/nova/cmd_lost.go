@@ -53,7 +53,7 @@ func newLostList() *cobra.Command {
 					return printJSON(c.OutOrStdout(), all)
 				}
 				w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
-				fmt.Fprintln(w, "STREAM\tRECORDS\tSLOTS OR OBJECT\tMISSING SINCE\tACCEPTED\tPROBLEM")
+				_, _ = fmt.Fprintln(w, "STREAM\tRECORDS\tSLOTS OR OBJECT\tMISSING SINCE\tACCEPTED\tPROBLEM")
 				if err := on.Missing(ctx, func(m daemon.MissingRange) error {
 					accepted := "no"
 					if m.Accepted {
@@ -196,7 +196,7 @@ func acceptLost(ctx context.Context, c *cobra.Command, s *daemon.Session, l loss
 			fmt.Fprintln(c.OutOrStdout(), "nothing is missing")
 			return nil
 		}
-		fmt.Fprintf(c.OutOrStdout(), "%s: not missing: nothing is given up\n", name)
+		_, _ = fmt.Fprintf(c.OutOrStdout(), "%s: not missing: nothing is given up\n", name)
 		return exit(1)
 	}
 	for i := range ranges {
