@@ -30,9 +30,12 @@ func (f *Fleet) StartEtcd() {
 	f.etcd = etcd
 }
 
+// BucketsDir has a folder for each bucket.
+func (f *Fleet) BucketsDir() string { return filepath.Join(f.s3Dir, "s3") }
+
 // Objects returns the files of the standard bucket whose keys match a pattern, such as "nova/part/*".
 func (f *Fleet) Objects(pattern string) []string {
-	files, err := filepath.Glob(filepath.Join(f.s3Dir, "s3", "nova-standard", "*", pattern))
+	files, err := filepath.Glob(filepath.Join(f.BucketsDir(), "nova-standard", "*", pattern))
 	must(f.tb, err)
 	return files
 }

@@ -42,6 +42,7 @@ type Fleet struct {
 	s3     embedded.Endpoint
 	s3Dir  string
 	etcd   *embedded.EtcdProcess
+	cutOff sync.Map // names of buckets
 }
 
 // Start starts the stores and runs `nova init` of the given binary.

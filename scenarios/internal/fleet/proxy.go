@@ -71,6 +71,7 @@ type proxy struct {
 	url         string
 	readLatency time.Duration
 	forward     httputil.ReverseProxy
+	cutOff      *sync.Map
 
 	mu        sync.Mutex
 	counts    Requests
@@ -80,7 +81,7 @@ type proxy struct {
 func (f *Fleet) startProxy() *proxy {
 	target, err := url.Parse(f.s3.URL)
 	must(f.tb, err)
-	p := &proxy{readLatency: cmp.Or(f.config.ReadLatency, ReadLatency), counts: Requests{}, forward: httputil.ReverseProxy{
+	p := &proxy{cutOff: &f.cutOff, readLatency: cmp.Or(f.config.ReadLatency, ReadLatency), counts: Requests{}, forward: httputil.ReverseProxy{
 		// The Host header is signed, so it stays.
 		Rewrite:    func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = target.Scheme, target.Host },
 		Transport:  &http.Transport{MaxIdleConnsPerHost: 1024, DisableCompression: true},
@@ -94,6 +95,9 @@ func (f *Fleet) startProxy() *proxy {
 }
 
 func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if _, away := p.cutOff.Load(strings.Split(r.URL.Path, "/")[1]); away {
+		panic(http.ErrAbortHandler)
+	}
 	kind := kindOf(r)
 	p.mu.Lock()
 	p.counts[kind]++
@@ -114,6 +118,12 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		time.Sleep(WriteLatency)
 	}
 	p.forward.ServeHTTP(w, r)
+}
+
+// CutOff breaks the connection of each request that a process sends to a bucket.
+func (f *Fleet) CutOff(bucket string) (bringBack func()) {
+	f.cutOff.Store(bucket, true)
+	return func() { f.cutOff.Delete(bucket) }
 }
 
 // Stalled is the kind under which Requests counts those that were never answered.
