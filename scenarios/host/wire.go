@@ -52,9 +52,9 @@ func (w *wire) Read(p []byte) (int, error) {
 func (w *wire) Write(p []byte) (int, error) {
 	w.owner.thaw()
 	if w.loses != nil && w.loses() {
+		w.in.finish(syscall.ECONNRESET)  // First, or the answer to half a request could come back.
 		_, _ = w.out.write(p[:len(p)/2]) // Either way the other end never gets the rest.
 		w.out.finish(io.ErrUnexpectedEOF)
-		w.in.finish(syscall.ECONNRESET)
 		return len(p), nil
 	}
 	return w.out.write(p)
