@@ -25,8 +25,8 @@ type sizedEtcd struct {
 	percent *atomic.Int64
 }
 
-func (e sizedEtcd) Space(context.Context) (core.Space, bool, error) {
-	return core.Space{InUse: e.percent.Load() << 20, Quota: 100 << 20}, false, nil
+func (e sizedEtcd) MemberSpace(context.Context) (uint64, core.Space, bool, error) {
+	return 1, core.Space{InUse: e.percent.Load() << 20, Quota: 100 << 20}, false, nil
 }
 
 func (f *fleet) eventually(what string, holds func() bool) {

@@ -91,3 +91,27 @@ func TestAForwardedReadKeepsTheLeader(t *testing.T) {
 		t.Errorf("a successor has the leader of the deleted stream, or: %v", err)
 	}
 }
+
+// A first batch that met a star without the stream is given again, unless a second has followed it:
+// the client was told that the second is not in, and would send both again.
+func TestOnlyABatchWithoutSuccessorIsGivenAgain(t *testing.T) {
+	f := newFleet(t)
+	s, _ := f.service("a")
+	f.create(s, "x", s2.StreamConfig{})
+	refused := errors.New("not open")
+	a, ok := f.open(s, "x", front.ToAppend).Appender(t.Context()).(*appender)
+	if !ok {
+		t.Fatal("the stream has another kind of appender")
+	}
+	batch, err := a.batch(&s2.AppendInput{Records: []s2.AppendRecord{text("once")}})
+	must(t, err)
+	for _, want := range []error{nil, refused} {
+		a.given++
+		if _, err := a.again(t.Context(), batch, refused); !errors.Is(err, want) {
+			t.Errorf("with %d batches given: %v, want %v", a.given, err, want)
+		}
+	}
+	if got := f.read(f.open(s, "x", front.ToRead), 0); len(got) != 1 {
+		t.Errorf("the stream has %q", got)
+	}
+}

@@ -2,8 +2,13 @@ package streams
 
 import (
 	"context"
+	"io"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -12,6 +17,7 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
+	"nova/prod/front"
 	"nova/prod/s2"
 )
 
@@ -85,4 +91,28 @@ func TestAnOvertakenRequestLeavesTheNewerToken(t *testing.T) {
 	if len(list.AccessTokens) != 1 || !slices.Equal(list.AccessTokens[0].Scope.Ops, []s2.Op{s2.OpRead}) {
 		t.Errorf("the tokens are %+v, want one that has its operation once", list.AccessTokens)
 	}
+}
+
+// bodyAfter is a request's body that runs a function before its first byte.
+type bodyAfter struct {
+	io.Reader
+	first func()
+}
+
+func (b bodyAfter) Read(p []byte) (int, error) {
+	b.first()
+	return b.Reader.Read(p)
+}
+
+func TestATokenThatIsRevokedDuringTheBodyChangesNothing(t *testing.T) {
+	s := newSecured(t)
+	token := s.issue("slow", `"scope":{`+everyResource+`,"ops":["create-stream"]}`)
+	revoke := sync.OnceFunc(func() { must(t, s.leader.RevokeToken(t.Context(), "slow")) })
+	r := httptest.NewRequest(http.MethodPost, "http://127.0.0.1/v1/streams", bodyAfter{strings.NewReader(`{"stream":"late"}`), revoke})
+	r.Header = http.Header{"Authorization": {"Bearer " + token}, "S2-Basin": {basinName}, "Content-Type": {"application/json"}}
+	w := httptest.NewRecorder()
+	if NewHandler(front.Config{Service: s.leader, Tokens: s.tokens}, s.leader.Session).ServeHTTP(w, r); w.Code != http.StatusUnauthorized {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
+	s.expect(s.admin, "GET /streams/late", "", http.StatusNotFound, "")
 }

@@ -39,6 +39,7 @@ type secured struct {
 	leader *Service
 	urls   []string
 	admin  string
+	tokens *front.Tokens
 }
 
 func newSecured(t *testing.T) *secured {
@@ -58,7 +59,7 @@ func newSecured(t *testing.T) *secured {
 	other, _ := s.service("b")
 	listen(s.leader, s.leader.Session)
 	listen(forwarding{other, s.urls[0]}, other.Session)
-	s.admin = admin
+	s.admin, s.tokens = admin, tokens
 	return s
 }
 

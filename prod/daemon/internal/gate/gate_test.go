@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -67,9 +68,19 @@ func (r *rig) config() Config {
 	env := core.Env{Dials: core.SpecDials(), Generation: 1}
 	env.Dials.BackupEvery, env.Stores.ByClass[core.Standard] = 60_000, []core.Store{"a", "b"}
 	return Config{
-		Env: env, ClusterID: "id", Meta: r.etcd, Now: wallClock, Log: slog.New(slog.DiscardHandler),
+		Env: env, ClusterID: "id", Meta: r.etcd, Now: wallClock, Log: slog.New(slog.NewTextHandler(bugLog{r.T}, nil)),
 		Stores: map[core.Store]exec.ObjectStore{"a": r.buckets[0], "b": r.buckets[1]},
 	}
+}
+
+// bugLog fails the test if the gate reports a bug of its own.
+type bugLog struct{ t *testing.T }
+
+func (l bugLog) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("this is a bug")) {
+		l.t.Errorf("%s", line)
+	}
+	return len(line), nil
 }
 
 func (r *rig) must(err error) {
@@ -263,6 +274,28 @@ func TestStoreWritesEndWithTheConfirmation(t *testing.T) {
 		time.Sleep(duration(r.Env.Dials.Admission))
 		if got := create(); got != core.Unknown || len(sent) > 1 {
 			r.Errorf("without a confirmation: %v, sent %v", got, sent)
+		}
+	})
+}
+
+// A reply that comes after the confirmation has run out counts once the generation is confirmed again.
+// The store that gave the last confirmation is asked first.
+func TestALateReplyWaitsForTheNextConfirmation(t *testing.T) {
+	withGate(t, format.Format2, nil, func(r *rig) {
+		head := core.Get(keys.ChainHead("s", 1))
+		for round, answering := range []int{1, 1, 0, 0} {
+			r.setAll(unavailable, true)
+			time.Sleep(2 * duration(r.Env.Dials.Admission))
+			r.buckets[answering].unavailable.Store(false)
+			began := time.Now()
+			if got := r.Hold(r.Context(), &head, core.Reply{Outcome: core.Absent}).Outcome; got != core.Absent {
+				r.Errorf("round %d: the reply is %v", round, got)
+			}
+			r.mu.Lock()
+			if want := r.Env.Stores.ByClass[core.Standard][answering]; r.confirmer != want {
+				r.Errorf("round %d: after %v, the next question goes to %q, want %q", round, time.Since(began), r.confirmer, want)
+			}
+			r.mu.Unlock()
 		}
 	})
 }

@@ -328,3 +328,19 @@ func TestTheBatcherIsBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestStreamsFillASlotOnlyUpToItsSize(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, b := batcherOn(t, BatchLimits{Slot: 2500, Flying: 1})
+		s.latency = 20 * time.Millisecond
+		for stream := range uint64(7) {
+			mustAppend(t, b, 1+stream, strings.Repeat("x", 1000))
+		}
+		time.Sleep(time.Second)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.slots != 4 {
+			t.Errorf("seven batches, of which a slot holds two, took %d slots", s.slots)
+		}
+	})
+}
