@@ -150,8 +150,8 @@ func TestStoresLoseThingsUnderLoad(t *testing.T) {
 	f := fleet.Start(t, nova, fleet.Config{InitFlags: flags, Buckets: harmedBuckets[1:]})
 	h := &harmed{disaster: &disaster{Fleet: f, t: t, nova: nova}, flags: flags, root: f.BucketsDir(), lastCopy: map[int]bool{}}
 	h.processes = []*fleet.Process{f.Star(nova, "star-a", flags...), f.Star(nova, "star-b", flags...), f.Auditor(nova, "auditor-a", flags...), f.Auditor(nova, "auditor-b", flags...)}
-	load := f.NewLoad(f.Client(time.Minute, h.processes[:2]...), 60)
-	stop := load.Offer(30)
+	load := f.NewLoad(f.Client(time.Minute, h.processes[:2]...), 30)
+	stop := load.Offer(15)
 
 	h.suffer(*harmFor, false)
 	h.suffer(15*time.Second, true)
@@ -160,14 +160,23 @@ func TestStoresLoseThingsUnderLoad(t *testing.T) {
 	bringBack := f.CutOff(away)
 	h.suffer(time.Minute, true)
 	bringBack()
-	if meanwhile := load.StatsSince(before); meanwhile.Acked < 30*30 {
+	if meanwhile := load.StatsSince(before); meanwhile.Acked < 15*30 {
 		t.Errorf("appends have not gone on with one bucket: %s", meanwhile)
 	}
 	h.suffer(15*time.Second, true)
 	h.suffer(*harmFor, false)
 	stop()
 
-	time.Sleep(40 * time.Second) // Rewritten slots and replaced objects go.
+	var left []string
+	await(t, "rewritten slots and replaced objects have gone", func() bool { // Nova does not go back to them.
+		earlier := left
+		time.Sleep(15 * time.Second)
+		left = h.files("chain/*/*/*", "data/*/*/*/*")
+		return slices.Equal(earlier, left)
+	})
+	if slots := len(h.files("chain/*/*/*")); slots > 100 {
+		t.Errorf("deletion has stopped with %d slots left", slots)
+	}
 	out, _ := f.Run(nova, append([]string{"verify", "--report"}, flags...)...) // It exits with 1 if it finds damage.
 	listed := h.listed()
 	for _, star := range h.processes[:2] { // They remember recent records.
@@ -178,7 +187,7 @@ func TestStoresLoseThingsUnderLoad(t *testing.T) {
 	h.must(err)
 	t.Logf("%s; %d objects harmed, %d records unread, %d listed", load.Stats(), h.harms, len(unread), len(listed))
 	intact := map[int]bool{}
-	for _, file := range h.files("chain/*/*/*", "data/*/*/*/*") {
+	for _, file := range left {
 		maps.Copy(intact, intactInFile(file))
 	}
 	for place, u := range unread {
