@@ -93,8 +93,8 @@ func (o *Oracle) noteReply(e *sim.Effect, r *core.Reply) {
 	}
 }
 
-// mostRetries is more than the tries of any one piece of work.
-const mostRetries = 16
+// mostRetries leaves room for several tries by each of the markers and clients that wait for one chain.
+const mostRetries = 100
 
 // retry is an effect's path and its first key.
 type retry struct {
