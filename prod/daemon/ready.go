@@ -76,7 +76,13 @@ func (c *Cluster) registered(ctx context.Context, what string, done <-chan struc
 // /readyz. Whoever restarts processes asks the first, and whoever sends clients asks the second:
 // a process that waits for etcd is not healed by a restart.
 func (s *Shutdown) Probes(mux *http.ServeMux, c *Cluster) {
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("ok\n")) })
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) {
+		if star := r.URL.Query().Get("star"); star != "" && !c.peers.IsOwn(star) { // Another star checks its route.
+			http.Error(w, "that star does not run here", http.StatusMisdirectedRequest)
+			return
+		}
+		_, _ = w.Write([]byte("ok\n"))
+	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		if err := s.Ready(r.Context(), c); err != nil {
 			http.Error(w, "not ready: "+err.Error(), http.StatusServiceUnavailable)

@@ -85,6 +85,7 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	}
 	s.queue, s.tails = s.host.driver.QueueNamed(serve.Queue), tails.NewGatherer()
 	c.running.add(s.ctx, "star "+cfg.ID)
+	c.peers.AddOwn(cfg.ID)
 	go s.tails.Run(s.ctx, s.sendTails)
 	s.polls.Go(func() { s.keepRegistered(time.Duration(ttl) * time.Millisecond / 3) })
 	s.polls.Go(s.pollEmptyHints)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,7 @@ const (
 // operator's machine has another network and other certificates. The zero value checks nothing.
 type Peers struct {
 	own      atomic.Pointer[peerRoute]
+	stars    sync.Map             // the names of the process's own stars
 	failures map[core.Version]int // checks failed in a row, by the star's registration
 }
 
@@ -36,6 +38,15 @@ type peerRoute struct {
 // Enable begins the checks, for the star at a URL that forwards by a transport.
 func (p *Peers) Enable(url string, transport http.RoundTripper) {
 	p.own.Store(&peerRoute{url, transport})
+}
+
+// AddOwn notes that a star runs in this process.
+func (p *Peers) AddOwn(star string) { p.stars.Store(star, true) }
+
+// IsOwn reports whether a star runs in this process.
+func (p *Peers) IsOwn(star string) bool {
+	_, own := p.stars.Load(star)
+	return own
 }
 
 // check describes one star that has failed two checks in a row, or returns "". One failure is no
@@ -50,8 +61,13 @@ func (p *Peers) check(ctx context.Context, db exec.Database, log *slog.Logger) (
 	errs := make([]error, len(stars.Rows))
 	var all sync.WaitGroup
 	for i, row := range stars.Rows {
-		if star, err := format.DecodeStar(row.Val); err == nil && star.URL != "" && star.URL != own.url {
-			all.Go(func() { errs[i] = own.reach(ctx, star.URL) })
+		name, foreign := keys.ParseStar(row.Key)
+		switch star, err := format.DecodeStar(row.Val); {
+		case foreign != nil || err != nil || star.URL == "" || p.IsOwn(name):
+		case star.URL == own.url:
+			errs[i] = fmt.Errorf("star %q and another both have the URL %q: give each a --listen or --url at which the others reach it", name, own.url)
+		default:
+			all.Go(func() { errs[i] = own.reach(ctx, name, star.URL) })
 		}
 	}
 	all.Wait()
@@ -72,16 +88,20 @@ func (p *Peers) check(ctx context.Context, db exec.Database, log *slog.Logger) (
 	return problem
 }
 
-// reach succeeds on any answer.
-func (r *peerRoute) reach(ctx context.Context, url string) error {
+// reach succeeds on any answer but that the star is not there. Older releases do not say so.
+func (r *peerRoute) reach(ctx context.Context, star, at string) error {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodHead, strings.TrimSuffix(url, "/")+"/healthz", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodHead, strings.TrimSuffix(at, "/")+"/healthz?star="+url.QueryEscape(star), nil)
+	var resp *http.Response
 	if err == nil {
-		var resp *http.Response
-		if resp, err = r.transport.RoundTrip(req); err == nil {
-			return resp.Body.Close()
-		}
+		resp, err = r.transport.RoundTrip(req)
 	}
-	return fmt.Errorf("the star at %q cannot reach the one at %q: check --url, --peer-ca and --peer-name: %.300q", r.url, url, err.Error())
+	if err != nil {
+		return fmt.Errorf("the star at %q cannot reach the one at %q: check --url, --peer-ca and --peer-name: %.300q", r.url, at, err.Error())
+	}
+	if err = resp.Body.Close(); resp.StatusCode == http.StatusMisdirectedRequest {
+		return fmt.Errorf("the star at %q finds another star than %q at %q: check that star's --listen and --url", r.url, star, at)
+	}
+	return err
 }
