@@ -29,8 +29,8 @@ unpacked=$(echo "$dir"/nova-*)
 version=${unpacked#"$dir"/nova-}
 [[ $("$unpacked/nova-server" version) == "nova ${version%-"$os-$arch"},"* ]] || fail "nova-server does not have the archive's version"
 modules=$(go version -m "$unpacked/nova-server" | grep -w dep)
-if grep -E 'versitygw|etcd/server' <<<"$modules" || grep -qaE 'nova/(sim|faults)[./]' "$unpacked/nova-server"; then
-	fail "nova-server links an embedded store or the simulator"
+if grep -E versitygw <<<"$modules" || grep -qaE 'nova/(sim|faults)[./]' "$unpacked/nova-server"; then
+	fail "nova-server links the embedded S3 server or the simulator"
 fi
 echo "outside modules: $(wc -l <<<"$modules") in nova-server, $(go version -m "$unpacked/nova" | grep -cw dep) in nova"
 

@@ -82,7 +82,7 @@ func (c *clientFlags) checkURL() (err error) {
 
 // serve serves clients what a service has, and other paths beside it. It returns the URL at which
 // other stars reach the process.
-func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, tally *daemon.Tally, beside map[string]http.Handler) (string, error) {
+func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, beside map[string]http.Handler) (string, error) {
 	config := front.Config{
 		Service: service, Domain: c.domain, Ending: w.Begun(), Log: w.log,
 		Memory: front.Memory{
@@ -104,8 +104,8 @@ func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, t
 		return "", err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/", tally.Serve(streams.NewHandler(config, w.Session)))
-	w.Probes(mux, on)
+	mux.Handle("/", w.tally.Serve(streams.NewHandler(config, w.Session)))
+	w.probes(mux, on)
 	for pattern, h := range beside {
 		mux.Handle(pattern, h)
 	}

@@ -41,6 +41,10 @@ type clusterFlags struct {
 
 func (c *clusterFlags) register(f *pflag.FlagSet) {
 	c.etcdFlags.register(f)
+	c.registerWithoutEtcd(f)
+}
+
+func (c *clusterFlags) registerWithoutEtcd(f *pflag.FlagSet) {
 	c.s3Flags.register(f)
 	c.registerBuckets(f)
 	f.BoolVar(&c.directory, "express-directory", false, "the express buckets are S3 directory buckets")

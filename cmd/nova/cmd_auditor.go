@@ -20,7 +20,7 @@ func newAuditor() *cobra.Command {
 	var logs logFlags
 	var metrics metricsFlag
 	var record journalFlags
-	cfg := daemon.AuditorConfig{Tally: &daemon.Tally{}}
+	var cfg daemon.AuditorConfig
 	var cacheMiB int64
 	var mibPerSecond float64
 	c := &cobra.Command{
@@ -48,35 +48,17 @@ Every process of a cluster must be given the same buckets and the same dials.
 				return record.check()
 			}
 			cfg.Cache, cfg.BytesPerSecond = cacheMiB<<20, mibPerSecond*(1<<20)
-			limitMemory(cfg.Cache + cfg.Cache/8 + auditorMemory)
 			return cl.withCluster(ctx, c, &logs, check, func(on *cluster, log *slog.Logger) error {
-				var err error
-				if on.Journal, err = record.open(log); err != nil {
-					return err
-				}
-				defer func() { _ = on.Journal.Close() }()
-				auditor, err := on.StartAuditor(cfg)
+				need := cfg.Cache + cfg.Cache/8 + auditorMemory
+				limitMemory(need)
+				warnAboveCgroup(log, "--fetch-cache-mib", need)
+				console, done, err := metrics.console(ctx, &cl)
 				if err != nil {
 					return err
 				}
-				console, end, err := metrics.console(ctx, &cl)
-				if err != nil {
-					return err
-				}
-				defer end()
-				w := newWeb(log)
-				go w.watchFormat(on.Cluster)
-				w.Auditors = []*daemon.Auditor{auditor}
-				if err = metrics.serve(w, cfg.Tally, on.Cluster, console); err == nil {
-					log.Info("auditing", "auditor", cfg.ID)
-					select {
-					case <-ctx.Done():
-						log.Info("closing")
-					case <-auditor.Done():
-					case err = <-w.failed:
-					}
-				}
-				return errors.Join(err, w.Run())
+				defer done()
+				r := roles{auditors: []daemon.AuditorConfig{cfg}, metrics: metrics, console: console, journal: record.config()}
+				return r.run(ctx, on.Cluster, log)
 			})
 		}),
 	}

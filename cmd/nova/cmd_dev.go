@@ -7,17 +7,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
-	"sync/atomic"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
+	"nova/cmd/nova/demo"
 	"nova/core"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
+	"nova/prod/journal"
 	"nova/prod/overview"
-	"nova/prod/streams"
 )
 
 func newDev() *cobra.Command {
@@ -62,37 +62,27 @@ The directory journal in --data has a record of what happened last, of at most
 			if err != nil {
 				return err
 			}
-			on.Memory = memory.divide()
-			w := newWeb(log)
-			go w.watchFormat(on.Cluster)
-			d := &dev{Shutdown: w.Shutdown, on: on, tally: &daemon.Tally{}}
-			console := overview.NewConsole(localOverview(stack))
-			url, page := "", ""
-			if on.Journal, err = journalData(stack.Dir, log); err == nil {
-				var metrics http.Handler
-				if metrics, err = daemon.Metrics(d.tally, on.Cluster); err == nil {
+			on.Memory = memory.divide(log)
+			page := ""
+			r := roles{
+				stars:    []daemon.StarConfig{{ID: "dev-standard", Class: core.Standard}, {ID: "dev-express", Class: core.Express}},
+				auditors: []daemon.AuditorConfig{{ID: "auditor-a", Cache: 64 << 20}, {ID: "auditor-b", Cache: 64 << 20}},
+				clients:  &clients, console: new(localOverview(stack)), lost: stack.Lost(),
+				journal: journal.Config{Dir: filepath.Join(stack.Dir, demo.JournalDir), MaxBytes: demo.JournalCap},
+				beside: func(w *web, console *overview.Console) (map[string]http.Handler, error) {
+					metrics, err := daemon.Metrics(w.tally, on.Cluster)
 					beside := map[string]http.Handler{"GET /metrics": metrics}
-					if page, err = clients.serveConsole(w, console, beside); err == nil {
-						url, err = d.start(ctx, &clients, w, beside, log)
+					if err == nil {
+						page, err = clients.serveConsole(w, console, beside)
 					}
-				}
+					return beside, err
+				},
+				started: func(url string) {
+					fmt.Fprintf(c.OutOrStdout(), "streams  nova stream --server %s …\nconsole  %s%s\nmetrics  %s/metrics\netcd     --etcd %s\nS3       --s3 %s   AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\ndata     %s\n",
+						url, cmp.Or(page, url), overview.ConsolePath, url, stack.Etcd[0], stack.S3.URL, stack.S3.AccessKey, stack.S3.SecretKey, stack.Dir)
+				},
 			}
-			if err == nil {
-				fmt.Fprintf(c.OutOrStdout(), "streams  nova stream --server %s …\nconsole  %s%s\nmetrics  %s/metrics\netcd     --etcd %s\nS3       --s3 %s   AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\ndata     %s\n",
-					url, cmp.Or(page, url), overview.ConsolePath, url, stack.Etcd[0], stack.S3.URL, stack.S3.AccessKey, stack.S3.SecretKey, stack.Dir)
-				select {
-				case <-ctx.Done():
-					log.Info("closing")
-				case err = <-w.failed:
-				case err = <-stack.Lost():
-				case <-d.Stars[core.Standard].Done():
-					err = fmt.Errorf("a star has ended: %w", d.Stars[core.Standard].Err())
-				case <-d.Stars[core.Express].Done():
-					err = fmt.Errorf("a star has ended: %w", d.Stars[core.Express].Err())
-				}
-			}
-			console.Close()
-			return errors.Join(err, w.Run(), on.Journal.Close(), on.close())
+			return errors.Join(r.run(ctx, on.Cluster, log), on.close())
 		}),
 	}
 	f := c.Flags()
@@ -102,43 +92,7 @@ The directory journal in --data has a record of what happened last, of at most
 	clients.register(f)
 	f.StringVar(&cfg.EtcdAddr, "etcd-listen", "", "loopback address of etcd (none: a free port)")
 	f.StringVar(&cfg.S3Addr, "s3-listen", "", "loopback address of S3 (none: a free port)")
-	memory.register(f)
+	memory.register(f, daemon.ProcessMemory>>20)
 	logs.register(f, "warn")
 	return c
-}
-
-// dev is the stars and auditors of nova dev, as they run and as they end.
-type dev struct {
-	*daemon.Shutdown
-	on    *cluster
-	tally *daemon.Tally
-}
-
-// start starts all of them, a star of each class, and serves clients at the URL that it returns.
-func (d *dev) start(ctx context.Context, clients *clientFlags, w *web, beside map[string]http.Handler, log *slog.Logger) (url string, err error) {
-	if d.Session, err = d.on.NewSession(d.tally); err != nil {
-		return "", err
-	}
-	var started [core.Classes]atomic.Pointer[daemon.Star]
-	service := streams.New(d.Session, func(c core.Class) *daemon.Star { return started[c].Load() })
-	if url, err = clients.serve(w, service, d.on.Cluster, d.tally, beside); err != nil {
-		return "", err
-	}
-	for class := range core.Class(core.Classes) {
-		s, err := d.on.StartStar(daemon.StarConfig{ID: "dev-" + class.String(), Class: class, URL: url, Tally: d.tally})
-		if err != nil {
-			return "", err
-		}
-		d.Stars = append(d.Stars, s)
-		started[class].Store(s)
-	}
-	for _, id := range []string{"auditor-a", "auditor-b"} {
-		a, err := d.on.StartAuditor(daemon.AuditorConfig{ID: id, Cache: 64 << 20, Tally: d.tally})
-		if err != nil {
-			return "", err
-		}
-		d.Auditors = append(d.Auditors, a)
-	}
-	beginBasins(ctx, service, log)
-	return url, nil
 }

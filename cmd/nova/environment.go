@@ -18,7 +18,7 @@ func variable(flag string) string {
 // aboutVariables is the end of every command's help.
 const aboutVariables = `{{if .HasAvailableFlags}}
 Every flag can be set in the environment as well: --etcd-prefix is NOVA_ETCD_PREFIX. The
-command line comes first. What a command must be told, it must be told there.
+command line takes precedence. Required flags are never read from the environment.
 {{end}}`
 
 const noVariable = "no variable"

@@ -35,6 +35,7 @@ type etcdFlags struct {
 	passwordFlag       string
 	ca, cert, key      string
 	quotaMiB           int64
+	inProcess          func() *clientv3.Client // of nova serve
 }
 
 func (e *etcdFlags) register(f *pflag.FlagSet) {
@@ -140,6 +141,9 @@ func (e *etcdFlags) connect(ctx context.Context, log *slog.Logger) (*clientv3.Cl
 
 // client prepares a connection to etcd. Without a user's name it sends nothing.
 func (e *etcdFlags) client(log *slog.Logger) (*clientv3.Client, error) {
+	if e.inProcess != nil {
+		return e.inProcess(), nil
+	}
 	password, err := e.password()
 	if err != nil {
 		return nil, err

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"log/slog"
 
 	"github.com/spf13/pflag"
 
@@ -28,10 +27,6 @@ func (j *journalFlags) check() error {
 	return nil
 }
 
-// open opens the journal, or none.
-func (j *journalFlags) open(log *slog.Logger) (*journal.Journal, error) {
-	if j.dir == "" {
-		return nil, nil
-	}
-	return journal.Open(journal.Config{Dir: j.dir, MaxBytes: j.maxMiB << 20, Log: log})
+func (j *journalFlags) config() journal.Config {
+	return journal.Config{Dir: j.dir, MaxBytes: j.maxMiB << 20}
 }

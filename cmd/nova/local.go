@@ -19,7 +19,6 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/etcdmeta"
-	"nova/prod/journal"
 	"nova/prod/overview"
 )
 
@@ -45,7 +44,7 @@ func startStores(ctx context.Context, cfg embedded.Config) (*embedded.Stack, err
 // dataConfig starts the stores of an existing data directory. done stops them.
 func dataConfig(ctx context.Context, c *cobra.Command, dir string, log *slog.Logger) (cfg daemon.Config, done func() error, err error) {
 	if _, err := os.Stat(filepath.Join(dir, "etcd")); err != nil {
-		return cfg, nil, usage(c, fmt.Errorf("--data %s holds no cluster: give the directory of a nova demo or nova dev: %w", dir, err))
+		return cfg, nil, usage(c, fmt.Errorf("--data %s holds no cluster: give the directory of a nova serve, nova dev or nova demo: %w", dir, err))
 	}
 	stack, err := startStores(ctx, embedded.Config{Dir: dir})
 	if err != nil {
@@ -89,11 +88,6 @@ func withLocalRemedy(err error, dir string) error {
 		return fmt.Errorf("%s is older than the buckets: move it away, and run nova dev --restore", filepath.Join(dir, "etcd"))
 	}
 	return err
-}
-
-// journalData opens the journal of a cluster that lives in a data directory.
-func journalData(dir string, log *slog.Logger) (*journal.Journal, error) {
-	return journal.Open(journal.Config{Dir: filepath.Join(dir, demo.JournalDir), MaxBytes: demo.JournalCap, Log: log})
 }
 
 // localOverview says where the cluster of an embedded stack is.

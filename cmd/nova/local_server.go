@@ -12,7 +12,7 @@ import (
 	"nova/prod/daemon"
 )
 
-var errServerOnly = errors.New("this is the server-only build, without embedded stores and simulator: use the full nova")
+var errServerOnly = errors.New("this is the server-only build, without the embedded S3 server and the simulator: use the full nova")
 
 // localCommands returns commands that say where dev, demo and sim are.
 func localCommands() (commands []*cobra.Command) {

@@ -2,8 +2,14 @@ package main
 
 import (
 	"fmt"
+	"io/fs"
+	"log/slog"
+	"math"
 	"os"
+	"path"
 	"runtime/debug"
+	"strconv"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -13,8 +19,8 @@ import (
 // memoryFlag is how much memory a process may have that serves clients.
 type memoryFlag struct{ mib int64 }
 
-func (m *memoryFlag) register(f *pflag.FlagSet) {
-	f.Int64Var(&m.mib, "memory-mib", daemon.ProcessMemory>>20, "memory of the process, in MiB: clients wait, or are cut off if they are silent, before it has more")
+func (m *memoryFlag) register(f *pflag.FlagSet, mib int64) {
+	f.Int64Var(&m.mib, "memory-mib", mib, "memory of the process, in MiB: clients wait, or are cut off if they are silent, before it has more")
 }
 
 // check refuses a memory in which slots of so many MiB have no room.
@@ -30,12 +36,43 @@ func (m *memoryFlag) check(slotMiB int64) error {
 
 // divide is the memory as stars and sessions draw from it. Garbage is collected in time for
 // the process to stay within it, unless GOMEMLIMIT says otherwise.
-func (m *memoryFlag) divide() *daemon.Memory {
+func (m *memoryFlag) divide(log *slog.Logger) *daemon.Memory {
+	m.limit(log)
+	return daemon.NewMemory(m.mib << 20)
+}
+
+func (m *memoryFlag) limit(log *slog.Logger) {
 	limitMemory(m.mib << 20 / 4 * 3)
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(300) // Each collection scans the stacks of all connections.
 	}
-	return daemon.NewMemory(m.mib << 20)
+	warnAboveCgroup(log, "--memory-mib", m.mib<<20)
+}
+
+// warnAboveCgroup reports a setting with which the kernel would kill the process under load.
+func warnAboveCgroup(log *slog.Logger, flag string, need int64) {
+	if limit := cgroupLimit(os.DirFS("/")); need > limit {
+		log.Warn("the process may use more memory than its cgroup allows, and then be killed: lower the setting, or raise the limit", "setting", flag, "needs_mib", need>>20, "limit_mib", limit>>20)
+	}
+}
+
+// cgroupLimit returns the lowest memory limit of the process's cgroup and those above it, in
+// version 1 or 2.
+func cgroupLimit(root fs.FS) int64 {
+	limit := int64(math.MaxInt64)
+	groups, _ := fs.ReadFile(root, "proc/self/cgroup") // Without the file there is no limit.
+	for line := range strings.Lines(string(groups)) {
+		_, rest, _ := strings.Cut(strings.TrimSpace(line), ":")
+		controller, group, _ := strings.Cut(rest, ":")
+		file, ok := map[string]string{"": "memory.max", "memory": "memory.limit_in_bytes"}[controller]
+		for group = path.Join("/", group); ok; group, ok = path.Dir(group), group != "/" {
+			text, _ := fs.ReadFile(root, path.Join("sys/fs/cgroup", controller, group, file))
+			if n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
+				limit = min(limit, n)
+			}
+		}
+	}
+	return limit
 }
 
 // limitMemory sets the garbage collector's soft limit, unless GOMEMLIMIT does.

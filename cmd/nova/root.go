@@ -15,7 +15,8 @@ Serving nodes (stars) write bundles of many streams' records as create-once
 objects; auditors rewrite them into per-stream objects and make dead data
 disappear, without ever losing live data.
 
-Begin with "nova dev", a whole cluster in one process: it needs nothing installed.`
+To try it, run "nova dev": it needs nothing else. For production, "nova serve" needs
+only a bucket.`
 
 // newRoot is the tree of commands.
 func newRoot() *cobra.Command {
@@ -28,10 +29,15 @@ func newRoot() *cobra.Command {
 	}
 	root.PersistentPreRunE = func(c *cobra.Command, given []string) error {
 		warnOfDeprecated(c)
+		if err := fromServedDirectory(c); err != nil {
+			return err
+		}
 		return fromEnvironment(c, given)
 	}
 	root.SetUsageTemplate(root.UsageTemplate() + aboutVariables)
 	root.AddCommand(newInit(), newUpgrade(), newBackup(), newRestore(), newStar(), newAuditor(), newCache(), newStream(), newBasin(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newBucket(), newParked(), newLost(), newVerify(), newVersion())
+	root.AddCommand(newServe())
+	addDataFlag(root)
 	root.AddCommand(localCommands()...)
 	return root
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"nova/internal/child"
+	"nova/internal/datadir"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -74,10 +75,10 @@ func StartEtcdProcess(ctx context.Context, pc ProcessConfig) (*EtcdProcess, erro
 			"--listen-peer-urls", "http://" + anyPort,
 			"--initial-advertise-peer-urls", "http://" + anyPort,
 			"--initial-cluster", "nova=http://" + anyPort,
-			"--heartbeat-interval", strconv.Itoa(etcdTickMs),
-			"--election-timeout", strconv.Itoa(etcdElectionMs),
+			"--heartbeat-interval", strconv.Itoa(datadir.TickMs),
+			"--election-timeout", strconv.Itoa(datadir.ElectionMs),
 			"--quota-backend-bytes", strconv.FormatInt(c.QuotaBytes, 10),
-			"--auto-compaction-retention", etcdKeepHistory.String(),
+			"--auto-compaction-retention", datadir.KeepHistory.String(),
 			"--log-level", "error",
 		}, nil
 	})

@@ -4,12 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"path/filepath"
 	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"nova/internal/datadir"
 )
+
+// ErrLocked is wrapped by Start's error when another stack serves the directory.
+var ErrLocked = datadir.ErrLocked
 
 // errStopped is the cause of a loss that has no other.
 var errStopped = errors.New("it stopped by itself")
@@ -25,7 +31,8 @@ type Stack struct {
 
 	home    string
 	lock    *os.File
-	etcd    *etcd
+	etcd    *datadir.Etcd
+	client  *clientv3.Client
 	gateway *gateway
 	lost    chan error
 	closing chan struct{}
@@ -42,6 +49,9 @@ func Start(ctx context.Context, c Config) (_ *Stack, err error) {
 	if c, err = c.resolve(); err != nil {
 		return nil, err
 	}
+	if datadir.IsServed(c.Dir) {
+		return nil, fmt.Errorf("%s is the directory of a nova serve: give another --data", c.Dir)
+	}
 	home, err := os.Getwd()
 	if err != nil {
 		home = c.Dir
@@ -50,7 +60,7 @@ func Start(ctx context.Context, c Config) (_ *Stack, err error) {
 		return nil, fmt.Errorf("create data directory %s: %w", c.s3Dir(), err)
 	}
 	s := &Stack{Dir: c.Dir, home: home, lost: make(chan error, 1), closing: make(chan struct{})}
-	if s.lock, err = lockDir(c.Dir); err != nil {
+	if s.lock, err = datadir.Lock(c.Dir); err != nil {
 		return nil, err
 	}
 	if err := s.serve(ctx, c); err != nil {
@@ -66,7 +76,10 @@ func (s *Stack) serve(ctx context.Context, c Config) error {
 	etcdUp := make(chan struct{})
 	go func() {
 		defer close(etcdUp)
-		s.etcd, etcdErr = startEtcd(ctx, c)
+		s.etcd, etcdErr = datadir.StartEtcd(ctx, datadir.EtcdConfig{Dir: c.Dir, Listen: url.URL{Scheme: "http", Host: c.EtcdAddr}, QuotaBytes: c.QuotaBytes, NoFsync: c.NoFsync})
+		if etcdErr == nil {
+			s.client = s.etcd.NewClient()
+		}
 	}()
 	var err error
 	if s.gateway, err = startGateway(ctx, c); err == nil {
@@ -77,13 +90,13 @@ func (s *Stack) serve(ctx context.Context, c Config) error {
 	if err := errors.Join(err, etcdErr); err != nil {
 		return err
 	}
-	s.Etcd = []string{s.etcd.url}
+	s.Etcd = []string{"http://" + s.etcd.Addr()}
 	return nil
 }
 
 // Client calls etcd inside the process, without a socket: twice the
 // transactions a second of a TCP client. All callers share it; Close closes it.
-func (s *Stack) Client() *clientv3.Client { return s.etcd.client }
+func (s *Stack) Client() *clientv3.Client { return s.client }
 
 // Path resolves a path against the working directory that the caller had when
 // it called Start.
@@ -105,9 +118,7 @@ func (s *Stack) watch() {
 	case <-s.closing:
 	case <-s.gateway.done:
 		cause = s.gateway.err
-	case cause = <-s.etcd.server.Err():
-		server = "etcd"
-	case <-s.etcd.server.Server.StopNotify():
+	case cause = <-s.etcd.Lost():
 		server = "etcd"
 	}
 	select {
@@ -136,7 +147,8 @@ func (s *Stack) stop() error {
 	go func() {
 		defer close(etcdDown)
 		if s.etcd != nil {
-			s.etcd.close()
+			_ = s.client.Close() // It reports its own cancellation.
+			s.etcd.Close()
 		}
 	}()
 	var gatewayErr error

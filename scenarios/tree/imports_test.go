@@ -36,6 +36,7 @@ var layers = []layer{
 	{folder: "core/...", pure: true, may: []string{"core/..."}, tests: []string{"core/plain", "sim/world"}},
 	{folder: "drawing"},
 	{folder: "internal/child"},
+	{folder: "internal/datadir", foreign: []string{"go.etcd.io/etcd", "go.uber.org/zap"}},
 	{folder: "internal/format0", may: []string{"internal/s2name"}, tests: []string{"prod/client", "prod/s2"}},
 	{folder: "internal/novabin"},
 	{folder: "internal/s2name"},
@@ -52,7 +53,7 @@ var layers = []layer{
 	{folder: "sim/coverage", may: []string{"core/...", "faults/...", "sim"}, tests: []string{"sim/clients"}},
 	{folder: "sim/replay", may: []string{"internal/human", "core/...", "core/plain", "faults/...", "sim/..."}},
 	{folder: "sim/...", may: []string{"core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
-	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/format0", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/model"}, foreign: []string{"*"}},
+	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/model"}, foreign: []string{"*"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
 }

@@ -76,7 +76,9 @@ func (f *Fleet) freeAddress() string {
 
 // Start starts a stopped process with a binary, and waits until it is ready. If the process exits
 // instead, the error has the end of its log.
-func (p *Process) Start(nova novabin.Binary) error {
+func (p *Process) Start(nova novabin.Binary) error { return p.start(nova, "/readyz") }
+
+func (p *Process) start(nova novabin.Binary, probe string) error {
 	log, err := os.OpenFile(p.LogFile(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
@@ -90,7 +92,7 @@ func (p *Process) Start(nova novabin.Binary) error {
 	}
 	p.child = started
 	for timeout := time.After(2 * time.Minute); ; {
-		if _, err = p.get("/readyz"); err == nil {
+		if _, err = p.get(probe); err == nil {
 			return nil
 		}
 		select {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -16,6 +17,7 @@ import (
 	"nova/cmd/internal/connlimit"
 	"nova/prod/daemon"
 	"nova/prod/front"
+	"nova/prod/overview"
 )
 
 const (
@@ -30,10 +32,13 @@ type web struct {
 	*daemon.Shutdown
 	log    *slog.Logger
 	failed chan error
+	tally  *daemon.Tally
+	// started is set once the process has started all of its parts. Until then it is not ready.
+	started atomic.Bool
 }
 
 func newWeb(log *slog.Logger) *web {
-	return &web{Shutdown: daemon.NewShutdown(log), log: log, failed: make(chan error, 1)}
+	return &web{Shutdown: daemon.NewShutdown(log), log: log, failed: make(chan error, 1), tally: &daemon.Tally{}}
 }
 
 // fail ends the process with an error, unless another has come first.
@@ -49,6 +54,20 @@ func (w *web) watchFormat(c *daemon.Cluster) {
 	if err := c.WatchFormat(); err != nil {
 		w.fail(err)
 	}
+}
+
+// probes answers /healthz and /readyz.
+func (w *web) probes(mux *http.ServeMux, c *daemon.Cluster) {
+	running := http.NewServeMux()
+	w.Probes(running, c)
+	mux.Handle("GET /healthz", running)
+	mux.HandleFunc("GET /readyz", func(answer http.ResponseWriter, r *http.Request) {
+		if !w.started.Load() {
+			http.Error(answer, "not ready: the process is starting", http.StatusServiceUnavailable)
+			return
+		}
+		running.ServeHTTP(answer, r)
+	})
 }
 
 // serve serves a handler at an address, and returns the address with its port.
@@ -90,29 +109,29 @@ type metricsFlag struct {
 }
 
 func (m *metricsFlag) register(f *pflag.FlagSet) {
-	f.StringVar(&m.address, "metrics-listen", "", "address for operators: /metrics for Prometheus, /healthz and /readyz for whoever watches processes, and of an auditor /console/ for a browser (none: it is not served)")
+	f.StringVar(&m.address, "metrics-listen", "", "address for operators, without authentication: /metrics, /healthz, /readyz, and with an auditor /console/ (none: they are not served)")
 	f.BoolVar(&m.pprof, "pprof", false, "serve Go's CPU, heap and goroutine profiles below /debug/pprof/ at --metrics-listen")
 }
 
-// serve serves the metrics, and other paths beside them, if they are wanted.
-func (m *metricsFlag) serve(w *web, t *daemon.Tally, c *daemon.Cluster, beside map[string]http.Handler) error {
+// serve serves the metrics, and the console unless that is nil, if they are wanted.
+func (m *metricsFlag) serve(w *web, c *daemon.Cluster, console *overview.Console) error {
 	c.ReportUsage() // nova status needs it also where nobody scrapes.
 	if m.address == "" {
 		return nil
 	}
-	h, err := daemon.Metrics(t, c)
+	h, err := daemon.Metrics(w.tally, c)
 	if err != nil {
 		return err
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", h)
-	w.Probes(mux, c)
+	w.probes(mux, c)
 	if m.pprof {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 	}
-	for pattern, h := range beside {
-		mux.Handle(pattern, h)
+	if console != nil {
+		mux.Handle("GET "+overview.ConsolePath, console)
 	}
 	_, err = w.serve(m.address, "metrics", mux)
 	return err

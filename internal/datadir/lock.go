@@ -1,4 +1,4 @@
-package embedded
+package datadir
 
 import (
 	"errors"
@@ -13,14 +13,14 @@ import (
 // lockName is the file under a data directory that its user holds a flock on.
 const lockName = "nova.lock"
 
-// ErrLocked is wrapped by Start's error when another stack serves the directory.
+// ErrLocked is wrapped by Lock's error when another process uses the directory.
 var ErrLocked = errors.New("the data directory is in use")
 
-// lockDir takes the exclusive lock of a data directory; closing the file that it
+// Lock takes the exclusive lock of a data directory; closing the file that it
 // returns lets go of it. The kernel lets go when the process dies, however it
 // dies, so a file left behind means nothing. The holder's process id is written
 // into it only for the error that the next one gets.
-func lockDir(dir string) (*os.File, error) {
+func Lock(dir string) (*os.File, error) {
 	name := filepath.Join(dir, lockName)
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {

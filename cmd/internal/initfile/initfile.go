@@ -1,0 +1,163 @@
+// Package initfile reads the basins and streams that nova serve --init-file declares. The file has
+// the form that s2-lite reads.
+package initfile
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	json "github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"nova/internal/human"
+	"nova/internal/linefile"
+	"nova/prod/front"
+	"nova/prod/s2"
+	"nova/prod/streams"
+)
+
+// File is what a file declares. The zero value declares nothing.
+type File struct {
+	Schema string  `json:"$schema"` // for editors
+	Basins []basin `json:"basins"`
+}
+
+type basin struct {
+	Name   string `json:"name"`
+	Config struct {
+		DefaultStreamConfig  *streamConfig `json:"default_stream_config"`
+		CreateStreamOnAppend bool          `json:"create_stream_on_append"`
+		CreateStreamOnRead   bool          `json:"create_stream_on_read"`
+	} `json:"config"`
+	Streams []struct {
+		Name   string       `json:"name"`
+		Config streamConfig `json:"config"`
+	} `json:"streams"`
+}
+
+// streamConfig differs from that of the API in its durations, which are text.
+type streamConfig struct {
+	StorageClass    *s2.StorageClass `json:"storage_class"`
+	RetentionPolicy *retention       `json:"retention_policy"`
+	Timestamping    *s2.Timestamping `json:"timestamping"`
+	DeleteOnEmpty   *struct {
+		MinAge seconds `json:"min_age"`
+	} `json:"delete_on_empty"`
+}
+
+type seconds uint64
+
+// UnmarshalText reads a duration such as "1day".
+func (s *seconds) UnmarshalText(text []byte) error {
+	d, err := human.ParseDuration(string(text))
+	if err == nil && (d < 0 || d%time.Second != 0) {
+		err = fmt.Errorf("%q is negative, or no whole number of seconds", text)
+	}
+	*s = seconds(max(d, 0) / time.Second)
+	return err
+}
+
+// retention is an age; 0 is for ever.
+type retention struct{ age seconds }
+
+// UnmarshalText reads "infinite", or a duration.
+func (r *retention) UnmarshalText(text []byte) error {
+	if strings.EqualFold(string(text), "infinite") {
+		return nil
+	}
+	err := r.age.UnmarshalText(text)
+	if err == nil && r.age == 0 {
+		return errors.New(`records cannot be kept for no time: give at least 1s, or "infinite"`)
+	}
+	return err
+}
+
+func (c *streamConfig) forAPI() (api s2.StreamConfig) {
+	if c == nil {
+		return api
+	}
+	api.StorageClass, api.Timestamping = c.StorageClass, c.Timestamping
+	if c.RetentionPolicy != nil {
+		api.RetentionPolicy = &s2.RetentionPolicy{AgeSecs: uint64(c.RetentionPolicy.age)}
+	}
+	if c.DeleteOnEmpty != nil {
+		api.DeleteOnEmpty = &s2.DeleteOnEmpty{MinAgeSecs: uint64(c.DeleteOnEmpty.MinAge)}
+	}
+	return api
+}
+
+// Read reads and checks a file. An error names the place of the mistake.
+func Read(path string) (File, error) {
+	text, err := linefile.ReadFile(path)
+	if err != nil {
+		return File{}, err
+	}
+	f, err := parse(text)
+	if err != nil {
+		return File{}, fmt.Errorf("%s: %w", path, err)
+	}
+	return f, nil
+}
+
+func parse(text []byte) (f File, err error) {
+	err = json.Unmarshal(text, &f, json.RejectUnknownMembers(true))
+	line := func(offset int64) int { return 1 + bytes.Count(text[:min(int(offset), len(text))], []byte("\n")) }
+	if wrong, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return f, fmt.Errorf("line %d is not valid JSON: %w", line(wrong.ByteOffset), wrong.Err)
+	}
+	if wrong, ok := errors.AsType[*json.SemanticError](err); ok {
+		if err = wrong.Err; err == nil {
+			err = errors.New(`the value has the wrong type; durations are text, such as "7d"`)
+		}
+		return f, fmt.Errorf("line %d, at %s: %w", line(wrong.ByteOffset), human.Quote(string(wrong.JSONPointer)), err)
+	}
+	if err != nil {
+		return f, err
+	}
+	return f, f.check()
+}
+
+func (f File) check() error {
+	seen := map[front.Address]bool{}
+	check := func(at front.Address, badName error, c *streamConfig) error {
+		if seen[at] {
+			return errors.New("its name is there twice")
+		}
+		seen[at] = true
+		return errors.Join(badName, c.forAPI().Check())
+	}
+	for i, b := range f.Basins {
+		if err := check(front.Address{Basin: b.Name}, s2.CheckBasinName(b.Name), b.Config.DefaultStreamConfig); err != nil {
+			return fmt.Errorf("at /basins/%d: %w", i, err)
+		}
+		for k, s := range b.Streams {
+			if err := check(front.Address{Basin: b.Name, Stream: s.Name}, s2.CheckStreamName(s.Name), &s.Config); err != nil {
+				return fmt.Errorf("at /basins/%d/streams/%d: %w", i, k, err)
+			}
+		}
+	}
+	return nil
+}
+
+// Apply creates what is missing, and gives what exists the file's configuration. It deletes nothing.
+func (f File) Apply(ctx context.Context, service *streams.Service) error {
+	for _, b := range f.Basins {
+		config := s2.BasinConfig{CreateStreamOnAppend: b.Config.CreateStreamOnAppend, CreateStreamOnRead: b.Config.CreateStreamOnRead}
+		if b.Config.DefaultStreamConfig != nil {
+			config.DefaultStreamConfig = new(b.Config.DefaultStreamConfig.forAPI())
+		}
+		if _, _, err := service.EnsureBasin(ctx, b.Name, s2.EnsureBasin{Config: &config}); err != nil {
+			return fmt.Errorf("basin %s of the init file: %w", b.Name, err)
+		}
+		for _, s := range b.Streams {
+			if _, _, err := service.EnsureStream(ctx, front.Address{Basin: b.Name, Stream: s.Name}, s.Config.forAPI()); err != nil {
+				return fmt.Errorf("stream %s in basin %s of the init file: %w", human.Quote(s.Name), b.Name, err)
+			}
+		}
+	}
+	return nil
+}

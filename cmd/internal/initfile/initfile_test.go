@@ -1,0 +1,94 @@
+package initfile
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"nova/internal/linefile"
+	"nova/prod/s2"
+)
+
+const example = "../../../deploy/init.json"
+
+func readText(t *testing.T, text string) (File, error) {
+	path := filepath.Join(t.TempDir(), "init.json")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return Read(path)
+}
+
+func TestTheExampleAsEditorsSaveIt(t *testing.T) {
+	text, err := os.ReadFile(example)
+	if err != nil {
+		t.Fatal(err)
+	}
+	clean, err := readText(t, string(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := s2.StreamConfig{RetentionPolicy: &s2.RetentionPolicy{AgeSecs: 7 * 86400}, DeleteOnEmpty: &s2.DeleteOnEmpty{MinAgeSecs: 86400}}
+	if got := clean.Basins[0].Config.DefaultStreamConfig.forAPI(); !reflect.DeepEqual(got, want) {
+		t.Errorf("the default is %+v, want %+v", got, want)
+	}
+	if saved, err := readText(t, linefile.BOM+strings.ReplaceAll(string(text), "\n", "\r\n")); err != nil || !reflect.DeepEqual(saved, clean) {
+		t.Errorf("with a BOM and CRLF: %+v, %v", saved, err)
+	}
+}
+
+func TestDurationsAsS2LiteWritesThem(t *testing.T) {
+	for text, want := range map[string]uint64{"infinite": 0, "Infinite": 0, "7days": 7 * 86400, "1week": 7 * 86400, "2h 30m": 9000} {
+		var r retention
+		if err := r.UnmarshalText([]byte(text)); err != nil || uint64(r.age) != want {
+			t.Errorf("%q is %d s, %v; want %d", text, r.age, err, want)
+		}
+	}
+}
+
+func TestAMistakeIsNamedWithItsPlace(t *testing.T) {
+	stream := func(config string) string {
+		return "{\"basins\": [{\"name\": \"some-basin\",\n\"streams\": [{\"name\": \"s\", \"config\": " + config + "}]}]}"
+	}
+	for text, want := range map[string]string{
+		"":                                     "line 1 is not valid JSON",
+		"{\n\"basins\": [],\n}":                "line 2 is not valid JSON",
+		`{"basins": [], "basins": []}`:         "duplicate",
+		`{"basin": []}`:                        `at /basin: unknown`,
+		`{"basins": [{"name": "short"}]}`:      "at /basins/0: ",
+		stream(`{"retention_policy": "soon"}`): `line 2, at /basins/0/streams/0/config/retention_policy: "soon" is no duration`,
+		stream(`{"retention_policy": "0s"}`):   "cannot be kept for no time",
+		stream(`{"retention_policy": "-1d"}`):  "is negative",
+		stream(`{"retention_policy": 60}`):     "retention_policy: ",
+		stream(`{"storage_class": "fast"}`):    `at /basins/0/streams/0: `,
+		stream(`{}}, {"name": "s"`):            "at /basins/0/streams/1: its name is there twice",
+	} {
+		if _, err := readText(t, text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v; want %q", text, err, want)
+		}
+	}
+}
+
+// What is accepted has names and configurations that the API accepts.
+func FuzzParse(f *testing.F) {
+	text, err := os.ReadFile(example)
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(text)
+	f.Fuzz(func(t *testing.T, text []byte) {
+		file, err := parse(text)
+		if err != nil {
+			return
+		}
+		for _, b := range file.Basins {
+			for _, s := range b.Streams {
+				if s2.CheckBasinName(b.Name) != nil || s2.CheckStreamName(s.Name) != nil || s.Config.forAPI().Check() != nil {
+					t.Errorf("%q is accepted", text)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,195 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"nova/cmd/internal/defaults"
+	"nova/cmd/internal/initfile"
+	"nova/core"
+	"nova/internal/datadir"
+	"nova/prod/daemon"
+)
+
+// server is the flags of nova serve.
+type server struct {
+	cluster clusterFlags
+	shared  *pflag.FlagSet // those of cluster, which other commands get through --data
+	clients clientFlags
+	slots   slotFlags
+	memory  memoryFlag
+	metrics metricsFlag
+	record  journalFlags
+	logs    logFlags
+
+	dir, bucket, initFile, etcd string
+	restore, acceptLoss         bool
+
+	declared initfile.File
+}
+
+func newServe() *cobra.Command {
+	s := &server{shared: pflag.NewFlagSet("cluster", pflag.ContinueOnError)}
+	c := &cobra.Command{
+		Use:   "serve --data DIR --bucket NAME",
+		Short: "Run Nova in one process, on a real bucket",
+		Long: `Runs etcd, a star and an auditor with production settings. The first start makes a
+cluster in the bucket, which must exist.
+
+Every acknowledged record is in the bucket. The directory holds only etcd: if it is
+lost, start once with --restore, which takes about five minutes. There is no failover.
+
+Operators' commands reach the running server with the same --data, as in
+nova status --data DIR.`,
+		Args: args(cobra.NoArgs),
+		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			log, err := s.logs.logger()
+			if err == nil {
+				err = s.check()
+			}
+			if err != nil {
+				return usage(c, err)
+			}
+			return s.run(ctx, c, log)
+		}),
+	}
+	s.cluster.registerWithoutEtcd(s.shared)
+	s.shared.Int64Var(&s.cluster.quotaMiB, "etcd-quota-mib", 2048, "size of etcd's file, at most, in MiB")
+	s.shared.Lookup("standard-bucket").DefValue, s.shared.Lookup("express-bucket").DefValue = "[]", "[]"
+	f := c.Flags()
+	f.AddFlagSet(s.shared)
+	f.StringVar(&s.dir, "data", "", "directory for etcd, on a disk that outlasts the process")
+	f.StringVar(&s.bucket, "bucket", "", "bucket of both storage classes, unless --standard-bucket or --express-bucket names others")
+	f.StringVar(&s.initFile, "init-file", "", "JSON file of basins and streams to create or configure at each start")
+	f.BoolVar(&s.restore, "restore", false, "if the directory is empty and the bucket holds a cluster, restore it first")
+	f.BoolVar(&s.acceptLoss, "accept-loss", false, aboutAcceptLoss)
+	f.StringVar(&s.etcd, "etcd", "", "refused: nova serve runs its own etcd")
+	f.Lookup("etcd").Hidden = true
+	s.clients.register(f)
+	s.slots.register(f, 20)
+	s.memory.register(f, 1024)
+	s.metrics.register(f)
+	s.record.register(f)
+	s.logs.register(f, "info")
+	return c
+}
+
+// check completes the flags, and reads the init file. It changes nothing.
+func (s *server) check() (err error) {
+	switch {
+	case s.etcd != "":
+		return errors.New("--etcd or NOVA_ETCD is set, and nova serve runs its own etcd: unset it, or run nova star and nova auditor")
+	case s.dir == "":
+		return errors.New("give --data, a directory for etcd")
+	case s.bucket == "" && !s.shared.Changed("standard-bucket"):
+		return errors.New("give --bucket, the name of a bucket that exists")
+	case s.acceptLoss && !s.restore:
+		return errors.New("--accept-loss needs --restore")
+	case s.memory.mib < 512:
+		return fmt.Errorf("--memory-mib is %d: give at least 512, since the star gets half", s.memory.mib)
+	case s.cluster.quotaMiB < 1:
+		return fmt.Errorf("--etcd-quota-mib is %d: give a size in MiB, such as 2048", s.cluster.quotaMiB)
+	}
+	if !s.shared.Changed("standard-bucket") {
+		err = s.shared.Set("standard-bucket", s.bucket)
+	}
+	if !s.shared.Changed("express-bucket") {
+		err = errors.Join(err, s.shared.Set("express-bucket", strings.Join(s.cluster.standard, ",")))
+	}
+	if s.initFile != "" && err == nil {
+		s.declared, err = initfile.Read(s.initFile)
+	}
+	s.cluster.etcd, s.cluster.prefix = []string{"in this process"}, defaults.Prefix
+	_, badDials := s.cluster.chosenDials()
+	return errors.Join(err, badDials, s.slots.check(), s.clients.check(), s.memory.check(2*s.slots.mib), s.record.check())
+}
+
+func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) (err error) {
+	if s.dir, err = filepath.Abs(s.dir); err != nil {
+		return err
+	}
+	if _, err := os.Stat(filepath.Join(s.dir, "s3")); err == nil {
+		return fmt.Errorf("%s is the directory of a nova dev or nova demo: give another --data", s.dir)
+	}
+	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+		return fmt.Errorf("make the directory of --data: %w", err)
+	}
+	lock, err := datadir.Lock(s.dir)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = lock.Close() }() // The process's end frees it as well.
+	s.memory.limit(log)
+	starting, err := s.serveProbes(log)
+	if err != nil {
+		return err
+	}
+	defer starting()
+	etcd, err := s.startEtcd(ctx, log)
+	if err != nil {
+		return err
+	}
+	defer etcd.Close()
+	on, err := s.open(ctx, c, log)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = on.close() }() // It reports the client's own cancellation.
+	console, done, err := s.metrics.console(ctx, &s.cluster)
+	if err != nil {
+		return err
+	}
+	defer done()
+
+	// The rest of the memory is for the auditor's work and for etcd's index.
+	on.Memory, on.Dials.MinReplicas = daemon.NewMemory(s.memory.mib<<20/2), s.slots.minReplicas
+	r := roles{
+		stars:    []daemon.StarConfig{s.slots.star("serve-standard", core.Standard)},
+		auditors: []daemon.AuditorConfig{{ID: "serve", Cache: s.memory.mib << 20 / 8}},
+		clients:  &s.clients, metrics: s.metrics, console: console, journal: s.record.config(), declared: s.declared, lost: etcd.Lost(),
+		started: func(url string) { log.Info("serving", "url", url, "data", s.dir) },
+	}
+	if !slices.Equal(s.cluster.express, s.cluster.standard) {
+		r.stars = append(r.stars, s.slots.star("serve-express", core.Express))
+	}
+	starting()
+	return r.run(ctx, on.Cluster, log)
+}
+
+// startEtcd starts etcd, and tells other commands how they reach the cluster.
+func (s *server) startEtcd(ctx context.Context, log *slog.Logger) (*datadir.Etcd, error) {
+	socket, err := datadir.MakeSocketDir(s.dir)
+	if err != nil {
+		return nil, err
+	}
+	settings := map[string]string{"etcd": socket.String(), "etcd-prefix": s.cluster.prefix}
+	s.shared.VisitAll(func(f *pflag.Flag) {
+		if f.Changed && f.Value.Type() == "stringSlice" { // It prints itself in brackets.
+			settings[f.Name] = strings.TrimSuffix(strings.TrimPrefix(f.Value.String(), "["), "]")
+		} else if f.Changed {
+			settings[f.Name] = f.Value.String()
+		}
+	})
+	if err := datadir.WriteSettings(s.dir, settings); err != nil {
+		return nil, err
+	}
+	etcd, err := datadir.StartEtcd(ctx, datadir.EtcdConfig{Dir: s.dir, Listen: socket, QuotaBytes: s.cluster.quotaMiB << 20, Log: log})
+	if err != nil {
+		return nil, err
+	}
+	if err := etcd.Recover(ctx, log); err != nil {
+		etcd.Close()
+		return nil, err
+	}
+	s.cluster.inProcess = etcd.NewClient
+	return etcd, nil
+}

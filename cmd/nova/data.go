@@ -1,0 +1,74 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"nova/internal/datadir"
+)
+
+// joinsServed marks the --data of a command that can work on a running nova serve. Its value says
+// whether the command also takes the directory of nova dev.
+const joinsServed = "joins nova serve"
+
+// addDataFlag gives --data to each operator's command below c.
+func addDataFlag(c *cobra.Command) {
+	for _, sub := range c.Commands() {
+		addDataFlag(sub)
+	}
+	f := c.Flags()
+	if f.Lookup("etcd-prefix") == nil || slices.Contains([]string{"star", "auditor", "init", "restore"}, c.Name()) {
+		return
+	}
+	also := []string{"dev"}
+	if f.Lookup("data") == nil {
+		also = nil
+		f.String("data", "", "directory of a running nova serve, instead of the flags for etcd, S3, buckets and dials")
+	} else {
+		f.Lookup("data").Usage = "directory of a running nova serve, or of a nova dev or nova demo that is not running"
+	}
+	f.Lookup("data").Annotations = map[string][]string{joinsServed: also}
+}
+
+// fromServedDirectory replaces a --data that names the directory of a nova serve by that server's
+// flags. Those on the command line take precedence.
+func fromServedDirectory(c *cobra.Command) error {
+	f := c.Flags()
+	data := f.Lookup("data")
+	if data == nil {
+		return nil
+	}
+	also, joins := data.Annotations[joinsServed]
+	dir := data.Value.String()
+	if !data.Changed {
+		dir = os.Getenv(variable("data"))
+	}
+	if !joins || dir == "" {
+		return nil
+	}
+	settings, err := datadir.ReadSettings(dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && (also != nil || !data.Changed):
+		return nil
+	case errors.Is(err, fs.ErrNotExist):
+		return usage(c, fmt.Errorf("--data %s is not the directory of a nova serve", dir))
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("%w: run the command as the user of nova serve", err)
+	case err != nil:
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		if flag := f.Lookup(name); flag != nil && !flag.Changed {
+			if err := f.Set(name, settings[name]); err != nil {
+				return fmt.Errorf("--%s of the nova serve in %s: %w", name, dir, err)
+			}
+		}
+	}
+	return f.Set("data", "")
+}

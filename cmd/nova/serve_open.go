@@ -1,0 +1,123 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/internal/datadir"
+	"nova/prod/daemon"
+	"nova/prod/s2"
+	"nova/prod/s3store"
+)
+
+// serveProbes tells supervisors that the process lives and is not ready, until stop is called. They
+// would otherwise kill it during a restore.
+func (s *server) serveProbes(log *slog.Logger) (stop func(), err error) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("ok\n")) })
+	const why = "not ready: the process is opening or restoring its cluster"
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { http.Error(w, why, http.StatusServiceUnavailable) })
+	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { // Clients may repeat even an append after this code.
+		status, body := s2.EncodeError(s2.Errorf(s2.CodeHotServer, why))
+		w.Header().Set("Content-Type", s2.JSON.ContentType())
+		w.WriteHeader(status)
+		_, _ = w.Write(body)
+	})
+	w := newWeb(slog.New(slog.DiscardHandler))
+	stop = sync.OnceFunc(func() { _ = w.Run() }) // It has no part that could fail.
+	secure, err := s.clients.certificate(log)
+	if err == nil {
+		_, err = w.serveWith(secure, defaultConnections, s.clients.listen, "clients", mux)
+	}
+	if err == nil && s.metrics.address != "" {
+		_, err = w.serve(s.metrics.address, "metrics", mux)
+	}
+	if err != nil {
+		stop()
+	}
+	return stop, err
+}
+
+// open makes, restores or just opens the cluster. It waits for a bucket that does not answer.
+func (s *server) open(ctx context.Context, c *cobra.Command, log *slog.Logger) (*cluster, error) {
+	dials, err := s.cluster.chosenDials()
+	if err != nil {
+		return nil, err
+	}
+	cfg, done, err := s.cluster.config(ctx, dials, log)
+	if err != nil {
+		return nil, err
+	}
+	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, 15*time.Second) {
+		if err = s.prepare(ctx, c, cfg); !isUnanswered(err) {
+			break
+		}
+		log.Warn("the bucket does not answer: waiting for it", "err", err)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+	}
+	if err != nil {
+		_ = done() // It reports its own cancellation.
+		return nil, s.withRemedy(err)
+	}
+	on, err := openConfig(ctx, cfg, done)
+	return on, s.withRemedy(err)
+}
+
+func isUnanswered(err error) bool {
+	fault, ok := errors.AsType[*s3store.Fault](err)
+	return ok && (fault.Status == 0 || fault.Status >= http.StatusInternalServerError || fault.Throttled())
+}
+
+// prepare does what nova init or nova restore would do, as far as that is needed.
+func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Config) error {
+	row, err := cfg.Meta.Rows(ctx, 0, keys.ClusterKey, keys.ClusterKey+"\x00", 1)
+	if err != nil {
+		return err
+	}
+	home, made := s.cluster.standard[0], len(row.Rows) > 0
+	o := daemon.InitOptions{Name: home}
+	if made {
+		// A mistyped --bucket must not join the cluster. Opening refuses it, and a damaged row too.
+		m, err := format.DecodeMembership(row.Rows[0].Val)
+		if o.Name = ""; err != nil || len(m.Stores) > 0 && !slices.Contains(m.Stores, core.Store(home)) {
+			return nil //nolint:nilerr // See above.
+		}
+	}
+	within, cancel := context.WithTimeout(ctx, initWithin)
+	defer cancel()
+	_, err = daemon.Init(within, cfg, o)
+	switch lost := !made && errors.Is(err, daemon.ErrOnlyInBucket) || errors.Is(err, daemon.ErrRestoring); {
+	case lost && s.restore:
+		restore := daemon.RestoreOptions{RefuseAlive: true}
+		restore.AcceptLoss = s.acceptLoss
+		return runRestore(ctx, c, cfg, restore, false)
+	case lost:
+		return fmt.Errorf("bucket %s holds a cluster, and %s does not have its etcd: if the directory was lost, and no other nova serve uses the bucket, start with --restore; otherwise check --data and --bucket", home, s.dir)
+	}
+	return err
+}
+
+// withRemedy replaces an error whose remedy is a command for a fleet.
+func (s *server) withRemedy(err error) error {
+	switch {
+	case errors.Is(err, daemon.ErrSetBack), errors.Is(err, daemon.ErrSuperseded):
+		return fmt.Errorf("%s is older than the bucket, or the cluster was restored elsewhere: to go on here, move it away and start with --restore", datadir.EtcdDir(s.dir))
+	case errors.Is(err, daemon.ErrAlive):
+		return fmt.Errorf("nothing was restored: another process serves bucket %s: stop it first, or check --bucket", s.cluster.standard[0])
+	}
+	return err
+}

@@ -1,0 +1,352 @@
+package soak
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"nova/internal/novabin"
+	"nova/prod/client"
+	"nova/prod/s2"
+	"nova/scenarios/internal/fleet"
+)
+
+// served is a nova serve on the bucket "served". The fleet's own cluster is another's.
+type served struct {
+	*disaster
+	dir    string
+	flags  []string
+	server *fleet.Process
+}
+
+func newServed(t *testing.T, flags ...string) *served {
+	needsSoak(t)
+	t.Parallel()
+	nova := novabin.Current(t)
+	short, err := os.MkdirTemp("", "serve") // The path of a socket is bounded.
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &served{dir: filepath.Join(short, "data"), flags: flags}
+	t.Cleanup(func() { s.must(os.RemoveAll(short)) })
+	s.disaster = &disaster{Fleet: fleet.Start(t, nova, fleet.Config{Buckets: []string{"served", "empty"}}), t: t, nova: nova}
+	s.server = s.with()
+	return s
+}
+
+func needsSoak(t *testing.T) {
+	if !*soak {
+		t.Skip("takes longer than make test can spare: run make soak, or pass -soak")
+	}
+}
+
+// with prepares a server with further flags.
+func (s *served) with(flags ...string) *fleet.Process {
+	return s.Server(fmt.Sprint("serve-", rand.Uint32()), slices.Concat([]string{"--data", s.dir, "--bucket", "served"}, s.flags, flags)...)
+}
+
+// refused requires that a server ends with a message.
+func (s *served) refused(says string, flags ...string) {
+	s.t.Helper()
+	if err := s.with(flags...).Start(s.nova); err == nil || !strings.Contains(err.Error(), says) {
+		s.t.Fatalf("nova serve %s: %v; want %q", flags, err, says)
+	}
+}
+
+func (s *served) operate(says string, args ...string) {
+	s.t.Helper()
+	s.run(true, says, append(args, "--data", s.dir)...)
+}
+
+// load appends for a moment.
+func (s *served) load() *fleet.Load {
+	load := s.NewLoad(s.Client(time.Minute, s.server), 4)
+	defer load.Offer(100)()
+	await(s.t, "appends are acknowledged", func() bool { return load.Stats().Acked >= 20 })
+	return load
+}
+
+// objects returns when each object of a bucket was written.
+func (s *served) objects(bucket string) map[string]time.Time {
+	all := map[string]time.Time{}
+	s.must(fs.WalkDir(os.DirFS(filepath.Join(s.BucketsDir(), bucket)), ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		info, err := entry.Info()
+		if err == nil {
+			all[path] = info.ModTime()
+		}
+		return err
+	}))
+	return all
+}
+
+// The first start makes a cluster with production's settings. Later ones refuse what is not theirs.
+func TestServeStarts(t *testing.T) {
+	s := newServed(t)
+	s.refused("runs its own etcd", "--etcd", "localhost:2379")
+	s.refused("give a shorter --data", "--data", filepath.Join(s.dir, strings.Repeat("x", 100)))
+	s.refused("there is no bucket mistyped", "--bucket", "mistyped")
+
+	bringBack := s.CutOff("served")
+	s.must(s.server.Launch(s.nova))
+	await(t, "the server waits for its bucket", func() bool {
+		log, err := os.ReadFile(s.server.LogFile())
+		return err == nil && strings.Contains(string(log), "the bucket does not answer")
+	})
+	if alive, ready := s.server.Probe("/healthz"), s.server.Probe("/readyz"); alive != http.StatusOK || ready != http.StatusServiceUnavailable {
+		t.Errorf("without its bucket the probes answer %d and %d", alive, ready)
+	}
+	bringBack()
+	await(t, "the server is ready", func() bool { return s.server.Probe("/readyz") == http.StatusOK })
+	load := s.load()
+
+	s.refused("the data directory is in use")
+	s.refused("start with --restore", "--data", s.dir+"2")
+	s.run(false, "is the directory of a nova serve", "dev", "--data", s.dir)
+	s.must(os.MkdirAll(filepath.Join(s.dir+"3", "s3"), 0o700))
+	s.refused("is the directory of a nova dev", "--data", s.dir+"3")
+	s.operate("HEALTHY", "status")
+	s.operate("every law holds", "verify")
+	s.operate("load/0", "why", "nova-default/load/0")
+	s.operate("", "deletions")
+	s.operate("", "backup", "now")
+	s.operate("format 3", "upgrade")
+	s.checkPorts()
+
+	s.server.Stop()
+	s.refused("bucket empty is none of", "--bucket", "empty")
+	s.refused("bucket nova-standard is none of", "--bucket", "nova-standard")
+	if left := s.objects("empty"); len(left) > 0 {
+		t.Errorf("a refused bucket has %v", left)
+	}
+	s.must(s.server.Start(s.nova))
+	s.must(load.ReadBack(4))
+}
+
+// checkPorts requires that the server listens for clients and metrics only, and closes etcd's socket
+// to other users.
+func (s *served) checkPorts() {
+	if info, err := os.Stat(filepath.Join(s.dir, "run")); err != nil || info.Mode().Perm() != 0o700 {
+		s.t.Errorf("the folder of etcd's socket: %v, %v", info, err)
+	}
+	if runtime.GOOS != "linux" {
+		return
+	}
+	proc, ports, tables := fmt.Sprint("/proc/", s.server.PID()), 0, ""
+	for _, table := range []string{"tcp", "tcp6"} {
+		text, _ := os.ReadFile(filepath.Join(proc, "net", table)) // There may be no IPv6.
+		tables += string(text)
+	}
+	open, err := filepath.Glob(filepath.Join(proc, "fd", "*"))
+	s.must(err)
+	for _, fd := range open {
+		target, _ := os.Readlink(fd) // It may have been closed.
+		for line := range strings.Lines(tables) {
+			const state, inode, listening = 3, 9, "0A"
+			if f := strings.Fields(line); f[state] == listening && target == "socket:["+f[inode]+"]" {
+				ports++
+			}
+		}
+	}
+	if ports != 2 {
+		s.t.Errorf("the server listens at %d TCP ports, want 2", ports)
+	}
+}
+
+func TestServeAppliesItsInitFile(t *testing.T) {
+	s := newServed(t)
+	example, err := filepath.Abs("../../deploy/init.json")
+	s.must(err)
+	wrong := filepath.Join(t.TempDir(), "wrong.json")
+	s.must(os.WriteFile(wrong, []byte(`{"basins": [{"name": "first-basin"},`+"\n"+`{"name": "second-basin", "confg": {}}]}`), 0o600))
+	s.refused(`line 2, at /basins/1/confg`, "--init-file", wrong)
+	if _, err := os.Stat(s.dir); !os.IsNotExist(err) || len(s.objects("served")) > 0 {
+		t.Fatalf("an invalid file has changed something: %v", err)
+	}
+	s.server = s.with("--init-file", example)
+	events := s.Client(fleet.NoRetries, s.server).Stream("my-application", "events")
+	for want := range uint64(2) {
+		s.must(s.server.Start(s.nova))
+		config, err := events.Config(t.Context())
+		s.must(err)
+		ack, err := events.Append(t.Context(), client.Batch{Records: []client.Record{client.Text("x")}})
+		s.must(err)
+		if ack.Start.SeqNum != want || config.RetentionPolicy.AgeSecs != 30*24*3600 {
+			t.Errorf("start %d: the record has number %d, and the stream keeps records for %d s", want, ack.Start.SeqNum, config.RetentionPolicy.AgeSecs)
+		}
+		s.server.Stop()
+	}
+}
+
+func TestServeSurvivesKills(t *testing.T) {
+	s := newServed(t)
+	s.must(s.server.Start(s.nova))
+	c := s.Client(time.Minute, s.server)
+	load := s.NewLoad(c, 50)
+	stop, slowest := load.Offer(200), time.Duration(0)
+	for range 20 {
+		time.Sleep(rand.N(2 * time.Second))
+		s.server.Kill()
+		began := time.Now()
+		s.must(s.server.Start(s.nova))
+		_, err := c.Stream(client.DefaultBasin, "load/0").Tail(t.Context())
+		s.must(err)
+		acked := load.Stats().Acked
+		await(t, "appends resume", func() bool { return load.Stats().Acked > acked })
+		slowest = max(slowest, time.Since(began))
+	}
+	stop()
+	if t.Logf("%s; appends resumed within %v", load.Stats(), slowest); slowest > 10*time.Second {
+		t.Error("that is more than 10 s")
+	}
+	s.must(load.ReadBack(50))
+	s.operate("every law holds", "verify")
+}
+
+func TestServeRestoresALostDirectory(t *testing.T) {
+	s := newServed(t, localDials)
+	s.must(s.server.Start(s.nova))
+	old := s.dir + ".old"
+	s.server.Stop()
+	s.must(exec.Command("cp", "-a", s.dir, old).Run())
+	s.must(s.server.Start(s.nova))
+	load, c, ctx := s.load(), s.Client(time.Minute, s.server), t.Context()
+	_, err := c.IssueToken(ctx, s2.TokenInfo{ID: "tenant", Scope: s2.Scope{Ops: []s2.Op{s2.OpRead}}})
+	s.must(err)
+	s.must(c.Stream(client.DefaultBasin, "aging").Create(ctx, s2.StreamConfig{RetentionPolicy: &s2.RetentionPolicy{AgeSecs: 3600}}))
+	s.refused("another process serves bucket served", "--data", s.dir+"2", "--restore")
+	s.must(load.ReadBack(4))
+
+	s.server.Kill()
+	s.refused("is older than the bucket", "--data", old, "--restore")
+	s.must(os.RemoveAll(s.dir))
+	before := s.objects("served")
+	s.refused("start with --restore")
+	if after := s.objects("served"); !maps.Equal(before, after) {
+		t.Fatalf("a plain start has changed the bucket from %v to %v", before, after)
+	}
+
+	first := s.with("--restore")
+	s.must(first.Launch(s.nova))
+	await(t, "the restore waits for old requests", func() bool {
+		log, err := os.ReadFile(first.LogFile())
+		return err == nil && strings.Contains(string(log), " left")
+	})
+	if alive, ready := first.Probe("/healthz"), first.Probe("/readyz"); alive != http.StatusOK || ready != http.StatusServiceUnavailable {
+		t.Errorf("during a restore the probes answer %d and %d", alive, ready)
+	}
+	first.Kill()
+	s.refused("start with --restore")
+	for range 2 { // The second start has the cluster, and ignores the flag.
+		s.must(first.Start(s.nova))
+		first.Stop()
+	}
+	s.must(s.server.Start(s.nova))
+	s.must(load.ReadBack(4))
+	config, err := c.Stream(client.DefaultBasin, "aging").Config(ctx)
+	s.must(err)
+	s.must(c.RevokeToken(ctx, "tenant"))
+	if config.RetentionPolicy.AgeSecs != 3600 {
+		t.Errorf("the stream's policy is %+v", config.RetentionPolicy)
+	}
+	s.operate("every law holds", "verify")
+}
+
+func TestServeGrowsIntoAFleet(t *testing.T) {
+	s := newServed(t, localDials)
+	s.must(s.server.Start(s.nova))
+	load := s.load()
+	s.server.Stop()
+	grown := []string{localDials, "--etcd-prefix=grown/", "--standard-bucket=served", "--express-bucket=served"}
+	s.run(true, "lost      nothing", append([]string{"restore"}, grown...)...)
+	s.Star(s.nova, "star-a", append(grown, "--listen", strings.TrimPrefix(s.server.URL, "http://"))...)
+	s.Star(s.nova, "star-b", grown...)
+	s.Auditor(s.nova, "auditor", grown...)
+	acked, stop := load.Stats().Acked, load.Offer(100)
+	await(t, "the fleet takes appends", func() bool { return load.Stats().Acked > acked+20 })
+	stop()
+	s.must(load.ReadBack(4))
+	s.run(true, "every law holds", append([]string{"verify"}, grown...)...)
+	s.refused("restored elsewhere")
+}
+
+// fill writes history into the server's etcd until that fails.
+func (s *served) fill() error {
+	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{"unix://" + filepath.Join(s.dir, "run", "etcd")}, Logger: zap.NewNop()})
+	s.must(err)
+	defer func() { _ = etcd.Close() }() // It reports its own cancellation.
+	for err == nil {
+		within, cancel := context.WithTimeout(s.t.Context(), 20*time.Second)
+		_, err = etcd.Put(within, "filler", strings.Repeat("x", 1<<20))
+		cancel()
+	}
+	return err
+}
+
+func TestServeRecoversFromTheSpaceAlarm(t *testing.T) {
+	s := newServed(t, "--etcd-quota-mib=16")
+	s.must(s.server.Start(s.nova))
+	load := s.load()
+	if err := s.fill(); !strings.Contains(err.Error(), "database space exceeded") {
+		t.Fatal(err)
+	}
+	s.run(false, "", "status", "--data", s.dir)
+	s.server.Kill()
+	s.must(s.server.Start(s.nova))
+	acked, stop := load.Stats().Acked, load.Offer(100)
+	await(t, "appends are taken again", func() bool { return load.Stats().Acked > acked+20 })
+	stop()
+	s.must(load.ReadBack(4))
+	s.operate("HEALTHY", "status")
+}
+
+func TestServeOnAFullDisk(t *testing.T) {
+	s := newServed(t)
+	s.must(os.Mkdir(s.dir, 0o700))
+	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=160m", "tmpfs", s.dir).CombinedOutput(); err != nil {
+		t.Skipf("a small file system can only be mounted by root on Linux: %v: %s", err, out)
+	}
+	t.Cleanup(func() { s.server.Kill(); s.must(exec.Command("umount", "--lazy", s.dir).Run()) })
+	s.must(s.server.Start(s.nova))
+	load := s.load()
+	stop := load.Offer(100)
+	t.Log(s.fill())
+	if log := s.server.AwaitFailure(); !strings.Contains(log, "no space left on device") {
+		t.Errorf("the log does not name the cause:\n%s", log)
+	}
+	s.must(exec.Command("mount", "-o", "remount,size=1g", s.dir).Run())
+	s.must(s.server.Start(s.nova))
+	stop()
+	s.must(load.ReadBack(4))
+	s.operate("every law holds", "verify")
+}
+
+func TestServeStaysWithinItsMemory(t *testing.T) {
+	s := newServed(t)
+	s.must(s.server.Start(s.nova))
+	load := s.NewLoad(s.Client(fleet.NoRetries, s.server), *streams)
+	stop := load.Offer(*rate)
+	time.Sleep(*duration)
+	stop()
+	stats, peak := load.Stats(), s.server.PeakMiB()
+	if t.Logf("%s; at most %d MiB; requests: %s", stats, peak, s.server.Requests()); len(stats.Failed) > 0 || peak > 1024 {
+		t.Error("appends have failed, or the process has needed more than its default memory")
+	}
+	s.must(load.ReadBack(*streams))
+}
