@@ -7,10 +7,12 @@ COPY . .
 ARG TARGETARCH
 ARG VERSION=devel
 RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -tags server -ldflags "-s -w -X nova/prod/daemon.version=$VERSION" -o /out/bin/nova ./cmd/nova
-RUN mkdir -m 1777 /out/tmp && cp --parents /etc/ssl/certs/ca-certificates.crt LICENSE /out
+RUN mkdir -m 1777 /out/tmp && mkdir /data && cp --parents /etc/ssl/certs/ca-certificates.crt LICENSE /out
 
 FROM scratch
 COPY --from=build /out /
+# A new volume for nova serve takes its owner from this folder.
+COPY --from=build --chown=65532:65532 /data /var/lib/nova
 ENV PATH=/bin
 USER 65532:65532
 EXPOSE 7070 7080

@@ -1,7 +1,7 @@
 # Set the image and the settings, then: kubectl apply -k deploy/kubernetes (see docs/kubernetes.md).
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: [init.yaml, star.yaml, auditor.yaml, scrub.yaml]
+resources: [init.yaml, star.yaml, auditor.yaml, scrub.yaml, restore.yaml]
 images:
   - {name: nova, newName: registry.example.com/nova, newTag: devel}
 configMapGenerator:
@@ -11,4 +11,5 @@ configMapGenerator:
       - NOVA_S3_REGION=us-east-1
       - NOVA_STANDARD_BUCKET=nova-standard
       - NOVA_EXPRESS_BUCKET=nova-express
+      - NOVA_SLOT_PUTS_PER_SECOND=20
       - NOVA_LOG_FORMAT=json

@@ -20,14 +20,14 @@ spec:
           containers:
             - name: scrub
               image: nova
-              args: [verify, --report, --rate-mib=32, --resume=/state/position, --progress=10m]
+              args: [verify, --report, --rate-mib=32, --resume=/var/lib/nova-scrub/position, --progress=10m]
               envFrom:
                 - configMapRef: {name: nova}
                 - secretRef: {name: nova-credentials, optional: true}
               securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
               resources: {requests: {cpu: 250m, memory: 512Mi}, limits: {memory: 512Mi}}
               volumeMounts:
-                - {name: state, mountPath: /state}
+                - {name: state, mountPath: /var/lib/nova-scrub}
           volumes:
             - {name: state, persistentVolumeClaim: {claimName: nova-scrub}}
 ---

@@ -1,0 +1,49 @@
+# nova serve, instead of a fleet. Set the image and the bucket, then: kubectl apply -f (see docs/serve.md).
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: nova-serve}
+spec:
+  replicas: 1 # A second one would have an empty volume, and refuse to start.
+  serviceName: nova-serve
+  selector: {matchLabels: {app: nova-serve}}
+  template:
+    metadata: {labels: {app: nova-serve}}
+    spec:
+      enableServiceLinks: false # Their variables would begin with NOVA_, like settings.
+      securityContext: {runAsNonRoot: true, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
+      terminationGracePeriodSeconds: 30
+      containers:
+        - name: serve
+          image: registry.example.com/nova:devel
+          args: [serve, --data=/var/lib/nova, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens]
+          env:
+            - {name: NOVA_BUCKET, value: my-streams}
+            - {name: NOVA_LOG_FORMAT, value: json}
+          envFrom:
+            - secretRef: {name: nova-credentials, optional: true}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          ports:
+            - {name: clients, containerPort: 7070}
+            - {name: metrics, containerPort: 7080}
+          startupProbe: {httpGet: {path: /healthz, port: metrics}, periodSeconds: 2, failureThreshold: 45}
+          livenessProbe: {httpGet: {path: /healthz, port: metrics}, timeoutSeconds: 5}
+          readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 2, timeoutSeconds: 5}
+          resources: {requests: {cpu: 500m, memory: 1Gi}, limits: {memory: 2Gi}}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/nova}
+            - {name: tokens, mountPath: /etc/nova, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: tokens, secret: {secretName: nova-tokens}}
+        - {name: tmp, emptyDir: {}}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 8Gi}}}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: nova-serve}
+spec:
+  selector: {app: nova-serve}
+  ports:
+    - {name: clients, port: 7070, targetPort: clients}
