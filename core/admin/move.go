@@ -19,6 +19,7 @@ type move struct {
 	window format.FooterWindow
 	footer format.Footer
 	unread []format.Chunk // of the copy, without those that have no bytes; immutable
+	seen   uint64         // the refs of the records below it have been read
 }
 
 type moveStep uint8
@@ -76,8 +77,7 @@ func (m *move) run(t core.Turn, e *core.Env, from core.Obj, keep bool, report *R
 		case moveCheckChunks:
 			r, v = m.calls.One(t, func() core.Op { return m.fetchNext(home) })
 		case moveReadRef:
-			first, end := keys.RefRange(name.Stream, name.First)
-			r, v = m.calls.One(t, func() core.Op { return core.Scan(first, end, 1) })
+			r, v = m.calls.One(t, func() core.Op { return m.scanRefs(&name, e.Dials.ScanPage) })
 		case moveReadRestores:
 			first, end := keys.RestoredRange()
 			r, v = m.calls.One(t, func() core.Op { return core.Scan(first, end, 1) })
@@ -142,18 +142,47 @@ func (m *move) next(r *core.Reply, name *keys.Settled, generation uint32) moveSt
 			return moveCheckChunks
 		}
 		return moveReadRef
-	case m.step == moveReadRef && hasLoss(r.Rows, name), m.step == moveReadRestores && len(r.Rows) > 0 && name.Inc.Generation < generation:
+	case m.step == moveReadRef:
+		return m.takeRefs(r, name)
+	case m.step == moveReadRestores && len(r.Rows) > 0 && name.Inc.Generation < generation:
 		return moveDeleteSource // It may be the only copy of records that no ref leads to: no reap-check may have it.
 	}
 	return m.step + 1
 }
 
-// hasLoss reports whether the ref of an object's first record says that this record is lost.
-func hasLoss(refs []core.Row, name *keys.Settled) bool {
-	return slices.ContainsFunc(refs, func(row core.Row) bool {
-		ref, _ := format.DecodeRef(row.Val) // The reap-check leaves an object alone whose ref is damaged.
-		return slices.ContainsFunc(ref.Entries, func(x format.Entry) bool { return x.Lost && x.First <= name.First && name.First < x.End() })
-	})
+// scanRefs reads the next refs of the object's records. One ref covers all of an object that it names.
+func (m *move) scanRefs(name *keys.Settled, page int) core.Op {
+	if m.seen == 0 {
+		page = 1
+	}
+	from, end := keys.RefRange(name.Stream, max(m.seen, name.First))
+	return core.Scan(from, end, page)
+}
+
+// takeRefs is the step after a page of refs. An object gets no reap-check if all of it lives, since
+// whoever changes that arms one; nor if any of its records is marked as lost, since it is their only copy.
+func (m *move) takeRefs(page *core.Reply, name *keys.Settled) moveStep {
+	if m.footer.Len() == 0 {
+		return moveReadRestores
+	}
+	first, last := m.footer.Chunk(0), m.footer.Chunk(m.footer.Len()-1)
+	isLoss := func(x format.Entry) bool { return x.Lost && x.First < last.End() && first.First < x.End() }
+	for _, row := range page.Rows {
+		ref, err := plan.DecodeRefRow(row)
+		if err != nil { // The reap-check leaves an object alone whose ref is damaged.
+			return moveReadRestores
+		}
+		if plan.ChunkLives(&ref.Ref, name, &first) || slices.ContainsFunc(ref.Entries, isLoss) {
+			return moveDeleteSource
+		}
+		if m.seen = ref.End; m.seen >= last.End() {
+			return moveReadRestores
+		}
+	}
+	if page.More {
+		return moveReadRef
+	}
+	return moveReadRestores
 }
 
 func (m *move) tail() string {

@@ -33,6 +33,12 @@ func newMisplaced(t *testing.T) *misplaced {
 	return m
 }
 
+// nameFrom puts a ref that names the object, in which the records below liveFrom are dead.
+func (m *misplaced) nameFrom(liveFrom uint64) {
+	entry := format.Entry{Epoch: 1, Count: 3, LiveFrom: liveFrom, Generation: m.name.Inc.Generation, CreatedRev: m.name.Inc.CreatedRev}
+	m.PutRow(keys.Ref(1, 2), format.Ref{Kind: format.CatalogRow, End: 3, Entries: []format.Entry{entry}}.Encode())
+}
+
 // repair runs a repair until it ends or dies.
 func (m *misplaced) repair() RepairReport {
 	var r Repair
@@ -97,6 +103,13 @@ func TestRepairArmsNoReapCheckForWhatMayBeNeeded(t *testing.T) {
 		"an accepted loss": {func(m *misplaced) {
 			m.PutRow(keys.Ref(1, 1), format.Ref{Kind: format.CatalogRow, End: 2, Entries: []format.Entry{{Epoch: 1, Count: 2, Lost: true}}}.Encode())
 		}, true},
+		"a loss of its last record, some refs on": {func(m *misplaced) {
+			for seq := range uint64(3) {
+				m.PutRow(keys.Ref(1, seq), format.Ref{Kind: format.CatalogRow, First: seq, End: seq + 1,
+					Entries: []format.Entry{{Epoch: 1, First: seq, LiveFrom: seq, Count: 1, Revision: 1, Lost: seq == 2}}}.Encode())
+			}
+		}, true},
+		"a ref that names it": {func(m *misplaced) { m.nameFrom(0) }, true},
 		"a restore": {func(m *misplaced) {
 			m.Generation++
 			m.PutRow(keys.Restored(m.Generation), format.Restored{Lossy: true}.Encode())
@@ -107,5 +120,14 @@ func TestRepairArmsNoReapCheckForWhatMayBeNeeded(t *testing.T) {
 		if r := m.repair(); r.Left > 0 || m.HasObject(m.home) != c.moved || m.HasObject(m.from) == c.moved || len(m.Keys("due/reap/")) > 0 {
 			t.Errorf("%s: %+v; %v stand, with the markers %q", name, r, m.Objects(""), m.Keys("due/"))
 		}
+	}
+}
+
+// The reap-check that the trim armed has found nothing in the home.
+func TestRepairArmsAReapCheckForAPartlyDeadObject(t *testing.T) {
+	m := newMisplaced(t)
+	m.nameFrom(2)
+	if r := m.repair(); r.Moved != 1 || len(m.Keys("due/reap/")) != 1 {
+		t.Errorf("%+v, with the markers %q", r, m.Keys("due/"))
 	}
 }

@@ -17,6 +17,8 @@ type Suspect struct {
 	// Known means that a row of damage/records has Record in its key. Only the records that the row
 	// names are checked, unless their loss is accepted.
 	Known bool
+	// Object, if set, is the only object of interest. If the ref names another, nothing is checked.
+	Object string
 	// ReadOnly means that the finding is not recorded.
 	ReadOnly bool
 }
@@ -82,6 +84,9 @@ func (c *RecordCheck) Step(t core.Turn, e *core.Env, s Suspect) core.Verdict {
 			}
 			if len(page.Rows) > 0 && !c.findPlace(e, page.Rows[0], s) {
 				return core.Broken
+			}
+			if s.Object != "" && c.Place.Replicas != nil && !c.names(s.Object) {
+				return core.Done
 			}
 			c.step = recordCheckReadRow
 		case recordCheckReadRow:

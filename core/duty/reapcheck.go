@@ -78,7 +78,7 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			d.step = next
 		case reapCheckDamage: // A ref that names the object watches it, and whoever drops the ref arms another marker.
-			v := d.damage.Step(t, e, Suspect{Stream: name.Stream, Record: name.First})
+			v := d.damage.Step(t, e, Suspect{Stream: name.Stream, Record: name.First, Object: due.Object})
 			switch d.why = d.damage.why; {
 			case v != core.Done:
 				return v

@@ -6,6 +6,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/plain"
 )
@@ -345,5 +346,24 @@ func TestReapResolvesItsClass(t *testing.T) {
 	}
 	if !l.HasObject(std) {
 		t.Error("the object of the other class went")
+	}
+}
+
+// A GC rewrite leaves two markers for the old object, and the second finds it deleted.
+func TestReapOfADeletedObjectReadsNoOther(t *testing.T) {
+	l, e, _ := worldWithReapCheck(t, true)
+	l.Dials.DamageEvery = 1000
+	l.DeleteRow(l.Keys("due/reap/")[0])
+	e.CreatedRev++
+	l.armReap(&e, l.Now)
+	l.Deny = func(_ *machinetest.Process, op *core.Op) (core.Outcome, bool) {
+		if !op.IsMeta() && op.Key != "" && op.Key != objectKey(1, &e) {
+			t.Errorf("the reap-check asks for %s", op)
+		}
+		return 0, false
+	}
+	drainReap(l)
+	if left := l.Keys("due/reap/"); len(left) > 0 {
+		t.Errorf("%q stay", left)
 	}
 }

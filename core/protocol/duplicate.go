@@ -12,7 +12,7 @@ import (
 
 // Duplicate judges a settled object from before a restore that no ref names. The restored refs name
 // its sources again, and one of those may be lost. So the object may go only if each of its live
-// chunks is in another settled object that a ref names.
+// chunks is intact in another settled object that a ref names.
 //
 // Done: the object may go. Again: its records are not rewritten yet, or nothing definite came back.
 // Broken: it may be the only copy, and Why says of what. A trim between two reads looks the same, so
@@ -21,6 +21,7 @@ type Duplicate struct {
 	step   duplicateStep
 	call   core.Call
 	read   ReadSlot
+	sums   Checksums
 	chunks []format.Chunk // that are not found elsewhere yet; immutable
 	entry  format.Entry   // that covers the first of them
 
@@ -35,6 +36,7 @@ const (
 	duplicateFindEntry
 	duplicateReadOther
 	duplicateReadWatermark
+	duplicateCheckOther
 )
 
 // Step judges the object, whose key says what is in name.
@@ -80,16 +82,25 @@ func (d *Duplicate) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.S
 			}
 			d.step = duplicateReadOther
 		case duplicateReadOther: // If it is gone or damaged, it may be replaced or put back.
-			other := plan.ObjectOf(name.Bucket, name.Stream, &d.entry).Key()
-			if v := d.readFooter(t, e, core.Obj{Store: e.Stores.Home(d.entry.Class), Key: other}); v != core.Done {
+			other := d.other(e, name)
+			if v := d.readFooter(t, e, other); v != core.Done {
 				return min(v, core.Again)
 			}
-			if d.read.Gone || other == object.Key {
+			if d.read.Gone || other.Key == object.Key {
+				return core.Again
+			}
+			d.step = duplicateCheckOther
+		case duplicateCheckOther:
+			among := format.Records{First: d.chunks[0].First, End: d.chunks[len(d.chunks)-1].End()}
+			if v := d.sums.Step(t, d.other(e, name), d.read.Footer, among, false); v != core.Done {
+				return v
+			}
+			if d.sums.Absent {
 				return core.Again
 			}
 			has, first := map[format.Chunk]bool{}, d.chunks[0]
 			for _, c := range d.read.Footer.Chunks() {
-				has[withoutPlace(c)] = true
+				has[withoutPlace(c)] = !slices.ContainsFunc(d.sums.Bad, func(r format.Records) bool { return r.First < c.End() && c.First < r.End })
 			}
 			if d.drop(func(c format.Chunk) bool { return has[withoutPlace(c)] }); !has[withoutPlace(first)] {
 				return d.onlyCopy(&first)
@@ -97,6 +108,11 @@ func (d *Duplicate) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.S
 			d.step = duplicateFindEntry
 		}
 	}
+}
+
+// other is the object that the refs name for the first chunk.
+func (d *Duplicate) other(e *core.Env, name *keys.Settled) core.Obj {
+	return core.Obj{Store: e.Stores.Home(d.entry.Class), Key: plan.ObjectOf(name.Bucket, name.Stream, &d.entry).Key()}
 }
 
 func withoutPlace(c format.Chunk) format.Chunk {
@@ -110,7 +126,7 @@ func (d *Duplicate) readFooter(t core.Turn, e *core.Env, object core.Obj) core.V
 }
 
 func (d *Duplicate) drop(safe func(format.Chunk) bool) {
-	d.chunks, d.read = slices.DeleteFunc(slices.Clone(d.chunks), safe), ReadSlot{}
+	d.chunks, d.read, d.sums = slices.DeleteFunc(slices.Clone(d.chunks), safe), ReadSlot{}, Checksums{}
 }
 
 // takeEntry takes the catalog entry that covers the first chunk.
