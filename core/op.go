@@ -167,9 +167,7 @@ func List(s Store, prefix, after string, limit int) Op {
 // ListChain is a List of one slot, for whoever wants only the next chain: a store whose listings
 // have no order may answer with any slot of that chain.
 func ListChain(s Store, prefix, after string) Op {
-	op := List(s, prefix, after, 1)
-	op.Off = 1
-	return op
+	return Op{Kind: KList, Store: s, Key: prefix, End: after, Num: 1, Off: 1}
 }
 
 // Delete removes an object; absence is success.
