@@ -106,26 +106,22 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 // runMachine drives the machine and hands its answers out until it ends.
 func (s *Star) runMachine(drive func() error) {
 	var answers sync.WaitGroup
-	answers.Go(func() { s.deliver(s.ctx) })
+	running, ended := context.WithCancel(s.ctx)
+	answers.Go(func() { s.deliver(running) })
 	err := s.acrossReconnections(drive)
 	if err == nil {
 		err = errStarGone
-		last, cancel := context.WithTimeout(context.Background(), lastAnswers)
-		s.deliver(last)
-		cancel()
 	}
+	ended()
+	answers.Wait() // The last answers arrive before those who wait for them hear of the end.
 	s.cancel(err)
-	answers.Wait()
 	s.batch.Wait()
 	s.polls.Wait()
 	s.err = err
 	close(s.done)
 }
 
-// lastAnswers is how long a star waits for the answers that its machine gave before it ended.
-const lastAnswers = 20 * time.Millisecond
-
-// deliver hands the machine's answers to those who wait for them, until ctx ends.
+// deliver hands the machine's answers to those who wait for them, until ctx has ended and none is left.
 func (s *Star) deliver(ctx context.Context) {
 	for {
 		v, err := s.queue.Answer(ctx)

@@ -57,12 +57,17 @@ func (q *Queue) TryPush(val string) bool {
 	}
 }
 
-// Answer returns the machine's next answer, and blocks until there is one, or ctx ends.
+// Answer returns the machine's next answer, and blocks until there is one, or ctx ends. An answer
+// that waits already is returned even then.
 func (q *Queue) Answer(ctx context.Context) (string, error) {
 	select {
 	case <-q.ready:
 	case <-ctx.Done():
-		return "", fmt.Errorf("await an answer from queue %s: %w", q.name, context.Cause(ctx))
+		select {
+		case <-q.ready:
+		default:
+			return "", fmt.Errorf("await an answer from queue %s: %w", q.name, context.Cause(ctx))
+		}
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
