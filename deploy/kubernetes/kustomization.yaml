@@ -11,5 +11,4 @@ configMapGenerator:
       - NOVA_S3_REGION=us-east-1
       - NOVA_STANDARD_BUCKET=nova-standard
       - NOVA_EXPRESS_BUCKET=nova-express
-      - NOVA_SLOT_PUTS_PER_SECOND=20
       - NOVA_LOG_FORMAT=json

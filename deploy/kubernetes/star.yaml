@@ -19,7 +19,7 @@ spec:
       containers:
         - name: star
           image: nova
-          args: [star, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens]
+          args: [star, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens, --slot-puts-per-second=20]
           envFrom:
             - configMapRef: {name: nova}
             - secretRef: {name: nova-credentials, optional: true}
