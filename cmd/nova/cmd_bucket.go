@@ -98,7 +98,8 @@ it a request any more, and nothing waits for it: garbage goes from the other buc
 and chains settle. Nothing is deleted from the bucket. Flags may go on naming it.
 
 It is refused if the bucket still answers, or has the only copy of any records. It
-then says which records those are, and changes nothing.
+then says which records those are, and changes nothing. Before you give --force,
+restart the stars without the bucket.
 
 If the bucket is the home of settled objects, stop all stars and auditors first. The
 first other --standard-bucket becomes the home. It gets every settled object that a
@@ -197,9 +198,10 @@ copy back against its checksums, and only then deletes the misplaced object. It 
 run beside stars and auditors, and again at any time. The exit code is 1 if an object
 could not be moved.
 
---accept-loss is for the time after nova restore has replaced a lost home, before any
-star or auditor is started. It rebuilds from slots what it can of the settled objects
-that no bucket has, and marks their other records as lost.`,
+--accept-loss is for the time after nova restore has replaced a lost home and that is
+retired, before any star or auditor is started. Every bucket in use must answer. It
+rebuilds from slots what it can of the settled objects that no bucket has, and marks
+their other records as lost.`,
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			return cl.withCluster(ctx, c, &logs, nil, func(on *cluster, _ *slog.Logger) error {
 				r, err := on.RepairBuckets(ctx, o)

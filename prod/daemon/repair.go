@@ -115,11 +115,21 @@ func (c *Cluster) checkStopped(ctx context.Context) error {
 	return err
 }
 
+// checkCanRebuild refuses while a process runs, or a bucket other than the one given up is silent: what
+// that has would be marked as lost.
+func (b *allBuckets) checkCanRebuild(ctx context.Context, gone core.Store) error {
+	if silent := without(b.silent, gone); len(silent) > 0 {
+		return fmt.Errorf("bucket %s does not answer, and may have records that would be given up: bring it back, or retire it first", silent[0])
+	}
+	return b.c.checkStopped(ctx)
+}
+
 // RepairOptions say how far a repair goes.
 type RepairOptions struct {
 	DryRun bool // change nothing
 	// AcceptLoss also replaces the settled objects that no bucket has: what slots still have is
-	// rebuilt, and the rest is marked as lost. No star or auditor may be running.
+	// rebuilt, and the rest is marked as lost. No star or auditor may be running, and every bucket in
+	// use must answer.
 	AcceptLoss bool
 }
 
@@ -146,7 +156,7 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 		}
 	}
 	if o.AcceptLoss && !o.DryRun {
-		if err := c.checkStopped(ctx); err != nil {
+		if err := b.checkCanRebuild(ctx, ""); err != nil {
 			return r, err
 		}
 	}
@@ -157,7 +167,7 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	case o.DryRun:
 		return r, b.salvage(b.answering).Settled(ctx, b.answering, &r.Loss)
 	}
-	if err := b.checkMoved(&r.RepairReport); err != nil {
+	if err := errors.Join(b.checkMoved(&r.RepairReport), c.checkStopped(ctx)); err != nil {
 		return r, err
 	}
 	if err := b.salvage(b.answering).Rebuild(ctx, true, &r.Loss); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"nova/core"
@@ -76,7 +77,10 @@ func (c *Cluster) retire(ctx context.Context, o *RetireOptions, r *Retirement) e
 		if err != nil {
 			return err
 		}
-		defer b.endAsCrash() // It holds no lease.
+		defer b.endAsCrash()                               // It holds no lease.
+		if err := b.checkNoWriter(ctx, o, r); err != nil { // The survey misses what a star writes after it.
+			return err
+		}
 		if err := b.survey(ctx, gone, r); err != nil || o.DryRun {
 			return err
 		}
@@ -100,7 +104,7 @@ func (c *Cluster) retire(ctx context.Context, o *RetireOptions, r *Retirement) e
 func (b *allBuckets) survey(ctx context.Context, gone core.Store, r *Retirement) error {
 	r.Answers, r.Silent = slices.Contains(b.answering, gone), without(b.silent, gone)
 	s := b.salvage(without(b.answering, gone))
-	if err := s.Slots(ctx, gone, &r.Loss); err != nil {
+	if err := s.Slots(ctx, gone, r.Answers, &r.Loss); err != nil {
 		return err
 	}
 	switch {
@@ -131,13 +135,52 @@ func (b *allBuckets) retire(ctx context.Context, o *RetireOptions, r *Retirement
 		if err := b.fillHome(ctx, o, r); err != nil {
 			return err
 		}
+		if err := b.c.checkStopped(ctx); err != nil { // It would write settled objects to the old home.
+			return fmt.Errorf("%w, and run this command again", err)
+		}
+	}
+	if err := b.checkNoWriter(ctx, o, r); err != nil {
+		return err
 	}
 	return b.markRetired(ctx, core.Store(o.Bucket), r)
 }
 
+// checkNoWriter refuses to force out a bucket that a living star has had in a chain since it registered.
+// Until that star learns of the retirement, it may roll to this bucket alone and acknowledge records.
+func (b *allBuckets) checkNoWriter(ctx context.Context, o *RetireOptions, r *Retirement) error {
+	gone := core.Store(o.Bucket)
+	if !o.Force || o.AcceptLoss || o.DryRun || r.NewHome != "" || !slices.Contains(b.answering, gone) { // The home has checkStopped.
+		return nil
+	}
+	registered, stores := map[string]int64{}, map[string][]core.Store{}
+	var rev int64
+	for _, rows := range []func() (from, end string){keys.StarsRange, keys.ChainsRange} {
+		from, end := rows()
+		var err error
+		if rev, err = b.c.Rows(ctx, rev, from, end, func(row core.Row) error {
+			if star, err := keys.ParseStar(row.Key); err == nil {
+				registered[star] = row.Rev
+			} else if star, _, part, _ := keys.ParseChain(row.Key); part == keys.PartConst && row.Rev > registered[star] {
+				constants, _ := format.DecodeChainConst(row.Val) // The survey refuses a damaged one.
+				stores[star] = append(stores[star], constants.Stores...)
+			}
+			return nil
+		}); err != nil {
+			return err
+		}
+	}
+	for _, star := range slices.Sorted(maps.Keys(registered)) {
+		if len(stores[star]) == 0 || slices.Contains(stores[star], gone) {
+			return fmt.Errorf("star %s may still write to it: restart the star without this bucket, stop it, or give --accept-loss", star)
+		}
+	}
+	return nil
+}
+
 // fillHome gives the new home every settled object that can be had.
 func (b *allBuckets) fillHome(ctx context.Context, o *RetireOptions, r *Retirement) error {
-	if err := b.c.checkStopped(ctx); err != nil {
+	gone := core.Store(o.Bucket)
+	if err := b.checkCanRebuild(ctx, gone); err != nil {
 		return fmt.Errorf("it is the home of settled objects, and %w", err)
 	}
 	if err := b.probeHome(ctx); err != nil {
@@ -145,16 +188,18 @@ func (b *allBuckets) fillHome(ctx context.Context, o *RetireOptions, r *Retireme
 	}
 	moved, err := b.moveHome(ctx, admin.RepairOrder{Stores: b.answering, Keep: true})
 	if err == nil {
-		err = b.checkMoved(&moved)
+		err = errors.Join(b.checkMoved(&moved), b.c.checkStopped(ctx)) // The copy may have taken hours.
 	}
 	if err != nil {
 		return err
 	}
-	gone := core.Store(o.Bucket)
 	s := b.salvage(without(b.answering, gone))
 	r.Loss = BucketLoss{} // A damaged slot shows only now.
-	if err := s.Slots(ctx, gone, &r.Loss); err != nil {
+	if err := s.Slots(ctx, gone, r.Answers, &r.Loss); err != nil {
 		return err
+	}
+	if r.Loss.Any() && !o.AcceptLoss {
+		return ErrOnlyCopies
 	}
 	return s.Rebuild(ctx, o.AcceptLoss, &r.Loss)
 }

@@ -161,7 +161,7 @@ func TestALostHomeKeepsWhatSlotsHave(t *testing.T) {
 	}
 }
 
-// restoreWithoutHome empties the metastore, restores it, and repairs the new home.
+// restoreWithoutHome empties the metastore, restores it, retires the old home, and repairs the new one.
 func (r *run) restoreWithoutHome(t *testing.T) {
 	r.s.locked(func() {
 		r.s.world.Meta, r.s.restores = world.Meta{}, true
@@ -171,6 +171,14 @@ func (r *run) restoreWithoutHome(t *testing.T) {
 	o := daemon.RestoreOptions{}
 	o.Lost, o.AcceptLoss = []core.Store{home}, true
 	if _, err := daemon.Restore(context.Background(), r.config(&process{name: "restore"}), o); err != nil {
+		t.Error(err)
+	}
+	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
+		if _, err := c.RepairBuckets(ctx, daemon.RepairOptions{AcceptLoss: true}); !says(err, "bucket std does not answer") {
+			t.Errorf("a repair beside a silent bucket: %v", err)
+		}
+	})
+	if _, err := daemon.RetireBucket(context.Background(), r.config(&process{name: "operator"}), daemon.RetireOptions{Bucket: home}); err != nil {
 		t.Error(err)
 	}
 	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {

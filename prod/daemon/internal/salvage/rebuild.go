@@ -26,7 +26,7 @@ type copyInSlot struct {
 type rebuild struct {
 	*Cluster
 	write   bool
-	accept  bool // a damaged chunk may be given up
+	accept  bool // live records may be given up
 	loss    *Loss
 	settled map[string]bool         // keys of the objects that are not lost
 	chunks  map[uint64][]copyInSlot // of the streams that have lost an object, ascending
@@ -40,7 +40,7 @@ func (c *Cluster) Settled(ctx context.Context, stores []core.Store, loss *Loss) 
 // Rebuild replaces each catalog entry whose object the home lacks. The records that are still in slots
 // get new objects, and the others are marked as lost. No auditor may be running: an object has no
 // intent between its write and its ref. If Rebuild is interrupted, the next one writes the same keys.
-// Settled cannot see that a chunk in a slot is damaged: giving that up needs acceptLoss.
+// Without acceptLoss it fails before it marks a live record as lost.
 func (c *Cluster) Rebuild(ctx context.Context, acceptLoss bool, loss *Loss) error {
 	return (&rebuild{Cluster: c, loss: loss, write: true, accept: acceptLoss}).run(ctx, []core.Store{c.Env.Stores.Home(core.Standard)})
 }
@@ -82,8 +82,8 @@ func (r *rebuild) isGone(s *stream, e *format.Entry) bool {
 	return !e.Lost && !r.settled[plan.ObjectOf(s.Bucket, s.id, e).Key()]
 }
 
-// footersAbreast is how many footers of slots are read at once.
-const footersAbreast = 32
+// abreast is how many slots are read at once.
+const abreast = 32
 
 // findChunks reads the footers of the absorbed slots. Other slots may hold records that were never
 // acknowledged under their numbers.
@@ -97,7 +97,7 @@ func (r *rebuild) findChunks(ctx context.Context) error {
 	var mu sync.Mutex
 	var failed error
 	var reads sync.WaitGroup
-	room := make(chan struct{}, footersAbreast)
+	room := make(chan struct{}, abreast)
 	for key, stores := range r.slots {
 		if _, epoch, slot, _ := keys.ParseSlot(key); slot >= checkpoints[epoch] { // read has parsed it.
 			continue
@@ -140,6 +140,7 @@ func (r *rebuild) readFooter(ctx context.Context, stores []core.Store, key strin
 // replaceRow replaces a catalog row by as many as its new entries need.
 func (r *rebuild) replaceRow(ctx context.Context, s *stream, ref *plan.RefRow) error {
 	var entries []format.Entry
+	lostBefore := r.loss.Records
 	for i := range ref.Entries {
 		parts := ref.Entries[i : i+1]
 		if r.isGone(s, &parts[0]) {
@@ -152,6 +153,9 @@ func (r *rebuild) replaceRow(ctx context.Context, s *stream, ref *plan.RefRow) e
 	}
 	if !r.write {
 		return nil
+	}
+	if r.loss.Records > lostBefore && !r.accept {
+		return fmt.Errorf("stream %s/%s has records that are neither in the new home nor in a slot: before you start a process, put their objects there and try again, or give --accept-loss", s.Bucket, s.Name)
 	}
 	writes := []core.Write{core.If(ref.Version)}
 	for part := range slices.Chunk(entries, r.Env.Dials.EntriesPerRow) {
@@ -253,7 +257,7 @@ func (r *rebuild) writeObject(ctx context.Context, s *stream, old *format.Entry,
 	object := core.Obj{Store: r.Env.Stores.Home(core.Standard), Key: plan.ObjectOf(s.Bucket, s.id, &e).Key()}
 	created := r.Driver.Do(ctx, core.Create(object, append(body, core.LiteralBody(tail)...), r.Env.Dials.NotAfter(r.Now())))
 	if created.Outcome == core.Damaged || created.Outcome == core.OutOfRange {
-		return e, errDamagedChunk
+		return e, r.blame(ctx, object, run)
 	}
 	switch stands := r.Driver.Do(ctx, core.ReadTail(object, int64(len(tail)))); {
 	case stands.Outcome != core.OK:
@@ -262,4 +266,14 @@ func (r *rebuild) writeObject(ctx context.Context, s *stream, old *format.Entry,
 		return e, fmt.Errorf("bucket %s has other records under %s, from an earlier try: delete that object, and try again", object.Store, object.Key)
 	}
 	return e, nil
+}
+
+// blame says why an object has arrived damaged, which it also does if its bytes change on their way.
+func (r *rebuild) blame(ctx context.Context, object core.Obj, run []copyInSlot) error {
+	for i := range run {
+		if intact, err := r.isIntact(ctx, run[i].slot, &run[i].Chunk); !intact {
+			return cmp.Or(err, errDamagedChunk)
+		}
+	}
+	return fmt.Errorf("write %s to bucket %s: it was damaged on its way: try again", object.Key, object.Store)
 }

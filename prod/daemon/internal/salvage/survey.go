@@ -3,15 +3,18 @@
 package salvage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"nova/core"
 	"nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/core/protocol"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
 )
@@ -113,7 +116,7 @@ func (c *Cluster) read(ctx context.Context) error {
 	}
 	for _, store := range c.Stores {
 		if err := c.list(ctx, store, keys.SlotsPrefix, func(item core.Item) {
-			if star, epoch, slot, err := keys.ParseSlot(item.Key); err == nil && item.Size != int64(len(format.EncodeFence(star, epoch, slot))) {
+			if isSlot(item.Key, item.Size) {
 				c.slots[item.Key] = append(c.slots[item.Key], store)
 			}
 		}); err != nil {
@@ -121,6 +124,12 @@ func (c *Cluster) read(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// isSlot reports whether an object is a slot, and no fence.
+func isSlot(key string, size int64) bool {
+	star, epoch, slot, err := keys.ParseSlot(key)
+	return err == nil && size != int64(len(format.EncodeFence(star, epoch, slot)))
 }
 
 // listPage is the most keys that S3 lists at once.
@@ -143,7 +152,8 @@ func (c *Cluster) list(ctx context.Context, store core.Store, prefix string, f f
 }
 
 // Slots adds to a loss the records whose slots are in one bucket alone. Stars may be running.
-func (c *Cluster) Slots(ctx context.Context, gone core.Store, loss *Loss) error {
+// With checkBytes, a copy in another bucket counts only if it has its checksum.
+func (c *Cluster) Slots(ctx context.Context, gone core.Store, checkBytes bool, loss *Loss) error {
 	if err := c.read(ctx); err != nil {
 		return err
 	}
@@ -156,26 +166,83 @@ func (c *Cluster) Slots(ctx context.Context, gone core.Store, loss *Loss) error 
 	if err != nil {
 		return err
 	}
-	return c.eachRef(ctx, format.SpanRow, func(s *stream, ref *plan.RefRow) error {
-		for _, span := range ref.Spans {
-			if slices.Contains(ref.Stores, gone) && !c.hasSlot(ctx, ref.Stores, keys.Slot(ref.Star, ref.Epoch, span.Slot)) {
-				loss.add(s, span.Chunk.First, span.Chunk.End())
+	var spans []span
+	err = c.eachRef(ctx, format.SpanRow, func(s *stream, ref *plan.RefRow) error {
+		for _, x := range ref.Spans {
+			if key := keys.Slot(ref.Star, ref.Epoch, x.Slot); slices.Contains(ref.Stores, gone) && x.Chunk.End() > s.watermark {
+				c.findSlot(ctx, ref.Stores, key)
+				spans = append(spans, span{s, copyInSlot{x.Chunk, key}})
 			}
 		}
-		return ctx.Err()
+		if len(spans) < abreast {
+			return ctx.Err()
+		}
+		defer func() { spans = nil }()
+		return c.addUncopied(ctx, spans, checkBytes, loss)
 	})
+	if err != nil {
+		return err
+	}
+	return c.addUncopied(ctx, spans, checkBytes, loss)
+}
+
+// span is live records in a slot.
+type span struct {
+	of *stream
+	copyInSlot
+}
+
+// addUncopied adds to a loss the spans that have no copy in the buckets that remain.
+func (c *Cluster) addUncopied(ctx context.Context, spans []span, checkBytes bool, loss *Loss) error {
+	for part := range slices.Chunk(spans, abreast) {
+		var copied [abreast]bool
+		var failed [abreast]error
+		var checks sync.WaitGroup
+		for i, x := range part {
+			if copied[i] = len(c.slots[x.slot]) > 0; checkBytes {
+				checks.Go(func() { copied[i], failed[i] = c.isIntact(ctx, x.slot, &x.Chunk) })
+			}
+		}
+		checks.Wait()
+		if err := cmp.Or(ctx.Err(), cmp.Or(failed[:]...)); err != nil {
+			return err
+		}
+		for i, x := range part {
+			if !copied[i] {
+				loss.add(x.of, x.First, x.End())
+			}
+		}
+	}
+	return nil
+}
+
+// isIntact reports whether a replica of a slot has the right bytes of a chunk. Without an error, false
+// is definite.
+func (c *Cluster) isIntact(ctx context.Context, slot string, chunk *format.Chunk) (intact bool, err error) {
+	for _, store := range c.slots[slot] {
+		switch o := c.Driver.Do(ctx, core.Check(core.Obj{Store: store, Key: slot}, chunk.Off, chunk.Len, chunk.CRC)).Outcome; {
+		case o == core.OK:
+			return true, nil
+		case !protocol.IsBad(o):
+			err = fmt.Errorf("check slot %s in bucket %s: %s: try again", slot, store, o)
+		}
+	}
+	return false, err
 }
 
 func (c *Cluster) remains(s core.Store) bool { return slices.Contains(c.Stores, s) }
 
-// hasSlot asks again for a slot that the listing lacks: it may be newer.
-func (c *Cluster) hasSlot(ctx context.Context, stores []core.Store, key string) bool {
+// findSlot asks again for a slot that the listing lacks: it may be newer.
+func (c *Cluster) findSlot(ctx context.Context, stores []core.Store, key string) {
 	if _, known := c.slots[key]; !known {
 		c.slots[key] = slices.DeleteFunc(slices.Clone(stores), func(s core.Store) bool {
-			return !c.remains(s) || c.Driver.Do(ctx, core.Stat(core.Obj{Store: s, Key: key})).Outcome != core.OK
+			if !c.remains(s) {
+				return true
+			}
+			r := c.Driver.Do(ctx, core.Stat(core.Obj{Store: s, Key: key}))
+			return r.Outcome != core.OK || !isSlot(key, r.Size)
 		})
 	}
-	return len(c.slots[key]) > 0
 }
 
 func (c *Cluster) eachChain(ctx context.Context, f func(star string, epoch uint64, stores []core.Store, head format.ChainHead)) error {

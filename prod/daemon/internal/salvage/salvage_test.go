@@ -1,0 +1,138 @@
+package salvage
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/exec"
+	"nova/sim/world"
+)
+
+// rig is a cluster that loses the bucket "old". Its stream has one record, in slot 0 of star s.
+type rig struct {
+	Cluster
+	exec.Database // only Rows is called
+	t             *testing.T
+	mu            sync.Mutex
+	world         *world.World
+	answers       map[core.Kind]core.Outcome // instead of the world's
+	hideSlots     bool                       // from listings, as if they were newer
+}
+
+var (
+	chunk   = format.Chunk{Stream: 1, Count: 1, Len: 3, CRC: format.CRC([]byte("one"))}
+	replica = core.Obj{Store: "new", Key: keys.Slot("s", 1, 0)}
+	stores  = []core.Store{"old", "new"}
+)
+
+// slot is the slot, with any bytes in place of its record.
+func slot(record string) string {
+	tail, _ := format.EncodeTail(format.SlotObject, chunk.Len, []format.Chunk{chunk})
+	return record + tail
+}
+
+func newRig(t *testing.T, ref *format.Ref, body string) *rig {
+	dials := core.SpecDials()
+	r := &rig{t: t, world: world.New(world.LimitsOf(&dials), world.Dialect{}, stores...)}
+	driver, err := exec.New(exec.Options{Dials: dials, Meta: struct{ exec.Metastore }{}, Stores: map[core.Store]exec.ObjectStore{}, Interceptor: r})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(driver.Close)
+	r.Cluster = Cluster{Meta: r, Driver: driver, Stores: stores[1:], Now: func() core.Ms { return 1 },
+		Env: &core.Env{Dials: dials, Stores: core.Stores{ByClass: [core.Classes][]core.Store{{"new"}, {"new"}}}}}
+	r.apply(core.Create(replica, core.LiteralBody(body), 2))
+	r.apply(core.Txn(
+		core.Put(keys.Stream(1), format.Stream{Bucket: "b", Name: "s"}.Encode()),
+		core.Put(keys.Ref(1, ref.End-1), ref.Encode()),
+		core.Put(keys.ChainHead("s", 1), format.ChainHead{State: format.ChainSettled, Checkpoint: 1, Cut: 1}.Encode())))
+	return r
+}
+
+func (r *rig) apply(op core.Op) core.Reply {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	reply := r.world.Apply(&op, world.When{Now: 1, Admitted: 1})
+	if r.world.Contract != nil {
+		r.t.Error(r.world.Contract)
+	}
+	return reply
+}
+
+func (r *rig) Rows(_ context.Context, _ int64, from, end string, _ int) (core.Reply, error) {
+	return r.apply(core.Scan(from, end, 2)), nil
+}
+
+func (r *rig) Perform(_ context.Context, op core.Op, _ func(core.Op) core.Reply) core.Reply {
+	if outcome, planned := r.answers[op.Kind]; planned {
+		return core.Reply{Outcome: outcome}
+	}
+	if r.hideSlots && op.Kind == core.KList {
+		return core.Reply{Outcome: core.OK}
+	}
+	return r.apply(op)
+}
+
+func (*rig) Passes(*core.Op, *core.Reply) bool                           { return true }
+func (*rig) Hold(_ context.Context, _ *core.Op, r core.Reply) core.Reply { return r }
+
+func TestOnlyAnIntactSlotIsACopy(t *testing.T) {
+	ref := format.Ref{Kind: format.SpanRow, End: 1, Star: "s", Epoch: 1, Stores: stores, Spans: []format.Span{{Chunk: chunk}}}
+	for name, c := range map[string]struct {
+		body       string
+		checkBytes bool
+		lost       uint64
+	}{
+		"a slot":         {slot("one"), false, 0},
+		"a checked slot": {slot("one"), true, 0},
+		"a fence":        {format.EncodeFence("s", 1, 0), false, 1},
+		"a damaged slot": {slot("onx"), true, 1},
+	} {
+		for _, hidden := range []bool{false, true} {
+			r := newRig(t, &ref, c.body)
+			r.hideSlots = hidden
+			var loss Loss
+			if err := r.Slots(t.Context(), "old", c.checkBytes, &loss); err != nil || loss.Records != c.lost {
+				t.Errorf("%s (not listed: %v): %+v, %v", name, hidden, loss, err)
+			}
+		}
+	}
+}
+
+func TestRebuildGivesUpOnlyWhatIsDefinitelyLostAndAccepted(t *testing.T) {
+	onItsWay := map[core.Kind]core.Outcome{core.KCreate: core.Damaged}
+	for name, c := range map[string]struct {
+		records uint64
+		body    string
+		answers map[core.Kind]core.Outcome
+		accept  bool
+		refusal string // "": the ref is replaced
+		lost    uint64
+	}{
+		"all in a slot":            {1, "one", nil, false, "", 0},
+		"a gap":                    {2, "one", nil, false, "give --accept-loss", 0},
+		"an accepted gap":          {2, "one", nil, true, "", 1},
+		"a damaged slot":           {1, "onx", nil, false, "give --accept-loss", 0},
+		"an accepted damaged slot": {1, "onx", nil, true, "", 1},
+		"damage on the way":        {1, "one", onItsWay, true, "on its way: try again", 0},
+		"no answer to the check":   {1, "onx", map[core.Kind]core.Outcome{core.KFetch: core.Unknown}, true, "try again", 0},
+	} {
+		ref := format.Ref{Kind: format.CatalogRow, End: c.records, Entries: []format.Entry{{Epoch: 1, Count: c.records, Generation: 1, CreatedRev: 1}}}
+		r := newRig(t, &ref, slot(c.body))
+		r.answers = c.answers
+		var loss Loss
+		err := r.Rebuild(t.Context(), c.accept, &loss)
+		if kept := r.apply(core.Get(keys.Ref(1, ref.End-1))).Val == ref.Encode(); kept != (c.refusal != "") {
+			t.Errorf("%s: the ref is kept: %v, after %v", name, kept, err)
+		}
+		if c.refusal == "" && (err != nil || loss.Records != c.lost) || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("%s: %+v, %v", name, loss, err)
+		}
+	}
+}
