@@ -39,8 +39,9 @@ func slot(record string) string {
 
 func newRig(t *testing.T, ref *format.Ref, body string) *rig {
 	dials := core.SpecDials()
-	r := &rig{t: t, world: world.New(world.LimitsOf(&dials), world.Dialect{}, stores...)}
-	driver, err := exec.New(exec.Options{Dials: dials, Meta: struct{ exec.Metastore }{}, Stores: map[core.Store]exec.ObjectStore{}, Interceptor: r})
+	r := &rig{t: t, world: world.New(world.LimitsOf(&dials), world.Dialect{}, "old", "new")}
+	driver, err := exec.New(exec.Options{Dials: dials, Meta: struct{ exec.Metastore }{}, // The rig answers in their place.
+		Stores: map[core.Store]exec.ObjectStore{"new": struct{ exec.ObjectStore }{}}, Interceptor: r})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,6 +93,7 @@ func TestOnlyAnIntactSlotIsACopy(t *testing.T) {
 		"a slot":         {slot("one"), false, 0},
 		"a checked slot": {slot("one"), true, 0},
 		"a fence":        {format.EncodeFence("s", 1, 0), false, 1},
+		"a fence's size": {strings.Repeat("x", len(format.EncodeFence("s", 1, 0))), false, 0},
 		"a damaged slot": {slot("onx"), true, 1},
 	} {
 		for _, hidden := range []bool{false, true} {

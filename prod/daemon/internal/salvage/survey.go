@@ -115,21 +115,33 @@ func (c *Cluster) read(ctx context.Context) error {
 		return err
 	}
 	for _, store := range c.Stores {
-		if err := c.list(ctx, store, keys.SlotsPrefix, func(item core.Item) {
-			if isSlot(item.Key, item.Size) {
+		var unread error
+		err := c.list(ctx, store, keys.SlotsPrefix, func(item core.Item) {
+			slot, err := c.isSlot(ctx, core.Obj{Store: store, Key: item.Key}, item.Size)
+			if unread = cmp.Or(unread, err); slot {
 				c.slots[item.Key] = append(c.slots[item.Key], store)
 			}
-		}); err != nil {
+		})
+		if err = cmp.Or(err, unread); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// isSlot reports whether an object is a slot, and no fence.
-func isSlot(key string, size int64) bool {
-	star, epoch, slot, err := keys.ParseSlot(key)
-	return err == nil && size != int64(len(format.EncodeFence(star, epoch, slot)))
+// isSlot reports whether an object is a slot, and no fence. A small slot of a star with a long name
+// can have the size of one.
+func (c *Cluster) isSlot(ctx context.Context, o core.Obj, size int64) (bool, error) {
+	star, epoch, slot, unparsed := keys.ParseSlot(o.Key)
+	fence := format.EncodeFence(star, epoch, slot)
+	if unparsed != nil || size != int64(len(fence)) {
+		return unparsed == nil, nil
+	}
+	r := c.Driver.Do(ctx, core.ReadTail(o, size))
+	if r.Outcome != core.OK && !protocol.IsBad(r.Outcome) {
+		return false, fmt.Errorf("read %s in bucket %s: %s: try again", o.Key, o.Store, r.Outcome)
+	}
+	return r.Outcome == core.OK && r.Val != fence, nil
 }
 
 // listPage is the most keys that S3 lists at once.
@@ -239,8 +251,10 @@ func (c *Cluster) findSlot(ctx context.Context, stores []core.Store, key string)
 			if !c.remains(s) {
 				return true
 			}
-			r := c.Driver.Do(ctx, core.Stat(core.Obj{Store: s, Key: key}))
-			return r.Outcome != core.OK || !isSlot(key, r.Size)
+			o := core.Obj{Store: s, Key: key}
+			r := c.Driver.Do(ctx, core.Stat(o))
+			slot, _ := c.isSlot(ctx, o, r.Size) // What cannot be read is no copy.
+			return r.Outcome != core.OK || !slot
 		})
 	}
 }
