@@ -3,6 +3,8 @@ package salvage
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -11,24 +13,23 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/exec"
-	"nova/sim/world"
 )
 
 // rig is a cluster that loses the bucket "old". Its stream has one record, in slot 0 of star s.
 type rig struct {
 	Cluster
 	exec.Database // only Rows is called
-	t             *testing.T
 	mu            sync.Mutex
-	world         *world.World
-	answers       map[core.Kind]core.Outcome // instead of the world's
+	rows          map[string]string
+	objects       map[string]string          // of the bucket "new"
+	answers       map[core.Kind]core.Outcome // instead of the true ones
+	replaced      bool                       // a transaction was sent
 	hideSlots     bool                       // from listings, as if they were newer
 }
 
 var (
-	chunk   = format.Chunk{Stream: 1, Count: 1, Len: 3, CRC: format.CRC([]byte("one"))}
-	replica = core.Obj{Store: "new", Key: keys.Slot("s", 1, 0)}
-	stores  = []core.Store{"old", "new"}
+	chunk  = format.Chunk{Stream: 1, Count: 1, Len: 3, CRC: format.CRC([]byte("one"))}
+	stores = []core.Store{"old", "new"}
 )
 
 // slot is the slot, with any bytes in place of its record.
@@ -39,7 +40,11 @@ func slot(record string) string {
 
 func newRig(t *testing.T, ref *format.Ref, body string) *rig {
 	dials := core.SpecDials()
-	r := &rig{t: t, world: world.New(world.LimitsOf(&dials), world.Dialect{}, "old", "new")}
+	r := &rig{objects: map[string]string{keys.Slot("s", 1, 0): body}, rows: map[string]string{
+		keys.Stream(1):         format.Stream{Bucket: "b", Name: "s"}.Encode(),
+		keys.Ref(1, ref.End-1): ref.Encode(),
+		keys.ChainHead("s", 1): format.ChainHead{State: format.ChainSettled, Checkpoint: 1, Cut: 1}.Encode(),
+	}}
 	driver, err := exec.New(exec.Options{Dials: dials, Meta: struct{ exec.Metastore }{}, // The rig answers in their place.
 		Stores: map[core.Store]exec.ObjectStore{"new": struct{ exec.ObjectStore }{}}, Interceptor: r})
 	if err != nil {
@@ -48,36 +53,48 @@ func newRig(t *testing.T, ref *format.Ref, body string) *rig {
 	t.Cleanup(driver.Close)
 	r.Cluster = Cluster{Meta: r, Driver: driver, Stores: stores[1:], Now: func() core.Ms { return 1 },
 		Env: &core.Env{Dials: dials, Stores: core.Stores{ByClass: [core.Classes][]core.Store{{"new"}, {"new"}}}}}
-	r.apply(core.Create(replica, core.LiteralBody(body), 2))
-	r.apply(core.Txn(
-		core.Put(keys.Stream(1), format.Stream{Bucket: "b", Name: "s"}.Encode()),
-		core.Put(keys.Ref(1, ref.End-1), ref.Encode()),
-		core.Put(keys.ChainHead("s", 1), format.ChainHead{State: format.ChainSettled, Checkpoint: 1, Cut: 1}.Encode())))
 	return r
 }
 
-func (r *rig) apply(op core.Op) core.Reply {
+func (r *rig) Rows(_ context.Context, _ int64, from, end string, _ int) (page core.Reply, err error) {
+	for _, key := range slices.Sorted(maps.Keys(r.rows)) {
+		if from <= key && key < end {
+			page.Rows = append(page.Rows, core.Row{Version: core.Version{Key: key, Rev: 1}, Val: r.rows[key]})
+		}
+	}
+	return page, nil
+}
+
+func (r *rig) Perform(_ context.Context, op core.Op, _ func(core.Op) core.Reply) (reply core.Reply) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	reply := r.world.Apply(&op, world.When{Now: 1, Admitted: 1})
-	if r.world.Contract != nil {
-		r.t.Error(r.world.Contract)
-	}
-	return reply
-}
-
-func (r *rig) Rows(_ context.Context, _ int64, from, end string, _ int) (core.Reply, error) {
-	return r.apply(core.Scan(from, end, 2)), nil
-}
-
-func (r *rig) Perform(_ context.Context, op core.Op, _ func(core.Op) core.Reply) core.Reply {
 	if outcome, planned := r.answers[op.Kind]; planned {
 		return core.Reply{Outcome: outcome}
 	}
-	if r.hideSlots && op.Kind == core.KList {
-		return core.Reply{Outcome: core.OK}
+	body, stands := r.objects[op.Key]
+	switch reply.Size = int64(len(body)); {
+	case op.Kind == core.KTxn:
+		r.replaced = true
+	case op.Kind == core.KList:
+		for key, body := range r.objects {
+			if strings.HasPrefix(key, op.Key) && !r.hideSlots {
+				reply.Items = append(reply.Items, core.Item{Key: key, Size: int64(len(body))})
+			}
+		}
+	case op.Kind == core.KCreate: // A record from the slot, and a tail.
+		record := r.objects[op.Body[0].From.Key][:chunk.Len]
+		if format.CRC([]byte(record)) != op.Body[0].CRC {
+			return core.Reply{Outcome: core.Damaged}
+		}
+		r.objects[op.Key] = record + op.Body[1].Bytes
+	case !stands:
+		reply.Outcome = core.Absent
+	case op.Kind == core.KReadTail:
+		reply.Val = body[max(0, reply.Size-op.Len):]
+	case op.Kind == core.KFetch && format.CRC([]byte(body[op.Off:][:op.Len])) != chunk.CRC:
+		reply.Outcome = core.Damaged
 	}
-	return r.apply(op)
+	return reply
 }
 
 func (*rig) Passes(*core.Op, *core.Reply) bool                           { return true }
@@ -130,8 +147,8 @@ func TestRebuildGivesUpOnlyWhatIsDefinitelyLostAndAccepted(t *testing.T) {
 		r.answers = c.answers
 		var loss Loss
 		err := r.Rebuild(t.Context(), c.accept, &loss)
-		if kept := r.apply(core.Get(keys.Ref(1, ref.End-1))).Val == ref.Encode(); kept != (c.refusal != "") {
-			t.Errorf("%s: the ref is kept: %v, after %v", name, kept, err)
+		if r.replaced != (c.refusal == "") {
+			t.Errorf("%s: the ref is replaced: %v, after %v", name, r.replaced, err)
 		}
 		if c.refusal == "" && (err != nil || loss.Records != c.lost) || !strings.Contains(fmt.Sprint(err), c.refusal) {
 			t.Errorf("%s: %+v, %v", name, loss, err)
