@@ -17,6 +17,7 @@ import (
 	"nova/core"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
+	"nova/prod/overview"
 )
 
 // openWithin bounds the opening of a cluster: every store is probed.
@@ -37,6 +38,8 @@ type clusterFlags struct {
 	looks             bool // the command writes nothing
 	anyHome           bool // the command touches no settled object
 	withoutEtcd       bool // the command sends nothing to etcd
+
+	prices *overview.Prices // nil: the command shows no cost
 }
 
 func (c *clusterFlags) register(f *pflag.FlagSet) {

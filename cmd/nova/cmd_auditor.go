@@ -70,6 +70,7 @@ Every process of a cluster must be given the same buckets and the same dials.
 	f.Float64Var(&cfg.DeletesPerSecond, "deletes-per-second", 1000, "keys deleted in each store, at most, and no more than --requests-per-second (0: as many as it takes)")
 	f.Float64Var(&cfg.RequestsPerSecond, "requests-per-second", 0, "requests to each store, at most (0: as many as it takes)")
 	metrics.register(f)
+	cl.prices = registerPrices(f)
 	record.register(f)
 	cl.register(f)
 	logs.register(f, "info")

@@ -25,6 +25,7 @@ func newDev() *cobra.Command {
 	cfg := embedded.Config{}
 	var clients clientFlags
 	var memory memoryFlag
+	var prices *overview.Prices
 	var restores, acceptLoss bool
 	c := &cobra.Command{
 		Use:   "dev [--data DIR]",
@@ -63,11 +64,12 @@ The directory journal in --data has a record of what happened last, of at most
 				return err
 			}
 			on.Memory = memory.divide(log)
-			page := ""
+			page, shown := "", localOverview(stack)
+			shown.Prices = prices
 			r := roles{
 				stars:    []daemon.StarConfig{{ID: "dev-standard", Class: core.Standard}, {ID: "dev-express", Class: core.Express}},
 				auditors: []daemon.AuditorConfig{{ID: "auditor-a", Cache: 64 << 20}, {ID: "auditor-b", Cache: 64 << 20}},
-				clients:  &clients, console: new(localOverview(stack)), lost: stack.Lost(),
+				clients:  &clients, console: &shown, lost: stack.Lost(),
 				journal: journal.Config{Dir: filepath.Join(stack.Dir, demo.JournalDir), MaxBytes: demo.JournalCap},
 				beside: func(w *web, console *overview.Console) (map[string]http.Handler, error) {
 					metrics, err := daemon.Metrics(w.tally, on.Cluster)
@@ -90,6 +92,7 @@ The directory journal in --data has a record of what happened last, of at most
 	f.BoolVar(&restores, "restore", false, "rebuild the lost etcd of --data from its buckets first, as nova restore does")
 	f.BoolVar(&acceptLoss, "accept-loss", false, aboutAcceptLoss)
 	clients.register(f)
+	prices = registerPrices(f)
 	f.StringVar(&cfg.EtcdAddr, "etcd-listen", "", "loopback address of etcd (none: a free port)")
 	f.StringVar(&cfg.S3Addr, "s3-listen", "", "loopback address of S3 (none: a free port)")
 	memory.register(f, daemon.ProcessMemory>>20)

@@ -63,6 +63,7 @@ nova status --data DIR.`,
 		}),
 	}
 	s.cluster.registerWithoutEtcd(s.shared)
+	s.cluster.prices = registerPrices(s.shared)
 	s.shared.Int64Var(&s.cluster.quotaMiB, "etcd-quota-mib", 2048, "size of etcd's file, at most, in MiB")
 	s.shared.Lookup("standard-bucket").DefValue, s.shared.Lookup("express-bucket").DefValue = "[]", "[]"
 	f := c.Flags()

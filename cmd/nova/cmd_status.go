@@ -62,6 +62,7 @@ does not answer.`,
 	f.DurationVar(&watch, "watch", 0, "look again and again, with this pause; --watch alone is 2s")
 	f.Lookup("watch").NoOptDefVal = "2s"
 	cl.register(f)
+	cl.prices = registerPrices(f)
 	return c
 }
 
@@ -89,6 +90,7 @@ func (c *clusterFlags) overview(ctx context.Context, stores bool) (cfg overview.
 	}
 	cfg = overview.Config{
 		EtcdQuota: c.quotaMiB << 20,
+		Prices:    c.prices,
 		Meta:      etcdmeta.Database{Client: etcd, Prefix: c.prefix}, Dials: dials,
 		Buckets: [core.Classes][]string{core.Standard: c.standard, core.Express: c.express}, Directory: c.directory,
 	}

@@ -28,6 +28,8 @@ type Config struct {
 	Buckets   [core.Classes][]string
 	Directory bool  // the express buckets are S3 directory buckets
 	EtcdQuota int64 // bytes; counts only if neither etcd nor a process reports a quota
+	// Prices are those of the cost in a status. Nil means DefaultPrices.
+	Prices *Prices
 }
 
 // ErrNotWanted is the reason why the stores are not asked, if nobody wants to know.

@@ -30,6 +30,10 @@ type Usage struct {
 	FullIn   core.Ms            `json:"etcd_full_in_ms"` // until appends are refused; -1: not within a year
 	Requests map[string]float64 `json:"s3_requests_per_second"`
 
+	MonthlyCost float64 `json:"s3_dollars_per_month"` // of 30 days of these requests
+	PutPrice    float64 `json:"s3_dollars_per_1000_puts"`
+	GetPrice    float64 `json:"s3_dollars_per_1000_gets"`
+
 	Unreachable []string `json:"unreachable_stars,omitempty"` // by the reports of other stars
 }
 
@@ -68,6 +72,7 @@ func (u *Usage) addRows(kind string, sum rowSum) {
 func (o *Overview) usage(ctx context.Context, members []etcdmeta.Member) (Usage, error) {
 	reports, err := usage.Reports(ctx, o.config.Meta)
 	u := usageOf(members, reports, o.config.EtcdQuota)
+	u.price(o.config.Prices)
 	if err != nil {
 		return u, err
 	}
@@ -192,10 +197,11 @@ func (u *Usage) lines() []usageLine {
 		}
 	}
 	growth, s3 := "none above the peak of the last hour", cmp.Or(strings.Join(requests, ", "), "none")
+	cost := u.costLine()
 	switch {
 	case u.Reports == 0:
 		growth = "not known: no process has reported yet"
-		s3 = growth
+		s3, cost = growth, growth
 	case u.Growth > 0:
 		if growth = Bytes(u.Growth*3600).String() + " an hour"; u.FullIn > 0 {
 			growth += fmt.Sprintf("; at this rate too full for appends (%d%%) in %s", core.RefuseAppends, Span(u.FullIn))
@@ -206,5 +212,6 @@ func (u *Usage) lines() []usageLine {
 		{"etcd history", count(u.Revisions, "revision", "revisions") + ", " + history},
 		{"etcd growth", growth},
 		{"S3 requests", s3},
+		{"S3 cost", cost},
 	}
 }

@@ -42,7 +42,7 @@ func TestStatusTellsUsage(t *testing.T) {
 	}
 	var text strings.Builder
 	b.must(s.Print(&text))
-	for _, want := range []string{"etcd holds", ", compacted", "PUT "} {
+	for _, want := range []string{"etcd holds", ", compacted", "PUT ", "a month for requests"} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("the status lacks %q:\n%s", want, &text)
 		}
