@@ -35,15 +35,15 @@ type clientFlags struct {
 
 func (c *clientFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&c.listen, "listen", defaultServer, "address for clients")
-	f.StringVar(&c.url, "url", "", "URL at which other stars reach this one, to send clients on (none: it follows from --listen)")
+	f.StringVar(&c.url, "url", "", "URL to which other stars forward requests for this one (default: derived from --listen)")
 	c.peers.register(f)
-	f.StringVar(&c.domain, "domain", "", "host name below which a basin's name may stand, instead of in the header S2-Basin")
-	f.StringVar(&c.tokens, "tokens", "", "file that says who may do what: nova token writes its lines (none: everybody may do everything)")
-	f.StringVar(&c.cert, "tls-cert", "", "file with the certificate for clients (none: no TLS)")
+	f.StringVar(&c.domain, "domain", "", "lets clients name a basin by the host BASIN.DOMAIN, instead of by the header S2-Basin")
+	f.StringVar(&c.tokens, "tokens", "", "file of access tokens, written by nova token (default: no authentication)")
+	f.StringVar(&c.cert, "tls-cert", "", "file with the TLS certificate for --listen (default: no TLS)")
 	f.StringVar(&c.key, "tls-key", "", "file with the certificate's key")
-	f.UintVar(&c.connections, "max-connections", 0, fmt.Sprintf("connections of clients, beyond which a new one gets 503 (0: %d for each MiB of --memory-mib)", connectionsPerMiB))
+	f.UintVar(&c.connections, "max-connections", 0, fmt.Sprintf("maximum number of client connections; further ones get 503 (0: %d for each MiB of --memory-mib)", connectionsPerMiB))
 	f.StringSliceVar(&c.origins, "allow-origin", nil, "origins whose web pages may call the API, such as https://app.example.com (*: all; none: no page may)")
-	f.BoolVar(&c.insecure, "insecure", false, "without --tokens, serve everybody who can reach --listen")
+	f.BoolVar(&c.insecure, "insecure", false, "allow a --listen address beyond loopback without --tokens")
 }
 
 // check refuses to let everybody in by mistake: whoever reaches a star without tokens may trim

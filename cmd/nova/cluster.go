@@ -51,12 +51,12 @@ func (c *clusterFlags) registerWithoutEtcd(f *pflag.FlagSet) {
 	c.s3Flags.register(f)
 	c.registerBuckets(f)
 	f.BoolVar(&c.directory, "express-directory", false, "the express buckets are S3 directory buckets")
-	f.BoolVar(&c.local, "local-dials", false, "the short dials of nova dev and nova demo, for a process beside them; no other dial's flag counts then")
+	f.BoolVar(&c.local, "local-dials", false, "use the short timings of nova dev and nova demo, to join their cluster; overrides the other timing flags")
 	c.dials.register(f)
 }
 
 func (c *clusterFlags) registerBuckets(f *pflag.FlagSet) {
-	f.StringSliceVar(&c.standard, "standard-bucket", defaults.Buckets[core.Standard], "buckets of the standard class: the first is the cluster's home of settled objects, up to three hold a chain's slots; the same in every process")
+	f.StringSliceVar(&c.standard, "standard-bucket", defaults.Buckets[core.Standard], "buckets of the standard class, the same in every process: each slot goes to up to three, and settled objects to the first")
 	f.StringSliceVar(&c.express, "express-bucket", defaults.Buckets[core.Express], "buckets of the express class")
 }
 

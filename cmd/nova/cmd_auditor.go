@@ -25,12 +25,12 @@ func newAuditor() *cobra.Command {
 	var mibPerSecond float64
 	c := &cobra.Command{
 		Use:   "auditor",
-		Short: "Run an auditor: it settles streams and reclaims what is dead",
-		Long: `Runs the eight duties on a given etcd and S3. Run several: they share the work, and
-when one dies the others take over its part within seconds. An auditor may be
-stopped or killed at any time: another goes on where it was.
+		Short: "Run an auditor, which rewrites records and deletes dead data",
+		Long: `Runs the background duties on a given etcd and S3. Several auditors share the work, and
+when one dies the others take over within seconds. An auditor can be stopped or killed
+at any time.
 
-Every process of a cluster must be given the same buckets and the same dials.
+Give every process of a cluster the same buckets and settings.
 
 ` + aboutLostEtcd,
 		Args: args(cobra.NoArgs),
@@ -65,10 +65,10 @@ Every process of a cluster must be given the same buckets and the same dials.
 	host, _ := os.Hostname()
 	f := c.Flags()
 	f.StringVar(&cfg.ID, "auditor", host, "name of the auditor, for logs and placement")
-	f.Int64Var(&cacheMiB, "fetch-cache-mib", 256, "memory for objects of which many pieces are read, in MiB")
-	f.Float64Var(&mibPerSecond, "rewrite-mib-per-second", 0, "data that rewrites may move through the process, in MiB a second (0: no bound)")
-	f.Float64Var(&cfg.DeletesPerSecond, "deletes-per-second", 1000, "keys deleted in each store, at most, and no more than --requests-per-second (0: as many as it takes)")
-	f.Float64Var(&cfg.RequestsPerSecond, "requests-per-second", 0, "requests to each store, at most (0: as many as it takes)")
+	f.Int64Var(&cacheMiB, "fetch-cache-mib", 256, "memory for caching the slots that rewrites read, in MiB")
+	f.Float64Var(&mibPerSecond, "rewrite-mib-per-second", 0, "maximum rate of rewrites, in MiB a second (0: no limit)")
+	f.Float64Var(&cfg.DeletesPerSecond, "deletes-per-second", 1000, "maximum keys deleted a second in each bucket; --requests-per-second also applies (0: no limit)")
+	f.Float64Var(&cfg.RequestsPerSecond, "requests-per-second", 0, "maximum requests a second to each bucket (0: no limit)")
 	metrics.register(f)
 	cl.prices = registerPrices(f)
 	record.register(f)

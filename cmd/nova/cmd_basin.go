@@ -20,7 +20,7 @@ func newBasin() *cobra.Command {
 		Long: `A basin is a group of streams, with defaults for those that are created in it. Its
 name has 8 to 48 lowercase letters, digits and hyphens.
 
-A star may want a token: put it into the environment as NOVA_TOKEN.`,
+If the server requires a token, set NOVA_TOKEN.`,
 		Args: args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
@@ -96,7 +96,7 @@ func (r *remote) deleteBasin() *cobra.Command {
 		}
 		return confirm(c, cl.DeleteBasin(c.Context(), name), "deleting %s: its name is free once its streams are deleted", name)
 	})
-	c.Flags().BoolVar(&withStreams, "with-streams", false, "do not refuse a basin in which streams are listed")
+	c.Flags().BoolVar(&withStreams, "with-streams", false, "delete the basin even if it has streams")
 	onlyOnCommandLine(c.Flags(), "with-streams")
 	return c
 }

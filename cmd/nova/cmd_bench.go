@@ -35,7 +35,7 @@ each was due: a cluster that falls behind shows it. For many small streams:
 
   nova bench --streams 2000 --rate 1000 --for 5m
 
-A star may want a token: put it into the environment as NOVA_TOKEN.`,
+If the server requires a token, set NOVA_TOKEN.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			if !c.Flags().Changed("clients") {
@@ -57,11 +57,11 @@ A star may want a token: put it into the environment as NOVA_TOKEN.`,
 	}
 	s.register(c.Flags())
 	c.Flags().IntVar(&b.clients, "clients", 16, "concurrent clients, at most one for each stream; with --rate the default grows to a quarter of the rate")
-	c.Flags().IntVar(&b.streams, "streams", 0, "how many streams there are (0: one for each client)")
-	c.Flags().IntVar(&b.rate, "rate", 0, "appends a second, over all streams (0: as many as are answered)")
+	c.Flags().IntVar(&b.streams, "streams", 0, "number of streams (0: one for each client)")
+	c.Flags().IntVar(&b.rate, "rate", 0, "appends a second, over all streams (0: as fast as possible)")
 	c.Flags().IntVar(&b.batch, "batch", 1, "records that are appended at once")
 	c.Flags().IntVar(&b.size, "size", 100, "bytes of a record")
-	c.Flags().DurationVar(&b.long, "for", 10*time.Second, "how long appends are measured, and how long reads")
+	c.Flags().DurationVar(&b.long, "for", 10*time.Second, "duration of the append phase, and of the read phase")
 	c.Flags().BoolVar(&asJSON, "json", false, "write JSON")
 	return c
 }

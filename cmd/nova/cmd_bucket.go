@@ -92,7 +92,7 @@ func newBucketRetire() *cobra.Command {
 	var o daemon.RetireOptions
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "retire BUCKET", Short: "Take a bucket out of use for good", Args: args(cobra.ExactArgs(1)),
+		Use: "retire BUCKET", Short: "Take a bucket out of use permanently", Args: args(cobra.ExactArgs(1)),
 		Long: `Marks a bucket as retired, which cannot be undone. Within seconds no process sends
 it a request any more, and nothing waits for it: garbage goes from the other buckets,
 and chains settle. Nothing is deleted from the bucket. Flags may go on naming it.

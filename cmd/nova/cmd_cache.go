@@ -68,7 +68,7 @@ key belongs to one instance, by rendezvous hashing over the addresses as they
 were given.
 
 Requests are checked, and signed again for the store with the credentials of
-AWS_ACCESS_KEY_ID and its kin. Other buckets than the cluster's are refused, and
+the usual AWS settings. Buckets other than the cluster's are refused, and
 so is every write. Two access keys are accepted, from the environment:
 
   ` + cacheKeyEnv + `, ` + cacheSecretEnv + `
@@ -133,8 +133,8 @@ so is every write. Two access keys are accepted, from the environment:
 	cl.registerBuckets(f)
 	f.StringVar(&cluster, "cluster", "", "id of the cluster, as nova init prints it, where other clusters share its buckets (none: all objects of the buckets)")
 	f.Int64Var(&cacheMiB, "cache-mib", 1024, "memory for objects, in MiB")
-	f.Int64Var(&objectMiB, "object-mib", 16, "size up to which an object is kept, in MiB")
-	f.DurationVar(&life, "life", 10*time.Minute, "how long a copy is kept: it bounds those of objects that were deleted past the cache")
+	f.Int64Var(&objectMiB, "object-mib", 16, "size of the largest object that is cached, in MiB")
+	f.DurationVar(&life, "life", 10*time.Minute, "how long a copy is cached, and so how long it outlives a delete that bypassed the cache")
 	logs.register(f, "info")
 	return c
 }

@@ -23,13 +23,12 @@ func newDecommission() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "decommission --star ID",
-		Short: "Take a star out of use for good",
-		Long: `Settles the chains of a star that is closed or dead, waits until every slot of
-them is rewritten and trimmed, and removes whatever names it. Its name is never
-used again. Auditors must be running: they do the rewriting and the trimming.
+		Short: "Take a star out of use permanently",
+		Long: `Settles the chains of a stopped star, waits until all its slots are rewritten and
+deleted, and removes its rows. Its name cannot be used again. Auditors must be running.
 
-If something is in the way, it says what, and ends with exit code 1. With --wait it
-waits instead. Run it again at any time, from anywhere, and it goes on.`,
+If something blocks the removal, the command names it and exits with 1, or waits if
+--wait is given. It can be run again at any time, and continues where it stopped.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			check := func() error { return keys.CheckStar(o.Star) }
@@ -60,9 +59,9 @@ waits instead. Run it again at any time, from anywhere, and it goes on.`,
 	}
 	f := c.Flags()
 	f.StringVar(&o.Star, "star", "", "name of the star")
-	f.BoolVar(&o.Force, "force", false, "go on though the star may still be at work; its chains are settled when it is found dead")
+	f.BoolVar(&o.Force, "force", false, "proceed although the star may still run; its chains are settled once it is found dead")
 	f.BoolVar(&o.CoolDown, "cool-down", false, "let the star's records be rewritten when they are due, instead of at once")
-	f.BoolVar(&o.Wait, "wait", false, "wait for what is in the way")
+	f.BoolVar(&o.Wait, "wait", false, "wait instead of exiting while something blocks the removal")
 	f.BoolVar(&asJSON, "json", false, "one JSON object instead of text")
 	_ = c.MarkFlagRequired("star")
 	cl.register(f)

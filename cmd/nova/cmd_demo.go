@@ -22,23 +22,19 @@ func newDemo() *cobra.Command {
 	var brisk bool
 	c := &cobra.Command{
 		Use:   "demo [--data DIR] [--input FILE ...]",
-		Short: "The whole life of streams, over an embedded etcd and S3",
-		Long: `Makes a stream of every input file, with a record for each line of at most 1 MiB,
-and runs all of Nova in this one process: two stars take the records in, two
-auditors settle streams and reclaim dead data (one auditor is killed at work), and
-small streams are created, deleted and left to age. Every record is read back and
-compared, before the auditors work and afterwards. In the end the invariants are checked,
-and a table says what each duty did.
+		Short: "Run a demo that appends, crashes, rewrites, deletes and verifies",
+		Long: `Creates a stream for each input file, with a record for each line of at most 1 MiB. Two
+stars and two auditors run in this process, on an embedded etcd and S3. One auditor is
+killed while it works, and small streams are created, deleted and expired. Every record
+is read back and compared, before and after the rewrites. Finally the demo checks the
+invariants, and prints what each duty did.
 
 The exit code is 0 only if nothing leaked and nothing was lost.
 
-Kill the demo whenever you like. Run it again with the same --data, and it goes on
-where it was: inputs that are in are only compared.
+You can kill the demo at any time. With the same --data it continues where it stopped.
+The folder journal in --data records the run, for nova sim replay.
 
-The directory journal in --data has a record of all that happened: nova sim replay
-steps through it again.
-
-The times are short (a read grace of seven seconds), so it takes about a minute.`,
+Timings are short (a read grace of seven seconds), so it takes about a minute.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			var err error
@@ -68,7 +64,7 @@ The times are short (a read grace of seven seconds), so it takes about a minute.
 		}),
 	}
 	f := c.Flags()
-	f.StringVar(&cfg.Data, "data", "", "directory for everything that is kept (none: one that is removed when all is well)")
+	f.StringVar(&cfg.Data, "data", "", "data directory (default: a temporary one, removed after a successful run)")
 	f.StringArrayVar(&cfg.Inputs, "input", nil, "file whose lines are records; may be repeated (none: generated texts)")
 	f.BoolVar(&asJSON, "json", false, "one JSON object instead of the table")
 	f.DurationVar(&cfg.Drain, "drain-within", 30*time.Second, "give up when the auditors have made no progress for this long")

@@ -29,20 +29,19 @@ func newDev() *cobra.Command {
 	var restores, acceptLoss bool
 	c := &cobra.Command{
 		Use:   "dev [--data DIR]",
-		Short: "A whole cluster in one process, kept running",
-		Long: `Runs an embedded etcd and S3, a star of each storage class and two auditors, until
-it is interrupted. Use it with nova stream from another terminal, and look at it in a
-browser: /console/ of the same address shows how it fares, and explains streams and
-objects. With --tokens the console has an address of its own, which is printed. Metrics
-are at /metrics. Times are as short as in nova demo.
+		Short: "Run a cluster with embedded etcd and S3, for development",
+		Long: `Runs an embedded etcd and S3, a star of each storage class and two auditors, until it is
+interrupted. Its S3 server does not sync to disk: for data that you need, use nova serve.
+
+Use it with nova stream from another terminal. The same address serves /console/ for a
+browser, and /metrics. With --tokens the console has its own address, which is printed.
+Timings are as short as in nova demo.
 
 A directory of an older release is upgraded first; that release cannot open it again.
 
-Other processes can join the cluster: give them the addresses that are printed, and
---local-dials.
+Other processes can join the cluster: give them the printed addresses and --local-dials.
 
-The directory journal in --data has a record of what happened last, of at most
-64 MiB: nova sim replay steps through it again.`,
+The folder journal in --data records the last 64 MiB of activity, for nova sim replay.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			log, err := logs.logger()
@@ -88,7 +87,7 @@ The directory journal in --data has a record of what happened last, of at most
 		}),
 	}
 	f := c.Flags()
-	f.StringVar(&cfg.Dir, "data", ".nova/dev", "directory for everything that is kept")
+	f.StringVar(&cfg.Dir, "data", ".nova/dev", "data directory")
 	f.BoolVar(&restores, "restore", false, "rebuild the lost etcd of --data from its buckets first, as nova restore does")
 	f.BoolVar(&acceptLoss, "accept-loss", false, aboutAcceptLoss)
 	clients.register(f)

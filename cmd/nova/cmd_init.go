@@ -19,16 +19,16 @@ func newInit() *cobra.Command {
 	var o daemon.InitOptions
 	c := &cobra.Command{
 		Use:   "init --name NAME",
-		Short: "Make a cluster, or add buckets to one",
-		Long: `Makes a new cluster of an etcd prefix and empty buckets, and marks both as the
-cluster's. No star and no auditor starts where the two do not agree: so a wrong
-address, or a volume that is not mounted, does no harm.
+		Short: "Create a cluster, or add buckets to one",
+		Long: `Creates a cluster from an etcd prefix and empty buckets, and writes its identity to both.
+Stars and auditors refuse to start if the two disagree, so a wrong address or an
+unmounted volume does no harm.
 
-If it was interrupted, run it again with the same flags. Run it with more buckets to
-add them to the cluster. All buckets must exist.
+If the command was interrupted, run it again with the same flags. Run it with more
+buckets to add them to the cluster. All buckets must exist.
 
-A bucket that holds another cluster is refused, unless --beside says that two clusters
-are to share it: each then sees only its own.`,
+A bucket that holds another cluster is refused, unless --beside is given. Clusters that
+share a bucket see only their own objects.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			log, err := logs.logger()
@@ -61,8 +61,8 @@ are to share it: each then sees only its own.`,
 		}),
 	}
 	f := c.Flags()
-	f.StringVar(&o.Name, "name", "", "name of the cluster, for people (none: that of the cluster which buckets are added to)")
-	f.BoolVar(&o.Beside, "beside", false, "buckets may hold other clusters: this one lives beside them")
+	f.StringVar(&o.Name, "name", "", "display name of the cluster; not needed when adding buckets")
+	f.BoolVar(&o.Beside, "beside", false, "allow buckets that already hold another cluster")
 	cl.register(f)
 	logs.register(f, "warn")
 	return c

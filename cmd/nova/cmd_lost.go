@@ -120,8 +120,8 @@ func newLostAccept() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "accept SLOTS|OBJECT... | --all",
 		Short: "Accept that missing records are lost for good",
-		Long: `Has an auditor look for the records once more. Records that it finds are not lost.
-Records that are still missing are given up for good: whoever reads them is told so,
+		Long: `An auditor looks for the records once more. Records that it finds are not lost.
+Records that are still missing are given up permanently: reading them returns an error,
 even if the bytes come back later. Give slots or objects as nova lost ls prints them.
 A slot may have records of several streams. Intact records of a damaged object stay.
 
@@ -143,7 +143,7 @@ The command waits until an auditor has looked, and says what was given up.`,
 			})
 		}),
 	}
-	c.Flags().BoolVar(&all, "all", false, "all that is missing")
+	c.Flags().BoolVar(&all, "all", false, "accept the loss of all missing records")
 	cl.register(c.Flags())
 	logs.register(c.Flags(), "warn")
 	return c

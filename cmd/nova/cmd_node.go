@@ -29,12 +29,11 @@ func newNodeList() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "ls",
-		Short: "List stars and auditors, and what their chains have left to do",
-		Long: `Lists stars and auditors. A star's chain has epochs: the star appends to one that is
-open; all others are ended, by auditors where the star is gone, and settled once all of
-their records are absorbed. What is left says how much of a star's slots is to be
-rewritten and deleted, and when the last of it is due. While a star is being
-decommissioned, its own state is draining, and then swept.`,
+		Short: "List stars and auditors, with the work that remains for each star",
+		Long: `Lists stars and auditors. A star appends to the open epoch of its chain. Every other epoch
+has ended, and is settled once all its slots are absorbed. For each star the list shows
+the slots that remain to be rewritten and deleted, and when the last is due. A star that
+is being decommissioned has the state draining, and then swept.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			return cl.withRows(ctx, c, &logs, nil, func(on *daemon.Cluster) error {

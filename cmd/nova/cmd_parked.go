@@ -20,10 +20,10 @@ import (
 
 func newParked() *cobra.Command {
 	c := &cobra.Command{
-		Use: "parked", Short: "List markers that failed for good; have them tried again", Args: args(cobra.NoArgs),
-		Long: `A marker leads an auditor to its work. When the work fails for good, the marker is
-parked, with the reason. Nothing is lost by that, but nothing goes on either: remove
-the cause, and have the marker tried again.`,
+		Use: "parked", Short: "List and retry background work that has failed permanently", Args: args(cobra.NoArgs),
+		Long: `A marker schedules a piece of work for an auditor. If the work fails permanently, the
+marker is parked with the reason. Nothing is lost, but the work waits: remove the cause,
+and retry the marker.`,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.AddCommand(newParkedList(), newParkedRetry())
@@ -72,7 +72,7 @@ func newParkedList() *cobra.Command {
 			})
 		}),
 	}
-	c.Flags().StringVar(&duty, "duty", "", "only this duty's: "+dutyNames())
+	c.Flags().StringVar(&duty, "duty", "", "only the markers of this duty: "+dutyNames())
 	c.Flags().BoolVar(&asJSON, "json", false, "JSON instead of a table")
 	cl.register(c.Flags())
 	logs.register(c.Flags(), "warn")
@@ -127,9 +127,9 @@ func newParkedRetry() *cobra.Command {
 	var all bool
 	c := &cobra.Command{
 		Use:   "retry KEY... | --all [--duty DUTY]",
-		Short: "Give duties their parked markers again",
-		Long: `Has auditors try parked markers again at once. Give keys as nova parked ls prints
-them. A marker that fails for good again is parked again.
+		Short: "Retry parked markers",
+		Long: `Retries parked markers at once. Give keys as nova parked ls prints them. A marker whose
+work fails permanently again is parked again.
 
 The exit code is 1 if a marker stays parked.`,
 		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
@@ -139,7 +139,7 @@ The exit code is 1 if a marker stays parked.`,
 		}),
 	}
 	c.Flags().BoolVar(&all, "all", false, "every parked marker")
-	c.Flags().StringVar(&duty, "duty", "", "with --all: only this duty's: "+dutyNames())
+	c.Flags().StringVar(&duty, "duty", "", "with --all: only the markers of this duty: "+dutyNames())
 	cl.register(c.Flags())
 	logs.register(c.Flags(), "warn")
 	return c

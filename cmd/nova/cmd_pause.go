@@ -35,7 +35,7 @@ func completePausable(*cobra.Command, []string, string) ([]string, cobra.ShellCo
 }
 
 // deleters are the duties that delete objects.
-const deleters = "reap, trimcheck, orphan and settle delete objects, the others only prepare it"
+const deleters = "reap, trimcheck, orphan and settle delete objects; the others only prepare deletions"
 
 func newPause() *cobra.Command {
 	var cl clusterFlags
@@ -45,9 +45,10 @@ func newPause() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   `pause DUTY|all --for 1h --reason "..."`,
-		Short: "Keep auditors from new work for a while",
-		Long: `Has all auditors begin nothing new of one duty, or of any, within seconds. What they
-have begun they finish. To stop every deletion, pause all: ` + deleters + `.
+		Short: "Pause one duty of the auditors, or all",
+		Long: `Within seconds, all auditors stop starting new work of one duty, or of all. They finish
+the work in progress. To stop every deletion, pause all:
+` + deleters + `.
 
 A pause is safe at any time: garbage stays, and slots wait to be rewritten. It ends by
 itself, by etcd's clock: if etcd elects another leader meanwhile, the timer restarts.
@@ -82,8 +83,8 @@ Duties: all, ` + dutyNames() + `.`,
 	}
 	f := c.Flags()
 	f.DurationVar(&lasts, "for", 0, "how long the pause lasts")
-	f.StringVar(&reason, "reason", "", "why, for others who look")
-	f.BoolVar(&asJSON, "json", false, "JSON instead of text: all pauses that stand then")
+	f.StringVar(&reason, "reason", "", "reason to show in nova status")
+	f.BoolVar(&asJSON, "json", false, "print all pauses in effect, as JSON")
 	_ = c.MarkFlagRequired("for")
 	_ = c.MarkFlagRequired("reason")
 	cl.register(f)
@@ -98,7 +99,7 @@ func newResume() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "resume DUTY|all",
 		Short: "End a pause",
-		Long: `Has auditors go on with a duty that was paused, or with all of them, within seconds.
+		Long: `Resumes a paused duty, or all of them, within seconds.
 
 Duties: all, ` + dutyNames() + `.`,
 		Args: args(cobra.ExactArgs(1)), ValidArgsFunction: completePausable,
@@ -117,7 +118,7 @@ Duties: all, ` + dutyNames() + `.`,
 			})
 		}),
 	}
-	c.Flags().BoolVar(&asJSON, "json", false, "JSON instead of text: all pauses that stand then")
+	c.Flags().BoolVar(&asJSON, "json", false, "print all pauses in effect, as JSON")
 	cl.register(c.Flags())
 	logs.register(c.Flags(), "warn")
 	return c

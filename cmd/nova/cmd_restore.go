@@ -32,7 +32,8 @@ func newRestore() *cobra.Command {
 		Short: "Rebuild a lost etcd from the buckets",
 		Long: `Fills an empty etcd prefix from the newest intact backup, the change log and the
 slots. Every acknowledged record and change comes back. Name the new etcd, the S3
-endpoint and a standard bucket: the backup knows the other buckets and the settings.
+endpoint and a standard bucket: the backup names the other buckets and the grace periods,
+so their flags can be left out.
 
 Stars and auditors that still use the old etcd stop for good, even if it is healthy.
 So the command first asks for 40 seconds whether any runs, and refuses if one does.
@@ -54,7 +55,7 @@ If the buckets are damaged, it lists what is missing and exits with 1.`,
 	f.StringVar(&o.Cluster, "cluster", "", aboutWhichCluster)
 	f.StringSliceVar(&lost, "lost-bucket", nil, "buckets that are gone for good: what only they held is lost")
 	f.BoolVar(&o.AcceptLoss, "accept-loss", false, aboutAcceptLoss)
-	f.BoolVar(&force, "force", false, "do not ask whether stars or auditors run: end them for good")
+	f.BoolVar(&force, "force", false, "do not check for running stars and auditors; they stop permanently")
 	onlyOnCommandLine(f, "force")
 	f.BoolVar(&o.CheckOnly, "dry-run", false, "check etcd, the buckets, the backup and the change log, name the running processes, and restore nothing")
 	f.BoolVar(&asJSON, "json", false, "the report as one JSON object")

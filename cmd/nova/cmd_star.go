@@ -37,15 +37,14 @@ func newStar() *cobra.Command {
 	var slots slotFlags
 	c := &cobra.Command{
 		Use:   "star",
-		Short: "Run a star: it takes records in and serves reads",
-		Long: `Runs a star of one storage class on a given etcd and S3. It serves clients over
-HTTP (nova stream is one).
+		Short: "Run a star, which serves appends and reads",
+		Long: `Runs a star of one storage class on a given etcd and S3, and serves clients over HTTP.
 
-On SIGTERM the star ends in good order, so that another can lead its streams at
-once. If it is killed, no acknowledged record is lost either, but others wait until
-its lease has run out.
+On SIGTERM the star releases its streams, so that others can lead them at once. If it is
+killed, no acknowledged record is lost. Other stars take over as soon as its port refuses
+connections, or after about five seconds if it does not answer at all.
 
-Every process of a cluster must be given the same buckets and the same dials.
+Give every process of a cluster the same buckets and settings.
 
 ` + aboutLostEtcd,
 		Args: args(cobra.NoArgs),
@@ -70,7 +69,7 @@ Every process of a cluster must be given the same buckets and the same dials.
 	host, _ := os.Hostname()
 	f := c.Flags()
 	f.StringVar(&id, "star", host, "name of the star: only one process at a time may have it")
-	f.StringVar(&class, "class", core.Standard.String(), "storage class of its chains: standard or express")
+	f.StringVar(&class, "class", core.Standard.String(), "storage class that the star writes: standard or express")
 	clients.register(f)
 	slots.register(f, 0)
 	memory.register(f, daemon.ProcessMemory>>20)
@@ -89,10 +88,10 @@ type slotFlags struct {
 }
 
 func (s *slotFlags) register(f *pflag.FlagSet, putsPerSecond int) {
-	f.DurationVar(&s.linger, "append-linger", 4*time.Millisecond, "how long a record waits for others at least, while a slot is being written")
-	f.IntVar(&s.putsPerSecond, "slot-puts-per-second", putsPerSecond, "most PUTs a second to each store for slots that are not full: fewer cost less, and appends wait longer (0: paced by the store's latency alone)")
-	f.Int64Var(&s.mib, "slot-mib", 4, "size of a slot that is written at once, in MiB")
-	f.IntVar(&s.minReplicas, "min-replicas", 1, "acknowledge no record that is in fewer buckets: while fewer take writes, appends are refused")
+	f.DurationVar(&s.linger, "append-linger", 4*time.Millisecond, "minimum time for which records are batched while another slot is being written")
+	f.IntVar(&s.putsPerSecond, "slot-puts-per-second", putsPerSecond, "maximum PUTs a second to each bucket for slots that are not full: a lower value costs less, and appends wait longer (0: no limit)")
+	f.Int64Var(&s.mib, "slot-mib", 4, "size at which a slot is full and is written without delay, in MiB")
+	f.IntVar(&s.minReplicas, "min-replicas", 1, "buckets that must hold a record before it is acknowledged; appends are refused while fewer accept writes")
 }
 
 func (s *slotFlags) check() error {

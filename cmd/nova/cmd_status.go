@@ -21,12 +21,12 @@ func newStatus() *cobra.Command {
 	var watch time.Duration
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Is the cluster healthy? What is due, what is garbage, what needs a person?",
-		Long: `Looks at etcd, the stores, stars, auditors and their duties, and says what is wrong
-and what to do. It writes nothing. A store or an etcd that does not answer costs a few
-seconds, and is part of the answer.
+		Short: "Show the cluster's health, backlog, garbage and cost",
+		Long: `Checks etcd, the stores, stars, auditors and their duties, and reports each problem with
+its remedy. It writes nothing, and returns within seconds even if etcd or a store does
+not answer.
 
-The exit code is 0 if the cluster is healthy, 1 if somebody should look, and 2 if etcd
+The exit code is 0 if the cluster is healthy, 1 if it needs attention, and 2 if etcd
 does not answer.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
@@ -58,8 +58,8 @@ does not answer.`,
 	}
 	f := c.Flags()
 	f.BoolVar(&asJSON, "json", false, "JSON instead of text")
-	f.BoolVar(&rowsOnly, "no-stores", false, "ask etcd alone")
-	f.DurationVar(&watch, "watch", 0, "look again and again, with this pause; --watch alone is 2s")
+	f.BoolVar(&rowsOnly, "no-stores", false, "do not contact the buckets")
+	f.DurationVar(&watch, "watch", 0, "refresh at this interval")
 	f.Lookup("watch").NoOptDefVal = "2s"
 	cl.register(f)
 	cl.prices = registerPrices(f)

@@ -46,9 +46,9 @@ call a star with the token in NOVA_TOKEN. The first one comes from the file:
 }
 
 func (t *tokenCommand) registerRight(f *pflag.FlagSet) {
-	f.StringVar(&t.file, "file", "", "file of tokens (it is created if it is not there)")
+	f.StringVar(&t.file, "file", "", "file of tokens; created if it does not exist")
 	f.StringVarP(&t.basin, "basin", "b", client.DefaultBasin, "basin in which the permission applies (*: each)")
-	f.StringVar(&t.prefix, "prefix", "", "only for streams whose names begin so")
+	f.StringVar(&t.prefix, "prefix", "", "only for streams whose names have this prefix")
 	f.StringSliceVar(&t.may, "may", []string{"read"}, "what the holder may do: read, append and manage (create, configure, trim, delete)")
 }
 

@@ -77,7 +77,7 @@ func (t *tokenCommand) issue() *cobra.Command {
 	})
 	f := c.Flags()
 	f.StringSliceVar(&s.ops, "ops", nil, "single operations, such as append,trim,create-stream, instead of --may or besides it")
-	f.StringVar(&s.basinPrefix, "basin-prefix", "", "in all basins whose names begin so, instead of --basin")
+	f.StringVar(&s.basinPrefix, "basin-prefix", "", "in all basins whose names have this prefix, instead of --basin")
 	f.StringVar(&s.stream, "stream", "", "only for this stream, instead of --prefix")
 	f.StringVar(&s.tokenPrefix, "token-prefix", "", "ids of the tokens that --ops may issue, list and revoke")
 	f.BoolVar(&autoPrefix, "auto-prefix", false, "the holder names streams without --prefix")

@@ -25,7 +25,7 @@ func newUpgrade() *cobra.Command {
 		Use:   "upgrade",
 		Short: "Switch a cluster to the newest format",
 		Long: `Switches a cluster to format 3. This cannot be undone: older releases refuse to start
-afterwards. Give the same dials and buckets as to the cluster's processes. If the
+afterwards. Give the same settings and buckets as to the cluster's processes. If the
 command is interrupted, run it again.
 
 From format 1 or 2: first restart every star and auditor with this release, in any

@@ -80,7 +80,7 @@ nova dev while that is not running.`,
 	}
 	f := c.Flags()
 	f.BoolVar(&asJSON, "json", false, "one JSON object instead of text")
-	f.BoolVar(&o.Quick, "quick", false, "leave the scrub out: the checksums of records are not compared")
+	f.BoolVar(&o.Quick, "quick", false, "skip the scrub, and check only the invariants")
 	f.DurationVar(&o.Again, "look-again", 2*time.Second, "pause before a violation is checked again")
 	f.StringVar(&data, "data", "", "directory of a demo or of nova dev, instead of an etcd and S3 that run")
 	scrub.register(f)

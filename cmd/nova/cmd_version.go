@@ -11,9 +11,9 @@ import (
 func newVersion() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "version", Short: "Which nova is this?", Args: args(cobra.NoArgs),
-		Long: `Says of which source this program was made, and by which Go. Processes of several
-versions may run beside each other until nova upgrade switches the format.`,
+		Use: "version", Short: "Print the version", Args: args(cobra.NoArgs),
+		Long: `Prints the version, the commit and the Go release of this program. Processes of several
+versions can run together until nova upgrade switches the format.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if asJSON {
 				return printJSON(c.OutOrStdout(), daemon.ThisBuild())

@@ -33,16 +33,16 @@ func newWhy() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "why WHAT",
-		Short: "Why does it exist, or not any more? When does it go?",
-		Long: `Explains a stream, a record, an object, a star or a marker: who needs it, since when
-nobody does, which duty comes to it, and when. Of what is gone it says when it went and
-why, as far as the auditors' audit logs reach.
+		Short: "Explain why something exists, or when and why it was deleted",
+		Long: `Explains a stream, a record, an object, a star or a marker: what refers to it, and
+which duty will handle it and when. For something deleted it reports the time and the
+reason, as far back as the auditors' audit logs reach.
 
 WHAT is one of these:
 
-  bucket/stream             a stream
-  bucket/stream@17          a record, by its sequence number
-  chain/... or data/...     the key of an object, as it stands in a bucket
+  basin/stream              a stream
+  basin/stream@17           a record, by its sequence number
+  chain/... or data/...     the key of an object, as the bucket lists it
   star-1                    a star
   due/... or park/...       a marker
 
@@ -78,10 +78,10 @@ func newDeletions() *cobra.Command {
 	since := time.Now().Add(-time.Hour)
 	c := &cobra.Command{
 		Use:   "deletions",
-		Short: "What was deleted lately, by which duty, and why?",
-		Long: `Lists what the auditors deleted, from their audit logs. A log is bounded: it reaches
-back for hours where much is deleted, and for a day or more where little is. Of very
-many deletions at once it only counts some.`,
+		Short: "List recent deletions, with the duty and the reason",
+		Long: `Lists what the auditors deleted, from their audit logs. The logs are bounded: they cover
+hours under heavy deletion, and otherwise a day or more. Large batches of deletions are
+counted, and not all of them named.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			check := func() error {

@@ -29,7 +29,7 @@ func addDataFlag(c *cobra.Command) {
 	also := []string{"dev"}
 	if f.Lookup("data") == nil {
 		also = nil
-		f.String("data", "", "directory of a running nova serve, instead of the flags for etcd, S3, buckets and dials")
+		f.String("data", "", "directory of a running nova serve, instead of the flags for etcd, S3, buckets and settings")
 	} else {
 		f.Lookup("data").Usage = "directory of a running nova serve, or of a nova dev or nova demo that is not running"
 	}

@@ -42,7 +42,7 @@ func warnOfDeprecated(c *cobra.Command) {
 // registerPassword adds --etcd-password.
 func (e *etcdFlags) registerPassword(f *pflag.FlagSet) {
 	f.StringVar(&e.passwordFlag, "etcd-password", "", "")
-	deprecate(f, "etcd-password", "--etcd-password-file or "+etcdPasswordEnv+", since everybody who lists processes sees a flag")
+	deprecate(f, "etcd-password", "--etcd-password-file or "+etcdPasswordEnv+", since flags are visible in process lists")
 }
 
 // registerBucket adds --bucket. It also lets -b, which was its short form, take a bucket's name.

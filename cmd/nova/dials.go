@@ -25,15 +25,15 @@ type dialFlags struct {
 // register adds the flags to a command's set.
 func (d *dialFlags) register(f *pflag.FlagSet) {
 	f.DurationVar(&d.readGrace, "auditor-read-grace", 10*time.Minute, "how long dead data stays readable before it may be deleted")
-	f.DurationVar(&d.orphanGrace, "auditor-orphan-grace", time.Hour, "how old an object may be that nothing names yet, before it is deleted; longer than the slowest write takes")
+	f.DurationVar(&d.orphanGrace, "auditor-orphan-grace", time.Hour, "age at which an object that never got a ref is deleted; must exceed the slowest write")
 	f.DurationVar(&d.backupEvery, "backup-every", time.Duration(daemon.DefaultBackupEvery)*time.Millisecond, "how often etcd is backed up to the standard buckets: a longer time loses nothing, but garbage stays longer and a restore takes longer")
-	f.IntVar(&d.markersPerEra, "auditor-markers-per-era", 1, "batch markers that one settle job takes on")
-	f.IntVar(&d.memberParallel, "auditor-member-parallel", 8, "streams that one settle job rewrites at the same time")
-	f.Int64Var(&d.outputCapMiB, "denorm-output-cap-mib", 256, "size of a settled object, at most, in MiB")
+	f.IntVar(&d.markersPerEra, "auditor-markers-per-era", 1, "batches of slots that one rewrite job handles")
+	f.IntVar(&d.memberParallel, "auditor-member-parallel", 8, "streams that one rewrite job handles in parallel")
+	f.Int64Var(&d.outputCapMiB, "denorm-output-cap-mib", 256, "maximum size of a settled object, in MiB")
 	f.DurationVar(&d.linger, "denorm-linger", 5*time.Minute, "how long a batch waits to be rewritten, once one of its streams has enough data for an object of its own")
-	f.DurationVar(&d.expressLinger, "express-denorm-linger", 5*time.Minute, "the same for chains of the express class")
-	f.DurationVar(&d.ageCap, "denorm-age-cap", 24*time.Hour, "how long a batch waits to be rewritten, at most")
-	f.DurationVar(&d.expressAgeCap, "express-denorm-age-cap", time.Hour, "the same for chains of the express class")
+	f.DurationVar(&d.expressLinger, "express-denorm-linger", 5*time.Minute, "--denorm-linger for the express class")
+	f.DurationVar(&d.ageCap, "denorm-age-cap", 24*time.Hour, "maximum time before the records of a slot are rewritten")
+	f.DurationVar(&d.expressAgeCap, "express-denorm-age-cap", time.Hour, "--denorm-age-cap for the express class")
 	f.StringSliceVar(&d.caches, "object-cache-instances", nil, "addresses of the object caches (nova cache) that deletes go through, the same list everywhere (comma-separated; none: no cache)")
 }
 
@@ -75,7 +75,7 @@ func (d *dialFlags) dials() (core.Dials, error) {
 	v.OutputCap = d.outputCapMiB << 20
 	v.MarkersPerEra, v.MemberWidth = d.markersPerEra, d.memberParallel
 	if err := v.Check(); err != nil {
-		return v, fmt.Errorf("these dials break a contract: %w", err)
+		return v, fmt.Errorf("these settings are unsafe together: %w", err)
 	}
 	return v, nil
 }

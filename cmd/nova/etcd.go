@@ -40,7 +40,7 @@ type etcdFlags struct {
 
 func (e *etcdFlags) register(f *pflag.FlagSet) {
 	f.StringSliceVar(&e.etcd, "etcd", []string{"http://127.0.0.1:2379"}, "client addresses of etcd")
-	f.StringVar(&e.prefix, "etcd-prefix", defaults.Prefix, "what stands before every key in etcd: one for each cluster")
+	f.StringVar(&e.prefix, "etcd-prefix", defaults.Prefix, "prefix of every key in etcd; each cluster needs its own")
 	f.Int64Var(&e.quotaMiB, "etcd-quota-mib", 2048, "etcd's --quota-backend-bytes in MiB, for an etcd that does not report it (before 3.6)")
 	f.StringVar(&e.user, "etcd-user", "", "user name for etcd")
 	f.StringVar(&e.passwordFile, "etcd-password-file", "", "file with the password of --etcd-user (none: it is in "+etcdPasswordEnv+")")

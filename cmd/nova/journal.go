@@ -15,8 +15,8 @@ type journalFlags struct {
 }
 
 func (j *journalFlags) register(f *pflag.FlagSet) {
-	f.StringVar(&j.dir, "journal", "", "directory for a record of what the process does, for nova sim replay (none: no record); each process needs its own")
-	f.Int64Var(&j.maxMiB, "journal-max-mib", 256, "size of the journal, at most, in MiB: beyond that its oldest part is deleted")
+	f.StringVar(&j.dir, "journal", "", "directory for a journal that nova sim replay can read; each process needs its own (default: no journal)")
+	f.Int64Var(&j.maxMiB, "journal-max-mib", 256, "maximum size of the journal, in MiB; the oldest part is deleted first")
 }
 
 // check refuses a size that no journal can have.

@@ -103,7 +103,7 @@ func TestWrongCommandLinesAreRefused(t *testing.T) {
 		{"nonsense", 1, `unknown command "nonsense"`},
 		{"star --nonsense", 2, "unknown flag: --nonsense"},
 		{"star extra", 2, `unknown command "extra"`},
-		{"star --auditor-read-grace 5m", 2, "these dials break a contract: read-plan TTL is 300000 ms"},
+		{"star --auditor-read-grace 5m", 2, "these settings are unsafe together: read-plan TTL is 300000 ms"},
 		{"auditor --auditor-read-grace 5m", 2, "the TTL must be at most half of the grace"},
 		{"verify --auditor-orphan-grace 1m", 2, "orphan grace is 60000 ms and must exceed the request lifetime"},
 		{"star --class gold", 2, `"gold" is no storage class: choose standard or express`},

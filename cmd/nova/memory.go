@@ -20,7 +20,7 @@ import (
 type memoryFlag struct{ mib int64 }
 
 func (m *memoryFlag) register(f *pflag.FlagSet, mib int64) {
-	f.Int64Var(&m.mib, "memory-mib", mib, "memory of the process, in MiB: clients wait, or are cut off if they are silent, before it has more")
+	f.Int64Var(&m.mib, "memory-mib", mib, "memory budget of the process, in MiB; at the limit clients wait, and idle ones are disconnected")
 }
 
 // check refuses a memory in which slots of so many MiB have no room.

@@ -22,7 +22,7 @@ import (
 type remote struct{ server string }
 
 func (r *remote) register(f *pflag.FlagSet) {
-	f.StringVar(&r.server, "server", defaultServer, "addresses of stars, with commas between them")
+	f.StringVar(&r.server, "server", defaultServer, "comma-separated addresses of stars")
 }
 
 // accessToken is NOVA_TOKEN, without what was pasted along with it.

@@ -11,9 +11,8 @@ import (
 
 const intro = `Nova keeps append-only streams in object storage.
 
-Serving nodes (stars) write bundles of many streams' records as create-once
-objects; auditors rewrite them into per-stream objects and make dead data
-disappear, without ever losing live data.
+Stars serve clients, and bundle the records of many streams into one object.
+Auditors rewrite those into per-stream objects, and delete dead data.
 
 To try it, run "nova dev": it needs nothing else. For production, "nova serve" needs
 only a bucket.`
@@ -46,7 +45,7 @@ func newRoot() *cobra.Command {
 type logFlags struct{ level, format string }
 
 func (l *logFlags) register(f *pflag.FlagSet, level string) {
-	f.StringVar(&l.level, "log-level", level, "least level that is logged: debug, info, warn or error")
+	f.StringVar(&l.level, "log-level", level, "lowest level that is logged: debug, info, warn or error")
 	f.StringVar(&l.format, "log-format", "text", "text or json")
 }
 

@@ -36,8 +36,8 @@ type s3Flags struct {
 }
 
 func (s *s3Flags) register(f *pflag.FlagSet) {
-	s.registerLocation(f, "address of the S3 endpoint (none: AWS_ENDPOINT_URL_S3, or AWS); credentials come from AWS_ACCESS_KEY_ID and its kin")
-	f.BoolVar(&s.hostStyle, "s3-host-style", false, "the bucket goes into the host name, not into the path")
+	s.registerLocation(f, "address of the S3 endpoint (none: AWS_ENDPOINT_URL_S3, or AWS); credentials come from the usual AWS settings")
+	f.BoolVar(&s.hostStyle, "s3-host-style", false, "put the bucket in the host name instead of the path")
 	f.StringVar(&s.kmsKey, "s3-kms-key", "", "KMS key that every write names, for bucket policies that demand one (none: the bucket's default encryption)")
 	f.BoolVar(&s.allowVersioning, "s3-allow-versioning", false, "accept a versioned bucket although no lifecycle rule is seen to expire noncurrent versions: deletes then free no storage by themselves")
 	f.BoolVar(&s.singlePut, "s3-single-put", false, "send each settled object in one request, without server-side copies; always on for Cloudflare R2")

@@ -30,7 +30,7 @@ func (s *scrubFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&s.basin, "basin", "", "scrub only the streams of this basin")
 	f.StringVar(&s.stream, "stream", "", "scrub only this stream of --basin")
 	f.Float64Var(&s.rateMiB, "rate-mib", 0, "read at most this many MiB a second, and send each store at most 64 requests for each; 0: no bound")
-	f.StringVar(&s.resume, "resume", "", "file that keeps the scrub's position: a scrub that was stopped goes on from there")
+	f.StringVar(&s.resume, "resume", "", "file that keeps the scrub's position: an interrupted scrub resumes from it")
 	f.BoolVar(&s.report, "report", false, "record what is found, for nova status, nova lost and the alerts")
 	f.DurationVar(&s.progress, "progress", 10*time.Second, "how often to print the position to standard error; 0: never")
 	onlyOnCommandLine(f, "basin") // NOVA_BASIN is set for clients, and must not narrow the check.

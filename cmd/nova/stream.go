@@ -22,12 +22,12 @@ func newStream() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "stream",
 		Short: "Create, list, append to, read, trim, configure and delete streams",
-		Long: `A client of stars (nova star, nova dev).
+		Long: `A client for nova serve, nova star and nova dev.
 
 Append reads lines from standard input, each a record; read writes records to
 standard output, a line each, or with --json a JSON object each.
 
-A star may want a token: put it into the environment as NOVA_TOKEN.`,
+If the server requires a token, set NOVA_TOKEN.`,
 		Args: args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
@@ -75,7 +75,7 @@ func (c *streamFlags) register(f *pflag.FlagSet) {
 	f.DurationVar(&c.maxAge, "max-age", 0, "drop records older than this, such as 12h or 7d (0: keep them for ever)")
 	f.DurationVar(&c.deleteOnEmpty, "delete-on-empty", 0, "delete a stream that is empty and was not written for this long (0: never)")
 	f.StringVar(&c.class, "class", string(s2.Standard), "storage class: standard or express")
-	f.StringVar(&c.timestamps, "timestamps", string(s2.ClientPrefer), "whose clock records go by: client-prefer, client-require or arrival")
+	f.StringVar(&c.timestamps, "timestamps", string(s2.ClientPrefer), "source of the records' timestamps: client-prefer, client-require or arrival")
 }
 
 // patch is what the flags that were given say.

@@ -44,7 +44,7 @@ func (s *streamCommand) append() *cobra.Command {
 		_, err = fmt.Fprintf(c.OutOrStdout(), "appended %d records, sequence numbers from %d, the next is %d\n", done.Records, done.First.SeqNum, done.End.SeqNum)
 		return err
 	})
-	c.Flags().BoolVar(&asJSON, "json", false, `the lines are JSON objects: {"body": "…"} or {"base64": "…"}, with "timestamp" and "headers" if you like`)
+	c.Flags().BoolVar(&asJSON, "json", false, `the lines are JSON objects: {"body": "…"} or {"base64": "…"}, optionally with "timestamp" and "headers"`)
 	c.Flags().Uint64Var(&match, "match", 0, "append only if the first record gets this sequence number")
 	return c
 }

@@ -57,10 +57,10 @@ type readFlags struct {
 
 func (r *readFlags) register(f *pflag.FlagSet) {
 	f.Uint64Var(&r.from, "from", 0, "first sequence number")
-	f.Uint64Var(&r.last, "last", 0, "begin so many records before the end")
+	f.Uint64Var(&r.last, "last", 0, "begin this many records before the end")
 	cli.TimeVar(f, &r.since, "since", cli.Past, "begin at a time: a date or 2006-01-02T15:04:05 (UTC unless it has a zone), milliseconds since 1970, or 10m for ten minutes ago")
 	cli.TimeVar(f, &r.until, "until", cli.Past, "end before a time")
-	f.Uint64Var(&r.limit, "limit", 0, "how many records at most (0: all)")
+	f.Uint64Var(&r.limit, "limit", 0, "maximum number of records (0: all)")
 	f.BoolVarP(&r.follow, "follow", "f", false, "wait for new records at the end")
 }
 

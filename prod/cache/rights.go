@@ -41,13 +41,13 @@ func (p *Proxy) checkRights(c client, r *http.Request, bucket, key string) *prob
 	case !read && !many && r.Method != http.MethodDelete:
 		return denyRequest("AccessDenied", "the cache takes no writes: send them to the store")
 	case !slices.Contains(p.buckets, bucket):
-		return denyRequest("AccessDenied", fmt.Sprintf("bucket %q is none of the cluster's that the cache stands before", bucket))
+		return denyRequest("AccessDenied", fmt.Sprintf("bucket %q does not belong to the cluster that this cache serves", bucket))
 	case !read && !c.deletes:
 		return denyRequest("AccessDenied", "this key pair only reads: deletes are for auditors, which have another")
 	case many:
 		return nil // the keys are in the body
 	case key == "":
-		return denyRequest("AccessDenied", "the cache tells of objects, not of buckets: ask the store")
+		return denyRequest("AccessDenied", "the cache serves only objects: send requests about buckets to the store")
 	}
 	for name := range r.URL.Query() {
 		if name != "x-id" {
@@ -67,7 +67,7 @@ func deletesMany(r *http.Request, key string) bool {
 // that say whose the bucket is: no duty deletes them.
 func (p *Proxy) allowKey(key string, deleting bool) *problem {
 	if !strings.HasPrefix(key, p.prefix) || slices.Contains(strings.Split(key, "/"), "..") {
-		return denyRequest("AccessDenied", fmt.Sprintf("key %q is none of the cluster's, which begin with %q and have no .. in them", key, p.prefix))
+		return denyRequest("AccessDenied", fmt.Sprintf("key %q does not belong to the cluster, whose keys begin with %q and contain no ..", key, p.prefix))
 	}
 	_, rest, _ := strings.Cut(key, "/")
 	if strings.HasSuffix(p.prefix, "/") { // It may have folders before the cluster's id.

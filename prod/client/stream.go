@@ -226,7 +226,7 @@ func (s *Stream) stands(ctx context.Context, in *s2.AppendInput) (first, end s2.
 	return first, end, false, err
 }
 
-var errTrimmed = fmt.Errorf("%w: where they would stand the stream was trimmed", ErrUndecided)
+var errTrimmed = fmt.Errorf("%w: the stream was trimmed at their position", ErrUndecided)
 
 func sameRecord(a, b *s2.Record) bool {
 	return bytes.Equal(a.Body, b.Body) && slices.EqualFunc(a.Headers, b.Headers, func(a, b s2.Header) bool {

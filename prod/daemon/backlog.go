@@ -210,7 +210,7 @@ func (b *backlogs) countQueues() {
 			queues[q], err = b.c.backlogOf(ctx, keys.Queue(q), held)
 		}
 		if err != nil {
-			b.c.Log.Debug("the backlog of the queues was not counted: metrics tell the last count", "err", err)
+			b.c.Log.Debug("the backlog of the queues was not counted: metrics report the last count", "err", err)
 			return
 		}
 	}

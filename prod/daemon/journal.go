@@ -36,7 +36,7 @@ func journalMetrics(m metric.Meter, j *journal.Journal) error {
 		of         func(journal.Stats) int64
 	}{
 		{"nova.journal.turns", "turns of machines that were recorded", func(s journal.Stats) int64 { return s.Turns }},
-		{"nova.journal.dropped", "records that were left out because the journal could not follow", func(s journal.Stats) int64 { return s.Dropped }},
+		{"nova.journal.dropped", "journal entries that were dropped because the writer fell behind", func(s journal.Stats) int64 { return s.Dropped }},
 		{"nova.journal.bytes", "bytes written to the journal", func(s journal.Stats) int64 { return s.Bytes }},
 	} {
 		_, err := m.Int64ObservableCounter(c.name, metric.WithDescription(c.what), metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {

@@ -33,10 +33,10 @@ var counters = []struct {
 	{"nova.auditor.settle.bytes", "bytes that settle rewrites moved", []core.NoteKind{core.NoteSettleBytes}, "", nil},
 	{"nova.auditor.settle.spans", "spans that settle rewrites moved", []core.NoteKind{core.NoteSettleSpans}, "", nil},
 	{"nova.auditor.objects.reaped", "settled objects deleted by the reap-check", []core.NoteKind{core.NoteReapDeleted}, "", nil},
-	{"nova.auditor.orphans", "what became of aged intents", []core.NoteKind{core.NoteOrphanCondemned, core.NoteOrphanReclaimed, core.NoteOrphanVisible, core.NoteOrphanNothing, core.NoteOrphanUploadAborted},
+	{"nova.auditor.orphans", "outcomes of the orphan duty", []core.NoteKind{core.NoteOrphanCondemned, core.NoteOrphanReclaimed, core.NoteOrphanVisible, core.NoteOrphanNothing, core.NoteOrphanUploadAborted},
 		"outcome", []string{"condemned", "reclaimed", "visible", "nothing", "upload-aborted"}},
-	{"nova.auditor.slots.missing", "looks at slots and settled objects of which no store has an intact copy", []core.NoteKind{core.NoteMissing}, "", nil},
-	{"nova.auditor.ranges.lost", "ranges of records whose bytes are truly gone", []core.NoteKind{core.NoteLost}, "", nil},
+	{"nova.auditor.slots.missing", "checks that found no intact copy of a slot or settled object", []core.NoteKind{core.NoteMissing}, "", nil},
+	{"nova.auditor.ranges.lost", "ranges of records that were marked as lost", []core.NoteKind{core.NoteLost}, "", nil},
 	{"nova.auditor.chains.settled", "chain epochs settled", []core.NoteKind{core.NoteChainSettled}, "", nil},
 	{"nova.auditor.markers.far", "markers dated by a wrong clock", []core.NoteKind{core.NoteFarAhead}, "", nil},
 	{"nova.star.chunks.acked", "chunks acknowledged", []core.NoteKind{core.NoteAcked}, "", nil},
@@ -50,7 +50,7 @@ var counters = []struct {
 func Metrics(t *Tally, cl *Cluster) (http.Handler, error) {
 	registry := prometheus.NewRegistry()
 	of := t.measures.ready()
-	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "nova_build_info", Help: "Which program this is: always 1"}, []string{"version", "revision", "goversion"})
+	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "nova_build_info", Help: "Version of the program, in the labels; always 1"}, []string{"version", "revision", "goversion"})
 	this := ThisBuild()
 	build.WithLabelValues(this.Version, this.Revision, this.Go).Set(1)
 	registry.MustRegister(of.requests, of.duties, of.refScans, of.served, build)
@@ -115,7 +115,7 @@ func dutyMetrics(m metric.Meter, t *Tally) error {
 		of         func(DutyCount) int64
 	}{
 		{"nova.auditor.markers.run", "markers that duties began to work on", func(d DutyCount) int64 { return d.Runs }},
-		{"nova.auditor.markers.back", "markers whose work failed, and that come back later", func(d DutyCount) int64 { return d.Backoffs }},
+		{"nova.auditor.markers.back", "markers whose work failed and will be retried", func(d DutyCount) int64 { return d.Backoffs }},
 		{"nova.auditor.markers.parked", "markers whose work failed for good", func(d DutyCount) int64 { return d.Parked }},
 	} {
 		_, err := m.Int64ObservableCounter(c.name, metric.WithDescription(c.what), metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
@@ -133,7 +133,7 @@ func dutyMetrics(m metric.Meter, t *Tally) error {
 
 // outageMetrics say which stores do not answer this process, and whether etcd does.
 func outageMetrics(m metric.Meter, c *Cluster) error {
-	_, err := m.Int64ObservableGauge("nova.outage", metric.WithDescription("1 while a store, etcd, or the space of etcd is away, as this process sees it"), metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
+	_, err := m.Int64ObservableGauge("nova.outage", metric.WithDescription("1 while a store or etcd is unavailable to this process, or etcd is full"), metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 		away := c.incidents.Away()
 		all := []string{exec.MetastoreAnswers, exec.MetastoreSpace}
 		for _, name := range c.storeNames() {

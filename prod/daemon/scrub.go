@@ -82,7 +82,7 @@ type scrubbedPlace struct {
 func (c *Cluster) Scrub(ctx context.Context, o ScrubOptions, state *Scrubbed) error {
 	scope := o.Basin + "/" + o.Stream
 	if state.Scope != "" && state.Scope != scope {
-		return fmt.Errorf("scrub: the unfinished scrub is of %q, not of %q: give the same basin and stream, or begin anew", state.Scope, scope)
+		return fmt.Errorf("scrub: the unfinished scrub is of %q, not of %q: give the same basin and stream, or start a new scrub", state.Scope, scope)
 	}
 	state.Scope = scope
 	h, err := c.newHost("scrub", nil, c.Log, func(x *exec.Options) {

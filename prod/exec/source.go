@@ -88,7 +88,7 @@ func (r *replicaReader) tryNextPlace(err error) {
 func (r *replicaReader) openAnyReplica() error {
 	for {
 		if len(r.absentPlaces) == len(r.places) {
-			return &sourceError{outcome: core.Absent, err: fmt.Errorf("%s/%s stands in none of its %d places", r.places[0].Store, r.places[0].Key, len(r.places))}
+			return &sourceError{outcome: core.Absent, err: fmt.Errorf("%s/%s is in none of its %d places", r.places[0].Store, r.places[0].Key, len(r.places))}
 		}
 		if r.failures >= r.driver.options.Tries*len(r.places) {
 			return &sourceError{outcome: core.Unknown, err: fmt.Errorf("give up after %d tries: %w", r.failures, r.lastErr)}

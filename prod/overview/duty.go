@@ -37,7 +37,7 @@ type Duty struct {
 
 // abouts says what each duty does.
 var abouts = [keys.Queues]string{
-	keys.Teardown:  "takes deleted streams apart",
+	keys.Teardown:  "removes the rows of deleted streams",
 	keys.Settle:    "ends the chains of stars that are gone",
 	keys.Retention: "drops records that are too old",
 	keys.Reap:      "deletes objects that no stream names",

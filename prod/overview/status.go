@@ -109,7 +109,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	var works []daemon.Work
 	read("the stores", func() error { s.Stores = o.lookAtStores(ctx); return nil })
 	read("stars and auditors", func() (err error) { s.Stars, s.Auditors, err = o.nodes(ctx); return err })
-	read("the auditors' diaries", func() (err error) { works, err = o.Works(ctx); return err })
+	read("the auditors' audit logs", func() (err error) { works, err = o.Works(ctx); return err })
 	read("the backups", func() (err error) { s.Backups, err = o.backups(ctx); return err })
 	read("damage", func() (err error) { s.Damage.Records, s.Damage.Copies, err = o.CountDamage(ctx); return err })
 	read("pauses", func() (err error) { s.Pauses, err = o.Pauses(ctx); return err })

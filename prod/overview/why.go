@@ -25,7 +25,7 @@ type Explanation struct {
 	Name  string `json:"name"`
 	State string `json:"state"` // in a few words
 	Facts []Fact `json:"facts"` // the evidence, and what comes next
-	Found bool   `json:"found"` // it exists, or the auditors' diaries tell of it
+	Found bool   `json:"found"` // it exists, or the auditors' audit logs tell of it
 	Life  *Life  `json:"life,omitempty"`
 }
 
@@ -172,7 +172,7 @@ func reasonOf(duty string) string {
 	return cmp.Or(reasons[q], abouts[q])
 }
 
-// tellDeletion looks in the auditors' diaries for the deletion of an object.
+// tellDeletion looks in the auditors' audit logs for the deletion of an object.
 func (o *Overview) tellDeletion(ctx context.Context, e *Explanation, key string) error {
 	all, begins, err := o.Deletions(ctx, 0)
 	if err != nil {
@@ -194,10 +194,10 @@ func (o *Overview) tellDeletion(ctx context.Context, e *Explanation, key string)
 // tellReach says how far back the diaries reach.
 func tellReach(e *Explanation, begins core.Ms) {
 	if begins == 0 {
-		e.tell(0, "the auditors' diaries tell of no deletion")
+		e.tell(0, "the auditors' audit logs have no deletion")
 		return
 	}
-	e.tell(begins, "the auditors' diaries reach back to here, and do not name it")
+	e.tell(begins, "the auditors' audit logs reach back to here, and do not name it")
 }
 
 // Print writes the explanation for people.

@@ -48,7 +48,7 @@ func (o *Overview) whyMarker(ctx context.Context, key string) (Explanation, erro
 	e.tell(0, "it brings the duty %s, which %s, to %s", due.Queue, abouts[due.Queue], target(&due))
 	if !stands {
 		if !e.Found {
-			e.State = "gone: its work is done, or the marker was dated anew"
+			e.State = "gone: its work is done, or the marker was rescheduled"
 		}
 		return e, nil
 	}

@@ -37,10 +37,10 @@ func (o *Overview) whySlot(ctx context.Context, star string, epoch, slot uint64)
 		return e, o.tellDeletion(ctx, &e, key)
 	case c.head.State != format.ChainOpen && slot >= c.head.Cut:
 		e.is("garbage: it never counted")
-		e.tell(c.head.CutAt, "the chain was ended at slot %d. What stands there or above was never acknowledged, and the duty settle deletes it", c.head.Cut)
+		e.tell(c.head.CutAt, "the chain was ended at slot %d. Slots from there on were never acknowledged, and the duty settle deletes it", c.head.Cut)
 		e.watched("marker", "the marker that brings the duty settle to its chain", 0, 0)
 	case slot >= c.head.Checkpoint:
-		e.is("in use, if it exists: the star has yet to write down what is in it")
+		e.is("in use, if it exists: the star has not absorbed it yet")
 		e.tell(0, "slots of this chain are absorbed up to %d", c.head.Checkpoint)
 		e.watched("marker", "the marker that brings the duty settle to its chain", 0, 0)
 	default:
@@ -191,7 +191,7 @@ func (o *Overview) tellStray(ctx context.Context, e *Explanation, key string) (s
 		}
 	}
 	if stands {
-		e.is("it stands, and etcd knows nothing of it: do not delete it by hand")
+		e.is("it exists, and etcd knows nothing of it: do not delete it by hand")
 		e.tell(0, "was etcd set back, or is this another copy of it? nova verify says more")
 	}
 	return stands

@@ -142,7 +142,7 @@ func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation,
 			s, found, err := decoded(ctx, o, keys.Stream(due.Stream), format.DecodeStream)
 			if err == nil && found && means[s.Bucket+"/"+s.Name] {
 				e.Kind = "stream"
-				e.is("deleted: it is being taken apart")
+				e.is("deleted: its rows are being removed")
 				e.tell(s.DeletedAt, "it was deleted")
 				e.tell(due.At, "the duty teardown goes on with it: marker %s", r.Key)
 			}
@@ -169,7 +169,7 @@ func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation,
 		}
 	}
 	e.State = "there is nothing of this name"
-	e.tell(0, "give bucket/stream, bucket/stream@number, the key of an object, a star, or a marker as nova parked ls prints it")
+	e.tell(0, "give basin/stream, basin/stream@number, the key of an object, a star, or a marker as nova parked ls prints it")
 	tellReach(&e, begins)
 	return e, nil
 }
@@ -234,7 +234,7 @@ func (o *Overview) tellPlace(ctx context.Context, e *Explanation, id, seq uint64
 				continue
 			}
 			if x.Lost || o.isLostChunk(ctx, plan.ObjectOf(stream.Bucket, id, x).Key(), x.Footer, seq) {
-				e.is("lost, as a person accepted: readers are told so")
+				e.is("lost, as a person accepted: reads return an error")
 				return errEnough
 			}
 			e.is("alive")

@@ -135,7 +135,7 @@ func TestWhyOfMarkers(t *testing.T) {
 		{gc, "its work failed 3 times"},
 		{object, "mostly dead"},
 		{"s/1/5", "are in no store"},
-		{keys.Slot("s", 1, 9), "the star has yet to write down what is in it"},
+		{keys.Slot("s", 1, 9), "the star has not absorbed it yet"},
 		{keys.Slot("s", 1, 2), "garbage: it goes in"},
 		{keys.Slot("s", 1, 6), "it goes when slot 4 of its chain has gone"},
 		{strings.Repeat("0f", 16) + "/" + keys.Slot("s", 1, 2), "another cluster's, which shares the bucket: never delete it"},

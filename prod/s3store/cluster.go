@@ -73,7 +73,7 @@ func (s *Store) askCluster(ctx context.Context, get getter, want format.Cluster)
 	case err == nil && got == want:
 		return nil
 	case err == nil && got.ID == "?":
-		return wrong("bucket %s at %q answers with %q where the cluster's name stands: is this an S3 server?", s.bucket, s.e.url, got.Name)
+		return wrong("bucket %s at %q answers with %q in place of the cluster's name: is this an S3 server?", s.bucket, s.e.url, got.Name)
 	case err == nil:
 		return wrong("bucket %s at %q holds in its place %s", s.bucket, s.e.url, got)
 	case !errors.As(err, &f) || outcome(f) == core.Unknown || f.Code == "ExpiredToken" || f.Code == "TokenRefreshRequired":
@@ -149,7 +149,7 @@ func (s *Store) WriteClusterIn(ctx context.Context, c format.Cluster, v format.V
 	case rerr != nil:
 		return errors.Join(err, rerr)
 	case got != c:
-		return fmt.Errorf("write %s in bucket %s at %q: there stands %s", key, s.bucket, s.e.url, got)
+		return fmt.Errorf("write %s in bucket %s at %q: it already holds %s", key, s.bucket, s.e.url, got)
 	}
 	return nil
 }

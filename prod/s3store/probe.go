@@ -269,7 +269,7 @@ func (p *probe) completeOnce() error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: a standing upload is in no listing of its key", ErrAbility)
+	return fmt.Errorf("%w: an unfinished upload is in no listing of its key", ErrAbility)
 }
 
 // multiDelete finds out what is merely better to have, as copies does.

@@ -47,7 +47,7 @@ func (p *probe) lifecycle() error {
 			return explain(core.Reply{Outcome: core.Unknown}, f, core.OK, "reading the lifecycle rules of a versioned bucket")
 		}
 		if f.Status == http.StatusForbidden || outcome(f) == core.Unknown {
-			p.s.e.log.Warn("nobody can see whether a lifecycle rule expires objects of this bucket: allow s3:GetLifecycleConfiguration (s3express: for a directory bucket), or make sure that there is none",
+			p.s.e.log.Warn("cannot check whether a lifecycle rule expires objects of this bucket: allow s3:GetLifecycleConfiguration (s3express: for a directory bucket), or make sure that there is none",
 				"store", string(p.s.name), "bucket", p.s.bucket, "err", f)
 		}
 		return nil

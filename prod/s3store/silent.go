@@ -52,7 +52,7 @@ func (g *guard) listen() {
 			if answers {
 				g.log.Debug("a store answers again", "store", string(g.s.name))
 			} else {
-				g.log.Debug("a store takes requests and answers none: whoever asks is told at once that it is away", "store", string(g.s.name), "err", err)
+				g.log.Debug("a store takes requests and answers none: requests to it now fail at once", "store", string(g.s.name), "err", err)
 			}
 		}
 		if answers || sleepAbout(g.s.e.life, listenEvery) != nil {

@@ -59,7 +59,7 @@ func (s *stream) findTail(ctx context.Context) (tail serve.Tail, err error) {
 		}
 		if gauge.Admit(core.RefuseTrims) == nil {
 			if errors.Is(waiting.Err(), context.DeadlineExceeded) {
-				err = s2.Errorf(s2.CodeUnavailable, "the star of stream %s/%s has not told its tail within %v, and may be unable to write to its buckets or to etcd: try again", s.at.Basin, s.at.Stream, openWithin)
+				err = s2.Errorf(s2.CodeUnavailable, "the star of stream %s/%s has not reported its tail within %v, and may be unable to write to its buckets or to etcd: try again", s.at.Basin, s.at.Stream, openWithin)
 			}
 			return tail, err
 		}

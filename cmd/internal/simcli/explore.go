@@ -19,20 +19,18 @@ func newSimExplore(standalone bool) *cobra.Command {
 	var all, list bool
 	c := &cobra.Command{
 		Use:   "explore [--world NAME,… | --all]",
-		Short: "Search small worlds in every order of events",
-		Long: `Searches small worlds: two auditors and one object, a rewrite that is cut and begins
-anew, a teardown beside a settle, and so on. Every interleaving of their effects is
-visited, with the cuts, lost replies and late requests that each world allows, and
-time moving on wherever it may; the laws that a world can break
-are judged on every one that is reached, and laws 4 and 5 on every write. What takes a
-history (who asked, dates of clocks, bytes that change, widths) is for sim run.
-It checks the machines themselves, not a model of them.
+		Short: "Search bounded models in every order of events",
+		Long: `Searches bounded models ("worlds") of the real machines, such as two auditors and one
+object. It visits every interleaving of their effects, with the crashes, lost replies,
+late requests and passing of time that each model allows. Invariants on stored state are
+checked in every state, and 4 and 5 at every write. Those that need a long history are
+left to sim run.
 
-With --strategy the same worlds are walked instead: at random, with few preemptions
-(pct), or towards what no walk has met (guided).
+With --strategy it samples the same models instead: at random, with few preemptions
+(pct), or towards states that no walk has reached (guided).
 
-It exits 1 where a law breaks, and prints a shortest way there; and where a world
-has another number of states than it had when it was made.`,
+It exits with 1 on a violation, and prints a shortest path to it. It also exits with 1 if
+a model's number of states differs from the recorded one.`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error {
 			out := c.OutOrStdout()
@@ -67,13 +65,13 @@ has another number of states than it had when it was made.`,
 	f.BoolVar(&all, "all", false, "search every world")
 	f.BoolVar(&list, "list", false, "list the worlds")
 	f.StringVar(&strategy, "strategy", "exhaustive", "random, pct, guided or exhaustive")
-	f.Uint64Var(&o.Seed, "seed", 0, "of walks")
+	f.Uint64Var(&o.Seed, "seed", 0, "seed of the walks")
 	f.IntVar(&o.Runs, "runs", 0, "walks of each world, at most")
 	f.DurationVar(&o.Budget, "budget", 0, "processor time of each world's walks (default 10s, unless --runs is given)")
 	f.DurationVar(&o.Total, "total", 0, "processor time for all worlds in turn, a little of each at a time, until an invariant is violated")
 	f.BoolVar(&o.NoReduction, "whole", false, "without partial-order reduction")
 	f.IntVar(&o.Limit, "limit", 0, "states of each world, at most")
-	f.IntVar(&o.Parallel, "parallel", 1, "worlds side by side")
-	f.IntVar(&o.Trace, "trace", 60, "lines of the way to a breach")
+	f.IntVar(&o.Parallel, "parallel", 1, "worlds to search in parallel")
+	f.IntVar(&o.Trace, "trace", 60, "lines to print of the path to a violation")
 	return c
 }

@@ -34,7 +34,7 @@ func (r *recordingFlags) register(f *pflag.FlagSet) {
 	f.Uint64Var(&r.from, "from", 0, "of a journal: replay up to this turn, and go on from there in the simulator, under the faults of --seed or --plan")
 	f.Uint64Var(&r.seed, "seed", 0, "with --from: the seed of what happens then")
 	f.BoolVar(&r.clients, "clients", false, "with --from: clients go on too, who append, trim, delete and read")
-	f.BoolVar(&r.whole, "whole", false, "with --from: every process of the cluster wrote to this journal, from an empty cluster on (nova demo, nova dev); then more laws are judged")
+	f.BoolVar(&r.whole, "whole", false, "with --from: every process of the cluster wrote to this journal, from an empty cluster on (nova demo, nova dev); then more invariants are checked")
 }
 
 // Which flags would be ignored, and why.

@@ -17,14 +17,14 @@ func newSimMutants(standalone bool) *cobra.Command {
 	var table bool
 	c := &cobra.Command{
 		Use:   "mutants",
-		Short: "Plant each known bug and require that the simulator finds it",
-		Long: `Builds the simulator once with each bug of faults/planted and runs it, on three
-ranges of seeds, until a law breaks; a seed that breaks it without the bug, too, does
-not count. It exits 1 unless each bug was killed on every range, by a law that it
-names. It must be run inside the source tree, with the Go toolchain.
+		Short: "Inject each known bug, and check that the simulator finds it",
+		Long: `Builds the simulator with each mutant of faults/planted, and runs three ranges of seeds
+until an invariant is violated. A seed that also fails without the mutant does not count.
+It exits with 1 unless each mutant is killed on every range, by an invariant that it
+names. It needs the source tree and the Go toolchain.
 
-With --table it looks for each bug several times with each strategy (whole clusters
-by seed; small worlds at random, with few preemptions, guided, and exhaustively) and
+With --table it searches for each mutant several times with each strategy (whole clusters
+by seed; bounded models at random, with few preemptions, guided and exhaustively), and
 prints how many seeds, walks or states that took.`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
@@ -51,7 +51,7 @@ prints how many seeds, walks or states that took.`,
 	f.StringSliceVar(&o.Only, "only", nil, "names of bugs (none: all)")
 	f.IntVar(&o.Seeds, "seeds", 0, "seeds of a range, at most (0: 2,000)")
 	f.UintSliceVar(&o.From, "from", nil, "the first seed of each range of seeds (none: three ranges, from 0, 1000000 and 2000000)")
-	f.IntVar(&o.Parallel, "parallel", 0, "bugs side by side (0: 2)")
+	f.IntVar(&o.Parallel, "parallel", 0, "mutants to run in parallel (0: 2)")
 	f.BoolVar(&table, "table", false, "a table of bugs and strategies")
 	f.StringSliceVar(&so.Strategies, "strategy", nil, "with --table: of seeds, random, pct, guided, exhaustive (none: all)")
 	f.Func("strategies", "short for --table --strategy; takes all, too", func(list string) error {

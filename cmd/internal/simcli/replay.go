@@ -28,17 +28,17 @@ func newSimReplay() *cobra.Command {
 	var recording recordingFlags
 	c := &cobra.Command{
 		Use:   "replay SEED|FILE|JOURNAL...",
-		Short: "Run one seed, the record of a run, or a journal of production, again",
+		Short: "Replay a seed, the record of a run, or a journal from production",
 		Long: `With a seed: runs it and prints every event of it.
 
-With a record's file, which "nova sim run" writes for every run that breaks a law:
-runs it again, and says what came of it. While the code is the same, so is the run,
-to the byte. When it has changed, the choices are put where the effects are that they
-were made about; what no longer matches is said, and goes by default.
+With a record's file, which "nova sim run" writes for every failing run:
+replays it and reports the result. With unchanged code the run is identical. Otherwise
+each recorded choice is matched to its effect; those that no longer match are reported,
+and take their defaults.
 
 With a journal's directory (--journal of nova star and nova auditor; journal in the
 data directory of nova demo and nova dev): boots the machines that are recorded in
-it, steps them through what they were told, and names the first turn in which one
+it, replays their inputs, and names the first turn in which one
 asks for something else. It also checks the invariants on the recorded writes, and
 names the first turn that violates one; it then reproduces the violation in the
 simulator, and writes a record that can be shrunk. Give the journals of all processes
@@ -168,10 +168,10 @@ func newSimShrink() *cobra.Command {
 	var into string
 	c := &cobra.Command{
 		Use:   "shrink FILE|SEED",
-		Short: "Find the least that still breaks the law, and tell its story",
-		Long: `Takes faults, actors, requests, restarts and the order of moves out of the record of
-a run that breaks a law, for as long as what is left breaks the same law; writes what
-is left, and prints the story of the object in at most 20 lines.`,
+		Short: "Shrink the record of a failing run, and summarise it",
+		Long: `Removes faults, actors, requests, restarts and reorderings from the record of a failing
+run, for as long as the same invariant is violated. It writes the smaller record, and
+prints the history of the affected object in at most 20 lines.`,
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, given []string) error {
 			out, path := c.OutOrStdout(), given[0]
@@ -206,7 +206,7 @@ is left, and prints the story of the object in at most 20 lines.`,
 		}),
 	}
 	f := c.Flags()
-	f.DurationVar(&budget, "budget", time.Minute, "how long to look for less")
+	f.DurationVar(&budget, "budget", time.Minute, "time limit of the search")
 	f.StringVarP(&into, "output", "o", "", "the file to write (none: FILE with .shrunk in its name)")
 	flags.register(f)
 	return c

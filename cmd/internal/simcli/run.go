@@ -27,7 +27,7 @@ func newSimRun(standalone bool) *cobra.Command {
 	var seeds string
 	c := &cobra.Command{
 		Use:   "run [--seeds A..B]",
-		Short: "Run seeds, and stop at the first that breaks a law",
+		Short: "Run seeds, and stop at the first that violates an invariant",
 		Long: `Runs seeds in order, and says in the end what they reached: operations, outcomes,
 verdicts, faults, laws, requests, the work of each duty, the rows of the crash
 table, and how many of the places that emit an effect a process was cut at, before
@@ -55,12 +55,12 @@ it repeats runs that came by places where none was cut, cuts them there, and exi
 	}
 	f := c.Flags()
 	f.StringVar(&seeds, "seeds", "0..100", "a seed, or A..B: from A up to, not including, B")
-	f.BoolVar(&o.all, "all", false, "go on after a law was broken")
+	f.BoolVar(&o.all, "all", false, "continue after a violation")
 	f.BoolVar(&o.cover, "cover", false, "fail where something was not reached")
-	f.StringVar(&o.record, "record", o.record, "the folder into which the record of a run that breaks a law is written (empty: nowhere)")
-	f.StringVar(&o.page, "html", "", "write a run as a page: the first that breaks a law, else the last")
-	f.IntVar(&o.parallel, "parallel", o.parallel, "seeds run side by side; what is said of them does not depend on it")
-	f.BoolVar(&o.progress, "progress", false, "say on stderr how far it has come")
+	f.StringVar(&o.record, "record", o.record, "the folder into which the record of a failing run is written (empty: nowhere)")
+	f.StringVar(&o.page, "html", "", "write a run as a page: the first that fails, else the last")
+	f.IntVar(&o.parallel, "parallel", o.parallel, "seeds to run in parallel; the output does not depend on it")
+	f.BoolVar(&o.progress, "progress", false, "print progress to standard error")
 	f.StringVar(&o.planted, "planted", "", "the name of the mutant in this build, for the record")
 	flags.register(f)
 	return c

@@ -23,11 +23,10 @@ func Standalone() *cobra.Command {
 func newSim(standalone bool) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sim",
-		Short: "The simulator: the same core under every fault, seed by seed",
-		Long: `Runs stars, auditors, readers, deleters and trimmers over a simulated object store
-and metastore. Every effect of every one of them is a choice of the seed's, and so
-is every fault; the laws are checked after each. A seed is a whole run: the same
-seed is the same run, and "go test ./sim -seed N" is it too.`,
+		Short: "Run the deterministic simulator",
+		Long: `Runs stars, auditors and clients on a simulated object store and metastore. A seed decides
+the order of all effects and every fault, and the invariants are checked after each. The
+same seed always gives the same run, here and in "go test ./sim -seed N".`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}

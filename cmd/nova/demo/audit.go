@@ -133,7 +133,7 @@ func (d *demo) waitDrained(ctx context.Context, auditors []*daemon.Auditor) erro
 			seen, moved = now, time.Now()
 		}
 		if time.Since(moved) > d.cfg.Drain {
-			d.addFailure("nothing has moved for %v, and markers stand: %s", d.cfg.Drain, left)
+			d.addFailure("no progress for %v, and markers remain: %s", d.cfg.Drain, left)
 			return nil
 		}
 		if err := sleep(ctx, 100*time.Millisecond); err != nil {

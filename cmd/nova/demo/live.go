@@ -218,7 +218,7 @@ func (d *demo) waitFor(ctx context.Context, what string, holds func() (bool, err
 		}
 		if time.Now().After(deadline) {
 			all, _ := d.cluster.Markers(ctx)
-			return fmt.Errorf("waited %v for %s; markers that stand: %s", waitAtMost, what, listMarkers(all))
+			return fmt.Errorf("waited %v for %s; remaining markers: %s", waitAtMost, what, listMarkers(all))
 		}
 		if err := sleep(ctx, 20*time.Millisecond); err != nil {
 			return err

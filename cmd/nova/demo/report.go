@@ -89,13 +89,13 @@ func (r *Report) Table(w io.Writer) error {
 		t.row("CACHE", count(r.Work.CacheDeletes)+" deletes through it")
 	}
 	t.gap()
-	t.row("DUTY", "RUNS", "PUT BACK", "PARKED", "STANDING")
+	t.row("DUTY", "RUNS", "RETRIED", "PARKED", "PENDING")
 	for _, q := range daemon.QueueNames() {
 		d := r.Duties[q]
 		t.row(q, count(d.Runs), count(d.Backoffs), count(d.Parked), count(r.Standing.Markers[q]))
 	}
 	t.gap()
-	t.row("STANDS", count(r.Standing.Rows)+" rows", count(r.Standing.Objects)+" objects", size(r.Standing.Bytes), count(r.Standing.Uploads)+" uploads", count(r.Standing.Parked)+" parked")
+	t.row("REMAINING", count(r.Standing.Rows)+" rows", count(r.Standing.Objects)+" objects", size(r.Standing.Bytes), count(r.Standing.Uploads)+" uploads", count(r.Standing.Parked)+" parked")
 	if err := t.flush(); err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (r *Report) Table(w io.Writer) error {
 	}
 	verdict := "Nothing leaked and nothing was lost."
 	if !r.OK {
-		verdict = "This run did not do what it promises; the directory is kept as it is."
+		verdict = "The demo failed; its directory is kept."
 	}
 	_, err := fmt.Fprintf(w, "%s %.1f s\n", verdict, r.Seconds)
 	return err

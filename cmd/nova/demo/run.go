@@ -264,7 +264,7 @@ func (d *demo) conclude(v daemon.Verdict) {
 	}
 	for q, n := range v.Standing.Markers {
 		if n > 0 {
-			d.addFailure("%d markers of queue %s still stand", n, q)
+			d.addFailure("%d markers of queue %s remain", n, q)
 		}
 	}
 	if v.Standing.Parked > 0 {

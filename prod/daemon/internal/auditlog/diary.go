@@ -216,7 +216,7 @@ func (d *Diary) write(ctx context.Context) {
 		ws = append(ws, core.PutLeased(keys.Diary(d.auditor, d.page), encodePage(d.entries)))
 	}
 	if _, err := d.meta.Txn(ctx, ws); err != nil {
-		d.log.Debug("the auditor's diary was not written", "err", err)
+		d.log.Debug("the auditor's audit log was not written", "err", err)
 	}
 }
 

@@ -158,7 +158,7 @@ func diaries(ctx context.Context, meta exec.Database, f func(auditor string, pag
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("read the auditors' diaries: %w", err)
+		return fmt.Errorf("read the auditors' audit logs: %w", err)
 	}
 	return nil
 }
