@@ -24,7 +24,7 @@ type layer struct {
 	pure    bool     // no impure package of the standard library, no goroutine, no channel
 }
 
-// layers is the table of ARCHITECTURE.md.
+// layers is the table of docs/layers.md.
 var layers = []layer{
 	{folder: "core", pure: true, tests: []string{"core/plain", "sim/world"}},
 	{folder: "core/plain", may: []string{"core"}},
@@ -88,7 +88,7 @@ func layerOf(pkg string) (layer, bool) {
 func judge(pkg, imported string, isTest bool) string {
 	l, ok := layerOf(pkg)
 	if !ok {
-		return fmt.Sprintf("%s is in no layer: add it to the table here and in ARCHITECTURE.md", pkg)
+		return fmt.Sprintf("%s is in no layer: add it to the table here and in docs/layers.md", pkg)
 	}
 	inner, ok := strings.CutPrefix(imported, module+"/")
 	if imported == module {
@@ -144,7 +144,7 @@ func TestLayers(t *testing.T) {
 		}
 		seen[pkg] = true
 		if _, ok := layerOf(pkg); !ok {
-			t.Errorf("%s: %s is in no layer: add it to the table here and in ARCHITECTURE.md", file, pkg)
+			t.Errorf("%s: %s is in no layer: add it to the table here and in docs/layers.md", file, pkg)
 			return
 		}
 		for _, spec := range f.Imports {
