@@ -1,6 +1,7 @@
 package record
 
 import (
+	"nova/faults"
 	"nova/sim"
 	"slices"
 )
@@ -70,7 +71,10 @@ func newPlayer(r *Record) *player {
 		case DoLeft:
 			p := place(l.ID)
 			p.land = append(p.land, i) // the effect waits for this line too, although it did not move there
-			p.reply = i                // an earlier reply was withheld by a gate
+			// An earlier reply was withheld by a gate, unless a fault at it has ended the process.
+			if p.reply < 0 || r.Lines[p.reply].Fault == faults.None {
+				p.reply = i
+			}
 		case DoInFlight:
 			pl.inFlight[l.ID] = l
 		case DoSlow:
