@@ -71,6 +71,9 @@ func (o *Oracle) job(e *sim.Effect) *job {
 func (o *Oracle) noteReply(e *sim.Effect, r *core.Reply) {
 	o.turn = delivery{e, r}
 	o.checkRetries(e, r)
+	if e.Op.Kind == core.KReadTail && r.Outcome != core.OK && r.Outcome != core.Absent {
+		o.process(e.Proc).unreadSlot = true
+	}
 	switch op := &e.Op; {
 	case r.Outcome == core.Absent:
 		if !strings.HasPrefix(op.Key, "trim/") && !strings.HasPrefix(op.Key, "star/") {

@@ -70,12 +70,13 @@ type stream struct {
 
 // process is what the oracle knows of one process.
 type process struct {
-	failures int           // replies that failed, or lost a race
-	peers    string        // the auditors that it saw registered beside itself
-	jobs     [][]*job      // by branch and lane
-	call     *Call         // of a client
-	passes   map[lane]pass // of an auditor
-	retries  map[retry]int // indefinite replies since it last waited
+	failures   int           // replies that failed, or lost a race
+	peers      string        // the auditors that it saw registered beside itself
+	jobs       [][]*job      // by branch and lane
+	call       *Call         // of a client
+	passes     map[lane]pass // of an auditor
+	retries    map[retry]int // indefinite replies since it last waited
+	unreadSlot bool          // a store has not said what it holds at a slot's key
 	star
 	operator
 	trim *law.Ask // what a trimming client asks for

@@ -216,9 +216,11 @@ func (q *request) mustLead(stream uint64, v *view) bool {
 }
 
 // mayHaveAbandoned reports whether the star had a cause to give up all its streams since the
-// request: it lost its registration, or may have found its chain damaged.
+// request: it lost its registration, may have found its chain damaged, or has left a chain whose
+// stores did not answer.
 func (q *request) mayHaveAbandoned() bool {
-	return q.ever(keys.Star(q.proc.Actor.Name()), isAbsent) || q.damagedReads() > 0 || q.harmedObjects()
+	return q.ever(keys.Star(q.proc.Actor.Name()), isAbsent) || q.damagedReads() > 0 || q.harmedObjects() ||
+		q.process(q.proc).unreadSlot && q.hasRolled()
 }
 
 // hasRolled reports whether the star has begun another epoch since the request.
