@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/faults"
 	"nova/sim"
 	"nova/sim/clients"
@@ -69,6 +70,7 @@ func TestDamagedAnswers(t *testing.T) {
 					short++
 				case is.Outcome == core.OK && othersIn(is.Val, was.Val) == 1:
 					other++
+				case is.Outcome == core.OK && len(was.Val) == format.TrailerSize && is.Val == was.Val: // Only the trailer was read.
 				case !fell || is.Outcome != was.Outcome || is.Outcome == core.OK:
 					t.Errorf("seed %d, %s %s: struck, and answered %s %q; it landed as %s %q", seed, at, e.Op, is.Outcome, is.Val, was.Outcome, was.Val)
 				}

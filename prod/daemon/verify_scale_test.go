@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"runtime/debug"
 	"sort"
 	"strings"
 	"sync/atomic"
@@ -238,6 +239,7 @@ func (v *vast) cluster() *Cluster {
 // mostMemory runs f, and returns the most memory that was in use meanwhile: of the heap,
 // and everything that the runtime held of the operating system.
 func mostMemory(f func()) (heap, held uint64) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // The heap includes garbage.
 	runtime.GC()
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {

@@ -117,6 +117,7 @@ func TestBasins(t *testing.T) {
 	s.does("GET", "/basins?prefix=basin&limit=1", "", 200, `"has_more":false`)
 	s.does("GET", "/basins?limit=1&start_after=basin-two", "", 200, `"has_more":true`)
 	s.does("GET", "/basins?start_after=z", "", 200, `{"basins":[],"has_more":false}`)
+	s.service.DeleteAfter = time.Hour
 	s.does("DELETE", "/basins/my-basin", "", 202, "")
 	s.does("GET", "/basins?prefix=my", "", 200, `"deleted_at":"20`)
 	s.does("POST", "/basins", `{"basin":"my-basin"}`, 409, "basin_deletion_pending")

@@ -118,7 +118,15 @@ func TestPage(t *testing.T) {
 func TestPageOpensAtTheFirstFault(t *testing.T) {
 	plan := faults.Plan{}
 	plan.Rate[faults.CutAfter] = 20_000
-	for _, c := range []sim.Config{{Seed: 11, Effects: 500, Plan: &plan, Scene: clients.Nova}, {Seed: 2, Effects: 300, Plan: &faults.Plan{}, Scene: clients.Nova}} {
+	calm := sim.Config{Effects: 300, Plan: &faults.Plan{}, Scene: clients.Nova}
+	for cut := true; cut; { // A seed may end its stars by a cut.
+		probe := calm
+		probe.Seed, cut = calm.Seed+1, false
+		probe.Watch = func(e *sim.Event) { cut = cut || e.What == "cut" }
+		sim.Run(probe)
+		calm.Seed++
+	}
+	for _, c := range []sim.Config{{Seed: 11, Effects: 500, Plan: &plan, Scene: clients.Nova}, calm} {
 		d := html.DataOf(record.Run(c).Record, clients.Nova)
 		struck := slices.IndexFunc(d.Events, func(e html.Event) bool { return e.What == "FAULT" || e.What == "cut" })
 		if (struck > 0) != (c.Plan.Rate[faults.CutAfter] > 0) || d.OpensAt != max(0, struck) || d.Breach != nil {

@@ -75,7 +75,7 @@ func TestTheSwitch(t *testing.T) {
 
 func TestTheSwitchFromFormat2KeepsItsFeatures(t *testing.T) {
 	f := openFixture(t, release2)
-	f.checkStatus("format 2; format 3 (nova upgrade) is needed for keeping older releases out")
+	f.checkStatus("format 2; format 3 (nova upgrade) is needed for listing and accepting damaged records")
 	interrupted := f.options()
 	interrupted.Report = func(step string) {
 		if step == "mark the buckets" {
@@ -86,7 +86,7 @@ func TestTheSwitchFromFormat2KeepsItsFeatures(t *testing.T) {
 		t.Fatalf("beside a star of format 2: %v", err)
 	}
 	f.checkStatus("the upgrade to format 3 is not finished")
-	f.checkStatus("format 3; format 3 (nova upgrade) is needed for keeping older releases out")
+	f.checkStatus("format 3; format 3 (nova upgrade) is needed for listing and accepting damaged records")
 	unfinished, _ := f.open()
 	if _, err := unfinished.BackUp(t.Context()); err != nil {
 		t.Errorf("a backup during the upgrade: %v", err)
