@@ -79,7 +79,7 @@ The folder journal in --data records the last 64 MiB of activity, for nova sim r
 					return beside, err
 				},
 				started: func(url string) {
-					fmt.Fprintf(c.OutOrStdout(), "streams  nova stream --server %s …\nconsole  %s%s\nmetrics  %s/metrics\netcd     --etcd %s\nS3       --s3 %s   AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\ndata     %s\n",
+					_, _ = fmt.Fprintf(c.OutOrStdout(), "streams  nova stream --server %s …\nconsole  %s%s\nmetrics  %s/metrics\netcd     --etcd %s\nS3       --s3 %s   AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\ndata     %s\n",
 						url, cmp.Or(page, url), overview.ConsolePath, url, stack.Etcd[0], stack.S3.URL, stack.S3.AccessKey, stack.S3.SecretKey, stack.Dir)
 				},
 			}

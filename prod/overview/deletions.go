@@ -48,7 +48,7 @@ func (d *Deletions) Print(to io.Writer, all bool) error {
 		d.printNames(to)
 	}
 	if d.Begins == 0 || d.Begins > d.Since {
-		fmt.Fprintf(to, "the auditors' audit logs reach back to %s\n", reach(d.Begins))
+		_, _ = fmt.Fprintf(to, "the auditors' audit logs reach back to %s\n", reach(d.Begins))
 	}
 	return nil
 }

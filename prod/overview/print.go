@@ -106,7 +106,7 @@ func memberLine(m *etcdmeta.Member) string {
 func (s *Status) printParts(w io.Writer) {
 	_, _ = fmt.Fprintf(w, "format\t%s\nbackups\t%s\n", s.formatLine(), s.backupLine()) // The caller's Flush reports errors.
 	for i, x := range s.Stores {
-		fmt.Fprintf(w, "%s\t%s  %s\n", head(i, "stores"), x.Name, x.State())
+		_, _ = fmt.Fprintf(w, "%s\t%s  %s\n", head(i, "stores"), x.Name, x.State())
 	}
 	for _, class := range s.UnservedClasses {
 		_, _ = fmt.Fprintf(w, "classes\tno %s star runs: the other stars serve streams of that class\n", class)

@@ -265,9 +265,10 @@ func (c *Cluster) eachChain(ctx context.Context, f func(star string, epoch uint6
 	_, err := scan.Rows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
 		star, epoch, part, err := keys.ParseChain(r.Key)
 		var head format.ChainHead
-		if part == keys.PartConst {
+		switch part {
+		case keys.PartConst:
 			constants, err = format.DecodeChainConst(r.Val)
-		} else if part == keys.PartHead {
+		case keys.PartHead:
 			if head, err = format.DecodeChainHead(r.Val); err == nil {
 				f(star, epoch, constants.Stores, head)
 			}
