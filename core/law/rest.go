@@ -76,7 +76,7 @@ func JudgeAtRest(s *Snapshot, d *core.Dials) (bad []Breach) {
 		entry := r.named[refTarget{settled: true, stream: key.Stream, epoch: key.Epoch, number: key.First, rev: key.Revision, inc: key.Inc}]
 		if entry == nil {
 			refuse(name, "an object is left that no row names")
-		} else if entry.LiveFrom > entry.First {
+		} else if entry.LiveFrom > entry.First && entry.End() > r.watermarks[key.Stream] { // Otherwise nothing is left to move.
 			if dead, all := deadShare(key.Stream, decodeContents(o.Size, o.Tail).chunks, entry); asksForGC(d, dead, all) {
 				refuse(name, fmt.Sprintf("%d of its %d bytes are dead, and no GC has moved the rest out", dead, all))
 			}
@@ -138,12 +138,13 @@ type rest struct {
 	decommissioned map[string]bool             // stars
 	alive          map[uint64]bool             // streams
 	aged           map[uint64]bool             // live streams with an age policy
+	watermarks     map[uint64]uint64           // of streams
 	newest         map[chainID]bool            // the newest epochs of live stars
 	named          map[refTarget]*format.Entry // settled objects that a ref names, with the entry that does
 }
 
 func readRest(s *Snapshot) rest {
-	r := rest{decommissioned: map[string]bool{}, alive: map[uint64]bool{}, aged: map[uint64]bool{}, newest: map[chainID]bool{}, named: map[refTarget]*format.Entry{}}
+	r := rest{decommissioned: map[string]bool{}, alive: map[uint64]bool{}, aged: map[uint64]bool{}, watermarks: map[uint64]uint64{}, newest: map[chainID]bool{}, named: map[refTarget]*format.Entry{}}
 	alive := map[string]bool{}
 	for i := range s.Rows { // "mint" comes before "star" in the order of keys
 		if strings.HasPrefix(s.Rows[i].Key, "star/") {
@@ -165,6 +166,10 @@ func readRest(s *Snapshot) rest {
 				x, err := format.DecodeStream(row.Val)
 				r.alive[id] = err == nil && !x.Deleted
 				r.aged[id] = r.alive[id] && x.MaxAge > 0
+			}
+		case "trim":
+			if id, err := keys.ParseTrim(row.Key); err == nil {
+				r.watermarks[id], _ = format.DecodeNumber(row.Val)
 			}
 		case "mint":
 			if star, _, err := keys.ParseMint(row.Key); err == nil && alive[star] {
