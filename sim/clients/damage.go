@@ -99,6 +99,9 @@ func (w *Workload) harmAdopted(e *sim.Effect, r *core.Reply) {
 func (w *Workload) harmUnchecked(s *sim.Sim, key string, by *sim.Effect) {
 	home := s.World.Bucket(s.Stores.Home(core.Standard))
 	if o := home.Lookup(key); o != nil && !w.harmed[key] && w.harmsOutputs(s) {
+		if slices.ContainsFunc(checks.FooterOf(o).Chunks(), func(c format.Chunk) bool { return c.Len > 0 && !hasChunk(o, &c) }) {
+			return // It has copied damage, which a second change might undo.
+		}
 		s.CountRequest(sim.AskDamage)
 		s.Logf(nil, "damage", "%s, before its commit", key)
 		w.harmed[key], w.unchecked[key], w.harmedOutputs = true, committer{}, w.harmedOutputs+1
