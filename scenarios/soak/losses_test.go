@@ -128,13 +128,13 @@ func (h *harmed) suffer(length time.Duration, nearOutage bool) {
 }
 
 // listed returns the records that nova lost ls lists.
-func (h *harmed) listed() map[fleet.Place]bool {
+func (h *harmed) listed() map[fleet.Place]*daemon.MissingRange {
 	var ranges []daemon.MissingRange
 	h.must(json.Unmarshal([]byte(h.run(true, "", append([]string{"lost", "ls", "--json"}, h.flags...)...)), &ranges))
-	places := map[fleet.Place]bool{}
+	places := map[fleet.Place]*daemon.MissingRange{}
 	for _, m := range ranges {
 		for seq := m.First; seq <= m.Last && m.Stream != ""; seq++ {
-			places[fleet.Place{Stream: m.Name, SeqNum: seq}] = true
+			places[fleet.Place{Stream: m.Name, SeqNum: seq}] = &m
 		}
 	}
 	return places
@@ -186,13 +186,20 @@ func TestStoresLoseThingsUnderLoad(t *testing.T) {
 	unread, err := load.ReadAround(reader)
 	h.must(err)
 	t.Logf("%s; %d objects harmed, %d records unread, %d listed", load.Stats(), h.harms, len(unread), len(listed))
-	intact := map[int]bool{}
+	inSlot, inSettled := map[int]bool{}, map[int]bool{}
 	for _, file := range left {
-		maps.Copy(intact, intactInFile(file))
+		if strings.Contains(file, "/chain/") {
+			maps.Copy(inSlot, intactInFile(file))
+		} else {
+			maps.Copy(inSettled, intactInFile(file))
+		}
 	}
 	for place, u := range unread {
-		if !listed[place] || u.Append > 0 && (intact[u.Append] || !h.lastCopy[u.Append]) {
-			t.Fatalf("%+v is not read: %v; listed: %v; an intact copy exists: %v; its last copy was harmed: %v\n%s", place, u.Err, listed[place], intact[u.Append], h.lastCopy[u.Append], out)
+		// A rewritten slot stays while another record of its batch is missing, and is not read again.
+		rewritten := listed[place] != nil && strings.HasPrefix(listed[place].Object, "data/")
+		intact := inSettled[u.Append] || inSlot[u.Append] && !rewritten
+		if listed[place] == nil || u.Append > 0 && (intact || !h.lastCopy[u.Append]) {
+			t.Fatalf("%+v is not read: %v; listed: %+v; an intact copy exists: %v; its last copy was harmed: %v\n%s", place, u.Err, listed[place], intact, h.lastCopy[u.Append], out)
 		}
 	}
 	if len(listed) != len(unread) || len(listed) == 0 {
@@ -204,8 +211,8 @@ func TestStoresLoseThingsUnderLoad(t *testing.T) {
 	unread, err = load.ReadAround(reader)
 	h.must(err)
 	for place, u := range unread {
-		if !listed[place] || !s2.HasCode(u.Err, s2.CodeLost) {
-			t.Fatalf("after the acceptance, %+v gets %v; listed before: %v", place, u.Err, listed[place])
+		if listed[place] == nil || !s2.HasCode(u.Err, s2.CodeLost) {
+			t.Fatalf("after the acceptance, %+v gets %v; listed before: %+v", place, u.Err, listed[place])
 		}
 	}
 	h.run(true, "every law holds", append([]string{"verify"}, flags...)...)
