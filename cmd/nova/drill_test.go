@@ -73,10 +73,7 @@ func TestTheStoreIsAwayForAMinute(t *testing.T) {
 // returns asks which alerts an expression finds.
 func watch(t *testing.T, prometheus string, targets ...string) func(expression string) []string {
 	t.Helper()
-	dir, err := filepath.Abs("../../docs/alerts")
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := filepath.Join(deployDir, "../docs/alerts")
 	config := filepath.Join(t.TempDir(), "prometheus.yml")
 	text, err := json.Marshal(map[string]any{ // JSON is YAML, too.
 		"global":         map[string]string{"scrape_interval": "5s", "scrape_timeout": "5s", "evaluation_interval": "1s"},

@@ -181,6 +181,13 @@ func TestAnyStarKnowsWhoServes(t *testing.T) {
 	if err := first.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	f.eventually("the other star has heard that the leader is gone", func() bool {
+		stream, err := two.Open(t.Context(), front.Address{Basin: basinName, Stream: "x"}, front.ToRead)
+		if err == nil {
+			stream.Close()
+		}
+		return !errors.As(err, &elsewhere)
+	})
 	if got := f.read(f.open(two, "x", front.ToRead), 0); len(got) != 1 || got[0] != "one" {
 		t.Errorf("%v", got)
 	}
