@@ -47,7 +47,8 @@ func compareServers(t *testing.T, release string, nova novabin.Binary) {
 				return missing([]string{"nova_duty_duration_seconds histogram", "nova_queue_backlog gauge"}, d.metrics(), 0)
 			})
 		}
-		must(t, missing(before.metrics(), after.metrics(), 50))
+		old := before.metrics()
+		eventually(t, func() error { return missing(old, after.metrics(), 50) })
 	})
 }
 
