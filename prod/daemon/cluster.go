@@ -130,7 +130,8 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 	cl.background.Go(cl.watchOutages)
 	if !c.Looks {
 		cl.watchSpace(c.EtcdQuota)
-		cl.background.Go(cl.watchRetirements)
+		every := min(time.Duration(cl.Dials.SessionTTL)*time.Millisecond, outageWithin)
+		cl.background.Go(func() { cl.watchRetirements(every) })
 	}
 	return cl, nil
 }

@@ -59,8 +59,7 @@ func (c *Cluster) isRetired(s core.Store) bool {
 
 // watchRetirements reads the cluster's row now and then, until the cluster is closed. Until a process
 // knows that a store is retired, it treats the store as before.
-func (c *Cluster) watchRetirements() {
-	every := min(time.Duration(c.Dials.SessionTTL)*time.Millisecond, outageWithin)
+func (c *Cluster) watchRetirements(every time.Duration) {
 	for {
 		select {
 		case <-c.life.Done():
