@@ -156,6 +156,9 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				t.Note(core.NoteOrphanVisible, 1) // Whoever has retired its last ref since has armed a reap-check.
 			case found == plan.Gone:
 				t.Note(core.NoteOrphanNothing, 1)
+			case j.intent.Look == format.LookNothing && e.Dials.ChecksDamage():
+				// A store may have lost the object while a ref named it, and it was put back. Only this look proves it dead.
+				d.step = orphanRecordLook
 			case j.intent.Generation < e.Generation: // A restore may have undone its commit.
 				d.step = orphanFindCopy
 			default:

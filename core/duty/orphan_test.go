@@ -200,6 +200,24 @@ func TestOrphanFindings(t *testing.T) {
 	}
 }
 
+// An object that was missing at the first look may have been in use until just before the second.
+func TestAnOrphanThatAppearsAfterTheFirstLookGetsItsGrace(t *testing.T) {
+	l := transit(t)
+	l.Dials.DamageEvery = 1000
+	_, p := l.move()
+	p.RunPast(core.KTxn)
+	l.Now += l.Dials.OrphanGrace + 1
+	orphanPass(l).RunUntilWait()
+	_, o := l.onlyIntent()
+	l.PutObject(core.Obj{Store: "std", Key: o.Key()}, "torn")
+	for _, stays := range []int{1, 0} {
+		l.Now += l.Dials.ReadGrace
+		if orphanPass(l).RunUntilWait(); l.settledObjects() != stays {
+			t.Fatalf("%d objects, want %d", l.settledObjects(), stays)
+		}
+	}
+}
+
 // TestOrphanSweep cuts the judge at every effect of both looks, over every state
 // in which a publisher can have been cut.
 //

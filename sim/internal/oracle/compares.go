@@ -108,7 +108,7 @@ func guardOfStep(e *sim.Effect, cs []world.Change, role string) string {
 		return "gone/"
 	case is("gone/") && c.New:
 		return "star/"
-	case role == "denorm" && writes(&e.Op, "due/reap/"): // A commit that replaces an object.
+	case role == "denorm" && writes(&e.Op, "due/reap/") && writes(&e.Op, "ref/"): // A commit that replaces an object.
 		return "due/orphan/"
 	}
 	return ""
