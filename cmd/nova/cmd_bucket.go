@@ -191,12 +191,17 @@ func newBucketRepair() *cobra.Command {
 	var o daemon.RepairOptions
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "repair", Short: "Move settled objects that are in the wrong bucket into the home", Args: args(cobra.NoArgs),
+		Use: "repair", Short: "Move misplaced settled objects into the home, or rebuild damaged ones", Args: args(cobra.NoArgs),
 		Long: `An earlier release wrote settled objects to its first --standard-bucket, even if that
 was not the cluster's home. This command copies such objects into the home, reads each
 copy back against its checksums, and only then deletes the misplaced object. It may
 run beside stars and auditors, and again at any time. The exit code is 1 if an object
 could not be moved.
+
+--rebuild takes the records that nova lost ls lists for a settled object from other
+copies: rewritten slots and replaced objects that are not deleted yet. Stop every
+auditor first, and soon, because they delete such copies; stars can go on. Records
+without a copy stay listed. If you put their object back later, run this again.
 
 --accept-loss is for the time after nova restore has replaced a lost home and that is
 retired, before any star or auditor is started. Every bucket in use must answer. It
@@ -222,6 +227,7 @@ their other records as lost.`,
 	}
 	f := c.Flags()
 	f.BoolVar(&o.DryRun, "dry-run", false, "only say what would be done")
+	f.BoolVar(&o.Rebuild, "rebuild", false, "also rebuild missing or damaged settled objects from other copies of their records")
 	f.BoolVar(&o.AcceptLoss, "accept-loss", false, "also give up the settled objects that no bucket has, keeping what slots still hold of them")
 	f.BoolVar(&asJSON, "json", false, "one JSON object instead of text")
 	cl.register(f)
@@ -240,8 +246,13 @@ func repairText(r *daemon.Repaired, o daemon.RepairOptions) string {
 	if n := r.Left - int64(len(r.Named)); n > 0 {
 		lines = append(lines, fmt.Sprintf("  ! and %d more", n))
 	}
-	if o.AcceptLoss {
+	switch {
+	case o.AcceptLoss:
 		lines = append(lines, lossLines(&r.Loss, !o.DryRun)...)
+	case o.Rebuild && o.DryRun:
+		lines = append(lines, fmt.Sprintf("would rebuild %d records of settled objects from other copies; %d have none", r.Loss.Rebuilt, r.Loss.Records))
+	case o.Rebuild:
+		lines = append(lines, fmt.Sprintf("rebuilt %d records of settled objects from other copies; %d have none, and nova lost ls lists them", r.Loss.Rebuilt, r.Loss.Records))
 	}
 	return escapedLines(lines)
 }

@@ -121,7 +121,7 @@ func withoutPlace(c format.Chunk) format.Chunk {
 }
 
 func (d *Duplicate) readFooter(t core.Turn, e *core.Env, object core.Obj) core.Verdict {
-	d.read.settled = true
+	d.read.Settled = true
 	return d.read.Step(t, e, []core.Store{object.Store}, object.Key, format.FooterWindow{})
 }
 

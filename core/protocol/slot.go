@@ -12,8 +12,9 @@ import (
 // and none holds the slot. Again: no store has the slot, and at least one gave no definite
 // answer. Broken: every store answered, and what one of them holds is no slot.
 type ReadSlot struct {
+	Settled bool // set by the caller: it reads a settled object, and no slot
+
 	step    slotStep
-	settled bool // it reads a settled object, and no slot
 	call    core.Call
 	replica uint8       // index of the store that is asked
 	unsure  bool        // a store gave no definite answer
@@ -74,7 +75,7 @@ func (r *ReadSlot) Step(t core.Turn, _ *core.Env, stores []core.Store, key strin
 			}
 			tail, err := format.ParseTail(reply.Val, reply.Size)
 			switch {
-			case err != nil || (tail.Kind == format.SettledObject) != r.settled:
+			case err != nil || (tail.Kind == format.SettledObject) != r.Settled:
 				r.step = r.miss(core.Damaged)
 			case tail.Kind == format.FenceObject:
 				r.step = r.miss(core.Absent)

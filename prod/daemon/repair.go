@@ -106,6 +106,15 @@ func (b *allBuckets) salvage(stores []core.Store) *salvage.Cluster {
 	return &salvage.Cluster{Meta: b.c.checkedMeta(), Driver: b.driver, Env: &b.env, Stores: stores, Now: b.c.now}
 }
 
+// checkNoAuditor refuses while an auditor is registered.
+func (c *Cluster) checkNoAuditor(ctx context.Context) error {
+	nodes, err := c.Nodes(ctx)
+	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Alive && n.Kind == "auditor" }); i >= 0 {
+		return fmt.Errorf("auditor %s is running: stop every auditor first; stars can go on", nodes[i].Name)
+	}
+	return err
+}
+
 // checkStopped refuses while a star or an auditor is registered.
 func (c *Cluster) checkStopped(ctx context.Context) error {
 	nodes, err := c.Nodes(ctx)
@@ -131,12 +140,15 @@ type RepairOptions struct {
 	// rebuilt, and the rest is marked as lost. No star or auditor may be running, and every bucket in
 	// use must answer.
 	AcceptLoss bool
+	// Rebuild also rebuilds the settled objects that are listed as missing or damaged, as far as their
+	// records have other copies. It gives nothing up. No auditor may be running.
+	Rebuild bool
 }
 
 // Repaired is what a repair has found and done.
 type Repaired struct {
 	admin.RepairReport
-	Loss BucketLoss `json:"loss"` // with AcceptLoss
+	Loss BucketLoss `json:"loss"` // with AcceptLoss or Rebuild
 }
 
 // RepairBuckets moves the settled objects that stand outside the home into it. It may run beside
@@ -144,6 +156,9 @@ type Repaired struct {
 func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaired, err error) {
 	if err := c.CheckHome(); err != nil {
 		return r, err
+	}
+	if o.Rebuild && o.AcceptLoss {
+		return r, errors.New("--rebuild gives nothing up: run it without --accept-loss first")
 	}
 	b, err := c.openAllBuckets(ctx)
 	if err != nil {
@@ -162,6 +177,8 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	}
 	r.RepairReport, err = b.moveHome(ctx, admin.RepairOrder{Stores: c.inUse(c.identity.Stores), DryRun: o.DryRun})
 	switch {
+	case err == nil && o.Rebuild:
+		return r, b.mend(ctx, o.DryRun, &r.Loss)
 	case err != nil || !o.AcceptLoss:
 		return r, err
 	case o.DryRun:
@@ -174,6 +191,20 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 		return r, err
 	}
 	return r, c.renewBackups(ctx)
+}
+
+func (b *allBuckets) mend(ctx context.Context, dryRun bool, loss *BucketLoss) error {
+	if dryRun {
+		return b.salvage(b.answering).Mend(ctx, true, loss)
+	}
+	if err := b.c.checkNoAuditor(ctx); err != nil {
+		return err
+	}
+	if len(b.silent) > 0 {
+		return fmt.Errorf("bucket %s does not answer, and may have copies: bring it back, or retire it first", b.silent[0])
+	}
+	// The change log lacks these changes, also those of a run that has failed.
+	return errors.Join(b.salvage(b.answering).Mend(ctx, false, loss), b.c.renewBackups(ctx))
 }
 
 // checkMoved refuses to give records up while a bucket that answers may yet yield them.

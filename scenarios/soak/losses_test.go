@@ -168,17 +168,38 @@ func TestStoresLoseThingsUnderLoad(t *testing.T) {
 	stop()
 
 	var left []string
-	await(t, "rewritten slots and replaced objects have gone", func() bool { // Nova does not go back to them.
+	await(t, "rewritten slots and replaced objects have gone", func() bool {
 		earlier := left
 		time.Sleep(15 * time.Second)
 		left = h.files("chain/*/*/*", "data/*/*/*/*")
 		return slices.Equal(earlier, left)
 	})
+	intact := map[int]bool{}
+	for _, file := range left {
+		maps.Copy(intact, intactInFile(file))
+	}
 	if slots := len(h.files("chain/*/*/*")); slots > 100 {
 		t.Errorf("deletion has stopped with %d slots left", slots)
 	}
 	out, _ := f.Run(nova, append([]string{"verify", "--report"}, flags...)...) // It exits with 1 if it finds damage.
-	listed := h.listed()
+	for _, auditor := range h.processes[2:] {
+		auditor.Kill()
+	}
+	await(t, "what the remaining slots hold of lost objects is rebuilt", func() bool {
+		said, err := f.Run(nova, append([]string{"bucket", "repair", "--rebuild"}, flags...)...)
+		t.Log(said)
+		return err == nil
+	})
+	for _, auditor := range h.processes[2:] {
+		h.must(auditor.Start(nova))
+	}
+	var listed map[fleet.Place]*daemon.MissingRange
+	await(t, "an auditor has dropped the rows of what was rebuilt", func() bool {
+		earlier := listed
+		time.Sleep(15 * time.Second)
+		listed = h.listed()
+		return len(earlier) == len(listed)
+	})
 	for _, star := range h.processes[:2] { // They remember recent records.
 		star.Restart(nova)
 	}
@@ -186,20 +207,9 @@ func TestStoresLoseThingsUnderLoad(t *testing.T) {
 	unread, err := load.ReadAround(reader)
 	h.must(err)
 	t.Logf("%s; %d objects harmed, %d records unread, %d listed", load.Stats(), h.harms, len(unread), len(listed))
-	inSlot, inSettled := map[int]bool{}, map[int]bool{}
-	for _, file := range left {
-		if strings.Contains(file, "/chain/") {
-			maps.Copy(inSlot, intactInFile(file))
-		} else {
-			maps.Copy(inSettled, intactInFile(file))
-		}
-	}
 	for place, u := range unread {
-		// A rewritten slot stays while another record of its batch is missing, and is not read again.
-		rewritten := listed[place] != nil && strings.HasPrefix(listed[place].Object, "data/")
-		intact := inSettled[u.Append] || inSlot[u.Append] && !rewritten
-		if listed[place] == nil || u.Append > 0 && (intact || !h.lastCopy[u.Append]) {
-			t.Fatalf("%+v is not read: %v; listed: %+v; an intact copy exists: %v; its last copy was harmed: %v\n%s", place, u.Err, listed[place], intact, h.lastCopy[u.Append], out)
+		if listed[place] == nil || u.Append > 0 && (intact[u.Append] || !h.lastCopy[u.Append]) {
+			t.Fatalf("%+v is not read: %v; listed: %+v; an intact copy exists: %v; its last copy was harmed: %v\n%s", place, u.Err, listed[place], intact[u.Append], h.lastCopy[u.Append], out)
 		}
 	}
 	if len(listed) != len(unread) || len(listed) == 0 {

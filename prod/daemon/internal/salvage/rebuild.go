@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"nova/core"
+	"nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
@@ -16,7 +18,7 @@ import (
 	"nova/prod/exec"
 )
 
-// copyInSlot is a chunk in an absorbed slot.
+// copyInSlot is a chunk in an absorbed slot or, for Mend, in a settled object.
 type copyInSlot struct {
 	format.Chunk
 	slot string
@@ -30,6 +32,7 @@ type rebuild struct {
 	loss    *Loss
 	settled map[string]bool         // keys of the objects that are not lost
 	chunks  map[uint64][]copyInSlot // of the streams that have lost an object, ascending
+	mend    *mend                   // nil: the objects to replace are those that are not in settled
 }
 
 // Settled adds to a loss the records whose settled objects are in none of some stores, and in no slot.
@@ -79,7 +82,11 @@ func (r *rebuild) run(ctx context.Context, stores []core.Store) (err error) {
 }
 
 func (r *rebuild) isGone(s *stream, e *format.Entry) bool {
-	return !e.Lost && !r.settled[plan.ObjectOf(s.Bucket, s.id, e).Key()]
+	key := plan.ObjectOf(s.Bucket, s.id, e).Key()
+	if r.mend != nil {
+		return !e.Lost && r.mend.damaged[key].Ranges != nil
+	}
+	return !e.Lost && !r.settled[key]
 }
 
 // abreast is how many slots are read at once.
@@ -118,21 +125,23 @@ func (r *rebuild) findChunks(ctx context.Context) error {
 	}
 	reads.Wait()
 	for _, chunks := range r.chunks {
-		slices.SortFunc(chunks, func(a, b copyInSlot) int { return cmp.Compare(a.First, b.First) })
+		slices.SortFunc(chunks, byFirstRecord)
 	}
 	return failed
 }
 
-// readFooter returns an empty footer for a slot that is damaged everywhere.
+func byFirstRecord(a, b copyInSlot) int { return cmp.Compare(a.First, b.First) }
+
+// readFooter returns an empty footer for an object that is damaged everywhere.
 func (r *rebuild) readFooter(ctx context.Context, stores []core.Store, key string) (format.Footer, error) {
-	var read protocol.ReadSlot
+	read := protocol.ReadSlot{Settled: strings.HasPrefix(key, admin.SettledPrefix)}
 	var v core.Verdict
 	err := r.Driver.Run(ctx, exec.StepFunc(func(t core.Turn) bool {
 		v = read.Step(t, r.Env, stores, key, format.FooterWindow{})
 		return v != core.Working
 	}))
 	if err == nil && v == core.Again {
-		err = fmt.Errorf("read slot %s: no bucket answers: try again", key)
+		err = fmt.Errorf("read %s: no bucket answers: try again", key)
 	}
 	return read.Footer, err
 }
@@ -151,10 +160,10 @@ func (r *rebuild) replaceRow(ctx context.Context, s *stream, ref *plan.RefRow) e
 		}
 		entries = append(entries, parts...)
 	}
-	if !r.write {
+	if !r.write || slices.Equal(entries, ref.Entries) {
 		return nil
 	}
-	if r.loss.Records > lostBefore && !r.accept {
+	if r.loss.Records > lostBefore && !r.accept && r.mend == nil {
 		return fmt.Errorf("stream %s/%s has records that are neither in the new home nor in a slot: before you start a process, put their objects there and try again, or give --accept-loss", s.Bucket, s.Name)
 	}
 	writes := []core.Write{core.If(ref.Version)}
@@ -162,26 +171,53 @@ func (r *rebuild) replaceRow(ctx context.Context, s *stream, ref *plan.RefRow) e
 		row := format.Ref{Kind: format.CatalogRow, First: part[0].First, End: part[len(part)-1].End(), Entries: part}
 		writes = append(writes, core.Put(keys.Ref(s.id, row.End-1), row.Encode()))
 	}
+	if r.mend != nil {
+		return r.commitMended(ctx, s, ref.Key, writes)
+	}
+	return r.commit(ctx, ref.Key, writes...)
+}
+
+func (r *rebuild) commit(ctx context.Context, row string, writes ...core.Write) error {
 	if reply := r.Driver.Do(ctx, core.Txn(writes...)); reply.Outcome != core.OK {
-		return fmt.Errorf("replace row %s: %s: try again", ref.Key, reply.Outcome)
+		return fmt.Errorf("replace row %s: %s: try again", row, reply.Outcome)
 	}
 	return nil
 }
 
 // replaceEntry returns entries that cover the records of one whose object is gone.
-func (r *rebuild) replaceEntry(ctx context.Context, s *stream, old *format.Entry) (entries []format.Entry, err error) {
-	chunks := r.chunks[s.id]
+func (r *rebuild) replaceEntry(ctx context.Context, s *stream, old *format.Entry) ([]format.Entry, error) {
+	if r.mend != nil {
+		return r.mendEntry(ctx, s, old)
+	}
+	kept, err := r.keep(ctx, s, old, liveChunks(s, old, r.chunks[s.id]))
+	if err != nil {
+		return nil, err
+	}
+	entries := withGaps(old, kept)
+	for _, e := range entries {
+		if e.Lost {
+			r.loss.add(s, e.LiveFrom, e.End())
+		} else {
+			r.loss.Rebuilt += e.End() - max(e.First, s.watermark)
+		}
+	}
+	return entries, nil
+}
+
+// liveChunks returns those of a stream's ascending chunks that have live records of an entry. The
+// times tell them from other records under the same numbers, as after the loss of a stream's end.
+func liveChunks(s *stream, e *format.Entry, chunks []copyInSlot) []copyInSlot {
 	at := func(seq uint64) int {
 		i, _ := slices.BinarySearchFunc(chunks, seq, func(c copyInSlot, seq uint64) int { return cmp.Compare(c.First, seq) })
 		return i
 	}
-	chunks = slices.DeleteFunc(slices.Clone(chunks[at(old.First):at(old.End())]), func(c copyInSlot) bool {
-		return c.End() <= max(old.LiveFrom, s.watermark)
+	return slices.DeleteFunc(slices.Clone(chunks[at(e.First):at(e.End())]), func(c copyInSlot) bool {
+		return c.End() <= max(e.LiveFrom, s.watermark) || c.End() > e.End() || c.LastTimestamp < e.FirstTimestamp || c.FirstTimestamp > e.LastTimestamp
 	})
-	kept, err := r.keep(ctx, s, old, chunks)
-	if err != nil {
-		return nil, err
-	}
+}
+
+// withGaps returns the entries that are kept of an old one, and lost entries for its other records.
+func withGaps(old *format.Entry, kept []format.Entry) (entries []format.Entry) {
 	// A gap has the times of its neighbours. One that begins the old object still names it.
 	gap := *old
 	gap.Lost = true
@@ -189,18 +225,16 @@ func (r *rebuild) replaceEntry(ctx context.Context, s *stream, old *format.Entry
 		if gap.First < end {
 			gap.Count, gap.Newest, gap.LastTimestamp = end-gap.First, max(gap.Oldest, newest), lastTimestamp
 			gap.LiveFrom = min(max(gap.First, old.LiveFrom), end)
-			r.loss.add(s, gap.LiveFrom, end)
 			entries = append(entries, gap)
 		}
 	}
 	for _, e := range kept {
 		giveUp(e.First, e.Oldest, e.FirstTimestamp)
-		r.loss.Rebuilt += e.End() - max(e.First, s.watermark)
 		entries = append(entries, e)
 		gap = format.Entry{Epoch: old.Epoch, First: e.End(), Class: old.Class, Oldest: e.Newest, FirstTimestamp: e.LastTimestamp, Lost: true}
 	}
 	giveUp(old.End(), old.Newest, old.LastTimestamp)
-	return entries, nil
+	return entries
 }
 
 var errDamagedChunk = errors.New("a slot that a settled object is rebuilt from is damaged in every bucket: give --accept-loss")
@@ -246,7 +280,9 @@ func (r *rebuild) writeObject(ctx context.Context, s *stream, old *format.Entry,
 		for _, store := range r.slots[c.slot] {
 			replicas = append(replicas, core.Obj{Store: store, Key: c.slot})
 		}
-		body = append(body, core.Piece{Kind: core.Range, From: replicas[0], Also: replicas[1:], Off: c.Off, Len: c.Len, CRC: c.CRC})
+		if !c.Lost() {
+			body = append(body, core.Piece{Kind: core.Range, From: replicas[0], Also: replicas[1:], Off: c.Off, Len: c.Len, CRC: c.CRC})
+		}
 		c.Off, size = size, size+c.Len
 		chunks, e.Oldest, e.Newest = append(chunks, c.Chunk), min(e.Oldest, c.Oldest), max(e.Newest, c.Newest)
 	}

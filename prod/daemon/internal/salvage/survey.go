@@ -1,5 +1,5 @@
-// Package salvage finds the records that a cluster loses with one of its buckets, and rebuilds from
-// slots the settled objects that it loses with its home. It deletes nothing.
+// Package salvage finds the records that a cluster loses with one of its buckets, and rebuilds lost or
+// damaged settled objects from the copies that remain. It deletes nothing.
 package salvage
 
 import (
@@ -231,6 +231,9 @@ func (c *Cluster) addUncopied(ctx context.Context, spans []span, checkBytes bool
 // isIntact reports whether a replica of a slot has the right bytes of a chunk. Without an error, false
 // is definite.
 func (c *Cluster) isIntact(ctx context.Context, slot string, chunk *format.Chunk) (intact bool, err error) {
+	if chunk.Lost() { // It has no bytes.
+		return true, nil
+	}
 	for _, store := range c.slots[slot] {
 		switch o := c.Driver.Do(ctx, core.Check(core.Obj{Store: store, Key: slot}, chunk.Off, chunk.Len, chunk.CRC)).Outcome; {
 		case o == core.OK:
