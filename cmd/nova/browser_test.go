@@ -17,6 +17,7 @@ import (
 type browser struct {
 	t       *testing.T
 	to      *os.File
+	from    *os.File
 	answers *bufio.Reader
 	last    int    // number of the last request
 	tab     string // session of the tab; "": not open yet
@@ -44,15 +45,12 @@ func openBrowser(t *testing.T) *browser {
 		t.Fatal(err)
 	}
 	_, _ = in.Close(), out.Close()
-	b := &browser{t: t, to: to, answers: bufio.NewReaderSize(from, 1<<20)}
+	b := &browser{t: t, to: to, from: from, answers: bufio.NewReaderSize(from, 1<<20)}
 	t.Cleanup(func() {
 		b.tab = ""
 		_, _ = b.send("Browser.close", nil)
 		_, _, _ = c.Wait(), to.Close(), from.Close()
 	})
-	if err := from.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
-		t.Fatal(err)
-	}
 	var target struct{ TargetID, SessionID string }
 	b.do("Target.createTarget", map[string]any{"url": "about:blank"}, &target)
 	b.do("Target.attachToTarget", map[string]any{"targetId": target.TargetID, "flatten": true}, &target)
@@ -72,6 +70,9 @@ func (b *browser) send(method string, params any) (json.RawMessage, error) {
 	}
 	text, err := json.Marshal(m)
 	if err != nil {
+		return nil, err
+	}
+	if err := b.from.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
 		return nil, err
 	}
 	if _, err := b.to.Write(append(text, 0)); err != nil {
@@ -137,8 +138,14 @@ func (b *browser) await(what, script string) {
 // shoot writes a picture of the whole page, as it looks at a width, by day or at night.
 func (b *browser) shoot(path string, width int, scheme string) {
 	b.t.Helper()
+	b.shootWindow(path, width, 800, scheme)
+}
+
+// shootWindow is shoot with the height of the window.
+func (b *browser) shootWindow(path string, width, height int, scheme string) {
+	b.t.Helper()
 	b.do("Emulation.setEmulatedMedia", map[string]any{"features": []map[string]string{{"name": "prefers-color-scheme", "value": scheme}}}, nil)
-	b.do("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": 800, "deviceScaleFactor": 2, "mobile": width < 600}, nil)
+	b.do("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": height, "deviceScaleFactor": 2, "mobile": width < 600}, nil)
 	b.run("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
 	var shot struct{ Data string }
 	b.do("Page.captureScreenshot", map[string]any{"captureBeyondViewport": true}, &shot)

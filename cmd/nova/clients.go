@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"nova/cmd/internal/ui"
 	"nova/internal/human"
 	"nova/prod/client"
 	"nova/prod/daemon"
@@ -105,6 +106,7 @@ func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, b
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/", w.tally.Serve(streams.NewHandler(config, w.Session)))
+	mux.Handle("GET "+ui.Path+"{$}", ui.Handler())
 	w.probes(mux, on)
 	for pattern, h := range beside {
 		mux.Handle(pattern, h)

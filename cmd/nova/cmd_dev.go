@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"nova/cmd/internal/ui"
 	"nova/cmd/nova/demo"
 	"nova/core"
 	"nova/prod/daemon"
@@ -33,9 +34,9 @@ func newDev() *cobra.Command {
 		Long: `Runs an embedded etcd and S3, a star of each storage class and two auditors, until it is
 interrupted. Its S3 server does not sync to disk: for data that you need, use nova serve.
 
-Use it with nova stream from another terminal. The same address serves /console/ for a
-browser, and /metrics. With --tokens the console has its own address, which is printed.
-Timings are as short as in nova demo.
+Use it with nova stream from another terminal. The same address serves a page for streams
+at /ui/, the console at /console/, and /metrics. With --tokens the console has its own
+address, which is printed. Timings are as short as in nova demo.
 
 A directory of an older release is upgraded first; that release cannot open it again.
 
@@ -79,8 +80,8 @@ The folder journal in --data records the last 64 MiB of activity, for nova sim r
 					return beside, err
 				},
 				started: func(url string) {
-					_, _ = fmt.Fprintf(c.OutOrStdout(), "streams  nova stream --server %s …\nconsole  %s%s\nmetrics  %s/metrics\netcd     --etcd %s\nS3       --s3 %s   AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\ndata     %s\n",
-						url, cmp.Or(page, url), overview.ConsolePath, url, stack.Etcd[0], stack.S3.URL, stack.S3.AccessKey, stack.S3.SecretKey, stack.Dir)
+					_, _ = fmt.Fprintf(c.OutOrStdout(), "streams  nova stream --server %s …\npage     %s%s\nconsole  %s%s\nmetrics  %s/metrics\netcd     --etcd %s\nS3       --s3 %s   AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\ndata     %s\n",
+						url, url, ui.Path, cmp.Or(page, url), overview.ConsolePath, url, stack.Etcd[0], stack.S3.URL, stack.S3.AccessKey, stack.S3.SecretKey, stack.Dir)
 				},
 			}
 			return errors.Join(r.run(ctx, on.Cluster, log), on.close())

@@ -13,7 +13,7 @@ import (
 	"nova/prod/overview"
 )
 
-var screenshots = flag.String("screenshots", "", "directory for pictures of the console")
+var screenshots = flag.String("screenshots", "", "directory for pictures of the console and of the page for streams")
 
 // The console of a running nova dev, in a browser: it lists a stream, and explains what one types.
 func TestConsoleInABrowser(t *testing.T) {

@@ -1,0 +1,83 @@
+// The page's address and the token.
+
+// place is what follows the # of the address: basin, stream, and seq_num or timestamp unless the page follows.
+let place = {};
+
+const basins = new NameList("basins", basin => ({ basin }));
+const streams = new NameList("streams", stream => ({ basin: place.basin, stream }));
+
+// explained offers the field that remedies an error, and returns the error for a status line.
+function explained(error) {
+  if (error.status === 401) {
+    byId("sign-in").hidden = false;
+    return token ? error : new Error("this server needs an access token: enter one above");
+  }
+  if (error.body?.code === "bad_header" && /S2-Encryption-Key/i.test(error.message)) {
+    byId("unlock").hidden = false;
+    if (!keys.has(keyName(place))) return new Error("the stream is encrypted: enter its key above");
+  }
+  return error;
+}
+
+function showPlace() {
+  const before = place;
+  place = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
+  if (!place.basin) place = {};
+  document.title = [place.stream, place.basin, "Nova"].filter(Boolean).join(" · ");
+  streams.section.hidden = !place.basin;
+  if (place.basin !== before.basin) {
+    streams.clear();
+    streams.filter.value = "";
+    if (place.basin) streams.load();
+  }
+  if (keyName(place) !== keyName(before)) {
+    say(byId("appended"), "");
+    byId("key").value = "";
+  }
+  basins.select(place.basin);
+  streams.select(place.stream);
+  const focused = document.activeElement;
+  showStream();
+  // A narrow window shows either the lists or the stream.
+  if (!focused.getClientRects().length) (place.stream ? recordsBox : streams.list.querySelector("a") ?? streams.filter).focus();
+}
+
+// tabStorage keeps the token across reloads of this tab. It is null if the browser forbids that.
+const tabStorage = (() => { try { return sessionStorage; } catch { return null; } })();
+
+// useToken drops all that another token has shown, and starts again.
+async function useToken(next) {
+  token = next;
+  if (token) tabStorage?.setItem("token", token); else tabStorage?.removeItem("token");
+  byId("sign-in").hidden = !!token;
+  byId("sign-out").hidden = !token;
+  keys.clear();
+  basins.clear();
+  streams.clear();
+  place = {};
+  showPlace();
+  await basins.load();
+  if (!place.basin && basins.names.length) {
+    location.replace(linkTo({ basin: basins.names.includes("nova-default") ? "nova-default" : basins.names[0] }));
+  }
+}
+
+byId("token").oninput = ({ target }) => target.setCustomValidity(/[^ -~]/.test(target.value.trim()) ? "A token has only ASCII characters: copy it again." : "");
+byId("sign-in").onsubmit = event => {
+  event.preventDefault();
+  useToken(byId("token").value.trim().replace(/^Bearer /, ""));
+  byId("token").value = "";
+  if (token) byId("sign-out").focus();
+};
+byId("sign-out").onclick = () => {
+  useToken("");
+  byId("token").focus();
+};
+
+addEventListener("hashchange", showPlace);
+addEventListener("keydown", event => {
+  if (event.key !== "/" || event.ctrlKey || event.metaKey || event.target.matches("input, textarea, select")) return;
+  event.preventDefault();
+  streams.filter.focus();
+});
+useToken(tabStorage?.getItem("token") ?? "");

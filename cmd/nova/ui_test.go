@@ -1,0 +1,241 @@
+package main
+
+import (
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// streamPage is the page for streams of a nova dev with tokens.
+type streamPage struct {
+	terminal
+	b *browser
+}
+
+func TestThePageForStreams(t *testing.T) {
+	b := openBrowser(t)
+	p := streamPage{newTerminal(t), b}
+	b.do("Page.enable", nil, nil)
+	b.do("Page.addScriptToEvaluateOnNewDocument", map[string]string{"source": `
+		window.faults = [];
+		for (const kind of ["error", "unhandledrejection", "securitypolicyviolation"])
+			addEventListener(kind, e => faults.push(e.message ?? e.reason?.stack ?? e.violatedDirective));
+		window.texts = selector => [...document.querySelectorAll(selector)].map(e => e.textContent).join("|");`}, nil)
+	b.do("Emulation.setDeviceMetricsOverride", map[string]any{"width": 1000, "height": 600, "deviceScaleFactor": 1, "mobile": false}, nil)
+	b.do("Page.navigate", map[string]string{"url": p.server + "/ui"}, nil)
+	p.says("#basins p", "needs an access token")
+	p.enter("#token", accessToken())
+	p.shows("#basins li", "nova-default")
+
+	p.followsAndAppends()
+	p.showsText()
+	p.readsALongStream()
+	if *screenshots != "" {
+		p.poses()
+	}
+	p.obeysTheToken()
+
+	if faults := b.run(`faults.join("\n")`); faults != "" {
+		t.Errorf("the script has failed: %s", faults)
+	}
+	for _, asked := range strings.Fields(b.run(`performance.getEntriesByType("resource").map(r => r.name).join(" ")`)) {
+		if !strings.HasPrefix(asked, p.server+"/v1/") || strings.Contains(asked, accessToken()) {
+			t.Errorf("the page has requested %s", asked)
+		}
+	}
+	if got := b.run(`try { document.body.innerHTML = "<b>" } catch (e) { e.name }`); got != "TypeError" {
+		t.Errorf("the policy lets a script parse HTML: %s", got)
+	}
+}
+
+const (
+	numberCells = "tbody td:first-child"
+	recordCells = "tbody td:last-child"
+)
+
+// shows waits until the elements of a selector have exactly these texts.
+func (p streamPage) shows(selector string, want ...string) {
+	p.Helper()
+	p.b.await(fmt.Sprintf("%q in %s", want, selector), fmt.Sprintf("window.texts?.(%q) == %q", selector, strings.Join(want, "|")))
+}
+
+func (p streamPage) says(selector, part string) {
+	p.Helper()
+	p.b.await(fmt.Sprintf("%q in %s", part, selector), fmt.Sprintf("window.texts?.(%q).includes(%q)", selector, part))
+}
+
+// press presses a key. text is what the key types.
+func (p streamPage) press(key, text string) {
+	for _, kind := range []string{"keyDown", "keyUp"} {
+		p.b.do("Input.dispatchKeyEvent", map[string]string{"type": kind, "key": key, "text": text}, nil)
+	}
+}
+
+// enter types a text into a field, if there is one, and presses Enter.
+func (p streamPage) enter(selector, text string) {
+	p.Helper()
+	p.b.await(selector, fmt.Sprintf("document.querySelector(%q).checkVisibility()", selector))
+	p.b.run(fmt.Sprintf("document.querySelector(%q).focus(); document.activeElement.select?.()", selector))
+	if text != "" {
+		p.b.do("Input.insertText", map[string]string{"text": text}, nil)
+	}
+	p.press("Enter", "\r")
+}
+
+func (p streamPage) choose(id, option string) {
+	p.b.run(fmt.Sprintf(`{ const e = document.getElementById(%q); e.value = %q; e.dispatchEvent(new Event("change")) }`, id, option))
+}
+
+func (p streamPage) open(basin, stream string) {
+	p.Helper()
+	p.b.run(fmt.Sprintf("location.hash = %q", url.Values{"basin": {basin}, "stream": {stream}}.Encode()))
+	p.shows("h1", basin+" / "+stream)
+}
+
+func (p streamPage) followsAndAppends() {
+	p.does("", 0, "", "stream create logs/web")
+	p.does("one", 0, "", "stream append logs/web")
+	p.b.do("Page.reload", nil, nil) // The tab keeps its token.
+	p.shows("#streams li", "logs/web")
+	p.press("/", "/")
+	p.press("ArrowDown", "")
+	p.press("Enter", "\r")
+	p.shows(recordCells, "one")
+	p.does("two", 0, "", "stream append logs/web")
+	p.shows(recordCells, "one", "two")
+
+	p.enter("#body", "três")
+	p.shows("#appended", "Appended record 2.")
+	p.choose("format", "Base64")
+	p.enter("#body", "not base64!")
+	p.says("#appended", "Not appended: this is not base64")
+	p.enter("#body", "AP8=")
+	p.choose("format", "Text")
+	p.shows(recordCells, "one", "two", "três", "binary, 2 bytes00 ff")
+	p.prints("one\ntwo\ntrês\n\x00\xff\n", "stream read logs/web")
+
+	p.does("", 0, "", "stream create doomed")
+	p.open("nova-default", "doomed")
+	p.says("#reading", "no records yet")
+	p.does("", 0, "", "stream delete doomed")
+	p.enter("#body", "late")
+	p.says("#appended", "Not appended")
+}
+
+func (p streamPage) showsText() {
+	const name, html = "<img src=x onerror=alert(1)> #?&%2F+", `<script>alert(1)</script><img src=x onerror="alert(1)">`
+	long := strings.Repeat("x", 600)
+	p.does("", 0, "", "stream create", name)
+	p.does(html+"\n\x1b[31mred\u202e\n\n"+long, 0, "", "stream append", name)
+	p.does(`{"headers": [["<b>", "<i>"]], "body": "&amp;"}`, 0, "", "stream append --json", name)
+	p.enter("#streams input", name)
+	p.shows("#streams li", name)
+	p.shows("h1", "nova-default / "+name)
+	p.shows(recordCells, html, `\u001b[31mred\u202e`, "empty", long[:500]+"…Show all", "<b>: <i>&amp;")
+	p.enter("tbody button", "")
+	p.says(recordCells, long)
+}
+
+func (p streamPage) readsALongStream() {
+	const records, noon = 20_000, 1_700_049_600_000 // 2023-11-15 12:00 UTC
+	var lines strings.Builder
+	for i := range records {
+		fmt.Fprintf(&lines, `{"body": "r%d", "timestamp": %d}`+"\n", i, noon+1000*i)
+	}
+	p.does("", 0, "", "stream create long")
+	p.open("nova-default", "long")
+	p.says("#reading", "no records yet")
+	p.does(lines.String(), 0, "", "stream append long --json")
+	p.shows("tbody tr:last-child td:last-child", "r19999")
+	p.b.await("a bounded number of rows", `document.querySelector("tbody").rows.length <= 300`)
+
+	p.enter("#follow", "")
+	p.says("#reading", "Paused")
+	p.enter("#seek-to", "12345")
+	p.shows("#reading", "Records 12345 to 12444.")
+	p.enter("#older", "")
+	p.shows("#reading", "Records 12245 to 12344.")
+	p.enter("#first", "")
+	p.shows("#reading", "Records 0 to 99.")
+	p.enter("#newer", "")
+	p.shows("#reading", "Records 100 to 199.")
+	p.shows("#tail", "Next number: 20000")
+	p.enter("#seek-to", "20000")
+	p.shows("#reading", "There are no records from here on.")
+
+	p.b.do("Emulation.setTimezoneOverride", map[string]string{"timezoneId": "Asia/Tokyo"}, nil)
+	p.choose("seek-by", "timestamp")
+	p.b.run(`document.getElementById("seek-to").value = "2023-11-15T13:00:05"`)
+	p.enter("#seek button", "")
+	p.shows("tbody tr:first-child td", "3605", "2023-11-15 13:00:05.000", "r3605")
+	p.choose("seek-by", "seq_num")
+
+	p.enter("#follow", "")
+	p.shows("tbody tr:first-child td:first-child", "19900")
+}
+
+func (p streamPage) obeysTheToken() {
+	p.does("", 0, "", "basin create other-basin")
+	p.does("", 0, "", "stream create logs/secret -b other-basin")
+	reader := p.does("", 0, "", "token issue reader --prefix logs/ --ops list-basins,list-streams,read")
+	p.open("nova-default", "long")
+	p.says(recordCells, "r19999")
+
+	p.enter("#sign-out", "")
+	p.says("#reading", "needs an access token")
+	p.shows("nav li, tbody tr")
+	p.enter("#token", reader)
+	p.shows("nav li", "nova-default", "logs/web")
+	p.says("#reading", "outside the token's scope")
+	p.shows(numberCells)
+	p.open("other-basin", "logs/secret")
+	p.says("#reading", "outside the token's scope")
+	p.shows("#streams li")
+
+	p.open("nova-default", "logs/web")
+	p.shows(numberCells, "0", "1", "2", "3")
+	p.enter("#body", "refused")
+	p.says("#appended", "Not appended: the token does not allow")
+	p.b.await("the refused text", `document.getElementById("body").value == "refused"`)
+	p.does("", 0, "", "token revoke reader")
+	p.b.await("the field for another token", `document.getElementById("token").checkVisibility()`)
+
+	p.enter("#token", p.ingest) // It may only append.
+	p.says("#streams p", "Type a name")
+	p.shows("nav li, tbody tr")
+	p.enter("#body", "blind")
+	p.shows("#appended", "Appended record 4.")
+}
+
+// poses takes the pictures, of which docs/ui.png is one.
+func (p streamPage) poses() {
+	p.does("", 0, "", "basin create shop-production")
+	for _, name := range []string{"agents/run-4711", "agents/run-4712", "orders/eu", "orders/us", "sensors/dock-3"} {
+		p.does("", 0, "", "stream create -b shop-production", name)
+	}
+	for _, line := range []string{
+		`{"headers": [["", "fence"]], "body": "checkout-2"}`,
+		`{"headers": [["type", "placed"]], "body": "{\"order\": 1041, \"total\": 59.90}"}`,
+		`{"headers": [["type", "paid"]], "body": "{\"order\": 1041, \"by\": \"card\"}"}`,
+		`{"headers": [["type", "label"]], "base64": "iVBORw0KGgo="}`,
+		`{"headers": [["type", "note"]], "body": "<b>Leave it at the door</b>"}`,
+		`{"headers": [["type", "shipped"]], "body": "{\"order\": 1041, \"parcels\": 2}"}`,
+	} {
+		p.does(line, 0, "", "stream append orders/eu -b shop-production --json")
+	}
+	p.open("shop-production", "orders/eu")
+	p.b.run("window.old = true")
+	p.b.do("Page.reload", nil, nil)
+	p.b.await("the page again", "!window.old")
+	p.says(recordCells, "parcels")
+	p.b.shootWindow(filepath.Join(*screenshots, "ui.png"), 1000, 440, "light")
+	p.b.shoot(filepath.Join(*screenshots, "ui-phone.png"), 390, "dark")
+	p.enter("#back", "")
+	p.says("#streams li", "orders/us")
+	p.b.shoot(filepath.Join(*screenshots, "ui-phone-lists.png"), 390, "light")
+	p.open("nova-default", "long")
+	p.says(recordCells, "r19999")
+	p.b.shoot(filepath.Join(*screenshots, "ui-dark.png"), 1100, "dark")
+}
