@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math"
@@ -27,7 +28,7 @@ type clientFlags struct {
 	peers peerFlags
 
 	listen, url, domain string
-	tokens              string
+	tokens, location    string
 	cert, key           string
 	connections         uint
 	origins             []string
@@ -39,6 +40,7 @@ func (c *clientFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&c.url, "url", "", "URL to which other stars forward requests for this one (default: derived from --listen)")
 	c.peers.register(f)
 	f.StringVar(&c.domain, "domain", "", "lets clients name a basin by the host BASIN.DOMAIN, instead of by the header S2-Basin")
+	f.StringVar(&c.location, "location", front.DefaultLocation, "name of the cluster in S2's API of locations; give all stars the same")
 	f.StringVar(&c.tokens, "tokens", "", "file of access tokens, written by nova token (default: no authentication)")
 	f.StringVar(&c.cert, "tls-cert", "", "file with the TLS certificate for --listen (default: no TLS)")
 	f.StringVar(&c.key, "tls-key", "", "file with the certificate's key")
@@ -59,6 +61,9 @@ func (c *clientFlags) check() error {
 	}
 	if c.tokens == "" && !c.insecure && !isLoopback(host) {
 		return fmt.Errorf("--listen %s lets in everybody who can reach it: give --tokens FILE (nova token makes one), or --insecure if that is meant", c.listen)
+	}
+	if invalid, ok := errors.AsType[*s2.Error](s2.LocationName(cmp.Or(c.location, front.DefaultLocation)).Check()); ok {
+		return fmt.Errorf("--location: %s", invalid.Message)
 	}
 	if err := cmp.Or(c.checkOrigins(), c.checkURL()); err != nil {
 		return err
@@ -86,6 +91,7 @@ func (c *clientFlags) checkURL() (err error) {
 func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, beside map[string]http.Handler) (string, error) {
 	config := front.Config{
 		Service: service, Domain: c.domain, Ending: w.Begun(), Log: w.log,
+		Location: c.location, CountUnknownHeader: w.tally.CountUnknownHeader,
 		Memory: front.Memory{
 			Requests: on.Memory.Requests, Bodies: on.Memory.Bodies, Answers: on.Memory.Answers,
 			ForwardedRequests: on.Memory.ForwardedRequests, ForwardedBodies: on.Memory.ForwardedBodies,

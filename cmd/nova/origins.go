@@ -50,15 +50,27 @@ func (c crossOrigin) allows(r *http.Request) bool {
 	return origin != "" && strings.HasPrefix(r.URL.Path, "/v1/") && (slices.Contains(c.origins, origin) || slices.Contains(c.origins, "*"))
 }
 
-func (c crossOrigin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	h, allowed := w.Header(), c.allows(r)
+// expose sets the headers that let an allowed page read the answer, whoever gives it.
+func (c crossOrigin) expose(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c.setHeaders(w.Header(), r)
+		h.ServeHTTP(w, r)
+	})
+}
+
+func (c crossOrigin) setHeaders(h http.Header, r *http.Request) {
 	if len(c.origins) > 0 {
 		h.Add("Vary", "Origin")
 	}
-	if allowed {
+	if c.allows(r) {
 		h.Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
 		h.Set("Access-Control-Expose-Headers", "S2-Provision-Result, Nova-Stream-Id, Retry-After, WWW-Authenticate")
 	}
+}
+
+// ServeHTTP answers preflights, and passes other requests on. It belongs behind expose.
+func (c crossOrigin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h, allowed := w.Header(), c.allows(r)
 	switch preflight := r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != ""; {
 	case preflight && allowed:
 		h.Set("Access-Control-Allow-Methods", "GET, POST, PUT, PATCH, DELETE")

@@ -99,3 +99,29 @@ func TestTheExamplePageInABrowser(t *testing.T) {
 	b.do("Page.navigate", map[string]string{"url": other.URL}, nil)
 	b.await("a refusal", `window.problem?.textContent.includes("Failed to fetch") && log.textContent == ""`)
 }
+
+// At the connection limit a page gets past its preflight, and can read the 503.
+func TestAPageSeesTheConnectionLimit(t *testing.T) {
+	w := newWeb(slog.New(slog.DiscardHandler))
+	defer func() { _ = w.Run() }()
+	const app = "https://app.example"
+	at, err := w.serveWith(nil, 0, "127.0.0.1:0", "clients", crossOrigin{http.NotFoundHandler(), []string{app}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for method, status := range map[string]int{"OPTIONS": 204, "POST": 503} {
+		r, err := http.NewRequestWithContext(t.Context(), method, "http://"+at+"/v1/streams", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header = http.Header{"Origin": {app}, "Access-Control-Request-Method": {"POST"}}
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = answer.Body.Close()
+		if h := answer.Header; answer.StatusCode != status || h.Get("Access-Control-Allow-Origin") != app || !strings.Contains(h.Get("Access-Control-Expose-Headers"), "Retry-After") {
+			t.Errorf("%s: status %d, %v", method, answer.StatusCode, h)
+		}
+	}
+}

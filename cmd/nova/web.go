@@ -88,6 +88,9 @@ func (w *web) serveWith(secure *tls.Config, connections int, address, what strin
 	if limit := connlimit.Apply(s, connections, w.log); limit < connections {
 		w.log.Info("the limit on open files lowers the connection limit", "limit", limit, "wanted", connections)
 	}
+	if api, ok := h.(crossOrigin); ok { // Pages must also see the 503 at the limit.
+		s.Handler = api.expose(s.Handler)
+	}
 	w.Doors, w.Listeners = append(w.Doors, s), append(w.Listeners, l)
 	go func() {
 		serve := s.Serve

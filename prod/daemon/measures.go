@@ -20,6 +20,7 @@ type measures struct {
 	duties   *prometheus.HistogramVec
 	refScans *prometheus.CounterVec
 	served   *prometheus.HistogramVec // requests of clients
+	unknown  prometheus.Counter       // headers of those
 }
 
 // durations are the bounds of all histograms, in seconds.
@@ -34,6 +35,7 @@ func (m *measures) ready() *measures {
 		m.duties = histogram("nova_duty_duration_seconds", "How long a duty worked on one marker", "duty")
 		m.refScans = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "nova_duty_ref_scans_total", Help: "Scans of refs in etcd that a duty made"}, []string{"duty"})
 		m.served = histogram("nova_http_request_duration_seconds", "How long requests of clients took", "route", "code")
+		m.unknown = prometheus.NewCounter(prometheus.CounterOpts{Name: "nova_http_unknown_headers_total", Help: "Request headers that begin with S2- and that Nova ignored; the log names them"})
 	})
 	return m
 }
@@ -62,6 +64,9 @@ func (t *Tally) Serve(h http.Handler) http.Handler {
 		h.ServeHTTP(answer, r)
 	})
 }
+
+// CountUnknownHeader counts a header of S2 that a client has sent, and that Nova does not know.
+func (t *Tally) CountUnknownHeader() { t.measures.ready().unknown.Inc() }
 
 // measuredAnswer remembers the code of an answer.
 type measuredAnswer struct {

@@ -53,7 +53,7 @@ func Metrics(t *Tally, cl *Cluster) (http.Handler, error) {
 	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "nova_build_info", Help: "Version of the program, in the labels; always 1"}, []string{"version", "revision", "goversion"})
 	this := ThisBuild()
 	build.WithLabelValues(this.Version, this.Revision, this.Go).Set(1)
-	registry.MustRegister(of.requests, of.duties, of.refScans, of.served, build)
+	registry.MustRegister(of.requests, of.duties, of.refScans, of.served, of.unknown, build)
 	exporter, err := otelprom.New(otelprom.WithRegisterer(registry), otelprom.WithoutScopeInfo())
 	if err != nil {
 		return nil, fmt.Errorf("make the metrics' exporter: %w", err)

@@ -45,7 +45,6 @@ func (h *handler) issueToken(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	h.Log.Info("issued an access token", "id", ask.ID)
-	w.Header().Set("Cache-Control", "no-store")
 	return h.answerJSON(w, r, http.StatusCreated, s2.IssuedToken{AccessToken: token})
 }
 

@@ -9,6 +9,9 @@ import (
 // append takes a batch, a session of them, or lines.
 func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	at, err := h.address(r, appendOps...)
+	if err == nil {
+		r, err = withRecordHeaders(r)
+	}
 	if err != nil {
 		return err
 	}

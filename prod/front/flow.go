@@ -26,10 +26,9 @@ func (f *flow) send(b []byte) error {
 		f.begun = true
 		header := f.w.Header()
 		header.Set("Content-Type", f.media.ContentType())
-		if f.media == s2.Events { // Proxies hold back what they may compress or keep.
-			header.Set("Cache-Control", "no-cache, no-transform")
-			header.Set("X-Accel-Buffering", "no")
-		}
+		// Proxies hold back what they may compress or keep.
+		header.Set("Cache-Control", "no-cache, no-transform")
+		header.Set("X-Accel-Buffering", "no")
 		f.w.WriteHeader(http.StatusOK)
 	}
 	return write(f.ctx, f.w, b)

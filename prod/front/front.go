@@ -1,6 +1,7 @@
 package front
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -27,6 +28,10 @@ type Config struct {
 	// Stars carries requests to other stars; nil: HTTP/1.1.
 	Stars http.RoundTripper
 	Log   *slog.Logger
+	// Location is the name of the cluster as a location of basins; "": DefaultLocation.
+	Location string
+	// CountUnknownHeader is called for each request header that begins with S2- and is not known.
+	CountUnknownHeader func()
 }
 
 // Memory is the pools from which clients draw what they hold. A pool that is nil gets the size
@@ -44,6 +49,7 @@ type handler struct {
 	Config
 	// heartbeat draws how long a client that waits for records hears nothing.
 	heartbeat func() time.Duration
+	unknown   unknownHeaders
 }
 
 // New returns the handler of all requests of clients.
@@ -70,7 +76,11 @@ func newHandler(c Config) *handler {
 	if c.Stars == nil {
 		c.Stars = newStars()
 	}
-	return &handler{Config: c, heartbeat: func() time.Duration { return 5*time.Second + rand.N(10*time.Second) }}
+	c.Location = cmp.Or(c.Location, DefaultLocation)
+	return &handler{
+		Config: c, heartbeat: func() time.Duration { return 5*time.Second + rand.N(10*time.Second) },
+		unknown: unknownHeaders{logged: map[string]bool{}},
+	}
 }
 
 func (h *handler) routes() http.Handler {
@@ -98,14 +108,17 @@ func (h *handler) routes() http.Handler {
 		"POST /v1/access-tokens":        h.issueToken,
 		"DELETE /v1/access-tokens/{id}": h.revokeToken,
 
-		"/v1/locations":  notHere,
-		"/v1/locations/": notHere,
-		"/v1/metrics":    notHere,
-		"/v1/metrics/":   notHere,
-		"/":              noRoute,
+		"GET /v1/locations":         h.listLocations,
+		"GET /v1/locations/default": h.defaultLocation,
+		"PUT /v1/locations/default": h.setDefaultLocation,
+
+		"/v1/metrics":  notHere,
+		"/v1/metrics/": notHere,
+		"/":            noRoute,
 	}
 	for pattern := range routes {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			h.noteUnknownHeaders(r)
 			if err := dispatch(routes, w, r); err != nil {
 				h.refuse(w, r, err)
 			}
@@ -159,6 +172,7 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request, status int, m s
 		header.Set("Content-Encoding", c.String())
 	}
 	header.Add("Vary", "Accept, Accept-Encoding")
+	header.Set("Cache-Control", "no-store") // The answer also depends on the token, S2-Basin and other headers.
 	header.Set("Content-Type", m.ContentType())
 	header.Set("Content-Length", strconv.Itoa(len(packed)))
 	w.WriteHeader(status)
@@ -217,6 +231,9 @@ func OnlyTail(ctx context.Context) bool { return ctx.Value(onlyTailKey{}) != nil
 
 func (h *handler) tail(w http.ResponseWriter, r *http.Request) error {
 	at, err := h.address(r, s2.OpCheckTail)
+	if err == nil { // A tail may create the stream too.
+		r, err = withRecordHeaders(r)
+	}
 	if err != nil {
 		return err
 	}

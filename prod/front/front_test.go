@@ -93,7 +93,7 @@ func TestBasins(t *testing.T) {
 	t.Parallel()
 	s := serve(t, front.Config{})
 	config := `"config":{"create_stream_on_append":true,"default_stream_config":{"retention_policy":{"age":60}}}`
-	s.does("POST", "/basins", `{"basin":"my-basin",`+config+`}`, 201, `"name":"my-basin","location":null`, "S2-Request-Token", "a")
+	s.does("POST", "/basins", `{"basin":"my-basin",`+config+`}`, 201, `"name":"my-basin","location":"nova"`, "S2-Request-Token", "a")
 	s.does("POST", "/basins", `{"basin":"my-basin",`+config+`}`, 201, `"name":"my-basin"`, "S2-Request-Token", "a")
 	s.does("POST", "/basins", `{"basin":"my-basin",`+config+`}`, 409, "resource_already_exists", "S2-Request-Token", "b")
 	s.does("POST", "/basins", `{"basin":"my-basin"}`, 409, "resource_already_exists", "S2-Request-Token", "a")
@@ -167,7 +167,7 @@ func TestStreams(t *testing.T) {
 func TestWhatIsNotHere(t *testing.T) {
 	t.Parallel()
 	s := serve(t, front.Config{})
-	for _, path := range []string{"/access-tokens", "/locations", "/metrics", "/metrics/nova-default"} {
+	for _, path := range []string{"/access-tokens", "/metrics", "/metrics/nova-default"} {
 		s.does("GET", path, "", 501, "not_implemented")
 	}
 	s.creates("x")

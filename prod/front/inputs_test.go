@@ -96,7 +96,7 @@ func TestNothingIsIgnoredInSilence(t *testing.T) {
 	s := serve(t, front.Config{})
 	s.creates("s")
 	const records = "/streams/s/records"
-	for _, query := range []string{"match_seq_num=0", "fencingToken=a", "a=1;match_seq_num=0"} {
+	for _, query := range []string{"match_seq_num=0", "fencingToken=a", "expected_seq_num=0", "a=1;match_seq_num=0"} {
 		s.does("POST", records+"?"+query, "q", 400, "bad_query", usesText...)
 	}
 	s.does("POST", records, `{"records":[{}]}`, 400, "If-Match", "If-Match", "0")
@@ -104,6 +104,9 @@ func TestNothingIsIgnoredInSilence(t *testing.T) {
 	s.does("PUT", "/streams/s", "", 400, "If-None-Match", "If-None-Match", "*")
 	s.does("DELETE", "/streams/s?before=5", "", 400, "bad_query")
 	s.does("GET", records+"?seq_num=0&limit=1", "", 400, "count")
+	s.does("GET", records+"?start_seq_num=8", "", 400, "it takes seq_num")
+	s.does("GET", "/streams?cursor=b", "", 400, "start_after")
+	s.does("GET", "/streams?include_deleted=true&t=1&cacheBust=2&_trace=3", "", 200, `"name":"s"`)
 	s.does("GET", records+"?seq_num=0", "", 400, "event-stream", "Last-Event-ID", "2,3,27")
 	s.appends("s", "a\r")
 	s.hasText(records+"?seq_num=0&_=1", "a\r\n")

@@ -70,6 +70,9 @@ func (h *handler) listBasins(w http.ResponseWriter, r *http.Request) error {
 			return page.Basins, page.HasMore, err
 		},
 	}.Page(rights, l)
+	for i := range page {
+		page[i].Location = &h.Location
+	}
 	return h.answerFound(w, r, s2.BasinList{Basins: page, HasMore: more}, err)
 }
 
@@ -82,7 +85,7 @@ func (h *handler) createBasin(w http.ResponseWriter, r *http.Request) error {
 	if err := h.decode(r, false, &ask); err != nil {
 		return err
 	}
-	if err := rights.Check(ask.Basin, "", s2.OpCreateBasin); err != nil {
+	if err := cmp.Or(rights.Check(ask.Basin, "", s2.OpCreateBasin), h.checkLocation(ask.Location)); err != nil {
 		return err
 	}
 	token, err := s2.RequestToken(r.Header)
@@ -93,6 +96,7 @@ func (h *handler) createBasin(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	info.Location = &h.Location
 	return h.answerProvision(w, r, createResult(info.Existed), info)
 }
 
@@ -123,10 +127,14 @@ func (h *handler) ensureBasin(w http.ResponseWriter, r *http.Request) error {
 	if err := h.decode(r, true, &ask); err != nil {
 		return err
 	}
+	if err := h.checkLocation(ask.Location); err != nil {
+		return err
+	}
 	info, became, err := h.Service.EnsureBasin(r.Context(), basin, ask)
 	if err != nil {
 		return err
 	}
+	info.Location = &h.Location
 	return h.answerProvision(w, r, became, info)
 }
 

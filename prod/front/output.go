@@ -112,7 +112,8 @@ func (o *lineOutput) batch(b *s2.ReadBatch, _ s2.EventID) (bool, error) {
 	return false, o.send(lines)
 }
 
-func (o *lineOutput) idle(s2.Position) error { return nil }
+// idle sends the head, so that the client knows that it follows. Lines have no place for a heartbeat.
+func (o *lineOutput) idle(s2.Position) error { return o.send(nil) }
 
 func (o *lineOutput) end(*s2.Position) error { return o.send(nil) }
 

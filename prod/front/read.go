@@ -16,6 +16,9 @@ import (
 // read answers with records: a batch, events, frames or lines.
 func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 	at, err := h.address(r, s2.OpRead)
+	if err == nil {
+		r, err = withRecordHeaders(r)
+	}
 	if err != nil {
 		return err
 	}

@@ -15,8 +15,8 @@ type Service interface {
 	Basins
 	Streams
 
-	// Open finds a stream, for one request. The basin may have it created for the purpose. If
-	// another star has to serve the stream, the error is an *Elsewhere.
+	// Open finds a stream, for one request. The basin may have it created for the purpose, with
+	// NewStreamConfig(ctx). If another star has to serve the stream, the error is an *Elsewhere.
 	Open(ctx context.Context, at Address, purpose Purpose) (Stream, error)
 }
 

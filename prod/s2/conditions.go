@@ -7,16 +7,23 @@ import (
 	"strings"
 )
 
-// selectors are query parameters that select records or make a request conditional, here or in the
-// commands. They are in lower case and without separators, so that misspellings match too.
-var selectors = strings.Fields("seqnum timestamp tailoffset count bytes until wait clamp prefix startafter limit " +
-	"matchseqnum fencingtoken match from before since last follow offset dryrun")
+// harmless are query parameters that ask nothing of a star, in lower case and without separators.
+var harmless = []string{
+	"t", "cb", "nocache", "cachebust", "cachebuster",
+	"secret", "apikey", "signature", // for a proxy before the star
+	"includedeleted", "ignorecommandrecords", // options of S2's TypeScript client, which it applies itself
+}
 
 var withoutSeparators = strings.NewReplacer("_", "", "-", "")
 
-// CheckConditions refuses a request with a condition or bound that its route would ignore. honoured
-// names the query parameters and headers that the route reads. Unrelated ones pass, since proxies
-// and newer clients add their own.
+// isHarmless reports whether a parameter can be ignored. So can any that begins with an underscore.
+func isHarmless(name string) bool {
+	return strings.HasPrefix(name, "_") || slices.Contains(harmless, withoutSeparators.Replace(strings.ToLower(name)))
+}
+
+// CheckConditions refuses a request with a query parameter or a condition that its route would
+// ignore. honoured names the query parameters and headers that the route reads. Cache busters pass,
+// and so do unrelated headers, since proxies and newer clients add their own.
 func CheckConditions(r *http.Request, honoured ...string) error {
 	const where = "match_seq_num and fencing_token belong in the body of a JSON or protobuf batch"
 	query, err := url.ParseQuery(r.URL.RawQuery)
@@ -24,7 +31,7 @@ func CheckConditions(r *http.Request, honoured ...string) error {
 		return Errorf(CodeBadQuery, "the query is malformed: join parameters with &, and write %% as %%25 and ; as %%3B")
 	}
 	for name := range query {
-		if slices.Contains(honoured, name) || !slices.Contains(selectors, withoutSeparators.Replace(strings.ToLower(name))) {
+		if slices.Contains(honoured, name) || isHarmless(name) {
 			continue
 		}
 		remedy := "leave it out"
@@ -33,7 +40,7 @@ func CheckConditions(r *http.Request, honoured ...string) error {
 		} else if strings.HasSuffix(r.URL.Path, "/records") {
 			remedy = where
 		}
-		return Errorf(CodeBadQuery, "this request would ignore the parameter %.40q: %s", name, remedy)
+		return Errorf(CodeBadQuery, "this request would ignore the parameter %.40q: %s (to have a parameter ignored, begin its name with _)", name, remedy)
 	}
 	if r.Method == http.MethodGet || r.Method == http.MethodHead { // Caches add conditions to these.
 		return nil

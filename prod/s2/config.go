@@ -108,8 +108,17 @@ func (c StreamConfig) Over(defaults StreamConfig) StreamConfig {
 	return c
 }
 
+// maxAgeSecs is 35,000 years, which does not overflow in milliseconds.
+const maxAgeSecs = 1 << 40
+
 // Check says which value cannot be.
 func (c StreamConfig) Check() error {
+	if d := c.DeleteOnEmpty; d != nil && d.MinAgeSecs > maxAgeSecs {
+		return Errorf(CodeInvalid, "delete_on_empty.min_age_secs is %d: give 0 to keep an empty stream for ever", d.MinAgeSecs)
+	}
+	if p := c.RetentionPolicy; p != nil && p.AgeSecs > maxAgeSecs {
+		return Errorf(CodeInvalid, "the retention policy has age %d seconds: leave it out to keep records for ever", p.AgeSecs)
+	}
 	if s := c.StorageClass; s != nil && *s != Standard && *s != Express {
 		return Errorf(CodeInvalid, "storage_class is %.40q: it must be standard or express", *s)
 	}

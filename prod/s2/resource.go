@@ -27,13 +27,15 @@ func (r CreateStream) Check() error {
 // EnsureBasin asks for a basin of a configuration, whether it is there or not.
 type EnsureBasin struct {
 	Config   *BasinConfig `json:"config"`
-	Location *string      `json:"location"` // nil: Nova has one place
+	Location *string      `json:"location"` // nil: the default
 }
 
 // Check says which value cannot be, or is not there.
 func (r EnsureBasin) Check() error {
 	if r.Location != nil {
-		return Errorf(CodeNotImplemented, "location is %.40q: there are no locations here, leave it out", *r.Location)
+		if err := LocationName(*r.Location).Check(); err != nil {
+			return err
+		}
 	}
 	if r.Config != nil {
 		return r.Config.Check()
@@ -68,7 +70,7 @@ type StreamInfo struct {
 // BasinInfo describes a basin.
 type BasinInfo struct {
 	Name      string     `json:"name"`
-	Location  *string    `json:"location"` // always nil: Nova has one place
+	Location  *string    `json:"location"`
 	CreatedAt time.Time  `json:"created_at"`
 	DeletedAt *time.Time `json:"deleted_at"` // since when it is being deleted
 

@@ -27,7 +27,7 @@ func TestWhatCannotBeIsRefused(t *testing.T) {
 		{&CreateStream{}, `{"stream":"a"`, CodeBadJSON},
 		{&CreateStream{}, `{"stream":"a","x":` + strings.Repeat(`[`, 5000) + strings.Repeat(`]`, 5000) + `}`, CodeInvalid},
 		{&CreateBasin{}, `{"basin":"short"}`, CodeInvalid},
-		{&CreateBasin{}, `{"basin":"nova-default","location":"aws:us-east-1"}`, CodeNotImplemented},
+		{&CreateBasin{}, `{"basin":"nova-default","location":"aws/us-east-1"}`, CodeInvalid},
 		{&EnsureBasin{}, `{"config":{"stream_cipher":"aegis-256"}}`, CodeNotImplemented},
 		{&EnsureBasin{}, `{"config":{"default_stream_config":{"storage_class":""}}}`, CodeInvalid},
 		{&StreamPatch{}, `{"retention_policy":{"age":0}}`, CodeInvalid},

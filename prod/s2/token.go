@@ -12,7 +12,7 @@ import (
 // Op is an operation that an access token may allow.
 type Op string
 
-// The operations. Nova has no routes for metrics and locations, but a scope may name them.
+// The operations. Nova has no routes for metrics, but a scope may name them.
 const (
 	OpListBasins         Op = "list-basins"
 	OpCreateBasin        Op = "create-basin"

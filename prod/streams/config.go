@@ -17,19 +17,12 @@ var classes = map[s2.StorageClass]core.Class{s2.Standard: core.Standard, s2.Expr
 
 var modes = [...]s2.TimestampingMode{format.ClientPrefer: s2.ClientPrefer, format.ClientRequire: s2.ClientRequire, format.Arrival: s2.Arrival}
 
-// maxAgeSecs is 35,000 years, which does not overflow in milliseconds.
-const maxAgeSecs = 1 << 40
-
 // specOf is what a stream is created as that has a complete configuration.
 func specOf(c s2.StreamConfig) (serve.Spec, error) {
-	minAge := c.DeleteOnEmpty.MinAgeSecs
-	if minAge > maxAgeSecs {
-		return serve.Spec{}, s2.Errorf(s2.CodeInvalid, "delete_on_empty.min_age_secs is %d: give 0 to keep an empty stream for ever", minAge)
+	if err := c.Check(); err != nil {
+		return serve.Spec{}, err
 	}
-	age := c.RetentionPolicy.AgeSecs
-	if age > maxAgeSecs {
-		return serve.Spec{}, s2.Errorf(s2.CodeInvalid, "the retention policy has age %d seconds: leave it out to keep records for ever", age)
-	}
+	age, minAge := c.RetentionPolicy.AgeSecs, c.DeleteOnEmpty.MinAgeSecs
 	spec := serve.Spec{Class: classes[*c.StorageClass], MaxAge: core.Ms(age) * 1000, DeleteOnEmpty: core.Ms(minAge) * 1000}
 	for mode, name := range modes {
 		if name == *c.Timestamping.Mode {

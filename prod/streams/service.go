@@ -204,7 +204,7 @@ func (s *Service) createOn(ctx context.Context, at front.Address, purpose front.
 		return nil, err
 	}
 	if purpose == front.ToAppend && b.config.CreateStreamOnAppend || purpose == front.ToRead && b.config.CreateStreamOnRead {
-		if _, err := s.create(ctx, b, at.Stream, s2.StreamConfig{}, ""); err != nil && daemon.Reason(err) != serve.NameTaken {
+		if _, err := s.create(ctx, b, at.Stream, front.NewStreamConfig(ctx), ""); err != nil && daemon.Reason(err) != serve.NameTaken {
 			return nil, err
 		}
 		return s.find(ctx, at)

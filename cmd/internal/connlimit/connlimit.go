@@ -1,5 +1,5 @@
 // Package connlimit bounds the connections and requests of an HTTP server. A client beyond the
-// limit gets a 503 at once, and health checks are answered all the same.
+// limit gets a 503 at once, and health checks and preflights are answered all the same.
 package connlimit
 
 import (
@@ -128,7 +128,8 @@ func (l *limiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		full = true
 		w.Header().Set("Connection", "close")
 	}
-	if path := r.URL.Path; !full || path == "/health" || path == "/healthz" || path == "/readyz" {
+	// A browser whose preflight is refused reports a network error, and no status.
+	if path := r.URL.Path; !full || r.Method == http.MethodOptions || path == "/health" || path == "/healthz" || path == "/readyz" {
 		l.next.ServeHTTP(w, r)
 		return
 	}

@@ -303,7 +303,7 @@ func (s *Service) DeleteStream(_ context.Context, at front.Address, id string) e
 	return nil
 }
 
-func (s *Service) Open(_ context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
+func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
 	if s.Elsewhere != nil {
 		if url := s.Elsewhere(at); url != "" {
 			return nil, &front.Elsewhere{URL: url}
@@ -313,7 +313,7 @@ func (s *Service) Open(_ context.Context, at front.Address, purpose front.Purpos
 	defer s.mu.Unlock()
 	b, st, err := s.find(at)
 	if b != nil && st == nil && (purpose == front.ToAppend && b.config.CreateStreamOnAppend || purpose == front.ToRead && b.config.CreateStreamOnRead) {
-		st, err = s.newStream(b, at.Stream, s2.StreamConfig{}, ""), nil
+		st, err = s.newStream(b, at.Stream, front.NewStreamConfig(ctx), ""), nil
 	}
 	if err != nil {
 		return nil, err

@@ -43,11 +43,12 @@ func New(config front.Config, session *daemon.Session) http.Handler {
 			h.today.ServeHTTP(w, r)
 			return
 		}
+		w.Header().Set("Cache-Control", "no-store")
 		r.Pattern = r.Method + " " + r.URL.Path // Metrics are labelled with it.
 		if _, token, ok := r.BasicAuth(); ok {  // Old clients know no tokens, but send the password of their URL.
 			r.Header.Set("Authorization", "Bearer "+token)
 		}
-		err := s2.CheckConditions(r, honoured[r.Pattern]...)
+		err := s2.CheckConditions(r, append([]string{"bucket", "name"}, honoured[r.Pattern]...)...)
 		if err == nil {
 			err = route(w, r)
 		}

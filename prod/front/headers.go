@@ -1,0 +1,72 @@
+package front
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"nova/prod/s2"
+)
+
+type streamConfigKey struct{}
+
+// NewStreamConfig returns the configuration that the client wants for a stream, should Service.Open
+// create it with this context. What it leaves out comes from the basin's defaults.
+func NewStreamConfig(ctx context.Context) s2.StreamConfig {
+	c, _ := ctx.Value(streamConfigKey{}).(s2.StreamConfig)
+	return c
+}
+
+// withRecordHeaders checks the headers of an append or a read that do not depend on its stream. It
+// returns the request with which to open the stream.
+func withRecordHeaders(r *http.Request) (*http.Request, error) {
+	c, err := s2.RequestStreamConfig(r.Header)
+	if c == nil || err != nil {
+		return r, err
+	}
+	return r.WithContext(context.WithValue(r.Context(), streamConfigKey{}, *c)), nil
+}
+
+// knownHeaders are S2's request headers that Nova reads.
+var knownHeaders = []string{"S2-Basin", "S2-Format", "S2-Request-Token", "S2-Encryption-Key", s2.StreamConfigHeader}
+
+// Clients choose the names of headers: so many are logged, and so much of each.
+const maxUnknownHeaders, maxHeaderName = 100, 64
+
+// unknownHeaders are the names that have been logged.
+type unknownHeaders struct {
+	mu     sync.Mutex
+	logged map[string]bool
+}
+
+// add reports whether a name is to be logged.
+func (u *unknownHeaders) add(name string) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.logged[name] || len(u.logged) == maxUnknownHeaders {
+		return false
+	}
+	u.logged[strings.Clone(name)] = true
+	return true
+}
+
+// noteUnknownHeaders tells the operator when clients ask for something by an S2 header that Nova
+// ignores. The value stays out of the log: it may be a secret.
+func (h *handler) noteUnknownHeaders(r *http.Request) {
+	if wasForwarded(r) { // The first star has noted them.
+		return
+	}
+	for name := range r.Header {
+		if !strings.HasPrefix(name, "S2-") || slices.Contains(knownHeaders, name) {
+			continue
+		}
+		if h.CountUnknownHeader != nil {
+			h.CountUnknownHeader()
+		}
+		if name = name[:min(len(name), maxHeaderName)]; h.unknown.add(name) {
+			h.Log.Warn("a client sends an S2 header that Nova does not know, and ignores: check whether the client relies on it", "header", name)
+		}
+	}
+}

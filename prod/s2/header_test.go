@@ -1,0 +1,49 @@
+package s2
+
+import (
+	"net/http"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+func TestBadConfigHeaders(t *testing.T) {
+	for text, want := range map[string]string{
+		" ":                              "is empty",
+		"null":                           "JSON object",
+		"{":                              "ends too early",
+		"{}{}":                           "one JSON object",
+		`{"retention":1}`:                "not known",
+		`{"storage_class":"cold"}`:       "standard or express",
+		`{"retention_policy":{"age":0}}`: "age 0",
+		`{"retention_policy":{"age":9999999999999}}`: "for ever",
+		"{" + strings.Repeat(" ", 1<<20) + "}":       "at most 4096",
+	} {
+		_, err := RequestStreamConfig(http.Header{StreamConfigHeader: {text}})
+		if !HasCode(err, CodeBadHeader) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "s2-stream-config") {
+			t.Errorf("%.50s: %v, want %q", text, err, want)
+		}
+	}
+	if _, err := RequestStreamConfig(http.Header{StreamConfigHeader: {"{}", "{}"}}); !HasCode(err, CodeBadHeader) {
+		t.Errorf("two headers: %v", err)
+	}
+}
+
+// A header is refused by bad_header, or is a valid configuration that means the same when sent again.
+func FuzzStreamConfigHeader(f *testing.F) {
+	f.Add(`{"storage_class":"express","retention_policy":{"age":3600},"timestamping":{"mode":"arrival"},"delete_on_empty":{"min_age_secs":1}}`)
+	f.Add(`{"retention_policy":{"infinite":{}},"later":null}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		c, err := RequestStreamConfig(http.Header{StreamConfigHeader: {text}})
+		if err != nil {
+			if !HasCode(err, CodeBadHeader) || len(err.Error()) > 2000 {
+				t.Fatal(err)
+			}
+			return
+		}
+		again, err := RequestStreamConfig(http.Header{StreamConfigHeader: {string(encodeJSON(c))}})
+		if err != nil || !reflect.DeepEqual(c, again) {
+			t.Fatalf("%s became %s, %v", encodeJSON(c), encodeJSON(again), err)
+		}
+	})
+}
