@@ -90,7 +90,7 @@ func (c *clientFlags) checkURL() (err error) {
 // other stars reach the process.
 func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, beside map[string]http.Handler) (string, error) {
 	config := front.Config{
-		Service: service, Domain: c.domain, Ending: w.Begun(), Log: w.log,
+		Service: service, Domain: c.domain, Ending: w.Begun(), Log: w.log, Usage: on.BasinUsage(),
 		Location: c.location, CountUnknownHeader: w.tally.CountUnknownHeader,
 		Memory: front.Memory{
 			Requests: on.Memory.Requests, Bodies: on.Memory.Bodies, Answers: on.Memory.Answers,

@@ -67,17 +67,6 @@ func (r *remote) configureBasin(use, short string, run func(*cobra.Command, *cli
 	return c
 }
 
-func (r *remote) listBasins() *cobra.Command {
-	var asJSON bool
-	c := r.call("ls [PREFIX]", "List basins", nil, func(c *cobra.Command, cl *client.Client, prefix string) error {
-		return printList(c.OutOrStdout(), asJSON, cl.Basins(c.Context(), prefix), "BASIN\tCREATED\tDELETING SINCE", func(b s2.BasinInfo) []string {
-			return []string{human.Quote(b.Name), timeCell(&b.CreatedAt), timeCell(b.DeletedAt)}
-		})
-	})
-	c.Flags().BoolVar(&asJSON, "json", false, "a JSON object a line")
-	return c
-}
-
 func (r *remote) deleteBasin() *cobra.Command {
 	var withStreams bool
 	c := r.call("delete NAME", "Delete a basin and all its streams", s2.CheckBasinName, func(c *cobra.Command, cl *client.Client, name string) error {

@@ -30,6 +30,8 @@ func TestConsoleInABrowser(t *testing.T) {
 	b.do("Page.navigate", map[string]any{"url": at[1]}, nil)
 	b.await("that all is well", `document.querySelector("#health.healthy h1") != null`)
 	b.await("the row of a stream", `[...document.querySelectorAll("#list tr")].some(row => row.innerText.includes("nova-default/orders") && row.innerText.includes("3"))`)
+	b.await("the usage of the basin", `/nova-default\t[1-9].*\t105 B\t/.test(document.querySelector("#basins").innerText)`)
+	b.await("the clients' charts", `document.querySelectorAll("#clients polyline").length >= 6`)
 	b.run(`document.forms[0].what.value = "orders@1"; document.forms[0].querySelector("button").click()`)
 	b.await("an answer", `document.querySelector("#answer").innerText.includes("record nova-default/orders@1") && document.querySelector("#answer .verdict").innerText == "alive"`)
 	b.await("the life of the record's object", `document.querySelector("canvas[data-life]").width > 0`)
@@ -91,7 +93,7 @@ func TestConsoleIsNotForClientsWithTokens(t *testing.T) {
 func work(t *testing.T, server string) {
 	const verb, letters = "stream", "letters/to-ann"
 	for i := range 25 {
-		for _, c := range [][]string{{"append", "orders"}, {"append", letters}, {"trim", letters, fmt.Sprint(100 * i)}} {
+		for _, c := range [][]string{{"append", "orders"}, {"read", "orders"}, {"append", letters}, {"trim", letters, fmt.Sprint(100 * i)}} {
 			args := append(append([]string{verb}, c...), "--server", server)
 			if code, out, errs := nova(t, strings.Repeat("a line of some length, as people write them\n", 100), args...); code != 0 {
 				t.Fatalf("nova %v: %s%s", args, out, errs)

@@ -102,7 +102,7 @@ const aboutMetrics = `# Metrics
 
 Every process serves these for Prometheus, at ~/metrics~ on its ~--metrics-listen~. [Alerts](operate.md#alerts) has rules for them.
 
-A process reports only its own work, so sum counters over processes. A metric with labels appears with its first sample. Those of backups and damage come only from auditors, and those of the journal need ~--journal~. [Duties](duties.md) explains the values of ~queue~ and ~duty~.
+A process reports only its own work, so sum counters over processes. A metric with labels appears with its first sample. Those of backups, damage and stored bytes come only from auditors, and those of the journal need ~--journal~. [Duties](duties.md) explains the values of ~queue~ and ~duty~, and [Usage by basin](usage.md) those of ~basin~.
 
 | metric | type | labels | meaning |
 |---|---|---|---|
@@ -112,7 +112,7 @@ A process reports only its own work, so sum counters over processes. A metric wi
 func TestReferenceOfMetrics(t *testing.T) {
 	declared := declaredMetrics(t)
 	_, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--server (\S+)`)
-	work := shell(t.Context(), t, "nova stream create a && echo record | nova stream append a && nova stream delete a")
+	work := shell(t.Context(), t, "nova stream create a && echo record | nova stream append a && nova stream delete a && nova stream create b")
 	work.Env = append(work.Env, "NOVA_SERVER="+at[0])
 	if out, err := work.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

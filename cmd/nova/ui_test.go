@@ -1,12 +1,15 @@
 package main
 
 import (
+	"flag"
 	"fmt"
 	"net/url"
 	"path/filepath"
 	"strings"
 	"testing"
 )
+
+var slowPages = flag.Bool("slow-pages", false, "test the page for streams in Chromium")
 
 // streamPage is the page for streams of a nova dev with tokens.
 type streamPage struct {
@@ -15,6 +18,9 @@ type streamPage struct {
 }
 
 func TestThePageForStreams(t *testing.T) {
+	if !*slowPages && *screenshots == "" {
+		t.Skip("it is too slow for make test: give -slow-pages, as .ci/run does")
+	}
 	b := openBrowser(t)
 	p := streamPage{newTerminal(t), b}
 	b.do("Page.enable", nil, nil)

@@ -9,12 +9,17 @@ import (
 	"nova/prod/s2"
 )
 
-// list gives all items of a list whose names have a prefix, page after page.
-func list[P, T any](ctx context.Context, c *Client, path, basin, prefix string, open func(P) ([]T, bool), name func(T) string) iter.Seq2[T, error] {
+// list gives all items of a list whose names have a prefix, page after page. Each of options is
+// sent as a query parameter that is true.
+func list[P, T any](ctx context.Context, c *Client, path, basin, prefix string, open func(P) ([]T, bool), name func(T) string, options ...string) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		for l := (s2.List{Prefix: prefix, Limit: s2.MaxPage}); ; {
 			var page P
-			if _, err := c.call(ctx, &request{method: "GET", path: path, query: l.Query(), basin: basin, repeatable: true}, nil, &page); err != nil {
+			query := l.Query()
+			for _, option := range options {
+				query.Set(option, "true")
+			}
+			if _, err := c.call(ctx, &request{method: "GET", path: path, query: query, basin: basin, repeatable: true}, nil, &page); err != nil {
 				yield(*new(T), err)
 				return
 			}
@@ -34,8 +39,18 @@ func list[P, T any](ctx context.Context, c *Client, path, basin, prefix string, 
 
 // Basins lists the basins whose names have a prefix.
 func (c *Client) Basins(ctx context.Context, prefix string) iter.Seq2[s2.BasinInfo, error] {
+	return c.basins(ctx, prefix)
+}
+
+// BasinsWithUsage is Basins with the Usage of each basin whose metrics the token may see. Stars of
+// older releases send none.
+func (c *Client) BasinsWithUsage(ctx context.Context, prefix string) iter.Seq2[s2.BasinInfo, error] {
+	return c.basins(ctx, prefix, "usage")
+}
+
+func (c *Client) basins(ctx context.Context, prefix string, options ...string) iter.Seq2[s2.BasinInfo, error] {
 	return list(ctx, c, "/basins", "", prefix,
-		func(p s2.BasinList) ([]s2.BasinInfo, bool) { return p.Basins, p.HasMore }, func(b s2.BasinInfo) string { return b.Name })
+		func(p s2.BasinList) ([]s2.BasinInfo, bool) { return p.Basins, p.HasMore }, func(b s2.BasinInfo) string { return b.Name }, options...)
 }
 
 // CreateBasin creates a basin.

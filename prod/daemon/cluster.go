@@ -93,6 +93,8 @@ type Cluster struct {
 	running   running
 	pressure  pressure.Gauge
 	peers     usage.Peers
+	basins    *usage.Basins // nil until BasinUsage
+	basinOnce sync.Once
 	usageOnce sync.Once
 	usage     *usage.Monitor // nil until ReportUsage
 	looks     bool           // nothing is written

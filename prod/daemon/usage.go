@@ -22,7 +22,7 @@ func (c *Cluster) ReportUsage() {
 			c.Log.Warn("this process does not report its usage", "err", err)
 			return
 		}
-		c.usage = &usage.Monitor{Etcd: etcd, Peers: &c.peers, Space: c.pressure.Space, Requests: c.s3.Requests, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
+		c.usage = &usage.Monitor{Etcd: etcd, Peers: &c.peers, Basins: c.BasinUsage(), Space: c.pressure.Space, Requests: c.s3.Requests, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
 		every := max(3*time.Duration(c.Dials.PollEvery)*time.Millisecond, time.Second)
 		c.background.Go(func() {
 			c.usage.Run(c.life, session, processName("process"), every, c.Log)
@@ -31,6 +31,16 @@ func (c *Cluster) ReportUsage() {
 			_ = session.Close(ctx) // If this fails, the lease runs out.
 		})
 	})
+}
+
+// BasinUsage returns what counts this process's clients, and knows the usage of every basin: the
+// Usage of a front.Config. Other processes learn the counts through ReportUsage.
+func (c *Cluster) BasinUsage() *usage.Basins {
+	c.basinOnce.Do(func() {
+		measure := func(ctx context.Context) (usage.Stored, error) { return usage.Measure(ctx, c.Rows) }
+		c.basins = &usage.Basins{Etcd: c.meta, Storage: usage.Storage{Life: c.life, Measure: measure}}
+	})
+	return c.basins
 }
 
 // CheckPeers has the process's usage reports name a star that it cannot reach by a transport. url

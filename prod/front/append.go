@@ -53,7 +53,7 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 		return unlessForwarded(err)
 	}
 	defer s.Close()
-	promise, err := s.Appender(r.Context()).Add(r.Context(), &in)
+	promise, err := h.appender(r.Context(), s, at).Add(r.Context(), &in)
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address
 		}
 		counted <- c
 	}()
-	warning, err := h.takeLines(r, at, m, from, s.Appender(r.Context()), onTheirWay)
+	warning, err := h.takeLines(r, at, m, from, h.appender(r.Context(), s, at), onTheirWay)
 	close(onTheirWay)
 	c := <-counted
 	if c.err == nil {

@@ -52,7 +52,7 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Addre
 	go func() {
 		defer close(ended)
 		defer close(onTheirWay)
-		h.takeFrames(r, at, from, s.Appender(r.Context()), onTheirWay)
+		h.takeFrames(r, at, from, h.appender(r.Context(), s, at), onTheirWay)
 	}()
 	defer func() {
 		from.interrupt()

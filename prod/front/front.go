@@ -20,6 +20,7 @@ type Config struct {
 	Service Service
 	Memory  Memory
 	Tokens  *Tokens // nil: everybody may do everything
+	Usage   Usage   // nil: nothing is counted
 	// Domain is the host name below which a basin's name may stand: with "nova.example.com",
 	// the host "my-basin.nova.example.com" names the basin my-basin.
 	Domain string
@@ -156,6 +157,7 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 // logFailure tells the operator of an error that is not the client's. The query stays out: a
 // proxy before the star may want a secret there.
 func (h *handler) logFailure(r *http.Request, status int, err error) {
+	h.countFailure(r, status)
 	if status >= 500 && status != http.StatusNotImplemented && r.Context().Err() == nil {
 		h.Log.Warn("a request failed", "method", r.Method, "path", r.URL.Path, "basin", r.Header.Get("S2-Basin"), "err", err)
 	}

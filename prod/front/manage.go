@@ -73,6 +73,9 @@ func (h *handler) listBasins(w http.ResponseWriter, r *http.Request) error {
 	for i := range page {
 		page[i].Location = &h.Location
 	}
+	if err == nil {
+		err = h.addUsage(r, rights, page)
+	}
 	return h.answerFound(w, r, s2.BasinList{Basins: page, HasMore: more}, err)
 }
 

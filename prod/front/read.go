@@ -70,7 +70,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 	if id := strings.Trim(r.Header.Get("If-Match"), `"`); id != "" && id != "*" && id != s.ID() {
 		return s2.Errorf(s2.CodeStreamNotFound, "the stream with the id %.20q is deleted: another has its name", id)
 	}
-	d := &reading{dataOnly: e.Media == s2.Text, h: h, stream: s, ask: ask, bounds: ask.Gather(), out: out, cost: 4}
+	d := &reading{dataOnly: e.Media == s2.Text, h: h, stream: s, ask: ask, bounds: ask.Gather(), out: h.countRead(at, out), cost: 4}
 	if e.Media == s2.JSON || e.Media == s2.Events || e.Media == s2.Lines {
 		d.cost = 8 // Control characters become six times as long.
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"nova/drawing"
+	"nova/prod/internal/usage"
 )
 
 // Console is a page for a browser: what nova status says, again and again, and answers to nova
@@ -26,6 +27,8 @@ type Console struct {
 	life   context.Context // of the looks: they outlive who asked
 	end    context.CancelFunc
 	looks  sync.WaitGroup
+
+	storage usage.Storage
 
 	mu      sync.Mutex // held during a look, so that all who wait share it
 	status  *Status
@@ -42,7 +45,7 @@ const (
 	alonePause = time.Minute      // between two looks while nobody watches
 	openIn     = 4 * time.Second  // bounds the first question to etcd
 	answerIn   = 15 * time.Second // bounds an answer to why, and a list of streams
-	rowsShown  = 25               // streams of a list
+	rowsShown  = 25               // streams or basins of a list
 )
 
 // NewConsole makes the console of a cluster, which looks now and then until it is closed: so its
@@ -50,10 +53,12 @@ const (
 func NewConsole(c Config) *Console {
 	p := &Console{config: c, paths: http.NewServeMux()}
 	p.life, p.end = context.WithCancel(context.Background())
+	p.storage.Life, p.storage.Measure = p.life, p.measure
 	p.paths.HandleFunc("GET "+ConsolePath+"{$}", servePage)
 	p.paths.HandleFunc("GET "+ConsolePath+"status", p.serveStatus)
 	p.paths.HandleFunc("GET "+ConsolePath+"why", p.serveWhy)
 	p.paths.HandleFunc("GET "+ConsolePath+"streams", p.serveStreams)
+	p.paths.HandleFunc("GET "+ConsolePath+"basins", p.serveBasins)
 	p.looks.Go(p.lookAlone)
 	return p
 }

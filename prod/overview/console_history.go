@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -10,10 +11,11 @@ import (
 // point is one look at the cluster, for the charts. Numbers below zero are not known.
 type point struct {
 	at       core.Ms
-	garbage  float64 // bytes
-	lag      float64 // milliseconds that the oldest marker is past due
-	etcd     float64 // bytes in use
-	requests float64 // to S3, a second
+	garbage  float64  // bytes
+	lag      float64  // milliseconds that the oldest marker is past due
+	etcd     float64  // bytes in use
+	requests float64  // to S3, a second
+	clients  *Clients // nil: not known
 }
 
 func pointOf(s *Status) point {
@@ -22,6 +24,9 @@ func pointOf(s *Status) point {
 		return p
 	}
 	p.etcd = float64(s.Usage.InUse)
+	if s.Usage.Reports > 0 {
+		p.clients = new(s.Usage.Clients)
+	}
 	for _, rate := range s.Usage.Requests {
 		p.requests = max(p.requests, 0) + rate
 	}
@@ -108,7 +113,7 @@ func chartOf(title string, points []point, now core.Ms, value func(*point) float
 		if line == nil {
 			first = last
 		}
-		line = append(line, fmt.Sprintf("%.1f,%.1f", last, 98-v/max(most, 1)*94))
+		line = append(line, fmt.Sprintf("%.1f,%.1f", last, 98-v/cmp.Or(most, 1)*94))
 	}
 	end()
 	if n := len(points); n > 0 && value(&points[n-1]) >= 0 {

@@ -22,6 +22,7 @@ type statusView struct {
 	Pauses  []string
 	Backups string
 	Charts  []chart
+	Clients []chart
 	Usage   []usageLine
 	Stars   []daemon.Node // without those of which nothing is left
 }
@@ -33,6 +34,7 @@ func viewOf(s *Status, points []point) statusView {
 		chartOf("etcd in use", points, s.At, func(p *point) float64 { return p.etcd }, func(v float64) string { return Bytes(v).String() }),
 		chartOf("S3 requests a second", points, s.At, func(p *point) float64 { return p.requests }, func(v float64) string { return fmt.Sprintf("%.1f", v) }),
 	}}
+	v.Clients = clientCharts(points, s.At)
 	for i := range s.Stars {
 		if isWorthALine(&s.Stars[i]) {
 			v.Stars = append(v.Stars, s.Stars[i])
@@ -57,6 +59,7 @@ var words = template.FuncMap{
 	"star":    func(n daemon.Node) string { return strings.TrimPrefix(starLine(&n), n.Name+"  ") },
 	"when":    When,
 	"number":  number,
+	"count":   func(n int64) string { return number(uint64(n)) },
 	"class":   func(v any) string { return strings.ReplaceAll(fmt.Sprint(v), " ", "-") },
 }
 

@@ -35,6 +35,14 @@ type Usage struct {
 	GetPrice    float64 `json:"s3_dollars_per_1000_gets"`
 
 	Unreachable []string `json:"unreachable_stars,omitempty"` // by the reports of other stars
+
+	Clients Clients `json:"clients"`
+}
+
+// Clients is what the clients of all stars have done in the last minute.
+type Clients struct {
+	PerSecond usage.Rates `json:"per_second"`
+	AppendP99 float64     `json:"append_p99_ms"` // 0: there was no append
 }
 
 // RowUsage is the rows of one kind. Their size is estimated from a sample.
@@ -98,6 +106,8 @@ func (o *Overview) usage(ctx context.Context, members []etcdmeta.Member) (Usage,
 
 func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usage {
 	u := Usage{Rows: []RowUsage{}, Reports: len(reports), FullIn: -1, Requests: map[string]float64{}}
+	rates, latency := usage.Clients(reports)
+	u.Clients = Clients{rates, latency.Percentile(99)}
 	var longest usage.Report
 	for _, r := range reports {
 		if r.Unreachable != "" {

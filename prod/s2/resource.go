@@ -74,6 +74,8 @@ type BasinInfo struct {
 	CreatedAt time.Time  `json:"created_at"`
 	DeletedAt *time.Time `json:"deleted_at"` // since when it is being deleted
 
+	Usage *BasinUsage `json:"usage,omitempty"` // only in a list that asks for it
+
 	Existed bool `json:"-"` // in the result of a create: an earlier request with the same token made it
 }
 

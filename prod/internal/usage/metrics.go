@@ -31,12 +31,12 @@ func SecondsLeft(s core.Space, growth float64) float64 {
 
 // Describe implements prometheus.Collector.
 func (m *Monitor) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, s3Requests} {
+	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, s3Requests, appends, appendedBytes, reads, readBytes, storedBytes} {
 		to <- d
 	}
 }
 
-// Collect implements prometheus.Collector. It sends no request.
+// Collect implements prometheus.Collector. It waits for no request.
 func (m *Monitor) Collect(to chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
@@ -49,6 +49,7 @@ func (m *Monitor) Collect(to chan<- prometheus.Metric) {
 	for kind, n := range m.Requests() {
 		to <- prometheus.MustNewConstMetric(s3Requests, prometheus.CounterValue, float64(n), kind)
 	}
+	m.Basins.collect(to, m.CountsRows())
 	m.mu.Lock()
 	rows := m.rows
 	m.mu.Unlock()

@@ -35,8 +35,9 @@ type Monitor struct {
 	Etcd       Etcd
 	Space      func() core.Space
 	Requests   func() map[string]int64 // so far, by kind
-	CountsRows func() bool             // whether this process reports the number of rows
+	CountsRows func() bool             // whether this process reports the number of rows, and the sizes of basins
 	Peers      *Peers                  // may be nil
+	Basins     *Basins
 
 	mu        sync.Mutex
 	samples   []sample // of the last peakWindow, oldest first
@@ -57,6 +58,7 @@ func (m *Monitor) Run(ctx context.Context, to exec.Metastore, process string, ev
 	for tick := time.Tick(every); ctx.Err() == nil; {
 		try, cancel := context.WithTimeout(ctx, rateWindow)
 		m.sample()
+		m.Basins.sample()
 		if err := errors.Join(m.checkCompaction(try), m.publish(try, to, process, m.Peers.check(try, m.Etcd, log)), m.countRows(try)); err != nil {
 			log.Debug("the usage report is incomplete", "err", err)
 		}
@@ -88,6 +90,7 @@ func (m *Monitor) checkCompaction(ctx context.Context) error {
 func (m *Monitor) publish(ctx context.Context, to exec.Metastore, process, unreachable string) error {
 	report := m.report()
 	report.Unreachable = unreachable
+	m.Basins.report(&report)
 	if report.Observed == 0 {
 		return nil
 	}

@@ -1,5 +1,6 @@
 // Package usage tells operators what a cluster consumes: what fills etcd, how fast it grows, whether
-// it is compacted, and how many S3 requests are made. Nothing but displays and alerts depends on it.
+// it is compacted, how many S3 requests are made, and what each basin stores and serves. Nothing but
+// displays and alerts depends on it.
 //
 // Rates need a past, which a command that has just started lacks. So every star and auditor runs a
 // Monitor, and keeps its latest Report in one leased row.
@@ -13,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/prod/exec"
+	"nova/prod/s2"
 )
 
 // Report is what one process has observed.
@@ -23,6 +25,11 @@ type Report struct {
 	Uncompacted core.Ms            `json:"uncompacted_ms"`        // since the last compaction, or since the process started
 	Requests    map[string]float64 `json:"requests"`              // to S3, a second, by kind
 	Unreachable string             `json:"unreachable,omitempty"` // why this star cannot forward to another
+
+	// What the process's stars have served: in the last minute, and by basin in the last hour.
+	Rates   Rates                 `json:"clients,omitzero"`
+	Latency Latency               `json:"append_latency,omitempty"`
+	Basins  map[string]s2.Traffic `json:"basins,omitempty"`
 }
 
 // reportKey is the row of a process's report. It lies in the audit log, where every release accepts

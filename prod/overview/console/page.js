@@ -37,6 +37,12 @@ async function showStreams() {
   } catch { /* showStatus says that the process does not answer */ }
 }
 
+async function showBasins() {
+  try {
+    byId("basins").replaceChildren(await fetchPart("basins", {}));
+  } catch { /* showStatus says that the process does not answer */ }
+}
+
 // showWhy explains what stands behind the # of the page's address. So an answer can be sent on.
 async function showWhy() {
   const what = decodeURIComponent(location.hash.slice(1)), answer = byId("answer");
@@ -84,7 +90,7 @@ matchMedia("(prefers-color-scheme: dark)").addEventListener("change", drawLives)
 
 async function watch() {
   for (;;) {
-    if (!document.hidden) await Promise.all([showStatus(), showStreams()]);
+    if (!document.hidden) await Promise.all([showStatus(), showStreams(), showBasins()]);
     await new Promise(done => setTimeout(done, lookEvery));
   }
 }

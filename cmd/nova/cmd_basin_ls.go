@@ -1,0 +1,66 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"nova/internal/human"
+	"nova/prod/client"
+	"nova/prod/overview"
+	"nova/prod/s2"
+)
+
+func (r *remote) listBasins() *cobra.Command {
+	var asJSON bool
+	c := r.call("ls [PREFIX]", "List basins, with their usage", nil, func(c *cobra.Command, cl *client.Client, prefix string) error {
+		var shown *s2.BasinUsage
+		const heading = "BASIN\tCREATED\tDELETING SINCE\tSTORED\tAPPENDS/H\tAPPENDED/H\tREADS/H\tREAD/H"
+		err := printList(c.OutOrStdout(), asJSON, cl.BasinsWithUsage(c.Context(), prefix), heading, func(b s2.BasinInfo) []string {
+			if b.Usage != nil {
+				shown = b.Usage
+			}
+			return append([]string{human.Quote(b.Name), timeCell(&b.CreatedAt), timeCell(b.DeletedAt)}, usageCells(b.Usage)...)
+		})
+		if err == nil && shown != nil {
+			qualifyUsage(c.ErrOrStderr(), shown)
+		}
+		return err
+	})
+	c.Long = `Lists basins with their stored bytes, and their appends and reads in the last hour.
+
+Appends are acknowledged batches, and reads are requests; a follower is one read. They
+appear within 15 seconds, and are forgotten when the star that served them ends. The usage
+is shown only if the token allows basin-metrics on the basin.`
+	c.Flags().BoolVar(&asJSON, "json", false, "a JSON object a line")
+	return c
+}
+
+func usageCells(u *s2.BasinUsage) []string {
+	if u == nil {
+		return []string{"-", "-", "-", "-", "-"}
+	}
+	stored, t := "-", u.LastHour
+	if u.StoredBytes != nil {
+		stored = overview.Bytes(*u.StoredBytes).String()
+	}
+	return []string{
+		stored, strconv.FormatInt(t.Appends, 10), overview.Bytes(t.AppendedBytes).String(),
+		strconv.FormatInt(t.Reads, 10), overview.Bytes(t.ReadBytes).String(),
+	}
+}
+
+// qualifyUsage says what the table's numbers lack. That is the same for all basins.
+func qualifyUsage(to io.Writer, u *s2.BasinUsage) {
+	if u.MeasuredAt == nil {
+		_, _ = fmt.Fprintln(to, "The star has not finished measuring the stored bytes: run this again in a minute.")
+	} else if time.Since(*u.MeasuredAt) > time.Minute {
+		_, _ = fmt.Fprintf(to, "The stored bytes are those of %s: measuring a large cluster takes time, and is repeated rarely.\n", timeCell(u.MeasuredAt))
+	}
+	if u.Partial {
+		_, _ = fmt.Fprintln(to, "Appends and reads may be too low: a star has more active basins than it counts by name.")
+	}
+}

@@ -1,0 +1,87 @@
+package usage
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"nova/prod/exec"
+	"nova/prod/s2"
+)
+
+// Basins is what one process knows of the usage by basin. It implements front.Usage.
+type Basins struct {
+	Meter
+	Storage Storage
+	Etcd    exec.Database
+}
+
+// ByBasin returns the usage of any basin: its size, and its traffic on all running stars.
+func (b *Basins) ByBasin(ctx context.Context) (func(basin string) s2.BasinUsage, error) {
+	reports, err := Reports(ctx, b.Etcd)
+	if err != nil {
+		return nil, err
+	}
+	traffic, stored := LastHour(reports), b.Storage.Recent(ctx)
+	_, partial := traffic[Other]
+	return func(basin string) s2.BasinUsage {
+		u := s2.BasinUsage{LastHour: traffic[basin], Partial: partial}
+		if !stored.At.IsZero() {
+			u.StoredBytes, u.MeasuredAt = new(stored.Bytes[basin]), new(stored.At.UTC())
+		}
+		return u
+	}, nil
+}
+
+var (
+	basinLabel    = []string{"basin"}
+	appends       = prometheus.NewDesc("nova_basin_appends_total", "Batches that this process has acknowledged", basinLabel, nil)
+	appendedBytes = prometheus.NewDesc("nova_basin_appended_bytes_total", "Metered bytes of the batches that this process has acknowledged", basinLabel, nil)
+	reads         = prometheus.NewDesc("nova_basin_reads_total", "Reads that this process has served; a session or a follower counts once", basinLabel, nil)
+	readBytes     = prometheus.NewDesc("nova_basin_read_bytes_total", "Metered bytes of the records that this process has sent to readers", basinLabel, nil)
+	storedBytes   = prometheus.NewDesc("nova_basin_stored_bytes", "Bytes that one copy of a basin's records takes in the buckets: the same in every auditor", basinLabel, nil)
+)
+
+// collect sends the counters, and the sizes if they are wanted. It does not wait for a measurement.
+func (b *Basins) collect(to chan<- prometheus.Metric, withSizes bool) {
+	totals := map[string]s2.Traffic{}
+	b.mu.Lock()
+	for name, t := range b.basins {
+		totals[name] = t.total
+	}
+	b.mu.Unlock()
+	for name, t := range totals {
+		for desc, n := range map[*prometheus.Desc]int64{appends: t.Appends, appendedBytes: t.AppendedBytes, reads: t.Reads, readBytes: t.ReadBytes} {
+			to <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, float64(n), name)
+		}
+	}
+	if !withSizes {
+		return
+	}
+	sizes := largest(b.Storage.latest().Bytes)
+	for name, n := range sizes {
+		to <- prometheus.MustNewConstMetric(storedBytes, prometheus.GaugeValue, float64(n), name)
+	}
+	if len(sizes) == 0 { // There was no stream, so measuring costs nothing.
+		b.Storage.renew(0)
+	} else {
+		b.Storage.renew(countEvery)
+	}
+}
+
+// largest returns the maxBasins largest basins, and the sum of the rest as Other.
+func largest(sizes map[string]int64) map[string]int64 {
+	names := slices.SortedFunc(maps.Keys(sizes), func(a, b string) int { return cmp.Or(cmp.Compare(sizes[b], sizes[a]), cmp.Compare(a, b)) })
+	kept := map[string]int64{}
+	for i, name := range names {
+		label := name
+		if i >= maxBasins || s2.CheckBasinName(name) != nil { // A Go program can store any name, also one that is no label.
+			label = Other
+		}
+		kept[label] += sizes[name]
+	}
+	return kept
+}
