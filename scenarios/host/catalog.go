@@ -31,11 +31,10 @@ type version struct {
 // catalog is the history of the rows that clients see: names, descriptors, basins, tokens and
 // watermarks. The lock of the stores guards it.
 type catalog struct {
-	now     moment
-	stale   moment // since when processes of a lost metastore run; 0: none do
-	emptied bool   // they run on an emptied prefix
-	rows    map[string][]version
-	logged  int64 // the highest stamp that the change log of this generation has had
+	now    moment
+	stale  moment // since when processes of a lost metastore run; 0: none do
+	rows   map[string][]version
+	logged int64 // the highest stamp that the change log of this generation has had
 }
 
 func isCatalogued(key string) bool {

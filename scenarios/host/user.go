@@ -199,9 +199,6 @@ func (x *exchange) record(l *ledger, w window, name string, a answer) {
 	if !l.had(keys.Name(basin, name), named, func(v version) bool { return v.exists && v.streamID() == x.stream }) {
 		l.sayf("%s: %s is of stream %d, which did not have the name", x.what, a.what, x.stream)
 	}
-	if l.emptied && a.reaches == 0 { // While etcd is full, a stream without rows is reported as empty.
-		return
-	}
 	a.window = w
 	l.stream(x.stream).answers = append(l.stream(x.stream).answers, a)
 }
