@@ -186,9 +186,12 @@ func (d *Retention) findPoint(page *core.Reply, byTrim bool) (retentionStep, cor
 	return retentionRaiseWatermark, core.Done
 }
 
-// afterTrim returns the marker that follows a trim's, if any.
+// afterTrim returns the marker that follows a trim's or that of a replaced policy, if any.
 func (d *Retention) afterTrim(now core.Ms, e *core.Env, due *Due) []core.Write {
 	switch id, byTrim := due.Trimmed(); {
+	case !byTrim && d.stream.Rev != 0 && !d.stream.Val.Deleted && e.Dials.TrimBucket > 0 && e.Dials.ChecksDamage():
+		// The policy may have raised the watermark, and been replaced before the refs below it were retired.
+		return []core.Write{plan.ArmTrim(&e.Dials, id, 0, now)}
 	case d.trimmedSpans: // A rewrite that read the watermark before the trim may still copy them (F23).
 		return []core.Write{core.If(d.stream.Version), plan.ArmTrim(&e.Dials, id, uint64(d.marker.Policy), max(now, due.At))}
 	case byTrim && d.point >= d.from: // Every ref was trimmed.

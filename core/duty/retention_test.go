@@ -152,6 +152,22 @@ func TestRetentionResolves(t *testing.T) {
 	}
 }
 
+// The policy is lifted between the raise of the watermark and the walk.
+func TestExpiredRecordsGoThoughThePolicyIsLifted(t *testing.T) {
+	l := retentionWorld(t)
+	l.Dials.TrimBucket, l.Dials.DamageEvery = 1000, 1000
+	l.armRetention(1)
+	l.retention().RunPast(core.KTxn)
+	l.create(1, 0)
+	for range 2 {
+		l.Now += 2000
+		l.retention().RunUntilWait()
+	}
+	if markers, reaps := l.Keys("due/retention"), l.Keys("due/reap"); l.mark(1) != 6 || len(markers) != 0 || len(reaps) != 2 {
+		t.Errorf("watermark %d, markers %v, reap-checks %v", l.mark(1), markers, reaps)
+	}
+}
+
 // Cut at every effect: one clock, never two (G22), and the same end.
 //
 // Spec RT13: Converges: the watermark is monotonic, the walk re-derives, arming is idempotent, the

@@ -82,7 +82,7 @@ func (j *Judge) judgeChanges(s *sim.Sim, cs []world.Change) {
 		}
 	}
 	j.judgeMarkers(s, cs)
-	j.trims.changed(cs)
+	j.trims.changed(s, cs)
 	judgeGraces(s, s.LandingEffect(), cs)
 	j.ledger.changed(s, cs)
 	j.check(s)

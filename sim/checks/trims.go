@@ -12,18 +12,20 @@ import (
 	"nova/sim/world"
 )
 
-// trims holds the invariant that a trim frees storage. It lists the watermarks that trim
-// commands have set: those that rose together with their stream's writer record.
+// trims holds the invariant that a trim frees storage. It lists the watermarks that age policies
+// have set, and those of trim commands, which rise together with their stream's writer record.
 type trims []floor
 
-func (l *trims) changed(cs []world.Change) {
+func (l *trims) changed(s *sim.Sim, cs []world.Change) {
 	for i := range cs {
 		if cs[i].Kind != world.RowPut || !strings.HasPrefix(cs[i].Key, "trim/") {
 			continue
 		}
 		id, _ := keys.ParseTrim(cs[i].Key)
 		watermark, _ := format.DecodeNumber(cs[i].Val)
-		if slices.ContainsFunc(cs, func(c world.Change) bool { return c.Key == keys.Writer(id) }) {
+		e := s.LandingEffect()
+		expired := e != nil && e.Proc.Role(e.Path) == keys.Retention.String() && s.Dials.ChecksDamage()
+		if expired || slices.ContainsFunc(cs, func(c world.Change) bool { return c.Key == keys.Writer(id) }) {
 			*l = append(*l, floor{id, watermark})
 		}
 	}

@@ -92,7 +92,8 @@ func (o *Oracle) checkPass(e *sim.Effect, r *resolution) {
 		}
 	case keys.Orphan:
 		was, is := decoded(r.was, format.DecodeIntent), decoded(r.nextVal, format.DecodeIntent)
-		if r.comesBack && was.Look != format.LookNone && is.JudgedAt > was.JudgedAt && o.sim.Count.Faults[faults.Jump] == 0 {
+		appeared := was.Look == format.LookNothing && is.Look == format.LookDead
+		if r.comesBack && was.Look != format.LookNone && !appeared && is.JudgedAt > was.JudgedAt && o.sim.Count.Faults[faults.Jump] == 0 {
 			why = "it takes the first look again"
 		}
 	default: // A rewrite ends only with its marker: see checkResolved. Retention: see checkVerdict.
