@@ -199,9 +199,9 @@ run beside stars and auditors, and again at any time. The exit code is 1 if an o
 could not be moved.
 
 --rebuild takes the records that nova lost ls lists for a settled object from other
-copies: rewritten slots and replaced objects that are not deleted yet. Stop every
-auditor first, and soon, because they delete such copies; stars can go on. Records
-without a copy stay listed. If you put their object back later, run this again.
+copies: rewritten slots and replaced objects that are not deleted yet. Run nova pause
+all first, and soon, because auditors delete such copies. Records without a copy stay
+listed. If you put their object back later, run this again.
 
 --accept-loss is for the time after nova restore has replaced a lost home and that is
 retired, before any star or auditor is started. Every bucket in use must answer. It
@@ -228,6 +228,7 @@ their other records as lost.`,
 	f := c.Flags()
 	f.BoolVar(&o.DryRun, "dry-run", false, "only say what would be done")
 	f.BoolVar(&o.Rebuild, "rebuild", false, "also rebuild missing or damaged settled objects from other copies of their records")
+	f.BoolVar(&o.DropDamaged, "drop-damaged", false, "with --rebuild: also replace a damaged object of which some records have no copy; their damaged bytes are deleted")
 	f.BoolVar(&o.AcceptLoss, "accept-loss", false, "also give up the settled objects that no bucket has, keeping what slots still hold of them")
 	f.BoolVar(&asJSON, "json", false, "one JSON object instead of text")
 	cl.register(f)
@@ -249,10 +250,23 @@ func repairText(r *daemon.Repaired, o daemon.RepairOptions) string {
 	switch {
 	case o.AcceptLoss:
 		lines = append(lines, lossLines(&r.Loss, !o.DryRun)...)
-	case o.Rebuild && o.DryRun:
-		lines = append(lines, fmt.Sprintf("would rebuild %d records of settled objects from other copies; %d have none", r.Loss.Rebuilt, r.Loss.Records))
 	case o.Rebuild:
-		lines = append(lines, fmt.Sprintf("rebuilt %d records of settled objects from other copies; %d have none, and nova lost ls lists them", r.Loss.Rebuilt, r.Loss.Records))
+		lines = append(lines, rebuildLines(&r.Loss, o.DryRun)...)
 	}
 	return escapedLines(lines)
+}
+
+func rebuildLines(loss *daemon.BucketLoss, dryRun bool) []string {
+	did := "rebuilt"
+	if dryRun {
+		did = "would rebuild"
+	}
+	lines := []string{fmt.Sprintf("%s %d records of settled objects from other copies; %d stay in nova lost ls", did, loss.Rebuilt, loss.Records)}
+	for _, object := range loss.Objects {
+		lines = append(lines, fmt.Sprintf("  ! %s had further records: if you can, put it back and run this again", object))
+	}
+	if loss.Passed > 0 {
+		lines = append(lines, fmt.Sprintf("  ! %d have a copy, but their objects have other damage too: run nova verify --report, and give --drop-damaged", loss.Passed))
+	}
+	return lines
 }

@@ -106,11 +106,15 @@ func (b *allBuckets) salvage(stores []core.Store) *salvage.Cluster {
 	return &salvage.Cluster{Meta: b.c.checkedMeta(), Driver: b.driver, Env: &b.env, Stores: stores, Now: b.c.now}
 }
 
-// checkNoAuditor refuses while an auditor is registered.
-func (c *Cluster) checkNoAuditor(ctx context.Context) error {
+// checkNoOrphanDuty refuses while an auditor may be judging objects that no ref names.
+func (c *Cluster) checkNoOrphanDuty(ctx context.Context) error {
+	pauses, err := c.Pauses(ctx)
+	if err != nil || slices.ContainsFunc(pauses, func(p Pause) bool { return p.Duty == keys.Orphan.String() }) {
+		return err
+	}
 	nodes, err := c.Nodes(ctx)
 	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Alive && n.Kind == "auditor" }); i >= 0 {
-		return fmt.Errorf("auditor %s is running: stop every auditor first; stars can go on", nodes[i].Name)
+		return fmt.Errorf("auditor %s may delete what is being rebuilt, and its sources: run nova pause all first", nodes[i].Name)
 	}
 	return err
 }
@@ -141,8 +145,10 @@ type RepairOptions struct {
 	// use must answer.
 	AcceptLoss bool
 	// Rebuild also rebuilds the settled objects that are listed as missing or damaged, as far as their
-	// records have other copies. It gives nothing up. No auditor may be running.
+	// records have other copies. It gives no record up. The orphan duty must be paused.
 	Rebuild bool
+	// DropDamaged, with Rebuild, also replaces a damaged object of which some records have no copy.
+	DropDamaged bool
 }
 
 // Repaired is what a repair has found and done.
@@ -157,8 +163,11 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	if err := c.CheckHome(); err != nil {
 		return r, err
 	}
-	if o.Rebuild && o.AcceptLoss {
-		return r, errors.New("--rebuild gives nothing up: run it without --accept-loss first")
+	switch {
+	case o.Rebuild && o.AcceptLoss:
+		return r, errors.New("--rebuild gives no record up: run it without --accept-loss, and then nova lost accept")
+	case o.DropDamaged && !o.Rebuild:
+		return r, errors.New("--drop-damaged needs --rebuild")
 	}
 	b, err := c.openAllBuckets(ctx)
 	if err != nil {
@@ -178,7 +187,7 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	r.RepairReport, err = b.moveHome(ctx, admin.RepairOrder{Stores: c.inUse(c.identity.Stores), DryRun: o.DryRun})
 	switch {
 	case err == nil && o.Rebuild:
-		return r, b.mend(ctx, o.DryRun, &r.Loss)
+		return r, b.mend(ctx, salvage.MendOptions{DryRun: o.DryRun, DropDamaged: o.DropDamaged}, &r.Loss)
 	case err != nil || !o.AcceptLoss:
 		return r, err
 	case o.DryRun:
@@ -193,18 +202,18 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	return r, c.renewBackups(ctx)
 }
 
-func (b *allBuckets) mend(ctx context.Context, dryRun bool, loss *BucketLoss) error {
-	if dryRun {
-		return b.salvage(b.answering).Mend(ctx, true, loss)
+func (b *allBuckets) mend(ctx context.Context, o salvage.MendOptions, loss *BucketLoss) error {
+	if o.DryRun {
+		return b.salvage(b.answering).Mend(ctx, o, loss)
 	}
-	if err := b.c.checkNoAuditor(ctx); err != nil {
+	if err := b.c.checkNoOrphanDuty(ctx); err != nil {
 		return err
 	}
 	if len(b.silent) > 0 {
 		return fmt.Errorf("bucket %s does not answer, and may have copies: bring it back, or retire it first", b.silent[0])
 	}
 	// The change log lacks these changes, also those of a run that has failed.
-	return errors.Join(b.salvage(b.answering).Mend(ctx, false, loss), b.c.renewBackups(ctx))
+	return errors.Join(b.salvage(b.answering).Mend(ctx, o, loss), b.c.renewBackups(ctx))
 }
 
 // checkMoved refuses to give records up while a bucket that answers may yet yield them.

@@ -36,7 +36,7 @@ func TestARepairRebuildsALostObjectFromWhatRemains(t *testing.T) {
 			})
 			return loss, err
 		}
-		if _, err := repair(daemon.RepairOptions{Rebuild: true}); !says(err, "stop every auditor") {
+		if _, err := repair(daemon.RepairOptions{Rebuild: true}); !says(err, "nova pause all") {
 			t.Errorf("a repair beside auditors: %v", err)
 		}
 		r.serving.end() // The stars remember recent records.

@@ -182,24 +182,10 @@ func TestStoresLoseThingsUnderLoad(t *testing.T) {
 		t.Errorf("deletion has stopped with %d slots left", slots)
 	}
 	out, _ := f.Run(nova, append([]string{"verify", "--report"}, flags...)...) // It exits with 1 if it finds damage.
-	for _, auditor := range h.processes[2:] {
-		auditor.Kill()
-	}
-	await(t, "what the remaining slots hold of lost objects is rebuilt", func() bool {
-		said, err := f.Run(nova, append([]string{"bucket", "repair", "--rebuild"}, flags...)...)
-		t.Log(said)
-		return err == nil
-	})
-	for _, auditor := range h.processes[2:] {
-		h.must(auditor.Start(nova))
-	}
-	var listed map[fleet.Place]*daemon.MissingRange
-	await(t, "an auditor has dropped the rows of what was rebuilt", func() bool {
-		earlier := listed
-		time.Sleep(15 * time.Second)
-		listed = h.listed()
-		return len(earlier) == len(listed)
-	})
+	h.run(true, "", "pause", "all", "--for=10m")
+	t.Log(h.run(true, "rebuilt", append([]string{"bucket", "repair", "--rebuild", "--drop-damaged"}, flags...)...))
+	h.run(true, "", "resume", "all")
+	listed := h.listed()
 	for _, star := range h.processes[:2] { // They remember recent records.
 		star.Restart(nova)
 	}

@@ -172,7 +172,7 @@ func (r *rebuild) replaceRow(ctx context.Context, s *stream, ref *plan.RefRow) e
 		writes = append(writes, core.Put(keys.Ref(s.id, row.End-1), row.Encode()))
 	}
 	if r.mend != nil {
-		return r.commitMended(ctx, s, ref.Key, writes)
+		return r.commitMended(ctx, ref.Key, writes)
 	}
 	return r.commit(ctx, ref.Key, writes...)
 }

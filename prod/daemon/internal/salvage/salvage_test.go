@@ -12,6 +12,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 	"nova/prod/exec"
 )
 
@@ -153,5 +154,46 @@ func TestRebuildGivesUpOnlyWhatIsDefinitelyLostAndAccepted(t *testing.T) {
 		if c.refusal == "" && (err != nil || loss.Records != c.lost) || !strings.Contains(fmt.Sprint(err), c.refusal) {
 			t.Errorf("%s: %+v, %v", name, loss, err)
 		}
+	}
+}
+
+func TestMendLeavesOutOnlyWhatIsListedAndHasNoBytesToKeep(t *testing.T) {
+	entry := format.Entry{Epoch: 1, Count: 2, Generation: 1, CreatedRev: 1} // The slot has its first record.
+	for name, c := range map[string]struct {
+		damagedTo       uint64
+		absent          bool
+		options         MendOptions
+		rebuilt, passed uint64
+	}{
+		"an absent object":         {2, true, MendOptions{}, 1, 0},
+		"a dry run":                {2, true, MendOptions{DryRun: true}, 1, 0},
+		"a damaged object":         {2, false, MendOptions{}, 0, 1},
+		"damage that may go":       {2, false, MendOptions{DropDamaged: true}, 1, 0},
+		"a record that may be had": {1, false, MendOptions{DropDamaged: true}, 0, 1},
+	} {
+		r := newRig(t, &format.Ref{Kind: format.CatalogRow, End: 2, Entries: []format.Entry{entry}}, slot("one"))
+		r.rows[keys.DamagedRecords(1, 0)] = format.DamagedRecords{
+			Object: plan.ObjectOf("b", 1, &entry).Key(), Absent: c.absent, Ranges: []format.Records{{End: c.damagedTo}},
+		}.Encode()
+		var loss Loss
+		err := r.Mend(t.Context(), c.options, &loss)
+		if err != nil || loss.Rebuilt != c.rebuilt || loss.Passed != c.passed || r.replaced != (c.rebuilt > 0 && !c.options.DryRun) {
+			t.Errorf("%s: %+v, %v; the ref is replaced: %v", name, loss, err, r.replaced)
+		}
+	}
+}
+
+func TestCopiesThatDisagreeAreNoCopies(t *testing.T) {
+	in := func(object string, first uint64, count, crc uint32) copyInSlot {
+		return copyInSlot{format.Chunk{First: first, Count: count, CRC: crc}, object}
+	}
+	found := []copyInSlot{
+		in("a", 0, 2, 1), in("b", 0, 2, 1),
+		in("a", 2, 1, 2), in("b", 2, 1, 3),
+		in("a", 3, 3, 4), in("own", 3, 1, 5), in("b", 5, 1, 6),
+		in("a", 6, 1, 7),
+	}
+	if got, want := unambiguous(found, "own"), []copyInSlot{found[0], found[1], found[5], found[7]}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -48,6 +48,10 @@ type Loss struct {
 	Chains []string `json:"chains"`
 	// Rebuilt counts the records of lost settled objects that are still in slots. They are kept.
 	Rebuilt uint64 `json:"rebuilt"`
+	// Passed counts the damaged records that have a copy, and whose object Mend has left as it is.
+	Passed uint64 `json:"passed,omitempty"`
+	// Objects are the first hundred that Mend has rebuilt in part. They had the other records.
+	Objects []string `json:"objects,omitempty"`
 }
 
 // mostRanges bounds Loss.Ranges.
