@@ -79,7 +79,7 @@ func refBytes(value string) (bytes int64) {
 		return 0
 	}
 	for i := range ref.Spans {
-		bytes += int64(ref.Spans[i].Chunk.Len)
+		bytes += ref.Spans[i].Chunk.Len
 	}
 	for i := range ref.Entries {
 		if !ref.Entries[i].Lost {
