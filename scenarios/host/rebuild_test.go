@@ -2,25 +2,33 @@ package host
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"nova/core"
 	"nova/core/admin"
+	"nova/core/format"
+	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/sim/world"
 )
 
-// A settled object is lost when the slots of its first records are gone, and those of the others stand.
-// A repair takes these from the slots, and the first ones from the object once that is put back.
-func TestARepairRebuildsALostObjectFromWhatRemains(t *testing.T) {
+// rebuilding is a cluster without auditors. Its stream's records 0 to 6 were in one settled object,
+// which is gone, and 4 to 6 are still in their slots.
+type rebuilding struct {
+	*run
+	t      *testing.T
+	stream *client.Stream
+	object core.Obj
+	body   []byte // that the object had
+}
+
+func withLostObject(t *testing.T, test func(*rebuilding)) {
 	bubble(t, 1, func(l Life) Report {
 		l.shape.unprobed = true
-		r := l.begin()
+		r := &rebuilding{run: l.begin(), t: t}
 		c, over := r.client(r.stars[0])
 		defer over.CloseIdleConnections()
 		s, add := r.numbered(t, c, s2.Standard)
@@ -28,59 +36,89 @@ func TestARepairRebuildsALostObjectFromWhatRemains(t *testing.T) {
 		r.eventually("the first slots go", func() bool { return r.standing(second, 0) == 0 })
 		add(3)
 		time.Sleep(3 * time.Second) // They are rewritten, and their slots wait for the read grace.
-		repair := func(o daemon.RepairOptions) (loss daemon.BucketLoss, err error) {
-			r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
-				var got daemon.Repaired
-				got, err = c.RepairBuckets(ctx, o)
-				loss = got.Loss
-			})
-			return loss, err
-		}
-		if _, err := repair(daemon.RepairOptions{Rebuild: true}); !says(err, "nova pause all") {
+		if _, err := r.repair(daemon.RepairOptions{}); !says(err, "nova pause all") {
 			t.Errorf("a repair beside auditors: %v", err)
 		}
 		r.serving.end() // The stars remember recent records.
 		r.auditing.end()
-		resume, taken := r.suspendLaws(), map[string]string{}
+		resume := r.suspendLaws()
 		r.s.locked(func() {
 			for b, i := r.s.world.Bucket(home), 0; i < b.Len(); i++ {
-				if o := b.Object(i); strings.Contains(o.Key, admin.SettledPrefix) {
-					taken[o.Key] = o.Body.Read(0, o.Size())
+				if o := b.Object(i); strings.Contains(o.Key, admin.SettledPrefix) && len(o.Body.Read(0, o.Size())) > len(r.body) {
+					r.object, r.body = core.Obj{Store: home, Key: o.Key}, []byte(o.Body.Read(0, o.Size()))
 				}
 			}
 		})
-		last := slices.Max(slices.Collect(maps.Keys(taken)))
-		r.takeObjects(home, "", last[:strings.Index(last, admin.SettledPrefix)]+admin.SettledPrefix)
+		cluster, _, _ := strings.Cut(r.object.Key, admin.SettledPrefix)
+		r.takeObjects(home, "", cluster+admin.SettledPrefix)
 		serving := r.serving.start()
 		for _, n := range r.stars {
 			r.serving.all.Go(func() { r.keep(serving, n, r.star) })
 		}
-		r.eventually("a reader reports the loss", func() bool {
-			_, _ = readAll(t, s, 0)
-			loss, err := repair(daemon.RepairOptions{Rebuild: true, DryRun: true})
-			return err == nil && loss.Rebuilt > 0
-		})
-		if loss, err := repair(daemon.RepairOptions{Rebuild: true}); err != nil || loss.Rebuilt != 3 || loss.Records != 4 {
-			t.Errorf("from the slots: %+v, %v", loss, err)
-		}
-		if next, err := readAll(t, s, 4); next != 7 || err != nil {
-			t.Errorf("the rebuilt records are read up to %d: %v", next, err)
-		}
-		if next, err := readAll(t, s, 0); next != 0 || !s2.HasCode(err, s2.CodeUnavailable) {
-			t.Errorf("the missing records are read up to %d: %v", next, err)
-		}
-		r.s.locked(func() {
-			r.s.applyLocked(core.Create(core.Obj{Store: home, Key: last}, core.LiteralBody(taken[last]), now()+1), world.When{Admitted: now()})
-		})
-		if loss, err := repair(daemon.RepairOptions{Rebuild: true}); err != nil || loss.Rebuilt != 4 || loss.Records != 0 {
-			t.Errorf("from the object that is back: %+v, %v", loss, err)
-		}
-		if next, err := readAll(t, s, 0); next != 7 || err != nil {
-			t.Errorf("in the end, records are read up to %d: %v", next, err)
-		}
+		r.stream = s
+		test(r)
+		r.wantRead(0, 7, "")
 		r.serving.end()
 		resume()
 		r.startProcesses()
 		return r.end(nil)
+	})
+}
+
+func (r *rebuilding) repair(o daemon.RepairOptions) (loss daemon.BucketLoss, err error) {
+	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
+		var got daemon.Repaired
+		o.Rebuild = true
+		got, err = c.RepairBuckets(ctx, o)
+		loss = got.Loss
+	})
+	return loss, err
+}
+
+func (r *rebuilding) putBack() {
+	r.s.locked(func() {
+		r.s.applyLocked(core.Create(r.object, core.LiteralBody(string(r.body)), now()+1), world.When{Admitted: now()})
+	})
+}
+
+func (r *rebuilding) awaitReport() {
+	r.eventually("a reader reports the damage", func() bool {
+		_, _ = readAll(r.t, r.stream, 0)
+		loss, err := r.repair(daemon.RepairOptions{DryRun: true})
+		return err == nil && loss.Rebuilt > 0
+	})
+}
+
+func (r *rebuilding) wantRepair(rebuilt, missing uint64) {
+	r.t.Helper()
+	if loss, err := r.repair(daemon.RepairOptions{}); err != nil || loss.Rebuilt != rebuilt || loss.Records != missing {
+		r.t.Errorf("%+v, %v; want %d records rebuilt, and %d missing", loss, err, rebuilt, missing)
+	}
+}
+
+func (r *rebuilding) wantRead(from, to uint64, refusal s2.Code) {
+	r.t.Helper()
+	if next, err := readAll(r.t, r.stream, from); next != to || err != nil && !s2.HasCode(err, refusal) || err == nil && refusal != "" {
+		r.t.Errorf("a read from %d ends at %d with %v; want %d and %q", from, next, err, to, refusal)
+	}
+}
+
+func TestALostObjectIsRebuiltFromSlotsAndFromItself(t *testing.T) {
+	withLostObject(t, func(r *rebuilding) {
+		r.awaitReport()
+		r.wantRepair(3, 4)
+		r.wantRead(4, 7, "")
+		r.wantRead(0, 0, s2.CodeUnavailable)
+		r.putBack()
+		r.wantRepair(4, 0)
+	})
+}
+
+func TestADamagedChunkIsTakenFromItsSlot(t *testing.T) {
+	withLostObject(t, func(r *rebuilding) {
+		r.body[must(format.ParseTail(string(r.body), int64(len(r.body)))).Footer.Chunk(5).Off]++
+		r.putBack()
+		r.awaitReport()
+		r.wantRepair(1, 0)
 	})
 }

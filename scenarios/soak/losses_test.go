@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/novabin"
@@ -127,6 +129,28 @@ func (h *harmed) suffer(length time.Duration, nearOutage bool) {
 	}
 }
 
+// slotsOfNoHeldBatch returns the slots with records whose batch does not wait for a missing slot.
+func (h *harmed) slotsOfNoHeldBatch() (slots []string) {
+	markers, err := h.Etcd.Get(h.t.Context(), "nova/due/denorm/", clientv3.WithPrefix())
+	h.must(err)
+	held := map[string]bool{}
+	for _, row := range markers.Kvs {
+		due, err := keys.ParseDue(strings.TrimPrefix(string(row.Key), "nova/"))
+		h.must(err)
+		marker, err := format.DecodeBatchMarker(string(row.Value))
+		h.must(err)
+		for _, s := range marker.Slots {
+			held[keys.Slot(due.Star, due.Epoch, s.Slot)] = marker.Missing != 0
+		}
+	}
+	for _, file := range h.files("chain/*/*/*") {
+		if key := file[strings.LastIndex(file, "/chain/")+1:]; !held[key] && len(intactInFile(file)) > 0 {
+			slots = append(slots, key)
+		}
+	}
+	return slots
+}
+
 // listed returns the records that nova lost ls lists.
 func (h *harmed) listed() map[fleet.Place]*daemon.MissingRange {
 	var ranges []daemon.MissingRange
@@ -178,11 +202,11 @@ func TestStoresLoseThingsUnderLoad(t *testing.T) {
 	for _, file := range left {
 		maps.Copy(intact, intactInFile(file))
 	}
-	if slots := len(h.files("chain/*/*/*")); slots > 100 {
-		t.Errorf("deletion has stopped with %d slots left", slots)
+	if slots := h.slotsOfNoHeldBatch(); len(slots) > 0 {
+		t.Errorf("deletion has stopped, and has left %v", slots)
 	}
 	out, _ := f.Run(nova, append([]string{"verify", "--report"}, flags...)...) // It exits with 1 if it finds damage.
-	h.run(true, "", "pause", "all", "--for=10m")
+	h.run(true, "", "pause", "all", "--for=10m", "--reason=rebuild")
 	t.Log(h.run(true, "rebuilt", append([]string{"bucket", "repair", "--rebuild", "--drop-damaged"}, flags...)...))
 	h.run(true, "", "resume", "all")
 	listed := h.listed()
