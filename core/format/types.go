@@ -162,7 +162,23 @@ type Stream struct {
 	// DeleteOnEmpty is how long after its creation or its last record an empty stream is deleted;
 	// 0: never. Any other value needs format 2.
 	DeleteOnEmpty core.Ms `json:",omitzero"`
+
+	Cipher Cipher `json:",omitzero"` // it never changes
 }
+
+// Cipher says how the host encrypts a stream's records. Any but Plain needs format 3.
+type Cipher uint8
+
+// The ciphers.
+const (
+	Plain Cipher = iota
+	AES256GCM
+
+	ciphers
+)
+
+// Valid reports whether there is such a cipher.
+func (c Cipher) Valid() bool { return c < ciphers }
 
 // Timestamps says how the records of a stream get their timestamps. The star's host goes by it.
 type Timestamps struct {
@@ -185,6 +201,8 @@ const (
 type Name struct {
 	ID    uint64  // of the stream
 	Birth core.Ms // of the stream
+
+	Cipher Cipher `json:",omitzero"` // of the stream, so that a list reads no descriptors
 }
 
 // Basin is the value of basin/{name}. A basin is a bucket of streams with a configuration.

@@ -113,13 +113,14 @@ func (s Stream) Encode() string {
 	w.ms(s.MaxAge)
 	w.ms(s.Birth)
 	w.uvarint(uint64(s.Policy))
-	w.flags(s.Deleted, s.Timestamps.Uncapped, s.DeleteOnEmpty != 0)
+	w.flags(s.Deleted, s.Timestamps.Uncapped, s.DeleteOnEmpty != 0, s.Cipher != Plain)
 	w.ms(s.DeletedAt)
 	w.b = append(w.b, byte(s.Timestamps.Mode))
 	w.text(s.Request)
 	if s.DeleteOnEmpty != 0 {
 		w.ms(s.DeleteOnEmpty)
 	}
+	w.cipher(s.Cipher)
 	return w.end()
 }
 
@@ -133,8 +134,8 @@ func DecodeStream(v string) (Stream, error) {
 	s.MaxAge = r.ms()
 	s.Birth = r.ms()
 	s.Policy = r.uvarint32()
-	var deletesOnEmpty bool
-	r.flags(&s.Deleted, &s.Timestamps.Uncapped, &deletesOnEmpty)
+	var deletesOnEmpty, encrypted bool
+	r.flags(&s.Deleted, &s.Timestamps.Uncapped, &deletesOnEmpty, &encrypted)
 	s.DeletedAt = r.ms()
 	s.Timestamps.Mode = TimestampMode(r.byte())
 	s.Request = r.text()
@@ -142,6 +143,7 @@ func DecodeStream(v string) (Stream, error) {
 		s.DeleteOnEmpty = r.ms()
 		r.check(s.DeleteOnEmpty > 0, "delete-on-empty without an age")
 	}
+	s.Cipher = r.cipher(encrypted)
 	r.check(s.Timestamps.Mode < timestampModes, "timestamps of no mode")
 	r.check(s.MaxAge >= 0, "an age policy below zero")
 	if err := r.finish(); err != nil {
@@ -152,16 +154,41 @@ func DecodeStream(v string) (Stream, error) {
 
 // Encode is the value of name/….
 func (n Name) Encode() string {
-	w := beginValue(tagName, 16)
+	kind := tagName
+	if n.Cipher != Plain {
+		kind = tagEncryptedName
+	}
+	w := beginValue(kind, 16)
 	w.uvarint(n.ID)
 	w.ms(n.Birth)
+	w.cipher(n.Cipher)
 	return w.end()
+}
+
+// cipher writes the last field of a value. That of a plain stream is as older releases wrote it.
+func (w *writer) cipher(c Cipher) {
+	if c != Plain {
+		w.b = append(w.b, byte(c))
+	}
+}
+
+func (r *reader) cipher(encrypted bool) Cipher {
+	if !encrypted {
+		return Plain
+	}
+	c := Cipher(r.byte())
+	r.check(c != Plain && c.Valid(), "a cipher that does not exist")
+	return c
 }
 
 // DecodeName decodes whose an address is.
 func DecodeName(v string) (Name, error) {
-	r := openValue(tagName, v)
-	n := Name{ID: r.uvarint(), Birth: r.ms()}
+	kind := tagName
+	if len(v) > 1 && tag(v[1]) == tagEncryptedName {
+		kind = tagEncryptedName
+	}
+	r := openValue(kind, v)
+	n := Name{ID: r.uvarint(), Birth: r.ms(), Cipher: r.cipher(kind == tagEncryptedName)}
 	return n, r.finish()
 }
 

@@ -116,11 +116,11 @@ func codecs() []codec {
 			return DamagedCopies{stores, stores[rapid.IntRange(0, 1).Draw(t, "intact"):], drawMs(t)}
 		}, DamagedCopies{[]core.Store{"a", "b"}, []core.Store{"b"}, 5}, "011b0a02016100016201"),
 		of("Stream", Stream.Encode, DecodeStream, func(t *rapid.T) Stream {
-			return Stream{drawText(t), drawText(t), drawClass(t), core.Ms(drawSize(t)), drawMs(t), rapid.Uint32().Draw(t, "policy"), drawBool(t), drawMs(t), drawTimestamps(t), drawText(t), core.Ms(drawSize(t))}
-		}, Stream{"b", "n", core.Express, 60_000, 5, 2, true, 9, Timestamps{Arrival, true}, "r", 0}, "01050162016e01c0a9070a020312020172"),
+			return Stream{drawText(t), drawText(t), drawClass(t), core.Ms(drawSize(t)), drawMs(t), rapid.Uint32().Draw(t, "policy"), drawBool(t), drawMs(t), drawTimestamps(t), drawText(t), core.Ms(drawSize(t)), drawCipher(t)}
+		}, Stream{"b", "n", core.Express, 60_000, 5, 2, true, 9, Timestamps{Arrival, true}, "r", 0, Plain}, "01050162016e01c0a9070a020312020172"),
 		of("Name", Name.Encode, DecodeName, func(t *rapid.T) Name {
-			return Name{rapid.Uint64().Draw(t, "id"), drawMs(t)}
-		}, Name{7, 5}, "0112070a"),
+			return Name{rapid.Uint64().Draw(t, "id"), drawMs(t), drawCipher(t)}
+		}, Name{7, 5, Plain}, "0112070a"),
 		of("Basin", Basin.Encode, DecodeBasin, func(t *rapid.T) Basin {
 			return Basin{drawText(t), drawMs(t), drawMs(t), drawText(t)}
 		}, Basin{"{}", 5, 9, "r"}, "0113027b7d0a120172"),
@@ -314,6 +314,10 @@ func ExampleDecodeNumber() {
 	_, err := DecodeNumber("\x01\x0e")
 	fmt.Println(err)
 	// Output: decode number: a number that is cut short or not in its shortest form: damaged
+}
+
+func drawCipher(t *rapid.T) Cipher {
+	return rapid.SampledFrom([]Cipher{Plain, AES256GCM}).Draw(t, "cipher")
 }
 
 func drawTimestamps(t *rapid.T) Timestamps {

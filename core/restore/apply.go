@@ -120,7 +120,7 @@ func (a *apply) putDescriptor(d *core.Dials, id uint64, stream *format.Stream, b
 	case named.ID != id:
 		a.holder = named.ID
 	}
-	writes := []core.Write{core.If(name.Version), core.Put(keys.Stream(id), stream.Encode()), core.Put(name.Key, format.Name{ID: id, Birth: stream.Birth}.Encode())}
+	writes := []core.Write{core.If(name.Version), core.Put(keys.Stream(id), stream.Encode()), core.Put(name.Key, format.Name{ID: id, Birth: stream.Birth, Cipher: stream.Cipher}.Encode())}
 	if stream.MaxAge > 0 && stream.Policy != old.Policy && record.End > 0 { // Without refs, the first absorb arms retention.
 		writes = append(writes, plan.ArmRetention(d, id, stream, now))
 	}

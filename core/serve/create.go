@@ -21,6 +21,8 @@ type Spec struct {
 
 	DeleteOnEmpty core.Ms  `json:",omitzero"` // see format.Stream
 	Change        Settings `json:",omitzero"` // for SetPolicy.Configure: which fields count
+
+	Cipher format.Cipher `json:",omitzero"` // counts only at the creation
 }
 
 // check says why no stream can be created so, or None.
@@ -28,7 +30,7 @@ func (s *Spec) check() Reason {
 	switch {
 	case keys.CheckBucket(s.Bucket) != nil || keys.CheckName(s.Name) != nil:
 		return BadName
-	case s.Class >= core.Classes:
+	case s.Class >= core.Classes || !s.Cipher.Valid():
 		return Malformed
 	case !policyFits(s.MaxAge) || !policyFits(s.DeleteOnEmpty):
 		return BadPolicy
@@ -38,14 +40,14 @@ func (s *Spec) check() Reason {
 
 // Descriptor is that of the stream as it is created.
 func (s *Spec) Descriptor(birth core.Ms) format.Stream {
-	return format.Stream{Bucket: s.Bucket, Name: s.Name, Class: s.Class, MaxAge: s.MaxAge, Birth: birth, Timestamps: s.Timestamps, Request: s.Request, DeleteOnEmpty: s.DeleteOnEmpty}
+	return format.Stream{Bucket: s.Bucket, Name: s.Name, Class: s.Class, MaxAge: s.MaxAge, Birth: birth, Timestamps: s.Timestamps, Request: s.Request, DeleteOnEmpty: s.DeleteOnEmpty, Cipher: s.Cipher}
 }
 
 // rows puts the rows of a new stream: at most three.
 func (s *Spec) rows(e *core.Env, id uint64, birth core.Ms) []core.Write {
 	stream := s.Descriptor(birth)
 	return append([]core.Write{
-		core.Put(keys.Name(s.Bucket, s.Name), format.Name{ID: id, Birth: birth}.Encode()),
+		core.Put(keys.Name(s.Bucket, s.Name), format.Name{ID: id, Birth: birth, Cipher: s.Cipher}.Encode()),
 		core.Put(keys.Stream(id), stream.Encode()),
 	}, plan.ArmEmpty(&e.Dials, id, &stream, birth)...)
 }

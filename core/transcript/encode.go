@@ -219,23 +219,37 @@ func (p *reader) spec() (s serve.Spec) {
 	return s
 }
 
-// specClass writes a spec's class. A byte of core.Classes or more says that the fields follow which
-// journals of format 1 lack.
+// specClass writes a spec's class. The byte's higher bits say which fields follow that older journals lack.
 func (w *writer) specClass(s *serve.Spec) {
-	if s.DeleteOnEmpty == 0 && s.Change == 0 {
-		w.Byte(byte(s.Class))
-		return
+	b := byte(s.Class)
+	if s.DeleteOnEmpty != 0 || s.Change != 0 {
+		b |= specHasSettings
 	}
-	w.Byte(byte(s.Class) + core.Classes)
-	w.Int(int64(s.DeleteOnEmpty))
-	w.Byte(byte(s.Change))
+	if s.Cipher != format.Plain {
+		b |= specHasCipher
+	}
+	w.Byte(b)
+	if b&specHasSettings != 0 {
+		w.Int(int64(s.DeleteOnEmpty))
+		w.Byte(byte(s.Change))
+	}
+	if b&specHasCipher != 0 {
+		w.Byte(byte(s.Cipher))
+	}
 }
 
+const specHasSettings, specHasCipher = core.Classes, 2 * core.Classes
+
 func (p *reader) specClass(s *serve.Spec) {
-	class := p.Below(2 * core.Classes)
-	if s.Class = core.Class(class % core.Classes); class >= core.Classes {
+	b := p.Below(4 * core.Classes)
+	s.Class = core.Class(b % core.Classes)
+	if b&specHasSettings != 0 {
 		s.DeleteOnEmpty, s.Change = core.Ms(p.Int()), serve.Settings(p.Byte())
 		p.Need(s.DeleteOnEmpty != 0 || s.Change != 0)
+	}
+	if b&specHasCipher != 0 {
+		s.Cipher = format.Cipher(p.Byte())
+		p.Need(s.Cipher != format.Plain)
 	}
 }
 

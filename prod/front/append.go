@@ -53,7 +53,11 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 		return unlessForwarded(err)
 	}
 	defer s.Close()
-	promise, err := h.appender(r.Context(), s, at).Add(r.Context(), &in)
+	appender, err := h.appender(r, at, s)
+	if err != nil {
+		return err
+	}
+	promise, err := appender.Add(r.Context(), &in)
 	if err != nil {
 		return err
 	}
@@ -64,4 +68,17 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	}
 	h.answer(w, r, http.StatusOK, answer.Media, ack.Encode(answer))
 	return nil
+}
+
+// appender begins the appends of a request. Usage counts their plaintext.
+func (h *handler) appender(r *http.Request, at Address, s Stream) (Appender, error) {
+	encryption, err := encryptionOf(r, at, s)
+	if err != nil {
+		return nil, err
+	}
+	a := s.Appender(r.Context())
+	if encryption != nil {
+		a = encryptingAppender{a, encryption}
+	}
+	return h.countAppends(at, a), nil
 }

@@ -17,6 +17,10 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address
 		return unlessForwarded(err)
 	}
 	defer s.Close()
+	appender, err := h.appender(r, at, s)
+	if err != nil {
+		return err
+	}
 	from, err := h.receive(w, r, requestSize)
 	if err != nil {
 		return err
@@ -36,7 +40,7 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address
 		}
 		counted <- c
 	}()
-	warning, err := h.takeLines(r, at, m, from, h.appender(r.Context(), s, at), onTheirWay)
+	warning, err := h.takeLines(r, at, m, from, appender, onTheirWay)
 	close(onTheirWay)
 	c := <-counted
 	if c.err == nil {

@@ -38,6 +38,10 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Addre
 		return unlessForwarded(err)
 	}
 	defer s.Close()
+	appender, err := h.appender(r, at, s)
+	if err != nil {
+		return err
+	}
 	from, err := h.receive(w, r, sessionSize)
 	if err != nil {
 		return err
@@ -52,7 +56,7 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Addre
 	go func() {
 		defer close(ended)
 		defer close(onTheirWay)
-		h.takeFrames(r, at, from, h.appender(r.Context(), s, at), onTheirWay)
+		h.takeFrames(r, at, from, appender, onTheirWay)
 	}()
 	defer func() {
 		from.interrupt()

@@ -1,6 +1,7 @@
 package front
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -27,7 +28,7 @@ func (f *flow) send(b []byte) error {
 		header := f.w.Header()
 		header.Set("Content-Type", f.media.ContentType())
 		// Proxies hold back what they may compress or keep.
-		header.Set("Cache-Control", "no-cache, no-transform")
+		header.Set("Cache-Control", cmp.Or(header.Get("Cache-Control"), "no-cache, no-transform"))
 		header.Set("X-Accel-Buffering", "no")
 		f.w.WriteHeader(http.StatusOK)
 	}

@@ -234,7 +234,7 @@ func OnlyTail(ctx context.Context) bool { return ctx.Value(onlyTailKey{}) != nil
 func (h *handler) tail(w http.ResponseWriter, r *http.Request) error {
 	at, err := h.address(r, s2.OpCheckTail)
 	if err == nil { // A tail may create the stream too.
-		r, err = withRecordHeaders(r)
+		r, err = withStreamConfig(r)
 	}
 	if err != nil {
 		return err

@@ -98,7 +98,7 @@ func TestBasins(t *testing.T) {
 	s.does("POST", "/basins", `{"basin":"my-basin",`+config+`}`, 409, "resource_already_exists", "S2-Request-Token", "b")
 	s.does("POST", "/basins", `{"basin":"my-basin"}`, 409, "resource_already_exists", "S2-Request-Token", "a")
 	s.does("POST", "/basins", `{"basin":"my"}`, 422, "8 to 48")
-	s.does("POST", "/basins", `{"basin":"my-basin","config":{"stream_cipher":"aes"}}`, 501, "not_implemented")
+	s.does("POST", "/basins", `{"basin":"my-basin","config":{"stream_cipher":"aegis-256"}}`, 501, "use aes-256-gcm")
 	s.does("POST", "/basins", `{"basin":"on-empty","config":{"default_stream_config":{"delete_on_empty":{"min_age_secs":1}}}}`, 201, "on-empty")
 	s.does("GET", "/basins/my-basin", "", 200, `"create_stream_on_append":true`)
 	s.does("PATCH", "/basins/my-basin", `{"create_stream_on_append":null}`, 200, `"create_stream_on_append":false`)
@@ -170,8 +170,6 @@ func TestWhatIsNotHere(t *testing.T) {
 	for _, path := range []string{"/access-tokens", "/metrics", "/metrics/nova-default"} {
 		s.does("GET", path, "", 501, "not_implemented")
 	}
-	s.creates("x")
-	s.does("GET", "/streams/x/records", "", 501, "not encrypted", "S2-Encryption-Key", "k")
 	s.does("GET", "/records", "", 400, "bad_path")
 	s.does("GET", "/../health", "", 200, "OK")
 }

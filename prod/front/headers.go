@@ -19,9 +19,24 @@ func NewStreamConfig(ctx context.Context) s2.StreamConfig {
 	return c
 }
 
-// withRecordHeaders checks the headers of an append or a read that do not depend on its stream. It
-// returns the request with which to open the stream.
+type hasKeyKey struct{}
+
+// HasKey reports whether the request that opens a stream with this context has an encryption key.
+func HasKey(ctx context.Context) bool { return ctx.Value(hasKeyKey{}) != nil }
+
+// withRecordHeaders checks the headers of an append or a read, as far as that does not depend on its
+// stream. It returns the request with which to open the stream.
 func withRecordHeaders(r *http.Request) (*http.Request, error) {
+	if _, err := s2.RequestKey(r.Header, ""); err != nil {
+		return r, err
+	}
+	if r.Header.Get(s2.EncryptionKeyHeader) != "" {
+		r = r.WithContext(context.WithValue(r.Context(), hasKeyKey{}, true))
+	}
+	return withStreamConfig(r)
+}
+
+func withStreamConfig(r *http.Request) (*http.Request, error) {
 	c, err := s2.RequestStreamConfig(r.Header)
 	if c == nil || err != nil {
 		return r, err
@@ -30,7 +45,7 @@ func withRecordHeaders(r *http.Request) (*http.Request, error) {
 }
 
 // knownHeaders are S2's request headers that Nova reads.
-var knownHeaders = []string{"S2-Basin", "S2-Format", "S2-Request-Token", "S2-Encryption-Key", s2.StreamConfigHeader}
+var knownHeaders = []string{"S2-Basin", "S2-Format", "S2-Request-Token", s2.EncryptionKeyHeader, s2.StreamConfigHeader}
 
 // Clients choose the names of headers: so many are logged, and so much of each.
 const maxUnknownHeaders, maxHeaderName = 100, 64

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nova/prod/budget"
+	"nova/prod/internal/encrypt"
 	"nova/prod/s2"
 )
 
@@ -71,6 +72,12 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 		return s2.Errorf(s2.CodeStreamNotFound, "the stream with the id %.20q is deleted: another has its name", id)
 	}
 	d := &reading{dataOnly: e.Media == s2.Text, h: h, stream: s, ask: ask, bounds: ask.Gather(), out: h.countRead(at, out), cost: 4}
+	d.single = e.Media == s2.JSON || e.Media == s2.Protobuf
+	if d.encryption, err = encryptionOf(r, at, s); err != nil {
+		return err
+	} else if d.encryption != nil {
+		w.Header().Set("Cache-Control", "no-store, no-transform")
+	}
 	if e.Media == s2.JSON || e.Media == s2.Events || e.Media == s2.Lines {
 		d.cost = 8 // Control characters become six times as long.
 	}
@@ -102,7 +109,9 @@ type reading struct {
 	out    output
 	cost   int // how many times the size of a record its answer takes in memory
 
-	dataOnly bool // commands are neither sent nor counted
+	dataOnly   bool            // commands are neither sent nor counted
+	single     bool            // the answer is one batch
+	encryption *encrypt.Stream // nil: the stream is plain
 
 	next     uint64 // records are missing from here on
 	gathered int    // records that bounds has taken and out has not
@@ -213,12 +222,18 @@ func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err
 	if p, ok := d.stream.(Pager); ok {
 		p.Expect(d.bounds.Left())
 	}
-	var failed error
+	var failed, undecrypted error
 	next, tail, err := d.stream.Read(ctx, d.next, func(r s2.SequencedRecord) bool {
 		if d.dataOnly {
 			if _, isCommand := r.Command(); isCommand {
 				d.next = r.SeqNum + 1
 				return true
+			}
+		}
+		if d.encryption != nil {
+			var ok bool
+			if ok, undecrypted = d.decrypt(&r); !ok {
+				return false
 			}
 		}
 		cost := int64(d.cost * r.MeteredSize())
@@ -238,7 +253,10 @@ func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err
 		}
 		return false
 	})
-	if tail != nil && err == nil {
+	if d.single && undecrypted != nil { // As in S2, the whole batch fails.
+		return nil, 0, undecrypted
+	}
+	if err = cmp.Or(err, undecrypted); tail != nil && err == nil {
 		d.next = max(d.next, next) // The last ones may have been trimmed.
 	}
 	if failed == nil && d.gathered > 0 {

@@ -20,12 +20,12 @@ type Usage interface {
 	ByBasin(ctx context.Context) (func(basin string) s2.BasinUsage, error)
 }
 
-// appender begins a session of appends, whose acknowledged batches are counted.
-func (h *handler) appender(ctx context.Context, s Stream, at Address) Appender {
+// countAppends returns an appender that counts its acknowledged batches.
+func (h *handler) countAppends(at Address, a Appender) Appender {
 	if h.Usage == nil {
-		return s.Appender(ctx)
+		return a
 	}
-	return &countedAppender{s.Appender(ctx), h.Usage, at.Basin}
+	return &countedAppender{a, h.Usage, at.Basin}
 }
 
 type countedAppender struct {

@@ -14,6 +14,7 @@ var needFormat3 = []string{
 	"listing and accepting damaged records, and deleting slots behind a missing one",
 	"keeping older releases out",
 	"retiring a bucket",
+	"encrypted streams",
 }
 
 const needBackups = "backups of etcd"

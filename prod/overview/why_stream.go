@@ -48,6 +48,9 @@ func (o *Overview) whyStream(ctx context.Context, what string) (Explanation, err
 	if s.MaxAge > 0 {
 		e.tell(0, "its records are dropped when they are older than %s", Span(s.MaxAge))
 	}
+	if s.Cipher != format.Plain {
+		e.tell(0, "its records are encrypted with keys that only its clients have")
+	}
 	if s.DeleteOnEmpty > 0 {
 		e.tell(0, "it is deleted once it is empty and has had no append for %s", Span(s.DeleteOnEmpty))
 	}

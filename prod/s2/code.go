@@ -15,6 +15,8 @@ const (
 	CodeBadJSON              Code = "bad_json"
 	CodeBadProto             Code = "bad_proto"
 	CodeBadFrame             Code = "bad_frame"
+	CodeDecryptionFailed     Code = "decryption_failed"
+	CodeStorage              Code = "storage" // a stored record is malformed
 	CodeInvalid              Code = "invalid" // the request parses, but asks for what cannot be
 	CodeBasinNotFound        Code = "basin_not_found"
 	CodeStreamNotFound       Code = "stream_not_found"
@@ -42,6 +44,8 @@ var statuses = map[Code]int{
 	CodeBadJSON:              http.StatusBadRequest,
 	CodeBadProto:             http.StatusBadRequest,
 	CodeBadFrame:             http.StatusBadRequest,
+	CodeDecryptionFailed:     http.StatusBadRequest,
+	CodeStorage:              http.StatusInternalServerError,
 	CodeInvalid:              http.StatusUnprocessableEntity,
 	CodeBasinNotFound:        http.StatusNotFound,
 	CodeStreamNotFound:       http.StatusNotFound,

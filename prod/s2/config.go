@@ -136,7 +136,7 @@ func (c StreamConfig) Check() error {
 // BasinConfig is a basin's configuration.
 type BasinConfig struct {
 	DefaultStreamConfig  *StreamConfig `json:"default_stream_config"` // for streams created from now on
-	StreamCipher         *string       `json:"stream_cipher"`         // nil: Nova does not encrypt
+	StreamCipher         *string       `json:"stream_cipher"`         // for streams created from now on; nil: they are plain
 	CreateStreamOnAppend bool          `json:"create_stream_on_append"`
 	CreateStreamOnRead   bool          `json:"create_stream_on_read"`
 }
@@ -144,7 +144,9 @@ type BasinConfig struct {
 // Check says which value cannot be, or is not there.
 func (c BasinConfig) Check() error {
 	if c.StreamCipher != nil {
-		return Errorf(CodeNotImplemented, "stream_cipher is %.40q: streams are not encrypted here, leave it out", *c.StreamCipher)
+		if err := checkCipher(*c.StreamCipher); err != nil {
+			return err
+		}
 	}
 	if c.DefaultStreamConfig != nil {
 		return c.DefaultStreamConfig.Check()

@@ -95,9 +95,6 @@ func AckEncoding(h http.Header) (Encoding, error) {
 }
 
 func withFormat(m Media, h http.Header) (Encoding, error) {
-	if h.Get("S2-Encryption-Key") != "" {
-		return Encoding{}, Errorf(CodeNotImplemented, "streams are not encrypted here: leave out S2-Encryption-Key")
-	}
 	switch format := strings.TrimSpace(h.Get("S2-Format")); format {
 	case "", "raw", "json":
 		return Encoding{Media: m}, nil

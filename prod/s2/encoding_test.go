@@ -44,8 +44,6 @@ func TestWhatHeadersSayOfBodies(t *testing.T) {
 	}
 	_, err := AnswerEncoding(headers("S2-Format", "hex"))
 	wantCode(t, "hex", err, CodeBadHeader)
-	_, err = AnswerEncoding(headers("S2-Encryption-Key", "a2V5", "Content-Type", "s2s/proto"))
-	wantCode(t, "a key", err, CodeNotImplemented)
 	for accept, want := range map[string]Media{"text/event-stream": JSON, "text/plain": JSON, "application/protobuf": Protobuf} {
 		if got, err := AckEncoding(headers("Accept", accept)); err != nil || got.Media != want {
 			t.Errorf("an acknowledgement for %s is %v, %v", accept, got, err)

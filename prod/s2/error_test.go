@@ -55,8 +55,8 @@ func TestErrorsComeBack(t *testing.T) {
 // S2's clients take only rate_limited and hot_server as a promise that nothing
 // happened, where they ask again at all.
 func TestWhatAClientMayDoAfterAnError(t *testing.T) {
-	retryable := map[Code]bool{CodeRateLimited: true, CodeHotServer: true, CodeTransactionConflict: true, CodeServerDraining: true, CodeUnavailable: true, CodeOther: true}
-	undecided := map[Code]bool{CodeServerDraining: true, CodeUnavailable: true, CodeOther: true}
+	retryable := map[Code]bool{CodeRateLimited: true, CodeHotServer: true, CodeTransactionConflict: true, CodeServerDraining: true, CodeUnavailable: true, CodeOther: true, CodeStorage: true}
+	undecided := map[Code]bool{CodeServerDraining: true, CodeUnavailable: true, CodeOther: true, CodeStorage: true}
 	for code := range statuses {
 		var e *Error
 		if !errors.As(Errorf(code, "no"), &e) || e.Status < 400 || e.Retryable() != retryable[code] || e.Undecided() != undecided[code] {

@@ -32,8 +32,7 @@ func (r Read) Gather() *Gatherer {
 // the Gatherer is Done then.
 func (g *Gatherer) Add(r SequencedRecord) bool {
 	size := r.MeteredSize()
-	if g.Done() || uint64(size) > g.bytes || g.until != nil && r.Timestamp >= *g.until {
-		g.ended = true
+	if g.EndsBefore(r.Timestamp, size) {
 		return false
 	}
 	proto := bytesSize(r.protoSize())
@@ -45,6 +44,13 @@ func (g *Gatherer) Add(r SequencedRecord) bool {
 	g.count, g.bytes = g.count-1, g.bytes-uint64(size)
 	g.had = EventID{SeqNum: r.SeqNum, Count: g.had.Count + 1, Bytes: g.had.Bytes + uint64(size)}
 	return true
+}
+
+// EndsBefore reports whether the next record, with a timestamp and a metered size, is beyond the
+// read's bounds. The Gatherer is Done then.
+func (g *Gatherer) EndsBefore(timestamp uint64, size int) bool {
+	g.ended = g.Done() || uint64(size) > g.bytes || g.until != nil && timestamp >= *g.until
+	return g.ended
 }
 
 // Done reports whether the read has come to its bounds: it is complete with the

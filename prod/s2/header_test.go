@@ -1,6 +1,10 @@
 package s2
 
 import (
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
 	"net/http"
 	"reflect"
 	"strings"
@@ -44,6 +48,30 @@ func FuzzStreamConfigHeader(f *testing.F) {
 		again, err := RequestStreamConfig(http.Header{StreamConfigHeader: {string(encodeJSON(c))}})
 		if err != nil || !reflect.DeepEqual(c, again) {
 			t.Fatalf("%s became %s, %v", encodeJSON(c), encodeJSON(again), err)
+		}
+	})
+}
+
+// A key is taken exactly if it is 32 bytes in base64, and no error shows it.
+func FuzzEncryptionKeyHeader(f *testing.F) {
+	valid := (&EncryptionKey{0xfb, 0xff, 3}).Base64()
+	for _, text := range []string{valid, " " + valid, valid[:43], valid + "=", "a2V5", "", strings.ReplaceAll(valid, "+", "-")} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		h, trimmed := http.Header{EncryptionKeyHeader: {text}}, strings.TrimSpace(text)
+		fits := trimmed != "" && len(trimmed) <= 44
+		if key, err := RequestKey(h, ""); key != nil || (err == nil) != fits {
+			t.Fatalf("on a plain stream: %v, %v", key, err)
+		}
+		want, bad := base64.StdEncoding.DecodeString(trimmed)
+		key, err := RequestKey(h, AES256GCM)
+		if fits && bad == nil && len(want) == 32 {
+			if err != nil || !bytes.Equal(key[:], want) || strings.Contains(fmt.Sprintf("%v %x", key, *key), hex.EncodeToString(want)) {
+				t.Fatalf("%v, %v", key, err)
+			}
+		} else if !HasCode(err, CodeBadHeader) || fits != strings.Contains(err.Error(), AES256GCM) || strings.Contains(err.Error(), valid[:20]) {
+			t.Fatal(err)
 		}
 	})
 }

@@ -62,7 +62,7 @@ type StreamInfo struct {
 	Name      string     `json:"name"`
 	CreatedAt time.Time  `json:"created_at"`
 	DeletedAt *time.Time `json:"deleted_at"`
-	Cipher    *string    `json:"cipher"` // always nil: Nova does not encrypt
+	Cipher    *string    `json:"cipher"` // nil: the stream is plain
 
 	Existed bool `json:"-"` // in the result of a create: an earlier request with the same token made it
 }

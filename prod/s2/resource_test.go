@@ -33,7 +33,7 @@ func TestWhatCannotBeIsRefused(t *testing.T) {
 		{&StreamPatch{}, `{"retention_policy":{"age":0}}`, CodeInvalid},
 		{&StreamPatch{}, `{"timestamping":{"mode":"server"}}`, CodeInvalid},
 		{&BasinPatch{}, `{"default_stream_config":{"retention_policy":{"age":0}}}`, CodeInvalid},
-		{&BasinPatch{}, `{"stream_cipher":"aes-256-gcm"}`, CodeNotImplemented},
+		{&BasinPatch{}, `{"stream_cipher":"aes"}`, CodeInvalid},
 	} {
 		wantCode(t, c.body, DecodeJSON([]byte(c.body), c.request), c.code)
 	}

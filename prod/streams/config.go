@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -37,15 +38,34 @@ func specOf(c s2.StreamConfig) (serve.Spec, error) {
 func (s *Service) checkedSpec(ctx context.Context, c s2.StreamConfig) (serve.Spec, error) {
 	spec, err := specOf(c)
 	if err == nil && spec.DeleteOnEmpty > 0 {
-		err = s.needFormat2(ctx, "delete_on_empty")
+		err = s.needFormat(ctx, format.Format2, "delete_on_empty")
 	}
 	return spec, err
 }
 
-// needFormat2 refuses a feature in a cluster of format 1. The switch is never undone, so the
+// newSpec is checkedSpec for a new stream of a basin.
+func (s *Service) newSpec(ctx context.Context, b *basin, c s2.StreamConfig) (serve.Spec, error) {
+	spec, err := s.checkedSpec(ctx, b.complete(c))
+	if err != nil || b.config.StreamCipher == nil {
+		return spec, err
+	}
+	spec.Cipher = format.AES256GCM // Check accepts no other.
+	// An older star would append plaintext.
+	return spec, cmp.Or(b.config.Check(), s.needFormat(ctx, format.Format3, "stream_cipher"))
+}
+
+// cipherName is a cipher as clients know it; nil for a plain stream.
+func cipherName(c format.Cipher) *string {
+	if c == format.Plain {
+		return nil
+	}
+	return new(s2.AES256GCM)
+}
+
+// needFormat refuses a feature in a cluster of an older format. A switch is never undone, so the
 // answer needs no compare.
-func (s *Service) needFormat2(ctx context.Context, feature string) error {
-	if s.format2.Load() {
+func (s *Service) needFormat(ctx context.Context, need format.Version, feature string) error {
+	if known := s.format.Load(); known != nil && *known >= need {
 		return nil
 	}
 	rows, err := s.Session.Get(ctx, keys.ClusterKey)
@@ -56,10 +76,10 @@ func (s *Service) needFormat2(ctx context.Context, feature string) error {
 	if err != nil {
 		return fmt.Errorf("row %s: %w", keys.ClusterKey, err)
 	}
-	if cluster.Format() < format.Format2 {
-		return s2.Errorf(s2.CodeNotImplemented, "%s needs format 2, and the cluster has format 1: run nova upgrade", feature)
+	s.format.Store(new(cluster.Format()))
+	if cluster.Format() < need {
+		return s2.Errorf(s2.CodeNotImplemented, "%s needs format %s, and the cluster has format %s: run nova upgrade", feature, need, cluster.Format())
 	}
-	s.format2.Store(true)
 	return nil
 }
 

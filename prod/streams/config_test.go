@@ -62,3 +62,25 @@ func TestFormat1RefusesWhatOlderStarsCannotServe(t *testing.T) {
 		}
 	}
 }
+
+func TestFormat2RefusesEncryption(t *testing.T) {
+	f := newFleet(t)
+	s, _ := f.service("one")
+	encrypted := s2.EnsureBasin{Config: &s2.BasinConfig{StreamCipher: new(s2.AES256GCM)}}
+	cluster := f.cluster.Identity()
+	for _, to := range []format.Version{format.Format2, format.Format3} {
+		cluster.Upgrade = format.Upgrade{To: to}
+		_, err := f.stack.Client().Put(t.Context(), "nova/"+keys.ClusterKey, cluster.Encode())
+		must(t, err)
+		_, _, err = s.EnsureBasin(t.Context(), basinName, encrypted)
+		if to == format.Format3 {
+			must(t, err)
+		} else if said(err) != s2.CodeNotImplemented || !strings.Contains(err.Error(), "nova upgrade") {
+			t.Errorf("%v; want a refusal that names nova upgrade", err)
+		}
+	}
+	f.create(s, "s", s2.StreamConfig{})
+	if _, err := f.append(f.open(s, "s", front.ToAppend), text("plaintext that goes around the front")); said(err) != s2.CodeInvalid {
+		t.Errorf("an append of plaintext: %v", err)
+	}
+}

@@ -55,7 +55,7 @@ func (s *Service) createStream(ctx context.Context, basin string, r s2.CreateStr
 }
 
 func infoOf(s *format.Stream) s2.StreamInfo {
-	return s2.StreamInfo{Name: s.Name, CreatedAt: timeOf(s.Birth)}
+	return s2.StreamInfo{Name: s.Name, CreatedAt: timeOf(s.Birth), Cipher: cipherName(s.Cipher)}
 }
 
 // createIn is create in a basin that is yet to be read.
@@ -93,7 +93,7 @@ func (s *Service) create(ctx context.Context, b *basin, name string, c s2.Stream
 	}
 	for range createTries {
 		var spec serve.Spec
-		if spec, err = s.checkedSpec(ctx, b.complete(c)); err != nil {
+		if spec, err = s.newSpec(ctx, b, c); err != nil {
 			return 0, err
 		}
 		spec.Bucket, spec.Name, spec.Request, spec.Basin = b.name, name, request, b.version

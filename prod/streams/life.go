@@ -28,7 +28,7 @@ func (s *Service) ListStreams(ctx context.Context, basin string, l s2.List) (out
 		_, name, err := keys.ParseName(row.Key)
 		of, err2 := format.DecodeName(row.Val)
 		if err == nil && err2 == nil {
-			out.Streams = append(out.Streams, s2.StreamInfo{Name: name, CreatedAt: timeOf(of.Birth)})
+			out.Streams = append(out.Streams, s2.StreamInfo{Name: name, CreatedAt: timeOf(of.Birth), Cipher: cipherName(of.Cipher)})
 		}
 	}
 	out.HasMore = more
@@ -91,7 +91,7 @@ func (s *Service) configure(ctx context.Context, at front.Address, id uint64, ch
 	}
 	spec, err := s.checkedSpec(ctx, changed)
 	if err == nil && spec.Class != in.Stream.Class { // An older star would not find the leader.
-		err = s.needFormat2(ctx, "a change of storage_class")
+		err = s.needFormat(ctx, format.Format2, "a change of storage_class")
 	}
 	if spec.Change = changedSettings(in.Stream, spec); err != nil || spec.Change == 0 {
 		return front.Noop, err

@@ -45,7 +45,7 @@ type Service struct {
 	known  map[front.Address]*known
 	marked chan struct{} // a basin was marked
 
-	format2 atomic.Bool // the cluster is known to have format 2
+	format atomic.Pointer[format.Version] // the cluster is known to have this one at least
 }
 
 var _ front.Service = (*Service)(nil)
@@ -164,7 +164,9 @@ func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purp
 // openKnown opens a stream for an append or a tail without reading its rows: the star checks for
 // both that the stream is not deleted. It returns neither a stream nor an error if the rows must be read.
 func (s *Service) openKnown(ctx context.Context, at front.Address, k *known, purpose front.Purpose) (front.Stream, error) {
-	forAppend := purpose == front.ToAppend && s.current(ctx, k)
+	// A key that does not fit what is known may be for a newer stream of the name. Its plaintext must
+	// not get into a slot as a record of the old one.
+	forAppend := purpose == front.ToAppend && front.HasKey(ctx) == (k.stream.Cipher != format.Plain) && s.current(ctx, k)
 	forTail := purpose == front.ToRead && front.OnlyTail(ctx) && s.unchanged(ctx, k) && s.admit(core.RefuseAppends) == nil
 	if !forAppend && !forTail {
 		return nil, nil

@@ -10,6 +10,7 @@ import (
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/front"
+	"nova/prod/internal/encrypt"
 	"nova/prod/s2"
 )
 
@@ -32,6 +33,14 @@ type stream struct {
 func (s *stream) ID() string { return strconv.FormatUint(s.known.id, 10) }
 
 func (s *stream) Close() {}
+
+// Cipher implements front.Encryptable.
+func (s *stream) Cipher() string {
+	if name := cipherName(s.known.stream.Cipher); name != nil {
+		return *name
+	}
+	return ""
+}
 
 func (s *stream) tell(err error, purpose front.Purpose, doing string) error {
 	var elsewhere *front.Elsewhere
@@ -262,6 +271,8 @@ func (a *appender) batch(in *s2.AppendInput) (daemon.Batch, error) {
 	for i := range in.Records {
 		r, timestamp := &in.Records[i], arrival
 		switch {
+		case a.config.stream.Cipher != format.Plain && !encrypt.IsStoredForm(&r.Record): // The caller is not the front.
+			return b, s2.Errorf(s2.CodeInvalid, "record %d is not encrypted, and the stream is: append it through the HTTP API, with a key", i)
 		case of.Mode == format.ClientRequire && r.Timestamp == nil:
 			return b, s2.Errorf(s2.CodeInvalid, "record %d has no timestamp: the stream requires one", i)
 		case of.Mode != format.Arrival && r.Timestamp != nil && of.Uncapped:

@@ -25,6 +25,7 @@ type ledger struct {
 	judged  []law.Change        // what the judge was told, for that of the next metastore
 
 	doomedBasins map[string]bool
+	encrypted    bool // see shape
 }
 
 // sentBatch is a batch that a client has sent once. A line is a batch of one record.
@@ -111,7 +112,12 @@ func (l *ledger) sends(in s2.AppendInput, previous *sentBatch) *sentBatch {
 // changed takes a change of the world.
 func (l *ledger) changed(c *world.Change) {
 	l.catalog.changed(c)
+	if l.encrypted {
+		l.judgeSecrecy(c)
+	}
 	switch {
+	case c.Kind == world.RowPut && strings.HasPrefix(c.Key, "stream/"):
+		l.judgeDescriptor(c)
 	case c.Kind == world.RowPut && strings.HasPrefix(c.Key, "name/"):
 		if in, _, err := keys.ParseName(c.Key); err == nil && l.doomedBasins[in] {
 			l.asks(law.Ask{Stream: version{val: c.Val}.streamID(), Delete: true})
@@ -150,7 +156,7 @@ func (l *ledger) noteSlot(c *world.Change) {
 	for _, f := range tail.Footer.Chunks() {
 		p := place{chain: chain{star, epoch}, first: f.First}
 		p.chunk = law.Ack{Stream: f.Stream, First: f.First, Count: f.Count, CRC: f.CRC}
-		for _, text := range strings.Split(c.Object.Body.Read(f.Off, f.Len), mark)[1:] {
+		for _, text := range strings.Split(l.plaintext(f.Stream, c.Object.Body.Read(f.Off, f.Len)), mark)[1:] {
 			var id int
 			if _, err := fmt.Sscanf(text, "%d>", &id); err != nil || id < 1 || id > len(l.batches) {
 				l.sayf("slot %s has a record that nobody sent: %.40q", c.Key, text)

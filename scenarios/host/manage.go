@@ -16,6 +16,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/prod/s2"
+	"nova/sim/world"
 )
 
 // The names that managers use begin with each other, and with those of the topics.
@@ -48,6 +49,26 @@ func settingsOf(c s2.StreamConfig) (s settings) {
 		s.maxAge = int(c.RetentionPolicy.AgeSecs)
 	}
 	return s
+}
+
+// Ages in seconds that tell where a stream's settings came from.
+const (
+	headerAge  = 1800   // S2-Stream-Config
+	defaultAge = 86_400 // a basin's default, which every user overrides
+)
+
+// judgeDescriptor requires that S2-Stream-Config configures each stream that its request creates, and no other.
+func (l *ledger) judgeDescriptor(c *world.Change) {
+	d, _ := format.DecodeStream(c.Val) // The laws judge the encoding.
+	old, _ := format.DecodeStream(c.Was)
+	switch age := d.MaxAge / 1000; {
+	case age == defaultAge:
+		l.sayf("stream %s/%s was created without the settings that its request had", d.Bucket, d.Name)
+	case age == headerAge && (d.Bucket == basin || !c.New && old.MaxAge != d.MaxAge):
+		l.sayf("S2-Stream-Config has changed stream %s/%s, or created it against its basin's will", d.Bucket, d.Name)
+	case (d.Cipher != format.Plain) != (l.encrypted && d.Bucket == basin):
+		l.sayf("stream %s/%s does not have its basin's cipher", d.Bucket, d.Name)
+	}
 }
 
 // hadSettings reports whether a name had a stream with these settings in a window.
@@ -212,7 +233,7 @@ func createsOnAppend(want bool) func(version) bool {
 
 func (u *user) manageBasin(name string) {
 	key, path, creates := keys.Basin(name), "/basins/"+name, u.oneIn(2)
-	config := fmt.Sprintf(`{"create_stream_on_append":%v,"default_stream_config":{"timestamping":{}}}`, creates)
+	config := fmt.Sprintf(`{"create_stream_on_append":%v,"default_stream_config":{"timestamping":{},"retention_policy":{"age":%d}}}`, creates, defaultAge)
 	has := func(l *ledger, w window) bool { return l.had(key, w, createsOnAppend(creates)) }
 	switch u.rng.IntN(7) {
 	case 0, 1:

@@ -217,7 +217,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	var all sync.WaitGroup
 	all.Go(func() { _ = srv.Serve(d) })
 	life, stop := context.WithCancel(context.Background())
-	all.Go(func() { keepBasins(life, service, c.Log) })
+	all.Go(func() { r.keepBasins(life, service, c.Log) })
 	all.Go(func() { service.SweepTokens(life, c.Log) })
 	ended := make(chan struct{}, len(end.Stars))
 	for _, s := range end.Stars {
@@ -262,9 +262,13 @@ func (r *run) checkReturned(m *daemon.Memory) {
 }
 
 // keepBasins has the basin of all streams stand, and deletes basins that are marked.
-func keepBasins(ctx context.Context, s *streams.Service, log *slog.Logger) {
+func (r *run) keepBasins(ctx context.Context, s *streams.Service, log *slog.Logger) {
+	var config s2.BasinConfig
+	if r.shape.encrypted {
+		config.StreamCipher = new(s2.AES256GCM)
+	}
 	for ctx.Err() == nil {
-		if _, _, err := s.EnsureBasin(ctx, basin, s2.EnsureBasin{}); err == nil {
+		if _, _, err := s.EnsureBasin(ctx, basin, s2.EnsureBasin{Config: &config}); err == nil {
 			break
 		}
 		sleep(ctx, 100*time.Millisecond)

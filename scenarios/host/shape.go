@@ -25,16 +25,17 @@ const maxSkew = 200
 
 // shape is the configuration of a run's cluster. The zero value is that of the directed tests.
 type shape struct {
-	weather  weather
-	buckets  [core.Classes][]string
-	spare    []core.Store // buckets that exist, and are not the cluster's
-	unprobed bool         // processes start without probing the stores, which costs more than the rest of a run
-	hurried  bool         // the run ends without waiting until the auditors have nothing left to do, which is costly
-	tokens   bool         // stars have a tokens file
-	cache    bool         // auditors delete through the object cache
-	http1    bool         // stars forward by HTTP/1.1, as in production
-	skew     core.Ms      // between the clocks of two processes, at most
-	batch    daemon.BatchLimits
+	weather   weather
+	buckets   [core.Classes][]string
+	spare     []core.Store // buckets that exist, and are not the cluster's
+	unprobed  bool         // processes start without probing the stores, which costs more than the rest of a run
+	hurried   bool         // the run ends without waiting until the auditors have nothing left to do, which is costly
+	tokens    bool         // stars have a tokens file
+	cache     bool         // auditors delete through the object cache
+	http1     bool         // stars forward by HTTP/1.1, as in production
+	encrypted bool         // the basin of the topics has a cipher, and users send a key
+	skew      core.Ms      // between the clocks of two processes, at most
+	batch     daemon.BatchLimits
 	// Bytes of Memory.Recent, ReadCache, Reads, Answers and Requests; 0 is the default.
 	recent, readCache, reads, answers, requests int64
 	scanPage, spansPerRow, deleteBatch          int // dials; 0 is the default
@@ -50,7 +51,7 @@ func drawShape(seed uint64) shape {
 			core.Express:  []string{"exp", "exp2"}[:pick(rng, 1, 1, 1, 2)],
 		},
 		tokens: pick(rng, false, true), cache: pick(rng, false, false, true), http1: pick(rng, false, true, true),
-		unprobed: seed%20 != 19, hurried: pick(rng, false, true, true),
+		encrypted: seed%7 < 2, unprobed: seed%20 != 19, hurried: pick(rng, false, true, true),
 		skew: pick[core.Ms](rng, 0, 40, maxSkew),
 		batch: daemon.BatchLimits{
 			Slot: pick[int64](rng, 0, 0, 600, 4<<10), Buffered: pick[int64](rng, 0, 0, 2<<10, 16<<10),

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"nova/core/keys"
@@ -108,6 +109,14 @@ func (u *user) send(q request) *exchange {
 	}
 	if u.token != "" {
 		sent.Header.Set("Authorization", "Bearer "+u.token)
+	}
+	if strings.Contains(q.path, "/records") {
+		if u.r.shape.encrypted {
+			sent.Header.Set(s2.EncryptionKeyHeader, usersKey.Base64())
+		}
+		if q.basin != "" || x.call%4 == 0 {
+			sent.Header.Set(s2.StreamConfigHeader, settings{maxAge: headerAge}.json())
+		}
 	}
 	for i := 0; i < len(q.header); i += 2 {
 		sent.Header.Set(q.header[i], q.header[i+1])

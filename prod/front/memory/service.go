@@ -210,7 +210,7 @@ func (b *basin) complete(c s2.StreamConfig) s2.StreamConfig {
 func (s *Service) newStream(b *basin, name string, c s2.StreamConfig, created string) *stream {
 	s.lastID++
 	b.streams[name] = &stream{
-		id: strconv.Itoa(s.lastID), info: s2.StreamInfo{Name: name, CreatedAt: time.Now()},
+		id: strconv.Itoa(s.lastID), info: s2.StreamInfo{Name: name, CreatedAt: time.Now(), Cipher: b.config.StreamCipher},
 		config: b.complete(c), created: created, changed: make(chan struct{}), trimAfter: s.TrimAfter,
 	}
 	return b.streams[name]

@@ -157,6 +157,9 @@ type open struct {
 func (o *open) ID() string { return o.id }
 func (o *open) Close()     {}
 
+// Cipher implements front.Encryptable.
+func (o *open) Cipher() string { return valueOf(o.info.Cipher) }
+
 func (o *open) Tail(context.Context) (s2.Position, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

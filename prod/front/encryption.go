@@ -1,0 +1,60 @@
+package front
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"nova/prod/internal/encrypt"
+	"nova/prod/s2"
+)
+
+// Encryptable is a Stream that may be encrypted. The front then encrypts what it appends, and
+// decrypts what it reads: the Service, and all that lies behind it, sees neither key nor plaintext.
+type Encryptable interface {
+	// Cipher is s2.AES256GCM, or "" for a plain stream.
+	Cipher() string
+}
+
+// encryptionOf returns the encryption of a stream under a request's key; nil for a plain stream.
+func encryptionOf(r *http.Request, at Address, s Stream) (*encrypt.Stream, error) {
+	e, ok := s.(Encryptable)
+	if !ok {
+		return nil, nil
+	}
+	key, err := s2.RequestKey(r.Header, e.Cipher())
+	if key == nil {
+		return nil, err
+	}
+	return encrypt.New(key, at.Basin, at.Stream), nil
+}
+
+type encryptingAppender struct {
+	next       Appender
+	encryption *encrypt.Stream
+}
+
+// Add encrypts a batch, and passes it on.
+func (a encryptingAppender) Add(ctx context.Context, batch *s2.AppendInput) (Promise, error) {
+	stored, err := a.encryption.Encrypt(batch)
+	if err != nil {
+		return nil, err
+	}
+	return a.next.Add(ctx, stored)
+}
+
+// decrypt turns a stored record into its plaintext. If that fails, the read ends: with an error,
+// unless the record lies beyond its bounds anyway.
+func (d *reading) decrypt(r *s2.SequencedRecord) (ok bool, _ error) {
+	plain, err := d.encryption.Decrypt(r.Record)
+	switch {
+	case err == nil:
+		r.Record = plain
+		return true, nil
+	case d.bounds.EndsBefore(r.Timestamp, encrypt.MeteredSize(&r.Record)):
+		return false, nil
+	case errors.Is(err, encrypt.ErrWrongKey):
+		return false, s2.Errorf(s2.CodeDecryptionFailed, "record %d cannot be decrypted: %v: send that key, or read around the record", r.SeqNum, err)
+	}
+	return false, s2.Errorf(s2.CodeStorage, "record %d cannot be decrypted: %v", r.SeqNum, err)
+}

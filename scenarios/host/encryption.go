@@ -1,0 +1,95 @@
+package host
+
+import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"strings"
+
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/s2"
+	"nova/sim/world"
+)
+
+// usersKey is the key of all encrypted streams.
+var usersKey = s2.EncryptionKey(sha256.Sum256([]byte("the users' key")))
+
+// secrets are the forms of that key, and the text that begins each batch.
+var secrets = []string{mark, string(usersKey[:]), usersKey.Base64()[:40], hex.EncodeToString(usersKey[:])}
+
+// hasSecret reports whether a text has the key or some plaintext.
+func hasSecret(text string) bool {
+	for _, secret := range secrets {
+		if strings.Contains(text, secret) {
+			return true
+		}
+	}
+	return false
+}
+
+// judgeSecrecy judges a write of a run in which all records are encrypted.
+func (l *ledger) judgeSecrecy(c *world.Change) {
+	if hasSecret(c.Val) || c.Kind == world.ObjectPut && hasSecret(c.Object.Body.Read(0, c.Object.Size())) {
+		l.sayf("%s has the key or the plaintext of an encrypted stream", c.Key)
+	}
+}
+
+// plaintext returns the bytes of a plain stream's chunk, and the decrypted records of an encrypted
+// one's. It is a second reader of the stored form, written from the documentation of
+// prod/daemon/internal/records and prod/internal/encrypt.
+func (l *ledger) plaintext(stream uint64, chunk string) string {
+	var d format.Stream
+	for _, v := range l.versions(keys.Stream(stream)) {
+		if v.exists {
+			d, _ = format.DecodeStream(v.val) // The laws judge the encoding.
+		}
+	}
+	if d.Cipher == format.Plain {
+		return chunk
+	}
+	var all []byte
+	rest := bytes.NewBufferString(chunk[1:])
+	number := func() int {
+		n, _ := binary.ReadUvarint(rest) // A short chunk fails to decrypt.
+		return int(n)
+	}
+	for rest.Len() > 0 {
+		_, headers := number(), number()
+		for range 2 * headers {
+			rest.Next(number())
+		}
+		if body := rest.Next(number()); headers == 0 {
+			plain, err := decrypt(body, "nova/1/"+d.Bucket+"/"+d.Name)
+			if err != nil {
+				l.sayf("a record of stream %d is not encrypted with its sender's key: %v", stream, err)
+			}
+			all = append(all, plain...)
+		}
+	}
+	return string(all)
+}
+
+func decrypt(body []byte, info string) ([]byte, error) {
+	if len(body) < 19 || body[0] != 1 {
+		return nil, errMalformed
+	}
+	salt, index, ciphertext := body[1:17], body[17:19], body[19:]
+	key, err := hkdf.Key(sha256.New, usersKey[:], salt, info, 32)
+	if err != nil {
+		return nil, err
+	}
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		return nil, err
+	}
+	gcm, err := cipher.NewGCM(block)
+	if err != nil {
+		return nil, err
+	}
+	return gcm.Open(nil, append(make([]byte, 10), index...), ciphertext, nil)
+}
