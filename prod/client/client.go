@@ -24,6 +24,7 @@ type Client struct {
 	stars    []string
 	http     *http.Client
 	token    string
+	key      *s2.EncryptionKey
 	patience time.Duration
 
 	turn    atomic.Uint64 // which star is asked, modulo their number
@@ -107,6 +108,7 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	for i := 0; i < len(r.fields); i += 2 {
 		req.Header.Set(r.fields[i], r.fields[i+1])
 	}
+	c.addKey(req.Header, r.path)
 	if r.basin != "" {
 		req.Header.Set("S2-Basin", r.basin)
 	}

@@ -30,10 +30,11 @@ import (
 
 // served is a star that serves clients over HTTP, and its bare store beside it.
 type served struct {
-	plain  *s3.Client
-	etcd   *clientv3.Client
-	client *client.Client
-	stream *client.Stream
+	plain   *s3.Client
+	etcd    *clientv3.Client
+	address string
+	client  *client.Client
+	stream  *client.Stream
 }
 
 func newServed(b *testing.B) served {
@@ -71,7 +72,7 @@ func newServed(b *testing.B) served {
 	b.Cleanup(func() { _ = server.Close() })
 	c, err := client.New(l.Addr().String())
 	must(err)
-	s := served{plain: plainClient(b, stack.S3), etcd: stack.Client(), client: c, stream: c.Stream(client.DefaultBasin, "bench")}
+	s := served{plain: plainClient(b, stack.S3), etcd: stack.Client(), address: l.Addr().String(), client: c, stream: c.Stream(client.DefaultBasin, "bench")}
 	must(s.stream.Create(b.Context(), s2.StreamConfig{}))
 	return s
 }

@@ -1,5 +1,6 @@
 // S2's own client for TypeScript, against the server at SERVER: it knows nothing of Nova.
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import net from "node:net";
 import { AppendInput, AppendRecord, RangeNotSatisfiableError, S2, SeqNumMismatchError } from "@s2-dev/streamstore";
 
@@ -81,4 +82,30 @@ for (const transport of transports) {
 	});
 	await check(`${transport}: delete`, () => basin.streams.delete({ stream: name }));
 }
+
+const secrets = s2.basin(`encrypted-${Date.now()}`);
+await check("locations", async () => {
+	const location = await s2.locations.getDefault();
+	assert.deepEqual(await s2.locations.list(), [location]);
+	const config = { streamCipher: "aes-256-gcm", createStreamOnAppend: true };
+	assert.equal((await s2.basins.create({ basin: secrets.name, location: location.name, config })).location, location.name);
+});
+for (const transport of transports) {
+	const open = (encryptionKey) => secrets.stream(transport, { forceTransport: transport, encryptionKey });
+	const [stream, start] = [open(randomBytes(32)), { from: { seqNum: 0 } }];
+	await check(`${transport}: an append configures the stream that it creates`, async () => {
+		const session = await stream.appendSession({ streamConfig: { retentionPolicy: { ageSecs: 3600 } } });
+		await (await session.submit(AppendInput.create([AppendRecord.string({ body: "secret" })]))).ack();
+		await session.close();
+		assert.deepEqual((await secrets.streams.getConfig({ stream: transport })).retentionPolicy, { ageSecs: 3600 });
+	});
+	await check(`${transport}: only its key reads an encrypted stream`, async () => {
+		const bodies = [];
+		for await (const record of await stream.readSession({ start, stop: { waitSecs: 0 } })) bodies.push(record.body);
+		assert.deepEqual(bodies, ["secret"]);
+		await assert.rejects(open(randomBytes(32)).read({ start }), { code: "decryption_failed" });
+		await assert.rejects(open().read({ start }), { code: "bad_header" });
+	});
+}
+await s2.basins.delete({ basin: secrets.name });
 process.exit(0);

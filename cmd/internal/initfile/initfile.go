@@ -30,6 +30,7 @@ type basin struct {
 	Name   string `json:"name"`
 	Config struct {
 		DefaultStreamConfig  *streamConfig `json:"default_stream_config"`
+		StreamCipher         *string       `json:"stream_cipher"`
 		CreateStreamOnAppend bool          `json:"create_stream_on_append"`
 		CreateStreamOnRead   bool          `json:"create_stream_on_read"`
 	} `json:"config"`
@@ -131,7 +132,7 @@ func (f File) check() error {
 		return errors.Join(badName, c.forAPI().Check())
 	}
 	for i, b := range f.Basins {
-		if err := check(front.Address{Basin: b.Name}, s2.CheckBasinName(b.Name), b.Config.DefaultStreamConfig); err != nil {
+		if err := check(front.Address{Basin: b.Name}, errors.Join(s2.CheckBasinName(b.Name), s2.BasinConfig{StreamCipher: b.Config.StreamCipher}.Check()), b.Config.DefaultStreamConfig); err != nil {
 			return fmt.Errorf("at /basins/%d: %w", i, err)
 		}
 		for k, s := range b.Streams {
@@ -146,7 +147,7 @@ func (f File) check() error {
 // Apply creates what is missing, and gives what exists the file's configuration. It deletes nothing.
 func (f File) Apply(ctx context.Context, service *streams.Service) error {
 	for _, b := range f.Basins {
-		config := s2.BasinConfig{CreateStreamOnAppend: b.Config.CreateStreamOnAppend, CreateStreamOnRead: b.Config.CreateStreamOnRead}
+		config := s2.BasinConfig{StreamCipher: b.Config.StreamCipher, CreateStreamOnAppend: b.Config.CreateStreamOnAppend, CreateStreamOnRead: b.Config.CreateStreamOnRead}
 		if b.Config.DefaultStreamConfig != nil {
 			config.DefaultStreamConfig = new(b.Config.DefaultStreamConfig.forAPI())
 		}

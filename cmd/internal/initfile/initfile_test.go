@@ -59,11 +59,12 @@ func TestAMistakeIsNamedWithItsPlace(t *testing.T) {
 		`{"basin": []}`:                        `at /basin: unknown`,
 		`{"basins": [{"name": "short"}]}`:      "at /basins/0: ",
 		stream(`{"retention_policy": "soon"}`): `line 2, at /basins/0/streams/0/config/retention_policy: "soon" is no duration`,
-		stream(`{"retention_policy": "0s"}`):   "cannot be kept for no time",
-		stream(`{"retention_policy": "-1d"}`):  "is negative",
-		stream(`{"retention_policy": 60}`):     "retention_policy: ",
-		stream(`{"storage_class": "fast"}`):    `at /basins/0/streams/0: `,
-		stream(`{}}, {"name": "s"`):            "at /basins/0/streams/1: its name is there twice",
+		`{"basins": [{"name": "some-basin", "config": {"stream_cipher": "aegis-256"}}]}`: "use aes-256-gcm",
+		stream(`{"retention_policy": "0s"}`):                                             "cannot be kept for no time",
+		stream(`{"retention_policy": "-1d"}`):                                            "is negative",
+		stream(`{"retention_policy": 60}`):                                               "retention_policy: ",
+		stream(`{"storage_class": "fast"}`):                                              `at /basins/0/streams/0: `,
+		stream(`{}}, {"name": "s"`):                                                      "at /basins/0/streams/1: its name is there twice",
 	} {
 		if _, err := readText(t, text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v; want %q", text, err, want)

@@ -1,0 +1,52 @@
+//go:build unix
+
+package bench
+
+import (
+	"crypto/rand"
+	"testing"
+	"time"
+
+	"nova/prod/client"
+	"nova/prod/s2"
+)
+
+// Bulk appends to an encrypted stream and to a plain one take turns on one star.
+func BenchmarkEncryptedBulk(b *testing.B) {
+	s := newServed(b)
+	keyed, err := client.New(s.address, client.EncryptionKey(s2.EncryptionKey{1}))
+	if err != nil {
+		b.Fatal(err)
+	}
+	encrypted := keyed.Stream("encrypted-basin", "bench")
+	if err := keyed.CreateBasin(b.Context(), "encrypted-basin", s2.BasinConfig{StreamCipher: new(s2.AES256GCM)}); err != nil {
+		b.Fatal(err)
+	}
+	if err := encrypted.Create(b.Context(), s2.StreamConfig{}); err != nil {
+		b.Fatal(err)
+	}
+	const total, turns = 64 * mib, 9
+	body := make([]byte, 4*kib)
+	_, _ = rand.Read(body) // It never fails.
+	bulk := func(to *client.Stream) time.Duration {
+		begun, w := time.Now(), to.Writer(b.Context())
+		for range total / len(body) {
+			if err := w.Add(client.Bytes(body)); err != nil {
+				b.Fatal(err)
+			}
+		}
+		if err := w.Close(); err != nil {
+			b.Fatal(err)
+		}
+		return time.Since(begun)
+	}
+	for b.Loop() {
+		var plainTimes, encryptedTimes []time.Duration
+		for range turns {
+			plainTimes, encryptedTimes = append(plainTimes, bulk(s.stream)), append(encryptedTimes, bulk(encrypted))
+		}
+		b.ReportMetric(total/mib/median(plainTimes).Seconds(), "plain-MiB/s")
+		b.ReportMetric(total/mib/median(encryptedTimes).Seconds(), "encrypted-MiB/s")
+		b.ReportMetric(float64(median(plainTimes))/float64(median(encryptedTimes)), "encrypted/plain")
+	}
+}
