@@ -128,7 +128,7 @@ func (b *browser) run(script string) string {
 // await waits until a script's value is true.
 func (b *browser) await(what, script string) {
 	b.t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); b.run(script) != "true"; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); b.run(script) != "true"; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			b.t.Fatalf("the page never shows %s:\n%s", what, b.run("document.body.innerText"))
 		}

@@ -58,7 +58,7 @@ func qualifyUsage(to io.Writer, u *s2.BasinUsage) {
 	if u.MeasuredAt == nil {
 		_, _ = fmt.Fprintln(to, "The star has not finished measuring the stored bytes: run this again in a minute.")
 	} else if time.Since(*u.MeasuredAt) > time.Minute {
-		_, _ = fmt.Fprintf(to, "The stored bytes are those of %s: measuring a large cluster takes time, and is repeated rarely.\n", timeCell(u.MeasuredAt))
+		_, _ = fmt.Fprintf(to, "The stored bytes were measured at %s. In a large cluster that takes time: run this again later for newer ones.\n", timeCell(u.MeasuredAt))
 	}
 	if u.Partial {
 		_, _ = fmt.Fprintln(to, "Appends and reads may be too low: a star has more active basins than it counts by name.")

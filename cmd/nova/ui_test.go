@@ -3,6 +3,11 @@ package main
 import (
 	"flag"
 	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
 	"net/url"
 	"path/filepath"
 	"strings"
@@ -14,7 +19,8 @@ var slowPages = flag.Bool("slow-pages", false, "test the page for streams in Chr
 // streamPage is the page for streams of a nova dev with tokens.
 type streamPage struct {
 	terminal
-	b *browser
+	b     *browser
+	proxy *httptest.Server // serves nova dev below /nova
 }
 
 func TestThePageForStreams(t *testing.T) {
@@ -22,7 +28,12 @@ func TestThePageForStreams(t *testing.T) {
 		t.Skip("it is too slow for make test: give -slow-pages, as .ci/run does")
 	}
 	b := openBrowser(t)
-	p := streamPage{newTerminal(t), b}
+	p := streamPage{terminal: newTerminal(t), b: b}
+	toStar := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(p.server, "http://")})
+	toStar.ErrorLog = log.New(io.Discard, "", 0) // The page abandons requests.
+	p.proxy = httptest.NewServer(http.StripPrefix("/nova", toStar))
+	defer p.proxy.Close()
+	defer b.do("Page.close", nil, nil) // The proxy's Close waits for followers.
 	b.do("Page.enable", nil, nil)
 	b.do("Page.addScriptToEvaluateOnNewDocument", map[string]string{"source": `
 		window.faults = [];
@@ -30,7 +41,7 @@ func TestThePageForStreams(t *testing.T) {
 			addEventListener(kind, e => faults.push(e.message ?? e.reason?.stack ?? e.violatedDirective));
 		window.texts = selector => [...document.querySelectorAll(selector)].map(e => e.textContent).join("|");`}, nil)
 	b.do("Emulation.setDeviceMetricsOverride", map[string]any{"width": 1000, "height": 600, "deviceScaleFactor": 1, "mobile": false}, nil)
-	b.do("Page.navigate", map[string]string{"url": p.server + "/ui"}, nil)
+	b.do("Page.navigate", map[string]string{"url": p.proxy.URL + "/nova/ui/"}, nil)
 	p.says("#basins p", "needs an access token")
 	p.enter("#token", accessToken())
 	p.shows("#basins li", "nova-default")
@@ -47,7 +58,7 @@ func TestThePageForStreams(t *testing.T) {
 		t.Errorf("the script has failed: %s", faults)
 	}
 	for _, asked := range strings.Fields(b.run(`performance.getEntriesByType("resource").map(r => r.name).join(" ")`)) {
-		if !strings.HasPrefix(asked, p.server+"/v1/") || strings.Contains(asked, accessToken()) {
+		if !strings.HasPrefix(asked, p.proxy.URL+"/nova/v1/") || strings.Contains(asked, accessToken()) {
 			t.Errorf("the page has requested %s", asked)
 		}
 	}
@@ -82,7 +93,7 @@ func (p streamPage) press(key, text string) {
 // enter types a text into a field, if there is one, and presses Enter.
 func (p streamPage) enter(selector, text string) {
 	p.Helper()
-	p.b.await(selector, fmt.Sprintf("document.querySelector(%q).checkVisibility()", selector))
+	p.b.await(selector, fmt.Sprintf("document.querySelector(%q)?.checkVisibility()", selector))
 	p.b.run(fmt.Sprintf("document.querySelector(%q).focus(); document.activeElement.select?.()", selector))
 	if text != "" {
 		p.b.do("Input.insertText", map[string]string{"text": text}, nil)
@@ -94,6 +105,13 @@ func (p streamPage) choose(id, option string) {
 	p.b.run(fmt.Sprintf(`{ const e = document.getElementById(%q); e.value = %q; e.dispatchEvent(new Event("change")) }`, id, option))
 }
 
+// reload returns once the new page has loaded.
+func (p streamPage) reload() {
+	p.b.run("window.old = true")
+	p.b.do("Page.reload", nil, nil)
+	p.b.await("itself again", `!window.old && document.readyState == "complete"`)
+}
+
 func (p streamPage) open(basin, stream string) {
 	p.Helper()
 	p.b.run(fmt.Sprintf("location.hash = %q", url.Values{"basin": {basin}, "stream": {stream}}.Encode()))
@@ -103,12 +121,13 @@ func (p streamPage) open(basin, stream string) {
 func (p streamPage) followsAndAppends() {
 	p.does("", 0, "", "stream create logs/web")
 	p.does("one", 0, "", "stream append logs/web")
-	p.b.do("Page.reload", nil, nil) // The tab keeps its token.
+	p.reload() // The tab keeps its token.
 	p.shows("#streams li", "logs/web")
 	p.press("/", "/")
 	p.press("ArrowDown", "")
 	p.press("Enter", "\r")
 	p.shows(recordCells, "one")
+	p.proxy.CloseClientConnections()
 	p.does("two", 0, "", "stream append logs/web")
 	p.shows(recordCells, "one", "two")
 
@@ -180,6 +199,14 @@ func (p streamPage) readsALongStream() {
 
 	p.enter("#follow", "")
 	p.shows("tbody tr:first-child td:first-child", "19900")
+
+	p.does("", 0, "", "stream trim long 19950")
+	p.shows("tbody tr:last-child td:last-child", "trimbelow 19950")
+	p.b.await("where the stream begins", `{
+		const status = texts("#reading");
+		if (status != "Reading…") document.getElementById("first").click(); // A trim takes effect a little later.
+		status == "Records 19950 to 20000. Earlier ones were trimmed or have expired."
+	}`)
 }
 
 func (p streamPage) obeysTheToken() {
@@ -198,7 +225,7 @@ func (p streamPage) obeysTheToken() {
 	p.shows(numberCells)
 	p.open("other-basin", "logs/secret")
 	p.says("#reading", "outside the token's scope")
-	p.shows("#streams li")
+	p.b.await("that no stream is listed", `texts("#streams p") != "" && texts("#streams li") == ""`)
 
 	p.open("nova-default", "logs/web")
 	p.shows(numberCells, "0", "1", "2", "3")
@@ -232,9 +259,7 @@ func (p streamPage) poses() {
 		p.does(line, 0, "", "stream append orders/eu -b shop-production --json")
 	}
 	p.open("shop-production", "orders/eu")
-	p.b.run("window.old = true")
-	p.b.do("Page.reload", nil, nil)
-	p.b.await("the page again", "!window.old")
+	p.reload()
 	p.says(recordCells, "parcels")
 	p.b.shootWindow(filepath.Join(*screenshots, "ui.png"), 1000, 440, "light")
 	p.b.shoot(filepath.Join(*screenshots, "ui-phone.png"), 390, "dark")

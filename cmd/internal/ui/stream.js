@@ -176,7 +176,7 @@ byId("append").onsubmit = async event => {
     say(status, `Appended record ${ack.start.seq_num}${where()}.`);
     if (!where()) take({ records: [], tail: ack.tail });
   } catch (error) {
-    const undecided = error.temporary && error.status !== 429;
+    const undecided = error.temporary && error.status !== 429 && error.body.code !== "hot_server";
     const outcome = undecided ? `The record may have been appended${where()}; look before you send it again` : `Not appended${where()}`;
     say(status, new Error(`${outcome}: ${explained(error).message}`));
   } finally {
