@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"nova/prod/s2"
 )
 
 var slowPages = flag.Bool("slow-pages", false, "test the page for streams in Chromium")
@@ -40,7 +42,7 @@ func TestThePageForStreams(t *testing.T) {
 		for (const kind of ["error", "unhandledrejection", "securitypolicyviolation"])
 			addEventListener(kind, e => faults.push(e.message ?? e.reason?.stack ?? e.violatedDirective));
 		window.texts = selector => [...document.querySelectorAll(selector)].map(e => e.textContent).join("|");`}, nil)
-	b.do("Emulation.setDeviceMetricsOverride", map[string]any{"width": 1000, "height": 600, "deviceScaleFactor": 1, "mobile": false}, nil)
+	p.resize(1000)
 	b.do("Page.navigate", map[string]string{"url": p.proxy.URL + "/nova/ui/"}, nil)
 	p.says("#basins p", "needs an access token")
 	p.enter("#token", accessToken())
@@ -49,6 +51,7 @@ func TestThePageForStreams(t *testing.T) {
 	p.followsAndAppends()
 	p.showsText()
 	p.readsALongStream()
+	p.takesAKey()
 	if *screenshots != "" {
 		p.poses()
 	}
@@ -103,6 +106,10 @@ func (p streamPage) enter(selector, text string) {
 
 func (p streamPage) choose(id, option string) {
 	p.b.run(fmt.Sprintf(`{ const e = document.getElementById(%q); e.value = %q; e.dispatchEvent(new Event("change")) }`, id, option))
+}
+
+func (p streamPage) resize(width int) {
+	p.b.do("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": 600, "deviceScaleFactor": 1, "mobile": false}, nil)
 }
 
 // reload returns once the new page has loaded.
@@ -175,6 +182,13 @@ func (p streamPage) readsALongStream() {
 	p.does(lines.String(), 0, "", "stream append long --json")
 	p.shows("tbody tr:last-child td:last-child", "r19999")
 	p.b.await("a bounded number of rows", `document.querySelector("tbody").rows.length <= 300`)
+	for _, width := range []int{390, 1000} {
+		p.resize(width)
+		p.b.await("the newest record in view", `{
+			const box = document.getElementById("records"), last = box.querySelector("tbody tr:last-child");
+			last.getBoundingClientRect().top < box.getBoundingClientRect().bottom && document.documentElement.scrollWidth <= innerWidth
+		}`)
+	}
 
 	p.enter("#follow", "")
 	p.says("#reading", "Paused")
@@ -207,6 +221,33 @@ func (p streamPage) readsALongStream() {
 		if (status != "Reading…") document.getElementById("first").click(); // A trim takes effect a little later.
 		status == "Records 19950 to 20000. Earlier ones were trimmed or have expired."
 	}`)
+}
+
+func (p streamPage) takesAKey() {
+	key, wrong := strings.Repeat("A", 43)+"=", strings.Repeat("B", 42)+"A="
+	cl, err := (&remote{p.server}).client()
+	if err == nil {
+		err = cl.CreateBasin(p.Context(), "sealed-basin", s2.BasinConfig{StreamCipher: new(s2.AES256GCM)})
+	}
+	if err != nil {
+		p.Fatal(err)
+	}
+	p.does("", 0, "", "stream create -b sealed-basin diary")
+	p.open("sealed-basin", "diary")
+	p.shows("#streams .tag", "encrypted")
+	p.says("#reading", "enter its key")
+	p.enter("#key", key)
+	p.says("#reading", "no records yet")
+	p.enter("#body", "dear diary")
+	p.shows(recordCells, "dear diary")
+
+	p.enter("#key", wrong)
+	p.b.await("that the key is wrong", `texts("#reading.wrong").includes("key") && texts("tbody") == ""`)
+	p.enter("#body", "with the wrong key")
+	p.says("#appended", "Not appended: this key does not decrypt")
+	p.enter("#key", key)
+	p.shows(recordCells, "dear diary")
+	p.b.await("no stored key", fmt.Sprintf(`!JSON.stringify([location.href, {...sessionStorage}, {...localStorage}]).includes(%q)`, key))
 }
 
 func (p streamPage) obeysTheToken() {

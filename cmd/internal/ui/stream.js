@@ -15,15 +15,28 @@ let drawing = 0; // the animation frame that was requested
 const following = () => place.seq_num === undefined && place.timestamp === undefined;
 const sizeOf = record => record.size ??= (record.headers ?? []).flat().reduce((sum, text) => sum + text.length, record.body?.length ?? 0);
 
+// A follower shows its newest record unless the user has scrolled up, also when the window changes.
+let scrolledUp = false, lastScrollTop = 0;
+
+function keepNewestInView() {
+  if (following() && !scrolledUp) recordsBox.scrollTop = recordsBox.scrollHeight;
+}
+
+new ResizeObserver(keepNewestInView).observe(recordsBox);
+recordsBox.onscroll = () => {
+  const { scrollHeight, scrollTop, clientHeight } = recordsBox;
+  scrolledUp = scrollHeight - scrollTop - clientHeight > 20 && (scrolledUp || scrollTop < lastScrollTop);
+  lastScrollTop = scrollTop;
+};
+
 // draw brings the rows and the controls up to date. It leaves existing rows alone, and with them
 // the user's selection.
 function draw() {
   cancelAnimationFrame(drawing);
   drawing = 0;
-  const atBottom = recordsBox.scrollHeight - recordsBox.scrollTop - recordsBox.clientHeight < 40;
   while (rows.firstChild && rows.firstChild !== shown[0]?.row) rows.firstChild.remove();
   rows.append(...shown.filter(record => !record.row).map(record => record.row = rowOf(record)));
-  if (following() && atBottom) recordsBox.scrollTop = recordsBox.scrollHeight;
+  keepNewestInView();
   byId("tail").textContent = tail === null ? "" : "Next number: " + tail;
   byId("follow").ariaPressed = following();
   // A disabled button would lose the keyboard's focus.
@@ -45,7 +58,7 @@ function take(event) {
 async function showStream() {
   reading.abort();
   const { signal } = reading = new AbortController();
-  [shown, tail, atStart, wrongKey] = [[], null, false, false];
+  [shown, tail, atStart, wrongKey, scrolledUp] = [[], null, false, false, false];
   draw();
   document.querySelector("main").hidden = !place.stream;
   byId("welcome").hidden = !!place.stream;
