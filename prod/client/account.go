@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"iter"
+	"net/http"
 	"net/url"
 
 	"nova/prod/s2"
@@ -19,7 +20,7 @@ func list[P, T any](ctx context.Context, c *Client, path, basin, prefix string, 
 			for _, option := range options {
 				query.Set(option, "true")
 			}
-			if _, err := c.call(ctx, &request{method: "GET", path: path, query: query, basin: basin, repeatable: true}, nil, &page); err != nil {
+			if _, err := c.call(ctx, &request{method: "GET", path: path, query: query, basin: basin, repeatable: true, want: success{field: "has_more"}}, nil, &page); err != nil {
 				yield(*new(T), err)
 				return
 			}
@@ -55,21 +56,27 @@ func (c *Client) basins(ctx context.Context, prefix string, options ...string) i
 
 // CreateBasin creates a basin.
 func (c *Client) CreateBasin(ctx context.Context, name string, config s2.BasinConfig) error {
-	r := &request{method: "POST", path: "/basins", repeatable: true, fields: []string{"S2-Request-Token", rand.Text()}}
+	r := &request{method: "POST", path: "/basins", repeatable: true, fields: []string{"S2-Request-Token", rand.Text()}, want: created}
 	_, err := c.call(ctx, r, s2.CreateBasin{Basin: name, EnsureBasin: s2.EnsureBasin{Config: &config}}, nil)
 	return err
 }
 
+// BasinConfig returns a basin's configuration.
+func (c *Client) BasinConfig(ctx context.Context, name string) (config s2.BasinConfig, err error) {
+	_, err = c.call(ctx, &request{method: "GET", path: "/basins/" + url.PathEscape(name), repeatable: true, want: basinConfig}, nil, &config)
+	return config, err
+}
+
 // ConfigureBasin changes a basin's configuration, and returns the new one.
 func (c *Client) ConfigureBasin(ctx context.Context, name string, p s2.BasinPatch) (config s2.BasinConfig, err error) {
-	_, err = c.call(ctx, &request{method: "PATCH", path: "/basins/" + url.PathEscape(name), repeatable: true}, p, &config)
+	_, err = c.call(ctx, &request{method: "PATCH", path: "/basins/" + url.PathEscape(name), repeatable: true, want: basinConfig}, p, &config)
 	return config, err
 }
 
 // DeleteBasin begins to delete a basin with all its streams. It is not sent again after a lost
 // answer, because the name may have been taken again.
 func (c *Client) DeleteBasin(ctx context.Context, name string) error {
-	_, err := c.call(ctx, &request{method: "DELETE", path: "/basins/" + url.PathEscape(name)}, nil, nil)
+	_, err := c.call(ctx, &request{method: "DELETE", path: "/basins/" + url.PathEscape(name), want: deleted}, nil, nil)
 	return err
 }
 
@@ -82,12 +89,12 @@ func (c *Client) Tokens(ctx context.Context, prefix string) iter.Seq2[s2.TokenIn
 // IssueToken returns a new access token. After ErrUndecided, revoke its id and issue it again.
 func (c *Client) IssueToken(ctx context.Context, info s2.TokenInfo) (string, error) {
 	var issued s2.IssuedToken
-	_, err := c.call(ctx, &request{method: "POST", path: "/access-tokens"}, info, &issued)
+	_, err := c.call(ctx, &request{method: "POST", path: "/access-tokens", want: success{status: http.StatusCreated, field: "access_token"}}, info, &issued)
 	return issued.AccessToken, err
 }
 
 // RevokeToken revokes the access token with an id.
 func (c *Client) RevokeToken(ctx context.Context, id string) error {
-	_, err := c.call(ctx, &request{method: "DELETE", path: "/access-tokens/" + url.PathEscape(id), repeatable: true}, nil, nil)
+	_, err := c.call(ctx, &request{method: "DELETE", path: "/access-tokens/" + url.PathEscape(id), repeatable: true, want: success{status: http.StatusNoContent}}, nil, nil)
 	return err
 }

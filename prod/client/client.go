@@ -3,6 +3,8 @@ package client
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +18,7 @@ import (
 	"time"
 
 	"nova/internal/human"
+	"nova/prod/internal/foreign"
 	"nova/prod/s2"
 )
 
@@ -29,6 +32,7 @@ type Client struct {
 
 	turn    atomic.Uint64 // which star is asked, modulo their number
 	reached atomic.Bool   // one of them has answered
+	proxied atomic.Bool   // an answer has passed a half-duplex proxy
 }
 
 // Option is a choice for a new client.
@@ -41,6 +45,14 @@ func Token(token string) Option { return func(c *Client) { c.token = token } }
 // the same time.
 func Over(t http.RoundTripper) Option { return func(c *Client) { c.http.Transport = t } }
 
+// Authorities makes the client trust these certificate authorities, instead of the system's. Like
+// Over it replaces the transport.
+func Authorities(pool *x509.CertPool) Option {
+	t := newTransport()
+	t.TLSClientConfig = &tls.Config{RootCAs: pool}
+	return Over(t)
+}
+
 // Patience is how long a request is tried again while no star can do it. It outlasts the lease of
 // a star that has died. To outlast back-pressure, give twice etcd's compaction interval.
 func Patience(d time.Duration) Option { return func(c *Client) { c.patience = d } }
@@ -48,7 +60,7 @@ func Patience(d time.Duration) Option { return func(c *Client) { c.patience = d 
 // New makes a client of stars: their addresses, with commas between them. The scheme http:// may
 // be left out.
 func New(addresses string, options ...Option) (*Client, error) {
-	c := &Client{http: &http.Client{Transport: newTransport()}, patience: 20 * time.Second}
+	c := &Client{http: &http.Client{Transport: newTransport(), CheckRedirect: foreign.KeepMethod}, patience: 20 * time.Second}
 	for _, address := range human.Addresses(addresses) {
 		star, err := human.StarURL(address, "http")
 		if err != nil {
@@ -86,6 +98,7 @@ type request struct {
 	body         []byte    // it is sent anew with each attempt
 	upload       io.Reader // instead of body, for a single attempt
 	repeatable   bool      // doing it twice is like doing it once
+	want         success
 }
 
 // send sends a request to one star, once. The caller closes the answer's body.
@@ -119,27 +132,43 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	switch {
 	case ctx.Err() != nil && err != nil:
 		return nil, fmt.Errorf("%s %s at %s: %w", r.method, r.path, star, context.Cause(ctx))
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return nil, &unreached{s2.Errorf(s2.CodeHotServer, "the certificate of %s is not trusted: %v", star, err), err}
 	case err != nil && !connected:
-		return nil, &unreached{s2.Errorf(s2.CodeHotServer, "the star at %s cannot be reached (does it run?): %v", star, err)}
+		return nil, &unreached{s2.Errorf(s2.CodeHotServer, "the star at %s cannot be reached (does it run?): %v", star, err), err}
 	case err != nil:
 		return nil, fmt.Errorf("%s %s at %s: %w", r.method, r.path, star, err)
 	}
 	c.reached.Store(true)
-	if answer.StatusCode < 300 {
+	if isHalfDuplex(answer.Header) || answer.Request != nil && answer.Request.Response != nil { // A session cannot follow a redirect.
+		c.proxied.Store(true)
+	}
+	if r.want.matchesHeader(answer) {
 		return answer, nil
 	}
 	defer answer.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(answer.Body, 64<<10))
-	if err != nil {
-		return nil, fmt.Errorf("%s %s at %s: the answer broke off: %w", r.method, r.path, star, err)
+	var text []byte
+	if answer.StatusCode >= 300 || foreign.IsPage(answer) { // Another body may never end.
+		if text, err = io.ReadAll(io.LimitReader(answer.Body, 64<<10)); err != nil {
+			return nil, fmt.Errorf("%s %s at %s: the answer broke off: %w", r.method, r.path, star, err)
+		}
 	}
-	return nil, s2.DecodeError(answer.StatusCode, text)
+	return nil, failure(answer, text)
 }
 
 // unreached is the error of a star that took no connection.
-type unreached struct{ error }
+type unreached struct {
+	error
+	cause error
+}
 
 func (u *unreached) Unwrap() error { return u.error }
+
+// As also finds a certificate's error.
+func (u *unreached) As(target any) bool {
+	certificate, ok := target.(**tls.CertificateVerificationError)
+	return ok && errors.As(u.cause, certificate)
+}
 
 // retryable reports whether another attempt may do better.
 func retryable(err error) bool {
@@ -181,6 +210,9 @@ func (c *Client) attempt(ctx context.Context, r *request) (answer *http.Response
 	if answer, err = c.send(ctx, r); err == nil {
 		body, err = io.ReadAll(answer.Body)
 		_ = answer.Body.Close()
+	}
+	if err == nil && !r.want.matchesBody(body) {
+		err = notAStar(answer, body)
 	}
 	return answer, body, err
 }

@@ -40,6 +40,12 @@ func Count(records uint64) ReadOption { return func(r *s2.Read) { r.Count = &rec
 // Follow waits for new records at the end, for ever.
 func Follow() ReadOption { return func(r *s2.Read) { r.Wait = new(forever) } }
 
+// FollowUntil waits for new records at the end until this machine's clock shows a time. Then the read
+// ends with the records that the stream has.
+func FollowUntil(t time.Time) ReadOption {
+	return func(r *s2.Read) { r.Wait = new(max(time.Until(t), 0)) }
+}
+
 // forever is the longest wait that a request can ask for, some 136 years.
 const forever = (1<<32 - 1) * time.Second
 
@@ -71,8 +77,9 @@ func (s *Stream) ReadBatches(ctx context.Context, options ...ReadOption) iter.Se
 	for _, o := range options {
 		o(&ask)
 	}
+	waitUntil := time.Now().Add(*ask.Wait)
 	return func(yield func([]s2.SequencedRecord, error) bool) {
-		r := &reader{s: s, ask: ask, yield: yield}
+		r := &reader{s: s, ask: ask, yield: yield, waitUntil: waitUntil}
 		for a := (attempts{c: s.c}); ; {
 			if ask.Count != nil && *r.ask.Count == 0 {
 				return
@@ -81,6 +88,9 @@ func (s *Stream) ReadBatches(ctx context.Context, options ...ReadOption) iter.Se
 			err := r.session(ctx)
 			if errors.Is(err, errEnough) || err == nil {
 				return
+			}
+			if errors.Is(err, errWaited) {
+				continue
 			}
 			var out *s2.OutOfRange
 			if errors.As(err, &out) && !r.follows() && (r.ask.From != s2.FromSeqNum || r.ask.Start <= out.Tail.SeqNum) {
@@ -100,6 +110,9 @@ func (s *Stream) ReadBatches(ctx context.Context, options ...ReadOption) iter.Se
 // errEnough ends a read whose caller wants no more.
 var errEnough = errors.New("the caller wants no more records")
 
+// errWaited ends the session of a read that is to wait no longer.
+var errWaited = errors.New("the time to wait for records is over")
+
 // reader is a read over one session after another.
 type reader struct {
 	s     *Stream
@@ -107,6 +120,8 @@ type reader struct {
 	yield func([]s2.SequencedRecord, error) bool
 	heard int    // frames
 	id    string // of the stream, so that a read does not go on in a successor of the same name
+
+	waitUntil time.Time // of FollowUntil
 }
 
 func (r *reader) follows() bool { return *r.ask.Wait > 0 }
@@ -117,20 +132,31 @@ func (r *reader) session(ctx context.Context) error {
 	defer cancel(nil)
 	mute := time.AfterFunc(silence, func() { cancel(errSilent(silence)) })
 	defer mute.Stop()
+	if r.follows() && *r.ask.Wait != forever {
+		left := time.Until(r.waitUntil)
+		if r.ask.Wait = new(time.Duration(0)); left > 0 {
+			r.ask.Wait = new(left + time.Minute)
+			defer time.AfterFunc(left, func() { cancel(errWaited) }).Stop()
+		}
+	}
 	answer, err := r.s.c.send(ctx, &request{
 		method: "GET", path: r.s.path() + "/records", query: r.ask.Query(), basin: r.s.basin,
-		fields: []string{"Content-Type", s2.Session.ContentType(), "If-Match", cmp.Or(r.id, "*")},
+		fields: []string{"Content-Type", s2.Session.ContentType(), "If-Match", cmp.Or(r.id, "*")}, want: frames,
 	})
 	if err != nil {
 		return err
 	}
 	defer answer.Body.Close()
 	r.id = answer.Header.Get("Nova-Stream-Id")
-	for {
+	for complete := true; ; {
 		mute.Reset(silence)
 		f, err := s2.ReadFrame(answer.Body, nil)
 		mute.Stop()
 		switch {
+		case errors.Is(err, io.EOF) && !complete && r.s.c.proxied.Load():
+			// A proxy that speaks HTTP/1.0 to a star takes its death for the end of the response.
+			// If the read is complete, the next session is empty.
+			return errors.New("the proxy has ended the session")
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
@@ -143,6 +169,7 @@ func (r *reader) session(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		complete = b.Tail != nil && !r.follows()
 		if err := r.take(&b); err != nil {
 			return err
 		}

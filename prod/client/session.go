@@ -34,7 +34,7 @@ func (w *Writer) session() error {
 	}()
 	answer, err := w.s.c.send(ctx, &request{
 		method: "POST", path: w.s.path() + "/records", basin: w.s.basin, upload: body,
-		fields: []string{"Content-Type", s2.Session.ContentType()},
+		fields: []string{"Content-Type", s2.Session.ContentType()}, want: frames,
 	})
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"slices"
 
+	"nova/prod/internal/foreign"
 	"nova/prod/s2"
 )
 
@@ -67,20 +68,20 @@ func (c *Client) call(ctx context.Context, r *request, ask, answer any) (*http.R
 
 // Create creates the stream. What config does not say the basin says.
 func (s *Stream) Create(ctx context.Context, config s2.StreamConfig) error {
-	r := &request{method: "POST", path: "/streams", basin: s.basin, repeatable: true, fields: []string{"S2-Request-Token", rand.Text()}}
+	r := &request{method: "POST", path: "/streams", basin: s.basin, repeatable: true, fields: []string{"S2-Request-Token", rand.Text()}, want: created}
 	_, err := s.c.call(ctx, r, s2.CreateStream{Stream: s.name, Config: &config}, nil)
 	return err
 }
 
 // Config returns the stream's whole configuration.
 func (s *Stream) Config(ctx context.Context) (config s2.StreamConfig, err error) {
-	_, err = s.c.call(ctx, &request{method: "GET", path: s.path(), basin: s.basin, repeatable: true}, nil, &config)
+	_, err = s.c.call(ctx, &request{method: "GET", path: s.path(), basin: s.basin, repeatable: true, want: streamConfig}, nil, &config)
 	return config, err
 }
 
 // Configure changes the stream's configuration, and returns the new one.
 func (s *Stream) Configure(ctx context.Context, p s2.StreamPatch) (config s2.StreamConfig, err error) {
-	_, err = s.c.call(ctx, &request{method: "PATCH", path: s.path(), basin: s.basin, repeatable: true}, p, &config)
+	_, err = s.c.call(ctx, &request{method: "PATCH", path: s.path(), basin: s.basin, repeatable: true, want: streamConfig}, p, &config)
 	return config, err
 }
 
@@ -93,7 +94,7 @@ func (s *Stream) Tail(ctx context.Context) (s2.Position, error) {
 
 func (s *Stream) tail(ctx context.Context) (tail s2.Position, id string, err error) {
 	var t s2.Tail
-	answer, err := s.c.call(ctx, &request{method: "GET", path: s.path() + "/records/tail", basin: s.basin, repeatable: true}, nil, &t)
+	answer, err := s.c.call(ctx, &request{method: "GET", path: s.path() + "/records/tail", basin: s.basin, repeatable: true, want: hasTail}, nil, &t)
 	if err == nil {
 		id = answer.Header.Get("Nova-Stream-Id")
 	}
@@ -104,7 +105,7 @@ func (s *Stream) tail(ctx context.Context) (tail s2.Position, id string, err err
 // alone: the request names the stream's id or, if the token may not read that, is not sent again
 // after a lost answer.
 func (s *Stream) Delete(ctx context.Context) error {
-	r := &request{method: "DELETE", path: s.path(), basin: s.basin}
+	r := &request{method: "DELETE", path: s.path(), basin: s.basin, want: deleted}
 	var id string
 	_, err := s.Config(ctx) // Asking for the tail may create a stream.
 	if err == nil {
@@ -123,16 +124,27 @@ func (s *Stream) Delete(ctx context.Context) error {
 // creates a missing stream if the basin says so.
 func (s *Stream) AppendNothing(ctx context.Context) (s2.Position, error) {
 	var ack s2.LinesAck
-	r := &request{method: "POST", path: s.path() + "/records", basin: s.basin, repeatable: true, fields: []string{"Content-Type", s2.Text.ContentType()}}
+	r := &request{method: "POST", path: s.path() + "/records", basin: s.basin, repeatable: true, fields: []string{"Content-Type", s2.Text.ContentType()}, want: hasTail}
 	_, err := s.c.call(ctx, r, nil, &ack)
 	return ack.Tail, err
 }
 
 // Trim drops the records below a sequence number, soon. The trim is itself a record.
 func (s *Stream) Trim(ctx context.Context, first uint64) error {
-	trim := &s2.AppendInput{Records: []Record{{Record: s2.Command{Name: s2.Trim, First: first}.Record()}}}
-	_, err := s.append(ctx, trim, true) // Twice is like once.
+	_, err := s.Command(ctx, s2.Command{Name: s2.Trim, First: first}, nil)
 	return err
+}
+
+// Command appends a trim or a fence, if token is nil or the stream's fencing token. Unless the stream
+// goes by arrival, the record gets the timestamp of the one before it: the time of day would become
+// the earliest timestamp of all later records.
+func (s *Stream) Command(ctx context.Context, command s2.Command, token *string) (s2.AppendAck, error) {
+	record := Record{Record: command.Record(), Timestamp: new(uint64(0))} // A star raises it to the tail's.
+	in := &s2.AppendInput{Records: []Record{record}, FencingToken: token}
+	if err := in.Check(); err != nil {
+		return s2.AppendAck{}, err
+	}
+	return s.append(ctx, in, command.Name == s2.Trim) // A repeated fence could undo another's.
 }
 
 // Streams lists the streams of a basin whose names have a prefix.
@@ -187,15 +199,30 @@ func (s *Stream) Append(ctx context.Context, b Batch) (s2.AppendAck, error) {
 }
 
 func (s *Stream) append(ctx context.Context, in *s2.AppendInput, repeatable bool) (s2.AppendAck, error) {
-	proto := s2.Protobuf.ContentType()
-	_, body, err := s.c.do(ctx, &request{
-		method: "POST", path: s.path() + "/records", basin: s.basin, body: in.EncodeProto(), repeatable: repeatable,
-		fields: []string{"Content-Type", proto, "Accept", proto},
-	})
+	r := s.appendRequest(in)
+	r.repeatable = repeatable
+	answer, body, err := s.c.do(ctx, r)
 	if err != nil {
 		return s2.AppendAck{}, err
 	}
-	return s2.DecodeAppendAck(body)
+	return decodeAck(answer, body, in)
+}
+
+func (s *Stream) appendRequest(in *s2.AppendInput) *request {
+	proto := s2.Protobuf.ContentType()
+	return &request{
+		method: "POST", path: s.path() + "/records", basin: s.basin, body: in.EncodeProto(),
+		fields: []string{"Content-Type", proto, "Accept", proto}, want: success{media: s2.Protobuf},
+	}
+}
+
+// decodeAck refuses an acknowledgement that is not that of the batch. An empty body is a valid message.
+func decodeAck(answer *http.Response, body []byte, in *s2.AppendInput) (s2.AppendAck, error) {
+	ack, err := s2.DecodeAppendAck(body)
+	if err != nil || ack.End.SeqNum-ack.Start.SeqNum != uint64(len(in.Records)) {
+		return s2.AppendAck{}, fmt.Errorf("%w: %s", ErrUndecided, foreign.Describe(answer, nil))
+	}
+	return ack, nil
 }
 
 // stands reports whether the records of a batch stand where it expected to be. first is the

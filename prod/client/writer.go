@@ -18,6 +18,9 @@ const maxUnacked = 16 << 20
 // and no record is lost or in twice. As soon as others append as well, an answer that is lost
 // ends the Writer with ErrUndecided. It knows its own records by what is in them: if several append
 // to one stream, let no record of one be like a record of another.
+//
+// Behind a proxy that names itself in the header Server or Via, a Writer sends one batch at a time,
+// unless the proxy adds the header Nova-Full-Duplex: true.
 type Writer struct {
 	s     *Stream
 	ctx   context.Context
@@ -53,6 +56,7 @@ type Progress struct {
 	First     s2.Position // of the first one
 	End       s2.Position // the sequence number after the last one, and its timestamp
 	Undecided uint64      // so many of the next ones may be in, or come in yet; no others are
+	Retimed   uint64      // at least so many of Records did not keep the timestamp that they were given
 }
 
 // WriterOption is a choice for a new Writer.
@@ -147,7 +151,9 @@ func (w *Writer) run() {
 	for a := (attempts{c: w.s.c}); w.wait(); {
 		before := w.Progress().Records
 		err := w.begin()
-		if err == nil {
+		if err == nil && w.s.c.proxied.Load() {
+			err = w.appendEach()
+		} else if err == nil {
 			err = w.session()
 		}
 		if w.Progress().Records != before {
@@ -184,6 +190,9 @@ func (w *Writer) begin() error {
 	known := w.known
 	w.mu.Unlock()
 	if known {
+		if !w.s.c.reached.Load() { // Any answer shows whether there is a proxy.
+			_, _, _ = w.s.c.attempt(w.ctx, &request{method: "GET", path: w.s.path(), basin: w.s.basin})
+		}
 		return nil
 	}
 	tail, err := w.s.Tail(w.ctx)
@@ -237,9 +246,28 @@ func (w *Writer) acked(first, end s2.Position) {
 		w.done.First = first
 	}
 	w.done.Records, w.done.End = w.done.Records+uint64(len(p.in.Records)), end
+	w.done.Retimed += retimed(p.in.Records, first.Timestamp, end.Timestamp)
 	w.queue, w.sent, w.size = w.queue[1:], max(w.sent-1, 0), w.size-p.size
 	w.next, w.strict, w.heard = end.SeqNum, false, time.Now()
 	w.changed.Broadcast()
+}
+
+// retimed counts the records of a batch that cannot have kept their timestamps, given those of its
+// first and its last record. Timestamps never descend.
+func retimed(records []Record, first, last uint64) (n uint64) {
+	const skew = time.Minute // between the star's clock and this one
+	arrival, floor := min(last, milliseconds(time.Now().Add(-skew))), first
+	for i, r := range records {
+		if r.Timestamp == nil {
+			floor = max(floor, arrival)
+			continue
+		}
+		if t := *r.Timestamp; t < floor || t > last || i == 0 && t != first || i == len(records)-1 && t != last {
+			n++
+		}
+		floor = max(floor, min(*r.Timestamp, last))
+	}
+	return n
 }
 
 // settle decides how to go on after a session. Without an error the next one begins at once.

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"nova/prod/internal/foreign"
 )
 
 // Client calls one star.
@@ -34,7 +36,7 @@ func New(address string) (*Client, error) {
 	if err != nil || u.Host == "" {
 		return nil, fmt.Errorf("%q is no address of a star: give one like http://127.0.0.1:7070", address)
 	}
-	return &Client{base: strings.TrimSuffix(u.String(), "/"), http: &http.Client{}}, nil
+	return &Client{base: strings.TrimSuffix(u.String(), "/"), http: &http.Client{CheckRedirect: foreign.KeepMethod}}, nil
 }
 
 // call sends a request and returns the body of its answer, which the caller
@@ -58,14 +60,14 @@ func (c *Client) call(ctx context.Context, method, path string, query url.Values
 	if err != nil {
 		return nil, fmt.Errorf("call the star at %s (does it run? --server names another): %w", c.base, err)
 	}
-	if resp.StatusCode < 300 {
+	if resp.StatusCode < 300 && !foreign.IsPage(resp) {
 		return resp.Body, nil
 	}
 	defer func() { _ = resp.Body.Close() }()
 	b, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	var p Problem
 	if json.Unmarshal(b, &p) != nil || p.Code == "" {
-		return nil, fmt.Errorf("%s %s at %s: %s: %s", method, path, c.base, resp.Status, bytes.TrimSpace(b))
+		return nil, fmt.Errorf("%s %s at %s: %s", method, path, c.base, foreign.Describe(resp, b))
 	}
 	return nil, &p
 }
@@ -78,6 +80,9 @@ func (c *Client) answer(ctx context.Context, method, path string, query url.Valu
 	}
 	defer func() { _ = r.Close() }()
 	if to == nil {
+		if _, err := r.Read(make([]byte, 1)); err == nil {
+			return fmt.Errorf("the response of %s is not a star's: it has a body. Check the address", c.base)
+		}
 		return nil
 	}
 	if err := json.NewDecoder(r).Decode(to); err != nil {
@@ -94,8 +99,13 @@ func (c *Client) Create(ctx context.Context, s Stream) (Stream, error) {
 	if err != nil {
 		return s, err
 	}
-	err = c.answer(ctx, http.MethodPost, "/v1/streams", nil, TypeJSON, bytes.NewReader(b), &s)
-	return s, err
+	var made Stream
+	if err = c.answer(ctx, http.MethodPost, "/v1/streams", nil, TypeJSON, bytes.NewReader(b), &made); err != nil {
+		return s, err
+	} else if made.Name != s.Name {
+		return s, fmt.Errorf("the response of %s is not a star's: it does not name the stream. Check the address", c.base)
+	}
+	return made, nil
 }
 
 // Streams calls f for every stream of a bucket ("": of all).
