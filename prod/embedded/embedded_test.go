@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -234,5 +235,31 @@ func TestSilence(t *testing.T) {
 	}
 	if len(said) > 0 {
 		t.Errorf("printed %q", said)
+	}
+}
+
+func TestALostConnectionIsNotPrinted(t *testing.T) {
+	f, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	stderr := os.Stderr
+	os.Stderr = f
+	defer func() { os.Stderr = stderr }()
+	s := start(t, Config{Dir: t.TempDir(), NoFsync: true})
+	for range 5 {
+		conn, err := net.Dial("tcp", strings.TrimPrefix(s.S3.URL, "http://"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = io.WriteString(conn, "PUT /"+testBucket+"/k HTTP/1.1\r\nHost: s3\r\nContent-Length: 9\r\n\r\nhalf")
+		putObject(t, s.S3.Client(), conn.LocalAddr().String(), "meanwhile the gateway reads")
+		if err := errors.Join(err, conn.(*net.TCPConn).SetLinger(0), conn.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	closeQuickly(t, s)
+	if said, err := os.ReadFile(f.Name()); errors.Join(err, f.Close()) != nil || len(said) > 0 {
+		t.Errorf("printed %q: %v", said, err)
 	}
 }

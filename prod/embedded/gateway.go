@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/gofiber/fiber/v3"
+	"github.com/valyala/fasthttp"
 	"github.com/versity/versitygw/auth"
 	"github.com/versity/versitygw/backend/posix"
 	"github.com/versity/versitygw/debuglogger"
@@ -124,7 +126,7 @@ func runGateway(ctx context.Context, c Config, addr string) (*gateway, error) {
 			DisableACLs:       true,
 			// Left to itself it would print which accounts it knows.
 			IAMService: auth.NewIAMServiceSingle(auth.Account{Access: accessKey, Secret: secretKey, Role: auth.RoleAdmin}),
-			S3Options:  []s3api.Option{s3api.WithOnListen(func() { close(bound) })},
+			S3Options:  []s3api.Option{s3api.WithOnListen(func() { close(bound) }), quietOnLostConnections()},
 		})
 	}()
 	select {
@@ -138,6 +140,27 @@ func runGateway(ctx context.Context, c Config, addr string) (*gateway, error) {
 		<-g.done
 		return nil, fmt.Errorf("wait for S3 on %s to serve: %w", addr, ctx.Err())
 	}
+}
+
+// quietOnLostConnections keeps the gateway from printing "[INTERNAL ERROR]: Bad Gateway", whatever its
+// log level, when a client drops its connection in the middle of a request. The server that has the
+// handler can be reached only from a request.
+func quietOnLostConnections() s3api.Option {
+	var once sync.Once
+	return s3api.WithMiddleware("/", func(c fiber.Ctx) error {
+		once.Do(func() {
+			server := c.App().Server()
+			report := server.ErrorHandler
+			server.ErrorHandler = func(request *fasthttp.RequestCtx, err error) {
+				if errors.As(err, new(net.Error)) {
+					request.SetStatusCode(fasthttp.StatusInternalServerError)
+					return
+				}
+				report(request, err)
+			}
+		})
+		return c.Next()
+	})
 }
 
 // close stops the gateway, waiting up to ten seconds for requests in flight, and
