@@ -3,6 +3,8 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"math/big"
+	"net"
 	"regexp"
 	"strconv"
 	"strings"
@@ -59,6 +61,8 @@ func rewriterOf(f *pflag.Flag) func(string) (string, error) {
 			d, err := human.ParseDuration(s)
 			return d.String(), err
 		}
+	case kind == "int" && f.Name == "size":
+		return rewriteBytes
 	case kind == "int" || kind == "uint" || kind == "float":
 		return func(s string) (string, error) {
 			return rewriteNumber(s, kind != "float", strings.Contains(f.Name, "-mib"))
@@ -67,6 +71,14 @@ func rewriterOf(f *pflag.Flag) func(string) (string, error) {
 		return rewriteBool
 	case strings.HasSuffix(f.Name, "listen"):
 		return func(s string) (string, error) { return strings.TrimPrefix(human.Address(s), "http://"), nil }
+	case f.Name == "s3" || f.Name == "object-cache-instances":
+		return func(s string) (_ string, err error) {
+			all := human.Addresses(s)
+			for i := 0; i < len(all) && err == nil; i++ {
+				all[i], err = endpointURL(all[i])
+			}
+			return strings.Join(all, ","), err
+		}
 	case addressFlag.MatchString(f.Name):
 		return func(s string) (string, error) { return strings.Join(human.Addresses(s), ","), nil }
 	case kind == "stringSlice":
@@ -94,6 +106,25 @@ func rewriteNumber(s string, whole, isMiB bool) (string, error) {
 		return "", err
 	}
 	return n.FloatString(decimals), nil
+}
+
+// rewriteBytes takes a number of bytes, or a size with a unit.
+func rewriteBytes(s string) (string, error) {
+	if mib, hasUnit := human.ParseMiB(s); hasUnit && strings.ContainsAny(s, "Bb") { // 2k stays 2000.
+		return mib.Mul(mib, big.NewRat(1<<20, 1)).FloatString(0), nil
+	}
+	return rewriteNumber(s, true, false)
+}
+
+// endpointURL makes a URL of an S3 endpoint's address. Only on loopback can it guess the scheme.
+func endpointURL(s string) (string, error) {
+	if strings.Contains(s, "://") || strings.Contains(s, "@") { // An error would show a password.
+		return s, nil
+	}
+	if host, _, err := net.SplitHostPort(s); err == nil && (host == "localhost" || net.ParseIP(host).IsLoopback()) {
+		return "http://" + s, nil
+	}
+	return "", fmt.Errorf("%q is no address of an S3 endpoint: begin it with https:// or http://", s)
 }
 
 func rewriteBool(s string) (string, error) {

@@ -13,6 +13,7 @@ func TestEveryFlagGetsTheParserOfItsKind(t *testing.T) {
 		"for=1d": "24h0m0s", "for=1": "a unit", "limit=1,000": "1000", "limit=010": "10", "limit=-1": "negative",
 		"memory-mib=1.5 GiB": "1536", "memory-mib=512M": "512", "memory-mib=2,048": "2048", "memory-mib=1KiB": "at least 1 MiB",
 		"rate=0.25": "0.25", "json=Yes\r": "true", "json=maybe": "true or false", "name= a, b ": " a, b ", "may=read, append,": "[read,append]",
+		"size=2KiB": "2048", "size=2k": "2000", "size=0.5 MB": "524288", "s3=9000": "http://127.0.0.1:9000", "s3=localhost:9000/": "http://localhost:9000", "s3=minio:9000": "begin it with https://",
 		"etcd=http://a:1/, b:2": "[http://a:1,b:2]", "s3-listen=7": "127.0.0.1:7", "s3-listen=http://a:1/": "a:1",
 	} {
 		root, sub := &cobra.Command{}, &cobra.Command{Use: "sub", Run: func(*cobra.Command, []string) {}}
@@ -21,6 +22,8 @@ func TestEveryFlagGetsTheParserOfItsKind(t *testing.T) {
 		f := sub.Flags()
 		f.Uint64("limit", 0, "")
 		f.Int64("memory-mib", 0, "")
+		f.Int("size", 0, "")
+		f.String("s3", "", "")
 		f.Float64("rate", 0, "")
 		f.Bool("json", false, "")
 		f.String("name", "", "")
