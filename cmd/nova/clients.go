@@ -10,6 +10,8 @@ import (
 	"math"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -71,6 +73,23 @@ func (c *clientFlags) check() error {
 	return nil
 }
 
+// anchorFiles makes the paths of the files absolute, for a process that changes its directory.
+func (c *clientFlags) anchorFiles() (err error) {
+	for _, path := range []*string{&c.tokens, &c.cert, &c.key, &c.peers.ca} {
+		if *path != "" && err == nil {
+			*path, err = filepath.Abs(*path)
+		}
+	}
+	for _, name := range []string{"SSL_CERT_FILE", "TMPDIR"} {
+		if path := os.Getenv(name); path != "" && err == nil {
+			if path, err = filepath.Abs(path); err == nil {
+				err = os.Setenv(name, path)
+			}
+		}
+	}
+	return err
+}
+
 // checkURL completes --url. Other stars would find a mistake in it only when they forward.
 func (c *clientFlags) checkURL() (err error) {
 	if c.url == "" {
@@ -102,8 +121,9 @@ func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, b
 		if config.Tokens, err = front.ReadTokens(c.tokens, w.log); err != nil {
 			return "", fmt.Errorf("--tokens: %w", err)
 		}
+		on.WatchFile("tokens", config.Tokens.Watch)
 	}
-	secure, err := c.certificate(w.log)
+	secure, err := c.certificate(w.log, on.WatchFile)
 	if err != nil {
 		return "", err
 	}
@@ -169,9 +189,14 @@ func makeDefaultBasin(ctx context.Context, s *streams.Service) error {
 	return err
 }
 
-func (c *clientFlags) certificate(log *slog.Logger) (*tls.Config, error) {
+// certificate gives the watcher of its files to run, unless that is nil.
+func (c *clientFlags) certificate(log *slog.Logger, run func(flag string, watch func(context.Context, func(error)))) (*tls.Config, error) {
 	if c.cert == "" {
 		return nil, nil
 	}
-	return front.Certificate(c.cert, c.key, log)
+	config, watch, err := front.WatchedCertificate(c.cert, c.key, log)
+	if err == nil && run != nil {
+		run("tls-cert", watch)
+	}
+	return config, err
 }

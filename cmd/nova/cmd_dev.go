@@ -47,7 +47,7 @@ The folder journal in --data records the last 64 MiB of activity, for nova sim r
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			log, err := logs.logger()
 			if err == nil {
-				err = errors.Join(memory.check(0), clients.check())
+				err = errors.Join(memory.check(0), clients.check(), clients.anchorFiles())
 			}
 			if err != nil {
 				return usage(c, err)

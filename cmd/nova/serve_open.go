@@ -36,7 +36,7 @@ func (s *server) serveProbes(log *slog.Logger) (stop func(), err error) {
 	})
 	w := newWeb(slog.New(slog.DiscardHandler))
 	stop = sync.OnceFunc(func() { _ = w.Run() }) // It has no part that could fail.
-	secure, err := s.clients.certificate(log)
+	secure, err := s.clients.certificate(log, nil)
 	if err == nil {
 		_, err = w.serveWith(secure, defaultConnections, s.clients.listen, "clients", mux)
 	}

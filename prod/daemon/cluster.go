@@ -95,6 +95,7 @@ type Cluster struct {
 	peers     usage.Peers
 	basins    *usage.Basins // nil until BasinUsage
 	basinOnce sync.Once
+	files     usage.Files
 	usageOnce sync.Once
 	usage     *usage.Monitor // nil until ReportUsage
 	looks     bool           // nothing is written

@@ -22,7 +22,7 @@ func (c *Cluster) ReportUsage() {
 			c.Log.Warn("this process does not report its usage", "err", err)
 			return
 		}
-		c.usage = &usage.Monitor{Etcd: etcd, Peers: &c.peers, Basins: c.BasinUsage(), Space: c.pressure.Space, Requests: c.s3.Requests, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
+		c.usage = &usage.Monitor{Etcd: etcd, Peers: &c.peers, Files: &c.files, Basins: c.BasinUsage(), Space: c.pressure.Space, Requests: c.s3.Requests, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
 		every := max(3*time.Duration(c.Dials.PollEvery)*time.Millisecond, time.Second)
 		c.background.Go(func() {
 			c.usage.Run(c.life, session, processName("process"), every, c.Log)
@@ -41,6 +41,12 @@ func (c *Cluster) BasinUsage() *usage.Basins {
 		c.basins = &usage.Basins{Etcd: c.meta, Storage: usage.Storage{Life: c.life, Measure: measure}}
 	})
 	return c.basins
+}
+
+// WatchFile runs the watcher of the file of a flag until the cluster is closed. nova status and a metric
+// show what it reports.
+func (c *Cluster) WatchFile(flag string, watch func(ctx context.Context, report func(error))) {
+	c.background.Go(func() { watch(c.life, func(err error) { c.files.Set(flag, err) }) })
 }
 
 // CheckPeers has the process's usage reports name a star that it cannot reach by a transport. url

@@ -3,6 +3,7 @@ package front
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -94,12 +95,25 @@ func ReadTokens(path string, log *slog.Logger) (*Tokens, error) {
 	return &Tokens{file}, err
 }
 
+// Watch reads the file within a second of each change until ctx ends, also while no request comes.
+// It calls report every time with why the file cannot be used, or with nil.
+func (t *Tokens) Watch(ctx context.Context, report func(error)) { t.file.watch(ctx, report) }
+
 func readTokens(path string) (map[string][]access.Grant, error) {
+	rights, err := ReadRights(path)
+	all := map[string][]access.Grant{}
+	for _, r := range rights {
+		all[r.SHA256] = append(all[r.SHA256], r.grant())
+	}
+	return all, err
+}
+
+// ReadRights returns the lines of a file of tokens.
+func ReadRights(path string) (all []Right, _ error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
-	all := map[string][]access.Grant{}
 	for lines := linefile.NewReader(bytes.NewReader(text), linefile.Options{}); ; {
 		line, err := lines.Next()
 		if errors.Is(err, io.EOF) {
@@ -108,7 +122,7 @@ func readTokens(path string) (map[string][]access.Grant, error) {
 		if err == nil && line[0] != '#' {
 			var r Right
 			r, err = parseRight(line)
-			all[r.SHA256] = append(all[r.SHA256], r.grant())
+			all = append(all, r)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("line %d of %s: %w", lines.Number(), path, err)

@@ -35,6 +35,7 @@ type Usage struct {
 	GetPrice    float64 `json:"s3_dollars_per_1000_gets"`
 
 	Unreachable []string `json:"unreachable_stars,omitempty"` // by the reports of other stars
+	Files       []string `json:"unusable_files,omitempty"`    // why stars cannot use their tokens or certificates
 
 	Clients Clients `json:"clients"`
 }
@@ -113,6 +114,7 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 		if r.Unreachable != "" {
 			u.Unreachable = append(u.Unreachable, r.Unreachable)
 		}
+		u.Files = append(u.Files, r.Files...)
 		for kind, rate := range r.Requests {
 			u.Requests[kind] += rate
 		}
@@ -148,7 +150,7 @@ func (u *Usage) problems() (all []string) {
 	if u.Uncompacted > warnUncompacted {
 		all = append(all, fmt.Sprintf("etcd has not been compacted for %s: start it with --auto-compaction-retention 5m", Span(u.Uncompacted)))
 	}
-	return append(all, u.Unreachable...)
+	return slices.Concat(all, u.Unreachable, u.Files)
 }
 
 // filling names the consequence of etcd's use, its largest cause, and the remedy.

@@ -1,6 +1,8 @@
 package overview
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +15,7 @@ import (
 
 func TestStatusTellsUsage(t *testing.T) {
 	b := newBench(t)
+	b.cluster.WatchFile("tokens", func(_ context.Context, report func(error)) { report(errors.New("line 2 is broken")) })
 	b.cluster.ReportUsage()
 	for ; StatusOf(b.ctx, b.config).Usage.Reports == 0; time.Sleep(200 * time.Millisecond) {
 		b.must(b.ctx.Err())
@@ -42,7 +45,7 @@ func TestStatusTellsUsage(t *testing.T) {
 	}
 	var text strings.Builder
 	b.must(s.Print(&text))
-	for _, want := range []string{"etcd holds", ", compacted", "PUT ", "a month for requests"} {
+	for _, want := range []string{"etcd holds", ", compacted", "PUT ", "a month for requests", "cannot use its --tokens", "line 2 is broken"} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("the status lacks %q:\n%s", want, &text)
 		}

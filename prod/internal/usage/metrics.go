@@ -15,6 +15,7 @@ var (
 	uncompacted = prometheus.NewDesc("nova_etcd_uncompacted_seconds", "For how long this process has seen no compaction of etcd", nil, nil)
 	rowCount    = prometheus.NewDesc("nova_etcd_rows", "Rows of the whole cluster, which each auditor counts every five minutes", []string{"kind"}, nil)
 	s3Requests  = prometheus.NewDesc("nova_s3_requests_total", "HTTP requests that this process has sent to S3, retries included", []string{"kind"}, nil)
+	badFiles    = prometheus.NewDesc("nova_unusable_files", "Files of --tokens and --tls-cert that have changed and cannot be used, so that their previous contents apply", nil, nil)
 )
 
 // SecondsLeft is how long it takes until appends are refused, at a growth in bytes a second. It is
@@ -31,7 +32,7 @@ func SecondsLeft(s core.Space, growth float64) float64 {
 
 // Describe implements prometheus.Collector.
 func (m *Monitor) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, s3Requests, appends, appendedBytes, reads, readBytes, storedBytes} {
+	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, s3Requests, badFiles, appends, appendedBytes, reads, readBytes, storedBytes} {
 		to <- d
 	}
 }
@@ -46,6 +47,7 @@ func (m *Monitor) Collect(to chan<- prometheus.Metric) {
 	gauge(quotaBytes, float64(space.Quota))
 	gauge(fullIn, SecondsLeft(space, report.Growth))
 	gauge(uncompacted, float64(report.Uncompacted)/1000)
+	gauge(badFiles, float64(len(m.Files.problems(""))))
 	for kind, n := range m.Requests() {
 		to <- prometheus.MustNewConstMetric(s3Requests, prometheus.CounterValue, float64(n), kind)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -38,6 +39,7 @@ type Monitor struct {
 	CountsRows func() bool             // whether this process reports the number of rows, and the sizes of basins
 	Peers      *Peers                  // may be nil
 	Basins     *Basins
+	Files      *Files // may be nil
 
 	mu        sync.Mutex
 	samples   []sample // of the last peakWindow, oldest first
@@ -89,7 +91,8 @@ func (m *Monitor) checkCompaction(ctx context.Context) error {
 
 func (m *Monitor) publish(ctx context.Context, to exec.Metastore, process, unreachable string) error {
 	report := m.report()
-	report.Unreachable = unreachable
+	host, _ := os.Hostname() // The problem matters more than the place.
+	report.Unreachable, report.Files = unreachable, m.Files.problems(host)
 	m.Basins.report(&report)
 	if report.Observed == 0 {
 		return nil

@@ -25,6 +25,7 @@ type Report struct {
 	Uncompacted core.Ms            `json:"uncompacted_ms"`        // since the last compaction, or since the process started
 	Requests    map[string]float64 `json:"requests"`              // to S3, a second, by kind
 	Unreachable string             `json:"unreachable,omitempty"` // why this star cannot forward to another
+	Files       []string           `json:"files,omitempty"`       // why it cannot use its files
 
 	// What the process's stars have served: in the last minute, and by basin in the last hour.
 	Rates   Rates                 `json:"clients,omitzero"`

@@ -1,0 +1,39 @@
+package usage
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+)
+
+// Files has the state of the files that a process reads again when they change. The zero value has none.
+type Files struct {
+	mu     sync.Mutex
+	errors map[string]error // by the flag that names the file
+}
+
+// Set notes why the file of a flag cannot be used; nil: it can.
+func (f *Files) Set(flag string, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.errors == nil {
+		f.errors = map[string]error{}
+	}
+	f.errors[flag] = err
+}
+
+// problems describes the files that cannot be used.
+func (f *Files) problems(host string) (all []string) {
+	if f == nil {
+		return nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, flag := range slices.Sorted(maps.Keys(f.errors)) {
+		if err := f.errors[flag]; err != nil {
+			all = append(all, fmt.Sprintf("a star on %s cannot use its --%s, and keeps the file's previous contents until it is corrected: %.400s", host, flag, err))
+		}
+	}
+	return all
+}
