@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"nova/core/keys"
 	"nova/prod/daemon"
+	"nova/prod/overview"
 )
 
 // pausable reads which duty a command line means; "all" is all of them.
@@ -69,6 +71,9 @@ Duties: all, ` + dutyNames() + `.`,
 				return err
 			}
 			return cl.withRows(ctx, c, &logs, check, func(on *daemon.Cluster) error {
+				if err := cl.checkAudited(ctx, c, on); err != nil {
+					return err
+				}
 				until, err := on.PauseDuties(ctx, lasts, reason, queues...)
 				if err != nil {
 					return err
@@ -107,6 +112,9 @@ Duties: all, ` + dutyNames() + `.`,
 			var queues []keys.Queue
 			check := func() (err error) { queues, err = pausable(given[0]); return err }
 			return cl.withRows(ctx, c, &logs, check, func(on *daemon.Cluster) error {
+				if err := cl.checkAudited(ctx, c, on); err != nil {
+					return err
+				}
 				if err := on.ResumeDuties(ctx, queues...); err != nil {
 					return err
 				}
@@ -122,6 +130,21 @@ Duties: all, ` + dutyNames() + `.`,
 	cl.register(c.Flags())
 	logs.register(c.Flags(), "warn")
 	return c
+}
+
+// checkAudited refuses an etcd that no auditor will read again. It asks the stores only if none runs.
+func (c *clusterFlags) checkAudited(ctx context.Context, cmd *cobra.Command, on *daemon.Cluster) error {
+	nodes, err := on.Nodes(ctx)
+	if err != nil || slices.ContainsFunc(nodes, func(n daemon.Node) bool { return n.Kind == "auditor" }) {
+		return nil // A pause must work whatever else is wrong.
+	}
+	var outdated error
+	_ = c.withOverview(ctx, cmd, func(o *overview.Overview) error { outdated = o.Outdated(ctx); return nil })
+	if outdated != nil {
+		return fmt.Errorf("nothing was changed: %w", outdated)
+	}
+	warn(cmd, "no auditor runs on this etcd: if a restore has replaced it, name the restored one")
+	return nil
 }
 
 // printPauses writes the pauses that stand, as JSON.

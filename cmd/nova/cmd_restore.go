@@ -74,6 +74,9 @@ func runRestore(ctx context.Context, c *cobra.Command, cfg daemon.Config, o daem
 	o.Progress = func(r restore.Report) {
 		mu.Lock()
 		defer mu.Unlock()
+		if r.Phase == restore.Fencing && r.Generation == 0 { // The prefix may yet be refused.
+			r.Phase = restore.Checking
+		}
 		if r.Phase != last.Phase && r.Phase != restore.Finished {
 			c.PrintErrln("restore:", progressOf(&r))
 		}

@@ -34,12 +34,13 @@ func newWhy() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "why WHAT",
 		Short: "Explain why something exists, or when and why it was deleted",
-		Long: `Explains a stream, a record, an object, a star or a marker: what refers to it, and
-which duty will handle it and when. For something deleted it reports the time and the
+		Long: `Explains a basin, a stream, a record, an object, a star or a marker: what refers to it,
+and which duty will handle it and when. For something deleted it reports the time and the
 reason, as far back as the auditors' audit logs reach.
 
 WHAT is one of these:
 
+  my-basin                  a basin
   basin/stream              a stream
   basin/stream@17           a record, by its sequence number
   chain/... or data/...     the key of an object, as the bucket lists it

@@ -100,7 +100,7 @@ func TestDaemons(t *testing.T) {
 		return out
 	}
 	does("", 0, "created nova-default/a/b", "stream", "create", "a/b", "--server", dev)
-	does("", 1, "the address is taken", "stream", "create", "a/b", "--server", extra)
+	does("", 1, "the stream nova-default/a/b exists already", "stream", "create", "a/b", "--server", extra)
 	does("one\n\nthree", 0, "appended 3 records, sequence numbers from 0, the next is 3", "stream", "append", "a/b", "--server", extra)
 	does("four\n", 0, "the next is 4", "stream", "append", "a/b", "--server", extra)
 	if out := does("", 0, "", "stream", "read", "a/b", "--server", extra); out != "one\n\nthree\nfour\n" {

@@ -24,15 +24,25 @@ func (p *peerFlags) register(f *pflag.FlagSet) {
 func (p *peerFlags) transport() (http.RoundTripper, error) {
 	config := &tls.Config{ServerName: p.name}
 	if p.ca != "" {
-		text, err := os.ReadFile(p.ca)
-		if err != nil {
-			return nil, fmt.Errorf("--peer-ca: %w", err)
-		}
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("--peer-ca %s holds no certificate: give a PEM file", p.ca)
+		var err error
+		if config.RootCAs, err = readAuthorities("--peer-ca", p.ca); err != nil {
+			return nil, err
 		}
 	}
 	return front.StarTransport(config), nil
+}
+
+// readAuthorities reads the certificates in the file that a flag names.
+func readAuthorities(flag, path string) (*x509.CertPool, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", flag, err)
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("%s %s holds no certificate: give a PEM file", flag, path)
+	}
+	return pool, nil
 }
 
 // ownHost is the host at which others reach a star that listens on all addresses. That is its IP

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -19,17 +21,26 @@ import (
 )
 
 // remote is the stars that a command calls.
-type remote struct{ server string }
+type remote struct{ server, caFile string }
 
 func (r *remote) register(f *pflag.FlagSet) {
 	f.StringVar(&r.server, "server", defaultServer, "comma-separated addresses of stars")
+	f.StringVar(&r.caFile, "ca-file", "", "PEM file with the certificate authority of the stars' certificates (none: the system's)")
 }
 
 // accessToken is NOVA_TOKEN, without what was pasted along with it.
 func accessToken() string { return strings.TrimPrefix(human.Clean(os.Getenv("NOVA_TOKEN")), "Bearer ") }
 
 func (r *remote) client() (*client.Client, error) {
-	return client.New(r.server, client.Token(accessToken()))
+	options := []client.Option{client.Token(accessToken())}
+	if r.caFile != "" {
+		pool, err := readAuthorities("--ca-file", r.caFile)
+		if err != nil {
+			return nil, err
+		}
+		options = append(options, client.Authorities(pool))
+	}
+	return client.New(r.server, options...)
 }
 
 // call makes a command that calls the stars about one name. Without check the name is optional.
@@ -55,6 +66,10 @@ func withRemedy(err error) error {
 		return fmt.Errorf("%w\nnova basin ls lists the basins, and nova basin create makes one", err)
 	case s2.HasCode(err, s2.CodeAuthn):
 		return fmt.Errorf("%w\nThis command takes its token from NOVA_TOKEN", err)
+	case s2.HasCode(err, s2.CodeBadPath):
+		return fmt.Errorf("%w\nA proxy may have changed the path: nginx decodes %%2F if its proxy_pass has a path", err)
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return fmt.Errorf("%w\nFor a private certificate authority, give --ca-file", err)
 	}
 	return err
 }
@@ -83,6 +98,10 @@ func timeCell(t *time.Time) string {
 		return "-"
 	}
 	return t.UTC().Format(time.RFC3339)
+}
+
+func warn(c *cobra.Command, layout string, values ...any) {
+	c.PrintErrln("nova: warning:", fmt.Sprintf(layout, values...))
 }
 
 // confirm prints what a command has done, unless it failed.

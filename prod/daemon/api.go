@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/prod/daemon/internal/auditlog"
@@ -103,6 +104,9 @@ func (c *Cluster) verifier() *verify.Cluster {
 func (c *Cluster) Works(ctx context.Context) (all []Work, err error) {
 	return auditlog.Works(ctx, c.meta)
 }
+
+// DeletedByClient reports whether a tombstone rules out that delete-on-empty has deleted its stream.
+func DeletedByClient(s *format.Stream) bool { return auditlog.DeletedByClient(s) }
 
 // Deletions lists what auditors have deleted since a time, the newest first, as far as their
 // audit logs reach. Begins is when the oldest entry that still exists was written; 0: there is none.

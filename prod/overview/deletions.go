@@ -3,6 +3,7 @@ package overview
 import (
 	"fmt"
 	"io"
+	"slices"
 	"text/tabwriter"
 
 	"nova/core"
@@ -22,14 +23,15 @@ type Deletions struct {
 func (d *Deletions) Print(to io.Writer, all bool) error {
 	var objects [keys.Queues]int64
 	var last [keys.Queues]core.Ms
-	streams := 0
+	streams := map[bool]int{} // by whether a client is known to have deleted them
 	for i := range d.All {
 		e := &d.All[i]
 		if q, ok := daemon.ParseQueue(e.Duty); ok {
 			objects[q] += e.Objects
 			last[q] = max(last[q], e.At)
 		}
-		streams += len(e.Streams)
+		streams[true] += len(e.ByClient)
+		streams[false] += len(e.Streams) - len(e.ByClient)
 	}
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "DUTY\tOBJECTS\tLAST\tWHY")
@@ -38,8 +40,10 @@ func (d *Deletions) Print(to io.Writer, all bool) error {
 			fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", q, objects[q], Moment(last[q]), reasonOf(q.String()))
 		}
 	}
-	if streams > 0 {
-		fmt.Fprintf(w, "teardown\t%s\t%s\tthey had been deleted, and nothing of them is left in etcd\n", count(int64(streams), "stream", "streams"), Moment(last[keys.Teardown]))
+	for _, client := range []bool{true, false} {
+		if n := int64(streams[client]); n > 0 {
+			_, _ = fmt.Fprintf(w, "teardown\t%s\t%s\teach had been deleted %s\n", count(n, "stream", "streams"), Moment(last[keys.Teardown]), deletedBy(client))
+		}
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -64,7 +68,7 @@ func (d *Deletions) printNames(to io.Writer) {
 	for i := range d.All {
 		e := &d.All[i]
 		for _, name := range e.Streams {
-			_, _ = fmt.Fprintf(to, "%s  %s  stream %s\n", Moment(e.At), e.Duty, human.Quote(name))
+			_, _ = fmt.Fprintf(to, "%s  %s  stream %s, deleted %s\n", Moment(e.At), e.Duty, human.Quote(name), deletedBy(slices.Contains(e.ByClient, name)))
 		}
 		for _, k := range e.Keys {
 			until := ""

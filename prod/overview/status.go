@@ -143,6 +143,11 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	s.noteFormat(membership)
 	s.judgeBackups(&o.Dials)
 	s.judge()
+	if len(s.Auditors) == 0 && !errors.Is(o.noStores, ErrNotWanted) { // They would have ended.
+		if err := o.Outdated(ctx); err != nil { // Then no other remedy applies.
+			s.Verdict, s.Reasons = Look, []string{"no star or auditor starts on this etcd, and the rest of this status is out of date: " + err.Error()}
+		}
+	}
 	return s
 }
 

@@ -21,7 +21,7 @@ import (
 // Explanation is what is known of one thing: whether it is wanted, since when it is not, and
 // when it goes.
 type Explanation struct {
-	Kind  string `json:"kind"` // stream, record, slot, object, star or marker
+	Kind  string `json:"kind"` // basin, stream, record, slot, object, star or marker
 	Name  string `json:"name"`
 	State string `json:"state"` // in a few words
 	Facts []Fact `json:"facts"` // the evidence, and what comes next
@@ -64,7 +64,7 @@ func (e *Explanation) order() {
 	e.Facts = facts
 }
 
-// Why explains a stream (bucket/stream), a record (bucket/stream@number), an object's key, a
+// Why explains a basin, a stream (bucket/stream), a record (bucket/stream@number), an object's key, a
 // star, or a marker.
 func (o *Overview) Why(ctx context.Context, what string) (Explanation, error) {
 	e, err := o.why(ctx, what)
@@ -110,6 +110,9 @@ func (o *Overview) why(ctx context.Context, what string) (Explanation, error) {
 		}
 	}
 	if e, err := o.whyStar(ctx, what); err != nil || e.Found {
+		return e, err
+	}
+	if e, err := o.whyBasin(ctx, what); err != nil || e.Found {
 		return e, err
 	}
 	if l, err := admin.ParseLoss(what); err == nil {

@@ -3,6 +3,7 @@ package overview
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -64,7 +65,47 @@ func (o *Overview) whyStream(ctx context.Context, what string) (Explanation, err
 	if _, err := o.tellDamage(ctx, &e, id, func(*daemon.MissingRange) bool { return true }); err != nil {
 		return e, err
 	}
-	return e, o.tellRecords(ctx, &e, id)
+	return e, o.tellRecords(ctx, &e, id, &s)
+}
+
+// whyBasin explains a basin. Its name may have a slash after it.
+func (o *Overview) whyBasin(ctx context.Context, what string) (Explanation, error) {
+	e := Explanation{Kind: "basin", Name: strings.TrimSuffix(what, "/")}
+	b, found, err := decoded(ctx, o, keys.Basin(e.Name), format.DecodeBasin)
+	if err != nil || !found {
+		return e, err
+	}
+	e.tell(b.Birth, "it was created")
+	if b.DeletedAt != 0 {
+		e.is("being deleted")
+		e.tell(b.DeletedAt, "a client deleted it: the stars delete its streams, and then its name is free")
+	}
+	e.is("alive")
+	from, end := keys.BucketNamesRange(e.Name)
+	streams, err := o.Count(ctx, from, end)
+	e.tell(0, "it has %s, which nova stream ls -b %s lists", count(streams, "stream", "streams"), e.Name)
+	return e, err
+}
+
+// Who has deleted a stream. No row says so, but the stream's settings often rule delete-on-empty out.
+const (
+	byClient        = "by a client, alone or with its basin"
+	byEmptyOrClient = "by delete-on-empty if it had been empty and unwritten for long enough, and otherwise by a client"
+)
+
+func deletedBy(client bool) string {
+	if client {
+		return byClient
+	}
+	return byEmptyOrClient
+}
+
+// droppedBy says why a stream's first records are gone.
+func droppedBy(s *format.Stream) string {
+	if s.MaxAge == 0 && s.Policy == 0 {
+		return "trimmed by a client: the stream has never had an age policy"
+	}
+	return "trimmed by a client, or too old for the stream's age policy"
 }
 
 // leader names the star that leads a stream, or is "": the star is registered, and the chain of the
@@ -85,13 +126,13 @@ func (o *Overview) leader(ctx context.Context, id uint64) (string, error) {
 }
 
 // tellRecords says which records a stream has, and where they are.
-func (o *Overview) tellRecords(ctx context.Context, e *Explanation, id uint64) error {
+func (o *Overview) tellRecords(ctx context.Context, e *Explanation, id uint64, s *format.Stream) error {
 	mark, trimmed, err := decoded(ctx, o, keys.Trim(id), format.DecodeNumber)
 	if err != nil {
 		return err
 	}
 	if trimmed {
-		e.tell(0, "records below %d were trimmed, or were too old", mark)
+		e.tell(0, "records below %d were %s", mark, droppedBy(s))
 	}
 	var slots, objects, lost int64
 	var inSlots, settled int64
@@ -146,7 +187,7 @@ func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation,
 			if err == nil && found && means[s.Bucket+"/"+s.Name] {
 				e.Kind = "stream"
 				e.is("deleted: its rows are being removed")
-				e.tell(s.DeletedAt, "it was deleted")
+				e.tell(s.DeletedAt, "it was deleted %s", deletedBy(daemon.DeletedByClient(&s)))
 				e.tell(due.At, "the duty teardown goes on with it: marker %s", r.Key)
 			}
 			return err
@@ -166,13 +207,14 @@ func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation,
 			if means[name] {
 				e.Kind = "stream"
 				e.is("gone")
+				e.tell(0, "it was deleted %s", deletedBy(slices.Contains(all[i].ByClient, name)))
 				e.tell(all[i].At, "nothing of it was left in etcd: its objects went, or go, by the duty reap")
 				return e, nil
 			}
 		}
 	}
 	e.State = "there is nothing of this name"
-	e.tell(0, "give basin/stream, basin/stream@number, the key of an object, a star, or a marker as nova parked ls prints it")
+	e.tell(0, "give a basin, basin/stream, basin/stream@number, the key of an object, a star, or a marker as nova parked ls prints it")
 	tellReach(&e, begins)
 	return e, nil
 }
@@ -201,7 +243,11 @@ func (o *Overview) whyRecord(ctx context.Context, what string, seq uint64) (Expl
 		e.tell(0, "the records below %d are absorbed. Newer ones may be in chain %s, epoch %d, until its star absorbs them, which takes a second or so", w.End, w.Star, w.Epoch)
 		return e, nil
 	case seq < mark:
-		e.is("dead: it was trimmed, or was too old")
+		s, _, err := decoded(ctx, o, keys.Stream(id), format.DecodeStream)
+		if err != nil {
+			return e, err
+		}
+		e.is("dead: it was %s", droppedBy(&s))
 		e.tell(0, "the stream begins at %d", mark)
 	}
 	if damaged, err := o.tellDamage(ctx, &e, id, func(m *daemon.MissingRange) bool { return m.First <= seq && seq <= m.Last }); err != nil || damaged {

@@ -47,7 +47,7 @@ func (s *Service) createStream(ctx context.Context, basin string, r s2.CreateStr
 	case gone != nil:
 		return s2.StreamInfo{}, gone
 	case err != nil && (name == "" || in.Stream.Request != name): // Else this request has created it before.
-		return s2.StreamInfo{}, err
+		return s2.StreamInfo{}, s2.Errorf(s2.CodeExists, "the stream %s/%s exists already", basin, r.Stream)
 	}
 	info := infoOf(&in.Stream)
 	info.Existed = err != nil

@@ -36,9 +36,9 @@ type Diary struct {
 	changed bool
 	work    [keys.Queues]dutyRecord
 	deleted []deletedKey
-	unnamed [keys.Queues]int64 // deleted since the last entry, beyond mostDeleted
-	streams []string           // taken apart since the last entry
-	names   map[uint64]string  // of streams that are being taken apart
+	unnamed [keys.Queues]int64       // deleted since the last entry, beyond mostDeleted
+	streams []format.Stream          // taken apart since the last entry
+	names   map[uint64]format.Stream // of streams that are being taken apart
 
 	// Only the goroutine that writes uses these.
 	page    int // of the ring, that is being written; 0: not known yet
@@ -143,16 +143,21 @@ func (d *Diary) readStream(key, val string) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if d.names == nil || len(d.names) >= mostNames {
-			d.names = map[uint64]string{}
+			d.names = map[uint64]format.Stream{}
 		}
-		d.names[id] = s.Bucket + "/" + s.Name
+		d.names[id] = s
 	}
+}
+
+// DeletedByClient reports whether a tombstone rules out that delete-on-empty has deleted its stream.
+func DeletedByClient(s *format.Stream) bool {
+	return s.DeleteOnEmpty == 0 || s.DeletedAt < s.Birth+s.DeleteOnEmpty
 }
 
 // purgeStream notes a stream whose last row has gone. d.mu is held.
 func (d *Diary) purgeStream(ws []core.Write) {
 	for i := range ws {
-		if id, err := keys.ParseStream(ws[i].Version.Key); err == nil && ws[i].Verb == core.VDel && d.names[id] != "" {
+		if id, err := keys.ParseStream(ws[i].Version.Key); err == nil && ws[i].Verb == core.VDel && d.names[id].Deleted {
 			if len(d.streams) < mostDeleted {
 				d.streams = append(d.streams, d.names[id])
 			}
@@ -331,7 +336,7 @@ func (r *lately) sum(now core.Ms) (n int64, span core.Ms) {
 }
 
 // newDeletions makes the entries of what was deleted: one for each duty.
-func newDeletions(now core.Ms, deleted []deletedKey, unnamed [keys.Queues]int64, streams []string) []Deletions {
+func newDeletions(now core.Ms, deleted []deletedKey, unnamed [keys.Queues]int64, streams []format.Stream) []Deletions {
 	slices.SortFunc(deleted, func(a, b deletedKey) int {
 		return cmp.Or(cmp.Compare(a.duty, b.duty), cmp.Compare(a.key, b.key))
 	})
@@ -345,7 +350,12 @@ func newDeletions(now core.Ms, deleted []deletedKey, unnamed [keys.Queues]int64,
 			}
 		}
 		if q == keys.Teardown {
-			e.Streams = streams
+			for i := range streams {
+				name := streams[i].Bucket + "/" + streams[i].Name
+				if e.Streams = append(e.Streams, name); DeletedByClient(&streams[i]) {
+					e.ByClient = append(e.ByClient, name)
+				}
+			}
 		}
 		if e.Objects > 0 || len(e.Streams) > 0 {
 			all = append(all, e)

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 )
 
@@ -48,9 +49,11 @@ func TestDeletionsAreJoined(t *testing.T) {
 		deleted = append(deleted, deletedKey{keys.TrimCheck, keys.Slot("s", 1, slot)})
 	}
 	deleted = append(deleted, deletedKey{keys.Reap, "data/b/x"})
-	got := newDeletions(5, deleted, [keys.Queues]int64{keys.Reap: 7}, []string{"b/n"})
+	got := newDeletions(5, deleted, [keys.Queues]int64{keys.Reap: 7}, []format.Stream{
+		{Bucket: "b", Name: "n"}, {Bucket: "b", Name: "young", Birth: 1, DeleteOnEmpty: 3, DeletedAt: 3}, {Bucket: "b", Name: "old", Birth: 1, DeleteOnEmpty: 3, DeletedAt: 4},
+	})
 	want := []Deletions{
-		{At: 5, Duty: "teardown", Streams: []string{"b/n"}},
+		{At: 5, Duty: "teardown", Streams: []string{"b/n", "b/young", "b/old"}, ByClient: []string{"b/n", "b/young"}},
 		{At: 5, Duty: "reap", Objects: 8, Keys: []KeyRange{{First: "data/b/x"}}},
 		{At: 5, Duty: "trimcheck", Objects: 8, Keys: []KeyRange{{keys.Slot("s", 1, 2), keys.Slot("s", 1, 4)}, {First: keys.Slot("s", 1, 9)}}},
 	}

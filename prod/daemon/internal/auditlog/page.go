@@ -42,6 +42,8 @@ type Deletions struct {
 	Objects int64      `json:"objects"`           // in all stores together, unfinished uploads included
 	Keys    []KeyRange `json:"keys"`              // of most of them
 	Streams []string   `json:"streams,omitempty"` // bucket/name of deleted streams of which nothing is left
+	// ByClient has those of Streams that delete-on-empty cannot have deleted.
+	ByClient []string `json:"deleted_by_client,omitempty"`
 }
 
 // KeyRange is an object's key, or those of neighbouring slots.
@@ -81,7 +83,7 @@ func (d *Deletions) add(key string) {
 func pageSize(entries []Deletions) (n int) {
 	for i := range entries {
 		n += 100
-		for _, name := range entries[i].Streams {
+		for _, name := range slices.Concat(entries[i].Streams, entries[i].ByClient) {
 			n += len(name) + 3
 		}
 		for _, k := range entries[i].Keys {
