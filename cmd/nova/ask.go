@@ -28,7 +28,7 @@ var errDeclined = errors.New("nothing was changed")
 
 // mayAsk gives a command that calls askToDrop the flag that answers it.
 func mayAsk(c *cobra.Command) *cobra.Command {
-	c.Flags().BoolP("yes", "y", false, "at a terminal, do not ask before records are dropped")
+	c.Flags().BoolP("yes", "y", false, "at a terminal, do not ask for confirmation")
 	return c
 }
 
@@ -37,10 +37,20 @@ func isTerminal(stream any) bool {
 	return ok && isatty.IsTerminal(file.Fd())
 }
 
+// asks reports whether a command asks before it goes on.
+func asks(c *cobra.Command) bool {
+	yes, noFlag := c.Flags().GetBool("yes")
+	return noFlag == nil && !yes && isInteractive(c)
+}
+
+func isInteractive(c *cobra.Command) bool {
+	return isTerminal(c.InOrStdin()) && isTerminal(c.ErrOrStderr())
+}
+
 // askToDrop says at a terminal how many records a command will drop, and fails unless the user
 // agrees. It does not ask if there are none. If count fails, its number is a lower bound.
 func askToDrop(c *cobra.Command, action string, count func(context.Context) (uint64, error)) error {
-	if yes, _ := c.Flags().GetBool("yes"); yes || !isTerminal(c.InOrStdin()) || !isTerminal(c.ErrOrStderr()) {
+	if !asks(c) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), countWithin)
@@ -62,7 +72,13 @@ func askToDrop(c *cobra.Command, action string, count func(context.Context) (uin
 	case n == 1:
 		records = "1 record"
 	}
-	c.PrintErrf("%s drops %s. This cannot be undone. Go on? [y/N] ", action, records)
+	c.PrintErrf("%s drops %s. This cannot be undone. ", action, records)
+	return askToGoOn(c)
+}
+
+// askToGoOn fails unless the user agrees.
+func askToGoOn(c *cobra.Command) error {
+	c.PrintErr("Go on? [y/N] ")
 	answer := make(chan string, 1)
 	go func() {
 		line, _ := bufio.NewReader(c.InOrStdin()).ReadString('\n') // The end of the input is no.

@@ -10,8 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
+	"nova/cmd/internal/cli"
+	"nova/core/admin"
+	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/front/memory"
 )
@@ -19,6 +23,11 @@ import (
 // atTerminal runs a command line on a pseudo-terminal at which something is typed. Without
 // anything typed, the command is interrupted when it asks.
 func atTerminal(t *testing.T, typed string, args ...string) (code int, screen string) {
+	t.Helper()
+	return onTerminal(t, typed, func(ctx context.Context, terminal *os.File) int { return run(ctx, args, terminal, terminal, terminal) })
+}
+
+func onTerminal(t *testing.T, typed string, command func(context.Context, *os.File) int) (code int, screen string) {
 	t.Helper()
 	check := func(err error) {
 		t.Helper()
@@ -50,7 +59,7 @@ func atTerminal(t *testing.T, typed string, args ...string) (code int, screen st
 		case <-ended:
 		}
 	}()
-	code = run(ctx, args, terminal, terminal, terminal)
+	code = command(ctx, terminal)
 	_, err = keyboard.WriteString("\n") // An interrupted command still reads.
 	check(err)
 	check(terminal.Close())
@@ -119,5 +128,63 @@ func TestVerbsAskAtATerminalBeforeTheyDropRecords(t *testing.T) {
 	piped("", "stream delete c")
 	if left := piped("", "stream ls --json"); strings.Count(left, "\n") != 1 || !strings.Contains(left, `"old"`) {
 		t.Errorf("these streams are left:\n%s", left)
+	}
+}
+
+func TestAVariableThatChangesWhatIsStoredAsksAtATerminal(t *testing.T) {
+	u := inMemory(t)
+	u.does("", 0, "", "stream create s --max-age 1d")
+	t.Setenv("NOVA_MAX_AGE", "2s")
+	for _, c := range []struct{ typed, age string }{{"n\n", `"age":86400`}, {"y\n", `"age":2`}} {
+		if _, screen := atTerminal(t, c.typed, "stream", "set", "s"); !strings.Contains(screen, "NOVA_MAX_AGE=2s in the environment acts as --max-age\r\nGo on?") {
+			t.Errorf("the screen is:\n%s", screen)
+		}
+		u.does("", 0, c.age, "stream show s")
+	}
+	t.Setenv("NOVA_YES", "1")
+	if code, screen := atTerminal(t, "", "stream", "set", "s"); code != 0 || !strings.Contains(screen, "NOVA_YES=1") {
+		t.Errorf("exit code %d:\n%s", code, screen)
+	}
+}
+
+func TestLostAcceptAsksAtATerminal(t *testing.T) {
+	slot := func(n uint64) admin.Loss { return admin.Loss{Star: "a", Epoch: 1, From: n, To: n + 1} }
+	missing := []daemon.MissingRange{
+		{Stream: "b/s", First: 3, Last: 5, Slots: slot(1)}, {Stream: "b/t", Last: 1, Slots: slot(2)}, {Slots: slot(3)}, {Unabsorbed: true, Slots: slot(4)},
+	}
+	for _, c := range []struct {
+		slots, typed, says string
+		code               int
+		knownAtFirst       int // of missing
+	}{
+		{"a/1/1", "n\n", "drops 3 records", 1, 4},
+		{"a/1/1-3", "y\n", "drops 5 records", 0, 4},
+		{"a/1/4", "\n", "an unknown number of records", 1, 4},
+		{"a/1/3", "", "", 0, 4},
+		{"a/1/1-3", "y\n", "more records were found missing", 1, 1},
+	} {
+		losses, err := parseLosses([]string{c.slots}, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		accept, known := newLostAccept(), c.knownAtFirst
+		accept.RunE = func(accept *cobra.Command, _ []string) error {
+			return askToAccept(accept, func(context.Context) (n missingCount, _ error) {
+				for i := range known {
+					n.add(&missing[i], losses)
+				}
+				known = len(missing)
+				return n, nil
+			})
+		}
+		code, screen := onTerminal(t, c.typed, func(ctx context.Context, terminal *os.File) int {
+			accept.SetArgs([]string{})
+			accept.SetIn(terminal)
+			accept.SetErr(terminal)
+			return cli.Execute(ctx, accept, 1)
+		})
+		if code != c.code || !strings.Contains(screen, c.says) || strings.Contains(screen, "Go on") != (c.says != "") {
+			t.Errorf("%+v: exit code %d:\n%s", c, code, screen)
+		}
 	}
 }

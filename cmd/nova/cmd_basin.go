@@ -35,7 +35,14 @@ If the server requires a token, set NOVA_TOKEN.`,
 		}
 		return json.NewEncoder(c.OutOrStdout()).Encode(config)
 	})
-	c.AddCommand(create, r.listBasins(), set, mayAsk(r.deleteBasin()))
+	show := r.call("show NAME", "Show a basin's configuration", s2.CheckBasinName, func(c *cobra.Command, cl *client.Client, name string) error {
+		config, err := cl.BasinConfig(c.Context(), name)
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(c.OutOrStdout()).Encode(config)
+	})
+	c.AddCommand(create, r.listBasins(), show, set, mayAsk(r.deleteBasin()))
 	return c
 }
 

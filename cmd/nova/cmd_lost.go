@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -129,11 +130,22 @@ If the records of a slot are listed as unknown, each stream's gap is marked as l
 where later records show it. A stream whose last records were in the slot ends before
 them, and their sequence numbers are given out again.
 
-The command waits until an auditor has looked, and says what was given up.`,
+The command waits until an auditor has looked, and says what was given up.
+At a terminal it first says how many records that can be, and asks.`,
 		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
-			var losses []loss
-			check := func() (err error) { losses, err = parseLosses(given, all); return err }
-			return cl.withSession(ctx, c, &logs, check, func(s *daemon.Session) error {
+			losses, err := parseLosses(given, all)
+			if err != nil {
+				return usage(c, err)
+			}
+			if err := askToAccept(c, func(ctx context.Context) (n missingCount, err error) {
+				err = cl.withRows(ctx, c, &logs, nil, func(on *daemon.Cluster) error {
+					return on.Missing(ctx, func(m daemon.MissingRange) error { n.add(&m, losses); return nil })
+				})
+				return n, err
+			}); err != nil {
+				return err
+			}
+			return cl.withSession(ctx, c, &logs, nil, func(s *daemon.Session) error {
 				for _, l := range losses {
 					if err := acceptLost(ctx, c, s, l); err != nil {
 						return err
@@ -146,13 +158,57 @@ The command waits until an auditor has looked, and says what was given up.`,
 	c.Flags().BoolVar(&all, "all", false, "accept the loss of all missing records")
 	cl.register(c.Flags())
 	logs.register(c.Flags(), "warn")
-	return c
+	return mayAsk(c)
+}
+
+// missingCount is what accepting some losses would give up.
+type missingCount struct{ records, unknownRanges uint64 }
+
+func (n *missingCount) add(m *daemon.MissingRange, losses []loss) {
+	switch {
+	case !slices.ContainsFunc(losses, func(l loss) bool { return l.covers(m) }):
+	case m.Unabsorbed:
+		n.unknownRanges++
+	case m.Stream != "":
+		n.records += m.Last - m.First + 1
+	}
+}
+
+// askToAccept asks at a terminal, and fails if more has gone missing while it waited for the answer.
+func askToAccept(c *cobra.Command, count func(context.Context) (missingCount, error)) error {
+	if !asks(c) {
+		return nil
+	}
+	shown, err := count(c.Context())
+	if err != nil {
+		return err
+	}
+	if err := askToDrop(c, "Accepting this loss", func(context.Context) (uint64, error) {
+		if shown.unknownRanges > 0 {
+			return shown.records, errors.New("slots were lost before etcd had their refs")
+		}
+		return shown.records, nil
+	}); err != nil {
+		return err
+	}
+	now, err := count(c.Context())
+	if err == nil && (now.records > shown.records || now.unknownRanges > shown.unknownRanges) {
+		err = fmt.Errorf("more records were found missing meanwhile, so %w: see nova lost ls", errDeclined)
+	}
+	return err
 }
 
 // loss is what one argument accepts as lost: a settled object if it has an incarnation, else slots.
 type loss struct {
 	slots  admin.Loss
 	object keys.Settled
+}
+
+func (l loss) covers(m *daemon.MissingRange) bool {
+	if l.object.HasInc {
+		return m.Object == l.object.Key()
+	}
+	return l.slots.Star == "" || l.slots.Wants(m.Slots.Star, m.Slots.Epoch) && m.Slots.From < l.slots.To && m.Slots.To > l.slots.From
 }
 
 // parseLosses reads what a command line accepts as lost.

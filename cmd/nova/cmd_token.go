@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"nova/internal/human"
 	"nova/prod/client"
 	"nova/prod/front"
 )
@@ -31,18 +32,35 @@ func newToken() *cobra.Command {
 		Long: `With --file, makes a token, prints it, and appends a line to the file that stars are
 given with --tokens. The file has only the token's hash, and stars read it again when it
 changes. To revoke the token, delete its line. For a second permission, copy the line and
-change it.
+change it. nova token ls --file FILE lists the file.
 
 issue, ls and revoke manage the tokens that the cluster stores, which can expire. They
 call a star with the token in NOVA_TOKEN. The first one comes from the file:
 
   nova token admin --file tokens --basin '*' --may read,append,manage`,
 		Args: args(cobra.ExactArgs(1)),
-		RunE: func(c *cobra.Command, given []string) error { return t.addToFile(c, given[0]) },
+		RunE: func(c *cobra.Command, given []string) error {
+			if slices.Contains(tokenVerbs, strings.ToLower(given[0])) && !describesRight(c) {
+				return usage(c, errNoVerb(given[0]))
+			}
+			return t.addToFile(c, given[0])
+		},
 	}
 	t.registerRight(c.Flags())
-	c.AddCommand(t.subcommand(t.issue(), "file"), t.subcommand(t.list(), "file", "basin", "prefix", "may"), t.subcommand(t.revoke(), "file", "basin", "prefix", "may"))
+	c.AddCommand(t.subcommand(t.issue(), "file"), t.subcommand(t.list(), "basin", "prefix", "may"), t.subcommand(t.revoke(), "file", "basin", "prefix", "may"))
 	return c
+}
+
+// tokenVerbs are words that someone who types them after nova token means as a verb, not as a name.
+var tokenVerbs = strings.Fields("add create del delete describe generate get help info inspect issue list ls make new remove revoke rm rotate set show status update")
+
+// describesRight reports whether the flags say what a new token may do.
+func describesRight(c *cobra.Command) bool {
+	return slices.ContainsFunc([]string{"basin", "prefix", "may"}, func(name string) bool { return c.Flags().Changed(name) && !setByVariable(c, name) })
+}
+
+func errNoVerb(word string) error {
+	return fmt.Errorf("%s is no verb for a tokens file: list it with nova token ls --file FILE, and revoke a token by deleting its line. To make a token named %[1]s, give --may", word)
 }
 
 func (t *tokenCommand) registerRight(f *pflag.FlagSet) {
@@ -62,10 +80,15 @@ func (t *tokenCommand) subcommand(c *cobra.Command, fileOnly ...string) *cobra.C
 	}
 	check := c.Args
 	c.Args = func(c *cobra.Command, given []string) error { // It runs before the environment sets flags.
-		if c.Flags().Changed("file") && len(given) == 0 {
-			c.PrintErrf("nova: warning: with --file this makes a token named %s; to see or revoke the tokens of a file, edit it\n", c.Name())
-			c.RunE = func(c *cobra.Command, _ []string) error { return t.addToFile(c, c.Name()) }
+		switch ofFile := c.Flags().Changed("file"); {
+		case ofFile && len(given) == 0 && describesRight(c):
+			warn(c, "with --file this makes a token named %s; to revoke a token of the file, delete its line", c.CalledAs())
+			c.RunE = func(c *cobra.Command, _ []string) error { return t.addToFile(c, c.CalledAs()) }
 			return nil
+		case ofFile && c.Name() == "ls":
+			c.RunE = func(c *cobra.Command, given []string) error { return t.listFile(c, append(given, "")[0]) }
+		case ofFile && len(given) == 0:
+			return usage(c, errNoVerb(c.CalledAs()))
 		}
 		if i := slices.IndexFunc(fileOnly, c.Flags().Changed); i >= 0 {
 			return usage(c, fmt.Errorf("--%s does not go with %s, which is for the tokens that the cluster stores", fileOnly[i], c.Name()))
@@ -87,21 +110,42 @@ func (t *tokenCommand) addToFile(c *cobra.Command, name string) error {
 	if t.file == "" {
 		return usage(c, errors.New("give --file, the file that stars are given with --tokens; or use nova token issue, ls or revoke"))
 	}
-	token, line, err := front.NewToken(t.right(name))
+	right := t.right(name)
+	token, line, err := front.NewToken(right)
 	if err != nil {
 		return usage(c, err)
 	}
 	if err := appendLine(t.file, line); err != nil {
 		return fmt.Errorf("no token was made: %w", err)
 	}
+	warnOfScope(c)
+	describeToken(c, name, commaList(right.May), right.Scope(), "is valid until its line is deleted")
 	return confirm(c, nil, "%s", token)
+}
+
+// listFile lists the lines of a tokens file whose names have a prefix.
+func (t *tokenCommand) listFile(c *cobra.Command, prefix string) error {
+	rights, err := front.ReadRights(t.file)
+	if err != nil {
+		return err
+	}
+	asJSON, _ := c.Flags().GetBool("json") // ls has the flag.
+	return printList(c.OutOrStdout(), asJSON, func(yield func(front.Right, error) bool) {
+		for _, r := range rights {
+			if strings.HasPrefix(r.Name, prefix) && !yield(r, nil) {
+				return
+			}
+		}
+	}, "NAME\tBASIN\tPREFIX\tMAY", func(r front.Right) []string {
+		return []string{orDash(human.Quote(r.Name)), r.Basin, orDash(human.Quote(r.Prefix)), commaList(r.May)}
+	})
 }
 
 // appendLine appends a line to a tokens file, unless stars would refuse that file. Only its owner
 // may read a new one.
 func appendLine(path string, line []byte) error {
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
-		_, invalid := front.ReadTokens(path, nil)
+		_, invalid := front.ReadRights(path)
 		text, err := os.ReadFile(path)
 		if err := cmp.Or(err, invalid); err != nil {
 			return err

@@ -65,7 +65,7 @@ func (t *tokenCommand) issue() *cobra.Command {
 	var expires time.Time
 	c := t.call("issue ID", "Issue a token, and print it: it is not shown again", s2.CheckTokenID, func(c *cobra.Command, cl *client.Client, id string) error {
 		info := s2.TokenInfo{ID: id, Scope: s.scope(c.Flags(), t.right(id)), AutoPrefixStreams: autoPrefix}
-		if c.Flags().Changed("expires") {
+		if !expires.IsZero() {
 			info.ExpiresAt = &expires
 		}
 		_, _, invalidRight := front.NewToken(t.right(id))
@@ -73,7 +73,14 @@ func (t *tokenCommand) issue() *cobra.Command {
 			return usage(c, err)
 		}
 		token, err := cl.IssueToken(c.Context(), info)
-		return confirm(c, err, "%s", token)
+		if err != nil {
+			return err
+		}
+		if warnOfScope(c); c.Flags().Changed("expires") && expires.IsZero() {
+			warn(c, "--expires is empty: the token has no expiry of its own")
+		}
+		describeToken(c, id, commaList(info.Scope.Allowed()), info.Scope, describeExpiry(info.ExpiresAt))
+		return confirm(c, nil, "%s", token)
 	})
 	f := c.Flags()
 	f.StringSliceVar(&s.ops, "ops", nil, "single operations, such as append,trim,create-stream, instead of --may or besides it")
@@ -87,14 +94,13 @@ func (t *tokenCommand) issue() *cobra.Command {
 
 func (t *tokenCommand) list() *cobra.Command {
 	var asJSON bool
-	c := t.call("ls [PREFIX]", "List the issued tokens", nil, func(c *cobra.Command, cl *client.Client, prefix string) error {
+	c := t.call("ls [PREFIX]", "List the issued tokens, or with --file those of a file", nil, func(c *cobra.Command, cl *client.Client, prefix string) error {
 		return printList(c.OutOrStdout(), asJSON, cl.Tokens(c.Context(), prefix), "ID\tEXPIRES\tBASINS\tSTREAMS\tTOKENS\tOPERATIONS", func(t s2.TokenInfo) []string {
 			streams := setCell(t.Scope.Streams)
 			if t.AutoPrefixStreams {
 				streams += " (auto)"
 			}
-			ops := strings.ReplaceAll(strings.Trim(fmt.Sprint(t.Scope.Allowed()), "[]"), " ", ",")
-			return []string{human.Quote(t.ID), timeCell(t.ExpiresAt), setCell(t.Scope.Basins), streams, setCell(t.Scope.AccessTokens), ops}
+			return []string{human.Quote(t.ID), timeCell(t.ExpiresAt), setCell(t.Scope.Basins), streams, setCell(t.Scope.AccessTokens), commaList(t.Scope.Allowed())}
 		})
 	})
 	c.Flags().BoolVar(&asJSON, "json", false, "a JSON object a line")

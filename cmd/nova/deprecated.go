@@ -60,7 +60,7 @@ func (s *streamCommand) registerBucket(c *cobra.Command) {
 			s.basin = format0.Basin(*bucket)
 		} else if basin := format0.Basin(s.basin); basin != s.basin && s.basin != "" {
 			c.PrintErrf("nova: warning: %v; it is taken for a bucket of the first release, whose basin is %s\n", s2.CheckBasinName(s.basin), basin)
-			s.basin, s.isBucket = basin, true
+			s.basin = basin
 		}
 		return nil
 	}

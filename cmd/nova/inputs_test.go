@@ -57,6 +57,7 @@ func TestCommandsAsPeopleTypeThem(t *testing.T) {
 	for name, test := range map[string]func(terminal){
 		"basins": terminal.basins, "tokens": terminal.tokens, "least rights": terminal.leastRights,
 		"values": terminal.values, "names": terminal.names, "idle input": terminal.idleInput,
+		"scopes": terminal.scopes, "timestamps": terminal.timestamps, "causes": terminal.causes,
 	} {
 		t.Run(name, func(t *testing.T) { u.T = t; test(u) })
 	}

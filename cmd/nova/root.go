@@ -37,8 +37,18 @@ func newRoot() *cobra.Command {
 	root.AddCommand(newInit(), newUpgrade(), newBackup(), newRestore(), newStar(), newAuditor(), newCache(), newStream(), newBasin(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newBucket(), newParked(), newLost(), newVerify(), newVersion())
 	root.AddCommand(newServe())
 	addDataFlag(root)
+	addAliases(root)
+	addYesFlags(root)
 	root.AddCommand(localCommands()...)
 	return root
+}
+
+// addAliases lets the verbs below c be called by their other usual names.
+func addAliases(c *cobra.Command) {
+	c.Aliases = append(c.Aliases, map[string][]string{"ls": {"list"}, "delete": {"rm"}, "revoke": {"rm"}}[c.Name()]...)
+	for _, sub := range c.Commands() {
+		addAliases(sub)
+	}
 }
 
 // logFlags say how a process logs.

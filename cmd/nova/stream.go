@@ -21,7 +21,7 @@ func newStream() *cobra.Command {
 	s := &streamCommand{}
 	c := &cobra.Command{
 		Use:   "stream",
-		Short: "Create, list, append to, read, trim, configure and delete streams",
+		Short: "Create, list, append to, read, trim, fence, configure and delete streams",
 		Long: `A client for nova serve, nova star and nova dev.
 
 Append reads lines from standard input, each a record; read writes records to
@@ -33,14 +33,14 @@ If the server requires a token, set NOVA_TOKEN.`,
 	}
 	s.register(c.PersistentFlags())
 	s.registerBucket(c)
-	c.AddCommand(s.create(), s.list(), s.append(), s.read(), mayAsk(s.trim()), mayAsk(s.set()), mayAsk(s.remove()))
+	c.AddCommand(s.create(), s.list(), s.show(), s.tail(), s.append(), s.read(), mayAsk(s.trim()), s.fence(), mayAsk(s.set()), mayAsk(s.remove()))
 	return c
 }
 
 type streamCommand struct {
 	remote
 	basin    string
-	isBucket bool // the basin was named as a bucket of the first release
+	isBucket bool // the basin was named by --bucket, as in the first release
 }
 
 func (s *streamCommand) register(f *pflag.FlagSet) {
@@ -159,7 +159,8 @@ func (s *streamCommand) list() *cobra.Command {
 }
 
 func (s *streamCommand) trim() *cobra.Command {
-	return s.verb("trim NAME SEQUENCE", "Drop the records below a sequence number", 2, func(ctx context.Context, c *cobra.Command, st *client.Stream, given []string) error {
+	var token fencingToken
+	c := s.verb("trim NAME SEQUENCE", "Drop the records below a sequence number", 2, func(ctx context.Context, c *cobra.Command, st *client.Stream, given []string) error {
 		first, err := human.ParseUint(given[1])
 		if err != nil {
 			return usage(c, fmt.Errorf("%q is no sequence number: give a whole number, such as 2500", given[1]))
@@ -177,7 +178,34 @@ func (s *streamCommand) trim() *cobra.Command {
 		if err := askToDrop(c, "Trimming "+human.Quote(s.basin+"/"+given[0]), func(ctx context.Context) (uint64, error) { return recordsBelow(ctx, st, first) }); err != nil {
 			return err
 		}
-		return confirm(c, st.Trim(ctx, first), fmt.Sprintf("trimmed %%s: the records below %d go within seconds", first), s.basin+"/"+given[0])
+		_, err = st.Command(ctx, s2.Command{Name: s2.Trim, First: first}, token.value)
+		return confirm(c, err, fmt.Sprintf("trimmed %%s: the records below %d go within seconds", first), s.basin+"/"+given[0])
+	})
+	token.register(c.Flags(), "trim")
+	return c
+}
+
+func (s *streamCommand) fence() *cobra.Command {
+	var token fencingToken
+	c := s.verb("fence NAME TOKEN", "Set a stream's fencing token: appends that name another are refused", 2, func(ctx context.Context, c *cobra.Command, st *client.Stream, given []string) error {
+		ack, err := st.Command(ctx, s2.Command{Name: s2.Fence, Token: given[1]}, token.value)
+		if err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(c.OutOrStdout(), "fenced %s with the token %q: the next sequence number is %d\n", human.Quote(s.basin+"/"+given[0]), given[1], ack.End.SeqNum)
+		return err
+	})
+	token.register(c.Flags(), "fence")
+	return c
+}
+
+// fencingToken is the flag --fencing-token. The empty token is that of a stream without a fence.
+type fencingToken struct{ value *string }
+
+func (t *fencingToken) register(f *pflag.FlagSet, verb string) {
+	f.Func("fencing-token", verb+" only if the stream has this fencing `token`", func(text string) error {
+		t.value = &text
+		return nil
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +24,7 @@ const (
 func (s *streamCommand) append() *cobra.Command {
 	var asJSON bool
 	var match uint64
+	var token fencingToken
 	c := s.verb("append NAME", "Append the lines of standard input", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, _ []string) error {
 		media, options := s2.Text, []client.WriterOption{}
 		if asJSON {
@@ -30,6 +32,9 @@ func (s *streamCommand) append() *cobra.Command {
 		}
 		if c.Flags().Changed("match") {
 			options = append(options, client.Match(match))
+		}
+		if token.value != nil {
+			options = append(options, client.Fence(*token.value))
 		}
 		done, err := appendInput(c, st, media, options)
 		if err == nil && done.Records == 0 {
@@ -46,6 +51,7 @@ func (s *streamCommand) append() *cobra.Command {
 	})
 	c.Flags().BoolVar(&asJSON, "json", false, `the lines are JSON objects: {"body": "…"} or {"base64": "…"}, optionally with "timestamp" and "headers"`)
 	c.Flags().Uint64Var(&match, "match", 0, "append only if the first record gets this sequence number")
+	token.register(c.Flags(), "append")
 	return c
 }
 
@@ -71,7 +77,12 @@ func appendInput(c *cobra.Command, st *client.Stream, media s2.Media, options []
 	if n := in.skipped.Load(); n > 0 {
 		c.PrintErrf("skipped %d trim or fence records that were copied from a read; they are not counted as lines. To apply one to this stream, remove its seq_num\n", n)
 	}
-	return w.Progress(), err
+	done := w.Progress()
+	in.warnOfCommands(c, done)
+	if done.Retimed > 0 {
+		warn(c, "at least %d of the records did not keep their timestamps. A timestamp is raised to that of the record before it, one in the future is lowered to the present, and --timestamps arrival replaces all", done.Retimed)
+	}
+	return done, err
 }
 
 // lineInput is the lines to append, and what the user should be told of them.
@@ -79,10 +90,46 @@ type lineInput struct {
 	lines   *s2.LineReader
 	skipped atomic.Int64 // copied commands
 	warning atomic.Pointer[string]
+
+	mu       sync.Mutex
+	commands []commandLine // the first maxNamedCommands, and one more if there are others
+}
+
+// commandLine is a line that is a trim or a fence.
+type commandLine struct {
+	s2.Command
+	index uint64 // among the appended lines
+}
+
+const maxNamedCommands = 10
+
+func (in *lineInput) noteCommand(command s2.Command, index uint64) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if len(in.commands) <= maxNamedCommands {
+		in.commands = append(in.commands, commandLine{command, index})
+	}
+}
+
+// warnOfCommands names the lines that have acted on the stream, or may have.
+func (in *lineInput) warnOfCommands(c *cobra.Command, done client.Progress) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for i, line := range in.commands {
+		switch {
+		case line.index >= done.Records+done.Undecided:
+		case i == maxNamedCommands:
+			warn(c, "further records of the input are trims or fences, which are not listed")
+		case line.Name == s2.Trim:
+			warn(c, "record %d of the input is a trim: it drops this stream's records below %d", line.index+1, line.First)
+		default:
+			warn(c, "record %d of the input is a fence: it sets this stream's fencing token to %q", line.index+1, line.Token)
+		}
+	}
 }
 
 func (in *lineInput) addTo(w *client.Writer) error {
-	for {
+	for added := uint64(0); ; {
 		r, err := in.lines.Next()
 		if warning := in.lines.Warning(); warning != "" {
 			in.warning.Store(new(warning))
@@ -94,7 +141,10 @@ func (in *lineInput) addTo(w *client.Writer) error {
 			in.skipped.Add(1)
 			continue
 		case err == nil:
-			err = w.Add(r)
+			if command, ok := r.Command(); ok {
+				in.noteCommand(command, added)
+			}
+			added, err = added+1, w.Add(r)
 		}
 		if err != nil {
 			return err

@@ -37,7 +37,14 @@ func (s *streamCommand) read() *cobra.Command {
 		if asJSON && which.limit > 0 { // The star counts commands too, so it cannot bound text.
 			options = append(options, client.Count(which.limit))
 		}
-		err = printRecords(c.OutOrStdout(), st.ReadBatches(ctx, options...), media, which.limit)
+		gaps := gapNotes{c: c}
+		if c.Flags().Changed("from") {
+			gaps.next = new(which.from)
+		}
+		err = printRecords(c.OutOrStdout(), gaps.watch(st.ReadBatches(ctx, options...)), media, which.limit)
+		if err == nil && gaps.next != nil && *gaps.next == which.from {
+			gaps.noteIfAllGone(ctx, st)
+		}
 		if which.follow && ctx.Err() != nil {
 			return nil // Whoever follows ends it so.
 		}
@@ -46,6 +53,47 @@ func (s *streamCommand) read() *cobra.Command {
 	which.register(c.Flags())
 	c.Flags().BoolVar(&asJSON, "json", false, "a JSON object a line, with sequence numbers, timestamps and headers")
 	return c
+}
+
+// lateRecords is how long after --until a follower waits for appends that were under way.
+const lateRecords = 5 * time.Second
+
+// gapNotes says on standard error which records a read has skipped because they are gone.
+type gapNotes struct {
+	c    *cobra.Command
+	next *uint64 // the sequence number that is expected; nil: any
+}
+
+func (g *gapNotes) watch(batches iter.Seq2[[]s2.SequencedRecord, error]) iter.Seq2[[]s2.SequencedRecord, error] {
+	return func(yield func([]s2.SequencedRecord, error) bool) {
+		for records, err := range batches {
+			for i := range records {
+				g.reach(records[i].SeqNum)
+				*g.next++
+			}
+			if !yield(records, err) {
+				return
+			}
+		}
+	}
+}
+
+func (g *gapNotes) reach(seqNum uint64) {
+	if g.next == nil {
+		g.next = new(seqNum)
+	} else if seqNum > *g.next {
+		g.c.PrintErrf("nova: records %d to %d were trimmed or have expired\n", *g.next, seqNum-1)
+	}
+	*g.next = seqNum
+}
+
+// noteIfAllGone is for a read that gave no record. A token may lack the right to ask.
+func (g *gapNotes) noteIfAllGone(ctx context.Context, st *client.Stream) {
+	if tail, err := st.Tail(ctx); err == nil && tail.SeqNum > *g.next {
+		if first, err := firstFrom(ctx, st, client.From(*g.next), tail.SeqNum); err == nil {
+			g.reach(first)
+		}
+	}
 }
 
 // readFlags say which records are read.
@@ -61,7 +109,7 @@ func (r *readFlags) register(f *pflag.FlagSet) {
 	cli.TimeVar(f, &r.since, "since", cli.Past, "begin at a time: a date or 2006-01-02T15:04:05 (UTC unless it has a zone), milliseconds since 1970, or 10m for ten minutes ago")
 	cli.TimeVar(f, &r.until, "until", cli.Past, "end before a time")
 	f.Uint64Var(&r.limit, "limit", 0, "maximum number of records (0: all)")
-	f.BoolVarP(&r.follow, "follow", "f", false, "wait for new records at the end")
+	f.BoolVarP(&r.follow, "follow", "f", false, "wait for new records at the end; with --until, only until that time has passed")
 }
 
 // options returns the start of the read, if one is given, and then its other options.
@@ -80,7 +128,9 @@ func (r *readFlags) options(f *pflag.FlagSet) (options []client.ReadOption, err 
 	if !r.until.IsZero() {
 		options = append(options, client.Until(r.until))
 	}
-	if r.follow {
+	if r.follow && !r.until.IsZero() {
+		options = append(options, client.FollowUntil(r.until.Add(lateRecords)))
+	} else if r.follow {
 		options = append(options, client.Follow())
 	}
 	return options, nil
