@@ -171,7 +171,7 @@ func TestAReadThatAProxyEndsEarlyGoesOn(t *testing.T) {
 		frame, _ := s2.EncodeFrame(first.Encode(s2.Encoding{Media: s2.Session}), s2.NoCompression, false) // It is short.
 		w.Header().Set("Content-Type", s2.Session.ContentType())
 		_, _ = w.Write(frame)
-	})).Stream(basin, "x")
+	}), client.Patience(-1)).Stream(basin, "x")
 	err := errors.Join(s.Create(t.Context(), s2.StreamConfig{}), errorOf(s.Append(t.Context(), client.Batch{Records: []client.Record{client.Text("0"), client.Text("1")}})))
 	if got := bodies(t, s); err != nil || !slices.Equal(got, numbers(0, 2)) {
 		t.Errorf("%q, %v", got, err)

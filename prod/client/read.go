@@ -89,7 +89,7 @@ func (s *Stream) ReadBatches(ctx context.Context, options ...ReadOption) iter.Se
 			if errors.Is(err, errEnough) || err == nil {
 				return
 			}
-			if errors.Is(err, errWaited) {
+			if errors.Is(err, errAskAgain) {
 				continue
 			}
 			var out *s2.OutOfRange
@@ -110,8 +110,8 @@ func (s *Stream) ReadBatches(ctx context.Context, options ...ReadOption) iter.Se
 // errEnough ends a read whose caller wants no more.
 var errEnough = errors.New("the caller wants no more records")
 
-// errWaited ends the session of a read that is to wait no longer.
-var errWaited = errors.New("the time to wait for records is over")
+// errAskAgain ends a session that has not failed, and that another must follow.
+var errAskAgain = errors.New("the read goes on in another session")
 
 // reader is a read over one session after another.
 type reader struct {
@@ -136,7 +136,7 @@ func (r *reader) session(ctx context.Context) error {
 		left := time.Until(r.waitUntil)
 		if r.ask.Wait = new(time.Duration(0)); left > 0 {
 			r.ask.Wait = new(left + time.Minute)
-			defer time.AfterFunc(left, func() { cancel(errWaited) }).Stop()
+			defer time.AfterFunc(left, func() { cancel(errAskAgain) }).Stop()
 		}
 	}
 	answer, err := r.s.c.send(ctx, &request{
@@ -148,7 +148,7 @@ func (r *reader) session(ctx context.Context) error {
 	}
 	defer answer.Body.Close()
 	r.id = answer.Header.Get("Nova-Stream-Id")
-	for complete := true; ; {
+	for complete, gave := true, false; ; {
 		mute.Reset(silence)
 		f, err := s2.ReadFrame(answer.Body, nil)
 		mute.Stop()
@@ -156,6 +156,9 @@ func (r *reader) session(ctx context.Context) error {
 		case errors.Is(err, io.EOF) && !complete && r.s.c.proxied.Load():
 			// A proxy that speaks HTTP/1.0 to a star takes its death for the end of the response.
 			// If the read is complete, the next session is empty.
+			if gave {
+				return errAskAgain
+			}
 			return errors.New("the proxy has ended the session")
 		case errors.Is(err, io.EOF):
 			return nil
@@ -169,7 +172,7 @@ func (r *reader) session(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		complete = b.Tail != nil && !r.follows()
+		complete, gave = b.Tail != nil && !r.follows(), gave || len(b.Records) > 0
 		if err := r.take(&b); err != nil {
 			return err
 		}
