@@ -225,7 +225,7 @@ func (p streamPage) readsALongStream() {
 
 func (p streamPage) takesAKey() {
 	key, wrong := strings.Repeat("A", 43)+"=", strings.Repeat("B", 42)+"A="
-	cl, err := (&remote{p.server}).client()
+	cl, err := (&remote{server: p.server}).client()
 	if err == nil {
 		err = cl.CreateBasin(p.Context(), "sealed-basin", s2.BasinConfig{StreamCipher: new(s2.AES256GCM)})
 	}
