@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -21,9 +22,13 @@ import (
 	"nova/prod/overview"
 )
 
+func devAuditor(id string) daemon.AuditorConfig {
+	return daemon.AuditorConfig{ID: id, Cache: 64 << 20, IdleBackupEvery: 30 * time.Second}
+}
+
 func newDev() *cobra.Command {
 	var logs logFlags
-	cfg := embedded.Config{}
+	cfg := embedded.Config{SlowTimers: true}
 	var clients clientFlags
 	var memory memoryFlag
 	var prices *overview.Prices
@@ -36,7 +41,7 @@ interrupted. Its S3 server does not sync to disk: for data that you need, use no
 
 Use it with nova stream from another terminal. The same address serves a page for streams
 at /ui/, the console at /console/, and /metrics. With --tokens the console has its own
-address, which is printed. Timings are as short as in nova demo.
+address, which is printed. Records are rewritten, and deleted ones removed from the store, within seconds.
 
 A directory of an older release is upgraded first; that release cannot open it again.
 
@@ -68,7 +73,7 @@ The folder journal in --data records the last 64 MiB of activity, for nova sim r
 			shown.Prices = prices
 			r := roles{
 				stars:    []daemon.StarConfig{{ID: "dev-standard", Class: core.Standard}, {ID: "dev-express", Class: core.Express}},
-				auditors: []daemon.AuditorConfig{{ID: "auditor-a", Cache: 64 << 20}, {ID: "auditor-b", Cache: 64 << 20}},
+				auditors: []daemon.AuditorConfig{devAuditor("auditor-a"), devAuditor("auditor-b")},
 				clients:  &clients, console: &shown, lost: stack.Lost(),
 				journal: journal.Config{Dir: filepath.Join(stack.Dir, demo.JournalDir), MaxBytes: demo.JournalCap},
 				beside: func(w *web, console *overview.Console) (map[string]http.Handler, error) {

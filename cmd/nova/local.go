@@ -16,6 +16,7 @@ import (
 	"nova/cmd/internal/simcli"
 	"nova/cmd/internal/upgrade"
 	"nova/cmd/nova/demo"
+	"nova/core"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/etcdmeta"
@@ -24,6 +25,15 @@ import (
 
 // localCommands returns the commands that the server-only build lacks.
 func localCommands() []*cobra.Command { return []*cobra.Command{newDemo(), newDev(), simcli.New()} }
+
+// devDials are the local dials with fewer periodic requests, because nova dev is mostly idle. A new
+// marker wakes the auditors, so work does not wait for a poll. What processes must agree on is unchanged.
+func devDials() core.Dials {
+	d := daemon.Local()
+	d.PollEvery, d.BackoffMax, d.SessionTTL = 4000, 15_000, 4000
+	d.LiveHeadProbe = 2 * d.PollEvery // A living star's marker would wake the auditors if it were due before their next poll.
+	return d
+}
 
 // startStores starts the embedded stack on a directory.
 func startStores(ctx context.Context, cfg embedded.Config) (*embedded.Stack, error) {
@@ -65,7 +75,7 @@ func openDataDirectory(ctx context.Context, c *cobra.Command, cfg embedded.Confi
 	if err != nil {
 		return nil, nil, err
 	}
-	local := demo.LocalConfig(stack, daemon.Local(), log)
+	local := demo.LocalConfig(stack, devDials(), log)
 	if restore != nil {
 		err = runRestore(ctx, c, local, *restore, false)
 	}
@@ -95,7 +105,7 @@ func localOverview(stack *embedded.Stack) overview.Config {
 	return overview.Config{
 		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: demo.Prefix},
 		S3:      demo.LocalConfig(stack, daemon.Local(), nil).S3,
-		Buckets: demo.Buckets, Dials: daemon.Local(),
+		Buckets: demo.Buckets, Dials: devDials(),
 	}
 }
 

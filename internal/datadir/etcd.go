@@ -38,6 +38,7 @@ type EtcdConfig struct {
 	Listen     url.URL // for clients in other processes. It listens for no peers.
 	QuotaBytes int64   // 0: etcd's default
 	NoFsync    bool
+	SlowTimers bool         // etcd wakes a quarter as often, is ready within a second, and makes leases last at least two
 	Log        *slog.Logger // gets etcd's errors; nil: only fatal ones are printed
 }
 
@@ -57,6 +58,9 @@ func StartEtcd(ctx context.Context, c EtcdConfig) (*Etcd, error) {
 	cfg := embed.NewConfig()
 	cfg.Name, cfg.Dir = "nova", EtcdDir(c.Dir)
 	cfg.TickMs, cfg.ElectionMs = TickMs, ElectionMs
+	if c.SlowTimers { // Writes reach etcd's log at once, whatever the batch interval.
+		cfg.TickMs, cfg.ElectionMs, cfg.BackendBatchInterval = 4*TickMs, 4*ElectionMs, 400*time.Millisecond
+	}
 	cfg.Logger, cfg.LogLevel, cfg.LogOutputs = "zap", "fatal", []string{"stderr"}
 	if c.Log != nil {
 		encoder := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{MessageKey: "msg", ConsoleSeparator: " "})
@@ -84,15 +88,16 @@ func StartEtcd(ctx context.Context, c EtcdConfig) (*Etcd, error) {
 	return nil, fmt.Errorf("wait for etcd in %s to serve: %w", cfg.Dir, err)
 }
 
-// errorLog passes on etcd's errors, except those with which it reports its own orderly end.
+// errorLog passes on etcd's errors, except those with which it reports its own orderly end, and
+// one of a first start: etcd may look for its storage version before its first commit, and looks again.
 type errorLog struct {
 	log     *slog.Logger
 	closing *atomic.Bool
 }
 
 func (l errorLog) Write(line []byte) (int, error) {
-	if !l.closing.Load() {
-		l.log.Error("etcd reports an error", "err", strings.TrimSpace(string(line)))
+	if text := string(line); !l.closing.Load() && !strings.Contains(text, "cannot detect storage schema version: missing term information") {
+		l.log.Error("etcd reports an error", "err", strings.TrimSpace(text))
 	}
 	return len(line), nil
 }

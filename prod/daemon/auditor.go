@@ -25,7 +25,9 @@ type AuditorConfig struct {
 	// DeletesPerSecond is the same for the keys that are deleted in each store. RequestsPerSecond
 	// bounds them too.
 	DeletesPerSecond float64
-	Tally            *Tally // may be shared; nil makes one
+	// IdleBackupEvery replaces Dials.BackupEvery while the auditors have no work; 0 never does.
+	IdleBackupEvery time.Duration
+	Tally           *Tally // may be shared; nil makes one
 }
 
 // Auditor runs the eight duties in this process.
@@ -100,7 +102,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		var watch sync.WaitGroup
 		watch.Go(func() { a.watchQueues(watching) })
 		watch.Go(func() { a.diary.Run(watching) })
-		watch.Go(func() { c.keepBackups(watching, a.host, log) })
+		watch.Go(func() { c.keepBackups(watching, a.host, cfg.IdleBackupEvery, log) })
 		defer watch.Wait()
 		defer stop()
 		a.err = a.host.acrossReconnections(ctx, func() error {

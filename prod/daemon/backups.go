@@ -133,7 +133,7 @@ func readError(v core.Verdict, key string) error {
 }
 
 // keepBackups runs an auditor's backup.Keeper and restore.Sweep until ctx ends.
-func (c *Cluster) keepBackups(ctx context.Context, auditor *host, log *slog.Logger) {
+func (c *Cluster) keepBackups(ctx context.Context, auditor *host, idleEvery time.Duration, log *slog.Logger) {
 	for m := c.identity; !keepsBackups(m); m, _, _ = c.ReadMembership(ctx) { // A failed read is repeated.
 		select {
 		case <-time.After(time.Duration(c.Dials.BackupEvery/backup.Polls) * time.Millisecond):
@@ -166,7 +166,13 @@ func (c *Cluster) keepBackups(ctx context.Context, auditor *host, log *slog.Logg
 		}
 	}
 	var both sync.WaitGroup
-	both.Go(func() { keep(own, c.newKeeper) })
+	keeper := c.newKeeper
+	if idleEvery > 0 {
+		pace := &backupPace{idleEvery: idleEvery, busyFor: busyBackups * time.Duration(c.Dials.BackupEvery) * time.Millisecond, wake: own.driver.Nudge}
+		keeper = pace.apply(keeper)
+		both.Go(func() { auditor.meta.Watch(ctx, "due/", keys.PrefixEnd("due/"), pace.markerWritten) })
+	}
+	both.Go(func() { keep(own, keeper) })
 	both.Go(func() { keep(gated, newSweep) })
 	both.Wait()
 }

@@ -35,6 +35,8 @@ type Config struct {
 	// NoFsync stops etcd from syncing its log: several times the transactions a
 	// second, still safe against SIGKILL, not against a power cut.
 	NoFsync bool
+	// SlowTimers makes an idle etcd cheaper, and its start about half a second longer.
+	SlowTimers bool
 	// SideCar keeps object metadata in files even where the file system has
 	// extended attributes. A directory that once was started so stays so.
 	SideCar bool
