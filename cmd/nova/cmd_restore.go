@@ -100,7 +100,7 @@ func runRestore(ctx context.Context, c *cobra.Command, cfg daemon.Config, o daem
 			if asJSON {
 				return errors.Join(err, printJSON(c.OutOrStdout(), report))
 			}
-			return errors.Join(err, report.print(c.OutOrStdout()))
+			return errors.Join(err, report.print(c.OutOrStdout(), afterRestore(c)))
 		}
 	}
 }
@@ -177,7 +177,18 @@ func reportOf(r *daemon.Restored, o *daemon.RestoreOptions, err error) *restoreR
 	return report
 }
 
-func (r *restoreReport) print(out io.Writer) error {
+// afterRestore is the user's next step. nova serve and nova dev start their stars themselves.
+func afterRestore(c *cobra.Command) string {
+	switch c.Name() {
+	case "serve":
+		return "the server starts now: run nova verify with its --data"
+	case "dev":
+		return "the server starts now"
+	}
+	return "start the stars and auditors with this etcd, and run nova verify"
+}
+
+func (r *restoreReport) print(out io.Writer, next string) error {
 	var b strings.Builder
 	lines := func(head string, all ...string) {
 		for _, line := range all {
@@ -208,7 +219,7 @@ func (r *restoreReport) print(out io.Writer) error {
 	if wouldRestore {
 		lines("undoes", r.Undone...)
 	} else if lines("undone", r.Undone...); r.Restored {
-		lines("next", "start the stars and auditors with this etcd, and run nova verify")
+		lines("next", next)
 	} else if len(r.Losses) > 0 {
 		lines("next", "put these objects back, or run the restore again with --accept-loss")
 	}
