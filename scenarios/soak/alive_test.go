@@ -9,9 +9,7 @@ import (
 
 // A restore into another prefix is what somebody does who rehearses on the production buckets.
 func TestARestoreBesideLivingProcesses(t *testing.T) {
-	if !*soak {
-		t.Skip("waits for answers several times, which make test cannot spare: run make soak, or pass -soak")
-	}
+	needsSoak(t, "waits for answers several times, which make test cannot spare")
 	t.Parallel()
 	d := newDisaster(t, novabin.Current(t))
 	restore := func(succeeds bool, says string, flags ...string) string {
@@ -52,9 +50,7 @@ func TestARestoreBesideLivingProcesses(t *testing.T) {
 }
 
 func TestARestoreBesideAnOlderRelease(t *testing.T) {
-	if !*soak {
-		t.Skip("builds release 296b210 from the git history: run make soak, or pass -soak")
-	}
+	needsSoak(t, "builds release 296b210 from the git history")
 	t.Parallel()
 	d := newDisaster(t, novabin.Release(t, novabin.Format2))
 	d.nova = novabin.Current(t)

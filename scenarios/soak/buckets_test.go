@@ -34,9 +34,7 @@ type twoBuckets struct {
 
 // newTwoBuckets has one release make the cluster, and runs this one's star.
 func newTwoBuckets(t *testing.T, maker string, starFlags ...string) *twoBuckets {
-	if !*soak {
-		t.Skip("runs a fleet for a minute: run make soak, or pass -soak")
-	}
+	needsSoak(t, "runs a fleet for a minute")
 	nova := novabin.Current(t)
 	first := nova
 	if maker != "" {

@@ -32,9 +32,7 @@ type damaged struct {
 var twoReplicas = []string{"--standard-bucket=nova-standard,second"}
 
 func newDamaged(t *testing.T, flags []string, starFlags ...string) *damaged {
-	if !*soak {
-		t.Skip("runs a fleet: run make soak, or pass -soak")
-	}
+	needsSoak(t, "runs a fleet")
 	nova := novabin.Current(t)
 	t.Parallel() // They mostly wait for graces.
 	flags = append([]string{localDials}, flags...)

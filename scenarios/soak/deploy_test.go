@@ -33,7 +33,7 @@ type shipped struct {
 type command struct{ env, args []string }
 
 func newShipped(t *testing.T) *shipped {
-	needsSoak(t)
+	needsSoak(t, "runs servers in network namespaces")
 	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
 		t.Skip("network namespaces need root on Linux")
 	}

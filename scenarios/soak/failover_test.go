@@ -74,9 +74,7 @@ func BenchmarkFailover(b *testing.B) {
 // S2's client for TypeScript, with its default retries, sees no error while each of three stars
 // restarts twice.
 func TestOfficialClientInARollingRestart(t *testing.T) {
-	if !*soak {
-		t.Skip("runs a fleet: run make soak, or pass -soak")
-	}
+	needsSoak(t, "runs a fleet")
 	if _, err := exec.LookPath("npm"); err != nil {
 		t.Fatalf("S2's client needs npm: install Node: %v", err)
 	}

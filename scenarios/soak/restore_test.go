@@ -146,9 +146,7 @@ func TestEtcdIsLost(t *testing.T) {
 }
 
 func TestEtcdIsLostAfterAnUpgrade(t *testing.T) {
-	if !*soak {
-		t.Skip("builds release 1876dfd from the git history, which a shallow clone lacks: run make soak, or pass -soak")
-	}
+	needsSoak(t, "builds release 1876dfd from the git history, which a shallow clone lacks")
 	t.Parallel()
 	nova := novabin.Current(t)
 	d := newDisaster(t, novabin.Release(t, novabin.Format1))
@@ -195,9 +193,7 @@ func (d *disaster) restoreSnapshot(path string, bump uint64) {
 // Processes go on after a restart of etcd, and start on a snapshot that lacks nothing. A snapshot that
 // lacks something ends them, and none starts on it.
 func TestSnapshotsOfEtcd(t *testing.T) {
-	if !*soak {
-		t.Skip("takes a minute, which make test cannot spare: run .ci/run, or pass -soak")
-	}
+	needsSoak(t, "takes a minute, which make test cannot spare")
 	t.Parallel()
 	const refusal = "etcd is older than the buckets: run nova restore"
 	d := newDisaster(t, novabin.Current(t))

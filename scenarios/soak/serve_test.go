@@ -34,7 +34,7 @@ type served struct {
 }
 
 func newServed(t *testing.T, flags ...string) *served {
-	needsSoak(t)
+	needsSoak(t, "runs servers")
 	t.Parallel()
 	nova := novabin.Current(t)
 	short, err := os.MkdirTemp("", "serve") // The path of a socket is bounded.
@@ -46,12 +46,6 @@ func newServed(t *testing.T, flags ...string) *served {
 	s.disaster = &disaster{Fleet: fleet.Start(t, nova, fleet.Config{Buckets: []string{"served", "empty"}}), t: t, nova: nova}
 	s.server = s.with()
 	return s
-}
-
-func needsSoak(t *testing.T) {
-	if !*soak {
-		t.Skip("takes longer than make test can spare: run make soak, or pass -soak")
-	}
 }
 
 // with prepares a server with further flags.
@@ -167,6 +161,52 @@ func (s *served) checkPorts() {
 	if ports != 2 {
 		s.t.Errorf("the server listens at %d TCP ports, want 2", ports)
 	}
+}
+
+// A first start is killed after each step of making the cluster. The next one finishes that cluster,
+// with the backups that a restore needs.
+func TestServeFinishesAnInit(t *testing.T) {
+	for name, request := range map[string]string{
+		"only etcd has the cluster": "^PUT .*/nova/cluster$",
+		"the row lacks the bucket":  "^GET .*/nova/cluster$",
+		"the cluster has no backup": "^PUT .*/nova/backup/",
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newServed(t, localDials)
+			s.server.StallNext(request)
+			s.must(s.server.Launch(s.nova))
+			await(t, "the start has come so far", func() bool { return s.server.Requests()[fleet.Stalled] > 0 })
+			s.server.Kill()
+			if log, err := os.ReadFile(s.server.LogFile()); err != nil || strings.Contains(string(log), "msg=serving") {
+				t.Fatalf("the first start was not interrupted: %v\n%s", err, log)
+			}
+			s.must(s.server.Start(s.nova))
+			load := s.load()
+			s.operate("every law holds", "verify")
+			s.server.Kill()
+			if clusters, err := os.ReadDir(filepath.Join(s.BucketsDir(), "served")); err != nil || len(slices.DeleteFunc(clusters, isHidden)) != 1 {
+				t.Errorf("the bucket has %v, %v; want one cluster", clusters, err)
+			}
+			s.must(os.RemoveAll(s.dir))
+			restore := s.with("--restore")
+			s.must(restore.Start(s.nova))
+			restore.Stop()
+			s.must(s.server.Start(s.nova))
+			s.must(load.ReadBack(4))
+		})
+	}
+}
+
+// isHidden reports whether an entry of a bucket's folder is the S3 server's own.
+func isHidden(entry fs.DirEntry) bool { return strings.HasPrefix(entry.Name(), ".") }
+
+func TestServePricesRequestsByItsFlags(t *testing.T) {
+	s := newServed(t, localDials, "--price-per-1000-puts=7", "--price-per-1000-gets=0.25")
+	s.must(s.server.Start(s.nova))
+	const want = "at $7 for 1,000 PUTs or LISTs and $0.25 for"
+	await(t, "the console has the prices", func() bool { return strings.Contains(s.server.Page("/console/status"), want) })
+	s.operate(want, "status")
+	s.operate("at $3 for 1,000 PUTs or LISTs and $0.25 for", "status", "--price-per-1000-puts=3")
 }
 
 func TestServeAppliesItsInitFile(t *testing.T) {
@@ -341,12 +381,14 @@ func TestServeStaysWithinItsMemory(t *testing.T) {
 	s := newServed(t)
 	s.must(s.server.Start(s.nova))
 	load := s.NewLoad(s.Client(fleet.NoRetries, s.server), *streams)
+	t.Logf("%d streams without records: a live heap of %d MiB", *streams, s.server.LiveMiB())
 	stop := load.Offer(*rate)
 	time.Sleep(*duration)
 	stop()
+	t.Logf("after the load: a live heap of %d MiB, and %.0f MiB in etcd", s.server.LiveMiB(), s.server.Metric("nova_etcd_used_bytes")/(1<<20))
+	s.must(load.ReadBack(*streams))
 	stats, peak := load.Stats(), s.server.PeakMiB()
 	if t.Logf("%s; at most %d MiB; requests: %s", stats, peak, s.server.Requests()); len(stats.Failed) > 0 || peak > 1024 {
 		t.Error("appends have failed, or the process has needed more than its default memory")
 	}
-	s.must(load.ReadBack(*streams))
 }

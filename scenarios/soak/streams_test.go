@@ -21,6 +21,14 @@ var (
 	period   = flag.Duration("progress", 30*time.Second, "time between progress lines")
 )
 
+// needsSoak skips a test that make test has no time for.
+func needsSoak(t *testing.T, why string) {
+	t.Helper()
+	if !*soak {
+		t.Skip(why + ": run make soak, or pass -soak")
+	}
+}
+
 // loadRun is one star under steady load.
 type loadRun struct {
 	*fleet.Fleet
@@ -34,9 +42,7 @@ type loadRun struct {
 }
 
 func startLoadRun(t *testing.T) *loadRun {
-	if !*soak {
-		t.Skip("runs a fleet under load for minutes: run make soak, or pass -soak")
-	}
+	needsSoak(t, "runs a fleet under load for minutes")
 	r := &loadRun{t: t, nova: novabin.Current(t)}
 	r.Fleet = fleet.Start(t, r.nova, fleet.Config{QuotaBytes: *quotaMiB << 20, CompactEvery: 10 * time.Second})
 	star := r.Star(r.nova, "star")

@@ -32,9 +32,7 @@ type lossySlots struct {
 }
 
 func newLossySlots(t *testing.T, flags ...string) *lossySlots {
-	if !*soak {
-		t.Skip("waits for leases and graces: run make soak, or pass -soak")
-	}
+	needsSoak(t, "waits for leases and graces")
 	t.Parallel()
 	nova := novabin.Current(t)
 	l := &lossySlots{flags: flags, disaster: &disaster{t: t, nova: nova, Fleet: fleet.Start(t, nova, fleet.Config{InitFlags: flags, Buckets: []string{"second"}})}}

@@ -12,9 +12,7 @@ import (
 // Two stars and two auditors of each release are rolled forward, back and forward, and switched.
 // Meanwhile clients append, and create, trim, configure and delete streams.
 func TestRollingUpgrade(t *testing.T) {
-	if !*soak {
-		t.Skip("runs a fleet under load for minutes: run make soak, or pass -soak")
-	}
+	needsSoak(t, "runs a fleet under load for minutes")
 	t.Run(novabin.Format1, func(t *testing.T) { rollAndSwitch(t, novabin.Format1, "format 3: upgrade nova") })
 	t.Run(novabin.Format2, func(t *testing.T) { rollAndSwitch(t, novabin.Format2, "is in format 3") })
 }

@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -75,7 +76,7 @@ type proxy struct {
 
 	mu        sync.Mutex
 	counts    Requests
-	stallNext bool
+	stallNext *regexp.Regexp // of the method and the path
 }
 
 func (f *Fleet) startProxy() *proxy {
@@ -101,9 +102,9 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	kind := kindOf(r)
 	p.mu.Lock()
 	p.counts[kind]++
-	stall := p.stallNext && kind == "PUT slot"
+	stall := p.stallNext != nil && p.stallNext.MatchString(r.Method+" "+r.URL.Path)
 	if stall {
-		p.stallNext = false
+		p.stallNext = nil
 		p.counts[Stalled]++
 	}
 	p.mu.Unlock()
@@ -130,10 +131,13 @@ func (f *Fleet) CutOff(bucket string) (bringBack func()) {
 const Stalled = "stalled"
 
 // StallNextSlot leaves the process's next PUT of a slot unanswered.
-func (p *Process) StallNextSlot() {
+func (p *Process) StallNextSlot() { p.StallNext("^PUT .*/chain/") }
+
+// StallNext leaves the next request unanswered whose method and path match a regular expression.
+func (p *Process) StallNext(pattern string) {
 	p.proxy.mu.Lock()
 	defer p.proxy.mu.Unlock()
-	p.proxy.stallNext = true
+	p.proxy.stallNext = regexp.MustCompile(pattern)
 }
 
 func (p *proxy) requests() Requests {

@@ -1,7 +1,9 @@
 package fleet
 
 import (
+	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"nova/internal/novabin"
@@ -13,6 +15,24 @@ func (f *Fleet) Server(name string, flags ...string) *Process {
 	p := f.newProcess(name, append([]string{"serve", "--etcd=", "--listen", address}, flags...))
 	p.URL = "http://" + address
 	return p
+}
+
+// Page returns a page at the address for metrics, such as one of the console.
+func (p *Process) Page(path string) string {
+	p.fleet.tb.Helper()
+	page, err := p.get(path)
+	must(p.fleet.tb, err)
+	return page
+}
+
+// LiveMiB is the size of the process's heap after a collection.
+func (p *Process) LiveMiB() int64 {
+	p.fleet.tb.Helper()
+	_, live, _ := strings.Cut(p.Page("/debug/pprof/heap?gc=1&debug=1"), "# HeapAlloc =")
+	var bytes int64
+	_, err := fmt.Sscan(live, &bytes)
+	must(p.fleet.tb, err)
+	return bytes >> 20
 }
 
 // PID is the id of the process.

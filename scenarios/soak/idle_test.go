@@ -1,0 +1,99 @@
+package soak
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"nova/internal/child"
+	"nova/prod/client"
+	"nova/prod/s2"
+)
+
+// An idle nova dev and an idle nova serve each take less than 2% of a core. After that rest, nova dev
+// still frees the storage of a deleted stream promptly.
+func TestIdleServers(t *testing.T) {
+	s := newServed(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("reads processor time from /proc")
+	}
+	s.must(s.server.Start(s.nova))
+	dir := t.TempDir()
+	dev, c := s.startDev(dir)
+	stream := c.Stream(client.DefaultBasin, "rested")
+	s.must(stream.Create(t.Context(), s2.StreamConfig{}))
+	_, err := stream.Append(t.Context(), client.Batch{Records: []client.Record{client.Text("x")}})
+	s.must(err)
+	s.load()
+	time.Sleep(time.Minute) // nova dev rewrites the record, and deletes its slot.
+
+	pids, began, before := map[string]int{"dev": dev.PID(), "serve": s.server.PID()}, time.Now(), map[string]time.Duration{}
+	for name, pid := range pids {
+		before[name] = s.processorTime(pid)
+	}
+	time.Sleep(time.Minute)
+	for name, pid := range pids {
+		percent := 100 * (s.processorTime(pid) - before[name]).Seconds() / time.Since(began).Seconds()
+		if t.Logf("an idle nova %s takes %.2f%% of a core", name, percent); percent >= 2 {
+			t.Error("that is 2% or more")
+		}
+	}
+
+	if !hasSettledObjects(dir) {
+		t.Fatal("the record was not rewritten")
+	}
+	began = time.Now()
+	s.must(stream.Delete(t.Context()))
+	await(t, "the deleted stream's object is gone", func() bool { return !hasSettledObjects(dir) })
+	if t.Logf("nova dev frees a deleted stream in %.0f s", time.Since(began).Seconds()); time.Since(began) > 30*time.Second {
+		t.Error("that is more than 30 s")
+	}
+}
+
+func (s *served) startDev(dir string) (*child.Process, *client.Client) {
+	out, err := os.Create(filepath.Join(s.t.TempDir(), "dev.txt"))
+	s.must(err)
+	defer func() { s.must(out.Close()) }()
+	cmd := exec.Command(string(s.nova), "dev", "--data", dir, "--listen", "127.0.0.1:0")
+	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"AWS_EC2_METADATA_DISABLED=true"}, out, s.t.Output()
+	dev, err := child.Start(cmd)
+	s.must(err)
+	s.t.Cleanup(dev.Kill)
+	var url []string
+	await(s.t, "nova dev prints its address", func() bool {
+		text, err := os.ReadFile(out.Name())
+		s.must(err)
+		url = regexp.MustCompile(`--server (\S+) `).FindStringSubmatch(string(text))
+		return url != nil
+	})
+	c, err := client.New(url[1])
+	s.must(err)
+	return dev, c
+}
+
+// processorTime is the user and system time of a process so far.
+func (s *served) processorTime(pid int) time.Duration {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	s.must(err)
+	const utime, tick = 13, 10 * time.Millisecond // stime follows utime. The program's name has no space.
+	var user, system time.Duration
+	_, err = fmt.Sscan(strings.Join(strings.Fields(string(stat))[utime:], " "), &user, &system)
+	s.must(err)
+	return (user + system) * tick
+}
+
+// hasSettledObjects looks into the standard bucket of a nova dev.
+func hasSettledObjects(dir string) (found bool) {
+	_ = fs.WalkDir(os.DirFS(filepath.Join(dir, "s3", "nova-standard")), ".", func(path string, entry fs.DirEntry, err error) error {
+		found = found || err == nil && !entry.IsDir() && strings.Contains(path, "/data/") // A folder may vanish meanwhile.
+		return nil
+	})
+	return found
+}
