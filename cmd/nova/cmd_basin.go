@@ -50,12 +50,13 @@ If the server requires a token, set NOVA_TOKEN.`,
 func (r *remote) configureBasin(use, short string, run func(*cobra.Command, *client.Client, string, s2.BasinPatch) error) *cobra.Command {
 	var streams streamFlags
 	var onAppend, onRead bool
+	var cipher cipherFlag
 	c := r.call(use, short, s2.CheckBasinName, func(c *cobra.Command, cl *client.Client, name string) error {
 		defaults, err := streams.patch(c.Flags())
 		if err != nil {
 			return usage(c, err)
 		}
-		var p s2.BasinPatch
+		p := s2.BasinPatch{StreamCipher: cipher.change}
 		if defaults != (s2.StreamPatch{}) {
 			p.DefaultStreamConfig = s2.To(defaults)
 		}
@@ -68,6 +69,7 @@ func (r *remote) configureBasin(use, short string, run func(*cobra.Command, *cli
 		return run(c, cl, name, p)
 	})
 	streams.register(c.Flags())
+	cipher.register(c.Flags())
 	onlyOnCommandLine(c.Flags(), "class") // NOVA_CLASS may be that of a star.
 	c.Flags().BoolVar(&onAppend, "create-on-append", false, "an append creates a missing stream")
 	c.Flags().BoolVar(&onRead, "create-on-read", false, "a read creates a missing stream")

@@ -31,8 +31,8 @@ func (r *remote) register(f *pflag.FlagSet) {
 // accessToken is NOVA_TOKEN, without what was pasted along with it.
 func accessToken() string { return strings.TrimPrefix(human.Clean(os.Getenv("NOVA_TOKEN")), "Bearer ") }
 
-func (r *remote) client() (*client.Client, error) {
-	options := []client.Option{client.Token(accessToken())}
+func (r *remote) client(options ...client.Option) (*client.Client, error) {
+	options = append(options, client.Token(accessToken()))
 	if r.caFile != "" {
 		pool, err := readAuthorities("--ca-file", r.caFile)
 		if err != nil {
@@ -66,6 +66,8 @@ func withRemedy(err error) error {
 		return fmt.Errorf("%w\nnova basin ls lists the basins, and nova basin create makes one", err)
 	case s2.HasCode(err, s2.CodeAuthn):
 		return fmt.Errorf("%w\nThis command takes its token from NOVA_TOKEN", err)
+	case s2.HasCode(err, s2.CodeBadHeader) && strings.Contains(err.Error(), s2.AES256GCM):
+		return fmt.Errorf("%w\nGive --encryption-key-file, or set %s", err, keyVariable)
 	case s2.HasCode(err, s2.CodeBadPath):
 		return fmt.Errorf("%w\nA proxy may have changed the path: nginx decodes %%2F if its proxy_pass has a path", err)
 	case errors.As(err, new(*tls.CertificateVerificationError)):

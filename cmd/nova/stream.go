@@ -39,12 +39,14 @@ If the server requires a token, set NOVA_TOKEN.`,
 
 type streamCommand struct {
 	remote
+	keyFlag
 	basin    string
 	isBucket bool // the basin was named by --bucket, as in the first release
 }
 
 func (s *streamCommand) register(f *pflag.FlagSet) {
 	s.remote.register(f)
+	s.keyFlag.register(f)
 	f.StringVarP(&s.basin, "basin", "b", client.DefaultBasin, "basin of the streams")
 }
 
@@ -53,7 +55,7 @@ func (s *streamCommand) verb(use, short string, n int, run func(ctx context.Cont
 	return &cobra.Command{
 		Use: use, Short: short, Args: args(cobra.ExactArgs(n)),
 		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
-			cl, err := s.client()
+			cl, err := s.keyedClient()
 			if err == nil {
 				err = s2.CheckStreamName(given[0])
 			}

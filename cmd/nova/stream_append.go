@@ -25,7 +25,8 @@ func (s *streamCommand) append() *cobra.Command {
 	var asJSON bool
 	var match uint64
 	var token fencingToken
-	c := s.verb("append NAME", "Append the lines of standard input", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, _ []string) error {
+	c := s.verb("append NAME", "Append the lines of standard input", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, given []string) error {
+		s.warnIfPlain(ctx, c, given[0])
 		media, options := s2.Text, []client.WriterOption{}
 		if asJSON {
 			media = s2.Lines
