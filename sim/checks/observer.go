@@ -53,6 +53,7 @@ func (j *Judge) LossAccepted(slot law.Loss) {
 
 // RecordsAccepted tells that an operator accepts the loss of a damaged chunk.
 func (j *Judge) RecordsAccepted(c *format.Chunk) {
+	j.ledger.noteAcceptedChunk(c)
 	j.law.Apply(law.Change{Kind: law.RecordsAccepted, Ack: law.Ack{Stream: c.Stream, First: c.First, Count: c.Count}})
 }
 

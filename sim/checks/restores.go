@@ -80,6 +80,13 @@ func (l *Ledger) noteAccepted(loss law.Loss) {
 	}
 }
 
+// noteAcceptedChunk notes that a person has accepted the loss of a damaged chunk.
+func (l *Ledger) noteAcceptedChunk(damaged *format.Chunk) {
+	for _, c := range l.chunks {
+		c.lost = c.lost || c.Stream == damaged.Stream && c.First == damaged.First && c.Count == damaged.Count
+	}
+}
+
 // HasLosses reports whether a person has accepted the loss of some chunk.
 func (l *Ledger) HasLosses() bool {
 	return slices.ContainsFunc(l.chunks, func(c *Chunk) bool { return c.lost })
