@@ -81,7 +81,7 @@ func (c *Client) answer(ctx context.Context, method, path string, query url.Valu
 	defer func() { _ = r.Close() }()
 	if to == nil {
 		if _, err := r.Read(make([]byte, 1)); err == nil {
-			return fmt.Errorf("the response of %s is not a star's: it has a body. Check the address", c.base)
+			return errors.New("the response is not a star's: it has a body. Check the address")
 		}
 		return nil
 	}
@@ -102,8 +102,8 @@ func (c *Client) Create(ctx context.Context, s Stream) (Stream, error) {
 	var made Stream
 	if err = c.answer(ctx, http.MethodPost, "/v1/streams", nil, TypeJSON, bytes.NewReader(b), &made); err != nil {
 		return s, err
-	} else if made.Name != s.Name {
-		return s, fmt.Errorf("the response of %s is not a star's: it does not name the stream. Check the address", c.base)
+	} else if made.Name == "" { // It may be another form of the name.
+		return s, errors.New("the response is not a star's: it names no stream. Check the address")
 	}
 	return made, nil
 }
