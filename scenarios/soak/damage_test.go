@@ -259,17 +259,21 @@ func TestCopyUnchecked(t *testing.T) {
 	d := newDamaged(t, twoReplicas, "--slot-mib=8", "--append-linger=1s")
 	d.add("logs", 1, 0)
 	d.auditor.Stop()
-	writer := d.churn.client.Stream(client.DefaultBasin, "logs").Writer(t.Context())
-	for ; d.written["logs"] < 13; d.written["logs"]++ {
-		d.must(writer.Add(client.Bytes(append(bodyOf("logs", d.written["logs"]), make([]byte, 900<<10)...))))
-	}
-	d.must(writer.Close())
-	slot := d.holders(slotFiles, "logs", 6)[0]
-	if info, err := os.Stat(slot); err != nil || info.Size() < 5<<20 || !slices.Equal(d.holders(slotFiles, "logs", 7), []string{slot}) {
-		t.Fatalf("the slot is too small for a copy: %v, %v", info, err)
-	}
-	d.flip(slot, inRecord("logs", 6))
-	d.flip(strings.Replace(slot, "nova-standard", "second", 1), inRecord("logs", 7))
+	var slot string
+	var n int // the slot has this record and the next
+	d.await("a slot is large enough for a server-side copy", func() bool {
+		writer := d.churn.client.Stream(client.DefaultBasin, "logs").Writer(t.Context())
+		for n = d.written["logs"] + 5; d.written["logs"] < n+7; d.written["logs"]++ {
+			d.must(writer.Add(client.Bytes(append(bodyOf("logs", d.written["logs"]), make([]byte, 900<<10)...))))
+		}
+		d.must(writer.Close())
+		slot = d.holders(slotFiles, "logs", n)[0]
+		info, err := os.Stat(slot)
+		d.must(err)
+		return info.Size() >= 5<<20 && slices.Equal(d.holders(slotFiles, "logs", n+1), []string{slot})
+	})
+	d.flip(slot, inRecord("logs", n))
+	d.flip(strings.Replace(slot, "nova-standard", "second", 1), inRecord("logs", n+1))
 	d.forget()
 	d.reads("logs", 0, 0, 0)
 	d.await("the readers' finding is recorded", func() bool { return d.Rows("damage/copies/") == 1 })
@@ -277,7 +281,7 @@ func TestCopyUnchecked(t *testing.T) {
 	d.says(true, "COPY slot", "verify", "--basin", client.DefaultBasin)
 	d.awaitLost()
 	d.must(d.auditor.Start(d.nova))
-	d.settled("logs", 12)
+	d.settled("logs", n+6)
 	d.forget()
 	d.reads("logs", 0, 0, 0)
 	d.awaitHealthy()
