@@ -20,7 +20,7 @@ type Orphan struct {
 	task
 	step      orphanStep
 	condemned core.Row // the intent as this run condemned it; Rev 0: this run has not
-	lookAnew  bool     // a wrong clock dated the first look, so this run takes it again
+	lookAnew  bool     // this run takes the first look again, as when a wrong clock dated it
 	probe     protocol.Probe
 	duplicate protocol.Duplicate
 	damage    RecordCheck
@@ -158,7 +158,7 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				t.Note(core.NoteOrphanNothing, 1)
 			case j.intent.Look == format.LookNothing && e.Dials.ChecksDamage():
 				// A store may have lost the object while a ref named it, and it was put back. Only this look proves it dead.
-				d.step = orphanRecordLook
+				d.lookAnew, d.step = true, orphanRecordLook
 			case j.intent.Generation < e.Generation: // A restore may have undone its commit.
 				d.step = orphanFindCopy
 			default:
