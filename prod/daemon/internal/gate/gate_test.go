@@ -209,6 +209,28 @@ func TestAReconnectionDropsMachinesAndChecksAgain(t *testing.T) {
 	}
 }
 
+// A snapshot that lacks no logged change is accepted, and gives its later revisions out again.
+func TestAChangeAtARepeatedRevisionIsLogged(t *testing.T) {
+	withGate(t, format.Format2, nil, func(r *rig) {
+		r.write(core.Put(keys.Basin("old"), ""))
+		old, rev := r.etcd.snapshot(), r.etcd.rev
+		for range 10 {
+			r.write(core.Put("other", ""))
+		}
+		r.expect(core.Get("other"), core.OK)
+		r.expect(core.Get(keys.Basin("old")), core.OK) // Its flush covers every revision so far.
+		synctest.Wait()
+		r.etcd.replace(old)
+		r.etcd.rev = rev
+		r.etcd.connection.Add(1)
+		r.driver.Do(r.Context(), core.Get("other"))
+		synctest.Wait()
+		if r.change("new", core.OK); !r.buckets[0].holds(keys.Basin("new")) && !r.buckets[1].holds(keys.Basin("new")) {
+			r.Error("the change is acknowledged, and not in the log")
+		}
+	})
+}
+
 func TestALaterGenerationEndsTheProcess(t *testing.T) {
 	withGate(t, format.Format2, nil, func(r *rig) {
 		r.buckets[1].put(keys.GenerationObject(2), "")
