@@ -83,6 +83,27 @@ func TestARedirectThatChangesTheMethodIsAnError(t *testing.T) {
 	}
 }
 
+func TestAKeyFollowsNoRedirectToAnotherServer(t *testing.T) {
+	t.Parallel()
+	other := listen(t, func(_ http.ResponseWriter, r *http.Request) {
+		if r.Header.Get(s2.EncryptionKeyHeader) != "" {
+			t.Errorf("%s %s has brought the key", r.Method, r.URL)
+		}
+	})
+	key, err := s2.ParseEncryptionKey(strings.Repeat("A", 43) + "=")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := connect(t, listen(t, func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, other+r.RequestURI, http.StatusTemporaryRedirect)
+	}), client.EncryptionKey(*key), client.Patience(-1)).Stream(basin, "x")
+	for _, err := range []error{firstError(s.Read(t.Context())), errorOf(s.Append(t.Context(), client.Batch{Records: []client.Record{client.Text("a")}}))} {
+		if err == nil || !strings.Contains(err.Error(), other) {
+			t.Errorf("want an error that names the redirect's target: %v", err)
+		}
+	}
+}
+
 func TestOnlyAStarsResponseIsASuccess(t *testing.T) {
 	t.Parallel()
 	const page = "<html><head><title>Sign in &amp; go\x1b</title></head><body>…</body></html>"
@@ -107,6 +128,9 @@ func TestOnlyAStarsResponseIsASuccess(t *testing.T) {
 			w.WriteHeader(c.status)
 			_, _ = io.WriteString(w, c.body)
 		}), client.Patience(-1)))
+		if err := writes["Append"]; c.status/100 == 2 && !errors.Is(err, client.ErrUndecided) {
+			t.Errorf("an append that is answered by %d and %s may be in: %v", c.status, c.kind, err)
+		}
 		for _, errs := range []map[string]error{writes, reads} {
 			for name, err := range errs {
 				if err == nil || !strings.Contains(err.Error(), "not a star's") || !strings.Contains(err.Error(), c.says) || strings.ContainsAny(err.Error(), "<\x1b") {

@@ -55,7 +55,8 @@ func (e *Error) Undecided() bool {
 	case CodeHotServer, CodeNotImplemented:
 		return false
 	}
-	return e.Status >= 500 || e.Status == http.StatusRequestTimeout
+	// With a status of success, a proxy may have changed a star's acknowledgement.
+	return e.Status >= 500 || e.Status == http.StatusRequestTimeout || e.Status/100 == 2
 }
 
 // Undecided reports whether an append that ended with err may be in the stream all the

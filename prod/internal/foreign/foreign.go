@@ -11,13 +11,17 @@ import (
 	"unicode/utf8"
 
 	"nova/internal/human"
+	"nova/prod/s2"
 )
 
 // KeepMethod is a CheckRedirect that follows no redirect that changes the method. Such a redirect
-// turns a write into a GET, whose success would pass for the write's.
+// turns a write into a GET, whose success would pass for the write's. Nor does it take an encryption key
+// to another server.
 func KeepMethod(next *http.Request, via []*http.Request) error {
 	const most = 10
-	if next.Method != via[0].Method || len(via) >= most {
+	first := via[0]
+	leaksKey := first.Header.Get(s2.EncryptionKeyHeader) != "" && (next.URL.Scheme != first.URL.Scheme || next.URL.Host != first.URL.Host)
+	if next.Method != first.Method || leaksKey || len(via) >= most {
 		return http.ErrUseLastResponse
 	}
 	return nil
