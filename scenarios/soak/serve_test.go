@@ -230,6 +230,13 @@ func TestServeAppliesItsInitFile(t *testing.T) {
 		if ack.Start.SeqNum != want || config.RetentionPolicy.AgeSecs != 30*24*3600 {
 			t.Errorf("start %d: the record has number %d, and the stream keeps records for %d s", want, ack.Start.SeqNum, config.RetentionPolicy.AgeSecs)
 		}
+		c := s.Client(fleet.NoRetries, s.server)
+		basin, err := c.BasinConfig(t.Context(), "my-application")
+		if s.must(err); (basin.StreamCipher != nil) != (want > 0) {
+			t.Errorf("start %d: the basin's cipher is %v, and was set after the first", want, basin.StreamCipher)
+		}
+		_, err = c.ConfigureBasin(t.Context(), "my-application", s2.BasinPatch{StreamCipher: s2.To(s2.AES256GCM)})
+		s.must(err)
 		s.server.Stop()
 	}
 }

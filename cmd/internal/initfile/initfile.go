@@ -4,6 +4,7 @@ package initfile
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -144,12 +145,19 @@ func (f File) check() error {
 	return nil
 }
 
-// Apply creates what is missing, and gives what exists the file's configuration. It deletes nothing.
+// Apply creates what is missing, and gives what exists the file's configuration. It deletes nothing,
+// and turns no basin's encryption off.
 func (f File) Apply(ctx context.Context, service *streams.Service) error {
 	for _, b := range f.Basins {
 		config := s2.BasinConfig{StreamCipher: b.Config.StreamCipher, CreateStreamOnAppend: b.Config.CreateStreamOnAppend, CreateStreamOnRead: b.Config.CreateStreamOnRead}
 		if b.Config.DefaultStreamConfig != nil {
 			config.DefaultStreamConfig = new(b.Config.DefaultStreamConfig.forAPI())
+		}
+		switch was, err := service.BasinConfig(ctx, b.Name); {
+		case err == nil:
+			config.StreamCipher = cmp.Or(config.StreamCipher, was.StreamCipher)
+		case !s2.HasCode(err, s2.CodeBasinNotFound):
+			return fmt.Errorf("basin %s of the init file: %w", b.Name, err)
 		}
 		if _, _, err := service.EnsureBasin(ctx, b.Name, s2.EnsureBasin{Config: &config}); err != nil {
 			return fmt.Errorf("basin %s of the init file: %w", b.Name, err)
