@@ -51,7 +51,7 @@ func (c *clusterFlags) registerWithoutEtcd(f *pflag.FlagSet) {
 	c.s3Flags.register(f)
 	c.registerBuckets(f)
 	f.BoolVar(&c.directory, "express-directory", false, "the express buckets are S3 directory buckets")
-	f.BoolVar(&c.local, "local-dials", false, "use the short timings of nova dev and nova demo, to join their cluster; overrides the other timing flags")
+	f.BoolVar(&c.local, "local-dials", false, "use short timings, to join the cluster of nova dev or nova demo; overrides the other timing flags")
 	c.dials.register(f)
 }
 

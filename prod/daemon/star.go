@@ -239,7 +239,8 @@ func (s *Star) Forget(stream uint64) {
 	s.led.remove(stream)
 }
 
-// Appender begins a session of appends to a stream.
+// Appender begins a session of appends to a stream. Like Session's reads it takes records as they are
+// stored, and so must not be used for an encrypted stream: package streams encrypts and decrypts.
 func (s *Star) Appender(stream uint64) *Appender { return s.batch.Appender(stream) }
 
 // Append appends one batch to a stream that the star has open. It blocks while too much is on
