@@ -110,7 +110,7 @@ func (c *clientFlags) checkURL() (err error) {
 func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, beside map[string]http.Handler) (string, error) {
 	config := front.Config{
 		Service: service, Domain: c.domain, Ending: w.Begun(), Log: w.log, Usage: on.BasinUsage(),
-		Location: c.location, CountUnknownHeader: w.tally.CountUnknownHeader,
+		Location: c.location, Headers: w.tally,
 		Memory: front.Memory{
 			Requests: on.Memory.Requests, Bodies: on.Memory.Bodies, Answers: on.Memory.Answers,
 			ForwardedRequests: on.Memory.ForwardedRequests, ForwardedBodies: on.Memory.ForwardedBodies,

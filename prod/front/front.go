@@ -31,8 +31,8 @@ type Config struct {
 	Log   *slog.Logger
 	// Location is the name of the cluster as a location of basins; "": DefaultLocation.
 	Location string
-	// CountUnknownHeader is called for each request header that begins with S2- and is not known.
-	CountUnknownHeader func()
+	// Headers, unless nil, counts each request header that begins with S2- and is not known.
+	Headers interface{ CountUnknownHeader() }
 }
 
 // Memory is the pools from which clients draw what they hold. A pool that is nil gets the size

@@ -77,8 +77,8 @@ func (h *handler) noteUnknownHeaders(r *http.Request) {
 		if !strings.HasPrefix(name, "S2-") || slices.Contains(knownHeaders, name) {
 			continue
 		}
-		if h.CountUnknownHeader != nil {
-			h.CountUnknownHeader()
+		if h.Headers != nil {
+			h.Headers.CountUnknownHeader()
 		}
 		if name = name[:min(len(name), maxHeaderName)]; h.unknown.add(name) {
 			h.Log.Warn("a client sends an S2 header that Nova does not know, and ignores: check whether the client relies on it", "header", name)

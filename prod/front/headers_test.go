@@ -72,8 +72,8 @@ func TestTheConfigHeaderConfiguresANewStreamOnly(t *testing.T) {
 func TestUnknownHeadersAreLoggedOnceAndCounted(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder
-	var counted atomic.Int64
-	s := serve(t, front.Config{Log: slog.New(slog.NewTextHandler(&log, nil)), CountUnknownHeader: func() { counted.Add(1) }})
+	var counted headerCount
+	s := serve(t, front.Config{Log: slog.New(slog.NewTextHandler(&log, nil)), Headers: &counted})
 	for range 2 {
 		s.does("GET", "/streams", "", 200, "", "s2-next-thing", "hidden", "S2-Format", "raw", "X-Other", "1")
 	}
@@ -128,3 +128,7 @@ func TestAQuietFollowerOfLinesGetsTheHeadAtOnce(t *testing.T) {
 		t.Errorf("the follower got %q, %v", line, err)
 	}
 }
+
+type headerCount struct{ atomic.Int64 }
+
+func (c *headerCount) CountUnknownHeader() { c.Add(1) }
