@@ -25,15 +25,18 @@ type suspects struct {
 	mu       sync.Mutex
 	since    time.Time
 	reported map[string]bool
-	checking sync.Mutex
+	// checking is full while a check runs. A wait for a mutex would stop the clock of a host seed.
+	checking chan struct{}
 }
 
 // admit reports whether a report is new, and has room.
 func (s *suspects) admit(name string, pause time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if time.Since(s.since) > pause && s.checking.TryLock() {
-		s.checking.Unlock()
+	if s.checking == nil {
+		s.checking = make(chan struct{}, 1)
+	}
+	if time.Since(s.since) > pause && len(s.checking) == 0 {
 		s.since, s.reported = time.Now(), map[string]bool{}
 	}
 	if s.reported[name] || len(s.reported) == mostSuspects {
@@ -83,8 +86,8 @@ func (s *Session) followUp(name string, rows func() (from, end string), check fu
 	}
 	go func() {
 		defer done()
-		s.suspects.checking.Lock()
-		defer s.suspects.checking.Unlock()
+		s.suspects.checking <- struct{}{}
+		defer func() { <-s.suspects.checking }()
 		ctx, cancel := context.WithTimeout(ctx, time.Duration(s.c.Dials.JobDeadline)*time.Millisecond)
 		defer cancel()
 		from, end := rows()
