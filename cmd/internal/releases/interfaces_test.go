@@ -58,7 +58,7 @@ func missing(released, today []string, atLeast int) error {
 	if len(released) < atLeast {
 		return fmt.Errorf("only %d items were found: %q", len(released), released)
 	}
-	if gone := slices.DeleteFunc(released, func(s string) bool { return slices.Contains(today, s) }); len(gone) > 0 {
+	if gone := slices.DeleteFunc(slices.Clone(released), func(s string) bool { return slices.Contains(today, s) }); len(gone) > 0 {
 		return fmt.Errorf("gone or changed:\n%s", strings.Join(gone, "\n"))
 	}
 	return nil
