@@ -176,6 +176,9 @@ func (r *run) alternateOutages(f bucketFault) {
 			r.takeAway("")
 			r.eventually("every chain has all its replicas again", func() bool { return !short() })
 		}
+		if f == replicasReturn { // These streams leave the chains that have only the home, or would wait for it.
+			r.appendEverywhere("first")
+		}
 		if f != fewReplicas {
 			r.takeAway(home)
 			r.appendEverywhere(newStream)
