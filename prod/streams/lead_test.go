@@ -111,7 +111,8 @@ func TestAStreamMovesToAStarOfItsClass(t *testing.T) {
 }
 
 func TestConcurrentCreatesOfOneNameHaveOneWinner(t *testing.T) {
-	f := newFleet(t)
+	// No answer must be lost to a short timeout: a create that loses one takes an equal stream for its own.
+	f := newFleet(t, func(c *daemon.Config) { c.Dials = core.SpecDials() })
 	a, _ := f.service("a")
 	errs := make([]error, 200)
 	var clients sync.WaitGroup
