@@ -130,7 +130,7 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) (e
 	}
 	defer func() { _ = lock.Close() }() // The process's end frees it as well.
 	s.memory.limit(log)
-	limitMemory(s.memory.mib << 20 / 8 * 5) // Less than a star's heap gets: etcd maps its file into the process.
+	limitMemory(s.memory.mib << 20 / 16 * 11) // Less than a star's heap gets: etcd maps its file into the process.
 	starting, err := s.serveProbes(log)
 	if err != nil {
 		return err
