@@ -70,7 +70,7 @@ func (j *Judge) judgeStand(s *sim.Sim, e *sim.Effect, resolved *keys.Due) {
 		return
 	}
 	s.Count.LawChecks[law.Drains]++
-	if p.asksForGC && j.law.Live(p.object) {
+	if p.asksForGC && j.law.Live(p.object) && !isListedAsDamaged(s, resolved.Object) {
 		s.BreakLaw(law.Drains, "%s lets %s stand, and so much of it was dead as it looked that a GC must move the rest out", e.Proc.Name, resolved.Object)
 	}
 }
@@ -168,4 +168,16 @@ func (r *reads) judgeCut(s *sim.Sim, e *sim.Effect, c *world.Change) {
 	if q, asked := r.alive[place{e.Proc, e.Path}]; !asked || q.star != star || since < q.at {
 		s.BreakLaw(law.Drains, "%s cuts %s/%d, the newest epoch of a star that has been alive since %d", e.Proc.Name, star, epoch, since)
 	}
+}
+
+// isListedAsDamaged reports whether a row of damage/records names an object. The end of that row arms
+// another reap-check.
+func isListedAsDamaged(s *sim.Sim, object string) (listed bool) {
+	from, end := keys.DamagedRecordsRange()
+	s.World.Meta.Range(from, end, func(r core.Row) bool {
+		damage, _ := format.DecodeDamagedRecords(r.Val)
+		listed = damage.Object == object
+		return !listed
+	})
+	return listed
 }
