@@ -145,6 +145,25 @@ func TestAChangeThatASnapshotUndidIsNotAcknowledged(t *testing.T) {
 	})
 }
 
+// A second set-back can draw a revision that the first one has dropped or skipped.
+func TestASnapshotOfARestoredMetastoreHasTheRowsOfItsRevision(t *testing.T) {
+	for _, raise := range []int64{0, 1 << 20} {
+		w := &world.World{}
+		w.Meta.KeepHistory(keptRevisions)
+		put := func(key string) { w.Apply(new(core.Txn(core.Put(key, ""))), world.When{}) }
+		put("first")
+		put("second")
+		w.Meta = snapshotFrom(&w.Meta, w.Meta.Rev())
+		w.Raise(raise)
+		restored := w.Meta.Rev()
+		put("later")
+		snapshot := snapshotFrom(&w.Meta, restored-1)
+		if _, later := snapshot.Lookup("later"); later || snapshot.Rev() != restored {
+			t.Errorf("the snapshot is of revision %d, want %d; it has a later row: %v", snapshot.Rev(), restored, later)
+		}
+	}
+}
+
 func TestABackupWithSomeBucketsKeepsTheLayout(t *testing.T) {
 	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
 		backUpAndRestore := func(order restore.Order, want ...string) {
