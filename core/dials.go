@@ -85,6 +85,11 @@ type Dials struct {
 	BackupEvery   Ms    `json:",omitzero"` // how often the metastore is backed up; a host that keeps the change log sets it, and only then do deletes wait for the floor
 	MinReplicas   int   `json:",omitzero"` // a star acknowledges no slot that is in fewer stores, and refuses appends while its chain has fewer
 	DamageEvery   Ms    `json:",omitzero"` // how often an auditor reads the rows of damage/; hosts set it, and only then are copies read back, and damage is recorded and passed over
+	AbsorbRate    int   `json:",omitzero"` // streams a second whose rows a star writes; one that has more absorbs less often, in long batches
+	AbsorbAtMost  Ms    `json:",omitzero"` // with AbsorbRate: from the beginning of one absorb to that of the next
+	BacklogSlots  int   `json:",omitzero"` // with AbsorbRate: slots that wait for the absorb, and slots of a long batch, at most
+	BacklogBytes  int64 `json:",omitzero"` // with AbsorbRate: the same for their small chunks, see plan.SlotWeight
+	ManySlots     int   `json:",omitzero"` // a rewrite that reads small chunks of this many slots first tries without their footers
 }
 
 // MaxEntriesPerRow is the highest Dials.EntriesPerRow: the transaction that deletes a row
@@ -116,6 +121,7 @@ func SpecDials() Dials {
 		BackoffFirst: second, BackoffMax: 10 * minute, ParkAfter: 3, FarAhead: 400 * 24 * hour,
 		SpreadSlots: 512, DenseStreams: 16, TailFillFloor: mib, TrimBucket: 5 * minute,
 		StreamIdle: 10 * minute, SlotsAhead: 128,
+		AbsorbRate: 500, AbsorbAtMost: 45 * second, BacklogSlots: 4096, BacklogBytes: 128 * mib, ManySlots: 32,
 	}
 }
 
@@ -154,10 +160,25 @@ func (d *Dials) Check() error {
 		return fmt.Errorf("one of StagedBytes, SpreadSlots, DenseStreams, TailFillFloor and TrimBucket is negative: give 0 to turn it off")
 	case d.StreamIdle < 0 || d.SlotsAhead < 0 || d.SlotsAhead > 1024:
 		return fmt.Errorf("streams are idle after %d ms, and %d slots are read ahead: give 0 or more, and at most 1024 slots", d.StreamIdle, d.SlotsAhead)
+	case d.AbsorbRate < 0 || d.ManySlots < 0:
+		return fmt.Errorf("AbsorbRate is %d and ManySlots %d: give 0 to turn either off", d.AbsorbRate, d.ManySlots)
+	case d.AbsorbRate > 0 && (d.AbsorbAtMost < 1 || d.BacklogBytes < 1 || d.BacklogSlots < 2 || d.BacklogSlots > maxBacklogSlots):
+		return fmt.Errorf("a star absorbs after %d ms at most, and keeps %d slots and %d bytes until then: with AbsorbRate each is above zero, and the slots are 2 to %d", d.AbsorbAtMost, d.BacklogSlots, d.BacklogBytes, maxBacklogSlots)
 	case d.MarkersPerEra < 1 || d.MemberWidth < 1 || d.DrainWidth < 1 || d.ScanPage < 1 || d.SettleBatch < 1 || d.DeleteBatch < 1 || d.DeleteBatch > 1000:
 		return fmt.Errorf("a width, page or batch is out of bounds: each is at least 1, a delete batch at most 1000")
 	}
 	return nil
+}
+
+// maxBacklogSlots keeps a batch marker far below the size of a transaction.
+const maxBacklogSlots = 1 << 14
+
+// BatchSlots is how many slots a batch has at most.
+func (d *Dials) BatchSlots() int {
+	if d.AbsorbRate == 0 {
+		return d.SettleBatch
+	}
+	return max(d.SettleBatch, d.BacklogSlots)
 }
 
 // specScanPage is production's Dials.ScanPage.

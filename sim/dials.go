@@ -68,6 +68,11 @@ func drawExtensions(t *Tape, d *core.Dials) {
 	if k := int(d.AbsorbEvery/50+d.PollEvery/150+d.LiveHeadProbe/200+2) % 6; k%3 > 0 {
 		d.StreamIdle, d.SlotsAhead = [...]core.Ms{100, 3000}[k/3], [...]int{2, 8}[k%2]
 	}
+	d.AbsorbRate, d.AbsorbAtMost, d.BacklogSlots, d.BacklogBytes, d.ManySlots = 0, 0, 0, 0, 0
+	if k := int(d.AbsorbEvery/50+d.SessionTTL/75+d.Confirm/75+d.OrphanGrace/350) % 4; k >= 2 {
+		d.AbsorbRate, d.AbsorbAtMost, d.ManySlots = [...]int{3, 10}[k%2], 2*d.AbsorbEvery+300, k
+		d.BacklogSlots, d.BacklogBytes = 4*d.SettleBatch+4*k, d.WarmSet*4
+	}
 }
 
 // Space returns how full the metastore is. The quota follows from the dials, which a record has,

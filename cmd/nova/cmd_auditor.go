@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"nova/prod/daemon"
 )
@@ -22,6 +24,7 @@ func newAuditor() *cobra.Command {
 	var record journalFlags
 	var cfg daemon.AuditorConfig
 	var cacheMiB int64
+	var staging stagingFlags
 	var mibPerSecond float64
 	c := &cobra.Command{
 		Use:   "auditor",
@@ -45,7 +48,7 @@ Give every process of a cluster the same buckets and settings.
 				if cfg.ID == "" {
 					return errors.New("--auditor is empty: give the auditor a name")
 				}
-				return record.check()
+				return errors.Join(staging.apply(&cfg), record.check())
 			}
 			cfg.Cache, cfg.BytesPerSecond = cacheMiB<<20, mibPerSecond*(1<<20)
 			return cl.withCluster(ctx, c, &logs, check, func(on *cluster, log *slog.Logger) error {
@@ -69,10 +72,34 @@ Give every process of a cluster the same buckets and settings.
 	f.Float64Var(&mibPerSecond, "rewrite-mib-per-second", 0, "maximum rate of rewrites, in MiB a second (0: no limit)")
 	f.Float64Var(&cfg.DeletesPerSecond, "deletes-per-second", 1000, "maximum keys deleted a second in each bucket; --requests-per-second also applies (0: no limit)")
 	f.Float64Var(&cfg.RequestsPerSecond, "requests-per-second", 0, "maximum requests a second to each bucket (0: no limit)")
+	staging.register(f)
 	metrics.register(f)
 	cl.prices = registerPrices(f)
 	record.register(f)
 	cl.register(f)
 	logs.register(f, "info")
 	return c
+}
+
+// stagingFlags are those of an auditor's temporary file.
+type stagingFlags struct {
+	dir string
+	mib int64
+}
+
+func (s *stagingFlags) register(f *pflag.FlagSet) {
+	f.StringVar(&s.dir, "staging-dir", "", "`directory` on a disk for the slots that do not fit into the fetch cache (default: $TMPDIR, /var/tmp or /tmp)")
+	f.Int64Var(&s.mib, "staging-mib", 2048, "disk space for those slots, in MiB; more lets small streams be rewritten less often (0: none)")
+}
+
+// apply checks the flags, and sets them in an auditor's configuration.
+func (s *stagingFlags) apply(cfg *daemon.AuditorConfig) error {
+	if s.mib < 0 || s.mib > 1<<20 {
+		return fmt.Errorf("--staging-mib is %d: give 1 to %d, or 0 for no file", s.mib, 1<<20)
+	}
+	cfg.StagingDir, cfg.StagingBytes = cmp.Or(s.dir, os.Getenv("TMPDIR")), s.mib<<20
+	if _, err := os.Stat("/var/tmp"); err == nil && cfg.StagingDir == "" { // /tmp is in memory on many systems.
+		cfg.StagingDir = "/var/tmp"
+	}
+	return nil
 }

@@ -27,6 +27,7 @@ type server struct {
 	clients clientFlags
 	slots   slotFlags
 	memory  memoryFlag
+	staging stagingFlags
 	metrics metricsFlag
 	record  journalFlags
 	logs    logFlags
@@ -35,6 +36,7 @@ type server struct {
 	restore, acceptLoss         bool
 
 	declared initfile.File
+	auditor  daemon.AuditorConfig
 }
 
 func newServe() *cobra.Command {
@@ -78,6 +80,7 @@ nova status --data DIR.`,
 	s.clients.register(f)
 	s.slots.register(f, 20)
 	s.memory.register(f, 1024)
+	s.staging.register(f)
 	s.metrics.register(f)
 	s.record.register(f)
 	s.logs.register(f, "info")
@@ -111,7 +114,8 @@ func (s *server) check() (err error) {
 	}
 	s.cluster.etcd, s.cluster.prefix = []string{"in this process"}, defaults.Prefix
 	_, badDials := s.cluster.chosenDials()
-	return errors.Join(err, badDials, s.slots.check(), s.clients.check(), s.memory.check(2*s.slots.mib), s.record.check())
+	s.auditor = daemon.AuditorConfig{ID: "serve", Cache: s.memory.mib << 20 / 8}
+	return errors.Join(err, badDials, s.staging.apply(&s.auditor), s.slots.check(), s.clients.check(), s.memory.check(2*s.slots.mib), s.record.check())
 }
 
 func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) (err error) {
@@ -129,8 +133,7 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) (e
 		return err
 	}
 	defer func() { _ = lock.Close() }() // The process's end frees it as well.
-	s.memory.limit(log)
-	limitMemory(s.memory.mib << 20 / 16 * 11) // Less than a star's heap gets: etcd maps its file into the process.
+	s.memory.limit(log, 11)             // Less than a star's heap gets: etcd maps its file into the process.
 	starting, err := s.serveProbes(log)
 	if err != nil {
 		return err
@@ -156,7 +159,7 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) (e
 	on.Memory, on.Dials.MinReplicas = daemon.NewMemory(s.memory.mib<<20/2), s.slots.minReplicas
 	r := roles{
 		stars:    []daemon.StarConfig{s.slots.star("serve-standard", core.Standard)},
-		auditors: []daemon.AuditorConfig{{ID: "serve", Cache: s.memory.mib << 20 / 8}},
+		auditors: []daemon.AuditorConfig{s.auditor},
 		clients:  &s.clients, metrics: s.metrics, console: console, journal: s.record.config(), declared: s.declared, lost: etcd.Lost(),
 		started: func(url string) { log.Info("serving", "url", url, "data", s.dir) },
 	}

@@ -37,12 +37,13 @@ func (m *memoryFlag) check(slotMiB int64) error {
 // divide is the memory as stars and sessions draw from it. Garbage is collected in time for
 // the process to stay within it, unless GOMEMLIMIT says otherwise.
 func (m *memoryFlag) divide(log *slog.Logger) *daemon.Memory {
-	m.limit(log)
+	m.limit(log, 12)
 	return daemon.NewMemory(m.mib << 20)
 }
 
-func (m *memoryFlag) limit(log *slog.Logger) {
-	limitMemory(m.mib << 20 / 4 * 3)
+// limit gives the heap so many sixteenths of the memory.
+func (m *memoryFlag) limit(log *slog.Logger, sixteenths int64) {
+	limitMemory(m.mib << 20 / 16 * sixteenths)
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(300) // Each collection scans the stacks of all connections.
 	}

@@ -87,6 +87,11 @@ func isAnnounce(key, val string) bool {
 	return err == nil && !intent.Condemned
 }
 
+// Announces reports whether an operation announces an output.
+func Announces(op *core.Op) bool {
+	return slices.ContainsFunc(op.Txn, func(w core.Write) bool { return w.Verb == core.VPut && isAnnounce(w.Version.Key, w.Val) })
+}
+
 // mustBeLogged reports whether a machine may see a row only once its transaction is in the log.
 func mustBeLogged(key, val string) bool {
 	return key == keys.StampKey || kindOf(key) == "name" || isLogged(key, val) || isAnnounce(key, val)

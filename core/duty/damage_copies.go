@@ -171,7 +171,7 @@ func (d *task) findBatch(t core.Turn, e *core.Env, slotKey string) (core.Row, co
 		return core.Row{}, core.Done
 	}
 	page, v := d.scan(t, func() core.Op {
-		shard, back := keys.ShardOfChain(star, epoch, e.Dials.Shards), min(slot, uint64(e.Dials.SettleBatch-1))
+		shard, back := keys.ShardOfChain(star, epoch, e.Dials.Shards), min(slot, uint64(e.Dials.BatchSlots()-1))
 		return core.Scan(keys.DueDenorm(shard, star, epoch, slot-back), keys.DueDenorm(shard, star, epoch, slot)+"\x00", int(back)+1)
 	})
 	if v != core.Done {

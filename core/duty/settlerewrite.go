@@ -135,6 +135,10 @@ func (d *SettleRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				// the others. So the others are planned now.
 				d.progress = d.batch.addProgress(d.progress)
 				d.batch, d.step = rewriteBatch{marker: d.batch.updatedMarker(t.Now), waitsForSlot: true}, rewriteMoveBatch
+			case len(d.batch.accepted) == 0 && d.batch.isLong(e) && t.Now-d.beganAt < e.Dials.JobDeadline/2:
+				// A long batch has many plans of streams. A later job would look all of them up again.
+				d.progress = d.batch.addProgress(d.progress)
+				d.batch, d.step = rewriteBatch{marker: d.batch.marker}, rewriteMoveBatch
 			case len(d.batch.accepted) == 0:
 				// The marker stays as it is, for a later job. The era goes on with the next.
 				d.nextMarker()

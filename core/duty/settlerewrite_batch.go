@@ -130,6 +130,9 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 			b.footers, b.step = core.Results[slotFooter]{}, batchJudgeStreams
 		case batchJudgeStreams:
 			n := min(len(b.streams)-b.judged, e.Dials.Limit(judgePage))
+			if b.isLong(e) { // One stream more than the plan holds shows that it is full.
+				n = min(n, e.Dials.MemberPlan+1)
+			}
 			if b.page.Len() != n {
 				b.page.Make(n)
 			}
@@ -283,6 +286,9 @@ func (b *rewriteBatch) membersVerdict(era *SettleRewrite) core.Verdict {
 	}
 	return v
 }
+
+// isLong reports whether the batch is one of a star that absorbs less often: see Dials.AbsorbRate.
+func (b *rewriteBatch) isLong(e *core.Env) bool { return len(b.marker.Slots) > e.Dials.SettleBatch }
 
 // staysRipe reports whether the marker stays ripe because the plan was full: the next plan goes on
 // with the other streams. A marker that is ripe by its linger waits for its age cap instead.

@@ -52,7 +52,7 @@ func (b *rewriteBatch) namedStreams() []streamRange {
 
 // uniteRanges sorts ranges by stream, and returns one range for each stream.
 func uniteRanges(ranges []streamRange) (streams []streamRange) {
-	slices.SortStableFunc(ranges, func(x, y streamRange) int { return cmp.Compare(x.id, y.id) })
+	slices.SortFunc(ranges, func(x, y streamRange) int { return cmp.Compare(x.id, y.id) })
 	for _, c := range ranges {
 		if n := len(streams); n > 0 && streams[n-1].id == c.id {
 			streams[n-1].first, streams[n-1].end = min(streams[n-1].first, c.first), max(streams[n-1].end, c.end)
@@ -90,7 +90,11 @@ func (b *rewriteBatch) keepSpreadChecks(d *core.Dials) {
 			checked = append(checked, c.Stream)
 		}
 	}
+	slices.Sort(checked)
 	n := len(b.streams)
-	b.streams = slices.DeleteFunc(b.streams, func(s streamRange) bool { return !slices.Contains(checked, s.id) })
+	b.streams = slices.DeleteFunc(b.streams, func(s streamRange) bool {
+		_, found := slices.BinarySearch(checked, s.id)
+		return !found
+	})
 	b.waitsForAgeCap = len(b.streams) < n
 }

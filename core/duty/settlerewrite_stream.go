@@ -55,6 +55,7 @@ type rewriteStream struct {
 	reachedLastRef  bool // the stream has no refs after the candidates
 
 	window  plan.Window
+	bySpans bool // see plan.Output.TrustSpans
 	rewrite protocol.Rewrite
 	damage  findDamage
 
@@ -74,6 +75,8 @@ type streamProgress struct {
 	// does not replace it.
 	noTailFill bool
 	noCopy     bool // see plan.Output.NoCopy
+	// needsFooters means that a rewrite by the spans alone has failed. Only the slots' footers say why.
+	needsFooters bool
 	// slotMissing means that a slot is missing or damaged. The ref that names it has the records
 	// [missingFrom, missingEnd): the refs before are replaced first.
 	slotMissing             bool
@@ -159,8 +162,10 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 			case plan.RetireRows:
 				m.step = streamRetireWindow
 			case plan.RewriteRows:
-				warm.addSources(e, &m.window.Output)
 				m.window.Output.NoCopy, m.step = m.noCopy, streamRewriteWindow
+				if m.bySpans = !m.needsFooters && m.window.Output.TrustSpans(&e.Dials); !m.bySpans {
+					warm.addSources(e, &m.window.Output)
+				}
 			}
 		case streamRetireWindow: // All records lie below the watermark: the refs go, and nothing is copied.
 			rows := m.window.Rows
@@ -183,6 +188,11 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 			v := m.rewrite.Step(t, e, &m.window.Output, job.lease)
 			if v == core.Working {
 				return v
+			}
+			if v != core.Done && m.bySpans {
+				m.needsFooters = true
+				*m = m.nextWindow()
+				continue
 			}
 			// The batch's marker records a slot that is gone.
 			if o, w := &m.window.Output, &m.rewrite; v == core.Broken && suspectsSources(e, w.Fault) && (w.Fault != protocol.SourceGone || o.Revise && w.Source == 0) {

@@ -126,7 +126,7 @@ func (j *Judge) enterBatchMarker(f *fact, c *chain, b *batch, add bool) {
 	if add {
 		v, err := format.DecodeBatchMarker(f.row.Val)
 		x = batchMarker{f, v, !f.check(err)}
-		j.judgeSize(f.row.Key, "slots", int64(len(v.Slots)), int64(j.dials.SettleBatch))
+		j.judgeSize(f.row.Key, "slots", int64(len(v.Slots)), int64(j.dials.BatchSlots()))
 		i, _ = slices.BinarySearchFunc(b.markers, f.row.Key, func(x batchMarker, key string) int { return strings.Compare(x.fact.row.Key, key) })
 		b.markers = slices.Insert(b.markers, i, x)
 		change = 1

@@ -11,6 +11,11 @@ import (
 const (
 	// spanBytes is what a span row with one span takes in etcd.
 	spanBytes = 200
+	// spansPerRowCost is how many further spans of a row fill etcd as much as the row. They have a
+	// quarter of its bytes, and need neither a writer record's history nor a tombstone.
+	spansPerRowCost = 8
+	// chunkWeight is what a star holds in memory for a chunk that is not absorbed, beside its bytes.
+	chunkWeight = 256
 	// leastReach is a distance in slots that is cheap to fetch whatever the cache holds.
 	leastReach = 256
 	// StagedOverhead is what an object takes in the fetch cache beside its bytes.
@@ -38,6 +43,17 @@ func SpanBudget(s core.Space) int64 {
 // SmallChunk is the length below which a chunk is not worth a request of its own.
 func SmallChunk(d *core.Dials) int64 { return d.SizeTrigger / 32 }
 
+// SlotWeight is what a slot counts towards Dials.BacklogBytes. It bounds the memory of the star, and
+// the bytes that the rewrite of one batch stages.
+func SlotWeight(d *core.Dials, footer format.Footer) (weight int64) {
+	for i := range footer.Len() {
+		if weight += chunkWeight; footer.Chunk(i).Len < SmallChunk(d) {
+			weight += footer.Chunk(i).Len
+		}
+	}
+	return weight
+}
+
 // WaitsForAgeCap reports whether records of a batch stay in their slots until the age cap,
 // unless somebody ripens the marker. A marker that failed, or waits for a missing slot, has a
 // date of its own.
@@ -54,7 +70,7 @@ func WaitsForAgeCap(d *core.Dials, b *format.BatchMarker, now core.Ms) bool {
 // Backlog sums the batches of one chain that wait for their age cap.
 type Backlog struct {
 	From, Last string // keys of the first and the last marker
-	Spans      int64  // an upper bound: a rewrite also takes the records of later batches
+	Spans      int64  // in rows of one span; often too many, since a rewrite also takes the records of later batches
 	Staged     int64  // bytes that the slots of small chunks take in the fetch cache
 	Lingered   bool   // a batch is older than its linger
 }
@@ -63,14 +79,22 @@ type Backlog struct {
 func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core.Ms) {
 	l.From, l.Last = cmp.Or(l.From, key), key
 	l.Lingered = l.Lingered || now >= Ready(d, b.Class, b.Birth, true)
+	var spans int64
 	for i := range b.Slots {
 		footer := b.Slots[i].Footer
 		chunks := int64(chunkCount(footer))
-		l.Spans += chunks
+		spans += chunks
 		if chunks > 1 && footer.Off < chunks*SmallChunk(d) {
 			l.Staged += footer.Off + footer.Len + StagedOverhead
 		}
 	}
+	// A marker does not say how many streams its batch has. If they are more than a star's rate
+	// allows, SpanBudget shrinks as they fill the metastore.
+	rows := spans
+	if d.AbsorbRate > 0 {
+		rows = min(spans, int64(d.AbsorbRate)*int64(d.AbsorbAtMost)/1000)
+	}
+	l.Spans += rows + (spans-rows)/spansPerRowCost
 }
 
 // ChooseEarly returns the backlogs to rewrite before their age cap: the largest, until the rest

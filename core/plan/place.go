@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -66,4 +68,25 @@ func (o *Output) FooterOfSpans(source int) format.Footer {
 		}
 	}
 	return format.EncodeFooter(chunks)
+}
+
+// TrustSpans spares an output of many small chunks the footers of its slots, which are many times as
+// large as the chunks, and reports whether it does. Each chunk then passes through the process, which
+// checks it against the checksum in its span.
+func (o *Output) TrustSpans(d *core.Dials) bool {
+	large := func(c PlannedChunk) bool { return c.Chunk.Len >= SmallChunk(d) }
+	if d.ManySlots == 0 || len(o.Sources) < d.ManySlots || len(o.Chunks) == 0 || slices.ContainsFunc(o.Chunks, large) {
+		return false
+	}
+	var chunks []format.Chunk
+	for i, c := range o.Chunks {
+		if c.Source < 0 {
+			continue
+		}
+		if chunks = append(chunks, c.Chunk); i+1 == len(o.Chunks) || o.Chunks[i+1].Source != c.Source {
+			o.Sources[c.Source].KnownFooter, chunks = format.EncodeFooter(chunks), chunks[:0]
+		}
+	}
+	o.NoCopy = true
+	return true
 }

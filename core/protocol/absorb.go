@@ -18,7 +18,7 @@ type SlotFooter struct {
 }
 
 // Batch is the committed slots that one Absorb absorbs: the slots from the checkpoint on,
-// without a hole, at most SettleBatch.
+// without a hole, at most Dials.BatchSlots.
 type Batch struct {
 	Chain *Chain
 	Slots []SlotFooter
@@ -30,6 +30,10 @@ type Batch struct {
 	// AfterLoss means that a person has accepted the loss of a slot of the chain. Records that are
 	// missing before a chunk are then marked as lost.
 	AfterLoss bool
+	// Pause is the time between two transactions of rows, so that a long batch is no burst.
+	Pause core.Ms
+	// Halt ends the absorb with Again before its next transaction of rows.
+	Halt bool
 }
 
 func (b *Batch) first() uint64 { return b.Slots[0].Slot }
@@ -69,6 +73,7 @@ type Absorb struct {
 	txn      absorbTxn
 
 	Checkpoint uint64 // the chain's, as it was read last; 0: never
+	Streams    int    // that were looked at, each once for every transaction that it was read for
 	Unfit      uint64 // the stream because of which a restore's batch is Broken; 0: none
 }
 
@@ -84,6 +89,7 @@ const (
 	absorbWriteRows
 	absorbMoveCheckpoint
 	absorbGiveUp
+	absorbPause
 )
 
 // streamRows is how many rows are read of each stream: its descriptor, its writer record and,
@@ -167,6 +173,9 @@ func (a *Absorb) Step(t core.Turn, e *core.Env, b *Batch) core.Verdict {
 				a.order, a.commands, a.step = nil, nil, absorbMoveCheckpoint
 				continue
 			}
+			if b.Halt {
+				return core.Again
+			}
 			a.streams = nextStreams(a.order, a.next, e.Dials.StreamsPerTxn)
 			a.rows.Make(streamRows * len(a.streams))
 			a.step = absorbReadStreams
@@ -198,6 +207,16 @@ func (a *Absorb) Step(t core.Turn, e *core.Env, b *Batch) core.Verdict {
 				a.marker.Val, a.marker.Rev, a.scheduled = a.txn.marker, r.Rev, a.txn.marker.Ready
 			}
 			a.finishStreams(t)
+			if len(b.Slots) > e.Dials.SettleBatch { // A long batch has hundreds of transactions.
+				a.tries = 0
+			}
+			if a.step = absorbChooseStreams; b.Pause > 0 && a.next < len(a.order) {
+				a.step = absorbPause
+			}
+		case absorbPause:
+			if _, answered := a.call.Await(t, core.Wait(t.Now+b.Pause)); !answered {
+				return core.Working
+			}
 			a.step = absorbChooseStreams
 		case absorbMoveCheckpoint: // 4. Over the head and the marker as they were read.
 			if a.share.noCheckpoint {
@@ -241,6 +260,7 @@ func (a *Absorb) finishStreams(t core.Turn) {
 	if n := a.txn.dropped; n > 0 {
 		t.Note(core.NoteAbsorbDropped, n)
 	}
+	a.Streams += len(a.streams)
 	a.next, a.streams, a.txn = a.txn.next, nil, absorbTxn{}
 }
 
@@ -265,7 +285,7 @@ func (a *Absorb) addSlots(now core.Ms, e *core.Env, b *Batch) (stands bool) {
 	}
 	slots := slices.Clone(m.Slots)
 	for _, s := range b.Slots {
-		if !slices.ContainsFunc(m.Slots, func(has format.BatchSlot) bool { return has.Slot == s.Slot }) {
+		if _, has := slices.BinarySearchFunc(m.Slots, s.Slot, func(x format.BatchSlot, slot uint64) int { return cmp.Compare(x.Slot, slot) }); !has {
 			slots = append(slots, format.BatchSlot{Slot: s.Slot, Footer: s.Window})
 		}
 	}
@@ -332,20 +352,22 @@ func commandsOf(b *Batch) (commands []streamCommand) {
 	return commands
 }
 
-// chunksByStream is every chunk of the batch by stream, then in the order of writing.
-func chunksByStream(b *Batch) []batchChunk {
-	n := 0
-	for i := range b.Slots {
-		n += b.Slots[i].Footer.Len()
-	}
-	order := make([]batchChunk, 0, n)
+// chunks is the share's chunks of the batch by stream, then in the order of writing.
+func (s absorbShare) chunks(b *Batch) (order []batchChunk) {
 	for i := range b.Slots {
 		f := b.Slots[i].Footer
 		for k := range f.Len() {
-			order = append(order, batchChunk{f.Chunk(k).Stream, uint32(i), uint32(k)})
+			if stream := f.Chunk(k).Stream; !s.limited || stream%absorbLanes == s.lane {
+				order = append(order, batchChunk{stream, uint32(i), uint32(k)})
+			}
 		}
 	}
-	slices.SortStableFunc(order, func(x, y batchChunk) int { return cmp.Compare(x.stream, y.stream) })
+	slices.SortFunc(order, func(x, y batchChunk) int {
+		if x.stream != y.stream {
+			return cmp.Compare(x.stream, y.stream)
+		}
+		return cmp.Or(cmp.Compare(x.slot, y.slot), cmp.Compare(x.chunk, y.chunk))
+	})
 	return order
 }
 

@@ -17,11 +17,6 @@ type absorbShare struct {
 	noCheckpoint bool
 }
 
-// chunks is the share's part of chunksByStream.
-func (s absorbShare) chunks(b *Batch) []batchChunk {
-	return slices.DeleteFunc(chunksByStream(b), func(c batchChunk) bool { return s.limited && c.stream%absorbLanes != s.lane })
-}
-
 // wideAbsorb absorbs a batch of many streams in lanes that share no stream. One Absorb arms the
 // marker, one for each lane writes rows, and the last moves the checkpoint.
 type wideAbsorb struct {
@@ -46,7 +41,7 @@ func (w *wideAbsorb) advance(t core.Turn, e *core.Env, b *Batch) core.Verdict {
 		switch core.AtStep(&t, w.step) {
 		case wideChoose:
 			w.step = wideFinish
-			if many := 2*e.Dials.StreamsPerTxn + 1; e.Dials.SlotsAhead > 0 && len(nextStreams(chunksByStream(b), 0, many)) == many {
+			if many := 2*e.Dials.StreamsPerTxn + 1; e.Dials.SlotsAhead > 0 && len(nextStreams(absorbShare{}.chunks(b), 0, many)) == many {
 				w.absorb.share, w.step = absorbShare{limited: true, lane: absorbLanes, noCheckpoint: true}, wideArmMarker
 			}
 		case wideArmMarker:

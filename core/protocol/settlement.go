@@ -148,7 +148,7 @@ func (s *Settlement) Step(t core.Turn, e *core.Env, star string, epoch uint64, f
 			s.step = next
 		case settlementReadFooters: // 4. Absorb the slots from the checkpoint up to the cut, batch by batch.
 			from := s.head.Val.Checkpoint
-			if !s.batch.read(t, e, &s.chain, from, min(s.head.Val.Cut, from+uint64(e.Dials.SettleBatch)), s.ahead.kept.All()) {
+			if !s.batch.read(t, e, &s.chain, from, min(s.head.Val.Cut, from+uint64(e.Dials.BatchSlots())), s.ahead.kept.All()) {
 				return core.Working
 			}
 			s.step = s.judgeBatch()

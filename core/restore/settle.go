@@ -24,7 +24,8 @@ type settle struct {
 	writes []core.Write // that record the chain; immutable
 	slot   uint64       // the checkpoint
 
-	window  int // how many slots were read last
+	window  int  // how many slots were read last
+	heavy   bool // their footers were as large as those of a star's long batch
 	reads   core.Group[protocol.ReadSlot]
 	found   core.Results[readSlot]
 	ahead   []readSlot            // from slot on; immutable
@@ -184,7 +185,11 @@ func (s *settle) chooseBatch(e *core.Env, c *chain) settleStep {
 	case c.cutRev != notCut && s.slot >= c.cut:
 		return settlePublishCut
 	case len(s.ahead) == 0: // Most chains are short, so the window begins small.
-		s.window = min(max(2*s.window, e.Dials.SettleBatch), batchesAhead*e.Dials.SettleBatch)
+		most := max(batchesAhead*e.Dials.SettleBatch, e.Dials.BatchSlots()/2)
+		if s.heavy {
+			most = s.window / 2
+		}
+		s.window = max(min(2*s.window, most), e.Dials.SettleBatch)
 		if c.cutRev != notCut {
 			s.window = int(min(uint64(s.window), c.cut-s.slot))
 		}
@@ -192,7 +197,7 @@ func (s *settle) chooseBatch(e *core.Env, c *chain) settleStep {
 		return settleReadSlots
 	}
 	s.batch, s.dropped, s.skip = nil, nil, 1
-	for _, slot := range s.ahead[:min(len(s.ahead), e.Dials.SettleBatch)] {
+	for _, slot := range s.ahead[:min(len(s.ahead), e.Dials.BatchSlots())] {
 		if slot.gone || slot.verdict != core.Done {
 			break
 		}
@@ -225,6 +230,11 @@ func (s *settle) readSlots(t core.Turn, e *core.Env, c *chain, stores []core.Sto
 		return core.Again
 	}
 	s.ahead = slices.Clone(s.found.All())
+	var bytes int64
+	for i := range s.ahead {
+		bytes += s.ahead[i].Window.Len
+	}
+	s.heavy = e.Dials.AbsorbRate > 0 && bytes > e.Dials.BacklogBytes/8
 	s.found.Make(0)
 	return core.Done
 }

@@ -4,26 +4,48 @@ import (
 	"slices"
 
 	"nova/core"
+	"nova/core/plan"
 	"nova/core/protocol"
 )
 
 // absorber is the star's own absorbing. What is committed becomes visible once AbsorbEvery
 // has passed, or SettleBatch slots wait.
+//
+// An absorb writes two rows for each stream, however many chunks it has. So a star whose absorbs
+// exceed Dials.AbsorbRate waits until its average is back at that rate, and then absorbs all that
+// has come as one long batch (docs/decisions/0180-absorb-by-load.md).
 type absorber struct {
 	backlog []protocol.SlotFooter // committed and not absorbed, ascending from the checkpoint; immutable
+	weight  int64                 // of the backlog: see plan.SlotWeight
 	timer   core.Call             // runs while something waits
 	due     bool                  // the time has come
 	again   bool                  // the last batch brought nothing: the next begins when the time has come
 	batch   int                   // slots of the batch that is being absorbed; 0: none
 	absorb  protocol.Absorb
 	broken  bool // the backlog cannot be absorbed
+
+	paidAt core.Ms // when the absorbs so far would have ended at Dials.AbsorbRate
+	long   bool    // the next batch is the whole backlog
 }
 
-// room reports whether more slots may be committed: the backlog holds four batches.
-func (a *absorber) room(e *core.Env) bool { return len(a.backlog) < 4*e.Dials.SettleBatch }
+// room reports whether more slots may be committed: the backlog holds four batches, or two long ones.
+func (a *absorber) room(e *core.Env) bool {
+	return len(a.backlog) < 4*e.Dials.SettleBatch || a.long && !a.fills(e, 4)
+}
 
-func (a *absorber) add(s protocol.SlotFooter) {
-	a.backlog = append(slices.Clip(a.backlog), s)
+// fills reports whether the backlog has so many quarters of what it may hold between long batches.
+func (a *absorber) fills(e *core.Env, quarters int) bool {
+	return 4*len(a.backlog) >= quarters*e.Dials.BacklogSlots || 4*a.weight >= int64(quarters)*e.Dials.BacklogBytes
+}
+
+// exceedsRate reports whether the next batch has to wait for Dials.AbsorbRate. A clock that was set
+// back makes nothing wait.
+func (a *absorber) exceedsRate(now core.Ms, e *core.Env) bool {
+	return a.paidAt > now+e.Dials.AbsorbEvery && a.paidAt <= now+e.Dials.AbsorbAtMost
+}
+
+func (a *absorber) add(e *core.Env, s protocol.SlotFooter) {
+	a.backlog, a.weight = append(slices.Clip(a.backlog), s), a.weight+plan.SlotWeight(&e.Dials, s.Footer)
 }
 
 // forget drops the backlog: whoever settles the chain absorbs it.
@@ -39,32 +61,53 @@ func (a *absorber) keepTime(t core.Turn, e *core.Env) (moved bool) {
 	if _, answered := a.timer.Await(t, core.Wait(t.Now+e.Dials.AbsorbEvery)); !answered {
 		return false
 	}
-	a.due, a.again = len(a.backlog) > 0, false
+	a.due, a.again = len(a.backlog) > 0 && !a.exceedsRate(t.Now, e), false
 	return true
 }
 
-// begins reports whether the next batch of n slots begins now. With hurry it does not wait
-// for its time.
-func (a *absorber) begins(e *core.Env, n int, hurry bool) bool {
-	return n > 0 && !a.again && !a.broken && (a.due || hurry || n == e.Dials.SettleBatch)
+// nextBatch is how many slots the batch has that begins now; 0: none begins. With hurry it does not
+// wait for its time.
+func (a *absorber) nextBatch(e *core.Env, hurry bool) int {
+	n, full := min(len(a.backlog), e.Dials.SettleBatch), len(a.backlog) >= e.Dials.SettleBatch
+	if a.long {
+		n, full = min(len(a.backlog), e.Dials.BatchSlots()), a.fills(e, 2)
+	}
+	if a.again || a.broken || !a.due && !hurry && !full {
+		return 0
+	}
+	return n
 }
 
-// advance absorbs, and reports progress. With halt it begins no new batch. Doubt means that
-// the star has to look whether the chain is still its own.
+// pauseShare divides the time that a long batch has by Dials.AbsorbRate: it pauses for this part.
+const pauseShare = 4
+
+// advance absorbs, and reports progress. With halt it begins no new batch, and gives a long one up.
+// Doubt means that the star has to look whether the chain is still its own.
 func (a *absorber) advance(t core.Turn, e *core.Env, c *protocol.Chain, hurry, halt bool) (moved, doubt bool) {
+	d := &e.Dials
 	if a.batch == 0 {
-		n := min(len(a.backlog), e.Dials.SettleBatch)
-		if halt || !a.begins(e, n, hurry) {
+		n := a.nextBatch(e, hurry)
+		if halt || n == 0 {
 			return false, false
 		}
 		a.batch, a.due = n, false
+		if d.AbsorbRate > 0 && (a.paidAt < t.Now || a.paidAt > t.Now+d.AbsorbAtMost) {
+			a.paidAt = t.Now
+		}
 	}
-	v := a.absorb.Step(t, e, &protocol.Batch{Chain: c, Slots: a.backlog[:a.batch]})
+	b := protocol.Batch{Chain: c, Slots: a.backlog[:a.batch], Halt: halt && a.long}
+	if a.long && !hurry && !a.fills(e, 3) {
+		b.Pause = core.Ms(1000 * d.StreamsPerTxn / d.AbsorbRate / pauseShare)
+	}
+	v := a.absorb.Step(t, e, &b)
 	if v == core.Working {
 		return false, false
 	}
 	for len(a.backlog) > 0 && a.backlog[0].Slot < a.absorb.Checkpoint {
-		a.backlog = a.backlog[1:]
+		a.backlog, a.weight = a.backlog[1:], a.weight-plan.SlotWeight(d, a.backlog[0].Footer)
+	}
+	if v == core.Done && d.AbsorbRate > 0 {
+		a.charge(t.Now, e)
 	}
 	a.batch, a.absorb = 0, protocol.Absorb{}
 	if v == core.Again {
@@ -72,6 +115,14 @@ func (a *absorber) advance(t core.Turn, e *core.Env, c *protocol.Chain, hurry, h
 	}
 	a.broken = v == core.Broken
 	return true, v == core.Again
+}
+
+// charge counts the streams of a finished batch, and decides whether the next is a long one.
+func (a *absorber) charge(now core.Ms, e *core.Env) {
+	cost := core.Ms(1000 * a.absorb.Streams / e.Dials.AbsorbRate)
+	a.paidAt = min(a.paidAt+min(cost, e.Dials.AbsorbAtMost), now+e.Dials.AbsorbAtMost)
+	waits := a.exceedsRate(now, e)
+	a.long, a.due = waits || a.long && len(a.backlog) > e.Dials.SettleBatch, a.due && !waits
 }
 
 // idle reports whether no batch is being absorbed.

@@ -25,7 +25,9 @@ type FindEnd struct {
 	chain  protocol.Chain
 	head   format.ChainHead
 	slot   uint64 // the next one to read
-	read   committedSlot
+	window int    // slots from there on that are being read
+	reads  core.Group[committedSlot]
+	found  core.Results[committedSlot]
 	doubt  Reason // why that slot gave no footer, though it may be committed
 	result ChainFooters
 
@@ -131,17 +133,39 @@ func (f *FindEnd) readSlots(t core.Turn, e *core.Env, id uint64, known KnownFoot
 		}
 	}
 	for f.doubt == None && (open || f.slot < f.head.Cut) {
-		if !f.read.Step(t, e, &f.chain, f.slot, !open) {
+		if f.reads.Idle() {
+			f.window = f.nextWindow(e)
+			f.found.Make(f.window)
+		}
+		if !f.reads.Run(t, f.window, f.window, func(i int, read *committedSlot, t core.Turn) bool {
+			done := read.Step(t, e, &f.chain, f.slot+uint64(i), !open)
+			f.found.Set(i, committedSlot{footer: read.footer, doubt: read.doubt})
+			return done
+		}) {
 			return false
 		}
-		footer := f.read.footer
-		if f.doubt, f.read = f.read.doubt, (committedSlot{}); footer == "" {
-			break
+		f.reads = core.Group[committedSlot]{}
+		for _, read := range f.found.All() {
+			if f.doubt = read.doubt; read.footer == "" {
+				return true
+			}
+			f.result.add(read.footer)
+			if f.add(id, read.footer); f.doubt != None {
+				return true
+			}
 		}
-		f.result.add(footer)
-		f.add(id, footer)
 	}
 	return true
+}
+
+// nextWindow is how many slots are read at once. It doubles up to Dials.SlotsAhead, because most
+// chains have few slots that are not absorbed, and a busy one has thousands.
+func (f *FindEnd) nextWindow(e *core.Env) int {
+	n := max(1, min(2*f.window, e.Dials.SlotsAhead))
+	if f.head.State != format.ChainOpen {
+		n = int(min(uint64(n), f.head.Cut-f.slot))
+	}
+	return n
 }
 
 // add takes the chunks of the next slot that continue the stream.

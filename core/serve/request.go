@@ -150,6 +150,10 @@ func (c *AppendChunk) command(first uint64) (sum format.Command) {
 	return sum
 }
 
+// TrimPoint is the watermark that the commands of the chunk set, if its first record has this
+// sequence number; 0: none.
+func (c *AppendChunk) TrimPoint(first uint64) uint64 { return c.command(first).Trim }
+
 // Reason says why a request, or one chunk of it, was refused. The set is closed;
 // the numbers are in answers on the wire and never change.
 type Reason uint8

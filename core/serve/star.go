@@ -221,7 +221,7 @@ func (s *Star) beginEpoch() {
 // progress.
 func (s *Star) run(t core.Turn, e *core.Env) (next starStep, moved bool) {
 	s.pipeline.advance(t, e, &s.chain, &s.right, &s.streams, s.rolling)
-	moved = s.acknowledge(t)
+	moved = s.acknowledge(t, e)
 	moved = s.runOpens(t, e) || moved
 	s.runExpiries(t.Branch(branchExpiries), e)
 	absorbed, doubt := s.absorber.advance(t.Branch(branchAbsorb), e, &s.chain, s.closing, s.rolling)
@@ -243,7 +243,7 @@ func (s *Star) run(t core.Turn, e *core.Env) (next starStep, moved bool) {
 
 // acknowledge answers the appends whose slots are committed, with every slot before them.
 // It reports progress.
-func (s *Star) acknowledge(t core.Turn) (moved bool) {
+func (s *Star) acknowledge(t core.Turn, e *core.Env) (moved bool) {
 	p := &s.pipeline
 	for p.first < p.next {
 		slot := p.at(p.first)
@@ -252,7 +252,7 @@ func (s *Star) acknowledge(t core.Turn) (moved bool) {
 		}
 		moved = true
 		t.Note(core.NoteSlotCommitted, 1)
-		s.absorber.add(slot.footer())
+		s.absorber.add(e, slot.footer())
 		s.answerFirst(t, &s.chain, s.absorber.backlog[0].Slot)
 	}
 	return moved

@@ -5,20 +5,28 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"nova/core"
 	"nova/core/duty"
 	"nova/core/transcript"
 	"nova/prod/daemon/internal/auditlog"
 	"nova/prod/exec"
+	"nova/prod/internal/pressure"
 )
 
 // AuditorConfig says what auditor to run.
 type AuditorConfig struct {
 	ID    string
 	Cache int64 // bytes of the fetch cache; 0 is 256 MiB
+	// StagingBytes bounds a temporary file in StagingDir for the slots that the fetch cache has no room
+	// for; 0 is no file. "" is the system's directory for temporary files.
+	StagingBytes int64
+	StagingDir   string
 	// Bytes a second that transit the process, and requests a second to each
 	// store, at most; 0 is no bound (requests settle near what a store takes).
 	BytesPerSecond, RequestsPerSecond float64
@@ -63,6 +71,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	if a.diary, err = auditlog.New(c.checkedMeta(), &c.Dials, c.now, cfg.ID, log); err != nil {
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
+	staging := newStaging(&cfg, log)
 	a.host, err = c.newHost(cfg.ID, cfg.Tally, log, func(o *exec.Options) {
 		count := o.OnNote
 		o.OnNote = func(n core.Note) { count(n); a.diary.Note(n); c.auditing.note(a.diary.Process, n, a.diary.While) }
@@ -75,6 +84,9 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		// An era that begins looks up thousands of streams. Few at a time leave etcd to the appends.
 		o.Widths.Gets, o.Widths.Scans = 2, max(4, c.Dials.MemberWidth/2)
 		o.Cache = exec.NewCache(cfg.Cache)
+		o.Cache.StageIn(staging)
+		yielding := &pressure.Yielding{Metastore: o.Meta, Gauge: &c.pressure, AtMost: time.Duration(c.Dials.PollEvery) * time.Millisecond / 20}
+		o.Meta, o.Pause = yielding, yielding.Pause
 		o.Requests = make(map[core.Store]*exec.Budget, len(o.Stores))
 		for name := range o.Stores {
 			o.Requests[name] = exec.NewBudget(cfg.RequestsPerSecond, 64)
@@ -86,16 +98,21 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		o.Stores, o.Meta = c.guardedByClock(o.Meta)
 	})
 	if err != nil {
+		staging.Close()
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
 	a.diary.Process = a.host.env.Process
 	a.host.env.Dials.StagedBytes = cfg.Cache / 2
+	if staging != nil { // The rest is for the slots that come while a chain is rewritten.
+		a.host.env.Dials.StagedBytes = max(cfg.Cache/2, cfg.StagingBytes/8*7)
+	}
 	c.auditing.begin(a.host.env.Process)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	a.cancel = cancel
 	c.running.add(ctx, "auditor "+cfg.ID)
 	go func() {
 		defer close(a.done)
+		defer staging.Close()
 		defer c.auditing.end(a.host.env.Process)
 		// Beside it, what makes it prompt; a breach of the machine's contract ends that too.
 		watching, stop := context.WithCancel(ctx)
@@ -111,6 +128,24 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		})
 	}()
 	return a, nil
+}
+
+// newStaging returns nil if the auditor has no staging file. It works without one, at a higher cost.
+func newStaging(cfg *AuditorConfig, log *slog.Logger) *exec.Staging {
+	if cfg.StagingBytes <= 0 {
+		return nil
+	}
+	rarely := rate.Sometimes{Interval: 10 * time.Minute}
+	warn := func(err error) {
+		rarely.Do(func() {
+			log.Warn("slots cannot be staged on disk, so rewrites of small streams send more requests: give --staging-dir a writable directory with room for --staging-mib", "err", err)
+		})
+	}
+	staging, err := exec.NewStaging(cfg.StagingDir, cfg.StagingBytes, warn)
+	if err != nil {
+		warn(err)
+	}
+	return staging
 }
 
 // Done is closed when the auditor has ended; Err then says why.

@@ -10,8 +10,10 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/core/transcript"
+	"nova/prod/daemon/internal/ingest"
 	"nova/prod/daemon/internal/records"
 	"nova/prod/daemon/internal/scan"
+	"nova/prod/s2"
 )
 
 // planChunks is for how many chunks a plan is made, about.
@@ -110,21 +112,34 @@ func (s *Session) ReadRecent(ctx context.Context, star *Star, id, from, end uint
 		if len(chunks) == 0 {
 			return next, nil
 		}
-		for i := range chunks {
-			c := &chunks[i]
-			if c.Bytes == nil {
-				bytes, err := s.fetchExtents(ctx, []serve.Extent{c.Extent}, s.c.now()+s.c.Dials.PlanTTL)
-				if err != nil { // The slot may be gone: then the refs know better.
-					return next, nil
-				}
-				c.Bytes = bytes[0]
+		if chunks[0].Bytes == nil {
+			before := next
+			if next, err = s.readEvicted(ctx, chunks, next, end, f); err != nil || next == before {
+				return next, err
 			}
-			if err := records.ReadChunk(&c.Extent, c.Bytes, &next, end, f); err != nil {
+			continue
+		}
+		for i := range chunks {
+			if err := records.ReadChunk(&chunks[i].Extent, chunks[i].Bytes, &next, end, f); err != nil {
 				return next, err
 			}
 		}
 	}
 	return next, nil
+}
+
+// readEvicted reads recent chunks from their slots. It returns only errors of f: a slot may be gone,
+// and then the refs know better.
+func (s *Session) readEvicted(ctx context.Context, chunks []ingest.RecentChunk, from, end uint64, f func(*Record) error) (next uint64, stopped error) {
+	var extents []serve.Extent
+	for i := 0; i < len(chunks) && chunks[i].Extent.First < end; i++ {
+		extents = append(extents, chunks[i].Extent)
+	}
+	next, _ = s.reader.Follow(ctx, serve.ReadPlan{Extents: extents, Until: s.c.now() + s.c.Dials.PlanTTL}, from, end, s2.MaxBatchSize, func(r *Record) error {
+		stopped = f(r)
+		return stopped
+	})
+	return next, stopped
 }
 
 // Pause is the pause before something that was not answered is tried again.

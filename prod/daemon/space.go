@@ -56,7 +56,7 @@ type knownFooters struct {
 }
 
 // footerBytes bounds knownFooters.
-const footerBytes = 8 << 20
+const footerBytes = 32 << 20
 
 func (k *knownFooters) get() serve.KnownFooters {
 	k.mu.Lock()

@@ -279,6 +279,13 @@ func (s *Star) Await(ctx context.Context, stream, seq uint64) error {
 	return s.recent.Await(ctx, stream, seq)
 }
 
+// Trimmed is where a stream begins by the trim commands that the star has acknowledged last; 0: it
+// knows of none. The stream's watermark has them only once they are absorbed.
+func (s *Star) Trimmed(stream uint64) uint64 { return s.recent.Trimmed(stream) }
+
+// Overloaded reports whether many appends wait, and have waited for long.
+func (s *Star) Overloaded() bool { return s.batch.Overloaded() }
+
 // Done is closed when the star's machine has ended; Err then says why.
 func (s *Star) Done() <-chan struct{} { return s.done }
 

@@ -274,6 +274,7 @@ func (d *Driver) sendBody(ctx context.Context, op *core.Op) core.Reply {
 		if refusal, paid := d.payForWrite(ctx, op, d.options.Bytes, transit); !paid {
 			return refusal
 		}
+		d.stageSources(op.Body)
 	}
 	damaged := bodyDamage{}
 	for {

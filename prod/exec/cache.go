@@ -27,6 +27,7 @@ type Cache struct {
 	tooLarge   map[core.Obj]struct{} // objects that do not fit
 
 	footers footerCache
+	staging *Staging
 }
 
 // cachedObject is an object in the cache. While it is fetched, ready is open and
@@ -53,6 +54,9 @@ func NewCache(max int64) *Cache {
 	return &Cache{maxBytes: max, maxObject: min(max/4, 64<<20), objects: map[core.Obj]*cachedObject{}, recency: list.New(), large: list.New(), tooLarge: map[core.Obj]struct{}{},
 		footers: footerCache{maxBytes: max / 16, footers: map[core.Obj]*list.Element{}, recency: list.New()}}
 }
+
+// StageIn has the cache put the slots that it evicts into a file. It must be called before any use.
+func (c *Cache) StageIn(s *Staging) { c.staging = s }
 
 // lookUp returns the bytes of an object if the cache holds all of them.
 func (c *Cache) lookUp(o core.Obj) ([]byte, bool) {
@@ -157,6 +161,10 @@ func (c *Cache) reserve(o core.Obj, n int64) bool {
 			return false
 		}
 	}
+	// Small slots are read from the file nearly as fast, and the heap stays small.
+	for c.staging != nil && c.usedBytes-c.largeBytes > c.maxBytes/4 && c.recency.Len() > 0 {
+		c.evictSmall()
+	}
 	c.usedBytes += n
 	return true
 }
@@ -169,6 +177,7 @@ func (c *Cache) forget(o core.Obj) {
 	c.footers.forget(o)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.staging.forget(o)
 	if e := c.objects[o]; e != nil && e.element != nil {
 		c.evictObject(e)
 	}

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"slices"
 	"sort"
 	"time"
 
@@ -31,12 +32,23 @@ func (c *Cache) makeRoom() bool {
 	case small == nil && large == nil:
 		return false // all bytes are reserved for objects that are being fetched
 	case large == nil || small != nil && (c.largeBytes <= c.maxBytes/4 || time.Since(small.Value.(*cachedObject).readAt) > staleAfter):
-		c.evictObject(small.Value.(*cachedObject))
+		c.evictSmall()
 		return true
 	}
 	e := large.Value.(*cachedObject)
 	c.evictObject(e)
-	if kept, size := smallChunks(e.bytes); kept != nil {
+	most := int64(len(e.bytes)) / 2
+	if c.staging != nil { // What is left of all slots that the file could hold must fit into memory.
+		most = int64(len(e.bytes)) * (c.maxBytes / 4) / max(c.staging.size, c.maxBytes)
+	}
+	switch kept, size := smallChunks(e.bytes); {
+	case kept == nil:
+	case size > most:
+		c.staging.add(e.key, e.bytes)
+	default:
+		for i := range kept {
+			kept[i].bytes = slices.Clone(kept[i].bytes)
+		}
 		rest := &cachedObject{key: e.key, ready: e.ready, kept: kept, size: size, readAt: e.readAt}
 		rest.element, c.objects[e.key] = c.recency.PushBack(rest), rest
 		c.usedBytes += size
@@ -44,8 +56,16 @@ func (c *Cache) makeRoom() bool {
 	return true
 }
 
-// smallChunks copies the small chunks and the footer out of a slot. It returns none unless they
-// are the smaller part of it.
+// evictSmall moves the small object that was read least recently to the staging file. c.mu is held.
+func (c *Cache) evictSmall() {
+	e := c.recency.Front().Value.(*cachedObject)
+	if c.evictObject(e); e.bytes != nil {
+		c.staging.add(e.key, e.bytes)
+	}
+}
+
+// smallChunks returns the small chunks and the footer of a slot, and the memory that a copy needs. It
+// returns none if the slot has no small chunk.
 func smallChunks(slot []byte) (kept []keptRange, size int64) {
 	n := int64(len(slot))
 	tail, err := format.ParseTail(string(slot[n-format.TrailerSize:]), n)
@@ -62,21 +82,21 @@ func smallChunks(slot []byte) (kept []keptRange, size int64) {
 			kept, size = append(kept, keptRange{c.Off, slot[c.Off : c.Off+c.Len]}), size+c.Len
 		}
 	}
-	if size += 2*w.Len + objectOverhead; kept == nil || size > n/2 { // A keptRange is smaller than its entry in the footer.
+	if kept == nil {
 		return nil, 0
 	}
-	kept = append(kept, keptRange{w.Off, slot[w.Off : w.Off+w.Len]})
-	for i := range kept {
-		kept[i].bytes = append([]byte(nil), kept[i].bytes...)
-	}
-	return kept, size
+	// A keptRange is smaller than its entry in the footer.
+	return append(kept, keptRange{w.Off, slot[w.Off : w.Off+w.Len]}), size + 2*w.Len + objectOverhead
 }
 
-// lookUpRange returns bytes of an object, whole or shrunk, if the cache holds them.
+// lookUpRange returns bytes of an object, whole, shrunk or staged, if the cache holds them.
 func (c *Cache) lookUpRange(o core.Obj, off, n int64) ([]byte, bool) {
+	if c == nil {
+		return nil, false
+	}
 	e := c.touch(o)
 	if e == nil {
-		return nil, false
+		return c.staging.read(o, off, n)
 	}
 	from := keptRange{0, e.bytes}
 	if i := sort.Search(len(e.kept), func(i int) bool { return e.kept[i].off > off }); i > 0 {

@@ -46,6 +46,9 @@ type Options struct {
 	// key of a multi-delete against the writes that it allows.
 	DeletesPerSecond float64
 	Widths           Widths
+	// Pause is how long to wait before a scan, a read of a footer or a fetch into the cache. All background
+	// work begins with one of these, so it slows down, and no write lease ages meanwhile. nil is no wait.
+	Pause func() time.Duration
 	// Tries is how often a read, a Delete or an Abort is sent at most; 0 is 4.
 	Tries int
 	// Backoff is the pause before the second try, doubled each time; 0 is 50 ms.

@@ -105,6 +105,9 @@ func (d *Driver) readWithRetry(ctx context.Context, op *core.Op, g gate, timeout
 		return unknown
 	}
 	defer g.leave()
+	if op.Kind == core.KScan || op.Kind == core.KReadRange {
+		d.pause(ctx)
+	}
 	reply := unknown
 	err := d.tryUntilDone(ctx, b, timeout, func(ctx context.Context) (bool, error) {
 		var err error
@@ -161,6 +164,16 @@ func (d *Driver) tryUntilDone(ctx context.Context, b *Budget, timeout time.Durat
 		if n >= d.options.Tries {
 			return err
 		}
+	}
+}
+
+// pause waits for as long as Options.Pause says. The caller holds a place among the requests in flight.
+func (d *Driver) pause(ctx context.Context) {
+	if d.options.Pause == nil {
+		return
+	}
+	if t := d.options.Pause(); t > 0 {
+		_ = sleepAbout(ctx, t) // The request meets the end of ctx.
 	}
 }
 

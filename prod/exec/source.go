@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/core/plan"
 )
 
 // sourceError says why the bytes of an effect could not be read. The effect is answered
@@ -182,7 +183,7 @@ func (d *Driver) fetchWholeObject(o core.Obj, reserve func(int64) bool) ([]byte,
 		return nil, false
 	}
 	defer store.fetches.leave()
-	if store.requests.Wait(d.ctx, 1) != nil {
+	if d.pause(d.ctx); store.requests.Wait(d.ctx, 1) != nil {
 		return nil, false
 	}
 	// The answer tells the object's length. Until then the time of a small request holds.
@@ -213,10 +214,28 @@ func (d *Driver) stageObject(op *core.Op) {
 	if c == nil || op.Len > c.maxObject || !c.mayFit(o) {
 		return
 	}
-	if _, ok := c.lookUp(o); ok {
+	if _, ok := c.lookUp(o); ok || c.staging.holds(o) {
 		return
 	}
 	d.background.Go(func() { d.wholeObject(d.ctx, o) })
+}
+
+// stageSources begins to read the slots of a body of many small pieces, which no machine has staged:
+// see plan.Output.TrustSpans. The body's reader would fetch one after the other.
+func (d *Driver) stageSources(body []core.Piece) {
+	c, dials := d.options.Cache, &d.options.Dials
+	if c == nil || dials.ManySlots == 0 || len(body) < dials.ManySlots {
+		return
+	}
+	var last core.Obj
+	for i := range body {
+		p := &body[i]
+		if p.Kind == core.Range && p.Len < plan.SmallChunk(dials) && p.From != last && !isSettled(p.From) && c.touch(p.From) == nil {
+			op := core.Stage(p.From, 0)
+			d.stageObject(&op)
+		}
+		last = p.From
+	}
 }
 
 // fetchToSink reads bytes and hands them to a sink when all have come and their checksum is

@@ -19,6 +19,8 @@ func (s *Service) admit(percent int64) error {
 	return nil
 }
 
+var errOverloaded = s2.Errorf(s2.CodeRateLimited, "the star has more appends than it can write, and has appended nothing of this one: retry later, send larger batches, or add stars")
+
 // admitBatch lets a trim use the reserve, since it makes room.
 func (s *Service) admitBatch(in *s2.AppendInput) error {
 	for i := range in.Records {

@@ -115,7 +115,7 @@ func (s *stream) Read(ctx context.Context, from uint64, take func(s2.SequencedRe
 	}
 	next, session, deadline := from, s.service.Session, time.Now().Add(readWithin)
 	if !s.caughtUp {
-		next = max(next, min(s.known.first, tail.SeqNum))
+		next = max(next, min(s.first(), tail.SeqNum))
 	}
 	for next < tail.SeqNum {
 		before := next
@@ -142,6 +142,14 @@ func (s *stream) Read(ctx context.Context, from uint64, take func(s2.SequencedRe
 	}
 	s.caughtUp = true
 	return next, &tail, nil
+}
+
+// first is the first record that is not trimmed, as far as this process knows.
+func (s *stream) first() uint64 {
+	if s.star == nil {
+		return s.known.first
+	}
+	return max(s.known.first, s.star.Trimmed(s.known.id))
 }
 
 // Await returns once there is a record with this sequence number or a higher one.
@@ -191,6 +199,10 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 		return nil, err
 	}
 	a.turn <- struct{}{}
+	if a.given == 0 && a.star.Overloaded() { // A session that has begun is slowed down instead.
+		<-a.turn
+		return nil, errOverloaded
+	}
 	to := a.to
 	a.given++
 	var only *daemon.Batch // Of later batches nothing is kept: they may be many.

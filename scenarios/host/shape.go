@@ -39,6 +39,7 @@ type shape struct {
 	// Bytes of Memory.Recent, ReadCache, Reads, Answers and Requests; 0 is the default.
 	recent, readCache, reads, answers, requests int64
 	scanPage, spansPerRow, deleteBatch          int // dials; 0 is the default
+	absorbRate, manySlots                       int
 }
 
 // drawShape draws a configuration in which any size limit may be small.
@@ -61,6 +62,7 @@ func drawShape(seed uint64) shape {
 		reads: pick[int64](rng, 0, 0, 1, 600<<10), answers: pick[int64](rng, 0, 0, 40<<10),
 		requests: pick[int64](rng, 0, 0, 0, 1<<20),
 		scanPage: pick(rng, 0, 0, 8), spansPerRow: pick(rng, 0, 2), deleteBatch: pick(rng, 0, 2),
+		absorbRate: pick(rng, 0, 2, 8), manySlots: pick(rng, 0, 2),
 	}
 }
 
@@ -75,6 +77,10 @@ func (s *shape) adjust(d *core.Dials) {
 	shrink(&d.ScanPage, s.scanPage)
 	shrink(&d.SpansPerRow, s.spansPerRow)
 	shrink(&d.DeleteBatch, s.deleteBatch)
+	shrink(&d.ManySlots, s.manySlots)
+	if s.absorbRate > 0 {
+		d.AbsorbRate, d.AbsorbAtMost, d.SettleBatch, d.BacklogSlots = s.absorbRate, 1000, 4, 64
+	}
 }
 
 func shrink[T int | int64](limit *T, to T) {

@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -36,11 +35,11 @@ func TestIdleServers(t *testing.T) {
 
 	pids, began, before := map[string]int{"dev": dev.PID(), "serve": s.server.PID()}, time.Now(), map[string]time.Duration{}
 	for name, pid := range pids {
-		before[name] = s.processorTime(pid)
+		before[name] = s.ProcessorTime(pid)
 	}
 	time.Sleep(time.Minute)
 	for name, pid := range pids {
-		percent := 100 * (s.processorTime(pid) - before[name]).Seconds() / time.Since(began).Seconds()
+		percent := 100 * (s.ProcessorTime(pid) - before[name]).Seconds() / time.Since(began).Seconds()
 		if t.Logf("an idle nova %s takes %.2f%% of a core", name, percent); percent >= 2 {
 			t.Error("that is 2% or more")
 		}
@@ -79,16 +78,6 @@ func (s *served) startDev(dir string) (*child.Process, *client.Client) {
 }
 
 // processorTime is the user and system time of a process so far.
-func (s *served) processorTime(pid int) time.Duration {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	s.must(err)
-	const utime, tick = 13, 10 * time.Millisecond // stime follows utime. The program's name has no space.
-	var user, system time.Duration
-	_, err = fmt.Sscan(strings.Join(strings.Fields(string(stat))[utime:], " "), &user, &system)
-	s.must(err)
-	return (user + system) * tick
-}
-
 // hasSettledObjects looks into the standard bucket of a nova dev.
 func hasSettledObjects(dir string) (found bool) {
 	_ = fs.WalkDir(os.DirFS(filepath.Join(dir, "s3", "nova-standard")), ".", func(path string, entry fs.DirEntry, err error) error {

@@ -3,6 +3,7 @@ package soak
 import (
 	"flag"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -19,7 +20,18 @@ var (
 	duration = flag.Duration("for", 20*time.Minute, "length of the load; without an auditor, the timeout of each phase")
 	quotaMiB = flag.Int64("quota-mib", 64, "quota of etcd")
 	period   = flag.Duration("progress", 30*time.Second, "time between progress lines")
+	profiles = flag.String("profiles", "", "directory for a CPU profile of each process under load, in each period")
 )
+
+// flagOr returns the value of a flag if it was given, and otherwise a test's own.
+func flagOr[T int | int64 | time.Duration](name string, value, own T) T {
+	flag.Visit(func(f *flag.Flag) {
+		if f.Name == name {
+			own = value
+		}
+	})
+	return own
+}
 
 // needsSoak skips a test that make test has no time for.
 func needsSoak(t *testing.T, why string) {
@@ -32,6 +44,7 @@ func needsSoak(t *testing.T, why string) {
 // loadRun is one star under steady load.
 type loadRun struct {
 	*fleet.Fleet
+	loadShape
 	t         *testing.T
 	nova      novabin.Binary
 	load      *fleet.Load
@@ -41,15 +54,25 @@ type loadRun struct {
 	etcdUsed  []int64     // one sample a second
 }
 
+type loadShape struct {
+	streams      int
+	quotaMiB     int64
+	compactEvery time.Duration
+}
+
 func startLoadRun(t *testing.T) *loadRun {
+	return startLoadRunOf(t, loadShape{*streams, *quotaMiB, 10 * time.Second})
+}
+
+func startLoadRunOf(t *testing.T, shape loadShape) *loadRun {
 	needsSoak(t, "runs a fleet under load for minutes")
-	r := &loadRun{t: t, nova: novabin.Current(t)}
-	r.Fleet = fleet.Start(t, r.nova, fleet.Config{QuotaBytes: *quotaMiB << 20, CompactEvery: 10 * time.Second})
+	r := &loadRun{t: t, loadShape: shape, nova: novabin.Current(t)}
+	r.Fleet = fleet.Start(t, r.nova, fleet.Config{QuotaBytes: r.quotaMiB << 20, CompactEvery: r.compactEvery})
 	star := r.Star(r.nova, "star")
 	r.processes = []*fleet.Process{star}
-	r.load = r.NewLoad(r.Client(fleet.NoRetries, star), *streams)
+	r.load = r.NewLoad(r.Client(fleet.NoRetries, star), r.streams)
 	r.began = time.Now()
-	t.Logf("%d streams, %d appends a second, quota %d MiB; etcd at %s, log in %s", *streams, *rate, *quotaMiB, r.Etcd.Endpoints()[0], star.LogFile())
+	t.Logf("%d streams, quota %d MiB; etcd at %s, log in %s", r.streams, r.quotaMiB, r.Etcd.Endpoints()[0], star.LogFile())
 	return r
 }
 
@@ -61,14 +84,20 @@ func (r *loadRun) startAuditor() *fleet.Process {
 
 // watch reports period after period, until one satisfies done (true) or the time is up (false).
 func (r *loadRun) watch(done func(fleet.Stats) bool) bool {
-	for end := time.Now().Add(*duration); time.Now().Before(end); {
-		for next := time.Now().Add(min(*period, time.Until(end))); time.Now().Before(next); time.Sleep(time.Second) {
+	return r.watchPeriods(*duration, *period, done)
+}
+
+func (r *loadRun) watchPeriods(length, each time.Duration, done func(fleet.Stats) bool) bool {
+	for end := time.Now().Add(length); time.Until(end) > time.Second; {
+		etcdBefore, began := r.EtcdProcessorTime(), time.Now()
+		r.profile(each - 2*time.Second)
+		for next := time.Now().Add(min(each, time.Until(end))); time.Now().Before(next); time.Sleep(time.Second) {
 			r.etcdUsed = append(r.etcdUsed, r.EtcdUse().UsedBytes)
 		}
 		r.last = r.load.StatsSince(r.last)
 		use := r.EtcdUse() // Refs are not counted: etcd holds up all requests while it walks them.
-		line := fmt.Sprintf("%4.0fs etcd %.1f MiB (file %.1f) %v, %d markers | %v", time.Since(r.began).Seconds(),
-			mib(use.UsedBytes), mib(use.FileBytes), use.Alarms, r.Rows("due/"), r.last)
+		line := fmt.Sprintf("%4.0fs etcd %.1f MiB (file %.1f) %v, %.2f of a core, %d markers | %v", time.Since(r.began).Seconds(),
+			mib(use.UsedBytes), mib(use.FileBytes), use.Alarms, (r.EtcdProcessorTime()-etcdBefore).Seconds()/time.Since(began).Seconds(), r.Rows("due/"), r.last)
 		for _, p := range r.processes {
 			line += fmt.Sprintf(" | %s peak %d MiB: %v", p.Name, p.PeakMiB(), p.Requests())
 		}
@@ -77,6 +106,22 @@ func (r *loadRun) watch(done func(fleet.Stats) bool) bool {
 		}
 	}
 	return false
+}
+
+// profile begins a profile of each process, if profiles are wanted. One that fails leaves no file.
+func (r *loadRun) profile(length time.Duration) {
+	for _, p := range r.processes {
+		if path := filepath.Join(*profiles, fmt.Sprintf("%s-%.0f", p.Name, time.Since(r.began).Seconds())); *profiles != "" {
+			go func() { _ = p.Profile(path, length) }()
+		}
+	}
+}
+
+// expectLevel compares the peaks of the two halves of some samples of etcd's use, which rises and falls
+// with the rewrites.
+func (r *loadRun) expectLevel(used []int64) {
+	first, second := slices.Max(used[:len(used)/2+1]), slices.Max(used[len(used)/2:])
+	r.expect(second <= first+first/10, "etcd's use is level within 10%%: peaks of %.1f and %.1f MiB", mib(first), mib(second))
 }
 
 // expect reports a figure, and marks the test as failed if the figure misses its bound.
@@ -92,9 +137,9 @@ func (r *loadRun) expect(met bool, format string, args ...any) {
 // expectIntact checks what holds at the end of every run.
 func (r *loadRun) expectIntact() {
 	use := r.EtcdUse() // An alarm stays until it is disarmed, and the file never shrinks.
-	r.expect(len(use.Alarms) == 0 && use.FileBytes < *quotaMiB<<20, "etcd was never full: file %.1f MiB, alarms %v", mib(use.FileBytes), use.Alarms)
+	r.expect(len(use.Alarms) == 0 && use.FileBytes < r.quotaMiB<<20, "etcd was never full: file %.1f MiB, alarms %v", mib(use.FileBytes), use.Alarms)
 	began := time.Now()
-	err := r.load.ReadBack(*streams)
+	err := r.load.ReadBack(r.streams)
 	r.expect(err == nil, "every record is read back, in %.0f s: error %v", time.Since(began).Seconds(), err)
 	for _, p := range r.processes {
 		r.expect(p.PeakMiB() < 512, "%s stays under 512 MiB: %d", p.Name, p.PeakMiB())
@@ -118,10 +163,7 @@ func TestManySmallStreams(t *testing.T) {
 	r.expect(len(all.Failed) == 0, "no append is refused: %v", all)
 	r.expect(all.P99 < 250*time.Millisecond, "p99 is under 250 ms: %v", all.P99)
 
-	// Use rises and falls with the rewrites, so peaks are compared. Steady growth gives a third more.
-	n := len(r.etcdUsed)
-	third, fourth := slices.Max(r.etcdUsed[n/2:n*3/4+1]), slices.Max(r.etcdUsed[n*3/4:])
-	r.expect(fourth <= third+third/10, "etcd's use is level within 10%%: peaks of %.1f and %.1f MiB in the last two quarters", mib(third), mib(fourth))
+	r.expectLevel(r.etcdUsed[len(r.etcdUsed)/2:]) // Steady growth gives a third more.
 
 	requests := auditor.Requests()
 	gets, outputs, slots := requests.Sum("GET"), requests["PUT settled"], r.processes[0].Requests()["PUT slot"]

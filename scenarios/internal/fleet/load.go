@@ -49,21 +49,23 @@ type Load struct {
 	acked     []map[int]uint64 // by stream: the sequence number that each append got
 	undecided map[int]bool     // appends that may be in their stream
 	results   []result         // in the order of the answers
+	failures  []string         // the kinds so far, as Stats.Failed names them
 }
 
+// result has no pointer, so that the garbage collector passes over the millions of a long run.
 type result struct {
-	latency time.Duration
-	failure string // "": acknowledged
+	micros  uint32
+	failure uint32 // 1 + its index in Load.failures; 0: acknowledged
 }
 
 // NewLoad creates streams, and has a star open each.
 func (f *Fleet) NewLoad(c *client.Client, streams int) *Load {
 	f.tb.Helper()
 	l := &Load{fleet: f, undecided: map[int]bool{}}
-	for i := range streams {
-		l.streams = append(l.streams, c.Stream(client.DefaultBasin, fmt.Sprint("load/", i)))
+	for range streams {
 		l.acked = append(l.acked, map[int]uint64{})
 	}
+	l.ReadFrom(c)
 	must(f.tb, l.eachStream(streams, func(ctx context.Context, i int) error {
 		if err := l.streams[i].Create(ctx, s2.StreamConfig{}); err != nil {
 			return err
@@ -74,9 +76,17 @@ func (f *Fleet) NewLoad(c *client.Client, streams int) *Load {
 	return l
 }
 
+// ReadFrom replaces the load's client, while no load is offered.
+func (l *Load) ReadFrom(c *client.Client) {
+	l.streams = nil
+	for i := range l.acked {
+		l.streams = append(l.streams, c.Stream(client.DefaultBasin, fmt.Sprint("load/", i)))
+	}
+}
+
 func (l *Load) eachStream(n int, do func(ctx context.Context, i int) error) error {
 	group, ctx := errgroup.WithContext(l.fleet.tb.Context())
-	group.SetLimit(16)
+	group.SetLimit(64)
 	for i := range min(n, len(l.streams)) {
 		group.Go(func() error {
 			if err := do(ctx, i); err != nil {
@@ -91,6 +101,15 @@ func (l *Load) eachStream(n int, do func(ctx context.Context, i int) error) erro
 // Offer appends at a fixed rate in the background. Latency counts from when an append was due, so
 // a stalled server cannot hide the queue before it. stop waits for the appends in flight.
 func (l *Load) Offer(perSecond int) (stop func()) {
+	return l.offer(perSecond, loadRequests, func(n int) (uint64, error) {
+		record := client.Bytes(fmt.Appendf(nil, "%0*d", recordBytes, n))
+		ack, err := l.streams[n%len(l.streams)].Append(l.fleet.tb.Context(), client.Batch{Records: []client.Record{record}})
+		return ack.Start.SeqNum, err
+	})
+}
+
+// offer has some senders send the appends. send returns the sequence number that append n has got.
+func (l *Load) offer(perSecond, senders int, send func(n int) (uint64, error)) (stop func()) {
 	ctx, cancel := context.WithCancel(l.fleet.tb.Context())
 	began, first := time.Now(), l.offered
 	due := func(n int) time.Time {
@@ -105,10 +124,11 @@ func (l *Load) Offer(perSecond int) (stop func()) {
 			appends <- l.offered
 		}
 	})
-	for range loadRequests {
+	for range senders {
 		running.Go(func() {
 			for n := range appends {
-				l.append(n, due(n))
+				seq, err := send(n)
+				l.note(n, time.Since(due(n)), seq, err)
 			}
 		})
 	}
@@ -117,23 +137,23 @@ func (l *Load) Offer(perSecond int) (stop func()) {
 	return stop
 }
 
-func (l *Load) append(n int, due time.Time) {
-	i := n % len(l.streams)
-	record := client.Bytes(fmt.Appendf(nil, "%0*d", recordBytes, n))
-	ack, err := l.streams[i].Append(l.fleet.tb.Context(), client.Batch{Records: []client.Record{record}})
-	r := result{latency: time.Since(due)}
+func (l *Load) note(n int, latency time.Duration, seq uint64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var refusal *s2.Error
+	failure := ""
 	switch {
 	case err == nil:
-		l.acked[i][n] = ack.Start.SeqNum
+		l.acked[n%len(l.streams)][n] = seq
 	case errors.Is(err, client.ErrUndecided) || !errors.As(err, &refusal):
-		l.undecided[n], r.failure = true, "undecided"
+		l.undecided[n], failure = true, "undecided"
 	default:
-		r.failure = string(refusal.Code)
+		failure = string(refusal.Code)
 	}
-	l.results = append(l.results, r)
+	if err != nil && !slices.Contains(l.failures, failure) {
+		l.failures = append(l.failures, failure)
+	}
+	l.results = append(l.results, result{uint32(latency.Microseconds()), uint32(1 + slices.Index(l.failures, failure))})
 }
 
 // Stats summarises answers to appends.
@@ -154,15 +174,15 @@ func (l *Load) Stats() Stats { return l.StatsSince(Stats{}) }
 // StatsSince summarises the answers that came after an earlier summary.
 func (l *Load) StatsSince(earlier Stats) Stats {
 	l.mu.Lock()
-	results := l.results
+	results, failures := l.results, l.failures
 	l.mu.Unlock()
 	s := Stats{Failed: map[string]int{}, end: len(results)}
 	var latencies []time.Duration
 	for _, r := range results[earlier.end:] {
-		if latencies = append(latencies, r.latency); r.failure == "" {
+		if latencies = append(latencies, time.Duration(r.micros)*time.Microsecond); r.failure == 0 {
 			s.Acked++
 		} else {
-			s.Failed[r.failure]++
+			s.Failed[failures[r.failure-1]]++
 		}
 	}
 	if n := len(latencies); n > 0 {

@@ -160,6 +160,21 @@ func (p *Process) PeakMiB() int64 {
 	return kib >> 10
 }
 
+// ProcessorTime is what a process has used so far. It needs Linux.
+func (f *Fleet) ProcessorTime(pid int) time.Duration {
+	f.tb.Helper()
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	must(f.tb, err)
+	const utime, tick = 13, 10 * time.Millisecond // stime follows utime. The program's name has no space.
+	var user, system time.Duration
+	_, err = fmt.Sscan(strings.Join(strings.Fields(string(stat))[utime:], " "), &user, &system)
+	must(f.tb, err)
+	return (user + system) * tick
+}
+
+// EtcdProcessorTime is the ProcessorTime of etcd.
+func (f *Fleet) EtcdProcessorTime() time.Duration { return f.ProcessorTime(f.etcd.PID()) }
+
 // Metric adds up the series of a metric that have all the given labels, such as `duty="reap"`.
 func (p *Process) Metric(name string, labels ...string) (sum float64) {
 	p.fleet.tb.Helper()

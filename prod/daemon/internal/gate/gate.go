@@ -200,8 +200,14 @@ func (g *Gate) judge(op *core.Op, reply *core.Reply) (unlogged int64, trusted bo
 	return g.rules.Holds(op, reply), g.rules.Trusts(&g.Env.Dials, g.Now(), op)
 }
 
+// announcesPerPoll divides Dials.PollEvery: so long an announce waits for others, 40 ms by default.
+const announcesPerPoll = 125
+
 // Hold returns a reply once a machine may see it, or Unknown.
 func (g *Gate) Hold(ctx context.Context, op *core.Op, reply core.Reply) core.Reply {
+	if backup.Announces(op) && reply.Outcome == core.OK { // No client waits, so the announces of a moment share a PUT.
+		sleep(ctx, duration(g.Env.Dials.PollEvery)/announcesPerPoll)
+	}
 	unlogged, trusted := g.judge(op, &reply)
 	if !trusted { // A later confirmation also covers the time of the reply.
 		g.awaitConfirmation(ctx, false)

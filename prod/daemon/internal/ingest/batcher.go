@@ -58,10 +58,10 @@ type Batcher struct {
 
 	mu      sync.Mutex
 	lines   map[uint64]*line
-	ready   []*line // whose first batch may go, oldest first
-	waiting int64   // bytes of the ready lines' batches
-	batches int     // of the ready lines
-	flying  int
+	ready   []*line   // whose first batch may go, oldest first
+	waiting int64     // bytes of the ready lines' batches
+	batches int       // of the ready lines
+	flights []*flight // on their way, oldest first
 	pace    pace
 	last    *flight       // the slot that was launched last
 	room    chan struct{} // closed and replaced when a slot has come back
@@ -76,6 +76,9 @@ type Sender func(ctx context.Context, r serve.Request) (answer func() (serve.Ans
 type flight struct {
 	given  chan struct{} // closed when the star has the request
 	landed chan struct{} // closed when the answer was heeded
+
+	batches int       // that the slot has
+	since   time.Time // when the first of them came
 }
 
 // NewBatcher makes a batcher whose slots go out by send, until ctx ends. What is acknowledged
@@ -86,6 +89,28 @@ func NewBatcher(ctx context.Context, l BatchLimits, now func() core.Ms, recent *
 	b.timer = time.AfterFunc(time.Hour, b.flush)
 	b.timer.Stop()
 	return b
+}
+
+// A batcher is overloaded if at least overloadBatches are not answered, the oldest since overloadAfter.
+// Either alone is no overload: a store that stalls delays few, and a fast star has many on their way.
+const (
+	overloadBatches = 1024
+	overloadAfter   = 500 * time.Millisecond
+)
+
+// Overloaded reports whether a new batch would wait for long, and make others wait longer.
+func (b *Batcher) Overloaded() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	waiting := b.batches
+	for _, f := range b.flights {
+		waiting += f.batches
+	}
+	if waiting < overloadBatches {
+		return false
+	}
+	late := func(since time.Time) bool { return time.Since(since) > overloadAfter }
+	return len(b.flights) > 0 && late(b.flights[0].since) || len(b.ready) > 0 && late(b.ready[0].batches[0].since)
 }
 
 // Blobs holds the bytes of the chunks that are on their way.
@@ -197,9 +222,9 @@ func (b *Batcher) flush() {
 
 // launch sends slots as long as one is full or due. b.mu is held.
 func (b *Batcher) launch() {
-	for len(b.ready) > 0 && b.flying < b.limits.Flying && b.ctx.Err() == nil {
+	for len(b.ready) > 0 && len(b.flights) < b.limits.Flying && b.ctx.Err() == nil {
 		full := b.waiting >= b.limits.Slot || b.batches >= serve.MaxChunks
-		if wait := time.Until(b.pace.due(&b.limits, b.flying, b.waiting, b.ready[0].batches[0].since)); !full && wait > 0 {
+		if wait := time.Until(b.pace.due(&b.limits, len(b.flights), b.waiting, b.ready[0].batches[0].since)); !full && wait > 0 {
 			b.timer.Reset(wait)
 			return
 		}
@@ -232,10 +257,12 @@ func (b *Batcher) launchOne() {
 			b.makeReady(l)
 		}
 	}
-	b.flying++
 	b.pace.launched = time.Now()
-	before, f := b.last, &flight{make(chan struct{}), make(chan struct{})}
-	b.last = f
+	before, f := b.last, &flight{given: make(chan struct{}), landed: make(chan struct{}), since: chunks[0].batches[0].since}
+	for _, c := range chunks {
+		f.batches += len(c.batches)
+	}
+	b.last, b.flights = f, append(b.flights, f)
 	b.wg.Go(func() { b.fly(chunks, before, f) })
 }
 
@@ -276,7 +303,7 @@ func (b *Batcher) finish(chunks []*chunk, a *serve.Answer, err error, took time.
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.flying--
+	b.flights = b.flights[1:]
 	if err == nil && len(a.Place.Stores) > 0 { // Otherwise nothing was written.
 		b.pace.latencies.Add(took)
 	}

@@ -33,8 +33,9 @@ type Recent struct {
 type recentStream struct {
 	chunks  []*RecentChunk
 	next    uint64        // the sequence number after the last acknowledged record; 0: none yet
+	trimmed uint64        // the highest watermark that an acknowledged command sets
 	waiters int           // who wait for a record
-	changed chan struct{} // closed and replaced when there is one
+	changed chan struct{} // closed when there is one; nil: nobody has waited since the last
 }
 
 // RecentChunk is one acknowledged chunk.
@@ -68,7 +69,7 @@ func (r *Recent) absorbed(c *RecentChunk) bool { return c.epoch != r.epoch || c.
 func (r *Recent) stream(id uint64) *recentStream {
 	s := r.streams[id]
 	if s == nil {
-		s = &recentStream{changed: make(chan struct{})}
+		s = &recentStream{}
 		r.streams[id] = s
 	}
 	return s
@@ -92,7 +93,7 @@ func (r *Recent) add(chunks []*chunk, a *serve.Answer) {
 			r.enter(&RecentChunk{
 				stream: c.request.Stream, epoch: a.Place.Epoch, slot: a.Place.Slot, Bytes: c.bytes,
 				Extent: serve.Extent{First: ack.First, Count: uint64(c.request.Count), At: at, Off: off, Len: c.request.Len, CRC: c.request.CRC, Timestamp: max(ack.Timestamp, c.request.FirstTimestamp)},
-			})
+			}, c.request.TrimPoint(ack.First))
 		}
 		if ack.Reason == serve.None || ack.Reason == serve.Deleted { // Chunks of a deleted stream are in the slot, too.
 			off += c.request.Len
@@ -102,7 +103,7 @@ func (r *Recent) add(chunks []*chunk, a *serve.Answer) {
 }
 
 // enter puts a chunk at the end of its stream. r.mu is held.
-func (r *Recent) enter(c *RecentChunk) {
+func (r *Recent) enter(c *RecentChunk, trim uint64) {
 	s := r.stream(c.stream)
 	if c.Extent.First != s.next { // Others have led the stream meanwhile: what was before is absorbed.
 		for _, old := range s.chunks {
@@ -111,10 +112,26 @@ func (r *Recent) enter(c *RecentChunk) {
 		}
 		s.chunks = nil
 	}
-	s.chunks, s.next = append(s.chunks, c), c.Extent.End()
+	s.chunks, s.next, s.trimmed = append(s.chunks, c), c.Extent.End(), max(s.trimmed, trim)
 	r.kept, r.used = append(r.kept, c), r.used+c.cost()
-	close(s.changed)
-	s.changed = make(chan struct{})
+	s.wake()
+}
+
+func (s *recentStream) wake() {
+	if s.changed != nil {
+		close(s.changed)
+		s.changed = nil
+	}
+}
+
+// Trimmed is the watermark of a stream by the commands that may not be absorbed yet; 0: none.
+func (r *Recent) Trimmed(stream uint64) uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s := r.streams[stream]; s != nil {
+		return s.trimmed
+	}
+	return 0
 }
 
 // makeRoom lets the oldest bytes go, and forgets where chunks stand that are absorbed. r.mu is
@@ -143,8 +160,8 @@ func (r *Recent) drop(id uint64, s *recentStream) {
 	}
 }
 
-// Find returns the chunks of a stream from the one on that holds a record, as far as they have
-// their bytes; if the first has not, it alone. It returns none if the refs name the record.
+// Find returns the chunks of a stream from the one on that holds a record, all with their bytes
+// or all without. It returns none if the refs name the record.
 func (r *Recent) Find(stream, seq uint64) (chunks []RecentChunk) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -154,7 +171,7 @@ func (r *Recent) Find(stream, seq uint64) (chunks []RecentChunk) {
 	}
 	first := sort.Search(len(s.chunks), func(i int) bool { return s.chunks[i].Extent.End() > seq })
 	for _, c := range s.chunks[first:] {
-		if c.Extent.First > seq && len(chunks) == 0 || c.Bytes == nil && len(chunks) > 0 || len(chunks) == findAtMost {
+		if c.Extent.First > seq && len(chunks) == 0 || len(chunks) > 0 && (c.Bytes == nil) != (chunks[0].Bytes == nil) || len(chunks) == findAtMost {
 			break
 		}
 		chunks = append(chunks, *c)
@@ -180,6 +197,9 @@ func (r *Recent) Await(ctx context.Context, stream, seq uint64) error {
 		r.mu.Unlock()
 	}()
 	for s.next <= seq {
+		if s.changed == nil {
+			s.changed = make(chan struct{})
+		}
 		changed := s.changed
 		r.mu.Unlock()
 		select {
@@ -211,6 +231,5 @@ func (r *Recent) Forget(stream uint64) {
 	r.bare = slices.DeleteFunc(r.bare, func(c *RecentChunk) bool { return c.stream == stream })
 	delete(r.streams, stream)
 	s.next = 1<<64 - 1
-	close(s.changed)
-	s.changed = make(chan struct{})
+	s.wake()
 }

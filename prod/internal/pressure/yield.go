@@ -1,0 +1,64 @@
+package pressure
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"nova/core"
+	"nova/prod/exec"
+	"nova/prod/internal/latency"
+)
+
+const (
+	// yieldFactor is an auditor's pause before a read, in multiples of what etcd's latency has risen by.
+	yieldFactor = 8
+	// yieldAbove is a rise that is only noise.
+	yieldAbove = time.Millisecond
+	// usualFor is how long etcd's lowest latency counts as the usual one.
+	usualFor = 15 * time.Minute
+	// smallRead is the most keys of a read whose latency is measured.
+	smallRead = 16
+	// needsAuditors is the percentage of etcd's quota from which auditors do not yield: appends would
+	// soon be refused for what they leave undone.
+	needsAuditors = core.RefuseAppends - 15
+)
+
+// Yielding is an auditor's metastore. It measures how long point reads take, which every
+// acknowledgement of an append waits for too, and has the auditor pause while that is longer than usual.
+type Yielding struct {
+	exec.Metastore
+	Gauge  *Gauge
+	AtMost time.Duration // of one pause
+
+	mu      sync.Mutex
+	recent  latency.Window
+	usual   time.Duration // the lowest median
+	usualAt time.Time
+}
+
+// Get implements exec.Metastore.
+func (y *Yielding) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
+	began := time.Now()
+	replies, err := y.Metastore.Get(ctx, keys)
+	if err == nil && len(keys) <= smallRead {
+		y.mu.Lock()
+		defer y.mu.Unlock()
+		y.recent.Add(time.Since(began))
+		if median := y.recent.Percentile(50); median <= y.usual || time.Since(y.usualAt) > usualFor {
+			y.usual, y.usualAt = median, time.Now()
+		}
+	}
+	return replies, err
+}
+
+// Pause is how long the auditor waits before its next read. See exec.Options.Pause.
+func (y *Yielding) Pause() time.Duration {
+	y.mu.Lock()
+	rise := y.recent.Percentile(50) - y.usual - yieldAbove
+	y.mu.Unlock()
+	if rise <= 0 || y.Gauge.Space().Reaches(needsAuditors) {
+		return 0
+	}
+	return min(yieldFactor*rise, y.AtMost)
+}
