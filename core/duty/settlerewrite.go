@@ -102,7 +102,9 @@ func (d *SettleRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			d.step = d.stepAfter(v, next)
 			// Later batches may have gaps, and only the marker tells their settler that these are accepted.
 			needed := head.Val.Checkpoint < head.Val.Cut && protocol.HasAccepted(&d.batch.marker)
-			if v == core.Done && (d.batch.marker.End() > head.Val.Checkpoint || needed) {
+			// If a chain has lost its last slots during an absorb, the marker ends above the cut.
+			ended := e.Dials.AbsorbRate > 0 && head.Val.State >= format.ChainSwept
+			if v == core.Done && (d.batch.marker.End() > head.Val.Checkpoint && !ended || needed) {
 				t.Note(core.NoteEraNotBelow, 1)
 				d.step = rewriteReleaseLease
 			}
@@ -135,10 +137,6 @@ func (d *SettleRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				// the others. So the others are planned now.
 				d.progress = d.batch.addProgress(d.progress)
 				d.batch, d.step = rewriteBatch{marker: d.batch.updatedMarker(t.Now), waitsForSlot: true}, rewriteMoveBatch
-			case len(d.batch.accepted) == 0 && d.batch.isLong(e) && t.Now-d.beganAt < e.Dials.JobDeadline/2:
-				// A long batch has many plans of streams. A later job would look all of them up again.
-				d.progress = d.batch.addProgress(d.progress)
-				d.batch, d.step = rewriteBatch{marker: d.batch.marker}, rewriteMoveBatch
 			case len(d.batch.accepted) == 0:
 				// The marker stays as it is, for a later job. The era goes on with the next.
 				d.nextMarker()

@@ -175,7 +175,10 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 			}
 			v := b.membersVerdict(era)
 			b.holdsDamage = b.waitsForSlot && e.Dials.ChecksDamage()
-			return v
+			if v != core.Done || !b.planFull || !b.isLong(e) || t.Now-era.beganAt >= e.Dials.JobDeadline/2 {
+				return v
+			}
+			b.nextPlan(era)
 		}
 	}
 }
@@ -288,7 +291,17 @@ func (b *rewriteBatch) membersVerdict(era *SettleRewrite) core.Verdict {
 }
 
 // isLong reports whether the batch is one of a star that absorbs less often: see Dials.AbsorbRate.
-func (b *rewriteBatch) isLong(e *core.Env) bool { return len(b.marker.Slots) > e.Dials.SettleBatch }
+func (b *rewriteBatch) isLong(e *core.Env) bool {
+	return e.Dials.AbsorbRate > 0 && len(b.marker.Slots) > e.Dials.SettleBatch
+}
+
+// nextPlan goes on with the streams behind a full plan. A long batch has many plans of streams, and a
+// later job would look all of them up again.
+func (b *rewriteBatch) nextPlan(era *SettleRewrite) {
+	era.progress = b.addProgress(era.progress)
+	b.judged = 1 + slices.Index(b.streams, b.members[len(b.members)-1])
+	b.members, b.planFull, b.rewrites, b.warm, b.step = nil, false, core.Group[rewriteStream]{}, warmSet{}, batchJudgeStreams
+}
 
 // staysRipe reports whether the marker stays ripe because the plan was full: the next plan goes on
 // with the other streams. A marker that is ripe by its linger waits for its age cap instead.

@@ -3,6 +3,7 @@ package protocol
 import (
 	"cmp"
 	"slices"
+	"sort"
 
 	"nova/core"
 	"nova/core/format"
@@ -39,6 +40,8 @@ type Batch struct {
 func (b *Batch) first() uint64 { return b.Slots[0].Slot }
 func (b *Batch) end() uint64   { return b.Slots[len(b.Slots)-1].Slot + 1 }
 
+func (b *Batch) isLong(e *core.Env) bool { return len(b.Slots) > e.Dials.SettleBatch }
+
 // absorbTries bounds how often a batch starts over.
 const absorbTries = 8
 
@@ -65,7 +68,7 @@ type Absorb struct {
 	scheduled core.Ms                 // the time of the marker's schedule row, if one stands
 
 	order    []batchChunk    // every chunk of the batch by stream, slot, position; immutable
-	commands []streamCommand // in the order of writing; immutable
+	commands []streamCommand // by stream, then in the order of writing; immutable
 	next     int             // index into order: the first chunk that no committed transaction covers
 	streams  []uint64        // of the next transaction; immutable
 	reads    core.Group[core.Call]
@@ -187,6 +190,10 @@ func (a *Absorb) Step(t core.Turn, e *core.Env, b *Batch) core.Verdict {
 		case absorbDeriveRows:
 			v := a.deriveRows(t.Now, e, b)
 			a.rows.Make(0)
+			if v == core.Again && b.isLong(e) { // A new Absorb would begin with the first stream.
+				a.step = a.startOver(core.Unknown)
+				continue
+			}
 			if v != core.Done {
 				return v
 			}
@@ -207,7 +214,7 @@ func (a *Absorb) Step(t core.Turn, e *core.Env, b *Batch) core.Verdict {
 				a.marker.Val, a.marker.Rev, a.scheduled = a.txn.marker, r.Rev, a.txn.marker.Ready
 			}
 			a.finishStreams(t)
-			if len(b.Slots) > e.Dials.SettleBatch { // A long batch has hundreds of transactions.
+			if b.isLong(e) { // It has hundreds of transactions.
 				a.tries = 0
 			}
 			if a.step = absorbChooseStreams; b.Pause > 0 && a.next < len(a.order) {
@@ -337,10 +344,17 @@ func (a *Absorb) readStreams(t core.Turn) bool {
 
 // trims reports whether a command of the batch trims a stream.
 func (a *Absorb) trims(id uint64) bool {
-	return slices.ContainsFunc(a.commands, func(c streamCommand) bool { return c.stream == id && c.Trim > 0 })
+	return slices.ContainsFunc(a.commandsFor(id), func(c streamCommand) bool { return c.Trim > 0 })
 }
 
-// commandsOf lists the commands of a batch in the order of writing.
+// commandsFor is the batch's commands for one stream.
+func (a *Absorb) commandsFor(id uint64) []streamCommand {
+	from := sort.Search(len(a.commands), func(i int) bool { return a.commands[i].stream >= id })
+	end := sort.Search(len(a.commands), func(i int) bool { return a.commands[i].stream > id })
+	return a.commands[from:end]
+}
+
+// commandsOf lists the commands of a batch by stream, then in the order of writing.
 func commandsOf(b *Batch) (commands []streamCommand) {
 	for i := range b.Slots {
 		f := b.Slots[i].Footer
@@ -349,6 +363,7 @@ func commandsOf(b *Batch) (commands []streamCommand) {
 			commands = append(commands, streamCommand{chunk.Stream, chunk.End(), c.Command})
 		}
 	}
+	slices.SortStableFunc(commands, func(x, y streamCommand) int { return cmp.Compare(x.stream, y.stream) })
 	return commands
 }
 

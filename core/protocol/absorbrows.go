@@ -123,7 +123,7 @@ func (d *rowsDraft) addStream(e *core.Env, b *Batch, a *Absorb, id uint64, descr
 	}
 	absorbed := record.End
 	record = refs.writer
-	trim, ok := obey(a.commands, id, absorbed, &record, watermark)
+	trim, ok := obey(a.commandsFor(id), id, absorbed, &record, watermark)
 	if !ok {
 		return core.Broken
 	}

@@ -13,6 +13,7 @@ import (
 type slotBatch struct {
 	reads core.Group[ReadSlot]
 	found core.Results[foundSlot]
+	slots []SlotFooter // of found, once all are read; immutable
 }
 
 // foundSlot is one slot of a batch, and how its read ended.
@@ -60,9 +61,11 @@ func (b *slotBatch) verdict() core.Verdict {
 
 // footers is the slots in order.
 func (b *slotBatch) footers() []SlotFooter {
-	slots := make([]SlotFooter, b.found.Len())
-	for i := range slots {
-		slots[i] = b.found.At(i).slot
+	if b.slots == nil {
+		b.slots = make([]SlotFooter, b.found.Len())
+		for i := range b.slots {
+			b.slots[i] = b.found.At(i).slot
+		}
 	}
-	return slots
+	return b.slots
 }

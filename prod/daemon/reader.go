@@ -107,16 +107,17 @@ func (t *Trimmed) Unwrap() error { return ReasonError(serve.Trimmed) }
 // Read finds it.
 func (s *Session) ReadRecent(ctx context.Context, star *Star, id, from, end uint64, f func(*Record) error) (next uint64, err error) {
 	next = from
-	for next < end {
+	for fetched := 1; next < end; {
 		chunks := star.recent.Find(id, next)
 		if len(chunks) == 0 {
 			return next, nil
 		}
 		if chunks[0].Bytes == nil {
 			before := next
-			if next, err = s.readEvicted(ctx, chunks, next, end, f); err != nil || next == before {
+			if next, err = s.readEvicted(ctx, chunks[:min(fetched, len(chunks))], next, end, f); err != nil || next == before {
 				return next, err
 			}
+			fetched = min(8*fetched, planChunks) // A reader may want a single record.
 			continue
 		}
 		for i := range chunks {

@@ -239,6 +239,14 @@ func (s *Star) Forget(stream uint64) {
 	s.led.remove(stream)
 }
 
+// Leave is Forget for a stream that is not deleted. The star keeps its records that are not absorbed.
+func (s *Star) Leave(stream uint64) {
+	s.recent.Leave(stream)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.led.remove(stream)
+}
+
 // Appender begins a session of appends to a stream. Like Session's reads it takes records as they are
 // stored, and so must not be used for an encrypted stream: package streams encrypts and decrypts.
 func (s *Star) Appender(stream uint64) *Appender { return s.batch.Appender(stream) }
@@ -282,6 +290,9 @@ func (s *Star) Await(ctx context.Context, stream, seq uint64) error {
 // Trimmed is where a stream begins by the trim commands that the star has acknowledged last; 0: it
 // knows of none. The stream's watermark has them only once they are absorbed.
 func (s *Star) Trimmed(stream uint64) uint64 { return s.recent.Trimmed(stream) }
+
+// Seek is Session.Seek among the records that the star has acknowledged last; 0: none of them is older.
+func (s *Star) Seek(stream, timestamp uint64) uint64 { return s.recent.Seek(stream, timestamp) }
 
 // Overloaded reports whether many appends wait, and have waited for long.
 func (s *Star) Overloaded() bool { return s.batch.Overloaded() }

@@ -24,6 +24,7 @@ type Cache struct {
 	recency    *list.List // of *cachedObject with bytes, the least recently read first
 	large      *list.List // the same of large objects: see makeRoom
 	largeBytes int64
+	smallBytes int64                 // of recency
 	tooLarge   map[core.Obj]struct{} // objects that do not fit
 
 	footers footerCache
@@ -137,6 +138,8 @@ func (c *Cache) fetchObject(e *cachedObject, fetch func(reserve func(n int64) bo
 		e.bytes, e.ok, e.size, e.readAt = b, true, reserved, time.Now()
 		if e.element = c.listOf(e).PushBack(e); c.listOf(e) == c.large {
 			c.largeBytes += e.size
+		} else {
+			c.smallBytes += e.size
 		}
 	} else {
 		c.usedBytes -= reserved
@@ -162,7 +165,7 @@ func (c *Cache) reserve(o core.Obj, n int64) bool {
 		}
 	}
 	// Small slots are read from the file nearly as fast, and the heap stays small.
-	for c.staging != nil && c.usedBytes-c.largeBytes > c.maxBytes/4 && c.recency.Len() > 0 {
+	for c.staging != nil && c.smallBytes > c.maxBytes/4 {
 		c.evictSmall()
 	}
 	c.usedBytes += n
@@ -187,6 +190,8 @@ func (c *Cache) forget(o core.Obj) {
 func (c *Cache) evictObject(e *cachedObject) {
 	if c.listOf(e).Remove(e.element); c.listOf(e) == c.large {
 		c.largeBytes -= e.size
+	} else {
+		c.smallBytes -= e.size
 	}
 	delete(c.objects, e.key)
 	c.usedBytes -= e.size

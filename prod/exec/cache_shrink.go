@@ -51,7 +51,7 @@ func (c *Cache) makeRoom() bool {
 		}
 		rest := &cachedObject{key: e.key, ready: e.ready, kept: kept, size: size, readAt: e.readAt}
 		rest.element, c.objects[e.key] = c.recency.PushBack(rest), rest
-		c.usedBytes += size
+		c.usedBytes, c.smallBytes = c.usedBytes+size, c.smallBytes+size
 	}
 	return true
 }

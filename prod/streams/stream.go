@@ -52,7 +52,7 @@ func (s *stream) tell(err error, purpose front.Purpose, doing string) error {
 		s.service.forget(s.at)
 		s.star.Forget(s.known.id)
 	case serve.NotOpen:
-		s.star.Forget(s.known.id)
+		s.star.Leave(s.known.id)
 	}
 	return tell(err, purpose, "%s stream %s/%s", doing, s.at.Basin, s.at.Stream)
 }
@@ -82,7 +82,7 @@ func (s *stream) Tail(ctx context.Context) (s2.Position, error) {
 func (s *stream) askLeader(ctx context.Context) (serve.Tail, error) {
 	tail, err := s.star.Tail(ctx, s.known.id)
 	if daemon.Reason(err) == serve.NotOpen { // It may have lost its session, and can lead the stream again.
-		s.star.Forget(s.known.id)
+		s.star.Leave(s.known.id)
 		var star *daemon.Star
 		if star, err = s.service.lead(ctx, s.known); err == nil {
 			s.star = star
@@ -162,6 +162,9 @@ func (s *stream) Seek(ctx context.Context, timestamp uint64) (uint64, error) {
 	from, err := s.service.Session.Seek(ctx, s.known.id, timestamp)
 	if err != nil {
 		return 0, s.tell(err, front.ToRead, "seek in")
+	}
+	if s.star != nil {
+		from = max(from, s.star.Seek(s.known.id, timestamp))
 	}
 	found := *s                          // The request itself has not read anything yet.
 	found.page = daemon.Page{Records: 1} // which fetches one chunk
@@ -256,7 +259,7 @@ func (a *appender) again(ctx context.Context, batch daemon.Batch, refused error)
 		if a.given > 1 {
 			return nil, refused
 		}
-		a.star.Forget(a.known.id)
+		a.star.Leave(a.known.id)
 		star, err := a.service.lead(ctx, a.known)
 		if err != nil {
 			return nil, unopened(err, front.ToAppend)

@@ -46,6 +46,7 @@ var table = []tableRow{
 	{"steady", 2000, appended, nil, appends(500, 1000, 1, 100)},
 	{"bounded-20", 2000, appended, []string{"--slot-puts-per-second=20"}, appends(500, 1000, 1, 100)},
 	{"bounded-5", 2000, appended, []string{"--slot-puts-per-second=5"}, appends(500, 1000, 1, 100)},
+	{"many-streams", 20_000, appended, nil, appends(1000, 4000, 1, 100)},
 	{"peak", 2000, appended, nil, appends(1000, 0, 1, 100)},
 	{"tails", 2000, appended, nil, func(s fleet.Streams) fleet.Unary {
 		return fleet.Unary{Clients: 32, For: *sampleTime, Request: s.Tail}

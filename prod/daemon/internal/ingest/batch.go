@@ -34,6 +34,7 @@ type Pending struct {
 	loan    *budget.Loan
 	since   time.Time
 	arrived core.Ms
+	counted *int // Batcher.requests, if that counts the batch
 
 	// Of the batch within its chunk, once it is written.
 	offset      uint32 // records before it
@@ -66,6 +67,7 @@ func (p *Pending) Wait(ctx context.Context) (Acked, error) {
 type session struct {
 	number uint64 // 0: of a caller who gives one batch only
 	alone  bool   // its batches have chunks of their own
+	begun  bool   // it has given a batch
 	flying int    // its batches in flight
 	broken error
 }

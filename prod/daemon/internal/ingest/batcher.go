@@ -56,16 +56,17 @@ type Batcher struct {
 	wg       sync.WaitGroup
 	sessions atomic.Uint64 // numbers that were given out
 
-	mu      sync.Mutex
-	lines   map[uint64]*line
-	ready   []*line   // whose first batch may go, oldest first
-	waiting int64     // bytes of the ready lines' batches
-	batches int       // of the ready lines
-	flights []*flight // on their way, oldest first
-	pace    pace
-	last    *flight       // the slot that was launched last
-	room    chan struct{} // closed and replaced when a slot has come back
-	timer   *time.Timer
+	mu       sync.Mutex
+	lines    map[uint64]*line
+	ready    []*line   // whose first batch may go, oldest first
+	waiting  int64     // bytes of the ready lines' batches
+	batches  int       // of the ready lines
+	flights  []*flight // on their way, oldest first
+	pace     pace
+	requests int           // sessions whose first batch is not answered
+	last     *flight       // the slot that was launched last
+	room     chan struct{} // closed and replaced when a slot has come back
+	timer    *time.Timer
 }
 
 // Sender gives a request to the star, and returns what waits for the answer.
@@ -77,8 +78,7 @@ type flight struct {
 	given  chan struct{} // closed when the star has the request
 	landed chan struct{} // closed when the answer was heeded
 
-	batches int       // that the slot has
-	since   time.Time // when the first of them came
+	since time.Time // when the first of its batches came
 }
 
 // NewBatcher makes a batcher whose slots go out by send, until ctx ends. What is acknowledged
@@ -91,22 +91,19 @@ func NewBatcher(ctx context.Context, l BatchLimits, now func() core.Ms, recent *
 	return b
 }
 
-// A batcher is overloaded if at least overloadBatches are not answered, the oldest since overloadAfter.
-// Either alone is no overload: a store that stalls delays few, and a fast star has many on their way.
+// A batcher is overloaded if at least overloadRequests wait for the answer to their first batch, and
+// some batch has waited for overloadAfter. Either alone is no overload: a store that stalls delays
+// few, and a fast star has many on their way.
 const (
-	overloadBatches = 1024
-	overloadAfter   = 500 * time.Millisecond
+	overloadRequests = 1024
+	overloadAfter    = 500 * time.Millisecond
 )
 
 // Overloaded reports whether a new batch would wait for long, and make others wait longer.
 func (b *Batcher) Overloaded() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	waiting := b.batches
-	for _, f := range b.flights {
-		waiting += f.batches
-	}
-	if waiting < overloadBatches {
+	if b.requests < overloadRequests {
 		return false
 	}
 	late := func(since time.Time) bool { return time.Since(since) > overloadAfter }
@@ -189,6 +186,10 @@ func (b *Batcher) enter(stream uint64, p *Pending) {
 		l = &line{id: stream}
 		b.lines[stream] = l
 	}
+	if !p.session.begun {
+		p.session.begun, p.counted = true, &b.requests
+		b.requests++
+	}
 	p.since, p.arrived = time.Now(), b.now()
 	p.session.alone = p.session.alone || p.batch.Condition != (serve.Condition{})
 	was := l.isReady()
@@ -259,9 +260,6 @@ func (b *Batcher) launchOne() {
 	}
 	b.pace.launched = time.Now()
 	before, f := b.last, &flight{given: make(chan struct{}), landed: make(chan struct{}), since: chunks[0].batches[0].since}
-	for _, c := range chunks {
-		f.batches += len(c.batches)
-	}
 	b.last, b.flights = f, append(b.flights, f)
 	b.wg.Go(func() { b.fly(chunks, before, f) })
 }
@@ -353,6 +351,9 @@ func behind(err error) error { return fmt.Errorf("%w: %s", records.ErrBehind, fm
 func (p *Pending) tell(err error) {
 	if p.err = err; err != nil && p.session.broken == nil {
 		p.session.broken = err
+	}
+	if p.counted != nil {
+		*p.counted--
 	}
 	p.loan.Return()
 	p.batch = Batch{}

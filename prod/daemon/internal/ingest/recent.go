@@ -179,6 +179,18 @@ func (r *Recent) Find(stream, seq uint64) (chunks []RecentChunk) {
 	return chunks
 }
 
+// Seek returns a sequence number below which all records of a stream are older than a timestamp.
+func (r *Recent) Seek(stream, timestamp uint64) uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s := r.streams[stream]; s != nil {
+		if i := sort.Search(len(s.chunks), func(i int) bool { return s.chunks[i].Extent.Timestamp >= timestamp }); i > 0 {
+			return s.chunks[i-1].Extent.First
+		}
+	}
+	return 0
+}
+
 // findAtMost is how many chunks one find returns.
 const findAtMost = 256
 
@@ -211,6 +223,19 @@ func (r *Recent) Await(ctx context.Context, stream, seq uint64) error {
 	}
 	r.mu.Unlock()
 	return nil
+}
+
+// Leave wakes whoever waits for a stream that the star may not lead any more. Its chunks stay: the
+// star may lead it again by now, and no ref names the newest.
+func (r *Recent) Leave(stream uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s := r.streams[stream]; s != nil {
+		r.streams[stream] = &recentStream{chunks: s.chunks, next: s.next, trimmed: s.trimmed}
+		r.drop(stream, r.streams[stream])
+		s.next = 1<<64 - 1
+		s.wake()
+	}
 }
 
 // Forget drops what is known of a stream that is deleted, and wakes whoever waits for it.

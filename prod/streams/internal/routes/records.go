@@ -132,8 +132,9 @@ func (l *lineWriter) writeLine() (err error) {
 	return err
 }
 
-// absorbWithin is how long a trim waits for acknowledged records to be absorbed.
-const absorbWithin = 5 * time.Second
+// absorbWithin is how long a trim waits for acknowledged records to be absorbed. A busy star begins
+// an absorb every 45 seconds.
+const absorbWithin = 70 * time.Second
 
 // trim raises the watermark. Today's trim is a record, and would shift the sequence numbers that
 // an old client expects.

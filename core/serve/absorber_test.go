@@ -1,0 +1,98 @@
+package serve
+
+import (
+	"testing"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+)
+
+// busyStar appends to each of 40 streams ten times a second, for 20 seconds.
+func busyStar(t *testing.T, absorbRate int) (w *world, c *client, p *proc, star *Star, ids []uint64) {
+	w, c, p, star, ids = leaseless(t, 40)
+	p.Env.Dials.AbsorbEvery, p.Env.Dials.AbsorbRate, p.Env.Dials.StreamsPerTxn = 1000, absorbRate, 8
+	for range 200 {
+		c.await(p, c.append(p, ids...))
+		w.Now += 100
+	}
+	return w, c, p, star, ids
+}
+
+func (w *world) longestBatch() (slots int) {
+	for _, key := range w.Keys("due/denorm/") {
+		marker, _ := format.DecodeBatchMarker(w.Row(key).Val)
+		slots = max(slots, len(marker.Slots))
+	}
+	return slots
+}
+
+// A star's rows grow with its streams and its rate, and not with its appends.
+func TestABusyStarAbsorbsInLongBatches(t *testing.T) {
+	const rate, seconds = 8, 20
+	w, c, p, star, ids := busyStar(t, rate)
+	if rows := len(w.Keys("ref/")); rows > rate*seconds+2*len(ids) || w.longestBatch() <= w.Dials.SettleBatch {
+		t.Errorf("%d refs, and a longest batch of %d slots", rows, w.longestBatch())
+	}
+	w.RunFor(w.Dials.AbsorbAtMost)
+	began := w.Now
+	c.await(p, c.append(p, ids[0]))
+	w.Until("the star has absorbed everything", func() bool { return len(star.absorber.backlog) == 0 })
+	if c.verify(); w.Now-began > 2000 {
+		t.Errorf("a star that is quiet again absorbs after %d ms", w.Now-began)
+	}
+}
+
+func TestAStarWithinItsRateAbsorbsEverySecond(t *testing.T) {
+	w, _, _, star, _ := busyStar(t, core.SpecDials().AbsorbRate)
+	if waiting := len(star.absorber.backlog); w.longestBatch() > 12 || waiting > 12 {
+		t.Errorf("a batch of %d slots, and %d wait", w.longestBatch(), waiting)
+	}
+}
+
+// Whatever ends a star's epoch in the middle of a long batch, the rest takes one row for each stream.
+func TestALongBatchIsTakenOver(t *testing.T) {
+	for _, how := range []string{"crash", "roll", "close"} {
+		t.Run(how, func(t *testing.T) {
+			w, c, p, star, ids := busyStar(t, 8)
+			for star.absorber.absorb.Streams == 0 {
+				c.await(p, c.append(p, ids...))
+				w.Now += 100
+			}
+			before, batches := len(w.Keys("ref/")), 1
+			switch how {
+			case "crash":
+				p.Crash()
+				c.request(w.star("p2", "s2"), Request{Verb: VerbTakeOver, Stream: ids[0], Epoch: 1})
+			case "roll":
+				p.Queue = append(p.Queue, Request{Verb: VerbRenew}.Encode())
+				w.Until("the epoch is swept", func() bool {
+					head, _ := format.DecodeChainHead(w.Row(keys.ChainHead("s1", 1)).Val)
+					return head.State == format.ChainSwept
+				})
+			case "close":
+				c.await(p, c.close(p))
+				batches = 2
+			}
+			if c.verify(); len(w.Keys("ref/"))-before > 2*batches*len(ids) { // A row has 64 spans.
+				t.Errorf("%d more refs for %d streams", len(w.Keys("ref/"))-before, len(ids))
+			}
+		})
+	}
+}
+
+// A star whose absorbs wait for their rate holds a bounded backlog.
+func TestTheBacklogIsBounded(t *testing.T) {
+	w, c, p, star, ids := leaseless(t, 40)
+	d := &p.Env.Dials
+	d.AbsorbRate, d.SettleBatch, d.BacklogSlots = 1, 2, 16
+	d.AbsorbEvery = 1000
+	for range 100 {
+		if c.await(p, c.append(p, ids...)); len(star.absorber.backlog) > d.BacklogSlots+d.Pipeline {
+			t.Fatalf("%d slots wait", len(star.absorber.backlog))
+		}
+	}
+	if w.longestBatch() <= d.SettleBatch {
+		t.Error("no batch was long")
+	}
+}
