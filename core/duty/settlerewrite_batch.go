@@ -300,7 +300,7 @@ func (b *rewriteBatch) isLong(e *core.Env) bool {
 func (b *rewriteBatch) nextPlan(era *SettleRewrite) {
 	era.progress = b.addProgress(era.progress)
 	b.judged = 1 + slices.Index(b.streams, b.members[len(b.members)-1])
-	b.members, b.planFull, b.rewrites, b.warm, b.step = nil, false, core.Group[rewriteStream]{}, warmSet{}, batchJudgeStreams
+	b.members, b.planFull, b.rewrites, b.step = nil, false, core.Group[rewriteStream]{}, batchJudgeStreams
 }
 
 // staysRipe reports whether the marker stays ripe because the plan was full: the next plan goes on

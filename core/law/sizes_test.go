@@ -24,10 +24,13 @@ func TestSizes(t *testing.T) {
 		dials      func(d *core.Dials)
 		do         func(m *model)
 	}{
-		{"a batch", "it has 33 slots", func(*core.Dials) {}, func(m *model) {
+		{"a batch", "it has 33 slots", func(d *core.Dials) { d.AbsorbRate = 0 }, func(m *model) {
 			m.put(keys.DueDenorm(keys.ShardOfChain("s1", 3, 4), "s1", 3, 2), format.BatchMarker{Slots: long(33)}.Encode())
 		}},
-		{"a batch as large as it may be", "", func(*core.Dials) {}, func(m *model) {
+		{"a long batch", "it has 33 slots", func(d *core.Dials) { d.SettleBatch, d.BacklogSlots = 2, 32 }, func(m *model) {
+			m.put(keys.DueDenorm(keys.ShardOfChain("s1", 3, 4), "s1", 3, 2), format.BatchMarker{Slots: long(33)}.Encode())
+		}},
+		{"a batch as large as it may be", "", func(d *core.Dials) { d.SettleBatch, d.BacklogSlots = 2, 32 }, func(m *model) {
 			m.put(keys.DueDenorm(keys.ShardOfChain("s1", 3, 4), "s1", 3, 2), format.BatchMarker{Slots: long(32)}.Encode())
 		}},
 		{"the spans of a row", "it has 2 spans", func(d *core.Dials) { d.SpansPerRow = 1 }, func(m *model) { m.writeAgain(keys.Ref(9, 8)) }},

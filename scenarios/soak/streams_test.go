@@ -144,8 +144,9 @@ func (r *loadRun) expectIntact() {
 	for _, p := range r.processes {
 		r.expect(p.PeakMiB() < 512, "%s stays under 512 MiB: %d", p.Name, p.PeakMiB())
 	}
+	began = time.Now()
 	out, err := r.Run(r.nova, "verify")
-	r.expect(err == nil, "nova verify: error %v\n%s", err, out)
+	r.expect(err == nil, "nova verify, in %.0f s: error %v\n%s", time.Since(began).Seconds(), err, out)
 }
 
 func mib(bytes int64) float64 { return float64(bytes) / (1 << 20) }

@@ -28,11 +28,30 @@ func (r *loadRun) watchFor(length, each time.Duration) (periods []fleet.Stats) {
 	return periods
 }
 
+// expectIntactOnceRewritten is expectIntact with a sample read first, and the rest after a rewrite: a
+// record that is still in its slot takes a request of its own, and there are millions.
+func (r *loadRun) expectIntactOnceRewritten() {
+	err := r.load.ReadBack(100)
+	r.expect(err == nil, "100 streams are read back: error %v", err)
+	auditor := r.processes[1]
+	r.expect(auditor.PeakMiB() < 512, "%s stays under 512 MiB: %d", auditor.Name, auditor.PeakMiB())
+	auditor.Stop()
+	r.processes = r.processes[:1]
+	r.Auditor(r.nova, "wide", "--auditor-member-parallel=64")
+	for deadline := time.Now().Add(30 * time.Minute); r.RipenBatches() > 0; time.Sleep(5 * time.Second) {
+		if time.Now().After(deadline) {
+			r.t.Fatal("the last batches are not rewritten")
+		}
+	}
+	r.expectIntact()
+}
+
 // A star holds many small appends while rewrites come round, and etcd stays level and mostly idle.
 func TestSustainedAppends(t *testing.T) {
 	r := startSustained(t)
 	star, auditor := r.processes[0], r.startAuditor()
 	length, etcdBefore := flagOr("for", *duration, 30*time.Minute), r.EtcdProcessorTime()
+	putsBefore := star.Requests().Sum("PUT") // The streams' creation is no part of the load.
 	stop := r.load.OfferTo(star, flagOr("rate", *rate, sustainedRate))
 	var worst time.Duration
 	for _, s := range r.watchFor(length, *period) {
@@ -47,12 +66,12 @@ func TestSustainedAppends(t *testing.T) {
 	r.expect(etcdShare < 0.25, "etcd takes under a quarter of a core: %.2f", etcdShare)
 	r.expectLevel(r.etcdUsed)
 	slots, outputs := star.Requests()["PUT slot"], auditor.Requests()["PUT settled"]
-	others := auditor.Requests().Sum("PUT") + star.Requests().Sum("PUT") - slots
+	others := auditor.Requests().Sum("PUT") + star.Requests().Sum("PUT") - slots - putsBefore
 	r.expect(outputs >= int64(r.streams), "rewrites have come round: %d outputs", outputs)
 	if t.Logf("%d PUTs of slots, and %d of rewrites, the change log and backups", slots, others); length >= time.Hour {
 		r.expect(2*others <= slots, "these are at most half as many: %.2f", float64(others)/float64(slots))
 	}
-	r.expectIntact()
+	r.expectIntactOnceRewritten()
 }
 
 // A star that is offered twice the sustained load refuses what it cannot carry, and stays fast.
@@ -73,7 +92,7 @@ func TestOverload(t *testing.T) {
 	after := r.watchFor(20*time.Second, 10*time.Second)[1]
 	stop()
 	r.expect(len(after.Failed) == 0 && after.P50 <= 100*time.Millisecond, "ten seconds later it has recovered: %v", after)
-	r.expectIntact()
+	r.expectIntactOnceRewritten()
 }
 
 // awaitLongestBacklog returns when a star has begun to write the rows of a long batch. Whoever takes
@@ -116,5 +135,5 @@ func TestSustainedLoadSurvives(t *testing.T) {
 		}
 	}
 	r.load.ReadFrom(r.Client(time.Minute, second))
-	r.expectIntact()
+	r.expectIntactOnceRewritten()
 }

@@ -17,6 +17,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"nova/core"
+	"nova/core/duty"
 	"nova/internal/novabin"
 	"nova/prod/embedded"
 )
@@ -135,6 +137,32 @@ func (f *Fleet) Rows(prefix string) int64 {
 	r, err := f.Etcd.Get(f.tb.Context(), "nova/"+prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 	must(f.tb, err)
 	return r.Count
+}
+
+// RipenBatches makes every batch marker ripe, as a decommission does, and returns how many there are.
+func (f *Fleet) RipenBatches() int {
+	f.tb.Helper()
+	const prefix = "nova/"
+	markers, err := f.Etcd.Get(f.tb.Context(), prefix+"due/denorm/", clientv3.WithPrefix())
+	must(f.tb, err)
+	now := core.Ms(time.Now().UnixMilli())
+	for _, kv := range markers.Kvs {
+		row := core.Row{Version: core.Version{Key: string(kv.Key[len(prefix):]), Rev: kv.ModRevision}, Val: string(kv.Value)}
+		if !duty.Unripe(now, row) {
+			continue
+		}
+		var writes []clientv3.Op
+		for _, w := range duty.Ripen(now, row).Txn {
+			if w.Verb == core.VPut {
+				writes = append(writes, clientv3.OpPut(prefix+w.Version.Key, w.Val))
+			} else if w.Verb == core.VDel {
+				writes = append(writes, clientv3.OpDelete(prefix+w.Version.Key))
+			}
+		}
+		_, err = f.Etcd.Txn(f.tb.Context()).If(clientv3.Compare(clientv3.ModRevision(string(kv.Key)), "=", kv.ModRevision)).Then(writes...).Commit()
+		must(f.tb, err)
+	}
+	return len(markers.Kvs)
 }
 
 func must(tb testing.TB, err error) {
