@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"testing"
@@ -41,6 +42,8 @@ func openBrowser(t *testing.T) *browser {
 	c := exec.CommandContext(t.Context(), path, "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run",
 		"--user-data-dir="+t.TempDir(), "--remote-debugging-pipe", "about:blank")
 	c.ExtraFiles = []*os.File{in, out} // its descriptors 3 and 4
+	// Wait also waits for its children, which hold the pipe, and write into the directory until they end.
+	c.Stderr, c.WaitDelay = io.Discard, 30*time.Second
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
