@@ -106,5 +106,8 @@ func drawExtremes(t *Tape, d *core.Dials) {
 	end(&d.PartWidth, spec.PartWidth)
 	end(&d.Pipeline, 8)
 	end(&d.OutputChunks, spec.OutputChunks)
-	d.OutputChunks = max(d.OutputChunks, 8) // With an object for each chunk the backlog would never end.
+	d.OutputChunks = max(d.OutputChunks, 8)                      // With an object for each chunk the backlog would never end.
+	if d.SpansPerRow == 1 && d.SettleBatch == spec.SettleBatch { // Such runs have hundreds of refs: read one by one, no backup would end in time.
+		d.ScanPage = max(d.ScanPage, 3)
+	}
 }

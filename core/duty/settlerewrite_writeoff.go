@@ -25,7 +25,8 @@ type writeOff struct {
 	task
 	step        writeOffStep
 	lastStream  uint64        // the highest stream id of the cluster
-	firstStream uint64        // refs of the streams [firstStream, firstStream+writeOffStreams) are read now
+	firstStream uint64        // refs of the streams [firstStream, rangeEnd) are read now
+	emptyRanges uint8         // in a row; each doubles the next, for a restore leaves a wide gap in the ids
 	afterRef    string        // the key of the last ref of these streams that was read; "": none
 	refs        []plan.RefRow // refs of the last page that name one of the slots; immutable
 	currentRef  int           // index of the ref that is being split
@@ -128,9 +129,16 @@ func (w *writeOff) Step(t core.Turn, e *core.Env, chain *protocol.Chain, slots [
 	}
 }
 
+// maxEmptyRanges bounds how often a range of streams doubles.
+const maxEmptyRanges = 16
+
+func (w *writeOff) rangeEnd(d *core.Dials) uint64 {
+	return w.firstStream + uint64(d.Limit(writeOffStreams))<<w.emptyRanges
+}
+
 // scanRefs returns the read of the next page of refs.
 func (w *writeOff) scanRefs(d *core.Dials) core.Op {
-	from, end := keys.Ref(w.firstStream, 0), keys.Ref(w.firstStream+uint64(d.Limit(writeOffStreams)), 0)
+	from, end := keys.Ref(w.firstStream, 0), keys.Ref(w.rangeEnd(d), 0)
 	if w.afterRef != "" {
 		from = w.afterRef + "\x00"
 	}
@@ -158,8 +166,13 @@ func (w *writeOff) takePage(d *core.Dials, page *core.Reply, chain *protocol.Cha
 			}
 		}
 	}
-	if !page.More {
-		w.firstStream, w.afterRef = w.firstStream+uint64(d.Limit(writeOffStreams)), ""
+	if page.More {
+		return
+	}
+	empty := w.afterRef == "" && d.ChecksDamage()
+	w.firstStream, w.afterRef = w.rangeEnd(d), ""
+	if w.emptyRanges = min(w.emptyRanges+1, maxEmptyRanges); !empty {
+		w.emptyRanges = 0
 	}
 }
 

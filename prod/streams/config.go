@@ -93,6 +93,31 @@ func changedSettings(old format.Stream, spec serve.Spec) (changed serve.Settings
 	return changed
 }
 
+// overwrittenSettings returns the settings that a change sets, among them those that have its value
+// already. They are written too: another request may change them after the descriptor was read.
+func overwrittenSettings(old format.Stream, change func(s2.StreamConfig) (s2.StreamConfig, error)) serve.Settings {
+	other := format.Stream{Class: (old.Class + 1) % core.Classes}
+	other.Timestamps.Uncapped = !old.Timestamps.Uncapped
+	if old.Timestamps.Mode == other.Timestamps.Mode {
+		other.Timestamps.Mode = format.Arrival
+	}
+	if old.MaxAge == 0 {
+		other.MaxAge = 1000
+	}
+	if old.DeleteOnEmpty == 0 {
+		other.DeleteOnEmpty = 1000
+	}
+	changed, err := change(configOf(&other))
+	if err != nil {
+		return 0
+	}
+	spec, err := specOf(changed)
+	if err != nil {
+		return 0
+	}
+	return changedSettings(other, spec)
+}
+
 // configOf is the complete configuration of a stream.
 func configOf(s *format.Stream) s2.StreamConfig {
 	class := s2.Standard

@@ -135,3 +135,26 @@ func TestDeleteOnEmptyFollowsTheCurrentConfiguration(t *testing.T) {
 	}
 	must(t, f.appendByName(s, "goes/trimmed"))
 }
+
+// A change that is overtaken by another sets all that it names, and nothing else.
+func TestAnOvertakenChangeSetsWhatItNames(t *testing.T) {
+	f := newFleet(t)
+	s, _ := f.service("a")
+	f.create(s, "s", s2.StreamConfig{StorageClass: new(s2.Standard)})
+	at, overtaken := front.Address{Basin: basinName, Stream: "s"}, false
+	got, err := s.ChangeStream(t.Context(), at, func(c s2.StreamConfig) (s2.StreamConfig, error) {
+		if !overtaken {
+			overtaken = true
+			_, err := s.ChangeStream(t.Context(), at, func(c s2.StreamConfig) (s2.StreamConfig, error) {
+				c.StorageClass, c.DeleteOnEmpty = new(s2.Express), &s2.DeleteOnEmpty{MinAgeSecs: 900}
+				return c, nil
+			})
+			must(t, err)
+		}
+		c.StorageClass, c.RetentionPolicy = new(s2.Standard), &s2.RetentionPolicy{AgeSecs: 60}
+		return c, nil
+	})
+	if err != nil || *got.StorageClass != s2.Standard || got.RetentionPolicy.AgeSecs != 60 || got.DeleteOnEmpty.MinAgeSecs != 900 {
+		t.Errorf("class %v, %+v, %+v: %v", *got.StorageClass, got.RetentionPolicy, got.DeleteOnEmpty, err)
+	}
+}

@@ -96,6 +96,7 @@ func (s *Service) configure(ctx context.Context, at front.Address, id uint64, ch
 	if spec.Change = changedSettings(in.Stream, spec); err != nil || spec.Change == 0 {
 		return front.Noop, err
 	}
+	spec.Change |= overwrittenSettings(in.Stream, change)
 	defer s.forget(at)
 	return front.Updated, s.Session.Configure(ctx, id, spec)
 }

@@ -16,6 +16,8 @@ type answer struct {
 	window
 	what    string
 	reaches uint64 // the answer says that the stream has come so far
+	// batches are those of which the answer shows records without their sequence numbers.
+	batches []int
 	// stamps are the timestamps that the answer gives to records.
 	stamps []s2.Position
 	// judge compares the answer with the model.
@@ -106,6 +108,16 @@ func (ref *reference) build(j *journey, skew core.Ms) error {
 	for _, a := range j.answers {
 		if a.reaches > told {
 			told, shows = a.reaches, a.what
+		}
+		for _, id := range a.batches {
+			if id < 1 || id > len(ref.l.batches) { // The read's own judge reports it.
+				continue
+			}
+			for _, p := range ref.l.batches[id-1].places {
+				if p.chunk.Stream == ref.id && j.batchAt(p.first) == p.batch && p.first >= told {
+					told, shows = p.first+1, a.what
+				}
+			}
 		}
 		for _, p := range a.stamps {
 			stamps[p.SeqNum] = p.Timestamp

@@ -31,6 +31,11 @@ func (d *reading) answer() answer {
 	for _, r := range d.records {
 		if d.media != s2.Text {
 			a.reaches, a.stamps = max(a.reaches, r.SeqNum+1), append(a.stamps, r.Position)
+			continue
+		}
+		var id int
+		if _, err := fmt.Sscanf(string(r.Body), mark+"%d>", &id); err == nil {
+			a.batches = append(a.batches, id)
 		}
 	}
 	for _, tail := range d.tails {
