@@ -93,7 +93,7 @@ func (s *Sim) drainTime() core.Ms {
 	d := &s.Dials
 	losses := core.Ms(*s.Count.requests(AskLose)+*s.Count.requests(AskDamage)) * 2 * d.ReadGrace // Each holds up the later batches of its chain.
 	losses += 16 * d.BackupEvery                                                                 // Each delete waits for two backups, and a hardship delays those.
-	if d.ScanPage == 1 { // A backup, and the write-off of a lost slot, read every row by a request of its own.
+	if d.ScanPage == 1 {                                                                         // A backup, and the write-off of a lost slot, read every row by a request of its own.
 		losses = 8*losses + 100_000
 	}
 	return 2*(max(d.AgeCap[0], d.AgeCap[1])+d.OrphanGrace+8*d.ReadGrace+4*d.RequestLife+4*d.LiveHeadProbe+d.GateRetry+d.Quiesce+10*d.BackoffMax) + losses + 20_000

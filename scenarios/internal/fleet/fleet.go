@@ -153,10 +153,12 @@ func (f *Fleet) RipenBatches() int {
 		}
 		var writes []clientv3.Op
 		for _, w := range duty.Ripen(now, row).Txn {
-			if w.Verb == core.VPut {
+			switch w.Verb {
+			case core.VPut:
 				writes = append(writes, clientv3.OpPut(prefix+w.Version.Key, w.Val))
-			} else if w.Verb == core.VDel {
+			case core.VDel:
 				writes = append(writes, clientv3.OpDelete(prefix+w.Version.Key))
+			default: // The marker's compare follows.
 			}
 		}
 		_, err = f.Etcd.Txn(f.tb.Context()).If(clientv3.Compare(clientv3.ModRevision(string(kv.Key)), "=", kv.ModRevision)).Then(writes...).Commit()
