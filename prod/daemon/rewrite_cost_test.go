@@ -36,6 +36,8 @@ func (s readCounter) Open(ctx context.Context, key string, off, n int64) (io.Rea
 // A backlog of ten times the fetch cache is rewritten with requests by slot and object.
 func TestABacklogBeyondTheCacheCostsBySlot(t *testing.T) {
 	const streams, rounds, recordBytes = 48, 640, 100
+	const backlog = streams * rounds * (recordBytes + 80) // with the footers
+	const cache = backlog / 10
 	c, ctx := cluster(t), t.Context()
 	must := func(err error) {
 		t.Helper()
@@ -50,6 +52,7 @@ func TestABacklogBeyondTheCacheCostsBySlot(t *testing.T) {
 	// A spread check can put its marker back to the age cap while the survey ripens the others. One
 	// marker is no backlog, and would rightly wait for a day.
 	c.Dials.SpreadSlots = 0
+	c.Dials.BacklogBytes = cache / 2 // As in production: the slots of a long batch must fit.
 	s, err := c.NewSession(nil)
 	must(err)
 	defer func() { must(s.Close(ctx)) }()
@@ -80,8 +83,7 @@ func TestABacklogBeyondTheCacheCostsBySlot(t *testing.T) {
 	for name, store := range c.objects {
 		c.objects[name] = readCounter{store, &gets}
 	}
-	const backlog = streams * rounds * (recordBytes + 80) // with the footers
-	auditor, err := c.StartAuditor(AuditorConfig{ID: "a", Tally: tally, Cache: backlog / 10})
+	auditor, err := c.StartAuditor(AuditorConfig{ID: "a", Tally: tally, Cache: cache})
 	must(err)
 	defer auditor.Kill()
 	for deadline := time.Now().Add(5 * time.Minute); ; time.Sleep(50 * time.Millisecond) {
