@@ -22,11 +22,13 @@ const longRecord = 2000
 
 // findShorterRun draws other runs and returns the record of the shortest with the same kind of
 // breach, or rec itself. The runs have fewer kinds of fault, which strike more often, or strike
-// where the record's faults strike. findShorterRun takes a quarter of the budget at most.
+// where the record's faults strike. findShorterRun takes a quarter of the time and of the runs at
+// most, so that some are left to reduce what it finds.
 func (s *search) findShorterRun(rec *record.Record) *record.Record {
 	until, kind, rng := time.Now().Add(s.options.Budget/4), BreachKind(rec.Breach), s.rng
 	best, plan, lines := sim.Config{}, rec.Plan, 0
-	for most := 4000; !s.isOver() && time.Now().Before(until) && most > 100; {
+	lastRun := s.runs + s.options.Runs/4
+	for most := 4000; !s.isOver() && s.runs < lastRun && time.Now().Before(until) && most > 100; {
 		p := s.withAims(varyRates(plan, rng))
 		c := sim.Config{Seed: rng.Uint64() >> 32, Plan: &p, Effects: 50 + rng.IntN(most), Scene: s.options.Scene, Instant: rec.Breach.Law != law.Drains}
 		s.runs++
