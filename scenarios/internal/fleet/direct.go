@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync"
+	"time"
 
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -16,20 +18,16 @@ const directConnections = 4096
 // OfferTo is Offer over plain connections to one star, without retries. At thousands of appends a
 // second, the client of Offer would take as much of the processor as the star.
 func (l *Load) OfferTo(star *Process, perSecond int) (stop func()) {
-	idle := make(chan *Conn, directConnections)
-	stopAppends := l.offer(perSecond, directConnections, func(n int) (seq uint64, err error) {
-		var c *Conn
-		select {
-		case c = <-idle:
-		default:
-			if c, err = Dial(star.URL); err != nil {
-				return 0, err
-			}
+	pool := &connectionPool{url: star.URL}
+	stopAppends := l.offer(perSecond, directConnections, func(n int) (uint64, error) {
+		c, err := pool.take()
+		if err != nil {
+			return 0, err
 		}
 		path := fmt.Sprintf("/streams/load%%2F%d/records", n%len(l.streams))
 		seq, answered, err := c.append(Request{http.MethodPost, path, fmt.Sprintf(`{"records":[{"body":"%0*d"}]}`, recordBytes, n)})
 		if answered {
-			idle <- c
+			pool.put(c)
 		} else {
 			_ = c.Close() // err says what has happened to it.
 		}
@@ -37,9 +35,49 @@ func (l *Load) OfferTo(star *Process, perSecond int) (stop func()) {
 	})
 	return func() {
 		stopAppends()
-		for len(idle) > 0 {
-			_ = (<-idle).Close() // Every answer has been read.
-		}
+		pool.closeIdle(0)
+	}
+}
+
+// connectionPool hands out the connection that was used last, as http.Transport does.
+type connectionPool struct {
+	url string
+
+	mu   sync.Mutex
+	idle []idleConn // the oldest first
+}
+
+type idleConn struct {
+	*Conn
+	since time.Time
+}
+
+func (p *connectionPool) take() (*Conn, error) {
+	p.closeIdle(time.Minute) // The star closes them after two.
+	p.mu.Lock()
+	last := len(p.idle) - 1
+	if last < 0 {
+		p.mu.Unlock()
+		return Dial(p.url)
+	}
+	defer p.mu.Unlock()
+	c := p.idle[last].Conn
+	p.idle = p.idle[:last]
+	return c, nil
+}
+
+func (p *connectionPool) put(c *Conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.idle = append(p.idle, idleConn{c, time.Now()})
+}
+
+func (p *connectionPool) closeIdle(after time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.idle) > 0 && time.Since(p.idle[0].since) >= after {
+		_ = p.idle[0].Close() // Every answer has been read.
+		p.idle = p.idle[1:]
 	}
 }
 
