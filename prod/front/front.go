@@ -168,10 +168,12 @@ const bufferedAnswer = 1 << 10
 
 // answer sends a whole body, compressed if the client likes that.
 func (h *handler) answer(w http.ResponseWriter, r *http.Request, status int, m s2.Media, body []byte) {
-	packed, c := s2.AnswerCompression(r.Header).Compress(body)
-	header := w.Header()
-	if c != s2.NoCompression {
-		header.Set("Content-Encoding", c.String())
+	packed, header := body, w.Header()
+	if len(body) >= bufferedAnswer {
+		var c s2.Compression
+		if packed, c = s2.AnswerCompression(r.Header).Compress(body); c != s2.NoCompression {
+			header.Set("Content-Encoding", c.String())
+		}
 	}
 	header.Add("Vary", "Accept, Accept-Encoding")
 	header.Set("Cache-Control", "no-store") // The answer also depends on the token, S2-Basin and other headers.
@@ -245,5 +247,8 @@ func (h *handler) tail(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer s.Close()
 	tail, err := s.Tail(r.Context())
-	return h.answerFound(w, r, s2.Tail{Tail: tail}, err)
+	if err == nil {
+		h.answer(w, r, http.StatusOK, s2.JSON, s2.Tail{Tail: tail}.Encode())
+	}
+	return err
 }

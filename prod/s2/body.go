@@ -1,7 +1,6 @@
 package s2
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"net/http"
@@ -40,12 +39,9 @@ func ReadBody(r *http.Request, e Encoding, room Room) ([]byte, error) {
 	if e.Media == JSON {
 		limit = maxJSONBody
 	}
-	var body bytes.Buffer
-	if _, err := io.CopyN(&body, u, SmallBody); err != nil {
-		if err == io.EOF {
-			err = nil
-		}
-		return body.Bytes(), err
+	body, err := io.ReadAll(io.LimitReader(u, SmallBody))
+	if err != nil || len(body) < SmallBody {
+		return body, err
 	}
 	most := limit
 	if r.ContentLength >= 0 && r.Header.Get("Content-Encoding") == "" {
@@ -58,7 +54,7 @@ func ReadBody(r *http.Request, e Encoding, room Room) ([]byte, error) {
 	if errors.Is(err, errTooLong) {
 		return nil, Errorf(CodeInvalid, "the body is too long: %d bytes are allowed, unpacked", limit)
 	}
-	return append(body.Bytes(), rest...), err
+	return append(body, rest...), err
 }
 
 // OpenBody returns a reader that unpacks a request's body. It must be closed.

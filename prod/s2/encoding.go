@@ -129,7 +129,7 @@ func (a *AppendAck) Encode(e Encoding) []byte {
 	if e.isProto() {
 		return a.encodeProto()
 	}
-	return encodeJSON(a)
+	return a.encodeJSON()
 }
 
 // Encode returns the batch as a body, or as that of a frame. Bytes that are no
@@ -139,8 +139,8 @@ func (b *ReadBatch) Encode(e Encoding) []byte {
 	case e.isProto():
 		return b.encodeProto()
 	case e.Base64:
-		return encodeReadBatch[[]byte](b)
+		return b.encodeJSON(appendBase64)
 	default:
-		return encodeReadBatch[string](b)
+		return b.encodeJSON(appendText)
 	}
 }

@@ -88,23 +88,3 @@ func encodeHeaders[T jsonBytes](headers []Header) [][]T {
 	}
 	return pairs
 }
-
-type jsonReadBatch[T jsonBytes] struct {
-	Records []jsonSequencedRecord[T] `json:"records"`
-	Tail    *Position                `json:"tail,omitempty"`
-}
-
-type jsonSequencedRecord[T jsonBytes] struct {
-	Position
-	Headers [][]T `json:"headers,omitempty"`
-	Body    T     `json:"body,omitempty"`
-}
-
-func encodeReadBatch[T jsonBytes](b *ReadBatch) []byte {
-	out := jsonReadBatch[T]{Records: make([]jsonSequencedRecord[T], len(b.Records)), Tail: b.Tail}
-	for i := range b.Records {
-		from, r := &b.Records[i], &out.Records[i]
-		r.Position, r.Headers, r.Body = from.Position, encodeHeaders[T](from.Headers), T(from.Body)
-	}
-	return encodeJSON(out)
-}

@@ -1,0 +1,76 @@
+package s2
+
+import (
+	"encoding/base64"
+	"slices"
+	"strconv"
+)
+
+// The answers to appends, tails and reads are written by hand: they are most of a star's JSON.
+
+// appendFields appends the fields of a position, without braces.
+func (p Position) appendFields(b []byte) []byte {
+	b = strconv.AppendUint(append(b, `"seq_num":`...), p.SeqNum, 10)
+	return strconv.AppendUint(append(b, `,"timestamp":`...), p.Timestamp, 10)
+}
+
+// positionRoom is the usual length of a position in JSON, with its name and what surrounds it.
+const positionRoom = 64
+
+func (a *AppendAck) encodeJSON() []byte {
+	b := a.Start.appendFields(append(make([]byte, 0, 3*positionRoom), `{"start":{`...))
+	b = a.End.appendFields(append(b, `},"end":{`...))
+	return append(a.Tail.appendFields(append(b, `},"tail":{`...)), "}}"...)
+}
+
+// Encode returns the answer as JSON.
+func (t Tail) Encode() []byte {
+	return append(t.Tail.appendFields(append(make([]byte, 0, positionRoom), `{"tail":{`...)), "}}"...)
+}
+
+// encodeJSON writes each header and body with appendBytes.
+func (r *ReadBatch) encodeJSON(appendBytes func(b, value []byte) []byte) []byte {
+	room := positionRoom
+	for i := range r.Records {
+		room += positionRoom + r.Records[i].MeteredSize()
+	}
+	b := append(make([]byte, 0, room), `{"records":[`...)
+	for i := range r.Records {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = r.Records[i].appendJSON(b, appendBytes)
+	}
+	if b = append(b, ']'); r.Tail != nil {
+		b = append(r.Tail.appendFields(append(b, `,"tail":{`...)), '}')
+	}
+	return append(b, '}')
+}
+
+func (r *SequencedRecord) appendJSON(b []byte, appendBytes func(b, value []byte) []byte) []byte {
+	b = r.appendFields(append(b, '{'))
+	before := `,"headers":[[`
+	for _, h := range r.Headers {
+		b = appendBytes(append(appendBytes(append(b, before...), h.Name), ','), h.Value)
+		before = "],["
+	}
+	if len(r.Headers) > 0 {
+		b = append(b, "]]"...)
+	}
+	if len(r.Body) > 0 {
+		b = appendBytes(append(b, `,"body":`...), r.Body)
+	}
+	return append(b, '}')
+}
+
+func appendBase64(b, value []byte) []byte {
+	return append(base64.StdEncoding.AppendEncode(append(b, '"'), value), '"')
+}
+
+// appendText leaves to encoding/json what may need an escape or a replacement.
+func appendText(b, value []byte) []byte {
+	if slices.ContainsFunc(value, func(c byte) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }) {
+		return append(b, encodeJSON(string(value))...)
+	}
+	return append(append(append(b, '"'), value...), '"')
+}

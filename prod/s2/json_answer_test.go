@@ -1,0 +1,52 @@
+package s2
+
+import (
+	"bytes"
+	"testing"
+)
+
+// answerAsJSON is what encoding/json makes of a batch.
+func answerAsJSON[T jsonBytes](b *ReadBatch) []byte {
+	type record struct {
+		Position
+		Headers [][]T `json:"headers,omitempty"`
+		Body    T     `json:"body,omitempty"`
+	}
+	out := struct {
+		Records []record  `json:"records"`
+		Tail    *Position `json:"tail,omitempty"`
+	}{[]record{}, b.Tail}
+	for _, r := range b.Records {
+		out.Records = append(out.Records, record{r.Position, encodeHeaders[T](r.Headers), T(r.Body)})
+	}
+	return encodeJSON(out)
+}
+
+func FuzzAnswersEqualThoseOfEncodingJSON(f *testing.F) {
+	for i, text := range []string{"", "plain <&>", `"`, `\`, "\n\x00", "\x7f", "é\u2028", "\xff"} {
+		f.Add([]byte(text), []byte("x"), uint64(i), uint8(i))
+		f.Add([]byte(nil), []byte(text), ^uint64(i), uint8(i+2))
+	}
+	f.Fuzz(func(t *testing.T, name, body []byte, n uint64, shape uint8) {
+		at, batch := Position{SeqNum: n, Timestamp: n / 3}, ReadBatch{}
+		var headers []Header
+		for range shape % 4 {
+			batch.Records = append(batch.Records, SequencedRecord{Position: at, Record: Record{Headers: headers, Body: body}})
+			headers = append(headers, Header{Name: name, Value: body})
+		}
+		if shape%3 == 0 {
+			batch.Tail = &at
+		}
+		ack := AppendAck{Start: at, End: Position{SeqNum: 1}, Tail: Position{Timestamp: 2}}
+		for _, pair := range [][2][]byte{
+			{batch.Encode(Encoding{Media: JSON}), answerAsJSON[string](&batch)},
+			{batch.Encode(Encoding{Media: JSON, Base64: true}), answerAsJSON[[]byte](&batch)},
+			{ack.Encode(Encoding{Media: JSON}), encodeJSON(ack)},
+			{Tail{at}.Encode(), encodeJSON(Tail{at})},
+		} {
+			if !bytes.Equal(pair[0], pair[1]) {
+				t.Errorf("got  %s\nwant %s", pair[0], pair[1])
+			}
+		}
+	})
+}
