@@ -108,7 +108,8 @@ type Stream interface {
 
 // Pager is a Stream that fetches less if it knows how far a read will go.
 type Pager interface {
-	// Expect says that the next Read takes at most so many records and metered bytes.
+	// Expect says that the next Read takes at most so many records and metered bytes. That Read may
+	// end at a tail that Tail has returned since the last Read.
 	Expect(records, bytes uint64)
 }
 

@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/prod/daemon"
+	"nova/prod/internal/pressure"
 	"nova/prod/s2"
 )
 
@@ -45,8 +46,14 @@ func (s *Service) admitCreate(ctx context.Context, basin, name string) (taken ui
 
 // await waits for an append. If etcd becomes full meanwhile, the append is undecided.
 func (s *Service) await(ctx context.Context, p *daemon.Pending) (daemon.Acked, error) {
-	ctx, done := s.Session.Pressure().UnlessFull(ctx)
-	defer done()
+	select { // This is cheaper than a context of UnlessFull for each append.
+	case <-p.Done():
+	case <-ctx.Done():
+	case <-s.Session.Pressure().Room().Done():
+		var cancel context.CancelCauseFunc
+		ctx, cancel = context.WithCancelCause(ctx)
+		cancel(pressure.ErrFull)
+	}
 	return p.Wait(ctx)
 }
 

@@ -28,6 +28,8 @@ type stream struct {
 	unabsorbed []serve.Extent
 	// tail is what Open has found for a request that asks for nothing else.
 	tail *s2.Position
+	// told is the last result of Tail, until a Read. That goes by it if it is for a page.
+	told *s2.Position
 }
 
 func (s *stream) ID() string { return strconv.FormatUint(s.known.id, 10) }
@@ -62,6 +64,23 @@ const lookAgain = 2 * time.Second
 
 // Tail is where the stream ends.
 func (s *stream) Tail(ctx context.Context) (s2.Position, error) {
+	tail, err := s.askTail(ctx)
+	if s.told = nil; err == nil {
+		s.told = &tail
+	}
+	return tail, err
+}
+
+// tailToRead spares a request's first page the second confirmation of the tail.
+func (s *stream) tailToRead(ctx context.Context) (s2.Position, error) {
+	told := s.told
+	if s.told = nil; told != nil && s.page != (daemon.Page{}) {
+		return *told, nil
+	}
+	return s.askTail(ctx)
+}
+
+func (s *stream) askTail(ctx context.Context) (s2.Position, error) {
 	if s.tail != nil {
 		return *s.tail, nil
 	}
@@ -103,7 +122,7 @@ func (s *stream) Expect(records, bytes uint64) { s.page = daemon.Page{Records: r
 
 // Read reads from the star's memory what it has, and the rest by the refs.
 func (s *stream) Read(ctx context.Context, from uint64, take func(s2.SequencedRecord) bool) (uint64, *s2.Position, error) {
-	tail, err := s.Tail(ctx)
+	tail, err := s.tailToRead(ctx)
 	if err != nil {
 		return from, nil, err
 	}

@@ -168,12 +168,17 @@ func (g *Gauge) Admit(percent int64) error {
 // UnlessFull returns a context that ends with ErrFull shortly after etcd is seen to be full. A star
 // whose absorb cannot write stops answering, and its clients must not wait for it.
 func (g *Gauge) UnlessFull(ctx context.Context) (_ context.Context, done func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(g.Room(), func() { cancel(ErrFull) })
+	return ctx, func() { stop(); cancel(nil) }
+}
+
+// Room returns a shared context that ends when those of UnlessFull do.
+func (g *Gauge) Room() context.Context {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.room == nil || g.endRoom == nil && time.Since(g.fullSeen) >= fullFor {
 		g.room, g.endRoom = context.WithCancel(context.Background())
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(g.room, func() { cancel(ErrFull) })
-	return ctx, func() { stop(); cancel(nil) }
+	return g.room
 }

@@ -45,6 +45,9 @@ type Pending struct {
 	err   error
 }
 
+// Done is closed when Wait no longer blocks.
+func (p *Pending) Done() <-chan struct{} { return p.done }
+
 // Wait waits until the batch is acknowledged. After an error that wraps records.ErrUndecided the batch
 // may be in, or come in later; after any other it is not.
 func (p *Pending) Wait(ctx context.Context) (Acked, error) {
