@@ -26,6 +26,7 @@ func newAuditor() *cobra.Command {
 	var cacheMiB int64
 	var staging stagingFlags
 	var mibPerSecond float64
+	var nice int
 	c := &cobra.Command{
 		Use:   "auditor",
 		Short: "Run an auditor, which rewrites records and deletes dead data",
@@ -45,6 +46,9 @@ Give every process of a cluster the same buckets and settings.
 				if cacheMiB < 1 || mibPerSecond < 0 || cfg.RequestsPerSecond < 0 {
 					return fmt.Errorf("--fetch-cache-mib is %d, --rewrite-mib-per-second %g, --requests-per-second %g: the cache has at least 1 MiB, and no rate is below zero", cacheMiB, mibPerSecond, cfg.RequestsPerSecond)
 				}
+				if nice < 0 || nice > 19 {
+					return fmt.Errorf("--nice is %d: give 0 to 19", nice)
+				}
 				if cfg.ID == "" {
 					return errors.New("--auditor is empty: give the auditor a name")
 				}
@@ -55,6 +59,9 @@ Give every process of a cluster the same buckets and settings.
 				need := cfg.Cache + cfg.Cache/8 + auditorMemory
 				limitMemory(need)
 				warnAboveCgroup(log, "--fetch-cache-mib", need)
+				if err := addNice(nice); err != nil && nice > 0 {
+					log.Warn("the auditor keeps its processor priority, and may slow down a star on this machine: --nice=0 silences this", "err", err)
+				}
 				console, done, err := metrics.console(ctx, &cl)
 				if err != nil {
 					return err
@@ -72,6 +79,7 @@ Give every process of a cluster the same buckets and settings.
 	f.Float64Var(&mibPerSecond, "rewrite-mib-per-second", 0, "maximum rate of rewrites, in MiB a second (0: no limit)")
 	f.Float64Var(&cfg.DeletesPerSecond, "deletes-per-second", 1000, "maximum keys deleted a second in each bucket; --requests-per-second also applies (0: no limit)")
 	f.Float64Var(&cfg.RequestsPerSecond, "requests-per-second", 0, "maximum requests a second to each bucket (0: no limit)")
+	f.IntVar(&nice, "nice", 10, "lower the processor priority by this much, so that stars and etcd in the same cgroup come first (Linux only)")
 	staging.register(f)
 	metrics.register(f)
 	cl.prices = registerPrices(f)
@@ -88,7 +96,7 @@ type stagingFlags struct {
 }
 
 func (s *stagingFlags) register(f *pflag.FlagSet) {
-	f.StringVar(&s.dir, "staging-dir", "", "`directory` on a disk for the slots that do not fit into the fetch cache (default: $TMPDIR, /var/tmp or /tmp)")
+	f.StringVar(&s.dir, "staging-dir", "", "directory on a disk for the slots that do not fit into the fetch cache (default: $TMPDIR, /var/tmp or /tmp)")
 	f.Int64Var(&s.mib, "staging-mib", 2048, "disk space for those slots, in MiB; more lets small streams be rewritten less often (0: none)")
 }
 

@@ -12,7 +12,8 @@ import (
 
 const (
 	// yieldFactor is an auditor's pause before a read, in multiples of what etcd's latency has risen by.
-	yieldFactor = 8
+	// It falls to 0 as etcd's use goes from core.RewriteSooner to needsAuditors.
+	yieldFactor = 32
 	// yieldAbove is a rise that is only noise.
 	yieldAbove = time.Millisecond
 	// usualFor is how long etcd's lowest latency counts as the usual one.
@@ -21,7 +22,7 @@ const (
 	smallRead = 16
 	// needsAuditors is the percentage of etcd's quota from which auditors do not yield: appends would
 	// soon be refused for what they leave undone.
-	needsAuditors = core.RefuseAppends - 15
+	needsAuditors = core.RefuseAppends - 10
 )
 
 // Yielding is an auditor's metastore. It measures how long point reads take, which every
@@ -57,8 +58,9 @@ func (y *Yielding) Pause() time.Duration {
 	y.mu.Lock()
 	rise := y.recent.Percentile(50) - y.usual - yieldAbove
 	y.mu.Unlock()
-	if rise <= 0 || y.Gauge.Space().Reaches(needsAuditors) {
-		return 0
+	share := 1.0
+	if space := y.Gauge.Space(); space.Reaches(core.RewriteSooner) {
+		share = (needsAuditors - 100*float64(space.InUse)/float64(space.Quota)) / (needsAuditors - core.RewriteSooner)
 	}
-	return min(yieldFactor*rise, y.AtMost)
+	return time.Duration(max(share, 0) * float64(min(yieldFactor*max(rise, 0), y.AtMost)))
 }

@@ -32,9 +32,10 @@ func TestAnAuditorPausesWhileEtcdIsSlowerThanUsual(t *testing.T) {
 			want           time.Duration
 		}{
 			{"a distant etcd is usual", 5 * ms, time.Second, 10, 0},
-			{"it slows down", 8 * ms, time.Second, 10, 16 * ms},
+			{"it slows down", 8 * ms, time.Second, 10, 64 * ms},
 			{"it is very slow", time.Second, time.Minute, 10, 250 * ms},
-			{"it is filling", time.Second, time.Minute, needsAuditors, 0},
+			{"it is filling", time.Second, time.Minute, 60, 125 * ms},
+			{"it is nearly full", time.Second, time.Minute, needsAuditors + 5, 0},
 			{"it recovers", 5 * ms, time.Second, 10, 0},
 			{"it stays slow", time.Second, 2 * usualFor, 10, 0},
 		} {
