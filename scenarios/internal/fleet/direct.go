@@ -1,10 +1,11 @@
 package fleet
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
+	"strconv"
 	"sync"
 	"time"
 
@@ -81,28 +82,47 @@ func (p *connectionPool) closeIdle(after time.Duration) {
 	}
 }
 
-// append returns the sequence number of the first record, and reports whether a whole answer came.
+// append returns the sequence number of the first record, and reports whether a whole answer came. It
+// reads the usual answer without net/http and encoding/json, to leave the processor to the star.
 func (c *Conn) append(r Request) (seq uint64, answered bool, err error) {
-	answer, err := c.Send(r, "application/json")
+	if err := c.write(r, "application/json"); err != nil {
+		return 0, false, err
+	}
+	status, body, err := c.readShortAnswer()
 	if err != nil {
 		return 0, false, err
 	}
-	body, err := io.ReadAll(answer.Body)
-	if err != nil {
-		return 0, false, err
+	switch rest, acked := bytes.CutPrefix(body, []byte(`{"start":{"seq_num":`)); {
+	case status == http.StatusOK && acked:
+		number, _, _ := bytes.Cut(rest, []byte(","))
+		seq, err = strconv.ParseUint(string(number), 10, 64)
+		return seq, true, err
+	case status >= http.StatusInternalServerError || status == http.StatusOK:
+		return 0, true, client.ErrUndecided
 	}
-	var result struct {
-		Start struct {
-			SeqNum uint64 `json:"seq_num"`
+	var refusal struct{ Code s2.Code }
+	if err := json.Unmarshal(body, &refusal); err != nil {
+		return 0, true, err
+	}
+	return 0, true, &s2.Error{Code: refusal.Code}
+}
+
+// readShortAnswer reads an answer that has a Content-Length. The body is valid until the next read.
+func (c *Conn) readShortAnswer() (status int, body []byte, err error) {
+	length := -1
+	for line := []byte(nil); len(line) != len("\r\n") && err == nil; {
+		line, err = c.in.ReadSlice('\n')
+		if rest, ok := bytes.CutPrefix(line, []byte("HTTP/1.1 ")); ok && len(rest) > 3 {
+			status, err = strconv.Atoi(string(rest[:3]))
+		} else if rest, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
+			length, err = strconv.Atoi(string(bytes.TrimSpace(rest)))
 		}
-		Code s2.Code
 	}
-	switch err = json.Unmarshal(body, &result); {
-	case err != nil:
-	case answer.StatusCode >= http.StatusInternalServerError:
-		err = client.ErrUndecided
-	case answer.StatusCode != http.StatusOK:
-		err = &s2.Error{Code: result.Code}
+	if err == nil {
+		body, err = c.in.Peek(length) // It refuses a length that is missing.
 	}
-	return result.Start.SeqNum, true, err
+	if err == nil {
+		_, err = c.in.Discard(length)
+	}
+	return status, body, err
 }

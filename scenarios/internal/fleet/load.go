@@ -86,7 +86,7 @@ func (l *Load) ReadFrom(c *client.Client) {
 
 func (l *Load) eachStream(n int, do func(ctx context.Context, i int) error) error {
 	group, ctx := errgroup.WithContext(l.fleet.tb.Context())
-	group.SetLimit(64)
+	group.SetLimit(min(max(64, n/500), loadRequests))
 	for i := range min(n, len(l.streams)) {
 		group.Go(func() error {
 			if err := do(ctx, i); err != nil {
@@ -115,24 +115,21 @@ func (l *Load) offer(perSecond, senders int, send func(n int) (uint64, error)) (
 	due := func(n int) time.Time {
 		return began.Add(time.Duration(n-first) * time.Second / time.Duration(perSecond))
 	}
-	appends := make(chan int)
-	var running sync.WaitGroup
-	running.Go(func() {
-		defer close(appends)
+	var running errgroup.Group
+	running.SetLimit(1 + senders)
+	running.Go(func() error {
 		for ; ctx.Err() == nil; l.offered++ {
-			time.Sleep(time.Until(due(l.offered)))
-			appends <- l.offered
-		}
-	})
-	for range senders {
-		running.Go(func() {
-			for n := range appends {
+			n := l.offered
+			time.Sleep(time.Until(due(n)))
+			running.Go(func() error {
 				seq, err := send(n)
 				l.note(n, time.Since(due(n)), seq, err)
-			}
-		})
-	}
-	stop = func() { cancel(); running.Wait() }
+				return nil
+			})
+		}
+		return nil
+	})
+	stop = func() { cancel(); _ = running.Wait() } // Failures are noted.
 	l.fleet.tb.Cleanup(stop)
 	return stop
 }

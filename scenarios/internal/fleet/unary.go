@@ -24,8 +24,10 @@ type Request struct{ Method, Path, Body string }
 // an http.Client, which matters where load and server share the cores.
 type Conn struct {
 	net.Conn
-	in  *bufio.Reader
-	out []byte
+	in       *bufio.Reader
+	out      []byte
+	host     string
+	deadline time.Time
 }
 
 // Dial connects to a server at http://HOST:PORT.
@@ -34,21 +36,28 @@ func Dial(url string) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Conn{Conn: c, in: bufio.NewReader(c)}, nil
+	return &Conn{Conn: c, in: bufio.NewReader(c), host: c.RemoteAddr().String()}, nil
 }
 
 // Send sends a request that accepts a media type, and reads the head of the answer.
 func (c *Conn) Send(r Request, accept string) (*http.Response, error) {
-	c.out = fmt.Appendf(c.out[:0], "%s /v1%s HTTP/1.1\r\nHost: %s\r\nS2-Basin: %s\r\nAccept: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n",
-		r.Method, r.Path, c.RemoteAddr(), client.DefaultBasin, accept, len(r.Body))
-	c.out = append(c.out, r.Body...)
-	if err := c.SetDeadline(time.Now().Add(5 * time.Minute)); err != nil {
-		return nil, err
-	}
-	if _, err := c.Write(c.out); err != nil {
+	if err := c.write(r, accept); err != nil {
 		return nil, err
 	}
 	return http.ReadResponse(c.in, nil)
+}
+
+func (c *Conn) write(r Request, accept string) error {
+	c.out = fmt.Appendf(c.out[:0], "%s /v1%s HTTP/1.1\r\nHost: %s\r\nS2-Basin: %s\r\nAccept: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
+		r.Method, r.Path, c.host, client.DefaultBasin, accept, len(r.Body), r.Body)
+	if now := time.Now(); c.deadline.Sub(now) < 4*time.Minute {
+		c.deadline = now.Add(5 * time.Minute)
+		if err := c.SetDeadline(c.deadline); err != nil {
+			return err
+		}
+	}
+	_, err := c.Write(c.out)
+	return err
 }
 
 // Do sends a request, and fails unless the answer is a success.
