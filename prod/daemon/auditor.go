@@ -27,6 +27,7 @@ type AuditorConfig struct {
 	// for; 0 is no file. "" is the system's directory for temporary files.
 	StagingBytes int64
 	StagingDir   string
+	StagingFile  exec.StagingFile // unless nil, it is used in place of the temporary file
 	// Bytes a second that transit the process, and requests a second to each
 	// store, at most; 0 is no bound (requests settle near what a store takes).
 	BytesPerSecond, RequestsPerSecond float64
@@ -140,6 +141,9 @@ func newStaging(cfg *AuditorConfig, log *slog.Logger) *exec.Staging {
 		rarely.Do(func() {
 			log.Warn("slots cannot be staged on disk, so rewrites of small streams send more requests: give --staging-dir a writable directory with room for --staging-mib", "err", err)
 		})
+	}
+	if cfg.StagingFile != nil {
+		return exec.NewStagingIn(cfg.StagingFile, cfg.StagingBytes, warn)
 	}
 	staging, err := exec.NewStaging(cfg.StagingDir, cfg.StagingBytes, warn)
 	if err != nil {

@@ -3,6 +3,7 @@ package exec
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"sync"
 
@@ -13,7 +14,7 @@ import (
 // ring: a new slot overwrites the oldest. It has no name, so nothing is left of it after a crash.
 // A slot that cannot be written or read is simply fetched again. The methods of nil do nothing.
 type Staging struct {
-	file   *os.File
+	file   StagingFile
 	size   int64
 	failed func(error)
 
@@ -21,6 +22,13 @@ type Staging struct {
 	written int64 // bytes so far, with those that were skipped at the end of the file
 	slots   map[core.Obj]stagedSlot
 	order   []stagedSlot // oldest first
+}
+
+// StagingFile is what Staging needs of a file.
+type StagingFile interface {
+	io.ReaderAt
+	io.WriterAt
+	io.Closer
 }
 
 type stagedSlot struct {
@@ -43,7 +51,12 @@ func NewStaging(dir string, size int64, failed func(error)) (*Staging, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make a temporary file for slots: %w", err)
 	}
-	return &Staging{file: file, size: size, failed: failed, slots: map[core.Obj]stagedSlot{}}, nil
+	return NewStagingIn(file, size, failed), nil
+}
+
+// NewStagingIn is NewStaging with the caller's file.
+func NewStagingIn(file StagingFile, size int64, failed func(error)) *Staging {
+	return &Staging{file: file, size: size, failed: failed, slots: map[core.Obj]stagedSlot{}}
 }
 
 // Close frees the file's space.

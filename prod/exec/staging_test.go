@@ -34,7 +34,7 @@ func TestStagingIsARing(t *testing.T) {
 				}
 			}
 		}
-		info, err := s.file.Stat()
+		info, err := s.file.(*os.File).Stat()
 		if files, _ := os.ReadDir(dir); err != nil || info.Size() > size || len(files) > 0 {
 			t.Fatalf("the file: %v, %v; in the directory: %v", info, err, files)
 		}

@@ -278,7 +278,7 @@ func (r *run) keepBasins(ctx context.Context, s *streams.Service, log *slog.Logg
 
 // auditor is the life of an auditor's process.
 func (r *run) auditor(ctx context.Context, n *node, _ *process, c *daemon.Cluster) {
-	a, err := c.StartAuditor(daemon.AuditorConfig{ID: n.name, Cache: 8 << 20, BytesPerSecond: r.bytes})
+	a, err := c.StartAuditor(r.shape.auditorConfig(n.name, r.bytes))
 	if err != nil {
 		r.s.blame("an auditor did not start: " + err.Error())
 		return

@@ -34,6 +34,7 @@ type shape struct {
 	cache     bool         // auditors delete through the object cache
 	http1     bool         // stars forward by HTTP/1.1, as in production
 	encrypted bool         // the basin of the topics has a cipher, and users send a key
+	staging   bool         // auditors keep slots on a bad disk
 	skew      core.Ms      // between the clocks of two processes, at most
 	batch     daemon.BatchLimits
 	// Bytes of Memory.Recent, ReadCache, Reads, Answers and Requests; 0 is the default.
@@ -45,7 +46,7 @@ type shape struct {
 // drawShape draws a configuration in which any size limit may be small.
 func drawShape(seed uint64) shape {
 	rng := newRand(seed, 3)
-	return shape{
+	s := shape{
 		weather: pick(rng, stormy, stormy, stormy, restarts, calm),
 		buckets: [core.Classes][]string{
 			core.Standard: []string{"std", "std2", "std22"}[:pick(rng, 1, 1, 2, 2, 3)],
@@ -63,7 +64,12 @@ func drawShape(seed uint64) shape {
 		requests: pick[int64](rng, 0, 0, 0, 1<<20),
 		scanPage: pick(rng, 0, 0, 8), spansPerRow: pick(rng, 0, 2), deleteBatch: pick(rng, 0, 2),
 		absorbRate: pick(rng, 0, 2, 8), manySlots: pick(rng, 0, 2),
+		staging: seed%5 == 3,
 	}
+	if s.weather == stormy && seed%3 == 2 { // A store that stalls then has appends refused.
+		s.batch.Overload = 1
+	}
+	return s
 }
 
 // adjust applies the shape to the dials.

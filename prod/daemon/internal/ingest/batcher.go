@@ -24,6 +24,7 @@ type BatchLimits struct {
 	Buffered  int64         // bytes that wait or are on their way before Add blocks; 0 is 32 MiB
 	Flying    int           // slots on their way at once; 0 is 4
 	PerSecond int           // slots a second that are not full, at most; 0 is no bound
+	Overload  int           // requests that wait, from which a delay has new ones refused; 0 is 1,024
 }
 
 func (l BatchLimits) orDefaults() BatchLimits {
@@ -38,6 +39,9 @@ func (l BatchLimits) orDefaults() BatchLimits {
 	}
 	if l.Flying <= 0 {
 		l.Flying = 4
+	}
+	if l.Overload <= 0 {
+		l.Overload = overloadRequests
 	}
 	return l
 }
@@ -91,7 +95,7 @@ func NewBatcher(ctx context.Context, l BatchLimits, now func() core.Ms, recent *
 	return b
 }
 
-// A batcher is overloaded if at least overloadRequests wait for the answer to their first batch, and
+// A batcher is overloaded if at least BatchLimits.Overload wait for the answer to their first batch, and
 // some batch has waited for overloadAfter. Either alone is no overload: a store that stalls delays
 // few, and a fast star has many on their way.
 const (
@@ -103,7 +107,7 @@ const (
 func (b *Batcher) Overloaded() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.requests < overloadRequests {
+	if b.requests < b.limits.Overload {
 		return false
 	}
 	late := func(since time.Time) bool { return time.Since(since) > overloadAfter }
