@@ -120,6 +120,10 @@ type slotPart struct {
 // writeSlot writes the first slot of the first chain. The slot is committed and acknowledged,
 // not absorbed.
 func (b *builder) writeSlot(parts ...slotPart) (format.BatchSlot, []format.Chunk) {
+	return b.writeSlotAt(0, parts...)
+}
+
+func (b *builder) writeSlotAt(slot uint64, parts ...slotPart) (format.BatchSlot, []format.Chunk) {
 	var body strings.Builder
 	var chunks []format.Chunk
 	for _, p := range parts {
@@ -129,8 +133,8 @@ func (b *builder) writeSlot(parts ...slotPart) (format.BatchSlot, []format.Chunk
 		body.WriteString(data)
 	}
 	tail, w := format.EncodeTail(format.SlotObject, int64(body.Len()), chunks)
-	b.putObject(core.Obj{Store: "std", Key: keys.Slot("star", 1, 0)}, body.String()+tail)
-	return format.BatchSlot{Footer: w}, chunks
+	b.putObject(core.Obj{Store: "std", Key: keys.Slot("star", 1, slot)}, body.String()+tail)
+	return format.BatchSlot{Slot: slot, Footer: w}, chunks
 }
 
 // appendRecords returns the next records of a stream, and notes them as acknowledged.

@@ -14,6 +14,8 @@ var counts = map[string]int{
 	"claim-two":      49517,
 	"collect":        9133,
 	"collect-two":    2834578,
+	"long-rewrite":   1452,
+	"long-settle":    122227,
 	"order-retire":   967,
 	"order-rewrite":  281,
 	"order-trim":     102,

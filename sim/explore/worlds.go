@@ -35,6 +35,7 @@ func Worlds() []*SmallWorld {
 		reapTwo(), reapReader(), settleRetry(), settleTwo(), orphanLate(), orphanRetry(), uploadLeft(), trimTwo(), trimRewrite(), collect(), collectTwo(),
 		age(), buryTwo(), buryUnsettled(), settleZombie(), settleOpen(), absorbRewrite(), retire(), settleWide(), basinAgain(),
 		orderTrim(), orderRewrite(), orderRetire(), tokenAgain(), claimTwo(), claimSettle(), claimEmpty(),
+		longSettle(), longRewrite(),
 	}
 }
 
