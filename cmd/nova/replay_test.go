@@ -249,7 +249,7 @@ func TestDaemonsKeepJournals(t *testing.T) {
 				t.Errorf("nova %v: %d\n%s%s", args, code, out, errs)
 			}
 		}
-		code, _, errs := nova(t, "", append(append([]string{"auditor", "--nice=0", "--auditor", "fourth"}, on...), mine("auditor")...)...)
+		code, _, errs := nova(t, "", append(append([]string{"auditor", "--auditor", "fourth"}, on...), mine("auditor")...)...)
 		if code != 1 || !strings.Contains(errs, "another process writes to it") {
 			t.Errorf("a journal is shared: %d\n%s", code, errs)
 		}

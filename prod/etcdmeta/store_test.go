@@ -168,7 +168,8 @@ func TestContract(t *testing.T) {
 }
 
 func TestNoAnswer(t *testing.T) {
-	inProcessAndTCP(t, func(t *testing.T, s *etcdmeta.Store, _ *clientv3.Client, _ string) {
+	t.Run("cancelled", func(t *testing.T) { // Over TCP: an etcd in the process may answer all the same.
+		s := open(t, tcpClient, "/no-answer/", nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if rs, err := s.Get(ctx, []string{"a", "b"}); rs[0].Outcome != core.Unknown || rs[1].Outcome != core.Unknown || err == nil {
