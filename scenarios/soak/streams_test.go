@@ -9,18 +9,20 @@ import (
 	"time"
 
 	"nova/internal/novabin"
+	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
 
 var (
-	soak     = flag.Bool("soak", false, "run the soak tests")
-	streams  = flag.Int("streams", 2000, "streams under load")
-	rate     = flag.Int("rate", 1000, "appends a second, over all streams")
-	duration = flag.Duration("for", 20*time.Minute, "length of the load; without an auditor, the timeout of each phase")
-	quotaMiB = flag.Int64("quota-mib", 64, "quota of etcd")
-	period   = flag.Duration("progress", 30*time.Second, "time between progress lines")
-	profiles = flag.String("profiles", "", "directory for a CPU profile of each process under load, in each period")
+	soak      = flag.Bool("soak", false, "run the soak tests")
+	streams   = flag.Int("streams", 2000, "streams under load")
+	rate      = flag.Int("rate", 1000, "appends a second, over all streams")
+	duration  = flag.Duration("for", 20*time.Minute, "length of the load; without an auditor, the timeout of each phase")
+	quotaMiB  = flag.Int64("quota-mib", 64, "quota of etcd")
+	memoryMiB = flag.Int64("memory-mib", daemon.ProcessMemory>>20, "memory of the star under load")
+	period    = flag.Duration("progress", 30*time.Second, "time between progress lines")
+	profiles  = flag.String("profiles", "", "directory for a CPU profile of each process under load, in each period")
 )
 
 // flagOr returns the value of a flag if it was given, and otherwise a test's own.
@@ -68,7 +70,7 @@ func startLoadRunOf(t *testing.T, shape loadShape) *loadRun {
 	needsSoak(t, "runs a fleet under load for minutes")
 	r := &loadRun{t: t, loadShape: shape, nova: novabin.Current(t)}
 	r.Fleet = fleet.Start(t, r.nova, fleet.Config{QuotaBytes: r.quotaMiB << 20, CompactEvery: r.compactEvery})
-	star := r.Star(r.nova, "star")
+	star := r.Star(r.nova, "star", fmt.Sprint("--memory-mib=", *memoryMiB))
 	r.processes = []*fleet.Process{star}
 	r.load = r.NewLoad(r.Client(fleet.NoRetries, star), r.streams)
 	r.began = time.Now()
@@ -142,7 +144,7 @@ func (r *loadRun) expectIntact() {
 	err := r.load.ReadBack(r.streams)
 	r.expect(err == nil, "every record is read back, in %.0f s: error %v", time.Since(began).Seconds(), err)
 	for _, p := range r.processes {
-		r.expect(p.PeakMiB() < 512, "%s stays under 512 MiB: %d", p.Name, p.PeakMiB())
+		r.expect(p.PeakMiB() < *memoryMiB, "%s stays under %d MiB: %d", p.Name, *memoryMiB, p.PeakMiB())
 	}
 	began = time.Now()
 	out, err := r.Run(r.nova, "verify")
