@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -171,10 +172,12 @@ func TestReadersShareMemory(t *testing.T) {
 	s := serve(t, front.Config{Memory: front.Memory{Answers: budget.NewPool(1 << 20)}})
 	s.creates("x")
 	s.appends("x", strings.Repeat("x", 1<<19), strings.Repeat("y", 1<<20-8))
+	var others sync.WaitGroup
+	defer others.Wait()
 	for range 3 {
-		go func() {
+		others.Go(func() {
 			_, _ = io.Copy(io.Discard, s.send("GET", "/streams/x/records?seq_num=0&wait=0", "", "Accept", "text/event-stream").Body)
-		}()
+		})
 	}
 	read := 0
 	for next := 0; next < 2; {
