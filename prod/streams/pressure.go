@@ -54,8 +54,16 @@ func (s *Service) await(ctx context.Context, p *daemon.Pending) (daemon.Acked, e
 		ctx, cancel = context.WithCancelCause(ctx)
 		cancel(pressure.ErrFull)
 	}
-	return p.Wait(ctx)
+	acked, err := p.Wait(ctx)
+	// The star may have learnt of the deletion long after it wrote the slot. While etcd has no room,
+	// readers do not ask the star (findTail), and may have got the records in between.
+	if daemon.Reason(err) == serve.Deleted && s.admit(core.RefuseTrims) != nil {
+		err = errDeletedWhileFull
+	}
+	return acked, err
 }
+
+var errDeletedWhileFull = s2.Errorf(s2.CodeOther, "the stream was deleted while etcd had no room, and it is not known whether the records were appended before that")
 
 // findTail asks the stream's leader for the tail. While etcd is full no star can become the
 // leader, and one that is may be stalled: then the stream's chain is read instead.

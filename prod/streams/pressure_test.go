@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
+	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 	"nova/prod/front"
@@ -83,6 +84,31 @@ func TestBackPressureKeepsAReserve(t *testing.T) {
 	fill(core.RefuseAppends - 1)
 	if ack := f.mustAppend(stream, text("b")); ack.Start.SeqNum != 2 {
 		t.Errorf("the refused append took numbers: the next is at %d", ack.Start.SeqNum)
+	}
+}
+
+// A reader without a leader sees a slot before its append is answered. So an append that finds its
+// stream deleted must not be told that it had no effect while there may be such readers.
+func TestAnAppendThatMeetsADeletionWhileEtcdIsFull(t *testing.T) {
+	f := newFleet(t)
+	a, _ := f.service("a")
+	b, _ := f.service("b")
+	f.create(a, "s", s2.StreamConfig{})
+	open := f.open(a, "s", front.ToAppend).(*stream)
+	f.mustAppend(open, text("a"))
+	if err := b.DeleteStream(t.Context(), front.Address{Basin: basinName, Stream: "s"}, ""); err != nil {
+		t.Fatal(err)
+	}
+	pending, err := open.star.Appender(open.known.id).Add(t.Context(), daemon.Batch{Records: []daemon.Record{{Record: text("b").Record}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := a.await(t.Context(), pending); daemon.Reason(err) != serve.Deleted {
+		t.Errorf("with room in etcd: %v", err)
+	}
+	a.Session.Pressure().NoteFull()
+	if _, err := a.await(t.Context(), pending); !s2.Undecided(open.tell(err, front.ToAppend, "append to")) {
+		t.Errorf("with etcd full: %v", err)
 	}
 }
 
