@@ -2,8 +2,9 @@ package s2
 
 import (
 	"encoding/base64"
-	"slices"
 	"strconv"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // The answers to appends, tails and reads are written by hand: they are most of a star's JSON.
@@ -67,10 +68,7 @@ func appendBase64(b, value []byte) []byte {
 	return append(base64.StdEncoding.AppendEncode(append(b, '"'), value), '"')
 }
 
-// appendText leaves to encoding/json what may need an escape or a replacement.
 func appendText(b, value []byte) []byte {
-	if slices.ContainsFunc(value, func(c byte) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }) {
-		return append(b, encodeJSON(string(value))...)
-	}
-	return append(append(append(b, '"'), value...), '"')
+	b, _ = jsontext.AppendQuote(b, value) // The error says that bytes which are no UTF-8 were replaced.
+	return b
 }

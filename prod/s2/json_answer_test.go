@@ -3,6 +3,8 @@ package s2
 import (
 	"bytes"
 	"testing"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // answerAsJSON is what encoding/json makes of a batch.
@@ -44,8 +46,9 @@ func FuzzAnswersEqualThoseOfEncodingJSON(f *testing.F) {
 			{ack.Encode(Encoding{Media: JSON}), encodeJSON(ack)},
 			{Tail{at}.Encode(), encodeJSON(Tail{at})},
 		} {
-			if !bytes.Equal(pair[0], pair[1]) {
-				t.Errorf("got  %s\nwant %s", pair[0], pair[1])
+			want := jsontext.Value(pair[1])
+			if err := want.Format(); err != nil || !bytes.Equal(pair[0], want) { // Format drops needless escapes.
+				t.Errorf("got  %s\nwant %s, error %v", pair[0], want, err)
 			}
 		}
 	})
