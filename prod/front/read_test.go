@@ -63,6 +63,16 @@ func TestStreamsCreateThemselves(t *testing.T) {
 	s.appends("y", "a")
 }
 
+// appendsAfter appends in the background. The test must wait for the answer before it ends.
+func (s *server) appendsAfter(pause time.Duration, stream, body string) (wait func()) {
+	var appender sync.WaitGroup
+	appender.Go(func() {
+		time.Sleep(pause)
+		s.appends(stream, body)
+	})
+	return appender.Wait
+}
+
 func TestLongPolls(t *testing.T) {
 	t.Parallel()
 	s := serve(t, front.Config{})
@@ -72,10 +82,7 @@ func TestLongPolls(t *testing.T) {
 	if took := time.Since(begun); took < time.Second || took > 20*time.Second {
 		t.Errorf("a second took %v", took)
 	}
-	go func() {
-		time.Sleep(100 * time.Millisecond)
-		s.appends("x", "a")
-	}()
+	defer s.appendsAfter(100*time.Millisecond, "x", "a")()
 	begun = time.Now()
 	s.does("GET", "/streams/x/records?seq_num=0&wait=30", "", 200, `"body":"a"`)
 	if took := time.Since(begun); took > 20*time.Second {
@@ -153,10 +160,7 @@ func TestTheWaitIsBetweenRecords(t *testing.T) {
 	s.creates("x")
 	begun := time.Now()
 	e := s.events("x/records?wait=3")
-	go func() {
-		time.Sleep(600 * time.Millisecond)
-		s.appends("x", "a")
-	}()
+	defer s.appendsAfter(600*time.Millisecond, "x", "a")()
 	last := ""
 	for got := e.next(); got != ""; got = e.next() {
 		last = got
