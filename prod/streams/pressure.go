@@ -3,6 +3,7 @@ package streams
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"nova/core"
@@ -21,6 +22,26 @@ func (s *Service) admit(percent int64) error {
 }
 
 var errOverloaded = s2.Errorf(s2.CodeRateLimited, "the star has more appends than it can write, and has appended nothing of this one: retry later, send larger batches, or add stars")
+
+// lookups is the requests that wait for the rows of their streams. With more active streams than a
+// process knows, appends queue here, where daemon.Star.Overloaded does not see them.
+type lookups struct {
+	waiting atomic.Int64
+	slow    atomic.Bool // the last one to end took slowLookup or longer
+}
+
+const manyLookups, slowLookup = 1024, 500 * time.Millisecond
+
+func (l *lookups) begin() (end func()) {
+	begun := time.Now()
+	l.waiting.Add(1)
+	return func() {
+		l.waiting.Add(-1)
+		l.slow.Store(time.Since(begun) >= slowLookup)
+	}
+}
+
+func (l *lookups) overloaded() bool { return l.waiting.Load() >= manyLookups && l.slow.Load() }
 
 // admitBatch lets a trim use the reserve, since it makes room.
 func (s *Service) admitBatch(in *s2.AppendInput) error {

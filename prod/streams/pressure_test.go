@@ -87,6 +87,27 @@ func TestBackPressureKeepsAReserve(t *testing.T) {
 	}
 }
 
+func TestAppendsDoNotQueueBehindSlowLookups(t *testing.T) {
+	f := newFleet(t)
+	a, _ := f.service("a")
+	b, _ := f.service("b")
+	f.create(a, "s", s2.StreamConfig{})
+	var ends []func()
+	for range manyLookups + 1 {
+		ends = append(ends, b.lookups.begin())
+	}
+	if b.lookups.overloaded() {
+		t.Error("a burst alone counts as an overload")
+	}
+	time.Sleep(slowLookup)
+	ends[0]()
+	if _, err := b.Open(t.Context(), front.Address{Basin: basinName, Stream: "s"}, front.ToAppend); !isRateLimited(err) {
+		t.Errorf("behind many slow lookups: %v", err)
+	}
+	ends[1]()
+	f.mustAppend(f.open(b, "s", front.ToAppend), text("a"))
+}
+
 // A reader without a leader sees a slot before its append is answered. So an append that finds its
 // stream deleted must not be told that it had no effect while there may be such readers.
 func TestAnAppendThatMeetsADeletionWhileEtcdIsFull(t *testing.T) {

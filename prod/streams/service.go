@@ -4,7 +4,7 @@
 //	service.go  finds a stream; notices.go: without reading its rows
 //	lead.go     finds the star that leads it; peers.go: what is known of other stars
 //	stream.go   appends to an open stream, and reads it
-//	pressure.go the same while etcd is full, or nearly
+//	pressure.go the same while etcd is full, or nearly, or the star is overloaded
 //	life.go     lists, configures and deletes streams; create.go creates them
 //	basins.go   the same for basins
 //	tokens.go   issues, checks and revokes access tokens
@@ -40,6 +40,7 @@ type Service struct {
 	notices  atomic.Pointer[noticeCopy]
 	renewing sync.Mutex // held while the notices are read
 	tails    atomic.Pointer[tailWait]
+	lookups  lookups
 
 	mu     sync.Mutex
 	known  map[front.Address]*known
@@ -143,8 +144,12 @@ func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purp
 			return open, err
 		}
 	}
+	if purpose == front.ToAppend && s.lookups.overloaded() {
+		return nil, errOverloaded
+	}
+	found := s.lookups.begin()
 	k, err := s.find(ctx, at)
-	if daemon.Reason(err) == serve.NoStream {
+	if found(); daemon.Reason(err) == serve.NoStream {
 		k, err = s.createOn(ctx, at, purpose)
 	}
 	var open *stream
