@@ -20,55 +20,64 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-// BenchmarkFailover kills or freezes a star that leads 10,000 streams, right after a burst of appends
-// to all of them. It reports when another star has acknowledged an append to the first stream, and
-// to the last. Each of these appends must get the sequence number after the acknowledged records.
+// BenchmarkFailover kills or freezes a star that leads 200 or 10,000 streams, right after a burst of
+// appends to all of them. It measures the release of format 2 ("old") beside the working tree ("new").
 func BenchmarkFailover(b *testing.B) {
-	nova, all := novabin.Current(b), fleet.Streams{Prefix: "s", Count: 10_000}
-	for name, signal := range map[string]syscall.Signal{"killed": syscall.SIGKILL, "frozen": syscall.SIGSTOP} {
-		b.Run(name, func(b *testing.B) {
-			f := fleet.Start(b, nova, fleet.Config{})
-			leader, other := f.Star(nova, "leader"), f.Star(nova, "other")
-			burst := all.FirstAppends()
-			burst.Clients = 1000
-			for _, load := range []fleet.Unary{all.Creates(), all.FirstAppends(), burst} {
-				if _, err := load.Run(leader.URL); err != nil {
-					b.Fatal(err)
-				}
-			}
-			leader.Signal(signal)
-			began := time.Now()
-			acknowledged := sync.OnceFunc(func() { b.ReportMetric(time.Since(began).Seconds(), "first-s") })
-			var next atomic.Int64
-			var clients errgroup.Group
-			for range burst.Clients {
-				clients.Go(func() error {
-					c, err := fleet.Dial(other.URL)
-					if err != nil {
-						return err
-					}
-					defer func() { _ = c.Close() }()
-					for i := int(next.Add(1)); i <= all.Count; {
-						switch err := c.Do(fleet.Request{Method: "POST", Path: all.Records(i), Body: `{"records":[{}],"match_seq_num":2}`}); {
-						case err == nil:
-							acknowledged()
-							i = int(next.Add(1))
-						case time.Since(began) > time.Minute:
-							return err
-						default:
-							time.Sleep(100 * time.Millisecond) // as S2's clients do
-						}
-					}
-					return nil
+	versions := map[string]novabin.Binary{"old": novabin.Release(b, novabin.Format2), "new": novabin.Current(b)}
+	for _, streams := range []int{200, 10_000} {
+		for name, signal := range map[string]syscall.Signal{"killed": syscall.SIGKILL, "frozen": syscall.SIGSTOP} {
+			for version, nova := range versions {
+				b.Run(fmt.Sprintf("%d/%s/%s", streams, name, version), func(b *testing.B) {
+					failOver(b, nova, fleet.Streams{Prefix: "s", Count: streams}, signal)
 				})
 			}
-			if err := clients.Wait(); err != nil {
-				b.Fatal(err)
+		}
+	}
+}
+
+// failOver reports when another star has acknowledged an append to the first stream, and to the last.
+// Each of these appends must get the sequence number after the acknowledged records.
+func failOver(b *testing.B, nova novabin.Binary, all fleet.Streams, signal syscall.Signal) {
+	f := fleet.Start(b, nova, fleet.Config{})
+	leader, other := f.Star(nova, "leader"), f.Star(nova, "other")
+	burst := all.FirstAppends()
+	burst.Clients = min(1000, all.Count)
+	for _, load := range []fleet.Unary{all.Creates(), all.FirstAppends(), burst} {
+		if _, err := load.Run(leader.URL); err != nil {
+			b.Fatal(err)
+		}
+	}
+	leader.Signal(signal)
+	began := time.Now()
+	acknowledged := sync.OnceFunc(func() { b.ReportMetric(time.Since(began).Seconds(), "first-s") })
+	var next atomic.Int64
+	var clients errgroup.Group
+	for range burst.Clients {
+		clients.Go(func() error {
+			c, err := fleet.Dial(other.URL)
+			if err != nil {
+				return err
 			}
-			b.ReportMetric(time.Since(began).Seconds(), "all-s")
-			b.ReportMetric(0, "ns/op")
+			defer func() { _ = c.Close() }()
+			for i := int(next.Add(1)); i <= all.Count; {
+				switch err := c.Do(fleet.Request{Method: "POST", Path: all.Records(i), Body: `{"records":[{}],"match_seq_num":2}`}); {
+				case err == nil:
+					acknowledged()
+					i = int(next.Add(1))
+				case time.Since(began) > time.Minute:
+					return err
+				default:
+					time.Sleep(100 * time.Millisecond) // as S2's clients do
+				}
+			}
+			return nil
 		})
 	}
+	if err := clients.Wait(); err != nil {
+		b.Fatal(err)
+	}
+	b.ReportMetric(time.Since(began).Seconds(), "all-s")
+	b.ReportMetric(0, "ns/op")
 }
 
 // S2's client for TypeScript, with its default retries, sees no error while each of three stars
