@@ -14,7 +14,6 @@ package machinetest
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -24,6 +23,9 @@ import (
 	"nova/sim/world"
 )
 
+// Chooser is a seeded source of random numbers, such as a rand.Rand.
+type Chooser interface{ IntN(n int) int }
+
 // Cluster is a metastore, object stores, a clock, and the processes that use them.
 type Cluster struct {
 	*world.World
@@ -31,8 +33,8 @@ type Cluster struct {
 
 	T     *testing.T
 	Now   core.Ms
-	Tick  core.Ms    // how long an effect takes
-	Rand  *rand.Rand // chooses the order of effects; nil: the oldest first
+	Tick  core.Ms // how long an effect takes
+	Rand  Chooser // chooses the order of effects; nil: the oldest first
 	Procs []*Process
 
 	Writes int // mutations that succeeded
