@@ -1,8 +1,10 @@
 package s2
 
 import (
+	"bytes"
 	"encoding/base64"
 	"strconv"
+	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -68,7 +70,13 @@ func appendBase64(b, value []byte) []byte {
 	return append(base64.StdEncoding.AppendEncode(append(b, '"'), value), '"')
 }
 
+// JSON allows Unicode's further line ends in a string, but some clients would split an event there.
+var lineEnds = strings.NewReplacer("\u0085", `\u0085`, "\u2028", `\u2028`, "\u2029", `\u2029`)
+
 func appendText(b, value []byte) []byte {
-	b, _ = jsontext.AppendQuote(b, value) // The error says that bytes which are no UTF-8 were replaced.
-	return b
+	quoted, _ := jsontext.AppendQuote(b, value) // The error says that bytes which are no UTF-8 were replaced.
+	if bytes.Contains(value, []byte("\u0085")) || bytes.Contains(value, []byte("\u2028")) || bytes.Contains(value, []byte("\u2029")) {
+		return append(b, lineEnds.Replace(string(quoted[len(b):]))...)
+	}
+	return quoted
 }

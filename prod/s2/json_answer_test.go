@@ -2,6 +2,7 @@ package s2
 
 import (
 	"bytes"
+	"errors"
 	"testing"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -25,7 +26,7 @@ func answerAsJSON[T jsonBytes](b *ReadBatch) []byte {
 }
 
 func FuzzAnswersEqualThoseOfEncodingJSON(f *testing.F) {
-	for i, text := range []string{"", "plain <&>", `"`, `\`, "\n\x00", "\x7f", "é\u2028", "\xff"} {
+	for i, text := range []string{"", "plain <&>", `"`, `\`, "\n\x00", "\x7f", "é\u2028", "\u2029", "\u0085", "\xff"} {
 		f.Add([]byte(text), []byte("x"), uint64(i), uint8(i))
 		f.Add([]byte(nil), []byte(text), ^uint64(i), uint8(i+2))
 	}
@@ -46,9 +47,12 @@ func FuzzAnswersEqualThoseOfEncodingJSON(f *testing.F) {
 			{ack.Encode(Encoding{Media: JSON}), encodeJSON(ack)},
 			{Tail{at}.Encode(), encodeJSON(Tail{at})},
 		} {
-			want := jsontext.Value(pair[1])
-			if err := want.Format(); err != nil || !bytes.Equal(pair[0], want) { // Format drops needless escapes.
-				t.Errorf("got  %s\nwant %s, error %v", pair[0], want, err)
+			if bytes.ContainsAny(pair[0], "\n\r\u0085\u2028\u2029") {
+				t.Errorf("%q has a line end", pair[0])
+			}
+			got, want := jsontext.Value(pair[0]), jsontext.Value(pair[1])
+			if err := errors.Join(got.Format(), want.Format()); err != nil || !bytes.Equal(got, want) { // Format drops needless escapes.
+				t.Errorf("got  %s\nwant %s, error %v", got, want, err)
 			}
 		}
 	})
