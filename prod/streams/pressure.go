@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/prod/daemon"
+	"nova/prod/front"
 	"nova/prod/internal/pressure"
 	"nova/prod/s2"
 )
@@ -23,7 +24,7 @@ func (s *Service) admit(percent int64) error {
 
 var errOverloaded = s2.Errorf(s2.CodeRateLimited, "the star has more appends than it can write, and has appended nothing of this one: retry later, send larger batches, or add stars")
 
-// lookups is the requests that wait for the rows of their streams. With more active streams than a
+// lookups is the appends that wait for the rows of their streams. With more active streams than a
 // process knows, appends queue here, where daemon.Star.Overloaded does not see them.
 type lookups struct {
 	waiting atomic.Int64
@@ -42,6 +43,16 @@ func (l *lookups) begin() (end func()) {
 }
 
 func (l *lookups) overloaded() bool { return l.waiting.Load() >= manyLookups && l.slow.Load() }
+
+func (s *Service) findUnlessOverloaded(ctx context.Context, at front.Address, purpose front.Purpose) (*known, error) {
+	if purpose == front.ToAppend {
+		if s.lookups.overloaded() {
+			return nil, errOverloaded
+		}
+		defer s.lookups.begin()()
+	}
+	return s.find(ctx, at)
+}
 
 // admitBatch lets a trim use the reserve, since it makes room.
 func (s *Service) admitBatch(in *s2.AppendInput) error {

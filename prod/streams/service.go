@@ -144,12 +144,8 @@ func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purp
 			return open, err
 		}
 	}
-	if purpose == front.ToAppend && s.lookups.overloaded() {
-		return nil, errOverloaded
-	}
-	found := s.lookups.begin()
-	k, err := s.find(ctx, at)
-	if found(); daemon.Reason(err) == serve.NoStream {
+	k, err := s.findUnlessOverloaded(ctx, at, purpose)
+	if daemon.Reason(err) == serve.NoStream {
 		k, err = s.createOn(ctx, at, purpose)
 	}
 	var open *stream
