@@ -28,25 +28,21 @@ var errOverloaded = s2.Errorf(s2.CodeRateLimited, "the star has more appends tha
 // process knows, appends queue here, where daemon.Star.Overloaded does not see them.
 type lookups struct {
 	waiting atomic.Int64
-	slow    atomic.Bool // the last one to end took slowLookup or longer
+	took    atomic.Int64 // nanoseconds of the last one to end
 }
-
-const manyLookups, slowLookup = 1024, 500 * time.Millisecond
 
 func (l *lookups) begin() (end func()) {
 	begun := time.Now()
 	l.waiting.Add(1)
 	return func() {
 		l.waiting.Add(-1)
-		l.slow.Store(time.Since(begun) >= slowLookup)
+		l.took.Store(int64(time.Since(begun)))
 	}
 }
 
-func (l *lookups) overloaded() bool { return l.waiting.Load() >= manyLookups && l.slow.Load() }
-
 func (s *Service) findUnlessOverloaded(ctx context.Context, at front.Address, purpose front.Purpose) (*known, error) {
 	if purpose == front.ToAppend {
-		if s.lookups.overloaded() {
+		if s.Limits.Overloaded(int(s.lookups.waiting.Load()), time.Duration(s.lookups.took.Load())) {
 			return nil, errOverloaded
 		}
 		defer s.lookups.begin()()

@@ -92,14 +92,15 @@ func TestAppendsDoNotQueueBehindSlowLookups(t *testing.T) {
 	a, _ := f.service("a")
 	b, _ := f.service("b")
 	f.create(a, "s", s2.StreamConfig{})
+	b.Limits.Overload = 3
 	var ends []func()
-	for range manyLookups + 1 {
+	for range b.Limits.Overload + 1 {
 		ends = append(ends, b.lookups.begin())
 	}
-	if b.lookups.overloaded() {
+	if _, err := b.Open(t.Context(), front.Address{Basin: basinName, Stream: "absent"}, front.ToAppend); isRateLimited(err) {
 		t.Error("a burst alone counts as an overload")
 	}
-	time.Sleep(slowLookup)
+	time.Sleep(600 * time.Millisecond)
 	ends[0]()
 	if _, err := b.Open(t.Context(), front.Address{Basin: basinName, Stream: "s"}, front.ToAppend); !isRateLimited(err) {
 		t.Errorf("behind many slow lookups: %v", err)

@@ -32,6 +32,8 @@ type Service struct {
 	Session *daemon.Session
 	// Star is the star of a class in this process, or nil if there is none. It may change.
 	Star func(core.Class) *daemon.Star
+	// Limits says when appends that wait for the rows of their streams are an overload.
+	Limits daemon.BatchLimits
 
 	tokens *access.Cache
 

@@ -182,6 +182,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	end.Session = sess
 	var started [core.Classes]atomic.Pointer[daemon.Star]
 	service := streams.New(sess, func(c core.Class) *daemon.Star { return started[c].Load() })
+	service.Limits = r.shape.batch
 	var tokens *front.Tokens
 	if r.tokensFile != "" {
 		if tokens, err = front.ReadTokens(r.tokensFile, c.Log); err != nil {

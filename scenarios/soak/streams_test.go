@@ -143,8 +143,12 @@ func (r *loadRun) expectIntact() {
 	began := time.Now()
 	err := r.load.ReadBack(r.streams)
 	r.expect(err == nil, "every record is read back, in %.0f s: error %v", time.Since(began).Seconds(), err)
-	for _, p := range r.processes {
-		r.expect(p.PeakMiB() < *memoryMiB, "%s stays under %d MiB: %d", p.Name, *memoryMiB, p.PeakMiB())
+	for i, p := range r.processes {
+		bound := *memoryMiB
+		if i > 0 { // Only the star is given the flag.
+			bound = daemon.ProcessMemory >> 20
+		}
+		r.expect(p.PeakMiB() < bound, "%s stays under %d MiB: %d", p.Name, bound, p.PeakMiB())
 	}
 	began = time.Now()
 	out, err := r.Run(r.nova, "verify")

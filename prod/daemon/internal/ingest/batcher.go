@@ -3,6 +3,7 @@
 package ingest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,9 +40,6 @@ func (l BatchLimits) orDefaults() BatchLimits {
 	}
 	if l.Flying <= 0 {
 		l.Flying = 4
-	}
-	if l.Overload <= 0 {
-		l.Overload = overloadRequests
 	}
 	return l
 }
@@ -95,22 +93,22 @@ func NewBatcher(ctx context.Context, l BatchLimits, now func() core.Ms, recent *
 	return b
 }
 
-// A batcher is overloaded if at least BatchLimits.Overload wait for the answer to their first batch, and
-// some batch has waited for overloadAfter. Either alone is no overload: a store that stalls delays
-// few, and a fast star has many on their way.
 const (
 	overloadRequests = 1024
 	overloadAfter    = 500 * time.Millisecond
 )
 
+// Overloaded reports whether so many waiting requests, with such a delay, are an overload. Either alone
+// is none: a store that stalls delays few, and a fast star has many on their way.
+func (l BatchLimits) Overloaded(waiting int, delay time.Duration) bool {
+	return waiting >= cmp.Or(max(l.Overload, 0), overloadRequests) && delay > overloadAfter
+}
+
 // Overloaded reports whether a new batch would wait for long, and make others wait longer.
 func (b *Batcher) Overloaded() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.requests < b.limits.Overload {
-		return false
-	}
-	late := func(since time.Time) bool { return time.Since(since) > overloadAfter }
+	late := func(since time.Time) bool { return b.limits.Overloaded(b.requests, time.Since(since)) }
 	return len(b.flights) > 0 && late(b.flights[0].since) || len(b.ready) > 0 && late(b.ready[0].batches[0].since)
 }
 
