@@ -54,9 +54,14 @@ func onEnd(ctx context.Context, f func()) (forget func() (called bool)) {
 
 // write writes and flushes. It waits for as long as the client likes, but not for long once ctx
 // has ended.
-func write(ctx context.Context, w http.ResponseWriter, b []byte) error {
+func write(ctx context.Context, w http.ResponseWriter, b []byte) (err error) {
 	conn := http.NewResponseController(w)
-	defer onEnd(ctx, func() { _ = conn.SetWriteDeadline(time.Now().Add(lastWords)) })()
+	forget := onEnd(ctx, func() { _ = conn.SetWriteDeadline(time.Now().Add(lastWords)) })
+	defer func() {
+		if forget() && err == nil { // HTTP/2 would reset the stream at the deadline, even between writes.
+			_ = conn.SetWriteDeadline(time.Time{})
+		}
+	}()
 	if _, err := w.Write(b); err != nil {
 		return err
 	}
