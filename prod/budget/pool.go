@@ -30,6 +30,10 @@ import (
 // Patience is how long a silent client's loan may stand still while others want its bytes.
 const Patience = 5 * time.Second
 
+// storePatience replaces Patience while the holder waits for a store. A busy store should get to
+// answer, but one that hangs must not keep the memory from the clients of the others.
+const storePatience = 30 * time.Second
+
 // ErrRecalled is the cause of a context's end when a loan under it stood still for too long.
 var ErrRecalled = errors.New("it held memory that others waited for, and nothing moved for seconds")
 
@@ -60,7 +64,7 @@ func NewLasting(size int64) *Pool {
 type Loan struct {
 	pool   *Pool
 	bytes  int64
-	recall context.CancelCauseFunc // nil: it stands until it is returned
+	holder *holder // nil: it stands until it is returned
 	moves  atomic.Uint32
 
 	// When the pool last looked, there had been so many moves, and none since a time.
@@ -118,8 +122,7 @@ func (p *Pool) TryBorrow(ctx context.Context, least, most int64) *Loan {
 }
 
 func (p *Pool) loan(ctx context.Context) *Loan {
-	recall, _ := ctx.Value(recallKey{}).(context.CancelCauseFunc)
-	return &Loan{pool: p, recall: recall}
+	return &Loan{pool: p, holder: holderOf(ctx)}
 }
 
 // hasRoomFor reports whether so many bytes can be given. p.mu is held.
@@ -176,12 +179,19 @@ func (p *Pool) recallStill(spare int64) {
 	}
 	var still []*Loan
 	for l := range p.loans {
-		switch moves := l.moves.Load(); {
+		if l.holder == nil {
+			continue
+		}
+		turns, patience := l.holder.turns.Load(), Patience
+		if turns%2 == 1 {
+			patience = storePatience
+		}
+		switch moves := l.moves.Load() + turns; {
 		case l.recalled: // It has not come back, and the next may not either.
 			missing += l.bytes
 		case l.stillFrom.IsZero() || moves != l.seenMoves:
 			l.seenMoves, l.stillFrom = moves, now
-		case l.recall != nil && now.Sub(l.stillFrom) >= Patience:
+		case now.Sub(l.stillFrom) >= patience:
 			still = append(still, l)
 		}
 	}
@@ -189,7 +199,7 @@ func (p *Pool) recallStill(spare int64) {
 		if missing <= 0 {
 			return
 		}
-		l.recall(ErrRecalled)
+		l.holder.recall(ErrRecalled)
 		l.recalled, missing = true, missing-l.bytes
 	}
 }
@@ -226,11 +236,30 @@ func (l *Loan) Return() {
 	}
 }
 
-type recallKey struct{}
+// holder is the request to which the loans under one context belong.
+type holder struct {
+	recall context.CancelCauseFunc
+	turns  atomic.Uint32 // between waiting for the client and for a store; odd during the latter
+}
+
+type holderKey struct{}
+
+func holderOf(ctx context.Context) *holder {
+	h, _ := ctx.Value(holderKey{}).(*holder)
+	return h
+}
+
+// AwaitsStore says whether the holder of the loans under ctx now waits for a store, or for its client,
+// as it does at first. A change counts as a move of each loan. Only one goroutine may call it.
+func AwaitsStore(ctx context.Context, store bool) {
+	if h := holderOf(ctx); h != nil && store != (h.turns.Load()%2 == 1) {
+		h.turns.Add(1)
+	}
+}
 
 // Recallable makes a context that ends when a loan under it is recalled. The
 // caller calls done when no loan is left.
 func Recallable(ctx context.Context) (_ context.Context, done context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	return context.WithValue(ctx, recallKey{}, cancel), func() { cancel(nil) }
+	return context.WithValue(ctx, holderKey{}, &holder{recall: cancel}), func() { cancel(nil) }
 }

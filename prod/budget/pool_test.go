@@ -113,6 +113,29 @@ func TestOnlyWhoStandsStillIsRecalled(t *testing.T) {
 	})
 }
 
+func TestWhoWaitsForAStoreIsRecalledLater(t *testing.T) {
+	const answers = 2 * Patience
+	for _, c := range []struct {
+		what  string
+		hangs bool
+		want  time.Duration
+	}{{"the store hangs", true, storePatience}, {"the store answers, and the client is silent", false, answers + Patience}} {
+		synctest.Test(t, func(t *testing.T) {
+			p := NewPool(100)
+			ctx, done := Recallable(t.Context())
+			defer done()
+			context.AfterFunc(ctx, take(t, ctx, p, 100, 100).Return)
+			AwaitsStore(ctx, true)
+			time.AfterFunc(answers, func() { AwaitsStore(ctx, c.hangs) })
+			began := time.Now()
+			take(t, t.Context(), p, 30, 30).Return()
+			if waited := time.Since(began); waited < c.want || waited > c.want+Patience/2 {
+				t.Errorf("%s: the loan was recalled after %v, want %v", c.what, waited, c.want)
+			}
+		})
+	}
+}
+
 // Whatever many do at the same time, no more is lent than there is, and nothing stays.
 func TestAPoolIsNeverOverdrawn(t *testing.T) {
 	p := NewPool(1000)

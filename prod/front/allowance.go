@@ -42,12 +42,7 @@ func (a *allowance) take(size int64) bool {
 }
 
 // sent has the allowance whole again: the client has taken what it was for.
-func (a *allowance) sent() {
-	a.free = a.size
-	for _, l := range a.loans {
-		l.Moved()
-	}
-}
+func (a *allowance) sent() { a.free = a.size }
 
 func (a *allowance) giveBack() {
 	for _, l := range a.loans {

@@ -120,6 +120,7 @@ type reading struct {
 }
 
 func (d *reading) run(ctx context.Context) error {
+	budget.AwaitsStore(ctx, true) // Only send waits for the client while it holds memory.
 	tail, err := d.stream.Tail(ctx)
 	if err != nil {
 		return err
@@ -277,7 +278,9 @@ func (d *reading) send(ctx context.Context, tail *s2.Position) error {
 	b.Tail = tail
 	d.gathered = 0
 	var err error
+	budget.AwaitsStore(ctx, false)
 	d.complete, err = d.out.batch(&b, last)
+	budget.AwaitsStore(ctx, true)
 	d.memory.sent()
 	if err == nil && !d.complete && d.h.Ending.Err() != nil {
 		err = errClosing

@@ -2,14 +2,17 @@ package host
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/prod/budget"
 	"nova/prod/s2"
 )
 
@@ -147,6 +150,66 @@ func TestReadsEndWhileAStarCannotWrite(t *testing.T) {
 		if status := ask("GET", "/tail", ""); status != http.StatusOK {
 			t.Errorf("the bucket is back: status %d", status)
 		}
+		return r.end(nil)
+	})
+}
+
+// There is memory for one read. It waits for a bucket for longer than a silent client may stand still,
+// and a second read waits for its memory.
+func TestAReadThatWaitsForABucketIsNoSilentClient(t *testing.T) {
+	for _, start := range []string{"seq_num", "timestamp"} {
+		t.Run(start, func(t *testing.T) { readBesideAStall(t, start) })
+	}
+}
+
+func readBesideAStall(t *testing.T, start string) {
+	bubble(t, 1, func(l Life) Report {
+		l.Dials = slowStores
+		l.shape = shape{reads: 1, recent: 1, readCache: 1, unprobed: true, hurried: true, buckets: [core.Classes][]string{{"std"}, {"exp"}}}
+		r := l.begin()
+		c, over := r.client(r.stars[1])
+		defer over.CloseIdleConnections()
+		names, from := []string{"first", "second"}, map[string]uint64{}
+		for _, name := range names {
+			s := c.Stream(basin, name)
+			if err := s.Create(context.Background(), s2.StreamConfig{StorageClass: new(s2.Standard)}); err != nil {
+				t.Error(err)
+			}
+			for range 2 {
+				time.Sleep(time.Second)
+				ack, err := s.Append(context.Background(), batch("one"))
+				if err != nil {
+					t.Error(err)
+				}
+				if start == "timestamp" && from[name] == 0 {
+					from[name] = ack.Start.Timestamp + 1
+				}
+			}
+		}
+		time.Sleep(5 * time.Second)
+		r.net.hang("std")
+		const stall = 2 * budget.Patience
+		began := time.Now()
+		var readers sync.WaitGroup
+		for _, name := range names {
+			readers.Go(func() {
+				url := fmt.Sprintf("http://%s/v1/streams/%s/records?%s=%d", r.stars[1].name, name, start, from[name])
+				q, _ := http.NewRequestWithContext(context.Background(), http.MethodGet, url, nil)
+				q.Header.Set("S2-Basin", basin)
+				answer, err := over.RoundTrip(q)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				_ = answer.Body.Close()
+				if took := time.Since(began); answer.StatusCode != http.StatusOK || took < stall {
+					t.Errorf("%s: status %d after %v, want 200 once the bucket is back", name, answer.StatusCode, took)
+				}
+			})
+		}
+		time.Sleep(stall)
+		r.net.hang("")
+		readers.Wait()
 		return r.end(nil)
 	})
 }

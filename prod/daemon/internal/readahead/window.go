@@ -82,9 +82,6 @@ func (r *Reader) follow(ctx context.Context, rest []serve.Extent, until core.Ms,
 			if current.err != nil && current.chunks[i] == nil { // What precedes a failure is delivered.
 				return next, current.err
 			}
-			if current.loan.Moved(); ahead != nil {
-				ahead.loan.Moved()
-			}
 			if err := records.ReadChunk(&current.extents[i], current.chunks[i], &next, end, f); err != nil {
 				return next, err
 			}
