@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/pkg/xattr"
 	"github.com/versity/versitygw/backend/meta"
@@ -55,5 +56,26 @@ func metadataStore(dir string) (meta.MetadataStorer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open side-car directory %s: %w", dir, err)
 	}
-	return sc, nil
+	return sideCars{sc}, nil
+}
+
+// sideCars corrects the gateway's side-car store. The gateway takes a key for occupied if it has an
+// ETag, but writes and removes an object and its side-car in separate steps. After a PUT that was cut
+// between them, the key could neither be read nor created.
+type sideCars struct{ meta.SideCar }
+
+// RetrieveAttribute gives a key an ETag exactly if its file exists. Like the gateway, it finds the file
+// from the working directory.
+func (s sideCars) RetrieveAttribute(f *os.File, bucket, object, attribute string) ([]byte, error) {
+	value, err := s.SideCar.RetrieveAttribute(f, bucket, object, attribute)
+	if attribute != etagAttr || f != nil {
+		return value, err
+	}
+	switch info, statErr := os.Lstat(filepath.Join(bucket, object)); {
+	case absent(statErr):
+		return nil, meta.ErrNoSuchKey
+	case statErr == nil && info.Mode().IsRegular() && absent(err):
+		return nil, nil
+	}
+	return value, err
 }

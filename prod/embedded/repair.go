@@ -14,12 +14,13 @@ import (
 	"github.com/versity/versitygw/backend/posix"
 )
 
-// The gateway's names for what it keeps of an unfinished upload. It does not
-// export them; the tests cut uploads to see that they still hold.
+// The gateway's names for what it keeps of an unfinished write. It does not
+// export them; the tests cut writes to see that they still hold.
 const (
 	inProgressSuffix = ".inprogress"
 	objectNameAttr   = "objname"
 	multipartAttr    = "mp-metadata"
+	etagAttr         = "etag"
 )
 
 // repair undoes what a gateway that was killed leaves behind in root, before a
