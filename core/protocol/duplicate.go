@@ -14,7 +14,8 @@ import (
 // its sources again, and one of those may be lost. So the object may go only if each of its live
 // chunks is intact in another settled object that a ref names.
 //
-// Done: the object may go. Again: its records are not rewritten yet, or nothing definite came back.
+// Done: the object may go. Again: its records are not rewritten yet, it is absent, or nothing
+// definite came back.
 // Broken: it may be the only copy, and Why says of what. A trim between two reads looks the same, so
 // callers ask more than once.
 type Duplicate struct {
@@ -50,6 +51,9 @@ func (d *Duplicate) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.S
 			}
 			if v != core.Done {
 				return v
+			}
+			if d.read.Gone { // Its chunks are unknown, and it may be back before a delete arrives.
+				return core.Again
 			}
 			d.chunks, d.step = d.read.Footer.Chunks(), duplicateReadStream
 		case duplicateReadStream:

@@ -19,13 +19,15 @@ func TestDuplicateNeedsIntactBytesElsewhere(t *testing.T) {
 	for _, c := range []struct {
 		other     string // the records of the object that the ref names
 		watermark uint64
+		absent    bool // the judged object
 		want      core.Verdict
 		why       string
 	}{
-		{"onetwo", 0, core.Done, ""},
-		{"onxtwo", 0, core.Broken, "only copy of records 0 to 0"},
-		{"onetwx", 0, core.Broken, "only copy of records 1 to 1"},
-		{"onxtwo", 1, core.Done, ""},
+		{"onetwo", 0, false, core.Done, ""},
+		{"onxtwo", 0, false, core.Broken, "only copy of records 0 to 0"},
+		{"onetwx", 0, false, core.Broken, "only copy of records 1 to 1"},
+		{"onxtwo", 1, false, core.Done, ""},
+		{"onxtwo", 0, true, core.Again, ""},
 	} {
 		m := machinetest.New(t, core.SpecDials(), core.Stores{ByClass: [core.Classes][]core.Store{{"home"}, {"home"}}})
 		entry := format.Entry{Epoch: 1, Count: 2, Generation: 2, CreatedRev: 5, Footer: window}
@@ -36,7 +38,9 @@ func TestDuplicateNeedsIntactBytesElsewhere(t *testing.T) {
 		m.PutRow(keys.Trim(1), format.EncodeNumber(c.watermark))
 		m.PutRow(keys.Ref(1, 1), format.Ref{Kind: format.CatalogRow, End: 2, Entries: []format.Entry{entry}}.Encode())
 		m.PutObject(core.Obj{Store: "home", Key: named.Key()}, c.other+tail)
-		m.PutObject(object, "onetwo"+tail)
+		if !c.absent {
+			m.PutObject(object, "onetwo"+tail)
+		}
 		var d Duplicate
 		var v core.Verdict
 		p := m.Start("sweep", func(t core.Turn, e *core.Env) bool {
