@@ -115,7 +115,7 @@ func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 	auditors := 0
 	for _, p := range s.Processes() {
 		audit, auditor := p.Actor.(*auditActor)
-		if a, star := p.Actor.(*starActor); !auditor && !(star && a.stays) {
+		if a, star := p.Actor.(*starActor); !auditor && (!star || !a.stays || !a.hasEpoch()) { // A star that stays may still be starting.
 			return p.Name + " still runs"
 		}
 		if left := w.unansweredBy(p); left != "" {

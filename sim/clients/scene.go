@@ -19,7 +19,8 @@ type starActor struct {
 	w     *Workload
 	name  string
 	class core.Class
-	stays bool // when the clients have gone
+	stays bool        // when the clients have gone
+	star  *serve.Star // of its newest process
 }
 
 func (a *starActor) Name() string { return a.name }
@@ -28,12 +29,19 @@ func (a *starActor) MayRestart() bool { return !a.w.stopped && a.w.cluster.Serve
 
 func (a *starActor) NewMachine(p *sim.Proc) core.Machine {
 	r := &starRoot{env: &p.Env, star: serve.Star{Name: a.name, Class: a.class}}
+	a.star = &r.star
 	r.judge = func() {
 		if o := a.w.oracleOf(p); o != nil {
 			o.CheckVersions(p, &r.star)
 		}
 	}
 	return r
+}
+
+// hasEpoch reports whether the star's newest process has begun a chain.
+func (a *starActor) hasEpoch() bool {
+	epoch, _ := a.star.Chain()
+	return epoch != 0
 }
 
 func (a *starActor) Role(core.Path) string { return "star" }

@@ -99,13 +99,18 @@ func (o *Oracle) checkOperatorWrite(c *world.Change) {
 			case !meansSlot(p.loss, slot) || !slices.Contains(SlotsIn(c.Key, c.Was, format.SlotMissing), slot):
 				o.sim.BreakLaw(law.Acked, "%s: slot %d is accepted as lost, and was not missing or not in the order %s", c.Key, slot.Slot, p.loss)
 			default:
-				if o.accepted[slot] = true; !o.isServed(slot) { // A slot that is back must be rewritten, not written off.
-					o.judge.LossAccepted(slot)
-					head := decoded(o.row(keys.ChainHead(slot.Star, slot.Epoch)).Val, format.DecodeChainHead)
-					o.holes[slot] = o.holes[slot] || slot.Slot >= head.Checkpoint
-				}
+				o.noteAccepted(slot)
 			}
 		}
+	}
+}
+
+// noteAccepted notes that an operator has accepted the loss of a slot.
+func (o *Oracle) noteAccepted(slot law.Loss) {
+	if o.accepted[slot] = true; !o.isServed(slot) { // A slot that is back must be rewritten, not written off.
+		o.judge.LossAccepted(slot)
+		head := decoded(o.row(keys.ChainHead(slot.Star, slot.Epoch)).Val, format.DecodeChainHead)
+		o.holes[slot] = o.holes[slot] || slot.Slot >= head.Checkpoint
 	}
 }
 

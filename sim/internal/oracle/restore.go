@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/sim"
@@ -54,6 +55,12 @@ func (o *Oracle) Resynchronise(committed []*world.Object) {
 func (o *Oracle) checkRestored(r core.Row) {
 	c := &world.Change{Key: r.Key, Val: r.Val}
 	switch kind, _, _ := strings.Cut(r.Key, "/"); kind {
+	case "due": // An operator may have accepted a loss on the old metastore, where the oracle no longer looked.
+		for _, slot := range SlotsIn(r.Key, r.Val, format.SlotAccepted) {
+			if !o.accepted[slot] {
+				o.noteAccepted(slot)
+			}
+		}
 	case "ref":
 		o.checkRef(c)
 	case "writer":
