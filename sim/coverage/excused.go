@@ -136,6 +136,11 @@ var CrashPointExcuses = map[string]string{
 	"backup.flushWriteLog:txn@restore":                unlogged,
 	"protocol.slotReadWindow:read-range@settle":       unwindowed,
 	"protocol.slotReadWindow:read-range@star":         unwindowed,
+	"protocol.slotReadWindow:read-range@orphan":       unnamed,
+	"protocol.slotReadWindow:read-range@sweep":        unnamed,
+	"protocol.absorbPause:wait@decommission":          unpaced,
+	"protocol.absorbPause:wait@restore":               unpaced,
+	"protocol.absorbPause:wait@settle":                unpaced,
 }
 
 // NeverPassed begins the reason of a crash point that no process can pass: the machine has the
@@ -149,6 +154,8 @@ const (
 	unlogged   = NeverPassed + "nothing is logged before a restore has finished"
 	halfway    = NeverPassed + "a star settles until the chain is swept, and no further"
 	unwindowed = NeverPassed + "a settlement has no inventory yet: it reads tails"
+	unnamed    = NeverPassed + "the judgement of an object from before a restore reads tails"
+	unpaced    = NeverPassed + "only a star spreads the absorb of its own chain over time"
 )
 
 // RunsForRarePoints is how many runs must have been cut even at rare crash points.
