@@ -16,6 +16,7 @@ type answer struct {
 	window
 	what    string
 	reaches uint64 // the answer says that the stream has come so far
+	implies uint64 // the answer is right only if the stream has come so far
 	// batches are those of which the answer shows records without their sequence numbers.
 	batches []int
 	// stamps are the timestamps that the answer gives to records.
@@ -106,8 +107,8 @@ func (j *journey) batchAt(seq uint64) *sentBatch {
 func (ref *reference) build(j *journey, skew core.Ms) error {
 	told, shows, stamps := uint64(0), "an absorb", map[uint64]uint64{}
 	for _, a := range j.answers {
-		if a.reaches > told {
-			told, shows = a.reaches, a.what
+		if end := max(a.reaches, a.implies); end > told {
+			told, shows = end, a.what
 		}
 		for _, id := range a.batches {
 			if id < 1 || id > len(ref.l.batches) { // The read's own judge reports it.

@@ -28,6 +28,11 @@ const promptly = 2 * time.Second
 
 func (d *reading) answer() answer {
 	a := answer{what: fmt.Sprintf("a read of %s as %s", d.ask.Query().Encode(), d.media.ContentType()), judge: d.judge}
+	if d.err == nil && d.needsARecord() { // It may show none, and lines do not show the tail.
+		if a.implies = 1; d.ask.From == s2.FromSeqNum {
+			a.implies += d.ask.Start
+		}
+	}
 	for _, r := range d.records {
 		if d.media != s2.Text {
 			a.reaches, a.stamps = max(a.reaches, r.SeqNum+1), append(a.stamps, r.Position)
@@ -43,6 +48,14 @@ func (d *reading) answer() answer {
 	}
 	return a
 }
+
+// needsARecord reports whether the read is out of range if it begins at the tail.
+func (d *reading) needsARecord() bool {
+	bounded := d.isUnary() || d.ask.Count != nil || d.ask.Bytes != nil || d.ask.Until != nil
+	return bounded && (d.ask.Wait == nil || *d.ask.Wait == 0)
+}
+
+func (d *reading) isUnary() bool { return d.media == s2.JSON || d.media == s2.Protobuf }
 
 // judge requires a state of the model in which the read, begun there, brings what it has brought.
 func (d *reading) judge(ref *reference, a answer) error {
@@ -96,16 +109,13 @@ func (d *reading) start(ref *reference, state model.State) (seq uint64, beyond b
 // before it, and those below mayBeGone may have been trimmed by its end.
 func (d *reading) judgeFrom(ref *reference, state model.State, gone, mayBeGone uint64) error {
 	next, beyond := d.start(ref, state)
-	unary := d.media == s2.JSON || d.media == s2.Protobuf
-	bounded := unary || d.ask.Count != nil || d.ask.Bytes != nil || d.ask.Until != nil
-	waits := d.ask.Wait != nil && *d.ask.Wait > 0
 	if _, outOfRange := errors.AsType[*s2.OutOfRange](d.err); outOfRange {
-		if beyond && !d.ask.Clamp || bounded && !waits && (next == state.Next || mayBeGone >= state.Next) {
+		if beyond && !d.ask.Clamp || d.needsARecord() && (next == state.Next || mayBeGone >= state.Next) {
 			return nil
 		}
 		return fmt.Errorf("it is out of range, and the model begins it at %d of %d", next, state.Next)
 	}
-	if d.err == nil && (beyond && !d.ask.Clamp || bounded && !waits && next == state.Next) {
+	if d.err == nil && (beyond && !d.ask.Clamp || d.needsARecord() && next == state.Next) {
 		return fmt.Errorf("it is served, and the model has it out of range at %d", state.Next)
 	}
 	var size uint64
@@ -133,7 +143,7 @@ func (d *reading) judgeFrom(ref *reference, state model.State, gone, mayBeGone u
 		size += uint64(ref.records[next].MeteredSize())
 		next++
 	}
-	if d.err != nil || unary && len(d.records) > 0 && len(d.tails) == 0 { // One batch may stop short.
+	if d.err != nil || d.isUnary() && len(d.records) > 0 && len(d.tails) == 0 { // One batch may stop short.
 		return nil
 	}
 	owed := state.Next
