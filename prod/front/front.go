@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"nova/prod/budget"
 	"nova/prod/s2"
 )
@@ -51,6 +53,7 @@ type handler struct {
 	// heartbeat draws how long a client that waits for records hears nothing.
 	heartbeat func() time.Duration
 	unknown   unknownHeaders
+	refusals  *rate.Limiter
 }
 
 // New returns the handler of all requests of clients.
@@ -80,7 +83,7 @@ func newHandler(c Config) *handler {
 	c.Location = cmp.Or(c.Location, DefaultLocation)
 	return &handler{
 		Config: c, heartbeat: func() time.Duration { return 5*time.Second + rand.N(10*time.Second) },
-		unknown: unknownHeaders{logged: map[string]bool{}},
+		unknown: unknownHeaders{logged: map[string]bool{}}, refusals: newRefusalLimiter(),
 	}
 }
 
@@ -150,6 +153,7 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	var lines *s2.LinesError
 	if partly := errors.As(err, &lines) && lines.Done.Records > 0; status == http.StatusTooManyRequests && !partly {
 		w.Header().Set("Retry-After", "1")
+		h.delayRefusal(r)
 	}
 	h.answer(w, r, status, s2.JSON, body)
 }
