@@ -117,7 +117,12 @@ type reading struct {
 	gathered int    // records that bounds has taken and out has not
 	complete bool   // out takes no more
 	memory   allowance
+	sentAt   time.Time // of the last batch, or when the read began to catch up
 }
+
+// gatherFor is after how long a read sends a batch that is not full. Clients take a long silence
+// for a star that has stopped, and would begin the read again and again.
+const gatherFor = 2 * time.Second
 
 func (d *reading) run(ctx context.Context) error {
 	budget.AwaitsStore(ctx, true) // Only send waits for the client while it holds memory.
@@ -203,6 +208,7 @@ func (d *reading) await(ctx context.Context, until time.Time) error {
 // catchUp sends records until the tail, which it returns, or until the read is complete.
 func (d *reading) catchUp(ctx context.Context) (tail *s2.Position, err error) {
 	need := int64(0)
+	d.sentAt = time.Now()
 	for !d.complete && !d.bounds.Done() {
 		if d.memory, err = borrow(ctx, d.h.Memory.Answers, max(need, smallAnswer)); err != nil {
 			return nil, err
@@ -236,6 +242,9 @@ func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err
 			if ok, undecrypted = d.decrypt(&r); !ok {
 				return false
 			}
+		}
+		if d.gathered > 0 && !d.single && time.Since(d.sentAt) >= gatherFor {
+			failed = d.send(ctx, nil)
 		}
 		cost := int64(d.cost * r.MeteredSize())
 		for failed == nil && !d.complete {
@@ -282,6 +291,7 @@ func (d *reading) send(ctx context.Context, tail *s2.Position) error {
 	d.complete, err = d.out.batch(&b, last)
 	budget.AwaitsStore(ctx, true)
 	d.memory.sent()
+	d.sentAt = time.Now()
 	if err == nil && !d.complete && d.h.Ending.Err() != nil {
 		err = errClosing
 	}

@@ -102,13 +102,13 @@ func (r *Reader) prefetch(ctx context.Context, stream, from, limit uint64, room 
 		rest = rest[:n]
 	}
 	for end = from; ; {
-		var w *window
-		if w, rest = r.tryWindow(ctx, rest, p.Until); w == nil {
+		w := r.tryWindow(ctx, rest, p.Until)
+		if w == nil {
 			return end
 		}
 		if w.release(); w.err != nil {
 			return end
 		}
-		end = w.extents[len(w.extents)-1].End()
+		end, rest = w.extents[len(w.extents)-1].End(), rest[len(w.extents):]
 	}
 }

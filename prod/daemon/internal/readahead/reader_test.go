@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -109,6 +110,23 @@ func (s *fakeStore) expectGets(when string, want int64) {
 	if got := s.gets.Swap(0); got != want {
 		s.t.Errorf("%s: %d GETs, want %d", when, got, want)
 	}
+}
+
+func TestWindowsGrowWhileTheStoreIsQuick(t *testing.T) {
+	withStore(t, 1, func(t *testing.T, s *fakeStore) {
+		var windows []int
+		s.Fetch = func(ctx context.Context, extents []serve.Extent, until core.Ms) ([][]byte, error) {
+			if windows = append(windows, len(extents)); len(windows) == 2 || len(windows) == 3 {
+				time.Sleep(slowWindow)
+			}
+			return s.fetch(ctx, extents, until)
+		}
+		s.perObject = 2
+		s.read(t.Context(), 1, 0, 2*11*Width)
+		if want := []int{Width, 4 * Width, Width, Width, 4 * Width}; !slices.Equal(windows, want) {
+			t.Errorf("the windows read from %v objects, want %v", windows, want)
+		}
+	})
 }
 
 func TestReadersShareChunks(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"nova/core"
 	"nova/core/serve"
@@ -27,6 +28,8 @@ const (
 	extentOverhead = 512
 	// requestOverhead is what a request costs while it is in flight or waits for a connection.
 	requestOverhead = 16 << 10
+	// slowWindow is a time for the fetch of a window after which the next one is small again.
+	slowWindow = time.Second
 )
 
 // Reader serves the reads of one process. Many goroutines may use it at the same time.
@@ -57,7 +60,8 @@ func (r *Reader) Follow(ctx context.Context, p serve.ReadPlan, from, end, expect
 }
 
 // follow reads extents window by window. While one window is in hand, the next is on its way, if
-// there is memory for both.
+// there is memory for both. A window gives no record before it is whole. So the first one reads from
+// few objects, and later ones from more only while the store answers quickly.
 func (r *Reader) follow(ctx context.Context, rest []serve.Extent, until core.Ms, next, end uint64, f func(*records.Record) error) (uint64, error) {
 	ctx, stop := context.WithCancel(ctx)
 	var current, ahead *window
@@ -66,17 +70,20 @@ func (r *Reader) follow(ctx context.Context, rest []serve.Extent, until core.Ms,
 		current.release()
 		ahead.release()
 	}()
-	for len(rest) > 0 || ahead != nil {
+	for objects := Width; len(rest) > 0; {
 		if current, ahead = ahead, nil; current == nil {
-			least, most := windowBytes(rest)
+			head, _ := inFirstObjects(rest, objects)
+			least, most := windowBytes(head)
 			loan, err := r.Memory.Borrow(ctx, least, most)
 			if err != nil {
 				return next, fmt.Errorf("wait for memory: %w", err)
 			}
-			current, rest = r.startWindow(ctx, loan, rest, until)
+			current = r.startWindow(ctx, loan, head, until)
 		}
-		if <-current.fetched; current.err == nil {
-			ahead, rest = r.tryWindow(ctx, rest, until)
+		<-current.fetched
+		if rest, objects = rest[len(current.extents):], current.objectsOfNext(); current.err == nil {
+			head, _ := inFirstObjects(rest, objects)
+			ahead = r.tryWindow(ctx, head, until)
 		}
 		for i := range current.extents {
 			if current.err != nil && current.chunks[i] == nil { // What precedes a failure is delivered.
@@ -99,6 +106,33 @@ type window struct {
 	fetched chan struct{} // closed when the following are set
 	chunks  [][]byte
 	err     error
+	took    time.Duration
+}
+
+// objectsOfNext is from how many objects the next window may read.
+func (w *window) objectsOfNext() int {
+	if w.took >= slowWindow {
+		return Width
+	}
+	_, objects := inFirstObjects(w.extents, len(w.extents))
+	return max(Width, 4*objects)
+}
+
+// inFirstObjects returns the first extents that lie in at most so many objects, and in how many.
+func inFirstObjects(extents []serve.Extent, most int) (_ []serve.Extent, objects int) {
+	for i := range extents {
+		if beginsObject(extents, i) {
+			if objects == most {
+				return extents[:i], objects
+			}
+			objects++
+		}
+	}
+	return extents, objects
+}
+
+func beginsObject(extents []serve.Extent, i int) bool {
+	return i == 0 || !slices.Equal(extents[i-1].At, extents[i].At)
 }
 
 // fit says how many of the first extents a window of so many bytes holds, at least one, and how
@@ -107,7 +141,7 @@ func fit(extents []serve.Extent, room int64) (n int, need int64) {
 	need = readOverhead
 	for requests := 0; n < len(extents); n++ {
 		cost := extents[n].Len + extentOverhead
-		if requests < Width && (n == 0 || !slices.Equal(extents[n-1].At, extents[n].At)) {
+		if requests < Width && beginsObject(extents, n) {
 			cost, requests = cost+requestOverhead, requests+1
 		}
 		if n > 0 && need+cost > room {
@@ -126,25 +160,27 @@ func windowBytes(extents []serve.Extent) (least, most int64) {
 }
 
 // tryWindow starts the next window if there are extents left and memory is free. Else it returns nil.
-func (r *Reader) tryWindow(ctx context.Context, extents []serve.Extent, until core.Ms) (_ *window, rest []serve.Extent) {
+func (r *Reader) tryWindow(ctx context.Context, extents []serve.Extent, until core.Ms) *window {
 	if len(extents) > 0 {
 		least, most := windowBytes(extents)
 		if loan := r.Memory.TryBorrow(ctx, least, most); loan != nil {
 			return r.startWindow(ctx, loan, extents, until)
 		}
 	}
-	return nil, extents
+	return nil
 }
 
 // startWindow begins to fetch as many extents as a loan has room for.
-func (r *Reader) startWindow(ctx context.Context, loan *budget.Loan, extents []serve.Extent, until core.Ms) (_ *window, rest []serve.Extent) {
+func (r *Reader) startWindow(ctx context.Context, loan *budget.Loan, extents []serve.Extent, until core.Ms) *window {
 	n, _ := fit(extents, loan.Bytes())
 	w := &window{extents: extents[:n], loan: loan, fetched: make(chan struct{})}
 	go func() {
 		defer close(w.fetched)
+		began := time.Now()
 		w.chunks, w.err = r.chunks(ctx, w.extents, until)
+		w.took = time.Since(began)
 	}()
-	return w, extents[n:]
+	return w
 }
 
 // release gives the memory of a window back, once nothing is on its way into it.
