@@ -1,7 +1,10 @@
 package sim
 
 import (
+	"strings"
+
 	"nova/core"
+	"nova/core/keys"
 	"nova/core/law"
 	"nova/faults"
 	"nova/sim/world"
@@ -114,6 +117,9 @@ func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 	}
 	if r.Outcome == core.NoSpace {
 		s.countFault(faults.NoSpace)
+	}
+	if r.Outcome == core.Refused && !s.faulty && op.Kind == core.KCreate && strings.HasPrefix(op.Key, keys.ManifestsPrefix) {
+		s.slowBackups = true
 	}
 	if !e.OfGate() { // A backup would keep the damage for good.
 		s.damageReply(op, &r)

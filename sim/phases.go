@@ -55,7 +55,7 @@ func (s *Sim) runHealedPhase() {
 		s.clients.StopRequests(s)
 	}
 	end, least := s.now+s.drainTime(), s.World.Meta.Len()
-	left := "nothing yet"
+	left, extended := "nothing yet", false
 	for s.breach == nil && s.now < end {
 		next := s.now + 500
 		if !s.runUntil(next) {
@@ -72,12 +72,25 @@ func (s *Sim) runHealedPhase() {
 		if n := s.World.Meta.Len(); n < least {
 			end, least = end+500, n
 		}
+		if s.now >= end && s.slowBackups && !extended {
+			end, extended = end+s.drainTime(), true
+			s.extendBackups()
+		}
 	}
 	if s.breach == nil && left != "" {
 		s.BreakLaw(law.Drains, "%d ms after the faults have stopped, %s: %s", s.drainTime(), WorkLeft, left)
 	}
 	if s.breach == nil {
 		s.clients.ReadEverything(s)
+	}
+}
+
+// extendBackups gives backups a later deadline. With small parts, slow stores and many rows, none
+// may end within the one that was drawn, and every delete waits for two.
+func (s *Sim) extendBackups() {
+	s.Logf(nil, "calm", "backups get four times as long")
+	for _, p := range s.processes {
+		p.Env.Dials.JobDeadline *= 4
 	}
 }
 

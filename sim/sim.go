@@ -106,6 +106,7 @@ type Sim struct {
 	clocks        law.Clocks       // how far the processes' clocks differ
 
 	faulty        bool                    // the run is in its faulty phase
+	slowBackups   bool                    // after the faults, a backup has missed its deadline
 	lastStraggler core.Ms                 // when it lands
 	faultsEndedAt core.Ms                 // 0: they have not ended
 	aimStrikes    [2]strikeCount          // of each aim of the plan
