@@ -75,6 +75,7 @@ func drawShape(seed uint64) shape {
 // adjust applies the shape to the dials.
 func (s *shape) adjust(d *core.Dials) {
 	if s.skew > d.Skew {
+		d.Admission += s.skew // A store rounds an expiry down to the second, and its clock may be ahead.
 		d.Skew = s.skew
 		d.RequestLife = d.Admission + d.Service + 2*d.Skew
 		d.ReadGrace, d.OrphanGrace = 2*d.RequestLife+20, d.RequestLife+100
