@@ -59,10 +59,10 @@ func (c *Commit) Step(t core.Turn, e *core.Env, o *plan.Output, du *plan.Durable
 			if !answered {
 				return core.Working
 			}
-			switch named, v := namedBy(r, &du.Key); {
+			switch entry, v := entryOf(r, &du.Key); {
 			case v != core.Done:
 				return v
-			case named:
+			case entry != nil:
 				return committed(t, o)
 			}
 			t.Note(core.NoteCommitConflict, 1)
@@ -97,20 +97,22 @@ func committed(t core.Turn, o *plan.Output) core.Verdict {
 	return core.Done
 }
 
-// namedBy reports whether the first ref of a scan names an object.
-func namedBy(scan *core.Reply, object *keys.Settled) (named bool, v core.Verdict) {
+// entryOf returns the entry of an object in the first ref of a scan, or nil.
+func entryOf(scan *core.Reply, object *keys.Settled) (*format.Entry, core.Verdict) {
 	switch {
 	case scan.Outcome != core.OK:
-		return false, core.Again
+		return nil, core.Again
 	case len(scan.Rows) == 0:
-		return false, core.Done
+		return nil, core.Done
 	}
 	ref, err := format.DecodeRef(scan.Rows[0].Val)
 	if err != nil {
-		return false, core.Broken
+		return nil, core.Broken
 	}
-	_, named = plan.FindEntry(&ref, object)
-	return named, core.Done
+	if i, found := plan.FindEntry(&ref, object); found {
+		return &ref.Entries[i], core.Done
+	}
+	return nil, core.Done
 }
 
 // Resolve takes away the intent of an output that is visible: step 7. Only an attempt that

@@ -22,7 +22,7 @@ type Probe struct {
 	Dead   int64               // bytes of dead chunks
 	Spans  int                 // live chunks
 	Window format.FooterWindow // of the footer
-	// Unreadable, with Corrupted, means that an entry names the object and its footer is damaged.
+	// Unreadable, with Corrupted, means that an entry with live records names the object and its footer is damaged.
 	Unreadable bool
 
 	step    probeStep
@@ -114,8 +114,9 @@ func (p *Probe) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.Settl
 			if !answered {
 				return false
 			}
-			p.step = p.end(t, judgeTorn(r, name))
-			p.Unreadable, _ = namedBy(r, name)
+			found, named := judgeTorn(r, name)
+			p.step = p.end(t, found)
+			p.Unreadable = named
 		case probeDone:
 			return true
 		}
@@ -287,15 +288,18 @@ func (p *Probe) countChunks(e *core.Env) plan.Finding {
 	return plan.JudgeCounts(&e.Dials, p.Spans, p.Live, p.Dead)
 }
 
-// judgeTorn judges an object without a footer by its name alone.
-func judgeTorn(refs *core.Reply, name *keys.Settled) plan.Finding {
-	switch named, v := namedBy(refs, name); {
+// judgeTorn judges an object without a footer by its name alone. An entry without live records
+// does not count as naming it: every chunk would be dead, whatever the footer says.
+func judgeTorn(refs *core.Reply, name *keys.Settled) (found plan.Finding, named bool) {
+	switch entry, v := entryOf(refs, name); {
 	case v == core.Again:
-		return plan.Failed
-	case v == core.Broken || named:
-		return plan.Corrupted
+		return plan.Failed, false
+	case v == core.Broken:
+		return plan.Corrupted, false
+	case entry != nil && entry.LiveFrom < entry.End():
+		return plan.Corrupted, true
 	}
-	return plan.Torn
+	return plan.Torn, false
 }
 
 // end keeps the finding and drops the rest.

@@ -126,6 +126,25 @@ func TestProbeTorn(t *testing.T) {
 	}
 }
 
+// An entry without live records watches nothing. If its object counted as named, a reap-check that
+// cannot read the footer would resolve its marker, and leave the object without a watcher.
+func TestProbeOfAnEmptiedEntryNeedsNoFooter(t *testing.T) {
+	for _, emptied := range []bool{false, true} {
+		r, o, e := probed(t)
+		obj := core.Obj{Store: "std", Key: o.Key()}
+		r.Must(core.Delete(obj))
+		r.Must(core.Create(obj, core.LiteralBody("no footer"), r.Now+1))
+		want := plan.Corrupted
+		if r.setEntry(func(e *format.Entry) { e.LiveFrom = e.End() - 1 }); emptied {
+			r.setEntry(func(e *format.Entry) { e.LiveFrom = e.End() })
+			want = plan.Torn
+		}
+		if p, _ := r.probe(o, format.FooterWindow{}); p.Found != want || p.Unreadable == emptied {
+			t.Errorf("records [%d, %d), emptied %t: %v, unreadable %t; want %v", e.First, e.End(), emptied, p.Found, p.Unreadable, want)
+		}
+	}
+}
+
 // TestProbeAnswers is C4 and C5: whatever a read is answered, nothing is dead or
 // gone on the strength of it unless the answer was definite.
 //
