@@ -106,7 +106,7 @@ func (w *Workload) harmUnchecked(s *sim.Sim, key string, by *sim.Effect) {
 		s.Logf(nil, "damage", "%s, before its commit", key)
 		w.harmed[key], w.unchecked[key], w.harmedOutputs = true, committer{}, w.harmedOutputs+1
 		if by != nil {
-			w.unchecked[key] = committer{by.Proc, by.Path}
+			w.unchecked[key] = committer{by.Proc, by.Path, by.Serial}
 		}
 		home.Damage(key, withChunkFlipped(o, inSome(key, 1000)))
 	}
@@ -114,8 +114,13 @@ func (w *Workload) harmUnchecked(s *sim.Sim, key string, by *sim.Effect) {
 
 // committer is one rewrite of one process. The zero value stands for all.
 type committer struct {
-	proc *sim.Proc
-	path core.Path
+	proc  *sim.Proc
+	path  core.Path
+	since uint64 // of effects: a commit that an earlier attempt has sent may still land
+}
+
+func (c committer) sent(e *sim.Effect) bool {
+	return c.proc == nil || c.proc == e.Proc && c.path == e.Path && e.Serial > c.since
 }
 
 // judgeRef holds that no rewrite commits an output that was damaged before it could check it.
@@ -129,7 +134,7 @@ func (w *Workload) judgeRef(s *sim.Sim, c *world.Change) {
 	ref, _ := format.DecodeRef(c.Val)
 	for i := range ref.Entries {
 		key := checks.EntryObject(&s.Stores, checks.BucketOf(&s.World.Meta, id), id, &ref.Entries[i]).Key
-		if by, harmed := w.unchecked[key]; harmed && (by.proc == nil || by == committer{e.Proc, e.Path}) {
+		if by, harmed := w.unchecked[key]; harmed && by.sent(e) {
 			s.BreakLaw(law.Bytes, "%s names %s, whose bytes were damaged before its commit", c.Key, key)
 		}
 		delete(w.unchecked, key)

@@ -28,37 +28,45 @@ func (w *Workload) keepFull(s *sim.Sim) {
 	long := 2*(d.ReadGrace+d.ReapBucket) + 2*d.PollEvery + 2*d.RequestLife + d.BackoffMax + 4*d.BackupEvery
 	s.World.Meta.SetNoSpace(true)
 	s.Logf(nil, "nospace", "for %d ms, and %d dead objects wait", long, len(owed))
-	w.lookWhileFull(s, owed, long, 3)
+	w.lookWhileFull(s, owed, long, 1)
 }
 
 // lookWhileFull looks after a while whether one of the objects went, a few times: in a busy run
-// an effect may wait for long until it moves.
-func (w *Workload) lookWhileFull(s *sim.Sim, owed []core.Obj, long core.Ms, looks int) {
+// an effect may wait for long until it moves. It looks as often again before it gives up, for a
+// backup may take longer than its interval, and a probe that fails waits for two more.
+func (w *Workload) lookWhileFull(s *sim.Sim, owed []core.Obj, long core.Ms, look int) {
+	const looks = 3
 	s.CallAfter(long, func() {
 		went := slices.ContainsFunc(owed, func(object core.Obj) bool { return s.World.Bucket(object.Store).Lookup(object.Key) == nil })
-		if !went && looks > 1 {
-			w.lookWhileFull(s, owed, long, looks-1)
+		overdue := w.overdue(s, owed)
+		if !went && (look < looks || look < 2*looks && len(overdue) > 0) {
+			w.lookWhileFull(s, owed, long, look+1)
 			return
 		}
 		s.World.Meta.SetNoSpace(false)
-		// A probe that was under way as its stream was deleted has resolved its marker. The next
-		// marker is the teardown's to arm, and that takes space.
-		watched := w.unconfirmedDead(s)
-		owed = slices.DeleteFunc(owed, func(object core.Obj) bool { return !slices.Contains(watched, object) })
-		// A busy run that prefers its newest effects can keep one of the reap duty waiting all this time,
-		// or one of the backups that the duty waits for.
-		starved := slices.ContainsFunc(s.MovableEffects(), func(e *sim.Effect) bool {
-			role, now := e.Proc.Role(e.Path), e.Proc.Clock()
-			return role == keys.Reap.String() && now-e.SentByClock > s.Dials.ReadGrace ||
-				role == "backup" && now-max(e.SentByClock, e.Op.Until) > s.Dials.ReadGrace
-		})
-		if !went && (len(owed) == 0 || starved) {
+		if !went && len(overdue) == 0 {
 			return
 		}
 		if s.Count.LawChecks[law.Drains]++; !went {
-			s.BreakLaw(law.Drains, "the metastore had no space for several times %d ms, and none of %d dead objects went, whose reap-checks were ripe: the first is %s", long, len(owed), owed[0].Key)
+			s.BreakLaw(law.Drains, "the metastore had no space for several times %d ms, and none of %d dead objects went, whose reap-checks were ripe: the first is %s", long, len(overdue), overdue[0].Key)
 		}
 	})
+}
+
+// overdue returns those of some objects that the reap duty could have deleted without space.
+func (w *Workload) overdue(s *sim.Sim, owed []core.Obj) []core.Obj {
+	// A busy run that prefers its newest effects can keep one of the reap duty waiting all this time,
+	// or one of the backups that the duty waits for.
+	if slices.ContainsFunc(s.MovableEffects(), func(e *sim.Effect) bool {
+		role, now := e.Proc.Role(e.Path), e.Proc.Clock()
+		return role == keys.Reap.String() && now-e.SentByClock > s.Dials.ReadGrace ||
+			role == "backup" && now-max(e.SentByClock, e.Op.Until) > s.Dials.ReadGrace
+	}) {
+		return nil
+	}
+	// A probe that was under way as its stream was deleted has resolved its marker. The next
+	// marker is the teardown's to arm, and that takes space.
+	return slices.DeleteFunc(w.unconfirmedDead(s), func(object core.Obj) bool { return !slices.Contains(owed, object) })
 }
 
 // unconfirmedDead returns the dead objects whose reap-check is ripe and not confirmed. An object

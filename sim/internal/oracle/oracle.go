@@ -133,6 +133,7 @@ func (o *Oracle) sent(e *sim.Effect) {
 
 func (o *Oracle) replied(e *sim.Effect, r *core.Reply) {
 	o.noteReply(e, r)
+	o.noteFooter(e, r)
 	o.checkShards(e, r)
 	o.noteLeaseGone(e, r)
 	if r.Outcome != core.OK && r.Outcome != core.Absent && e.Path.Branch(0) == claimsBranch {

@@ -7,6 +7,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/core/plan"
 	"nova/faults"
 	"nova/sim"
 )
@@ -56,6 +57,28 @@ func (o *Oracle) notePass(e *sim.Effect) {
 		proc.passes = map[lane]pass{}
 	}
 	proc.passes[laneOf(e)] = p
+}
+
+// noteFooter excuses a reap-check that reads a damaged footer while a ref names the object. It cannot
+// tell that the chunks are dead, and whoever drops the ref arms another.
+func (o *Oracle) noteFooter(e *sim.Effect, r *core.Reply) {
+	if e.Op.Kind != core.KReadRange || r.Outcome != core.OK {
+		return
+	}
+	passes := o.process(e.Proc).passes
+	if p := passes[laneOf(e)]; !p.dead || p.subject != e.Op.Key {
+		return
+	}
+	if _, err := format.DecodeFooter(r.Val); err == nil {
+		return
+	}
+	name, _ := keys.ParseSettled(e.Op.Key) // A reap-check reads no other key.
+	if o.anyRef(name.Stream, name.First, func(ref *format.Ref) bool {
+		i, found := plan.FindEntry(ref, &name)
+		return found && ref.Entries[i].LiveFrom < ref.Entries[i].End()
+	}) {
+		delete(passes, laneOf(e))
+	}
 }
 
 // endPass returns the pass that a transaction ends, if it began with a read of subject.

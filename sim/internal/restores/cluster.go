@@ -48,6 +48,7 @@ type Cluster struct {
 	lost         bool  // the metastore is lost, and not back yet
 	nextDisaster int64 // in effects
 	trials       trials
+	intentsRead  map[orphanLane]core.Version
 
 	fenced         int // fleets below this number must write nothing that a restore reads
 	noBackupsUntil core.Ms
@@ -65,7 +66,8 @@ type fleet struct {
 
 // New does what nova init does, and puts a gate before every process that starts from now on.
 func New(s *sim.Sim, w Workload, judge *checks.Judge, chunks *checks.Ledger) *Cluster {
-	c := &Cluster{Sim: s, Ledger: Ledger{chunks: chunks}, workload: w, judge: judge, fleet: &fleet{}, fleets: map[*sim.Proc]*fleet{}}
+	c := &Cluster{Sim: s, Ledger: Ledger{chunks: chunks}, workload: w, judge: judge, fleet: &fleet{}, fleets: map[*sim.Proc]*fleet{},
+		intentsRead: map[orphanLane]core.Version{}}
 	s.World.Raise(1 << 16) // A restored metastore has far lower revisions than the old one.
 	s.World.Meta.KeepHistory(keptRevisions)
 	cluster := format.Membership{Cluster: format.Cluster{ID: "sim"}, Stores: slices.Concat(s.Stores.ByClass[:]...),
@@ -83,7 +85,7 @@ func New(s *sim.Sim, w Workload, judge *checks.Judge, chunks *checks.Ledger) *Cl
 		s.Count.Restores.Runs = 1
 	}
 	if judge != nil {
-		judge.Observe(checks.Observer{Sent: c.effectSent, AllChanges: c.worldChanged})
+		judge.Observe(checks.Observer{Sent: c.effectSent, Replied: c.effectReplied, AllChanges: c.worldChanged})
 	}
 	c.takeMetastore(c.fleet)
 	return c

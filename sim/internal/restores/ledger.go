@@ -3,6 +3,7 @@ package restores
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"nova/core"
 	"nova/core/format"
@@ -185,7 +186,24 @@ func (c *Cluster) effectSent(e *sim.Effect) {
 		return
 	}
 	intent, _ := c.World.Meta.Lookup(keys.DueOrphan(keys.ShardOfObject(e.Op.Key, c.Dials.Shards), e.Op.Key))
+	// Another auditor may have resolved the intent since this one read it, and the late sweep put it back.
+	if read := c.intentsRead[orphanLane{e.Proc, e.Path}]; read.Key == intent.Key {
+		intent.Version = read
+	}
 	if floor := c.backups(c.World).Floor(e.Proc.Env.Generation); intent.Rev > floor {
 		c.BreakLaw(law.Bytes, "%s deletes %s under revision %d, and the floor is %d", e.Proc.Name, e.Op.Key, intent.Rev, floor)
+	}
+}
+
+// orphanLane is where an auditor judges one intent at a time.
+type orphanLane struct {
+	proc *sim.Proc
+	path core.Path
+}
+
+// effectReplied notes the revision at which the orphan duty has read an intent.
+func (c *Cluster) effectReplied(e *sim.Effect, r *core.Reply) {
+	if e.Op.Kind == core.KGet && r.Outcome == core.OK && strings.HasPrefix(e.Op.Key, "due/orphan/") {
+		c.intentsRead[orphanLane{e.Proc, e.Path}] = r.Row(e.Op.Key).Version
 	}
 }
