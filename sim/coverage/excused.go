@@ -28,10 +28,11 @@ var KindExcuses = map[string]string{
 const misplaced = "no run has a process with another home; host seeds do, and core/admin.TestRepairSurvivesEveryCut"
 
 const (
-	unscrubbed = "runs scrub no backups; core/duty.TestDamagedLogObject"
-	rareDamage = "rare: this role must be the first to meet damage, or its end; scenarios/soak.TestObjectLost"
-	rareGiveUp = "rare: the rewrite of a partly damaged object must fail or lose a race; core/protocol.TestRewriteLife"
-	tailOnly   = NeverPassed + "the check of a slot's copies reads tails"
+	unscrubbed  = "runs scrub no backups; core/duty.TestDamagedLogObject"
+	rareDamage  = "rare: this role must be the first to meet damage, or its end; scenarios/soak.TestObjectLost"
+	rareGiveUp  = "rare: the rewrite of a partly damaged object must fail or lose a race; core/protocol.TestRewriteLife"
+	settledOnly = NeverPassed + "this role checks settled objects, and a settled record never returns to a span"
+	tailOnly    = NeverPassed + "the check of a slot's copies reads tails"
 )
 
 // CrashPointExcuses lists the crash points at which no run need be cut, each with the reason. A
@@ -82,9 +83,9 @@ var CrashPointExcuses = map[string]string{
 	"duty.recordCheckPutRow:txn@gc":                         rareDamage,
 	"duty.recordCheckReadFormat:get@auditor":                rareDamage,
 	"duty.recordCheckReadFormat:get@gc":                     rareDamage,
-	"protocol.inspectCheckSpan:fetch@gc":                    rareDamage,
-	"protocol.inspectCheckSpan:fetch@orphan":                rareDamage,
-	"protocol.inspectCheckSpan:fetch@reap":                  rareDamage,
+	"protocol.inspectCheckSpan:fetch@gc":                    settledOnly,
+	"protocol.inspectCheckSpan:fetch@orphan":                settledOnly,
+	"protocol.inspectCheckSpan:fetch@reap":                  settledOnly,
 	"protocol.announceReadIntent:get@auditor":               rareGiveUp,
 	"protocol.announceShareIntent:txn@auditor":              rareGiveUp,
 	"protocol.commitFindEntry:scan@auditor":                 rareGiveUp,
@@ -100,6 +101,7 @@ var CrashPointExcuses = map[string]string{
 	"protocol.publishReadSources:read-range@auditor":        NeverPassed + "the check has read the footer of a damaged object",
 	"protocol.slotReadWindow:read-range@auditor":            tailOnly,
 	"protocol.slotReadWindow:read-range@scrub":              tailOnly,
+	"protocol.slotReadWindow:read-range@end":                NeverPassed + "no ref names the slots that it reads: it reads tails",
 
 	// Machines that a duty has, and steps of them that it cannot come to.
 	"duty.farDateAnew:txn@gc":                         ordered + "nothing is dated again",
