@@ -22,6 +22,7 @@ type knowledge struct {
 	maxRev         int64           // the highest revision of the metastore that was seen
 	endedProcesses map[string]bool // whose sessions have ended, or will soon
 	unsureWrites   int             // writes that may or may not have landed
+	unanswered     []unanswered    // in the order of sending
 	stores         map[core.Store]bool
 	goneRevs       map[string]int64 // for each row that has gone, a revision up to which late replies about it do not count
 }
@@ -35,10 +36,11 @@ type rowFact struct {
 
 // objectFact is what was learnt last about an object.
 type objectFact struct {
-	stands bool
-	size   int64  // -1 if it is not known
-	tail   string // the last bytes, as far as they are known
-	serial uint64
+	stands  bool
+	deleted bool   // by a machine of the journal
+	size    int64  // -1 if it is not known
+	tail    string // the last bytes, as far as they are known
+	serial  uint64
 }
 
 type uploadID struct {
@@ -76,16 +78,13 @@ func (k *knowledge) learn(b *transcript.Begin, e *sentEffect, r *core.Reply, ser
 	case op.IsStore():
 		k.learnStore(e, r, serial)
 	}
-	if op.Mutates() && r.Outcome == core.Unknown {
-		k.unsureWrites++
-	}
 }
 
 func (k *knowledge) learnMetastore(b *transcript.Begin, e *sentEffect, r *core.Reply, serial uint64) {
 	op := &e.op
 	switch {
 	case op.Kind == core.KGet && r.Outcome == core.OK:
-		k.rowStands(r.Row(op.Key), "", serial)
+		k.rowRead(r.Row(op.Key), serial)
 	case op.Kind == core.KGet && r.Outcome == core.Absent:
 		k.rowAbsent(op.Key, e.serial, serial)
 	case op.Kind == core.KScan && r.Outcome == core.OK:
@@ -96,12 +95,17 @@ func (k *knowledge) learnMetastore(b *transcript.Begin, e *sentEffect, r *core.R
 		here := map[string]bool{}
 		for _, row := range r.Rows {
 			here[row.Key] = true
-			k.rowStands(row, "", serial)
+			k.rowRead(row, serial)
 		}
+		var absent []string
 		for key := range k.rows {
 			if key >= op.Key && key < end && !here[key] {
-				k.rowAbsent(key, e.serial, serial)
+				absent = append(absent, key)
 			}
+		}
+		slices.Sort(absent)
+		for _, key := range absent {
+			k.rowAbsent(key, e.serial, serial)
 		}
 	case op.Kind == core.KTxn && r.Outcome == core.OK:
 		k.learnTxn(b, op, r.Rev, serial)
@@ -137,8 +141,8 @@ func (k *knowledge) rowStands(row core.Row, lease string, serial uint64) {
 	if f != nil && (f.row.Rev > row.Rev || row.Rev <= k.goneRevs[row.Key]) {
 		return
 	}
-	if f != nil && f.row.Rev == row.Rev && lease == "" {
-		lease = f.lease
+	if f != nil && f.row.Rev == row.Rev { // It is no news, and must not outdate a read that finds the row gone.
+		lease, serial = cmp.Or(lease, f.lease), f.serial
 	}
 	k.rows[row.Key] = &rowFact{row, lease, serial}
 }
@@ -158,7 +162,8 @@ func (k *knowledge) rowAbsent(key string, asked, serial uint64) {
 	if f != nil && f.serial > asked {
 		return
 	}
-	if f != nil {
+	if f != nil && f.row.Rev > 0 {
+		k.rowVanished(key, serial)
 		k.goneRevs[key] = max(k.goneRevs[key], f.row.Rev)
 	}
 	k.rows[key] = &rowFact{core.Row{Version: core.Version{Key: key}}, "", serial}
@@ -168,6 +173,9 @@ func (k *knowledge) learnStore(e *sentEffect, r *core.Reply, serial uint64) {
 	op := &e.op
 	o, id := op.Obj(), uploadID{op.Obj(), op.Upload()}
 	k.stores[op.Store] = true
+	if !op.Mutates() && op.Kind != core.KListUploads && k.goneSince(o, e.serial) {
+		return
+	}
 	switch op.Kind {
 	case core.KListUploads:
 		if r.Outcome == core.OK {
@@ -176,7 +184,9 @@ func (k *knowledge) learnStore(e *sentEffect, r *core.Reply, serial uint64) {
 		return
 	case core.KList:
 		for _, it := range r.Items {
-			k.objectStands(core.Obj{Store: op.Store, Key: it.Key}, it.Size, "", serial)
+			if listed := (core.Obj{Store: op.Store, Key: it.Key}); !k.goneSince(listed, e.serial) {
+				k.objectStands(listed, it.Size, "", serial)
+			}
 		}
 		return
 	}
@@ -232,8 +242,14 @@ func (k *knowledge) learnStoreSuccess(op *core.Op, o core.Obj, id uploadID, r *c
 	case core.KAbort:
 		delete(k.uploads, id)
 	case core.KDelete:
-		k.objects[o] = &objectFact{serial: serial}
+		k.objects[o] = &objectFact{deleted: true, serial: serial}
 	}
+}
+
+// goneSince reports whether an object was deleted after a turn. A read of that turn may still show it.
+func (k *knowledge) goneSince(o core.Obj, asked uint64) bool {
+	f := k.objects[o]
+	return f != nil && f.deleted && f.serial > asked
 }
 
 // objectStands notes that an object exists. Earlier facts about it stay true, because an object
@@ -295,21 +311,15 @@ func literalEnd(body []core.Piece) (s string) {
 	return s
 }
 
-// machineEnded notes that a machine has ended. The leased rows of its process go soon.
-func (k *knowledge) machineEnded(b *transcript.Begin) {
-	if b.Role == transcript.Auditor || b.Role == transcript.Star || b.Role == transcript.Decommission {
+// machineEnded notes that a machine has ended or was killed. Each write that it had in flight may have
+// landed. The leased rows of its process go soon.
+func (k *knowledge) machineEnded(c *rootMachine) {
+	for at, e := range c.pending {
+		k.noteOutcome(&c.begin, at, &e, core.Unknown)
+	}
+	if b := &c.begin; b.Role == transcript.Auditor || b.Role == transcript.Star || b.Role == transcript.Decommission {
 		k.endedProcesses[b.Env.Process] = true // a session of another role may run more machines
 	}
-}
-
-// machineKilled notes that a machine was killed. Each write that it had in flight may have landed.
-func (k *knowledge) machineKilled(c *rootMachine) {
-	for _, e := range c.pending {
-		if e.op.Mutates() {
-			k.unsureWrites++
-		}
-	}
-	k.machineEnded(&c.begin)
 }
 
 // standingRows returns the rows that stand, sorted by key.

@@ -67,12 +67,16 @@ func (c *rootMachine) difference(t *transcript.Turn, panicText string, done bool
 func (c *rootMachine) noteTurn(t *transcript.Turn, k *knowledge) {
 	if !t.First {
 		if e, ok := c.pending[t.At]; ok && k != nil {
+			k.noteOutcome(&c.begin, t.At, &e, t.Reply.Outcome)
 			k.learn(&c.begin, &e, &t.Reply, t.Serial)
 		}
 		delete(c.pending, t.At)
 	}
 	for i := range t.Out {
 		c.pending[t.Out[i].Path] = sentEffect{t.Out[i].Op, t.Serial}
+		if k != nil {
+			k.noteSent(&c.begin, &t.Out[i], t.Serial)
+		}
 	}
 	if t.Done {
 		c.pending = nil

@@ -93,7 +93,7 @@ func (p *player) noteWriter(root uint64) {
 		}
 		killed++
 		if p.known != nil {
-			p.known.machineKilled(c)
+			p.known.machineEnded(c)
 		}
 		delete(p.machines, n)
 	}
@@ -180,6 +180,9 @@ func (p *player) playState(pos Position, s *transcript.State) (*Divergence, erro
 	c.turns, c.lastTime = s.N, s.Now
 	for _, e := range s.Pending {
 		c.pending[e.Path] = sentEffect{e.Op, 0}
+		if p.known != nil {
+			p.known.noteSent(&c.begin, &e, 0)
+		}
 	}
 	return nil, nil
 }
@@ -238,7 +241,7 @@ func (p *player) endMachine(e *transcript.End) {
 		p.result.Failures = append(p.result.Failures, fmt.Sprintf("%s broke its contract in turn %d of its life: %s", &c.begin, c.turns, e.Why))
 	}
 	if p.known != nil {
-		p.known.machineEnded(&c.begin)
+		p.known.machineEnded(c)
 	}
 	delete(p.machines, e.Root)
 }

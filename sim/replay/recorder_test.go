@@ -24,6 +24,9 @@ type recorder struct {
 	droppedSegments      int // how many earlier segments are gone
 	lastRoot, lastSerial uint64
 	live                 []*recordedMachine
+	// answerTxn, if set, decides what a machine hears of a transaction that has landed. It is asked
+	// again until it returns true.
+	answerTxn func(landed core.Reply) (core.Reply, bool)
 }
 
 type recordedMachine struct {
@@ -34,6 +37,7 @@ type recordedMachine struct {
 	pending  []core.Effect
 	requests []string // that the machine has not taken yet
 	answers  []string
+	landed   map[core.Path]core.Reply // transactions that wait for their answer
 	done     bool
 }
 
@@ -72,7 +76,7 @@ func (s *recorder) start(b transcript.Begin) *recordedMachine {
 	s.lastRoot++
 	b.Root, b.Env = s.lastRoot, s.env
 	b.Env.Process = fmt.Sprintf("%s%s-%d", b.Role, b.Name, s.lastRoot)
-	r := &recordedMachine{begin: b}
+	r := &recordedMachine{begin: b, landed: map[core.Path]core.Reply{}}
 	var err error
 	if r.machine, err = r.begin.Boot(); err != nil {
 		s.t.Fatal(err)
@@ -116,10 +120,18 @@ func (s *recorder) run(ms core.Ms) {
 		for _, r := range append([]*recordedMachine(nil), s.live...) {
 			for i := 0; i < len(r.pending) && !r.done; i++ {
 				e := r.pending[i]
-				re, ok := s.answer(r, &e.Op)
+				re, ok := r.landed[e.Path]
+				if !ok {
+					re, ok = s.answer(r, &e.Op)
+				}
+				if ok && e.Op.Kind == core.KTxn && s.answerTxn != nil {
+					r.landed[e.Path] = re
+					re, ok = s.answerTxn(re)
+				}
 				if !ok {
 					continue
 				}
+				delete(r.landed, e.Path)
 				r.pending = append(r.pending[:i:i], r.pending[i+1:]...)
 				i--
 				s.turn(r, false, e.Path, re)
@@ -202,8 +214,9 @@ func (s *recorder) addTo(seg int, r *transcript.Record) {
 
 // recordStarAndAuditor records a star that takes one stream in, and an auditor that settles it. The
 // journal has three segments. The second and third begin with the states of the machines.
-func recordStarAndAuditor(t *testing.T) *recorder {
-	s := newRecorder(t)
+func recordStarAndAuditor(t *testing.T) *recorder { return newRecorder(t).runStarAndAuditor() }
+
+func (s *recorder) runStarAndAuditor() *recorder {
 	s.start(transcript.Begin{Role: transcript.Create, Spec: serve.Spec{Bucket: "b", Name: "n"}})
 	s.run(100)
 	star := s.start(transcript.Begin{Role: transcript.Star, Name: "s"})
@@ -223,7 +236,7 @@ func recordStarAndAuditor(t *testing.T) *recorder {
 	s.state(auditor)
 	s.run(8000)
 	if len(star.answers) != 4 || s.world.Bucket("std").Len() == 0 {
-		t.Fatalf("the star gave %d answers, %d objects stand", len(star.answers), s.world.Bucket("std").Len())
+		s.t.Fatalf("the star gave %d answers, %d objects stand", len(star.answers), s.world.Bucket("std").Len())
 	}
 	return s
 }
