@@ -119,6 +119,11 @@ func (r *run) takeObjects(from, to core.Store, prefix string) {
 			}
 			r.s.applyLocked(core.Delete(core.Obj{Store: from, Key: o.Key}), world.When{Admitted: now()})
 		}
+		if to == "" && prefix == "" { // The whole bucket is lost.
+			for _, u := range slices.Clone(b.Uploads()) {
+				r.s.applyLocked(core.Abort(core.Obj{Store: from, Key: u.Key}, u.ID), world.When{Admitted: now()})
+			}
+		}
 	})
 }
 
