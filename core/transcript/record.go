@@ -83,7 +83,7 @@ type End struct {
 
 // Blank is a reply to an operation of kind k without the bytes of records.
 func Blank(k core.Kind, r core.Reply) core.Reply {
-	if r.Val == "" {
+	if r.Val == "" || r.Retired() {
 		return r
 	}
 	switch k {

@@ -179,6 +179,9 @@ func TestBlank(t *testing.T) {
 		if have := strings.Contains(r.Val, "record"); have != want || len(r.Val) != 17 {
 			t.Errorf("%s: %q", k, r.Val)
 		}
+		if retired := core.RetiredReply(&core.Op{Kind: k}); Blank(k, retired).Val != retired.Val {
+			t.Errorf("%s: the answer of a retired store is changed, so a replay diverges", k)
+		}
 	}
 }
 
