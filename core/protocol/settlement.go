@@ -128,7 +128,7 @@ func (s *Settlement) Step(t core.Turn, e *core.Env, star string, epoch uint64, f
 				return core.Working
 			}
 			s.step = s.judged(s.judge.Fate)
-			if s.judge.Fate != FateStale {
+			if s.judge.Fate != FateStale && s.judge.Fate != FateDead { // These two lead to a fence: see nextPiece.
 				s.judge = JudgeSlot{}
 			}
 		case settlementFenceSlots: // Nothing that is in flight may land as a slot.
@@ -139,7 +139,7 @@ func (s *Settlement) Step(t core.Turn, e *core.Env, star string, epoch uint64, f
 			if !s.fences.step(t, e, &s.chain, s.slot, s.slot+uint64(s.chain.Const.Pipeline), s.claim.confirmed) {
 				return core.Working
 			}
-			s.fences, s.step = fenceWindow{}, settlementPublishCut
+			s.fences, s.judge, s.step = fenceWindow{}, JudgeSlot{}, settlementPublishCut
 		case settlementPublishCut, settlementMarkSwept, settlementMarkSettled: // Each piece of work ends with a write of the head.
 			next, answered := s.writeHead(t)
 			if !answered {
@@ -256,8 +256,11 @@ func (s *Settlement) readHead(t core.Turn, e *core.Env, full bool) (next settlem
 func (s *Settlement) nextPiece(now core.Ms, e *core.Env, full bool) settlementStep {
 	head := &s.head.Val
 	switch {
-	case head.State == format.ChainOpen && s.judge.Fate == FateStale: // Slow stores would be read again for ever.
+	// What was judged is kept while the head is read before a fence: slow stores would be read again for ever.
+	case head.State == format.ChainOpen && s.judge.Fate == FateStale:
 		return settlementJudgeSlot
+	case head.State == format.ChainOpen && s.judge.Fate == FateDead:
+		return settlementFenceSlots
 	case head.State == format.ChainOpen:
 		return settlementReadAhead
 	case head.State == format.ChainCut && head.Checkpoint < head.Cut:

@@ -39,25 +39,46 @@ func TestAStalledSettlerFencesNoTrimmedSlot(t *testing.T) {
 }
 
 // Each read of a slot takes longer than a request may live, so the head is read again before a fence.
-func TestASettlerWithSlowStoresFences(t *testing.T) {
+// The settler must not forget what it has judged, whether it finds nothing or an earlier settler's fence.
+func TestASettlerWithSlowStoresPublishesTheCut(t *testing.T) {
+	fence := format.EncodeFence("s", 1, 0)
+	for name, first := range map[string]core.Reply{
+		"absent": {Outcome: core.Absent},
+		"fenced": {Val: fence, Size: int64(len(fence))},
+	} {
+		t.Run(name, func(t *testing.T) { settleSlowly(t, first) })
+	}
+}
+
+// settleSlowly settles an empty chain until its cut is sent. Reads of slot 0 get the reply first.
+func settleSlowly(t *testing.T, first core.Reply) {
+	t.Helper()
 	e := &core.Env{Dials: core.SpecDials(), Process: "p"}
-	x, reads := core.Exchange{Now: 1_000_000}, 0
+	x, reads, fenced := core.Exchange{Now: 1_000_000}, 0, false
 	var s Settlement
 	var inFlight []core.Effect
 	for turn := x.Start(); s.Step(turn, e, "s", 1, false) == core.Working && reads < 100; inFlight = inFlight[1:] {
 		inFlight = append(inFlight, x.Effects...)
 		op, reply := inFlight[0].Op, core.Reply{Rev: 1}
 		switch {
+		case s.step == settlementPublishCut:
+			if !fenced || s.slot != 0 {
+				t.Errorf("the cut is %d, want 0; a fence was sent before it: %t", s.slot, fenced)
+			}
+			return
 		case op.Key == keys.ChainConst("s", 1):
 			reply.Val = format.ChainConst{Stores: []core.Store{"a"}, Pipeline: 1}.Encode()
 		case op.Key == keys.ChainHead("s", 1):
 			reply.Val = format.ChainHead{State: format.ChainOpen}.Encode()
 		case op.Kind == core.KCreate:
-			return
+			fenced = true
 		case op.Kind == core.KReadTail:
 			reply.Outcome, x.Now, reads = core.Absent, x.Now+2*e.Dials.RequestLife, reads+1
+			if op.Key == keys.Slot("s", 1, 0) {
+				reply = first
+			}
 		}
 		turn = x.Deliver(inFlight[0].Path, reply)
 	}
-	t.Fatalf("no fence after %d reads of slots: %s", reads, s.Why)
+	t.Fatalf("no cut after %d reads of slots: %s", reads, s.Why)
 }
