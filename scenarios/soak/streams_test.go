@@ -163,14 +163,16 @@ func TestManySmallStreams(t *testing.T) {
 	r := startLoadRun(t)
 	auditor := r.startAuditor()
 	stop := r.load.Offer(*rate)
-	r.watch(func(fleet.Stats) bool { return false })
+	r.watchFor(flagOr("for", *duration, 35*time.Minute), *period)
 	stop()
 
 	all := r.load.Stats()
 	r.expect(len(all.Failed) == 0, "no append is refused: %v", all)
 	r.expect(all.P99 < 250*time.Millisecond, "p99 is under 250 ms: %v", all.P99)
 
-	r.expectLevel(r.etcdUsed[len(r.etcdUsed)/2:]) // Steady growth gives a third more.
+	// The reap-check of a superseded object stands for two read graces, so markers accumulate for the
+	// first 25 minutes. In the last ten, steady growth would give a sixth more.
+	r.expectLevel(r.etcdUsed[len(r.etcdUsed)*5/7:])
 
 	requests := auditor.Requests()
 	gets, outputs, slots := requests.Sum("GET"), requests["PUT settled"], r.processes[0].Requests()["PUT slot"]
