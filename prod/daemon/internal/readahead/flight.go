@@ -37,23 +37,24 @@ func spanOf(x *serve.Extent) span {
 }
 
 // chunks returns the bytes of each extent: from the cache, by waiting for another reader who
-// fetches them, or from a store. An error is always that of the caller's own fetch.
-func (r *Reader) chunks(ctx context.Context, extents []serve.Extent, until core.Ms) ([][]byte, error) {
-	got := make([][]byte, len(extents))
-	others, err := r.fetchMissing(ctx, extents, until, got, true)
+// fetches them, or from a store. It also returns those that it asked a store for at once. An error is
+// always that of the caller's own fetch.
+func (r *Reader) chunks(ctx context.Context, extents []serve.Extent, until core.Ms) (got [][]byte, asked []serve.Extent, err error) {
+	got = make([][]byte, len(extents))
+	asked, others, err := r.fetchMissing(ctx, extents, until, got, true)
 	if err != nil || len(others) == 0 {
-		return got, err
+		return got, asked, err
 	}
 	for f := range others {
 		f.await(ctx)
 	}
-	_, err = r.fetchMissing(ctx, extents, until, got, false)
-	return got, err
+	_, _, err = r.fetchMissing(ctx, extents, until, got, false)
+	return got, asked, err
 }
 
-// fetchMissing fills the empty places of got. With join, it leaves out what others are fetching,
-// and returns their flights.
-func (r *Reader) fetchMissing(ctx context.Context, extents []serve.Extent, until core.Ms, got [][]byte, join bool) (map[*flight]bool, error) {
+// fetchMissing fills the empty places of got, and returns the extents that it asked a store for. With
+// join, it leaves out what others are fetching, and returns their flights.
+func (r *Reader) fetchMissing(ctx context.Context, extents []serve.Extent, until core.Ms, got [][]byte, join bool) ([]serve.Extent, map[*flight]bool, error) {
 	c, own, others := r.Cache, &flight{began: time.Now(), done: make(chan struct{})}, map[*flight]bool{}
 	var missing []serve.Extent
 	var places []int // of the missing in got
@@ -73,7 +74,7 @@ func (r *Reader) fetchMissing(ctx context.Context, extents []serve.Extent, until
 	}
 	c.mu.Unlock()
 	if len(missing) == 0 {
-		return others, nil
+		return nil, others, nil
 	}
 
 	fetched, err := r.fetchMerged(ctx, missing, until)
@@ -90,7 +91,7 @@ func (r *Reader) fetchMissing(ctx context.Context, extents []serve.Extent, until
 			c.add(&entry{span: at, chunk: got[i]}, own.began)
 		}
 	}
-	return others, err
+	return missing, others, err
 }
 
 // fetchMerged fetches neighbouring chunks with one request. Each chunk gets memory of its own, so

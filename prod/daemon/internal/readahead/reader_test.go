@@ -129,6 +129,22 @@ func TestWindowsGrowWhileTheStoreIsQuick(t *testing.T) {
 	})
 }
 
+// Cached chunks come at once, which says nothing about the store.
+func TestWindowsDoNotGrowByCachedChunks(t *testing.T) {
+	withStore(t, 64<<20, func(t *testing.T, s *fakeStore) {
+		s.read(t.Context(), 1, 0, 5*Width)
+		var windows []int
+		s.Fetch = func(ctx context.Context, extents []serve.Extent, until core.Ms) ([][]byte, error) {
+			windows = append(windows, len(extents))
+			return s.fetch(ctx, extents, until)
+		}
+		s.read(t.Context(), 1, 0, 10*Width)
+		if want := []int{Width, 4 * Width}; !slices.Equal(windows, want) {
+			t.Errorf("after the cached chunks, the windows read from %v objects, want %v", windows, want)
+		}
+	})
+}
+
 func TestReadersShareChunks(t *testing.T) {
 	withStore(t, 1<<20, func(t *testing.T, s *fakeStore) {
 		s.perObject = 10

@@ -107,6 +107,7 @@ type window struct {
 	chunks  [][]byte
 	err     error
 	took    time.Duration
+	objects int // that a store was asked for: the cache says nothing about its speed
 }
 
 // objectsOfNext is from how many objects the next window may read.
@@ -114,8 +115,7 @@ func (w *window) objectsOfNext() int {
 	if w.took >= slowWindow {
 		return Width
 	}
-	_, objects := inFirstObjects(w.extents, len(w.extents))
-	return max(Width, 4*objects)
+	return max(Width, 4*w.objects)
 }
 
 // inFirstObjects returns the first extents that lie in at most so many objects, and in how many.
@@ -177,8 +177,9 @@ func (r *Reader) startWindow(ctx context.Context, loan *budget.Loan, extents []s
 	go func() {
 		defer close(w.fetched)
 		began := time.Now()
-		w.chunks, w.err = r.chunks(ctx, w.extents, until)
-		w.took = time.Since(began)
+		chunks, asked, err := r.chunks(ctx, w.extents, until)
+		w.chunks, w.err, w.took = chunks, err, time.Since(began)
+		_, w.objects = inFirstObjects(asked, len(asked))
 	}()
 	return w
 }
