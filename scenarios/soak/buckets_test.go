@@ -156,9 +156,12 @@ func TestReplicasReturn(t *testing.T) {
 	back()
 	replicas(2)
 	b.awaitStatus("HEALTHY")
+	// The metric rises as the new chain is minted. Until the old one is settled, which an append waits
+	// for, only the home can say where the stream ends.
+	b.add("s", 10, 11)
 
 	back = b.takeAway(homeBucket)
-	b.add("s", 10, 15)
+	b.add("s", 11, 15)
 	b.add("new", 0, 5)
 	back()
 	replicas(2)
