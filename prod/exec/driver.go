@@ -80,6 +80,7 @@ type machineRun struct {
 	done     bool
 	pending  map[core.Path]core.Kind
 	events   chan core.Event
+	shares   map[core.Branch]gate // of the driver's scans
 }
 
 // Run drives a machine until the machine is done (nil), breaks its contract
@@ -154,7 +155,7 @@ func (r *machineRun) takeTurn(t core.Turn, first bool, effects *sync.WaitGroup) 
 
 func (r *machineRun) startEffect(e core.Effect, effects *sync.WaitGroup) {
 	sent := time.Now()
-	r.driver.startOp(r.ctx, e.Op, effects, func(reply core.Reply) {
+	r.driver.startOp(r.contextOf(&e), e.Op, effects, func(reply core.Reply) {
 		if r.driver.options.OnAnswer != nil {
 			r.driver.options.OnAnswer(e, reply, time.Since(sent))
 		}

@@ -47,7 +47,8 @@ type Options struct {
 	DeletesPerSecond float64
 	Widths           Widths
 	// Pause is how long to wait before a scan, a read of a footer or a fetch into the cache. All background
-	// work begins with one of these, and so slows down. nil is no wait.
+	// work begins with one of these, and so slows down. The branches of a machine then take turns at the
+	// scans. nil is no wait.
 	Pause func() time.Duration
 	// Tries is how often a read, a Delete or an Abort is sent at most; 0 is 4.
 	Tries int

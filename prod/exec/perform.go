@@ -19,6 +19,12 @@ var unknown = core.Reply{Outcome: core.Unknown}
 func (d *Driver) perform(ctx context.Context, op *core.Op) core.Reply {
 	switch op.Kind {
 	case core.KScan:
+		if share, ok := ctx.Value(shareKey{}).(gate); ok {
+			if share.enter(ctx) != nil {
+				return unknown
+			}
+			defer share.leave()
+		}
 		return d.readWithRetry(ctx, op, d.scans, d.metastoreTimeout(), nil, func(ctx context.Context) (core.Reply, error) {
 			switch {
 			case op.Off == 0:
