@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"strings"
 	"sync"
@@ -131,6 +132,11 @@ func runGateway(ctx context.Context, c Config, addr string) (*gateway, error) {
 	}()
 	select {
 	case <-bound:
+		if err := sendFirstRequest(ctx, g.url); err != nil {
+			cancel()
+			<-g.done
+			return nil, fmt.Errorf("reach S3 on %s: %w", addr, err)
+		}
 		return g, nil
 	case <-g.done:
 		cancel()
@@ -161,6 +167,20 @@ func quietOnLostConnections() s3api.Option {
 		})
 		return c.Next()
 	})
+}
+
+// sendFirstRequest has quietOnLostConnections replace the handler before any client connects: the
+// server reads it on each connection without a lock. Any status will do.
+func sendFirstRequest(ctx context.Context, url string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodHead, url, nil)
+	if err != nil {
+		return err
+	}
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	return response.Body.Close()
 }
 
 // close stops the gateway, waiting up to ten seconds for requests in flight, and
