@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -111,6 +112,8 @@ func (o *Oracle) checkRetries(e *sim.Effect, r *core.Reply) {
 	switch {
 	case op.Kind == core.KWait || op.Kind == core.KTake:
 		p.retries = nil
+	case op.Kind == core.KGive: // Requests that wait for one stream are tried one after another, a few times each.
+		maps.DeleteFunc(p.retries, func(at retry, _ int) bool { return at.path.Branch(0) == claimsBranch })
 	case r.Outcome.Definite():
 	case op.Mutates() || strings.HasPrefix(op.Key, "chain/"): // Many clients may ask for one stream in a row.
 		at := retry{e.Path, op.Key}
