@@ -36,7 +36,7 @@ type SettleRewrite struct {
 	chainRecord core.Version // the row from which chain was read
 	beganAt     core.Ms      // when chain was read
 
-	leaseStep  leaseStep    // while step is rewriteTakeLease
+	leaseStep  leaseStep    // while the lease is taken or renewed
 	lease      core.Version // the chain's lease; Rev 0: the era does not hold it
 	leaseValue string       // what this era writes into the lease
 
@@ -109,7 +109,7 @@ func (d *SettleRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				d.step = rewriteReleaseLease
 			}
 		case rewriteTakeLease:
-			if v := d.takeLease(t, e, due); v != core.Done || d.lease.Rev == 0 {
+			if v := d.takeLease(t, e); v != core.Done || d.lease.Rev == 0 {
 				return v
 			}
 			d.leaseStep, d.step = 0, rewriteFindRipe

@@ -106,7 +106,7 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 				b.step = batchWriteOffSlots
 			}
 		case batchWriteOffSlots:
-			v := b.writeOff.Step(t, e, &era.chain, b.accepted, era.lease)
+			v := b.writeOff.Step(t, e, era, b.accepted)
 			if v != core.Done {
 				era.why = b.writeOff.why
 				return v
@@ -114,7 +114,7 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 			b.writeOff, b.step = writeOff{}, batchNameStreams
 		case batchFindSpans: // Only the refs still say which streams have records in a torn slot.
 			b.writeOff.onlyFinds = true
-			if v := b.writeOff.Step(t, e, &era.chain, b.torn, era.lease); v != core.Done {
+			if v := b.writeOff.Step(t, e, era, b.torn); v != core.Done {
 				era.why = b.writeOff.why
 				return v
 			}

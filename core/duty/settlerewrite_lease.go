@@ -19,12 +19,12 @@ const (
 // takeLease takes the chain's lease. After Done the era holds the lease, unless lease.Rev is 0:
 // then an era of another process holds it. The lease goes when the process that holds it dies.
 // If that process lives, its lease is taken over once it is older than any job lasts.
-func (d *SettleRewrite) takeLease(t core.Turn, e *core.Env, due *Due) core.Verdict {
+func (d *SettleRewrite) takeLease(t core.Turn, e *core.Env) core.Verdict {
 	for {
 		switch core.AtStep(&t, d.leaseStep) {
 		case rewriteWriteLease: // A chain whose record is gone gets no lease any more.
 			reply, answered := d.call.AwaitFunc(t, func() core.Op {
-				d.leaseValue, d.lease.Key = e.Attempt(t), keys.ChainLease(due.Star, due.Epoch)
+				d.leaseValue, d.lease.Key = e.Attempt(t), keys.ChainLease(d.chain.Star, d.chain.Epoch)
 				return core.Txn(core.IfMissing(d.lease.Key), core.If(d.chainRecord), core.PutLeased(d.lease.Key, d.leaseValue))
 			})
 			switch {
@@ -62,6 +62,19 @@ func (d *SettleRewrite) takeLease(t core.Turn, e *core.Env, due *Due) core.Verdi
 			return v
 		}
 	}
+}
+
+// renewLease takes the era's own lease over, with the current time in its value, once the lease is half
+// as old as an abandoned one. It is for work that grows with the cluster, while nothing of the era
+// is in flight. Again means that the era has lost the lease, or that nobody knows.
+func (d *SettleRewrite) renewLease(t core.Turn, e *core.Env) core.Verdict {
+	if !d.call.Sent() {
+		if born, _ := core.AttemptTime(d.leaseValue); t.Now-born < 2*e.Dials.JobDeadline {
+			return core.Done
+		}
+		d.leaseValue, d.leaseStep = e.Attempt(t), rewriteTakeOverLease
+	}
+	return d.takeLease(t, e)
 }
 
 // processOf returns the name of the process in the value of a lease. The value is the process, a

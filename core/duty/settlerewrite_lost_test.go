@@ -248,3 +248,35 @@ func (l *lab) loseSlot(class core.Class, slot uint64) {
 		l.DeleteObject(o)
 	}
 }
+
+// A write-off reads every ref of the cluster, which may take longer than a lease is respected. Two
+// auditors that work on one shard must not take the lease from each other for ever.
+func TestALongWriteOffKeepsItsLease(t *testing.T) {
+	l := newLab(t)
+	l.mintChain("s", 1, core.Express)
+	l.create(1, 0)
+	l.create(20*writeOffStreams, 0)
+	l.addBatch("s", 1, false, []append1{{1, 1}}, []append1{{20 * writeOffStreams, 1}})
+	l.loseSlot(core.Express, 1)
+	l.ripe(core.Express)
+	l.settleRewrite().RunUntilWait()
+	l.acceptLoss(1)
+
+	began, slow := l.Now, l.settleRewrite()
+	for i := nextEffect(slow, pickFirst); i >= 0; i = nextEffect(slow, pickFirst) {
+		if op := &slow.Pending[i].Op; op.Kind == core.KScan && strings.HasPrefix(op.Key, "ref/") {
+			l.Now += l.Dials.JobDeadline / 2
+			other := l.settleRewrite()
+			if other.RunUntilWait(); other.Notes[core.NoteEraSkipped] != 1 {
+				t.Fatalf("after %d ms, another auditor has taken the lease of an era that still works", l.Now-began)
+			}
+		}
+		slow.Answer(i)
+	}
+	if l.Now-began < 10*l.Dials.JobDeadline {
+		t.Fatalf("the write-off took only %d ms", l.Now-began)
+	}
+	if left := append(l.Keys("due/denorm"), l.Keys("lease/")...); slow.Notes[core.NoteLost] != 1 || len(left) != 0 {
+		t.Errorf("%d records are lost, want 1; left: %v", slow.Notes[core.NoteLost], left)
+	}
+}

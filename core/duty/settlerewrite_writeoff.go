@@ -16,7 +16,7 @@ import (
 // part says that its records are lost, and the other parts stay as they are.
 //
 // A slot that is gone has no footer to say which streams it held. So every ref of the cluster is
-// read, page by page.
+// read, page by page. That may take longer than any other job, so the era's lease is renewed.
 //
 // After Done no ref of a live stream names one of the slots. Again means that an answer was not
 // definite, or that a row has changed; what was split stays split. Broken means that some ref does
@@ -54,7 +54,7 @@ const (
 )
 
 // Step writes the slots off. The slots ascend.
-func (w *writeOff) Step(t core.Turn, e *core.Env, chain *protocol.Chain, slots []uint64, lease core.Version) core.Verdict {
+func (w *writeOff) Step(t core.Turn, e *core.Env, era *SettleRewrite, slots []uint64) core.Verdict {
 	for {
 		switch core.AtStep(&t, w.step) {
 		case writeOffReadCounters:
@@ -83,6 +83,11 @@ func (w *writeOff) Step(t core.Turn, e *core.Env, chain *protocol.Chain, slots [
 				}
 				return core.Done
 			}
+			if !w.call.Sent() {
+				if v := era.renewLease(t, e); v != core.Done {
+					return v
+				}
+			}
 			reply, answered := w.call.AwaitFunc(t, func() core.Op { return w.scanRefs(&e.Dials) })
 			if !answered {
 				return core.Working
@@ -90,7 +95,7 @@ func (w *writeOff) Step(t core.Turn, e *core.Env, chain *protocol.Chain, slots [
 			if reply.Outcome != core.OK {
 				return core.Again
 			}
-			w.takePage(&e.Dials, reply, chain, slots)
+			w.takePage(&e.Dials, reply, &era.chain, slots)
 			w.step = writeOffReadStream
 		case writeOffReadStream: // The refs of a deleted stream are left to its teardown.
 			if w.currentRef == len(w.refs) {
@@ -116,7 +121,7 @@ func (w *writeOff) Step(t core.Turn, e *core.Env, chain *protocol.Chain, slots [
 			}
 		case writeOffSplitRef:
 			parts, _ := plan.SplitLost(&w.refs[w.currentRef].Ref, isOneOf(slots))
-			if _, v := w.commit(t, func() core.Op { return w.splitRef(parts, lease) }); v != core.Done {
+			if _, v := w.commit(t, func() core.Op { return w.splitRef(parts, era.lease) }); v != core.Done {
 				return v
 			}
 			for i := range parts {
