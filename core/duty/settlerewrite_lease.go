@@ -74,7 +74,11 @@ func (d *SettleRewrite) renewLease(t core.Turn, e *core.Env) core.Verdict {
 		}
 		d.leaseValue, d.leaseStep = e.Attempt(t), rewriteTakeOverLease
 	}
-	return d.takeLease(t, e)
+	v := d.takeLease(t, e)
+	if v == core.Again { // As after a failed takeover: a lease that still stands is left to the next era.
+		d.lease.Rev = 0
+	}
+	return v
 }
 
 // processOf returns the name of the process in the value of a lease. The value is the process, a

@@ -249,9 +249,8 @@ func (l *lab) loseSlot(class core.Class, slot uint64) {
 	}
 }
 
-// A write-off reads every ref of the cluster, which may take longer than a lease is respected. Two
-// auditors that work on one shard must not take the lease from each other for ever.
-func TestALongWriteOffKeepsItsLease(t *testing.T) {
+// longWriteOffWorld has an accepted loss of one record, and twenty pages of streams to read for it.
+func longWriteOffWorld(t *testing.T) *lab {
 	l := newLab(t)
 	l.mintChain("s", 1, core.Express)
 	l.create(1, 0)
@@ -261,7 +260,13 @@ func TestALongWriteOffKeepsItsLease(t *testing.T) {
 	l.ripe(core.Express)
 	l.settleRewrite().RunUntilWait()
 	l.acceptLoss(1)
+	return l
+}
 
+// A write-off reads every ref of the cluster, which may take longer than a lease is respected. Two
+// auditors that work on one shard must not take the lease from each other for ever.
+func TestALongWriteOffKeepsItsLease(t *testing.T) {
+	l := longWriteOffWorld(t)
 	began, slow := l.Now, l.settleRewrite()
 	for i := nextEffect(slow, pickFirst); i >= 0; i = nextEffect(slow, pickFirst) {
 		if op := &slow.Pending[i].Op; op.Kind == core.KScan && strings.HasPrefix(op.Key, "ref/") {
@@ -278,5 +283,24 @@ func TestALongWriteOffKeepsItsLease(t *testing.T) {
 	}
 	if left := append(l.Keys("due/denorm"), l.Keys("lease/")...); slow.Notes[core.NoteLost] != 1 || len(left) != 0 {
 		t.Errorf("%d records are lost, want 1; left: %v", slow.Notes[core.NoteLost], left)
+	}
+}
+
+// A renewal does not bring back a lease that is gone, and the era ends with it.
+func TestALostLeaseIsNotRenewed(t *testing.T) {
+	l, lease := longWriteOffWorld(t), keys.ChainLease("s", 1)
+	p, lost, compares := l.settleRewrite(), false, 0
+	for i := nextEffect(p, pickFirst); i >= 0; i = nextEffect(p, pickFirst) {
+		switch op := &p.Pending[i].Op; {
+		case !lost && op.Kind == core.KScan && strings.HasPrefix(op.Key, "ref/"):
+			l.DeleteRow(lease)
+			l.Now, lost = l.Now+2*l.Dials.JobDeadline, true
+		case lost && op.Kind == core.KTxn && op.Txn[0].Version.Key == lease:
+			compares++
+		}
+		p.Answer(i)
+	}
+	if compares != 1 || l.Row(lease).Rev != 0 || p.Notes[core.NoteLost] != 0 {
+		t.Errorf("%d transactions on the lost lease, want 1; the lease is %v; %d records are written off", compares, l.Row(lease), p.Notes[core.NoteLost])
 	}
 }
