@@ -7,8 +7,8 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
+	"nova/internal/machinetest"
 )
 
 // cuts are the faults that each effect meets. CrashBefore comes first.

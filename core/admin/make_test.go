@@ -5,10 +5,10 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/serve"
+	"nova/internal/machinetest"
 	"nova/sim/world"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
+	"nova/internal/machinetest"
 )
 
 // writes reports whether an operation is a transaction that puts a key.

@@ -8,8 +8,8 @@ import (
 	"nova/core"
 	"nova/core/duty"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
+	"nova/internal/machinetest"
 	"nova/sim/world"
 )
 

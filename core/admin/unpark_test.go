@@ -9,9 +9,9 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/plain"
+	"nova/internal/machinetest"
 )
 
 func TestUnparkIsPlain(t *testing.T) {

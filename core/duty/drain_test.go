@@ -7,8 +7,8 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
+	"nova/internal/machinetest"
 )
 
 // toy is a duty that resolves its marker, unless the marker's identity says

@@ -6,9 +6,9 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/plain"
+	"nova/internal/machinetest"
 )
 
 func TestReapAndOrphanArePlain(t *testing.T) {

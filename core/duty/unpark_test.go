@@ -6,8 +6,8 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
+	"nova/internal/machinetest"
 )
 
 // What parks a marker is said with it: whichever row a duty reads is damaged, the

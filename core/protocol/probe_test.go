@@ -5,9 +5,9 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/machinetest"
 )
 
 // probed is a world with one settled object of four chunks, and its entry.

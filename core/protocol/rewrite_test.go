@@ -8,9 +8,9 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/plain"
+	"nova/internal/machinetest"
 )
 
 func TestRewriteIsPlain(t *testing.T) {

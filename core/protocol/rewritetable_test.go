@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
+	"nova/internal/machinetest"
 )
 
 // stepName says where a rewrite stands, for the table.

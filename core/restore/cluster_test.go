@@ -6,9 +6,9 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/machinetest"
 	"nova/sim/world"
 )
 

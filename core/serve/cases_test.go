@@ -7,9 +7,9 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/protocol"
+	"nova/internal/machinetest"
 )
 
 // pausePut pauses a process just before it delivers its next slot PUT.

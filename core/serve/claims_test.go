@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/machinetest"
 )
 
 func (w *world) enableNotices() { w.Edit(plan.EnableNotices().Txn...) }

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/core/internal/machinetest"
+	"nova/internal/machinetest"
 )
 
 // A star is cut at every effect, before it and after it; its streams go on

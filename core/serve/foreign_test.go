@@ -6,8 +6,8 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
+	"nova/internal/machinetest"
 )
 
 // slotOfAnother is a whole slot as another cluster writes it, whose star has the

@@ -7,8 +7,8 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
+	"nova/internal/machinetest"
 )
 
 // planned joins the plans that a reader makes one after another: with short pages, each is short.

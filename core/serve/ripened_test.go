@@ -6,9 +6,9 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
 	"nova/core/protocol"
+	"nova/internal/machinetest"
 )
 
 // A batch marker that was made ripe for a teardown while its batch is absorbed stays as it is,

@@ -6,8 +6,8 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/internal/machinetest"
 	"nova/core/keys"
+	"nova/internal/machinetest"
 )
 
 func creating(c *Create, s Spec) func(t core.Turn, e *core.Env) core.Verdict {

@@ -31,9 +31,8 @@ var layers = []layer{
 	{folder: "core/format", pure: true, may: []string{"core"}, tests: []string{"core/plain"}},
 	{folder: "core/keys", pure: true, may: []string{"core"}, tests: []string{"core/plain"}},
 	{folder: "core/plan", pure: true, may: []string{"core", "core/format", "core/keys"}, tests: []string{"core/plain"}},
-	{folder: "core/protocol/...", pure: true, may: []string{"core", "core/format", "core/keys", "core/plan", "core/protocol/..."}, tests: []string{"core/internal/machinetest", "core/plain", "sim/world"}},
-	{folder: "core/internal/machinetest", may: []string{"core", "core/format", "core/keys", "core/law", "sim/world"}},
-	{folder: "core/...", pure: true, may: []string{"core/..."}, tests: []string{"core/plain", "sim/world"}},
+	{folder: "core/protocol/...", pure: true, may: []string{"core", "core/format", "core/keys", "core/plan", "core/protocol/..."}, tests: []string{"internal/machinetest", "core/plain", "sim/world"}},
+	{folder: "core/...", pure: true, may: []string{"core/..."}, tests: []string{"internal/machinetest", "sim/world"}},
 	{folder: "drawing"},
 	{folder: "internal/child"},
 	{folder: "internal/datadir", foreign: []string{"go.etcd.io/etcd", "go.uber.org/zap"}},
@@ -42,6 +41,7 @@ var layers = []layer{
 	{folder: "internal/s2name"},
 	{folder: "internal/human"},
 	{folder: "internal/linefile"},
+	{folder: "internal/machinetest", may: []string{"core", "core/format", "core/keys", "core/law", "sim/world"}},
 	{folder: "internal/model", pure: true},
 	{folder: "faults/...", may: []string{"core/...", "faults/..."}},
 	{folder: "sim/world", may: []string{"core/..."}, foreign: []string{"github.com/tidwall/btree"}},
@@ -99,7 +99,7 @@ func judge(pkg, imported string, isTest bool) string {
 		if isTest {
 			allowed = append(slices.Clone(allowed), append(l.tests, pkg)...)
 		}
-		if inner == "core/internal/machinetest" && !isTest || !slices.ContainsFunc(allowed, func(f string) bool { return holds(f, inner) }) {
+		if inner == "internal/machinetest" && !isTest || !slices.ContainsFunc(allowed, func(f string) bool { return holds(f, inner) }) {
 			return fmt.Sprintf("%s may not import %s", pkg, imported)
 		}
 		return ""
@@ -203,8 +203,8 @@ func TestTheTableRefuses(t *testing.T) {
 		{"core/duty", "nova/sim/world", false, true},
 		{"core/duty", "nova/sim/world", true, false},
 		{"core/duty", "nova/sim", true, true},
-		{"core/duty", "nova/core/internal/machinetest", false, true},
-		{"core/duty", "nova/core/internal/machinetest", true, false},
+		{"core/duty", "nova/internal/machinetest", false, true},
+		{"core/duty", "nova/internal/machinetest", true, false},
 		{"core/duty", "pgregory.net/rapid", false, true},
 		{"core/duty", "pgregory.net/rapid", true, false},
 		{"sim", "nova/prod/exec", false, true},

@@ -42,7 +42,7 @@ var kinds = map[string]string{"core.KDelete": "core.Delete", "core.KList": "core
 func TestWhoDestroysAndWhoLists(t *testing.T) {
 	found := map[string][]string{}
 	sources(t, func(file, pkg string, src []byte) {
-		if !strings.HasPrefix(pkg, "core/") || pkg == "core/internal/machinetest" || strings.HasSuffix(file, "_test.go") {
+		if !strings.HasPrefix(pkg, "core/") || strings.HasSuffix(file, "_test.go") {
 			return
 		}
 		f, err := parser.ParseFile(token.NewFileSet(), file, src, parser.SkipObjectResolution)
