@@ -7,9 +7,9 @@ import (
 	"nova/core"
 )
 
-// Spec TD16: Gate retry (5 min) and quiesce (3 min) are fixed; the gate count is
-// nova.auditor.teardown.gated
-// Spec ST19: The live-head probe interval is 5 minutes
+// Spec TD16: The waits of 5 and 3 minutes have no flag; `nova.auditor.teardown.gated` counts gated
+// walks
+// Spec ST19: The duty checks every 5 minutes whether an open chain's star is alive
 // Spec RC11: The GC thresholds are fixed: dead fraction 0.5, at least 64 MiB
 // Spec SR27: Dials: markers per era (1), member parallel (8), output cap (256 MiB), lingers (5
 // min), age caps (24 h, 1 h)
@@ -141,8 +141,8 @@ func TestStale(t *testing.T) {
 // Deletion comes no earlier than the grace, and at most one bucket later; and the
 // killers of one object within a bucket collapse onto one marker.
 //
-// Spec RC3: The grace end rounds up to a 30-second bucket, so that the killers of one object
-// collapse onto one marker
+// Spec RC3: Due times are rounded up to 30 seconds, so jobs that drop refs of one object together
+// share a marker
 func TestGraceEnd(t *testing.T) {
 	d := core.SpecDials()
 	for now := core.Ms(0); now < 3*d.ReapBucket; now += 997 {

@@ -69,8 +69,7 @@ func configOf(t testing.TB, seed uint64) sim.Config {
 
 // TestSeed runs a cluster under the faults of each seed.
 //
-// Spec R66: No interleaving of duties and cuts leaves an object with zero watchers while bytes
-// exist
+// Spec R66: In every order of jobs and crashes, each stored object has a watcher
 // Spec L7: Budgets hold, each group's its own
 // Spec L1, L2, L3, L4, L5, L12, R49.
 func TestSeed(t *testing.T) {

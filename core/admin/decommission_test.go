@@ -35,9 +35,10 @@ func (r *rig) finished(d *Decommission, v core.Verdict, a, b uint64) {
 
 // The whole life: a drained star, an auditor, and an operator who waits.
 //
-// Spec ND1: Decommission settles a drained star's chains, gates on every epoch settled, writes the
-// irrevocable record
-// Spec ND2: It ripens the star's whole denorm schedule; `--cool-down` lets the armed clocks drain
+// Spec ND1: A decommission is recorded, for good, only after all chains of the drained star are
+// settled
+// Spec ND2: A decommission makes all batch markers of the star due at once, unless `--cool-down` is
+// given
 func TestDecommission(t *testing.T) {
 	r := newRig(t)
 	a, b := drained(r)
@@ -107,10 +108,10 @@ func TestRefusals(t *testing.T) {
 // list of what is in the way, again and again, and each run goes on from where the
 // last one stopped; in the end no key names the star.
 //
-// Spec ST20: `nova node decommission --star` settles a drained star's open epochs ahead of its
-// gate; `--force` skips the drained-target guard
-// Spec ND3: It reaps the chain records and sweeps the chain prefix: the one sanctioned listing,
-// refused while any slot still owes its rewrite
+// Spec ST20: `nova node decommission --star` settles the star's chains itself; with `--force` the
+// star need not be drained
+// Spec ND3: Once every slot is rewritten, a decommission deletes the chains' rows, and lists and
+// deletes what is left of their objects; no duty lists a bucket
 // Spec C45: Decommission of a star with unsettled slots, live intents and standing markers: it
 // waits or refuses with the list of reasons; afterwards no key names the star.
 func TestTheListOfReasons(t *testing.T) {

@@ -105,8 +105,7 @@ func TestAuditorRegisters(t *testing.T) {
 // of them for at most its class's age cap, the two graces of its trim and what the
 // duties take.
 //
-// Spec R36: The only express-resident objects are live chain slots, held for at most the express
-// age cap
+// Spec R36: Express buckets hold nothing but slots, and none for longer than their age cap
 func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 	l := rewriteWorld(t)
 	l.Dials.PollEvery = 30_000
@@ -155,8 +154,7 @@ func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 // due, auditors send them nothing, for as long as one likes, and an object that no
 // row names is not looked for.
 //
-// Spec ND5: No periodic verification sweep, no seal backstop: every leak is caught by an intent, a
-// marker or a ref
+// Spec ND5: Nothing scans buckets or replicas on a schedule: watchers alone prevent leaks
 func TestAuditorsSendNothingToTheStoresOnTheirOwn(t *testing.T) {
 	l := rewriteWorld(t)
 	l.Dials.PollEvery = 60_000

@@ -164,8 +164,7 @@ func TestFailedMarkersThinOutAndPark(t *testing.T) {
 
 // C21: while deletes fail, the backlog and its oldest age say so.
 //
-// Spec SR29: Backlog age measures how far past due the oldest marker is: a standing unripe marker
-// is no backlog
+// Spec SR29: Only overdue markers are backlog, and its age is that of the most overdue one
 // Spec C21: Deletes answer 403 for an hour. Backlog and oldest age grow in the metrics, retries
 // thin out, and all goes once they succeed.
 func TestDrainLevels(t *testing.T) {
@@ -204,7 +203,7 @@ func drainForever[M any](q keys.Queue, run Run[M]) machinetest.Step {
 
 // C29: draining costs what is ripe, not what stands.
 //
-// Spec SR4: A separate ready-ordered index is the schedule that the drain walks
+// Spec SR4: The drain finds due batch markers through schedule rows, which sort by time
 // Spec C29: A million markers stand, ten are due: a pass reads tens of keys, not a million.
 func TestDrainReadsWhatIsRipe(t *testing.T) {
 	eachQueue(t, func(t *testing.T, q keys.Queue) {
@@ -230,7 +229,7 @@ func TestDrainReadsWhatIsRipe(t *testing.T) {
 
 // The biggest reclaim goes first.
 //
-// Spec GC2: Keyed biggest reclaim first; every marker is ready
+// Spec GC2: GC markers are always due, and sort by dead bytes, most first
 func TestGCIsDrainedBiggestFirst(t *testing.T) {
 	l := newLab(t)
 	for i := range 5 {
@@ -361,7 +360,7 @@ func TestOneSettlementOfAChain(t *testing.T) {
 
 // TD15: teardown jobs are dispatched in groups of 16 streams, 8 walking abreast.
 //
-// Spec TD15: Jobs dispatch in groups of 16 streams, 8 walking concurrently
+// Spec TD15: One job takes up to 16 deleted streams, and works on 8 at a time
 func TestTeardownGroups(t *testing.T) {
 	l := newLab(t)
 	const streams = 40

@@ -142,12 +142,11 @@ func (l *lab) onlyIntent() (format.Intent, keys.Settled) {
 
 // TestOrphanFindings: what stands under an aged intent, and what becomes of it.
 //
-// Spec R59: An aged intent is judged by a point stat
-// Spec R61: No object at the key: nothing to reclaim
-// Spec R62: Shorter than a trailer, or a tail that does not decode: the upload never completed,
-// delete
-// Spec R63: Footer intact and no ref names any chunk: never visible or wholly superseded, delete
-// Spec R64: Footer intact and a ref names a chunk: visible, the normal lifecycle owns it
+// Spec R59: The orphan duty begins by asking whether the intent's object exists
+// Spec R61: An intent without an object leaves nothing to delete
+// Spec R62: The orphan duty deletes an object without a readable footer, as an unfinished upload
+// Spec R63: The orphan duty deletes a complete object to which no ref points
+// Spec R64: The orphan duty keeps an object to which a ref points
 // Spec OR5: Every outcome relieves the intent: an aged intent comes to an end
 // Spec OR7: A deleted orphan is logged: reclaim: orphan reclaimed
 func TestOrphanFindings(t *testing.T) {
@@ -221,8 +220,8 @@ func TestAnOrphanThatAppearsAfterTheFirstLookGetsItsGrace(t *testing.T) {
 // TestOrphanSweep cuts the judge at every effect of both looks, over every state
 // in which a publisher can have been cut.
 //
-// Spec R70: Cut after the commit, before the intent resolves: the orphan judge finds a ref and
-// resolves the intent
+// Spec R70: Crash between the commit and deleting the intent: the orphan duty sees the ref and
+// drops the intent
 // Spec OR8: The intent stands until judged, stat and footer read are pure, the delete is
 // idempotent
 // Spec R67, R68.
@@ -428,10 +427,8 @@ func TestOrphanVisibleThenKilled(t *testing.T) {
 // TestOrphanAnswers: no answer but OK relieves, and none that is not definite
 // deletes.
 //
-// Spec R65: A structural verdict deletes; a transient read fault propagates: nothing is deleted on
-// a read that was not completed
-// Spec OR6: A transient read fault propagates; the judge never deletes on a read it could not
-// complete
+// Spec R65: The orphan duty deletes only on what it has read: a failed read fails the job
+// Spec OR6: After a failed read the job fails, and the object stays
 // Spec C5, G10.
 func TestOrphanAnswers(t *testing.T) {
 	states := []struct {

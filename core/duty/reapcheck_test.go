@@ -78,10 +78,10 @@ func drainReap(l *lab) {
 // TestReapTwoPhases: an all-dead probe arms the confirmed marker, and only that
 // one's deletes.
 //
-// Spec R47: An all-dead probe of an unconfirmed marker deletes nothing: it arms a confirmed marker
-// one read grace out and resolves
-// Spec R48: Only a confirmed marker's all-dead probe deletes
-// Spec RC4: Deletes once every span is dead and the read grace has provably passed
+// Spec R47: The first probe that finds an object dead only schedules a second one, a read grace
+// later
+// Spec R48: An object is deleted only if the second probe finds it dead too
+// Spec RC4: An object is deleted when it has been wholly dead for a read grace
 func TestReapTwoPhases(t *testing.T) {
 	l, _, obj := worldWithReapCheck(t, false)
 	p := reapPass(l)
@@ -106,9 +106,10 @@ func TestReapTwoPhases(t *testing.T) {
 	}
 }
 
-// Spec R73: Cut after a killer's arm-before-kill: the probe finds a live span and stands down
-// Spec RC6: Stands down otherwise
-// Spec RC10: A premature marker finds a live span and stands down at the cost of one GET
+// Spec R73: Crash between arming a reap-check and dropping the ref: the probe sees the ref and
+// keeps the object
+// Spec RC6: Any other object is left alone
+// Spec RC10: A reap-check that comes too early costs one read, and deletes nothing
 func TestReapStands(t *testing.T) {
 	l, _, obj := worldWithReapCheck(t, true)
 	reapPass(l).RunUntilWait()
@@ -117,9 +118,9 @@ func TestReapStands(t *testing.T) {
 	}
 }
 
-// Spec RC5: Hands the object to GC when enough of it is dead
-// Spec GC1: `due/gc/{shard}/{inverted dead bytes}~{objectKey}`, with the reap-check's payload, is
-// armed by the probe at the thresholds
+// Spec RC5: A mostly dead object gets a GC marker
+// Spec GC1: A probe that finds enough dead bytes arms a GC marker, with the same value as its own
+// marker
 func TestReapHandsToGC(t *testing.T) {
 	l, e, obj := worldWithReapCheck(t, true)
 	e.LiveFrom = e.First + 8
@@ -169,10 +170,10 @@ func TestReapArmedMeanwhile(t *testing.T) {
 
 // TestReapSweep cuts every effect of both phases.
 //
-// Spec R74: Cut after the unconfirmed all-dead probe: the confirmed probe verifies again before
-// deleting
-// Spec R75: Cut after the delete, before its marker resolves: the re-probe judges gone and
-// resolves
+// Spec R74: Crash after the first probe that finds an object dead: the second still checks before
+// it deletes
+// Spec R75: Crash between a delete and resolving its marker: the retry finds no object, and
+// resolves it
 // Spec R48.
 func TestReapSweep(t *testing.T) {
 	l, _, _ := worldWithReapCheck(t, false)
@@ -232,7 +233,7 @@ func TestReapAnswers(t *testing.T) {
 // TestReapRefusedDeletes is C21: deletes are refused for an hour; the marker
 // stays, retries thin out, and all goes once they succeed.
 //
-// Spec RC9: A marker resolves only after its delete landed
+// Spec RC9: The marker stays until the store has confirmed the delete
 // Spec C21.
 func TestReapRefusedDeletes(t *testing.T) {
 	l, _, obj := worldWithReapCheck(t, false)
@@ -329,7 +330,7 @@ func TestReapDamaged(t *testing.T) {
 // R35: what a marker means is resolved by its class against the process's stores:
 // of two objects of one key, only the one in the class's home is judged and goes.
 //
-// Spec R35: Every consumer resolves a class against the process's one class→store authority
+// Spec R35: A process has one mapping from storage classes to stores, which all its parts use
 func TestReapResolvesItsClass(t *testing.T) {
 	l := newLab(t)
 	l.create(1, 0)

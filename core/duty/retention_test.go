@@ -37,12 +37,13 @@ func retentionWorld(t *testing.T) *lab {
 	return l
 }
 
-// Spec RT5: 3. If that point is above the watermark it trims; reads below it fail at once
-// Spec RT7: 4. The below-point walk runs every pass: it retires every ref wholly below the point,
+// Spec RT5: The watermark is raised to the first record to keep, and older ones are unreadable from
+// then on
+// Spec RT7: The below-point walk runs every pass: it retires every ref wholly below the point,
 // each settled object's reap-check armed before its ref goes
-// Spec RT9: 4. Refs into chain slots just go
-// Spec RT10: 5. Re-arms for the surviving boundary ref's newest record time plus the policy, or
-// now + max age when nothing is left
+// Spec RT9: An expired ref to slots is dropped without a new marker
+// Spec RT10: The next pass is due when the oldest remaining ref expires, or after one age limit if
+// there is none
 // Spec C27: Retention run twice in a row: the second pass writes nothing but its own next marker.
 // Spec G7, RT6, RT8.
 func TestRetentionLife(t *testing.T) {
@@ -113,7 +114,7 @@ func TestRetentionOfDecades(t *testing.T) {
 // C28: no appends for three times the age: the data is trimmed, its objects go,
 // and only retention's own clock is left.
 //
-// Spec RT2: It is re-armed by the duty after every pass: a full trim never ends the chain
+// Spec RT2: Every pass arms the next marker, even if the stream is now empty
 // Spec C28: A stream with no appends for three times its age policy: its data is trimmed and its
 // objects go.
 // Spec RT10.
@@ -135,7 +136,7 @@ func TestRetentionToTheEnd(t *testing.T) {
 	}
 }
 
-// Spec RT3: 1. A torn-down stream or a lifted policy resolves the marker
+// Spec RT3: Retention ends when the stream is deleted or has no age limit any more
 func TestRetentionResolves(t *testing.T) {
 	for _, lift := range []func(l *lab){
 		func(l *lab) { l.remove(1) },
@@ -170,8 +171,8 @@ func TestExpiredRecordsGoThoughThePolicyIsLifted(t *testing.T) {
 
 // Cut at every effect: one clock, never two (G22), and the same end.
 //
-// Spec RT13: Converges: the watermark is monotonic, the walk re-derives, arming is idempotent, the
-// next pass's walk repairs a pass that died between trim and walk
+// Spec RT13: Retention can be repeated after a crash: the watermark only rises, and each pass drops
+// the expired refs that an earlier one left
 // Spec G22, RT7.
 func TestRetentionCrashSweep(t *testing.T) {
 	l := retentionWorld(t)
@@ -230,17 +231,15 @@ func gcWorld(t *testing.T) (l *lab, source core.Obj) {
 
 func (l *lab) gc() *labProc { return l.startProcess(startPass(keys.GC, runGC)) }
 
-// Spec R7: 2. A GC moves the chunks of the catalog entry that outlive the trim watermark
-// Spec R23: 6. Before the duty's marker resolves, any other source has a reap-check with the
-// marker's own probe coordinates
-// Spec R27: 7. A GC revision leaves its intent standing: the orphan duty finds the ref and
-// relieves it
-// Spec GC3: 1. Locates the one entry that names the object: the stream's descriptor and one ref
-// lookup
-// Spec GC5: 2. Fetches the footer, reads the watermark, lists the chunks that outlive it
-// Spec GC6: 3. Publishes them at the next revision of the same key under an orphan intent, charged
-// to the rewrite budget
-// Spec GC8: 4. Arms the source's watcher, then resolves: never watcherless
+// Spec R7: A GC moves the chunks of the catalog entry that outlive the trim watermark
+// Spec R23: A replaced settled object gets a reap-check, with its class and footer position, before
+// the job's marker is resolved
+// Spec R27: GC does not delete its output's intent; the orphan duty does, on seeing the ref
+// Spec GC3: Two reads, of the descriptor and of a ref, find the object's catalog entry
+// Spec GC5: Fetches the footer, reads the watermark, lists the chunks that outlive it
+// Spec GC6: The live chunks become the object's next revision, which has an intent and counts
+// against the byte budget
+// Spec GC8: The old object gets its next watcher before the GC marker is resolved
 // Spec GC9: The revision's own intent is left to the orphan duty
 // Spec R1, RC2.
 func TestGCLife(t *testing.T) {
@@ -281,7 +280,8 @@ func TestGCCrashSweep(t *testing.T) {
 // What no entry names any more is reap fodder: a deleted stream's, a retired row's,
 // one that was moved by another.
 //
-// Spec GC4: 1. A deleted stream, a missing ref or a ref naming another object: only reap fodder
+// Spec GC4: If the stream is deleted or no ref points to the object, GC copies nothing and leaves
+// it to a reap-check
 func TestGCOfFodder(t *testing.T) {
 	for name, change := range map[string]func(l *lab){
 		"deleted": func(l *lab) { l.remove(1) },
@@ -319,9 +319,9 @@ func TestGCOfNothingLive(t *testing.T) {
 
 // Two GCs of one object, and one beside a tail-fill of the same entry.
 //
-// Spec R21: 5. A GC or tail-fill revises the catalog entry from the expected (epoch, first,
-// revision) to the new one, or abandons: the output stays under its intent
-// Spec GC7: 3. CASes the catalog entry from the old revision to the new, validate-or-abandon
+// Spec R21: GC and tail-fill replace a catalog entry only if it is unchanged; otherwise they leave
+// their output to the orphan duty
+// Spec GC7: The catalog entry is switched to the new revision only if it still names the old one
 // Spec R32.
 func TestTwoGCsOfOneObject(t *testing.T) {
 	for seed := range 40 {
@@ -342,11 +342,11 @@ func TestTwoGCsOfOneObject(t *testing.T) {
 	}
 }
 
-// TC2: where a GC's source turns out to be a chain slot, its chain gets a
-// trim-check one read grace out, in the transaction that resolves the marker. The
+// TC2: a GC marker that names a slot is replaced, in one transaction, by a
+// trim-check that is due a read grace later. The
 // slot is not read, not moved and not deleted.
 //
-// Spec TC2: It is armed when a GC rewrite's source turns out to be a chain slot
+// Spec TC2: A GC marker that names a slot leads to a trim-check
 func TestGCOfAChainSlot(t *testing.T) {
 	l := newLab(t)
 	l.mintChain("s", 3, core.Standard)

@@ -102,12 +102,12 @@ func (l *lab) drainSettle() {
 // A dead star's class head is settled: absorbed at once, its garbage gone twice,
 // one request lifetime apart.
 //
-// Spec ST9: 1. The class head of a dead star settles
-// Spec ST12: 2. Absorbs [checkpoint, cut) into refs in 32-slot batches, the checkpoint moved by
-// compare after each
-// Spec ST13: 2. Probes and deletes the garbage window above the cut
-// Spec ST14: 2. Marks the chain settled
-// Spec ST15: 3. Resolves the marker
+// Spec ST9: The newest chain of a dead star is settled
+// Spec ST12: The slots between checkpoint and cut get their refs 32 at a time, and each batch moves
+// the checkpoint
+// Spec ST13: Probes and deletes the garbage window above the cut
+// Spec ST14: Marks the chain settled
+// Spec ST15: Resolves the marker
 // Spec G17, ST5.
 func TestSettleDeadStar(t *testing.T) {
 	l := settleWorld(t)
@@ -133,9 +133,9 @@ func TestSettleDeadStar(t *testing.T) {
 // superseded, and settles whatever the star does.
 //
 // Spec ST4: It is armed by the duty itself when it defers
-// Spec ST7: 1. An epoch below its class's mint head is superseded and settles at once, whatever
-// the star's liveness
-// Spec ST8: 1. The class head of a live star defers 5 minutes and resolves
+// Spec ST7: A chain is settled without delay if its star, alive or not, has begun a newer one of
+// that class
+// Spec ST8: The newest chain of a live star is left alone, and its marker is put off by 5 minutes
 func TestSettleDefersTheLiveHead(t *testing.T) {
 	l := settleWorld(t)
 	l.PutRow(keys.Star("s"), format.Star{Process: "p"}.Encode())
@@ -159,7 +159,7 @@ func TestSettleDefersTheLiveHead(t *testing.T) {
 
 // A chain whose record is gone, or that is settled, has its marker resolved.
 //
-// Spec ST6: 1. A missing chain record resolves the marker
+// Spec ST6: A missing chain record resolves the marker
 func TestSettleResolves(t *testing.T) {
 	l := settleWorld(t)
 	l.drainSettle()
@@ -182,9 +182,9 @@ func TestSettleResolves(t *testing.T) {
 // The duty is cut at every effect, in every way; the next run converges on the
 // same cut, and no second clock is left.
 //
-// Spec ST11: 2. Adopts the recorded cut, or fences the chain from its checkpoint and publishes the
-// cut; losing the publish race adopts the winner's
-// Spec ST18: A settler cut anywhere is succeeded by any other, which converges on the same cut
+// Spec ST11: A chain gets one cut: a settler that finds none fences the chain and proposes one, and
+// all use the first that is stored
+// Spec ST18: Any process can finish a crashed settlement, and reaches the same cut
 // Spec G22: Self-armed clocks multiply: re-arm and resolve in one transaction
 func TestSettleConvergesAfterEveryCut(t *testing.T) {
 	l := settleWorld(t)

@@ -10,7 +10,7 @@ import (
 
 // What an era stages: each slot that is read, once.
 //
-// Spec SR15: 2. Warm: stages the union of the members' slots into the fetch cache, racing the walk
+// Spec SR15: The slots that the streams need are prefetched while the copying runs
 func TestSettleRewriteWarms(t *testing.T) {
 	l := rewriteWorld(t)
 	l.ripe(core.Express)
@@ -78,8 +78,7 @@ func TestSettleRewriteWarmsNotWhatIsCopied(t *testing.T) {
 // The tail-fill folds a later window into the standing tail object, and what it
 // supersedes is watched until it is gone.
 //
-// Spec ND4: Coalescing small settled objects is no duty: the tail-fill folds new rows into the
-// standing tail object
+// Spec ND4: No duty merges small objects, because tail-fill grows a stream's last one
 // Spec R24, R29, R30, RC2, SR19.
 func TestSettleRewriteTailFill(t *testing.T) {
 	l := newLab(t)
@@ -104,8 +103,8 @@ func TestSettleRewriteTailFill(t *testing.T) {
 
 // Outputs are split at rows by the cap, and settled one by one.
 //
-// Spec SR20: 3. The rest splits at row boundaries into outputs of at most
-// `--denorm-output-cap-mib`
+// Spec SR20: The other records go into new objects no larger than `--denorm-output-cap-mib`, and no
+// ref is split
 func TestSettleRewriteSplitsByTheCap(t *testing.T) {
 	l := newLab(t)
 	l.Dials.OutputCap = 6 * recordSize
@@ -142,7 +141,7 @@ func TestSettleRewriteMultipart(t *testing.T) {
 
 // C18: a stream is deleted between the plan and the commit.
 //
-// Spec SR11: 1. A tombstoned stream is out at once
+// Spec SR11: A deleted stream is skipped
 // Spec C18: A stream is deleted between the plan and the commit of a settle rewrite that includes
 // it. The other members settle; its part is not resurrected.
 func TestSettleRewriteOfAStreamThatIsDeletedMeanwhile(t *testing.T) {
@@ -190,7 +189,7 @@ func TestSettleRewriteBelowTheWatermark(t *testing.T) {
 
 // SR16: members settle MemberWidth abreast, and no more.
 //
-// Spec SR16: 3. Settles members 8 at a time (`--auditor-member-parallel`)
+// Spec SR16: Settles members 8 at a time (`--auditor-member-parallel`)
 func TestSettleRewriteSettlesMembersAbreast(t *testing.T) {
 	l := newLab(t)
 	l.mintChain("s", 1, core.Express)

@@ -26,19 +26,18 @@ func rewriteWorld(t *testing.T) *lab {
 	return l
 }
 
-// Spec R22: 6. Before the duty's marker resolves, a source slot's chain has a trim-check one read
+// Spec R22: Before the duty's marker resolves, a source slot's chain has a trim-check one read
 // grace out
-// Spec TC1: `due/trimcheck/{shard}/{graceEndMs}~{star}~{epoch}` is armed one read grace out when a
-// settle-rewrite batch completes
+// Spec TC1: A finished settle rewrite arms its chain's trim-check, due a read grace later
 // Spec TC3: One marker for each touched epoch and pass
-// Spec SR10: 1. Judges before any download: fetches the slots' footers by ranged GET
-// Spec SR13: 1. Otherwise a ref lookup finds its first standing position
-// Spec SR14: 1. An empty plan resolves the marker with no slot body staged
-// Spec SR17: 3. A member settles its whole transit window, spans of every batch in its standing
-// run
-// Spec SR23: 4. A marker that settled everything arms the chain's trim-check one read grace out
-// and resolves
-// Spec SR25: nova.auditor.settle.bytes and nova.auditor.settle.spans count the work
+// Spec SR10: Judges before any download: fetches the slots' footers by ranged GET
+// Spec SR13: For any other stream, the refs say where its records in slots begin
+// Spec SR14: If no stream needs copying, the marker is resolved and only footers were read
+// Spec SR17: A stream's rewrite also takes its adjoining records from other batches
+// Spec SR23: When all streams of a batch are copied, a trim-check, due a read grace later, replaces
+// its marker
+// Spec SR25: Copied bytes are counted in `nova.auditor.settle.bytes`, and copied spans in
+// `nova.auditor.settle.spans`
 // Spec R1, R6, R19, R20.
 func TestSettleRewriteLife(t *testing.T) {
 	l := rewriteWorld(t)
@@ -70,10 +69,10 @@ func TestSettleRewriteLife(t *testing.T) {
 // A linger-ripened marker settles only the windows that meet the trigger; the
 // rest is residue until the age cap.
 //
-// Spec SR18: 3. A linger-ripened marker settles only members whose window meets the 8 MiB trigger;
-// a cap-ripened one takes everything
-// Spec SR24: 4. A marker with residue is stamped to its age cap with the crossing flag cleared,
-// never resolved early and never left permanently ripe
+// Spec SR18: Before the age cap, only streams with at least 8 MiB in slots are copied; at the age
+// cap, all are
+// Spec SR24: If streams were left out, the marker stays, loses its crossing flag, and is next due
+// at its age cap
 func TestSettleRewriteLinger(t *testing.T) {
 	l := newLab(t)
 	l.Dials.SizeTrigger = 5 * recordSize
@@ -146,7 +145,7 @@ func TestSettleRewriteSkipsWhatIsNotBelowTheCheckpoint(t *testing.T) {
 	l.settledCheck("end")
 }
 
-// Spec SR8: Only one era a chain runs fleet-wide, under a chain lease
+// Spec SR8: A lease keeps two auditors from rewriting one chain at once
 // Spec SR9: A marker whose chain is placed elsewhere or already running is skipped, left standing
 func TestSettleRewriteSkipsALeasedChain(t *testing.T) {
 	l := rewriteWorld(t)
@@ -186,15 +185,13 @@ func TestSettleRewriteWithoutItsLease(t *testing.T) {
 
 // Cut at every effect, in every way; then everything runs to its end.
 //
-// Spec R28: 7. The duty's own marker resolves last
-// Spec R31: The revision is a function of inputs that do not change until the commit: a re-run
-// derives the same key and converges
-// Spec R71: Cut after the commit, before the source's watcher is armed: the marker re-runs, the
-// source judges covered and its watcher is armed
-// Spec R72: Cut after arming, before the marker resolves: deterministic keys collapse, the second
-// resolve is idempotent
-// Spec R78: Cut in a settle-rewrite member: completed members judge as covered, only the failed
-// one moves
+// Spec R28: The duty's own marker resolves last
+// Spec R31: Until a rewrite commits, each retry computes the same revision
+// Spec R71: Crash between the commit and arming the source's watcher: the retry copies nothing, and
+// arms it
+// Spec R72: Crash between arming the next marker and resolving the job's own: the retry repeats
+// both harmlessly
+// Spec R78: Crash during a settle rewrite: the retry copies only the streams that were not finished
 // Spec SR26: Completed members judge as covered on a re-run; outputs that were published and never
 // referenced stay under their intents
 func TestSettleRewriteCrashSweep(t *testing.T) {
@@ -229,7 +226,7 @@ func TestSettleRewriteCrashSweep(t *testing.T) {
 
 // Two auditors on one shard: their eras interleave as the seed has it.
 //
-// Spec R32: The abandoned loser of any race is an orphan under its intent
+// Spec R32: An output that lost a race keeps its intent, so the orphan duty deletes it
 // Spec SR8.
 func TestTwoErasOfOneChain(t *testing.T) {
 	for seed := range 40 {
@@ -295,11 +292,11 @@ func TestSettleRewritePlansNoStreamThatIsRewritten(t *testing.T) {
 // Markers that ripen while the job runs are taken along; those that were ripe
 // beyond MarkersPerEra are the next job's.
 //
-// Spec SR6: A job settles an era: a contiguous run of one chain's ripe markers, up to
-// `--auditor-markers-per-era`
+// Spec SR6: One job, an era, takes at most `--auditor-markers-per-era` consecutive due markers of a
+// chain
 // Spec SR7: The era extends to the chain's markers that ripen while it runs, for at most half of
 // the job deadline
-// Spec SR12: 1. A stream that the era already settled past this marker is covered without a read
+// Spec SR12: An era does not look up a stream again for batches that it has already copied
 func TestSettleRewriteExtends(t *testing.T) {
 	half := newLab(t).Dials.JobDeadline / 2
 	for _, c := range []struct {

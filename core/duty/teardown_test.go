@@ -73,22 +73,19 @@ func (l *lab) rowsOfStream(id uint64) (left []string) {
 	return left
 }
 
-// Spec TD2: The first walk arms a second form, `…~{stream}~final`
-// Spec TD3: It gathers the transit coverage that the stream still has and judges the settle
-// frontier of every chain it touches: gated while a batch marker stands at or below the stream's
-// last slot
-// Spec TD4: A gated walk ripens the chain's owed markers to now
-// Spec TD5: A gated walk counts the gate
-// Spec TD6: A gated walk re-arms itself 5 minutes out with the original deletion time and
-// resolves; nothing is armed, nothing killed
-// Spec TD7: Past the frontier it retires every ref below the stream's end
-// Spec TD9: Refs into chain slots just go: the slot's batch marker is its watcher, the trim-check
-// its executioner
+// Spec TD2: The first walk arms a second marker, whose key ends in `~final`
+// Spec TD3: A teardown waits (is gated) while any chain with refs of the stream has a batch marker
+// up to the stream's last slot there
+// Spec TD4: A gated walk makes the batch markers for which it waits due at once
+// Spec TD5: Each gated walk is counted
+// Spec TD6: A gated walk drops no ref and arms no reap-check; it tries again in 5 minutes
+// Spec TD7: A walk that is not gated drops all refs of the stream
+// Spec TD9: A ref to slots is dropped without a new marker, since the trim-check deletes slots
 // Spec TD10: It purges the trim watermark, the producer handle and the last-writer record
 // Spec TD11: It arms the final marker 3 minutes after this walk, and resolves
-// Spec TD13: The final walk purges the tombstone row, which releases the id
-// Spec RC2: It is armed by every killer: the retention and teardown walks (before the kill), the
-// completion of a GC rewrite, the tail-fill that supersedes a tail object
+// Spec TD13: The stream's id is free once the final walk has deleted its tombstone
+// Spec RC2: Retention, teardown, GC and tail-fill each arm a reap-check for an object whose ref
+// they drop; the first two do so beforehand
 // Spec TD1, TD16.
 func TestTeardownLife(t *testing.T) {
 	l, markers := teardownWorld(t)
@@ -159,8 +156,7 @@ func TestTeardownGatesOnParkedMarkers(t *testing.T) {
 //
 // Spec TD8: Each settled object has its reap-check armed before its ref goes: one bounded barrier,
 // one marker an object
-// Spec TD12: The final walk asks whether a late deposit raced the first, and reclaims it as the
-// first did
+// Spec TD12: The final walk drops any ref that was committed after the first walk
 // Spec C35, G9, TD7.
 func TestTeardownOfManyRows(t *testing.T) {
 	l := newLab(t)
@@ -181,7 +177,7 @@ func TestTeardownOfManyRows(t *testing.T) {
 	if n := len(l.Keys("due/reap/")); n != objects || len(l.Keys("ref/")) != 0 {
 		t.Fatalf("%d reap-checks for %d objects, %d rows left", n, objects, len(l.Keys("ref/")))
 	}
-	l.catalog(1, l.settled(1, []int{1})) // a commit whose guards read before the walk
+	l.catalog(1, l.settled(1, []int{1})) // a commit that lands after the first walk
 	l.drainTeardown(math.MaxInt64)
 	if n := len(l.Keys("due/reap/")); n != objects+1 || len(l.rowsOfStream(1)) != 0 {
 		t.Errorf("%d reap-checks for %d objects, left %v", n, objects+1, l.rowsOfStream(1))
@@ -217,11 +213,10 @@ func TestTeardownOfADamagedRow(t *testing.T) {
 
 // Cut at every effect, in every way: nothing is lost, and the end is the same.
 //
-// Spec R77: Cut in a teardown walk: the walk re-derives from what stands; arming came before any
-// delete
-// Spec TD14: Converges: deterministic keys, the walk re-derives from what stands, arming twice
-// collapses; a crash between arming the final and resolving the first arms a second final, and
-// each resolves its own
+// Spec R77: Crash during a teardown: the retry continues with the remaining refs, and the dropped
+// ones already have reap-checks
+// Spec TD14: A teardown can be repeated after a crash at any step; at worst there are two final
+// markers, and both are resolved
 // Spec TD8.
 func TestTeardownCrashSweep(t *testing.T) {
 	for _, phase := range []string{"gated", "first", "final"} {

@@ -79,16 +79,16 @@ func (l *lab) drainTrim(until core.Ms) {
 }
 
 // Spec R52: Slots are never probed
-// Spec R55: The rewritten cursor advances to the first slot of the earliest standing marker, or to
-// the checkpoint when none stands
+// Spec R55: The rewritten cursor stops at the oldest batch that still has a marker, and never
+// passes the checkpoint
 // Spec R56: [trimmed, rewritten) is deleted from every bucket of the epoch's set, then the trimmed
 // cursor moves by compare
-// Spec TC5: 1. Resolves its bucket set
-// Spec TC6: 2. Advances the rewritten cursor to the earliest standing batch marker, or to the
-// checkpoint: one bounded read in the chain's single shard
-// Spec TC8: 3. If trimmed < rewritten, deletes [trimmed, rewritten) from every bucket of the set
-// and moves the trimmed cursor by CAS
-// Spec TC9: 4. Resolves
+// Spec TC5: The chain's row says which buckets hold its slots
+// Spec TC6: One limited read finds the chain's oldest batch marker, and so how far the rewritten
+// cursor may move
+// Spec TC8: Rewritten slots are deleted in all buckets of the chain, and only then does the trimmed
+// cursor pass them
+// Spec TC9: The marker is resolved last
 // Spec TC10: nova.auditor.slots.trimmed counts deleted slots across the set
 func TestTrimCheckLife(t *testing.T) {
 	l, a, b := trimWorld(t)
@@ -172,7 +172,7 @@ func TestTrimCheckSeesParkedMarkers(t *testing.T) {
 	}
 }
 
-// Spec TC4: 1. Reads the chain's constants; a reaped epoch resolves the marker
+// Spec TC4: If the chain's row is gone, the marker is resolved and nothing else is done
 func TestTrimCheckOfAReapedEpoch(t *testing.T) {
 	l := newLab(t)
 	l.PutRow(keys.DueTrimCheck(0, l.Now-1, "gone", 9), format.TrimCheckMarker{}.Encode())
@@ -225,10 +225,9 @@ func TestTrimCheckNeedsEveryStoreToAnswer(t *testing.T) {
 
 // Cut at every effect of both passes, in every way: the end is the same.
 //
-// Spec R76: Cut after the rewritten-cursor CAS: the cursor re-derives, a racing advance loses the
-// CAS and re-reads
-// Spec TC11: A cut anywhere re-runs and converges: absence is tolerated, both CASes refuse
-// regressions
+// Spec R76: Crash after the rewritten cursor has moved: the retry computes it again, and of two
+// racing moves one starts over
+// Spec TC11: A trim-check can be repeated after a crash at any step
 // Spec R57.
 func TestTrimCheckCrashSweep(t *testing.T) {
 	for _, phase := range []string{"advance", "delete"} {
@@ -254,8 +253,8 @@ func TestTrimCheckCrashSweep(t *testing.T) {
 
 // Two auditors on one shard, their effects interleaved in every simple way.
 //
-// Spec R57: Slot deletion tolerates absence, and the cursors refuse regressions
-// Spec TC7: 2. A racing advance loses the CAS and re-reads
+// Spec R57: Deleting a slot twice is harmless, and no cursor moves backward
+// Spec TC7: If another job has moved the cursor meanwhile, the trim-check reads it again
 // Spec R76.
 func TestTwoTrimChecksOfOneChain(t *testing.T) {
 	for seed := range 60 {

@@ -15,8 +15,8 @@ var twoChunks = []Chunk{
 	{Stream: 10, First: 1, Count: 3, CRC: 1, Off: 5, Len: 3, Oldest: -1, Newest: 2001},
 }
 
-// Spec R81: The object's own footer is the manifest of what it holds: stream, first sequence,
-// count, bytes and times of each chunk
+// Spec R81: A footer lists every chunk of its object, with the stream, range of records, size and
+// timestamps
 func TestObjectGolden(t *testing.T) {
 	tail, w := EncodeTail(SettledObject, 8, twoChunks)
 	want := "6e764601" + "00000002" +

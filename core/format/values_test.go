@@ -193,9 +193,10 @@ func TestGolden(t *testing.T) {
 
 // Spec R34: A source's class comes from the chain constants (slot), the ref (settled object), the
 // intent (orphan window) or the marker's payload (probe)
-// Spec R46: A reap-check marker carries class, footer window and a confirmed flag
-// Spec SR2: The marker carries the batch's slot inventory (sequence and footer window a slot),
-// class, birth, ready time, and whether a stream crossed the 8 MiB trigger
+// Spec R46: A reap-check's marker stores the object's class, where its footer is, and whether a
+// probe has found it dead
+// Spec SR2: A batch marker stores its slots with their footers' positions, the class, when it was
+// made and is due, and whether a stream reached 8 MiB
 // Spec OR1.
 func TestRoundTrip(t *testing.T) {
 	for _, c := range codecs() {

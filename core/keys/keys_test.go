@@ -30,13 +30,12 @@ func drawMs(t *rapid.T) core.Ms {
 	return core.Ms(rapid.OneOf(rapid.Int64Min(0), rapid.Int64Range(0, 100)).Draw(t, "at"))
 }
 
-// Spec R4: 1. The key derives from what the output will cover,
-// `{bucket}/{stream}/{epoch}/{firstSeq}`, with `~{revision}` for a rewrite: a retry after a crash
-// derives the same key
+// Spec R4: An output's key is computed from its basin, stream, epoch, first record and revision, so
+// a retry gets the same one
 // Spec RC1: `due/reap/{shard}/{graceEndMs}~{objectKey}` carries class, footer window and the
 // confirmed flag
-// Spec SR1: `due/denorm/{shard}/{star}~{epoch}~{firstSlot}`: one batch marker a span commit, armed
-// by the absorb, the release flush and settlement alike
+// Spec SR1: Each absorbed batch gets one batch marker, whether a running star, a closing star or a
+// settler absorbs it
 func TestGoldenKeys(t *testing.T) {
 	d := Settled{Bucket: "b", Stream: 9, Epoch: 3, First: 7, Revision: 2}
 	o := d.WithIncarnation(Incarnation{1, 77}).Key()
@@ -92,7 +91,7 @@ func TestGoldenKeys(t *testing.T) {
 	}
 }
 
-// Spec SR3: All markers of one chain land in one shard, ordered by first slot
+// Spec SR3: A chain's batch markers share a shard, and sort in the order of their slots
 func TestGoldenShards(t *testing.T) {
 	o := Settled{Bucket: "b", Stream: 9, Epoch: 3, First: 7}
 	got := []int{ShardOfChain("s1", 3, 16), ShardOfChain("s1", 4, 16), ShardOfChain("", 0, 4096), ShardOfStream(9, 16), ShardOfStream(10, 4096),

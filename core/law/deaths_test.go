@@ -12,10 +12,10 @@ import (
 // TestDeletions: an object goes no sooner than one read grace after the last ref
 // that named it, whoever deletes it; one that was never named may go at once.
 //
-// Spec R49: A deletion is no earlier than the last death plus the read grace, whenever and how
-// often the marker was armed
-// Spec L4: No reader inside its contract meets a missing object; deletion comes no earlier than
-// the last death plus the read grace, less what the clocks of the run are apart
+// Spec R49: However its markers were timed, an object outlives its last ref by at least a read
+// grace
+// Spec L4: A reader that keeps its time limits never meets a missing object: an object outlives its
+// last ref by a read grace, less the skew of the run's clocks
 func TestDeletions(t *testing.T) {
 	retire := func(m *model) { // of the settled object: the watermark passes it
 		m.setRow(core.Row{Version: core.Version{Key: keys.Trim(9), Rev: 900}, Val: format.EncodeNumber(5)})

@@ -11,10 +11,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// Spec R19: 5. One metastore write makes an output visible
-// Spec R20: 5. A settle's commit swaps the catalog row in and retires the covered span rows
-// Spec R24: 6. A killer that cannot find its kill again (the tail-fill's superseded tail) arms
-// before step 5
+// Spec R19: One metastore write makes an output visible
+// Spec R20: A settle's commit swaps the catalog row in and retires the covered span rows
+// Spec R24: A tail-fill arms the old object's reap-check before it commits, because a retry could
+// not find that object
 func TestCommitWrites(t *testing.T) {
 	d, l := dials(), newLane(0)
 	tail := l.catalogRow(100, 100)

@@ -19,9 +19,10 @@ func standing(cs []format.Chunk) (format.Footer, format.FooterWindow) {
 	return format.Footer(tail[:w.Len]), w
 }
 
-// Spec R16: 4. A publish that loses the race replaces nothing: it reads the winner's trailer and
+// Spec R16: A publish that loses the race replaces nothing: it reads the winner's trailer and
 // footer and commits what they describe
-// Spec R18: 4. A landing in the middle of a row is corruption: the swap is refused, loudly
+// Spec R18: If the winning upload ends inside a ref, nothing is committed and the job reports
+// corruption
 func TestCover(t *testing.T) {
 	d, l := dials(), newLane(0)
 	tail := l.catalogRow(10, 10, 10)               // 0..9
@@ -72,8 +73,7 @@ func TestCover(t *testing.T) {
 // TestConserve: the second check alone finds each kind of difference between inputs and
 // output.
 //
-// Spec R12: 3. Chunk bytes are reused verbatim, their checksums carried forward; only the footer
-// is rebuilt
+// Spec R12: A rewrite changes no byte or checksum of a chunk, and writes a new footer
 // Spec C8.
 func TestConserve(t *testing.T) {
 	d, l := dials(), newLane(0)

@@ -176,10 +176,10 @@ func TestAssembleBorrows(t *testing.T) {
 // TestAssembleRuns: small chunks side by side in one object are copied as one
 // range; what is borrowed from them is borrowed whole, with its checksum.
 //
-// Spec R9: 3. The chunks are relocated into one multipart upload
-// Spec R10: 3. A chunk of at least 5 MiB relocates server-side, by a range copy
-// Spec R11: 3. Smaller chunks are fetched by ranged GET, through the fetch cache on the settle
-// path, and become data parts
+// Spec R9: The chunks are relocated into one multipart upload
+// Spec R10: The store itself copies chunks of 5 MiB or more
+// Spec R11: The auditor downloads and uploads chunks under 5 MiB; a settle rewrite downloads
+// through its cache
 func TestAssembleRuns(t *testing.T) {
 	d := core.SpecDials()
 	body := []Stretch{rng("other", 0, 3, false)}

@@ -32,7 +32,7 @@ func drawEntries(t *rapid.T) format.Ref {
 // A row without some entries is still a sound row. It lost exactly what lies below the
 // point, and loses nothing more the second time.
 //
-// Spec RT8: 4. The straddling catalog row sheds only its covered entries
+// Spec RT8: A catalog row that has expired in part loses just its expired entries
 // Spec G7: A catalog entry is live as a whole: live-from is raised, and the probe counts chunks
 // below it as dead
 func TestShed(t *testing.T) {
@@ -73,8 +73,8 @@ func TestShed(t *testing.T) {
 // What expires is a prefix, and it ends where the first record stands that has
 // not expired, as far as the row can say.
 //
-// Spec RT4: 2. now − max age resolves to a sequence number over the ref-covered range; record time
-// is the anchor
+// Spec RT4: The records' timestamps give the first record to keep; only records that have refs are
+// considered
 func TestExpire(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		row := drawEntries(t)

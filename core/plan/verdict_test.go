@@ -8,10 +8,12 @@ import (
 	"nova/core/keys"
 )
 
-// Spec R41: stand: some span is live, and the dead bytes are below max(64 MiB, half of the total)
-// Spec R42: gc-worthy: some span is live, and the dead bytes reach the thresholds
-// Spec R43: reapable: every span is dead
-// Spec RC12: Verdicts are counted in nova.auditor.probe.verdicts
+// Spec R41: A probe leaves an object alone if a chunk is live, and under 64 MiB or under half of it
+// is dead
+// Spec R42: A probe asks for GC if a chunk is live, and at least 64 MiB and half of the object are
+// dead
+// Spec R43: A probe finds an object deletable if no chunk is live
+// Spec RC12: `nova.auditor.probe.verdicts` counts the results of probes
 // Spec RC11.
 func TestFold(t *testing.T) {
 	d := core.SpecDials()
@@ -36,10 +38,10 @@ func TestFold(t *testing.T) {
 	}
 }
 
-// Spec R2: A span is live iff a ref names its object: the object's footer says what it holds, the
-// refs say what is wanted, no other record is consulted
-// Spec R45: A chunk is live when the ref at its first sequence names this object and covers it; a
-// ref that names another object, or none at all: dead
+// Spec R2: Only an object's footer and the refs decide what is live: a chunk is live exactly if a
+// ref points to it
+// Spec R45: A probe looks up each chunk's first record, and counts the chunk dead unless that ref
+// covers it in this object
 // Spec G7.
 func TestLives(t *testing.T) {
 	e := format.Entry{Epoch: 1, First: 10, Count: 20, LiveFrom: 14, Revision: 2, Generation: 3, CreatedRev: 44}
@@ -87,8 +89,8 @@ func TestLives(t *testing.T) {
 	}
 }
 
-// Spec SR5: Ready time is birth + age cap (24 h standard, 1 h express), or birth + linger (5 min)
-// when a crossing rode in the batch
+// Spec SR5: A batch is due after its age cap (24 h standard, 1 h express), or after the linger (5
+// min) if one of its streams reached 8 MiB
 func TestReady(t *testing.T) {
 	d := core.SpecDials()
 	b := format.BatchMarker{Class: core.Express, Birth: 1000, Crossing: true}
@@ -122,8 +124,7 @@ func TestBackoff(t *testing.T) {
 	}
 }
 
-// Spec OR4: Ripeness is judged an intent, against `--auditor-orphan-grace` (1 h); an unripe one is
-// skipped, not a stop
+// Spec OR4: An intent is due after `--auditor-orphan-grace` (1 h); a younger one holds up no other
 func TestOrphanTimes(t *testing.T) {
 	d := core.SpecDials()
 	x := format.Intent{Birth: 9_000_000}

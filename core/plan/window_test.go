@@ -98,8 +98,8 @@ func choose(t testing.TB, d *core.Dials, c Candidates) Window {
 	return w
 }
 
-// Spec R5: 2. One ranged GET fetches the footer of each distinct source
-// Spec R6: 2. A settle moves the stream's whole standing transit window
+// Spec R5: One ranged GET fetches the footer of each distinct source
+// Spec R6: A settle rewrite copies all records that the stream still has in the chain's slots
 // Spec R33: Every rewrite output is of standard class, whatever its sources are
 // Spec R4, R35.
 func TestChooseFresh(t *testing.T) {
@@ -122,7 +122,7 @@ func TestChooseFresh(t *testing.T) {
 	}
 }
 
-// Spec R8: 2. Nothing below the watermark is ever copied
+// Spec R8: Nothing below the watermark is ever copied
 func TestChooseWatermark(t *testing.T) {
 	d, l := dials(), newLane(0)
 	a, b, c := l.spanRow(4, 10), l.spanRow(4, 10, 10), l.spanRow(4, 10) // [0,3) [3,6)[6,9) [9,12)
@@ -175,8 +175,8 @@ func TestChooseStaysOnItsChain(t *testing.T) {
 // place
 // Spec R30: Revision 0 is the bare derived key; a rewrite or tail-fill has the covered entries'
 // maximum revision plus one
-// Spec SR19: 3. The window first folds into the stream's standing tail object, up to the output
-// cap, as a revision of it
+// Spec SR19: Records first fill up the stream's last settled object, as a new revision within the
+// size limit
 func TestChooseTailFill(t *testing.T) {
 	d, l := dials(), newLane(0)
 	tail := l.catalogRow(100, 100)

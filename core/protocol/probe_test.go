@@ -40,7 +40,7 @@ func (r *rig) setEntry(change func(e *format.Entry)) {
 // Spec R37: A probe costs one ranged GET of the footer
 // Spec R38: It finds the ref of each chunk (one lookup serves all chunks that the ref covers)
 // Spec R39: Chunks of deleted streams are dead without a read of their refs
-// Spec R44: gone: the object no longer exists
+// Spec R44: A probe reports an object that is already deleted as gone
 // Spec R2.
 func TestProbe(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -101,7 +101,7 @@ func TestProbe(t *testing.T) {
 // TestProbeTorn is C41: what is no object of ours is judged by its address, and
 // never retried for ever.
 //
-// Spec R60: The footer is recovered from the object's tail
+// Spec R60: The orphan duty finds the footer by reading the object's end
 // Spec C41: Zero-byte object, object shorter than a trailer, range beyond the end (416): judged,
 // never retried for ever.
 func TestProbeTorn(t *testing.T) {
@@ -212,7 +212,7 @@ func TestProbeLargeFooter(t *testing.T) {
 	}
 }
 
-// Spec R40: The lookups run 128 abreast (an object of one catalog row needs only one)
+// Spec R40: A probe has up to 128 lookups in flight (an object of one catalog row needs only one)
 func TestProbeScansOnceForACatalogRow(t *testing.T) {
 	r := newRig(t)
 	r.Unchecked = true

@@ -41,12 +41,11 @@ var scenes = map[string]func(t *testing.T) (*rig, uint64){
 	},
 }
 
-// Spec R1: The rewrite is the one mechanism that moves bytes: read spans of standing objects,
-// publish replacement settled objects, commit the swap; settle, GC and tail-fill differ only in
-// what they select
-// Spec R26: 7. The settle resolves each output's intent right after its commit
-// Spec SR21: 3. Each output is published create-once at its derived key under an orphan intent
-// Spec SR22: 3. A commit swaps the window visible, then each intent resolves
+// Spec R1: Settle rewrite, GC and tail-fill choose different records, and copy them by one
+// protocol: read, write a new object, switch the refs
+// Spec R26: A settle rewrite deletes an intent as soon as the output has its ref
+// Spec SR21: Every output has an intent, and its upload cannot overwrite an object
+// Spec SR22: A commit swaps the window visible, then each intent resolves
 // Spec OR1: `due/orphan/{shard}/{objectKey}`: the intent that every auditor publish arms before
 // its PUT, with class and birth time
 // Spec OR2: Resolved by the publisher after its commit
@@ -80,11 +79,10 @@ func TestRewriteLife(t *testing.T) {
 // lets another attempt finish: everything is settled, nothing is deleted, and at
 // every instant whatever stands is watched.
 //
-// Spec R3: 1. The orphan intent for the new key is written before anything exists at it
-// Spec R67: Cut after the intent, before the PUT: the orphan judge finds nothing at the key and
-// relieves the intent
-// Spec R68: Cut after the PUT, before the commit: the retry meets the standing object and
-// describes it, or the orphan judge deletes it
+// Spec R3: The orphan intent for the new key is written before anything exists at it
+// Spec R67: Crash between intent and upload: the orphan duty drops the unused intent
+// Spec R68: Crash between upload and commit: a retry adopts the object, or else it is deleted as an
+// orphan
 // Spec R4.
 func TestRewriteSweep(t *testing.T) {
 	for name, scene := range scenes {
@@ -124,7 +122,7 @@ func TestRewriteSweep(t *testing.T) {
 // TestRewriteRaces lets two attempts at one output interleave in every way that
 // rapid finds, with faults: both converge on one object.
 //
-// Spec R15: 4. The upload completes conditionally: the first attempt to finish wins the key
+// Spec R15: Of two uploads to one key, the store keeps the one that completes first
 // Spec R16, SR21.
 func TestRewriteRaces(t *testing.T) {
 	names := []string{"single", "multipart", "tail-fill"}
@@ -167,9 +165,10 @@ func TestRewriteRaces(t *testing.T) {
 
 // TestRewriteTruncates: the winner saw fewer rows.
 //
-// Spec R17: 4. It truncates at a whole-row boundary
-// Spec R69: Cut after a lost create-once race: the commit truncates at the standing coverage, the
-// remainder stays in transit
+// Spec R17: If the winning upload holds fewer records, the loser commits only the refs that it
+// covers whole
+// Spec R69: Crash after another upload won the key: the retry commits what that object holds, and
+// leaves the rest in slots
 func TestRewriteTruncates(t *testing.T) {
 	r := newRig(t)
 	mid := r.putSpanRow(0, 0, 150, 7)

@@ -125,8 +125,7 @@ func TestEveryStoreAway(t *testing.T) {
 
 // G19: a stream's tail lies in an epoch that two crashes have left behind.
 //
-// Spec ST5: The commit gate settles an epoch that an open is waiting on; the duty drives every
-// other epoch to settled
+// Spec ST5: A star settles a chain that keeps it from opening a stream; the duty settles all others
 // Spec G19: An open settles every epoch up to the one its writer record names
 func TestOpenAfterTwoCrashes(t *testing.T) {
 	w := newWorld(t, 9, "a")
@@ -294,8 +293,8 @@ func (w *world) batchOf(star string, epoch uint64, n int) (protocol.Chain, []pro
 // and any of them may be cut anywhere. Every slot below the checkpoint owes its
 // rewrite to a standing marker, and every record stands once.
 //
-// Spec R53: Every absorbed slot's batch marker is armed before the checkpoint covers it
-// Spec R54: For any slot below the checkpoint: marker standing ⇔ rewrite still owed
+// Spec R53: The checkpoint never passes a slot that has no batch marker yet
+// Spec R54: An absorbed slot needs a rewrite exactly as long as its batch marker exists
 // Spec ST17: Refs into the chain's slots arm batch markers exactly as a live absorb would
 // Spec G15: A zombie's absorb has nothing to compare: head and writer record, only beyond the end
 // Spec G14, SR1.
@@ -481,8 +480,8 @@ func TestSettleOverLostSlots(t *testing.T) {
 // Two settlers of one chain, one of which is paused anywhere and goes on after its
 // session has gone: one cut, and every record once.
 //
-// Spec ST10: 2. Takes the settlement claim; another settler's claim leaves the marker standing
-// Spec ST16: With a settle group, duty, open gate and close-time nudge share one walk for an epoch
+// Spec ST10: Takes the settlement claim; another settler's claim leaves the marker standing
+// Spec ST16: Within a process, all who want one chain settled share one settlement
 // Spec G15, ST11.
 func TestTwoSettlers(t *testing.T) {
 	for k := range 120 {
@@ -545,8 +544,8 @@ func TestTwoSettlers(t *testing.T) {
 // nothing, however the policy came, and every stream with refs and a policy has
 // exactly one clock of that policy, whatever replies are lost.
 //
-// Spec RT1: `due/retention/{shard}/{expiresAtMs}~{stream}` is armed once, at the birth commit of a
-// stream with an age policy: the first ref's newest record time plus the policy
+// Spec RT1: A stream with an age limit gets its retention marker with its first ref, due when that
+// ref's last record expires
 // Spec RT14.
 func TestRetentionIsArmedAtTheBirthCommit(t *testing.T) {
 	for seed := range uint64(60) {
@@ -688,7 +687,7 @@ func TestOpensShareOneWalk(t *testing.T) {
 // R58: a star absorbs and never trims: it deletes nothing, and moves no trim
 // cursor.
 //
-// Spec R58: The auditor is the one owner of slot deletion: the absorb never trims
+// Spec R58: Only auditors delete absorbed slots; stars never do
 func TestTheAbsorbNeverTrims(t *testing.T) {
 	w := newWorld(t, 3, "a", "b")
 	c := newClient(w)

@@ -239,7 +239,7 @@ func TestReadAnyReplica(t *testing.T) {
 // disturbs the star in nothing. There is no other watermark: no machine of the
 // serving side keeps one from one request to the next.
 //
-// Spec RT6 (decision 0023): 3. The write goes to the stream's lease holder when there is one,
+// Spec RT6 (decision 0023): The write goes to the stream's lease holder when there is one,
 // straight to the metastore when the stream is vacant
 func TestAWatermarkNeedsNoLeader(t *testing.T) {
 	w := newWorld(t, 5, "a")

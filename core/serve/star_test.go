@@ -8,10 +8,10 @@ import (
 
 // The life of a star: create, open, append, absorb, close, settle.
 //
-// Spec ST1: `due/settle/{shard}/{readyAtMs}~{star}~{epoch}` is armed at every chain mint, which
-// announces the star's unsettled epochs anew with an immediate ready time
+// Spec ST1: Whenever a star begins a chain, each of its unsettled chains gets a settle marker that
+// is due at once
 // Spec ST2: It is armed at a star's close
-// Spec OR3: Chain slots publish no intents: their commit is the PUT itself
+// Spec OR3: A slot has no intent, because storing it commits it
 func TestLife(t *testing.T) {
 	w := newWorld(t, 1, "a", "b", "c")
 	c := newClient(w)

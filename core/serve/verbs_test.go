@@ -95,8 +95,8 @@ func TestCreateRaces(t *testing.T) {
 // C19, C44: the tombstone, the free address and the teardown come together; the
 // address can be taken at once, under another id.
 //
-// Spec TD1: `due/teardown/{shard}/{readyAtMs}~{stream}` is armed by the deletion at the deletion
-// instant, with the deletion time as its value across every re-arm
+// Spec TD1: Deleting a stream arms its teardown marker, due at once; every later marker keeps the
+// time of the deletion
 // Spec C44: Delete a stream, create the same address at once: the new stream never shows an old
 // byte, and neither waits for the other.
 // Spec G6.
@@ -133,7 +133,7 @@ func TestDelete(t *testing.T) {
 	}
 }
 
-// Spec RT14 (decision 0049): The policy is per stream, from the bucket's defaults
+// Spec RT14 (decision 0049): Each stream has its own age limit, which defaults to its basin's
 func TestSetPolicy(t *testing.T) {
 	w := newWorld(t, 1, "a")
 	x := w.create("x")

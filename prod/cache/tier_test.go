@@ -42,8 +42,8 @@ func TestOwner(t *testing.T) {
 
 // R79: each key is deleted through its owner, and its copy there goes.
 //
-// Spec R79: With `--object-cache-instances`, deletes route through the cache tier, so that every
-// cached copy dies with the object
+// Spec R79: With `--object-cache-instances`, a delete goes by way of the caches and evicts the
+// object from them
 func TestTierDeletesThroughTheOwners(t *testing.T) {
 	g := newRig(t, nil)
 	second := httptest.NewServer(g.proxy) // the same memory, another address
@@ -77,7 +77,7 @@ func TestTierDeletesThroughTheOwners(t *testing.T) {
 // R80: a cache that is down, that errs, that hangs, or that has other keys does not
 // stop a delete.
 //
-// Spec R80: A cache failure falls back to the direct client
+// Spec R80: If a cache fails, the request goes straight to the store
 func TestTierFallsBack(t *testing.T) {
 	for name, handler := range map[string]http.HandlerFunc{
 		"down":   nil,

@@ -294,8 +294,8 @@ func (slowDown) Throttled() bool { return true }
 // Above 100 requests a second the store answers 503. The driver settles near this rate,
 // and few requests are wasted.
 //
-// Spec R14: 3. The request budget is charged for destination writes always, for source reads only
-// when they went direct
+// Spec R14: Every write counts against the request budget, and so does every read that no cache
+// served
 // Spec C31: 503 for everything above 100 requests a second: the auditor settles near it, and the
 // serving side's latency is not what pays.
 // Spec L7.
@@ -333,7 +333,7 @@ func budgetSettles(t *testing.T) {
 	}
 }
 
-// Spec R13: 3. The rewrite budget is charged for the bytes that passed through the process
+// Spec R13: Only bytes that the auditor itself transfers count against its byte budget
 // Spec L7.
 func TestByteBudget(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.Bytes = NewBudget(1_000_000, 10_000) })

@@ -70,8 +70,9 @@ func TestRunGathersGets(t *testing.T) {
 	}
 }
 
-// Spec RC7: Confirmed reaps leave in batches of up to 1000 keys a class under one request token
-// Spec RC8: A batch is flushed when it fills or at the end of the dispatch pass
+// Spec RC7: One request deletes up to 1,000 objects of a class, and counts once against the budget
+// Spec RC8: Collected deletes are sent when there are enough for a request, or when the drain's
+// pass ends
 func TestRunGathersDeletes(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.DeleteDelay = time.Second })
 	tries := map[string]int{}

@@ -207,7 +207,7 @@ func (c checklist) faults() (out []string) {
 const preamble = `# Checklist
 
 Every requirement and the tests that fail without it. ` + "`make checklist`" + ` writes this page from
-the comments of the tests; there, each requirement stands above the test that holds it.
+the comments of the tests. The [glossary](docs/words.md) explains the terms.
 
 A **departure** is a sentence of the specification that the product does not keep as written. Its
 tests hold a part of it, or what replaces it. [One table](docs/findings.md#departures) says what
