@@ -15,7 +15,7 @@ var heldOutages = [...]faults.Kind{faults.StoreDown, faults.MetaDown, faults.NoS
 // outageRenewals is how often a held outage begins, each time as soon as the duty works again.
 const outageRenewals = 3
 
-// heldOutage returns the outage that begins as a duty works on a marker, or None. The dials choose
+// heldOutage returns the outage that begins as a duty works on a marker, or None. The options name
 // the duty for each kind of outage that the plan has.
 func (s *Sim) heldOutage(e *Effect) faults.Kind {
 	if e.Path.Len() < 2 || isWithHost(&e.Op) {
@@ -25,7 +25,7 @@ func (s *Sim) heldOutage(e *Effect) faults.Kind {
 		if !s.Plan.Has(k) || s.outagesHeld[i] == outageRenewals || s.hasOutage(k) {
 			continue
 		}
-		q := keys.Queue(s.ByDials(k.String(), keys.Queues))
+		q := s.Options.OutageDuties[i]
 		meets := k != faults.StoreDown || e.Op.IsStore() || q == keys.Teardown // A teardown may ask no store.
 		if meets && e.Proc.Role(e.Path) == q.String() {
 			s.outagesHeld[i]++

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"hash/crc32"
 
 	"nova/core"
 	"nova/sim/world"
@@ -31,44 +30,37 @@ func (c RestoreCount) String() string {
 // restoreEffects is how long the faults of a run with restores last: deletes wait for two backups.
 const restoreEffects = 12000
 
-// enableRestores sets the dials of a run with Config.Restores.
+// enableRestores sets the options and dials of a run with Config.Restores.
 func (s *Sim) enableRestores() {
-	if !s.LosesMetastore() {
-		s.Dials.BackupEvery = [...]core.Ms{400, 1600}[s.ByDials("backups", 2)]
+	s.Options.LosesMetastore, s.Options.Leases = true, false
+	if !s.Dials.KeepsBackups() {
+		s.enableBackups()
 	}
 	if s.Effects == 0 {
 		s.Effects = restoreEffects
 	}
 }
 
-// DrawBackups makes two runs in three keep backups, unless their dials were given. Half of those
-// have production's interval, and the others may lose their metastore. A scene that calls it must
-// set NewGate before it starts any actor.
+// DrawBackups makes two runs in three keep backups, unless their dials were given. A scene that
+// calls it must set NewGate before it starts any actor.
 func (s *Sim) DrawBackups() {
-	d := &s.Dials
-	if s.given.Dials != nil || s.NoBackups || d.KeepsBackups() {
-		return
+	if s.given.Dials == nil && !s.NoBackups && keepsBackups(bySeed(s.Seed)) {
+		s.enableBackups()
 	}
-	d.BackupEvery = [...]core.Ms{400, 1600, 0, 0, d.ReadGrace / 2, d.ReadGrace / 2}[s.ByDials("backups", 6)]
-	if d.KeepsBackups() && !d.UsesNotices() && s.ByDials("notices", 4) > 0 { // Production has both.
-		d.StreamIdle, d.SlotsAhead = 3000, 8
+}
+
+func keepsBackups(choose chooser) bool { return choose("backups", 3) > 0 }
+
+// enableBackups sets production's interval, or a shorter or longer one if the metastore may be lost.
+func (s *Sim) enableBackups() {
+	s.Dials.BackupEvery = s.Dials.ReadGrace / 2
+	if s.Options.LosesMetastore {
+		s.Dials.BackupEvery = [...]core.Ms{400, 1600}[bySeed(s.Seed)("backup interval", 2)]
 	}
 }
 
 // LosesMetastore reports whether the run is one that may lose its metastore.
-func (s *Sim) LosesMetastore() bool {
-	return s.Dials.KeepsBackups() && s.Dials.BackupEvery != s.Dials.ReadGrace/2
-}
-
-// ByDials makes a choice below n that follows from the dials. A record has those, and so repeats it.
-func (s *Sim) ByDials(what string, n int) int {
-	d, h := &s.Dials, uint64(0)
-	for _, x := range [...]int64{int64(d.AbsorbEvery), int64(d.PollEvery), int64(d.SessionTTL), int64(d.LiveHeadProbe),
-		int64(d.OrphanGrace), d.SizeTrigger, d.WarmSet, d.GCMinDead, int64(crc32.ChecksumIEEE([]byte(what)))} {
-		h = (h ^ h>>29 ^ uint64(x)) * 0x9e3779b97f4a7c15
-	}
-	return int(h >> 32 % uint64(n))
-}
+func (s *Sim) LosesMetastore() bool { return s.Dials.KeepsBackups() && s.Options.LosesMetastore }
 
 // Survivor is an actor whose processes may outlive the cluster's metastore.
 type Survivor interface {

@@ -20,6 +20,7 @@ type Config struct {
 	At        faults.Aim   // one aim more; it takes the place of the second if the plan has two; zero: none
 	Tape      []uint32     // the choices of an earlier run, to be made again; nil: the seed's choices
 	Dials     *core.Dials  // nil: drawn
+	Options   *Options     // nil: drawn
 	Effects   int          // replies that are delivered before the faults end; 0: drawn
 	Instant   bool         // the run ends when the faults end
 	Restores  bool         // the cluster keeps backups, and its metastore is lost or set back again and again
@@ -73,10 +74,11 @@ type Clients interface {
 	ReadEverything(s *Sim)
 }
 
-// Sim is one run. Dials and Plan are those of the run: what Config gives, or what was drawn.
+// Sim is one run. Dials, Options and Plan are those of the run: what Config gives, or what was drawn.
 type Sim struct {
 	Config
 	Dials   core.Dials
+	Options Options
 	Plan    faults.Plan
 	Stores  core.Stores
 	World   *world.World // the object stores and the metastore
@@ -150,6 +152,10 @@ func New(c Config) *Sim {
 	s.Dials = DrawDials(s.tape)
 	if c.Dials != nil {
 		s.Dials = *c.Dials
+	}
+	s.Options = DrawOptions(c.Seed)
+	if c.Options != nil {
+		s.Options = *c.Options
 	}
 	if c.Restores {
 		s.enableRestores()

@@ -8,7 +8,7 @@ import (
 )
 
 // A straggler is a write that its store admitted as it was sent, and that lands after every
-// request lifetime. Runs have stragglers if Dials.LateSweep is set.
+// request lifetime. Runs have stragglers by Options.Stragglers, if Dials.LateSweep is set.
 
 // Straggles reports whether the effect is a straggler.
 func (e *Effect) Straggles() bool { return e.straggles }
@@ -17,7 +17,7 @@ func (e *Effect) Straggles() bool { return e.straggles }
 // leave the last out: a restore can lose its intent (docs/decisions/0120-stragglers.md).
 func (s *Sim) mayStraggle(e *Effect) bool {
 	op := &e.Op
-	return s.Dials.LateSweep > 0 && op.IsStore() && op.Until >= e.sentAt &&
+	return s.Options.Stragglers && s.Dials.LateSweep > 0 && op.IsStore() && op.Until >= e.sentAt &&
 		(strings.HasPrefix(op.Key, keys.SlotsPrefix) || !s.LosesMetastore() && strings.HasPrefix(op.Key, "data/"))
 }
 

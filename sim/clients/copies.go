@@ -17,7 +17,7 @@ import (
 // refs name, and whose records were rewritten after the backup. The settled object, which no ref
 // names any more, is then their only copy.
 func (w *Workload) loseCopiedSlot(s *sim.Sim) {
-	if s.ByDials("only copy", 3) > 0 {
+	if !s.Options.LosesCopiedSlot {
 		return
 	}
 	home := s.World.Bucket(s.Stores.Home(core.Standard))

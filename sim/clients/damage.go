@@ -45,7 +45,7 @@ func withChunkFlipped(o *world.Object, which int) world.Body {
 // harmsOutputs reports whether new settled objects may be harmed now. Most are written after the
 // faults, so that goes on until the last scrubs begin, for a few objects.
 func (w *Workload) harmsOutputs(s *sim.Sim) bool {
-	return s.FoundBreach() == nil && harmsForGood(s) && s.ByDials("damaged outputs", 3) == 0 && w.harmedOutputs < 6 && (w.scrubber == nil || !w.scrubber.exact)
+	return s.FoundBreach() == nil && harmsForGood(s) && s.Options.DamagedOutputs && w.harmedOutputs < 6 && (w.scrubber == nil || !w.scrubber.exact)
 }
 
 // harmCommitted loses or damages for good some objects that a ref has just come to name.

@@ -13,7 +13,7 @@ import (
 )
 
 // usesDeleteOnEmpty holds in a quarter of the runs. The feature relies on the markers of trims.
-func usesDeleteOnEmpty(s *sim.Sim) bool { return s.Dials.TrimBucket == 1200 }
+func usesDeleteOnEmpty(s *sim.Sim) bool { return s.Options.DeleteOnEmpty && s.Dials.TrimBucket > 0 }
 
 // drawDeleteOnEmpty draws a minimum age, often so short that the deletion races with the first append.
 func drawDeleteOnEmpty(s *sim.Sim) core.Ms {

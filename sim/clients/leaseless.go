@@ -14,7 +14,7 @@ import (
 // switchSometimes ends the use of leases, as the switch to format 2 does: mostly before the first
 // stream, and else while stars serve.
 func (w *Workload) switchSometimes(s *sim.Sim) bool {
-	if _, done := s.World.Meta.Lookup(keys.Notices); done || !s.Dials.UsesNotices() {
+	if _, done := s.World.Meta.Lookup(keys.Notices); done || s.Options.Leases || !s.Dials.UsesNotices() {
 		return false
 	}
 	odds := 64

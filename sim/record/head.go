@@ -64,9 +64,10 @@ func (r *Record) head(key, val string) (err error) {
 		}
 		r.Breach = b
 	case "dials":
-		d := json.NewDecoder(strings.NewReader(val))
-		d.DisallowUnknownFields()
-		err = d.Decode(&r.Dials)
+		err = decodeJSON(val, &r.Dials)
+	case "options":
+		r.Options = &sim.Options{}
+		err = decodeJSON(val, r.Options)
 	case "world":
 		var out string
 		if _, err = fmt.Sscanf(val, "repeat-complete=%s late-parts=%t", &out, &r.Dialect.LateParts); err != nil {
@@ -97,4 +98,19 @@ func (r *Record) head(key, val string) (err error) {
 		err = fmt.Errorf("%s is no fact of a record", clipped(key))
 	}
 	return err
+}
+
+func encodeJSON[T core.Dials | sim.Options](v *T) []byte {
+	text, err := json.Marshal(v)
+	if err != nil {
+		panic(err) // plain values only
+	}
+	return text
+}
+
+// decodeJSON refuses an unknown name: without its value the run would be another.
+func decodeJSON[T core.Dials | sim.Options](text string, v *T) error {
+	d := json.NewDecoder(strings.NewReader(text))
+	d.DisallowUnknownFields()
+	return d.Decode(v)
 }

@@ -19,6 +19,7 @@ type Record struct {
 	Effects int  // as given: 0 if drawn
 	Instant bool // as given
 	Dials   core.Dials
+	Options *sim.Options // nil in a record of release 0.4 or older
 	Dialect world.Dialect
 	Commit  string // of the source that ran, or ""
 	Go      string // version
@@ -30,6 +31,14 @@ type Record struct {
 	Actors []sim.CastMember
 	Lines  []*Line
 	Tape   []uint32 // the raw choices; nil in a record that was edited
+}
+
+// options returns the options of the run.
+func (r *Record) options() *sim.Options {
+	if r.Options == nil {
+		return new(sim.OptionsByDials(&r.Dials))
+	}
+	return r.Options
 }
 
 // ID is the identity of an effect: the process that sent it, the path in its machine, the kind

@@ -76,6 +76,7 @@ func (r *recorder) finish() *Record {
 	s := r.sim
 	r.Sum, r.Breach, r.Actors = s.Sum(), s.FoundBreach(), s.StartedCast
 	r.Dials = s.Dials // The scene may have turned backups on.
+	r.Options = new(s.Options)
 	r.add(&Line{Do: DoEnd})
 	for _, p := range s.Processes() {
 		r.noteLeft(p)

@@ -35,6 +35,7 @@ func Watched(rec *Record, scene func(*sim.Sim), log io.Writer, watch func(*sim.E
 	if rec.Tape != nil {
 		plan, dials := rec.Plan, rec.Dials
 		c := sim.Config{Seed: rec.Seed, Plan: &plan, Tape: rec.Tape, Dials: &dials, Effects: rec.Effects, Instant: rec.Instant, Scene: scene, Origin: rec.Origin}
+		c.Options = rec.options()
 		if x := same(&Report{Report: sim.Guarded(c)}); x.Identical {
 			if log != nil || watch != nil {
 				sim.Guarded(heard(c))
@@ -93,7 +94,7 @@ func Repeat(rec *Record, c sim.Config) *Report {
 	pl := newPlayer(rec)
 	c.Seed, c.Plan, c.Dials, c.Dialect, c.Tape = rec.Seed, &rec.Plan, &rec.Dials, &rec.Dialect, []uint32{}
 	c.Cast = append([]sim.CastMember{}, rec.Actors...)
-	c.Origin = rec.Origin
+	c.Origin, c.Options = rec.Origin, rec.options()
 	c.Instant = c.Instant || rec.Instant
 	if c.Effects == 0 {
 		c.Effects = max(rec.Effects, len(rec.Lines)+20_000)

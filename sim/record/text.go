@@ -6,7 +6,6 @@ import (
 	"compress/flate"
 	"encoding/base64"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -40,11 +39,10 @@ func (r *Record) Encode() []byte {
 	if r.Breach != nil {
 		f("breach law=%d %s", r.Breach.Law, strconv.Quote(r.Breach.What))
 	}
-	dials, err := json.Marshal(r.Dials)
-	if err != nil {
-		panic(err) // numbers only
+	f("dials %s", encodeJSON(&r.Dials))
+	if r.Options != nil {
+		f("options %s", encodeJSON(r.Options))
 	}
-	f("dials %s", dials)
 	f("world repeat-complete=%s late-parts=%v", r.Dialect.RepeatComplete, r.Dialect.LateParts)
 	for _, l := range r.Origin {
 		f("origin %s %s", orDash(l.Group), l.Text)

@@ -164,7 +164,7 @@ func (p *pass) leftOfTrimCheck(r *resolution) string {
 func (p *pass) leftOfReap(r *resolution) string {
 	was := decoded(r.was, format.DecodeReapMarker)
 	switch object := (core.Obj{Store: p.sim.Stores.Home(was.Class), Key: r.due.Object}); {
-	case p.object(object) == nil || p.sim.Dials.LateSweep > 0 && !r.comesBack: // A straggler may have brought it back.
+	case p.object(object) == nil || p.sim.Options.Stragglers && !r.comesBack: // A straggler may have brought it back.
 	case was.Confirmed:
 		return "the object was confirmed and dead, and still exists"
 	case !r.comesBack || !decoded(r.nextVal, format.DecodeReapMarker).Confirmed:

@@ -73,7 +73,7 @@ func New(s *sim.Sim, w Workload, judge *checks.Judge, chunks *checks.Ledger) *Cl
 	cluster := format.Membership{Cluster: format.Cluster{ID: "sim"}, Stores: slices.Concat(s.Stores.ByClass[:]...),
 		Agreement: format.AgreementOf(&s.Dials), Upgrade: format.Upgrade{To: format.Newest()}}
 	s.Intervene(core.Txn(core.Put(keys.ClusterKey, cluster.Encode()), core.Put(keys.GenerationKey, format.EncodeGeneration(1, format.Newest()))))
-	if s.Dials.UsesNotices() {
+	if !s.Options.Leases && s.Dials.UsesNotices() {
 		s.Intervene(plan.EnableNotices())
 	}
 	for range backup.Retained {
@@ -96,7 +96,7 @@ func (c *Cluster) takeMetastore(f *fleet) {
 	row, _ := c.World.Meta.Lookup(keys.GenerationKey)
 	generation, _ := format.DecodeNumber(row.Val) // The judge reports a damaged row.
 	f.generation, f.firstRev, c.nextDisaster = uint32(generation), c.World.Meta.Rev(), 0
-	if c.hardship() == noBackupsAtFirst {
+	if c.hardship() == sim.NoBackupsAtFirst {
 		c.noBackupsUntil = c.hardshipEnd()
 	}
 }

@@ -3,31 +3,18 @@ package restores
 import (
 	"nova/core"
 	"nova/core/keys"
+	"nova/sim"
 )
 
-// hardship is a condition that outlasts several graces, which no ordinary fault does. Only then does
-// a delete depend on the floor. It follows from the dials, which a record has.
-type hardship uint8
-
-const (
-	noBackupsAtFirst  hardship = iota // on each new metastore
-	noBackupsAtLast                   // once the faults have ended
-	fullWithoutBackup                 // the same, and the metastore is out of space
-	fullThenSetBack                   // the metastore is out of space, and is then set back to its last stamp
-	onlyTailsFromOld                  // old stars get no appends, and so do not notice the restore
-
-	hardships = 7 // the others are none
-)
-
-func (c *Cluster) hardship() hardship {
+func (c *Cluster) hardship() sim.Hardship {
 	if !c.LosesMetastore() {
-		return hardships
+		return sim.NoHardship
 	}
-	return hardship(c.ByDials("hardship", hardships))
+	return c.Options.Hardship
 }
 
 // OnlyTails reports whether the stars that have outlived their metastore are asked for nothing else.
-func (c *Cluster) OnlyTails() bool { return c.hardship() == onlyTailsFromOld }
+func (c *Cluster) OnlyTails() bool { return c.hardship() == sim.OnlyTailsFromOld }
 
 // hardshipEnd is when one ends that begins now.
 func (c *Cluster) hardshipEnd() core.Ms { return c.Now() + 5*c.Dials.ReadGrace }
@@ -38,18 +25,18 @@ func (c *Cluster) BeginLastHardship() {
 	if c.judge == nil {
 		return
 	}
-	if h == noBackupsAtLast || h == fullWithoutBackup {
+	if h == sim.NoBackupsAtLast || h == sim.FullWithoutBackup {
 		c.noBackupsUntil = c.hardshipEnd()
 	}
-	if h != fullWithoutBackup && h != fullThenSetBack {
+	if h != sim.FullWithoutBackup && h != sim.FullThenSetBack {
 		return
 	}
 	c.quotaHardship = true
 	c.CallAfter(c.Dials.ReadGrace/2, func() { meta.ExceedQuota(0) })
 	c.CallAt(c.hardshipEnd(), func() {
-		if c.quotaHardship = false; h == fullThenSetBack {
+		if c.quotaHardship = false; h == sim.FullThenSetBack {
 			stamp, _ := meta.Lookup(keys.StampKey)
-			c.setBack(uint64(meta.Rev()-stamp.Rev), c.ByDials("bump", 3) > 0)
+			c.setBack(uint64(meta.Rev()-stamp.Rev), c.Options.BumpsRevisions)
 		}
 		meta.SetNoSpace(false)
 	})

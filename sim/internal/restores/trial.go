@@ -13,15 +13,13 @@ import (
 	"nova/sim/world"
 )
 
-// trials chooses the instants at which a copy of the buckets is restored. One run in everyChangeEvery
+// trials chooses the instants at which a copy of the buckets is restored. A run with TriesEveryChange
 // takes each change of the buckets. The others take the instants at which a mistake still shows.
 type trials struct {
 	manifest string                   // the newest that has landed
 	deleted  bool                     // an object has gone since the older backup was last tried
 	unlogged [sim.AskSetting + 1]uint // acknowledgements while some change was not logged
 }
-
-const everyChangeEvery = 500
 
 // tryAfter tries the older backup at the last instant at which it is retained. No delete is ever
 // undone, so that judges all deletes under its floor.
@@ -31,7 +29,7 @@ func (c *Cluster) tryAfter(change *world.Change) {
 	if c.lost || change.Store == "" || !c.LosesMetastore() {
 		return
 	}
-	if c.Faulty() && c.ByDials("every change", everyChangeEvery) == 0 {
+	if c.Faulty() && c.Options.TriesEveryChange {
 		c.tryRestore(c.World.Clone(), c.Count.Restores.Trials%2 == 0, "after "+change.String())
 	}
 	if _, err := keys.ParseManifest(change.Key); err == nil && change.Key > t.manifest {

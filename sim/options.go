@@ -1,0 +1,106 @@
+package sim
+
+import (
+	"hash/crc32"
+	"math/rand/v2"
+
+	"nova/core"
+	"nova/core/keys"
+)
+
+// Options say what happens in a run besides its faults. They are drawn from the seed, and a record
+// saves them by name. A new option must be off at zero, because older records lack it.
+type Options struct {
+	Leases         bool `json:",omitzero"` // the cluster never gets notices, as in format 1
+	Stragglers     bool `json:",omitzero"` // writes may land after every request lifetime
+	DeleteOnEmpty  bool `json:",omitzero"` // streams may have that policy
+	DamagedOutputs bool `json:",omitzero"` // some new settled objects are lost or damaged
+
+	// OutageDuties is the duty over which each of heldOutages is held.
+	OutageDuties [len(heldOutages)]keys.Queue `json:",omitzero"`
+
+	// LosesMetastore counts only in a run that keeps backups, and the options below only with it.
+	LosesMetastore   bool     `json:",omitzero"`
+	Hardship         Hardship `json:",omitzero"`
+	BumpsRevisions   bool     `json:",omitzero"` // FullThenSetBack raises the snapshot's revisions
+	TriesEveryChange bool     `json:",omitzero"` // a trial restore follows each change of the buckets
+	LosesCopiedSlot  bool     `json:",omitzero"` // after a restore, a settled object is the only copy
+}
+
+// Hardship is a condition that outlasts several graces, which no ordinary fault does. Only then does
+// a delete depend on the floor.
+type Hardship string
+
+// The hardships.
+const (
+	NoHardship        Hardship = ""
+	NoBackupsAtFirst  Hardship = "no-backups-at-first" // on each new metastore
+	NoBackupsAtLast   Hardship = "no-backups-at-last"  // once the faults have ended
+	FullWithoutBackup Hardship = "full-without-backup" // the same, and the metastore is out of space
+	FullThenSetBack   Hardship = "full-then-set-back"  // it is out of space, then set back to its last stamp
+	OnlyTailsFromOld  Hardship = "only-tails-from-old" // old stars get no appends, and so miss the restore
+)
+
+// chooser makes a named choice below n. Choices of different names are independent, so a new one
+// changes no other.
+type chooser func(name string, n int) int
+
+func bySeed(seed uint64) chooser {
+	return func(name string, n int) int {
+		return rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE([]byte(name))))).IntN(n)
+	}
+}
+
+// DrawOptions draws the options of a seed.
+func DrawOptions(seed uint64) Options {
+	choose := bySeed(seed)
+	o := firstOptions(choose)
+	o.Leases = !keepsBackups(choose) && choose("leases", 2) == 0
+	o.Stragglers = choose("stragglers", 2) == 0
+	o.DeleteOnEmpty = choose("delete on empty", 4) == 0
+	o.LosesMetastore = choose("loses metastore", 2) == 0
+	return o
+}
+
+// OptionsByDials returns the options of a record that has none: they followed from its dials.
+func OptionsByDials(d *core.Dials) Options {
+	o := firstOptions(byDials(d))
+	o.Leases = d.StreamIdle == 0
+	o.Stragglers = d.LateSweep > 0
+	o.DeleteOnEmpty = d.TrimBucket == 1200
+	o.DamagedOutputs = o.DamagedOutputs && d.DamageEvery > 0
+	o.LosesMetastore = d.BackupEvery != d.ReadGrace/2
+	return o
+}
+
+// firstOptions makes the choices that records without options rely on. Its names and odds are fixed.
+func firstOptions(choose chooser) Options {
+	hardships := [7]Hardship{NoBackupsAtFirst, NoBackupsAtLast, FullWithoutBackup, FullThenSetBack, OnlyTailsFromOld}
+	o := Options{
+		DamagedOutputs:   choose("damaged outputs", 3) == 0,
+		Hardship:         hardships[choose("hardship", len(hardships))],
+		BumpsRevisions:   choose("bump", 3) > 0,
+		TriesEveryChange: choose("every change", 500) == 0,
+		LosesCopiedSlot:  choose("only copy", 3) == 0,
+	}
+	for i, kind := range heldOutages {
+		o.OutageDuties[i] = keys.Queue(choose(kind.String(), keys.Queues))
+	}
+	return o
+}
+
+// ByDials makes a choice below n that follows from the dials. New choices belong in Options.
+func (s *Sim) ByDials(what string, n int) int { return byDials(&s.Dials)(what, n) }
+
+func byDials(d *core.Dials) chooser {
+	return func(name string, n int) int {
+		var h uint64
+		for _, x := range [...]int64{
+			int64(d.AbsorbEvery), int64(d.PollEvery), int64(d.SessionTTL), int64(d.LiveHeadProbe), int64(d.OrphanGrace),
+			d.SizeTrigger, d.WarmSet, d.GCMinDead, int64(crc32.ChecksumIEEE([]byte(name))),
+		} {
+			h = (h ^ h>>29 ^ uint64(x)) * 0x9e3779b97f4a7c15
+		}
+		return int(h >> 32 % uint64(n))
+	}
+}
