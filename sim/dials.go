@@ -1,12 +1,14 @@
 package sim
 
 import (
+	"cmp"
+
 	"nova/core"
 )
 
 // DrawDials draws the dials of a run. Times are seconds instead of minutes and hours, parts have a
 // hundred bytes, and pages a few rows. So every run has what is rare in production: a second page,
-// a second part, a full row. The dials pass core.Dials.Check.
+// a second part, a full row. The dials pass core.Dials.Check. New turns more extensions on.
 func DrawDials(t *Tape) core.Dials {
 	d := core.SpecDials()
 	d.ReadGrace, d.PlanTTL, d.FooterLife = 2400, 1200, 1050
@@ -48,30 +50,43 @@ func DrawDials(t *Tape) core.Dials {
 	return d
 }
 
-// drawExtensions draws the dials that extend the specification. Each is off in some runs.
+// drawExtensions draws the thresholds that extend the specification. The lowest draws are the
+// defaults of a record, which omits a dial that is zero: so they must leave every extension at zero.
 func drawExtensions(t *Tape, d *core.Dials) {
 	d.StagedBytes = [...]int64{0, 0, 1500, 6000}[t.Choose(4)]
 	d.SpreadSlots = [...]int{0, 0, 3, 12}[t.Choose(4)]
 	d.DenseStreams = t.Choose(4)
 	d.TailFillFloor = [...]int64{0, 0, 200, 1500}[t.Choose(4)]
-	if d.GCDeadPart >= 16 { // Half of the runs.
-		d.LateSweep, d.LateRows = 2*d.ReadGrace, 1<<20
-	}
-	if d.GCMinDead > 1 { // Four runs in five.
-		d.DamageEvery = d.PollEvery
-	}
 	d.TrimBucket = [...]core.Ms{0, 150, 600, 1200}[t.Choose(4)]
-
-	// These follow from other dials, so that a run in which they are off draws nothing for them.
-	// The lowest draws, which are the defaults of a record, leave them off.
 	d.StreamIdle, d.SlotsAhead = 0, 0
-	if k := int(d.AbsorbEvery/50+d.PollEvery/150+d.LiveHeadProbe/200+2) % 6; k%3 > 0 {
-		d.StreamIdle, d.SlotsAhead = [...]core.Ms{100, 3000}[k/3], [...]int{2, 8}[k%2]
-	}
 	d.AbsorbRate, d.AbsorbAtMost, d.BacklogSlots, d.BacklogBytes, d.ManySlots = 0, 0, 0, 0, 0
-	if k := int(d.AbsorbEvery/50+d.SessionTTL/75+d.Confirm/75+d.OrphanGrace/350) % 4; k >= 2 {
-		d.AbsorbRate, d.AbsorbAtMost, d.ManySlots = [...]int{3, 10}[k%2], 2*d.AbsorbEvery+300, k
-		d.BacklogSlots, d.BacklogBytes = 4*d.SettleBatch+4*k, d.WarmSet*4
+}
+
+// likeProduction holds for half of the seeds. Their runs have every extension on.
+func likeProduction(choose chooser) bool { return choose("like production", 2) == 0 }
+
+// enableExtensions turns on what every run has, and what the seed chooses.
+func enableExtensions(choose chooser, d *core.Dials) {
+	d.DamageEvery = d.PollEvery
+	d.LateSweep, d.LateRows = 2*d.ReadGrace, 1<<20
+	d.TrimBucket = cmp.Or(d.TrimBucket, 300)
+	d.StreamIdle = [...]core.Ms{100, 3000}[choose("StreamIdle", 2)]
+
+	all := likeProduction(choose)
+	if all || choose("reads ahead", 2) == 0 {
+		d.SlotsAhead = [...]int{2, 8}[choose("SlotsAhead", 2)]
+	}
+	if all || choose("long batches", 4) == 0 {
+		d.AbsorbRate = [...]int{3, 10}[choose("AbsorbRate", 2)]
+		d.AbsorbAtMost = 2*d.AbsorbEvery + 300
+		d.ManySlots = 2 + choose("ManySlots", 2)
+		d.BacklogSlots, d.BacklogBytes = 4*(d.SettleBatch+d.ManySlots), 4*d.WarmSet
+	}
+	if all {
+		d.StagedBytes = cmp.Or(d.StagedBytes, 20_000)
+		d.SpreadSlots = cmp.Or(d.SpreadSlots, 24)
+		d.DenseStreams = cmp.Or(d.DenseStreams, 4)
+		d.TailFillFloor = cmp.Or(d.TailFillFloor, 3000)
 	}
 }
 

@@ -45,15 +45,19 @@ const (
 // changes no other.
 type chooser func(name string, n int) int
 
-func bySeed(seed uint64) chooser {
+// newChooser is seeded by the choices that a tape has made. So the tape alone repeats a run, and yet
+// the chooser takes nothing from it: the tapes of stored records still fit.
+func newChooser(t *Tape) chooser {
+	var seed uint64
+	for _, choice := range t.DrawnChoices() {
+		seed = (seed + uint64(choice)) * 0x9e3779b97f4a7c15
+	}
 	return func(name string, n int) int {
 		return rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE([]byte(name))))).IntN(n)
 	}
 }
 
-// DrawOptions draws the options of a seed.
-func DrawOptions(seed uint64) Options {
-	choose := bySeed(seed)
+func drawOptions(choose chooser) Options {
 	o := firstOptions(choose)
 	o.Leases = !keepsBackups(choose) && choose("leases", 2) == 0
 	o.Stragglers = choose("stragglers", 2) == 0

@@ -44,18 +44,18 @@ func (s *Sim) enableRestores() {
 // DrawBackups makes two runs in three keep backups, unless their dials were given. A scene that
 // calls it must set NewGate before it starts any actor.
 func (s *Sim) DrawBackups() {
-	if s.given.Dials == nil && !s.NoBackups && keepsBackups(bySeed(s.Seed)) {
+	if s.given.Dials == nil && !s.NoBackups && keepsBackups(s.choose) {
 		s.enableBackups()
 	}
 }
 
-func keepsBackups(choose chooser) bool { return choose("backups", 3) > 0 }
+func keepsBackups(choose chooser) bool { return likeProduction(choose) || choose("backups", 3) == 0 }
 
 // enableBackups sets production's interval, or a shorter or longer one if the metastore may be lost.
 func (s *Sim) enableBackups() {
 	s.Dials.BackupEvery = s.Dials.ReadGrace / 2
 	if s.Options.LosesMetastore {
-		s.Dials.BackupEvery = [...]core.Ms{400, 1600}[bySeed(s.Seed)("backup interval", 2)]
+		s.Dials.BackupEvery = [...]core.Ms{400, 1600}[s.choose("backup interval", 2)]
 	}
 }
 

@@ -92,6 +92,7 @@ type Sim struct {
 	given   Config // as it was given to New
 	clients Clients
 	tape    *Tape
+	choose  chooser
 	now     core.Ms     // the true time; each process has a clock of its own
 	began   core.Ms     // the true time at the beginning of the run
 	breach  *law.Breach // ended the run; nil: every law holds so far
@@ -150,10 +151,12 @@ func New(c Config) *Sim {
 		s.tourStrikes = make([]strikeCount, len(boundaries.CrashPoints()))
 	}
 	s.Dials = DrawDials(s.tape)
+	s.choose = newChooser(s.tape)
+	enableExtensions(s.choose, &s.Dials)
 	if c.Dials != nil {
 		s.Dials = *c.Dials
 	}
-	s.Options = DrawOptions(c.Seed)
+	s.Options = drawOptions(s.choose)
 	if c.Options != nil {
 		s.Options = *c.Options
 	}

@@ -1,0 +1,57 @@
+package sim_test
+
+import (
+	"reflect"
+	"testing"
+
+	"nova/core"
+	"nova/sim"
+	"nova/sim/clients"
+	"nova/sim/record"
+)
+
+// hasEveryExtension reports whether no dial is zero but MinReplicas, which is optional in production.
+func hasEveryExtension(d core.Dials) bool {
+	for field, value := range reflect.ValueOf(d).Fields() {
+		if value.IsZero() && field.Name != "MinReplicas" {
+			return false
+		}
+	}
+	return true
+}
+
+func TestHalfOfTheSeedsAreLikeProduction(t *testing.T) {
+	all, leases := 0, 0
+	for seed := range uint64(1000) {
+		s := sim.New(sim.Config{Seed: seed})
+		s.DrawBackups()
+		if err := s.Dials.Check(); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+		switch {
+		case s.Options.Leases:
+			leases++
+		case hasEveryExtension(s.Dials):
+			all++
+		}
+	}
+	t.Logf("%d seeds have every extension on, and %d keep leases", all, leases)
+	if all < 450 || leases < 100 {
+		t.Error("want at least 450 and 100")
+	}
+}
+
+func TestARecordKeepsItsOptions(t *testing.T) {
+	options := sim.Options{Leases: true, DeleteOnEmpty: true, Hardship: sim.FullThenSetBack}
+	first := record.Run(sim.Config{Seed: 1, Options: &options, Effects: 500, Instant: true, Scene: clients.Nova})
+	read, err := record.Decode(first.Record.Encode())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !reflect.DeepEqual(read.Options, &options) || read.Dials != first.Record.Dials {
+		t.Errorf("the record has options %+v and dials %+v", read.Options, read.Dials)
+	}
+	if again := record.Replay(read, clients.Nova, nil); !again.Identical {
+		t.Errorf("the replay differs: %s", again.Says())
+	}
+}
