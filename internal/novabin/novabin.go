@@ -20,6 +20,12 @@ const Format1 = "1876dfd"
 // Format2 is the commit of the release that introduced format 2.
 const Format2 = "296b210"
 
+// Format3 is the commit of the release that introduced format 3.
+const Format3 = "4f3d9da3"
+
+// Latest is the commit of the last release.
+const Latest = Format3
+
 // Current builds nova from the working tree.
 func Current(tb testing.TB) Binary {
 	tb.Helper()

@@ -18,7 +18,7 @@ import (
 )
 
 // The benchmarks of this file run real processes with production defaults and cloud latency. Each
-// measures the release of format 2 ("old") beside the working tree ("new").
+// measures the last release ("old") beside the working tree ("new").
 
 type version struct {
 	name string
@@ -27,7 +27,7 @@ type version struct {
 
 var (
 	newBinary = flag.String("nova", "", "absolute path of a nova binary to measure instead of the working tree")
-	withOld   = flag.Bool("old", true, "also measure the release of format 2")
+	withOld   = flag.Bool("old", true, "also measure the last release")
 )
 
 func current(b *testing.B) novabin.Binary {
@@ -39,7 +39,7 @@ func current(b *testing.B) novabin.Binary {
 
 func versions(b *testing.B) (all []version) {
 	if *withOld {
-		all = append(all, version{"old", novabin.Release(b, novabin.Format2)})
+		all = append(all, version{"old", novabin.Release(b, novabin.Latest)})
 	}
 	return append(all, version{"new", current(b)})
 }

@@ -23,7 +23,7 @@ import (
 // BenchmarkFailover kills or freezes a star that leads 200 or 10,000 streams, right after a burst of
 // appends to all of them. It measures the release of format 2 ("old") beside the working tree ("new").
 func BenchmarkFailover(b *testing.B) {
-	versions := map[string]novabin.Binary{"old": novabin.Release(b, novabin.Format2), "new": novabin.Current(b)}
+	versions := map[string]novabin.Binary{"old": novabin.Release(b, novabin.Latest), "new": novabin.Current(b)}
 	for _, streams := range []int{200, 10_000} {
 		for name, signal := range map[string]syscall.Signal{"killed": syscall.SIGKILL, "frozen": syscall.SIGSTOP} {
 			for version, nova := range versions {

@@ -15,9 +15,11 @@ func TestRollingUpgrade(t *testing.T) {
 	needsSoak(t, "runs a fleet under load for minutes")
 	t.Run(novabin.Format1, func(t *testing.T) { rollAndSwitch(t, novabin.Format1, "format 3: upgrade nova") })
 	t.Run(novabin.Format2, func(t *testing.T) { rollAndSwitch(t, novabin.Format2, "is in format 3") })
+	t.Run(novabin.Format3, func(t *testing.T) { rollAndSwitch(t, novabin.Format3, "") })
 }
 
-// rollAndSwitch ends with the old release being refused, with a notice.
+// rollAndSwitch ends with the old release being refused, with a notice. Without one, the release
+// has today's format, and nothing is switched.
 func rollAndSwitch(t *testing.T, release, notice string) {
 	const streams, perSecond = 20, 50
 	const short = "--local-dials" // Each release rewrites and deletes what the other wrote.
@@ -57,22 +59,26 @@ func rollAndSwitch(t *testing.T, release, notice string) {
 	roll("back", old, all)
 	run(old, "verify", true, "")
 	roll("forward", nova, all[:3])
-	run(nova, "upgrade", false, "auditor auditor-b")
+	if notice != "" {
+		run(nova, "upgrade", false, "auditor auditor-b")
+	}
 	roll("forward", nova, all[3:])
 	run(nova, "upgrade", true, "the cluster is in format 3")
 	serve("the switch")
 
-	run(old, "init", false, notice)
-	for _, p := range all[:2] {
-		p.Stop()
-		if err := p.Start(old); err == nil || !strings.Contains(err.Error(), notice) {
-			t.Fatalf("the old binary as %s: %v", p.Name, err)
+	if notice != "" {
+		run(old, "init", false, notice)
+		for _, p := range all[:2] {
+			p.Stop()
+			if err := p.Start(old); err == nil || !strings.Contains(err.Error(), notice) {
+				t.Fatalf("the old binary as %s: %v", p.Name, err)
+			}
+			if err := p.Start(nova); err != nil {
+				t.Fatal(err)
+			}
 		}
-		if err := p.Start(nova); err != nil {
-			t.Fatal(err)
-		}
+		serve("the refusals")
 	}
-	serve("the refusals")
 	stop()
 	stopChanges()
 	changes.each(t, (*churned).check)

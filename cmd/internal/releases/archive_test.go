@@ -35,6 +35,7 @@ type stream struct {
 	Bucket, Name, Class string
 	MaxAgeMs            int64
 	Fence               string
+	Key                 []byte // of an encrypted stream
 	First               uint64
 	Records             []record // from sequence number 0 on
 }
@@ -46,19 +47,28 @@ type record struct {
 
 func (s *stream) end() uint64 { return uint64(len(s.Records)) }
 
+// dataOf returns the --data of a fixture's server.
+func dataOf(name, dir string) string {
+	if name == release3 {
+		return filepath.Join(dir, servedDir)
+	}
+	return dir
+}
+
 // pack stores a data directory as a fixture.
 func pack(t *testing.T, name, dir string, m *manifest) {
 	t.Helper()
 	text, err := json.Marshal(m)
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(dir, manifestFile), text, 0o600))
-	logs, err := filepath.Glob(filepath.Join(dir, "etcd/member/wal/*"))
+	logs, err := filepath.Glob(filepath.Join(dataOf(name, dir), "etcd/member/wal/*"))
 	must(t, err)
 	for _, log := range logs { // etcd preallocates 64 MB for each.
 		b, err := os.ReadFile(log)
 		must(t, err)
 		must(t, os.Truncate(log, int64(len(bytes.TrimRight(b, "\x00"))/4096+2)*4096))
 	}
+	must(t, os.RemoveAll(filepath.Join(dir, servedDir, "run", "etcd"))) // An archive holds no socket.
 	var archive bytes.Buffer
 	w := zip.NewWriter(&archive)
 	must(t, w.AddFS(os.DirFS(dir)))

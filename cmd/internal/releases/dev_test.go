@@ -26,6 +26,7 @@ const (
 	release0 = "22a9a43"
 	release1 = novabin.Format1
 	release2 = novabin.Format2
+	release3 = novabin.Format3
 )
 
 var history = flag.Bool("history", false, "run the tests that build old releases from the git history")
@@ -84,13 +85,14 @@ func refused(t *testing.T, c *exec.Cmd, text string) {
 	}
 }
 
-// dev is a running `nova dev`.
+// dev is a running `nova dev` or `nova serve`.
 type dev struct {
 	t             *testing.T
 	nova          novabin.Binary
 	cmd           *exec.Cmd
 	child         *child.Process
 	url, etcd, s3 string
+	data          string // of nova serve, in place of etcd and s3
 	token         string // sent with every request
 }
 
@@ -145,6 +147,9 @@ func (d *dev) request(method, path, body string, header ...string) (status int, 
 
 // operate prepares a command of an operator.
 func (d *dev) operate(args ...string) *exec.Cmd {
+	if d.data != "" {
+		return command(d.t, d.nova, append(args, "--data", d.data)...)
+	}
 	return command(d.t, d.nova, append(args, "--local-dials", "--etcd", d.etcd, "--s3", d.s3)...)
 }
 

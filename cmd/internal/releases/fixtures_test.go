@@ -2,8 +2,10 @@ package releases
 
 import (
 	"bytes"
+	"compress/gzip"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"os"
@@ -22,23 +24,26 @@ import (
 	"nova/prod/client"
 	oldclient "nova/prod/format0/client"
 	"nova/prod/s2"
+	simrecord "nova/sim/record"
 	"nova/sim/replay"
 )
 
 // The subtests share one build of nova.
 func TestToday(t *testing.T) {
 	nova := novabin.Current(t)
-	for _, name := range []string{release0, mixed, release1, release2} {
+	for _, name := range []string{release0, mixed, release1, release2, release3} {
 		t.Run("opens "+name, func(t *testing.T) { t.Parallel(); testFixture(t, nova, name) })
 	}
-	t.Run("restores "+release2, func(t *testing.T) { t.Parallel(); testRestore(t, nova) })
+	for _, name := range []string{release2, release3} {
+		t.Run("restores "+name, func(t *testing.T) { t.Parallel(); testRestore(t, nova, name) })
+	}
 	t.Run("serves the old routes", func(t *testing.T) { t.Parallel(); testOldRoutes(t, nova) })
 }
 
 func testFixture(t *testing.T, nova novabin.Binary, name string) {
 	dir, m := unpack(t, name)
 	var flags []string
-	if name == release1 || name == release2 {
+	if name != release0 && name != mixed {
 		flags = []string{"--tokens", filepath.Join(dir, tokensFile)}
 		if r, err := replay.Replay(filepath.Join(dir, "journal"), replay.Options{}); err != nil || r.Turns == 0 {
 			t.Errorf("the journal does not open: %v", err) // It may diverge: machines change.
@@ -49,7 +54,7 @@ func testFixture(t *testing.T, nova novabin.Binary, name string) {
 	} else {
 		refused(t, command(t, nova, "verify", "--data", dir), "streams in format 0")
 	}
-	d := startDev(t, nova, dir, flags...)
+	d := serverOf(t, name, dir)(nova, flags...)
 	d.token = m.Token
 	d.awaitRetention(m)
 	d.checkStreams(m)
@@ -76,15 +81,31 @@ func testFixture(t *testing.T, nova novabin.Binary, name string) {
 }
 
 // testRestore rebuilds etcd from the backups, change log and slots that a release wrote.
-func testRestore(t *testing.T, nova novabin.Binary) {
-	dir, m := unpack(t, release2)
-	must(t, os.RemoveAll(filepath.Join(dir, "etcd")))
-	d := startDev(t, nova, dir, "--restore", "--tokens", filepath.Join(dir, tokensFile))
+func testRestore(t *testing.T, nova novabin.Binary, name string) {
+	dir, m := unpack(t, name)
+	must(t, os.RemoveAll(filepath.Join(dataOf(name, dir), "etcd")))
+	d := serverOf(t, name, dir)(nova, "--restore", "--tokens", filepath.Join(dir, tokensFile))
 	d.token = m.Token
 	d.awaitRetention(m)
 	d.checkStreams(m)
 	d.checkTokens(m)
 	d.drain()
+}
+
+// The record is of a seed that passes. It need not fit today's machines, but it must run to its end.
+func TestAReleasedRecordIsJudged(t *testing.T) {
+	packed, err := testdata.ReadFile("testdata/" + release3 + ".record.gz")
+	must(t, err)
+	unpacked, err := gzip.NewReader(bytes.NewReader(packed))
+	must(t, err)
+	text, err := io.ReadAll(unpacked)
+	must(t, err)
+	rec, err := simrecord.Decode(text)
+	must(t, err)
+	x := simrecord.Replay(rec, replay.Scene, nil)
+	if x.Report.Breach != nil || x.Report.Count.Effects < 500 {
+		t.Errorf("after %d effects: %s", x.Report.Count.Effects, x.Says())
+	}
 }
 
 // checkTokens requires that the issued tokens work, except the revoked ones.
@@ -121,7 +142,11 @@ func (d *dev) awaitRetention(m *manifest) {
 }
 
 func (d *dev) open(s *stream) *client.Stream {
-	c, err := client.New(d.url, client.Token(d.token))
+	options := []client.Option{client.Token(d.token)}
+	if s.Key != nil {
+		options = append(options, client.EncryptionKey(s2.EncryptionKey(s.Key)))
+	}
+	c, err := client.New(d.url, options...)
 	must(d.t, err)
 	return c.Stream(format0.Basin(s.Bucket), s.Name)
 }
@@ -150,6 +175,9 @@ func (d *dev) checkStreams(m *manifest) {
 			got = append(got, r)
 		}
 		s.check(t, got)
+		if s.Key != nil {
+			refused(t, d.stream(d.nova, "", "read", "-b", s.Bucket, s.Name), "NOVA_ENCRYPTION_KEY")
+		}
 	}
 }
 
@@ -185,7 +213,7 @@ func oldObjects(t *testing.T, dir string) []string {
 }
 
 func TestFixturesHoldEveryKindOfState(t *testing.T) {
-	for name, decodeWriter := range map[string]func(string) (format.Writer, error){release0: stored.DecodeWriter, release1: format.DecodeWriter, release2: format.DecodeWriter} {
+	for name, decodeWriter := range map[string]func(string) (format.Writer, error){release0: stored.DecodeWriter, release1: format.DecodeWriter, release2: format.DecodeWriter, release3: format.DecodeWriter} {
 		t.Run(name, func(t *testing.T) {
 			f := openFixture(t, name)
 			rows := stored.Rows{Meta: f.config.Meta}
@@ -211,7 +239,7 @@ func TestFixturesHoldEveryKindOfState(t *testing.T) {
 				t.Error("no chain has a fence")
 			}
 			for _, kind := range []string{"/nova/backup/", "/nova/part/", "/nova/log/"} {
-				if name == release2 && objects(t, f.dir, func(key string) bool { return strings.Contains(key, kind) }) == nil {
+				if (name == release2 || name == release3) && objects(t, f.dir, func(key string) bool { return strings.Contains(key, kind) }) == nil {
 					t.Errorf("no object under %s", kind)
 				}
 			}

@@ -3,6 +3,8 @@ package releases
 import (
 	"context"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"nova/cmd/internal/upgrade"
@@ -25,6 +27,9 @@ type fixture struct {
 func openFixture(t *testing.T, name string) *fixture {
 	f := &fixture{t: t}
 	f.dir, f.manifest = unpack(t, name)
+	if name == release3 { // The embedded stores look for etcd here.
+		must(t, os.Rename(filepath.Join(f.dir, servedDir, "etcd"), filepath.Join(f.dir, "etcd")))
+	}
 	var err error
 	f.stack, err = embedded.Start(t.Context(), embedded.Config{Dir: f.dir, NoFsync: true})
 	must(t, err)

@@ -27,7 +27,7 @@ func TestWriteFixtures(t *testing.T) {
 	if !*writeFixtures {
 		t.Skip("overwrites the committed fixtures: pass -write-fixtures to regenerate them")
 	}
-	for _, release := range []string{release1, release2} {
+	for _, release := range []string{release1, release2, release3} {
 		t.Run(release, func(t *testing.T) {
 			dir, m := writeDirectory(t, release)
 			pack(t, release, dir, m)
@@ -43,7 +43,7 @@ func TestWriteFixtures(t *testing.T) {
 	})
 }
 
-// writer uses a release's `nova dev`, and keeps the manifest.
+// writer uses a release's server, and keeps the manifest.
 type writer struct {
 	*dev
 	*manifest
@@ -54,7 +54,8 @@ type writer struct {
 func writeDirectory(t *testing.T, release string) (string, *manifest) {
 	nova, dir := novabin.Release(t, release), t.TempDir()
 	must(t, os.Mkdir(filepath.Join(dir, "objmeta"), 0o755)) // An archive keeps no extended attributes.
-	w := &writer{dev: startDev(t, nova, dir), manifest: &manifest{}, release: release}
+	start := serverOf(t, release, dir)
+	w := &writer{dev: start(nova), manifest: &manifest{}, release: release}
 	if release != release0 {
 		w.Token = strings.TrimSpace(output(t, command(t, nova, "token", "all", "--file", filepath.Join(dir, tokensFile), "-b", "*", "--may", "read,append,manage")))
 	}
@@ -67,8 +68,12 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 	kept := w.create("telemetry", "kept", "express", year)
 	expired := w.create("ops", "expired", "standard", time.Second)
 	deleted := w.create("default", "deleted", "standard", 0)
+	active := []*stream{logs, kept}
+	if release == release3 {
+		active = append(active, w.createEncrypted("encrypted", "secret"))
+	}
 	for round := range 2 { // The second round makes revisions.
-		for _, s := range []*stream{logs, trimmed, path, kept, expired, deleted} {
+		for _, s := range append([]*stream{trimmed, path, expired, deleted}, active...) {
 			w.append(s, fmt.Sprint(s.Name, " ", round), "", "\xff\x00 two\nlines")
 		}
 		time.Sleep(3 * time.Second)
@@ -82,22 +87,26 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 	} else {
 		w.append(path, strings.Repeat("x", 1<<20+1)) // more than the S2 API takes
 	}
-	must(t, w.child.End(syscall.SIGTERM)) // The next start fences the chains.
-	w.dev = startDev(t, nova, dir)
-	if release == release2 {
-		w.changeAroundABackup()
-	}
-	w.append(logs, "absorbed")
-	w.append(kept, "absorbed")
-	w.verb(deleted, "delete")
-	w.Streams = slices.DeleteFunc(w.Streams, func(s *stream) bool { return s == deleted })
-	time.Sleep(200 * time.Millisecond)
 	for _, s := range []*stream{logs, trimmed, kept} {
 		w.readTimes(s)
 	}
+	must(t, w.child.End(syscall.SIGTERM)) // The next start fences the chains.
+	w.dev = start(nova)
+	if release == release2 || release == release3 {
+		w.changeAroundABackup()
+		must(t, w.child.End(syscall.SIGTERM)) // The first fences may be swept by now.
+		w.dev = start(nova)
+	}
+	for _, s := range active {
+		w.append(s, "absorbed")
+	}
+	w.verb(deleted, "delete")
+	w.Streams = slices.DeleteFunc(w.Streams, func(s *stream) bool { return s == deleted })
+	time.Sleep(200 * time.Millisecond)
 	for range 3 {
-		w.append(logs, "last")
-		w.append(kept, "last")
+		for _, s := range slices.Backward(active) {
+			w.append(s, "last")
+		}
 	}
 	w.child.Kill()
 	return dir, w.manifest
@@ -149,10 +158,17 @@ func (w *writer) verb(s *stream, verb string, args ...string) string {
 func (w *writer) create(bucket, name, class string, maxAge time.Duration) *stream {
 	s := &stream{Bucket: bucket, Name: name, Class: class, MaxAgeMs: maxAge.Milliseconds()}
 	if w.release != release0 {
-		w.request(http.MethodPut, "/v1/basins/"+format0.Basin(bucket), "{}", "Content-Type", "application/json")
+		w.request(http.MethodPost, "/v1/basins", `{"basin":"`+format0.Basin(bucket)+`"}`, "Content-Type", "application/json")
 	}
 	w.verb(s, "create", "--class", class, "--max-age", maxAge.String())
 	w.Streams = append(w.Streams, s)
+	return s
+}
+
+func (w *writer) createEncrypted(basin, name string) *stream {
+	output(w.t, command(w.t, w.nova, "basin", "create", basin, "--cipher", "aes-256-gcm", "--server", w.url))
+	s := w.create(basin, name, "standard", 0)
+	s.Key = []byte("thirty-two bytes of a test's key")
 	return s
 }
 
@@ -167,7 +183,11 @@ func (w *writer) append(s *stream, bodies ...string) {
 	if w.release == release0 {
 		path = "/v1/records?" + url.Values{"bucket": {s.Bucket}, "name": {s.Name}}.Encode()
 	}
-	if status, answer := w.request(http.MethodPost, path, lines.String(), "Content-Type", "application/x-ndjson", "S2-Basin", format0.Basin(s.Bucket)); status != http.StatusOK {
+	header := []string{"Content-Type", "application/x-ndjson", "S2-Basin", format0.Basin(s.Bucket)}
+	if s.Key != nil {
+		header = append(header, "S2-Encryption-Key", (*s2.EncryptionKey)(s.Key).Base64())
+	}
+	if status, answer := w.request(http.MethodPost, path, lines.String(), header...); status != http.StatusOK {
 		w.t.Fatalf("append to %s: %d %s", s.Name, status, answer)
 	}
 }
