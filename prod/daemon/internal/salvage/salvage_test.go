@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -66,7 +67,7 @@ func (r *rig) Rows(_ context.Context, _ int64, from, end string, _ int) (page co
 	return page, nil
 }
 
-func (r *rig) Perform(_ context.Context, op core.Op, _ func(core.Op) core.Reply) (reply core.Reply) {
+func (r *rig) Perform(ctx context.Context, op core.Op, _ func(core.Op) core.Reply) (reply core.Reply) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if outcome, planned := r.answers[op.Kind]; planned {
@@ -76,6 +77,8 @@ func (r *rig) Perform(_ context.Context, op core.Op, _ func(core.Op) core.Reply)
 	switch reply.Size = int64(len(body)); {
 	case op.Kind == core.KTxn:
 		r.replaced = true
+	case op.Kind == core.KScan:
+		reply, _ = r.Rows(ctx, 0, op.Key, op.End, 1)
 	case op.Kind == core.KList:
 		for key, body := range r.objects {
 			if strings.HasPrefix(key, op.Key) && !r.hideSlots {
@@ -140,7 +143,7 @@ func TestRebuildGivesUpOnlyWhatIsDefinitelyLostAndAccepted(t *testing.T) {
 		"an accepted gap":          {2, "one", nil, true, "", 1},
 		"a damaged slot":           {1, "onx", nil, false, "give --accept-loss", 0},
 		"an accepted damaged slot": {1, "onx", nil, true, "", 1},
-		"damage on the way":        {1, "one", onItsWay, true, "on its way: try again", 0},
+		"damage on the way":        {1, "one", onItsWay, true, "try again", 0},
 		"no answer to the check":   {1, "onx", map[core.Kind]core.Outcome{core.KFetch: core.Unknown}, true, "try again", 0},
 	} {
 		ref := format.Ref{Kind: format.CatalogRow, End: c.records, Entries: []format.Entry{{Epoch: 1, Count: c.records, Generation: 1, CreatedRev: 1}}}
@@ -184,16 +187,16 @@ func TestMendLeavesOutOnlyWhatIsListedAndHasNoBytesToKeep(t *testing.T) {
 }
 
 func TestCopiesThatDisagreeAreNoCopies(t *testing.T) {
-	in := func(object string, first uint64, count, crc uint32) copyInSlot {
-		return copyInSlot{format.Chunk{First: first, Count: count, CRC: crc}, object}
+	in := func(object string, first uint64, count, crc uint32) chunkCopy {
+		return chunkCopy{format.Chunk{First: first, Count: count, CRC: crc}, object, nil}
 	}
-	found := []copyInSlot{
+	found := []chunkCopy{
 		in("a", 0, 2, 1), in("b", 0, 2, 1),
 		in("a", 2, 1, 2), in("b", 2, 1, 3),
 		in("a", 3, 3, 4), in("own", 3, 1, 5), in("b", 5, 1, 6),
 		in("a", 6, 1, 7),
 	}
-	if got, want := unambiguous(found, "own"), []copyInSlot{found[0], found[1], found[5], found[7]}; !slices.Equal(got, want) {
+	if got, want := unambiguous(found, "own"), []chunkCopy{found[0], found[1], found[5], found[7]}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

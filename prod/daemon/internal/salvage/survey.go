@@ -7,10 +7,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
 	"nova/core"
-	"nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
@@ -71,6 +69,12 @@ func (l *Loss) add(s *stream, first, end uint64) {
 		l.Ranges[n-1].Last = next.Last
 	} else if n < mostRanges {
 		l.Ranges = append(l.Ranges, next)
+	}
+}
+
+func (l *Loss) addAll(s *stream, ranges []format.Records) {
+	for _, r := range ranges {
+		l.add(s, r.First, r.End)
 	}
 }
 
@@ -182,15 +186,15 @@ func (c *Cluster) Slots(ctx context.Context, gone core.Store, checkBytes bool, l
 	if err != nil {
 		return err
 	}
-	var spans []span
+	var spans []chunkCopy
 	err = c.eachRef(ctx, format.SpanRow, func(s *stream, ref *plan.RefRow) error {
 		for _, x := range ref.Spans {
 			if key := keys.Slot(ref.Star, ref.Epoch, x.Slot); slices.Contains(ref.Stores, gone) && x.Chunk.End() > s.watermark {
 				c.findSlot(ctx, ref.Stores, key)
-				spans = append(spans, span{s, copyInSlot{x.Chunk, key}})
+				spans = append(spans, chunkCopy{x.Chunk, key, c.slots[key]})
 			}
 		}
-		if len(spans) < abreast {
+		if len(spans) < width {
 			return ctx.Err()
 		}
 		defer func() { spans = nil }()
@@ -202,51 +206,18 @@ func (c *Cluster) Slots(ctx context.Context, gone core.Store, checkBytes bool, l
 	return c.addUncopied(ctx, spans, checkBytes, loss)
 }
 
-// span is live records in a slot.
-type span struct {
-	of *stream
-	copyInSlot
-}
-
 // addUncopied adds to a loss the spans that have no copy in the buckets that remain.
-func (c *Cluster) addUncopied(ctx context.Context, spans []span, checkBytes bool, loss *Loss) error {
-	for part := range slices.Chunk(spans, abreast) {
-		var copied [abreast]bool
-		var failed [abreast]error
-		var checks sync.WaitGroup
-		for i, x := range part {
-			if copied[i] = len(c.slots[x.slot]) > 0; checkBytes {
-				checks.Go(func() { copied[i], failed[i] = c.isIntact(ctx, x.slot, &x.Chunk) })
-			}
-		}
-		checks.Wait()
-		if err := cmp.Or(ctx.Err(), cmp.Or(failed[:]...)); err != nil {
-			return err
-		}
-		for i, x := range part {
-			if !copied[i] {
-				loss.add(x.of, x.First, x.End())
-			}
+func (c *Cluster) addUncopied(ctx context.Context, spans []chunkCopy, checkBytes bool, loss *Loss) (err error) {
+	var intact []bool
+	if checkBytes {
+		intact, err = c.checkChunks(ctx, spans)
+	}
+	for i, x := range spans {
+		if len(x.stores) == 0 || checkBytes && !intact[i] {
+			loss.add(c.streams[x.Stream], x.First, x.End())
 		}
 	}
-	return nil
-}
-
-// isIntact reports whether a replica of a slot has the right bytes of a chunk. Without an error, false
-// is definite.
-func (c *Cluster) isIntact(ctx context.Context, slot string, chunk *format.Chunk) (intact bool, err error) {
-	if chunk.Lost() { // It has no bytes.
-		return true, nil
-	}
-	for _, store := range c.slots[slot] {
-		switch o := c.Driver.Do(ctx, core.Check(core.Obj{Store: store, Key: slot}, chunk.Off, chunk.Len, chunk.CRC)).Outcome; {
-		case o == core.OK:
-			return true, nil
-		case !protocol.IsBad(o):
-			err = fmt.Errorf("check slot %s in bucket %s: %s: try again", slot, store, o)
-		}
-	}
-	return false, err
+	return cmp.Or(ctx.Err(), err)
 }
 
 func (c *Cluster) remains(s core.Store) bool { return slices.Contains(c.Stores, s) }
@@ -288,11 +259,11 @@ func (c *Cluster) eachChain(ctx context.Context, f func(star string, epoch uint6
 	return err
 }
 
-// settledIn returns the keys of the settled objects in some stores.
-func (c *Cluster) settledIn(ctx context.Context, stores []core.Store) (map[string]bool, error) {
-	all := map[string]bool{}
+// locate lists a prefix in some stores, and returns which of them have each key.
+func (c *Cluster) locate(ctx context.Context, stores []core.Store, prefix string) (map[string][]core.Store, error) {
+	all := map[string][]core.Store{}
 	for _, store := range stores {
-		if err := c.list(ctx, store, admin.SettledPrefix, func(item core.Item) { all[item.Key] = true }); err != nil {
+		if err := c.list(ctx, store, prefix, func(item core.Item) { all[item.Key] = append(all[item.Key], store) }); err != nil {
 			return nil, err
 		}
 	}

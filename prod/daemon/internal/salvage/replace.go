@@ -1,0 +1,137 @@
+package salvage
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/plan"
+)
+
+// replacement is what takes the place of one catalog entry.
+// Invariant: its parts ascend, touch, and cover exactly the entry's records.
+//  1. layOut plans the parts, and sends no request. A dry run ends here.
+//  2. replace writes their objects.
+//  3. swap puts them into the entry's row, unless the entry has changed.
+type replacement struct {
+	old   *target
+	parts []part
+	also  []core.Write // follow the swap, in its transaction as far as they fit
+}
+
+// part is a new entry.
+type part struct {
+	format.Entry
+	body []core.Piece // of its object; nil: the records have no copy
+}
+
+// layOut plans an object for each run of chunks that touch, and a lost entry for each gap.
+func layOut(old *target, chunks []chunkCopy) replacement {
+	r := replacement{old: old}
+	gap := old.Entry // A gap has the times of its neighbours. One that begins the old object still names it.
+	endGap := func(end uint64, newest core.Ms, lastTimestamp uint64) {
+		if gap.First < end {
+			gap.Count, gap.Newest, gap.LastTimestamp = end-gap.First, max(gap.Oldest, newest), lastTimestamp
+			gap.Lost, gap.LiveFrom = true, min(max(gap.First, old.LiveFrom), end)
+			r.parts = append(r.parts, part{Entry: gap})
+		}
+	}
+	for len(chunks) > 0 {
+		n := 1
+		for n < len(chunks) && chunks[n].First == chunks[n-1].End() {
+			n++
+		}
+		p := objectOf(&old.Entry, chunks[:n])
+		endGap(p.First, p.Oldest, p.FirstTimestamp)
+		r.parts, chunks = append(r.parts, p), chunks[n:]
+		gap = format.Entry{Epoch: old.Epoch, First: p.End(), Class: old.Class, Oldest: p.Newest, FirstTimestamp: p.LastTimestamp}
+	}
+	endGap(old.End(), old.Newest, old.LastTimestamp)
+	return r
+}
+
+// objectOf plans the next revision of an old object, from chunks that touch.
+func objectOf(old *format.Entry, run []chunkCopy) part {
+	p, first, last := part{Entry: *old}, &run[0], &run[len(run)-1]
+	p.First, p.Count, p.LiveFrom = first.First, last.End()-first.First, max(first.First, old.LiveFrom)
+	p.Oldest, p.Newest, p.Revision = first.Oldest, first.Newest, old.Revision+1
+	p.FirstTimestamp, p.LastTimestamp = first.FirstTimestamp, last.LastTimestamp
+	var chunks []format.Chunk
+	var size int64
+	for _, c := range run {
+		var from []core.Obj
+		for _, store := range c.stores {
+			from = append(from, core.Obj{Store: store, Key: c.object})
+		}
+		if !c.Lost() {
+			p.body = append(p.body, core.Piece{Kind: core.Range, From: from[0], Also: from[1:], Off: c.Off, Len: c.Len, CRC: c.CRC})
+		}
+		c.Off, size = size, size+c.Len
+		chunks, p.Oldest, p.Newest = append(chunks, c.Chunk), min(p.Oldest, c.Oldest), max(p.Newest, c.Newest)
+	}
+	tail, window := format.EncodeTail(format.SettledObject, size, chunks)
+	p.Footer, p.Bytes, p.body = window, size+int64(len(tail)), append(p.body, core.LiteralBody(tail)...)
+	return p
+}
+
+// mostWrites bounds each kind of write in the transaction of a swap.
+const mostWrites = core.TxnOps / 4
+
+func (c *Cluster) replace(ctx context.Context, r replacement) error {
+	var entries []format.Entry
+	for _, p := range r.parts {
+		if p.body != nil {
+			if err := c.writeObject(ctx, r.old.of, &p); err != nil {
+				return err
+			}
+		}
+		entries = append(entries, p.Entry)
+	}
+	n := min(len(r.also), mostWrites)
+	err := c.swap(ctx, r.old, entries, r.also[:n:n])
+	for ; err == nil && n < len(r.also); n++ {
+		err = c.commit(ctx, r.also[n].Version.Key, r.also[n])
+	}
+	return err
+}
+
+func (c *Cluster) writeObject(ctx context.Context, s *stream, p *part) error {
+	object := core.Obj{Store: c.Env.Stores.Home(core.Standard), Key: plan.ObjectOf(s.Bucket, s.id, &p.Entry).Key()}
+	created := c.Driver.Do(ctx, core.Create(object, p.body, c.Env.Dials.NotAfter(c.Now())))
+	tail := p.body[len(p.body)-1].Bytes
+	switch found := c.Driver.Do(ctx, core.ReadTail(object, int64(len(tail)))); {
+	case found.Outcome != core.OK:
+		return fmt.Errorf("write %s to bucket %s: %s: try again", object.Key, object.Store, created.Outcome)
+	case found.Val != tail:
+		return fmt.Errorf("bucket %s has other records under %s: delete that object, and try again", object.Store, object.Key)
+	}
+	return nil
+}
+
+// swap replaces the row of an entry by as many rows as the new entries need.
+func (c *Cluster) swap(ctx context.Context, old *target, entries []format.Entry, writes []core.Write) error {
+	var ref plan.RefRow
+	from, end := keys.RefRange(old.of.id, old.First)
+	if page := c.Driver.Do(ctx, core.Scan(from, end, 1)); len(page.Rows) > 0 {
+		ref, _ = plan.DecodeRefRow(page.Rows[0]) // A damaged row has no entries.
+	}
+	i := slices.Index(ref.Entries, old.Entry)
+	if i < 0 {
+		return fmt.Errorf("the ref of %s has changed, or etcd does not answer: try again", old.object().Key())
+	}
+	for some := range slices.Chunk(slices.Replace(ref.Entries, i, i+1, entries...), c.Env.Dials.EntriesPerRow) {
+		row := format.Ref{Kind: format.CatalogRow, First: some[0].First, End: some[len(some)-1].End(), Entries: some}
+		writes = append(writes, core.Put(keys.Ref(old.of.id, row.End-1), row.Encode()))
+	}
+	return c.commit(ctx, ref.Key, append(writes, core.If(ref.Version))...)
+}
+
+func (c *Cluster) commit(ctx context.Context, row string, writes ...core.Write) error {
+	if reply := c.Driver.Do(ctx, core.Txn(writes...)); reply.Outcome != core.OK {
+		return fmt.Errorf("replace row %s: %s: try again", row, reply.Outcome)
+	}
+	return nil
+}
