@@ -29,8 +29,7 @@ type MendOptions struct {
 type mender struct {
 	*Cluster
 	MendOptions
-	loss    *Loss
-	putBack []string // objects that no ref names any more, and that were copied from
+	loss *Loss
 }
 
 // Mend rebuilds the settled objects that have a row of damage/records, as far as their records have a
@@ -38,7 +37,7 @@ type mender struct {
 // no record up. The others get entries without an object, stay listed as missing, and are added to the
 // loss; if their old object is put back, the next Mend takes them from it.
 //
-// The orphan duty must not be running: as in Rebuild, a new object has no intent.
+// Auditors may be running. If they delete a source or change the entry meanwhile, Mend fails.
 func (c *Cluster) Mend(ctx context.Context, o MendOptions, loss *Loss) error {
 	damaged := map[string]*format.DamagedRecords{} // by object
 	from, end := keys.DamagedRecordsRange()
@@ -54,9 +53,6 @@ func (c *Cluster) Mend(ctx context.Context, o MendOptions, loss *Loss) error {
 	targets, err := c.findTargets(ctx, func(object string) bool { return damaged[object] != nil })
 	for i := 0; i < len(targets) && err == nil; i++ {
 		err = m.mend(ctx, &targets[i], damaged[targets[i].object().Key()])
-	}
-	for i := 0; i < len(m.putBack) && err == nil; i++ { // Only now: one may have had records for several entries.
-		err = c.commit(ctx, m.putBack[i], m.armReap(m.putBack[i]))
 	}
 	return err
 }
@@ -81,7 +77,8 @@ func (m *mender) mend(ctx context.Context, t *target, damage *format.DamagedReco
 	// Records that are not listed as damaged may be readable, whatever one look at the object has said.
 	unlisted := slices.ContainsFunc(gaps, func(g format.Records) bool { return !damage.Covers(g.First, g.End) })
 	dropsBytes := gaps != nil && !damage.Absent
-	if gained == 0 || unlisted || dropsBytes && !m.DropDamaged {
+	oneSwap := len(gaps) < m.mostOutputs() // Otherwise the object would lose its ref while it is still a source.
+	if gained == 0 || unlisted || dropsBytes && (!m.DropDamaged || !oneSwap) {
 		m.loss.addAll(t.of, damage.Ranges)
 		m.loss.Passed += gained
 		return nil
@@ -97,13 +94,44 @@ func (m *mender) mend(ctx context.Context, t *target, damage *format.DamagedReco
 	if gaps == nil || dropsBytes { // Otherwise the object must stay if it is put back.
 		r.also = slices.Insert(r.also, 0, m.armReap(damage.Object))
 	}
-	for _, c := range chunks { // Any object of another incarnation has its watcher, and may yet be committed.
-		source, err := keys.ParseSettled(c.object)
-		if err == nil && source != t.object() && source.Inc == t.object().Inc && !slices.Contains(m.putBack, c.object) {
-			m.putBack = append(m.putBack, c.object)
+	if gaps == nil {
+		reaps, err := m.reapPutBack(ctx, t, chunks)
+		if err != nil {
+			return err
 		}
+		r.also = append(r.also, reaps...)
 	}
 	return m.replace(ctx, r)
+}
+
+// reapPutBack returns reap-checks for the sources that were put back after their ref had gone, unless
+// another entry still waits for them. Any object of another incarnation has its watcher.
+func (m *mender) reapPutBack(ctx context.Context, t *target, chunks []chunkCopy) (reaps []core.Write, err error) {
+	own, armed := t.object(), map[string]bool{}
+	for _, c := range chunks {
+		source, err := keys.ParseSettled(c.object)
+		if err == nil && source != own && source.Inc == own.Inc && !armed[c.object] {
+			reaps, armed[c.object] = append(reaps, m.armReap(c.object)), true
+		}
+	}
+	if reaps == nil {
+		return nil, nil
+	}
+	from, end := keys.RefRange(own.Stream, t.of.watermark)
+	_, err = scan.Rows(ctx, m.Meta, 0, from, end, func(r core.Row) error {
+		ref, err := plan.DecodeRefRow(r)
+		for _, e := range ref.Entries {
+			other := plan.ObjectOf(own.Bucket, own.Stream, &e)
+			if e.Lost || e.End() <= t.of.watermark || other == own || other.Inc != own.Inc {
+				continue
+			}
+			if m.Driver.Do(ctx, core.Stat(core.Obj{Store: m.Env.Stores.Home(e.Class), Key: other.Key()})).Outcome != core.OK {
+				reaps = nil
+			}
+		}
+		return err
+	})
+	return reaps, err
 }
 
 // listGaps turns the lost parts with live records into missing ones, and returns those records. A

@@ -15,7 +15,7 @@ func (c *Cluster) Settled(ctx context.Context, stores []core.Store, loss *Loss) 
 }
 
 // Rebuild replaces each catalog entry whose object the home lacks. The records that are still in slots
-// get new objects, and the others are marked as lost. No auditor may be running.
+// get new objects, and the others are marked as lost.
 // Without acceptLoss it changes nothing if a live record would be lost.
 func (c *Cluster) Rebuild(ctx context.Context, acceptLoss bool, loss *Loss) error {
 	before := loss.Records
@@ -25,12 +25,7 @@ func (c *Cluster) Rebuild(ctx context.Context, acceptLoss bool, loss *Loss) erro
 	} else if loss.Records > before && !acceptLoss {
 		return errors.New("some records are neither in the new home nor intact in a slot: put their objects there, or give --accept-loss")
 	}
-	return concurrently(streams, func(_ int, all []replacement) (err error) {
-		for i := 0; i < len(all) && err == nil; i++ {
-			err = c.replace(ctx, all[i])
-		}
-		return err
-	})
+	return concurrently(streams, func(_ int, all []replacement) error { return c.replaceAll(ctx, all) })
 }
 
 // planRebuild returns, stream by stream, what replaces the objects that are in none of some stores.

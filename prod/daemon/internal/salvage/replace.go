@@ -14,8 +14,8 @@ import (
 // replacement is what takes the place of one catalog entry.
 // Invariant: its parts ascend, touch, and cover exactly the entry's records.
 //  1. layOut plans the parts, and sends no request. A dry run ends here.
-//  2. replace writes their objects.
-//  3. swap puts them into the entry's row, unless the entry has changed.
+//  2. publish writes their objects, each under an intent.
+//  3. swap puts them into the entry's row, unless the entry or an intent has changed.
 type replacement struct {
 	old   *target
 	parts []part
@@ -77,38 +77,48 @@ func objectOf(old *format.Entry, run []chunkCopy) part {
 	return p
 }
 
-// mostWrites bounds each kind of write in the transaction of a swap.
+// mostWrites is how many of replacement.also share the transaction of the swap.
 const mostWrites = core.TxnOps / 4
 
+// mostOutputs is how many intents one swap compares.
+func (c *Cluster) mostOutputs() int { return c.Env.Dials.EntriesPerRow }
+
+// replace carries a replacement out. Parts beyond mostOutputs first get an entry without an object,
+// which is then replaced in turn.
 func (c *Cluster) replace(ctx context.Context, r replacement) error {
 	var entries []format.Entry
+	var compares []core.Write
+	var later []replacement
 	for _, p := range r.parts {
-		if p.body != nil {
-			if err := c.writeObject(ctx, r.old.of, &p); err != nil {
+		switch {
+		case p.body == nil:
+		case len(compares) == c.mostOutputs():
+			later = append(later, replacement{old: &target{Entry: p.Entry, of: r.old.of}, parts: []part{p}})
+		default:
+			intent, err := c.publish(ctx, r.old.of, &p)
+			if err != nil {
 				return err
 			}
+			compares = append(compares, core.If(intent))
 		}
 		entries = append(entries, p.Entry)
 	}
 	n := min(len(r.also), mostWrites)
-	err := c.swap(ctx, r.old, entries, r.also[:n:n])
+	err := c.swap(ctx, r.old, entries, append(compares, r.also[:n]...))
 	for ; err == nil && n < len(r.also); n++ {
 		err = c.commit(ctx, r.also[n].Version.Key, r.also[n])
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return c.replaceAll(ctx, later)
 }
 
-func (c *Cluster) writeObject(ctx context.Context, s *stream, p *part) error {
-	object := core.Obj{Store: c.Env.Stores.Home(core.Standard), Key: plan.ObjectOf(s.Bucket, s.id, &p.Entry).Key()}
-	created := c.Driver.Do(ctx, core.Create(object, p.body, c.Env.Dials.NotAfter(c.Now())))
-	tail := p.body[len(p.body)-1].Bytes
-	switch found := c.Driver.Do(ctx, core.ReadTail(object, int64(len(tail)))); {
-	case found.Outcome != core.OK:
-		return fmt.Errorf("write %s to bucket %s: %s: try again", object.Key, object.Store, created.Outcome)
-	case found.Val != tail:
-		return fmt.Errorf("bucket %s has other records under %s: delete that object, and try again", object.Store, object.Key)
+func (c *Cluster) replaceAll(ctx context.Context, all []replacement) (err error) {
+	for i := 0; i < len(all) && err == nil; i++ {
+		err = c.replace(ctx, all[i])
 	}
-	return nil
+	return err
 }
 
 // swap replaces the row of an entry by as many rows as the new entries need.
