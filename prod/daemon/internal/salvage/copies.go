@@ -39,7 +39,7 @@ func (t *target) firstLive() uint64    { return max(t.LiveFrom, t.of.watermark) 
 
 // findTargets returns the entries that name one of some objects, in the order of the catalog.
 func (c *Cluster) findTargets(ctx context.Context, wanted func(object string) bool) (all []target, err error) {
-	if err := c.read(ctx); err != nil {
+	if err := c.readStreams(ctx); err != nil {
 		return nil, err
 	}
 	chunks := map[uint64][]chunkCopy{}
@@ -64,18 +64,24 @@ func (c *Cluster) findTargets(ctx context.Context, wanted func(object string) bo
 // readAbsorbed gives each stream of a map its chunks in absorbed slots, ascending. Other slots may
 // hold records that were never acknowledged under their numbers.
 func (c *Cluster) readAbsorbed(ctx context.Context, byStream map[uint64][]chunkCopy) error {
+	chains, err := c.readChains(ctx)
+	if err != nil {
+		return err
+	}
 	checkpoints := map[uint64]uint64{} // by epoch
-	if err := c.eachChain(ctx, func(_ string, epoch uint64, _ []core.Store, head format.ChainHead) {
-		checkpoints[epoch] = head.Checkpoint
-	}); err != nil {
+	for _, ch := range chains {
+		checkpoints[ch.Epoch] = ch.Checkpoint
+	}
+	slots, err := c.locate(ctx, c.Stores, keys.SlotsPrefix)
+	if err != nil {
 		return err
 	}
 	var mu sync.Mutex
-	err := concurrently(slices.Sorted(maps.Keys(c.slots)), func(_ int, key string) error {
+	err = concurrently(slices.Sorted(maps.Keys(slots)), func(_ int, key string) error {
 		if _, epoch, slot, err := keys.ParseSlot(key); err != nil || slot >= checkpoints[epoch] {
 			return nil
 		}
-		chunks, err := c.readChunks(ctx, c.slots[key], key)
+		chunks, err := c.readChunks(ctx, slots[key], key)
 		mu.Lock()
 		defer mu.Unlock()
 		for _, x := range chunks {

@@ -25,7 +25,7 @@ type rig struct {
 	rows          map[string]string
 	objects       map[string]string          // of the bucket "new"
 	answers       map[core.Kind]core.Outcome // instead of the true ones
-	replaced      bool                       // a transaction was sent
+	replaced      bool                       // a ref was written
 	hideSlots     bool                       // from listings, as if they were newer
 }
 
@@ -76,7 +76,8 @@ func (r *rig) Perform(ctx context.Context, op core.Op, _ func(core.Op) core.Repl
 	body, stands := r.objects[op.Key]
 	switch reply.Size = int64(len(body)); {
 	case op.Kind == core.KTxn:
-		r.replaced = true
+		reply.Rev = 2
+		r.replaced = r.replaced || slices.ContainsFunc(op.Txn, func(w core.Write) bool { return strings.HasPrefix(w.Version.Key, "ref/") })
 	case op.Kind == core.KScan:
 		reply, _ = r.Rows(ctx, 0, op.Key, op.End, 1)
 	case op.Kind == core.KList:
@@ -107,23 +108,52 @@ func (*rig) Hold(_ context.Context, _ *core.Op, r core.Reply) core.Reply { retur
 func TestOnlyAnIntactSlotIsACopy(t *testing.T) {
 	ref := format.Ref{Kind: format.SpanRow, End: 1, Star: "s", Epoch: 1, Stores: stores, Spans: []format.Span{{Chunk: chunk}}}
 	for name, c := range map[string]struct {
-		body       string
-		checkBytes bool
-		lost       uint64
+		body    string
+		answers bool
+		lost    uint64
 	}{
-		"a slot":         {slot("one"), false, 0},
-		"a checked slot": {slot("one"), true, 0},
-		"a fence":        {format.EncodeFence("s", 1, 0), false, 1},
-		"a fence's size": {strings.Repeat("x", len(format.EncodeFence("s", 1, 0))), false, 0},
-		"a damaged slot": {slot("onx"), true, 1},
+		"a slot":                                {slot("one"), false, 0},
+		"a checked slot":                        {slot("one"), true, 0},
+		"a fence":                               {format.EncodeFence("s", 1, 0), false, 1},
+		"a damaged slot beside a silent bucket": {slot("onx"), false, 1},
+		"a damaged slot":                        {slot("onx"), true, 1},
 	} {
 		for _, hidden := range []bool{false, true} {
 			r := newRig(t, &ref, c.body)
 			r.hideSlots = hidden
 			var loss Loss
-			if err := r.Slots(t.Context(), "old", c.checkBytes, &loss); err != nil || loss.Records != c.lost {
+			if err := r.Slots(t.Context(), "old", c.answers, &loss); err != nil || loss.Records != c.lost {
 				t.Errorf("%s (not listed: %v): %+v, %v", name, hidden, loss, err)
 			}
+		}
+	}
+}
+
+func TestSlotsWithoutRefsAreSurveyedBesideASilentBucket(t *testing.T) {
+	open, cut := format.ChainHead{State: format.ChainOpen}, format.ChainHead{State: format.ChainCut, Cut: 2}
+	for name, c := range map[string]struct {
+		head    format.ChainHead
+		slot    uint64 // the only one that remains
+		body    string
+		records uint64
+		chains  int
+	}{
+		"an intact slot":       {open, 0, slot("one"), 0, 0},
+		"a fence":              {open, 0, format.EncodeFence("s", 1, 0), 0, 0},
+		"a damaged record":     {open, 0, slot("onx"), 1, 0},
+		"a damaged footer":     {open, 0, slot("one") + "x", 0, 1},
+		"a slot behind a hole": {open, 1, slot("one"), 1, 1},
+		"a hole below the cut": {cut, 1, slot("one"), 0, 1},
+		"a hole at the cut":    {cut, 0, slot("one"), 0, 1},
+	} {
+		r := newRig(t, &format.Ref{Kind: format.CatalogRow, End: 1}, "")
+		delete(r.rows, keys.Ref(1, 0))
+		r.rows[keys.ChainConst("s", 1)] = format.ChainConst{Stores: stores, Pipeline: 4}.Encode()
+		r.rows[keys.ChainHead("s", 1)] = c.head.Encode()
+		r.objects = map[string]string{keys.Slot("s", 1, c.slot): c.body}
+		var loss Loss
+		if err := r.Slots(t.Context(), "old", false, &loss); err != nil || loss.Records != c.records || len(loss.Chains) != c.chains {
+			t.Errorf("%s: %+v, %v", name, loss, err)
 		}
 	}
 }

@@ -3,10 +3,8 @@
 package salvage
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"nova/core"
 	"nova/core/format"
@@ -25,7 +23,6 @@ type Cluster struct {
 	Stores []core.Store // that remain, and answer
 	Now    func() core.Ms
 
-	slots   map[string][]core.Store // by key: where each stands
 	streams map[uint64]*stream
 }
 
@@ -41,8 +38,8 @@ type Range struct {
 type Loss struct {
 	Records uint64  `json:"records"`
 	Ranges  []Range `json:"ranges"` // the first hundred
-	// Chains are not settled, and have no other bucket. Nobody can say which records their last slots
-	// had, and those sequence numbers are given out again.
+	// Chains have slots without refs that no other bucket has, or may have some. Their sequence numbers
+	// may be given out again. Ranges has their records only as far as a bucket still shows them.
 	Chains []string `json:"chains"`
 	// Rebuilt counts the records of lost settled objects that are still in slots. They are kept.
 	Rebuilt uint64 `json:"rebuilt"`
@@ -100,9 +97,9 @@ func (c *Cluster) eachRef(ctx context.Context, kind format.RowKind, f func(*stre
 	return err
 }
 
-// read reads the live streams, and lists the slots.
-func (c *Cluster) read(ctx context.Context) error {
-	c.streams, c.slots = map[uint64]*stream{}, map[string][]core.Store{}
+// readStreams reads the live streams.
+func (c *Cluster) readStreams(ctx context.Context) error {
+	c.streams = map[uint64]*stream{}
 	from, end := keys.StreamsRange()
 	if _, err := scan.Rows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
 		id, err := keys.ParseStream(r.Key)
@@ -114,42 +111,13 @@ func (c *Cluster) read(ctx context.Context) error {
 		return err
 	}
 	from, end = keys.TrimsRange()
-	if _, err := scan.Rows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
+	_, err := scan.Rows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
 		if id, err := keys.ParseTrim(r.Key); err == nil && c.streams[id] != nil {
 			c.streams[id].watermark, _ = format.DecodeNumber(r.Val) // A damaged one hides nothing.
 		}
 		return nil
-	}); err != nil {
-		return err
-	}
-	for _, store := range c.Stores {
-		var unread error
-		err := c.list(ctx, store, keys.SlotsPrefix, func(item core.Item) {
-			slot, err := c.isSlot(ctx, core.Obj{Store: store, Key: item.Key}, item.Size)
-			if unread = cmp.Or(unread, err); slot {
-				c.slots[item.Key] = append(c.slots[item.Key], store)
-			}
-		})
-		if err = cmp.Or(err, unread); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// isSlot reports whether an object is a slot, and no fence. A small slot of a star with a long name
-// can have the size of one.
-func (c *Cluster) isSlot(ctx context.Context, o core.Obj, size int64) (bool, error) {
-	star, epoch, slot, unparsed := keys.ParseSlot(o.Key)
-	fence := format.EncodeFence(star, epoch, slot)
-	if unparsed != nil || size != int64(len(fence)) {
-		return unparsed == nil, nil
-	}
-	r := c.Driver.Do(ctx, core.ReadTail(o, size))
-	if r.Outcome != core.OK && !protocol.IsBad(r.Outcome) {
-		return false, fmt.Errorf("read %s in bucket %s: %s: try again", o.Key, o.Store, r.Outcome)
-	}
-	return r.Outcome == core.OK && r.Val != fence, nil
+	})
+	return err
 }
 
 // listPage is the most keys that S3 lists at once.
@@ -171,76 +139,15 @@ func (c *Cluster) list(ctx context.Context, store core.Store, prefix string, f f
 	}
 }
 
-// Slots adds to a loss the records whose slots are in one bucket alone. Stars may be running.
-// With checkBytes, a copy in another bucket counts only if it has its checksum.
-func (c *Cluster) Slots(ctx context.Context, gone core.Store, checkBytes bool, loss *Loss) error {
-	if err := c.read(ctx); err != nil {
-		return err
-	}
-	err := c.eachChain(ctx, func(star string, epoch uint64, stores []core.Store, head format.ChainHead) {
-		unabsorbed := head.State == format.ChainOpen || head.Checkpoint < head.Cut
-		if unabsorbed && slices.Contains(stores, gone) && !slices.ContainsFunc(stores, c.remains) {
-			loss.Chains = append(loss.Chains, fmt.Sprintf("%s/%d", star, epoch))
-		}
-	})
-	if err != nil {
-		return err
-	}
-	var spans []chunkCopy
-	err = c.eachRef(ctx, format.SpanRow, func(s *stream, ref *plan.RefRow) error {
-		for _, x := range ref.Spans {
-			if key := keys.Slot(ref.Star, ref.Epoch, x.Slot); slices.Contains(ref.Stores, gone) && x.Chunk.End() > s.watermark {
-				c.findSlot(ctx, ref.Stores, key)
-				spans = append(spans, chunkCopy{x.Chunk, key, c.slots[key]})
-			}
-		}
-		if len(spans) < width {
-			return ctx.Err()
-		}
-		defer func() { spans = nil }()
-		return c.addUncopied(ctx, spans, checkBytes, loss)
-	})
-	if err != nil {
-		return err
-	}
-	return c.addUncopied(ctx, spans, checkBytes, loss)
+type chain struct {
+	protocol.Chain
+	format.ChainHead
 }
 
-// addUncopied adds to a loss the spans that have no copy in the buckets that remain.
-func (c *Cluster) addUncopied(ctx context.Context, spans []chunkCopy, checkBytes bool, loss *Loss) (err error) {
-	var intact []bool
-	if checkBytes {
-		intact, err = c.checkChunks(ctx, spans)
-	}
-	for i, x := range spans {
-		if len(x.stores) == 0 || checkBytes && !intact[i] {
-			loss.add(c.streams[x.Stream], x.First, x.End())
-		}
-	}
-	return cmp.Or(ctx.Err(), err)
-}
-
-func (c *Cluster) remains(s core.Store) bool { return slices.Contains(c.Stores, s) }
-
-// findSlot asks again for a slot that the listing lacks: it may be newer.
-func (c *Cluster) findSlot(ctx context.Context, stores []core.Store, key string) {
-	if _, known := c.slots[key]; !known {
-		c.slots[key] = slices.DeleteFunc(slices.Clone(stores), func(s core.Store) bool {
-			if !c.remains(s) {
-				return true
-			}
-			o := core.Obj{Store: s, Key: key}
-			r := c.Driver.Do(ctx, core.Stat(o))
-			slot, _ := c.isSlot(ctx, o, r.Size) // What cannot be read is no copy.
-			return r.Outcome != core.OK || !slot
-		})
-	}
-}
-
-func (c *Cluster) eachChain(ctx context.Context, f func(star string, epoch uint64, stores []core.Store, head format.ChainHead)) error {
+func (c *Cluster) readChains(ctx context.Context) (all []chain, err error) {
 	var constants format.ChainConst // A chain's constants come before its head.
 	from, end := keys.ChainsRange()
-	_, err := scan.Rows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
+	_, err = scan.Rows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
 		star, epoch, part, err := keys.ParseChain(r.Key)
 		var head format.ChainHead
 		switch part {
@@ -248,7 +155,7 @@ func (c *Cluster) eachChain(ctx context.Context, f func(star string, epoch uint6
 			constants, err = format.DecodeChainConst(r.Val)
 		case keys.PartHead:
 			if head, err = format.DecodeChainHead(r.Val); err == nil {
-				f(star, epoch, constants.Stores, head)
+				all = append(all, chain{protocol.Chain{Star: star, Epoch: epoch, Const: constants}, head})
 			}
 		}
 		if err != nil {
@@ -256,7 +163,7 @@ func (c *Cluster) eachChain(ctx context.Context, f func(star string, epoch uint6
 		}
 		return nil
 	})
-	return err
+	return all, err
 }
 
 // locate lists a prefix in some stores, and returns which of them have each key.
