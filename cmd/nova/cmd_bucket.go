@@ -125,7 +125,7 @@ home, put its data/ folder into the new one beforehand.`,
 	f := c.Flags()
 	f.BoolVar(&o.Force, "force", false, "retire it although it still answers")
 	f.BoolVar(&o.AcceptLoss, "accept-loss", false, "retire it although it has the only copy of records")
-	f.BoolVar(&o.DryRun, "dry-run", false, "only say what would be lost")
+	f.BoolVar(&o.DryRun, "dry-run", false, "only say what would be lost, and whether the command would be refused")
 	f.BoolVar(&asJSON, "json", false, "one JSON object instead of text")
 	cl.register(f)
 	logs.register(f, "warn")
@@ -138,6 +138,7 @@ func retirementText(r *daemon.Retirement) string {
 		lines = append(lines, fmt.Sprintf("bucket %s does not answer either: its copies do not count", silent))
 	}
 	lines = append(lines, lossLines(&r.Loss, r.Retired)...)
+	lines = append(lines, refusalLines(r.Refusal)...)
 	switch {
 	case !r.Retired:
 		lines = append(lines, "nothing was changed")
@@ -174,6 +175,13 @@ func lossLines(l *daemon.BucketLoss, done bool) (lines []string) {
 	}
 	if !l.Any() && !done {
 		lines = append(lines, "no record would be lost")
+	}
+	return lines
+}
+
+func refusalLines(refusal string) (lines []string) {
+	for reason := range strings.Lines(refusal) {
+		lines = append(lines, "would be refused: "+strings.TrimSuffix(reason, "\n"))
 	}
 	return lines
 }
@@ -226,7 +234,7 @@ their other records as lost.`,
 		}),
 	}
 	f := c.Flags()
-	f.BoolVar(&o.DryRun, "dry-run", false, "only say what would be done")
+	f.BoolVar(&o.DryRun, "dry-run", false, "only say what would be done, and whether the command would be refused")
 	f.BoolVar(&o.Rebuild, "rebuild", false, "also rebuild missing or damaged settled objects from other copies of their records")
 	f.BoolVar(&o.DropDamaged, "drop-damaged", false, "with --rebuild: also replace a damaged object of which some records have no copy; their damaged bytes are deleted")
 	f.BoolVar(&o.AcceptLoss, "accept-loss", false, "also give up the settled objects that no bucket has, keeping what slots still hold of them")
@@ -253,7 +261,7 @@ func repairText(r *daemon.Repaired, o daemon.RepairOptions) string {
 	case o.Rebuild:
 		lines = append(lines, rebuildLines(&r.Loss, o.DryRun)...)
 	}
-	return escapedLines(lines)
+	return escapedLines(append(lines, refusalLines(r.Refusal)...))
 }
 
 func rebuildLines(loss *daemon.BucketLoss, dryRun bool) []string {

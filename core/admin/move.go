@@ -20,6 +20,7 @@ type move struct {
 	footer format.Footer
 	unread []format.Chunk // of the copy, without those that have no bytes; immutable
 	seen   uint64         // the refs of the records below it have been read
+	noCopy bool           // a dry run has found no copy in the home, and checks the source instead
 }
 
 type moveStep uint8
@@ -41,13 +42,16 @@ const (
 )
 
 // run reports whether the object is dealt with, and then enters it in the report.
-func (m *move) run(t core.Turn, e *core.Env, from core.Obj, keep bool, report *RepairReport) bool {
+func (m *move) run(t core.Turn, e *core.Env, from core.Obj, o *RepairOrder, report *RepairReport) bool {
 	name, _ := keys.ParseSettled(from.Key) // takePage has parsed it.
 	home := core.Obj{Store: e.Stores.Home(core.Standard), Key: from.Key}
 	shard := keys.ShardOfObject(name.Derived().Key(), e.Dials.Shards)
 	for {
 		var r *core.Reply
-		v := core.Done
+		v, checked := core.Done, home
+		if m.noCopy {
+			checked = from
+		}
 		switch core.AtStep(&t, m.step) {
 		case moveReadIntent:
 			r, v = m.calls.One(t, func() core.Op { return core.Get(keys.DueOrphan(shard, name.Derived().Key())) })
@@ -71,12 +75,21 @@ func (m *move) run(t core.Turn, e *core.Env, from core.Obj, keep bool, report *R
 		case moveReadFooter:
 			r, v = m.calls.One(t, func() core.Op { return core.ReadRange(from, m.window.Off, m.window.Len) })
 		case moveCreateCopy:
-			r, v = m.calls.One(t, func() core.Op { return core.Create(home, m.body(from), e.Dials.NotAfter(t.Now)) })
+			r, v = m.calls.One(t, func() core.Op {
+				if o.DryRun {
+					return core.Stat(home)
+				}
+				return core.Create(home, m.body(from), e.Dials.NotAfter(t.Now))
+			})
+			m.noCopy = o.DryRun && v != core.Working && r.Outcome == core.Absent
 		case moveCheckTail:
-			r, v = m.calls.One(t, func() core.Op { return core.ReadTail(home, int64(len(m.tail()))) })
+			r, v = m.calls.One(t, func() core.Op { return core.ReadTail(checked, int64(len(m.tail()))) })
 		case moveCheckChunks:
-			r, v = m.calls.One(t, func() core.Op { return m.fetchNext(home) })
+			r, v = m.calls.One(t, func() core.Op { return m.fetchNext(checked) })
 		case moveReadRef:
+			if o.DryRun {
+				return true
+			}
 			r, v = m.calls.One(t, func() core.Op { return m.scanRefs(&name, e.Dials.ScanPage) })
 		case moveReadRestores:
 			first, end := keys.RestoredRange()
@@ -97,7 +110,7 @@ func (m *move) run(t core.Turn, e *core.Env, from core.Obj, keep bool, report *R
 		if why := m.judge(r); why != "" {
 			return report.leave(from, why)
 		}
-		if m.step = m.next(r, &name, e.Generation); keep && m.step == moveDeleteSource {
+		if m.step = m.next(r, &name, e.Generation); o.Keep && m.step == moveDeleteSource {
 			m.step = moveDone
 		}
 	}
@@ -124,7 +137,7 @@ func (m *move) judge(r *core.Reply) (why string) {
 	switch {
 	case err == nil && !damaged:
 		return ""
-	case m.step > moveCreateCopy:
+	case m.step > moveCreateCopy && !m.noCopy:
 		return "the home has other bytes under its key"
 	}
 	return "it is damaged"

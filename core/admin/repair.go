@@ -15,6 +15,7 @@ type RepairOrder struct {
 	Stores []core.Store // the home among them is passed over
 	DryRun bool         // only count them
 	Keep   bool         // copy them home, and delete nothing
+	Check  bool         // with DryRun: also read them, and report those that would stay
 }
 
 // Misplaced is a settled object outside the home that stays there.
@@ -81,8 +82,8 @@ func (r *Repair) Step(t core.Turn, e *core.Env, o *RepairOrder) bool {
 			r.takePage(page)
 			r.step = repairMoveObjects
 		case repairMoveObjects:
-			if !o.DryRun && !r.moves.Run(t, len(r.page), e.Dials.PartWidth, func(i int, m *move, t core.Turn) bool {
-				return m.run(t, e, core.Obj{Store: store, Key: r.page[i].Key}, o.Keep, &r.Report)
+			if (!o.DryRun || o.Check) && !r.moves.Run(t, len(r.page), e.Dials.PartWidth, func(i int, m *move, t core.Turn) bool {
+				return m.run(t, e, core.Obj{Store: store, Key: r.page[i].Key}, o, &r.Report)
 			}) {
 				return false
 			}

@@ -40,9 +40,11 @@ func (m *misplaced) nameFrom(liveFrom uint64) {
 }
 
 // repair runs a repair until it ends or dies.
-func (m *misplaced) repair() RepairReport {
+func (m *misplaced) repair() RepairReport { return m.repairBy(RepairOrder{}) }
+
+func (m *misplaced) repairBy(o RepairOrder) RepairReport {
 	var r Repair
-	o := RepairOrder{Stores: []core.Store{"home", "other"}}
+	o.Stores = []core.Store{"home", "other"}
 	p := m.Start("operator", func(t core.Turn, e *core.Env) bool { return r.Step(t, e, &o) })
 	m.Until("the repair's end", p.Over)
 	return r.Report
@@ -83,7 +85,14 @@ func TestRepairKeepsWhatItCannotCheck(t *testing.T) {
 		"the tail":             {func(m *misplaced) { m.PutObject(m.from, m.body[:len(m.body)-1]) }, "damaged"},
 	} {
 		m := newMisplaced(t)
+		dryRun := RepairOrder{DryRun: true, Check: true}
+		if r := m.repairBy(dryRun); r.Found != 1 || r.Left+r.Moved != 0 || m.HasObject(m.home) || !m.HasObject(m.from) {
+			t.Errorf("a dry run without damage: %+v, and %v exist", r, m.Objects(""))
+		}
 		c.harm(m)
+		if r := m.repairBy(dryRun); len(r.Named) != 1 || !strings.Contains(r.Named[0].Why, c.why) {
+			t.Errorf("%s is damaged, and a dry run says %+v", name, r)
+		}
 		if r := m.repair(); r.Moved != 0 || len(r.Named) != 1 || !strings.Contains(r.Named[0].Why, c.why) || !m.HasObject(m.from) {
 			t.Errorf("%s is damaged: %+v, and %v stand", name, r, m.Objects(""))
 		}

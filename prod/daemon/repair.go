@@ -106,15 +106,15 @@ func (b *allBuckets) salvage(stores []core.Store) *salvage.Cluster {
 	return &salvage.Cluster{Meta: b.c.checkedMeta(), Driver: b.driver, Env: &b.env, Stores: stores, Now: b.c.now}
 }
 
-// checkNoOrphanDuty refuses while an auditor may be judging objects that no ref names.
-func (c *Cluster) checkNoOrphanDuty(ctx context.Context) error {
+// checkPaused refuses while auditors are at work. A rebuild is safe beside them, but they delete its sources.
+func (c *Cluster) checkPaused(ctx context.Context) error {
 	pauses, err := c.Pauses(ctx)
 	if err != nil || slices.ContainsFunc(pauses, func(p Pause) bool { return p.Duty == keys.Orphan.String() }) {
 		return err
 	}
 	nodes, err := c.Nodes(ctx)
 	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Alive && n.Kind == "auditor" }); i >= 0 {
-		return fmt.Errorf("auditor %s may delete what is being rebuilt, and its sources: run nova pause all first", nodes[i].Name)
+		return fmt.Errorf("auditor %s deletes the copies that a rebuild needs: run nova pause all first", nodes[i].Name)
 	}
 	return err
 }
@@ -145,7 +145,7 @@ type RepairOptions struct {
 	// use must answer.
 	AcceptLoss bool
 	// Rebuild also rebuilds the settled objects that are listed as missing or damaged, as far as their
-	// records have other copies. It gives no record up. The orphan duty must be paused.
+	// records have other copies. It gives no record up. The duties must be paused when it begins.
 	Rebuild bool
 	// DropDamaged, with Rebuild, also replaces a damaged object of which some records have no copy.
 	DropDamaged bool
@@ -155,6 +155,8 @@ type RepairOptions struct {
 type Repaired struct {
 	admin.RepairReport
 	Loss BucketLoss `json:"loss"` // with AcceptLoss or Rebuild
+	// Refusal, after a dry run, is why the repair itself would be refused.
+	Refusal string `json:"refusal,omitempty"`
 }
 
 // RepairBuckets moves the settled objects that stand outside the home into it. It may run beside
@@ -174,46 +176,57 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 		return r, err
 	}
 	defer b.endAsCrash() // It holds no lease.
-	if !o.DryRun {
-		if err := b.probeHome(ctx); err != nil {
-			return r, err
-		}
+	refused := b.checkRepair(ctx, &o)
+	if refused != nil && !o.DryRun {
+		return r, refused
 	}
-	if o.AcceptLoss && !o.DryRun {
-		if err := b.checkCanRebuild(ctx, ""); err != nil {
-			return r, err
-		}
-	}
-	r.RepairReport, err = b.moveHome(ctx, admin.RepairOrder{Stores: c.inUse(c.identity.Stores), DryRun: o.DryRun})
-	switch {
-	case err == nil && o.Rebuild:
-		return r, b.mend(ctx, salvage.MendOptions{DryRun: o.DryRun, DropDamaged: o.DropDamaged}, &r.Loss)
-	case err != nil || !o.AcceptLoss:
+	r.RepairReport, err = b.moveHome(ctx, admin.RepairOrder{Stores: c.inUse(c.identity.Stores), DryRun: o.DryRun, Check: true})
+	if err != nil {
 		return r, err
+	}
+	if o.AcceptLoss && refused == nil {
+		refused = errors.Join(b.checkMoved(&r.RepairReport), c.checkStopped(ctx))
+	}
+	if refused != nil && !o.DryRun {
+		return r, refused
+	}
+	r.Refusal = refusalText(refused)
+	switch s := b.salvage(b.answering); {
+	case o.Rebuild:
+		err = s.Mend(ctx, salvage.MendOptions{DryRun: o.DryRun, DropDamaged: o.DropDamaged}, &r.Loss)
+	case !o.AcceptLoss:
+		return r, nil
 	case o.DryRun:
-		return r, b.salvage(b.answering).Settled(ctx, b.answering, &r.Loss)
+		err = s.Settled(ctx, b.answering, &r.Loss)
+	default:
+		err = s.Rebuild(ctx, true, &r.Loss)
 	}
-	if err := errors.Join(b.checkMoved(&r.RepairReport), c.checkStopped(ctx)); err != nil {
-		return r, err
+	if !o.DryRun { // The change log lacks these changes, also those of a run that has failed.
+		err = errors.Join(err, c.renewBackups(ctx))
 	}
-	if err := b.salvage(b.answering).Rebuild(ctx, true, &r.Loss); err != nil {
-		return r, err
-	}
-	return r, c.renewBackups(ctx)
+	return r, err
 }
 
-func (b *allBuckets) mend(ctx context.Context, o salvage.MendOptions, loss *BucketLoss) error {
-	if o.DryRun {
-		return b.salvage(b.answering).Mend(ctx, o, loss)
-	}
-	if err := b.c.checkNoOrphanDuty(ctx); err != nil {
+// checkRepair returns why a repair may not begin.
+func (b *allBuckets) checkRepair(ctx context.Context, o *RepairOptions) error {
+	switch err := b.probeHome(ctx); {
+	case err != nil:
 		return err
-	}
-	if len(b.silent) > 0 {
+	case o.AcceptLoss:
+		return b.checkCanRebuild(ctx, "")
+	case !o.Rebuild:
+		return nil
+	case len(b.silent) > 0:
 		return fmt.Errorf("bucket %s does not answer, and may have copies: bring it back, or retire it first", b.silent[0])
 	}
-	// The change log lacks these changes, also those of a run that has failed.
-	return errors.Join(b.salvage(b.answering).Mend(ctx, o, loss), b.c.renewBackups(ctx))
+	return b.c.checkPaused(ctx)
+}
+
+func refusalText(refused error) string {
+	if refused == nil {
+		return ""
+	}
+	return refused.Error()
 }
 
 // checkMoved refuses to give records up while a bucket that answers may yet yield them.

@@ -29,6 +29,8 @@ type Retirement struct {
 	NewHome core.Store   `json:"new_home,omitempty"` // if the bucket was the home
 	Loss    BucketLoss   `json:"loss"`
 	Retired bool         `json:"retired"`
+	// Refusal, after a dry run, is why the retirement itself would be refused: one reason a line.
+	Refusal string `json:"refusal,omitempty"`
 }
 
 // Errors of RetireBucket that an option overrides. Nothing has changed after them.
@@ -77,12 +79,20 @@ func (c *Cluster) retire(ctx context.Context, o *RetireOptions, r *Retirement) e
 		if err != nil {
 			return err
 		}
-		defer b.endAsCrash()                               // It holds no lease.
-		if err := b.checkNoWriter(ctx, o, r); err != nil { // The survey misses what a star writes after it.
+		defer b.endAsCrash()                 // It holds no lease.
+		writer := b.checkNoWriter(ctx, o, r) // The survey misses what a star writes after it.
+		if writer != nil && !o.DryRun {
+			return writer
+		}
+		if err := b.survey(ctx, gone, r); err != nil {
 			return err
 		}
-		if err := b.survey(ctx, gone, r); err != nil || o.DryRun {
-			return err
+		refused := errors.Join(writer, b.checkRetire(ctx, o, r))
+		if o.DryRun {
+			r.Refusal = refusalText(errors.Join(refused, b.foresee(ctx, r)))
+			return ctx.Err()
+		} else if refused != nil {
+			return refused
 		}
 		if err := b.retire(ctx, o, r); err != nil {
 			return err
@@ -120,17 +130,36 @@ func (b *allBuckets) survey(ctx context.Context, gone core.Store, r *Retirement)
 	return err
 }
 
-func (b *allBuckets) retire(ctx context.Context, o *RetireOptions, r *Retirement) error {
-	var refused error
+// checkRetire returns why a bucket that has been surveyed may not be retired.
+func (b *allBuckets) checkRetire(ctx context.Context, o *RetireOptions, r *Retirement) (refused error) {
 	if r.Answers && !o.Force {
 		refused = ErrStillAnswers
 	}
 	if r.Loss.Any() && !o.AcceptLoss {
 		refused = errors.Join(refused, ErrOnlyCopies)
 	}
-	if refused != nil {
+	if r.NewHome == "" {
 		return refused
 	}
+	if err := b.checkCanRebuild(ctx, core.Store(o.Bucket)); err != nil {
+		return errors.Join(refused, fmt.Errorf("it is the home of settled objects, and %w", err))
+	}
+	return errors.Join(refused, b.probeHome(ctx))
+}
+
+// foresee returns for a dry run what a retirement would meet on its way.
+func (b *allBuckets) foresee(ctx context.Context, r *Retirement) (refused error) {
+	if b.c.identity.Format() < format.Format3 {
+		refused = errRetireNeedsFormat
+	}
+	if r.NewHome == "" {
+		return refused
+	}
+	moved, err := b.moveHome(ctx, admin.RepairOrder{Stores: b.answering, DryRun: true, Check: true})
+	return errors.Join(refused, err, b.checkMoved(&moved))
+}
+
+func (b *allBuckets) retire(ctx context.Context, o *RetireOptions, r *Retirement) error {
 	if r.NewHome != "" {
 		if err := b.fillHome(ctx, o, r); err != nil {
 			return err
@@ -149,7 +178,7 @@ func (b *allBuckets) retire(ctx context.Context, o *RetireOptions, r *Retirement
 // Until that star learns of the retirement, it may roll to this bucket alone and acknowledge records.
 func (b *allBuckets) checkNoWriter(ctx context.Context, o *RetireOptions, r *Retirement) error {
 	gone := core.Store(o.Bucket)
-	if !o.Force || o.AcceptLoss || o.DryRun || r.NewHome != "" || !slices.Contains(b.answering, gone) { // The home has checkStopped.
+	if !o.Force || o.AcceptLoss || r.NewHome != "" || !slices.Contains(b.answering, gone) { // The home has checkStopped.
 		return nil
 	}
 	registered, stores := map[string]int64{}, map[string][]core.Store{}
@@ -180,12 +209,6 @@ func (b *allBuckets) checkNoWriter(ctx context.Context, o *RetireOptions, r *Ret
 // fillHome gives the new home every settled object that can be had.
 func (b *allBuckets) fillHome(ctx context.Context, o *RetireOptions, r *Retirement) error {
 	gone := core.Store(o.Bucket)
-	if err := b.checkCanRebuild(ctx, gone); err != nil {
-		return fmt.Errorf("it is the home of settled objects, and %w", err)
-	}
-	if err := b.probeHome(ctx); err != nil {
-		return err
-	}
 	moved, err := b.moveHome(ctx, admin.RepairOrder{Stores: b.answering, Keep: true})
 	if err == nil {
 		err = errors.Join(b.checkMoved(&moved), b.c.checkStopped(ctx)) // The copy may have taken hours.
@@ -194,7 +217,7 @@ func (b *allBuckets) fillHome(ctx context.Context, o *RetireOptions, r *Retireme
 		return err
 	}
 	s := b.salvage(without(b.answering, gone))
-	r.Loss = BucketLoss{} // A damaged slot shows only now.
+	r.Loss = BucketLoss{} // The buckets may have changed meanwhile.
 	if err := s.Slots(ctx, gone, r.Answers, &r.Loss); err != nil {
 		return err
 	}
