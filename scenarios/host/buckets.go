@@ -237,14 +237,6 @@ func (l *ledger) checkReplicas(least int) {
 	}
 }
 
-// retire retires a bucket, which must need no flag and lose nothing.
-func (r *run) retire(bucket string) {
-	got, err := daemon.RetireBucket(context.Background(), r.config(&process{name: "operator"}), daemon.RetireOptions{Bucket: bucket})
-	if err != nil || !got.Retired || got.Loss.Any() {
-		r.s.blame(fmt.Sprintf("bucket %s is lost, every record has another copy, and retiring it gives %+v: %v", bucket, got, err))
-	}
-}
-
 // loseSecondBucket retires a lost bucket under the running processes, and decommissions a star whose
 // chain had it.
 func (r *run) loseSecondBucket() {
@@ -264,7 +256,7 @@ func (r *run) loseSecondBucket() {
 	resume := r.suspendLaws()
 	r.takeObjects(second, "", "")
 	resume()
-	r.retire(second)
+	r.retire(daemon.RetireOptions{Bucket: second})
 	r.appendEverywhere("after")
 	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
 		s, err := c.NewSession(nil)
@@ -287,11 +279,17 @@ func (r *run) loseHome(stopUsers func()) {
 	r.serving.end()
 	r.auditing.end()
 	time.Sleep(2 * time.Duration(r.dials.SessionTTL) * time.Millisecond)
-	resume := r.suspendLaws()
-	r.takeObjects(home, "", "")
-	r.retire(home)
-	r.s.locked(func() { r.shape.buckets[core.Standard] = []string{second} })
-	resume()
+	end := r.expect(lacksBytes)
+	r.wipeHome()
+	r.retire(daemon.RetireOptions{Bucket: home})
+	end()
 	r.startProcesses()
 	r.appendEverywhere("after")
+}
+
+// wipeHome empties the home. From now on the judge and new processes take the second bucket for it.
+func (r *run) wipeHome() {
+	defer r.suspendLaws()()
+	r.takeObjects(home, "", "")
+	r.s.locked(func() { r.shape.buckets[core.Standard] = []string{second} })
 }

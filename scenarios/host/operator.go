@@ -1,0 +1,72 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"nova/core/law"
+	"nova/prod/daemon"
+)
+
+// command is one run of an operator's command, in a process of its own.
+type command func(context.Context, *process) error
+
+// onCluster makes a command of work on an opened cluster.
+func (r *run) onCluster(work func(context.Context, *daemon.Cluster) error) command {
+	return func(ctx context.Context, p *process) error {
+		c, err := daemon.Open(ctx, r.config(p))
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		return work(ctx, c)
+	}
+}
+
+const cutTries, faultyTries, allTries = 5, 7, 20
+
+// persist repeats a command until it succeeds. The first tries meet the faults of requests, and are cut
+// after more and more time.
+func (r *run) persist(what string, do command) {
+	defer r.net.faulty.Store(false)
+	var patience time.Duration
+	var err error
+	for try := range allTries {
+		r.net.faulty.Store(try < faultyTries)
+		patience += r.net.between(20*time.Millisecond, 250*time.Millisecond)
+		if try >= cutTries {
+			patience = time.Minute
+			time.Sleep(500 * time.Millisecond)
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		err = do(ctx, &process{name: fmt.Sprint("operator#", try)})
+		cancel()
+		r.log.Info("an operator's command has ended", "command", what, "try", try, "err", err)
+		if err == nil {
+			return
+		}
+	}
+	r.s.blame(fmt.Sprintf("%s fails %d times: %v", what, allTries, err))
+}
+
+// expect passes over the violations that an injected loss is bound to cause, until end judges the stores
+// as they are then. The lock of the stores is held while caused runs.
+func (r *run) expect(caused func(law.Breach) bool) (end func()) {
+	r.s.locked(func() { r.s.expected = caused })
+	return func() { r.s.locked(func() { r.s.expected = nil; r.follow(r.s.world.Meta) }) }
+}
+
+// lacksBytes reports whether a violation says that records are not where their ref leads.
+func lacksBytes(b law.Breach) bool { return b.Law == law.Bytes || b.Law == law.Acked }
+
+// retire retires a bucket, which must lose nothing.
+func (r *run) retire(o daemon.RetireOptions) {
+	r.persist("retiring bucket "+o.Bucket, func(ctx context.Context, p *process) error {
+		got, err := daemon.RetireBucket(ctx, r.config(p), o)
+		if err == nil && (!got.Retired || got.Loss.Any()) {
+			r.s.blame(fmt.Sprintf("retiring bucket %s without --accept-loss gives %+v", o.Bucket, got))
+		}
+		return err
+	})
+}
