@@ -141,7 +141,12 @@ func (c *Cluster) placesAt(ctx context.Context, id, record uint64, refs int) (st
 			if err != nil {
 				return stream, nil, err
 			}
-			record, places = ref.End, append(places, plan.Places(&stores, stream.Bucket, id, &ref.Ref, watermark)...)
+			for _, p := range plan.Places(&stores, stream.Bucket, id, &ref.Ref, watermark) {
+				if p.End > record { // The rest of a ref may be lost, and have no place.
+					places = append(places, p)
+				}
+			}
+			record = ref.End
 		}
 	}
 	return stream, places, err

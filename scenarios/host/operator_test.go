@@ -55,12 +55,16 @@ type operation struct {
 }
 
 func liveWithAnOperator(t *testing.T, l Life) Report {
-	o := &operation{t: t, draw: newRand(l.Seed, 44)}
+	l.Dials = func(d *core.Dials) { d.AbsorbEvery, d.EntriesPerRow = 400, pick(newRand(l.Seed, 4), 1, 2, 64) }
+	return liveWithTask(t, l, operatorTasks[l.Seed/operatorsEvery%uint64(len(operatorTasks))])
+}
+
+func liveWithTask(t *testing.T, l Life, task func(*operation)) Report {
+	o := &operation{t: t, draw: newRand(l.Seed, 5)}
 	l.shape = drawShape(l.Seed)
 	l.shape.weather, l.shape.hurried, l.shape.unprobed = stormy, false, true
 	l.shape.tokens, l.shape.encrypted = false, false
 	l.shape.buckets = [core.Classes][]string{{home, second}, {"exp"}}
-	l.Dials = func(d *core.Dials) { d.AbsorbEvery, d.EntriesPerRow = 400, pick(o.draw, 1, 2, 64) }
 	o.run = l.begin()
 	topics := []*topic{{name: "s", stamped: true}, {name: "s/a", maxAge: 1}}
 	until, over := context.WithTimeout(context.Background(), 4*l.For)
@@ -73,7 +77,7 @@ func liveWithAnOperator(t *testing.T, l Life) Report {
 		t.Error(err)
 	}
 	o.s.locked(func() { o.id = o.told.id("numbers") })
-	operatorTasks[l.Seed/operatorsEvery%uint64(len(operatorTasks))](o)
+	task(o)
 	o.stopUsers()
 	o.readNumbers()
 	return o.end(topics)

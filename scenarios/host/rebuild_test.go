@@ -114,6 +114,24 @@ func TestALostObjectIsRebuiltFromSlotsAndFromItself(t *testing.T) {
 	})
 }
 
+func TestAScrubEndsAtAStreamWhoseLastRecordIsLost(t *testing.T) {
+	bubble(t, 1, func(l Life) Report {
+		l.Dials = func(d *core.Dials) { d.AbsorbEvery = 400 }
+		return liveWithTask(t, l, func(o *operation) {
+			object := o.settle(2)
+			o.harmSlot(1)
+			defer o.lose(object)()
+			o.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
+				must(o.scrub(ctx, c))
+				must(c.RepairBuckets(ctx, daemon.RepairOptions{Rebuild: true}))
+			})
+			o.pause(time.Second)
+			o.mayLose(1, 2)
+			o.accept(1)
+		})
+	})
+}
+
 func TestADamagedChunkIsTakenFromItsSlot(t *testing.T) {
 	withLostObject(t, func(r *rebuilding) {
 		r.body[must(format.ParseTail(string(r.body), int64(len(r.body)))).Footer.Chunk(5).Off]++
