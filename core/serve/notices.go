@@ -73,10 +73,15 @@ func (d *deletions) awaitNotices(r *right, table *openStreams, streams []uint64)
 		r.want = r.want || r.begun < d.round
 		return false
 	}
+	d.useNotices(r, table, streams)
+	return true
+}
+
+// useNotices marks the streams whose descriptors have not changed since the star found them live.
+func (d *deletions) useNotices(r *right, table *openStreams, streams []uint64) {
 	d.notices, d.unchanged = r.notices.last, make([]bool, len(streams))
 	for i, id := range streams {
 		stream := table.find(id)
 		d.unchanged[i] = stream != nil && d.notices.Unchanged(id, stream.version)
 	}
-	return true
 }

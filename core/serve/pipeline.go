@@ -79,7 +79,7 @@ type pendingSlot struct {
 	tail      string         // footer and trailer
 	window    format.FooterWindow
 	replicas  [format.MaxStores]replica
-	streams   []uint64 // of the accepted chunks, ascending
+	streams   []uint64 // see toldStreams; ascending
 	deletions deletions
 	refusals  []refusal // that came after the slot, and are told after it; immutable
 }
@@ -140,13 +140,7 @@ func (s *pendingSlot) footer() protocol.SlotFooter {
 
 // answer is the acknowledgement of the append.
 func (s *pendingSlot) answer() Answer {
-	acks := slices.Clone(s.acks)
-	for i := range s.request.Chunks {
-		k, accepted := slices.BinarySearch(s.streams, s.request.Chunks[i].Stream)
-		if accepted && acks[i].Reason == None && *s.deletions.deleted.At(k) {
-			acks[i] = Ack{Reason: Deleted}
-		}
-	}
+	acks := s.deletions.correct(s.streams, s.request.Chunks, s.acks)
 	return Answer{Outcome: Acked, ID: s.request.ID, Acks: acks}
 }
 
@@ -163,6 +157,33 @@ type deletions struct {
 	round     uint64       // the first confirmation of the right that begins after the commit
 	notices   plan.Notices // as it found them
 	unchanged []bool       // by the index of the stream: its descriptor needs no read; immutable
+}
+
+// correct returns the acks with those replaced that would tell the state of a deleted stream.
+func (d *deletions) correct(streams []uint64, chunks []AppendChunk, acks []Ack) []Ack {
+	acks = slices.Clone(acks)
+	for i, ack := range acks {
+		k, checked := slices.BinarySearch(streams, chunks[i].Stream)
+		switch {
+		case !checked || !*d.deleted.At(k):
+		case ack.Reason == None:
+			acks[i] = Ack{Reason: Deleted}
+		case ack.tellsState(): // Not Deleted, which tells the host that the slot has the chunk's bytes.
+			acks[i] = Ack{Reason: NoStream}
+		}
+	}
+	return acks
+}
+
+// remember drops the deleted streams from a table, and notes when the others were found live.
+func (d *deletions) remember(table *openStreams, streams []uint64) {
+	for k, id := range streams {
+		if *d.deleted.At(k) {
+			table.drop(id)
+		} else if stream := table.find(id); stream != nil {
+			stream.version = d.notices.Version(id)
+		}
+	}
 }
 
 // streamLook reads the descriptor of one stream until the answer is definite.

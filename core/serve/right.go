@@ -139,7 +139,7 @@ func (s *Star) answerTails(now core.Ms) (moved bool) {
 		stream := s.streams.led(r.Stream)
 		switch {
 		case r.acks != nil && r.epoch == s.chain.Epoch:
-			s.outbox.add(Answer{Outcome: Acked, ID: r.ID, Acks: r.acks})
+			s.refusals.add(r)
 		case r.acks == nil && s.right.leaseless && (stream == nil || !s.right.notices.last.Unchanged(r.Stream, stream.version)):
 			s.claims.add(claim{verb: VerbTail, request: r.ID, stream: r.Stream})
 		case stream == nil || r.acks != nil: // Or the proof is of another epoch than the refusal: others may have appended in between.
@@ -158,7 +158,7 @@ func (s *Star) answerTails(now core.Ms) (moved bool) {
 // not hold, the answer tells where the stream ends, or its token.
 func (s *Star) tellRefusal(r refusal, epoch uint64) {
 	s.streams.endSessions(r.request.Chunks...)
-	if slices.ContainsFunc(r.acks, func(a Ack) bool { return a.Reason == Moved || a.Reason == Fenced }) {
+	if slices.ContainsFunc(r.acks, Ack.tellsState) {
 		s.tails.add(question{Request: r.request, acks: r.acks, epoch: epoch})
 	} else {
 		s.outbox.add(Answer{Outcome: Acked, ID: r.request.ID, Acks: r.acks})
@@ -167,8 +167,8 @@ func (s *Star) tellRefusal(r refusal, epoch uint64) {
 
 // refuseTails answers everybody who waits.
 func (s *Star) refuseTails(reason Reason) {
-	for _, r := range s.tails.waiting.All() {
+	for _, r := range slices.Concat(s.refusals.waiting, s.tails.waiting.All()) {
 		s.outbox.refuse(r.Request, reason)
 	}
-	s.tails = tails{}
+	s.tails, s.refusals = tails{}, refusalChecks{}
 }

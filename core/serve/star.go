@@ -38,6 +38,7 @@ type Star struct {
 	opens    opens
 	claims   claims
 	tails    tails
+	refusals refusalChecks
 	pipeline pipeline
 	absorber absorber
 	expiries expiries
@@ -89,8 +90,9 @@ const (
 	branchAbsorb
 	branchClaims
 	branchExpiries
-	branchOpens = 8  // and one for each opening or settler
-	branchSlots = 16 // and one for each place in the pipeline
+	branchOpens    = 8 // and one for each opening or settler
+	branchRefusals = branchOpens + maxOpenings
+	branchSlots    = 16 // and one for each place in the pipeline
 )
 
 // Step advances the star, and reports whether the star is closed.
@@ -228,6 +230,7 @@ func (s *Star) run(t core.Turn, e *core.Env) (next starStep, moved bool) {
 	s.right.want = s.right.want || doubt
 	moved = s.right.confirm(t.Branch(branchRight), e, &s.chain, &s.tails, s.rolling) || absorbed || moved
 	moved = s.answerTails(t.Now) || moved
+	moved = s.checkRefusals(t.Branch(branchRefusals), e) || moved
 	switch {
 	case !s.rolling && s.mustRoll(t, e):
 		s.rolling = true
@@ -265,14 +268,11 @@ func (s *Star) answerFirst(t core.Turn, c *protocol.Chain, checkpoint uint64) {
 	answer := slot.answer()
 	answer.Place = SlotPlace{Epoch: c.Epoch, Slot: slot.number, Stores: c.Const.Stores, Checkpoint: checkpoint}
 	for i, ack := range answer.Acks {
-		chunk := &slot.request.Chunks[i]
-		switch ack.Reason {
-		case None:
-			t.Note(core.NoteAcked, int64(chunk.Count))
-		case Deleted:
-			s.streams.drop(chunk.Stream)
+		if ack.Reason == None {
+			t.Note(core.NoteAcked, int64(slot.request.Chunks[i].Count))
 		}
 	}
+	slot.deletions.remember(&s.streams, slot.streams)
 	taken := 0
 	for i := range slot.request.Chunks {
 		if reason := slot.acks[i].Reason; reason != None {
@@ -283,7 +283,6 @@ func (s *Star) answerFirst(t core.Turn, c *protocol.Chain, checkpoint uint64) {
 		taken++
 		if stream := s.streams.find(chunk.Stream); stream != nil {
 			stream.tail, stream.tailSession = Tail{Next: chunk.End(), Timestamp: chunk.LastTimestamp}, slot.request.Chunks[i].Session
-			stream.version = slot.deletions.notices.Version(chunk.Stream)
 		}
 	}
 	s.outbox.add(answer)
@@ -295,10 +294,12 @@ func (s *Star) answerFirst(t core.Turn, c *protocol.Chain, checkpoint uint64) {
 
 // idle reports whether nothing of the epoch is in flight.
 func (s *Star) idle() bool {
-	return s.pipeline.idle() && s.right.idle() && s.absorber.idle() && s.opens.idle() && s.claims.idle() && s.expiries.idle()
+	return s.pipeline.idle() && s.right.idle() && s.absorber.idle() && s.opens.idle() && s.claims.idle() && s.expiries.idle() &&
+		s.refusals.idle()
 }
 
 // finished reports whether everything that was asked for is done and absorbed.
 func (s *Star) finished() bool {
-	return s.pipeline.first == s.pipeline.next && !s.intake.held && len(s.intake.again) == 0 && len(s.opens.waiting)+s.claims.waiting.Len() == 0 && s.tails.waiting.Len() == 0 && len(s.absorber.backlog) == 0 && s.idle()
+	return s.pipeline.first == s.pipeline.next && !s.intake.held && len(s.intake.again) == 0 && len(s.opens.waiting)+s.claims.waiting.Len() == 0 && s.tails.waiting.Len() == 0 && len(s.absorber.backlog) == 0 &&
+		len(s.refusals.waiting) == 0 && s.idle()
 }

@@ -114,9 +114,10 @@ func (b *openStreams) newSlot(r Request, number uint64, limit core.Ms) pendingSl
 		chunk.Off = size
 		size += c.Len
 		s.acks[i].First = chunk.First
-		s.chunks, s.blobs, s.streams = append(s.chunks, chunk), append(s.blobs, c.Blob), append(s.streams, c.Stream)
+		s.chunks, s.blobs = append(s.chunks, chunk), append(s.blobs, c.Blob)
 	}
 	if len(s.chunks) > 0 {
+		s.streams = toldStreams(r.Chunks, s.acks)
 		slices.Sort(s.streams)
 		s.streams = slices.Compact(s.streams)
 		s.tail, s.window = format.EncodeTail(format.SlotObject, size, s.chunks, commands...)

@@ -221,11 +221,12 @@ func replicas(s *sim.Sim) (n int) {
 // A star's branches: its phase, which settles and opens again after a roll, and gives
 // its leases back; absorbing; opens; and one for each slot of its pipeline.
 const (
-	starPhase  = 3
-	starAbsorb = 5
-	starClaims = 6
-	starOpens  = 8
-	starLanes  = 16
+	starPhase    = 3
+	starAbsorb   = 5
+	starClaims   = 6
+	starOpens    = 8
+	starRefusals = 12
+	starLanes    = 16
 )
 
 func starGroup(s *sim.Sim, e *sim.Effect, level int) group {
@@ -233,7 +234,7 @@ func starGroup(s *sim.Sim, e *sim.Effect, level int) group {
 	switch {
 	case branch >= starLanes && level == 2 && e.Path.Branch(1) > 0:
 		return group{"replicas", replicas(s), true}
-	case branch == starAbsorb && leaf && level == 2, branch >= starOpens && branch < starLanes && leaf && level == 2:
+	case branch == starAbsorb && leaf && level == 2, branch >= starOpens && branch < starRefusals && leaf && level == 2:
 		return settleGroup(s, &e.Op)
 	case branch == starClaims && level == 3:
 		return group{"StreamsPerTxn, twice", 2 * d.StreamsPerTxn, true}

@@ -129,8 +129,12 @@ func (q *request) mayRefuseChunk(c *chunk, ack serve.Ack) bool {
 	switch {
 	case ack == serve.Ack{Reason: serve.NotOpen}:
 		return !q.mustLead(c.Stream, &c.view)
-	case st.IsDeleted(): // The star may not know, and count chunks that the model has refused.
-		return ack.Reason == serve.Behind || ack.Reason == serve.Moved || ack.Reason == serve.Fenced
+	case ack == serve.Ack{Reason: serve.NoStream}:
+		return st.IsDeleted()
+	case ack == serve.Ack{Reason: serve.Behind} && c.Follows && st.IsDeleted():
+		return true // The star may count chunks that came after the deletion. Clients retry this refusal.
+	case !q.wasLive(c.Stream):
+		return false
 	case ack == serve.Ack{Reason: serve.Behind} && c.Follows && c.previous != nil && (!c.previous.acked || q.mayForgetSession(c.previous) || !q.mustLead(c.Stream, &c.previous.view)):
 		return true // A star that has opened the stream again does not know whose chunk is the last.
 	}

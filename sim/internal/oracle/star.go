@@ -140,7 +140,7 @@ func (o *Oracle) Answered(p *sim.Proc, a *serve.Answer) {
 func (q *request) checkTail(tail serve.Tail, least int) int {
 	st := q.stream(q.Stream)
 	n := st.Index(tail.Next)
-	if state := st.StateAfter(n); !st.IsDeleted() && (n < least || tail != serve.Tail{Next: state.Next, Timestamp: state.Timestamp}) {
+	if state := st.StateAfter(n); n < least || tail != (serve.Tail{Next: state.Next, Timestamp: state.Timestamp}) {
 		q.wrong(law.Acked, "stream %d is said to end at %+v; the model went from %+v to %+v", q.Stream, tail, st.StateAfter(least), st.Tail())
 	}
 	return n
