@@ -15,6 +15,11 @@ import (
 // in the footer itself show the damage.
 func (s *Sim) answerDamaged(e *Effect) {
 	form := s.tape.Choose(5)
+	if e.Proc.sparesRead(e) {
+		s.landEffect(e)
+		s.answer(e, e.reply)
+		return
+	}
 	if form < 2 {
 		s.answer(e, core.Reply{Outcome: core.Damaged})
 		return
@@ -36,6 +41,30 @@ func (s *Sim) answerDamaged(e *Effect) {
 		}
 	}
 	s.answer(e, r)
+}
+
+// slotRead is one machine's reads of one replica of a slot.
+type slotRead struct {
+	path  core.Path
+	store core.Store
+	key   string
+}
+
+// damagedInARow bounds the damaged answers in a row to a slotRead. No reader can tell more of them
+// from a damaged object, which runs inject as such.
+const damagedInARow = 3
+
+// sparesRead counts an answer that is to be damaged, and reports whether it must stay intact.
+func (p *Proc) sparesRead(e *Effect) bool {
+	if !strings.HasPrefix(e.Op.Key, "chain/") {
+		return false
+	}
+	if p.damagedReads == nil {
+		p.damagedReads = map[slotRead]int{}
+	}
+	read := slotRead{e.Path, e.Op.Store, e.Op.Key}
+	p.damagedReads[read]++
+	return p.damagedReads[read]%(damagedInARow+1) == 0
 }
 
 // damageDistance is how many bytes before the end of an answer the damage is at most.

@@ -37,6 +37,8 @@ type Proc struct {
 	hostKeepsSession bool      // the session is renewed during the pause
 	flakyUntil       core.Ms   // the process's network is bad until then
 
+	damagedReads map[slotRead]int // see sparesRead
+
 	ChooserNote any // kept for Choices; the engine does not look at it
 }
 

@@ -34,8 +34,12 @@ const (
 func (r replica) answers() bool { return r != replicaUnknown && r != replicaRetired }
 
 // judgeTries bounds how often one slot is read again because its writer created the slot
-// between the read and the fence.
+// between the read and the fence, or because a replica was torn.
 const judgeTries = 8
+
+// tornReads is how many reads in a row must find a slot torn before a settlement takes the object
+// for damaged, and not the answer.
+const tornReads = 4
 
 // JudgeSlot decides one slot of a chain that is being cut (G16). Any replica is adopted, because
 // the others may be lost. So is a slot without a replica that a later slot proves committed. Any
@@ -49,8 +53,9 @@ type JudgeSlot struct {
 	call     core.Call
 	store    uint8 // the store that gets the fence, if it called the slot absent
 	tries    uint8
-	proven   bool // the slot is adopted without a replica
-	silent   bool // no store has answered for the slot
+	torn     [format.MaxStores]uint8 // by store: reads in a row that have found its replica torn
+	proven   bool                    // the slot is adopted without a replica
+	silent   bool                    // no store has answered for the slot
 
 	Fate Fate
 }
@@ -104,6 +109,14 @@ func (j *JudgeSlot) Step(t core.Turn, e *core.Env, c *Chain, slot uint64, confir
 			j.beyond, j.step = slotsBeyond{}, judgeChooseFate
 		case judgeChooseFate:
 			fate, fence := fateOf(j.replicas.All())
+			if reads := j.countTorn(); fate == FateTorn && reads < tornReads {
+				j.tries++
+				if j.tries == judgeTries {
+					return j.end(FateUnknown)
+				}
+				j.step = judgeReadReplicas
+				continue
+			}
 			if !fence {
 				return j.end(fate)
 			}
@@ -141,6 +154,17 @@ func (j *JudgeSlot) Step(t core.Turn, e *core.Env, c *Chain, slot uint64, confir
 			return true
 		}
 	}
+}
+
+// countTorn counts the last reads, and returns the longest run of torn ones of any store.
+func (j *JudgeSlot) countTorn() uint8 {
+	for i, r := range j.replicas.All() {
+		j.torn[i]++
+		if r != replicaTorn {
+			j.torn[i] = 0
+		}
+	}
+	return slices.Max(j.torn[:])
 }
 
 func (j *JudgeSlot) end(fate Fate) bool {
@@ -234,8 +258,8 @@ type sweepReplica struct {
 // tried. Fences stay, unless they are swept too. Nothing is deleted before a time.
 func (w *sweepWindow) step(t core.Turn, e *core.Env, c *Chain, from, to uint64, fencesToo bool, notBefore core.Ms) bool {
 	return w.deletes.Run(t, c.replicas(from, to), e.Dials.FootersAbreast, func(i int, m *sweepReplica, t core.Turn) bool {
-		obj, _ := c.replica(from, i)
-		if !m.garbage && !fencesToo {
+		obj, slot := c.replica(from, i)
+		if !m.garbage && slot < from+uint64(c.Const.Pipeline) { // Only fences lie further.
 			r, answered := m.call.Await(t, core.ReadTail(obj, format.TailRead))
 			if !answered {
 				return false
@@ -245,8 +269,12 @@ func (w *sweepWindow) step(t core.Turn, e *core.Env, c *Chain, from, to uint64, 
 				w.unsure++
 				return true
 			case replicaAbsent, replicaFence, replicaRetired:
-				return true
-			case replicaSlot, replicaTorn:
+				if !fencesToo {
+					return true
+				}
+			case replicaSlot:
+				reportDropped(t, obj, r)
+			case replicaTorn:
 			}
 		}
 		m.garbage = true

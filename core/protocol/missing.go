@@ -10,7 +10,7 @@ import (
 	"nova/core/plan"
 )
 
-// missingSlots is what a settlement knows of slots below the cut that no store has. It absorbs
+// missingSlots is what a settlement knows of slots below the cut that no store has intact. It absorbs
 // nothing of their batch, so that no stream leaves the chain and gets a sequence number again. The
 // batch's marker lists them as missing, as it would absorbed ones, until they are back or a person
 // accepts their loss. Then they are absorbed as empty, and each gap that they leave is marked as lost.
@@ -37,8 +37,6 @@ func (s *Settlement) judgeBatch() settlementStep {
 	next := settlementAbsorbBatch
 	for _, f := range s.batch.found.All() {
 		switch {
-		case f.verdict == core.Broken:
-			return s.fail(f.verdict, fmt.Sprintf("slot %d below the cut is torn, and no store of %v has it intact: restore a replica", f.slot.Slot, s.chain.Const.Stores))
 		case f.verdict == core.Again:
 			return s.leave(f.verdict)
 		case f.gone && s.missing.stateOf(f.slot.Slot) != format.SlotAccepted:
@@ -57,7 +55,7 @@ func (s *Settlement) stepMissing(t core.Turn, e *core.Env) (next settlementStep,
 	c, m := &s.chain, &s.missing
 	switch core.AtStep(&t, s.step) {
 	case settlementReadMissing: // Before the second look: a slot that is back by then is not given up.
-		marker, v := Lookup(&s.call, t, keys.DueDenorm(c.shard(e), c.Star, c.Epoch, s.goneFrom), format.DecodeBatchMarker)
+		marker, v := c.ReadListed(&s.call, t, e, s.goneFrom)
 		if v == core.Working {
 			return 0, false
 		}
@@ -79,7 +77,7 @@ func (s *Settlement) stepMissing(t core.Turn, e *core.Env) (next settlementStep,
 		slot := s.goneFrom + uint64(gone)
 		t.NoteOf(core.NoteMissing, 1, keys.Slot(c.Star, c.Epoch, slot))
 		s.Missing = true
-		return s.fail(core.Broken, fmt.Sprintf("slot %d below the cut is gone from every store of %v: restore a replica, or see nova lost ls", slot, c.Const.Stores)), true
+		return s.fail(core.Broken, fmt.Sprintf("slot %d below the cut is missing or damaged in every store of %v: restore a replica, or see nova lost ls", slot, c.Const.Stores)), true
 	case settlementFindAccepted: // The rewrite keeps such a marker until the whole chain is absorbed.
 		from, end := keys.ChainBatchesRange(c.shard(e), c.Star, c.Epoch)
 		page, answered := s.call.Await(t, core.Scan(max(from, m.after), end, e.Dials.ScanPage))

@@ -21,6 +21,9 @@ import (
 // chain, or nothing definite came back. Broken: Why says what an operator has to restore, or,
 // with Missing, may accept as lost.
 type Settlement struct {
+	// Committed is set by a star that settles its own chain: it has acknowledged the slots below.
+	Committed uint64
+
 	step    settlementStep
 	call    core.Call
 	verdict core.Verdict // with which the settlement ends, once the claim is released
@@ -33,7 +36,8 @@ type Settlement struct {
 	resume   settlementStep // the step to go on with once the claim is confirmed
 	cutKnown bool           // this settler published the cut, or has noted that it adopts one
 
-	slot   uint64 // the slots from the checkpoint up to slot were adopted; slot is judged next
+	slot   uint64                  // the slots from the checkpoint up to slot were adopted; slot is judged next
+	listed Row[format.BatchMarker] // at the checkpoint of the open chain
 	ahead  slotsAhead
 	judge  JudgeSlot
 	fences fenceWindow
@@ -50,7 +54,7 @@ type Settlement struct {
 	Cut   uint64
 	Purge core.Ms // Swept: when the garbage goes for the second time
 	Why   string  // Broken: what an operator needs to know
-	// Missing means that slots below the cut are in no store, and that their batch marker says so.
+	// Missing means that slots below the cut are intact in no store, and that their batch marker says so.
 	Missing bool
 	// Silent means, with Again, that no store of the chain answers.
 	Silent bool
@@ -79,6 +83,7 @@ const (
 	settlementReadMissing
 	settlementReportMissing
 	settlementFindAccepted
+	settlementReadMarker
 )
 
 // Step settles the chain of a star's epoch until the chain is swept. With full it goes on
@@ -118,17 +123,26 @@ func (s *Settlement) Step(t core.Turn, e *core.Env, star string, epoch uint64, f
 			if v == core.Done && s.claim.confirmed > s.headAt+e.Dials.RequestLife {
 				s.step = settlementReadHead
 			}
+		case settlementReadMarker:
+			next, answered := s.readMarker(t, e)
+			if !answered {
+				return core.Working
+			}
+			s.step = next
 		case settlementReadAhead:
 			if e.Dials.SlotsAhead > 0 && !s.ahead.adopt(t, e, &s.chain, &s.slot) {
 				return core.Working
 			}
 			s.step = settlementJudgeSlot
+			if s.slot < s.provenEnd() { // The absorb finds out which of these slots are missing.
+				s.slot, s.step = s.provenEnd(), settlementReadAhead
+			}
 		case settlementJudgeSlot: // 3. Judge the slots upward from the checkpoint.
 			if !s.judge.Step(t, e, &s.chain, s.slot, s.claim.confirmed) {
 				return core.Working
 			}
 			s.step = s.judged(s.judge.Fate)
-			if s.judge.Fate != FateStale && s.judge.Fate != FateDead { // These two lead to a fence: see nextPiece.
+			if s.judge.Fate != FateStale && s.judge.Fate != FateDead { // These two lead to a fence: see readMarker.
 				s.judge = JudgeSlot{}
 			}
 		case settlementFenceSlots: // Nothing that is in flight may land as a slot.
@@ -193,6 +207,7 @@ func (s *Settlement) Step(t core.Turn, e *core.Env, star string, epoch uint64, f
 				return core.Working
 			}
 			v := s.verdict
+			s.reportLowCut(t)
 			*s = Settlement{State: s.State, Cut: s.Cut, Purge: s.Purge, Why: s.Why, Missing: s.Missing, Silent: s.Silent}
 			if v == core.Done {
 				s.step = settlementDone
@@ -233,6 +248,7 @@ func (s *Settlement) readHead(t core.Turn, e *core.Env, full bool) (next settlem
 	}
 	s.State, s.Cut, s.Purge = head.Val.State, head.Val.Cut, s.purgeAt(e)
 	if s.step == settlementReadHead {
+		s.listed = Row[format.BatchMarker]{}
 		if head.Val.State != format.ChainOpen && !s.cutKnown {
 			t.Note(core.NoteCutAdopted, 1)
 			s.cutKnown = true
@@ -256,13 +272,8 @@ func (s *Settlement) readHead(t core.Turn, e *core.Env, full bool) (next settlem
 func (s *Settlement) nextPiece(now core.Ms, e *core.Env, full bool) settlementStep {
 	head := &s.head.Val
 	switch {
-	// What was judged is kept while the head is read before a fence: slow stores would be read again for ever.
-	case head.State == format.ChainOpen && s.judge.Fate == FateStale:
-		return settlementJudgeSlot
-	case head.State == format.ChainOpen && s.judge.Fate == FateDead:
-		return settlementFenceSlots
 	case head.State == format.ChainOpen:
-		return settlementReadAhead
+		return settlementReadMarker
 	case head.State == format.ChainCut && head.Checkpoint < head.Cut:
 		return settlementReadFooters
 	case head.State == format.ChainCut:
@@ -285,9 +296,9 @@ func (s *Settlement) purgeAt(e *core.Env) core.Ms { return s.head.Val.SweptAt + 
 // judged takes the fate of a slot, and returns the next step.
 func (s *Settlement) judged(fate Fate) settlementStep {
 	switch fate {
-	case FateAdopt:
+	case FateAdopt, FateTorn: // A torn slot may have been acknowledged. The absorb lists it as missing.
 		s.slot++
-		if s.judge.proven { // A hole is no sign of a living star.
+		if s.judge.proven || fate == FateTorn { // A hole is no sign of a living star.
 			s.ahead.stops--
 		}
 		if s.ahead.overtaken() {
@@ -298,8 +309,6 @@ func (s *Settlement) judged(fate Fate) settlementStep {
 		return settlementFenceSlots
 	case FateStale:
 		return s.confirmThen(settlementJudgeSlot)
-	case FateTorn:
-		return s.fail(core.Broken, fmt.Sprintf("slot %d is torn, and no store of %v has it intact: look at what stands at its key", s.slot, s.chain.Const.Stores))
 	case FateUnknown:
 		s.Silent = s.judge.silent
 	}
@@ -312,7 +321,11 @@ func (s *Settlement) judged(fate Fate) settlementStep {
 func (s *Settlement) writeHead(t core.Turn) (next settlementStep, answered bool) {
 	head, note := s.headAfter(t.Now)
 	r, answered := s.call.AwaitFunc(t, func() core.Op {
-		return core.Txn(core.If(s.head.Version), core.If(s.claim.mark), core.Put(s.head.Key, head.Encode()))
+		compares := []core.Write{core.If(s.head.Version), core.If(s.claim.mark)}
+		if s.step == settlementPublishCut { // A live star may have listed more slots since.
+			compares = append(compares, core.If(s.listed.Version))
+		}
+		return core.Txn(append(compares, core.Put(s.head.Key, head.Encode()))...)
 	})
 	switch {
 	case !answered:

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"strings"
 	"testing"
 
 	"nova/core"
@@ -23,6 +24,8 @@ func TestAStalledSettlerFencesNoTrimmedSlot(t *testing.T) {
 			reply.Val = format.ChainConst{Stores: []core.Store{"a"}, Pipeline: 1}.Encode()
 		case op.Key == keys.ChainHead("s", 1):
 			reply.Val = head.Encode()
+		case strings.HasPrefix(op.Key, "due/denorm/"):
+			reply = core.Reply{Outcome: core.Absent}
 		case op.Kind == core.KCreate:
 			if want := keys.Slot("s", 1, absorbed); op.Key != want {
 				t.Errorf("the first fence is %s, want %s", op.Key, want)
@@ -70,6 +73,8 @@ func settleSlowly(t *testing.T, first core.Reply) {
 			reply.Val = format.ChainConst{Stores: []core.Store{"a"}, Pipeline: 1}.Encode()
 		case op.Key == keys.ChainHead("s", 1):
 			reply.Val = format.ChainHead{State: format.ChainOpen}.Encode()
+		case strings.HasPrefix(op.Key, "due/denorm/"):
+			reply = core.Reply{Outcome: core.Absent}
 		case op.Kind == core.KCreate:
 			fenced = true
 		case op.Kind == core.KReadTail:

@@ -11,16 +11,22 @@ import (
 
 // slotBatch reads the footers of neighbouring slots, abreast.
 type slotBatch struct {
-	reads core.Group[ReadSlot]
+	reads core.Group[batchRead]
 	found core.Results[foundSlot]
 	slots []SlotFooter // of found, once all are read; immutable
+}
+
+// batchRead reads one slot, up to tornReads times.
+type batchRead struct {
+	ReadSlot
+	torn uint8
 }
 
 // foundSlot is one slot of a batch, and how its read ended.
 type foundSlot struct {
 	slot    SlotFooter
 	verdict core.Verdict
-	gone    bool // no store has the slot
+	gone    bool // no store has the slot with an intact footer
 }
 
 // read reads the slots [from, end) that are not among those kept, and reports whether all are read.
@@ -29,17 +35,22 @@ func (b *slotBatch) read(t core.Turn, e *core.Env, c *Chain, from, end uint64, k
 	if b.found.Len() != n {
 		b.found.Make(n)
 	}
-	return b.reads.Run(t, n, e.Dials.FootersAbreast, func(i int, m *ReadSlot, t core.Turn) bool {
+	return b.reads.Run(t, n, e.Dials.FootersAbreast, func(i int, m *batchRead, t core.Turn) bool {
 		slot := from + uint64(i)
 		if k, ok := slices.BinarySearchFunc(kept, slot, func(s SlotFooter, slot uint64) int { return cmp.Compare(s.Slot, slot) }); ok {
 			b.found.Set(i, foundSlot{slot: kept[k], verdict: core.Done})
 			return true
 		}
-		v := m.Step(t, e, c.Const.Stores, keys.Slot(c.Star, c.Epoch, slot), format.FooterWindow{})
+		key := keys.Slot(c.Star, c.Epoch, slot)
+		v := m.Step(t, e, c.Const.Stores, key, format.FooterWindow{})
+		if v == core.Broken && m.torn+1 < tornReads {
+			m.torn++
+			v = m.Step(t, e, c.Const.Stores, key, format.FooterWindow{})
+		}
 		if v == core.Working {
 			return false
 		}
-		b.found.Set(i, foundSlot{SlotFooter{slot, m.Window, m.Footer}, v, m.Gone})
+		b.found.Set(i, foundSlot{SlotFooter{slot, m.Window, m.Footer}, v, m.Gone || v == core.Broken})
 		return true
 	})
 }
@@ -50,7 +61,7 @@ func (b *slotBatch) verdict() core.Verdict {
 	v := core.Done
 	for _, f := range b.found.All() {
 		switch {
-		case f.verdict == core.Broken || f.gone:
+		case f.gone:
 			return core.Broken
 		case f.verdict == core.Again:
 			v = core.Again

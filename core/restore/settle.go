@@ -15,7 +15,8 @@ import (
 // their garbage to the settle duty.
 //
 // It needs no fences, because no old process acknowledges anything any more. So a chain without
-// a logged cut ends at the first slot that no store has, and a lost replica loses nothing.
+// a logged cut ends at the first slot that no store has and that nothing proves committed, and a
+// lost replica loses nothing.
 type settle struct {
 	schedule schedule // the other fields are about its current chain
 
@@ -55,6 +56,7 @@ const (
 	settleListBeyond
 	settleSkipSlots
 	settlePublishCut
+	settleReadMarkers
 )
 
 // batchesAhead bounds how far slots are read ahead.
@@ -102,9 +104,11 @@ func (s *settle) run(t core.Turn, e *core.Env, o *Order, claim core.Version, f *
 			pages, v = s.calls.All(t, len(stores), func(i int) core.Op {
 				return core.List(stores[i], keys.ChainPrefix(c.Star, c.Epoch), keys.Slot(c.Star, c.Epoch, s.slot+uint64(c.Const.Pipeline)-1), 1)
 			})
-			if next = settlePublishCut; slices.ContainsFunc(pages, listsSlot) {
+			if next = settleReadMarkers; slices.ContainsFunc(pages, listsSlot) {
 				next = settleSkipSlots
 			}
+		case settleReadMarkers:
+			next, v = s.readMarkers(t, e, c)
 		case settleSkipSlots:
 			v = s.skipSlots(t, e, claim, c, report)
 		case settlePublishCut:
@@ -140,6 +144,26 @@ func (s *settle) afterGaps(f *found, c *chain, report *Report) settleStep {
 		return settleSkipSlots
 	}
 	return settleAbsorbBatch
+}
+
+// readMarkers decides about a slot that no store has: if a batch marker of the backup lists it, it was
+// committed. That marker may begin below the checkpoint, which the restore has moved.
+func (s *settle) readMarkers(t core.Turn, e *core.Env, c *chain) (settleStep, core.Verdict) {
+	shard := keys.ShardOfChain(c.Star, c.Epoch, e.Dials.Shards)
+	back := min(s.slot, uint64(e.Dials.BatchSlots()-1))
+	page, v := s.calls.One(t, func() core.Op {
+		from := keys.DueDenorm(shard, c.Star, c.Epoch, s.slot-back)
+		return core.Scan(from, keys.DueDenorm(shard, c.Star, c.Epoch, s.slot+1), int(back)+1)
+	})
+	if v != core.Done {
+		return settleReadMarkers, v
+	}
+	for _, row := range page.Rows {
+		if marker, err := format.DecodeBatchMarker(row.Val); err == nil && marker.End() > s.slot {
+			return settleSkipSlots, v
+		}
+	}
+	return settlePublishCut, v
 }
 
 func listsSlot(page core.Reply) bool {

@@ -109,3 +109,19 @@ func TestAMissingCreateBelowALoggedOneIsReported(t *testing.T) {
 	c.fill(id, 1)
 	c.restoreWith("lacks the creation of stream 1:")
 }
+
+// The backup was taken during an absorb. No later slot proves the lost one committed.
+func TestAMarkerOfTheBackupProvesALostSlot(t *testing.T) {
+	c := newCluster(t)
+	id := c.create("s")
+	c.fill(id, 3)
+	marker := format.BatchMarker{Birth: c.Now, Ready: c.Now, Slots: []format.BatchSlot{{Slot: 0}, {Slot: 1}, {Slot: 2}}}
+	shard := keys.ShardOfChain("s", 1, c.Dials.Shards)
+	c.Must(core.Txn(
+		core.Put(keys.DueDenorm(shard, "s", 1, 0), marker.Encode()),
+		core.Put(keys.SchedDenorm(shard, marker.Ready, "s", 1, 0), "")))
+	c.backUp()
+	c.remove(keys.Slot("s", 1, 1))
+	c.restoreWith("is missing or damaged", "of stream")
+	c.wantEnd(id, 3)
+}

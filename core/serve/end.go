@@ -17,13 +17,14 @@ import (
 // Again: nothing definite, or the stream's chain changed too often.
 //
 // One case is undecidable. A slot of an open chain that has lost a replica looks like one that is
-// still being written, unless a slot at least one pipeline further exists. Without such a slot, the
-// end is reported before it. A settlement would cut the chain there too.
+// still being written, unless a batch marker lists it or a slot at least one pipeline further
+// exists. Without such a proof, the end is reported before it.
 type FindEnd struct {
 	verb
 	step   endStep
 	chain  protocol.Chain
 	head   format.ChainHead
+	proven uint64 // the slots below are committed, by the cut or by a batch marker
 	slot   uint64 // the next one to read
 	window int    // slots from there on that are being read
 	reads  core.Group[committedSlot]
@@ -47,6 +48,7 @@ const (
 	endReadHeadAgain
 	endReadStream
 	endDone
+	endReadMarker
 )
 
 // Step finds the end of stream id. It reads no slot that is known, and known must not change.
@@ -87,7 +89,19 @@ func (f *FindEnd) Step(t core.Turn, e *core.Env, id uint64, known KnownFooters) 
 				return f.end(reason, v)
 			}
 			changed = chain.Rev == 0
-			f.chain.Const, f.step = chain.Val, endReadSlots
+			f.chain.Const, f.proven, f.step = chain.Val, f.head.Cut, endReadSlots
+			if f.head.State == format.ChainOpen {
+				f.step = endReadMarker
+			}
+		case endReadMarker:
+			marker, v := f.chain.ReadListed(&f.call, t, e, f.head.Checkpoint)
+			if v == core.Broken {
+				return f.end(Damaged, core.Done)
+			}
+			if v != core.Done {
+				return v
+			}
+			f.proven, f.step = protocol.ListedEnd(&marker), endReadSlots
 		case endReadSlots:
 			if !f.readSlots(t, e, id, known) {
 				return core.Working
@@ -138,7 +152,8 @@ func (f *FindEnd) readSlots(t core.Turn, e *core.Env, id uint64, known KnownFoot
 			f.found.Make(f.window)
 		}
 		if !f.reads.Run(t, f.window, f.window, func(i int, read *committedSlot, t core.Turn) bool {
-			done := read.Step(t, e, &f.chain, f.slot+uint64(i), !open)
+			slot := f.slot + uint64(i)
+			done := read.Step(t, e, &f.chain, slot, slot < f.proven)
 			f.found.Set(i, committedSlot{footer: read.footer, doubt: read.doubt})
 			return done
 		}) {

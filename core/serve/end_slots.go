@@ -31,7 +31,7 @@ const (
 	committedReadAny
 )
 
-// Step reports whether footer and doubt are set. Proven says that the slot is below a cut.
+// Step reports whether footer and doubt are set. Proven says that the slot is committed.
 func (s *committedSlot) Step(t core.Turn, e *core.Env, c *protocol.Chain, slot uint64, proven bool) bool {
 	if proven {
 		s.step = committedReadAny

@@ -51,6 +51,7 @@ func (s *Star) giveUpEpoch(t, root core.Turn, e *core.Env) starStep {
 		}
 		return s.mintEpoch(t, e, starRollSettleEpoch)
 	case starRollSettleEpoch: // 2. Settle the old one: only the published cut says what was committed.
+		r.settlement.Committed = p.first
 		v := r.settlement.Step(t, e, s.Name, r.old.Epoch, false)
 		if v == core.Working {
 			return starRollSettleEpoch

@@ -15,8 +15,8 @@ import (
 )
 
 // Stores also lose and damage slots that are not absorbed. This file keeps such harm within what
-// Nova can notice (docs/laws.md): a replica survives and can be read, or something proves that the
-// slot was committed.
+// Nova can notice (docs/laws.md): a replica survives and can be read, damaged bytes remain, or
+// something proves that the slot was committed.
 
 // chain is the rows of a chain.
 type chain struct {
@@ -78,7 +78,8 @@ func (w *Workload) mayHarmUnabsorbed(s *sim.Sim, a *sim.Request) bool {
 		}
 	}
 	spared, witness := w.successorsOf(s, a.Key), w.witnessOf(s, a.Key)
-	if open && witness == "" || a.HoldFor == 0 && spared == nil {
+	noticed := witness != "" || slot < oracle.ProvenEnd(s, c.Star, c.Epoch) || a.Kind == sim.AskDamage.String()
+	if !noticed || a.HoldFor == 0 && spared == nil {
 		return false
 	}
 	for _, key := range append(spared, witness) {

@@ -55,7 +55,7 @@ func (w *Workload) harmObject(s *sim.Sim) {
 	if a.Kind != sim.AskLose.String() || !isAbsorbed(s, a.Key) && w.successorsOf(s, a.Key) == nil || t.Choose(3) == 2 {
 		a.HoldFor = core.Ms(1 + t.Choose(int(3*s.Dials.ReadGrace)))
 	}
-	if harmsForGood(s) && (strings.HasPrefix(a.Key, "data/") || isAbsorbed(s, a.Key)) && t.Choose(2) == 1 {
+	if harmsForGood(s) && (strings.HasPrefix(a.Key, "data/") || isAbsorbed(s, a.Key) || w.successorsOf(s, a.Key) != nil) && t.Choose(2) == 1 {
 		a.HoldFor = 0
 	}
 	if w.harm(s, a) == "" {

@@ -1,21 +1,45 @@
 package oracle
 
 import (
+	"slices"
+
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/serve"
+	"nova/sim"
 )
 
 // End is a search for the end of a stream without its leader.
 type End struct {
 	Read
-	least uint64 // the model's tail at the request: every acknowledged record is below it
+	least  uint64 // the model's tail at the request: every acknowledged record is below it
+	proven uint64 // the records below it were in slots that the metastore proved committed
 }
 
 // FindsEnd notes that the call searches for the end of a stream.
 func (c *Call) FindsEnd(id uint64) *End {
-	return &End{Read{Call: *c, Stream: id}, c.stream(id).Tail().Next}
+	q := &End{Read: Read{Call: *c, Stream: id}, least: c.stream(id).Tail().Next}
+	for _, chunk := range slices.Backward(c.stream(id).chunks) {
+		if chunk.slot.Slot < ProvenEnd(c.sim, chunk.slot.Star, chunk.slot.Epoch) && !c.inHole(chunk) {
+			q.proven = chunk.stored.End()
+			break
+		}
+	}
+	return q
+}
+
+// ProvenEnd is the slot of a chain below which its rows prove every slot committed.
+func ProvenEnd(s *sim.Sim, star string, epoch uint64) uint64 {
+	row, _ := s.World.Meta.Lookup(keys.ChainHead(star, epoch))
+	head := decoded(row.Val, format.DecodeChainHead)
+	if head.State != format.ChainOpen {
+		return head.Cut
+	}
+	shard := keys.ShardOfChain(star, epoch, s.Dials.Shards)
+	row, _ = s.World.Meta.Lookup(keys.DueDenorm(shard, star, epoch, head.Checkpoint))
+	return head.Checkpoint + uint64(len(decoded(row.Val, format.DecodeBatchMarker).Slots))
 }
 
 // Found judges the answer.
@@ -40,7 +64,7 @@ func (q *End) Found(m *serve.FindEnd, v core.Verdict) {
 	switch {
 	case !q.wasLive(id):
 		q.wrong(law.Acked, "stream %d is deleted, and is said to end at %d", id, next)
-	case next < q.least && !q.harmedObjects():
+	case next < q.proven || next < q.least && !q.harmedObjects():
 		q.wrong(law.Acked, "stream %d is said to end at %d, and had records up to %d before the request", id, next, q.least)
 	case next != state.Next || m.Tail.Timestamp != state.Timestamp && !q.harmedObjects():
 		q.wrong(law.Acked, "stream %d is said to end at %+v; what is committed there ends at %d with timestamp %d", id, m.Tail, state.Next, state.Timestamp)

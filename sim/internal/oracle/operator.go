@@ -10,7 +10,6 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/sim"
-	"nova/sim/checks"
 	"nova/sim/world"
 )
 
@@ -114,11 +113,15 @@ func (o *Oracle) noteAccepted(slot law.Loss) {
 	}
 }
 
-// isServed reports whether some store gives readers a slot.
+// isServed reports whether some store gives readers a slot with its footer.
 func (o *Oracle) isServed(slot law.Loss) bool {
 	return slices.ContainsFunc(o.sim.World.Buckets(), func(b *world.Bucket) bool {
 		object := b.Served(keys.Slot(slot.Star, slot.Epoch, slot.Slot))
-		return object != nil && !checks.IsFence(object)
+		if object == nil {
+			return false
+		}
+		tail, err := format.ParseTail(object.Tail(object.Size()), object.Size())
+		return err == nil && tail.Kind == format.SlotObject
 	})
 }
 
