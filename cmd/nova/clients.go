@@ -12,17 +12,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/spf13/pflag"
 
 	"nova/cmd/internal/ui"
 	"nova/internal/human"
-	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/s2"
-	"nova/prod/streams"
 )
 
 // clientFlags say where a process serves clients, and whom.
@@ -105,45 +102,18 @@ func (c *clientFlags) checkURL() (err error) {
 	return nil
 }
 
-// serve serves clients what a service has, and other paths beside it. It returns the URL at which
-// other stars reach the process.
-func (c *clientFlags) serve(w *web, service front.Service, on *daemon.Cluster, beside map[string]http.Handler) (string, error) {
-	config := front.Config{
-		Service: service, Domain: c.domain, Ending: w.Begun(), Log: w.log, Usage: on.BasinUsage(),
-		Location: c.location, Headers: w.tally,
-		Memory: front.Memory{
-			Requests: on.Memory.Requests, Bodies: on.Memory.Bodies, Answers: on.Memory.Answers,
-			ForwardedRequests: on.Memory.ForwardedRequests, ForwardedBodies: on.Memory.ForwardedBodies,
-		},
-	}
-	var err error
-	if c.tokens != "" {
-		if config.Tokens, err = front.ReadTokens(c.tokens, w.log); err != nil {
-			return "", fmt.Errorf("--tokens: %w", err)
-		}
-		on.WatchFile("tokens", config.Tokens.Watch)
-	}
-	secure, err := c.certificate(w.log, on.WatchFile)
+// serve serves the API and the page for streams. It returns the URL at which other stars reach the process.
+func (c *clientFlags) serve(w *web, on *daemon.Cluster, mux *http.ServeMux) (string, error) {
+	secure, err := c.certificate(w.Log, on.WatchFile)
 	if err != nil {
 		return "", err
 	}
-	if config.Stars, err = c.peers.transport(); err != nil {
-		return "", err
-	}
-	mux := http.NewServeMux()
-	mux.Handle("/", w.tally.Serve(streams.NewHandler(config, w.Session)))
 	mux.Handle("GET "+ui.Path+"{$}", ui.Handler())
-	w.probes(mux, on)
-	for pattern, h := range beside {
-		mux.Handle(pattern, h)
-	}
 	address, err := w.serveWith(secure, cmp.Or(int(min(c.connections, math.MaxInt32)), connectionsPerMiB*int(on.Memory.Process>>20)), c.listen, "clients", crossOrigin{mux, c.origins})
 	if err != nil {
 		return "", err
 	}
-	url, err := c.ownURL(address, secure != nil)
-	on.CheckPeers(url, config.Stars)
-	return url, err
+	return c.ownURL(address, secure != nil)
 }
 
 // ownURL is the URL of a star that listens at an address.
@@ -162,31 +132,6 @@ func (c *clientFlags) ownURL(address string, secure bool) (_ string, err error) 
 		}
 	}
 	return scheme + net.JoinHostPort(host, port), nil
-}
-
-// beginBasins has the default basin stand, and finishes deletions of others and of expired
-// tokens until ctx ends.
-func beginBasins(ctx context.Context, s *streams.Service, log *slog.Logger) {
-	if err := makeDefaultBasin(ctx, s); err != nil { // An unavailable store keeps no star from starting.
-		log.Warn("the default basin cannot be read or made yet", "err", err)
-		go func() {
-			for ctx.Err() == nil && makeDefaultBasin(ctx, s) != nil {
-				s.Session.Pause(ctx)
-			}
-		}()
-	}
-	go s.ClearBasins(ctx, log)
-	go s.SweepTokens(ctx, log)
-}
-
-func makeDefaultBasin(ctx context.Context, s *streams.Service) error {
-	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
-	defer cancel()
-	_, err := s.CreateBasin(ctx, s2.CreateBasin{Basin: client.DefaultBasin}, "")
-	if s2.HasCode(err, s2.CodeExists) {
-		return nil
-	}
-	return err
 }
 
 // certificate gives the watcher of its files to run, unless that is nil.

@@ -76,13 +76,13 @@ The folder journal in --data records the last 64 MiB of activity, for nova sim r
 				auditors: []daemon.AuditorConfig{devAuditor("auditor-a"), devAuditor("auditor-b")},
 				clients:  &clients, console: &shown, lost: stack.Lost(),
 				journal: journal.Config{Dir: filepath.Join(stack.Dir, demo.JournalDir), MaxBytes: demo.JournalCap},
-				beside: func(w *web, console *overview.Console) (map[string]http.Handler, error) {
-					metrics, err := daemon.Metrics(w.tally, on.Cluster)
-					beside := map[string]http.Handler{"GET /metrics": metrics}
+				beside: func(w *web, console *overview.Console, mux *http.ServeMux) error {
+					metrics, err := daemon.Metrics(w.Tally, on.Cluster)
 					if err == nil {
-						page, err = clients.serveConsole(w, console, beside)
+						mux.Handle("GET /metrics", metrics)
+						page, err = clients.serveConsole(w, console, mux)
 					}
-					return beside, err
+					return err
 				},
 				started: func(url string) {
 					_, _ = fmt.Fprintf(c.OutOrStdout(), "streams  nova stream --server %s …\npage     %s%s\nconsole  %s%s\nmetrics  %s/metrics\netcd     --etcd %s\nS3       --s3 %s   AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\ndata     %s\n",

@@ -38,7 +38,7 @@ func TestNoPageOfAnotherSiteReachesAServer(t *testing.T) {
 	w := newWeb(slog.New(slog.DiscardHandler))
 	defer func() { _ = w.Run() }()
 	star := &deletable{}
-	address, err := w.serve("127.0.0.1:0", "clients", front.New(front.Config{Service: star, Ending: w.Begun(), Log: w.log}))
+	address, err := w.serve("127.0.0.1:0", "clients", front.New(front.Config{Service: star, Ending: w.Begun(), Log: w.Log}))
 	if err != nil {
 		t.Fatal(err)
 	}

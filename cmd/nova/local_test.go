@@ -5,6 +5,7 @@ package main
 import (
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"nova/prod/overview"
@@ -19,15 +20,15 @@ func TestConsoleIsNotForClientsWithTokens(t *testing.T) {
 	defer console.Close()
 	w := newWeb(slog.New(slog.DiscardHandler))
 	defer func() { _ = w.Run() }()
-	const pattern = "GET " + overview.ConsolePath
 	for _, tokens := range []string{"", "tokens.txt"} {
-		c, beside := clientFlags{tokens: tokens}, map[string]http.Handler{}
+		c, beside := clientFlags{tokens: tokens}, http.NewServeMux()
 		at, err := c.serveConsole(w, console, beside)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if (beside[pattern] == nil) != (tokens != "") || (at == "") != (tokens == "") {
-			t.Errorf("tokens %q: beside the clients %v, at %q", tokens, beside, at)
+		_, served := beside.Handler(httptest.NewRequest(http.MethodGet, overview.ConsolePath, nil))
+		if (served == "") != (tokens != "") || (at == "") != (tokens == "") {
+			t.Errorf("tokens %q: beside the clients %v, at %q", tokens, served, at)
 		}
 		if at == "" {
 			continue

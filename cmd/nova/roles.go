@@ -1,19 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
-	"sync/atomic"
 
 	"nova/cmd/internal/initfile"
-	"nova/core"
+	"nova/internal/wiring"
 	"nova/prod/daemon"
+	"nova/prod/front"
 	"nova/prod/journal"
 	"nova/prod/overview"
-	"nova/prod/streams"
 )
 
 // roles is what one process runs on an open cluster. nova star, auditor, serve and dev differ only in
@@ -27,8 +26,8 @@ type roles struct {
 	declared initfile.File
 
 	console *overview.Config // served with the metrics; nil: none
-	// beside returns the pages that clients get beside the API; nil: none.
-	beside  func(w *web, console *overview.Console) (map[string]http.Handler, error)
+	// beside adds the pages that clients get beside the API; nil: none.
+	beside  func(w *web, console *overview.Console, mux *http.ServeMux) error
 	started func(url string) // nil: nobody asks
 	lost    <-chan error     // of a store in this process
 }
@@ -47,76 +46,43 @@ func (r *roles) run(ctx context.Context, on *daemon.Cluster, log *slog.Logger) (
 		defer console.Close()
 	}
 	w := newWeb(log)
-	go w.watchFormat(on)
-	if err = r.start(ctx, on, w, console); err == nil {
-		select {
-		case <-ctx.Done():
-			log.Info("closing")
-		case err = <-w.failed:
-		case err = <-r.lost:
-		}
+	if err := r.start(ctx, on, w, console); err != nil {
+		return errors.Join(err, w.Run())
 	}
-	return errors.Join(err, w.Run())
+	err = w.Wait(ctx, r.lost)
+	log.Info("closing")
+	return cmp.Or(err, w.Run())
 }
 
-func (r *roles) start(ctx context.Context, on *daemon.Cluster, w *web, console *overview.Console) (err error) {
-	url := ""
-	if len(r.stars) > 0 {
-		if url, err = r.startStars(ctx, on, w, console); err != nil {
-			return err
-		}
-	}
-	for _, cfg := range r.auditors {
-		cfg.Tally = w.tally
-		auditor, err := on.StartAuditor(cfg)
+func (r *roles) start(ctx context.Context, on *daemon.Cluster, w *web, console *overview.Console) error {
+	parts := wiring.Roles{Stars: r.stars, Auditors: r.auditors, Declare: r.declared.Apply}
+	if c := r.clients; c != nil {
+		peers, err := c.peers.transport()
 		if err != nil {
 			return err
 		}
-		w.Auditors = append(w.Auditors, auditor)
-		go func() { <-auditor.Done(); w.fail(nil) }() // The shutdown reports its error.
+		parts.API, parts.Tokens = front.Config{Domain: c.domain, Location: c.location, Stars: peers}, c.tokens
+		parts.Listen = func(mux *http.ServeMux) (string, error) {
+			if r.beside != nil {
+				if err := r.beside(w, console, mux); err != nil {
+					return "", err
+				}
+			}
+			return c.serve(w, on, mux)
+		}
 	}
-	w.started.Store(true)
+	url, err := w.Start(ctx, on, parts)
+	if err != nil {
+		return err
+	}
 	if err := r.metrics.serve(w, on, console); err != nil {
 		return err
 	}
 	for _, cfg := range r.auditors {
-		w.log.Info("auditing", "auditor", cfg.ID)
+		w.Log.Info("auditing", "auditor", cfg.ID)
 	}
 	if r.started != nil {
 		r.started(url)
 	}
 	return nil
-}
-
-// startStars returns the URL at which the stars serve clients.
-func (r *roles) startStars(ctx context.Context, on *daemon.Cluster, w *web, console *overview.Console) (url string, err error) {
-	if w.Session, err = on.NewSession(w.tally); err != nil {
-		return "", err
-	}
-	var beside map[string]http.Handler
-	if r.beside != nil {
-		if beside, err = r.beside(w, console); err != nil {
-			return "", err
-		}
-	}
-	var started [core.Classes]atomic.Pointer[daemon.Star]
-	service := streams.New(w.Session, func(c core.Class) *daemon.Star { return started[c].Load() })
-	if url, err = r.clients.serve(w, service, on, beside); err != nil {
-		return "", err
-	}
-	for _, cfg := range r.stars {
-		cfg.URL, cfg.Tally = url, w.tally
-		star, err := on.StartStar(cfg)
-		if err != nil {
-			return "", err
-		}
-		w.Stars = append(w.Stars, star)
-		started[cfg.Class].Store(star)
-		go func() { <-star.Done(); w.fail(errors.Join(fmt.Errorf("star %s has ended", cfg.ID), star.Err())) }()
-	}
-	if err := r.declared.Apply(ctx, service); err != nil {
-		return "", err
-	}
-	beginBasins(ctx, service, w.log)
-	return url, nil
 }

@@ -9,14 +9,13 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"nova/cmd/internal/connlimit"
+	"nova/internal/wiring"
 	"nova/prod/daemon"
-	"nova/prod/front"
 	"nova/prod/overview"
 )
 
@@ -27,48 +26,10 @@ const (
 	connectionsPerMiB = 12
 )
 
-// web is the HTTP servers of a process, and how the process ends.
-type web struct {
-	*daemon.Shutdown
-	log    *slog.Logger
-	failed chan error
-	tally  *daemon.Tally
-	// started is set once the process has started all of its parts. Until then it is not ready.
-	started atomic.Bool
-}
+// web is a process whose servers listen on sockets.
+type web struct{ *wiring.Process }
 
-func newWeb(log *slog.Logger) *web {
-	return &web{Shutdown: daemon.NewShutdown(log), log: log, failed: make(chan error, 1), tally: &daemon.Tally{}}
-}
-
-// fail ends the process with an error, unless another has come first.
-func (w *web) fail(err error) {
-	select {
-	case w.failed <- err:
-	default:
-	}
-}
-
-// watchFormat ends the process if the cluster is switched to a format that it does not know.
-func (w *web) watchFormat(c *daemon.Cluster) {
-	if err := c.WatchFormat(); err != nil {
-		w.fail(err)
-	}
-}
-
-// probes answers /healthz and /readyz.
-func (w *web) probes(mux *http.ServeMux, c *daemon.Cluster) {
-	running := http.NewServeMux()
-	w.Probes(running, c)
-	mux.Handle("GET /healthz", running)
-	mux.HandleFunc("GET /readyz", func(answer http.ResponseWriter, r *http.Request) {
-		if !w.started.Load() {
-			http.Error(answer, "not ready: the process is starting", http.StatusServiceUnavailable)
-			return
-		}
-		running.ServeHTTP(answer, r)
-	})
-}
+func newWeb(log *slog.Logger) *web { return &web{wiring.New(log)} }
 
 // serve serves a handler at an address, and returns the address with its port.
 func (w *web) serve(address, what string, h http.Handler) (string, error) {
@@ -82,26 +43,24 @@ func (w *web) serveWith(secure *tls.Config, connections int, address, what strin
 	if err != nil {
 		return "", fmt.Errorf("listen for %s at %s: %w", what, address, err)
 	}
-	s := &http.Server{Handler: guard(h, address, l.Addr()), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10, ErrorLog: slog.NewLogLogger(w.log.Handler(), slog.LevelWarn)}
+	s := w.NewServer(l, guard(h, address, l.Addr()))
 	s.TLSConfig = secure
-	front.Speak(s)
-	if limit := connlimit.Apply(s, connections, w.log); limit < connections {
-		w.log.Info("the limit on open files lowers the connection limit", "limit", limit, "wanted", connections)
+	if limit := connlimit.Apply(s, connections, w.Log); limit < connections {
+		w.Log.Info("the limit on open files lowers the connection limit", "limit", limit, "wanted", connections)
 	}
 	if api, ok := h.(crossOrigin); ok { // Pages must also see the 503 at the limit.
 		s.Handler = api.expose(s.Handler)
 	}
-	w.Doors, w.Listeners = append(w.Doors, s), append(w.Listeners, l)
 	go func() {
 		serve := s.Serve
 		if secure != nil {
 			serve = func(l net.Listener) error { return s.ServeTLS(l, "", "") }
 		}
 		if err := serve(l); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
-			w.fail(fmt.Errorf("serve %s at %s: %w", what, address, err))
+			w.Fail(fmt.Errorf("serve %s at %s: %w", what, address, err))
 		}
 	}()
-	w.log.Info("listening", "for", what, "address", l.Addr().String())
+	w.Log.Info("listening", "for", what, "address", l.Addr().String())
 	return l.Addr().String(), nil
 }
 
@@ -118,17 +77,15 @@ func (m *metricsFlag) register(f *pflag.FlagSet) {
 
 // serve serves the metrics, and the console unless that is nil, if they are wanted.
 func (m *metricsFlag) serve(w *web, c *daemon.Cluster, console *overview.Console) error {
-	c.ReportUsage() // nova status needs it also where nobody scrapes.
 	if m.address == "" {
 		return nil
 	}
-	h, err := daemon.Metrics(w.tally, c)
+	h, err := daemon.Metrics(w.Tally, c)
 	if err != nil {
 		return err
 	}
-	mux := http.NewServeMux()
+	mux := w.NewMux(c)
 	mux.Handle("GET /metrics", h)
-	w.probes(mux, c)
 	if m.pprof {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)

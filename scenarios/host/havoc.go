@@ -14,9 +14,9 @@ func (r *run) havoc(until time.Time) {
 			r.inject(pick(r.rng,
 				processFroze, processFroze, starKilled, starKilled, auditorKilled, starRestarted, starRestarted, starCut, starCut,
 				metastoreAway, metastoreReconnected, metastoreFull, metastoreFull, metastoreNearlyFull,
-				storeAway, storeHung, storeEmpty, bucketAway, cacheAway))
+				storeAway, storeHung, storeEmpty, bucketAway, cacheAway, auditorRestarted))
 		case restarts:
-			r.inject(starRestarted)
+			r.inject(pick(r.rng, starRestarted, starRestarted, starRestarted, auditorRestarted))
 		case calm:
 		}
 	}
@@ -31,7 +31,7 @@ func (r *run) inject(f fault) {
 		pick(r.rng, star, star, auditor).p.Load().freeze(long)
 	case starKilled, starRestarted:
 		r.die(star, f)
-	case auditorKilled:
+	case auditorKilled, auditorRestarted:
 		r.die(auditor, f)
 	case starCut:
 		r.net.struck(f)
@@ -62,7 +62,7 @@ func (r *run) inject(f fault) {
 	}
 }
 
-// die ends the process at a node: in good order if f is starRestarted.
+// die ends the process at a node: in good order if f is a restart.
 func (r *run) die(n *node, f fault) {
 	select {
 	case n.kill <- f:

@@ -44,13 +44,14 @@ const (
 	metastoreReconnected // all connections to it are lost
 	metastoreFull
 	metastoreNearlyFull
-	numFaults int = iota
+	auditorRestarted     // in good order
+	numFaults        int = iota
 )
 
 var faultNames = [numFaults]string{"slow request", "request lost", "answer lost", "landed late", "keep-alive broke", "process froze",
 	"star killed", "auditor killed", "metastore away", "store away", "store hung", "store empty", "refused once", "busy once", "body broke", "client left", "client cut", "star cut",
 	"star restarted", "slow answer", "key refused", "page cut", "complete failed", "bucket away", "log slow", "cache away",
-	"metastore reconnected", "metastore full", "metastore nearly full"}
+	"metastore reconnected", "metastore full", "metastore nearly full", "auditor restarted"}
 
 func (f fault) String() string { return faultNames[f] }
 

@@ -4,17 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"nova/core"
+	"nova/internal/wiring"
 	"nova/prod/budget"
 	"nova/prod/daemon"
 	"nova/prod/front"
@@ -171,86 +170,91 @@ func (r *run) keep(ctx context.Context, n *node, live func(ctx context.Context, 
 	}
 }
 
-// star is the life of a star's process. It ends in good order with ctx, or when it is restarted.
+// star is the life of a star's process.
 func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) {
-	sess, err := c.NewSession(nil)
-	if err != nil {
-		r.s.blame("a session did not begin: " + err.Error())
-		return
-	}
-	end := daemon.NewShutdown(c.Log)
-	end.Session = sess
-	var started [core.Classes]atomic.Pointer[daemon.Star]
-	service := streams.New(sess, func(c core.Class) *daemon.Star { return started[c].Load() })
-	service.Limits = r.shape.batch
-	var tokens *front.Tokens
-	if r.tokensFile != "" {
-		if tokens, err = front.ReadTokens(r.tokensFile, c.Log); err != nil {
-			r.s.blame(err.Error())
-			return
-		}
-	}
 	others := r.toStars(p, r.shape.http1)
 	defer others.CloseIdleConnections()
-	srv := &http.Server{ReadHeaderTimeout: 10 * time.Second, ErrorLog: slog.NewLogLogger(r.log.Handler(), slog.LevelInfo), Handler: front.New(front.Config{
-		Service: service, Ending: end.Begun(), Stars: others, Log: c.Log, Tokens: tokens,
-		Memory: front.Memory{
-			Requests: c.Memory.Requests, Bodies: c.Memory.Bodies, Answers: c.Memory.Answers,
-			ForwardedRequests: c.Memory.ForwardedRequests, ForwardedBodies: c.Memory.ForwardedBodies,
-		},
-	})}
-	front.Speak(srv)
-	end.Doors = []daemon.Door{srv}
+	parts, first := wiring.New(c.Log), n.door.Load() == nil
+	roles := wiring.Roles{API: front.Config{Stars: others}, Tokens: r.tokensFile}
 	for _, class := range n.class {
-		star, err := c.StartStar(daemon.StarConfig{ID: n.name + "-" + class.String(), Class: class, URL: "http://" + n.name, Batch: r.shape.batch})
-		if err != nil {
-			r.s.blame("a star did not start: " + err.Error())
-			return
+		roles.Stars = append(roles.Stars, daemon.StarConfig{ID: n.name + "-" + class.String(), Class: class, Batch: r.shape.batch})
+	}
+	roles.Listen = func(api *http.ServeMux) (string, error) {
+		d := newDoor(p)
+		d.loses = func() bool { return r.net.strikes(clientCut) }
+		srv := parts.NewServer(d, api)
+		go func() { _ = srv.Serve(d) }() // It ends with the process.
+		n.door.Store(d)
+		return "http://" + n.name, nil
+	}
+	roles.Declare = func(ctx context.Context, s *streams.Service) (err error) {
+		n.star.Store(parts.Stars[0])
+		if first && r.shape.encrypted {
+			_, _, err = s.EnsureBasin(ctx, basin, s2.EnsureBasin{Config: &s2.BasinConfig{StreamCipher: new(s2.AES256GCM)}})
 		}
-		end.Stars = append(end.Stars, star)
-		started[class].Store(star)
+		return err
 	}
-	n.star.Store(end.Stars[0])
-	d := newDoor(p)
-	d.loses = func() bool { return r.net.strikes(clientCut) }
-	end.Listeners = []io.Closer{d}
-	n.door.Store(d)
-	var all sync.WaitGroup
-	all.Go(func() { _ = srv.Serve(d) })
-	life, stop := context.WithCancel(context.Background())
-	all.Go(func() { r.keepBasins(life, service, c.Log) })
-	all.Go(func() { service.SweepTokens(life, c.Log) })
-	ended := make(chan struct{}, len(end.Stars))
-	for _, s := range end.Stars {
-		all.Go(func() { <-s.Done(); ended <- struct{}{} })
-	}
-	how := starRestarted
-	select {
-	case how = <-n.kill:
-	case <-ended: // As in production, the process ends with any of its stars.
-	case <-ctx.Done():
-	}
-	stop()
-	if how == starKilled {
-		crash(srv, end)
-	} else if err := end.Run(); err != nil && (r.shape.weather != stormy || !r.net.faulty.Load() && ctx.Err() != nil) {
-		r.s.blame("a star's process did not end in good order: " + err.Error())
-	}
-	all.Wait()
+	r.live(ctx, n, c, parts, roles)
 	if r.shape.weather == calm {
 		r.checkReturned(c.Memory)
 	}
 }
 
-// crash ends a star's process as a kill does.
-func crash(srv *http.Server, parts *daemon.Shutdown) {
-	dead, cancel := context.WithCancel(context.Background())
-	cancel()
-	_ = srv.Close()
+// auditor is the life of an auditor's process.
+func (r *run) auditor(ctx context.Context, n *node, _ *process, c *daemon.Cluster) {
+	parts := wiring.New(c.Log)
+	r.live(ctx, n, c, parts, wiring.Roles{Auditors: []daemon.AuditorConfig{r.shape.auditorConfig(n.name, r.bytes)}})
+	for _, a := range parts.Auditors {
+		if err := a.Err(); err != nil && !r.refusesMetastore(err) {
+			r.s.blame("an auditor has ended: " + err.Error())
+		}
+	}
+}
+
+// live runs a process until ctx ends, a part fails, or a fault ends it, perhaps during its start.
+// Unless it is killed, it ends in good order.
+func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *wiring.Process, roles wiring.Roles) {
+	life, stop := context.WithCancel(ctx)
+	var killed atomic.Bool
+	go func() {
+		select {
+		case how := <-n.kill:
+			killed.Store(how == starKilled || how == auditorKilled)
+			stop()
+		case <-life.Done():
+		}
+	}()
+	if _, err := parts.Start(life, c, roles); err != nil && life.Err() == nil {
+		r.s.blame(fmt.Sprintf("process %s did not start: %v", n.name, err))
+	}
+	r.log.Info("a process ends", "process", n.name, "err", parts.Wait(life, nil))
+	stop()
+	if killed.Load() {
+		crash(parts)
+		return
+	}
+	err := parts.Run()
+	if err != nil && !r.refusesMetastore(err) && (r.shape.weather != stormy || !r.net.faulty.Load() && ctx.Err() != nil) {
+		r.s.blame(fmt.Sprintf("process %s did not end in good order: %v", n.name, err))
+	}
+}
+
+// crash ends a process as a kill does.
+func crash(parts *wiring.Process) {
+	for _, d := range parts.Doors {
+		_ = d.Close()
+	}
 	for _, s := range parts.Stars {
 		s.Kill()
 	}
-	_ = parts.Session.Close(dead)
+	for _, a := range parts.Auditors {
+		a.Kill()
+	}
+	if parts.Session != nil {
+		dead, cancel := context.WithCancel(context.Background())
+		cancel()
+		_ = parts.Session.Close(dead)
+	}
 }
 
 // checkReturned requires that a process without requests holds no memory for them.
@@ -260,39 +264,6 @@ func (r *run) checkReturned(m *daemon.Memory) {
 			r.s.blame(fmt.Sprintf("a star has ended, and %d bytes of its pool %d are still lent", n, i))
 		}
 	}
-}
-
-// keepBasins has the basin of all streams stand, and deletes basins that are marked.
-func (r *run) keepBasins(ctx context.Context, s *streams.Service, log *slog.Logger) {
-	var config s2.BasinConfig
-	if r.shape.encrypted {
-		config.StreamCipher = new(s2.AES256GCM)
-	}
-	for ctx.Err() == nil {
-		if _, _, err := s.EnsureBasin(ctx, basin, s2.EnsureBasin{Config: &config}); err == nil {
-			break
-		}
-		sleep(ctx, 100*time.Millisecond)
-	}
-	s.ClearBasins(ctx, log)
-}
-
-// auditor is the life of an auditor's process.
-func (r *run) auditor(ctx context.Context, n *node, _ *process, c *daemon.Cluster) {
-	a, err := c.StartAuditor(r.shape.auditorConfig(n.name, r.bytes))
-	if err != nil {
-		r.s.blame("an auditor did not start: " + err.Error())
-		return
-	}
-	select {
-	case <-n.kill:
-	case <-ctx.Done():
-	case <-a.Done():
-		if !r.refusesMetastore(a.Err()) {
-			r.s.blame(fmt.Sprintf("an auditor has ended: %v", a.Err()))
-		}
-	}
-	a.Kill()
 }
 
 // dial reaches the star that is at a node now.

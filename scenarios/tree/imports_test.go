@@ -54,6 +54,7 @@ var layers = []layer{
 	{folder: "sim/replay", may: []string{"internal/human", "core/...", "core/plain", "faults/...", "sim/..."}},
 	{folder: "sim/...", may: []string{"core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
 	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/model"}, foreign: []string{"*"}},
+	{folder: "internal/wiring", may: []string{"core", "prod/..."}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
 }
