@@ -118,7 +118,7 @@ so is every write. Two access keys are accepted, from the environment:
 			if _, err = w.serve(listen, "S3 clients", p); err != nil {
 				return err
 			}
-			err = w.Wait(ctx, nil)
+			err = asFailure(w.Wait(ctx, nil))
 			s := p.Stats()
 			log.Info("closing", "hits", s.Hits, "misses", s.Misses, "passed", s.Passed, "deletes", s.Deletes, "bytes", s.Bytes)
 			return errors.Join(err, w.Run())

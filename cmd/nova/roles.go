@@ -38,7 +38,7 @@ func (r *roles) run(ctx context.Context, on *daemon.Cluster, log *slog.Logger) (
 		if on.Journal, err = journal.Open(r.journal); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, on.Journal.Close()) }()
+		defer func() { err = errors.Join(err, asFailure(on.Journal.Close())) }()
 	}
 	var console *overview.Console
 	if r.console != nil {
@@ -49,7 +49,7 @@ func (r *roles) run(ctx context.Context, on *daemon.Cluster, log *slog.Logger) (
 	if err := r.start(ctx, on, w, console); err != nil {
 		return errors.Join(err, w.Run())
 	}
-	err = w.Wait(ctx, r.lost)
+	err = asFailure(w.Wait(ctx, r.lost))
 	log.Info("closing")
 	return cmp.Or(err, w.Run())
 }

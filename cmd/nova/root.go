@@ -34,8 +34,8 @@ func newRoot() *cobra.Command {
 		return fromEnvironment(c, given)
 	}
 	root.SetUsageTemplate(root.UsageTemplate() + aboutVariables)
-	root.AddCommand(newInit(), newUpgrade(), newBackup(), newRestore(), newStar(), newAuditor(), newCache(), newStream(), newBasin(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newBucket(), newParked(), newLost(), newVerify(), newVersion())
-	root.AddCommand(newServe())
+	root.AddCommand(newInit(), newUpgrade(), newBackup(), newRestore(), newStream(), newBasin(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newBucket(), newParked(), newLost(), newVerify(), newVersion())
+	root.AddCommand(untilStopped(newServe()), untilStopped(newStar()), untilStopped(newAuditor()), untilStopped(newCache()))
 	addDataFlag(root)
 	addAliases(root)
 	addYesFlags(root)

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+func TestAServerThatIsStoppedDuringItsStartExitsWithZero(t *testing.T) {
+	t.Parallel()
+	data, err := os.MkdirTemp("", "n") // The path of a socket is bounded.
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = os.RemoveAll(data) }()
+	for _, line := range []string{
+		"auditor --etcd SILENT",
+		"star --listen 127.0.0.1:0 --etcd SILENT",
+		"serve --listen 127.0.0.1:0 --bucket some --data " + data,
+	} {
+		silent, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := command(t, strings.Fields(strings.ReplaceAll(line+" --s3 SILENT", "SILENT", "http://"+silent.Addr().String()))...)
+		var out strings.Builder
+		c.Stderr = &out
+		if err := c.Start(); err != nil {
+			t.Fatal(err)
+		}
+		go func() {
+			if conn, err := silent.Accept(); err == nil {
+				_ = c.Process.Signal(syscall.SIGTERM)
+				context.AfterFunc(t.Context(), func() { _ = conn.Close() })
+			}
+		}()
+		if err := errors.Join(c.Wait(), silent.Close()); err != nil || !strings.Contains(out.String(), "stopped by a signal") {
+			t.Errorf("nova %s: %v\n%s", line, err, &out)
+		}
+	}
+}
+
+// At the end of a test, daemonOf stops its processes in reverse order, and requires the exit code 0.
+func TestAServerThatIsStoppedWhileEtcdIsFrozenExitsWithZero(t *testing.T) {
+	t.Parallel()
+	stores, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--etcd (\S+)`, `--s3 (\S+)`)
+	t.Cleanup(func() { _ = stores.Process.Signal(syscall.SIGCONT) })
+	on := []string{"--etcd", at[0], "--s3", at[1], "--local-dials"}
+	daemonOf(t, append([]string{"auditor", "--auditor", "stopped"}, on...), `msg=(auditing)`)
+	daemonOf(t, append([]string{"star", "--star", "stopped", "--listen", "127.0.0.1:0", "--metrics-listen", "127.0.0.1:0"}, on...), `for=(metrics)`)
+	if err := stores.Process.Signal(syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestASignalHidesNoEarlierFailure(t *testing.T) {
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	c := untilStopped(&cobra.Command{RunE: func(*cobra.Command, []string) error { return errors.Join(asFailure(syscall.ENOSPC)) }})
+	c.SetContext(stopped)
+	if err := c.RunE(c, nil); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("the command ends with %v", err)
+	}
+}
