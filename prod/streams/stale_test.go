@@ -47,6 +47,28 @@ func TestAnAppendToAReplacedStreamIsRetried(t *testing.T) {
 	}
 }
 
+func TestARefusalGoesByThePresentConfiguration(t *testing.T) {
+	f := newFleet(t)
+	a, _ := f.service("a")
+	b, _ := f.service("b")
+	for _, name := range []string{"reconfigured", "recreated"} {
+		f.create(a, name, s2.StreamConfig{Timestamping: &s2.Timestamping{Mode: new(s2.ClientRequire)}})
+		session := f.open(a, name, front.ToAppend).Appender(t.Context())
+		at := front.Address{Basin: basinName, Stream: name}
+		if name == "recreated" {
+			must(t, b.DeleteStream(t.Context(), at, ""))
+		}
+		_, _, err := b.EnsureStream(t.Context(), at, s2.StreamConfig{})
+		must(t, err)
+		err = f.add(session, text("no timestamp"))
+		if name == "reconfigured" {
+			must(t, err)
+		} else if said(err) != s2.CodeHotServer {
+			t.Errorf("an append to a stream that was created again: %v; want %s", err, s2.CodeHotServer)
+		}
+	}
+}
+
 // add appends a batch in a session.
 func (f *fleet) add(session front.Appender, records ...s2.AppendRecord) error {
 	promise, err := session.Add(f.t.Context(), &s2.AppendInput{Records: records})

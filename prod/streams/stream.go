@@ -214,6 +214,9 @@ func (s *stream) Appender(context.Context) front.Appender {
 func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, error) {
 	a.renewConfig(ctx)
 	batch, err := a.batch(in)
+	if err != nil {
+		batch, err = a.confirmRefusal(ctx, in)
+	}
 	if err == nil {
 		err = a.service.admitBatch(in)
 	}
@@ -253,6 +256,21 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 		}
 		return s2.AppendAck{Start: acked.Start, End: acked.End, Tail: acked.Tail}, nil
 	}, nil
+}
+
+// confirmRefusal judges a refused batch by the stream's present rows. No star sees such a batch, so
+// nothing else would notice that the stream was deleted or reconfigured before the request.
+func (a *appender) confirmRefusal(ctx context.Context, in *s2.AppendInput) (daemon.Batch, error) {
+	k, err := a.service.read(ctx, a.at, a.config.id)
+	if err == nil {
+		a.config = k
+		return a.batch(in)
+	}
+	err = a.tell(err, front.ToAppend, "append to")
+	if a.given == 0 || a.known.stream.DeleteOnEmpty != 0 { // Only Add changes given.
+		err = a.service.orRetry(ctx, a.at, a.known, err)
+	}
+	return daemon.Batch{}, err
 }
 
 // renewConfig reads the stream's rows again if its configuration may have changed. A read that
