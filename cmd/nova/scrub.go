@@ -121,7 +121,7 @@ func (s *scrubFlags) print(out io.Writer, found *daemon.Scrubbed) error {
 	var b strings.Builder
 	for i := range found.Missing {
 		m := &found.Missing[i]
-		fmt.Fprintf(&b, "UNREADABLE %s, records %s: %s is %s\n", human.Quote(m.Stream), recordRange(m), human.EscapeLine(m.Object), m.Problem())
+		fmt.Fprintf(&b, "UNREADABLE %s, records %s: %s is %s\n", streamOf(m), recordRange(m), human.EscapeLine(m.Object), m.Problem())
 	}
 	for _, d := range found.Copies {
 		fmt.Fprintf(&b, "COPY %s\n", human.EscapeLine(d.String()))

@@ -28,7 +28,7 @@ type MissingRange struct {
 	Slots    admin.Loss `json:"slots,omitzero"` // as text: what a person accepts; zero: the records are in a settled object
 	Since    core.Ms    `json:"since_ms"`
 	Accepted bool       `json:"accepted"` // a person has accepted the loss, and no auditor has looked since
-	// Unabsorbed means that the slots were lost before their refs were written. Their streams and
+	// Unabsorbed means that the slots were lost or damaged before they had refs. Their streams and
 	// records may be unknown, and no stream of their chain is served.
 	Unabsorbed bool `json:"unabsorbed,omitempty"`
 
@@ -51,8 +51,11 @@ func (m *MissingRange) Handle() string {
 	return m.Slots.String()
 }
 
-// Problem says in a word what is wrong with the range's object.
+// Problem says what is wrong with the range's object.
 func (m *MissingRange) Problem() string {
+	if m.Unabsorbed { // A batch marker has one state for both.
+		return "missing or damaged"
+	}
 	if m.Damaged {
 		return "damaged"
 	}

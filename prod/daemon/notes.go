@@ -25,10 +25,17 @@ var loggedNotes = map[core.NoteKind]struct {
 	core.NoteStarRefused:         {slog.LevelWarn, "a star that was taken out of use for good wants to serve: it is refused"},
 }
 
+// slotDropped is logged for a NoteGarbageSwept with a key.
+const slotDropped = "a cut drops an intact slot: its records were never acknowledged, " +
+	"unless a bucket has lost an object of this chain (see docs/losses.md)"
+
 // countAndLog counts a note, and logs it if it is one to be said.
 func countAndLog(t *Tally, log *slog.Logger) func(core.Note) {
 	return func(n core.Note) {
 		t.AddNote(n)
+		if n.Kind == core.NoteGarbageSwept && n.Key != "" {
+			log.Warn(slotDropped, "of", n.Key)
+		}
 		if s, ok := loggedNotes[n.Kind]; ok {
 			log.Log(context.Background(), s.level, s.text, "of", n.Key, "count", n.N)
 		}

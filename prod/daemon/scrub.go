@@ -102,6 +102,9 @@ func (c *Cluster) Scrub(ctx context.Context, o ScrubOptions, state *Scrubbed) er
 	if err == nil {
 		err = s.readStreams(ctx)
 	}
+	if err == nil {
+		err = s.addUnabsorbed(ctx)
+	}
 	if err == nil && o.Basin == "" {
 		err = s.readBackups(ctx)
 	}
@@ -109,6 +112,19 @@ func (c *Cluster) Scrub(ctx context.Context, o ScrubOptions, state *Scrubbed) er
 		return fmt.Errorf("scrub: %w", err)
 	}
 	return nil
+}
+
+// addUnabsorbed adds the slots that a settlement has found missing or damaged. No ref leads to their
+// records, which may be of any stream.
+func (s *scrub) addUnabsorbed(ctx context.Context) error {
+	s.Missing = slices.DeleteFunc(s.Missing, func(m MissingRange) bool { return m.Unabsorbed })
+	return s.c.missingInSlots(ctx, map[slotID]*missingSlot{}, func(m MissingRange) error {
+		if m.Unabsorbed && s.admit(len(s.Missing), true, new(int64)) {
+			m.Object = keys.Slot(m.Slots.Star, m.Slots.Epoch, m.Slots.From)
+			s.Missing = append(s.Missing, m)
+		}
+		return nil
+	})
 }
 
 // readStreams goes through the names, each page at its own revision: a scrub outlasts any.

@@ -33,6 +33,10 @@ type lossySlots struct {
 
 func newLossySlots(t *testing.T, flags ...string) *lossySlots {
 	needsSoak(t, "waits for leases and graces")
+	return startLossySlots(t, flags...)
+}
+
+func startLossySlots(t *testing.T, flags ...string) *lossySlots {
 	t.Parallel()
 	nova := novabin.Current(t)
 	l := &lossySlots{flags: flags, disaster: &disaster{t: t, nova: nova, Fleet: fleet.Start(t, nova, fleet.Config{InitFlags: flags, Buckets: []string{"second"}})}}
@@ -163,7 +167,7 @@ func TestAHoleInAnUnabsorbedChain(t *testing.T) {
 				t.Fatalf("%d records were acknowledged, and the tail is %d", l.acked, tail.SeqNum)
 			}
 			l.awaitLost(true)
-			if table := l.operate("lost", "ls"); !regexp.MustCompile(`\n\(any stream of the chain\) +unknown +star/\d+/\d+ .* no +missing\n`).MatchString(table) {
+			if table := l.operate("lost", "ls"); !regexp.MustCompile(`\n\(any stream of the chain\) +unknown +star/\d+/\d+ .* no +missing or damaged\n`).MatchString(table) {
 				t.Errorf("nova lost ls does not say that the slot's records are unknown:\n%s", table)
 			}
 			if list := l.operate("lost", "ls", "--json"); !strings.Contains(list, `"unabsorbed": true`) || !strings.Contains(list, `"stream": ""`) {
