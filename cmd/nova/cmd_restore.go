@@ -171,6 +171,9 @@ func reportOf(r *daemon.Restored, o *daemon.RestoreOptions, err error) *restoreR
 		return report
 	}
 	report.Undone = append(report.Undone, undoneByRestore...)
+	if r.Void > 0 {
+		report.Undone = append(report.Undone, fmt.Sprintf("the changes in %d log objects that an etcd wrote after a copy of it had taken over", r.Void))
+	}
 	if len(o.Lost) > 0 {
 		report.Undone = append(report.Undone, fmt.Sprintf("any change that was logged only in %q", o.Lost))
 	}

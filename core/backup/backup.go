@@ -31,7 +31,7 @@ func deadline(d *core.Dials, b keys.Backup) core.Ms { return b.Began + 4*d.JobDe
 // Backup writes the rows of one revision to every standard store that takes all of them. It holds
 // one part in memory.
 //
-// Done: Name is whole. Again: Why says what failed. Broken: a later generation has begun.
+// Done: Name is whole. Again: Why says what failed. Broken: the metastore is not the cluster's any more.
 type Backup struct {
 	ClusterID string // whose row the metastore must have; "": any cluster's
 	// Known is the layout of an earlier manifest. Its stores stay first in the new one, because the
@@ -57,6 +57,10 @@ type Backup struct {
 	rows      []core.Row   // of the next part; immutable
 	bytes     int64        // of rows
 	part      string       // the sealed part that is being written
+
+	confirmations core.Group[confirmation]
+	passed        core.Results[bool] // by index into stores
+	finding       Finding
 
 	Name     keys.Backup
 	Manifest format.Manifest
@@ -199,33 +203,35 @@ func (b *Backup) takeRevision(t core.Turn) core.Verdict {
 	}
 }
 
-// confirm asks the stores for a later generation.
+// confirm asks the stores whether the metastore is still the cluster's.
 func (b *Backup) confirm(t core.Turn, e *core.Env) core.Verdict {
-	if b.calls.Idle() {
+	if b.confirmations.Idle() {
 		b.confirmed = t.Now
+		b.passed.Make(len(b.stores))
 	}
-	replies, answered := b.calls.Run(t, len(b.stores), func(i int) core.Op { return listLater(b.stores[i], e.Generation) })
-	switch {
-	case !answered:
+	if !b.confirmations.Run(t, len(b.stores), len(b.stores), func(i int, c *confirmation, t core.Turn) bool {
+		v := c.run(t, e, b.stores[i], 0)
+		b.finding = max(b.finding, c.finding)
+		b.passed.Set(i, v == core.Done)
+		return v != core.Working
+	}) {
 		return core.Working
-	case slices.ContainsFunc(replies, hasLater):
-		b.Why = Superseded.String()
+	}
+	b.confirmations = core.Group[confirmation]{}
+	switch {
+	case b.finding != Sound:
+		b.Why = b.finding.String()
 		return core.Broken
 	case b.confirmed > t.Now+e.Dials.Skew:
 		b.Why = "the clock went back"
 		return core.Again
 	}
-	return b.keepStores(replies, "no standard store answers")
+	return b.keepStores(func(i int) bool { return *b.passed.At(i) }, "no standard store answers")
 }
 
 // keepStores goes on without the stores that have failed, unless all have.
-func (b *Backup) keepStores(replies []core.Reply, why string) core.Verdict {
-	var kept []core.Store
-	for i := range replies {
-		if stored(&replies[i]) {
-			kept = append(kept, b.stores[i])
-		}
-	}
+func (b *Backup) keepStores(answered func(int) bool, why string) core.Verdict {
+	kept := storesThat(answered, b.stores)
 	if kept == nil {
 		b.Why = why
 		return core.Again
@@ -239,7 +245,7 @@ func (b *Backup) write(t core.Turn, key, object string, notAfter core.Ms) core.V
 	if !answered {
 		return core.Working
 	}
-	return b.keepStores(replies, "no standard store takes "+key)
+	return b.keepStores(func(i int) bool { return stored(&replies[i]) }, "no standard store takes "+key)
 }
 
 // readRows adds one page to the next part, and seals the part once it is full or the last.

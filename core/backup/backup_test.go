@@ -23,7 +23,8 @@ func TestPruneKeepsWhatARestoreReads(t *testing.T) {
 		"manifests":            {now, []string{ended.Manifest()}, []string{older.Manifest(), newest.Manifest(), keys.ManifestsPrefix + "0"}},
 		"parts":                {now, []string{ended.Part(0), abandoned.Part(0)}, []string{older.Part(0), newest.Part(1), running.Part(0)}},
 		"a clock that is back": {2 * now, nil, []string{running.Part(0)}},
-		"logs":                 {now, []string{keys.Log(1, 99, 1), keys.Log(2, 10, 7)}, []string{keys.Log(2, 11, 0), keys.Log(2, 21, 0)}},
+		"logs":                 {now, []string{keys.Log(1, 99, 1), keys.Log(2, 9, 7)}, []string{keys.Log(2, 10, 7), keys.Log(2, 11, 0), keys.Log(2, 21, 0)}},
+		"a void log":           {now, []string{keys.LogInTerm(2, 6, keys.LogTermOf(1), 1)}, []string{keys.LogInTerm(2, 5, keys.LogTermOf(2), 0)}},
 		"the newest log":       {now, []string{keys.Log(2, 4, 1)}, []string{keys.Log(2, 5, 1)}},
 	} {
 		p := prune{listedAt: test.listedAt, list: List{Backups: []keys.Backup{newest, older, ended}}}

@@ -99,6 +99,9 @@ func mustBeLogged(key, val string) bool {
 
 func stamp() []core.Write { return []core.Write{core.Put(stampCopy, ""), core.Put(keys.StampKey, "")} }
 
+// Stamps reports whether a transaction writes the stamp.
+func Stamps(txn []core.Write) bool { return slices.Contains(txn, core.Put(keys.StampKey, "")) }
+
 // Amend adds to a transaction the copies of the rows that a restore needs, and the stamp. It
 // reports whether it has added anything.
 //

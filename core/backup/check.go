@@ -17,6 +17,7 @@ const (
 	Sound      Finding = iota
 	Superseded         // a restore has begun a later generation
 	SetBack            // the metastore lacks something that was acted on
+	Forked             // another metastore has taken a term: a copy of this one, or a later state of it
 )
 
 func (f Finding) String() string {
@@ -25,29 +26,11 @@ func (f Finding) String() string {
 		return "nova restore has replaced this etcd: start the process with the restored one, or run nova restore again if it did not finish"
 	case SetBack:
 		return "etcd is older than the buckets: run nova restore into an empty prefix"
+	case Forked:
+		return "a copy of this etcd, or a later state of it, has taken over the buckets: use that one. If it is gone, " + SetBack.String()
 	default:
 		return "etcd matches the buckets"
 	}
-}
-
-func listLater(store core.Store, generation uint32) core.Op {
-	return core.List(store, keys.GenerationsPrefix, keys.GenerationObject(generation), listPage)
-}
-
-func hasLater(page core.Reply) bool {
-	return slices.ContainsFunc(page.Items, func(item core.Item) bool {
-		_, err := keys.ParseGenerationObject(item.Key)
-		return err == nil
-	})
-}
-
-func lastQuestion(page *core.Reply) (last core.Ms) {
-	for _, item := range page.Items {
-		if asked, err := keys.ParseQuestion(item.Key); err == nil {
-			last = asked
-		}
-	}
-	return last
 }
 
 // Depth says how much a Check compares. Each depth includes those before it. Only standard stores
@@ -56,7 +39,7 @@ type Depth uint8
 
 // The depths.
 const (
-	CheckGeneration Depth = iota // no later generation has begun
+	CheckGeneration Depth = iota // no later generation has begun, and no other metastore has a term
 	CheckLog                     // the metastore has the newest stamp of the log
 	CheckRows                    // and the rows of a backup that a full metastore could not stamp; for a start
 )
@@ -66,11 +49,11 @@ const (
 //
 // Done: Finding is the result. Again: something gave no answer.
 type Check struct {
-	step  checkStep
-	calls fanout.Calls
-	asked core.Ms
-	stamp int64 // as read last
-	ahead int64 // the stamp of a log object, which the metastore must have reached
+	step         checkStep
+	calls        fanout.Calls
+	confirmation confirmation
+	stamp, term  int64       // as read last
+	logged       []core.Item // the log from the stamp on; immutable
 
 	list    List
 	read    Read
@@ -80,9 +63,14 @@ type Check struct {
 	rows    []core.Row // of the part; immutable
 	from    string     // where the scan goes on
 
-	Confirmed core.Ms // when the store was asked that knew of no later generation; 0: it has not said so
-	Finding   Finding
-	Question  core.Ms // when a restore last asked in this store who is alive; 0: none asks
+	// Term is the newest term that is known to be the metastore's. A host passes it on from one check
+	// to the next, which then confirms without asking the metastore.
+	Term int64
+
+	Confirmed  core.Ms // when the store was asked that has passed CheckGeneration; 0: it has not
+	Finding    Finding
+	Question   core.Ms // when a restore last asked in this store who is alive; 0: none asks
+	Unreadable string  // the object of a proposed term, if it was listed and is missing or damaged
 }
 
 type checkStep uint8
@@ -103,19 +91,19 @@ const (
 
 // Step runs the check for the generation of e.
 func (c *Check) Step(t core.Turn, e *core.Env, store core.Store, depth Depth) core.Verdict {
+	if !isStandard(e, store) {
+		depth = CheckGeneration
+	}
 	for {
 		switch core.AtStep(&t, c.step) {
 		case checkListGenerations:
-			page, v := c.calls.One(t, func() core.Op { c.asked = t.Now; return listLater(store, e.Generation) })
-			switch {
-			case v != core.Done:
+			v := c.confirmation.run(t, e, store, c.Term)
+			c.Question, c.Finding, c.Unreadable = c.confirmation.question, c.confirmation.finding, c.confirmation.unreadable
+			if v != core.Done || c.Finding != Sound {
 				return v
-			case hasLater(*page):
-				c.step = c.find(Superseded)
-			default:
-				c.Confirmed, c.step = c.asked, [...]checkStep{checkDone, checkReadStamp, checkListBackups}[depth]
-				c.Question = lastQuestion(page)
 			}
+			c.Confirmed, c.Term = c.confirmation.asked, max(c.Term, c.confirmation.newest)
+			c.step = [...]checkStep{checkDone, checkReadStamp, checkListBackups}[depth]
 		case checkListBackups: // Before the stamp is read, so that no stamped backup is newer.
 			if !c.list.RunWith(t, &e.Dials, []core.Store{store}) {
 				return core.Working
@@ -130,21 +118,19 @@ func (c *Check) Step(t core.Turn, e *core.Env, store core.Store, depth Depth) co
 			}
 			c.step = checkListLog
 		case checkListLog:
-			page, v := c.calls.One(t, func() core.Op { return core.List(store, keys.LogsPrefix, keys.LogEnd(e.Generation, c.stamp), listPage) })
+			page, v := c.calls.One(t, func() core.Op { return core.List(store, keys.LogsPrefix, keys.Log(e.Generation, c.stamp, 0), listPage) })
 			if v != core.Done {
 				return v
 			}
-			c.step = checkChooseBackup
-			for _, item := range page.Items {
-				if generation, stamp, err := keys.ParseLog(item.Key); err == nil && generation == e.Generation {
-					c.ahead, c.step = stamp, checkReadStampAgain
-				}
+			c.logged, c.step = page.Items, checkChooseBackup
+			if c.lacksLogged(e) {
+				c.step = checkReadStampAgain
 			}
 		case checkReadStampAgain: // The object may be of a change since the first read.
 			if v := c.readStamp(t); v != core.Done {
 				return v
 			}
-			if c.step = checkChooseBackup; c.stamp < c.ahead {
+			if c.step = checkChooseBackup; c.lacksLogged(e) {
 				c.step = c.find(SetBack)
 			}
 		case checkChooseBackup:
@@ -189,11 +175,16 @@ func (c *Check) find(f Finding) checkStep {
 }
 
 func (c *Check) readStamp(t core.Turn) core.Verdict {
-	reply, v := c.calls.One(t, func() core.Op { return core.Get(keys.StampKey) })
+	read := [...]string{keys.StampKey, keys.TermKey}
+	rows, v := c.calls.All(t, len(read), func(i int) core.Op { return core.Get(read[i]) })
 	if v == core.Done {
-		c.stamp = reply.Row(keys.StampKey).Rev
+		c.stamp, c.term = rows[0].Row(keys.StampKey).Rev, termOf(rows[1].Val).Current
 	}
 	return v
+}
+
+func (c *Check) lacksLogged(e *core.Env) bool {
+	return slices.ContainsFunc(c.logged, func(item core.Item) bool { return Lacks(e.Generation, c.stamp, c.term, item.Key) })
 }
 
 // unlessDamaged goes on with the backup before, if this one cannot be read.

@@ -9,6 +9,9 @@
 //     the process on a Finding.
 //   - It passes each operation through Gate.Admit, and each reply through Gate.Trusts. Where either
 //     says no, it waits briefly for a confirmation. Without one, the machine gets Unknown.
+//   - It runs a TakeTerm before the first transaction that Stamps, and again after a loss of all
+//     connections. It counts a flush only once a standard store has passed a Check that began at most
+//     Handover before Flush.Logged was set.
 //   - It has each transaction that Amend stamps compare the cluster's row: the prefix may be emptied.
 //   - It holds a reply for as long as Gate.Holds says, and runs a Flush meanwhile. If that fails, the
 //     machine gets Unknown. So no machine acts on a change that a restore would undo.

@@ -23,6 +23,7 @@ type Flush struct {
 	creates core.Group[core.Call]
 	rows    []core.Row // the copies, at one revision; immutable
 	stamp   core.Version
+	term    keys.LogTerm
 	cleared bool
 	divided bool
 	// The copies with a revision in (logged, shared] are another flush's to delete. Those up to
@@ -46,7 +47,7 @@ func (f *Flush) Step(t core.Turn, e *core.Env, confirmed core.Ms) bool {
 		switch core.AtStep(&t, f.step) {
 		case flushReadChanges: // In one page, for one revision. Gate.Admit bounds it.
 			page, v := f.calls.One(t, func() core.Op {
-				return core.Scan(keys.ChangePrefix, keys.ClusterKey+"\x00", math.MaxInt32) // the row after the copies
+				return core.Scan(keys.TermKey, keys.ClusterKey+"\x00", math.MaxInt32) // the rows before and after the copies
 			})
 			if v != core.Done || page.More {
 				return v != core.Working
@@ -54,8 +55,12 @@ func (f *Flush) Step(t core.Turn, e *core.Env, confirmed core.Ms) bool {
 			if !slices.ContainsFunc(page.Rows, func(r core.Row) bool { return r.Key == keys.ClusterKey }) {
 				return true // The prefix was emptied, perhaps with copies that are not logged.
 			}
-			copies := slices.IndexFunc(page.Rows, func(r core.Row) bool { return !strings.HasPrefix(r.Key, keys.ChangePrefix) })
-			f.rows, f.step = page.Rows[:copies:copies], flushWriteLog
+			rows := page.Rows
+			if rows[0].Key == keys.TermKey {
+				f.term, rows = keys.LogTermOf(termOf(rows[0].Val).Current), rows[1:]
+			}
+			copies := slices.IndexFunc(rows, func(r core.Row) bool { return !strings.HasPrefix(r.Key, keys.ChangePrefix) })
+			f.rows, f.step = rows[:copies:copies], flushWriteLog
 			if i := slices.IndexFunc(f.rows, func(r core.Row) bool { return r.Key == stampCopy }); i >= 0 {
 				f.stamp, f.rows = f.rows[i].Version, slices.Concat(f.rows[:i], f.rows[i+1:])
 			}
@@ -75,7 +80,7 @@ func (f *Flush) write(t core.Turn, e *core.Env, confirmed core.Ms) bool {
 	stores := e.Stores.ByClass[core.Standard]
 	return f.creates.Run(t, len(stores), len(stores), func(i int, c *core.Call, t core.Turn) bool {
 		reply, answered := c.AwaitFunc(t, func() core.Op {
-			key := keys.Log(e.Generation, f.stamp.Rev, len(f.rows))
+			key := keys.LogInTerm(e.Generation, f.stamp.Rev, f.term, len(f.rows))
 			return create(stores[i], key, format.Seal(key, format.EncodeRows(f.rows)), expiry(&e.Dials, confirmed, t.Now))
 		})
 		// A restore may have missed an object that landed after the confirmation ran out.

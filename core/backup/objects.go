@@ -29,6 +29,16 @@ func expiry(d *core.Dials, confirmed, now core.Ms) core.Ms {
 // stored reports whether a create has left its object. An object of the same name is as good.
 func stored(r *core.Reply) bool { return r.Outcome == core.OK || r.Outcome == core.Exists }
 
+// storesThat returns the stores for whose index a condition holds.
+func storesThat(holds func(int) bool, stores []core.Store) (kept []core.Store) {
+	for i, store := range stores {
+		if holds(i) {
+			kept = append(kept, store)
+		}
+	}
+	return kept
+}
+
 // Read reads one object of a backup or of the log from the first store that has it intact.
 //
 // Again: none had it, and one gave no answer. Broken: it is absent or damaged in all.
@@ -47,6 +57,11 @@ func (r *Read) Rows(t core.Turn, stores []core.Store, key string) ([]core.Row, c
 // Manifest reads a backup's manifest.
 func (r *Read) Manifest(t core.Turn, stores []core.Store, b keys.Backup) (format.Manifest, core.Verdict) {
 	return read(r, t, stores, b.Manifest(), format.DecodeManifest)
+}
+
+// Nonce reads the object of a term.
+func (r *Read) Nonce(t core.Turn, stores []core.Store, key string) (string, core.Verdict) {
+	return read(r, t, stores, key, func(nonce string) (string, error) { return nonce, nil })
 }
 
 func read[T any](r *Read, t core.Turn, stores []core.Store, key string, decode func(string) (T, error)) (none T, v core.Verdict) {

@@ -21,6 +21,8 @@ type prune struct {
 	page     []core.Item // immutable
 	more     bool
 	dead     []string // immutable
+	history  History
+	covered  string // the last log object so far that the backups cover. Checks and restores need its stamp and term.
 }
 
 type pruneStep uint8
@@ -58,8 +60,8 @@ func (p *prune) run(t core.Turn, e *core.Env, store core.Store, oldest keys.Back
 			if v != core.Done {
 				return v == core.Again
 			}
-			if p.step = pruneListPage; p.more && len(p.page) > 1 {
-				p.after = p.page[len(p.page)-2].Key // The last key is judged again, beside its successor.
+			if p.step = pruneListPage; p.more && len(p.page) > 0 {
+				p.after = p.page[len(p.page)-1].Key
 			} else if p.prefix, p.after = p.prefix+1, ""; p.prefix == len(prunedPrefixes) {
 				return true
 			}
@@ -73,7 +75,6 @@ func (p *prune) condemn(e *core.Env, oldest keys.Backup, now core.Ms) (dead []st
 	if own := p.list.Backups; len(own) > 0 && own[0].Manifest() < oldest.Manifest() {
 		oldest = own[0]
 	}
-	covered := "" // a log object; it goes if a later one follows, because Check needs the newest
 	for _, item := range p.page {
 		if _, err := keys.ParseManifest(item.Key); err == nil && item.Key < oldest.Manifest() {
 			dead = append(dead, item.Key)
@@ -81,12 +82,13 @@ func (p *prune) condemn(e *core.Env, oldest keys.Backup, now core.Ms) (dead []st
 		if b, _, err := keys.ParsePart(item.Key); err == nil && (b.Manifest() < oldest.Manifest() || p.abandoned(e, b, now)) {
 			dead = append(dead, item.Key)
 		}
-		if _, _, err := keys.ParseLog(item.Key); err == nil {
-			if covered != "" {
-				dead, covered = append(dead, covered), ""
+		if _, _, err := keys.ParseLog(item.Key); err == nil && item.Key < keys.LogEnd(oldest.Generation, oldest.Rev) {
+			replaced := item.Key
+			if !p.history.Void(item.Key) {
+				replaced, p.covered = p.covered, item.Key
 			}
-			if item.Key < keys.LogEnd(oldest.Generation, oldest.Rev) {
-				covered = item.Key
+			if replaced != "" {
+				dead = append(dead, replaced)
 			}
 		}
 	}

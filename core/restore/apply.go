@@ -80,6 +80,7 @@ func (a *apply) run(t core.Turn, e *core.Env, claim core.Version, c *backup.Chan
 			case kind == roundWatermarks:
 				a.writes = raiseWatermark(&e.Dials, id, c.Val, rows[0].Val, rows[2].Val, rows[3].Val, t.Now)
 			case rows[0].Val != c.Val:
+				report.compare(c.Row, rows[0].Val)
 				a.writes = a.putDescriptor(&e.Dials, id, &stream, rows[0].Val, rows[1].Row(read[1]), rows[2].Val, t.Now)
 			}
 			if a.step = applyWriteRows; a.holder != 0 {

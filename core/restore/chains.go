@@ -43,6 +43,17 @@ func (f *found) takeChain(star string, epoch uint64) chain {
 	return c
 }
 
+// constants returns the value that is known for the key of a chain's constants, or "".
+func (f *found) constants(key string) string {
+	star, epoch, _, _ := keys.ParseChain(key) // No chain has epoch 0.
+	for _, c := range f.chains {
+		if c.Star == star && c.Epoch == epoch && !c.unlogged {
+			return c.Const.Encode()
+		}
+	}
+	return ""
+}
+
 func (f *found) putChain(c chain) {
 	i, _ := slices.BinarySearchFunc(f.chains, c, byCut)
 	f.chains = slices.Concat(f.chains[:i], []chain{c}, f.chains[i:])

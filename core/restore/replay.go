@@ -16,8 +16,9 @@ import (
 type replay struct {
 	step    replayStep
 	calls   fanout.Calls
-	after   string   // the log is applied up to this key
-	last    string   // the last key of the page; "": the log ends with it
+	after   string // the log is applied up to this key
+	last    string // the last key of the page; "": the log ends with it
+	history backup.History
 	objects []string // of the page; immutable
 	reads   core.Group[backup.Read]
 	rows    core.Results[logObject]
@@ -39,6 +40,10 @@ const (
 	replayApplyChanges
 )
 
+// termsFrom is how many revisions before the backup the log is listed, to learn the backup's term.
+// A term takes two revisions, so the keys.LogTerm of no such object has wrapped around.
+const termsFrom = 1 << 15
+
 // readsAbreast is how many objects a restore reads at once.
 func readsAbreast(d *core.Dials) int { return 4 * d.FootersAbreast }
 
@@ -48,7 +53,7 @@ func (r *replay) run(t core.Turn, e *core.Env, o *Order, claim core.Version, f *
 	for {
 		switch core.AtStep(&t, r.step) {
 		case replayListLog:
-			after := max(r.after, keys.LogEnd(report.Backup.Generation, report.Backup.Rev))
+			after := max(r.after, keys.Log(report.Backup.Generation, max(report.Backup.Rev-termsFrom, 0), 0))
 			pages, v := r.calls.All(t, len(stores), func(i int) core.Op {
 				return core.List(stores[i], keys.LogsPrefix, after, min(4*e.Dials.ScanPage, listPage))
 			})
@@ -78,7 +83,7 @@ func (r *replay) run(t core.Turn, e *core.Env, o *Order, claim core.Version, f *
 			if v := r.applyRounds(t, e, claim, report); v != core.Done || r.last == "" {
 				return v
 			}
-			*r = replay{after: r.last}
+			*r = replay{after: r.last, history: r.history}
 		}
 	}
 }
@@ -103,7 +108,17 @@ func (r *replay) mergePages(pages []core.Reply, report *Report) core.Verdict {
 		}
 	}
 	slices.Sort(objects)
-	r.objects = slices.Compact(objects)
+	var needed []string
+	for _, key := range slices.Compact(objects) {
+		switch void := r.history.Void(key); {
+		case key < keys.LogEnd(report.Backup.Generation, report.Backup.Rev), keys.IsTermLog(key):
+		case void:
+			report.Void++
+		default:
+			needed = append(needed, key)
+		}
+	}
+	r.objects = needed
 	return core.Done
 }
 
@@ -120,9 +135,16 @@ func (r *replay) collect(f *found, report *Report) (changes []backup.Change) {
 			}
 		}
 	}
+	slices.SortStableFunc(changes, func(a, b backup.Change) int { return cmp.Compare(a.Key, b.Key) })
+	for i := 1; i < len(changes); i++ {
+		if changes[i].Key == changes[i-1].Key {
+			report.compare(changes[i].Row, changes[i-1].Val)
+		}
+	}
 	changes = newestOfEach(changes)
 	var page replayed
 	for _, c := range changes {
+		report.compare(c.Row, f.constants(c.Key))
 		if !c.Deleted {
 			f.note(c.Row)
 		}

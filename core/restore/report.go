@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"nova/core"
+	"nova/core/backup"
 	"nova/core/keys"
 )
 
@@ -43,6 +44,7 @@ type Report struct {
 	TotalRows int64
 	Intents   int64 // condemned
 	Changes   int64 // replayed
+	Void      int64 // log objects that were left out; see backup.History
 	Chains    int64 // cut and absorbed
 	Slots     int64
 	Records   int64 // in those slots
@@ -66,6 +68,13 @@ func (r *Report) lose(what string) {
 		r.Losses = append(slices.Clip(r.Losses), what)
 	default:
 		r.MoreLosses++
+	}
+}
+
+// compare reports a loss if two values of a row are of different metastores.
+func (r *Report) compare(row core.Row, other string) {
+	if what := backup.Contradiction(row, other); what != "" {
+		r.lose(what)
 	}
 }
 

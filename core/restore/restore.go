@@ -268,7 +268,7 @@ func (r *Restore) replayLog(t core.Turn, e *core.Env, o *Order) (restoreStep, co
 		return restoreSearchChains, v
 	}
 	r.replay, r.wait = replay{}, waitFor(r.agreed.RequestLife-r.waited)
-	r.Report.Phase, r.Report.Changes = Waiting, 0
+	r.Report.Phase, r.Report.Changes, r.Report.Void = Waiting, 0, 0
 	return restoreAwaitRequests, v
 }
 

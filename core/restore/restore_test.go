@@ -18,7 +18,7 @@ import (
 )
 
 func TestMachinesArePlain(t *testing.T) {
-	for _, machine := range []reflect.Type{reflect.TypeFor[Restore](), reflect.TypeFor[Sweep](), reflect.TypeFor[backup.Keeper](), reflect.TypeFor[backup.Check]()} {
+	for _, machine := range []reflect.Type{reflect.TypeFor[Restore](), reflect.TypeFor[Sweep](), reflect.TypeFor[backup.Keeper](), reflect.TypeFor[backup.Check](), reflect.TypeFor[backup.TakeTerm]()} {
 		if err := plain.Check(machine); err != nil {
 			t.Error(err)
 		}

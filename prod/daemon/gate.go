@@ -17,6 +17,8 @@ import (
 var (
 	// ErrSetBack says that etcd lacks something that was acted on.
 	ErrSetBack = gate.ErrSetBack
+	// ErrForked is an ErrSetBack where a copy of etcd, or a later state of it, has taken over.
+	ErrForked = gate.ErrForked
 	// ErrSuperseded says that a restore has begun a later generation.
 	ErrSuperseded = gate.ErrSuperseded
 	// ErrReplaced says that the cluster has vanished from the etcd of a running process.

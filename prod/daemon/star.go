@@ -85,6 +85,9 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	}
 	s.queue, s.tails = s.host.driver.QueueNamed(serve.Queue), tails.NewGatherer()
 	c.running.add(s.ctx, "star "+cfg.ID)
+	if c.gate != nil {
+		c.gate.BeginTerm()
+	}
 	c.peers.AddOwn(cfg.ID)
 	go s.tails.Run(s.ctx, s.sendTails)
 	s.polls.Go(func() { s.keepRegistered(time.Duration(ttl) * time.Millisecond / 3) })

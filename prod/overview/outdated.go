@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"nova/core"
+	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/daemon"
@@ -49,8 +50,17 @@ func (o *Overview) outdatedBy(ctx context.Context, name core.Store, store *s3sto
 	if stamp, _, err = o.value(ctx, keys.StampKey); err != nil { // An object may be of a change since the first read.
 		return nil
 	}
+	term, _, err := decoded(ctx, o, keys.TermKey, format.DecodeTerm)
+	if err != nil {
+		return nil
+	}
+	for _, item := range later.Items {
+		if of, taken, err := keys.ParseTermObject(item.Key); err == nil && of == generation && taken > term.Proposed {
+			return daemon.ErrForked
+		}
+	}
 	for _, item := range logged.Items {
-		if of, rev, err := keys.ParseLog(item.Key); err == nil && of == generation && rev > stamp.Rev {
+		if backup.Lacks(generation, stamp.Rev, term.Current, item.Key) {
 			return daemon.ErrSetBack
 		}
 	}

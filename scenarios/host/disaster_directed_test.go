@@ -127,7 +127,7 @@ func TestAChangeThatASnapshotUndidIsNotAcknowledged(t *testing.T) {
 	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
 		var snapshot atomic.Pointer[world.World]
 		config.Meta = hooked{Database: config.Meta, beforeScan: func(_ context.Context, from string) {
-			if from == keys.ChangePrefix && snapshot.Load() != nil {
+			if from == keys.TermKey && snapshot.Load() != nil {
 				r.s.locked(func() { at.unjudged, at.connection = snapshot.Swap(nil), at.connection+1 })
 			}
 		}}
@@ -135,6 +135,8 @@ func TestAChangeThatASnapshotUndidIsNotAcknowledged(t *testing.T) {
 		defer c.Close()
 		session := must(c.NewSession(nil))
 		defer func() { _ = session.Close(ctx) }() // It holds no lease.
+		must(session.Commit(ctx, core.Put(keys.Basin("first"), ""))) // The snapshot has the term.
+		time.Sleep(time.Second)
 		r.s.locked(func() { snapshot.Store(at.unjudged.Clone()) })
 		if applied, err := session.Commit(ctx, core.Put(keys.Basin("undone"), "")); !errors.Is(err, daemon.ErrUndecided) {
 			t.Errorf("the change is answered with %v, %v", applied, err)

@@ -18,13 +18,13 @@ var destroyers = map[string][]string{
 	// and the orphan duty. The absorb never trims. The late sweep repeats deletes of slots.
 	// Backups and the log go by the keeper, and what a restore has orphaned by its sweep.
 	// A misplaced settled object goes by the repair, once its copy in the home is checked.
-	"core.Delete": {"core/admin/move.go", "core/admin/sweep.go", "core/backup/prune.go", "core/duty/late_slots.go", "core/duty/orphan.go", "core/duty/reapcheck.go", "core/duty/trimcheck.go", "core/protocol/fence.go", "core/restore/sweep.go"},
+	"core.Delete": {"core/admin/move.go", "core/admin/sweep.go", "core/backup/prune.go", "core/backup/term.go", "core/duty/late_slots.go", "core/duty/orphan.go", "core/duty/reapcheck.go", "core/duty/trimcheck.go", "core/protocol/fence.go", "core/restore/sweep.go"},
 	"core.Abort":  {"core/duty/orphan.go", "core/protocol/publish.go", "core/restore/sweep.go"},
 	// A dead star's prefix, and the first slot of each chain: there is no periodic
 	// listing of settled objects.
 	// Backups list their own objects, and a restore lists the rest once. A settlement lists one
 	// page at the end of its chain.
-	"core.List": {"core/admin/repair.go", "core/admin/sweep.go", "core/backup/check.go", "core/backup/objects.go", "core/backup/prune.go", "core/duty/late_slots.go", "core/internal/fanout/fanout.go", "core/protocol/beyond.go", "core/restore/chains.go", "core/restore/replay.go", "core/restore/restore.go", "core/restore/settle.go", "core/restore/sweep.go"},
+	"core.List": {"core/admin/repair.go", "core/admin/sweep.go", "core/backup/check.go", "core/backup/confirm.go", "core/backup/objects.go", "core/backup/prune.go", "core/duty/late_slots.go", "core/internal/fanout/fanout.go", "core/protocol/beyond.go", "core/restore/chains.go", "core/restore/replay.go", "core/restore/restore.go", "core/restore/settle.go", "core/restore/sweep.go"},
 	// Of exactly one key's uploads.
 	"core.ListUploads":      {"core/duty/late_outputs.go", "core/duty/orphan.go"},
 	"core.ListUploadsUnder": {"core/restore/sweep.go"},

@@ -19,7 +19,7 @@ func HoldsRecords(key string) bool { return !strings.HasPrefix(key, keys.OwnPref
 func (j *Judge) ofMachines(all []world.Change) []world.Change {
 	j.kept = j.kept[:0]
 	for i := range all {
-		if key := all[i].Key; HoldsRecords(key) && !strings.HasPrefix(key, keys.ChangePrefix) && key != keys.StampKey {
+		if key := all[i].Key; HoldsRecords(key) && !strings.HasPrefix(key, keys.ChangePrefix) && key != keys.TermKey && key != keys.StampKey {
 			j.kept = append(j.kept, all[i])
 		}
 	}

@@ -133,6 +133,8 @@ var CrashPointExcuses = map[string]string{
 	"protocol.slotReadWindow:read-range@decommission": unwindowed,
 	"protocol.slotReadWindow:read-range@restore":      unwindowed,
 	"backup.backupReadCluster:get@restore":            NeverPassed + "a restore writes the cluster's row last",
+	"backup.confirmReadTerm:get@restore":              NeverPassed + "a generation has no term until its restore has ended",
+	"backup.confirmReadNonce:read-tail@restore":       NeverPassed + "a generation has no term until its restore has ended",
 	"backup.flushReadChanges:scan@restore":            unlogged,
 	"backup.flushWriteLog:create@restore":             unlogged,
 	"backup.flushWriteLog:txn@restore":                unlogged,

@@ -25,7 +25,7 @@ var otherMachines = map[string][]string{
 	"tokens":       {"serve.SweepTokens"},
 	"decommission": {"admin.Decommission"},
 	"unpark":       {"admin.Unpark"},
-	"host":         {"backup.Check", "backup.Flush"},
+	"host":         {"backup.Check", "backup.Flush", "backup.TakeTerm"},
 	"backup":       {"backup.Keeper"},
 	"restore":      {"restore.Restore"},
 	"sweep":        {"restore.Sweep"},

@@ -153,13 +153,15 @@ func (c *Cluster) Unpruned() string {
 	retained := c.backups(c.World).Newest(c.fleet.generation)
 	oldest := retained[len(retained)-1]
 	for _, bucket := range c.World.Buckets() {
+		covered := 0 // The last log object that the backups cover shows their term.
 		for i := range bucket.Len() {
 			key := bucket.Object(i).Key
 			manifest, noManifest := keys.ParseManifest(key)
 			part, _, noPart := keys.ParsePart(key)
-			_, _, noLog := keys.ParseLog(key)
-			if noManifest == nil && !slices.Contains(retained, manifest) || noPart == nil && part.Manifest() < oldest.Manifest() ||
-				noLog == nil && key < keys.LogEnd(oldest.Generation, oldest.Rev) {
+			if _, _, err := keys.ParseLog(key); err == nil && key < keys.LogEnd(oldest.Generation, oldest.Rev) {
+				covered++
+			}
+			if noManifest == nil && !slices.Contains(retained, manifest) || noPart == nil && part.Manifest() < oldest.Manifest() || covered > 1 {
 				return fmt.Sprintf("%s/%s is not pruned", bucket.Name, key)
 			}
 		}

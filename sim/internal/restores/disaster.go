@@ -178,10 +178,12 @@ func (c *Cluster) startRestore() {
 }
 
 // judgeFence judges an object that lands. A restore that has chosen its backup would miss it. Only
-// a part of a backup does no harm, without its manifest, and a straggler, which nobody acknowledges.
+// these do no harm: a term, a part of a backup without its manifest, and a straggler, which nobody
+// acknowledges.
 func (c *Cluster) judgeFence(change *world.Change) {
 	e := c.LandingEffect()
-	if change.Kind != world.ObjectPut || strings.HasPrefix(change.Key, keys.PartsPrefix) || e == nil || e.Straggles() {
+	unread := strings.HasPrefix(change.Key, keys.PartsPrefix) || strings.HasPrefix(change.Key, keys.TermsPrefix)
+	if change.Kind != world.ObjectPut || unread || e == nil || e.Straggles() {
 		return
 	}
 	if p := e.Proc; c.fleets[p] != nil && c.IsFenced(p) {

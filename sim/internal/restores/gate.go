@@ -17,6 +17,7 @@ const (
 	branchSweep = sim.GateBranch + iota
 	branchKeeper
 	branchCheck
+	branchTerm
 	branchFlush // and one for each further flush
 )
 
@@ -26,7 +27,8 @@ const checkRetry = 60
 // gate is the sim.Gate of a process. It does for its machine what package backup asks of a host.
 // Unlike the gate of production, it goes on after it has found a later generation, like a process
 // that has not noticed yet. It also has no connections to lose, and neither compares the cluster's
-// row nor reads the stamp: scenarios/host runs the real gate.
+// row nor reads the stamp. A server tries once to take a term, beside its work, so that checks and
+// restores meet terms. scenarios/host runs the real gate, and copies of the metastore.
 type gate struct {
 	cluster *Cluster
 	fleet   *fleet
@@ -43,6 +45,8 @@ type gate struct {
 	flushes   [2]flush
 	keeper    backup.Keeper
 	sweep     restore.Sweep
+	term      backup.TakeTerm
+	termTried bool
 
 	check   backup.Check
 	checks  int // that have ended
@@ -105,6 +109,11 @@ func (g *gate) Step(t core.Turn) bool {
 	if !g.started && g.rules.Confirmed() != 0 {
 		g.started = true
 		g.done = g.machine.Step(t)
+	}
+	if g.started && g.server && !g.termTried {
+		g.termTried = g.term.Step(t.Branch(branchTerm), env) != core.Working
+		g.judgeFinding(g.term.Finding)
+		checking = checking || !g.termTried
 	}
 	if g.started && g.auditor {
 		g.sweep.Step(t.Branch(branchSweep), env)
@@ -178,15 +187,20 @@ func (g *gate) stepCheck(t core.Turn) bool {
 		if v == core.Working {
 			return true
 		}
-		if finding := g.check.Finding; finding == backup.SetBack || finding == backup.Superseded && g.fleet.old == nil {
-			g.cluster.BreakLaw(law.Drains, "%s refuses a sound metastore: %s", g.proc.Name, finding)
-		}
+		g.judgeFinding(g.check.Finding)
 		g.done = g.done || !g.started && g.check.Finding == backup.Superseded // It does not start.
 		g.restFor = min(env.Dials.Confirm, env.Dials.Admission/2)
 		if v != core.Done {
 			g.restFor = checkRetry
 		}
-		g.check, g.checks = backup.Check{}, g.checks+1
+		g.check, g.checks = backup.Check{Term: g.check.Term}, g.checks+1
+	}
+}
+
+// judgeFinding allows only the finding of a process that has outlived its metastore.
+func (g *gate) judgeFinding(finding backup.Finding) {
+	if finding != backup.Sound && (finding != backup.Superseded || g.fleet.old == nil) {
+		g.cluster.BreakLaw(law.Drains, "%s refuses a sound metastore: %s", g.proc.Name, finding)
 	}
 }
 

@@ -75,6 +75,8 @@ func (c *Cluster) tryRestore(w *world.World, fromOlder bool, when string) {
 		c.BreakLaw(law.Acked, "%s fails while %s: %s %v", when, report.Phase, report.Why, report.Losses)
 	case !fromOlder && report.Damaged != nil:
 		c.BreakLaw(law.Acked, "%s finds %s damaged", when, report.Damaged[0])
+	case report.Void > 0:
+		c.BreakLaw(law.Acked, "%s leaves out %d log objects, and the metastore has no copy", when, report.Void)
 	default:
 		c.judgeChanges(w, when)
 		c.judge.JudgeCopy(w, when)

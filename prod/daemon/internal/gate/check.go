@@ -3,7 +3,9 @@ package gate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 var (
 	ErrSuperseded = errors.New(backup.Superseded.String())
 	ErrSetBack    = errors.New(backup.SetBack.String())
+	ErrForked     = fmt.Errorf("%s%w", strings.TrimSuffix(backup.Forked.String(), ErrSetBack.Error()), ErrSetBack)
 	ErrReplaced   = errors.New("etcd's prefix holds this cluster no more: run nova restore into an empty prefix")
 )
 
@@ -110,36 +113,54 @@ func (g *Gate) isStandard(store core.Store) bool {
 
 // check compares etcd with one store, and reports whether etcd has passed.
 func (g *Gate) check(ctx context.Context, store core.Store, depth backup.Depth) (c backup.Check, ok bool) {
-	if !g.isStandard(store) {
-		depth = backup.CheckGeneration
-	}
-	v, told := core.Working, false
+	g.mu.Lock()
+	losses, began := g.losses, time.Now()
+	c.Term = g.term.known
+	g.mu.Unlock()
+	v, told, answered := core.Working, false, false
 	g.run(ctx, g.checker, func(t core.Turn) bool {
 		if v = c.Step(t, &g.Env, store, depth); c.Confirmed != 0 && !told { // etcd may take long to answer the rest.
 			told = true
-			g.confirm(store, c.Confirmed)
-			if asked := c.Question; asked != 0 {
-				g.running.Go(func() { g.answer(g.life, store, asked) })
-			}
+			g.confirm(store, &c, began, losses)
+		}
+		if asked := c.Question; asked != 0 && c.Finding == backup.Sound && !answered {
+			answered = true
+			g.running.Go(func() { g.answer(g.life, store, asked) })
 		}
 		return v != core.Working
 	})
-	switch c.Finding {
+	g.noteUnreadable(store, c.Unreadable)
+	return c, !g.refuseFor(c.Finding) && v == core.Done
+}
+
+// refuseFor ends all work of the process, and reports that, unless the finding is backup.Sound.
+func (g *Gate) refuseFor(f backup.Finding) bool {
+	switch f {
+	case backup.Sound:
+		return false
 	case backup.Superseded:
 		g.refuse(ErrSuperseded)
 	case backup.SetBack:
 		g.refuse(ErrSetBack)
-	default:
-		ok = v == core.Done
+	case backup.Forked:
+		g.refuse(ErrForked)
 	}
-	return c, ok
+	return true
 }
 
-func (g *Gate) confirm(store core.Store, asked core.Ms) {
+// confirm takes the confirmation of a check, unless the connections were lost since it began.
+func (g *Gate) confirm(store core.Store, c *backup.Check, began time.Time, losses int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if g.losses != losses {
+		return
+	}
+	g.term.known = max(g.term.known, c.Term)
+	if l := &g.term.listings; g.isStandard(store) && !began.Before(l.passed) {
+		l.store, l.passed = store, began
+	}
 	if g.state == checked {
-		g.rules.Confirm(asked, g.Now())
+		g.rules.Confirm(c.Confirmed, g.Now())
 		g.confirmer = store
 		g.wake()
 	}

@@ -52,10 +52,13 @@ func (g *Gate) isOwnGeneration(ctx context.Context, d *exec.Driver) bool {
 func (g *Gate) commitChange(ctx context.Context, op core.Op, send func(core.Op) core.Reply) core.Reply {
 	cluster, logs := g.format()
 	commit := func(op core.Op) core.Reply {
-		if logs {
-			return g.sendAdmitted(ctx, op, send)
+		if !logs {
+			return send(op)
 		}
-		return send(op)
+		if outcome := g.awaitTerm(ctx); outcome != core.OK { // Here the wait does not count as etcd's.
+			return core.Reply{Outcome: outcome}
+		}
+		return g.sendAdmitted(ctx, op, send)
 	}
 	compares := slices.ContainsFunc(op.Txn, func(w core.Write) bool { return w.Verb == core.VIf && w.Version.Key == keys.ClusterKey })
 	for {

@@ -104,7 +104,7 @@ func (e *etcd) replace(rows map[string]core.Row) {
 	e.rows = rows
 }
 
-// bucket is an object store that creates and lists.
+// bucket is an object store that creates, reads, lists and deletes.
 type bucket struct {
 	exec.ObjectStore
 	unavailable, refusesWrites atomic.Bool
@@ -117,19 +117,35 @@ func (b *bucket) Do(_ context.Context, op core.Op, body *exec.Body) (r core.Repl
 	if b.unavailable.Load() || op.Kind == core.KCreate && b.refusesWrites.Load() {
 		return unknown, errUnavailable
 	}
-	if op.Kind == core.KCreate {
-		text, err := io.ReadAll(body.Open())
-		b.put(op.Key, string(text))
-		return r, err
-	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	switch text, exists := b.objects[op.Key]; {
+	case op.Kind == core.KCreate && exists:
+		return core.Reply{Outcome: core.Exists}, nil
+	case op.Kind == core.KCreate:
+		text, err := io.ReadAll(body.Open())
+		b.objects[op.Key] = string(text)
+		return r, err
+	case op.Kind == core.KReadTail && exists:
+		return core.Reply{Val: text, Size: int64(len(text))}, nil
+	case op.Kind == core.KReadTail:
+		return core.Reply{Outcome: core.Absent}, nil
+	}
 	for _, key := range slices.Sorted(maps.Keys(b.objects)) {
 		if strings.HasPrefix(key, op.Key) && key > op.End {
 			r.Items = append(r.Items, core.Item{Key: key})
 		}
 	}
 	return r, nil
+}
+
+func (b *bucket) Delete(_ context.Context, keys []string) ([]core.Reply, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, key := range keys {
+		delete(b.objects, key)
+	}
+	return make([]core.Reply, len(keys)), nil
 }
 
 func (b *bucket) put(key, text string) {

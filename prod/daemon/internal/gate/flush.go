@@ -99,6 +99,7 @@ func (g *Gate) flush(f *flush) {
 	m := g.rules.BeginFlush()
 	f.began, f.covers = time.Now(), m.Covers
 	g.flushes.running, g.flushes.next = append(g.flushes.running, f), nil
+	g.listBesideFlush()
 	g.mu.Unlock()
 
 	released := false
@@ -107,6 +108,9 @@ func (g *Gate) flush(f *flush) {
 		g.noteStep(ctx, f, &m)
 		if m.Logged && !released {
 			released = true
+			if !g.confirmFlush(ctx) {
+				cancel()
+			}
 			g.release(ctx, f, &m)
 			timeout.Reset(flushLinger)
 		}

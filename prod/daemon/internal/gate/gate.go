@@ -4,6 +4,8 @@
 //	gate.go      admits operations, and holds replies until the change log has them
 //	flush.go     writes the change log
 //	check.go     compares etcd with the buckets
+//	term.go      makes etcd, and no copy of it, the writer of the change log
+//	handover.go  lets a flush count only while no copy has taken over
 //	session.go   keeps requests from an etcd that has not passed that check
 //	alive.go     tells a restore that the process runs
 //	floor.go     answers core.FloorQueue
@@ -59,6 +61,7 @@ type Gate struct {
 	machines   map[*context.CancelCauseFunc]struct{}
 	confirmer  core.Store             // that has confirmed the generation last
 	answered   map[core.Store]core.Ms // the last question of a restore
+	term       term
 	flushes    flushes
 	floor      floor
 	cluster    core.Version // the cluster's row as read last
@@ -84,10 +87,10 @@ func Open(ctx context.Context, c Config) (*Gate, error) {
 	g := &Gate{Config: c, changed: make(chan struct{}), recheck: make(chan struct{}, 1), tried: make(chan struct{}),
 		asks: map[core.Store]chan struct{}{}, answered: map[core.Store]core.Ms{}, machines: map[*context.CancelCauseFunc]struct{}{}}
 	var err error
-	if g.driver, err = g.newDriver(false); err != nil {
+	if g.driver, err = g.newDriver(false, nil); err != nil {
 		return nil, err
 	}
-	if g.checker, err = g.newDriver(true); err != nil {
+	if g.checker, err = g.newDriver(true, nil); err != nil {
 		g.driver.Close()
 		return nil, err
 	}
@@ -110,14 +113,18 @@ func Open(ctx context.Context, c Config) (*Gate, error) {
 	return g, nil
 }
 
-// newDriver returns a driver whose session never takes a lease.
-func (g *Gate) newDriver(forChecks bool) (*exec.Driver, error) {
+// newDriver returns a driver whose session never takes a lease. change may adjust its options.
+func (g *Gate) newDriver(forChecks bool, change func(*exec.Options)) (*exec.Driver, error) {
 	s, err := g.newSession(g.Env.Dials.SessionTTL, g.Log)
 	if err != nil {
 		return nil, err
 	}
 	s.forChecks = forChecks
-	return exec.New(exec.Options{Dials: g.Env.Dials, Meta: s, Stores: g.Stores, Retired: g.Retired, Now: g.Now, Log: g.Log, Incidents: g.Incidents})
+	o := exec.Options{Dials: g.Env.Dials, Meta: s, Stores: g.Stores, Retired: g.Retired, Now: g.Now, Log: g.Log, Incidents: g.Incidents}
+	if change != nil {
+		change(&o)
+	}
+	return exec.New(o)
 }
 
 // Close lets the log reach the slower stores, and ends the gate. No driver may use it any more.

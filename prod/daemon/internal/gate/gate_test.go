@@ -49,19 +49,25 @@ func withGate(t *testing.T, v format.Version, before, test func(*rig)) {
 		if before != nil {
 			before(r)
 		}
-		var err error
-		r.Gate, err = Open(t.Context(), r.config())
-		r.must(err)
-		defer r.Close()
-		session, err := r.Database().Session(1000, r.Gate.Log)
-		r.must(err)
-		r.driver, err = exec.New(exec.Options{
-			Dials: r.Env.Dials, Meta: session, Stores: r.Stores, Now: wallClock, Log: r.Gate.Log, Interceptor: r.Gate,
-		})
-		r.must(err)
-		defer r.driver.Close()
+		r.must(r.open(r.config()))
 		test(r)
 	})
+}
+
+// open opens the gate and its driver until the test ends.
+func (r *rig) open(c Config) (err error) {
+	if r.Gate, err = Open(r.Context(), c); err != nil {
+		return err
+	}
+	r.Cleanup(r.Close)
+	session, err := r.Database().Session(1000, r.Gate.Log)
+	r.must(err)
+	r.driver, err = exec.New(exec.Options{
+		Dials: r.Env.Dials, Meta: session, Stores: r.Stores, Now: wallClock, Log: r.Gate.Log, Interceptor: r.Gate,
+	})
+	r.must(err)
+	r.Cleanup(r.driver.Close)
+	return nil
 }
 
 func (r *rig) config() Config {
@@ -146,6 +152,7 @@ func TestEveryAcknowledgedChangeIsInTheLog(t *testing.T) {
 
 func TestAnUnloggedChangeIsNeitherAcknowledgedNorRead(t *testing.T) {
 	withGate(t, format.Format2, nil, func(r *rig) {
+		r.change("first", core.OK) // The process has its term.
 		r.setAll(refusesWrites, true)
 		r.change("b", core.Unknown)
 		r.expect(core.Get(keys.Basin("b")), core.Unknown)

@@ -42,7 +42,7 @@ func (g *Gate) dropMachines(cause error) {
 	for cancel := range g.machines {
 		(*cancel)(cause)
 	}
-	g.rules, g.cluster, g.logs = backup.Gate{}, core.Version{}, false
+	g.rules, g.cluster, g.logs, g.term = backup.Gate{}, core.Version{}, false, term{}
 	g.wake()
 }
 
@@ -166,6 +166,11 @@ func (s *Session) Txn(ctx context.Context, writes []core.Write) (core.Reply, err
 	ctx, err := s.admit(ctx, true)
 	if err != nil {
 		return unknown, err
+	}
+	if backup.Stamps(writes) {
+		if outcome := s.gate.awaitTerm(ctx); outcome != core.OK {
+			return core.Reply{Outcome: outcome}, errNoTerm
+		}
 	}
 	return s.inner().Txn(ctx, writes)
 }

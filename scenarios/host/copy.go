@@ -1,0 +1,91 @@
+package host
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/sim/world"
+)
+
+// startCopy restarts a star, and perhaps an auditor, on a copy of the metastore, while the other
+// processes go on with the original. The judges follow the copy from its first term or stamp.
+// It reports whether one of the two can go on without a restore.
+func (r *run) startCopy() (usable bool) {
+	s, original := r.s, r.s.address
+	// An exception (docs/losses.md): a store that fails while the copy starts.
+	defer r.net.faulty.Store(r.net.faulty.Swap(false))
+	time.Sleep(longestFault)
+	restarted := []*node{pick(r.rng, r.stars...), pick(r.rng, r.auditors...)}[:1+r.rng.IntN(2)]
+	old := r.processes()
+	quiet := time.Duration(r.rng.IntN(500)) * time.Millisecond // A logged change leaves the copy no chance.
+	for _, p := range old {
+		if !slices.ContainsFunc(restarted, func(n *node) bool { return n.p.Load() == p }) {
+			p.freeze(quiet)
+		}
+	}
+	for i, n := range restarted {
+		r.die(n, [...]fault{starKilled, auditorKilled}[i])
+	}
+	time.Sleep(20 * time.Millisecond)
+
+	copied := &metaAddress{connection: 1}
+	s.locked(func() {
+		copied.unjudged = &world.World{Meta: snapshotFrom(&s.world.Meta, s.world.Meta.Rev())}
+		meta := &copied.unjudged.Meta
+		proposed, rev := termIn(meta).Proposed, meta.Rev()
+		copied.changed = func() {
+			if stamp, _ := meta.Lookup(keys.StampKey); termIn(meta).Current > proposed || stamp.Rev > rev {
+				original.unjudged, copied.unjudged = &world.World{Meta: s.world.Meta}, nil
+				r.follow(*meta)
+			}
+		}
+		s.address, s.restores, r.told.stale = copied, true, r.told.tick()
+	})
+	time.Sleep(2 * time.Second)
+
+	var won bool
+	s.locked(func() {
+		if won = copied.unjudged == nil; !won {
+			s.address = original
+		}
+		usable = won || s.hasTermOf(&s.world.Meta)
+	})
+	losers := old
+	if !won {
+		losers = slices.DeleteFunc(r.processes(), func(p *process) bool { return slices.Contains(old, p) })
+	}
+	r.log.Info("a copy of the metastore was started", "won", won, "usable", usable)
+	if usable {
+		r.awaitEnd(losers, "the other copy of its metastore took over")
+		s.locked(func() { r.told.stale = 0 })
+	}
+	return usable
+}
+
+func termIn(meta *world.Meta) format.Term {
+	row, _ := meta.Lookup(keys.TermKey)
+	term, _ := format.DecodeTerm(row.Val) // No fault damages the row.
+	return term
+}
+
+// hasTermOf reports whether a metastore has proposed the newest term in the buckets. s.mu is held.
+func (s *stores) hasTermOf(meta *world.Meta) bool {
+	row := termIn(meta)
+	for _, b := range s.beside.Buckets() {
+		for i := range b.Len() {
+			object := b.Object(i)
+			_, key, _ := strings.Cut(object.Key, "/")
+			generation, term, err := keys.ParseTermObject(key)
+			if err != nil || generation != s.generation {
+				continue
+			}
+			if term > row.Proposed || term == row.Proposed && object.Tail(object.Size()) != format.Seal(key, row.Nonce) {
+				return false
+			}
+		}
+	}
+	return true
+}
