@@ -89,7 +89,13 @@ func (c *Cluster) Rows(ctx context.Context, rev int64, from, end string, f func(
 // show it, since concurrent work can look like one. Memory is bounded by the largest stream and
 // chain; the rest goes to a temporary file.
 func (c *Cluster) Verify(ctx context.Context, o VerifyOptions) (Verdict, error) {
-	return c.verifier().Verify(ctx, o)
+	v, err := c.verifier().Verify(ctx, o)
+	if err != nil {
+		return v, err
+	}
+	mixed, err := contradictions(ctx, c)
+	v.OK, v.Breaches = v.OK && len(mixed) == 0, append(v.Breaches, mixed...)
+	return v, err
 }
 
 func (c *Cluster) verifier() *verify.Cluster {

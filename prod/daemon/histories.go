@@ -1,0 +1,70 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/prod/exec"
+)
+
+// contradictions compares the change log with etcd, to find what another copy of etcd has written
+// without being stopped. The scrub reports the objects that cannot be read.
+func contradictions(ctx context.Context, c *Cluster) ([]law.Breach, error) {
+	h, err := c.newBackupHost(c.Log)
+	if err != nil {
+		return nil, err
+	}
+	defer h.endAsCrash() // It holds no lease.
+	stores := c.Stores.ByClass[core.Standard]
+	objects := validLog(ctx, h.driver, stores, c.Generation)
+	logged := map[string][]string{} // the values of each row
+	var reads core.Group[backup.Read]
+	err = h.driver.Run(ctx, exec.StepFunc(func(t core.Turn) bool {
+		return reads.Run(t, len(objects), 64, func(i int, read *backup.Read, t core.Turn) bool {
+			rows, v := read.Rows(t, stores, objects[i])
+			for _, row := range rows {
+				if change, ok := backup.ChangeOf(row); ok && !slices.Contains(logged[change.Key], change.Val) {
+					logged[change.Key] = append(logged[change.Key], change.Val)
+				}
+			}
+			return v != core.Working
+		})
+	}))
+	var found []law.Breach
+	for page := range slices.Chunk(slices.Sorted(maps.Keys(logged)), core.TxnOps) {
+		rows, err := h.meta.Get(ctx, page)
+		if err != nil {
+			return nil, fmt.Errorf("compare the change log with etcd: %w", err)
+		}
+		for i, key := range page {
+			for _, val := range logged[key] {
+				if what := backup.Contradiction(rows[i].Row(key), val); what != "" {
+					found = append(found, law.Breach{Law: law.Acked, Key: key, What: what + ": stop one copy, and run nova restore"})
+					break
+				}
+			}
+		}
+	}
+	return found, err
+}
+
+// validLog lists a generation's change log in the stores that answer, without the void objects.
+func validLog(ctx context.Context, d *exec.Driver, stores []core.Store, generation uint32) (objects []string) {
+	for _, store := range stores {
+		for after, more := keys.Log(generation, 0, 0), true; more; {
+			page := d.Do(ctx, core.List(store, keys.LogsPrefix, after, 1000))
+			for _, item := range page.Items {
+				objects, after = append(objects, item.Key), item.Key
+			}
+			more = page.More
+		}
+	}
+	slices.Sort(objects)
+	return slices.DeleteFunc(slices.Compact(objects), new(backup.History).Void)
+}
