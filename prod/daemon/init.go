@@ -89,6 +89,9 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 			return m, err
 		}
 		next, err := i.nextMembership(ctx, m)
+		if errors.Is(err, ErrOnlyInBucket) && m.ID != "" && len(m.Stores) == 0 && !i.Migrating {
+			return format.Membership{}, errors.Join(err, i.withdraw(ctx, meta, m.Cluster, at))
+		}
 		if err != nil || m.ID != "" && len(next.Stores) == len(m.Stores) && next.Agreement == m.Agreement {
 			return m, err
 		}
@@ -184,6 +187,9 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 		if err := s.WriteClusterIn(ctx, m.Cluster, m.Format()); err != nil {
 			return m, err
 		}
+		if err := i.checkAlone(ctx, s, m.Cluster); err != nil {
+			return m, err
+		}
 		m.Stores = append(m.Stores, s.Name())
 	}
 	return m, nil
@@ -213,7 +219,7 @@ func (i *initialization) checkUnused(ctx context.Context, s *s3store.Store, c fo
 	if err != nil || i.Beside {
 		return err
 	}
-	others = slices.DeleteFunc(others, func(o format.Cluster) bool { return o == c })
+	others = slices.DeleteFunc(others, func(o format.Cluster) bool { return o.ID == c.ID })
 	if len(others) == 0 {
 		return nil
 	}

@@ -1,0 +1,72 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/exec"
+	"nova/prod/s3store"
+)
+
+// Two first starts on one bucket each write their cluster's object, and then look for another. So at
+// least one sees the other, and withdraws. If both do, the one with the lower id waits for that.
+const (
+	rivalChecks = 40
+	rivalPause  = 250 * time.Millisecond
+)
+
+// checkAlone refuses a bucket in which another cluster has begun since checkUnused.
+func (i *initialization) checkAlone(ctx context.Context, s *s3store.Store, own format.Cluster) error {
+	for range rivalChecks {
+		all, err := s.Clusters(ctx)
+		if err != nil || i.Beside || len(all) <= 1 {
+			return err
+		}
+		if slices.ContainsFunc(all, func(c format.Cluster) bool { return c.ID < own.ID }) {
+			break
+		}
+		select {
+		case <-time.After(rivalPause):
+		case <-ctx.Done():
+		}
+	}
+	return i.checkUnused(ctx, s, own)
+}
+
+// withdraw removes a cluster whose row names no bucket yet. The row goes first, so that no other
+// Init on this etcd finishes the cluster. If a bucket has more of the cluster than its one object,
+// the row is from an old snapshot, and nothing is removed.
+func (i *initialization) withdraw(ctx context.Context, meta exec.Session, own format.Cluster, row core.Version) error {
+	var stores []*s3store.Store
+	object := own.ID + "/" + s3store.Reserved + "cluster"
+	for _, b := range i.buckets() {
+		s, err := i.endpoint.Store(core.Store(b.Name), b)
+		if err != nil {
+			return err
+		}
+		page, err := s.Do(ctx, core.List(s.Name(), own.ID+"/", "", 2), nil)
+		if page.Outcome != core.OK || slices.ContainsFunc(page.Items, func(item core.Item) bool { return item.Key != object }) {
+			return err
+		}
+		stores = append(stores, s)
+	}
+	reply, err := meta.Txn(ctx, []core.Write{core.If(row), core.Del(keys.ClusterKey), core.Del(keys.GenerationKey)})
+	if reply.Outcome != core.OK { // It may have landed all the same.
+		if m, _, unread := readMembership(ctx, meta); unread != nil || m.ID == own.ID {
+			return errors.Join(err, unread)
+		}
+		err = nil
+	}
+	for _, s := range stores {
+		if _, failed := s.Delete(ctx, []string{object}); failed != nil {
+			err = errors.Join(err, fmt.Errorf("the unused object %s stays in bucket %s, and can be deleted: %w", object, s.Bucket(), failed))
+		}
+	}
+	return err
+}
