@@ -33,8 +33,10 @@ type server struct {
 	logs    logFlags
 
 	dir, bucket, initFile, etcd string
+	which                       string // the cluster to restore
 	restore, acceptLoss         bool
 
+	copied   bool // see datadir.IsCopy
 	declared initfile.File
 	auditor  daemon.AuditorConfig
 }
@@ -74,6 +76,7 @@ nova status --data DIR.`,
 	f.StringVar(&s.bucket, "bucket", "", "bucket of both storage classes, unless --standard-bucket or --express-bucket names others")
 	f.StringVar(&s.initFile, "init-file", "", "JSON file of basins and streams to create or configure at each start")
 	f.BoolVar(&s.restore, "restore", false, "if the directory is empty and the bucket holds a cluster, restore it first")
+	f.StringVar(&s.which, "cluster", "", "with --restore: "+aboutWhichCluster)
 	f.BoolVar(&s.acceptLoss, "accept-loss", false, aboutAcceptLoss)
 	f.StringVar(&s.etcd, "etcd", "", "refused: nova serve runs its own etcd")
 	f.Lookup("etcd").Hidden = true
@@ -139,6 +142,9 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) (e
 		return err
 	}
 	defer starting()
+	if s.copied, err = datadir.IsCopy(s.dir); err != nil {
+		return err
+	}
 	etcd, err := s.startEtcd(ctx, log)
 	if err != nil {
 		return err
@@ -149,6 +155,11 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) (e
 		return err
 	}
 	defer func() { _ = on.close() }() // It reports the client's own cancellation.
+	unmark, err := datadir.MarkInUse(s.dir)
+	if err != nil {
+		return err
+	}
+	defer unmark()
 	console, done, err := s.metrics.console(ctx, &s.cluster)
 	if err != nil {
 		return err
@@ -167,7 +178,7 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) (e
 		r.stars = append(r.stars, s.slots.star("serve-express", core.Express))
 	}
 	starting()
-	return r.run(ctx, on.Cluster, log)
+	return s.withRemedy(r.run(ctx, on.Cluster, log))
 }
 
 // startEtcd starts etcd, and tells other commands how they reach the cluster.

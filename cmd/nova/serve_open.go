@@ -96,13 +96,17 @@ func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Confi
 		if o.Name = ""; err != nil || len(m.Stores) > 0 && !slices.Contains(m.Stores, core.Store(home)) {
 			return nil //nolint:nilerr // See above.
 		}
+		if err := s.refuseCopy(ctx, cfg, m); err != nil {
+			return err
+		}
+		made = len(m.Stores) > 0 // Init withdraws an unfinished cluster if the bucket has another.
 	}
 	within, cancel := context.WithTimeout(ctx, initWithin)
 	defer cancel()
 	_, err = daemon.Init(within, cfg, o)
 	switch lost := !made && errors.Is(err, daemon.ErrOnlyInBucket) || errors.Is(err, daemon.ErrRestoring); {
 	case lost && s.restore:
-		restore := daemon.RestoreOptions{RefuseAlive: true}
+		restore := daemon.RestoreOptions{Cluster: s.which, RefuseAlive: true}
 		restore.AcceptLoss = s.acceptLoss
 		return runRestore(ctx, c, cfg, restore, false)
 	case lost:
@@ -111,9 +115,25 @@ func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Confi
 	return err
 }
 
+// refuseCopy refuses a copied directory whose original runs. The copy would take over, and end it.
+func (s *server) refuseCopy(ctx context.Context, cfg daemon.Config, m format.Membership) error {
+	if !s.copied {
+		return nil
+	}
+	cfg.Log.Warn("the directory was copied or moved while it was in use: asking through the bucket whether its original runs")
+	running, err := daemon.FindRunning(ctx, cfg, m)
+	if len(running) > 0 {
+		return fmt.Errorf("%s is a copy, and its original still runs as %s: use that server, or stop it first", s.dir, running[0])
+	}
+	s.copied = err != nil
+	return err
+}
+
 // withRemedy replaces an error whose remedy is a command for a fleet.
 func (s *server) withRemedy(err error) error {
 	switch {
+	case errors.Is(err, daemon.ErrForked):
+		return fmt.Errorf("%s is older than the bucket, which a copy of it or a later state has taken over: use that directory. If it is gone, move this one away and start with --restore", datadir.EtcdDir(s.dir))
 	case errors.Is(err, daemon.ErrSetBack), errors.Is(err, daemon.ErrSuperseded):
 		return fmt.Errorf("%s is older than the bucket, or the cluster was restored elsewhere: to go on here, move it away and start with --restore", datadir.EtcdDir(s.dir))
 	case errors.Is(err, daemon.ErrAlive):

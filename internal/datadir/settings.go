@@ -26,8 +26,20 @@ func IsServed(dir string) bool {
 }
 
 // ReadSettings returns the flags that WriteSettings has written. If the directory is not that of a
-// nova serve, the error is fs.ErrNotExist.
+// nova serve, the error is fs.ErrNotExist. The socket is that of this directory, even if it is a copy.
 func ReadSettings(dir string) (map[string]string, error) {
+	flags, err := readSettings(dir)
+	if err != nil || foreignSocket(dir, flags["etcd"]) == "" {
+		return flags, err
+	}
+	dir, err = filepath.Abs(dir)
+	flags["etcd"] = (&url.URL{Scheme: "unix", Path: socketIn(dir)}).String()
+	return flags, err
+}
+
+func socketIn(dir string) string { return filepath.Join(dir, "run", "etcd") }
+
+func readSettings(dir string) (map[string]string, error) {
 	path := filepath.Join(dir, settingsName)
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -59,7 +71,7 @@ const longestSocket = 103
 // MakeSocketDir returns the address of etcd's socket in an absolute directory. Whoever reaches the
 // socket can change anything without a token, so its folder is closed to other users.
 func MakeSocketDir(dir string) (url.URL, error) {
-	path := filepath.Join(dir, "run", "etcd")
+	path := socketIn(dir)
 	if len(path) > longestSocket {
 		return url.URL{}, fmt.Errorf("the path %s has %d bytes, and that of a socket at most %d: give a shorter --data, or a symbolic link to it", path, len(path), longestSocket)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/human"
 	"nova/prod/daemon/internal/gate"
@@ -53,6 +54,18 @@ const (
 	mostAnswers = 20  // that are read from one store
 	answerBytes = 512 // that are read of each
 )
+
+// FindRunning asks through the buckets whether a star or an auditor of a cluster runs, on whatever
+// etcd, and returns some that do. If none does, it takes a little longer than the dial Confirm.
+func FindRunning(ctx context.Context, c Config, cluster format.Membership) ([]string, error) {
+	c.Buckets[core.Standard] = withoutRetired(cluster, c.Buckets[core.Standard])
+	cl, err := OpenBackups(ctx, c, cluster.ID)
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	return cl.findAlive(ctx, false)
+}
 
 // findAlive asks in every standard store which processes run, and waits until each has had time to
 // check the stores or, unless all are wanted, until one answers. Releases before format 3 do not

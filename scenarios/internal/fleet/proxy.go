@@ -76,7 +76,8 @@ type proxy struct {
 
 	mu        sync.Mutex
 	counts    Requests
-	stallNext *regexp.Regexp // of the method and the path
+	stallNext *regexp.Regexp       // of the method and the path
+	hold      func(request string) // see Gather; or nil
 }
 
 func (f *Fleet) startProxy() *proxy {
@@ -107,7 +108,11 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.stallNext = nil
 		p.counts[Stalled]++
 	}
+	hold := p.hold
 	p.mu.Unlock()
+	if hold != nil {
+		hold(r.Method + " " + r.URL.Path)
+	}
 	if stall {
 		_, _ = io.Copy(io.Discard, r.Body) // Only then does the server notice a closed connection.
 		<-r.Context().Done()
@@ -138,6 +143,24 @@ func (p *Process) StallNext(pattern string) {
 	p.proxy.mu.Lock()
 	defer p.proxy.mu.Unlock()
 	p.proxy.stallNext = regexp.MustCompile(pattern)
+}
+
+// Gather holds each process's first request that matches a regular expression, until all have sent one.
+func Gather(pattern string, processes ...*Process) {
+	var all sync.WaitGroup
+	all.Add(len(processes))
+	held := regexp.MustCompile(pattern)
+	for _, p := range processes {
+		arrive := sync.OnceFunc(all.Done)
+		p.proxy.mu.Lock()
+		p.proxy.hold = func(request string) {
+			if held.MatchString(request) {
+				arrive()
+				all.Wait()
+			}
+		}
+		p.proxy.mu.Unlock()
+	}
 }
 
 func (p *proxy) requests() Requests {
