@@ -157,7 +157,7 @@ func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 // Spec ND5: Nothing scans buckets or replicas on a schedule: watchers alone prevent leaks
 func TestAuditorsSendNothingToTheStoresOnTheirOwn(t *testing.T) {
 	l := rewriteWorld(t)
-	l.Dials.PollEvery = 60_000
+	l.Dials.PollEvery, l.Dials.DamageEvery = 60_000, 60_000
 	ps := []*labProc{l.auditor(0), l.auditor(0)}
 	l.runProcessesUntil(l.Now+12*3_600_000, ps...)
 	l.settledCheck("settled")
@@ -170,7 +170,9 @@ func TestAuditorsSendNothingToTheStoresOnTheirOwn(t *testing.T) {
 		}
 		if op.Kind == core.KScan {
 			passes++
-			if !strings.HasPrefix(op.Key, "due/") && !strings.HasPrefix(op.Key, "sched/") && !strings.HasPrefix(op.Key, "auditor/") {
+			switch folder, _, _ := strings.Cut(op.Key, "/"); folder {
+			case "due", "sched", "auditor", "damage":
+			default:
 				t.Fatalf("it scans what is no queue: %s", op)
 			}
 		}

@@ -202,7 +202,6 @@ func TestOrphanFindings(t *testing.T) {
 // An object that was missing at the first look may have been in use until just before the second.
 func TestAnOrphanThatAppearsAfterTheFirstLookGetsItsGrace(t *testing.T) {
 	l := transit(t)
-	l.Dials.DamageEvery = 1000
 	_, p := l.move()
 	p.RunPast(core.KTxn)
 	l.Now += l.Dials.OrphanGrace + 1

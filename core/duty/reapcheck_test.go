@@ -353,7 +353,6 @@ func TestReapResolvesItsClass(t *testing.T) {
 // A GC rewrite leaves two markers for the old object, and the second finds it deleted.
 func TestReapOfADeletedObjectReadsNoOther(t *testing.T) {
 	l, e, _ := worldWithReapCheck(t, true)
-	l.Dials.DamageEvery = 1000
 	l.DeleteRow(l.Keys("due/reap/")[0])
 	e.CreatedRev++
 	l.armReap(&e, l.Now)

@@ -147,6 +147,8 @@ func TestRetentionResolves(t *testing.T) {
 		lift(l)
 		l.armRetention(1)
 		l.retention().RunUntilWait()
+		l.Now += l.Dials.TrimBucket // A lifted policy leaves one pass over what it may have trimmed.
+		l.retention().RunUntilWait()
 		if n := len(l.Keys("due/retention")); n != 0 || l.mark(1) != 0 {
 			t.Errorf("%d markers, watermark %d", n, l.mark(1))
 		}
@@ -156,7 +158,7 @@ func TestRetentionResolves(t *testing.T) {
 // The policy is lifted between the raise of the watermark and the walk.
 func TestExpiredRecordsGoThoughThePolicyIsLifted(t *testing.T) {
 	l := retentionWorld(t)
-	l.Dials.TrimBucket, l.Dials.DamageEvery = 1000, 1000
+	l.Dials.TrimBucket = 1000
 	l.armRetention(1)
 	l.retention().RunPast(core.KTxn)
 	l.create(1, 0)

@@ -157,7 +157,7 @@ func (l *lab) acceptLoss(slot uint64) {
 
 // The slots come back: the next look settles them as if nothing had been, though a
 // person had accepted the loss meanwhile. A stream that waits for a slot of the first
-// batch holds up the rest of its own records, and no other stream's.
+// batch keeps the ref that names it, and its later records are rewritten.
 func TestSettleRewriteOfASlotThatComesBack(t *testing.T) {
 	l := newLab(t)
 	l.Dials.MemberPlan, l.Dials.MarkersPerEra = 1, 4
@@ -175,7 +175,7 @@ func TestSettleRewriteOfASlotThatComesBack(t *testing.T) {
 		l.settleRewrite().RunUntilWait()
 		l.Now += l.Dials.GateRetry
 	}
-	for id, spans := range map[uint64]int{1: 2, 2: 2, 3: 0, 4: 0} {
+	for id, spans := range map[uint64]int{1: 1, 2: 1, 3: 0, 4: 0} {
 		have := 0
 		for _, k := range l.Keys(fmt.Sprintf("ref/%016x/", id)) {
 			if row, _ := format.DecodeRef(l.Row(k).Val); row.Kind == format.SpanRow {
@@ -254,8 +254,13 @@ func longWriteOffWorld(t *testing.T) *lab {
 	l := newLab(t)
 	l.mintChain("s", 1, core.Express)
 	l.create(1, 0)
+	kept := []append1{{1, 1}}
+	for id := uint64(writeOffStreams); id < 20*writeOffStreams; id += writeOffStreams {
+		l.create(id, 0)
+		kept = append(kept, append1{id, 1})
+	}
 	l.create(20*writeOffStreams, 0)
-	l.addBatch("s", 1, false, []append1{{1, 1}}, []append1{{20 * writeOffStreams, 1}})
+	l.addBatch("s", 1, false, kept, []append1{{20 * writeOffStreams, 1}})
 	l.loseSlot(core.Express, 1)
 	l.ripe(core.Express)
 	l.settleRewrite().RunUntilWait()
@@ -269,7 +274,7 @@ func TestALongWriteOffKeepsItsLease(t *testing.T) {
 	l := longWriteOffWorld(t)
 	began, slow := l.Now, l.settleRewrite()
 	for i := nextEffect(slow, pickFirst); i >= 0; i = nextEffect(slow, pickFirst) {
-		if op := &slow.Pending[i].Op; op.Kind == core.KScan && strings.HasPrefix(op.Key, "ref/") {
+		if op := &slow.Pending[i].Op; op.Kind == core.KScan && op.Num == int32(l.Dials.Limit(writeOffRefs)) {
 			l.Now += l.Dials.JobDeadline / 2
 			other := l.settleRewrite()
 			if other.RunUntilWait(); other.Notes[core.NoteEraSkipped] != 1 {

@@ -119,7 +119,7 @@ func TestProbeTorn(t *testing.T) {
 			if p, _ := r.probe(o, format.FooterWindow{}); p.Found != want {
 				t.Errorf("%s, named %v, by tail: %v, want %v", name, named, p.Found, want)
 			}
-			if p, _ := r.probe(o, e.Footer); p.Found != plan.Corrupted {
+			if p, _ := r.probe(o, e.Footer); p.Found != want {
 				t.Errorf("%s, named %v, by window: %v", name, named, p.Found)
 			}
 		}

@@ -197,12 +197,12 @@ func TestRewriteRefuses(t *testing.T) {
 		stands func(m *Rewrite, good string) string
 		fault  Fault
 	}{
-		"empty":    {func(*Rewrite, string) string { return "" }, ForeignObject},
-		"short":    {func(*Rewrite, string) string { return "short" }, ForeignObject},
-		"torn":     {func(_ *Rewrite, good string) string { return good[:len(good)-1] + "?" }, ForeignObject},
-		"a fence":  {func(*Rewrite, string) string { return format.EncodeFence("s", 1, 2) }, ForeignObject},
-		"a slot":   {func(*Rewrite, string) string { t, _ := format.EncodeTail(format.SlotObject, 0, nil); return t }, ForeignObject},
-		"no chunk": {func(*Rewrite, string) string { t, _ := format.EncodeTail(format.SettledObject, 0, nil); return t }, ForeignObject},
+		"empty":    {func(*Rewrite, string) string { return "" }, OutputDamaged},
+		"short":    {func(*Rewrite, string) string { return "short" }, OutputDamaged},
+		"torn":     {func(_ *Rewrite, good string) string { return good[:len(good)-1] + "?" }, OutputDamaged},
+		"a fence":  {func(*Rewrite, string) string { return format.EncodeFence("s", 1, 2) }, OutputDamaged},
+		"a slot":   {func(*Rewrite, string) string { t, _ := format.EncodeTail(format.SlotObject, 0, nil); return t }, OutputDamaged},
+		"no chunk": {func(*Rewrite, string) string { t, _ := format.EncodeTail(format.SettledObject, 0, nil); return t }, OutputDamaged},
 		"mid-row": {func(m *Rewrite, _ string) string {
 			cs := m.publish.layout.Footer.Chunks()[:1]
 			tail, _ := format.EncodeTail(format.SettledObject, cs[0].Len, cs)
@@ -273,7 +273,8 @@ func TestRewriteSources(t *testing.T) {
 			for !a.Over() {
 				a.Answer(0)
 			}
-			if v != c.want || m.Fault != c.fault || v == core.Broken && m.Source != 1 {
+			// Without a footer the chunks are tried by their spans, and the store does not say which failed.
+			if v != c.want || m.Fault != c.fault || m.Fault == SourceGone && m.Source != 1 {
 				t.Errorf("%v %v of source %d, want %v %v", v, m.Fault, m.Source, c.want, c.fault)
 			}
 		})

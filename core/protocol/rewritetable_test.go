@@ -27,7 +27,8 @@ func stepName(m *Rewrite, op *core.Op) string {
 		return [...]string{"announce", "read the intent", "share the intent"}[m.publish.announceStep]
 	}
 	return [...]string{"read a footer", "", "confirm the right", "create",
-		"begin an upload", "send a part", "complete", "read the tail", "read the footer behind it", "abort"}[m.publish.step]
+		"begin an upload", "send a part", "complete", "read the tail", "read the footer behind it", "abort",
+		"", "read the output back", "find the schedule row", "condemn the output"}[m.publish.step]
 }
 
 // TestRewriteTable is C5: every reply at every step, and what it leads to. The
@@ -142,7 +143,11 @@ func tableCase(t *testing.T, scene string, k int, o core.Outcome) (step, end str
 			t.Errorf("%s: the intent went after %s was not answered", scene, kind)
 		}
 	}
-	if _, ok := r.Meta.Lookup(m.Durable.Intent.Key); !ok && m.Durable.Intent.Key != "" && *v != core.Done && kind != core.KTxn {
+	intent := m.Durable.Intent.Key
+	if object := m.Durable.Obj.Key; m.Fault == OutputDamaged { // The intent is condemned.
+		intent = keys.DueOrphan(keys.ShardOfObject(object, r.Dials.Shards), object)
+	}
+	if _, ok := r.Meta.Lookup(intent); !ok && m.Durable.Intent.Key != "" && *v != core.Done && kind != core.KTxn {
 		t.Errorf("%s: no intent after %s was answered %v", scene, kind, o)
 	}
 	return step, end

@@ -13,7 +13,8 @@ import (
 func base() core.Dials {
 	d := core.SpecDials()
 	d.Shards = 1
-	d.StreamIdle, d.SlotsAhead = 0, 0 // Scripts name the steps of the specification: leases, and one slot at a time.
+	d.DamageEvery = d.PollEvery
+	d.SlotsAhead = 0 // Scripts name the steps of the specification: one slot at a time.
 	d.PartMin, d.PartMax, d.OutputCap = 500, 2000, 4000
 	d.SizeTrigger, d.WarmSet, d.GCMinDead = 1000, 4000, 50
 	return d
@@ -29,7 +30,7 @@ func dials(args []string) (core.Dials, error) {
 			continue
 		}
 		if a == "notices" {
-			d.StreamIdle, d.SlotsAhead = core.SpecDials().StreamIdle, core.SpecDials().SlotsAhead
+			d.SlotsAhead = core.SpecDials().SlotsAhead
 			continue
 		}
 		if !ok || !set(&d, k, v) {

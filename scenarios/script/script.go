@@ -157,7 +157,7 @@ func (s *Script) scene(args []string) error {
 	}
 	*s = Script{Dials: d, Stores: st, now: epoch, said: epoch, past: s.Evaluated()}
 	s.begin(world.New(world.LimitsOf(&d), world.Dialect{RepeatComplete: core.Absent, LateParts: true}, slices.Concat(st.ByClass[0], st.ByClass[1])...))
-	if d.UsesNotices() {
+	if slices.Contains(args, "notices") {
 		enable := plan.EnableNotices()
 		s.apply(&enable, "", s.now)
 		s.judged()

@@ -50,7 +50,7 @@ func claimEmpty() *SmallWorld {
 // newClaimBuilder begins a model with notices and one stream.
 func newClaimBuilder(name, about string, actors ...Actor) *builder {
 	b := newBuilder(name, about, actors...)
-	b.world.Dials.StreamIdle, b.world.Dials.SlotsAhead = core.SpecDials().StreamIdle, core.SpecDials().SlotsAhead
+	b.world.Dials.SlotsAhead = core.SpecDials().SlotsAhead
 	b.world.horizon = startTime
 	b.createStream(claimed, 0)
 	b.apply(plan.EnableNotices())
