@@ -125,6 +125,21 @@ func SpecDials() Dials {
 	}
 }
 
+// DefaultBackupEvery is production's Dials.BackupEvery, unless a flag sets it.
+const DefaultBackupEvery = 5 * minute
+
+// InProduction returns the dials with the periodic work that every host of production runs: backups,
+// the sweep for stragglers, and the poll for damage.
+func (d *Dials) InProduction() Dials {
+	p := *d
+	if !p.KeepsBackups() {
+		p.BackupEvery = DefaultBackupEvery
+	}
+	p.LateSweep, p.LateRows = 36*d.ReadGrace, 8192 // Six hours by default.
+	p.DamageEvery = d.PollEvery
+	return p
+}
+
 // Check refuses dials that break a contract, and names the contract.
 func (d *Dials) Check() error {
 	switch {

@@ -10,10 +10,13 @@ import (
 	"nova/sim/record"
 )
 
-// hasEveryExtension reports whether no dial is zero but MinReplicas, which is optional in production.
+// hasEveryExtension reports whether only those dials are zero that are zero in production.
 func hasEveryExtension(d core.Dials) bool {
+	spec := core.SpecDials()
+	spec.StagedBytes = 1 // An auditor sets it by its cache.
+	production := reflect.ValueOf(spec.InProduction())
 	for field, value := range reflect.ValueOf(d).Fields() {
-		if value.IsZero() && field.Name != "MinReplicas" {
+		if value.IsZero() != production.FieldByIndex(field.Index).IsZero() {
 			return false
 		}
 	}

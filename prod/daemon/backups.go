@@ -20,7 +20,7 @@ import (
 )
 
 // DefaultBackupEvery stands for a Dials.BackupEvery of 0: production has no way to turn backups off.
-const DefaultBackupEvery = core.Ms(5 * 60 * 1000)
+const DefaultBackupEvery = core.DefaultBackupEvery
 
 // errNoBackups is the error of whoever asks for a backup while older releases may run.
 var errNoBackups = errors.New("the cluster has no backups before nova upgrade has finished: run it")

@@ -139,17 +139,6 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 	return cl, nil
 }
 
-// productionDials turns on what no process of production runs without: backups, the sweep for
-// stragglers, and the checks for damage.
-func productionDials(d core.Dials) core.Dials {
-	if !d.KeepsBackups() {
-		d.BackupEvery = DefaultBackupEvery
-	}
-	d.LateSweep, d.LateRows = 36*d.ReadGrace, 8192 // Six hours by default.
-	d.DamageEvery = d.PollEvery
-	return d
-}
-
 // newCluster fills in the defaults of c, and returns a cluster that has sent nothing yet.
 func newCluster(c *Config) (*Cluster, error) {
 	if c.Log == nil {
@@ -161,7 +150,7 @@ func newCluster(c *Config) (*Cluster, error) {
 	if c.Meta == nil {
 		return nil, errors.New("open the cluster: no metastore given")
 	}
-	c.Dials = productionDials(c.Dials)
+	c.Dials = c.Dials.InProduction()
 	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks, clock: c.Clock}
 	cl.unprobed = c.Unprobed
 	if c.S3.Now == nil {
@@ -328,7 +317,7 @@ func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog
 	if err != nil {
 		return nil, err
 	}
-	env := core.Env{Dials: productionDials(c.Dials), Stores: c.Stores, Process: processName(id), Generation: c.Generation}
+	env := core.Env{Dials: c.Dials.InProduction(), Stores: c.Stores, Process: processName(id), Generation: c.Generation}
 	return &host{env: env, meta: meta, driver: d, tally: tally}, nil
 }
 
