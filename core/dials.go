@@ -72,19 +72,19 @@ type Dials struct {
 	ParkAfter    int // definite failures before a marker is parked
 	FarAhead     Ms  // a marker that is due later than this was dated by a wrong clock
 
-	// Extensions of the specification (docs/findings.md). Zero turns each off.
+	// Extensions of the specification (docs/findings.md). Zero turns a threshold or a poll off, never a fix.
 	StagedBytes   int64 `json:",omitzero"` // slots that rewrites may count on finding in the fetch cache; an auditor's host sets it, and only then are markers ripened early
 	SpreadSlots   int   `json:",omitzero"` // a stream with records in this many slots is rewritten after the linger
 	DenseStreams  int   `json:",omitzero"` // after a batch of this many streams, an era takes every ripe marker that follows
 	TailFillFloor int64 `json:",omitzero"` // before the age cap, a larger tail object is only filled with a proportionate amount
-	LateSweep     Ms    `json:",omitzero"` // how often an auditor looks for writes that landed after RequestLife; hosts set it, and only then do stars doubt a late answer
+	LateSweep     Ms    `json:",omitzero"` // how often an auditor looks for writes that landed after RequestLife; hosts set it
 	LateRows      int   `json:",omitzero"` // keys of settled objects that stay watched for such writes
-	TrimBucket    Ms    `json:",omitzero"` // a trim brings the retention duty at the next multiple of this
+	TrimBucket    Ms    `json:",omitzero"` // a trim brings the retention duty at the next multiple of this; zero: of GateRetry
 	StreamIdle    Ms    `json:",omitzero"` // a star drops a stream from memory that was not used for this long; zero also turns notices off
 	SlotsAhead    int   `json:",omitzero"` // slots that a settlement reads at the same time, at most; zero also has it absorb one transaction at a time
 	BackupEvery   Ms    `json:",omitzero"` // how often the metastore is backed up; a host that keeps the change log sets it, and only then do deletes wait for the floor
 	MinReplicas   int   `json:",omitzero"` // a star acknowledges no slot that is in fewer stores, and refuses appends while its chain has fewer
-	DamageEvery   Ms    `json:",omitzero"` // how often an auditor reads the rows of damage/; hosts set it, and only then are copies read back, and damage is recorded and passed over
+	DamageEvery   Ms    `json:",omitzero"` // how often an auditor reads the rows of damage/; hosts set it
 	AbsorbRate    int   `json:",omitzero"` // streams a second whose rows a star writes; one that has more absorbs less often, in long batches
 	AbsorbAtMost  Ms    `json:",omitzero"` // with AbsorbRate: from the beginning of one absorb to that of the next
 	BacklogSlots  int   `json:",omitzero"` // with AbsorbRate: slots that wait for the absorb, and slots of a long batch, at most
@@ -172,7 +172,7 @@ func (d *Dials) Check() error {
 	case d.Pipeline < 1 || d.Pipeline > 64:
 		return fmt.Errorf("pipeline of %d slots: 1 to 64", d.Pipeline)
 	case d.StagedBytes < 0 || d.SpreadSlots < 0 || d.DenseStreams < 0 || d.TailFillFloor < 0 || d.TrimBucket < 0:
-		return fmt.Errorf("one of StagedBytes, SpreadSlots, DenseStreams, TailFillFloor and TrimBucket is negative: give 0 to turn it off")
+		return fmt.Errorf("one of StagedBytes, SpreadSlots, DenseStreams, TailFillFloor and TrimBucket is negative: give 0 or more")
 	case d.StreamIdle < 0 || d.SlotsAhead < 0 || d.SlotsAhead > 1024:
 		return fmt.Errorf("streams are idle after %d ms, and %d slots are read ahead: give 0 or more, and at most 1024 slots", d.StreamIdle, d.SlotsAhead)
 	case d.AbsorbRate < 0 || d.ManySlots < 0:
@@ -224,8 +224,8 @@ func (d *Dials) UsesNotices() bool { return d.StreamIdle > 0 }
 func (d *Dials) KeepsBackups() bool { return d.BackupEvery > 0 }
 
 // ChecksDamage reports whether machines check what they copy, and record and pass over damaged
-// objects. In production they do.
-func (d *Dials) ChecksDamage() bool { return d.DamageEvery > 0 }
+// objects. They always do.
+func (d *Dials) ChecksDamage() bool { return true }
 
 // NotAfter is the NotAfter of requests that are sent under a right, by the time of the
 // right's last confirmation.

@@ -50,6 +50,8 @@
 //   - A named constant of Dials bounds everything. Whatever can be long is read in
 //     pages.
 //   - A machine never deletes, resolves or condemns on Unknown.
+//   - A fix is unconditional, and only the stored format selects old behaviour. A dial
+//     is a time, a size or a threshold.
 //
 // For the hosts:
 //
@@ -57,7 +59,7 @@
 //   - Unknown is an outcome: the effect may have landed, may never land, or may land
 //     later, even after a restart of the process. An object store admits no mutation
 //     after its NotAfter. One that lands more than Dials.Service later is a straggler,
-//     which the machines survive if Dials.LateSweep is set.
+//     which the machines survive. An auditor removes it if Dials.LateSweep is set.
 //   - The Create of a slot or a fence may be sent several times. After OK a copy may
 //     still land, and Exists may be the work of a copy.
 //   - Absent, Exists, Conflict, OutOfRange and Refused need a definite answer. Each

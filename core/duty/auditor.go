@@ -118,7 +118,7 @@ func (a *Auditor) Step(t core.Turn, e *core.Env) bool {
 	if e.Dials.LateSweep > 0 && a.Queues.Has(keys.TrimCheck) && (!replied || to == lateBranch) {
 		a.late.Step(t.Branch(lateBranch), e)
 	}
-	if e.Dials.ChecksDamage() && a.Queues.Has(keys.Reap) && (!replied || to == damageBranch) {
+	if e.Dials.DamageEvery > 0 && a.Queues.Has(keys.Reap) && (!replied || to == damageBranch) {
 		a.damage.Step(t.Branch(damageBranch), e)
 	}
 	for q := range keys.Queue(keys.Queues) {

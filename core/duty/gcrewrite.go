@@ -93,7 +93,7 @@ func (d *GCRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			d.output = plan.GCOutput(&e.Stores, d.stream.Val.Bucket, object.Stream, d.stream.Version, watermark.Val, d.ref, d.entry)
 			failed, _ := Failures(due) // Perhaps the store damaged a copy.
-			d.output.NoCopy, d.step = e.Dials.ChecksDamage() && failed > 0, gcPublish
+			d.output.NoCopy, d.step = failed > 0, gcPublish
 		case gcPublish: // 3. Write the next revision, under an intent.
 			v := d.publish.Step(t, e, &d.output)
 			if v == core.Working {
@@ -106,7 +106,7 @@ func (d *GCRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				d.step = gcSwapEntry
 			case v == core.Broken && fault == protocol.NothingLives:
 				d.step = gcEmptyEntry
-			case v == core.Broken && suspectsSources(e, fault):
+			case v == core.Broken && suspectsSources(fault):
 				d.step = gcCheckDamage
 			default:
 				d.why = fault.String()

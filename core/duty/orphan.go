@@ -105,7 +105,7 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			if !d.probe.Step(t, e, j.stored(), &j.object, format.FooterWindow{}) {
 				return core.Working
 			}
-			if e.Dials.ChecksDamage() && d.probe.Unreadable { // A ref names it, and watches it.
+			if d.probe.Unreadable { // A ref names it, and watches it.
 				d.probe.Found, d.step = plan.Stand, orphanCheckDamage
 				continue
 			}
@@ -156,7 +156,7 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				t.Note(core.NoteOrphanVisible, 1) // Whoever has retired its last ref since has armed a reap-check.
 			case found == plan.Gone:
 				t.Note(core.NoteOrphanNothing, 1)
-			case j.intent.Look == format.LookNothing && e.Dials.ChecksDamage():
+			case j.intent.Look == format.LookNothing:
 				// A store may have lost the object while a ref named it, and it was put back. Only this look proves it dead.
 				d.lookAnew, d.step = true, orphanRecordLook
 			case j.intent.Generation < e.Generation: // A restore may have undone its commit.

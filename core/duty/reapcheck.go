@@ -68,7 +68,7 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			d.step = reapChoose
 		case reapChoose: // 2. Act on what the probe found.
-			if e.Dials.ChecksDamage() && (d.probe.Found == plan.Gone || d.probe.Unreadable) {
+			if d.probe.Found == plan.Gone || d.probe.Unreadable {
 				d.step = reapCheckDamage
 				continue
 			}

@@ -189,7 +189,7 @@ func (d *Retention) findPoint(page *core.Reply, byTrim bool) (retentionStep, cor
 // afterTrim returns the marker that follows a trim's or that of a replaced policy, if any.
 func (d *Retention) afterTrim(now core.Ms, e *core.Env, due *Due) []core.Write {
 	switch id, byTrim := due.Trimmed(); {
-	case !byTrim && d.stream.Rev != 0 && !d.stream.Val.Deleted && e.Dials.TrimBucket > 0 && e.Dials.ChecksDamage():
+	case !byTrim && d.stream.Rev != 0 && !d.stream.Val.Deleted:
 		// The policy may have raised the watermark, and been replaced before the refs below it were retired.
 		return []core.Write{plan.ArmTrim(&e.Dials, id, 0, now)}
 	case d.trimmedSpans: // A rewrite that read the watermark before the trim may still copy them (F23).

@@ -103,7 +103,7 @@ func (d *SettleRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			// Later batches may have gaps, and only the marker tells their settler that these are accepted.
 			needed := head.Val.Checkpoint < head.Val.Cut && protocol.HasAccepted(&d.batch.marker)
 			// If a chain has lost its last slots during an absorb, the marker ends above the cut.
-			ended := e.Dials.AbsorbRate > 0 && head.Val.State >= format.ChainSwept
+			ended := head.Val.State >= format.ChainSwept
 			if v == core.Done && (d.batch.marker.End() > head.Val.Checkpoint && !ended || needed) {
 				t.Note(core.NoteEraNotBelow, 1)
 				d.step = rewriteReleaseLease
@@ -226,7 +226,7 @@ func (d *SettleRewrite) closeMarker(now core.Ms, e *core.Env) core.Op {
 	switch {
 	case d.batch.mustStand():
 		next.Ready = now + e.Dials.GateRetry
-		if e.Dials.ChecksDamage() && d.batch.marker.Missing == 0 { // Later batches may have waited for this one.
+		if d.batch.marker.Missing == 0 { // Later batches may have waited for this one.
 			guards = append(guards, armTrimCheck(e.Dials.GraceEnd(now), &marker))
 		}
 	case d.batch.staysRipe():

@@ -3,7 +3,6 @@ package duty
 import (
 	"cmp"
 	"slices"
-	"strconv"
 
 	"nova/core"
 	"nova/core/format"
@@ -174,7 +173,7 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 				return core.Working
 			}
 			v := b.membersVerdict(era)
-			b.holdsDamage = b.waitsForSlot && e.Dials.ChecksDamage()
+			b.holdsDamage = b.waitsForSlot
 			if v != core.Done || !b.planFull || !b.isLong(e) || t.Now-era.beganAt >= e.Dials.JobDeadline/2 {
 				return v
 			}
@@ -207,27 +206,23 @@ func (b *rewriteBatch) readFooters(t core.Turn, e *core.Env, chain *protocol.Cha
 // missing slot is never given up without a person, however often every store calls it absent: the
 // process may be asking the wrong stores.
 func (b *rewriteBatch) judgeFooters(t core.Turn, e *core.Env, era *SettleRewrite) core.Verdict {
-	v := core.Done
 	for i := range b.marker.Slots {
 		read, slot := b.footers.At(i), &b.marker.Slots[i]
 		switch {
 		case read.verdict == core.Again:
 			return core.Again
-		case read.verdict == core.Broken && e.Dials.ChecksDamage():
-			b.torn = append(slices.Clip(b.torn), slot.Slot)
 		case read.verdict == core.Broken:
-			era.why = "slot " + strconv.FormatUint(slot.Slot, 10) + ": something else stands at its key, and no replica has the slot"
-			v = core.Broken
+			b.torn = append(slices.Clip(b.torn), slot.Slot)
 		case read.gone && slot.State == format.SlotAccepted:
 			b.accepted = append(slices.Clip(b.accepted), slot.Slot)
 		case read.gone:
 			b.missing = append(slices.Clip(b.missing), slot.Slot)
 		}
 	}
-	if n := len(b.missing); v == core.Done && n > 0 {
+	if n := len(b.missing); n > 0 {
 		t.NoteOf(core.NoteMissing, int64(n), keys.Slot(era.chain.Star, era.chain.Epoch, b.missing[0]))
 	}
-	return v
+	return core.Done
 }
 
 // planMembers adds the streams of the judged page that have refs to the chain to the plan. A plan

@@ -66,8 +66,8 @@ func (f *findDamage) Step(t core.Turn, e *core.Env, stream uint64) core.Verdict 
 }
 
 // suspectsSources reports whether a rewrite may have failed for the bytes of a source.
-func suspectsSources(e *core.Env, fault protocol.Fault) bool {
-	return e.Dials.ChecksDamage() && (fault == protocol.SourceGone || fault == protocol.SourceDamaged || fault == protocol.OutputDamaged)
+func suspectsSources(fault protocol.Fault) bool {
+	return fault == protocol.SourceGone || fault == protocol.SourceDamaged || fault == protocol.OutputDamaged
 }
 
 // avoidDamage is called once the sources of a failed output are inspected. Working means that the
@@ -97,8 +97,8 @@ func (m *rewriteStream) stopBefore(ref *format.Ref) {
 // skipMissing goes on behind the ref before which the windows have ended, and reports whether it
 // may. A ref of this batch keeps the batch's marker. Refs of earlier batches are left to their own
 // markers. A ref of a later batch ends the rewrite: the era would take that batch for rewritten.
-func (m *rewriteStream) skipMissing(e *core.Env, job *streamJob) bool {
-	if !e.Dials.ChecksDamage() || !m.slotMissing || m.missingFrom >= job.batchEnd {
+func (m *rewriteStream) skipMissing(job *streamJob) bool {
+	if !m.slotMissing || m.missingFrom >= job.batchEnd {
 		return false
 	}
 	m.waitsForSlot = m.waitsForSlot || m.missingEnd > job.batchFirst

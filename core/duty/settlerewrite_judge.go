@@ -68,11 +68,11 @@ func (b *rewriteBatch) judgeStream(t core.Turn, e *core.Env, look *streamLook, s
 		if !answered || reply.Outcome != core.OK {
 			return judgedUnknown, answered
 		}
-		v, look.from = b.judgeRefs(reply, stream, chain, e.Dials.ChecksDamage())
+		v, look.from = b.judgeRefs(reply, stream, chain)
 		if look.waits = look.waits || v == judgedWaiting; look.waits && v == judgedCovered {
 			v = judgedWaiting
 		}
-		if goesOn := v == judgedCovered || v == judgedWaiting && e.Dials.ChecksDamage(); !goesOn || !reply.More || look.from >= stream.end {
+		if goesOn := v == judgedCovered || v == judgedWaiting; !goesOn || !reply.More || look.from >= stream.end {
 			return v, true
 		}
 	}
@@ -80,8 +80,8 @@ func (b *rewriteBatch) judgeStream(t core.Turn, e *core.Env, look *streamLook, s
 
 // judgeRefs judges a stream by a page of the refs in its part of the batch, and returns where
 // the page ends. In a dense era the page goes beyond the batch: end is then as far as the stream
-// is known to have no ref to the chain. With skips, refs behind one that names a missing slot count.
-func (b *rewriteBatch) judgeRefs(scan *core.Reply, stream *streamRange, chain *protocol.Chain, skips bool) (v judgement, end uint64) {
+// is known to have no ref to the chain. Refs behind one that names a missing slot count.
+func (b *rewriteBatch) judgeRefs(scan *core.Reply, stream *streamRange, chain *protocol.Chain) (v judgement, end uint64) {
 	v, lastKey := judgedCovered, keys.Ref(stream.id, stream.end-1)
 	for i := range scan.Rows {
 		ref, err := plan.DecodeRefRow(scan.Rows[i])
@@ -92,7 +92,7 @@ func (b *rewriteBatch) judgeRefs(scan *core.Reply, stream *streamRange, chain *p
 		switch {
 		case err != nil:
 			return judgedDamaged, end
-		case v == judgedMember || v == judgedWaiting && !skips || !namesChain(&ref.Ref, chain.Star, chain.Epoch):
+		case v == judgedMember || !namesChain(&ref.Ref, chain.Star, chain.Epoch):
 		case b.namesMissing(&ref.Ref):
 			v = judgedWaiting
 		default:

@@ -147,7 +147,7 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 			}
 			switch m.window.Action {
 			case plan.NoRows:
-				if m.skipMissing(e, job) {
+				if m.skipMissing(job) {
 					*m = m.nextWindow()
 					continue
 				}
@@ -195,11 +195,11 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 				continue
 			}
 			// The batch's marker records a slot that is gone.
-			if o, w := &m.window.Output, &m.rewrite; v == core.Broken && suspectsSources(e, w.Fault) && (w.Fault != protocol.SourceGone || o.Revise && w.Source == 0) {
+			if o, w := &m.window.Output, &m.rewrite; v == core.Broken && suspectsSources(w.Fault) && (w.Fault != protocol.SourceGone || o.Revise && w.Source == 0) {
 				m.damage, m.step = findDamage{places: o.Places(w.Source)}, streamFindDamage
 				continue
 			}
-			m.noCopy = m.noCopy || v == core.Again && e.Dials.ChecksDamage() // A store does not say why it refuses a copy.
+			m.noCopy = m.noCopy || v == core.Again // A store does not say why it refuses a copy.
 			if v = m.judgeOutput(t, v, job); v != core.Working {
 				return v
 			}

@@ -174,7 +174,7 @@ func (w *writeOff) takePage(d *core.Dials, page *core.Reply, chain *protocol.Cha
 	if page.More {
 		return
 	}
-	empty := w.afterRef == "" && d.ChecksDamage()
+	empty := w.afterRef == ""
 	w.firstStream, w.afterRef = w.rangeEnd(d), ""
 	if w.emptyRanges = min(w.emptyRanges+1, maxEmptyRanges); !empty {
 		w.emptyRanges = 0

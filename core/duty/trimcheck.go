@@ -116,7 +116,7 @@ func (d *TrimCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			d.step = trimResolve
 			if d.rewritten > d.cursors.Val.Rewritten {
 				d.step = trimRaiseRewritten
-			} else if e.Dials.ChecksDamage() && len(reply.Rows) > 0 && isHeld(reply.Rows[0]) {
+			} else if len(reply.Rows) > 0 && isHeld(reply.Rows[0]) {
 				d.step = trimPassHeld
 			}
 		case trimPassHeld:

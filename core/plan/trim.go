@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"cmp"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -10,7 +12,7 @@ import (
 // watermark. The trims of one Dials.TrimBucket share a marker. Its Policy field holds bits of the
 // watermark, because a verifier of format 1 reports two retention markers of the same policy.
 func ArmTrim(d *core.Dials, stream, watermark uint64, now core.Ms) core.Write {
-	bucket, of := max(d.TrimBucket, 1), keys.TrimOf(stream)
+	bucket, of := cmp.Or(d.TrimBucket, d.GateRetry, 1), keys.TrimOf(stream)
 	key := keys.DueRetention(keys.ShardOfStream(of, d.Shards), (now/bucket+1)*bucket, of)
 	return core.Put(key, format.RetentionMarker{Policy: uint32(watermark)}.Encode())
 }

@@ -136,10 +136,8 @@ func (d *rowsDraft) addStream(e *core.Env, b *Batch, a *Absorb, id uint64, descr
 	d.thens += 2
 	if trim > 0 {
 		d.writes = append(d.writes, core.If(watermark.Version), core.Put(watermark.Key, format.EncodeNumber(trim)))
-		if e.Dials.TrimBucket > 0 {
-			d.writes = append(d.writes, plan.ArmTrim(&e.Dials, id, trim, d.now))
-			d.thens++
-		}
+		d.writes = append(d.writes, plan.ArmTrim(&e.Dials, id, trim, d.now))
+		d.thens++
 	}
 	if absorbed == 0 && stream.MaxAge > 0 { // A policy that is set later compares the writer record, and arms its own.
 		d.writes = append(d.writes, plan.ArmRetention(&e.Dials, id, &stream, refs.newest))

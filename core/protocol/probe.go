@@ -72,11 +72,7 @@ func (p *Probe) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.Settl
 				return false
 			}
 			p.Window = window
-			noFooter := plan.Corrupted
-			if e.Dials.ChecksDamage() {
-				noFooter = plan.Torn
-			}
-			p.step = p.takeFooter(t, r, noFooter)
+			p.step = p.takeFooter(t, r)
 		case probeReadTail: // … or by the object's tail.
 			r, answered := p.call.Await(t, core.ReadTail(object, format.TailRead))
 			if !answered {
@@ -88,7 +84,7 @@ func (p *Probe) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.Settl
 			if !answered {
 				return false
 			}
-			p.step = p.takeFooter(t, r, plan.Torn)
+			p.step = p.takeFooter(t, r)
 		case probeReadStreams: // 2. The chunks of a deleted stream are dead without a lookup.
 			if !p.lookups.Run(t, len(p.streams), e.Dials.ProbeWidth, func(i int, c *core.Call, t core.Turn) bool {
 				r, answered := c.Await(t, core.Get(keys.Stream(p.streams[i])))
@@ -126,7 +122,7 @@ func (p *Probe) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.Settl
 // takeTail takes the footer from the object's last bytes.
 func (p *Probe) takeTail(t core.Turn, r *core.Reply) probeStep {
 	if r.Outcome != core.OK {
-		return p.takeFooter(t, r, plan.Torn)
+		return p.takeFooter(t, r)
 	}
 	tail, err := format.ParseTail(r.Val, r.Size)
 	if err != nil || tail.Kind != format.SettledObject {
@@ -138,10 +134,9 @@ func (p *Probe) takeTail(t core.Turn, r *core.Reply) probeStep {
 	return probeReadFooter
 }
 
-// takeFooter takes the answer to a read of the footer. What is definitely no footer is either
-// corrupted, for a marker's window says that a footer was there once; or torn, for the object
-// may never have become visible.
-func (p *Probe) takeFooter(t core.Turn, r *core.Reply, noFooter plan.Finding) probeStep {
+// takeFooter takes the answer to a read of the footer. If that is definitely no footer, only
+// the refs can say whether the object is damaged or never became visible.
+func (p *Probe) takeFooter(t core.Turn, r *core.Reply) probeStep {
 	switch r.Outcome {
 	case core.OK:
 		if footer, err := format.DecodeFooter(r.Val); err == nil {
@@ -156,10 +151,7 @@ func (p *Probe) takeFooter(t core.Turn, r *core.Reply, noFooter plan.Finding) pr
 		}
 		return p.end(t, plan.Failed)
 	}
-	if noFooter == plan.Torn {
-		return probeFindEntry
-	}
-	return p.end(t, noFooter)
+	return probeFindEntry
 }
 
 // listStreams takes the footer, and lists the streams that it names.

@@ -16,7 +16,7 @@ const (
 	SourceGone          // source Source stands in none of its replicas
 	SourceDamaged       // bytes of a source are not what their checksum says, in no replica; Source is -1 where it is not known which
 	Contradiction       // rows, footers and intent do not agree
-	ForeignObject       // something else stands at the output's key
+	ForeignObject       // not reported any more: see OutputDamaged
 	MidRow              // an output that ends inside a row stands at the key
 	NothingLives        // no chunk outlives the watermark: there is nothing to publish
 	OutputDamaged       // what stands at the key is damaged, or not the output; a source may be the cause
@@ -160,13 +160,13 @@ func (p *Publish) Step(t core.Turn, e *core.Env, o *plan.Output) core.Verdict {
 			if !answered {
 				return core.Working
 			}
-			p.step = p.takeStanding(t, e, o, r)
+			p.step = p.takeStanding(t, o, r)
 		case publishReadStandingFooter: // The footer is longer than what was read.
 			r, answered := p.call.Await(t, core.ReadRange(p.Durable.Obj, p.standing.Window.Off, p.standing.Window.Len))
 			if !answered {
 				return core.Working
 			}
-			p.step = p.takeFooter(t, e, o, r)
+			p.step = p.takeFooter(t, o, r)
 		case publishAbortUpload: // Nobody will complete the upload any more.
 			r, answered := p.call.Await(t, core.Abort(p.Durable.Obj, p.upload))
 			if !answered {
@@ -209,7 +209,7 @@ func (p *Publish) layOut(e *core.Env, o *plan.Output) publishStep {
 		switch f := p.footers.At(i); {
 		case f.unsure && f.read.Footer == "":
 			return p.leave(core.Again)
-		case f.read.Footer == "" && f.fault == SourceDamaged && e.Dials.ChecksDamage() && (i > 0 || !o.Revise):
+		case f.read.Footer == "" && f.fault == SourceDamaged && (i > 0 || !o.Revise):
 			// The spans say where a slot's chunks are, and their checksums whether they are intact.
 			f.read.Footer = o.FooterOfSpans(i)
 			reads[i], noCopy = f.read, true
@@ -230,7 +230,7 @@ func (p *Publish) layOut(e *core.Env, o *plan.Output) publishStep {
 		return p.fail(Contradiction, -1)
 	}
 	for i := range layout.Body { // The store would copy a damaged replica, where the process passes over it.
-		if s := &layout.Body[i]; noCopy || e.Dials.ChecksDamage() && len(s.Also) > 0 {
+		if s := &layout.Body[i]; noCopy || len(s.Also) > 0 {
 			s.Copyable = false
 		}
 	}
@@ -265,7 +265,7 @@ func (p *Publish) created(t core.Turn, e *core.Env, o *plan.Output, outcome core
 	switch outcome {
 	case core.OK:
 		t.Note(core.NotePublishPut, 1)
-		return p.finishWithOwnObject(e, o)
+		return p.finishWithOwnObject(o)
 	case core.Exists:
 		return p.loseRace(t)
 	case core.Unknown: // It may have landed, or land later: what stands decides, never a second blind try.
@@ -294,7 +294,7 @@ func (p *Publish) completed(t core.Turn, e *core.Env, o *plan.Output, outcome co
 	case core.OK:
 		t.Note(core.NotePublishMultipart, 1)
 		p.upload = ""
-		return p.finishWithOwnObject(e, o)
+		return p.finishWithOwnObject(o)
 	case core.Exists: // The parts are of no use to anybody.
 		p.loseRace(t)
 		return publishAbortUpload
@@ -316,10 +316,10 @@ func (p *Publish) loseRace(t core.Turn) publishStep {
 }
 
 // finishWithOwnObject ends a publish whose object the store has acknowledged.
-func (p *Publish) finishWithOwnObject(e *core.Env, o *plan.Output) publishStep {
+func (p *Publish) finishWithOwnObject(o *plan.Output) publishStep {
 	p.Durable.Footer, p.Durable.Window, p.Durable.Size = p.layout.Footer, p.layout.Window, p.layout.Size
 	p.Durable.Rows, p.Durable.LiveFrom = len(o.Rows), p.layout.LiveFrom()
-	return p.finish(e, !p.sentUnchecked())
+	return p.finish(!p.sentUnchecked())
 }
 
 // fail ends the publish for good.

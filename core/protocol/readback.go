@@ -19,8 +19,8 @@ func (p *Publish) sentUnchecked() bool {
 
 // finish ends a publish whose object stands. Its sources will be deleted after the commit, so an
 // object whose bytes this attempt has not checked is read back first.
-func (p *Publish) finish(e *core.Env, checked bool) publishStep {
-	if checked || !e.Dials.ChecksDamage() {
+func (p *Publish) finish(checked bool) publishStep {
+	if checked {
 		return p.leave(core.Done)
 	}
 	return publishReadBack
@@ -32,14 +32,6 @@ func (p *Publish) afterReadBack(v core.Verdict) publishStep {
 		return publishFindSchedule
 	}
 	return p.leave(v)
-}
-
-// refuseStanding is the step after an object was found at the key that is not the output.
-func (p *Publish) refuseStanding(e *core.Env) publishStep {
-	if !e.Dials.ChecksDamage() {
-		return p.fail(ForeignObject, -1)
-	}
-	return publishFindSchedule
 }
 
 // schedule is the key of the intent's schedule row, unless the orphan duty has moved it.

@@ -124,7 +124,7 @@ func (p *ReadPlan) Step(t core.Turn, e *core.Env, id, from, limit uint64) core.V
 			p.step = planMakeExtents
 		case planMakeExtents:
 			extents, next, reason := p.extents(id, from, limit)
-			if unreadable := reason == Missing || reason == Damaged; unreadable && e.Dials.ChecksDamage() && p.tries > 0 && next > from {
+			if unreadable := reason == Missing || reason == Damaged; unreadable && p.tries > 0 && next > from {
 				reason = None // The records before the object are read. The next plan begins with it, and fails.
 			}
 			switch reason {

@@ -86,7 +86,7 @@ func (r *replica) advance(t core.Turn, e *core.Env, s *pendingSlot, obj core.Obj
 // while a settler's fences would still be there. Later, a straggler may have landed above the cut,
 // so the chain must be seen open again.
 func (r *replica) found(now core.Ms, d *core.Dials, right *right) replicaStep {
-	if r.writing && d.LateSweep > 0 && now > d.NotAfter(right.confirmed)+d.Service {
+	if r.writing && now > d.NotAfter(right.confirmed)+d.Service {
 		return replicaConfirm
 	}
 	return replicaStands

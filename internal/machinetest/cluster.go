@@ -57,7 +57,7 @@ type Cluster struct {
 
 // New returns an empty cluster.
 func New(t *testing.T, dials core.Dials, stores core.Stores) *Cluster {
-	dials.DamageEvery = dials.PollEvery
+	dials.DamageEvery = dials.InProduction().DamageEvery
 	return &Cluster{
 		World: world.New(world.LimitsOf(&dials), world.Dialect{}, slices.Concat(stores.ByClass[:]...)...),
 		Env:   core.Env{Dials: dials, Stores: stores, Generation: 1},

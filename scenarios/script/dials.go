@@ -13,7 +13,6 @@ import (
 func base() core.Dials {
 	d := core.SpecDials()
 	d.Shards = 1
-	d.DamageEvery = d.PollEvery
 	d.SlotsAhead = 0 // Scripts name the steps of the specification: one slot at a time.
 	d.PartMin, d.PartMax, d.OutputCap = 500, 2000, 4000
 	d.SizeTrigger, d.WarmSet, d.GCMinDead = 1000, 4000, 50

@@ -46,7 +46,7 @@ func (j *Judge) judgeMarkers(s *sim.Sim, cs []world.Change) {
 // grace, in a run in which the object may be damaged.
 func refusesOutput(s *sim.Sim, e *sim.Effect) bool {
 	n := len(e.Op.Txn)
-	if n < 2 || e.Proc.Role(e.Path) == keys.Orphan.String() || !s.Dials.ChecksDamage() {
+	if n < 2 || e.Proc.Role(e.Path) == keys.Orphan.String() {
 		return false
 	}
 	due, err := keys.ParseDue(e.Op.Txn[n-2].Version.Key)

@@ -24,7 +24,7 @@ func (l *trims) changed(s *sim.Sim, cs []world.Change) {
 		id, _ := keys.ParseTrim(cs[i].Key)
 		watermark, _ := format.DecodeNumber(cs[i].Val)
 		e := s.LandingEffect()
-		expired := e != nil && e.Proc.Role(e.Path) == keys.Retention.String() && s.Dials.ChecksDamage()
+		expired := e != nil && e.Proc.Role(e.Path) == keys.Retention.String()
 		if expired || slices.ContainsFunc(cs, func(c world.Change) bool { return c.Key == keys.Writer(id) }) {
 			*l = append(*l, floor{id, watermark})
 		}
@@ -34,9 +34,6 @@ func (l *trims) changed(s *sim.Sim, cs []world.Change) {
 // judgeAtRest judges that no catalog entry lies wholly below such a watermark. An object without
 // an entry breaks law.JudgeAtRest.
 func (l *trims) judgeAtRest(s *sim.Sim) {
-	if s.Dials.TrimBucket == 0 {
-		return
-	}
 	for _, trim := range *l {
 		s.Count.LawChecks[law.Drains]++
 		from, end := keys.RefRange(trim.stream, 0)

@@ -12,8 +12,8 @@ import (
 	"nova/sim/checks"
 )
 
-// usesDeleteOnEmpty holds in a quarter of the runs. The feature relies on the markers of trims.
-func usesDeleteOnEmpty(s *sim.Sim) bool { return s.Options.DeleteOnEmpty && s.Dials.TrimBucket > 0 }
+// usesDeleteOnEmpty holds in a quarter of the runs.
+func usesDeleteOnEmpty(s *sim.Sim) bool { return s.Options.DeleteOnEmpty }
 
 // drawDeleteOnEmpty draws a minimum age, often so short that the deletion races with the first append.
 func drawDeleteOnEmpty(s *sim.Sim) core.Ms {

@@ -83,7 +83,7 @@ func (w *Workload) harm(s *sim.Sim, a *sim.Request) string {
 		case o == nil || a.Part>>i&1 == 0:
 		case loses:
 			b.Lose(a.Key)
-		case a.SeqNum >= recordFlipped && s.Dials.ChecksDamage() && (settled || !mayBeSplit(&s.Dials, o)):
+		case a.SeqNum >= recordFlipped && (settled || !mayBeSplit(&s.Dials, o)):
 			b.Damage(a.Key, withChunkFlipped(o, inSome(a.Key, 1000)+i*inSome(a.Key, 2)))
 		default:
 			b.Damage(a.Key, damaged(o, a.SeqNum, b.Name == s.Stores.Home(core.Standard) || mayBeSplit(&s.Dials, o)))
@@ -108,7 +108,7 @@ const (
 // mayBeSplit reports whether an object has a chunk that an upload may split over two parts.
 func mayBeSplit(d *core.Dials, o *world.Object) bool {
 	tail, err := format.ParseTail(o.Body.Read(0, o.Size()), o.Size())
-	return err == nil && slices.ContainsFunc(tail.Footer.Chunks(), func(c format.Chunk) bool { return (c.Off == 0 || d.ChecksDamage()) && c.Len > d.PartMax-d.PartMin })
+	return err == nil && slices.ContainsFunc(tail.Footer.Chunks(), func(c format.Chunk) bool { return c.Len > d.PartMax-d.PartMin })
 }
 
 // damaged returns the bytes of a damaged object. No record is changed that may be copied without its

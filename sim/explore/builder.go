@@ -44,7 +44,7 @@ func smallDials() core.Dials {
 	d.ProbeWidth, d.GCMinDead, d.GCDeadPart, d.ReapBucket, d.DeleteBatch = 1, 8, 4, 150, 1
 	d.GateRetry, d.Quiesce, d.TeardownGroup, d.TeardownWidth = 400, 700, 4, 1
 	d.LiveHeadProbe, d.SettleBatch, d.StreamsPerTxn, d.FootersAbreast = 800, 4, 4, 1
-	d.SlotsAhead, d.DamageEvery = 0, never
+	d.SlotsAhead = 0
 	d.Pipeline, d.SessionTTL = 1, 300
 	d.Shards, d.DrainWidth, d.ScanPage = 1, 1, 8
 	d.PollEvery, d.BackoffFirst, d.BackoffMax, d.ParkAfter = never, 1500, 1500, 8

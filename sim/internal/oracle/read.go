@@ -61,7 +61,7 @@ func (r *Read) checkExtents(p *serve.ReadPlan) {
 	short := next < wanted && len(p.Extents) < r.sim.Dials.Limit(longestPlan) && !st.IsDeleted() && number(r.row(keys.Trim(r.Stream)).Val) <= next &&
 		!r.ever(keys.Writer(r.Stream), func(val string) bool { return writer(val).End <= next })
 	// A plan ends before an object whose footer it cannot read.
-	short = short && (!r.sim.Dials.ChecksDamage() || next == r.From || !r.harmedObjects() && r.damagedReads() == 0 && r.proc.Pauses() == 0)
+	short = short && (next == r.From || !r.harmedObjects() && r.damagedReads() == 0 && r.proc.Pauses() == 0)
 	if short || p.Next != next {
 		r.wrong(law.Acked, "a read of stream %d from %d has records up to %d and ends at %d; the model reads up to %d", r.Stream, r.From, next, p.Next, wanted)
 	}

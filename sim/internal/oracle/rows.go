@@ -213,7 +213,7 @@ func (o *Oracle) CheckAbsorbed(id uint64) {
 	if end := writer(o.row(keys.Writer(id)).Val).End; !st.IsDeleted() && end != st.Tail().Next {
 		o.sim.BreakLaw(law.Acked, "stream %d rests at %d, and records up to %d were committed", id, end, st.Tail().Next)
 	}
-	if o.sim.Dials.TrimBucket == 0 || o.harmedObjects() || o.damagedReads() > 0 {
+	if o.harmedObjects() || o.damagedReads() > 0 {
 		return
 	}
 	from, end := keys.RefRange(id, 0)
