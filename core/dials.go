@@ -80,7 +80,7 @@ type Dials struct {
 	LateSweep     Ms    `json:",omitzero"` // how often an auditor looks for writes that landed after RequestLife; hosts set it
 	LateRows      int   `json:",omitzero"` // keys of settled objects that stay watched for such writes
 	TrimBucket    Ms    `json:",omitzero"` // a trim brings the retention duty at the next multiple of this; zero: of GateRetry
-	StreamIdle    Ms    `json:",omitzero"` // a star drops a stream from memory that was not used for this long; zero also turns notices off
+	StreamIdle    Ms    `json:",omitzero"` // a star drops a stream from memory that was not used for this long; zero: never
 	SlotsAhead    int   `json:",omitzero"` // slots that a settlement reads at the same time, at most; zero also has it absorb one transaction at a time
 	BackupEvery   Ms    `json:",omitzero"` // how often the metastore is backed up; a host that keeps the change log sets it, and only then do deletes wait for the floor
 	MinReplicas   int   `json:",omitzero"` // a star acknowledges no slot that is in fewer stores, and refuses appends while its chain has fewer
@@ -216,8 +216,8 @@ func (d *Dials) LimitBytes(most int64) int64 {
 	return min(most, d.PartMin*int64(d.Limit(specScanPage)))
 }
 
-// UsesNotices reports whether machines heed the notice rows. All processes of a cluster must agree.
-func (d *Dials) UsesNotices() bool { return d.StreamIdle > 0 }
+// UsesNotices reports whether machines heed the notice rows. They always do, if the rows exist.
+func (d *Dials) UsesNotices() bool { return true }
 
 // KeepsBackups reports whether a host keeps the change log and answers FloorQueue. Every host of
 // production does.

@@ -110,6 +110,20 @@ func TestIdleStreamsLeaveMemoryOnceAbsorbed(t *testing.T) {
 	}
 }
 
+func TestWithoutStreamIdleNoStreamLeavesMemory(t *testing.T) {
+	w, c, p, star, ids := leaseless(t, 3)
+	p.Env.Dials.StreamIdle = 0
+	for range w.Dials.SettleBatch {
+		c.await(p, c.append(p, ids...))
+	}
+	w.Until("the batch is absorbed", func() bool { return len(star.absorber.backlog) == 0 })
+	w.Now += 2 * w.Dials.StreamIdle
+	c.request(p, Request{Verb: VerbTail, Stream: ids[0]})
+	if left := star.streams.all(); len(left) != len(ids) {
+		t.Fatalf("in memory: %+v; want all %d streams", left, len(ids))
+	}
+}
+
 func TestATakeOverReadsEachSlotOnce(t *testing.T) {
 	const slots = 20
 	w, c, p, _, ids := leaseless(t, 100)

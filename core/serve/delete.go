@@ -48,7 +48,7 @@ func (d *Delete) Step(t core.Turn, e *core.Env, id uint64) core.Verdict {
 			}
 			d.name, d.step = name, deleteReadNotices
 		case deleteReadNotices:
-			notices, v := readNotices(&d.call, t, e)
+			notices, v := readNotices(&d.call, t)
 			if v != core.Done {
 				return v
 			}

@@ -34,7 +34,6 @@ type Open struct {
 	settlement protocol.Settlement // of the epoch that the writer record names
 	settling   bool
 	others     settling // set by the star before every step
-	guarded    bool     // set by the star: no lease is taken once keys.Notices exists
 	settled    uint64   // an epoch that is known to be absorbed
 
 	Last   format.Writer // the stream's writer record: all of it is absorbed
@@ -94,11 +93,8 @@ func (o *Open) Step(t core.Turn, e *core.Env, star string, epoch, id uint64, reo
 			}
 		case openTakeLease: // 2. The lease.
 			reply, answered := o.call.AwaitFunc(t, func() core.Op {
-				writes := []core.Write{core.IfMissing(keys.StreamLease(id)), core.If(o.stream), core.PutLeased(keys.StreamLease(id), Holder(e, star))}
-				if o.guarded {
-					writes = append(writes, core.IfMissing(keys.Notices))
-				}
-				return core.Txn(writes...)
+				lease := keys.StreamLease(id) // None is taken once the cluster has notices.
+				return core.Txn(core.IfMissing(lease), core.If(o.stream), core.PutLeased(lease, Holder(e, star)), core.IfMissing(keys.Notices))
 			})
 			switch {
 			case !answered:
@@ -203,7 +199,7 @@ func (o *Open) startOver() openStep {
 	if o.tries++; o.tries == verbTries {
 		return o.refuse(Undecided)
 	}
-	*o = Open{guarded: o.guarded, tries: o.tries, settled: o.settled, took: o.took, lease: o.lease}
+	*o = Open{tries: o.tries, settled: o.settled, took: o.took, lease: o.lease}
 	return openReadStream
 }
 

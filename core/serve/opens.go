@@ -64,7 +64,7 @@ func (s *Star) runOpens(t core.Turn, e *core.Env) (moved bool) {
 		s.evictIdle(t.Now, e)
 		return s.runClaims(t, e)
 	}
-	takesLeases := !s.right.leaseless && (!e.Dials.UsesNotices() || s.right.passed > 0)
+	takesLeases := !s.right.leaseless && s.right.passed > 0
 	for i := range s.opens.running {
 		o := &s.opens.running[i]
 		if !o.runs() && !s.rolling && takesLeases {
@@ -73,14 +73,14 @@ func (s *Star) runOpens(t core.Turn, e *core.Env) (moved bool) {
 		if !o.runs() {
 			continue
 		}
-		o.open.others, o.open.guarded = s.opens.settling(i), e.Dials.UsesNotices()
+		o.open.others = s.opens.settling(i)
 		if o.open.Step(t.Branch(branchOpens+core.Branch(i)), e, s.Name, s.chain.Epoch, o.request.Stream, core.Version{}) == core.Working {
 			continue
 		}
 		moved = true
 		if o.open.Reason != None {
 			s.outbox.refuse(o.request, o.open.Reason)
-			s.right.want = s.right.want || o.open.Reason == Undecided && e.Dials.UsesNotices() // Leases may have ended.
+			s.right.want = s.right.want || o.open.Reason == Undecided // Leases may have ended.
 		} else {
 			stream := o.open.opened(o.request.Stream)
 			s.streams.set(stream)

@@ -105,7 +105,7 @@ func (p *SetPolicy) Configure(t core.Turn, e *core.Env, id uint64, s Spec) core.
 				p.retention = core.Put(marker, format.RetentionMarker{Policy: p.stream.Val.Policy}.Encode())
 			}
 		case policyReadNotices:
-			notices, v := readNotices(&p.call, t, e)
+			notices, v := readNotices(&p.call, t)
 			if v != core.Done {
 				return v
 			}

@@ -56,9 +56,7 @@ func (r *right) confirm(t core.Turn, e *core.Env, c *protocol.Chain, tails *tail
 			}
 			r.asked, r.step = t.Now, rightReadHead
 			tails.rightAsked()
-			if e.Dials.UsesNotices() {
-				r.begun, r.notices.step = r.begun+1, noticeReadAny
-			}
+			r.begun, r.notices.step = r.begun+1, noticeReadAny
 		case rightReadHead:
 			reply, answered := r.call.AwaitFunc(t, func() core.Op { return core.Get(keys.ChainHead(c.Star, c.Epoch)) })
 			if !answered {

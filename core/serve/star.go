@@ -200,7 +200,7 @@ func (s *Star) mintEpoch(t core.Turn, e *core.Env, then starStep) starStep {
 	s.mint = Mint{}
 	switch {
 	case v == core.Done:
-		s.chain, s.right = mint.Chain, right{confirmed: mint.Confirmed, want: e.Dials.UsesNotices(), notices: s.right.notices, leaseless: s.right.leaseless}
+		s.chain, s.right = mint.Chain, right{confirmed: mint.Confirmed, want: true, notices: s.right.notices, leaseless: s.right.leaseless}
 		if then == starRun {
 			s.beginEpoch()
 		}

@@ -53,10 +53,7 @@ func readStream(c *core.Call, t core.Turn, id uint64) (row[format.Stream], Reaso
 }
 
 // readNotices reads what plan.NoticeIfEnabled needs.
-func readNotices(c *core.Call, t core.Turn, e *core.Env) (core.Version, core.Verdict) {
-	if !e.Dials.UsesNotices() {
-		return core.Version{}, core.Done
-	}
+func readNotices(c *core.Call, t core.Turn) (core.Version, core.Verdict) {
 	notices, v := protocol.Lookup(c, t, keys.Notices, numberOrZero)
 	return notices.Version, v
 }

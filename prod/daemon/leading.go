@@ -55,7 +55,7 @@ func (s *Star) forgetIdle() {
 // enableNotices ends the use of stream leases if the cluster has format 2. It reports whether
 // nothing is left to do.
 func (s *Star) enableNotices() bool {
-	if !s.host.env.Dials.UsesNotices() || s.host.driver.Do(s.ctx, core.Get(keys.Notices)).Outcome == core.OK {
+	if s.host.driver.Do(s.ctx, core.Get(keys.Notices)).Outcome == core.OK {
 		return true
 	}
 	cluster, err := format.DecodeMembership(s.host.driver.Do(s.ctx, core.Get(keys.ClusterKey)).Val)

@@ -14,7 +14,7 @@ import (
 // switchSometimes ends the use of leases, as the switch to format 2 does: mostly before the first
 // stream, and else while stars serve.
 func (w *Workload) switchSometimes(s *sim.Sim) bool {
-	if _, done := s.World.Meta.Lookup(keys.Notices); done || s.Options.Leases || !s.Dials.UsesNotices() {
+	if _, done := s.World.Meta.Lookup(keys.Notices); done || s.Options.Leases {
 		return false
 	}
 	odds := 64
@@ -37,7 +37,7 @@ func enableNotices(s *sim.Sim) {
 // suspectedEpoch draws whether a host takes the star of a stream for dead, mostly by mistake. It
 // returns the epoch to take over, or 0.
 func suspectedEpoch(s *sim.Sim, stream uint64) uint64 {
-	if !s.Dials.UsesNotices() || !s.Tape().Chance(1, 6) {
+	if !s.Tape().Chance(1, 6) {
 		return 0
 	}
 	row, _ := s.World.Meta.Lookup(keys.Writer(stream))
@@ -54,9 +54,6 @@ func openRequest(stream, takeOver uint64) serve.Request {
 
 // drawTogether draws how many streams one client creates by serve.CreateMany; 0: it uses serve.Create.
 func drawTogether(s *sim.Sim) uint64 {
-	if !s.Dials.UsesNotices() {
-		return 0
-	}
 	return uint64(s.Tape().Choose(4))
 }
 
