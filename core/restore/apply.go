@@ -151,9 +151,5 @@ func raiseWatermark(d *core.Dials, id uint64, logged, descriptor, writer, curren
 	if stream, err := format.DecodeStream(descriptor); err != nil || stream.Deleted || to <= from {
 		return nil
 	}
-	writes := []core.Write{core.Put(keys.Trim(id), format.EncodeNumber(to))}
-	if d.TrimBucket > 0 {
-		writes = append(writes, plan.ArmTrim(d, id, to, now))
-	}
-	return writes
+	return []core.Write{core.Put(keys.Trim(id), format.EncodeNumber(to)), plan.ArmTrim(d, id, to, now)}
 }

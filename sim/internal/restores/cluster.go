@@ -73,7 +73,7 @@ func New(s *sim.Sim, w Workload, judge *checks.Judge, chunks *checks.Ledger) *Cl
 	cluster := format.Membership{Cluster: format.Cluster{ID: "sim"}, Stores: slices.Concat(s.Stores.ByClass[:]...),
 		Agreement: format.AgreementOf(&s.Dials), Upgrade: format.Upgrade{To: format.Newest()}}
 	s.Intervene(core.Txn(core.Put(keys.ClusterKey, cluster.Encode()), core.Put(keys.GenerationKey, format.EncodeGeneration(1, format.Newest()))))
-	if !s.Options.Leases && s.Dials.UsesNotices() {
+	if !s.Options.Leases {
 		s.Intervene(plan.EnableNotices())
 	}
 	for range backup.Retained {
