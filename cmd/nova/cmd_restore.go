@@ -57,7 +57,7 @@ If the buckets are damaged, it lists what is missing and exits with 1.`,
 	f.BoolVar(&o.AcceptLoss, "accept-loss", false, aboutAcceptLoss)
 	f.BoolVar(&force, "force", false, "do not check for running stars and auditors; they stop permanently")
 	onlyOnCommandLine(f, "force")
-	f.BoolVar(&o.CheckOnly, "dry-run", false, "check etcd, the buckets, the backup and the change log, name the running processes, and restore nothing")
+	f.BoolVar(&o.CheckOnly, "dry-run", false, "check etcd, the buckets, the backup, the change log and the slots, name the running processes, and restore nothing")
 	f.BoolVar(&asJSON, "json", false, "the report as one JSON object")
 	cl.register(f)
 	logs.register(f, "warn")
@@ -202,11 +202,15 @@ func (r *restoreReport) print(out io.Writer, next string) error {
 	wouldRestore := r.DryRun && r.Error == ""
 	if wouldRestore {
 		lines("dry run", fmt.Sprintf("nothing was changed. A restore would bring back %s", r.Cluster))
-		lines("from", fmt.Sprintf("%d rows of the backup of %s, the change log, and slots, which were not read", r.Rows, overview.Moment(r.BackupAt)))
+	}
+	if wouldRestore && len(r.Alive) > 0 {
+		lines("from", fmt.Sprintf("%d rows of the backup of %s, the change log, and slots, which were not read while processes run", r.Rows, overview.Moment(r.BackupAt)))
 		lines("ends", r.Alive...)
 	}
 	if r.Restored {
 		lines("restored", fmt.Sprintf("%s, as generation %d", r.Cluster, r.Generation))
+	}
+	if r.Restored || wouldRestore && len(r.Alive) == 0 {
 		lines("from", fmt.Sprintf("%d rows of the backup of %s, %d later changes, and %d records in %d slots", r.Rows, overview.Moment(r.BackupAt), r.Changes, r.Records, r.Slots))
 	}
 	if r.Restored || wouldRestore {
@@ -214,7 +218,7 @@ func (r *restoreReport) print(out io.Writer, next string) error {
 	}
 	lines("damaged", r.Damaged...)
 	lines("lost", r.Losses...)
-	if r.Restored && len(r.LostBuckets) > 0 {
+	if (r.Restored || wouldRestore) && len(r.LostBuckets) > 0 {
 		lines("unknown", fmt.Sprintf("what only %q held. If the backup is older than you expect, later records may be missing", r.LostBuckets))
 	} else if r.Restored && len(r.Losses) == 0 {
 		lines("lost", "nothing")

@@ -56,6 +56,10 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 	if err != nil {
 		return r, fmt.Errorf("restore: nothing was changed: %w", err)
 	}
+	if o.CheckOnly && len(r.Alive) == 0 {
+		err = r.inMemory(ctx, cl, &o, losses)
+		return r, err
+	}
 	m := restore.Restore{Report: restore.Report{Losses: losses}}
 	v, err := cl.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict {
 		v := m.Step(t, e, &o.Order)

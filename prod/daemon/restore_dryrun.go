@@ -1,0 +1,46 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"nova/core"
+	"nova/core/restore"
+	"nova/prod/daemon/internal/dryrun"
+)
+
+// inMemory runs the restore itself on rows in memory, up to its first backup. So it reports the losses
+// that the restore would. No process may be running: what that writes meanwhile would look like a loss.
+func (r *Restored) inMemory(ctx context.Context, cl *Cluster, o *RestoreOptions, losses []string) error {
+	var dry dryrun.Host
+	h, err := cl.newHost("restore", nil, cl.Log, dry.Apply)
+	if err != nil {
+		return err
+	}
+	defer h.endAsCrash() // It holds no lease.
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	m, order := restore.Restore{Report: restore.Report{Losses: losses}}, o.Order
+	order.CheckOnly = false
+	err = cl.runUnrecorded(ctx, h, func(t core.Turn) bool {
+		v := m.Step(t, &h.env, &order)
+		dry.SkipWaits.Store(m.Report.Phase == restore.Waiting)
+		if m.Report.Phase == restore.BackingUp {
+			stop()
+		} else if o.Progress != nil && m.Report.Phase > restore.Waiting {
+			o.Progress(m.Report)
+		}
+		return v != core.Working
+	})
+	r.Report = m.Report
+	r.Generation = 0 // None has begun.
+	switch {
+	case r.Phase == restore.BackingUp:
+		r.Phase = restore.Finished
+		return nil
+	case err != nil:
+		return fmt.Errorf("restore: nothing was changed: %w", err)
+	}
+	return errors.New("restore: nothing was changed, and a restore would fail: " + r.Why)
+}
