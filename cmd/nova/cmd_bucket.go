@@ -19,12 +19,12 @@ import (
 
 func newBucket() *cobra.Command {
 	c := &cobra.Command{
-		Use: "bucket", Short: "List the cluster's buckets, retire one, or move misplaced objects home", Args: args(cobra.NoArgs),
+		Use: "bucket", Short: "List the cluster's buckets, retire one, or repair them", Args: args(cobra.NoArgs),
 		Long: `Slots are written to up to three buckets of a class. Settled objects are in one
 bucket alone, the home: the first --standard-bucket. nova init adds buckets.`,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(newBucketList(), newBucketRetire(), newBucketRepair())
+	c.AddCommand(newBucketList(), newBucketRetire(), newBucketRepair(), newBucketRepairIdentity())
 	return c
 }
 
@@ -204,7 +204,8 @@ func newBucketRepair() *cobra.Command {
 was not the cluster's home. This command copies such objects into the home, reads each
 copy back against its checksums, and only then deletes the misplaced object. It may
 run beside stars and auditors, and again at any time. The exit code is 1 if an object
-could not be moved.
+could not be moved. It also writes the nova/gen object of the last restore to buckets
+that lack it.
 
 --rebuild takes the records that nova lost ls lists for a settled object from other
 copies: rewritten slots and replaced objects that are not deleted yet. Run nova pause
@@ -246,6 +247,13 @@ their other records as lost.`,
 
 func repairText(r *daemon.Repaired, o daemon.RepairOptions) string {
 	lines := []string{fmt.Sprintf("found %d settled objects (%s) outside the home, and moved %d", r.Found, overview.Bytes(r.Bytes), r.Moved)}
+	for _, bucket := range r.Generations {
+		did := "wrote"
+		if o.DryRun {
+			did = "would write"
+		}
+		lines = append(lines, fmt.Sprintf("%s the missing nova/gen object to bucket %s", did, bucket))
+	}
 	if r.Watched > 0 {
 		lines = append(lines, fmt.Sprintf("%d have no ref, and are left to the orphan duty", r.Watched))
 	}

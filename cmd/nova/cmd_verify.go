@@ -126,6 +126,8 @@ func verifyAndScrub(ctx context.Context, on *daemon.Cluster, o daemon.VerifyOpti
 func (v *verified) print(out io.Writer, scrub *scrubFlags) (err error) {
 	if v.Scrub != nil {
 		err = scrub.print(out, v.Scrub)
+		_, unwritten := io.WriteString(out, escapedLines(adviceFor(v.Scrub)))
+		err = cmp.Or(err, unwritten)
 	}
 	if err == nil && !scrub.alone() {
 		err = v.Print(out)

@@ -31,7 +31,13 @@ func findCluster(ctx context.Context, c *Config, which string) (format.Cluster, 
 		found, err := store.Clusters(within)
 		cancel()
 		failed = errors.Join(failed, err)
-		all = append(all, slices.DeleteFunc(found, func(f format.Cluster) bool { return slices.Contains(all, f) })...)
+		for _, f := range found {
+			if i := slices.IndexFunc(all, func(x format.Cluster) bool { return x.ID == f.ID }); i < 0 {
+				all = append(all, f)
+			} else if all[i] == s3store.Unidentified(f.ID) {
+				all[i] = f
+			}
+		}
 	}
 	meant := slices.DeleteFunc(slices.Clone(all), func(f format.Cluster) bool { return which != "" && which != f.ID && which != f.Name })
 	switch {

@@ -23,7 +23,7 @@ import (
 // damaged in some stores.
 type DamagedObject struct {
 	Object string       `json:"object"`
-	Kind   string       `json:"kind"` // slot, backup or change log
+	Kind   string       `json:"kind"` // slot, backup, change log or generation
 	Bad    []core.Store `json:"bad_in"`
 	Stores []core.Store `json:"stores"` // that should have it
 	Since  core.Ms      `json:"since_ms"`
@@ -31,7 +31,7 @@ type DamagedObject struct {
 
 func describeCopies(object string, d format.DamagedCopies) DamagedObject {
 	kind := "slot"
-	if strings.HasPrefix(object, keys.LogsPrefix) {
+	if strings.HasPrefix(object, keys.LogsPrefix) || strings.HasPrefix(object, keys.TermsPrefix) {
 		kind = "change log"
 	} else if strings.HasPrefix(object, keys.OwnPrefix) {
 		kind = "backup"

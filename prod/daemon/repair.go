@@ -155,6 +155,8 @@ type RepairOptions struct {
 type Repaired struct {
 	admin.RepairReport
 	Loss BucketLoss `json:"loss"` // with AcceptLoss or Rebuild
+	// Generations are the buckets that lacked the object by which the last restore keeps the older etcd out.
+	Generations []core.Store `json:"generations,omitempty"`
 	// Refusal, after a dry run, is why the repair itself would be refused.
 	Refusal string `json:"refusal,omitempty"`
 }
@@ -179,6 +181,12 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	refused := b.checkRepair(ctx, &o)
 	if refused != nil && !o.DryRun {
 		return r, refused
+	}
+	r.Generations = lackingGeneration(ctx, b.host, b.answering)
+	if !o.DryRun {
+		if err := b.writeGeneration(ctx, r.Generations); err != nil {
+			return r, err
+		}
 	}
 	r.RepairReport, err = b.moveHome(ctx, admin.RepairOrder{Stores: c.inUse(c.identity.Stores), DryRun: o.DryRun, Check: true})
 	if err != nil {
@@ -205,6 +213,17 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 		err = errors.Join(err, c.renewBackups(ctx))
 	}
 	return r, err
+}
+
+func (b *allBuckets) writeGeneration(ctx context.Context, stores []core.Store) error {
+	for _, store := range stores {
+		object := core.Obj{Store: store, Key: keys.GenerationObject(b.env.Generation)}
+		r := b.driver.Do(ctx, core.Create(object, core.LiteralBody(b.env.Process), b.c.Dials.NotAfter(b.c.now())))
+		if r.Outcome != core.OK && r.Outcome != core.Exists {
+			return fmt.Errorf("write %s to bucket %s: %s: try again", object.Key, store, r.Outcome)
+		}
+	}
+	return nil
 }
 
 // checkRepair returns why a repair may not begin.

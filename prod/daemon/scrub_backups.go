@@ -11,12 +11,18 @@ import (
 
 // readBackups checks the objects of the retained backups, and of the change log since the older one.
 func (s *scrub) readBackups(ctx context.Context) error {
+	s.checkGeneration(ctx)
 	list, err := s.c.listBackups(ctx)
 	retained := list.Restorable()
 	if err != nil || len(retained) == 0 { // nova status says so.
 		return ctx.Err()
 	}
-	var objects []string
+	objects, err := s.logObjects(ctx, retained[len(retained)-1])
+	if err != nil {
+		return fmt.Errorf("read the change log: %w", err)
+	}
+	absent := s.absentManifests(ctx, retained)
+	objects = slices.Concat(objects, absent, s.termObject(ctx))
 	for _, b := range retained {
 		objects = append(objects, b.Manifest())
 		manifest, _ := s.c.readManifest(ctx, b) // The check reports a manifest that cannot be read.
@@ -24,17 +30,9 @@ func (s *scrub) readBackups(ctx context.Context) error {
 			objects = append(objects, b.Part(i))
 		}
 	}
-	stores, oldest := s.c.Stores.ByClass[core.Standard], retained[len(retained)-1]
-	for _, store := range stores {
-		for after, more := keys.LogEnd(oldest.Generation, oldest.Rev), true; more; {
-			page := s.host.driver.Do(ctx, core.List(store, keys.LogsPrefix, after, 1000))
-			if more = page.More; page.Outcome != core.OK {
-				s.Unanswered++
-			}
-			for _, item := range page.Items {
-				objects, after = append(objects, item.Key), item.Key
-			}
-		}
+	stores := s.c.Stores.ByClass[core.Standard]
+	needed := func(key string) bool {
+		return slices.Contains(absent, key) || s.c.isRetained(ctx, key) || slices.Contains(s.termObject(ctx), key)
 	}
 	slices.Sort(objects)
 	for page := range slices.Chunk(slices.Compact(objects), scrubPage) {
@@ -44,11 +42,49 @@ func (s *scrub) readBackups(ctx context.Context) error {
 				copies[i] = append(copies[i], core.Obj{Store: store, Key: key})
 			}
 		}
-		if err := s.checkCopies(ctx, copies, func(key string) bool { return s.c.isRetained(ctx, key) }); err != nil {
+		if err := s.checkCopies(ctx, copies, needed); err != nil {
 			return fmt.Errorf("read the backups: %w", err)
 		}
 	}
 	return nil
+}
+
+// checkGeneration lists its finding, and records none: no auditor would clear it.
+func (s *scrub) checkGeneration(ctx context.Context) {
+	stores := s.c.storeNames()
+	if bad := lackingGeneration(ctx, s.host, stores); bad != nil {
+		key := keys.GenerationObject(s.c.Generation)
+		s.Copies = append(s.Copies, DamagedObject{Object: key, Kind: "generation", Bad: bad, Stores: stores, Since: WallClock()})
+	}
+}
+
+// logObjects returns the objects that the change log has since a backup, or should have.
+func (s *scrub) logObjects(ctx context.Context, since keys.Backup) ([]string, error) {
+	logged, err := s.loggedRows(ctx, since)
+	log, complete := s.listOwn(ctx, keys.LogsPrefix, keys.LogEnd(since.Generation, since.Rev))
+	if err != nil || !complete {
+		return log, err
+	}
+	absent, err := s.absentLogs(ctx, log, logged)
+	return append(log, absent...), err
+}
+
+// listOwn returns the keys under a prefix in any standard store, ascending.
+func (s *scrub) listOwn(ctx context.Context, prefix, start string) (all []string, complete bool) {
+	unanswered := s.Unanswered
+	for _, store := range s.c.Stores.ByClass[core.Standard] {
+		for after, more := start, true; more; {
+			page := s.host.driver.Do(ctx, core.List(store, prefix, after, 1000))
+			if more = page.More; page.Outcome != core.OK {
+				s.Unanswered++
+			}
+			for _, item := range page.Items {
+				all, after = append(all, item.Key), item.Key
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all), s.Unanswered == unanswered
 }
 
 // isRetained reports whether a restore may still need an object of a backup or of the change log.

@@ -19,7 +19,7 @@ type Damage struct {
 
 func (d *Damage) problems() (reasons []string) {
 	if d.Records > 0 {
-		reasons = append(reasons, fmt.Sprintf("records in %s have no intact copy: nova lost ls says which", count(d.Records, "place", "places")))
+		reasons = append(reasons, fmt.Sprintf("records in %s have no intact copy: nova lost ls says which. Run nova pause all at once: nova bucket repair --rebuild needs copies that auditors delete", count(d.Records, "place", "places")))
 	}
 	if d.Copies > 0 {
 		reasons = append(reasons, fmt.Sprintf("a copy of %s is missing or damaged: nova lost ls --copies says where", count(d.Copies, "slot or backup object", "slots or backup objects")))

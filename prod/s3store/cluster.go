@@ -68,18 +68,20 @@ func (s *Store) askCluster(ctx context.Context, get getter, want format.Cluster)
 		return &WrongStore{Store: s.name, Cluster: want, Found: fmt.Sprintf(format, args...)}
 	}
 	got, err := s.readCluster(ctx, get, want.ID)
+	remedy := fmt.Sprintf("if only that object is lost or damaged, run nova bucket repair-identity %s, with --from-backup if etcd is lost or stopped", s.bucket)
+	key := s.e.root + want.ID + "/" + clusterKey
 	var f *Fault
 	switch {
 	case err == nil && got == want:
 		return nil
 	case err == nil && got.ID == "?":
-		return wrong("bucket %s at %q answers with %q in place of the cluster's name: is this an S3 server?", s.bucket, s.e.url, got.Name)
+		return wrong("bucket %s at %q answers with %q in place of the cluster's name: is this an S3 server? It was asked for %s (%s)", s.bucket, s.e.url, got.Name, key, remedy)
 	case err == nil:
-		return wrong("bucket %s at %q holds in its place %s", s.bucket, s.e.url, got)
+		return wrong("bucket %s at %q holds in its place %s, in %s (%s)", s.bucket, s.e.url, got, key, remedy)
 	case !errors.As(err, &f) || outcome(f) == core.Unknown || f.Code == "ExpiredToken" || f.Code == "TokenRefreshRequired":
 		return err
 	case outcome(f) == core.Absent:
-		return wrong("bucket %s at %q has no object %s/%s", s.bucket, s.e.url, s.e.root+want.ID, clusterKey)
+		return wrong("bucket %s at %q has no object %s (%s)", s.bucket, s.e.url, key, remedy)
 	case f.Code == "NoSuchBucket":
 		return wrong("there is no bucket %s at %q", s.bucket, s.e.url)
 	}
@@ -114,7 +116,6 @@ func (s *Store) WriteCluster(ctx context.Context, c format.Cluster) error {
 }
 
 // MarkFormat overwrites the cluster's object with that of format v, which older releases refuse.
-// It is the only write that replaces an object.
 func (s *Store) MarkFormat(ctx context.Context, c format.Cluster, v format.Version) error {
 	if err := s.BelongsTo(ctx, c); err != nil {
 		return err
@@ -122,6 +123,55 @@ func (s *Store) MarkFormat(ctx context.Context, c format.Cluster, v format.Versi
 	ctx, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
 	return s.putCluster(ctx, c, v, nil)
+}
+
+// RewriteCluster replaces the cluster's object, which is missing or damaged. It refuses a bucket that
+// has nothing of the cluster.
+func (s *Store) RewriteCluster(ctx context.Context, c format.Cluster, v format.Version) error {
+	if used, err := s.hasObjectsOf(ctx, c.ID); !used {
+		return cmp.Or(err, fmt.Errorf("bucket %s at %q holds nothing of %s: check the address, the volume and --s3-prefix; if its objects are lost for good, see nova bucket retire --help", s.bucket, s.e.url, c))
+	}
+	if err := s.putCluster(ctx, c, v, nil); err != nil {
+		return err
+	}
+	return s.BelongsTo(ctx, c)
+}
+
+// hasObjectsOf reports whether a folder has an object where a cluster keeps them. Other programs may
+// have folders with such names too.
+func (s *Store) hasObjectsOf(ctx context.Context, id string) (bool, error) {
+	for _, prefix := range []string{Reserved, "chain/", "data/"} {
+		in := &s3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: stringPointer(s.e.root + id + "/" + prefix), MaxKeys: aws.Int32(1)}
+		for more := true; more; { // A page may be empty.
+			out, err := s.e.client.ListObjectsV2(ctx, in)
+			if err != nil {
+				return false, fmt.Errorf("list %s in bucket %s at %q: %w", *in.Prefix, s.bucket, s.e.url, faultOf(core.KList, err))
+			} else if len(out.Contents) > 0 {
+				return true, nil
+			}
+			in.ContinuationToken = out.NextContinuationToken
+			more = aws.ToBool(out.IsTruncated) && aws.ToString(in.ContinuationToken) != ""
+		}
+	}
+	return false, nil
+}
+
+// Unidentified is a cluster of which only the folder is known.
+func Unidentified(id string) format.Cluster {
+	return format.Cluster{ID: id, Name: "?", Made: "?", By: "?"}
+}
+
+// clusterIn says whose a folder is.
+func (s *Store) clusterIn(ctx context.Context, id string) (_ format.Cluster, found bool, err error) {
+	c, err := s.readCluster(ctx, s.getUnguarded, id)
+	if f, ok := errors.AsType[*Fault](err); ok && outcome(f) == core.Absent {
+		found, err = s.hasObjectsOf(ctx, id)
+		return Unidentified(id), found, err
+	}
+	if c.ID != id {
+		c = Unidentified(id)
+	}
+	return c, err == nil, err
 }
 
 func (s *Store) putCluster(ctx context.Context, c format.Cluster, v format.Version, ifNoneMatch *string) error {
@@ -155,7 +205,7 @@ func (s *Store) WriteClusterIn(ctx context.Context, c format.Cluster, v format.V
 }
 
 // Clusters names every cluster that has keys in the bucket, whoever the endpoint's
-// is, by name.
+// is, by name. One whose object is missing or damaged is Unidentified.
 func (s *Store) Clusters(ctx context.Context) ([]format.Cluster, error) {
 	var all []format.Cluster
 	in := &s3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: &s.e.root, Delimiter: stringPointer("/")}
@@ -173,12 +223,10 @@ func (s *Store) Clusters(ctx context.Context) ([]format.Cluster, error) {
 			if !isID(id) {
 				continue
 			}
-			c, err := s.readCluster(ctx, s.getUnguarded, id)
-			var f *Fault
-			if err == nil {
-				all = append(all, c)
-			} else if !errors.As(err, &f) || outcome(f) != core.Absent {
+			if c, found, err := s.clusterIn(ctx, id); err != nil {
 				return nil, err
+			} else if found {
+				all = append(all, c)
 			}
 		}
 		if !aws.ToBool(out.IsTruncated) || aws.ToString(out.NextContinuationToken) == "" {

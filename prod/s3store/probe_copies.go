@@ -27,12 +27,13 @@ const copiesYes, copiesNo = "yes", "no"
 func (p *probe) copies() error {
 	o := core.Obj{Store: p.s.name, Key: CopiesKey}
 	r, err := p.do(core.ReadRange(o, 0, int64(len(copiesYes))), "")
-	if r.Outcome == core.Absent {
+	damaged := r.Outcome == core.OutOfRange || r.Outcome == core.Damaged || r.Outcome == core.OK && r.Val != copiesYes && r.Val != copiesNo
+	if r.Outcome == core.Absent || damaged {
 		if r.Val, err = p.copyOnce(); err != nil {
 			return err
 		}
 		// Whoever asked at the same time has written the same.
-		if _, err := p.do(core.Create(o, nil, p.soon()), r.Val); errors.Is(err, errUnderMarker) {
+		if _, err := p.do(core.Create(o, nil, p.soon()), r.Val); damaged || errors.Is(err, errUnderMarker) {
 			in := p.s.putInput(p.s.e.prefix+CopiesKey, strings.NewReader(r.Val))
 			in.IfNoneMatch = nil
 			_, _ = p.s.client.PutObject(p.ctx, in) // If it fails, the next process asks again.
