@@ -35,6 +35,10 @@ type twoBuckets struct {
 // newTwoBuckets has one release make the cluster, and runs this one's star.
 func newTwoBuckets(t *testing.T, maker string, starFlags ...string) *twoBuckets {
 	needsSoak(t, "runs a fleet for a minute")
+	return startTwoBuckets(t, maker, starFlags...)
+}
+
+func startTwoBuckets(t *testing.T, maker string, starFlags ...string) *twoBuckets {
 	nova := novabin.Current(t)
 	first := nova
 	if maker != "" {

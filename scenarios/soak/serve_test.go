@@ -35,6 +35,10 @@ type served struct {
 
 func newServed(t *testing.T, flags ...string) *served {
 	needsSoak(t, "runs servers")
+	return startServed(t, flags...)
+}
+
+func startServed(t *testing.T, flags ...string) *served {
 	t.Parallel()
 	nova := novabin.Current(t)
 	short, err := os.MkdirTemp("", "serve") // The path of a socket is bounded.
