@@ -37,7 +37,7 @@ const (
 	NoteMemberCovered // a stream of the batch had been rewritten already
 	NoteMemberTombstoned
 	NoteMemberTrimmed // a window wholly below the watermark was retired
-	NoteEmptyPlan     // no stream of the batch was left to rewrite
+	NoteEmptyPlan     // no stream of a plan was left to rewrite
 	// Publish and commit.
 	NoteAnnounced
 	NoteAdopted // the intent already stood

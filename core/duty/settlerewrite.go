@@ -1,6 +1,9 @@
 package duty
 
 import (
+	"cmp"
+	"slices"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -17,14 +20,12 @@ import (
 // as long as they are ripe. An era holds the chain's lease, and every commit compares the lease: so
 // a chain has one era at a time.
 //
-// For each marker, the era does four things, which have the numbers of the specification:
+// Invariant: a marker goes only if its batch was absorbed before its refs were read, and nothing is
+// left of it. For each marker:
 //
-//  1. Judge. The footers of the batch's slots say which streams have records there. Streams that
-//     still have refs to the chain become the members of a plan (rewriteBatch).
-//  2. Warm. The slots that the members read are fetched ahead (warmSet).
-//  3. Settle the members. Each member's records are copied into new objects (rewriteStream).
-//  4. Close the marker. If nothing is left over, the marker goes, and a trim-check is armed. Otherwise
-//     the marker comes back later (closeMarker).
+//  1. Read the chain's checkpoint.
+//  2. Move the batch's records into settled objects (rewriteBatch).
+//  3. Close the marker: it goes, or comes back for what is left (closeMarker).
 //
 // The verdict is that of the job's marker. It is Done also if the marker still stands: another
 // process has the lease, the batch is not absorbed yet, or the marker comes back for records that
@@ -43,7 +44,7 @@ type SettleRewrite struct {
 	markers    []core.Row    // the era's batch markers, in slot order; the first is the job's; immutable
 	current    int           // index of the marker that is worked on; len(markers): none
 	batch      rewriteBatch  // the work on the current marker
-	progress   []streamRange // the streams that the era has rewritten, each up to its end; ascending; immutable
+	progress   []streamRange // streams that are rewritten beyond a batch, each up to its end; ascending; immutable
 	jobVerdict core.Verdict  // of the job's marker
 	// dense means that a batch had Dials.DenseStreams streams. The era then takes all ripe markers
 	// that follow: its progress spares them a lookup for every stream.
@@ -55,6 +56,8 @@ type streamRange struct {
 	id         uint64
 	first, end uint64
 }
+
+func byStream(x, y streamRange) int { return cmp.Compare(x.id, y.id) }
 
 type rewriteStep uint8
 
@@ -85,9 +88,6 @@ func (d *SettleRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			d.chain, d.chainRecord = protocol.Chain{Star: due.Star, Epoch: due.Epoch, Const: chain.Val}, chain.Version
 			d.markers, d.beganAt, d.jobVerdict, d.step = []core.Row{due.Row}, t.Now, core.Done, rewriteReadCheckpoint
 		case rewriteReadCheckpoint:
-			// The whole batch must be absorbed, that is, lie below the checkpoint. Otherwise some
-			// of its refs are not written yet, and their streams would look as if they were
-			// rewritten.
 			head, v := read(&d.task, t, keys.ChainHead(due.Star, due.Epoch), format.DecodeChainHead)
 			if v == core.Done {
 				v = d.openMarker()
@@ -100,11 +100,7 @@ func (d *SettleRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				next = rewriteTakeLease
 			}
 			d.step = d.stepAfter(v, next)
-			// Later batches may have gaps, and only the marker tells their settler that these are accepted.
-			needed := head.Val.Checkpoint < head.Val.Cut && protocol.HasAccepted(&d.batch.marker)
-			// If a chain has lost its last slots during an absorb, the marker ends above the cut.
-			ended := head.Val.State >= format.ChainSwept
-			if v == core.Done && (d.batch.marker.End() > head.Val.Checkpoint && !ended || needed) {
+			if v == core.Done && !d.isAbsorbed(&head.Val) {
 				t.Note(core.NoteEraNotBelow, 1)
 				d.step = rewriteReleaseLease
 			}
@@ -123,37 +119,23 @@ func (d *SettleRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				d.markers = appendRipe(d.markers, reply.Rows, t.Now, -1)
 			}
 			d.step = rewriteMoveBatch
-		case rewriteMoveBatch: // 1. Judge. 2. Warm. 3. Settle the members.
+		case rewriteMoveBatch:
 			v := d.batch.Step(t, e, d)
 			if v == core.Working {
 				return v
 			}
 			d.step = d.stepAfter(v, rewriteCloseMarker)
-			switch {
-			case v != core.Done || !d.batch.staysRipe():
-			case d.batch.waitsForSlot:
-				// The plan was full, and some of its members wait for a missing slot. Only this era
-				// remembers which. A later job would plan the same streams again, and never come to
-				// the others. So the others are planned now.
-				d.progress = d.batch.addProgress(d.progress)
-				d.batch, d.step = rewriteBatch{marker: d.batch.updatedMarker(t.Now), waitsForSlot: true}, rewriteMoveBatch
-			case len(d.batch.accepted) == 0:
-				// The marker stays as it is, for a later job. The era goes on with the next.
-				d.nextMarker()
-				d.step = rewriteExtendEra
-			}
-		case rewriteCloseMarker: // 4. Close the marker.
+		case rewriteCloseMarker:
 			_, v := d.commit(t, func() core.Op { return d.closeMarker(t.Now, e) })
 			if v == core.Working {
 				return v
 			}
-			if d.step = d.stepAfter(v, rewriteExtendEra); v == core.Done {
-				d.nextMarker()
-			}
+			d.step = d.stepAfter(v, rewriteExtendEra)
+			d.batch, d.current = rewriteBatch{}, d.current+1
 		case rewriteExtendEra:
 			// During half of the job's deadline, the era takes markers that have become ripe since
 			// it began.
-			if d.current == len(d.markers) && (d.call.Sent() || t.Now-d.beganAt < e.Dials.JobDeadline/2) {
+			if d.current == len(d.markers) && (d.call.Sent() || t.Now < d.stopAfter(e)) {
 				reply, answered := d.call.AwaitFunc(t, func() core.Op { return d.scanNeighbours(e, due, 1) })
 				if !answered {
 					return core.Working
@@ -201,41 +183,48 @@ func (d *SettleRewrite) openMarker() core.Verdict {
 		d.why = protocol.Undecoded(d.markers[d.current].Key, err)
 		return core.Broken
 	}
-	d.batch = rewriteBatch{marker: marker}
+	d.batch = rewriteBatch{batchSlots: batchSlots{marker: marker}}
 	return core.Done
 }
 
-// nextMarker ends the work on the current marker, and makes the next one current.
-func (d *SettleRewrite) nextMarker() {
-	d.progress = d.batch.addProgress(d.progress)
-	d.batch, d.current = rewriteBatch{}, d.current+1
+// stopAfter is when the era takes on no more work.
+func (d *SettleRewrite) stopAfter(e *core.Env) core.Ms { return d.beganAt + e.Dials.JobDeadline/2 }
+
+// isAbsorbed reports whether the current marker may be worked on. Until its batch is absorbed, some
+// refs are not written yet, and their streams would look as if they were rewritten.
+func (d *SettleRewrite) isAbsorbed(head *format.ChainHead) bool {
+	// Later batches may have gaps, and only the marker tells their settler that these are accepted.
+	if head.Checkpoint < head.Cut && protocol.HasAccepted(&d.batch.marker) {
+		return false
+	}
+	// If a chain has lost its last slots during an absorb, the marker ends above the cut.
+	return d.batch.marker.End() <= head.Checkpoint || head.State >= format.ChainSwept
 }
 
-// closeMarker returns the transaction that closes the current marker:
-//
-//   - Slots are missing, or records wait for one: the marker comes back after Dials.GateRetry.
-//   - The marker is at its age cap, and the plan was full: the marker stays ripe.
-//   - Other records are left over: the marker comes back at its age cap.
-//   - Nothing is left over: the marker goes, and the chain's trim-check is armed.
+// hasRewritten reports whether the era's progress covers some records.
+func (d *SettleRewrite) hasRewritten(records streamRange) bool {
+	i, found := slices.BinarySearchFunc(d.progress, records, byStream)
+	return found && d.progress[i].end >= records.end
+}
+
+// closeMarker returns the transaction that closes the current marker.
 func (d *SettleRewrite) closeMarker(now core.Ms, e *core.Env) core.Op {
 	row, was := d.markers[d.current], d.batch.marker.Ready
 	key, _ := keys.ParseDue(row.Key)
 	marker := Due{Due: key, Row: row}
 	guards := []core.Write{core.If(row.Version), core.If(d.lease)}
-	next := d.batch.updatedMarker(now)
-	switch {
-	case d.batch.mustStand():
-		next.Ready = now + e.Dials.GateRetry
+	next := d.batch.updatedMarker()
+	switch d.batch.left {
+	case leftNothing:
+		return core.Txn(append(guards, core.Del(row.Key), core.Del(schedule(&marker, was)), armTrimCheck(e.Dials.GraceEnd(now), &marker))...)
+	case leftUnplanned: // The marker stays ripe, and remembers which slots were written off.
+	case leftSmall:
+		next = plan.Residue(&e.Dials, next)
+	case leftUnreadable:
+		next.Ready, next.Missing = now+e.Dials.GateRetry, cmp.Or(d.batch.marker.Missing, now)
 		if d.batch.marker.Missing == 0 { // Later batches may have waited for this one.
 			guards = append(guards, armTrimCheck(e.Dials.GraceEnd(now), &marker))
 		}
-	case d.batch.staysRipe():
-		// Only its slots change: some were written off. If the marker did not say so, the next era
-		// would write them off again, and read every ref of the cluster for that.
-	case d.batch.waitsForAgeCap || d.batch.planFull:
-		next = plan.Residue(&e.Dials, next)
-	default:
-		return core.Txn(append(guards, core.Del(row.Key), core.Del(schedule(&marker, was)), armTrimCheck(e.Dials.GraceEnd(now), &marker))...)
 	}
 	return core.Txn(reschedule(append(guards, core.Put(row.Key, next.Encode())), schedule(&marker, was), schedule(&marker, next.Ready), emptySchedule)...)
 }

@@ -89,6 +89,17 @@ func (m *rewriteStream) avoidDamage(v core.Verdict) core.Verdict {
 	return core.Working
 }
 
+// refOfMissingSlot returns the window's first ref to the slot that its rewrite found missing, or nil.
+func (m *rewriteStream) refOfMissingSlot() *format.Ref {
+	output, source := &m.window.Output, m.rewrite.Source
+	isTail := output.Revise && source == 0
+	i := slices.IndexFunc(output.Chunks, func(c plan.PlannedChunk) bool { return c.Source == source })
+	if m.rewrite.Fault != protocol.SourceGone || isTail || i < 0 {
+		return nil
+	}
+	return &output.Rows[output.Chunks[i].Row].Ref
+}
+
 // stopBefore makes the next windows end before a ref that names a missing or damaged chunk.
 func (m *rewriteStream) stopBefore(ref *format.Ref) {
 	m.slotMissing, m.missingFrom, m.missingEnd = true, ref.First, ref.End
@@ -101,7 +112,9 @@ func (m *rewriteStream) skipMissing(job *streamJob) bool {
 	if !m.slotMissing || m.missingFrom >= job.batchEnd {
 		return false
 	}
-	m.waitsForSlot = m.waitsForSlot || m.missingEnd > job.batchFirst
+	if m.missingEnd > job.batchFirst {
+		m.left = leftUnreadable
+	}
 	m.slotMissing, m.chainEnd, m.skipped = false, 0, max(m.missingEnd, job.batchFirst)
 	return true
 }

@@ -1,35 +1,102 @@
 package duty
 
 import (
-	"cmp"
 	"slices"
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/keys"
 	"nova/core/plan"
+	"nova/core/protocol"
 )
 
-// nameStreams takes from the batch's footers which streams are left to judge, and how far their
-// windows may reach.
-func (b *rewriteBatch) nameStreams(t core.Turn, e *core.Env, era *SettleRewrite) {
-	all := b.namedStreams()
-	era.dense = era.dense || e.Dials.DenseStreams > 0 && len(all) >= e.Dials.DenseStreams
-	b.dense = era.dense
-	if len(all) > 1 {
-		b.horizon = b.stagingHorizon(&e.Dials)
+// batchSlots is what the stores say of a batch's slots: which are there, and which chunks they hold.
+// Invariant: a slot is in one of the sets only after a definite answer from every replica.
+type batchSlots struct {
+	marker  format.BatchMarker
+	reads   core.Group[protocol.ReadSlot]
+	footers core.Results[slotFooter] // of marker.Slots
+
+	missing    slotSet        // every store calls them absent
+	accepted   slotSet        // the same, and an operator has accepted their loss
+	torn       slotSet        // their footer is damaged in every replica
+	tornChunks []format.Chunk // what refs name in those; immutable
+}
+
+// slotFooter is what came of reading the footer of one slot.
+type slotFooter struct {
+	verdict core.Verdict
+	gone    bool // every store calls the slot absent
+	footer  format.Footer
+}
+
+// slotSet is slots of one chain, ascending; immutable.
+type slotSet []uint64
+
+func (s slotSet) has(slot uint64) bool {
+	_, found := slices.BinarySearch(s, slot)
+	return found
+}
+
+// namedBy reports whether a ref to the chain names one of the slots.
+func (s slotSet) namedBy(ref *format.Ref) bool {
+	return slices.ContainsFunc(ref.Spans, func(span format.Span) bool { return s.has(span.Slot) })
+}
+
+// readFooters reads the footer of every slot. It reports whether all answers are there.
+func (b *batchSlots) readFooters(t core.Turn, e *core.Env, chain *protocol.Chain) bool {
+	if !b.reads.Run(t, len(b.marker.Slots), e.Dials.FootersAbreast, func(i int, read *protocol.ReadSlot, t core.Turn) bool {
+		slot := &b.marker.Slots[i]
+		if slot.State == format.SlotWrittenOff { // No ref names the slot any more: an empty footer will do.
+			b.footers.Set(i, slotFooter{verdict: core.Done})
+			return true
+		}
+		v := read.Step(t, e, chain.Const.Stores, keys.Slot(chain.Star, chain.Epoch, slot.Slot), slot.Footer)
+		if v != core.Working {
+			b.footers.Set(i, slotFooter{v, read.Gone, read.Footer})
+		}
+		return v != core.Working
+	}) {
+		return false
 	}
-	b.streams = slices.DeleteFunc(all, func(s streamRange) bool { return progressOf(era.progress, s.id) >= s.end })
-	t.Note(core.NoteMemberCovered, int64(len(all)-len(b.streams)))
-	if b.ripeByLinger && e.Dials.SpreadSlots > 0 && b.marker.Ready == plan.SpreadReady(&e.Dials, &b.marker) {
-		b.keepSpreadChecks(&e.Dials)
+	b.reads = core.Group[protocol.ReadSlot]{}
+	return true
+}
+
+// judgeFooters fills the sets, and reports whether every answer was definite. A missing slot is
+// never given up without an operator: the process may be asking the wrong stores.
+func (b *batchSlots) judgeFooters(t core.Turn, chain *protocol.Chain) bool {
+	for i, read := range b.footers.All() {
+		switch slot := &b.marker.Slots[i]; {
+		case read.verdict == core.Again:
+			return false
+		case read.verdict == core.Broken:
+			b.torn = append(slices.Clip(b.torn), slot.Slot)
+		case read.gone && slot.State == format.SlotAccepted:
+			b.accepted = append(slices.Clip(b.accepted), slot.Slot)
+		case read.gone:
+			b.missing = append(slices.Clip(b.missing), slot.Slot)
+		}
 	}
-	if b.dense {
-		b.covered.Make(len(b.streams))
+	if n := len(b.missing); n > 0 {
+		t.NoteOf(core.NoteMissing, int64(n), keys.Slot(chain.Star, chain.Epoch, b.missing[0]))
+	}
+	return true
+}
+
+func (b *batchSlots) addTornChunks(refs []plan.RefRow) {
+	b.tornChunks = slices.Clip(b.tornChunks)
+	for i := range refs {
+		for _, span := range refs[i].Spans {
+			if b.torn.has(span.Slot) {
+				b.tornChunks = append(b.tornChunks, span.Chunk)
+			}
+		}
 	}
 }
 
 // chunks yields every chunk of the batch.
-func (b *rewriteBatch) chunks(yield func(format.Chunk) bool) {
+func (b *batchSlots) chunks(yield func(format.Chunk) bool) {
 	for i := range b.footers.Len() {
 		footer := b.footers.At(i).footer
 		for k := range footer.Len() {
@@ -38,11 +105,12 @@ func (b *rewriteBatch) chunks(yield func(format.Chunk) bool) {
 			}
 		}
 	}
+	slices.Values(b.tornChunks)(yield)
 }
 
-// namedStreams returns the streams that the footers name, each from its first to its last record in
+// namedStreams returns the streams of the chunks, each from its first to its last record in
 // the batch.
-func (b *rewriteBatch) namedStreams() []streamRange {
+func (b *batchSlots) namedStreams() []streamRange {
 	var chunks []streamRange
 	for c := range b.chunks {
 		chunks = append(chunks, streamRange{c.Stream, c.First, c.End()})
@@ -52,7 +120,7 @@ func (b *rewriteBatch) namedStreams() []streamRange {
 
 // uniteRanges sorts ranges by stream, and returns one range for each stream.
 func uniteRanges(ranges []streamRange) (streams []streamRange) {
-	slices.SortFunc(ranges, func(x, y streamRange) int { return cmp.Compare(x.id, y.id) })
+	slices.SortFunc(ranges, byStream)
 	for _, c := range ranges {
 		if n := len(streams); n > 0 && streams[n-1].id == c.id {
 			streams[n-1].first, streams[n-1].end = min(streams[n-1].first, c.first), max(streams[n-1].end, c.end)
@@ -63,13 +131,10 @@ func uniteRanges(ranges []streamRange) (streams []streamRange) {
 	return streams
 }
 
-// stagingHorizon is the slot up to which the chain fits into Dials.StagedBytes, if the later slots
-// are like those of this batch; 0: no bound. Members that went further would evict the slots that
-// the next members need, and fetch a slot for every chunk.
-func (b *rewriteBatch) stagingHorizon(d *core.Dials) uint64 {
-	if d.StagedBytes == 0 {
-		return 0
-	}
+// stagedSlots is how many slots like those of the batch fit into Dials.StagedBytes, and at least the
+// batch. Members that went further would evict the slots that the next members need, and fetch a
+// slot for every chunk.
+func (b *batchSlots) stagedSlots(d *core.Dials) uint64 {
 	var bytes int64
 	for i := range b.marker.Slots {
 		bytes += b.marker.Slots[i].Footer.Len + plan.StagedOverhead
@@ -79,22 +144,23 @@ func (b *rewriteBatch) stagingHorizon(d *core.Dials) uint64 {
 			bytes += c.Len
 		}
 	}
-	return max(b.marker.End(), b.marker.Slots[0].Slot+uint64(d.StagedBytes*int64(len(b.marker.Slots))/bytes))
+	return max(b.marker.End()-b.marker.Slots[0].Slot, uint64(d.StagedBytes*int64(len(b.marker.Slots))/bytes))
 }
 
-// keepSpreadChecks leaves all streams to the age cap but those that are checked in this batch.
-func (b *rewriteBatch) keepSpreadChecks(d *core.Dials) {
-	var checked []uint64
-	for c := range b.chunks {
-		if plan.ChecksSpread(d, &c) {
-			checked = append(checked, c.Stream)
+// updatedMarker returns the marker with what the era has seen of its slots.
+func (b *batchSlots) updatedMarker() format.BatchMarker {
+	next := b.marker
+	next.Attempts, next.Missing = 0, 0
+	next.Slots = slices.Clone(next.Slots)
+	for i := range next.Slots {
+		switch s := &next.Slots[i]; {
+		case b.missing.has(s.Slot):
+			s.State = format.SlotMissing
+		case b.accepted.has(s.Slot):
+			s.State = format.SlotWrittenOff
+		case s.State != format.SlotWrittenOff:
+			s.State = format.SlotStands
 		}
 	}
-	slices.Sort(checked)
-	n := len(b.streams)
-	b.streams = slices.DeleteFunc(b.streams, func(s streamRange) bool {
-		_, found := slices.BinarySearch(checked, s.id)
-		return !found
-	})
-	b.waitsForAgeCap = len(b.streams) < n
+	return next
 }

@@ -217,11 +217,11 @@ func TestADamagedRefKeepsALostSlotsMarker(t *testing.T) {
 	}
 }
 
-// A write-off reads every ref of the cluster. The marker remembers it, also when the plan
-// is full and the marker stays.
+// A write-off reads every ref of the cluster. The marker remembers it, also when the era's
+// time ends and the marker stays.
 func TestAWriteOffIsRemembered(t *testing.T) {
 	l := newLab(t)
-	l.Dials.MemberPlan = 1
+	l.Dials.MemberPlan, l.Dials.JobDeadline = 1, 0
 	l.mintChain("s", 1, core.Standard)
 	var first []append1
 	for id := range uint64(5) {
@@ -255,12 +255,12 @@ func longWriteOffWorld(t *testing.T) *lab {
 	l.mintChain("s", 1, core.Express)
 	l.create(1, 0)
 	kept := []append1{{1, 1}}
-	for id := uint64(writeOffStreams); id < 20*writeOffStreams; id += writeOffStreams {
+	for id := uint64(finderStreams); id < 20*finderStreams; id += finderStreams {
 		l.create(id, 0)
 		kept = append(kept, append1{id, 1})
 	}
-	l.create(20*writeOffStreams, 0)
-	l.addBatch("s", 1, false, kept, []append1{{20 * writeOffStreams, 1}})
+	l.create(20*finderStreams, 0)
+	l.addBatch("s", 1, false, kept, []append1{{20 * finderStreams, 1}})
 	l.loseSlot(core.Express, 1)
 	l.ripe(core.Express)
 	l.settleRewrite().RunUntilWait()
@@ -274,7 +274,7 @@ func TestALongWriteOffKeepsItsLease(t *testing.T) {
 	l := longWriteOffWorld(t)
 	began, slow := l.Now, l.settleRewrite()
 	for i := nextEffect(slow, pickFirst); i >= 0; i = nextEffect(slow, pickFirst) {
-		if op := &slow.Pending[i].Op; op.Kind == core.KScan && op.Num == int32(l.Dials.Limit(writeOffRefs)) {
+		if op := &slow.Pending[i].Op; op.Kind == core.KScan && op.Num == int32(l.Dials.Limit(finderRefs)) {
 			l.Now += l.Dials.JobDeadline / 2
 			other := l.settleRewrite()
 			if other.RunUntilWait(); other.Notes[core.NoteEraSkipped] != 1 {
@@ -307,5 +307,40 @@ func TestALostLeaseIsNotRenewed(t *testing.T) {
 	}
 	if compares != 1 || l.Row(lease).Rev != 0 || p.Notes[core.NoteLost] != 0 {
 		t.Errorf("%d transactions on the lost lease, want 1; the lease is %v; %d records are written off", compares, l.Row(lease), p.Notes[core.NoteLost])
+	}
+}
+
+// A restore leaves a wide gap in the stream ids.
+func TestAWriteOffStridesOverUnusedIDs(t *testing.T) {
+	const far = finderStreams << 10
+	l := newLab(t)
+	l.mintChain("s", 1, core.Standard)
+	l.create(far, 0)
+	l.addBatch("s", 1, false, []append1{{far, 1}})
+	l.loseSlot(core.Standard, 0)
+	l.ripe(core.Standard)
+	l.settleRewrite().RunUntilWait()
+	l.acceptLoss(0)
+	p := l.settleRewrite()
+	p.RunUntilWait()
+	if lost := p.Notes[core.NoteLost]; lost != 1 || p.Replies > 100 {
+		t.Errorf("%d records are written off by %d requests, want 1 by at most 100", lost, p.Replies)
+	}
+}
+
+// The marker is armed before the checkpoint moves. If the last slot is lost in between, the chain
+// is cut below the marker's end, and the checkpoint never gets there.
+func TestABatchThatEndsAboveTheCutIsRewritten(t *testing.T) {
+	l := newLab(t)
+	l.mintChain("s", 1, core.Standard)
+	l.create(1, 0)
+	l.addBatch("s", 1, false, []append1{{1, 1}}, nil)
+	l.loseSlot(core.Standard, 1)
+	l.PutRow(keys.ChainHead("s", 1), format.ChainHead{State: format.ChainSwept, Checkpoint: 1, Cut: 1}.Encode())
+	l.ripe(core.Standard)
+	p := l.settleRewrite()
+	p.RunUntilWait()
+	if outputs, slots := p.Notes[core.NoteSettleOutput], l.batchMark().Slots; outputs != 1 || slots[1].State != format.SlotMissing {
+		t.Errorf("%d outputs and the slots %+v, want one output and the last slot missing", outputs, slots)
 	}
 }

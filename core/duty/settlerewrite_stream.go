@@ -18,13 +18,17 @@ type streamJob struct {
 	batchFirst uint64       // the stream's first record in the batch
 	batchEnd   uint64       // the sequence number after the stream's last record in the batch
 	lease      core.Version // the chain's; every commit compares it
-
-	// sizeTrigger is the least number of bytes that are worth an object now. Fewer are left until
-	// the batch's age cap. 0: every record is taken.
-	sizeTrigger int64
 	// stopAfter is when the rewrite stops, once it has reached batchEnd. Before this time it goes
 	// on with records of later batches.
 	stopAfter core.Ms
+	windowLimits
+}
+
+// windowLimits bound the windows of all streams of a batch.
+type windowLimits struct {
+	// sizeTrigger is the least number of bytes that are worth an object now. Fewer are left until
+	// the batch's age cap. 0: every record is taken.
+	sizeTrigger int64
 	// horizon is the slot at which the rewrite stops, once it has leastWindow chunks; 0: none.
 	horizon uint64
 	reach   uint64 // see plan.Candidates.Reach
@@ -39,9 +43,13 @@ const leastWindow = 16
 // (specification, duties: Settle rewrite, step 3). It begins with the stream's first ref to the
 // chain, and goes on beyond the batch.
 //
-// The refs are replaced window by window. A window is neighbouring refs that one new object
-// replaces, under the rewrite commit protocol (protocol.Rewrite). For each window everything is
-// read anew.
+// Invariant: after Done with leftNothing, the stream is deleted or has no ref to the batch.
+//
+// A window is neighbouring refs that one new object replaces. For each window:
+//
+//  1. Read the descriptor, the watermark and the refs again, and choose the window.
+//  2. Retire its refs if they are trimmed. Otherwise replace them (protocol.Rewrite).
+//  3. If a source is missing or damaged, go on without that source (findDamage, skipMissing).
 type rewriteStream struct {
 	task
 	streamProgress
@@ -58,8 +66,6 @@ type rewriteStream struct {
 	bySpans bool // see plan.Output.TrustSpans
 	rewrite protocol.Rewrite
 	damage  findDamage
-
-	waitsForAgeCap bool // records are left over after Done: they have fewer bytes than streamJob.sizeTrigger
 }
 
 // streamProgress is what a stream's rewrite remembers from one window to the next.
@@ -82,7 +88,7 @@ type streamProgress struct {
 	slotMissing             bool
 	missingFrom, missingEnd uint64
 	skipped                 uint64 // refs that end at or below this record stay, whatever covered says
-	waitsForSlot            bool   // records of the batch are left over after Done, in such a ref
+	left                    leftover
 }
 
 type streamStep uint8
@@ -100,9 +106,7 @@ const (
 // maxLostRaces is after how many lost races the rewrite of a stream gives up, for a later job.
 const maxLostRaces = 2
 
-// Step rewrites the stream. After Done the stream is rewritten up to covered; waitsForAgeCap and
-// waitsForSlot say why records of the batch are left over. After Again and Broken, what was
-// committed stays committed.
+// Step rewrites the stream. After Again and Broken, what was committed stays committed.
 func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *warmSet) core.Verdict {
 	for {
 		switch core.AtStep(&t, m.step) {
@@ -111,9 +115,9 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 			if v != core.Done {
 				return v
 			}
-			if stream.Rev == 0 || stream.Val.Deleted { // The stream's teardown removes the refs.
+			if stream.Rev == 0 || stream.Val.Deleted {
 				t.Note(core.NoteMemberTombstoned, 1)
-				m.covered = ^uint64(0)
+				m.covered = allRecords
 				return core.Done
 			}
 			m.candidates = plan.Candidates{Bucket: stream.Val.Bucket, ID: job.id, Descriptor: stream.Version, Trigger: job.sizeTrigger, Early: job.early, Reach: job.reach}
@@ -151,13 +155,13 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 					*m = m.nextWindow()
 					continue
 				}
-				if m.waitsForSlot = m.waitsForSlot || m.slotMissing && m.covered < job.batchEnd; !m.waitsForSlot {
-					m.covered = max(m.covered, job.batchEnd)
+				if m.slotMissing && m.covered < job.batchEnd {
+					m.left = leftUnreadable
 				}
 				return core.Done
 			case plan.LeaveRows:
 				t.Note(core.NoteResidue, 1)
-				m.waitsForAgeCap = true
+				m.left = max(m.left, leftSmall)
 				return core.Done
 			case plan.RetireRows:
 				m.step = streamRetireWindow
@@ -186,21 +190,22 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 			*m = m.nextWindow()
 		case streamRewriteWindow: // Publish the new object, commit it, and resolve its intent.
 			v := m.rewrite.Step(t, e, &m.window.Output, job.lease)
-			if v == core.Working {
+			switch {
+			case v == core.Working:
 				return v
-			}
-			if v != core.Done && m.bySpans {
+			case v != core.Done && m.bySpans:
 				m.needsFooters = true
-				*m = m.nextWindow()
+			case v != core.Broken:
+				if v = m.judgeOutput(t, v, job); v != core.Working {
+					return v
+				}
+			case m.refOfMissingSlot() != nil: // The batch's marker records that slot.
+				m.stopBefore(m.refOfMissingSlot())
+			case suspectsSources(m.rewrite.Fault):
+				m.damage, m.step = findDamage{places: m.window.Output.Places(m.rewrite.Source)}, streamFindDamage
 				continue
-			}
-			// The batch's marker records a slot that is gone.
-			if o, w := &m.window.Output, &m.rewrite; v == core.Broken && suspectsSources(w.Fault) && (w.Fault != protocol.SourceGone || o.Revise && w.Source == 0) {
-				m.damage, m.step = findDamage{places: o.Places(w.Source)}, streamFindDamage
-				continue
-			}
-			m.noCopy = m.noCopy || v == core.Again // A store does not say why it refuses a copy.
-			if v = m.judgeOutput(t, v, job); v != core.Working {
+			default:
+				m.why = m.rewrite.Fault.String()
 				return v
 			}
 			*m = m.nextWindow()
@@ -288,15 +293,14 @@ func (m *rewriteStream) chooseWindow(e *core.Env) (err error) {
 	return err
 }
 
-// judgeOutput judges how the rewrite of a window has ended. Working means that the stream goes on
+// judgeOutput judges a window that has ended Done or Again. Working means that the stream goes on
 // with its next window. Every other verdict is the stream's.
 func (m *rewriteStream) judgeOutput(t core.Turn, v core.Verdict, job *streamJob) core.Verdict {
 	switch {
-	case v == core.Broken:
-		return m.leaveMissing(t)
 	case v == core.Again && m.lostRaces < maxLostRaces:
 		// Perhaps another process has changed a row: read all of them anew.
 		m.lostRaces++
+		m.noCopy = true // Or a store has refused a copy, and does not say why.
 		return core.Working
 	case v != core.Done:
 		return v
@@ -333,32 +337,4 @@ func noteOutput(t core.Turn, output *plan.Output, rows int) {
 	t.Note(core.NoteSettleOutput, 1)
 	t.Note(core.NoteSettleSpans, int64(spans))
 	t.Note(core.NoteSettleBytes, bytes)
-}
-
-// leaveMissing is called after a rewrite that ended Broken. If an object is missing, the stream
-// goes on without the object:
-//
-//   - The stream's last settled object: the next output does not replace it, and its entry stays, for the
-//     process may be asking the wrong store.
-//   - A slot: the refs before the first that names the slot are rewritten. That ref waits until the slot is
-//     back, or a person accepts its loss; see skipMissing for those after it.
-//
-// Any other fault is Broken.
-func (m *rewriteStream) leaveMissing(t core.Turn) core.Verdict {
-	output, source := &m.window.Output, m.rewrite.Source
-	m.why = m.rewrite.Fault.String()
-	if m.rewrite.Fault != protocol.SourceGone {
-		return core.Broken
-	}
-	if output.Revise && source == 0 {
-		t.NoteOf(core.NoteMissing, 1, output.BaseKey().Key())
-		m.noTailFill = true
-		return core.Working
-	}
-	i := slices.IndexFunc(output.Chunks, func(c plan.PlannedChunk) bool { return c.Source == source })
-	if i < 0 {
-		return core.Broken
-	}
-	m.stopBefore(&output.Rows[output.Chunks[i].Row].Ref)
-	return core.Working
 }

@@ -248,19 +248,57 @@ func TestTwoErasOfOneChain(t *testing.T) {
 	}
 }
 
-// A plan that is cut at the member cap goes on at the next pass.
+// An era goes on with the next plan while it has time. After that the next job does.
 //
 // Spec SR28.
 func TestSettleRewritePlanCap(t *testing.T) {
-	l := rewriteWorld(t)
-	l.Dials.MemberPlan = 1
-	l.ripe(core.Express)
-	l.settleRewrite().RunUntilWait()
-	if n := len(l.Keys("due/denorm")); n == 0 {
-		t.Errorf("a cut plan resolved its marker")
+	for deadline, want := range map[core.Ms]int{600_000: 1, 0: 3} {
+		l := threePlans(t)
+		l.Dials.JobDeadline = deadline
+		jobs := 0
+		for ; len(l.Keys("due/denorm")) > 0 && jobs <= want; jobs++ {
+			l.settleRewrite().RunUntilWait()
+		}
+		if jobs != want {
+			t.Errorf("with a deadline of %d ms the batch took %d jobs, want %d", deadline, jobs, want)
+		}
+		l.settleDown()
+		l.settledCheck("end")
 	}
-	l.settleDown()
-	l.settledCheck("end")
+}
+
+// threePlans has a ripe batch of six streams, for plans of two. The first stream has a slot of its own.
+func threePlans(t *testing.T) *lab {
+	l := newLab(t)
+	l.Dials.MemberPlan = 2
+	l.mintChain("s", 1, core.Standard)
+	var appends []append1
+	for id := uint64(1); id <= 6; id++ {
+		l.create(id, 0)
+		appends = append(appends, append1{id, 1})
+	}
+	l.addBatch("s", 1, false, appends[:1], appends[1:])
+	l.ripe(core.Standard)
+	return l
+}
+
+func TestAStreamThatCannotBeRewrittenHoldsUpNoLaterPlan(t *testing.T) {
+	for name, harm := range map[string]func(l *lab){
+		"a damaged ref": func(l *lab) { l.PutRow(l.Keys("ref/")[0], "garbage") },
+		"a torn slot, and no time": func(l *lab) {
+			l.Dials.JobDeadline = 0
+			l.loseSlot(core.Standard, 0)
+			l.PutObject(core.Obj{Store: "std", Key: keys.Slot("s", 1, 0)}, "garbage")
+		},
+	} {
+		l := threePlans(t)
+		harm(l)
+		p := l.settleRewrite()
+		p.RunUntilWait()
+		if outputs, markers := p.Notes[core.NoteSettleOutput], l.Keys("due/denorm"); outputs != 5 || len(markers) != 1 {
+			t.Errorf("%s: %d outputs and the markers %v, want 5 and one", name, outputs, markers)
+		}
+	}
 }
 
 // A stream that is rewritten already takes no place in the plan, however many rows its part
@@ -270,7 +308,7 @@ func TestSettleRewritePlanCap(t *testing.T) {
 // Spec SR13, SR28.
 func TestSettleRewritePlansNoStreamThatIsRewritten(t *testing.T) {
 	l := newLab(t)
-	l.Dials.MemberPlan, l.Dials.EntriesPerRow = 1, 1
+	l.Dials.MemberPlan, l.Dials.EntriesPerRow, l.Dials.JobDeadline = 1, 1, 0
 	l.mintChain("s", 1, core.Standard)
 	l.create(1, 0)
 	l.create(2, 0)
