@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/core/law"
+	"nova/core/keys"
 	"nova/prod/s2"
 )
 
@@ -71,12 +71,7 @@ func (u *user) newBatch(t *topic, previous *sentBatch) (b *sentBatch) {
 		case 4:
 			command(s2.Command{Name: s2.Fence, Token: pick(u.rng, "", "a", "ab")})
 		case 5:
-			if u.r.disturbed[t.name] || l.id(t.name) == 0 { // The judge must know which stream is trimmed.
-				break
-			}
-			first := u.rng.Uint64N(end/2 + 2)
-			l.asks(law.Ask{Stream: l.id(t.name), Trim: first})
-			command(s2.Command{Name: s2.Trim, First: first})
+			command(s2.Command{Name: s2.Trim, First: u.rng.Uint64N(end/2 + 2)})
 		}
 		b = l.sends(in, previous)
 	})
@@ -155,8 +150,8 @@ func (x *exchange) judgeAppend(t *topic, b *sentBatch, ack s2.AppendAck, err err
 		switch a, mismatch := mismatchAnswer(b, err); {
 		case !mismatch:
 			x.judgeError(l, w, basin, t.name, err)
-		case !l.lives(x.stream):
-			// A star checks conditions against batches that it may yet refuse because of the deletion.
+		case !l.had(keys.Stream(x.stream), own, isLive):
+			l.sayf("batch %d fails a condition of stream %d, which was deleted before it was sent", b.id, x.stream)
 		default:
 			x.record(l, own, t.name, a)
 		}

@@ -166,6 +166,16 @@ func (l *ledger) noteSlot(c *world.Change) {
 			p.batch.places = append(p.batch.places, p)
 			l.stream(f.Stream).places[p.first] = append(l.stream(f.Stream).places[p.first], p)
 			p.first += uint64(len(p.batch.Records))
+			l.noteTrims(p.batch, f.Stream)
+		}
+	}
+}
+
+// noteTrims tells the judge of a batch's trims. Only its slot shows which stream of the name it has met.
+func (l *ledger) noteTrims(b *sentBatch, stream uint64) {
+	for _, r := range b.Records {
+		if c, ok := r.Command(); ok && c.Name == s2.Trim {
+			l.asks(law.Ask{Stream: stream, Trim: c.First})
 		}
 	}
 }
@@ -246,7 +256,7 @@ func (l *ledger) follow(meta *world.Meta) {
 	})
 }
 
-// checkTrims judges the watermarks, once nothing is left to do.
+// checkTrims judges the watermarks, once every stream is absorbed.
 func (l *ledger) checkTrims() {
 	for id, j := range l.streams {
 		if mark, _ := l.watermarks(id, l.end(l.begin())); mark < j.trim && l.lives(id) {

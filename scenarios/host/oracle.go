@@ -146,7 +146,22 @@ func (ref *reference) build(j *journey, skew core.Ms) error {
 			return fmt.Errorf("batch %d at %d: %w", b.id, next, err)
 		}
 	}
+	if !ref.l.lives(ref.id) {
+		ref.addUndecided(j, stamps, skew)
+	}
 	return nil
+}
+
+// addUndecided appends the batches that may have been committed just before the stream's deletion.
+// No absorb shows them, but a refusal may tell a fencing token that one of them has set.
+func (ref *reference) addUndecided(j *journey, stamps map[uint64]uint64, skew core.Ms) {
+	for {
+		b := j.batchAt(ref.Tail().Next)
+		_, twice := ref.entries[b]
+		if b == nil || twice || b.fate != undecided || ref.append(b, stamps, skew) != nil {
+			return
+		}
+	}
 }
 
 // append gives a batch to the model. A record without a timestamp gets the one that clients saw,

@@ -194,11 +194,29 @@ func (x *exchange) judgeError(l *ledger, w window, basin, name string, err error
 	case s2.HasCode(err, s2.CodeAuthn):
 		justified = x.user.tokenID != "" && l.had(keys.Token(x.user.tokenID), w, absent)
 	case isTransient(err):
-		justified = x.user.r.shape.weather != calm || x.user.r.disturbed[name] || x.cutShort && s2.Undecided(err)
+		justified = x.mayFail(name, err)
 	}
 	if !justified {
 		l.sayf("%s: nothing justifies the answer: %v", x.what, err)
 	}
+}
+
+// mayFail reports whether the run has a cause for a transient error. Without faults a star may send
+// a client elsewhere, but it knows what became of each request.
+func (x *exchange) mayFail(name string, err error) bool {
+	r := x.user.r
+	restarting := r.shape.weather == restarts
+	reading := strings.HasPrefix(x.what, http.MethodGet)
+	_, answered := errors.AsType[*s2.Error](err)
+	switch {
+	case r.shape.weather == stormy, x.cutShort && s2.Undecided(err):
+		return true
+	case s2.HasCode(err, s2.CodeHotServer), reading && !answered: // Lines have no other way to end with an error.
+		return restarting || r.disturbed[name]
+	case s2.HasCode(err, s2.CodeUnavailable): // A forwarded read ends so when its leader closes.
+		return restarting && reading
+	}
+	return restarting && (!answered || s2.HasCode(err, s2.CodeServerDraining))
 }
 
 // record keeps an answer for the reference model. It must be of a stream that had the name.
