@@ -112,7 +112,7 @@ func mayBeSplit(d *core.Dials, o *world.Object) bool {
 }
 
 // damaged returns the bytes of a damaged object. No record is changed that may be copied without its
-// checksum (docs/laws.md).
+// checksum: in production no chunk is large enough to be split.
 func damaged(o *world.Object, how uint64, unchecked bool) world.Body {
 	at := max(0, o.Size()-format.TrailerSize-1)
 	switch {

@@ -108,15 +108,23 @@ type chunk struct {
 	behind bool  // only because an earlier chunk with its session number was not
 }
 
+// joinedBytes bounds the batches that share a chunk, however large slots are. A rewrite turns to
+// another replica of a damaged chunk only if one part of its upload holds the whole chunk, which is
+// certain up to Dials.PartMax - Dials.PartMin.
+const joinedBytes = 8 << 20
+
 // chunksOf makes chunks of a stream's batches. A batch with a condition, or with commands, has a
 // chunk of its own: what becomes of the chunk becomes of all of it.
 func chunksOf(l *line, batches []*Pending) (chunks []*chunk) {
 	joins := false // the last chunk takes the next batch
+	var size int64 // of the last chunk
 	for _, p := range batches {
 		alone := p.session.alone || p.isCommand()
-		if !joins || alone {
+		if !joins || alone || size+p.room > joinedBytes {
+			size = 0
 			chunks = append(chunks, &chunk{line: l, alone: p.session.alone})
 		}
+		size += p.room
 		last := chunks[len(chunks)-1]
 		last.batches, joins = append(last.batches, p), !alone
 	}
