@@ -63,7 +63,8 @@ func (s *Settlement) reportLowCut(t core.Turn) {
 const droppedChunks = 32
 
 // reportDropped names a slot above the cut, with its records, before the slot is deleted. It was
-// never acknowledged, unless the stores have lost the slot at the cut.
+// never acknowledged, unless the stores have lost the slot at the cut. The key tells this note from
+// the one that ends a sweep: core.NoteKinds is the length of exported arrays, and cannot grow.
 func reportDropped(t core.Turn, slot core.Obj, read *core.Reply) {
 	what := fmt.Sprintf("%s in %s", slot.Key, slot.Store)
 	tail, _ := format.ParseTail(read.Val, read.Size) // A long or damaged footer names no records.

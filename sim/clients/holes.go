@@ -15,7 +15,7 @@ import (
 )
 
 // Stores also lose and damage slots that are not absorbed. This file keeps such harm within what
-// Nova can notice (docs/laws.md): a replica survives and can be read, damaged bytes remain, or
+// Nova can notice (docs/losses.md): a replica survives and can be read, damaged bytes remain, or
 // something proves that the slot was committed.
 
 // chain is the rows of a chain.
