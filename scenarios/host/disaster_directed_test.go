@@ -134,7 +134,7 @@ func TestAChangeThatASnapshotUndidIsNotAcknowledged(t *testing.T) {
 		c := must(daemon.Open(ctx, config))
 		defer c.Close()
 		session := must(c.NewSession(nil))
-		defer func() { _ = session.Close(ctx) }() // It holds no lease.
+		defer func() { _ = session.Close(ctx) }()                    // It holds no lease.
 		must(session.Commit(ctx, core.Put(keys.Basin("first"), ""))) // The snapshot has the term.
 		time.Sleep(time.Second)
 		r.s.locked(func() { snapshot.Store(at.unjudged.Clone()) })
