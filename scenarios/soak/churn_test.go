@@ -89,7 +89,7 @@ func (s *churned) append(ctx context.Context) error {
 }
 
 // each runs a check on every stream.
-func (c *churn) each(t *testing.T, check func(*churned, context.Context) error) {
+func (c *churn) each(t testing.TB, check func(*churned, context.Context) error) {
 	t.Helper()
 	var all sync.WaitGroup
 	for _, s := range c.streams {
@@ -157,7 +157,7 @@ func (s *churned) remove(ctx context.Context) error {
 	return nil
 }
 
-func await(t *testing.T, what string, done func() bool) {
+func await(t testing.TB, what string, done func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(6 * time.Minute); !done(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {

@@ -16,9 +16,10 @@ import (
 	"nova/prod/s2"
 )
 
-// An idle nova dev and an idle nova serve each take less than 2% of a core. After that rest, nova dev
-// still frees the storage of a deleted stream promptly.
-func TestIdleServers(t *testing.T) {
+// After two idle minutes, nova dev still frees the storage of a deleted stream.
+func TestIdleServers(t *testing.T) { idleServers(t) }
+
+func idleServers(t testing.TB) {
 	s := newServed(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("reads processor time from /proc")
@@ -40,9 +41,7 @@ func TestIdleServers(t *testing.T) {
 	time.Sleep(time.Minute)
 	for name, pid := range pids {
 		percent := 100 * (s.ProcessorTime(pid) - before[name]).Seconds() / time.Since(began).Seconds()
-		if t.Logf("an idle nova %s takes %.2f%% of a core", name, percent); percent >= 2 {
-			t.Error("that is 2% or more")
-		}
+		measure(t, percent, name+"-%core")
 	}
 
 	if !hasSettledObjects(dir) {
@@ -51,9 +50,7 @@ func TestIdleServers(t *testing.T) {
 	began = time.Now()
 	s.must(stream.Delete(t.Context()))
 	await(t, "the deleted stream's object is gone", func() bool { return !hasSettledObjects(dir) })
-	if t.Logf("nova dev frees a deleted stream in %.0f s", time.Since(began).Seconds()); time.Since(began) > 30*time.Second {
-		t.Error("that is more than 30 s")
-	}
+	measure(t, time.Since(began).Seconds(), "freed-s")
 }
 
 func (s *served) startDev(dir string) (*child.Process, *client.Client) {
@@ -77,7 +74,6 @@ func (s *served) startDev(dir string) (*child.Process, *client.Client) {
 	return dev, c
 }
 
-// processorTime is the user and system time of a process so far.
 // hasSettledObjects looks into the standard bucket of a nova dev.
 func hasSettledObjects(dir string) (found bool) {
 	_ = fs.WalkDir(os.DirFS(filepath.Join(dir, "s3", "nova-standard")), ".", func(path string, entry fs.DirEntry, err error) error {

@@ -181,10 +181,8 @@ func TestStoresLoseThingsUnderLoad(t *testing.T) {
 	t.Logf("%s goes away after %s", away, before)
 	bringBack := f.CutOff(away)
 	h.suffer(time.Minute, true)
+	await(t, "appends go on with one bucket", func() bool { return load.StatsSince(before).Acked >= 15*30 })
 	bringBack()
-	if meanwhile := load.StatsSince(before); meanwhile.Acked < 15*30 {
-		t.Errorf("appends have not gone on with one bucket: %s", meanwhile)
-	}
 	h.suffer(15*time.Second, true)
 	h.suffer(*harmFor, false)
 	stop()

@@ -18,12 +18,12 @@ import (
 type objectKind struct {
 	name    string
 	make    func(*objectLosses) (file string) // in the home
-	inBoth  bool                        // the second bucket's copy is harmed too
-	namedBy string                      // a command; "": Nova mends it by itself
-	advice  []string                    // commands that its output has, and that are run in this order
-	audited bool                        // the advice needs an auditor
-	keyOnly bool                        // its bytes are never read, so damage goes unnoticed
-	lost    bool                        // so is the record that it held
+	inBoth  bool                              // the second bucket's copy is harmed too
+	namedBy string                            // a command; "": Nova mends it by itself
+	advice  []string                          // commands that its output has, and that are run in this order
+	audited bool                              // the advice needs an auditor
+	keyOnly bool                              // its bytes are never read, so damage goes unnoticed
+	lost    bool                              // so is the record that it held
 }
 
 var twoBackups = []string{"backup now", "backup now"}

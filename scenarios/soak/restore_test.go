@@ -27,7 +27,7 @@ const localDials = "--local-dials" // Rewrites, deletes and backups happen withi
 // disaster is two stars and an auditor whose etcd is in danger.
 type disaster struct {
 	*fleet.Fleet
-	t         *testing.T
+	t         testing.TB
 	nova      novabin.Binary
 	processes []*fleet.Process
 	churn     churn

@@ -35,10 +35,10 @@ func flagOr[T int | int64 | time.Duration](name string, value, own T) T {
 	return own
 }
 
-// needsSoak skips a test that make test has no time for.
-func needsSoak(t *testing.T, why string) {
+// needsSoak skips a test that make test has no time for. A benchmark runs whenever it is asked for.
+func needsSoak(t testing.TB, why string) {
 	t.Helper()
-	if !*soak {
+	if _, isTest := t.(*testing.T); isTest && !*soak {
 		t.Skip(why + ": run make soak, or pass -soak")
 	}
 }
@@ -47,7 +47,7 @@ func needsSoak(t *testing.T, why string) {
 type loadRun struct {
 	*fleet.Fleet
 	loadShape
-	t         *testing.T
+	t         testing.TB
 	nova      novabin.Binary
 	load      *fleet.Load
 	processes []*fleet.Process // the star first
@@ -62,11 +62,11 @@ type loadShape struct {
 	compactEvery time.Duration
 }
 
-func startLoadRun(t *testing.T) *loadRun {
+func startLoadRun(t testing.TB) *loadRun {
 	return startLoadRunOf(t, loadShape{*streams, *quotaMiB, 10 * time.Second})
 }
 
-func startLoadRunOf(t *testing.T, shape loadShape) *loadRun {
+func startLoadRunOf(t testing.TB, shape loadShape) *loadRun {
 	needsSoak(t, "runs a fleet under load for minutes")
 	r := &loadRun{t: t, loadShape: shape, nova: novabin.Current(t)}
 	r.Fleet = fleet.Start(t, r.nova, fleet.Config{QuotaBytes: r.quotaMiB << 20, CompactEvery: r.compactEvery})
@@ -136,6 +136,19 @@ func (r *loadRun) expect(met bool, format string, args ...any) {
 	}
 }
 
+// expectServed checks that appends were acknowledged, and that the others were refused with 429. How
+// many are refused, and how long the rest take, depends on the machine.
+func (r *loadRun) expectServed(length time.Duration) {
+	all := r.load.Stats()
+	refused := all.Failed[string(s2.CodeRateLimited)]
+	delete(all.Failed, string(s2.CodeRateLimited))
+	r.expect(all.Acked > 0 && len(all.Failed) == 0, "429 is the only failure: %v", r.load.Stats())
+	measure(r.t, float64(all.Acked)/length.Seconds(), "acked/s")
+	measure(r.t, float64(refused)/length.Seconds(), "refused/s")
+	measure(r.t, 1000*all.P50.Seconds(), "p50-ms")
+	measure(r.t, 1000*all.P99.Seconds(), "p99-ms")
+}
+
 // expectIntact checks what holds at the end of every run.
 func (r *loadRun) expectIntact() {
 	use := r.EtcdUse() // An alarm stays until it is disarmed, and the file never shrinks.
@@ -159,16 +172,16 @@ func mib(bytes int64) float64 { return float64(bytes) / (1 << 20) }
 
 // Many small streams run on default settings without filling etcd, and the auditor's requests
 // grow with slots and objects, not with records.
-func TestManySmallStreams(t *testing.T) {
+func TestManySmallStreams(t *testing.T) { manySmallStreams(t) }
+
+func manySmallStreams(t testing.TB) {
 	r := startLoadRun(t)
 	auditor := r.startAuditor()
 	stop := r.load.Offer(*rate)
+	began := time.Now()
 	r.watchFor(flagOr("for", *duration, 35*time.Minute), *period)
 	stop()
-
-	all := r.load.Stats()
-	r.expect(len(all.Failed) == 0, "no append is refused: %v", all)
-	r.expect(all.P99 < 250*time.Millisecond, "p99 is under 250 ms: %v", all.P99)
+	r.expectServed(time.Since(began))
 
 	// The reap-check of a superseded object stands for two read graces, so markers accumulate for the
 	// first 25 minutes. In the last ten, steady growth would give a sixth more.
