@@ -33,15 +33,29 @@ var blob = sync.OnceValue(func() string {
 
 var buckets = [2]core.Store{"alpha", "beta"}
 
-// conform runs every case, each under a prefix of its own.
-func conform(t *testing.T, h scenarios.Host, now func() core.Ms, partMin int64, except ...string) {
-	for i, c := range scenarios.Cases() {
+// conform runs every case, each under a prefix of its own. The cases that are named as known faults
+// of the server must fail, and all others pass.
+func conform(t *testing.T, h scenarios.Host, now func() core.Ms, partMin int64, knownFaults ...string) {
+	cases := scenarios.Cases()
+	for _, name := range knownFaults {
+		if !slices.ContainsFunc(cases, func(c scenarios.Case) bool { return c.Name == name }) {
+			t.Errorf("the known fault %q names no case", name)
+		}
+	}
+	for i, c := range cases {
 		t.Run(strings.ReplaceAll(c.Name, " ", "-"), func(t *testing.T) {
-			if slices.Contains(except, c.Name) {
-				t.Skip("the server is known to differ")
+			setting := scenarios.Setting{Host: h, Stores: buckets, Prefix: fmt.Sprintf("c%02d/", i), Now: now, PartMin: partMin,
+				Blob: func(off, n int64) string { return blob()[off : off+n] }}
+			if !slices.Contains(knownFaults, c.Name) {
+				c.Run(t, setting)
+				return
 			}
-			c.Run(t, scenarios.Setting{Host: h, Stores: buckets, Prefix: fmt.Sprintf("c%02d/", i), Now: now, PartMin: partMin,
-				Blob: func(off, n int64) string { return blob()[off : off+n] }})
+			var failed counted
+			c.Run(&failed, setting)
+			t.Logf("a known fault of the server: %d checks fail", failed.n)
+			if failed.n == 0 {
+				t.Error("the case passes: take it off the known faults")
+			}
 		})
 	}
 }
@@ -267,6 +281,7 @@ func TestProcessesConform(t *testing.T) {
 // TestServerConforms runs the suite against a server of your own: any S3 at
 // NOVA_S3_URL with the keys NOVA_S3_ACCESS and NOVA_S3_SECRET, in the two buckets
 // of NOVA_S3_BUCKETS (comma-separated; they are created, and should be empty).
+// NOVA_S3_KNOWN_FAULTS names the cases that must fail, one a line.
 // seaweed.sh does that for SeaweedFS.
 func TestServerConforms(t *testing.T) {
 	url := os.Getenv("NOVA_S3_URL")
@@ -288,5 +303,6 @@ func TestServerConforms(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	conform(t, newReal(t, nil, etcd.Etcd, config(e), own), wall, core.SpecDials().PartMin)
+	known := strings.FieldsFunc(os.Getenv("NOVA_S3_KNOWN_FAULTS"), func(r rune) bool { return r == '\n' })
+	conform(t, newReal(t, nil, etcd.Etcd, config(e), own), wall, core.SpecDials().PartMin, known...)
 }

@@ -1,32 +1,28 @@
 #!/bin/sh
-# Runs the conformance suite against SeaweedFS. For soaks: its first build takes
-# half an hour. Set WEED to a binary of your own to skip that.
+# Runs the conformance suite against SeaweedFS, which micromamba installs from conda-forge.
+# Set WEED to use a binary of your own, and NOVA_S3_KNOWN_FAULTS if its faults differ.
 set -eu
 cd "$(dirname "$0")/.."
 GO=${GO:-go}
-cache=${XDG_CACHE_HOME:-$HOME/.cache}/nova-servers
-weed=${WEED:-$cache/weed}
+version=4.18
+known='list: bytewise, under a prefix, after a key, so many
+copy: ranges, between stores, of what is gone'
+export NOVA_S3_KNOWN_FAULTS="${NOVA_S3_KNOWN_FAULTS-$known}"
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/nova-servers/seaweedfs-$version
+weed=${WEED:-$cache/bin/weed}
 
-if [ ! -x "$weed" ]; then
-	mkdir -p "$cache"
-	build=$(mktemp -d)
-	trap 'rm -rf "$build"' EXIT
-	(
-		# A module of its own: its dependencies are not Nova's business. One of
-		# them is no longer at its address.
-		cd "$build"
-		"$GO" mod init soak
-		"$GO" mod edit -replace github.com/tyler-smith/go-bip39=github.com/cosmos/go-bip39@v1.0.0
-		"$GO" get github.com/seaweedfs/seaweedfs/weed@latest
-		GOBIN=$cache "$GO" install github.com/seaweedfs/seaweedfs/weed
-	)
-	rm -rf "$build"
+if [ -z "${WEED:-}" ] && [ ! -x "$weed" ]; then
+	if ! command -v micromamba >/dev/null; then
+		echo "SeaweedFS $version is needed: install micromamba, or set WEED to the path of weed" >&2
+		exit 1
+	fi
+	micromamba create -q -y -p "$cache" -c conda-forge "seaweedfs=$version"
 fi
 
 dir=$(mktemp -d)
 port=${NOVA_S3_PORT:-18333}
 export AWS_ACCESS_KEY_ID=nova AWS_SECRET_ACCESS_KEY=nova-soak-secret
-"$weed" mini -dir="$dir" -ip=127.0.0.1 -s3.port="$port" >"$dir.log" 2>&1 &
+"$weed" mini -dir="$dir" -ip=127.0.0.1 -ip.bind=127.0.0.1 -admin.ui=false -webdav=false -s3.port="$port" >"$dir.log" 2>&1 &
 pid=$!
 trap 'kill $pid 2>/dev/null; wait $pid 2>/dev/null || true; rm -rf "$dir"' EXIT
 
