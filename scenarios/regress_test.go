@@ -3,7 +3,6 @@ package scenarios_test
 import (
 	"bytes"
 	"errors"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -76,9 +75,7 @@ func TestRegressPlanted(t *testing.T) {
 		t.Fatal(err)
 	}
 	recs := regressed(t)
-	bugs = slices.DeleteFunc(bugs, func(p mutants.Planted) bool {
-		return !slices.ContainsFunc(slices.Collect(maps.Values(recs)), func(r *record.Record) bool { return r.Planted == p.Name })
-	})
+	// All mutants are built, as in the tests of faults/mutants, so Go compiles them once.
 	builds, err := mutants.NewBuilds(t.Context(), root, t.TempDir(), bugs)
 	if err != nil {
 		t.Fatal(err)

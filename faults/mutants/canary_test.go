@@ -2,7 +2,6 @@ package mutants_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -32,21 +31,21 @@ func TestCanary(t *testing.T) {
 		t.Fatal(err)
 	}
 	bugs, err := mutants.Load(filepath.Join(root, "faults", "planted"))
-	bugs = slices.DeleteFunc(bugs, func(p mutants.Planted) bool { return p.Name != canary })
-	if err != nil || len(bugs) != 1 {
-		t.Fatalf("%d canaries, %v", len(bugs), err)
+	at := slices.IndexFunc(bugs, func(p mutants.Planted) bool { return p.Name == canary })
+	if err != nil || at < 0 {
+		t.Fatalf("no canary: %v", err)
 	}
 	dir := t.TempDir()
-	overlay, err := mutants.Overlay(root, dir, &bugs[0])
+	builds, err := mutants.NewBuilds(t.Context(), root, dir, bugs)
 	if err != nil {
 		t.Fatal(err)
 	}
-	binary := filepath.Join(dir, "novasim")
-	if err := mutants.Build(context.Background(), root, overlay, binary); err != nil {
+	mutant, _, err := builds.Wake(t.Context(), at)
+	if err != nil {
 		t.Fatal(err)
 	}
-	args := append([]string{"run", "-all", "-seeds", fmt.Sprintf("0..%d", canarySeeds), "-record", dir, "-planted", bugs[0].Name}, bugs[0].With...)
-	out, err := exec.Command(binary, args...).Output()
+	args := append([]string{"run", "-all", "-seeds", fmt.Sprintf("0..%d", canarySeeds), "-record", dir, "-planted", bugs[at].Name}, bugs[at].With...)
+	out, err := mutant.Command(t.Context(), root, args...).Output()
 	broken := strings.Count("\n"+string(out), "\nbroken: law=1 ")
 	if all := strings.Count("\n"+string(out), "\nbroken: "); broken < canaryFewest || broken > canaryMost || all != broken {
 		t.Fatalf("the canary breaks law 1 in %d of %d seeds, and others in %d; it is to break between %d and %d (%v):\n%s", broken, canarySeeds, all-broken, canaryFewest, canaryMost, err, out)
@@ -59,12 +58,12 @@ func TestCanary(t *testing.T) {
 	if err != nil || len(files) != broken {
 		t.Fatalf("%d records of %d, %v", len(files), broken, err)
 	}
-	out, err = exec.Command(binary, "replay", files[0]).Output()
+	out, err = mutant.Command(t.Context(), root, "replay", files[0]).Output()
 	if code, ok := err.(*exec.ExitError); !ok || code.ExitCode() != 1 || !bytes.HasPrefix(out, []byte("identical: it breaks law 1 ")) {
 		t.Errorf("its record does not repeat (%v): %s", err, out)
 	}
 	small := filepath.Join(dir, "small")
-	out, err = exec.Command(binary, "shrink", "-budget", "4s", "-o", small, files[0]).CombinedOutput()
+	out, err = mutant.Command(t.Context(), root, "shrink", "-budget", "4s", "-o", small, files[0]).CombinedOutput()
 	if err != nil || !bytes.Contains(out, []byte("law 1 watched is broken")) {
 		t.Errorf("its record does not shrink (%v): %s", err, out)
 	}

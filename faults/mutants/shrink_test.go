@@ -37,7 +37,8 @@ func TestPlantedShrink(t *testing.T) {
 		t.Fatal(err)
 	}
 	kills := readKills(t, filepath.Join(root, "faults", "kills.txt"))
-	builds, err := NewBuilds(t.Context(), root, t.TempDir(), bugs)
+	_, all := loadAll(t) // The other tests build the same, so Go compiles it once.
+	builds, err := NewBuilds(t.Context(), root, t.TempDir(), all)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +48,8 @@ func TestPlantedShrink(t *testing.T) {
 	for range o.Parallel {
 		lanes.Go(func() {
 			for i := range next {
-				events[i], why[i] = shrinks(t, builds, i, kills[bugs[i].Name].seed, budget)
+				at := slices.IndexFunc(all, func(p Planted) bool { return p.Name == bugs[i].Name })
+				events[i], why[i] = shrinks(t, builds, at, kills[bugs[i].Name].seed, budget)
 				t.Logf("%s: %d %s", bugs[i].Name, events[i], why[i])
 			}
 		})

@@ -2,12 +2,14 @@
 package novabin
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -26,11 +28,16 @@ const Format3 = "4f3d9da3"
 // Latest is the commit of the last release.
 const Latest = Format3
 
+var linking sync.Mutex
+
 // Current builds nova from the working tree.
 func Current(tb testing.TB) Binary {
 	tb.Helper()
 	exe := filepath.Join(tb.TempDir(), "nova")
-	build(tb, moduleRoot(tb), exe)
+	linking.Lock()
+	defer linking.Unlock()
+	// Unlike go build, go run keeps the executable in Go's cache, so all tests share one link.
+	runTool(tb, moduleRoot(tb), "go", "run", "-buildvcs=false", "-exec", "cp", "./cmd/nova", exe)
 	return Binary(exe)
 }
 
@@ -46,20 +53,30 @@ func Release(tb testing.TB, commit string) Binary {
 	if _, err := os.Stat(exe); err == nil {
 		return Binary(exe)
 	}
-	source, unfinished := tb.TempDir(), exe+"."+strconv.Itoa(os.Getpid())
-	archive := filepath.Join(source, "source.tar")
-	runTool(tb, moduleRoot(tb), "git", "archive", "--output", archive, commit)
-	runTool(tb, source, "tar", "-xf", archive)
-	build(tb, source, unfinished)
+	unfinished := exe + "." + strconv.Itoa(os.Getpid())
+	runTool(tb, sourceOf(tb, cache, commit), "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", unfinished, "./cmd/nova")
 	if err := os.Rename(unfinished, exe); err != nil {
 		tb.Fatal(err)
 	}
 	return Binary(exe)
 }
 
-func build(tb testing.TB, source, exe string) {
+// sourceOf unpacks a commit where .ci/api does. Go's build cache goes by the path, and so compiles
+// a release once for both.
+func sourceOf(tb testing.TB, cache, commit string) string {
 	tb.Helper()
-	runTool(tb, source, "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", exe, "./cmd/nova")
+	source := filepath.Join(cache, "nova", "source-"+commit)
+	unfinished, archive := source+"."+strconv.Itoa(os.Getpid()), filepath.Join(tb.TempDir(), "source.tar")
+	if err := os.MkdirAll(unfinished, 0o755); err != nil {
+		tb.Fatal(err)
+	}
+	defer func() { _ = os.RemoveAll(unfinished) }()
+	runTool(tb, moduleRoot(tb), "git", "archive", "--output", archive, commit)
+	runTool(tb, unfinished, "tar", "-xf", archive)
+	if err := os.Rename(unfinished, source); err != nil && !errors.Is(err, os.ErrExist) {
+		tb.Fatal(err)
+	}
+	return source
 }
 
 // startDir is the working directory before an embedded S3 server changes it.
