@@ -27,6 +27,9 @@ type browser struct {
 // openBrowser starts Chromium, or skips the test where there is none.
 func openBrowser(t *testing.T) *browser {
 	t.Helper()
+	if !*slowPages && *screenshots == "" {
+		t.Skip("it is too slow for make test: give -slow-pages, as .ci/run does")
+	}
 	path, err := exec.LookPath("chromium")
 	if err != nil {
 		t.Skip("there is no chromium: Debian's package has it")

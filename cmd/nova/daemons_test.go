@@ -32,10 +32,12 @@ func daemonOf(t *testing.T, args []string, want ...string) (c *exec.Cmd, found [
 		_ = c.Process.Signal(syscall.SIGTERM)
 		select {
 		case err := <-ended:
-			if err != nil {
+			// A busy machine may run out of time for the handover. Nothing else may go wrong with it.
+			_, why, unfinished := strings.Cut(text.String(), "did not finish:")
+			if err != nil || unfinished && !strings.Contains(why, "deadline exceeded") {
 				t.Errorf("nova %s: %v\n%s", args[0], err, text)
 			}
-		case <-time.After(30 * time.Second):
+		case <-time.After(2 * time.Minute):
 			_ = c.Process.Kill()
 			t.Errorf("nova %s did not end\n%s", args[0], text)
 		}

@@ -19,6 +19,9 @@ import (
 // an auditor with the alert rules that come with Nova: the alert of the store fires, no other
 // does, and it ends when the store is back.
 func TestTheStoreIsAwayForAMinute(t *testing.T) {
+	if !*slowPages {
+		t.Skip("it is too slow for make test: give -slow-pages, as .ci/run does")
+	}
 	t.Parallel()
 	prometheus, err := exec.LookPath("prometheus")
 	if err != nil {

@@ -90,7 +90,7 @@ func useStreams(t *testing.T, stars []*mortal, first, streams int) {
 	var users sync.WaitGroup
 	for i := range all {
 		name := fmt.Sprint("stream ", first+i)
-		for try := 0; try < 100; try++ { // The first star is not up yet.
+		for try := 0; try < 1000; try++ { // The first star is not up yet.
 			if err = c.Stream(client.DefaultBasin, name).Create(ctx, s2.StreamConfig{}); err == nil {
 				break
 			}

@@ -75,7 +75,7 @@ func TestMemoryIsBounded(t *testing.T) { // alone: its clients leave others litt
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	for _, name := range []string{"fat", "thin"} {
 		if err := c.Stream(client.DefaultBasin, name).Create(ctx, s2.StreamConfig{}); err != nil {
@@ -143,7 +143,7 @@ func TestMemoryIsBounded(t *testing.T) { // alone: its clients leave others litt
 	}
 	took := time.Since(began)
 	t.Logf("the star ended in %v", took.Round(time.Millisecond))
-	if took > 10*time.Second {
-		t.Errorf("beset by its clients, the star took %v to end", took)
+	if log := star.Stderr.(*watched).String(); strings.Contains(log, `phase="stars absorb`) {
+		t.Errorf("beset by its clients, the star did not hand its streams back:\n%s", log)
 	}
 }

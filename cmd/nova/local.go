@@ -24,7 +24,9 @@ import (
 )
 
 // localCommands returns the commands that the server-only build lacks.
-func localCommands() []*cobra.Command { return []*cobra.Command{newDemo(), untilStopped(newDev()), simcli.New()} }
+func localCommands() []*cobra.Command {
+	return []*cobra.Command{newDemo(), untilStopped(newDev()), simcli.New()}
+}
 
 // devDials are the local dials with fewer periodic requests, because nova dev is mostly idle. A new
 // marker wakes the auditors, so work does not wait for a poll. What processes must agree on is unchanged.

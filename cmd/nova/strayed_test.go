@@ -137,7 +137,7 @@ func TestAnAuditorWhoseStoreStrays(t *testing.T) {
 	if err := refused.Start(); err != nil {
 		t.Fatal(err)
 	}
-	late := time.AfterFunc(20*time.Second, func() { _ = refused.Process.Kill() })
+	late := time.AfterFunc(2*time.Minute, func() { _ = refused.Process.Kill() })
 	err = refused.Wait()
 	late.Stop()
 	if refused.ProcessState.ExitCode() != 1 || !strings.Contains(out.String(), `does not belong to cluster "test"`) {
@@ -146,7 +146,7 @@ func TestAnAuditorWhoseStoreStrays(t *testing.T) {
 	t.Log(out.String())
 	p.lead(home)
 
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(5 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		var v daemon.Verdict
 		if out := run("", with(home, "verify", "--json")...); json.Unmarshal([]byte(out), &v) != nil {
 			t.Fatal(out)

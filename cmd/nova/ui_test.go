@@ -16,7 +16,7 @@ import (
 	"nova/prod/s2"
 )
 
-var slowPages = flag.Bool("slow-pages", false, "test the page for streams in Chromium")
+var slowPages = flag.Bool("slow-pages", false, "run the tests that need Chromium or Prometheus")
 
 // streamPage is the page for streams of a nova dev with tokens.
 type streamPage struct {
@@ -26,9 +26,6 @@ type streamPage struct {
 }
 
 func TestThePageForStreams(t *testing.T) {
-	if !*slowPages && *screenshots == "" {
-		t.Skip("it is too slow for make test: give -slow-pages, as .ci/run does")
-	}
 	b := openBrowser(t)
 	p := streamPage{terminal: newTerminal(t), b: b}
 	toStar := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(p.server, "http://")})

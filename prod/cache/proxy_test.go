@@ -236,7 +236,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 	// A copy that was still being taken as it was evicted gives its bytes back when its
 	// request ends: that is after the client has read the last of them.
-	for end := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		s := g.proxy.Stats()
 		if s.Bytes == 0 && s.Entries == 0 {
 			break

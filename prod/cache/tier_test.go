@@ -104,7 +104,7 @@ func TestTierFallsBack(t *testing.T) {
 					keys = append(keys, fmt.Sprint("k", i))
 					g.put(g.direct, keys[i], "val")
 				}
-				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 				r, err := tier.Delete(ctx, keys)
 				if err != nil {
@@ -121,5 +121,13 @@ func TestTierFallsBack(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestACacheGetsHalfOfAShortDeadline(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if got := within(ctx); got > time.Second/2 {
+		t.Errorf("the cache gets %v of a second", got)
 	}
 }

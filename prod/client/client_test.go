@@ -136,7 +136,7 @@ func TestAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	begun := time.Now()
-	if err := connect(t, "127.0.0.1:1").Stream(basin, "x").Delete(t.Context()); err == nil || time.Since(begun) > 5*time.Second {
+	if err := connect(t, "127.0.0.1:1", client.Patience(2*time.Minute)).Stream(basin, "x").Delete(t.Context()); err == nil || time.Since(begun) > time.Minute {
 		t.Errorf("%v after %v", err, time.Since(begun))
 	}
 }

@@ -28,7 +28,7 @@ var alerts, _ = filepath.Abs("../../docs/alerts")
 // told reads the metrics of a process until they have a text.
 func told(t *testing.T, h http.Handler, text string) string {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(20 * time.Millisecond) {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 		if strings.Contains(w.Body.String(), text) {

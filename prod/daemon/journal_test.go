@@ -15,7 +15,7 @@ import (
 // How the journal fares is among the metrics; without one it is not.
 func TestJournalMetrics(t *testing.T) {
 	c, _ := clusterOn(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	scrape := func(name string) int64 {
 		t.Helper()

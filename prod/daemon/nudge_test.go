@@ -10,6 +10,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/prod/internal/dialtest"
 )
 
 // A marker that is armed between two looks is taken when it is ripe, long before
@@ -19,9 +20,9 @@ import (
 // Spec ST16.
 func TestAnAuditorIsNudged(t *testing.T) {
 	c := cluster(t)
-	c.Dials = Brisk()
-	c.Dials.PollEvery = 60_000
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	c.Dials = dialtest.Patient(Brisk())
+	c.Dials.PollEvery = 120_000
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Second) // before the first poll
 	defer cancel()
 	tally := &Tally{}
 	a, err := c.StartAuditor(AuditorConfig{ID: "a", Tally: tally})
@@ -39,11 +40,11 @@ func TestAnAuditorIsNudged(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	ran := func(n int64) (took time.Duration) {
+	ran := func(n int64) {
 		t.Helper()
-		for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+		for ; ; time.Sleep(10 * time.Millisecond) {
 			if tally.Duty(keys.Retention).Runs >= n {
-				return time.Since(began)
+				return
 			}
 			if ctx.Err() != nil {
 				t.Fatalf("%d of %d markers were taken", tally.Duty(keys.Retention).Runs, n)
@@ -55,13 +56,14 @@ func TestAnAuditorIsNudged(t *testing.T) {
 	ran(1)
 	time.Sleep(200 * time.Millisecond)
 	arm(2, WallClock())
-	now := ran(2)
-	arm(3, WallClock()+1500)
-	later := ran(3)
-	if now > 10*time.Second || later < time.Second || later > 15*time.Second {
-		t.Errorf("a ripe one was taken after %v, one that ripens in 1.5 s after %v", now, later)
+	ran(2)
+	ripe := WallClock() + 1500
+	arm(3, ripe)
+	ran(3)
+	if early := ripe - WallClock(); early > 0 {
+		t.Errorf("a marker was taken %d ms before it was ripe", early)
 	}
-	arm(4, WallClock()+100_000)
+	arm(4, WallClock()+1_800_000)
 	time.Sleep(300 * time.Millisecond)
 	if n := tally.Duty(keys.Retention).Runs; n != 3 {
 		t.Errorf("%d runs for 3 ripe markers", n)

@@ -64,7 +64,7 @@ func TestLocalDialsKeepTheirContracts(t *testing.T) {
 
 func TestAStarTakesRecordsIn(t *testing.T) {
 	c := cluster(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	s, err := c.NewSession(nil)
 	if err != nil {
@@ -109,7 +109,7 @@ func TestAStarTakesRecordsIn(t *testing.T) {
 
 func TestRecordsComeBackInOrder(t *testing.T) {
 	c := cluster(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	s, err := c.NewSession(nil)
 	if err != nil {

@@ -48,7 +48,7 @@ func fillStream(ctx context.Context, t *testing.T, c *Cluster, s *Session, star 
 
 func TestVerifyFindsWhatIsBroken(t *testing.T) {
 	c, stack := clusterOn(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	s, err := c.NewSession(nil)
 	if err != nil {

@@ -92,7 +92,7 @@ func TestKilled(t *testing.T) {
 	wantObject(t, s.S3.Client(), "k", "v")
 	wantKey(t, s.Client(), "k", "v")
 	if pid, err := strconv.Atoi(said); err == nil && pid != 0 {
-		deadline := time.Now().Add(5 * time.Second)
+		deadline := time.Now().Add(time.Minute)
 		for syscall.Kill(pid, 0) == nil && !zombie(pid) {
 			if time.Now().After(deadline) {
 				t.Fatalf("server process %d outlived its parent", pid)

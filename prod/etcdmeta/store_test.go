@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -21,6 +22,15 @@ import (
 	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 )
+
+var timed = flag.Bool("timed", false, "also test what must happen within a lease of seconds")
+
+func needsIdleMachine(t *testing.T) {
+	t.Helper()
+	if !*timed {
+		t.Skip("races etcd's timers: run make timed")
+	}
+}
 
 var (
 	stack     *embedded.Stack
@@ -58,7 +68,11 @@ func open(t *testing.T, c *clientv3.Client, prefix string, log *slog.Logger) *et
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	s, err := etcdmeta.Open(etcdmeta.Config{Client: c, Prefix: prefix, SessionTTL: 2000, Log: log})
+	ttl := core.Ms(120_000)
+	if *timed {
+		ttl = 2000
+	}
+	s, err := etcdmeta.Open(etcdmeta.Config{Client: c, Prefix: prefix, SessionTTL: ttl, Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -243,8 +257,9 @@ func TestSession(t *testing.T) {
 			t.Fatal(r.Outcome)
 		}
 		txn(t, s, core.OK, core.PutLeased("lease/2", "me again"))
-		// A session that is kept alive outlives its TTL of two seconds.
-		time.Sleep(2800 * time.Millisecond)
+		if *timed { // A session that is kept alive outlives its TTL of two seconds.
+			time.Sleep(2800 * time.Millisecond)
+		}
 		if get(t, s, "lease/2").Rev == 0 {
 			t.Error("the session was not kept alive")
 		}

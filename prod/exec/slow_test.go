@@ -44,7 +44,9 @@ func (r *slowReader) Read(b []byte) (int, error) {
 
 // The time that a fetch has grows with its length. So a long fetch over a slow
 // connection succeeds, and a short fetch that takes as long is given up.
-func TestALongFetchHasLonger(t *testing.T) {
+func TestALongFetchHasLonger(t *testing.T) { synctest.Test(t, longFetchHasLonger) }
+
+func longFetchHasLonger(t *testing.T) {
 	const service = 200 // ms
 	src := random(1 << 20)
 	f := newFixture(t, func(o *Options) {

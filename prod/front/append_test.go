@@ -171,7 +171,7 @@ func TestLinesAreAppendedWhileMoreCome(t *testing.T) {
 	}()
 	for i := range 3 {
 		_, _ = fmt.Fprintf(in, "%d\nhalf a line", i)
-		s.does("GET", fmt.Sprintf("/streams/x/records?seq_num=%d&wait=5", i), "", 200, fmt.Sprintf(`%d"}`, i))
+		s.does("GET", fmt.Sprintf("/streams/x/records?seq_num=%d&wait=60", i), "", 200, fmt.Sprintf(`%d"}`, i))
 	}
 	// A stream that is deleted takes no more, and the client hears of it although it is silent.
 	s.does("DELETE", "/streams/x", "", 202, "")
@@ -227,6 +227,7 @@ func TestSilentClientsGiveWay(t *testing.T) {
 	s.creates("x")
 	silent := make(chan *http.Response, 2)
 	var senders []io.Closer
+	begun := time.Now()
 	for range 2 {
 		body, in := io.Pipe()
 		senders = append(senders, in)
@@ -243,9 +244,8 @@ func TestSilentClientsGiveWay(t *testing.T) {
 		}()
 	}
 	for i := range 2 {
-		s.does("GET", fmt.Sprintf("/streams/x/records?seq_num=%d&wait=5", i), "", 200, "line")
+		s.does("GET", fmt.Sprintf("/streams/x/records?seq_num=%d&wait=60", i), "", 200, "line")
 	}
-	begun := time.Now()
 	s.appends("x", "hello")
 	if took := time.Since(begun); took < budget.Patience/2 {
 		t.Errorf("there was memory after %v: the silent clients held none", took)

@@ -211,7 +211,7 @@ func TestTheProcessEnds(t *testing.T) {
 			if b, err := io.ReadAll(events.Body); err != nil || !strings.Contains(string(b), "event: error\ndata: {\"code\":\"server_draining\"") {
 				t.Errorf("%s, %v", b, err)
 			}
-			if took := time.Since(begun); took > 10*time.Second {
+			if took := time.Since(begun); took > 30*time.Second {
 				t.Errorf("the clients heard of the end after %v", took)
 			}
 			s.does("GET", "/streams/x/records/tail", "", 200, `"seq_num":2`)

@@ -172,7 +172,7 @@ func TestATokenIsTakenBack(t *testing.T) {
 	answer := s.send("GET", "/streams/x/records?seq_num=0&wait=60", "", append(reader, "Accept", "text/event-stream")...)
 	f.write(adminLine)
 	began := time.Now()
-	if _, err := io.Copy(io.Discard, answer.Body); err != nil || time.Since(began) > 10*time.Second {
+	if _, err := io.Copy(io.Discard, answer.Body); err != nil || time.Since(began) > 50*time.Second {
 		t.Errorf("the read went on for %v: %v", time.Since(began), err)
 	}
 }

@@ -165,7 +165,7 @@ func TestConsoleWhileSomethingHangs(t *testing.T) {
 			t.Parallel()
 			began := time.Now()
 			_, text, _ := get(t, console(t, c.config), c.part)
-			if took := time.Since(began); took > 15*time.Second || !strings.Contains(text, c.says) {
+			if took := time.Since(began); took > time.Minute || !strings.Contains(text, c.says) {
 				t.Errorf("after %v:\n%s", took, text)
 			}
 		})

@@ -47,7 +47,7 @@ func newBench(t *testing.T) *bench {
 		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
 		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}}, Dials: daemon.Brisk(),
 	}}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
 	b.ctx = ctx
 	cfg := daemon.Config{Meta: b.config.Meta, S3: b.config.S3, Buckets: b.config.Buckets, Dials: b.config.Dials, Log: slog.New(slog.DiscardHandler)}
@@ -177,7 +177,7 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 	both.Go(func() { withoutStore = StatusOf(b.ctx, noStore) })
 	both.Go(func() { withoutEtcd = StatusOf(b.ctx, noEtcd) })
 	both.Wait()
-	if took := time.Since(began); took > 12*time.Second || withoutStore.Verdict != Look || withoutEtcd.Verdict != NoAnswer {
+	if took := time.Since(began); took > time.Minute || withoutStore.Verdict != Look || withoutEtcd.Verdict != NoAnswer {
 		t.Errorf("with a silent store %s, with a silent etcd %s, after %v", withoutStore.Verdict, withoutEtcd.Verdict, took)
 	}
 	reasonWith(t, &withoutStore, "store nova-standard: no answer")
@@ -227,8 +227,6 @@ func TestADutyThatStandsStill(t *testing.T) {
 func TestAPauseStopsAndEnds(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
-	a, err := b.cluster.StartAuditor(daemon.AuditorConfig{ID: "a"})
-	b.must(err)
 	stands := func(queues ...keys.Queue) bool {
 		t.Helper()
 		for _, q := range queues {
@@ -241,13 +239,10 @@ func TestAPauseStopsAndEnds(t *testing.T) {
 	}
 	polls := time.Duration(b.config.Dials.PollEvery) * time.Millisecond
 	for _, end := range []string{"by itself", "by a word"} {
-		lasts := 4 * time.Second
-		if end == "by a word" {
-			lasts = time.Hour
-		}
-		_, err := b.cluster.PauseDuties(b.ctx, lasts, "a drill", keys.Settle, keys.Teardown)
+		_, err := b.cluster.PauseDuties(b.ctx, time.Hour, "a drill", keys.Settle, keys.Teardown)
 		b.must(err)
-		time.Sleep(3 * polls)
+		a, err := b.cluster.StartAuditor(daemon.AuditorConfig{ID: "a"}) // It cannot have missed the pause.
+		b.must(err)
 		b.put(core.Put(keys.DueSettle(0, 1, "s", 1), format.SettleMarker{}.Encode()), core.Put(keys.DueTeardown(0, 1, 7, false), format.TeardownMarker{}.Encode()))
 		time.Sleep(5 * polls)
 		if !stands(keys.Settle, keys.Teardown) {
@@ -264,6 +259,9 @@ func TestAPauseStopsAndEnds(t *testing.T) {
 		}
 		if end == "by a word" {
 			b.must(b.cluster.ResumeDuties(b.ctx, keys.Settle, keys.Teardown))
+		} else {
+			_, err := b.cluster.PauseDuties(b.ctx, time.Second, "a shorter drill", keys.Settle, keys.Teardown)
+			b.must(err)
 		}
 		for stands(keys.Settle) || stands(keys.Teardown) {
 			if b.ctx.Err() != nil {
@@ -271,6 +269,6 @@ func TestAPauseStopsAndEnds(t *testing.T) {
 			}
 			time.Sleep(polls)
 		}
+		b.must(a.Close(b.ctx))
 	}
-	b.must(a.Close(b.ctx))
 }

@@ -50,7 +50,10 @@ func patchStream(t *testing.T, s *Service, name string, p s2.StreamPatch) (s2.St
 
 // Half of the streams have a living leader, and half a dead one.
 func TestEmptyStreamsLeaveNothing(t *testing.T) {
-	f := newFleet(t, func(c *daemon.Config) { c.Dials.SessionTTL = 5000 })
+	f := newFleet(t, func(c *daemon.Config) {
+		c.Dials = daemon.Brisk() // The test waits for graces, and its appends are retried.
+		c.Dials.SessionTTL = 5000
+	})
 	living, _ := f.service("living")
 	dying, star := f.service("dying")
 	config := onEmpty(1)

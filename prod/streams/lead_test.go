@@ -58,6 +58,7 @@ func TestAForwardedRequestEndsWithItsStar(t *testing.T) {
 	door := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		<-started
 		star.Kill()
+		f.expireLease("a")
 		<-r.Context().Done()
 	}))
 	defer door.Close()

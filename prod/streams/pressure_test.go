@@ -173,6 +173,7 @@ func TestReadsWorkWhileEtcdIsFull(t *testing.T) {
 		star.Kill()
 	}
 	alarm(etcdserverpb.AlarmRequest_DEACTIVATE)
+	f.expireLease("a")
 	f.eventually("appends resume", func() bool {
 		stream, err := b.Open(t.Context(), front.Address{Basin: basinName, Stream: "s"}, front.ToAppend)
 		if err != nil {

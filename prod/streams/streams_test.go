@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -19,6 +21,7 @@ import (
 	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 	"nova/prod/front"
+	"nova/prod/internal/dialtest"
 	"nova/prod/s2"
 	"nova/prod/s3store"
 )
@@ -39,7 +42,7 @@ func newFleet(t *testing.T, changes ...func(*daemon.Config)) *fleet {
 		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: "nova/"},
 		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
 		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}},
-		Dials:   daemon.Brisk(), Log: slog.New(slog.DiscardHandler),
+		Dials:   dialtest.Patient(daemon.Brisk()), Log: slog.New(slog.DiscardHandler),
 	}
 	for _, change := range changes {
 		change(&config)
@@ -53,6 +56,17 @@ func newFleet(t *testing.T, changes ...func(*daemon.Config)) *fleet {
 	}
 	t.Cleanup(c.Close)
 	return &fleet{t, c, stack}
+}
+
+// expireLease ends the lease of a killed star, as time would.
+func (f *fleet) expireLease(star string) {
+	etcd := f.stack.Client()
+	rows, err := etcd.Get(f.t.Context(), "nova/"+keys.Star(star))
+	must(f.t, err)
+	for _, row := range rows.Kvs {
+		_, err := etcd.Revoke(f.t.Context(), clientv3.LeaseID(row.Lease))
+		must(f.t, err)
+	}
 }
 
 // service starts a star of class standard, and what serves its clients.
@@ -161,7 +175,10 @@ func TestAStreamIsReadToItsTail(t *testing.T) {
 	}
 	check("from memory")
 	star.Forget(w.(*stream).known.id) // as if others had needed the memory
-	time.Sleep(time.Duration(3*f.cluster.Dials.AbsorbEvery) * time.Millisecond)
+	f.eventually("the records are absorbed", func() bool {
+		info, err := s.Session.Info(t.Context(), w.(*stream).known.id)
+		return err == nil && info.End == 100
+	})
 	check("by the refs")
 }
 
