@@ -123,7 +123,7 @@ func (o *operation) rebuild() {
 func (o *operation) rebuildBeyondThePause() {
 	object := o.settle(3)
 	defer o.lose(object)()
-	p, stall := &process{name: "operator"}, pick[time.Duration](o.draw, 1, 4, 12, 12)*time.Second
+	p, stall := &process{name: "operator"}, pick[time.Duration](o.draw, 12, 12, 12, 1, 4)*time.Second
 	before, _ := o.find(admin.SettledPrefix, o.next-1)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -131,7 +131,7 @@ func (o *operation) rebuildBeyondThePause() {
 	go func() {
 		for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
 			if key, _ := o.find(admin.SettledPrefix, o.next-1); key != before {
-				time.Sleep(o.net.between(0, 10*time.Millisecond))
+				time.Sleep(o.net.between(2*time.Millisecond, 5*time.Millisecond)) // The answer has mostly arrived by then.
 				p.freeze(stall)
 				return
 			}
