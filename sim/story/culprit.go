@@ -21,6 +21,9 @@ const (
 // mostReads is how many reads of the culprit a story has.
 const mostReads = 4
 
+// longestValue bounds what a story shows of the value that the culprit has written.
+const longestValue = 600
+
 // findCulprit returns the index of the write, answer or turn that broke the law, or -1: some laws
 // are broken by what does not happen.
 func findCulprit(all []*sim.Event) int {
@@ -40,7 +43,10 @@ func (s *Story) tellCulprit(e *sim.Event) *Event {
 		t = &Event{Verb: "sends", Object: ShortKey(record.KeyOf(e.Op)), Outcome: e.Reply.Outcome.String()}
 	} else if t == nil {
 		c := &e.Changes[0]
-		t = &Event{Verb: changeVerbs[c.Kind], Object: ShortKey(strings.TrimPrefix(string(c.Store)+"/"+c.Key, "/")), Outcome: e.Reply.Outcome.String()}
+		t = &Event{Verb: changeVerbs[c.Kind], Object: changedName(c), Outcome: e.Reply.Outcome.String()}
+	}
+	if i := slices.IndexFunc(e.Changes, func(c world.Change) bool { return changedName(&c) == t.Object }); i >= 0 {
+		t.Why = cmp.Or(clip(changedValue(&e.Changes[i]), longestValue), t.Why)
 	}
 	t.Why, t.weight, t.key = strings.TrimSuffix("this write breaks the law: "+t.Why, ": "), culpritWeight, ""
 	return t
@@ -50,23 +56,34 @@ var changeVerbs = map[world.ChangeKind]string{
 	world.RowPut: "puts", world.RowDel: "removes", world.ObjectPut: "writes", world.ObjectDel: "deletes", world.UploadPut: "uploads", world.UploadGone: "ends upload",
 }
 
-// addReads adds reads that the same job made before it sent a write: first those that failed or
-// were about the subjects, then the latest.
+// addReads adds reads that the same job made before it sent a write: those that failed, and those
+// of the subjects or of rows that the write compares. If there are none, it adds the last read.
 func (s *Story) addReads(all []*sim.Event, write int, add func(int, *Event)) {
 	reads := readsBefore(all, write)
+	related := func(e *sim.Event) bool {
+		return isCompared(e, all[write].Op) || slices.ContainsFunc(s.Subjects, func(t Subject) bool { return t.ReadMatters(e.Op) })
+	}
 	rank := func(i int) (n int) {
 		e := all[i]
 		if e.Damaged || e.Reply.Outcome != core.OK && e.Reply.Outcome != core.Absent {
 			n++
 		}
-		if slices.ContainsFunc(s.Subjects, func(t Subject) bool { return t.ReadMatters(e.Op) }) {
+		if related(e) {
 			n++
 		}
 		return n
 	}
 	slices.SortStableFunc(reads, func(a, b int) int { return cmp.Compare(rank(b), rank(a)) })
-	for _, i := range reads[:min(len(reads), mostReads)] {
-		e := all[i]
+	for n, i := range reads[:min(len(reads), mostReads)] {
+		e, why := all[i], "its last read"
+		switch {
+		case related(e):
+			why = "on this it decides"
+		case rank(i) > 0:
+			why = "a failure in the same job"
+		case n > 0:
+			return
+		}
 		out := e.Reply.Outcome.String()
 		switch {
 		case e.Damaged:
@@ -74,8 +91,16 @@ func (s *Story) addReads(all []*sim.Event, write int, add func(int, *Event)) {
 		case e.Op.Kind == core.KScan && e.Reply.Outcome == core.OK:
 			out = fmt.Sprintf("%d rows", len(e.Reply.Rows))
 		}
-		add(i, &Event{Verb: "reads", Object: e.Op.Kind.String() + " " + ShortKey(record.KeyOf(e.Op)), Outcome: out, Why: "on this it decides", weight: readWeight})
+		add(i, &Event{Verb: "reads", Object: e.Op.Kind.String() + " " + ShortKey(record.KeyOf(e.Op)), Outcome: out, Why: why, weight: readWeight})
 	}
+}
+
+// isCompared reports whether a write compares a row that a read has brought.
+func isCompared(read *sim.Event, write *core.Op) bool {
+	return write != nil && slices.ContainsFunc(write.Txn, func(w core.Write) bool {
+		scanned := slices.ContainsFunc(read.Reply.Rows, func(r core.Row) bool { return r.Version == w.Version })
+		return w.Verb == core.VIf && (scanned || w.Version.Key == read.Op.Key)
+	})
 }
 
 // readsBefore returns the last read of each key by the job that sent a write, the latest first.

@@ -73,14 +73,19 @@ func (s *Story) tellChanges(e *sim.Event) (best *Event) {
 	return best
 }
 
+// changedName is the short name of the row or object of a change.
+func changedName(c *world.Change) string {
+	return ShortKey(strings.TrimPrefix(string(c.Store)+"/"+c.Key, "/"))
+}
+
 // tellChange returns what one change means to a subject, or nil.
 func (s *Story) tellChange(t *Subject, c *world.Change) *Event {
-	event := &Event{Object: ShortKey(strings.TrimPrefix(string(c.Store)+"/"+c.Key, "/"))}
+	event := &Event{Object: changedName(c)}
 	switch c.Kind {
 	case world.ObjectPut, world.ObjectDel, world.UploadPut, world.UploadGone:
 		if c.Key != t.Key {
 			if first, end, ok := t.writtenRecords(c); ok {
-				event.Verb, event.Why, event.weight, event.key = "writes", fmt.Sprintf("records [%d, %d) of stream %d", first, end, t.stream), 65, c.Key
+				event.Verb, event.Why, event.weight, event.key = "writes", fmt.Sprintf("records [%d, %d) of %s", first, end, ShortKey(keys.Stream(t.stream))), 65, c.Key
 				return event
 			}
 			return nil

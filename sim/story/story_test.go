@@ -4,12 +4,15 @@ import (
 	"strings"
 	"testing"
 
+	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/record"
 	"nova/sim/story"
+	"nova/sim/world"
 )
 
 // breaks reports a breach about the first settled object that stands.
@@ -85,6 +88,24 @@ func TestThing(t *testing.T) {
 	} {
 		if got, _ := c.subject.RelationTo(c.row, ""); got != c.want {
 			t.Errorf("%s to %s: %d, want %d", c.row, c.subject.Key, got, c.want)
+		}
+	}
+}
+
+// A story shows the fatal value, has one name for a stream, and leaves unrelated reads out.
+func TestStoryOfAWrite(t *testing.T) {
+	land := func(op core.Op) *sim.Event {
+		return &sim.Event{Proc: "client-1", What: "land", Op: &op, Reply: &core.Reply{}}
+	}
+	key, val := keys.Trim(50), format.EncodeNumber(7)
+	write := land(core.Txn(core.IfMissing(keys.Notices), core.Put(key, val)))
+	write.Broke = true
+	write.Changes = []world.Change{{Kind: world.RowPut, Key: key, Val: val, Was: format.EncodeNumber(9)}}
+	all := []*sim.Event{land(core.Get(key)), land(core.Get(keys.Notices)), land(core.Get(keys.Stream(51))), write}
+	text := story.Tell(all, &law.Breach{Law: law.Cursors, What: "the watermark of stream 50 fell"}).Text()
+	for part, want := range map[string]int{"7, was 9": 1, "of stream/32 fell": 1, "stream 50": 0, "on this it decides": 2, "stream/33": 0} {
+		if got := strings.Count(text, part); got != want {
+			t.Errorf("%q occurs %d times, want %d:\n%s", part, got, want, text)
 		}
 	}
 }
