@@ -13,6 +13,7 @@ import (
 // answer. Broken: every store answered, and what one of them holds is no slot.
 type ReadSlot struct {
 	Settled bool // set by the caller: it reads a settled object, and no slot
+	Patient bool // set by the caller: a retired store counts as one that does not answer
 
 	step    slotStep
 	call    core.Call
@@ -106,7 +107,7 @@ func (r *ReadSlot) Step(t core.Turn, _ *core.Env, stores []core.Store, key strin
 // pass goes on after a read that has failed. Nobody waits for a retired store: a slot that only it
 // may have is reported as missing, and a person decides.
 func (r *ReadSlot) pass(reply *core.Reply) slotStep {
-	if reply.Retired() {
+	if reply.Retired() && !r.Patient {
 		return r.miss(core.Absent)
 	}
 	return r.miss(reply.Outcome)

@@ -18,6 +18,7 @@ type committedSlot struct {
 	read   protocol.ReadSlot
 	next   uint32 // the store, or the later slot, that is read
 	absent bool   // a store has nothing there, or a fence
+	silent bool // a store has not said what it has there
 
 	footer format.Footer // "": the slot is not committed, or is in doubt
 	doubt  Reason        // Undecided, Damaged or Missing: it may be committed
@@ -54,6 +55,7 @@ func (s *committedSlot) Step(t core.Turn, e *core.Env, c *protocol.Chain, slot u
 			if !done {
 				return false
 			}
+			s.silent = s.silent || doubt == Undecided
 			if s.next++; footer != "" {
 				s.footer = footer
 			} else if doubt == Missing {
@@ -73,7 +75,7 @@ func (s *committedSlot) Step(t core.Turn, e *core.Env, c *protocol.Chain, slot u
 			}
 			if s.next++; later != "" {
 				s.step = committedReadAny
-			} else if doubt != Missing && s.footer != "" && s.doubt == None {
+			} else if s.doubt == None && (doubt != Missing && s.footer != "" || doubt == Undecided && !s.silent) {
 				s.doubt = doubt
 			}
 		case committedReadAny: // The slot is committed. It may have been written since the first look.
@@ -90,6 +92,7 @@ func (s *committedSlot) Step(t core.Turn, e *core.Env, c *protocol.Chain, slot u
 
 // footerAt reads a slot's footer from any of some stores. The reason says why there is none.
 func (s *committedSlot) footerAt(t core.Turn, e *core.Env, c *protocol.Chain, stores []core.Store, slot uint64) (_ format.Footer, _ Reason, done bool) {
+	s.read.Patient = s.step == committedReadReplicas // A retired store may have acknowledged the slot.
 	v := s.read.Step(t, e, stores, keys.Slot(c.Star, c.Epoch, slot), format.FooterWindow{})
 	if v == core.Working {
 		return "", None, false
