@@ -69,10 +69,11 @@ func (c *CopyCheck) Step(t core.Turn, e *core.Env, key string, stores []core.Sto
 			if !answered {
 				return core.Working
 			}
-			_, err := format.Unseal(key, reply.Val)
 			if reply.Outcome == core.Absent {
-				c.absent, err = c.absent+1, nil
+				c.absent, c.store, c.reread, c.step = c.absent+1, c.store+1, false, copyCheckChooseStore
+				continue
 			}
+			_, err := format.Unseal(key, reply.Val)
 			c.judge(stores, reply.Outcome == core.OK || protocol.IsBad(reply.Outcome), err == nil)
 		case copyCheckReadFooter:
 			v := c.tail.Step(t, e, stores[c.store:c.store+1], key, format.FooterWindow{})
@@ -142,7 +143,7 @@ func (c *CopyCheck) judge(stores []core.Store, definite, intact bool) {
 	case !intact:
 		c.Bad = append(slices.Clip(c.Bad), stores[c.store])
 	}
-	c.store, c.reread, c.Intact = c.store+1, false, c.Intact || definite && intact && c.absent == 0
+	c.store, c.reread, c.Intact = c.store+1, false, c.Intact || definite && intact
 }
 
 // nextValue is what the row must say; "": it must go. Of a store that gave no answer it says what

@@ -147,7 +147,7 @@ func (m *Inspect) Step(t core.Turn, p *plan.Place, among format.Records) core.Ve
 			switch {
 			case r.Outcome == core.OK && err == nil:
 				m.Footer, m.step = footer, inspectCheckFooter
-			case r.Outcome == core.Absent || m.reread:
+			case r.Outcome == core.Absent || m.reread || r.Outcome != core.OK && !IsBad(r.Outcome):
 				return m.withoutFooter(p, r.Outcome)
 			default:
 				m.reread = true
