@@ -104,7 +104,7 @@ func (d *GCRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			switch {
 			case v == core.Done:
 				d.step = gcSwapEntry
-			case v == core.Broken && fault == protocol.NothingLives:
+			case v == core.Broken && (fault == protocol.NothingLives || d.output.Floor >= d.output.Base().End()):
 				d.step = gcEmptyEntry
 			case v == core.Broken && suspectsSources(fault):
 				d.step = gcCheckDamage

@@ -29,12 +29,13 @@ const (
 	aheadBeginGrace
 	aheadComeBack
 	aheadResolve
+	aheadGiveUp
 )
 
-// isHeld reports whether a batch marker waits for missing or damaged slots.
+// isHeld reports whether a batch marker may wait for missing or damaged slots.
 func isHeld(marker core.Row) bool {
 	m, err := format.DecodeBatchMarker(marker.Val)
-	return err == nil && m.Missing != 0
+	return err != nil || m.Missing != 0
 }
 
 // run goes on with a trim-check, and returns its verdict.
@@ -101,6 +102,9 @@ func (a *trimAhead) run(t core.Turn, e *core.Env, due *Due, d *TrimCheck) core.V
 			})
 		case aheadComeBack:
 			return d.do(t, func() core.Op { return due.Resolve(armTrimCheck(c.RewrittenAt+e.Dials.ReadGrace, due)) })
+		case aheadGiveUp: // Nothing would arm another trim-check once the marker is restored.
+			d.why = "a batch marker of the chain does not decode: nova verify names it"
+			return core.Broken
 		case aheadResolve:
 			return d.do(t, func() core.Op { return due.Resolve() })
 		}
@@ -115,7 +119,7 @@ func (a *trimAhead) findGap(page *core.Reply, checkpoint uint64) aheadStep {
 	for _, row := range page.Rows {
 		marker, err := format.DecodeBatchMarker(row.Val)
 		if err != nil {
-			return aheadResolve
+			return aheadGiveUp
 		}
 		if first := marker.Slots[0].Slot; first > a.from || marker.Missing == 0 && marker.End() > a.from {
 			a.end, more = min(a.end, first), false
