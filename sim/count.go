@@ -33,6 +33,7 @@ type Count struct {
 	TableRows   [faults.Rows]int64 // cuts that belong to each row of the crash table
 	Unlisted    []string           // crash points that runs passed, and that faults/boundaries/list.txt does not have
 
+	pairs         pairCounts
 	laterRequests [requestKinds - AskRenew]int64 // the length of Requests is part of the API
 }
 
@@ -109,6 +110,7 @@ func (c *Count) Add(o *Count) {
 	for i := range c.Situations {
 		c.Situations[i] += o.Situations[i]
 	}
+	c.pairs.add(&o.pairs)
 	c.addCuts(o)
 }
 
@@ -168,6 +170,11 @@ func (c *Count) Missing() []string {
 			out = append(out, "situation "+x.String())
 		}
 	}
+	c.pairs.each(func(name string, n int64) {
+		if n == 0 {
+			out = append(out, "pair "+name)
+		}
+	})
 	for q := range c.Duties {
 		if c.Duties[q] == 0 {
 			out = append(out, "duty "+keys.Queue(q).String())
@@ -221,6 +228,7 @@ func (c *Count) String() string {
 			add(Situation(x).String(), n)
 		}
 	})
+	line("pairs:", c.pairs.each)
 	line("duties:", func(add func(string, int64)) {
 		for q, n := range c.Duties {
 			add(keys.Queue(q).String(), n)

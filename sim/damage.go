@@ -15,11 +15,6 @@ import (
 // in the footer itself show the damage.
 func (s *Sim) answerDamaged(e *Effect) {
 	form := s.tape.Choose(5)
-	if e.Proc.sparesRead(e) {
-		s.landEffect(e)
-		s.answer(e, e.reply)
-		return
-	}
 	if form < 2 {
 		s.answer(e, core.Reply{Outcome: core.Damaged})
 		return
@@ -58,6 +53,9 @@ const damagedInARow = 3
 func (p *Proc) sparesRead(e *Effect) bool {
 	if !strings.HasPrefix(e.Op.Key, "chain/") {
 		return false
+	}
+	if p.Sim.Options.LongFooters && e.Op.Kind == core.KReadRange { // It is part of the read of a tail.
+		return true
 	}
 	if p.damagedReads == nil {
 		p.damagedReads = map[slotRead]int{}

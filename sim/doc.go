@@ -58,6 +58,7 @@
 //	strike.go        what each fault does; delay.go, damage.go, clock.go: some of them in detail
 //	gate.go, restores.go     what a run with backups adds to a process, and which runs have them
 //	aim.go, crashpoint.go    faults at one place, and the count of what was cut where
+//	themes.go, pairs.go      runs that keep one feature busy; faults that are aimed at other troubles
 //	request.go       what clients ask for, as data
 //	laws.go, count.go, report.go       what comes of a run
 //	log.go           what happened, as text and as data
@@ -74,5 +75,6 @@
 //	replay     a journal of production, replayed and continued
 //	internal/oracle     compares answers and rows with the reference model of a stream
 //	internal/restores   the gates, backups and restores of the scene Nova
+//	internal/trials     runs single machines on harmed copies of a run's world
 //	internal/mutation   measures all this with mechanical mutants
 package sim

@@ -6,7 +6,7 @@ import (
 )
 
 // FaultFor draws the fault that strikes an effect as it lands. The run's aims and its tour come
-// first. Then come the outages that are held over a duty, the faults of a process whose network is
+// first. Then come the outages that are held over a duty, second faults, those of a process whose network is
 // bad, and the kinds that strike only one kind of operation.
 // One last draw decides among all other kinds.
 func (d *tapeChoices) FaultFor(e *Effect) faults.Kind {
@@ -17,6 +17,9 @@ func (d *tapeChoices) FaultFor(e *Effect) faults.Kind {
 		return faults.None
 	}
 	if k := d.heldOutage(e); k != faults.None {
+		return k
+	}
+	if k := d.secondFault(e); k != faults.None {
 		return k
 	}
 	if e.Proc.flakyUntil > d.now && d.tape.Choose(3) == 2 {
@@ -32,7 +35,7 @@ func (d *tapeChoices) FaultFor(e *Effect) faults.Kind {
 			return faults.DamagedRow
 		}
 	case core.KReadTail, core.KReadRange:
-		if d.strikesByChance(faults.DamagedTail) {
+		if d.strikesByChance(faults.DamagedTail) && !e.Proc.sparesRead(e) {
 			return faults.DamagedTail
 		}
 	case core.KUploadPart, core.KCopyPart, core.KComplete:

@@ -101,6 +101,11 @@ func (s *Sim) admissionTime(e *Effect) core.Ms {
 // reply. The effect's process and session may have ended before.
 func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 	p, op, held := e.Proc, &e.Op, s.breach == nil
+	if a, ok := p.Actor.(Isolated); ok {
+		r := a.Apply(op, world.When{Now: s.now, Admitted: admitted})
+		s.shortenTail(op, &r)
+		return r
+	}
 	if old := p.oldMetastore(); old != nil && op.IsMeta() {
 		return old.Apply(op, world.When{Now: s.now, Session: e.session})
 	}
@@ -121,6 +126,7 @@ func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 	if r.Outcome == core.Refused && !s.faulty && op.Kind == core.KCreate && strings.HasPrefix(op.Key, keys.ManifestsPrefix) {
 		s.slowBackups = true
 	}
+	s.shortenTail(op, &r)
 	if !e.OfGate() { // A backup would keep the damage for good.
 		s.damageReply(op, &r)
 	}
@@ -162,6 +168,7 @@ func (s *Sim) deliverReply(e *Effect) {
 	s.endEffect(e)
 	s.Count.Effects++
 	s.Count.Outcomes[e.Op.Kind][e.reply.Outcome]++
+	s.noteTrouble(e)
 	if l, ok := s.Laws.(ReplyListener); ok {
 		l.ReplyDelivered(e, &e.reply)
 	}

@@ -16,6 +16,12 @@ type Options struct {
 	DeleteOnEmpty  bool `json:",omitzero"` // streams may have that policy
 	DamagedOutputs bool `json:",omitzero"` // some new settled objects are lost or damaged
 
+	Theme        Theme `json:",omitzero"`
+	Format2      bool  `json:",omitzero"` // the cluster gets format 3 only as the faults end
+	LongFooters  bool  `json:",omitzero"` // no footer fits into the read of a tail
+	SecondFaults bool  `json:",omitzero"` // faults are aimed at machines that have just met damage
+	Trials       bool  `json:",omitzero"` // single machines also run on harmed copies of the world
+
 	// OutageDuties is the duty over which each of heldOutages is held.
 	OutageDuties [len(heldOutages)]keys.Queue `json:",omitzero"`
 

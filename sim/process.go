@@ -27,6 +27,7 @@ type Proc struct {
 	queues   map[string]*requestQueue // by name
 	inFlight []*Effect                // sent, and no reply delivered yet
 	ended    bool
+	trouble  trouble
 
 	session      string // under which the metastore keeps the process's leased rows; "": none now
 	sessionCount int    // sessions that the process has had
@@ -62,7 +63,7 @@ func (s *Sim) StartProcess(a Actor) *Proc {
 	s.running[a.Name()] = p
 	s.keepAlive(p)
 	p.root = a.NewMachine(p)
-	if s.NewGate != nil {
+	if _, isolated := a.(Isolated); s.NewGate != nil && !isolated {
 		p.gate = s.NewGate(p, p.root)
 	}
 	s.Logf(p, "start", "")

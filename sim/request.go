@@ -110,6 +110,7 @@ func (r *Request) String() string {
 	num("max-age", int64(r.Spec.MaxAge))
 	num("on-empty", int64(r.Spec.DeleteOnEmpty))
 	num("change", int64(r.Spec.Change))
+	num("cipher", int64(r.Spec.Cipher))
 	num("stamps", int64(r.Spec.Timestamps.Mode))
 	yes("uncapped", r.Spec.Timestamps.Uncapped)
 	str("request", r.Spec.Request)
@@ -186,11 +187,16 @@ const (
 	AskEnd          // a reader finds the end of a stream without its leader
 	AskDisaster     // the metastore is lost, set back or filled
 	AskSetting      // a client puts or deletes the row in Key, which only the change log keeps
+	AskStores       // a star's host says which stores of its class answer: those in Part, one bit each
+	AskRetire       // the store in Key is retired or, with HoldFor, down for so long
+	AskDamageBackup // the home damages the object of a backup or of the change log in Key
+	AskCrash        // a star crashes, and stays down
 	requestKinds
 )
 
 var requestKindNames = [requestKinds]string{"create", "open", "append", "tail", "trim", "delete", "policy", "read", "fetch", "serve-read", "unpark", "close", "reopen", "decommission", "pause",
-	"renew", "lose", "damage", "accept", "misdate", "seek", "delete-basin", "switch", "find-end", "disaster", "setting"}
+	"renew", "lose", "damage", "accept", "misdate", "seek", "delete-basin", "switch", "find-end", "disaster", "setting",
+	"stores", "retire", "damage-backup", "crash"}
 
 func (q RequestKind) String() string {
 	if q < requestKinds {

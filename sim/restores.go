@@ -81,3 +81,11 @@ func (p *Proc) oldMetastore() *world.World {
 	}
 	return nil
 }
+
+// Isolated is an actor that works on a world of its own, and judges that itself. Its processes have
+// no gate, and meet the faults of the run.
+type Isolated interface {
+	Survivor
+	// Apply lands an operation.
+	Apply(op *core.Op, at world.When) core.Reply
+}

@@ -117,6 +117,7 @@ type Sim struct {
 	struckAims    []faults.Aim            // with which another run is struck as this one was
 	outageEnds    map[string]core.Ms      // when each outage ends, by its name; never ranged over
 	outagesHeld   [len(heldOutages)]uint8 // how often each has begun
+	secondFaults  int                     // see secondFault
 	metaDown      bool                    // every request to the metastore is lost
 	slowStore     core.Store              // "": none
 	damagedRows   []string                // keys of the rows that do not decode now
@@ -159,6 +160,8 @@ func New(c Config) *Sim {
 	s.Options = drawOptions(s.choose)
 	if c.Options != nil {
 		s.Options = *c.Options
+	} else if c.Dials == nil {
+		s.drawTheme()
 	}
 	if c.Restores {
 		s.enableRestores()

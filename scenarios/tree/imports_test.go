@@ -47,7 +47,7 @@ var layers = []layer{
 	{folder: "sim/world", may: []string{"core/..."}, foreign: []string{"github.com/tidwall/btree"}},
 	{folder: "sim", may: []string{"core/...", "core/plain", "faults/...", "sim/world"}, tests: []string{"sim/..."}},
 	{folder: "sim/checks", may: []string{"core/...", "sim", "sim/world"}, tests: []string{"faults"}},
-	{folder: "sim/clients", may: []string{"core/...", "faults", "sim", "sim/checks", "sim/internal/oracle", "sim/internal/restores", "sim/world"}},
+	{folder: "sim/clients", may: []string{"core/...", "faults", "sim", "sim/checks", "sim/internal/oracle", "sim/internal/restores", "sim/internal/trials", "sim/world"}},
 	{folder: "sim/internal/oracle", may: []string{"core/...", "faults", "internal/model", "sim", "sim/checks", "sim/world"}},
 	{folder: "sim/record", may: []string{"internal/linefile", "core/...", "faults", "sim", "sim/world"}, tests: []string{"sim/clients"}},
 	{folder: "sim/coverage", may: []string{"core/...", "faults/...", "sim"}, tests: []string{"sim/clients"}},

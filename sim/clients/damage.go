@@ -11,7 +11,6 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/faults"
 	"nova/sim"
 	"nova/sim/checks"
 	"nova/sim/world"
@@ -22,13 +21,15 @@ type damages struct {
 	copied        map[string]bool      // uploads, by id, with a part that the store has copied
 	unchecked     map[string]committer // outputs that were damaged before their commit, and who must notice
 	harmedOutputs int
+	aimed         map[string]int // see harmAimed: how often it has acted, by role, row or output
 	judge         *checks.Judge
+	findings      *checks.Findings
 	scrubber      *scrubActor // the last one, or nil
 }
 
 // harmsForGood reports whether objects of a run may stay lost or damaged, whatever their kind. A
 // restore would undo the acceptance.
-func harmsForGood(s *sim.Sim) bool { return s.Dials.ChecksDamage() && !s.LosesMetastore() }
+func harmsForGood(s *sim.Sim) bool { return !s.LosesMetastore() }
 
 // inSome makes a choice below n that follows from a key. A record repeats it.
 func inSome(key string, n int) int { return int(crc32.ChecksumIEEE([]byte(key)) >> 8 % uint32(n)) }
@@ -39,19 +40,27 @@ func withChunkFlipped(o *world.Object, which int) world.Body {
 	if len(chunks) == 0 {
 		return o.Body
 	}
-	return flipped(o, chunks[which%len(chunks)].Off)
+	return o.Body.Flipped(chunks[which%len(chunks)].Off)
 }
 
 // harmsOutputs reports whether new settled objects may be harmed now. Most are written after the
 // faults, so that goes on until the last scrubs begin, for a few objects.
 func (w *Workload) harmsOutputs(s *sim.Sim) bool {
-	return s.FoundBreach() == nil && harmsForGood(s) && s.Options.DamagedOutputs && w.harmedOutputs < 6 && (w.scrubber == nil || !w.scrubber.exact)
+	most := 6
+	if s.Options.Theme == sim.DamagedObjects {
+		most = 12
+	}
+	return s.Options.DamagedOutputs && w.harmedOutputs < most && w.objectsMayChange(s)
+}
+
+func (w *Workload) objectsMayChange(s *sim.Sim) bool {
+	return s.FoundBreach() == nil && harmsForGood(s) && (w.scrubber == nil || !w.scrubber.exact)
 }
 
 // harmCommitted loses or damages for good some objects that a ref has just come to name.
 func (w *Workload) harmCommitted(s *sim.Sim, c *world.Change) {
 	id, _, err := keys.ParseRef(c.Key)
-	if err != nil || !w.harmsOutputs(s) {
+	if err != nil || !w.harmsOutputs(s) || s.Options.Theme == sim.DamagedObjects && w.harmedOutputs > 3 {
 		return
 	}
 	ref, _ := format.DecodeRef(c.Val)
@@ -62,19 +71,30 @@ func (w *Workload) harmCommitted(s *sim.Sim, c *world.Change) {
 		if o == nil || e.Lost || w.harmed[at.Key] || how > 5 {
 			continue
 		}
-		w.harmed[at.Key], w.harmedOutputs = true, w.harmedOutputs+1
-		s.CountRequest(sim.AskDamage)
-		s.Logf(nil, "damage", "%s for good, in way %d", at.Key, how)
-		switch how {
-		case 0:
-			b.Lose(at.Key)
-		case 1:
-			b.Damage(at.Key, damaged(o, footerFlipped, false))
-		default:
-			b.Damage(at.Key, withChunkFlipped(o, inSome(at.Key, 1001)))
+		if s.Options.Theme == sim.DamagedObjects { // Here only a part, so that the rest is rewritten.
+			if how = 2; checks.FooterOf(o).Len() < 2 {
+				continue
+			}
 		}
-		w.followHarm(s, at.Key)
+		w.harmedOutputs++
+		w.harmSettled(s, at.Key, how)
 	}
+}
+
+// harmSettled loses a settled object (0), or damages its footer (1) or a chunk.
+func (w *Workload) harmSettled(s *sim.Sim, key string, how int) {
+	w.harmed[key] = true
+	s.CountRequest(sim.AskDamage)
+	s.Logf(nil, "damage", "%s for good, in way %d", key, how)
+	switch b := s.World.Bucket(s.Stores.Home(core.Standard)); how {
+	case 0:
+		b.Lose(key)
+	case 1:
+		b.Damage(key, damaged(b.Lookup(key), footerFlipped, false))
+	default:
+		b.Damage(key, withChunkFlipped(b.Lookup(key), inSome(key, 1001)))
+	}
+	w.followHarm(s, key)
 }
 
 // harmCopy damages some outputs as the store completes them from parts that it has copied.
@@ -83,9 +103,20 @@ func (w *Workload) harmCopy(s *sim.Sim, c *world.Change) {
 	case e == nil:
 	case c.Kind == world.UploadPut && e.Op.Kind == core.KCopyPart:
 		w.copied[c.Upload.ID] = true
-	case c.Kind == world.ObjectPut && e.Op.Kind == core.KComplete && w.copied[e.Op.Upload()] && inSome(c.Key, 3) == 0:
+	case c.Kind == world.ObjectPut && e.Op.Kind == core.KComplete && w.copied[e.Op.Upload()] && inSome(c.Key, copyOdds(e)) == 0:
 		w.harmUnchecked(s, c.Key, nil)
 	}
+}
+
+// copyOdds is of how many copied outputs one is damaged. The theme saves most of that for the GC.
+func copyOdds(e *sim.Effect) int {
+	switch {
+	case e.Proc.Sim.Options.Theme != sim.DamagedObjects:
+		return 3
+	case e.Proc.Role(e.Path) == keys.GC.String():
+		return 2
+	}
+	return 16
 }
 
 // harmAdopted damages an output as a rewrite hears that another attempt has written it.
@@ -99,7 +130,7 @@ func (w *Workload) harmAdopted(e *sim.Effect, r *core.Reply) {
 func (w *Workload) harmUnchecked(s *sim.Sim, key string, by *sim.Effect) {
 	home := s.World.Bucket(s.Stores.Home(core.Standard))
 	if o := home.Lookup(key); o != nil && !w.harmed[key] && w.harmsOutputs(s) {
-		if slices.ContainsFunc(checks.FooterOf(o).Chunks(), func(c format.Chunk) bool { return c.Len > 0 && !hasChunk(o, &c) }) {
+		if slices.ContainsFunc(checks.FooterOf(o).Chunks(), func(c format.Chunk) bool { return c.Len > 0 && !checks.HasChunk(o, &c) }) {
 			return // It has copied damage, which a second change might undo.
 		}
 		s.CountRequest(sim.AskDamage)
@@ -108,7 +139,11 @@ func (w *Workload) harmUnchecked(s *sim.Sim, key string, by *sim.Effect) {
 		if by != nil {
 			w.unchecked[key] = committer{by.Proc, by.Path, by.Serial}
 		}
-		home.Damage(key, withChunkFlipped(o, inSome(key, 1000)))
+		body := withChunkFlipped(o, inSome(key, 1000))
+		if by != nil && s.Options.Theme == sim.DamagedObjects && inSome(key, 2) == 0 {
+			body = damaged(o, footerFlipped, false)
+		}
+		home.Damage(key, body)
 	}
 }
 
@@ -151,37 +186,17 @@ type held struct {
 
 // heldChunks returns the live chunks that refs have in an object; "": in any that was harmed.
 func (w *Workload) heldChunks(s *sim.Sim, object string) (all []held) {
+	wanted := func(key string) bool { return key == object || object == "" && w.harmed[key] }
 	for _, r := range rowsUnder(s, "ref") {
-		id, _, _ := keys.ParseRef(r.Key)
-		ref, _ := format.DecodeRef(r.Val)
-		live, watermark := checks.StreamState(&s.World.Meta, id)
-		wanted := func(key string) bool { return live && (key == object || object == "" && w.harmed[key]) }
-		for _, span := range ref.Spans {
-			if key := keys.Slot(ref.Star, ref.Epoch, span.Slot); wanted(key) && span.Chunk.End() > watermark {
-				intact := slices.ContainsFunc(ref.Stores, func(st core.Store) bool { return hasChunk(s.World.Bucket(st).Served(key), &span.Chunk) })
-				all = append(all, held{span.Chunk, span.Chunk.First, key, intact})
-			}
-		}
-		for _, e := range ref.Entries {
-			at := checks.EntryObject(&s.Stores, checks.BucketOf(&s.World.Meta, id), id, &e)
-			b := s.World.Bucket(at.Store)
-			if e.Lost || !wanted(at.Key) || b.Lookup(at.Key) == nil {
-				continue
-			}
-			footer, served := checks.FooterOf(b.Lookup(at.Key)), b.Served(at.Key)
-			readable := hasChunk(served, &format.Chunk{Off: e.Footer.Off, Len: e.Footer.Len, CRC: format.CRC([]byte(footer))})
-			for _, c := range footer.Chunks() {
-				if c.End() > max(watermark, e.LiveFrom) && (!c.Lost() || !readable) {
-					all = append(all, held{c, e.First, at.Key, readable && hasChunk(served, &c)})
+		for _, p := range checks.PlacesIn(s.World, &s.Stores, r, wanted) {
+			for _, c := range p.Chunks {
+				if !c.Lost() || !p.Readable(s.World) {
+					all = append(all, held{c, p.First, p.Key, p.Intact(s.World, &c)})
 				}
 			}
 		}
 	}
 	return all
-}
-
-func hasChunk(o *world.Object, c *format.Chunk) bool {
-	return o != nil && c.Off+c.Len <= o.Size() && o.Body.CRC(c.Off, c.Len) == c.CRC
 }
 
 // isNamedLive reports whether an entry that is not lost names a settled object.
@@ -197,7 +212,7 @@ func isNamedLive(s *sim.Sim, key string) bool {
 
 // followHarm has some harmed objects scrubbed while the faults last, and what is found accepted.
 func (w *Workload) followHarm(s *sim.Sim, key string) {
-	if !s.Dials.ChecksDamage() || inSome(key, 3) == 0 {
+	if inSome(key, 3) == 0 {
 		return
 	}
 	after := core.Ms(1 + inSome(key, int(s.Dials.GateRetry)))
@@ -223,7 +238,7 @@ func (w *Workload) acceptDamage(s *sim.Sim) {
 			continue
 		}
 		for _, c := range w.heldChunks(s, damage.Object) {
-			if w.judge != nil && c.Stream == id && damage.Covers(c.First, c.End()) && (!c.intact || s.Count.Faults[faults.DamagedTail] > 0) {
+			if w.judge != nil && c.Stream == id && damage.Covers(c.First, c.End()) && (!c.intact || w.findings.SeemsDamaged(c.object)) {
 				w.judge.RecordsAccepted(&c.Chunk)
 			}
 		}
@@ -234,7 +249,7 @@ func (w *Workload) acceptDamage(s *sim.Sim) {
 // finishDamage does after the faults what an operator does about damage: it scrubs, and accepts what
 // is found. It first waits for all work that damage must not hold up, and returns what is left.
 func (w *Workload) finishDamage(s *sim.Sim) (left string) {
-	if !s.Dials.ChecksDamage() || len(w.harmed) == 0 {
+	if len(w.harmed) == 0 {
 		return ""
 	}
 	if left = w.heldUp(s); left != "" {
@@ -271,6 +286,9 @@ func (w *Workload) heldUp(s *sim.Sim) string {
 			return r.Key + " is neither rewritten nor waits for a slot of its own"
 		}
 	}
+	if s.Options.Format2 { // A trim-check from before the upgrade could pass no batch.
+		return ""
+	}
 	for _, b := range s.World.Buckets() {
 		for i := range b.Len() {
 			key := b.Object(i).Key
@@ -285,7 +303,7 @@ func (w *Workload) heldUp(s *sim.Sim) string {
 	return ""
 }
 
-// scrub starts a process that checks the live records of an object, and its copies if it is a slot;
+// scrub starts a process that checks the live records of an object, and its copies if it has any;
 // "": of all that were harmed.
 func (w *Workload) scrub(s *sim.Sim, object string) {
 	a := &scrubActor{w: w, sim: s, name: fmt.Sprintf("scrub-%d-%d", s.Now(), inSome(object, 1000)), exact: w.stopped}
@@ -295,6 +313,8 @@ func (w *Workload) scrub(s *sim.Sim, object string) {
 	a.m.suspects = slices.Compact(a.m.suspects)
 	if c, _ := chainOf(s, object); strings.HasPrefix(object, keys.SlotsPrefix) {
 		a.m.slot, a.m.stores = object, c.Const.Stores
+	} else if strings.HasPrefix(object, keys.OwnPrefix) {
+		a.m.slot, a.m.stores = object, s.Stores.ByClass[core.Standard]
 	}
 	w.scrubber = a
 	s.StartProcess(a)

@@ -49,6 +49,7 @@ func specOrEdges(s *sim.Sim, spec serve.Spec) serve.Spec {
 		Request:    orEdge(s, 4, "", "r0", "r1"),
 
 		DeleteOnEmpty: spec.DeleteOnEmpty,
+		Cipher:        drawCipher(s),
 	}
 }
 

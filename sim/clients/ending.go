@@ -18,6 +18,9 @@ import (
 // lives on. Auditors that are gone are replaced.
 func (w *Workload) StopRequests(s *sim.Sim) {
 	w.stopped = true
+	if s.Options.Format2 {
+		writeAsHost(s, checks.PutFormat(s, format.Format3))
+	}
 	for _, key := range w.temporary {
 		restore(s, key)
 	}
@@ -112,6 +115,9 @@ func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 		return left
 	}
 	w.acceptRest(s)
+	if left := w.fewReplicas(s); left != "" {
+		return left
+	}
 	auditors := 0
 	for _, p := range s.Processes() {
 		audit, auditor := p.Actor.(*auditActor)

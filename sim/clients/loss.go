@@ -123,12 +123,7 @@ func damaged(o *world.Object, how uint64, unchecked bool) world.Body {
 	case how == recordFlipped && !unchecked:
 		at = 0
 	}
-	return flipped(o, at)
-}
-
-// flipped returns the bytes of an object with one bit changed.
-func flipped(o *world.Object, at int64) world.Body {
-	return world.Join(o.Body.Slice(0, at), world.Literal(string([]byte{o.Body.Read(at, 1)[0] ^ 1})), o.Body.Slice(at+1, o.Size()-at-1))
+	return o.Body.Flipped(at)
 }
 
 func restore(s *sim.Sim, key string) {

@@ -71,6 +71,7 @@ func (w *Workload) drawProfile(s *sim.Sim) {
 		w.mishapEvery = every
 	}
 	p.sessions, p.keeps = t.Choose(6) == 5, t.Choose(5) >= 3
+	w.fitProfile(s)
 	if p.weights == ([actionKinds]int{}) {
 		for i := range actions {
 			p.weights[i] = actions[i].weight << t.Choose(4)

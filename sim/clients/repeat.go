@@ -16,7 +16,7 @@ func (w *Workload) RepeatRequest(s *sim.Sim, a *sim.Request) string {
 	if a.Stream != "" && !known {
 		return "stream of " + a.Stream + " was not made"
 	}
-	if !w.cluster.Serves() && !survivorsTake(q) || w.cluster == nil && q >= sim.AskDisaster {
+	if !w.cluster.Serves() && !survivorsTake(q) || w.cluster == nil && (q == sim.AskDisaster || q == sim.AskSetting) {
 		return "the cluster has no metastore, or no backups"
 	}
 	s.CountRequest(q)
@@ -55,6 +55,10 @@ func (w *Workload) RepeatRequest(s *sim.Sim, a *sim.Request) string {
 		return w.accept(s, a.Key)
 	case sim.AskLose, sim.AskDamage:
 		return w.harm(s, a)
+	case sim.AskRetire:
+		return takeAway(s, a)
+	case sim.AskDamageBackup:
+		w.damageSealed(s, a.Key)
 	case sim.AskSwitch:
 		enableNotices(s)
 	case sim.AskMisdate:
@@ -62,7 +66,7 @@ func (w *Workload) RepeatRequest(s *sim.Sim, a *sim.Request) string {
 	case sim.AskPause:
 		w.serial = a.Serial - 1
 		w.pause(s, a)
-	case sim.AskOpen, sim.AskAppend, sim.AskTail, sim.AskClose, sim.AskRenew, sim.AskReopen, sim.AskDecommission:
+	case sim.AskOpen, sim.AskAppend, sim.AskTail, sim.AskClose, sim.AskRenew, sim.AskReopen, sim.AskDecommission, sim.AskStores, sim.AskCrash:
 		return w.repeatAboutStar(s, q, id, a)
 	default:
 		return "no client asks for it"
@@ -100,8 +104,14 @@ func (w *Workload) repeatAboutStar(s *sim.Sim, q sim.RequestKind, id uint64, a *
 	if p == nil {
 		return a.Star + " does not run"
 	}
-	w.serial = a.Serial - 1
+	if q != sim.AskStores && q != sim.AskCrash { // These have no serial number.
+		w.serial = a.Serial - 1
+	}
 	switch q {
+	case sim.AskStores:
+		w.tellAnswering(p, a.Part)
+	case sim.AskCrash:
+		w.crash(p)
 	case sim.AskOpen:
 		w.askStar(p, openRequest(id, a.SeqNum), &request{stream: w.byID[id]})
 	case sim.AskClose:

@@ -16,16 +16,17 @@ import (
 
 // starActor is a star. Its processes follow one another under the same name.
 type starActor struct {
-	w     *Workload
-	name  string
-	class core.Class
-	stays bool        // when the clients have gone
-	star  *serve.Star // of its newest process
+	w       *Workload
+	name    string
+	class   core.Class
+	crashed bool        // by a request
+	stays   bool        // when the clients have gone
+	star    *serve.Star // of its newest process
 }
 
 func (a *starActor) Name() string { return a.name }
 
-func (a *starActor) MayRestart() bool { return !a.w.stopped && a.w.cluster.Serves() }
+func (a *starActor) MayRestart() bool { return !a.crashed && !a.w.stopped && a.w.cluster.Serves() }
 
 func (a *starActor) NewMachine(p *sim.Proc) core.Machine {
 	r := &starRoot{env: &p.Env, star: serve.Star{Name: a.name, Class: a.class}}
@@ -138,7 +139,7 @@ func (r *blindRoot) Step(t core.Turn) bool {
 func Nova(s *sim.Sim) {
 	s.DrawBackups()
 	w := &Workload{ledger: checks.NewLedger(), byID: map[uint64]*streamState{}, streamsByMaker: map[string]uint64{}, requests: map[uint64]*request{}, unanswered: map[*sim.Proc]int{}}
-	w.copied, w.unchecked = map[string]bool{}, map[string]committer{}
+	w.copied, w.unchecked, w.aimed = map[string]bool{}, map[string]committer{}, map[string]int{}
 	w.harmed, w.strays, w.foreign = map[string]bool{}, map[string]int{}, map[string]bool{}
 	w.byID[noStream], w.streamsByMaker[""] = &streamState{id: noStream}, noStream
 	var judge *checks.Judge
@@ -151,6 +152,7 @@ func Nova(s *sim.Sim) {
 	if s.Dials.KeepsBackups() {
 		w.cluster = restores.New(s, fleet{w, s}, judge, w.ledger)
 	}
+	w.beginTheme(s)
 	s.SetClients(w)
 	if s.Cast != nil {
 		w.startCast(s, s.Cast)

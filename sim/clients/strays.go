@@ -23,12 +23,16 @@ func (w *Workload) mishap(s *sim.Sim) bool {
 	case n < 7:
 		w.acceptSome(s)
 	default:
-		rows := rowsUnder(s, [...]string{"due/settle", "due/reap", "due/trimcheck", "sched/denorm", "sched/orphan"}[s.Tape().Choose(5)])
-		if rows != nil && w.misdate(s, rows[s.Tape().Choose(len(rows))].Key) == "" {
-			s.CountRequest(sim.AskMisdate)
-		}
+		w.misdateSome(s)
 	}
 	return true
+}
+
+func (w *Workload) misdateSome(s *sim.Sim) {
+	rows := rowsUnder(s, [...]string{"due/settle", "due/reap", "due/trimcheck", "sched/denorm", "sched/orphan"}[s.Tape().Choose(5)])
+	if rows != nil && w.misdate(s, rows[s.Tape().Choose(len(rows))].Key) == "" {
+		s.CountRequest(sim.AskMisdate)
+	}
 }
 
 const year = core.Ms(365 * 24 * 3_600_000)

@@ -118,7 +118,7 @@ func (w *Workload) MakeRequest(s *sim.Sim) {
 		w.create(s)
 		return
 	}
-	if w.replaceDead(s) || w.pauseOnce(s) || w.turnAway(s) || w.deleteBasinSometimes(s) || w.mishap(s) {
+	if w.replaceDead(s) || w.pauseOnce(s) || w.askByTheme(s) || w.turnAway(s) || w.deleteBasinSometimes(s) || w.mishap(s) {
 		return
 	}
 	if len(w.next) > 0 {

@@ -155,7 +155,7 @@ func TestCoverageFails(t *testing.T) {
 	}
 	for _, c := range []*sim.Count{&few.Sum, &many} {
 		lines := strings.Join(coverage.ExcuseLines(c), "\n")
-		if n := strings.Count(lines, "excused: crash point "); n != len(coverage.ExcusedCrashPoints(c)) || !strings.Contains(lines, "excused: op stat: no machine emits it") ||
+		if n := strings.Count(lines, "excused: crash point "); n != len(coverage.ExcusedCrashPoints(c)) || !strings.Contains(lines, "excused: note foreign: a key that") ||
 			strings.Contains(lines, ": rare") != (c.Runs < coverage.RunsForRareKinds) {
 			t.Errorf("%d of %d points with a reason, of %d runs:\n%s", n, len(coverage.ExcusedCrashPoints(c)), c.Runs, lines)
 		}

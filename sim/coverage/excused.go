@@ -13,7 +13,6 @@ import (
 // KindExcuses lists the kinds of things that runs need not count, each with the reason. A test
 // fails if a kind that is not rare is counted all the same.
 var KindExcuses = map[string]string{
-	"op stat":                "no machine emits it: existence is told by the tail read that judges the object; the conformance suite holds its answer",
 	"note publish-mid-row":   "an output that ends inside a row is corruption, which no fault of an honest store makes; core/protocol tests hold it",
 	"note foreign":           "a key that no maker makes is an operator's doing; core/duty and core/admin tests hold it",
 	"note stray-sched":       "schedule rows are moved with what they lead to: a stray one would break law 1; core/duty tests hold it",
@@ -25,11 +24,8 @@ var KindExcuses = map[string]string{
 	"note publish-truncated": "rare: a lost race against a shorter window; scenarios/golden/crash-03 holds it",
 }
 
-const misplaced = "no run has a process with another home; host seeds do, and core/admin.TestRepairSurvivesEveryCut"
-
 const (
-	unscrubbed  = "runs scrub no backups; core/duty.TestDamagedLogObject"
-	rareDamage  = "rare: this role must be the first to meet damage, or its end; scenarios/soak.TestObjectLost"
+	rareDamage  = "rare: this role must be the first to find a damaged object intact again; scenarios/soak.TestObjectLost"
 	rareGiveUp  = "rare: the rewrite of a partly damaged object must fail or lose a race; core/protocol.TestRewriteLife"
 	settledOnly = NeverPassed + "this role checks settled objects, and a settled record never returns to a span"
 	tailOnly    = NeverPassed + "the check of a slot's copies reads tails"
@@ -42,47 +38,20 @@ const (
 var CrashPointExcuses = map[string]string{
 	"duty.gcArmTrimCheck:txn":                          "no duty arms a GC of a chain slot; core/duty.TestGCOfAChainSlot",
 	"protocol.publishReadStandingFooter:read-range@gc": "rare: a GC must lose a race for its key, and read too little of the winner; core/protocol.TestRewriteLargeFooter",
-	"protocol.partConfirmRight:get@gc":                 "rare: a GC's right must become stale between two of its parts; core/protocol.TestRewriteConfirms",
 
 	"duty.lateDropRow:txn":                        "runs keep every row of late/, so that every straggler is watched; core/duty.TestLateRowsAreBounded",
-	"protocol.probeReadFooter:read-range@auditor": "rare: a watched key must hold an object, and its tail be read short; core/protocol.TestProbeLargeFooter",
 	"protocol.probeReadWindow:read-range@auditor": NeverPassed + "a row of late/ has no footer window: the sweep reads the tail",
 
 	"serve.walkScanTokens:scan":  "runs have no access tokens; the bounded model token-again, and core/serve.TestSweepTokens",
 	"serve.walkDeleteTokens:txn": "runs have no access tokens; the bounded model token-again, and core/serve.TestSweepTokens",
 
-	"admin.repairListObjects:list":               misplaced,
-	"admin.moveReadIntent:get":                   misplaced,
-	"admin.moveReadCondemned:get":                misplaced,
-	"admin.moveReadTrailer:read-tail":            misplaced,
-	"admin.moveReadFooter:read-range":            misplaced,
-	"admin.moveCreateCopy:create":                misplaced,
-	"admin.moveCheckTail:read-tail":              misplaced,
-	"admin.moveCheckChunks:fetch":                misplaced,
-	"admin.moveReadRef:scan":                     misplaced,
-	"admin.moveReadRestores:scan":                misplaced,
-	"admin.moveArmReap:txn":                      misplaced,
-	"admin.moveDeleteSource:delete":              misplaced,
-	"protocol.probeReadWindow:read-range@repair": misplaced,
-	"protocol.probeReadTail:read-tail@repair":    misplaced,
-	"protocol.probeReadFooter:read-range@repair": misplaced,
-	"protocol.probeReadStreams:get@repair":       misplaced,
-	"protocol.probeFindRefs:scan@repair":         misplaced,
-	"protocol.probeFindEntry:scan@repair":        misplaced,
+	"protocol.probeReadWindow:read-range@repair": NeverPassed + "a listing gives no footer window: the repair reads the tail",
 
-	"duty.copyCheckReadSealed:read-tail":                    unscrubbed,
-	"duty.damageJobAskFloor:take":                           unscrubbed,
-	"duty.damageJobDropRow:txn":                             unscrubbed,
-	"duty.gcResolve:txn":                                    rareDamage,
 	"duty.recordCheckDropRow:txn@denorm":                    rareDamage,
 	"duty.recordCheckDropRow:txn@gc":                        rareDamage,
 	"duty.recordCheckDropRow:txn@orphan":                    rareDamage,
 	"duty.recordCheckDropRow:txn@reap":                      rareDamage,
 	"duty.recordCheckDropRow:txn@scrub":                     rareDamage,
-	"duty.recordCheckPutRow:txn@auditor":                    rareDamage,
-	"duty.recordCheckPutRow:txn@gc":                         rareDamage,
-	"duty.recordCheckReadFormat:get@auditor":                rareDamage,
-	"duty.recordCheckReadFormat:get@gc":                     rareDamage,
 	"protocol.inspectCheckSpan:fetch@gc":                    settledOnly,
 	"protocol.inspectCheckSpan:fetch@orphan":                settledOnly,
 	"protocol.inspectCheckSpan:fetch@reap":                  settledOnly,
@@ -128,7 +97,7 @@ var CrashPointExcuses = map[string]string{
 	"protocol.probeReadTail:read-tail@reap":           windowed,
 	"protocol.probeReadWindow:read-range@orphan":      NeverPassed + "an intent knows no footer window: the judge reads the tail",
 	"protocol.settlementPurgeGarbage:delete@star":     halfway,
-	"protocol.settlementPurgeGarbage:read-tail":       NeverPassed + "the second sweep spares no fence: it deletes without a look",
+	"protocol.settlementPurgeGarbage:read-tail@star":  halfway,
 	"protocol.settlementMarkSettled:txn@star":         halfway,
 	"protocol.slotReadWindow:read-range@decommission": unwindowed,
 	"protocol.slotReadWindow:read-range@restore":      unwindowed,

@@ -79,6 +79,8 @@ func parseAsked(words []string) (*sim.Request, error) {
 				a.Spec.DeleteOnEmpty = core.Ms(num)
 			case "change":
 				a.Spec.Change = serve.Settings(num)
+			case "cipher":
+				a.Spec.Cipher = format.Cipher(num)
 			case "stamps":
 				a.Spec.Timestamps.Mode = format.TimestampMode(num)
 			case "strays":

@@ -10,6 +10,12 @@ func (b *Bucket) Served(key string) *Object {
 	return b.Lookup(key)
 }
 
+// IsHarmed reports whether an object is lost or damaged now.
+func (b *Bucket) IsHarmed(key string) bool {
+	_, harmed := b.harmed[key]
+	return harmed
+}
+
 // Lose makes an object absent to every read, until it is restored or deleted. Lookup still finds
 // it, so the invariants go on judging what is done to it and to its refs.
 func (b *Bucket) Lose(key string) { b.harm(key, nil) }
@@ -41,4 +47,9 @@ func (w *World) RestoreAll() {
 	for _, b := range w.buckets {
 		b.harmed = nil
 	}
+}
+
+// Flipped returns the body with one bit changed in the byte at an offset.
+func (b *Body) Flipped(at int64) Body {
+	return Join(b.Slice(0, at), Literal(string([]byte{b.Read(at, 1)[0] ^ 1})), b.Slice(at+1, b.size-at-1))
 }

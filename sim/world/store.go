@@ -46,6 +46,7 @@ type Part struct {
 type Bucket struct {
 	Name    core.Store
 	Down    bool               // every request is lost: Unknown, and nothing happens
+	Retired bool               // every request gets core.RetiredReply; what counts as removed is removed
 	harmed  map[string]*Object // what readers get instead of an object; nil: nothing
 	objects []*Object          // sorted by key
 	uploads []*Upload          // sorted by key, then id
@@ -250,7 +251,7 @@ func (w *World) source(p *core.Piece) (Body, core.Reply) {
 			from = p.Also[k]
 		}
 		b := w.Bucket(from.Store)
-		if b == nil || b.Down {
+		if b == nil || b.Down || b.Retired {
 			unsure = true
 			continue
 		}

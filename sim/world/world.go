@@ -136,6 +136,13 @@ func (w *World) apply(op *core.Op, at When) core.Reply {
 	if op.Key == "" && op.Kind != core.KList {
 		w.breach("%s names no key", op)
 	}
+	if b.Retired {
+		reply := core.RetiredReply(op)
+		if op.Kind == core.KDelete {
+			w.delete(b, op)
+		}
+		return reply
+	}
 	if b.Down {
 		return core.Reply{Outcome: core.Unknown}
 	}

@@ -99,6 +99,7 @@ func (q *request) checkAcks(a *serve.Answer) {
 	}
 	if last != nil {
 		q.checkPlace(&a.Place, last)
+		q.checkReplicas(last)
 	}
 	// Without a slot, only the chain's head shows that no other star has taken the stream over.
 	tellsState := slices.ContainsFunc(a.Acks, func(k serve.Ack) bool { return k.Reason == serve.Moved || k.Reason == serve.Fenced })
@@ -181,8 +182,10 @@ func (q *request) mayFailAppend(why serve.Reason) bool {
 		}
 	}
 	switch why {
-	case serve.Undecided: // The star could not see whose slot stands below the cut.
-		return q.mayHaveAbandoned() || q.hasRolled() && q.process(q.proc).blindAt >= q.began
+	case serve.Undecided: // The star could not see whose slot stands below the cut, or that has too few replicas.
+		return q.mayHaveAbandoned() || q.hasRolled() && (q.process(q.proc).blindAt >= q.began || q.sim.Dials.MinReplicas > 1)
+	case serve.FewReplicas:
+		return q.hadFewReplicas()
 	case serve.NotOpen:
 		return q.hasRolled() || q.mayHaveAbandoned()
 	case serve.Closing, serve.Gone:

@@ -26,6 +26,9 @@ func (o *Oracle) checkBasinGone(c *world.Change) {
 
 // checkNewName holds that a basin gets no stream once it is marked as deleted.
 func (o *Oracle) checkNewName(c *world.Change) {
+	if name := decoded(c.Val, format.DecodeName); name.Cipher != descriptor(o.row(keys.Stream(name.ID)).Val).Cipher {
+		o.sim.BreakLaw(law.Contract, "%s has another cipher than its stream", c.Key)
+	}
 	if basin, _, _ := keys.ParseName(c.Key); isMarked(o.row(keys.Basin(basin)).Val) {
 		o.sim.BreakLaw(law.Contract, "%s is created in a basin that is being deleted", c.Key)
 	}

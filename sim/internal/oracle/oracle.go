@@ -7,6 +7,7 @@
 //	oracle.go     feeds the model, and remembers what rows have said
 //	rows.go       footers, refs and writer records
 //	star.go       answers of stars; append.go: those to appends
+//	replicas.go   how many replicas and unabsorbed slots a star has
 //	claims.go     leadership without leases, and notices
 //	verbs.go      create, trim, policy and delete; read.go: reads
 //	seek.go       seeks by time; basin.go: the deletion of a basin; empty.go: delete-on-empty
@@ -45,6 +46,7 @@ type Oracle struct {
 	chunks   map[uint64]*chunk // by blob
 	procs    map[*sim.Proc]*process
 	checked  map[format.Entry]uint64 // entries that were compared with their footer, and their stream
+	replicas map[law.Loss]int        // that were written of each slot
 	accepted map[law.Loss]bool
 	holes    map[law.Loss]bool // those of them that were not absorbed
 
@@ -91,6 +93,7 @@ type oldValue struct {
 // New returns an oracle that observes what a judge sees.
 func New(s *sim.Sim, j *checks.Judge, l *checks.Ledger) *Oracle {
 	o := &Oracle{sim: s, judge: j, ledger: l, streams: map[uint64]*stream{}, chunks: map[uint64]*chunk{}, accepted: map[law.Loss]bool{}, holes: map[law.Loss]bool{}}
+	o.replicas = map[law.Loss]int{}
 	o.forgetRows()
 	j.Observe(checks.Observer{Sent: o.sent, Replied: o.replied, Noted: o.noted, Changed: o.changed, Committed: o.committed})
 	return o
@@ -159,6 +162,9 @@ func (o *Oracle) changed(cs []world.Change) {
 	o.changes++
 	for i := range cs {
 		c := &cs[i]
+		if c.Kind == world.ObjectPut {
+			o.noteReplica(c)
+		}
 		if c.Kind != world.RowPut && c.Kind != world.RowDel {
 			continue
 		}

@@ -60,7 +60,7 @@ func (c *Call) Created(spec serve.Spec, id uint64, why serve.Reason) {
 	case why == serve.None:
 		ok = hasAddress() && c.past[keys.Stream(id)][0].until > c.began && c.ever(keys.Stream(id), func(val string) bool {
 			got := descriptor(val)
-			return got == format.Stream{Bucket: spec.Bucket, Name: spec.Name, Class: spec.Class, MaxAge: spec.MaxAge, Timestamps: spec.Timestamps, Request: spec.Request, Birth: got.Birth, DeleteOnEmpty: spec.DeleteOnEmpty}
+			return got == format.Stream{Bucket: spec.Bucket, Name: spec.Name, Class: spec.Class, MaxAge: spec.MaxAge, Timestamps: spec.Timestamps, Request: spec.Request, Birth: got.Birth, DeleteOnEmpty: spec.DeleteOnEmpty, Cipher: spec.Cipher}
 		})
 	default:
 		ok = why == serve.Damaged && c.metDamage()

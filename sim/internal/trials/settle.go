@@ -1,0 +1,145 @@
+package trials
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/admin"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/protocol"
+)
+
+// condition is that of a slot in all stores of its chain.
+type condition string
+
+const (
+	intact condition = "intact"
+	lost   condition = "lost"
+	torn   condition = "torn"
+)
+
+// settling is the chain of a dead star. Its settlement must use every proof that a slot was
+// committed, wait at each harmed slot until it is back or accepted, and name each slot that it drops.
+type settling struct {
+	*trial
+	chain     *protocol.Chain
+	slots     []condition
+	committed uint64 // see protocol.Settlement.Committed
+	accepted  map[uint64]bool
+}
+
+func (t *trial) settle() {
+	s := settling{trial: t, chain: t.addChain(), accepted: map[uint64]bool{}}
+	t.dropRows("ref/")
+	t.dropRows("trim/")
+	s.slots = make([]condition, 1+t.random.IntN(8))
+	for slot := range s.slots {
+		s.set(uint64(slot), pick(t, []condition{intact, intact, intact, intact, lost, lost, torn}))
+	}
+	proven := t.random.Uint64N(uint64(len(s.slots)+1)) * t.random.Uint64N(2)
+	if proven > 0 && proven <= uint64(t.env.Dials.SettleBatch) && t.oneIn(2) {
+		t.addMarker(s.chain, proven)
+	} else {
+		s.committed = proven
+	}
+	t.note(fmt.Sprintf("the slots are %v, and %d are proven", s.slots, proven))
+	cut := s.firstUnproven(proven)
+	for range 2 * (1 + len(s.slots)) {
+		if s.attempt(cut) {
+			s.judgeRecords(cut)
+			return
+		}
+	}
+	t.wrong("a settlement does not end")
+}
+
+func (s *settling) key(slot uint64) string { return keys.Slot(s.chain.Star, s.chain.Epoch, slot) }
+
+func (s *settling) set(slot uint64, c condition) {
+	if s.slots[slot] = c; c == lost {
+		return
+	}
+	for _, store := range s.chain.Const.Stores {
+		s.addSlot(s.chain, slot, store)
+		if o := s.world.Bucket(store).Lookup(s.key(slot)); c == torn {
+			s.world.PutObject(store, o.Key, o.Body.Flipped(o.Size()-format.TrailerSize-1), 0)
+		}
+	}
+}
+
+// firstUnproven returns the first slot, from one on, of which nothing shows that it was committed.
+func (s *settling) firstUnproven(slot uint64) uint64 {
+	for end := uint64(len(s.slots)); slot < end; slot++ {
+		beyond := s.slots[min(end, slot+uint64(s.chain.Const.Pipeline)):]
+		if s.chain.Const.Class == core.Express {
+			beyond = beyond[:min(len(beyond), s.env.Dials.FootersAbreast)]
+		}
+		if s.slots[slot] == lost && !slices.ContainsFunc(beyond, func(c condition) bool { return c != lost }) {
+			break
+		}
+	}
+	return slot
+}
+
+// attempt settles, and deals with the slot at which that stops. It reports whether it was the last.
+func (s *settling) attempt(cut uint64) bool {
+	c := s.chain
+	if s.failed == nil {
+		s.failAt = s.random.IntN(80)
+	}
+	s.dropRows("lease/settle/")
+	m := protocol.Settlement{Committed: s.committed}
+	v := s.run(func(turn core.Turn) core.Verdict { return m.Step(turn, &s.env, c.Star, c.Epoch, false) })
+	head, _ := format.DecodeChainHead(s.row(keys.ChainHead(c.Star, c.Epoch)).Val)
+	var waitsAt uint64
+	for waitsAt < cut && (s.slots[waitsAt] == intact || s.accepted[waitsAt]) {
+		waitsAt++
+	}
+	switch {
+	case v == core.Again:
+		return false
+	case head.Cut != cut || head.Checkpoint > waitsAt || m.Missing != (waitsAt < cut) || m.Missing != (v == core.Broken):
+		s.wrong(fmt.Sprintf("a settlement ends %s (%s) at %+v; it must cut at %d, and absorb up to %d", v, m.Why, head, cut, waitsAt))
+	case v == core.Done:
+	case s.oneIn(3):
+		s.note(fmt.Sprintf("slot %d is back", waitsAt))
+		s.set(waitsAt, intact)
+		return false
+	default:
+		s.note(fmt.Sprintf("the loss of slot %d is accepted", waitsAt))
+		s.accepted[waitsAt] = true
+		var accept admin.AcceptLoss
+		order := admin.Loss{Star: c.Star, Epoch: c.Epoch, From: waitsAt, To: waitsAt + 1}
+		s.run(func(turn core.Turn) core.Verdict { return accept.Step(turn, &s.env, &order) })
+		return false
+	}
+	return true
+}
+
+// judgeRecords holds that the record of each intact slot is in a span, or is reported as dropped, and
+// that the refs leave no gap.
+func (s *settling) judgeRecords(cut uint64) {
+	var next uint64
+	inSpan := map[uint64]bool{}
+	for _, row := range s.rows("ref/") {
+		ref, _ := format.DecodeRef(row.Val)
+		if ref.First != next || len(ref.Spans) == 0 && (len(ref.Entries) == 0 || !ref.Entries[0].Lost) {
+			s.wrong(fmt.Sprintf("%s does not continue at record %d", row.Key, next))
+		}
+		for _, span := range ref.Spans {
+			inSpan[span.Slot] = true
+		}
+		next = ref.End
+	}
+	for i, c := range s.slots {
+		slot := uint64(i)
+		named := slices.ContainsFunc(s.notes, func(n core.Note) bool { return strings.HasPrefix(n.Key, s.key(slot)) })
+		deleted := s.world.Bucket(s.chain.Const.Stores[0]).Lookup(s.key(slot)) == nil
+		if inSpan[slot] != (c == intact && slot < cut) || c == intact && deleted && !named {
+			s.wrong(fmt.Sprintf("%s is %s; absorbed: %t, deleted: %t, reported: %t", s.key(slot), c, inSpan[slot], deleted, named))
+		}
+	}
+}

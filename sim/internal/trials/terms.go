@@ -1,0 +1,115 @@
+package trials
+
+import (
+	"fmt"
+	"strings"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/sim/world"
+)
+
+// twins is a metastore and its copy, which share the buckets. At most one of them may go on, and
+// that one has every change that the other has logged in time.
+type twins struct {
+	*trial
+	aside world.Meta // the one that is not in the world now
+	side  int        // of the one that is
+}
+
+func (t *trial) terms() {
+	if !t.env.Dials.KeepsBackups() {
+		return
+	}
+	w := &twins{trial: t}
+	if w.take(); t.oneIn(3) {
+		t.note("a proposal is copied too")
+		row, _ := format.DecodeTerm(t.row(keys.TermKey).Val)
+		row.Proposed, row.Nonce = row.Proposed+1, "of a crashed process"
+		t.put(keys.TermKey, row.Encode())
+	}
+	w.aside = t.world.Clone().Meta
+	w.race(pick(t, []func() bool{w.take, w.logChange}))
+}
+
+// swap puts the other metastore into the world.
+func (w *twins) swap() { w.world.Meta, w.aside, w.side = w.aside, w.world.Meta, 1-w.side }
+
+// take reports whether the metastore has got a term.
+func (w *twins) take() bool {
+	var m backup.TakeTerm
+	env := w.env
+	env.Process = fmt.Sprint("twin-", w.side)
+	w.note(env.Process + " takes a term")
+	return w.run(func(turn core.Turn) core.Verdict { return m.Step(turn, &env) }) == core.Done && m.Finding == backup.Sound
+}
+
+// logChange reports whether the metastore has logged a change.
+func (w *twins) logChange() bool {
+	w.note(fmt.Sprintf("twin-%d logs a change", w.side))
+	writes, _ := backup.Amend([]core.Write{core.Put(keys.Stream(w.stream), w.row(keys.Stream(w.stream)).Val)})
+	w.apply(core.Txn(writes...))
+	var flush backup.Flush
+	w.finish(func(turn core.Turn) bool { return flush.Step(turn, &w.env, turn.Now) })
+	return flush.Logged
+}
+
+func (w *twins) passes(depth backup.Depth) bool {
+	var check backup.Check
+	v := w.run(func(turn core.Turn) core.Verdict { return check.Step(turn, &w.env, w.home().Name, depth) })
+	return v == core.Done && check.Finding == backup.Sound
+}
+
+// race lets one twin take a term, and the other act just before the first writes a term's object, or
+// while it waits after that.
+func (w *twins) race(act func() bool) {
+	var acted, waited bool
+	skipped, whileWaiting := w.random.IntN(2), w.oneIn(2)
+	created := map[string]bool{}
+	var interrupt func(*core.Op)
+	interrupt = func(op *core.Op) {
+		waits := op.Kind == core.KWait && op.Until > w.sim.Now()+backup.Handover(&w.env.Dials)
+		creates := op.Kind == core.KCreate && strings.HasPrefix(op.Key, keys.GenerationsPrefix) && !created[op.Key]
+		created[op.Key], waited = created[op.Key] || creates, waits || waited && !creates
+		if whileWaiting && !waits || !whileWaiting && !creates {
+			return
+		}
+		if skipped--; skipped == -1 {
+			w.before = nil
+			w.swap()
+			acted = act()
+			w.swap()
+			w.before = interrupt
+		}
+	}
+	w.before = interrupt
+	took := w.take()
+	if w.before = nil; took == acted || took && !waited {
+		w.wrong(fmt.Sprintf("a metastore has taken a term: %t, after a wait: %t; its copy has gone on: %t", took, waited, acted))
+	}
+	if took {
+		w.judgeLoser()
+	}
+}
+
+// judgeLoser holds that the other twin gets no confirmation, and that its last flush is void.
+func (w *twins) judgeLoser() {
+	w.swap()
+	if w.passes(backup.CheckGeneration) {
+		w.wrong("a metastore is confirmed after its copy has taken a term")
+	}
+	earlier := w.world.Clone().Bucket(w.home().Name)
+	w.logChange()
+	w.swap()
+	var history backup.History
+	for i := range w.home().Len() {
+		if key := w.home().Object(i).Key; history.Void(key) != (earlier.Lookup(key) == nil) {
+			w.wrong("a restore would be wrong about whose change is in " + key)
+		}
+	}
+	if !w.passes(backup.CheckLog) {
+		w.wrong("a metastore is refused for a void object of the log")
+	}
+}

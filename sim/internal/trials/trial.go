@@ -1,0 +1,231 @@
+package trials
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/sim"
+	"nova/sim/checks"
+	"nova/sim/world"
+)
+
+// trial is a copy of the world, and what is done to it.
+type trial struct {
+	sim    *sim.Sim
+	world  *world.World
+	env    core.Env
+	random *rand.Rand
+	stream uint64
+	places []checks.Place // of the stream; at least one
+	steps  []string       // what was done, for the message of a violation
+
+	notes  []core.Note       // that the machines have counted
+	before func(op *core.Op) // is called before an operation lands; may be nil
+
+	// Of one run of a machine. Requests count from 1.
+	failAt   int
+	garbleAt int       // this read brings damaged bytes
+	failed   []core.Op // that got no definite answer
+}
+
+func (t *trial) oneIn(n int) bool { return t.random.IntN(n) == 0 }
+
+func pick[T any](t *trial, from []T) T { return from[t.random.IntN(len(from))] }
+
+func (t *trial) note(step string) { t.steps = append(t.steps, step) }
+
+// wrong reports a violation.
+func (t *trial) wrong(what string) {
+	t.sim.BreakLaw(law.Acked, "on a copy of the cluster, %s (%s)", what, strings.Join(t.steps, "; "))
+}
+
+func (t *trial) home() *world.Bucket { return t.world.Bucket(t.env.Stores.Home(core.Standard)) }
+
+func (t *trial) row(key string) core.Row {
+	r, _ := t.world.Meta.Lookup(key)
+	return r
+}
+
+func (t *trial) rows(prefix string) []core.Row {
+	return checks.Rows(&t.world.Meta, prefix, prefix+"\xff")
+}
+
+func (t *trial) apply(op core.Op) { t.world.Apply(&op, world.When{}) }
+
+func (t *trial) put(key, val string) { t.apply(core.Txn(core.Put(key, val))) }
+
+func (t *trial) dropRows(prefix string) {
+	for _, r := range t.rows(prefix) {
+		t.apply(core.Txn(core.Del(r.Key)))
+	}
+}
+
+func (t *trial) setFormat(v format.Version) { t.apply(core.Txn(checks.PutFormat(t.sim, v))) }
+
+// oldFormat gives some copies a format without rows of damage/, and reports whether it has.
+func (t *trial) oldFormat() bool {
+	if !t.oneIn(8) {
+		return false
+	}
+	t.note("format 2")
+	t.setFormat(format.Format2)
+	return true
+}
+
+// place draws a place, rather one with many chunks.
+func (t *trial) place() checks.Place {
+	a, b := pick(t, t.places), pick(t, t.places)
+	if len(b.Chunks) > len(a.Chunks) {
+		return b
+	}
+	return a
+}
+
+// markLost marks the entry of a settled place as lost.
+func (t *trial) markLost(p *checks.Place) {
+	t.note(p.Key + " is marked as lost")
+	ref, _ := format.DecodeRef(t.row(p.Ref).Val)
+	i := slices.IndexFunc(ref.Entries, func(e format.Entry) bool { return e.First == p.First })
+	ref.Entries[i].Lost = true
+	t.put(p.Ref, ref.Encode())
+}
+
+// harm draws the condition of each replica of an object. Damage hits its end, or some of the chunks.
+func (t *trial) harm(key string, stores []core.Store, chunks []format.Chunk) {
+	for _, store := range stores {
+		b := t.world.Bucket(store)
+		b.Restore(key)
+		o, how := b.Lookup(key), ""
+		switch n := t.random.IntN(10); {
+		case o == nil || n < 2 || checks.IsFence(o):
+			continue
+		case n < 4:
+			how = "lost"
+			b.Lose(key)
+		case n == 4:
+			how = "truncated"
+			b.Damage(key, o.Body.Slice(0, o.Size()/2*t.random.Int64N(2)))
+		case n == 5 || len(chunks) == 0:
+			how = "damaged near its end"
+			b.Damage(key, o.Body.Flipped(max(0, o.Size()-format.TrailerSize-1)))
+		default:
+			body, hit := t.flipSome(o.Body, chunks)
+			how = fmt.Sprint("damaged at the records ", hit)
+			b.Damage(key, body)
+		}
+		t.note(fmt.Sprintf("%s/%s is %s", store, key, how))
+	}
+}
+
+// flipSome damages the first chunk, the last or another, and at times many more.
+func (t *trial) flipSome(body world.Body, chunks []format.Chunk) (_ world.Body, hit []uint64) {
+	one, many := pick(t, []int{0, len(chunks) - 1, t.random.IntN(len(chunks))}), t.oneIn(2)
+	for i, c := range chunks {
+		if c.Len > 0 && (i == one || many && t.oneIn(2)) {
+			body, hit = body.Flipped(c.Off+(c.Len-1)*t.random.Int64N(2)), append(hit, c.First)
+		}
+	}
+	return body, hit
+}
+
+// retireSome retires some stores, but not the home.
+func (t *trial) retireSome(stores []core.Store) {
+	odds := pick(t, []int{1, 3, 3, 64, 64, 64, 64, 64})
+	for _, store := range stores {
+		if b := t.world.Bucket(store); b != t.home() && t.oneIn(odds) {
+			t.note(string(store) + " is retired")
+			b.Retired = true
+		}
+	}
+}
+
+// disturb may take one of some stores down, or let one of the next machine's first requests fail.
+func (t *trial) disturb(stores []core.Store, requests int) {
+	for _, b := range t.world.Buckets() {
+		b.Down = false
+	}
+	switch t.random.IntN(6) {
+	case 0:
+		store := pick(t, stores)
+		t.note(string(store) + " is down")
+		t.world.Bucket(store).Down = true
+	case 1, 2:
+		t.failAt = 1 + t.random.IntN(requests)
+	}
+}
+
+// failedAt reports whether a store has failed to answer the last machine.
+func (t *trial) failedAt(store core.Store) bool {
+	return slices.ContainsFunc(t.failed, func(op core.Op) bool { return op.Store == store })
+}
+
+// mostRequests bounds the requests of one machine.
+const mostRequests = 20_000
+
+// run steps a machine until it ends, and answers its requests in any order.
+func (t *trial) run(step func(core.Turn) core.Verdict) core.Verdict {
+	t.failed = nil
+	x := core.Exchange{Now: t.sim.Now()}
+	var inFlight []core.Effect
+	v := step(x.Start())
+	for n := 1; v == core.Working; n++ {
+		if inFlight = append(inFlight, x.Effects...); n == mostRequests || len(inFlight) == 0 {
+			t.wrong("a machine does not end")
+			break
+		}
+		i := t.random.IntN(len(inFlight))
+		e := inFlight[i]
+		inFlight = slices.Delete(inFlight, i, i+1)
+		reply := t.answer(n, &e.Op, x.Now)
+		if reply.Outcome == core.Refused || reply.Outcome == core.Unknown && !reply.Retired() {
+			t.failed = append(t.failed, e.Op)
+		}
+		v = step(x.Deliver(e.Path, reply))
+		t.notes = append(t.notes, x.Notes...)
+	}
+	t.failAt, t.garbleAt = 0, 0
+	return v
+}
+
+// finish is run for a machine without a verdict.
+func (t *trial) finish(step func(core.Turn) bool) {
+	t.run(func(turn core.Turn) core.Verdict {
+		if step(turn) {
+			return core.Done
+		}
+		return core.Working
+	})
+}
+
+func (t *trial) answer(n int, op *core.Op, now core.Ms) core.Reply {
+	if t.before != nil {
+		t.before(op)
+	}
+	switch {
+	case op.Kind == core.KWait:
+		return core.Reply{}
+	case n == t.failAt:
+		t.note(op.String() + " fails")
+		return core.Reply{Outcome: pick(t, []core.Outcome{core.Unknown, core.Refused})}
+	}
+	reply := t.world.Apply(op, world.When{Now: now, Admitted: now, Session: t.env.Process})
+	if n == t.garbleAt && op.IsStore() && reply.Outcome == core.OK && reply.Val != "" {
+		t.note(op.String() + " arrives damaged")
+		reply.Val = reply.Val[:len(reply.Val)-1]
+	}
+	return reply
+}
+
+// hasReapCheck reports whether a settled object has a reap-check.
+func (t *trial) hasReapCheck(object string) bool {
+	return slices.ContainsFunc(t.rows("due/reap/"), func(r core.Row) bool {
+		due, _ := keys.ParseDue(r.Key)
+		return due.Object == object
+	})
+}

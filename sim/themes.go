@@ -1,0 +1,94 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/faults"
+)
+
+// Theme is a feature that a run keeps busy, because chance seldom builds its states. Package clients
+// has the requests of each.
+type Theme string
+
+// The themes.
+const (
+	NoTheme        Theme = ""
+	DamagedObjects Theme = "damaged-objects" // settled objects are harmed as a duty turns to them
+	DamagedSlots   Theme = "damaged-slots"   // many slots are harmed, in short batches
+	ChangingStores Theme = "changing-stores" // stores leave chains, come back, and are retired
+	DeadStars      Theme = "dead-stars"      // an operator is the first to settle what a crashed star has left
+	LateSlots      Theme = "late-slots"      // copies of slots land after their trim
+	Bursts         Theme = "bursts"          // one rare request comes many times at once
+)
+
+// themeEffects is how long the faults last if a theme needs several read graces.
+const themeEffects = 12000
+
+// drawTheme draws the options that depend on each other, and sets the dials that the theme needs.
+func (s *Sim) drawTheme() {
+	o, d := &s.Options, &s.Dials
+	o.LongFooters = s.choose("long footers", 5) == 0
+	o.SecondFaults = s.choose("second faults", 2) == 0
+	if s.Restores || o.LosesMetastore && keepsBackups(s.choose) || s.Plan.Quiet() {
+		return
+	}
+	themes := [12]Theme{DamagedObjects, DamagedObjects, DamagedObjects, DamagedSlots, DamagedSlots, ChangingStores, DeadStars, Bursts}
+	o.Theme = themes[s.choose("theme", len(themes))]
+	if o.Theme == NoTheme && s.Plan.Has(faults.Late) && keepsBackups(s.choose) {
+		o.Theme = LateSlots
+	}
+	o.SecondFaults = o.SecondFaults || o.Theme != NoTheme
+	o.Trials = s.choose("trials", 2) == 0
+	hasDamage := o.Theme == DamagedObjects || o.Theme == DamagedSlots
+	o.Format2 = hasDamage && s.choose("format 2", 6) == 0
+	if hasDamage || o.Theme == LateSlots {
+		d.Linger, d.AgeCap = [core.Classes]core.Ms{150, 150}, [core.Classes]core.Ms{400, 300}
+	}
+	if s.Effects == 0 && (hasDamage || o.Theme == LateSlots || o.Theme == DeadStars) {
+		s.Effects = themeEffects
+	}
+	switch o.Theme {
+	case DamagedObjects:
+		o.DamagedOutputs, d.GCMinDead, d.GCDeadPart = true, 1, 32
+		if s.choose("long parts", 2) == 0 { // Outputs of a few chunks go in one request.
+			d.PartMin, d.PartMax, d.OutputCap = 600, 1200, max(d.OutputCap, 1200)
+		}
+		o.OutageDuties[slices.Index(heldOutages[:], faults.NoSpace)] = keys.Reap
+		d.Confirm, d.TrimBucket = 150, 150
+	case DamagedSlots:
+		d.SettleBatch = min(d.SettleBatch, 3)
+	case LateSlots:
+		o.Stragglers = true
+	case ChangingStores:
+		o.DamagedOutputs, d.MinReplicas = false, [...]int{0, 2}[s.choose("replicas", 2)]
+	case DeadStars:
+		o.LongFooters = s.choose("long footers", 2) == 0
+		d.AgeCap, d.SizeTrigger = [core.Classes]core.Ms{7000, 7000}, 6000
+		d.AbsorbEvery, d.SettleBatch, d.Pipeline = 1200, max(d.SettleBatch, 8), min(d.Pipeline, 2)
+	case Bursts, NoTheme:
+	}
+}
+
+// aimsAt reports whether an effect is one of the rare writes that the theme is there for.
+func (t Theme) aimsAt(e *Effect) bool {
+	if t == NoTheme || !e.Op.Mutates() {
+		return false
+	}
+	role := e.Proc.Role(e.Path)
+	givesUp := role == "auditor" && int(e.Path.Branch(0)) > keys.Queues
+	return t == DamagedObjects && (role == keys.GC.String() || givesUp) ||
+		t == LateSlots && role == "star" && e.Op.Kind == core.KCreate ||
+		t == DeadStars && role == "decommission"
+}
+
+// shortenTail leaves only the trailer of a tail, as if the footer were longer than the read.
+func (s *Sim) shortenTail(op *core.Op, r *core.Reply) {
+	seeksFooter := op.Kind == core.KReadTail && op.Len >= format.TailRead
+	if s.Options.LongFooters && seeksFooter && r.Outcome == core.OK && !strings.HasPrefix(op.Key, keys.OwnPrefix) {
+		r.Val = r.Val[max(0, len(r.Val)-format.TrailerSize):]
+	}
+}
