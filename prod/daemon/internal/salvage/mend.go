@@ -2,6 +2,7 @@ package salvage
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -29,7 +30,8 @@ type MendOptions struct {
 type mender struct {
 	*Cluster
 	MendOptions
-	loss *Loss
+	loss    *Loss
+	putBack map[string]bool // sources that were put back after their ref had gone
 }
 
 // Mend rebuilds the settled objects that have a row of damage/records, as far as their records have a
@@ -49,12 +51,20 @@ func (c *Cluster) Mend(ctx context.Context, o MendOptions, loss *Loss) error {
 	}); err != nil || len(damaged) == 0 {
 		return err
 	}
-	m := mender{Cluster: c, MendOptions: o, loss: loss}
+	m := mender{Cluster: c, MendOptions: o, loss: loss, putBack: map[string]bool{}}
 	targets, err := c.findTargets(ctx, func(object string) bool { return damaged[object] != nil })
 	for i := 0; i < len(targets) && err == nil; i++ {
 		err = m.mend(ctx, &targets[i], damaged[targets[i].object().Key()])
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	for _, object := range slices.Sorted(maps.Keys(m.putBack)) { // Every entry has taken what these can give.
+		if r := m.Driver.Do(ctx, core.Txn(m.armReap(object))); r.Outcome != core.OK {
+			return fmt.Errorf("schedule the deletion of %s, which is not needed any more: %s: delete it from the bucket", object, r.Outcome)
+		}
+	}
+	return nil
 }
 
 func (m *mender) armReap(object string) core.Write {
@@ -94,11 +104,11 @@ func (m *mender) mend(ctx context.Context, t *target, damage *format.DamagedReco
 	if gaps == nil || dropsBytes { // Otherwise the object must stay if it is put back.
 		r.also = slices.Insert(r.also, 0, m.armReap(damage.Object))
 	}
-	if gaps == nil {
-		reaps, err := m.reapPutBack(ctx, t, chunks)
-		if err != nil {
-			return err
-		}
+	reaps, err := m.reapPutBack(ctx, t, chunks)
+	if err != nil {
+		return err
+	}
+	if gaps == nil { // In the swap, so that no crash leaves the source without a watcher.
 		r.also = append(r.also, reaps...)
 	}
 	return m.replace(ctx, r)
@@ -112,6 +122,7 @@ func (m *mender) reapPutBack(ctx context.Context, t *target, chunks []chunkCopy)
 		source, err := keys.ParseSettled(c.object)
 		if err == nil && source != own && source.Inc == own.Inc && !armed[c.object] {
 			reaps, armed[c.object] = append(reaps, m.armReap(c.object)), true
+			m.putBack[c.object] = true
 		}
 	}
 	if reaps == nil {

@@ -158,6 +158,19 @@ func TestSlotsWithoutRefsAreSurveyedBesideASilentBucket(t *testing.T) {
 	}
 }
 
+func TestASlotThatOnlyAMarkerProvesIsSurveyed(t *testing.T) {
+	r := newRig(t, &format.Ref{Kind: format.CatalogRow, End: 1}, slot("one"))
+	delete(r.rows, keys.Ref(1, 0))
+	r.rows[keys.ChainConst("s", 1)] = format.ChainConst{Stores: stores, Pipeline: 4}.Encode()
+	r.rows[keys.ChainHead("s", 1)] = format.ChainHead{State: format.ChainOpen}.Encode()
+	marker := format.BatchMarker{Slots: []format.BatchSlot{{Slot: 0}, {Slot: 1}}}
+	r.rows[keys.DueDenorm(keys.ShardOfChain("s", 1, r.Env.Dials.Shards), "s", 1, 0)] = marker.Encode()
+	var loss Loss
+	if err := r.Slots(t.Context(), "old", false, &loss); err != nil || len(loss.Chains) != 1 {
+		t.Errorf("%+v, %v; want the chain", loss, err)
+	}
+}
+
 func TestRebuildGivesUpOnlyWhatIsDefinitelyLostAndAccepted(t *testing.T) {
 	onItsWay := map[core.Kind]core.Outcome{core.KCreate: core.Damaged}
 	for name, c := range map[string]struct {

@@ -10,6 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/prod/daemon/internal/scan"
 )
 
 // slotSurvey finds the records in slots that are lost with one bucket.
@@ -66,11 +67,14 @@ type unabsorbedSlot struct {
 // checkUnabsorbed counts the lost records of a chain's last slots. It reports whether the chain ends
 // without the bucket where it would end with it.
 func (s *slotSurvey) checkUnabsorbed(ctx context.Context, ch *chain) (whole bool, err error) {
+	committed, err := s.provenEnd(ctx, ch) // Before the listing, which then has every such slot.
+	if err != nil {
+		return false, err
+	}
 	slots, err := s.readUnabsorbed(ctx, ch)
 	if err != nil {
 		return false, err
 	}
-	committed := ch.Cut // A settlement waits for a missing slot below it, and may cut at any other.
 	for _, x := range slots {
 		if pipeline := uint64(ch.Const.Pipeline); x.kept && x.number >= pipeline {
 			committed = max(committed, x.number-pipeline+1)
@@ -90,6 +94,22 @@ func (s *slotSurvey) checkUnabsorbed(ctx context.Context, ch *chain) (whole bool
 		}
 	}
 	return whole && next >= committed, s.check(ctx, kept)
+}
+
+// provenEnd returns the end of the slots that etcd proves committed. A settlement waits for a missing
+// slot below it, and may cut at any other.
+func (s *slotSurvey) provenEnd(ctx context.Context, ch *chain) (end uint64, err error) {
+	if ch.State != format.ChainOpen {
+		return ch.Cut, nil
+	}
+	key := keys.DueDenorm(keys.ShardOfChain(ch.Star, ch.Epoch, s.Env.Dials.Shards), ch.Star, ch.Epoch, ch.Checkpoint)
+	_, err = scan.Rows(ctx, s.Meta, 0, key, key+"\x00", func(r core.Row) error {
+		if marker, err := format.DecodeBatchMarker(r.Val); err == nil { // A damaged one proves nothing.
+			end = marker.End()
+		}
+		return nil
+	})
+	return end, err
 }
 
 // readUnabsorbed returns a chain's slots that have no refs yet, ascending.
