@@ -21,12 +21,23 @@ func contradictions(ctx context.Context, c *Cluster) ([]law.Breach, error) {
 		return nil, err
 	}
 	defer h.endAsCrash() // It holds no lease.
+	var all []law.Breach
 	stores := c.Stores.ByClass[core.Standard]
-	objects := validLog(ctx, h.driver, stores, c.Generation)
+	for objects := range slices.Chunk(validLog(ctx, h.driver, stores, c.Generation), scrubPage) {
+		found, err := contradictionsIn(ctx, h, stores, objects)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+	}
+	return all, nil
+}
+
+func contradictionsIn(ctx context.Context, h *host, stores []core.Store, objects []string) ([]law.Breach, error) {
 	logged := map[string][]string{} // the values of each row
 	var reads core.Group[backup.Read]
-	err = h.driver.Run(ctx, exec.StepFunc(func(t core.Turn) bool {
-		return reads.Run(t, len(objects), 64, func(i int, read *backup.Read, t core.Turn) bool {
+	err := h.driver.Run(ctx, exec.StepFunc(func(t core.Turn) bool {
+		return reads.Run(t, len(objects), scrubWidth, func(i int, read *backup.Read, t core.Turn) bool {
 			rows, v := read.Rows(t, stores, objects[i])
 			for _, row := range rows {
 				if change, ok := backup.ChangeOf(row); ok && !slices.Contains(logged[change.Key], change.Val) {

@@ -44,6 +44,9 @@ func (i *initialization) commit(ctx context.Context, meta exec.Session, old, nex
 		return refused, err
 	}
 	defer h.endAsCrash() // It holds no lease.
+	if err := writeGeneration(ctx, h, c.now(), lackingGeneration(ctx, h, next.Stores[len(old.Stores):])); err != nil {
+		return refused, err
+	}
 	return h.driver.Do(ctx, core.Txn(writes...)), nil
 }
 

@@ -184,7 +184,7 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	}
 	r.Generations = lackingGeneration(ctx, b.host, b.answering)
 	if !o.DryRun {
-		if err := b.writeGeneration(ctx, r.Generations); err != nil {
+		if err := writeGeneration(ctx, b.host, b.c.now(), r.Generations); err != nil {
 			return r, err
 		}
 	}
@@ -215,10 +215,10 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	return r, err
 }
 
-func (b *allBuckets) writeGeneration(ctx context.Context, stores []core.Store) error {
+func writeGeneration(ctx context.Context, h *host, now core.Ms, stores []core.Store) error {
 	for _, store := range stores {
-		object := core.Obj{Store: store, Key: keys.GenerationObject(b.env.Generation)}
-		r := b.driver.Do(ctx, core.Create(object, core.LiteralBody(b.env.Process), b.c.Dials.NotAfter(b.c.now())))
+		object := core.Obj{Store: store, Key: keys.GenerationObject(h.env.Generation)}
+		r := h.driver.Do(ctx, core.Create(object, core.LiteralBody(h.env.Process), h.env.Dials.NotAfter(now)))
 		if r.Outcome != core.OK && r.Outcome != core.Exists {
 			return fmt.Errorf("write %s to bucket %s: %s: try again", object.Key, store, r.Outcome)
 		}

@@ -90,7 +90,7 @@ func (s *scrub) termObject(ctx context.Context) []string {
 	if err != nil {
 		s.Unchecked++
 	}
-	if term, err := format.DecodeTerm(row.Val); err == nil && term.Current == term.Proposed {
+	if term, err := format.DecodeTerm(row.Val); err == nil && term.Current > 0 && term.Current == term.Proposed {
 		return []string{keys.TermObject(s.c.Generation, term.Current)}
 	}
 	return nil

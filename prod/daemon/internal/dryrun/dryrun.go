@@ -64,7 +64,7 @@ func (h *Host) Get(_ context.Context, keys []string) ([]core.Reply, error) {
 	return replies, nil
 }
 
-// Scan reads a range; see exec.Metastore. It walks all rows: a restore scans only before it has any.
+// Scan reads a range; see exec.Metastore. It walks all rows: a restore scans only a few times for each open chain.
 func (h *Host) Scan(_ context.Context, from, end string, limit int) (core.Reply, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
