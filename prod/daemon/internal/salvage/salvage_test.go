@@ -133,23 +133,28 @@ func TestSlotsWithoutRefsAreSurveyedBesideASilentBucket(t *testing.T) {
 	open, cut := format.ChainHead{State: format.ChainOpen}, format.ChainHead{State: format.ChainCut, Cut: 2}
 	for name, c := range map[string]struct {
 		head    format.ChainHead
-		slot    uint64 // the only one that remains
+		slot    uint64             // the only one that remains
+		listed  []format.BatchSlot // by a marker
 		body    string
 		records uint64
 		chains  int
 	}{
-		"an intact slot":       {open, 0, slot("one"), 0, 0},
-		"a fence":              {open, 0, format.EncodeFence("s", 1, 0), 0, 0},
-		"a damaged record":     {open, 0, slot("onx"), 1, 0},
-		"a damaged footer":     {open, 0, slot("one") + "x", 0, 1},
-		"a slot behind a hole": {open, 1, slot("one"), 1, 1},
-		"a hole below the cut": {cut, 1, slot("one"), 0, 1},
-		"a hole at the cut":    {cut, 0, slot("one"), 0, 1},
+		"an intact slot":       {open, 0, nil, slot("one"), 0, 0},
+		"a fence":              {open, 0, nil, format.EncodeFence("s", 1, 0), 0, 0},
+		"a damaged record":     {open, 0, nil, slot("onx"), 1, 0},
+		"a damaged footer":     {open, 0, nil, slot("one") + "x", 0, 1},
+		"a slot behind a hole": {open, 1, nil, slot("one"), 1, 1},
+		"a listed hole":        {open, 1, []format.BatchSlot{{Slot: 0}}, slot("one"), 0, 1},
+		"a hole below the cut": {cut, 1, nil, slot("one"), 0, 1},
+		"a hole at the cut":    {cut, 0, nil, slot("one"), 0, 1},
 	} {
 		r := newRig(t, &format.Ref{Kind: format.CatalogRow, End: 1}, "")
 		delete(r.rows, keys.Ref(1, 0))
 		r.rows[keys.ChainConst("s", 1)] = format.ChainConst{Stores: stores, Pipeline: 4}.Encode()
 		r.rows[keys.ChainHead("s", 1)] = c.head.Encode()
+		if c.listed != nil {
+			r.rows[keys.DueDenorm(keys.ShardOfChain("s", 1, r.Env.Dials.Shards), "s", 1, 0)] = format.BatchMarker{Slots: c.listed}.Encode()
+		}
 		r.objects = map[string]string{keys.Slot("s", 1, c.slot): c.body}
 		var loss Loss
 		if err := r.Slots(t.Context(), "old", false, &loss); err != nil || loss.Records != c.records || len(loss.Chains) != c.chains {
