@@ -112,6 +112,10 @@ func (p *Process) Start(ctx context.Context, on *daemon.Cluster, r Roles) (url s
 	return url, nil
 }
 
+// basinsWithin is how long the first requests wait for the default basin and the declared ones. They
+// would otherwise get 404, which clients do not retry.
+const basinsWithin = 3 * time.Second
+
 func (p *Process) startStars(ctx context.Context, on *daemon.Cluster, r Roles) (url string, err error) {
 	p.Session, err = on.NewSession(p.Tally)
 	if err != nil {
@@ -120,7 +124,9 @@ func (p *Process) startStars(ctx context.Context, on *daemon.Cluster, r Roles) (
 	var started [core.Classes]atomic.Pointer[daemon.Star]
 	service := streams.New(p.Session, func(c core.Class) *daemon.Star { return started[c].Load() })
 	service.Limits = r.Stars[0].Batch
-	if url, err = p.serveAPI(on, service, r); err != nil {
+	starting, hasBasins := context.WithTimeout(ctx, basinsWithin)
+	defer hasBasins()
+	if url, err = p.serveAPI(on, service, r, starting.Done()); err != nil {
 		return "", err
 	}
 	on.CheckPeers(url, r.API.Stars)
@@ -141,7 +147,8 @@ func (p *Process) startStars(ctx context.Context, on *daemon.Cluster, r Roles) (
 	return url, nil
 }
 
-func (p *Process) serveAPI(on *daemon.Cluster, service front.Service, r Roles) (url string, err error) {
+// serveAPI holds requests until open is closed.
+func (p *Process) serveAPI(on *daemon.Cluster, service front.Service, r Roles, open <-chan struct{}) (url string, err error) {
 	api := r.API
 	api.Service, api.Ending, api.Log = service, p.Begun(), p.Log
 	api.Usage, api.Headers = on.BasinUsage(), p.Tally
@@ -157,7 +164,11 @@ func (p *Process) serveAPI(on *daemon.Cluster, service front.Service, r Roles) (
 		on.WatchFile("tokens", api.Tokens.Watch)
 	}
 	mux := p.NewMux(on)
-	mux.Handle("/", p.Tally.Serve(streams.NewHandler(api, p.Session)))
+	handler := p.Tally.Serve(streams.NewHandler(api, p.Session))
+	mux.HandleFunc("/", func(answer http.ResponseWriter, request *http.Request) {
+		<-open
+		handler.ServeHTTP(answer, request)
+	})
 	return r.Listen(mux)
 }
 
