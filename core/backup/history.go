@@ -46,7 +46,7 @@ func Contradiction(row core.Row, other string) string {
 	if id, err := keys.ParseStream(row.Key); err == nil {
 		a, errA := format.DecodeStream(row.Val)
 		b, errB := format.DecodeStream(other)
-		if errA == nil && errB == nil && (a.Bucket != b.Bucket || a.Name != b.Name || a.Birth != b.Birth) {
+		if errA == nil && errB == nil && a.Birth != b.Birth { // A migration may change the name.
 			first, second := a.Bucket+"/"+a.Name, b.Bucket+"/"+b.Name
 			return cause + fmt.Sprintf("the streams %q and %q both have the id %d, so their records may be mixed or missing",
 				min(first, second), max(first, second), id)

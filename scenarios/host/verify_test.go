@@ -39,7 +39,7 @@ func TestVerifyReportsTwoHistories(t *testing.T) {
 		session := must(c.NewSession(nil))
 		defer func() { _ = session.Close(ctx) }() // It holds no lease.
 		for i, name := range []string{"alice", "bob"} {
-			must(session.Commit(ctx, core.Put(keys.Stream(7), format.Stream{Bucket: "b", Name: name}.Encode())))
+			must(session.Commit(ctx, core.Put(keys.Stream(7), format.Stream{Bucket: "b", Name: name, Birth: core.Ms(i)}.Encode())))
 			v := must(c.Verify(ctx, daemon.VerifyOptions{Quick: true}))
 			reported := slices.ContainsFunc(v.Breaches, func(b law.Breach) bool { return strings.Contains(b.What, "two copies of etcd") })
 			if reported != (i == 1) {
