@@ -310,6 +310,13 @@ func FuzzParse(f *testing.F) {
 			rows, _ := strconv.ParseUint(k[strings.LastIndex(k, "-")+1:], 16, 32) // ParseLog does not return them.
 			try(Log(g, stamp, int(rows)), err)
 		}
+		if g, term, err := ParseTermObject(k); true {
+			try(TermObject(g, term), err)
+		}
+		if g, stamp, term, err := ParseLogInTerm(k); term != 0 {
+			rows, _ := strconv.ParseUint(k[len(k)-4:], 16, 16)
+			try(Log(g, stamp, int(term)<<16|int(rows)), err)
+		}
 		if b, err := ParseManifest(k); true {
 			try(b.Manifest(), err)
 		}
