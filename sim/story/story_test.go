@@ -34,7 +34,7 @@ func breaks(s *sim.Sim) {
 // Spec I9.
 func TestStory(t *testing.T) {
 	told := 0
-	for seed := range uint64(8) {
+	for seed := uint64(0); seed < 40 && told < 4; seed++ { // Some runs write no settled object.
 		scene := func(s *sim.Sim) {
 			clients.Nova(s)
 			s.CallAfter(1000, func() { breaks(s) })
