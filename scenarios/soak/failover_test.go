@@ -21,7 +21,7 @@ import (
 )
 
 // BenchmarkFailover kills or freezes a star that leads 200 or 10,000 streams, right after a burst of
-// appends to all of them. It measures the release of format 2 ("old") beside the working tree ("new").
+// appends to all of them. It measures the last release ("old") beside the working tree ("new").
 func BenchmarkFailover(b *testing.B) {
 	versions := map[string]novabin.Binary{"old": novabin.Release(b, novabin.Latest), "new": novabin.Current(b)}
 	for _, streams := range []int{200, 10_000} {
