@@ -2,6 +2,7 @@ package sim
 
 import (
 	"nova/core"
+	"nova/core/keys"
 	"nova/faults"
 )
 
@@ -88,9 +89,15 @@ func (s *Sim) noteTrouble(e *Effect) {
 }
 
 // secondFault draws a fault for an effect that follows a trouble, checks bytes, or is the theme's aim.
+// It also fills the metastore under a reap-check, which must go on without it.
 func (s *Sim) secondFault(e *Effect) faults.Kind {
 	if !s.Options.SecondFaults || s.secondFaults == mostSecondFaults {
 		return faults.None
+	}
+	reaps := e.Op.Kind == core.KTxn && s.Plan.Has(faults.NoSpace) && e.Proc.Role(e.Path) == keys.Reap.String()
+	if reaps && !s.hasOutage(faults.NoSpace) && s.tape.Chance(1, 8) {
+		s.secondFaults++
+		return faults.NoSpace
 	}
 	checks := e.Op.Kind == core.KFetch && e.Op.Num == core.NoSink
 	odds := 16

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"slices"
 	"strings"
 
 	"nova/core"
@@ -55,16 +54,15 @@ func (s *Sim) drawTheme() {
 	case DamagedObjects:
 		o.DamagedOutputs, d.GCMinDead, d.GCDeadPart = true, 1, 32
 		if s.choose("long parts", 2) == 0 { // Outputs of a few chunks go in one request.
-			d.PartMin, d.PartMax, d.OutputCap = 600, 1200, max(d.OutputCap, 1200)
+			d.PartMin, d.PartMax, d.OutputCap = 1500, 3000, max(d.OutputCap, 1500)
 		}
-		o.OutageDuties[slices.Index(heldOutages[:], faults.NoSpace)] = keys.Reap
 		d.Confirm, d.TrimBucket = 150, 150
 	case DamagedSlots:
 		d.SettleBatch = min(d.SettleBatch, 3)
 	case LateSlots:
-		o.Stragglers = true
+		o.Stragglers, d.LateSweep = true, d.ReadGrace/2
 	case ChangingStores:
-		o.DamagedOutputs, d.MinReplicas = false, [...]int{0, 2}[s.choose("replicas", 2)]
+		o.DamagedOutputs, d.MinReplicas = false, [...]int{0, 2, 3}[s.choose("replicas", 3)]
 	case DeadStars:
 		o.LongFooters = s.choose("long footers", 2) == 0
 		d.AgeCap, d.SizeTrigger = [core.Classes]core.Ms{7000, 7000}, 6000
@@ -80,7 +78,8 @@ func (t Theme) aimsAt(e *Effect) bool {
 	}
 	role := e.Proc.Role(e.Path)
 	givesUp := role == "auditor" && int(e.Path.Branch(0)) > keys.Queues
-	return t == DamagedObjects && (role == keys.GC.String() || givesUp) ||
+	return role == "unpark" ||
+		t == DamagedObjects && (role == keys.GC.String() || givesUp) ||
 		t == LateSlots && role == "star" && e.Op.Kind == core.KCreate ||
 		t == DeadStars && role == "decommission"
 }

@@ -22,13 +22,14 @@ import (
 //   - Slots are deleted only under a floor that covers their cursor.
 type Findings struct {
 	sim       *sim.Sim
-	bad       map[shown]bool    // the store has given the process a bad answer for the object
-	garbled   map[string]int    // by settled object: reads of an intact footer that arrived damaged
-	absent    map[place]string  // the settled object that a job's last read of a store has not found
-	checked   map[shown]int64   // bytes at the beginning of an output that the process has checked
-	unchecked map[string]bool   // uploads with a part that had no checksum
-	committed map[string]bool   // settled objects
-	uncovered map[trimJob]int64 // the revision of the cursors, until the job hears of a floor above it
+	bad       map[shown]bool      // the store has given the process a bad answer for the object
+	garbled   map[string]int      // by settled object: reads of an intact footer that arrived damaged
+	absent    map[place]string    // the settled object that a job's last read of a store has not found
+	checked   map[shown]int64     // bytes at the beginning of an output that the process has checked
+	unchecked map[string]bool     // uploads with a part that had no checksum
+	floors    map[*sim.Proc]int64 // the highest that the process has heard of
+	committed map[string]bool     // settled objects
+	uncovered map[trimJob]int64   // the revision of the cursors, until the job hears of a floor above it
 }
 
 type shown struct {
@@ -44,7 +45,7 @@ type trimJob struct {
 // ObserveFindings judges the findings of a run that begins with an empty cluster.
 func ObserveFindings(s *sim.Sim, j *Judge) *Findings {
 	f := &Findings{sim: s, bad: map[shown]bool{}, garbled: map[string]int{}, absent: map[place]string{}, checked: map[shown]int64{},
-		unchecked: map[string]bool{}, committed: map[string]bool{}, uncovered: map[trimJob]int64{}}
+		unchecked: map[string]bool{}, committed: map[string]bool{}, uncovered: map[trimJob]int64{}, floors: map[*sim.Proc]int64{}}
 	j.Observe(Observer{Sent: f.sent, Replied: f.replied, Changed: f.changed})
 	return f
 }
@@ -104,6 +105,7 @@ func (f *Findings) replied(e *sim.Effect, r *core.Reply) {
 		}
 	case op.Kind == core.KTake && op.Key == core.FloorQueue:
 		floor, _ := strconv.ParseInt(r.Val, 10, 64)
+		f.floors[e.Proc] = max(f.floors[e.Proc], floor)
 		if job, ok := trimJobOf(e); ok && floor >= f.uncovered[job] {
 			delete(f.uncovered, job)
 		}
@@ -166,6 +168,8 @@ func (f *Findings) changed(cs []world.Change) {
 		switch kind, _, _ := strings.Cut(c.Key, "/"); {
 		case c.Kind == world.RowDel && kind == "due" && len(cs) == 1:
 			why = f.whyNotResolved(e, c)
+		case c.Kind == world.RowDel && kind == "damage":
+			why = f.whyStillDamaged(e, c)
 		case c.Kind != world.RowPut:
 		case kind == "damage":
 			why = f.whyNoDamage(e, c)
@@ -220,6 +224,16 @@ func (f *Findings) whyNoDamage(e *sim.Effect, c *world.Change) string {
 		if !f.bad[shown{e.Proc, core.Obj{Store: store, Key: object}}] && !slices.Contains(was.Bad, store) {
 			return fmt.Sprintf("%s has shown it no damage of %s", store, object)
 		}
+	}
+	return ""
+}
+
+func (f *Findings) whyStillDamaged(e *sim.Effect, c *world.Change) string {
+	object, _ := keys.ParseDamagedCopies(c.Key)
+	was, _ := format.DecodeDamagedCopies(c.Was)
+	harmed := slices.ContainsFunc(was.Bad, func(s core.Store) bool { return f.sim.World.Bucket(s).IsHarmed(object) })
+	if harmed && strings.HasPrefix(object, keys.OwnPrefix) && f.floors[e.Proc] < e.Op.Txn[0].Version.Rev {
+		return "a restore may still need the damaged object"
 	}
 	return ""
 }

@@ -14,7 +14,7 @@ import (
 
 // harmOdds is, by role, of how many settled objects one is harmed as the role first reads it. The
 // later a duty comes in an object's life, the fewer objects reach it.
-var harmOdds = map[string]int{"denorm": 16, "read": 10, "orphan": 2, "reap": 4, "gc": 3}
+var harmOdds = map[string]int{"denorm": 16, "read": 10, "orphan": 2, "reap": 5, "gc": 3}
 
 // mostAimed bounds the objects that are harmed for each role.
 const mostAimed = 3
@@ -39,7 +39,7 @@ func (w *Workload) harmAimed(e *sim.Effect) {
 		if w.heldChunks(s, key) != nil {
 			w.aimed[role]++
 			how := inSome(key, 5)
-			if role == "orphan" { // It looks for damage only if the footer does not decode.
+			if role == "orphan" || role == "reap" { // A probe reads only the footer.
 				how = min(how, 1)
 			}
 			w.harmSettled(s, key, how)
@@ -60,7 +60,7 @@ func touchRef(s *sim.Sim, output string) {
 }
 
 // changeHarm brings some objects back whose row of damage/records is being read, and damages one more
-// chunk of others. An acceptance must then lapse.
+// chunk of others. An acceptance must then lapse. The loss of yet others is accepted just now.
 func (w *Workload) changeHarm(s *sim.Sim, row, role string) {
 	id, first, _ := keys.ParseDamagedRecords(row)
 	places := checks.PlacesOf(s.World, &s.Stores, id)
@@ -77,6 +77,8 @@ func (w *Workload) changeHarm(s *sim.Sim, row, role string) {
 	case n == 0, n >= 4 && recorded && role != "auditor":
 		s.Logf(nil, "restore", "%s", p.Key)
 		home.Restore(p.Key)
+	case n >= 5 && recorded && !w.stopped:
+		s.CallAfter(0, func() { w.acceptDamage(s) })
 	case n == 1 && intact >= 0:
 		s.Logf(nil, "damage", "%s, at record %d too", p.Key, p.Chunks[intact].First)
 		home.Damage(p.Key, home.Served(p.Key).Body.Flipped(p.Chunks[intact].Off))
@@ -96,7 +98,7 @@ func (w *Workload) damageSealed(s *sim.Sim, key string) {
 	s.TellRequest(&sim.Request{Kind: sim.AskDamageBackup.String(), Key: key})
 	home := s.World.Bucket(s.Stores.Home(core.Standard))
 	if o := home.Lookup(key); o != nil {
-		home.Damage(key, o.Body.Flipped(o.Size()/2))
+		home.Damage(key, o.Body.Slice(0, o.Size()/2))
 		w.scrub(s, key)
 	}
 }

@@ -133,6 +133,9 @@ func (w *Workload) harmUnchecked(s *sim.Sim, key string, by *sim.Effect) {
 		if slices.ContainsFunc(checks.FooterOf(o).Chunks(), func(c format.Chunk) bool { return c.Len > 0 && !checks.HasChunk(o, &c) }) {
 			return // It has copied damage, which a second change might undo.
 		}
+		if !slices.ContainsFunc(checks.FooterOf(o).Chunks(), func(c format.Chunk) bool { return c.Len > 0 }) {
+			return // All its chunks are marked as lost.
+		}
 		s.CountRequest(sim.AskDamage)
 		s.Logf(nil, "damage", "%s, before its commit", key)
 		w.harmed[key], w.unchecked[key], w.harmedOutputs = true, committer{}, w.harmedOutputs+1
@@ -199,13 +202,13 @@ func (w *Workload) heldChunks(s *sim.Sim, object string) (all []held) {
 	return all
 }
 
-// isNamedLive reports whether an entry that is not lost names a settled object.
+// isNamedLive reports whether an entry that is neither lost nor empty names a settled object.
 func isNamedLive(s *sim.Sim, key string) bool {
 	name, _ := keys.ParseSettled(key)
 	return slices.ContainsFunc(rowsUnder(s, "ref"), func(r core.Row) bool {
 		ref, _ := format.DecodeRef(r.Val)
 		return slices.ContainsFunc(ref.Entries, func(e format.Entry) bool {
-			return !e.Lost && checks.EntryObject(&s.Stores, name.Bucket, name.Stream, &e).Key == key
+			return !e.Lost && e.LiveFrom < e.End() && checks.EntryObject(&s.Stores, name.Bucket, name.Stream, &e).Key == key
 		})
 	})
 }

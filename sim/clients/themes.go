@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	coreplan "nova/core/plan"
+	"nova/core/serve"
 	"nova/sim"
 	"nova/sim/checks"
 	"nova/sim/internal/trials"
@@ -36,7 +38,7 @@ func (w *Workload) fitProfile(s *sim.Sim) {
 	lasting := profile{weights: [...]int{90, 36, 18, 2, 2, 4, 0, 0, 0, 1, 4}, streams: 5, names: 16, bundle: 4, size: 30, keeps: true}
 	switch s.Options.Theme {
 	case sim.DamagedObjects:
-		lasting.fat, lasting.streams = s.Tape().Chance(1, 2), 8
+		lasting.fat, lasting.streams = s.Dials.PartMin < 1000, 8
 		lasting.bundle = 1 + s.Tape().Choose(4)
 		w.profile, w.hasBasin, w.deletesMuch, w.mishapEvery = lasting, false, false, 0
 	case sim.DamagedSlots, sim.DeadStars, sim.LateSlots:
@@ -53,6 +55,8 @@ func (w *Workload) askByTheme(s *sim.Sim) bool {
 	switch t, theme := s.Tape(), s.Options.Theme; {
 	case w.oracle == nil:
 		return false
+	case theme != sim.NoTheme && t.Chance(1, 32) && isAnythingParked(s):
+		w.unparkSome(s)
 	case theme == sim.DamagedObjects && s.Count.Effects > int64(s.Effects/4),
 		theme == sim.DamagedSlots && s.Count.Effects > int64(s.Effects/2):
 		// Appends rest, so that graces end and the later duties work while faults still strike.
@@ -60,7 +64,7 @@ func (w *Workload) askByTheme(s *sim.Sim) bool {
 		if t.Chance(1, 4) {
 			orEdge(s, 32, requests[t.Choose(len(requests))], w.misdateSome)(s)
 		}
-	case theme == sim.DamagedSlots && t.Chance(1, 12):
+	case theme == sim.DamagedSlots && t.Chance(1, 6):
 		w.harmSlot(s)
 	case theme == sim.LateSlots: // Appends trickle, so that the cursors of a chain stay newer than the backups.
 		return s.Count.Effects > int64(s.Effects/4) && t.Chance(7, 8)
@@ -69,7 +73,7 @@ func (w *Workload) askByTheme(s *sim.Sim) bool {
 	case theme == sim.DeadStars && t.Chance(1, 4):
 		w.buryStar(s)
 	case theme == sim.Bursts && t.Chance(1, 32):
-		requests := []func(*sim.Sim){w.findEnd, w.findEnd, w.create, w.open, w.trim, w.delete, w.policy, w.readAsServer}
+		requests := []func(*sim.Sim){w.findEnd, w.findEnd, w.create, w.open, w.trim, w.delete, w.policy, w.readAsServer, w.appendInVain, w.appendInVain}
 		request := requests[t.Choose(len(requests))]
 		for range t.Between(2, 8) {
 			request(s)
@@ -80,15 +84,41 @@ func (w *Workload) askByTheme(s *sim.Sim) bool {
 	return true
 }
 
+// appendInVain sends an append whose condition fails, rather to a stream that is deleted. At times the
+// star rolls while it checks the refusal.
+func (w *Workload) appendInVain(s *sim.Sim) {
+	st := w.stream(s)
+	for _, other := range w.streams {
+		if other.deleted && other.leader != nil && s.Tape().Chance(1, 2) {
+			st = other
+		}
+	}
+	p := st.leader
+	if p == nil {
+		return
+	}
+	c := w.ledger.Submit(st.id, 1, 1)
+	c.Terms.Condition.HasNext, c.Terms.Condition.Next = true, math.MaxUint64
+	chunk := serve.AppendChunk{Stream: st.id, Count: 1, CRC: c.CRC, Len: 1, Blob: c.Blob, Oldest: s.Now(), Newest: s.Now(), Terms: c.Terms}
+	s.CountRequest(sim.AskAppend)
+	w.askStar(p, serve.Request{Verb: serve.VerbAppend, Chunks: []serve.AppendChunk{chunk}}, &request{chunks: []*checks.Chunk{c}})
+	if s.Tape().Chance(1, 8) {
+		s.CountRequest(sim.AskRenew)
+		w.askStar(p, serve.Request{Verb: serve.VerbRenew}, &request{})
+	}
+}
+
 // harmSlot often loses a slot whose rewrite is owed, so that later batches must pass its batch.
 func (w *Workload) harmSlot(s *sim.Sim) {
 	owed := slotsInState(s, format.SlotStands)
-	if owed == nil || s.Tape().Chance(1, 2) {
-		w.harmObject(s)
-		return
+	for _, slot := range owed { // Behind a chain's first slot, that begins soonest.
+		if slot.Slot == 0 && slot.Epoch%3 > 0 || s.Tape().Chance(1, 8*len(owed)) {
+			w.loseForGood(s, keys.Slot(slot.Star, slot.Epoch, slot.Slot))
+		}
 	}
-	slot := owed[s.Tape().Choose(len(owed))]
-	w.loseForGood(s, keys.Slot(slot.Star, slot.Epoch, slot.Slot))
+	if s.Tape().Chance(1, 4) {
+		w.harmObject(s)
+	}
 }
 
 func (w *Workload) loseForGood(s *sim.Sim, key string) {

@@ -22,6 +22,10 @@ func (t *trial) records() {
 		chunks = checks.FooterOf(t.home().Lookup(p.Key)).Chunks()
 	}
 	t.retireSome(p.Stores)
+	if !old && t.oneIn(8) {
+		t.note("the loss of an earlier revision was accepted")
+		t.put(key, format.DamagedRecords{Object: "data/earlier", Ranges: []format.Records{p.Records}, Accepted: true}.Encode())
+	}
 	for range rechecks {
 		suspect := duty.Suspect{Stream: t.stream, Record: pick(t, []uint64{p.First, p.End - 1}), ReadOnly: t.oneIn(8)}
 		if was, err := format.DecodeDamagedRecords(t.row(key).Val); err == nil {
@@ -34,14 +38,14 @@ func (t *trial) records() {
 		t.dropRows("due/reap/")
 		t.harm(p.Key, p.Stores, chunks)
 		t.disturb(p.Stores, 10)
-		t.garbleAt = t.random.IntN(8)
+		t.garbleAt = pick(t, []int{t.random.IntN(8), t.failAt + 1})
 		t.note("a check begins")
 		var check duty.RecordCheck
 		before := t.row(key).Val
 		v := t.run(func(turn core.Turn) core.Verdict { return check.Step(turn, &t.env, suspect) })
 
 		want, wantRow, why := t.damageOf(&p, before, suspect.Known), "", ""
-		if before == "" && want.Ranges != nil {
+		if want.Since == 0 && want.Ranges != nil {
 			want.Since = check.Found.Since
 		}
 		if v != core.Done || old || suspect.ReadOnly {
@@ -68,6 +72,9 @@ func (t *trial) records() {
 // damageOf returns what a check must find, given the value of its row.
 func (t *trial) damageOf(p *checks.Place, row string, known bool) format.DamagedRecords {
 	was, _ := format.DecodeDamagedRecords(row)
+	if was.Object != p.Key {
+		was, known = format.DamagedRecords{}, false
+	}
 	want := format.DamagedRecords{Object: p.Key, Since: was.Since, Accepted: was.Accepted}
 	among := p.Records
 	if known && !was.Accepted {

@@ -82,7 +82,12 @@ func (r *repair) misplaceSome() {
 		r.env.Generation = 2
 		r.put(keys.Restored(2), format.Restored{Generation: 1, Lossy: true}.Encode())
 	}
-	if p := r.place(); !p.InSlot() && r.oneIn(4) {
+	p := r.place()
+	if r.oneIn(2) { // Its records are in several refs.
+		places := r.addOrphan().places
+		p = places[len(places)-1]
+	}
+	if !p.InSlot() && r.oneIn(3) {
 		r.markLost(&p)
 	}
 	var settled []*world.Object

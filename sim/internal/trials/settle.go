@@ -50,6 +50,7 @@ func (t *trial) settle() {
 	for range 2 * (1 + len(s.slots)) {
 		if s.attempt(cut) {
 			s.judgeRecords(cut)
+			s.judgeLowCut(cut)
 			return
 		}
 	}
@@ -141,5 +142,16 @@ func (s *settling) judgeRecords(cut uint64) {
 		if inSpan[slot] != (c == intact && slot < cut) || c == intact && deleted && !named {
 			s.wrong(fmt.Sprintf("%s is %s; absorbed: %t, deleted: %t, reported: %t", s.key(slot), c, inSpan[slot], deleted, named))
 		}
+	}
+}
+
+// judgeLowCut holds that the star, if it comes back, reports acknowledged slots above the cut.
+func (s *settling) judgeLowCut(cut uint64) {
+	s.notes = nil
+	m := protocol.Settlement{Committed: uint64(len(s.slots))}
+	s.run(func(turn core.Turn) core.Verdict { return m.Step(turn, &s.env, s.chain.Star, s.chain.Epoch, false) })
+	reported := slices.ContainsFunc(s.notes, func(n core.Note) bool { return n.Kind == core.NoteMissing })
+	if reported != (cut < uint64(len(s.slots))) {
+		s.wrong(fmt.Sprintf("a star finds its %d slots cut at %d, and reports a loss: %t", len(s.slots), cut, reported))
 	}
 }

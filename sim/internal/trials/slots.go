@@ -57,13 +57,14 @@ func (t *trial) fate() {
 	const slot = 5
 	c := t.addChain()
 	stores, key, pipeline := c.Const.Stores, keys.Slot(c.Star, c.Epoch, slot), uint64(c.Const.Pipeline)
-	var evidence []core.Store
+	var evidence, damaged []core.Store
+	hasFence := false
 	for _, store := range stores {
 		beyond := t.random.Uint64N(min(pipeline+1, uint64(t.env.Dials.FootersAbreast)))
 		for i := range beyond * t.random.Uint64N(2) {
 			t.addFence(c, slot+pipeline+i, store)
 		}
-		switch n := t.random.IntN(8); {
+		switch n := t.random.IntN(10); {
 		case n < 3:
 			at := slot + [...]uint64{0, pipeline - 1, pipeline + beyond}[n]
 			t.note(fmt.Sprintf("%s has slot %d", store, at))
@@ -72,6 +73,11 @@ func (t *trial) fate() {
 			}
 		case n == 3:
 			t.addFence(c, slot, store)
+			hasFence = true
+		case n == 4:
+			t.note(string(store) + " has damaged bytes")
+			t.world.PutObject(store, key, world.Literal("damaged"), 0)
+			damaged = append(damaged, store)
 		}
 	}
 	t.retireSome(stores)
@@ -88,13 +94,13 @@ func (t *trial) fate() {
 		return o != nil && checks.IsFence(o)
 	}
 	switch dead := judge.Fate == protocol.FateDead; {
-	case dead && slices.ContainsFunc(evidence, answered):
+	case dead && slices.ContainsFunc(evidence, answered), dead && !hasFence && slices.ContainsFunc(damaged, answered):
 		t.wrong(key + " is given up, and may be committed")
 	case dead && !slices.ContainsFunc(stores, fenced) && slices.ContainsFunc(stores, inUse):
 		t.wrong(key + " is given up without a fence")
-	case judge.Fate == protocol.FateAdopt && evidence == nil:
+	case judge.Fate == protocol.FateAdopt && evidence == nil, judge.Fate == protocol.FateTorn && damaged == nil:
 		t.wrong(key + " is adopted, and was never written")
-	case !dead && judge.Fate != protocol.FateAdopt && t.failed == nil:
+	case judge.Fate == protocol.FateUnknown && t.failed == nil:
 		t.wrong(key + " stays undecided without cause")
 	}
 }
@@ -136,10 +142,13 @@ func (t *trial) end() {
 		t.harm(key, stores, nil)
 		_, readable = t.badCopies(key, stores)
 	}
-	retired := len(stores) > 1 && !harmed && t.oneIn(8)
+	retired := len(stores) > 1 && !harmed && t.oneIn(4)
 	if retired {
 		t.note(string(stores[1]) + " is retired")
 		t.world.Bucket(stores[1]).Retired = true
+	}
+	if !harmed && !retired {
+		t.overtake(c, end)
 	}
 	var known serve.KnownFooters
 	for range 2 {
@@ -147,6 +156,32 @@ func (t *trial) end() {
 		if got, ok := t.findEnd(&known); ok && got != end || !ok && readable && !retired && t.failed == nil {
 			t.wrong(fmt.Sprintf("stream %d is said to end at %d (answered: %t)", t.stream, got, ok))
 		}
+	}
+}
+
+// overtake changes a chain before one of the next requests. Its first slots are absorbed and deleted,
+// or it is cut and a slot lands above the cut.
+func (t *trial) overtake(c *protocol.Chain, end uint64) {
+	left, key := t.random.IntN(10), keys.ChainHead(c.Star, c.Epoch)
+	t.before = func(op *core.Op) {
+		if left--; left != 0 {
+			return
+		}
+		head, _ := format.DecodeChainHead(t.row(key).Val)
+		if t.oneIn(2) {
+			head.State, head.Cut = format.ChainCut, end
+			t.addSlot(c, end, c.Const.Stores...)
+		} else {
+			head.Checkpoint = 1 + t.random.Uint64N(end)
+			t.put(keys.Writer(t.stream), format.Writer{Star: c.Star, Epoch: c.Epoch, End: head.Checkpoint}.Encode())
+		}
+		for slot := range head.Checkpoint {
+			for _, store := range c.Const.Stores {
+				t.world.Bucket(store).Remove(keys.Slot(c.Star, c.Epoch, slot))
+			}
+		}
+		t.note(fmt.Sprintf("the head becomes %+v before %s", head, op))
+		t.put(key, head.Encode())
 	}
 }
 

@@ -70,7 +70,7 @@ func (w *twins) race(act func() bool) {
 	created := map[string]bool{}
 	var interrupt func(*core.Op)
 	interrupt = func(op *core.Op) {
-		waits := op.Kind == core.KWait && op.Until > w.sim.Now()+backup.Handover(&w.env.Dials)
+		waits := op.Kind == core.KWait && op.Until > w.now+backup.Handover(&w.env.Dials)
 		creates := op.Kind == core.KCreate && strings.HasPrefix(op.Key, keys.GenerationsPrefix) && !created[op.Key]
 		created[op.Key], waited = created[op.Key] || creates, waits || waited && !creates
 		if whileWaiting && !waits || !whileWaiting && !creates {
@@ -91,7 +91,15 @@ func (w *twins) race(act func() bool) {
 	}
 	if took {
 		w.judgeLoser()
+	} else if term, _ := format.DecodeTerm(w.row(keys.TermKey).Val); w.otherTerm() > term.Current && w.passes(backup.CheckGeneration) {
+		w.wrong("a metastore is confirmed after it has lost the race for a term")
 	}
+}
+
+func (w *twins) otherTerm() int64 {
+	row, _ := w.aside.Lookup(keys.TermKey)
+	term, _ := format.DecodeTerm(row.Val)
+	return term.Current
 }
 
 // judgeLoser holds that the other twin gets no confirmation, and that its last flush is void.

@@ -20,6 +20,7 @@ type trial struct {
 	sim    *sim.Sim
 	world  *world.World
 	env    core.Env
+	now    core.Ms
 	random *rand.Rand
 	stream uint64
 	places []checks.Place // of the stream; at least one
@@ -29,9 +30,10 @@ type trial struct {
 	before func(op *core.Op) // is called before an operation lands; may be nil
 
 	// Of one run of a machine. Requests count from 1.
-	failAt   int
-	garbleAt int       // this read brings damaged bytes
-	failed   []core.Op // that got no definite answer
+	failAt    int
+	failsNext bool      // a request fails soon after the first bad answer of a store
+	garbleAt  int       // this read brings damaged bytes
+	failed    []core.Op // that got no definite answer
 }
 
 func (t *trial) oneIn(n int) bool { return t.random.IntN(n) == 0 }
@@ -67,6 +69,20 @@ func (t *trial) dropRows(prefix string) {
 }
 
 func (t *trial) setFormat(v format.Version) { t.apply(core.Txn(checks.PutFormat(t.sim, v))) }
+
+// tighten gives some trials the shortest pages, and some a watermark inside a chunk.
+func (t *trial) tighten() {
+	if t.oneIn(3) {
+		t.env.Dials.ScanPage = 1
+	}
+	if t.oneIn(4) {
+		chunk := pick(t, t.places[0].Chunks)
+		watermark := chunk.End() - 1
+		t.note(fmt.Sprint("the watermark is ", watermark))
+		t.put(keys.Trim(t.stream), format.EncodeNumber(watermark))
+		t.places = checks.PlacesOf(t.world, &t.env.Stores, t.stream)
+	}
+}
 
 // oldFormat gives some copies a format without rows of damage/, and reports whether it has.
 func (t *trial) oldFormat() bool {
@@ -150,12 +166,14 @@ func (t *trial) disturb(stores []core.Store, requests int) {
 	for _, b := range t.world.Buckets() {
 		b.Down = false
 	}
-	switch t.random.IntN(6) {
+	switch t.random.IntN(7) {
 	case 0:
 		store := pick(t, stores)
 		t.note(string(store) + " is down")
 		t.world.Bucket(store).Down = true
-	case 1, 2:
+	case 1:
+		t.failsNext = true
+	case 2, 3:
 		t.failAt = 1 + t.random.IntN(requests)
 	}
 }
@@ -171,7 +189,8 @@ const mostRequests = 20_000
 // run steps a machine until it ends, and answers its requests in any order.
 func (t *trial) run(step func(core.Turn) core.Verdict) core.Verdict {
 	t.failed = nil
-	x := core.Exchange{Now: t.sim.Now()}
+	t.now++
+	x := core.Exchange{Now: t.now}
 	var inFlight []core.Effect
 	v := step(x.Start())
 	for n := 1; v == core.Working; n++ {
@@ -179,18 +198,34 @@ func (t *trial) run(step func(core.Turn) core.Verdict) core.Verdict {
 			t.wrong("a machine does not end")
 			break
 		}
-		i := t.random.IntN(len(inFlight))
+		i := t.next(inFlight)
 		e := inFlight[i]
 		inFlight = slices.Delete(inFlight, i, i+1)
-		reply := t.answer(n, &e.Op, x.Now)
+		reply := t.answer(n, &e.Op)
+		x.Now = t.now
 		if reply.Outcome == core.Refused || reply.Outcome == core.Unknown && !reply.Retired() {
 			t.failed = append(t.failed, e.Op)
 		}
 		v = step(x.Deliver(e.Path, reply))
 		t.notes = append(t.notes, x.Notes...)
 	}
-	t.failAt, t.garbleAt = 0, 0
+	t.failAt, t.garbleAt, t.failsNext = 0, 0, false
 	return v
+}
+
+// next draws the request that is answered. Time passes only when all are waits.
+func (t *trial) next(inFlight []core.Effect) (earliest int) {
+	from := t.random.IntN(len(inFlight))
+	for k := range inFlight {
+		i := (from + k) % len(inFlight)
+		if inFlight[i].Op.Kind != core.KWait {
+			return i
+		}
+		if inFlight[i].Op.Until < inFlight[earliest].Op.Until {
+			earliest = i
+		}
+	}
+	return earliest
 }
 
 // finish is run for a machine without a verdict.
@@ -203,18 +238,22 @@ func (t *trial) finish(step func(core.Turn) bool) {
 	})
 }
 
-func (t *trial) answer(n int, op *core.Op, now core.Ms) core.Reply {
+func (t *trial) answer(n int, op *core.Op) core.Reply {
 	if t.before != nil {
 		t.before(op)
 	}
 	switch {
 	case op.Kind == core.KWait:
+		t.now = max(t.now, op.Until)
 		return core.Reply{}
 	case n == t.failAt:
 		t.note(op.String() + " fails")
 		return core.Reply{Outcome: pick(t, []core.Outcome{core.Unknown, core.Refused})}
 	}
-	reply := t.world.Apply(op, world.When{Now: now, Admitted: now, Session: t.env.Process})
+	reply := t.world.Apply(op, world.When{Now: t.now, Admitted: t.now, Session: t.env.Process})
+	if t.failsNext && op.IsStore() && reply.Outcome != core.OK {
+		t.failsNext, t.failAt = false, n+1+t.random.IntN(3)
+	}
 	if n == t.garbleAt && op.IsStore() && reply.Outcome == core.OK && reply.Val != "" {
 		t.note(op.String() + " arrives damaged")
 		reply.Val = reply.Val[:len(reply.Val)-1]

@@ -6,6 +6,7 @@
 //
 //	trial.go     the copy, its harm, and the host of the machine
 //	records.go   duty.RecordCheck; copies.go: duty.CopyCheck
+//	duties.go    an auditor of one queue
 //	sweep.go     protocol.Duplicate and restore.Sweep
 //	slots.go     protocol.JudgeSlot and serve.FindEnd; read.go: a read
 //	settle.go    protocol.Settlement and admin.AcceptLoss
@@ -73,23 +74,23 @@ func (all *Trials) round(id uint64, c *world.Change) {
 	}
 	all.rounds[spans]++
 	stalled := func(t *trial) { t.stalled(all.earlier[id]) }
-	kinds := []func(*trial){(*trial).records, (*trial).read, (*trial).sweep, all.repair, stalled}
+	kinds := []func(*trial){(*trial).records, (*trial).read, (*trial).sweep, all.repair, (*trial).meet, stalled}
 	if spans {
-		kinds = []func(*trial){(*trial).records, (*trial).read, (*trial).copies, (*trial).fate, (*trial).settle, (*trial).end, stalled}
+		kinds = []func(*trial){(*trial).records, (*trial).read, (*trial).copies, (*trial).fate, (*trial).fate, (*trial).settle, (*trial).end, (*trial).end, stalled}
 	}
-	if all.rounds[spans]%4 == 1 {
-		kinds = append(kinds, (*trial).terms)
-	}
+	costly := []func(*trial){(*trial).terms, (*trial).trim, (*trial).follow}
+	kinds = append(kinds, costly[random.IntN(len(costly))])
 	for _, try := range kinds {
 		if s.FoundBreach() != nil {
 			return
 		}
 		s.Count.LawChecks[law.Acked]++
-		t := &trial{sim: s, world: healthy.Clone(), random: random, stream: id, places: places}
+		t := &trial{sim: s, world: healthy.Clone(), random: random, stream: id, places: places, now: s.Now()}
 		t.env = core.Env{Dials: s.Dials, Stores: s.Stores, Process: "trial", Generation: 1}
 		t.world.Meta.Grant(t.env.Process, s.Now()+d.SessionTTL)
 		t.dropRows("damage/")
 		t.setFormat(format.Format3)
+		t.tighten()
 		try(t)
 	}
 	all.earlier[id] = healthy
