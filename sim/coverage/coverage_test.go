@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -184,5 +185,30 @@ func TestCoverageFails(t *testing.T) {
 	whole.Sum.Duties[3], whole.Sum.LawChecks[law.Reader] = 1, 0
 	if text, ok := end(&whole, false); ok || !strings.Contains(text, "uncovered: law 4 reader\n") {
 		t.Errorf("a law was never evaluated, %v:\n%s", ok, text)
+	}
+}
+
+// Further seeds look for a crash point that many runs have not passed, until one does.
+func TestFurtherSeeds(t *testing.T) {
+	const lucky = coverage.RunsForRareKinds + 2
+	needed, _ := coverage.Uncut(&sim.Count{})
+	var reached coverage.Reached
+	run := func(c sim.Config) {
+		r := &sim.Report{Seed: c.Seed, Count: sim.Count{Runs: 1}}
+		cut := sim.CrashPointCount{Passed: 1, CutOn: [faults.Sides]int64{1, 1, 1}}
+		r.Count.CrashPoints = slices.Repeat([]sim.CrashPointCount{cut}, len(boundaries.CrashPoints()))
+		if c.Seed != lucky {
+			r.Count.CrashPoints[needed[0].Point] = sim.CrashPointCount{}
+		}
+		if c.At == (faults.Aim{}) {
+			reached.Add(r)
+		}
+	}
+	for seed := range uint64(coverage.RunsForRareKinds) {
+		run(sim.Config{Seed: seed})
+	}
+	reached.Steer(sim.Config{}, run)
+	if left, _ := coverage.Uncut(&reached.Sum); left != nil || reached.Sum.Runs != lucky+1 {
+		t.Errorf("%v are left after %d runs", left, reached.Sum.Runs)
 	}
 }

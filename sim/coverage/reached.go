@@ -3,6 +3,7 @@ package coverage
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"nova/faults"
@@ -14,17 +15,34 @@ type Reached struct {
 	Sum     sim.Count
 	Scout   Scout
 	Effects []int64 // of each run
+
+	nextSeed uint64 // is above those of all runs
 }
 
 // Add adds a run. It must have been made with Config.Cover.
 func (c *Reached) Add(r *sim.Report) {
 	c.Sum.Add(&r.Count)
+	c.nextSeed = max(c.nextSeed, r.Seed+1)
 	c.Scout.Remember(r)
 	c.Effects = append(c.Effects, r.Count.Effects)
 }
 
-// Steer repeats runs that passed crash points where none was cut: see Scout.Steer.
-func (c *Reached) Steer(base sim.Config, run func(sim.Config)) { c.Scout.Steer(&c.Sum, base, run) }
+// Steer repeats runs that passed crash points where none was cut: see Scout.Steer. The rarest points
+// are passed by a handful of RunsForRareKinds runs, and so at times by none. It then first tries up to
+// as many further seeds. The function run must add its run.
+func (c *Reached) Steer(base sim.Config, run func(sim.Config)) {
+	for n := 0; n < RunsForRareKinds && c.Sum.Runs >= RunsForRareKinds && c.missesPoint(); n++ {
+		base.Seed = c.nextSeed
+		run(base)
+	}
+	c.Scout.Steer(&c.Sum, base, run)
+}
+
+// missesPoint reports whether no run has passed some crash point that must be cut.
+func (c *Reached) missesPoint() bool {
+	points, _ := Uncut(&c.Sum)
+	return slices.ContainsFunc(points, func(u UncutSide) bool { return c.Sum.CrashPoints[u.Point].Passed == 0 })
+}
 
 // RunsForEveryLaw is after how many runs every law must have been evaluated, every kind of fault
 // must have struck, and every duty must have had work.

@@ -36,7 +36,8 @@ it, after it and before its reply.
 It exits 1 if a law was broken; and, from 100 seeds with their own plans on, if a
 law was never evaluated, a fault never struck, or a duty never worked. With --cover
 it repeats runs that came by places where none was cut, cuts them there, and exits
-1 if anything is left that is not excused.`,
+1 if anything is left that is not excused. If 1,000 seeds or more have not come by
+some place, up to 1,000 further seeds look for it first.`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			from, to, err := parseSeeds(seeds)
