@@ -18,7 +18,7 @@ type committedSlot struct {
 	read   protocol.ReadSlot
 	next   uint32 // the store, or the later slot, that is read
 	absent bool   // a store has nothing there, or a fence
-	silent bool // a store has not said what it has there
+	silent bool   // a store has not said what it has there
 
 	footer format.Footer // "": the slot is not committed, or is in doubt
 	doubt  Reason        // Undecided, Damaged or Missing: it may be committed
