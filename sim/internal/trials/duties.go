@@ -49,10 +49,12 @@ func (t *trial) meet() {
 		t.put(keys.Trim(t.stream), format.EncodeNumber(p.End))
 	}
 	seen := !p.Readable(t.world)
-	if queue == keys.GC {
+	switch queue {
+	case keys.GC:
 		seen = !trimmed && t.damageOf(&p, "", false).Ranges != nil
-	} else if queue == keys.Orphan { // It leaves an absent object to whoever reads it.
+	case keys.Orphan: // It leaves an absent object to whoever reads it.
 		seen = seen && !old && t.home().Served(p.Key) != nil
+	default:
 	}
 	t.failAt = t.random.IntN(30)
 	t.audit(queue, 4)
