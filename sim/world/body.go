@@ -5,7 +5,13 @@ import (
 	"hash/crc32"
 	"strings"
 	"sync"
+
+	"nova/core/format"
 )
+
+// Zeros is the blob whose bytes are all zero. Its runs always join, and their checksum is computed
+// without the bytes: so a world can hold terabytes of it.
+const Zeros = 1 << 62
 
 // Seg is one run of an object's bytes: Bytes as they stand, or bytes
 // [Off, Off+Len) of a blob.
@@ -60,7 +66,7 @@ func (b *Body) add(s Seg) {
 	b.size += n
 	if k := len(b.segs); k > 0 {
 		switch l := &b.segs[k-1]; {
-		case l.Len > 0 && s.Len > 0 && l.Blob == s.Blob && l.Off+l.Len == s.Off:
+		case l.Len > 0 && s.Len > 0 && l.Blob == s.Blob && (l.Off+l.Len == s.Off || s.Blob == Zeros):
 			l.Len += s.Len
 			return
 		case l.Len == 0 && s.Len == 0:
@@ -107,6 +113,11 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // CRC is the CRC-32C of bytes [off, off+n).
 func (b *Body) CRC(off, n int64) (sum uint32) {
+	if len(b.segs) > 0 && b.segs[0].Blob == Zeros && off < b.segs[0].Len {
+		zeros := min(n, b.segs[0].Len-off)
+		sum = ^format.CombineCRC(^sum, 0, zeros)
+		off, n = off+zeros, n-zeros
+	}
 	b.each(off, n, func(p []byte) { sum = crc32.Update(sum, castagnoli, p) })
 	return sum
 }
@@ -147,6 +158,8 @@ func (b *Body) each(off, n int64, f func([]byte)) {
 		for at := off; at < off+take; {
 			m := min(off+take-at, int64(len(scratch)))
 			switch {
+			case s.Blob == Zeros:
+				clear(scratch[:m])
 			case s.Whole > 0:
 				forged(scratch[:m], s, s.Off+at)
 			case s.Len > 0:

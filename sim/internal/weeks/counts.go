@@ -1,0 +1,153 @@
+package weeks
+
+import (
+	"strings"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/sim"
+	"nova/sim/world"
+)
+
+// Counts is what a load has cost.
+type Counts struct {
+	Streams  int64            // that were created
+	Etcd     map[string]int64 // effects, by duty or process
+	Puts     int64
+	Gets     int64
+	Rewrites int64 // settled objects that were written
+
+	// Bytes of records.
+	Appended  int64
+	Rewritten int64
+	// Bytes of objects.
+	SlotsWritten int64
+	SlotsFetched int64 // whole, into the fetch cache
+	OtherFetched int64 // footers, tail objects, and outputs that are read back
+
+	// The peaks in each quarter of the time.
+	Rows, Objects [4]int
+	EtcdBytes     int64   // at the end, without history
+	Late          core.Ms // the longest that an expired or deleted record was in the bucket
+}
+
+// meter counts in place of a run's invariants.
+type meter struct {
+	sim.Lawless
+	Counts
+	load      *Load
+	deletedAt map[uint64]core.Ms
+
+	// The fetch cache, in which a new slot replaces the oldest.
+	cached      map[string]bool
+	cacheOrder  []*world.Object
+	cachedBytes int64
+}
+
+func newMeter(load *Load) *meter {
+	return &meter{Counts: Counts{Etcd: map[string]int64{}}, load: load, deletedAt: map[uint64]core.Ms{}, cached: map[string]bool{}}
+}
+
+func home(s *sim.Sim) *world.Bucket { return s.World.Bucket(s.Stores.Home(core.Standard)) }
+
+func isSlot(key string) bool { return strings.HasPrefix(key, keys.SlotsPrefix) }
+
+func (m *meter) EffectSent(s *sim.Sim, e *sim.Effect) {
+	switch op := &e.Op; {
+	case op.IsMeta():
+		m.Etcd[e.Proc.Role(e.Path)]++
+	case op.Kind == core.KStage:
+		m.stage(s, op.Key)
+	case !op.IsStore() || op.Kind == core.KDelete:
+	case op.Kind == core.KCopyPart:
+		m.Puts++
+	case op.Mutates():
+		m.Puts++
+		m.readSources(s, op.Body)
+	default:
+		m.Gets++
+		m.OtherFetched += op.Len
+	}
+}
+
+func (m *meter) readSources(s *sim.Sim, body []core.Piece) {
+	for i := range body {
+		switch p := &body[i]; {
+		case p.Kind != core.Range:
+		case isSlot(p.From.Key):
+			m.stage(s, p.From.Key)
+		default:
+			m.OtherFetched += p.Len
+			if i == 0 || body[i-1].From != p.From {
+				m.Gets++
+			}
+		}
+	}
+}
+
+func (m *meter) stage(s *sim.Sim, key string) {
+	if m.cached[key] {
+		return
+	}
+	slot := home(s).Lookup(key)
+	m.Gets++
+	m.SlotsFetched += slot.Size()
+	m.cached[key], m.cacheOrder = true, append(m.cacheOrder, slot)
+	m.cachedBytes += slot.Size()
+	for m.cachedBytes > m.load.Cache {
+		oldest := m.cacheOrder[0]
+		delete(m.cached, oldest.Key)
+		m.cachedBytes, m.cacheOrder = m.cachedBytes-oldest.Size(), m.cacheOrder[1:]
+	}
+}
+
+func (m *meter) WorldChanged(s *sim.Sim, _ *core.Op, changes []world.Change) {
+	for i := range changes {
+		switch c := &changes[i]; {
+		case c.Kind == world.ObjectDel:
+			m.noteLateness(s, c.Object)
+		case c.Kind != world.ObjectPut:
+		case isSlot(c.Key):
+			m.SlotsWritten += c.Object.Size()
+		default:
+			m.Rewrites++
+			m.Rewritten += int64(footerOf(s, c.Object).Len()) * m.load.RecordBytes
+		}
+	}
+	quarter := 4 * (s.Now() - s.Began()) / m.load.For
+	m.Rows[quarter] = max(m.Rows[quarter], s.World.Meta.Len())
+	m.Objects[quarter] = max(m.Objects[quarter], home(s).Len())
+}
+
+func footerOf(s *sim.Sim, o *world.Object) format.Footer {
+	tail, _ := format.ParseTail(o.Tail(format.TrailerSize), o.Size())
+	footer, err := format.DecodeFooter(o.Body.Read(tail.Window.Off, tail.Window.Len))
+	if err != nil {
+		s.BreakLaw(law.Bytes, "%s: %v", o.Key, err)
+	}
+	return footer
+}
+
+// noteLateness notes for how long an object has held dead records.
+func (m *meter) noteLateness(s *sim.Sim, o *world.Object) {
+	footer := footerOf(s, o)
+	for i := range footer.Len() {
+		chunk := footer.Chunk(i)
+		if at, deleted := m.deletedAt[chunk.Stream]; deleted {
+			m.Late = max(m.Late, s.Now()-at)
+		}
+		if maxAge := m.load.Spec.MaxAge; maxAge > 0 {
+			m.Late = max(m.Late, s.Now()-chunk.Oldest-maxAge)
+		}
+	}
+}
+
+func (m *meter) finish(s *sim.Sim) *Counts {
+	for i := range home(s).Len() {
+		m.noteLateness(s, home(s).Object(i))
+	}
+	m.EtcdBytes = s.World.Meta.InUse()
+	return &m.Counts
+}
