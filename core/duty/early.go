@@ -23,6 +23,8 @@ type earlyRewrite struct {
 	leastUsed int64 // since the last survey
 	budget    int64 // of the last survey
 
+	leastSinceRound int64 // of the metastore's use, since chains were last ripened
+
 	from     string                     // where the next page of markers begins
 	chain    uint64                     // epoch of the last backlog
 	backlogs core.Results[plan.Backlog] // in the order of the markers
@@ -108,6 +110,7 @@ func (d *earlyRewrite) takeSpace(now core.Ms, e *core.Env, reply *core.Reply) ea
 		return earlyWait
 	}
 	d.space, d.leastUsed = space, min(d.leastUsed, space.InUse)
+	d.leastSinceRound = min(d.leastSinceRound, space.InUse)
 	clockWentBack := d.surveyAt > now+e.Dials.Linger[core.Standard]
 	grown := space.InUse-d.leastUsed >= space.Quota/surveysPerQuota
 	if now >= d.surveyAt || clockWentBack || grown || plan.SpanBudget(space) < d.budget {
@@ -143,7 +146,13 @@ func (d *earlyRewrite) sum(now core.Ms, e *core.Env, page *core.Reply) earlyStep
 	if d.from = nextPage(page); d.from != "" {
 		return earlySumMarkers
 	}
+	for i := range d.backlogs.Len() {
+		d.backlogs.At(i).Correct(d.space, d.space.InUse-d.leastSinceRound)
+	}
 	chosen := plan.ChooseEarly(&e.Dials, d.space, d.backlogs.All())
+	if len(chosen) > 0 {
+		d.leastSinceRound = d.space.InUse
+	}
 	d.backlogs, d.chain = core.Results[plan.Backlog]{}, 0
 	return d.ripenChains(chosen)
 }
@@ -183,4 +192,18 @@ func nextPage(page *core.Reply) string {
 		return ""
 	}
 	return page.Rows[len(page.Rows)-1].Key + "\x00"
+}
+
+// needsRoom reports whether the metastore is so full that freeing its rows comes first. Only a host
+// that sets Dials.StagedBytes is asked.
+func needsRoom(c *core.Call, t core.Turn, e *core.Env) (needed, answered bool) {
+	if e.Dials.StagedBytes == 0 {
+		return false, true
+	}
+	reply, answered := c.Await(t, core.Take(core.SpaceQueue))
+	if !answered {
+		return false, false
+	}
+	space, known := core.DecodeSpace(reply.Val)
+	return known && space.Reaches(core.RewriteSooner), true
 }

@@ -35,6 +35,8 @@ type rewriteBatch struct {
 	streams []streamRange // that no plan has had yet, ascending; immutable
 	plan    memberPlan
 	warm    warmSet
+	// onlySmall means that no chunk is large. So the horizon bounds the bytes of all members together.
+	onlySmall bool
 
 	// Of all plans so far.
 	left     leftover
@@ -53,6 +55,7 @@ const (
 	batchNextPlan
 	batchJudgeStreams
 	batchRewriteMembers
+	batchChooseWidth
 )
 
 // Step works on the marker. The verdict is the worst of its streams.
@@ -107,6 +110,15 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 			if !b.plan.judge(t, e, era, b.missing) {
 				return core.Working
 			}
+			b.step = batchChooseWidth
+		case batchChooseWidth:
+			if b.onlySmall && len(b.plan.members) > e.Dials.MemberWidth {
+				needed, answered := needsRoom(&era.call, t, e)
+				if !answered {
+					return core.Working
+				}
+				b.plan.wide = needed
+			}
 			b.step = batchRewriteMembers
 		case batchRewriteMembers: // The slots are staged meanwhile.
 			rewritten := b.plan.rewrite(t.Branch(1), e, era, b.limits, &b.warm)
@@ -133,12 +145,10 @@ func (b *rewriteBatch) nameStreams(t core.Turn, d *core.Dials, era *SettleRewrit
 	all := b.namedStreams()
 	era.dense = era.dense || d.DenseStreams > 0 && len(all) >= d.DenseStreams
 	byLinger := b.limits.sizeTrigger > 0
-	switch {
-	case len(all) < 2 || d.StagedBytes == 0:
-	case byLinger:
+	if len(all) > 1 && d.StagedBytes > 0 {
 		b.limits.reach = b.stagedSlots(d)
-	default:
-		b.limits.horizon = b.marker.Slots[0].Slot + b.stagedSlots(d)
+		b.limits.horizon = b.marker.Slots[0].Slot + b.limits.reach
+		b.onlySmall = !b.hasLargeChunk(d)
 	}
 	b.streams = slices.DeleteFunc(all, era.hasRewritten)
 	t.Note(core.NoteMemberCovered, int64(len(all)-len(b.streams)))

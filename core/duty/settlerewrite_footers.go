@@ -147,6 +147,18 @@ func (b *batchSlots) stagedSlots(d *core.Dials) uint64 {
 	return max(b.marker.End()-b.marker.Slots[0].Slot, uint64(d.StagedBytes*int64(len(b.marker.Slots))/bytes))
 }
 
+// leastLarge is a length below which no chunk is large, whatever the size trigger.
+const leastLarge = 1024
+
+func (b *batchSlots) hasLargeChunk(d *core.Dials) bool {
+	for c := range b.chunks {
+		if c.Len >= max(plan.SmallChunk(d), leastLarge) {
+			return true
+		}
+	}
+	return false
+}
+
 // updatedMarker returns the marker with what the era has seen of its slots.
 func (b *batchSlots) updatedMarker() format.BatchMarker {
 	next := b.marker

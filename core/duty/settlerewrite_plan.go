@@ -18,7 +18,12 @@ type memberPlan struct {
 	looks    core.Group[streamLook]
 	members  []int // indexes of streams; immutable
 	rewrites core.Group[rewriteStream]
+	wide     bool // the members are small, and the metastore needs room
 }
+
+// wideAbreast times Dials.MemberWidth members of a wide plan run abreast: they mostly wait for
+// replies. Other plans leave the metastore's time to the appends.
+const wideAbreast = 8
 
 // streamEnd is how the work on one stream has ended.
 type streamEnd struct {
@@ -58,7 +63,11 @@ func (p *memberPlan) judge(t core.Turn, e *core.Env, era *SettleRewrite, missing
 
 // rewrite steps the members, and reports whether all have ended.
 func (p *memberPlan) rewrite(t core.Turn, e *core.Env, era *SettleRewrite, limits windowLimits, warm *warmSet) bool {
-	return p.rewrites.Run(t, len(p.members), e.Dials.MemberWidth, func(i int, m *rewriteStream, t core.Turn) bool {
+	width := e.Dials.MemberWidth
+	if p.wide {
+		width *= wideAbreast
+	}
+	return p.rewrites.Run(t, len(p.members), width, func(i int, m *rewriteStream, t core.Turn) bool {
 		stream := p.streams[p.members[i]]
 		job := streamJob{
 			star: era.chain.Star, epoch: era.chain.Epoch, lease: era.lease, stopAfter: era.stopAfter(e),

@@ -121,7 +121,7 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 				return core.Done
 			}
 			m.candidates = plan.Candidates{Bucket: stream.Val.Bucket, ID: job.id, Descriptor: stream.Version, Trigger: job.sizeTrigger, Early: job.early, Reach: job.reach}
-			m.step = streamReadWatermark
+			m.candidates.MaxAge, m.step = stream.Val.MaxAge, streamReadWatermark
 		case streamReadWatermark:
 			watermark, v := lookup(&m.task, t, keys.Trim(job.id), format.DecodeNumber)
 			if v != core.Done {
@@ -252,9 +252,12 @@ func (m *rewriteStream) addCandidates(page *core.Reply, e *core.Env, job *stream
 		switch ofChain := namesChain(&ref.Ref, job.star, job.epoch); {
 		case ofChain && m.slotMissing && ref.First >= m.missingFrom:
 			return true, nil
-		case ofChain && job.horizon > 0 && ref.Spans[0].Slot >= job.horizon && (m.hasCommitted || m.candidateChunks >= min(leastWindow, e.Dials.ScanPage)):
-			m.chainEnd = ref.First
-			return true, nil
+		case ofChain && c.Staged == 0 && m.meetsHorizon(&ref, e, job):
+			m.chainEnd, c.Staged = ref.First, len(c.Rows)
+			if m.hasCommitted || job.sizeTrigger == 0 {
+				return true, nil
+			}
+			fallthrough // The stream may meet the size trigger only with the refs beyond.
 		case ofChain:
 			c.Rows = append(c.Rows, ref)
 			m.candidateChunks += len(ref.Spans)
@@ -274,6 +277,17 @@ func (m *rewriteStream) addCandidates(page *core.Reply, e *core.Env, job *stream
 		}
 	}
 	return false, nil
+}
+
+// meetsHorizon reports whether the window ends before a ref to the chain.
+func (m *rewriteStream) meetsHorizon(ref *plan.RefRow, e *core.Env, job *streamJob) bool {
+	hasEnough := m.hasCommitted || m.candidateChunks >= min(leastWindow, e.Dials.ScanPage)
+	horizon := job.horizon
+	if job.sizeTrigger > 0 && m.candidateBytes >= job.sizeTrigger && ref.First >= job.batchEnd {
+		// The window begins before the batch in which the stream has crossed the trigger.
+		horizon = min(horizon, m.candidates.Rows[0].Spans[0].Slot+job.reach)
+	}
+	return hasEnough && horizon > 0 && ref.Spans[0].Slot >= horizon
 }
 
 // chooseWindow chooses the next window from the candidates, and says what to do with it.

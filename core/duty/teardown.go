@@ -6,6 +6,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 	"nova/core/protocol"
 )
 
@@ -32,8 +33,10 @@ type Teardown struct {
 	currentChain int        // index in lastSlots of the chain whose markers are read
 	afterMarker  string     // the key of the last marker that was read, if the chain may have more; "": begin with the first
 	markers      []core.Row // the last page of markers; immutable
+	round        roundCheck
 	ripening     core.Group[core.Call]
 	gated        bool // a marker was found: this walk removes nothing, and comes back
+	awaitsRound  bool
 
 	walk protocol.Walk // removes the refs
 }
@@ -56,6 +59,7 @@ const (
 	teardownRetireRefs
 	teardownPurge
 	teardownResolve
+	teardownCheckRound
 )
 
 // Step runs the duty. The marker is one of the queue due/teardown: of a first walk, or of a final
@@ -90,9 +94,9 @@ func (d *Teardown) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				return core.Broken
 			}
 			if !page.More {
-				d.step = teardownReadMarkers
+				d.step = teardownCheckRound
 			}
-		case teardownReadMarkers: // Then read the batch markers of each chain, up to that slot.
+		case teardownCheckRound: // Then take chain after chain.
 			if d.currentChain == len(d.lastSlots) {
 				d.step = teardownRetireRefs
 				if d.gated {
@@ -100,6 +104,12 @@ func (d *Teardown) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				}
 				continue
 			}
+			if v := d.round.Step(t, e, &d.lastSlots[d.currentChain]); v != core.Done {
+				d.why = d.round.why
+				return v
+			}
+			d.step = d.stepForChain()
+		case teardownReadMarkers: // Read its batch markers, up to that slot.
 			page, v := d.scan(t, func() core.Op { return d.scanMarkers(e) })
 			if v != core.Done {
 				return v
@@ -118,13 +128,11 @@ func (d *Teardown) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			d.gated = d.gated || len(d.markers) > 0
 			d.ripening, d.markers, d.step = core.Group[core.Call]{}, nil, teardownReadMarkers
 			if d.afterMarker == "" {
-				d.currentChain++
+				d.currentChain, d.step = d.currentChain+1, teardownCheckRound
 			}
-		case teardownComeBack:
-			// The gate is closed: the marker is replaced by one that is ripe after
-			// Dials.GateRetry.
+		case teardownComeBack: // The gate is closed: the marker is replaced by a later one.
 			v := d.do(t, func() core.Op {
-				return due.Resolve(core.Put(keys.DueTeardown(due.Shard, t.Now+e.Dials.GateRetry, due.Stream, due.Final), nextTeardownMarker(due)))
+				return due.Resolve(core.Put(keys.DueTeardown(due.Shard, d.nextLook(t.Now, e), due.Stream, due.Final), nextTeardownMarker(due)))
 			})
 			if v == core.Done {
 				t.Note(core.NoteTeardownGated, 1)
@@ -196,16 +204,45 @@ func withSlot(all []lastSlot, one lastSlot) []lastSlot {
 	return append(all[:len(all):len(all)], one)
 }
 
-// scanMarkers returns the read of the next batch markers of the current chain, up to the stream's
-// last slot.
-func (d *Teardown) scanMarkers(e *core.Env) core.Op {
-	last := &d.lastSlots[d.currentChain]
-	shard := keys.ShardOfChain(last.star, last.epoch, e.Dials.Shards)
-	from, _ := keys.ChainBatchesRange(shard, last.star, last.epoch)
-	if d.afterMarker != "" {
-		from = d.afterMarker + "\x00"
+// stepForChain returns the step that follows the roundCheck of the current chain.
+func (d *Teardown) stepForChain() teardownStep {
+	switch d.round.action {
+	case ripenToLastSlot, ripenWholeChain:
+		return teardownReadMarkers
+	case awaitRetry:
+		d.gated = true
+	case awaitRound:
+		d.gated, d.awaitsRound = true, true
+	case passGate:
 	}
-	return core.Scan(from, keys.DueDenorm(shard, last.star, last.epoch, last.slot)+"\x00", e.Dials.ScanPage)
+	d.currentChain++
+	return teardownCheckRound
+}
+
+// nextLook is when a gated walk comes back. The walks that share a round come back one by one, as
+// their streams were deleted.
+func (d *Teardown) nextLook(now core.Ms, e *core.Env) core.Ms {
+	retry := now + e.Dials.GateRetry
+	if !d.awaitsRound {
+		return retry
+	}
+	return max(retry, min(now, d.stream.Val.DeletedAt)+plan.BetweenRounds(&e.Dials))
+}
+
+// scanMarkers returns the read of the next batch markers to ripen.
+func (d *Teardown) scanMarkers(e *core.Env) core.Op {
+	last := d.lastSlots[d.currentChain]
+	if d.round.action == ripenWholeChain {
+		last.slot = math.MaxUint64
+	}
+	return last.scanMarkers(e, d.afterMarker, e.Dials.ScanPage)
+}
+
+// scanMarkers returns the read of the chain's batch markers after a key, up to the slot.
+func (l *lastSlot) scanMarkers(e *core.Env, after string, limit int) core.Op {
+	shard := keys.ShardOfChain(l.star, l.epoch, e.Dials.Shards)
+	from, _ := keys.ChainBatchesRange(shard, l.star, l.epoch)
+	return core.Scan(max(from, after+"\x00"), keys.DueDenorm(shard, l.star, l.epoch, l.slot)+"\x00", limit)
 }
 
 // noteMissing tells the operator if a marker closes the gate because slots are missing: the

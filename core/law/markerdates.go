@@ -77,6 +77,9 @@ func (j *Judge) datesOf(sent core.Ms, due, before *keys.Due) (dates dateRange, k
 			dates = exactly(0)
 		case due.Final == before.Final:
 			dates = exactly(d.GateRetry)
+			if d.SpreadSlots > 0 { // It may wait for a round of rewrites.
+				dates.latest = sent + 6*d.GateRetry
+			}
 		default:
 			dates = exactly(d.Quiesce)
 		}

@@ -71,6 +71,7 @@ func WaitsForAgeCap(d *core.Dials, b *format.BatchMarker, now core.Ms) bool {
 type Backlog struct {
 	From, Last string // keys of the first and the last marker
 	Spans      int64  // in rows of one span; often too many, since a rewrite also takes the records of later batches
+	MostSpans  int64  // the same, if each span has a row of its own
 	Staged     int64  // bytes that the slots of small chunks take in the fetch cache
 	Lingered   bool   // a batch is older than its linger
 }
@@ -89,12 +90,21 @@ func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core
 		}
 	}
 	// A marker does not say how many streams its batch has. If they are more than a star's rate
-	// allows, SpanBudget shrinks as they fill the metastore.
+	// allows, the metastore's growth shows it: see Correct.
 	rows := spans
 	if d.AbsorbRate > 0 {
 		rows = min(spans, int64(d.AbsorbRate)*int64(d.AbsorbAtMost)/1000)
 	}
 	l.Spans += rows + (spans-rows)/spansPerRowCost
+	l.MostSpans += spans
+}
+
+// Correct takes each span for a row, if the metastore has grown by a quarter of its quota since the
+// last round of rewrites.
+func (l *Backlog) Correct(s core.Space, growth int64) {
+	if growth >= s.Quota/4 {
+		l.Spans = l.MostSpans
+	}
 }
 
 // ChooseEarly returns the backlogs to rewrite before their age cap: the largest, until the rest
@@ -142,16 +152,5 @@ func isSpread(d *core.Dials, rows []RefRow, reach uint64) bool {
 	return d.SpreadSlots > 0 && slots >= d.SpreadSlots && (reach == 0 || last-rows[0].Spans[0].Slot < max(reach, leastReach))
 }
 
-// worthFilling reports whether a rewrite before the age cap may copy a tail object in order to
-// add rows to it. The ratio is that of a stream which meets the size trigger.
-func worthFilling(d *core.Dials, tail *format.Entry, rows []RefRow, floor uint64) bool {
-	copied := tail.Bytes
-	if floor > tail.First { // Trimmed records are not copied: assume equal sizes.
-		copied = int64(float64(copied) * float64(tail.End()-floor) / float64(tail.Count))
-	}
-	if d.TailFillFloor == 0 || copied <= d.TailFillFloor {
-		return true
-	}
-	added := liveBytes(rows, floor)
-	return added >= d.SizeTrigger || copied <= added*(d.OutputCap/d.SizeTrigger)
-}
+// BetweenRounds is the least time between two rounds of rewrites that deletions cause on a busy chain.
+func BetweenRounds(d *core.Dials) core.Ms { return 6 * d.GateRetry }

@@ -46,6 +46,8 @@ func TestEarlyTailFillsCopyInProportion(t *testing.T) {
 		{3 << 20, 100, true, false, 0},
 		{2 << 20, 100, true, true, 2},
 		{3 << 20, 100 << 10, true, true, 0},
+		{9 << 20, 9 << 20, true, true, 0},
+		{18 << 20, 9 << 20, true, false, 0},
 		{3 << 20, 100, false, true, 0},
 	} {
 		l := newLane(0)
@@ -53,6 +55,23 @@ func TestEarlyTailFillsCopyInProportion(t *testing.T) {
 		w, err := ChooseWindow(&d, &stores, &Candidates{Bucket: "b", ID: id, Catalog: tail, Rows: []RefRow{l.spanRow(1, c.added)}, Early: c.early, Watermark: c.watermark})
 		if err != nil || w.Output.Revise != c.want {
 			t.Errorf("%+v: tail-fill %v, %v", c, w.Output.Revise, err)
+		}
+	}
+}
+
+func TestATailTakesRecordsForAShareOfThePolicy(t *testing.T) {
+	d := core.SpecDials()
+	for _, c := range []struct {
+		maxAge, later core.Ms
+		fills         uint32
+		want          bool
+	}{
+		{6400, 319, 14, true}, {6400, 320, 0, false}, {6400, 99, 15, true}, {6400, 100, 15, false}, {0, 6400, 15, true},
+	} {
+		rows := []RefRow{{Ref: format.Ref{Spans: []format.Span{{Chunk: format.Chunk{Oldest: c.later}}}}}}
+		stream := Candidates{MaxAge: c.maxAge}
+		if stream.worthFilling(&d, &format.Entry{Revision: c.fills}, rows) != c.want {
+			t.Errorf("%+v", c)
 		}
 	}
 }

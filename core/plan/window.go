@@ -22,6 +22,9 @@ type Candidates struct {
 	// further apart are not rewritten for their spread, which would cost a request each. Such a chain
 	// is ripened as a whole.
 	Reach uint64
+	// Staged is how many of Rows a window takes at most; 0: all. The others count towards Trigger.
+	Staged int
+	MaxAge core.Ms // the stream's age policy; 0: none
 }
 
 // Action is what to do with a window.
@@ -77,6 +80,9 @@ func ChooseWindow(d *core.Dials, st *core.Stores, c *Candidates) (Window, error)
 	if c.Trigger > 0 && liveBytes(rows, c.Watermark) < c.Trigger && !isSpread(d, rows, c.Reach) {
 		return Window{Action: LeaveRows, Rows: rows}, nil
 	}
+	if c.Staged > 0 {
+		rows = rows[:min(c.Staged, len(rows))]
+	}
 	o := Output{
 		Class: core.Standard, Home: st.Home(core.Standard), Descriptor: c.Descriptor, Floor: c.Watermark,
 		Key: keys.Settled{Bucket: c.Bucket, Stream: c.ID, Epoch: rows[0].Epoch, First: firstLive(&rows[0], c.Watermark)},
@@ -86,7 +92,7 @@ func ChooseWindow(d *core.Dials, st *core.Stores, c *Candidates) (Window, error)
 	bytes, chunks := int64(0), 0
 	if endsAt(&c.Catalog, o.Key.First) {
 		o.Catalog = c.Catalog
-		if e := &c.Catalog.Entries[len(c.Catalog.Entries)-1]; canFill(e, c.Watermark) && (!c.Early || worthFilling(d, e, rows, c.Watermark)) {
+		if e := &c.Catalog.Entries[len(c.Catalog.Entries)-1]; canFill(e, c.Watermark) && c.worthFilling(d, e, rows) {
 			standing := chunkCount(e.Footer)
 			if e.Bytes+liveRowBytes(&rows[0], c.Watermark) <= d.OutputCap && standing+len(rows[0].Spans) <= d.OutputChunks {
 				o.revise(st, len(c.Catalog.Entries)-1)

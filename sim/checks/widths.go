@@ -13,6 +13,7 @@ import (
 type Budget struct {
 	most     int           // effects that one process may have in flight
 	branches []core.Branch // scratch: of the lanes that run abreast
+	crowded  bool          // a rewrite has found the metastore half full
 }
 
 // Sent judges a process as it sends an effect: everything it has in flight, and each group of
@@ -29,10 +30,16 @@ func (b *Budget) Sent(s *sim.Sim, e *sim.Effect) {
 		s.BreakLaw(law.Budget, "%s has %d effects in flight, more than any of its widths allow (%d)", p.Name, len(p.InFlight()), b.most)
 	}
 	root := p.Role(e.Path)
+	if root == keys.Denorm.String() && e.Op.Key == core.SpaceQueue && s.Space().Reaches(core.RewriteSooner) {
+		b.crowded = true
+	}
 	for level := 1; level <= e.Path.Len(); level++ {
 		g := groupAt(s, root, e, level)
 		if g.width == 0 {
 			continue
+		}
+		if b.crowded && g.dial == "MemberWidth" {
+			g.width *= 8
 		}
 		s.Count.LawChecks[law.Budget]++
 		if n := b.countLanes(e, level, g.leaf); n > g.width {

@@ -19,6 +19,9 @@ type Counts struct {
 	Gets     int64
 	Rewrites int64 // settled objects that were written
 
+	// RewritesASecond is the most of them in one second.
+	RewritesASecond int64
+
 	// Bytes of records.
 	Appended  int64
 	Rewritten int64
@@ -29,7 +32,7 @@ type Counts struct {
 
 	// The peaks in each quarter of the time.
 	Rows, Objects [4]int
-	EtcdBytes     int64   // at the end, without history
+	EtcdBytes     int64   // at the peak, without history
 	Late          core.Ms // the longest that an expired or deleted record was in the bucket
 }
 
@@ -37,8 +40,9 @@ type Counts struct {
 type meter struct {
 	sim.Lawless
 	Counts
-	load      *Load
-	deletedAt map[uint64]core.Ms
+	load       *Load
+	deletedAt  map[uint64]core.Ms
+	rewritesAt map[core.Ms]int64 // by second
 
 	// The fetch cache, in which a new slot replaces the oldest.
 	cached      map[string]bool
@@ -47,7 +51,10 @@ type meter struct {
 }
 
 func newMeter(load *Load) *meter {
-	return &meter{Counts: Counts{Etcd: map[string]int64{}}, load: load, deletedAt: map[uint64]core.Ms{}, cached: map[string]bool{}}
+	return &meter{
+		Counts: Counts{Etcd: map[string]int64{}}, load: load,
+		deletedAt: map[uint64]core.Ms{}, rewritesAt: map[core.Ms]int64{}, cached: map[string]bool{},
+	}
 }
 
 func home(s *sim.Sim) *world.Bucket { return s.World.Bucket(s.Stores.Home(core.Standard)) }
@@ -113,6 +120,8 @@ func (m *meter) WorldChanged(s *sim.Sim, _ *core.Op, changes []world.Change) {
 			m.SlotsWritten += c.Object.Size()
 		default:
 			m.Rewrites++
+			m.rewritesAt[s.Now()/1000]++
+			m.RewritesASecond = max(m.RewritesASecond, m.rewritesAt[s.Now()/1000])
 			m.Rewritten += int64(footerOf(s, c.Object).Len()) * m.load.RecordBytes
 		}
 	}
@@ -148,6 +157,5 @@ func (m *meter) finish(s *sim.Sim) *Counts {
 	for i := range home(s).Len() {
 		m.noteLateness(s, home(s).Object(i))
 	}
-	m.EtcdBytes = s.World.Meta.InUse()
 	return &m.Counts
 }

@@ -30,12 +30,14 @@ type Load struct {
 	Spec        serve.Spec // of every stream, without an address
 
 	Streams    int     // that are active all the time
+	SkipTicks  int     // between two records of such a stream
 	RunEvery   core.Ms // a run is a stream that is active for a short time; 0: there are none
 	RunRecords int
 	DeleteRuns bool // a client deletes each run after its last record
 
 	Quota, Cache int64   // 0: production's
 	PollEvery    core.Ms // 0: production's
+	AbsorbRate   int     // 0: production's
 	Shards       int     // 0: production's
 }
 
@@ -47,6 +49,7 @@ func Run(load Load) (*Counts, error) {
 	load.Cache = cmp.Or(load.Cache, productionBytes)
 	d := core.SpecDials()
 	d.PollEvery, d.Shards = cmp.Or(load.PollEvery, d.PollEvery), cmp.Or(load.Shards, d.Shards)
+	d.AbsorbRate = cmp.Or(load.AbsorbRate, d.AbsorbRate)
 	d.SessionTTL = 3 * d.PollEvery
 	d.StagedBytes = cmp.Or(load.Quota, productionBytes) / 16 // See sim.Sim.Space.
 	c := &cluster{Load: load, meter: newMeter(&load)}
@@ -69,6 +72,9 @@ type cluster struct {
 	active []activeStream
 }
 
+// betweenCreates keeps the first streams from competing for their ids.
+const betweenCreates = 10
+
 type activeStream struct {
 	id   uint64
 	left int // records; below zero: no end
@@ -80,14 +86,15 @@ func (c *cluster) start(s *sim.Sim) {
 	star := &serve.Star{Name: "star"}
 	c.star = c.spawn("star", star.Step)
 	c.spawn("auditor", new(duty.Auditor).Step)
-	for range c.Streams {
-		c.create(-1)
+	for i := range c.Streams {
+		s.CallAfter(core.Ms(i)*betweenCreates, func() { c.create(-1) })
 	}
 	if c.RunEvery > 0 {
 		c.every(c.RunEvery, func() { c.create(c.RunRecords) })
 	}
 	c.every(c.Tick, c.appendToAll)
 	c.every(s.Dials.PollEvery, c.pollHints)
+	c.every(s.Dials.PollEvery, func() { c.meter.EtcdBytes = max(c.meter.EtcdBytes, s.World.Meta.InUse()) })
 }
 
 func (c *cluster) every(period core.Ms, f func()) {
@@ -135,13 +142,17 @@ func (c *cluster) appendToAll() {
 	request := serve.Request{Verb: serve.VerbAppend}
 	still := c.active[:0]
 	for _, stream := range c.active {
-		if stream.left != 0 {
-			still = append(still, activeStream{stream.id, stream.left - 1})
+		if stream.left == 0 {
+			if c.DeleteRuns {
+				c.delete(stream.id)
+			}
+			continue
+		}
+		still = append(still, activeStream{stream.id, stream.left - 1})
+		if stream.left > 0 || stream.left%(c.SkipTicks+1) == 0 {
 			request.Chunks = append(request.Chunks, serve.AppendChunk{
 				Stream: stream.id, Count: 1, CRC: crc, Len: c.RecordBytes, Blob: world.Zeros, Oldest: now, Newest: now,
 			})
-		} else if c.DeleteRuns {
-			c.delete(stream.id)
 		}
 	}
 	c.active = still

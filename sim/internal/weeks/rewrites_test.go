@@ -1,0 +1,71 @@
+package weeks
+
+import (
+	"testing"
+
+	"nova/core/serve"
+)
+
+func TestRunsThatAreDeletedBesideOtherStreams(t *testing.T) {
+	const neighbours, hours = 20, 3
+	o := run(t, Load{
+		Tick: second, For: hours * hour, RecordBytes: 100, Streams: neighbours, SkipTicks: 59,
+		RunEvery: 10 * second, RunRecords: 10, DeleteRuns: true, PollEvery: minute, Shards: 2,
+	})
+	const whileQuiet = 5 // rounds, until the chain has enough slots to be busy
+	o.atMost(whileQuiet+2*hours, "rewrites of a neighbour", o.Rewrites, neighbours)
+	o.atMost(40, "requests of the teardown for each run", o.Etcd["teardown"], o.Streams)
+	o.lateAtMost(55 * minute)
+	o.isLevel()
+}
+
+// The quota causes a round of rewrites about as often as 2 GiB do with 100,000 devices.
+func TestDevices(t *testing.T) {
+	o := run(t, Load{
+		Tick: minute, For: 2 * week, RecordBytes: 100, Streams: 2,
+		Spec: serve.Spec{MaxAge: week}, Quota: 64 << 10, PollEvery: 5 * minute, Shards: 1,
+	})
+	o.rewritesAtMost(10)
+	o.lateAtMost(week/20 + 2*hour)
+	o.isLevel()
+}
+
+// Each log reaches the size trigger about once an hour.
+func TestSlowLogs(t *testing.T) {
+	o := run(t, Load{
+		Tick: 5 * minute, For: 2 * week, RecordBytes: 800_000, Streams: 2,
+		Spec: serve.Spec{MaxAge: week}, PollEvery: 10 * minute, Shards: 1,
+	})
+	o.rewritesAtMost(2)
+	o.lateAtMost(week/20 + 2*hour)
+	o.isLevel()
+}
+
+// Each log takes 1 MB a second, and a linger holds seven times what the fetch cache does.
+func TestBulkLogs(t *testing.T) {
+	o := run(t, Load{
+		Tick: 200, For: 30 * minute, RecordBytes: 200_000, Streams: 16,
+		Spec: serve.Spec{MaxAge: week}, Cache: 640 << 20, Shards: 1,
+	})
+	o.rewritesAtMost(2)
+}
+
+// A 250th of 100,000 devices, and of what they have. Each record takes a row, which no batch marker shows.
+func TestManyDevices(t *testing.T) {
+	const quota = productionBytes / 250
+	o := run(t, Load{
+		Tick: minute, For: 2 * hour, RecordBytes: 100, Streams: 400,
+		Spec: serve.Spec{MaxAge: week}, Quota: quota, AbsorbRate: 2, PollEvery: minute, Shards: 1,
+	})
+	o.atMost(0.4, "share of the quota in use", o.EtcdBytes, quota)
+}
+
+// Eight abreast rewrite 160 streams a second.
+func TestRewritesAreWiderOnlyIfEtcdNeedsRoom(t *testing.T) {
+	for quota, wide := range map[int64]bool{2 << 20: false, 1 << 19: true} {
+		counts, err := Run(Load{Tick: minute, For: 12 * minute, RecordBytes: 100, Streams: 400, Quota: quota, Shards: 1})
+		if err != nil || counts.Rewrites == 0 || counts.RewritesASecond > 190 != wide {
+			t.Errorf("quota %d: %+v, %v", quota, counts, err)
+		}
+	}
+}
