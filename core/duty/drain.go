@@ -58,6 +58,8 @@ type Drain[M any] struct {
 	asked    core.Ms  // when both were last asked for
 	began    core.Ms  // when the pass began; a marker that is ripe later is for the next pass
 	wake     core.Ms  // when the next pass begins
+	rested   core.Ms  // no pass begins before, so that the markers of a busy queue gather
+	crowded  bool     // the pass has more than one page, in a queue with a marker for each stream
 	looked   core.Ms  // when the far end of the queue was last looked at
 	far      farAhead
 	shard    int    // that is being scanned
@@ -100,6 +102,9 @@ func (d *Drain[M]) Step(t core.Turn, e *core.Env, q keys.Queue, run Run[M]) {
 				return
 			}
 			d.step = drainBegin
+			if d.began <= t.Now && t.Now < d.rested {
+				d.wake, d.step = d.rested, drainWait
+			}
 		}
 	}
 }
@@ -132,7 +137,7 @@ func (d *Drain[M]) Pass(t core.Turn, e *core.Env, q keys.Queue, run Run[M]) bool
 			d.step = drainRunDuties
 		case drainRunDuties: // 3. Run the duty for every marker of the page. If the queue is paused meanwhile, begin no other.
 			d.hearOfPause(t, e, q)
-			through := d.jobs.Run(t, len(d.lanes), width(e, q), func(i int, j *job[M], t core.Turn) bool {
+			through := d.jobs.Run(t, len(d.lanes), d.width(e, q), func(i int, j *job[M], t core.Turn) bool {
 				return j.run(t, e, q, d.lane(i), run, &d.found, d.paused)
 			})
 			if !through || d.call.Sent() {
@@ -145,7 +150,9 @@ func (d *Drain[M]) Pass(t core.Turn, e *core.Env, q keys.Queue, run Run[M]) bool
 			if d.paused {
 				d.shard, d.after = e.Dials.Shards, ""
 			}
+			d.crowded = d.shard < e.Dials.Shards && isPerStream(q)
 			if d.shard >= e.Dials.Shards {
+				d.rested = d.began + restAfter(d.found.ripe, e.Dials.PollEvery)
 				t.NoteOf(core.NoteBacklog, int64(d.found.ripe), q.String())
 				t.NoteOf(core.NoteOldest, int64(d.found.oldest), q.String())
 				d.step, d.found = drainBegin, level{}
@@ -172,7 +179,7 @@ func (d *Drain[M]) hearOfPause(t core.Turn, e *core.Env, q keys.Queue) {
 
 // fillPage reports whether the page is full, or no shard is left.
 func (d *Drain[M]) fillPage(t core.Turn, e *core.Env, q keys.Queue) bool {
-	for d.shard < e.Dials.Shards && len(d.page) < pageSize(e, q) {
+	for d.shard < e.Dials.Shards && len(d.page) < d.pageSize(e, q) {
 		if !holds(d.auditors, e.Process, d.shard) {
 			d.shard, d.after = d.shard+1, ""
 			continue
@@ -181,6 +188,9 @@ func (d *Drain[M]) fillPage(t core.Turn, e *core.Env, q keys.Queue) bool {
 			from, end := keys.DrainRange(q, d.shard, scheduled(e, q, d.began+e.Dials.PollEvery))
 			if d.after != "" {
 				from = d.after + "\x00"
+			}
+			if d.crowded {
+				return core.Scan(from, end, e.Dials.ScanPage)
 			}
 			return core.Scan(from, end, pageSize(e, q))
 		})
@@ -322,6 +332,35 @@ func (l *level) add(overdue core.Ms, a format.Attempts, e *core.Env) {
 	}
 	l.ripe++
 	l.oldest = max(l.oldest, overdue)
+}
+
+// restAfter is the least time from the start of a pass to that of the next: a second for each
+// marker, up to a whole poll. Short polls shorten it.
+func restAfter(markers int32, poll core.Ms) core.Ms {
+	return min(core.Ms(markers)*min(1000, poll/5), poll)
+}
+
+// crowdAbreast times DrainWidth markers of a crowded pass run abreast, so that a host can join
+// their requests.
+const crowdAbreast = 16
+
+func isPerStream(q keys.Queue) bool { return q == keys.Retention || q == keys.Teardown }
+
+// IsPerStream reports whether an auditor's effect is of a duty that does a little for each of many streams.
+func IsPerStream(p core.Path) bool { return isPerStream(keys.Queue(p.Branch(0))) }
+
+func (d *Drain[M]) width(e *core.Env, q keys.Queue) int {
+	if d.crowded {
+		return e.Dials.DrainWidth * crowdAbreast
+	}
+	return width(e, q)
+}
+
+func (d *Drain[M]) pageSize(e *core.Env, q keys.Queue) int {
+	if d.crowded {
+		return e.Dials.ScanPage * crowdAbreast
+	}
+	return pageSize(e, q)
 }
 
 // reapAbreast times DrainWidth reap-checks run abreast: a reap-check spends most of its time

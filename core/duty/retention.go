@@ -17,7 +17,8 @@ import (
 //
 // For a marker that a trim armed (plan.ArmTrim) the point is the watermark, rounded down to a
 // chunk, whatever the policy. Such a marker comes back only to wait for a rewrite. A marker of
-// delete-on-empty goes to emptyCheck.
+// delete-on-empty goes to emptyCheck. The marker of a stream without refs sleeps (plan.NextIdlePass)
+// until wakeUp ripens it.
 type Retention struct {
 	task
 	step      retentionStep
@@ -33,6 +34,8 @@ type Retention struct {
 
 	trimmedSpans bool // a span row stays, and some of its chunks are trimmed
 	empty        emptyCheck
+	wake         wakeUp
+	idle         row[format.Writer] // of a stream whose marker may sleep; Rev 0: it may not
 }
 
 type retentionStep uint8
@@ -47,6 +50,7 @@ const (
 	retentionShedEntries
 	retentionComeBack
 	retentionResolve
+	retentionReadWriter
 )
 
 // Step runs the duty for a marker of due/retention.
@@ -54,6 +58,11 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 	if id, onEmpty := due.Emptied(); onEmpty {
 		v := d.empty.run(t, e, due, id)
 		d.why = d.empty.why
+		return v
+	}
+	if id, wakes := due.Woken(); wakes {
+		v := d.wake.run(t, e, due, id)
+		d.why = d.wake.why
 		return v
 	}
 	id, byTrim := due.Trimmed()
@@ -94,6 +103,18 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				return v
 			}
 			d.step = next
+			if d.from == 0 && !byTrim && plan.MaySleep(&e.Dials, &d.stream.Val) {
+				d.step = retentionReadWriter
+			}
+		case retentionReadWriter: // There was no ref. Since when?
+			writer, v := lookup(&d.task, t, keys.Writer(id), format.DecodeWriter)
+			if v != core.Done {
+				return v
+			}
+			d.step = retentionRetireRefs
+			if writer.Val.End <= d.watermark.Val {
+				d.idle, d.step = writer, retentionComeBack
+			}
 		case retentionReadFooter: // Within an entry the point is where a chunk begins. The footer of the object lists the chunks.
 			entry := &d.straddler
 			reply, answered := d.call.AwaitFunc(t, func() core.Op {
@@ -146,6 +167,10 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			v := d.do(t, func() core.Op {
 				next := format.RetentionMarker{Policy: d.stream.Val.Policy}
+				if d.idle.Rev != 0 {
+					at := plan.NextIdlePass(&e.Dials, &d.stream.Val, d.idle.Val.Newest, t.Now)
+					return due.Resolve(core.If(d.stream.Version), core.If(d.idle.Version), core.Put(keys.DueRetention(due.Shard, at, id), next.Encode()))
+				}
 				return due.Resolve(core.If(d.stream.Version), core.Put(keys.DueRetention(due.Shard, d.nextExpiry(t.Now, &e.Dials), due.Stream), next.Encode()))
 			})
 			if v == core.Done {
@@ -273,6 +298,9 @@ func (d *Retention) shed(now core.Ms, e *core.Env, id uint64, kept *format.Ref, 
 func (d *Retention) nextExpiry(now core.Ms, dials *core.Dials) core.Ms {
 	maxAge := d.stream.Val.MaxAge
 	next := now + maxAge
+	if minAge := d.stream.Val.DeleteOnEmpty; minAge > 0 && d.from > 0 { // The marker goes soon after its stream.
+		next = min(next, now+minAge+dials.GateRetry)
+	}
 	if d.rest.Rev != 0 {
 		next = max(plan.NextExpiry(&d.rest.Ref, maxAge), now+1)
 	}

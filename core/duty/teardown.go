@@ -38,7 +38,8 @@ type Teardown struct {
 	gated        bool // a marker was found: this walk removes nothing, and comes back
 	awaitsRound  bool
 
-	walk protocol.Walk // removes the refs
+	walk        protocol.Walk // removes the refs
+	firstExpiry core.Ms       // of the first ref; 0: there is none
 }
 
 // lastSlot is the last slot of one chain that holds records of the stream.
@@ -95,6 +96,9 @@ func (d *Teardown) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			if !page.More {
 				d.step = teardownCheckRound
+			}
+			if d.nextRecord == 0 { // There is no ref.
+				d.step = teardownPurge
 			}
 		case teardownCheckRound: // Then take chain after chain.
 			if d.currentChain == len(d.lastSlots) {
@@ -179,6 +183,9 @@ func (d *Teardown) findSlots(refs []core.Row) bool {
 		ref, ok := d.decodeRef(refs[i])
 		if !ok {
 			return false
+		}
+		if d.nextRecord == 0 {
+			d.firstExpiry = plan.NextExpiry(&ref.Ref, d.stream.Val.MaxAge)
 		}
 		d.nextRecord = ref.End
 		if ref.Kind == format.SpanRow {
@@ -272,5 +279,20 @@ func (d *Teardown) purge(now core.Ms, e *core.Env, due *Due) core.Op {
 	if due.Final {
 		return due.Resolve(append(ws, core.Del(d.stream.Key))...)
 	}
+	if marker := d.retentionMarker(now, e, due); marker != "" {
+		ws = append(ws, core.Del(marker))
+	}
 	return due.Resolve(append(ws, core.Put(keys.DueTeardown(due.Shard, now+e.Dials.Quiesce, due.Stream, true), nextTeardownMarker(due)))...)
+}
+
+// retentionMarker returns the likely key of the marker of the stream's age policy, or "". A marker
+// with another key goes at its date, which may be a whole policy away.
+func (d *Teardown) retentionMarker(now core.Ms, e *core.Env, due *Due) string {
+	switch s := &d.stream.Val; {
+	case s.MaxAge > 0 && d.firstExpiry > 0:
+		return keys.DueRetention(due.Shard, d.firstExpiry, due.Stream)
+	case plan.MaySleep(&e.Dials, s):
+		return plan.SleepingMarker(&e.Dials, due.Stream, s, now)
+	}
+	return ""
 }

@@ -21,3 +21,15 @@ func ParseEmptyHint(key string) (id uint64, err error) { return parsePerStreamKe
 
 // EmptyHintsRange holds every EmptyHint row, by id.
 func EmptyHintsRange() (from, end string) { return prefixRange("empty/") }
+
+// wakeBit is above every stream's id, and is neither emptyBit nor trimBit.
+const wakeBit = 1 << 61
+
+// WakeOf stands in place of a stream's id in the retention marker that wakes the marker of its
+// policy. A release without such markers finds no stream of that id, and resolves it.
+func WakeOf(stream uint64) uint64 { return stream | wakeBit }
+
+// Woken returns the stream of a retention marker, and whether the marker is one of WakeOf.
+func (d Due) Woken() (stream uint64, wakes bool) {
+	return d.Stream &^ wakeBit, d.Stream&wakeBit != 0
+}

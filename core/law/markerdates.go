@@ -7,6 +7,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 )
 
 // RowWrite is what one transaction made of one row. Rev 0 means that the row is absent.
@@ -96,6 +97,9 @@ func (j *Judge) datesOf(sent core.Ms, due, before *keys.Due) (dates dateRange, k
 			return dates, false
 		}
 		dates = dateRange{math.MinInt64, sent + s.desc.v.MaxAge + 2*d.Skew} // a record may be dated by the skew ahead of a clock that is ahead by the skew
+		if len(s.refs) == 0 && plan.MaySleep(d, &s.desc.v) {
+			dates.latest += plan.IdlePeriod(d)
+		}
 		if before != nil {
 			dates.earliest = sent + 1
 		}

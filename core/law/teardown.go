@@ -150,8 +150,9 @@ func (j *Judge) judgeMarkers(s *stream, bad []Breach) []Breach {
 	for i := range s.markers {
 		m := &s.markers[i]
 		_, onEmpty := m.due.Emptied()
+		_, wakes := m.due.Woken()
 		switch _, byTrim := m.due.Trimmed(); {
-		case m.damaged, byTrim, onEmpty:
+		case m.damaged, byTrim, onEmpty, wakes:
 		case m.due.Queue == keys.Teardown:
 			if !s.desc.ok() || !s.desc.v.Deleted {
 				continue

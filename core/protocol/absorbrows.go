@@ -121,6 +121,7 @@ func (d *rowsDraft) addStream(e *core.Env, b *Batch, a *Absorb, id uint64, descr
 	if len(refs.done) == 0 {
 		return core.Done
 	}
+	wake := plan.ArmWake(&e.Dials, id, &stream, &record, d.now)
 	absorbed := record.End
 	record = refs.writer
 	trim, ok := obey(a.commandsFor(id), id, absorbed, &record, watermark)
@@ -133,7 +134,8 @@ func (d *rowsDraft) addStream(e *core.Env, b *Batch, a *Absorb, id uint64, descr
 	d.writes = append(d.writes, core.If(descriptor.Version), core.If(writer.Version))
 	d.writes = append(d.writes, refs.done...)
 	d.writes = append(d.writes, core.Put(writer.Key, record.Encode()))
-	d.thens += 2
+	d.writes = append(d.writes, wake...)
+	d.thens += 2 + len(wake)
 	if trim > 0 {
 		d.writes = append(d.writes, core.If(watermark.Version), core.Put(watermark.Key, format.EncodeNumber(trim)))
 		d.writes = append(d.writes, plan.ArmTrim(&e.Dials, id, trim, d.now))

@@ -1,6 +1,8 @@
 package serve
 
 import (
+	"slices"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -14,7 +16,7 @@ type expiries struct {
 	wanted  bool // the host has asked for a pass
 	call    core.Call
 	from    string   // where the next page begins; "": there is none
-	streams []uint64 // of the page's hints for the running epoch; immutable
+	streams []uint64 // of some pages' hints for the running epoch; immutable
 	running core.Group[expiry]
 }
 
@@ -25,6 +27,13 @@ const (
 	expiriesScanHints
 	expiriesCheckStreams
 )
+
+// expiryPages is how many pages of streams are deleted abreast. They share requests, and a write of
+// the change log.
+const expiryPages = 4
+
+// IsExpiry reports whether a star's effect belongs to delete-on-empty.
+func IsExpiry(p core.Path) bool { return p.Branch(0) == branchExpiries }
 
 func (x *expiries) idle() bool { return x.step == expiriesIdle }
 
@@ -47,12 +56,15 @@ func (s *Star) runExpiries(t core.Turn, e *core.Env) {
 			if !answered {
 				return
 			}
-			x.from, x.streams, x.step = "", hintedAt(s.chain.Epoch, page.Rows), expiriesCheckStreams
+			x.from, x.streams = "", slices.Concat(x.streams, hintedAt(s.chain.Epoch, page.Rows))
 			if page.More {
 				x.from = page.Rows[len(page.Rows)-1].Key + "\x00"
 			}
+			if !page.More || len(x.streams) >= expiryPages*e.Dials.ScanPage || s.rolling || s.closing {
+				x.step = expiriesCheckStreams
+			}
 		case expiriesCheckStreams:
-			if !x.running.Run(t, len(x.streams), e.Dials.DrainWidth, func(i int, m *expiry, t core.Turn) bool {
+			if !x.running.Run(t, len(x.streams), expiryPages*e.Dials.ScanPage, func(i int, m *expiry, t core.Turn) bool {
 				return m.advance(t, e, s, x.streams[i])
 			}) {
 				return

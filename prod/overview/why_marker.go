@@ -98,6 +98,9 @@ func target(k *keys.Due) string {
 		if stream, byTrim := k.Trimmed(); byTrim {
 			return fmt.Sprintf("the trimmed records of stream number %d", stream)
 		}
+		if stream, wakes := k.Woken(); wakes {
+			return fmt.Sprintf("stream number %d, which has records again after a pause", stream)
+		}
 		if stream, onEmpty := k.Emptied(); onEmpty {
 			return fmt.Sprintf("stream number %d, to be deleted if it is empty", stream)
 		}

@@ -160,11 +160,14 @@ func groupAt(s *sim.Sim, root string, e *sim.Effect, level int) group {
 // a footer, and their deletes leave in one request.
 const reapAbreast = 8
 
+// crowdAbreast is the same for retention and teardown, in a pass of several pages.
+const crowdAbreast = 16
+
 // drainGroup returns the group of a drain's lanes.
 func drainGroup(d *core.Dials, queue string) group {
 	switch queue {
-	case keys.Teardown.String():
-		return group{"TeardownWidth", d.TeardownWidth, false}
+	case keys.Teardown.String(), keys.Retention.String():
+		return group{"DrainWidth, sixteenfold", max(crowdAbreast*d.DrainWidth, d.TeardownWidth), false}
 	case keys.Reap.String():
 		return group{"DrainWidth, eightfold", reapAbreast * d.DrainWidth, false}
 	}

@@ -237,6 +237,9 @@ func groupOfRow(row core.Row) string {
 		return chainGroup(due.Epoch)
 	default:
 		stream, _ := due.Trimmed()
+		if woken, ok := due.Woken(); ok {
+			stream = woken
+		}
 		if emptied, ok := due.Emptied(); ok {
 			stream = emptied
 		}

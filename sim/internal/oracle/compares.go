@@ -63,6 +63,13 @@ func mayWriteBlind(c *world.Change, role string) bool {
 	return role == "pause"
 }
 
+// isObsoleteMarker reports whether a key is that of a retention marker of a deleted stream.
+func (o *Oracle) isObsoleteMarker(key string) bool {
+	due, err := keys.ParseDue(key)
+	id, _ := due.Emptied()
+	return err == nil && due.Queue == keys.Retention && descriptor(o.row(keys.Stream(id)).Val).Deleted
+}
+
 // checkCompares judges a transaction that has made changes.
 func (o *Oracle) checkCompares(e *sim.Effect, cs []world.Change) {
 	role := e.Proc.Role(e.Path)
@@ -74,7 +81,7 @@ func (o *Oracle) checkCompares(e *sim.Effect, cs []world.Change) {
 		o.checkLeadership(e, c)
 		// Of a range of refs, the first and the last are compared.
 		inside := func(w core.Write) bool { return w.Verb == core.VDelRange && w.Version.Key < c.Key && c.Key < w.Val }
-		if !c.New && !compares(&e.Op, c.Key) && !mayWriteBlind(c, role) && !slices.ContainsFunc(e.Op.Txn, inside) {
+		if !c.New && !compares(&e.Op, c.Key) && !mayWriteBlind(c, role) && !o.isObsoleteMarker(c.Key) && !slices.ContainsFunc(e.Op.Txn, inside) {
 			o.sim.BreakLaw(law.Cursors, "%s is changed by a transaction that does not compare it", c.Key)
 		}
 		if c.Was == c.Val && strings.HasPrefix(c.Key, "ref/") && role != "gc" {
