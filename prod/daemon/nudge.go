@@ -7,6 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/prod/daemon/internal/auditlog"
 )
 
 // nudger wakes an auditor's drains when a marker is written that ripens before they would
@@ -104,13 +105,24 @@ func (n *nudger) pokeUntilDone(ctx context.Context) {
 	}
 }
 
-// watchQueues nudges an auditor by what is written to its queues, until ctx ends.
+// watchQueues nudges each drain by what is written to its queue, until ctx ends.
 func (a *Auditor) watchQueues(ctx context.Context) {
-	n := newNudger(&a.host.env.Dials, a.host.driver.Nudge)
 	var all sync.WaitGroup
-	all.Go(func() { n.pokeUntilDone(ctx) })
+	var nudgers [keys.Queues]*nudger
+	for q := range nudgers {
+		nudgers[q] = newNudger(&a.host.env.Dials, func() { a.host.driver.NudgeBranch(core.Branch(q)) })
+		all.Go(func() { nudgers[q].pokeUntilDone(ctx) })
+	}
+	written := func(key string) {
+		own, known := auditlog.QueueOf(key)
+		for q, n := range nudgers {
+			if !known || keys.Queue(q) == own {
+				n.rowWritten(key)
+			}
+		}
+	}
 	for _, of := range []string{"due/", "sched/"} {
-		all.Go(func() { a.host.meta.Watch(ctx, of, keys.PrefixEnd(of), n.rowWritten) })
+		all.Go(func() { a.host.meta.Watch(ctx, of, keys.PrefixEnd(of), written) })
 	}
 	all.Wait()
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -39,14 +40,19 @@ func (d Database) Rows(ctx context.Context, rev int64, from, end string, limit i
 	if err != nil {
 		return core.Reply{Outcome: outcome(err)}, fmt.Errorf("scan [%s, %s): %w", from, end, err)
 	}
-	reply := core.Reply{Rows: make([]core.Row, len(resp.Kvs)), More: resp.More, Rev: resp.Header.GetRevision()}
+	reply := core.Reply{Rows: d.rowsOf(resp.Kvs), More: resp.More, Rev: resp.Header.GetRevision()}
 	if rev != 0 {
 		reply.Rev = rev
 	}
-	for i, kv := range resp.Kvs {
-		reply.Rows[i] = core.Row{Version: core.Version{Key: string(kv.Key[len(d.Prefix):]), Rev: kv.ModRevision}, Val: string(kv.Value)}
-	}
 	return reply, nil
+}
+
+func (d Database) rowsOf(kvs []*mvccpb.KeyValue) []core.Row {
+	rows := make([]core.Row, len(kvs))
+	for i, kv := range kvs {
+		rows[i] = core.Row{Version: core.Version{Key: string(kv.Key[len(d.Prefix):]), Rev: kv.ModRevision}, Val: string(kv.Value)}
+	}
+	return rows
 }
 
 // Count counts rows; see exec.Database.

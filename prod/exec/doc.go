@@ -6,6 +6,7 @@
 // of its request. The driver
 //
 //   - joins deletes into multi-deletes, and point reads into transactions;
+//   - joins the scans, and the independent transactions, of work on many streams (joined.go);
 //   - bounds the requests in flight and the requests a second, for each store on its own,
 //     and the bytes a second;
 //   - retries what may safely be sent twice: reads, Delete, Abort, and the creates of slots

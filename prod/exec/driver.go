@@ -27,7 +27,8 @@ type Driver struct {
 
 	mu     sync.Mutex
 	queues map[string]*Queue
-	nudge  chan struct{} // closed and replaced by every Nudge
+	nudge  chan struct{}                 // closed and replaced by every Nudge
+	nudges map[core.Branch]chan struct{} // each is closed and dropped by NudgeBranch
 }
 
 // ErrBrokenMachine is wrapped by Run's error when the machine broke a contract of
@@ -40,6 +41,7 @@ func New(o Options) (*Driver, error) {
 		return nil, err
 	}
 	d := &Driver{options: o, queues: map[string]*Queue{}, nudge: make(chan struct{}), log: newLimitedLog(o.Log, o.Incidents)}
+	d.nudges = map[core.Branch]chan struct{}{}
 	d.ctx, d.stop = context.WithCancel(context.Background())
 	d.scans, d.txns = make(gate, o.Widths.Scans), make(gate, o.Widths.Txns)
 	d.getBatches, d.ackBatches = &getBatcher{driver: d}, &getBatcher{driver: d}
@@ -81,6 +83,7 @@ type machineRun struct {
 	pending  map[core.Path]core.Kind
 	events   chan core.Event
 	shares   map[core.Branch]gate // of the driver's scans
+	joined   context.Context      // of the effects that Options.Joins selects; or nil
 }
 
 // Run drives a machine until the machine is done (nil), breaks its contract
@@ -101,6 +104,9 @@ func (d *Driver) RunWithWitness(ctx context.Context, m core.Machine, w Witness) 
 	defer effects.Wait()
 	defer cancel()
 	r := &machineRun{driver: d, witness: w, ctx: ctx, machine: m, pending: map[core.Path]core.Kind{}, events: make(chan core.Event, 64)}
+	if d.options.Joins != nil {
+		r.joined = d.withJoiner(ctx, &effects)
+	}
 	r.exchange.Now = d.options.Now()
 	if err := r.takeTurn(r.exchange.Start(), true, &effects); err != nil {
 		return err
@@ -235,6 +241,10 @@ func (d *Driver) startOp(ctx context.Context, op core.Op, wg *sync.WaitGroup, an
 		if intercepted {
 			request.answer = d.interceptGet(ctx, op, answer)
 		}
+		if j := d.joinerOf(ctx); j != nil {
+			j.get(request)
+			return
+		}
 		d.batcherFor(op.Key).add(request)
 	case intercepted:
 		wg.Go(func() { answer(d.intercept(ctx, op)) })
@@ -256,4 +266,26 @@ func (d *Driver) Nudge() {
 	defer d.mu.Unlock()
 	close(d.nudge)
 	d.nudge = make(chan struct{})
+}
+
+// NudgeBranch is Nudge for the Waits of one first-level branch.
+func (d *Driver) NudgeBranch(branch core.Branch) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if nudge := d.nudges[branch]; nudge != nil {
+		close(nudge)
+		delete(d.nudges, branch)
+	}
+}
+
+// nudgeKey is the key of a context's value: the result of nudgeOf.
+type nudgeKey struct{}
+
+func (d *Driver) nudgeOf(branch core.Branch) chan struct{} {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.nudges[branch] == nil {
+		d.nudges[branch] = make(chan struct{})
+	}
+	return d.nudges[branch]
 }

@@ -50,6 +50,11 @@ type Options struct {
 	// work begins with one of these, and so slows down. The branches of a machine then take turns at the
 	// scans. nil is no wait.
 	Pause func() time.Duration
+	// Joins selects the effects on the metastore that wait a moment to share requests: the work on many
+	// streams that no client waits for. They do not Pause. nil selects none.
+	Joins func(core.Path) bool
+	// JoinedScans takes their scans in place of Meta, whose wrappers may hide a MultiScanner.
+	JoinedScans Metastore
 	// Tries is how often a read, a Delete or an Abort is sent at most; 0 is 4.
 	Tries int
 	// Backoff is the pause before the second try, doubled each time; 0 is 50 ms.
@@ -117,6 +122,9 @@ func (o *Options) checkAndFillDefaults() error {
 	}
 	if o.Retired == nil {
 		o.Retired = func(core.Store) bool { return false }
+	}
+	if o.JoinedScans == nil {
+		o.JoinedScans = o.Meta
 	}
 	if o.Tries <= 0 {
 		o.Tries = 4

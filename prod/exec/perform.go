@@ -19,6 +19,9 @@ var unknown = core.Reply{Outcome: core.Unknown}
 func (d *Driver) perform(ctx context.Context, op *core.Op) core.Reply {
 	switch op.Kind {
 	case core.KScan:
+		if j := d.joinerOf(ctx); j != nil && op.Off == 0 {
+			return j.scan(op)
+		}
 		if share, ok := ctx.Value(shareKey{}).(gate); ok {
 			if share.enter(ctx) != nil {
 				return unknown
@@ -35,6 +38,9 @@ func (d *Driver) perform(ctx context.Context, op *core.Op) core.Reply {
 			return d.options.ScanAt(ctx, op.Off, op.Key, op.End, int(op.Num))
 		})
 	case core.KTxn:
+		if j := d.joinerOf(ctx); j != nil {
+			return j.txn(op)
+		}
 		return d.sendTxn(ctx, op)
 	case core.KReadRange:
 		return d.readRange(ctx, op)
@@ -248,6 +254,7 @@ func (d *Driver) waitUntil(ctx context.Context, until core.Ms) core.Reply {
 	d.mu.Lock()
 	nudge := d.nudge
 	d.mu.Unlock()
+	ofBranch, _ := ctx.Value(nudgeKey{}).(chan struct{})
 	const clockCheck = core.Ms(10_000)
 	began, longest := time.Now(), until-d.options.Now()
 	for {
@@ -258,6 +265,9 @@ func (d *Driver) waitUntil(ctx context.Context, until core.Ms) core.Reply {
 		timer := time.NewTimer(time.Duration(min(left, clockCheck)) * time.Millisecond)
 		select {
 		case <-timer.C:
+		case <-ofBranch:
+			timer.Stop()
+			return core.Reply{}
 		case <-nudge:
 			timer.Stop()
 			return core.Reply{}

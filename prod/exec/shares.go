@@ -13,6 +13,12 @@ type shareKey struct{}
 // first-level branch of the machine may queue only as many as run at once. Otherwise an auditor's
 // reap-checks, which run far more abreast, take nearly all scans from the rewrites that free etcd.
 func (r *machineRun) contextOf(e *core.Effect) context.Context {
+	if e.Op.Kind == core.KWait && e.Path.Len() > 0 {
+		return context.WithValue(r.ctx, nudgeKey{}, r.driver.nudgeOf(e.Path.Branch(0)))
+	}
+	if r.joined != nil && e.Op.IsMeta() && r.driver.options.Joins(e.Path) {
+		return r.joined
+	}
 	if e.Op.Kind != core.KScan || r.driver.options.Pause == nil {
 		return r.ctx
 	}

@@ -170,6 +170,20 @@ func (s *session) Scan(ctx context.Context, from, end string, limit int) (core.R
 	return s.call(ctx, core.Scan(from, end, limit), "")
 }
 
+// ScanMany reads several pages at one revision.
+func (s *session) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
+	pages := make([]core.Reply, len(scans))
+	_, err := s.callAnd(ctx, scans[0], "", func() {
+		for i := range scans {
+			pages[i] = s.s.at(s.address).Apply(&scans[i], world.When{Now: now()})
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return pages, nil
+}
+
 // Txn applies a transaction.
 func (s *session) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {
 	lease := ""
