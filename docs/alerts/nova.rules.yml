@@ -44,6 +44,13 @@ groups:
         annotations:
           summary: "Duty {{ $labels.queue }} is behind by {{ $value | humanizeDuration }}"
           runbook: docs/alerts/NovaDutyBehind.md
+      - alert: NovaBacklogGrowing
+        expr: sum by (queue) (nova_queue_backlog_growth) > 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The backlog of duty {{ $labels.queue }} has grown for minutes"
+          runbook: docs/alerts/NovaBacklogGrowing.md
       - alert: NovaMarkersParked
         expr: sum by (queue) (nova_queue_parked) > 0
         for: 5m

@@ -28,6 +28,19 @@ tests:
       - {eval_time: 1m45s, alertname: NovaMarkersParked}
       - {eval_time: 1m45s, alertname: NovaRecordsMissing}
       - {eval_time: 5m, alertname: NovaStoreAway}
+  # One backlog grows for a while, and another does not.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_queue_backlog_growth{queue="retention",instance="a"}', values: '0 900x5 0x5'}
+      - {series: 'nova_queue_backlog_growth{queue="reap",instance="a"}', values: '0x12'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: NovaBacklogGrowing}
+      - eval_time: 4m
+        alertname: NovaBacklogGrowing
+        exp_alerts:
+          - exp_labels: {severity: ticket, queue: retention}
+            exp_annotations: {summary: "The backlog of duty retention has grown for minutes", runbook: docs/alerts/NovaBacklogGrowing.md}
+      - {eval_time: 9m, alertname: NovaBacklogGrowing}
   # Nobody audits, and what failed for good waits.
   - interval: 1m
     input_series:

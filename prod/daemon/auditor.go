@@ -87,7 +87,8 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		o.Cache = exec.NewCache(cfg.Cache)
 		o.Cache.StageIn(staging)
 		yielding := &pressure.Yielding{Metastore: o.Meta, Gauge: &c.pressure, AtMost: time.Duration(c.Dials.PollEvery) * time.Millisecond / 20}
-		o.Meta, o.Pause = yielding, yielding.Pause
+		yielding.IsBehind = a.diary.IsBehind
+		o.Meta, o.Pause, o.Joins = yielding, yielding.Pause, duty.IsPerStream
 		o.Requests = make(map[core.Store]*exec.Budget, len(o.Stores))
 		for name := range o.Stores {
 			o.Requests[name] = exec.NewBudget(cfg.RequestsPerSecond, 64)
@@ -107,7 +108,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	if staging != nil { // The rest is for the slots that come while a chain is rewritten.
 		a.host.env.Dials.StagedBytes = max(cfg.Cache/2, cfg.StagingBytes/8*7)
 	}
-	c.auditing.begin(a.host.env.Process)
+	c.auditing.begin(a.diary)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	a.cancel = cancel
 	c.running.add(ctx, "auditor "+cfg.ID)
@@ -120,6 +121,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		var watch sync.WaitGroup
 		watch.Go(func() { a.watchQueues(watching) })
 		watch.Go(func() { a.diary.Run(watching) })
+		watch.Go(func() { a.diary.FollowBacklogs(watching, dueCounter(c, a.diary.Process)) })
 		watch.Go(func() { c.keepBackups(watching, a.host, cfg.IdleBackupEvery, log) })
 		defer watch.Wait()
 		defer stop()

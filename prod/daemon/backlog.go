@@ -86,6 +86,7 @@ type auditing struct {
 	mu        sync.Mutex
 	processes []string
 	oldest    map[string]*[keys.Queues]auditlog.Overdue // of each process
+	diaries   map[string]*auditlog.Diary
 }
 
 // note hears what an auditor notes of a queue.
@@ -108,13 +109,26 @@ func (a *auditing) oldestOf(q keys.Queue) (oldest core.Ms) {
 	return oldest
 }
 
-func (a *auditing) begin(process string) {
+// grownOf is by how much the backlog of a queue has grown, if it has done so for minutes.
+func (a *auditing) grownOf(q keys.Queue) (grown int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, diary := range a.diaries {
+		grown += diary.Grown(q)
+	}
+	return grown
+}
+
+func (a *auditing) begin(diary *auditlog.Diary) {
+	process := diary.Process
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.processes = append(a.processes, process)
 	if a.oldest == nil {
 		a.oldest = map[string]*[keys.Queues]auditlog.Overdue{}
+		a.diaries = map[string]*auditlog.Diary{}
 	}
+	a.diaries[process] = diary
 	a.oldest[process] = &[keys.Queues]auditlog.Overdue{}
 }
 
@@ -122,6 +136,7 @@ func (a *auditing) end(process string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.oldest, process)
+	delete(a.diaries, process)
 	a.processes = slices.DeleteFunc(a.processes, func(p string) bool { return p == process })
 }
 
@@ -152,6 +167,20 @@ func (c *Cluster) heldShards(ctx context.Context, here []string) (held []int, er
 		}
 	}
 	return held, nil
+}
+
+// dueCounter returns a function that counts the due markers in the shards of one auditor.
+func dueCounter(c *Cluster, process string) func(context.Context, keys.Queue) (int64, error) {
+	return func(ctx context.Context, q keys.Queue) (int64, error) {
+		ctx, cancel := context.WithTimeout(ctx, countWithin)
+		defer cancel()
+		held, err := c.heldShards(ctx, []string{process})
+		if err != nil {
+			return 0, err
+		}
+		b, err := c.backlogOf(ctx, q, held)
+		return b.Due, err
+	}
 }
 
 // backlogs counts the backlog of every queue in the background. So whoever asks for it is
@@ -238,6 +267,10 @@ func queueMetrics(m metric.Meter, c *Cluster) error {
 	if err != nil {
 		return fmt.Errorf("make metric nova.queue.count.age: %w", err)
 	}
+	growth, err := m.Int64ObservableGauge("nova.queue.backlog.growth", metric.WithDescription("markers by which the backlog has grown, if it has done so for minutes; otherwise 0"))
+	if err != nil {
+		return fmt.Errorf("make metric nova.queue.backlog.growth: %w", err)
+	}
 	b := countBacklogs(c)
 	_, err = m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		select {
@@ -251,12 +284,13 @@ func queueMetrics(m metric.Meter, c *Cluster) error {
 		for q := range b.queues {
 			if b.known && since < countCounts {
 				o.ObserveInt64(backlog, b.queues[q].Due, queueAttr(keys.Queue(q)))
+				o.ObserveInt64(growth, c.auditing.grownOf(keys.Queue(q)), queueAttr(keys.Queue(q)))
 				o.ObserveInt64(parked, b.queues[q].Parked, queueAttr(keys.Queue(q)))
 				o.ObserveFloat64(oldest, float64(max(b.queues[q].Oldest, c.auditing.oldestOf(keys.Queue(q))))/1000, queueAttr(keys.Queue(q)))
 			}
 		}
 		return nil
-	}, backlog, oldest, parked, age)
+	}, backlog, oldest, parked, age, growth)
 	if err != nil {
 		return fmt.Errorf("register the queues' metrics: %w", err)
 	}

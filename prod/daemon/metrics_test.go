@@ -12,6 +12,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/prod/daemon/internal/auditlog"
 )
 
 // scrape reads a process's metrics as Prometheus does: each line's value by its
@@ -104,7 +105,7 @@ func TestTheSpecificationsMetrics(t *testing.T) {
 // Spec SR29.
 func TestQueueMetrics(t *testing.T) {
 	c := cluster(t)
-	c.auditing.begin("a") // it holds every shard: no other is registered
+	c.auditing.begin(&auditlog.Diary{Process: "a"}) // it holds every shard: no other is registered
 	m, err := c.metastore()
 	if err != nil {
 		t.Fatal(err)

@@ -18,6 +18,7 @@ const (
 	AtWork  DutyState = "at work"      // something is due, and gets done
 	Failing DutyState = "fails"        // whatever it tried lately failed
 	Still   DutyState = "stands still" // something is due for long, and nothing gets done
+	Behind  DutyState = "falls behind" // its backlog has grown for minutes
 	Paused  DutyState = "paused"       // a person has stopped it for a while
 )
 
@@ -31,7 +32,8 @@ type Duty struct {
 	Oldest   core.Ms   `json:"oldest_ms"`    // how far past due the oldest is
 	Next     core.Ms   `json:"next_ms"`      // when the next is due, where none is; 0: none stands
 	PerHour  int64     `json:"per_hour"`     // markers done, at the rate of the last minutes
-	Clear    core.Ms   `json:"clear_in_ms"`  // when nothing is due any more, at this rate; 0: not known
+	Clear    core.Ms   `json:"clear_in_ms"`  // when nothing is due any more, at this rate; 0: not known, or the backlog grows
+	Grown    int64     `json:"grown"`        // markers by which the backlog has grown, if it has done so for minutes
 	LastDone core.Ms   `json:"last_done_ms"` // 0: not known
 }
 
@@ -59,6 +61,7 @@ const worksFor = core.Ms(5 * 60_000)
 // follow judges how the duty fares, by the diaries of the auditors that live.
 func (d *Duty) follow(now core.Ms, works []daemon.Work, auditors []Auditor, pauses []daemon.Pause, dials *core.Dials) {
 	perMs, done, failed := 0.0, int64(0), int64(0)
+	rising, grownFor := false, core.Ms(0)
 	for _, w := range works {
 		x := w.Duties[d.Name]
 		if !slices.ContainsFunc(auditors, func(a Auditor) bool { return a.Name == w.Process }) {
@@ -67,6 +70,8 @@ func (d *Duty) follow(now core.Ms, works []daemon.Work, auditors []Auditor, paus
 		d.LastDone = max(d.LastDone, x.LastDone)
 		if now-w.At < worksFor {
 			d.Oldest = max(d.Oldest, x.Oldest)
+			d.Grown += x.Grown
+			rising, grownFor = rising || x.Rising, max(grownFor, x.For)
 		}
 		if now-w.At < worksFor && x.LatelyMs > 0 {
 			perMs += float64(x.Lately) / float64(x.LatelyMs)
@@ -74,7 +79,7 @@ func (d *Duty) follow(now core.Ms, works []daemon.Work, auditors []Auditor, paus
 		}
 	}
 	d.PerHour = int64(perMs * 3_600_000)
-	if perMs > 0 {
+	if perMs > 0 && !rising && d.Grown == 0 {
 		d.Clear = core.Ms(float64(d.Due) / perMs)
 	}
 	long := 2 * dials.JobDeadline // the longest that one job takes
@@ -92,6 +97,9 @@ func (d *Duty) follow(now core.Ms, works []daemon.Work, auditors []Auditor, paus
 		d.State, d.Why = Still, "no auditor runs"
 	case d.Oldest > long && now-d.LastDone > long:
 		d.State, d.Why = Still, fmt.Sprintf("%d markers are due, the oldest since %s, and nothing was done for %s: do the auditors' logs say why?", d.Due, Span(d.Oldest), Span(min(now-d.LastDone, d.Oldest)))
+	case d.Grown > 0:
+		d.State = Behind
+		d.Why = fmt.Sprintf("its backlog has grown by %d markers in %s, and will not clear at this load: start more auditors, or see docs/alerts/NovaBacklogGrowing.md", d.Grown, Span(grownFor))
 	default:
 		d.State = AtWork
 	}

@@ -227,6 +227,9 @@ func (s *Status) printSpace(b io.Writer) error {
 // goes says when garbage goes.
 func goes(g *Garbage, now core.Ms) string {
 	n := count(g.Objects, "object", "objects")
+	if g.Late {
+		return fmt.Sprintf("%s, gone once %s catches up", n, g.Duty)
+	}
 	if g.Last-g.First < 1000 {
 		return fmt.Sprintf("%s, gone %s", n, When(g.First, now))
 	}

@@ -28,6 +28,7 @@ type Garbage struct {
 	Bytes   int64   `json:"bytes"`   // -1: not known, since no store answers
 	First   core.Ms `json:"first_ms"`
 	Last    core.Ms `json:"last_ms"`
+	Late    bool    `json:"late,omitempty"` // the duty falls behind: First and Last are only the earliest times
 }
 
 func (g *Garbage) add(objects, bytes int64, first, last core.Ms) {

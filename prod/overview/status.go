@@ -139,6 +139,10 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 			}
 		}
 	}
+	for i := range s.Space.Garbage {
+		g := &s.Space.Garbage[i]
+		g.Late = slices.ContainsFunc(s.Duties, func(d Duty) bool { return d.Name == g.Duty && d.State == Behind })
+	}
 	s.UnservedClasses = unservedClasses(s.Stars)
 	s.noteFormat(membership)
 	s.judgeBackups(&o.Dials)
@@ -201,7 +205,7 @@ func (s *Status) judge() {
 		look("no star runs: nobody can append or read. Start one: nova star")
 	}
 	for i := range s.Duties {
-		if d := &s.Duties[i]; d.State == Still || d.State == Failing {
+		if d := &s.Duties[i]; d.State == Still || d.State == Failing || d.State == Behind {
 			look("%s %s: %s", d.Name, d.State, d.Why)
 		}
 	}

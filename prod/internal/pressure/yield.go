@@ -31,6 +31,8 @@ type Yielding struct {
 	exec.Metastore
 	Gauge  *Gauge
 	AtMost time.Duration // of one pause
+	// IsBehind reports that the auditor cannot afford to yield; nil is never.
+	IsBehind func() bool
 
 	mu      sync.Mutex
 	recent  latency.Window
@@ -55,6 +57,9 @@ func (y *Yielding) Get(ctx context.Context, keys []string) ([]core.Reply, error)
 
 // Pause is how long the auditor waits before its next read. See exec.Options.Pause.
 func (y *Yielding) Pause() time.Duration {
+	if y.IsBehind != nil && y.IsBehind() {
+		return 0
+	}
 	y.mu.Lock()
 	rise := y.recent.Percentile(50) - y.usual - yieldAbove
 	y.mu.Unlock()

@@ -49,6 +49,11 @@ func TestAnAuditorPausesWhileEtcdIsSlowerThanUsual(t *testing.T) {
 			if got := y.Pause(); got != step.want {
 				t.Errorf("%s: a pause of %v, want %v", step.what, got, step.want)
 			}
+			y.IsBehind = func() bool { return true }
+			if got := y.Pause(); got != 0 {
+				t.Errorf("%s: an auditor that is behind pauses for %v", step.what, got)
+			}
+			y.IsBehind = nil
 		}
 	})
 }

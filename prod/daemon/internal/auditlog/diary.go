@@ -70,7 +70,11 @@ func New(db exec.Database, dials *core.Dials, now func() core.Ms, auditor string
 	if err != nil {
 		return nil, err
 	}
-	return &Diary{auditor: auditor, meta: meta, pause: max(time.Duration(dials.PollEvery)*time.Millisecond, time.Second), now: now, While: 2 * dials.BackoffMax, log: log}, nil
+	d := &Diary{auditor: auditor, meta: meta, pause: max(time.Duration(dials.PollEvery)*time.Millisecond, time.Second), now: now, While: 2 * dials.BackoffMax, log: log}
+	for q := range d.work {
+		d.work[q].trend.passEnded = time.Now()
+	}
+	return d, nil
 }
 
 // Note hears what the auditor's machines note.
@@ -86,6 +90,8 @@ func (d *Diary) Note(n core.Note) {
 		w.Oldest, d.changed = w.overdue.Age, true
 	}
 	switch {
+	case n.Kind == core.NoteBacklog:
+		w.trend.endPass()
 	case n.Kind == core.NoteDutyBackoff && q == keys.GC: // Its marker is put off where it stands.
 		w.resolve(d.now())
 		fallthrough
@@ -205,7 +211,7 @@ func (d *Diary) write(ctx context.Context) {
 	now := d.now()
 	work := Work{Process: d.Process, At: now, Duties: map[string]DutyWork{}}
 	for q := range d.work {
-		if d.work[q].LastDone != 0 || d.work[q].Failed != 0 || d.work[q].Oldest != 0 {
+		if d.work[q].LastDone != 0 || d.work[q].Failed != 0 || d.work[q].Oldest != 0 || d.work[q].Growth != (Growth{}) {
 			work.Duties[keys.Queue(q).String()] = d.work[q].at(now)
 		}
 	}
@@ -271,6 +277,7 @@ type dutyRecord struct {
 	doneBefore   core.Ms // LastDone, if the marker that was taken out last turns out to have failed
 	done, failed lately
 	overdue      Overdue
+	trend        trend
 }
 
 func (r *dutyRecord) resolve(now core.Ms) {

@@ -32,6 +32,7 @@ type DutyWork struct {
 	LatelyFailed int64   `json:"lately_failed"`
 	LatelyMs     core.Ms `json:"lately_for_ms"`
 	Oldest       core.Ms `json:"oldest_ms"` // how far past due the oldest marker was in the last pass, however often it was put off
+	Growth
 }
 
 // Deletions is what one duty of one auditor deleted in a few seconds.

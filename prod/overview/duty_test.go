@@ -1,0 +1,41 @@
+package overview
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"nova/core"
+	"nova/prod/daemon"
+)
+
+func TestAGrowingBacklogIsNotPromisedToClear(t *testing.T) {
+	dials := core.SpecDials()
+	for _, c := range []struct {
+		growth         string
+		clears, behind bool
+	}{
+		{`"rising":false`, true, false},
+		{`"rising":true`, false, false},
+		{`"grown":900,"grown_for_ms":180000`, false, true},
+	} {
+		var works []daemon.Work
+		page := `[{"process":"a","duties":{"retention":{"lately":60,"lately_for_ms":60000,` + c.growth + `}}}]`
+		if err := json.Unmarshal([]byte(page), &works); err != nil {
+			t.Fatal(err)
+		}
+		s := Status{Stars: []daemon.Node{{Alive: true}}, Auditors: []Auditor{{Name: "a"}}, Duties: []Duty{{Name: "retention", Due: 1000}}}
+		s.Duties[0].follow(1, works, s.Auditors, nil, &dials)
+		s.judge()
+		var table strings.Builder
+		if err := s.printDuties(&table); err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(table.String(), "clear in") != c.clears || (s.Verdict == Look) != c.behind {
+			t.Errorf("%s: %s %q\n%s", c.growth, s.Verdict, s.Reasons, &table)
+		}
+		if c.behind {
+			reasonWith(t, &s, "retention falls behind: its backlog has grown by 900 markers")
+		}
+	}
+}
