@@ -13,7 +13,8 @@ import (
 func base() core.Dials {
 	d := core.SpecDials()
 	d.Shards = 1
-	d.SlotsAhead = 0 // Scripts name the steps of the specification: one slot at a time.
+	d.SlotsAhead = 0    // Scripts name the steps of the specification: one slot at a time.
+	d.TailFillFloor = 0 // And they fill every tail.
 	d.PartMin, d.PartMax, d.OutputCap = 500, 2000, 4000
 	d.SizeTrigger, d.WarmSet, d.GCMinDead = 1000, 4000, 50
 	return d

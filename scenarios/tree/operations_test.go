@@ -29,7 +29,7 @@ var destroyers = map[string][]string{
 	"core.ListUploads":      {"core/duty/late_outputs.go", "core/duty/orphan.go"},
 	"core.ListUploadsUnder": {"core/restore/sweep.go"},
 	// The trim cursors: made by the mint, moved by the trim-check alone.
-	"keys.ChainTrim": {"core/duty/late_slots.go", "core/duty/trimcheck.go", "core/restore/settle.go", "core/serve/mint.go"},
+	"keys.ChainTrim": {"core/duty/late_slots.go", "core/duty/teardown_round.go", "core/duty/trimcheck.go", "core/restore/settle.go", "core/serve/mint.go"},
 	// An intent is announced by a publish, and by nothing else: slots have none.
 	"format.Intent": {"core/duty/late_outputs.go", "core/duty/orphan.go", "core/plan/ready.go", "core/protocol/announce.go", "core/protocol/publish.go"},
 }

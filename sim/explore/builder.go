@@ -34,6 +34,7 @@ type builder struct {
 // for the next marker: it never polls.
 func smallDials() core.Dials {
 	d := core.SpecDials()
+	d.TailFillFloor = 0 // Every tail is filled, also beside retention.
 	d.ReadGrace, d.PlanTTL, d.FooterLife = 2400, 1200, 1050
 	d.RequestLife, d.Admission, d.Service, d.Skew = 1100, 500, 300, 150
 	d.Confirm, d.OrphanGrace = 300, 1200
