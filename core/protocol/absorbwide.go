@@ -66,3 +66,8 @@ func (w *wideAbsorb) advance(t core.Turn, e *core.Env, b *Batch) core.Verdict {
 		}
 	}
 }
+
+// Progress is the part of the batch's chunks that have their rows, in thousandths.
+func (a *Absorb) Progress() int64 {
+	return int64(1000 * a.next / max(len(a.order), a.next, 1))
+}

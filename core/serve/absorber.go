@@ -26,16 +26,33 @@ type absorber struct {
 
 	paidAt core.Ms // when the absorbs so far would have ended at Dials.AbsorbRate
 	long   bool    // the next batch is the whole backlog
+	filled int64   // fill when the running long batch began
 }
 
 // room reports whether more slots may be committed: the backlog holds four batches, or two long ones.
 func (a *absorber) room(e *core.Env) bool {
-	return len(a.backlog) < 4*e.Dials.SettleBatch || a.long && !a.fills(e, 4)
+	return len(a.backlog) < 4*e.Dials.SettleBatch || a.long && !a.fills(e, 4) && !a.outruns(e, headStart)
 }
 
-// fills reports whether the backlog has so many quarters of what it may hold between long batches.
+// headStart is how far the backlog may be ahead of a long batch, in thousandths of its room.
+const headStart = 250
+
+// outruns reports whether the backlog uses up its room before the running long batch ends. Appends
+// then go at the pace of the batch: each waits briefly, and none waits for the batch's end.
+func (a *absorber) outruns(e *core.Env, ahead int64) bool {
+	room := min(1000-a.filled, 500) // The next batch must leave room too.
+	share := ahead + (1000-ahead)*a.absorb.Progress()/1000
+	return a.batch > 0 && 1000*(a.fill(e)-a.filled) > room*share
+}
+
+// fill is how much the backlog has of what it may hold between long batches, in thousandths.
+func (a *absorber) fill(e *core.Env) int64 {
+	return max(int64(1000*len(a.backlog)/e.Dials.BacklogSlots), 1000*a.weight/e.Dials.BacklogBytes)
+}
+
+// fills reports whether the backlog has so many quarters of what it may hold.
 func (a *absorber) fills(e *core.Env, quarters int) bool {
-	return 4*len(a.backlog) >= quarters*e.Dials.BacklogSlots || 4*a.weight >= int64(quarters)*e.Dials.BacklogBytes
+	return a.fill(e) >= 250*int64(quarters)
 }
 
 // exceedsRate reports whether the next batch has to wait for Dials.AbsorbRate. A clock that was set
@@ -91,12 +108,15 @@ func (a *absorber) advance(t core.Turn, e *core.Env, c *protocol.Chain, hurry, h
 			return false, false
 		}
 		a.batch, a.due = n, false
+		if a.long {
+			a.filled = a.fill(e)
+		}
 		if d.AbsorbRate > 0 && (a.paidAt < t.Now || a.paidAt > t.Now+d.AbsorbAtMost) {
 			a.paidAt = t.Now
 		}
 	}
 	b := protocol.Batch{Chain: c, Slots: a.backlog[:a.batch], Halt: halt && a.long}
-	if a.long && !hurry && !a.fills(e, 3) {
+	if a.long && !hurry && !a.fills(e, 3) && !a.outruns(e, headStart/2) {
 		b.Pause = core.Ms(1000 * d.StreamsPerTxn / d.AbsorbRate / pauseShare)
 	}
 	v := a.absorb.Step(t, e, &b)

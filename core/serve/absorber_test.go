@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"slices"
 	"testing"
 
 	"nova/core"
@@ -94,5 +95,41 @@ func TestTheBacklogIsBounded(t *testing.T) {
 	}
 	if w.longestBatch() <= d.SettleBatch {
 		t.Error("no batch was long")
+	}
+}
+
+// Here everything is faster than the absorb, whose transactions measure the wait.
+func TestNoAppendWaitsForAWholeLongBatch(t *testing.T) {
+	const streams, each = 160, 4
+	w, c, p, star, ids := leaseless(t, streams)
+	d := &p.Env.Dials
+	d.AbsorbRate, d.SettleBatch, d.StreamsPerTxn = 1, 2, 1
+	d.BacklogSlots, d.AbsorbEvery = 2*streams/each, 1000
+	isAbsorb := func(i int) bool { return p.Pending[i].Path.Branch(0) == branchAbsorb }
+	longest := 0
+	for n := range 3 * d.BacklogSlots {
+		c.append(p, ids[n*each%streams:][:each]...)
+		txns := 0
+		for answers := len(p.Given); len(p.Given) == answers; {
+			ready := p.Ready()
+			take := slices.IndexFunc(p.Pending, func(e core.Effect) bool { return e.Op.Kind == core.KTake })
+			switch others := slices.DeleteFunc(slices.Clone(ready), isAbsorb); {
+			case take >= 0 && len(p.Queue) > 0:
+				p.Answer(take)
+			case len(others) > 0:
+				p.Answer(others[0])
+			case len(ready) == 0:
+				w.Step()
+			default:
+				if p.Pending[ready[0]].Op.Kind == core.KTxn && star.absorber.long {
+					txns++
+				}
+				p.Answer(ready[0])
+			}
+		}
+		longest = max(longest, txns)
+	}
+	if longest == 0 || longest > streams/10 {
+		t.Errorf("an append has waited for %d transactions, and a batch has %d", longest, streams)
 	}
 }
