@@ -134,6 +134,7 @@ func (j *Judge) linkRef(s *stream, r *ref, add bool) {
 				}
 			}
 		}
+	case r.row.Kind == format.SpanRow && j.scope == Streams: // Another judge has the slots.
 	case r.row.Kind == format.SpanRow:
 		c := j.chain(r.row.Star, r.row.Epoch)
 		if !add {

@@ -55,9 +55,10 @@ func (s *Scrubbed) Intact() bool {
 
 const (
 	scrubPage    = 64       // rows that are read, and places that are checked, between two reports of progress
-	scrubWidth   = 8        // objects that are read at the same time
+	scrubWidth   = 32       // objects that are read at the same time
 	scrubRequest = 16 << 10 // a request counts as this many bytes, so a rate bounds requests too
-	scrubSlots   = 1 << 17  // intact slots that are remembered: most hold many streams
+	scrubBurst   = 8        // requests beyond the rate
+	scrubSkips   = 1 << 13  // places in intact slots between two reports of progress
 )
 
 // scrub is one run of Scrub.
@@ -67,8 +68,10 @@ type scrub struct {
 	host    *host
 	options *ScrubOptions
 	pending []scrubbedPlace
-	slots   map[string]bool // that were checked; true: some replica is intact
-	room    [2]int64        // for rows of damage/records and of damage/copies
+	checked slotSet  // each is read once, however many streams it holds
+	intact  slotSet  // in some replica
+	skipped int      // places in those, since the last report
+	room    [2]int64 // for rows of damage/records and of damage/copies
 }
 
 type scrubbedPlace struct {
@@ -89,14 +92,14 @@ func (c *Cluster) Scrub(ctx context.Context, o ScrubOptions, state *Scrubbed) er
 		x.OnNote, x.Requests = nil, map[core.Store]*exec.Budget{}
 		x.Bytes = exec.NewBudget(o.BytesPerSecond, int(min(o.BytesPerSecond, 1<<20)))
 		for name := range x.Stores {
-			x.Requests[name] = exec.NewBudget(max(o.BytesPerSecond/scrubRequest, min(o.BytesPerSecond, 16)), scrubWidth)
+			x.Requests[name] = exec.NewBudget(max(o.BytesPerSecond/scrubRequest, min(o.BytesPerSecond, 16)), scrubBurst)
 		}
 	})
 	if err != nil {
 		return fmt.Errorf("scrub: %w", err)
 	}
 	defer h.endAsCrash() // It holds no lease.
-	s := &scrub{Scrubbed: state, c: c, host: h, options: &o, slots: map[string]bool{}}
+	s := &scrub{Scrubbed: state, c: c, host: h, options: &o, checked: slotSet{}, intact: slotSet{}}
 	records, copies, err := c.CountDamage(ctx)
 	s.room = [2]int64{mostDamageRows - records, mostDamageRows - copies}
 	if err == nil {
@@ -180,14 +183,24 @@ func (s *scrub) readStream(ctx context.Context, nameRow core.Row) error {
 			if p.End <= s.Record {
 				continue
 			}
-			s.pending, s.Record = append(s.pending, scrubbedPlace{p, name.ID, &stream}), p.End
-			if len(s.pending) == scrubPage || s.pendingBytes() > max(int64(s.options.BytesPerSecond)*2, 1) && s.options.BytesPerSecond > 0 {
+			s.Record = p.End
+			if s.intact.has(p.Replicas[0].Key) {
+				s.Bytes, s.skipped = s.Bytes+p.Chunk.Len, s.skipped+1
+			} else {
+				s.pending = append(s.pending, scrubbedPlace{p, name.ID, &stream})
+			}
+			if s.mustFlush() {
 				if err := s.flush(ctx); err != nil {
 					return err
 				}
 			}
 		}
 	}
+}
+
+func (s *scrub) mustFlush() bool {
+	rate := s.options.BytesPerSecond
+	return len(s.pending) == scrubPage || s.skipped == scrubSkips || rate > 0 && s.pendingBytes() > max(int64(rate)*2, 1)
 }
 
 func (s *scrub) pendingBytes() (n int64) {
@@ -200,14 +213,13 @@ func (s *scrub) pendingBytes() (n int64) {
 // flush checks the pending places: slots as a whole, and whatever is not intact once more by its
 // present ref. Then it reports progress.
 func (s *scrub) flush(ctx context.Context) error {
-	if len(s.slots) > scrubSlots {
-		clear(s.slots)
-	}
+	s.skipped = 0
 	var slots [][]core.Obj
 	for i := range s.pending {
 		p := &s.pending[i]
-		if _, seen := s.slots[p.Replicas[0].Key]; p.InSlot() && !seen {
-			s.slots[p.Replicas[0].Key], slots = false, append(slots, p.Replicas)
+		if key := p.Replicas[0].Key; p.InSlot() && !s.checked.has(key) {
+			s.checked.add(key)
+			slots = append(slots, p.Replicas)
 		}
 	}
 	if err := s.checkCopies(ctx, slots, nil); err != nil {
@@ -218,7 +230,7 @@ func (s *scrub) flush(ctx context.Context) error {
 	if err := s.c.runUnrecorded(ctx, s.host, func(t core.Turn) bool {
 		return inspects.Run(t, len(s.pending), scrubWidth, func(i int, m *protocol.Inspect, t core.Turn) bool {
 			p := &s.pending[i]
-			if s.slots[p.Replicas[0].Key] {
+			if s.intact.has(p.Replicas[0].Key) {
 				return true
 			}
 			v := m.Step(t, &p.Place, protocol.AllRecords())
@@ -294,7 +306,10 @@ func (s *scrub) checkCopies(ctx context.Context, objects [][]core.Obj, needed fu
 	}
 	for i, m := range checks {
 		key, stores := objects[i][0].Key, s.c.storesOf(objects[i])
-		s.Objects, s.Unanswered, s.slots[key] = s.Objects+1, s.Unanswered+int64(len(m.Unknown)), m.Intact
+		s.Objects, s.Unanswered = s.Objects+1, s.Unanswered+int64(len(m.Unknown))
+		if m.Intact {
+			s.intact.add(key)
+		}
 		if needed != nil && len(m.Unknown) == len(stores) {
 			s.Unchecked++
 		}

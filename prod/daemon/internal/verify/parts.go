@@ -151,36 +151,45 @@ func (l *look) judgeParts(from, to int, scope law.Scope) error {
 		l.parts.dropPart(p)
 	}
 	clear(seen)
-	if err := l.c.readTails(l.ctx, &s); err != nil {
-		return err
-	}
 	// In the order of their keys, the chunks of an object are one read.
 	slices.SortFunc(s.Rows, func(a, b core.Row) int { return strings.Compare(a.Key, b.Key) })
+	var err error
+	if scope == law.Chains {
+		err = l.judgeSpans(&s, guests)
+	} else {
+		err = l.c.readTails(l.ctx, &s)
+	}
+	if err != nil {
+		return err
+	}
 	for i := range s.Objects {
 		l.standing.Objects++
 		l.standing.Bytes += s.Objects[i].Size
 	}
+	l.addVerdict(l.judge(&s, scope, nil))
+	return l.ctx.Err()
+}
+
+// judge judges a snapshot, and reads the bytes that its rows and its guests name.
+func (l *look) judge(s *law.Snapshot, scope law.Scope, guests []core.Row) (*law.Judge, []law.Breach) {
 	judge := func(check law.Checksum) (*law.Judge, []law.Breach) {
 		j := law.NewJudge(&l.c.Dials, &l.c.Stores, check)
 		j.SetScope(scope)
 		for _, r := range l.shared {
 			j.AddGuest(r)
 		}
-		if scope == law.Chains {
-			for _, r := range guests {
-				j.AddGuest(r)
-			}
+		j.AddSnapshot(s) // It has the slots in order, which the judge adds faster.
+		for _, r := range guests {
+			j.AddGuest(r)
 		}
-		j.AddSnapshot(&s)
 		return j, j.Check()
 	}
 	sums := chunkSums{}
-	j, breaches := judge(sums.assume(footerSums(&s)))
+	j, breaches := judge(sums.assume(footerSums(s)))
 	if !l.options.Quick && !sums.read(l) {
-		j, breaches = judge(sums.or(l.checksums.checksumOf))
+		return judge(sums.or(l.checksums.checksumOf))
 	}
-	l.addVerdict(j, breaches)
-	return l.ctx.Err()
+	return j, breaches
 }
 
 // addVerdict adds what a judge has found to the look.

@@ -92,8 +92,8 @@ const verifyLooks = 3
 // counts only when three looks in a row show it.
 //
 // Verify sorts what it finds into parts, by stream and by chain, and judges one part after
-// the other. So the memory that it needs is bounded by a part, and by the largest stream and
-// chain, whatever the size of the cluster (see lookParts). What does not fit goes to a
+// the other. So the memory that it needs is bounded by a part, and by the rows of the largest stream
+// and chain, whatever the size of the cluster (see lookParts). What does not fit goes to a
 // temporary file: about 250 bytes for each object, and the rows as they are.
 func (c *Cluster) Verify(ctx context.Context, o Options) (Verdict, error) {
 	if o.Again <= 0 {
