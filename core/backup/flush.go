@@ -18,14 +18,15 @@ import (
 // The object goes to every standard store, and one is enough. Logged is set as soon as one has it,
 // so that a store that hangs delays nobody.
 type Flush struct {
-	step    flushStep
-	calls   fanout.Calls
-	creates core.Group[core.Call]
-	rows    []core.Row // the copies, at one revision; immutable
-	stamp   core.Version
-	term    keys.LogTerm
-	cleared bool
-	divided bool
+	step      flushStep
+	calls     fanout.Calls
+	creates   core.Group[core.Call]
+	rows      []core.Row // the copies, at one revision; immutable
+	stamp     core.Version
+	term      keys.LogTerm
+	cleared   bool
+	divided   bool
+	overtaken bool // the process has written a later stamp, whose flush deletes the stamp's copy
 	// The copies with a revision in (logged, shared] are another flush's to delete. Those up to
 	// logged may be, and so must not share a transaction with the newer ones.
 	logged, shared int64
@@ -41,14 +42,15 @@ const (
 	flushWriteLog
 )
 
+// ScanChanges reads the copies, with the row before them and the row after them.
+func ScanChanges() core.Op { return core.Scan(keys.TermKey, keys.ClusterKey+"\x00", math.MaxInt32) }
+
 // Step reports whether the flush has ended. The generation was confirmed at a time.
 func (f *Flush) Step(t core.Turn, e *core.Env, confirmed core.Ms) bool {
 	for {
 		switch core.AtStep(&t, f.step) {
 		case flushReadChanges: // In one page, for one revision. Gate.Admit bounds it.
-			page, v := f.calls.One(t, func() core.Op {
-				return core.Scan(keys.TermKey, keys.ClusterKey+"\x00", math.MaxInt32) // the rows before and after the copies
-			})
+			page, v := f.calls.One(t, ScanChanges)
 			if v != core.Done || page.More {
 				return v != core.Working
 			}
@@ -95,7 +97,7 @@ func (f *Flush) write(t core.Turn, e *core.Env, confirmed core.Ms) bool {
 // stamp's copy changes most often, and so has a transaction of its own.
 func (f *Flush) clear(t core.Turn) bool {
 	batches := slices.Concat(f.batchesOf(0, f.logged), f.batchesOf(f.shared, math.MaxInt64))
-	if f.stamp.Rev != 0 {
+	if f.stamp.Rev != 0 && !f.overtaken {
 		batches = append(batches, []core.Row{{Version: f.stamp}})
 	}
 	_, answered := f.calls.Run(t, len(batches), func(i int) core.Op {

@@ -16,6 +16,7 @@ type Gate struct {
 	seen      int64   // the highest revision in any reply
 	logged    int64   // every change up to this revision is in the log; at most seen
 	read      int64   // flushes have read every change up to this revision; 0 after one has failed
+	stamp     int64   // the newest that the process has written
 	waiting   int     // changes that the last flush failed to log
 }
 
@@ -66,6 +67,9 @@ func (g *Gate) Holds(op *core.Op, reply *core.Reply) (rev int64) {
 	}
 	g.seen = max(g.seen, reply.Rev)
 	stamped := op.Kind == core.KTxn && op.Txn[len(op.Txn)-1].Version.Key == keys.StampKey
+	if stamped {
+		g.stamp = max(g.stamp, reply.Rev)
+	}
 	if reply.Rev > g.logged && (stamped || op.Kind == core.KGet && mustBeLogged(op.Key, reply.Val)) {
 		return reply.Rev
 	}
@@ -84,7 +88,11 @@ func (g *Gate) BeginFlush() Flush { return Flush{Covers: g.seen} }
 
 // Divide leaves the copies that two flushes of the process have read to the first one for deletion:
 // otherwise each would fail the compares of the other. The host calls it after every step of a flush.
+// A call before the step may save a transaction.
 func (g *Gate) Divide(f *Flush) {
+	if f.step == flushWriteLog && !f.Logged {
+		f.overtaken = g.stamp > f.stamp.Rev
+	}
 	if f.step == flushWriteLog && !f.divided && !f.Logged {
 		f.divided, f.logged, f.shared = true, g.logged, max(g.logged, g.read)
 		g.read = max(g.read, f.Covers)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"nova/core"
@@ -47,7 +48,7 @@ func (d *database) callAnd(ctx context.Context, op core.Op, lease string, also f
 		}
 	}
 	var connection uint64
-	d.s.locked(func() { connection = d.address.connection })
+	d.s.locked(func() { connection, d.s.asked = d.address.connection, d.s.asked+1 })
 	if !exec.MayUseConnection(ctx, connection) {
 		return unknown, errLost
 	}
@@ -64,8 +65,9 @@ func (d *database) callAnd(ctx context.Context, op core.Op, lease string, also f
 	d.net.landing.Go(func() {
 		time.Sleep(way.there)
 		d.s.locked(func() {
-			landed <- d.s.applyAt(d.address, connection, op, world.When{Admitted: now(), Session: lease})
+			r := d.s.applyAt(d.address, connection, op, world.When{Admitted: now(), Session: lease})
 			also()
+			landed <- r
 		})
 	})
 	select {
@@ -167,7 +169,10 @@ func (s *session) Get(ctx context.Context, ks []string) ([]core.Reply, error) {
 
 // Scan reads a page of rows.
 func (s *session) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
-	return s.call(ctx, core.Scan(from, end, limit), "")
+	var rev atomic.Int64
+	r, err := s.callAnd(ctx, core.Scan(from, end, limit), "", func() { rev.Store(s.s.at(s.address).Meta.Rev()) })
+	r.Rev = rev.Load()
+	return r, err
 }
 
 // ScanMany reads several pages at one revision.

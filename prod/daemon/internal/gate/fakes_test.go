@@ -22,9 +22,10 @@ type etcd struct {
 	exec.Database // The gate reads no pages of it.
 	connection    atomic.Uint64
 
-	mu   sync.Mutex
-	rev  int64
-	rows map[string]core.Row
+	mu    sync.Mutex
+	rev   int64
+	rows  map[string]core.Row
+	scans int
 }
 
 func (e *etcd) Session(core.Ms, *slog.Logger) (exec.Session, error) { return e, nil }
@@ -65,6 +66,8 @@ func (e *etcd) Scan(ctx context.Context, from, end string, limit int) (core.Repl
 				r.Rows = append(r.Rows, e.rows[key])
 			}
 		}
+		e.scans++
+		r.Rev = e.rev
 		r.Rows, r.More = r.Rows[:min(limit, len(r.Rows))], len(r.Rows) > limit
 		return r
 	})

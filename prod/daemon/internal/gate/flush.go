@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"nova/core"
 	"nova/core/backup"
 )
@@ -20,6 +22,10 @@ const (
 	// flushLinger is how long the other stores have once one has the object. It bounds the requests
 	// that a hanging store piles up.
 	flushLinger = 2 * time.Second
+	// flushBurst is how many flushes may exceed their bound after a pause.
+	flushBurst = 32
+	// leastFlushRate keeps a few changes in a row within the patience of a client.
+	leastFlushRate = 4
 )
 
 // flushes are those that somebody waits for.
@@ -27,6 +33,16 @@ type flushes struct {
 	running []*flush // oldest first
 	next    *flush   // has not read anything yet; or nil
 	closed  bool
+	bound   *rate.Limiter // or nil
+}
+
+// BoundFlushes gives the change log half as many PUTs a second as a star's slots have. 0 changes nothing.
+func (g *Gate) BoundFlushes(slotsPerSecond int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if slotsPerSecond > 0 {
+		g.flushes.bound = rate.NewLimiter(max(rate.Limit(slotsPerSecond)/2, leastFlushRate), flushBurst)
+	}
 }
 
 type flush struct {
@@ -76,6 +92,12 @@ func (g *Gate) flushFor(rev int64) *flush {
 
 // awaitTurn returns when another flush may start.
 func (g *Gate) awaitTurn(ctx context.Context) {
+	g.mu.Lock()
+	bound := g.flushes.bound
+	g.mu.Unlock()
+	if bound != nil {
+		_ = bound.Wait(ctx) // It fails only with ctx, and so does the flush.
+	}
 	var last time.Time
 	g.await(ctx, flushTimeout, func() bool {
 		n := len(g.flushes.running)
@@ -104,6 +126,7 @@ func (g *Gate) flush(f *flush) {
 
 	released := false
 	g.run(ctx, g.driver, func(t core.Turn) bool {
+		g.noteStep(ctx, f, &m)
 		ended := m.Step(t, &g.Env, g.confirmed())
 		g.noteStep(ctx, f, &m)
 		if m.Logged && !released {

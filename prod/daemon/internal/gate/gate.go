@@ -3,6 +3,7 @@
 //
 //	gate.go      admits operations, and holds replies until the change log has them
 //	flush.go     writes the change log
+//	mirror.go    spares the flushes of a busy process their scans
 //	check.go     compares etcd with the buckets
 //	term.go      makes etcd, and no copy of it, the writer of the change log
 //	handover.go  lets a flush count only while no copy has taken over
@@ -87,7 +88,7 @@ func Open(ctx context.Context, c Config) (*Gate, error) {
 	g := &Gate{Config: c, changed: make(chan struct{}), recheck: make(chan struct{}, 1), tried: make(chan struct{}),
 		asks: map[core.Store]chan struct{}{}, answered: map[core.Store]core.Ms{}, machines: map[*context.CancelCauseFunc]struct{}{}}
 	var err error
-	if g.driver, err = g.newDriver(false, nil); err != nil {
+	if g.driver, err = g.newDriver(false, g.mirrorChanges); err != nil {
 		return nil, err
 	}
 	if g.checker, err = g.newDriver(true, nil); err != nil {

@@ -1,0 +1,38 @@
+package host
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"nova/core"
+)
+
+// followEvery is how far reports of changes lag, at most.
+const followEvery = 40 * time.Millisecond
+
+// Follow reports the changes of a range; see gate.Follower. Like etcd's client, it goes on with
+// whatever metastore answers at the address.
+func (d *database) Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row)) {
+	first, err := d.Rows(ctx, after, from, end, 1<<30)
+	for before := first.Rows; err == nil && ctx.Err() == nil; sleep(ctx, followEvery) {
+		d.p.thaw()
+		var rows, changes []core.Row
+		d.s.locked(func() {
+			d.s.at(d.address).Meta.Range(from, end, func(r core.Row) bool { rows = append(rows, r); return true })
+		})
+		for _, row := range before {
+			if !slices.Contains(rows, row) {
+				changes = append(changes, core.Row{Version: core.Version{Key: row.Key}})
+			}
+		}
+		for _, row := range rows {
+			if !slices.Contains(before, row) {
+				changes = append(changes, row)
+			}
+		}
+		if before = rows; changes != nil {
+			changed(changes)
+		}
+	}
+}
