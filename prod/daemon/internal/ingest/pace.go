@@ -11,7 +11,7 @@ const (
 	// client that waits for each answer is back in time for every second slot.
 	gapPercent = 64
 	// smallSlot divides BatchLimits.Slot: a slot with more than this part is worth its PUT.
-	smallSlot = 8
+	smallSlot = 2
 )
 
 // pace decides when a slot that is not full is sent.

@@ -121,3 +121,20 @@ func TestWritersOfOneStreamFailAlone(t *testing.T) {
 		})
 	}
 }
+
+func TestSlotsOfLargeAppendsArePaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, b := batcherOn(t, BatchLimits{Slot: 40_000})
+		s.latency = putLatency
+		for i := range uint64(1000) { // Twelve full slots a second, for two seconds.
+			mustAppend(t, b, i%100, strings.Repeat("x", 1000))
+			time.Sleep(2 * time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.slots > 110 {
+			t.Errorf("%d slots", s.slots)
+		}
+	})
+}
