@@ -57,7 +57,7 @@ func BenchmarkBackupAndRestore(b *testing.B) {
 	}
 	const streams, perSecond, baseline = 2000, 1000, 15 * time.Second
 	nova := current(b)
-	f := fleet.Start(b, nova, fleet.Config{QuotaBytes: 8 << 30, CompactEvery: time.Minute})
+	f := startFleet(b, nova, fleet.Config{QuotaBytes: 8 << 30, CompactEvery: time.Minute})
 	fillEtcd(b, f, *backupRows)
 	star := f.Star(nova, "star")
 	load := f.NewLoad(f.Client(time.Minute, star), streams)

@@ -19,7 +19,7 @@ func BenchmarkFanOut(b *testing.B) {
 	one, all := fleet.Streams{Prefix: "s", Count: 1}, versions(b)
 	urls, events := make([]string, len(all)), make([][]*bufio.Reader, len(all))
 	for i, v := range all {
-		urls[i] = fleet.Start(b, v.nova, fleet.Config{}).Star(v.nova, "star").URL
+		urls[i] = startFleet(b, v.nova, fleet.Config{}).Star(v.nova, "star").URL
 		offer(b, urls[i], one.Creates())
 		offer(b, urls[i], one.FirstAppends())
 		for range followers {

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -28,7 +29,17 @@ type version struct {
 var (
 	newBinary = flag.String("nova", "", "absolute path of a nova binary to measure instead of the working tree")
 	withOld   = flag.Bool("old", true, "also measure the last release")
+	fixed     = flag.Bool("fixed-latency", false, "add exactly 30 ms to each write and 15 ms to each read")
 )
+
+// startFleet starts stores with about the latency of Amazon S3: medians of 30 ms for a write and 26 ms
+// for a read, and a p99 of three times that.
+func startFleet(b *testing.B, nova novabin.Binary, c fleet.Config) *fleet.Fleet {
+	if !*fixed {
+		c.ReadLatency, c.Tail = cmp.Or(c.ReadLatency, 26*time.Millisecond), 3
+	}
+	return fleet.Start(b, nova, c)
+}
 
 func current(b *testing.B) novabin.Binary {
 	if *newBinary != "" {
@@ -61,7 +72,7 @@ type readWorkload struct {
 
 // write starts a fleet, writes the stream, and returns the star.
 func (w *readWorkload) write(b *testing.B, nova novabin.Binary) (*fleet.Process, *client.Stream) {
-	f := fleet.Start(b, nova, fleet.Config{ReadLatency: w.readLatency})
+	f := startFleet(b, nova, fleet.Config{ReadLatency: w.readLatency})
 	var flags []string
 	if w.linger > 0 {
 		flags = []string{"--denorm-linger", w.linger.String()}

@@ -25,7 +25,7 @@ func offer(b *testing.B, url string, load fleet.Unary) fleet.Timing {
 // answers one PUT of a slot.
 func BenchmarkUnansweredPUT(b *testing.B) {
 	nova, streams, results := current(b), fleet.Streams{Prefix: "s", Count: 16}, samples{}
-	star := fleet.Start(b, nova, fleet.Config{}).Star(nova, "star")
+	star := startFleet(b, nova, fleet.Config{}).Star(nova, "star")
 	offer(b, star.URL, streams.Creates())
 	offer(b, star.URL, streams.FirstAppends())
 	for b.Loop() {
@@ -47,7 +47,7 @@ var followedStreams = flag.Int("streams", 100_000, "streams of BenchmarkFollower
 func BenchmarkFollowers(b *testing.B) {
 	const memoryMiB = 1024
 	nova := current(b)
-	star := fleet.Start(b, nova, fleet.Config{}).Star(nova, "star", "--memory-mib", fmt.Sprint(memoryMiB))
+	star := startFleet(b, nova, fleet.Config{}).Star(nova, "star", "--memory-mib", fmt.Sprint(memoryMiB))
 	all, followed := fleet.Streams{Prefix: "s", Count: *followedStreams}, fleet.Streams{Prefix: "s", Count: 10_000}
 	for _, load := range []fleet.Unary{all.Creates(), all.FirstAppends()} {
 		load.Clients = 1000

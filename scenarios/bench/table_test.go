@@ -110,7 +110,7 @@ func (r *tableRow) start(b *testing.B, all []version) (subjects []*subject) {
 	}
 	for _, v := range all {
 		if v.name == "new" || r.flags == nil {
-			f := fleet.Start(b, v.nova, fleet.Config{})
+			f := startFleet(b, v.nova, fleet.Config{})
 			star := f.Star(v.nova, "star", r.flags...)
 			f.Auditor(v.nova, "auditor")
 			subjects = append(subjects, &subject{name: v.name, url: star.URL, star: star})

@@ -31,6 +31,7 @@ type Config struct {
 	QuotaBytes   int64
 	CompactEvery time.Duration // etcd is compacted this often, up to the revision of one period ago
 	ReadLatency  time.Duration // 0: the constant ReadLatency
+	Tail         float64       // above 1: latencies are log-normal, with a p99 of so many medians
 }
 
 // Fleet is the stores of one initialised cluster. Its methods fail the test on an error, so only

@@ -180,11 +180,26 @@ func (p *Process) Metric(name string, labels ...string) (sum float64) {
 	p.fleet.tb.Helper()
 	page, err := p.get("/metrics")
 	must(p.fleet.tb, err)
+	return p.fleet.sumSeries(page, name, labels...)
+}
+
+// EtcdRequests counts the reads and transactions that etcd has received.
+func (f *Fleet) EtcdRequests() float64 {
+	f.tb.Helper()
+	answer, err := http.Get("http://" + strings.TrimPrefix(f.Etcd.Endpoints()[0], "http://") + "/metrics")
+	must(f.tb, err)
+	page, err := io.ReadAll(answer.Body)
+	must(f.tb, err)
+	must(f.tb, answer.Body.Close())
+	return f.sumSeries(string(page), "grpc_server_started_total", `"etcdserverpb.KV"`)
+}
+
+func (f *Fleet) sumSeries(page, name string, labels ...string) (sum float64) {
 	for line := range strings.SplitSeq(page, "\n") {
 		named := strings.HasPrefix(line, name+"{") || strings.HasPrefix(line, name+" ")
 		if named && !slices.ContainsFunc(labels, func(l string) bool { return !strings.Contains(line, l) }) {
 			value, err := strconv.ParseFloat(line[strings.LastIndexByte(line, ' ')+1:], 64)
-			must(p.fleet.tb, err)
+			must(f.tb, err)
 			sum += value
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"io"
 	"log"
 	"maps"
+	"math"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -71,6 +73,7 @@ func kindOf(r *http.Request) string {
 type proxy struct {
 	url         string
 	readLatency time.Duration
+	sigma       float64 // of the logarithm of a latency
 	forward     httputil.ReverseProxy
 	cutOff      *sync.Map
 
@@ -90,6 +93,7 @@ func (f *Fleet) startProxy() *proxy {
 		BufferPool: &buffers{},
 		ErrorLog:   log.New(io.Discard, "", 0),
 	}}
+	p.sigma = math.Log(max(f.config.Tail, 1)) / (math.Sqrt2 * math.Erfinv(2*0.99-1))
 	server := httptest.NewServer(p)
 	f.tb.Cleanup(server.Close)
 	p.url = server.URL
@@ -118,11 +122,11 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		<-r.Context().Done()
 		return
 	}
+	median := WriteLatency
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
-		time.Sleep(p.readLatency)
-	} else {
-		time.Sleep(WriteLatency)
+		median = p.readLatency
 	}
+	time.Sleep(time.Duration(float64(median) * math.Exp(p.sigma*rand.NormFloat64())))
 	p.forward.ServeHTTP(w, r)
 }
 
