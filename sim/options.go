@@ -12,6 +12,7 @@ import (
 // saves them by name. A new option must be off at zero, because older records lack it.
 type Options struct {
 	Leases         bool `json:",omitzero"` // the cluster never gets notices, as in format 1
+	LedCreates     bool `json:",omitzero"` // some streams are claimed as they are created
 	Stragglers     bool `json:",omitzero"` // writes may land after every request lifetime
 	DeleteOnEmpty  bool `json:",omitzero"` // streams may have that policy
 	DamagedOutputs bool `json:",omitzero"` // some new settled objects are lost or damaged
@@ -66,6 +67,7 @@ func newChooser(t *Tape) chooser {
 func drawOptions(choose chooser) Options {
 	o := firstOptions(choose)
 	o.Leases = !keepsBackups(choose) && choose("leases", 2) == 0
+	o.LedCreates = choose("led creates", 2) == 0
 	o.Stragglers = choose("stragglers", 2) == 0
 	o.DeleteOnEmpty = choose("delete on empty", 4) == 0
 	o.LosesMetastore = choose("loses metastore", 2) == 0

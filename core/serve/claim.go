@@ -37,13 +37,18 @@ const (
 
 func (c *claim) refuse(r Reason) { c.outcome, c.reason = claimRefused, r }
 
+// isFromCreate reports whether the writer record was written with the descriptor. It is in the change
+// log then, because the host holds the read of a descriptor until that is.
+func (c *claim) isFromCreate() bool { return c.writer.Rev == c.descriptor.Rev }
+
 // claimBatch makes the star the leader of several streams in one transaction
 // (docs/protocols.md, section 2). A stream may be claimed once the chain that its writer record
 // names is swept: all its records are absorbed then, and that chain takes no more. Whether a star is
 // registered decides only whether its chain is settled now.
 //
 // A writer record that names the running epoch is put again. That voids every earlier transaction
-// over the record whose outcome is unknown.
+// over the record whose outcome is unknown. Only the record that the create has written needs no
+// such put, unless the star may have sent the stream's deletion.
 type claimBatch struct {
 	step    claimsStep
 	call    core.Call
@@ -52,6 +57,8 @@ type claimBatch struct {
 	reads   core.Group[core.Call]
 	chains  core.Results[formerChain]
 	unknown bool // a read had no definite answer
+
+	released int64 // claims.released when the batch began
 }
 
 // formerChain is another chain that a writer record names.
@@ -86,7 +93,7 @@ func (b *claimBatch) advance(t core.Turn, e *core.Env, star string, epoch uint64
 			if !b.readChains(t, e) {
 				return false
 			}
-			if b.step = b.afterReads(claimsWriteRecords); b.step == claimsWriteRecords && !b.judge(star) {
+			if b.step = b.afterReads(claimsWriteRecords); b.step == claimsWriteRecords && !b.judge(star, epoch) {
 				b.step = claimsDone
 			}
 		case claimsWriteRecords:
@@ -163,13 +170,15 @@ func (b *claimBatch) readChains(t core.Turn, e *core.Env) bool {
 }
 
 // judge decides the claims that need no write or allow none, and reports whether others are left.
-func (b *claimBatch) judge(star string) (pending bool) {
+func (b *claimBatch) judge(star string, epoch uint64) (pending bool) {
 	for i := range b.claims.Len() {
 		c := b.claims.At(i)
 		switch former := b.chain(c.writer.Val.Epoch); {
 		case c.outcome != claimPending:
 		case c.inMemory:
 			c.outcome = claimLive
+		case c.writer.Val.Epoch == epoch && c.isFromCreate() && c.writer.Rev > b.released:
+			c.outcome = claimWritten
 		case c.verb != VerbOpen && c.writer.Val.Star != star:
 			c.refuse(NotOpen)
 		case former != nil && former.damaged:

@@ -20,7 +20,10 @@ type claims struct {
 	batches  core.Results[core.Lane[claimBatch]]
 	busy     core.Results[uint64] // the streams of the batches, ascending
 	settlers core.Results[core.Lane[settler]]
+	released int64 // the newest writer record, by its revision, over which the star has sent a deletion
 }
+
+func (q *claims) noteRelease(writer int64) { q.released = max(q.released, writer) }
 
 // settler settles a chain for the claims that wait for it.
 type settler struct {
@@ -81,7 +84,7 @@ func (s *Star) runClaims(root core.Turn, e *core.Env) (moved bool) {
 	for q.changed && !s.rolling && s.mayBeginBatch(e) {
 		batch := s.nextBatch(t.Now, e)
 		if moved, q.changed = true, len(batch) > 0; q.changed {
-			s.stepBatch(t, e, addLane(&q.batches, claimBatch{claims: resultsOf(batch)}))
+			s.stepBatch(t, e, addLane(&q.batches, claimBatch{claims: resultsOf(batch), released: q.released}))
 		}
 	}
 	return moved

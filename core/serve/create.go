@@ -23,6 +23,14 @@ type Spec struct {
 	Change        Settings `json:",omitzero"` // for SetPolicy.Configure: which fields count
 
 	Cipher format.Cipher `json:",omitzero"` // counts only at the creation
+	Leader Leader        `json:",omitzero"` // the same; it needs format 2
+}
+
+// Leader is a chain for which a stream is claimed as it is created, so that both share one flush of
+// the change log. If the chain has ended by then, the first open claims the stream again.
+type Leader struct {
+	Star  string
+	Epoch uint64 // 0: the stream is not claimed
 }
 
 // check says why no stream can be created so, or None.
@@ -43,13 +51,18 @@ func (s *Spec) Descriptor(birth core.Ms) format.Stream {
 	return format.Stream{Bucket: s.Bucket, Name: s.Name, Class: s.Class, MaxAge: s.MaxAge, Birth: birth, Timestamps: s.Timestamps, Request: s.Request, DeleteOnEmpty: s.DeleteOnEmpty, Cipher: s.Cipher}
 }
 
-// rows puts the rows of a new stream: at most three.
+// rows puts the rows of a new stream: at most three, and with a leader four.
 func (s *Spec) rows(e *core.Env, id uint64, birth core.Ms) []core.Write {
 	stream := s.Descriptor(birth)
-	return append([]core.Write{
+	writes := append([]core.Write{
 		core.Put(keys.Name(s.Bucket, s.Name), format.Name{ID: id, Birth: birth, Cipher: s.Cipher}.Encode()),
 		core.Put(keys.Stream(id), stream.Encode()),
 	}, plan.ArmEmpty(&e.Dials, id, &stream, birth)...)
+	if s.Leader.Epoch != 0 {
+		writer := format.Writer{Star: s.Leader.Star, Epoch: s.Leader.Epoch}
+		writes = append(writes, core.IfMissing(keys.Stream(id)), core.Put(keys.Writer(id), writer.Encode()))
+	}
+	return writes
 }
 
 // Create makes a stream: a new id, never given out before, under an address that is free.

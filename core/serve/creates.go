@@ -11,6 +11,9 @@ import (
 // MaxCreates is how many streams fit into one transaction, with what the host adds to it.
 const MaxCreates = 30
 
+// MaxLedCreates is MaxCreates for streams of which any has a Spec.Leader.
+const MaxLedCreates = 25
+
 // CreateMany creates up to MaxCreates streams in one transaction, with ids of one counter. Whatever
 // that transaction does not decide is left to one Create for each stream.
 type CreateMany struct {
@@ -96,6 +99,10 @@ func (m *CreateMany) readRows(t core.Turn, specs []Spec, counter uint64) bool {
 		m.members.Make(n)
 		m.Results.Make(n)
 	}
+	fit := MaxCreates
+	if slices.ContainsFunc(specs, func(s Spec) bool { return s.Leader.Epoch != 0 }) {
+		fit = MaxLedCreates
+	}
 	return m.reads.Run(t, n+1, MaxCreates+1, func(i int, call *core.Call, t core.Turn) bool {
 		if i == n {
 			last, reason, v := lookup(call, t, keys.StreamCounter(counter+1), format.DecodeNumber)
@@ -108,7 +115,7 @@ func (m *CreateMany) readRows(t core.Turn, specs []Spec, counter uint64) bool {
 			}
 			return v != core.Working
 		}
-		if i >= MaxCreates || specs[i].check() != None {
+		if i >= fit || specs[i].check() != None {
 			return true
 		}
 		name, reason, v := lookup(call, t, keys.Name(specs[i].Bucket, specs[i].Name), format.DecodeName)

@@ -111,6 +111,7 @@ func (m *expiry) advance(t core.Turn, e *core.Env, s *Star, id uint64) bool {
 			case !m.rows.Empty || t.Now < m.rows.Deadline() || m.rows.Writer.Val.Epoch != s.chain.Epoch:
 				m.step = expiryDropHint
 			case s.release(id, m.rows.Writer.Val.End):
+				s.claims.noteRelease(m.rows.Writer.Rev)
 				m.step = expiryDeleteStream
 			default:
 				return true

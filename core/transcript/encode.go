@@ -228,6 +228,9 @@ func (w *writer) specClass(s *serve.Spec) {
 	if s.Cipher != format.Plain {
 		b |= specHasCipher
 	}
+	if s.Leader.Epoch != 0 {
+		b |= specHasLeader
+	}
 	w.Byte(b)
 	if b&specHasSettings != 0 {
 		w.Int(int64(s.DeleteOnEmpty))
@@ -236,12 +239,16 @@ func (w *writer) specClass(s *serve.Spec) {
 	if b&specHasCipher != 0 {
 		w.Byte(byte(s.Cipher))
 	}
+	if b&specHasLeader != 0 {
+		w.Text(s.Leader.Star)
+		w.Uint(s.Leader.Epoch)
+	}
 }
 
-const specHasSettings, specHasCipher = core.Classes, 2 * core.Classes
+const specHasSettings, specHasCipher, specHasLeader = core.Classes, 2 * core.Classes, 4 * core.Classes
 
 func (p *reader) specClass(s *serve.Spec) {
-	b := p.Below(4 * core.Classes)
+	b := p.Below(8 * core.Classes)
 	s.Class = core.Class(b % core.Classes)
 	if b&specHasSettings != 0 {
 		s.DeleteOnEmpty, s.Change = core.Ms(p.Int()), serve.Settings(p.Byte())
@@ -250,6 +257,10 @@ func (p *reader) specClass(s *serve.Spec) {
 	if b&specHasCipher != 0 {
 		s.Cipher = format.Cipher(p.Byte())
 		p.Need(s.Cipher != format.Plain)
+	}
+	if b&specHasLeader != 0 {
+		s.Leader = serve.Leader{Star: p.Text(), Epoch: p.Uint()}
+		p.Need(s.Leader.Epoch != 0)
 	}
 }
 

@@ -19,6 +19,11 @@ const (
 	createsAbreast = 16
 	// createSpacing is the least time between two transactions that are not full.
 	createSpacing = 4 * time.Millisecond
+	// ledSpacing is the same while all waiting streams have a leader. Such streams are created by
+	// their first use, one by one, and each transaction leads to several more requests.
+	ledSpacing = 40 * time.Millisecond
+	// quietAfter is how long after the last create one with a leader counts as alone.
+	quietAfter = time.Second
 )
 
 // creates gathers the streams that callers create at the same time into few transactions.
@@ -26,9 +31,10 @@ type creates struct {
 	mu      sync.Mutex
 	waiting []pendingCreate
 	running int
-	counter uint64    // of the last batch; the next takes the next counter
-	began   time.Time // the last batch
-	delayed bool      // a timer will begin the next batch
+	counter uint64      // of the last batch; the next takes the next counter
+	began   time.Time   // the last batch
+	asked   time.Time   // the last create
+	timer   *time.Timer // begins the next batch; or nil
 }
 
 type pendingCreate struct {
@@ -60,7 +66,9 @@ func (s *Session) CreateStream(ctx context.Context, spec serve.Spec) (id uint64,
 func (s *Session) tryCreate(ctx context.Context, spec serve.Spec) (r serve.Created, err error) {
 	c := &s.creates
 	c.mu.Lock()
-	if c.running == 0 && len(c.waiting) == 0 {
+	quiet := spec.Leader.Epoch == 0 || time.Since(c.asked) >= quietAfter
+	c.asked = time.Now()
+	if quiet && c.running == 0 && len(c.waiting) == 0 {
 		c.running, c.counter = 1, rand.Uint64N(keys.StreamCounters) // Other processes begin elsewhere.
 		c.mu.Unlock()
 		defer s.createsEnded()
@@ -89,8 +97,9 @@ func (s *Session) beginCreates() {
 	c := &s.creates
 	c.waiting = slices.DeleteFunc(c.waiting, func(p pendingCreate) bool { return p.ctx.Err() != nil })
 	for c.running < createsAbreast && len(c.waiting) > 0 {
-		n := min(len(c.waiting), serve.MaxCreates)
-		if wait := createSpacing - time.Since(c.began); wait > 0 && n < serve.MaxCreates {
+		full, spacing := c.limits()
+		n := min(len(c.waiting), full)
+		if wait := spacing - time.Since(c.began); wait > 0 && n < full {
 			s.delayCreates(wait)
 			return
 		}
@@ -100,17 +109,29 @@ func (s *Session) beginCreates() {
 	}
 }
 
+// limits returns the size of the next batch, and its distance from the last one if it is smaller.
+func (c *creates) limits() (full int, spacing time.Duration) {
+	full, spacing = serve.MaxCreates, ledSpacing
+	for i := range min(len(c.waiting), serve.MaxCreates) {
+		if c.waiting[i].spec.Leader.Epoch != 0 {
+			full = serve.MaxLedCreates
+		} else {
+			spacing = createSpacing
+		}
+	}
+	return full, spacing
+}
+
 // delayCreates calls beginCreates later. The lock is held.
 func (s *Session) delayCreates(wait time.Duration) {
 	c := &s.creates
-	if c.delayed {
+	if c.timer != nil {
+		c.timer.Reset(wait)
 		return
 	}
-	c.delayed = true
-	time.AfterFunc(wait, func() {
+	c.timer = time.AfterFunc(wait, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.delayed = false
 		s.beginCreates()
 	})
 }

@@ -71,6 +71,18 @@ func (s *Star) TakeOver(ctx context.Context, stream, epoch uint64) (next uint64,
 // Roll asks the star to go on with a new epoch. Its streams go to the stars that get their next requests.
 func (s *Star) Roll() { s.queue.TryPush(serve.Request{Verb: serve.VerbRenew}.Encode()) }
 
+// Leader is what a new stream needs to be claimed for this star; zero until the star has a chain.
+func (s *Star) Leader() serve.Leader {
+	if chain := s.replicas.chain.Load(); chain != nil {
+		return serve.Leader{Star: s.id, Epoch: chain.epoch}
+	}
+	return serve.Leader{}
+}
+
+// Acknowledged is the end of the last records that the star has acknowledged; zero if it does not
+// know. Unlike Tail it asks nobody, so another star may have appended since.
+func (s *Star) Acknowledged(stream uint64) serve.Tail { return s.recent.End(stream) }
+
 // Process names this start of the star, as its registration does.
 func (s *Star) Process() string {
 	s.mu.Lock()

@@ -38,6 +38,7 @@ type Star struct {
 	recent     *ingest.Recent
 	queue      *exec.Queue
 	retryAfter time.Duration
+	replicas   *replication
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -87,19 +88,20 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	c.running.add(s.ctx, "star "+cfg.ID)
 	if c.gate != nil {
 		c.gate.BeginTerm()
+		c.gate.BoundFlushes(cfg.Batch.PerSecond)
 	}
 	c.peers.AddOwn(cfg.ID)
 	go s.tails.Run(s.ctx, s.sendTails)
 	s.polls.Go(func() { s.keepRegistered(time.Duration(ttl) * time.Millisecond / 3) })
 	s.polls.Go(s.pollEmptyHints)
-	replicas := &replication{c: c, star: s, class: cfg.Class}
-	s.polls.Go(replicas.keep)
+	s.replicas = &replication{c: c, star: s, class: cfg.Class}
+	s.polls.Go(s.replicas.keep)
 	go s.runMachine(func() error {
 		s.enableNotices() // If this fails, the star takes leases until keepRegistered succeeds.
 		m := &serve.Star{Name: cfg.ID, Class: cfg.Class, URL: cfg.URL}
 		return c.runMachine(s.ctx, s.host, transcript.Begin{Role: transcript.Star, Name: m.Name, Class: m.Class, URL: m.URL}, m, func(t core.Turn) bool {
 			done := m.Step(t, &s.host.env)
-			replicas.note(m.Chain())
+			s.replicas.note(m.Chain())
 			return done
 		})
 	})

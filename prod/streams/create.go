@@ -88,15 +88,24 @@ const createTries = 5
 
 // create creates a stream in a basin. If the name is taken, the id is whose it is.
 func (s *Service) create(ctx context.Context, b *basin, name string, c s2.StreamConfig, request string) (id uint64, err error) {
+	return s.createAs(ctx, b, name, func(b *basin) (serve.Spec, error) {
+		spec, err := s.newSpec(ctx, b, c)
+		spec.Request = request
+		return spec, err
+	})
+}
+
+// createAs is create with a spec that is made anew whenever the basin has changed.
+func (s *Service) createAs(ctx context.Context, b *basin, name string, specIn func(*basin) (serve.Spec, error)) (id uint64, err error) {
 	if id, err = s.admitCreate(ctx, b.name, name); err != nil {
 		return id, err
 	}
 	for range createTries {
 		var spec serve.Spec
-		if spec, err = s.newSpec(ctx, b, c); err != nil {
+		if spec, err = specIn(b); err != nil {
 			return 0, err
 		}
-		spec.Bucket, spec.Name, spec.Request, spec.Basin = b.name, name, request, b.version
+		spec.Bucket, spec.Name, spec.Basin = b.name, name, b.version
 		notices, now := s.recentNotices(ctx), time.Now()
 		var birth core.Ms
 		if id, birth, err = s.Session.CreateStream(ctx, spec); birth != 0 {

@@ -6,6 +6,7 @@
 //	stream.go   appends to an open stream, and reads it
 //	pressure.go the same while etcd is full, or nearly, or the star is overloaded
 //	life.go     lists, configures and deletes streams; create.go creates them
+//	firstuse.go creates a stream at its first append or read
 //	basins.go   the same for basins
 //	tokens.go   issues, checks and revokes access tokens
 //	config.go   configurations, as clients and as rows have them
@@ -37,12 +38,13 @@ type Service struct {
 
 	tokens *access.Cache
 
-	peers    peers
-	creating creating
-	notices  atomic.Pointer[noticeCopy]
-	renewing sync.Mutex // held while the notices are read
-	tails    atomic.Pointer[tailWait]
-	lookups  lookups
+	peers     peers
+	creating  creating
+	firstUses firstUses
+	notices   atomic.Pointer[noticeCopy]
+	renewing  sync.Mutex // held while the notices are read
+	tails     atomic.Pointer[tailWait]
+	lookups   lookups
 
 	mu     sync.Mutex
 	known  map[front.Address]*known
@@ -145,6 +147,8 @@ func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purp
 		if open, err := s.openKnown(ctx, at, k, purpose); open != nil || err != nil {
 			return open, err
 		}
+	} else if open, err := s.openNew(ctx, at, purpose); open != nil || err != nil {
+		return open, err
 	}
 	k, err := s.findUnlessOverloaded(ctx, at, purpose)
 	if daemon.Reason(err) == serve.NoStream {
@@ -180,6 +184,11 @@ func (s *Service) openKnown(ctx context.Context, at front.Address, k *known, pur
 		tail, err = open.findTail(ctx)
 		open.tail = &s2.Position{SeqNum: tail.Next, Timestamp: tail.Timestamp}
 	}
+	return s.unlessDeleted(at, k, purpose, open, err)
+}
+
+// unlessDeleted returns the result of an open, or nothing at all if the stream is deleted.
+func (s *Service) unlessDeleted(at front.Address, k *known, purpose front.Purpose, open *stream, err error) (front.Stream, error) {
 	switch reason := daemon.Reason(err); {
 	case err == nil:
 		return open, nil
@@ -199,20 +208,4 @@ func (s *Service) open(ctx context.Context, at front.Address, k *known, purpose 
 		return nil, unopened(err, purpose)
 	}
 	return &stream{service: s, star: star, at: at, known: k}, nil
-}
-
-// createOn creates a stream that is read or appended to for the first time, if its basin wants
-// that.
-func (s *Service) createOn(ctx context.Context, at front.Address, purpose front.Purpose) (*known, error) {
-	b, err := s.basin(ctx, at.Basin)
-	if err != nil {
-		return nil, err
-	}
-	if purpose == front.ToAppend && b.config.CreateStreamOnAppend || purpose == front.ToRead && b.config.CreateStreamOnRead {
-		if _, err := s.create(ctx, b, at.Stream, front.NewStreamConfig(ctx), ""); err != nil && daemon.Reason(err) != serve.NameTaken {
-			return nil, err
-		}
-		return s.find(ctx, at)
-	}
-	return nil, daemon.ReasonError(serve.NoStream)
 }

@@ -30,6 +30,8 @@ type stream struct {
 	tail *s2.Position
 	// told is the last result of Tail, until a Read. That goes by it if it is for a page.
 	told *s2.Position
+	// awaited is the record of the last Await, until the next Read.
+	awaited *uint64
 }
 
 func (s *stream) ID() string { return strconv.FormatUint(s.known.id, 10) }
@@ -64,6 +66,7 @@ const lookAgain = 2 * time.Second
 
 // Tail is where the stream ends.
 func (s *stream) Tail(ctx context.Context) (s2.Position, error) {
+	s.awaited = nil
 	tail, err := s.askTail(ctx)
 	if s.told = nil; err == nil {
 		s.told = &tail
@@ -90,6 +93,9 @@ func (s *stream) askTail(ctx context.Context) (s2.Position, error) {
 			return s2.Position{}, s.tell(err, front.ToRead, "look at")
 		}
 		s.known = k
+	}
+	if end, ok := s.arrived(); ok {
+		return end, nil
 	}
 	tail, err := s.findTail(ctx)
 	if err != nil {
@@ -173,7 +179,20 @@ func (s *stream) first() uint64 {
 
 // Await returns once there is a record with this sequence number or a higher one.
 func (s *stream) Await(ctx context.Context, seqNum uint64) error {
+	s.awaited = &seqNum
 	return s.star.Await(ctx, s.known.id, seqNum)
+}
+
+// arrived returns the tail if the awaited record has come. That record is newer than the request, and
+// its acknowledgement has proved that the star leads the stream.
+func (s *stream) arrived() (tail s2.Position, ok bool) {
+	awaited := s.awaited
+	s.awaited = nil
+	if awaited == nil || !s.caughtUp || !s.star.Leads(s.known.id) {
+		return tail, false
+	}
+	end := s.star.Acknowledged(s.known.id)
+	return s2.Position{SeqNum: end.Next, Timestamp: end.Timestamp}, end.Next > *awaited
 }
 
 // Seek has the core find the chunk that a timestamp falls into. There and behind the refs it reads.

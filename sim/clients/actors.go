@@ -212,6 +212,9 @@ func (w *Workload) startVerb(s *sim.Sim, v *verb) {
 	case v.spec.Bucket == basinName && !enterBasin(s, &v.spec):
 		return
 	}
+	if v.kind == sim.AskCreate {
+		v.spec.Leader = w.leaderOfCreate(s)
+	}
 	if h, ok := s.Laws.(hearer); ok && v.kind == sim.AskDelete {
 		h.Asked(law.Ask{Stream: v.stream, Delete: true})
 	}

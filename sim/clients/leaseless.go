@@ -57,6 +57,19 @@ func drawTogether(s *sim.Sim) uint64 {
 	return uint64(s.Tape().Choose(4))
 }
 
+// leaderOfCreate gives two in three creates the last chain of some star, which may have ended.
+func (w *Workload) leaderOfCreate(s *sim.Sim) serve.Leader {
+	if _, leaseless := s.World.Meta.Lookup(keys.Notices); !leaseless || !s.Options.LedCreates || w.serial%3 == 0 || len(w.stars) == 0 {
+		return serve.Leader{}
+	}
+	a := w.stars[w.serial/3%uint64(len(w.stars))]
+	if a.star == nil {
+		return serve.Leader{}
+	}
+	epoch, _ := a.star.Chain()
+	return serve.Leader{Star: a.name, Epoch: epoch}
+}
+
 // specs is the streams that a client creates together. Their addresses may be the same.
 func (v *verb) specs() []serve.Spec {
 	specs := []serve.Spec{v.spec}

@@ -42,6 +42,7 @@ type recentStream struct {
 type RecentChunk struct {
 	stream      uint64
 	epoch, slot uint64
+	last        uint64       // the timestamp of its last record
 	Extent      serve.Extent // where the bytes stand in the chain
 	Bytes       []byte       // nil: they had to go
 }
@@ -91,6 +92,7 @@ func (r *Recent) add(chunks []*chunk, a *serve.Answer) {
 		ack := &a.Acks[i]
 		if ack.Reason == serve.None {
 			r.enter(&RecentChunk{
+				last:   max(ack.Timestamp, c.request.LastTimestamp),
 				stream: c.request.Stream, epoch: a.Place.Epoch, slot: a.Place.Slot, Bytes: c.bytes,
 				Extent: serve.Extent{First: ack.First, Count: uint64(c.request.Count), At: at, Off: off, Len: c.request.Len, CRC: c.request.CRC, Timestamp: max(ack.Timestamp, c.request.FirstTimestamp)},
 			}, c.request.TrimPoint(ack.First))
@@ -122,6 +124,16 @@ func (s *recentStream) wake() {
 		close(s.changed)
 		s.changed = nil
 	}
+}
+
+// End is where the last chunk of a stream ends; zero if none is kept.
+func (r *Recent) End(stream uint64) serve.Tail {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s := r.streams[stream]; s != nil && len(s.chunks) > 0 {
+		return serve.Tail{Next: s.next, Timestamp: s.chunks[len(s.chunks)-1].last}
+	}
+	return serve.Tail{}
 }
 
 // Trimmed is the watermark of a stream by the commands that may not be absorbed yet; 0: none.

@@ -1,0 +1,138 @@
+package streams
+
+import (
+	"context"
+	"sync"
+
+	"nova/core/serve"
+	"nova/prod/daemon"
+	"nova/prod/front"
+)
+
+// growingAtMost bounds firstUses.growing.
+const growingAtMost = 1024
+
+// firstUses is the streams that are being created because they are appended to or read.
+type firstUses struct {
+	mu      sync.Mutex
+	running map[front.Address]*firstUse
+	// growing is the basins whose last unknown name was a new stream. Their next one is created
+	// without a lookup. The create compares the basin's row, so a stale copy creates nothing.
+	growing map[string]*basin
+}
+
+// firstUse is one create, which all requests for the stream share.
+type firstUse struct {
+	done    chan struct{}
+	created *known // once done is closed; nil: it has failed, or the name was taken
+}
+
+// join returns the running create of a stream, or begins one, which the caller must end.
+func (u *firstUses) join(at front.Address) (use *firstUse, begun bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if use = u.running[at]; use != nil {
+		return use, false
+	}
+	if u.running == nil {
+		u.running = map[front.Address]*firstUse{}
+	}
+	use = &firstUse{done: make(chan struct{})}
+	u.running[at] = use
+	return use, true
+}
+
+func (u *firstUses) end(at front.Address, b *basin, created *known) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.running[at].created = created
+	close(u.running[at].done)
+	delete(u.running, at)
+	delete(u.growing, at.Basin)
+	if u.growing == nil || len(u.growing) == growingAtMost {
+		u.growing = map[string]*basin{}
+	}
+	if created != nil {
+		u.growing[at.Basin] = b
+	}
+}
+
+func (u *firstUses) growingBasin(name string) *basin {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.growing[name]
+}
+
+func (b *basin) createsOn(purpose front.Purpose) bool {
+	return purpose == front.ToAppend && b.config.CreateStreamOnAppend || purpose == front.ToRead && b.config.CreateStreamOnRead
+}
+
+// openNew creates and opens a stream that probably does not exist. It returns neither a stream nor
+// an error if the rows must be read.
+func (s *Service) openNew(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
+	b := s.firstUses.growingBasin(at.Basin)
+	if b == nil || !b.createsOn(purpose) {
+		return nil, nil
+	}
+	k, err := s.createShared(ctx, b, at, purpose)
+	if err != nil { // It may be due to the stale basin, or not concern a stream that exists.
+		return nil, nil
+	}
+	open, err := s.open(ctx, at, k, purpose)
+	return s.unlessDeleted(at, k, purpose, open, err)
+}
+
+// createOn creates a stream that was not found, if its basin wants that.
+func (s *Service) createOn(ctx context.Context, at front.Address, purpose front.Purpose) (*known, error) {
+	b, err := s.basin(ctx, at.Basin)
+	if err != nil {
+		return nil, err
+	}
+	if !b.createsOn(purpose) {
+		return nil, daemon.ReasonError(serve.NoStream)
+	}
+	k, err := s.createShared(ctx, b, at, purpose)
+	if daemon.Reason(err) == serve.NameTaken {
+		return s.find(ctx, at)
+	}
+	return k, err
+}
+
+// createShared creates a stream for a star of this process, or waits for the request that does.
+func (s *Service) createShared(ctx context.Context, b *basin, at front.Address, purpose front.Purpose) (created *known, err error) {
+	if use, begun := s.firstUses.join(at); begun {
+		defer func() { s.firstUses.end(at, b, created) }()
+	} else {
+		select {
+		case <-use.done:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+		if use.created != nil {
+			return use.created, nil
+		}
+	}
+	id, err := s.createAs(ctx, b, at.Stream, func(current *basin) (serve.Spec, error) {
+		b = current
+		return s.ledSpec(ctx, b, purpose)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if k := s.cached(at); k != nil && k.id == id {
+		return k, nil
+	}
+	return s.find(ctx, at)
+}
+
+// ledSpec is the spec of a stream that a star of this process is about to open.
+func (s *Service) ledSpec(ctx context.Context, b *basin, purpose front.Purpose) (serve.Spec, error) {
+	if !b.createsOn(purpose) {
+		return serve.Spec{}, daemon.ReasonError(serve.NoStream)
+	}
+	spec, err := s.newSpec(ctx, b, front.NewStreamConfig(ctx))
+	if own := s.Star(spec.Class); own != nil && s.recentNotices(ctx).Rev != 0 {
+		spec.Leader = own.Leader()
+	}
+	return spec, err
+}

@@ -1,0 +1,42 @@
+package streams
+
+import (
+	"testing"
+
+	"nova/core/keys"
+	"nova/prod/front"
+	"nova/prod/s2"
+)
+
+func TestCreatesOnUseFollowTheirBasin(t *testing.T) {
+	f := newFleet(t)
+	s, _ := f.service("one")
+	other, _ := f.service("two")
+	createsOnAppend := func(on bool) {
+		if _, err := other.ChangeBasin(t.Context(), basinName, func(c s2.BasinConfig) (s2.BasinConfig, error) {
+			c.CreateStreamOnAppend = on
+			return c, nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	isNotCreated := func(purpose front.Purpose) {
+		t.Helper()
+		if _, err := s.Open(t.Context(), front.Address{Basin: basinName, Stream: "none"}, purpose); said(err) != s2.CodeStreamNotFound {
+			t.Errorf("a stream that must not be created: %v", err)
+		}
+	}
+	createsOnAppend(true)
+	f.create(other, "exists", s2.StreamConfig{})
+	for _, name := range []string{"first", "second", "exists", "third"} {
+		f.mustAppend(f.open(s, name, front.ToAppend), text(name))
+	}
+	s.notices.Store(&noticeCopy{}) // The last copy may be older than the star.
+	id := f.open(s, "fourth", front.ToAppend).(*stream).known.id
+	if rows, err := s.Session.Get(t.Context(), keys.Stream(id), keys.Writer(id)); err != nil || rows[0].Rev != rows[1].Rev {
+		t.Errorf("the create and the claim are not one transaction: %v, %v", rows, err)
+	}
+	isNotCreated(front.ToRead)
+	createsOnAppend(false)
+	isNotCreated(front.ToAppend)
+}

@@ -1,0 +1,63 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"nova/core"
+	"nova/prod/client"
+	"nova/prod/s2"
+)
+
+// A hundred streams a second are created by a follower and by an append that come together.
+func TestStreamsThatAreCreatedOnUseShareRequests(t *testing.T) {
+	const streams, apart, jobs = 100, 10 * time.Millisecond, "many-jobs"
+	bubble(t, 1, func(l Life) Report {
+		l.Dials = func(d *core.Dials) { d.AbsorbEvery, d.StreamsPerTxn = 1000, core.SpecDials().StreamsPerTxn }
+		ctx, r := context.Background(), l.begin()
+		c, over := r.client(r.stars[0])
+		defer over.CloseIdleConnections()
+		if err := c.CreateBasin(ctx, jobs, s2.BasinConfig{CreateStreamOnAppend: true, CreateStreamOnRead: true}); err != nil {
+			t.Error(err)
+		}
+		must(c.Stream(jobs, "first").Append(ctx, batch("first")))
+		requests := func(load func()) (n int) {
+			r.s.locked(func() { n = -r.s.asked })
+			load()
+			r.s.locked(func() { n += r.s.asked })
+			return n
+		}
+		r.auditing.end()
+		busy := requests(func() {
+			var users sync.WaitGroup
+			for i := range streams {
+				name := fmt.Sprint("job", i)
+				users.Go(func() { must(c.Stream(jobs, name).Append(ctx, batch(name))) })
+				users.Go(func() { expectFirstRecord(t, c.Stream(jobs, name), name) })
+				time.Sleep(apart)
+			}
+			users.Wait()
+		})
+		t.Logf("%d requests to the metastore for %d streams", busy, streams)
+		if busy > 4*streams {
+			t.Error("that is too many")
+		}
+		r.serving.end()
+		r.outside.end()
+		r.net.landing.Wait()
+		return Report{Breach: r.s.breach}
+	})
+}
+
+func expectFirstRecord(t *testing.T, s *client.Stream, want string) {
+	for record, err := range s.Read(context.Background(), client.From(0), client.Follow()) {
+		if err != nil || string(record.Body) != want {
+			t.Errorf("the follower gets %q, %v, want %q", record.Body, err, want)
+		}
+		return
+	}
+	t.Errorf("the follower does not get %q", want)
+}
