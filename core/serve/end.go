@@ -194,7 +194,7 @@ func (f *FindEnd) add(id uint64, footer format.Footer) {
 			f.doubt = Missing
 			break
 		}
-		x := Extent{First: c.First, Count: uint64(c.Count), Off: c.Off, Len: c.Len, CRC: c.CRC, Timestamp: c.FirstTimestamp}
+		x := extentOf(&c, nil)
 		for k := range f.chain.Const.Stores {
 			x.At = append(x.At, f.chain.Slot(k, f.slot))
 		}

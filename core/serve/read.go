@@ -17,7 +17,8 @@ type Extent struct {
 	CRC   uint32 // CRC-32C of the bytes
 	// Timestamp is that of the first record. No other has an earlier one, whatever its bytes say.
 	Timestamp uint64
-	Lost      bool // the range is truly lost: reading it is an error that names it
+	Lost      bool    // the range is truly lost: reading it is an error that names it
+	Newest    core.Ms // record time of the last record; a Fetch does not use it
 }
 
 // End is the sequence number after the extent's last.
@@ -41,7 +42,9 @@ type ReadPlan struct {
 
 	Extents   []Extent // immutable
 	Next      uint64
-	Watermark uint64 // the watermark
+	Watermark uint64  // the watermark; with ByAge, the end of records that have expired
+	ByAge     bool    // the reason is Trimmed by the reader's own clock
+	MaxAge    core.Ms // the stream's age policy: whoever uses the plan later applies an AgeLimit again
 	// Until is how long the plan may be used: half the read grace from before its rows were
 	// read. So no object of the plan is deleted while it is in use.
 	Until  core.Ms
@@ -88,7 +91,7 @@ func (p *ReadPlan) Step(t core.Turn, e *core.Env, id, from, limit uint64) core.V
 			if reason != None {
 				return p.end(reason, v)
 			}
-			p.bucket, p.step = stream.Val.Bucket, planReadWatermark
+			p.bucket, p.MaxAge, p.step = stream.Val.Bucket, stream.Val.MaxAge, planReadWatermark
 		case planReadWatermark: // 2. The watermark: reads below it fail at once.
 			watermark, reason, v := lookup(&p.call, t, keys.Trim(id), format.DecodeNumber)
 			p.Watermark = watermark.Val
@@ -112,6 +115,9 @@ func (p *ReadPlan) Step(t core.Turn, e *core.Env, id, from, limit uint64) core.V
 			case reply.Outcome != core.OK:
 				return p.end(Undecided, core.Again)
 			}
+			if next := p.ageLimit(e).skipRows(reply.Rows, from); next > 0 {
+				return p.endExpired(next)
+			}
 			if reason := p.addRows(e, reply.Rows, id, from, limit); reason != None {
 				p.step = p.startOver(reason)
 			} else if !reply.More || len(reply.Rows) == 0 || p.full(&e.Dials, from, limit) {
@@ -129,7 +135,10 @@ func (p *ReadPlan) Step(t core.Turn, e *core.Env, id, from, limit uint64) core.V
 			}
 			switch reason {
 			case None:
-				*p = ReadPlan{step: planDone, Extents: extents, Next: next, Watermark: p.Watermark, Until: p.Until}
+				if next := p.skipChunks(e, id, extents); next > 0 {
+					return p.endExpired(next)
+				}
+				*p = ReadPlan{step: planDone, Extents: extents, Next: next, MaxAge: p.MaxAge, Watermark: p.Watermark, Until: p.Until}
 			case Undecided:
 				return p.end(reason, core.Again)
 			default:
@@ -197,7 +206,7 @@ func (p *ReadPlan) addRows(e *core.Env, rows []core.Row, id, from, limit uint64)
 			if entry.End() <= p.covered || p.covered-from >= limit {
 				continue
 			}
-			part := planPart{extent: Extent{First: entry.First, Count: entry.Count, Lost: entry.Lost}}
+			part := planPart{extent: Extent{First: entry.First, Count: entry.Count, Lost: entry.Lost, Newest: entry.Newest}}
 			if !entry.Lost {
 				part.cut, part.footer = true, entry.Footer
 				part.extent.At = []core.Obj{{Store: e.Stores.Home(entry.Class), Key: plan.ObjectOf(p.bucket, id, entry).Key()}}
@@ -211,7 +220,7 @@ func (p *ReadPlan) addRows(e *core.Env, rows []core.Row, id, from, limit uint64)
 
 // extentOf is one chunk of the objects at a place.
 func extentOf(c *format.Chunk, at []core.Obj) Extent {
-	return Extent{First: c.First, Count: uint64(c.Count), At: at, Off: c.Off, Len: c.Len, CRC: c.CRC, Timestamp: c.FirstTimestamp, Lost: c.Lost()}
+	return Extent{First: c.First, Count: uint64(c.Count), At: at, Off: c.Off, Len: c.Len, CRC: c.CRC, Timestamp: c.FirstTimestamp, Lost: c.Lost(), Newest: c.Newest}
 }
 
 // readFooters reads the footers that have to say where chunks lie, and reports whether

@@ -46,6 +46,11 @@ func full(k Kind) *Record {
 	r := &Record{Kind: k}
 	fill(reflect.ValueOf(r).Elem().Field(int(k)))
 	r.Turn.First = false
+	for _, b := range []*Begin{&r.Begin, &r.State.Begin} {
+		for i := range b.Extents {
+			b.Extents[i].Newest = 0 // A Fetch does not use it.
+		}
+	}
 	return r
 }
 

@@ -10,7 +10,6 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/core/transcript"
-	"nova/prod/daemon/internal/ingest"
 	"nova/prod/daemon/internal/records"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/s2"
@@ -67,7 +66,7 @@ func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page 
 			return next, nil
 		}
 		planned = max(planChunks, planChunks*((p.Next-next)/uint64(max(1, len(p.Extents)))))
-		at, err := s.reader.Follow(ctx, p, next, end, cmp.Or(page.Bytes, math.MaxUint64), f)
+		at, err := s.reader.Follow(ctx, p, next, end, cmp.Or(page.Bytes, math.MaxUint64), s.unlessExpired(ctx, p.MaxAge, p.Extents, f))
 		if tries++; at > next {
 			tries = 0
 		}
@@ -94,7 +93,7 @@ func (s *Session) Seek(ctx context.Context, id, timestamp uint64) (uint64, error
 	return m.SeqNum, cmp.Or(err, ReasonError(m.Reason))
 }
 
-// Trimmed is the error of a read that begins below the first record.
+// Trimmed is the error of a read that begins below the first record, or meets expired ones.
 type Trimmed struct{ First uint64 }
 
 func (t *Trimmed) Error() string { return fmt.Sprintf("the stream begins at %d", t.First) }
@@ -106,22 +105,31 @@ func (t *Trimmed) Unwrap() error { return ReasonError(serve.Trimmed) }
 // absorbed or not. It returns where it began if the star does not have that record any more: then
 // Read finds it.
 func (s *Session) ReadRecent(ctx context.Context, star *Star, id, from, end uint64, f func(*Record) error) (next uint64, err error) {
+	return s.readRecent(ctx, Unabsorbed{Star: star, Stream: id}, from, end, f)
+}
+
+func (s *Session) readRecent(ctx context.Context, u Unabsorbed, from, end uint64, f func(*Record) error) (next uint64, err error) {
 	next = from
 	for fetched := 1; next < end; {
-		chunks := star.recent.Find(id, next)
+		chunks := u.Star.recent.Find(u.Stream, next)
 		if len(chunks) == 0 {
 			return next, nil
 		}
+		extents := make([]serve.Extent, 0, len(chunks))
+		for i := 0; i < len(chunks) && chunks[i].Extent.First < end; i++ {
+			extents = append(extents, chunks[i].Extent)
+		}
+		give := s.unlessExpired(ctx, u.MaxAge, extents, f)
 		if chunks[0].Bytes == nil {
 			before := next
-			if next, err = s.readEvicted(ctx, chunks[:min(fetched, len(chunks))], next, end, f); err != nil || next == before {
+			if next, err = s.readEvicted(ctx, extents[:min(fetched, len(extents))], next, end, give); err != nil || next == before {
 				return next, err
 			}
 			fetched = min(8*fetched, planChunks) // A reader may want a single record.
 			continue
 		}
 		for i := range chunks {
-			if err := records.ReadChunk(&chunks[i].Extent, chunks[i].Bytes, &next, end, f); err != nil {
+			if err := records.ReadChunk(&chunks[i].Extent, chunks[i].Bytes, &next, end, give); err != nil {
 				return next, err
 			}
 		}
@@ -131,11 +139,7 @@ func (s *Session) ReadRecent(ctx context.Context, star *Star, id, from, end uint
 
 // readEvicted reads recent chunks from their slots. It returns only errors of f: a slot may be gone,
 // and then the refs know better.
-func (s *Session) readEvicted(ctx context.Context, chunks []ingest.RecentChunk, from, end uint64, f func(*Record) error) (next uint64, stopped error) {
-	var extents []serve.Extent
-	for i := 0; i < len(chunks) && chunks[i].Extent.First < end; i++ {
-		extents = append(extents, chunks[i].Extent)
-	}
+func (s *Session) readEvicted(ctx context.Context, extents []serve.Extent, from, end uint64, f func(*Record) error) (next uint64, stopped error) {
 	next, _ = s.reader.Follow(ctx, serve.ReadPlan{Extents: extents, Until: s.c.now() + s.c.Dials.PlanTTL}, from, end, s2.MaxBatchSize, func(r *Record) error {
 		stopped = f(r)
 		return stopped
@@ -162,6 +166,8 @@ func (s *Session) planRead(ctx context.Context, id, from, limit uint64) (serve.R
 	switch {
 	case err != nil:
 		return m, err
+	case m.ByAge:
+		return m, fmt.Errorf("%s: %w", doing, s.expiredBelow(ctx, m.Watermark))
 	case m.Reason == serve.Trimmed:
 		return m, fmt.Errorf("%s: %w", doing, &Trimmed{First: m.Watermark})
 	case m.Reason != serve.None:

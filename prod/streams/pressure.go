@@ -137,9 +137,6 @@ func (s *Service) tailContext() context.Context {
 
 // readUnabsorbed reads the records that the refs may not have yet.
 func (s *stream) readUnabsorbed(ctx context.Context, from, end uint64, give func(*daemon.Record) error) (uint64, error) {
-	next, err := s.service.Session.ReadRecent(ctx, s.star, s.known.id, from, end, give)
-	if err != nil || next > from {
-		return next, err
-	}
-	return s.service.Session.ReadExtents(ctx, s.unabsorbed, from, end, give)
+	where := daemon.Unabsorbed{Star: s.star, Stream: s.known.id, MaxAge: s.known.stream.MaxAge, Extents: s.unabsorbed}
+	return s.service.Session.ReadUnabsorbed(ctx, where, from, end, give)
 }

@@ -2,11 +2,15 @@ package host
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
 	"nova/internal/model"
 	"nova/prod/s2"
 )
@@ -16,6 +20,7 @@ type reading struct {
 	ask     s2.Read
 	media   s2.Media
 	began   time.Time
+	ended   time.Time
 	records []s2.SequencedRecord // of text: only bodies
 	arrived []time.Time          // of each record
 	tails   []s2.Position
@@ -69,7 +74,8 @@ func (d *reading) judge(ref *reference, a answer) error {
 		return err
 	}
 	gone, mayBeGone := ref.l.watermarks(ref.id, a.window)
-	mayBeGone = max(mayBeGone, states[len(states)-1].Trim)
+	overdue, expired := d.expiry(ref, a.window)
+	gone, mayBeGone = max(gone, overdue), max(mayBeGone, expired, states[len(states)-1].Trim)
 	for _, state := range slices.Backward(states) {
 		if err = d.judgeFrom(ref, state, gone, mayBeGone); err == nil {
 			break
@@ -77,6 +83,33 @@ func (d *reading) judge(ref *reference, a answer) error {
 	}
 	return err
 }
+
+// expiry returns the end of the records that are too old for the read, and of those that it may
+// hide. Too old is older than the policy, plus a twentieth and a second.
+func (d *reading) expiry(ref *reference, w window) (overdue, expired uint64) {
+	var policies []core.Ms
+	for _, v := range ref.l.during(keys.Stream(ref.id), w) {
+		if stream, err := format.DecodeStream(v.val); err == nil {
+			policies = append(policies, cmp.Or(stream.MaxAge, forever))
+		}
+	}
+	if len(policies) == 0 {
+		return 0, 0
+	}
+	shortest, longest := slices.Min(policies), slices.Max(policies)
+	for seq, b := range ref.sources {
+		if !b.ackedAt.IsZero() && core.Ms(d.began.Sub(b.ackedAt).Milliseconds()) > longest+longest/20+1000 {
+			overdue = uint64(seq) + 1
+		}
+		if expired == uint64(seq) && b.sentAt+shortest <= core.Ms(d.ended.UnixMilli())+maxSkew {
+			expired++
+		}
+	}
+	return overdue, expired
+}
+
+// forever is the policy of a stream that has none.
+const forever core.Ms = 1 << 60
 
 // shows reports whether a record is part of an answer in the read's form.
 func (d *reading) shows(r *s2.SequencedRecord) bool {

@@ -91,6 +91,7 @@ func (u *user) read(t *topic, at *node, ask s2.Read, media s2.Media) *reading {
 	if d.err = x.err; d.err == nil {
 		d.err = d.receive(x.body)
 	}
+	d.ended = time.Now()
 	out, outOfRange := errors.AsType[*s2.OutOfRange](d.err)
 	if outOfRange {
 		d.tails = append(d.tails, out.Tail)

@@ -24,6 +24,9 @@ func (s *Script) plan(name, at string, from uint64, rs []*rule) error {
 	}
 	r := &reader{stream: st}
 	return s.verb(name, rs, func(t core.Turn, e *core.Env) core.Verdict { return r.plan.Step(t, e, st.id, from, 1<<20) }, func() string {
+		if r.plan.ByAge {
+			st.hidden = r.plan.Watermark
+		}
 		if r.plan.Reason != serve.None {
 			return "no plan of " + st.String() + ": " + r.plan.Reason.String()
 		}
@@ -121,7 +124,12 @@ func (s *Script) verify() error {
 			from, _ = format.DecodeNumber(m.Val)
 		}
 		s.silent = true
+		st.hidden = 0
 		err := s.plan("verify", "#"+fmt.Sprint(st.id), from, nil)
+		for err == nil && st.hidden > from {
+			from = st.hidden
+			err = s.plan("verify", "#"+fmt.Sprint(st.id), from, nil)
+		}
 		r := s.reads["verify"]
 		s.silent = silent
 		if err != nil {

@@ -14,10 +14,11 @@ import (
 
 // streamOf is a stream that the script has created.
 type streamOf struct {
-	id    uint64
-	at    string // its address: bucket/name
-	acked uint64 // records acknowledged: [0, acked)
-	gone  bool   // it was deleted
+	id     uint64
+	at     string // its address: bucket/name
+	acked  uint64 // records acknowledged: [0, acked)
+	gone   bool   // it was deleted
+	hidden uint64 // the end of the expired records that a plan has passed over
 }
 
 func (st *streamOf) String() string { return fmt.Sprintf("%s (#%d)", st.at, st.id) }

@@ -133,10 +133,12 @@ func (d *dev) awaitRetention(m *manifest) {
 		}
 		s.First = s.end()
 		eventually(d.t, func() error {
-			for range d.open(s).Read(d.t.Context()) {
-				return fmt.Errorf("%s keeps expired records", s.Name)
-			}
-			return nil
+			return d.oldClient(d.token).Streams(d.t.Context(), "", func(l oldclient.Stream) error {
+				if l.Bucket == s.Bucket && l.Name == s.Name && l.First < s.First {
+					return fmt.Errorf("%s keeps expired records", s.Name)
+				}
+				return nil
+			})
 		})
 	}
 }

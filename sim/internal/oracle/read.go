@@ -34,6 +34,8 @@ func (r *Read) Planned(p *serve.ReadPlan) {
 		if !harmed && !r.mayRefuse(r.Stream, p.Reason) {
 			r.wrong(law.Reader, "a read of stream %d from %d fails without cause: %s", r.Stream, r.From, p.Reason)
 		}
+	case p.ByAge:
+		r.checkHidden(p)
 	case !r.wasLive(r.Stream) || !r.hadWatermark(r.Stream, p.Watermark) || (p.Reason == serve.Trimmed) != (r.From < p.Watermark):
 		r.wrong(law.Acked, "a read of stream %d from %d gives the watermark %d (reason: %s), which does not fit its rows", r.Stream, r.From, p.Watermark, p.Reason)
 	case p.Reason == serve.Trimmed:
@@ -41,6 +43,34 @@ func (r *Read) Planned(p *serve.ReadPlan) {
 		r.wrong(law.Reader, "a plan of stream %d is good until %d ms after its rows were read, not %d ms", r.Stream, good, d.PlanTTL)
 	default:
 		r.checkExtents(p)
+		r.checkAges(p)
+	}
+}
+
+// checkHidden requires that a read passes only over records that have expired.
+func (r *Read) checkHidden(p *serve.ReadPlan) {
+	st, now := r.stream(r.Stream), r.proc.Clock()+r.sim.Dials.Skew
+	first, last := st.Index(r.From), st.Index(p.Watermark-1)
+	haveExpired := func(val string) bool {
+		maxAge := descriptor(val).MaxAge
+		isLive := func(c *chunk) bool { return !c.writtenOff && c.stored.Newest > now-maxAge }
+		return maxAge > 0 && !slices.ContainsFunc(st.chunks[first:last+1], isLive)
+	}
+	if p.Watermark <= r.From || last == len(st.chunks) || !r.ever(keys.Stream(r.Stream), haveExpired) {
+		r.wrong(law.Acked, "a read of stream %d passes over [%d, %d), which has not expired", r.Stream, r.From, p.Watermark)
+	}
+}
+
+// checkAges requires that no record of a plan is older than its policy, plus a twentieth and a second.
+func (r *Read) checkAges(p *serve.ReadPlan) {
+	if !r.ever(keys.Stream(r.Stream), func(val string) bool { return descriptor(val).MaxAge == p.MaxAge }) {
+		r.wrong(law.Reader, "a plan of stream %d has a policy of %d ms, which the stream has not had", r.Stream, p.MaxAge)
+	}
+	for _, x := range p.Extents {
+		age := p.Until - r.sim.Dials.PlanTTL - x.Newest
+		if p.MaxAge > 0 && !x.Lost && age > p.MaxAge+p.MaxAge/20+1000 {
+			r.wrong(law.Reader, "a read of stream %d returns record %d at the age of %d ms, and the policy is %d ms", r.Stream, x.First, age, p.MaxAge)
+		}
 	}
 }
 
@@ -82,7 +112,7 @@ func (r *Read) describes(x *serve.Extent, cs []*chunk) bool {
 			return false
 		}
 	}
-	return x.Len == c.Len && x.CRC == c.CRC && x.Timestamp == c.stored.FirstTimestamp
+	return x.Len == c.Len && x.CRC == c.CRC && x.Timestamp == c.stored.FirstTimestamp && x.Newest == c.stored.Newest
 }
 
 // Fetched judges the bytes that one replica has given.

@@ -20,14 +20,14 @@ func (t *trial) read() {
 	t.harm(p.Key, p.Stores, p.Chunks)
 	t.retireSome(p.Stores)
 	var plan serve.ReadPlan
-	v := t.run(func(turn core.Turn) core.Verdict { return plan.Step(turn, &t.env, t.stream, from, p.End-from) })
+	v := t.run(func(turn core.Turn) core.Verdict { return plan.Step(beforeExpiry(turn), &t.env, t.stream, from, p.End-from) })
 	blocked := !p.Readable(t.world)
 	if fails := blocked && from >= p.First; v != core.Done || fails != (plan.Reason != serve.None) || !fails && blocked && plan.Next > p.First {
 		t.wrong(fmt.Sprintf("a read of stream %d from %d ends at %d (%s, reason: %s)", t.stream, from, plan.Next, v, plan.Reason))
 	}
 	t.disturb(p.Stores, 1+len(plan.Extents))
 	var fetch serve.Fetch
-	t.finish(func(turn core.Turn) bool { return fetch.Step(turn, &t.env, plan.Extents, plan.Until, 0) })
+	t.finish(func(turn core.Turn) bool { return fetch.Step(beforeExpiry(turn), &t.env, plan.Extents, plan.Until, 0) })
 	var want serve.Fetch
 	for i := range slices.Backward(plan.Extents) {
 		reason, degraded := t.fetched(&plan.Extents[i], i)
@@ -41,6 +41,12 @@ func (t *trial) read() {
 		t.wrong(fmt.Sprintf("a fetch from %s gives %q at extent %d, degraded %d; the stores say %q at %d, degraded %d",
 			p.Key, fetch.Reason, fetch.Failed, fetch.Degraded, want.Reason, want.Failed, want.Degraded))
 	}
+}
+
+// beforeExpiry sets the reader's clock to a time at which no record has expired.
+func beforeExpiry(turn core.Turn) core.Turn {
+	turn.Now = 0
+	return turn
 }
 
 // fetched returns how the fetch of an extent must have ended.

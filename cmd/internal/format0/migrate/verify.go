@@ -41,8 +41,20 @@ func (m *migration) compare(ctx context.Context, s *stored.Stream, id uint64) er
 	if info.First != s.First || info.End != s.End || info.Stream.MaxAge != s.MaxAge || info.Stream.Class != s.Class {
 		return fmt.Errorf("%w: its bounds or its policy differ", errBadCopy)
 	}
-	from, want := s.First, sha256.New()
-	if err := m.old.Read(ctx, s, s.First, 0, func(r stored.Range) (err error) {
+	for from := s.First; from < s.End; {
+		err := m.compareFrom(ctx, s, id, from)
+		expired, ok := errors.AsType[*daemon.Trimmed](err)
+		if !ok {
+			return err
+		}
+		from = expired.First // No read returns what is before.
+	}
+	return nil
+}
+
+func (m *migration) compareFrom(ctx context.Context, s *stored.Stream, id, from uint64) error {
+	want := sha256.New()
+	if err := m.old.Read(ctx, s, from, 0, func(r stored.Range) (err error) {
 		for i, record := range r.Records {
 			digest(want, r.First+uint64(i), uint64(record.Time), []byte(record.Data))
 		}

@@ -94,7 +94,7 @@ func (r *Recent) add(chunks []*chunk, a *serve.Answer) {
 			r.enter(&RecentChunk{
 				last:   max(ack.Timestamp, c.request.LastTimestamp),
 				stream: c.request.Stream, epoch: a.Place.Epoch, slot: a.Place.Slot, Bytes: c.bytes,
-				Extent: serve.Extent{First: ack.First, Count: uint64(c.request.Count), At: at, Off: off, Len: c.request.Len, CRC: c.request.CRC, Timestamp: max(ack.Timestamp, c.request.FirstTimestamp)},
+				Extent: serve.Extent{First: ack.First, Count: uint64(c.request.Count), At: at, Off: off, Len: c.request.Len, CRC: c.request.CRC, Timestamp: max(ack.Timestamp, c.request.FirstTimestamp), Newest: c.request.Newest},
 			}, c.request.TrimPoint(ack.First))
 		}
 		if ack.Reason == serve.None || ack.Reason == serve.Deleted { // Chunks of a deleted stream are in the slot, too.

@@ -1,0 +1,109 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"nova/core"
+	"nova/prod/daemon"
+	"nova/prod/s2"
+)
+
+const (
+	shortPolicy = 10 // seconds
+	// pastPolicy is the age from which no read may return a record.
+	pastPolicy = shortPolicy*time.Second*21/20 + time.Second
+)
+
+// withExpiringRecords runs a test on the stream "s", which has two absorbed records. The metastore
+// is full, so retention trims nothing, and later records stay unabsorbed.
+func withExpiringRecords(t *testing.T, test func(r *run, u *caller)) {
+	bubble(t, 1, func(l Life) Report {
+		r := l.begin()
+		u := r.caller()
+		stream := u.c.Stream(basin, "s")
+		if err := stream.Create(context.Background(), s2.StreamConfig{RetentionPolicy: &s2.RetentionPolicy{AgeSecs: shortPolicy}}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := stream.Append(context.Background(), batch("one", "two")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		r.s.space(false)
+		test(r, u)
+		r.s.space(true)
+		u.done()
+		return r.end(nil)
+	})
+}
+
+func TestReadsHideExpiredRecords(t *testing.T) {
+	for _, starLives := range []bool{true, false} {
+		withExpiringRecords(t, func(r *run, u *caller) {
+			ctx := context.Background()
+			if _, err := u.c.Stream(basin, "s").Append(ctx, batch("three")); err != nil {
+				t.Fatal(err)
+			}
+			tooOld := time.After(pastPolicy)
+			expect := func(want ...string) {
+				var got []string
+				for record, err := range u.c.Stream(basin, "s").Read(ctx) {
+					if err != nil {
+						t.Errorf("star lives: %v: %v", starLives, err)
+					}
+					got = append(got, string(record.Body))
+				}
+				if !slices.Equal(got, want) {
+					t.Errorf("star lives: %v: read %q, want %q", starLives, got, want)
+				}
+			}
+			if !starLives {
+				r.die(u.at, starKilled)
+			}
+			time.Sleep(time.Second)
+			expect("one", "two", "three")
+			<-tooOld
+			expect()
+		})
+	}
+}
+
+func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
+	withExpiringRecords(t, func(r *run, _ *caller) {
+		r.s.space(true)
+		ctx, config := context.Background(), r.config(&process{name: "reader"})
+		var ahead atomic.Int64
+		config.Clock = func() core.Ms { return now() + core.Ms(ahead.Load()) }
+		config.S3.Now = config.Clock
+		c, err := daemon.Open(ctx, config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		session, err := c.NewSession(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = session.Close(ctx) }()
+		var id uint64
+		r.s.locked(func() { id = r.told.id("s") })
+		slowly := func(*daemon.Record) error {
+			time.Sleep(pastPolicy)
+			return nil
+		}
+
+		ahead.Store(time.Minute.Milliseconds())
+		if _, err := session.Read(ctx, id, 0, 0, slowly); !says(err, "set the clocks") {
+			t.Errorf("by a clock that is ahead: %v", err)
+		}
+		ahead.Store(0)
+		next, err := session.Read(ctx, id, 0, 0, slowly)
+		if trimmed, ok := errors.AsType[*daemon.Trimmed](err); !ok || next != 1 || trimmed.First != 2 {
+			t.Errorf("a slow reader has come to %d: %v", next, err)
+		}
+	})
+}
