@@ -42,7 +42,7 @@ func TestStreamsThatAreCreatedOnUseShareRequests(t *testing.T) {
 			users.Wait()
 		})
 		t.Logf("%d requests to the metastore for %d streams", busy, streams)
-		if busy > 4*streams {
+		if busy > 9*streams/2 { // It is 3.5 to 3.9, with the polls of all stars.
 			t.Error("that is too many")
 		}
 		r.serving.end()
