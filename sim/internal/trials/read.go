@@ -20,7 +20,9 @@ func (t *trial) read() {
 	t.harm(p.Key, p.Stores, p.Chunks)
 	t.retireSome(p.Stores)
 	var plan serve.ReadPlan
-	v := t.run(func(turn core.Turn) core.Verdict { return plan.Step(beforeExpiry(turn), &t.env, t.stream, from, p.End-from) })
+	v := t.run(func(turn core.Turn) core.Verdict {
+		return plan.Step(beforeExpiry(turn), &t.env, t.stream, from, p.End-from)
+	})
 	blocked := !p.Readable(t.world)
 	if fails := blocked && from >= p.First; v != core.Done || fails != (plan.Reason != serve.None) || !fails && blocked && plan.Next > p.First {
 		t.wrong(fmt.Sprintf("a read of stream %d from %d ends at %d (%s, reason: %s)", t.stream, from, plan.Next, v, plan.Reason))
