@@ -14,7 +14,7 @@ func FarthestAhead(d *core.Dials, q keys.Queue) core.Ms {
 	var wait core.Ms
 	switch q {
 	case keys.Teardown:
-		wait = max(d.GateRetry, d.Quiesce)
+		wait = max(d.GateRetry, d.Quiesce, BetweenRounds(d)/2) // A gated walk may wait for a whole round.
 	case keys.Settle:
 		wait = max(d.LiveHeadProbe, d.RequestLife)
 	case keys.Reap, keys.TrimCheck:
