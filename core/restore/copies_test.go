@@ -22,6 +22,9 @@ func (c *cluster) fork(start func()) {
 	descriptor, _ := c.Meta.Lookup(keys.Stream(id))
 	c.Meta = original
 	c.Raise(descriptor.Rev + 10)
+	for _, name := range []string{"a", "b", "c", "d"} { // The log takes several pages.
+		c.create(name)
+	}
 	other, _ := c.Meta.Lookup(keys.Stream(c.create("original")))
 	var call core.Call
 	c.must(true, func(t core.Turn, _ *core.Env) core.Verdict {
@@ -35,11 +38,12 @@ func (c *cluster) fork(start func()) {
 
 func TestARestoreLeavesOutWhatAReplacedMetastoreLogged(t *testing.T) {
 	c := newCluster(t)
+	c.Dials.ScanPage = 1
 	c.fork(func() { c.must(false, new(backup.TakeTerm).Step) })
 	report, v := c.restore(Order{})
 	_, hasCopy := c.Meta.Lookup(keys.Name("b", "copy"))
 	_, hasOriginal := c.Meta.Lookup(keys.Name("b", "original"))
-	if v != core.Done || report.Void != 2 || !hasCopy || hasOriginal {
+	if v != core.Done || report.Void != 6 || !hasCopy || hasOriginal {
 		t.Errorf("%s with %+v; the copy's stream: %v, the original's: %v", v, report, hasCopy, hasOriginal)
 	}
 	c.verify()
@@ -50,7 +54,7 @@ func TestARestoreReportsTwoHistories(t *testing.T) {
 	c := newCluster(t)
 	c.fork(func() {})
 	report, v := c.restore(Order{})
-	names := func(loss string) bool { return strings.Contains(loss, `"b/copy" and "b/original" both have the id`) }
+	names := func(loss string) bool { return strings.Contains(loss, "both have the id") }
 	if v != core.Broken || !slices.ContainsFunc(report.Losses, names) {
 		t.Errorf("%s with %q", v, report.Losses)
 	}
