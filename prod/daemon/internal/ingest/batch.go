@@ -113,15 +113,19 @@ type chunk struct {
 // certain up to Dials.PartMax - Dials.PartMin.
 const joinedBytes = 8 << 20
 
+// joinedSpan bounds the time between the arrivals in a chunk, whose records expire together.
+const joinedSpan core.Ms = 200
+
 // chunksOf makes chunks of a stream's batches. A batch with a condition, or with commands, has a
 // chunk of its own: what becomes of the chunk becomes of all of it.
 func chunksOf(l *line, batches []*Pending) (chunks []*chunk) {
-	joins := false // the last chunk takes the next batch
-	var size int64 // of the last chunk
+	joins := false    // the last chunk takes the next batch
+	var size int64    // of the last chunk
+	var began core.Ms // when its first batch arrived
 	for _, p := range batches {
 		alone := p.session.alone || p.isCommand()
-		if !joins || alone || size+p.room > joinedBytes {
-			size = 0
+		if !joins || alone || size+p.room > joinedBytes || p.arrived-began > joinedSpan {
+			size, began = 0, p.arrived
 			chunks = append(chunks, &chunk{line: l, alone: p.session.alone})
 		}
 		size += p.room

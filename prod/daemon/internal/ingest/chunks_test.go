@@ -15,3 +15,11 @@ func TestALargeSlotHasBoundedChunks(t *testing.T) {
 		t.Errorf("the chunks have %v MiB, want %v", sizes, want)
 	}
 }
+
+func TestBatchesOfAStallDoNotExpireTogether(t *testing.T) {
+	s := &session{}
+	batches := []*Pending{{session: s, arrived: 1000}, {session: s, arrived: 1100}, {session: s, arrived: 9000}}
+	if chunks := chunksOf(&line{}, batches); len(chunks) != 2 || len(chunks[0].batches) != 2 {
+		t.Errorf("%d chunks, the first with %d batches; want 2 and 2", len(chunks), len(chunks[0].batches))
+	}
+}
