@@ -1,13 +1,11 @@
 package migrate
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash"
 
 	"nova/cmd/internal/format0/stored"
 	"nova/core"
@@ -41,54 +39,70 @@ func (m *migration) compare(ctx context.Context, s *stored.Stream, id uint64) er
 	if info.First != s.First || info.End != s.End || info.Stream.MaxAge != s.MaxAge || info.Stream.Class != s.Class {
 		return fmt.Errorf("%w: its bounds or its policy differ", errBadCopy)
 	}
-	for from := s.First; from < s.End; {
-		err := m.compareFrom(ctx, s, id, from)
-		expired, ok := errors.AsType[*daemon.Trimmed](err)
-		if !ok {
-			return err
+	if s.First >= s.End {
+		return nil
+	}
+	c := comparison{next: s.First, read: func(from, limit uint64, f func(*daemon.Record) error) (uint64, error) {
+		return m.session.Read(ctx, id, from, limit, f)
+	}}
+	if err := m.old.Read(ctx, s, s.First, 0, c.add); err != nil {
+		return err
+	}
+	return c.flush()
+}
+
+// comparedAtOnce is about how many digests a comparison holds.
+const comparedAtOnce = 1 << 16
+
+// comparison checks a copy in one pass over the original, also if records expire meanwhile.
+type comparison struct {
+	read func(from, limit uint64, f func(*daemon.Record) error) (uint64, error) // of the copy
+	next uint64
+	want [][sha256.Size]byte // of the original's records from next on
+}
+
+func (c *comparison) add(r stored.Range) error {
+	for i, record := range r.Records {
+		c.want = append(c.want, digest(r.First+uint64(i), uint64(record.Time), []byte(record.Data)))
+	}
+	if r.Records == nil { // They are lost.
+		err := c.flush()
+		c.next = r.End
+		return err
+	}
+	if len(c.want) < comparedAtOnce {
+		return nil
+	}
+	return c.flush()
+}
+
+func (c *comparison) flush() error {
+	for len(c.want) > 0 {
+		_, err := c.read(c.next, uint64(len(c.want)), func(r *daemon.Record) error {
+			if digest(r.SeqNum, r.Timestamp, r.Body) != c.want[0] {
+				return fmt.Errorf("record %d differs", c.next)
+			}
+			c.pass(1)
+			return nil
+		})
+		switch expired, ok := errors.AsType[*daemon.Trimmed](err); {
+		case ok && expired.First > c.next: // No read returns what is before.
+			c.pass(min(expired.First-c.next, uint64(len(c.want))))
+		case err != nil:
+			return fmt.Errorf("%w: %w", errBadCopy, err)
+		case len(c.want) > 0:
+			return fmt.Errorf("%w: record %d is missing", errBadCopy, c.next)
 		}
-		from = expired.First // No read returns what is before.
 	}
 	return nil
 }
 
-func (m *migration) compareFrom(ctx context.Context, s *stored.Stream, id, from uint64) error {
-	want := sha256.New()
-	if err := m.old.Read(ctx, s, from, 0, func(r stored.Range) (err error) {
-		for i, record := range r.Records {
-			digest(want, r.First+uint64(i), uint64(record.Time), []byte(record.Data))
-		}
-		if r.Records == nil {
-			err = m.compareRecords(ctx, id, from, r.First, want)
-			from, want = r.End, sha256.New()
-		}
-		return err
-	}); err != nil {
-		return err
-	}
-	return m.compareRecords(ctx, id, from, s.End, want)
+func (c *comparison) pass(records uint64) {
+	c.next += records
+	c.want = c.want[records:]
 }
 
-func (m *migration) compareRecords(ctx context.Context, id, from, end uint64, want hash.Hash) error {
-	if from == end {
-		return nil
-	}
-	got := sha256.New()
-	_, err := m.session.Read(ctx, id, from, end-from, func(r *daemon.Record) error {
-		digest(got, r.SeqNum, r.Timestamp, r.Body)
-		return nil
-	})
-	switch {
-	case err != nil:
-		return fmt.Errorf("%w: %w", errBadCopy, err)
-	case !bytes.Equal(got.Sum(nil), want.Sum(nil)):
-		return fmt.Errorf("%w: records between %d and %d differ", errBadCopy, from, end)
-	}
-	return nil
-}
-
-func digest(h hash.Hash, seq, time uint64, data []byte) {
+func digest(seq, time uint64, data []byte) [sha256.Size]byte {
 	put := binary.BigEndian.AppendUint64
-	h.Write(put(put(put(make([]byte, 0, 24), seq), time), uint64(len(data))))
-	h.Write(data)
+	return sha256.Sum256(append(put(put(make([]byte, 0, 16+len(data)), seq), time), data...))
 }
