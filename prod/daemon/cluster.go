@@ -307,7 +307,7 @@ func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog
 		tally = &Tally{}
 	}
 	o := exec.Options{Dials: c.Dials, Meta: pressure.Metastore{Metastore: meta, Gauge: &c.pressure}, Space: c.pressure.Space, Stores: c.objects, Retired: c.isRetired, Now: c.now, OnNote: countAndLog(tally, log), OnAnswer: tally.measures.answered, Log: log, Incidents: &c.incidents}
-	o.JoinedScans = meta
+	o.JoinedScans, o.JoinedDelay = meta, c.pressure.Delay
 	if c.gate != nil {
 		o.Interceptor = c.gate
 	}

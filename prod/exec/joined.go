@@ -121,7 +121,27 @@ func (j *joiner) scan(op *core.Op) core.Reply {
 	return <-w.reply
 }
 
+// delayedKey marks the context of joined transactions.
+type delayedKey struct{}
+
+// WasDelayed tells a Metastore that Options.JoinedDelay was applied to a transaction's members.
+func WasDelayed(ctx context.Context) bool { return ctx.Value(delayedKey{}) != nil }
+
+func (j *joiner) delay(op *core.Op) {
+	d := j.driver
+	if d.options.JoinedDelay == nil {
+		return
+	}
+	if delay := d.options.JoinedDelay(op.Txn); delay > 0 {
+		select {
+		case <-time.After(min(delay, d.metastoreTimeout()/2)):
+		case <-j.ctx.Done():
+		}
+	}
+}
+
 func (j *joiner) txn(op *core.Op) core.Reply {
+	j.delay(op)
 	w := waitingOp{op, make(chan core.Reply, 1)}
 	j.txns.add(w, j.running, func(all []waitingOp) {
 		for _, batch := range independent(all) {
@@ -166,7 +186,7 @@ func (j *joiner) sendScans(batch []waitingOp) {
 // sent again: a transaction fails only by its own compares, and lands at most once.
 func (j *joiner) sendTxns(batch []waitingOp) {
 	op := unionOf(batch)
-	reply := j.driver.sendTxn(j.ctx, &op)
+	reply := j.driver.sendTxn(context.WithValue(j.ctx, delayedKey{}, true), &op)
 	if len(batch) > 1 && (reply.Outcome == core.Conflict || reply.Outcome == core.Refused) {
 		j.sendTxns(batch[:len(batch)/2])
 		j.sendTxns(batch[len(batch)/2:])

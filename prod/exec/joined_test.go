@@ -104,6 +104,41 @@ func TestEachJoinedTransactionHasItsOwnOutcome(t *testing.T) {
 	}
 }
 
+// slowedMeta delays each transaction that the joiner has not.
+type slowedMeta struct{ *strictMeta }
+
+const slowedBy = 100 * time.Millisecond
+
+func (m slowedMeta) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {
+	if !WasDelayed(ctx) {
+		time.Sleep(slowedBy)
+	}
+	return m.strictMeta.Txn(ctx, ws)
+}
+
+func TestJoinedTransactionsAreDelayedOnceAndTogether(t *testing.T) {
+	ops := []core.Op{core.Txn(core.IfMissing("changed"), core.Del("a")), core.Txn(core.Del("b"))}
+	ops = append(ops, slices.Repeat([]core.Op{core.Txn(core.DelRange("c", "d"))}, 3*joinedAbreast)...)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, func(o *Options) {
+			o.Meta = slowedMeta{&strictMeta{written: map[string]int{}}}
+			o.Joins = func(core.Path) bool { return true }
+			o.JoinedDelay = func([]core.Write) time.Duration { return slowedBy }
+		})
+		began := time.Now()
+		var calls core.Group[core.Call]
+		err := f.Run(t.Context(), StepFunc(func(t core.Turn) bool {
+			return calls.Run(t, len(ops), len(ops), func(i int, c *core.Call, t core.Turn) bool {
+				_, answered := c.Await(t, ops[i])
+				return answered
+			})
+		}))
+		if took := time.Since(began); err != nil || took != slowedBy+joinDelay {
+			t.Errorf("they took %v: %v", took, err)
+		}
+	})
+}
+
 func TestEachJoinedScanHasItsOwnRows(t *testing.T) {
 	m := &strictMeta{fakeMeta: &fakeMeta{rows: map[string]core.Row{}}}
 	var ops []core.Op

@@ -55,6 +55,9 @@ type Options struct {
 	Joins func(core.Path) bool
 	// JoinedScans takes their scans in place of Meta, whose wrappers may hide a MultiScanner.
 	JoinedScans Metastore
+	// JoinedDelay is how long one of their transactions waits before it joins others; nil is no wait.
+	// It holds no place among the requests in flight meanwhile. See WasDelayed.
+	JoinedDelay func([]core.Write) time.Duration
 	// Tries is how often a read, a Delete or an Abort is sent at most; 0 is 4.
 	Tries int
 	// Backoff is the pause before the second try, doubled each time; 0 is 50 ms.

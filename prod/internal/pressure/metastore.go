@@ -21,10 +21,17 @@ type Metastore struct {
 // deleteDelay is half of the driver's timeout: rewrites go on even if nothing is compacted.
 const deleteDelay = 5 * time.Second
 
+// Delay is how long a transaction waits before it is sent.
+func (g *Gauge) Delay(ws []core.Write) time.Duration {
+	if slices.ContainsFunc(ws, deletesRefs) && g.Space().Reaches(core.SlowRewrites) && !g.Full() {
+		return deleteDelay
+	}
+	return 0
+}
+
 // Txn implements exec.Metastore.
 func (m Metastore) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {
-	if slices.ContainsFunc(ws, deletesRefs) && m.Gauge.Space().Reaches(core.SlowRewrites) && !m.Gauge.Full() {
-		delay := deleteDelay
+	if delay := m.Gauge.Delay(ws); delay > 0 && !exec.WasDelayed(ctx) {
 		if deadline, ok := ctx.Deadline(); ok {
 			delay = min(delay, time.Until(deadline)/2)
 		}
