@@ -70,6 +70,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 	ask.URL.RawQuery = read.Query().Encode()
 	ask.Header.Set("Accept", s2.Lines.ContentType())
 	out := &lineWriter{to: w, next: from, media: client.TypeLines}
+	out.mayBeginLater = from == info.First && info.Stream.MaxAge > 0
 	if r.Header.Get("Accept") == client.TypeText {
 		out.media = client.TypeText
 	}
@@ -91,6 +92,10 @@ type lineWriter struct {
 	media string
 	next  uint64 // sequence number of the next line
 	line  []byte // as far as it has arrived
+
+	// mayBeginLater holds until the first line of a read from the stream's advertised first record,
+	// which may have expired.
+	mayBeginLater bool
 }
 
 func (l *lineWriter) Write(b []byte) (int, error) {
@@ -115,6 +120,9 @@ func (l *lineWriter) writeLine() (err error) {
 	}
 	if err := json.Unmarshal(l.line, &record); err != nil {
 		return err
+	}
+	if l.mayBeginLater {
+		l.next, l.mayBeginLater = record.SeqNum, false
 	}
 	if record.SeqNum != l.next { // Old clients count on an error where records were trimmed meanwhile.
 		return trimmed(record.SeqNum)
