@@ -3,14 +3,18 @@ package streams
 import (
 	"context"
 	"sync"
+	"time"
 
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/front"
 )
 
-// growingAtMost bounds firstUses.growing.
+// growingAtMost bounds firstUses.growing and firstUses.mixed.
 const growingAtMost = 1024
+
+// mixedFor is how long a basin's names are looked up first after one was wrongly taken for new.
+const mixedFor = time.Minute
 
 // firstUses is the streams that are being created because they are appended to or read.
 type firstUses struct {
@@ -19,6 +23,8 @@ type firstUses struct {
 	// growing is the basins whose last unknown name was a new stream. Their next one is created
 	// without a lookup. The create compares the basin's row, so a stale copy creates nothing.
 	growing map[string]*basin
+	// mixed is when a stream of a basin last waited for a create although it existed.
+	mixed map[string]time.Time
 }
 
 // firstUse is one create, which all requests for the stream share.
@@ -60,7 +66,19 @@ func (u *firstUses) end(at front.Address, b *basin, created *known) {
 func (u *firstUses) growingBasin(name string) *basin {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if time.Since(u.mixed[name]) < mixedFor {
+		return nil
+	}
 	return u.growing[name]
+}
+
+func (u *firstUses) noteMixed(name string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.mixed == nil || len(u.mixed) == growingAtMost {
+		u.mixed = map[string]time.Time{}
+	}
+	u.mixed[name] = time.Now()
 }
 
 func (b *basin) createsOn(purpose front.Purpose) bool {
@@ -74,8 +92,11 @@ func (s *Service) openNew(ctx context.Context, at front.Address, purpose front.P
 	if b == nil || !b.createsOn(purpose) {
 		return nil, nil
 	}
-	k, err := s.createShared(ctx, b, at, purpose)
-	if err != nil { // It may be due to the stale basin, or not concern a stream that exists.
+	k, err := s.unlessOverloaded(purpose, func() (*known, error) { return s.createShared(ctx, b, at, purpose) })
+	if daemon.Reason(err) == serve.NameTaken {
+		s.firstUses.noteMixed(at.Basin)
+	}
+	if err != nil { // The basin may be stale, or the stream exist. The lookup reports an overload.
 		return nil, nil
 	}
 	open, err := s.open(ctx, at, k, purpose)

@@ -2,6 +2,7 @@ package streams
 
 import (
 	"testing"
+	"time"
 
 	"nova/core/keys"
 	"nova/prod/front"
@@ -31,6 +32,16 @@ func TestCreatesOnUseFollowTheirBasin(t *testing.T) {
 	for _, name := range []string{"first", "second", "exists", "third"} {
 		f.mustAppend(f.open(s, name, front.ToAppend), text(name))
 	}
+	if s.firstUses.growingBasin(basinName) != nil {
+		t.Error("the next stream that exists would wait for a create too")
+	}
+	clear(s.firstUses.mixed)
+	s.lookups.waiting.Store(1 << 20)
+	s.lookups.took.Store(int64(time.Minute))
+	if _, err := s.Open(t.Context(), front.Address{Basin: basinName, Stream: "none"}, front.ToAppend); !isRateLimited(err) {
+		t.Errorf("a new stream in an overload: %v", err)
+	}
+	s.lookups.waiting.Store(0)
 	s.notices.Store(&noticeCopy{}) // The last copy may be older than the star.
 	id := f.open(s, "fourth", front.ToAppend).(*stream).known.id
 	if rows, err := s.Session.Get(t.Context(), keys.Stream(id), keys.Writer(id)); err != nil || rows[0].Rev != rows[1].Rev {

@@ -40,14 +40,15 @@ func (l *lookups) begin() (end func()) {
 	}
 }
 
-func (s *Service) findUnlessOverloaded(ctx context.Context, at front.Address, purpose front.Purpose) (*known, error) {
+// unlessOverloaded runs what finds or creates a stream, and counts it among the lookups.
+func (s *Service) unlessOverloaded(purpose front.Purpose, find func() (*known, error)) (*known, error) {
 	if purpose == front.ToAppend {
 		if s.Limits.Overloaded(int(s.lookups.waiting.Load()), time.Duration(s.lookups.took.Load())) {
 			return nil, errOverloaded
 		}
 		defer s.lookups.begin()()
 	}
-	return s.find(ctx, at)
+	return find()
 }
 
 // admitBatch lets a trim use the reserve, since it makes room.

@@ -150,7 +150,7 @@ func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purp
 	} else if open, err := s.openNew(ctx, at, purpose); open != nil || err != nil {
 		return open, err
 	}
-	k, err := s.findUnlessOverloaded(ctx, at, purpose)
+	k, err := s.unlessOverloaded(purpose, func() (*known, error) { return s.find(ctx, at) })
 	if daemon.Reason(err) == serve.NoStream {
 		k, err = s.createOn(ctx, at, purpose)
 	}
