@@ -19,10 +19,7 @@ const dateTolerance = core.Ms(1500)
 // more than the allowed skew, nothing is deleted, and no date is written by which something
 // will be deleted later: a watermark, a second look, the end of a grace (G11, C7).
 func (c *Cluster) guardedByClock(meta exec.Metastore) (map[core.Store]exec.ObjectStore, exec.Metastore) {
-	h := &clockGuard{skew: c.s3.Skew, allowed: c.Dials.Skew + dateTolerance, ask: c.askClock}
-	if c.Dials.Skew > 2*dateTolerance { // what cannot be read off a date comes out of the allowance
-		h.allowed = c.Dials.Skew - dateTolerance
-	}
+	h := newClockGuard(c)
 	all := make(map[core.Store]exec.ObjectStore, len(c.objects))
 	for name, s := range c.objects {
 		if home := c.Stores.Home(core.Standard); name != home {
@@ -39,6 +36,14 @@ type clockGuard struct {
 	allowed   core.Ms
 	ask       func(context.Context) // sends the stores a request whose answer shows their clock; nil: nobody does
 	lastAsked atomic.Int64          // when, on the monotonic clock
+}
+
+func newClockGuard(c *Cluster) *clockGuard {
+	h := &clockGuard{skew: c.s3.Skew, allowed: c.Dials.Skew + dateTolerance, ask: c.askClock}
+	if c.Dials.Skew > 2*dateTolerance { // what cannot be read off a date comes out of the allowance
+		h.allowed = c.Dials.Skew - dateTolerance
+	}
+	return h
 }
 
 // askEvery is the pause between two requests that only ask for the clock.
@@ -62,6 +67,18 @@ func (c *Cluster) askClock(ctx context.Context) {
 // answer that said otherwise was a slow one. So checkClock asks a store for its clock now and
 // then.
 func (h *clockGuard) checkClock(ctx context.Context, what string, n int) error {
+	ahead, known := h.measure(ctx)
+	switch {
+	case !known:
+		return fmt.Errorf("%d %s were not sent: no answer of a store has shown its clock yet, and graces are measured by this process's", n, what)
+	case ahead > h.allowed || ahead < -h.allowed:
+		return fmt.Errorf("%d %s were not sent: the store's clock is %d ms ahead of this process's, and %d are allowed: set the clocks", n, what, ahead, h.allowed)
+	}
+	return nil
+}
+
+// measure returns how far the store's clock is ahead. If the clocks disagree, it asks now and then.
+func (h *clockGuard) measure(ctx context.Context) (core.Ms, bool) {
 	ahead, known := h.skew()
 	if off := !known || ahead > h.allowed || ahead < -h.allowed; off && h.ask != nil {
 		now, last := int64(time.Since(began))+1, h.lastAsked.Load()
@@ -70,13 +87,7 @@ func (h *clockGuard) checkClock(ctx context.Context, what string, n int) error {
 			ahead, known = h.skew()
 		}
 	}
-	switch {
-	case !known:
-		return fmt.Errorf("%d %s were not sent: no answer of a store has shown its clock yet, and graces are measured by this process's", n, what)
-	case ahead > h.allowed || ahead < -h.allowed:
-		return fmt.Errorf("%d %s were not sent: the store's clock is %d ms ahead of this process's, and %d are allowed: set the clocks", n, what, ahead, h.allowed)
-	}
-	return nil
+	return ahead, known
 }
 
 // guardedStore is a store to which no delete is sent while the clocks disagree.

@@ -66,7 +66,7 @@ func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page 
 			return next, nil
 		}
 		planned = max(planChunks, planChunks*((p.Next-next)/uint64(max(1, len(p.Extents)))))
-		at, err := s.reader.Follow(ctx, p, next, end, cmp.Or(page.Bytes, math.MaxUint64), s.unlessExpired(ctx, p.MaxAge, p.Extents, f))
+		at, err := s.reader.Follow(ctx, p, next, end, cmp.Or(page.Bytes, math.MaxUint64), s.unlessExpired(ctx, id, p.MaxAge, p.Extents, f))
 		if tries++; at > next {
 			tries = 0
 		}
@@ -119,7 +119,7 @@ func (s *Session) readRecent(ctx context.Context, u Unabsorbed, from, end uint64
 		for i := 0; i < len(chunks) && chunks[i].Extent.First < end; i++ {
 			extents = append(extents, chunks[i].Extent)
 		}
-		give := s.unlessExpired(ctx, u.MaxAge, extents, f)
+		give := s.unlessExpired(ctx, u.Stream, u.MaxAge, extents, f)
 		if chunks[0].Bytes == nil {
 			before := next
 			if next, err = s.readEvicted(ctx, extents[:min(fetched, len(extents))], next, end, give); err != nil || next == before {
@@ -163,11 +163,15 @@ func (s *Session) planRead(ctx context.Context, id, from, limit uint64) (serve.R
 		m = serve.ReadPlan{}
 		return func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, id, from, limit) }
 	})
+	if err != nil {
+		return m, err
+	}
+	if m.ByAge {
+		err = s.confirmExpired(ctx, &m, id, from, limit)
+	}
 	switch {
 	case err != nil:
-		return m, err
-	case m.ByAge:
-		return m, fmt.Errorf("%s: %w", doing, s.expiredBelow(ctx, m.Watermark))
+		return m, fmt.Errorf("%s: %w", doing, err)
 	case m.Reason == serve.Trimmed:
 		return m, fmt.Errorf("%s: %w", doing, &Trimmed{First: m.Watermark})
 	case m.Reason != serve.None:

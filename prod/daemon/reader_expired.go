@@ -6,6 +6,7 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/prod/exec"
 )
 
 // Unabsorbed is where those records of a stream may be that no ref names yet.
@@ -21,41 +22,82 @@ func (s *Session) ReadUnabsorbed(ctx context.Context, u Unabsorbed, from, end ui
 	if next, err = s.readRecent(ctx, u, from, end, f); err != nil || next > from {
 		return next, err
 	}
-	return s.ReadExtents(ctx, u.Extents, from, end, s.unlessExpired(ctx, u.MaxAge, u.Extents, f))
+	return s.ReadExtents(ctx, u.Extents, from, end, s.unlessExpired(ctx, u.Stream, u.MaxAge, u.Extents, f))
 }
 
 // longestDelivery is more time than a client gets to take the records of one plan.
 const longestDelivery core.Ms = 6 * 3_600_000
 
 // unlessExpired wraps f, which takes the records of some extents in order. A slow client may reach
-// a record only after it has expired.
-func (s *Session) unlessExpired(ctx context.Context, maxAge core.Ms, extents []serve.Extent, f func(*Record) error) func(*Record) error {
+// a record only after it has expired. The policy may have changed by then, so maxAge only says when
+// to read the descriptor again.
+func (s *Session) unlessExpired(ctx context.Context, id uint64, maxAge core.Ms, extents []serve.Extent, f func(*Record) error) func(*Record) error {
 	if maxAge == 0 || len(extents) == 0 || extents[0].Newest+maxAge > s.c.now()+longestDelivery {
 		return f
 	}
+	var lead core.Ms
 	return func(r *Record) error {
 		for extents[0].End() <= r.SeqNum {
 			extents = extents[1:]
 		}
-		limit := serve.AgeLimit{MaxAge: maxAge, Now: s.c.now()}
-		if next := limit.Skip(extents); next > 0 {
-			return s.expiredBelow(ctx, next)
+		now := s.c.now() // It is not later than the read of the policy.
+		skip := func() uint64 { return serve.AgeLimit{MaxAge: maxAge, Now: now - lead}.Skip(extents) }
+		if skip() == 0 {
+			return f(r)
+		}
+		info, err := s.Info(ctx, id)
+		if err != nil {
+			return err
+		}
+		maxAge = info.Stream.MaxAge
+		if skip() == 0 {
+			return f(r)
+		}
+		if lead, err = s.clockLead(ctx); err != nil {
+			return err
+		}
+		if next := skip(); next > 0 {
+			return &Trimmed{First: next}
 		}
 		return f(r)
 	}
 }
 
-// expiredBelow returns Trimmed, unless the clock is wrong: a reader must not pass over live records.
-func (s *Session) expiredBelow(ctx context.Context, next uint64) error {
-	isAhead := func() bool {
-		storeAhead, known := s.c.s3.Skew()
-		return known && -storeAhead > s.c.Dials.Skew+dateTolerance
+// clockLead returns how far this process's clock is certainly ahead of the store's. It fails if that
+// is unknown or more than allowed: a reader must not pass over live records.
+func (s *Session) clockLead(ctx context.Context) (core.Ms, error) {
+	storeAhead, known := s.clock.measure(ctx)
+	switch {
+	case !known:
+		return 0, fmt.Errorf("records look expired, but no answer of a store has shown its clock yet: %w", ErrUndecided)
+	case -storeAhead > s.clock.allowed:
+		return 0, fmt.Errorf("records look expired, but this process's clock is ahead of the store's: set the clocks: %w", ErrUndecided)
 	}
-	if isAhead() { // The store's last answer may only have been slow.
-		s.c.askClock(ctx)
+	return max(0, -storeAhead-dateTolerance), nil
+}
+
+// confirmExpired makes a plan that has met expired records again, if the store's clock is behind.
+// That run is not journaled, because its turns do not have the driver's time.
+func (s *Session) confirmExpired(ctx context.Context, m *serve.ReadPlan, id, from, limit uint64) error {
+	lead, err := s.clockLead(ctx)
+	if err != nil || lead == 0 {
+		return err
 	}
-	if isAhead() {
-		return fmt.Errorf("the records below %d look expired, but this process's clock is ahead of the store's: set the clocks: %w", next, ErrUndecided)
+	ctx, done, err := s.beginCall(ctx)
+	if err != nil {
+		return err
 	}
-	return &Trimmed{First: next}
+	defer done()
+	*m = serve.ReadPlan{}
+	var verdict core.Verdict
+	err = s.host.driver.Run(ctx, exec.StepFunc(func(t core.Turn) bool {
+		t.Now -= lead
+		verdict = m.Step(t, &s.host.env, id, from, limit)
+		return verdict != core.Working
+	}))
+	if err == nil && verdict != core.Done {
+		return ErrUndecided
+	}
+	m.Until += lead
+	return err
 }

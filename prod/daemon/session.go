@@ -23,6 +23,7 @@ import (
 type Session struct {
 	host   *host
 	c      *Cluster
+	clock  *clockGuard
 	sinks  *sinks
 	reader *readahead.Reader
 
@@ -42,7 +43,7 @@ func (c *Cluster) NewSession(tally *Tally) (*Session, error) {
 	if err := c.CheckHome(); err != nil {
 		return nil, err
 	}
-	s := &Session{c: c, sinks: &sinks{got: map[int][]byte{}}}
+	s := &Session{c: c, clock: newClockGuard(c), sinks: &sinks{got: map[int][]byte{}}}
 	s.life, s.end = context.WithCancel(context.Background())
 	memory := cmp.Or(c.Memory, &Memory{}) // OpenMetastore sets none.
 	cache := readahead.NewCache(memory.ReadCache, time.Duration(c.Dials.FooterLife)*time.Millisecond)

@@ -10,7 +10,9 @@ import (
 
 	"nova/core"
 	"nova/prod/daemon"
+	"nova/prod/front"
 	"nova/prod/s2"
+	"nova/prod/streams"
 )
 
 const (
@@ -21,8 +23,15 @@ const (
 
 // withExpiringRecords runs a test on the stream "s", which has two absorbed records. The metastore
 // is full, so retention trims nothing, and later records stay unabsorbed.
-func withExpiringRecords(t *testing.T, test func(r *run, u *caller)) {
+func withExpiringRecords(t *testing.T, moreSkew core.Ms, test func(r *run, u *caller)) {
 	bubble(t, 1, func(l Life) Report {
+		l.Dials = func(d *core.Dials) {
+			d.Skew += moreSkew
+			d.RequestLife += 2 * moreSkew
+			d.OrphanGrace += 2 * moreSkew
+			d.ReadGrace += 4 * moreSkew
+			d.FarAhead += 16 * moreSkew
+		}
 		r := l.begin()
 		u := r.caller()
 		stream := u.c.Stream(basin, "s")
@@ -43,7 +52,7 @@ func withExpiringRecords(t *testing.T, test func(r *run, u *caller)) {
 
 func TestReadsHideExpiredRecords(t *testing.T) {
 	for _, starLives := range []bool{true, false} {
-		withExpiringRecords(t, func(r *run, u *caller) {
+		withExpiringRecords(t, 0, func(r *run, u *caller) {
 			ctx := context.Background()
 			if _, err := u.c.Stream(basin, "s").Append(ctx, batch("three")); err != nil {
 				t.Fatal(err)
@@ -72,8 +81,9 @@ func TestReadsHideExpiredRecords(t *testing.T) {
 	}
 }
 
-func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
-	withExpiringRecords(t, func(r *run, _ *caller) {
+// withReader adds a session whose clock the test can set ahead.
+func withReader(t *testing.T, moreSkew core.Ms, test func(session *daemon.Session, id uint64, ahead *atomic.Int64)) {
+	withExpiringRecords(t, moreSkew, func(r *run, _ *caller) {
 		r.s.space(true)
 		ctx, config := context.Background(), r.config(&process{name: "reader"})
 		var ahead atomic.Int64
@@ -91,6 +101,30 @@ func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
 		defer func() { _ = session.Close(ctx) }()
 		var id uint64
 		r.s.locked(func() { id = r.told.id("s") })
+		test(session, id, &ahead)
+	})
+}
+
+func TestASlowReaderSeesALongerPolicy(t *testing.T) {
+	withReader(t, 0, func(session *daemon.Session, id uint64, _ *atomic.Int64) {
+		ctx, service := context.Background(), streams.New(session, nil)
+		next, err := session.Read(ctx, id, 0, 0, func(*daemon.Record) error {
+			_, err := service.ChangeStream(ctx, front.Address{Basin: basin, Stream: "s"}, func(c s2.StreamConfig) (s2.StreamConfig, error) {
+				c.RetentionPolicy = &s2.RetentionPolicy{AgeSecs: 3600}
+				return c, nil
+			})
+			time.Sleep(pastPolicy)
+			return err
+		})
+		if next != 2 || err != nil {
+			t.Errorf("the reader has come to %d: %v", next, err)
+		}
+	})
+}
+
+func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
+	withReader(t, 14_000, func(session *daemon.Session, id uint64, ahead *atomic.Int64) {
+		ctx := context.Background()
 		slowly := func(*daemon.Record) error {
 			time.Sleep(pastPolicy)
 			return nil
@@ -99,6 +133,10 @@ func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
 		ahead.Store(time.Minute.Milliseconds())
 		if _, err := session.Read(ctx, id, 0, 0, slowly); !says(err, "set the clocks") {
 			t.Errorf("by a clock that is ahead: %v", err)
+		}
+		ahead.Store(pastPolicy.Milliseconds())
+		if next, err := session.Read(ctx, id, 0, 0, func(*daemon.Record) error { return nil }); next != 2 || err != nil {
+			t.Errorf("with an allowed lead, a reader has come to %d: %v", next, err)
 		}
 		ahead.Store(0)
 		next, err := session.Read(ctx, id, 0, 0, slowly)
