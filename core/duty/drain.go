@@ -109,6 +109,9 @@ func (d *Drain[M]) Step(t core.Turn, e *core.Env, q keys.Queue, run Run[M]) {
 	}
 }
 
+// SkipRest lets the next pass begin as soon as the drain's wait ends.
+func (d *Drain[M]) SkipRest() { d.rested = 0 }
+
 // Pass scans the queue once, from its beginning to now, and runs what is ripe. It
 // reports whether the pass is over; the next call begins another.
 func (d *Drain[M]) Pass(t core.Turn, e *core.Env, q keys.Queue, run Run[M]) bool {

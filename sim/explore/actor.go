@@ -54,6 +54,7 @@ func withViolation[M any](a Actor, violation func(m *M) string) Actor {
 func auditor[M any](name string, w duty.Work[M]) Actor {
 	a := newActor(name, func(d *duty.Drain[M], t core.Turn, e *core.Env) bool {
 		d.Step(t, e, w.Queue, w.Run)
+		d.SkipRest() // A rest would multiply the instants, and hide the earliest run of a duty.
 		return false
 	})
 	a.queue, a.isAuditor = w.Queue, true
