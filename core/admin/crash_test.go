@@ -137,6 +137,9 @@ func TestUnderEveryAnswer(t *testing.T) {
 					return 0, false
 				}
 				n++
+				if n == k+1 && o == core.Absent {
+					r.Land(*op) // An earlier attempt has deleted the object.
+				}
 				return o, n == k+1
 			}
 			r.Until(fmt.Sprintf("%s at %d: the end", o, k), func() bool { return p.Done })

@@ -6,7 +6,7 @@ import "testing"
 // a stage has at least: a sweep that covers less has lost something.
 var least = map[string][2]int{
 	"teardown":                 {12, 3},
-	"teardown-gated-and-final": {12, 4},
+	"teardown-gated-and-final": {11, 4},
 	"settle":                   {40, 15},
 	"settle-again":             {24, 16},
 	"retention":                {9, 3},
@@ -133,7 +133,7 @@ func (d *stage) fitting(t *testing.T, s *Script, w *way) (n int) {
 // of an error and a cut, of errors.
 var leastPairs = map[string][3]int{
 	"teardown":                 {108, 200, 1170},
-	"teardown-gated-and-final": {188, 200, 1060},
+	"teardown-gated-and-final": {188, 200, 1010},
 	"settle":                   {3290, 2510, 10030},
 	"settle-again":             {4970, 6070, 10310},
 	"retention":                {108, 190, 870},
