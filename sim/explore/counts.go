@@ -5,10 +5,10 @@ package explore
 // before you commit it.
 var counts = map[string]int{
 	"absorb-rewrite": 440524,
-	"age":            5184331,
+	"age":            3287757,
 	"basin-again":    684,
-	"bury-two":       1375878,
-	"bury-unsettled": 1700580,
+	"bury-two":       1118761,
+	"bury-unsettled": 1685979,
 	"claim-empty":    121839,
 	"claim-settle":   382594,
 	"claim-two":      43371,
