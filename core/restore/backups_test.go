@@ -120,3 +120,12 @@ func TestPartsAreSmallWhateverTheDials(t *testing.T) {
 		}
 	}
 }
+
+func TestABackupLogsWhatNobodyWaitsFor(t *testing.T) {
+	c := newCluster(t)
+	before := len(c.keysUnder(keys.LogsPrefix))
+	c.must(false, new(backup.Backup).Step)
+	if left := c.Keys(keys.ChangePrefix); len(left) > 0 || len(c.keysUnder(keys.LogsPrefix)) == before {
+		t.Errorf("the backup has not logged its stamp; the rows %q are left", left)
+	}
+}

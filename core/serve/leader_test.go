@@ -77,3 +77,17 @@ func TestAFirstClaimVoidsTheStarsOwnDeletion(t *testing.T) {
 		t.Errorf("the deletion lands after the open: %s", late.Outcome)
 	}
 }
+
+func TestAStreamIsNotReleasedWhileItIsClaimed(t *testing.T) {
+	w, c, p, star, _ := leaseless(t, 1)
+	id := w.create("empty")
+	open := c.open(p, id)
+	w.Until("the claim has begun", func() bool { return star.claims.claiming(id) })
+	if star.release(id, 0) {
+		t.Error("the stream is released for deletion during its claim")
+	}
+	c.await(p, open)
+	if !star.release(id, 0) {
+		t.Error("the empty stream is not released after its claim")
+	}
+}
