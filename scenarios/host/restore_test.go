@@ -173,6 +173,10 @@ func expectNoChangeAfter(t *testing.T, replace func(clusterRow string) core.Op) 
 		if err != nil {
 			panic(err)
 		}
+		// The first change takes a term, which would notice the replacement by itself.
+		if applied, err := session.Commit(ctx, core.Put(keys.Basin("early"), "")); !applied {
+			t.Errorf("the first change fails: %v", err)
+		}
 		r.s.locked(func() {
 			row, _ := own.Meta.Lookup(keys.ClusterKey)
 			own.Apply(new(replace(row.Val)), world.When{Now: now()})

@@ -187,3 +187,36 @@ func TestAChangeWaitsForNoListing(t *testing.T) {
 		}
 	})
 }
+
+// stalledLists answers no listing before a time, in Unix nanoseconds.
+type stalledLists struct {
+	*bucket
+	until *atomic.Int64
+}
+
+func (b stalledLists) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+	if op.Kind == core.KList {
+		time.Sleep(time.Until(time.Unix(0, b.until.Load())))
+	}
+	return b.bucket.Do(ctx, op, body)
+}
+
+func TestAChangeNeedsARecentListing(t *testing.T) {
+	withGate(t, format.Format2, nil, func(r *rig) {
+		var until atomic.Int64
+		p := &rig{T: r.T, etcd: r.etcd, buckets: r.buckets}
+		c := p.config()
+		c.Env.Stores.ByClass[core.Standard] = []core.Store{"a"}
+		c.Stores = map[core.Store]exec.ObjectStore{"a": stalledLists{r.buckets[0], &until}}
+		r.must(p.open(c))
+		p.change("first", core.OK)
+		handover := duration(backup.Handover(&c.Env.Dials))
+		end := time.Now().Add(3 * handover)
+		until.Store(end.UnixNano())
+		time.Sleep(2 * handover)
+		p.change("second", core.OK)
+		if early := time.Until(end); early > 0 {
+			r.Errorf("the change is acknowledged %v before a listing is answered", early)
+		}
+	})
+}
