@@ -143,7 +143,7 @@ func (d *Duplicate) takeEntry(page *core.Reply) core.Verdict {
 		return d.onlyCopy(first)
 	}
 	ref, err := format.DecodeRef(page.Rows[0].Val)
-	i := slices.IndexFunc(ref.Entries, func(e format.Entry) bool { return e.LiveFrom <= first.First && first.First < e.End() })
+	i := slices.IndexFunc(ref.Entries, func(e format.Entry) bool { return e.LiveFrom < first.End() && first.First < e.End() })
 	switch {
 	case err != nil || i < 0: // A slot has it, or it was trimmed just now.
 		return core.Again
