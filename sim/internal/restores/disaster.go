@@ -2,6 +2,7 @@ package restores
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"nova/core"
@@ -214,7 +215,7 @@ func (c *Cluster) checkSnapshot(whole bool) stepper {
 			switch v := check.Step(t, e, stores[0], backup.CheckRows); {
 			case v != core.Done:
 				return v != core.Working
-			case check.Finding == backup.Sound:
+			case check.Finding == backup.Sound && (len(stores) > 1 || !c.expressRefuses(e)):
 			case whole:
 				c.BreakLaw(law.Drains, "a snapshot that lacks nothing is refused: %s", check.Finding)
 				return true
@@ -228,4 +229,16 @@ func (c *Cluster) checkSnapshot(whole bool) stepper {
 		c.CallAfter(0, c.resume)
 		return true
 	}
+}
+
+// expressRefuses reports whether an express store refuses the metastore. A term's object may have
+// reached no other store.
+func (c *Cluster) expressRefuses(e *core.Env) bool {
+	w := c.World.Clone()
+	return slices.ContainsFunc(c.Stores.ByClass[core.Express], func(store core.Store) bool {
+		var check backup.Check
+		w.Bucket(store).Down = false
+		c.runAlone(w, func(t core.Turn, _ *core.Env) core.Verdict { return check.Step(t, e, store, backup.CheckGeneration) })
+		return check.Finding != backup.Sound
+	})
 }
