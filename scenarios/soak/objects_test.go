@@ -70,7 +70,7 @@ func (h *objectLosses) manifest() string {
 }
 
 func (h *objectLosses) term() string {
-	h.add(h.stream, 0, 0) // The star has taken its term, and takes no other.
+	h.says(true, "", "backup", "now") // It takes a term.
 	return newest("nova/gen/term-*")(h)
 }
 
@@ -175,6 +175,8 @@ func TestEveryKindOfObjectIsNamedAndRepaired(t *testing.T) {
 	h.StartEtcd()
 	h.says(true, "as generation", "restore", "--force")
 	h.must(h.star.Start(h.nova))
+	h.stream = "first"
+	h.slot() // Both buckets have the star's term and chain before one is harmed.
 	for i, kind := range objectKinds {
 		t.Log("removed:", kind.name)
 		h.stream = fmt.Sprint("removed-", i)
