@@ -1,6 +1,7 @@
 package checks
 
 import (
+	"slices"
 	"strings"
 
 	"nova/core"
@@ -26,6 +27,7 @@ type reads struct {
 type probed struct {
 	object    core.Obj
 	asksForGC bool // so much of the object was dead already that the reap-check must ask for a GC
+	damaged   bool // it was listed as damaged
 }
 
 // place is where a machine sends its effects from.
@@ -57,7 +59,7 @@ func (j *Judge) EffectSent(s *sim.Sim, e *sim.Effect) {
 	j.tellSent(e)
 	if op := &e.Op; op.Kind == core.KReadRange && strings.HasPrefix(op.Key, "data/") && e.Proc.Role(e.Path) == keys.Reap.String() {
 		object := core.Obj{Store: op.Store, Key: op.Key}
-		j.reads.probes[place{e.Proc, e.Path}] = probed{object, j.law.AsksForGC(object)}
+		j.reads.probes[place{e.Proc, e.Path}] = probed{object, j.law.AsksForGC(object), isListedAsDamaged(s, op.Key)}
 	}
 }
 
@@ -70,9 +72,20 @@ func (j *Judge) judgeStand(s *sim.Sim, e *sim.Effect, resolved *keys.Due) {
 		return
 	}
 	s.Count.LawChecks[law.Drains]++
+	if p.damaged && hasOtherReapCheck(s, resolved) { // Whoever found the object intact again has armed it.
+		return
+	}
 	if p.asksForGC && j.law.Live(p.object) && !isListedAsDamaged(s, resolved.Object) {
 		s.BreakLaw(law.Drains, "%s lets %s stand, and so much of it was dead as it looked that a GC must move the rest out", e.Proc.Name, resolved.Object)
 	}
+}
+
+func hasOtherReapCheck(s *sim.Sim, own *keys.Due) bool {
+	from, end := keys.MarkersRange(keys.Reap, own.Shard)
+	return slices.ContainsFunc(Rows(&s.World.Meta, from, end), func(r core.Row) bool {
+		due, err := keys.ParseDue(r.Key)
+		return err == nil && due.Object == own.Object && due.At != own.At
+	})
 }
 
 // sent notes what a machine asks.
