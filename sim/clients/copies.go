@@ -2,6 +2,7 @@ package clients
 
 import (
 	"slices"
+	"strings"
 
 	"nova/core"
 	"nova/core/format"
@@ -47,7 +48,8 @@ func (w *Workload) deleteHeldCopies(s *sim.Sim) {
 	for _, r := range rowsUnder(s, "park/orphan") {
 		_, marker, _ := keys.ParsePark(r.Key)
 		due, _ := keys.ParseDue(marker)
-		if o := home.Lookup(due.Object); o != nil && checks.WhyOnlyCopy(s.World, o) != "" {
+		advised := strings.Contains(r.Val, "only copy") // It may be parked for another reason.
+		if o := home.Lookup(due.Object); advised && o != nil && checks.WhyOnlyCopy(s.World, o) != "" {
 			s.Intervene(core.Delete(core.Obj{Store: home.Name, Key: o.Key}))
 		}
 	}
