@@ -26,6 +26,7 @@ type etcd struct {
 	rev   int64
 	rows  map[string]core.Row
 	scans int
+	txns  [][]core.Row // what revision i+1 wrote; a deleted row has revision 0
 }
 
 func (e *etcd) Session(core.Ms, *slog.Logger) (exec.Session, error) { return e, nil }
@@ -81,15 +82,19 @@ func (e *etcd) Txn(ctx context.Context, writes []core.Write) (core.Reply, error)
 			}
 		}
 		e.rev++
+		var wrote []core.Row
 		for _, w := range writes {
 			switch key := w.Version.Key; w.Verb {
 			case core.VPut:
 				e.rows[key] = core.Row{Version: core.Version{Key: key, Rev: e.rev}, Val: w.Val}
+				wrote = append(wrote, e.rows[key])
 			case core.VDel:
 				delete(e.rows, key)
+				wrote = append(wrote, core.Row{Version: core.Version{Key: key}})
 			default:
 			}
 		}
+		e.txns = append(e.txns, wrote)
 		return core.Reply{Rev: e.rev}
 	})
 }

@@ -3,6 +3,7 @@ package gate
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,24 +23,15 @@ type followed struct {
 }
 
 func (f *followed) Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row)) {
-	for before := f.snapshot(); ctx.Err() == nil; sleep(ctx, 7*time.Millisecond) {
+	for ; ctx.Err() == nil; sleep(ctx, 7*time.Millisecond) {
 		if f.silent.Load() {
 			continue
 		}
-		now := f.snapshot()
-		var rows []core.Row
-		for key := range before {
-			if now[key].Rev == 0 {
-				rows = append(rows, core.Row{Version: core.Version{Key: key}})
-			}
-		}
-		for key, row := range now {
-			if from <= key && key < end && row.Rev > after {
-				rows = append(rows, row)
-			}
-		}
-		changed(rows)
-		before = now
+		f.mu.Lock()
+		rows := slices.Concat(f.txns[after:]...)
+		after = f.rev
+		f.mu.Unlock()
+		changed(slices.DeleteFunc(rows, func(row core.Row) bool { return row.Key < from || row.Key >= end }))
 	}
 }
 
