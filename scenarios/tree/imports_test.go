@@ -38,6 +38,8 @@ var layers = []layer{
 	{folder: "internal/datadir", foreign: []string{"go.etcd.io/etcd", "go.uber.org/zap"}},
 	{folder: "internal/format0", may: []string{"internal/s2name"}, tests: []string{"prod/client", "prod/s2"}},
 	{folder: "internal/novabin"},
+	{folder: "internal/pgmeta", may: []string{"core", "prod/exec"}, tests: []string{"internal/pgtest"}, foreign: []string{"github.com/jackc/pgx"}},
+	{folder: "internal/pgtest", may: []string{"internal/child"}, foreign: []string{"github.com/jackc/pgx"}},
 	{folder: "internal/s2name"},
 	{folder: "internal/human"},
 	{folder: "internal/linefile"},

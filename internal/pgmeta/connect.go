@@ -1,0 +1,197 @@
+package pgmeta
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// connectTimeout is the default of connect_timeout, which applies to each host.
+const connectTimeout = 5 * time.Second
+
+// hosts returns the settings for each host. It reads the password file and the certificates, so
+// that a new connection uses those of the moment.
+func (c *Config) hosts() ([]*pgconn.Config, error) {
+	all, err := pgconn.ParseConfig(c.URL)
+	if err != nil {
+		return nil, malformed(parseProblem(err))
+	}
+	all.Password = cmp.Or(c.Password, all.Password)
+	all.ConnectTimeout = cmp.Or(all.ConnectTimeout, connectTimeout)
+	all.ValidateConnect = requirePrimary
+	first := &pgconn.FallbackConfig{Host: all.Host, Port: all.Port, TLSConfig: all.TLSConfig}
+	tries := append([]*pgconn.FallbackConfig{first}, all.Fallbacks...)
+	if mayShowPassword(all, tries) {
+		return nil, malformed("a separator is misplaced")
+	}
+	if err := takeClientSettings(all.RuntimeParams, tries); err != nil {
+		return nil, err
+	}
+	addresses := cmp.Or(all.RuntimeParams["hostaddr"], os.Getenv("PGHOSTADDR"))
+	delete(all.RuntimeParams, "hostaddr")
+	var hosts []*pgconn.Config
+	var host *pgconn.Config
+	for _, try := range tries {
+		if host != nil && host.Host == try.Host && host.Port == try.Port { // with TLS and without
+			host.Fallbacks = append(host.Fallbacks, try)
+			continue
+		}
+		host = all.Copy()
+		host.Host, host.Port, host.TLSConfig, host.Fallbacks = try.Host, try.Port, try.TLSConfig, nil
+		hosts = append(hosts, host)
+	}
+	return hosts, useAddresses(hosts, addresses)
+}
+
+// useAddresses applies hostaddr.
+func useAddresses(hosts []*pgconn.Config, list string) error {
+	if list == "" {
+		return nil
+	}
+	addresses := strings.Split(list, ",")
+	for i, host := range hosts {
+		if len(addresses) != len(hosts) || net.ParseIP(addresses[i]) == nil || strings.HasPrefix(host.Host, "/") {
+			return malformed("hostaddr needs a host name for each IP address")
+		}
+		host.LookupFunc = func(context.Context, string) ([]string, error) { return addresses[i : i+1], nil }
+	}
+	return nil
+}
+
+// takeClientSettings removes the settings of libpq that pgx would send to the server.
+func takeClientSettings(settings map[string]string, tries []*pgconn.FallbackConfig) error {
+	take := func(name, variable string) string {
+		defer delete(settings, name)
+		return cmp.Or(settings[name], os.Getenv(variable))
+	}
+	settings["application_name"] = cmp.Or(settings["application_name"], take("fallback_application_name", ""), "nova")
+	for _, needless := range []string{
+		"keepalives", "keepalives_idle", "keepalives_interval", "keepalives_count", "tcp_user_timeout",
+		"load_balance_hosts", "sslcompression",
+	} {
+		delete(settings, needless)
+	}
+	if take("gssencmode", "PGGSSENCMODE") == "require" || take("sslcrl", "PGSSLCRL")+take("sslcrldir", "PGSSLCRLDIR") != "" {
+		return errors.New("sslcrl, sslcrldir and gssencmode=require are not supported: remove them from PostgreSQL's URL and variables")
+	}
+	versions := map[string]uint16{"": 0, "TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13}
+	least, knownLeast := versions[take("ssl_min_protocol_version", "PGSSLMINPROTOCOLVERSION")]
+	most, knownMost := versions[take("ssl_max_protocol_version", "PGSSLMAXPROTOCOLVERSION")]
+	if !knownLeast || !knownMost {
+		return malformed("a version of TLS is neither TLSv1.2 nor TLSv1.3")
+	}
+	for _, try := range tries {
+		if try.TLSConfig != nil {
+			try.TLSConfig.MinVersion, try.TLSConfig.MaxVersion = least, most
+		}
+	}
+	return nil
+}
+
+func malformed(problem string) error {
+	return fmt.Errorf("the PostgreSQL URL is invalid (%s): write postgres://USER@HOST:PORT/DATABASE?NAME=VALUE, "+
+		"and put the password in PGPASSWORD or percent-encode it", problem)
+}
+
+// parseProblem returns the part of pgx's error that quotes nothing: in a malformed URL, any text may be
+// the password.
+func parseProblem(err error) string {
+	parse, ok := errors.AsType[*pgconn.ParseConfigError](err)
+	if !ok {
+		return "it cannot be parsed"
+	}
+	parse.ConnString = ""
+	_, problem, _ := strings.Cut(parse.Error(), ": ")
+	problem = strings.Replace(problem, "TLS (", "TLS, ", 1)
+	if i := strings.IndexAny(problem, ":()"); i >= 0 {
+		problem = problem[:i]
+	}
+	return strings.TrimSpace(problem)
+}
+
+var settingName = regexp.MustCompile(`^[\w.]+$`)
+
+// mayShowPassword reports whether part of a password may have been taken for something that errors quote.
+func mayShowPassword(c *pgconn.Config, tries []*pgconn.FallbackConfig) bool {
+	for _, try := range tries {
+		if strings.ContainsAny(try.Host, "@=") {
+			return true
+		}
+	}
+	for name, value := range c.RuntimeParams {
+		if !settingName.MatchString(name) || strings.Contains(value, "password=") {
+			return true
+		}
+		if name != "application_name" && strings.Contains(value, "@") {
+			return true
+		}
+	}
+	return strings.ContainsAny(c.Database, "@=") || strings.ContainsAny(c.User, ":=")
+}
+
+func addressOf(host *pgconn.Config) string {
+	_, address := pgconn.NetworkAddress(host.Host, host.Port)
+	return address
+}
+
+func describe(hosts []*pgconn.Config) string {
+	var addresses []string
+	for _, host := range hosts {
+		addresses = append(addresses, addressOf(host))
+	}
+	user := hosts[0].User
+	return user + "@" + strings.Join(addresses, ",") + "/" + cmp.Or(hosts[0].Database, user)
+}
+
+// requirePrimary also has the server notice a client whose machine has vanished, which could otherwise
+// keep a connection for hours, or the lock if the last bytes of a call were lost.
+func requirePrimary(ctx context.Context, c *pgconn.PgConn) error {
+	results, err := c.Exec(ctx, `SHOW transaction_read_only;
+		SET tcp_keepalives_idle = 15; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3`).ReadAll()
+	if err == nil && string(results[0].Rows[0][0]) != "off" {
+		return ErrStandby
+	}
+	return err
+}
+
+// explainLogin says why a host has given no connection, and what to do.
+func (c *Config) explainLogin(err error) error {
+	if errors.Is(err, ErrStandby) {
+		return ErrStandby
+	}
+	lines := strings.Split(cmp.Or(errors.Unwrap(err), err).Error(), "\n")
+	cause, code := lines[len(lines)-1], ""
+	if answer, ok := errors.AsType[*pgconn.PgError](err); ok {
+		cause, code = answer.Message, answer.Code
+	}
+	poolerSays := func(words string) bool { return code == codeProtocol && strings.Contains(cause, words) }
+	switch {
+	case code == codePassword || poolerSays("authentication failed"):
+		return fmt.Errorf("%s: check the user, and the password in PGPASSWORD, the password file or the URL", cause)
+	case code == codeLogin:
+		return fmt.Errorf("%s: check the user, sslmode and the server's pg_hba.conf", cause)
+	case code == codeNoDatabase || poolerSays("no such database"):
+		return fmt.Errorf("%s: check its name, or run CREATE DATABASE", cause)
+	case code == codeNoRight:
+		return fmt.Errorf("%s: %s", cause, grantRights)
+	case code == codeNoSetting || poolerSays("startup parameter"):
+		if strings.Contains(c.URL, "password") { // The name may be the rest of the password.
+			cause = "the server does not know a parameter"
+		}
+		return fmt.Errorf("%s: remove it from the URL", cause)
+	case code == codeTooMany:
+		return fmt.Errorf("%w, and raise max_connections (%s)", ErrUnavailable, cause)
+	case strings.Contains(cause, "x509:") || strings.Contains(cause, "tls:") || strings.Contains(cause, "refused TLS"):
+		return fmt.Errorf("%s: check sslmode, sslrootcert and the server's certificate", cause)
+	}
+	return fmt.Errorf("%w (%s)", ErrUnavailable, cause)
+}

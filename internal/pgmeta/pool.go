@@ -1,0 +1,111 @@
+package pgmeta
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// idleFor is how long an unused connection is kept: less than load balancers allow.
+const idleFor = 45 * time.Second
+
+// pool keeps idle connections to the primary. The lanes of the Database bound their number.
+type pool struct {
+	config *Config
+	life   context.Context
+
+	mu      sync.Mutex
+	idle    []*conn // the most recently used last
+	address string  // of the host that last gave a connection
+}
+
+func (p *pool) take(ctx context.Context) (*conn, error) {
+	if p.life.Err() != nil {
+		return nil, errClosed
+	}
+	if c := p.takeIdle(); c != nil {
+		return c, nil
+	}
+	return p.connect(ctx)
+}
+
+func (p *pool) takeIdle() *conn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.idle) > 0 && time.Since(p.idle[0].used) > idleFor {
+		p.idle[0].close()
+		p.idle = p.idle[1:]
+	}
+	if len(p.idle) == 0 {
+		return nil
+	}
+	c := p.idle[len(p.idle)-1]
+	p.idle = p.idle[:len(p.idle)-1]
+	return c
+}
+
+// give takes a connection back. If it is broken, the idle ones probably are too.
+func (p *pool) give(c *conn) {
+	if c.broken {
+		c.close()
+		p.closeIdle()
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.idle = append(p.idle, c)
+}
+
+func (p *pool) closeIdle() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.idle {
+		c.close()
+	}
+	p.idle = nil
+}
+
+func (p *pool) lastAddress() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.address
+}
+
+// connect tries the hosts in turn. It begins with the last primary, so that a former one neither
+// delays new connections nor gets them when it comes back.
+func (p *pool) connect(ctx context.Context) (*conn, error) {
+	hosts, err := p.config.hosts()
+	if err != nil {
+		return nil, err
+	}
+	last := p.lastAddress()
+	first := max(0, slices.IndexFunc(hosts, func(h *pgconn.Config) bool { return addressOf(h) == last }))
+	var passing, lasting []error
+	for _, host := range slices.Concat(hosts[first:], hosts[:first]) {
+		c, err := dial(ctx, p.life, host)
+		if err == nil {
+			p.mu.Lock()
+			p.address = addressOf(host)
+			p.mu.Unlock()
+			return c, nil
+		}
+		err = p.config.explainLogin(err)
+		if len(hosts) > 1 {
+			err = fmt.Errorf("%s: %w", addressOf(host), err)
+		}
+		if errors.Is(err, ErrUnavailable) || errors.Is(err, ErrStandby) {
+			passing = append(passing, err)
+		} else {
+			lasting = append(lasting, err)
+		}
+	}
+	if len(lasting) > 0 {
+		return nil, lasting[0]
+	}
+	return nil, errors.Join(passing...)
+}
