@@ -23,7 +23,8 @@ func contradictions(ctx context.Context, c *Cluster) ([]law.Breach, error) {
 	defer h.endAsCrash() // It holds no lease.
 	var all []law.Breach
 	stores := c.Stores.ByClass[core.Standard]
-	for objects := range slices.Chunk(validLog(ctx, h.driver, stores, c.Generation), scrubPage) {
+	log, _ := h.listAll(ctx, stores, keys.LogsPrefix, keys.Log(c.Generation, 0, 0))
+	for objects := range slices.Chunk(slices.DeleteFunc(log, new(backup.History).Void), scrubPage) {
 		found, err := contradictionsIn(ctx, h, stores, objects)
 		if err != nil {
 			return nil, err
@@ -63,19 +64,4 @@ func contradictionsIn(ctx context.Context, h *host, stores []core.Store, objects
 		}
 	}
 	return found, err
-}
-
-// validLog lists a generation's change log in the stores that answer, without the void objects.
-func validLog(ctx context.Context, d *exec.Driver, stores []core.Store, generation uint32) (objects []string) {
-	for _, store := range stores {
-		for after, more := keys.Log(generation, 0, 0), true; more; {
-			page := d.Do(ctx, core.List(store, keys.LogsPrefix, after, 1000))
-			for _, item := range page.Items {
-				objects, after = append(objects, item.Key), item.Key
-			}
-			more = page.More
-		}
-	}
-	slices.Sort(objects)
-	return slices.DeleteFunc(slices.Compact(objects), new(backup.History).Void)
 }

@@ -71,12 +71,18 @@ func (s *scrub) logObjects(ctx context.Context, since keys.Backup) ([]string, er
 
 // listOwn returns the keys under a prefix in any standard store, ascending.
 func (s *scrub) listOwn(ctx context.Context, prefix, start string) (all []string, complete bool) {
-	unanswered := s.Unanswered
-	for _, store := range s.c.Stores.ByClass[core.Standard] {
+	all, unanswered := s.host.listAll(ctx, s.c.Stores.ByClass[core.Standard], prefix, start)
+	s.Unanswered += unanswered
+	return all, unanswered == 0
+}
+
+// listAll returns the keys under a prefix in any of the stores, ascending, and how many stores failed.
+func (h *host) listAll(ctx context.Context, stores []core.Store, prefix, start string) (all []string, unanswered int64) {
+	for _, store := range stores {
 		for after, more := start, true; more; {
-			page := s.host.driver.Do(ctx, core.List(store, prefix, after, 1000))
+			page := h.driver.Do(ctx, core.List(store, prefix, after, 1000))
 			if more = page.More; page.Outcome != core.OK {
-				s.Unanswered++
+				unanswered++
 			}
 			for _, item := range page.Items {
 				all, after = append(all, item.Key), item.Key
@@ -84,7 +90,7 @@ func (s *scrub) listOwn(ctx context.Context, prefix, start string) (all []string
 		}
 	}
 	slices.Sort(all)
-	return slices.Compact(all), s.Unanswered == unanswered
+	return slices.Compact(all), unanswered
 }
 
 // isRetained reports whether a restore may still need an object of a backup or of the change log.
