@@ -43,6 +43,7 @@ func TestCreatesOnUseFollowTheirBasin(t *testing.T) {
 	}
 	s.lookups.waiting.Store(0)
 	s.notices.Store(&noticeCopy{}) // The last copy may be older than the star.
+	f.eventually("the notices are read", func() bool { return s.recentNotices(t.Context()).Rev != 0 })
 	id := f.open(s, "fourth", front.ToAppend).(*stream).known.id
 	if rows, err := s.Session.Get(t.Context(), keys.Stream(id), keys.Writer(id)); err != nil || rows[0].Rev != rows[1].Rev {
 		t.Errorf("the create and the claim are not one transaction: %v, %v", rows, err)

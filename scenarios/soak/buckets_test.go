@@ -35,10 +35,6 @@ type twoBuckets struct {
 // newTwoBuckets has one release make the cluster, and runs this one's star.
 func newTwoBuckets(t *testing.T, maker string, starFlags ...string) *twoBuckets {
 	needsSoak(t, "runs a fleet for a minute")
-	return startTwoBuckets(t, maker, starFlags...)
-}
-
-func startTwoBuckets(t *testing.T, maker string, starFlags ...string) *twoBuckets {
 	nova := novabin.Current(t)
 	first := nova
 	if maker != "" {
@@ -101,8 +97,12 @@ func (b *twoBuckets) add(name string, from, end uint64) {
 func (b *twoBuckets) reads(name string, from, end uint64, code s2.Code) {
 	b.t.Helper()
 	b.star.Restart(b.nova)
+	patience := time.Minute
+	if code == s2.CodeUnavailable { // The client retries for as long.
+		patience = 3 * time.Second
+	}
 	var failed error
-	for record, err := range b.Client(3*time.Second, b.star).Stream(client.DefaultBasin, name).Read(b.t.Context(), client.From(from)) {
+	for record, err := range b.Client(patience, b.star).Stream(client.DefaultBasin, name).Read(b.t.Context(), client.From(from)) {
 		if failed = err; err != nil || string(record.Body) != fmt.Sprint(from) {
 			break
 		}

@@ -89,14 +89,14 @@ func (l *lossySlots) acceptRecordOne(file string) {
 }
 
 func TestACutKeepsTheSlotsThatAMarkerLists(t *testing.T) {
-	l := startLossySlots(t, localDials)
+	l := newLossySlots(t, localDials)
 	slots := l.killDuringAbsorb(true)
 	l.hide(slots[0])
 	l.acceptRecordOne(slots[0])
 }
 
 func TestADamagedSlotOfADeadStarCanBeGivenUp(t *testing.T) {
-	l := startLossySlots(t, localDials)
+	l := newLossySlots(t, localDials)
 	slots := l.killDuringAbsorb(false)
 	content, err := os.ReadFile(slots[0])
 	l.must(err)
@@ -106,7 +106,7 @@ func TestADamagedSlotOfADeadStarCanBeGivenUp(t *testing.T) {
 }
 
 func TestACutNamesTheIntactSlotsThatItDrops(t *testing.T) {
-	l := startLossySlots(t, localDials)
+	l := newLossySlots(t, localDials)
 	l.hide(l.killDuringAbsorb(false)[0])
 	l.must(l.star.Start(l.nova))
 	_, err := l.stream().Tail(t.Context())
@@ -121,7 +121,7 @@ func TestACutNamesTheIntactSlotsThatItDrops(t *testing.T) {
 }
 
 func TestAConditionIsNotJudgedByADeletedStream(t *testing.T) {
-	l := startLossySlots(t, localDials)
+	l := newLossySlots(t, localDials)
 	other := l.Client(time.Minute, l.Star(l.nova, "other", localDials)).Stream(client.DefaultBasin, "numbers")
 	s := l.stream()
 	for range 5 {

@@ -169,7 +169,7 @@ func (h *objectLosses) followAdvice(kind *objectKind, file string) {
 
 func TestEveryKindOfObjectIsNamedAndRepaired(t *testing.T) {
 	t.Parallel()
-	h := &objectLosses{twoBuckets: startTwoBuckets(t, "")}
+	h := &objectLosses{twoBuckets: newTwoBuckets(t, "")}
 	h.star.Stop()
 	h.DeleteEtcd()
 	h.StartEtcd()
@@ -190,7 +190,7 @@ func TestEveryKindOfObjectIsNamedAndRepaired(t *testing.T) {
 }
 
 func TestServeBeginsNoClusterBesideOneThatLostItsObject(t *testing.T) {
-	s := startServed(t, localDials)
+	s := newServed(t, localDials)
 	s.must(s.server.Start(s.nova))
 	b := &twoBuckets{disaster: disaster{Fleet: s.Fleet, t: t, nova: s.nova}, star: s.server, c: s.Client(time.Minute, s.server)}
 	b.add("s", 0, 3)
@@ -216,7 +216,7 @@ func TestServeBeginsNoClusterBesideOneThatLostItsObject(t *testing.T) {
 }
 
 func TestDryRunsSeeTheLastSlotsOfADeadStar(t *testing.T) {
-	l := startLossySlots(t, localDials, bothBuckets)
+	l := newLossySlots(t, localDials, bothBuckets)
 	slots := l.killDuringAbsorb(false) // They hold the records 1 to 4.
 	await(t, "the star's lease ends", func() bool { return l.Rows("star/") == 0 })
 	retire := append([]string{"bucket", "retire", secondBucket, "--force"}, l.flags...)

@@ -35,10 +35,6 @@ type served struct {
 
 func newServed(t testing.TB, flags ...string) *served {
 	needsSoak(t, "runs servers")
-	return startServed(t, flags...)
-}
-
-func startServed(t testing.TB, flags ...string) *served {
 	if test, ok := t.(*testing.T); ok {
 		test.Parallel()
 	}

@@ -33,10 +33,6 @@ type lossySlots struct {
 
 func newLossySlots(t *testing.T, flags ...string) *lossySlots {
 	needsSoak(t, "waits for leases and graces")
-	return startLossySlots(t, flags...)
-}
-
-func startLossySlots(t *testing.T, flags ...string) *lossySlots {
 	t.Parallel()
 	nova := novabin.Current(t)
 	l := &lossySlots{flags: flags, disaster: &disaster{t: t, nova: nova, Fleet: fleet.Start(t, nova, fleet.Config{InitFlags: flags, Buckets: []string{"second"}})}}

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -58,11 +59,17 @@ func (f *Fleet) newProcess(name string, args []string) *Process {
 	return p
 }
 
+// Ports are taken in turn, so that no test gets the port of another test's stopped process.
+var (
+	firstPort  = rand.Int64N(12_000)
+	portsTaken atomic.Int64
+)
+
 // freeAddress finds a port below the range of outgoing connections, so that none of them takes
 // the port while a process restarts.
 func (f *Fleet) freeAddress() string {
 	for try := 1; ; try++ {
-		address := fmt.Sprint("127.0.0.1:", 20_000+rand.N(12_000))
+		address := fmt.Sprint("127.0.0.1:", 20_000+(firstPort+portsTaken.Add(1))%12_000)
 		l, err := net.Listen("tcp", address)
 		if err == nil {
 			must(f.tb, l.Close())
