@@ -40,9 +40,6 @@ Give every process of a cluster the same buckets and settings.
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			check := func() error {
-				if cfg.DeletesPerSecond < 0 {
-					return fmt.Errorf("--deletes-per-second is %g: give a rate, or 0 for no bound", cfg.DeletesPerSecond)
-				}
 				if cacheMiB < 1 || mibPerSecond < 0 || cfg.RequestsPerSecond < 0 {
 					return fmt.Errorf("--fetch-cache-mib is %d, --rewrite-mib-per-second %g, --requests-per-second %g: the cache has at least 1 MiB, and no rate is below zero", cacheMiB, mibPerSecond, cfg.RequestsPerSecond)
 				}
@@ -52,7 +49,7 @@ Give every process of a cluster the same buckets and settings.
 				if cfg.ID == "" {
 					return errors.New("--auditor is empty: give the auditor a name")
 				}
-				return errors.Join(staging.apply(&cfg), record.check())
+				return errors.Join(checkDeletes(&cfg), staging.apply(&cfg), record.check())
 			}
 			cfg.Cache, cfg.BytesPerSecond = cacheMiB<<20, mibPerSecond*(1<<20)
 			return cl.withCluster(ctx, c, &logs, check, func(on *cluster, log *slog.Logger) error {
@@ -77,10 +74,10 @@ Give every process of a cluster the same buckets and settings.
 	f.StringVar(&cfg.ID, "auditor", host, "name of the auditor, for logs and placement")
 	f.Int64Var(&cacheMiB, "fetch-cache-mib", 256, "memory for caching the slots that rewrites read, in MiB")
 	f.Float64Var(&mibPerSecond, "rewrite-mib-per-second", 0, "maximum rate of rewrites, in MiB a second (0: no limit)")
-	f.Float64Var(&cfg.DeletesPerSecond, "deletes-per-second", 1000, "maximum keys deleted a second in each bucket; --requests-per-second also applies (0: no limit)")
-	f.Float64Var(&cfg.RequestsPerSecond, "requests-per-second", 0, "maximum requests a second to each bucket (0: no limit)")
+	registerDeletes(f, &cfg)
+	f.Float64Var(&cfg.RequestsPerSecond, "requests-per-second", 0, "maximum requests a second to each bucket, deletes included (0: no limit)")
 	f.IntVar(&nice, "nice", 10, "lower the processor priority by this much, so that stars and etcd in the same cgroup come first (Linux only)")
-	staging.register(f)
+	staging.register(f, "$TMPDIR, /var/tmp or /tmp")
 	metrics.register(f)
 	cl.prices = registerPrices(f)
 	record.register(f)
@@ -89,14 +86,25 @@ Give every process of a cluster the same buckets and settings.
 	return c
 }
 
+func registerDeletes(f *pflag.FlagSet, cfg *daemon.AuditorConfig) {
+	f.Float64Var(&cfg.DeletesPerSecond, "deletes-per-second", 1000, "maximum keys deleted a second in each bucket (0: no limit)")
+}
+
+func checkDeletes(cfg *daemon.AuditorConfig) error {
+	if cfg.DeletesPerSecond < 0 {
+		return fmt.Errorf("--deletes-per-second is %g: give a rate, or 0 for no bound", cfg.DeletesPerSecond)
+	}
+	return nil
+}
+
 // stagingFlags are those of an auditor's temporary file.
 type stagingFlags struct {
 	dir string
 	mib int64
 }
 
-func (s *stagingFlags) register(f *pflag.FlagSet) {
-	f.StringVar(&s.dir, "staging-dir", "", "directory on a disk for the slots that do not fit into the fetch cache (default: $TMPDIR, /var/tmp or /tmp)")
+func (s *stagingFlags) register(f *pflag.FlagSet, byDefault string) {
+	f.StringVar(&s.dir, "staging-dir", "", "directory on a disk for the slots that do not fit into the fetch cache (default: "+byDefault+")")
 	f.Int64Var(&s.mib, "staging-mib", 2048, "disk space for those slots, in MiB; more lets small streams be rewritten less often (0: none)")
 }
 

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -35,6 +36,8 @@ type server struct {
 	dir, bucket, initFile, etcd string
 	which                       string // the cluster to restore
 	restore, acceptLoss         bool
+	lost                        []string // buckets
+	history                     time.Duration
 
 	copied   bool // see datadir.IsCopy
 	declared initfile.File
@@ -73,17 +76,21 @@ nova status --data DIR.`,
 	f := c.Flags()
 	f.AddFlagSet(s.shared)
 	f.StringVar(&s.dir, "data", "", "directory for etcd, on a disk that outlasts the process")
+	f.Lookup("data").Annotations = map[string][]string{ofServe: nil}
+	f.DurationVar(&s.history, "etcd-history", datadir.KeepHistory, "how long etcd keeps old revisions while it is less than half full; that of a running backup is always kept")
 	f.StringVar(&s.bucket, "bucket", "", "bucket of both storage classes, unless --standard-bucket or --express-bucket names others")
 	f.StringVar(&s.initFile, "init-file", "", "JSON file of basins and streams to create or configure at each start")
 	f.BoolVar(&s.restore, "restore", false, "if the directory is empty and the bucket holds a cluster, restore it first")
 	f.StringVar(&s.which, "cluster", "", "with --restore: "+aboutWhichCluster)
+	f.StringSliceVar(&s.lost, "lost-bucket", nil, "with --restore: buckets that are gone for good; what only they held is lost")
 	f.BoolVar(&s.acceptLoss, "accept-loss", false, aboutAcceptLoss)
 	f.StringVar(&s.etcd, "etcd", "", "refused: nova serve runs its own etcd")
 	f.Lookup("etcd").Hidden = true
 	s.clients.register(f)
 	s.slots.register(f, 20)
 	s.memory.register(f, 1024)
-	s.staging.register(f)
+	s.staging.register(f, "--data, up to a quarter of its free space")
+	registerDeletes(f, &s.auditor)
 	s.metrics.register(f)
 	s.record.register(f)
 	s.logs.register(f, "info")
@@ -101,6 +108,8 @@ func (s *server) check() (err error) {
 		return errors.New("give --bucket, the name of a bucket that exists")
 	case s.acceptLoss && !s.restore:
 		return errors.New("--accept-loss needs --restore")
+	case s.history < 10*time.Second || s.history > time.Hour:
+		return fmt.Errorf("--etcd-history is %v: give 10s to 1h", s.history)
 	case s.memory.mib < 512:
 		return fmt.Errorf("--memory-mib is %d: give at least 512, since the star gets half", s.memory.mib)
 	case s.cluster.quotaMiB < 1:
@@ -117,8 +126,22 @@ func (s *server) check() (err error) {
 	}
 	s.cluster.etcd, s.cluster.prefix = []string{"in this process"}, defaults.Prefix
 	_, badDials := s.cluster.chosenDials()
-	s.auditor = daemon.AuditorConfig{ID: "serve", Cache: s.memory.mib << 20 / 8}
-	return errors.Join(err, badDials, s.staging.apply(&s.auditor), s.slots.check(), s.clients.check(), s.memory.check(2*s.slots.mib), s.record.check())
+	s.auditor.ID, s.auditor.Cache = "serve", s.memory.mib<<20/8
+	return errors.Join(err, badDials, s.staging.apply(&s.auditor), checkDeletes(&s.auditor),
+		s.slots.check(), s.clients.check(), s.memory.checkShare(s.slots.mib, s.memory.mib/2), s.record.check())
+}
+
+// stageInData puts the staging file on the one path that is known to be a disk. It leaves room there,
+// because etcd ends when its disk is full.
+func (s *server) stageInData(log *slog.Logger) {
+	if s.staging.dir != "" {
+		return
+	}
+	s.auditor.StagingDir = s.dir
+	if free, err := datadir.FreeBytes(s.dir); err == nil && free/4 < s.auditor.StagingBytes {
+		s.auditor.StagingBytes = free / 4 >> 20 << 20
+		log.Info("the free space of --data lowers --staging-mib", "mib", s.auditor.StagingBytes>>20)
+	}
 }
 
 func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) (err error) {
@@ -150,6 +173,7 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) (e
 		return err
 	}
 	defer etcd.Close()
+	s.stageInData(log)
 	on, err := s.open(ctx, c, log)
 	if err != nil {
 		return err
@@ -198,11 +222,11 @@ func (s *server) startEtcd(ctx context.Context, log *slog.Logger) (*datadir.Etcd
 	if err := datadir.WriteSettings(s.dir, settings); err != nil {
 		return nil, err
 	}
-	etcd, err := datadir.StartEtcd(ctx, datadir.EtcdConfig{Dir: s.dir, Listen: socket, QuotaBytes: s.cluster.quotaMiB << 20, Log: log})
+	etcd, err := datadir.StartEtcd(ctx, datadir.EtcdConfig{Dir: s.dir, Listen: socket, QuotaBytes: s.cluster.quotaMiB << 20, History: s.history, Log: log})
 	if err != nil {
 		return nil, err
 	}
-	if err := etcd.Recover(ctx, log); err != nil {
+	if err := etcd.EndLeases(ctx); err != nil {
 		etcd.Close()
 		return nil, err
 	}

@@ -35,6 +35,7 @@ does not answer.`,
 				return usage(c, err)
 			}
 			defer done()
+			cfg.Reword = setupOf(c.Flags()).Text
 			for {
 				s := overview.StatusOf(ctx, cfg)
 				if watch > 0 && !asJSON {

@@ -70,5 +70,6 @@ func fromServedDirectory(c *cobra.Command) error {
 			}
 		}
 	}
+	data.Annotations[ofServe] = nil
 	return f.Set("data", "")
 }

@@ -35,4 +35,4 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 // Short names for what every command uses.
 type exit = cli.Exit
 
-var usage, args, action = cli.Usage, cli.Args, cli.Action
+var usage, args = cli.Usage, cli.Args

@@ -24,11 +24,14 @@ func (m *memoryFlag) register(f *pflag.FlagSet, mib int64) {
 }
 
 // check refuses a memory in which slots of so many MiB have no room.
-func (m *memoryFlag) check(slotMiB int64) error {
+func (m *memoryFlag) check(slotMiB int64) error { return m.checkShare(slotMiB, m.mib) }
+
+// checkShare is check for stars that get only so many MiB of the memory.
+func (m *memoryFlag) checkShare(slotMiB, starsMiB int64) error {
 	if m.mib < 256 || m.mib > 1<<30 {
 		return fmt.Errorf("--memory-mib is %d: give at least 256", m.mib)
 	}
-	if most := m.mib / 64; slotMiB > most {
+	if most := starsMiB / 64; slotMiB > most {
 		return fmt.Errorf("--slot-mib is %d, and in --memory-mib %d slots have at most %d MiB: give the process more memory, or make slots smaller", slotMiB, m.mib, most)
 	}
 	return nil

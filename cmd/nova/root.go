@@ -52,9 +52,13 @@ func addAliases(c *cobra.Command) {
 }
 
 // logFlags say how a process logs.
-type logFlags struct{ level, format string }
+type logFlags struct {
+	level, format string
+	among         *pflag.FlagSet
+}
 
 func (l *logFlags) register(f *pflag.FlagSet, level string) {
+	l.among = f
 	f.StringVar(&l.level, "log-level", level, "lowest level that is logged: debug, info, warn or error")
 	f.StringVar(&l.format, "log-format", "text", "text or json")
 }
@@ -65,7 +69,7 @@ func (l *logFlags) logger() (*slog.Logger, error) {
 	if err := level.UnmarshalText([]byte(l.level)); err != nil {
 		return nil, fmt.Errorf("--log-level %q: give debug, info, warn or error", l.level)
 	}
-	o := &slog.HandlerOptions{Level: level}
+	o := &slog.HandlerOptions{Level: level, ReplaceAttr: setupOf(l.among).Attr}
 	switch l.format {
 	case "text":
 		return slog.New(slog.NewTextHandler(os.Stderr, o)), nil

@@ -91,11 +91,14 @@ func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Confi
 	home, made := s.cluster.standard[0], len(row.Rows) > 0
 	o := daemon.InitOptions{Name: home}
 	if made {
-		// A mistyped --bucket must not join the cluster. Opening refuses it, and a damaged row too.
 		m, err := format.DecodeMembership(row.Rows[0].Val)
-		if o.Name = ""; err != nil || len(m.Stores) > 0 && !slices.Contains(m.Stores, core.Store(home)) {
-			return nil //nolint:nilerr // See above.
+		if err != nil {
+			return nil //nolint:nilerr // Opening refuses a damaged row.
 		}
+		if len(m.Stores) > 0 && !slices.Contains(m.Stores, core.Store(home)) { // A mistyped one must not join the cluster.
+			return fmt.Errorf("bucket %s is none of %s: give --bucket %s, or that as the first --standard-bucket", home, m.Cluster, m.Home())
+		}
+		o.Name = ""
 		if err := s.refuseCopy(ctx, cfg, m); err != nil {
 			return err
 		}
@@ -108,6 +111,9 @@ func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Confi
 	case lost && s.restore:
 		restore := daemon.RestoreOptions{Cluster: s.which, RefuseAlive: true}
 		restore.AcceptLoss = s.acceptLoss
+		for _, bucket := range s.lost {
+			restore.Lost = append(restore.Lost, core.Store(bucket))
+		}
 		return runRestore(ctx, c, cfg, restore, false)
 	case lost:
 		return fmt.Errorf("bucket %s holds a cluster, and %s does not have its etcd: if the directory was lost, and no other nova serve uses the bucket, start with --restore; otherwise check --data and --bucket", home, s.dir)

@@ -3,21 +3,26 @@
 package datadir
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/url"
 	"path/filepath"
-	"strings"
-	"sync/atomic"
+	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3rpc"
+	"go.etcd.io/etcd/server/v3/proxy/grpcproxy/adapter"
+	"go.etcd.io/etcd/server/v3/storage"
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
+	"google.golang.org/grpc"
 )
 
 const (
@@ -25,18 +30,22 @@ const (
 	// ready within a quarter of a second, and honours leases of one second. Each tick costs an idle
 	// process some processor time.
 	TickMs, ElectionMs = 50, 250
-	// KeepHistory is how long revisions stay readable: far longer than a watcher lags, and short
+	// KeepHistory is how long revisions stay readable by default: far longer than a watcher lags, and short
 	// enough that etcd does not fill up.
 	KeepHistory = 5 * time.Minute
+	// slowStart is how often a start that has not ended is reported.
+	slowStart = 20 * time.Second
 	// goAway is how long connected clients get to end their calls.
 	goAway = 50 * time.Millisecond
 )
 
 // EtcdConfig says how an etcd runs.
 type EtcdConfig struct {
-	Dir        string  // the data directory; etcd has the folder EtcdDir(Dir)
-	Listen     url.URL // for clients in other processes. It listens for no peers.
-	QuotaBytes int64   // 0: etcd's default
+	Dir        string        // the data directory; etcd has the folder EtcdDir(Dir)
+	Listen     url.URL       // for clients in other processes. It listens for no peers.
+	QuotaBytes int64         // 0: etcd's default
+	History    time.Duration // how long revisions stay readable while there is room; 0: KeepHistory
+	StaysFull  bool          // lack of space is left to an operator, as with an external etcd
 	NoFsync    bool
 	SlowTimers bool         // etcd wakes a quarter as often, is ready within a second, and makes leases last at least two
 	Log        *slog.Logger // gets etcd's errors; nil: only fatal ones are printed
@@ -45,16 +54,91 @@ type EtcdConfig struct {
 // EtcdDir is etcd's folder in a data directory.
 func EtcdDir(dir string) string { return filepath.Join(dir, "etcd") }
 
-// Etcd is an etcd server in this process.
+// Etcd is an etcd server in this process. It frees its own space: see maintenance.
 type Etcd struct {
-	server  *embed.Etcd
-	lost    chan error
-	closing *atomic.Bool
+	server *embed.Etcd
+	errors errorLog
+	pins   pins
+	lost   chan error
+
+	endMaintenance func()
 }
 
-// StartEtcd starts a cluster of one member, and waits until it serves or ctx ends.
+// StartEtcd starts a cluster of one member, and waits until it serves or ctx ends. After an error
+// about its files the process should end, since etcd may keep them open.
 func StartEtcd(ctx context.Context, c EtcdConfig) (*Etcd, error) {
-	e := &Etcd{lost: make(chan error, 1), closing: new(atomic.Bool)}
+	c.History, c.QuotaBytes = cmp.Or(c.History, KeepHistory), cmp.Or(c.QuotaBytes, storage.DefaultQuotaBytes)
+	e, err := launch(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	m := e.newMaintenance(c)
+	if err := m.start(ctx); err != nil { // Reads are served without space.
+		m.warn(err)
+	}
+	var running sync.WaitGroup
+	life, end := context.WithCancel(context.Background())
+	running.Go(func() { m.run(life) })
+	e.endMaintenance = func() {
+		end()
+		running.Wait()
+		_ = m.client.Close() // It reports its own cancellation.
+	}
+	return e, nil
+}
+
+func (e *Etcd) newMaintenance(c EtcdConfig) *maintenance {
+	log := cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	return &maintenance{config: c, server: e.server.Server, client: e.NewClient(), pins: &e.pins, log: log}
+}
+
+// launch is StartEtcd without the maintenance.
+func launch(ctx context.Context, c EtcdConfig) (*Etcd, error) {
+	if err := checkFiles(c.Dir); err != nil {
+		return nil, err
+	}
+	log := cmp.Or(c.Log, slog.Default())
+	e := &Etcd{
+		errors: errorLog{log: log, dir: c.Dir, fatal: make(chan error), started: make(chan struct{})},
+		pins:   pins{byRevision: map[int64]*pin{}},
+		lost:   make(chan error, 1), endMaintenance: func() {},
+	}
+	ready := make(chan error, 1)
+	go func() { ready <- e.serve(ctx, c) }()
+	for slow := time.Tick(slowStart); ; {
+		select {
+		case err := <-ready:
+			close(e.errors.started)
+			return e, err
+		case err := <-e.errors.fatal:
+			return nil, err
+		case <-slow:
+			log.Warn("etcd is still starting. If its disk is idle, the end of its log is missing: " + aboutRestore(c.Dir))
+		}
+	}
+}
+
+func (e *Etcd) serve(ctx context.Context, c EtcdConfig) error {
+	cfg := e.config(c)
+	err := e.open(cfg)
+	if _, listening := errors.AsType[*net.OpError](err); listening || err != nil && cfg.Validate() != nil {
+		return fmt.Errorf("start etcd on %s in %s: %w", c.Listen.Host+c.Listen.Path, EtcdDir(c.Dir), err)
+	} else if err != nil {
+		return unreadable(c.Dir, EtcdDir(c.Dir), err)
+	}
+	go e.watch()
+	select {
+	case <-e.server.Server.ReadyNotify():
+		return nil
+	case err = <-e.lost:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	e.Close()
+	return fmt.Errorf("wait for etcd in %s to serve: %w", EtcdDir(c.Dir), err)
+}
+
+func (e *Etcd) config(c EtcdConfig) *embed.Config {
 	cfg := embed.NewConfig()
 	cfg.Name, cfg.Dir = "nova", EtcdDir(c.Dir)
 	cfg.TickMs, cfg.ElectionMs = TickMs, ElectionMs
@@ -62,44 +146,39 @@ func StartEtcd(ctx context.Context, c EtcdConfig) (*Etcd, error) {
 		cfg.TickMs, cfg.ElectionMs, cfg.BackendBatchInterval = 4*TickMs, 4*ElectionMs, 400*time.Millisecond
 	}
 	cfg.Logger, cfg.LogLevel, cfg.LogOutputs = "zap", "fatal", []string{"stderr"}
-	if c.Log != nil {
-		encoder := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{MessageKey: "msg", ConsoleSeparator: " "})
-		cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(zapcore.NewCore(encoder, zapcore.AddSync(errorLog{c.Log, e.closing}), zap.ErrorLevel)))
+	level := zap.ErrorLevel
+	if c.Log == nil {
+		level = zap.FatalLevel
 	}
+	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(e.errors.logger(level))
 	cfg.QuotaBackendBytes, cfg.UnsafeNoFsync, cfg.EnableGRPCGateway = c.QuotaBytes, c.NoFsync, false
-	cfg.AutoCompactionMode, cfg.AutoCompactionRetention = embed.CompactorModePeriodic, KeepHistory.String()
+	cfg.GRPCAdditionalServerOptions = []grpc.ServerOption{grpc.ChainUnaryInterceptor(e.pins.intercept)}
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{c.Listen}, []url.URL{c.Listen}
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = nil, []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
-
-	var err error
-	if e.server, err = embed.StartEtcd(cfg); err != nil {
-		return nil, fmt.Errorf("start etcd on %s in %s: %w", c.Listen.Host+c.Listen.Path, cfg.Dir, err)
-	}
-	go e.watch()
-	select {
-	case <-e.server.Server.ReadyNotify():
-		return e, nil
-	case err = <-e.lost:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
-	e.Close()
-	return nil, fmt.Errorf("wait for etcd in %s to serve: %w", cfg.Dir, err)
+	return cfg
 }
 
-// errorLog passes on etcd's errors, except those with which it reports its own orderly end, and
-// one of a first start: etcd may look for its storage version before its first commit, and looks again.
-type errorLog struct {
-	log     *slog.Logger
-	closing *atomic.Bool
+func (e *Etcd) open(cfg *embed.Config) (err error) {
+	defer panicAsError(&err)
+	e.server, err = embed.StartEtcd(cfg)
+	return err
 }
 
-func (l errorLog) Write(line []byte) (int, error) {
-	if text := string(line); !l.closing.Load() && !strings.Contains(text, "cannot detect storage schema version: missing term information") {
-		l.log.Error("etcd reports an error", "err", strings.TrimSpace(text))
+// EndLeases ends the leases of the previous process, for which a star would wait.
+func (e *Etcd) EndLeases(ctx context.Context) error {
+	client := e.NewClient()
+	defer func() { _ = client.Close() }() // It reports its own cancellation.
+	leases, err := client.Leases(ctx)
+	if err != nil {
+		return fmt.Errorf("list etcd's leases: %w", err)
 	}
-	return len(line), nil
+	for _, lease := range leases.Leases {
+		if _, err := client.Revoke(ctx, lease.ID); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+			return fmt.Errorf("end a lease of the previous process: %w", err)
+		}
+	}
+	return nil
 }
 
 func (e *Etcd) watch() {
@@ -111,7 +190,7 @@ func (e *Etcd) watch() {
 	if cause == nil {
 		cause = errors.New("it stopped by itself")
 	}
-	if !e.closing.Load() {
+	if !e.errors.closing.Load() {
 		e.lost <- cause
 	}
 }
@@ -123,13 +202,19 @@ func (e *Etcd) Lost() <-chan error { return e.lost }
 func (e *Etcd) Addr() string { return e.server.Clients[0].Addr().String() }
 
 // NewClient returns a client that calls the server without a socket. The caller closes it.
-func (e *Etcd) NewClient() *clientv3.Client { return v3client.New(e.server.Server) }
+func (e *Etcd) NewClient() *clientv3.Client {
+	client := v3client.New(e.server.Server)
+	kv := pinningKV{v3rpc.NewQuotaKVServer(e.server.Server), &e.pins}
+	client.KV = clientv3.NewKVFromKVClient(adapter.KvServerToKvClient(kv), client)
+	return client
+}
 
 // Close stops the server and frees its directory. Clients that are still connected are first told
 // to go away, then their watches are ended: in any other order they open new ones, which
 // embed.Etcd.Close waits five seconds for.
 func (e *Etcd) Close() {
-	e.closing.Store(true)
+	e.errors.closing.Store(true)
+	e.endMaintenance()
 	closed := make(chan struct{})
 	go func() {
 		defer close(closed)

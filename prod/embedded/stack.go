@@ -76,7 +76,7 @@ func (s *Stack) serve(ctx context.Context, c Config) error {
 	etcdUp := make(chan struct{})
 	go func() {
 		defer close(etcdUp)
-		s.etcd, etcdErr = datadir.StartEtcd(ctx, datadir.EtcdConfig{Dir: c.Dir, Listen: url.URL{Scheme: "http", Host: c.EtcdAddr}, QuotaBytes: c.QuotaBytes, NoFsync: c.NoFsync, SlowTimers: c.SlowTimers})
+		s.etcd, etcdErr = datadir.StartEtcd(ctx, datadir.EtcdConfig{Dir: c.Dir, Listen: url.URL{Scheme: "http", Host: c.EtcdAddr}, QuotaBytes: c.QuotaBytes, StaysFull: c.QuotaBytes != 0, NoFsync: c.NoFsync, SlowTimers: c.SlowTimers})
 		if etcdErr == nil {
 			s.client = s.etcd.NewClient()
 		}

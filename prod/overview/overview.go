@@ -30,6 +30,8 @@ type Config struct {
 	EtcdQuota int64 // bytes; counts only if neither etcd nor a process reports a quota
 	// Prices are those of the cost in a status. Nil means DefaultPrices.
 	Prices *Prices
+	// Reword fits the remedies of a status to how the cluster is run. Nil leaves those for a fleet on etcd.
+	Reword func(string) string
 }
 
 // ErrNotWanted is the reason why the stores are not asked, if nobody wants to know.

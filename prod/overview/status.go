@@ -71,6 +71,22 @@ func NoAnswerOf(members []etcdmeta.Member, err error) Status {
 
 // StatusOf looks at a cluster: at its etcd first, and if that answers, at everything else.
 func StatusOf(ctx context.Context, c Config) Status {
+	s := statusOf(ctx, c)
+	if c.Reword == nil {
+		return s
+	}
+	for _, texts := range [][]string{s.Reasons, s.Unread} {
+		for i := range texts {
+			texts[i] = c.Reword(texts[i])
+		}
+	}
+	for i := range s.Duties {
+		s.Duties[i].Why = c.Reword(s.Duties[i].Why)
+	}
+	return s
+}
+
+func statusOf(ctx context.Context, c Config) Status {
 	members, err := c.Meta.Health(ctx)
 	if err != nil {
 		return NoAnswerOf(members, err)

@@ -36,7 +36,7 @@ const (
 )
 
 // ErrFull is the cause with which a context of UnlessFull ends.
-var ErrFull = errors.New("etcd is full: an operator has to compact and defragment it and disarm its alarm")
+var ErrFull = errors.New("etcd is full: retry when it has room again (nova status says what an operator can do)")
 
 // Gauge holds the last sample. The zero value admits everything.
 type Gauge struct {

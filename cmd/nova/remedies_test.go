@@ -1,0 +1,156 @@
+package main
+
+import (
+	"errors"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"nova/internal/remedy"
+	"nova/prod/daemon"
+)
+
+// sourceRoot is found before a test changes the working directory.
+var sourceRoot, _ = filepath.Abs("../..")
+
+// textOf returns the text of a string literal, or of a sum. Other operands are left out.
+func textOf(n ast.Node) string {
+	switch n := n.(type) {
+	case *ast.BasicLit:
+		text, _ := strconv.Unquote(n.Value) // A number has none.
+		return text
+	case *ast.BinaryExpr:
+		if n.Op == token.ADD {
+			return textOf(n.X) + textOf(n.Y)
+		}
+	}
+	return ""
+}
+
+// messagesIn returns the texts of the Go files below some paths, by file.
+func messagesIn(t *testing.T, paths ...string) map[string][]string {
+	all := map[string][]string{}
+	for _, path := range paths {
+		err := fs.WalkDir(os.DirFS(sourceRoot), path, func(name string, _ fs.DirEntry, err error) error {
+			if err != nil || filepath.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
+				return err
+			}
+			file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(sourceRoot, name), nil, parser.SkipObjectResolution)
+			if err != nil {
+				return err
+			}
+			ast.Inspect(file, func(n ast.Node) bool {
+				text := textOf(n)
+				if strings.Contains(text, " ") {
+					all[name] = append(all[name], text)
+				}
+				return text == ""
+			})
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return all
+}
+
+// notOfServe matches the files whose messages nova serve cannot print.
+var notOfServe = regexp.MustCompile(`^prod/(embedded|format0|client|cache)/|^prod/daemon/(repair|retire|identity)\.go`)
+
+// noAdviceToServe are parts of messages that name a command or a flag, and why that is right.
+var noAdviceToServe = map[string]string{
+	"choose another --etcd-prefix for": "nova serve gives no name for a cluster that exists",
+	"a new one needs a name":           "nova serve gives one",
+	"has asked whether this cluster":   "it reports what another process has done",
+	"another nova restore has begun":   "it reports what another process has done",
+	"curl -d removes newlines":         "the flag is curl's",
+}
+
+// Every text of the server's packages is checked, whether or not a test can provoke it. A flag must be
+// one of nova serve, or of a command that the text names.
+func TestRemediesWorkUnderServe(t *testing.T) {
+	root, serve := newRoot(), newServe().Flags()
+	forFleets := regexp.MustCompile(`etcdctl|\bnova (init|restore|star|auditor)\b|more auditors|disarm its`)
+	commands, flags := regexp.MustCompile(`\bnova((?: [a-z][a-z-]*){1,2})`), regexp.MustCompile(`[ (]--([a-z][a-z0-9-]*)`)
+	messages := messagesIn(t, "core", "prod", "internal/datadir", "internal/wiring", "cmd/internal/initfile",
+		"cmd/nova/serve_open.go", "cmd/nova/s3.go", "cmd/nova/clients.go", "cmd/nova/memory.go", "cmd/nova/web.go")
+	for file, texts := range messages {
+		for _, text := range texts {
+			exempt := notOfServe.MatchString(file)
+			for part := range noAdviceToServe {
+				exempt = exempt || strings.Contains(text, part)
+			}
+			if exempt {
+				continue
+			}
+			text = setupOf(serve).Text(text)
+			wrong, sets := forFleets.FindAllString(text, -1), []*pflag.FlagSet{serve}
+			for _, named := range commands.FindAllStringSubmatch(text, -1) {
+				if c, _, err := root.Find(strings.Fields(named[1])); err == nil {
+					c.InitDefaultHelpFlag()
+					sets = append(sets, c.Flags())
+				}
+			}
+			for _, flag := range flags.FindAllStringSubmatch(" "+text, -1) {
+				if !slices.ContainsFunc(sets, func(f *pflag.FlagSet) bool { return f.Lookup(flag[1]) != nil && !f.Lookup(flag[1]).Hidden }) {
+					wrong = append(wrong, "--"+flag[1])
+				}
+			}
+			if len(wrong) > 0 {
+				t.Errorf("%s: nova serve would advise %q: add a wording to internal/remedy/table.go for\n%s", file, wrong, text)
+			}
+		}
+	}
+}
+
+func TestRemediesReplacePhrasesThatExist(t *testing.T) {
+	var all strings.Builder
+	for _, texts := range messagesIn(t, "core", "prod", "cmd") {
+		all.WriteString(strings.Join(texts, "\n") + "\n")
+	}
+	for _, phrase := range remedy.Phrases() {
+		if !strings.Contains(all.String(), phrase) {
+			t.Errorf("no message has %q any more: update internal/remedy/table.go", phrase)
+		}
+	}
+}
+
+func TestRemediesAreFittedInErrorsAndLogs(t *testing.T) {
+	for want, flags := range map[string]*pflag.FlagSet{"start with --restore again": newServe().Flags(), "run nova restore again": newStar().Flags()} {
+		setup := setupOf(flags)
+		if err := setup.Error(daemon.ErrRestoring); !errors.Is(err, daemon.ErrRestoring) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v; want %q", err, want)
+		}
+		var line strings.Builder
+		log := slog.New(slog.NewJSONHandler(&line, &slog.HandlerOptions{ReplaceAttr: setup.Attr}))
+		log.Warn(daemon.ErrRestoring.Error(), "err", daemon.ErrRestoring, "stream", "run more auditors")
+		if strings.Count(line.String(), want) != 2 || !strings.Contains(line.String(), "run more auditors") {
+			t.Errorf("%s; want %q twice, and the stream's name unchanged", &line, want)
+		}
+	}
+}
+
+func TestRemediesNameTheValueThatWasGiven(t *testing.T) {
+	for flag, says := range map[string]string{
+		"--slot-mib=10":           "--slot-mib is 10, and in --memory-mib 1024 slots have at most 8 MiB",
+		"--etcd-history=1s":       "--etcd-history is 1s",
+		"--deletes-per-second=-1": "--deletes-per-second is -1",
+	} {
+		code, _, errs := nova(t, "", "serve", "--data", t.TempDir(), "--bucket=some", "--listen=no port", flag)
+		if code != 2 || !strings.Contains(errs, says) {
+			t.Errorf("%s: %d, %s", flag, code, errs)
+		}
+	}
+}

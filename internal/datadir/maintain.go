@@ -1,0 +1,211 @@
+package datadir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"syscall"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/etcdserver"
+	"golang.org/x/time/rate"
+
+	"nova/core"
+)
+
+// Percentages of the quota.
+const (
+	shortenAt  = core.RewriteSooner     // in use: only running reads keep their history
+	urgentAt   = core.RefuseCreates - 5 // in use: only running backups do
+	fileFullAt = 95                     // the file's size, by which etcd raises its alarm
+	worthwhile = 3                      // a growth or a gain for which work is repeated
+)
+
+const (
+	maintainEvery = time.Second
+	// leastHistory is kept at any use, for watchers and for reads that have had only one page.
+	leastHistory = 2 * time.Second
+	// restFactor times the duration of a round passes before the next.
+	restFactor = 4
+	// diskReserve is left free by a defragmentation. etcd's log grows by files of 64 MiB.
+	diskReserve       = 128 << 20
+	leastToDefragment = 1 << 20
+)
+
+// maintenance does what an operator would do with etcdctl.
+//
+// Invariant: it never compacts beyond the revision of a running backup.
+//
+// Each round it
+//  1. compacts, if that is due or space is short;
+//  2. defragments, if that has not made room. This stops all requests while it lasts;
+//  3. disarms the space alarm, if there is room.
+type maintenance struct {
+	config EtcdConfig
+	server *etcdserver.EtcdServer
+	client *clientv3.Client
+	pins   *pins
+	log    *slog.Logger
+
+	revisions               []revisionAt // of the last config.History and one before, oldest first
+	compactedTo             int64
+	compacted, defragmented time.Time
+	leastInUse              int64 // since the last compaction
+	defragmentedSize        int64
+}
+
+type revisionAt struct {
+	revision int64
+	at       time.Time
+}
+
+// start drops the history of the previous process, and defragments a file that is mostly free.
+func (m *maintenance) start(ctx context.Context) error {
+	now, file := time.Now(), m.server.Backend()
+	if err := m.compact(ctx, now, m.server.KV().Rev()); err != nil {
+		return err
+	}
+	if file.Size() > leastToDefragment && 2*file.SizeInUse() < file.Size() {
+		if err := m.defragment(now); err != nil {
+			return err
+		}
+	}
+	return m.round(ctx, now)
+}
+
+// run maintains etcd until ctx ends.
+func (m *maintenance) run(ctx context.Context) {
+	rarely := rate.Sometimes{Interval: time.Minute}
+	for rest := maintainEvery; ; {
+		select {
+		case <-time.After(rest):
+		case <-ctx.Done():
+			return
+		}
+		began := time.Now()
+		if err := m.round(ctx, began); err != nil && ctx.Err() == nil {
+			rarely.Do(func() { m.warn(err) })
+		}
+		rest = min(max(maintainEvery, restFactor*time.Since(began)), 30*time.Second)
+	}
+}
+
+func (m *maintenance) warn(err error) { m.log.Warn("etcd's space cannot be freed", "err", err) }
+
+func (m *maintenance) round(ctx context.Context, now time.Time) error {
+	m.revisions = append(m.revisions, revisionAt{m.server.KV().Rev(), now})
+	for len(m.revisions) > 1 && now.Sub(m.revisions[1].at) >= m.config.History {
+		m.revisions = m.revisions[1:]
+	}
+	if err := m.compact(ctx, now, m.compactionTarget(now)); err != nil {
+		return err
+	}
+	if m.needsDefragmenting(now) {
+		if err := m.defragment(now); err != nil {
+			return err
+		}
+	}
+	return m.disarm(ctx)
+}
+
+// reaches reports whether so many bytes are at least a percentage of the quota.
+func (m *maintenance) reaches(bytes, percent int64) bool {
+	return !m.config.StaysFull && core.Space{InUse: bytes, Quota: m.config.QuotaBytes}.Reaches(percent)
+}
+
+// compactionTarget returns the oldest revision to keep, or 0 if no compaction is due.
+func (m *maintenance) compactionTarget(now time.Time) int64 {
+	inUse := m.server.Backend().SizeInUse()
+	m.leastInUse = min(m.leastInUse, inUse)
+	ofReads, ofBackups := m.pins.oldest(now)
+	switch {
+	case m.reaches(inUse, urgentAt):
+		return min(m.revisionBefore(now.Add(-leastHistory)), ofBackups)
+	case m.reaches(inUse, shortenAt) && m.reaches(inUse-m.leastInUse, worthwhile):
+		return min(m.revisionBefore(now.Add(-leastHistory)), ofReads)
+	case now.Sub(m.compacted) >= min(m.config.History, KeepHistory)/2:
+		return min(m.revisionBefore(now.Add(-m.config.History)), ofReads)
+	}
+	return 0
+}
+
+func (m *maintenance) revisionBefore(t time.Time) (revision int64) {
+	for _, r := range m.revisions {
+		if r.at.After(t) {
+			break
+		}
+		revision = r.revision
+	}
+	return revision
+}
+
+func (m *maintenance) compact(ctx context.Context, now time.Time, revision int64) error {
+	if revision <= max(m.compactedTo, 1) {
+		return nil
+	}
+	_, err := m.client.Compact(ctx, revision, clientv3.WithCompactPhysical())
+	if err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
+		return fmt.Errorf("compact etcd: %w", err)
+	}
+	m.compactedTo, m.compacted, m.leastInUse = revision, now, m.server.Backend().SizeInUse()
+	return nil
+}
+
+// needsDefragmenting is false for a file that its rows fill, however long that lasts, but once an hour.
+func (m *maintenance) needsDefragmenting(now time.Time) bool {
+	file := m.server.Backend()
+	size, inUse := file.Size(), file.SizeInUse()
+	if (m.reaches(size, fileFullAt) || m.alarm() != nil) && m.reaches(size-inUse, worthwhile) {
+		return true
+	}
+	// Partly empty pages count as in use. What they waste is not known beforehand.
+	changed := m.reaches(size-m.defragmentedSize, worthwhile) || now.Sub(m.defragmented) > time.Hour
+	return changed && m.compacted.Equal(now) && m.reaches(inUse, core.RefuseCreates)
+}
+
+func (m *maintenance) defragment(now time.Time) error {
+	file := m.server.Backend()
+	before, need := file.Size(), file.SizeInUse()+diskReserve
+	if free, err := FreeBytes(m.config.Dir); err == nil && free < need {
+		return fmt.Errorf("defragmenting etcd needs %d MiB on the disk of %s, which has %d MiB free: make room there", need>>20, m.config.Dir, free>>20)
+	}
+	if err := m.server.Defragment(); err != nil {
+		return fmt.Errorf("defragment etcd: %w", err)
+	}
+	m.defragmented, m.defragmentedSize = now, file.Size()
+	m.log.Info("etcd is defragmented", "mib_before", before>>20, "mib", file.Size()>>20)
+	return nil
+}
+
+// alarm returns the space alarm, if it is raised.
+func (m *maintenance) alarm() *etcdserverpb.AlarmMember {
+	for _, alarm := range m.server.Alarms() {
+		if alarm.Alarm == etcdserverpb.AlarmType_NOSPACE {
+			return alarm
+		}
+	}
+	return nil
+}
+
+func (m *maintenance) disarm(ctx context.Context) error {
+	alarm := m.alarm()
+	if alarm == nil || m.config.StaysFull || m.reaches(m.server.Backend().Size(), 99) {
+		return nil
+	}
+	if _, err := m.client.AlarmDisarm(ctx, (*clientv3.AlarmMember)(alarm)); err != nil {
+		return fmt.Errorf("disarm etcd's space alarm: %w", err)
+	}
+	m.log.Info("etcd's space alarm is disarmed")
+	return nil
+}
+
+// FreeBytes returns the space that is left on the disk of a directory.
+func FreeBytes(dir string) (int64, error) {
+	var disk syscall.Statfs_t
+	err := syscall.Statfs(dir, &disk)
+	return int64(disk.Bavail * uint64(disk.Bsize)), err
+}

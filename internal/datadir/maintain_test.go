@@ -1,0 +1,187 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/keys"
+	"nova/prod/etcdmeta"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func smallEtcd(t *testing.T) EtcdConfig {
+	return EtcdConfig{Dir: t.TempDir(), Listen: url.URL{Scheme: "http", Host: "127.0.0.1:0"}, QuotaBytes: 8 << 20, History: 10 * time.Second, NoFsync: true}
+}
+
+// stepped is an etcd whose rounds of maintenance a test runs, on a clock of its own.
+type stepped struct {
+	*maintenance
+	t    *testing.T
+	etcd *Etcd
+	now  time.Time
+}
+
+func newStepped(t *testing.T) *stepped {
+	t.Parallel()
+	c := smallEtcd(t)
+	e, err := launch(t.Context(), c)
+	must(t, err)
+	t.Cleanup(e.Close)
+	return &stepped{e.newMaintenance(c), t, e, time.Now()}
+}
+
+func (s *stepped) pass(d time.Duration) {
+	for end := s.now.Add(d); s.now.Before(end); s.now = s.now.Add(maintainEvery) {
+		must(s.t, s.round(s.t.Context(), s.now))
+	}
+}
+
+// fill writes history until a percentage of the quota is in use, or a write fails.
+func fill(t *testing.T, e *Etcd, percent int64) error {
+	file, client := e.server.Server.Backend(), e.NewClient()
+	for ; 100*file.SizeInUse() < percent*e.server.Config().QuotaBackendBytes; file.ForceCommit() {
+		if _, err := client.Put(t.Context(), "nova/filler", strings.Repeat("x", 64<<10)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *stepped) put(key string) (revision int64) {
+	reply, err := s.client.Put(s.t.Context(), key, "")
+	must(s.t, err)
+	return reply.Header.Revision
+}
+
+func (s *stepped) wantKept(revision int64, kept bool) {
+	s.t.Helper()
+	_, err := s.client.Get(s.t.Context(), "any", clientv3.WithRev(revision))
+	if kept && err != nil || !kept && !errors.Is(err, rpctypes.ErrCompacted) {
+		s.t.Fatalf("reading revision %d: %v; want it kept: %v", revision, err, kept)
+	}
+}
+
+func TestHistoryIsKeptForItsTimeAndForReads(t *testing.T) {
+	s := newStepped(t)
+	unread, read := s.put("nova/a"), s.put("nova/b")
+	s.put("nova/c")
+	_, err := etcdmeta.Database{Client: s.client, Prefix: "nova/"}.Rows(t.Context(), read, "a", "z", 1)
+	must(t, err)
+	unpinned := time.Now().Add(pinFor)
+	s.pass(s.config.History)
+	s.wantKept(unread, true)
+	s.pass(time.Minute)
+	s.wantKept(unread, false)
+	s.wantKept(read, true)
+	s.pass(unpinned.Sub(s.now) + s.config.History)
+	s.wantKept(read, false)
+}
+
+func TestSpaceIsFreedWhileEtcdRuns(t *testing.T) {
+	for _, percent := range []int64{55, 72, 84, 200} {
+		t.Run(fmt.Sprint(percent, " percent"), func(t *testing.T) {
+			s := newStepped(t)
+			if err := fill(t, s.etcd, percent); errors.Is(err, rpctypes.ErrNoSpace) != (percent > 100) {
+				t.Fatal(err)
+			}
+			s.pass(2 * leastHistory)
+			for range 3 { // etcd counts pages as free some commits later.
+				s.put("nova/a")
+				s.server.Backend().ForceCommit()
+			}
+			if inUse := s.server.Backend().SizeInUse(); s.reaches(inUse, 20) {
+				t.Errorf("%d bytes are in use", inUse)
+			}
+		})
+	}
+}
+
+func TestAFileFullOfRowsIsNotDefragmentedAgainAndAgain(t *testing.T) {
+	s := newStepped(t)
+	for i := range 100 {
+		_, err := s.client.Put(t.Context(), fmt.Sprint("nova/", i), strings.Repeat("x", 64<<10))
+		must(t, err)
+	}
+	times := map[time.Time]bool{}
+	for range 30 {
+		s.put("nova/a")
+		s.pass(maintainEvery)
+		times[s.defragmented] = true
+	}
+	if delete(times, time.Time{}); len(times) < 1 || len(times) > 3 {
+		t.Errorf("it was defragmented %d times", len(times))
+	}
+}
+
+func TestABackupIsSparedInAFullEtcd(t *testing.T) {
+	stamp := []core.Write{core.Put("copy", ""), core.Put(keys.StampKey, "")}
+	for name, c := range map[string]struct {
+		begin  []core.Write
+		remote bool
+	}{"in the process": {stamp, false}, "by a command": {stamp, true}, "without a stamp": {core.ReadRevision().Txn, false}} {
+		t.Run(name, func(t *testing.T) {
+			s, ctx := newStepped(t), t.Context()
+			db := etcdmeta.Database{Client: s.client, Prefix: "nova/"}
+			if c.remote {
+				remote, err := clientv3.New(clientv3.Config{Endpoints: []string{s.etcd.Addr()}, Logger: zap.NewNop()})
+				must(t, err)
+				defer func() { _ = remote.Close() }()
+				db.Client = remote
+			}
+			older := s.put("nova/a")
+			s.put("nova/b")
+			session, err := db.Session(5000, s.log)
+			must(t, err)
+			defer func() { _ = session.Close(ctx) }()
+			began, err := session.Txn(ctx, c.begin)
+			must(t, err)
+			if err := fill(t, s.etcd, 200); !errors.Is(err, rpctypes.ErrNoSpace) {
+				t.Fatal(err)
+			}
+			for _, page := range [][2]string{{backup.FirstKey, "b"}, {"b", backup.EndKey}} {
+				s.pass(2 * s.config.History)
+				s.wantKept(older, false)
+				_, err := db.Rows(ctx, began.Rev, page[0], page[1], 100)
+				must(t, err)
+			}
+			s.pass(max(time.Since(s.now), 0) + 2*pinAtEnd)
+			s.wantKept(began.Rev, false)
+			s.put("nova/c")
+		})
+	}
+}
+
+func TestAStartFreesSpace(t *testing.T) {
+	for _, percent := range []int64{84, 200} {
+		c := smallEtcd(t)
+		e, err := launch(t.Context(), c)
+		must(t, err)
+		if err := fill(t, e, percent); errors.Is(err, rpctypes.ErrNoSpace) != (percent > 100) {
+			t.Fatal(err)
+		}
+		e.Close()
+		e, err = StartEtcd(t.Context(), c)
+		must(t, err)
+		_, err = e.NewClient().Put(t.Context(), "nova/a", "")
+		if size := e.server.Server.Backend().Size(); err != nil || size > c.QuotaBytes/4 {
+			t.Errorf("after %d%%: the file has %d bytes, and a write gets %v", percent, size, err)
+		}
+		e.Close()
+	}
+}

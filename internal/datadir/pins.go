@@ -1,0 +1,126 @@
+package datadir
+
+import (
+	"bytes"
+	"context"
+	"math"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/keys"
+)
+
+const (
+	pinFor     = 2 * time.Minute  // after the last request
+	pinAtEnd   = 10 * time.Second // A backup reads the rest of its last page again if that overfills a part.
+	longestPin = time.Hour        // No store accepts a backup that took so long.
+)
+
+// pins are the old revisions that are being read. They are learned from the requests, so they cover
+// the commands of other processes, and need no write to an etcd that may be full.
+//
+// A page at an old revision pins it. A backup's revision is pinned from the transaction that takes it
+// to its last page.
+type pins struct {
+	mu         sync.Mutex
+	byRevision map[int64]*pin
+}
+
+type pin struct {
+	first, last time.Time
+	backup      bool
+	atEnd       bool // the last request has reached the end of all rows
+}
+
+// touch renews a pin. p.mu is held.
+func (p *pins) touch(revision int64) *pin {
+	now := time.Now()
+	if p.byRevision[revision] == nil {
+		p.byRevision[revision] = &pin{first: now}
+	}
+	p.byRevision[revision].last = now
+	return p.byRevision[revision]
+}
+
+// oldest returns the oldest revision of all reads, and of backups. Without one it is math.MaxInt64.
+func (p *pins) oldest(now time.Time) (ofReads, ofBackups int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	ofReads, ofBackups = math.MaxInt64, math.MaxInt64
+	for revision, pin := range p.byRevision {
+		switch {
+		case now.Sub(pin.last) > pinFor:
+			delete(p.byRevision, revision)
+		case now.Sub(pin.first) > longestPin:
+		case pin.backup && (!pin.atEnd || now.Sub(pin.last) <= pinAtEnd):
+			ofBackups = min(ofBackups, revision)
+		default:
+			ofReads = min(ofReads, revision)
+		}
+	}
+	return min(ofReads, ofBackups), ofBackups
+}
+
+// pinningKV is etcd's key-value service, which reports to pins.
+type pinningKV struct {
+	etcdserverpb.KVServer
+	pins *pins
+}
+
+func (k pinningKV) Range(ctx context.Context, r *etcdserverpb.RangeRequest) (*etcdserverpb.RangeResponse, error) {
+	page, err := k.KVServer.Range(ctx, r)
+	if err != nil || r.Revision <= 0 || len(r.RangeEnd) == 0 {
+		return page, err
+	}
+	k.pins.mu.Lock()
+	defer k.pins.mu.Unlock()
+	k.pins.touch(r.Revision).atEnd = !page.More && bytes.HasSuffix(r.RangeEnd, []byte(backup.EndKey))
+	return page, nil
+}
+
+func (k pinningKV) Txn(ctx context.Context, r *etcdserverpb.TxnRequest) (*etcdserverpb.TxnResponse, error) {
+	if !beginsBackup(r.Success) {
+		return k.KVServer.Txn(ctx, r)
+	}
+	k.pins.mu.Lock() // No compaction is planned between the commit and the pin.
+	defer k.pins.mu.Unlock()
+	reply, err := k.KVServer.Txn(ctx, r)
+	if reply.GetSucceeded() {
+		pin := k.pins.touch(reply.Header.Revision)
+		pin.backup, pin.atEnd = true, false
+	}
+	return reply, err
+}
+
+var revisionKey = []byte(core.ReadRevision().Txn[0].Version.Key)
+
+// beginsBackup recognises the two writes of a stamp without a change, and core.ReadRevision, which
+// a backup sends instead while etcd is full.
+func beginsBackup(writes []*etcdserverpb.RequestOp) bool {
+	switch len(writes) {
+	case 1:
+		return bytes.HasSuffix(writes[0].GetRequestDeleteRange().GetKey(), revisionKey)
+	case 2:
+		put := writes[1].GetRequestPut()
+		return len(put.GetValue()) == 0 && bytes.HasSuffix(put.GetKey(), []byte(keys.StampKey))
+	}
+	return false
+}
+
+// intercept passes the requests of other processes through pinningKV. It must be the last interceptor.
+func (p *pins) intercept(ctx context.Context, request any, to *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+	if kv, ok := to.Server.(etcdserverpb.KVServer); ok {
+		switch r := request.(type) {
+		case *etcdserverpb.RangeRequest:
+			return pinningKV{kv, p}.Range(ctx, r)
+		case *etcdserverpb.TxnRequest:
+			return pinningKV{kv, p}.Txn(ctx, r)
+		}
+	}
+	return next(ctx, request)
+}
