@@ -60,6 +60,9 @@ func qualifyUsage(to io.Writer, u *s2.BasinUsage) {
 	} else if time.Since(*u.MeasuredAt) > time.Minute {
 		_, _ = fmt.Fprintf(to, "The stored bytes were measured at %s. In a large cluster that takes time: run this again later for newer ones.\n", timeCell(u.MeasuredAt))
 	}
+	if u.Estimated {
+		_, _ = fmt.Fprintln(to, "The stored bytes are estimates: of so many streams only a sample is read.")
+	}
 	if u.Partial {
 		_, _ = fmt.Fprintln(to, "Appends and reads may be too low: a star has more active basins than it counts by name.")
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -13,13 +14,14 @@ import (
 	"nova/core/duty"
 	"nova/core/keys"
 	"nova/prod/daemon/internal/auditlog"
+	"nova/prod/internal/usage"
 )
 
 // Backlog is the markers of one queue that are past due.
 type Backlog struct {
 	Due    int64   // how many there are. GC's markers have no time: all of them count
 	Oldest core.Ms // how far past due the oldest is; of GC 0
-	Next   core.Ms // when the next marker is ripe, where none is due; 0: none stands
+	Next   core.Ms // when the next marker is ripe, where none is due; 0: there is none, or among very many none soon
 	Parked int64   // markers that failed for good
 }
 
@@ -29,11 +31,28 @@ func (c *Cluster) Backlog(ctx context.Context, q keys.Queue) (Backlog, error) {
 	for shard := range all {
 		all[shard] = shard
 	}
-	return c.backlogOf(ctx, q, all)
+	if q != keys.Retention {
+		return c.backlogOf(ctx, q, all, anyTime)
+	}
+	census, err := usage.TakeCensus(ctx, c)
+	if err != nil {
+		return Backlog{}, fmt.Errorf("count the streams: %w", err)
+	}
+	if census.Large() { // Each stream may have a marker, and etcd would visit all to find the first.
+		return c.backlogOf(ctx, q, all, nextMinute)
+	}
+	return c.backlogOf(ctx, q, all, anyTime)
 }
 
+// How far ahead backlogOf looks for the next marker.
+const (
+	onlyDue    core.Ms = 0
+	nextMinute core.Ms = 60_000
+	anyTime    core.Ms = 1 << 62
+)
+
 // backlogOf reads the backlog of some shards of a queue.
-func (c *Cluster) backlogOf(ctx context.Context, q keys.Queue, shards []int) (b Backlog, err error) {
+func (c *Cluster) backlogOf(ctx context.Context, q keys.Queue, shards []int, ahead core.Ms) (b Backlog, err error) {
 	now := WallClock()
 	grace := core.Ms(0)
 	if q == keys.Orphan {
@@ -45,10 +64,7 @@ func (c *Cluster) backlogOf(ctx context.Context, q keys.Queue, shards []int) (b 
 			return b, fmt.Errorf("count the parked markers of queue %s: %w", q, err)
 		}
 		b.Parked += parked
-		_, end := keys.MarkersRange(q, shard)
-		if q.Scheduled() {
-			_, end = keys.SchedulesRange(q, shard)
-		}
+		_, end := keys.DrainRange(q, shard, now-grace+ahead)
 		from, ripe := keys.DrainRange(q, shard, now-grace)
 		first, err := c.meta.Rows(ctx, 0, from, end, 1)
 		if err != nil {
@@ -87,6 +103,8 @@ type auditing struct {
 	processes []string
 	oldest    map[string]*[keys.Queues]auditlog.Overdue // of each process
 	diaries   map[string]*auditlog.Diary
+
+	backupOvertaken atomic.Bool // by compaction, at the last attempt
 }
 
 // note hears what an auditor notes of a queue.
@@ -178,7 +196,7 @@ func dueCounter(c *Cluster, process string) func(context.Context, keys.Queue) (i
 		if err != nil {
 			return 0, err
 		}
-		b, err := c.backlogOf(ctx, q, held)
+		b, err := c.backlogOf(ctx, q, held, onlyDue)
 		return b.Due, err
 	}
 }
@@ -201,6 +219,8 @@ const (
 	// countCounts is how long a count is told after it was made. Then none is told: a gap in
 	// a graph is true, and an old number is not.
 	countCounts = 5 * time.Minute
+	// countedPerSecond is how many due markers earn a second of rest after their count.
+	countedPerSecond = 10_000
 )
 
 // countBacklogs begins to count, until the cluster is closed: once now, and again whenever
@@ -213,12 +233,25 @@ func countBacklogs(c *Cluster) *backlogs {
 			select {
 			case <-b.wanted:
 				b.countQueues()
+				b.rest()
 			case <-c.life.Done():
 				return
 			}
 		}
 	})
 	return b
+}
+
+// rest bounds the share of the metastore that scrapes take while a backlog is large.
+func (b *backlogs) rest() {
+	var due int64
+	for _, q := range b.queues {
+		due += q.Due
+	}
+	select {
+	case <-time.After(min(time.Duration(due/countedPerSecond)*time.Second, time.Minute)):
+	case <-b.c.life.Done():
+	}
 }
 
 // countQueues counts every queue, or changes nothing.
@@ -236,7 +269,7 @@ func (b *backlogs) countQueues() {
 	held, err := b.c.heldShards(ctx, here)
 	for q := range queues {
 		if err == nil {
-			queues[q], err = b.c.backlogOf(ctx, keys.Queue(q), held)
+			queues[q], err = b.c.backlogOf(ctx, keys.Queue(q), held, onlyDue)
 		}
 		if err != nil {
 			b.c.Log.Debug("the backlog of the queues was not counted: metrics report the last count", "err", err)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,7 +16,6 @@ import (
 	"nova/core/keys"
 	"nova/core/restore"
 	"nova/prod/daemon/internal/gate"
-	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
 )
 
@@ -30,7 +30,7 @@ func keepsBackups(m format.Membership) bool { return m.Finished() >= format.Form
 // newBackupHost makes a host for the machines of backup and restore, which do not pass the gate.
 func (c *Cluster) newBackupHost(log *slog.Logger) (*host, error) {
 	return c.newHost("backup", nil, log, func(o *exec.Options) {
-		o.Interceptor, o.ScanAt = nil, (&scan.Near{Meta: c.checkedMeta()}).ScanAt
+		o.Interceptor, o.ScanAt = nil, c.checkedMeta().Rows
 		o.Stores, _ = c.guardedByClock(o.Meta)
 	})
 }
@@ -182,6 +182,7 @@ func (c *Cluster) newKeeper(e *core.Env, log *slog.Logger) exec.StepFunc {
 	return func(t core.Turn) bool {
 		before := k.Why
 		done := k.Step(t, e)
+		c.auditing.backupOvertaken.Store(strings.Contains(k.Why, "compacted the revision"))
 		if k.Why != before && k.Why != "" {
 			log.Warn("backups of etcd fail, and garbage stays until they succeed", "why", k.Why)
 		} else if k.Why != before {

@@ -23,6 +23,7 @@ func (c *Cluster) ReportUsage() {
 			return
 		}
 		c.usage = &usage.Monitor{Etcd: etcd, Peers: &c.peers, Files: &c.files, Basins: c.BasinUsage(), Space: c.pressure.Space, Requests: c.s3.Requests, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
+		c.usage.Reader, c.usage.BackupOvertaken = c, c.auditing.backupOvertaken.Load
 		every := max(3*time.Duration(c.Dials.PollEvery)*time.Millisecond, time.Second)
 		c.background.Go(func() {
 			c.usage.Run(c.life, session, processName("process"), every, c.Log)
@@ -37,7 +38,7 @@ func (c *Cluster) ReportUsage() {
 // Usage of a front.Config. Other processes learn the counts through ReportUsage.
 func (c *Cluster) BasinUsage() *usage.Basins {
 	c.basinOnce.Do(func() {
-		measure := func(ctx context.Context) (usage.Stored, error) { return usage.Measure(ctx, c.Rows) }
+		measure := func(ctx context.Context) (usage.Stored, error) { return usage.Measure(ctx, c) }
 		c.basins = &usage.Basins{Etcd: c.meta, Storage: usage.Storage{Life: c.life, Measure: measure}}
 	})
 	return c.basins

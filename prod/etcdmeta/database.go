@@ -1,6 +1,7 @@
 package etcdmeta
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,23 +29,37 @@ func (d Database) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
 	return Open(Config{Client: d.Client, Prefix: d.Prefix, SessionTTL: ttl, Log: log})
 }
 
+// pages is shared by all sessions and databases of the process, most of which are short-lived.
+var pages pager
+
 // Rows reads a page of rows; see exec.Database.
 func (d Database) Rows(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
 	if limit < 1 || end != "" && end <= from {
 		return core.Reply{Outcome: core.Refused}, fmt.Errorf("scan [%s, %s) for %d rows: the range is empty, or the limit is below 1", from, end, limit)
 	}
-	resp, err := d.Client.Get(ctx, d.Prefix+from, clientv3.WithRange(d.rangeEnd(end)), clientv3.WithLimit(int64(limit)), clientv3.WithRev(rev))
+	read := func(rev int64, from, end string, limit int) (core.Reply, int, error) {
+		return d.readRange(ctx, rev, from, end, limit)
+	}
+	page, err := pages.page(read, d.Prefix+rangeName(end), rev, from, end, limit)
+	if rev == 0 && errors.Is(err, rpctypes.ErrCompacted) { // between two requests for the page
+		page, _, err = read(0, from, end, limit)
+	}
 	if errors.Is(err, rpctypes.ErrCompacted) {
 		err = fmt.Errorf("the rows took longer to read than etcd keeps its history: retry, or raise --auto-compaction-retention: %w", err)
 	}
 	if err != nil {
 		return core.Reply{Outcome: outcome(err)}, fmt.Errorf("scan [%s, %s): %w", from, end, err)
 	}
-	reply := core.Reply{Rows: d.rowsOf(resp.Kvs), More: resp.More, Rev: resp.Header.GetRevision()}
-	if rev != 0 {
-		reply.Rev = rev
+	return page, nil
+}
+
+// readRange is a rangeReader.
+func (d Database) readRange(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, int, error) {
+	resp, err := d.Client.Get(ctx, d.Prefix+from, clientv3.WithRange(d.rangeEnd(end)), clientv3.WithLimit(int64(limit)), clientv3.WithRev(rev))
+	if err != nil {
+		return core.Reply{}, 0, err
 	}
-	return reply, nil
+	return core.Reply{Rows: d.rowsOf(resp.Kvs), More: resp.More, Rev: cmp.Or(rev, resp.Header.GetRevision())}, int(resp.Count), nil
 }
 
 func (d Database) rowsOf(kvs []*mvccpb.KeyValue) []core.Row {

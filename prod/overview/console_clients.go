@@ -42,28 +42,32 @@ func clientCharts(points []point, now core.Ms) []chart {
 
 // basinTable is the basins that are shown.
 type basinTable struct {
-	Rows     []basinRow
-	More     int
-	Measured core.Ms // 0: not yet
-	Partial  bool    // see s2.BasinUsage
-	Now      Moment
-	Problem  string
+	Rows      []basinRow
+	More      int
+	Measured  core.Ms // 0: not yet
+	Partial   bool    // see s2.BasinUsage
+	Estimated bool
+	Now       Moment
+	Problem   string
 }
 
 type basinRow struct {
 	s2.Traffic
 	Name   string
 	Stored int64
+	Known  bool // whether Stored is
 }
 
 // basinTableOf keeps the basins with the most bytes, stored or moved in the last hour.
 func basinTableOf(stored usage.Stored, traffic map[string]s2.Traffic) (t basinTable) {
 	_, t.Partial = traffic[usage.Other]
+	t.Estimated = stored.Estimated
 	names := slices.AppendSeq(slices.Collect(maps.Keys(stored.Bytes)), maps.Keys(traffic))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		if name != usage.Other {
-			t.Rows = append(t.Rows, basinRow{traffic[name], name, stored.Bytes[name]})
+			bytes, known := stored.Of(name)
+			t.Rows = append(t.Rows, basinRow{traffic[name], name, bytes, known})
 		}
 	}
 	slices.SortStableFunc(t.Rows, func(a, b basinRow) int {
@@ -97,5 +101,5 @@ func (p *Console) measure(ctx context.Context) (usage.Stored, error) {
 		return usage.Stored{}, err
 	}
 	defer o.Close()
-	return usage.Measure(ctx, o.Rows)
+	return usage.Measure(ctx, o)
 }

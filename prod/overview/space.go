@@ -8,6 +8,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/daemon"
+	"nova/prod/internal/usage"
 )
 
 // Space is what the cluster's objects hold. Sizes are about right: the part of an object that is
@@ -145,26 +146,14 @@ func (o *Overview) suspects(ctx context.Context, s *Space) (map[entryID]*suspect
 
 // refs adds up what refs name. Of many refs it reads a few of each part of the streams.
 func (o *Overview) refs(ctx context.Context, s *Space, suspects map[entryID]*suspect, rows *refRows) error {
-	from, end := keys.RefsRange()
-	n, err := o.Count(ctx, from, end)
+	ranges, err := o.refRanges(ctx)
 	if err != nil {
 		return err
 	}
-	borders, most := []string{from, end}, mostRefs
-	if n > mostRefs {
-		last, err := o.lastStream(ctx)
-		if err != nil {
-			return err
-		}
-		borders, most = borders[:1], mostRefs/refSections
-		for i := range uint64(refSections - 1) {
-			borders = append(borders, keys.Ref((last/refSections+1)*(i+1), 0))
-		}
-		borders = append(borders, end)
-	}
 	settled, inSlots, stays := 0.0, 0.0, 0.0
-	for i := range borders[1:] {
-		exact, err := o.sample(ctx, borders[i], borders[i+1], most, func(r core.Row, share float64) {
+	for _, part := range ranges {
+		exact, err := o.sample(ctx, part.From, part.End, mostRefs/len(ranges), func(r core.Row, share float64) {
+			share *= part.Share
 			id, _, err := keys.ParseRef(r.Key)
 			ref, bad := format.DecodeRef(r.Val)
 			if err != nil || bad != nil {
@@ -200,21 +189,33 @@ func (o *Overview) refs(ctx context.Context, s *Space, suspects map[entryID]*sus
 		if err != nil {
 			return err
 		}
-		s.Exact = s.Exact && exact
+		s.Exact = s.Exact && exact && part.Share == 1
 	}
 	s.Settled, s.InSlots, s.Stays = int64(settled), int64(inSlots), int64(stays)
 	return nil
 }
 
-// lastStream is the highest id that a stream has.
-func (o *Overview) lastStream(ctx context.Context) (last uint64, err error) {
-	from, end := keys.StreamCountersRange()
-	_, err = o.Rows(ctx, 0, from, end, func(r core.Row) error {
-		n, err := format.DecodeNumber(r.Val)
-		last = max(last, n)
-		return err
-	})
-	return last, err
+// refRanges returns the refs of a sample of many streams. Of fewer it returns all refs, in sections if
+// they are many.
+func (o *Overview) refRanges(ctx context.Context) (all []usage.Range, err error) {
+	census, err := usage.TakeCensus(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	if census.Large() {
+		for _, w := range census.Sample() {
+			all = append(all, usage.Range{From: keys.Ref(w.From, 0), End: keys.Ref(w.End, 0), Share: w.Share})
+		}
+		return all, nil
+	}
+	from, end := keys.RefsRange()
+	n, err := o.Count(ctx, from, end)
+	for i := uint64(1); n > mostRefs && i < refSections; i++ {
+		border := keys.Ref((census.LastID/refSections+1)*i, 0)
+		all = append(all, usage.Range{From: from, End: border, Share: 1})
+		from = border
+	}
+	return append(all, usage.Range{From: from, End: end, Share: 1}), err
 }
 
 // chainID names one epoch of a star.

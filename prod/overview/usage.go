@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"nova/core"
-	"nova/core/keys"
 	"nova/prod/etcdmeta"
 	"nova/prod/internal/usage"
 )
@@ -20,6 +19,9 @@ type Usage struct {
 	Quota   int64      `json:"etcd_quota"`        // 0: unknown
 	Rows    []RowUsage `json:"etcd_rows"`         // the largest kind first
 	Partial bool       `json:"etcd_rows_partial"` // some rows could not be read in time
+
+	Estimated       bool `json:"etcd_rows_estimated"` // the numbers of rows come from a sample of the streams
+	BackupOvertaken bool `json:"backup_overtaken"`    // compaction has ended an auditor's last backup
 
 	Revisions   int64   `json:"etcd_revisions"`      // that etcd keeps as history
 	Compacted   bool    `json:"etcd_compacted"`      // at least once
@@ -55,7 +57,7 @@ type RowUsage struct {
 
 const (
 	rowOverhead  = 64  // bytes that etcd needs beside key and value, about
-	rowsToSample = 200 // of each prefix
+	rowsToSample = 200 // of each range
 	// These two are also the thresholds of docs/alerts/nova.rules.yml.
 	warnFullIn      = 6 * 60 * minute
 	shortHistory    = 10 * minute // twice the compaction interval that the manual advises
@@ -90,13 +92,23 @@ func (o *Overview) usage(ctx context.Context, members []etcdmeta.Member) (Usage,
 		return u, err
 	}
 	u.Revisions, u.Compacted = newest-oldest+1, oldest > 1
+	census, err := usage.TakeCensus(ctx, o)
+	if err != nil {
+		return u, err
+	}
+	u.Estimated = census.Large()
 	for _, kind := range usage.Kinds {
 		if kind.Name == usage.Refs {
 			continue
 		}
 		var sum rowSum
-		for _, prefix := range kind.Prefixes {
-			if _, err := o.sample(ctx, prefix, keys.PrefixEnd(prefix), rowsToSample, sum.add); err != nil {
+		ranges, err := kind.Ranges(ctx, o, census, sum.add)
+		if err != nil {
+			return u, err
+		}
+		for _, part := range ranges {
+			add := func(r core.Row, share float64) { sum.add(r, share*part.Share) }
+			if _, err := o.sample(ctx, part.From, part.End, rowsToSample, add); err != nil {
 				return u, err
 			}
 		}
@@ -114,6 +126,7 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 		if r.Unreachable != "" {
 			u.Unreachable = append(u.Unreachable, r.Unreachable)
 		}
+		u.BackupOvertaken = u.BackupOvertaken || r.BackupOvertaken
 		u.Files = append(u.Files, r.Files...)
 		for kind, rate := range r.Requests {
 			u.Requests[kind] += rate
@@ -149,6 +162,10 @@ func (u *Usage) problems() (all []string) {
 	}
 	if u.Uncompacted > warnUncompacted {
 		all = append(all, fmt.Sprintf("etcd has not been compacted for %s: start it with --auto-compaction-retention 5m", Span(u.Uncompacted)))
+	}
+	if u.BackupOvertaken {
+		all = append(all, "compaction overtakes the backups, and garbage stays until one succeeds: "+
+			"raise etcd's --auto-compaction-retention above the time that a backup takes")
 	}
 	return slices.Concat(all, u.Unreachable, u.Files)
 }
@@ -196,6 +213,9 @@ func (u *Usage) lines() []usageLine {
 		rest = "not read "
 	}
 	holds = append(holds, rest+Bytes(u.otherBytes()).String())
+	if u.Estimated {
+		holds = append(holds, "all estimated from a sample")
+	}
 	for _, kind := range slices.Sorted(maps.Keys(u.Requests)) {
 		if rate := u.Requests[kind]; rate >= .05 {
 			requests = append(requests, fmt.Sprintf("%s %.1f/s", strings.ToUpper(kind), rate))

@@ -13,6 +13,7 @@ import (
 	"nova/core/plan"
 	"nova/prod/client"
 	"nova/prod/daemon"
+	"nova/prod/internal/usage"
 )
 
 // addresses are the buckets and names that a text may mean.
@@ -81,9 +82,12 @@ func (o *Overview) whyBasin(ctx context.Context, what string) (Explanation, erro
 		e.tell(b.DeletedAt, "a client deleted it: the stars delete its streams, and then its name is free")
 	}
 	e.is("alive")
-	from, end := keys.BucketNamesRange(e.Name)
-	streams, err := o.Count(ctx, from, end)
-	e.tell(0, "it has %s, which nova stream ls -b %s lists", count(streams, "stream", "streams"), e.Name)
+	n, estimated, err := usage.StreamsIn(ctx, o, e.Name)
+	streams := count(n, "stream", "streams")
+	if estimated {
+		streams = "an estimated " + streams
+	}
+	e.tell(0, "it has %s, which nova stream ls -b %s lists", streams, e.Name)
 	return e, err
 }
 

@@ -44,19 +44,11 @@ func (s *Service) page(ctx context.Context, prefix, end string, l s2.List) (rows
 	if l.StartAfter != "" {
 		from = max(from, prefix+l.StartAfter+"\x00")
 	}
-	// etcd counts the whole range, whatever the limit. So the scan begins with the names that share
-	// a long prefix with the last one, and widens until the page is full.
-	for shared := len(l.StartAfter); from < end && len(rows) <= l.Limit; {
-		shared = shared * 3 / 4
-		if near := min(end, keys.PrefixEnd(prefix+l.StartAfter[:shared])); near > from {
-			found, _, err := s.Session.Scan(ctx, from, near, l.Limit+1-len(rows))
-			if err != nil {
-				return nil, false, err
-			}
-			rows, from = append(rows, found...), near
-		}
+	if from >= end {
+		return nil, false, nil
 	}
-	return rows[:min(len(rows), l.Limit)], len(rows) > l.Limit, nil
+	rows, _, err = s.Session.Scan(ctx, from, end, l.Limit+1)
+	return rows[:min(len(rows), l.Limit)], len(rows) > l.Limit, err
 }
 
 // EnsureStream has a stream stand with a configuration.

@@ -30,7 +30,10 @@ func (b *Basins) ByBasin(ctx context.Context) (func(basin string) s2.BasinUsage,
 	return func(basin string) s2.BasinUsage {
 		u := s2.BasinUsage{LastHour: traffic[basin], Partial: partial}
 		if !stored.At.IsZero() {
-			u.StoredBytes, u.MeasuredAt = new(stored.Bytes[basin]), new(stored.At.UTC())
+			u.MeasuredAt, u.Estimated = new(stored.At.UTC()), stored.Estimated
+		}
+		if bytes, known := stored.Of(basin); known {
+			u.StoredBytes = &bytes
 		}
 		return u
 	}, nil

@@ -14,7 +14,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/s2"
@@ -102,8 +101,8 @@ func TestManyBasinsAreBounded(t *testing.T) {
 }
 
 func TestMeasureAddsUpTheRefsOfLiveStreams(t *testing.T) {
-	var table []core.Row
-	put := func(key, value string) { table = append(table, core.Row{Version: core.Version{Key: key}, Val: value}) }
+	var meta table
+	put := func(key, value string) { meta.series = append(meta.series, oneRow(key, value)) }
 	for id, s := range []format.Stream{{Bucket: "a"}, {Bucket: "b"}, {Bucket: "a", Deleted: true}, {Bucket: "c"}, {Bucket: "a"}} {
 		put(keys.Stream(uint64(id)), s.Encode())
 	}
@@ -114,16 +113,9 @@ func TestMeasureAddsUpTheRefsOfLiveStreams(t *testing.T) {
 		put(keys.Ref(id, 1), format.Ref{Kind: format.CatalogRow, End: 2, Entries: []format.Entry{entry, lost}}.Encode())
 		put(keys.Ref(id, 2), "damaged")
 	}
-	s, err := Measure(t.Context(), func(_ context.Context, _ int64, from, end string, f func(core.Row) error) (_ int64, err error) {
-		for _, r := range table {
-			if from <= r.Key && r.Key < end {
-				err = errors.Join(err, f(r))
-			}
-		}
-		return 1, err
-	})
-	if want := map[string]int64{"a": 17_000, "b": 2000, "c": 0}; err != nil || !maps.Equal(s.Bytes, want) || s.rows != len(table) {
-		t.Errorf("%+v, %v; want %v of %d rows", s, err, want, len(table))
+	s, err := Measure(t.Context(), &meta)
+	if want := map[string]int64{"a": 17_000, "b": 2000, "c": 0}; err != nil || !maps.Equal(s.Bytes, want) || s.rows != len(meta.series) {
+		t.Errorf("%+v, %v; want %v of %d rows", s, err, want, len(meta.series))
 	}
 }
 

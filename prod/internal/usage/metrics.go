@@ -14,6 +14,7 @@ var (
 	fullIn      = prometheus.NewDesc("nova_etcd_full_in_seconds", "When etcd is so full that appends are refused, at the growth of the last ten minutes; +Inf without growth", nil, nil)
 	uncompacted = prometheus.NewDesc("nova_etcd_uncompacted_seconds", "For how long this process has seen no compaction of etcd", nil, nil)
 	rowCount    = prometheus.NewDesc("nova_etcd_rows", "Rows of the whole cluster, which each auditor counts every five minutes", []string{"kind"}, nil)
+	estimated   = prometheus.NewDesc("nova_estimated", "1 if a metric is estimated from a sample, because the cluster has very many streams", []string{"metric"}, nil)
 	s3Requests  = prometheus.NewDesc("nova_s3_requests_total", "HTTP requests that this process has sent to S3, retries included", []string{"kind"}, nil)
 	badFiles    = prometheus.NewDesc("nova_unusable_files", "Files of --tokens and --tls-cert that have changed and cannot be used, so that their previous contents apply", nil, nil)
 )
@@ -32,7 +33,7 @@ func SecondsLeft(s core.Space, growth float64) float64 {
 
 // Describe implements prometheus.Collector.
 func (m *Monitor) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, s3Requests, badFiles, appends, appendedBytes, reads, readBytes, storedBytes} {
+	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, estimated, s3Requests, badFiles, appends, appendedBytes, reads, readBytes, storedBytes} {
 		to <- d
 	}
 }
@@ -55,7 +56,12 @@ func (m *Monitor) Collect(to chan<- prometheus.Metric) {
 	m.mu.Lock()
 	rows := m.rows
 	m.mu.Unlock()
-	for kind, n := range rows {
-		gauge(rowCount, float64(n), kind)
+	for kind, n := range rows.byKind {
+		gauge(rowCount, math.Round(n), kind)
+	}
+	if rows.byKind != nil {
+		asNumber := map[bool]float64{true: 1}
+		gauge(estimated, asNumber[rows.estimated], "nova_etcd_rows")
+		gauge(estimated, asNumber[m.Basins.Storage.latest().Estimated], "nova_basin_stored_bytes")
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/core/keys"
 	"nova/prod/exec"
 )
 
@@ -21,7 +20,7 @@ const (
 	peakWindow   = time.Hour
 	growthWindow = 10 * time.Minute
 	rateWindow   = time.Minute
-	// countEvery is the time between counts of rows, each of which walks etcd's index.
+	// countEvery is the time between counts of rows.
 	countEvery = 5 * time.Minute
 )
 
@@ -41,11 +40,14 @@ type Monitor struct {
 	Basins     *Basins
 	Files      *Files // may be nil
 
+	Reader          Reader
+	BackupOvertaken func() bool // see Report
+
 	mu        sync.Mutex
 	samples   []sample // of the last peakWindow, oldest first
 	oldest    int64    // revision that is not compacted
 	compacted time.Time
-	rows      map[string]int64 // by Kind
+	rows      rowCounts
 	counted   time.Time
 }
 
@@ -93,6 +95,7 @@ func (m *Monitor) publish(ctx context.Context, to exec.Metastore, process, unrea
 	report := m.report()
 	host, _ := os.Hostname() // The problem matters more than the place.
 	report.Unreachable, report.Files = unreachable, m.Files.problems(host)
+	report.BackupOvertaken = m.BackupOvertaken()
 	m.Basins.report(&report)
 	if report.Observed == 0 {
 		return nil
@@ -108,15 +111,9 @@ func (m *Monitor) countRows(ctx context.Context) error {
 	if !m.CountsRows() || time.Since(m.counted) < countEvery {
 		return nil
 	}
-	rows := map[string]int64{}
-	for _, kind := range Kinds {
-		for _, prefix := range kind.Prefixes {
-			n, err := m.Etcd.Count(ctx, prefix, keys.PrefixEnd(prefix))
-			if err != nil {
-				return err
-			}
-			rows[kind.Name] += n
-		}
+	rows, err := countKinds(ctx, m.Reader)
+	if err != nil {
+		return err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -27,6 +27,8 @@ type Report struct {
 	Unreachable string             `json:"unreachable,omitempty"` // why this star cannot forward to another
 	Files       []string           `json:"files,omitempty"`       // why it cannot use its files
 
+	BackupOvertaken bool `json:"backup_overtaken,omitempty"` // compaction has ended the last backup of this process
+
 	// What the process's stars have served: in the last minute, and by basin in the last hour.
 	Rates   Rates                 `json:"clients,omitzero"`
 	Latency Latency               `json:"append_latency,omitempty"`
@@ -51,23 +53,4 @@ func Reports(ctx context.Context, meta exec.Database) (all []Report, err error) 
 		}
 	}
 	return all, err
-}
-
-// Kind is a kind of rows whose number grows with the use of a cluster.
-type Kind struct {
-	Name     string
-	Prefixes []string
-}
-
-// Refs is the name of the kind that has both span rows and catalog rows.
-const Refs = "refs"
-
-// Kinds lists the rows that can fill etcd.
-var Kinds = []Kind{
-	{Refs, []string{"ref/"}},
-	{"streams", []string{"basin/", "empty/", "lease/", "name/", "notice/", "producer/", "stream/", "trim/", "writer/"}},
-	{"markers", []string{"due/", "park/", "sched/"}},
-	{"chains", []string{"chain/"}},
-	{"tokens", []string{"token/"}},
-	{"audit-log", []string{"diary/"}},
 }

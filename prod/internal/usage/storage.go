@@ -4,10 +4,6 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	"nova/core"
-	"nova/core/format"
-	"nova/core/keys"
 )
 
 const (
@@ -19,75 +15,6 @@ const (
 	// waitForMeasurement is how long a user waits for a new measurement before getting the last one.
 	waitForMeasurement = 2 * time.Second
 )
-
-// Stored is the size of each basin that has a stream.
-type Stored struct {
-	At    time.Time // zero: nothing was measured
-	Bytes map[string]int64
-	rows  int // that were read
-}
-
-// Rows calls f for each row of a range; see daemon.Cluster.Rows.
-type Rows func(ctx context.Context, rev int64, from, end string, f func(core.Row) error) (int64, error)
-
-// Measure adds up the chunks and settled objects that the refs of each basin's streams name. It reads
-// every stream's row and every ref, and holds 16 bytes for each stream.
-func Measure(ctx context.Context, rows Rows) (Stored, error) {
-	type stream struct {
-		id    uint64
-		basin *int64
-	}
-	var streams []stream // by id, as the refs are
-	s, sums := Stored{At: time.Now(), Bytes: map[string]int64{}}, map[string]*int64{}
-	from, end := keys.StreamsRange()
-	_, err := rows(ctx, 0, from, end, func(r core.Row) error {
-		s.rows++
-		id, badKey := keys.ParseStream(r.Key)
-		row, badValue := format.DecodeStream(r.Val)
-		if badKey == nil && badValue == nil && !row.Deleted { // nova verify reports damaged rows.
-			if sums[row.Bucket] == nil {
-				sums[row.Bucket] = new(int64)
-			}
-			streams = append(streams, stream{id, sums[row.Bucket]})
-		}
-		return nil
-	})
-	if err != nil {
-		return s, err
-	}
-	from, end = keys.RefsRange()
-	_, err = rows(ctx, 0, from, end, func(r core.Row) error {
-		s.rows++
-		id, _, badKey := keys.ParseRef(r.Key)
-		for len(streams) > 0 && badKey == nil && streams[0].id < id {
-			streams = streams[1:]
-		}
-		if len(streams) > 0 && badKey == nil && streams[0].id == id {
-			*streams[0].basin += refBytes(r.Val)
-		}
-		return nil
-	})
-	for basin, sum := range sums {
-		s.Bytes[basin] = *sum
-	}
-	return s, err
-}
-
-func refBytes(value string) (bytes int64) {
-	ref, err := format.DecodeRef(value)
-	if err != nil {
-		return 0
-	}
-	for i := range ref.Spans {
-		bytes += ref.Spans[i].Chunk.Len
-	}
-	for i := range ref.Entries {
-		if !ref.Entries[i].Lost {
-			bytes += ref.Entries[i].Bytes
-		}
-	}
-	return bytes
-}
 
 // Storage keeps a process's last measurement. It measures only when it is asked.
 type Storage struct {

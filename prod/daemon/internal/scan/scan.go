@@ -11,11 +11,8 @@ import (
 )
 
 const (
-	// PageRows is how many rows the first read asks for. Later pages grow, because etcd walks the
-	// rest of the range for each.
-	PageRows  = 1000
-	mostRows  = 16 * PageRows
-	pageBytes = 2 << 20
+	// PageRows is how many rows one read asks for.
+	PageRows = 1000
 	// Tries is how often a request without a definite answer is sent.
 	Tries = 4
 )
@@ -51,12 +48,11 @@ type Pages struct {
 	rev       int64
 	from, end string
 	done      bool
-	limit     int // rows of the next page
 }
 
 // NewPages begins to read [from, end) at a revision (0: the newest).
 func NewPages(meta exec.Database, rev int64, from, end string) Pages {
-	return Pages{meta: meta, rev: rev, from: from, end: end, limit: PageRows}
+	return Pages{meta: meta, rev: rev, from: from, end: end}
 }
 
 // Done reports whether the last page has been read.
@@ -66,7 +62,7 @@ func (p *Pages) Done() bool { return p.done }
 func (p *Pages) Next(ctx context.Context) ([]core.Row, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, Timeout, ErrTimeout)
 	defer cancel()
-	r, err := p.meta.Rows(ctx, p.rev, p.from, p.end, p.limit)
+	r, err := p.meta.Rows(ctx, p.rev, p.from, p.end, PageRows)
 	if cause := context.Cause(ctx); err != nil && cause != nil {
 		err = cause
 	}
@@ -76,11 +72,6 @@ func (p *Pages) Next(ctx context.Context) ([]core.Row, error) {
 	p.rev = r.Rev
 	if p.done = !r.More; !p.done {
 		p.from = r.Rows[len(r.Rows)-1].Key + "\x00"
-		bytes := 0
-		for i := range r.Rows {
-			bytes += len(r.Rows[i].Key) + len(r.Rows[i].Val)
-		}
-		p.limit = max(PageRows, min(2*p.limit, mostRows, pageBytes*len(r.Rows)/bytes))
 	}
 	return r.Rows, nil
 }

@@ -1,0 +1,162 @@
+package usage
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+)
+
+const (
+	// measuredStreams is up to how many streams all are measured. Of more, a sample is.
+	measuredStreams              = 100_000
+	sampleWindows, windowStreams = 256, 128
+	// A sample says little about a small basin. So basins of up to smallBasin streams are measured by
+	// their names, until that has taken smallBasinReads requests and rows.
+	smallBasin      = 500
+	smallBasinReads = 10_000
+)
+
+// Stored is the size of each basin that has a stream.
+type Stored struct {
+	At        time.Time // zero: nothing was measured
+	Bytes     map[string]int64
+	Estimated bool // from a sample, which may miss a basin
+	rows      int  // that were read
+}
+
+// Of returns the size of a basin, and whether it is known.
+func (s *Stored) Of(basin string) (bytes int64, known bool) {
+	bytes, found := s.Bytes[basin]
+	return bytes, found || !s.At.IsZero() && !s.Estimated
+}
+
+// measurement is one run of Measure.
+type measurement struct {
+	Stored
+	meta    Reader
+	streams map[string]float64 // by basin
+}
+
+// Measure adds up the chunks and settled objects that the refs of each basin's streams name.
+func Measure(ctx context.Context, meta Reader) (Stored, error) {
+	m := measurement{Stored{At: time.Now(), Bytes: map[string]int64{}}, meta, map[string]float64{}}
+	c, err := TakeCensus(ctx, meta)
+	if err != nil {
+		return m.Stored, err
+	}
+	if c.streams <= measuredStreams {
+		err = m.addWindow(ctx, allIDs)
+		return m.Stored, err
+	}
+	m.Estimated = true
+	for _, w := range c.windows(sampleWindows, windowStreams) {
+		if err := m.addWindow(ctx, w); err != nil {
+			return m.Stored, err
+		}
+	}
+	err = m.measureSmallBasins(ctx)
+	return m.Stored, err
+}
+
+var errEnough = errors.New("enough rows were read")
+
+// read calls f for the rows of a range, until it returns false.
+func (m *measurement) read(ctx context.Context, from, end string, f func(core.Row) bool) error {
+	_, err := m.meta.Rows(ctx, 0, from, end, func(r core.Row) error {
+		m.rows++
+		if !f(r) {
+			return errEnough
+		}
+		return nil
+	})
+	if errors.Is(err, errEnough) {
+		return nil
+	}
+	return err
+}
+
+func (m *measurement) addWindow(ctx context.Context, w Window) error {
+	byBasin, byStream := map[string]*int64{}, map[uint64]*int64{}
+	err := m.read(ctx, keys.Stream(w.From), keys.Stream(w.End), func(r core.Row) bool {
+		if id, s, live := liveStream(r); live {
+			if byBasin[s.Bucket] == nil {
+				byBasin[s.Bucket] = new(int64)
+			}
+			byStream[id] = byBasin[s.Bucket]
+			m.streams[s.Bucket] += w.Share
+		}
+		return true
+	})
+	if err != nil {
+		return err
+	}
+	err = m.read(ctx, firstRef(w.From), firstRef(w.End), func(r core.Row) bool {
+		if id, _, err := keys.ParseRef(r.Key); err == nil && byStream[id] != nil {
+			*byStream[id] += refBytes(r.Val)
+		}
+		return true
+	})
+	for basin, sum := range byBasin {
+		m.Bytes[basin] += int64(float64(*sum) * w.Share)
+	}
+	return err
+}
+
+func (m *measurement) measureSmallBasins(ctx context.Context) error {
+	var basins []string
+	from, end := keys.BasinsRange()
+	err := m.read(ctx, from, end, func(r core.Row) bool {
+		if name, err := keys.ParseBasin(r.Key); err == nil && m.streams[name] <= fewStreams {
+			basins = append(basins, name)
+		}
+		return len(basins) < smallBasinReads
+	})
+	for i, before := 0, m.rows; err == nil && i < len(basins) && i+m.rows-before < smallBasinReads; i++ {
+		err = m.measureIfSmall(ctx, basins[i])
+	}
+	return err
+}
+
+func (m *measurement) measureIfSmall(ctx context.Context, basin string) error {
+	var ids []uint64
+	from, end := keys.BucketNamesRange(basin)
+	err := m.read(ctx, from, end, func(r core.Row) bool {
+		if name, err := format.DecodeName(r.Val); err == nil {
+			ids = append(ids, name.ID)
+		}
+		return len(ids) <= smallBasin
+	})
+	if err != nil || len(ids) > smallBasin {
+		return err
+	}
+	m.Bytes[basin] = 0
+	for _, id := range ids {
+		if err := m.read(ctx, firstRef(id), firstRef(id+1), func(r core.Row) bool {
+			m.Bytes[basin] += refBytes(r.Val)
+			return true
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func refBytes(value string) (bytes int64) {
+	ref, err := format.DecodeRef(value)
+	if err != nil {
+		return 0
+	}
+	for i := range ref.Spans {
+		bytes += ref.Spans[i].Chunk.Len
+	}
+	for i := range ref.Entries {
+		if !ref.Entries[i].Lost {
+			bytes += ref.Entries[i].Bytes
+		}
+	}
+	return bytes
+}
