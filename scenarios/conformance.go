@@ -20,6 +20,16 @@ type Sessions interface {
 	EndSession()
 }
 
+// expiring is a host whose process can die, so that its session runs out, and start again.
+type expiring interface {
+	AbandonSession()
+}
+
+// historic is a host that performs core.ScanAt for the revisions that follow KeepHistory.
+type historic interface {
+	KeepHistory()
+}
+
 // Alarm is a host whose metastore can run out of space.
 type Alarm interface {
 	SetNoSpace(up bool)

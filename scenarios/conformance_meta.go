@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"nova/core"
 )
@@ -184,6 +185,51 @@ var metaCases = []Case{
 		c.txn(core.Conflict, core.If(m), core.Put(plain, "z"))
 		c.equal("the plain row", c.row(plain).Val, "y")
 		c.txn(core.OK, core.IfMissing(k), core.PutLeased(k, "of the next"))
+	}},
+	{"session: it expires with all its rows at one revision", func(c *check) {
+		e, ok := c.Host.(expiring)
+		if !ok {
+			return
+		}
+		a, b, taken := c.key("a"), c.key("b"), c.key("taken")
+		c.txn(core.OK, core.PutLeased(a, ""), core.PutLeased(b, ""), core.PutLeased(taken, ""))
+		plain := c.txn(core.OK, core.Put(taken, "plain"))
+		e.AbandonSession()
+		for began := time.Now(); time.Since(began) < 2*time.Minute; time.Sleep(20 * time.Millisecond) {
+			if rows := c.want(core.Scan(a, c.key("z"), 3), core.OK).Rows; len(rows) < 3 {
+				c.equal("rows", len(rows), 1)
+				c.equal("the row that was put again", rows[0].Version, core.Version{Key: taken, Rev: plain.Rev})
+				return
+			}
+		}
+		c.fail("the session has not expired")
+	}},
+	{"scan: at an old revision, the rows of that revision", func(c *check) {
+		h, ok := c.Host.(historic)
+		if !ok {
+			return
+		}
+		h.KeepHistory()
+		a, b, d, end := c.key("a"), c.key("b"), c.key("d"), c.key("z")
+		var revs []int64
+		var rows [][]core.Row
+		for _, ws := range [][]core.Write{
+			{core.Put(a, "1"), core.Put(b, "1"), core.Put(d, "1")},
+			{core.Del(a), core.Put(b, "2"), core.Put(c.key("c"), "2")},
+			{core.DelRange(a, d)},
+			{core.Put(a, "4")},
+		} {
+			revs = append(revs, c.txn(core.OK, ws...).Rev)
+			rows = append(rows, c.want(core.Scan(a, end, 9), core.OK).Rows)
+		}
+		for i, rev := range revs {
+			for limit := 1; limit <= len(rows[i]); limit++ {
+				page := c.want(core.ScanAt(a, end, limit, rev), core.OK)
+				c.equal("the page", fmt.Sprint(page.Rows), fmt.Sprint(rows[i][:limit]))
+				c.equal("more", page.More, limit < len(rows[i]))
+			}
+		}
+		c.want(core.ScanAt(a, end, 1, revs[0]+1<<40), core.Refused)
 	}},
 	{"space: puts are NoSpace whatever they compare, deletes pass", func(c *check) {
 		a, ok := c.Host.(Alarm)

@@ -95,6 +95,19 @@ func (s *simulated) EndSession() {
 	s.session++
 }
 
+func (s *simulated) AbandonSession() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.w.Expire(1 << 60)
+	s.session++
+}
+
+func (s *simulated) KeepHistory() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.w.Meta.KeepHistory(8)
+}
+
 func (s *simulated) SetNoSpace(up bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

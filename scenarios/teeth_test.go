@@ -89,6 +89,11 @@ func TestSuiteHasTeeth(t *testing.T) {
 		"uploads listed by prefix": {after: unless(core.KListUploads, func(op *core.Op, r *core.Reply) {
 			r.Items = append(r.Items, core.Item{Key: op.Key + "2", Upload: "x"})
 		})},
+		"no history": {before: func(_ *bent, op *core.Op) {
+			if op.Kind == core.KScan {
+				op.Off = 0
+			}
+		}},
 		"no more ever":        {after: func(_ *core.Op, r *core.Reply) { r.More = false }},
 		"always more":         {after: unless(core.KList, func(_ *core.Op, r *core.Reply) { r.More = true })},
 		"suffixes as ranges":  {after: unless(core.KReadTail, func(_ *core.Op, r *core.Reply) { r.Size = int64(len(r.Val)) })},

@@ -65,7 +65,11 @@ func (s *Server) WriteFile(name, text string) string {
 }
 
 func (s *Server) find(program string) string {
-	for _, dir := range []string{"/usr/lib/postgresql/*/bin/", "/usr/sbin/"} {
+	dirs := []string{"/usr/lib/postgresql/*/bin/", "/usr/sbin/"}
+	if _, err := exec.LookPath("initdb"); err == nil { // Debian's is not in PATH, so this one was chosen.
+		dirs = dirs[1:]
+	}
+	for _, dir := range dirs {
 		if paths, _ := filepath.Glob(dir + program); len(paths) > 0 {
 			return paths[len(paths)-1]
 		}
