@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"os"
 	"regexp"
 	"strings"
@@ -25,7 +26,6 @@ func (c *Config) hosts() ([]*pgconn.Config, error) {
 	if err != nil {
 		return nil, malformed(parseProblem(err))
 	}
-	all.Password = cmp.Or(c.Password, all.Password)
 	all.ConnectTimeout = cmp.Or(all.ConnectTimeout, connectTimeout)
 	all.ValidateConnect = requirePrimary
 	first := &pgconn.FallbackConfig{Host: all.Host, Port: all.Port, TLSConfig: all.TLSConfig}
@@ -33,11 +33,18 @@ func (c *Config) hosts() ([]*pgconn.Config, error) {
 	if mayShowPassword(all, tries) {
 		return nil, malformed("a separator is misplaced")
 	}
+	all.Database = cmp.Or(all.Database, all.User)
 	if err := takeClientSettings(all.RuntimeParams, tries); err != nil {
 		return nil, err
 	}
 	addresses := cmp.Or(all.RuntimeParams["hostaddr"], os.Getenv("PGHOSTADDR"))
 	delete(all.RuntimeParams, "hostaddr")
+	password := c.Password
+	if c.ReadPassword != nil {
+		if password, err = c.ReadPassword(); err != nil {
+			return nil, err
+		}
+	}
 	var hosts []*pgconn.Config
 	var host *pgconn.Config
 	for _, try := range tries {
@@ -47,9 +54,29 @@ func (c *Config) hosts() ([]*pgconn.Config, error) {
 		}
 		host = all.Copy()
 		host.Host, host.Port, host.TLSConfig, host.Fallbacks = try.Host, try.Port, try.TLSConfig, nil
+		host.Password = cmp.Or(password, c.passwordFor(host))
 		hosts = append(hosts, host)
 	}
 	return hosts, useAddresses(hosts, addresses)
+}
+
+// passwordFor parses the URL again for one host. pgx searches the password file only for the first
+// host, and without the default name of the database.
+func (c *Config) passwordFor(host *pgconn.Config) string {
+	quote := strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace
+	narrowed := fmt.Sprintf("%s host='%s' port=%d dbname='%s'", c.URL, quote(host.Host), host.Port, quote(host.Database))
+	if strings.HasPrefix(c.URL, "postgres://") || strings.HasPrefix(c.URL, "postgresql://") {
+		separator := "?"
+		if strings.Contains(c.URL, "?") {
+			separator = "&"
+		}
+		narrowed = fmt.Sprintf("%s%shost=%s&port=%d&dbname=%s",
+			c.URL, separator, url.PathEscape(host.Host), host.Port, url.PathEscape(host.Database))
+	}
+	if one, err := pgconn.ParseConfig(narrowed); err == nil {
+		return one.Password
+	}
+	return host.Password
 }
 
 // useAddresses applies hostaddr.
@@ -148,8 +175,7 @@ func describe(hosts []*pgconn.Config) string {
 	for _, host := range hosts {
 		addresses = append(addresses, addressOf(host))
 	}
-	user := hosts[0].User
-	return user + "@" + strings.Join(addresses, ",") + "/" + cmp.Or(hosts[0].Database, user)
+	return hosts[0].User + "@" + strings.Join(addresses, ",") + "/" + hosts[0].Database
 }
 
 // requirePrimary also has the server notice a client whose machine has vanished, which could otherwise

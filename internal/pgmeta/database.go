@@ -34,7 +34,9 @@ type Config struct {
 	URL string
 	// Password, if set, replaces any other.
 	Password string
-	Schema   string
+	// ReadPassword, if set, gives Password for each new connection, so that it can be rotated.
+	ReadPassword func() (string, error)
+	Schema       string
 	// Create makes the schema if it is absent.
 	Create bool
 	// History is how long a revision stays readable after it was last current or read. The longest of

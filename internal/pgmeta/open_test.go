@@ -5,8 +5,11 @@ import (
 	"encoding/pem"
 	"errors"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"nova/core"
@@ -45,6 +48,23 @@ func TestAMalformedURLShowsNoPassword(t *testing.T) {
 	db, err := newDatabase(Config{URL: "postgresql://u:SECRET%40@a:1,[::1]:2/db"})
 	must(t, err)
 	equal(t, "the name", db.String(), "u@a:1,[::1]:2/db, schema nova")
+}
+
+func TestEachHostHasItsPassword(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "pgpass")
+	must(t, os.WriteFile(file, []byte("a:1:db:u:first\nb:2:db:u:second\n"), 0o600))
+	t.Setenv("PGPASSFILE", file)
+	t.Setenv("PGPASSWORD", "")
+	for url, want := range map[string]string{
+		"postgres://u@a:1,b:2/db":                 "first second",
+		"postgres://u@a:1,b:2/db?sslmode=disable": "first second",
+		"host=a,b port=1,2 user=u dbname=db":      "first second",
+		"postgres://u:own?@a:1,b:2/db":            "own? own?",
+	} {
+		hosts, err := (&Config{URL: url}).hosts()
+		must(t, err)
+		equal(t, url, hosts[0].Password+" "+hosts[1].Password, want)
+	}
 }
 
 func TestOpen(t *testing.T) {
@@ -146,4 +166,12 @@ func testSettings(t *testing.T, s *pgtest.Server) {
 	}
 	equal(t, "TLS", s.SQL("SELECT version FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE application_name = 'older'"), "TLSv1.2")
 	refused(t, Config{URL: "host=other.invalid hostaddr=" + host}, "not other.invalid", "sslrootcert")
+
+	var password atomic.Pointer[string]
+	password.Store(new(pgtest.Password))
+	c := open(t, Config{URL: s.URL(), ReadPassword: func() (string, error) { return *password.Load(), nil }})
+	s.SQL("ALTER USER nova PASSWORD 'rotated'")
+	password.Store(new("rotated"))
+	_, err = c.db.pool.connect(t.Context())
+	must(t, err)
 }

@@ -227,13 +227,13 @@ func testPlans(t *testing.T, s *pgtest.Server, config Config) {
 	}
 	s.SQL(`INSERT INTO plans.kv SELECT 2, NULL, rpad('k' || i, 80)::bytea, '' FROM generate_series(100000, 140000) i;
 		INSERT INTO plans.past SELECT 1, 2, key, val FROM plans.kv`)
-	for _, statistics := range []string{"stale", "fresh"} {
+	for _, after := range []string{"SELECT 'the load'", "VACUUM plans.kv, plans.past", "ANALYZE plans.kv, plans.past"} {
+		s.SQL(after)
 		for _, call := range calls {
 			if n := blocks(call); n < 1 || n > 150 { // Each table and its primary key have over 500.
-				t.Errorf("%s reads %d blocks with %s statistics", call, n, statistics)
+				t.Errorf("%s reads %d blocks after %s", call, n, after)
 			}
 		}
-		s.SQL("ANALYZE plans.kv, plans.past")
 	}
 
 	n, err := c.db.Count(t.Context(), "k13", "")
