@@ -31,7 +31,7 @@
 //	faulty   clients make requests, and faults strike, until Config.Effects replies were delivered
 //	healed   nobody asks for anything, no fault strikes, and all work must end within a bounded time
 //	still    nothing changes any more, but for the markers that always stand, called clocks: each
-//	         is replaced when it is ripe (docs/words.md)
+//	         is replaced when it is ripe
 //
 // # Where a fault strikes
 //
@@ -45,6 +45,56 @@
 //	tour          lets a run strike at its share of all crash points
 //	mark          a note that a machine counts (core.Note): a cut may follow the turn
 //	crash table   the cuts that the specification lists, and why each does no harm
+//
+// # What a seed draws
+//
+// The seed determines the dials, the options (sim/options.go), the stores' dialects, the actors, the
+// workload and the fault plan. Half of the runs have everything on that production has. In the others,
+// backups and each tuning threshold may be off. One run in six keeps format 1's leases throughout. In
+// every third run, each concurrency limit and page size is either one or its production value.
+// Workloads (sim/clients/profile.go) include many small streams, a few large ones, gradually expiring
+// records and bursts of deletions. Request fields also take their edge values (empty, zero, greatest,
+// beyond the tail, malformed), and any record of a batch can be a command.
+//
+// Limits without a dial, such as the longest read plan, a page of a listing or a part of a backup,
+// shrink with the page size (Dials.Limit). Names of streams, basins and stars begin with one another.
+// make unreached lists the statements of core/ that no seed executes.
+//
+// In a third of the runs with faults, stores lose or damage replicas, whole slots and settled objects,
+// also slots that are not absorbed yet, and around a restore. Some slots stay lost or damaged, and an
+// operator accepts their loss: exactly their records are written off.
+//
+// Settled objects and single chunks also stay lost or damaged, and so do outputs that the store has
+// copied or that are adopted. No ref may come to name such an output (invariant 2). A scrub must record exactly
+// the chunks without an intact copy (3). Before anything is accepted, every batch without a harmed slot
+// must be rewritten, and its slots deleted (8).
+//
+// Markers are dated years ahead. The sweeps of a decommission meet slots that came back, and a foreign
+// object that must stay.
+//
+// In the faulty phase, processes crash before, during and after effects, or stall. Replies are lost,
+// requests land late, sessions expire, and rows temporarily fail to decode. Stores and the metastore
+// become unavailable, slow or full. Clocks are skewed, jump, or run years ahead; only an auditor's
+// clock exceeds the allowed skew, because only auditors check theirs. Every third delay, pause and
+// window is just under the contract's limit.
+//
+// In the healed phase, all due work must drain within a bound derived from the dials and the number of
+// lost objects. If backups have missed their deadline meanwhile, the deadline is raised once and the
+// bound begins again. In some runs the metastore stays full at first. Dead objects must still be
+// deleted, since nothing else frees space. In some runs, stars stay up through the last two phases.
+//
+// Each kind of outage in the fault plan (a store down, the metastore down or full) is also held over
+// one duty: it begins as that duty works on a marker, and twice more as soon as the duty works again.
+//
+// Two runs in three also have a tour (faults/tour.go), which targets a twelfth of all crash points. It
+// injects a different fault the first, second, fourth and eighth time that a process passes each.
+// Twelve consecutive tours cover every crash point.
+//
+// # Determinism
+//
+// A seed's log is the same to the byte in every process, whatever the number of processors, with and
+// without the race detector. sim.TestSeedsAreOneEverywhere runs a sample twice in one process and in
+// children with GOMAXPROCS 1 and 4 and shows the first line that differs.
 //
 // # Where to read
 //

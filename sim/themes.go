@@ -11,6 +11,22 @@ import (
 
 // Theme is a feature that a run keeps busy, because chance seldom builds its states. Package clients
 // has the requests of each.
+//
+// Nearly half of the runs have a theme. These runs do not lose their metastore.
+//
+//   - damaged objects: A settled object is lost or damaged just as a duty or a reader turns to it. The
+//     damage grows or goes between checks. Trims make work for the GC.
+//   - damaged slots: Lost slots hold their batches for many read graces.
+//   - changing stores: Stars are told that other stores answer, with and without a minimum of replicas.
+//     A store is retired.
+//   - dead stars: A star crashes and loses a slot, and its decommission comes before the settle duty.
+//   - late slots: Copies of slots land after their trim.
+//   - bursts: One rare request comes up to eight times at once.
+//
+// With the first two, copies of backups are damaged too, and some clusters get format 3 only as the
+// faults end. In a fifth of all runs no footer fits into the read of a tail. Most runs aim second
+// faults at a machine that has just met a lost object, a damaged one or a retired store. Invariant 9
+// requires each of these in a pair with a failing store, a failing metastore and a lost race.
 type Theme string
 
 // The themes.

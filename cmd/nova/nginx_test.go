@@ -68,7 +68,7 @@ func TestBehindNginx(t *testing.T) {
 	at := func(digit int) string { return fmt.Sprintf("127.0.0.1:%d%d", ten, digit) }
 	cert, key := certificateFiles(t)
 	servers := strings.NewReplacer("127.0.0.1:7070", strings.TrimPrefix(u.server, "http://"), "listen 443", "listen "+at(0),
-		"/etc/nginx/nova.crt", cert, "/etc/nginx/nova.key", key).Replace(blocks(t, "../../docs/nginx.md", "nginx"))
+		"/etc/nginx/nova.crt", cert, "/etc/nginx/nova.key", key).Replace(blocks(t, "../../docs/deploy.md", "nginx"))
 	for i, directive := range []string{"proxy_pass " + u.server, "proxy_pass " + u.server + "/", "return 301 " + u.server + "$request_uri"} {
 		servers += fmt.Sprintf("server { listen %s; location / { %s; } }\n", at(1+i), directive)
 	}

@@ -45,7 +45,7 @@ var cell = strings.NewReplacer("|", `\|`, "*", `\*`, "<", "&lt;").Replace
 
 const aboutSettings = `# Settings
 
-Every flag of the commands that run a server, under the commands that have it. [Running Nova](operate.md#settings) says which to change, and when.
+Every flag of the commands that run a server, under the commands that have it. [Tuning](sizing.md#tuning) says which to change, and when.
 
 Each flag can also be set in the environment: ~--etcd-prefix~ is ~NOVA_ETCD_PREFIX~. The command line takes precedence. [The command line](commands.md#values) lists the accepted forms of durations, sizes and addresses. Credentials for S3 come from [AWS's usual sources](stores.md#connection-settings).
 `
@@ -102,7 +102,7 @@ const aboutMetrics = `# Metrics
 
 Every process serves these for Prometheus, at ~/metrics~ on its ~--metrics-listen~. [Alerts](operate.md#alerts) has rules for them.
 
-A process reports only its own work, so sum counters over processes. A metric with labels appears with its first sample. Those of backups, damage and stored bytes come only from auditors, and those of the journal need ~--journal~. [Duties](duties.md) explains the values of ~queue~ and ~duty~, and [Usage by basin](usage.md) those of ~basin~.
+A process reports only its own work, so sum counters over processes. A metric with labels appears with its first sample. Those of backups, damage and stored bytes come only from auditors, and those of the journal need ~--journal~. [Duties](tour.md#the-duties) explains the values of ~queue~ and ~duty~, and [Usage by basin](operate.md#usage-by-basin) those of ~basin~.
 
 | metric | type | labels | meaning |
 |---|---|---|---|

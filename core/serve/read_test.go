@@ -234,12 +234,12 @@ func TestReadAnyReplica(t *testing.T) {
 	}
 }
 
-// RT6, by decision 0023: a watermark that is raised straight in the metastore
+// RT6, by decision 0041: a watermark that is raised straight in the metastore
 // binds every read that is planned afterwards, though a star leads the stream, and
 // disturbs the star in nothing. There is no other watermark: no machine of the
 // serving side keeps one from one request to the next.
 //
-// Spec RT6 (decision 0023): The write goes to the stream's lease holder when there is one,
+// Spec RT6 (decision 0041): The write goes to the stream's lease holder when there is one,
 // straight to the metastore when the stream is vacant
 func TestAWatermarkNeedsNoLeader(t *testing.T) {
 	w := newWorld(t, 5, "a")

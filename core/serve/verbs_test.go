@@ -133,7 +133,7 @@ func TestDelete(t *testing.T) {
 	}
 }
 
-// Spec RT14 (decision 0049): Each stream has its own age limit, which defaults to its basin's
+// Spec RT14 (decision 0041): Each stream has its own age limit, which defaults to its basin's
 func TestSetPolicy(t *testing.T) {
 	w := newWorld(t, 1, "a")
 	x := w.create("x")

@@ -10,9 +10,27 @@ import (
 const joinedBytes = 256 << 10
 
 // txnGroup is transactions whose union does what they would do one after another, in any order,
-// except that their rows share a revision (docs/protocols.md, "Joined requests").
+// except that their rows share a revision.
 //
 // No two members name the same key, unless both do the same with it and that isShareable.
+//
+// The requests of retention, of teardown and of a star's deletions of empty streams wait 3 ms for each
+// other (prod/exec/joined.go). Up to 128 reads or 64 scans share a request. Independent transactions
+// are sent as one, with the compares and writes of all. If that conflicts or is refused, each half is
+// sent again. Any other outcome is that of every member. Transactions that only delete are kept apart,
+// because a full etcd accepts them. At a nearly full etcd, one that deletes refs waits once, before it
+// joins others.
+//
+// A shared revision is safe for each use of revisions:
+//
+//   - compares: A revision is compared only with that of the same key, and every write still raises it.
+//   - incarnations: They are the revisions of intents, which none of these transactions writes.
+//   - the floor: A backup reads one revision, so it has all members or none. A reap-check is never
+//     older than the loss of its ref.
+//   - stamps: The gate adds copies and stamp to each member before they are joined, and holds each
+//     reply until the log covers the revision.
+//   - notices: A reader only asks whether a group's revision has changed, and it changes together with
+//     the descriptors.
 type txnGroup struct {
 	members []waitingOp
 	uses    map[keyUse]core.Write

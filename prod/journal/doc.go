@@ -12,4 +12,7 @@
 // A power cut loses the last second at most, and a killed process a few hundredths of
 // a second. The last turn of a machine that panics is on the disk before the process
 // ends.
+//
+// A journal holds no record data. Chunk bytes never enter the machines, and where an object's tail is
+// read for its footer, everything before the footer is written as zeros.
 package journal

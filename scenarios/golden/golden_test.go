@@ -81,7 +81,7 @@ func TestGaps(t *testing.T) { playScripts(t, "gap-*.txt") }
 // TestFindings plays the interleavings of docs/findings.md.
 func TestFindings(t *testing.T) { playScripts(t, "finding-*.txt") }
 
-// TestEveryFindingIsKept: a finding says what keeps it closed, and that stands.
+// TestEveryFindingIsKept: a finding names its tests and mutants, and they exist.
 //
 // Spec F1, F2, F3, F4, F5, F6, F7, F8, F9.
 func TestEveryFindingIsKept(t *testing.T) {
@@ -89,14 +89,14 @@ func TestEveryFindingIsKept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	findings := strings.Split(string(text), "\n## F")[1:]
+	findings := strings.Split(string(text), "\n### F")[1:]
 	if len(findings) < 10 {
 		t.Errorf("%d findings", len(findings))
 	}
 	for _, f := range findings {
 		name, _, _ := strings.Cut(f, "\n")
-		_, kept, _ := strings.Cut(f, "**Kept closed.**")
-		for _, word := range []string{"Scenario:", "Planted:", "eed"} {
+		_, kept, _ := strings.Cut(f, "\nTests:")
+		for _, word := range []string{"`", "Mutants:"} {
 			if !strings.Contains(kept, word) {
 				t.Errorf("F%s: nothing is said of %q", name, word)
 			}

@@ -24,7 +24,7 @@ type layer struct {
 	pure    bool     // no impure package of the standard library, no goroutine, no channel
 }
 
-// layers is the table of docs/layers.md.
+// layers says what each folder may import. ARCHITECTURE.md has the outline.
 var layers = []layer{
 	{folder: "core", pure: true, tests: []string{"core/plain", "sim/world"}},
 	{folder: "core/plain", may: []string{"core"}},
@@ -91,7 +91,7 @@ func layerOf(pkg string) (layer, bool) {
 func judge(pkg, imported string, isTest bool) string {
 	l, ok := layerOf(pkg)
 	if !ok {
-		return fmt.Sprintf("%s is in no layer: add it to the table here and in docs/layers.md", pkg)
+		return fmt.Sprintf("%s is in no layer: add it to the table here", pkg)
 	}
 	inner, ok := strings.CutPrefix(imported, module+"/")
 	if imported == module {
@@ -147,7 +147,7 @@ func TestLayers(t *testing.T) {
 		}
 		seen[pkg] = true
 		if _, ok := layerOf(pkg); !ok {
-			t.Errorf("%s: %s is in no layer: add it to the table here and in docs/layers.md", file, pkg)
+			t.Errorf("%s: %s is in no layer: add it to the table here", file, pkg)
 			return
 		}
 		for _, spec := range f.Imports {

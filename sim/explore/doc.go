@@ -28,4 +28,35 @@
 //
 // Three other strategies walk through the same states and take one path at a time:
 // at random, with few preemptions (PCT), or steered to what is new.
+//
+// # Models of stars
+//
+// Three models race a star's claim and append, under a crash and a lost reply, while the clock does not
+// move. Of invariant 3 they check the records that a model begins with, or that its stars acknowledge.
+//
+//   - claim-two races another star's. It fails if the claim does not compare the writer record.
+//   - claim-settle races the settlement of the stream's last chain. It fails if the claim does not wait
+//     until that chain is swept.
+//   - claim-empty races delete-on-empty. It fails if the deletion does not compare the writer record,
+//     or ignores an open chain.
+//
+// In two more a star absorbs a long batch (decision 0180): long-settle races it with the settlement of
+// its chain, and long-rewrite with its rewrite in two plans.
+//
+// Most other models, like scripts, lack the row notice/any, and so lead streams by format 1's leases.
+// TestEveryCut in scenarios/script also runs with claims and notices. counts.go has each model's number
+// of states.
+//
+// # Reads whose order matters
+//
+// Most reads may come in any order, because the transaction that follows compares them, or one gives
+// the key of the next. Three orders matter. Each has a bounded model, which fails under the mutant of
+// the same name in faults/planted.
+//
+//   - order-trim reads the checkpoint, then the batch markers. Otherwise a slot absorbed in between is
+//     deleted.
+//   - order-rewrite reads the checkpoint, then the refs. Otherwise a marker is resolved before its refs
+//     are rewritten.
+//   - order-retire reads the star's newest epochs, then its chains. Otherwise a star is decommissioned
+//     with an open chain.
 package explore

@@ -9,4 +9,53 @@
 // The player decides what the record says. While the code is that which made the record,
 // the run is the same to the byte; once the code has changed, Fit says how far the record
 // still fits.
+//
+// # The header
+//
+// docs/reproduce.md shows a record.
+//
+//   - nova-record: the format version; a build refuses any other.
+//   - seed, plan, effects, instant: the run's inputs (effects 0: chosen by the seed); the plan has the
+//     fault targets as at=, and the tour as tour=.
+//   - planted: the mutant under test, if any.
+//   - commit, go: the source and Go versions. The commit is the build's stamp or else the checkout's,
+//     with + if modified, or - outside a checkout.
+//   - sum: the run's fingerprint.
+//   - breach: the violation, if any, and its time.
+//   - dials, world: the cluster's settings; the stores' dialect.
+//   - options: what happens besides the faults, such as the loss of etcd (sim/options.go). A record
+//     without this line derives them from its dials.
+//   - origin: only in a record from journals: the machines, rows and objects with which the run begins.
+//     The second word is the stream or chain that a line belongs to.
+//   - actor: one line for each.
+//   - choices: how many follow.
+//   - tape: after the choices, of a record that was not shrunk: the raw choices, packed.
+//   - end: the checksum (CRC-32C) of everything before it; a truncated or altered file is refused.
+//
+// # The choices
+//
+// A choice begins with its time, in milliseconds since the start of the run. Client requests are
+// written out: a chunk is stream:records:bytes:oldest:newest:blob, and a stream is named after the
+// client that created it.
+//
+// An effect is identified by its process (auditor-1/1: the actor and which of its starts), path, kind,
+// key and occurrence (~1: the first match, ignoring numbers in the key). With * as the path, a fault
+// applies to the actor's first effect of that kind and key at or after that time.
+//
+//   - land: the effect lands. fault=cut-after args=…: a fault is injected instead; early: the store
+//     admitted it as early as possible; reply: it is answered at once.
+//   - reply, hold: its reply is delivered; or is held for a stalled process.
+//   - slow ms=, nudge ms=: how long it is in flight; how soon a wait ends.
+//   - in-flight becomes=: its fate after a crash: 0 it is dropped, 1 it lands, 2 it lands later.
+//   - left: it stayed pending for the life of its process.
+//   - start, back after=, stop, delete: a process's number and skew; its restart; a star that is cut at
+//     the end; a client that deletes what a dead star led.
+//   - calm, end: faults stop; the run ended.
+//
+// # Replay by identity
+//
+// Lines are followed in order, and each effect waits for its line. A line whose effect is not pending
+// is skipped, but still applies if the effect appears later. An effect without a line runs at once and
+// without faults, preferring the process that ran last, then the oldest. The output gives the number of
+// unmatched choices and the first of them.
 package record

@@ -6,6 +6,15 @@
 // long as it can, the oldest effect goes first. A piece stays out if the run without it
 // breaks the same law. Anything that is left over breaks law 8; so for law 8 the same
 // kind of thing must be left over, and an auditor must be there to do the work.
+//
+// It also drops streams and chains of the origin, process lifetimes, chunks and skew, and finally tries
+// removing pairs and moving faults. For invariant 8 it waits only a sixth of the drain period, and
+// verifies its result at the end of each pass.
+//
+// For a seed's record of more than 2,000 lines, it first spends up to a quarter of the budget searching
+// other seeds for a shorter run with the same violation message. Some of these runs have fewer faults,
+// and some target the original's fault sites (--at). It searches again if more than twelve choices
+// remain after a third of the budget.
 package shrink
 
 import (

@@ -1,3 +1,20 @@
 // Package story explains a breach in a few lines. Of all events of a run it picks those that
 // matter to the objects and rows that the breach names.
+//
+// A summary has at most 20 lines and 12 events. It includes an event that
+//
+//   - writes the object, or row, that the violation names, or a ref that names it, or a marker or
+//     intent that watches it;
+//   - is the write that caused the violation, which is shown with its value;
+//   - is one of four reads that the same job made before it, and that failed, concern the object or
+//     brought a row that the write compares;
+//   - is a fault that is left, or a cut.
+//
+// Streams are named by their keys, in hexadecimal. Beyond 12, the events least related to the object
+// are dropped. The mutations of the violating job follow the summary in full. A job is one marker's
+// duty, the markers of one chain in a page, or what a branch of another process did since it last
+// waited.
+//
+// go test ./faults/mutants -run TestPlantedAreKilled -stories checks for every mutant that the story
+// ends with the violating write in the log. Without the flag it checks a sample.
 package story

@@ -8,4 +8,17 @@
 //
 //	go test ./cmd/internal/releases -history
 //	go test ./cmd/internal/releases -run TestWriteFixtures/COMMIT -write-fixtures
+//
+// These check compatibility. All but the first need the git history, and .ci/run runs the first three.
+//
+//   - make test: opens a directory written by each release (cmd/internal/releases/testdata), reads,
+//     appends, drains and verifies; restores etcd from the backups of releases 0.3 and 0.4; judges the
+//     releases' journals, and a simulator's record of 0.4. The directory of 0.4 is of nova serve, with
+//     an encrypted stream.
+//   - make compat: compares the Go API, flags, routes and metrics with releases 0.2, 0.3 and 0.4; runs
+//     the binary of release 0.1 against its migrated directory.
+//   - scenarios/install.sh: runs nova dev and nova demo from make install and from an archive, and the
+//     archive's nova-server serve with S2's client for TypeScript.
+//   - make soak: rolls a loaded fleet of each release from 0.2 on forward, back and forward, and
+//     switches it; kills the migration before each of its writes.
 package releases

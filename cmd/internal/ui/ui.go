@@ -6,6 +6,35 @@
 //	lists.js   the lists of basins and streams
 //	stream.js  reading, following and appending
 //	page.js    the address and the token
+//
+// The token stays in the tab's session storage, and is never part of an address. The page does not
+// append with a key that has just failed to decrypt the stream. Its Content-Security-Policy allows no
+// other script, style or server, and no framing.
+//
+// # Reading
+//
+// A stream opens at its last 100 records, and is followed. After a lost connection the page continues
+// at the next record. It keeps the newest 300, and skips to the end if it falls 5,000 behind. "First",
+// "Older", "Newer" and "Read" show 100 records at a time, so the length of a stream does not matter.
+// The address holds the stream and the position: you can send it on. Records are shown as follows:
+//
+//   - UTF-8 text, also HTML: text, with invisible and bidirectional control characters as escapes.
+//   - invalid UTF-8, or control characters other than white space and escape: "binary", its length, and
+//     hexadecimal bytes.
+//   - a long body: its beginning, and a button that shows all.
+//   - a trim or a fence: the command and its argument.
+//   - a timestamp: a time in UTC; beyond the year 9999, a number.
+//
+// # Appending
+//
+// The field at the bottom appends one record, from text or base64. The page never repeats an append. If
+// the answer is lost, it says that the record may have been appended.
+//
+// # Keyboard
+//
+//   - /: goes to the filter of the streams.
+//   - Up, Down, Enter: move in a list, and open a name.
+//   - Enter, Shift+Enter: in a new record: append it, begin another line.
 package ui
 
 import (

@@ -6,7 +6,36 @@
 //	go run ./sim/internal/mutation -host -mutants 60 -seeds 40 -each 10
 //
 // With -host it draws from the host, whose seeds and package tests must kill the mutants (host.go).
-// It prints a line for each mutant, and the share that was killed (docs/testing-figures.md).
+// It prints a line for each mutant, and the share that was killed (docs/testing.md).
+//
+// # Method
+//
+// make mutation lists every place in core/{duty,protocol,plan,serve,admin,backup,restore} where it can
+// negate a condition, shift a bound, or drop a compare, a write or an assignment, and draws 150 by a
+// seed. A run of 1,000 seeds without mutants shows which seeds reach which. Each mutant gets up to 150
+// of those, then the first 100,000 states of each bounded model that reaches it. A violation, a panic
+// or an endless loop kills it. A survivor changes behaviour if any of its runs differs in any effect,
+// time, stored value or answer.
+//
+// With -sample 3, of 4,968 places, 13 mutants were not reached, 5 changed no run, and 13 survived. Its
+// seeds had no themes or trials. The sample was not used to develop the checks that it measured, and
+// takes about 15 CPU minutes. By a model's reading, no survivor loses, repeats or misorders a record:
+// they change when or where work is done, or how many requests it takes. -only core/plan/ repeats a
+// part.
+//
+// go run ./sim/internal/mutation -host -sample 31 -mutants 60 -seeds 30 -each 8 draws 60 mutants of the
+// gate, ingest, readahead, streams and front. Before any test was written for the sample, their tests
+// and the seeds killed 51, or 85 %; 7 survived, and 2 were not reached.
+//
+// A model that had read the core and none of its checks wrote twelve harmful bugs into its newest code.
+// Seeds 0 to 119 killed ten (novasim mutants --dir DIR --from 0 --seeds 120).
+//
+// Seeds 0 to 1,999, with the 109 targeted reruns of --cover, execute 96.6 % of the statements of
+// core/{duty,protocol,plan,serve,admin}, and every one that deletes an object or a ref:
+//
+//	go build -cover -coverpkg=./cmd/novasim,./core/duty,./core/protocol,./core/plan,./core/serve,./core/admin -o bin/novasim ./cmd/novasim
+//	mkdir -p bin/cover && GOCOVERDIR=bin/cover bin/novasim run --seeds 0..2000 --all --cover
+//	go tool covdata percent -i bin/cover
 package main
 
 import (

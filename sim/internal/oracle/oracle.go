@@ -19,6 +19,70 @@
 //	versions.go   the versions of notices that stars remember
 //	events.go     what machines count for their operators
 //	restore.go    a metastore that is back after a loss
+//
+// # What is compared
+//
+// The numbers are those of the invariants.
+//
+//   - a committed slot: The model accepts each chunk, at the same sequence numbers and timestamps (0,
+//     3, 5).
+//   - refs and writer records, at every write: Each field equals what the footers that it summarises
+//     say (0, 2).
+//   - acknowledgements, tails and opens: They equal the model's. An open with appends in flight is only
+//     bounded (0, 3).
+//   - refusals: The model gives the same refusal, or the run had a cause for it. A refused chunk is
+//     never committed. A star that tells the tail or the token has read its chain's head since the
+//     request, and the stream was live during it (0, 3).
+//   - requests to a live star: Each is answered, once (0, 8).
+//   - create, trim, policy, delete: The stream's rows said so during the request (0).
+//   - reads: The plan has the model's chunks up to the limit, no more and no fewer, and their bytes
+//     arrive (2, 3, 4).
+//   - the end of a stream, found without its leader: It is at or above all that was committed before
+//     the request, and not above what is committed. Its extents are the model's chunks. Only a lost or
+//     damaged object excuses a shorter end, and never one below what the rows prove committed (3, 4).
+//   - operators' commands: They change only what the order names, and report what they did (0, 3).
+//
+// Retries hide some mistakes, and others do harm only in a rare race. So the oracle also checks how
+// machines work:
+//
+//   - A transaction compares each row that it changes, and the descriptor, lease or head under which it
+//     writes (invariant 5). sim/internal/oracle/compares.go has the exceptions.
+//   - A stream leaves only a chain that is swept, and a deleted stream has no tail (3). Once there are
+//     notices, each change of a descriptor has one, and no stream has a lease (5).
+//   - A reap-check confirms only a dead object (4).
+//   - A marker fails only with a cause, counts the failure, waits for its backoff, and says why it is
+//     parked (8).
+//   - No machine repeats a request whose answer it knows, and auditors that know of each other share no
+//     shard (8).
+//   - An event that reports a write is counted only when that write has succeeded (0).
+//   - After a page, a drain scans no further ahead than its next poll (8).
+//   - After each turn of a star, the notice version that it remembers for a deleted stream is older
+//     than the deletion (3).
+//
+// Every run compares findings with what the stores have answered (2):
+//
+//   - Damage is recorded only after a bad answer from each accused store, and not before format 3.
+//   - A duty that finds a live object absent leaves a row or a marker.
+//   - A process commits an output only if it has checked all its bytes.
+//   - A trim-check deletes slots only under a floor that covers their cursor.
+//
+// # Duties
+//
+// A duty is judged as it resolves its marker (the first sentence), and as it ends a pass without a
+// failure (the second). This is invariant 8, unless noted.
+//
+//   - settle: The chain is settled. The chain is swept, or was the newest open epoch of a live star.
+//   - settle rewrite: No ref names live records in the batch's slots (2, at every change). The same.
+//   - trim-check: Every slot that was rewritten as the pass began is deleted. Slots whose grace was
+//     over are deleted, and a new grace covers all that were rewritten.
+//   - reap-check: A confirmed, dead object is deleted. A dead object is confirmed, unless its footer is
+//     damaged and a ref still names it.
+//   - GC rewrite: The object has no live records, and gets a reap-check. The same.
+//   - orphan: It has looked twice, a read grace apart (1). It has not repeated the first look.
+//   - teardown: No ref, watermark or writer record is left; after the final walk, no tombstone. It
+//     waits only if a batch marker closes the gate.
+//   - retention: After a trim, no span row has trimmed chunks. All that had expired as the pass began
+//     is trimmed.
 package oracle
 
 import (

@@ -1,9 +1,26 @@
 // Package restores makes the cluster of a run keep backups, as production does: each process runs
-// behind a gate (gate.go), and deletes wait for the floor. In some runs the cluster also loses its
-// metastore, or has it set back to a snapshot. Those hold two more invariants:
+// behind a gate (gate.go), and deletes wait for the floor. trial.go restores copies of the
+// buckets, and disaster.go loses the metastore or sets it back.
 //
-//   - Each retained backup restores, with every acknowledged record and change (trial.go).
-//   - A metastore that was set back is refused, or violates nothing (disaster.go).
+// Two runs in three keep backups, and none with --no-backups. The gate is a model: host seeds run the
+// real one.
+//
+// In half of these runs the metastore may be lost or set back. nova sim run --restores and
+// go test ./sim -seed N -restores make that happen several times in every run. After half of the losses
+// the old processes go on for a while; only their acknowledgements and writes are judged. The reference
+// model is built again from the committed slots, and the restored rows are compared with it. Three more
+// invariants hold:
+//
+//   - Each retained backup restores, with every acknowledged record and change. A copy of the buckets
+//     is restored just before the floor rises over a delete, at some acknowledgements while a change is
+//     not logged, and at rest. One run in 500 does so at every change of the buckets while faults
+//     strike.
+//   - A snapshot is refused, or violates nothing. One that lacks nothing is accepted.
+//   - No only copy is deleted. Some runs lose a slot that the restored refs name and that was rewritten
+//     after the backup.
+//
+// Only slots and fences are stragglers in runs that may lose the metastore, because a restore can lose
+// the intent of a late output (decision 0120).
 package restores
 
 import (

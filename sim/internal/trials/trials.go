@@ -14,6 +14,9 @@
 //	repair.go    admin.Repair, also as a process under the run's faults
 //
 // Trials draw nothing from the run's tape: their choices follow from the dials and the stream's rows.
+//
+// A third of the runs make trials. The message of a violation (invariant 3) begins with "on a copy of
+// the cluster", and lists the harm.
 package trials
 
 import (
