@@ -196,7 +196,7 @@ func TestProbeSeesVersionsInTheAnswerToAPut(t *testing.T) {
 }
 
 // Spec B8: A bucket is refused whose lifecycle rules would take live data: they expire
-// objects, or move them to another class
+// objects, or move them to an archive class
 func TestProbeReadsLifecycleRules(t *testing.T) {
 	a := newAWS(t)
 	defer a.forget()
@@ -212,6 +212,8 @@ func TestProbeReadsLifecycleRules(t *testing.T) {
 		{rule("Enabled", `<Filter><Prefix>da</Prefix></Filter>`, expires), "expires objects", ""},
 		{rule("Enabled", `<Filter><And><Prefix>chain/x</Prefix><ObjectSizeLessThan>5</ObjectSizeLessThan></And></Filter>`, expires), "expires objects", ""},
 		{rule("Enabled", `<Filter/>`, moves), "moves objects to class GLACIER", ""},
+		{rule("Enabled", `<Filter/>`, strings.Replace(moves, "GLACIER", "STANDARD_IA", 1)), "", ""},
+		{rule("Enabled", `<Filter/>`, strings.Replace(moves, "GLACIER", "GLACIER_IR", 1)+moves), "class GLACIER,", ""},
 		{rule("Disabled", `<Filter/>`, expires), "", ""},
 		{rule("Enabled", `<Filter><Prefix>logs/</Prefix></Filter>`, expires), "", ""},
 		{rule("Enabled", `<Filter><Tag><Key>k</Key><Value>v</Value></Tag></Filter>`, expires), "", ""},

@@ -11,6 +11,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -91,12 +92,14 @@ func (s *Store) askCluster(ctx context.Context, get getter, want format.Cluster)
 // readCluster reads the object of a cluster.
 func (s *Store) readCluster(ctx context.Context, get getter, id string) (c format.Cluster, err error) {
 	key := s.e.root + id + "/" + clusterKey
+	began := time.Now()
 	// No object has this tag. An object cache sends such a request on, and does not
 	// answer from its memory.
 	out, err := get(ctx, &s3.GetObjectInput{Bucket: &s.bucket, Key: &key, IfNoneMatch: stringPointer(`"none"`)})
 	if err != nil {
 		return c, fmt.Errorf("read %s in bucket %s at %q: %w", key, s.bucket, s.e.url, faultOf(core.KFetch, err))
 	}
+	s.e.reads.add(time.Since(began))
 	defer func() { _ = out.Body.Close() }()
 	text, err := io.ReadAll(io.LimitReader(out.Body, clusterBytes))
 	if err != nil {
@@ -131,7 +134,8 @@ func (s *Store) RewriteCluster(ctx context.Context, c format.Cluster, v format.V
 	if used, err := s.hasObjectsOf(ctx, c.ID); !used {
 		return cmp.Or(err, fmt.Errorf("bucket %s at %q holds nothing of %s: check the address, the volume and --s3-prefix; if its objects are lost for good, see nova bucket retire --help", s.bucket, s.e.url, c))
 	}
-	if err := s.putCluster(ctx, c, v, nil); err != nil {
+	// A policy that forbids overwrites still lets a missing object be created.
+	if err := s.putCluster(ctx, c, v, nil); err != nil && s.putCluster(ctx, c, v, stringPointer("*")) != nil {
 		return err
 	}
 	return s.BelongsTo(ctx, c)
@@ -181,18 +185,30 @@ func (s *Store) putCluster(ctx context.Context, c format.Cluster, v format.Versi
 		return fmt.Errorf("write down %s: %w", c, err)
 	}
 	key := s.e.root + c.ID + "/" + clusterKey
-	in := s.putInput(key, strings.NewReader(string(text)))
-	in.IfNoneMatch = ifNoneMatch
-	if _, err := s.e.client.PutObject(ctx, in); err != nil {
-		return fmt.Errorf("write %s in bucket %s at %q (%s): %w", key, s.bucket, s.e.url, writesNeed, err)
+	if err = s.putText(ctx, s.e.client, key, string(text), ifNoneMatch); err == nil {
+		return nil
 	}
-	return nil
+	switch f := faultOf(core.KCreate, err); {
+	case outcome(f) == core.Unknown:
+		err = f
+	case outcome(f) != core.Refused:
+	case ifNoneMatch == nil:
+		err = fmt.Errorf("policies must allow this one key to be overwritten, without s3:if-none-match; %s: %w", writesNeed, err)
+	case f.lacking():
+		err = noConditionsError(f)
+	default:
+		err = fmt.Errorf("%s: %w", writesNeed, err)
+	}
+	return fmt.Errorf("write %s in bucket %s at %q: %w", key, s.bucket, s.e.url, err)
 }
 
 // WriteClusterIn is WriteCluster for a cluster in format v.
 func (s *Store) WriteClusterIn(ctx context.Context, c format.Cluster, v format.Version) error {
 	key := s.e.root + c.ID + "/" + clusterKey
 	err := s.putCluster(ctx, c, v, stringPointer("*"))
+	if errors.Is(err, ErrAbility) {
+		return err
+	}
 	// Whatever was answered, the object that stands is what counts.
 	got, rerr := s.readCluster(ctx, s.getUnguarded, c.ID)
 	switch {

@@ -148,7 +148,7 @@ func (s *Store) deleteEach(ctx context.Context, keys []string, replies []core.Re
 }
 
 func (s *Store) deleteOne(ctx context.Context, key string) (core.Reply, error) {
-	_, err := s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.bucket, Key: &key})
+	_, err := s.deleteObject(ctx, key)
 	if err != nil {
 		reply, err := failed(core.KDelete, err)
 		if reply.Outcome == core.OK {
@@ -157,4 +157,12 @@ func (s *Store) deleteOne(ctx context.Context, key string) (core.Reply, error) {
 		return reply, err
 	}
 	return core.Reply{}, nil
+}
+
+func (s *Store) deleteObject(ctx context.Context, key string) (out *s3.DeleteObjectOutput, err error) {
+	err = withinKeyLimit(ctx, func() error {
+		out, err = s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.bucket, Key: &key})
+		return err
+	})
+	return out, err
 }

@@ -46,6 +46,8 @@ type Config struct {
 	// AllowVersioning accepts a versioned bucket although no lifecycle rule is seen to expire its
 	// noncurrent versions.
 	AllowVersioning bool
+	// SinglePut says that no multipart upload will be begun, so the store need not have them.
+	SinglePut bool
 	// Cluster is whose the buckets must be: its id stands before every key, and no
 	// answer counts that another's bucket may have given (see the package comment).
 	// Without one keys are as they are given, and every answer counts.
@@ -85,6 +87,8 @@ type Endpoint struct {
 	end     context.CancelFunc
 
 	allowVersioning bool
+	singlePut       bool
+	reads, writes   usualLatency
 
 	mu     sync.Mutex
 	stores map[core.Store]*Store
@@ -144,7 +148,7 @@ func Connect(c Config) (*Endpoint, error) {
 		e.sse, e.kmsKey = types.ServerSideEncryptionAwsKms, &c.KMSKey
 	}
 	e.life, e.end = context.WithCancel(context.Background())
-	e.clock.now, e.allowVersioning = c.Now, c.AllowVersioning
+	e.clock.now, e.allowVersioning, e.singlePut = c.Now, c.AllowVersioning, c.SinglePut
 	e.options = s3.Options{
 		Region:       c.Region,
 		Credentials:  c.Credentials,
@@ -230,6 +234,7 @@ func (e *Endpoint) Store(name core.Store, b Bucket) (*Store, error) {
 		return nil, fmt.Errorf("make store %s of bucket %s: it is bucket %s already: choose another name", name, b.Name, old.bucket)
 	}
 	s := &Store{e: e, name: name, bucket: b.Name, express: b.Express, client: e.client}
+	s.noCopy.Store(e.singlePut)
 	if e.cluster.ID != "" {
 		s.guard = &guard{s: s, log: e.log}
 		s.client, s.http = e.clientOver(s.guard.transport(e.dial))

@@ -228,7 +228,7 @@ func (g *guard) proveConnection(ctx context.Context, conn net.Conn) (net.Conn, e
 		return g.s.getOver(ctx, over, in)
 	})
 	if err == nil && over.isSpent() {
-		err = fmt.Errorf("store %s at %q closes each connection after one answer, and each must first show the cluster's object: let the server keep connections alive", g.s.name, g.s.e.url)
+		err = fmt.Errorf("store %s at %q closes each connection after one answer, and each must first show the cluster's object: let the server keep connections alive (Versity has the option keep-alive)", g.s.name, g.s.e.url)
 	}
 	if !hangUp() && err == nil {
 		err = fmt.Errorf("look whether store %s is the cluster's: %w", g.s.name, own.Err())

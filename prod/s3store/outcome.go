@@ -106,7 +106,7 @@ func outcome(f *Fault) core.Outcome {
 	if errors.Is(f.Err, errTooLate) {
 		return core.Refused
 	}
-	if f.Status == 0 {
+	if f.Status == 0 || f.Status == http.StatusTooManyRequests {
 		return core.Unknown
 	}
 	if o, ok := byCode(f); ok {

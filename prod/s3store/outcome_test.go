@@ -95,6 +95,7 @@ func TestOutcomes(t *testing.T) {
 		{400, "EntityTooSmall", [12]core.Outcome{unk, ref, ref, ref, ref, ref, ref, ref, ref, ref, ref, ref}},
 		{400, "", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
 		{408, "", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
+		{429, "10058", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
 		{429, "", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
 		{500, "InternalError", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
 		{500, "", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
@@ -114,7 +115,12 @@ func TestOutcomes(t *testing.T) {
 			if c.want[i] == nil_ {
 				continue
 			}
-			r, err := s.Do(t.Context(), op, body("0123456789"))
+			ctx, cancel := context.WithCancel(t.Context())
+			if c.status == http.StatusTooManyRequests { // A write would be repeated for seconds.
+				time.AfterFunc(100*time.Millisecond, cancel)
+			}
+			r, err := s.Do(ctx, op, body("0123456789"))
+			cancel()
 			if r.Outcome != c.want[i] {
 				t.Errorf("%d %q to %s: %s, not %s (%v)", c.status, c.code, op.Kind, r.Outcome, c.want[i], err)
 			}

@@ -2,12 +2,15 @@ package s3store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -46,33 +49,71 @@ var ErrAbility = errors.New("the store lacks an ability")
 // definitely that an object is absent, or whose bucket keeps versions for ever
 // or expires objects. Every process calls it at its start.
 func (s *Store) Probe(ctx context.Context) (Abilities, error) {
-	p := &probe{s: s, ctx: ctx}
-	checks := []struct {
-		name string
-		run  func() error
-	}{
-		{"permission to write", p.writes},
-		{"whether the bucket keeps versions", p.versions},
-		{"a bucket that does not expire objects", p.lifecycle},
-		{"a bucket that frees deleted objects", p.versionsExpire},
-		{"delete markers that hide their objects", p.deleteMarkers},
-		{"create-once on put (If-None-Match)", p.createOnce},
-		{"one winner among concurrent creates", p.raceCreates},
-		{"suffix reads", p.tails},
-		{"a definite answer for what is absent", p.absence},
-		{"expiry of signed requests", p.expiry},
-		{"create-once on complete (If-None-Match)", p.completeOnce},
-		{"multi-delete", p.multiDelete},
-		{"part copy", p.copies},
-	}
+	found := &findings{}
+	p := &probe{s: s, ctx: ctx, findings: found}
 	defer p.cleanUp()
-	for _, c := range checks {
-		if err := p.retry(c.run); err != nil {
-			return Abilities{}, fmt.Errorf("store %s (bucket %s at %q): %s: %w", s.name, s.bucket, s.e.url, c.name, err)
-		}
+	if err := p.run([]check{{"permission to write", (*probe).writes}}); err != nil {
+		return Abilities{}, err
 	}
+	sequences := objectChecks
+	if !s.e.singlePut {
+		sequences = slices.Concat(objectChecks, uploadChecks)
+	}
+	if err := concurrently(sequences, func(checks []check) error {
+		return (&probe{s: s, ctx: ctx, findings: found}).run(checks)
+	}); err != nil {
+		return Abilities{}, err
+	}
+	p.recordCopies()
 	p.warnOfMarkers()
 	return p.can, nil
+}
+
+type check struct {
+	name string
+	run  func(*probe) error
+}
+
+// Each sequence of checks is independent of the others, so a probe takes as long as the longest.
+var (
+	objectChecks = [][]check{
+		{
+			{"whether the bucket keeps versions", (*probe).versions},
+			{"a bucket that does not expire objects", (*probe).lifecycle},
+			{"a bucket that frees deleted objects", (*probe).versionsExpire},
+			{"delete markers that hide their objects", (*probe).deleteMarkers},
+		},
+		{{"create-once on put (If-None-Match)", (*probe).createOnce}, {"suffix reads", (*probe).tails}},
+		{{"one winner among concurrent creates", (*probe).raceCreates}},
+		{{"a definite answer for what is absent", (*probe).absence}},
+		{{"expiry of signed requests", (*probe).expiry}},
+		{{"multi-delete", (*probe).multiDelete}, {"what earlier probes left", (*probe).findLeftovers}},
+	}
+	uploadChecks = [][]check{
+		{{"create-once on complete (If-None-Match), which --s3-single-put does not need", (*probe).completeOnce}},
+		{{"listings of uploads", (*probe).listsUploads}},
+		{{"part copy", (*probe).copies}},
+	}
+)
+
+// concurrently calls f for all items at once, and returns the error of the first item that has one.
+func concurrently[T []check | core.Op](items []T, f func(T) error) error {
+	errs := make([]error, len(items))
+	var all sync.WaitGroup
+	for i, item := range items {
+		all.Go(func() { errs[i] = f(item) })
+	}
+	all.Wait()
+	return cmp.Or(errs...)
+}
+
+func (p *probe) run(checks []check) error {
+	for _, c := range checks {
+		if err := p.retry(c.run); err != nil {
+			return fmt.Errorf("store %s (bucket %s at %q): %s: %w", p.s.name, p.s.bucket, p.s.e.url, c.name, err)
+		}
+	}
+	return nil
 }
 
 // probeTries is how often a check is run that gets no definite answer.
@@ -80,24 +121,34 @@ const probeTries = 3
 
 // retry runs a check, each time with new keys. One broken connection must not make a store
 // count as unavailable.
-func (p *probe) retry(check func() error) error {
+func (p *probe) retry(check func(*probe) error) error {
 	for try := 1; ; try++ {
 		p.base = ProbePrefix + strings.ToLower(rand.Text()) + "/"
-		err := check()
+		err := check(p)
 		if err == nil || errors.Is(err, ErrAbility) || try == probeTries || p.ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
-// probe is one run of Probe.
+// probe runs one sequence of checks.
 type probe struct {
 	s    *Store
 	ctx  context.Context
-	base string
-	keys []string
-	ups  []core.Op // aborts of the uploads that it began
-	can  Abilities
+	base string // of the keys of the current check
+	*findings
+}
+
+// findings is shared by the sequences of one Probe.
+type findings struct {
+	mu   sync.Mutex
+	keys []string  // to delete at the end
+	ups  []core.Op // aborts of the uploads that were begun
+
+	// Only one sequence uses each of the fields below.
+	can           Abilities
+	copiesAnswer  string // "": the bucket has it already
+	copiesDamaged bool   // the answer in the bucket
 
 	firstKey, firstVersion string   // of the first PUT; the key is complete
 	once                   core.Obj // holds probeBody
@@ -109,6 +160,8 @@ type probe struct {
 const probeBody = "0123456789abcdef"
 
 func (p *probe) key(name string) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	k := p.base + name
 	p.keys = append(p.keys, k)
 	return k
@@ -201,13 +254,10 @@ func (p *probe) tails() error {
 
 func (p *probe) absence() error {
 	o := p.obj("absent")
-	for _, op := range []core.Op{core.Stat(o), core.ReadTail(o, 8), core.ReadRange(o, 0, 8)} {
+	return concurrently([]core.Op{core.Stat(o), core.ReadTail(o, 8), core.ReadRange(o, 0, 8)}, func(op core.Op) error {
 		r, err := p.do(op, "")
-		if err := explain(r, err, core.Absent, op.Kind.String()+" of a key that was never written"); err != nil {
-			return err
-		}
-	}
-	return nil
+		return explain(r, err, core.Absent, op.Kind.String()+" of a key that was never written")
+	})
 }
 
 // expiry sends a put whose signature has been dead for a minute.
@@ -228,6 +278,8 @@ func (p *probe) upload(o core.Obj) (string, error) {
 	if err := explain(r, err, core.OK, "creating an upload"); err != nil {
 		return "", err
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.ups = append(p.ups, core.Abort(o, r.Val))
 	return r.Val, nil
 }
@@ -256,6 +308,11 @@ func (p *probe) completeOnce() error {
 			return err
 		}
 	}
+	return nil
+}
+
+func (p *probe) listsUploads() error {
+	o := p.obj("unfinished")
 	up, err := p.upload(o)
 	if err != nil {
 		return err
@@ -284,27 +341,35 @@ func (p *probe) multiDelete() error {
 	return nil
 }
 
-// cleanUp deletes what the probe wrote, what killed processes left, and an answer that is
-// too old: best effort, since it is under ProbePrefix and the next probe comes.
+// findLeftovers finds what killed processes left, and an answer that is too old.
+func (p *probe) findLeftovers() error {
+	out, err := p.s.client.ListObjectsV2(p.ctx, &s3.ListObjectsV2Input{Bucket: &p.s.bucket, Prefix: stringPointer(p.s.e.prefix + ProbePrefix)})
+	if err != nil {
+		return nil // The next probe finds them.
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.UnixMilli(int64(p.s.e.now()))
+	for i := range out.Contents {
+		key, life := strings.TrimPrefix(aws.ToString(out.Contents[i].Key), p.s.e.prefix), probeLeft
+		if key == CopiesKey {
+			life = copiesLife
+		}
+		if t := out.Contents[i].LastModified; t != nil && now.Sub(*t) > life {
+			p.keys = append(p.keys, key)
+		}
+	}
+	return nil
+}
+
+// cleanUp deletes what the probe wrote, and the leftovers: best effort, since the next probe comes.
 func (p *probe) cleanUp() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(p.ctx), 10*time.Second)
 	defer cancel()
+	var aborts sync.WaitGroup
 	for _, op := range p.ups {
-		_, _ = p.s.Do(ctx, op, nil)
+		aborts.Go(func() { _, _ = p.s.Do(ctx, op, nil) })
 	}
-	keys := p.keys
-	out, err := p.s.client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &p.s.bucket, Prefix: stringPointer(p.s.e.prefix + ProbePrefix)})
-	if err == nil {
-		now := time.UnixMilli(int64(p.s.e.now()))
-		for i := range out.Contents {
-			key, life := strings.TrimPrefix(aws.ToString(out.Contents[i].Key), p.s.e.prefix), probeLeft
-			if key == CopiesKey {
-				life = copiesLife
-			}
-			if t := out.Contents[i].LastModified; t != nil && now.Sub(*t) > life {
-				keys = append(keys, key)
-			}
-		}
-	}
-	_, _ = p.s.Delete(ctx, keys)
+	_, _ = p.s.Delete(ctx, p.keys)
+	aborts.Wait()
 }

@@ -17,15 +17,26 @@ import (
 // writesNeed is the remedy for a write that is denied.
 const writesNeed = "policies must allow s3:PutObject with a signature in the query and an unsigned payload; one that demands SSE-KMS needs --s3-kms-key"
 
+// noConditionsError explains a conditional PUT that the store does not implement. It does not wrap
+// the fault, whose status would pass for an outage.
+func noConditionsError(f *Fault) error {
+	return fmt.Errorf("%w: it does not implement create-once on put (If-None-Match), which Nova needs: use another store (docs/stores.md): %s", ErrAbility, f.Error())
+}
+
 // writes sends a first PUT, and notes the version that the store gives it.
 func (p *probe) writes() error {
 	p.firstKey = p.s.e.prefix + p.key("version")
-	put, err := p.s.client.PutObject(expireAt(p.ctx, p.soon()), p.s.putInput(p.firstKey, strings.NewReader(probeBody)), expiring)
+	in := p.s.putInput(p.firstKey, strings.NewReader(probeBody))
+	in.IfNoneMatch = stringPointer("*") // A policy may demand it.
+	put, err := p.s.client.PutObject(expireAt(p.ctx, p.soon()), in, expiring)
 	if err == nil {
 		p.firstVersion = aws.ToString(put.VersionId)
 		return nil
 	}
 	f := faultOf(core.KCreate, err)
+	if f.lacking() {
+		return noConditionsError(f)
+	}
 	switch f.Code {
 	case "NoSuchBucket":
 		return fmt.Errorf("%w: there is no such bucket: create it", ErrAbility)
@@ -65,13 +76,18 @@ func (p *probe) lifecycle() error {
 	return nil
 }
 
-// ruleEffect says what a rule does to current objects, or nothing.
+// readableClasses need no restore before a read. An unknown class may be an archive.
+var readableClasses = []types.TransitionStorageClass{"STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR"}
+
+// ruleEffect says how a rule makes current objects unreadable, or nothing.
 func ruleEffect(r *types.LifecycleRule) string {
 	if e := r.Expiration; e != nil && (aws.ToInt32(e.Days) > 0 || e.Date != nil) {
 		return "expires objects"
 	}
-	if len(r.Transitions) > 0 {
-		return fmt.Sprintf("moves objects to class %s", r.Transitions[0].StorageClass)
+	for _, to := range r.Transitions {
+		if !slices.Contains(readableClasses, to.StorageClass) {
+			return fmt.Sprintf("moves objects to class %s", to.StorageClass)
+		}
 	}
 	return ""
 }

@@ -32,18 +32,25 @@ func (p *probe) copies() error {
 		if r.Val, err = p.copyOnce(); err != nil {
 			return err
 		}
-		// Whoever asked at the same time has written the same.
-		if _, err := p.do(core.Create(o, nil, p.soon()), r.Val); damaged || errors.Is(err, errUnderMarker) {
-			in := p.s.putInput(p.s.e.prefix+CopiesKey, strings.NewReader(r.Val))
-			in.IfNoneMatch = nil
-			_, _ = p.s.client.PutObject(p.ctx, in) // If it fails, the next process asks again.
-		}
+		p.copiesAnswer, p.copiesDamaged = r.Val, damaged
 	} else if err := explain(r, err, core.OK, "reading whether parts are copied"); err != nil {
 		return err
 	}
 	p.can.Copyable = r.Val == copiesYes
 	p.s.noCopy.Store(!p.can.Copyable)
 	return nil
+}
+
+// recordCopies writes a new answer down. It needs the result of deleteMarkers. Whoever asked at the
+// same time has written the same, and after a failure the next process asks again.
+func (p *probe) recordCopies() {
+	if p.copiesAnswer == "" {
+		return
+	}
+	_, err := p.do(core.Create(core.Obj{Store: p.s.name, Key: CopiesKey}, nil, p.soon()), p.copiesAnswer)
+	if p.copiesDamaged || errors.Is(err, errUnderMarker) {
+		_ = p.s.putText(p.ctx, p.s.client, p.s.e.prefix+CopiesKey, p.copiesAnswer, nil)
+	}
 }
 
 // copyOnce copies a range out of a large object, and looks at what came of it.

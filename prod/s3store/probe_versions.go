@@ -32,7 +32,7 @@ func (p *probe) versions() error {
 	if p.versioning == types.BucketVersioningStatusEnabled || p.firstVersion == "" || p.firstVersion == "null" {
 		return nil
 	}
-	out, err := p.s.client.DeleteObject(p.ctx, &s3.DeleteObjectInput{Bucket: &p.s.bucket, Key: &p.firstKey})
+	out, err := p.s.deleteObject(p.ctx, p.firstKey)
 	if err != nil {
 		reply, err := failed(core.KDelete, err)
 		return explain(reply, err, core.OK, "a delete")

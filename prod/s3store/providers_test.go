@@ -126,6 +126,10 @@ func TestProbeOfProviders(t *testing.T) {
 			creates := r.Method == http.MethodPut && !q.Has("uploadId") || r.Method == http.MethodPost && q.Has("uploads")
 			return creates != (r.Header.Get(sse) == "aws:kms" && r.Header.Get(sse+"-Aws-Kms-Key-Id") == "key")
 		})},
+		"a policy that demands the condition": {quirk: refusing(403, "AccessDenied", func(r *http.Request) bool {
+			return r.Method == http.MethodPut && !r.URL.Query().Has("uploadId") && r.Header.Get("If-None-Match") == ""
+		})},
+		"no multipart uploads": {fails: "--s3-single-put", quirk: withoutUploads},
 		"suspended versioning": {warns: "ExpiredObjectDeleteMarker", quirk: suspended("")},
 		"suspended versioning with a rule": {quirk: suspended(
 			"<Rule><Status>Enabled</Status><Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration></Rule>")},
@@ -139,6 +143,28 @@ func TestProbeOfProviders(t *testing.T) {
 				t.Errorf("%d lines are logged, want %q", log.saying("level="), c.warns)
 			}
 		})
+	}
+}
+
+var withoutUploads = refusing(501, "NotImplemented", func(r *http.Request) bool {
+	return r.URL.Query().Has("uploads") || r.URL.Query().Has("uploadId")
+})
+
+func TestSinglePutNeedsNoMultipartUploads(t *testing.T) {
+	s, _ := provider(t, s3store.Config{SinglePut: true}, withoutUploads)
+	if can, err := s.Probe(t.Context()); err != nil || can.Copyable || s.Copies("st") {
+		t.Error(can, err)
+	}
+	do(t, s, core.ListUploads(obj), nil, core.OK)
+	_, err := s.Uploads(t.Context(), func(it core.Item) { t.Error(it) })
+	must(t, err)
+}
+
+func TestAStoreWithoutConditionsIsNamedAsTheCause(t *testing.T) {
+	s := dialect(t, refusing(501, "NotImplemented", func(r *http.Request) bool { return r.Method == http.MethodPut }))
+	err := s.WriteCluster(t.Context(), mine)
+	if !errors.Is(err, s3store.ErrAbility) || !strings.Contains(err.Error(), "If-None-Match") || strings.Contains(err.Error(), "policies") {
+		t.Error(err)
 	}
 }
 

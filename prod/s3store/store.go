@@ -64,6 +64,9 @@ func (s *Store) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply
 	}
 	answered := s.guard.expectAnswer()
 	reply, err := s.perform(ctx, op, body)
+	if op.Kind == core.KListUploads && s.hasNoUploads(err) {
+		reply, err = core.Reply{}, nil
+	}
 	if reply.Outcome == core.Exists && s.markersBlock.Load() {
 		reply, err = s.confirmExists(ctx, op.Key, err)
 	}
@@ -139,11 +142,33 @@ const conflictTries = 5
 // conflict (409): none of those was applied, whatever the next says (C12).
 func conditional(ctx context.Context, send func() error) error {
 	for try := 1; ; try++ {
-		err := send()
+		err := withinKeyLimit(ctx, send)
 		if err == nil || try == conflictTries || !faultOf(core.KCreate, err).conflicted() {
 			return err
 		}
 		if sleepAbout(ctx, time.Duration(try)*20*time.Millisecond) != nil {
+			return err
+		}
+	}
+}
+
+const (
+	keyLimitTries = 3
+	keyLimitPause = 1100 * time.Millisecond
+)
+
+// withinKeyLimit sends a write again, over a second later, while the store answers 429 and so has
+// not applied it. R2 takes one write a second to a key. Hedges, fences, probes, and processes that
+// share a term or a log object all write a key twice.
+func withinKeyLimit(ctx context.Context, send func() error) error {
+	for try := 1; ; try++ {
+		err := send()
+		if err == nil || try == keyLimitTries || faultOf(core.KCreate, err).Status != http.StatusTooManyRequests {
+			return err
+		}
+		select {
+		case <-time.After(keyLimitPause + rand.N(keyLimitPause/4)):
+		case <-ctx.Done():
 			return err
 		}
 	}

@@ -39,7 +39,7 @@ func (s *Store) uploads(ctx context.Context, prefix string, f func(core.Item)) (
 		if err != nil {
 			r, err := failed(core.KListUploads, err)
 			switch {
-			case r.Outcome == core.OK: // no upload was ever begun here
+			case r.Outcome == core.OK, page == 0 && s.hasNoUploads(err): // no upload was ever begun here
 				return false, nil
 			case page > 0:
 				return true, nil
@@ -57,4 +57,10 @@ func (s *Store) uploads(ctx context.Context, prefix string, f func(core.Item)) (
 		}
 		in.KeyMarker, in.UploadIdMarker = out.NextKeyMarker, out.NextUploadIdMarker
 	}
+}
+
+// hasNoUploads reports whether a listing has failed because the store lacks multipart uploads, and
+// none are needed. Where it has them, a process without Config.SinglePut may have left some.
+func (s *Store) hasNoUploads(err error) bool {
+	return s.e.singlePut && err != nil && faultOf(core.KListUploads, err).lacking()
 }

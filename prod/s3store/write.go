@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -38,7 +39,11 @@ func (s *Store) putOnce(ctx context.Context, op *core.Op, body *exec.Body, useCR
 		r := body.Open()
 		defer func() { _ = r.Close() }()
 		in.Body, in.ContentLength, in.IfNoneMatch = r, &body.N, stringPointer("*")
+		began := time.Now()
 		_, err := s.client.PutObject(expireAt(ctx, op.Until), in, expiring)
+		if err == nil && !strings.HasPrefix(op.Key[len(s.e.prefix):], "data/") { // Such a body is fetched as it is sent.
+			s.e.writes.add(time.Since(began))
+		}
 		return err
 	})
 }
@@ -46,6 +51,16 @@ func (s *Store) putOnce(ctx context.Context, op *core.Op, body *exec.Body, useCR
 // putInput has what every PUT needs. The key is complete.
 func (s *Store) putInput(key string, body io.Reader) *s3.PutObjectInput {
 	return &s3.PutObjectInput{Bucket: &s.bucket, Key: &key, Body: body, ServerSideEncryption: s.e.sse, SSEKMSKeyId: s.e.kmsKey}
+}
+
+// putText writes a small object without an expiry. The key is complete.
+func (s *Store) putText(ctx context.Context, client *s3.Client, key, text string, ifNoneMatch *string) error {
+	return withinKeyLimit(ctx, func() error {
+		in := s.putInput(key, strings.NewReader(text))
+		in.IfNoneMatch = ifNoneMatch
+		_, err := client.PutObject(ctx, in)
+		return err
+	})
 }
 
 func (s *Store) createUpload(ctx context.Context, op *core.Op) (core.Reply, error) {
@@ -164,10 +179,14 @@ func (s *Store) complete(ctx context.Context, op *core.Op) (core.Reply, error) {
 		parts[i] = types.CompletedPart{ETag: &op.Parts[i], PartNumber: aws.Int32(int32(i + 1))}
 	}
 	// It is not repeated after a 409: S3 then wants a new upload, which the next attempt begins.
-	out, err := s.client.CompleteMultipartUpload(expireAt(ctx, op.Until), &s3.CompleteMultipartUploadInput{
-		Bucket: &s.bucket, Key: &op.Key, UploadId: stringPointer(op.Upload()), IfNoneMatch: stringPointer("*"),
-		MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
-	}, expiring)
+	var out *s3.CompleteMultipartUploadOutput
+	err := withinKeyLimit(ctx, func() (err error) {
+		out, err = s.client.CompleteMultipartUpload(expireAt(ctx, op.Until), &s3.CompleteMultipartUploadInput{
+			Bucket: &s.bucket, Key: &op.Key, UploadId: stringPointer(op.Upload()), IfNoneMatch: stringPointer("*"),
+			MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
+		}, expiring)
+		return err
+	})
 	if err != nil {
 		if f := faultOf(op.Kind, err); f.Code == "InvalidPart" && len(parts) > 1 && !s.partsRefused.Swap(true) {
 			s.e.log.Warn("a store refuses the parts of an upload: if it demands parts of equal size, give auditors --s3-single-put", "store", string(s.name), "err", f)
