@@ -29,6 +29,7 @@ type Client struct {
 	token    string
 	key      *s2.EncryptionKey
 	patience time.Duration
+	warn     func(string) // nil: warnings are dropped
 
 	turn    atomic.Uint64 // which star is asked, modulo their number
 	reached atomic.Bool   // one of them has answered
@@ -40,6 +41,10 @@ type Option func(*Client)
 
 // Token sends a token with each request.
 func Token(token string) Option { return func(c *Client) { c.token = token } }
+
+// OnWarning calls warn with each warning in a star's answers, such as that a key is ignored. Calls
+// may be concurrent, and repeat a warning.
+func OnWarning(warn func(text string)) Option { return func(c *Client) { c.warn = warn } }
 
 // Over sends requests over a transport. Sessions of appends need one that sends and receives at
 // the same time.
@@ -144,6 +149,11 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 		c.proxied.Store(true)
 	}
 	if r.want.matchesHeader(answer) {
+		if c.warn != nil {
+			for _, text := range answer.Header.Values(s2.WarningHeader) {
+				c.warn(text)
+			}
+		}
 		return answer, nil
 	}
 	defer answer.Body.Close()

@@ -121,7 +121,8 @@ func (s *Stream) Delete(ctx context.Context) error {
 }
 
 // AppendNothing returns the tail to a token that may append, trim or fence. Like any append, it
-// creates a missing stream if the basin says so.
+// creates a missing stream if the basin says so. It also tests the client's key against the stream's
+// last record: see OnWarning.
 func (s *Stream) AppendNothing(ctx context.Context) (s2.Position, error) {
 	var ack s2.LinesAck
 	r := &request{method: "POST", path: s.path() + "/records", basin: s.basin, repeatable: true, fields: []string{"Content-Type", s2.Text.ContentType()}, want: hasTail}

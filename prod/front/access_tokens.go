@@ -45,6 +45,9 @@ func (h *handler) issueToken(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	h.Log.Info("issued an access token", "id", ask.ID)
+	if warning := ask.Scope.Warning(); warning != "" {
+		w.Header().Add(s2.WarningHeader, warning)
+	}
 	return h.answerJSON(w, r, http.StatusCreated, s2.IssuedToken{AccessToken: token})
 }
 

@@ -8,9 +8,9 @@ import (
 
 // append takes a batch, a session of them, or lines.
 func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, appendOps...)
+	at, rights, err := h.authorize(r, appendOps...)
 	if err == nil {
-		r, err = withRecordHeaders(r)
+		r, err = withRecordHeaders(r, at, rights)
 	}
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	if err := h.authorizeBatch(r, at, &in); err != nil {
 		return err
 	}
-	s, err := h.open(r.Context(), w, r, at, ToAppend, body)
+	s, err := h.open(withIntent(r, intent{batch: &in}), w, r, at, ToAppend, body)
 	if err != nil {
 		return unlessForwarded(err)
 	}

@@ -1,6 +1,7 @@
 package front
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"net/http"
@@ -12,7 +13,7 @@ import (
 // the client sends more.
 func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address, m s2.Media) error {
 	fullDuplex(w, r) // The client may be told of an error before it has sent everything.
-	s, err := h.open(r.Context(), w, r, at, ToAppend, nil)
+	s, err := h.openForBody(w, r, at, m)
 	if err != nil {
 		return unlessForwarded(err)
 	}
@@ -55,12 +56,15 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address
 			return err
 		}
 		c.done.AppendAck = s2.AppendAck{Start: tail, End: tail, Tail: tail}
+		if hasOtherKey(r, at, s, tail.SeqNum) {
+			w.Header().Add(s2.WarningHeader, otherKey)
+		}
 	}
 	from.keepConnection(w.Header())
 	return h.answerJSON(w, r, http.StatusOK, struct {
 		s2.LinesAck
 		Warning string `json:"warning,omitempty"`
-	}{c.done, warning})
+	}{c.done, cmp.Or(warning, w.Header().Get(s2.WarningHeader))})
 }
 
 // takeLines gives the lines to an appender, as many at a time as have arrived together.

@@ -33,7 +33,7 @@ func (p pending) wait(ctx context.Context) (s2.AppendAck, error) {
 // come in. The first error ends the session.
 func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Address) error {
 	fullDuplex(w, r)
-	s, err := h.open(r.Context(), w, r, at, ToAppend, nil)
+	s, err := h.openForBody(w, r, at, s2.Session)
 	if err != nil {
 		return unlessForwarded(err)
 	}

@@ -6,9 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -54,6 +57,7 @@ type handler struct {
 	heartbeat func() time.Duration
 	unknown   unknownHeaders
 	refusals  *rate.Limiter
+	plaintext rate.Sometimes // logs that a key is ignored
 }
 
 // New returns the handler of all requests of clients.
@@ -84,12 +88,15 @@ func newHandler(c Config) *handler {
 	return &handler{
 		Config: c, heartbeat: func() time.Duration { return 5*time.Second + rand.N(10*time.Second) },
 		unknown: unknownHeaders{logged: map[string]bool{}}, refusals: newRefusalLimiter(),
+		plaintext: rate.Sometimes{Interval: logPlaintextEvery},
 	}
 }
 
-func (h *handler) routes() http.Handler {
-	mux := http.NewServeMux()
-	routes := map[string]route{
+// Routes returns the patterns of the API's routes, as http.ServeMux reads them.
+func Routes() []string { return slices.Sorted(maps.Keys(new(handler).table())) }
+
+func (h *handler) table() map[string]route {
+	return map[string]route{
 		"GET /v1/basins":            h.listBasins,
 		"POST /v1/basins":           h.createBasin,
 		"PUT /v1/basins/{basin}":    h.ensureBasin,
@@ -120,6 +127,10 @@ func (h *handler) routes() http.Handler {
 		"/v1/metrics/": notHere,
 		"/":            noRoute,
 	}
+}
+
+func (h *handler) routes() http.Handler {
+	mux, routes := http.NewServeMux(), h.table()
 	for pattern := range routes {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			h.noteUnknownHeaders(r)
@@ -136,7 +147,25 @@ func notHere(_ http.ResponseWriter, r *http.Request) error {
 	return s2.Errorf(s2.CodeNotImplemented, "%s is a part of S2's interface that Nova does not have", r.URL.Path)
 }
 
-func noRoute(_ http.ResponseWriter, r *http.Request) error {
+// otherPlaces says where to find what people look for at the address of the API, by a path's first segment.
+var otherPlaces = map[string]string{
+	"":        "the page for streams is at /ui/, the API at /v1/, and the console at the address of --metrics-listen",
+	"console": "the console is at the address of --metrics-listen of a process with an auditor, and the page for streams is here at /ui/",
+	"metrics": "metrics are at the address of --metrics-listen",
+	"debug":   "profiles are at the address of --metrics-listen, with --pprof",
+	"ping":    "ask /healthz whether the process runs, and /readyz whether it can serve",
+}
+
+func noRoute(w http.ResponseWriter, r *http.Request) error {
+	if r.Method == http.MethodGet && r.URL.Path == "/" && strings.Contains(r.Header.Get("Accept"), "text/html") {
+		w.Header().Set("Location", "ui/") // A relative address also works below a proxy's prefix.
+		w.WriteHeader(http.StatusFound)
+		return nil
+	}
+	first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	if place, ok := otherPlaces[first]; ok {
+		return s2.Errorf(s2.CodeBadPath, "there is no %s %.200s here: %s", r.Method, r.URL.Path, place)
+	}
 	return s2.Errorf(s2.CodeBadPath, "there is no %s %.200s: streams are at /v1/streams, their records at /v1/streams/NAME/records, with each / in NAME written as %%2F", r.Method, r.URL.Path)
 }
 
@@ -224,6 +253,11 @@ func (h *handler) open(ctx context.Context, w http.ResponseWriter, r *http.Reque
 		return nil, err
 	}
 	w.Header().Set(streamIDHeader, s.ID())
+	if id := wantedID(r.Header); id != "" && id != s.ID() {
+		s.Close()
+		return nil, s2.Errorf(s2.CodeStreamNotFound, "the stream with the id %.20q is deleted: another has its name", id)
+	}
+	h.warnOfIgnored(ctx, w, at, purpose, s)
 	return s, nil
 }
 
@@ -238,14 +272,14 @@ type onlyTailKey struct{}
 func OnlyTail(ctx context.Context) bool { return ctx.Value(onlyTailKey{}) != nil }
 
 func (h *handler) tail(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, s2.OpCheckTail)
+	at, rights, err := h.authorize(r, s2.OpCheckTail)
 	if err == nil { // A tail may create the stream too.
-		r, err = withStreamConfig(r)
+		r, err = withStreamConfig(r, at, rights)
 	}
 	if err != nil {
 		return err
 	}
-	s, err := h.open(context.WithValue(r.Context(), onlyTailKey{}, true), w, r, at, ToRead, nil)
+	s, err := h.open(context.WithValue(withIntent(r, intent{}), onlyTailKey{}, true), w, r, at, ToRead, nil)
 	if err != nil {
 		return unlessForwarded(err)
 	}

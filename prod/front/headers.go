@@ -26,20 +26,27 @@ func HasKey(ctx context.Context) bool { return ctx.Value(hasKeyKey{}) != nil }
 
 // withRecordHeaders checks the headers of an append or a read, as far as that does not depend on its
 // stream. It returns the request with which to open the stream.
-func withRecordHeaders(r *http.Request) (*http.Request, error) {
+func withRecordHeaders(r *http.Request, at Address, rights Rights) (*http.Request, error) {
 	if _, err := s2.RequestKey(r.Header, ""); err != nil {
 		return r, err
 	}
 	if r.Header.Get(s2.EncryptionKeyHeader) != "" {
 		r = r.WithContext(context.WithValue(r.Context(), hasKeyKey{}, true))
 	}
-	return withStreamConfig(r)
+	return withStreamConfig(r, at, rights)
 }
 
-func withStreamConfig(r *http.Request) (*http.Request, error) {
+type configIgnoredKey struct{}
+
+// withStreamConfig ignores the configuration of a sender who may neither append nor create: a
+// reader must not decide how long a producer's records are kept.
+func withStreamConfig(r *http.Request, at Address, rights Rights) (*http.Request, error) {
 	c, err := s2.RequestStreamConfig(r.Header)
 	if c == nil || err != nil {
 		return r, err
+	}
+	if rights.Check(at.Basin, at.Stream, s2.OpAppend, s2.OpCreateStream) != nil {
+		return r.WithContext(context.WithValue(r.Context(), configIgnoredKey{}, true)), nil
 	}
 	return r.WithContext(context.WithValue(r.Context(), streamConfigKey{}, *c)), nil
 }

@@ -133,9 +133,14 @@ func (h *handler) ensureBasin(w http.ResponseWriter, r *http.Request) error {
 	if err := h.checkLocation(ask.Location); err != nil {
 		return err
 	}
+	removesCipher := h.removesCipher(r.Context(), basin, ask.Config)
 	info, became, err := h.Service.EnsureBasin(r.Context(), basin, ask)
 	if err != nil {
 		return err
+	}
+	if removesCipher {
+		w.Header().Add(s2.WarningHeader, cipherRemoved)
+		h.Log.Warn(cipherRemoved, "basin", basin)
 	}
 	info.Location = &h.Location
 	return h.answerProvision(w, r, became, info)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math"
 	"net/http"
-	"strings"
 	"time"
 
 	"nova/prod/budget"
@@ -16,9 +15,9 @@ import (
 
 // read answers with records: a batch, events, frames or lines.
 func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, s2.OpRead)
+	at, rights, err := h.authorize(r, s2.OpRead)
 	if err == nil {
-		r, err = withRecordHeaders(r)
+		r, err = withRecordHeaders(r, at, rights)
 	}
 	if err != nil {
 		return err
@@ -63,14 +62,11 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 		out = &lineOutput{flow: newFlow(ctx, w, e.Media)}
 	}
 
-	s, err := h.open(original.Context(), w, original, at, ToRead, nil) // Another star ends the read itself, and says why.
+	s, err := h.open(withIntent(original, intent{read: &ask}), w, original, at, ToRead, nil) // Another star ends the read itself, and says why.
 	if err != nil {
 		return unlessForwarded(err)
 	}
 	defer s.Close()
-	if id := strings.Trim(r.Header.Get("If-Match"), `"`); id != "" && id != "*" && id != s.ID() {
-		return s2.Errorf(s2.CodeStreamNotFound, "the stream with the id %.20q is deleted: another has its name", id)
-	}
 	d := &reading{dataOnly: e.Media == s2.Text, h: h, stream: s, ask: ask, bounds: ask.Gather(), out: h.countRead(at, out), cost: 4}
 	d.single = e.Media == s2.JSON || e.Media == s2.Protobuf
 	if d.encryption, err = encryptionOf(r, at, s); err != nil {

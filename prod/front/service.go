@@ -16,7 +16,8 @@ type Service interface {
 	Streams
 
 	// Open finds a stream, for one request. The basin may have it created for the purpose, with
-	// NewStreamConfig(ctx). If another star has to serve the stream, the error is an *Elsewhere.
+	// NewStreamConfig(ctx), unless CheckNewStream refuses. If another star has to serve the stream,
+	// the error is an *Elsewhere.
 	Open(ctx context.Context, at Address, purpose Purpose) (Stream, error)
 }
 

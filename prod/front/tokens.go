@@ -134,7 +134,7 @@ func parseRight(line []byte) (r Right, err error) {
 	d := json.NewDecoder(bytes.NewReader(line))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&r); err != nil {
-		return r, fmt.Errorf(`it must be one object like {"name":"…","sha256":"…","basin":"*","prefix":"","may":["read"]}: %w`, err)
+		return r, fmt.Errorf(`it must be one object like {"name":"…","sha256":"…","basin":"*","prefix":"","may":["read"]}: %w`, s2.ExplainType(err))
 	}
 	if rest := bytes.TrimLeft(line[d.InputOffset():], " \t,"); len(rest) > 0 && rest[0] != '#' {
 		return r, errors.New("text follows the object: put each object on a line of its own, and # before a comment")

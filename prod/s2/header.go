@@ -10,6 +10,9 @@ import (
 // StreamConfig as JSON.
 const StreamConfigHeader = "S2-Stream-Config"
 
+// WarningHeader is Nova's own. It says in an answer what a request has done that its sender may not expect.
+const WarningHeader = "Nova-Warning"
+
 // maxConfigHeader is some twenty times the length of a whole configuration.
 const maxConfigHeader = 4 << 10
 

@@ -124,8 +124,8 @@ var errTrailing = errors.New("something follows the value")
 
 func withoutBOM(body []byte) []byte { return bytes.TrimPrefix(body, []byte(linefile.BOM)) }
 
-// explainType words a value of the wrong type in the terms of the API, not those of Go.
-func explainType(err error) error {
+// ExplainType words a value of the wrong type in the terms of the API, not those of Go.
+func ExplainType(err error) error {
 	if _, ok := errors.AsType[*time.ParseError](err); ok || strings.HasPrefix(err.Error(), "Time.UnmarshalJSON") {
 		return errors.New(`a time must be a string like "2030-01-31T12:00:00Z", with its zone`)
 	}
@@ -141,6 +141,8 @@ func explainType(err error) error {
 		want = "a whole number of seconds"
 	case strings.HasSuffix(field, "headers"):
 		want = `pairs of strings, like [["name", "value"]]`
+	case field == "may" || field == "ops":
+		want = `an array of strings, like ["read"]`
 	case kind == reflect.String || wrong.Type == reflect.TypeFor[[]byte]():
 		want = "a string"
 	case kind == reflect.Bool:
@@ -163,7 +165,7 @@ func decodeOne(body []byte, v any, strict bool) error {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return errors.New("it ends too early")
 		}
-		return explainType(err)
+		return ExplainType(err)
 	}
 	if _, err := d.Token(); err != io.EOF {
 		return errTrailing

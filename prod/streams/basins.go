@@ -263,15 +263,16 @@ func (s *Service) clearBasins(ctx context.Context) error {
 			from = row.Key + "\x00"
 			name, err := keys.ParseBasin(row.Key)
 			if b, err2 := format.DecodeBasin(row.Val); err == nil && err2 == nil && b.DeletedAt != 0 {
-				failed = errors.Join(failed, s.clearBasin(ctx, name))
+				failed = errors.Join(failed, s.ClearBasin(ctx, name))
 			}
 		}
 	}
 	return failed
 }
 
-// clearBasin runs the core's machine, and then drops what this process knew of the basin's streams.
-func (s *Service) clearBasin(ctx context.Context, name string) error {
+// ClearBasin finishes the deletion of a basin, if one has begun. It runs the core's machine, and then
+// drops what this process knew of the basin's streams.
+func (s *Service) ClearBasin(ctx context.Context, name string) error {
 	doomed := map[front.Address]*known{}
 	s.mu.Lock()
 	for at, k := range s.known {

@@ -54,6 +54,8 @@ func tell(err error, purpose front.Purpose, doing string, args ...any) error {
 	switch {
 	case err == nil, errors.As(err, &elsewhere), errors.As(err, &told), errors.As(err, &moved), errors.As(err, &fenced):
 		return err
+	case errors.As(err, new(*s2.OutOfRange)):
+		return err
 	case errors.Is(err, context.Canceled):
 		return err // The client has gone.
 	}

@@ -81,15 +81,19 @@ func (u *firstUses) noteMixed(name string) {
 	u.mixed[name] = time.Now()
 }
 
-func (b *basin) createsOn(purpose front.Purpose) bool {
-	return purpose == front.ToAppend && b.config.CreateStreamOnAppend || purpose == front.ToRead && b.config.CreateStreamOnRead
+// checkFirstUse returns why a request does not create a missing stream, or nil if it does.
+func (b *basin) checkFirstUse(ctx context.Context, purpose front.Purpose) error {
+	if purpose == front.ToAppend && b.config.CreateStreamOnAppend || purpose == front.ToRead && b.config.CreateStreamOnRead {
+		return front.CheckNewStream(ctx, b.config)
+	}
+	return daemon.ReasonError(serve.NoStream)
 }
 
 // openNew creates and opens a stream that probably does not exist. It returns neither a stream nor
 // an error if the rows must be read.
 func (s *Service) openNew(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
 	b := s.firstUses.growingBasin(at.Basin)
-	if b == nil || !b.createsOn(purpose) {
+	if b == nil || b.checkFirstUse(ctx, purpose) != nil {
 		return nil, nil
 	}
 	k, err := s.unlessOverloaded(purpose, func() (*known, error) { return s.createShared(ctx, b, at, purpose) })
@@ -109,8 +113,8 @@ func (s *Service) createOn(ctx context.Context, at front.Address, purpose front.
 	if err != nil {
 		return nil, err
 	}
-	if !b.createsOn(purpose) {
-		return nil, daemon.ReasonError(serve.NoStream)
+	if err := b.checkFirstUse(ctx, purpose); err != nil {
+		return nil, err
 	}
 	k, err := s.createShared(ctx, b, at, purpose)
 	if daemon.Reason(err) == serve.NameTaken {
@@ -148,8 +152,8 @@ func (s *Service) createShared(ctx context.Context, b *basin, at front.Address, 
 
 // ledSpec is the spec of a stream that a star of this process is about to open.
 func (s *Service) ledSpec(ctx context.Context, b *basin, purpose front.Purpose) (serve.Spec, error) {
-	if !b.createsOn(purpose) {
-		return serve.Spec{}, daemon.ReasonError(serve.NoStream)
+	if err := b.checkFirstUse(ctx, purpose); err != nil {
+		return serve.Spec{}, err
 	}
 	spec, err := s.newSpec(ctx, b, front.NewStreamConfig(ctx))
 	if own := s.Star(spec.Class); own != nil && s.recentNotices(ctx).Rev != 0 {

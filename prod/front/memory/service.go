@@ -313,6 +313,9 @@ func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purp
 	defer s.mu.Unlock()
 	b, st, err := s.find(at)
 	if b != nil && st == nil && (purpose == front.ToAppend && b.config.CreateStreamOnAppend || purpose == front.ToRead && b.config.CreateStreamOnRead) {
+		if err := front.CheckNewStream(ctx, b.config); err != nil {
+			return nil, err
+		}
 		st, err = s.newStream(b, at.Stream, front.NewStreamConfig(ctx), ""), nil
 	}
 	if err != nil {

@@ -66,7 +66,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 	if limit > 0 {
 		read.Count = &limit
 	}
-	ask := translate(r, http.MethodGet, at, "/records")
+	ask := translateRead(r, at, info.ID, "/records")
 	ask.URL.RawQuery = read.Query().Encode()
 	ask.Header.Set("Accept", s2.Lines.ContentType())
 	out := &lineWriter{to: w, next: from, media: client.TypeLines}
@@ -162,7 +162,7 @@ func (h *handler) trim(w http.ResponseWriter, r *http.Request) error {
 		if _, err = h.session.Trim(r.Context(), info.ID, before); daemon.Reason(err) != serve.BeyondEnd {
 			return noContent(w, err)
 		}
-		if end, failed := h.tail(w, r, at); failed == nil && before > end {
+		if end, failed := h.tail(w, r, at, info.ID); failed == nil && before > end {
 			return badRequest("%d is beyond the end of the stream, which is at %d", before, end)
 		}
 		if time.Now().After(deadline) {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -18,6 +19,14 @@ func translate(r *http.Request, method string, at front.Address, suffix string) 
 	out.Method, out.Body, out.ContentLength, out.TransferEncoding = method, http.NoBody, 0, nil
 	out.URL = &url.URL{Path: streams + at.Stream + suffix, RawPath: streams + url.PathEscape(at.Stream) + suffix}
 	out.Header = http.Header{"S2-Basin": {at.Basin}, "Authorization": r.Header["Authorization"]}
+	return out
+}
+
+// translateRead is translate for a GET about the stream with an id. If that stream has been deleted
+// meanwhile, the request creates no other.
+func translateRead(r *http.Request, at front.Address, id uint64, suffix string) *http.Request {
+	out := translate(r, http.MethodGet, at, suffix)
+	out.Header.Set("If-Match", strconv.FormatUint(id, 10))
 	return out
 }
 
@@ -34,9 +43,9 @@ func (h *handler) relay(w http.ResponseWriter, r *http.Request, records io.Write
 }
 
 // tail returns the sequence number after a stream's last acknowledged record.
-func (h *handler) tail(w http.ResponseWriter, r *http.Request, at front.Address) (uint64, error) {
+func (h *handler) tail(w http.ResponseWriter, r *http.Request, at front.Address, id uint64) (uint64, error) {
 	var t s2.Tail
-	body, err := h.relay(w, translate(r, http.MethodGet, at, "/records/tail"), nil)
+	body, err := h.relay(w, translateRead(r, at, id, "/records/tail"), nil)
 	if err == nil {
 		err = json.Unmarshal(body, &t)
 	}

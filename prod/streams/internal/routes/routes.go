@@ -8,7 +8,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"nova/core/serve"
@@ -25,17 +27,21 @@ type handler struct {
 	session *daemon.Session
 }
 
+var routes = map[string]func(*handler, http.ResponseWriter, *http.Request) error{
+	"GET /v1/streams":    (*handler).list,
+	"POST /v1/streams":   (*handler).create,
+	"DELETE /v1/streams": (*handler).remove,
+	"GET /v1/records":    (*handler).read,
+	"POST /v1/records":   (*handler).append,
+	"POST /v1/trim":      (*handler).trim,
+}
+
+// Patterns returns the method and path of each old route.
+func Patterns() []string { return slices.Sorted(maps.Keys(routes)) }
+
 // New returns front.New(config) with the old routes added.
 func New(config front.Config, session *daemon.Session) http.Handler {
 	h := &handler{config: config, today: front.New(config), session: session}
-	routes := map[string]func(http.ResponseWriter, *http.Request) error{
-		"GET /v1/streams":    h.list,
-		"POST /v1/streams":   h.create,
-		"DELETE /v1/streams": h.remove,
-		"GET /v1/records":    h.read,
-		"POST /v1/records":   h.append,
-		"POST /v1/trim":      h.trim,
-	}
 	honoured := map[string][]string{"GET /v1/records": {"from", "limit"}, "POST /v1/trim": {"before"}}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		route := routes[r.Method+" "+r.URL.Path]
@@ -50,7 +56,7 @@ func New(config front.Config, session *daemon.Session) http.Handler {
 		}
 		err := s2.CheckConditions(r, append([]string{"bucket", "name"}, honoured[r.Pattern]...)...)
 		if err == nil {
-			err = route(w, r)
+			err = route(h, w, r)
 		}
 		if err != nil {
 			if r.ProtoMajor == 1 && r.ContentLength < 0 { // The answer must not wait for an idle body.

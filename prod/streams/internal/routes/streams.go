@@ -45,7 +45,7 @@ func (h *handler) list(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 		if star[0].Rev != 0 { // Its star may have acknowledged more than is absorbed.
-			if end, err := h.tail(w, r, front.Address{Basin: in.Stream.Bucket, Stream: in.Stream.Name}); err == nil {
+			if end, err := h.tail(w, r, front.Address{Basin: in.Stream.Bucket, Stream: in.Stream.Name}, in.ID); err == nil {
 				in.End = end
 			}
 		}
@@ -77,7 +77,7 @@ func (h *handler) create(w http.ResponseWriter, r *http.Request) error {
 	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxDescription))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&s); err != nil {
-		return badRequest("the body is no stream's description: %v", err)
+		return badRequest("the body is no stream's description: %v", s2.ExplainType(err))
 	}
 	if s.S2Name != "" { // Today's handler says that the basin is missing.
 		h.today.ServeHTTP(w, r)
@@ -120,7 +120,7 @@ func configOf(s client.Stream) (s2.StreamConfig, error) {
 		return c, badRequest("max_age_ms is %d: give 0 or more", s.MaxAgeMs)
 	}
 	c.StorageClass, c.RetentionPolicy = &class, &s2.RetentionPolicy{AgeSecs: (uint64(s.MaxAgeMs) + 999) / 1000}
-	return c, nil
+	return c, c.Check()
 }
 
 // ensureBasin creates a missing basin: buckets needed no creating.

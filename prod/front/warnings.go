@@ -1,0 +1,75 @@
+package front
+
+import (
+	"context"
+	"errors"
+	"math"
+	"net/http"
+	"time"
+
+	"nova/prod/internal/encrypt"
+	"nova/prod/s2"
+)
+
+// The values of s2.WarningHeader. They quote no name, because a header cannot carry every text.
+const (
+	configIgnored = "S2-Stream-Config is ignored: the token may neither append to this stream nor create it"
+	keyIgnored    = "the stream is not encrypted, so the key is ignored and the records are stored in plaintext: " +
+		"a basin's stream_cipher (nova basin set --cipher) encrypts its new streams"
+	otherKey = "the stream's last record was encrypted with another key: " +
+		"a read stops at the first record that its key does not fit"
+	cipherRemoved = "the configuration has no stream_cipher, so the basin's new streams are no longer encrypted: " +
+		"PUT replaces the whole configuration, and PATCH changes a part"
+)
+
+// logPlaintextEvery is how often the log reports ignored keys. S2's clients do not show warnings.
+const logPlaintextEvery = 10 * time.Minute
+
+// warnOfIgnored warns of the headers that have no effect on the stream that a request has opened.
+func (h *handler) warnOfIgnored(ctx context.Context, w http.ResponseWriter, at Address, purpose Purpose, s Stream) {
+	if ctx.Value(configIgnoredKey{}) != nil {
+		w.Header().Add(s2.WarningHeader, configIgnored)
+	}
+	if e, ok := s.(Encryptable); purpose != ToAppend || !HasKey(ctx) || ok && e.Cipher() != "" {
+		return
+	}
+	w.Header().Add(s2.WarningHeader, keyIgnored)
+	h.plaintext.Do(func() { h.Log.Warn("a writer sends a key, but "+keyIgnored, "basin", at.Basin, "stream", at.Stream) })
+}
+
+// removesCipher reports whether replacing a basin's configuration is known to turn its encryption off.
+func (h *handler) removesCipher(ctx context.Context, basin string, next *s2.BasinConfig) bool {
+	if next != nil && next.StreamCipher != nil {
+		return false
+	}
+	was, err := h.Service.BasinConfig(ctx, basin)
+	return err == nil && was.StreamCipher != nil
+}
+
+// The search for a stream's last encrypted record ends after so many commands, or so much time.
+const keyTestRecords, keyTestWithin = 8, 5 * time.Second
+
+// hasOtherKey reports whether a request's key is known not to fit the last record below a tail.
+// That costs a read, so only an append without records asks.
+func hasOtherKey(r *http.Request, at Address, s Stream, tail uint64) (other bool) {
+	encryption, err := encryptionOf(r, at, s)
+	if encryption == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), keyTestWithin)
+	defer cancel()
+	isCommand := true
+	for back := uint64(1); back <= min(tail, keyTestRecords) && isCommand && err == nil; back++ {
+		if p, ok := s.(Pager); ok {
+			p.Expect(1, math.MaxUint64)
+		}
+		isCommand = false
+		_, _, err = s.Read(ctx, tail-back, func(last s2.SequencedRecord) bool {
+			_, isCommand = last.Command()
+			_, failed := encryption.Decrypt(last.Record)
+			other = errors.Is(failed, encrypt.ErrWrongKey)
+			return false
+		})
+	}
+	return other
+}
