@@ -13,6 +13,7 @@ import (
 	"nova/prod/front"
 	"nova/prod/journal"
 	"nova/prod/overview"
+	"nova/prod/streams"
 )
 
 // roles is what one process runs on an open cluster. nova star, auditor, serve and dev differ only in
@@ -55,7 +56,8 @@ func (r *roles) run(ctx context.Context, on *daemon.Cluster, log *slog.Logger) (
 }
 
 func (r *roles) start(ctx context.Context, on *daemon.Cluster, w *web, console *overview.Console) error {
-	parts := wiring.Roles{Stars: r.stars, Auditors: r.auditors, Declare: r.declared.Apply}
+	parts := wiring.Roles{Stars: r.stars, Auditors: r.auditors}
+	parts.Declare = func(ctx context.Context, s *streams.Service) error { return r.declared.Apply(ctx, s, w.Log) }
 	if c := r.clients; c != nil {
 		peers, err := c.peers.transport()
 		if err != nil {

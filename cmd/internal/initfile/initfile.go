@@ -4,10 +4,9 @@ package initfile
 
 import (
 	"bytes"
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"time"
 
@@ -18,7 +17,6 @@ import (
 	"nova/internal/linefile"
 	"nova/prod/front"
 	"nova/prod/s2"
-	"nova/prod/streams"
 )
 
 // File is what a file declares. The zero value declares nothing.
@@ -112,8 +110,9 @@ func parse(text []byte) (f File, err error) {
 		return f, fmt.Errorf("line %d is not valid JSON: %w", line(wrong.ByteOffset), wrong.Err)
 	}
 	if wrong, ok := errors.AsType[*json.SemanticError](err); ok {
-		if err = wrong.Err; err == nil {
-			err = errors.New(`the value has the wrong type; durations are text, such as "7d"`)
+		isDuration := wrong.GoType == reflect.TypeFor[retention]() || wrong.GoType == reflect.TypeFor[seconds]()
+		if err = wrong.Err; err == nil || isDuration && wrong.JSONKind != '"' {
+			err = fmt.Errorf("the value has the wrong type: give %s", wanted(wrong.GoType))
 		}
 		return f, fmt.Errorf("line %d, at %s: %w", line(wrong.ByteOffset), human.Quote(string(wrong.JSONPointer)), err)
 	}
@@ -145,28 +144,19 @@ func (f File) check() error {
 	return nil
 }
 
-// Apply creates what is missing, and gives what exists the file's configuration. It deletes nothing,
-// and turns no basin's encryption off.
-func (f File) Apply(ctx context.Context, service *streams.Service) error {
-	for _, b := range f.Basins {
-		config := s2.BasinConfig{StreamCipher: b.Config.StreamCipher, CreateStreamOnAppend: b.Config.CreateStreamOnAppend, CreateStreamOnRead: b.Config.CreateStreamOnRead}
-		if b.Config.DefaultStreamConfig != nil {
-			config.DefaultStreamConfig = new(b.Config.DefaultStreamConfig.forAPI())
-		}
-		switch was, err := service.BasinConfig(ctx, b.Name); {
-		case err == nil:
-			config.StreamCipher = cmp.Or(config.StreamCipher, was.StreamCipher)
-		case !s2.HasCode(err, s2.CodeBasinNotFound):
-			return fmt.Errorf("basin %s of the init file: %w", b.Name, err)
-		}
-		if _, _, err := service.EnsureBasin(ctx, b.Name, s2.EnsureBasin{Config: &config}); err != nil {
-			return fmt.Errorf("basin %s of the init file: %w", b.Name, err)
-		}
-		for _, s := range b.Streams {
-			if _, _, err := service.EnsureStream(ctx, front.Address{Basin: b.Name, Stream: s.Name}, s.Config.forAPI()); err != nil {
-				return fmt.Errorf("stream %s in basin %s of the init file: %w", human.Quote(s.Name), b.Name, err)
-			}
-		}
+// wanted says how a value of a type is written.
+func wanted(t reflect.Type) string {
+	switch {
+	case t == reflect.TypeFor[retention]():
+		return `a duration in quotes, such as "7d", or "infinite"`
+	case t == reflect.TypeFor[seconds]():
+		return `a duration in quotes, such as "7d"`
+	case t.Kind() == reflect.Bool:
+		return "a boolean: true or false, without quotes"
+	case t.Kind() == reflect.String:
+		return "a string, in quotes"
+	case t.Kind() == reflect.Slice:
+		return "an array, in [ ]"
 	}
-	return nil
+	return "an object, in { }"
 }

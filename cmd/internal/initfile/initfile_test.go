@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -92,4 +93,39 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestAWrongTypeNamesTheRightOne(t *testing.T) {
+	const config, defaults = "/basins/0/config/", "/basins/0/config/default_stream_config/"
+	values := map[string]string{"a boolean": "true", "a string": `"true"`, "an array": "[]", "an object": `{"age":1}`, "a number": "1"}
+	for want, places := range map[string][]string{
+		"a boolean":  {config + "create_stream_on_append", config + "create_stream_on_read", defaults + "timestamping/uncapped"},
+		"a string":   {"/$schema", "/basins/0/name", "/basins/0/streams/0/name", config + "stream_cipher", defaults + "storage_class", defaults + "timestamping/mode"},
+		"a duration": {defaults + "retention_policy", defaults + "delete_on_empty/min_age"},
+		"an array":   {"/basins", "/basins/0/streams"},
+		"an object":  {"", "/basins/0", "/basins/0/config", "/basins/0/streams/0", "/basins/0/streams/0/config", config + "default_stream_config", defaults + "timestamping", defaults + "delete_on_empty"},
+	} {
+		for kind, value := range values {
+			if kind == want || kind == "a string" && want == "a duration" {
+				continue
+			}
+			for _, place := range places {
+				if _, err := parse(fileWith(place, value)); err == nil || !strings.Contains(err.Error(), place+": the value has the wrong type: give "+want) {
+					t.Errorf("%s at %s: %v, want %s", value, place, err, want)
+				}
+			}
+		}
+	}
+}
+
+// fileWith returns a file that has only a value at a JSON pointer.
+func fileWith(pointer, value string) []byte {
+	for _, name := range slices.Backward(strings.Split(pointer, "/")[1:]) {
+		if name == "0" {
+			value = "[" + value + "]"
+		} else {
+			value = `{"` + name + `":` + value + "}"
+		}
+	}
+	return []byte(value)
 }
