@@ -41,7 +41,7 @@ If the server requires a token, set NOVA_TOKEN.`,
 			if !c.Flags().Changed("clients") {
 				b.clients = min(max(b.clients, b.rate/4), 1000) // enough for a latency of 250 ms
 			}
-			cl, err := s.keyedClient()
+			cl, err := s.keyedClient(c)
 			if err = errors.Join(err, b.check()); err != nil {
 				return usage(c, err)
 			}

@@ -100,6 +100,9 @@ func (t *tokenCommand) list() *cobra.Command {
 			if t.AutoPrefixStreams {
 				streams += " (auto)"
 			}
+			if t.Scope.Warning() != "" {
+				streams += " (all, for operations on basins)"
+			}
 			return []string{human.Quote(t.ID), timeCell(t.ExpiresAt), setCell(t.Scope.Basins), streams, setCell(t.Scope.AccessTokens), commaList(t.Scope.Allowed())}
 		})
 	})

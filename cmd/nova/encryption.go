@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -47,38 +48,35 @@ func (k *keyFlag) key() (*s2.EncryptionKey, error) {
 	return key, nil
 }
 
-// keyedClient is client, with the key if one is given.
-func (s *streamCommand) keyedClient() (*client.Client, error) {
+// keyedClient is client, with the key if one is given. It prints each of the stars' warnings once.
+func (s *streamCommand) keyedClient(c *cobra.Command) (*client.Client, error) {
 	key, err := s.key()
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case key == nil:
-		return s.client()
 	}
-	return s.client(client.EncryptionKey(*key))
-}
-
-// warnIfPlain warns if a key is given for a stream that ignores it, as far as the token may find that out.
-func (s *streamCommand) warnIfPlain(ctx context.Context, c *cobra.Command, name string) {
-	if s.keyFile == "" && os.Getenv(keyVariable) == "" {
-		return
-	}
-	if cl, err := s.client(); err == nil && isPlain(ctx, cl, s.basin, name) {
-		warn(c, "%s is not encrypted, so the key is ignored and the records are stored in plaintext: nova basin set --cipher %s encrypts a basin's new streams", human.Quote(s.basin+"/"+name), s2.AES256GCM)
-	}
-}
-
-// isPlain reports whether a stream is known to be plain, or would be if an append created it.
-func isPlain(ctx context.Context, cl *client.Client, basin, name string) bool {
-	for info, err := range cl.Streams(ctx, basin, name) {
-		if err != nil || info.Name == name {
-			return err == nil && info.Cipher == nil
+	var mu sync.Mutex
+	printed := map[string]bool{}
+	options := []client.Option{client.OnWarning(func(text string) {
+		mu.Lock()
+		defer mu.Unlock()
+		if !printed[text] {
+			printed[text] = true
+			warn(c, "%s", human.EscapeLine(text))
 		}
-		break // The name itself would have come first.
+	})}
+	if key != nil {
+		options = append(options, client.EncryptionKey(*key))
 	}
-	config, err := cl.BasinConfig(ctx, basin)
-	return err == nil && config.CreateStreamOnAppend && config.StreamCipher == nil
+	return s.client(options...)
+}
+
+// testKey has a star warn if the stream ignores the key, or if its last record has another.
+func (k *keyFlag) testKey(ctx context.Context, st *client.Stream) error {
+	if k.keyFile == "" && os.Getenv(keyVariable) == "" {
+		return nil
+	}
+	_, err := st.AppendNothing(ctx)
+	return err
 }
 
 // cipherFlag is a basin's --cipher.

@@ -48,6 +48,12 @@ func TestVerbsOnAnEncryptedStream(t *testing.T) {
 	does("stream read a"+withFile+file, 0, "secret\n")
 	t.Setenv(keyVariable, key)
 	does("stream read a", 0, "secret\n")
+	does("stream append a", 0, "appended 1 records")
 	does("stream fence a token", 0, "fenced")
 	does("stream trim a 1", 0, "trimmed")
+	t.Setenv(keyVariable, (&s2.EncryptionKey{2}).Base64())
+	does("stream append a", 0, "warning: the stream's last record was encrypted with another key")
+	if warned := does("stream append a", 0, "appended 1 records"); warned != "" {
+		t.Error(warned)
+	}
 }

@@ -20,9 +20,28 @@ func variable(flag string) string {
 
 // aboutVariables is the end of every command's help.
 const aboutVariables = `{{if .HasAvailableFlags}}
-Every flag can be set in the environment as well: --etcd-prefix is NOVA_ETCD_PREFIX. The
-command line takes precedence. Required flags are never read from the environment.
+Flags can be set in the environment as well: --etcd-prefix is NOVA_ETCD_PREFIX. The
+command line takes precedence.{{with withoutVariable .}} Never read from the environment: {{.}}.{{end}}
 {{end}}`
+
+func init() { cobra.AddTemplateFunc("withoutVariable", withoutVariable) }
+
+// withoutVariable lists the flags of a command that the environment cannot set.
+func withoutVariable(c *cobra.Command) string {
+	var names []string
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if !hasVariable(f) && !f.Hidden && f.Name != "help" {
+			names = append(names, "--"+f.Name)
+		}
+	})
+	return strings.Join(names, ", ")
+}
+
+func hasVariable(f *pflag.Flag) bool {
+	_, required := f.Annotations[cobra.BashCompOneRequiredFlag]
+	_, deprecated := f.Annotations[replacedBy] // These never had a variable.
+	return !required && !deprecated && f.Annotations[noVariable] == nil && f.Name != "help"
+}
 
 const noVariable = "no variable"
 
@@ -48,9 +67,7 @@ func fromEnvironment(c *cobra.Command, _ []string) error {
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		name := variable(f.Name)
 		text, set := os.LookupEnv(name)
-		_, required := f.Annotations[cobra.BashCompOneRequiredFlag]
-		_, deprecated := f.Annotations[replacedBy] // These never had a variable.
-		if !set || deprecated || f.Annotations[noVariable] != nil || f.Changed || required || f.Name == "help" {
+		if !set || f.Changed || !hasVariable(f) {
 			return
 		}
 		if err := c.Flags().Set(f.Name, text); err != nil {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"nova/cmd/internal/initfile"
@@ -18,8 +19,8 @@ import (
 	"nova/prod/streams"
 )
 
-// The service has no ClearBasins running, as in a process that has just started.
-func TestTheInitFileFinishesTheDeletionOfItsBasin(t *testing.T) {
+// Nothing clears the basin before the start, as after a restart.
+func TestAStartWithADeletedBasinAndNoTokens(t *testing.T) {
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -31,7 +32,7 @@ func TestTheInitFileFinishesTheDeletionOfItsBasin(t *testing.T) {
 		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: "nova/"},
 		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
 		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}},
-		Dials:   daemon.Local(), Log: slog.New(slog.DiscardHandler),
+		Dials:   core.SpecDials(), Log: slog.New(slog.DiscardHandler),
 	}
 	_, err := daemon.Init(ctx, config, daemon.InitOptions{Name: "test"})
 	check(err)
@@ -54,7 +55,24 @@ func TestTheInitFileFinishesTheDeletionOfItsBasin(t *testing.T) {
 		check(err)
 	}
 	check(service.DeleteBasin(ctx, basin.Name))
-	check(file.Apply(ctx, service, config.Log))
+
+	log, err := os.Create(path + ".log")
+	check(err)
+	defer func() { check(log.Close()) }()
+	serving, stop := context.WithCancel(ctx)
+	defer stop()
+	r := roles{
+		stars: []daemon.StarConfig{{ID: "one"}}, clients: &clientFlags{listen: "127.0.0.1:0"},
+		declared: file, started: func(string) { stop() },
+	}
+	check(r.run(serving, cluster, slog.New(slog.NewTextHandler(log, nil))))
+	logged, err := os.ReadFile(log.Name())
+	check(err)
+	for _, want := range []string{"finishing the deletion", "has created a basin", "authentication is off"} {
+		if !strings.Contains(string(logged), want) {
+			t.Errorf("the log lacks %q:\n%s", want, logged)
+		}
+	}
 	left, err := service.ListStreams(ctx, basin.Name, s2.List{Limit: 100})
 	if err != nil || len(left.Streams) != len(basin.Streams) {
 		t.Errorf("the basin has %+v, %v: want only the file's streams", left, err)

@@ -55,7 +55,7 @@ func (s *streamCommand) verb(use, short string, n int, run func(ctx context.Cont
 	return &cobra.Command{
 		Use: use, Short: short, Args: args(cobra.ExactArgs(n)),
 		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
-			cl, err := s.keyedClient()
+			cl, err := s.keyedClient(c)
 			if err == nil {
 				err = s2.CheckStreamName(given[0])
 			}
@@ -65,6 +65,15 @@ func (s *streamCommand) verb(use, short string, n int, run func(ctx context.Cont
 			return withRemedy(run(ctx, c, cl.Stream(s.basin, given[0]), given))
 		}),
 	}
+}
+
+// checkExists fails for a missing stream, if the token may find that out. It goes before requests
+// that may create the stream, such as that for the tail.
+func checkExists(ctx context.Context, st *client.Stream) error {
+	if _, err := st.Config(ctx); !s2.HasCode(err, s2.CodePermissionDenied) {
+		return err
+	}
+	return nil
 }
 
 // streamFlags are the parts of a configuration that have flags.
@@ -166,6 +175,9 @@ func (s *streamCommand) trim() *cobra.Command {
 		first, err := human.ParseUint(given[1])
 		if err != nil {
 			return usage(c, fmt.Errorf("%q is no sequence number: give a whole number, such as 2500", given[1]))
+		}
+		if err := checkExists(ctx, st); err != nil {
+			return err
 		}
 		end, err := st.Tail(ctx)
 		if s2.HasCode(err, s2.CodePermissionDenied) {

@@ -25,8 +25,17 @@ func (s *streamCommand) append() *cobra.Command {
 	var asJSON bool
 	var match uint64
 	var token fencingToken
-	c := s.verb("append NAME", "Append the lines of standard input", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, given []string) error {
-		s.warnIfPlain(ctx, c, given[0])
+	c := s.verb("append NAME", "Append the lines of standard input", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, _ []string) error {
+		var err error
+		if match > 0 || token.value != nil && *token.value != "" { // A new stream would refuse these.
+			err = checkExists(ctx, st)
+		}
+		if err == nil {
+			err = s.testKey(ctx, st)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", howFar(client.Progress{}), err)
+		}
 		media, options := s2.Text, []client.WriterOption{}
 		if asJSON {
 			media = s2.Lines

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"nova/prod/client"
-	"nova/prod/s2"
 )
 
 func (s *streamCommand) show() *cobra.Command {
@@ -25,7 +24,7 @@ func (s *streamCommand) show() *cobra.Command {
 func (s *streamCommand) tail() *cobra.Command {
 	var asJSON bool
 	c := s.verb("tail NAME", "Show where a stream ends; for its last records, use read --last", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, _ []string) error {
-		if _, err := st.Config(ctx); err != nil && !s2.HasCode(err, s2.CodePermissionDenied) { // Asking for the tail may create the stream.
+		if err := checkExists(ctx, st); err != nil {
 			return err
 		}
 		tail, err := st.Tail(ctx)

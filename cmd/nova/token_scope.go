@@ -30,27 +30,20 @@ func warnOfScope(c *cobra.Command) {
 	}
 }
 
-// describeSet names the basins, streams or tokens of a scope.
-func describeSet(s *s2.ResourceSet, kind string) string {
-	switch {
-	case s != nil && s.Exact != nil:
-		return fmt.Sprintf("the %s %q", kind, *s.Exact)
-	case s != nil && s.Prefix != nil && *s.Prefix != "":
-		return fmt.Sprintf("the %ss that begin with %q", kind, *s.Prefix)
-	case s != nil && s.Prefix != nil:
-		return "all " + kind + "s"
-	}
-	return "no " + kind
-}
-
 // describeToken says on standard error what a new token may do.
 func describeToken(c *cobra.Command, name, may string, scope s2.Scope, expiry string) {
 	tokens := ""
 	if scope.AccessTokens != nil {
-		tokens = ", and " + describeSet(scope.AccessTokens, "token")
+		tokens = ", and " + scope.AccessTokens.Describe("token")
 	}
 	c.PrintErrf("made the token %s. It may %s, for %s in %s%s. It %s\n",
-		human.Quote(name), may, describeSet(scope.Streams, "stream"), describeSet(scope.Basins, "basin"), tokens, expiry)
+		human.Quote(name), may, scope.Streams.Describe("stream"), scope.Basins.Describe("basin"), tokens, expiry)
+	for _, change := range scope.Changes() {
+		c.PrintErrln("  It can", change)
+	}
+	if warning := scope.Warning(); warning != "" {
+		warn(c, "%s", warning)
+	}
 }
 
 func describeExpiry(at *time.Time) string {

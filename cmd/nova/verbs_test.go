@@ -75,6 +75,11 @@ func TestVerbsThatOnlyShow(t *testing.T) {
 	u.prints("the next record gets sequence number 1; the last has the timestamp 2020-09-13T12:26:40.5Z\n", "stream tail s")
 	u.prints(`{"seq_num":1,"timestamp":1600000000500}`+"\n", "stream tail s --json")
 	u.does("", 1, "stream_not_found", "stream tail typo -b my-basin")
+	u.does("", 0, "", "basin set my-basin --create-on-append")
+	for _, refused := range []string{"trim typo 1", "append typo --match 1", "append typo --fencing-token t", "fence typo t --fencing-token t", "read typo --from 1"} {
+		u.does("a", 1, "", "stream -b my-basin "+refused)
+		u.does("", 1, "stream_not_found", "stream show typo -b my-basin")
+	}
 	u.does("", 0, "CREATED\ns ", "stream list")
 	u.does("", 0, "deleted", "stream rm s")
 	u.does("", 0, "my-basin", "basin list")
@@ -172,6 +177,8 @@ func TestASlipMakesNoToken(t *testing.T) {
 func (u terminal) scopes() {
 	for flags, says := range map[string]string{
 		"--prefix= --may manage":                     "--prefix is empty: the token is for every stream",
+		"--prefix acme/ --ops delete-basin":          `It can delete the basin "nova-default", with all streams there`,
+		"--stream a --ops reconfigure-basin":         "warning: the token's limit to some streams does not apply to reconfigure-basin",
 		"--basin-prefix=":                            "--basin-prefix is empty",
 		"--token-prefix= --ops list-basins":          "--token-prefix is empty",
 		"--expires=":                                 "--expires is empty",

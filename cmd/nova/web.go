@@ -95,6 +95,10 @@ func (m *metricsFlag) serve(w *web, c *daemon.Cluster, console *overview.Console
 	if console != nil {
 		mux.Handle("GET "+overview.ConsolePath, console)
 	}
+	mux.HandleFunc("GET /", func(answer http.ResponseWriter, _ *http.Request) {
+		http.Error(answer, "this address has /metrics, /healthz, /readyz, and with an auditor /console/. "+
+			"The API and the page for streams, /ui/, are at a star's --listen", http.StatusNotFound)
+	})
 	_, err = w.serve(m.address, "metrics", mux)
 	return err
 }

@@ -162,6 +162,8 @@ func (p *Process) serveAPI(on *daemon.Cluster, service front.Service, r Roles, o
 			return "", fmt.Errorf("--tokens: %w", err)
 		}
 		on.WatchFile("tokens", api.Tokens.Watch)
+	} else {
+		p.Log.Info("authentication is off: without --tokens, everybody who reaches the server may do everything")
 	}
 	mux := p.NewMux(on)
 	handler := p.Tally.Serve(streams.NewHandler(api, p.Session))
