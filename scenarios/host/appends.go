@@ -150,7 +150,7 @@ func (x *exchange) judgeAppend(t *topic, b *sentBatch, ack s2.AppendAck, err err
 		switch a, mismatch := mismatchAnswer(b, err); {
 		case !mismatch:
 			x.judgeError(l, w, basin, t.name, err)
-		case !l.had(keys.Stream(x.stream), own, isLive):
+		case x.stream != 0 && !l.had(keys.Stream(x.stream), own, isLive):
 			l.sayf("batch %d fails a condition of stream %d, which was deleted before it was sent", b.id, x.stream)
 		default:
 			x.record(l, own, t.name, a)

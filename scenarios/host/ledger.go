@@ -24,8 +24,8 @@ type ledger struct {
 	streams map[uint64]*journey // by id
 	judged  []law.Change        // what the judge was told, for that of the next metastore
 
-	doomedBasins map[string]bool
-	encrypted    bool // see shape
+	doomedBasins     map[string]bool
+	encrypted, onUse bool // see shape
 }
 
 // sentBatch is a batch that a client has sent once. A line is a batch of one record.
@@ -243,7 +243,7 @@ func (l *ledger) tell(c law.Change) {
 // follow judges a metastore that replaces the last: it has every change that clients may have seen.
 func (l *ledger) follow(meta *world.Meta) {
 	for id, j := range l.streams {
-		seen := len(j.answers) > 0
+		seen := len(j.answers) > 0 && id != 0 // Stream 0 has the refusals that created no stream.
 		if lives := l.lives(id); j.deleted && lives || seen && !j.doomed && !lives {
 			l.sayf("stream %d exists: %v; its client was told otherwise", id, lives)
 		}

@@ -64,7 +64,7 @@ func (l *ledger) judgeDescriptor(c *world.Change) {
 	switch age := d.MaxAge / 1000; {
 	case age == defaultAge:
 		l.sayf("stream %s/%s was created without the settings that its request had", d.Bucket, d.Name)
-	case age == headerAge && (d.Bucket == basin || !c.New && old.MaxAge != d.MaxAge):
+	case age == headerAge && (d.Bucket == basin && !l.onUse || !c.New && old.MaxAge != d.MaxAge):
 		l.sayf("S2-Stream-Config has changed stream %s/%s, or created it against its basin's will", d.Bucket, d.Name)
 	case (d.Cipher != format.Plain) != (l.encrypted && d.Bucket == basin):
 		l.sayf("stream %s/%s does not have its basin's cipher", d.Bucket, d.Name)

@@ -189,8 +189,12 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	}
 	roles.Declare = func(ctx context.Context, s *streams.Service) (err error) {
 		n.star.Store(parts.Stars[0])
-		if first && r.shape.encrypted {
-			_, _, err = s.EnsureBasin(ctx, basin, s2.EnsureBasin{Config: &s2.BasinConfig{StreamCipher: new(s2.AES256GCM)}})
+		config := s2.BasinConfig{CreateStreamOnAppend: r.shape.onUse, CreateStreamOnRead: r.shape.onUse}
+		if r.shape.encrypted {
+			config.StreamCipher = new(s2.AES256GCM)
+		}
+		if first && config != (s2.BasinConfig{}) {
+			_, _, err = s.EnsureBasin(ctx, basin, s2.EnsureBasin{Config: &config})
 		}
 		return err
 	}

@@ -34,6 +34,7 @@ type shape struct {
 	cache     bool         // auditors delete through the object cache
 	http1     bool         // stars forward by HTTP/1.1, as in production
 	encrypted bool         // the basin of the topics has a cipher, and users send a key
+	onUse     bool         // the basin of the topics creates a stream at its first append or read
 	staging   bool         // auditors keep slots on a bad disk
 	skew      core.Ms      // between the clocks of two processes, at most
 	batch     daemon.BatchLimits

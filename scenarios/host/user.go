@@ -220,10 +220,12 @@ func (x *exchange) mayFail(name string, err error) bool {
 }
 
 // record keeps an answer for the reference model. It must be of a stream that had the name.
+// Where streams are created on use, a refusal may be of none: the model's stream 0, which is always empty.
 func (x *exchange) record(l *ledger, w window, name string, a answer) {
 	named := x.window
 	named.ret = w.ret
-	if !l.had(keys.Name(basin, name), named, func(v version) bool { return v.exists && v.streamID() == x.stream }) {
+	fits := func(v version) bool { return (v.exists || l.onUse && x.err != nil) && v.streamID() == x.stream }
+	if !l.had(keys.Name(basin, name), named, fits) {
 		l.sayf("%s: %s is of stream %d, which did not have the name", x.what, a.what, x.stream)
 	}
 	a.window = w
