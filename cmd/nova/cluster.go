@@ -11,12 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/cmd/internal/defaults"
 	"nova/core"
 	"nova/prod/daemon"
-	"nova/prod/etcdmeta"
 	"nova/prod/overview"
 )
 
@@ -31,19 +29,22 @@ If etcd is lost, nova restore rebuilds it from the buckets.`
 type clusterFlags struct {
 	etcdFlags
 	s3Flags
+	postgres          postgresFlags
 	dials             dialFlags
 	standard, express []string
 	directory         bool
 	local             bool
 	looks             bool // the command writes nothing
 	anyHome           bool // the command touches no settled object
-	withoutEtcd       bool // the command sends nothing to etcd
+	withoutEtcd       bool // the command sends nothing to the metastore
+	dryRestore        bool // the command is nova restore --dry-run
 
 	prices *overview.Prices // nil: the command shows no cost
 }
 
 func (c *clusterFlags) register(f *pflag.FlagSet) {
 	c.etcdFlags.register(f)
+	c.postgres.register(f)
 	c.registerWithoutEtcd(f)
 }
 
@@ -62,7 +63,7 @@ func (c *clusterFlags) registerBuckets(f *pflag.FlagSet) {
 
 // chosenDials returns the dials that the flags give. It fails if a dial or an address is refused.
 func (c *clusterFlags) chosenDials() (core.Dials, error) {
-	if err := errors.Join(c.etcdFlags.check(), withoutPasswords(slices.Concat(c.etcd, c.dials.caches, []string{c.endpoint}))); err != nil {
+	if err := errors.Join(c.checkMetastore(), withoutPasswords(slices.Concat(c.etcd, c.dials.caches, []string{c.endpoint}))); err != nil {
 		return core.Dials{}, err
 	}
 	if c.local {
@@ -88,7 +89,7 @@ type cluster struct {
 	close func() error
 }
 
-// open connects to etcd and S3 and opens the cluster on them.
+// open connects to the metastore and S3 and opens the cluster on them.
 func (c *clusterFlags) open(ctx context.Context, dials core.Dials, log *slog.Logger) (*cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, openWithin)
 	defer cancel()
@@ -116,29 +117,26 @@ func openConfig(ctx context.Context, cfg daemon.Config, done func() error) (*clu
 	return &cluster{cl, func() error { cl.Close(); return done() }}, nil
 }
 
-// config connects to etcd, and says where the parts of the cluster are. done closes the
+// config connects to the metastore, and says where the parts of the cluster are. done closes the
 // connection.
 func (c *clusterFlags) config(ctx context.Context, dials core.Dials, log *slog.Logger) (_ daemon.Config, done func() error, err error) {
 	cfg := daemon.Config{
 		Buckets:   [core.Classes][]string{core.Standard: c.standard, core.Express: c.express},
-		Directory: c.directory, Caches: c.dials.caches, Dials: dials, Log: log, Looks: c.looks, EtcdQuota: c.quotaMiB << 20,
+		Directory: c.directory, Caches: c.dials.caches, Dials: dials, Log: log, Looks: c.looks, EtcdQuota: c.quota(),
 	}
-	var etcd *clientv3.Client
-	if c.withoutEtcd {
-		etcd = clientv3.NewCtxClient(ctx)
-	} else if etcd, err = c.connect(ctx, log); err != nil {
+	cfg.Meta, done, err = c.metastore(ctx, log)
+	if err != nil {
 		return cfg, nil, err
 	}
-	cfg.Meta = etcdmeta.Database{Client: etcd, Prefix: c.prefix}
 	if cfg.S3, err = c.s3(ctx); err == nil {
 		cfg.CacheCredentials, err = cacheCredentials()
 		err = errors.Join(err, c.fitParts(&cfg.Dials, cfg.S3.URL))
 	}
 	if err != nil {
-		_ = etcd.Close() // It can only report its own cancellation.
+		_ = done() // It can only report its own cancellation.
 		return cfg, nil, err
 	}
-	return cfg, etcd.Close, nil
+	return cfg, done, nil
 }
 
 // withCluster opens the cluster for the work of one command, and closes it afterwards. check
@@ -163,7 +161,7 @@ func (c *clusterFlags) withCluster(ctx context.Context, cmd *cobra.Command, logs
 	return work(on, log)
 }
 
-// withRows connects to etcd alone, for the work of a command that needs no store.
+// withRows connects to the metastore alone, for the work of a command that needs no store.
 func (c *clusterFlags) withRows(ctx context.Context, cmd *cobra.Command, logs *logFlags, check func() error, work func(on *daemon.Cluster) error) error {
 	log, err := logs.logger()
 	if err == nil && check != nil {
@@ -176,12 +174,12 @@ func (c *clusterFlags) withRows(ctx context.Context, cmd *cobra.Command, logs *l
 	if err != nil {
 		return usage(cmd, err)
 	}
-	etcd, err := c.connect(ctx, log)
+	meta, done, err := c.metastore(ctx, log)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = etcd.Close() }()
-	on, err := daemon.OpenMetastore(ctx, etcdmeta.Database{Client: etcd, Prefix: c.prefix}, dials, log)
+	defer func() { _ = done() }()
+	on, err := daemon.OpenMetastore(ctx, meta, dials, log)
 	if err != nil {
 		return err
 	}

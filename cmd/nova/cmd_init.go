@@ -14,13 +14,15 @@ import (
 const initWithin = 10 * openWithin
 
 func newInit() *cobra.Command {
-	var cl clusterFlags
+	cl := clusterFlags{postgres: postgresFlags{creates: true}}
 	var logs logFlags
 	var o daemon.InitOptions
 	c := &cobra.Command{
 		Use:   "init --name NAME",
 		Short: "Create a cluster, or add buckets to one",
-		Long: `Creates a cluster from an etcd prefix and empty buckets, and writes its identity to both.
+		Long: `Creates a cluster from an etcd prefix, or a PostgreSQL schema, and empty buckets, and
+writes its identity to both.
+
 Stars and auditors refuse to start if the two disagree, so a wrong address or an
 unmounted volume does no harm.
 

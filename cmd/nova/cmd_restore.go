@@ -29,7 +29,7 @@ func newRestore() *cobra.Command {
 	var asJSON, force bool
 	c := &cobra.Command{
 		Use:   "restore",
-		Short: "Rebuild a lost etcd from the buckets",
+		Short: "Rebuild a lost metastore from the buckets, or move to another",
 		Long: `Fills an empty etcd prefix from the newest intact backup, the change log and the
 slots. Every acknowledged record and change comes back. Name the new etcd, the S3
 endpoint and a standard bucket: the backup names the other buckets and the grace periods,
@@ -41,6 +41,9 @@ It then waits 4 minutes for old requests to expire. Afterwards start the process
 the new etcd. If the command is interrupted, run it again. A prefix that is in use is
 refused, and nothing changes.
 
+With --postgres it fills an empty schema instead. The old metastore may be of either
+kind, so this also moves a cluster between etcd and PostgreSQL.
+
 If the buckets are damaged, it lists what is missing and exits with 1.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
@@ -48,6 +51,7 @@ If the buckets are damaged, it lists what is missing and exits with 1.`,
 				o.Lost = append(o.Lost, core.Store(bucket))
 			}
 			o.RefuseAlive = !force
+			cl.postgres.creates, cl.dryRestore = !o.CheckOnly, o.CheckOnly
 			return cl.withConfig(ctx, c, &logs, func(cfg daemon.Config) error { return runRestore(ctx, c, cfg, o, asJSON) })
 		}),
 	}
@@ -121,7 +125,7 @@ func progressOf(r *restore.Report) string {
 	default:
 	}
 	if r.Retries > 0 {
-		line += fmt.Sprintf(" (%d steps were retried: do etcd and all buckets answer?)", r.Retries)
+		line += fmt.Sprintf(" (%d steps were retried: do the metastore and all buckets answer?)", r.Retries)
 	}
 	return line
 }
@@ -172,7 +176,7 @@ func reportOf(r *daemon.Restored, o *daemon.RestoreOptions, err error) *restoreR
 	}
 	report.Undone = append(report.Undone, undoneByRestore...)
 	if r.Void > 0 {
-		report.Undone = append(report.Undone, fmt.Sprintf("the changes in %d log objects that an etcd wrote after a copy of it had taken over", r.Void))
+		report.Undone = append(report.Undone, fmt.Sprintf("the changes in %d log objects that a metastore wrote after a copy of it had taken over", r.Void))
 	}
 	if len(o.Lost) > 0 {
 		report.Undone = append(report.Undone, fmt.Sprintf("any change that was logged only in %q", o.Lost))
@@ -184,11 +188,11 @@ func reportOf(r *daemon.Restored, o *daemon.RestoreOptions, err error) *restoreR
 func afterRestore(c *cobra.Command) string {
 	switch c.Name() {
 	case "serve":
-		return "the server starts now: run nova verify with its --data"
+		return setupOf(c.Flags()).Text("the server starts now: run nova verify with its --data")
 	case "dev":
 		return "the server starts now"
 	}
-	return "start the stars and auditors with this etcd, and run nova verify"
+	return setupOf(c.Flags()).Text("start the stars and auditors with this etcd, and run nova verify")
 }
 
 func (r *restoreReport) print(out io.Writer, next string) error {

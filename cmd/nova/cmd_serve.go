@@ -47,16 +47,20 @@ type server struct {
 func newServe() *cobra.Command {
 	s := &server{shared: pflag.NewFlagSet("cluster", pflag.ContinueOnError)}
 	c := &cobra.Command{
-		Use:   "serve --data DIR --bucket NAME",
+		Use:   "serve (--data DIR | --postgres URL) --bucket NAME",
 		Short: "Run Nova in one process, on a real bucket",
 		Long: `Runs etcd, a star and an auditor with production settings. The first start makes a
 cluster in the bucket, which must exist.
 
 Every acknowledged record is in the bucket. The directory holds only etcd: if it is
-lost, start once with --restore, which takes about five minutes. There is no failover.
+lost, start once with --restore, which takes about five minutes. That gives no failover.
 
 Operators' commands reach the running server with the same --data, as in
-nova status --data DIR.`,
+nova status --data DIR.
+
+With --postgres the metadata is in PostgreSQL, and there is neither etcd nor a directory.
+For failover, start several servers with the same flags: each serves every stream, and
+they must reach each other. Operators' commands take the same --postgres and --bucket.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			log, err := s.logs.logger()
@@ -65,6 +69,9 @@ nova status --data DIR.`,
 			}
 			if err != nil {
 				return usage(c, err)
+			}
+			if s.cluster.postgres.chosen() {
+				return s.runOnPostgres(ctx, c, log)
 			}
 			return s.run(ctx, c, log)
 		}),
@@ -80,16 +87,17 @@ nova status --data DIR.`,
 	f.DurationVar(&s.history, "etcd-history", datadir.KeepHistory, "how long etcd keeps old revisions while it is less than half full; that of a running backup is always kept")
 	f.StringVar(&s.bucket, "bucket", "", "bucket of both storage classes, unless --standard-bucket or --express-bucket names others")
 	f.StringVar(&s.initFile, "init-file", "", "JSON file of basins and streams to create or configure at each start")
-	f.BoolVar(&s.restore, "restore", false, "if the directory is empty and the bucket holds a cluster, restore it first")
+	f.BoolVar(&s.restore, "restore", false, "if the directory or schema is empty and the bucket holds a cluster, restore it first")
 	f.StringVar(&s.which, "cluster", "", "with --restore: "+aboutWhichCluster)
 	f.StringSliceVar(&s.lost, "lost-bucket", nil, "with --restore: buckets that are gone for good; what only they held is lost")
 	f.BoolVar(&s.acceptLoss, "accept-loss", false, aboutAcceptLoss)
 	f.StringVar(&s.etcd, "etcd", "", "refused: nova serve runs its own etcd")
 	f.Lookup("etcd").Hidden = true
+	s.cluster.postgres.register(f)
 	s.clients.register(f)
 	s.slots.register(f, 20)
 	s.memory.register(f, 1024)
-	s.staging.register(f, "--data, up to a quarter of its free space")
+	s.staging.register(f, "--data, up to a quarter of its free space; with --postgres, $TMPDIR, /var/tmp or /tmp")
 	registerDeletes(f, &s.auditor)
 	s.metrics.register(f)
 	s.record.register(f)
@@ -102,8 +110,8 @@ func (s *server) check() (err error) {
 	switch {
 	case s.etcd != "":
 		return errors.New("--etcd or NOVA_ETCD is set, and nova serve runs its own etcd: unset it, or run nova star and nova auditor")
-	case s.dir == "":
-		return errors.New("give --data, a directory for etcd")
+	case s.dir == "" && !s.cluster.postgres.chosen():
+		return errors.New("give --data, a directory for etcd, or --postgres")
 	case s.bucket == "" && !s.shared.Changed("standard-bucket"):
 		return errors.New("give --bucket, the name of a bucket that exists")
 	case s.acceptLoss && !s.restore:
@@ -115,12 +123,7 @@ func (s *server) check() (err error) {
 	case s.cluster.quotaMiB < 1:
 		return fmt.Errorf("--etcd-quota-mib is %d: give a size in MiB, such as 2048", s.cluster.quotaMiB)
 	}
-	if !s.shared.Changed("standard-bucket") {
-		err = s.shared.Set("standard-bucket", s.bucket)
-	}
-	if !s.shared.Changed("express-bucket") {
-		err = errors.Join(err, s.shared.Set("express-bucket", strings.Join(s.cluster.standard, ",")))
-	}
+	err = defaultBuckets(s.shared, s.bucket)
 	if s.initFile != "" && err == nil {
 		s.declared, err = initfile.Read(s.initFile)
 	}
@@ -184,6 +187,11 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) (e
 		return err
 	}
 	defer unmark()
+	return s.runRoles(ctx, on, log, starting, etcd.Lost(), slog.String("data", s.dir))
+}
+
+// runRoles stops the probes of the start, and runs the auditor and the stars, which are named after it.
+func (s *server) runRoles(ctx context.Context, on *cluster, log *slog.Logger, stopProbes func(), lost <-chan error, metastore slog.Attr) error {
 	console, done, err := s.metrics.console(ctx, &s.cluster)
 	if err != nil {
 		return err
@@ -193,15 +201,15 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) (e
 	// The rest of the memory is for the auditor's work and for etcd's index.
 	on.Memory, on.Dials.MinReplicas = daemon.NewMemory(s.memory.mib<<20/2), s.slots.minReplicas
 	r := roles{
-		stars:    []daemon.StarConfig{s.slots.star("serve-standard", core.Standard)},
+		stars:    []daemon.StarConfig{s.slots.star(s.auditor.ID+"-standard", core.Standard)},
 		auditors: []daemon.AuditorConfig{s.auditor},
-		clients:  &s.clients, metrics: s.metrics, console: console, journal: s.record.config(), declared: s.declared, lost: etcd.Lost(),
-		started: func(url string) { log.Info("serving", "url", url, "data", s.dir) },
+		clients:  &s.clients, metrics: s.metrics, console: console, journal: s.record.config(), declared: s.declared, lost: lost,
+		started: func(url string) { log.Info("serving", "url", url, metastore) },
 	}
 	if !slices.Equal(s.cluster.express, s.cluster.standard) {
-		r.stars = append(r.stars, s.slots.star("serve-express", core.Express))
+		r.stars = append(r.stars, s.slots.star(s.auditor.ID+"-express", core.Express))
 	}
-	starting()
+	stopProbes()
 	return s.withRemedy(r.run(ctx, on.Cluster, log))
 }
 

@@ -27,7 +27,7 @@ its remedy. It writes nothing, and returns within seconds even if etcd or a stor
 not answer.
 
 The exit code is 0 if the cluster is healthy, 1 if it needs attention, and 2 if etcd
-does not answer.`,
+or PostgreSQL does not answer.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			cfg, done, err := cl.overview(ctx, !rowsOnly)
@@ -85,22 +85,25 @@ func (c *clusterFlags) overview(ctx context.Context, stores bool) (cfg overview.
 	if err != nil {
 		return cfg, nil, err
 	}
-	etcd, err := c.client(slog.New(slog.DiscardHandler))
-	if err != nil {
-		return cfg, nil, err
-	}
 	cfg = overview.Config{
-		EtcdQuota: c.quotaMiB << 20,
-		Prices:    c.prices,
-		Meta:      etcdmeta.Database{Client: etcd, Prefix: c.prefix}, Dials: dials,
+		EtcdQuota: c.quota(), Prices: c.prices, Dials: dials,
 		Buckets: [core.Classes][]string{core.Standard: c.standard, core.Express: c.express}, Directory: c.directory,
+	}
+	if c.postgres.chosen() {
+		cfg.Postgres, done = c.postgres.forOverview()
+	} else {
+		etcd, err := c.client(slog.New(slog.DiscardHandler))
+		if err != nil {
+			return cfg, nil, err
+		}
+		cfg.Meta, done = etcdmeta.Database{Client: etcd, Prefix: c.prefix}, func() { _ = etcd.Close() }
 	}
 	if cfg.NoS3 = overview.ErrNotWanted; stores {
 		within, cancel := context.WithTimeout(ctx, credentialsWithin)
 		defer cancel()
 		cfg.S3, cfg.NoS3 = c.s3(within)
 	}
-	return cfg, func() { _ = etcd.Close() }, nil
+	return cfg, done, nil
 }
 
 // credentialsWithin bounds the search for credentials. Where there are none, machines of a cloud

@@ -23,6 +23,7 @@ func addDataFlag(c *cobra.Command) {
 		addDataFlag(sub)
 	}
 	f := c.Flags()
+	addBucketFlag(f)
 	if f.Lookup("etcd-prefix") == nil || slices.Contains([]string{"star", "auditor", "init", "restore"}, c.Name()) {
 		return
 	}
@@ -46,7 +47,7 @@ func fromServedDirectory(c *cobra.Command) error {
 	}
 	also, joins := data.Annotations[joinsServed]
 	dir := data.Value.String()
-	if !data.Changed {
+	if !data.Changed && !hasValue(f, "postgres") {
 		dir = os.Getenv(variable("data"))
 	}
 	if !joins || dir == "" {

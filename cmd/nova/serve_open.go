@@ -60,7 +60,7 @@ func (s *server) open(ctx context.Context, c *cobra.Command, log *slog.Logger) (
 		return nil, err
 	}
 	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, 15*time.Second) {
-		if err = s.prepare(ctx, c, cfg); !isUnanswered(err) {
+		if err = s.prepareInTurn(ctx, c, cfg); !isUnanswered(err) {
 			break
 		}
 		log.Warn("the bucket does not answer: waiting for it", "err", err)
@@ -115,7 +115,7 @@ func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Confi
 			restore.Lost = append(restore.Lost, core.Store(bucket))
 		}
 		return runRestore(ctx, c, cfg, restore, false)
-	case lost:
+	case lost && !s.cluster.postgres.chosen():
 		return fmt.Errorf("bucket %s holds a cluster, and %s does not have its etcd: if the directory was lost, and no other nova serve uses the bucket, start with --restore; otherwise check --data and --bucket", home, s.dir)
 	}
 	return err
@@ -138,6 +138,7 @@ func (s *server) refuseCopy(ctx context.Context, cfg daemon.Config, m format.Mem
 // withRemedy replaces an error whose remedy is a command for a fleet.
 func (s *server) withRemedy(err error) error {
 	switch {
+	case s.cluster.postgres.chosen() && !errors.Is(err, daemon.ErrAlive): // Package remedy rewords it.
 	case errors.Is(err, daemon.ErrForked):
 		return fmt.Errorf("%s is older than the bucket, which a copy of it or a later state has taken over: use that directory. If it is gone, move this one away and start with --restore", datadir.EtcdDir(s.dir))
 	case errors.Is(err, daemon.ErrSetBack), errors.Is(err, daemon.ErrSuperseded):

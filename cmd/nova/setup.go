@@ -32,6 +32,9 @@ func setupOf(f *pflag.FlagSet) (s remedy.Setup) {
 // action makes a function a command's action. Its error gets the remedies that work for the command.
 func action(f func(ctx context.Context, c *cobra.Command, given []string) error) func(*cobra.Command, []string) error {
 	return cli.Action(func(ctx context.Context, c *cobra.Command, given []string) error {
+		if err := chooseMetastore(c); err != nil {
+			return err
+		}
 		return setupOf(c.Flags()).Error(f(ctx, c, given))
 	})
 }

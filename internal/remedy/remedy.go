@@ -8,6 +8,7 @@ package remedy
 import (
 	"cmp"
 	"log/slog"
+	"regexp"
 	"strings"
 )
 
@@ -54,7 +55,20 @@ func (s Setup) Text(message string) string {
 			message = strings.ReplaceAll(message, table[i].phrase, instead)
 		}
 	}
+	if s.Metastore == Postgres && strings.Contains(message, "etcd") {
+		return words.ReplaceAllStringFunc(message, namePostgres)
+	}
 	return message
+}
+
+// words splits a message. A quotation is one word, and so is a name with what it names.
+var words = regexp.MustCompile(`"(\\.|[^"\\])*"|((bucket|stream|basin|schema|star|auditor) )?[^\s"(]+`)
+
+func namePostgres(word string) string {
+	if rest, ok := strings.CutPrefix(word, "etcd"); ok && (rest == "'s" || strings.Trim(rest, ".,:;?)") == "") {
+		return "PostgreSQL" + rest
+	}
+	return word
 }
 
 // Error rewords an error, unless it is nil. The result wraps it.

@@ -2,7 +2,9 @@ package remedy
 
 const (
 	restoreDirectory = "stop the server, move the folder etcd out of --data, and start with --restore"
-	restoreDatabase  = "stop the servers, and start one with --restore on an empty database"
+	restoreDatabase  = "stop the servers, and start them with --restore and an empty --postgres-schema"
+	moreDisk         = "give its disk more room"
+	seeCompaction    = "see in the log why compaction fails"
 	largerQuota      = "start with a larger --etcd-quota-mib"
 	lessLoad         = "lower the load, give the server more processors"
 )
@@ -13,15 +15,18 @@ var table = []wording{
 	{
 		phrase:   "run etcdctl defrag on one member at a time, and if that frees little, compact etcd more often",
 		embedded: "wait for the server to compact and defragment it, which a running backup delays",
+		postgres: "delete streams",
 	},
-	{phrase: "compact etcd more often", embedded: "see in the server's log why it does not compact"},
-	{phrase: "start it with --auto-compaction-retention 5m", embedded: "see in the server's log why it does not compact"},
+	{phrase: "compact etcd more often", postgres: "delete streams", embedded: "see in the server's log why it does not compact"},
+	{phrase: "start it with --auto-compaction-retention 5m", postgres: seeCompaction, embedded: "see in the server's log why it does not compact"},
 	{phrase: "check auditors and compaction", serve: "see the server's log"},
-	{phrase: "or raise the quota", embedded: "or " + largerQuota},
-	{phrase: "raise etcd's --auto-compaction-retention", embedded: "raise the server's --etcd-history"},
-	{phrase: "raise --auto-compaction-retention", embedded: "raise the server's --etcd-history, or its --etcd-quota-mib if etcd is nearly full"},
-	{phrase: "Free space and disarm its alarm", embedded: "The server frees what it can. If this lasts, " + largerQuota},
-	{phrase: "raise its --quota-backend-bytes, disarm its alarm, and run nova restore again", embedded: largerQuota + ", and with --restore"},
+	{phrase: "history or partly empty pages", postgres: "rows of several kinds"},
+	{phrase: ": may this etcd user call Status?", postgres: ": does it answer?"},
+	{phrase: "or raise the quota", postgres: "or raise --postgres-quota-mib", embedded: "or " + largerQuota},
+	{phrase: "raise etcd's --auto-compaction-retention", postgres: "raise --postgres-history", embedded: "raise the server's --etcd-history"},
+	{phrase: "raise --auto-compaction-retention", postgres: "raise --postgres-history", embedded: "raise the server's --etcd-history, or its --etcd-quota-mib if etcd is nearly full"},
+	{phrase: "Free space and disarm its alarm", postgres: "Give its disk more room", embedded: "The server frees what it can. If this lasts, " + largerQuota},
+	{phrase: "raise its --quota-backend-bytes, disarm its alarm, and run nova restore again", postgres: moreDisk + ", and run nova restore again", embedded: largerQuota + ", and with --restore"},
 
 	// Processes.
 	{phrase: "run more auditors", serve: lessLoad},
@@ -61,10 +66,19 @@ var table = []wording{
 		embedded:      "the cluster was restored elsewhere: use that server. To go on here, " + restoreDirectory,
 		servePostgres: "the cluster was restored elsewhere: give that --postgres, or " + restoreDatabase,
 	},
-	{phrase: "restore into an empty etcd, or choose another prefix", embedded: restoreDirectory, postgres: "restore into an empty database"},
-	{phrase: "run nova restore into an empty prefix", embedded: restoreDirectory, servePostgres: restoreDatabase, postgres: "run nova restore into an empty database"},
+	{phrase: "restore into an empty etcd, or choose another prefix", embedded: restoreDirectory, postgres: "restore into an empty --postgres-schema"},
+	{phrase: "run nova restore into an empty prefix", embedded: restoreDirectory, servePostgres: restoreDatabase, postgres: "run nova restore into an empty --postgres-schema"},
 	{phrase: "run nova restore again", serve: "start with --restore again"},
 	{phrase: "run nova restore", embedded: restoreDirectory, servePostgres: restoreDatabase},
 	{phrase: "gone for good needs --lost-bucket", serve: "gone for good goes into --lost-bucket, and out of the other flags"},
 	{phrase: "stop them or give --force", serve: "stop them"},
+	{phrase: "nova verify with its --data", postgres: "nova verify with its --postgres and --bucket"},
+
+	// Names. After these, the word etcd becomes PostgreSQL.
+	{phrase: "their etcd", postgres: "their metastore"},
+	{phrase: "its etcd", postgres: "its metastore"},
+	{phrase: "this etcd", postgres: "this database"},
+	{phrase: "etcd's prefix", postgres: "PostgreSQL's schema"},
+	{phrase: "--etcd and --etcd-prefix", postgres: "--postgres and --postgres-schema"},
+	{phrase: "--etcd-prefix", postgres: "--postgres-schema"},
 }

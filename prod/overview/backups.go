@@ -32,7 +32,7 @@ func (o *Overview) backups(ctx context.Context) (b Backups, err error) {
 		return b, err
 	}
 	options := exec.Options{Dials: core.SpecDials(), Stores: map[core.Store]exec.ObjectStore{}, Log: slog.New(slog.DiscardHandler), Tries: 1}
-	if options.Meta, err = o.config.Meta.Session(options.Dials.SessionTTL, options.Log); err != nil {
+	if options.Meta, err = o.meta.Session(options.Dials.SessionTTL, options.Log); err != nil {
 		return b, err
 	}
 	m, _, err := o.ReadMembership(ctx) // A console outlives a retirement.
@@ -73,7 +73,7 @@ func (s *Status) backupLine() string {
 	case !s.Backups.Known:
 		return "unknown without the stores"
 	case s.Backups.Newest == 0:
-		return "none: etcd is not protected"
+		return "none: " + s.metastoreName() + " is not protected"
 	}
 	return fmt.Sprintf("the newest began %s", ago(s.Backups.Newest, s.At))
 }
@@ -88,9 +88,9 @@ func (o *Overview) tellFloor(ctx context.Context, e *Explanation, key string, du
 		return
 	}
 	if due <= daemon.WallClock() {
-		e.is("garbage: it waits for a backup of etcd")
+		e.is("%s", o.config.named("garbage: it waits for a backup of etcd"))
 	}
-	e.tell(0, "the object is deleted only once two backups of etcd know that it is dead, which is not so yet: see nova backup ls")
+	e.tell(0, "%s", o.config.named("the object is deleted only once two backups of etcd know that it is dead, which is not so yet: see nova backup ls"))
 }
 
 // tellSweep reports whether the sweep of a restore watches an object.
@@ -106,7 +106,7 @@ func (o *Overview) tellSweep(ctx context.Context, e *Explanation, k *keys.Settle
 		if badKey != nil || badValue != nil || !k.HasInc || !restore.Orphaned(generation, restored, k.Inc) || k.Key() <= restored.Swept {
 			continue
 		}
-		e.tell(restored.At, "etcd was restored from a backup that is older than the object. Its records are read from where they were then")
+		e.tell(restored.At, "%s", o.config.named("etcd was restored from a backup that is older than the object. Its records are read from where they were then"))
 		e.watched("marker", r.Key, restored.At, 0)
 		if at := restored.At + o.Dials.OrphanGrace; i < restore.Held(rows) {
 			e.is("left over from before a restore: it may hold lost records, and stays until you delete it")

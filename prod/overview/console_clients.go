@@ -84,7 +84,7 @@ func basinTableOf(stored usage.Stored, traffic map[string]s2.Traffic) (t basinTa
 func (p *Console) serveBasins(w http.ResponseWriter, r *http.Request) {
 	var t basinTable
 	err := p.ask(r.Context(), func(ctx context.Context, o *Overview) error {
-		reports, err := usage.Reports(ctx, o.config.Meta)
+		reports, err := usage.Reports(ctx, o.meta)
 		t = basinTableOf(p.storage.Recent(ctx), usage.LastHour(reports))
 		return err
 	})

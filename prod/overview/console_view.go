@@ -28,10 +28,10 @@ type statusView struct {
 }
 
 func viewOf(s *Status, points []point) statusView {
-	v := statusView{Status: s, Backups: s.backupLine(), Pauses: pausesOf(s.Pauses), Usage: s.Usage.lines(), Charts: []chart{
+	v := statusView{Status: s, Backups: s.backupLine(), Pauses: pausesOf(s.Pauses), Usage: s.usageLines(), Charts: []chart{
 		chartOf("Garbage, waiting to be deleted", points, s.At, func(p *point) float64 { return p.garbage }, func(v float64) string { return Bytes(v).String() }),
 		chartOf("Oldest work that is due", points, s.At, func(p *point) float64 { return p.lag }, func(v float64) string { return Span(v).String() }),
-		chartOf("etcd in use", points, s.At, func(p *point) float64 { return p.etcd }, func(v float64) string { return Bytes(v).String() }),
+		chartOf(s.metastoreName()+" in use", points, s.At, func(p *point) float64 { return p.etcd }, func(v float64) string { return Bytes(v).String() }),
 		chartOf("S3 requests a second", points, s.At, func(p *point) float64 { return p.requests }, func(v float64) string { return fmt.Sprintf("%.1f", v) }),
 	}}
 	v.Clients = clientCharts(points, s.At)
@@ -52,7 +52,8 @@ var words = template.FuncMap{
 	"goes":    func(g Garbage, now core.Ms) string { return goes(&g, now) },
 	"json":    func(v any) (string, error) { b, err := json.Marshal(v); return string(b), err },
 	"linked":  linked,
-	"member":  func(m etcdmeta.Member) string { return memberLine(&m) },
+	"member":  func(s *Status, m etcdmeta.Member) string { return s.memberLine(&m) },
+	"meta":    (*Status).metastoreName,
 	"moment":  func(at core.Ms) string { return Moment(at).String() },
 	"short":   short,
 	"span":    func(n core.Ms) string { return Span(n).String() },

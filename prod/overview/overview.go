@@ -32,6 +32,8 @@ type Config struct {
 	Prices *Prices
 	// Reword fits the remedies of a status to how the cluster is run. Nil leaves those for a fleet on etcd.
 	Reword func(string) string
+	// Postgres, unless nil, replaces Meta. It is called for each look, and may connect then.
+	Postgres func(context.Context) (Metastore, error)
 }
 
 // ErrNotWanted is the reason why the stores are not asked, if nobody wants to know.
@@ -41,6 +43,7 @@ var ErrNotWanted = errors.New("nobody wants to know")
 type Overview struct {
 	*daemon.Cluster
 	config   Config
+	meta     Metastore
 	endpoint *s3store.Endpoint // nil: the stores are not reached
 	noStores error             // why
 	stores   map[core.Store]*s3store.Store
@@ -49,11 +52,15 @@ type Overview struct {
 // Open finds out which cluster it is. It needs etcd, and asks no store.
 func Open(ctx context.Context, c Config) (*Overview, error) {
 	quiet := slog.New(slog.DiscardHandler)
-	cl, err := daemon.OpenMetastore(ctx, c.Meta, c.Dials, quiet)
+	meta, err := c.metastore(ctx)
 	if err != nil {
 		return nil, err
 	}
-	o := &Overview{Cluster: cl, config: c, noStores: c.NoS3, stores: map[core.Store]*s3store.Store{}}
+	cl, err := daemon.OpenMetastore(ctx, meta, c.Dials, quiet)
+	if err != nil {
+		return nil, err
+	}
+	o := &Overview{Cluster: cl, config: c, meta: meta, noStores: c.NoS3, stores: map[core.Store]*s3store.Store{}}
 	if o.noStores != nil {
 		return o, nil
 	}

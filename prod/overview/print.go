@@ -31,7 +31,7 @@ func (s *Status) Print(to io.Writer) error {
 	}
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for i := range s.Etcd {
-		fmt.Fprintf(w, "%s\t%s\n", head(i, "etcd"), memberLine(&s.Etcd[i]))
+		fmt.Fprintf(w, "%s\t%s\n", head(i, s.metastoreName()), s.memberLine(&s.Etcd[i]))
 	}
 	if s.Verdict != NoAnswer {
 		s.printParts(w)
@@ -49,7 +49,7 @@ func (s *Status) Print(to io.Writer) error {
 			return err
 		}
 		b.WriteByte('\n')
-		for _, line := range s.Usage.lines() {
+		for _, line := range s.usageLines() {
 			fmt.Fprintf(&b, "%-14s%s\n", line.Name, line.Text)
 		}
 	}

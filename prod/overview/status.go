@@ -46,6 +46,8 @@ type Status struct {
 	Missing  int64             `json:"missing"` // slots that every store calls absent
 	Unread   []string          `json:"unread"`  // what could not be read in time
 
+	Metastore string `json:"metastore"` // etcd or PostgreSQL; the fields with etcd in their names describe it
+
 	Backups Backups `json:"backups"`
 	Damage  Damage  `json:"damage"`
 
@@ -72,6 +74,7 @@ func NoAnswerOf(members []etcdmeta.Member, err error) Status {
 // StatusOf looks at a cluster: at its etcd first, and if that answers, at everything else.
 func StatusOf(ctx context.Context, c Config) Status {
 	s := statusOf(ctx, c)
+	s.Metastore = c.metastoreName()
 	if c.Reword == nil {
 		return s
 	}
@@ -87,7 +90,11 @@ func StatusOf(ctx context.Context, c Config) Status {
 }
 
 func statusOf(ctx context.Context, c Config) Status {
-	members, err := c.Meta.Health(ctx)
+	meta, err := c.metastore(ctx)
+	if err != nil {
+		return NoAnswerOf(nil, err)
+	}
+	members, err := meta.Health(ctx)
 	if err != nil {
 		return NoAnswerOf(members, err)
 	}

@@ -81,13 +81,13 @@ func (u *Usage) addRows(kind string, sum rowSum) {
 
 // usage reads everything but the refs, which space samples anyway.
 func (o *Overview) usage(ctx context.Context, members []etcdmeta.Member) (Usage, error) {
-	reports, err := usage.Reports(ctx, o.config.Meta)
+	reports, err := usage.Reports(ctx, o.meta)
 	u := usageOf(members, reports, o.config.EtcdQuota)
 	u.price(o.config.Prices)
 	if err != nil {
 		return u, err
 	}
-	oldest, newest, err := o.config.Meta.History(ctx, 0)
+	oldest, newest, err := o.meta.History(ctx, 0)
 	if err != nil {
 		return u, err
 	}

@@ -34,7 +34,12 @@ type disaster struct {
 }
 
 func newDisaster(t *testing.T, nova novabin.Binary) *disaster {
-	d := &disaster{Fleet: fleet.Start(t, nova, fleet.Config{InitFlags: []string{localDials}}), t: t, nova: nova}
+	return newDisasterOn(t, nova, fleet.Config{})
+}
+
+func newDisasterOn(t *testing.T, nova novabin.Binary, stores fleet.Config) *disaster {
+	stores.InitFlags = []string{localDials}
+	d := &disaster{Fleet: fleet.Start(t, nova, stores), t: t, nova: nova}
 	d.processes = []*fleet.Process{d.Star(nova, "star-a", localDials), d.Star(nova, "star-b", localDials), d.Auditor(nova, "auditor", localDials)}
 	d.churn.client = d.Client(time.Minute, d.processes[:2]...)
 	return d
@@ -81,8 +86,7 @@ func (d *disaster) startAll() {
 // restore deletes etcd, restores it, starts the processes, and checks every stream.
 func (d *disaster) restore() {
 	d.t.Helper()
-	d.DeleteEtcd()
-	d.StartEtcd()
+	d.EmptyMetastore()
 	d.run(false, "nova restore", "auditor", localDials)
 	d.t.Log(d.run(true, "lost      nothing", "restore", "--force"))
 	d.run(true, "", "verify", localDials)
@@ -103,7 +107,7 @@ func (d *disaster) lose(round int, within time.Duration) {
 	issue(kept)
 	d.must(c.RevokeToken(ctx, revoked))
 	time.Sleep(rand.N(within)) // Last, because a change of a token flushes the whole change log.
-	d.KillEtcd()
+	d.KillMetastore()
 	d.killAll()
 	stop()
 	d.restore()

@@ -66,15 +66,17 @@ func startLoadRun(t testing.TB) *loadRun {
 	return startLoadRunOf(t, loadShape{*streams, *quotaMiB, 10 * time.Second})
 }
 
-func startLoadRunOf(t testing.TB, shape loadShape) *loadRun {
+func startLoadRunOf(t testing.TB, shape loadShape) *loadRun { return startLoadRunOn(t, shape, false) }
+
+func startLoadRunOn(t testing.TB, shape loadShape, postgres bool) *loadRun {
 	needsSoak(t, "runs a fleet under load for minutes")
 	r := &loadRun{t: t, loadShape: shape, nova: novabin.Current(t)}
-	r.Fleet = fleet.Start(t, r.nova, fleet.Config{QuotaBytes: r.quotaMiB << 20, CompactEvery: r.compactEvery})
+	r.Fleet = fleet.Start(t, r.nova, fleet.Config{Postgres: postgres, QuotaBytes: r.quotaMiB << 20, CompactEvery: r.compactEvery})
 	star := r.Star(r.nova, "star", fmt.Sprint("--memory-mib=", *memoryMiB))
 	r.processes = []*fleet.Process{star}
 	r.load = r.NewLoad(r.Client(fleet.NoRetries, star), r.streams)
 	r.began = time.Now()
-	t.Logf("%d streams, quota %d MiB; etcd at %s, log in %s", r.streams, r.quotaMiB, r.Etcd.Endpoints()[0], star.LogFile())
+	t.Logf("%d streams, quota %d MiB; log in %s", r.streams, r.quotaMiB, star.LogFile())
 	return r
 }
 
@@ -152,7 +154,11 @@ func (r *loadRun) expectServed(length time.Duration) {
 // expectIntact checks what holds at the end of every run.
 func (r *loadRun) expectIntact() {
 	use := r.EtcdUse() // An alarm stays until it is disarmed, and the file never shrinks.
-	r.expect(len(use.Alarms) == 0 && use.FileBytes < r.quotaMiB<<20, "etcd was never full: file %.1f MiB, alarms %v", mib(use.FileBytes), use.Alarms)
+	peak := use.FileBytes
+	if r.Postgres != nil { // Its quota is on the live rows.
+		peak = slices.Max(r.etcdUsed)
+	}
+	r.expect(len(use.Alarms) == 0 && peak < r.quotaMiB<<20, "the metastore was never full: %.1f MiB, alarms %v", mib(peak), use.Alarms)
 	began := time.Now()
 	err := r.load.ReadBack(r.streams)
 	r.expect(err == nil, "every record is read back, in %.0f s: error %v", time.Since(began).Seconds(), err)
@@ -174,8 +180,9 @@ func mib(bytes int64) float64 { return float64(bytes) / (1 << 20) }
 // grow with slots and objects, not with records.
 func TestManySmallStreams(t *testing.T) { manySmallStreams(t) }
 
-func manySmallStreams(t testing.TB) {
-	r := startLoadRun(t)
+func manySmallStreams(t testing.TB) { manySmallStreamsOf(startLoadRun(t)) }
+
+func manySmallStreamsOf(r *loadRun) {
 	auditor := r.startAuditor()
 	stop := r.load.Offer(*rate)
 	began := time.Now()
@@ -199,7 +206,7 @@ func manySmallStreams(t testing.TB) {
 	if probes > 0 {
 		r.expect(scans > 0 && scans <= probes, "a probe makes one etcd scan: %.0f scans, %.0f probes", scans, probes)
 	} else {
-		t.Log("not measured: scans a probe, since no object was superseded a read grace before the end")
+		r.t.Log("not measured: scans a probe, since no object was superseded a read grace before the end")
 	}
 	r.expectIntact()
 }

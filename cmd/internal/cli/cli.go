@@ -5,11 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 
 	"github.com/spf13/cobra"
 
 	"nova/internal/human"
 )
+
+// postgresPassword matches in a URL that an error quotes, such as one that was given without its flag.
+var postgresPassword = regexp.MustCompile(`(postgres(?:ql)?://[^:@\s]*:)\S*@`)
 
 // Execute runs a command tree, prints its error, and returns the process's exit code: 0 for
 // success, 2 for a usage error, the code of an Exit, and failure for any other error.
@@ -24,7 +28,7 @@ func Execute(ctx context.Context, root *cobra.Command, failure int) int {
 	if code, ok := errors.AsType[Exit](err); ok {
 		return int(code)
 	}
-	root.PrintErrln(root.Name()+":", human.Escape(err.Error()))
+	root.PrintErrln(root.Name()+":", human.Escape(postgresPassword.ReplaceAllString(err.Error(), "${1}xxxxx@")))
 	if usage, ok := errors.AsType[usageError](err); ok {
 		root.PrintErrln("See: " + usage.command + " --help")
 		return 2

@@ -20,12 +20,15 @@ import (
 	"nova/core"
 	"nova/core/duty"
 	"nova/internal/novabin"
+	"nova/internal/pgtest"
 	"nova/prod/embedded"
 )
 
 // Config describes the stores of a fleet. The zero value is an etcd with its default quota and
 // five minutes of history.
 type Config struct {
+	Postgres     bool     // the metastore is PostgreSQL, and no etcd runs; see pgtest.Start
+	NoInit       bool     // no cluster is made
 	InitFlags    []string // further flags of nova init
 	Buckets      []string // that exist beside nova-standard and nova-express
 	QuotaBytes   int64
@@ -37,7 +40,8 @@ type Config struct {
 // Fleet is the stores of one initialised cluster. Its methods fail the test on an error, so only
 // the test's goroutine may call them.
 type Fleet struct {
-	Etcd *clientv3.Client
+	Etcd     *clientv3.Client
+	Postgres *pgtest.Server // unless nil, the metastore of the processes that start from now on
 
 	tb     testing.TB
 	dir    string
@@ -52,15 +56,31 @@ type Fleet struct {
 func Start(tb testing.TB, nova novabin.Binary, c Config) *Fleet {
 	tb.Helper()
 	f := &Fleet{tb: tb, config: c, dir: tb.TempDir()}
-	etcd, err := embedded.StartEtcdProcess(tb.Context(), embedded.ProcessConfig{Dir: tb.TempDir(), Addr: f.freeAddress(), QuotaBytes: c.QuotaBytes})
-	must(tb, err)
-	f.etcd = etcd
-	tb.Cleanup(f.KillEtcd)
+	if c.Postgres {
+		f.Postgres = pgtest.Start(tb)
+	} else {
+		f.startFirstEtcd()
+	}
 	s3, err := embedded.StartVersityProcess(tb.Context(), embedded.ProcessConfig{Buckets: append([]string{"nova-standard", "nova-express"}, c.Buckets...)})
 	must(tb, err)
 	tb.Cleanup(func() { must(tb, s3.Stop()) })
 
 	f.s3, f.s3Dir = s3.S3, s3.Dir
+	if c.NoInit {
+		return f
+	}
+	if out, err := f.Run(nova, append([]string{"init", "--name", "fleet"}, c.InitFlags...)...); err != nil {
+		tb.Fatalf("nova init: %v\n%s", err, out)
+	}
+	return f
+}
+
+func (f *Fleet) startFirstEtcd() {
+	tb, c := f.tb, f.config
+	etcd, err := embedded.StartEtcdProcess(tb.Context(), embedded.ProcessConfig{Dir: tb.TempDir(), Addr: f.freeAddress(), QuotaBytes: c.QuotaBytes})
+	must(tb, err)
+	f.etcd = etcd
+	tb.Cleanup(f.KillEtcd)
 	f.Etcd, err = clientv3.New(clientv3.Config{Endpoints: etcd.Etcd, Logger: zap.NewNop()})
 	must(tb, err)
 	var compactor sync.WaitGroup
@@ -71,10 +91,6 @@ func Start(tb testing.TB, nova novabin.Binary, c Config) *Fleet {
 		compactor.Wait()
 		_ = f.Etcd.Close() // It reports its own cancellation.
 	})
-	if out, err := f.Run(nova, append([]string{"init", "--name", "fleet"}, c.InitFlags...)...); err != nil {
-		tb.Fatalf("nova init: %v\n%s", err, out)
-	}
-	return f
 }
 
 // Run runs a nova command to its end, without added latency, and returns its output.
@@ -88,10 +104,11 @@ func (f *Fleet) command(nova novabin.Binary, s3URL string, args []string) *exec.
 	cmd := exec.CommandContext(f.tb.Context(), string(nova), args...)
 	cmd.Dir, cmd.SysProcAttr = f.dir, dieWithParent()
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool {
-		return strings.HasPrefix(v, "NOVA_") || strings.HasPrefix(v, "AWS_")
+		return strings.HasPrefix(v, "NOVA_") || strings.HasPrefix(v, "AWS_") || strings.HasPrefix(v, "PG")
 	}),
-		"NOVA_ETCD="+f.Etcd.Endpoints()[0], "NOVA_S3="+s3URL, "NOVA_PPROF=true", "AWS_EC2_METADATA_DISABLED=true",
+		"NOVA_S3="+s3URL, "NOVA_PPROF=true", "AWS_EC2_METADATA_DISABLED=true",
 		"AWS_ACCESS_KEY_ID="+f.s3.AccessKey, "AWS_SECRET_ACCESS_KEY="+f.s3.SecretKey)
+	cmd.Env = append(cmd.Env, f.metastoreVariables()...)
 	return cmd
 }
 
@@ -124,9 +141,12 @@ type EtcdUse struct {
 	Alarms               []string
 }
 
-// EtcdUse asks etcd how full it is.
+// EtcdUse asks etcd, or PostgreSQL, how full it is.
 func (f *Fleet) EtcdUse() EtcdUse {
 	f.tb.Helper()
+	if f.Postgres != nil {
+		return EtcdUse{FileBytes: f.TableBytes("kv") + f.TableBytes("past"), UsedBytes: f.Number("SELECT bytes FROM nova.head")}
+	}
 	s, err := f.Etcd.Status(f.tb.Context(), f.Etcd.Endpoints()[0])
 	must(f.tb, err)
 	return EtcdUse{FileBytes: s.DbSize, UsedBytes: s.DbSizeInUse, Alarms: s.Errors}
@@ -135,6 +155,9 @@ func (f *Fleet) EtcdUse() EtcdUse {
 // Rows counts the cluster's rows whose keys begin with a prefix, such as "ref/".
 func (f *Fleet) Rows(prefix string) int64 {
 	f.tb.Helper()
+	if f.Postgres != nil {
+		return f.postgresRows(prefix)
+	}
 	r, err := f.Etcd.Get(f.tb.Context(), "nova/"+prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 	must(f.tb, err)
 	return r.Count

@@ -179,8 +179,13 @@ func (f *Fleet) ProcessorTime(pid int) time.Duration {
 	return (user + system) * tick
 }
 
-// EtcdProcessorTime is the ProcessorTime of etcd.
-func (f *Fleet) EtcdProcessorTime() time.Duration { return f.ProcessorTime(f.etcd.PID()) }
+// EtcdProcessorTime is the ProcessorTime of etcd, or of PostgreSQL.
+func (f *Fleet) EtcdProcessorTime() time.Duration {
+	if f.Postgres != nil {
+		return f.postgresProcessorTime()
+	}
+	return f.ProcessorTime(f.etcd.PID())
+}
 
 // Metric adds up the series of a metric that have all the given labels, such as `duty="reap"`.
 func (p *Process) Metric(name string, labels ...string) (sum float64) {

@@ -9,7 +9,7 @@ import (
 	"nova/internal/novabin"
 )
 
-// Server prepares a nova serve, which uses the fleet's S3 server and not its etcd. Start starts it.
+// Server prepares a nova serve, which uses the fleet's S3 server and PostgreSQL, and not its etcd. Start starts it.
 func (f *Fleet) Server(name string, flags ...string) *Process {
 	address := f.freeAddress()
 	p := f.newProcess(name, append([]string{"serve", "--etcd=", "--listen", address}, flags...))

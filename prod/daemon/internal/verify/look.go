@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
@@ -129,7 +130,7 @@ func (l *look) readRows() (err error) {
 	}
 	streams, streamsEnd := keys.StreamsRange()
 	trims, trimsEnd := keys.TrimsRange()
-	for _, r := range [][2]string{{refsEnd, streams}, {streamsEnd, trims}, {trimsEnd, ""}} {
+	for _, r := range [][2]string{{refsEnd, streams}, {streamsEnd, trims}, {trimsEnd, backup.EndKey}} {
 		if _, err = scan.Rows(l.ctx, l.c.Meta, l.revision, r[0], r[1], l.addRow); err != nil {
 			return err
 		}

@@ -1,0 +1,162 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"nova/internal/linefile"
+	"nova/internal/pgmeta"
+	"nova/prod/etcdmeta"
+	"nova/prod/overview"
+)
+
+const postgresPasswordEnv = "NOVA_POSTGRES_PASSWORD"
+
+// postgresFlags say how PostgreSQL is reached. The URL may hold a password, and is never printed.
+type postgresFlags struct {
+	url, schema, passwordFile string
+	history                   time.Duration
+	quotaMiB                  int64
+	creates                   bool // the command makes the schema if it is absent
+
+	db *pgmeta.Database // between connect and close; a server shares it with its console
+}
+
+func (p *postgresFlags) register(f *pflag.FlagSet) {
+	f.StringVar(&p.url, "postgres", "", "URL of a PostgreSQL database to use instead of etcd: postgres://USER@HOST/DATABASE; libpq's variables apply")
+	f.StringVar(&p.schema, "postgres-schema", pgmeta.DefaultSchema, "schema in that database; each cluster needs its own")
+	f.StringVar(&p.passwordFile, "postgres-password-file", "", "file with the password (none: "+postgresPasswordEnv+", the URL, PGPASSWORD or ~/.pgpass)")
+	f.DurationVar(&p.history, "postgres-history", pgmeta.DefaultHistory, "how long replaced rows are kept; a running backup keeps its own")
+	f.Int64Var(&p.quotaMiB, "postgres-quota-mib", pgmeta.DefaultQuota>>20, "limit on the live rows in MiB, the same in every process; writes are refused near it")
+}
+
+func (p *postgresFlags) chosen() bool { return p.url != "" }
+
+func (p *postgresFlags) check() error {
+	switch {
+	case p.schema == "":
+		return fmt.Errorf("--postgres-schema is empty: give a name, such as %s", pgmeta.DefaultSchema)
+	case p.history < time.Second || p.history > time.Hour:
+		return fmt.Errorf("--postgres-history is %v: give 1s to 1h", p.history)
+	case p.quotaMiB < 1 || p.quotaMiB > 1<<20:
+		return fmt.Errorf("--postgres-quota-mib is %d: give 1 to %d", p.quotaMiB, 1<<20)
+	}
+	return nil
+}
+
+// password returns "" to leave the password to libpq's rules.
+func (p *postgresFlags) password() (string, error) {
+	if p.passwordFile == "" {
+		return os.Getenv(postgresPasswordEnv), nil
+	}
+	text, err := linefile.ReadFile(p.passwordFile)
+	if err != nil {
+		return "", fmt.Errorf("--postgres-password-file: %w", err)
+	}
+	password := strings.TrimRight(string(text), "\r\n")
+	if password == "" {
+		return "", fmt.Errorf("--postgres-password-file %s is empty: write the password into it", p.passwordFile)
+	}
+	return password, nil
+}
+
+// connect sets p.db, unless it is set.
+func (p *postgresFlags) connect(ctx context.Context, log *slog.Logger) (err error) {
+	if p.db != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, openWithin)
+	defer cancel()
+	p.db, err = pgmeta.Open(ctx, pgmeta.Config{
+		URL: strings.TrimSpace(p.url), Schema: p.schema, ReadPassword: p.password,
+		Create: p.creates, History: p.history, Quota: p.quotaMiB << 20, Log: log,
+	})
+	return err
+}
+
+func (p *postgresFlags) close() {
+	if p.db != nil {
+		p.db.Close()
+		p.db = nil
+	}
+}
+
+// postgresStatusWithin bounds a status's wait for PostgreSQL. It leaves time to try a second host.
+const postgresStatusWithin = 12 * time.Second
+
+// forOverview returns an overview.Config.Postgres, and what closes the connections that it makes.
+func (p *postgresFlags) forOverview() (connect func(context.Context) (overview.Metastore, error), done func()) {
+	if db := p.db; db != nil {
+		return func(context.Context) (overview.Metastore, error) { return primary{db}, nil }, func() {}
+	}
+	return func(ctx context.Context) (overview.Metastore, error) {
+		ctx, cancel := context.WithTimeout(ctx, postgresStatusWithin)
+		defer cancel()
+		err := p.connect(ctx, slog.New(slog.DiscardHandler))
+		return primary{p.db}, err
+	}, p.close
+}
+
+// primary presents PostgreSQL as a metastore with one member.
+type primary struct{ *pgmeta.Database }
+
+// Health leaves out the quota: that of the servers counts, which a status has from their reports.
+func (p primary) Health(ctx context.Context) ([]etcdmeta.Member, error) {
+	ctx, cancel := context.WithTimeout(ctx, postgresStatusWithin)
+	defer cancel()
+	h, err := p.Database.Health(ctx)
+	if err != nil {
+		return []etcdmeta.Member{{Address: h.Address, Problem: err.Error()}}, err
+	}
+	name := "primary without a synchronous standby"
+	if h.Synchronous {
+		name = "primary with a synchronous standby"
+	}
+	return []etcdmeta.Member{{Name: name, Address: h.Address, Answers: true, Leads: true, Bytes: h.Bytes, InUse: h.InUse}}, nil
+}
+
+// bothClasses marks the --bucket that addBucketFlag has added.
+const bothClasses = "both classes"
+
+// addBucketFlag lets a command take the flags of nova serve --postgres, which has no directory to
+// keep them in.
+func addBucketFlag(f *pflag.FlagSet) {
+	if f.Lookup("postgres") != nil && f.Lookup("bucket") == nil {
+		f.String("bucket", "", "with --postgres: bucket of both storage classes, as for nova serve")
+		f.Lookup("bucket").Annotations = map[string][]string{bothClasses: nil}
+	}
+}
+
+// applyBucketFlag ignores NOVA_BUCKET on etcd, where it is meant for a nova serve.
+func applyBucketFlag(c *cobra.Command) error {
+	f := c.Flags()
+	if !hasValue(f, "bucket") {
+		return nil
+	}
+	switch _, added := f.Lookup("bucket").Annotations[bothClasses]; {
+	case added && hasValue(f, "postgres"):
+		return defaultBuckets(f, f.Lookup("bucket").Value.String())
+	case added && !setByVariable(c, "bucket"):
+		return usage(c, errors.New("--bucket needs --postgres: give --standard-bucket and --express-bucket, or the --data of a nova serve"))
+	}
+	return nil
+}
+
+// defaultBuckets gives the standard class a bucket, and the express class the same, unless they have some.
+func defaultBuckets(f *pflag.FlagSet, bucket string) (err error) {
+	if !f.Changed("standard-bucket") {
+		err = f.Set("standard-bucket", bucket)
+	}
+	if err == nil && !f.Changed("express-bucket") {
+		err = f.Set("express-bucket", strings.Trim(f.Lookup("standard-bucket").Value.String(), "[]"))
+	}
+	return err
+}
