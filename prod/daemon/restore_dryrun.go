@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,10 +11,11 @@ import (
 	"nova/prod/daemon/internal/dryrun"
 )
 
-// inMemory runs the restore itself on rows in memory, up to its first backup. So it reports the losses
+// inMemory runs the restore itself on temporary rows, up to its first backup. So it reports the losses
 // that the restore would. No process may be running: what that writes meanwhile would look like a loss.
 func (r *Restored) inMemory(ctx context.Context, cl *Cluster, o *RestoreOptions, losses []string) error {
 	var dry dryrun.Host
+	defer dry.Close()
 	h, err := cl.newHost("restore", nil, cl.Log, dry.Apply)
 	if err != nil {
 		return err
@@ -26,7 +28,7 @@ func (r *Restored) inMemory(ctx context.Context, cl *Cluster, o *RestoreOptions,
 	err = cl.runUnrecorded(ctx, h, func(t core.Turn) bool {
 		v := m.Step(t, &h.env, &order)
 		dry.SkipWaits.Store(m.Report.Phase == restore.Waiting)
-		if m.Report.Phase == restore.BackingUp {
+		if m.Report.Phase == restore.BackingUp || dry.Err() != nil {
 			stop()
 		} else if o.Progress != nil && m.Report.Phase > restore.Waiting {
 			o.Progress(m.Report)
@@ -40,7 +42,7 @@ func (r *Restored) inMemory(ctx context.Context, cl *Cluster, o *RestoreOptions,
 		r.Phase = restore.Finished
 		return nil
 	case err != nil:
-		return fmt.Errorf("restore: nothing was changed: %w", err)
+		return fmt.Errorf("restore: nothing was changed: %w", cmp.Or(dry.Err(), err))
 	}
 	return errors.New("restore: nothing was changed, and a restore would fail: " + r.Why)
 }

@@ -1,12 +1,10 @@
-// Package dryrun lets a machine read the real buckets while it changes nothing. Its metastore is in
-// memory and begins empty, and its writes to buckets are answered without being sent.
+// Package dryrun lets a machine read the real buckets while it changes nothing. Its metastore is
+// temporary and begins empty, and its writes to buckets are answered without being sent.
 package dryrun
 
 import (
 	"context"
-	"maps"
-	"slices"
-	"strings"
+	"fmt"
 	"sync"
 	"sync/atomic"
 
@@ -20,16 +18,17 @@ type Host struct {
 	skipped   atomic.Int64
 	now       func() core.Ms
 
-	mu   sync.Mutex
-	rows map[string]core.Row
-	rev  int64
+	mu    sync.Mutex
+	table table
+	rev   int64
+	err   error
 }
 
 // Apply changes the options of a driver, which must have a clock.
 func (h *Host) Apply(o *exec.Options) {
 	clock := o.Now
 	h.now = func() core.Ms { return clock() + core.Ms(h.skipped.Load()) }
-	h.rows, h.rev = map[string]core.Row{}, 1
+	h.table.rows, h.rev = map[string]core.Row{}, 1
 	o.Meta, o.Interceptor, o.Now = h, h, h.now
 }
 
@@ -50,54 +49,84 @@ func (*Host) Passes(*core.Op, *core.Reply) bool { return true }
 // Hold holds nothing; see exec.Interceptor.
 func (*Host) Hold(_ context.Context, _ *core.Op, r core.Reply) core.Reply { return r }
 
+// Err returns why the metastore has failed for good, or nil.
+func (h *Host) Err() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.err
+}
+
+// Close drops the rows.
+func (h *Host) Close() { _ = h.table.file.Close() } // There may be no file.
+
+// unlessFailed returns a reply, or Unknown from the first error on.
+func (h *Host) unlessFailed(r core.Reply, err error) (core.Reply, error) {
+	if h.err == nil && err != nil {
+		h.err = fmt.Errorf("a dry run keeps the rows of a large cluster in a file: set TMPDIR to a directory with room: %w", err)
+	}
+	if h.err != nil {
+		return core.Reply{Outcome: core.Unknown}, h.err
+	}
+	return r, nil
+}
+
 // Get reads rows; see exec.Metastore.
 func (h *Host) Get(_ context.Context, keys []string) ([]core.Reply, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	replies := make([]core.Reply, len(keys))
 	for i, key := range keys {
-		replies[i].Outcome = core.Absent
-		if row, exists := h.rows[key]; exists {
-			replies[i] = core.Reply{Outcome: core.OK, Rev: row.Rev, Val: row.Val}
+		row, err := h.table.get(key)
+		reply := core.Reply{Outcome: core.OK, Rev: row.Rev, Val: row.Val}
+		if row.Rev == 0 {
+			reply.Outcome = core.Absent
 		}
+		replies[i], _ = h.unlessFailed(reply, err)
 	}
-	return replies, nil
+	return replies, h.err
 }
 
-// Scan reads a range; see exec.Metastore. It walks all rows: a restore scans only a few times for each open chain.
+// Scan reads a range; see exec.Metastore. It walks all rows in memory: a restore scans only a few times for each open chain.
 func (h *Host) Scan(_ context.Context, from, end string, limit int) (core.Reply, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var rows []core.Row
-	for key, row := range h.rows {
-		if from <= key && key < end {
-			rows = append(rows, row)
-		}
-	}
-	slices.SortFunc(rows, func(a, b core.Row) int { return strings.Compare(a.Key, b.Key) })
-	return core.Reply{Outcome: core.OK, Rev: h.rev, Rows: rows[:min(limit, len(rows))], More: len(rows) > limit}, nil
+	rows, err := h.table.scan(from, end)
+	return h.unlessFailed(core.Reply{Outcome: core.OK, Rev: h.rev, Rows: rows[:min(limit, len(rows))], More: len(rows) > limit}, err)
 }
 
 // Txn applies a transaction; see exec.Metastore.
 func (h *Host) Txn(_ context.Context, writes []core.Write) (core.Reply, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	return h.unlessFailed(h.commit(writes))
+}
+
+func (h *Host) commit(writes []core.Write) (_ core.Reply, err error) {
 	for _, w := range writes {
-		if w.Verb == core.VIf && h.rows[w.Version.Key].Rev != w.Version.Rev {
-			return core.Reply{Outcome: core.Conflict}, nil
+		if w.Verb != core.VIf {
+			continue
+		}
+		if row, err := h.table.get(w.Version.Key); err != nil || row.Rev != w.Version.Rev {
+			return core.Reply{Outcome: core.Conflict}, err
 		}
 	}
 	h.rev++
 	for _, w := range writes {
 		switch key := w.Version.Key; w.Verb {
 		case core.VPut, core.VPutLeased:
-			h.rows[key] = core.Row{Version: core.Version{Key: key, Rev: h.rev}, Val: w.Val}
+			h.table.rows[key] = core.Row{Version: core.Version{Key: key, Rev: h.rev}, Val: w.Val}
 		case core.VDel:
-			delete(h.rows, key)
+			err = h.table.delete(key)
 		case core.VDelRange:
-			maps.DeleteFunc(h.rows, func(k string, _ core.Row) bool { return key <= k && k < w.Val })
+			err = h.table.deleteRange(key, w.Val)
 		case core.VIf:
 		}
+		if err != nil {
+			return core.Reply{}, err
+		}
 	}
-	return core.Reply{Outcome: core.OK, Rev: h.rev}, nil
+	if len(h.table.rows) >= rowsInMemory {
+		err = h.table.spill()
+	}
+	return core.Reply{Outcome: core.OK, Rev: h.rev}, err
 }
