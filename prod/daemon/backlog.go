@@ -14,6 +14,7 @@ import (
 	"nova/core/duty"
 	"nova/core/keys"
 	"nova/prod/daemon/internal/auditlog"
+	"nova/prod/internal/streak"
 	"nova/prod/internal/usage"
 )
 
@@ -206,6 +207,7 @@ func dueCounter(c *Cluster, process string) func(context.Context, keys.Queue) (i
 type backlogs struct {
 	c      *Cluster
 	wanted chan struct{} // holds a token when somebody has asked since the last count began
+	counts streak.Failures
 
 	mu      sync.Mutex
 	counted time.Time // when the last count that came to its end began; before the first one, when the process did
@@ -271,10 +273,10 @@ func (b *backlogs) countQueues() {
 		if err == nil {
 			queues[q], err = b.c.backlogOf(ctx, keys.Queue(q), held, onlyDue)
 		}
-		if err != nil {
-			b.c.Log.Debug("the backlog of the queues was not counted: metrics report the last count", "err", err)
-			return
-		}
+	}
+	b.counts.Log(b.c.Log, "the backlog of the queues was not counted: metrics report the last count", err)
+	if err != nil {
+		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

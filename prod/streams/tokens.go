@@ -15,6 +15,7 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/access"
+	"nova/prod/internal/streak"
 	"nova/prod/s2"
 )
 
@@ -166,6 +167,7 @@ const sweepEvery = 10 * time.Second
 // SweepTokens deletes the rows of expired tokens until ctx ends. All stars may do so at once.
 func (s *Service) SweepTokens(ctx context.Context, log *slog.Logger) {
 	var cursor string
+	var failures streak.Failures
 	for {
 		select {
 		case <-ctx.Done():
@@ -173,8 +175,8 @@ func (s *Service) SweepTokens(ctx context.Context, log *slog.Logger) {
 		case <-time.After(sweepEvery):
 		}
 		var err error
-		if cursor, err = s.Session.SweepTokens(ctx, cursor); err != nil && ctx.Err() == nil {
-			log.Debug("expired tokens cannot be deleted yet", "err", err) // The host reports outages of etcd.
+		if cursor, err = s.Session.SweepTokens(ctx, cursor); ctx.Err() == nil {
+			failures.Log(log, "expired tokens cannot be deleted yet", err) // The host reports outages of etcd.
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"nova/core"
 	"nova/prod/exec"
+	"nova/prod/internal/streak"
 )
 
 const (
@@ -59,13 +60,13 @@ type sample struct {
 
 // Run samples and publishes at an interval, until ctx ends. The report goes with the session's lease.
 func (m *Monitor) Run(ctx context.Context, to exec.Metastore, process string, every time.Duration, log *slog.Logger) {
+	var failures streak.Failures
 	for tick := time.Tick(every); ctx.Err() == nil; {
 		try, cancel := context.WithTimeout(ctx, rateWindow)
 		m.sample()
 		m.Basins.sample()
-		if err := errors.Join(m.checkCompaction(try), m.publish(try, to, process, m.Peers.check(try, m.Etcd, log)), m.countRows(try)); err != nil {
-			log.Debug("the usage report is incomplete", "err", err)
-		}
+		err := errors.Join(m.checkCompaction(try), m.publish(try, to, process, m.Peers.check(try, m.Etcd, log)), m.countRows(try))
+		failures.Log(log, "the usage report is incomplete", err)
 		cancel()
 		select {
 		case <-tick:

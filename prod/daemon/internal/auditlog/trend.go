@@ -7,6 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/prod/internal/streak"
 )
 
 // countEvery is how often the due markers of a slow queue are counted.
@@ -72,6 +73,7 @@ func (t *trend) add(due int64, half int) Growth {
 func (d *Diary) FollowBacklogs(ctx context.Context, count func(context.Context, keys.Queue) (int64, error)) {
 	tick := time.NewTicker(countEvery)
 	defer tick.Stop()
+	var counts [keys.Queues]streak.Failures
 	for {
 		select {
 		case <-tick.C:
@@ -80,8 +82,8 @@ func (d *Diary) FollowBacklogs(ctx context.Context, count func(context.Context, 
 		}
 		for _, q := range d.slowQueues() {
 			due, err := count(ctx, q)
+			counts[q].Log(d.log, "the backlog of the slow duty "+q.String()+" was not counted", err)
 			if err != nil {
-				d.log.Debug("the backlog of a slow duty was not counted", "duty", q.String(), "err", err)
 				break
 			}
 			d.mu.Lock()
