@@ -72,7 +72,7 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 	case err != nil:
 		return r, fmt.Errorf("restore: interrupted while %s: run nova restore again: %w", r.Phase, cmp.Or(context.Cause(ctx), err))
 	case v != core.Done:
-		return r, errors.New("restore: " + r.Why)
+		return r, cl.incidents.Explain(errors.New("restore: " + r.Why))
 	case o.CheckOnly:
 		return r, r.checkLog(ctx, cl, &o)
 	}

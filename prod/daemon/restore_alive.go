@@ -81,7 +81,7 @@ func (c *Cluster) findAlive(ctx context.Context, all bool) (alive []string, err 
 	for _, store := range q.stores {
 		create := core.Create(core.Obj{Store: store, Key: keys.Question(q.asked)}, core.LiteralBody(operator()), c.Dials.NotAfter(c.now()))
 		if outcome := h.driver.Do(ctx, create).Outcome; outcome != core.OK {
-			return nil, fmt.Errorf("bucket %s takes no writes (%s)", store, outcome)
+			return nil, h.driver.Explain(fmt.Errorf("bucket %s takes no writes (%s)", store, outcome))
 		}
 	}
 	before, err := c.lastWrites(ctx, &q)
@@ -141,7 +141,7 @@ type question struct {
 func (q *question) list(ctx context.Context, store core.Store, prefix, after string, limit int) (core.Reply, error) {
 	page := q.driver.Do(ctx, core.List(store, prefix, after, limit))
 	if page.Outcome != core.OK {
-		return page, fmt.Errorf("bucket %s cannot be listed (%s)", store, page.Outcome)
+		return page, q.driver.Explain(fmt.Errorf("bucket %s cannot be listed (%s)", store, page.Outcome))
 	}
 	return page, nil
 }

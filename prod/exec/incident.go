@@ -15,8 +15,9 @@ import (
 // store or etcd goes away, and one when it is back. The drivers of a process share one, so that
 // each outage is told once. The zero value is ready.
 type Incidents struct {
-	mu  sync.Mutex
-	all map[string]*incident
+	mu     sync.Mutex
+	all    map[string]*incident
+	causes map[string]cause // of the last failure of each store, and of etcd
 }
 
 // incident is what has not answered lately, and when.
@@ -54,6 +55,7 @@ func (i *Incidents) Hear(log *slog.Logger, op *core.Op, r core.Reply, err error)
 	} else if what == "" || errors.Is(err, ErrNotSent) {
 		return false
 	}
+	i.noteCause(what, r, err)
 	if bringsBytes(op) && r.Val == "" { // else the store refused nothing
 		defer i.hearWrite(log, what, r, err)
 	}

@@ -106,7 +106,7 @@ func (c *Cluster) readChunks(ctx context.Context, stores []core.Store, key strin
 		return v != core.Working
 	}))
 	if err != nil || v == core.Again {
-		return nil, cmp.Or(err, fmt.Errorf("read %s: no bucket answers: try again", key))
+		return nil, cmp.Or(err, c.Driver.Explain(fmt.Errorf("read %s: no bucket answers: try again", key)))
 	}
 	for _, x := range read.Footer.Chunks() {
 		all = append(all, chunkCopy{x, key, stores})
@@ -171,7 +171,7 @@ func (c *Cluster) checkChunks(ctx context.Context, chunks []chunkCopy) ([]bool, 
 				intact[i] = true
 				return nil
 			} else if !protocol.IsBad(o) {
-				err = fmt.Errorf("check %s in bucket %s: %s: try again", x.object, store, o)
+				err = c.Driver.Explain(fmt.Errorf("check %s in bucket %s: %s: try again", x.object, store, o))
 			}
 		}
 		return err
