@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"slices"
+
 	"nova/core"
 	"nova/core/duty"
 	"nova/core/internal/fanout"
@@ -28,12 +30,20 @@ type Keeper struct {
 	calls   fanout.Calls
 	backup  Backup
 	prunes  core.Group[prune]
+	pruned  core.Results[pruneResult] // by store
 	list    List
 	began   core.Ms // this keeper's last attempt
 	wait    core.Ms // until the next look
 	took    core.Ms // of that attempt
 
-	Why string // why the last backup failed; "": it did not
+	Why      string       // why the last backup failed; "": it did not
+	Missed   []core.Store // that the last backup had to leave out; immutable
+	Unpruned []core.Store // whose last prune failed; immutable
+}
+
+type pruneResult struct {
+	cursor logCursor
+	failed bool
 }
 
 type keeperStep uint8
@@ -64,6 +74,9 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 			if !k.list.RunWith(t, &e.Dials, stores) {
 				return false
 			}
+			if own := k.list.Newest(e.Generation); k.standby && len(own) > 0 && own[0].Began > k.began {
+				k.Why, k.Missed, k.Unpruned = "", nil, nil // Another keeper has taken over.
+			}
 			if k.step, k.wait = keeperWait, k.untilDue(e, t.Now); k.wait == 0 {
 				k.backup.ClusterID, k.began, k.step = k.ClusterID, t.Now, keeperTakeBackup
 			}
@@ -73,6 +86,7 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 				return false
 			}
 			k.Why, k.took = k.backup.Why, t.Now-k.began
+			k.Missed = storesThat(func(i int) bool { return !slices.Contains(k.backup.stores, stores[i]) }, stores)
 			k.backup, k.step = Backup{}, keeperListAgain
 		case keeperListAgain:
 			if !k.list.RunWith(t, &e.Dials, stores) {
@@ -84,7 +98,7 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 			if own := k.list.Newest(e.Generation); len(own) == Retained {
 				oldest = own[Retained-1]
 			}
-			if !k.prunes.Run(t, len(stores), len(stores), func(i int, p *prune, t core.Turn) bool { return p.run(t, e, stores[i], oldest) }) {
+			if !k.pruneAll(t, e, stores, oldest) {
 				return false
 			}
 			k.wait = k.untilDue(e, t.Now)
@@ -96,6 +110,23 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 			k.step = keeperReadAuditors
 		}
 	}
+}
+
+// pruneAll reports whether the prunes of all stores have ended.
+func (k *Keeper) pruneAll(t core.Turn, e *core.Env, stores []core.Store, oldest keys.Backup) bool {
+	if k.pruned.Len() != len(stores) {
+		k.pruned.Make(len(stores))
+	}
+	if !k.prunes.Run(t, len(stores), len(stores), func(i int, p *prune, t core.Turn) bool {
+		p.cursor = k.pruned.At(i).cursor
+		ended := p.run(t, e, stores[i], oldest)
+		k.pruned.Set(i, pruneResult{p.cursor, !p.finished})
+		return ended
+	}) {
+		return false
+	}
+	k.Unpruned = storesThat(func(i int) bool { return k.pruned.At(i).failed }, stores)
+	return true
 }
 
 // untilDue returns the time left before the next backup. A time in the future came from a wrong

@@ -22,7 +22,33 @@ type prune struct {
 	more     bool
 	dead     []string // immutable
 	history  History
-	covered  string // the last log object so far that the backups cover. Checks and restores need its stamp and term.
+	covered  string  // the last log object so far that the backups cover. Checks and restores need its stamp and term.
+	replaced string  // the one that was covered before
+	askedAt  core.Ms // when the page was asked for
+	cursor   logCursor
+	finished bool // nothing has failed
+}
+
+// logCursor is what one prune of a store leaves for the next. In a versioned bucket, a listing of the
+// log from its start passes the delete markers of all earlier prunes. Once that is slow, most prunes
+// resume instead. The others find the objects that have landed late.
+type logCursor struct {
+	deleted string // the log was deleted up to this key
+	resumes int    // prunes that still begin there
+}
+
+const (
+	slowListing   = core.Ms(1000)
+	resumedPrunes = 50
+)
+
+// begin returns the key after which a prune lists the log.
+func (c *logCursor) begin() string {
+	if c.resumes == 0 {
+		return ""
+	}
+	c.resumes--
+	return c.deleted
 }
 
 type pruneStep uint8
@@ -49,7 +75,13 @@ func (p *prune) run(t core.Turn, e *core.Env, store core.Store, oldest keys.Back
 			}
 			p.step = pruneListPage
 		case pruneListPage:
-			page, v := p.calls.One(t, func() core.Op { return core.List(store, prunedPrefixes[p.prefix], p.after, e.Dials.Limit(listPage)) })
+			page, v := p.calls.One(t, func() core.Op {
+				p.askedAt = t.Now
+				return core.List(store, prunedPrefixes[p.prefix], p.after, e.Dials.Limit(listPage))
+			})
+			if prunedPrefixes[p.prefix] == keys.LogsPrefix && p.after == "" && t.Now-p.askedAt >= slowListing {
+				p.cursor.resumes = resumedPrunes
+			}
 			if v != core.Done {
 				return v == core.Again
 			}
@@ -60,13 +92,29 @@ func (p *prune) run(t core.Turn, e *core.Env, store core.Store, oldest keys.Back
 			if v != core.Done {
 				return v == core.Again
 			}
-			if p.step = pruneListPage; p.more && len(p.page) > 0 {
-				p.after = p.page[len(p.page)-1].Key
-			} else if p.prefix, p.after = p.prefix+1, ""; p.prefix == len(prunedPrefixes) {
+			p.cursor.deleted = max(p.cursor.deleted, p.replaced)
+			p.step, p.finished = pruneListPage, !p.nextPage()
+			if p.finished {
 				return true
 			}
 		}
 	}
+}
+
+// nextPage reports whether there is another page to list.
+func (p *prune) nextPage() bool {
+	if p.more && len(p.page) > 0 {
+		p.after = p.page[len(p.page)-1].Key
+		return true
+	}
+	p.prefix, p.after = p.prefix+1, ""
+	if p.prefix == len(prunedPrefixes) {
+		return false
+	}
+	if prunedPrefixes[p.prefix] == keys.LogsPrefix {
+		p.after = p.cursor.begin()
+	}
+	return true
 }
 
 // condemn returns the keys of the page that may go. Keys that Nova does not make stay. A store that
@@ -86,6 +134,7 @@ func (p *prune) condemn(e *core.Env, oldest keys.Backup, now core.Ms) (dead []st
 			replaced := item.Key
 			if !p.history.Void(item.Key) {
 				replaced, p.covered = p.covered, item.Key
+				p.replaced = replaced
 			}
 			if replaced != "" {
 				dead = append(dead, replaced)

@@ -34,6 +34,8 @@ type Sweep struct {
 	judges     core.Group[protocol.Duplicate]
 	verdicts   core.Results[core.Verdict] // of the orphans
 	doubts     int                        // passes in a row that have met an only copy
+
+	Failed bool // the last pass had work, and ended at a request that failed
 }
 
 type sweepStep uint8
@@ -109,8 +111,12 @@ func (s *Sweep) Step(t core.Turn, e *core.Env) bool {
 		case core.Working:
 			return false
 		case core.Done:
+			if next == sweepWait || s.step == sweepSaveProgress {
+				s.Failed = false
+			}
 			s.step = next
 		default:
+			s.Failed = s.Failed || s.step >= sweepListObjects && s.step < sweepSaveProgress
 			s.step = sweepWait
 		}
 	}

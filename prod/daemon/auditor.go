@@ -122,7 +122,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		watch.Go(func() { a.watchQueues(watching) })
 		watch.Go(func() { a.diary.Run(watching) })
 		watch.Go(func() { a.diary.FollowBacklogs(watching, dueCounter(c, a.diary.Process)) })
-		watch.Go(func() { c.keepBackups(watching, a.host, cfg.IdleBackupEvery, log) })
+		watch.Go(func() { c.keepBackups(watching, a.host, a.diary, cfg.IdleBackupEvery, log) })
 		defer watch.Wait()
 		defer stop()
 		a.err = a.host.acrossReconnections(ctx, func() error {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"time"
 
@@ -14,7 +13,7 @@ import (
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/core/restore"
+	"nova/prod/daemon/internal/auditlog"
 	"nova/prod/daemon/internal/gate"
 	"nova/prod/exec"
 )
@@ -79,7 +78,7 @@ func (c *Cluster) takeBackup(ctx context.Context) (*backup.Backup, error) {
 		case v == core.Done:
 			return &m, nil
 		case v == core.Broken || try == backupTries:
-			return nil, errors.New("back etcd up: " + m.Why)
+			return nil, c.incidents.Explain(errors.New("back etcd up: " + m.Why))
 		}
 	}
 }
@@ -104,7 +103,7 @@ func (c *Cluster) listBackups(ctx context.Context) (list backup.List, err error)
 		return core.Working
 	})
 	if err == nil && list.Answered == 0 {
-		err = fmt.Errorf("list the backups: no standard store answers: %w", errStoreUnavailable)
+		err = c.incidents.Explain(fmt.Errorf("list the backups: no standard store answers: %w", errStoreUnavailable))
 	}
 	return list, err
 }
@@ -115,6 +114,9 @@ func (c *Cluster) readManifest(ctx context.Context, b keys.Backup) (m format.Man
 		m, v = read.Manifest(t, e.Stores.ByClass[core.Standard], b)
 		return v
 	})
+	if err == nil && v == core.Again {
+		return m, c.incidents.Explain(readError(v, b.Manifest()))
+	}
 	return m, cmp.Or(err, readError(v, b.Manifest()))
 }
 
@@ -133,7 +135,7 @@ func readError(v core.Verdict, key string) error {
 }
 
 // keepBackups runs an auditor's backup.Keeper and restore.Sweep until ctx ends.
-func (c *Cluster) keepBackups(ctx context.Context, auditor *host, idleEvery time.Duration, log *slog.Logger) {
+func (c *Cluster) keepBackups(ctx context.Context, auditor *host, diary *auditlog.Diary, idleEvery time.Duration, log *slog.Logger) {
 	for m := c.identity; !keepsBackups(m); m, _, _ = c.ReadMembership(ctx) { // A failed read is repeated.
 		select {
 		case <-time.After(time.Duration(c.Dials.BackupEvery/backup.Polls) * time.Millisecond):
@@ -144,15 +146,16 @@ func (c *Cluster) keepBackups(ctx context.Context, auditor *host, idleEvery time
 	if c.gate != nil {
 		c.gate.ExpectBackups()
 	}
+	tasks := &backupTasks{c: c, diary: diary, log: log}
 	own, err := c.newBackupHost(log)
 	if err != nil {
-		log.Error("this auditor takes no backups", "err", err)
+		tasks.end("this auditor takes no backups", err)
 		return
 	}
 	defer own.endAsCrash()
 	gated, err := c.newHost("sweep", auditor.tally, log, func(o *exec.Options) { o.Stores, o.Meta = c.guardedByClock(o.Meta) })
 	if err != nil {
-		log.Error("this auditor takes no backups", "err", err)
+		tasks.end("this auditor takes no backups", err)
 		return
 	}
 	defer gated.endAsCrash()
@@ -162,37 +165,17 @@ func (c *Cluster) keepBackups(ctx context.Context, auditor *host, idleEvery time
 			err = c.runUnrecorded(ctx, h, machine(&auditor.env, log))
 		}
 		if errors.Is(err, exec.ErrBrokenMachine) {
-			log.Error("a machine of the backups has failed: this is a bug", "err", err)
+			tasks.end("a machine of the backups has failed: this is a bug", err)
 		}
 	}
 	var both sync.WaitGroup
-	keeper := c.newKeeper
+	keeper := tasks.newKeeper
 	if idleEvery > 0 {
 		pace := &backupPace{idleEvery: idleEvery, busyFor: busyBackups * time.Duration(c.Dials.BackupEvery) * time.Millisecond, wake: own.driver.Nudge}
 		keeper = pace.apply(keeper)
 		both.Go(func() { auditor.meta.Watch(ctx, "due/", keys.PrefixEnd("due/"), pace.markerWritten) })
 	}
 	both.Go(func() { keep(own, keeper) })
-	both.Go(func() { keep(gated, newSweep) })
+	both.Go(func() { keep(gated, tasks.newSweep) })
 	both.Wait()
-}
-
-func (c *Cluster) newKeeper(e *core.Env, log *slog.Logger) exec.StepFunc {
-	k := backup.Keeper{ClusterID: c.identity.ID}
-	return func(t core.Turn) bool {
-		before := k.Why
-		done := k.Step(t, e)
-		c.auditing.backupOvertaken.Store(strings.Contains(k.Why, "compacted the revision"))
-		if k.Why != before && k.Why != "" {
-			log.Warn("backups of etcd fail, and garbage stays until they succeed", "why", k.Why)
-		} else if k.Why != before {
-			log.Info("backups of etcd succeed again")
-		}
-		return done
-	}
-}
-
-func newSweep(e *core.Env, _ *slog.Logger) exec.StepFunc {
-	var s restore.Sweep
-	return func(t core.Turn) bool { return s.Step(t, e) }
 }

@@ -140,6 +140,9 @@ func (d *Driver) readStore(ctx context.Context, op *core.Op) core.Reply {
 	if op.Kind == core.KList && strings.HasPrefix(op.Key, keys.SlotsPrefix) { // In a directory bucket a page takes a walk of the whole chain.
 		timeout = 10 * d.serviceTime()
 	}
+	if op.Kind == core.KList && op.Key == keys.LogsPrefix && op.End == "" { // In a versioned bucket it passes every delete marker.
+		timeout = d.serviceTime()
+	}
 	return d.readWithRetry(ctx, op, s.reads, timeout, s.requests, func(ctx context.Context) (core.Reply, error) {
 		return s.Do(ctx, *op, nil)
 	})

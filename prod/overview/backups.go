@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 
 	"nova/core"
 	"nova/core/backup"
@@ -63,6 +64,21 @@ func (s *Status) judgeBackups(d *core.Dials) {
 	stale := max(staleBackups*cmp.Or(d.BackupEvery, daemon.DefaultBackupEvery), 60_000)
 	if s.keepsBackups() && s.Backups.Known && s.At-s.Backups.Newest > stale {
 		s.Reasons = append(s.Reasons, "backups of etcd: "+s.backupLine()+". Garbage stays until there are new ones: nova backup now takes one, or says why it cannot")
+	}
+}
+
+// failsFor is how long a task of the backups may fail before somebody should look.
+const failsFor = core.Ms(60_000)
+
+// judgeTasks reports the failing background tasks of the auditors that run.
+func (s *Status) judgeTasks(works []daemon.Work) {
+	for _, w := range works {
+		runs := slices.ContainsFunc(s.Auditors, func(a Auditor) bool { return a.Name == w.Process })
+		for _, f := range w.Failures {
+			if runs && s.At-f.Since >= failsFor {
+				s.Reasons = append(s.Reasons, fmt.Sprintf("%s: %s. This began %s, and the log of auditor %s has the cause", f.What, f.Why, ago(f.Since, s.At), w.Process))
+			}
+		}
 	}
 }
 

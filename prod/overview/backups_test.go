@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -67,5 +68,19 @@ func TestWhyAnObjectIsLeftOverFromBeforeARestore(t *testing.T) {
 		if e, err := o.Why(b.ctx, object); err != nil || !strings.Contains(text(&e), want) {
 			t.Errorf("no %q (%v):\n%s", want, err, text(&e))
 		}
+	}
+}
+
+func TestStatusReportsATaskThatKeepsFailing(t *testing.T) {
+	var works []daemon.Work
+	if err := json.Unmarshal([]byte(`[
+		{"process":"ended","failures":[{"what":"old"}]},
+		{"process":"runs","failures":[{"what":"not pruned","why":"denied"},{"what":"new","since_ms":99000}]}]`), &works); err != nil {
+		t.Fatal(err)
+	}
+	s := Status{At: 100_000, Auditors: []Auditor{{Name: "runs"}}}
+	s.judgeTasks(works)
+	if len(s.Reasons) != 1 || !strings.Contains(s.Reasons[0], "not pruned: denied") {
+		t.Errorf("%q", s.Reasons)
 	}
 }

@@ -169,6 +169,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	s.UnservedClasses = unservedClasses(s.Stars)
 	s.noteFormat(membership)
 	s.judgeBackups(&o.Dials)
+	s.judgeTasks(works)
 	s.judge()
 	if len(s.Auditors) == 0 && !errors.Is(o.noStores, ErrNotWanted) { // They would have ended.
 		if err := o.Outdated(ctx); err != nil { // Then no other remedy applies.

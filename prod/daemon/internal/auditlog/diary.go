@@ -15,6 +15,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/exec"
+	"nova/prod/internal/streak"
 )
 
 // Diary is what an auditor's host writes into the metastore for people: how the auditor's
@@ -40,9 +41,12 @@ type Diary struct {
 	streams []format.Stream          // taken apart since the last entry
 	names   map[uint64]format.Stream // of streams that are being taken apart
 
+	failures []Failure
+
 	// Only the goroutine that writes uses these.
 	page    int // of the ring, that is being written; 0: not known yet
 	entries []Deletions
+	writes  streak.Failures
 }
 
 const (
@@ -209,7 +213,7 @@ func (d *Diary) write(ctx context.Context) {
 		return
 	}
 	now := d.now()
-	work := Work{Process: d.Process, At: now, Duties: map[string]DutyWork{}}
+	work := Work{Process: d.Process, At: now, Duties: map[string]DutyWork{}, Failures: slices.Clone(d.failures)}
 	for q := range d.work {
 		if d.work[q].LastDone != 0 || d.work[q].Failed != 0 || d.work[q].Oldest != 0 || d.work[q].Growth != (Growth{}) {
 			work.Duties[keys.Queue(q).String()] = d.work[q].at(now)
@@ -226,8 +230,12 @@ func (d *Diary) write(ctx context.Context) {
 		d.entries = append(d.entries, entries...)
 		ws = append(ws, core.PutLeased(keys.Diary(d.auditor, d.page), encodePage(d.entries)))
 	}
-	if _, err := d.meta.Txn(ctx, ws); err != nil {
-		d.log.Debug("the auditor's audit log was not written", "err", err)
+	_, err := d.meta.Txn(ctx, ws)
+	d.writes.Log(d.log, "the auditor's audit log was not written", err)
+	if err != nil { // Otherwise nova status would go on showing the old page.
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.changed = true
 	}
 }
 

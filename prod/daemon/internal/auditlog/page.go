@@ -20,6 +20,8 @@ type Work struct {
 	Process string              `json:"process"` // as the auditor is registered
 	At      core.Ms             `json:"at_ms"`
 	Duties  map[string]DutyWork `json:"duties"`
+
+	Failures []Failure `json:"failures,omitempty"`
 }
 
 // DutyWork is how one duty of one auditor fares.

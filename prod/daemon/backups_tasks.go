@@ -1,0 +1,85 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/restore"
+	"nova/prod/daemon/internal/auditlog"
+	"nova/prod/exec"
+)
+
+// backupTasks runs the machines of the backups in one auditor. Their failures go to the log, and by
+// the diary to nova status. A machine that begins anew inherits the failures of the last one.
+type backupTasks struct {
+	c      *Cluster
+	diary  *auditlog.Diary
+	log    *slog.Logger
+	keeper backup.Keeper
+	sweep  restore.Sweep
+}
+
+// backupTask is what is said of a task when it begins to fail, and when that is over.
+type backupTask struct{ fails, recovers string }
+
+var (
+	takingBackups  = backupTask{"backups of etcd fail, and garbage stays until they succeed", "backups of etcd succeed again"}
+	copyingBackups = backupTask{"backups of etcd do not reach every standard bucket", "backups of etcd leave no bucket out any more"}
+	pruningBackups = backupTask{"old backups and the old change log are not pruned, and pile up", "old backups are pruned again"}
+	sweeping       = backupTask{"what a restore has left behind is not deleted", "the sweep after a restore no longer fails"}
+)
+
+func (b *backupTasks) newKeeper(e *core.Env, _ *slog.Logger) exec.StepFunc {
+	k := &b.keeper
+	*k = backup.Keeper{ClusterID: b.c.identity.ID, Why: k.Why, Missed: k.Missed, Unpruned: k.Unpruned}
+	return func(t core.Turn) bool {
+		done := k.Step(t, e)
+		b.c.auditing.backupOvertaken.Store(strings.Contains(k.Why, "compacted the revision"))
+		b.report(takingBackups, k.Why)
+		b.report(copyingBackups, b.blame(k.Missed, "cannot be listed or written"))
+		b.report(pruningBackups, b.blame(k.Unpruned, "fails to list or to delete them: check its policy, and that it expires delete markers"))
+		return done
+	}
+}
+
+func (b *backupTasks) newSweep(e *core.Env, _ *slog.Logger) exec.StepFunc {
+	b.sweep = restore.Sweep{Failed: b.sweep.Failed}
+	return func(t core.Turn) bool {
+		done, why := b.sweep.Step(t, e), ""
+		if b.sweep.Failed {
+			why = fmt.Sprintf("bucket %s fails to list or to delete objects or uploads: check its policy", e.Stores.Home(core.Standard))
+		}
+		b.report(sweeping, why)
+		return done
+	}
+}
+
+// blame names the first of some stores that is not retired, or returns "".
+func (b *backupTasks) blame(stores []core.Store, fault string) string {
+	i := slices.IndexFunc(stores, func(s core.Store) bool { return !b.c.isRetired(s) })
+	if i < 0 {
+		return ""
+	}
+	return fmt.Sprintf("bucket %s %s", stores[i], fault)
+}
+
+// report takes why a task fails; "": it does not.
+func (b *backupTasks) report(task backupTask, why string) {
+	switch changed := b.diary.SetFailure(task.fails, why); {
+	case changed && why != "":
+		b.log.Warn(task.fails, "why", b.c.incidents.Explain(errors.New(why)))
+	case changed:
+		b.log.Info(task.recovers)
+	}
+}
+
+// end reports a failure that lasts as long as the auditor.
+func (b *backupTasks) end(what string, err error) {
+	b.log.Error(what, "err", err)
+	b.diary.SetFailure(what, "restart the process")
+}
