@@ -111,6 +111,6 @@ func (s *s3Flags) fitParts(d *core.Dials, endpoint string) error {
 	if d.OutputCap > 1<<30 {
 		return fmt.Errorf("--denorm-output-cap-mib is %d: give at most 1024 with --s3-single-put or on R2, where an object is one request", d.OutputCap>>20)
 	}
-	d.PartMin, d.PartMax = d.OutputCap, 4<<30
+	d.PartMin, d.PartMax, d.PartCount = d.OutputCap, 4<<30, 1
 	return nil
 }

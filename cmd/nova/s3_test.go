@@ -117,8 +117,9 @@ func TestSinglePut(t *testing.T) {
 			for i := range body {
 				body[i] = plan.Stretch{Copyable: true, Piece: core.Piece{Kind: core.Range, Len: 7 << 20}}
 			}
-			parts := plan.Assemble(&d, body).Parts
-			if single := len(parts) == 1 && !parts[0].Copy && len(parts[0].Pieces) == chunks; single != c.single {
+			assembly := plan.Assemble(&d, body)
+			parts := assembly.Parts
+			if single := assembly.Single && !parts[0].Copy && len(parts[0].Pieces) == chunks; single != c.single {
 				t.Errorf("%+v, %d chunks: %d parts", c, chunks, len(parts))
 			}
 		}

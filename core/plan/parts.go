@@ -28,7 +28,7 @@ const partLimit = int64(5) << 30
 
 // Assemble plans the parts of a body. Every part but the last has at least PartMin
 // bytes, no part has more than PartMax, and there are at most PartCount parts. If
-// that is impossible, the parts grow until they fit.
+// that is impossible, the parts grow until they fit. A PartCount of 1 means a single request.
 //
 // The store copies a run of pieces that lie side by side in one object, if the run
 // is long enough for a part. Data before the run that is too short for a part of
@@ -39,7 +39,7 @@ func Assemble(d *core.Dials, body []Stretch) Assembly {
 	for i := range body {
 		total += body[i].Size()
 	}
-	if total < d.PartMin || len(body) == 0 {
+	if total < d.PartMin || d.PartCount == 1 || len(body) == 0 {
 		return Assembly{Single: true, Parts: []Part{{Pieces: pieces(body)}}}
 	}
 	for minPart := d.PartMin; ; minPart *= 2 {

@@ -70,6 +70,9 @@ type initialization struct {
 }
 
 func (i *initialization) run(ctx context.Context) (m format.Membership, err error) {
+	if err := i.checkClasses(); err != nil {
+		return m, err
+	}
 	if i.endpoint, err = s3store.Connect(i.S3); err != nil {
 		return m, err
 	}

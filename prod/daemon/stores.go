@@ -19,6 +19,10 @@ import (
 // openStores opens every bucket of the cluster. A store that answers wrongly keeps the process
 // from starting. One that does not answer does not: it counts as down until it has answered.
 func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
+	if err := from.checkClasses(); err != nil {
+		return err
+	}
+	from.S3.SinglePut = c.Dials.PartCount == 1
 	from.S3.Cluster, from.S3.Log = c.identity.Cluster, c.Log
 	if c.s3, err = s3store.Connect(from.S3); err != nil {
 		return err
@@ -85,6 +89,16 @@ func (c *Config) buckets() []s3store.Bucket {
 	return all
 }
 
+// checkClasses refuses a directory bucket in the standard class.
+func (c *Config) checkClasses() error {
+	for _, name := range c.Buckets[core.Standard] {
+		if s3store.NamesDirectory(name) {
+			return fmt.Errorf("%s is a directory bucket, which cannot list the change log in order: give it as --express-bucket, and a general purpose bucket as --bucket", name)
+		}
+	}
+	return nil
+}
+
 // checkStores refuses stores that etcd does not count among the cluster's.
 func (c *Cluster) checkStores(ctx context.Context, stores []*s3store.Store) error {
 	if c.identity.ID == "" {
@@ -126,7 +140,7 @@ func (c *Cluster) strangerError(ctx context.Context, s *s3store.Store) error {
 
 // admitStore asks a store whose it is and what it can do.
 func (c *Cluster) admitStore(ctx context.Context, s *s3store.Store) error {
-	ctx, cancel := context.WithTimeout(ctx, admitWithin)
+	ctx, cancel := context.WithTimeout(ctx, max(admitWithin, admitRequests*c.s3.Latency()))
 	defer cancel()
 	if err := s.BelongsTo(ctx, c.identity.Cluster); isUnfit(err) {
 		return strayedError(ctx, s, err)
@@ -150,6 +164,8 @@ const (
 	// admitWithin bounds one try to admit a store that answers. One that hangs costs the
 	// start of a process a few seconds: the first question has less time.
 	admitWithin = 45 * time.Second
+	// admitRequests is the same bound for a store that is known to be slow, in its latencies.
+	admitRequests = 60
 	// admitEvery is the pause between two tries.
 	admitEvery = time.Second
 )
@@ -225,4 +241,9 @@ func (c *Cluster) storeNames() []core.Store {
 	}
 	slices.Sort(all)
 	return all
+}
+
+// StoreLatency is how long the stores usually take for a request; 0: not known.
+func (s *Session) StoreLatency() time.Duration {
+	return s.c.s3.Latency()
 }

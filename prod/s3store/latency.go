@@ -20,7 +20,7 @@ func (e *Endpoint) Latency() time.Duration {
 	return min(time.Duration(max(e.reads.usual.Load(), e.writes.usual.Load())), maxLatency)
 }
 
-// usualLatency is a low percentile of recent latencies, which leaves out stalls and new connections.
+// usualLatency is a low percentile of recent latencies, which leaves out stalls.
 type usualLatency struct {
 	mu     sync.Mutex
 	recent latency.Window
