@@ -21,6 +21,10 @@ const (
 	hedgeRate     = 10 << 20               // bytes a second: the delay grows with the request's size
 	maxCopies     = 4                      // of one request, the first included
 
+	// Writes to a store that is steadily fast are hedged before minHedgeDelay: appends wait for them.
+	fastHedgeFactor = 7                     // times the median
+	fastHedgeDelay  = 50 * time.Millisecond // at least
+
 	// Hedges add at most one request in hedgeCost, after a burst: an overloaded store must not get
 	// twice the load.
 	hedgeCost  = 20
@@ -37,14 +41,19 @@ type hedger struct {
 	debt      int // answers that must come before the whole burst is available again
 }
 
-func (h *hedger) delay(bytes int64) time.Duration {
+func (h *hedger) delay(r *hedged) time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	transfer := time.Duration(bytes) * (time.Second / hedgeRate)
+	transfer := time.Duration(r.bytes) * (time.Second / hedgeRate)
 	if h.latencies.Empty() {
 		return firstHedge + transfer
 	}
-	return max(hedgeFactor*h.latencies.Percentile(90), minHedgeDelay+transfer)
+	least := minHedgeDelay
+	if r.backoff > 0 && h.latencies.Full() {
+		median, slowest := h.latencies.Percentile(50), h.latencies.Percentile(100)
+		least = min(least, max(fastHedgeDelay, fastHedgeFactor*median, hedgeFactor*slowest))
+	}
+	return max(hedgeFactor*h.latencies.Percentile(90), least+transfer)
 }
 
 func (h *hedger) answered(took time.Duration) {
@@ -101,7 +110,7 @@ func (h *hedger) do(ctx context.Context, r hedged) (_ attempt, cancel context.Ca
 		go func() { results <- r.sendCopy(ctx, index) }()
 	}
 	start()
-	delay := h.delay(r.bytes)
+	delay := h.delay(&r)
 	next := time.NewTimer(delay)
 	defer next.Stop()
 	last := attempt{reply: unknown}

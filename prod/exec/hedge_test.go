@@ -122,3 +122,33 @@ func TestHedgesAreBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestTheHedgeOfASlotFollowsTheStoresLatency(t *testing.T) {
+	const ms, warm = time.Millisecond, 40
+	for usual, want := range map[time.Duration]time.Duration{5 * ms: 50 * ms, 12 * ms: 84 * ms, 30 * ms: 200 * ms, 600 * ms: 1800 * ms} {
+		synctest.Test(t, func(t *testing.T) {
+			d := (&scriptedStore{script: func(n int64) (time.Duration, core.Outcome) {
+				if n == warm+1 {
+					return time.Hour, core.OK
+				}
+				return usual, core.OK
+			}}).driver(t)
+			began := time.Now()
+			for range warm + 1 {
+				d.Do(t.Context(), createOf(keys.Slot("star", 1, 0)))
+			}
+			if got := (time.Since(began) - (warm+1)*usual).Round(ms); got != want {
+				t.Errorf("at %v a PUT is hedged after %v, want %v", usual, got, want)
+			}
+		})
+	}
+}
+
+func TestAListingOfTheWholeLogMayBeSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &scriptedStore{script: func(int64) (time.Duration, core.Outcome) { return 32 * time.Second, core.OK }}
+		if got := s.driver(t).Do(t.Context(), core.List("s", keys.LogsPrefix, "", 10)).Outcome; got != core.OK {
+			t.Error(got)
+		}
+	})
+}

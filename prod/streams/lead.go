@@ -28,7 +28,7 @@ func (s *Service) lead(ctx context.Context, k *known) (*daemon.Star, error) {
 	if own != nil && own.Leads(k.id) {
 		return own, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, openWithin)
+	ctx, cancel := context.WithTimeout(ctx, s.openTimeout())
 	defer cancel()
 	if own != nil {
 		var done func()

@@ -43,12 +43,22 @@ func (l *lookups) begin() (end func()) {
 // unlessOverloaded runs what finds or creates a stream, and counts it among the lookups.
 func (s *Service) unlessOverloaded(purpose front.Purpose, find func() (*known, error)) (*known, error) {
 	if purpose == front.ToAppend {
-		if s.Limits.Overloaded(int(s.lookups.waiting.Load()), time.Duration(s.lookups.took.Load())) {
+		took := time.Duration(s.lookups.took.Load())
+		if s.Limits.Overloaded(int(s.lookups.waiting.Load()), took) && took > s.changeTime() {
 			return nil, errOverloaded
 		}
 		defer s.lookups.begin()()
 	}
 	return find()
+}
+
+// changeTime is how long the stores alone may delay a create or an open. It waits for up to three
+// flushes of the change log, each of four requests in a row.
+func (s *Service) changeTime() time.Duration { return 12 * s.Session.StoreLatency() }
+
+// openTimeout is openWithin, or longer on slow stores.
+func (s *Service) openTimeout() time.Duration {
+	return max(openWithin, s.changeTime().Round(time.Second))
 }
 
 // admitBatch lets a trim use the reserve, since it makes room.
@@ -105,7 +115,7 @@ func (s *stream) findTail(ctx context.Context) (tail serve.Tail, err error) {
 		}
 		if gauge.Admit(core.RefuseTrims) == nil {
 			if errors.Is(waiting.Err(), context.DeadlineExceeded) {
-				err = s2.Errorf(s2.CodeUnavailable, "the star of stream %s/%s has not reported its tail within %v, and may be unable to write to its buckets or to etcd: try again", s.at.Basin, s.at.Stream, openWithin)
+				err = s2.Errorf(s2.CodeUnavailable, "the star of stream %s/%s has not reported its tail within %v, and may be unable to write to its buckets or to etcd: try again", s.at.Basin, s.at.Stream, s.service.openTimeout())
 			}
 			return tail, err
 		}
@@ -123,13 +133,13 @@ type tailWait struct {
 	begun time.Time
 }
 
-// tailContext returns a context that ends after about openWithin, or when etcd becomes full. It
+// tailContext returns a context that ends after about openTimeout, or when etcd becomes full. It
 // does not end with the request: a tail whose client has gone waits as long as the others.
 func (s *Service) tailContext() context.Context {
 	if w := s.tails.Load(); w != nil && time.Since(w.begun) < sharedFor && w.ctx.Err() == nil {
 		return w.ctx
 	}
-	limited, cancel := context.WithTimeout(context.Background(), openWithin+sharedFor)
+	limited, cancel := context.WithTimeout(context.Background(), s.openTimeout()+sharedFor)
 	ctx, done := s.Session.Pressure().UnlessFull(limited)
 	context.AfterFunc(ctx, func() { done(); cancel() })
 	s.tails.Store(&tailWait{ctx, time.Now()})

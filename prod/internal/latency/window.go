@@ -25,5 +25,8 @@ func (w *Window) Add(took time.Duration) {
 // Empty reports whether no latency was added yet.
 func (w *Window) Empty() bool { return w.filled == 0 }
 
+// Full reports whether each new latency replaces an old one.
+func (w *Window) Full() bool { return w.filled == samples }
+
 // Percentile is the latency at a percentile from 0 to 100, or 0 if the window is empty.
 func (w *Window) Percentile(p int) time.Duration { return w.sorted[max(w.filled-1, 0)*p/100] }

@@ -71,11 +71,12 @@ func kindOf(r *http.Request) string {
 
 // proxy delays and counts the S3 requests of one process.
 type proxy struct {
-	url         string
-	readLatency time.Duration
-	sigma       float64 // of the logarithm of a latency
-	forward     httputil.ReverseProxy
-	cutOff      *sync.Map
+	url          string
+	readLatency  time.Duration
+	writeLatency time.Duration
+	sigma        float64 // of the logarithm of a latency
+	forward      httputil.ReverseProxy
+	cutOff       *sync.Map
 
 	mu        sync.Mutex
 	counts    Requests
@@ -93,6 +94,7 @@ func (f *Fleet) startProxy() *proxy {
 		BufferPool: &buffers{},
 		ErrorLog:   log.New(io.Discard, "", 0),
 	}}
+	p.writeLatency = WriteLatency
 	p.sigma = math.Log(max(f.config.Tail, 1)) / (math.Sqrt2 * math.Erfinv(2*0.99-1))
 	server := httptest.NewServer(p)
 	f.tb.Cleanup(server.Close)
@@ -122,7 +124,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		<-r.Context().Done()
 		return
 	}
-	median := WriteLatency
+	median := p.writeLatency
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
 		median = p.readLatency
 	}
@@ -134,6 +136,11 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (f *Fleet) CutOff(bucket string) (bringBack func()) {
 	f.cutOff.Store(bucket, true)
 	return func() { f.cutOff.Delete(bucket) }
+}
+
+// SetLatency sets the median latency of all requests of a process, before its first start.
+func (p *Process) SetLatency(median time.Duration) {
+	p.proxy.readLatency, p.proxy.writeLatency = median, median
 }
 
 // Stalled is the kind under which Requests counts those that were never answered.

@@ -87,7 +87,7 @@ func (g *Gate) checkAll(ctx context.Context) bool {
 	for store := range g.Stores {
 		all.Go(func() {
 			if c, ok := g.check(ctx, store, backup.CheckRows); ok && g.isStandard(store) {
-				first.Do(func() { passed, confirmed = store, c.Confirmed; time.AfterFunc(slowStore, cancel) })
+				first.Do(func() { passed, confirmed = store, c.Confirmed; time.AfterFunc(g.timeFor(1, slowStore), cancel) })
 			}
 		})
 	}
@@ -228,6 +228,6 @@ func (g *Gate) awaitConfirmation(ctx context.Context, forWrite bool) {
 		return age < usable || g.state == refused
 	}
 	if everywhere = !g.await(ctx, askOthersAfter, fresh); everywhere {
-		g.await(ctx, confirmWithin, fresh)
+		g.await(ctx, g.timeFor(1, confirmWithin), fresh)
 	}
 }

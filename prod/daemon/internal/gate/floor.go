@@ -66,7 +66,7 @@ func (g *Gate) list(ctx context.Context) (list backup.List) {
 
 // listBackups does not wait long for a store that hangs: without it the floor can only be lower.
 func (g *Gate) listBackups() {
-	ctx, cancel := context.WithTimeout(g.life, max(slowStore, duration(g.Env.Dials.BackupEvery/backup.Polls)))
+	ctx, cancel := context.WithTimeout(g.life, max(g.timeFor(1, slowStore), duration(g.Env.Dials.BackupEvery/backup.Polls)))
 	defer cancel()
 	var list backup.List
 	g.run(ctx, g.driver, func(t core.Turn) bool { return list.Run(t, g.Env.Stores.ByClass[core.Standard]) })

@@ -112,7 +112,7 @@ func (g *Gate) awaitTurn(ctx context.Context) {
 func (g *Gate) flush(f *flush) {
 	ctx, cancel := g.ForMachine(g.life)
 	defer cancel()
-	timeout := time.AfterFunc(flushTimeout, cancel)
+	timeout := time.AfterFunc(g.timeFor(3, flushTimeout), cancel)
 	defer timeout.Stop()
 	g.awaitTurn(ctx)
 	g.awaitConfirmation(ctx, true)
@@ -135,7 +135,7 @@ func (g *Gate) flush(f *flush) {
 				cancel()
 			}
 			g.release(ctx, f, &m)
-			timeout.Reset(flushLinger)
+			timeout.Reset(g.timeFor(1, flushLinger))
 		}
 		return ended
 	})

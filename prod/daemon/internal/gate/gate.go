@@ -36,7 +36,8 @@ type Config struct {
 	Now       func() core.Ms
 	Log       *slog.Logger
 	Incidents *exec.Incidents
-	Running   func() string // describes the process's stars and auditors; "" or nil: it has none
+	Running   func() string        // describes the process's stars and auditors; "" or nil: it has none
+	Latency   func() time.Duration // of a usual request to a store; nil: it is short
 }
 
 // Gate serves all drivers of one process. It implements exec.Interceptor.
@@ -100,7 +101,7 @@ func Open(ctx context.Context, c Config) (*Gate, error) {
 		g.asks[store] = make(chan struct{}, 1)
 	}
 	g.running.Go(g.keepChecked)
-	brief, cancel := context.WithTimeout(ctx, checkAtOpen)
+	brief, cancel := context.WithTimeout(ctx, g.timeFor(3, checkAtOpen))
 	defer cancel()
 	if err = g.AwaitFirstCheck(brief); err != nil && (ctx.Err() != nil || g.currentState() == refused) {
 		g.Close()
@@ -261,6 +262,22 @@ func (g *Gate) run(ctx context.Context, d *exec.Driver, step exec.StepFunc) {
 	if err := d.Run(ctx, step); err != nil && ctx.Err() == nil {
 		g.Log.Error("a machine of the change log has failed: this is a bug", "err", err)
 	}
+}
+
+// listingRequests is how many requests in a row a listing may take, with a margin: a new connection
+// first reads the cluster's object, and so does whoever believes a listing.
+const listingRequests = 8
+
+// timeFor returns a timeout, or the time of some listings if the stores are so slow.
+func (g *Gate) timeFor(listings int, timeout time.Duration) time.Duration {
+	return max(timeout, time.Duration(listings)*listingRequests*g.latency())
+}
+
+func (g *Gate) latency() time.Duration {
+	if g.Latency == nil {
+		return 0
+	}
+	return g.Latency()
 }
 
 func duration(ms core.Ms) time.Duration { return time.Duration(ms) * time.Millisecond }

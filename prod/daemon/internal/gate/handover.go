@@ -33,7 +33,7 @@ func (g *Gate) listTerms(span time.Duration, stores ...core.Store) {
 	g.term.listings.began = now
 	for _, store := range stores {
 		g.running.Go(func() {
-			ctx, cancel := context.WithTimeout(g.life, flushTimeout)
+			ctx, cancel := context.WithTimeout(g.life, g.timeFor(1, flushTimeout))
 			defer cancel()
 			g.check(ctx, store, backup.CheckGeneration)
 		})
@@ -42,7 +42,10 @@ func (g *Gate) listTerms(span time.Duration, stores ...core.Store) {
 
 // listBesideFlush starts the listing that a flush will need after its write. g.mu is held.
 func (g *Gate) listBesideFlush() {
-	g.listTerms(duration(backup.Handover(&g.Env.Dials))/2, g.term.listings.store)
+	handover := duration(backup.Handover(&g.Env.Dials))
+	if g.latency() <= max(handover, listAgainAfter) { // Otherwise it would be too old by then.
+		g.listTerms(handover/2, g.term.listings.store)
+	}
 }
 
 // confirmFlush reports whether the process may act on a log object that a store has just taken. An
@@ -53,7 +56,7 @@ func (g *Gate) confirmFlush(ctx context.Context) bool {
 	g.mu.Lock()
 	g.listTerms(handover, g.term.listings.store)
 	g.mu.Unlock()
-	for pause := listAgainAfter; !g.await(ctx, pause, confirmed); pause *= 2 {
+	for pause := max(listAgainAfter, 4*g.latency()); !g.await(ctx, pause, confirmed); pause *= 2 {
 		if ctx.Err() != nil {
 			return false
 		}

@@ -66,7 +66,7 @@ func (g *Gate) attemptTerm() *attempt {
 		close(a.done)
 		return a
 	}
-	timeout := slowStore << min(g.term.failures/2, 3)
+	timeout := g.timeFor(1, slowStore) << min(g.term.failures/2, 3)
 	g.term.attempt = a
 	g.running.Go(func() {
 		defer close(a.done)

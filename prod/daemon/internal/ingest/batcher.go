@@ -48,6 +48,9 @@ func (l BatchLimits) orDefaults() BatchLimits {
 // acknowledged in the order in which they were given, and when one is not, none that was given
 // after it is either.
 type Batcher struct {
+	// StoreLatency is the usual time of a PUT; nil: it is short. Set it before the first use.
+	StoreLatency func() time.Duration
+
 	limits   BatchLimits
 	now      func() core.Ms
 	blobs    *Blobs
@@ -96,6 +99,9 @@ func NewBatcher(ctx context.Context, l BatchLimits, now func() core.Ms, recent *
 const (
 	overloadRequests = 1024
 	overloadAfter    = 500 * time.Millisecond
+	// overloadLatencies is how many latencies of the store an append may wait without any overload:
+	// for its slot to be sent, for a new connection, and for a PUT that is slower than most.
+	overloadLatencies = 6
 )
 
 // Overloaded reports whether so many waiting requests, with such a delay, are an overload. Either alone
@@ -108,7 +114,10 @@ func (l BatchLimits) Overloaded(waiting int, delay time.Duration) bool {
 func (b *Batcher) Overloaded() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	late := func(since time.Time) bool { return b.limits.Overloaded(b.requests, time.Since(since)) }
+	late := func(since time.Time) bool {
+		delay := time.Since(since)
+		return b.limits.Overloaded(b.requests, delay) && (b.StoreLatency == nil || delay > overloadLatencies*b.StoreLatency())
+	}
 	return len(b.flights) > 0 && late(b.flights[0].since) || len(b.ready) > 0 && late(b.ready[0].batches[0].since)
 }
 

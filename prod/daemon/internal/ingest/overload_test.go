@@ -42,3 +42,23 @@ func TestOverloadTakesManyRequestsAndALongWait(t *testing.T) {
 		})
 	}
 }
+
+func TestOverloadFollowsTheStoresLatency(t *testing.T) {
+	const usual = 600 * time.Millisecond
+	for latency, want := range map[time.Duration]bool{usual: false, 10 * usual: true} {
+		synctest.Test(t, func(t *testing.T) {
+			s, b := batcherOn(t, BatchLimits{PerSecond: 20})
+			s.latency, b.StoreLatency = latency, func() time.Duration { return usual }
+			overloaded := false
+			for i := range uint64(8000) {
+				overloaded = overloaded || b.Overloaded()
+				mustAppend(t, b, i%100, "x")
+				time.Sleep(time.Second / 2000)
+			}
+			time.Sleep(time.Minute)
+			if overloaded != want {
+				t.Errorf("slots take %v: overloaded %v", latency, overloaded)
+			}
+		})
+	}
+}

@@ -1,0 +1,138 @@
+package host
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/daemon"
+	"nova/prod/s3store"
+)
+
+// behindQuirk runs a test whose requests to the buckets first pass a function. That returns a status
+// with which to refuse a request, or 0.
+func behindQuirk(t *testing.T, quirk func(http.ResponseWriter, *http.Request) int, test func(context.Context, daemon.Config)) {
+	stopped(t, func(ctx context.Context, r *run, config daemon.Config, _ *metaAddress) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		at, buckets := newDoor(&process{name: "store"}), &bucketServer{s: r.s, net: r.net, service: time.Minute}
+		go serve(ctx, at, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+			if status := quirk(w, q); status != 0 {
+				w.WriteHeader(status)
+			} else {
+				buckets.ServeHTTP(w, q)
+			}
+		}))
+		config.S3.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) { return at.dial(ctx, &process{name: "test"}) }
+		test(ctx, config)
+		time.Sleep(time.Minute) // Delayed requests end.
+	})
+}
+
+// onlyCluster returns the store std, and the cluster that it has.
+func onlyCluster(ctx context.Context, c s3store.Config) (*s3store.Store, format.Cluster) {
+	plain := must(s3store.Connect(c))
+	defer plain.Close()
+	c.Cluster = must(must(plain.Store("std", s3store.Bucket{Name: "std"})).Clusters(ctx))[0]
+	return must(must(s3store.Connect(c)).Store("std", s3store.Bucket{Name: "std"})), c.Cluster
+}
+
+func TestTheProbeOfADistantStoreIsShort(t *testing.T) {
+	const latency = 600 * time.Millisecond
+	behindQuirk(t, func(http.ResponseWriter, *http.Request) int { time.Sleep(latency); return 0 }, func(ctx context.Context, config daemon.Config) {
+		s, _ := onlyCluster(ctx, config.S3)
+		defer s.Endpoint().Close()
+		began := time.Now()
+		_, err := s.Probe(ctx)
+		t.Log("the probe took", time.Since(began))
+		measured := s.Endpoint().Latency() // A PUT on a new connection is two requests.
+		if err != nil || time.Since(began) > 25*latency || measured < latency || measured > 3*latency {
+			t.Errorf("%v, with a latency of %v", err, measured)
+		}
+	})
+}
+
+func TestAStoreThatTakesOneWriteASecondToAKey(t *testing.T) {
+	var written sync.Map
+	var refused atomic.Int64
+	behindQuirk(t, func(_ http.ResponseWriter, q *http.Request) int {
+		completes, ofUpload := q.Method == http.MethodPost, q.URL.Query().Has("uploadId")
+		if q.Method == http.MethodGet || q.Method == http.MethodHead || completes != ofUpload {
+			return 0
+		}
+		if last, ok := written.Swap(q.URL.Path, time.Now()); ok && time.Since(last.(time.Time)) < time.Second {
+			refused.Add(1)
+			return http.StatusTooManyRequests
+		}
+		return 0
+	}, func(ctx context.Context, config daemon.Config) {
+		s, cluster := onlyCluster(ctx, config.S3)
+		defer s.Endpoint().Close()
+		if _, err := s.Probe(ctx); err != nil || refused.Load() == 0 {
+			t.Errorf("%d writes were refused: %v", refused.Load(), err)
+		}
+		for range 2 {
+			if err := s.WriteClusterIn(ctx, cluster, format.Newest()); err != nil {
+				t.Error(err)
+			}
+			if _, err := s.Delete(ctx, []string{s3store.ProbePrefix + "twice"}); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
+
+func TestAStartNamesWhyAStoreCannotBeUsed(t *testing.T) {
+	behindQuirk(t, func(w http.ResponseWriter, _ *http.Request) int { w.Header().Set("Connection", "close"); return 0 }, func(ctx context.Context, config daemon.Config) {
+		if _, err := daemon.Init(ctx, config, daemon.InitOptions{}); !says(err, "keep connections alive") {
+			t.Errorf("without keep-alive: %v", err)
+		}
+		config.Buckets[core.Standard] = []string{"nova--use1-az4--x-s3"}
+		if _, err := daemon.Init(ctx, config, daemon.InitOptions{}); !says(err, "is a directory bucket") {
+			t.Errorf("with a directory bucket: %v", err)
+		}
+	})
+}
+
+func TestAFailingPruneIsReported(t *testing.T) {
+	var fails atomic.Bool
+	behindQuirk(t, func(_ http.ResponseWriter, q *http.Request) int {
+		if query := q.URL.Query(); fails.Load() && strings.HasSuffix(query.Get("prefix"), keys.LogsPrefix) && !query.Has("start-after") {
+			return http.StatusGatewayTimeout
+		}
+		return 0
+	}, func(ctx context.Context, config daemon.Config) {
+		var log strings.Builder
+		config.Log = slog.New(slog.NewTextHandler(&log, nil))
+		c := must(daemon.Open(ctx, config))
+		auditor := must(c.StartAuditor(daemon.AuditorConfig{ID: "pruner"}))
+		for _, failing := range []bool{true, false} {
+			fails.Store(failing)
+			time.Sleep(30 * time.Second)
+			reported := false
+			for _, w := range must(c.Works(ctx)) {
+				for _, f := range w.Failures {
+					reported = reported || strings.Contains(f.What, "not pruned")
+				}
+			}
+			if reported != failing {
+				t.Errorf("listings fail: %v, and that is reported: %v", failing, reported)
+			}
+		}
+		auditor.Kill()
+		c.Close()
+		_, after, _ := strings.Cut(log.String(), "not pruned")
+		if line, later, _ := strings.Cut(after, "\n"); !strings.Contains(line, "status 504") || !strings.Contains(later, "pruned again") {
+			t.Error(&log)
+		}
+	})
+}
