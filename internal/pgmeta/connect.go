@@ -39,7 +39,7 @@ func (c *Config) hosts() ([]*pgconn.Config, error) {
 	}
 	addresses := cmp.Or(all.RuntimeParams["hostaddr"], os.Getenv("PGHOSTADDR"))
 	delete(all.RuntimeParams, "hostaddr")
-	password := c.Password
+	var password string
 	if c.ReadPassword != nil {
 		if password, err = c.ReadPassword(); err != nil {
 			return nil, err

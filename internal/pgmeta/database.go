@@ -32,9 +32,7 @@ const (
 type Config struct {
 	// URL is a URL or keyword string of libpq, whose variables and files supply the rest.
 	URL string
-	// Password, if set, replaces any other.
-	Password string
-	// ReadPassword, if set, gives Password for each new connection, so that it can be rotated.
+	// ReadPassword, if set, is called for each new connection. Unless it returns "", it replaces any other.
 	ReadPassword func() (string, error)
 	Schema       string
 	// Create makes the schema if it is absent.
@@ -79,6 +77,7 @@ func Open(ctx context.Context, c Config) (*Database, error) {
 		return nil, fmt.Errorf("PostgreSQL (%s): %w", d, explain(err))
 	}
 	d.background.Go(d.sendWrites)
+	d.background.Go(d.watchVacuum)
 	d.background.Go(func() { d.repeat("end expired leases", d.expire) })
 	d.background.Go(func() { d.repeat("compact the history", d.compact) })
 	return d, nil

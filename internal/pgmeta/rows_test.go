@@ -18,7 +18,7 @@ func TestRows(t *testing.T) {
 	s := pgtest.Start(t)
 	for schema, test := range map[string]func(*testing.T, *pgtest.Server, Config){
 		"batches": testBatches, "history": testHistory, "leases": testLeases,
-		"ordered": testOrder, "plans": testPlans, "watches": testWatch,
+		"ordered": testOrder, "plans": testPlans, "watches": testWatch, "blocked": testVacuumBlocker,
 	} {
 		t.Run(schema, func(t *testing.T) { test(t, s, Config{URL: s.URL(), Schema: schema}) })
 	}
@@ -134,6 +134,25 @@ func testWatch(t *testing.T, _ *pgtest.Server, config Config) {
 		return len(keys) > 0
 	})
 	equal(t, "the key", <-keys, "due/new")
+}
+
+func testVacuumBlocker(t *testing.T, s *pgtest.Server, config Config) {
+	s.SQL("CREATE USER guest PASSWORD '" + pgtest.Password + "'")
+	guest := pool{config: &Config{URL: asGuest(s) + "&application_name=report"}, life: t.Context()}
+	report, err := guest.connect(t.Context())
+	must(t, err)
+	_, err = report.script("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+	must(t, err)
+	c := open(t, config)
+	blocker := func() string {
+		c.txn(core.OK, core.Put("a", ""))
+		who, err := c.db.vacuumBlocker(5)
+		must(t, err)
+		return who
+	}
+	await(t, "the report is named", func() bool { return strings.HasSuffix(blocker(), "user guest (report)") })
+	report.close()
+	await(t, "nobody is named", func() bool { return blocker() == "" })
 }
 
 // testOrder holds that a scan at a revision has exactly the commits up to it, and that it would not

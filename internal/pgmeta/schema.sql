@@ -326,3 +326,18 @@ BEGIN
     WHERE ctid = ANY (ARRAY(SELECT ctid FROM {nova}.past WHERE gone <= _oldest ORDER BY gone LIMIT _batch));
     GET DIAGNOSTICS _deleted = ROW_COUNT;
 END $$;
+
+-- vacuum_blocker describes what has kept dead rows for more than _age transactions, or returns NULL.
+CREATE FUNCTION {nova}.vacuum_blocker(_token bigint, _seen bigint, _age bigint, OUT _rev bigint, OUT _who text)
+LANGUAGE plpgsql {planned} AS $$
+BEGIN
+    _rev := {nova}.revision(_token, _seen);
+    SELECT who INTO _who FROM (
+        SELECT format('process %s of user %s (%s)', pid, usename, application_name), greatest(age(backend_xid),
+            CASE WHEN datname IS NULL OR datname = current_database() THEN age(backend_xmin) END)
+        FROM pg_stat_activity WHERE usename IS NOT NULL AND pid <> pg_backend_pid()
+          AND coalesce(xact_start < now() - interval '1 s', true) -- A young snapshot only inherits its age.
+        UNION ALL SELECT 'replication slot ' || slot_name, age(xmin) FROM pg_replication_slots
+        UNION ALL SELECT 'prepared transaction ' || gid, age(transaction) FROM pg_prepared_xacts
+    ) blockers (who, age) WHERE age > _age ORDER BY age DESC, who LIMIT 1;
+END $$;

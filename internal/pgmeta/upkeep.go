@@ -16,6 +16,8 @@ const (
 	compactRows = 5000
 	// leastLinger is how long a reader may pause between two pages, however short the history.
 	leastLinger = time.Minute
+	// blockedFor is the number of transactions whose dead rows begin to slow requests down.
+	blockedFor = 30_000
 )
 
 // repeat does a job until the database is closed.
@@ -51,6 +53,24 @@ func (d *Database) compact() (more bool, err error) {
 		return false, err
 	}
 	return rows[0].number(1) == compactRows, nil
+}
+
+// watchVacuum names what keeps dead rows in the tables, since only an operator can end it.
+func (d *Database) watchVacuum() {
+	for sleep(d.life, time.Minute) {
+		if who, err := d.vacuumBlocker(blockedFor); err == nil && who != "" {
+			d.config.Log.Warn("an old transaction holds up PostgreSQL's vacuum, and requests get slower until it ends: "+
+				"end it, and give Nova a database of its own", "held_by", who)
+		}
+	}
+}
+
+func (d *Database) vacuumBlocker(transactions int64) (string, error) {
+	rows, err := d.call(d.life, d.upkeep, request{function: "vacuum_blocker", args: [][]byte{bigint(transactions)}})
+	if err != nil {
+		return "", err
+	}
+	return rows[0][1], nil
 }
 
 // oldestRead is the oldest revision that was read since the last compaction; 0: none. Its pin also
