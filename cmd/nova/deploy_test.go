@@ -81,6 +81,20 @@ func TestTheManifestsRun(t *testing.T) {
 	}
 }
 
+// By default Kubernetes replaces no pod of a StatefulSet that is not ready.
+func TestACorrectedManifestReachesItsPods(t *testing.T) {
+	files, err := os.ReadDir(filepath.Join(deployDir, "kubernetes"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		text := deployFile(t, "kubernetes/"+file.Name())
+		if strings.Count(text, "\nkind: StatefulSet") != strings.Count(text, "\n  podManagementPolicy: Parallel") {
+			t.Errorf("%s lacks podManagementPolicy: Parallel", file.Name())
+		}
+	}
+}
+
 func TestTheDockerfileFitsTheModule(t *testing.T) {
 	file := deployFile(t, "Dockerfile")
 	if version := regexp.MustCompile(`golang:(\S+)`).FindStringSubmatch(file)[1]; !strings.Contains(deployFile(t, "../go.mod"), "\ngo "+version) {

@@ -1,14 +1,16 @@
-# nova serve, instead of a fleet. Set the image and the bucket, then: kubectl apply -f (see docs/serve.md).
+# nova serve, instead of a fleet. Set the image, the bucket and its region, then: kubectl apply -f (see docs/serve.md).
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: nova-serve}
 spec:
   replicas: 1 # A second one would have an empty volume, and refuse to start.
+  podManagementPolicy: Parallel # Otherwise a corrected setting never reaches a pod that is not ready.
   serviceName: nova-serve
   selector: {matchLabels: {app: nova-serve}}
   template:
     metadata: {labels: {app: nova-serve}}
     spec:
+      serviceAccountName: nova-serve
       enableServiceLinks: false # Their variables would begin with NOVA_, like settings.
       securityContext: {runAsNonRoot: true, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
       terminationGracePeriodSeconds: 30
@@ -18,6 +20,7 @@ spec:
           args: [serve, --data=/var/lib/nova, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens]
           env:
             - {name: NOVA_BUCKET, value: my-streams}
+            - {name: AWS_REGION, value: us-east-1}
             - {name: NOVA_LOG_FORMAT, value: json}
           envFrom:
             - secretRef: {name: nova-credentials, optional: true}
@@ -47,3 +50,10 @@ spec:
   selector: {app: nova-serve}
   ports:
     - {name: clients, port: 7070, targetPort: clients}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: nova-serve
+  # annotations: {eks.amazonaws.com/role-arn: "arn:aws:iam::111122223333:role/nova"} # instead of nova-credentials
+automountServiceAccountToken: false
