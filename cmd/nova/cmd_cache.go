@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/spf13/cobra"
 
+	"nova/internal/reload"
 	"nova/prod/cache"
 )
 
@@ -113,6 +114,9 @@ so is every write. Two access keys are accepted, from the environment:
 				Credentials: s3.Credentials, Auditors: auditors, Readers: readers, Bytes: cacheMiB << 20, Object: objectMiB << 20, Life: life, Log: log})
 			if err != nil {
 				return usage(c, err)
+			}
+			if renewed, ok := s3.Credentials.(*reload.Credentials); ok {
+				go renewed.Watch(ctx, log, func(error) {})
 			}
 			w := newWeb(log)
 			if _, err = w.serve(listen, "S3 clients", p); err != nil {

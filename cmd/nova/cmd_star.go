@@ -61,6 +61,7 @@ Give every process of a cluster the same buckets and settings.
 			}
 			return cl.withCluster(ctx, c, &logs, check, func(on *cluster, log *slog.Logger) error {
 				on.Memory, on.Dials.MinReplicas = memory.divide(log), slots.minReplicas
+				cl.watchCertificate(on.Cluster)
 				r := roles{stars: []daemon.StarConfig{slots.star(id, of)}, clients: &clients, metrics: metrics, journal: record.config()}
 				return r.run(ctx, on.Cluster, log)
 			})

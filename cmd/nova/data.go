@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -63,6 +64,9 @@ func fromServedDirectory(c *cobra.Command) error {
 		return fmt.Errorf("%w: run the command as the user of nova serve", err)
 	case err != nil:
 		return err
+	}
+	if socket, ok := settings["etcd"]; ok { // --etcd is a list.
+		settings["etcd"] = strings.ReplaceAll(socket, ",", "%2C")
 	}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if flag := f.Lookup(name); flag != nil && !flag.Changed {

@@ -161,6 +161,7 @@ func (e *etcdFlags) client(log *slog.Logger) (*clientv3.Client, error) {
 	cl, err := etcdmeta.Connect(func() clientv3.Config {
 		cfg := etcdmeta.LoggedClientConfig(e.etcd, log)
 		cfg.Username, cfg.Password, cfg.Logger, cfg.TLS = e.user, password, zap.NewNop(), certificates
+		cfg.DialOptions = append(cfg.DialOptions, e.rereading(password, certificates, log)...)
 		return cfg
 	})
 	if err != nil {

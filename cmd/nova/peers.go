@@ -4,12 +4,14 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
 
 	"github.com/spf13/pflag"
 
+	"nova/internal/reload"
 	"nova/prod/front"
 )
 
@@ -21,7 +23,7 @@ func (p *peerFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&p.name, "peer-name", "", "name that the other stars' certificates must have, such as the cluster's public name (none: the host of each star's --url)")
 }
 
-func (p *peerFlags) transport() (http.RoundTripper, error) {
+func (p *peerFlags) transport(log *slog.Logger) (http.RoundTripper, error) {
 	config := &tls.Config{ServerName: p.name}
 	if p.ca != "" {
 		var err error
@@ -29,7 +31,11 @@ func (p *peerFlags) transport() (http.RoundTripper, error) {
 			return nil, err
 		}
 	}
-	return front.StarTransport(config), nil
+	stars := front.StarTransport(config)
+	if t, ok := stars.(*http.Transport); ok && p.ca != "" {
+		reload.TLSPerConnection(t, withCurrentAuthorities(config, "--peer-ca", p.ca, log))
+	}
+	return stars, nil
 }
 
 // readAuthorities reads the certificates in the file that a flag names.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -61,6 +62,7 @@ func (r *remote) call(use, short string, check func(string) error, run func(c *c
 
 // withRemedy adds to a star's refusal what to do about it on the command line.
 func withRemedy(err error) error {
+	invalid, _ := errors.AsType[x509.CertificateInvalidError](err)
 	switch {
 	case s2.HasCode(err, s2.CodeBasinNotFound):
 		return fmt.Errorf("%w\nnova basin ls lists the basins, and nova basin create makes one", err)
@@ -70,6 +72,10 @@ func withRemedy(err error) error {
 		return fmt.Errorf("%w\nGive --encryption-key-file, or set %s", err, keyVariable)
 	case s2.HasCode(err, s2.CodeBadPath):
 		return fmt.Errorf("%w\nA proxy may have changed the path: nginx decodes %%2F if its proxy_pass has a path", err)
+	case invalid.Reason == x509.Expired:
+		return fmt.Errorf("%w\nThe server's certificate must be renewed, unless this machine's clock is wrong", err)
+	case errors.As(err, new(x509.HostnameError)):
+		return fmt.Errorf("%w\nGive --server a name that the certificate has", err)
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return fmt.Errorf("%w\nFor a private certificate authority, give --ca-file", err)
 	}

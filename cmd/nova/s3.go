@@ -11,20 +11,16 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/pflag"
 
 	"nova/core"
+	"nova/internal/reload"
 	"nova/prod/s3store"
 )
 
-const (
-	defaultRegion = "us-east-1"
-	// renewBefore is how long before they expire credentials are renewed. It exceeds the allowed
-	// clock skew. It is no longer because a provider that returns the same credentials again is
-	// asked at every request meanwhile.
-	renewBefore = time.Minute
-)
+const defaultRegion = "us-east-1"
 
 // s3Flags say how the store is reached. What they leave open comes from AWS's usual settings.
 type s3Flags struct {
@@ -56,23 +52,20 @@ func (c *clusterFlags) s3(ctx context.Context) (s3store.Config, error) {
 	if c.regionFlag != nil && !c.regionFlag.Changed {
 		region = ""
 	}
-	loaded, err := config.LoadDefaultConfig(ctx, config.WithRegion(region), config.WithDefaultRegion(defaultRegion),
-		config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = renewBefore }))
+	loaded, access, err := loadAWS(ctx, region)
 	if err != nil {
-		return s3store.Config{}, fmt.Errorf("read the configuration of AWS: %w", err)
+		return s3store.Config{}, err
 	}
-	if _, err := loaded.Credentials.Retrieve(ctx); err != nil {
-		return s3store.Config{}, fmt.Errorf("find credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: %w", err)
-	}
+	renewed := reload.NewCredentials(access, func(ctx context.Context) (reload.Access, error) {
+		_, access, err := loadAWS(ctx, region)
+		return access, cmp.Or(errors.Unwrap(err), err) // A running process cannot be given variables.
+	})
 	o := s3.NewFromConfig(loaded).Options()
 	cfg := s3store.Config{
-		URL: cmp.Or(c.endpoint, aws.ToString(o.BaseEndpoint)), Region: loaded.Region, Credentials: loaded.Credentials,
+		URL: cmp.Or(c.endpoint, aws.ToString(o.BaseEndpoint)), Region: loaded.Region, Credentials: renewed, RootCAs: access.Authorities,
 		HostStyle: c.hostStyle, Prefix: c.keyPrefix, KMSKey: c.kmsKey, AllowVersioning: c.allowVersioning,
 		FIPS:      o.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled,
 		DualStack: o.EndpointOptions.UseDualStackEndpoint == aws.DualStackEndpointStateEnabled,
-	}
-	if client, ok := loaded.HTTPClient.(*awshttp.BuildableClient); ok && client.GetTransport().TLSClientConfig != nil {
-		cfg.RootCAs = client.GetTransport().TLSClientConfig.RootCAs
 	}
 	if err := withoutPasswords([]string{cfg.URL}); err != nil {
 		return s3store.Config{}, err
@@ -82,6 +75,26 @@ func (c *clusterFlags) s3(ctx context.Context) (s3store.Config, error) {
 		cfg.Region = defaultRegion
 	}
 	return cfg, nil
+}
+
+// loadAWS reads AWS's settings and their files anew, and asks the provider that they name.
+func loadAWS(ctx context.Context, region string) (loaded aws.Config, access reload.Access, err error) {
+	trueExpiry := config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 0 })
+	loaded, err = config.LoadDefaultConfig(ctx, config.WithRegion(region), config.WithDefaultRegion(defaultRegion), trueExpiry)
+	if err != nil {
+		return loaded, access, fmt.Errorf("read the configuration of AWS: %w", err)
+	}
+	access.Keys, err = loaded.Credentials.Retrieve(ctx)
+	if malformed, ok := errors.AsType[*processcreds.ProviderError](err); ok && strings.Contains(malformed.Error(), "process output:") {
+		err = errors.New("the output of credential_process is not valid JSON") // The SDK quotes it, with any secret.
+	}
+	if err != nil {
+		return loaded, access, fmt.Errorf("find credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: %w", err)
+	}
+	if client, ok := loaded.HTTPClient.(*awshttp.BuildableClient); ok && client.GetTransport().TLSClientConfig != nil {
+		access.Authorities = client.GetTransport().TLSClientConfig.RootCAs
+	}
+	return loaded, access, nil
 }
 
 // refusesRegion reports whether a store answers that the region is wrong. Other failures are left

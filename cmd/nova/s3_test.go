@@ -87,7 +87,7 @@ func TestARolesCredentialsAreRenewedEarly(t *testing.T) {
 	sts := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		n, life := issued.Add(1), time.Hour
 		if n == 1 {
-			life = 45 * time.Second
+			life = 59 * time.Second
 		}
 		_, _ = fmt.Fprintf(w, `<R><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>key-%d</AccessKeyId><SecretAccessKey>s</SecretAccessKey>
 			<SessionToken>t</SessionToken><Expiration>%s</Expiration></Credentials></AssumeRoleWithWebIdentityResult></R>`, n, time.Now().Add(life).UTC().Format(time.RFC3339))
@@ -95,11 +95,10 @@ func TestARolesCredentialsAreRenewedEarly(t *testing.T) {
 	defer sts.Close()
 	cfg := resolveS3(t, "", "AWS_ACCESS_KEY_ID=", "AWS_SECRET_ACCESS_KEY=", "AWS_ENDPOINT_URL="+sts.URL, "AWS_ENDPOINT_URL_STS="+sts.URL,
 		"AWS_ROLE_ARN=arn:aws:iam::111122223333:role/nova", "AWS_WEB_IDENTITY_TOKEN_FILE="+fileWith(t, []byte("token")))
-	for range 2 {
-		if c, err := cfg.Credentials.Retrieve(t.Context()); err != nil || c.AccessKeyID != "key-2" {
-			t.Error(c.AccessKeyID, err)
-		}
-	}
+	awaitCondition(t, "the second key is in use", func() bool {
+		c, err := cfg.Credentials.Retrieve(t.Context())
+		return err == nil && c.AccessKeyID == "key-2"
+	})
 }
 
 // An output of any size has one part, and every chunk in it keeps its checksum.

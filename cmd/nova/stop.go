@@ -26,6 +26,7 @@ func asFailure(err error) error {
 func untilStopped(c *cobra.Command) *cobra.Command {
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, given []string) error {
+		defer reloadOnHangup(c)()
 		err := run(c, given)
 		if err == nil || c.Context().Err() == nil || errors.As(err, new(failure)) {
 			return err

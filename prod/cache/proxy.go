@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+
+	"nova/internal/reload"
 )
 
 // Config says which store a Proxy serves, and how. URL, Buckets, Credentials and Bytes are
@@ -115,6 +117,9 @@ func New(c Config) (*Proxy, error) {
 		t.Proxy, t.IdleConnTimeout = nil, 4*time.Second // as in package s3store
 		t.DisableCompression, t.MaxIdleConns, t.MaxIdleConnsPerHost = true, 512, 512
 		t.TLSClientConfig = &tls.Config{RootCAs: c.RootCAs}
+		if renewed, ok := c.Credentials.(*reload.Credentials); ok {
+			reload.TLSPerConnection(t, renewed.TLS)
+		}
 		c.Transport = t
 	}
 	return &Proxy{upstream: &url.URL{Scheme: u.Scheme, Host: u.Host}, region: c.Region, buckets: c.Buckets, prefix: c.Prefix,

@@ -13,6 +13,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+
+	"nova/internal/reload"
 )
 
 const (
@@ -157,6 +159,9 @@ func (p *Proxy) sendToStore(ctx context.Context, r *http.Request, c *signature, 
 		return nil, fmt.Errorf("sign the request for the store: %w", err)
 	}
 	resp, err := p.http.RoundTrip(out)
+	if renewed, ok := p.creds.(*reload.Credentials); ok {
+		renewed.Observe(resp, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s %s at the store: %w", r.Method, r.URL.Path, err)
 	}

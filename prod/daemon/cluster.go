@@ -16,6 +16,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/reload"
 	"nova/prod/daemon/internal/gate"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
@@ -103,6 +104,8 @@ type Cluster struct {
 	life       context.Context // ends with Close
 	end        context.CancelFunc
 	background sync.WaitGroup // what runs until then, unless it ends by itself
+
+	credentials *reload.Credentials // nil: they never change
 }
 
 // WallClock is the clock of every process of production: the wall clock in ms.
@@ -131,6 +134,7 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 		return nil, fmt.Errorf("open the cluster: %w", err)
 	}
 	cl.background.Go(cl.watchOutages)
+	cl.watchCredentials(&c)
 	if !c.Looks {
 		cl.watchSpace(c.EtcdQuota)
 		every := min(time.Duration(cl.Dials.SessionTTL)*time.Millisecond, outageWithin)

@@ -249,6 +249,9 @@ func strayedError(ctx context.Context, s *s3store.Store, wrong error) error {
 	if f := (*s3store.Fault)(nil); errors.As(err, &f) && f.WrongRegion() {
 		return wrong // It names the remedy.
 	}
+	if err != nil && !isGone(wrong) {
+		return wrong // It names the credentials.
+	}
 	if err != nil || len(others) == 0 {
 		return fmt.Errorf("%w: is the store's address right, and the volume of the bucket mounted? Is --s3-prefix that of nova init?", wrong)
 	}

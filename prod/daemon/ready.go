@@ -21,6 +21,9 @@ func (s *Shutdown) Ready(ctx context.Context, c *Cluster) error {
 	if s.begun.Err() != nil {
 		return errors.New("the process is about to end")
 	}
+	if err := c.lockedOut(); err != nil {
+		return err
+	}
 	if c.gate != nil {
 		if err := c.gate.Err(); err != nil {
 			return err

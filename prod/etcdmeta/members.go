@@ -5,6 +5,8 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/url"
+	"os"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -91,6 +93,11 @@ func dial(ctx context.Context, address string) (net.Conn, error) {
 	network := "tcp"
 	if path, ok := strings.CutPrefix(address, "unix:"); ok {
 		network, address = "unix", strings.TrimPrefix(path, "//")
+		// The address is a URL, but a path that exists as it is written is taken as well.
+		_, absent := os.Lstat(address)
+		if plain, err := url.PathUnescape(address); err == nil && absent != nil {
+			address = plain
+		}
 	}
 	return new(net.Dialer).DialContext(ctx, network, address)
 }

@@ -2,12 +2,13 @@ package front
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"os"
 	"sync"
 	"time"
+
+	"nova/internal/reload"
 )
 
 // lookAgain is how long a change of a file may go unseen.
@@ -36,9 +37,9 @@ func newChanging[T any](log *slog.Logger, read func() (T, error), paths ...strin
 	return c, err
 }
 
-// look returns what changes when a file does.
+// look returns what changes when a file does, or a reload is requested.
 func (c *changing[T]) look() string {
-	state := ""
+	state := fmt.Sprintln(reload.Requests())
 	for _, path := range c.paths {
 		if info, err := os.Stat(path); err == nil {
 			state += fmt.Sprintln(info.ModTime().UnixNano(), info.Size())
@@ -89,25 +90,6 @@ func (c *changing[T]) refresh() {
 		c.bad, c.err = state, err
 	} else {
 		c.value, c.state, c.bad, c.err = value, state, "", nil
-		c.log.Info("a file has changed and was read again", "files", c.paths)
+		c.log.Info("a file was read again", "files", c.paths)
 	}
-}
-
-// Certificate makes a server's TLS of a certificate and its key. The files are read again when
-// they change.
-func Certificate(cert, key string, log *slog.Logger) (*tls.Config, error) {
-	config, _, err := WatchedCertificate(cert, key, log)
-	return config, err
-}
-
-// WatchedCertificate is Certificate, and also returns a function that is like Tokens.Watch.
-func WatchedCertificate(cert, key string, log *slog.Logger) (_ *tls.Config, watch func(context.Context, func(error)), _ error) {
-	files, err := newChanging(log, func() (*tls.Certificate, error) {
-		c, err := tls.LoadX509KeyPair(cert, key)
-		return &c, err
-	}, cert, key)
-	if err != nil {
-		return nil, nil, fmt.Errorf("read the certificate %s and its key %s: %w", cert, key, err)
-	}
-	return &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return files.get(), nil }}, files.watch, nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/reload"
 )
 
 // clock compares the server's clock with the process's. It counts the server's on
@@ -64,6 +65,8 @@ type dated struct {
 	next   http.RoundTripper
 	clock  *clock
 	counts *requestCounts
+
+	renewed *reload.Credentials
 }
 
 // RoundTrip counts and sends a request, and notes the date of its answer.
@@ -71,6 +74,7 @@ func (d *dated) RoundTrip(r *http.Request) (*http.Response, error) {
 	d.counts.of(r).Add(1)
 	sent := d.clock.mono()
 	resp, err := d.next.RoundTrip(r)
+	d.renewed.Observe(resp, err)
 	if err == nil && r.ContentLength <= 0 { // the answer to an upload comes long after it was sent
 		d.clock.noteDate(resp.Header.Get("Date"), sent, d.clock.mono())
 	}

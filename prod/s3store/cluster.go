@@ -52,7 +52,15 @@ type WrongStore struct {
 	Denied  bool           // the bucket refuses the read, and may be the right one
 }
 
+func isDenied(err error) bool {
+	wrong, ok := errors.AsType[*WrongStore](err)
+	return ok && wrong.Denied
+}
+
 func (w *WrongStore) Error() string {
+	if w.Denied {
+		return fmt.Sprintf("store %s denies access to %s (check the credentials and their policy): %s", w.Store, w.Cluster, w.Found)
+	}
 	return fmt.Sprintf("store %s does not belong to %s: %s", w.Store, w.Cluster, w.Found)
 }
 

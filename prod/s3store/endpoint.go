@@ -21,6 +21,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/internal/reload"
 )
 
 // Config says how an endpoint is reached.
@@ -69,6 +70,8 @@ type Config struct {
 // Endpoint is one S3 endpoint: the stores that it serves share a client, and
 // parts are copied between them inside the server.
 type Endpoint struct {
+	renewed *reload.Credentials // nil: the credentials are of another kind
+
 	url     string
 	cluster format.Cluster
 	root    string // Config.Root
@@ -132,9 +135,13 @@ func Connect(c Config) (*Endpoint, error) {
 	if c.Dial == nil {
 		c.Dial = dialTCP
 	}
+	renewed, _ := c.Credentials.(*reload.Credentials)
 	if c.Transport == nil {
 		t := newTransport(c.Dial)
 		t.TLSClientConfig = &tls.Config{RootCAs: c.RootCAs}
+		if renewed != nil {
+			reload.TLSPerConnection(t, renewed.TLS)
+		}
 		c.Transport = t
 	}
 	if c.Log == nil {
@@ -147,6 +154,7 @@ func Connect(c Config) (*Endpoint, error) {
 	if c.KMSKey != "" {
 		e.sse, e.kmsKey = types.ServerSideEncryptionAwsKms, &c.KMSKey
 	}
+	e.renewed = renewed
 	e.life, e.end = context.WithCancel(context.Background())
 	e.clock.now, e.allowVersioning, e.singlePut = c.Now, c.AllowVersioning, c.SinglePut
 	e.options = s3.Options{
@@ -176,7 +184,7 @@ func Connect(c Config) (*Endpoint, error) {
 // clientOver makes a client whose requests a transport sends. The caller holds mu, or is
 // alone.
 func (e *Endpoint) clientOver(t http.RoundTripper) (*s3.Client, *http.Client) {
-	h := &http.Client{Transport: &dated{next: t, clock: &e.clock, counts: &e.counts}, CheckRedirect: noRedirect}
+	h := &http.Client{Transport: &dated{next: t, clock: &e.clock, counts: &e.counts, renewed: e.renewed}, CheckRedirect: noRedirect}
 	e.idle = append(e.idle, h)
 	return s3.New(e.options, func(o *s3.Options) { o.HTTPClient = h }), h
 }

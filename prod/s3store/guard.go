@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"nova/core"
+	"nova/internal/reload"
 )
 
 // dialer makes a connection, as net.Dialer.DialContext does.
@@ -76,6 +77,8 @@ func (g *guard) noteFinding(nr int64, err error) {
 	g.mu.Unlock()
 	switch {
 	case first: // whoever opened the store hears of it, and says so
+	case was == nil && isDenied(err):
+		g.log.Error("a store is treated as down, because it denies access: are the credentials current, and their policy right?", "store", string(g.s.name), "err", err)
 	case was == nil && err != nil:
 		g.log.Error("a store is treated as down, because it is not the cluster's: is its address right, and its volume mounted?", "store", string(g.s.name), "err", err)
 	case was != nil && err == nil:
@@ -201,6 +204,9 @@ func (g *guard) transport(dial dialer) *http.Transport {
 			return nil, errors.Join(fmt.Errorf("split the address of the store: %w", err), conn.Close())
 		}
 		cfg := g.s.e.tls.Clone()
+		if g.s.e.renewed != nil {
+			cfg = g.s.e.renewed.TLS()
+		}
 		cfg.ServerName, cfg.NextProtos = host, []string{"http/1.1"}
 		safe := tls.Client(conn, cfg)
 		shake, cancel := context.WithTimeout(ctx, t.TLSHandshakeTimeout)
@@ -223,7 +229,7 @@ func (g *guard) proveConnection(ctx context.Context, conn net.Conn) (net.Conn, e
 	defer context.AfterFunc(ctx, cancel)()
 	hangUp := context.AfterFunc(own, func() { _ = conn.Close() })
 	g.s.e.counts.get.Add(1) // This request bypasses the transport.
-	over := &oneConn{conn: conn, r: bufio.NewReader(conn)}
+	over := &oneConn{conn: conn, r: bufio.NewReader(conn), renewed: g.s.e.renewed}
 	err := g.lookForCluster(own, func(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
 		return g.s.getOver(ctx, over, in)
 	})
@@ -246,6 +252,8 @@ type oneConn struct {
 	conn   net.Conn
 	r      *bufio.Reader
 	closes bool // the server does, after its last answer
+
+	renewed *reload.Credentials
 }
 
 // Do sends a request and reads the head of its answer.
@@ -257,6 +265,7 @@ func (c *oneConn) Do(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the answer: %w", err)
 	}
+	c.renewed.Observe(resp, nil)
 	c.closes = resp.Close
 	return resp, nil
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -32,11 +33,27 @@ type signedAtKey struct{}
 // signer signs requests in their headers, and those whose context carries a
 // NotAfter in their query, with an expiry that the server enforces.
 type signer struct {
-	v4  *v4.Signer
-	now func() core.Ms
+	last atomic.Pointer[secretSigner]
+	now  func() core.Ms
 }
 
-func newSigner(now func() core.Ms) *signer { return &signer{v4: v4.NewSigner(), now: now} }
+func newSigner(now func() core.Ms) *signer { return &signer{now: now} }
+
+// secretSigner signs with one secret. The SDK's signer caches its derived key by the access key's id,
+// and would use an old secret for the rest of the day.
+type secretSigner struct {
+	*v4.Signer
+	secret string
+}
+
+func (s *signer) with(secret string) *secretSigner {
+	last := s.last.Load()
+	if last == nil || last.secret != secret {
+		last = &secretSigner{v4.NewSigner(), secret}
+		s.last.Store(last)
+	}
+	return last
+}
 
 // SignHTTP signs r in place. The SDK calls it for every attempt, whatever scheme
 // the bucket wants (an Express session's token is in the credentials).
@@ -46,7 +63,7 @@ func (s *signer) SignHTTP(ctx context.Context, c aws.Credentials, r *http.Reques
 	}
 	until, ok := ctx.Value(notAfterKey{}).(core.Ms)
 	if !ok {
-		return s.v4.SignHTTP(ctx, c, r, hash, service, region, t, opts...)
+		return s.with(c.SecretAccessKey).SignHTTP(ctx, c, r, hash, service, region, t, opts...)
 	}
 	now := s.now()
 	if at, ok := ctx.Value(signedAtKey{}).(core.Ms); ok {
@@ -69,7 +86,7 @@ func (s *signer) SignHTTP(ctx context.Context, c aws.Credentials, r *http.Reques
 	// Headers stay headers (some servers look for conditions and checksums only
 	// there), and are covered by the signature.
 	opts = append(opts, func(o *v4.SignerOptions) { o.DisableHeaderHoisting = true })
-	signed, _, err := s.v4.PresignHTTP(ctx, c, r, "UNSIGNED-PAYLOAD", service, region, date, opts...)
+	signed, _, err := s.with(c.SecretAccessKey).PresignHTTP(ctx, c, r, "UNSIGNED-PAYLOAD", service, region, date, opts...)
 	if err != nil {
 		return fmt.Errorf("sign request with an expiry: %w", err)
 	}

@@ -1,10 +1,13 @@
 package usage
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
+
+	"nova/internal/reload"
 )
 
 // Files has the state of the files that a process reads again when they change. The zero value has none.
@@ -31,8 +34,10 @@ func (f *Files) problems(host string) (all []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, flag := range slices.Sorted(maps.Keys(f.errors)) {
-		if err := f.errors[flag]; err != nil {
-			all = append(all, fmt.Sprintf("a star on %s cannot use its --%s, and keeps the file's previous contents until it is corrected: %.400s", host, flag, err))
+		if err := f.errors[flag]; errors.As(err, new(reload.Problem)) {
+			all = append(all, fmt.Sprintf("on %s, %.500s", host, err))
+		} else if err != nil {
+			all = append(all, fmt.Sprintf("a process on %s cannot use its --%s, and keeps the file's previous contents until it is corrected: %.400s", host, flag, err))
 		}
 	}
 	return all

@@ -21,7 +21,8 @@ import (
 // Process is a star or an auditor. Its addresses, log and request counts outlast a restart.
 type Process struct {
 	Name string
-	URL  string // where a star serves clients
+	URL  string   // where a star serves clients
+	Env  []string // variables that replace those of the fleet
 
 	fleet      *Fleet
 	args       []string
@@ -92,6 +93,7 @@ func (p *Process) start(nova novabin.Binary, probe string) error {
 	}
 	defer func() { _ = log.Close() }() // The child has a descriptor of its own.
 	cmd := p.fleet.command(nova, p.proxy.url, p.args)
+	cmd.Env = append(cmd.Env, p.Env...)
 	cmd.Stdout, cmd.Stderr = log, log
 	started, err := child.Start(cmd)
 	if err != nil {

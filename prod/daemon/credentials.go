@@ -1,0 +1,34 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+
+	"nova/core"
+	"nova/internal/reload"
+	"nova/prod/exec"
+)
+
+// watchCredentials puts the problems of the store's credentials into the log and the status.
+func (c *Cluster) watchCredentials(from *Config) {
+	c.credentials, _ = from.S3.Credentials.(*reload.Credentials)
+	if c.credentials != nil {
+		c.WatchFile("credentials", func(ctx context.Context, report func(error)) { c.credentials.Watch(ctx, c.Log, report) })
+	}
+}
+
+// lockedOut returns an error if the credentials are refused, and no standard store works. Unlike an
+// outage of a store, that may be this process's alone, so clients are better sent to another.
+func (c *Cluster) lockedOut() error {
+	refused := c.credentials.Refused()
+	if refused == nil {
+		return nil
+	}
+	away := c.incidents.Away()
+	for _, store := range c.Stores.ByClass[core.Standard] {
+		if !slices.Contains(away, string(store)) && !slices.Contains(away, exec.WritesTo(string(store))) {
+			return nil
+		}
+	}
+	return refused
+}
