@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"log/slog"
 	"net"
 	"net/http"
@@ -97,7 +98,13 @@ func (echoingLogin) Authenticate(_ context.Context, r *etcdserverpb.Authenticate
 }
 
 func TestRereadAuthorityAndPasswordOfEtcd(t *testing.T) {
-	ca, config := changingAuthority(t)
+	withKey, config := changingAuthority(t)
+	ca := withKey + ".alone" // etcd's client takes no key in this file.
+	renew := func() {
+		block := &pem.Block{Type: "CERTIFICATE", Bytes: certtest.Write(t, withKey, time.Hour).Raw}
+		noError(t, os.WriteFile(ca, pem.EncodeToMemory(block), 0o600))
+	}
+	renew()
 	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(config)))
 	etcdserverpb.RegisterAuthServer(server, echoingLogin{})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -109,7 +116,7 @@ func TestRereadAuthorityAndPasswordOfEtcd(t *testing.T) {
 	noError(t, err)
 	defer func() { _ = client.Close() }()
 
-	certtest.Write(t, ca, time.Hour)
+	renew()
 	conn, err := client.Dial(e.etcd[0])
 	noError(t, err)
 	defer func() { _ = conn.Close() }()
