@@ -28,6 +28,22 @@ type Order struct {
 // Done: no key but the irrevocable record names the star. Again: Report says what is in the way;
 // with Order.Wait only if the star is not drained. Broken: something has to be restored first,
 // or there is no such star. Report is valid at any time.
+//
+// In the notation of docs/protocols.md, with G for gone/{star}:
+//
+// G absent: read mint/{star}/*, then star/{star} (present: not drained), then every chain record:
+// settle it (unless forced: only announce it, { head@, star/{star}∅ ; +due/settle/{now} }). All settled
+// → { G∅, star/{star}∅, each mint@ ; +G{draining, stores} }. Register and mint compare G∅.
+//
+// Draining: ripen each due/denorm row of the star that has not failed. Gates: no due/denorm row of the
+// star; every chain settled and trimmed = cut; no live intent of revision 0 at one of its epochs. Then
+// settle and trim-check markers of the star, parked ones too: { M@ ; −M }. Then each chain:
+// { G@, const@, head@, trim@ ; −const, −head, −trim, −lease/chain, −lease/settle }. Then sweep every
+// store of G: list chain/{star}/, delete what is a slot of the star. All definite →
+// { G@ ; +G{swept, now} }.
+//
+// Swept, at sweptAt + L: sweep again, walk the markers again,
+// { G@ ; +G{done}, −mint/{star}/standard, −mint/{star}/express }.
 type Decommission struct {
 	step    decommissionStep
 	call    core.Call

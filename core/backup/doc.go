@@ -20,4 +20,31 @@
 //   - It answers core.FloorQueue with the Floor of a recent List.
 //
 // Auditors also run a Keeper. The machines of this package do not pass the Gate.
+//
+// # Objects
+//
+// All are below {cluster id}/nova/.
+//
+//   - backup/ and part/ are written by one auditor every --backup-every, by any auditor after eight
+//     intervals without one, and by nova init, nova upgrade and nova backup now. The last keeps the
+//     previous backup's order of buckets. They grow with the rows. Two backups are kept, beside the one
+//     being written.
+//   - log/ is written before a create, delete, change of settings or token, start or cut of a chain,
+//     first append on a star, or rewrite is acted on. Concurrent changes share an object, which stays
+//     until the older backup has them. Above 1,000 unlogged changes, new ones are not attempted.
+//   - gen/term-… is written to every bucket by each process before its first logged change. The next
+//     term replaces it.
+//   - gen/who-… is written by a restore, or a copied nova serve, that asks who runs, and alive/ by each
+//     process that answers. The restore deletes them; late answers go with a later restore.
+//   - gen/NUMBER is written to every bucket by each attempt to restore. It has under 100 bytes, and
+//     stays.
+//
+// # Requests
+//
+//   - The log costs at most about 100 PUTs a second for each process and standard bucket, because
+//     flushes that overlap start 10 ms apart. Only a store that answers a PUT sooner can get more, and
+//     --slot-puts-per-second sets another bound. A process that flushes also sends up to eight LISTs a
+//     second, which a flush waits for only if its PUT takes over 125 ms. An idle process sends neither.
+//   - Every 30 seconds each process sends two LISTs to each standard bucket and one to each express
+//     bucket.
 package backup

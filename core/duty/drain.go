@@ -48,7 +48,7 @@ type Run[M any] func(m *M, t core.Turn, e *core.Env, due *Due) core.Verdict
 
 // Drain works through one queue for ever: it scans for ripe markers on the shards that this
 // process holds, runs the duty for each of them, several abreast, moves away what failed, and
-// waits for the next marker to be ripe (docs/protocols.md, section 8). A pass costs as much as
+// waits for the next marker to be ripe. A pass costs as much as
 // there are ripe markers: no scan goes beyond the time until which the drain would wait.
 type Drain[M any] struct {
 	step     drainStep

@@ -17,6 +17,17 @@ var noLease core.Version
 //
 // The intent of the new revision is left standing. The orphan duty finds the entry that
 // names the new object, and resolves the intent.
+//
+// M is a marker of due/gc for a settled object. If the stream is deleted, or no entry names the object,
+// only step 3 runs.
+//
+//  1. Publish the chunks above the watermark as the object's next revision, under an intent (Publish).
+//     If there are none: { M@, stream@, ref@ ; −M, +ref{LiveFrom=End}, +due/reap }, and the duty ends.
+//  2. Commit the entry of the new object in place of the old one. The intent is left to the orphan
+//     duty.
+//  3. { M@ ; −M, +due/reap } for the old object.
+//
+// If the old object is missing or damaged, the duty records that and resolves M (decision 0160).
 type GCRewrite struct {
 	task
 	step    gcStep

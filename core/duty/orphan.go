@@ -9,13 +9,41 @@ import (
 )
 
 // Orphan judges an intent that is old: it deletes what was written under the intent and
-// never became visible, unfinished uploads included (specification, duties: Orphan;
-// docs/protocols.md, section 7).
+// never became visible, unfinished uploads included (specification, duties: Orphan).
 //
 // The duty takes two looks, at least one read grace apart, and each is a run of its own. The
 // first run condemns the intent, looks, and writes down what it saw. The second looks again:
 // it deletes an object that no ref names, and resolves the intent once only a straggler
 // could still land. A row of late/ then watches the key.
+//
+// Intents ripen by creation time (sched/orphan, up to now − OrphanGrace).
+//
+// First check, intent at D: condemn { intent@ ; −intent, −sched, +due/orphan/{shard}/{D@inc}{condemned,
+// since=now, look=none}, +sched/orphan/{now+ReadGrace−OrphanGrace}~{D@inc} } (so that it is ripe one
+// read grace from now; ReadGrace > 2L). From here no commit under it can succeed.
+//
+// Then, in the same run, read the tail of the object and the refs of its chunks (read after
+// condemning); list its uploads and abort them. Record what was found, and the time: { condemned@ ;
+// +condemned{look = nothing | dead | visible, since=now}, and its schedule row moved }. Nothing is
+// deleted yet: what no ref names may have been visible until a moment ago, and a reader may hold a plan
+// (F2). If a crash leaves a condemned intent with look = none, the next run does the first check.
+//
+// Second check, at least ReadGrace after the first, with the same reads:
+//
+//   - a ref names the object, or look = visible → relieve: dropping its ref arms a reap-check.
+//   - no object → relieve.
+//   - no ref, look = dead → delete, relieve.
+//   - no ref, look = nothing → record look = dead, and check again after ReadGrace: the store may have
+//     lost the object while a ref named it, and got it back.
+//
+// Uploads are listed and aborted again. To relieve is { condemned@ ; −condemned, −sched }, sent only
+// after the delete and aborts succeeded and a final listing of uploads was empty. Any indefinite answer
+// → Again.
+//
+// From format 2 on, relieving also puts late/{inverted incarnation}/{D@inc} with the intent's value.
+// The late sweep (decision 0120) probes that key. For a dead object or an upload it sends
+// { condemned∅ ; +condemned{look=none}, +sched }. Beyond the newest LateRows rows it otherwise sends
+// { late@ ; −late }.
 type Orphan struct {
 	task
 	step      orphanStep

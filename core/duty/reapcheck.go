@@ -9,12 +9,29 @@ import (
 )
 
 // ReapCheck judges one settled object by a probe, and acts on what the probe found
-// (specification, duties: Reap-check; docs/protocols.md, section 6).
+// (specification, duties: Reap-check).
 //
 // An object is deleted only if two probes, one read grace apart, find every chunk dead. The
 // first of them writes a confirmed marker, which is ripe when the grace is over. A
 // metastore without space cannot take that marker: then the duty itself remembers the time,
 // waits the grace out and probes again, for what follows only deletes.
+//
+// M = due/reap/{graceEnd}~{objectKey}. The probe reads the footer window from the class's home store,
+// then the refs of its chunks: one lookup for a catalog row. Any indefinite lookup → Again.
+//
+//   - stand: some chunk is live, too little is dead for GC → { M@ ; −M }.
+//   - gc-worthy: some chunk is live, enough is dead → { M@ ; −M, +due/gc }.
+//   - reapable (all dead), M unconfirmed → { M@ ; −M, +due/reap/{GraceEnd(now)}~key{confirmed} }; only
+//     the put if the key equals M's.
+//   - reapable, M confirmed → Delete; OK → { M@ ; −M }.
+//   - gone: the object is absent → { M@ ; −M }.
+//
+// An object whose footer does not decode is reapable if no entry with live records names it. Otherwise
+// the entry watches it, and the duty records the damage (decision 0160).
+//
+// A transaction that drops a ref also writes +due/reap/{GraceEnd(now)}~key. A marker armed earlier
+// could find the object live and resolve while the process is paused (F4). Dials.EntriesPerRow is
+// bounded so that a row and its markers always fit in one transaction.
 type ReapCheck struct {
 	task
 	step        reapStep

@@ -19,6 +19,31 @@ import (
 // chunk, whatever the policy. Such a marker comes back only to wait for a rewrite. A marker of
 // delete-on-empty goes to emptyCheck. The marker of a stream without refs sleeps (plan.NextIdlePass)
 // until wakeUp ripens it.
+//
+// M is a marker of due/retention, armed by an age policy or by a trim. If the stream is deleted, or M
+// is of a policy that has been replaced: { M@ ; −M }. In the second case a trim's marker takes its
+// place, because that policy may have left refs below the watermark.
+//
+//  1. Find the point: the first record that has not expired, or for a trim the start of the watermark's
+//     chunk. Inside a settled object this reads its footer.
+//  2. If the point is above the watermark: { stream@, trim@ ; +trim }. If etcd is full, the point falls
+//     back to the watermark.
+//  3. Drop the refs that lie wholly below the point. Each transaction compares the descriptor, and
+//     writes +due/reap for the objects that lose a ref.
+//  4. Shed the entries below the point from the catalog row that straddles it:
+//     { stream@, ref@ ; +ref, +due/reap for each }.
+//  5. For a policy: { M@, stream@ ; −M, +M at the next expiry }. For a trim: { M@ ; −M }, with a new
+//     marker if a span row still has trimmed chunks (F23).
+//
+// A stream without refs, if its policy is under the idle period of 36 read graces (six hours). Step 5
+// also compares the writer record. M first waits until the last record has been expired for
+// RequestLife. Then it sleeps: it is due at whole idle periods from the stream's birth, so its key can
+// be computed. An absorb after a pause longer than the policy plus Skew arms a marker W with
+// keys.WakeOf(id), due one policy later. For W the duty sends { W@, stream@, M@ ; −W, −M, +M now }, or
+// only resolves W if M does not sleep.
+//
+// So the refs of records that follow a pause go up to RequestLife late. A star of release 0.4 arms no
+// W, and its auditor drops it: while these run, such refs may go an idle period late.
 type Retention struct {
 	task
 	step      retentionStep

@@ -13,6 +13,20 @@ import (
 // Until the writer's chain is swept it may hold acknowledged records that no row shows. So the
 // duty deletes only a stream without such a chain. For any other it leaves a hint for the leader,
 // and comes back in case the leader does not act. A hint never exists without a marker.
+//
+// A stream is empty if its watermark has reached the writer record's End. A retention marker with
+// keys.EmptyOf(id) is armed with each write of a descriptor that has DeleteOnEmpty, and when an age
+// policy or a trim has removed every record.
+//
+//  1. The duty reads descriptor, writer record and watermark. If the stream is not empty, the marker
+//     resolves. Before the deadline (birth or last record time, plus the minimum age) it comes back.
+//  2. Without a writer record, or if that record's chain is swept:
+//     { stream@, writer@, name@ ; +tombstone, −name, +due/teardown, −empty/{id} }, with the notice.
+//  3. Otherwise the duty puts the hint empty/{id}, and comes back within GateRetry. Each star polls the
+//     hints, and repeats step 1 for those of its epoch. If it has numbered nothing beyond End and is
+//     not claiming the stream, it drops the stream from memory and sends the transaction of step 2. A
+//     later append needs a claim, which writes writer/{id} and compares the descriptor. So either the
+//     claim or the deletion fails.
 type emptyCheck struct {
 	task
 	step emptyStep

@@ -7,13 +7,19 @@ import (
 	"nova/core/protocol"
 )
 
-// Settle ends an epoch that nobody asks about any more (specification, duties: Settle;
-// docs/protocols.md, section 2).
+// Settle ends an epoch that nobody asks about any more (specification, duties: Settle).
 //
 // A live star may still append to its newest open epoch of a class. While the star is
 // alive, the duty leaves that epoch alone and comes back later. Every other epoch is
 // settled at once. Whether the star is alive decides only when an epoch is settled, never
 // whether that is safe: a star whose chain is cut gives the epoch up.
+//
+// M is due/settle/{at}~{star}~{epoch}.
+//
+//  1. If the chain has no const, or is Settled, resolve M.
+//  2. If the epoch is not below mint/{star}/{class}, and star/{star} exists, move M to
+//     now+LiveHeadProbe.
+//  3. Otherwise settle the chain. If it is only Swept, move M to SweptAt+L. If Settled, resolve M.
 type Settle struct {
 	task
 	step       settleStep

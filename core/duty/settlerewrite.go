@@ -12,8 +12,7 @@ import (
 )
 
 // SettleRewrite moves the records of one chain from its slots into settled objects, so that the
-// trim-check can delete the slots (specification, duties: Settle rewrite; docs/protocols.md,
-// section 5).
+// trim-check can delete the slots (specification, duties: Settle rewrite).
 //
 // One run of the duty is an era. An era begins with the batch marker for which the drain has
 // started it: the job's marker. Then it goes on with the markers of the next batches of the chain,
@@ -30,6 +29,46 @@ import (
 // The verdict is that of the job's marker. It is Done also if the marker still stands: another
 // process has the lease, the batch is not absorbed yet, or the marker comes back for records that
 // are left over.
+//
+// # Transactions
+//
+// A job: from sched/denorm/{shard} up to now, one job per chain. Take the lease:
+// { lease/chain/{star}/{epoch}∅, const@ ; + (leased) }. If it exists and is this process's own or
+// abandoned, take it over with { lease@ ; +lease }, which fails the earlier holder's commits (decision
+// 0009). Otherwise skip the job. A long era renews its lease with the same transaction, between plans
+// and while it reads every ref of the cluster.
+//
+// For markers in slot order from the ripe one, up to MarkersPerEra (+ those that ripen while it runs,
+// until half of JobDeadline): skip one whose inventory is not wholly below the checkpoint, unless the
+// chain is swept and has lost those slots. For each of the others:
+//
+//  1. Judge: read the footers, and divide their streams into plans of MemberPlan. For each stream of a
+//     plan, read the descriptor, the era's cache of covered streams, and the row that covers its last
+//     sequence number in this batch.
+//  2. Rewrite members, MemberWidth at a time. Each loops { read descriptor, watermark; scan rows from
+//     the first (rows wholly below the watermark are retired, or their slots would be deleted while
+//     they still name them); the tail entry and the span rows after it up to OutputCap; none → done;
+//     linger-ripened and window < SizeTrigger → residue; publish; commit } until no span row that this
+//     era saw remains.
+//  3. Go on with the next plan, unless a plan's worth of streams has failed. After half of JobDeadline,
+//     a plan with members is the last, and the marker stays ripe for the next job. A batch with a
+//     missing or damaged slot gets all its plans, since the next job might stop at the same one.
+//  4. Close: everything settled → { marker@ ; −marker, −sched, +due/trimcheck/{now+ReadGrace} };
+//     residue → { marker@ ; +marker{crossing=false, ready=birth+agecap}, −/+ sched }; a member that
+//     ended Again or Broken leaves the marker to the drain's backoff.
+//
+// Finally, release the lease. Section 5 of docs/protocols.md has the bounds that follow the load.
+//
+// Missing slots (decision 0025). A slot that every store of the set calls absent is missing. A member
+// leaves each row that names one, or a damaged chunk, and goes on behind it. Close, with anything that
+// waits: { marker@, lease@ ; +marker{missing since, each slot's state, ready=now+GateRetry,
+// attempts=0}, −/+ sched }; the marker is never parked for this, and rewritten stops at it; in format 3
+// the trim-check deletes the slots behind it by further cursors (decision 0160).
+//
+// An operator accepts the loss of slots: { marker@ ; +marker{accepted, ready=now}, −/+ sched }. The
+// next era checks them once more, and sweeps those that are accepted and absent: each row of a live
+// stream that names one, { stream@, lease@, ref@ ; +its parts }, lost ranges as catalog entries that
+// say so. No row marks records as lost without this acceptance.
 type SettleRewrite struct {
 	task
 	step        rewriteStep

@@ -22,6 +22,19 @@ import (
 // A walk must not meet a settle rewrite at work on the same refs. So it waits while the gate is
 // closed: while a batch marker stands for a slot that holds records of the stream, or for an
 // earlier slot of the same chain.
+//
+//  1. Find the stream's last slot in each chain that its refs name. If a batch marker exists for that
+//     slot or an earlier one, a settle rewrite may be working on these refs: make those markers ripe,
+//     and { M@ ; −M, +M at now+GateRetry }. On a chain that holds SpreadSlots slots, deletions share
+//     rounds: the walk reads only the oldest marker. If that is six GateRetry old, the walk that ripens
+//     it also ripens all others. Otherwise M comes back when the deletion has that age.
+//  2. Drop every ref, as in step 3 of retention.
+//  3. The first walk ends with
+//     { M@, stream@ ; −M, −trim, −producer, −writer, +M{final} at now+Quiesce }. The final walk deletes
+//     the tombstone instead of writing a marker. The first walk also deletes the marker of the age
+//     policy, if that sleeps or is due as the first ref expires. Any other goes at its date.
+//
+// Stars never write the row producer/{id}, which is for a producer handle (TD10).
 type Teardown struct {
 	task
 	step   teardownStep

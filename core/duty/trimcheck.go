@@ -7,7 +7,7 @@ import (
 )
 
 // TrimCheck deletes the slots of one chain whose records were all rewritten at least one
-// read grace ago (specification, duties: Trim-check; docs/protocols.md, section 2).
+// read grace ago (specification, duties: Trim-check).
 //
 // No slot is ever probed. The batch marker of a slot stands for as long as the slot's
 // rewrite is owed, so that three numbers of the chain say what may go:
@@ -18,6 +18,21 @@ import (
 // A pass that runs a read grace later deletes the slots from trimmed up to rewritten, and
 // raises trimmed. Only then does rewritten rise again: if every pass raised it, a busy
 // chain would renew the grace of its slots for ever (finding F9).
+//
+// M is due/trimcheck/{at}~{star}~{epoch}.
+//
+//  1. Read const (absent → resolve), head and trim.
+//  2. If trimmed < rewritten and the grace has not passed:
+//     { M@ ; −M, +due/trimcheck/{rewrittenAt+ReadGrace} }, and stop. A rewrittenAt more than one grace
+//     ahead came from a wrong clock, and is reset to now.
+//  3. If trimmed < rewritten and now ≥ rewrittenAt + ReadGrace: delete [trimmed, rewritten) from every
+//     store of the set, a page at a time. After each fully deleted page:
+//     { trim@ ; +trim{trimmed = end of page} }.
+//  4. Once trimmed = rewritten (F9), read the chain's first due/denorm row. The target is its first
+//     slot or the checkpoint, whichever is lower. The head is not compared: it was read before the
+//     markers, and the checkpoint never falls (decision 0007).
+//  5. If target > rewritten: { trim@, M@ ; +trim{rewritten=target, rewrittenAt=now}, −M,
+//     +due/trimcheck/{now+ReadGrace} }. Otherwise { M@ ; −M }.
 type TrimCheck struct {
 	task
 	step       trimStep

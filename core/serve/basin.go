@@ -16,6 +16,8 @@ import (
 // have the name by now.
 //
 // The reason Damaged means that some row does not decode. The basin stays marked then.
+//
+// Serving processes look once a minute for unfinished deletions (prod/streams/basins.go).
 type ClearBasin struct {
 	verb
 	step    basinStep

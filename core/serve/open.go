@@ -14,7 +14,7 @@ import (
 func Holder(e *core.Env, star string) string { return star + "\n" + e.Process }
 
 // Open makes a star the leader of a stream on one of its epochs, under a lease, as format 1
-// requires (docs/protocols.md, section 2). From format 2 on stars use claimBatch.
+// requires. From format 2 on stars use claimBatch.
 //
 // The writer record names the epoch whose slots may hold records of the stream that are
 // not absorbed. That epoch is settled until all of it is absorbed, and only then does the
@@ -23,6 +23,13 @@ func Holder(e *core.Env, star string) string { return star + "\n" + e.Process }
 //
 // An Open always ends Done. If Reason is None, the star leads the stream. If not, Reason
 // says why not, and the lease is given back if this machine took it.
+//
+// In the notation of docs/protocols.md, on epoch E of star S:
+//
+//  1. { lease/stream/{id}∅, notice/any∅, stream/{id}@ ; +lease/stream/{id} (leased) }.
+//  2. Read writer/{id} = W. If W names another epoch than E, settle that until it is absorbed.
+//  3. { stream/{id}@, lease/stream/{id}@, writer/{id}@ ; +writer/{id}{S, E, W.End, …} }. The next
+//     sequence number is W.End.
 type Open struct {
 	step       openStep
 	call       core.Call
