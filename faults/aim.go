@@ -64,7 +64,7 @@ func ParseAim(s string) (a Aim, err error) {
 	case hasRole && boundaries.CrashPointIndex(a.Boundary-1, role) < 0:
 		return Aim{}, fmt.Errorf("%w: no process with the role %q passes the boundary %s: the roles are %v", ErrPlan, role, name, boundaries.All()[a.Boundary-1].Roles)
 	case hasStrike && !a.parseStrike(strike):
-		return Aim{}, fmt.Errorf("%w: %q is no side of an effect, and no fault that can be aimed: the sides are %v, the faults %v", ErrPlan, strike, sideNames, Aimable)
+		return Aim{}, fmt.Errorf("%w: %q is no side of an effect, and no fault that can be targeted: the sides are %v, the faults %v", ErrPlan, strike, sideNames, Aimable)
 	}
 	return a, nil
 }

@@ -167,7 +167,7 @@ func Parse(s string) (p Plan, err error) {
 		if at, ok := strings.CutPrefix(word, aimWord); ok {
 			a, err := ParseAim(at)
 			if err == nil && a == (Aim{}) || err == nil && !p.AddAim(a) {
-				err = fmt.Errorf("%w: %q is no aim, or the plan has two already", ErrPlan, word)
+				err = fmt.Errorf("%w: %q is no fault target, or the plan has two already", ErrPlan, word)
 			}
 			if err != nil {
 				return Plan{}, err

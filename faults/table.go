@@ -47,7 +47,7 @@ var Table = [...]Row{
 		Name:     "put-before-commit",
 		Moment:   "the new object is written, and no ref names it",
 		Finds:    "an intent, and an object at its key",
-		Harmless: "a retry derives the same key, and commits the object that stands there; without a retry the orphan duty deletes the object after its grace",
+		Harmless: "a retry derives the same key, and commits the object that exists there; without a retry the orphan duty deletes the object after its grace",
 		Cuts: []CutPlace{
 			{Boundary: "protocol.publishCreateObject:create", Side: Silent},
 			{Boundary: "protocol.publishCompleteUpload:complete", Side: Silent},
@@ -58,12 +58,12 @@ var Table = [...]Row{
 		Name:     "lost-race",
 		Moment:   "another process has written its object at the same key first",
 		Finds:    "an object that may hold fewer records than this process wanted to move",
-		Harmless: "the commit describes the object that stands, up to the end of a row; the other records stay in their slots for the next pass",
+		Harmless: "the commit describes the object that exists, up to the end of a row; the other records stay in their slots for the next pass",
 		Cuts:     []CutPlace{{Mark: core.NotePublishLostRace}},
 	},
 	{
 		Name:     "commit-before-resolve",
-		Moment:   "a ref names the new object, and its intent still stands",
+		Moment:   "a ref names the new object, and its intent still exists",
 		Finds:    "an intent, and an object that a ref names",
 		Harmless: "the orphan duty finds the ref, and resolves only the intent",
 		Cuts: []CutPlace{
@@ -97,7 +97,7 @@ var Table = [...]Row{
 		Name:     "armed-before-kill",
 		Moment:   "one transaction arms a reap-check and drops the ref: the process is cut before the transaction, or as a probe finds that a reap-check was armed too early",
 		Finds:    "the refs as they were; or a reap-check of an object that is alive",
-		Harmless: "the walk over the refs begins anew; a probe that finds a live chunk deletes nothing",
+		Harmless: "the walk over the refs begins again; a probe that finds a live chunk deletes nothing",
 		Cuts: []CutPlace{
 			{Boundary: "protocol.walkRetireRefs:txn", Side: Before},
 			{Boundary: "duty.retentionShedEntries:txn", Side: Before},
@@ -116,7 +116,7 @@ var Table = [...]Row{
 	},
 	{
 		Name:     "delete-before-resolve",
-		Moment:   "the object is deleted, and its marker stands",
+		Moment:   "the object is deleted, and its marker exists",
 		Finds:    "the marker of an object that is gone",
 		Harmless: "the probe finds that the object is gone, and the marker is resolved",
 		Cuts: []CutPlace{
@@ -128,7 +128,7 @@ var Table = [...]Row{
 		Name:     "rewritten-cursor",
 		Moment:   "the number of a chain up to which slots are rewritten has been raised",
 		Finds:    "the same batch markers, and the raised number",
-		Harmless: "the number follows from the markers that stand; a process whose compare fails reads both again",
+		Harmless: "the number follows from the markers that exist; a process whose compare fails reads both again",
 		Cuts: []CutPlace{
 			{Boundary: "duty.trimRaiseRewritten:txn", Side: Silent},
 			{Mark: core.NoteTrimAdvanced},
@@ -138,7 +138,7 @@ var Table = [...]Row{
 		Name:     "teardown-mid-kill",
 		Moment:   "a teardown has dropped some refs of its stream",
 		Finds:    "the other refs, and a reap-check of every object that has lost a ref",
-		Harmless: "the walk goes on with the refs that stand; each transaction that dropped a ref has armed the reap-check",
+		Harmless: "the walk goes on with the refs that exist; each transaction that dropped a ref has armed the reap-check",
 		Cuts: []CutPlace{
 			{Boundary: "protocol.walkRetireRefs:txn", Side: Silent, Role: "teardown"},
 			{Boundary: "protocol.walkRetireRefs:txn", Side: After, Role: "teardown"},

@@ -94,7 +94,7 @@ func TestRegressPlanted(t *testing.T) {
 		}
 		out, err := awake.Command(t.Context(), filepath.Join(root, "scenarios"), "replay", "-story", path).CombinedOutput()
 		var code *exec.ExitError
-		if !errors.As(err, &code) || code.ExitCode() != 1 || !strings.Contains(string(out), "breaks law "+string('0'+rune(rec.Breach.Law))) {
+		if !errors.As(err, &code) || code.ExitCode() != 1 || !strings.Contains(string(out), "violates invariant "+string('0'+rune(rec.Breach.Law))) {
 			t.Errorf("%s: with its bug it breaks nothing (%v):\n%s", path, err, out)
 			continue
 		}

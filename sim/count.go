@@ -9,6 +9,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/faults"
+	"nova/internal/human"
 )
 
 // Count counts what happened in one run, or in many.
@@ -157,7 +158,7 @@ func (c *Count) Missing() []string {
 	}
 	for l := range law.Laws {
 		if c.LawChecks[l] == 0 {
-			out = append(out, "law "+l.String())
+			out = append(out, "invariant "+l.String())
 		}
 	}
 	for q := range requestKinds {
@@ -186,7 +187,8 @@ func (c *Count) Missing() []string {
 // String returns the counts that are not zero, for people.
 func (c *Count) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d runs, %d effects, %d turns, %d changes, %d landed late\n", c.Runs, c.Effects, c.Turns, c.Changes, c.LandedLate)
+	fmt.Fprintf(&b, "%s, %d effects, %d turns, %d changes, %d landed late\n",
+		human.Count(c.Runs, "run"), c.Effects, c.Turns, c.Changes, c.LandedLate)
 	line := func(head string, each func(add func(name string, n int64))) {
 		b.WriteString(head)
 		each(func(name string, n int64) {
@@ -213,7 +215,7 @@ func (c *Count) String() string {
 			add(faults.Kind(k).String(), n)
 		}
 	})
-	line("laws:", func(add func(string, int64)) {
+	line("invariants:", func(add func(string, int64)) {
 		for l, n := range c.LawChecks {
 			add(law.Law(l).String(), n)
 		}
@@ -250,7 +252,7 @@ const (
 	situations
 )
 
-var situationNames = [situations]string{"times-apart", "times-fall", "full-txn", "clock-behind", "tour-struck"}
+var situationNames = [situations]string{"times-apart", "times-fall", "full-txn", "clock-behind", "tour-injected"}
 
 func (x Situation) String() string {
 	if x < situations {

@@ -30,7 +30,7 @@ func TestTwoClustersOnOneBucket(t *testing.T) {
 		return string(out)
 	}
 	does("", 0, "", "stream", "create", "x", "--server", first)
-	does("first\n", 0, "appended 1 records", "stream", "append", "x", "--server", first)
+	does("first\n", 0, "appended 1 record,", "stream", "append", "x", "--server", first)
 
 	const other = `holds cluster "local" \(id [0-9a-f]{32}, made .* by .*@.*\)`
 	t.Log(does("", 1, "etcd's prefix holds no cluster, and bucket nova-standard "+other, star...))
@@ -40,7 +40,7 @@ func TestTwoClustersOnOneBucket(t *testing.T) {
 	_, at = daemonOf(t, star, `for=clients address=(\S+)`)
 	daemonOf(t, append([]string{"auditor", "--auditor", "b"}, second...), `msg=(auditing)`)
 	does("", 0, "", "stream", "create", "x", "--server", at[0])
-	does("second\n", 0, "appended 1 records", "stream", "append", "x", "--server", at[0])
+	does("second\n", 0, "appended 1 record,", "stream", "append", "x", "--server", at[0])
 	for _, where := range [][]string{on, second} { // the auditors settle what they see
 		for deadline := time.Now().Add(2 * time.Minute); ; {
 			var v daemon.Verdict
@@ -58,6 +58,6 @@ func TestTwoClustersOnOneBucket(t *testing.T) {
 			t.Errorf("read %q, not %q", got, want)
 		}
 	}
-	does("", 0, `(?s)bucket nova-standard also holds cluster "other".*every law holds`, append([]string{"verify"}, on...)...)
-	does("", 0, `(?s)bucket nova-standard also holds cluster "local".*every law holds`, append([]string{"verify"}, second...)...)
+	does("", 0, `(?s)bucket nova-standard also holds cluster "other".*every invariant holds`, append([]string{"verify"}, on...)...)
+	does("", 0, `(?s)bucket nova-standard also holds cluster "local".*every invariant holds`, append([]string{"verify"}, second...)...)
 }

@@ -127,7 +127,8 @@ func verifyBackups(ctx context.Context, on *daemon.Cluster, out io.Writer, asJSO
 	if err != nil {
 		return err
 	}
-	text, verdict := fmt.Sprintf("read %d backups with %d rows, and %d objects of the change log\n", v.Backups, v.Rows, v.LogObjects), "all intact"
+	text, verdict := fmt.Sprintf("read %s with %s, and %s of the change log\n",
+		human.Count(v.Backups, "backup"), human.Count(v.Rows, "row"), human.Count(v.LogObjects, "object")), "all intact"
 	for _, problem := range v.Problems {
 		text, verdict = text+"  ! "+human.EscapeLine(problem)+"\n", "while etcd is there, running nova backup now twice replaces all of these"
 	}

@@ -165,13 +165,13 @@ func lossLines(l *daemon.BucketLoss, done bool) (lines []string) {
 		listed += r.Last - r.First + 1
 	}
 	if listed < l.Records {
-		lines = append(lines, fmt.Sprintf("%s: %d more records", lost, l.Records-listed))
+		lines = append(lines, fmt.Sprintf("%s: %s", lost, human.Count(l.Records-listed, "more record")))
 	}
 	for _, chain := range l.Chains {
 		lines = append(lines, fmt.Sprintf("%s: the last slots of chain %s, if any are not absorbed; their sequence numbers are given out again", lost, chain))
 	}
 	if l.Rebuilt > 0 {
-		lines = append(lines, fmt.Sprintf("%s from slots: %d records", rebuilt, l.Rebuilt))
+		lines = append(lines, fmt.Sprintf("%s from slots: %s", rebuilt, human.Count(l.Rebuilt, "record")))
 	}
 	if !l.Any() && !done {
 		lines = append(lines, "no record would be lost")
@@ -246,7 +246,8 @@ their other records as lost.`,
 }
 
 func repairText(r *daemon.Repaired, o daemon.RepairOptions) string {
-	lines := []string{fmt.Sprintf("found %d settled objects (%s) outside the home, and moved %d", r.Found, overview.Bytes(r.Bytes), r.Moved)}
+	lines := []string{fmt.Sprintf("found %s (%s) outside the home, and moved %d",
+		human.Count(r.Found, "settled object"), overview.Bytes(r.Bytes), r.Moved)}
 	for _, bucket := range r.Generations {
 		did := "wrote"
 		if o.DryRun {
@@ -277,7 +278,8 @@ func rebuildLines(loss *daemon.BucketLoss, dryRun bool) []string {
 	if dryRun {
 		did = "would rebuild"
 	}
-	lines := []string{fmt.Sprintf("%s %d records of settled objects from other copies; %d stay in nova lost ls", did, loss.Rebuilt, loss.Records)}
+	lines := []string{fmt.Sprintf("%s %s of settled objects from other copies; %d stay in nova lost ls",
+		did, human.Count(loss.Rebuilt, "record"), loss.Records)}
 	for _, object := range loss.Objects {
 		lines = append(lines, fmt.Sprintf("  ! %s had further records: if you can, put it back and run this again", object))
 	}

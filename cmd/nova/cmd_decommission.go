@@ -128,7 +128,9 @@ func blockerLines(r *admin.Report) (lines []string) {
 }
 
 func decommissionText(w io.Writer, star string, done bool, r *admin.Report, left *daemon.Left) error {
-	fmt.Fprintf(w, "settled %d epochs, ripened %d batches, resolved %d markers, removed %d chain records, swept %d objects\n", r.Settled, r.Ripened, r.Resolved, r.Reaped, r.Swept)
+	fmt.Fprintf(w, "settled %s, ripened %s, resolved %s, removed %s, swept %s\n",
+		human.Count(r.Settled, "epoch"), human.Count(r.Ripened, "batch"), human.Count(r.Resolved, "marker"),
+		human.Count(r.Reaped, "chain record"), human.Count(r.Swept, "object"))
 	for _, o := range r.Named {
 		_, _ = fmt.Fprintf(w, "foreign: %s/%s is no slot: left alone\n", o.Store, human.Quote(o.Key))
 	}
@@ -140,7 +142,9 @@ func decommissionText(w io.Writer, star string, done bool, r *admin.Report, left
 		return err
 	}
 	if left.Slots > 0 {
-		fmt.Fprintf(w, "left: %d slots (%s) to rewrite, the last due %s\n", left.Slots, overview.Bytes(left.Bytes), overview.When(left.By, daemon.WallClock()))
+		fmt.Fprintf(w, "left: %s (%s) to rewrite, the last due %s\n",
+			human.Count(left.Slots, "slot"), overview.Bytes(left.Bytes),
+			overview.When(left.By, daemon.WallClock()))
 	}
 	for _, line := range blockerLines(r) {
 		fmt.Fprintln(w, line)

@@ -58,7 +58,7 @@ func newLostList() *cobra.Command {
 				if err := on.Missing(ctx, func(m daemon.MissingRange) error {
 					accepted := "no"
 					if m.Accepted {
-						accepted = "yes: an auditor looks once more"
+						accepted = "yes: an auditor checks once more"
 					}
 					_, err := fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", streamOf(&m), recordRange(&m), m.Handle(), time.UnixMilli(int64(m.Since)).UTC().Format(time.RFC3339), accepted, m.Problem())
 					return err
@@ -121,7 +121,7 @@ func newLostAccept() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "accept SLOTS|OBJECT... | --all",
 		Short: "Accept that missing records are lost for good",
-		Long: `An auditor looks for the records once more. Records that it finds are not lost.
+		Long: `An auditor searches for the records once more. Records that it finds are not lost.
 Records that are still missing are given up permanently: reading them returns an error,
 even if the bytes come back later. Give slots or objects as nova lost ls prints them.
 A slot may have records of several streams. Intact records of a damaged object stay.

@@ -95,10 +95,11 @@ func epochs(n *daemon.Node) string {
 func leftToDo(n *daemon.Node, l *daemon.Left) string {
 	var parts []string
 	if n.ToAbsorb > 0 {
-		parts = append(parts, fmt.Sprintf("%d slots to absorb", n.ToAbsorb))
+		parts = append(parts, fmt.Sprintf("%s to absorb", human.Count(n.ToAbsorb, "slot")))
 	}
 	if l.Slots > 0 {
-		parts = append(parts, fmt.Sprintf("%d slots (%s) to rewrite, the last %s", l.Slots, overview.Bytes(l.Bytes), overview.When(l.By, daemon.WallClock())))
+		parts = append(parts, fmt.Sprintf("%s (%s) to rewrite, the last %s",
+			human.Count(l.Slots, "slot"), overview.Bytes(l.Bytes), overview.When(l.By, daemon.WallClock())))
 	}
 	if gone := int64(n.ToTrim) - l.Slots; gone > 0 {
 		parts = append(parts, fmt.Sprintf("%d to delete", gone))

@@ -116,16 +116,16 @@ func progressOf(r *restore.Report) string {
 		line += fmt.Sprintf(": %s left", overview.Span(max(r.WaitUntil-daemon.WallClock(), 0)))
 	case restore.Loading:
 		if r.TotalRows > 0 {
-			line += fmt.Sprintf(": %d of %d rows", r.Rows, r.TotalRows)
+			line += fmt.Sprintf(": %d of %s", r.Rows, human.Count(r.TotalRows, "row"))
 		}
 	case restore.Replaying:
-		line += fmt.Sprintf(": %d changes so far", r.Changes)
+		line += fmt.Sprintf(": %s so far", human.Count(r.Changes, "change"))
 	case restore.Absorbing:
 		line += fmt.Sprintf(": %d so far", r.Slots)
 	default:
 	}
 	if r.Retries > 0 {
-		line += fmt.Sprintf(" (%d steps were retried: do the metastore and all buckets answer?)", r.Retries)
+		line += fmt.Sprintf(" (retried %s: do the metastore and all buckets answer?)", human.Count(r.Retries, "step"))
 	}
 	return line
 }
@@ -176,7 +176,8 @@ func reportOf(r *daemon.Restored, o *daemon.RestoreOptions, err error) *restoreR
 	}
 	report.Undone = append(report.Undone, undoneByRestore...)
 	if r.Void > 0 {
-		report.Undone = append(report.Undone, fmt.Sprintf("the changes in %d log objects that a metastore wrote after a copy of it had taken over", r.Void))
+		report.Undone = append(report.Undone, fmt.Sprintf("the changes in %s that a metastore wrote after a copy of it had taken over",
+			human.Count(r.Void, "log object")))
 	}
 	if len(o.Lost) > 0 {
 		report.Undone = append(report.Undone, fmt.Sprintf("any change that was logged only in %q", o.Lost))
@@ -208,14 +209,17 @@ func (r *restoreReport) print(out io.Writer, next string) error {
 		lines("dry run", fmt.Sprintf("nothing was changed. A restore would bring back %s", r.Cluster))
 	}
 	if wouldRestore && len(r.Alive) > 0 {
-		lines("from", fmt.Sprintf("%d rows of the backup of %s, the change log, and slots, which were not read while processes run", r.Rows, overview.Moment(r.BackupAt)))
+		lines("from", fmt.Sprintf("%s of the backup of %s, the change log, and slots, which were not read while processes run",
+			human.Count(r.Rows, "row"), overview.Moment(r.BackupAt)))
 		lines("ends", r.Alive...)
 	}
 	if r.Restored {
 		lines("restored", fmt.Sprintf("%s, as generation %d", r.Cluster, r.Generation))
 	}
 	if r.Restored || wouldRestore && len(r.Alive) == 0 {
-		lines("from", fmt.Sprintf("%d rows of the backup of %s, %d later changes, and %d records in %d slots", r.Rows, overview.Moment(r.BackupAt), r.Changes, r.Records, r.Slots))
+		lines("from", fmt.Sprintf("%s of the backup of %s, %s, and %s in %s",
+			human.Count(r.Rows, "row"), overview.Moment(r.BackupAt), human.Count(r.Changes, "later change"),
+			human.Count(r.Records, "record"), human.Count(r.Slots, "slot")))
 	}
 	if r.Restored || wouldRestore {
 		lines("buckets", fmt.Sprintf("standard: %s; express: %s", strings.Join(r.Standard, ", "), strings.Join(r.Express, ", ")))

@@ -60,7 +60,7 @@ func describesRight(c *cobra.Command) bool {
 }
 
 func errNoVerb(word string) error {
-	return fmt.Errorf("%s is no verb for a tokens file: list it with nova token ls --file FILE, and revoke a token by deleting its line. To make a token named %[1]s, give --may", word)
+	return fmt.Errorf("%s is no command for a tokens file: list it with nova token ls --file FILE, and revoke a token by deleting its line. To make a token named %[1]s, give --may", word)
 }
 
 func (t *tokenCommand) registerRight(f *pflag.FlagSet) {

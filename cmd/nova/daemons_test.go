@@ -117,7 +117,7 @@ func TestDaemons(t *testing.T) {
 	})
 	does("x\n", 1, "no such stream", "stream", "append", "none", "--server", dev)
 	does("", 0, "created nova-default/x", "stream", "create", "x", "--class", "express", "--server", extra)
-	does("x\n", 0, "appended 1 records", "stream", "append", "x", "--server", extra) // The star of that class is elsewhere.
+	does("x\n", 0, "appended 1 record,", "stream", "append", "x", "--server", extra) // The star of that class is elsewhere.
 	does("x\n", 0, "the next is 2", "stream", "append", "x", "--server", dev)
 	does("", 0, "P99", "bench", "--clients", "3", "--batch", "7", "--for", "200ms", "--server", dev+","+extra)
 	if out := does("", 0, `"records_per_second":`, "bench", "--clients", "1", "--for", "100ms", "--json", "--server", extra); strings.Contains(out, `"records":0`) {
@@ -125,7 +125,7 @@ func TestDaemons(t *testing.T) {
 	}
 	does("", 0, "STREAM  CREATED\n", "stream", "ls", "nova-bench/", "--server", dev) // Nothing is left.
 	does("", 2, "--batch is 1001: give 1 to 1000", "bench", "--batch", "1001", "--server", dev)
-	does("", 0, "every law holds", append([]string{"verify"}, on...)...)
+	does("", 0, "every invariant holds", append([]string{"verify"}, on...)...)
 	does("", 0, `"ok": true`, append([]string{"verify", "--json"}, on...)...)
 	does("", 0, "extra ", append([]string{"node", "ls"}, on...)...)
 	does("", 0, "MISSING SINCE", append([]string{"lost", "ls"}, on...)...)

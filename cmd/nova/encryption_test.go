@@ -31,7 +31,7 @@ func TestVerbsOnAnEncryptedStream(t *testing.T) {
 	const withFile = " --encryption-key-file "
 	does("basin create nova-default --cipher aegis-256", 2, "give aes-256-gcm or none")
 	does("basin create nova-default --cipher aes-256-gcm --create-on-append", 0, "created")
-	if warned := does("stream append a"+withFile+file, 0, "appended 1 records"); warned != "" {
+	if warned := does("stream append a"+withFile+file, 0, "appended 1 record,"); warned != "" {
 		t.Error(warned)
 	}
 	does("stream read a", 1, "set NOVA_ENCRYPTION_KEY")
@@ -48,12 +48,12 @@ func TestVerbsOnAnEncryptedStream(t *testing.T) {
 	does("stream read a"+withFile+file, 0, "secret\n")
 	t.Setenv(keyVariable, key)
 	does("stream read a", 0, "secret\n")
-	does("stream append a", 0, "appended 1 records")
+	does("stream append a", 0, "appended 1 record,")
 	does("stream fence a token", 0, "fenced")
 	does("stream trim a 1", 0, "trimmed")
 	t.Setenv(keyVariable, (&s2.EncryptionKey{2}).Base64())
 	does("stream append a", 0, "warning: the stream's last record was encrypted with another key")
-	if warned := does("stream append a", 0, "appended 1 records"); warned != "" {
+	if warned := does("stream append a", 0, "appended 1 record,"); warned != "" {
 		t.Error(warned)
 	}
 }

@@ -202,7 +202,7 @@ func TestJournalOfProduction(t *testing.T) {
 	for seed := range uint64(3) {
 		from := fmt.Sprint(last * (seed + 2) / 5)
 		code, out, errs = nova(t, "", "sim", "replay", dir, "--from", from, "--seed", fmt.Sprint(seed), "--whole", "--effects", "2000")
-		if code != 0 || !strings.Contains(out, "no law that is judged breaks") || !strings.Contains(out, "1 watched") {
+		if code != 0 || !strings.Contains(out, "every checked invariant holds") || !strings.Contains(out, "1 watched") {
 			t.Errorf("from turn %s, seed %d: %d\n%s%s", from, seed, code, out, errs)
 		}
 	}

@@ -113,7 +113,9 @@ func scrubPosition(s *daemon.Scrubbed) string {
 }
 
 func scrubCounts(s *daemon.Scrubbed) string {
-	return fmt.Sprintf("%d of %d streams, %d objects, %s", s.Streams, max(s.Streams, s.Total), s.Objects, overview.Bytes(s.Bytes))
+	return fmt.Sprintf("%d of %s, %s, %s",
+		s.Streams, human.Count(max(s.Streams, s.Total), "stream"), human.Count(s.Objects, "object"),
+		overview.Bytes(s.Bytes))
 }
 
 // print writes what a scrub has found.

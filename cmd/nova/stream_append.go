@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"nova/internal/human"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -56,7 +57,8 @@ func (s *streamCommand) append() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("%s: %w", howFar(done), err)
 		}
-		_, err = fmt.Fprintf(c.OutOrStdout(), "appended %d records, sequence numbers from %d, the next is %d\n", done.Records, done.First.SeqNum, done.End.SeqNum)
+		_, err = fmt.Fprintf(c.OutOrStdout(), "appended %s, sequence numbers from %d, the next is %d\n",
+			human.Count(done.Records, "record"), done.First.SeqNum, done.End.SeqNum)
 		return err
 	})
 	c.Flags().BoolVar(&asJSON, "json", false, `the lines are JSON objects: {"body": "…"} or {"base64": "…"}, optionally with "timestamp" and "headers"`)
@@ -194,7 +196,9 @@ func watchIdle(ctx context.Context, st *client.Stream, w *client.Writer) error {
 // howFar says which lines are in after an append that failed.
 func howFar(p client.Progress) string {
 	in := "no line is in"
-	if p.Records > 0 {
+	if p.Records == 1 {
+		in = fmt.Sprintf("the first line is in, at sequence number %d", p.End.SeqNum-1)
+	} else if p.Records > 1 {
 		in = fmt.Sprintf("the first %d lines are in, the last at sequence number %d", p.Records, p.End.SeqNum-1)
 	}
 	if p.Undecided > 0 {

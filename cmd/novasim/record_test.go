@@ -24,10 +24,10 @@ func TestReplayAndShrink(t *testing.T) {
 		code int
 		says string
 	}{
-		{"replay " + path, 0, "identical: every law holds"},
+		{"replay " + path, 0, "identical: every invariant holds"},
 		{"replay -log " + path, 0, " land "},
 		{"replay -story -html " + page + " " + path, 0, "identical"},
-		{"shrink " + path, 1, "the record has no breach"},
+		{"shrink " + path, 1, "the record has no violation"},
 		{"replay", 2, "requires at least 1 arg"},
 		{"shrink", 2, "accepts 1 arg"},
 		{"replay -nope", 2, "-nope"},

@@ -121,7 +121,7 @@ func (d *SettleRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				return v
 			}
 			if chain.Rev == 0 {
-				d.why = "the chain's record is gone, and its batch marker stands"
+				d.why = "the chain's record is gone, and its batch marker exists"
 				return core.Broken
 			}
 			d.chain, d.chainRecord = protocol.Chain{Star: due.Star, Epoch: due.Epoch, Const: chain.Val}, chain.Version

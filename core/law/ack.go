@@ -176,7 +176,7 @@ func (j *Judge) whyUnreachable(s *stream, a *Ack) string {
 		}
 		o := j.settledObject(s, e)
 		if o == nil || !o.sound {
-			return "the object that the entry names does not stand"
+			return "the object that the entry names does not exist"
 		}
 		found := o.findChunk(s.id, a.First)
 		if found < 0 {

@@ -74,7 +74,7 @@ func (j *Judge) judgeWatermark(key string, s *stream, from, to uint64) {
 		j.transient = append(j.transient, Breach{3, key, fmt.Sprintf("the watermark rises to %d over records [%d, %d): no client asked for it, and %s", to, first, end, why)})
 	}
 	if !s.live() || s.desc.v.MaxAge == 0 {
-		refuse(from, to, "no age policy stands")
+		refuse(from, to, "no age policy exists")
 		return
 	}
 	age := s.desc.v.MaxAge

@@ -128,7 +128,7 @@ var watchBreaches = []breach{
 		w.del(w.keyWith("sched/orphan/", condemnedAt.Key()))
 		w.parkMarker(w.keyWith("due/orphan/", condemnedAt.Key()))
 	}},
-	{"a schedule row without an intent", 1, "no intent stands", func(w *world) {
+	{"a schedule row without an intent", 1, "no intent exists", func(w *world) {
 		w.due(keys.Due{Queue: keys.Orphan, Sched: true, Object: tailAt.Key()}, "")
 	}, nil},
 	{"two schedule rows of one intent", 8, "more than one row", func(w *world) {
@@ -189,7 +189,7 @@ var slotBreaches = []breach{
 		}
 	}},
 	{"a slot in a store outside of the set", 1, "bucket set", func(w *world) { w.bodies[w.slotObj("x", 3, 4)] = w.bodies[w.slotObj("a", 3, 4)] }, nil},
-	{"no settle marker, and nothing above the checkpoint", 1, "no settle marker stands", func(w *world) {
+	{"no settle marker, and nothing above the checkpoint", 1, "no settle marker exists", func(w *world) {
 		w.del(w.keyWith("due/settle/", "0000000000000003"))
 		for _, st := range both2 {
 			delete(w.bodies, w.slotObj(st, 3, 4))
@@ -210,7 +210,7 @@ var slotBreaches = []breach{
 		w.bodies[core.Obj{Store: "a", Key: keys.Slot("s0", 1, 2)}] = format.EncodeFence("s0", 1, 2)
 		w.gone("s0", format.DecommissionDraining)
 	}},
-	{"a chain of a star that is decommissioned", 8, "a row of the chain stands", func(w *world) { w.gone("s0", format.DecommissionDone) }, func(w *world) { w.gone("s0", format.DecommissionSwept) }},
+	{"a chain of a star that is decommissioned", 8, "a row of the chain exists", func(w *world) { w.gone("s0", format.DecommissionDone) }, func(w *world) { w.gone("s0", format.DecommissionSwept) }},
 	{"a batch marker off the schedule", 1, "no schedule row", func(w *world) { w.del(w.keyWith("sched/denorm/", "")) }, func(w *world) {
 		w.del(w.keyWith("sched/denorm/", ""))
 		w.batch(func(m *format.BatchMarker) { m.Parked = true })

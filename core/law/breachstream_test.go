@@ -12,7 +12,7 @@ var refBreaches = []breach{
 		delete(w.bodies, w.slotObj("b", 3, 3))
 		w.acks = nil
 	}, func(w *world) { delete(w.bodies, w.slotObj("a", 3, 3)) }},
-	{"the batch marker that owes the slot is gone", 2, "no batch marker stands for the slot", func(w *world) { w.batch(func(m *format.BatchMarker) { m.Slots = m.Slots[:1] }) }, nil},
+	{"the batch marker that owes the slot is gone", 2, "no batch marker exists for the slot", func(w *world) { w.batch(func(m *format.BatchMarker) { m.Slots = m.Slots[:1] }) }, nil},
 	{"the slot's bytes are others", 2, "are not what the footer says", func(w *world) {
 		for _, st := range both2 {
 			b := []byte(w.bodies[w.slotObj(st, 3, 3)])
@@ -25,18 +25,18 @@ var refBreaches = []breach{
 		w.bodies[w.slotObj("a", 3, 3)] = string(b)
 	}},
 	{"the slot was replaced by another", 2, "does not have the chunk", func(w *world) { w.putSlot("s1", 3, 3, both2, chunk{9, 7, 8}, chunk{9, 8, 9}); w.acks = nil }, nil},
-	{"a fence stands at the slot's key", 2, "is no slot", func(w *world) {
+	{"a fence exists at the slot's key", 2, "is no slot", func(w *world) {
 		w.bodies[w.slotObj("a", 3, 3)] = format.EncodeFence("s1", 3, 3)
 		delete(w.bodies, w.slotObj("b", 3, 3))
 		w.acks = nil
 	}, nil},
 	{"the span's window is another", 2, "lies elsewhere", func(w *world) { w.row(8, func(r *format.Ref) { r.Spans[1].Footer.Off++ }) }, nil},
 	{"the chain of a row has nothing", 2, "no store of the set", func(w *world) { w.row(8, func(r *format.Ref) { r.Star = "s5" }); w.acks = nil }, nil},
-	{"the settled object is gone", 2, "does not stand", func(w *world) { delete(w.bodies, w.obj(tailAt)); w.acks = nil }, func(w *world) {
+	{"the settled object is gone", 2, "does not exist", func(w *world) { delete(w.bodies, w.obj(tailAt)); w.acks = nil }, func(w *world) {
 		delete(w.bodies, w.obj(tailAt))
 		w.put(keys.Trim(9), format.EncodeNumber(5))
 	}},
-	{"the settled object is another incarnation", 2, "does not stand", func(w *world) {
+	{"the settled object is another incarnation", 2, "does not exist", func(w *world) {
 		w.row(4, func(r *format.Ref) { r.Entries[0].CreatedRev = 54 })
 		w.due(keys.Due{Queue: keys.Reap, Object: tailAt.Key()}, format.ReapMarker{}.Encode())
 		w.acks = nil

@@ -144,22 +144,22 @@ func (j *Judge) judgeChain(c *chain) (bad []Breach) {
 	key := keys.ChainHead(c.id.star, c.id.epoch)
 	gone := j.decommissions[c.id.star]
 	if gone.ok() && gone.v.Phase == format.DecommissionDone && (c.recorded() || c.settleMarkers+c.trimChecks+len(c.batches) > 0) {
-		bad = append(bad, Breach{8, key, "the star is decommissioned, and a row of the chain stands"})
+		bad = append(bad, Breach{8, key, "the star is decommissioned, and a row of the chain exists"})
 	}
 	switch {
 	case c.damaged():
 		return bad // a breach of law 0; the slots are nobody's to delete
 	case !c.recorded():
 	case !c.complete():
-		return append(bad, Breach{1, key, "the chain's record is incomplete: constants, head and trim stand and fall together"})
+		return append(bad, Breach{1, key, "the chain's record is incomplete: constants, head and trim must all exist, or none"})
 	default:
 		bad = j.judgeCursors(c, key, bad)
 		j.evaluated(1)
 		if c.head.v.State != format.ChainSettled && c.settleMarkers == 0 {
-			bad = append(bad, Breach{1, key, "the chain is not settled, and no settle marker stands"})
+			bad = append(bad, Breach{1, key, "the chain is not settled, and no settle marker exists"})
 		}
 		if c.head.v.State == format.ChainOpen && c.settleMarkers > 1 && j.liveHead(c) {
-			bad = append(bad, Breach{8, key, fmt.Sprintf("%d settle markers stand for the epoch that a live star writes to: each of them would tick for ever", c.settleMarkers)})
+			bad = append(bad, Breach{8, key, fmt.Sprintf("%d settle markers exist for the epoch that a live star writes to: each of them would tick for ever", c.settleMarkers)})
 		}
 	}
 	if !gone.present && c.allWatched() {
@@ -299,7 +299,7 @@ func (c *chain) unwatched(o *object, swept bool) string {
 		case h.State >= format.ChainCut && o.slotNumber >= h.Cut && o.slotNumber-h.Cut >= sweptPipelines*uint64(c.consts.v.Pipeline):
 			return "the slot is too far above the cut: no sweep reaches it"
 		case c.settleMarkers == 0:
-			return "no settle marker stands for the chain, and the slot is not absorbed"
+			return "no settle marker exists for the chain, and the slot is not absorbed"
 		}
 		return ""
 	}
@@ -314,7 +314,7 @@ func (c *chain) unwatched(o *object, swept bool) string {
 			return ""
 		}
 	}
-	return "neither a batch marker nor a trim-check stands for the slot"
+	return "neither a batch marker nor a trim-check exists for the slot"
 }
 
 // judgeBatch judges that a batch marker has its schedule row unless it is parked, and
@@ -330,7 +330,7 @@ func (j *Judge) judgeBatch(b *batch, bad []Breach) []Breach {
 		d, _ := keys.ParseDue(f.row.Key)
 		switch {
 		case due == nil:
-			bad = append(bad, Breach{1, f.row.Key, "no batch marker stands for the schedule row"})
+			bad = append(bad, Breach{1, f.row.Key, "no batch marker exists for the schedule row"})
 		case due.damaged:
 			onTime++
 		case d.At != max(due.mark.Ready, 0):

@@ -172,7 +172,7 @@ func (j *Judge) judgeSchedule(g *group, bad []Breach) []Breach {
 			there = there || g.intents[k].key == g.schedules[i].key
 		}
 		if !there {
-			bad = append(bad, Breach{1, g.schedules[i].fact.row.Key, "no intent stands for the schedule row"})
+			bad = append(bad, Breach{1, g.schedules[i].fact.row.Key, "no intent exists for the schedule row"})
 		}
 	}
 	return bad

@@ -26,7 +26,7 @@ const (
 	Laws                 // how many laws there are
 )
 
-var lawNames = [Laws]string{"contract", "1 watched", "2 bytes", "3 acked", "4 reader", "5 cursors", "6 immutable", "7 budget", "8 drains", "9 strikes"}
+var lawNames = [Laws]string{"contract", "1 watched", "2 bytes", "3 acked", "4 reader", "5 cursors", "6 immutable", "7 budget", "8 drains", "9 coverage"}
 
 // Known reports whether there is a law of this number.
 func (l Law) Known() bool { return l < Laws }
@@ -35,7 +35,7 @@ func (l Law) String() string {
 	if l.Known() {
 		return lawNames[l]
 	}
-	return "law?"
+	return "invariant?"
 }
 
 // Object is an object as the laws see it.
@@ -80,7 +80,7 @@ type Breach struct {
 	What string `json:"what"`
 }
 
-func (b Breach) String() string { return fmt.Sprintf("law %d: %s", b.Law, b.Text()) }
+func (b Breach) String() string { return fmt.Sprintf("invariant %d: %s", b.Law, b.Text()) }
 
 // Text is the breach without the number of its law.
 func (b Breach) Text() string {

@@ -18,7 +18,7 @@ func (j *Judge) enterDue(f *fact, add bool) {
 	if add {
 		j.evaluated(1)
 		if want := j.shardOf(&d); d.Shard != want {
-			f.refuse(1, "it stands in a shard where no duty looks for it")
+			f.refuse(1, "it is in a shard where no duty looks for it")
 		}
 	}
 	j.enterMarker(f, &d, add, false)

@@ -70,7 +70,7 @@ func (j *Judge) putObject(v Object) {
 		if old.size == v.Size && old.rawTail == v.Tail {
 			return
 		}
-		j.transient = append(j.transient, Breach{6, objectName(addr), "it stood, and its bytes have changed"})
+		j.transient = append(j.transient, Breach{6, objectName(addr), "it existed, and its bytes have changed"})
 		j.removeObject(old)
 	}
 	o := &object{addr: addr, size: v.Size, rawTail: v.Tail}

@@ -32,7 +32,7 @@ func JudgeDrained(s *Snapshot, now core.Ms, d *core.Dials) (bad []Breach) {
 			ripe = err != nil || m.NotBefore <= now
 		}
 		if ripe {
-			bad = append(bad, Breach{8, r.Key, fmt.Sprintf("it was due by %d, and still stands", now)})
+			bad = append(bad, Breach{8, r.Key, fmt.Sprintf("it was due by %d, and still exists", now)})
 		}
 	}
 	return sorted(bad)
@@ -107,11 +107,11 @@ func (r *rest) leftOver(row *core.Row) string {
 		}
 	case "mint":
 		if star, _, err := keys.ParseMint(row.Key); err == nil && r.decommissioned[star] {
-			return "the star is decommissioned, and a row of it stands"
+			return "the star is decommissioned, and a row of it exists"
 		}
 	case "star":
 		if star, err := keys.ParseStar(row.Key); err == nil && r.decommissioned[star] {
-			return "the star is decommissioned, and a row of it stands"
+			return "the star is decommissioned, and a row of it exists"
 		}
 	case "stream":
 		if x, err := format.DecodeStream(row.Val); err == nil && x.Deleted {

@@ -163,12 +163,12 @@ func (j *Judge) judgeWalked(s *stream, bad []Breach) []Breach {
 	case s.desc.v.Deleted:
 		j.evaluated(1)
 		if s.teardownMarkers == 0 {
-			bad = append(bad, Breach{1, key, "the stream is deleted, and no teardown marker stands"})
+			bad = append(bad, Breach{1, key, "the stream is deleted, and no teardown marker exists"})
 		}
 	case s.desc.v.MaxAge > 0 && len(s.refs) > 0:
 		j.evaluated(1)
 		if !s.retentionStands() {
-			bad = append(bad, Breach{1, key, "the stream has rows and an age policy, and no retention marker of that policy stands"})
+			bad = append(bad, Breach{1, key, "the stream has rows and an age policy, and no retention marker of that policy exists"})
 		}
 	}
 	return bad
@@ -254,14 +254,14 @@ func (j *Judge) spanBroken(c *chain, row *format.Ref, sp *format.Span) string {
 		}
 	}
 	if why == "" && !c.rewriteOwed(s) {
-		why = "no batch marker stands for the slot, so it will be trimmed"
+		why = "no batch marker exists for the slot, so it will be trimmed"
 	}
 	return why
 }
 
 func (j *Judge) chunkBroken(o *object, sp *format.Span) string {
 	if !o.sound || o.tail.Kind != format.SlotObject {
-		return "what stands at the slot's key is no slot"
+		return "the object at the slot's key is no slot"
 	}
 	i := o.findChunk(sp.Chunk.Stream, sp.Chunk.First)
 	switch {
@@ -307,9 +307,9 @@ func (j *Judge) entryBroken(s *stream, e *format.Entry, from uint64) string {
 	o := j.settledObject(s, e)
 	switch {
 	case o == nil:
-		return "the object does not stand"
+		return "the object does not exist"
 	case !o.sound || o.tail.Kind != format.SettledObject:
-		return "what stands is no settled object"
+		return "the object is no settled object"
 	case o.tail.Window != e.Footer:
 		return "the object's footer lies elsewhere"
 	case o.size != e.Bytes:

@@ -101,7 +101,7 @@ func (j *Judge) judgeGate(s *stream) {
 		last := r.row.Spans[len(r.row.Spans)-1].Slot
 		for _, b := range j.chain(r.row.Star, r.row.Epoch).batches {
 			if b.first <= last && len(b.markers) > 0 {
-				j.transient = append(j.transient, Breach{8, r.fact.row.Key, fmt.Sprintf("a row of the deleted stream goes, and %s stands, at or below its last slot %d", b.markers[0].fact.row.Key, last)})
+				j.transient = append(j.transient, Breach{8, r.fact.row.Key, fmt.Sprintf("a row of the deleted stream goes, and %s exists, at or below its last slot %d", b.markers[0].fact.row.Key, last)})
 				return
 			}
 		}
@@ -165,7 +165,7 @@ func (j *Judge) judgeMarkers(s *stream, bad []Breach) []Breach {
 			j.evaluated(8)
 			for k := range s.markers[:i] {
 				if o := &s.markers[k]; !o.damaged && o.due.Queue == keys.Retention && o.policy == m.policy {
-					bad = append(bad, Breach{8, max(o.fact.row.Key, m.fact.row.Key), "another retention marker stands for the same policy of the stream"})
+					bad = append(bad, Breach{8, max(o.fact.row.Key, m.fact.row.Key), "another retention marker exists for the same policy of the stream"})
 				}
 			}
 		}
@@ -187,7 +187,7 @@ func (j *Judge) judgeServingRows(s *stream, bad []Breach) []Breach {
 		}{{s.watermark.present, keys.Trim(s.id)}, {s.writer.present, keys.Writer(s.id)}, {s.producer, keys.Producer(s.id)}} {
 			if x.here {
 				j.evaluated(8)
-				bad = append(bad, Breach{8, x.key, "the row served a stream, and neither descriptor nor tombstone stands"})
+				bad = append(bad, Breach{8, x.key, "the row served a stream, and neither descriptor nor tombstone exists"})
 			}
 		}
 	}

@@ -61,7 +61,7 @@ func (c *Ticks) Changed(cs []Change, now core.Ms) (bad []Breach) {
 		}
 		switch due, ok := c.due[name]; {
 		case !ok || marker.At != due:
-			refuse(key, "a clock went that did not stand")
+			refuse(key, "a clock went that did not exist")
 		case due > now+c.dials.Skew:
 			refuse(key, "a clock was taken %d ms before its date", due-now)
 		}

@@ -41,7 +41,7 @@ func TestTicks(t *testing.T) {
 		{"a clock stops", "none was put for it", 9000, []Change{del(keep(9000))}},
 		{"a retention clock ticks", "", 9000, []Change{del(keep(9000)), put(keep(10000))}},
 		{"a retention clock spins", "its period is", 9000, []Change{del(keep(9000)), put(keep(9001))}},
-		{"a clock goes that did not stand", "did not stand", 9000, []Change{del(keep(8000)), put(keep(10000))}},
+		{"a clock goes that did not exist", "did not exist", 9000, []Change{del(keep(8000)), put(keep(10000))}},
 		{"another row beside it", "yet it was written", 9000, []Change{del(keep(9000)), put(keep(10000)), put(w.rows[keys.Trim(9)])}},
 		{"somebody registers", "yet it was written", 9000, []Change{put(core.Row{Version: core.Version{Key: keys.Star("s1")}, Val: format.Star{Process: "p"}.Encode()})}},
 		{"an object goes", "yet it was written", 9000, []Change{{Kind: ObjectGone, Object: Object{Store: "a", Key: tailAt.Key()}}}},

@@ -28,7 +28,7 @@ func anchor(src, scope, piece string) (from, to int, err error) {
 		}
 	}
 	if found != 1 {
-		return 0, 0, fmt.Errorf("%q stands %d times in %s", firstLine(piece), found, scopeName(scope))
+		return 0, 0, fmt.Errorf("%q occurs %d times in %s", firstLine(piece), found, scopeName(scope))
 	}
 	return from, to, nil
 }

@@ -59,12 +59,12 @@ func TestCanary(t *testing.T) {
 		t.Fatalf("%d records of %d, %v", len(files), broken, err)
 	}
 	out, err = mutant.Command(t.Context(), root, "replay", files[0]).Output()
-	if code, ok := err.(*exec.ExitError); !ok || code.ExitCode() != 1 || !bytes.HasPrefix(out, []byte("identical: it breaks law 1 ")) {
+	if code, ok := err.(*exec.ExitError); !ok || code.ExitCode() != 1 || !bytes.HasPrefix(out, []byte("identical: it violates invariant 1 ")) {
 		t.Errorf("its record does not repeat (%v): %s", err, out)
 	}
 	small := filepath.Join(dir, "small")
 	out, err = mutant.Command(t.Context(), root, "shrink", "-budget", "4s", "-o", small, files[0]).CombinedOutput()
-	if err != nil || !bytes.Contains(out, []byte("law 1 watched is broken")) {
+	if err != nil || !bytes.Contains(out, []byte("invariant 1 watched is violated")) {
 		t.Errorf("its record does not shrink (%v): %s", err, out)
 	}
 	sound := filepath.Join(dir, "sound")
@@ -74,7 +74,7 @@ func TestCanary(t *testing.T) {
 		t.Fatalf("%v\n%s", err, text)
 	}
 	for _, f := range []string{files[0], small} {
-		if out, err := exec.Command(sound, "replay", f).CombinedOutput(); err != nil || !strings.HasPrefix(string(out), "the law holds now") {
+		if out, err := exec.Command(sound, "replay", f).CombinedOutput(); err != nil || !strings.HasPrefix(string(out), "the invariant holds now") {
 			t.Errorf("%s without the canary (%v): %s", f, err, out)
 		}
 	}

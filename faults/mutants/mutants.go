@@ -66,7 +66,7 @@ type Result struct {
 }
 
 // ErrMutants is wrapped by the error of Mutants when a bug was not killed.
-var ErrMutants = errors.New("planted bugs are alive")
+var ErrMutants = errors.New("mutants are alive")
 
 // Run plants each bug and runs the simulator on each range of seeds, until a law breaks or the
 // seeds are used up. It prints a table. It fails unless every bug was killed on every range, by
@@ -190,12 +190,12 @@ func (o *Options) hunt(ctx context.Context, a Awake, r *Result, s *sound) {
 			r.Fate, r.Why = NotRun, err.Error()
 			return
 		case !breaks && r.Passed == 0:
-			r.Fate, r.Why = NotRun, "a law broke before the bug was reached: "+r.Why
+			r.Fate, r.Why = NotRun, "an invariant was violated before the bug was reached: "+r.Why
 			return
 		case !breaks:
 			return
 		}
-		r.Fate, r.Why = Survived, fmt.Sprintf("the last that was broken, seed %d, breaks law %d without the bug too", r.Seed, r.Law)
+		r.Fate, r.Why = Survived, fmt.Sprintf("the last that was broken, seed %d, violates invariant %d without the bug too", r.Seed, r.Law)
 	}
 }
 

@@ -63,14 +63,14 @@ func inOneLine(rs []Result) string {
 		if r.Fate != Killed {
 			return strings.TrimSpace(r.Fate.String() + " " + firstLine(r.Why))
 		}
-		return fmt.Sprintf("killed by law %s at seed %d", r.byLaw(), r.Seed)
+		return fmt.Sprintf("killed by invariant %s at seed %d", r.byLaw(), r.Seed)
 	})
 }
 
 // report prints the table, and what is known of each bug that lives.
 func report(out io.Writer, results [][]Result) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "bug\tfate\tby law\tat seed\teffects\treached\ttook")
+	fmt.Fprintln(w, "bug\tfate\tby invariant\tat seed\teffects\treached\ttook")
 	killed := 0
 	for _, rs := range results {
 		if dead(rs) {

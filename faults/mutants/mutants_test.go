@@ -84,13 +84,13 @@ func TestPlantedDoesNotApply(t *testing.T) {
 		t.Fatal(err)
 	}
 	for what, c := range map[string][3]string{
-		"another text":      {"if confirmed", "if sure", `"if confirmed {" stands 0 times in D.Step`},
-		"the text twice":    {"del()\n\t}\n\tswitch", "del()\n\t}\n\tif confirmed {\n\t\tdel()\n\t}\n\tswitch", `"if confirmed {" stands 2 times in D.Step`},
+		"another text":      {"if confirmed", "if sure", `"if confirmed {" occurs 0 times in D.Step`},
+		"the text twice":    {"del()\n\t}\n\tswitch", "del()\n\t}\n\tif confirmed {\n\t\tdel()\n\t}\n\tswitch", `"if confirmed {" occurs 2 times in D.Step`},
 		"no such function":  {"Step()", "Run()", "there is no function D.Step"},
 		"no such step":      {"case second", "case other", "D.Step has 0 cases of second"},
 		"two of the step":   {"case first", "case second", "D.Step has 2 cases of second"},
 		"what is not Go":    {"package duty", "package", "expected"},
-		"two edits at once": {"x = /* two */ 2", "x = /* two */ 2; if confirmed { del() }", "stands 2 times"},
+		"two edits at once": {"x = /* two */ 2", "x = /* two */ 2; if confirmed { del() }", "occurs 2 times"},
 	} {
 		src := strings.Replace(reaps, c[0], c[1], 1)
 		if got, err := p.Apply(reap, src); !errors.Is(err, mutants.ErrPlanted) || !strings.Contains(err.Error(), c[2]) {
@@ -238,7 +238,7 @@ func TestMutants(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	for _, want := range []string{"1 of 8 killed", "the mark is not in", `"return 11" stands 0 times in Grace`, "panic: planted"} {
+	for _, want := range []string{"1 of 8 killed", "the mark is not in", `"return 11" occurs 0 times in Grace`, "panic: planted"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("it does not say %q", want)
 		}

@@ -52,13 +52,13 @@ type Edit struct {
 }
 
 // ErrPlanted is wrapped by every error about a planted bug's file.
-var ErrPlanted = errors.New("planted bug")
+var ErrPlanted = errors.New("mutant")
 
 // Load reads every planted bug of a folder, by name.
 func Load(dir string) ([]Planted, error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.txt"))
 	if err != nil {
-		return nil, fmt.Errorf("list planted bugs in %s: %w", dir, err)
+		return nil, fmt.Errorf("list mutants in %s: %w", dir, err)
 	}
 	if len(files) == 0 {
 		return nil, fmt.Errorf("%w: no *.txt in %s", ErrPlanted, dir)
@@ -68,7 +68,7 @@ func Load(dir string) ([]Planted, error) {
 	for i, f := range files {
 		text, err := os.ReadFile(f)
 		if err != nil {
-			return nil, fmt.Errorf("read planted bug: %w", err)
+			return nil, fmt.Errorf("read mutant: %w", err)
 		}
 		bugs[i], err = ParsePlanted(strings.TrimSuffix(filepath.Base(f), ".txt"), string(text))
 		if err != nil {

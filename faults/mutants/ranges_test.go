@@ -62,7 +62,7 @@ func TestMutantsOnRanges(t *testing.T) {
 	}
 	out.Reset()
 	o.From = []uint{0, 2000}
-	if err := mutants.Run(t.Context(), o, &out); !errors.Is(err, mutants.ErrMutants) || !strings.Contains(out.String(), "killed, SURVIVED") || !strings.Contains(out.String(), "seed 2003, breaks law 4 without the bug too") {
+	if err := mutants.Run(t.Context(), o, &out); !errors.Is(err, mutants.ErrMutants) || !strings.Contains(out.String(), "killed, SURVIVED") || !strings.Contains(out.String(), "seed 2003, violates invariant 4 without the bug too") {
 		t.Errorf("on a range where it lives: %v\n%s", err, out.String())
 	}
 }

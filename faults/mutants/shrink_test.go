@@ -73,7 +73,7 @@ func TestPlantedShrink(t *testing.T) {
 	t.Logf("%d of %d shrink to at most %d events; the median is %d", len(bugs)-over, len(bugs), shrunkTo, events[len(events)/2])
 }
 
-var shrunkCounts = regexp.MustCompile(`to \d+ actors, (\d+) requests, (\d+) faults, (\d+) restarts, (\d+) moves`)
+var shrunkCounts = regexp.MustCompile(`to \d+ actors?, (\d+) requests?, (\d+) faults?, (\d+) restarts?, (\d+) moves?`)
 
 // shrinks is to how many events the run of a seed shrinks that breaks a law with bug i;
 // or why it does not.
@@ -103,7 +103,7 @@ func shrinks(t *testing.T, builds *Builds, i int, seed uint64, budget time.Durat
 		events += n
 	}
 	law, _, _ := strings.Cut(strings.TrimPrefix(filepath.Base(files[0]), "law-"), "-")
-	if out, _ := a.Command(t.Context(), builds.root, "replay", small).Output(); !bytes.Contains(out, []byte("it breaks law "+law+" ")) {
+	if out, _ := a.Command(t.Context(), builds.root, "replay", small).Output(); !bytes.Contains(out, []byte("it violates invariant "+law+" ")) {
 		return events, fmt.Sprintf("what it shrinks to does not break law %s: %s", law, out)
 	}
 	return events, ""

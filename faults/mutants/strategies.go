@@ -97,7 +97,7 @@ func Strategies(ctx context.Context, o StrategiesOptions, out io.Writer) error {
 			return err
 		}
 	}
-	fmt.Fprintf(out, "\nk/n: killed in k of n repetitions; then the mean number of seeds (whole clusters), walks or states (small worlds) until then, with its 95 %% interval; then the median of the processor's time.\n")
+	fmt.Fprintf(out, "\nk/n: killed in k of n repetitions; then the mean number of seeds (whole clusters), walks or states (bounded models) until then, with its 95 %% interval; then the median of the processor's time.\n")
 	if alive > 0 {
 		return fmt.Errorf("%w: %d of %d", ErrMutants, alive, len(bugs))
 	}
@@ -195,7 +195,7 @@ func (o *StrategiesOptions) inSmallWorlds(ctx context.Context, a Awake, p *Plant
 			b := s.broken[0]
 			h.add(b.seed, s.passed > 0 && (len(p.Laws) == 0 || slices.Contains(p.Laws, b.law)), s.cpu)
 		case s.err != nil && one.Err() == nil:
-			return fmt.Errorf("search the small worlds: %w: %s", s.err, s.why)
+			return fmt.Errorf("search the bounded models: %w: %s", s.err, s.why)
 		default:
 			h.missed(0, s.cpu)
 		}
@@ -226,7 +226,7 @@ func (h *Hunt) missed(runs uint64, took time.Duration) {
 func (h *Hunt) String() string {
 	text := fmt.Sprintf("%d/%d", h.Kills, h.Tries)
 	if h.Other > 0 {
-		text += fmt.Sprintf(" (%d by another law)", h.Other)
+		text += fmt.Sprintf(" (%d by another invariant)", h.Other)
 	}
 	if h.Kills == 0 {
 		return text

@@ -32,7 +32,7 @@ func TestHunt(t *testing.T) {
 	if mean != 2040 || low >= mean || high <= mean {
 		t.Errorf("mean %v [%v, %v]", mean, low, high)
 	}
-	if s := h.String(); !strings.HasPrefix(s, "1/4 (2 by another law) 2040 [") {
+	if s := h.String(); !strings.HasPrefix(s, "1/4 (2 by another invariant) 2040 [") {
 		t.Error(s)
 	}
 }

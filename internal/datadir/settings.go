@@ -47,7 +47,7 @@ func readSettings(dir string) (map[string]string, error) {
 	}
 	var s Settings
 	if err := json.Unmarshal(text, &s); err != nil {
-		return nil, fmt.Errorf("%s is damaged, and nova serve writes it anew when it starts: %w", path, err)
+		return nil, fmt.Errorf("%s is damaged, and nova serve writes it again when it starts: %w", path, err)
 	}
 	return s.Flags, nil
 }

@@ -294,7 +294,7 @@ func queueMetrics(m metric.Meter, c *Cluster) error {
 	if err != nil {
 		return fmt.Errorf("make metric nova.queue.oldest.age: %w", err)
 	}
-	parked, err := m.Int64ObservableGauge("nova.queue.parked", metric.WithDescription("markers that failed for good and wait for a person, in the shards that this process holds"))
+	parked, err := m.Int64ObservableGauge("nova.queue.parked", metric.WithDescription("markers that failed for good and wait for an operator, in the shards that this process holds"))
 	if err != nil {
 		return fmt.Errorf("make metric nova.queue.parked: %w", err)
 	}

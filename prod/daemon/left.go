@@ -7,6 +7,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/human"
 )
 
 // Left is what the slots of a star, or a parked marker, still wait for.
@@ -22,9 +23,9 @@ type Left struct {
 func (l *Left) Hindrance() string {
 	switch {
 	case l.Missing > 0:
-		return fmt.Sprintf("%d slots are missing: nova lost ls", l.Missing)
+		return fmt.Sprintf("%s missing: nova lost ls", human.Count(l.Missing, "slot"))
 	case l.Parked > 0:
-		return fmt.Sprintf("%d batches failed for good: nova parked ls", l.Parked)
+		return fmt.Sprintf("%s failed for good: nova parked ls", human.Count(l.Parked, "batch"))
 	}
 	return ""
 }

@@ -18,7 +18,7 @@ var loggedNotes = map[core.NoteKind]struct {
 	core.NotePublishMidRow:       {slog.LevelError, "a swap was refused: the existing object at its key ends in the middle of a row"},
 	core.NoteMissing:             {slog.LevelError, "objects are missing or damaged: no store has them intact. Auditors keep looking for them: nova lost ls says which records they hold"},
 	core.NoteHeld:                {slog.LevelWarn, "work waits for missing objects: nova lost ls names them"},
-	core.NoteLost:                {slog.LevelError, "records are lost, as a person has accepted: reads of them say so"},
+	core.NoteLost:                {slog.LevelError, "records are lost, as an operator has accepted: reads of them say so"},
 	core.NoteDutyParked:          {slog.LevelWarn, "a marker failed for good and is parked: nova parked ls says why"},
 	core.NoteFarAhead:            {slog.LevelWarn, "a marker was dated by a wrong clock, and is rescheduled"},
 	core.NoteStarGone:            {slog.LevelInfo, "a star is taken out of use for good"},

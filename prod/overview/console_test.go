@@ -57,7 +57,7 @@ func TestConsole(t *testing.T) {
 	for _, want := range []struct{ part, has string }{
 		{"status", "<h1><i></i>Look here</h1>"},
 		{"status", "no auditor runs: nothing is rewritten"},
-		{"status", "1 markers failed for good"},
+		{"status", "1 marker failed for good"},
 		{"status", "gc paused by "},
 		{"status", "<td>backups</td><td>the newest began "},
 		{"status", "<td>nova-standard<small>answers, and is the cluster's</small></td>"},

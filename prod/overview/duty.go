@@ -7,6 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/human"
 	"nova/prod/daemon"
 )
 
@@ -21,6 +22,14 @@ const (
 	Behind  DutyState = "falls behind" // its backlog has grown for minutes
 	Paused  DutyState = "paused"       // a person has stopped it for a while
 )
+
+// String is the state in reports. JSON has the constant's value.
+func (s DutyState) String() string {
+	if s == Still {
+		return "is stalled"
+	}
+	return string(s)
+}
 
 // Duty is one duty of the auditors, all of them together.
 type Duty struct {
@@ -88,7 +97,8 @@ func (d *Duty) follow(now core.Ms, works []daemon.Work, auditors []Auditor, paus
 		d.State, d.Why = Paused, pauses[i].Reason
 		d.Next = max(d.Next, pauses[i].Until)
 	case failed >= failuresCount && done == 0:
-		d.State, d.Why = Failing, fmt.Sprintf("its work failed %d times in the last minutes, and nothing was done: the auditors' logs say why", failed)
+		d.State, d.Why = Failing, fmt.Sprintf("its work failed %s in the last minutes, and nothing was done: the auditors' logs say why",
+			human.Count(failed, "time"))
 	case failed > 0 && failed >= done && d.Oldest > behind:
 		d.State, d.Why = Failing, fmt.Sprintf("some of its work has failed for %s: the auditors' logs say why", Span(d.Oldest))
 	case d.Due == 0:
@@ -96,10 +106,12 @@ func (d *Duty) follow(now core.Ms, works []daemon.Work, auditors []Auditor, paus
 	case len(auditors) == 0:
 		d.State, d.Why = Still, "no auditor runs"
 	case d.Oldest > long && now-d.LastDone > long:
-		d.State, d.Why = Still, fmt.Sprintf("%d markers are due, the oldest since %s, and nothing was done for %s: do the auditors' logs say why?", d.Due, Span(d.Oldest), Span(min(now-d.LastDone, d.Oldest)))
+		d.State, d.Why = Still, fmt.Sprintf("%s due, the oldest since %s, and nothing was done for %s: do the auditors' logs say why?",
+			human.Count(d.Due, "marker"), Span(d.Oldest), Span(min(now-d.LastDone, d.Oldest)))
 	case d.Grown > 0:
 		d.State = Behind
-		d.Why = fmt.Sprintf("its backlog has grown by %d markers in %s, and will not clear at this load: start more auditors, or see docs/alerts/NovaBacklogGrowing.md", d.Grown, Span(grownFor))
+		d.Why = fmt.Sprintf("its backlog has grown by %s in %s, and will not clear at this load: start more auditors, or see docs/alerts/NovaBacklogGrowing.md",
+			human.Count(d.Grown, "marker"), Span(grownFor))
 	default:
 		d.State = AtWork
 	}

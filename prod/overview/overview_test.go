@@ -146,8 +146,8 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 	}
 	reasonWith(t, &s, "no auditor runs")
 	reasonWith(t, &s, "no star runs")
-	reasonWith(t, &s, "reap stands still")
-	reasonWith(t, &s, "1 markers failed for good")
+	reasonWith(t, &s, "reap is stalled")
+	reasonWith(t, &s, "1 marker failed for good")
 	if d := s.Duties[keys.Reap]; d.Due != 1 || d.Oldest < 3_500_000 {
 		t.Errorf("reap: %+v", d)
 	}

@@ -14,6 +14,7 @@ import (
 	"nova/core/duty"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/human"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 )
@@ -234,10 +235,10 @@ func (s *Status) judge() {
 		}
 	}
 	if s.Parked > 0 {
-		look("%d markers failed for good and wait for a person: nova parked ls says why", s.Parked)
+		look("%s failed for good: nova parked ls says why", human.Count(s.Parked, "marker"))
 	}
 	if s.Missing > 0 {
-		look("%d slots are missing in every store: nova lost ls says which records they hold", s.Missing)
+		look("%s missing in every store: nova lost ls names the records", count(int64(s.Missing), "slot is", "slots are"))
 	}
 	s.Reasons = append(s.Reasons, s.Damage.problems()...)
 	for _, what := range s.Unread {

@@ -163,7 +163,7 @@ func decoded[T any](ctx context.Context, o *Overview, key string, decode func(st
 // reasons says why each duty deletes.
 var reasons = [keys.Queues]string{
 	keys.Settle:    "a star had begun to write it, and ended before it acknowledged any of it: no record was lost",
-	keys.Reap:      "no stream named it any more, at two looks with a read grace between them",
+	keys.Reap:      "no stream named it any more, at two checks with a read grace between them",
 	keys.TrimCheck: "all of its records had been rewritten into objects of their streams, at least a read grace before",
 	keys.Orphan:    "it was written, and never came into use",
 	keys.Teardown:  "the stream had been deleted",

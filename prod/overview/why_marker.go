@@ -37,7 +37,7 @@ func (o *Overview) whyMarker(ctx context.Context, key string) (Explanation, erro
 		return e, err
 	}
 	if stands {
-		e.is("parked: it failed for good, and waits for a person")
+		e.is("parked: it failed for good, and waits for an operator")
 		e.tell(parked.At, "%s", parked.Reason)
 		e.tell(0, "remove the cause, then: nova parked retry %s", marker)
 	}

@@ -299,7 +299,7 @@ func (o *Overview) tellWatchers(ctx context.Context, e *Explanation, k *keys.Set
 			if x.Condemned {
 				e.tell(x.JudgedAt, "it did not come into use in time. A second look decides, and deletes it if no ref names it")
 			}
-			e.tell(at, "the duty orphan looks")
+			e.tell(at, "the duty orphan checks it")
 			e.watched("intent", key, x.Birth, 0)
 			break
 		}
@@ -352,13 +352,13 @@ func (o *Overview) tellReap(e *Explanation, due *keys.Due, m *format.ReapMarker,
 	case m.Confirmed:
 		e.is("dead: it goes %s", When(due.At, now))
 		e.tell(due.At-grace, "a look found that no ref names any of it")
-		e.tell(due.At, "the duty reap looks again, and deletes it: marker %s", key)
+		e.tell(due.At, "the duty reap checks again, and deletes it: marker %s", key)
 		e.watched("ref", "a ref that went", 0, due.At-grace)
 		e.goes(due.At)
 	default:
 		e.is("dead, it seems: it goes %s at the earliest", When(due.At+grace, now))
 		e.tell(due.At-grace, "a ref that named it went, about then")
-		e.tell(due.At, "the duty reap looks whether anything of it is alive: marker %s", key)
+		e.tell(due.At, "the duty reap checks whether anything of it is alive: marker %s", key)
 		e.tell(due.At+grace, "if nothing is, it is deleted")
 		e.watched("ref", "a ref that went", 0, due.At-grace)
 		e.goes(due.At + grace)

@@ -163,7 +163,7 @@ func (o *Overview) tellRecords(ctx context.Context, e *Explanation, id uint64, s
 	}
 	e.tell(0, "it has %s in %s of its own, and %s in slots, to be rewritten%s", Bytes(settled), count(objects, "object", "objects"), Bytes(inSlots), more)
 	if lost > 0 {
-		e.tell(0, "%s lost, as a person accepted", count(lost, "record is", "records are"))
+		e.tell(0, "%s lost, as an operator accepted", count(lost, "record is", "records are"))
 	}
 	w, found, err := decoded(ctx, o, keys.Writer(id), format.DecodeWriter)
 	if err == nil && found {
@@ -287,7 +287,7 @@ func (o *Overview) tellPlace(ctx context.Context, e *Explanation, id, seq uint64
 				continue
 			}
 			if x.Lost || o.isLostChunk(ctx, plan.ObjectOf(stream.Bucket, id, x).Key(), x.Footer, seq) {
-				e.is("lost, as a person accepted: reads return an error")
+				e.is("lost, as an operator accepted: reads return an error")
 				return errEnough
 			}
 			e.is("alive")

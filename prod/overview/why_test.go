@@ -87,7 +87,7 @@ func TestWhyThroughTheLifeOfARecord(t *testing.T) {
 	s, err := b.cluster.NewSession(nil)
 	b.must(err)
 	b.must(s.Delete(b.ctx, id))
-	e = b.why(o, object, "the duty reap looks")
+	e = b.why(o, object, "the duty reap checks")
 	b.why(o, found(t, &e, "due/reap/"), "it brings the duty reap, which deletes objects that no stream names, to object "+object)
 	b.why(o, "b/n", "stream b/n: gone")
 	b.why(o, slot, "deleted by the duty trimcheck of auditor a")
@@ -150,7 +150,7 @@ func TestWhyOfMarkers(t *testing.T) {
 		}
 	}
 	s := StatusOf(b.ctx, b.config)
-	reasonWith(t, &s, "1 slots are missing in every store")
+	reasonWith(t, &s, "1 slot is missing in every store")
 	if g := s.Space.Garbage; len(g) == 0 || g[0].Objects != 4 || g[0].Bytes != 1517 || !s.Space.Exact {
 		t.Errorf("slots 0 to 3 are dead, with 1517 bytes: %+v", s.Space)
 	}

@@ -42,7 +42,7 @@ func TestALeakGoesFromAJournalToARecord(t *testing.T) {
 
 	report := n.run(1, "sim", "replay", journal)
 	n.find(report, `replay: no divergence`)
-	n.find(report, `VIOLATED law 1 watched at turn \d+ .*\n.*\n  what +\S+`+regexp.QuoteMeta(leaked))
+	n.find(report, `VIOLATED invariant 1 watched at turn \d+ .*\n.*\n  what +\S+`+regexp.QuoteMeta(leaked))
 	n.find(report, `turn \d+ +delete +\S+/data/[^~\s]+ +ok +duty.reapDelete\n +turn \d+ +txn +due/reap/\S+ +ok +duty.reapResolve\n`)
 	turns := n.run(0, "sim", "replay", journal, "--key", leaked)
 	n.find(turns, `(?s)put due/orphan/.*put ref/.*duty.reapConfirm.*duty.reapResolve +del due/reap/\S+ -> ok\n$`)
@@ -51,7 +51,7 @@ func TestALeakGoesFromAJournalToARecord(t *testing.T) {
 	whole, small := n.find(report, `its record: (\S+)`), filepath.Join(n.dir, "small.record")
 	story := n.run(0, "sim", "shrink", whole, "--output", small)
 	n.find(story, `delete +\S+/data/[^~\s]+ +ok +duty.reapDelete\n`)
-	n.find(n.run(1, "sim", "replay", small, "--html", "page.html"), `identical: it breaks law 1 .*`+regexp.QuoteMeta(leaked))
+	n.find(n.run(1, "sim", "replay", small, "--html", "page.html"), `identical: it violates invariant 1 .*`+regexp.QuoteMeta(leaked))
 
 	rec, err := record.Read(small)
 	must(t, err)

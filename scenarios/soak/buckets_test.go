@@ -141,7 +141,7 @@ func TestBucketOrder(t *testing.T) {
 	b.says(true, "outside the home", "bucket", "repair")
 	b.reads("kept", 0, 100, "")
 	await(t, "only the live object is left", func() bool { return b.files(homeBucket, anySettled) == 1 && b.files(secondBucket, anySettled) == 0 })
-	b.says(true, "every law holds", "verify")
+	b.says(true, "every invariant holds", "verify")
 }
 
 func TestReplicasReturn(t *testing.T) {
@@ -212,7 +212,7 @@ func TestBucketGone(t *testing.T) {
 	b.awaitStatus("HEALTHY")
 	b.says(true, "retired", "bucket", "ls")
 	b.reads("kept", 0, 20, "")
-	b.says(true, "every law holds", "verify")
+	b.says(true, "every invariant holds", "verify")
 	b.star.Stop()
 	b.says(true, "star star is decommissioned", "node", "decommission", "--star=star", "--wait")
 
@@ -247,5 +247,5 @@ func TestHomeLost(t *testing.T) {
 	b.reads("s", 0, 0, s2.CodeLost)
 	b.reads("s", 10, 120, "")
 	b.awaitStatus("HEALTHY")
-	b.says(true, "every law holds", "verify")
+	b.says(true, "every invariant holds", "verify")
 }

@@ -162,7 +162,7 @@ func (d *damaged) awaitHealthy() {
 		_, err := d.Run(d.nova, append([]string{"status"}, d.flags...)...)
 		return err == nil
 	})
-	d.says(true, "every law holds", "verify")
+	d.says(true, "every invariant holds", "verify")
 }
 
 // A reader meets a settled object that is gone. The operator is told, puts it back, loses it again,
@@ -218,7 +218,7 @@ func TestChangedByteInASettledObject(t *testing.T) {
 	d.says(true, "1 of 1 are given up", "lost", "accept", "--all")
 	d.reads("logs", 4, 5, http.StatusGone)
 	d.reads("footer", 0, 3, http.StatusGone)
-	d.says(true, "lost, as a person accepted", "why", client.DefaultBasin+"/logs@4")
+	d.says(true, "lost, as an operator accepted", "why", client.DefaultBasin+"/logs@4")
 	d.add("logs", 2, 0) // The object that marks the loss is filled like any other.
 	if last := d.settled("logs", 10); last == file || d.settled("logs", 3) != last {
 		t.Errorf("the intact records of %s were not rewritten into %s", file, last)

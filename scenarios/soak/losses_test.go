@@ -231,5 +231,5 @@ func TestStoresLoseThingsUnderLoad(t *testing.T) {
 			t.Fatalf("after the acceptance, %+v gets %v; listed before: %+v", place, u.Err, listed[place])
 		}
 	}
-	h.run(true, "every law holds", append([]string{"verify"}, flags...)...)
+	h.run(true, "every invariant holds", append([]string{"verify"}, flags...)...)
 }

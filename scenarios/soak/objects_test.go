@@ -152,7 +152,7 @@ func (h *objectLosses) followAdvice(kind *objectKind, file string) {
 		defer h.Auditor(h.nova, "auditor", localDials, bothBuckets).Stop()
 	}
 	if _, absent := os.Stat(file); kind.lost && absent != nil { // An earlier acceptance covers the record, and not the slot.
-		h.awaitStatus("slots are missing")
+		h.awaitStatus("missing in every store")
 	}
 	for _, command := range kind.advice {
 		if !strings.Contains(out, key) || !strings.Contains(out, "nova "+command) {

@@ -118,7 +118,7 @@ func TestServeStarts(t *testing.T) {
 	s.must(os.MkdirAll(filepath.Join(s.dir+"3", "s3"), 0o700))
 	s.refused("is the directory of a nova dev", "--data", s.dir+"3")
 	s.operate("HEALTHY", "status")
-	s.operate("every law holds", "verify")
+	s.operate("every invariant holds", "verify")
 	s.operate("load/0", "why", "nova-default/load/0")
 	s.operate("", "deletions")
 	s.operate("", "backup", "now")
@@ -184,7 +184,7 @@ func TestServeFinishesAnInit(t *testing.T) {
 			}
 			s.must(s.server.Start(s.nova))
 			load := s.load()
-			s.operate("every law holds", "verify")
+			s.operate("every invariant holds", "verify")
 			s.server.Kill()
 			if clusters, err := os.ReadDir(filepath.Join(s.BucketsDir(), "served")); err != nil || len(slices.DeleteFunc(clusters, isHidden)) != 1 {
 				t.Errorf("the bucket has %v, %v; want one cluster", clusters, err)
@@ -265,7 +265,7 @@ func serveSurvivesKills(t testing.TB) {
 	stop()
 	measure(t, slowest.Seconds(), "slowest-restart-s")
 	s.must(load.ReadBack(50))
-	s.operate("every law holds", "verify")
+	s.operate("every invariant holds", "verify")
 }
 
 func TestServeRestoresALostDirectory(t *testing.T) {
@@ -314,7 +314,7 @@ func TestServeRestoresALostDirectory(t *testing.T) {
 	if config.RetentionPolicy.AgeSecs != 3600 {
 		t.Errorf("the stream's policy is %+v", config.RetentionPolicy)
 	}
-	s.operate("every law holds", "verify")
+	s.operate("every invariant holds", "verify")
 }
 
 func TestServeGrowsIntoAFleet(t *testing.T) {
@@ -331,7 +331,7 @@ func TestServeGrowsIntoAFleet(t *testing.T) {
 	await(t, "the fleet takes appends", func() bool { return load.Stats().Acked > acked+20 })
 	stop()
 	s.must(load.ReadBack(4))
-	s.run(true, "every law holds", append([]string{"verify"}, grown...)...)
+	s.run(true, "every invariant holds", append([]string{"verify"}, grown...)...)
 	s.refused("restored elsewhere")
 }
 
@@ -383,7 +383,7 @@ func TestServeOnAFullDisk(t *testing.T) {
 	s.must(s.server.Start(s.nova))
 	stop()
 	s.must(load.ReadBack(4))
-	s.operate("every law holds", "verify")
+	s.operate("every invariant holds", "verify")
 }
 
 func TestServeStaysWithinItsMemory(t *testing.T) {

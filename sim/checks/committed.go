@@ -106,5 +106,5 @@ func (l *Ledger) whyLate(c *Chunk) string {
 		}
 		slot = at.key
 	}
-	return fmt.Sprintf("blob %d is acknowledged, and its stream's tombstone %s stood before %s was committed", c.Blob, keys.Stream(c.Stream), slot)
+	return fmt.Sprintf("blob %d is acknowledged, and its stream's tombstone %s existed before %s was committed", c.Blob, keys.Stream(c.Stream), slot)
 }

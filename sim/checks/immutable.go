@@ -32,7 +32,7 @@ func (im *immutable) changed(s *sim.Sim, c *world.Change) {
 	case strings.HasPrefix(c.Key, "data/") && s.LandingEffect() != nil && s.LandingEffect().Straggles():
 		// Another attempt's object had this key, and was deleted a read grace after its last reader.
 	case !was.Body.Equal(&c.Object.Body):
-		s.BreakLaw(law.Immutable, "%s/%s stands with %d bytes that are not the %d bytes which stood under that key since %d", c.Store, c.Key, c.Object.Size(), was.Size(), was.Born)
+		s.BreakLaw(law.Immutable, "%s/%s has %d bytes that are not the %d bytes which existed under that key since %d", c.Store, c.Key, c.Object.Size(), was.Size(), was.Born)
 	}
 }
 

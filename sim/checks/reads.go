@@ -76,7 +76,7 @@ func (j *Judge) judgeStand(s *sim.Sim, e *sim.Effect, resolved *keys.Due) {
 		return
 	}
 	if p.asksForGC && j.law.Live(p.object) && !isListedAsDamaged(s, resolved.Object) {
-		s.BreakLaw(law.Drains, "%s lets %s stand, and so much of it was dead as it looked that a GC must move the rest out", e.Proc.Name, resolved.Object)
+		s.BreakLaw(law.Drains, "%s keeps %s, and so much of it was dead as it looked that a GC must move the rest out", e.Proc.Name, resolved.Object)
 	}
 }
 

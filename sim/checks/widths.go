@@ -43,7 +43,7 @@ func (b *Budget) Sent(s *sim.Sim, e *sim.Effect) {
 		}
 		s.Count.LawChecks[law.Budget]++
 		if n := b.countLanes(e, level, g.leaf); n > g.width {
-			s.BreakLaw(law.Budget, "%s: %d lanes abreast at %s, level %d (%s of %s), and %s is %d", p.Name, n, e.Path, level, &e.Op, root, g.dial, g.width)
+			s.BreakLaw(law.Budget, "%s: %d concurrent lanes at %s, level %d (%s of %s), and %s is %d", p.Name, n, e.Path, level, &e.Op, root, g.dial, g.width)
 			return
 		}
 	}

@@ -147,7 +147,7 @@ func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 		if isClock && d.At <= s.Now()+s.Dials.FarAhead+s.Dials.Skew { // A later one is yet to be dated again.
 			return true
 		}
-		left = r.Key + " stands"
+		left = r.Key + " exists"
 		return false
 	})
 	if left != "" {

@@ -72,7 +72,7 @@ func (p *plan) use(s *sim.Sim, l *checks.Ledger, it *planPart) {
 		return
 	}
 	if o == nil {
-		s.BreakLaw(law.Reader, "a reader's plan of stream %d, %d ms old, names %s/%s, which does not stand", p.stream, s.Now()-p.made, it.replicas[0].Store, it.replicas[0].Key)
+		s.BreakLaw(law.Reader, "a reader's plan of stream %d, %d ms old, names %s/%s, which does not exist", p.stream, s.Now()-p.made, it.replicas[0].Store, it.replicas[0].Key)
 		return
 	}
 	if it.chunk.Count > 0 {
@@ -136,9 +136,9 @@ func (p *plan) useFooter(s *sim.Sim, it *planPart, had *world.Object, last core.
 	o := b.Lookup(at.Key)
 	switch {
 	case o == nil:
-		s.BreakLaw(law.Reader, "a reader's footer of %s/%s, which it fetched as its plan of stream %d ran out, is good for %d ms yet, and the object does not stand", at.Store, at.Key, p.stream, last-s.Now())
+		s.BreakLaw(law.Reader, "a reader's footer of %s/%s, which it fetched as its plan of stream %d ran out, is good for %d ms yet, and the object does not exist", at.Store, at.Key, p.stream, last-s.Now())
 	case !o.Body.Equal(&had.Body):
-		s.BreakLaw(law.Immutable, "a reader's footer of %s/%s is of other bytes than those that stand", at.Store, at.Key)
+		s.BreakLaw(law.Immutable, "a reader's footer of %s/%s is of other bytes than those that exist", at.Store, at.Key)
 	}
 }
 

@@ -43,7 +43,7 @@ func (w *Workload) misdate(s *sim.Sim, key string) string {
 	row, stands := s.World.Meta.Lookup(key)
 	due, err := keys.ParseDue(key)
 	if !stands || err != nil || due.At > s.Now()+year {
-		return "no such marker stands"
+		return "no such marker exists"
 	}
 	s.TellRequest(&sim.Request{Kind: sim.AskMisdate.String(), Key: key})
 	due.At += 2 * year

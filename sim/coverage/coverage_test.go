@@ -140,7 +140,7 @@ func TestCoverageFails(t *testing.T) {
 		}
 		return b.String(), ok
 	}
-	if text, ok := end(&few, false); !ok || !strings.Contains(text, "rows stood at 0/12; points cut before 0/") {
+	if text, ok := end(&few, false); !ok || !strings.Contains(text, "rows reached 0/12; points cut before 0/") {
 		t.Errorf("one run without faults, %v:\n%s", ok, text)
 	}
 	text, ok := end(&few, true)
@@ -156,13 +156,13 @@ func TestCoverageFails(t *testing.T) {
 	}
 	for _, c := range []*sim.Count{&few.Sum, &many} {
 		lines := strings.Join(coverage.ExcuseLines(c), "\n")
-		if n := strings.Count(lines, "excused: crash point "); n != len(coverage.ExcusedCrashPoints(c)) || !strings.Contains(lines, "excused: note foreign: a key that") ||
+		if n := strings.Count(lines, "exempt: crash point "); n != len(coverage.ExcusedCrashPoints(c)) || !strings.Contains(lines, "exempt: note foreign: a key that") ||
 			strings.Contains(lines, ": rare") != (c.Runs < coverage.RunsForRareKinds) {
 			t.Errorf("%d of %d points with a reason, of %d runs:\n%s", n, len(coverage.ExcusedCrashPoints(c)), c.Runs, lines)
 		}
 	}
 	few.Sum.Runs = coverage.RunsForEveryLaw // as if all of them had been like it
-	if text, ok := end(&few, false); ok || !strings.Contains(text, "uncovered: fault cut-before") || strings.Contains(text, "uncovered: law") {
+	if text, ok := end(&few, false); ok || !strings.Contains(text, "uncovered: fault cut-before") || strings.Contains(text, "uncovered: invariant") {
 		t.Errorf("many runs without faults, %v:\n%s", ok, text)
 	}
 	whole := few
@@ -183,7 +183,7 @@ func TestCoverageFails(t *testing.T) {
 		t.Errorf("a duty never worked, %v:\n%s", ok, text)
 	}
 	whole.Sum.Duties[3], whole.Sum.LawChecks[law.Reader] = 1, 0
-	if text, ok := end(&whole, false); ok || !strings.Contains(text, "uncovered: law 4 reader\n") {
+	if text, ok := end(&whole, false); ok || !strings.Contains(text, "uncovered: invariant 4 reader\n") {
 		t.Errorf("a law was never evaluated, %v:\n%s", ok, text)
 	}
 }

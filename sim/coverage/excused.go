@@ -15,7 +15,7 @@ import (
 var KindExcuses = map[string]string{
 	"note publish-mid-row":   "an output that ends inside a row is corruption, which no fault of an honest store makes; core/protocol tests hold it",
 	"note foreign":           "a key that no maker makes is an operator's doing; core/duty and core/admin tests hold it",
-	"note stray-sched":       "schedule rows are moved with what they lead to: a stray one would break law 1; core/duty tests hold it",
+	"note stray-sched":       "schedule rows are moved with what they lead to: a stray one would violate invariant 1; core/duty tests hold it",
 	"note reap-gc-armed":     "rare: an object must die in part within one run; scenarios/golden/duty-gc holds it",
 	"note gc-moved":          "rare, as reap-gc-armed",
 	"situation full-txn":     "rare: it needs many tiny chunks and dials at their ends; core/protocol tests hold it",
@@ -172,13 +172,13 @@ func excuseFor(c *sim.Count, what string) (why string, ok bool) {
 func ExcuseLines(c *sim.Count) (lines []string) {
 	for _, what := range neverCounted(c) {
 		if why, ok := excuseFor(c, what); ok {
-			lines = append(lines, "excused: "+what+": "+why)
+			lines = append(lines, "exempt: "+what+": "+why)
 		}
 	}
 	for _, i := range ExcusedCrashPoints(c) {
 		p := boundaries.CrashPoints()[i]
 		why, _ := excuseForPoint(p)
-		lines = append(lines, "excused: crash point "+p.String()+": "+why)
+		lines = append(lines, "exempt: crash point "+p.String()+": "+why)
 	}
 	return lines
 }

@@ -66,7 +66,7 @@ func Cutting(c *sim.Count) string {
 			stood++
 		}
 	}
-	fmt.Fprintf(&b, "\nrows stood at %d/%d", stood, faults.Rows)
+	fmt.Fprintf(&b, "\nrows reached %d/%d", stood, faults.Rows)
 	points, _ := Uncut(c)
 	all := len(boundaries.CrashPoints())
 	excused, unreachable := len(ExcusedCrashPoints(c)), len(UnreachableCrashPoints())
@@ -86,7 +86,7 @@ func Cutting(c *sim.Count) string {
 		}
 		fmt.Fprintf(&b, " %s %d/%d,", s, of-left, of)
 	}
-	fmt.Fprintf(&b, " %d of the source's %d excused (coverage.CrashPointExcuses), %d unreachable in their role, %d left to runs %s\n",
+	fmt.Fprintf(&b, " %d of the source's %d exempt (coverage.CrashPointExcuses), %d unreachable in their role, %d left to runs %s\n",
 		excused, all, unreachable, all-of-excused-unreachable, otherRuns(c))
 	return b.String()
 }

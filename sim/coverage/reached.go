@@ -82,7 +82,7 @@ func (c *Reached) End(out io.Writer, whole bool) (ok bool, err error) {
 			fmt.Fprintln(&b, line)
 		}
 		points := len(ExcusedCrashPoints(&c.Sum))
-		fmt.Fprintf(&b, "covered: everything but %d things and %d crash points that are excused\n", len(lines)-points, points)
+		fmt.Fprintf(&b, "covered: everything but %d things and %d crash points that are exempt\n", len(lines)-points, points)
 	}
 	_, err = io.WriteString(out, b.String())
 	return len(left) == 0, err
@@ -95,7 +95,7 @@ func NeverWorked(c *sim.Count) (out []string) {
 		return neverRestored(c)
 	}
 	for _, what := range c.Missing() {
-		if kind, _, _ := strings.Cut(what, " "); kind == "law" || kind == "fault" || kind == "duty" {
+		if kind, _, _ := strings.Cut(what, " "); kind == "invariant" || kind == "fault" || kind == "duty" {
 			out = append(out, what)
 		}
 	}

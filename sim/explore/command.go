@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"nova/core/law"
+	"nova/internal/human"
 	"strings"
 	"sync"
 	"time"
@@ -26,7 +27,7 @@ type Command struct {
 
 // What a command can end with.
 var (
-	ErrBroken = errors.New("a law is broken")
+	ErrBroken = errors.New("an invariant is violated")
 	ErrCount  = errors.New("the search has found another number of states than before")
 )
 
@@ -87,8 +88,9 @@ func (t *searchTotal) add(r *Result) {
 }
 
 func (t *searchTotal) line(took time.Duration) string {
-	return fmt.Sprintf("all %d worlds: %d states; %.1f CPU s, %.0f k states/CPU s, heap of %d MB at most", t.worlds, t.states,
-		took.Seconds(), float64(t.states)/max(took.Seconds(), 1e-9)/1000, t.bytes>>20)
+	return fmt.Sprintf("all %s: %d states; %.1f CPU s, %.0f k states/CPU s, heap of %d MB at most",
+		human.Count(t.worlds, "world"), t.states, took.Seconds(),
+		float64(t.states)/max(took.Seconds(), 1e-9)/1000, t.bytes>>20)
 }
 
 func (c *Command) worlds() ([]*SmallWorld, error) {
@@ -103,7 +105,7 @@ func (c *Command) worlds() ([]*SmallWorld, error) {
 			for _, w := range Worlds() {
 				known = append(known, w.Name)
 			}
-			return nil, fmt.Errorf("there is no small world %q, only %s", name, strings.Join(known, ", "))
+			return nil, fmt.Errorf("there is no bounded model %q, only %s", name, strings.Join(known, ", "))
 		}
 		out = append(out, w)
 	}
@@ -146,7 +148,8 @@ func (c *Command) alternate(worlds []*SmallWorld, out io.Writer) error {
 			break
 		}
 	}
-	fmt.Fprintf(out, "%d runs, %d effects of %d worlds: every law holds\n", runs, effects, len(worlds))
+	fmt.Fprintf(out, "%s, %d effects of %s: every invariant holds\n",
+		human.Count(runs, "run"), effects, human.Count(len(worlds), "world"))
 	return nil
 }
 

@@ -48,7 +48,7 @@ func (r *Result) String() string {
 		s += "; NOT EXHAUSTED"
 	}
 	if r.Breach != nil {
-		s += "; BROKEN: " + r.Breach.String()
+		s += "; VIOLATED: " + r.Breach.String()
 	}
 	return s
 }
@@ -253,5 +253,5 @@ func traceBreach(w *SmallWorld, o Options, p *footprints, limit int) []string {
 			}
 		}
 	}
-	return []string{"the breach was not met again"}
+	return []string{"the violation was not met again"}
 }

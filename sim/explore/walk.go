@@ -72,7 +72,7 @@ func (r *WalkResult) String() string {
 	s := fmt.Sprintf("%s: %d runs, %d effects, %.2f CPU s, %.0f k effects/CPU s, %d new", r.World, r.Runs, r.Effects,
 		r.Took.Seconds(), float64(r.Effects)/max(r.Took.Seconds(), 1e-9)/1000, r.New)
 	if r.Breach != nil {
-		s += "; BROKEN: " + r.Breach.String()
+		s += "; VIOLATED: " + r.Breach.String()
 	}
 	return s
 }

@@ -68,7 +68,7 @@ func reapReader() *SmallWorld {
 }
 
 func settleRetry() *SmallWorld {
-	b := newBuilder("settle-retry", "an auditor rewrites one batch of one slot; it is cut, or not answered, and begins anew",
+	b := newBuilder("settle-retry", "an auditor rewrites one batch of one slot; it is cut, or not answered, and begins again",
 		auditor("auditor-a", duty.DenormWork))
 	b.world.Dials.PartMin, b.world.Dials.PartMax, b.world.Dials.OutputCap = 60, 120, 4000 // an output of two parts
 	b.putSettledChain(slotPart{1, 2})
@@ -100,7 +100,7 @@ func orphanLate() *SmallWorld {
 }
 
 func orphanRetry() *SmallWorld {
-	b := newBuilder("orphan-retry", "an auditor judges an intent that a cut process left, and a rewrite derives its key anew",
+	b := newBuilder("orphan-retry", "an auditor judges an intent that a cut process left, and a rewrite derives its key again",
 		auditor("auditor-a", duty.OrphanWork), auditor("auditor-b", duty.DenormWork))
 	b.now = startTime - b.world.Dials.OrphanGrace
 	b.putSettledChain(slotPart{1, 2})
@@ -188,7 +188,7 @@ func settleWide() *SmallWorld {
 }
 
 func age() *SmallWorld {
-	b := newBuilder("age", "two auditors enforce an age policy while a client trims; the policy looks again for ever, so none of it comes to rest",
+	b := newBuilder("age", "two auditors enforce an age policy while a client trims; the policy checks again for ever, so none of it comes to rest",
 		auditor("auditor-a", duty.RetentionWork), auditor("auditor-b", duty.RetentionWork), trimClient(1, 1))
 	b.now = startTime - 3000
 	b.createStream(1, 2000)

@@ -128,12 +128,12 @@ func DataOf(rec *record.Record, scene func(*sim.Sim)) *Data {
 	r := x.Report
 	d := &Data{Title: fmt.Sprintf("seed %d", rec.Seed)}
 	if rec.Planted != "" {
-		d.Title += ", planted: " + rec.Planted
+		d.Title += ", mutant: " + rec.Planted
 	}
 	d.addFacts(rec, x)
 	d.Window = fmt.Sprintf("events %d to %d of %d", from+1, to, len(all))
 	if r.Breach != nil && from > 0 {
-		d.Window += ", the last before the breach"
+		d.Window += ", the last before the violation"
 	} else if to < len(all) {
 		d.Window += ", the first"
 	}

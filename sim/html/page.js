@@ -10,23 +10,23 @@ document.querySelector("h1").textContent = data.title;
 const verdict = byId("verdict");
 if (data.breach) {
   verdict.className = "broken";
-  verdict.append(element("b", "", "Law " + data.breach.law + " is broken: "), shortKey(data.breach.what));
+  verdict.append(element("b", "", "Invariant " + data.breach.law + " is violated: "), shortKey(data.breach.what));
 } else {
   verdict.className = "holds";
-  verdict.append(element("b", "", "Every law holds."));
+  verdict.append(element("b", "", "Every invariant holds."));
 }
 for (const f of data.facts) byId("facts").append(element("dt", "", f.name), element("dd", "", f.text));
 byId("story").querySelector("pre").textContent = [...data.story, ...(data.job ? ["", ...data.job] : [])].join("\n");
 byId("story").hidden = !data.story.length;
 byId("story").open = data.story.length > 0;
 for (const l of data.laws) {
-  const s = element("span", "law" + (l.broken ? " broken" : l.evaluated ? "" : " unseen"), l.name + (l.broken ? ": broken" : ": " + l.evaluated.toLocaleString("en")));
+  const s = element("span", "law" + (l.broken ? " broken" : l.evaluated ? "" : " unseen"), l.name + (l.broken ? ": violated" : ": " + l.evaluated.toLocaleString("en")));
   s.title = "evaluated " + l.evaluated + " times";
   byId("laws").querySelector("div").append(s);
 }
 byId("window").textContent = data.window;
 for (const [cls, color, name] of [["", "read", "read"], ["", "write", "write that took effect"], ["", "miss", "write that did not"], ["thin", "soft", "reply"], ["dot", "ask", "request"], ["diamond", "fault", "fault or cut"],
-  ["", "life", "object stands"], ["", "ref", "a ref names it"], ["", "watch", "a marker or intent watches it"], ["", "bare", "nothing does"]]) {
+  ["", "life", "object exists"], ["", "ref", "a ref names it"], ["", "watch", "a marker or intent watches it"], ["", "bare", "nothing does"]]) {
   const s = element("span"), i = element("i", cls);
   i.style.background = "var(--" + color + ")";
   s.append(i, name);
@@ -242,7 +242,7 @@ function pickObject(o) {
   if (!o) return;
   const d = byId("detail");
   d.replaceChildren(element("h3", "", "object"), element("p", "mono", o.key));
-  for (const l of o.lives) d.append(element("div", "hint", "from line " + data.events[l.from].n + (l.to < 0 ? ", it stands" : " to line " + data.events[l.to].n)));
+  for (const l of o.lives) d.append(element("div", "hint", "from line " + data.events[l.from].n + (l.to < 0 ? ", and it still exists" : " to line " + data.events[l.to].n)));
   const u = element("ul", "mono");
   for (const w of o.watchers || []) u.append(element("li", "", w.kind + ": " + shortKey(w.row) + "  (line " + data.events[w.from].n + (w.to < 0 ? " on" : " to " + data.events[Math.min(eventCount - 1, w.to)].n) + ")"));
   d.append(element("h4", "", "named or watched by"), u);

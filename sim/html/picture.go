@@ -143,7 +143,7 @@ func (d *Data) picture(slot, settled *Object) []byte {
 	}{{slot, "A slot: records of many streams, as a star wrote them"}, {settled, "The settled object: the records of one of these streams"}} {
 		fmt.Fprintf(&b, "<text class=\"title\" x=\"12\" y=\"%d\">%s</text>\n", y+14, o.title)
 		y += pictureRow
-		row("life", "the object stands", [][2]float64{{d.at(o.Lives[0].From), d.at(o.Lives[0].To)}})
+		row("life", "the object exists", [][2]float64{{d.at(o.Lives[0].From), d.at(o.Lives[0].To)}})
 		for _, w := range watchWords {
 			var spans [][2]float64
 			for _, r := range o.Watchers {

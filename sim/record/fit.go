@@ -23,7 +23,7 @@ func (f *Fit) String() string {
 	if f.Exact() {
 		return fmt.Sprintf("all %d choices match", f.Lines)
 	}
-	s := fmt.Sprintf("of %d choices %d no longer match and %d match later than they stood; %d effects are not in the record", f.Lines, len(f.Missing), f.Late, f.New)
+	s := fmt.Sprintf("of %d choices %d no longer match and %d match later than recorded; %d effects are not in the record", f.Lines, len(f.Missing), f.Late, f.New)
 	for i, m := range f.Missing {
 		if i == mostShown {
 			s += fmt.Sprintf("\n  … and %d more that no longer match", len(f.Missing)-i)

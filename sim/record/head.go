@@ -60,7 +60,7 @@ func (r *Record) head(key, val string) (err error) {
 	case "breach":
 		b := &law.Breach{}
 		if _, err = fmt.Sscanf(val, "law=%d %q", &b.Law, &b.What); err == nil && !b.Law.Known() {
-			err = fmt.Errorf("there is no law %d", b.Law)
+			err = fmt.Errorf("there is no invariant %d", b.Law)
 		}
 		r.Breach = b
 	case "dials":

@@ -51,7 +51,7 @@ func TestRecordText(t *testing.T) {
 			t.Errorf("seed %d: from its tape: %s", seed, x.Says())
 		}
 		got.Tape = nil
-		if x := record.Replay(got, clients.Nova, nil); !x.Identical || !strings.HasPrefix(x.Says(), "identical: every law holds") {
+		if x := record.Replay(got, clients.Nova, nil); !x.Identical || !strings.HasPrefix(x.Says(), "identical: every invariant holds") {
 			t.Errorf("seed %d: by identity: %s", seed, x.Says())
 		}
 	}

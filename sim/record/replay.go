@@ -52,15 +52,15 @@ func (x *Replayed) Says() string {
 	var b strings.Builder
 	switch {
 	case x.Identical && r.Breach != nil:
-		fmt.Fprintf(&b, "identical: it breaks law %d after %d effects: %s", r.Breach.Law, r.Count.Effects, r.Breach.What)
+		fmt.Fprintf(&b, "identical: it violates invariant %d after %d effects: %s", r.Breach.Law, r.Count.Effects, r.Breach.What)
 	case x.Identical:
-		fmt.Fprintf(&b, "identical: every law holds, %d effects", r.Count.Effects)
+		fmt.Fprintf(&b, "identical: every invariant holds, %d effects", r.Count.Effects)
 	case x.Same:
-		fmt.Fprintf(&b, "it breaks law %d again, after %d effects: %s", r.Breach.Law, r.Count.Effects, r.Breach.What)
+		fmt.Fprintf(&b, "it violates invariant %d again, after %d effects: %s", r.Breach.Law, r.Count.Effects, r.Breach.What)
 	case r.Breach != nil:
-		fmt.Fprintf(&b, "it breaks another law: %d, after %d effects: %s", r.Breach.Law, r.Count.Effects, r.Breach.What)
+		fmt.Fprintf(&b, "it violates another invariant: %d, after %d effects: %s", r.Breach.Law, r.Count.Effects, r.Breach.What)
 	default:
-		fmt.Fprintf(&b, "the law holds now: the run went on to its end, %d effects, and broke none", r.Count.Effects)
+		fmt.Fprintf(&b, "the invariant holds now: the run went on to its end, %d effects, and violated none", r.Count.Effects)
 	}
 	if r.Fit != nil && !(x.Identical && r.Fit.Exact()) {
 		b.WriteString("\n" + r.Fit.String())

@@ -35,7 +35,7 @@ func checkedBody(text []byte) (body []byte, err error) {
 		return nil, fmt.Errorf("it has no end: its last line is %s, and not one with a checksum", clipped(strings.TrimSuffix(last, "\n")))
 	}
 	if want := LastLine(before); last != want {
-		return nil, fmt.Errorf("it is damaged, or was edited: its last line is %q, and by what stands before that it should be %q", strings.TrimSpace(last), strings.TrimSpace(want))
+		return nil, fmt.Errorf("it is damaged, or was edited: its last line is %q, and by what comes before that it should be %q", strings.TrimSpace(last), strings.TrimSpace(want))
 	}
 	return before[min(len(first)+1, len(before)):], nil
 }
@@ -55,7 +55,7 @@ func checkVersion(first string) error {
 	case n > own:
 		return fmt.Errorf("it is of a newer version, %d: this build reads %d", n, own)
 	}
-	return fmt.Errorf("it is of an older form, version %d, without a checksum: this build reads %d; run its seed again to make it anew", n, own)
+	return fmt.Errorf("it is of an older form, version %d, without a checksum: this build reads %d; run its seed again to get a new one", n, own)
 }
 
 // clipped returns a line in quotes, shortened if it is long.

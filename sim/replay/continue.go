@@ -169,9 +169,9 @@ func (on *Continuation) Print(w io.Writer) error {
 	r := on.Report
 	fmt.Fprintf(&b, "judged: %s\nfaults: %s\n", judgedLaws(on.Whole), r.Plan.String())
 	if r.Breach == nil {
-		fmt.Fprintf(&b, "seed %d: %d effects, %d changes, no law that is judged breaks\n", r.Seed, r.Count.Effects, r.Count.Changes)
+		fmt.Fprintf(&b, "seed %d: %d effects, %d changes, every checked invariant holds\n", r.Seed, r.Count.Effects, r.Count.Changes)
 	} else {
-		fmt.Fprintf(&b, "seed %d breaks law %s after %d effects: %s\n", r.Seed, r.Breach.Law, r.Count.Effects, r.Breach.What)
+		fmt.Fprintf(&b, "seed %d violates invariant %s after %d effects: %s\n", r.Seed, r.Breach.Law, r.Count.Effects, r.Breach.What)
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -133,7 +133,7 @@ func TestGoOnFromAPart(t *testing.T) {
 			t.Errorf("seed %d: laws were judged %v", seed, on.Report.Count.LawChecks)
 		}
 		var b strings.Builder
-		if err := on.Print(&b); err != nil || !strings.Contains(b.String(), "no law that is judged breaks") || strings.Contains(b.String(), "1 watched") {
+		if err := on.Print(&b); err != nil || !strings.Contains(b.String(), "every checked invariant holds") || strings.Contains(b.String(), "1 watched") {
 			t.Errorf("%v\n%s", err, b.String())
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/human"
 )
 
 // Result says what a replay has found.
@@ -64,7 +65,7 @@ func (r *Result) whyNotWhole() string {
 	case !r.Whole():
 		return "it is damaged"
 	case r.Gaps > 0:
-		return fmt.Sprintf("its writer could not follow, and has dropped %d records", r.Dropped)
+		return fmt.Sprintf("its writer could not follow, and has dropped %s", human.Count(r.Dropped, "record"))
 	case len(r.Killed) > 0:
 		return fmt.Sprintf("a process was killed after turn %d: its last effects are not known", r.Killed[0].LastTurn)
 	case r.SkippedTurns > 0:
@@ -89,7 +90,8 @@ func (r *Result) Print(w io.Writer) error {
 	var b strings.Builder
 	r.printFaults(&b)
 	if r.Gaps > 0 {
-		fmt.Fprintf(&b, "note: in %d places the journal could not follow; %d records were dropped\n", r.Gaps, r.Dropped)
+		fmt.Fprintf(&b, "note: in %s the journal could not follow; %d records were dropped\n",
+			human.Count(r.Gaps, "place"), r.Dropped)
 	}
 	if r.ForeignStates > 0 {
 		fmt.Fprintf(&b, "note: %d states were written by a build whose machines are of other types: what follows them is not replayed\n", r.ForeignStates)
@@ -100,7 +102,9 @@ func (r *Result) Print(w io.Writer) error {
 	for _, f := range r.Failures {
 		fmt.Fprintf(&b, "again: %s\n", f)
 	}
-	fmt.Fprintf(&b, "replay: %d machines, %d turns, %d effects, %d states compared, in %d segments by %s\n", r.Machines, r.Turns, r.Effects, r.States, r.Segments, strings.Join(r.Builds, "; "))
+	fmt.Fprintf(&b, "replay: %s, %s, %d effects, %s compared, in %s by %s\n",
+		human.Count(r.Machines, "machine"), human.Count(r.Turns, "turn"), r.Effects,
+		human.Count(r.States, "state"), human.Count(r.Segments, "segment"), strings.Join(r.Builds, "; "))
 	if r.Turns > 0 {
 		fmt.Fprintf(&b, "replay: from %s to %s, %.3f s\n", timeText(r.Begin), timeText(r.End), float64(r.End-r.Begin)/1000)
 	}
@@ -136,7 +140,8 @@ func (r *Result) printFaults(b *strings.Builder) {
 		}
 	}
 	for _, k := range r.Killed {
-		fmt.Fprintf(b, "note: a process was killed after turn %d, with %d machines at work; another begins with %s\n", k.LastTurn, k.Machines, k.NextSegment)
+		fmt.Fprintf(b, "note: a process was killed after turn %d, with %s at work; another begins with %s\n",
+			k.LastTurn, human.Count(k.Machines, "machine"), k.NextSegment)
 	}
 }
 
@@ -150,7 +155,8 @@ func (r *Result) verdict() string {
 	case r.LastTurn == 0:
 		return "NOTHING was compared: no turn can be read in this journal"
 	case r.SkippedTurns > 0:
-		return fmt.Sprintf("NOTHING was compared: for all %d turns, an earlier state of the machine is missing", r.SkippedTurns)
+		return fmt.Sprintf("NOTHING was compared: for all %s, an earlier state of the machine is missing",
+			human.Count(r.SkippedTurns, "turn"))
 	}
 	ps := r.Processes
 	if len(ps) > 20 {

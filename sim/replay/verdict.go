@@ -103,7 +103,7 @@ func (v *Verdict) Print(w io.Writer) error {
 		lines = append(lines, "invariants: no recorded write violates one")
 	} else {
 		lines = slices.Concat(lines, []string{
-			fmt.Sprintf("VIOLATED law %s at %s, by %s", x.Breach.Law, x.Turn, &x.culprit.machine.begin),
+			fmt.Sprintf("VIOLATED invariant %s at %s, by %s", x.Breach.Law, x.Turn, &x.culprit.machine.begin),
 			"  time   " + timeText(x.culprit.sent.now),
 			"  what   " + x.Breach.Text(),
 		}, x.Job.Lines(func(e *sim.Event) string { return fmt.Sprintf("  turn %d", e.Line) }))

@@ -30,6 +30,7 @@ import (
 	"nova/core"
 	"nova/core/law"
 	"nova/faults"
+	"nova/internal/human"
 	"nova/sim"
 	"nova/sim/record"
 )
@@ -49,7 +50,9 @@ type Size struct {
 }
 
 func (c Size) String() string {
-	text := fmt.Sprintf("%d actors, %d requests, %d faults, %d restarts, %d moves", c.Actors, c.Requests, c.Faults, c.Restarts, c.Moves)
+	text := fmt.Sprintf("%s, %s, %s, %s, %s",
+		human.Count(c.Actors, "actor"), human.Count(c.Requests, "request"), human.Count(c.Faults, "fault"),
+		human.Count(c.Restarts, "restart"), human.Count(c.Moves, "move"))
 	if c.Origin > 0 {
 		text += fmt.Sprintf(", %d lines of origin", c.Origin)
 	}
@@ -75,13 +78,13 @@ func SizeOf(r *record.Record) (c Size) {
 }
 
 // ErrHolds is returned for a record whose replay breaks no law, or another law.
-var ErrHolds = errors.New("the replay does not break the law that the record breaks")
+var ErrHolds = errors.New("the replay does not violate the invariant that the record violates")
 
 // Shrink returns a shorter record of the same breach, the report of its replay, and the
 // number of runs that the search took.
 func Shrink(rec *record.Record, o Options) (*record.Record, *record.Report, int, error) {
 	if rec.Breach == nil {
-		return nil, nil, 0, fmt.Errorf("%w: the record has no breach", ErrHolds)
+		return nil, nil, 0, fmt.Errorf("%w: the record has no violation", ErrHolds)
 	}
 	if o.Budget == 0 {
 		o.Budget = time.Minute

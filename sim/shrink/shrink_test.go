@@ -104,7 +104,7 @@ type leftActor struct{ actor }
 func (leftActor) Gave(p *sim.Proc, _, v string) {
 	if _, ok := p.Sim.World.Meta.Lookup("row/" + v); !ok {
 		n, _ := strconv.Atoi(v)
-		p.Sim.BreakLaw(law.Drains, "%d ms after the faults have stopped, %s: %s stands", n, sim.WorkLeft, [2]string{"a marker", "an intent"}[n%2])
+		p.Sim.BreakLaw(law.Drains, "%d ms after the faults have stopped, %s: %s exists", n, sim.WorkLeft, [2]string{"a marker", "an intent"}[n%2])
 	}
 }
 

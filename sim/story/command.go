@@ -14,7 +14,7 @@ import (
 )
 
 // ErrBroken is returned when a replay breaks a law.
-var ErrBroken = errors.New("a law was broken")
+var ErrBroken = errors.New("an invariant was violated")
 
 // Replay runs a record's file again and prints the result; a log gets every event. Replay
 // fails with ErrBroken if a law breaks.
@@ -58,7 +58,7 @@ func Shrink(out io.Writer, path, into string, budget time.Duration, scene func(*
 func Print(out io.Writer, rec *record.Record, scene func(*sim.Sim)) error {
 	s, r := OfRecord(rec, scene)
 	if s == nil {
-		_, err := fmt.Fprintf(out, "there is no story: every law holds, %d effects\n", r.Count.Effects)
+		_, err := fmt.Fprintf(out, "there is no story: every invariant holds, %d effects\n", r.Count.Effects)
 		return err
 	}
 	_, err := fmt.Fprintln(out, s.Text())

@@ -2,11 +2,11 @@ package story
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
 	"nova/core"
+	"nova/internal/human"
 	"nova/sim"
 	"nova/sim/record"
 	"nova/sim/world"
@@ -33,10 +33,10 @@ func findCulprit(all []*sim.Event) int {
 // tellCulprit makes the last event of a story.
 func (s *Story) tellCulprit(e *sim.Event) *Event {
 	if e.What == "reply" {
-		return &Event{Verb: "hears", Object: e.Op.Kind.String() + " " + ShortKey(record.KeyOf(e.Op)), Outcome: e.Reply.Outcome.String(), Why: "this turn breaks the law", weight: culpritWeight}
+		return &Event{Verb: "hears", Object: e.Op.Kind.String() + " " + ShortKey(record.KeyOf(e.Op)), Outcome: e.Reply.Outcome.String(), Why: "this turn violates the invariant", weight: culpritWeight}
 	}
 	if e.Op.Kind == core.KGive {
-		return &Event{Verb: "answers", Object: "a client", Why: "this answer breaks the law", weight: culpritWeight}
+		return &Event{Verb: "answers", Object: "a client", Why: "this answer violates the invariant", weight: culpritWeight}
 	}
 	t := s.tellChanges(e)
 	if len(e.Changes) == 0 { // The store has refused it.
@@ -48,7 +48,7 @@ func (s *Story) tellCulprit(e *sim.Event) *Event {
 	if i := slices.IndexFunc(e.Changes, func(c world.Change) bool { return changedName(&c) == t.Object }); i >= 0 {
 		t.Why = cmp.Or(clip(changedValue(&e.Changes[i]), longestValue), t.Why)
 	}
-	t.Why, t.weight, t.key = strings.TrimSuffix("this write breaks the law: "+t.Why, ": "), culpritWeight, ""
+	t.Why, t.weight, t.key = strings.TrimSuffix("this write violates the invariant: "+t.Why, ": "), culpritWeight, ""
 	return t
 }
 
@@ -89,7 +89,7 @@ func (s *Story) addReads(all []*sim.Event, write int, add func(int, *Event)) {
 		case e.Damaged:
 			out = "damaged"
 		case e.Op.Kind == core.KScan && e.Reply.Outcome == core.OK:
-			out = fmt.Sprintf("%d rows", len(e.Reply.Rows))
+			out = human.Count(len(e.Reply.Rows), "row")
 		}
 		add(i, &Event{Verb: "reads", Object: e.Op.Kind.String() + " " + ShortKey(record.KeyOf(e.Op)), Outcome: out, Why: why, weight: readWeight})
 	}

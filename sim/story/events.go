@@ -19,7 +19,7 @@ var faultMeanings = map[faults.Kind]string{
 	faults.CutSilent: "it lands, and the process never hears of it", faults.CutUpload: "the process ends, the upload stays",
 	faults.LostReply: "it lands, and its answer is lost", faults.Dropped: "it never lands, and nobody knows",
 	faults.Late: "it lands later, after it was given up", faults.Refusal: "it is refused", faults.KeyNotDeleted: "this key alone is refused",
-	faults.DamagedTail: "the bytes arrive damaged", faults.Pause: "the process stands still", faults.LeaseLost: "its session ends",
+	faults.DamagedTail: "the bytes arrive damaged", faults.Pause: "the process stalls", faults.LeaseLost: "its session ends",
 	faults.Flaky: "its network is bad for a while",
 }
 
@@ -93,11 +93,11 @@ func (s *Story) tellChange(t *Subject, c *world.Change) *Event {
 		event.weight, event.key = 80, c.Key
 		switch c.Kind {
 		case world.ObjectPut:
-			event.Verb, event.Why = "writes", "the bytes stand"
+			event.Verb, event.Why = "writes", "the bytes are stored"
 		case world.ObjectDel:
 			event.Verb, event.Why = "deletes", "the bytes are gone"
 		case world.UploadPut:
-			event.Verb, event.Why, event.weight = "uploads", "parts of an unfinished upload stand", 55
+			event.Verb, event.Why, event.weight = "uploads", "parts of an unfinished upload exist", 55
 		default:
 			event.Verb, event.Why, event.weight = "ends upload", "the upload is gone", 55
 		}

@@ -227,7 +227,7 @@ func ShortKey(key string) string {
 
 // Lines returns the story in at most MaxLines lines.
 func (s *Story) Lines() []string {
-	out := []string{fmt.Sprintf("law %s is broken at %d ms:", s.Breach.Law, s.BrokenAt), "  " + clip(ShortKey(withStreamKeys(s.Breach.What)), 600)}
+	out := []string{fmt.Sprintf("invariant %s is violated at %d ms:", s.Breach.Law, s.BrokenAt), "  " + clip(ShortKey(withStreamKeys(s.Breach.What)), 600)}
 	var names []string
 	for i := range s.Subjects {
 		if i == 3 {

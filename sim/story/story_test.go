@@ -50,7 +50,7 @@ func TestStory(t *testing.T) {
 		if len(lines) > story.MaxLines || len(s.Events) > story.MaxEvents || len(s.Events) == 0 {
 			t.Errorf("seed %d: %d lines, %d events", seed, len(lines), len(s.Events))
 		}
-		if !strings.Contains(text, "the bytes stand") || !strings.Contains(text, "watched by orphan") {
+		if !strings.Contains(text, "the bytes are stored") || !strings.Contains(text, "watched by orphan") {
 			t.Errorf("seed %d: it does not say how the object came:\n%s", seed, text)
 		}
 		for i := 1; i < len(s.Events); i++ {

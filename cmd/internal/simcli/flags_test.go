@@ -82,7 +82,7 @@ func TestFlagsThatDoNotApply(t *testing.T) {
 		{"run --at put-before-commit=after", 2, `leave "=after" out`},
 	} {
 		code, out, errs := nova(t, "", append([]string{"sim"}, strings.Fields(c.args)...)...)
-		if code != c.code || !strings.Contains(errs, c.says) || strings.Contains(out, "every law holds") {
+		if code != c.code || !strings.Contains(errs, c.says) || strings.Contains(out, "every invariant holds") {
 			t.Errorf("nova sim %s: exit %d, want %d and %q:\n%.300s%.300s", c.args, code, c.code, c.says, out, errs)
 		}
 	}

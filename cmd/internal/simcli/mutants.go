@@ -47,12 +47,12 @@ prints how many seeds, walks or states that took.`,
 		}),
 	}
 	f := c.Flags()
-	f.StringVar(&o.Dir, "dir", "", "folder of the planted bugs (none: faults/planted of the source tree)")
-	f.StringSliceVar(&o.Only, "only", nil, "names of bugs (none: all)")
+	f.StringVar(&o.Dir, "dir", "", "folder of the mutants (none: faults/planted of the source tree)")
+	f.StringSliceVar(&o.Only, "only", nil, "names of mutants (none: all)")
 	f.IntVar(&o.Seeds, "seeds", 0, "seeds of a range, at most (0: 2,000)")
 	f.UintSliceVar(&o.From, "from", nil, "the first seed of each range of seeds (none: three ranges, from 0, 1000000 and 2000000)")
 	f.IntVar(&o.Parallel, "parallel", 0, "mutants to run in parallel (0: 2)")
-	f.BoolVar(&table, "table", false, "a table of bugs and strategies")
+	f.BoolVar(&table, "table", false, "a table of mutants and strategies")
 	f.StringSliceVar(&so.Strategies, "strategy", nil, "with --table: of seeds, random, pct, guided, exhaustive (none: all)")
 	f.Func("strategies", "short for --table --strategy; takes all, too", func(list string) error {
 		if table = list != ""; table && list != "all" {
@@ -60,7 +60,7 @@ prints how many seeds, walks or states that took.`,
 		}
 		return nil
 	})
-	f.IntVar(&so.Repeat, "repeat", 3, "with --table: how often each strategy looks for each bug")
-	f.DurationVar(&so.Budget, "budget", 0, "with --table: processor time of one search of the small worlds (0: 10s)")
+	f.IntVar(&so.Repeat, "repeat", 3, "with --table: how often each strategy searches for each mutant")
+	f.DurationVar(&so.Budget, "budget", 0, "with --table: processor time of one search of the bounded models (0: 10s)")
 	return c
 }

@@ -45,7 +45,7 @@ simulator, and writes a record that can be shrunk. Give the journals of all proc
 of a cluster together. --key lists the turns of one object or row. With --from it
 goes on from a turn in the simulator.
 
-It exits 1 if a law is broken, or a machine diverges.`,
+It exits with 1 if an invariant is violated, or a machine diverges.`,
 		Args: cli.Args(cobra.MinimumNArgs(1)),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, given []string) error {
 			out := c.OutOrStdout()
@@ -185,7 +185,7 @@ prints the history of the affected object in at most 20 lines.`,
 				}
 				rec := record.Run(cfg).Record
 				if rec.Breach == nil {
-					_, err := fmt.Fprintf(out, "seed %d breaks no law: there is nothing to shrink\n", seed)
+					_, err := fmt.Fprintf(out, "seed %d violates no invariant: there is nothing to shrink\n", seed)
 					return err
 				}
 				if path, err = rec.Write("."); err != nil {
@@ -215,10 +215,10 @@ prints the history of the affected object in at most 20 lines.`,
 // verdictOf says what came of one run.
 func verdictOf(out io.Writer, r *sim.Report) error {
 	if r.Breach == nil {
-		_, err := fmt.Fprintf(out, "seed %d: %d effects, every law holds\n", r.Seed, r.Count.Effects)
+		_, err := fmt.Fprintf(out, "seed %d: %d effects, every invariant holds\n", r.Seed, r.Count.Effects)
 		return err
 	}
-	if _, err := fmt.Fprintf(out, "seed %d breaks law %d after %d effects: %s\n", r.Seed, r.Breach.Law, r.Count.Effects, r.Breach.What); err != nil {
+	if _, err := fmt.Fprintf(out, "seed %d violates invariant %d after %d effects: %s\n", r.Seed, r.Breach.Law, r.Count.Effects, r.Breach.What); err != nil {
 		return err
 	}
 	return cli.Exit(1)

@@ -28,16 +28,16 @@ func newSimRun(standalone bool) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "run [--seeds A..B]",
 		Short: "Run seeds, and stop at the first that violates an invariant",
-		Long: `Runs seeds in order, and says in the end what they reached: operations, outcomes,
-verdicts, faults, laws, requests, the work of each duty, the rows of the crash
-table, and how many of the places that emit an effect a process was cut at, before
-it, after it and before its reply.
+		Long: `Runs seeds in order, and reports what they reached: operations, outcomes, verdicts,
+faults, invariants, requests, each duty's work, the crash table and the crash points.
 
-It exits 1 if a law was broken; and, from 100 seeds with their own plans on, if a
-law was never evaluated, a fault never struck, or a duty never worked. With --cover
-it repeats runs that came by places where none was cut, cuts them there, and exits
-1 if anything is left that is not excused. If 1,000 seeds or more have not come by
-some place, up to 1,000 further seeds look for it first.`,
+It exits with 1 on a violation. With 100 seeds or more under their own plans, it also
+does so if an invariant was never checked, a fault never injected, or a duty never ran.
+
+With --cover it repeats runs that passed a crash point at which no process has crashed,
+and injects the crash there. It exits with 1 if anything without an exemption remains
+uncovered. If 1,000 seeds or more have not passed a crash point, up to 1,000 further
+seeds search for it first.`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			from, to, err := parseSeeds(seeds)
@@ -111,7 +111,7 @@ func (o *simRun) writeRecord(out io.Writer, c sim.Config, r *sim.Report) error {
 // describeViolation says which invariant a run violated, and how to repeat the run.
 func (o *simRun) describeViolation(c *sim.Config, r *sim.Report) string {
 	if !o.terse {
-		return fmt.Sprintf("seed %d breaks law %d after %d effects: %s\nagain: %s\n or:   %s\n", c.Seed, r.Breach.Law, r.Count.Effects, r.Breach.What, repeatCommand(c, &r.Plan), r.Again())
+		return fmt.Sprintf("seed %d violates invariant %d after %d effects: %s\nagain: %s\n or:   %s\n", c.Seed, r.Breach.Law, r.Count.Effects, r.Breach.What, repeatCommand(c, &r.Plan), r.Again())
 	}
 	text := fmt.Sprintf("broken: law=%d seed=%d effects=%d %s\n", r.Breach.Law, c.Seed, r.Count.Effects, strings.Join(strings.Fields(r.Breach.What), " "))
 	if c.Plan != nil || c.At != (faults.Aim{}) {
@@ -167,9 +167,10 @@ func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config,
 		}
 	}
 	sum := &reached.Sum
-	summary := fmt.Sprintf("%d runs, %d effects, %d turns, %d changes; %d broken", sum.Runs, sum.Effects, sum.Turns, sum.Changes, broken)
+	summary := fmt.Sprintf("%s, %d effects, %d turns, %d changes; %d broken",
+		human.Count(sum.Runs, "run"), sum.Effects, sum.Turns, sum.Changes, broken)
 	if o.terse {
-		summary = fmt.Sprintf("%d seeds, %d effects, %d broken", sum.Runs, sum.Effects, broken)
+		summary = fmt.Sprintf("%s, %d effects, %d broken", human.Count(sum.Runs, "seed"), sum.Effects, broken)
 	}
 	if cfg.Restores {
 		summary += "\n" + sum.Restores.String()

@@ -27,9 +27,9 @@ func TestSimRecords(t *testing.T) {
 		code int
 		says string
 	}{
-		{[]string{"sim", "replay", path}, 0, "identical: every law holds"},
+		{[]string{"sim", "replay", path}, 0, "identical: every invariant holds"},
 		{[]string{"sim", "replay", path, "--log"}, 0, " reply "},
-		{[]string{"sim", "shrink", path}, 1, "the record has no breach"},
+		{[]string{"sim", "shrink", path}, 1, "the record has no violation"},
 		{[]string{"sim", "shrink", "6", "--effects", "200"}, 0, "there is nothing to shrink"},
 		{[]string{"sim", "run", "--seeds", "6..8", "--effects", "200", "--html", page, "--progress"}, 0, "page: "},
 	} {

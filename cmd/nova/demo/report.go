@@ -80,13 +80,13 @@ func (r *Report) Table(w io.Writer) error {
 		t.row(in.Stream, in.Class, count(in.Records), size(in.Bytes), count(in.Already), mark(in.Before), mark(in.After), short(in.SHA256))
 	}
 	t.gap()
-	t.row("IN", count(r.In.Records)+" records", size(r.In.Bytes), count(r.Work.SlotsWritten)+" slots")
-	t.row("SETTLED", count(r.Work.SettledOutputs)+" objects", size(r.Work.SettledBytes), count(r.Work.ChainsSettled)+" chains")
-	t.row("RECLAIMED", count(r.Work.SlotsTrimmed)+" slots trimmed", count(r.Work.ObjectsReaped)+" objects reaped", size(r.Work.GCMoved)+" moved by GC")
-	t.row("ORPHANS", count(r.Work.OrphansJudged)+" judged", count(r.Work.OrphansDeleted)+" deleted", count(r.Work.UploadsAborted)+" uploads aborted")
+	t.row("IN", countOf(r.In.Records, "record"), size(r.In.Bytes), countOf(r.Work.SlotsWritten, "slot"))
+	t.row("SETTLED", countOf(r.Work.SettledOutputs, "object"), size(r.Work.SettledBytes), countOf(r.Work.ChainsSettled, "chain"))
+	t.row("RECLAIMED", countOf(r.Work.SlotsTrimmed, "slot")+" trimmed", countOf(r.Work.ObjectsReaped, "object")+" reaped", size(r.Work.GCMoved)+" moved by GC")
+	t.row("ORPHANS", count(r.Work.OrphansJudged)+" judged", count(r.Work.OrphansDeleted)+" deleted", countOf(r.Work.UploadsAborted, "upload")+" aborted")
 	t.row("STREAMS", count(r.Work.StreamsGone)+" torn down", count(r.Work.Retained)+" trimmed by age", count(r.Reads)+" read meanwhile")
 	if r.Work.CacheDeletes > 0 {
-		t.row("CACHE", count(r.Work.CacheDeletes)+" deletes through it")
+		t.row("CACHE", countOf(r.Work.CacheDeletes, "delete")+" through it")
 	}
 	t.gap()
 	t.row("DUTY", "RUNS", "RETRIED", "PARKED", "PENDING")
@@ -95,7 +95,7 @@ func (r *Report) Table(w io.Writer) error {
 		t.row(q, count(d.Runs), count(d.Backoffs), count(d.Parked), count(r.Standing.Markers[q]))
 	}
 	t.gap()
-	t.row("REMAINING", count(r.Standing.Rows)+" rows", count(r.Standing.Objects)+" objects", size(r.Standing.Bytes), count(r.Standing.Uploads)+" uploads", count(r.Standing.Parked)+" parked")
+	t.row("REMAINING", countOf(r.Standing.Rows, "row"), countOf(r.Standing.Objects, "object"), size(r.Standing.Bytes), countOf(r.Standing.Uploads, "upload"), count(r.Standing.Parked)+" parked")
 	if err := t.flush(); err != nil {
 		return err
 	}
@@ -148,6 +148,14 @@ func (t *table) gap() {
 func (t *table) flush() error {
 	t.gap()
 	return t.err
+}
+
+// countOf is count with a regular noun, given in the singular.
+func countOf[T int | int64 | uint64](n T, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return count(n) + " " + noun
 }
 
 // count writes a number with its thousands apart.

@@ -257,18 +257,18 @@ func (d *demo) conclude(v daemon.Verdict) {
 		}
 	}
 	if !v.OK {
-		d.addFailure("%d laws are broken", len(v.Breaches))
+		d.addFailure("found %s of invariants", countOf(len(v.Breaches), "violation"))
 	}
 	if n := t.Of(core.NoteLost); n > 0 {
-		d.addFailure("%d records are lost", n)
+		d.addFailure("lost %s", countOf(n, "record"))
 	}
 	for q, n := range v.Standing.Markers {
 		if n > 0 {
-			d.addFailure("%d markers of queue %s remain", n, q)
+			d.addFailure("%s left in queue %s", countOf(n, "marker"), q)
 		}
 	}
 	if v.Standing.Parked > 0 {
-		d.addFailure("%d markers are parked: they failed for good", v.Standing.Parked)
+		d.addFailure("%s failed for good", countOf(v.Standing.Parked, "marker"))
 	}
 	r.OK = len(r.Failures) == 0
 }
@@ -292,13 +292,13 @@ func (d *demo) state() string {
 		s += fmt.Sprintf(", %s settled", size(n))
 	}
 	if n := t.Of(core.NoteSlotsTrimmed); n > 0 {
-		s += fmt.Sprintf(", %s slots trimmed", count(n))
+		s += ", " + countOf(n, "slot") + " trimmed"
 	}
 	if n := t.Of(core.NoteReapDeleted); n > 0 {
-		s += fmt.Sprintf(", %s objects reaped", count(n))
+		s += ", " + countOf(n, "object") + " reaped"
 	}
 	if n := t.Of(core.NoteOrphanReclaimed); n > 0 {
-		s += fmt.Sprintf(", %s orphans reclaimed", count(n))
+		s += ", " + countOf(n, "orphan") + " reclaimed"
 	}
 	return s
 }

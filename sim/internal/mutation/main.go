@@ -80,7 +80,7 @@ func run() error {
 	flag.UintVar(&o.mutants, "mutants", 150, "the size of the sample")
 	flag.UintVar(&o.seeds, "seeds", 1000, "seeds that are run without a mutant, to see which they reach")
 	flag.UintVar(&o.each, "each", 150, "seeds that one mutant gets at most")
-	flag.UintVar(&o.states, "states", 100_000, "states of each small world that are searched (0: no small worlds)")
+	flag.UintVar(&o.states, "states", 100_000, "states of each bounded model that are searched (0: no bounded models)")
 	flag.BoolVar(&o.host, "host", false, "draw from the gate, ingest, readahead, streams and front, not from the core")
 	flag.TextVar(o.only, "only", o.only, "run only the mutants of the sample whose description matches this expression")
 	flag.Parse()

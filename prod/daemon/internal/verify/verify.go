@@ -178,23 +178,25 @@ func footerSums(s *law.Snapshot) law.Checksum {
 // Print writes the verdict for people.
 func (v *Verdict) Print(w io.Writer) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "verify: %d rows at revision %d, %d objects, %d unfinished uploads, %d looks, %.1f s; evaluated:", v.Standing.Rows, v.Revision, v.Standing.Objects, v.Standing.Uploads, v.Looks, v.Seconds)
+	fmt.Fprintf(&b, "verify: %s at revision %d, %s, %s, %s, %.1f s",
+		human.Count(v.Standing.Rows, "row"), v.Revision, human.Count(v.Standing.Objects, "object"),
+		human.Count(v.Standing.Uploads, "unfinished upload"), human.Count(v.Looks, "pass"), v.Seconds)
 	for n, count := range v.Evaluated {
 		if count > 0 {
-			fmt.Fprintf(&b, " law %d on %d,", n, count)
+			fmt.Fprintf(&b, "; %s of invariant %d", human.Count(count, "check"), n)
 		}
 	}
-	line := strings.TrimSuffix(b.String(), ",") + "\n"
+	line := b.String() + "\n"
 	for _, n := range v.Notes {
 		line += "note: " + human.EscapeLine(n) + "\n"
 	}
 	for _, br := range v.Breaches {
-		line += fmt.Sprintf("BROKEN %s\n", human.EscapeLine(fmt.Sprint(br)))
+		line += fmt.Sprintf("VIOLATED %s\n", human.EscapeLine(fmt.Sprint(br)))
 	}
 	if v.OK {
-		line += "verify: every law holds\n"
+		line += "verify: every invariant holds\n"
 	} else {
-		line += fmt.Sprintf("verify: %d breaches\n", len(v.Breaches))
+		line += fmt.Sprintf("verify: %s\n", human.Count(len(v.Breaches), "violation"))
 	}
 	_, err := io.WriteString(w, line)
 	return err
