@@ -57,7 +57,7 @@ func TestMutantsOnRanges(t *testing.T) {
 	t.Chdir(dir)
 	o := mutants.Options{Dir: filepath.Join(dir, "planted"), Seeds: 9, From: []uint{0, 1000}}
 	var out bytes.Buffer
-	if err := mutants.Run(t.Context(), o, &out); err != nil || !strings.Contains(out.String(), "killed  4       6, 1006  33") {
+	if err := mutants.Run(t.Context(), o, &out); err != nil || !strings.Contains(out.String(), "killed  4             6, 1006  33") {
 		t.Errorf("on two ranges: %v\n%s", err, out.String())
 	}
 	out.Reset()
