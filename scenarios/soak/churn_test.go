@@ -18,6 +18,7 @@ import (
 type churn struct {
 	client  *client.Client
 	acked   atomic.Int64
+	patient bool // stop waits for answers: a server that runs on could carry out a cancelled request later
 	mu      sync.Mutex
 	streams []*churned
 }
@@ -38,16 +39,19 @@ type streamState struct {
 
 // start runs some clients until stop is called.
 func (c *churn) start(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
+	running, cancel := context.WithCancel(ctx)
+	if !c.patient {
+		ctx = running
+	}
 	var clients sync.WaitGroup
 	for range 4 {
 		clients.Go(func() {
-			for ctx.Err() == nil {
+			for running.Err() == nil {
 				c.mu.Lock()
 				s := &churned{name: fmt.Sprint("s", len(c.streams))}
 				s.Stream, c.streams = c.client.Stream(client.DefaultBasin, s.name), append(c.streams, s)
 				c.mu.Unlock()
-				for left := 1 + rand.N(40); left > 0 && s.change(ctx) == nil && s.acked.exists; left-- {
+				for left := 1 + rand.N(40); left > 0 && running.Err() == nil && s.change(ctx) == nil && s.acked.exists; left-- {
 					c.acked.Add(1)
 				}
 			}
