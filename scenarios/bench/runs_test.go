@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -78,19 +79,41 @@ func createOnUse(b *testing.B, url string, age int) {
 
 // offerRuns returns how long each first record took to its follower, ascending.
 func offerRuns(b *testing.B, url string, perSecond int) []time.Duration {
-	streams := fleet.Streams{Prefix: rand.Text()[:6] + "-", Count: max(1, int(runsTime.Seconds()*float64(perSecond)))}
+	r := startRuns(url, perSecond, *runsTime)
+	check(b, r.err)
+	return r.delays
+}
+
+type runsResult struct {
+	delays []time.Duration // see offerRuns
+	failed int             // writers and followers
+	err    error           // of the first
+}
+
+// startRuns starts runs for some time, and waits for their end.
+func startRuns(url string, perSecond int, length time.Duration) runsResult {
+	streams := fleet.Streams{Prefix: rand.Text()[:6] + "-", Count: max(1, int(length.Seconds()*float64(perSecond)))}
 	delays, due := make([]time.Duration, streams.Count), time.Now()
 	var runs errgroup.Group
+	var failed atomic.Int64
+	count := func(err error) error {
+		if err != nil {
+			failed.Add(1)
+		}
+		return err
+	}
 	for i := range delays {
 		time.Sleep(time.Until(due))
 		began := time.Now()
-		runs.Go(func() error { return followRun(url, streams.Records(i), func() { delays[i] = time.Since(began) }) })
-		runs.Go(func() error { return writeRun(url, streams.Append(1, 100)(i)) })
+		runs.Go(func() error {
+			return count(followRun(url, streams.Records(i), func() { delays[i] = time.Since(began) }))
+		})
+		runs.Go(func() error { return count(writeRun(url, streams.Append(1, 100)(i))) })
 		due = due.Add(time.Second / time.Duration(perSecond))
 	}
-	check(b, runs.Wait())
+	err := runs.Wait()
 	slices.Sort(delays)
-	return delays
+	return runsResult{delays, int(failed.Load()), err}
 }
 
 func writeRun(url string, record fleet.Request) error {
