@@ -102,7 +102,7 @@ func (s *Service) await(ctx context.Context, p *daemon.Pending) (daemon.Acked, e
 	return acked, err
 }
 
-var errDeletedWhileFull = s2.Errorf(s2.CodeOther, "the stream was deleted while etcd had no room, and it is not known whether the records were appended before that")
+var errDeletedWhileFull = s2.Errorf(s2.CodeOther, "the stream was deleted while the metastore had no room, and it is not known whether the records were appended before that")
 
 // findTail asks the stream's leader for the tail. While etcd is full no star can become the
 // leader, and one that is may be stalled: then the stream's chain is read instead.
@@ -115,7 +115,7 @@ func (s *stream) findTail(ctx context.Context) (tail serve.Tail, err error) {
 		}
 		if gauge.Admit(core.RefuseTrims) == nil {
 			if errors.Is(waiting.Err(), context.DeadlineExceeded) {
-				err = s2.Errorf(s2.CodeUnavailable, "the star of stream %s/%s has not reported its tail within %v, and may be unable to write to its buckets or to etcd: try again", s.at.Basin, s.at.Stream, s.service.openTimeout())
+				err = s2.Errorf(s2.CodeUnavailable, "the star of stream %s/%s has not reported its tail within %v, and may be unable to write to its buckets or to the metastore: try again", s.at.Basin, s.at.Stream, s.service.openTimeout())
 			}
 			return tail, err
 		}

@@ -36,7 +36,7 @@ const (
 )
 
 // ErrFull is the cause with which a context of UnlessFull ends.
-var ErrFull = errors.New("etcd is full: retry when it has room again (nova status says what an operator can do)")
+var ErrFull = errors.New("the metastore is full: retry when it has room again (nova status says what an operator can do)")
 
 // Gauge holds the last sample. The zero value admits everything.
 type Gauge struct {
@@ -160,7 +160,7 @@ func (g *Gauge) Admit(percent int64) error {
 		return ErrFull
 	}
 	if s := g.Space(); s.Reaches(percent) {
-		return fmt.Errorf("etcd uses %d%% of its quota: retry when the auditors have made room (nova status says what fills it)", 100*s.InUse/s.Quota)
+		return fmt.Errorf("the metastore uses %d%% of its quota: retry when the auditors have made room (nova status says what fills it)", 100*s.InUse/s.Quota)
 	}
 	return nil
 }
