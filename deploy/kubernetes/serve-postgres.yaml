@@ -1,0 +1,55 @@
+# Two nova serve on your PostgreSQL. Set the image and the bucket, then: kubectl apply -f (see docs/metastores.md).
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: nova-servers}
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: nova-servers}}
+  template:
+    metadata: {labels: {app: nova-servers}}
+    spec:
+      enableServiceLinks: false # Their variables would begin with NOVA_, like settings.
+      securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
+      terminationGracePeriodSeconds: 35
+      topologySpreadConstraints:
+        - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway, labelSelector: {matchLabels: {app: nova-servers}}}
+      containers:
+        - name: serve
+          image: registry.example.com/nova:devel
+          args: [serve, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens, --staging-dir=/tmp]
+          env:
+            - {name: NOVA_POSTGRES, valueFrom: {secretKeyRef: {name: nova-postgres, key: url}}}
+            - {name: NOVA_BUCKET, value: my-streams}
+            - {name: NOVA_LOG_FORMAT, value: json}
+          envFrom:
+            - secretRef: {name: nova-credentials, optional: true}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          ports:
+            - {name: clients, containerPort: 7070}
+            - {name: metrics, containerPort: 7080}
+          startupProbe: {httpGet: {path: /healthz, port: metrics}, periodSeconds: 2, failureThreshold: 45}
+          livenessProbe: {httpGet: {path: /healthz, port: metrics}, timeoutSeconds: 5}
+          readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 2, timeoutSeconds: 5}
+          resources: {requests: {cpu: 500m, memory: 1Gi, ephemeral-storage: 3Gi}, limits: {memory: 2Gi}}
+          lifecycle: {preStop: {sleep: {seconds: 5}}} # until the Service has stopped sending clients
+          volumeMounts:
+            - {name: tokens, mountPath: /etc/nova, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: tokens, secret: {secretName: nova-tokens}}
+        - {name: tmp, emptyDir: {}}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: nova-servers}
+spec:
+  selector: {app: nova-servers}
+  ports:
+    - {name: clients, port: 7070, targetPort: clients}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: nova-servers}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: nova-servers}}
