@@ -13,7 +13,7 @@ import (
 
 const (
 	// maxBasins bounds the basins that a process counts by name, and with them its memory, its report
-	// and its metrics' labels.
+	// (40 KiB) and its metrics' labels.
 	maxBasins = 256
 	// Other stands for all further basins. It is too short for a basin's name.
 	Other = "other"
