@@ -54,8 +54,8 @@ type Backup struct {
 	confirmed core.Ms      // when the stores were last asked for a later generation
 	stores    []core.Store // that have taken everything so far; immutable
 	from      string       // where the scan goes on; "": it has ended
-	rows      []core.Row   // of the next part; immutable
-	bytes     int64        // of rows
+	pages     [][]core.Row // of the next part; immutable
+	bytes     int64        // of pages
 	part      string       // the sealed part that is being written
 
 	confirmations core.Group[confirmation]
@@ -257,7 +257,7 @@ func (b *Backup) readRows(t core.Turn, e *core.Env) (backupStep, core.Verdict) {
 		}
 		return 0, v
 	}
-	rows := slices.Grow(slices.Clip(b.rows), len(page.Rows))
+	rows := make([]core.Row, 0, len(page.Rows))
 	b.from = nextKey(page, b.from)
 	for _, row := range page.Rows {
 		if b.bytes >= e.Dials.LimitBytes(partBytes) {
@@ -268,13 +268,15 @@ func (b *Backup) readRows(t core.Turn, e *core.Env) (backupStep, core.Verdict) {
 			rows, b.bytes = append(rows, row), b.bytes+int64(len(row.Key)+len(row.Val))
 		}
 	}
-	if b.rows = rows; b.from != "" && b.bytes < min(e.Dials.PartMin, partBytes) {
+	b.pages = append(slices.Clip(b.pages), rows)
+	if b.from != "" && b.bytes < min(e.Dials.PartMin, partBytes) {
 		return backupReadRows, core.Done
 	}
+	rows = slices.Concat(b.pages...)
 	b.part = format.Seal(b.Name.Part(b.Manifest.Parts), format.EncodeRows(rows))
 	b.Manifest.Rows += int64(len(rows))
 	b.Manifest.Bytes += int64(len(b.part))
-	b.rows, b.bytes = nil, 0
+	b.pages, b.bytes = nil, 0
 	return backupWritePart, core.Done
 }
 
