@@ -84,7 +84,7 @@ func TestRemediesWorkUnderServe(t *testing.T) {
 	root, serve := newRoot(), newServe().Flags()
 	forFleets := regexp.MustCompile(`etcdctl|\bnova (init|restore|star|auditor)\b|more auditors|disarm its`)
 	commands, flags := regexp.MustCompile(`\bnova((?: [a-z][a-z-]*){1,2})`), regexp.MustCompile(`[ (]--([a-z][a-z0-9-]*)`)
-	messages := messagesIn(t, "core", "prod", "internal/datadir", "internal/wiring", "cmd/internal/initfile",
+	messages := messagesIn(t, "core", "prod", "internal/datadir", "internal/reload", "internal/wiring", "cmd/internal/initfile",
 		"cmd/nova/serve_open.go", "cmd/nova/s3.go", "cmd/nova/clients.go", "cmd/nova/memory.go", "cmd/nova/web.go")
 	for file, texts := range messages {
 		for _, text := range texts {

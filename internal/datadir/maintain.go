@@ -29,6 +29,8 @@ const (
 	maintainEvery = time.Second
 	// leastHistory is kept at any use, for watchers and for reads that have had only one page.
 	leastHistory = 2 * time.Second
+	// shortenEvery is the time between compactions from shortenAt, while the use does not grow.
+	shortenEvery = 30 * time.Second
 	// restFactor times the duration of a round passes before the next.
 	restFactor = 4
 	// diskReserve is left free by a defragmentation. etcd's log grows by files of 64 MiB.
@@ -101,6 +103,9 @@ func (m *maintenance) round(ctx context.Context, now time.Time) error {
 	for len(m.revisions) > 1 && now.Sub(m.revisions[1].at) >= m.config.History {
 		m.revisions = m.revisions[1:]
 	}
+	if m.alarm() != nil { // Only commits update the sizes, and a full etcd may make none.
+		m.server.Backend().ForceCommit()
+	}
 	if err := m.compact(ctx, now, m.compactionTarget(now)); err != nil {
 		return err
 	}
@@ -122,10 +127,11 @@ func (m *maintenance) compactionTarget(now time.Time) int64 {
 	inUse := m.server.Backend().SizeInUse()
 	m.leastInUse = min(m.leastInUse, inUse)
 	ofReads, ofBackups := m.pins.oldest(now)
+	grown := m.reaches(inUse-m.leastInUse, worthwhile)
 	switch {
 	case m.reaches(inUse, urgentAt):
 		return min(m.revisionBefore(now.Add(-leastHistory)), ofBackups)
-	case m.reaches(inUse, shortenAt) && m.reaches(inUse-m.leastInUse, worthwhile):
+	case m.reaches(inUse, shortenAt) && (grown || now.Sub(m.compacted) >= shortenEvery):
 		return min(m.revisionBefore(now.Add(-leastHistory)), ofReads)
 	case now.Sub(m.compacted) >= min(m.config.History, KeepHistory)/2:
 		return min(m.revisionBefore(now.Add(-m.config.History)), ofReads)
@@ -151,11 +157,15 @@ func (m *maintenance) compact(ctx context.Context, now time.Time, revision int64
 	if err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
 		return fmt.Errorf("compact etcd: %w", err)
 	}
+	for range 3 { // Pages count as free only some commits after their last reader has ended.
+		time.Sleep(10 * time.Millisecond)
+		m.server.Backend().ForceCommit()
+	}
 	m.compactedTo, m.compacted, m.leastInUse = revision, now, m.server.Backend().SizeInUse()
 	return nil
 }
 
-// needsDefragmenting is false for a file that its rows fill, however long that lasts, but once an hour.
+// needsDefragmenting is true only once an hour for a file that stays full of rows.
 func (m *maintenance) needsDefragmenting(now time.Time) bool {
 	file := m.server.Backend()
 	size, inUse := file.Size(), file.SizeInUse()

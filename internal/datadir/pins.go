@@ -54,10 +54,10 @@ func (p *pins) oldest(now time.Time) (ofReads, ofBackups int64) {
 	ofReads, ofBackups = math.MaxInt64, math.MaxInt64
 	for revision, pin := range p.byRevision {
 		switch {
-		case now.Sub(pin.last) > pinFor:
+		case now.Sub(pin.last) > pinFor, pin.backup && pin.atEnd && now.Sub(pin.last) > pinAtEnd:
 			delete(p.byRevision, revision)
 		case now.Sub(pin.first) > longestPin:
-		case pin.backup && (!pin.atEnd || now.Sub(pin.last) <= pinAtEnd):
+		case pin.backup:
 			ofBackups = min(ofBackups, revision)
 		default:
 			ofReads = min(ofReads, revision)

@@ -36,6 +36,13 @@ type Config struct {
 	Postgres func(context.Context) (Metastore, error)
 }
 
+func (c *Config) reword(text string) string {
+	if c.Reword == nil {
+		return text
+	}
+	return c.Reword(text)
+}
+
 // ErrNotWanted is the reason why the stores are not asked, if nobody wants to know.
 var ErrNotWanted = errors.New("nobody wants to know")
 

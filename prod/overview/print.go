@@ -143,10 +143,17 @@ func starLine(n *daemon.Node) string {
 		line += ", " + replicasOf(n)
 	}
 	if !n.Alive && n.Unsettled > 0 {
-		line += fmt.Sprintf(". Other stars lead its streams, and the settle duty ends %s of it. Start it again, or: nova node decommission --star %s", count(int64(n.Unsettled), "chain", "chains"), n.Name)
+		line += fmt.Sprintf(". Other stars lead its streams, and the settle duty ends %s of it", count(int64(n.Unsettled), "chain", "chains"))
+		if !isOfServe(n.Name) {
+			line += ". Start it again, or: nova node decommission --star " + n.Name
+		}
 	}
 	return line
 }
+
+// isOfServe reports whether nova serve has named a star. It cannot take another name, and so would not
+// start again after a decommission.
+func isOfServe(star string) bool { return strings.HasPrefix(star, "serve-") }
 
 func replicasOf(n *daemon.Node) string {
 	return fmt.Sprintf("%d of %d replicas", len(n.Replicas), n.ConfiguredReplicas)

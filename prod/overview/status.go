@@ -76,16 +76,13 @@ func NoAnswerOf(members []etcdmeta.Member, err error) Status {
 func StatusOf(ctx context.Context, c Config) Status {
 	s := statusOf(ctx, c)
 	s.Metastore = c.metastoreName()
-	if c.Reword == nil {
-		return s
-	}
 	for _, texts := range [][]string{s.Reasons, s.Unread} {
 		for i := range texts {
-			texts[i] = c.Reword(texts[i])
+			texts[i] = c.reword(texts[i])
 		}
 	}
 	for i := range s.Duties {
-		s.Duties[i].Why = c.Reword(s.Duties[i].Why)
+		s.Duties[i].Why = c.reword(s.Duties[i].Why)
 	}
 	return s
 }

@@ -358,7 +358,7 @@ func (o *Overview) whyStar(ctx context.Context, name string) (Explanation, error
 			e.tell(c.head.CutAt, "epoch %d is being ended by the duty settle, which absorbs what was acknowledged", id.epoch)
 		}
 	}
-	if star.State == "dead" && star.Unsettled == 0 && star.ToTrim == 0 {
+	if star.State == "dead" && star.Unsettled == 0 && star.ToTrim == 0 && !isOfServe(name) {
 		e.tell(0, "nothing of it is left to do. nova node decommission --star %s removes what names it", name)
 	}
 	return e, nil

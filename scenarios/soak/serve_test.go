@@ -124,15 +124,29 @@ func TestServeStarts(t *testing.T) {
 	s.operate("", "backup", "now")
 	s.operate("format 3", "upgrade")
 	s.checkPorts()
+	s.checkStaging()
 
 	s.server.Stop()
-	s.refused("bucket empty is none of", "--bucket", "empty")
+	s.refused("give --bucket served", "--bucket", "empty")
 	s.refused("bucket nova-standard is none of", "--bucket", "nova-standard")
 	if left := s.objects("empty"); len(left) > 0 {
 		t.Errorf("a refused bucket has %v", left)
 	}
 	s.must(s.server.Start(s.nova))
 	s.must(load.ReadBack(4))
+}
+
+// checkStaging requires that the staging file, which has no name any more, is in the directory.
+func (s *served) checkStaging() {
+	open, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", s.server.PID()))
+	s.must(err)
+	isStaging := func(fd string) bool {
+		target, _ := os.Readlink(fd) // It may have been closed.
+		return strings.Contains(target, filepath.Join(filepath.Base(s.dir), "nova-staging-"))
+	}
+	if runtime.GOOS == "linux" && !slices.ContainsFunc(open, isStaging) {
+		s.t.Error("the server does not stage slots in its directory")
+	}
 }
 
 // checkPorts requires that the server listens for clients and metrics only, and closes etcd's socket
@@ -284,6 +298,8 @@ func TestServeRestoresALostDirectory(t *testing.T) {
 
 	s.server.Kill()
 	s.refused("is older than the bucket", "--data", old, "--restore")
+	s.must(os.RemoveAll(filepath.Join(s.dir, "etcd", "member", "wal")))
+	s.refused("wal is damaged", "--restore")
 	s.must(os.RemoveAll(s.dir))
 	before := s.objects("served")
 	s.refused("start with --restore")
@@ -335,14 +351,29 @@ func TestServeGrowsIntoAFleet(t *testing.T) {
 	s.refused("restored elsewhere")
 }
 
-// fill writes history into the server's etcd until that fails.
-func (s *served) fill() error {
+// awaitStatus asks the store itself, and not through the server's proxy.
+func (s *served) awaitStatus(says string) {
+	s.t.Helper()
+	await(s.t, "the status says: "+says, func() bool {
+		time.Sleep(time.Second)
+		out, _ := s.Run(s.nova, "status", "--data", s.dir, "--s3", s.StoreURL()) // Its exit code is the verdict.
+		return strings.Contains(out, says)
+	})
+}
+
+// ownEtcd connects to the server's etcd.
+func (s *served) ownEtcd() *clientv3.Client {
 	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{"unix://" + filepath.Join(s.dir, "run", "etcd")}, Logger: zap.NewNop()})
 	s.must(err)
-	defer func() { _ = etcd.Close() }() // It reports its own cancellation.
-	for err == nil {
+	s.t.Cleanup(func() { _ = etcd.Close() }) // It reports its own cancellation.
+	return etcd
+}
+
+// fill writes rows into the server's etcd until that fails.
+func (s *served) fill() (err error) {
+	for etcd := s.ownEtcd(); err == nil; {
 		within, cancel := context.WithTimeout(s.t.Context(), 20*time.Second)
-		_, err = etcd.Put(within, "filler", strings.Repeat("x", 1<<20))
+		_, err = etcd.Put(within, fmt.Sprint("filler/", time.Now().UnixNano()), strings.Repeat("x", 256<<10))
 		cancel()
 	}
 	return err
@@ -355,14 +386,20 @@ func TestServeRecoversFromTheSpaceAlarm(t *testing.T) {
 	if err := s.fill(); !strings.Contains(err.Error(), "database space exceeded") {
 		t.Fatal(err)
 	}
-	s.run(false, "", "status", "--data", s.dir)
-	s.server.Kill()
-	s.must(s.server.Start(s.nova))
+	const remedy = "start with a larger --etcd-quota-mib"
+	await(t, "the console has the remedy", func() bool {
+		_ = s.fill() // A defragmentation may have made room.
+		return strings.Contains(s.server.Page("/console/status"), remedy)
+	})
+	await(t, "the rows become history", func() bool {
+		_, err := s.ownEtcd().Delete(t.Context(), "filler/", clientv3.WithPrefix())
+		return err == nil
+	})
 	acked, stop := load.Stats().Acked, load.Offer(100)
 	await(t, "appends are taken again", func() bool { return load.Stats().Acked > acked+20 })
 	stop()
 	s.must(load.ReadBack(4))
-	s.operate("HEALTHY", "status")
+	s.awaitStatus("HEALTHY")
 }
 
 func TestServeOnAFullDisk(t *testing.T) {
