@@ -30,6 +30,7 @@ const (
 	// leastHistory is kept at any use, for watchers and for reads that have had only one page.
 	leastHistory = 2 * time.Second
 	// shortenEvery is the time between compactions from shortenAt, while the use does not grow.
+	// A read that has paused for so long loses its revision then.
 	shortenEvery = 30 * time.Second
 	// restFactor times the duration of a round passes before the next.
 	restFactor = 4
@@ -126,15 +127,14 @@ func (m *maintenance) reaches(bytes, percent int64) bool {
 func (m *maintenance) compactionTarget(now time.Time) int64 {
 	inUse := m.server.Backend().SizeInUse()
 	m.leastInUse = min(m.leastInUse, inUse)
-	ofReads, ofBackups := m.pins.oldest(now)
 	grown := m.reaches(inUse-m.leastInUse, worthwhile)
 	switch {
 	case m.reaches(inUse, urgentAt):
-		return min(m.revisionBefore(now.Add(-leastHistory)), ofBackups)
+		return min(m.revisionBefore(now.Add(-leastHistory)), m.pins.oldest(now, 0))
 	case m.reaches(inUse, shortenAt) && (grown || now.Sub(m.compacted) >= shortenEvery):
-		return min(m.revisionBefore(now.Add(-leastHistory)), ofReads)
+		return min(m.revisionBefore(now.Add(-leastHistory)), m.pins.oldest(now, shortenEvery))
 	case now.Sub(m.compacted) >= min(m.config.History, KeepHistory)/2:
-		return min(m.revisionBefore(now.Add(-m.config.History)), ofReads)
+		return min(m.revisionBefore(now.Add(-m.config.History)), m.pins.oldest(now, pinFor))
 	}
 	return 0
 }

@@ -47,23 +47,22 @@ func (p *pins) touch(revision int64) *pin {
 	return p.byRevision[revision]
 }
 
-// oldest returns the oldest revision of all reads, and of backups. Without one it is math.MaxInt64.
-func (p *pins) oldest(now time.Time) (ofReads, ofBackups int64) {
+// oldest returns the oldest revision of the backups, and of the other reads that have been idle for
+// less than a time. Without one it is math.MaxInt64.
+func (p *pins) oldest(now time.Time, idleUnder time.Duration) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	ofReads, ofBackups = math.MaxInt64, math.MaxInt64
+	oldest := int64(math.MaxInt64)
 	for revision, pin := range p.byRevision {
-		switch {
-		case now.Sub(pin.last) > pinFor, pin.backup && pin.atEnd && now.Sub(pin.last) > pinAtEnd:
+		switch idle := max(now.Sub(pin.last), 0); {
+		case idle > pinFor, pin.backup && pin.atEnd && idle > pinAtEnd:
 			delete(p.byRevision, revision)
 		case now.Sub(pin.first) > longestPin:
-		case pin.backup:
-			ofBackups = min(ofBackups, revision)
-		default:
-			ofReads = min(ofReads, revision)
+		case pin.backup, idle < idleUnder:
+			oldest = min(oldest, revision)
 		}
 	}
-	return min(ofReads, ofBackups), ofBackups
+	return oldest
 }
 
 // pinningKV is etcd's key-value service, which reports to pins.

@@ -16,7 +16,7 @@ var (
 	rowCount    = prometheus.NewDesc("nova_etcd_rows", "Rows of the whole cluster, which each auditor counts every five minutes", []string{"kind"}, nil)
 	estimated   = prometheus.NewDesc("nova_estimated", "1 if a metric is estimated from a sample, because the cluster has very many streams", []string{"metric"}, nil)
 	s3Requests  = prometheus.NewDesc("nova_s3_requests_total", "HTTP requests that this process has sent to S3, retries included", []string{"kind"}, nil)
-	badFiles    = prometheus.NewDesc("nova_unusable_files", "Tokens files, certificates and credentials for S3 that are unusable, refused or about to expire", nil, nil)
+	badFiles    = prometheus.NewDesc("nova_unusable_files", "Files of --tokens and --tls-cert that have changed and cannot be used, so that their previous contents apply", nil, nil)
 )
 
 // SecondsLeft is how long it takes until appends are refused, at a growth in bytes a second. It is
