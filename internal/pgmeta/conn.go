@@ -41,6 +41,7 @@ func dial(ctx, life context.Context, host *pgconn.Config) (*conn, error) {
 	return &conn{
 		socket: taken.Conn, frontend: pgproto3.NewFrontend(taken.Conn, taken.Conn),
 		forget: context.AfterFunc(life, func() { _ = taken.Conn.Close() }),
+		used:   time.Now(),
 	}, nil
 }
 

@@ -52,12 +52,12 @@ type Database struct {
 	pool   pool
 	run    atomic.Pointer[run]
 
-	// Each kind of call has its own bound, so that none starves another.
-	reads, counts, writes, renewals, upkeep, identifying lane
+	// Each kind of call has its own bound, so that none starves another. Each session has one for renewals.
+	reads, counts, writes, upkeep, identifying lane
 
 	queue    queue
 	watchers watchers
-	read     oldestRead
+	read     readRevisions
 
 	life       context.Context
 	end        context.CancelFunc
@@ -101,7 +101,7 @@ func newDatabase(c Config) (*Database, error) {
 	d := &Database{
 		config: c, name: describe(hosts) + ", schema " + c.Schema,
 		reads: make(lane, 6), counts: make(lane, 2), writes: make(lane, 1),
-		renewals: make(lane, 1), upkeep: make(lane, 2), identifying: make(lane, 1),
+		upkeep: make(lane, 2), identifying: make(lane, 1),
 	}
 	d.life, d.end = context.WithCancel(context.Background())
 	d.pool.config, d.pool.life = &d.config, d.life

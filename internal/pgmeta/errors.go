@@ -78,7 +78,8 @@ func explain(err error) error {
 	case codeDiskFull:
 		return fmt.Errorf("%w: give PostgreSQL more disk space", err)
 	case codeLockTimedOut:
-		return fmt.Errorf("%w: an earlier commit is stuck: check the synchronous standby, and pg_stat_activity", err)
+		return fmt.Errorf("%w: an earlier commit is stuck, or a table is locked, as by REINDEX or VACUUM FULL: "+
+			"check the synchronous standby, and pg_stat_activity", err)
 	}
 	return err
 }

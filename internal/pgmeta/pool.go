@@ -14,7 +14,7 @@ import (
 // idleFor is how long an unused connection is kept: less than load balancers allow.
 const idleFor = 45 * time.Second
 
-// pool keeps idle connections to the primary. The lanes of the Database bound their number.
+// pool keeps idle connections to the primary. The lanes bound their number.
 type pool struct {
 	config *Config
 	life   context.Context

@@ -19,6 +19,7 @@ func TestRows(t *testing.T) {
 	for schema, test := range map[string]func(*testing.T, *pgtest.Server, Config){
 		"batches": testBatches, "history": testHistory, "leases": testLeases,
 		"ordered": testOrder, "plans": testPlans, "watches": testWatch, "blocked": testVacuumBlocker,
+		"pins": testEachReaderHasAPin, "locked": testLockedTable, "outage": testLeasesAfterAnOutage, "silent": testSilentRenewal,
 	} {
 		t.Run(schema, func(t *testing.T) { test(t, s, Config{URL: s.URL(), Schema: schema}) })
 	}
@@ -238,7 +239,7 @@ func testPlans(t *testing.T, s *pgtest.Server, config Config) {
 		`scan('{k11,k13}', '{z,z}', '{10,10}')`,
 		`scan_at(2, 'k11', 'z', 10)`,
 		`count_rows('k1100', 'k1101')`,
-		`compact(3600000, 0, 0, 10)`,
+		`compact(3600000, '{}', 0, 10)`,
 	}
 	s.SQL("VACUUM ANALYZE plans.kv, plans.past")
 	for _, call := range calls {

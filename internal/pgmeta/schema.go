@@ -28,7 +28,12 @@ var schemaName = regexp.MustCompile(`^[a-z0-9_-]{1,63}$`)
 // plan that was made for an empty table is then also right for a large one. Unlike a bitmap scan, an
 // index scan marks the dead entries that it meets, which keeps queues fast between vacuums.
 const planned = `SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off SET jit = off
-	SET max_parallel_workers_per_gather = 0 SET plan_cache_mode = force_generic_plan`
+	SET max_parallel_workers_per_gather = 0 SET plan_cache_mode = force_generic_plan
+	SET ` + lockTimeout
+
+// lockTimeout ends a wait before callTimeout does. A backend that waits does not notice that its
+// client has gone, so each retry would add another.
+const lockTimeout = `lock_timeout = '5s'`
 
 // expand fills in the words in braces.
 func (d *Database) expand(sql string) string {
@@ -103,7 +108,7 @@ func (d *Database) checkSchema(c *conn) error {
 	if len(rows) == 0 {
 		return ErrNoSchema
 	}
-	rows, err = c.script(d.expand(`SELECT version, name FROM {nova}.head`))
+	rows, err = c.script(d.expand(`SET LOCAL ` + lockTimeout + `; SELECT version, name FROM {nova}.head`))
 	switch {
 	case err != nil:
 		return err

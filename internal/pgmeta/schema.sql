@@ -95,8 +95,8 @@ BEGIN
     END LOOP;
     DELETE FROM {nova}.boot;
     INSERT INTO {nova}.boot VALUES (_fresh, pg_postmaster_start_time(), pg_relation_filepath('{nova}.boot'));
-    -- Nobody could renew while the server was down.
-    UPDATE {nova}.lease SET expires = clock_timestamp() + ttl;
+    -- Nobody could renew while the server was down. A long lease, such as a pause's, does not begin again.
+    UPDATE {nova}.lease SET expires = greatest(expires, clock_timestamp() + least(ttl, interval '1 minute'));
     -- Recovery shows commits that a synchronous standby may lack. This logged write waits for it.
     UPDATE {nova}.head SET bytes = bytes;
     RETURN _fresh;
@@ -257,9 +257,10 @@ BEGIN
     _standbys := current_setting('synchronous_standby_names');
 END $$;
 
--- renew need not be durable, because identify() extends all leases after a crash.
+-- renew need not be durable, because identify() leaves time for another after a crash. It gives up
+-- before the caller of the shortest lease does.
 CREATE FUNCTION {nova}.renew(_token bigint, _seen bigint, _id bigint, OUT _rev bigint, OUT _renewed bigint)
-LANGUAGE plpgsql {planned} SET lock_timeout = '5s' AS $$
+LANGUAGE plpgsql {planned} SET lock_timeout = '500ms' AS $$
 BEGIN
     _rev := {nova}.revision(_token, _seen);
     SET LOCAL synchronous_commit = off;
@@ -294,10 +295,10 @@ BEGIN
     RETURN _rev + 1;
 END $$;
 
--- compact pins the newest revision for _history ms, and revision _read, unless it is 0, for _linger ms
+-- compact pins the newest revision for _history ms, and each revision of _read for _linger ms
 -- more and an hour in all. It then raises the horizon, and deletes up to _batch rows below it.
-CREATE FUNCTION {nova}.compact(_token bigint, _seen bigint, _history bigint, _read bigint, _linger bigint, _batch bigint,
-    OUT _rev bigint, OUT _deleted bigint) LANGUAGE plpgsql {planned} SET lock_timeout = '5s' AS $$
+CREATE FUNCTION {nova}.compact(_token bigint, _seen bigint, _history bigint, _read bigint[], _linger bigint, _batch bigint,
+    OUT _rev bigint, OUT _deleted bigint) LANGUAGE plpgsql {planned} AS $$
 DECLARE
     _oldest bigint;
     _pinned bigint;
@@ -309,10 +310,9 @@ BEGIN
     INSERT INTO {nova}.pin VALUES (_rev, now(), now() + _history * interval '1 ms')
     ON CONFLICT (rev) DO UPDATE SET expires = pin.since + _history * interval '1 ms'
     WHERE pin.expires < pin.since + _history * interval '1 ms';
-    IF _read BETWEEN _oldest AND _rev THEN
-        INSERT INTO {nova}.pin VALUES (_read, now(), now() + _linger * interval '1 ms')
-        ON CONFLICT (rev) DO UPDATE SET expires = greatest(pin.expires, least(excluded.expires, pin.since + interval '1 hour'));
-    END IF;
+    INSERT INTO {nova}.pin
+    SELECT r, now(), now() + _linger * interval '1 ms' FROM unnest(_read) r WHERE r BETWEEN _oldest AND _rev
+    ON CONFLICT (rev) DO UPDATE SET expires = greatest(pin.expires, least(excluded.expires, pin.since + interval '1 hour'));
 
     -- A pin from the far future was dated by a wrong clock.
     SELECT rev INTO _pinned FROM {nova}.pin WHERE expires > now() AND since < now() + interval '1 hour' ORDER BY rev LIMIT 1;

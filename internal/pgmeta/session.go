@@ -18,6 +18,9 @@ import (
 // leastTTL is that of a default etcd.
 const leastTTL = 2 * time.Second
 
+// renewAgainWithin is well below the minute that a lease gets after an outage.
+const renewAgainWithin = 5 * time.Second
+
 var errSessionClosed = errors.New("put a leased row: the session is closed")
 
 // session has one lease. A leased put makes the lease's row, also after the lease has expired. Machines
@@ -55,18 +58,27 @@ func (s *session) useLease() bool {
 
 func (s *session) keepAlive() {
 	held := false
+	renewals := make(lane, 2) // One may be stuck in connecting.
 	for pause := s.ttl / 3; sleep(s.life, pause); {
-		rows, err := s.db.call(s.life, s.db.renewals, request{function: "renew", args: [][]byte{bigint(s.lease)}})
+		renewed, err := s.renew(renewals)
 		if err != nil {
-			pause = s.ttl / 10
+			pause = min(s.ttl/10, renewAgainWithin)
 			continue
 		}
-		renewed := rows[0].number(1) > 0
 		if held && !renewed && s.life.Err() == nil {
 			s.log.Warn("the session's lease is lost, and its keys with it: the next leased put takes a new lease", "lease", s.lease)
 		}
 		held, pause = renewed, s.ttl/3
 	}
+}
+
+// renew gives a silent connection up while the lease still has time for another try.
+func (s *session) renew(l lane) (renewed bool, err error) {
+	timeout := min(s.ttl/3, callTimeout)
+	ctx, cancel := context.WithTimeout(s.life, timeout)
+	defer cancel()
+	rows, err := s.db.call(ctx, l, request{function: "renew", args: [][]byte{bigint(s.lease)}, timeout: timeout})
+	return err == nil && rows[0].number(1) > 0, err
 }
 
 // Close implements exec.Session. It takes the lane of writes, and so follows a leased put in flight.

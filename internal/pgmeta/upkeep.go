@@ -2,6 +2,7 @@ package pgmeta
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"time"
 )
@@ -14,6 +15,8 @@ const (
 	warnEvery = 60
 	// compactRows is how many rows of history one call deletes.
 	compactRows = 5000
+	// pinsAtOnce is how many revisions one call pins for readers. Their pins also protect later ones.
+	pinsAtOnce = 16
 	// leastLinger is how long a reader may pause between two pages, however short the history.
 	leastLinger = time.Minute
 	// blockedFor is the number of transactions whose dead rows begin to slow requests down.
@@ -45,11 +48,15 @@ func (d *Database) expire() (more bool, err error) {
 
 func (d *Database) compact() (more bool, err error) {
 	history, read := d.config.History, d.read.take()
+	var pins array
+	for _, rev := range read {
+		pins.addNumber(rev)
+	}
 	rows, err := d.call(d.life, d.upkeep, request{function: "compact", args: [][]byte{
-		bigint(history.Milliseconds()), bigint(read), bigint(max(history, leastLinger).Milliseconds()), bigint(compactRows),
+		bigint(history.Milliseconds()), pins.encode(ofBigint), bigint(max(history, leastLinger).Milliseconds()), bigint(compactRows),
 	}})
 	if err != nil {
-		d.read.note(read)
+		d.read.note(read...)
 		return false, err
 	}
 	return rows[0].number(1) == compactRows, nil
@@ -73,24 +80,27 @@ func (d *Database) vacuumBlocker(transactions int64) (string, error) {
 	return rows[0][1], nil
 }
 
-// oldestRead is the oldest revision that was read since the last compaction; 0: none. Its pin also
-// protects the later ones.
-type oldestRead struct {
-	mu  sync.Mutex
-	rev int64
+// readRevisions has the oldest revisions that were read since the last compaction. Each needs its own
+// pin, because that of an older one may reach its hour first.
+type readRevisions struct {
+	mu   sync.Mutex
+	revs []int64 // ascending, at most pinsAtOnce
 }
 
-func (o *oldestRead) note(rev int64) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if rev != 0 && (o.rev == 0 || rev < o.rev) {
-		o.rev = rev
+func (r *readRevisions) note(revs ...int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, rev := range revs {
+		if i, found := slices.BinarySearch(r.revs, rev); rev != 0 && !found {
+			r.revs = slices.Insert(r.revs, i, rev)
+		}
 	}
+	r.revs = r.revs[:min(len(r.revs), pinsAtOnce)]
 }
 
-func (o *oldestRead) take() (rev int64) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	rev, o.rev = o.rev, 0
-	return rev
+func (r *readRevisions) take() (revs []int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	revs, r.revs = r.revs, nil
+	return revs
 }
