@@ -12,8 +12,19 @@ import (
 	"nova/internal/human"
 )
 
-// postgresPassword matches in a URL that an error quotes, such as one that was given without its flag.
-var postgresPassword = regexp.MustCompile(`(postgres(?:ql)?://[^:@\s]*:)\S*@`)
+// These match in a connection string that an error quotes, such as one that was given without its flag.
+// Where a password's end is in doubt, they take too much.
+var (
+	passwordSetting = regexp.MustCompile(`(?i)(password\s*=\s*)(?:'.*|(?:\\+ |\S)+)`)
+	passwordInURL   = regexp.MustCompile(`(?i)(postgres(?:ql)?://[^:\s]*:)[^"\n]*\S*@`)
+)
+
+// printError prints an error without passwords.
+func printError(c *cobra.Command, err error) {
+	text := passwordSetting.ReplaceAllString(err.Error(), "${1}xxxxx")
+	text = passwordInURL.ReplaceAllString(text, "${1}xxxxx@")
+	c.PrintErrln(c.Root().Name()+":", human.Escape(text))
+}
 
 // Execute runs a command tree, prints its error, and returns the process's exit code: 0 for
 // success, 2 for a usage error, the code of an Exit, and failure for any other error.
@@ -28,7 +39,7 @@ func Execute(ctx context.Context, root *cobra.Command, failure int) int {
 	if code, ok := errors.AsType[Exit](err); ok {
 		return int(code)
 	}
-	root.PrintErrln(root.Name()+":", human.Escape(postgresPassword.ReplaceAllString(err.Error(), "${1}xxxxx@")))
+	printError(root, err)
 	if usage, ok := errors.AsType[usageError](err); ok {
 		root.PrintErrln("See: " + usage.command + " --help")
 		return 2
@@ -43,7 +54,7 @@ func (e Exit) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
 // Fail prints an error and returns the exit code 1.
 func Fail(c *cobra.Command, err error) error {
-	c.PrintErrln(c.Root().Name()+":", human.Escape(err.Error()))
+	printError(c, err)
 	return Exit(1)
 }
 
