@@ -66,6 +66,12 @@ func (c *Cluster) forMachine(ctx context.Context) (context.Context, context.Canc
 	return c.gate.ForMachine(ctx)
 }
 
+// UntilReconnection returns a context for work whose steps rely on its earlier commits. It ends when
+// an older copy of the metastore may be answering, which can lack the commits that are not logged.
+func (s *Session) UntilReconnection(ctx context.Context) (context.Context, context.CancelFunc) {
+	return s.c.forMachine(ctx)
+}
+
 // acrossReconnections calls run again, with a new lease, each time that the gate has dropped its
 // machine.
 func (h *host) acrossReconnections(ctx context.Context, run func() error) error {

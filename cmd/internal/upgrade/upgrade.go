@@ -2,6 +2,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -93,10 +94,12 @@ func Run(ctx context.Context, c daemon.Config, o Options) (err error) {
 		}
 		r.stores = append(r.stores, s)
 	}
+	connected, cancel := r.session.UntilReconnection(ctx)
+	defer cancel()
 	for _, step := range steps {
 		o.Report(step.name)
-		if err := step.do(r, ctx); err != nil {
-			return fmt.Errorf("%s: %w; then run nova upgrade again", step.name, err)
+		if err := step.do(r, connected); err != nil {
+			return fmt.Errorf("%s: %w; then run nova upgrade again", step.name, cmp.Or(context.Cause(connected), err))
 		}
 	}
 	return nil

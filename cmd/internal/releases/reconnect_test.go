@@ -1,0 +1,54 @@
+package releases
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"nova/cmd/internal/upgrade"
+	"nova/core"
+	"nova/prod/exec"
+)
+
+// lastWrite keeps the context of the last transaction, which leads to the check of connections.
+type lastWrite struct {
+	exec.Database
+	ctx atomic.Pointer[context.Context]
+}
+
+func (l *lastWrite) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
+	s, err := l.Database.Session(ttl, log)
+	return lastWriteSession{s, l}, err
+}
+
+type lastWriteSession struct {
+	exec.Session
+	last *lastWrite
+}
+
+func (s lastWriteSession) Txn(ctx context.Context, writes []core.Write) (core.Reply, error) {
+	s.last.ctx.Store(&ctx)
+	return s.Session.Txn(ctx, writes)
+}
+
+// What answers after a reconnection may lack the rows of the copies that were verified.
+func TestAMigrationEndsAtAReconnection(t *testing.T) {
+	f := openFixture(t, release0)
+	before, o, config := oldObjects(t, f.dir), f.options(), f.config
+	last := &lastWrite{Database: config.Meta}
+	config.Meta = last
+	o.Sync = func() { // The fixture's client reports no number by itself.
+		exec.MayUseConnection(*last.ctx.Load(), 1)
+		exec.MayUseConnection(*last.ctx.Load(), 2)
+	}
+	err := upgrade.Run(t.Context(), config, o)
+	if err == nil || !strings.Contains(err.Error(), "connections to etcd were lost") || !slices.Equal(before, oldObjects(t, f.dir)) {
+		t.Fatalf("across a reconnection: %v", err)
+	}
+	f.expireLeases()
+	must(t, f.upgrade())
+	f.checkMigrated()
+}
