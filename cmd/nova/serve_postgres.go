@@ -16,6 +16,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/pgmeta"
 	"nova/prod/daemon"
+	"nova/prod/exec"
 )
 
 // runOnPostgres runs one of any number of servers with the same flags. Each takes the lowest free
@@ -37,13 +38,34 @@ func (s *server) runOnPostgres(ctx context.Context, c *cobra.Command, log *slog.
 	}
 	defer func() { _ = on.close() }() // It cannot fail.
 	s.awaitPredecessor(ctx)
-	lock, number, err := locks.TakeNumber(ctx, db, log)
+	lock, name, err := takeName(ctx, db, log)
 	if err != nil {
 		return err
 	}
 	defer lock.Release()
-	s.auditor.ID = fmt.Sprint("serve-", number)
+	s.auditor.ID = name
 	return s.runRoles(ctx, on, log, starting, lock.Lost(), slog.String("postgres", db.String()))
+}
+
+// takeName passes over the names that have a decommissioned star, which could not register.
+func takeName(ctx context.Context, db exec.Database, log *slog.Logger) (*locks.Lock, string, error) {
+	from, end := keys.DecommissionsRange()
+	decommissioned := map[string]bool{}
+	for more := true; more; {
+		page, err := db.Rows(ctx, 0, from, end, 1000)
+		if err != nil {
+			return nil, "", fmt.Errorf("read which stars are decommissioned: %w", err)
+		}
+		for _, row := range page.Rows {
+			decommissioned[row.Key], from = true, row.Key+"\x00"
+		}
+		more = page.More
+	}
+	name := func(number int) string { return fmt.Sprint("serve-", number) }
+	lock, number, err := locks.TakeNumber(ctx, db, log, func(n int) bool {
+		return decommissioned[keys.Decommission(name(n)+"-standard")] || decommissioned[keys.Decommission(name(n)+"-express")]
+	})
+	return lock, name(number), err
 }
 
 // awaitPostgres connects. It waits for a database that does not answer, which may be starting too.

@@ -49,10 +49,13 @@ func TakeTurn(ctx context.Context, db exec.Database, log *slog.Logger) (*Lock, e
 	})
 }
 
-// TakeNumber takes the lowest number from 1 that no other server has.
-func TakeNumber(ctx context.Context, db exec.Database, log *slog.Logger) (l *Lock, number int, err error) {
-	l, err = take(ctx, db, log, func(try int) string {
-		number = try + 1
+// TakeNumber takes the lowest number from 1 that no other server has, and that is not retired.
+func TakeNumber(ctx context.Context, db exec.Database, log *slog.Logger, retired func(number int) bool) (l *Lock, number int, err error) {
+	l, err = take(ctx, db, log, func(int) string {
+		number++
+		for retired(number) {
+			number++
+		}
 		return fmt.Sprint("number/", number)
 	})
 	return l, number, err
