@@ -10,13 +10,13 @@ import (
 	"nova/prod/daemon"
 )
 
-// initWithin leaves time for two backups of a large cluster.
+// initWithin leaves time to compare a large cluster with its buckets. Its backups may take longer.
 const initWithin = 10 * openWithin
 
 func newInit() *cobra.Command {
 	cl := clusterFlags{postgres: postgresFlags{creates: true}}
 	var logs logFlags
-	var o daemon.InitOptions
+	o := daemon.InitOptions{Within: initWithin}
 	c := &cobra.Command{
 		Use:   "init --name NAME",
 		Short: "Create a cluster, or add buckets to one",
@@ -41,8 +41,6 @@ share a bucket see only their own objects.`,
 			if err != nil {
 				return usage(c, err)
 			}
-			ctx, cancel := context.WithTimeout(ctx, initWithin)
-			defer cancel()
 			cfg, done, err := cl.config(ctx, dials, log)
 			if err != nil {
 				return err
@@ -52,6 +50,8 @@ share a bucket see only their own objects.`,
 			if err != nil {
 				return err
 			}
+			ctx, cancel := context.WithTimeout(ctx, initWithin)
+			defer cancel()
 			// What the stores cannot do, the operator hears now and not from the first star.
 			on, err := daemon.Open(ctx, cfg)
 			if err != nil {

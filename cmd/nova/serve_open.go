@@ -89,7 +89,7 @@ func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Confi
 		return err
 	}
 	home, made := s.cluster.standard[0], len(row.Rows) > 0
-	o := daemon.InitOptions{Name: home}
+	o := daemon.InitOptions{Name: home, Within: initWithin}
 	if made {
 		m, err := format.DecodeMembership(row.Rows[0].Val)
 		if err != nil {
@@ -104,9 +104,7 @@ func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Confi
 		}
 		made = len(m.Stores) > 0 // Init withdraws an unfinished cluster if the bucket has another.
 	}
-	within, cancel := context.WithTimeout(ctx, initWithin)
-	defer cancel()
-	_, err = daemon.Init(within, cfg, o)
+	_, err = daemon.Init(ctx, cfg, o)
 	switch lost := !made && errors.Is(err, daemon.ErrOnlyInBucket) || errors.Is(err, daemon.ErrRestoring); {
 	case lost && s.restore:
 		restore := daemon.RestoreOptions{Cluster: s.which, RefuseAlive: true}

@@ -40,6 +40,8 @@ type InitOptions struct {
 	Name string // for people; "" is that of the cluster that is there already
 	// Beside allows buckets that hold another cluster.
 	Beside bool
+	// Within bounds all but the backups, whose time grows with the cluster; 0: no bound.
+	Within time.Duration
 }
 
 // Init makes a cluster, or adds buckets to one. It writes the cluster's name and id into a row
@@ -52,9 +54,15 @@ type InitOptions struct {
 // not the bucket that it was.
 func Init(ctx context.Context, c Config, o InitOptions) (format.Membership, error) {
 	i := initialization{Config: c, InitOptions: o}
-	m, err := i.run(ctx)
+	within := ctx
+	if o.Within > 0 {
+		var cancel context.CancelFunc
+		within, cancel = context.WithTimeout(ctx, o.Within)
+		defer cancel()
+	}
+	m, err := i.run(within)
 	if err == nil {
-		err = i.backUp(ctx, m)
+		err = i.backUp(ctx, within, m)
 	}
 	if err != nil {
 		return m, fmt.Errorf("make the cluster: %w", err)

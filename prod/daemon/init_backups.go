@@ -51,9 +51,9 @@ func (i *initialization) commit(ctx context.Context, meta exec.Session, old, nex
 }
 
 // backUp checks etcd, and takes backups unless the retained ones exist and have the cluster's row
-// as it is now: a restore takes its stores and dials from them.
-func (i *initialization) backUp(ctx context.Context, m format.Membership) error {
-	c, err := i.open(ctx, m)
+// as it is now: a restore takes its stores and dials from them. The backups may outlast within.
+func (i *initialization) backUp(ctx, within context.Context, m format.Membership) error {
+	c, err := i.open(within, m)
 	if err != nil {
 		return err
 	}
@@ -61,12 +61,12 @@ func (i *initialization) backUp(ctx context.Context, m format.Membership) error 
 	if !keepsBackups(m) {
 		return nil
 	}
-	list, err := c.listBackups(ctx)
+	list, err := c.listBackups(within)
 	if err != nil {
 		return err
 	}
 	if own := list.Newest(c.Generation); len(own) == backup.Retained {
-		if older, err := c.readManifest(ctx, own[len(own)-1]); err == nil && older.Cluster == m.Encode() {
+		if older, err := c.readManifest(within, own[len(own)-1]); err == nil && older.Cluster == m.Encode() {
 			return nil
 		}
 	}
