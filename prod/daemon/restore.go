@@ -61,7 +61,7 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 		return r, err
 	}
 	m := restore.Restore{Report: restore.Report{Losses: losses}}
-	v, err := cl.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict {
+	v, err := cl.runRestore(ctx, func(t core.Turn, e *core.Env) core.Verdict {
 		v := m.Step(t, e, &o.Order)
 		if o.Progress != nil {
 			o.Progress(m.Report)

@@ -1,0 +1,116 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"nova/core"
+	"nova/prod/daemon/internal/scan"
+	"nova/prod/exec"
+)
+
+var errRestoreReconnected = errors.New("etcd was restarted, replaced or cut off, and may have lost rows that were loaded")
+
+// runRestore runs the machine of a restore, until the metastore's connection number rises. No gate
+// can check unpublished rows, and an older copy that has the claim would accept the remaining ones.
+func (c *Cluster) runRestore(ctx context.Context, step func(core.Turn, *core.Env) core.Verdict) (v core.Verdict, err error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	h, err := c.newHost("backup", nil, c.Log, func(o *exec.Options) {
+		meta := &oneConnection{session: o.Meta, db: c.meta, stop: stop}
+		o.Meta, o.JoinedScans, o.ScanAt = meta, meta, meta.Rows
+		o.Interceptor = stepwiseDeletes{meta}
+		o.Stores, _ = c.guardedByClock(meta)
+	})
+	if err != nil {
+		return v, err
+	}
+	defer h.endAsCrash() // It holds no lease.
+	err = c.runUnrecorded(ctx, h, func(t core.Turn) bool {
+		v = step(t, &h.env)
+		return v != core.Working
+	})
+	if err != nil {
+		return v, cmp.Or(context.Cause(ctx), err)
+	}
+	return v, nil
+}
+
+// oneConnection sends requests only under the connection number of the first, and calls stop at another.
+type oneConnection struct {
+	session exec.Metastore
+	db      exec.Database
+	stop    context.CancelCauseFunc
+	first   atomic.Uint64
+}
+
+func (o *oneConnection) checked(ctx context.Context) context.Context {
+	return exec.WithConnectionCheck(ctx, func(connection uint64) bool {
+		o.first.CompareAndSwap(0, connection)
+		same := connection == o.first.Load()
+		if !same {
+			o.stop(errRestoreReconnected)
+		}
+		return same
+	})
+}
+
+func (o *oneConnection) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
+	return o.session.Get(o.checked(ctx), keys)
+}
+
+func (o *oneConnection) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
+	return o.session.Scan(o.checked(ctx), from, end, limit)
+}
+
+func (o *oneConnection) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {
+	return o.session.Txn(o.checked(ctx), ws)
+}
+
+func (o *oneConnection) Rows(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
+	return o.db.Rows(o.checked(ctx), rev, from, end, limit)
+}
+
+// deleteRows is how many rows of a range a restore deletes in one transaction.
+const deleteRows = 2000
+
+// stepwiseDeletes splits the transaction that deletes an earlier attempt's rows, which may be millions.
+// It need not be atomic: each step has all its compares, nobody reads unpublished rows, and the
+// machine repeats it after any failure.
+type stepwiseDeletes struct{ meta *oneConnection }
+
+func (s stepwiseDeletes) Perform(ctx context.Context, op core.Op, send func(core.Op) core.Reply) core.Reply {
+	if !slices.ContainsFunc(op.Txn, func(w core.Write) bool { return w.Verb == core.VDelRange }) {
+		return send(op)
+	}
+	rest := slices.Clone(op.Txn)
+	compares := slices.DeleteFunc(slices.Clone(rest), func(w core.Write) bool { return w.Verb != core.VIf })
+	for i := range rest {
+		for rest[i].Verb == core.VDelRange {
+			from, end := rest[i].Version.Key, rest[i].Val
+			within, cancel := context.WithTimeout(ctx, scan.Timeout)
+			page, err := s.meta.Rows(within, 0, from, end, deleteRows)
+			cancel()
+			if err != nil {
+				return core.Reply{Outcome: core.Unknown}
+			}
+			if !page.More {
+				break
+			}
+			next := page.Rows[len(page.Rows)-1].Key + "\x00"
+			step := append(slices.Clone(compares), core.DelRange(from, next))
+			if reply := send(core.Txn(step...)); reply.Outcome != core.OK {
+				return reply
+			}
+			rest[i] = core.DelRange(next, end)
+		}
+	}
+	return send(core.Txn(rest...))
+}
+
+func (stepwiseDeletes) Passes(*core.Op, *core.Reply) bool { return true }
+
+func (stepwiseDeletes) Hold(_ context.Context, _ *core.Op, reply core.Reply) core.Reply { return reply }
