@@ -215,29 +215,6 @@ func (p *probe) createOnce() error {
 	return nil
 }
 
-// raceCreates lets eight creates of one key go at once.
-func (p *probe) raceCreates() error {
-	o := p.obj("race")
-	replies := make(chan core.Reply)
-	const racers = 8
-	for range racers {
-		go func() {
-			r, _ := p.s.Do(p.ctx, core.Create(o, nil, p.soon()), bodyOf(probeBody))
-			replies <- r
-		}()
-	}
-	won := 0
-	for range racers {
-		if r := <-replies; r.Outcome == core.OK {
-			won++
-		}
-	}
-	if won > 1 {
-		return fmt.Errorf("%w: %d of %d concurrent creates of one key were answered OK", ErrAbility, won, racers)
-	}
-	return nil
-}
-
 func (p *probe) tails() error {
 	o := p.once
 	for n, tail := range map[int64]string{4: "cdef", 100: probeBody} {

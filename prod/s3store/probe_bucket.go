@@ -76,8 +76,9 @@ func (p *probe) lifecycle() error {
 	return nil
 }
 
-// readableClasses need no restore before a read. An unknown class may be an archive.
-var readableClasses = []types.TransitionStorageClass{"STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR"}
+// readableClasses need no restore before a read. An unknown class may be an archive, and
+// INTELLIGENT_TIERING has archive tiers that can be turned on at any time.
+var readableClasses = []types.TransitionStorageClass{"STANDARD_IA", "ONEZONE_IA", "GLACIER_IR"}
 
 // ruleEffect says how a rule makes current objects unreadable, or nothing.
 func ruleEffect(r *types.LifecycleRule) string {
