@@ -77,7 +77,7 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	}
 	s.recent = ingest.NewRecent(cfg.ID, c.Memory.Recent)
 	s.batch = ingest.NewBatcher(s.ctx, cfg.Batch, c.now, s.recent, s.giveRequest)
-	s.batch.StoreLatency = c.s3.Latency
+	s.batch.StoreLatency = c.s3.UnloadedLatency
 	s.retryAfter = time.Duration(c.Dials.BackoffFirst) * time.Millisecond
 	ttl := min(c.Dials.SessionTTL, starTTL)
 	var err error

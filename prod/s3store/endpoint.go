@@ -92,6 +92,7 @@ type Endpoint struct {
 	allowVersioning bool
 	singlePut       bool
 	reads, writes   usualLatency
+	smallWrites     usualLatency
 
 	mu     sync.Mutex
 	stores map[core.Store]*Store

@@ -42,7 +42,7 @@ func (s *Store) putOnce(ctx context.Context, op *core.Op, body *exec.Body, useCR
 		began := time.Now()
 		_, err := s.client.PutObject(expireAt(ctx, op.Until), in, expiring)
 		if err == nil && !strings.HasPrefix(op.Key[len(s.e.prefix):], "data/") { // Such a body is fetched as it is sent.
-			s.e.writes.add(time.Since(began))
+			s.e.notePut(body.N, time.Since(began))
 		}
 		return err
 	})

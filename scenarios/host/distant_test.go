@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -54,11 +55,49 @@ func TestTheProbeOfADistantStoreIsShort(t *testing.T) {
 		began := time.Now()
 		_, err := s.Probe(ctx)
 		t.Log("the probe took", time.Since(began))
+		if unloaded := s.Endpoint().UnloadedLatency(); unloaded < latency {
+			t.Errorf("overload is measured against %v", unloaded)
+		}
 		measured := s.Endpoint().Latency() // A PUT on a new connection is two requests.
 		if err != nil || time.Since(began) > 25*latency || measured < latency || measured > 3*latency {
 			t.Errorf("%v, with a latency of %v", err, measured)
 		}
 	})
+}
+
+func TestTheProbesCreatesRaceAndNeedAWinner(t *testing.T) {
+	var mu sync.Mutex
+	arrivals := map[string][]time.Time{}
+	behindQuirk(t, func(_ http.ResponseWriter, q *http.Request) int {
+		if q.Method != http.MethodPut || !strings.HasSuffix(q.URL.Path, "/race") {
+			return 0
+		}
+		defer time.Sleep(10 * time.Millisecond)
+		mu.Lock()
+		defer mu.Unlock()
+		arrivals[q.URL.Path] = append(arrivals[q.URL.Path], time.Now())
+		return http.StatusInternalServerError
+	}, func(ctx context.Context, config daemon.Config) {
+		var dials atomic.Int64
+		dial := config.S3.Dial
+		config.S3.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			time.Sleep(time.Duration(dials.Add(1)%20) * 100 * time.Millisecond)
+			return dial(ctx, network, address)
+		}
+		s, _ := onlyCluster(ctx, config.S3)
+		defer s.Endpoint().Close()
+		if _, err := s.Probe(ctx); err == nil || errors.Is(err, s3store.ErrAbility) {
+			t.Errorf("without a winner: %v", err)
+		}
+	})
+	if len(arrivals) < 2 {
+		t.Errorf("%d races were run", len(arrivals))
+	}
+	for _, times := range arrivals {
+		if len(times) != 8 || !times[7].Equal(times[0]) {
+			t.Errorf("the creates arrived at %v", times)
+		}
+	}
 }
 
 func TestAStoreThatTakesOneWriteASecondToAKey(t *testing.T) {

@@ -48,7 +48,7 @@ func (l BatchLimits) orDefaults() BatchLimits {
 // acknowledged in the order in which they were given, and when one is not, none that was given
 // after it is either.
 type Batcher struct {
-	// StoreLatency is the usual time of a PUT; nil: it is short. Set it before the first use.
+	// StoreLatency is the time of a PUT without load; nil: it is short. Set it before the first use.
 	StoreLatency func() time.Duration
 
 	limits   BatchLimits
