@@ -13,6 +13,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
 )
 
 const (
@@ -109,6 +110,9 @@ func (c *Credentials) take(a Access, err error) {
 	if c.loading != nil {
 		close(c.loading)
 	}
+	if err == nil && !c.loaded.IsZero() {
+		err = checkReplacement(c.access.Keys, a.Keys)
+	}
 	c.loading, c.loaded, c.failure = nil, time.Now(), err
 	c.pause = min(max(2*c.pause, firstPause), longestPause)
 	if err != nil {
@@ -122,6 +126,19 @@ func (c *Credentials) take(a Access, err error) {
 	}
 	c.access = a
 	c.renewAt = a.Keys.Expires.Add(-max(lastMinute, min(renewBefore, time.Until(a.Keys.Expires)/2)))
+}
+
+// checkReplacement says why loaded keys must not replace those in use. The SDK falls back on the role
+// of the machine or container while a file is empty or missing.
+func checkReplacement(inUse, loaded aws.Credentials) error {
+	ofMachine := loaded.Source == ec2rolecreds.ProviderName || loaded.Source == endpointcreds.ProviderName
+	switch {
+	case ofMachine && loaded.Source != inUse.Source:
+		return errors.New("AWS's files name no credentials any more, and a change to the machine's role needs a restart")
+	case loaded.Expired() && !inUse.Expired():
+		return fmt.Errorf("the new ones expired at %s", loaded.Expires.UTC().Format(time.RFC3339))
+	}
+	return nil
 }
 
 // TLS returns new settings for one connection to the store.

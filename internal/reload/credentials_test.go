@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
 )
 
 // source gives credentials, and has the last report of their watcher.
@@ -20,11 +22,12 @@ type source struct {
 	*Credentials
 	t *testing.T
 
-	guard   sync.Mutex
-	life    time.Duration // 0: they do not expire
-	secret  string        // "": a load hangs, and then fails
-	loads   int
-	problem error
+	guard    sync.Mutex
+	life     time.Duration // 0: they do not expire
+	secret   string        // "": a load hangs, and then fails
+	provider string
+	loads    int
+	problem  error
 }
 
 func newSource(t *testing.T, life time.Duration) *source {
@@ -44,7 +47,7 @@ func (s *source) locked(f func()) {
 func (s *source) give(context.Context) (a Access, _ error) {
 	s.locked(func() {
 		s.loads++
-		a.Keys = aws.Credentials{SecretAccessKey: s.secret, CanExpire: s.life > 0, Expires: time.Now().Add(s.life)}
+		a.Keys = aws.Credentials{SecretAccessKey: s.secret, Source: s.provider, CanExpire: s.life != 0, Expires: time.Now().Add(s.life)}
 	})
 	if a.Keys.SecretAccessKey == "" {
 		time.Sleep(31 * time.Second)
@@ -125,4 +128,27 @@ func TestARequestLoadsCredentialsAgain(t *testing.T) {
 		Request()
 		s.after(2*time.Second, "second", none)
 	})
+}
+
+func TestWorkingCredentialsAreNotReplacedByWorseOnes(t *testing.T) {
+	for _, c := range []struct {
+		provider, problem string
+		life              time.Duration
+	}{
+		{ec2rolecreds.ProviderName, "the machine's role", time.Hour},
+		{endpointcreds.ProviderName, "the machine's role", time.Hour},
+		{"", "the new ones expired", -time.Hour},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSource(t, 0)
+			s.locked(func() { s.secret, s.provider, s.life = "worse", c.provider, c.life })
+			Request()
+			s.after(time.Minute, "first", c.problem)
+			s.locked(func() { s.secret, s.provider, s.life = "second", "", 0 })
+			s.after(time.Minute, "second", none)
+		})
+		if same := (aws.Credentials{Source: c.provider}); checkReplacement(same, same) != nil {
+			t.Errorf("%q cannot renew its own credentials", c.provider)
+		}
+	}
 }
