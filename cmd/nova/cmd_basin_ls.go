@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -20,7 +21,7 @@ func (r *remote) listBasins() *cobra.Command {
 		var shown *s2.BasinUsage
 		const heading = "BASIN\tCREATED\tDELETING SINCE\tSTORED\tAPPENDS/H\tAPPENDED/H\tREADS/H\tREAD/H"
 		err := printList(c.OutOrStdout(), asJSON, cl.BasinsWithUsage(c.Context(), prefix), heading, func(b s2.BasinInfo) []string {
-			if b.Usage != nil {
+			if b.Usage != nil && (shown == nil || measuredAt(b.Usage).Before(measuredAt(shown))) {
 				shown = b.Usage
 			}
 			return append([]string{human.Quote(b.Name), timeCell(&b.CreatedAt), timeCell(b.DeletedAt)}, usageCells(b.Usage)...)
@@ -39,6 +40,8 @@ is shown only if the token allows basin-metrics on the basin.`
 	return c
 }
 
+func measuredAt(u *s2.BasinUsage) time.Time { return *cmp.Or(u.MeasuredAt, new(time.Time)) }
+
 func usageCells(u *s2.BasinUsage) []string {
 	if u == nil {
 		return []string{"-", "-", "-", "-", "-"}
@@ -53,7 +56,7 @@ func usageCells(u *s2.BasinUsage) []string {
 	}
 }
 
-// qualifyUsage says what the table's numbers lack. That is the same for all basins.
+// qualifyUsage says what the table's numbers lack, by the basin that was measured longest ago.
 func qualifyUsage(to io.Writer, u *s2.BasinUsage) {
 	if u.MeasuredAt == nil {
 		_, _ = fmt.Fprintln(to, "The star has not finished measuring the stored bytes: run this again in a minute.")

@@ -38,7 +38,7 @@ func (c *Cluster) ReportUsage() {
 // Usage of a front.Config. Other processes learn the counts through ReportUsage.
 func (c *Cluster) BasinUsage() *usage.Basins {
 	c.basinOnce.Do(func() {
-		measure := func(ctx context.Context) (usage.Stored, error) { return usage.Measure(ctx, c) }
+		measure := usage.Measurer(c)
 		c.basins = &usage.Basins{Etcd: c.meta, Storage: usage.Storage{Life: c.life, Measure: measure}}
 	})
 	return c.basins

@@ -28,12 +28,9 @@ func (b *Basins) ByBasin(ctx context.Context) (func(basin string) s2.BasinUsage,
 	traffic, stored := LastHour(reports), b.Storage.Recent(ctx)
 	_, partial := traffic[Other]
 	return func(basin string) s2.BasinUsage {
-		u := s2.BasinUsage{LastHour: traffic[basin], Partial: partial}
-		if !stored.At.IsZero() {
-			u.MeasuredAt, u.Estimated = new(stored.At.UTC()), stored.Estimated
-		}
-		if bytes, known := stored.Of(basin); known {
-			u.StoredBytes = &bytes
+		u := s2.BasinUsage{LastHour: traffic[basin], Partial: partial, Estimated: stored.Estimated}
+		if found := stored.sizeOf(basin); !found.at.IsZero() {
+			u.StoredBytes, u.MeasuredAt = &found.bytes, new(found.at.UTC())
 		}
 		return u
 	}, nil

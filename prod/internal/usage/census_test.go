@@ -2,6 +2,7 @@ package usage
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 	"sort"
@@ -114,5 +115,22 @@ func TestFiguresVisitABoundedNumberOfRows(t *testing.T) {
 				t.Errorf("a basin of which no stream was read is known: %v", known)
 			}
 		})
+	}
+}
+
+func TestSmallBasinsAreMeasuredInTurn(t *testing.T) {
+	name := func(i int) string { return fmt.Sprintf("empty-%06d", i) }
+	empty := series{smallBasinReads + 10, func(i int) string { return keys.Basin(name(i)) }, ""}
+	meta := &table{series: append(basinOf("busy", 2*measuredStreams, 1, 1), empty)}
+	measure := Measurer(meta)
+	for round := range 3 {
+		stored, err := measure(t.Context())
+		for basin, turn := range map[string]int{name(0): 0, name(empty.n - 1): 1} {
+			_, known := stored.Of(basin)
+			_, fresh := stored.Bytes[basin]
+			if err != nil || known != (round >= turn) || fresh != (round%2 == turn) {
+				t.Errorf("round %d, %s: known %v, measured now %v, %v", round, basin, known, fresh, err)
+			}
+		}
 	}
 }

@@ -15,7 +15,7 @@ const (
 	measuredStreams              = 100_000
 	sampleWindows, windowStreams = 256, 128
 	// A sample says little about a small basin. So basins of up to smallBasin streams are measured by
-	// their names, until that has taken smallBasinReads requests and rows.
+	// their names, until that has taken smallBasinReads requests and rows. The next measurement goes on there.
 	smallBasin      = 500
 	smallBasinReads = 10_000
 )
@@ -26,12 +26,27 @@ type Stored struct {
 	Bytes     map[string]int64
 	Estimated bool // from a sample, which may miss a basin
 	rows      int  // that were read
+
+	small  map[string]size // by basin, also from earlier measurements; immutable
+	resume string          // the key of the next basin to measure by its names; "": the first
+}
+
+type size struct {
+	bytes int64
+	at    time.Time
 }
 
 // Of returns the size of a basin, and whether it is known.
 func (s *Stored) Of(basin string) (bytes int64, known bool) {
-	bytes, found := s.Bytes[basin]
-	return bytes, found || !s.At.IsZero() && !s.Estimated
+	found := s.sizeOf(basin)
+	return found.bytes, !found.at.IsZero()
+}
+
+func (s *Stored) sizeOf(basin string) size {
+	if bytes, found := s.Bytes[basin]; found || !s.Estimated {
+		return size{bytes, s.At}
+	}
+	return s.small[basin]
 }
 
 // measurement is one run of Measure.
@@ -43,6 +58,22 @@ type measurement struct {
 
 // Measure adds up the chunks and settled objects that the refs of each basin's streams name.
 func Measure(ctx context.Context, meta Reader) (Stored, error) {
+	return measureAfter(ctx, meta, Stored{})
+}
+
+// Measurer returns a Measure whose calls take the small basins in turn. They must not overlap.
+func Measurer(meta Reader) func(context.Context) (Stored, error) {
+	var last Stored
+	return func(ctx context.Context) (Stored, error) {
+		stored, err := measureAfter(ctx, meta, last)
+		if err == nil {
+			last = stored
+		}
+		return stored, err
+	}
+}
+
+func measureAfter(ctx context.Context, meta Reader, last Stored) (Stored, error) {
 	m := measurement{Stored{At: time.Now(), Bytes: map[string]int64{}}, meta, map[string]float64{}}
 	c, err := TakeCensus(ctx, meta)
 	if err != nil {
@@ -58,7 +89,7 @@ func Measure(ctx context.Context, meta Reader) (Stored, error) {
 			return m.Stored, err
 		}
 	}
-	err = m.measureSmallBasins(ctx)
+	err = m.measureSmallBasins(ctx, last)
 	return m.Stored, err
 }
 
@@ -106,17 +137,29 @@ func (m *measurement) addWindow(ctx context.Context, w Window) error {
 	return err
 }
 
-func (m *measurement) measureSmallBasins(ctx context.Context) error {
+func (m *measurement) measureSmallBasins(ctx context.Context, last Stored) error {
 	var basins []string
 	from, end := keys.BasinsRange()
+	from = max(from, last.resume)
 	err := m.read(ctx, from, end, func(r core.Row) bool {
 		if name, err := keys.ParseBasin(r.Key); err == nil && m.streams[name] <= fewStreams {
 			basins = append(basins, name)
 		}
-		return len(basins) < smallBasinReads
+		return len(basins) <= smallBasinReads
 	})
-	for i, before := 0, m.rows; err == nil && i < len(basins) && i+m.rows-before < smallBasinReads; i++ {
+	m.small = map[string]size{}
+	for i, before := 0, m.rows; err == nil && i < len(basins); i++ {
+		if i+m.rows-before >= smallBasinReads {
+			m.resume = keys.Basin(basins[i])
+			end = m.resume
+			break
+		}
 		err = m.measureIfSmall(ctx, basins[i])
+	}
+	for basin, earlier := range last.small {
+		if key := keys.Basin(basin); key < from || key >= end {
+			m.small[basin] = earlier
+		}
 	}
 	return err
 }
@@ -142,6 +185,7 @@ func (m *measurement) measureIfSmall(ctx context.Context, basin string) error {
 			return err
 		}
 	}
+	m.small[basin] = size{m.Bytes[basin], m.At}
 	return nil
 }
 
