@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -20,7 +21,10 @@ import (
 const keyVariable = "NOVA_ENCRYPTION_KEY"
 
 // keyFlag says where the verbs find the key of encrypted streams.
-type keyFlag struct{ keyFile string }
+type keyFlag struct {
+	keyFile string
+	warned  atomic.Bool // a star has sent a warning
+}
 
 func (k *keyFlag) register(f *pflag.FlagSet) {
 	f.StringVar(&k.keyFile, "encryption-key-file", "", "file with the key of an encrypted stream: 32 bytes in base64 (none: "+keyVariable+")")
@@ -57,6 +61,7 @@ func (s *streamCommand) keyedClient(c *cobra.Command) (*client.Client, error) {
 	var mu sync.Mutex
 	printed := map[string]bool{}
 	options := []client.Option{client.OnWarning(func(text string) {
+		s.warned.Store(true)
 		mu.Lock()
 		defer mu.Unlock()
 		if !printed[text] {
@@ -71,12 +76,32 @@ func (s *streamCommand) keyedClient(c *cobra.Command) (*client.Client, error) {
 }
 
 // testKey has a star warn if the stream ignores the key, or if its last record has another.
-func (k *keyFlag) testKey(ctx context.Context, st *client.Stream) error {
-	if k.keyFile == "" && os.Getenv(keyVariable) == "" {
+// Stars of earlier releases send no warnings, so without one it looks the stream up.
+func (s *streamCommand) testKey(ctx context.Context, c *cobra.Command, st *client.Stream, name string) error {
+	if s.keyFile == "" && os.Getenv(keyVariable) == "" {
 		return nil
 	}
-	_, err := st.AppendNothing(ctx)
+	if _, err := st.AppendNothing(ctx); err != nil || s.warned.Load() {
+		return err
+	}
+	cl, err := s.client()
+	if err == nil && isPlain(ctx, cl, s.basin, name) {
+		warn(c, "%s is not encrypted, so the key is ignored and the records are stored in plaintext: "+
+			"nova basin set --cipher %s encrypts a basin's new streams", human.Quote(s.basin+"/"+name), s2.AES256GCM)
+	}
 	return err
+}
+
+// isPlain reports whether a stream is known to be plain, or would be if an append created it.
+func isPlain(ctx context.Context, cl *client.Client, basin, name string) bool {
+	for info, err := range cl.Streams(ctx, basin, name) {
+		if err != nil || info.Name == name {
+			return err == nil && info.Cipher == nil
+		}
+		break // The name itself would have come first.
+	}
+	config, err := cl.BasinConfig(ctx, basin)
+	return err == nil && config.CreateStreamOnAppend && config.StreamCipher == nil
 }
 
 // cipherFlag is a basin's --cipher.

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"os"
 	"path/filepath"
 	"strings"
@@ -55,5 +57,25 @@ func TestVerbsOnAnEncryptedStream(t *testing.T) {
 	does("stream append a", 0, "warning: the stream's last record was encrypted with another key")
 	if warned := does("stream append a", 0, "appended 1 record,"); warned != "" {
 		t.Error(warned)
+	}
+}
+
+func TestOneWarningOfPlaintextWhetherOrNotTheStarSendsIt(t *testing.T) {
+	star := httptest.NewServer(front.New(front.Config{Service: memory.New()}))
+	defer star.Close()
+	silent := httptest.NewServer(&httputil.ReverseProxy{
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.Out.URL.Scheme, r.Out.URL.Host = "http", star.Listener.Addr().String()
+		},
+		ModifyResponse: func(r *http.Response) error { r.Header.Del("Nova-Warning"); return nil },
+	})
+	defer silent.Close()
+	t.Setenv(keyVariable, (&s2.EncryptionKey{1}).Base64())
+	nova(t, "", "basin", "create", "nova-default", "--create-on-append", "--server", star.URL)
+	for _, server := range []string{silent.URL, silent.URL, star.URL} {
+		code, _, errs := nova(t, "", "stream", "append", "a", "--server", server)
+		if code != 0 || strings.Count(errs, "stored in plaintext") != 1 {
+			t.Errorf("exit code %d, %s", code, errs)
+		}
 	}
 }

@@ -26,13 +26,13 @@ func (s *streamCommand) append() *cobra.Command {
 	var asJSON bool
 	var match uint64
 	var token fencingToken
-	c := s.verb("append NAME", "Append the lines of standard input", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, _ []string) error {
+	c := s.verb("append NAME", "Append the lines of standard input", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, given []string) error {
 		var err error
 		if match > 0 || token.value != nil && *token.value != "" { // A new stream would refuse these.
 			err = checkExists(ctx, st)
 		}
 		if err == nil {
-			err = s.testKey(ctx, st)
+			err = s.testKey(ctx, c, st, given[0])
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", howFar(client.Progress{}), err)
