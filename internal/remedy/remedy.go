@@ -48,21 +48,56 @@ func (w *wording) under(s Setup) string {
 	return ""
 }
 
-// Text rewords a message.
+// usersText matches a quotation, an absolute path, and a stream's name. That may have spaces, so
+// without quotes it is taken to reach to the end of its clause.
+var usersText = regexp.MustCompile(`"(\\.|[^"\\])*"|\B/[^\s":]+|\bstream ([\w.-]+/([^:\n]|:\S)*|.+? in basin )`)
+
+// Text rewords a message, except for what a user has written in it.
 func (s Setup) Text(message string) string {
-	for i := range table {
-		if instead := table[i].under(s); instead != "" {
-			message = strings.ReplaceAll(message, table[i].phrase, instead)
-		}
+	if s == (Setup{}) {
+		return message
 	}
-	if s.Metastore == Postgres && strings.Contains(message, "etcd") {
-		return words.ReplaceAllStringFunc(message, namePostgres)
+	var out strings.Builder
+	done := 0
+	for _, kept := range usersText.FindAllStringIndex(message, -1) {
+		out.WriteString(s.reword(message[done:kept[0]]))
+		out.WriteString(message[kept[0]:kept[1]])
+		done = kept[1]
 	}
-	return message
+	return out.String() + s.reword(message[done:])
 }
 
-// words splits a message. A quotation is one word, and so is a name with what it names.
-var words = regexp.MustCompile(`"(\\.|[^"\\])*"|((bucket|stream|basin|schema|star|auditor) )?[^\s"(]+`)
+func (s Setup) reword(text string) string {
+	for i := range table {
+		if instead := table[i].under(s); instead != "" {
+			text = replaceWords(text, table[i].phrase, instead)
+		}
+	}
+	if s.Metastore == Postgres && strings.Contains(text, "etcd") {
+		return words.ReplaceAllStringFunc(text, namePostgres)
+	}
+	return text
+}
+
+// replaceWords replaces a phrase wherever it neither begins nor ends inside a word.
+func replaceWords(text, phrase, instead string) string {
+	before, after, found := strings.Cut(text, phrase)
+	if !found {
+		return text
+	}
+	rest := replaceWords(after, phrase, instead)
+	if insideWord(text, len(before)) || insideWord(text, len(text)-len(after)) {
+		return before + phrase + rest
+	}
+	return before + instead + rest
+}
+
+var twoLetters = regexp.MustCompile(`^[\w/-]{2}`)
+
+func insideWord(text string, at int) bool { return at > 0 && twoLetters.MatchString(text[at-1:]) }
+
+// words splits a message. A name is one word with what it names.
+var words = regexp.MustCompile(`((bucket|store|stream|basin|schema|star|auditor|token) )?[^\s"(]+`)
 
 func namePostgres(word string) string {
 	if rest, ok := strings.CutPrefix(word, "etcd"); ok && (rest == "'s" || strings.Trim(rest, ".,:;?)") == "") {

@@ -6,6 +6,7 @@ const (
 	moreDisk         = "give its disk more room"
 	seeCompaction    = "see in the log why compaction fails"
 	largerQuota      = "start with a larger --etcd-quota-mib"
+	seeBackups       = "see in the server's log why backups stall for minutes, and check its buckets"
 	lessLoad         = "lower the load, give the server more processors"
 )
 
@@ -23,16 +24,17 @@ var table = []wording{
 	{phrase: "history or partly empty pages", postgres: "rows of several kinds"},
 	{phrase: ": may this etcd user call Status?", postgres: ": does it answer?"},
 	{phrase: "or raise the quota", postgres: "or raise --postgres-quota-mib", embedded: "or " + largerQuota},
-	{phrase: "raise etcd's --auto-compaction-retention", postgres: "raise --postgres-history", embedded: "raise the server's --etcd-history"},
-	{phrase: "raise --auto-compaction-retention", postgres: "raise --postgres-history", embedded: "raise the server's --etcd-history, or its --etcd-quota-mib if etcd is nearly full"},
+	{phrase: "raise etcd's --auto-compaction-retention above the time that a backup takes", embedded: seeBackups},
+	{phrase: "raise etcd's --auto-compaction-retention", postgres: "raise --postgres-history", embedded: seeBackups},
+	{phrase: "raise --auto-compaction-retention", postgres: "raise --postgres-history", embedded: "raise the server's --etcd-quota-mib if etcd is nearly full"},
 	{phrase: "Free space and disarm its alarm", postgres: "Give its disk more room", embedded: "The server frees what it can. If this lasts, " + largerQuota},
 	{phrase: "raise its --quota-backend-bytes, disarm its alarm, and run nova restore again", postgres: moreDisk + ", and run nova restore again", embedded: largerQuota + ", and with --restore"},
 
-	// Processes.
-	{phrase: "run more auditors", serve: lessLoad},
-	{phrase: "start more auditors", serve: lessLoad},
-	{phrase: "Start one: nova auditor", serve: "See the log of nova serve, which may still be starting"},
-	{phrase: "Start one: nova star", serve: "See the log of nova serve, which may still be starting"},
+	// Processes. A command cannot tell whether a cluster on PostgreSQL is run by nova serve.
+	{phrase: "run more auditors", serve: lessLoad, postgres: "run more servers or auditors"},
+	{phrase: "start more auditors", serve: lessLoad, postgres: "start more servers or auditors"},
+	{phrase: "Start one: nova auditor", postgres: "Start nova serve, or in a fleet nova auditor", serve: "See the log of nova serve, which may still be starting"},
+	{phrase: "Start one: nova star", postgres: "Start nova serve, or in a fleet nova star", serve: "See the log of nova serve, which may still be starting"},
 	{phrase: ". Two stars need two names: see --star", serve: ". That takes a few seconds after a crash"},
 	{phrase: "give auditors --s3-single-put", serve: "start with --s3-single-put"},
 	{phrase: "(does it run? --etcd names another)", embedded: "(does nova serve run with this --data?)"},
@@ -48,8 +50,14 @@ var table = []wording{
 		servePostgres: "give its --postgres if it is the one that is meant, start with --restore on an empty database if that is lost, or give another bucket",
 	},
 	{
-		phrase: "make one with nova init, bring a lost one back with nova restore, or give the --etcd and --etcd-prefix of the one that is meant",
-		serve:  "wait until nova serve has made or restored it",
+		phrase:   "make one with nova init, bring a lost one back with nova restore, or give the --etcd and --etcd-prefix of the one that is meant",
+		serve:    "wait until nova serve has made or restored it",
+		postgres: "make one with nova serve or nova init, bring a lost one back with nova restore, or give the --postgres and --postgres-schema of the one that is meant",
+	},
+	{
+		phrase:        "or run nova init or nova restore",
+		postgres:      "or make one with nova serve or nova init, or bring a lost one back with nova restore",
+		servePostgres: "or " + restoreDatabase,
 	},
 	{
 		phrase: "give the --etcd and --etcd-prefix of the cluster that is meant, or add the bucket with nova init --beside, given the same buckets",
