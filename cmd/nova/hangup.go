@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"os"
 	"os/signal"
 	"syscall"
@@ -10,20 +11,28 @@ import (
 	"nova/internal/reload"
 )
 
-// reloadOnHangup lets SIGHUP reload a server's files, until done is called. It never stops the
-// server: a closed terminal cannot be told from a renewal hook.
+// reloadOnHangup lets SIGHUP reload a server's files, until done is called. Only nova dev, which
+// should end with its terminal, stops instead, except under nohup.
 func reloadOnHangup(c *cobra.Command) (done func()) {
+	ctx, stop := context.WithCancel(c.Context())
+	c.SetContext(ctx)
+	stops := c.Name() == "dev" && !signal.Ignored(syscall.SIGHUP)
 	var logs logFlags
 	logs.level, _ = c.Flags().GetString("log-level")
 	logs.format, _ = c.Flags().GetString("log-format")
 	log, err := logs.logger()
 	if err != nil { // The command reports it.
-		return func() {}
+		return stop
 	}
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	go func() {
 		for range hangups {
+			if stops {
+				log.Warn("SIGHUP: nova dev stops")
+				stop()
+				continue
+			}
 			log.Info("SIGHUP: credentials, certificates and tokens are read again")
 			reload.Request()
 		}
@@ -31,5 +40,6 @@ func reloadOnHangup(c *cobra.Command) (done func()) {
 	return func() {
 		signal.Stop(hangups)
 		close(hangups)
+		stop()
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -130,16 +131,21 @@ func TestRereadAuthorityAndPasswordOfEtcd(t *testing.T) {
 }
 
 func TestRereadOnSIGHUP(t *testing.T) {
-	c := untilStopped(&cobra.Command{RunE: func(c *cobra.Command, _ []string) error {
-		before := reload.Requests()
-		noError(t, syscall.Kill(os.Getpid(), syscall.SIGHUP))
-		awaitCondition(t, "a reload is requested", func() bool { return reload.Requests() > before })
-		noError(t, c.Context().Err())
-		return nil
-	}})
-	new(logFlags).register(c.Flags(), "warn")
-	c.SetContext(t.Context())
-	noError(t, c.RunE(c, nil))
+	for _, name := range []string{"serve", "dev"} {
+		stops := name == "dev" && !signal.Ignored(syscall.SIGHUP)
+		c := untilStopped(&cobra.Command{Use: name, RunE: func(c *cobra.Command, _ []string) error {
+			before := reload.Requests()
+			noError(t, syscall.Kill(os.Getpid(), syscall.SIGHUP))
+			awaitCondition(t, name+" heeds the signal", func() bool { return c.Context().Err() != nil || !stops && reload.Requests() > before })
+			if !stops {
+				noError(t, c.Context().Err())
+			}
+			return nil
+		}})
+		new(logFlags).register(c.Flags(), "warn")
+		c.SetContext(t.Context())
+		noError(t, c.RunE(c, nil))
+	}
 }
 
 func TestRemediesForARefusedCertificate(t *testing.T) {
