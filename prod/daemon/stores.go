@@ -247,3 +247,8 @@ func (c *Cluster) storeNames() []core.Store {
 func (s *Session) StoreLatency() time.Duration {
 	return s.c.s3.Latency()
 }
+
+// UnloadedStoreLatency is StoreLatency without what the process's own load adds.
+func (s *Session) UnloadedStoreLatency() time.Duration {
+	return s.c.s3.UnloadedLatency()
+}

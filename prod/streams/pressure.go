@@ -44,7 +44,7 @@ func (l *lookups) begin() (end func()) {
 func (s *Service) unlessOverloaded(purpose front.Purpose, find func() (*known, error)) (*known, error) {
 	if purpose == front.ToAppend {
 		took := time.Duration(s.lookups.took.Load())
-		if s.Limits.Overloaded(int(s.lookups.waiting.Load()), took) && took > s.changeTime() {
+		if s.Limits.Overloaded(int(s.lookups.waiting.Load()), took) && took > changeRequests*s.Session.UnloadedStoreLatency() {
 			return nil, errOverloaded
 		}
 		defer s.lookups.begin()()
@@ -52,13 +52,13 @@ func (s *Service) unlessOverloaded(purpose front.Purpose, find func() (*known, e
 	return find()
 }
 
-// changeTime is how long the stores alone may delay a create or an open. It waits for up to three
+// changeRequests is how many requests to the stores may delay a create or an open. It waits for up to three
 // flushes of the change log, each of four requests in a row.
-func (s *Service) changeTime() time.Duration { return 12 * s.Session.StoreLatency() }
+const changeRequests = 12
 
 // openTimeout is openWithin, or longer on slow stores.
 func (s *Service) openTimeout() time.Duration {
-	return max(openWithin, s.changeTime().Round(time.Second))
+	return max(openWithin, (changeRequests * s.Session.StoreLatency()).Round(time.Second))
 }
 
 // admitBatch lets a trim use the reserve, since it makes room.
