@@ -202,3 +202,22 @@ func TestAStartFreesSpace(t *testing.T) {
 		e.Close()
 	}
 }
+
+func TestABackupOfSeveralPartsMayReadItsLastPageAgain(t *testing.T) {
+	s, ctx := newStepped(t), t.Context()
+	for i := range 10 {
+		_, err := s.client.Put(ctx, fmt.Sprint("nova/", i), strings.Repeat("x", 512<<10))
+		must(t, err)
+	}
+	began, err := s.client.Txn(ctx).Then(clientv3.OpDelete("nova/" + string(revisionKey))).Commit()
+	must(t, err)
+	before, revision := time.Now(), began.Header.Revision
+	_, err = s.client.Get(ctx, "nova/", clientv3.WithRange("nova/"+backup.EndKey), clientv3.WithRev(revision))
+	must(t, err)
+	if pinned := s.pins.oldest(before.Add(pinFor), 0); pinned != revision {
+		t.Errorf("revision %d is pinned during a slow PUT, want %d", pinned, revision)
+	}
+	if pinned := s.pins.oldest(time.Now().Add(2*pinFor), 0); pinned == revision {
+		t.Error("the pin does not end")
+	}
+}

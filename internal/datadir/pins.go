@@ -17,8 +17,9 @@ import (
 
 const (
 	pinFor     = 2 * time.Minute  // after the last request
-	pinAtEnd   = 10 * time.Second // A backup reads the rest of its last page again if that overfills a part.
+	pinAtEnd   = 10 * time.Second // after the last page of a backup that has one part
 	longestPin = time.Hour        // No store accepts a backup that took so long.
+	onePart    = 4 << 20          // Rows of fewer bytes overfill no part of a backup.
 )
 
 // pins are the old revisions that are being read. They are learned from the requests, so they cover
@@ -35,6 +36,16 @@ type pin struct {
 	first, last time.Time
 	backup      bool
 	atEnd       bool // the last request has reached the end of all rows
+	bytes       int  // of the rows that were read
+}
+
+// life is how long a pin lasts after its last request. If its last page overfills a part, a backup
+// reads the rest again after that part's PUT, which may be slow.
+func (p *pin) life() time.Duration {
+	if p.backup && p.atEnd && p.bytes < onePart {
+		return pinAtEnd
+	}
+	return pinFor
 }
 
 // touch renews a pin. p.mu is held.
@@ -55,7 +66,7 @@ func (p *pins) oldest(now time.Time, idleUnder time.Duration) int64 {
 	oldest := int64(math.MaxInt64)
 	for revision, pin := range p.byRevision {
 		switch idle := max(now.Sub(pin.last), 0); {
-		case idle > pinFor, pin.backup && pin.atEnd && idle > pinAtEnd:
+		case idle > pin.life():
 			delete(p.byRevision, revision)
 		case now.Sub(pin.first) > longestPin:
 		case pin.backup, idle < idleUnder:
@@ -78,7 +89,11 @@ func (k pinningKV) Range(ctx context.Context, r *etcdserverpb.RangeRequest) (*et
 	}
 	k.pins.mu.Lock()
 	defer k.pins.mu.Unlock()
-	k.pins.touch(r.Revision).atEnd = !page.More && bytes.HasSuffix(r.RangeEnd, []byte(backup.EndKey))
+	pin := k.pins.touch(r.Revision)
+	for _, row := range page.Kvs {
+		pin.bytes += len(row.Key) + len(row.Value)
+	}
+	pin.atEnd = !page.More && bytes.HasSuffix(r.RangeEnd, []byte(backup.EndKey))
 	return page, nil
 }
 
