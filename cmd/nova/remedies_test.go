@@ -117,7 +117,7 @@ func TestRemediesWorkUnderServe(t *testing.T) {
 
 func TestRemediesReplacePhrasesThatExist(t *testing.T) {
 	var all strings.Builder
-	for _, texts := range messagesIn(t, "core", "prod", "cmd") {
+	for _, texts := range messagesIn(t, "core", "prod", "cmd", "internal/pgmeta") {
 		all.WriteString(strings.Join(texts, "\n") + "\n")
 	}
 	for _, phrase := range remedy.Phrases() {

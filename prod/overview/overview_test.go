@@ -248,7 +248,11 @@ func TestAPauseStopsAndEnds(t *testing.T) {
 		if !stands(keys.Settle, keys.Teardown) {
 			t.Error("a paused duty went on")
 		}
+		b.config.Reword = strings.ToUpper
 		s := StatusOf(b.ctx, b.config)
+		if why := s.Duties[keys.Settle].Why; why != "a drill" {
+			t.Errorf("the reason has become %q", why)
+		}
 		if s.Duties[keys.Settle].State != Paused || s.Duties[keys.Reap].State == Paused || len(s.Pauses) != 2 {
 			t.Errorf("%+v, pauses %+v", s.Duties, s.Pauses)
 		}

@@ -82,7 +82,9 @@ func StatusOf(ctx context.Context, c Config) Status {
 		}
 	}
 	for i := range s.Duties {
-		s.Duties[i].Why = c.reword(s.Duties[i].Why)
+		if d := &s.Duties[i]; d.State != Paused { // The reason of a pause is a user's text.
+			d.Why = c.reword(d.Why)
+		}
 	}
 	return s
 }
