@@ -93,3 +93,10 @@ groups:
         annotations:
           summary: "etcd is not being backed up: garbage stays"
           runbook: docs/alerts/NovaBackupStale.md
+      - alert: NovaCredentials
+        expr: nova_credential_problems > 0 or nova_unusable_files > 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A certificate, a tokens file or the credentials for S3 need attention"
+          runbook: docs/alerts/NovaCredentials.md

@@ -133,3 +133,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations: {summary: "etcd is not being backed up: garbage stays", runbook: docs/alerts/NovaBackupStale.md}
+  # A certificate nears its expiry, and is replaced.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_credential_problems{instance="a"}', values: '0 1x5 0x5'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: NovaCredentials}
+      - eval_time: 5m
+        alertname: NovaCredentials
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a}
+            exp_annotations: {summary: "A certificate, a tokens file or the credentials for S3 need attention", runbook: docs/alerts/NovaCredentials.md}
+      - {eval_time: 9m, alertname: NovaCredentials}

@@ -42,3 +42,22 @@ func (f *Files) problems(host string) (all []string) {
 	}
 	return all
 }
+
+// count returns how many files of --tokens and --tls-cert cannot be used, and how many other problems there are.
+func (f *Files) count() (unusable, others float64) {
+	if f == nil {
+		return 0, 0
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for flag, err := range f.errors {
+		switch {
+		case err == nil:
+		case (flag == "tokens" || flag == "tls-cert") && !errors.As(err, new(reload.Problem)):
+			unusable++
+		default:
+			others++
+		}
+	}
+	return unusable, others
+}

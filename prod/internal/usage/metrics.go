@@ -17,6 +17,7 @@ var (
 	estimated   = prometheus.NewDesc("nova_estimated", "1 if a metric is estimated from a sample, because the cluster has very many streams", []string{"metric"}, nil)
 	s3Requests  = prometheus.NewDesc("nova_s3_requests_total", "HTTP requests that this process has sent to S3, retries included", []string{"kind"}, nil)
 	badFiles    = prometheus.NewDesc("nova_unusable_files", "Files of --tokens and --tls-cert that have changed and cannot be used, so that their previous contents apply", nil, nil)
+	credentials = prometheus.NewDesc("nova_credential_problems", "Certificates in use that are invalid or about to expire, and credentials for S3 that are refused or cannot be renewed", nil, nil)
 )
 
 // SecondsLeft is how long it takes until appends are refused, at a growth in bytes a second. It is
@@ -33,7 +34,7 @@ func SecondsLeft(s core.Space, growth float64) float64 {
 
 // Describe implements prometheus.Collector.
 func (m *Monitor) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, estimated, s3Requests, badFiles, appends, appendedBytes, reads, readBytes, storedBytes} {
+	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, estimated, s3Requests, badFiles, credentials, appends, appendedBytes, reads, readBytes, storedBytes} {
 		to <- d
 	}
 }
@@ -48,7 +49,9 @@ func (m *Monitor) Collect(to chan<- prometheus.Metric) {
 	gauge(quotaBytes, float64(space.Quota))
 	gauge(fullIn, SecondsLeft(space, report.Growth))
 	gauge(uncompacted, float64(report.Uncompacted)/1000)
-	gauge(badFiles, float64(len(m.Files.problems(""))))
+	unusable, others := m.Files.count()
+	gauge(badFiles, unusable)
+	gauge(credentials, others)
 	for kind, n := range m.Requests() {
 		to <- prometheus.MustNewConstMetric(s3Requests, prometheus.CounterValue, float64(n), kind)
 	}
