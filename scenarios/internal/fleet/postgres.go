@@ -66,8 +66,15 @@ func (f *Fleet) EmptyMetastore() {
 	}
 }
 
-// postgresProcessorTime is that of the server's running processes.
+// postgresProcessorTime is that of the server's processes, also of those that have ended.
 func (f *Fleet) postgresProcessorTime() (sum time.Duration) {
+	postmaster, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", f.Postgres.PID()))
+	must(f.tb, err)
+	for _, field := range strings.Fields(string(postmaster))[13:17] { // its own ticks, and its ended children's
+		ticks, err := strconv.Atoi(field)
+		must(f.tb, err)
+		sum += time.Duration(ticks) * 10 * time.Millisecond
+	}
 	for pid := range strings.FieldsSeq(f.Postgres.SQL("SELECT string_agg(pid::text, ' ') FROM pg_stat_activity")) {
 		stat, _ := os.ReadFile("/proc/" + pid + "/schedstat") // The process may have ended.
 		var used time.Duration
