@@ -128,7 +128,7 @@ func blockerLines(r *admin.Report) (lines []string) {
 }
 
 func decommissionText(w io.Writer, star string, done bool, r *admin.Report, left *daemon.Left) error {
-	fmt.Fprintf(w, "settled %s, ripened %s, resolved %s, removed %s, swept %s\n",
+	_, _ = fmt.Fprintf(w, "settled %s, ripened %s, resolved %s, removed %s, swept %s\n",
 		human.Count(r.Settled, "epoch"), human.Count(r.Ripened, "batch"), human.Count(r.Resolved, "marker"),
 		human.Count(r.Reaped, "chain record"), human.Count(r.Swept, "object"))
 	for _, o := range r.Named {
@@ -142,7 +142,7 @@ func decommissionText(w io.Writer, star string, done bool, r *admin.Report, left
 		return err
 	}
 	if left.Slots > 0 {
-		fmt.Fprintf(w, "left: %s (%s) to rewrite, the last due %s\n",
+		_, _ = fmt.Fprintf(w, "left: %s (%s) to rewrite, the last due %s\n",
 			human.Count(left.Slots, "slot"), overview.Bytes(left.Bytes),
 			overview.When(left.By, daemon.WallClock()))
 	}

@@ -67,7 +67,7 @@ func (c *clusterFlags) checkMetastore() error {
 	if c.postgres.chosen() {
 		return c.postgres.check()
 	}
-	return c.etcdFlags.check()
+	return c.check()
 }
 
 // quota is the metastore's, in bytes.

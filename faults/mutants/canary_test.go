@@ -2,6 +2,7 @@ package mutants_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -59,7 +60,7 @@ func TestCanary(t *testing.T) {
 		t.Fatalf("%d records of %d, %v", len(files), broken, err)
 	}
 	out, err = mutant.Command(t.Context(), root, "replay", files[0]).Output()
-	if code, ok := err.(*exec.ExitError); !ok || code.ExitCode() != 1 || !bytes.HasPrefix(out, []byte("identical: it violates invariant 1 ")) {
+	if code, ok := errors.AsType[*exec.ExitError](err); !ok || code.ExitCode() != 1 || !bytes.HasPrefix(out, []byte("identical: it violates invariant 1 ")) {
 		t.Errorf("its record does not repeat (%v): %s", err, out)
 	}
 	small := filepath.Join(dir, "small")

@@ -70,7 +70,7 @@ func inOneLine(rs []Result) string {
 // report prints the table, and what is known of each bug that lives.
 func report(out io.Writer, results [][]Result) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "bug\tfate\tby invariant\tat seed\teffects\treached\ttook")
+	_, _ = fmt.Fprintln(w, "bug\tfate\tby invariant\tat seed\teffects\treached\ttook")
 	killed := 0
 	for _, rs := range results {
 		if dead(rs) {

@@ -97,7 +97,7 @@ func Strategies(ctx context.Context, o StrategiesOptions, out io.Writer) error {
 			return err
 		}
 	}
-	fmt.Fprintf(out, "\nk/n: killed in k of n repetitions; then the mean number of seeds (whole clusters), walks or states (bounded models) until then, with its 95 %% interval; then the median of the processor's time.\n")
+	_, _ = fmt.Fprintf(out, "\nk/n: killed in k of n repetitions; then the mean number of seeds (whole clusters), walks or states (bounded models) until then, with its 95 %% interval; then the median of the processor's time.\n")
 	if alive > 0 {
 		return fmt.Errorf("%w: %d of %d", ErrMutants, alive, len(bugs))
 	}

@@ -92,12 +92,12 @@ func testRefusedServers(t *testing.T, s *pgtest.Server) {
 			equal(t, "worth waiting for", errors.Is(err, ErrUnavailable), false)
 		}
 	}
-	refused(t, Config{URL: asGuest(s), Create: true}, "permission denied", "GRANT")
-	refused(t, Config{URL: s.URL() + "&default_transaction_isolation=serializable", Create: true}, "isolation", "ALTER ROLE")
-	refused(t, Config{URL: s.URL(), Schema: `a"b`, Create: true}, "invalid", "a-z")
+	_ = refused(t, Config{URL: asGuest(s), Create: true}, "permission denied", "GRANT")
+	_ = refused(t, Config{URL: s.URL() + "&default_transaction_isolation=serializable", Create: true}, "isolation", "ALTER ROLE")
+	_ = refused(t, Config{URL: s.URL(), Schema: `a"b`, Create: true}, "invalid", "a-z")
 	running := open(t, Config{URL: s.URL(), Schema: "running"})
 	s.Set("fsync", "off")
-	refused(t, Config{URL: s.URL(), Create: true}, "fsync=off", "fsync = on")
+	_ = refused(t, Config{URL: s.URL(), Create: true}, "fsync=off", "fsync = on")
 	await(t, "a running process stops writing", func() bool {
 		_, err := running.Txn(t.Context(), []core.Write{core.Put("a", "")})
 		return errors.Is(err, errFsync)
@@ -125,19 +125,19 @@ func testSchemas(t *testing.T, s *pgtest.Server) {
 		equal(t, "the first revision", open(t, Config{URL: url, Schema: schema}).txn(core.OK, core.Put("a", "")), 2)
 	}
 	guest := Config{URL: asGuest(s), Schema: "raced", Create: true}
-	refused(t, guest, "permission denied", "GRANT")
+	_ = refused(t, guest, "permission denied", "GRANT")
 	s.SQL("GRANT USAGE ON SCHEMA raced TO guest; GRANT SELECT ON ALL TABLES IN SCHEMA raced TO guest")
-	refused(t, guest, "permission denied", "GRANT")
+	_ = refused(t, guest, "permission denied", "GRANT")
 	s.SQL("GRANT ALL ON ALL TABLES IN SCHEMA raced TO guest")
 	open(t, guest).txn(core.OK, core.Del("a"))
 
 	s.SQL("ALTER SCHEMA raced RENAME TO aside")
 	aside := Config{URL: s.URL(), Schema: "aside", Create: true}
-	refused(t, aside, "renamed", "raced")
+	_ = refused(t, aside, "renamed", "raced")
 	s.SQL("UPDATE aside.head SET version = 2")
-	refused(t, aside, "version 2", "release")
+	_ = refused(t, aside, "version 2", "release")
 	s.SQL("SET ROLE nova; CREATE SCHEMA other; CREATE TABLE other.lease (car text)")
-	refused(t, Config{URL: s.URL(), Schema: "other", Create: true}, "lease", "another schema")
+	_ = refused(t, Config{URL: s.URL(), Schema: "other", Create: true}, "lease", "another schema")
 	equal(t, "tables", s.SQL("SELECT count(*) FROM pg_tables WHERE schemaname = 'other'"), "1")
 }
 
@@ -152,7 +152,7 @@ func testSettings(t *testing.T, s *pgtest.Server) {
 	write("data/server.key", "PRIVATE KEY", key)
 	root := write("data/server.crt", "CERTIFICATE", web.Certificate().Raw)
 	s.Set("ssl", "on")
-	refused(t, Config{URL: s.URL() + "&sslmode=verify-full"}, "certificate", "sslrootcert")
+	_ = refused(t, Config{URL: s.URL() + "&sslmode=verify-full"}, "certificate", "sslrootcert")
 
 	host, port, _ := strings.Cut(s.Addr(), ":")
 	for name, value := range map[string]string{
@@ -165,7 +165,7 @@ func testSettings(t *testing.T, s *pgtest.Server) {
 		open(t, Config{URL: url}).txn(core.OK, core.Put("a", ""))
 	}
 	equal(t, "TLS", s.SQL("SELECT version FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE application_name = 'older'"), "TLSv1.2")
-	refused(t, Config{URL: "host=other.invalid hostaddr=" + host}, "not other.invalid", "sslrootcert")
+	_ = refused(t, Config{URL: "host=other.invalid hostaddr=" + host}, "not other.invalid", "sslrootcert")
 
 	var password atomic.Pointer[string]
 	password.Store(new(pgtest.Password))

@@ -31,7 +31,7 @@ func (s *Status) Print(to io.Writer) error {
 	}
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for i := range s.Etcd {
-		fmt.Fprintf(w, "%s\t%s\n", head(i, s.metastoreName()), s.memberLine(&s.Etcd[i]))
+		_, _ = fmt.Fprintf(w, "%s\t%s\n", head(i, s.metastoreName()), s.memberLine(&s.Etcd[i]))
 	}
 	if s.Verdict != NoAnswer {
 		s.printParts(w)

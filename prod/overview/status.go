@@ -237,7 +237,7 @@ func (s *Status) judge() {
 		look("%s failed for good: nova parked ls says why", human.Count(s.Parked, "marker"))
 	}
 	if s.Missing > 0 {
-		look("%s missing in every store: nova lost ls names the records", count(int64(s.Missing), "slot is", "slots are"))
+		look("%s missing in every store: nova lost ls names the records", count(s.Missing, "slot is", "slots are"))
 	}
 	s.Reasons = append(s.Reasons, s.Damage.problems()...)
 	for _, what := range s.Unread {

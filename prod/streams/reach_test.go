@@ -249,7 +249,7 @@ func (g *stage) changes(route string, in setting, before map[string]string) (pat
 	_, _, err := g.open(g.s, target, front.ToRead).Read(g.t.Context(), from, func(r s2.SequencedRecord) bool {
 		verb := "append to"
 		if command, ok := r.Command(); ok {
-			verb = string(command.Name)
+			verb = command.Name
 		}
 		patterns = append(patterns, verb+" "+theStream)
 		return true

@@ -148,7 +148,7 @@ func (c *Command) alternate(worlds []*SmallWorld, out io.Writer) error {
 			break
 		}
 	}
-	fmt.Fprintf(out, "%s, %d effects of %s: every invariant holds\n",
+	_, _ = fmt.Fprintf(out, "%s, %d effects of %s: every invariant holds\n",
 		human.Count(runs, "run"), effects, human.Count(len(worlds), "world"))
 	return nil
 }
