@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -118,8 +117,7 @@ func (s *search) runOnce(ctx context.Context, seed uint64, trace string) error {
 	if s.cover {
 		args = append(args, "-test.coverprofile="+profile)
 	}
-	cmd := exec.CommandContext(ctx, s.binary, args...)
-	cmd.Dir = filepath.Join(s.root, "scenarios/host")
+	cmd := s.testBinary(ctx, args...)
 	out, err := cmd.CombinedOutput()
 	if state := cmd.ProcessState; state != nil {
 		s.processor.Add(int64(state.UserTime() + state.SystemTime()))
