@@ -232,6 +232,8 @@ type attempts struct {
 	c     *Client
 	first time.Time // zero: nothing has failed
 	count int
+	// unreached counts the attempts that got no connection. Any other shows that a star exists.
+	unreached int
 }
 
 // again waits before the next attempt, which goes to the next star. It returns err if there
@@ -240,8 +242,10 @@ func (a *attempts) again(ctx context.Context, err error) error {
 	if a.count++; a.first.IsZero() || errors.As(err, new(errSilent)) { // A star that is waited for has not failed.
 		a.first = time.Now()
 	}
-	var away *unreached
-	nobody := errors.As(err, &away) && !a.c.reached.Load() && a.count >= len(a.c.stars)
+	if errors.As(err, new(*unreached)) {
+		a.unreached++
+	}
+	nobody := a.unreached == a.count && !a.c.reached.Load() && a.count >= len(a.c.stars)
 	if !retryable(err) || nobody || time.Since(a.first) > a.c.patience || ctx.Err() != nil {
 		return err
 	}
