@@ -27,6 +27,12 @@ import (
 // locks counts the servers that have a name, and the one whose turn it is.
 const locks = `SELECT count(*) FROM nova.kv WHERE key > '\xff'`
 
+// backdateRetention makes the retention markers due. That of a deleted stream may stay until its date,
+// which is up to a week away.
+const backdateRetention = `UPDATE nova.kv
+	SET key = decode(regexp_replace(encode(key, 'escape'), '/[0-9]{9}([0-9]{10}~)', '/000000100\1'), 'escape')
+	WHERE key LIKE 'due/retention/%' AND key NOT LIKE '%/000000100%'`
+
 // pair is two nova serve on PostgreSQL.
 type pair struct {
 	*disaster
@@ -248,6 +254,11 @@ func TestPostgresSurvivesKills(t *testing.T) {
 		time.Sleep(time.Second)
 		return len(p.Objects("data/*/*/*/*"))+len(p.Objects("chain/*/*/*")) == 0 &&
 			p.Rows("ref/")+p.Rows("stream/")+p.Rows("name/")+p.Rows("writer/")+p.Rows("trim/") == 0
+	})
+	await(t, "the markers of streams and objects drain", func() bool {
+		p.Postgres.SQL(backdateRetention)
+		time.Sleep(time.Second)
+		return p.Rows("due/retention/")+p.Rows("due/teardown/")+p.Rows("due/denorm/")+p.Rows("due/reap/") == 0
 	})
 	if *soak { // A backup pins its history for a minute.
 		older := fmt.Sprint("SELECT count(*) FROM nova.past WHERE gone < ", p.Number("SELECT rev FROM nova.head"))
