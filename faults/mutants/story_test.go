@@ -70,7 +70,7 @@ func replayWithStory(t *testing.T, builds *Builds, i int, seed uint64) (log, sto
 		t.Fatalf("%s leaves no record: %v %s", bug.Name, err, run.why)
 	}
 	out, err := a.Command(t.Context(), builds.root, "replay", "-log", "-story", filepath.Join(dir, files[0].Name())).Output()
-	at := strings.LastIndex(string(out), "\n\nlaw ")
+	at := strings.LastIndex(string(out), "\n\ninvariant ")
 	if at < 0 || slices.Contains(out, 0) {
 		t.Fatalf("%s: no story, or a NUL byte: %v", bug.Name, err)
 	}
