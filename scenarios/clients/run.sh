@@ -14,7 +14,7 @@ finish() {
 trap finish EXIT
 
 cp ./*.mjs "$dir"
-(cd "$dir" && npm install --no-audit --no-fund --silent "$client")
+(cd "$dir" && npm install --prefer-offline --fetch-retries=5 --no-audit --no-fund --silent "$client")
 if [ $# -gt 0 ]; then
 	(cd "$dir" && node "$@")
 	exit
