@@ -237,7 +237,12 @@ func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *wirin
 		crash(parts)
 		return
 	}
+	began := time.Now()
 	err := parts.Run()
+	wasFrozen := n.p.Load().frozen.Load() > began.UnixNano() // A freeze can outlast the other faults.
+	if wasFrozen && errors.Is(err, context.DeadlineExceeded) {
+		return
+	}
 	if err != nil && !r.refusesMetastore(err) && (r.shape.weather != stormy || !r.net.faulty.Load() && ctx.Err() != nil) {
 		r.s.blame(fmt.Sprintf("process %s did not end in good order: %v", n.name, err))
 	}
