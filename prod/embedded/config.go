@@ -27,8 +27,8 @@ type Config struct {
 	Dir string
 	// Buckets are created unless they exist, by S3's rules for names.
 	Buckets []string
-	// QuotaBytes is the size at which etcd raises NOSPACE; 0 is etcd's default
-	// of 2 GiB.
+	// QuotaBytes is the size at which etcd raises NOSPACE, which the caller must then disarm. With 0 it
+	// is etcd's default of 2 GiB, and the stack frees space and disarms the alarm by itself.
 	QuotaBytes int64
 	// S3Addr and EtcdAddr are host:port on loopback; "" is a free port.
 	S3Addr, EtcdAddr string

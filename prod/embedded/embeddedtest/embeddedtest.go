@@ -2,11 +2,14 @@
 package embeddedtest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"testing"
+
+	"go.etcd.io/etcd/server/v3/storage"
 
 	"nova/prod/embedded"
 )
@@ -59,6 +62,8 @@ func runWith(run func(*embedded.Stack) int, buckets []string) (code int, err err
 
 func start(ctx context.Context, dir string, config embedded.Config) (*embedded.Stack, error) {
 	config.Dir, config.NoFsync = dir, true
+	// With a quota etcd does not disarm an alarm that a test has raised.
+	config.QuotaBytes = cmp.Or(config.QuotaBytes, storage.DefaultQuotaBytes)
 	if len(config.Buckets) == 0 {
 		config.Buckets = []string{"nova-standard", "nova-express"}
 	}
