@@ -19,10 +19,11 @@ func abreast(most int, from, to uint64, run func(seed uint64) (end func() bool))
 	go func() {
 		defer close(ends)
 		for seed := from; seed < to; seed++ {
+			running <- struct{}{}
 			select {
 			case <-enough:
 				return
-			case running <- struct{}{}:
+			default:
 			}
 			end := make(chan func() bool, 1)
 			go func() {
