@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 //go:embed testdata
@@ -88,5 +89,20 @@ func unpack(t *testing.T, name string) (dir string, m *manifest) {
 	text, err := os.ReadFile(filepath.Join(dir, manifestFile))
 	must(t, err)
 	must(t, json.Unmarshal(text, &m))
+	m.expire()
 	return dir, m
+}
+
+// expire drops the records that have expired since the fixture was written, and waits for those that
+// would during a test. Release 0 allowed no age policy that outlasts a fixture.
+func (m *manifest) expire() {
+	const writing, longestTest = 2 * time.Minute, 10 * time.Minute
+	written := time.UnixMilli(int64(m.Streams[0].Records[0].Time)).Add(writing)
+	for _, s := range m.Streams {
+		left := time.Until(written) + time.Duration(s.MaxAgeMs)*time.Millisecond
+		if s.MaxAgeMs > 0 && s.First < s.end() && left < longestTest {
+			time.Sleep(left)
+			s.First = s.end()
+		}
+	}
 }

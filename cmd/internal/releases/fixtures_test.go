@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"nova/cmd/internal/format0/stored"
 	"nova/core"
@@ -68,12 +67,13 @@ func testFixture(t *testing.T, nova novabin.Binary, name string) {
 		ack, err := d.open(s).Append(t.Context(), batch)
 		must(t, err)
 		if s.Records = append(s.Records, record{ack.Start.Timestamp, []byte("today")}); s.MaxAgeMs == 1000 {
-			s.First = s.end() // by the end of the drain
+			s.First = s.end() // a second from now
 		}
 	}
 	if left := d.drain("denorm", "trimcheck", "reap", "gc", "orphan", "teardown"); left.Parked > 0 || left.Streams != int64(len(m.Streams)) {
 		t.Errorf("after the drain: %+v\n%s", left, output(t, d.operate("parked", "ls")))
 	}
+	d.awaitRetention(m)
 	d.checkStreams(m)
 	if old := oldObjects(t, dir); len(old) > 0 {
 		t.Errorf("objects of format 0 remain: %q", old)
@@ -123,15 +123,12 @@ func (d *dev) checkTokens(m *manifest) {
 	}
 }
 
-// awaitRetention waits until the records are gone that have expired since the fixture was written.
-// Release 0 allowed no age policy that outlasts a fixture.
+// awaitRetention waits until the expired records are gone.
 func (d *dev) awaitRetention(m *manifest) {
-	written := time.UnixMilli(int64(m.Streams[0].Records[0].Time))
 	for _, s := range m.Streams {
-		if age := time.Duration(s.MaxAgeMs) * time.Millisecond; age == 0 || time.Since(written) < age-2*time.Minute {
+		if s.MaxAgeMs == 0 {
 			continue
 		}
-		s.First = s.end()
 		eventually(d.t, func() error {
 			return d.oldClient(d.token).Streams(d.t.Context(), "", func(l oldclient.Stream) error {
 				if l.Bucket == s.Bucket && l.Name == s.Name && l.First < s.First {
