@@ -14,9 +14,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
+	"nova/cmd/internal/format0/migrate"
 	"nova/cmd/internal/format0/stored"
 	"nova/cmd/internal/upgrade"
 	"nova/core"
@@ -112,6 +114,41 @@ func TestAKilledMigrationFinishes(t *testing.T) {
 	}
 }
 
+// lateAnswer loses the answer to a migration's last transaction, once.
+type lateAnswer struct {
+	exec.Database
+	lost atomic.Bool
+}
+
+func (l *lateAnswer) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
+	s, err := l.Database.Session(ttl, log)
+	return lateSession{s, l}, err
+}
+
+type lateSession struct {
+	exec.Session
+	late *lateAnswer
+}
+
+func (s lateSession) Txn(ctx context.Context, writes []core.Write) (core.Reply, error) {
+	reply, err := s.Session.Txn(ctx, writes)
+	if slices.Contains(writes, core.Del(migrate.LockKey)) && !s.late.lost.Swap(true) {
+		return core.Reply{Outcome: core.Unknown}, context.DeadlineExceeded
+	}
+	return reply, err
+}
+
+func TestAStalledMigrationFinishes(t *testing.T) {
+	f := openFixture(t, release0)
+	o, config, late := f.options(), f.config, &lateAnswer{Database: f.config.Meta}
+	config.Meta, o.Sync = late, sync.OnceFunc(f.expireLeases)
+	must(t, upgrade.Run(t.Context(), config, o))
+	if !late.lost.Load() {
+		t.Error("no answer was lost")
+	}
+	f.checkMigrated()
+}
+
 // checkRefused requires that nothing shows the cluster as empty.
 func (f *fixture) checkRefused() {
 	_, open := daemon.Open(f.t.Context(), f.config)
@@ -154,7 +191,7 @@ func TestABadCopyIsMadeAgain(t *testing.T) {
 	before, o := oldObjects(t, f.dir), f.options()
 	o.Report = func(line string) {
 		if line == "read the copies back" {
-			file := objects(t, f.dir, func(key string) bool { return strings.Contains(key, "/data/telemetry/") })[0]
+			file := objects(t, f.dir, func(key string) bool { return strings.Contains(key, "/data/nova-default/") })[0]
 			b, err := os.ReadFile(file)
 			must(t, err)
 			b[10]++

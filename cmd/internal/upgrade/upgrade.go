@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"nova/cmd/internal/format0/migrate"
 	"nova/core/format"
 	"nova/prod/daemon"
 	"nova/prod/s3store"
@@ -61,9 +62,24 @@ var steps = []struct {
 	{"record that the upgrade is finished", (*run).finish},
 }
 
+// maxRuns bounds how often Run begins the steps.
+const maxRuns = 4
+
 // Run upgrades a cluster while it serves. It may be interrupted anywhere, and finishes when it is
-// run again.
-func Run(ctx context.Context, c daemon.Config, o Options) (err error) {
+// run again. It does that itself after a late answer or a lost lock, for which a stall of two seconds
+// is enough in a data directory. The new run's lock keeps the late writes of a migration out.
+func Run(ctx context.Context, c daemon.Config, o Options) error {
+	for n := 1; ; n++ {
+		err := runOnce(ctx, c, o)
+		stalled := errors.Is(err, daemon.ErrUndecided) || errors.Is(err, migrate.ErrLostLock)
+		if !stalled || n == maxRuns || ctx.Err() != nil {
+			return err
+		}
+		o.Report("a write was not confirmed in time: begin again")
+	}
+}
+
+func runOnce(ctx context.Context, c daemon.Config, o Options) (err error) {
 	for class, names := range c.Buckets {
 		c.Buckets[class] = slices.DeleteFunc(slices.Clone(names), func(b string) bool { return slices.Contains(o.LostBuckets, b) })
 	}

@@ -171,11 +171,14 @@ func (m *migration) eachStream(ctx context.Context, pass string, do func(context
 	return err
 }
 
+// ErrLostLock ends a run that has stalled for longer than its lease.
+var ErrLostLock = errors.New("this run has lost its lock in etcd")
+
 // commit applies writes while this run holds the lock.
 func (m *migration) commit(ctx context.Context, writes ...core.Write) error {
 	applied, err := m.session.Commit(ctx, append(writes, core.If(m.lock))...)
 	if err == nil && !applied {
-		err = errors.New("this run has lost its lock in etcd")
+		err = ErrLostLock
 	}
 	return err
 }
