@@ -23,7 +23,10 @@ await new Promise((resolve) => wire.listen(0, "127.0.0.1", resolve));
 const address = `http://127.0.0.1:${wire.address().port}`;
 const cut = () => sockets.forEach((s) => s.destroy());
 
-const s2 = new S2({ accessToken: process.env.NOVA_TOKEN ?? "any", endpoints: { account: address, basin: address } });
+// By default the client sends a batch again 5 s after it was submitted, which duplicates its records.
+// With fetch, a batch spends that time waiting for all those before it.
+const timeouts = { requestTimeoutMillis: 60_000, connectionTimeoutMillis: 60_000 };
+const s2 = new S2({ accessToken: process.env.NOVA_TOKEN ?? "any", endpoints: { account: address, basin: address }, ...timeouts });
 const basin = s2.basin("nova-default");
 
 async function check(what, run) {
