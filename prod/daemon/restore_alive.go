@@ -55,6 +55,9 @@ const (
 	answerBytes = 512 // that are read of each
 )
 
+// leastToAnswer is how long a busy process has for its answer, from when its check is due.
+const leastToAnswer = 5 * time.Second
+
 // FindRunning asks through the buckets whether a star or an auditor of a cluster runs, on whatever
 // etcd, and returns some that do. If none does, it takes a little longer than the dial Confirm.
 func FindRunning(ctx context.Context, c Config, cluster format.Membership) ([]string, error) {
@@ -86,9 +89,11 @@ func (c *Cluster) findAlive(ctx context.Context, all bool) (alive []string, err 
 	}
 	before, err := c.lastWrites(ctx, &q)
 	period := gate.CheckEvery(&c.Dials)
-	for end := time.Now().Add(period + period/4); err == nil && (all || len(alive) == 0) && time.Now().Before(end); {
+	end := time.Now().Add(period + max(period/4, leastToAnswer))
+	for last := false; err == nil && (all || len(alive) == 0) && !last; {
 		select {
 		case <-time.After(min(period/5, time.Until(end))):
+			last = !time.Now().Before(end) // A listing that begins earlier may lack an answer, however late it ends.
 			alive, err = q.answers(ctx)
 		case <-ctx.Done():
 			err = context.Cause(ctx)
