@@ -2,13 +2,14 @@ package soak
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"nova/prod/client"
@@ -19,13 +20,25 @@ import (
 // snapshot copies the directory of the running server at one instant.
 func (s *served) snapshot() (dir string) {
 	dir = s.dir + "-copy"
-	s.server.Signal(syscall.SIGSTOP)
-	defer s.server.Signal(syscall.SIGCONT)
-	s.must(os.CopyFS(filepath.Join(dir, "etcd"), os.DirFS(filepath.Join(s.dir, "etcd"))))
-	settings, err := os.ReadFile(filepath.Join(s.dir, "serve.json"))
-	s.must(err)
-	s.must(os.WriteFile(filepath.Join(dir, "serve.json"), settings, 0o600))
+	s.must(os.CopyFS(dir, s.readFrozen()))
 	return dir
+}
+
+// readFrozen writes nothing, because the server would lose its leases while a slow disk takes the copy.
+func (s *served) readFrozen() fs.FS {
+	defer s.server.Freeze()()
+	from, files := os.DirFS(s.dir), fstest.MapFS{}
+	read := func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || filepath.Ext(path) == ".tmp" { // etcd's next log file is 64 MiB of zeros.
+			return err
+		}
+		data, err := fs.ReadFile(from, path)
+		files[path] = &fstest.MapFile{Data: data}
+		return err
+	}
+	s.must(fs.WalkDir(from, "etcd", read))
+	s.must(fs.WalkDir(from, "serve.json", read))
+	return files
 }
 
 func TestServeRefusesACopyWhileItsOriginalRuns(t *testing.T) {
@@ -76,7 +89,7 @@ func TestServeOnACopiedDiskTakesOver(t *testing.T) {
 	copied := s.snapshot()
 	s.must(os.Remove(filepath.Join(copied, "etcd", "nova-in-use")))
 	s.must(os.Remove(filepath.Join(copied, "serve.json")))
-	s.must(write(original, "shared", "after the copy"))
+	s.must(write(s.Client(time.Minute, s.server), "shared", "after the copy"))
 
 	survivor := s.with("--data", copied)
 	s.must(survivor.Start(s.nova))

@@ -136,6 +136,15 @@ func (p *Process) Signal(s os.Signal) {
 	must(p.fleet.tb, p.child.Signal(s))
 }
 
+// Freeze returns once all threads of the process have stopped. They run on for a while after SIGSTOP.
+func (p *Process) Freeze() (resume func()) {
+	p.fleet.tb.Helper()
+	p.Signal(syscall.SIGSTOP)
+	_, err := syscall.Wait4(p.PID(), nil, syscall.WUNTRACED, nil)
+	must(p.fleet.tb, err)
+	return func() { p.Signal(syscall.SIGCONT) }
+}
+
 // Restart stops the process and starts it with a binary.
 func (p *Process) Restart(nova novabin.Binary) {
 	p.fleet.tb.Helper()
