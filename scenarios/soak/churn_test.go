@@ -99,7 +99,8 @@ func (c *churn) each(t testing.TB, check func(*churned, context.Context) error) 
 	for _, s := range c.streams {
 		all.Go(func() {
 			err := check(s, t.Context())
-			if errors.Is(err, client.ErrUndecided) { // Short leases can run out on a busy machine.
+			// Short leases can run out on a busy machine. The next check reads what became of the append.
+			for end := time.Now().Add(2 * time.Minute); errors.Is(err, client.ErrUndecided) && time.Now().Before(end); {
 				err = check(s, t.Context())
 			}
 			if err != nil {

@@ -74,11 +74,11 @@ func (l *lossySlots) acceptRecordOne(file string) {
 	l.Auditor(l.nova, "auditor", l.flags...)
 	l.awaitLost(true)
 	_, slot, _ := strings.Cut(file, "/chain/")
-	l.run(false, slot+" is missing or damaged", "verify", "--report", localDials)
+	l.run(false, slot+" is missing or damaged", "verify", "--report")
 	if status := l.operate("status"); strings.Contains(status, "HEALTHY") || !strings.Contains(status, "nova lost") {
 		l.t.Errorf("the status hides the loss:\n%s", status)
 	}
-	l.run(true, "served again", "lost", "accept", "--all", localDials)
+	l.run(true, "served again", "lost", "accept", "--all")
 	l.appendNext(l.stream())
 	l.readBack(0, 1)
 	l.readBack(2, l.acked)
@@ -89,14 +89,14 @@ func (l *lossySlots) acceptRecordOne(file string) {
 }
 
 func TestACutKeepsTheSlotsThatAMarkerLists(t *testing.T) {
-	l := newLossySlots(t, localDials)
+	l := newLossySlots(t)
 	slots := l.killDuringAbsorb(true)
 	l.hide(slots[0])
 	l.acceptRecordOne(slots[0])
 }
 
 func TestADamagedSlotOfADeadStarCanBeGivenUp(t *testing.T) {
-	l := newLossySlots(t, localDials)
+	l := newLossySlots(t)
 	slots := l.killDuringAbsorb(false)
 	content, err := os.ReadFile(slots[0])
 	l.must(err)
@@ -106,7 +106,7 @@ func TestADamagedSlotOfADeadStarCanBeGivenUp(t *testing.T) {
 }
 
 func TestACutNamesTheIntactSlotsThatItDrops(t *testing.T) {
-	l := newLossySlots(t, localDials)
+	l := newLossySlots(t)
 	l.hide(l.killDuringAbsorb(false)[0])
 	l.must(l.star.Start(l.nova))
 	_, err := l.stream().Tail(t.Context())
@@ -121,8 +121,8 @@ func TestACutNamesTheIntactSlotsThatItDrops(t *testing.T) {
 }
 
 func TestAConditionIsNotJudgedByADeletedStream(t *testing.T) {
-	l := newLossySlots(t, localDials)
-	other := l.Client(time.Minute, l.Star(l.nova, "other", localDials)).Stream(client.DefaultBasin, "numbers")
+	l := newLossySlots(t)
+	other := l.Client(time.Minute, l.Star(l.nova, "other")).Stream(client.DefaultBasin, "numbers")
 	s := l.stream()
 	for range 5 {
 		first := client.Batch{Records: []client.Record{client.Text("first")}, Match: client.At(0)}

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"nova/internal/novabin"
+	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
@@ -94,18 +96,34 @@ func (d *disaster) restore() {
 	d.churn.each(d.t, (*churned).check)
 }
 
+// issue returns once a star has confirmed that a token exists. With the short timeouts of localDials
+// a request can end undecided, and the client does not repeat this one.
+func (d *disaster) issue(c *client.Client, id string) {
+	d.t.Helper()
+	undecided := false
+	await(d.t, "a token is issued", func() bool {
+		_, err := c.IssueToken(d.t.Context(), s2.TokenInfo{ID: id, Scope: s2.Scope{Ops: []s2.Op{s2.OpRead}}})
+		if errors.Is(err, client.ErrUndecided) {
+			undecided = true
+			return false
+		}
+		if !undecided || !s2.HasCode(err, s2.CodeExists) {
+			d.must(err)
+		}
+		return true
+	})
+}
+
 // lose kills everything at a random instant within a time after a token was revoked.
 func (d *disaster) lose(round int, within time.Duration) {
 	ctx, c, revoked, kept := d.t.Context(), d.churn.client, fmt.Sprint(round, "-revoked"), fmt.Sprint(round, "-kept")
-	issue := func(id string) {
-		_, err := c.IssueToken(ctx, s2.TokenInfo{ID: id, Scope: s2.Scope{Ops: []s2.Op{"list-basins"}}})
-		d.must(err)
-	}
-	issue(revoked)
+	d.issue(c, revoked)
 	d.run(true, "", "backup", "now", localDials)
 	stop := d.work()
-	issue(kept)
-	d.must(c.RevokeToken(ctx, revoked))
+	d.issue(c, kept)
+	if err := c.RevokeToken(ctx, revoked); !s2.HasCode(err, s2.CodeTokenNotFound) { // The client repeats an undecided request.
+		d.must(err)
+	}
 	time.Sleep(rand.N(within)) // Last, because a change of a token flushes the whole change log.
 	d.KillMetastore()
 	d.killAll()

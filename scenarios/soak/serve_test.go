@@ -117,7 +117,7 @@ func TestServeStarts(t *testing.T) {
 	s.run(false, "is the directory of a nova serve", "dev", "--data", s.dir)
 	s.must(os.MkdirAll(filepath.Join(s.dir+"3", "s3"), 0o700))
 	s.refused("is the directory of a nova dev", "--data", s.dir+"3")
-	s.operate("HEALTHY", "status")
+	s.awaitStatus("HEALTHY") // One status gives etcd only three seconds.
 	s.operate("every invariant holds", "verify")
 	s.operate("load/0", "why", "nova-default/load/0")
 	s.operate("", "deletions")
@@ -241,7 +241,8 @@ func TestServeAppliesItsInitFile(t *testing.T) {
 		s.must(s.server.Start(s.nova))
 		config, err := events.Config(t.Context())
 		s.must(err)
-		ack, err := events.Append(t.Context(), client.Batch{Records: []client.Record{client.Text("x")}})
+		patient := s.Client(time.Minute, s.server).Stream("my-application", "events") // A ready star may have no chain yet.
+		ack, err := patient.Append(t.Context(), client.Batch{Records: []client.Record{client.Text("x")}})
 		s.must(err)
 		if ack.Start.SeqNum != want || config.RetentionPolicy.AgeSecs != 30*24*3600 {
 			t.Errorf("start %d: the record has number %d, and the stream keeps records for %d s", want, ack.Start.SeqNum, config.RetentionPolicy.AgeSecs)
@@ -290,8 +291,7 @@ func TestServeRestoresALostDirectory(t *testing.T) {
 	s.must(exec.Command("cp", "-a", s.dir, old).Run())
 	s.must(s.server.Start(s.nova))
 	load, c, ctx := s.load(), s.Client(time.Minute, s.server), t.Context()
-	_, err := c.IssueToken(ctx, s2.TokenInfo{ID: "tenant", Scope: s2.Scope{Ops: []s2.Op{s2.OpRead}}})
-	s.must(err)
+	s.issue(c, "tenant")
 	s.must(c.Stream(client.DefaultBasin, "aging").Create(ctx, s2.StreamConfig{RetentionPolicy: &s2.RetentionPolicy{AgeSecs: 3600}}))
 	s.refused("another process serves bucket served", "--data", s.dir+"2", "--restore")
 	s.must(load.ReadBack(4))
