@@ -1,6 +1,7 @@
 package duty
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -114,5 +115,27 @@ func TestATeardownTakesTheRetentionMarkerAlong(t *testing.T) {
 	l.settleDown()
 	if left := l.Keys("due/"); len(left) > 0 {
 		t.Errorf("left %v", left)
+	}
+}
+
+// The marker is dated by the first ref, which a rewrite has since merged with a later one.
+func TestATeardownFindsTheRetentionMarkerOfARewrittenStream(t *testing.T) {
+	l := newLab(t)
+	l.Dials.Shards, l.Dials.ScanPage = 1, 2
+	const maxAge, deleted = 100 * testAge, 4
+	var want []string
+	for id := uint64(1); id <= deleted+1; id++ {
+		l.create(id, maxAge)
+		l.catalog(id, l.settled(id, []int{1, 1, 1}, l.Now-30, l.Now-20, l.Now-10))
+		marker := keys.DueRetention(0, l.Now-20+maxAge, id)
+		l.PutRow(marker, format.RetentionMarker{}.Encode())
+		if id != deleted {
+			want = append(want, marker)
+		}
+	}
+	l.remove(deleted)
+	l.settleDown()
+	if left := l.Keys("due/"); !slices.Equal(left, want) {
+		t.Errorf("left %v, want %v", left, want)
 	}
 }

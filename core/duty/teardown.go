@@ -32,7 +32,7 @@ import (
 //  3. The first walk ends with
 //     { M@, stream@ ; −M, −trim, −producer, −writer, +M{final} at now+Quiesce }. The final walk deletes
 //     the tombstone instead of writing a marker. The first walk also deletes the marker of the age
-//     policy, if that sleeps or is due as the first ref expires. Any other goes at its date.
+//     policy, if that sleeps or markerSearch finds it. Any other goes at its date.
 //
 // Stars never write the row producer/{id}, which is for a producer handle (TD10).
 type Teardown struct {
@@ -51,8 +51,8 @@ type Teardown struct {
 	gated        bool // a marker was found: this walk removes nothing, and comes back
 	awaitsRound  bool
 
-	walk        protocol.Walk // removes the refs
-	firstExpiry core.Ms       // of the first ref; 0: there is none
+	retention markerSearch
+	walk      protocol.Walk // removes the refs
 }
 
 // lastSlot is the last slot of one chain that holds records of the stream.
@@ -74,6 +74,7 @@ const (
 	teardownPurge
 	teardownResolve
 	teardownCheckRound
+	teardownFindRetention
 )
 
 // Step runs the duty. The marker is one of the queue due/teardown: of a first walk, or of a final
@@ -104,7 +105,7 @@ func (d *Teardown) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			if v != core.Done {
 				return v
 			}
-			if !d.findSlots(page.Rows) {
+			if !d.findSlots(t.Now, e, due, page.Rows) {
 				return core.Broken
 			}
 			if !page.More {
@@ -115,7 +116,7 @@ func (d *Teardown) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 		case teardownCheckRound: // Then take chain after chain.
 			if d.currentChain == len(d.lastSlots) {
-				d.step = teardownRetireRefs
+				d.step = teardownFindRetention
 				if d.gated {
 					d.step = teardownComeBack
 				}
@@ -155,6 +156,11 @@ func (d *Teardown) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				t.Note(core.NoteTeardownGated, 1)
 			}
 			return v
+		case teardownFindRetention:
+			if v := d.retention.run(t, e, due.Stream); v != core.Done {
+				return v
+			}
+			d.step = teardownRetireRefs
 		case teardownRetireRefs:
 			// 2. Remove every ref. Each transaction arms the reap-checks of the objects that lose
 			// one.
@@ -191,14 +197,14 @@ func (d *Teardown) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 
 // findSlots looks through a page of refs for the last slot of each chain. It reports whether every
 // ref decodes.
-func (d *Teardown) findSlots(refs []core.Row) bool {
+func (d *Teardown) findSlots(now core.Ms, e *core.Env, due *Due, refs []core.Row) bool {
 	for i := range refs {
 		ref, ok := d.decodeRef(refs[i])
 		if !ok {
 			return false
 		}
 		if d.nextRecord == 0 {
-			d.firstExpiry = plan.NextExpiry(&ref.Ref, d.stream.Val.MaxAge)
+			d.retention = newMarkerSearch(&e.Dials, due, &ref.Ref, d.stream.Val.MaxAge, now)
 		}
 		d.nextRecord = ref.End
 		if ref.Kind == format.SpanRow {
@@ -302,8 +308,8 @@ func (d *Teardown) purge(now core.Ms, e *core.Env, due *Due) core.Op {
 // with another key goes at its date, which may be a whole policy away.
 func (d *Teardown) retentionMarker(now core.Ms, e *core.Env, due *Due) string {
 	switch s := &d.stream.Val; {
-	case s.MaxAge > 0 && d.firstExpiry > 0:
-		return keys.DueRetention(due.Shard, d.firstExpiry, due.Stream)
+	case d.retention.date > 0:
+		return keys.DueRetention(due.Shard, d.retention.date, due.Stream)
 	case plan.MaySleep(&e.Dials, s):
 		return plan.SleepingMarker(&e.Dials, due.Stream, s, now)
 	}

@@ -19,6 +19,15 @@ func TestRunsThatAreDeletedBesideOtherStreams(t *testing.T) {
 	o.isLevel()
 }
 
+// Each run is rewritten before it is deleted, a week before its retention marker is due.
+func TestLongRunsThatAreDeleted(t *testing.T) {
+	o := run(t, Load{
+		Tick: minute, For: 12 * hour, RecordBytes: 100, RunEvery: 2 * minute, RunRecords: 15, DeleteRuns: true,
+		Spec: serve.Spec{MaxAge: week}, PollEvery: minute, Shards: 1,
+	})
+	o.isLevel()
+}
+
 // The quota causes a round of rewrites about as often as 2 GiB do with 100,000 devices.
 func TestDevices(t *testing.T) {
 	o := run(t, Load{
