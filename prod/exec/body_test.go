@@ -52,10 +52,12 @@ func bodies(t *testing.T, test func(t *testing.T, f *fixture, src string)) {
 		buffer int64
 	}{{"buffered", 0}, {"streamed", 1}} {
 		t.Run(how.name, func(t *testing.T) {
-			f := newFixture(t, func(o *Options) { o.Buffer = how.buffer })
-			src := random(100_000)
-			f.a.objects["source"] = []byte(src)
-			test(t, f, src)
+			synctest.Test(t, func(t *testing.T) { // In real time, a read that stalls is hedged.
+				f := newFixture(t, func(o *Options) { o.Buffer = how.buffer })
+				src := random(100_000)
+				f.a.objects["source"] = []byte(src)
+				test(t, f, src)
+			})
 		})
 	}
 }
@@ -211,7 +213,9 @@ func TestFetch(t *testing.T) {
 }
 
 // Spec R11, R82.
-func TestCacheSavesReads(t *testing.T) {
+func TestCacheSavesReads(t *testing.T) { synctest.Test(t, testCacheSavesReads) }
+
+func testCacheSavesReads(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.Cache = NewCache(400_000) })
 	src := random(100_000)
 	f.a.objects["source"] = []byte(src)
@@ -243,7 +247,9 @@ func TestCacheSavesReads(t *testing.T) {
 	}
 }
 
-func TestCacheBoundsAndSharing(t *testing.T) {
+func TestCacheBoundsAndSharing(t *testing.T) { synctest.Test(t, testCacheBoundsAndSharing) }
+
+func testCacheBoundsAndSharing(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.Cache = NewCache(100_000) })
 	var bodies [][]core.Piece
 	for i := range 20 {

@@ -49,7 +49,9 @@ func newCountedBudget() (b *Budget, taken func() int64) {
 // of a source only if it goes to the store.
 //
 // Spec R13, R14, RC7.
-func TestWhatBudgetsAreChargedFor(t *testing.T) {
+func TestWhatBudgetsAreChargedFor(t *testing.T) { synctest.Test(t, testWhatBudgetsAreChargedFor) }
+
+func testWhatBudgetsAreChargedFor(t *testing.T) {
 	requests, sent := newCountedBudget()
 	bytes, moved := newCountedBudget()
 	f := newFixture(t, func(o *Options) {
@@ -83,7 +85,7 @@ func TestWhatBudgetsAreChargedFor(t *testing.T) {
 	if err := f.Run(t.Context(), m); err != nil {
 		t.Fatal(err)
 	}
-	if r := sent(); r != int64(len(f.a.deletes)) || r > 10 { // a busy machine makes more than one batch
+	if r := sent(); r != int64(len(f.a.deletes)) || r != 1 {
 		t.Errorf("1000 deletes: charged %d requests for %d batches", r, len(f.a.deletes))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -73,7 +74,9 @@ func TestRunGathersGets(t *testing.T) {
 // Spec RC7: One request deletes up to 1,000 objects of a class, and counts once against the budget
 // Spec RC8: Collected deletes are sent when there are enough for a request, or when the drain's
 // pass ends
-func TestRunGathersDeletes(t *testing.T) {
+func TestRunGathersDeletes(t *testing.T) { synctest.Test(t, testRunGathersDeletes) }
+
+func testRunGathersDeletes(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.DeleteDelay = time.Second })
 	tries := map[string]int{}
 	f.a.before = func(op core.Op) (core.Outcome, error) {
@@ -111,7 +114,9 @@ func TestRunGathersDeletes(t *testing.T) {
 	}
 }
 
-func TestRetriesOnlyWhatIsSafe(t *testing.T) {
+func TestRetriesOnlyWhatIsSafe(t *testing.T) { synctest.Test(t, testRetriesOnlyWhatIsSafe) }
+
+func testRetriesOnlyWhatIsSafe(t *testing.T) {
 	o := core.Obj{Store: "a", Key: "k"}
 	for _, c := range []struct {
 		op    core.Op
@@ -298,7 +303,9 @@ func TestQueues(t *testing.T) {
 }
 
 // Spec L7.
-func TestWidths(t *testing.T) {
+func TestWidths(t *testing.T) { synctest.Test(t, testWidths) }
+
+func testWidths(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.Widths.Reads = 3 })
 	var now, most atomic.Int64
 	f.a.before = func(core.Op) (core.Outcome, error) {

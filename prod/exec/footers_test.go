@@ -3,6 +3,7 @@ package exec
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"nova/core"
 	"nova/core/format"
@@ -18,7 +19,9 @@ func slotAt(f *fakeStore, key string, bytes string) (body string, w format.Foote
 }
 
 // A footer is read from the store once, until its object turns out to be gone.
-func TestFootersAreReadOnce(t *testing.T) {
+func TestFootersAreReadOnce(t *testing.T) { synctest.Test(t, testFootersAreReadOnce) }
+
+func testFootersAreReadOnce(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.Cache = NewCache(400_000) })
 	src, w := slotAt(f.a, "source", random(1000))
 	var reads atomic.Int64

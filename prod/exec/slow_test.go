@@ -159,7 +159,9 @@ func TestNoPartIsPaidForThatComesTooLate(t *testing.T) {
 // The wait ends after 300 ms, although the clock is then set right again.
 //
 // Spec F14: A wait lasts no longer than it was to last by the clock as it began
-func TestAWaitOutlivesNoClock(t *testing.T) {
+func TestAWaitOutlivesNoClock(t *testing.T) { synctest.Test(t, testAWaitOutlivesNoClock) }
+
+func testAWaitOutlivesNoClock(t *testing.T) {
 	const tenYears = core.Ms(10 * 365 * 86_400_000)
 	var ahead atomic.Int64
 	ahead.Store(int64(tenYears))
