@@ -223,8 +223,8 @@ func (c *Cluster) awaitStore(a *lateStore, s *s3store.Store, why error) {
 		err := c.admitStore(c.life, s)
 		switch {
 		case err == nil:
-			log.Info("the store that was away at the start is here")
 			a.reached.Store(true)
+			log.Info("the store that was away at the start is here")
 			return
 		case isUnfit(err) && !said:
 			log.Error("the store that was away at the start cannot be used, and stays down", "err", err)
