@@ -20,22 +20,24 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/prod/internal/dialtest"
 )
 
 // alerts is where the rules are. The embedded stores move the working directory.
 var alerts, _ = filepath.Abs("../../docs/alerts")
 
-// told reads the metrics of a process until they have a text.
-func told(t *testing.T, h http.Handler, text string) string {
+// told reads the metrics of a process until one scrape has all texts.
+func told(t *testing.T, h http.Handler, texts ...string) string {
 	t.Helper()
 	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(20 * time.Millisecond) {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
-		if strings.Contains(w.Body.String(), text) {
+		missing := slices.IndexFunc(texts, func(text string) bool { return !strings.Contains(w.Body.String(), text) })
+		if missing < 0 {
 			return w.Body.String()
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("no metric has %q:\n%s", text, w.Body)
+			t.Fatalf("no metric has %q:\n%s", texts[missing], w.Body)
 		}
 	}
 }
@@ -44,8 +46,8 @@ func told(t *testing.T, h http.Handler, text string) string {
 // name. Every alert has its page.
 func TestMetricsAndAlerts(t *testing.T) {
 	c := cluster(t)
-	c.Dials = Brisk()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	c.Dials = dialtest.Patient(Brisk())
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	tally := &Tally{}
 	stop := NewShutdown(c.Log)
@@ -92,8 +94,8 @@ func TestMetricsAndAlerts(t *testing.T) {
 	}
 	told(t, h, `nova_duty_duration_seconds_count{duty="settle"}`)
 	told(t, h, `nova_etcd_rows{kind="streams"} 4`)
-	told(t, h, "nova_backup_age_seconds")
-	text := told(t, h, "nova_queue_backlog")
+	// A scrape leaves out what etcd or a store has not answered in time.
+	text := told(t, h, "nova_backup_age_seconds", "nova_queue_backlog", "nova_damage_records", "nova_star_replicas")
 	for _, want := range []string{
 		"nova_build_info{", `nova_s3_requests_total{kind="copy"}`, `nova_outage{of="nova-standard"} 0`,
 		`nova_http_request_duration_seconds_count{code="200",route="GET /records/{name}"} 1`,
@@ -120,7 +122,11 @@ func TestMetricsAndAlerts(t *testing.T) {
 	if _, err := m.Txn(ctx, []core.Write{core.Put(keys.Star("s"), format.Star{Process: "another"}.Encode())}); err != nil {
 		t.Fatal(err)
 	}
-	if code, text := ask("/readyz"); code != http.StatusServiceUnavailable || !strings.Contains(text, "the name is taken") {
+	code, text := ask("/readyz")
+	for strings.Contains(text, "etcd has not answered") && ctx.Err() == nil {
+		code, text = ask("/readyz")
+	}
+	if code != http.StatusServiceUnavailable || !strings.Contains(text, "the name is taken") {
 		t.Errorf("%d %s", code, text)
 	}
 	if code, _ := ask("/healthz"); code != http.StatusOK {

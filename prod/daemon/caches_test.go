@@ -58,7 +58,7 @@ func TestDeletesGoThroughTheCaches(t *testing.T) {
 	front := httptest.NewServer(p)
 	defer front.Close()
 	c, err := Open(t.Context(), Config{
-		Meta: etcdmeta.Database{Client: stack.Client(), Prefix: "nova/"}, Dials: Local(),
+		Meta: etcdmeta.Database{Client: stack.Client(), Prefix: "nova/"}, Dials: patient(),
 		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, Credentials: pair},
 		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}},
 		Caches:  []string{front.URL}, CacheCredentials: own, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
@@ -83,7 +83,7 @@ func TestDeletesGoThroughTheCaches(t *testing.T) {
 	for i := range 3 {
 		keys = append(keys, fmt.Sprintf("data/b c/%d@1~%d", i, i))
 		body := &exec.Body{N: 3, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader("val")) }}
-		if r, err := directStore(c.objects["nova-standard"]).Do(t.Context(), core.Create(core.Obj{Store: "nova-standard", Key: keys[i]}, nil, WallClock()+5000), body); r.Outcome != core.OK {
+		if r, err := directStore(c.objects["nova-standard"]).Do(t.Context(), core.Create(core.Obj{Store: "nova-standard", Key: keys[i]}, nil, c.Dials.NotAfter(WallClock())), body); r.Outcome != core.OK {
 			t.Fatal(r, err)
 		}
 		for range 2 {

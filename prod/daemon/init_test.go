@@ -32,7 +32,7 @@ func clusterAt(t *testing.T, stack *embedded.Stack, prefix string, standard, exp
 		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: prefix},
 		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
 		Buckets: [core.Classes][]string{{standard}, {express}},
-		Dials:   Local(), Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Dials:   patient(), Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	}
 }
 
@@ -66,8 +66,9 @@ func TestProcessesAgreeOnTheirGraces(t *testing.T) {
 	own, other := clusterAt(t, stack, "nova/", "nova-standard", "nova-express"), clusterAt(t, stack, "nova/", "nova-standard", "nova-express")
 	other.Dials = core.SpecDials()
 	other.Dials.Shards = own.Dials.Shards
+	other.Dials.ReadGrace *= 2
 	_, err := Open(t.Context(), other)
-	refused(t, err, `the processes of cluster "test"`, "a read grace of 7.1", "a read grace of 10m0s", "nova init")
+	refused(t, err, `the processes of cluster "test"`, "a read grace of 10m0s", "a read grace of 20m0s", "nova init")
 	looks, err := OpenMetastore(t.Context(), other.Meta, other.Dials, other.Log)
 	if err != nil {
 		t.Fatal(err)
@@ -87,7 +88,7 @@ func TestProcessesAgreeOnTheirGraces(t *testing.T) {
 		}
 	}
 	_, err = Init(t.Context(), other, InitOptions{})
-	refused(t, err, `cluster "test"`, "runs, with a read grace of 7.1", "stop its stars and auditors first")
+	refused(t, err, `cluster "test"`, "runs, with a read grace of 10m0s", "stop its stars and auditors first")
 	if err := a.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +99,7 @@ func TestProcessesAgreeOnTheirGraces(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = Open(t.Context(), own)
-	refused(t, err, "have agreed on a read grace of 10m0s")
+	refused(t, err, "have agreed on a read grace of 20m0s")
 	other.Dials.Shards++
 	_, err = Init(t.Context(), other, InitOptions{})
 	refused(t, err, "has 4 shards, and the dials say 5: that never changes")

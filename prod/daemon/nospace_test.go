@@ -47,6 +47,7 @@ func TestOutOfSpace(t *testing.T) {
 
 	// The auditor's whole process is new: its cluster is opened under the alarm.
 	c := n.open()
+	c.Dials = Local()
 	tally, began := &Tally{}, time.Now()
 	a, err := c.StartAuditor(AuditorConfig{ID: "late", Tally: tally})
 	if err != nil {
@@ -125,7 +126,7 @@ func (n *outOfSpace) open() *Cluster {
 		Meta:    etcdmeta.Database{Client: n.stack.Client(), Prefix: "nova/"},
 		S3:      s3store.Config{URL: n.stack.S3.URL, Region: n.stack.S3.Region, AccessKey: n.stack.S3.AccessKey, SecretKey: n.stack.S3.SecretKey},
 		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}},
-		Dials:   Local(), Log: slog.New(slog.NewTextHandler(n.t.Output(), &slog.HandlerOptions{Level: level})),
+		Dials:   patient(), Log: slog.New(slog.NewTextHandler(n.t.Output(), &slog.HandlerOptions{Level: level})),
 	})
 }
 
@@ -288,6 +289,7 @@ func (n *outOfSpace) runDuties(what string, done func() bool, only ...keys.Queue
 	if err != nil {
 		n.t.Fatal(err)
 	}
+	h.env.Dials.ReadGrace = Local().ReadGrace // The test waits for the markers that it dates.
 	m := duty.Auditor{Queues: duty.Only(only...)}
 	ctx, cancel := context.WithCancel(n.ctx)
 	ended := make(chan struct{})

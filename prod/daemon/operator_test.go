@@ -17,6 +17,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/prod/internal/dialtest"
 )
 
 func TestNodesOfRows(t *testing.T) {
@@ -70,7 +71,6 @@ func TestAStarIsDecommissioned(t *testing.T) {
 		t.Skip("it waits for graces")
 	}
 	c := cluster(t)
-	c.Dials = Brisk()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	s, err := c.NewSession(nil)
@@ -105,6 +105,7 @@ func TestAStarIsDecommissioned(t *testing.T) {
 	if err := star.Close(ctx); err != nil {
 		t.Fatal(err)
 	}
+	c.Dials = Brisk() // The auditor and the decommission wait for graces.
 	aud, err := c.StartAuditor(AuditorConfig{ID: "aud"})
 	if err != nil {
 		t.Fatal(err)
@@ -151,7 +152,7 @@ func TestAStarIsDecommissioned(t *testing.T) {
 // Spec G8.
 func TestAParkedMarkerIsPutBack(t *testing.T) {
 	c := cluster(t)
-	c.Dials = Brisk()
+	c.Dials = dialtest.Patient(Brisk())
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	s, err := c.NewSession(nil)
@@ -235,7 +236,7 @@ func TestAParkedMarkerIsPutBack(t *testing.T) {
 // the other is accepted by a person: only then its records are lost.
 func TestALossIsAcceptedByAPerson(t *testing.T) {
 	c, stack := clusterOn(t)
-	c.Dials = Brisk()
+	c.Dials = dialtest.Patient(Brisk())
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	s, err := c.NewSession(nil)

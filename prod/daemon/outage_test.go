@@ -60,7 +60,9 @@ func TestAnOutageEndsForAnIdleProcess(t *testing.T) {
 // out by itself when they agree again, though nothing else would be sent.
 //
 // Spec G11.
-func TestTheClockIsAskedFor(t *testing.T) {
+func TestTheClockIsAskedFor(t *testing.T) { synctest.Test(t, testTheClockIsAskedFor) }
+
+func testTheClockIsAskedFor(t *testing.T) {
 	ahead, known, asked := core.Ms(0), false, 0
 	h := &clockGuard{skew: func() (core.Ms, bool) { return ahead, known }, allowed: 100}
 	h.ask = func(context.Context) { asked++ }
@@ -70,14 +72,14 @@ func TestTheClockIsAskedFor(t *testing.T) {
 	if h.checkClock(t.Context(), "deletes", 1) == nil || asked != 1 {
 		t.Errorf("at once again: asked %d times", asked)
 	}
-	h.lastAsked.Store(-int64(askEvery))
+	time.Sleep(askEvery)
 	h.ask = func(context.Context) { asked++; known = true }
 	if err := h.checkClock(t.Context(), "deletes", 1); err != nil || asked != 2 {
 		t.Errorf("the answer agrees: %v, asked %d times", err, asked)
 	}
 	for _, off := range []core.Ms{101, -101} {
 		ahead = off
-		h.lastAsked.Store(-int64(askEvery))
+		time.Sleep(askEvery)
 		h.ask = func(context.Context) { ahead = 100 }
 		if err := h.checkClock(t.Context(), "deletes", 1); err != nil {
 			t.Errorf("%d ms off, and the answer agrees: %v", off, err)

@@ -13,8 +13,12 @@ import (
 	"nova/prod/embedded"
 	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
+	"nova/prod/internal/dialtest"
 	"nova/prod/s3store"
 )
+
+// patient is the dials with which tests open a cluster. One that waits for a grace shortens them later.
+func patient() core.Dials { return dialtest.Patient(Local()) }
 
 func cluster(t *testing.T) *Cluster {
 	t.Helper()
@@ -34,7 +38,7 @@ func clusterOn(t *testing.T) (*Cluster, *embedded.Stack) {
 		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: "nova/"},
 		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
 		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}},
-		Dials:   Local(), Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: level})),
+		Dials:   patient(), Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: level})),
 	}), stack
 }
 

@@ -63,7 +63,8 @@ func TestVerifyFindsWhatIsBroken(t *testing.T) {
 	if err := star.Close(ctx); err != nil {
 		t.Fatal(err)
 	}
-	verify := func(o VerifyOptions) Verdict {
+	var verify func(VerifyOptions) Verdict
+	verify = func(o VerifyOptions) Verdict {
 		t.Helper()
 		o.Again = time.Millisecond
 		v, err := c.Verify(ctx, o)
@@ -75,6 +76,9 @@ func TestVerifyFindsWhatIsBroken(t *testing.T) {
 		split, err := parts.Verify(ctx, o)
 		if err != nil {
 			t.Fatal(err)
+		}
+		if split.Revision > v.Revision { // A flush of the change log has deleted its copies in between.
+			return verify(o)
 		}
 		if d := differ(v, split); d != "" {
 			t.Errorf("as a whole (-), and part by part (+): %s", d)
