@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"log/slog"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -10,8 +11,33 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/prod/embedded/embeddedtest"
+	"nova/prod/exec"
 	"nova/prod/internal/dialtest"
 )
+
+// watchedDatabase notes that a watch of one of its sessions has reported a row.
+type watchedDatabase struct {
+	exec.Database
+	reported *atomic.Bool
+}
+
+func (d watchedDatabase) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
+	s, err := d.Database.Session(ttl, log)
+	return watchedSession{s, d.reported}, err
+}
+
+type watchedSession struct {
+	exec.Session
+	reported *atomic.Bool
+}
+
+func (s watchedSession) Watch(ctx context.Context, from, end string, wrote func(string)) {
+	s.Session.Watch(ctx, from, end, func(key string) {
+		s.reported.Store(true)
+		wrote(key)
+	})
+}
 
 // A marker that is armed between two looks is taken when it is ripe, long before
 // the drain would look again; what ripens later is left to polling, and nothing of
@@ -19,16 +45,15 @@ import (
 //
 // Spec ST16.
 func TestAnAuditorIsNudged(t *testing.T) {
-	c := cluster(t)
+	var watching atomic.Bool
+	config := clusterAt(t, embeddedtest.Start(t), "nova/", "nova-standard", "nova-express")
+	config.Meta = watchedDatabase{config.Meta, &watching}
+	c := opened(t, config)
 	c.Dials = dialtest.Patient(Brisk())
 	c.Dials.PollEvery = 120_000
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Second) // before the first poll
 	defer cancel()
 	tally := &Tally{}
-	a, err := c.StartAuditor(AuditorConfig{ID: "a", Tally: tally})
-	if err != nil {
-		t.Fatal(err)
-	}
 	m, err := c.metastore()
 	if err != nil {
 		t.Fatal(err)
@@ -51,9 +76,17 @@ func TestAnAuditorIsNudged(t *testing.T) {
 			}
 		}
 	}
-	// The first passes are over, and the watch stands, once a marker has been taken.
-	arm(1, WallClock())
+	arm(1, WallClock()) // for the first pass
+	a, err := c.StartAuditor(AuditorConfig{ID: "a", Tally: tally})
+	if err != nil {
+		t.Fatal(err)
+	}
 	ran(1)
+	for ; !watching.Load(); time.Sleep(10 * time.Millisecond) { // A watch misses what precedes it.
+		if _, err := m.Txn(ctx, []core.Write{core.Put("due/no-marker", "")}); err != nil {
+			t.Fatal(err)
+		}
+	}
 	time.Sleep(200 * time.Millisecond)
 	arm(2, WallClock())
 	ran(2)
