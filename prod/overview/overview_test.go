@@ -20,6 +20,7 @@ import (
 	"nova/prod/embedded"
 	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
+	"nova/prod/internal/dialtest"
 	"nova/prod/s3store"
 )
 
@@ -42,10 +43,15 @@ type bench struct {
 
 func newBench(t *testing.T) *bench {
 	t.Helper()
+	return newBenchWith(t, dialtest.Patient(daemon.Brisk()))
+}
+
+func newBenchWith(t *testing.T, dials core.Dials) *bench {
+	t.Helper()
 	b := &bench{t: t, config: Config{
 		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: t.Name() + "/"},
 		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
-		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}}, Dials: daemon.Brisk(),
+		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}}, Dials: dials,
 	}}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
@@ -264,7 +270,7 @@ func TestAPauseStopsAndEnds(t *testing.T) {
 		if end == "by a word" {
 			b.must(b.cluster.ResumeDuties(b.ctx, keys.Settle, keys.Teardown))
 		} else {
-			_, err := b.cluster.PauseDuties(b.ctx, time.Second, "a shorter drill", keys.Settle, keys.Teardown)
+			_, err := b.cluster.PauseDuties(b.ctx, 5*time.Second, "a shorter drill", keys.Settle, keys.Teardown)
 			b.must(err)
 		}
 		for stands(keys.Settle) || stands(keys.Teardown) {

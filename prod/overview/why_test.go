@@ -11,6 +11,7 @@ import (
 	"nova/core/keys"
 	"nova/prod/daemon"
 	"nova/prod/exec"
+	"nova/prod/internal/dialtest"
 	"nova/prod/s3store"
 )
 
@@ -26,7 +27,7 @@ func (b *bench) why(o *Overview, what, want string) Explanation {
 		if strings.Contains(text(&e), want) {
 			return e
 		}
-		time.Sleep(50 * time.Millisecond)
+		time.Sleep(200 * time.Millisecond)
 	}
 }
 
@@ -63,7 +64,11 @@ func found(t *testing.T, e *Explanation, prefix string) string {
 // nothing of it is left. The explanation says at each stop what is true, and writes nothing.
 func TestWhyThroughTheLifeOfARecord(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
+	dials := dialtest.Patient(daemon.Brisk()) // The graces must pass, yet a request must outlast a stall.
+	dials.Admission, dials.Service, dials.Skew, dials.RequestLife = 5000, 4000, 5, 9010
+	dials.ReadGrace, dials.PlanTTL, dials.FooterLife, dials.PollEvery = 18_100, 9000, 9000, 500
+	dials.AbsorbEvery = 40_000 // Both records are in one batch, when the star closes.
+	b := newBenchWith(t, dials)
 	id := b.append("n", "one", "two")
 	o := b.open()
 	before := b.newest()
