@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/core"
@@ -266,13 +267,13 @@ func TestOneProcessAtATime(t *testing.T) {
 //
 // Spec I13.
 func TestTheWriterCannotFollow(t *testing.T) {
-	for name, hinder := range map[string]func(j *Journal, r *recordedCounter){
-		"buffer": func(j *Journal, r *recordedCounter) {
+	for name, hinder := range map[string]func(t *testing.T, j *Journal, r *recordedCounter){
+		"buffer": func(_ *testing.T, j *Journal, r *recordedCounter) {
 			for j.Stats().Dropped == 0 { // faster than the writer, which waits for more records first
 				r.turn(strings.Repeat("v", 1000))
 			}
 		},
-		"disk": func(j *Journal, r *recordedCounter) {
+		"disk": func(t *testing.T, j *Journal, r *recordedCounter) {
 			if err := j.Flush(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -298,11 +299,11 @@ func TestTheWriterCannotFollow(t *testing.T) {
 			}
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		test := func(t *testing.T) {
 			dir := t.TempDir()
 			j := open(t, Config{Dir: dir, BufferBytes: 16 << 10})
 			r := beginCounter(j)
-			hinder(j, r)
+			hinder(t, j, r)
 			if err := j.Flush(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -341,12 +342,15 @@ func TestTheWriterCannotFollow(t *testing.T) {
 			if !gap || !stood || int64(noted) != dropped {
 				t.Errorf("gap %v, state after it %v, %d noted of %d", gap, stood, noted, dropped)
 			}
-		})
+		}
+		t.Run(name, func(t *testing.T) { synctest.Test(t, test) }) // diskRest must not end before the test waits.
 	}
 }
 
 // The last turn of a machine that panics is on the disk before Panicked returns.
-func TestPanic(t *testing.T) {
+func TestPanic(t *testing.T) { synctest.Test(t, testPanic) } // No stall uses up panicFlushTimeout there.
+
+func testPanic(t *testing.T) {
 	dir := t.TempDir()
 	j := open(t, Config{Dir: dir})
 	r := beginCounter(j)

@@ -12,9 +12,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
+	"google.golang.org/grpc/test/bufconn"
 
 	"nova/core"
 	"nova/core/format"
@@ -227,7 +230,19 @@ func TestNoRequestReachesAWrongStore(t *testing.T) {
 // more is not believed to be absent, by anybody who asks, and few looks serve all
 func TestABucketGoesUnderStandingConnections(t *testing.T) {
 	home := newShop(t, mine)
-	s, log := ownedStore(t, home.URL, nil)
+	synctest.Test(t, func(t *testing.T) { loseBucketUnderConnections(t, home) })
+}
+
+// In simulated time the first round makes all connections. A later one would add a look of its own.
+func loseBucketUnderConnections(t *testing.T, home *shop) {
+	listener := bufconn.Listen(64 << 10)
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		time.Sleep(time.Millisecond)
+		home.Config.Handler.ServeHTTP(w, r)
+	})}
+	go func() { _ = server.Serve(listener) }()
+	defer func() { must(t, server.Shutdown(t.Context())) }()
+	s, log := ownedStore(t, home.URL, func(ctx context.Context, _, _ string) (net.Conn, error) { return listener.DialContext(ctx) })
 	put(t, s, "here", "val")
 	const askers = 50
 	everybody := func(want core.Outcome) {
