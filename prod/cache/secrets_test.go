@@ -76,9 +76,6 @@ func TestNoErrorTellsHowARequestWasSigned(t *testing.T) {
 			back.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 			back.Start()
 			defer back.Close()
-			if serve == nil {
-				back.Close()
-			}
 			var told lockedBuffer
 			signed := &signatures{}
 			p, err := New(Config{URL: back.URL, Buckets: []string{"bucket"}, Credentials: pair, Bytes: 1 << 20, Transport: signed, Log: slog.New(slog.NewTextHandler(&told, nil))})
@@ -87,6 +84,9 @@ func TestNoErrorTellsHowARequestWasSigned(t *testing.T) {
 			}
 			front := httptest.NewServer(p)
 			defer front.Close()
+			if serve == nil { // Any earlier, the cache could get this port and call itself.
+				back.Close()
+			}
 			failed := 0
 			for _, url := range []string{back.URL, front.URL} {
 				e, err := s3store.Connect(s3store.Config{URL: url, Credentials: pair, Transport: signed})

@@ -138,7 +138,7 @@ func serveUntilKilled(t *testing.T, dir string) {
 // waitFor returns what a file holds once it is there.
 func waitFor(t *testing.T, name string) string {
 	t.Helper()
-	deadline := time.Now().Add(30 * time.Second)
+	deadline := time.Now().Add(5 * time.Minute) // The child may have to build etcd.
 	for {
 		b, err := os.ReadFile(name)
 		if err == nil {
