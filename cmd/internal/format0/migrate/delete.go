@@ -106,6 +106,9 @@ func (m *migration) deleteObjects(ctx context.Context) error {
 	if m.plan.Shared {
 		return nil
 	}
+	if err := m.backUpAndMark(ctx); err != nil {
+		return err
+	}
 	for _, store := range m.cluster.Identity().Stores {
 		for _, prefix := range []string{"chain/", "data/"} {
 			if err := deleteUnder(ctx, m.old.Buckets, store, prefix); err != nil {

@@ -2,8 +2,8 @@
 //
 // Each stream is copied under a new id, beside its old rows and objects, and read back with
 // today's reader. One row then records that everything is verified. Only after that do the old rows
-// go, the copies get their names, and the old objects go. Every step derives its work from what is
-// stored, so a run that is killed anywhere finishes when it is repeated.
+// go, the copies get their names, etcd is backed up, and the old objects go. Every step derives its
+// work from what is stored, so a run that is killed anywhere finishes when it is repeated.
 package migrate
 
 import (
@@ -17,12 +17,16 @@ import (
 	"nova/cmd/internal/format0/stored"
 	"nova/core"
 	"nova/core/format"
+	"nova/core/keys"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 )
 
 // parallelStreams is how many streams are worked on at once. Each holds one output in memory.
 const parallelStreams = 8
+
+// deleteByHand ends a report that old objects are kept.
+const deleteByHand = "Delete chain/ and data/ at the buckets' roots once no cluster of format 0 uses them"
 
 // Options say how to migrate.
 type Options struct {
@@ -33,9 +37,10 @@ type Options struct {
 
 type migration struct {
 	Options
-	reporting sync.Mutex
-	rows      stored.Rows
-	old       *stored.Cluster
+	reporting   sync.Mutex
+	rows        stored.Rows
+	old         *stored.Cluster
+	bucketNames [core.Classes][]string
 
 	cluster *daemon.Cluster
 	session *daemon.Session
@@ -52,7 +57,8 @@ func connect(c daemon.Config, o Options) (*migration, error) {
 	}
 	roots, err := stored.Connect(c, format.Cluster{})
 	rows := stored.Rows{Meta: c.Meta}
-	return &migration{Options: o, rows: rows, old: &stored.Cluster{Rows: rows, Buckets: roots, AcceptLost: o.AcceptLost}}, err
+	old := &stored.Cluster{Rows: rows, Buckets: roots, AcceptLost: o.AcceptLost}
+	return &migration{Options: o, rows: rows, old: old, bucketNames: c.Buckets}, err
 }
 
 // Check reads every record, unless a migration has begun, and reports what cannot be kept as it
@@ -64,6 +70,9 @@ func Check(ctx context.Context, c daemon.Config, o Options) error {
 	}
 	defer m.old.Buckets.Close()
 	if row, err := m.rows.Get(ctx, planKey); err != nil || row.Rev != 0 {
+		return err
+	}
+	if err := m.checkUnmarked(ctx); err != nil {
 		return err
 	}
 	return m.eachStream(ctx, "read every record of format 0", m.checkStream)
@@ -109,6 +118,13 @@ func Run(ctx context.Context, c daemon.Config, cluster *daemon.Cluster, session 
 	}
 	defer m.buckets.Close()
 	m.cluster, m.session = cluster, session
+	restore, err := m.rows.Get(ctx, keys.Restored(cluster.Generation))
+	if err != nil {
+		return err
+	}
+	if restore.Rev != 0 {
+		return m.finishRestored(ctx, restore.Version)
+	}
 	for _, step := range []func(context.Context) error{
 		m.takeLock, m.loadPlan, m.copyAndVerify,
 		m.deleteStreamRows, m.deleteBatchMarkers, m.finishCuts, m.nameStreams, m.retryParked, m.deleteObjects, m.finish,
@@ -124,10 +140,16 @@ func (m *migration) copyAndVerify(ctx context.Context) error {
 	if m.plan.Verified {
 		return nil
 	}
+	if err := m.checkUnmarked(ctx); err != nil {
+		return err
+	}
 	if err := m.eachStream(ctx, "copy the streams", m.copyStream); err != nil {
 		return err
 	}
 	if err := m.eachStream(ctx, "read the copies back", m.verifyStream); err != nil {
+		return err
+	}
+	if err := m.checkUnmarked(ctx); err != nil { // A run on a copy of etcd may have been faster.
 		return err
 	}
 	if m.Sync != nil {
@@ -138,7 +160,7 @@ func (m *migration) copyAndVerify(ctx context.Context) error {
 		return err
 	}
 	if m.plan.Shared = foreign != ""; m.plan.Shared {
-		m.report("no row names %q, so another cluster may share the buckets: all old objects are kept. Delete chain/ and data/ at the buckets' roots once no cluster of format 0 uses them", foreign)
+		m.report("no row names %q, so another cluster may share the buckets: all old objects are kept. %s", foreign, deleteByHand)
 	}
 	m.report("the copies are verified: delete format 0")
 	m.plan.Verified = true

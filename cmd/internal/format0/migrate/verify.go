@@ -22,12 +22,21 @@ func (m *migration) verifyStream(ctx context.Context, s *stored.Stream) error {
 	if !errors.Is(err, errBadCopy) {
 		return err
 	}
-	// The rows go first, under the lock: a run that has lost the lock must not delete objects.
-	failed := m.commit(ctx, append(deleteRecordRows(id), core.Del(keys.Stream(id)))...)
-	if failed == nil {
-		failed = deleteUnder(ctx, m.buckets, m.buckets.Home(core.Standard), keys.StreamPrefix(descriptor(s).Bucket, id))
+	return errors.Join(err, m.discard(ctx, s, id))
+}
+
+// discard deletes a copy. The rows go first, under the lock: a run that has lost the lock must not
+// delete objects. Nor must a run whose etcd a copy has replaced, since both have the same objects.
+// Rewriting the descriptor makes the first commit a logged change, which fails in that case.
+func (m *migration) discard(ctx context.Context, s *stored.Stream, id uint64) error {
+	d := descriptor(s)
+	if err := m.commit(ctx, append(deleteRecordRows(id), core.Put(keys.Stream(id), d.Encode()))...); err != nil {
+		return err
 	}
-	return errors.Join(err, failed)
+	if err := m.commit(ctx, core.Del(keys.Stream(id))); err != nil {
+		return err
+	}
+	return deleteUnder(ctx, m.buckets, m.buckets.Home(core.Standard), keys.StreamPrefix(d.Bucket, id))
 }
 
 // compare checks the copy's bounds and policy, and each run of records between lost ranges.
