@@ -83,12 +83,12 @@ func (c *Cluster) damagedRanges(ctx context.Context, from, end string, f func(Mi
 		if badKey != nil || badValue != nil {
 			return nil // nova verify reports such a row
 		}
-		stream, places, err := c.placesAt(ctx, id, first, 1)
-		i := slices.IndexFunc(places, func(p plan.Place) bool { return p.First == first && p.Replicas[0].Key == damage.Object })
+		page, err := c.placesAt(ctx, id, first, 1)
+		i := slices.IndexFunc(page.places, func(p plan.Place) bool { return p.First == first && p.Replicas[0].Key == damage.Object })
 		if err != nil || i < 0 { // An auditor deletes a row that has outlived its records.
 			return err
 		}
-		for _, m := range rangesOf(id, &stream, &places[i], &damage) {
+		for _, m := range rangesOf(id, page.stream, &page.places[i], &damage) {
 			m.Row = r.Key
 			if err := f(m); err != nil {
 				return err
@@ -114,15 +114,23 @@ func rangesOf(id uint64, stream *format.Stream, place *plan.Place, damage *forma
 	return all
 }
 
+// placePage is where some consecutive records of a stream are.
+type placePage struct {
+	stream *format.Stream
+	places []plan.Place
+	more   bool // further refs follow
+}
+
 // placesAt reads some refs of a stream, from the one that covers a record, and returns where their
 // live records are. It returns none only if the stream has no more, or is deleted.
-func (c *Cluster) placesAt(ctx context.Context, id, record uint64, refs int) (stream format.Stream, places []plan.Place, err error) {
+func (c *Cluster) placesAt(ctx context.Context, id, record uint64, refs int) (found placePage, err error) {
 	descriptor, err := c.row(ctx, keys.Stream(id))
 	if err != nil || descriptor.Rev == 0 {
-		return stream, nil, err
+		return placePage{}, err
 	}
-	if stream, err = format.DecodeStream(descriptor.Val); err != nil || stream.Deleted {
-		return stream, nil, err
+	stream, err := format.DecodeStream(descriptor.Val)
+	if err != nil || stream.Deleted {
+		return placePage{}, err
 	}
 	trim, err := c.row(ctx, keys.Trim(id))
 	watermark, _ := format.DecodeNumber(trim.Val) // Without one, every record counts as live.
@@ -130,26 +138,27 @@ func (c *Cluster) placesAt(ctx context.Context, id, record uint64, refs int) (st
 	if len(stores.ByClass[core.Standard]) == 0 { // Whoever opens etcd alone needs only the objects' keys.
 		stores.ByClass[core.Standard] = []core.Store{""}
 	}
-	for record = max(record, watermark); err == nil && places == nil; {
+	for record = max(record, watermark); err == nil && found.places == nil; {
 		from, end := keys.RefRange(id, record)
 		page, err := c.meta.Rows(ctx, 0, from, end, refs)
 		if err != nil || len(page.Rows) == 0 {
-			return stream, nil, err
+			return placePage{}, err
 		}
+		found = placePage{stream: &stream, more: page.More}
 		for _, r := range page.Rows {
 			ref, err := plan.DecodeRefRow(r)
 			if err != nil {
-				return stream, nil, err
+				return placePage{}, err
 			}
 			for _, p := range plan.Places(&stores, stream.Bucket, id, &ref.Ref, watermark) {
 				if p.End > record { // The rest of a ref may be lost, and have no place.
-					places = append(places, p)
+					found.places = append(found.places, p)
 				}
 			}
 			record = ref.End
 		}
 	}
-	return stream, places, err
+	return found, err
 }
 
 // row reads one row. Rev 0 means that it is absent.

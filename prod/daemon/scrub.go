@@ -54,11 +54,11 @@ func (s *Scrubbed) Intact() bool {
 }
 
 const (
-	scrubPage    = 64       // rows that are read, and places that are checked, between two reports of progress
-	scrubWidth   = 32       // objects that are read at the same time
+	scrubPage    = 64       // refs of one read, and objects between two reports of progress
+	scrubWidth   = 32       // objects that are read, or streams that are looked up, at the same time
 	scrubRequest = 16 << 10 // a request counts as this many bytes, so a rate bounds requests too
 	scrubBurst   = 8        // requests beyond the rate
-	scrubSkips   = 1 << 13  // places in intact slots between two reports of progress
+	scrubPlaces  = 1 << 13  // places between two reports of progress
 )
 
 // scrub is one run of Scrub.
@@ -67,11 +67,19 @@ type scrub struct {
 	c       *Cluster
 	host    *host
 	options *ScrubOptions
-	pending []scrubbedPlace
+	batch   scrubBatch
 	checked slotSet  // each is read once, however many streams it holds
 	intact  slotSet  // in some replica
-	skipped int      // places in those, since the last report
 	room    [2]int64 // for rows of damage/records and of damage/copies
+}
+
+// scrubBatch is the places since the last report of progress.
+type scrubBatch struct {
+	pending []scrubbedPlace
+	bytes   int64        // of those
+	slots   [][]core.Obj // the replicas of their slots that are not checked yet
+	settled int          // their settled objects
+	skipped int          // places in intact slots, which are not pending
 }
 
 type scrubbedPlace struct {
@@ -130,7 +138,7 @@ func (s *scrub) addUnabsorbed(ctx context.Context) error {
 	})
 }
 
-// readStreams goes through the names, each page at its own revision: a scrub outlasts any.
+// readStreams checks the streams that the options select, from the position on.
 func (s *scrub) readStreams(ctx context.Context) (err error) {
 	from, end := keys.NamesRange()
 	if o := s.options; o.Stream != "" {
@@ -149,87 +157,53 @@ func (s *scrub) readStreams(ctx context.Context) (err error) {
 	if s.Stream != "" {
 		from = max(from, keys.Name(s.Basin, s.Stream))
 	}
-	for more := true; more; {
-		page, err := s.c.meta.Rows(ctx, 0, from, end, scrubPage)
-		if err != nil {
-			return err
-		}
-		for _, r := range page.Rows {
-			if err := s.readStream(ctx, r); err != nil {
-				return fmt.Errorf("row %s: %w", r.Key, err)
-			}
-			from = r.Key + "\x00"
-		}
-		more = len(page.Rows) == scrubPage
+	if err := s.readNames(ctx, from, end); err != nil {
+		return err
 	}
 	return s.flush(ctx)
 }
 
-func (s *scrub) readStream(ctx context.Context, nameRow core.Row) error {
-	name, err := format.DecodeName(nameRow.Val)
-	basin, streamName, badKey := keys.ParseName(nameRow.Key)
-	if err = cmp.Or(err, badKey); err != nil {
-		return err
+// add takes the next place of the current stream, and checks the batch if that fills it.
+func (s *scrub) add(ctx context.Context, p scrubbedPlace) error {
+	b, key := &s.batch, p.Replicas[0].Key
+	s.Record = p.End
+	if s.intact.has(key) {
+		s.Bytes += p.Chunk.Len
+		b.skipped++
+	} else {
+		b.pending = append(b.pending, p)
+		b.bytes += p.Chunk.Len + p.Footer.Off
 	}
-	if basin != s.Basin || streamName != s.Stream {
-		s.Basin, s.Stream, s.Record, s.Streams = basin, streamName, 0, s.Streams+1
+	if !p.InSlot() {
+		b.settled++
+	} else if !s.checked.has(key) {
+		s.checked.add(key)
+		b.slots = append(b.slots, p.Replicas)
 	}
-	for {
-		stream, places, err := s.c.placesAt(ctx, name.ID, s.Record, scrubPage)
-		if err != nil || places == nil {
-			return err
-		}
-		for _, p := range places {
-			if p.End <= s.Record {
-				continue
-			}
-			s.Record = p.End
-			if s.intact.has(p.Replicas[0].Key) {
-				s.Bytes, s.skipped = s.Bytes+p.Chunk.Len, s.skipped+1
-			} else {
-				s.pending = append(s.pending, scrubbedPlace{p, name.ID, &stream})
-			}
-			if s.mustFlush() {
-				if err := s.flush(ctx); err != nil {
-					return err
-				}
-			}
-		}
+	if b.isFull(s.options.BytesPerSecond) {
+		return s.flush(ctx)
 	}
+	return nil
 }
 
-func (s *scrub) mustFlush() bool {
-	rate := s.options.BytesPerSecond
-	return len(s.pending) == scrubPage || s.skipped == scrubSkips || rate > 0 && s.pendingBytes() > max(int64(rate)*2, 1)
-}
-
-func (s *scrub) pendingBytes() (n int64) {
-	for i := range s.pending {
-		n += s.pending[i].Chunk.Len + s.pending[i].Footer.Off
-	}
-	return n
+func (b *scrubBatch) isFull(rate float64) bool {
+	return len(b.slots)+b.settled == scrubPage ||
+		len(b.pending)+b.skipped == scrubPlaces ||
+		rate > 0 && b.bytes > max(int64(rate)*2, 1)
 }
 
 // flush checks the pending places: slots as a whole, and whatever is not intact once more by its
 // present ref. Then it reports progress.
 func (s *scrub) flush(ctx context.Context) error {
-	s.skipped = 0
-	var slots [][]core.Obj
-	for i := range s.pending {
-		p := &s.pending[i]
-		if key := p.Replicas[0].Key; p.InSlot() && !s.checked.has(key) {
-			s.checked.add(key)
-			slots = append(slots, p.Replicas)
-		}
-	}
-	if err := s.checkCopies(ctx, slots, nil); err != nil {
+	b := &s.batch
+	if err := s.checkCopies(ctx, b.slots, nil); err != nil {
 		return err
 	}
-	doubtful := make([]bool, len(s.pending))
+	doubtful := make([]bool, len(b.pending))
 	var inspects core.Group[protocol.Inspect]
 	if err := s.c.runUnrecorded(ctx, s.host, func(t core.Turn) bool {
-		return inspects.Run(t, len(s.pending), scrubWidth, func(i int, m *protocol.Inspect, t core.Turn) bool {
-			p := &s.pending[i]
+		return inspects.Run(t, len(b.pending), scrubWidth, func(i int, m *protocol.Inspect, t core.Turn) bool {
+			p := &b.pending[i]
 			if s.intact.has(p.Replicas[0].Key) {
 				return true
 			}
@@ -240,17 +214,16 @@ func (s *scrub) flush(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	for i := range s.pending {
-		if !s.pending[i].InSlot() {
-			s.Objects++
-		}
+	for i := range b.pending {
 		if doubtful[i] {
-			if err := s.checkRecords(ctx, &s.pending[i]); err != nil {
+			if err := s.checkRecords(ctx, &b.pending[i]); err != nil {
 				return err
 			}
 		}
 	}
-	s.Bytes, s.pending = s.Bytes+s.pendingBytes(), s.pending[:0]
+	s.Objects += int64(b.settled)
+	s.Bytes += b.bytes
+	s.batch = scrubBatch{pending: b.pending[:0]}
 	if s.options.Progress == nil {
 		return nil
 	}

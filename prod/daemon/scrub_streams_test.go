@@ -1,0 +1,242 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/exec"
+)
+
+// slottedCluster is a read-only metastore and store. Each record has a ref, and shares its slot with
+// those of neighbouring streams.
+type slottedCluster struct {
+	exec.ObjectStore
+	rows, slots map[string]string
+	sorted      []string // keys of rows
+	getTakes    time.Duration
+
+	mu                 sync.Mutex
+	reads              map[string]int // by first key, of rows and of slots
+	reading, mostReads int            // of rows, at the same time
+}
+
+func slottedName(id int) string { return fmt.Sprintf("%05d", id) }
+
+func newSlottedCluster(streams, records, perSlot int) *slottedCluster {
+	c := &slottedCluster{
+		rows: map[string]string{}, slots: map[string]string{}, reads: map[string]int{},
+		getTakes: 26 * time.Millisecond,
+	}
+	for id := 1; id <= streams; id++ {
+		c.rows[keys.Name("b", slottedName(id))] = format.Name{ID: uint64(id)}.Encode()
+		c.rows[keys.Stream(uint64(id))] = format.Stream{Bucket: "b", Name: slottedName(id)}.Encode()
+	}
+	for record := range uint64(records) {
+		for first := 1; first <= streams; first += perSlot {
+			c.addSlot(first, perSlot, record)
+		}
+	}
+	c.sorted = slices.Sorted(maps.Keys(c.rows))
+	return c
+}
+
+func (c *slottedCluster) addSlot(firstStream, streams int, record uint64) {
+	chunks := make([]format.Chunk, streams)
+	for i := range chunks {
+		chunks[i] = format.Chunk{
+			Stream: uint64(firstStream + i), First: record, Count: 1,
+			Off: int64(i), Len: 1, CRC: format.CRC([]byte("x")),
+		}
+	}
+	slot := uint64(len(c.slots))
+	tail, footer := format.EncodeTail(format.SlotObject, int64(streams), chunks)
+	c.slots[keys.Slot("s", 1, slot)] = strings.Repeat("x", streams) + tail
+	for _, chunk := range chunks {
+		c.rows[keys.Ref(chunk.Stream, record)] = format.Ref{
+			Kind: format.SpanRow, First: record, End: record + 1, Star: "s", Epoch: 1,
+			Stores: []core.Store{vastStore}, Spans: []format.Span{{Slot: slot, Footer: footer, Chunk: chunk}},
+		}.Encode()
+	}
+}
+
+func (c *slottedCluster) scrub(t *testing.T, o ScrubOptions, state *Scrubbed) error {
+	cluster := &Cluster{
+		Dials: core.SpecDials(), Log: slog.New(slog.DiscardHandler),
+		meta: c, objects: map[core.Store]exec.ObjectStore{vastStore: c},
+	}
+	cluster.Stores.ByClass[core.Standard] = []core.Store{vastStore}
+	o.Basin = "b"
+	return cluster.Scrub(t.Context(), o, state)
+}
+
+func (c *slottedCluster) between(from, end string) []string {
+	i, _ := slices.BinarySearch(c.sorted, from)
+	n, _ := slices.BinarySearch(c.sorted[i:], end)
+	return c.sorted[i : i+n]
+}
+
+func (c *slottedCluster) Count(_ context.Context, from, end string) (int64, error) {
+	return int64(len(c.between(from, end))), nil
+}
+
+// Rows takes up to 4 ms, so that lookups overtake each other.
+func (c *slottedCluster) Rows(_ context.Context, _ int64, from, end string, limit int) (core.Reply, error) {
+	c.mu.Lock()
+	c.reads[from]++
+	c.reading++
+	c.mostReads = max(c.mostReads, c.reading)
+	c.mu.Unlock()
+	time.Sleep(time.Duration(1+format.CRC([]byte(from))%4) * time.Millisecond)
+	c.mu.Lock()
+	c.reading--
+	c.mu.Unlock()
+	found := c.between(from, end)
+	page := core.Reply{Rev: 1, More: len(found) > limit}
+	for _, key := range found[:min(limit, len(found))] {
+		page.Rows = append(page.Rows, core.Row{Version: core.Version{Key: key, Rev: 1}, Val: c.rows[key]})
+	}
+	return page, nil
+}
+
+func (c *slottedCluster) get(key string) core.Reply {
+	c.mu.Lock()
+	c.reads[key]++
+	c.mu.Unlock()
+	time.Sleep(c.getTakes)
+	if slot, exists := c.slots[key]; exists {
+		return core.Reply{Val: slot, Size: int64(len(slot))}
+	}
+	return core.Reply{Outcome: core.Absent}
+}
+
+// Do reads a tail, which is longer than any of the slots.
+func (c *slottedCluster) Do(_ context.Context, op core.Op, _ *exec.Body) (core.Reply, error) {
+	return c.get(op.Key), nil
+}
+
+func (c *slottedCluster) Open(_ context.Context, key string, off, n int64) (io.ReadCloser, core.Reply, error) {
+	reply := c.get(key)
+	return io.NopCloser(io.NewSectionReader(strings.NewReader(reply.Val), off, n)), reply, nil
+}
+
+func (c *slottedCluster) Session(core.Ms, *slog.Logger) (exec.Session, error) {
+	return slottedSession{c: c}, nil
+}
+
+type slottedSession struct {
+	exec.Session
+	c *slottedCluster
+}
+
+func (slottedSession) Close(context.Context) error { return nil }
+
+func (s slottedSession) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
+	return s.c.Rows(ctx, 0, from, end, limit)
+}
+
+func (s slottedSession) Get(_ context.Context, wanted []string) (replies []core.Reply, _ error) {
+	for _, key := range wanted {
+		reply := core.Reply{Outcome: core.Absent}
+		if val, exists := s.c.rows[key]; exists {
+			reply = core.Reply{Val: val, Rev: 1}
+		}
+		replies = append(replies, reply)
+	}
+	return replies, nil
+}
+
+func TestAScrubTakesManyStreamsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const streams, records = 2000, 2
+		c, began := newSlottedCluster(streams, records, 20), time.Now()
+		var found Scrubbed
+		err := c.scrub(t, ScrubOptions{}, &found)
+		if err != nil || !found.Intact() || found.Streams != streams || found.Bytes != streams*records {
+			t.Fatalf("%+v, %v", found, err)
+		}
+		took := time.Since(began)
+		t.Logf("%v of simulated time", took)
+		if took > streams*time.Millisecond || c.mostReads > scrubWidth {
+			t.Errorf("it takes %v, with %d reads of rows at once", took, c.mostReads)
+		}
+		for key := range c.slots {
+			if c.reads[key] != 2 {
+				t.Fatalf("%d GETs of %s, want one for its footer and one for its chunks", c.reads[key], key)
+			}
+		}
+	})
+}
+
+func TestAScrubReportsInOrderWhereverItIsStopped(t *testing.T) {
+	for _, shape := range []struct{ streams, records int }{{200, 3}, {4, scrubAhead + 100}} {
+		synctest.Test(t, func(t *testing.T) {
+			const perSlot, lostEvery = 2, 37
+			c := newSlottedCluster(shape.streams, shape.records, perSlot)
+			var want, got []string
+			for i := range shape.streams {
+				for record := range shape.records {
+					if slot := (record*shape.streams + i) / perSlot; slot%lostEvery == 0 {
+						delete(c.slots, keys.Slot("s", 1, uint64(slot)))
+						want = append(want, fmt.Sprint(i+1, record))
+					}
+				}
+			}
+			stopped := errors.New("stopped")
+			for _, stop := range []error{nil, stopped} {
+				var found Scrubbed
+				err := stopped
+				for before := int64(-1); errors.Is(err, stopped) && found.Bytes > before; {
+					before = found.Bytes
+					err = c.scrub(t, ScrubOptions{Progress: func(*Scrubbed) error { return stop }}, &found)
+				}
+				got = nil
+				for _, m := range found.Missing {
+					got = append(got, fmt.Sprint(m.ID, m.First))
+				}
+				if !errors.Is(err, stop) || !slices.Equal(got, want) {
+					t.Errorf("%+v: %v, and %q are missing, want %q", shape, err, got, want)
+				}
+				if int(found.Streams) != shape.streams || int(found.Bytes) != shape.streams*shape.records {
+					t.Errorf("%+v, %v: %d streams, %d bytes", shape, stop, found.Streams, found.Bytes)
+				}
+			}
+		})
+	}
+}
+
+func TestAScrubLooksAheadNeitherFarNorLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newSlottedCluster(2, 2*scrubAhead, 2)
+		c.getTakes = time.Second
+		first, _ := keys.RefRange(2, 0)
+		far, _ := keys.RefRange(2, scrubAhead)
+		err := c.scrub(t, ScrubOptions{}, new(Scrubbed))
+		if err != nil || c.reads[first] != 2 || c.reads[far] != 1 {
+			t.Errorf("the first refs are read %d times, and later ones %d times: %v", c.reads[first], c.reads[far], err)
+		}
+	})
+}
+
+func TestAScrubWithARateLooksUpOneStreamAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newSlottedCluster(40, 1, 20)
+		var found Scrubbed
+		err := c.scrub(t, ScrubOptions{BytesPerSecond: 1 << 20}, &found)
+		if err != nil || found.Bytes != 40 || c.mostReads != 1 {
+			t.Errorf("%d bytes, with %d reads of rows at once: %v", found.Bytes, c.mostReads, err)
+		}
+	})
+}
