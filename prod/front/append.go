@@ -48,7 +48,7 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	if err := h.authorizeBatch(r, at, &in); err != nil {
 		return err
 	}
-	s, err := h.open(withIntent(r, intent{batch: &in}), w, r, at, ToAppend, body)
+	s, err := h.open(w, r, at, ToAppend, intent{batch: &in}, body)
 	if err != nil {
 		return unlessForwarded(err)
 	}

@@ -17,15 +17,10 @@ type intent struct {
 	read   *s2.Read        // nil: it is no read
 	batch  *s2.AppendInput // the first one; nil: it is not known, or there is none
 	unread bool            // the first batch is yet to be read from the body
+	tail   bool            // it asks only for the tail
 }
 
 type intentKey struct{}
-
-// withIntent returns the context with which a request opens its stream.
-func withIntent(r *http.Request, in intent) context.Context {
-	in.header = r.Header
-	return context.WithValue(r.Context(), intentKey{}, &in)
-}
 
 // errUnread makes openForBody read the first batch. No client sees it.
 var errUnread = s2.Errorf(s2.CodeStreamNotFound, "the stream is created only for a valid first batch")
@@ -40,7 +35,7 @@ func CheckNewStream(ctx context.Context, basin s2.BasinConfig) error {
 	if id := wantedID(in.header); id != "" {
 		return s2.Errorf(s2.CodeStreamNotFound, "the stream with the id %.20q is deleted", id)
 	}
-	if basin.StreamCipher != nil && !OnlyTail(ctx) {
+	if basin.StreamCipher != nil && !in.tail {
 		if _, err := s2.RequestKey(in.header, *basin.StreamCipher); err != nil {
 			return err
 		}
@@ -88,7 +83,7 @@ func wantedID(h http.Header) string {
 // first batch, except for a session of unknown length: that client may wait for the answer first.
 func (h *handler) openForBody(w http.ResponseWriter, r *http.Request, at Address, m s2.Media) (Stream, error) {
 	unread := r.ContentLength > 0 || r.ContentLength < 0 && m != s2.Session
-	s, err := h.open(withIntent(r, intent{unread: unread}), w, r, at, ToAppend, nil)
+	s, err := h.open(w, r, at, ToAppend, intent{unread: unread}, nil)
 	if !errors.Is(err, errUnread) {
 		return s, err
 	}
@@ -102,7 +97,7 @@ func (h *handler) openForBody(w http.ResponseWriter, r *http.Request, at Address
 	if err != nil {
 		return nil, err
 	}
-	return h.open(withIntent(r, intent{batch: first}), w, r, at, ToAppend, nil)
+	return h.open(w, r, at, ToAppend, intent{batch: first}, nil)
 }
 
 // maxPeek bounds the bytes that peekBatch keeps.

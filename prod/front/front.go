@@ -239,7 +239,9 @@ func (h *handler) answerFound(w http.ResponseWriter, r *http.Request, v any, err
 
 // open opens the stream that a request is about. If another star serves it, the request goes
 // there, and open returns errForwarded. Body is what has been read of the request; nil: nothing.
-func (h *handler) open(ctx context.Context, w http.ResponseWriter, r *http.Request, at Address, purpose Purpose, body []byte) (Stream, error) {
+func (h *handler) open(w http.ResponseWriter, r *http.Request, at Address, purpose Purpose, in intent, body []byte) (Stream, error) {
+	in.header = r.Header
+	ctx := context.WithValue(r.Context(), intentKey{}, &in)
 	s, err := h.Service.Open(ctx, at, purpose)
 	var elsewhere *Elsewhere
 	for try := 0; errors.As(err, &elsewhere); try++ {
@@ -265,11 +267,12 @@ func (h *handler) open(ctx context.Context, w http.ResponseWriter, r *http.Reque
 // successor: it sends the id back as If-Match.
 const streamIDHeader = "Nova-Stream-Id"
 
-type onlyTailKey struct{}
-
 // OnlyTail reports whether the stream that is opened with this context will be asked for its tail, once,
 // and for nothing else.
-func OnlyTail(ctx context.Context) bool { return ctx.Value(onlyTailKey{}) != nil }
+func OnlyTail(ctx context.Context) bool {
+	in, ok := ctx.Value(intentKey{}).(*intent)
+	return ok && in.tail
+}
 
 func (h *handler) tail(w http.ResponseWriter, r *http.Request) error {
 	at, rights, err := h.authorize(r, s2.OpCheckTail)
@@ -279,7 +282,7 @@ func (h *handler) tail(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	s, err := h.open(context.WithValue(withIntent(r, intent{}), onlyTailKey{}, true), w, r, at, ToRead, nil)
+	s, err := h.open(w, r, at, ToRead, intent{tail: true}, nil)
 	if err != nil {
 		return unlessForwarded(err)
 	}

@@ -62,7 +62,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 		out = &lineOutput{flow: newFlow(ctx, w, e.Media)}
 	}
 
-	s, err := h.open(withIntent(original, intent{read: &ask}), w, original, at, ToRead, nil) // Another star ends the read itself, and says why.
+	s, err := h.open(w, original, at, ToRead, intent{read: &ask}, nil) // Another star ends the read itself, and says why.
 	if err != nil {
 		return unlessForwarded(err)
 	}
