@@ -107,7 +107,7 @@ const maxPeek = 2 * s2.SmallBody
 // returns nil if the body has no batch within maxPeek bytes.
 func (h *handler) peekBatch(w http.ResponseWriter, r *http.Request, m s2.Media) (*s2.AppendInput, error) {
 	peek, body := *r, &peekedBody{ReadCloser: r.Body}
-	peek.Body, r.Body = io.NopCloser(io.LimitReader(body, maxPeek)), body
+	peek.Body, r.Body = io.NopCloser(body), body
 	defer body.rewind()
 	from, err := h.receive(w, &peek, requestSize+maxPeek)
 	if err != nil {
@@ -115,7 +115,7 @@ func (h *handler) peekBatch(w http.ResponseWriter, r *http.Request, m s2.Media) 
 	}
 	defer func() { _ = from.Close() }() // It never fails.
 	first, err := readFirstBatch(&peek, m, from.room)
-	if errors.Is(err, io.EOF) || len(body.seen) == maxPeek {
+	if errors.Is(err, io.EOF) || err != nil && body.exceeded {
 		return nil, nil
 	}
 	return first, err
@@ -124,14 +124,22 @@ func (h *handler) peekBatch(w http.ResponseWriter, r *http.Request, m s2.Media) 
 // peekedBody is a body whose beginning is read twice.
 type peekedBody struct {
 	io.ReadCloser
-	seen    []byte
-	err     error // follows seen: net/http reports only once that a body is cut off
-	rewound bool
+	seen     []byte
+	err      error // follows seen: net/http reports only once that a body is cut off
+	rewound  bool
+	exceeded bool // more than maxPeek bytes were asked for before the rewind
 }
 
 func (b *peekedBody) rewind() { b.rewound = true }
 
 func (b *peekedBody) Read(p []byte) (n int, _ error) {
+	if !b.rewound {
+		if len(b.seen) == maxPeek {
+			b.exceeded = true
+			return 0, io.ErrShortBuffer // At io.EOF, part of a line would count as the last one.
+		}
+		p = p[:min(len(p), maxPeek-len(b.seen))]
+	}
 	if b.rewound && len(b.seen) > 0 {
 		n = copy(p, b.seen)
 		b.seen = b.seen[n:]
