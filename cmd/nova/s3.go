@@ -100,7 +100,7 @@ func loadAWS(ctx context.Context, region string) (loaded aws.Config, access relo
 // refusesRegion reports whether a store answers that the region is wrong. Other failures are left
 // to whoever uses the store.
 func refusesRegion(ctx context.Context, cfg s3store.Config, bucket string) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	endpoint, err := s3store.Connect(cfg)
 	if err != nil {
