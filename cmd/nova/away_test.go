@@ -12,6 +12,10 @@ import (
 func TestListingsDoNotWaitForAStore(t *testing.T) {
 	t.Parallel()
 	_, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--etcd (\S+)`)
+	awaitCondition(t, "the star is registered", func() bool {
+		_, out, _ := nova(t, "", "node", "ls", "--local-dials", "--etcd", at[0])
+		return strings.Contains(out, "dev-standard")
+	})
 	var asked atomic.Bool
 	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		asked.Store(true)

@@ -39,6 +39,7 @@ func TestTwoClustersOnOneBucket(t *testing.T) {
 
 	_, at = daemonOf(t, star, `for=clients address=(\S+)`)
 	daemonOf(t, append([]string{"auditor", "--auditor", "b"}, second...), `msg=(auditing)`)
+	awaitDefaultBasin(t, at[0])
 	does("", 0, "", "stream", "create", "x", "--server", at[0])
 	does("second\n", 0, "appended 1 record,", "stream", "append", "x", "--server", at[0])
 	for _, where := range [][]string{on, second} { // the auditors settle what they see

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"testing"
 	"time"
 )
@@ -22,6 +23,8 @@ type browser struct {
 	answers *bufio.Reader
 	last    int    // number of the last request
 	tab     string // session of the tab; "": not open yet
+
+	awaiting bool // a script may meet a navigation, and then has no value
 }
 
 // openBrowser starts Chromium, or skips the test where there is none.
@@ -63,6 +66,9 @@ func openBrowser(t *testing.T) *browser {
 	b.tab = target.SessionID
 	return b
 }
+
+// replacedPage matches Chromium's errors for a script whose page gives way to the next.
+var replacedPage = regexp.MustCompile(`(?i)target navigated|execution context|cannot find context`)
 
 // send sends a request, and waits for its answer. What happens meanwhile is passed over.
 func (b *browser) send(method string, params any) (json.RawMessage, error) {
@@ -109,6 +115,9 @@ func (b *browser) send(method string, params any) (json.RawMessage, error) {
 func (b *browser) do(method string, params, result any) {
 	b.t.Helper()
 	r, err := b.send(method, params)
+	if err != nil && b.awaiting && replacedPage.MatchString(err.Error()) {
+		return
+	}
 	if err == nil && result != nil {
 		err = json.Unmarshal(r, result)
 	}
@@ -134,6 +143,8 @@ func (b *browser) run(script string) string {
 // await waits until a script's value is true.
 func (b *browser) await(what, script string) {
 	b.t.Helper()
+	b.awaiting = true
+	defer func() { b.awaiting = false }()
 	for deadline := time.Now().Add(time.Minute); b.run(script) != "true"; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			b.t.Fatalf("the page never shows %s:\n%s", what, b.run("document.body.innerText"))

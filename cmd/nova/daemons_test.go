@@ -1,8 +1,6 @@
 package main
 
 import (
-	"io"
-	"net/http"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -14,6 +12,15 @@ import (
 	"nova/core"
 	"nova/prod/s3store"
 )
+
+// failedHandover reports whether a server's log shows that its handover has failed, and not by a stall.
+func failedHandover(log string) bool {
+	before, why, unfinished := strings.Cut(log, "did not finish:")
+	// An etcd in the same process has its own words for a deadline.
+	late := strings.Contains(why, "deadline exceeded") || strings.Contains(why, "etcdserver: request timed out")
+	reconnected := strings.Contains(before, "all connections to etcd were lost") && strings.Contains(why, ": undecided")
+	return unfinished && !late && !reconnected
+}
 
 // daemonOf starts a command, waits until its output has what is looked for, and
 // returns what the expressions' groups matched. It is terminated at the end, and
@@ -32,9 +39,7 @@ func daemonOf(t *testing.T, args []string, want ...string) (c *exec.Cmd, found [
 		_ = c.Process.Signal(syscall.SIGTERM)
 		select {
 		case err := <-ended:
-			// A busy machine may run out of time for the handover. Nothing else may go wrong with it.
-			_, why, unfinished := strings.Cut(text.String(), "did not finish:")
-			if err != nil || unfinished && !strings.Contains(why, "deadline exceeded") {
+			if err != nil || failedHandover(text.String()) {
 				t.Errorf("nova %s: %v\n%s", args[0], err, text)
 			}
 		case <-time.After(2 * time.Minute):
@@ -85,11 +90,9 @@ func TestDaemons(t *testing.T) {
 		}
 	}
 	_, operators := daemonOf(t, append([]string{"auditor", "--auditor", "third", "--metrics-listen", "127.0.0.1:0", "--object-cache-instances", "http://" + cache[0]}, on...), `for=metrics address=(\S+)`, `msg=(auditing)`)
-	if resp, err := http.Get("http://" + operators[0] + "/console/status"); err != nil || resp.StatusCode != http.StatusOK {
-		t.Errorf("the auditor's console: %v, %v", resp, err)
-	} else if text, _ := io.ReadAll(resp.Body); resp.Body.Close() != nil || !strings.Contains(string(text), "<td>auditor</td><td>auditor-a-") {
-		t.Errorf("the auditor's console does not show the auditors:\n%s", text)
-	}
+	awaitCondition(t, "the auditor's console shows the auditors", func() bool {
+		return strings.Contains(pageAt(t, "http://"+operators[0]+"/console/status"), "<td>auditor</td><td>auditor-a-")
+	})
 	star, at := daemonOf(t, append([]string{"star", "--star", "extra", "--listen", "127.0.0.1:0"}, on...), `for=clients address=(\S+)`)
 	extra := at[0]
 

@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -36,7 +35,8 @@ func TestTheStoreIsAwayForAMinute(t *testing.T) {
 	_, auditor := daemonOf(t, append([]string{"auditor", "--auditor", "drilled"}, args...), `for=metrics address=(\S+)`)
 	ask := watch(t, prometheus, star[1], auditor[0])
 
-	c, err := client.New(star[0])
+	// A star that loses its lease during the outage refuses appends, instead of holding them.
+	c, err := client.New(star[0], client.Patience(2*time.Minute))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,12 +89,7 @@ func watch(t *testing.T, prometheus string, targets ...string) func(expression s
 	if err != nil {
 		t.Fatal(err)
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := free.Addr().String()
-	_ = free.Close()
+	address := freeAddress(t)
 	c := exec.Command(prometheus, "--config.file", config, "--storage.tsdb.path", filepath.Join(t.TempDir(), "tsdb"), "--web.listen-address", address, "--log.level", "error")
 	c.Stderr = os.Stderr
 	if err := c.Start(); err != nil {

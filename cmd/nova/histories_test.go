@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"syscall"
 	"testing"
@@ -30,12 +29,7 @@ type mortal struct {
 
 // newMortal finds an address for a star. The flags on name its stores.
 func newMortal(t *testing.T, name string, on []string) *mortal {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return &mortal{t: t, name: name, address: l.Addr().String(), on: on}
+	return &mortal{t: t, name: name, address: freeAddress(t), on: on}
 }
 
 // live starts a star. Nobody waits for the lease of the last one, since it has another name.

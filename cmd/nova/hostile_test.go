@@ -120,7 +120,8 @@ func TestMemoryIsBounded(t *testing.T) { // alone: its clients leave others litt
 		beside = t.Logf
 	}
 	began := time.Now()
-	if _, err := thin.Append(ctx, client.Batch{Records: []client.Record{client.Text("thin")}}); err != nil {
+	small := thin.Writer(ctx) // Unlike Append, it resolves an append that a slow store leaves undecided.
+	if err := errors.Join(small.Add(client.Text("thin")), small.Close()); err != nil {
 		beside("an append beside them: %v", err)
 	}
 	n := 0

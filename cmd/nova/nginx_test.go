@@ -64,7 +64,7 @@ func TestBehindNginx(t *testing.T) {
 	if !*withNginx {
 		t.Skip("give -nginx")
 	}
-	u, ten := newTerminal(t), freeTen(t, 2400)
+	u, ten := newTerminal(t), freeTen(t)
 	at := func(digit int) string { return fmt.Sprintf("127.0.0.1:%d%d", ten, digit) }
 	cert, key := certificateFiles(t)
 	servers := strings.NewReplacer("127.0.0.1:7070", strings.TrimPrefix(u.server, "http://"), "listen 443", "listen "+at(0),

@@ -82,11 +82,10 @@ func TestFleetOfTheOperatorsPage(t *testing.T) {
 // scriptOf returns the commands of a page. Only the ports are others: each ten of the page become
 // ten free ones.
 func scriptOf(t *testing.T, page string) string {
-	tens, next := map[string]string{}, 1100+os.Getpid()%1000
+	tens := map[string]string{}
 	return regexp.MustCompile(`127\.0\.0\.1:\d{3}`).ReplaceAllStringFunc("set -e\n"+blocks(t, page, "sh"), func(printed string) string {
 		if tens[printed] == "" {
-			next = freeTen(t, next)
-			tens[printed] = fmt.Sprintf("127.0.0.1:%d", next)
+			tens[printed] = fmt.Sprintf("127.0.0.1:%d", freeTen(t))
 		}
 		return tens[printed]
 	})
@@ -118,11 +117,20 @@ func runFleet(t *testing.T, script string) string {
 	return string(out)
 }
 
-// freeTen finds ten free ports above those of a ten, and returns them without the last digit.
-func freeTen(t *testing.T, above int) int {
+// freeAddress is for a process that listens later, or again.
+func freeAddress(t *testing.T) string { return fmt.Sprintf("127.0.0.1:%d0", freeTen(t)) }
+
+// freeTen reserves ten free ports until the test ends, and returns them without the last digit. They
+// are below those that the kernel assigns. A UDP socket keeps other callers away, in any process.
+func freeTen(t *testing.T) int {
 	t.Helper()
 search:
-	for ten := above + 1; ten < 3200; ten++ {
+	for ten := 1100 + os.Getpid()%1000; ten < 3200; ten++ {
+		reserved, err := net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d0", ten))
+		if err != nil {
+			continue
+		}
+		t.Cleanup(func() { _ = reserved.Close() })
 		for digit := range 10 {
 			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d%d", ten, digit))
 			if err != nil {

@@ -41,6 +41,15 @@ func awaitCondition(t *testing.T, what string, holds func() bool) {
 	}
 }
 
+// awaitDefaultBasin waits until the first star of a cluster has created it, which is after it listens.
+func awaitDefaultBasin(t *testing.T, server string) {
+	t.Helper()
+	awaitCondition(t, "the default basin exists", func() bool {
+		code, _, _ := nova(t, "", "stream", "ls", "--server", server)
+		return code == 0
+	})
+}
+
 // One star has a private certificate for a public name alone. A star that knows both forwards to
 // it, and the status names a star that does not. All keys are below a prefix.
 func TestStarsWithAPrivateCertificate(t *testing.T) {
@@ -66,6 +75,7 @@ func TestStarsWithAPrivateCertificate(t *testing.T) {
 		_, out, _ := nova(t, "", append([]string{"status", "--no-stores"}, on...)...)
 		return strings.Contains(out, ignorant+`" cannot reach`) && strings.Count(out, "cannot reach") == 1
 	})
+	awaitDefaultBasin(t, trusting)
 	succeed(t, "", "stream", "create", "logs", "--class=standard", "--server", trusting)
 	succeed(t, "hello\n", "stream", "append", "logs", "--server", trusting)
 }

@@ -118,7 +118,12 @@ func openBrisk(ctx context.Context, t *testing.T, log *slog.Logger) (*daemon.Clu
 	if err != nil {
 		return nil, err
 	}
-	on, err := demo.OpenLocal(ctx, stack, daemon.Brisk(), log)
+	// Nothing repeats an append here, so leases and requests must outlast a stall.
+	d := daemon.Brisk()
+	d.SessionTTL, d.Admission, d.Service = 5000, 6000, 5000
+	d.RequestLife = d.Admission + d.Service + 2*d.Skew
+	d.ReadGrace, d.OrphanGrace = 2*d.RequestLife+20, d.RequestLife+100
+	on, err := demo.OpenLocal(ctx, stack, d, log)
 	t.Cleanup(func() {
 		if on != nil {
 			on.Close()

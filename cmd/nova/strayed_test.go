@@ -104,6 +104,7 @@ func TestAnAuditorWhoseStoreStrays(t *testing.T) {
 	}
 	run("", with(home, "init", "--name", "test")...)
 	_, at := daemonOf(t, with(home, "star", "--star", "s", "--listen", "127.0.0.1:0"), `for=clients address=(\S+)`)
+	awaitDefaultBasin(t, at[0])
 	server := []string{"--server", at[0]}
 
 	p := newPort(t, home)

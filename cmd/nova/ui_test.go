@@ -90,10 +90,11 @@ func (p streamPage) press(key, text string) {
 	}
 }
 
-// enter types a text into a field, if there is one, and presses Enter.
+// enter types a text into a field, if there is one, and presses Enter. The field for a record is
+// read-only until the last append is acknowledged, which may be after the page shows its record.
 func (p streamPage) enter(selector, text string) {
 	p.Helper()
-	p.b.await(selector, fmt.Sprintf("document.querySelector(%q)?.checkVisibility()", selector))
+	p.b.await(selector, fmt.Sprintf("document.querySelector(%q)?.checkVisibility()", selector+":not([readonly])"))
 	p.b.run(fmt.Sprintf("document.querySelector(%q).focus(); document.activeElement.select?.()", selector))
 	if text != "" {
 		p.b.do("Input.insertText", map[string]string{"text": text}, nil)
