@@ -139,7 +139,6 @@ func TestDaemons(t *testing.T) {
 	does("", 0, "[]", append([]string{"parked", "ls", "--json", "--duty", "reap"}, on...)...)
 	does("", 1, "no such marker is parked", append([]string{"parked", "retry", "due/reap/x"}, on...)...)
 	does("", 0, "0 stay parked", append([]string{"parked", "retry", "--all"}, on...)...)
-	does("", 1, "it is not drained", append([]string{"node", "decommission", "--star", "extra"}, on...)...)
 	does("", 1, "no such star", append([]string{"node", "decommission", "--star", "nobody"}, on...)...)
 
 	// A star that is told to end hands its streams back: another leads them at once.
@@ -150,4 +149,15 @@ func TestDaemons(t *testing.T) {
 	does("", 1, "in the way: ", append([]string{"node", "decommission", "--star", "extra", "--json=false"}, on...)...)
 	does("", 0, "", "stream", "delete", "a/b", "--server", dev)
 	does("", 1, "no such stream", "stream", "read", "a/b", "--server", dev)
+}
+
+// The dials are the default ones: with the local ones, a star that stalls for two seconds counts as dead.
+func TestARunningStarIsNotDecommissioned(t *testing.T) {
+	u, on := terminal{T: t}, emptyStores(t)
+	u.does("", 0, "", "init --name test", on...)
+	_, at := daemonOf(t, append([]string{"star", "--star", "running", "--listen", "127.0.0.1:0"}, on...), `for=clients address=(\S+)`)
+	awaitDefaultBasin(t, at[0])
+	u.does("", 0, "", "stream create s --server", at[0])
+	u.does("a\n", 0, "appended 1", "stream append s --server", at[0])
+	u.does("", 1, "it is not drained", "node decommission --star running", on...)
 }
