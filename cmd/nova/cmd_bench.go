@@ -138,8 +138,12 @@ func (b *benchCommand) appender(ctx context.Context) func(*client.Stream) benchR
 	return func(st *client.Stream) benchRequest {
 		next := uint64(0)
 		return func() (int, error) {
-			ack, err := st.Append(ctx, client.Batch{Records: records, Match: &next})
-			next = ack.End.SeqNum
+			_, err := st.Append(ctx, client.Batch{Records: records, Match: &next})
+			next += uint64(len(records))
+			moved, refused := errors.AsType[*client.Moved](err)
+			if refused && moved.Next == next && errors.Is(err, client.ErrUndecided) {
+				err = nil // The stream has no other writer, so an earlier attempt is in.
+			}
 			return len(records), err
 		}
 	}
