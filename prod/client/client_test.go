@@ -264,11 +264,11 @@ func TestWritersSideBySide(t *testing.T) {
 		t.Fatal(err)
 	}
 	var all sync.WaitGroup
-	for range 4 {
+	for writer := range 4 {
 		all.Go(func() {
 			w := s.Writer(t.Context())
 			for i := range 500 {
-				if err := w.Add(client.Text(fmt.Sprint(i))); err != nil {
+				if err := w.Add(client.Text(fmt.Sprint(500*writer + i))); err != nil { // A Writer knows its records by their bytes.
 					t.Error(err)
 				}
 				if i%50 == 0 {
@@ -287,8 +287,8 @@ func TestWritersSideBySide(t *testing.T) {
 	for _, b := range bodies(t, s) {
 		counts[b]++
 	}
-	for i := range 500 {
-		if counts[fmt.Sprint(i)] != 4 {
+	for i := range 4 * 500 {
+		if counts[fmt.Sprint(i)] != 1 {
 			t.Errorf("record %d is in %d times", i, counts[fmt.Sprint(i)])
 		}
 	}

@@ -230,6 +230,15 @@ func decodeAck(answer *http.Response, body []byte, in *s2.AppendInput) (s2.Appen
 // position of the first one, end the sequence number after the last one and its timestamp. If the
 // place was trimmed meanwhile, nobody knows: ErrUndecided.
 func (s *Stream) stands(ctx context.Context, in *s2.AppendInput) (first, end s2.Position, same bool, err error) {
+	first, end, same, err = s.compare(ctx, in)
+	if errors.Is(err, errTrimmed) { // Or a late batch has come in between the read and the tail.
+		return s.compare(ctx, in)
+	}
+	return first, end, same, err
+}
+
+// compare is one attempt of stands.
+func (s *Stream) compare(ctx context.Context, in *s2.AppendInput) (first, end s2.Position, same bool, err error) {
 	want, next := in.Records, *in.MatchSeqNum
 	for r, err := range s.Read(ctx, From(next), Count(uint64(len(want)))) {
 		if err == nil && r.SeqNum != next {

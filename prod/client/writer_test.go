@@ -1,11 +1,41 @@
 package client
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 
+	"nova/prod/front"
+	"nova/prod/front/memory"
 	"nova/prod/s2"
 )
+
+// A batch of a broken session comes in just after the client has read its place.
+func TestALateBatchIsNotTakenForATrim(t *testing.T) {
+	star := front.New(front.Config{Service: memory.New(DefaultBasin)})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/tail") {
+			late := httptest.NewRequest(http.MethodPost, "/v1/streams/x/records", strings.NewReader(`{"records":[{"body":"late"}]}`))
+			late.Header.Set("S2-Basin", DefaultBasin)
+			star.ServeHTTP(httptest.NewRecorder(), late)
+		}
+		star.ServeHTTP(w, r)
+	}))
+	defer server.Close()
+	c, err := New(server.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := c.Stream(DefaultBasin, "x")
+	if err := s.Create(t.Context(), s2.StreamConfig{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, same, err := s.stands(t.Context(), &s2.AppendInput{Records: []Record{Text("late")}, MatchSeqNum: At(0)}); !same || err != nil {
+		t.Errorf("the batch is found: %t, %v", same, err)
+	}
+}
 
 // What may be in is compared with what stands in the stream: so it has to stay what was sent.
 func TestABatchThatMayBeInDoesNotGrow(t *testing.T) {
