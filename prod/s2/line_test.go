@@ -122,6 +122,7 @@ func TestRecordsAsLines(t *testing.T) {
 func FuzzLineReader(f *testing.F) {
 	f.Add([]byte("a\n\nb"), true)
 	f.Add([]byte(`{"body":"a","timestamp":5,"headers":[["n","v"]]}`+"\n"+`{"base64":"/w==","seq_num":7}`), false)
+	f.Add([]byte(`{"headers":[["","fence"]]}`), false)
 	f.Fuzz(func(t *testing.T, body []byte, isText bool) {
 		if isText {
 			all, err := readLines(bytes.NewReader(body), Text)
@@ -137,7 +138,12 @@ func FuzzLineReader(f *testing.F) {
 		all, _ := readLines(bytes.NewReader(body), Lines)
 		for _, r := range all {
 			s := SequencedRecord{Record: r.Record}
-			if got, err := readLines(bytes.NewReader(s.AppendLine(nil, Lines)), Lines); err != io.EOF || len(got) != 1 || !cmp.Equal(got[0].Record, r.Record, emptyIsNil) {
+			got, err := readLines(bytes.NewReader(s.AppendLine(nil, Lines)), Lines)
+			if r.isCommand() {
+				if !errors.Is(err, ErrCopiedCommand) {
+					t.Errorf("a copied command: %v", err)
+				}
+			} else if err != io.EOF || len(got) != 1 || !cmp.Equal(got[0].Record, r.Record, emptyIsNil) {
 				t.Errorf("%v came back as %v, %v", r, got, err)
 			}
 		}
