@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/klauspost/compress/gzip"
@@ -32,10 +33,11 @@ func command(c s2.Command) string {
 	return string(in.EncodeProto())
 }
 
-func TestAppends(t *testing.T) {
-	t.Parallel()
-	s := serve(t, front.Config{})
-	s.creates("x")
+// The time is simulated: net/http gives a client half a second to read the refusal of a long body.
+func TestAppends(t *testing.T) { synctest.Test(t, testAppends) }
+
+func testAppends(t *testing.T) {
+	s := serveOverPipes(t, front.Config{Service: serviceWith(t, "x")})
 	const x = "/streams/x/records"
 	s.does("POST", x, `{"records":[{"body":"a"},{"body":"b","headers":[["n","v"]]}]}`, 200, `{"start":{"seq_num":0,`)
 	s.does("POST", x, `{"records":[{"body":"Yw=="}],"match_seq_num":2}`, 200, `"end":{"seq_num":3`, "S2-Format", "base64")

@@ -26,8 +26,15 @@ func (p pipes) Accept() (net.Conn, error) {
 func (p pipes) Close() error   { close(p); return nil }
 func (p pipes) Addr() net.Addr { return &net.UnixAddr{Name: "pipes"} }
 
-func serveOverPipes(t *testing.T, c front.Config) *server {
-	door, srv := make(pipes), &http.Server{Handler: front.New(c)}
+// runSimulated is t.Run in simulated time, where a busy machine makes nothing miss a deadline.
+func runSimulated(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
+}
+
+func serveOverPipes(t *testing.T, c front.Config) *server { return overPipes(t, front.New(c)) }
+
+func overPipes(t *testing.T, h http.Handler) *server {
+	door, srv := make(pipes), &http.Server{Handler: h}
 	front.Speak(srv)
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = srv.Serve(door) })

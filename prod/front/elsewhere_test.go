@@ -3,7 +3,6 @@ package front_test
 import (
 	"context"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -56,12 +55,8 @@ func TestTheOtherStarIsAway(t *testing.T) {
 	t.Parallel()
 	s := serve(t, front.Config{})
 	s.creates("x")
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = l.Close()
-	s.service.Elsewhere = func(front.Address) string { return "http://" + l.Addr().String() }
+	away := s.refusingURL()
+	s.service.Elsewhere = func(front.Address) string { return away }
 	s.does("POST", "/streams/x/records", `{"records":[{}]}`, 502, "hot_server")
 	s.does("GET", "/streams/x/records?seq_num=0", "", 502, "hot_server")
 

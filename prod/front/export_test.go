@@ -1,9 +1,20 @@
 package front
 
 import (
+	"context"
 	"net/http"
 	"time"
+
+	"nova/prod/s2"
 )
+
+// LastWords is how long a write may take once its flow has ended.
+const LastWords = lastWords
+
+// NewFlow begins the answer of a session.
+func NewFlow(ctx context.Context, w http.ResponseWriter) (send func([]byte) error) {
+	return newFlow(ctx, w, s2.Session).send
+}
 
 // NewWithHeartbeat is New for tests that cannot wait for seconds.
 func NewWithHeartbeat(c Config, every time.Duration) http.Handler {

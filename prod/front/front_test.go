@@ -23,7 +23,7 @@ type server struct {
 	*httptest.Server
 	t       *testing.T
 	service *memory.Service
-	dial    func(ctx context.Context, network, address string) (net.Conn, error) // of sessions; nil: TCP
+	dial    func(ctx context.Context, network, address string) (net.Conn, error) // nil: TCP
 }
 
 // heartbeat is how long clients of the test server hear nothing.
@@ -36,11 +36,26 @@ func serve(t *testing.T, c front.Config) *server {
 	if c.Service == nil {
 		c.Service = s.service
 	}
+	if stars, ok := front.StarTransport(nil).(*http.Transport); ok && c.Stars == nil {
+		stars.DialContext = nil // A busy machine can miss the timeout of a second.
+		c.Stars = stars
+	}
 	s.Server = httptest.NewUnstartedServer(front.NewWithHeartbeat(c, heartbeat))
 	front.Speak(s.Config)
 	s.Start()
 	t.Cleanup(s.Close)
 	return s
+}
+
+// refusingURL returns an address that refuses connections. Its port is the near end of an open
+// connection, so no other test's server can get it.
+func (s *server) refusingURL() string {
+	conn, err := net.Dial("tcp", s.Listener.Addr().String())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { _ = conn.Close() })
+	return "http://" + conn.LocalAddr().String()
 }
 
 // send sends a request. Fields are pairs of a header's name and its value.
@@ -57,7 +72,11 @@ func (s *server) send(method, path, body string, fields ...string) *http.Respons
 	if r.Header.Get("Host") != "" {
 		r.Host = r.Header.Get("Host")
 	}
-	answer, err := s.Client().Do(r)
+	client := s.Client()
+	if s.dial != nil {
+		client = &http.Client{Transport: &http.Transport{DialContext: s.dial}}
+	}
+	answer, err := client.Do(r)
 	if err != nil {
 		s.t.Fatalf("%s %s: %v", method, path, err)
 	}
@@ -192,7 +211,8 @@ func TestTheLogLeavesOutTheQuery(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder
 	s := serve(t, front.Config{Log: slog.New(slog.NewTextHandler(&log, nil))})
-	s.service.Elsewhere = func(front.Address) string { return "http://127.0.0.1:1" }
+	away := s.refusingURL()
+	s.service.Elsewhere = func(front.Address) string { return away }
 	s.does("GET", "/streams/x/records?seq_num=0&secret=hidden", "", 502, "hot_server", "Authorization", "Bearer hidden")
 	s.Close() // The handler has ended.
 	if got := log.String(); !strings.Contains(got, "/v1/streams/x/records") || strings.Contains(got, "hidden") {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/prod/budget"
@@ -116,7 +117,7 @@ func TestEvents(t *testing.T) {
 	s := serve(t, front.Config{})
 	s.creates("x")
 	s.appends("x", "a", "b", "c")
-	e := s.events("x/records?seq_num=0&count=5&wait=1")
+	e := s.events("x/records?seq_num=0&count=5&wait=60")
 	if got := e.next(); !strings.HasPrefix(got, `event: batch id: 2,3,27 data: {"records":[{"seq_num":0,`) {
 		t.Error(got)
 	}
@@ -154,10 +155,10 @@ func TestEvents(t *testing.T) {
 }
 
 // A batch renews the wait, a ping does not.
-func TestTheWaitIsBetweenRecords(t *testing.T) {
-	t.Parallel()
-	s := serve(t, front.Config{})
-	s.creates("x")
+func TestTheWaitIsBetweenRecords(t *testing.T) { synctest.Test(t, testTheWaitIsBetweenRecords) }
+
+func testTheWaitIsBetweenRecords(t *testing.T) {
+	s := overPipes(t, front.NewWithHeartbeat(front.Config{Service: serviceWith(t, "x")}, heartbeat))
 	begun := time.Now()
 	e := s.events("x/records?wait=3")
 	defer s.appendsAfter(600*time.Millisecond, "x", "a")()
@@ -165,7 +166,7 @@ func TestTheWaitIsBetweenRecords(t *testing.T) {
 	for got := e.next(); got != ""; got = e.next() {
 		last = got
 	}
-	if took := time.Since(begun); last != "data: [DONE]" || took < 3600*time.Millisecond || took > 20*time.Second {
+	if took := time.Since(begun); last != "data: [DONE]" || took != 3600*time.Millisecond {
 		t.Errorf("the read ended after %v with %s", took, last)
 	}
 }

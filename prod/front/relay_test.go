@@ -37,8 +37,12 @@ func TestAClosingLeaderLeavesConnectionsToOtherStarsAlone(t *testing.T) {
 			ending, end := context.WithCancel(t.Context())
 			defer end()
 			appends, reads := forwardedSessions(t, serve(t, front.Config{Ending: ending}), set)
+			last, err := s2.EncodeFrame(batch("the last one").EncodeProto(), s2.NoCompression, false)
+			if err != nil {
+				t.Fatal(err)
+			}
 			end()
-			appends.send(batch("the last one"))
+			_, _ = appends.up.Write(last) // After a stall of half a second the session has ended already.
 			for code, s := range map[s2.Code]*session{s2.CodeHotServer: appends, s2.CodeUnavailable: reads} {
 				if f := lastFrame(s); !strings.Contains(string(f.Body), string(code)) {
 					t.Errorf("%+v: want the end with %s", f, code)

@@ -188,10 +188,9 @@ func TestReadSessions(t *testing.T) {
 func TestTheProcessEnds(t *testing.T) {
 	t.Parallel()
 	for name, set := range protocols {
-		t.Run(name, func(t *testing.T) {
+		runSimulated(t, name, func(t *testing.T) {
 			ending, end := context.WithCancel(context.Background())
-			s := serve(t, front.Config{Ending: ending})
-			s.creates("x")
+			s := serveOverPipes(t, front.Config{Service: serviceWith(t, "x"), Ending: ending})
 			a, r := s.session(set, "POST", "x/records"), s.session(set, "GET", "x/records?seq_num=0")
 			events := s.send("GET", "/streams/x/records?seq_num=0", "", "Accept", "text/event-stream")
 			a.send(batch("in"))

@@ -122,6 +122,10 @@ func writeCertificate(t *testing.T, serial int64, cert, key file) {
 	}
 	cert.write(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})))
 	key.write(string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secretDER})))
+	// Two versions may have one size, and be written in one tick of the file system's clock.
+	if err := os.Chtimes(cert.path, time.Time{}, time.Unix(serial, 0)); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestCertificatesAreReadAgain(t *testing.T) {
