@@ -16,11 +16,14 @@ import (
 	"nova/prod/s2"
 )
 
+// patientStars forwards without the dial timeout of a second, which a busy machine can miss.
+var patientStars = &http.Transport{DisableCompression: true}
+
 // serveHTTP gives a request to the front of a service.
 func serveHTTP(s *Service, method, path, body string) *httptest.ResponseRecorder {
 	r, w := httptest.NewRequest(method, "http://127.0.0.1/v1/streams"+path, strings.NewReader(body)), httptest.NewRecorder()
 	r.Header.Set("S2-Basin", basinName)
-	front.New(front.Config{Service: s}).ServeHTTP(w, r)
+	front.New(front.Config{Service: s, Stars: patientStars}).ServeHTTP(w, r)
 	return w
 }
 

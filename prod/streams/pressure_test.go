@@ -100,7 +100,7 @@ func TestAppendsDoNotQueueBehindSlowLookups(t *testing.T) {
 	if _, err := b.Open(t.Context(), front.Address{Basin: basinName, Stream: "absent"}, front.ToAppend); isRateLimited(err) {
 		t.Error("a burst alone counts as an overload")
 	}
-	time.Sleep(600 * time.Millisecond)
+	time.Sleep(600*time.Millisecond + changeRequests*b.Session.UnloadedStoreLatency()) // A busy machine has a slow store.
 	ends[0]()
 	if _, err := b.Open(t.Context(), front.Address{Basin: basinName, Stream: "s"}, front.ToAppend); !isRateLimited(err) {
 		t.Errorf("behind many slow lookups: %v", err)

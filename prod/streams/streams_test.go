@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
@@ -65,7 +66,9 @@ func (f *fleet) expireLease(star string) {
 	must(f.t, err)
 	for _, row := range rows.Kvs {
 		_, err := etcd.Revoke(f.t.Context(), clientv3.LeaseID(row.Lease))
-		must(f.t, err)
+		if !errors.Is(err, rpctypes.ErrLeaseNotFound) { // It may just have expired.
+			must(f.t, err)
+		}
 	}
 }
 

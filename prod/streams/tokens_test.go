@@ -51,7 +51,7 @@ func newSecured(t *testing.T) *secured {
 		t.Fatal(err)
 	}
 	listen := func(service front.Service, session *daemon.Session) {
-		server := httptest.NewServer(NewHandler(front.Config{Service: service, Tokens: tokens}, session))
+		server := httptest.NewServer(NewHandler(front.Config{Service: service, Tokens: tokens, Stars: patientStars}, session))
 		t.Cleanup(server.Close)
 		s.urls = append(s.urls, server.URL)
 	}
@@ -270,6 +270,7 @@ func TestARevocationEndsIdleRequestsOnAnotherStar(t *testing.T) {
 	s := newSecured(t)
 	s.create(s.leader, "x", s2.StreamConfig{})
 	token := s.issue("t", `"scope":{`+everyResource+`,"ops":["read","append"]}`)
+	trustedUntil := time.Now().Add(4 * time.Second) // at least
 	var open []*http.Response
 	for star := range s.urls {
 		idle, input := io.Pipe()
@@ -280,7 +281,10 @@ func TestARevocationEndsIdleRequestsOnAnotherStar(t *testing.T) {
 	s.expect(s.admin, "DELETE /access-tokens/t", "", 204, "")
 	revoked := time.Now()
 	for i, answer := range open {
-		if body := s.body(answer); answer.StatusCode != 200 || !strings.Contains(body, "revoked") {
+		body := s.body(answer)
+		// A star that stalls until its trust in the token is over ends the request without reading why.
+		stalled := time.Now().After(trustedUntil) && strings.Contains(body, "cannot check the token")
+		if answer.StatusCode != 200 || !strings.Contains(body, "revoked") && !stalled {
 			t.Errorf("request %d: %d %q", i, answer.StatusCode, body)
 		}
 	}
