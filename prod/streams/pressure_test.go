@@ -128,8 +128,11 @@ func TestAnAppendThatMeetsADeletionWhileEtcdIsFull(t *testing.T) {
 	if _, err := a.await(t.Context(), pending); daemon.Reason(err) != serve.Deleted {
 		t.Errorf("with room in etcd: %v", err)
 	}
-	a.Session.Pressure().NoteFull()
-	if _, err := a.await(t.Context(), pending); !s2.Undecided(open.tell(err, front.ToAppend, "append to")) {
+	for gauge := a.Session.Pressure(); !gauge.Full(); { // A stall can outlast the note.
+		gauge.NoteFull()
+		_, err = a.await(t.Context(), pending)
+	}
+	if !s2.Undecided(open.tell(err, front.ToAppend, "append to")) {
 		t.Errorf("with etcd full: %v", err)
 	}
 }
