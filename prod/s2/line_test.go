@@ -138,12 +138,13 @@ func FuzzLineReader(f *testing.F) {
 		all, _ := readLines(bytes.NewReader(body), Lines)
 		for _, r := range all {
 			s := SequencedRecord{Record: r.Record}
-			got, err := readLines(bytes.NewReader(s.AppendLine(nil, Lines)), Lines)
 			if r.isCommand() {
-				if !errors.Is(err, ErrCopiedCommand) {
+				if _, err := readLines(bytes.NewReader(s.AppendLine(nil, Lines)), Lines); !errors.Is(err, ErrCopiedCommand) {
 					t.Errorf("a copied command: %v", err)
 				}
-			} else if err != io.EOF || len(got) != 1 || !cmp.Equal(got[0].Record, r.Record, emptyIsNil) {
+				continue
+			}
+			if got, err := readLines(bytes.NewReader(s.AppendLine(nil, Lines)), Lines); err != io.EOF || len(got) != 1 || !cmp.Equal(got[0].Record, r.Record, emptyIsNil) {
 				t.Errorf("%v came back as %v, %v", r, got, err)
 			}
 		}
