@@ -33,7 +33,6 @@ var killEvery = flag.Int64("kill-every", 19, "kill the migration before every nt
 
 // killer ends a run in place of one of its writes, to etcd or to S3. No later write lands.
 type killer struct {
-	exec.Database
 	left atomic.Int64
 	kill context.CancelFunc
 }
@@ -46,28 +45,18 @@ func (k *killer) allows() bool {
 	return false
 }
 
-func (k *killer) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
-	s, err := k.Database.Session(ttl, log)
-	return killedSession{s, k}, err
-}
-
-type killedSession struct {
-	exec.Session
-	killer *killer
-}
-
-func (s killedSession) Txn(ctx context.Context, writes []core.Write) (core.Reply, error) {
-	if !s.killer.allows() {
+func (k *killer) txn(ctx context.Context, s exec.Session, writes []core.Write) (core.Reply, error) {
+	if !k.allows() {
 		return core.Reply{Outcome: core.Unknown}, context.Canceled
 	}
-	return s.Session.Txn(context.WithoutCancel(ctx), writes)
+	return s.Txn(context.WithoutCancel(ctx), writes)
 }
 
 // upgradeUntil runs an upgrade until its n-th write, and reports whether that killed it.
 func (f *fixture) upgradeUntil(n int64, o upgrade.Options) (killed bool) {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	defer cancel()
-	k := &killer{Database: f.config.Meta, kill: cancel}
+	k := &killer{kill: cancel}
 	k.left.Store(n)
 	target, err := url.Parse(f.config.S3.URL)
 	must(f.t, err)
@@ -81,7 +70,7 @@ func (f *fixture) upgradeUntil(n int64, o upgrade.Options) (killed bool) {
 	}))
 	defer s3.Close()
 	config := f.config
-	config.Meta, config.S3.URL = k, s3.URL
+	config.Meta, config.S3.URL = &intercepted{config.Meta, k.txn}, s3.URL
 	if err := upgrade.Run(ctx, config, o); ctx.Err() == nil {
 		must(f.t, err)
 	}
@@ -117,23 +106,12 @@ func TestAKilledMigrationFinishes(t *testing.T) {
 
 // lateAnswer loses the answer to a migration's last transaction, once.
 type lateAnswer struct {
-	exec.Database
 	lost atomic.Bool
 }
 
-func (l *lateAnswer) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
-	s, err := l.Database.Session(ttl, log)
-	return lateSession{s, l}, err
-}
-
-type lateSession struct {
-	exec.Session
-	late *lateAnswer
-}
-
-func (s lateSession) Txn(ctx context.Context, writes []core.Write) (core.Reply, error) {
-	reply, err := s.Session.Txn(ctx, writes)
-	if slices.Contains(writes, core.Del(migrate.LockKey)) && !s.late.lost.Swap(true) {
+func (l *lateAnswer) txn(ctx context.Context, s exec.Session, writes []core.Write) (core.Reply, error) {
+	reply, err := s.Txn(ctx, writes)
+	if slices.Contains(writes, core.Del(migrate.LockKey)) && !l.lost.Swap(true) {
 		return core.Reply{Outcome: core.Unknown}, context.DeadlineExceeded
 	}
 	return reply, err
@@ -141,8 +119,8 @@ func (s lateSession) Txn(ctx context.Context, writes []core.Write) (core.Reply, 
 
 func TestAStalledMigrationFinishes(t *testing.T) {
 	f := openFixture(t, release0)
-	o, config, late := f.options(), f.config, &lateAnswer{Database: f.config.Meta}
-	config.Meta, o.Sync = late, sync.OnceFunc(f.expireLeases)
+	o, config, late := f.options(), f.config, &lateAnswer{}
+	config.Meta, o.Sync = &intercepted{config.Meta, late.txn}, sync.OnceFunc(f.expireLeases)
 	must(t, upgrade.Run(t.Context(), config, o))
 	if !late.lost.Load() {
 		t.Error("no answer was lost")

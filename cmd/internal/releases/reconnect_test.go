@@ -2,7 +2,6 @@ package releases
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,31 +14,20 @@ import (
 
 // lastWrite keeps the context of the last transaction, which leads to the check of connections.
 type lastWrite struct {
-	exec.Database
 	ctx atomic.Pointer[context.Context]
 }
 
-func (l *lastWrite) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
-	s, err := l.Database.Session(ttl, log)
-	return lastWriteSession{s, l}, err
-}
-
-type lastWriteSession struct {
-	exec.Session
-	last *lastWrite
-}
-
-func (s lastWriteSession) Txn(ctx context.Context, writes []core.Write) (core.Reply, error) {
-	s.last.ctx.Store(&ctx)
-	return s.Session.Txn(ctx, writes)
+func (l *lastWrite) txn(ctx context.Context, s exec.Session, writes []core.Write) (core.Reply, error) {
+	l.ctx.Store(&ctx)
+	return s.Txn(ctx, writes)
 }
 
 // What answers after a reconnection may lack the rows of the copies that were verified.
 func TestAMigrationEndsAtAReconnection(t *testing.T) {
 	f := openFixture(t, release0)
 	before, o, config := oldObjects(t, f.dir), f.options(), f.config
-	last := &lastWrite{Database: config.Meta}
-	config.Meta = last
+	last := &lastWrite{}
+	config.Meta = &intercepted{config.Meta, last.txn}
 	o.Sync = func() { // The fixture's client reports no number by itself.
 		exec.MayUseConnection(*last.ctx.Load(), 1)
 		exec.MayUseConnection(*last.ctx.Load(), 2)
