@@ -149,6 +149,8 @@ func TestDaemons(t *testing.T) {
 	does("", 1, "in the way: ", append([]string{"node", "decommission", "--star", "extra", "--json=false"}, on...)...)
 	does("", 0, "", "stream", "delete", "a/b", "--server", dev)
 	does("", 1, "no such stream", "stream", "read", "a/b", "--server", dev)
+	// The cleanup's signal would be the second, which kills a star that is still closing.
+	awaitCondition(t, "the star has ended", func() bool { return star.Process.Signal(syscall.Signal(0)) != nil })
 }
 
 // The dials are the default ones: with the local ones, a star that stalls for two seconds counts as dead.
