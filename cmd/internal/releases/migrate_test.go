@@ -17,6 +17,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"nova/cmd/internal/format0/migrate"
 	"nova/cmd/internal/format0/stored"
@@ -121,9 +122,19 @@ func TestAStalledMigrationFinishes(t *testing.T) {
 	f := openFixture(t, release0)
 	o, config, late := f.options(), f.config, &lateAnswer{}
 	config.Meta, o.Sync = &intercepted{config.Meta, late.txn}, sync.OnceFunc(f.expireLeases)
+	var failed time.Time
+	requestLife := time.Duration(config.Dials.RequestLife) * time.Millisecond
+	o.Report = func(line string) {
+		if strings.HasPrefix(line, "begin again") {
+			failed = time.Now()
+		}
+		if strings.HasPrefix(line, "migrate streams") && time.Since(failed) < requestLife {
+			t.Error("a run migrates while requests of the one before may still land")
+		}
+	}
 	must(t, upgrade.Run(t.Context(), config, o))
-	if !late.lost.Load() {
-		t.Error("no answer was lost")
+	if !late.lost.Load() || failed.IsZero() {
+		t.Error("no answer was lost, or no run failed")
 	}
 	f.checkMigrated()
 }

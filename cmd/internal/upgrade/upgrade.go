@@ -75,7 +75,8 @@ func Run(ctx context.Context, c daemon.Config, o Options) error {
 		if !stalled || n == maxRuns || ctx.Err() != nil {
 			return err
 		}
-		o.Report("a write was not confirmed in time: begin again")
+		o.Report(fmt.Sprintf("begin again, because a write was not confirmed in time (%v)", err))
+		o.Offline = false // A DELETE of the failed run may be in flight, for a key that the next run writes again.
 	}
 }
 
