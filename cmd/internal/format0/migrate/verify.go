@@ -30,10 +30,10 @@ func (m *migration) verifyStream(ctx context.Context, s *stored.Stream) error {
 // Rewriting the descriptor makes the first commit a logged change, which fails in that case.
 func (m *migration) discard(ctx context.Context, s *stored.Stream, id uint64) error {
 	d := descriptor(s)
-	if err := m.commit(ctx, append(deleteRecordRows(id), core.Put(keys.Stream(id), d.Encode()))...); err != nil {
+	if err := m.commit(ctx, core.Put(keys.Stream(id), d.Encode())); err != nil {
 		return err
 	}
-	if err := m.commit(ctx, core.Del(keys.Stream(id))); err != nil {
+	if err := m.commit(ctx, append(deleteRecordRows(id), core.Del(keys.Stream(id)))...); err != nil {
 		return err
 	}
 	return deleteUnder(ctx, m.buckets, m.buckets.Home(core.Standard), keys.StreamPrefix(d.Bucket, id))
