@@ -15,7 +15,7 @@ import (
 const (
 	// scrubAhead bounds a lookup: with so many places, it reads no further page of refs.
 	scrubAhead = 1024
-	// scrubFresh is for how long a lookup may wait for its turn. It is well within the read grace.
+	// scrubFresh is for how long the places of a lookup are used. It is well within the read grace.
 	scrubFresh = time.Minute
 )
 
@@ -27,7 +27,8 @@ type streamLookup struct {
 	placePage
 	basin, name string
 	id          uint64
-	err         error // follows the places
+	err         error     // follows the places
+	read        time.Time // when the places were read
 }
 
 // readNames goes through the names, each page at its own revision: a scrub outlasts any.
@@ -41,20 +42,15 @@ func (s *scrub) readNames(ctx context.Context, from, end string) error {
 		if err != nil || len(page.Rows) == 0 {
 			return err
 		}
-		began := time.Now()
 		for i, l := range s.lookUpAll(ctx, page.Rows) {
-			key := page.Rows[i].Key
 			if err := s.readStream(ctx, &l); err != nil {
-				return fmt.Errorf("row %s: %w", key, err)
-			}
-			if i == len(page.Rows)-1 && !page.More {
-				return nil
-			}
-			from = key + "\x00"
-			if time.Since(began) > scrubFresh {
-				break
+				return fmt.Errorf("row %s: %w", page.Rows[i].Key, err)
 			}
 		}
+		if !page.More {
+			return nil
+		}
+		from = page.Rows[len(page.Rows)-1].Key + "\x00"
 	}
 }
 
@@ -94,6 +90,7 @@ func (l *streamLookup) readFrom(ctx context.Context, c *Cluster, record uint64) 
 			record = page.places[n-1].End
 		}
 	}
+	l.read = time.Now()
 }
 
 func (s *scrub) readStream(ctx context.Context, l *streamLookup) error {
@@ -102,12 +99,12 @@ func (s *scrub) readStream(ctx context.Context, l *streamLookup) error {
 		s.Streams++
 	}
 	for {
-		for _, p := range l.places {
-			if err := s.add(ctx, scrubbedPlace{p, l.id, l.stream}); err != nil {
+		for ; len(l.places) > 0 && time.Since(l.read) <= scrubFresh; l.places = l.places[1:] {
+			if err := s.add(ctx, scrubbedPlace{l.places[0], l.id, l.stream}); err != nil {
 				return err
 			}
 		}
-		if l.err != nil || !l.more {
+		if l.err != nil || !l.more && len(l.places) == 0 {
 			return l.err
 		}
 		l.readFrom(ctx, s.c, s.Record)

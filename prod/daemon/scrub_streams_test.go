@@ -230,6 +230,21 @@ func TestAScrubLooksAheadNeitherFarNorLong(t *testing.T) {
 	})
 }
 
+// A rewrite may move records while the scrub is still at earlier ones of the same stream.
+func TestASlowScrubReadsAStreamsRefsAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const records = 4 * scrubPage
+		c := newSlottedCluster(1, records, 1)
+		c.getTakes = scrubFresh / 2
+		last, _ := keys.RefRange(1, records-scrubPage)
+		var found Scrubbed
+		err := c.scrub(t, ScrubOptions{}, &found)
+		if err != nil || found.Bytes != records || c.reads[last] < 2 {
+			t.Errorf("%d bytes, and the last refs are read %d times: %v", found.Bytes, c.reads[last], err)
+		}
+	})
+}
+
 func TestAScrubWithARateLooksUpOneStreamAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newSlottedCluster(40, 1, 20)
