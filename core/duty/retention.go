@@ -57,7 +57,8 @@ type Retention struct {
 	walk      protocol.Walk
 	rest      plan.RefRow // the first ref that the walk left; Rev 0: none
 
-	trimmedSpans bool // a span row stays, and some of its chunks are trimmed
+	trimmedSpans bool    // a span row stays, and some of its chunks are trimmed
+	spansNewest  core.Ms // the time of that row's last record
 	empty        emptyCheck
 	wake         wakeUp
 	idle         row[format.Writer] // of a stream whose marker may sleep; Rev 0: it may not
@@ -227,6 +228,9 @@ func (d *Retention) findPoint(page *core.Reply, byTrim bool) (retentionStep, cor
 			return retentionReadFooter, core.Done
 		case !expired.Whole:
 			d.trimmedSpans = byTrim && len(ref.Spans) > 0 && ref.Spans[0].Chunk.End() <= d.watermark.Val
+			if d.trimmedSpans {
+				d.spansNewest = ref.Spans[len(ref.Spans)-1].Chunk.Newest
+			}
 			return retentionRaiseWatermark, core.Done
 		}
 	}
@@ -243,7 +247,8 @@ func (d *Retention) afterTrim(now core.Ms, e *core.Env, due *Due) []core.Write {
 		// The policy may have raised the watermark, and been replaced before the refs below it were retired.
 		return []core.Write{plan.ArmTrim(&e.Dials, id, 0, now)}
 	case d.trimmedSpans: // A rewrite that read the watermark before the trim may still copy them (F23).
-		return []core.Write{core.If(d.stream.Version), plan.ArmTrim(&e.Dials, id, uint64(d.marker.Policy), max(now, due.At))}
+		at := max(now, due.At) + plan.TrimmedSpansWait(&e.Dials, now-d.spansNewest)
+		return []core.Write{core.If(d.stream.Version), plan.ArmTrim(&e.Dials, id, uint64(d.marker.Policy), at)}
 	case byTrim && d.point >= d.from: // Every ref was trimmed.
 		return plan.ArmEmpty(&e.Dials, id, &d.stream.Val, now)
 	}

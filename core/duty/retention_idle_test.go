@@ -51,6 +51,23 @@ func TestIdleEmptyStreamsWriteSeldom(t *testing.T) {
 	}
 }
 
+// A trim has left a part of a span row, which waits for its age cap.
+func TestAnIdleTrimmedStreamWritesSeldom(t *testing.T) {
+	l := newLab(t)
+	l.Dials.PollEvery = 60_000
+	l.create(1, 0)
+	l.mintChain("s", 1, core.Standard)
+	l.addBatch("s", 1, false, []append1{{1, 1}}, []append1{{1, 1}})
+	l.PutRow(keys.Trim(1), format.EncodeNumber(1))
+	l.Edit(plan.ArmTrim(&l.Dials, 1, 1, l.Now))
+	l.startRetention()
+	before := l.Writes
+	l.RunFor(l.Dials.AgeCap[core.Standard])
+	if n, markers := l.Writes-before, l.Keys("due/retention"); n < 4 || n > 12 || len(markers) != 1 {
+		t.Errorf("%d writes until the age cap, and the markers %v", n, markers)
+	}
+}
+
 // Records are absorbed, and their wake marker is run, before each effect of the pass that would put
 // the stream's marker to sleep, and after it.
 func TestRecordsAfterAPauseExpireInTime(t *testing.T) {

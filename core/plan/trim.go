@@ -17,6 +17,12 @@ func ArmTrim(d *core.Dials, stream, watermark uint64, now core.Ms) core.Write {
 	return core.Put(key, format.RetentionMarker{Policy: uint32(watermark)}.Encode())
 }
 
+// TrimmedSpansWait is how long a trim's marker waits for the rewrite of a span row of some age. The
+// wait grows with the age, because the row of an idle stream may stay until the age cap.
+func TrimmedSpansWait(d *core.Dials, age core.Ms) core.Ms {
+	return min(max(age, 0), d.RetentionWait(d.AgeCap[core.Standard])/4)
+}
+
 // TrimRow is ExpireRow for a watermark: the records below it have expired.
 func TrimRow(row *format.Ref, watermark uint64) Expiry {
 	for i := range row.Entries {
