@@ -20,7 +20,7 @@ import (
 
 // Backlog is the markers of one queue that are past due.
 type Backlog struct {
-	Due    int64   // how many there are. GC's markers have no time: all of them count
+	Due    int64   // how many there are. GC's markers have no time: all of them count. So do retention's hints for stars
 	Oldest core.Ms // how far past due the oldest is; of GC 0
 	Next   core.Ms // when the next marker is ripe, where none is due; 0: there is none, or among very many none soon
 	Parked int64   // markers that failed for good
@@ -88,6 +88,14 @@ func (c *Cluster) backlogOf(ctx context.Context, q keys.Queue, shards []int, ahe
 		if d, err := keys.ParseDue(first.Rows[0].Key); err == nil && q != keys.GC {
 			b.Oldest = max(b.Oldest, now-grace-d.At)
 		}
+	}
+	if q == keys.Retention && slices.Contains(shards, 0) { // Hints have no shard.
+		from, end := keys.EmptyHintsRange()
+		hints, err := c.meta.Count(ctx, from, end)
+		if err != nil {
+			return b, fmt.Errorf("count the empty streams that stars are to delete: %w", err)
+		}
+		b.Due += hints
 	}
 	if b.Due > 0 {
 		b.Next = 0

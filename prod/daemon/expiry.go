@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"context"
 	"time"
 
 	"nova/core"
@@ -20,5 +21,26 @@ func (s *Star) pollEmptyHints() {
 		if hints := s.host.driver.Do(s.ctx, core.Scan(from, end, 1)); len(hints.Rows) > 0 {
 			_ = s.queue.Push(s.ctx, serve.Request{Verb: serve.VerbExpire}.Encode()) // It fails only as the star ends.
 		}
+	}
+}
+
+// lateHints is how many hints may wait: those of a star that has stopped stay for some minutes.
+const lateHints = 1000
+
+// starsLate returns a function that reports whether more hints than that wait, the last of them since
+// its previous call. A failed read reports nothing: the duties fail then too.
+func starsLate(c *Cluster) func(context.Context) bool {
+	var before int64
+	return func(ctx context.Context) bool {
+		ctx, cancel := context.WithTimeout(ctx, countWithin)
+		defer cancel()
+		from, end := keys.EmptyHintsRange()
+		page, err := c.meta.Rows(ctx, 0, from, end, lateHints)
+		if err != nil {
+			return false
+		}
+		late := page.More && page.Rows[len(page.Rows)-1].Rev <= before
+		before = page.Rev
+		return late
 	}
 }

@@ -41,7 +41,7 @@ type Duty struct {
 	Oldest   core.Ms   `json:"oldest_ms"`    // how far past due the oldest is
 	Next     core.Ms   `json:"next_ms"`      // when the next is due, where none is; 0: none stands
 	PerHour  int64     `json:"per_hour"`     // markers done, at the rate of the last minutes
-	Clear    core.Ms   `json:"clear_in_ms"`  // when nothing is due any more, at this rate; 0: not known, or the backlog grows
+	Clear    core.Ms   `json:"clear_in_ms"`  // when nothing is due any more, at this rate; 0: not known, or the backlog has grown or lasted
 	Grown    int64     `json:"grown"`        // markers by which the backlog has grown, if it has done so for minutes
 	LastDone core.Ms   `json:"last_done_ms"` // 0: not known
 }
@@ -70,7 +70,7 @@ const worksFor = core.Ms(5 * 60_000)
 // follow judges how the duty fares, by the diaries of the auditors that live.
 func (d *Duty) follow(now core.Ms, works []daemon.Work, auditors []Auditor, pauses []daemon.Pause, dials *core.Dials) {
 	perMs, done, failed := 0.0, int64(0), int64(0)
-	rising, grownFor := false, core.Ms(0)
+	uncertain, grownFor := false, core.Ms(0)
 	for _, w := range works {
 		x := w.Duties[d.Name]
 		if !slices.ContainsFunc(auditors, func(a Auditor) bool { return a.Name == w.Process }) {
@@ -80,7 +80,7 @@ func (d *Duty) follow(now core.Ms, works []daemon.Work, auditors []Auditor, paus
 		if now-w.At < worksFor {
 			d.Oldest = max(d.Oldest, x.Oldest)
 			d.Grown += x.Grown
-			rising, grownFor = rising || x.Rising, max(grownFor, x.For)
+			uncertain, grownFor = uncertain || x.Rising || x.Behind, max(grownFor, x.For)
 		}
 		if now-w.At < worksFor && x.LatelyMs > 0 {
 			perMs += float64(x.Lately) / float64(x.LatelyMs)
@@ -88,7 +88,7 @@ func (d *Duty) follow(now core.Ms, works []daemon.Work, auditors []Auditor, paus
 		}
 	}
 	d.PerHour = int64(perMs * 3_600_000)
-	if perMs > 0 && !rising && d.Grown == 0 {
+	if perMs > 0 && !uncertain && d.Grown == 0 {
 		d.Clear = core.Ms(float64(d.Due) / perMs)
 	}
 	long := 2 * dials.JobDeadline // the longest that one job takes

@@ -17,6 +17,7 @@ func TestAGrowingBacklogIsNotPromisedToClear(t *testing.T) {
 	}{
 		{`"rising":false`, true, false},
 		{`"rising":true`, false, false},
+		{`"behind":true`, false, false},
 		{`"grown":900,"grown_for_ms":180000`, false, true},
 	} {
 		var works []daemon.Work

@@ -18,6 +18,7 @@ type Growth struct {
 	Rising bool    `json:"rising,omitempty"`       // the last count was above the one before
 	Grown  int64   `json:"grown,omitempty"`        // markers, if it has grown in both halves of For
 	For    core.Ms `json:"grown_for_ms,omitempty"` // only with Grown
+	Behind bool    `json:"behind,omitempty"`       // it has grown for half a window, or lasted too long, and is not cleared
 }
 
 // trend follows the backlog of one queue. A pass does all that was due as it began. So while passes
@@ -25,8 +26,9 @@ type Growth struct {
 type trend struct {
 	passEnded time.Time
 	passTook  time.Duration
-	counts    []int64 // since the passes became slow, the newest last
-	behind    bool    // the backlog has grown for half a window, or lasted too long, and is not cleared
+	counts    []int64   // since the passes became slow, the newest last
+	behind    bool      // see Growth.Behind
+	starsLate time.Time // when stars were last found late with their part of the work
 }
 
 // halfWindow is half the number of counts over which growth is judged. A round of rewrites lets
@@ -46,7 +48,7 @@ func (t *trend) endPass() {
 }
 
 func (t *trend) isSlow(poll time.Duration) bool {
-	return max(t.passTook, time.Since(t.passEnded)) > poll+countEvery/2
+	return max(t.passTook, time.Since(t.passEnded)) > poll+countEvery/2 || time.Since(t.starsLate) < 3*countEvery
 }
 
 // add takes a count.
@@ -57,20 +59,18 @@ func (t *trend) add(due int64, half int) Growth {
 	t.counts = append(t.counts, due)
 	last := len(t.counts) - 1
 	grew := func(from, to int) bool { return from >= 0 && t.counts[to] > t.counts[from] }
-	growth := Growth{Rising: grew(last-1, last)}
-	if !grew(last-half, last) {
-		return growth
-	}
-	t.behind = true
-	if first := last - 2*half; grew(first, last-half) {
+	t.behind = t.behind || grew(last-half, last)
+	growth := Growth{Rising: grew(last-1, last), Behind: t.behind}
+	if first := last - 2*half; grew(first, last-half) && grew(last-half, last) {
 		growth.Grown = due - t.counts[first]
 		growth.For = core.Ms(2*half) * core.Ms(countEvery.Milliseconds())
 	}
 	return growth
 }
 
-// FollowBacklogs counts the due markers of the slow queues, until ctx ends.
-func (d *Diary) FollowBacklogs(ctx context.Context, count func(context.Context, keys.Queue) (int64, error)) {
+// FollowBacklogs counts the due markers of the slow queues, until ctx ends. Retention leaves the
+// deletion of empty streams to stars, so it is also slow while starsLate reports that they lag.
+func (d *Diary) FollowBacklogs(ctx context.Context, count func(context.Context, keys.Queue) (int64, error), starsLate func(context.Context) bool) {
 	tick := time.NewTicker(countEvery)
 	defer tick.Stop()
 	var counts [keys.Queues]streak.Failures
@@ -79,6 +79,11 @@ func (d *Diary) FollowBacklogs(ctx context.Context, count func(context.Context, 
 		case <-tick.C:
 		case <-ctx.Done():
 			return
+		}
+		if starsLate(ctx) {
+			d.mu.Lock()
+			d.work[keys.Retention].trend.starsLate = time.Now()
+			d.mu.Unlock()
 		}
 		for _, q := range d.slowQueues() {
 			due, err := count(ctx, q)
