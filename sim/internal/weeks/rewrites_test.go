@@ -15,6 +15,9 @@ func TestRunsThatAreDeletedBesideOtherStreams(t *testing.T) {
 	const whileQuiet = 5 // rounds, until the chain has enough slots to be busy
 	o.atMost(whileQuiet+2*hours, "rewrites of a neighbour", o.Rewrites, neighbours)
 	o.atMost(40, "requests of the teardown for each run", o.Etcd["teardown"], o.Streams)
+	o.rewritesAtMost(1)
+	o.fetchesAtMost(5.5)
+	o.requestsAtMost(180, 24)
 	o.lateAtMost(55 * minute)
 	o.isLevel()
 }
@@ -35,6 +38,8 @@ func TestDevices(t *testing.T) {
 		Spec: serve.Spec{MaxAge: week}, Quota: 64 << 10, PollEvery: 5 * minute, Shards: 1,
 	})
 	o.rewritesAtMost(10)
+	o.fetchesAtMost(24)
+	o.requestsAtMost(350_000, 36_000)
 	o.lateAtMost(week/20 + 2*hour)
 	o.isLevel()
 }
@@ -46,17 +51,33 @@ func TestSlowLogs(t *testing.T) {
 		Spec: serve.Spec{MaxAge: week}, PollEvery: 10 * minute, Shards: 1,
 	})
 	o.rewritesAtMost(2)
+	o.fetchesAtMost(2.2)
+	o.requestsAtMost(115_000, 13_500)
 	o.lateAtMost(week/20 + 2*hour)
 	o.isLevel()
+}
+
+// The same 10 MB an hour come in so many slots that they are rewritten long before the size trigger.
+func TestLogsOfSmallRecords(t *testing.T) {
+	o := run(t, Load{
+		Tick: second, For: 6 * hour, RecordBytes: 2800, Streams: 2,
+		Spec: serve.Spec{MaxAge: week}, PollEvery: minute, Shards: 1,
+	})
+	o.rewritesAtMost(2)
+	o.fetchesAtMost(2)
 }
 
 // Each log takes 1 MB a second, and a linger holds seven times what the fetch cache does.
 func TestBulkLogs(t *testing.T) {
 	o := run(t, Load{
-		Tick: 200, For: 30 * minute, RecordBytes: 200_000, Streams: 16,
-		Spec: serve.Spec{MaxAge: week}, Cache: 640 << 20, Shards: 1,
+		Tick: 200, For: 2 * hour, RecordBytes: 200_000, Streams: 16,
+		Spec: serve.Spec{MaxAge: hour}, Cache: 640 << 20, Shards: 1,
 	})
 	o.rewritesAtMost(2)
+	o.fetchesAtMost(1.1)
+	o.requestsAtMost(32_000, 8000)
+	o.lateAtMost(30 * minute)
+	o.isLevel()
 }
 
 // A 250th of 100,000 devices, and of what they have. Each record takes a row, which no batch marker shows.

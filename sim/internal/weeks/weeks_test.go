@@ -47,6 +47,23 @@ func (o outcome) rewritesAtMost(times float64) {
 	o.atMost(1.1, "fetches of each slot", o.SlotsFetched, o.SlotsWritten)
 }
 
+// fetchesAtMost includes footers and the headers of chunks, which outweigh small records.
+func (o outcome) fetchesAtMost(times float64) {
+	o.t.Helper()
+	o.atMost(times, "bytes fetched for each byte appended", o.SlotsFetched+o.OtherFetched, o.Appended)
+}
+
+// requestsAtMost includes the polls of the queues.
+func (o outcome) requestsAtMost(toEtcd, toStore float64) {
+	o.t.Helper()
+	var etcd int64
+	for _, n := range o.Etcd {
+		etcd += n
+	}
+	o.atMost(toEtcd, "requests to etcd for each stream", etcd, o.Streams)
+	o.atMost(toStore, "requests to the store for each stream", o.Puts+o.Gets, o.Streams)
+}
+
 func (o outcome) lateAtMost(late core.Ms) {
 	o.t.Helper()
 	o.atMost(float64(late/minute), "minutes until dead records leave the bucket", int64(o.Late), int64(minute))
@@ -65,6 +82,9 @@ func TestRunsThatExpire(t *testing.T) {
 		Spec: serve.Spec{MaxAge: 2 * hour, DeleteOnEmpty: minute}, Quota: 2 << 20, PollEvery: 30 * second,
 	})
 	o.rewritesAtMost(1.1)
+	o.fetchesAtMost(5)
+	o.requestsAtMost(200, 21)
+	o.atMost(45, "requests of retention for each run", o.Etcd["retention"], o.Streams)
 	o.lateAtMost(40 * minute)
 	o.isLevel()
 }
