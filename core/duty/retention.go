@@ -247,7 +247,7 @@ func (d *Retention) afterTrim(now core.Ms, e *core.Env, due *Due) []core.Write {
 		// The policy may have raised the watermark, and been replaced before the refs below it were retired.
 		return []core.Write{plan.ArmTrim(&e.Dials, id, 0, now)}
 	case d.trimmedSpans: // A rewrite that read the watermark before the trim may still copy them (F23).
-		at := max(now, due.At) + plan.TrimmedSpansWait(&e.Dials, now-d.spansNewest)
+		at := plan.NextTrimPass(&e.Dials, now-d.spansNewest, max(now, due.At))
 		return []core.Write{core.If(d.stream.Version), plan.ArmTrim(&e.Dials, id, uint64(d.marker.Policy), at)}
 	case byTrim && d.point >= d.from: // Every ref was trimmed.
 		return plan.ArmEmpty(&e.Dials, id, &d.stream.Val, now)

@@ -63,8 +63,15 @@ func TestAnIdleTrimmedStreamWritesSeldom(t *testing.T) {
 	l.startRetention()
 	before := l.Writes
 	l.RunFor(l.Dials.AgeCap[core.Standard])
-	if n, markers := l.Writes-before, l.Keys("due/retention"); n < 4 || n > 12 || len(markers) != 1 {
+	if n, markers := l.Writes-before, l.Keys("due/retention"); n < 4 || n > 16 || len(markers) != 1 {
 		t.Errorf("%d writes until the age cap, and the markers %v", n, markers)
+	}
+	for range 50 { // Further trims share that marker.
+		l.Edit(plan.ArmTrim(&l.Dials, 1, 1, l.Now))
+		l.RunFor(2 * l.Dials.TrimBucket)
+	}
+	if markers := l.Keys("due/retention"); len(markers) != 1 {
+		t.Errorf("after further trims the markers are %v", markers)
 	}
 }
 

@@ -12,15 +12,22 @@ import (
 // watermark. The trims of one Dials.TrimBucket share a marker. Its Policy field holds bits of the
 // watermark, because a verifier of format 1 reports two retention markers of the same policy.
 func ArmTrim(d *core.Dials, stream, watermark uint64, now core.Ms) core.Write {
-	bucket, of := cmp.Or(d.TrimBucket, d.GateRetry, 1), keys.TrimOf(stream)
+	bucket, of := trimBucket(d), keys.TrimOf(stream)
 	key := keys.DueRetention(keys.ShardOfStream(of, d.Shards), (now/bucket+1)*bucket, of)
 	return core.Put(key, format.RetentionMarker{Policy: uint32(watermark)}.Encode())
 }
 
-// TrimmedSpansWait is how long a trim's marker waits for the rewrite of a span row of some age. The
-// wait grows with the age, because the row of an idle stream may stay until the age cap.
-func TrimmedSpansWait(d *core.Dials, age core.Ms) core.Ms {
-	return min(max(age, 0), d.RetentionWait(d.AgeCap[core.Standard])/4)
+func trimBucket(d *core.Dials) core.Ms { return cmp.Or(d.TrimBucket, d.GateRetry, 1) }
+
+// NextTrimPass is the time to give ArmTrim for a marker that waits for the rewrite of a span row. The
+// row of an idle stream may stay until the age cap, so the period doubles as the row ages. The
+// markers of a stream's trims still share a key.
+func NextTrimPass(d *core.Dials, rowAge, now core.Ms) core.Ms {
+	period := trimBucket(d)
+	for 2*period <= min(rowAge, d.RetentionWait(d.AgeCap[core.Standard])/4) {
+		period *= 2
+	}
+	return (now/period+1)*period - 1
 }
 
 // TrimRow is ExpireRow for a watermark: the records below it have expired.
