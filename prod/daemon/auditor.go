@@ -121,7 +121,9 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		var watch sync.WaitGroup
 		watch.Go(func() { a.watchQueues(watching) })
 		watch.Go(func() { a.diary.Run(watching) })
-		watch.Go(func() { a.diary.FollowBacklogs(watching, dueCounter(c, a.diary.Process), starsLate(c)) })
+		watch.Go(func() {
+			a.diary.FollowBacklogs(watching, dueCounter(c, a.diary.Process), starsLate(c, a.diary.Process))
+		})
 		watch.Go(func() { c.keepBackups(watching, a.host, a.diary, cfg.IdleBackupEvery, log) })
 		defer watch.Wait()
 		defer stop()

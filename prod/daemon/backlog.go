@@ -89,7 +89,7 @@ func (c *Cluster) backlogOf(ctx context.Context, q keys.Queue, shards []int, ahe
 			b.Oldest = max(b.Oldest, now-grace-d.At)
 		}
 	}
-	if q == keys.Retention && slices.Contains(shards, 0) { // Hints have no shard.
+	if q == keys.Retention && slices.Contains(shards, hintsShard) {
 		from, end := keys.EmptyHintsRange()
 		hints, err := c.meta.Count(ctx, from, end)
 		if err != nil {
@@ -294,7 +294,7 @@ func (b *backlogs) countQueues() {
 // queueMetrics are the backlog of each queue, in the shards that this process holds: how many
 // markers are past due, by how much the oldest is, and how many failed for good.
 func queueMetrics(m metric.Meter, c *Cluster) error {
-	backlog, err := m.Int64ObservableGauge("nova.queue.backlog", metric.WithDescription("markers that are past due, in the shards that this process holds: the sum over all processes is the cluster's"))
+	backlog, err := m.Int64ObservableGauge("nova.queue.backlog", metric.WithDescription("markers that are past due, in the shards that this process holds: the sum over all processes is the cluster's. For retention, also the empty streams that stars are to delete"))
 	if err != nil {
 		return fmt.Errorf("make metric nova.queue.backlog: %w", err)
 	}

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"nova/core"
@@ -24,12 +25,17 @@ func (s *Star) pollEmptyHints() {
 	}
 }
 
-// lateHints is how many hints may wait: those of a star that has stopped stay for some minutes.
-const lateHints = 1000
+const (
+	// lateHints is how many hints may wait: those of a star that has stopped stay for some minutes.
+	lateHints = 1000
+	// hintsShard is the shard of retention in whose backlog all hints count.
+	hintsShard = 0
+)
 
 // starsLate returns a function that reports whether more hints than that wait, the last of them since
-// its previous call. A failed read reports nothing: the duties fail then too.
-func starsLate(c *Cluster) func(context.Context) bool {
+// its previous call. Only the auditor that counts the hints is told. A failed read reports nothing:
+// the duties fail then too.
+func starsLate(c *Cluster, process string) func(context.Context) bool {
 	var before int64
 	return func(ctx context.Context) bool {
 		ctx, cancel := context.WithTimeout(ctx, countWithin)
@@ -41,6 +47,10 @@ func starsLate(c *Cluster) func(context.Context) bool {
 		}
 		late := page.More && page.Rows[len(page.Rows)-1].Rev <= before
 		before = page.Rev
-		return late
+		if !late {
+			return false
+		}
+		held, err := c.heldShards(ctx, []string{process})
+		return err == nil && slices.Contains(held, hintsShard)
 	}
 }

@@ -26,7 +26,7 @@ func TestHintsThatNoStarTakesAreABacklog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	late := starsLate(c)
+	late := starsLate(c, "auditor")
 	addHints()
 	if first, second := late(ctx), late(ctx); first || second {
 		t.Error("a few hints make stars late")

@@ -40,3 +40,10 @@ func TestAGrowingBacklogIsNotPromisedToClear(t *testing.T) {
 		}
 	}
 }
+
+func TestABacklogWithoutTimesHasNoOldestMarker(t *testing.T) {
+	s := Status{Duties: []Duty{{Name: "retention", Due: 2}}}
+	if got := s.behind(); got != "2 markers are past due." {
+		t.Error(got)
+	}
+}

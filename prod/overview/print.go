@@ -69,7 +69,11 @@ func (s *Status) behind() string {
 	if due == 0 {
 		return "Nothing is past due."
 	}
-	return fmt.Sprintf("%s past due, the oldest for %s (%s).", count(due, "marker is", "markers are"), Span(last.Oldest), last.Name)
+	markers := count(due, "marker is", "markers are")
+	if last.Name == "" { // GC's markers and the hints for stars have no time.
+		return markers + " past due."
+	}
+	return fmt.Sprintf("%s past due, the oldest for %s (%s).", markers, Span(last.Oldest), last.Name)
 }
 
 // head is the word that begins the first of several lines.
