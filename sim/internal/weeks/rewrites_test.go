@@ -80,6 +80,15 @@ func TestBulkLogs(t *testing.T) {
 	o.isLevel()
 }
 
+// With a long policy, only the size of a tail keeps a rewrite from copying it.
+func TestBulkLogsThatAreKeptForAWeek(t *testing.T) {
+	o := run(t, Load{
+		Tick: 200, For: 30 * minute, RecordBytes: 200_000, Streams: 16,
+		Spec: serve.Spec{MaxAge: week}, Cache: 640 << 20, Shards: 1,
+	})
+	o.rewritesAtMost(2)
+}
+
 // A 250th of 100,000 devices, and of what they have. Each record takes a row, which no batch marker shows.
 func TestManyDevices(t *testing.T) {
 	const quota = productionBytes / 250
