@@ -27,7 +27,7 @@ type reads struct {
 type probed struct {
 	object    core.Obj
 	asksForGC bool // so much of the object was dead already that the reap-check must ask for a GC
-	damaged   bool // it was listed as damaged
+	damaged   bool // it was listed as damaged, then or when the reap-check sent a transaction
 }
 
 // place is where a machine sends its effects from.
@@ -60,6 +60,9 @@ func (j *Judge) EffectSent(s *sim.Sim, e *sim.Effect) {
 	if op := &e.Op; op.Kind == core.KReadRange && strings.HasPrefix(op.Key, "data/") && e.Proc.Role(e.Path) == keys.Reap.String() {
 		object := core.Obj{Store: op.Store, Key: op.Key}
 		j.reads.probes[place{e.Proc, e.Path}] = probed{object, j.law.AsksForGC(object), isListedAsDamaged(s, op.Key)}
+	} else if p, known := j.reads.probes[place{e.Proc, e.Path}]; known && op.Kind == core.KTxn && !p.damaged {
+		p.damaged = isListedAsDamaged(s, p.object.Key) // The reap-check itself may have listed it.
+		j.reads.probes[place{e.Proc, e.Path}] = p
 	}
 }
 
