@@ -105,7 +105,7 @@ func (r *repair) misplaceSome() {
 			home.Remove(m.Key)
 			victim = r.world.Bucket(m.store)
 		}
-		if victim == home || r.oneIn(4) {
+		if (victim == home || r.oneIn(4)) && !m.harmed { // A second flip of a byte would mend it.
 			r.harm(m.Key, []core.Store{victim.Name}, checks.FooterOf(m.Object).Chunks())
 			if home.Served(m.Key) == nil { // Its key is free.
 				home.Restore(m.Key)
