@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/internal/pgmeta"
 	"nova/internal/pgtest"
 	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
+	"nova/prod/pgmeta"
 	"nova/scenarios"
 )
 

@@ -13,9 +13,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
-	"nova/internal/pgmeta"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
+	"nova/prod/pgmeta"
 )
 
 // chooseMetastore leaves a command one metastore. A flag overrides the variable of another, so that

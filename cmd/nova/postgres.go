@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"nova/internal/linefile"
-	"nova/internal/pgmeta"
 	"nova/prod/etcdmeta"
 	"nova/prod/overview"
+	"nova/prod/pgmeta"
 )
 
 const postgresPasswordEnv = "NOVA_POSTGRES_PASSWORD"

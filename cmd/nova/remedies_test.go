@@ -67,7 +67,7 @@ func messagesIn(t *testing.T, paths ...string) map[string][]string {
 }
 
 // notOfServe matches the files whose messages nova serve cannot print.
-var notOfServe = regexp.MustCompile(`^prod/(embedded|format0|client|cache)/|^prod/daemon/(repair|retire|identity)\.go`)
+var notOfServe = regexp.MustCompile(`^prod/(embedded|format0|client|cache|pgmeta)/|^prod/daemon/(repair|retire|identity)\.go`)
 
 // noAdviceToServe are parts of messages that name a command or a flag, and why that is right.
 var noAdviceToServe = map[string]string{
@@ -84,7 +84,7 @@ func TestRemediesWorkUnderServe(t *testing.T) {
 	root, serve := newRoot(), newServe().Flags()
 	forFleets := regexp.MustCompile(`etcdctl|\bnova (init|restore|star|auditor)\b|more auditors|disarm its`)
 	commands, flags := regexp.MustCompile(`\bnova((?: [a-z][a-z-]*){1,2})`), regexp.MustCompile(`[ (]--([a-z][a-z0-9-]*)`)
-	messages := messagesIn(t, "core", "prod", "internal/datadir", "internal/reload", "internal/wiring", "cmd/internal/initfile",
+	messages := messagesIn(t, "core", "prod", "internal/datadir", "internal/reload", "cmd/internal/initfile",
 		"cmd/nova/serve_open.go", "cmd/nova/s3.go", "cmd/nova/clients.go", "cmd/nova/memory.go", "cmd/nova/web.go")
 	for file, texts := range messages {
 		for _, text := range texts {
@@ -117,7 +117,7 @@ func TestRemediesWorkUnderServe(t *testing.T) {
 
 func TestRemediesReplacePhrasesThatExist(t *testing.T) {
 	var all strings.Builder
-	for _, texts := range messagesIn(t, "core", "prod", "cmd", "internal/pgmeta") {
+	for _, texts := range messagesIn(t, "core", "prod", "cmd") {
 		all.WriteString(strings.Join(texts, "\n") + "\n")
 	}
 	for _, phrase := range remedy.Phrases() {

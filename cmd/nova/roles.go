@@ -8,12 +8,12 @@ import (
 	"net/http"
 
 	"nova/cmd/internal/initfile"
-	"nova/internal/wiring"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/journal"
 	"nova/prod/overview"
 	"nova/prod/streams"
+	"nova/prod/wiring"
 )
 
 // roles is what one process runs on an open cluster. nova star, auditor, serve and dev differ only in

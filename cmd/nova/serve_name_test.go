@@ -6,8 +6,8 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/pgmeta"
 	"nova/internal/pgtest"
+	"nova/prod/pgmeta"
 )
 
 func TestPostgresServersSkipDecommissionedNames(t *testing.T) {

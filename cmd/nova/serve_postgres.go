@@ -14,9 +14,9 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/pgmeta"
 	"nova/prod/daemon"
 	"nova/prod/exec"
+	"nova/prod/pgmeta"
 )
 
 // runOnPostgres runs one of any number of servers with the same flags. Each takes the lowest free

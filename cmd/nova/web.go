@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"nova/cmd/internal/connlimit"
-	"nova/internal/wiring"
 	"nova/prod/daemon"
 	"nova/prod/overview"
+	"nova/prod/wiring"
 )
 
 const (

@@ -13,10 +13,10 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/novabin"
-	"nova/internal/pgmeta"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
+	"nova/prod/pgmeta"
 	"nova/scenarios/internal/fleet"
 )
 

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/wiring"
 	"nova/prod/budget"
 	"nova/prod/daemon"
 	"nova/prod/front"
@@ -21,6 +20,7 @@ import (
 	"nova/prod/s2"
 	"nova/prod/s3store"
 	"nova/prod/streams"
+	"nova/prod/wiring"
 )
 
 // buckets are those of each class, unless the shape of a run has others.
