@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/core/transcript"
+	"nova/prod/exec"
 	"nova/prod/internal/pressure"
 )
 
@@ -19,6 +20,9 @@ func (c *Cluster) Space() (_ core.Space, full bool) { return c.pressure.Space(),
 // watchSpace samples etcd's size until the cluster is closed.
 func (c *Cluster) watchSpace(quota int64) {
 	source, _ := c.meta.(pressure.Source)
+	if _, ok := c.meta.(exec.MeasuredDatabase); !ok { // Only another program can give such a database.
+		c.Log.Warn("the metastore is no exec.MeasuredDatabase, so this process reports no usage and checks no peers")
+	}
 	c.background.Go(func() { c.pressure.Run(c.life, source, quota, c.Log) })
 }
 

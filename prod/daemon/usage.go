@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"nova/prod/exec"
 	"nova/prod/internal/usage"
 )
 
@@ -13,7 +14,7 @@ import (
 // cluster is closed. Metrics calls it too; only the first call counts.
 func (c *Cluster) ReportUsage() {
 	c.usageOnce.Do(func() {
-		etcd, ok := c.meta.(usage.Etcd)
+		meta, ok := c.meta.(exec.MeasuredDatabase) // Otherwise Open has warned.
 		if !ok || c.s3 == nil || c.looks {
 			return
 		}
@@ -22,7 +23,7 @@ func (c *Cluster) ReportUsage() {
 			c.Log.Warn("this process does not report its usage", "err", err)
 			return
 		}
-		c.usage = &usage.Monitor{Etcd: etcd, Peers: &c.peers, Files: &c.files, Basins: c.BasinUsage(), Space: c.pressure.Space, Requests: c.s3.Requests, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
+		c.usage = &usage.Monitor{Meta: meta, Peers: &c.peers, Files: &c.files, Basins: c.BasinUsage(), Space: c.pressure.Space, Requests: c.s3.Requests, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
 		c.usage.Reader, c.usage.BackupOvertaken = c, c.auditing.backupOvertaken.Load
 		every := max(3*time.Duration(c.Dials.PollEvery)*time.Millisecond, time.Second)
 		c.background.Go(func() {

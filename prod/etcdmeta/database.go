@@ -22,7 +22,7 @@ type Database struct {
 	Prefix string
 }
 
-var _ exec.Database = Database{}
+var _ exec.MeasuredDatabase = Database{}
 
 // Session begins a session; see exec.Database.
 func (d Database) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {

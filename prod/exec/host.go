@@ -47,6 +47,16 @@ type Database interface {
 	Count(ctx context.Context, from, end string) (int64, error)
 }
 
+// MeasuredDatabase is all that a server needs of its metastore. Every adapter asserts it. On a mere
+// Database, a process neither holds appends back before it is full, nor reports to nova status.
+type MeasuredDatabase interface {
+	Database
+	// Space says how full the database is, and whether it refuses puts. Quota 0: it reports none.
+	Space(ctx context.Context) (space core.Space, alarm bool, err error)
+	// History returns the revisions that can be read. knownOldest is the last result, or 0.
+	History(ctx context.Context, knownOldest int64) (oldest, newest int64, err error)
+}
+
 // ObjectStore is what the driver needs of one bucket; prod/s3store implements it.
 // The rules of Metastore hold here too, with one exception: a mutation that was
 // refused because of a concurrent request (409) may be sent again.

@@ -64,7 +64,7 @@ type Database struct {
 	background sync.WaitGroup
 }
 
-var _ exec.Database = (*Database)(nil)
+var _ exec.MeasuredDatabase = (*Database)(nil)
 
 // Open connects to the primary, and checks the server and the schema.
 func Open(ctx context.Context, c Config) (*Database, error) {

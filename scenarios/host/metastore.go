@@ -25,7 +25,7 @@ type database struct {
 	address *metaAddress
 }
 
-var _ exec.Database = (*database)(nil)
+var _ exec.MeasuredDatabase = (*database)(nil)
 
 var errLost = errors.New("the network lost it")
 
@@ -127,6 +127,12 @@ func (d *database) Space(context.Context) (space core.Space, alarm bool, err err
 	}
 	d.s.locked(func() { alarm = d.s.at(d.address).Meta.NoSpace() })
 	return space, alarm, nil
+}
+
+// History returns the revisions that can be read; see exec.MeasuredDatabase.
+func (d *database) History(ctx context.Context, _ int64) (oldest, newest int64, err error) {
+	r, err := d.Rows(ctx, 0, "a", "a\x00", 1)
+	return max(r.Rev-keptRevisions, 1), r.Rev, err
 }
 
 // Session begins a session; see exec.Database.

@@ -25,15 +25,9 @@ const (
 	countEvery = 5 * time.Minute
 )
 
-// Etcd is what a Monitor needs of etcdmeta.Database.
-type Etcd interface {
-	exec.Database
-	History(ctx context.Context, knownOldest int64) (oldest, newest int64, err error)
-}
-
 // Monitor observes etcd and the S3 requests of one process. It is a prometheus.Collector.
 type Monitor struct {
-	Etcd       Etcd
+	Meta       exec.MeasuredDatabase
 	Space      func() core.Space
 	Requests   func() map[string]int64 // so far, by kind
 	CountsRows func() bool             // whether this process reports the number of rows, and the sizes of basins
@@ -65,7 +59,7 @@ func (m *Monitor) Run(ctx context.Context, to exec.Metastore, process string, ev
 		try, cancel := context.WithTimeout(ctx, rateWindow)
 		m.sample()
 		m.Basins.sample()
-		err := errors.Join(m.checkCompaction(try), m.publish(try, to, process, m.Peers.check(try, m.Etcd, log)), m.countRows(try))
+		err := errors.Join(m.checkCompaction(try), m.publish(try, to, process, m.Peers.check(try, m.Meta, log)), m.countRows(try))
 		failures.Log(log, "the usage report is incomplete", err)
 		cancel()
 		select {
@@ -83,7 +77,7 @@ func (m *Monitor) sample() {
 }
 
 func (m *Monitor) checkCompaction(ctx context.Context) error {
-	oldest, _, err := m.Etcd.History(ctx, m.oldest)
+	oldest, _, err := m.Meta.History(ctx, m.oldest)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err == nil && oldest != m.oldest {

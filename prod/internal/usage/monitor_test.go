@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/prod/exec"
 )
 
 // compactedUntil is an etcd whose compaction stops at a time.
 type compactedUntil struct {
-	Etcd
+	exec.MeasuredDatabase
 	end time.Time
 }
 
@@ -35,7 +36,7 @@ func TestForecast(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			second := int64(0)
 			m := &Monitor{
-				Etcd:     compactedUntil{end: time.Now().Add(30 * time.Minute)},
+				Meta:     compactedUntil{end: time.Now().Add(30 * time.Minute)},
 				Space:    func() core.Space { return core.Space{InUse: c.inUse(second), Quota: 1_000_000} },
 				Requests: func() map[string]int64 { return map[string]int64{"put": 7 * second, "get": min(second, 100)} },
 			}
