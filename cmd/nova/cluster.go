@@ -30,6 +30,7 @@ type clusterFlags struct {
 	etcdFlags
 	s3Flags
 	postgres          postgresFlags
+	served            servedMetastore // only in nova serve
 	dials             dialFlags
 	standard, express []string
 	directory         bool
@@ -63,7 +64,7 @@ func (c *clusterFlags) registerBuckets(f *pflag.FlagSet) {
 
 // chosenDials returns the dials that the flags give. It fails if a dial or an address is refused.
 func (c *clusterFlags) chosenDials() (core.Dials, error) {
-	if err := errors.Join(c.checkMetastore(), withoutPasswords(slices.Concat(c.etcd, c.dials.caches, []string{c.endpoint}))); err != nil {
+	if err := errors.Join(c.metastore().check(), withoutPasswords(slices.Concat(c.etcd, c.dials.caches, []string{c.endpoint}))); err != nil {
 		return core.Dials{}, err
 	}
 	if c.local {
@@ -122,9 +123,9 @@ func openConfig(ctx context.Context, cfg daemon.Config, done func() error) (*clu
 func (c *clusterFlags) config(ctx context.Context, dials core.Dials, log *slog.Logger) (_ daemon.Config, done func() error, err error) {
 	cfg := daemon.Config{
 		Buckets:   [core.Classes][]string{core.Standard: c.standard, core.Express: c.express},
-		Directory: c.directory, Caches: c.dials.caches, Dials: dials, Log: log, Looks: c.looks, EtcdQuota: c.quota(),
+		Directory: c.directory, Caches: c.dials.caches, Dials: dials, Log: log, Looks: c.looks, EtcdQuota: c.metastore().quota(),
 	}
-	cfg.Meta, done, err = c.metastore(ctx, log)
+	cfg.Meta, done, err = c.database(ctx, log)
 	if err != nil {
 		return cfg, nil, err
 	}
@@ -174,7 +175,7 @@ func (c *clusterFlags) withRows(ctx context.Context, cmd *cobra.Command, logs *l
 	if err != nil {
 		return usage(cmd, err)
 	}
-	meta, done, err := c.metastore(ctx, log)
+	meta, done, err := c.database(ctx, log)
 	if err != nil {
 		return err
 	}

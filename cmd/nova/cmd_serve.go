@@ -5,18 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"nova/cmd/internal/defaults"
 	"nova/cmd/internal/initfile"
 	"nova/core"
+	"nova/core/format"
 	"nova/internal/datadir"
 	"nova/prod/daemon"
 )
@@ -39,7 +37,6 @@ type server struct {
 	lost                        []string // buckets
 	history                     time.Duration
 
-	copied   bool // see datadir.IsCopy
 	declared initfile.File
 	auditor  daemon.AuditorConfig
 }
@@ -69,9 +66,6 @@ they must reach each other. Operators' commands take the same --postgres and --b
 			}
 			if err != nil {
 				return usage(c, err)
-			}
-			if s.cluster.postgres.chosen() {
-				return s.runOnPostgres(ctx, c, log)
 			}
 			return s.run(ctx, c, log)
 		}),
@@ -110,7 +104,7 @@ func (s *server) check() (err error) {
 	switch {
 	case s.etcd != "":
 		return errors.New("--etcd or NOVA_ETCD is set, and nova serve runs its own etcd: unset it, or run nova star and nova auditor")
-	case s.dir == "" && !s.cluster.postgres.chosen():
+	case s.dir == "" && s.cluster.postgres.url == "":
 		return errors.New("give --data, a directory for etcd, or --postgres")
 	case s.bucket == "" && !s.shared.Changed("standard-bucket"):
 		return errors.New("give --bucket, the name of a bucket that exists")
@@ -127,71 +121,67 @@ func (s *server) check() (err error) {
 	if s.initFile != "" && err == nil {
 		s.declared, err = initfile.Read(s.initFile)
 	}
-	s.cluster.etcd, s.cluster.prefix = []string{"in this process"}, defaults.Prefix
+	s.cluster.served = &directory{etcdFlags: &s.cluster.etcdFlags, server: s}
+	if s.dir == "" {
+		s.cluster.served = &sharedDatabase{postgresFlags: &s.cluster.postgres, clients: &s.clients}
+	}
 	_, badDials := s.cluster.chosenDials()
-	s.auditor.ID, s.auditor.Cache = "serve", s.memory.mib<<20/8
+	s.auditor.Cache = s.memory.mib << 20 / 8
 	return errors.Join(err, badDials, s.staging.apply(&s.auditor), checkDeletes(&s.auditor),
 		s.slots.check(), s.clients.check(), s.memory.checkShare(s.slots.mib, s.memory.mib/2), s.record.check())
 }
 
-// stageInData puts the staging file on the one path that is known to be a disk. It leaves room there,
-// because etcd ends when its disk is full.
-func (s *server) stageInData(log *slog.Logger) {
-	if s.staging.dir != "" {
-		return
-	}
-	s.auditor.StagingDir = s.dir
-	if free, err := datadir.FreeBytes(s.dir); err == nil && free/4 < s.auditor.StagingBytes {
-		s.auditor.StagingBytes = free / 4 >> 20 << 20
-		log.Info("the free space of --data lowers --staging-mib", "mib", s.auditor.StagingBytes>>20)
+// servedMetastore is the metastore of nova serve. A server calls these methods in their order.
+type servedMetastore interface {
+	metastore
+	// start returns once connect can succeed. It calls serveProbes before anything that takes long.
+	start(ctx context.Context, log *slog.Logger, serveProbes func() error, undo *cleanup) error
+	// inTurn runs prepare while no other server does.
+	inTurn(ctx context.Context, log *slog.Logger, prepare func() error) error
+	// refuseCopy refuses a copy whose original runs. The copy would take over, and end it.
+	refuseCopy(ctx context.Context, cfg daemon.Config, m format.Membership) error
+	// join makes the server a member of the open cluster.
+	join(ctx context.Context, log *slog.Logger, undo *cleanup) (member, error)
+}
+
+// member is a server's place in its cluster.
+type member struct {
+	name      string       // of its auditor; the stars are named after it
+	lost      <-chan error // receives why the server must end
+	metastore slog.Attr
+}
+
+// cleanup is calls that are deferred to the end of a run.
+type cleanup []func()
+
+func (c *cleanup) add(f func()) { *c = append(*c, f) }
+
+func (c *cleanup) run() {
+	for _, f := range slices.Backward(*c) {
+		f()
 	}
 }
 
-func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) (err error) {
-	if s.dir, err = filepath.Abs(s.dir); err != nil {
+func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) error {
+	var undo cleanup
+	defer undo.run()
+	s.memory.limit(log, 11) // Less than a star's heap gets: etcd maps its file into the process.
+	probes := newWeb(slog.New(slog.DiscardHandler))
+	stopProbes := sync.OnceFunc(func() { _ = probes.Run() }) // It has no part that could fail.
+	defer stopProbes()
+	if err := s.cluster.served.start(ctx, log, func() error { return s.serveProbes(probes, log) }, &undo); err != nil {
 		return err
 	}
-	if _, err := os.Stat(filepath.Join(s.dir, "s3")); err == nil {
-		return fmt.Errorf("%s is the directory of a nova dev or nova demo: give another --data", s.dir)
-	}
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
-		return fmt.Errorf("make the directory of --data: %w", err)
-	}
-	lock, err := datadir.Lock(s.dir)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = lock.Close() }() // The process's end frees it as well.
-	s.memory.limit(log, 11)             // Less than a star's heap gets: etcd maps its file into the process.
-	starting, err := s.serveProbes(log)
-	if err != nil {
-		return err
-	}
-	defer starting()
-	if s.copied, err = datadir.IsCopy(s.dir); err != nil {
-		return err
-	}
-	etcd, err := s.startEtcd(ctx, log)
-	if err != nil {
-		return err
-	}
-	defer etcd.Close()
-	s.stageInData(log)
 	on, err := s.open(ctx, c, log)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = on.close() }() // It reports the client's own cancellation.
-	unmark, err := datadir.MarkInUse(s.dir)
+	undo.add(func() { _ = on.close() }) // It reports the client's own cancellation.
+	me, err := s.cluster.served.join(ctx, log, &undo)
 	if err != nil {
 		return err
 	}
-	defer unmark()
-	return s.runRoles(ctx, on, log, starting, etcd.Lost(), slog.String("data", s.dir))
-}
-
-// runRoles stops the probes of the start, and runs the auditor and the stars, which are named after it.
-func (s *server) runRoles(ctx context.Context, on *cluster, log *slog.Logger, stopProbes func(), lost <-chan error, metastore slog.Attr) error {
+	s.auditor.ID = me.name
 	console, done, err := s.metrics.console(ctx, &s.cluster)
 	if err != nil {
 		return err
@@ -203,41 +193,12 @@ func (s *server) runRoles(ctx context.Context, on *cluster, log *slog.Logger, st
 	r := roles{
 		stars:    []daemon.StarConfig{s.slots.star(s.auditor.ID+"-standard", core.Standard)},
 		auditors: []daemon.AuditorConfig{s.auditor},
-		clients:  &s.clients, metrics: s.metrics, console: console, journal: s.record.config(), declared: s.declared, lost: lost,
-		started: func(url string) { log.Info("serving", "url", url, metastore) },
+		clients:  &s.clients, metrics: s.metrics, console: console, journal: s.record.config(), declared: s.declared, lost: me.lost,
+		started: func(url string) { log.Info("serving", "url", url, me.metastore) },
 	}
 	if !slices.Equal(s.cluster.express, s.cluster.standard) {
 		r.stars = append(r.stars, s.slots.star(s.auditor.ID+"-express", core.Express))
 	}
 	stopProbes()
 	return s.withRemedy(r.run(ctx, on.Cluster, log))
-}
-
-// startEtcd starts etcd, and tells other commands how they reach the cluster.
-func (s *server) startEtcd(ctx context.Context, log *slog.Logger) (*datadir.Etcd, error) {
-	socket, err := datadir.MakeSocketDir(s.dir)
-	if err != nil {
-		return nil, err
-	}
-	settings := map[string]string{"etcd": socket.String(), "etcd-prefix": s.cluster.prefix}
-	s.shared.VisitAll(func(f *pflag.Flag) {
-		if f.Changed && f.Value.Type() == "stringSlice" { // It prints itself in brackets.
-			settings[f.Name] = strings.TrimSuffix(strings.TrimPrefix(f.Value.String(), "["), "]")
-		} else if f.Changed {
-			settings[f.Name] = f.Value.String()
-		}
-	})
-	if err := datadir.WriteSettings(s.dir, settings); err != nil {
-		return nil, err
-	}
-	etcd, err := datadir.StartEtcd(ctx, datadir.EtcdConfig{Dir: s.dir, Listen: socket, QuotaBytes: s.cluster.quotaMiB << 20, History: s.history, Log: log})
-	if err != nil {
-		return nil, err
-	}
-	if err := etcd.EndLeases(ctx); err != nil {
-		etcd.Close()
-		return nil, err
-	}
-	s.cluster.inProcess = etcd.NewClient
-	return etcd, nil
 }

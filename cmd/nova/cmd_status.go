@@ -5,13 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"log/slog"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"nova/core"
-	"nova/prod/etcdmeta"
 	"nova/prod/overview"
 )
 
@@ -86,17 +84,11 @@ func (c *clusterFlags) overview(ctx context.Context, stores bool) (cfg overview.
 		return cfg, nil, err
 	}
 	cfg = overview.Config{
-		EtcdQuota: c.quota(), Prices: c.prices, Dials: dials,
+		EtcdQuota: c.metastore().quota(), Prices: c.prices, Dials: dials,
 		Buckets: [core.Classes][]string{core.Standard: c.standard, core.Express: c.express}, Directory: c.directory,
 	}
-	if c.postgres.chosen() {
-		cfg.Postgres, done = c.postgres.forOverview()
-	} else {
-		etcd, err := c.client(slog.New(slog.DiscardHandler))
-		if err != nil {
-			return cfg, nil, err
-		}
-		cfg.Meta, done = etcdmeta.Database{Client: etcd, Prefix: c.prefix}, func() { _ = etcd.Close() }
+	if done, err = c.metastore().observe(&cfg); err != nil {
+		return cfg, nil, err
 	}
 	if cfg.NoS3 = overview.ErrNotWanted; stores {
 		within, cancel := context.WithTimeout(ctx, credentialsWithin)

@@ -21,6 +21,8 @@ import (
 	"nova/cmd/internal/defaults"
 	"nova/internal/linefile"
 	"nova/prod/etcdmeta"
+	"nova/prod/exec"
+	"nova/prod/overview"
 )
 
 // etcdPasswordEnv names the variable with the password of --etcd-user. In a flag, everybody who
@@ -125,18 +127,25 @@ func (e *etcdFlags) plainTextAddress() string {
 	return ""
 }
 
-// connect connects to etcd, and makes sure that it answers.
-func (e *etcdFlags) connect(ctx context.Context, log *slog.Logger) (*clientv3.Client, error) {
+func (e *etcdFlags) quota() int64 { return e.quotaMiB << 20 }
+
+func (e *etcdFlags) connect(ctx context.Context, log *slog.Logger) (exec.MeasuredDatabase, func() error, error) {
 	cl, err := e.client(log)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	ask, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if _, err := cl.Get(ask, e.prefix, clientv3.WithCountOnly()); err != nil {
-		return nil, errors.Join(fmt.Errorf("ask etcd at %s (does it run? --etcd names another): %w", strings.Join(e.etcd, ", "), err), cl.Close())
+		return nil, nil, errors.Join(fmt.Errorf("ask etcd at %s (does it run? --etcd names another): %w", strings.Join(e.etcd, ", "), err), cl.Close())
 	}
-	return cl, nil
+	return etcdmeta.Database{Client: cl, Prefix: e.prefix}, cl.Close, nil
+}
+
+func (e *etcdFlags) observe(cfg *overview.Config) (done func(), err error) {
+	cl, err := e.client(slog.New(slog.DiscardHandler))
+	cfg.Meta = etcdmeta.Database{Client: cl, Prefix: e.prefix}
+	return func() { _ = cl.Close() }, err
 }
 
 // client prepares a connection to etcd. Without a user's name it sends nothing.

@@ -10,11 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
-	"nova/prod/etcdmeta"
 	"nova/prod/exec"
+	"nova/prod/overview"
 	"nova/prod/pgmeta"
 )
 
@@ -63,52 +62,52 @@ func refuseUnusedFlags(c *cobra.Command) (err error) {
 	return err
 }
 
-func (c *clusterFlags) checkMetastore() error {
-	if c.postgres.chosen() {
-		return c.postgres.check()
-	}
-	return c.check()
+// metastore is where a cluster's rows are: in an etcd, in the one inside nova serve, or in PostgreSQL.
+type metastore interface {
+	// check refuses bad flags.
+	check() error
+	// quota is in bytes.
+	quota() int64
+	// connect fails unless the metastore answers. done closes the connections.
+	connect(ctx context.Context, log *slog.Logger) (_ exec.MeasuredDatabase, done func() error, err error)
+	// observe enters the metastore into an overview, which itself reports one that does not answer.
+	observe(cfg *overview.Config) (done func(), err error)
 }
 
-// quota is the metastore's, in bytes.
-func (c *clusterFlags) quota() int64 {
-	if c.postgres.chosen() {
-		return c.postgres.quotaMiB << 20
+// metastore returns the one that the parsed flags choose.
+func (c *clusterFlags) metastore() metastore {
+	switch {
+	case c.served != nil:
+		return c.served
+	case c.postgres.url != "":
+		return &c.postgres
 	}
-	return c.quotaMiB << 20
+	return &c.etcdFlags
 }
 
-// metastore connects to etcd or PostgreSQL. done closes the connections.
-func (c *clusterFlags) metastore(ctx context.Context, log *slog.Logger) (_ exec.Database, done func() error, err error) {
-	if c.withoutEtcd {
-		db := unconnected(ctx)
-		return db, db.Client.Close, nil
+// database connects to the metastore, if the command needs it.
+func (c *clusterFlags) database(ctx context.Context, log *slog.Logger) (db exec.Database, done func() error, err error) {
+	if !c.withoutEtcd {
+		db, done, err = c.metastore().connect(ctx, log)
 	}
-	if !c.postgres.chosen() {
-		etcd, err := c.connect(ctx, log)
-		if err != nil {
-			return nil, nil, err
-		}
-		return etcdmeta.Database{Client: etcd, Prefix: c.prefix}, etcd.Close, nil
+	if c.withoutEtcd || c.dryRestore && errors.Is(err, pgmeta.ErrNoSchema) {
+		return noRows{}, keepOpen, nil
 	}
-	err = c.postgres.connect(ctx, log)
-	if c.dryRestore && errors.Is(err, pgmeta.ErrNoSchema) {
-		db := unconnected(ctx)
-		return absentSchema{db}, db.Client.Close, nil
-	}
-	return c.postgres.db, func() error { c.postgres.close(); return nil }, err
+	return db, done, err
 }
 
-// unconnected is a database whose sessions must send nothing.
-func unconnected(ctx context.Context) etcdmeta.Database {
-	return etcdmeta.Database{Client: clientv3.NewCtxClient(ctx)}
-}
+// keepOpen is the done of a database that has nothing to close, or another owner.
+func keepOpen() error { return nil }
 
-// absentSchema has no rows. That is all that the dry run of a restore asks, so it need not make the schema.
-type absentSchema struct{ exec.Database }
+// noRows is an empty database, whose sessions can only be closed.
+type noRows struct{}
 
-func (absentSchema) Rows(context.Context, int64, string, string, int) (core.Reply, error) {
+func (noRows) Rows(context.Context, int64, string, string, int) (core.Reply, error) {
 	return core.Reply{Outcome: core.OK}, nil
 }
+func (noRows) Count(context.Context, string, string) (int64, error) { return 0, nil }
+func (noRows) Session(core.Ms, *slog.Logger) (exec.Session, error)  { return unusedSession{}, nil }
 
-func (absentSchema) Count(context.Context, string, string) (int64, error) { return 0, nil }
+type unusedSession struct{ exec.Session }
+
+func (unusedSession) Close(context.Context) error { return nil }

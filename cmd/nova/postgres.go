@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ import (
 
 	"nova/internal/linefile"
 	"nova/prod/etcdmeta"
+	"nova/prod/exec"
 	"nova/prod/overview"
 	"nova/prod/pgmeta"
 )
@@ -26,8 +28,6 @@ type postgresFlags struct {
 	history                   time.Duration
 	quotaMiB                  int64
 	creates                   bool // the command makes the schema if it is absent
-
-	db *pgmeta.Database // between connect and close; a server shares it with its console
 }
 
 func (p *postgresFlags) register(f *pflag.FlagSet) {
@@ -38,7 +38,7 @@ func (p *postgresFlags) register(f *pflag.FlagSet) {
 	f.Int64Var(&p.quotaMiB, "postgres-quota-mib", pgmeta.DefaultQuota>>20, "limit on the live rows in MiB, the same in every process; writes are refused near it")
 }
 
-func (p *postgresFlags) chosen() bool { return p.url != "" }
+func (p *postgresFlags) quota() int64 { return p.quotaMiB << 20 }
 
 func (p *postgresFlags) check() error {
 	switch {
@@ -68,41 +68,42 @@ func (p *postgresFlags) password() (string, error) {
 	return password, nil
 }
 
-// connect sets p.db, unless it is set.
-func (p *postgresFlags) connect(ctx context.Context, log *slog.Logger) (err error) {
-	if p.db != nil {
-		return nil
-	}
+func (p *postgresFlags) open(ctx context.Context, log *slog.Logger) (*pgmeta.Database, error) {
 	ctx, cancel := context.WithTimeout(ctx, openWithin)
 	defer cancel()
-	p.db, err = pgmeta.Open(ctx, pgmeta.Config{
+	return pgmeta.Open(ctx, pgmeta.Config{
 		URL: strings.TrimSpace(p.url), Schema: p.schema, ReadPassword: p.password,
-		Create: p.creates, History: p.history, Quota: p.quotaMiB << 20, Log: log,
+		Create: p.creates, History: p.history, Quota: p.quota(), Log: log,
 	})
-	return err
 }
 
-func (p *postgresFlags) close() {
-	if p.db != nil {
-		p.db.Close()
-		p.db = nil
-	}
+func (p *postgresFlags) connect(ctx context.Context, log *slog.Logger) (exec.MeasuredDatabase, func() error, error) {
+	db, err := p.open(ctx, log)
+	return db, func() error { db.Close(); return nil }, err
 }
 
 // postgresStatusWithin bounds a status's wait for PostgreSQL. It leaves time to try a second host.
 const postgresStatusWithin = 12 * time.Second
 
-// forOverview returns an overview.Config.Postgres, and what closes the connections that it makes.
-func (p *postgresFlags) forOverview() (connect func(context.Context) (overview.Metastore, error), done func()) {
-	if db := p.db; db != nil {
-		return func(context.Context) (overview.Metastore, error) { return primary{db}, nil }, func() {}
-	}
-	return func(ctx context.Context) (overview.Metastore, error) {
+// observe connects at the first look that succeeds.
+func (p *postgresFlags) observe(cfg *overview.Config) (done func(), err error) {
+	var mu sync.Mutex
+	var db *pgmeta.Database
+	cfg.Postgres = func(ctx context.Context) (_ overview.Metastore, err error) {
 		ctx, cancel := context.WithTimeout(ctx, postgresStatusWithin)
 		defer cancel()
-		err := p.connect(ctx, slog.New(slog.DiscardHandler))
-		return primary{p.db}, err
-	}, p.close
+		mu.Lock()
+		defer mu.Unlock()
+		if db == nil {
+			db, err = p.open(ctx, slog.New(slog.DiscardHandler))
+		}
+		return primary{db}, err
+	}
+	return func() {
+		if db != nil {
+			db.Close()
+		}
+	}, nil
 }
 
 // primary presents PostgreSQL as a metastore with one member.

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,9 +20,9 @@ import (
 	"nova/prod/s3store"
 )
 
-// serveProbes tells supervisors that the process lives and is not ready, until stop is called. They
+// serveProbes tells supervisors that the process lives and is not ready, until w ends. They
 // would otherwise kill it during a restore.
-func (s *server) serveProbes(log *slog.Logger) (stop func(), err error) {
+func (s *server) serveProbes(w *web, log *slog.Logger) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("ok\n")) })
 	const why = "not ready: the process is opening or restoring its cluster"
@@ -34,8 +33,6 @@ func (s *server) serveProbes(log *slog.Logger) (stop func(), err error) {
 		w.WriteHeader(status)
 		_, _ = w.Write(body)
 	})
-	w := newWeb(slog.New(slog.DiscardHandler))
-	stop = sync.OnceFunc(func() { _ = w.Run() }) // It has no part that could fail.
 	secure, err := s.clients.certificate(log, nil)
 	if err == nil {
 		_, err = w.serveWith(secure, defaultConnections, s.clients.listen, "clients", mux)
@@ -43,10 +40,7 @@ func (s *server) serveProbes(log *slog.Logger) (stop func(), err error) {
 	if err == nil && s.metrics.address != "" {
 		_, err = w.serve(s.metrics.address, "metrics", mux)
 	}
-	if err != nil {
-		stop()
-	}
-	return stop, err
+	return err
 }
 
 // open makes, restores or just opens the cluster. It waits for a bucket that does not answer.
@@ -60,7 +54,7 @@ func (s *server) open(ctx context.Context, c *cobra.Command, log *slog.Logger) (
 		return nil, err
 	}
 	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, 15*time.Second) {
-		if err = s.prepareInTurn(ctx, c, cfg); !isUnanswered(err) {
+		if err = s.cluster.served.inTurn(ctx, log, func() error { return s.prepare(ctx, c, cfg) }); !isUnanswered(err) {
 			break
 		}
 		log.Warn("the bucket does not answer: waiting for it", "err", err)
@@ -99,7 +93,7 @@ func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Confi
 			return fmt.Errorf("bucket %s is none of %s: give --bucket %s, or that as the first --standard-bucket", home, m.Cluster, m.Home())
 		}
 		o.Name = ""
-		if err := s.refuseCopy(ctx, cfg, m); err != nil {
+		if err := s.cluster.served.refuseCopy(ctx, cfg, m); err != nil {
 			return err
 		}
 		made = len(m.Stores) > 0 // Init withdraws an unfinished cluster if the bucket has another.
@@ -113,30 +107,16 @@ func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Confi
 			restore.Lost = append(restore.Lost, core.Store(bucket))
 		}
 		return runRestore(ctx, c, cfg, restore, false)
-	case lost && !s.cluster.postgres.chosen():
+	case lost && s.dir != "":
 		return fmt.Errorf("bucket %s holds a cluster, and %s does not have its etcd: if the directory was lost, and no other nova serve uses the bucket, start with --restore; otherwise check --data and --bucket", home, s.dir)
 	}
-	return err
-}
-
-// refuseCopy refuses a copied directory whose original runs. The copy would take over, and end it.
-func (s *server) refuseCopy(ctx context.Context, cfg daemon.Config, m format.Membership) error {
-	if !s.copied {
-		return nil
-	}
-	cfg.Log.Warn("the directory was copied or moved while it was in use: asking through the bucket whether its original runs")
-	running, err := daemon.FindRunning(ctx, cfg, m)
-	if len(running) > 0 {
-		return fmt.Errorf("%s is a copy, and its original still runs as %s: use that server, or stop it first", s.dir, running[0])
-	}
-	s.copied = err != nil
 	return err
 }
 
 // withRemedy replaces an error whose remedy is a command for a fleet.
 func (s *server) withRemedy(err error) error {
 	switch {
-	case s.cluster.postgres.chosen() && !errors.Is(err, daemon.ErrAlive): // Package remedy rewords it.
+	case s.dir == "" && !errors.Is(err, daemon.ErrAlive): // Package remedy rewords it.
 	case errors.Is(err, daemon.ErrForked):
 		return fmt.Errorf("%s is older than the bucket, which a copy of it or a later state has taken over: use that directory. If it is gone, move this one away and start with --restore", datadir.EtcdDir(s.dir))
 	case errors.Is(err, daemon.ErrSetBack), errors.Is(err, daemon.ErrSuperseded):

@@ -8,43 +8,78 @@ import (
 	"slices"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"nova/cmd/internal/locks"
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/daemon"
 	"nova/prod/exec"
+	"nova/prod/overview"
 	"nova/prod/pgmeta"
 )
 
-// runOnPostgres runs one of any number of servers with the same flags. Each takes the lowest free
-// number as its name, because the metastore keeps rows for every name, and a pod's is new each time.
-func (s *server) runOnPostgres(ctx context.Context, c *cobra.Command, log *slog.Logger) error {
-	s.memory.limit(log, 11)
-	starting, err := s.serveProbes(log)
+// sharedDatabase is the PostgreSQL of any number of servers with the same flags.
+type sharedDatabase struct {
+	*postgresFlags
+	clients *clientFlags
+	db      *pgmeta.Database // from start on; the console shares it
+}
+
+// start waits for a database that does not answer, which may be starting too.
+func (d *sharedDatabase) start(ctx context.Context, log *slog.Logger, serveProbes func() error, undo *cleanup) (err error) {
+	if err := serveProbes(); err != nil {
+		return err
+	}
+	d.creates = true
+	for pause := time.Second; ; pause = min(2*pause, 8*time.Second) {
+		if d.db, err = d.open(ctx, log); err == nil {
+			undo.add(d.db.Close)
+		}
+		if !errors.Is(err, pgmeta.ErrUnavailable) {
+			return err
+		}
+		log.Warn("PostgreSQL does not answer: waiting for it", "err", err)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+func (d *sharedDatabase) connect(context.Context, *slog.Logger) (exec.MeasuredDatabase, func() error, error) {
+	return d.db, keepOpen, nil
+}
+
+func (d *sharedDatabase) observe(cfg *overview.Config) (done func(), err error) {
+	cfg.Postgres = func(context.Context) (overview.Metastore, error) { return primary{d.db}, nil }
+	return func() {}, nil
+}
+
+// inTurn keeps two servers with --restore from taking the restore over from each other at every restart.
+func (d *sharedDatabase) inTurn(ctx context.Context, log *slog.Logger, prepare func() error) error {
+	turn, err := locks.TakeTurn(ctx, d.db, log)
 	if err != nil {
 		return err
 	}
-	defer starting()
-	if err := s.awaitPostgres(ctx, log); err != nil {
-		return err
-	}
-	db := s.cluster.postgres.db
-	on, err := s.open(ctx, c, log)
+	defer turn.Release()
+	return prepare()
+}
+
+func (*sharedDatabase) refuseCopy(context.Context, daemon.Config, format.Membership) error {
+	return nil
+}
+
+// join takes the lowest free number as the name, because the metastore keeps rows for every name, and a
+// pod's is new each time.
+func (d *sharedDatabase) join(ctx context.Context, log *slog.Logger, undo *cleanup) (member, error) {
+	d.awaitPredecessor(ctx)
+	lock, name, err := takeName(ctx, d.db, log)
 	if err != nil {
-		return err
+		return member{}, err
 	}
-	defer func() { _ = on.close() }() // It cannot fail.
-	s.awaitPredecessor(ctx)
-	lock, name, err := takeName(ctx, db, log)
-	if err != nil {
-		return err
-	}
-	defer lock.Release()
-	s.auditor.ID = name
-	return s.runRoles(ctx, on, log, starting, lock.Lost(), slog.String("postgres", db.String()))
+	undo.add(lock.Release)
+	return member{name, lock.Lost(), slog.String("postgres", d.db.String())}, nil
 }
 
 // takeName passes over the names that have a decommissioned star, which could not register.
@@ -68,43 +103,13 @@ func takeName(ctx context.Context, db exec.Database, log *slog.Logger) (*locks.L
 	return lock, name(number), err
 }
 
-// awaitPostgres connects. It waits for a database that does not answer, which may be starting too.
-func (s *server) awaitPostgres(ctx context.Context, log *slog.Logger) error {
-	s.cluster.postgres.creates = true
-	for pause := time.Second; ; pause = min(2*pause, 8*time.Second) {
-		err := s.cluster.postgres.connect(ctx, log)
-		if !errors.Is(err, pgmeta.ErrUnavailable) {
-			return err
-		}
-		log.Warn("PostgreSQL does not answer: waiting for it", "err", err)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return err
-		}
-	}
-}
-
-// prepareInTurn is prepare, by one server at a time. Two with --restore would otherwise take the
-// restore over from each other at every restart.
-func (s *server) prepareInTurn(ctx context.Context, c *cobra.Command, cfg daemon.Config) error {
-	if s.cluster.postgres.chosen() {
-		turn, err := locks.TakeTurn(ctx, cfg.Meta, cfg.Log)
-		if err != nil {
-			return err
-		}
-		defer turn.Release()
-	}
-	return s.prepare(ctx, c, cfg)
-}
-
 // predecessorWithin is a little longer than a killed star stays registered.
 const predecessorWithin = 8 * time.Second
 
 // awaitPredecessor waits while a star is registered with this server's URL, since the server would
 // forward that star's requests to itself. If the star stays, it lives, and nova status reports the two.
-func (s *server) awaitPredecessor(ctx context.Context) {
-	url, err := s.clients.ownURL(s.clients.listen, s.clients.cert != "")
+func (d *sharedDatabase) awaitPredecessor(ctx context.Context) {
+	url, err := d.clients.ownURL(d.clients.listen, d.clients.cert != "")
 	if err != nil {
 		return // The start of the stars reports it.
 	}
@@ -115,7 +120,7 @@ func (s *server) awaitPredecessor(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, predecessorWithin)
 	defer cancel()
 	for from, end := keys.StarsRange(); ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
-		stars, err := s.cluster.postgres.db.Rows(ctx, 0, from, end, 1000)
+		stars, err := d.db.Rows(ctx, 0, from, end, 1000)
 		if err == nil && !slices.ContainsFunc(stars.Rows, hasURL) {
 			return
 		}

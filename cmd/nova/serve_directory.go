@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"nova/cmd/internal/defaults"
+	"nova/core/format"
+	"nova/internal/datadir"
+	"nova/prod/daemon"
+)
+
+// directory is the etcd that nova serve runs in --data.
+type directory struct {
+	*etcdFlags
+	server  *server
+	running *datadir.Etcd
+	copied  bool // see datadir.IsCopy
+}
+
+// check has nothing to refuse: nova serve lacks the flags for reaching an etcd.
+func (*directory) check() error { return nil }
+
+func (d *directory) start(ctx context.Context, log *slog.Logger, serveProbes func() error, undo *cleanup) (err error) {
+	s := d.server
+	if s.dir, err = filepath.Abs(s.dir); err != nil {
+		return err
+	}
+	if _, err := os.Stat(filepath.Join(s.dir, "s3")); err == nil {
+		return fmt.Errorf("%s is the directory of a nova dev or nova demo: give another --data", s.dir)
+	}
+	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+		return fmt.Errorf("make the directory of --data: %w", err)
+	}
+	lock, err := datadir.Lock(s.dir)
+	if err != nil {
+		return err
+	}
+	undo.add(func() { _ = lock.Close() }) // The process's end frees it as well.
+	if err := serveProbes(); err != nil {
+		return err
+	}
+	if d.copied, err = datadir.IsCopy(s.dir); err != nil {
+		return err
+	}
+	if d.running, err = s.startEtcd(ctx, log); err != nil {
+		return err
+	}
+	undo.add(d.running.Close)
+	d.etcd, d.prefix, d.inProcess = []string{s.dir}, defaults.Prefix, d.running.NewClient
+	s.stageInData(log)
+	return d.running.EndLeases(ctx)
+}
+
+// inTurn need not wait, since the directory is locked.
+func (*directory) inTurn(_ context.Context, _ *slog.Logger, prepare func() error) error {
+	return prepare()
+}
+
+func (d *directory) refuseCopy(ctx context.Context, cfg daemon.Config, m format.Membership) error {
+	if !d.copied {
+		return nil
+	}
+	cfg.Log.Warn("the directory was copied or moved while it was in use: asking through the bucket whether its original runs")
+	running, err := daemon.FindRunning(ctx, cfg, m)
+	if len(running) > 0 {
+		return fmt.Errorf("%s is a copy, and its original still runs as %s: use that server, or stop it first", d.server.dir, running[0])
+	}
+	d.copied = err != nil
+	return err
+}
+
+func (d *directory) join(_ context.Context, _ *slog.Logger, undo *cleanup) (member, error) {
+	unmark, err := datadir.MarkInUse(d.server.dir)
+	undo.add(unmark)
+	return member{"serve", d.running.Lost(), slog.String("data", d.server.dir)}, err
+}
+
+// stageInData puts the staging file on the one path that is known to be a disk. It leaves room there,
+// because etcd ends when its disk is full.
+func (s *server) stageInData(log *slog.Logger) {
+	if s.staging.dir != "" {
+		return
+	}
+	s.auditor.StagingDir = s.dir
+	if free, err := datadir.FreeBytes(s.dir); err == nil && free/4 < s.auditor.StagingBytes {
+		s.auditor.StagingBytes = free / 4 >> 20 << 20
+		log.Info("the free space of --data lowers --staging-mib", "mib", s.auditor.StagingBytes>>20)
+	}
+}
+
+// startEtcd starts etcd, and tells other commands how they reach the cluster.
+func (s *server) startEtcd(ctx context.Context, log *slog.Logger) (*datadir.Etcd, error) {
+	socket, err := datadir.MakeSocketDir(s.dir)
+	if err != nil {
+		return nil, err
+	}
+	settings := map[string]string{"etcd": socket.String(), "etcd-prefix": defaults.Prefix}
+	s.shared.VisitAll(func(f *pflag.Flag) {
+		if f.Changed && f.Value.Type() == "stringSlice" { // It prints itself in brackets.
+			settings[f.Name] = strings.TrimSuffix(strings.TrimPrefix(f.Value.String(), "["), "]")
+		} else if f.Changed {
+			settings[f.Name] = f.Value.String()
+		}
+	})
+	if err := datadir.WriteSettings(s.dir, settings); err != nil {
+		return nil, err
+	}
+	return datadir.StartEtcd(ctx, datadir.EtcdConfig{Dir: s.dir, Listen: socket, QuotaBytes: s.cluster.quotaMiB << 20, History: s.history, Log: log})
+}
