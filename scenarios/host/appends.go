@@ -118,7 +118,7 @@ func (b *sentBatch) encodeJSON() []byte {
 func (u *user) appendBatch(t *topic) { u.sendBatch(t, u.newBatch(t, nil), nil) }
 
 // sendBatch sends a batch to a star; nil is any.
-func (u *user) sendBatch(t *topic, b *sentBatch, to *node) {
+func (u *user) sendBatch(t *topic, b *sentBatch, to *node) *exchange {
 	body, header := b.EncodeProto(), []string{"Content-Type", s2.Protobuf.ContentType()}
 	if u.oneIn(2) {
 		body, header = b.encodeJSON(), []string{"Content-Type", s2.JSON.ContentType(), "S2-Format", "base64"}
@@ -133,6 +133,7 @@ func (u *user) sendBatch(t *topic, b *sentBatch, to *node) {
 	var ack s2.AppendAck
 	x := call(u, request{method: http.MethodPost, path: streamPath(t.name) + "/records", header: header, to: to}, string(body), &ack)
 	x.judgeAppend(t, b, ack, x.err)
+	return x
 }
 
 // judgeAppend judges the answer to one batch.

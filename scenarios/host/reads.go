@@ -17,7 +17,7 @@ import (
 func (u *user) look(t *topic) {
 	switch u.rng.IntN(6) {
 	case 0:
-		u.tail(t)
+		u.tail(t, nil)
 	case 1:
 		u.readPages(t)
 	default:
@@ -25,9 +25,9 @@ func (u *user) look(t *topic) {
 	}
 }
 
-func (u *user) tail(t *topic) {
+func (u *user) tail(t *topic, at *node) *exchange {
 	var got s2.Tail
-	x := call(u, request{method: http.MethodGet, path: streamPath(t.name) + "/records/tail"}, "", &got)
+	x := call(u, request{method: http.MethodGet, path: streamPath(t.name) + "/records/tail", to: at}, "", &got)
 	x.judge(func(l *ledger, w window) {
 		if x.err != nil {
 			x.judgeError(l, w, basin, t.name, x.err)
@@ -35,6 +35,7 @@ func (u *user) tail(t *topic) {
 			x.record(l, w, t.name, tailAnswer(got.Tail))
 		}
 	})
+	return x
 }
 
 // drawRead draws a read that ends by itself.

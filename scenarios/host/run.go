@@ -182,6 +182,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	roles.Listen = func(api *http.ServeMux) (string, error) {
 		d := newDoor(p)
 		d.loses = func() bool { return r.net.strikes(clientCut) }
+		d.buffer = r.shape.socketBuffer
 		srv := parts.NewServer(d, api)
 		go func() { _ = srv.Serve(d) }() // It ends with the process.
 		n.door.Store(d)

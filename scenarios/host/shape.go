@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"time"
 
@@ -38,6 +39,10 @@ type shape struct {
 	staging   bool         // auditors keep slots on a bad disk
 	skew      core.Ms      // between the clocks of two processes, at most
 	batch     daemon.BatchLimits
+
+	process      int64 // bytes that a process divides among its pools; 0 is the default
+	socketBuffer int   // bytes of a star's answer that a connection takes unread; 0: all
+
 	// Bytes of Memory.Recent, ReadCache, Reads, Answers and Requests; 0 is the default.
 	recent, readCache, reads, answers, requests int64
 	scanPage, spansPerRow, deleteBatch          int // dials; 0 is the default
@@ -99,7 +104,7 @@ func shrink[T int | int64](limit *T, to T) {
 
 // memory is that of one process.
 func (s *shape) memory() *daemon.Memory {
-	m := daemon.NewMemory(daemon.ProcessMemory)
+	m := daemon.NewMemory(cmp.Or(s.process, daemon.ProcessMemory))
 	shrink(&m.Recent, s.recent)
 	shrink(&m.ReadCache, s.readCache)
 	pools := []**budget.Pool{&m.Reads, &m.Answers, &m.Requests}

@@ -70,7 +70,7 @@ func (u *user) liveWithToken(t *topic) {
 	following := holder.send(request{method: http.MethodGet, path: streamPath(t.name) + "/records", header: []string{"Content-Type", s2.Session.ContentType()}})
 	defer following.close()
 	if lapsed.IsZero() {
-		holder.tail(t)
+		holder.tail(t, nil)
 		holder.askBeyondScope()
 		if !u.revoke(id) {
 			return

@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// wire is one end of a connection in memory. What is written never blocks: the
-// other end reads it when it likes.
+// wire is one end of a connection in memory. A write blocks only in a lane that has a capacity.
 type wire struct {
 	in, out *lane
 	owner   *process    // whose end it is; nil: of a machine that never freezes
@@ -25,8 +24,23 @@ type lane struct {
 	change   *sync.Cond
 	bytes    []byte
 	end      error // what a reader gets after the last byte; nil: more may come
-	deadline time.Time
-	alarm    *time.Timer
+	capacity int   // a write waits while more bytes than this are unread; 0: never
+
+	reads, writes deadline
+}
+
+// deadline bounds the reads or the writes of a lane.
+type deadline struct {
+	at    time.Time
+	alarm *time.Timer
+}
+
+func (d *deadline) passed() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
+
+func (d *deadline) stop() {
+	if d.alarm != nil {
+		d.alarm.Stop()
+	}
 }
 
 func newLane() *lane {
@@ -80,13 +94,14 @@ func (l *lane) read(p []byte) (int, error) {
 		switch {
 		case errors.Is(l.end, net.ErrClosed), errors.Is(l.end, syscall.ECONNRESET):
 			return 0, l.end
-		case !l.deadline.IsZero() && !time.Now().Before(l.deadline):
+		case l.reads.passed():
 			return 0, os.ErrDeadlineExceeded
 		case len(l.bytes) > 0:
 			n := copy(p, l.bytes)
 			if l.bytes = l.bytes[n:]; len(l.bytes) == 0 {
 				l.bytes = nil
 			}
+			l.change.Broadcast()
 			return n, nil
 		case l.end != nil:
 			return 0, l.end
@@ -103,6 +118,12 @@ func (l *lane) write(p []byte) (int, error) {
 	}
 	l.bytes = append(l.bytes, p...)
 	l.change.Broadcast()
+	for l.capacity > 0 && len(l.bytes) > l.capacity && l.end == nil {
+		if l.writes.passed() {
+			return len(p), os.ErrDeadlineExceeded
+		}
+		l.change.Wait()
+	}
 	return len(p), nil
 }
 
@@ -112,32 +133,32 @@ func (l *lane) finish(why error) {
 	if l.end == nil || l.end == io.EOF {
 		l.end = why
 	}
-	if l.alarm != nil {
-		l.alarm.Stop()
-	}
+	l.reads.stop()
+	l.writes.stop()
 	l.change.Broadcast()
 }
 
-func (l *lane) until(t time.Time) {
+func (l *lane) until(d *deadline, t time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.deadline = t; l.alarm != nil {
-		l.alarm.Stop()
-	}
+	d.stop()
+	d.at = t
 	if wait := time.Until(t); !t.IsZero() && wait > 0 {
-		l.alarm = time.AfterFunc(wait, l.change.Broadcast)
+		d.alarm = time.AfterFunc(wait, l.change.Broadcast)
 	}
 	l.change.Broadcast()
 }
 
 // SetReadDeadline bounds reads.
-func (w *wire) SetReadDeadline(t time.Time) error { w.in.until(t); return nil }
+func (w *wire) SetReadDeadline(t time.Time) error { w.in.until(&w.in.reads, t); return nil }
 
-// SetWriteDeadline does nothing: no write blocks.
-func (w *wire) SetWriteDeadline(time.Time) error { return nil }
+// SetWriteDeadline bounds writes that block.
+func (w *wire) SetWriteDeadline(t time.Time) error { w.out.until(&w.out.writes, t); return nil }
 
-// SetDeadline bounds reads.
-func (w *wire) SetDeadline(t time.Time) error { return w.SetReadDeadline(t) }
+// SetDeadline bounds both.
+func (w *wire) SetDeadline(t time.Time) error {
+	return errors.Join(w.SetReadDeadline(t), w.SetWriteDeadline(t))
+}
 
 // LocalAddr is a name.
 func (w *wire) LocalAddr() net.Addr { return address("here") }
@@ -154,6 +175,7 @@ func (a address) String() string { return string(a) }
 type door struct {
 	server *process
 	loses  func() bool // of the connections that are taken in; see wire
+	buffer int         // the capacity of their lanes to the caller
 	calls  chan net.Conn
 	once   sync.Once
 	shut   chan struct{}
@@ -167,6 +189,7 @@ func newDoor(server *process) *door {
 func (d *door) dial(ctx context.Context, caller *process) (*wire, error) {
 	near, far := connect(caller, d.server)
 	near.loses, far.loses = d.loses, d.loses
+	far.out.capacity = d.buffer
 	select {
 	case <-d.shut:
 		return nil, syscall.ECONNREFUSED
