@@ -25,8 +25,11 @@ const Format2 = "296b210"
 // Format3 is the commit of the release that introduced format 3.
 const Format3 = "4f3d9da3"
 
+// Postgres is the commit of the release that introduced PostgreSQL as a metastore. It has format 3.
+const Postgres = "880c36be"
+
 // Latest is the commit of the last release.
-const Latest = Format3
+const Latest = Postgres
 
 var linking sync.Mutex
 

@@ -50,7 +50,7 @@ func (s *stream) end() uint64 { return uint64(len(s.Records)) }
 
 // dataOf returns the --data of a fixture's server.
 func dataOf(name, dir string) string {
-	if name == release3 {
+	if isServed(name) {
 		return filepath.Join(dir, servedDir)
 	}
 	return dir

@@ -18,6 +18,7 @@ import (
 
 	"nova/internal/child"
 	"nova/internal/novabin"
+	"nova/internal/pgtest"
 	"nova/prod/daemon"
 )
 
@@ -27,6 +28,7 @@ const (
 	release1 = novabin.Format1
 	release2 = novabin.Format2
 	release3 = novabin.Format3
+	release4 = novabin.Postgres
 )
 
 var history = flag.Bool("history", false, "run the tests that build old releases from the git history")
@@ -92,8 +94,9 @@ type dev struct {
 	cmd           *exec.Cmd
 	child         *child.Process
 	url, etcd, s3 string
-	data          string // of nova serve, in place of etcd and s3
-	token         string // sent with every request
+	cluster       []string       // how commands reach a nova serve, in place of etcd and s3
+	postgres      *pgtest.Server // nil on etcd
+	token         string         // sent with every request
 }
 
 func devCommand(t *testing.T, nova novabin.Binary, dir string, flags ...string) *exec.Cmd {
@@ -147,8 +150,8 @@ func (d *dev) request(method, path, body string, header ...string) (status int, 
 
 // operate prepares a command of an operator.
 func (d *dev) operate(args ...string) *exec.Cmd {
-	if d.data != "" {
-		return command(d.t, d.nova, append(args, "--data", d.data)...)
+	if d.cluster != nil {
+		return command(d.t, d.nova, append(args, d.cluster...)...)
 	}
 	return command(d.t, d.nova, append(args, "--local-dials", "--etcd", d.etcd, "--s3", d.s3)...)
 }

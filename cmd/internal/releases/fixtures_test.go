@@ -30,10 +30,10 @@ import (
 // The subtests share one build of nova.
 func TestToday(t *testing.T) {
 	nova := novabin.Current(t)
-	for _, name := range []string{release0, mixed, release1, release2, release3} {
+	for _, name := range []string{release0, mixed, release1, release2, release3, release4} {
 		t.Run("opens "+name, func(t *testing.T) { t.Parallel(); testFixture(t, nova, name) })
 	}
-	for _, name := range []string{release2, release3} {
+	for _, name := range []string{release2, release3, release4} {
 		t.Run("restores "+name, func(t *testing.T) { t.Parallel(); testRestore(t, nova, name) })
 	}
 	t.Run("serves the old routes", func(t *testing.T) { t.Parallel(); testOldRoutes(t, nova) })
@@ -80,10 +80,11 @@ func testFixture(t *testing.T, nova novabin.Binary, name string) {
 	}
 }
 
-// testRestore rebuilds etcd from the backups, change log and slots that a release wrote.
+// testRestore rebuilds the metastore from the backups, change log and slots that a release wrote.
 func testRestore(t *testing.T, nova novabin.Binary, name string) {
 	dir, m := unpack(t, name)
 	must(t, os.RemoveAll(filepath.Join(dataOf(name, dir), "etcd")))
+	must(t, os.RemoveAll(filepath.Join(dir, dumpFile)))
 	d := serverOf(t, name, dir)(nova, "--restore", "--tokens", filepath.Join(dir, tokensFile))
 	d.token = m.Token
 	d.awaitRetention(m)
@@ -94,7 +95,13 @@ func testRestore(t *testing.T, nova novabin.Binary, name string) {
 
 // The record is of a seed that passes. It need not fit today's machines, but it must run to its end.
 func TestAReleasedRecordIsJudged(t *testing.T) {
-	packed, err := testdata.ReadFile("testdata/" + release3 + ".record.gz")
+	for _, release := range []string{release3, release4} {
+		t.Run(release, func(t *testing.T) { judgeRecord(t, release) })
+	}
+}
+
+func judgeRecord(t *testing.T, release string) {
+	packed, err := testdata.ReadFile("testdata/" + release + ".record.gz")
 	must(t, err)
 	unpacked, err := gzip.NewReader(bytes.NewReader(packed))
 	must(t, err)
@@ -212,7 +219,7 @@ func oldObjects(t *testing.T, dir string) []string {
 }
 
 func TestFixturesHoldEveryKindOfState(t *testing.T) {
-	for name, decodeWriter := range map[string]func(string) (format.Writer, error){release0: stored.DecodeWriter, release1: format.DecodeWriter, release2: format.DecodeWriter, release3: format.DecodeWriter} {
+	for name, decodeWriter := range map[string]func(string) (format.Writer, error){release0: stored.DecodeWriter, release1: format.DecodeWriter, release2: format.DecodeWriter, release3: format.DecodeWriter, release4: format.DecodeWriter} {
 		t.Run(name, func(t *testing.T) {
 			f := openFixture(t, name)
 			rows := stored.Rows{Meta: f.config.Meta}
@@ -238,7 +245,7 @@ func TestFixturesHoldEveryKindOfState(t *testing.T) {
 				t.Error("no chain has a fence")
 			}
 			for _, kind := range []string{"/nova/backup/", "/nova/part/", "/nova/log/"} {
-				if (name == release2 || name == release3) && objects(t, f.dir, func(key string) bool { return strings.Contains(key, kind) }) == nil {
+				if (name == release2 || isServed(name)) && objects(t, f.dir, func(key string) bool { return strings.Contains(key, kind) }) == nil {
 					t.Errorf("no object under %s", kind)
 				}
 			}

@@ -20,7 +20,7 @@ func TestInterfacesRemain(t *testing.T) {
 	nova := novabin.Current(t)
 	t.Run("flags", func(t *testing.T) {
 		today := flags(t, nova)
-		for release, atLeast := range map[string]int{release0: 300, release1: 600, release2: 600, release3: 600} {
+		for release, atLeast := range map[string]int{release0: 300, release1: 600, release2: 600, release3: 600, release4: 600} {
 			must(t, missing(flags(t, novabin.Release(t, release)), today, atLeast))
 		}
 		output(t, command(t, nova, "demo", "--brisk", "--help")) // the one hidden flag
@@ -30,7 +30,7 @@ func TestInterfacesRemain(t *testing.T) {
 			}
 		}
 	})
-	for _, release := range []string{release1, release2, release3} {
+	for _, release := range []string{release1, release2, release3, release4} {
 		t.Run(release, func(t *testing.T) { compareServers(t, release, nova) })
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
 
 	"nova/internal/child"
@@ -16,34 +17,45 @@ import (
 // servedDir is the --data of a fixture of `nova serve`. Its bucket and journal lie beside it.
 const servedDir = "served"
 
+// isServed reports whether a fixture is of `nova serve`. The others are of `nova dev`.
+func isServed(name string) bool { return name == release3 || name == release4 || name == onPostgres }
+
 // starter starts a server on a fixture's directory.
 type starter func(nova novabin.Binary, flags ...string) *dev
 
 // serverOf returns how to start the kind of server that wrote a release's fixture.
 func serverOf(t *testing.T, release, dir string) starter {
-	if release != release3 {
+	if !isServed(release) {
 		return func(nova novabin.Binary, flags ...string) *dev { return startDev(t, nova, dir, flags...) }
 	}
 	const bucket = "nova-served"
 	store, err := embedded.StartVersityProcess(t.Context(), embedded.ProcessConfig{Dir: dir, Buckets: []string{bucket}, SideCar: true})
 	must(t, err)
 	t.Cleanup(func() { must(t, store.Stop()) })
+	inBucket, journal := []string{"--s3", "http://" + store.Addr, "--bucket", bucket}, []string{"--journal", filepath.Join(dir, "journal")}
+	if release == onPostgres {
+		db := startPostgres(t, dir)
+		return func(nova novabin.Binary, flags ...string) *dev {
+			d := startServe(t, nova, append(inBucket, "--postgres", db.URL(), "--local-dials"), append(flags, journal...)...)
+			d.postgres = db
+			return d
+		}
+	}
 	short, err := os.MkdirTemp("", "n") // The path of a socket is bounded.
 	must(t, err)
 	t.Cleanup(func() { must(t, os.RemoveAll(short)) })
 	must(t, os.Symlink(dir, filepath.Join(short, "d")))
 	return func(nova novabin.Binary, flags ...string) *dev {
-		flags = append(flags, "--s3", "http://"+store.Addr, "--bucket", bucket, "--journal", filepath.Join(dir, "journal"))
-		return startServe(t, nova, filepath.Join(short, "d", servedDir), flags...)
+		return startServe(t, nova, []string{"--data", filepath.Join(short, "d", servedDir)}, slices.Concat(flags, inBucket, journal)...)
 	}
 }
 
 var servingLine = regexp.MustCompile(`serving.*(http://[\d.:]+)`)
 
-func startServe(t *testing.T, nova novabin.Binary, data string, flags ...string) *dev {
+func startServe(t *testing.T, nova novabin.Binary, cluster []string, flags ...string) *dev {
 	t.Helper()
-	args := append([]string{"serve", "--data", data, "--listen", "127.0.0.1:0", "--local-dials"}, flags...)
-	d := &dev{t: t, nova: nova, data: data, cmd: command(t, nova, args...)}
+	args := slices.Concat([]string{"serve", "--listen", "127.0.0.1:0", "--local-dials"}, cluster, flags)
+	d := &dev{t: t, nova: nova, cluster: cluster, cmd: command(t, nova, args...)}
 	log, w, err := os.Pipe()
 	must(t, err)
 	d.cmd.Stderr = w

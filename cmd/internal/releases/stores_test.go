@@ -27,7 +27,7 @@ type fixture struct {
 func openFixture(t *testing.T, name string) *fixture {
 	f := &fixture{t: t}
 	f.dir, f.manifest = unpack(t, name)
-	if name == release3 { // The embedded stores look for etcd here.
+	if isServed(name) { // The embedded stores look for etcd here.
 		must(t, os.Rename(filepath.Join(f.dir, servedDir, "etcd"), filepath.Join(f.dir, "etcd")))
 	}
 	var err error

@@ -27,7 +27,7 @@ func TestWriteFixtures(t *testing.T) {
 	if !*writeFixtures {
 		t.Skip("overwrites the committed fixtures: pass -write-fixtures to regenerate them")
 	}
-	for _, release := range []string{release1, release2, release3} {
+	for _, release := range []string{release1, release2, release3, release4, onPostgres} {
 		t.Run(release, func(t *testing.T) {
 			dir, m := writeDirectory(t, release)
 			pack(t, release, dir, m)
@@ -52,7 +52,8 @@ type writer struct {
 
 // writeDirectory has a release's binary fill a data directory, and kills it at work.
 func writeDirectory(t *testing.T, release string) (string, *manifest) {
-	nova, dir := novabin.Release(t, release), t.TempDir()
+	commit, _, _ := strings.Cut(release, "-")
+	nova, dir := novabin.Release(t, commit), t.TempDir()
 	must(t, os.Mkdir(filepath.Join(dir, "objmeta"), 0o755)) // An archive keeps no extended attributes.
 	start := serverOf(t, release, dir)
 	w := &writer{dev: start(nova), manifest: &manifest{}, release: release}
@@ -69,7 +70,7 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 	expired := w.create("ops", "expired", "standard", time.Second)
 	deleted := w.create("default", "deleted", "standard", 0)
 	active := []*stream{logs, kept}
-	if release == release3 {
+	if isServed(release) {
 		active = append(active, w.createEncrypted("encrypted", "secret"))
 	}
 	for round := range 2 { // The second round makes revisions.
@@ -92,7 +93,7 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 	}
 	must(t, w.child.End(syscall.SIGTERM)) // The next start fences the chains.
 	w.dev = start(nova)
-	if release == release2 || release == release3 {
+	if release == release2 || isServed(release) {
 		w.changeAroundABackup()
 		must(t, w.child.End(syscall.SIGTERM)) // The first fences may be swept by now.
 		w.dev = start(nova)
@@ -109,6 +110,9 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 		}
 	}
 	w.child.Kill()
+	if w.postgres != nil {
+		writeDump(t, w.postgres, dir)
+	}
 	return dir, w.manifest
 }
 
