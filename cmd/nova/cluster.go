@@ -113,7 +113,8 @@ func openConfig(ctx context.Context, cfg daemon.Config, done func() error) (*clu
 	defer cancel()
 	cl, err := daemon.Open(ctx, cfg)
 	if err != nil {
-		return nil, errors.Join(err, done())
+		_ = done() // It can only report its own cancellation.
+		return nil, err
 	}
 	return &cluster{cl, func() error { cl.Close(); return done() }}, nil
 }

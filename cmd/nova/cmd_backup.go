@@ -19,7 +19,7 @@ const aboutWhichCluster = "name or id of the cluster, if the buckets hold severa
 
 func newBackup() *cobra.Command {
 	c := &cobra.Command{
-		Use: "backup", Short: "List, take and verify backups of etcd", Args: args(cobra.NoArgs),
+		Use: "backup", Short: "List, take and verify backups of the metastore", Args: args(cobra.NoArgs),
 		Long: `An auditor backs etcd up to the standard buckets every few minutes, and keeps the
 newest two. Either of them, with the change log and the slots, lets nova restore
 bring back everything that was acknowledged. ls and verify work without etcd.`,
@@ -130,7 +130,7 @@ func verifyBackups(ctx context.Context, on *daemon.Cluster, out io.Writer, asJSO
 	text, verdict := fmt.Sprintf("read %s with %s, and %s of the change log\n",
 		human.Count(v.Backups, "backup"), human.Count(v.Rows, "row"), human.Count(v.LogObjects, "object")), "all intact"
 	for _, problem := range v.Problems {
-		text, verdict = text+"  ! "+human.EscapeLine(problem)+"\n", "while etcd is there, running nova backup now twice replaces all of these"
+		text, verdict = text+"  ! "+human.EscapeLine(problem)+"\n", "while the metastore is there, running nova backup now twice replaces all of these"
 	}
 	if asJSON {
 		err = printJSON(out, v)

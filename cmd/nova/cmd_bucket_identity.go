@@ -49,7 +49,7 @@ holds nothing of the cluster is refused. Run nova verify afterwards.`,
 		}),
 	}
 	f := c.Flags()
-	f.BoolVar(&o.FromBackup, "from-backup", false, "read the identity from a backup: for a lost etcd, or a nova serve that does not start")
+	f.BoolVar(&o.FromBackup, "from-backup", false, "read the identity from a backup: for a lost metastore, or a nova serve that does not start")
 	f.StringVar(&o.Cluster, "cluster", "", aboutWhichCluster)
 	cl.register(f)
 	logs.register(f, "warn")

@@ -185,7 +185,7 @@ func askToAccept(c *cobra.Command, count func(context.Context) (missingCount, er
 	}
 	if err := askToDrop(c, "Accepting this loss", func(context.Context) (uint64, error) {
 		if shown.unknownRanges > 0 {
-			return shown.records, errors.New("slots were lost before etcd had their refs")
+			return shown.records, errors.New("slots were lost before the metastore had their refs")
 		}
 		return shown.records, nil
 	}); err != nil {

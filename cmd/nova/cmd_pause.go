@@ -143,7 +143,7 @@ func (c *clusterFlags) checkAudited(ctx context.Context, cmd *cobra.Command, on 
 	if outdated != nil {
 		return fmt.Errorf("nothing was changed: %w", outdated)
 	}
-	warn(cmd, "no auditor runs on this etcd: if a restore has replaced it, name the restored one")
+	warn(cmd, "no auditor runs on this metastore: if a restore has replaced it, name the restored one")
 	return nil
 }
 

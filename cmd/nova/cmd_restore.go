@@ -15,6 +15,7 @@ import (
 	"nova/core/format"
 	"nova/core/restore"
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 	"nova/prod/overview"
 )
@@ -100,7 +101,7 @@ func runRestore(ctx context.Context, c *cobra.Command, cfg daemon.Config, o daem
 			c.PrintErrln("restore:", progressOf(&last))
 			mu.Unlock()
 		case err := <-ended:
-			report := reportOf(&r, &o, err)
+			report := reportOf(&r, &o, setupOf(c.Flags()).Error(err))
 			if asJSON {
 				return errors.Join(err, printJSON(c.OutOrStdout(), report))
 			}
@@ -187,13 +188,10 @@ func reportOf(r *daemon.Restored, o *daemon.RestoreOptions, err error) *restoreR
 
 // afterRestore is the user's next step. nova serve and nova dev start their stars themselves.
 func afterRestore(c *cobra.Command) string {
-	switch c.Name() {
-	case "serve":
-		return setupOf(c.Flags()).Text("the server starts now: run nova verify with its --data")
-	case "dev":
+	if c.Name() == "dev" {
 		return "the server starts now"
 	}
-	return setupOf(c.Flags()).Text("start the stars and auditors with this etcd, and run nova verify")
+	return remedy.AfterRestore.For(setupOf(c.Flags()))
 }
 
 func (r *restoreReport) print(out io.Writer, next string) error {

@@ -200,5 +200,5 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) er
 		r.stars = append(r.stars, s.slots.star(s.auditor.ID+"-express", core.Express))
 	}
 	stopProbes()
-	return s.withRemedy(r.run(ctx, on.Cluster, log))
+	return r.run(ctx, on.Cluster, log)
 }

@@ -33,7 +33,7 @@ or PostgreSQL does not answer.`,
 				return usage(c, err)
 			}
 			defer done()
-			cfg.Reword = setupOf(c.Flags()).Text
+			cfg.Setup = setupOf(c.Flags())
 			for {
 				s := overview.StatusOf(ctx, cfg)
 				if watch > 0 && !asJSON {

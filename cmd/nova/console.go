@@ -14,6 +14,6 @@ func (m *metricsFlag) console(ctx context.Context, on *clusterFlags) (_ *overvie
 		return nil, func() {}, nil
 	}
 	cfg, done, err := on.overview(ctx, true)
-	cfg.Reword = setupOf(m.among).Text
+	cfg.Setup = setupOf(m.among)
 	return &cfg, done, err
 }

@@ -18,7 +18,7 @@ func failedHandover(log string) bool {
 	before, why, unfinished := strings.Cut(log, "did not finish:")
 	// An etcd in the same process has its own words for a deadline.
 	late := strings.Contains(why, "deadline exceeded") || strings.Contains(why, "etcdserver: request timed out")
-	reconnected := strings.Contains(before, "all connections to etcd were lost") && strings.Contains(why, ": undecided")
+	reconnected := strings.Contains(before, "all connections to the metastore were lost") && strings.Contains(why, ": undecided")
 	return unfinished && !late && !reconnected
 }
 

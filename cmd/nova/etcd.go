@@ -20,6 +20,7 @@ import (
 
 	"nova/cmd/internal/defaults"
 	"nova/internal/linefile"
+	"nova/internal/remedy"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
 	"nova/prod/overview"
@@ -137,7 +138,7 @@ func (e *etcdFlags) connect(ctx context.Context, log *slog.Logger) (exec.Measure
 	ask, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if _, err := cl.Get(ask, e.prefix, clientv3.WithCountOnly()); err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("ask etcd at %s (does it run? --etcd names another): %w", strings.Join(e.etcd, ", "), err), cl.Close())
+		return nil, nil, errors.Join(remedy.FindEtcd.Errorf("ask etcd at %s: %w", strings.Join(e.etcd, ", "), err), cl.Close())
 	}
 	return etcdmeta.Database{Client: cl, Prefix: e.prefix}, cl.Close, nil
 }

@@ -2,13 +2,10 @@ package main
 
 import (
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
-
-	"nova/internal/remedy"
 )
 
 func TestEveryCommandForEtcdTakesPostgres(t *testing.T) {
@@ -54,24 +51,5 @@ func TestTheChoiceOfAMetastore(t *testing.T) {
 				t.Errorf("exit code %d; want %q and no password in:\n%s", code, c.says, all)
 			}
 		})
-	}
-}
-
-func TestRemediesWorkOnPostgres(t *testing.T) {
-	ofEtcd := regexp.MustCompile(`etcdctl|--etcd|auto-compaction|quota-backend|disarm|defrag|empty prefix|\betcd[ ,:']`)
-	onlyOnEtcd := regexp.MustCompile(`^prod/(etcdmeta|embedded|format0)/|^prod/overview/print\.go|metrics\.go`)
-	for file, texts := range messagesIn(t, "core", "prod") {
-		for _, text := range texts {
-			for _, serve := range []bool{false, true} {
-				text := remedy.Setup{Metastore: remedy.Postgres, Serve: serve}.Text(text)
-				if ofEtcd.MatchString(text) && !onlyOnEtcd.MatchString(file) {
-					t.Errorf("%s: add a wording for PostgreSQL to internal/remedy/table.go for\n%s", file, text)
-				}
-			}
-		}
-	}
-	const names = `bucket etcd has "an etcd log", logs/etcd and etcd-events`
-	if got := (remedy.Setup{Metastore: remedy.Postgres}).Text("etcd: " + names); got != "PostgreSQL: "+names {
-		t.Errorf("a user's names are reworded: %s", got)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"nova/internal/remedy"
@@ -67,23 +68,43 @@ func messagesIn(t *testing.T, paths ...string) map[string][]string {
 }
 
 // notOfServe matches the files whose messages nova serve cannot print.
-var notOfServe = regexp.MustCompile(`^prod/(embedded|format0|client|cache|pgmeta)/|^prod/daemon/(repair|retire|identity)\.go`)
+var notOfServe = regexp.MustCompile(`^prod/(embedded|format0|client|cache)/|^prod/daemon/(repair|retire|identity)\.go`)
 
 // noAdviceToServe are parts of messages that name a command or a flag, and why that is right.
 var noAdviceToServe = map[string]string{
-	"choose another --etcd-prefix for": "nova serve gives no name for a cluster that exists",
-	"a new one needs a name":           "nova serve gives one",
-	"has asked whether this cluster":   "it reports what another process has done",
-	"another nova restore has begun":   "it reports what another process has done",
-	"curl -d removes newlines":         "the flag is curl's",
+	"a new one needs a name":         "nova serve gives one",
+	"has asked whether this cluster": "it reports what another process has done",
+	"another nova restore has begun": "it reports what another process has done",
+	"curl -d removes newlines":       "the flag is curl's",
 }
 
-// Every text of the server's packages is checked, whether or not a test can provoke it. A flag must be
-// one of nova serve, or of a command that the text names.
+// wrongUnderServe returns the commands of a fleet in a text, and the flags that are neither of nova serve
+// nor of a command that the text names.
+func wrongUnderServe(root *cobra.Command, serve *pflag.FlagSet, text string) []string {
+	wrong, sets := forFleets.FindAllString(text, -1), []*pflag.FlagSet{serve}
+	for _, named := range namedCommand.FindAllStringSubmatch(text, -1) {
+		if c, _, err := root.Find(strings.Fields(named[1])); err == nil {
+			c.InitDefaultHelpFlag()
+			sets = append(sets, c.Flags())
+		}
+	}
+	for _, flag := range namedFlag.FindAllStringSubmatch(" "+text, -1) {
+		if !slices.ContainsFunc(sets, func(f *pflag.FlagSet) bool { return f.Lookup(flag[1]) != nil && !f.Lookup(flag[1]).Hidden }) {
+			wrong = append(wrong, "--"+flag[1])
+		}
+	}
+	return wrong
+}
+
+var (
+	forFleets    = regexp.MustCompile(`etcdctl|\bnova (init|restore|star|auditor)\b|more auditors|disarm its`)
+	namedCommand = regexp.MustCompile(`\bnova((?: [a-z][a-z-]*){1,2})`)
+	namedFlag    = regexp.MustCompile(`[ (]--([a-z][a-z0-9-]*)`)
+)
+
+// Every text of the server's packages is checked, whether or not a test can provoke it.
 func TestRemediesWorkUnderServe(t *testing.T) {
 	root, serve := newRoot(), newServe().Flags()
-	forFleets := regexp.MustCompile(`etcdctl|\bnova (init|restore|star|auditor)\b|more auditors|disarm its`)
-	commands, flags := regexp.MustCompile(`\bnova((?: [a-z][a-z-]*){1,2})`), regexp.MustCompile(`[ (]--([a-z][a-z0-9-]*)`)
 	messages := messagesIn(t, "core", "prod", "internal/datadir", "internal/reload", "cmd/internal/initfile",
 		"cmd/nova/serve_open.go", "cmd/nova/s3.go", "cmd/nova/clients.go", "cmd/nova/memory.go", "cmd/nova/web.go")
 	for file, texts := range messages {
@@ -92,37 +113,39 @@ func TestRemediesWorkUnderServe(t *testing.T) {
 			for part := range noAdviceToServe {
 				exempt = exempt || strings.Contains(text, part)
 			}
-			if exempt {
-				continue
-			}
-			text = setupOf(serve).Text(text)
-			wrong, sets := forFleets.FindAllString(text, -1), []*pflag.FlagSet{serve}
-			for _, named := range commands.FindAllStringSubmatch(text, -1) {
-				if c, _, err := root.Find(strings.Fields(named[1])); err == nil {
-					c.InitDefaultHelpFlag()
-					sets = append(sets, c.Flags())
-				}
-			}
-			for _, flag := range flags.FindAllStringSubmatch(" "+text, -1) {
-				if !slices.ContainsFunc(sets, func(f *pflag.FlagSet) bool { return f.Lookup(flag[1]) != nil && !f.Lookup(flag[1]).Hidden }) {
-					wrong = append(wrong, "--"+flag[1])
-				}
-			}
-			if len(wrong) > 0 {
-				t.Errorf("%s: nova serve would advise %q: add a wording to internal/remedy/table.go for\n%s", file, wrong, text)
+			if wrong := wrongUnderServe(root, serve, text); len(wrong) > 0 && !exempt {
+				t.Errorf("%s: nova serve would advise %q: use a remedy.Advice in\n%s", file, wrong, text)
 			}
 		}
 	}
 }
 
-func TestRemediesReplacePhrasesThatExist(t *testing.T) {
-	var all strings.Builder
-	for _, texts := range messagesIn(t, "core", "prod", "cmd") {
-		all.WriteString(strings.Join(texts, "\n") + "\n")
+func TestRemediesFitTheirSetups(t *testing.T) {
+	root, serve := newRoot(), newServe().Flags()
+	advice, err := os.ReadFile(filepath.Join(sourceRoot, "internal/remedy/testdata/advice.txt"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, phrase := range remedy.Phrases() {
-		if !strings.Contains(all.String(), phrase) {
-			t.Errorf("no message has %q any more: update internal/remedy/table.go", phrase)
+	for line := range strings.Lines(string(advice)) {
+		columns := strings.Split(line, "\t")
+		setup, text := columns[1], columns[2]
+		if wrong := wrongUnderServe(root, serve, text); len(wrong) > 0 && strings.HasPrefix(setup, "serve") {
+			t.Errorf("nova serve has no %q: %s", wrong, line)
+		}
+		if strings.HasSuffix(setup, "--postgres") && strings.Contains(text, "etcd") {
+			t.Errorf("PostgreSQL is called etcd: %s", line)
+		}
+	}
+}
+
+func TestRemediesAndCausesNameEtcdOnlyOnEtcd(t *testing.T) {
+	ofEtcd := regexp.MustCompile(`^prod/(etcdmeta|embedded)/|^prod/overview/(print|metastore)\.go`)
+	onlyOnEtcd := regexp.MustCompile(`^etcd: member |^etcd holds$|^backups of etcd$|^etcd's prefix is in use`)
+	for file, texts := range messagesIn(t, "core", "prod") {
+		for _, text := range texts {
+			if strings.Contains(text, "etcd") && !ofEtcd.MatchString(file) && !onlyOnEtcd.MatchString(text) {
+				t.Errorf("%s: write \"the metastore\" in %q", file, text)
+			}
 		}
 	}
 }
@@ -135,7 +158,7 @@ func TestRemediesAreFittedInErrorsAndLogs(t *testing.T) {
 		}
 		var line strings.Builder
 		log := slog.New(slog.NewJSONHandler(&line, &slog.HandlerOptions{ReplaceAttr: setup.Attr}))
-		log.Warn(daemon.ErrRestoring.Error(), "err", daemon.ErrRestoring, "stream", "run more auditors")
+		log.Warn("a problem", "advice", remedy.RestoreAgain, "err", daemon.ErrRestoring, "stream", "run more auditors")
 		if strings.Count(line.String(), want) != 2 || !strings.Contains(line.String(), "run more auditors") {
 			t.Errorf("%s; want %q twice, and the stream's name unchanged", &line, want)
 		}

@@ -133,9 +133,9 @@ func (s *scrubFlags) print(out io.Writer, found *daemon.Scrubbed) error {
 		what string
 	}{
 		{found.Unlisted, "further findings are not listed"},
-		{found.Unrecorded, "findings are not recorded: that needs format 3 (nova upgrade), and etcd takes 10,000 at most"},
+		{found.Unrecorded, "findings are not recorded: that needs format 3 (nova upgrade), and the metastore takes 10,000 at most"},
 		{found.Unanswered, "copies were not read: their store did not answer"},
-		{found.Unchecked, "objects were not checked: a store or etcd did not answer"},
+		{found.Unchecked, "objects were not checked: a store or the metastore did not answer"},
 	} {
 		if count.n > 0 {
 			fmt.Fprintf(&b, "scrub: %d %s\n", count.n, count.what)

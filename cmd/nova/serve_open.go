@@ -14,7 +14,6 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/datadir"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/prod/s3store"
@@ -65,10 +64,9 @@ func (s *server) open(ctx context.Context, c *cobra.Command, log *slog.Logger) (
 	}
 	if err != nil {
 		_ = done() // It reports its own cancellation.
-		return nil, s.withRemedy(err)
+		return nil, err
 	}
-	on, err := openConfig(ctx, cfg, done)
-	return on, s.withRemedy(err)
+	return openConfig(ctx, cfg, done)
 }
 
 func isUnanswered(err error) bool {
@@ -99,30 +97,13 @@ func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Confi
 		made = len(m.Stores) > 0 // Init withdraws an unfinished cluster if the bucket has another.
 	}
 	_, err = daemon.Init(ctx, cfg, o)
-	switch lost := !made && errors.Is(err, daemon.ErrOnlyInBucket) || errors.Is(err, daemon.ErrRestoring); {
-	case lost && s.restore:
+	if lost := !made && errors.Is(err, daemon.ErrOnlyInBucket) || errors.Is(err, daemon.ErrRestoring); lost && s.restore {
 		restore := daemon.RestoreOptions{Cluster: s.which, RefuseAlive: true}
 		restore.AcceptLoss = s.acceptLoss
 		for _, bucket := range s.lost {
 			restore.Lost = append(restore.Lost, core.Store(bucket))
 		}
 		return runRestore(ctx, c, cfg, restore, false)
-	case lost && s.dir != "":
-		return fmt.Errorf("bucket %s holds a cluster, and %s does not have its etcd: if the directory was lost, and no other nova serve uses the bucket, start with --restore; otherwise check --data and --bucket", home, s.dir)
-	}
-	return err
-}
-
-// withRemedy replaces an error whose remedy is a command for a fleet.
-func (s *server) withRemedy(err error) error {
-	switch {
-	case s.dir == "" && !errors.Is(err, daemon.ErrAlive): // Package remedy rewords it.
-	case errors.Is(err, daemon.ErrForked):
-		return fmt.Errorf("%s is older than the bucket, which a copy of it or a later state has taken over: use that directory. If it is gone, move this one away and start with --restore", datadir.EtcdDir(s.dir))
-	case errors.Is(err, daemon.ErrSetBack), errors.Is(err, daemon.ErrSuperseded):
-		return fmt.Errorf("%s is older than the bucket, or the cluster was restored elsewhere: to go on here, move it away and start with --restore", datadir.EtcdDir(s.dir))
-	case errors.Is(err, daemon.ErrAlive):
-		return fmt.Errorf("nothing was restored: another process serves bucket %s: stop it first, or check --bucket", s.cluster.standard[0])
 	}
 	return err
 }

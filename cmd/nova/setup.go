@@ -14,19 +14,23 @@ import (
 const ofServe = "of nova serve"
 
 // setupOf says how Nova is run, by a command's parsed flags.
-func setupOf(f *pflag.FlagSet) (s remedy.Setup) {
+func setupOf(f *pflag.FlagSet) remedy.Setup {
 	if f == nil {
-		return s
+		return remedy.Fleet
 	}
+	serve := false
 	if data := f.Lookup("data"); data != nil {
-		_, s.Serve = data.Annotations[ofServe]
+		_, serve = data.Annotations[ofServe]
 	}
-	if postgres := f.Lookup("postgres"); postgres != nil && postgres.Value.String() != "" {
-		s.Metastore = remedy.Postgres
-	} else if s.Serve {
-		s.Metastore = remedy.Embedded
+	switch postgres := hasValue(f, "postgres"); {
+	case postgres && serve:
+		return remedy.ServePostgres
+	case postgres:
+		return remedy.Postgres
+	case serve:
+		return remedy.Directory
 	}
-	return s
+	return remedy.Fleet
 }
 
 // action makes a function a command's action. Its error gets the remedies that work for the command.

@@ -282,9 +282,9 @@ func TestAnEtcdThatARestoreHasReplaced(t *testing.T) {
 	if run(ctx, append([]string{"restore", "--force", "--etcd-prefix", "drill/"}, on...), nil, printed, printed); !strings.Contains(printed.String(), "ending the old generation") {
 		t.Errorf("the restore says:\n%s", printed)
 	}
-	if out := u.does("", 1, "nova restore has replaced this etcd", "status", on...); strings.Contains(out, "Start one") {
+	if out := u.does("", 1, "a restore has replaced this metastore", "status", on...); strings.Contains(out, "Start one") {
 		t.Errorf("the status is:\n%s", out)
 	}
-	u.does("", 1, "nova restore has replaced this etcd", "pause all --for 1m --reason test", on...)
-	u.does("", 1, "nova restore has replaced this etcd", "resume all", on...)
+	u.does("", 1, "a restore has replaced this metastore", "pause all --for 1m --reason test", on...)
+	u.does("", 1, "a restore has replaced this metastore", "resume all", on...)
 }

@@ -173,11 +173,11 @@ func retryFrom(failed backupStep) backupStep {
 // metastore would replace the two that can restore it.
 func (b *Backup) readCluster(t core.Turn) core.Verdict {
 	reply, v := b.calls.One(t, func() core.Op { return core.Get(keys.ClusterKey) })
-	if b.Why = "etcd is unavailable"; v != core.Done {
+	if b.Why = "the metastore is unavailable"; v != core.Done {
 		return v
 	}
 	if m, err := format.DecodeMembership(reply.Val); err != nil || b.ClusterID != "" && m.ID != b.ClusterID {
-		b.Why, b.tries = "etcd has no intact row of the cluster: run nova restore", backupTries
+		b.Why, b.tries = "the metastore has no intact row of the cluster, and needs a restore", backupTries
 		return core.Again
 	}
 	b.guard, b.Manifest.Cluster = reply.Row(keys.ClusterKey).Version, reply.Val
@@ -192,7 +192,7 @@ func (b *Backup) takeRevision(t core.Turn) core.Verdict {
 			writes = stamp()
 		}
 		reply, v := b.calls.One(t, func() core.Op { return core.Txn(append(writes, core.If(b.guard))...) })
-		switch b.Why = "etcd takes no writes"; {
+		switch b.Why = "the metastore takes no writes"; {
 		case v == core.Done:
 			b.Name.Rev = reply.Rev
 		case v == core.Again && reply.Outcome == core.NoSpace && b.stamps: // The floor must rise all the same.
@@ -252,8 +252,8 @@ func (b *Backup) write(t core.Turn, key, object string, notAfter core.Ms) core.V
 func (b *Backup) readRows(t core.Turn, e *core.Env) (backupStep, core.Verdict) {
 	page, v := b.calls.One(t, func() core.Op { return core.ScanAt(b.from, EndKey, pageRows(&e.Dials), b.Name.Rev) })
 	if v != core.Done {
-		if b.Why = "etcd is unavailable"; v == core.Again && page.Outcome == core.Refused {
-			b.Why = "etcd compacted the revision before it was read: raise etcd's --auto-compaction-retention"
+		if b.Why = "the metastore is unavailable"; v == core.Again && page.Outcome == core.Refused {
+			b.Why = "the metastore compacted the revision before it was read: it must keep its history longer"
 		}
 		return 0, v
 	}

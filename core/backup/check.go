@@ -23,13 +23,13 @@ const (
 func (f Finding) String() string {
 	switch f {
 	case Superseded:
-		return "nova restore has replaced this etcd: start the process with the restored one, or run nova restore again if it did not finish"
+		return "a restore has replaced this metastore"
 	case SetBack:
-		return "etcd is older than the buckets: run nova restore into an empty prefix"
+		return "the metastore is older than the buckets"
 	case Forked:
-		return "a copy of this etcd, or a later state of it, has taken over the buckets: use that one. If it is gone, " + SetBack.String()
+		return "a copy of this metastore, or a later state of it, has taken over the buckets"
 	default:
-		return "etcd matches the buckets"
+		return "the metastore matches the buckets"
 	}
 }
 

@@ -42,7 +42,7 @@ func Lacks(generation uint32, stamp, term int64, key string) bool {
 // Contradiction describes two values that one metastore cannot both have given to a row, because
 // it gives out each stream id and each epoch once. For all other values it returns "".
 func Contradiction(row core.Row, other string) string {
-	const cause = "two copies of etcd have written to the buckets: "
+	const cause = "two copies of the metastore have written to the buckets: "
 	if id, err := keys.ParseStream(row.Key); err == nil {
 		a, errA := format.DecodeStream(row.Val)
 		b, errB := format.DecodeStream(other)

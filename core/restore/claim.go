@@ -11,6 +11,9 @@ import (
 // InUse is why a restore refuses a metastore that is not empty.
 const InUse = "etcd's prefix is in use: restore into an empty etcd, or choose another prefix"
 
+// NoSpace is why a restore ends on a full metastore.
+const NoSpace = "the metastore is out of space"
+
 const takenOver = "another nova restore has begun since: let that one finish"
 
 // claim is the row that every transaction of a restore compares. Rewriting it fails all that are
@@ -77,7 +80,7 @@ func (c *claim) renew(t core.Turn, e *core.Env, report *Report) core.Verdict {
 				return v
 			}
 			if c.step = claimReadRows; reply.Outcome == core.NoSpace {
-				return report.refuse("etcd is out of space: raise its --quota-backend-bytes, disarm its alarm, and run nova restore again")
+				return report.refuse(NoSpace)
 			}
 			if v == core.Done {
 				c.mark = core.Version{Key: keys.RestoringKey, Rev: reply.Rev}

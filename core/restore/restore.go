@@ -245,7 +245,7 @@ func (r *Restore) beginGeneration(t core.Turn, e *core.Env, o *Order) core.Verdi
 	})
 	for i := range replies {
 		if replies[i].Outcome != core.OK && r.begun >= generationTries {
-			return r.Report.refuse(fmt.Sprintf("store %s takes no writes: repair it or name it as lost, and run nova restore again", stores[i]))
+			return r.Report.refuse(fmt.Sprintf("store %s takes no writes: repair it or name it as lost, and run the restore again", stores[i]))
 		}
 	}
 	if v == core.Done {

@@ -1,33 +1,58 @@
 package remedy
 
 import (
+	"errors"
+	"flag"
 	"fmt"
+	"maps"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 )
 
-func TestUsersTextIsKept(t *testing.T) {
-	const advice = ": run more auditors"
-	texts := []string{"open /srv/etcd", "open /srv/--etcd-prefix", "its etcd-events", "store etcd"}
-	for _, name := range append(Phrases(), "audits etcd", `a " and etcd`) {
-		texts = append(texts, fmt.Sprintf("no %q", name), "stream "+name+" in basin some")
-		if !strings.Contains(name, ": ") {
-			texts = append(texts, "open stream some/"+name)
-		}
+var rewrite = flag.Bool("rewrite", false, "write testdata/advice.txt again")
+
+// cmd/nova checks the commands and flags that the recorded advice names.
+func TestAdviceIsRecorded(t *testing.T) {
+	all := map[string]Advice{
+		"Defragment": Defragment, "CompactMore": CompactMore, "StartCompaction": StartCompaction, "RaiseQuota": RaiseQuota,
+		"AllowStatus": AllowStatus, "KeepHistory": KeepHistory, "MakeRoom": MakeRoom, "MoreAuditors": MoreAuditors,
+		"StartAuditor": StartAuditor, "StartStar": StartStar, "NameStars": NameStars, "FindEtcd": FindEtcd,
+		"AgreeOnDials": AgreeOnDials, "FindMetastore": FindMetastore, "MakeCluster": MakeCluster, "OtherMetastore": OtherMetastore,
+		"AddBucket": AddBucket, "ShareBucket": ShareBucket, "Restore": Restore, "RestoreAgain": RestoreAgain,
+		"StopRunning": StopRunning, "LostBucket": LostBucket, "AfterRestore": AfterRestore,
 	}
-	for _, s := range []Setup{{Embedded, true}, {Postgres, true}, {Postgres, false}} {
-		for _, text := range texts {
-			if got := s.Text(text + advice); got != text+s.Text(advice) || strings.HasSuffix(got, advice) {
-				t.Errorf("%+v: %s becomes %s", s, text, got)
+	if source, err := os.ReadFile("table.go"); err != nil || strings.Count(string(source), "= Advice{") != len(all) {
+		t.Fatalf("this test does not list all advice of table.go (%v)", err)
+	}
+	var got strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		for setup, label := range []string{Fleet: "fleet", Directory: "serve --data", Postgres: "--postgres", ServePostgres: "serve --postgres"} {
+			onlyEtcd := name == "Defragment" || name == "CompactMore" || name == "FindEtcd"
+			if !onlyEtcd || Setup(setup) < Postgres {
+				fmt.Fprintf(&got, "%s\t%s\t%s\n", name, label, all[name].For(Setup(setup)))
 			}
 		}
 	}
+	const golden = "testdata/advice.txt"
+	if *rewrite {
+		if err := os.WriteFile(golden, []byte(got.String()), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want, err := os.ReadFile(golden); err != nil || got.String() != string(want) {
+		t.Errorf("%s is out of date (%v): run this test with -rewrite, and read the difference", golden, err)
+	}
 }
 
-func TestACommandOnPostgresAlsoAdvisesServe(t *testing.T) {
-	for _, text := range []string{"Start one: nova star", "Start one: nova auditor", "or run nova init or nova restore"} {
-		if got := (Setup{Metastore: Postgres}).Text(text); !strings.Contains(got, "nova serve") {
-			t.Error(got)
-		}
+func TestAdviceFollowsTheUnchangedCause(t *testing.T) {
+	cause := Restore.Errorf("stream run more auditors on etcd")
+	err := ServePostgres.Error(fmt.Errorf("open: %w", RestoreAgain.Errorf("%w", cause)))
+	if !errors.Is(err, cause) || err.Error() != "open: stream run more auditors on etcd: start with --restore again" {
+		t.Error(err)
+	}
+	if err := Fleet.Error(nil); err != nil {
+		t.Error(err)
 	}
 }

@@ -123,7 +123,7 @@ func TestMetricsAndAlerts(t *testing.T) {
 		t.Fatal(err)
 	}
 	code, text := ask("/readyz")
-	for strings.Contains(text, "etcd has not answered") && ctx.Err() == nil {
+	for strings.Contains(text, "the metastore has not answered") && ctx.Err() == nil {
 		code, text = ask("/readyz")
 	}
 	if code != http.StatusServiceUnavailable || !strings.Contains(text, "the name is taken") {

@@ -306,7 +306,7 @@ func queueMetrics(m metric.Meter, c *Cluster) error {
 	if err != nil {
 		return fmt.Errorf("make metric nova.queue.parked: %w", err)
 	}
-	age, err := m.Float64ObservableGauge("nova.queue.count.age", metric.WithUnit("s"), metric.WithDescription("how long ago the markers were counted: more than a few minutes when etcd does not answer"))
+	age, err := m.Float64ObservableGauge("nova.queue.count.age", metric.WithUnit("s"), metric.WithDescription("how long ago the markers were counted: more than a few minutes when the metastore does not answer"))
 	if err != nil {
 		return fmt.Errorf("make metric nova.queue.count.age: %w", err)
 	}

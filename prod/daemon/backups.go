@@ -61,24 +61,24 @@ const backupTries = 3
 // takeBackup is for commands. Only the backups of auditors and restores drop or reorder buckets.
 func (c *Cluster) takeBackup(ctx context.Context) (*backup.Backup, error) {
 	if err := c.awaitFirstCheck(ctx); err != nil {
-		return nil, fmt.Errorf("back etcd up: %w", err)
+		return nil, fmt.Errorf("back the metastore up: %w", err)
 	}
 	for try := 1; ; try++ {
 		known, err := c.newestManifest(ctx) // Missing or damaged backups must not prevent a new one.
 		if errors.Is(err, errStoreUnavailable) {
 			if try == backupTries {
-				return nil, fmt.Errorf("back etcd up: %w", err)
+				return nil, fmt.Errorf("back the metastore up: %w", err)
 			}
 			continue
 		}
 		m := backup.Backup{ClusterID: c.identity.ID, Known: known.Stores}
 		switch v, err := c.runBackupMachine(ctx, m.Step); {
 		case err != nil:
-			return nil, fmt.Errorf("back etcd up: %w", err)
+			return nil, fmt.Errorf("back the metastore up: %w", err)
 		case v == core.Done:
 			return &m, nil
 		case v == core.Broken || try == backupTries:
-			return nil, c.incidents.Explain(errors.New("back etcd up: " + m.Why))
+			return nil, c.incidents.Explain(errors.New("back the metastore up: " + m.Why))
 		}
 	}
 }

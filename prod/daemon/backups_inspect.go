@@ -152,7 +152,7 @@ func (c *Cluster) countRows(ctx context.Context, objects []string, abreast int) 
 
 // backupMetrics are reported by auditors, unless no store answers or the format has no backups.
 func backupMetrics(m metric.Meter, c *Cluster) error {
-	age, err := m.Float64ObservableGauge("nova.backup.age", metric.WithUnit("s"), metric.WithDescription("time since the newest whole backup of etcd began; infinite without one"))
+	age, err := m.Float64ObservableGauge("nova.backup.age", metric.WithUnit("s"), metric.WithDescription("time since the newest whole backup of the metastore began; infinite without one"))
 	if err != nil {
 		return err
 	}

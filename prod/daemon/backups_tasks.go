@@ -28,8 +28,8 @@ type backupTasks struct {
 type backupTask struct{ fails, recovers string }
 
 var (
-	takingBackups  = backupTask{"backups of etcd fail, and garbage stays until they succeed", "backups of etcd succeed again"}
-	copyingBackups = backupTask{"backups of etcd do not reach every standard bucket", "backups of etcd leave no bucket out any more"}
+	takingBackups  = backupTask{"backups of the metastore fail, and garbage stays until they succeed", "backups of the metastore succeed again"}
+	copyingBackups = backupTask{"backups of the metastore do not reach every standard bucket", "backups of the metastore leave no bucket out any more"}
 	pruningBackups = backupTask{"old backups and the old change log are not pruned, and pile up", "old backups are pruned again"}
 	sweeping       = backupTask{"what a restore has left behind is not deleted", "the sweep after a restore no longer fails"}
 )

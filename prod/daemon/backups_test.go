@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/internal/remedy"
 )
 
 // A manifest has the names of the buckets, and not --express-directory.
@@ -34,7 +35,7 @@ func TestOnlyAnAbsentBucketIsCalledLost(t *testing.T) {
 		config := clusterAt(t, stack, "restored/", "nova-standard", "nova-express")
 		config.S3.URL = server.URL
 		_, err := Restore(t.Context(), config, RestoreOptions{})
-		if err == nil || !strings.Contains(err.Error(), "nova-express") || strings.Contains(err.Error(), "--lost-bucket") != (code == "NoSuchBucket") {
+		if err == nil || !strings.Contains(err.Error(), "nova-express") || strings.Contains(remedy.Fleet.Error(err).Error(), "--lost-bucket") != (code == "NoSuchBucket") {
 			t.Errorf("%s: %v", code, err)
 		}
 	}

@@ -241,11 +241,11 @@ func (c *Cluster) readGeneration(ctx context.Context, m exec.Session) (uint32, e
 		rows, err := m.Get(ctx, []string{keys.GenerationKey})
 		switch {
 		case err != nil:
-			return 0, fmt.Errorf("read the cluster's generation from etcd: %w", err)
+			return 0, fmt.Errorf("read the cluster's generation from the metastore: %w", err)
 		case rows[0].Outcome == core.OK:
 			n, err := format.DecodeNumber(rows[0].Val)
 			if err != nil || n == 0 || n > 1<<32-1 {
-				return 0, fmt.Errorf("read the cluster's generation: row %s holds %q: does etcd's prefix lead to a cluster?", keys.GenerationKey, rows[0].Val)
+				return 0, fmt.Errorf("read the cluster's generation: row %s holds %q: is this the metastore of a cluster?", keys.GenerationKey, rows[0].Val)
 			}
 			return uint32(n), nil
 		case c.looks:

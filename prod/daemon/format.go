@@ -14,7 +14,7 @@ import (
 
 var (
 	// ErrFormat0 is wrapped by the error of whoever opens a cluster that awaits its migration.
-	ErrFormat0 = errors.New("etcd's prefix holds streams in format 0, which must be migrated first: stop every process of the cluster, and run nova upgrade with its flags (for a data directory: nova upgrade --data DIR)")
+	ErrFormat0 = errors.New("the metastore holds streams in format 0, which must be migrated first: stop every process of the cluster, and run nova upgrade with its flags (for a data directory: nova upgrade --data DIR)")
 	// ErrUnknownFormat is wrapped by the error of whoever meets a format of a later release.
 	ErrUnknownFormat = errors.New("this release is too old for it: upgrade nova")
 )
@@ -23,7 +23,7 @@ var (
 func checkNotFormat0(ctx context.Context, meta exec.Metastore) error {
 	rows, err := meta.Get(ctx, []string{format0.CounterKey})
 	if err != nil {
-		return fmt.Errorf("read from etcd which format the cluster has: %w", err)
+		return fmt.Errorf("read from the metastore which format the cluster has: %w", err)
 	}
 	if rows[0].Outcome == core.OK {
 		return ErrFormat0

@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/remedy"
 	"nova/prod/daemon/internal/gate"
 	"nova/prod/exec"
 )
@@ -24,7 +25,7 @@ var (
 	// ErrReplaced says that the cluster has vanished from the etcd of a running process.
 	ErrReplaced = gate.ErrReplaced
 	// ErrRestoring says that a restore has not finished.
-	ErrRestoring = errors.New("etcd's prefix holds an unfinished restore: wait for it, or run nova restore again")
+	ErrRestoring = remedy.RestoreAgain.After("wait for it, or").Errorf("the metastore holds an unfinished restore")
 )
 
 // openGate checks etcd against the buckets. Whoever only looks needs the gate for nothing more.

@@ -52,12 +52,12 @@ func contradictionsIn(ctx context.Context, h *host, stores []core.Store, objects
 	for page := range slices.Chunk(slices.Sorted(maps.Keys(logged)), core.TxnOps) {
 		rows, err := h.meta.Get(ctx, page)
 		if err != nil {
-			return nil, fmt.Errorf("compare the change log with etcd: %w", err)
+			return nil, fmt.Errorf("compare the change log with the metastore: %w", err)
 		}
 		for i, key := range page {
 			for _, val := range logged[key] {
 				if what := backup.Contradiction(rows[i].Row(key), val); what != "" {
-					found = append(found, law.Breach{Law: law.Acked, Key: key, What: what + ": stop one copy, and run nova restore"})
+					found = append(found, law.Breach{Law: law.Acked, Key: key, What: what + ": stop one copy, and restore the cluster"})
 					break
 				}
 			}

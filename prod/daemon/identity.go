@@ -56,7 +56,7 @@ func RepairIdentity(ctx context.Context, c Config, o IdentityOptions) (_ format.
 func storedMembership(ctx context.Context, c *Config) (format.Membership, error) {
 	cl, err := OpenMetastore(ctx, c.Meta, c.Dials, c.Log)
 	if err != nil {
-		return format.Membership{}, fmt.Errorf("%w; --from-backup needs no etcd", err)
+		return format.Membership{}, fmt.Errorf("%w; --from-backup needs no metastore", err)
 	}
 	defer cl.Close()
 	return cl.identity, nil

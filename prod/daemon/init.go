@@ -14,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/remedy"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -24,7 +25,7 @@ func (c *Cluster) checkAgreement() error {
 	if c.identity.ID == "" || mine == c.identity.Agreement {
 		return nil
 	}
-	return fmt.Errorf("the processes of %s have agreed on %s, and the dials of this one say %s: give it the flags that nova init was given, or stop every process and run nova init with the new ones",
+	return remedy.AgreeOnDials.Errorf("the processes of %s have agreed on %s, and the dials of this one say %s",
 		c.identity.Cluster, describe(c.identity.Agreement), describe(mine))
 }
 
@@ -116,7 +117,7 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 		switch r.Outcome {
 		case core.OK, core.Conflict, core.Unknown:
 		default:
-			return m, fmt.Errorf("write the row %s to etcd: %w", keys.ClusterKey, cmp.Or(err, errors.New(r.Outcome.String())))
+			return m, fmt.Errorf("write the row %s to the metastore: %w", keys.ClusterKey, cmp.Or(err, errors.New(r.Outcome.String())))
 		}
 	}
 }
@@ -126,7 +127,7 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 func readMembership(ctx context.Context, meta exec.Session) (m format.Membership, at core.Version, err error) {
 	rows, err := meta.Get(ctx, []string{keys.ClusterKey, keys.RestoringKey})
 	if err != nil {
-		return m, at, fmt.Errorf("read from etcd which cluster this is: %w", err)
+		return m, at, fmt.Errorf("read from the metastore which cluster this is: %w", err)
 	}
 	if rows[1].Outcome == core.OK {
 		return m, at, ErrRestoring
@@ -144,7 +145,7 @@ func readMembership(ctx context.Context, meta exec.Session) (m format.Membership
 // then, when each bucket has its object, all of them.
 func (i *initialization) nextMembership(ctx context.Context, m format.Membership) (format.Membership, error) {
 	if m.ID != "" && i.Name != "" && i.Name != m.Name {
-		return m, fmt.Errorf("etcd's prefix is that of %s: give its name, or none, to add buckets to it, or choose another --etcd-prefix for %q", m.Cluster, i.Name)
+		return m, remedy.OtherMetastore.After("give its name, or none, to add buckets to it, or").Errorf("the metastore is that of %s, and not of %q", m.Cluster, i.Name)
 	}
 	if standard := withoutRetired(m, i.Buckets[core.Standard]); slices.Contains(standard, string(m.Home())) { // Without the home, Init adds the successor of one that is lost.
 		if err := checkHome(m, core.Store(standard[0])); err != nil {
@@ -182,7 +183,7 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 	m.Agreement = agreed
 	if m.ID == "" {
 		if i.Name == "" {
-			return m, errors.New("etcd's prefix holds no cluster, and a new one needs a name: give --name")
+			return m, errors.New("the metastore holds no cluster, and a new one needs a name: give --name")
 		}
 		if format.CutNotice(i.Name) != i.Name {
 			return m, fmt.Errorf("the name %q ends like the mark of a format: choose another", i.Name)
@@ -212,7 +213,7 @@ func (i *initialization) checkNobodyRuns(ctx context.Context, m format.Membershi
 		from, end := nodes()
 		r, err := i.Meta.Rows(ctx, 0, from, end, 100)
 		if err != nil {
-			return fmt.Errorf("ask etcd whether a star or an auditor runs: %w", err)
+			return fmt.Errorf("ask the metastore whether a star or an auditor runs: %w", err)
 		}
 		for _, row := range r.Rows {
 			_, auditor := keys.ParseAuditor(row.Key)
@@ -237,10 +238,8 @@ func (i *initialization) checkUnused(ctx context.Context, s *s3store.Store, c fo
 	return fmt.Errorf("bucket %s holds %s: %w", s.Bucket(), listClusters(others), ErrOnlyInBucket)
 }
 
-// ErrOnlyInBucket says what to do when a bucket holds a cluster that etcd does not.
-var ErrOnlyInBucket = errors.New("give its --etcd and --etcd-prefix if it is the one that is meant, " +
-	"run nova restore if its etcd is lost, " +
-	"or run nova init --beside for a second cluster in the same bucket")
+// ErrOnlyInBucket says that a bucket holds a cluster that the metastore does not.
+var ErrOnlyInBucket = remedy.FindMetastore.Errorf("this is not its metastore")
 
 // listClusters names clusters in a sentence.
 func listClusters(cs []format.Cluster) string {
@@ -261,9 +260,9 @@ func strayedError(ctx context.Context, s *s3store.Store, wrong error) error {
 		return wrong // It names the credentials.
 	}
 	if err != nil || len(others) == 0 {
-		return fmt.Errorf("%w: is the store's address right, and the volume of the bucket mounted? Is --s3-prefix that of nova init?", wrong)
+		return fmt.Errorf("%w: is the store's address right, and the volume of the bucket mounted? Is --s3-prefix the one that the cluster was made with?", wrong)
 	}
-	return fmt.Errorf("%w, and holds %s: is the store's address right, or another --etcd or --etcd-prefix meant?", wrong, listClusters(others))
+	return remedy.OtherMetastore.After("check the store's address, or").Errorf("%w, and holds %s", wrong, listClusters(others))
 }
 
 // operator is who runs this process, and where.

@@ -20,6 +20,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/remedy"
 	"nova/prod/embedded"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
@@ -51,6 +52,7 @@ func bucketNamed(name string) *s3.CreateBucketInput { return &s3.CreateBucketInp
 // refused fails unless an error says what it should.
 func refused(t *testing.T, err error, says ...string) {
 	t.Helper()
+	err = remedy.Fleet.Error(err)
 	for _, s := range says {
 		if err == nil || !strings.Contains(err.Error(), s) {
 			t.Errorf("%v: it should say %q", err, s)
@@ -127,7 +129,7 @@ func TestABucketBelongsToItsCluster(t *testing.T) {
 
 	// Init makes one cluster of a prefix.
 	_, err = Init(t.Context(), own, InitOptions{Name: "another"})
-	refused(t, err, `etcd's prefix is that of cluster "test"`)
+	refused(t, err, `the metastore is that of cluster "test"`)
 	_, err = Init(t.Context(), clusterAt(t, stack, "empty/", "missing", "missing"), InitOptions{Name: "another"})
 	refused(t, err, "there is no bucket missing", "create it")
 

@@ -319,7 +319,7 @@ func (s *Session) acceptLoss(ctx context.Context, loss *admin.Loss, accepted map
 		return err
 	}
 	if v != core.Done {
-		return fmt.Errorf("accept a loss: %w: does etcd answer? Give the order again", ErrUndecided)
+		return fmt.Errorf("accept a loss: %w: does the metastore answer? Give the order again", ErrUndecided)
 	}
 	for _, a := range m.Accepted {
 		for _, slot := range a.Slots {

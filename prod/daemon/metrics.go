@@ -133,7 +133,7 @@ func dutyMetrics(m metric.Meter, t *Tally) error {
 
 // outageMetrics say which stores do not answer this process, and whether etcd does.
 func outageMetrics(m metric.Meter, c *Cluster) error {
-	_, err := m.Int64ObservableGauge("nova.outage", metric.WithDescription("1 while a store or etcd is unavailable to this process, or etcd is full"), metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
+	_, err := m.Int64ObservableGauge("nova.outage", metric.WithDescription("1 while a store or the metastore is unavailable to this process, or the metastore is full"), metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 		away := c.incidents.Away()
 		all := []string{exec.MetastoreAnswers, exec.MetastoreSpace}
 		for _, name := range c.storeNames() {

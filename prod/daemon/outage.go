@@ -85,9 +85,12 @@ func (c *Cluster) tryToWrite(ctx context.Context, store core.Store) (core.Op, co
 func (c *Cluster) whoIsAway() string {
 	away := c.incidents.Away()
 	if len(away) == 0 {
-		return "do etcd and the stores answer? nova status says more"
+		return "do the metastore and the stores answer? nova status says more"
 	}
-	return strings.Join(away, " and ") + " does not answer"
+	for i, what := range away {
+		away[i] = exec.DescribeOutage(what)
+	}
+	return strings.Join(away, ", and ")
 }
 
 // askForSpace sends a transaction that would put a row, and whose compare does not hold. Without

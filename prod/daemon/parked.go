@@ -73,7 +73,7 @@ func (s *Session) Unpark(ctx context.Context, o admin.Unparking) (admin.Unpark, 
 		return m, err
 	}
 	if v != core.Done {
-		return m, fmt.Errorf("put parked markers back: %w: do etcd and the stores answer? Markers get new dates, and so the stores' clocks are asked", ErrUndecided)
+		return m, fmt.Errorf("put parked markers back: %w: do the metastore and the stores answer? Markers get new dates, and so the stores' clocks are asked", ErrUndecided)
 	}
 	return m, nil
 }

@@ -29,7 +29,7 @@ func (s *Shutdown) Ready(ctx context.Context, c *Cluster) error {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, readyWithin, fmt.Errorf("etcd has not answered for %v", readyWithin))
+	ctx, cancel := context.WithTimeoutCause(ctx, readyWithin, fmt.Errorf("the metastore has not answered for %v", readyWithin))
 	defer cancel()
 	for _, star := range s.Stars {
 		if err := c.registered(ctx, "star "+star.id, star.Done(), keys.Star(star.id), star.Process()); err != nil {

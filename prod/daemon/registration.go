@@ -6,6 +6,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/remedy"
 )
 
 // keepRegistered looks now and then whether the star's registration stands, until the star ends.
@@ -30,7 +31,7 @@ func (s *Star) keepRegistered(every time.Duration) {
 		holder, err := format.DecodeStar(r.Val)
 		taken := r.Outcome == core.OK && err == nil && holder.Process != s.Process()
 		if taken && !told {
-			s.log.Warn("another process has this star's name: this one waits until the other's lease has run out. Two stars need two names: see --star", "star", s.id, "holder", holder.Process)
+			s.log.Warn("another process has this star's name: this one waits until the other's lease has run out", "advice", remedy.NameStars, "star", s.id, "holder", holder.Process)
 		}
 		told = taken
 	}

@@ -13,6 +13,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/restore"
+	"nova/internal/remedy"
 	"nova/prod/s3store"
 )
 
@@ -48,7 +49,7 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 		defer cl.Close()
 		err = cl.checkAllAnswer()
 	} else if ctx.Err() == nil && isGone(err) {
-		err = fmt.Errorf("%w; %s", err, aboutLostBucket)
+		err = remedy.LostBucket.Errorf("%w", err)
 	}
 	if err == nil && (o.RefuseAlive || o.CheckOnly) {
 		err = r.lookFirst(ctx, cl, &o)
@@ -70,7 +71,11 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 	})
 	switch r.Report = m.Report; {
 	case err != nil:
-		return r, fmt.Errorf("restore: interrupted while %s: run nova restore again: %w", r.Phase, cmp.Or(context.Cause(ctx), err))
+		return r, remedy.RestoreAgain.Errorf("restore: interrupted while %s: %w", r.Phase, cmp.Or(context.Cause(ctx), err))
+	case r.Why == restore.InUse:
+		return r, fmt.Errorf("restore: %w", errInUse)
+	case r.Why == restore.NoSpace:
+		return r, remedy.MakeRoom.After("before the next attempt,").Errorf("restore: %s", r.Why)
 	case v != core.Done:
 		return r, cl.incidents.Explain(errors.New("restore: " + r.Why))
 	case o.CheckOnly:
@@ -91,7 +96,7 @@ func (r *Restored) lookFirst(ctx context.Context, cl *Cluster, o *RestoreOptions
 	if err != nil {
 		return err
 	} else if len(first.Rows) > 0 && unfinished == 0 {
-		return errors.New(restore.InUse)
+		return errInUse
 	}
 	if o.Progress != nil {
 		o.Progress(restore.Report{Phase: restore.Asking})
@@ -118,7 +123,7 @@ func (r *Restored) checkLog(ctx context.Context, cl *Cluster, o *RestoreOptions)
 	return ctx.Err()
 }
 
-const aboutLostBucket = "a bucket that is gone for good needs --lost-bucket"
+var errInUse = remedy.Restore.Errorf("the metastore is in use")
 
 // isGone reports whether a bucket or its contents are absent. One that denies access may be intact.
 func isGone(err error) bool {
@@ -129,7 +134,7 @@ func isGone(err error) bool {
 func (c *Cluster) checkAllAnswer() error {
 	for _, name := range c.storeNames() {
 		if _, late := c.objects[name].(*lateStore); late {
-			return fmt.Errorf("bucket %s does not answer; %s", name, aboutLostBucket)
+			return remedy.LostBucket.Errorf("bucket %s does not answer", name)
 		}
 	}
 	return nil

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,12 +13,13 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/daemon/internal/gate"
 	"nova/prod/exec"
 )
 
 // ErrAlive is wrapped by the error of a restore that has found running processes.
-var ErrAlive = errors.New("a restore would end them for good: if their etcd is really lost, stop them or give --force")
+var ErrAlive = remedy.StopRunning.Errorf("a restore would end them for good")
 
 // running is the stars and auditors of this process.
 type running struct {

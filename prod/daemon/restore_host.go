@@ -12,7 +12,7 @@ import (
 	"nova/prod/exec"
 )
 
-var errRestoreReconnected = errors.New("etcd was restarted, replaced or cut off, and may have lost rows that were loaded")
+var errRestoreReconnected = errors.New("the metastore was restarted, replaced or cut off, and may have lost rows that were loaded")
 
 // runRestore runs the machine of a restore, until the metastore's connection number rises. No gate
 // can check unpublished rows, and an older copy that has the claim would accept the remaining ones.

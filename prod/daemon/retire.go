@@ -11,6 +11,7 @@ import (
 	"nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/remedy"
 )
 
 // RetireOptions say which bucket to retire, and what may be lost.
@@ -48,7 +49,7 @@ func RetireBucket(ctx context.Context, c Config, o RetireOptions) (Retirement, e
 	r := Retirement{Bucket: o.Bucket}
 	for class, names := range c.Buckets {
 		if c.Buckets[class] = slices.DeleteFunc(slices.Clone(names), func(b string) bool { return b == o.Bucket }); len(c.Buckets[class]) == 0 {
-			return r, fmt.Errorf("retire bucket %s: class %s would have none: give --%[2]s-bucket another bucket of the cluster; nova init adds a new one", o.Bucket, core.Class(class))
+			return r, remedy.AddBucket.After("a new one must join first:").Errorf("retire bucket %s: class %s would have none: give --%[2]s-bucket another bucket of the cluster", o.Bucket, core.Class(class))
 		}
 	}
 	cl, err := Open(ctx, c)

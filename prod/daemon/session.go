@@ -266,7 +266,7 @@ func (s *Session) Commit(ctx context.Context, writes ...core.Write) (applied boo
 	case core.Unknown:
 		return false, fmt.Errorf("commit a change: %w: %s", ErrUndecided, s.c.whoIsAway())
 	default:
-		return false, fmt.Errorf("write to etcd: %s: %w", r.Outcome, ErrUndecided)
+		return false, fmt.Errorf("write to the metastore: %s: %w", r.Outcome, ErrUndecided)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/internal/remedy"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -118,24 +119,23 @@ func noClusterError(ctx context.Context, stores []*s3store.Store) error {
 	for _, s := range stores {
 		others, err := s.Clusters(ctx)
 		if len(others) > 0 {
-			return fmt.Errorf("etcd's prefix holds no cluster, and bucket %s holds %s: %w", s.Bucket(), listClusters(others), ErrOnlyInBucket)
+			return fmt.Errorf("the metastore holds no cluster, and bucket %s holds %s: %w", s.Bucket(), listClusters(others), ErrOnlyInBucket)
 		}
 		failed = errors.Join(failed, err)
 	}
-	return errors.Join(errNoCluster, failed)
+	return errors.Join(failed, errNoCluster)
 }
 
-var errNoCluster = errors.New("etcd's prefix holds no cluster: make one with nova init, bring a lost one back with nova restore, or give the --etcd and --etcd-prefix of the one that is meant")
+var errNoCluster = remedy.MakeCluster.Errorf("the metastore holds no cluster")
 
 // strangerError says that a bucket is none of the cluster's, and whose it is.
 func (c *Cluster) strangerError(ctx context.Context, s *s3store.Store) error {
 	others, _ := s.Clusters(ctx) // if it does not answer, the bucket is refused all the same
 	others = slices.DeleteFunc(others, func(o format.Cluster) bool { return o == c.identity.Cluster })
 	if len(others) == 0 {
-		return fmt.Errorf("bucket %s is none of %s: add it with nova init, given the same buckets", s.Bucket(), c.identity.Cluster)
+		return remedy.AddBucket.Errorf("bucket %s is none of %s", s.Bucket(), c.identity.Cluster)
 	}
-	return fmt.Errorf("bucket %s is none of %s, and holds %s: give the --etcd and --etcd-prefix of the cluster that is meant, or add the bucket with nova init --beside, given the same buckets",
-		s.Bucket(), c.identity.Cluster, listClusters(others))
+	return remedy.ShareBucket.Errorf("bucket %s is none of %s, and holds %s", s.Bucket(), c.identity.Cluster, listClusters(others))
 }
 
 // admitStore asks a store whose it is and what it can do.

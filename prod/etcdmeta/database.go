@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
+	"nova/internal/remedy"
 	"nova/prod/exec"
 )
 
@@ -45,7 +46,7 @@ func (d Database) Rows(ctx context.Context, rev int64, from, end string, limit i
 		page, _, err = read(0, from, end, limit)
 	}
 	if errors.Is(err, rpctypes.ErrCompacted) {
-		err = fmt.Errorf("the rows took longer to read than etcd keeps its history: retry, or raise --auto-compaction-retention: %w", err)
+		err = remedy.KeepHistory.After("retry, or").Errorf("the rows took longer to read than etcd keeps its history: %w", err)
 	}
 	if err != nil {
 		return core.Reply{Outcome: outcome(err)}, fmt.Errorf("scan [%s, %s): %w", from, end, err)

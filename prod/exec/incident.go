@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/remedy"
 )
 
 // Incidents tells an outage in two lines, whatever the number of requests that fail: one when a
@@ -45,6 +47,19 @@ const (
 	MetastoreAnswers = "etcd"
 	MetastoreSpace   = "etcd-space"
 )
+
+// DescribeOutage says what it means that a name is in Away.
+func DescribeOutage(what string) string {
+	if what == MetastoreSpace {
+		return "the metastore is full"
+	}
+	return subject(what) + " does not answer"
+}
+
+// subject is for sentences. The names themselves are labels of a metric, also on PostgreSQL.
+func subject(what string) string {
+	return cmp.Or(map[string]string{MetastoreAnswers: "the metastore", MetastoreSpace: "the metastore's space"}[what], what)
+}
 
 // Hear takes note of one answer. It reports whether nobody needs to be told of the answer by
 // itself.
@@ -129,9 +144,9 @@ func (i *Incidents) fail(log *slog.Logger, what string, err error) (told bool) {
 	if !x.away && (x.unanswered >= outageRequests || x.unanswered >= outageFewer && x.last.Sub(x.first) >= outageAfter) {
 		x.away = true
 		if what == MetastoreSpace {
-			log.Error("etcd has no space: work that writes to it waits. Free space and disarm its alarm: nova status says how much there is", "requests", x.unanswered, "err", err)
+			log.Error("the metastore has no space: work that writes to it waits", "advice", remedy.MakeRoom, "requests", x.unanswered, "err", err)
 		} else {
-			log.Error("an outage begins: "+what+" does not answer", "of", what, "requests", x.unanswered, "since", x.first.Format(time.RFC3339), "err", err)
+			log.Error("an outage begins: "+DescribeOutage(what), "of", what, "requests", x.unanswered, "since", x.first.Format(time.RFC3339), "err", err)
 		}
 	}
 	return true
@@ -150,7 +165,7 @@ func (i *Incidents) answer(log *slog.Logger, what string) {
 	}
 	if x.answered++; x.answered >= backRequests && time.Since(x.last) >= backAfter {
 		delete(i.all, what)
-		log.Warn("an outage is over: "+what+" is back", "of", what, "requests", x.unanswered, "lasted", x.last.Sub(x.first).Round(time.Second).String())
+		log.Warn("an outage is over: "+subject(what)+" is back", "of", what, "requests", x.unanswered, "lasted", x.last.Sub(x.first).Round(time.Second).String())
 	}
 }
 

@@ -78,12 +78,12 @@ func TestAnOutageIsToldInTwoLines(t *testing.T) {
 		for range 1000 {
 			logs[0].logReply(&put, core.Reply{Outcome: core.NoSpace}, errors.New("no space"))
 		}
-		lines("etcd has no space")
+		lines("the metastore has no space")
 		time.Sleep(backAfter)
 		for range backRequests {
 			logs[0].logReply(&put, core.Reply{}, nil)
 		}
-		lines("etcd-space is back")
+		lines("the metastore's space is back")
 	})
 }
 

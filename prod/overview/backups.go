@@ -63,7 +63,7 @@ func (o *Overview) backups(ctx context.Context) (b Backups, err error) {
 func (s *Status) judgeBackups(d *core.Dials) {
 	stale := max(staleBackups*cmp.Or(d.BackupEvery, daemon.DefaultBackupEvery), 60_000)
 	if s.keepsBackups() && s.Backups.Known && s.At-s.Backups.Newest > stale {
-		s.Reasons = append(s.Reasons, "backups of etcd: "+s.backupLine()+". Garbage stays until there are new ones: nova backup now takes one, or says why it cannot")
+		s.Reasons = append(s.Reasons, "backups of the metastore: "+s.backupLine()+". Garbage stays until there are new ones: nova backup now takes one, or says why it cannot")
 	}
 }
 
@@ -85,7 +85,7 @@ func (s *Status) judgeTasks(works []daemon.Work) {
 func (s *Status) backupLine() string {
 	switch {
 	case !s.keepsBackups():
-		return "none: etcd is not protected before nova upgrade"
+		return "none: the metastore is not protected before nova upgrade"
 	case !s.Backups.Known:
 		return "unknown without the stores"
 	case s.Backups.Newest == 0:
@@ -104,9 +104,9 @@ func (o *Overview) tellFloor(ctx context.Context, e *Explanation, key string, du
 		return
 	}
 	if due <= daemon.WallClock() {
-		e.is("%s", o.config.named("garbage: it waits for a backup of etcd"))
+		e.is("garbage: it waits for a backup of the metastore")
 	}
-	e.tell(0, "%s", o.config.named("the object is deleted only once two backups of etcd know that it is dead, which is not so yet: see nova backup ls"))
+	e.tell(0, "the object is deleted only once two backups of the metastore know that it is dead, which is not so yet: see nova backup ls")
 }
 
 // tellSweep reports whether the sweep of a restore watches an object.
@@ -122,7 +122,7 @@ func (o *Overview) tellSweep(ctx context.Context, e *Explanation, k *keys.Settle
 		if badKey != nil || badValue != nil || !k.HasInc || !restore.Orphaned(generation, restored, k.Inc) || k.Key() <= restored.Swept {
 			continue
 		}
-		e.tell(restored.At, "%s", o.config.named("etcd was restored from a backup that is older than the object. Its records are read from where they were then"))
+		e.tell(restored.At, "the metastore was restored from a backup that is older than the object. Its records are read from where they were then")
 		e.watched("marker", r.Key, restored.At, 0)
 		if at := restored.At + o.Dials.OrphanGrace; i < restore.Held(rows) {
 			e.is("left over from before a restore: it may hold lost records, and stays until you delete it")

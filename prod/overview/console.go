@@ -134,7 +134,7 @@ func (p *Console) serveWhy(w http.ResponseWriter, r *http.Request) {
 		return err
 	})
 	if err != nil {
-		a.Problem, a.Name = p.config.reword(err.Error()), what
+		a.Problem, a.Name = p.config.problem(err), what
 	}
 	render(w, "why", a)
 }
@@ -155,7 +155,7 @@ func (p *Console) serveStreams(w http.ResponseWriter, r *http.Request) {
 		return err
 	})
 	if err != nil {
-		l.Problem = p.config.reword(err.Error())
+		l.Problem = p.config.problem(err)
 	}
 	render(w, "streams", l)
 }

@@ -89,7 +89,7 @@ func (p *Console) serveBasins(w http.ResponseWriter, r *http.Request) {
 		return err
 	})
 	if t.Now = Moment(nowMs()); err != nil {
-		t.Problem = p.config.reword(err.Error())
+		t.Problem = p.config.problem(err)
 	}
 	render(w, "basins", t)
 }

@@ -29,7 +29,7 @@ func TestTheMonthlyCostOfRequests(t *testing.T) {
 		u := usageOf(nil, reports, 0)
 		u.Revisions = 1
 		u.price(c.prices)
-		lines := u.lines()
+		lines := u.lines(etcdName)
 		if last := lines[len(lines)-1]; last.Name != "S3 cost" || !strings.HasPrefix(last.Text, c.want) {
 			t.Errorf("%s: %v, want %s", c.name, last, c.want)
 		}

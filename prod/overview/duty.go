@@ -110,7 +110,7 @@ func (d *Duty) follow(now core.Ms, works []daemon.Work, auditors []Auditor, paus
 			human.Count(d.Due, "marker"), Span(d.Oldest), Span(min(now-d.LastDone, d.Oldest)))
 	case d.Grown > 0:
 		d.State = Behind
-		d.Why = fmt.Sprintf("its backlog has grown by %s in %s, and will not clear at this load: start more auditors, or see docs/alerts/NovaBacklogGrowing.md",
+		d.Why = fmt.Sprintf("its backlog has grown by %s in %s, and will not clear at this load: add auditors or processors, or see docs/alerts/NovaBacklogGrowing.md",
 			human.Count(d.Grown, "marker"), Span(grownFor))
 	default:
 		d.State = AtWork

@@ -27,7 +27,7 @@ func TestAGrowingBacklogIsNotPromisedToClear(t *testing.T) {
 		}
 		s := Status{Stars: []daemon.Node{{Alive: true}}, Auditors: []Auditor{{Name: "a"}}, Duties: []Duty{{Name: "retention", Due: 1000}}}
 		s.Duties[0].follow(1, works, s.Auditors, nil, &dials)
-		s.judge()
+		s.judge(&Config{})
 		var table strings.Builder
 		if err := s.printDuties(&table); err != nil {
 			t.Fatal(err)

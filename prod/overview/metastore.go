@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
@@ -33,11 +32,6 @@ func (c *Config) metastoreName() string {
 	return etcdName
 }
 
-// named puts the metastore's name into a text about etcd, which must hold nothing of a user's.
-func (c *Config) named(text string) string {
-	return strings.ReplaceAll(text, etcdName, c.metastoreName())
-}
-
 func (s *Status) metastoreName() string { return cmp.Or(s.Metastore, etcdName) }
 
 // memberLine describes a member of etcd, or the primary of PostgreSQL.
@@ -52,14 +46,10 @@ func (s *Status) memberLine(m *etcdmeta.Member) string {
 	return fmt.Sprintf("%s, %s, %s, %s on disk", m.Address, m.Name, use, Bytes(m.Bytes))
 }
 
-// usageLines are those of s.Usage. PostgreSQL's name is too long for their first column.
-func (s *Status) usageLines() []usageLine {
-	lines := s.Usage.lines()
-	if s.Metastore == postgresName {
-		words := strings.NewReplacer("etcd holds", "tables hold", "etcd", "table")
-		for i, line := range lines {
-			lines[i] = usageLine{words.Replace(line.Name), strings.Replace(line.Text, "history and other", "other", 1)}
-		}
+// memberName introduces what a member reports.
+func (c *Config) memberName(m *etcdmeta.Member) string {
+	if c.Postgres != nil {
+		return postgresName
 	}
-	return lines
+	return "etcd: member " + m.Name + " says"
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 	"nova/prod/s3store"
@@ -30,7 +31,9 @@ type Config struct {
 	EtcdQuota int64 // bytes; counts only if neither etcd nor a process reports a quota
 	// Prices are those of the cost in a status. Nil means DefaultPrices.
 	Prices *Prices
-	// Reword fits the remedies of a status to how the cluster is run. Nil leaves those for a fleet on etcd.
+	// Setup chooses the advice. The zero value is a fleet on etcd.
+	Setup remedy.Setup
+	// Reword, unless nil, lets another program change the texts of problems.
 	Reword func(string) string
 	// Postgres, unless nil, replaces Meta. It is called for each look, and may connect then.
 	Postgres func(context.Context) (Metastore, error)
@@ -42,6 +45,9 @@ func (c *Config) reword(text string) string {
 	}
 	return c.Reword(text)
 }
+
+// problem is the text of an error, with its advice.
+func (c *Config) problem(err error) string { return c.reword(c.Setup.Error(err).Error()) }
 
 // ErrNotWanted is the reason why the stores are not asked, if nobody wants to know.
 var ErrNotWanted = errors.New("nobody wants to know")

@@ -49,7 +49,7 @@ func (s *Status) Print(to io.Writer) error {
 			return err
 		}
 		b.WriteByte('\n')
-		for _, line := range s.usageLines() {
+		for _, line := range s.Usage.lines(s.Metastore) {
 			fmt.Fprintf(&b, "%-14s%s\n", line.Name, line.Text)
 		}
 	}

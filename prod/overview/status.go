@@ -15,6 +15,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 )
@@ -92,15 +93,15 @@ func StatusOf(ctx context.Context, c Config) Status {
 func statusOf(ctx context.Context, c Config) Status {
 	meta, err := c.metastore(ctx)
 	if err != nil {
-		return NoAnswerOf(nil, err)
+		return NoAnswerOf(nil, c.Setup.Error(err))
 	}
 	members, err := meta.Health(ctx)
 	if err != nil {
-		return NoAnswerOf(members, err)
+		return NoAnswerOf(members, c.Setup.Error(err))
 	}
 	o, err := Open(ctx, c)
 	if err != nil {
-		return NoAnswerOf(members, err)
+		return NoAnswerOf(members, c.Setup.Error(err))
 	}
 	defer o.Close()
 	return o.status(ctx, members)
@@ -146,9 +147,9 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	})
 	var refs refRows
 	read("live data and garbage", func() (err error) { s.Space, s.Missing, err = o.space(ctx, s.At, &refs); return err })
-	read("the use of etcd", func() (err error) { s.Usage, err = o.usage(ctx, members); return err })
+	read("the use of the metastore", func() (err error) { s.Usage, err = o.usage(ctx, members); return err })
 	all.Wait()
-	s.Usage.Partial = s.unread("the use of etcd") || s.unread("live data and garbage")
+	s.Usage.Partial = s.unread("the use of the metastore") || s.unread("live data and garbage")
 	s.Usage.addRows("spans", refs.spans)
 	s.Usage.addRows("catalog", refs.catalog)
 	slices.Sort(s.Unread)
@@ -170,10 +171,10 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	s.noteFormat(membership)
 	s.judgeBackups(&o.Dials)
 	s.judgeTasks(works)
-	s.judge()
+	s.judge(&o.config)
 	if len(s.Auditors) == 0 && !errors.Is(o.noStores, ErrNotWanted) { // They would have ended.
 		if err := o.Outdated(ctx); err != nil { // Then no other remedy applies.
-			s.Verdict, s.Reasons = Look, []string{"no star or auditor starts on this etcd, and the rest of this status is out of date: " + err.Error()}
+			s.Verdict, s.Reasons = Look, []string{"no star or auditor starts on this metastore, and the rest of this status is out of date: " + o.config.Setup.Error(err).Error()}
 		}
 	}
 	return s
@@ -200,7 +201,7 @@ func (o *Overview) nodes(ctx context.Context) (stars []daemon.Node, auditors []A
 }
 
 // judge says whether somebody must look, and where.
-func (s *Status) judge() {
+func (s *Status) judge(c *Config) {
 	look := func(format string, args ...any) { s.Reasons = append(s.Reasons, fmt.Sprintf(format, args...)) }
 	for i := range s.Etcd {
 		m := &s.Etcd[i]
@@ -208,10 +209,10 @@ func (s *Status) judge() {
 			look("etcd: member %s at %s does not answer: %s", cmp.Or(m.Name, "?"), m.Address, m.Problem)
 		}
 		for _, a := range m.Alarms {
-			look("etcd: member %s says: %s", m.Name, a)
+			look("%s: %s", c.memberName(m), a)
 		}
 	}
-	s.Reasons = append(s.Reasons, s.Usage.problems()...)
+	s.Reasons = append(s.Reasons, s.Usage.problems(c)...)
 	for i := range s.Stores {
 		if x := &s.Stores[i]; !x.Answers && !x.Retired {
 			look("store %s: %s", x.Name, x.Problem)
@@ -223,10 +224,10 @@ func (s *Status) judge() {
 		}
 	}
 	if s.Auditors == nil && !s.unread("stars and auditors") {
-		look("no auditor runs: nothing is rewritten, and no garbage goes. Start one: nova auditor")
+		look("no auditor runs: nothing is rewritten, and no garbage goes. %s", remedy.StartAuditor.For(c.Setup))
 	}
 	if !slices.ContainsFunc(s.Stars, func(n daemon.Node) bool { return n.Alive }) && !s.unread("stars and auditors") {
-		look("no star runs: nobody can append or read. Start one: nova star")
+		look("no star runs: nobody can append or read. %s", remedy.StartStar.For(c.Setup))
 	}
 	for i := range s.Duties {
 		if d := &s.Duties[i]; d.State == Still || d.State == Failing || d.State == Behind {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"nova/core"
+	"nova/internal/remedy"
 	"nova/prod/etcdmeta"
 	"nova/prod/internal/usage"
 )
@@ -151,41 +152,43 @@ func (u *Usage) space() core.Space { return core.Space{InUse: u.InUse, Quota: u.
 
 // problems says why an operator must act. Below half of the quota growth is no problem: span rows
 // pile up until early rewrites begin.
-func (u *Usage) problems() (all []string) {
+func (u *Usage) problems(c *Config) (all []string) {
 	switch space := u.space(); {
 	case space.Reaches(core.RefuseAppends):
-		all = append(all, u.filling("appends and new streams are refused"))
+		all = append(all, u.filling(c, "appends and new streams are refused"))
 	case space.Reaches(core.RefuseCreates):
-		all = append(all, u.filling("new streams are refused"))
+		all = append(all, u.filling(c, "new streams are refused"))
 	case space.Reaches(core.RewriteSooner) && u.FullIn >= 0 && u.FullIn < warnFullIn:
-		all = append(all, u.filling("at this rate appends are refused in "+Span(u.FullIn).String()))
+		all = append(all, u.filling(c, "at this rate appends are refused in "+Span(u.FullIn).String()))
 	}
 	if u.Uncompacted > warnUncompacted {
-		all = append(all, fmt.Sprintf("etcd has not been compacted for %s: start it with --auto-compaction-retention 5m", Span(u.Uncompacted)))
+		all = append(all, fmt.Sprintf("%s has not been compacted for %s: %s", c.metastoreName(), Span(u.Uncompacted), remedy.StartCompaction.For(c.Setup)))
 	}
 	if u.BackupOvertaken {
-		all = append(all, "compaction overtakes the backups, and garbage stays until one succeeds: "+
-			"raise etcd's --auto-compaction-retention above the time that a backup takes")
+		all = append(all, "compaction overtakes the backups, and garbage stays until one succeeds: "+remedy.KeepHistory.For(c.Setup))
 	}
 	return slices.Concat(all, u.Unreachable, u.Files)
 }
 
 // filling names the consequence of etcd's use, its largest cause, and the remedy.
-func (u *Usage) filling(consequence string) string {
-	cause, remedy := "history", "compact etcd more often"
+func (u *Usage) filling(c *Config, consequence string) string {
+	cause, advice := "history", remedy.CompactMore.For(c.Setup)
 	if u.Partial {
-		cause, remedy = "what could not be read", "check auditors and compaction"
+		cause, advice = "what could not be read", "check auditors and compaction"
 	} else if len(u.Rows) > 0 && u.Rows[0].Bytes > u.otherBytes()/2 { // Part of the rest is free space in the rows' pages.
 		switch cause = u.Rows[0].Kind; cause {
 		case "streams", "catalog":
-			remedy = "delete or trim streams"
+			advice = "delete or trim streams"
 		default:
-			remedy = "run more auditors"
+			advice = remedy.MoreAuditors.For(c.Setup)
 		}
+	} else if c.Postgres != nil { // Its quota counts only live rows.
+		cause, advice = "rows of several kinds", "delete streams"
 	} else if u.Uncompacted <= shortHistory {
-		cause, remedy = "history or partly empty pages", "run etcdctl defrag on one member at a time, and if that frees little, compact etcd more often"
+		cause, advice = "history or partly empty pages", remedy.Defragment.For(c.Setup)
 	}
-	return fmt.Sprintf("etcd uses %d%% of its quota, mostly for %s, and %s: %s, or raise the quota", 100*u.InUse/u.Quota, cause, consequence, remedy)
+	return fmt.Sprintf("%s uses %d%% of its quota, mostly for %s, and %s: %s, or %s",
+		c.metastoreName(), 100*u.InUse/u.Quota, cause, consequence, advice, remedy.RaiseQuota.For(c.Setup))
 }
 
 // otherBytes is the part of etcd's use that the rows do not explain.
@@ -200,7 +203,7 @@ func (u *Usage) otherBytes() int64 {
 // usageLine is one line of the status, and one row of the console.
 type usageLine struct{ Name, Text string }
 
-func (u *Usage) lines() []usageLine {
+func (u *Usage) lines(metastore string) []usageLine {
 	if u.Revisions == 0 { // Nothing was read.
 		return nil
 	}
@@ -208,7 +211,10 @@ func (u *Usage) lines() []usageLine {
 	for _, r := range u.Rows {
 		holds = append(holds, fmt.Sprintf("%s %s (%s)", r.Kind, Bytes(r.Bytes), count(r.Rows, "row", "rows")))
 	}
-	rest := "history and other "
+	name, holdsName, rest := etcdName, "etcd holds", "history and other "
+	if metastore == postgresName { // That name is too long for the first column.
+		name, holdsName, rest = "table", "tables hold", "other "
+	}
 	if u.Partial {
 		rest = "not read "
 	}
@@ -240,9 +246,9 @@ func (u *Usage) lines() []usageLine {
 		}
 	}
 	return []usageLine{
-		{"etcd holds", strings.Join(holds, ", ")},
-		{"etcd history", count(u.Revisions, "revision", "revisions") + ", " + history},
-		{"etcd growth", growth},
+		{holdsName, strings.Join(holds, ", ")},
+		{name + " history", count(u.Revisions, "revision", "revisions") + ", " + history},
+		{name + " growth", growth},
 		{"S3 requests", s3},
 		{"S3 cost", cost},
 	}

@@ -69,7 +69,7 @@ func TestUsageProblems(t *testing.T) {
 		c.report.Observed, c.report.Quota = minute, 1000 // This etcd reports no quota.
 		u := usageOf([]etcdmeta.Member{{InUse: c.inUse}, {InUse: 1}}, []usage.Report{c.report, {Observed: 1, Growth: 99}}, 2000)
 		u.addRows("spans", rowSum{1, float64(c.spans)})
-		if got := strings.Join(u.problems(), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+		if got := strings.Join(u.problems(&Config{}), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}

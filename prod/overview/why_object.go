@@ -191,8 +191,8 @@ func (o *Overview) tellStray(ctx context.Context, e *Explanation, key string) (s
 		}
 	}
 	if stands {
-		e.is("%s", o.config.named("it exists, and etcd knows nothing of it: do not delete it by hand"))
-		e.tell(0, "%s", o.config.named("was etcd set back, or is this another copy of it? nova verify says more"))
+		e.is("it exists, and the metastore knows nothing of it: do not delete it by hand")
+		e.tell(0, "was the metastore set back, or is this another copy of it? nova verify says more")
 	}
 	return stands
 }

@@ -212,7 +212,7 @@ func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation,
 				e.Kind = "stream"
 				e.is("gone")
 				e.tell(0, "it was deleted %s", deletedBy(slices.Contains(all[i].ByClient, name)))
-				e.tell(all[i].At, "%s", o.config.named("nothing of it was left in etcd: its objects went, or go, by the duty reap"))
+				e.tell(all[i].At, "nothing of it was left in the metastore: its objects went, or go, by the duty reap")
 				return e, nil
 			}
 		}

@@ -145,7 +145,7 @@ func TestWhyOfMarkers(t *testing.T) {
 		{keys.Slot("s", 1, 6), "it goes when slot 4 of its chain has gone"},
 		{strings.Repeat("0f", 16) + "/" + keys.Slot("s", 1, 2), "another cluster's, which shares the bucket: never delete it"},
 		{b.cluster.Identity().ID + "/nova/cluster", "never delete it"},
-		{keys.Slot("lost", 7, 3), "etcd knows nothing of it: do not delete it by hand"},
+		{keys.Slot("lost", 7, 3), "the metastore knows nothing of it: do not delete it by hand"},
 		{keys.Slot("lost", 7, 4), "gone: there is no such chain"},
 		{batch, "the slots from 4 on of star s, epoch 1"},
 	} {

@@ -7,11 +7,12 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"nova/core"
+	"nova/internal/remedy"
 )
 
 // Errors of Open that a caller may want to wait for, or to word itself.
 var (
-	ErrNoSchema    = errors.New("the schema holds no cluster: check the database and the schema's name, or run nova init or nova restore")
+	ErrNoSchema    = remedy.MakeCluster.Errorf("the schema holds no cluster")
 	ErrUnavailable = errors.New("no answer: check that the server runs, and its host and port")
 	ErrStandby     = errors.New("the server is a standby, or read-only: connect to the primary, list all hosts in the URL, or promote it")
 )

@@ -103,7 +103,7 @@ func testRefusedServers(t *testing.T, s *pgtest.Server) {
 		return errors.Is(err, errFsync)
 	})
 	s.Set("fsync", "on")
-	equal(t, "ErrNoSchema", errors.Is(refused(t, Config{URL: s.URL()}, "nova init"), ErrNoSchema), true)
+	equal(t, "ErrNoSchema", errors.Is(refused(t, Config{URL: s.URL()}, "holds no cluster"), ErrNoSchema), true)
 	equal(t, "the schema", s.SQL("SELECT to_regnamespace('nova')"), "")
 }
 

@@ -77,7 +77,7 @@ func (s *Store) askCluster(ctx context.Context, get getter, want format.Cluster)
 		return &WrongStore{Store: s.name, Cluster: want, Found: fmt.Sprintf(format, args...)}
 	}
 	got, err := s.readCluster(ctx, get, want.ID)
-	remedy := fmt.Sprintf("if only that object is lost or damaged, run nova bucket repair-identity %s, with --from-backup if etcd is lost or stopped", s.bucket)
+	remedy := fmt.Sprintf("if only that object is lost or damaged, run nova bucket repair-identity %s, with --from-backup if the metastore is lost or stopped", s.bucket)
 	key := s.e.root + want.ID + "/" + clusterKey
 	var f *Fault
 	switch {

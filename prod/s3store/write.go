@@ -189,7 +189,7 @@ func (s *Store) complete(ctx context.Context, op *core.Op) (core.Reply, error) {
 	})
 	if err != nil {
 		if f := faultOf(op.Kind, err); f.Code == "InvalidPart" && len(parts) > 1 && !s.partsRefused.Swap(true) {
-			s.e.log.Warn("a store refuses the parts of an upload: if it demands parts of equal size, give auditors --s3-single-put", "store", string(s.name), "err", f)
+			s.e.log.Warn("a store refuses the parts of an upload: if it demands parts of equal size, start with --s3-single-put", "store", string(s.name), "err", f)
 		}
 		return failed(op.Kind, err)
 	}

@@ -52,7 +52,7 @@ func TestARestoreNoticesAFailover(t *testing.T) {
 		}
 		_, err := daemon.Restore(context.Background(), config, daemon.RestoreOptions{})
 		r.net.landing.Wait()
-		if !strings.Contains(fmt.Sprint(err), "run nova restore again: etcd was restarted") || a.has(keys.ClusterKey) {
+		if !strings.Contains(fmt.Sprint(err), "the metastore was restarted") || a.has(keys.ClusterKey) {
 			t.Errorf("across a failover: %v; published: %v", err, a.has(keys.ClusterKey))
 		}
 		_, err = daemon.Restore(context.Background(), config, daemon.RestoreOptions{})

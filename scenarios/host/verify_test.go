@@ -41,7 +41,7 @@ func TestVerifyReportsTwoHistories(t *testing.T) {
 		for i, name := range []string{"alice", "bob"} {
 			must(session.Commit(ctx, core.Put(keys.Stream(7), format.Stream{Bucket: "b", Name: name, Birth: core.Ms(i)}.Encode())))
 			v := must(c.Verify(ctx, daemon.VerifyOptions{Quick: true}))
-			reported := slices.ContainsFunc(v.Breaches, func(b law.Breach) bool { return strings.Contains(b.What, "two copies of etcd") })
+			reported := slices.ContainsFunc(v.Breaches, func(b law.Breach) bool { return strings.Contains(b.What, "two copies of the metastore") })
 			if reported != (i == 1) {
 				t.Errorf("after %s, verify finds %v", name, v.Breaches)
 			}

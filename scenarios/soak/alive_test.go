@@ -44,7 +44,7 @@ func TestARestoreBesideLivingProcesses(t *testing.T) {
 	d.must(d.processes[2].Start(d.nova))
 	restore(false, "auditor auditor")
 	restore(true, "as generation 2", "--force")
-	if log := d.processes[2].AwaitFailure(); !strings.Contains(log, "nova restore has replaced this etcd") {
+	if log := d.processes[2].AwaitFailure(); !strings.Contains(log, "a restore has replaced this metastore") {
 		t.Errorf("the auditor has ended for another reason:\n%s", log)
 	}
 }

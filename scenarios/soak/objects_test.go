@@ -201,7 +201,7 @@ func TestServeBeginsNoClusterBesideOneThatLostItsObject(t *testing.T) {
 	repair := []string{"bucket", "repair-identity", "served", "--from-backup"}
 	for _, harm := range []func(string) error{os.Remove, flipFirstBit} {
 		s.must(harm(objects[0]))
-		s.refused("holds a cluster")
+		s.refused("this is not its metastore")
 		s.refused("nova bucket repair-identity served, with --from-backup", "--restore")
 		s.run(true, "again", repair...)
 	}

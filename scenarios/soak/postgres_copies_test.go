@@ -12,7 +12,7 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-const olderThanBuckets = "PostgreSQL is older than the buckets"
+const olderThanBuckets = "the metastore is older than the buckets"
 
 func TestPostgresPromotesASynchronousStandby(t *testing.T) {
 	p := newPair(t)
@@ -62,7 +62,7 @@ func TestPostgresIsSetBack(t *testing.T) {
 	for _, command := range []string{"star --listen 127.0.0.1:0", "auditor", "init", "upgrade", "backup now"} {
 		p.run(false, olderThanBuckets, append(strings.Fields(command), p.flags...)...)
 	}
-	p.run(false, "schema is in use", "restore")
+	p.run(false, "metastore is in use", "restore")
 	p.restoreBoth()
 }
 
@@ -104,8 +104,8 @@ func TestPostgresIsCloned(t *testing.T) {
 	if late.Create(t.Context(), s2.StreamConfig{}) == nil {
 		t.Error("both databases acknowledge changes")
 	}
-	p.awaitEnd("a copy of this database", original)
-	p.refused("a copy of this database")
+	p.awaitEnd("a copy of this metastore", original)
+	p.refused("a copy of this metastore")
 	load.ReadFrom(p.churn.client)
 	appendSome()
 	p.must(load.ReadBack(4))
@@ -125,7 +125,7 @@ func TestPostgresTakesAClusterAndGivesItBack(t *testing.T) {
 		t.Error("the dry run has made the schema")
 	}
 	d.run(true, "lost      nothing", "restore", "--force", "--postgres", postgres.URL())
-	d.run(false, "has replaced this etcd", "auditor", localDials)
+	d.run(false, "has replaced this metastore", "auditor", localDials)
 	d.Postgres = postgres
 	d.startAll()
 	d.churn.each(t, (*churned).check)
@@ -135,7 +135,7 @@ func TestPostgresTakesAClusterAndGivesItBack(t *testing.T) {
 	stop()
 	d.Postgres = nil
 	d.restore()
-	d.run(false, "has replaced this database", "auditor", localDials, "--postgres", postgres.URL())
+	d.run(false, "has replaced this metastore", "auditor", localDials, "--postgres", postgres.URL())
 }
 
 // The drill of TestEtcdIsLost.

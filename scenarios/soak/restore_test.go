@@ -217,7 +217,7 @@ func (d *disaster) restoreSnapshot(path string, bump uint64) {
 func TestSnapshotsOfEtcd(t *testing.T) {
 	needsSoak(t, "takes a minute, which make test cannot spare")
 	t.Parallel()
-	const refusal = "etcd is older than the buckets: run nova restore"
+	const refusal = "the metastore is older than the buckets: run nova restore"
 	d := newDisaster(t, novabin.Current(t))
 	for _, bump := range []uint64{0, 1_000_000_000} {
 		stop := d.work()

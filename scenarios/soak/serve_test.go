@@ -293,7 +293,7 @@ func TestServeRestoresALostDirectory(t *testing.T) {
 	load, c, ctx := s.load(), s.Client(time.Minute, s.server), t.Context()
 	s.issue(c, "tenant")
 	s.must(c.Stream(client.DefaultBasin, "aging").Create(ctx, s2.StreamConfig{RetentionPolicy: &s2.RetentionPolicy{AgeSecs: 3600}}))
-	s.refused("another process serves bucket served", "--data", s.dir+"2", "--restore")
+	s.refused("stop them first, or check --bucket", "--data", s.dir+"2", "--restore")
 	s.must(load.ReadBack(4))
 
 	s.server.Kill()
@@ -348,7 +348,7 @@ func TestServeGrowsIntoAFleet(t *testing.T) {
 	stop()
 	s.must(load.ReadBack(4))
 	s.run(true, "every invariant holds", append([]string{"verify"}, grown...)...)
-	s.refused("restored elsewhere")
+	s.refused("a restore has replaced this metastore")
 }
 
 // awaitStatus asks the store itself, and not through the server's proxy.

@@ -49,7 +49,7 @@ var steps = []struct {
 }{
 	{"check that every store answers", (*run).checkStores},
 	{"check that no old process is registered", (*run).checkProcesses},
-	{"switch the format in etcd", (*run).switchRows},
+	{"switch the format in the metastore", (*run).switchRows},
 	{"mark the buckets", (*run).markBuckets},
 	{"wait for requests of old processes to expire", (*run).awaitRequests},
 	{"check that no old process has started meanwhile", (*run).checkProcesses},
@@ -58,7 +58,7 @@ var steps = []struct {
 	{"schedule the storage of earlier trims to be freed", (*run).armTrims},
 	{"record that the features of format 2 are ready", (*run).finishFormat2},
 	// Steps that prepare a feature of format 3 go here.
-	{"take backups of etcd", func(r *run, ctx context.Context) error { return r.cluster.BeginBackups(ctx) }},
+	{"take backups of the metastore", func(r *run, ctx context.Context) error { return r.cluster.BeginBackups(ctx) }},
 	{"record that the upgrade is finished", (*run).finish},
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/remedy"
 )
 
 // Source is a metastore that can say how full it is. Quota 0 means that it reports none.
@@ -69,16 +70,16 @@ func (g *Gauge) Run(ctx context.Context, source Source, quota int64, log *slog.L
 			space.Quota, failures = cmp.Or(space.Quota, quota), 0
 			g.Record(space, alarm)
 		} else if failures == 30 {
-			log.Warn("etcd does not report its size, so appends are not held back before it is full: may this etcd user call Status?", "err", err)
+			log.Warn("the metastore does not report its size, so appends are not held back before it is full", "advice", remedy.AllowStatus, "err", err)
 		}
 		// The gap between the two thresholds keeps a cluster at its limit from filling the log.
 		switch space = g.Space(); {
 		case !refusing && space.Reaches(core.RefuseAppends):
 			refusing = true
-			log.Warn("etcd is nearly full: appends are refused until auditors have made room; see nova status", "in_use", space.InUse, "quota", space.Quota)
+			log.Warn("the metastore is nearly full: appends are refused until auditors have made room; see nova status", "in_use", space.InUse, "quota", space.Quota)
 		case refusing && !space.Reaches(core.RefuseCreates):
 			refusing = false
-			log.Info("etcd has room again", "in_use", space.InUse, "quota", space.Quota)
+			log.Info("the metastore has room again", "in_use", space.InUse, "quota", space.Quota)
 		}
 		select {
 		case <-tick.C:

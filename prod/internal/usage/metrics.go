@@ -9,10 +9,10 @@ import (
 )
 
 var (
-	usedBytes   = prometheus.NewDesc("nova_etcd_used_bytes", "Bytes of etcd that hold rows and history", nil, nil)
-	quotaBytes  = prometheus.NewDesc("nova_etcd_quota_bytes", "Bytes at which etcd is full", nil, nil)
-	fullIn      = prometheus.NewDesc("nova_etcd_full_in_seconds", "When etcd is so full that appends are refused, at the growth of the last ten minutes; +Inf without growth", nil, nil)
-	uncompacted = prometheus.NewDesc("nova_etcd_uncompacted_seconds", "For how long this process has seen no compaction of etcd", nil, nil)
+	usedBytes   = prometheus.NewDesc("nova_etcd_used_bytes", "Bytes of the metastore that hold rows and history", nil, nil)
+	quotaBytes  = prometheus.NewDesc("nova_etcd_quota_bytes", "Bytes at which the metastore is full", nil, nil)
+	fullIn      = prometheus.NewDesc("nova_etcd_full_in_seconds", "When the metastore is so full that appends are refused, at the growth of the last ten minutes; +Inf without growth", nil, nil)
+	uncompacted = prometheus.NewDesc("nova_etcd_uncompacted_seconds", "For how long this process has seen no compaction of the metastore", nil, nil)
 	rowCount    = prometheus.NewDesc("nova_etcd_rows", "Rows of the whole cluster, which each auditor counts every five minutes", []string{"kind"}, nil)
 	estimated   = prometheus.NewDesc("nova_estimated", "1 if a metric is estimated from a sample, because the cluster has very many streams", []string{"metric"}, nil)
 	s3Requests  = prometheus.NewDesc("nova_s3_requests_total", "HTTP requests that this process has sent to S3, retries included", []string{"kind"}, nil)

@@ -2,23 +2,21 @@ package gate
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"nova/core"
 	"nova/core/backup"
+	"nova/internal/remedy"
 )
 
 // Errors that end a process.
 var (
-	ErrSuperseded = errors.New(backup.Superseded.String())
-	ErrSetBack    = errors.New(backup.SetBack.String())
-	ErrForked     = fmt.Errorf("%s%w", strings.TrimSuffix(backup.Forked.String(), ErrSetBack.Error()), ErrSetBack)
-	ErrReplaced   = errors.New("etcd's prefix holds this cluster no more: run nova restore into an empty prefix")
+	ErrSuperseded = remedy.Restore.After("use the restored one, or finish that restore. If it is gone,").Errorf("%s", backup.Superseded)
+	ErrSetBack    = remedy.Restore.Errorf("%s", backup.SetBack)
+	ErrForked     = remedy.Restore.After("use that one. If it is gone,").Errorf("%w: %s", ErrSetBack, backup.Forked)
+	ErrReplaced   = remedy.Restore.Errorf("the metastore holds this cluster no more")
 )
 
 const (
@@ -98,7 +96,7 @@ func (g *Gate) checkAll(ctx context.Context) bool {
 		return false
 	}
 	if g.state == reconnected {
-		g.Log.Info("etcd matches the buckets: work goes on")
+		g.Log.Info("the metastore matches the buckets: work goes on")
 		g.rules = backup.Gate{}
 	}
 	g.state, g.confirmer = checked, passed

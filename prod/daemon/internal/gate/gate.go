@@ -107,7 +107,7 @@ func Open(ctx context.Context, c Config) (*Gate, error) {
 		g.Close()
 		return nil, cmp.Or(g.refusal, err)
 	} else if err != nil {
-		g.Log.Warn("etcd is still being compared with the buckets: nothing is written until that has ended")
+		g.Log.Warn("the metastore is still being compared with the buckets: nothing is written until that has ended")
 	}
 	for store := range c.Stores {
 		g.running.Go(func() { g.watch(store) })

@@ -16,9 +16,9 @@ import (
 // ErrReconnected is the cause with which machines are dropped after all connections to etcd were
 // lost. What answers now may be a snapshot that passes the check, and lacks revisions that they
 // remember.
-var ErrReconnected = errors.New("all connections to etcd were lost")
+var ErrReconnected = errors.New("all connections to the metastore were lost")
 
-var errUnchecked = errors.New("etcd is yet to be compared with the buckets, which needs a standard store")
+var errUnchecked = errors.New("the metastore is yet to be compared with the buckets, which needs a standard store")
 
 // ForMachine returns a context that also ends when machines must be dropped.
 func (g *Gate) ForMachine(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -134,7 +134,7 @@ func (s *Session) admit(ctx context.Context, writes bool) (_ context.Context, er
 // noteConnection takes the number of the connection that a request is about to use. g.mu is held.
 func (g *Gate) noteConnection(connection uint64) {
 	if g.connection != 0 && connection > g.connection && g.state != refused {
-		g.Log.Warn("all connections to etcd were lost: work starts again once etcd is compared with the buckets")
+		g.Log.Warn("all connections to the metastore were lost: work starts again once the metastore is compared with the buckets")
 		g.state = reconnected
 		g.losses++
 		g.dropMachines(ErrReconnected)

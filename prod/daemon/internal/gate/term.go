@@ -11,7 +11,7 @@ import (
 	"nova/prod/exec"
 )
 
-var errNoTerm = errors.New("etcd's term cannot be recorded in the buckets, which needs etcd and a standard store")
+var errNoTerm = errors.New("the term cannot be recorded in the buckets, which needs the metastore and a standard store")
 
 // term is the process's progress with backup.TakeTerm since it connected to etcd.
 type term struct {
@@ -133,7 +133,7 @@ func (g *Gate) noteUnreadable(store core.Store, key string) {
 	defer g.mu.Unlock()
 	object := string(store) + "/" + g.ClusterID + "/" + key
 	if object == g.term.unreadable {
-		g.Log.Error("the object of an unfinished term is damaged: make sure that no copy of etcd is in use, and delete it", "object", object)
+		g.Log.Error("the object of an unfinished term is damaged: make sure that no copy of the metastore is in use, and delete it", "object", object)
 	}
 	g.term.unreadable = object
 }

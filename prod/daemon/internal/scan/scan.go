@@ -40,7 +40,7 @@ func Rows(ctx context.Context, meta exec.Database, rev int64, from, end string, 
 const Timeout = 10 * time.Second
 
 // ErrTimeout is the cause when etcd has not answered within Timeout.
-var ErrTimeout = fmt.Errorf("etcd has not answered for %v: does it run?", Timeout)
+var ErrTimeout = fmt.Errorf("the metastore has not answered for %v: does it run?", Timeout)
 
 // Pages reads the rows of a range page by page, all at the same revision.
 type Pages struct {
