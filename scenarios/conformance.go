@@ -70,7 +70,7 @@ type Setting struct {
 	Blob func(off, n int64) string
 	// Now is the host's clock.
 	Now func() core.Ms
-	// PartMin is the least size of a part that is not the last.
+	// PartMin is the least size of a part that is not the last; 0: the stores have no multipart uploads.
 	PartMin int64
 }
 

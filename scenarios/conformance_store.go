@@ -114,7 +114,9 @@ var storeCases = []Case{
 			c.put(c.obj(0, k), strings.Repeat("x", i))
 		}
 		c.put(c.obj(1, "a/3"), "elsewhere")
-		c.want(core.CreateUpload(c.obj(0, "a/9"), c.soon()), core.OK)
+		if c.PartMin > 0 {
+			c.want(core.CreateUpload(c.obj(0, "a/9"), c.soon()), core.OK)
+		}
 		for _, x := range []struct {
 			prefix, after string
 			limit         int

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 
@@ -44,7 +45,7 @@ func (c *Cluster) behindCaches(from *Config, direct exec.ObjectStore, name core.
 	}
 	// Which cache has a key depends on the whole key, with the cluster's id before it: the
 	// caches' other clients know it in this form.
-	place := core.Store(path.Join(b.Name, from.S3.Prefix, c.identity.ID))
+	place := core.Store(path.Join(cmp.Or(from.S3.Renamed[b.Name], b.Name), from.S3.Prefix, c.identity.ID))
 	return cache.NewTier(direct, place, through, c.Log), nil
 }
 

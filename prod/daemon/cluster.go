@@ -157,6 +157,9 @@ func newCluster(c *Config) (*Cluster, error) {
 	c.Dials = c.Dials.InProduction()
 	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks, clock: c.Clock}
 	cl.unprobed = c.Unprobed
+	if local := c.S3.Backend; local != nil {
+		cl.pressure.Disk = func() error { return local.Disk().Admit() }
+	}
 	if c.S3.Now == nil {
 		c.S3.Now = cl.now
 	}
@@ -312,6 +315,7 @@ func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog
 	}
 	o := exec.Options{Dials: c.Dials, Meta: pressure.Metastore{Metastore: meta, Gauge: &c.pressure}, Space: c.pressure.Space, Stores: c.objects, Retired: c.isRetired, Now: c.now, OnNote: countAndLog(tally, log), OnAnswer: tally.measures.answered, Log: log, Incidents: &c.incidents}
 	o.JoinedScans, o.JoinedDelay = meta, c.pressure.Delay
+	o.Unhedged = c.s3.Backend() != nil
 	if c.gate != nil {
 		o.Interceptor = c.gate
 	}

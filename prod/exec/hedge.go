@@ -36,6 +36,8 @@ const (
 
 // hedger hedges one kind of request to one store.
 type hedger struct {
+	off bool // a copy is sent only after a failure
+
 	mu        sync.Mutex
 	latencies latency.Window
 	debt      int // answers that must come before the whole burst is available again
@@ -131,7 +133,7 @@ func (h *hedger) do(ctx context.Context, r hedged) (_ attempt, cancel context.Ca
 				next.Reset(r.backoff << (len(cancels) - 1))
 			}
 		case <-next.C:
-			if retry = false; len(cancels) < maxCopies && ctx.Err() == nil {
+			if retry = false; len(cancels) < maxCopies && ctx.Err() == nil && (!h.off || flying == 0) {
 				// Without credit a write gets one copy after some seconds: all appends wait for
 				// it, so that no answer brings new credit.
 				if h.allow() || flying == 1 && delay > 2*firstHedge && r.backoff > 0 {

@@ -62,6 +62,8 @@ type Options struct {
 	Tries int
 	// Backoff is the pause before the second try, doubled each time; 0 is 50 ms.
 	Backoff time.Duration
+	// Unhedged sends no copies of slow requests. On a local disk they would only add to the queue.
+	Unhedged bool
 	// DeleteDelay is how long a delete waits for others to share its request; 0 is 5 ms.
 	DeleteDelay time.Duration
 	// Buffer is the longest body that is read completely before it is sent; 0 is 8 MiB.

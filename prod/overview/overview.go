@@ -154,7 +154,7 @@ func (o *Overview) lookAtStores(ctx context.Context) []Store {
 			}
 			if err != nil {
 				all[i].Problem = err.Error()
-				if o.config.S3.URL == "" {
+				if o.config.S3.URL == "" && o.config.S3.Backend == nil {
 					all[i].Problem += " (AWS was asked, since there is no --s3)"
 				}
 			}

@@ -12,6 +12,7 @@ import (
 	"nova/internal/remedy"
 	"nova/prod/etcdmeta"
 	"nova/prod/internal/usage"
+	"nova/prod/s3store"
 )
 
 // Usage is what a cluster consumes of etcd and of S3. Rates come from the reports of its processes.
@@ -41,6 +42,8 @@ type Usage struct {
 	Files       []string `json:"unusable_files,omitempty"`    // why stars cannot use their tokens or certificates
 
 	Clients Clients `json:"clients"`
+
+	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
 }
 
 // Clients is what the clients of all stars have done in the last minute.
@@ -128,6 +131,7 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 			u.Unreachable = append(u.Unreachable, r.Unreachable)
 		}
 		u.BackupOvertaken = u.BackupOvertaken || r.BackupOvertaken
+		u.Disk = cmp.Or(r.Disk, u.Disk)
 		u.Files = append(u.Files, r.Files...)
 		for kind, rate := range r.Requests {
 			u.Requests[kind] += rate
@@ -160,6 +164,9 @@ func (u *Usage) problems(c *Config) (all []string) {
 		all = append(all, u.filling(c, "new streams are refused"))
 	case space.Reaches(core.RewriteSooner) && u.FullIn >= 0 && u.FullIn < warnFullIn:
 		all = append(all, u.filling(c, "at this rate appends are refused in "+Span(u.FullIn).String()))
+	}
+	if err := u.Disk.Admit(); err != nil {
+		all = append(all, err.Error())
 	}
 	if u.Uncompacted > warnUncompacted {
 		all = append(all, fmt.Sprintf("%s has not been compacted for %s: %s", c.metastoreName(), Span(u.Uncompacted), remedy.StartCompaction.For(c.Setup)))
@@ -245,11 +252,13 @@ func (u *Usage) lines(metastore string) []usageLine {
 			growth += fmt.Sprintf("; at this rate too full for appends (%d%%) in %s", core.RefuseAppends, Span(u.FullIn))
 		}
 	}
-	return []usageLine{
+	lines := []usageLine{
 		{holdsName, strings.Join(holds, ", ")},
 		{name + " history", count(u.Revisions, "revision", "revisions") + ", " + history},
 		{name + " growth", growth},
-		{"S3 requests", s3},
-		{"S3 cost", cost},
 	}
+	if u.Disk.Bytes > 0 {
+		return append(lines, usageLine{"disk", u.Disk.String()})
+	}
+	return append(lines, usageLine{"S3 requests", s3}, usageLine{"S3 cost", cost})
 }

@@ -77,7 +77,7 @@ func (s *Store) askCluster(ctx context.Context, get getter, want format.Cluster)
 		return &WrongStore{Store: s.name, Cluster: want, Found: fmt.Sprintf(format, args...)}
 	}
 	got, err := s.readCluster(ctx, get, want.ID)
-	remedy := fmt.Sprintf("if only that object is lost or damaged, run nova bucket repair-identity %s, with --from-backup if the metastore is lost or stopped", s.bucket)
+	remedy := fmt.Sprintf("if only that object is lost or damaged, run nova bucket repair-identity %s, with --from-backup if the metastore is lost or stopped", s.name)
 	key := s.e.root + want.ID + "/" + clusterKey
 	var f *Fault
 	switch {
@@ -153,6 +153,12 @@ func (s *Store) RewriteCluster(ctx context.Context, c format.Cluster, v format.V
 // have folders with such names too.
 func (s *Store) hasObjectsOf(ctx context.Context, id string) (bool, error) {
 	for _, prefix := range []string{Reserved, "chain/", "data/"} {
+		if s.e.backend != nil {
+			if found, err := s.e.backend.Do(ctx, core.List(s.name, s.e.root+id+"/"+prefix, "", 1), nil); err != nil || len(found.Items) > 0 {
+				return err == nil, err
+			}
+			continue
+		}
 		in := &s3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: stringPointer(s.e.root + id + "/" + prefix), MaxKeys: aws.Int32(1)}
 		for more := true; more; { // A page may be empty.
 			out, err := s.e.client.ListObjectsV2(ctx, in)
@@ -193,6 +199,9 @@ func (s *Store) putCluster(ctx context.Context, c format.Cluster, v format.Versi
 		return fmt.Errorf("write down %s: %w", c, err)
 	}
 	key := s.e.root + c.ID + "/" + clusterKey
+	if s.e.backend != nil {
+		return s.putInBackend(ctx, key, string(text), ifNoneMatch == nil)
+	}
 	if err = s.putText(ctx, s.e.client, key, string(text), ifNoneMatch); err == nil {
 		return nil
 	}
@@ -231,7 +240,31 @@ func (s *Store) WriteClusterIn(ctx context.Context, c format.Cluster, v format.V
 // Clusters names every cluster that has keys in the bucket, whoever the endpoint's
 // is, by name. One whose object is missing or damaged is Unidentified.
 func (s *Store) Clusters(ctx context.Context) ([]format.Cluster, error) {
+	folders, err := s.folders(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var all []format.Cluster
+	for _, folder := range folders {
+		id := strings.TrimSuffix(strings.TrimPrefix(folder, s.e.root), "/")
+		if !isID(id) {
+			continue
+		}
+		if c, found, err := s.clusterIn(ctx, id); err != nil {
+			return nil, err
+		} else if found {
+			all = append(all, c)
+		}
+	}
+	slices.SortFunc(all, func(a, b format.Cluster) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	return all, nil
+}
+
+// folders lists the folders in the root.
+func (s *Store) folders(ctx context.Context) (all []string, err error) {
+	if s.e.backend != nil {
+		return s.e.backend.Folders(s.e.root)
+	}
 	in := &s3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: &s.e.root, Delimiter: stringPointer("/")}
 	for {
 		out, err := s.e.client.ListObjectsV2(ctx, in)
@@ -243,21 +276,11 @@ func (s *Store) Clusters(ctx context.Context) ([]format.Cluster, error) {
 			return nil, fmt.Errorf("look for clusters in bucket %s at %q: %w", s.bucket, s.e.url, f)
 		}
 		for i := range out.CommonPrefixes {
-			id := strings.TrimSuffix(strings.TrimPrefix(aws.ToString(out.CommonPrefixes[i].Prefix), s.e.root), "/")
-			if !isID(id) {
-				continue
-			}
-			if c, found, err := s.clusterIn(ctx, id); err != nil {
-				return nil, err
-			} else if found {
-				all = append(all, c)
-			}
+			all = append(all, aws.ToString(out.CommonPrefixes[i].Prefix))
 		}
 		if !aws.ToBool(out.IsTruncated) || aws.ToString(out.NextContinuationToken) == "" {
-			break
+			return all, nil
 		}
 		in.ContinuationToken = out.NextContinuationToken
 	}
-	slices.SortFunc(all, func(a, b format.Cluster) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
-	return all, nil
 }

@@ -55,6 +55,11 @@ func (s *Store) Delete(ctx context.Context, keys []string) ([]core.Reply, error)
 }
 
 func (s *Store) deleteSome(ctx context.Context, keys []string, replies []core.Reply) error {
+	if s.e.backend != nil {
+		answers, err := s.e.backend.Delete(ctx, keys)
+		copy(replies, answers)
+		return err
+	}
 	if len(keys) == 1 || s.single.Load() {
 		return s.deleteEach(ctx, keys, replies)
 	}

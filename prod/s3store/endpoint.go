@@ -1,6 +1,7 @@
 package s3store
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -65,12 +66,18 @@ type Config struct {
 	// Now is the process's clock, by which a NotAfter is meant; nil is the wall
 	// clock.
 	Now func() core.Ms
+	// Backend, unless nil, holds the objects in place of an S3 server. It implies SinglePut.
+	Backend Backend
+	// Renamed gives the present name of each bucket that the cluster knows by another.
+	Renamed map[string]string
 }
 
 // Endpoint is one S3 endpoint: the stores that it serves share a client, and
 // parts are copied between them inside the server.
 type Endpoint struct {
 	renewed *reload.Credentials // nil: the credentials are of another kind
+	backend Backend             // nil: S3
+	renamed map[string]string
 
 	url     string
 	cluster format.Cluster
@@ -124,7 +131,10 @@ func Connect(c Config) (*Endpoint, error) {
 	if c.Now == nil {
 		c.Now = func() core.Ms { return core.Ms(time.Now().UnixMilli()) }
 	}
-	if c.Credentials == nil {
+	if c.Backend != nil {
+		_, c.URL = c.Backend.Location()
+		c.SinglePut = true
+	} else if c.Credentials == nil {
 		if c.AccessKey == "" || c.SecretKey == "" {
 			return nil, fmt.Errorf("connect to S3 at %q: no credentials: give an access key and a secret key, or a provider", c.URL)
 		}
@@ -155,7 +165,7 @@ func Connect(c Config) (*Endpoint, error) {
 	if c.KMSKey != "" {
 		e.sse, e.kmsKey = types.ServerSideEncryptionAwsKms, &c.KMSKey
 	}
-	e.renewed = renewed
+	e.renewed, e.backend, e.renamed = renewed, c.Backend, c.Renamed
 	e.life, e.end = context.WithCancel(context.Background())
 	e.clock.now, e.allowVersioning, e.singlePut = c.Now, c.AllowVersioning, c.SinglePut
 	e.options = s3.Options{
@@ -237,6 +247,12 @@ func (e *Endpoint) Store(name core.Store, b Bucket) (*Store, error) {
 	if name == "" || b.Name == "" {
 		return nil, errors.New("make a store: it needs a name and a bucket")
 	}
+	b.Name = cmp.Or(e.renamed[b.Name], b.Name)
+	if e.backend != nil {
+		if only, _ := e.backend.Location(); b.Name != only {
+			return nil, fmt.Errorf("%s holds only the bucket %s, and not %s: move it to S3 before you add buckets", e.url, only, b.Name)
+		}
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if old := e.stores[name]; old != nil && old.bucket != b.Name {
@@ -277,4 +293,9 @@ func (e *Endpoint) Serves(name core.Store) bool { return e.store(name) != nil }
 // the dates of answers to within a second or so, and false before the first. A
 // duty that deletes by its own clock must not run while it exceeds Dials.Skew
 // (G11, C7).
-func (e *Endpoint) Skew() (ahead core.Ms, known bool) { return e.clock.skew() }
+func (e *Endpoint) Skew() (ahead core.Ms, known bool) {
+	if e.backend != nil {
+		return e.backend.Skew(), true
+	}
+	return e.clock.skew()
+}

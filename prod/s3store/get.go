@@ -39,7 +39,7 @@ type getter func(context.Context, *s3.GetObjectInput) (*s3.GetObjectOutput, erro
 
 // getObject is GetObject of a key and a range. It gives the body, its length and its range.
 func (s *Store) getObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
-	if s.http == nil {
+	if s.http == nil || s.e.backend != nil {
 		return s.getUnguarded(ctx, in)
 	}
 	return s.getOver(ctx, s.http, in)
@@ -47,6 +47,9 @@ func (s *Store) getObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 
 // getUnguarded uses connections that have not shown the cluster's object.
 func (s *Store) getUnguarded(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
+	if s.e.backend != nil {
+		return s.getFromBackend(ctx, *in.Key)
+	}
 	return s.e.client.GetObject(ctx, in)
 }
 

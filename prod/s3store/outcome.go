@@ -78,6 +78,9 @@ func (f *Fault) lacking() bool {
 // and leaves without the query of its address: a mutation is signed there, and who
 // reads the signature in a log could send the request again.
 func faultOf(op core.Kind, err error) *Fault {
+	if ofBackend, ok := err.(*Fault); ok && ofBackend.Op == op { //nolint:errorlint // A wrapped one is of another request.
+		return ofBackend
+	}
 	var address *url.Error
 	if errors.As(err, &address) {
 		address.URL, _, _ = strings.Cut(address.URL, "?")

@@ -52,6 +52,9 @@ func (s *Store) Probe(ctx context.Context) (Abilities, error) {
 	found := &findings{}
 	p := &probe{s: s, ctx: ctx, findings: found}
 	defer p.cleanUp()
+	if s.e.backend != nil {
+		return Abilities{MultiDelete: true}, p.run(backendChecks)
+	}
 	if err := p.run([]check{{"permission to write", (*probe).writes}}); err != nil {
 		return Abilities{}, err
 	}

@@ -119,6 +119,9 @@ func (s *Store) Open(ctx context.Context, key string, off, n int64) (io.ReadClos
 }
 
 func (s *Store) openObject(ctx context.Context, kind core.Kind, key string, off, n int64) (io.ReadCloser, core.Reply, error) {
+	if s.e.backend != nil {
+		return s.e.backend.Open(ctx, key, off, n)
+	}
 	if n == 0 { // a range of no bytes cannot be written down
 		reply, err := s.headObject(ctx, key)
 		if reply.Outcome == core.OK && off >= reply.Size {

@@ -83,6 +83,9 @@ func (s *Store) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply
 }
 
 func (s *Store) perform(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+	if s.e.backend != nil {
+		return s.performInBackend(ctx, op, body)
+	}
 	switch op.Kind {
 	case core.KStat:
 		return s.headObject(ctx, op.Key)

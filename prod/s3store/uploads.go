@@ -15,7 +15,7 @@ import (
 // For verify and the sweep of a restore: a duty knows the keys that it asks for.
 func (s *Store) Uploads(ctx context.Context, f func(core.Item)) (more bool, err error) {
 	strays, err := s.guard.admitRequest(ctx)
-	if err != nil {
+	if err != nil || s.e.backend != nil {
 		return false, err
 	}
 	found := false

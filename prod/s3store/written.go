@@ -13,6 +13,9 @@ import (
 // whether the object stands is for Do to say.
 func (s *Store) Written(ctx context.Context, key string) (core.Ms, error) {
 	full := s.e.prefix + key
+	if s.e.backend != nil {
+		return s.e.backend.Written(full)
+	}
 	out, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.bucket, Key: &full})
 	if err != nil {
 		return 0, fmt.Errorf("ask store %s when %s was written: %w", s.name, key, err)

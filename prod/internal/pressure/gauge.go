@@ -41,6 +41,9 @@ var ErrFull = errors.New("the metastore is full: retry when it has room again (n
 
 // Gauge holds the last sample. The zero value admits everything.
 type Gauge struct {
+	// Disk, unless nil, says why the disk with the objects has no room for appends. Set it before the first use.
+	Disk func() error
+
 	mu        sync.Mutex
 	space     core.Space
 	quotaSeen time.Time
@@ -159,6 +162,11 @@ func (g *Gauge) Full() bool {
 func (g *Gauge) Admit(percent int64) error {
 	if g.Full() {
 		return ErrFull
+	}
+	if g.Disk != nil && percent <= core.RefuseAppends {
+		if err := g.Disk(); err != nil {
+			return err
+		}
 	}
 	if s := g.Space(); s.Reaches(percent) {
 		return fmt.Errorf("the metastore uses %d%% of its quota: retry when the auditors have made room (nova status says what fills it)", 100*s.InUse/s.Quota)

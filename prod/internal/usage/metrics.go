@@ -16,6 +16,8 @@ var (
 	rowCount    = prometheus.NewDesc("nova_etcd_rows", "Rows of the whole cluster, which each auditor counts every five minutes", []string{"kind"}, nil)
 	estimated   = prometheus.NewDesc("nova_estimated", "1 if a metric is estimated from a sample, because the cluster has very many streams", []string{"metric"}, nil)
 	s3Requests  = prometheus.NewDesc("nova_s3_requests_total", "HTTP requests that this process has sent to S3, retries included", []string{"kind"}, nil)
+	diskFree    = prometheus.NewDesc("nova_disk_free", "Free bytes and inodes on the disk of a server without a bucket", []string{"unit"}, nil)
+	diskReserve = prometheus.NewDesc("nova_disk_reserve", "The value of nova_disk_free below which appends are refused", []string{"unit"}, nil)
 	badFiles    = prometheus.NewDesc("nova_unusable_files", "Files of --tokens and --tls-cert that have changed and cannot be used, so that their previous contents apply", nil, nil)
 	credentials = prometheus.NewDesc("nova_credential_problems", "Certificates in use that are invalid or about to expire, and credentials for S3 that are refused or cannot be renewed", nil, nil)
 )
@@ -34,7 +36,7 @@ func SecondsLeft(s core.Space, growth float64) float64 {
 
 // Describe implements prometheus.Collector.
 func (m *Monitor) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, estimated, s3Requests, badFiles, credentials, appends, appendedBytes, reads, readBytes, storedBytes} {
+	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, estimated, s3Requests, diskFree, diskReserve, badFiles, credentials, appends, appendedBytes, reads, readBytes, storedBytes} {
 		to <- d
 	}
 }
@@ -49,6 +51,14 @@ func (m *Monitor) Collect(to chan<- prometheus.Metric) {
 	gauge(quotaBytes, float64(space.Quota))
 	gauge(fullIn, SecondsLeft(space, report.Growth))
 	gauge(uncompacted, float64(report.Uncompacted)/1000)
+	if d := report.Disk; d.Bytes > 0 {
+		gauge(diskFree, float64(d.FreeBytes), "bytes")
+		gauge(diskReserve, float64(d.ReserveBytes), "bytes")
+		if d.Inodes > 0 {
+			gauge(diskFree, float64(d.FreeInodes), "inodes")
+			gauge(diskReserve, float64(d.ReserveInodes), "inodes")
+		}
+	}
 	unusable, others := m.Files.count()
 	gauge(badFiles, unusable)
 	gauge(credentials, others)

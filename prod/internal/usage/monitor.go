@@ -13,6 +13,7 @@ import (
 	"nova/core"
 	"nova/prod/exec"
 	"nova/prod/internal/streak"
+	"nova/prod/s3store"
 )
 
 const (
@@ -32,6 +33,7 @@ type Monitor struct {
 	Requests   func() map[string]int64 // so far, by kind
 	CountsRows func() bool             // whether this process reports the number of rows, and the sizes of basins
 	Peers      *Peers                  // may be nil
+	Stores     *s3store.Endpoint       // may be nil
 	Basins     *Basins
 	Files      *Files // may be nil
 
@@ -117,7 +119,7 @@ func (m *Monitor) countRows(ctx context.Context) error {
 }
 
 func (m *Monitor) report() Report {
-	r := Report{Quota: m.Space().Quota, Requests: map[string]float64{}}
+	r := Report{Quota: m.Space().Quota, Disk: m.Stores.Disk(), Requests: map[string]float64{}}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.compacted.IsZero() {

@@ -15,6 +15,7 @@ import (
 	"nova/core/keys"
 	"nova/prod/exec"
 	"nova/prod/s2"
+	"nova/prod/s3store"
 )
 
 // Report is what one process has observed.
@@ -26,6 +27,8 @@ type Report struct {
 	Requests    map[string]float64 `json:"requests"`              // to S3, a second, by kind
 	Unreachable string             `json:"unreachable,omitempty"` // why this star cannot forward to another
 	Files       []string           `json:"files,omitempty"`       // why it cannot use its files
+
+	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
 
 	BackupOvertaken bool `json:"backup_overtaken,omitempty"` // compaction has ended the last backup of this process
 

@@ -18,6 +18,17 @@ const (
 type pace struct {
 	latencies latency.Window // from the launch of a slot to its answer
 	launched  time.Time      // the last slot
+	isTight   func() bool    // see Batcher.SlowDownWhile
+}
+
+// tightGap is the time between small slots on a disk that is short of room.
+const tightGap = time.Second / 20
+
+// SlowDownWhile spaces small slots out while a disk is short of room.
+func (b *Batcher) SlowDownWhile(isTight func() bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.pace.isTight = isTight
 }
 
 // due is when to send so many waiting bytes, of which the oldest came at a time. With no slot in
@@ -26,6 +37,9 @@ func (p *pace) due(l *BatchLimits, flying int, waiting int64, oldest time.Time) 
 	var gap time.Duration
 	if l.PerSecond > 0 {
 		gap = time.Second / time.Duration(l.PerSecond)
+	}
+	if p.isTight != nil && p.isTight() {
+		gap = max(gap, tightGap)
 	}
 	if flying == 0 {
 		return p.launched.Add(gap)

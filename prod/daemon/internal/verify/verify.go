@@ -135,12 +135,19 @@ func (c *Cluster) Verify(ctx context.Context, o Options) (Verdict, error) {
 	}
 }
 
-// neighbours says which other clusters have keys in the cluster's buckets.
+// neighbours says which other clusters have keys in the cluster's buckets, and counts abandoned files.
 func (c *Cluster) neighbours(ctx context.Context) (notes []string, err error) {
 	for _, name := range c.storeNames() {
 		s, ok := c.Objects[name].(*s3store.Store)
 		if !ok {
 			continue
+		}
+		if local := s.Endpoint().Backend(); local != nil {
+			if files, err := local.Abandoned(); err != nil {
+				return nil, err
+			} else if files > 0 {
+				notes = append(notes, "killed writers have left "+human.Count(files, "temporary file")+", which the server removes within an hour")
+			}
 		}
 		all, err := s.Clusters(ctx)
 		if err != nil {

@@ -1,0 +1,64 @@
+package dirstore
+
+import (
+	"crypto/rand"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"nova/prod/s3store"
+)
+
+const (
+	// ballastStep is what the ballast has above the floor, for rewrites, and the unit by which it grows.
+	ballastStep   = 64 << 20
+	ballastInodes = 1024
+)
+
+// ballast is a folder of one large and many empty files. It holds the room that deleting streams
+// needs after another program has filled the disk.
+type ballast struct {
+	dir   string
+	bytes int64 // that this process has made sure of
+}
+
+// adjust releases the ballast of a full disk, and renews it once that refuses no append.
+func (b *ballast) adjust(disk s3store.Disk, floor int64) (released bool, err error) {
+	if disk.Lacks(floor+ballastStep/4, floorInodes) {
+		if _, err := os.Stat(b.dir); err != nil {
+			return false, unlessMissing(err)
+		}
+		b.bytes = 0
+		return true, os.RemoveAll(b.dir)
+	}
+	want := (floor/ballastStep + 2) * ballastStep
+	if b.bytes >= want || disk.Lacks(disk.ReserveBytes+2*want, disk.ReserveInodes+2*ballastInodes) {
+		return false, nil
+	}
+	b.bytes = want // A failure is not repeated at every sample.
+	return false, b.fill()
+}
+
+func (b *ballast) fill() error {
+	err := os.MkdirAll(b.dir, 0o700)
+	for i := 0; i < ballastInodes && err == nil; i++ {
+		err = os.WriteFile(filepath.Join(b.dir, strconv.Itoa(i)), nil, 0o600)
+	}
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(filepath.Join(b.dir, "bytes"), os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	size, err := f.Seek(0, io.SeekEnd)
+	if err == nil {
+		err = allocate(f, b.bytes)
+	}
+	if errors.Is(err, errors.ErrUnsupported) {
+		_, err = io.CopyN(f, rand.Reader, max(b.bytes-size, 0)) // Zeros might be compressed.
+	}
+	return errors.Join(err, f.Close())
+}

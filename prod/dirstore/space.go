@@ -1,0 +1,107 @@
+package dirstore
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/prod/s3store"
+)
+
+// Freeing space takes writes: of etcd, the change log, rewrites and two backups. So work gives way in
+// this order as the disk fills:
+//
+//  1. Below the reserve, appends and creates are refused.
+//  2. Below the floor, rewrites wait.
+//  3. Only another program gets far below the floor. The ballast is then released.
+const (
+	reserveBytes = 512 << 20
+	floorBytes   = 72 << 20 // etcd allocates its log in files of 64 MB, and ends if it cannot
+
+	leastReserveInodes = 2048
+	mostReserveInodes  = 1 << 16
+	floorInodes        = 256
+)
+
+// space is what the owner knows of its disk. It is zero in other processes, and admits everything.
+type space struct {
+	mu      sync.Mutex
+	disk    s3store.Disk // at the last sample
+	floor   int64
+	slots   int64 // bytes of all slots, which bounds what awaits rewriting
+	writing int64 // bytes of the settled objects that are being written
+	written int64 // and of those that have ended since the last sample
+}
+
+// Disk implements s3store.Backend.
+func (s *Store) Disk() s3store.Disk {
+	s.space.mu.Lock()
+	defer s.space.mu.Unlock()
+	return s.space.disk
+}
+
+// isUnder reports whether a key has a prefix after its cluster's id.
+func isUnder(key, prefix string) bool {
+	_, rest, _ := strings.Cut(key, "/")
+	return strings.HasPrefix(rest, prefix)
+}
+
+func (p *space) count(key string, bytes int64) {
+	if isUnder(key, keys.SlotsPrefix) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.slots = max(p.slots+bytes, 0)
+	}
+}
+
+// admit refuses a settled object that would take the room of etcd and its backups. The rewrite comes again.
+func (p *space) admit(key string, bytes int64) (done func(), err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.disk.Bytes == 0 || !isUnder(key, "data/") {
+		return func() {}, nil
+	}
+	if p.disk.Lacks(p.floor+p.writing+p.written+bytes, floorInodes) {
+		return nil, because(core.Refused, "a rewrite waits for room on the disk, which has %s", p.disk)
+	}
+	p.writing += bytes
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.writing, p.written = p.writing-bytes, p.written+bytes
+	}, nil
+}
+
+// needs is the bytes of what grows on the disk beside the records.
+type needs struct{ metastore, backups, staging int64 }
+
+func (n needs) floor() int64 { return floorBytes + n.metastore + n.backups }
+
+// record takes a sample, and returns it with its reserves.
+func (p *space) record(disk s3store.Disk, n needs) s3store.Disk {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	disk.ReserveBytes = reserveBytes + 2*n.metastore + n.backups*3/2 + n.staging + p.slots // Two backups exist, or three.
+	disk.ReserveInodes = min(max(disk.Inodes/8, leastReserveInodes), mostReserveInodes)
+	p.disk, p.floor, p.written = disk, n.floor(), 0
+	return disk
+}
+
+// measure also refuses a file system whose syncs, links and locks cannot be relied on.
+func measure(dir string) (s3store.Disk, error) {
+	var stat unix.Statfs_t
+	if err := unix.Statfs(dir, &stat); err != nil {
+		return s3store.Disk{}, fmt.Errorf("measure the disk of %s: %w", dir, err)
+	}
+	if isNetworked(&stat) {
+		return s3store.Disk{}, fmt.Errorf("%s is on a network or FUSE file system, which may lose synced files: use a local disk or a block volume, or give --bucket", dir)
+	}
+	return s3store.Disk{
+		Bytes: int64(stat.Blocks) * blockSize(&stat), FreeBytes: int64(stat.Bavail) * blockSize(&stat),
+		Inodes: int64(stat.Files), FreeInodes: int64(stat.Ffree),
+	}, nil
+}

@@ -1,0 +1,197 @@
+package dirstore
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+
+	"nova/core"
+	"nova/prod/exec"
+	"nova/prod/s3store"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func bodyOf(val string) *exec.Body {
+	return &exec.Body{N: int64(len(val)), Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader(val)) }}
+}
+
+func put(t *testing.T, s *Store, key, val string) core.Outcome {
+	reply, _ := s.Do(t.Context(), core.Create(core.Obj{Key: key}, nil, math.MaxInt64), bodyOf(val))
+	return reply.Outcome
+}
+
+func stat(t *testing.T, s *Store, key string) core.Outcome {
+	reply, _ := s.Do(t.Context(), core.Stat(core.Obj{Key: key}), nil)
+	return reply.Outcome
+}
+
+func expect[T comparable](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: %v, want %v", what, got, want)
+	}
+}
+
+// unsynced returns an owner that runs no maintenance and skips the syncs.
+func unsynced(t *testing.T) *Owner {
+	o := newOwner(Config{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
+	o.calls.sync = func(*os.File) error { return nil }
+	o.calls.syncAll = o.calls.sync
+	must(t, os.Mkdir(o.root, 0o700))
+	must(t, os.Mkdir(o.tmp, 0o700))
+	return o
+}
+
+func entries(t *testing.T, folder string) int {
+	all, err := os.ReadDir(folder)
+	must(t, unlessMissing(err))
+	return len(all)
+}
+
+func TestAbsenceWaitsForTheSyncOfADeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, synced, answers := unsynced(t), make(chan error), make(chan core.Outcome, 3)
+		put(t, o.Store, "a/k", "x")
+		o.calls.sync = func(*os.File) error { return <-synced }
+		for _, op := range []core.Op{core.Delete(core.Obj{Key: "a/k"}), core.Stat(core.Obj{Key: "a/k"}), core.List(Name, "a/", "", 1)} {
+			go func() { reply, _ := o.Do(t.Context(), op, nil); answers <- reply.Outcome }()
+			synctest.Wait()
+		}
+		expect(t, "answers before the sync", len(answers), 0)
+		synced <- syscall.EIO
+		close(synced) // A retry would succeed.
+		for range 3 {
+			expect(t, "an answer after a failed sync", <-answers, core.Unknown)
+		}
+		expect(t, "a later create", put(t, o.Store, "b", "x"), core.Unknown)
+		ended := false
+		o.config.OnFailure = func(error) { ended = true }
+		o.watch(t.Context())
+		expect(t, "the process is told to end", ended, true)
+	})
+}
+
+func TestCreatesRaceWithTheRemovalOfTheirFolder(t *testing.T) {
+	o := unsynced(t)
+	var all sync.WaitGroup
+	for writer := range 4 {
+		all.Go(func() {
+			for i := range 100 {
+				key := fmt.Sprintf("a/b/%d-%d", writer, i)
+				expect(t, "a create", put(t, o.Store, key, "x"), core.OK)
+				_, err := o.Delete(t.Context(), []string{key})
+				expect(t, "a deletion", err, nil)
+			}
+		})
+	}
+	all.Wait()
+	expect(t, "what is left", entries(t, o.root)+entries(t, o.tmp), 0)
+}
+
+func TestSweepsRemoveOnlyLeftovers(t *testing.T) {
+	o := unsynced(t)
+	put(t, o.Store, "a/k", "x")
+	must(t, os.MkdirAll(o.root+"/a/empty/too", 0o700))
+	must(t, os.WriteFile(o.tmp+"/killed", nil, 0o600))
+	must(t, o.withTemporary(bodyOf("x"), func(inUse string) error {
+		abandoned, _ := o.Abandoned()
+		expect(t, "abandoned files", abandoned, 1)
+		must(t, o.sweepTemporary())
+		_, err := os.Stat(inUse)
+		return err
+	}))
+	must(t, o.sweepFolders(t.Context(), ""))
+	expect(t, "what is left", entries(t, o.root+"/a")+entries(t, o.tmp), 1)
+}
+
+func TestBadRequestsStoreNothing(t *testing.T) {
+	o := unsynced(t)
+	for _, key := range []string{"../outside", "a//b", "/a", ".", ""} {
+		expect(t, "a create of "+key, put(t, o.Store, key, "x"), core.Refused)
+	}
+	short, wrong := bodyOf("x"), bodyOf("x")
+	short.N, wrong.HasCRC = 2, true
+	for _, body := range []*exec.Body{short, wrong} {
+		reply, _ := o.Do(t.Context(), core.Create(core.Obj{Key: "k"}, nil, math.MaxInt64), body)
+		expect(t, "a damaged body", reply.Outcome, core.Damaged)
+	}
+	expect(t, "what is left", entries(t, o.root)+entries(t, o.tmp), 0)
+	must(t, os.Mkdir(o.root+"/k", 0o700))
+	expect(t, "a folder in place of an object", stat(t, o.Store, "k"), core.Unknown)
+	must(t, os.RemoveAll(o.root))
+	expect(t, "a create without the root", put(t, o.Store, "a/k", "x"), core.Unknown)
+}
+
+func TestAnotherUserOnlyReads(t *testing.T) {
+	o := unsynced(t)
+	put(t, o.Store, "k", "x")
+	if os.Chown(o.root, os.Geteuid()+1, -1) != nil {
+		t.Skip("needs root")
+	}
+	s, err := Open(o.dir)
+	must(t, err)
+	replies, _ := s.Delete(t.Context(), []string{"k"})
+	expect(t, "a deletion", replies[0].Outcome, core.Refused)
+	expect(t, "a create", put(t, s, "new", "x"), core.Refused)
+	expect(t, "a read", stat(t, s, "k"), core.OK)
+}
+
+func TestTheClockFollowsAJumpAfterAnHour(t *testing.T) {
+	const hour, year core.Ms = 3_600_000, 365 * 24 * 3_600_000
+	var steady, set core.Ms
+	var s Store
+	s.clock.start(func() core.Ms { return steady + set }, func() core.Ms { return steady })
+	for i, c := range []struct{ passes, set, skew core.Ms }{
+		{5 * hour, 0, 0},
+		{1, year, -year}, {1, 0, 0}, // It is corrected.
+		{1, year, -year}, {hour - 1, year, -year}, {1, year, 0},
+		{1, 0, year}, {hour / 2, -year, 2 * year}, {hour - 1, -year, 2 * year}, // Each jump begins the hour again.
+	} {
+		steady, set = steady+c.passes, c.set
+		expect(t, fmt.Sprint("the skew at step ", i), s.Skew(), c.skew)
+	}
+}
+
+func TestWorkGivesWayAsTheDiskFills(t *testing.T) {
+	o := unsynced(t)
+	for i, c := range []struct {
+		freeMiB, freeInodes        int64
+		appends, rewrites, ballast bool
+	}{
+		{4000, 300_000, true, true, true},
+		{500, 300_000, false, true, true},
+		{4000, 30_000, false, true, true},
+		{50, 300_000, false, false, false},
+		{600, 300_000, true, true, false}, // The ballast would refuse appends again.
+		{4000, 300_000, true, true, true},
+		{4000, 10, false, false, false},
+	} {
+		disk := o.space.record(s3store.Disk{Bytes: 5 << 30, FreeBytes: c.freeMiB << 20, Inodes: 327_680, FreeInodes: c.freeInodes}, o.needs)
+		_, err := o.ballast.adjust(disk, o.needs.floor())
+		must(t, err)
+		at := disk.String()
+		expect(t, "appends at "+at, disk.Admit() == nil, c.appends)
+		expect(t, "rewrites at "+at, put(t, o.Store, fmt.Sprint("id/data/", i), "x") == core.OK, c.rewrites)
+		expect(t, "backups at "+at, put(t, o.Store, fmt.Sprint("id/nova/part/", i), "x"), core.OK)
+		expect(t, "ballast at "+at, entries(t, filepath.Join(o.dir, ".ballast")) > 0, c.ballast)
+	}
+	put(t, o.Store, "id/chain/1", "slot")
+	expect(t, "the reserve with a slot", o.space.record(s3store.Disk{}, o.needs).ReserveBytes, reserveBytes+4)
+	_, err := o.Delete(t.Context(), []string{"id/chain/1"})
+	must(t, err)
+	expect(t, "the reserve without it", o.space.record(s3store.Disk{}, o.needs).ReserveBytes, reserveBytes)
+}

@@ -1,0 +1,55 @@
+package dirstore
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+)
+
+// eachAbandoned visits the temporary files that no writer has locked. A writer that is about to lock
+// its file fails, and its request is repeated.
+func (s *Store) eachAbandoned(visit func(*os.File) error) error {
+	entries, failed := os.ReadDir(s.tmp)
+	for _, entry := range entries {
+		f, err := os.Open(filepath.Join(s.tmp, entry.Name()))
+		if err == nil && tryLock(f) == nil {
+			if _, err = os.Lstat(f.Name()); err == nil { // Otherwise its writer has just finished.
+				err = visit(f)
+			}
+		}
+		_ = f.Close() // It may be nil.
+		failed = errors.Join(failed, unlessMissing(err))
+	}
+	return failed
+}
+
+// Abandoned implements s3store.Backend.
+func (s *Store) Abandoned() (files int, err error) {
+	err = s.eachAbandoned(func(*os.File) error { files++; return nil })
+	return files, unlessMissing(err)
+}
+
+// sweepTemporary removes the files of killed writers. Such a file may be the second link of an
+// object that is not durable yet.
+func (o *Owner) sweepTemporary() error {
+	return o.eachAbandoned(func(f *os.File) error {
+		if err := o.calls.syncAll(f); err != nil {
+			return err
+		}
+		return o.calls.unlink(f.Name())
+	})
+}
+
+// sweepFolders removes the empty folders that crashes, refused writes and commands have left.
+func (o *Owner) sweepFolders(ctx context.Context, folder string) error {
+	empty := true
+	below, err := o.keysIn(folder, func(key string) bool { empty = false; return isFolder(key) })
+	if err == nil && empty {
+		return o.whileNobodyDeletes(ctx, func() error { o.removeEmpty(filepath.Join(o.root, folder)); return nil })
+	}
+	for i := 0; i < len(below) && ctx.Err() == nil; i++ {
+		err = errors.Join(err, o.sweepFolders(ctx, below[i]))
+	}
+	return err
+}

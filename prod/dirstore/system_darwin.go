@@ -1,0 +1,19 @@
+package dirstore
+
+import (
+	"errors"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+const bootClock = unix.CLOCK_MONOTONIC
+
+// syncFileSystem ends with the sync of a file, which empties the drive's cache.
+func syncFileSystem(f *os.File) error { return errors.Join(unix.Sync(), f.Sync()) }
+
+func allocate(*os.File, int64) error { return errors.ErrUnsupported }
+
+func blockSize(disk *unix.Statfs_t) int64 { return int64(disk.Bsize) }
+
+func isNetworked(disk *unix.Statfs_t) bool { return disk.Flags&unix.MNT_LOCAL == 0 }

@@ -1,0 +1,4 @@
+package scenarios
+
+// StoreCases need neither a metastore nor multipart uploads.
+var StoreCases = storeCases
