@@ -29,8 +29,12 @@ func (r *remote) register(f *pflag.FlagSet) {
 	f.StringVar(&r.caFile, "ca-file", "", "PEM file with the certificate authority of the stars' certificates (none: the system's)")
 }
 
-// accessToken is NOVA_TOKEN, without what was pasted along with it.
-func accessToken() string { return strings.TrimPrefix(human.Clean(os.Getenv("NOVA_TOKEN")), "Bearer ") }
+func accessToken() string { return tokenIn("NOVA_TOKEN") }
+
+// tokenIn returns the access token in a variable, without what was pasted along with it.
+func tokenIn(variable string) string {
+	return strings.TrimPrefix(human.Clean(os.Getenv(variable)), "Bearer ")
+}
 
 func (r *remote) client(options ...client.Option) (*client.Client, error) {
 	options = append(options, client.Token(accessToken()))

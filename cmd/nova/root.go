@@ -15,7 +15,7 @@ Stars serve clients, and bundle the records of many streams into one object.
 Auditors rewrite those into per-stream objects, and delete dead data.
 
 To try it, run "nova dev": it needs nothing else. For production, "nova serve" needs
-only a bucket.`
+only a directory, and can move to a bucket later.`
 
 // newRoot is the tree of commands.
 func newRoot() *cobra.Command {
@@ -35,7 +35,7 @@ func newRoot() *cobra.Command {
 		return fromEnvironment(c, given)
 	}
 	root.SetUsageTemplate(root.UsageTemplate() + aboutVariables)
-	root.AddCommand(newInit(), newUpgrade(), newBackup(), newRestore(), newStream(), newBasin(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newBucket(), newParked(), newLost(), newVerify(), newVersion())
+	root.AddCommand(newInit(), newUpgrade(), newBackup(), newRestore(), newStream(), newBasin(), newCopy(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newBucket(), newParked(), newLost(), newVerify(), newVersion())
 	root.AddCommand(untilStopped(newServe()), untilStopped(newStar()), untilStopped(newAuditor()), untilStopped(newCache()))
 	addDataFlag(root)
 	addAliases(root)

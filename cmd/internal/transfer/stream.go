@@ -1,0 +1,153 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"time"
+
+	"nova/prod/client"
+	"nova/prod/s2"
+)
+
+// streamCopy copies one stream, up to the tail that it had at the beginning:
+//
+//  1. Create the target, or compare its records with the source's. A target that differs is not changed.
+//  2. Have it accept any timestamp, and keep it from being deleted while it is empty.
+//  3. Append the missing records, and skip the numbers of those that are gone.
+//  4. Give it the source's configuration.
+type streamCopy struct {
+	*Copier
+	from, to       Name
+	source, target *client.Stream
+	targetClient   *client.Client
+	targetBasin    *s2.BasinConfig // nil: it is not known
+	encrypted      bool
+
+	end          s2.Position     // of the source
+	next         uint64          // the target's tail
+	config       s2.StreamConfig // the target's
+	hasRecords   bool            // the target has some of the source's
+	retimed      bool            // the target has changed a timestamp
+	tokenUnknown bool            // the last fence may be among the records that are gone
+}
+
+// attempts bounds how often a copy begins again, after an append whose fate is not known or a late
+// request of a copy that was killed.
+const attempts = 4
+
+// run returns only an error that ends the copies of all streams.
+func (s *streamCopy) run(ctx context.Context) error {
+	err := s.attempt(ctx)
+	for try := 1; try < attempts && (errors.Is(err, client.ErrUndecided) || errors.As(err, new(*client.Moved)) || s2.HasCode(err, s2.CodeExists)); try++ {
+		err = s.attempt(ctx)
+	}
+	if s.retimed {
+		s.problem(s.from, "the target has changed the timestamps of some records")
+	}
+	if s.tokenUnknown {
+		s.problem(s.from, "if it has a fencing token, that is not kept: its first records are gone, and only an access token that may append at the source can ask for it")
+	}
+	switch {
+	case endsAll(ctx, err):
+		return fmt.Errorf("%s: %w", s.from, err)
+	case err != nil:
+		s.problem(s.from, "not copied: %v", err)
+	default:
+		s.Progress.Streams.Add(1)
+	}
+	return nil
+}
+
+func (s *streamCopy) attempt(ctx context.Context) error {
+	if s.encrypted && !s.HasKey {
+		return errors.New("it is encrypted: give its key with --encryption-key-file")
+	}
+	final, err := s.source.Config(ctx) // First, because asking for the tail may create a deleted stream again.
+	if err == nil {
+		s.end, err = s.source.Tail(ctx)
+	}
+	if err != nil {
+		return atSource(err)
+	}
+	final = final.Over(s2.DefaultStreamConfig())
+	meanwhile := final
+	if s.end.SeqNum > 0 {
+		meanwhile.Timestamping, meanwhile.DeleteOnEmpty = &s2.Timestamping{Mode: new(s2.ClientPrefer), Uncapped: new(true)}, &s2.DeleteOnEmpty{}
+	}
+	if err := s.openTarget(ctx, meanwhile); err != nil {
+		return err
+	}
+	if s.next < s.end.SeqNum {
+		if err := s.configure(ctx, meanwhile); err != nil {
+			return err
+		}
+		if err := s.appendMissing(ctx); err != nil {
+			return err
+		}
+	}
+	return s.configure(ctx, final)
+}
+
+// openTarget sets s.next and s.config.
+func (s *streamCopy) openTarget(ctx context.Context, ifNew s2.StreamConfig) error {
+	config, err := s.target.Config(ctx)
+	if s2.HasCode(err, s2.CodeStreamNotFound) {
+		if s.targetBasin != nil {
+			if err := s.checkCipher(s.targetBasin.StreamCipher); err != nil {
+				return err
+			}
+		}
+		config, err = ifNew, s.target.Create(ctx, ifNew)
+		if err == nil && !s.HasKey {
+			s.next, s.config = 0, config
+			return nil
+		}
+	}
+	if err == nil && s.HasKey { // Without a key an encrypted target refuses the records by itself.
+		var info s2.StreamInfo
+		if info, err = describe(ctx, s.targetClient, s.to); err == nil {
+			err = s.checkCipher(info.Cipher)
+		}
+	}
+	var tail s2.Position
+	if err == nil {
+		tail, err = s.target.Tail(ctx)
+	}
+	if err != nil {
+		return atTarget(err)
+	}
+	s.next, s.config = tail.SeqNum, config.Over(s2.DefaultStreamConfig())
+	return s.compare(ctx, tail)
+}
+
+func (s *streamCopy) checkCipher(ofTarget *string) error {
+	switch {
+	case s.encrypted && ofTarget == nil:
+		return errors.New("it is encrypted, and its copy would not be: copy it to a new stream in a basin with a cipher")
+	case !s.encrypted && ofTarget != nil:
+		return errors.New("it is plain, and its copy would be encrypted: copy it to a new stream in a basin without a cipher")
+	}
+	return nil
+}
+
+// configWithin is how long appends may still go by a stream's previous configuration.
+const configWithin = 2 * time.Second
+
+func (s *streamCopy) configure(ctx context.Context, c s2.StreamConfig) error {
+	if reflect.DeepEqual(c, s.config) {
+		return nil
+	}
+	_, err := s.target.Configure(ctx, s2.StreamPatch{
+		StorageClass: s2.To(*c.StorageClass), RetentionPolicy: s2.To(*c.RetentionPolicy),
+		Timestamping:  s2.To(s2.TimestampingPatch{Mode: s2.To(*c.Timestamping.Mode), Uncapped: s2.To(*c.Timestamping.Uncapped)}),
+		DeleteOnEmpty: s2.To(s2.DeleteOnEmptyPatch{MinAgeSecs: s2.To(c.DeleteOnEmpty.MinAgeSecs)}),
+	})
+	wouldRetime := *s.config.Timestamping.Mode == s2.Arrival || s.end.Timestamp > uint64(time.Now().Add(-configWithin).UnixMilli())
+	if err == nil && s.next < s.end.SeqNum && wouldRetime {
+		time.Sleep(configWithin)
+	}
+	s.config = c
+	return atTarget(err)
+}

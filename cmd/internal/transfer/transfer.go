@@ -1,0 +1,205 @@
+// Package transfer copies basins and streams between servers of the S2 API: nova copy.
+//
+// It keeps no state. Every append names the sequence number that it expects, so the target itself
+// says how far a copy has come, and no record can arrive twice.
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"reflect"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"nova/internal/human"
+	"nova/prod/client"
+	"nova/prod/s2"
+)
+
+// Server returns the client for the streams of a basin. That for "" manages the basins themselves.
+type Server func(basin string) (*client.Client, error)
+
+// Name is a stream, or a whole basin if Stream is empty.
+type Name struct{ Basin, Stream string }
+
+func (n Name) String() string {
+	if n.Stream == "" {
+		return human.Quote(n.Basin)
+	}
+	return human.Quote(n.Basin + "/" + n.Stream)
+}
+
+// Copier copies from one server to another. What fails for one stream is reported, and the others go on.
+type Copier struct {
+	Source, Target Server
+	Prefix         string // of the streams that are copied from a whole basin
+	Parallel       int    // streams at once
+	HasKey         bool   // both clients have an encryption key
+	Quick          bool   // compare only the last records that a target has
+	// Report is told what was not kept, and what else the user should know. Calls may be concurrent.
+	Report func(text string)
+
+	Progress Progress
+}
+
+// Progress counts the work so far.
+type Progress struct {
+	Streams        atomic.Int64 // that are finished
+	Records, Bytes atomic.Int64 // appended; the bytes are metered
+	Compared       atomic.Int64 // records that the target already had
+	Skipped        atomic.Int64 // sequence numbers without a record
+	Grown          atomic.Int64 // streams whose source got more records meanwhile
+	Problems       atomic.Int64 // reports of something that was not kept
+}
+
+func (p *Progress) String() string {
+	text := fmt.Sprintf("%s, %s, %.1f MiB", human.Count(p.Streams.Load(), "stream"), human.Count(p.Records.Load(), "record"), float64(p.Bytes.Load())/(1<<20))
+	if n := p.Compared.Load(); n > 0 {
+		text += "; the target already had " + human.Count(n, "record")
+	}
+	if n := p.Skipped.Load(); n > 0 {
+		text += "; skipped the numbers of " + human.Count(n, "trimmed or expired record")
+	}
+	return text
+}
+
+func (c *Copier) note(about Name, text string) {
+	c.Report(about.String() + ": " + human.EscapeLine(text))
+}
+
+func (c *Copier) problem(about Name, format string, args ...any) {
+	c.Progress.Problems.Add(1)
+	c.note(about, fmt.Sprintf(format, args...))
+}
+
+// atSource and atTarget say which server an error is from.
+func atSource(err error) error { return at("source", err) }
+func atTarget(err error) error { return at("target", err) }
+
+func at(server string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("at the %s: %w", server, err)
+}
+
+// All copies every basin.
+func (c *Copier) All(ctx context.Context) error {
+	account, err := c.Source("")
+	if err != nil {
+		return err
+	}
+	for basin, err := range account.Basins(ctx, "") {
+		if err != nil {
+			return atSource(err)
+		}
+		if basin.DeletedAt != nil {
+			continue
+		}
+		name := Name{Basin: basin.Name}
+		if err := c.Copy(ctx, name, name); endsAll(ctx, err) {
+			return err
+		} else if err != nil {
+			c.problem(name, "not copied: %v", err)
+		}
+	}
+	return nil
+}
+
+// endsAll reports whether the remaining streams would fail in the same way, each after a long wait.
+func endsAll(ctx context.Context, err error) bool {
+	return err != nil && ctx.Err() != nil || s2.HasCode(err, s2.CodeHotServer) || s2.HasCode(err, s2.CodeRateLimited) || s2.HasCode(err, s2.CodeAuthn)
+}
+
+// Copy copies a basin or a stream. A stream keeps its name unless to has another.
+func (c *Copier) Copy(ctx context.Context, from, to Name) error {
+	source, errSource := c.Source(from.Basin)
+	target, errTarget := c.Target(to.Basin)
+	if err := errors.Join(errSource, errTarget); err != nil {
+		return err
+	}
+	streams := source.Streams(ctx, from.Basin, c.Prefix)
+	if from.Stream != "" {
+		info, err := describe(ctx, source, from)
+		if err != nil {
+			return atSource(err)
+		}
+		streams = only(info)
+	}
+	basin, err := c.ensureBasin(ctx, from, to.Basin)
+	if err != nil {
+		return err
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(c.Parallel)
+	for info, err := range streams {
+		if err != nil || ctx.Err() != nil {
+			return cmp.Or(group.Wait(), atSource(err), ctx.Err())
+		}
+		if info.DeletedAt != nil {
+			continue
+		}
+		s := &streamCopy{Copier: c, from: Name{from.Basin, info.Name}, to: Name{to.Basin, cmp.Or(to.Stream, info.Name)}}
+		s.source, s.target, s.targetClient = source.Stream(from.Basin, info.Name), target.Stream(to.Basin, s.to.Stream), target
+		s.encrypted, s.targetBasin = info.Cipher != nil, basin
+		group.Go(func() error { return s.run(ctx) })
+	}
+	return group.Wait()
+}
+
+func only(info s2.StreamInfo) iter.Seq2[s2.StreamInfo, error] {
+	return func(yield func(s2.StreamInfo, error) bool) { yield(info, nil) }
+}
+
+// describe finds a stream in the list of its basin, since nothing else shows its cipher.
+func describe(ctx context.Context, server *client.Client, name Name) (s2.StreamInfo, error) {
+	for info, err := range server.Streams(ctx, name.Basin, name.Stream) {
+		if err != nil || info.Name == name.Stream && info.DeletedAt == nil {
+			return info, err
+		}
+		break // The name itself would have come first.
+	}
+	return s2.StreamInfo{}, s2.Errorf(s2.CodeStreamNotFound, "there is no stream %s", name)
+}
+
+// ensureBasin creates the target's basin unless it exists. It returns its configuration, or nil if
+// the token may not read that.
+func (c *Copier) ensureBasin(ctx context.Context, from Name, to string) (*s2.BasinConfig, error) {
+	source, errSource := c.Source("")
+	target, errTarget := c.Target("")
+	if err := errors.Join(errSource, errTarget); err != nil {
+		return nil, err
+	}
+	want, errSource := source.BasinConfig(ctx, from.Basin)
+	has, err := target.BasinConfig(ctx, to)
+	switch {
+	case s2.HasCode(err, s2.CodePermissionDenied):
+		return nil, nil
+	case err == nil:
+		if errSource == nil && from.Stream == "" && !reflect.DeepEqual(completed(has), completed(want)) {
+			c.note(Name{Basin: to}, "the target's basin exists with another configuration, which stays")
+		}
+		return &has, nil
+	case !s2.HasCode(err, s2.CodeBasinNotFound):
+		return nil, atTarget(err)
+	case errSource != nil:
+		return nil, atSource(errSource)
+	}
+	err = target.CreateBasin(ctx, to, want)
+	if s2.HasCode(err, s2.CodeNotImplemented) && want.StreamCipher != nil && *want.StreamCipher != s2.AES256GCM {
+		c.note(Name{Basin: to}, "the target lacks the cipher "+*want.StreamCipher+", and uses "+s2.AES256GCM)
+		want.StreamCipher = new(s2.AES256GCM)
+		err = target.CreateBasin(ctx, to, want)
+	}
+	return &want, atTarget(err)
+}
+
+// completed fills in the defaults, which some servers leave out.
+func completed(c s2.BasinConfig) s2.BasinConfig {
+	c.DefaultStreamConfig = new(cmp.Or(c.DefaultStreamConfig, &s2.StreamConfig{}).Over(s2.DefaultStreamConfig()))
+	return c
+}
