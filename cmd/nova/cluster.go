@@ -58,8 +58,8 @@ func (c *clusterFlags) registerWithoutEtcd(f *pflag.FlagSet) {
 }
 
 func (c *clusterFlags) registerBuckets(f *pflag.FlagSet) {
-	f.StringSliceVar(&c.standard, "standard-bucket", defaults.Buckets[core.Standard], "buckets of the standard class, the same in every process: each slot goes to up to three, and settled objects to the first")
-	f.StringSliceVar(&c.express, "express-bucket", defaults.Buckets[core.Express], "buckets of the express class")
+	c.bucketsVar(f, &c.standard, "standard-bucket", defaults.Buckets[core.Standard], "buckets of the standard class, the same in every process: each slot goes to up to three, and settled objects to the first")
+	c.bucketsVar(f, &c.express, "express-bucket", defaults.Buckets[core.Express], "buckets of the express class")
 }
 
 // chosenDials returns the dials that the flags give. It fails if a dial or an address is refused.

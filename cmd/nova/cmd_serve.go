@@ -44,13 +44,16 @@ type server struct {
 func newServe() *cobra.Command {
 	s := &server{shared: pflag.NewFlagSet("cluster", pflag.ContinueOnError)}
 	c := &cobra.Command{
-		Use:   "serve (--data DIR | --postgres URL) --bucket NAME",
-		Short: "Run Nova in one process, on a real bucket",
-		Long: `Runs etcd, a star and an auditor with production settings. The first start makes a
-cluster in the bucket, which must exist.
+		Use:   "serve (--data DIR [--bucket NAME] | --postgres URL --bucket NAME)",
+		Short: "Run Nova in one process, on a directory or a bucket",
+		Long: `Runs etcd, a star and an auditor with production settings. The first start makes a cluster.
 
-Every acknowledged record is in the bucket. The directory holds only etcd: if it is
-lost, start once with --restore, which takes about five minutes. That gives no failover.
+With --data alone, every acknowledged record is synced to that directory, which holds the
+only copy. To move to a bucket, stop the server, upload the files in DIR/objects/local,
+and add --bucket local=s3://NAME.
+
+With --bucket, which must exist, every acknowledged record is there. The directory holds
+only etcd: if it is lost, start once with --restore, which takes about five minutes.
 
 Operators' commands reach the running server with the same --data, as in
 nova status --data DIR.
@@ -62,7 +65,7 @@ they must reach each other. Operators' commands take the same --postgres and --b
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			log, err := s.logs.logger()
 			if err == nil {
-				err = s.check()
+				err = s.check(c.Flags())
 			}
 			if err != nil {
 				return usage(c, err)
@@ -76,10 +79,10 @@ they must reach each other. Operators' commands take the same --postgres and --b
 	s.shared.Lookup("standard-bucket").DefValue, s.shared.Lookup("express-bucket").DefValue = "[]", "[]"
 	f := c.Flags()
 	f.AddFlagSet(s.shared)
-	f.StringVar(&s.dir, "data", "", "directory for etcd, on a disk that outlasts the process")
+	f.StringVar(&s.dir, "data", "", "directory for etcd and, without --bucket, for the records, on a disk that outlasts the process")
 	f.Lookup("data").Annotations = map[string][]string{ofServe: nil}
 	f.DurationVar(&s.history, "etcd-history", datadir.KeepHistory, "how long etcd keeps old revisions while it is less than half full; that of a running backup is always kept")
-	f.StringVar(&s.bucket, "bucket", "", "bucket of both storage classes, unless --standard-bucket or --express-bucket names others")
+	f.StringVar(&s.bucket, "bucket", "", "bucket of both storage classes, as NAME or s3://NAME/PREFIX, unless --standard-bucket or --express-bucket names others (none: the records are in --data)")
 	f.StringVar(&s.initFile, "init-file", "", "JSON file of basins and streams to create or configure at each start")
 	f.BoolVar(&s.restore, "restore", false, "if the directory or schema is empty and the bucket holds a cluster, restore it first")
 	f.StringVar(&s.which, "cluster", "", "with --restore: "+aboutWhichCluster)
@@ -100,14 +103,12 @@ they must reach each other. Operators' commands take the same --postgres and --b
 }
 
 // check completes the flags, and reads the init file. It changes nothing.
-func (s *server) check() (err error) {
+func (s *server) check(f *pflag.FlagSet) (err error) {
 	switch {
 	case s.etcd != "":
 		return errors.New("--etcd or NOVA_ETCD is set, and nova serve runs its own etcd: unset it, or run nova star and nova auditor")
 	case s.dir == "" && s.cluster.postgres.url == "":
 		return errors.New("give --data, a directory for etcd, or --postgres")
-	case s.bucket == "" && !s.shared.Changed("standard-bucket"):
-		return errors.New("give --bucket, the name of a bucket that exists")
 	case s.acceptLoss && !s.restore:
 		return errors.New("--accept-loss needs --restore")
 	case s.history < 10*time.Second || s.history > time.Hour:
@@ -117,11 +118,16 @@ func (s *server) check() (err error) {
 	case s.cluster.quotaMiB < 1:
 		return fmt.Errorf("--etcd-quota-mib is %d: give a size in MiB, such as 2048", s.cluster.quotaMiB)
 	}
+	if s.bucket == "" && !s.shared.Changed("standard-bucket") {
+		if err := s.useNoBucket(f); err != nil {
+			return err
+		}
+	}
 	err = defaultBuckets(s.shared, s.bucket)
 	if s.initFile != "" && err == nil {
 		s.declared, err = initfile.Read(s.initFile)
 	}
-	s.cluster.served = &directory{etcdFlags: &s.cluster.etcdFlags, server: s}
+	s.cluster.served = &directory{etcdFlags: &s.cluster.etcdFlags, server: s, lost: make(chan error, 2)}
 	if s.dir == "" {
 		s.cluster.served = &sharedDatabase{postgresFlags: &s.cluster.postgres, clients: &s.clients}
 	}
@@ -194,7 +200,12 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) er
 		stars:    []daemon.StarConfig{s.slots.star(s.auditor.ID+"-standard", core.Standard)},
 		auditors: []daemon.AuditorConfig{s.auditor},
 		clients:  &s.clients, metrics: s.metrics, console: console, journal: s.record.config(), declared: s.declared, lost: me.lost,
-		started: func(url string) { log.Info("serving", "url", url, me.metastore) },
+		started: func(url string) {
+			if s.cluster.objects != nil {
+				warnOfUnlimited(ctx, on.Cluster)
+			}
+			log.Info("serving", "url", url, me.metastore)
+		},
 	}
 	if !slices.Equal(s.cluster.express, s.cluster.standard) {
 		r.stars = append(r.stars, s.slots.star(s.auditor.ID+"-express", core.Express))

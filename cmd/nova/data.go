@@ -68,6 +68,9 @@ func fromServedDirectory(c *cobra.Command) error {
 	if socket, ok := settings["etcd"]; ok { // --etcd is a list.
 		settings["etcd"] = strings.ReplaceAll(socket, ",", "%2C")
 	}
+	if settings[objectsFlag] != "" { // The directory may be a copy.
+		settings[objectsFlag] = datadir.ObjectsDir(dir)
+	}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if flag := f.Lookup(name); flag != nil && !flag.Changed {
 			if err := f.Set(name, settings[name]); err != nil {

@@ -153,6 +153,9 @@ func applyBucketFlag(c *cobra.Command) error {
 
 // defaultBuckets gives the standard class a bucket, and the express class the same, unless they have some.
 func defaultBuckets(f *pflag.FlagSet, bucket string) (err error) {
+	if _, err := parseBucket(bucket); err != nil {
+		return fmt.Errorf("--bucket: %w", err)
+	}
 	if !f.Changed("standard-bucket") {
 		err = f.Set("standard-bucket", bucket)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"nova/core"
 	"nova/internal/reload"
+	"nova/prod/dirstore"
 	"nova/prod/s3store"
 )
 
@@ -29,7 +30,14 @@ type s3Flags struct {
 	keyPrefix, kmsKey    string
 	hostStyle, singlePut bool
 	allowVersioning      bool
+	addresses            []bucketAddress
+
+	objectsDir string          // of a nova serve without a bucket
+	objects    *dirstore.Store // that directory, in the server itself
 }
+
+// objectsFlag is how a nova serve without a bucket leads commands to its files.
+const objectsFlag = "objects-dir"
 
 func (s *s3Flags) register(f *pflag.FlagSet) {
 	s.registerLocation(f, "address of the S3 endpoint (none: AWS_ENDPOINT_URL_S3, or AWS); credentials come from the usual AWS settings")
@@ -37,6 +45,9 @@ func (s *s3Flags) register(f *pflag.FlagSet) {
 	f.StringVar(&s.kmsKey, "s3-kms-key", "", "KMS key that every write names, for bucket policies that demand one (none: the bucket's default encryption)")
 	f.BoolVar(&s.allowVersioning, "s3-allow-versioning", false, "accept a versioned bucket although no lifecycle rule is seen to expire noncurrent versions: deletes then free no storage by themselves")
 	f.BoolVar(&s.singlePut, "s3-single-put", false, "send each settled object in one request, without server-side copies; always on for Cloudflare R2")
+	f.StringVar(&s.objectsDir, objectsFlag, "", "set by --data")
+	f.Lookup(objectsFlag).Hidden = true
+	onlyOnCommandLine(f, objectsFlag)
 }
 
 func (s *s3Flags) registerLocation(f *pflag.FlagSet, aboutEndpoint string) {
@@ -48,6 +59,17 @@ func (s *s3Flags) registerLocation(f *pflag.FlagSet, aboutEndpoint string) {
 
 // s3 resolves the flags and AWS's settings, and makes sure that there are credentials.
 func (c *clusterFlags) s3(ctx context.Context) (s3store.Config, error) {
+	if c.objects != nil {
+		return s3store.Config{Backend: c.objects}, nil
+	}
+	if c.objectsDir != "" {
+		objects, err := dirstore.Open(c.objectsDir)
+		return s3store.Config{Backend: objects}, err
+	}
+	prefix, names, err := c.locateBuckets()
+	if err != nil {
+		return s3store.Config{}, err
+	}
 	region := c.region
 	if c.regionFlag != nil && !c.regionFlag.Changed {
 		region = ""
@@ -63,7 +85,7 @@ func (c *clusterFlags) s3(ctx context.Context) (s3store.Config, error) {
 	o := s3.NewFromConfig(loaded).Options()
 	cfg := s3store.Config{
 		URL: cmp.Or(c.endpoint, aws.ToString(o.BaseEndpoint)), Region: loaded.Region, Credentials: renewed, RootCAs: access.Authorities,
-		HostStyle: c.hostStyle, Prefix: c.keyPrefix, KMSKey: c.kmsKey, AllowVersioning: c.allowVersioning,
+		HostStyle: c.hostStyle, Prefix: prefix, Renamed: names, KMSKey: c.kmsKey, AllowVersioning: c.allowVersioning,
 		FIPS:      o.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled,
 		DualStack: o.EndpointOptions.UseDualStackEndpoint == aws.DualStackEndpointStateEnabled,
 	}

@@ -21,7 +21,8 @@ type directory struct {
 	*etcdFlags
 	server  *server
 	running *datadir.Etcd
-	copied  bool // see datadir.IsCopy
+	copied  bool       // see datadir.IsCopy
+	lost    chan error // has room for the failures of etcd and of the objects
 }
 
 // check has nothing to refuse: nova serve lacks the flags for reaching an etcd.
@@ -46,6 +47,10 @@ func (d *directory) start(ctx context.Context, log *slog.Logger, serveProbes fun
 	if err := serveProbes(); err != nil {
 		return err
 	}
+	s.stageInData(log)
+	if err := d.openObjects(ctx, log, undo); err != nil {
+		return err
+	}
 	if d.copied, err = datadir.IsCopy(s.dir); err != nil {
 		return err
 	}
@@ -54,7 +59,13 @@ func (d *directory) start(ctx context.Context, log *slog.Logger, serveProbes fun
 	}
 	undo.add(d.running.Close)
 	d.etcd, d.prefix, d.inProcess = []string{s.dir}, defaults.Prefix, d.running.NewClient
-	s.stageInData(log)
+	go func() {
+		select {
+		case err := <-d.running.Lost():
+			d.lost <- err
+		case <-ctx.Done():
+		}
+	}()
 	return d.running.EndLeases(ctx)
 }
 
@@ -66,6 +77,9 @@ func (*directory) inTurn(_ context.Context, _ *slog.Logger, prepare func() error
 func (d *directory) refuseCopy(ctx context.Context, cfg daemon.Config, m format.Membership) error {
 	if !d.copied {
 		return nil
+	}
+	if cfg.S3.Backend != nil { // The original has its own objects.
+		return d.server.refuseTorn(ctx, cfg)
 	}
 	cfg.Log.Warn("the directory was copied or moved while it was in use: asking through the bucket whether its original runs")
 	running, err := daemon.FindRunning(ctx, cfg, m)
@@ -79,7 +93,7 @@ func (d *directory) refuseCopy(ctx context.Context, cfg daemon.Config, m format.
 func (d *directory) join(_ context.Context, _ *slog.Logger, undo *cleanup) (member, error) {
 	unmark, err := datadir.MarkInUse(d.server.dir)
 	undo.add(unmark)
-	return member{"serve", d.running.Lost(), slog.String("data", d.server.dir)}, err
+	return member{"serve", d.lost, slog.String("data", d.server.dir)}, err
 }
 
 // stageInData puts the staging file on the one path that is known to be a disk. It leaves room there,
@@ -89,8 +103,12 @@ func (s *server) stageInData(log *slog.Logger) {
 		return
 	}
 	s.auditor.StagingDir = s.dir
-	if free, err := datadir.FreeBytes(s.dir); err == nil && free/4 < s.auditor.StagingBytes {
-		s.auditor.StagingBytes = free / 4 >> 20 << 20
+	share := int64(4)
+	if s.cluster.objectsDir != "" { // The records need the room.
+		share = 32
+	}
+	if free, err := datadir.FreeBytes(s.dir); err == nil && free/share < s.auditor.StagingBytes {
+		s.auditor.StagingBytes = free / share >> 20 << 20
 		log.Info("the free space of --data lowers --staging-mib", "mib", s.auditor.StagingBytes>>20)
 	}
 }

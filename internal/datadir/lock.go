@@ -41,7 +41,7 @@ func Lock(dir string) (*os.File, error) {
 	if err == nil {
 		_, err = f.WriteAt(fmt.Appendf(nil, "%d\n", os.Getpid()), 0)
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, syscall.ENOSPC) { // A server makes room once it has the lock.
 		_ = f.Close()
 		return nil, fmt.Errorf("write lock file %s: %w", name, err)
 	}

@@ -12,6 +12,9 @@ import (
 
 // metastoreVariables name the fleet's metastore to a process.
 func (f *Fleet) metastoreVariables() []string {
+	if f.Postgres == nil && f.Etcd == nil {
+		return nil
+	}
 	if f.Postgres == nil {
 		return []string{"NOVA_ETCD=" + f.Etcd.Endpoints()[0]}
 	}

@@ -1,0 +1,144 @@
+// Package upload checks that the objects of a directory were uploaded whole, before its server moves
+// to the bucket.
+package upload
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"nova/core"
+	"nova/internal/human"
+	"nova/prod/dirstore"
+	"nova/prod/s3store"
+)
+
+// Check requires that the bucket has the same keys and sizes as the directory, and can do what Nova
+// needs. A key is never used twice, so equal keys are the same object. Nothing is written to a bucket
+// that differs.
+func Check(ctx context.Context, from *dirstore.Store, to s3store.Config) error {
+	source, err := connect(s3store.Config{Backend: from})
+	if err != nil {
+		return err
+	}
+	defer source.Endpoint().Close()
+	clusters, err := source.Clusters(ctx)
+	if err != nil {
+		return err
+	}
+	_, dir := from.Location()
+	if len(clusters) == 0 {
+		return fmt.Errorf("%s has no objects to compare the upload with: copy them back from the bucket, and keep them until the server has moved", dir)
+	}
+	bucket, err := connect(to)
+	if err != nil {
+		return err
+	}
+	defer bucket.Endpoint().Close()
+	var d difference
+	for _, c := range clusters {
+		if err := d.add(ctx, from, &listing{store: bucket, prefix: c.ID + "/", more: true}); err != nil {
+			return err
+		}
+	}
+	if err := d.explain(path.Join(dir, dirstore.Name), "s3://"+path.Join(bucket.Bucket(), to.Prefix)); err != nil {
+		return err
+	}
+	to.Cluster = clusters[0]
+	guarded, err := connect(to)
+	if err != nil {
+		return err
+	}
+	defer guarded.Endpoint().Close()
+	_, err = guarded.Probe(ctx)
+	return err
+}
+
+func connect(c s3store.Config) (*s3store.Store, error) {
+	endpoint, err := s3store.Connect(c)
+	if err != nil {
+		return nil, err
+	}
+	return endpoint.Store(dirstore.Name, s3store.Bucket{Name: dirstore.Name})
+}
+
+// difference counts the keys that differ.
+type difference struct{ missing, surplus tally }
+
+type tally struct {
+	n       int
+	example string
+}
+
+// add passes over what is none of the cluster's: probes, hidden files, and markers of folders.
+func (t *tally) add(key string) {
+	_, inCluster, _ := strings.Cut(key, "/")
+	if !strings.HasPrefix(inCluster, s3store.ProbePrefix) && !strings.Contains(key, "/.") && !strings.HasSuffix(key, "/") {
+		t.n, t.example = t.n+1, key
+	}
+}
+
+func (t tally) String() string {
+	return human.Count(t.n, "object") + ", such as " + human.Quote(t.example)
+}
+
+func (d *difference) add(ctx context.Context, from *dirstore.Store, uploaded *listing) error {
+	err := from.Walk(ctx, uploaded.prefix, "", func(file core.Item) error {
+		found := false
+		err := uploaded.upTo(ctx, file.Key, func(object core.Item) {
+			if found = object == file; object.Key != file.Key {
+				d.surplus.add(object.Key)
+			}
+		})
+		if !found {
+			d.missing.add(file.Key)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return uploaded.upTo(ctx, uploaded.prefix+"\xff", func(object core.Item) { d.surplus.add(object.Key) })
+}
+
+func (d *difference) explain(dir, bucket string) error {
+	switch {
+	case d.missing.n > 0:
+		return fmt.Errorf("the upload is incomplete: %s lacks all or part of %s. While the server is stopped, run: aws s3 sync %s %s", bucket, d.missing, dir, bucket)
+	case d.surplus.n > 0:
+		return fmt.Errorf("%s has %s, that %s lacks. If an earlier upload has left them, delete them there, since nothing else would. If files were moved there, copy them back. If another server has used the bucket, this directory is stale", bucket, d.surplus, dir)
+	}
+	return nil
+}
+
+// listing reads a bucket's keys in order.
+type listing struct {
+	store         *s3store.Store
+	prefix, after string
+	page          []core.Item
+	more          bool
+}
+
+const pageWithin = time.Minute
+
+// upTo visits the next objects, up to and including a key.
+func (l *listing) upTo(ctx context.Context, last string, visit func(core.Item)) error {
+	for {
+		if len(l.page) == 0 && l.more {
+			ctx, cancel := context.WithTimeout(ctx, pageWithin)
+			reply, err := l.store.Do(ctx, core.List(l.store.Name(), l.prefix, l.after, 999), nil)
+			cancel()
+			if err != nil {
+				return fmt.Errorf("list bucket %s: %w", l.store.Bucket(), err)
+			}
+			l.page, l.more = reply.Items, reply.More
+		}
+		if len(l.page) == 0 || l.page[0].Key > last {
+			return nil
+		}
+		visit(l.page[0])
+		l.after, l.page = l.page[0].Key, l.page[1:]
+	}
+}

@@ -1,0 +1,84 @@
+package directory
+
+import (
+	"bytes"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"nova/core"
+	"nova/core/serve"
+	"nova/prod/daemon"
+	"nova/prod/dirstore"
+	"nova/prod/embedded/embeddedtest"
+	"nova/prod/etcdmeta"
+	"nova/prod/s3store"
+)
+
+// heldBack is a log that notices requests which were not sent because of the clock.
+type heldBack struct{ atomic.Bool }
+
+func (h *heldBack) Write(line []byte) (int, error) {
+	h.CompareAndSwap(false, bytes.Contains(line, []byte("set the clocks")))
+	return len(line), nil
+}
+
+// That the hold ends after an hour is tested in prod/dirstore.
+func TestAClockAYearAheadDeletesNothing(t *testing.T) {
+	const day = 24 * 3_600_000
+	var ahead atomic.Int64
+	var held heldBack
+	now := func() core.Ms { return daemon.WallClock() + core.Ms(ahead.Load()) }
+	ctx, dir, log := t.Context(), t.TempDir(), slog.New(slog.NewTextHandler(&held, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	objects, err := dirstore.Own(ctx, dirstore.Config{Dir: dir, Now: now, Log: log, OnFailure: func(err error) { t.Error(err) }})
+	must(t, err)
+	defer objects.Close()
+	config := daemon.Config{
+		Meta: etcdmeta.Database{Client: embeddedtest.Start(t).Client(), Prefix: "nova/"}, S3: s3store.Config{Backend: objects},
+		Buckets: [core.Classes][]string{{dirstore.Name}, {dirstore.Name}}, Dials: daemon.Local(), Clock: now, Log: log,
+	}
+	_, err = daemon.Init(ctx, config, daemon.InitOptions{Name: "test"})
+	must(t, err)
+	cluster, err := daemon.Open(ctx, config)
+	must(t, err)
+	defer cluster.Close()
+	star, err := cluster.StartStar(daemon.StarConfig{ID: "star"})
+	must(t, err)
+	defer star.Kill()
+	auditor, err := cluster.StartAuditor(daemon.AuditorConfig{ID: "auditor"})
+	must(t, err)
+	defer auditor.Kill()
+	session, err := cluster.NewSession(nil)
+	must(t, err)
+	defer func() { must(t, session.Close(ctx)) }()
+
+	id, err := session.Create(ctx, serve.Spec{Bucket: "basin", Name: "s", MaxAge: day})
+	must(t, err)
+	_, err = star.Open(ctx, id)
+	must(t, err)
+	pending, err := star.Append(ctx, id, daemon.Bodies([]byte("kept")))
+	must(t, err)
+	_, err = pending.Wait(ctx)
+	must(t, err)
+	var settled []string
+	await(t, "the record is rewritten", func() bool {
+		settled, _ = filepath.Glob(dir + "/local/*/data/*/*/*/*")
+		return len(settled) > 0
+	})
+
+	ahead.Store(365 * day)
+	await(t, "the auditor is held back", held.Load)
+	records := 0
+	count := func(*daemon.Record) error { records++; return nil }
+	if _, err := session.Read(ctx, id, 0, 0, count); err == nil || !strings.Contains(err.Error(), "set the clocks") {
+		t.Errorf("a read of records that only look expired: %v", err)
+	}
+	ahead.Store(0)
+	_, err = session.Read(ctx, id, 0, 0, count)
+	if _, gone := os.Stat(settled[0]); err != nil || records != 1 || gone != nil {
+		t.Errorf("%d records are read: %v; their object: %v", records, err, gone)
+	}
+}
