@@ -16,7 +16,7 @@ var (
 	rowCount    = prometheus.NewDesc("nova_etcd_rows", "Rows of the whole cluster, which each auditor counts every five minutes", []string{"kind"}, nil)
 	estimated   = prometheus.NewDesc("nova_estimated", "1 if a metric is estimated from a sample, because the cluster has very many streams", []string{"metric"}, nil)
 	s3Requests  = prometheus.NewDesc("nova_s3_requests_total", "HTTP requests that this process has sent to S3, retries included", []string{"kind"}, nil)
-	diskFree    = prometheus.NewDesc("nova_disk_free", "Free bytes and inodes on the disk of a server without a bucket", []string{"unit"}, nil)
+	diskFree    = prometheus.NewDesc("nova_disk_free", "Free bytes and inodes on the disk of a server without a bucket; +Inf without a limit", []string{"unit"}, nil)
 	diskReserve = prometheus.NewDesc("nova_disk_reserve", "The value of nova_disk_free below which appends are refused", []string{"unit"}, nil)
 	badFiles    = prometheus.NewDesc("nova_unusable_files", "Files of --tokens and --tls-cert that have changed and cannot be used, so that their previous contents apply", nil, nil)
 	credentials = prometheus.NewDesc("nova_credential_problems", "Certificates in use that are invalid or about to expire, and credentials for S3 that are refused or cannot be renewed", nil, nil)
@@ -51,14 +51,15 @@ func (m *Monitor) Collect(to chan<- prometheus.Metric) {
 	gauge(quotaBytes, float64(space.Quota))
 	gauge(fullIn, SecondsLeft(space, report.Growth))
 	gauge(uncompacted, float64(report.Uncompacted)/1000)
-	if d := report.Disk; d.Bytes > 0 {
-		gauge(diskFree, float64(d.FreeBytes), "bytes")
-		gauge(diskReserve, float64(d.ReserveBytes), "bytes")
-		if d.Inodes > 0 {
-			gauge(diskFree, float64(d.FreeInodes), "inodes")
-			gauge(diskReserve, float64(d.ReserveInodes), "inodes")
+	disk := func(unit string, total, free, reserve int64) {
+		if gauge(diskReserve, float64(reserve), unit); total > 0 {
+			gauge(diskFree, float64(free), unit)
+		} else {
+			gauge(diskFree, math.Inf(1), unit)
 		}
 	}
+	disk("bytes", report.Disk.Bytes, report.Disk.FreeBytes, report.Disk.ReserveBytes)
+	disk("inodes", report.Disk.Inodes, report.Disk.FreeInodes, report.Disk.ReserveInodes)
 	unusable, others := m.Files.count()
 	gauge(badFiles, unusable)
 	gauge(credentials, others)
