@@ -23,7 +23,7 @@ const (
 )
 
 func (s *streamCommand) append() *cobra.Command {
-	var asJSON bool
+	var asJSON, base64 bool
 	var match uint64
 	var token fencingToken
 	c := s.verb("append NAME", "Append the lines of standard input", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, given []string) error {
@@ -38,7 +38,7 @@ func (s *streamCommand) append() *cobra.Command {
 			return fmt.Errorf("%s: %w", howFar(client.Progress{}), err)
 		}
 		media, options := s2.Text, []client.WriterOption{}
-		if asJSON {
+		if asJSON || base64 {
 			media = s2.Lines
 		}
 		if c.Flags().Changed("match") {
@@ -47,7 +47,9 @@ func (s *streamCommand) append() *cobra.Command {
 		if token.value != nil {
 			options = append(options, client.Fence(*token.value))
 		}
-		done, err := appendInput(c, st, media, options)
+		lines := s2.NewLineReader(c.InOrStdin(), media, nil)
+		lines.Base64 = base64
+		done, err := appendInput(c, st, lines, options)
 		if err == nil && done.Records == 0 {
 			done.End, err = st.AppendNothing(ctx)
 			if done.First = done.End; err == nil && c.Flags().Changed("match") && match != done.End.SeqNum {
@@ -62,18 +64,19 @@ func (s *streamCommand) append() *cobra.Command {
 		return err
 	})
 	c.Flags().BoolVar(&asJSON, "json", false, `the lines are JSON objects: {"body": "…"} or {"base64": "…"}, optionally with "timestamp" and "headers"`)
+	c.Flags().BoolVar(&base64, "base64", false, `like --json, but "body" and "headers" are in base64, as S2's command line writes them`)
 	c.Flags().Uint64Var(&match, "match", 0, "append only if the first record gets this sequence number")
 	token.register(c.Flags(), "append")
 	return c
 }
 
 // appendInput appends standard input until its end, an error or a signal.
-func appendInput(c *cobra.Command, st *client.Stream, media s2.Media, options []client.WriterOption) (_ client.Progress, err error) {
+func appendInput(c *cobra.Command, st *client.Stream, lines *s2.LineReader, options []client.WriterOption) (_ client.Progress, err error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.Context()))
 	defer cancel()
 	defer context.AfterFunc(c.Context(), func() { time.AfterFunc(flushWithin, cancel) })()
 	w, ended := st.Writer(ctx, options...), make(chan error, 2)
-	in := &lineInput{lines: s2.NewLineReader(c.InOrStdin(), media, nil)}
+	in := &lineInput{lines: lines}
 	go func() { ended <- in.addTo(w) }() // A read of standard input cannot be interrupted, so nothing waits for it.
 	go func() { ended <- watchIdle(ctx, st, w) }()
 	select {
@@ -168,7 +171,7 @@ func (in *lineInput) addTo(w *client.Writer) error {
 // the stream was found.
 func watchIdle(ctx context.Context, st *client.Stream, w *client.Writer) error {
 	var before uint64
-	found := false
+	found, goesWhenEmpty := false, false
 	for pause := 250 * time.Millisecond; ; pause = min(2*pause, maxIdleCheck) {
 		select {
 		case <-ctx.Done():
@@ -181,9 +184,15 @@ func watchIdle(ctx context.Context, st *client.Stream, w *client.Writer) error {
 		}
 		var err error
 		if found {
-			_, err = st.Config(ctx) // Unlike an append, this never creates a deleted stream again.
+			var config s2.StreamConfig
+			config, err = st.Config(ctx) // Unlike an append, this never creates a deleted stream again.
+			if err == nil {
+				goesWhenEmpty = config.DeleteOnEmpty != nil && config.DeleteOnEmpty.MinAgeSecs > 0
+			}
 		}
-		if !found || s2.HasCode(err, s2.CodePermissionDenied) {
+		// Only an open session keeps such a stream, and there is none before the first line, or behind some proxies.
+		wentWhenEmpty := goesWhenEmpty && s2.HasCode(err, s2.CodeStreamNotFound)
+		if !found || wentWhenEmpty || s2.HasCode(err, s2.CodePermissionDenied) {
 			_, err = st.AppendNothing(ctx)
 		}
 		if e, ok := errors.AsType[*s2.Error](err); ok && (!e.Retryable() || !found && w.Progress().Records == 0 && e.Code == s2.CodeHotServer) {

@@ -42,8 +42,8 @@ func (s *streamCommand) read() *cobra.Command {
 			gaps.next = new(which.from)
 		}
 		err = printRecords(c.OutOrStdout(), gaps.watch(st.ReadBatches(ctx, options...)), media, which.limit)
-		if err == nil && gaps.next != nil && *gaps.next == which.from {
-			gaps.noteIfAllGone(ctx, st)
+		if err == nil && gaps.next != nil && !gaps.abandoned {
+			gaps.noteIfRestIsGone(ctx, st)
 		}
 		if which.follow && ctx.Err() != nil {
 			return nil // Whoever follows ends it so.
@@ -60,8 +60,9 @@ const lateRecords = 5 * time.Second
 
 // gapNotes says on standard error which records a read has skipped because they are gone.
 type gapNotes struct {
-	c    *cobra.Command
-	next *uint64 // the sequence number that is expected; nil: any
+	c         *cobra.Command
+	next      *uint64 // the sequence number that is expected; nil: any
+	abandoned bool    // the reader has had enough
 }
 
 func (g *gapNotes) watch(batches iter.Seq2[[]s2.SequencedRecord, error]) iter.Seq2[[]s2.SequencedRecord, error] {
@@ -72,6 +73,7 @@ func (g *gapNotes) watch(batches iter.Seq2[[]s2.SequencedRecord, error]) iter.Se
 				*g.next++
 			}
 			if !yield(records, err) {
+				g.abandoned = true
 				return
 			}
 		}
@@ -87,11 +89,14 @@ func (g *gapNotes) reach(seqNum uint64) {
 	*g.next = seqNum
 }
 
-// noteIfAllGone is for a read that gave no record. A token may lack the right to ask.
-func (g *gapNotes) noteIfAllGone(ctx context.Context, st *client.Stream) {
-	if tail, err := st.Tail(ctx); err == nil && tail.SeqNum > *g.next {
-		if first, err := firstFrom(ctx, st, client.From(*g.next), tail.SeqNum); err == nil {
-			g.reach(first)
+// noteIfRestIsGone reports a gap that no record follows. A read beyond the tail shows the tail, also
+// to a token that may only read.
+func (g *gapNotes) noteIfRestIsGone(ctx context.Context, st *client.Stream) {
+	for _, err := range st.Read(ctx, client.From(math.MaxInt64)) {
+		if beyond, ok := errors.AsType[*s2.OutOfRange](err); ok && beyond.Tail.SeqNum > *g.next {
+			if first, err := firstFrom(ctx, st, client.From(*g.next), beyond.Tail.SeqNum); err == nil {
+				g.reach(first)
+			}
 		}
 	}
 }

@@ -2,6 +2,8 @@ package s2
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -16,9 +18,13 @@ import (
 
 // LineReader reads the records of such a body.
 type LineReader struct {
-	lines *linefile.Reader
-	media Media
-	most  int // bytes of a line
+	// Base64 says that the fields body and headers of Lines are in base64. Set it before the first Next.
+	Base64 bool
+
+	numbered bool // a line had a sequence number
+	lines    *linefile.Reader
+	media    Media
+	most     int // bytes of a line
 }
 
 // NewLineReader begins to read a body of Text or Lines. Text is bytes, split at LF. Lines may have
@@ -39,6 +45,9 @@ func (l *LineReader) Ready() bool { return l.lines.Ready() }
 func (l *LineReader) Warning() string {
 	if l.media == Text && l.lines.IsUTF16() {
 		return "lines are stored as bytes, and " + linefile.ErrUTF16.Error()
+	}
+	if l.numbered {
+		return "the lines' seq_num is ignored, so their records may get other numbers, and a second run appends them again: nova copy keeps the numbers, and resumes"
 	}
 	return ""
 }
@@ -62,7 +71,7 @@ func (l *LineReader) Next() (AppendRecord, error) {
 	var r AppendRecord
 	if l.media == Text {
 		r.Body = line
-	} else if r, err = decodeLine(line); errors.Is(err, ErrCopiedCommand) {
+	} else if r, err = l.decodeLine(line); errors.Is(err, ErrCopiedCommand) {
 		return AppendRecord{}, copiedCommand{Errorf(CodeInvalid, "line %d: %v", l.lines.Number(), err)}
 	} else if err != nil {
 		return AppendRecord{}, Errorf(CodeBadJSON, "line %d is not a record: %v", l.lines.Number(), err)
@@ -103,7 +112,7 @@ type jsonLine struct {
 
 // decodeLine decodes a record. A sequence number is passed over: so the lines of a
 // read can be appended to another stream, except its commands.
-func decodeLine(line []byte) (AppendRecord, error) {
+func (l *LineReader) decodeLine(line []byte) (AppendRecord, error) {
 	if !bytes.HasPrefix(line, []byte("{")) {
 		return AppendRecord{}, errors.New(lineForm)
 	}
@@ -130,6 +139,11 @@ func decodeLine(line []byte) (AppendRecord, error) {
 	if sent.Body != nil && sent.Base64 != nil || sent.Headers != nil && sent.Base64Headers != nil {
 		return AppendRecord{}, errors.New("it has both text and base64: send one of body and base64, and one of headers and base64_headers")
 	}
+	if l.Base64 {
+		if err := sent.fromBase64(); err != nil {
+			return AppendRecord{}, fmt.Errorf("its body and headers must be base64: %w", err)
+		}
+	}
 	headers, err := decodeHeaders(sent.Headers)
 	if sent.Base64Headers != nil {
 		headers, err = decodeHeaders(sent.Base64Headers)
@@ -142,7 +156,25 @@ func decodeLine(line []byte) (AppendRecord, error) {
 	if sent.SeqNum != nil && r.isCommand() {
 		return AppendRecord{}, ErrCopiedCommand
 	}
+	l.numbered = l.numbered || sent.SeqNum != nil
 	return r, err
+}
+
+// fromBase64 decodes the fields that otherwise hold text.
+func (j *jsonLine) fromBase64() (err error) {
+	decode := func(text *string) {
+		raw, bad := base64.StdEncoding.DecodeString(*text)
+		*text, err = string(raw), cmp.Or(err, bad)
+	}
+	if j.Body != nil {
+		decode(j.Body)
+	}
+	for _, header := range j.Headers {
+		for i := range header {
+			decode(&header[i])
+		}
+	}
+	return err
 }
 
 // AppendLine appends the record as a line of Text, which is its body, or of Lines.

@@ -39,13 +39,15 @@ type basin struct {
 	} `json:"streams"`
 }
 
-// streamConfig differs from that of the API in its durations, which are text.
+// streamConfig differs from that of the API in its durations, which are text. It also takes the
+// forms of the API, which nova basin show prints.
 type streamConfig struct {
 	StorageClass    *s2.StorageClass `json:"storage_class"`
 	RetentionPolicy *retention       `json:"retention_policy"`
 	Timestamping    *s2.Timestamping `json:"timestamping"`
 	DeleteOnEmpty   *struct {
-		MinAge seconds `json:"min_age"`
+		MinAge     seconds `json:"min_age"`
+		MinAgeSecs uint64  `json:"min_age_secs"`
 	} `json:"delete_on_empty"`
 }
 
@@ -76,6 +78,20 @@ func (r *retention) UnmarshalText(text []byte) error {
 	return err
 }
 
+// retentionOfAPI reads {"age": seconds} or {"infinite": {}}, and leaves other values to UnmarshalText.
+func retentionOfAPI(from *jsontext.Decoder, r *retention) error {
+	if from.PeekKind() != '{' {
+		return errors.ErrUnsupported
+	}
+	var policy s2.RetentionPolicy
+	object, err := from.ReadValue()
+	if err == nil {
+		err = policy.UnmarshalJSON(object)
+	}
+	r.age = seconds(policy.AgeSecs)
+	return err
+}
+
 func (c *streamConfig) forAPI() (api s2.StreamConfig) {
 	if c == nil {
 		return api
@@ -85,7 +101,7 @@ func (c *streamConfig) forAPI() (api s2.StreamConfig) {
 		api.RetentionPolicy = &s2.RetentionPolicy{AgeSecs: uint64(c.RetentionPolicy.age)}
 	}
 	if c.DeleteOnEmpty != nil {
-		api.DeleteOnEmpty = &s2.DeleteOnEmpty{MinAgeSecs: uint64(c.DeleteOnEmpty.MinAge)}
+		api.DeleteOnEmpty = &s2.DeleteOnEmpty{MinAgeSecs: max(uint64(c.DeleteOnEmpty.MinAge), c.DeleteOnEmpty.MinAgeSecs)}
 	}
 	return api
 }
@@ -104,7 +120,7 @@ func Read(path string) (File, error) {
 }
 
 func parse(text []byte) (f File, err error) {
-	err = json.Unmarshal(text, &f, json.RejectUnknownMembers(true))
+	err = json.Unmarshal(text, &f, json.RejectUnknownMembers(true), json.WithUnmarshalers(json.UnmarshalFromFunc(retentionOfAPI)))
 	line := func(offset int64) int { return 1 + bytes.Count(text[:min(int(offset), len(text))], []byte("\n")) }
 	if wrong, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		return f, fmt.Errorf("line %d is not valid JSON: %w", line(wrong.ByteOffset), wrong.Err)
@@ -129,6 +145,9 @@ func (f File) check() error {
 			return errors.New("its name is there twice")
 		}
 		seen[at] = true
+		if c != nil && c.DeleteOnEmpty != nil && c.DeleteOnEmpty.MinAge > 0 && c.DeleteOnEmpty.MinAgeSecs > 0 {
+			return errors.New("delete_on_empty has both min_age and min_age_secs: give one")
+		}
 		return errors.Join(badName, c.forAPI().Check())
 	}
 	for i, b := range f.Basins {
@@ -151,6 +170,8 @@ func wanted(t reflect.Type) string {
 		return `a duration in quotes, such as "7d", or "infinite"`
 	case t == reflect.TypeFor[seconds]():
 		return `a duration in quotes, such as "7d"`
+	case t.Kind() == reflect.Uint64:
+		return "a whole number, without quotes"
 	case t.Kind() == reflect.Bool:
 		return "a boolean: true or false, without quotes"
 	case t.Kind() == reflect.String:

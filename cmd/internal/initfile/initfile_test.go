@@ -110,6 +110,9 @@ func TestAWrongTypeNamesTheRightOne(t *testing.T) {
 				continue
 			}
 			for _, place := range places {
+				if kind == "an object" && strings.HasSuffix(place, "retention_policy") { // the form of the API
+					continue
+				}
 				if _, err := parse(fileWith(place, value)); err == nil || !strings.Contains(err.Error(), place+": the value has the wrong type: give "+want) {
 					t.Errorf("%s at %s: %v, want %s", value, place, err, want)
 				}
@@ -128,4 +131,17 @@ func fileWith(pointer, value string) []byte {
 		}
 	}
 	return []byte(value)
+}
+
+func TestAConfigurationAsTheAPIPrintsIt(t *testing.T) {
+	for _, age := range []uint64{0, 3600} {
+		want := s2.StreamConfig{RetentionPolicy: &s2.RetentionPolicy{AgeSecs: age}, DeleteOnEmpty: &s2.DeleteOnEmpty{MinAgeSecs: 60}}
+		f, err := parse([]byte(`{"basins": [{"name": "my-basin", "config": ` + asJSON(s2.BasinConfig{DefaultStreamConfig: &want}) + `}]}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := asJSON(f.Basins[0].Config.DefaultStreamConfig.forAPI()); got != asJSON(want) {
+			t.Errorf("%s, want %s", got, asJSON(want))
+		}
+	}
 }

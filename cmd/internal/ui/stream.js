@@ -79,14 +79,18 @@ async function showStream() {
 async function readPage(at, signal) {
   const start = at.seq_num === undefined ? { timestamp: at.timestamp } : { seq_num: at.seq_num };
   // The token may lack check-tail; the read then shows the tail only if it gets there.
-  fetchTail(at, signal).then(tail => signal.aborted || take({ records: [], tail }), () => {});
+  const askedForTail = fetchTail(at, signal).then(tail => signal.aborted || take({ records: [], tail }), () => {});
   try {
     for await (const event of readEvents(at, { ...start, count: recordsPerPage }, signal)) take(event);
   } catch (error) {
     if (error.status !== 416) throw error;
     take({ records: [], tail: error.body.tail });
   }
-  if (!shown.length) return say(byId("reading"), "There are no records from here on.");
+  if (!shown.length) {
+    await askedForTail;
+    signal.throwIfAborted();
+    return say(byId("reading"), "There are no records from here on." + (tail > Number(at.seq_num) ? " They were trimmed or have expired." : ""));
+  }
   atStart = shown[0].seq_num > Number(at.seq_num);
   draw();
   say(byId("reading"), describeShown() + (atStart ? " Earlier ones were trimmed or have expired." : ""));
@@ -107,7 +111,7 @@ async function follow(at, signal) {
           break;
         }
         take(event);
-        say(byId("reading"), shown.length ? "Following: new records appear as they arrive." : "Following: there are no records yet.");
+        say(byId("reading"), shown.length ? "Following: new records appear as they arrive." : `Following: ${tail ? "all records so far were trimmed or have expired" : "there are no records yet"}.`);
       }
     } catch (error) {
       if (signal.aborted || !error.temporary) throw error;
