@@ -17,6 +17,7 @@ type expiries struct {
 	call    core.Call
 	from    string   // where the next page begins; "": there is none
 	streams []uint64 // of some pages' hints for the running epoch; immutable
+	inUse   []uint64 // the last Request.InUse
 	running core.Group[expiry]
 }
 
@@ -36,6 +37,11 @@ const expiryPages = 4
 func IsExpiry(p core.Path) bool { return p.Branch(0) == branchExpiries }
 
 func (x *expiries) idle() bool { return x.step == expiriesIdle }
+
+func (x *expiries) isInUse(id uint64) bool {
+	_, found := slices.BinarySearch(x.inUse, id)
+	return found
+}
 
 // runExpiries steps the pass. A star that rolls or closes ends it after the current page.
 func (s *Star) runExpiries(t core.Turn, e *core.Env) {
@@ -69,7 +75,7 @@ func (s *Star) runExpiries(t core.Turn, e *core.Env) {
 			}) {
 				return
 			}
-			*x = expiries{wanted: x.wanted, from: x.from}
+			*x = expiries{wanted: x.wanted, from: x.from, inUse: x.inUse}
 		}
 	}
 }
@@ -109,6 +115,8 @@ func (m *expiry) advance(t core.Turn, e *core.Env, s *Star, id uint64) bool {
 			case v != core.Done:
 				return v != core.Working
 			case !m.rows.Empty || t.Now < m.rows.Deadline() || m.rows.Writer.Val.Epoch != s.chain.Epoch:
+				m.step = expiryDropHint
+			case s.expiries.isInUse(id): // The duty leaves another hint after GateRetry.
 				m.step = expiryDropHint
 			case s.release(id, m.rows.Writer.Val.End):
 				s.claims.noteRelease(m.rows.Writer.Rev)

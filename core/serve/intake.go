@@ -66,7 +66,7 @@ func (s *Star) place(t core.Turn, e *core.Env, r Request) bool {
 	case VerbStores:
 		s.takeAnswering(t.Now, e, &r)
 	case VerbExpire:
-		s.expiries.wanted = true
+		s.expiries.wanted, s.expiries.inUse = true, r.InUse
 	case VerbOpen, VerbTakeOver:
 		switch {
 		case s.step == starRefuse:

@@ -83,6 +83,7 @@ type Request struct {
 	Tails  []TailRequest // VerbTails; immutable
 
 	Answering []core.Store // VerbStores; immutable
+	InUse     []uint64     `json:",omitzero"` // VerbExpire: the streams with an open producer or follower, which stay; ascending and immutable
 }
 
 // TailRequest is one of the requests in a VerbTails. It has an answer of its own.

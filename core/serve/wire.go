@@ -47,6 +47,13 @@ func (r Request) Encode() string {
 		for _, store := range r.Answering {
 			w.Text(string(store))
 		}
+	case VerbExpire:
+		if len(r.InUse) > 0 { // Older journals have no list.
+			w.Uint(uint64(len(r.InUse)))
+		}
+		for _, stream := range r.InUse {
+			w.Uint(stream)
+		}
 	}
 	return string(w)
 }
@@ -116,7 +123,12 @@ func DecodeRequest(s string) (Request, error) {
 		r.Epoch = p.Uint()
 		r.Answering = wire.List(&p, 1, func() core.Store { return core.Store(p.Text()) })
 		p.Need(len(r.Answering) > 0)
-	case VerbClose, VerbRenew, VerbExpire:
+	case VerbExpire:
+		if p.Rest != "" {
+			r.InUse = wire.List(&p, 1, p.Uint)
+			p.Need(len(r.InUse) > 0)
+		}
+	case VerbClose, VerbRenew:
 	default:
 		p.Need(false)
 	}

@@ -92,6 +92,7 @@ type Cluster struct {
 	incidents exec.Incidents // of all that runs in this process
 	auditing  auditing
 	running   running
+	kept      streamsInUse
 	pressure  pressure.Gauge
 	peers     usage.Peers
 	basins    *usage.Basins // nil until BasinUsage
