@@ -61,6 +61,14 @@ for nova in "$dir/prefix/bin/nova" "$unpacked/nova"; do
 done
 
 cd "$(mktemp -d "$dir/run.XXXXXX")"
+start serve.txt "$unpacked/nova-server" serve --data alone
+"$unpacked/nova-server" stream --server "$address" create s
+echo hello | "$unpacked/nova-server" stream --server "$address" append s
+"$unpacked/nova-server" verify --data alone
+stop
+rm serve.txt
+echo "ok: nova-server serve without a bucket"
+
 if [[ -z ${STORE:-} ]]; then
 	start dev.txt "$unpacked/nova" dev
 	read -r _ _ url key secret < <(grep '^S3 ' dev.txt)
