@@ -23,6 +23,14 @@ func (s *Server) Clone() *Server {
 	return c
 }
 
+// CloneByDump starts another server, and loads a pg_dump of this one into it.
+func (s *Server) CloneByDump() *Server {
+	s.tb.Helper()
+	c := Start(s.tb, s.settings...)
+	c.Load(s.Dump())
+	return c
+}
+
 // SetBack restarts the server on the data of a clone, which is used up.
 func (s *Server) SetBack(clone *Server) {
 	s.tb.Helper()

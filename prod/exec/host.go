@@ -47,6 +47,10 @@ type Database interface {
 	Count(ctx context.Context, from, end string) (int64, error)
 }
 
+// ErrNoDatabase is wrapped by the error of a request if the server says that the cluster's tables do not
+// exist. Unlike an outage, that ends a running process.
+var ErrNoDatabase = errors.New("the schema holds no cluster")
+
 // MeasuredDatabase is all that a server needs of its metastore. Every adapter asserts it. On a mere
 // Database, a process neither holds appends back before it is full, nor reports to nova status.
 type MeasuredDatabase interface {

@@ -3,10 +3,8 @@ package pgmeta
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math"
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -17,6 +15,10 @@ import (
 
 // reconnectPause delays the failure of a call that gets no connection, so that retries do not spin.
 const reconnectPause = 200 * time.Millisecond
+
+// readOnlyFor is how long a connection to a read-only database is kept. Only a new one shows whether the
+// database, or another host, has become writable.
+const readOnlyFor = 3 * time.Second
 
 // run is one uninterrupted run of one copy of the data; see the table boot.
 type run struct {
@@ -55,9 +57,17 @@ type request struct {
 	timeout  time.Duration // 0: callTimeout
 }
 
-// call performs a request that may be repeated. If ctx ends, the request goes on in its lane, which
-// saves the connection.
+// call performs a request that may be repeated.
 func (d *Database) call(ctx context.Context, l lane, r request) ([]row, error) {
+	return l.perform(ctx, func() ([]row, error) {
+		return d.send(true, func(run uint64) (request, bool) {
+			return r, ctx.Err() == nil && exec.MayUseConnection(ctx, run)
+		})
+	})
+}
+
+// perform runs send in the lane. If ctx ends, send goes on, which saves its connection.
+func (l lane) perform(ctx context.Context, send func() ([]row, error)) ([]row, error) {
 	if err := l.enter(ctx); err != nil {
 		return nil, err
 	}
@@ -67,9 +77,7 @@ func (d *Database) call(ctx context.Context, l lane, r request) ([]row, error) {
 	go func() {
 		defer close(done)
 		defer l.leave()
-		rows, err = d.send(true, func(run uint64) (request, bool) {
-			return r, ctx.Err() == nil && exec.MayUseConnection(ctx, run)
-		})
+		rows, err = send()
 	}()
 	select {
 	case <-done:
@@ -96,13 +104,14 @@ func (d *Database) send(repeatable bool, admit func(run uint64) (request, bool))
 			return nil, errNotAllowed
 		}
 		rows, err := d.invoke(c, known, r)
-		again := repeatable && c.broken && !errors.Is(err, os.ErrDeadlineExceeded)
+		again := repeatable && c.broken && !c.silent
 		switch codeOf(err) {
-		case codeOtherRun:
+		case codeOtherRun, codeNoFunction:
 			failed := d.identify(d.life, c, known)
 			again, err = failed == nil, cmp.Or(failed, err)
 		case codeReadOnly, codeUnsupported, codeIsolation: // A new connection may have another host, or new settings.
 			again, c.broken = true, true
+			d.pool.closeIdle()
 		}
 		d.pool.give(c)
 		if err == nil {
@@ -122,7 +131,30 @@ func (d *Database) invoke(c *conn, known *run, r request) ([]row, error) {
 		places[i] = "$" + strconv.Itoa(i+1)
 	}
 	sql := `SELECT * FROM "` + d.config.Schema + `".` + r.function + "(" + strings.Join(places, ",") + ")"
-	return c.query(sql, args, cmp.Or(r.timeout, callTimeout))
+	rows, err := c.query(sql, args, cmp.Or(r.timeout, callTimeout))
+	switch code := codeOf(err); {
+	case code == codeLockTimedOut:
+		d.endAbandonedCalls(c)
+	case code == codeReadOnly && time.Since(c.readOnly) < readOnlyFor:
+		err = errReadOnly
+	}
+	if lacksSpace(err) {
+		d.alarm.raise()
+	}
+	return rows, err
+}
+
+// inspect runs statements that touch no row of the cluster, and so need no check of the run. Unlike
+// functions, they need no new version of the schema. The result is text.
+func (d *Database) inspect(ctx context.Context, l lane, sql string) ([]row, error) {
+	return l.perform(ctx, func() ([]row, error) {
+		c, err := d.pool.take(d.life)
+		if err != nil {
+			return nil, err
+		}
+		defer d.pool.give(c)
+		return c.script(d.expand("SET LOCAL " + lockTimeout + ";" + sql))
+	})
 }
 
 // identify checks the server of a connection, and makes its run the successor of the known one.

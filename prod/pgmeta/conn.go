@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -22,11 +23,22 @@ type conn struct {
 	frontend *pgproto3.Frontend
 	forget   func() bool // undoes the closing with the database
 	broken   bool
+	suspect  bool      // another connection has broken since this one was used
+	silent   bool      // it broke by a timeout
+	readOnly time.Time // when the connection was made, if the database was read-only then
 	used     time.Time
 }
 
 // dial returns a connection that closes when life ends.
 func dial(ctx, life context.Context, host *pgconn.Config) (*conn, error) {
+	var readOnly time.Time
+	host.ValidateConnect = func(ctx context.Context, c *pgconn.PgConn) error {
+		writable, err := requirePrimary(ctx, c)
+		if err == nil && !writable {
+			readOnly = time.Now()
+		}
+		return err
+	}
 	made, err := pgconn.ConnectConfig(ctx, host)
 	if err != nil {
 		return nil, err
@@ -41,7 +53,7 @@ func dial(ctx, life context.Context, host *pgconn.Config) (*conn, error) {
 	return &conn{
 		socket: taken.Conn, frontend: pgproto3.NewFrontend(taken.Conn, taken.Conn),
 		forget: context.AfterFunc(life, func() { _ = taken.Conn.Close() }),
-		used:   time.Now(),
+		used:   time.Now(), readOnly: readOnly,
 	}, nil
 }
 
@@ -104,7 +116,7 @@ func (c *conn) exchange(timeout time.Duration) (rows []row, failed error) {
 			return rows, nil
 		}
 	}
-	c.broken = true
+	c.broken, c.silent = true, errors.Is(err, os.ErrDeadlineExceeded)
 	if failed != nil {
 		err = errors.New(failed.Error()) // without its code: the transaction may have committed
 	}

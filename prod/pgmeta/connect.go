@@ -27,7 +27,6 @@ func (c *Config) hosts() ([]*pgconn.Config, error) {
 		return nil, malformed(parseProblem(err))
 	}
 	all.ConnectTimeout = cmp.Or(all.ConnectTimeout, connectTimeout)
-	all.ValidateConnect = requirePrimary
 	first := &pgconn.FallbackConfig{Host: all.Host, Port: all.Port, TLSConfig: all.TLSConfig}
 	tries := append([]*pgconn.FallbackConfig{first}, all.Fallbacks...)
 	if mayShowPassword(all, tries) {
@@ -180,13 +179,17 @@ func describe(hosts []*pgconn.Config) string {
 
 // requirePrimary also has the server notice a client whose machine has vanished, which could otherwise
 // keep a connection for hours, or the lock if the last bytes of a call were lost.
-func requirePrimary(ctx context.Context, c *pgconn.PgConn) error {
-	results, err := c.Exec(ctx, `SHOW transaction_read_only;
+func requirePrimary(ctx context.Context, c *pgconn.PgConn) (writable bool, err error) {
+	results, err := c.Exec(ctx, `SELECT pg_is_in_recovery(), current_setting('transaction_read_only');
 		SET tcp_keepalives_idle = 15; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3`).ReadAll()
-	if err == nil && string(results[0].Rows[0][0]) != "off" {
-		return ErrStandby
+	if err != nil {
+		return false, err
 	}
-	return err
+	answer := results[0].Rows[0]
+	if string(answer[0]) != "f" {
+		return false, ErrStandby
+	}
+	return string(answer[1]) == "off", nil
 }
 
 // explainLogin says why a host has given no connection, and what to do.

@@ -37,6 +37,8 @@ type Config struct {
 	Schema       string
 	// Create makes the schema if it is absent.
 	Create bool
+	// AllowFsyncOff is for a server whose storage makes commits durable. The schema must be made with it.
+	AllowFsyncOff bool
 	// History is how long a revision stays readable after it was last current or read. The longest of
 	// all running processes counts.
 	History time.Duration
@@ -55,6 +57,7 @@ type Database struct {
 	// Each kind of call has its own bound, so that none starves another. Each session has one for renewals.
 	reads, counts, writes, upkeep, identifying lane
 
+	alarm    spaceAlarm
 	queue    queue
 	watchers watchers
 	read     readRevisions
@@ -78,6 +81,7 @@ func Open(ctx context.Context, c Config) (*Database, error) {
 	}
 	d.background.Go(d.sendWrites)
 	d.background.Go(d.watchVacuum)
+	d.background.Go(func() { d.repeat("record that its disk is full", d.publishAlarm) })
 	d.background.Go(func() { d.repeat("end expired leases", d.expire) })
 	d.background.Go(func() { d.repeat("compact the history", d.compact) })
 	return d, nil
@@ -119,14 +123,14 @@ func (d *Database) Close() {
 // String names the user, hosts, database and schema.
 func (d *Database) String() string { return d.name }
 
-// Space returns the size of the live rows; that of the files does not fall after deletes. PostgreSQL
-// has no alarm.
+// Space returns the size of the live rows; that of the files does not fall after deletes. The alarm
+// says that a call of this process has just failed for lack of space.
 func (d *Database) Space(ctx context.Context) (space core.Space, alarm bool, err error) {
 	rows, err := d.call(ctx, d.reads, request{function: "state"})
 	if err != nil {
 		return space, false, fmt.Errorf("ask PostgreSQL for the cluster's size: %w", err)
 	}
-	return core.Space{InUse: max(rows[0].number(2), 1), Quota: d.config.Quota}, false, nil // 0 means unknown.
+	return core.Space{InUse: max(rows[0].number(2), 1), Quota: d.config.Quota}, d.alarm.isRaised(), nil // 0 means unknown.
 }
 
 // History returns the oldest and the newest revision that can be read.
@@ -136,24 +140,4 @@ func (d *Database) History(ctx context.Context, _ int64) (oldest, newest int64, 
 		return 0, 0, fmt.Errorf("ask PostgreSQL for the cluster's revision: %w", err)
 	}
 	return rows[0].number(1), rows[0].number(0), nil
-}
-
-// Health is the primary's account of itself.
-type Health struct {
-	Address, Version string
-	Bytes            int64 // of the cluster's tables and indexes, as files
-	InUse, Quota     int64 // see Space
-	Synchronous      bool  // commits wait for a standby
-}
-
-// Health asks the primary. Address is also set with an error.
-func (d *Database) Health(ctx context.Context) (Health, error) {
-	rows, err := d.call(ctx, d.reads, request{function: "health"})
-	h := Health{Address: d.pool.lastAddress(), Quota: d.config.Quota}
-	if err != nil {
-		return h, fmt.Errorf("PostgreSQL (%s): %w", d, err)
-	}
-	r := rows[0]
-	h.InUse, h.Bytes, h.Version, h.Synchronous = r.number(1), r.number(2), r[3], r[4] != ""
-	return h, nil
 }

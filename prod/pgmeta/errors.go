@@ -8,17 +8,21 @@ import (
 
 	"nova/core"
 	"nova/internal/remedy"
+	"nova/prod/exec"
 )
 
 // Errors of Open that a caller may want to wait for, or to word itself.
 var (
-	ErrNoSchema    = remedy.MakeCluster.Errorf("the schema holds no cluster")
+	ErrNoSchema    = remedy.MakeCluster.Errorf("%w", exec.ErrNoDatabase)
 	ErrUnavailable = errors.New("no answer: check that the server runs, and its host and port")
 	ErrStandby     = errors.New("the server is a standby, or read-only: connect to the primary, list all hosts in the URL, or promote it")
 )
 
 var (
-	errFsync     = errors.New("the server runs with fsync=off, and would lose commits in a power cut: set fsync = on")
+	errFsync = errors.New("the server runs with fsync=off, and would lose commits in a power cut: set fsync = on. " +
+		"If its storage makes commits durable by itself, make a new schema with --postgres-allow-fsync-off, and give that to every command")
+	errReadOnly = errors.New("the database is read-only, as some providers make it when its disk is full: " +
+		"give it more disk space, and turn default_transaction_read_only off")
 	errIsolation = errors.New("the default isolation level is not read committed: " +
 		"run ALTER ROLE ... SET default_transaction_isolation = 'read committed'")
 	errForeign    = errors.New("the schema has tables that are not Nova's, or are damaged: choose another schema")
@@ -45,6 +49,7 @@ const (
 	codeNoRight      = "42501"
 	codeNoColumn     = "42703"
 	codeNoSetting    = "42704"
+	codeNoFunction   = "42883"
 	codeTableExists  = "42P07"
 	codeDiskFull     = "53100"
 	codeTooMany      = "53300"
@@ -84,6 +89,9 @@ func explain(err error) error {
 	}
 	return err
 }
+
+// lacksSpace reports whether a call was rolled back because the server takes no more rows.
+func lacksSpace(err error) bool { return codeOf(err) == codeDiskFull || errors.Is(err, errReadOnly) }
 
 // outcome is Refused only where etcd refuses too. Unknown is always safe, and machines retry after it.
 func outcome(err error) core.Outcome {

@@ -91,6 +91,9 @@ func TestOnlyReplicatedCommitsAreSeen(t *testing.T) {
 	_, err = c.db.send(false, func(uint64) (request, bool) { return late, true })
 	equal(t, "a timeout", errors.Is(err, ErrUnavailable), true)
 	primary.Await("SELECT count(*) "+waiting, "1")
+	c.awaitProblem("waits for the synchronous standby")
+	c.awaitProblem("no synchronous standby is connected")
+	c.txn(core.Unknown, core.Put("b", "times out at the lock, and must not end its holder"))
 	equal(t, "rows after a timeout", c.rows(0), "a=cancelled")
 
 	noticed(t, "a promotion", func() { primary.Kill(); standby.Promote() }, c)

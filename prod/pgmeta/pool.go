@@ -14,6 +14,9 @@ import (
 // idleFor is how long an unused connection is kept: less than load balancers allow.
 const idleFor = 45 * time.Second
 
+// probeWithin is how long a suspect connection has to show that it works.
+const probeWithin = 500 * time.Millisecond
+
 // pool keeps idle connections to the primary. The lanes bound their number.
 type pool struct {
 	config *Config
@@ -28,8 +31,15 @@ func (p *pool) take(ctx context.Context) (*conn, error) {
 	if p.life.Err() != nil {
 		return nil, errClosed
 	}
-	if c := p.takeIdle(); c != nil {
-		return c, nil
+	for c := p.takeIdle(); c != nil; c = p.takeIdle() {
+		if c.suspect {
+			_, _ = c.query("SELECT 1", nil, probeWithin) // A failure shows in c.broken.
+			c.suspect = false
+		}
+		if !c.broken {
+			return c, nil
+		}
+		p.give(c)
 	}
 	return p.connect(ctx)
 }
@@ -49,16 +59,24 @@ func (p *pool) takeIdle() *conn {
 	return c
 }
 
-// give takes a connection back. If it is broken, the idle ones probably are too.
+// give takes a connection back. If it is broken, the idle ones are probed before their next use, since
+// the server may allow no new ones. After a timeout they are closed: each probe would time out too.
 func (p *pool) give(c *conn) {
+	if c.silent {
+		p.closeIdle()
+	}
 	if c.broken {
 		c.close()
-		p.closeIdle()
-		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.idle = append(p.idle, c)
+	if !c.broken {
+		p.idle = append(p.idle, c)
+		return
+	}
+	for _, other := range p.idle {
+		other.suspect = true
+	}
 }
 
 func (p *pool) closeIdle() {
@@ -76,8 +94,17 @@ func (p *pool) lastAddress() string {
 	return p.address
 }
 
+func (p *pool) setAddress(address string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.address = address
+}
+
 // connect tries the hosts in turn. It begins with the last primary, so that a former one neither
 // delays new connections nor gets them when it comes back.
+//
+// A read-only primary is taken only if no host is writable, and no other was in use: it may be a former
+// primary that an administrator has fenced.
 func (p *pool) connect(ctx context.Context) (*conn, error) {
 	hosts, err := p.config.hosts()
 	if err != nil {
@@ -86,13 +113,24 @@ func (p *pool) connect(ctx context.Context) (*conn, error) {
 	last := p.lastAddress()
 	first := max(0, slices.IndexFunc(hosts, func(h *pgconn.Config) bool { return addressOf(h) == last }))
 	var passing, lasting []error
+	var readOnly *conn
+	var readOnlyAt string
 	for _, host := range slices.Concat(hosts[first:], hosts[:first]) {
 		c, err := dial(ctx, p.life, host)
-		if err == nil {
-			p.mu.Lock()
-			p.address = addressOf(host)
-			p.mu.Unlock()
+		switch {
+		case err != nil:
+		case c.readOnly.IsZero():
+			if readOnly != nil {
+				readOnly.close()
+			}
+			p.setAddress(addressOf(host))
 			return c, nil
+		case readOnly == nil && (last == "" || last == addressOf(host)):
+			readOnly, readOnlyAt = c, addressOf(host)
+			continue
+		default:
+			c.close()
+			err = ErrStandby
 		}
 		err = p.config.explainLogin(err)
 		if len(hosts) > 1 {
@@ -103,6 +141,10 @@ func (p *pool) connect(ctx context.Context) (*conn, error) {
 		} else {
 			lasting = append(lasting, err)
 		}
+	}
+	if readOnly != nil {
+		p.setAddress(readOnlyAt)
+		return readOnly, nil
 	}
 	if len(lasting) > 0 {
 		return nil, lasting[0]

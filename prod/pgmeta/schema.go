@@ -37,7 +37,12 @@ const lockTimeout = `lock_timeout = '5s'`
 
 // expand fills in the words in braces.
 func (d *Database) expand(sql string) string {
+	unsynced := "current_setting('fsync') = 'off'"
+	if d.config.AllowFsyncOff {
+		unsynced = "false"
+	}
 	return strings.NewReplacer(
+		"{unsynced}", unsynced,
 		"{nova}", `"`+d.config.Schema+`"`,
 		"{name}", d.config.Schema,
 		"{version}", strconv.Itoa(schemaVersion),
@@ -89,7 +94,7 @@ func (d *Database) checkServer(c *conn) error {
 	switch major, _ := strconv.Atoi(r[0]); {
 	case major < oldestServer:
 		return fmt.Errorf("the server has version %s: upgrade it to %d or later", r[0], oldestServer)
-	case r[1] != "on":
+	case r[1] != "on" && !d.config.AllowFsyncOff:
 		return errFsync
 	case r[2] != "read committed":
 		return errIsolation

@@ -63,7 +63,7 @@ END $$;
 -- released only once the commit is visible, so the caller's next statement sees all earlier ones.
 CREATE FUNCTION {nova}.begin_write() RETURNS void LANGUAGE plpgsql SET lock_timeout = '5s' AS $$
 BEGIN
-    IF current_setting('fsync') = 'off' THEN
+    IF {unsynced} THEN
         RAISE 'fsync is off' USING ERRCODE = 'NV002';
     END IF;
     IF current_setting('transaction_isolation') <> 'read committed' THEN

@@ -67,7 +67,7 @@ func (d *Database) watchVacuum() {
 	for sleep(d.life, time.Minute) {
 		if who, err := d.vacuumBlocker(blockedFor); err == nil && who != "" {
 			d.config.Log.Warn("an old transaction holds up PostgreSQL's vacuum, and requests get slower until it ends: "+
-				"end it, and give Nova a database of its own", "held_by", who)
+				"end it, and give Nova an instance of its own", "held_by", who)
 		}
 	}
 }

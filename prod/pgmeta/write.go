@@ -129,7 +129,7 @@ func (d *Database) commit(batch []*txn) {
 		batch = admitted(batch, run)
 		return writeRequest(batch), len(batch) > 0
 	})
-	full := codeOf(err) == codeDiskFull
+	full := lacksSpace(err)
 	for i, t := range batch {
 		switch {
 		case full && slices.ContainsFunc(t.writes, isPut):
