@@ -1,7 +1,10 @@
 package main
 
 import (
+	"errors"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -24,5 +27,37 @@ func TestHelpUsesTheWordsOfTheManual(t *testing.T) {
 	}
 	if len(commands) < 50 {
 		t.Errorf("only %d commands were read", len(commands))
+	}
+}
+
+func TestHelpBeginsWithFewFlagsAndListsAll(t *testing.T) {
+	flagLine := regexp.MustCompile(`(?m)^ +(?:-\w, )?--[\w-]+`)
+	commands := []*cobra.Command{newRoot()}
+	for i := 0; i < len(commands); i++ {
+		c := commands[i]
+		commands = append(commands, c.Commands()...)
+		_, listed, _ := strings.Cut(c.UsageString(), "\nFlags:\n")
+		listed, _, _ = strings.Cut(listed, "Global Flags:")
+		got, want := flagLine.FindAllString(listed, -1), flagLine.FindAllString(c.LocalFlags().FlagUsages(), -1)
+		if !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
+			t.Errorf("%s lists %q, and has %q", c.CommandPath(), got, want)
+		}
+		first, _, _ := strings.Cut(listed, "\n\n")
+		if n := len(flagLine.FindAllString(first, -1)); c.Name() == "serve" && n > 14 || c.Flags().Lookup("etcd") != nil && n > shortHelp {
+			t.Errorf("%s begins with %d flags: add the new ones to flagGroups", c.CommandPath(), n)
+		}
+	}
+}
+
+func TestHelpExamplesHaveValidFlags(t *testing.T) {
+	for _, text := range examples {
+		for line := range strings.Lines(text) {
+			if command, ok := strings.CutPrefix(line, "  nova "); ok {
+				c, flags, err := newRoot().Find(strings.Fields(command))
+				if err = errors.Join(err, c.ParseFlags(flags)); err != nil {
+					t.Errorf("%s: %v", line, err)
+				}
+			}
+		}
 	}
 }

@@ -41,6 +41,7 @@ func newRoot() *cobra.Command {
 	addAliases(root)
 	addYesFlags(root)
 	root.AddCommand(localCommands()...)
+	groupHelp(root)
 	return root
 }
 

@@ -1,0 +1,101 @@
+package main
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// flagGroups are the headings of a long help, after that of its main flags. A flag is under the first
+// whose pattern matches its whole name.
+var flagGroups = []struct{ heading, names string }{
+	{"Flags for clients", "listen|tokens|insecure|tls-.*|allow-origin|domain|location|max-connections|init-file"},
+	{"Flags for several servers", "url|peer-.*|spread-streams|shutdown-delay"},
+	{"Flags for buckets", "bucket|(standard|express)-bucket|express-directory|s3|s3-.*|min-replicas|object-cache-instances"},
+	{"Flags for PostgreSQL", "postgres.*"},
+	{"Flags for etcd", "etcd.*"},
+	{"Flags for restores", "restore|cluster|lost-bucket|accept-loss"},
+	{"Flags for monitoring", "metrics-listen|log-.*|journal.*|pprof|price-.*"},
+	{"Flags for speed, cost and memory", "memory-mib|append-linger|slot-.*|staging-.*|.*-per-second|fetch-cache-mib|nice"},
+	{"Flags for background work", "auditor-.*|(express-)?denorm-.*|backup-every|local-dials"},
+}
+
+// mainFlags are the flags of flagGroups that most users of a command need. Flags that match no group
+// are the command's own, and count as main ones too.
+func mainFlags(c *cobra.Command) string {
+	const fleet = "etcd|postgres|s3|standard-bucket|express-bucket"
+	switch c.Name() {
+	case "serve":
+		return "postgres|bucket|s3|listen|tokens|tls-cert|tls-key|metrics-listen|memory-mib|restore"
+	case "star", "auditor":
+		return fleet + "|listen|tokens|metrics-listen|memory-mib"
+	case "dev":
+		return "listen|tokens|allow-origin"
+	}
+	return fleet + "|bucket|cluster|lost-bucket|accept-loss"
+}
+
+// examples are those of the commands with the most flags.
+var examples = map[string]string{
+	"serve": `  # One server on Amazon S3
+  nova serve --data data --bucket my-streams --tokens tokens --listen :7070
+
+  # One server on another store, for clients on this machine
+  nova serve --data data --bucket my-streams --s3 https://s3.example.com
+
+  # With failover: run this on two machines or more
+  nova serve --postgres postgres://nova@db/nova --bucket my-streams --restore --tokens tokens --listen :7070`,
+	"init":    "  nova init --name main " + exampleFleet,
+	"star":    "  nova star --tokens tokens --listen :7070 " + exampleFleet,
+	"auditor": "  nova auditor " + exampleFleet,
+	"restore": `  nova restore --postgres postgres://nova@db/nova --bucket my-streams --dry-run
+  nova restore --etcd http://etcd:2379 --standard-bucket my-streams`,
+	"status": `  nova status --data data
+  nova status --postgres postgres://nova@db/nova --bucket my-streams --watch`,
+	"verify": `  nova verify --data data
+  nova verify --postgres postgres://nova@db/nova --bucket my-streams --quick`,
+}
+
+const exampleFleet = "--etcd http://etcd:2379 --standard-bucket my-streams --express-bucket my-streams"
+
+// shortHelp is the most flags that are listed without groups.
+const shortHelp = 20
+
+func init() { cobra.AddTemplateFunc("groupedFlags", groupedFlags) }
+
+// groupHelp gives the commands below the root their examples, and groups their flags.
+func groupHelp(root *cobra.Command) {
+	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), ".LocalFlags.FlagUsages", "groupedFlags .", 1))
+	for _, c := range root.Commands() {
+		c.Example = cmp.Or(c.Example, examples[c.Name()])
+	}
+}
+
+func groupedFlags(c *cobra.Command) string {
+	all := c.LocalFlags().FlagUsages()
+	if strings.Count(all, "\n") <= shortHelp {
+		return all
+	}
+	patterns := []*regexp.Regexp{wholeName(mainFlags(c))}
+	for _, group := range flagGroups {
+		patterns = append(patterns, wholeName(group.names))
+	}
+	sets := make([]pflag.FlagSet, len(patterns))
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		group := slices.IndexFunc(patterns, func(p *regexp.Regexp) bool { return p.MatchString(f.Name) })
+		sets[max(group, 0)].AddFlag(f)
+	})
+	text := sets[0].FlagUsages()
+	for i, group := range flagGroups {
+		if set := &sets[i+1]; set.HasAvailableFlags() {
+			text += "\n" + group.heading + ":\n" + set.FlagUsages()
+		}
+	}
+	return text
+}
+
+func wholeName(pattern string) *regexp.Regexp { return regexp.MustCompile("^(" + pattern + ")$") }
