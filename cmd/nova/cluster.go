@@ -92,8 +92,6 @@ type cluster struct {
 
 // open connects to the metastore and S3 and opens the cluster on them.
 func (c *clusterFlags) open(ctx context.Context, dials core.Dials, log *slog.Logger) (*cluster, error) {
-	ctx, cancel := context.WithTimeout(ctx, openWithin)
-	defer cancel()
 	cfg, done, err := c.config(ctx, dials, log)
 	if err != nil {
 		return nil, err
@@ -130,9 +128,14 @@ func (c *clusterFlags) config(ctx context.Context, dials core.Dials, log *slog.L
 	if err != nil {
 		return cfg, nil, err
 	}
-	if cfg.S3, err = c.s3(ctx); err == nil {
+	within, cancel := context.WithTimeout(ctx, openWithin)
+	defer cancel()
+	if cfg.S3, err = c.s3(within); err == nil {
 		cfg.CacheCredentials, err = cacheCredentials()
 		err = errors.Join(err, c.fitParts(&cfg.Dials, cfg.S3.URL))
+	}
+	if writes := !c.looks && !c.withoutEtcd && !c.dryRestore; err == nil && writes && c.served == nil { // A server asks in its turn.
+		err = c.metastore().refuseCopy(ctx, cfg)
 	}
 	if err != nil {
 		_ = done() // It can only report its own cancellation.

@@ -14,7 +14,6 @@ import (
 
 	"nova/cmd/internal/initfile"
 	"nova/core"
-	"nova/core/format"
 	"nova/internal/datadir"
 	"nova/prod/daemon"
 )
@@ -37,6 +36,7 @@ type server struct {
 	lost                        []string // buckets
 	history                     time.Duration
 
+	opened   string // the id of the cluster, once this run has opened it
 	declared initfile.File
 	auditor  daemon.AuditorConfig
 }
@@ -70,7 +70,7 @@ they must reach each other. Operators' commands take the same --postgres and --b
 			if err != nil {
 				return usage(c, err)
 			}
-			return s.run(ctx, c, log)
+			return s.runAndRecover(ctx, c, log)
 		}),
 	}
 	s.cluster.registerWithoutEtcd(s.shared)
@@ -84,7 +84,7 @@ they must reach each other. Operators' commands take the same --postgres and --b
 	f.DurationVar(&s.history, "etcd-history", datadir.KeepHistory, "how long etcd keeps old revisions while it is less than half full; that of a running backup is always kept")
 	f.StringVar(&s.bucket, "bucket", "", "bucket of both storage classes, as NAME or s3://NAME/PREFIX, unless --standard-bucket or --express-bucket names others (none: the records are in --data)")
 	f.StringVar(&s.initFile, "init-file", "", "JSON file of basins and streams to create or configure at each start")
-	f.BoolVar(&s.restore, "restore", false, "if the directory or schema is empty and the bucket holds a cluster, restore it first")
+	f.BoolVar(&s.restore, "restore", false, "restore the cluster from the bucket if the directory or schema is empty, or the database was set back")
 	f.StringVar(&s.which, "cluster", "", "with --restore: "+aboutWhichCluster)
 	f.StringSliceVar(&s.lost, "lost-bucket", nil, "with --restore: buckets that are gone for good; what only they held is lost")
 	f.BoolVar(&s.acceptLoss, "accept-loss", false, aboutAcceptLoss)
@@ -144,8 +144,6 @@ type servedMetastore interface {
 	start(ctx context.Context, log *slog.Logger, serveProbes func() error, undo *cleanup) error
 	// inTurn runs prepare while no other server does.
 	inTurn(ctx context.Context, log *slog.Logger, prepare func() error) error
-	// refuseCopy refuses a copy whose original runs. The copy would take over, and end it.
-	refuseCopy(ctx context.Context, cfg daemon.Config, m format.Membership) error
 	// join makes the server a member of the open cluster.
 	join(ctx context.Context, log *slog.Logger, undo *cleanup) (member, error)
 }
@@ -169,6 +167,8 @@ func (c *cleanup) run() {
 }
 
 func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var undo cleanup
 	defer undo.run()
 	s.memory.limit(log, 11) // Less than a star's heap gets: etcd maps its file into the process.
@@ -183,6 +183,7 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) er
 		return err
 	}
 	undo.add(func() { _ = on.close() }) // It reports the client's own cancellation.
+	s.opened = on.Identity().ID
 	me, err := s.cluster.served.join(ctx, log, &undo)
 	if err != nil {
 		return err

@@ -21,6 +21,7 @@ import (
 	"nova/cmd/internal/defaults"
 	"nova/internal/linefile"
 	"nova/internal/remedy"
+	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
 	"nova/prod/overview"
@@ -148,6 +149,9 @@ func (e *etcdFlags) observe(cfg *overview.Config) (done func(), err error) {
 	cfg.Meta = etcdmeta.Database{Client: cl, Prefix: e.prefix}
 	return func() { _ = cl.Close() }, err
 }
+
+// refuseCopy cannot recognise the copy of an external etcd.
+func (*etcdFlags) refuseCopy(context.Context, daemon.Config) error { return nil }
 
 // client prepares a connection to etcd. Without a user's name it sends nothing.
 func (e *etcdFlags) client(log *slog.Logger) (*clientv3.Client, error) {

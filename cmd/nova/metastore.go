@@ -12,6 +12,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/daemon"
 	"nova/prod/exec"
 	"nova/prod/overview"
 	"nova/prod/pgmeta"
@@ -70,6 +73,8 @@ type metastore interface {
 	quota() int64
 	// connect fails unless the metastore answers. done closes the connections.
 	connect(ctx context.Context, log *slog.Logger) (_ exec.MeasuredDatabase, done func() error, err error)
+	// refuseCopy refuses a copy whose original runs. The copy would take over, and end it.
+	refuseCopy(ctx context.Context, cfg daemon.Config) error
 	// observe enters the metastore into an overview, which itself reports one that does not answer.
 	observe(cfg *overview.Config) (done func(), err error)
 }
@@ -94,6 +99,18 @@ func (c *clusterFlags) database(ctx context.Context, log *slog.Logger) (db exec.
 		return noRows{}, keepOpen, nil
 	}
 	return db, done, err
+}
+
+// storedMembership reads the cluster's row. The id is empty if that is missing, or damaged: whoever opens
+// the cluster refuses a damaged row.
+func storedMembership(ctx context.Context, db exec.Database) (format.Membership, error) {
+	page, err := db.Rows(ctx, 0, keys.ClusterKey, keys.ClusterKey+"\x00", 1)
+	for _, row := range page.Rows {
+		if m, damaged := format.DecodeMembership(row.Val); damaged == nil {
+			return m, nil
+		}
+	}
+	return format.Membership{}, err
 }
 
 // keepOpen is the done of a database that has nothing to close, or another owner.

@@ -27,6 +27,7 @@ type postgresFlags struct {
 	url, schema, passwordFile string
 	history                   time.Duration
 	quotaMiB                  int64
+	allowFsyncOff             bool
 	creates                   bool // the command makes the schema if it is absent
 }
 
@@ -35,6 +36,7 @@ func (p *postgresFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&p.schema, "postgres-schema", pgmeta.DefaultSchema, "schema in that database; each cluster needs its own")
 	f.StringVar(&p.passwordFile, "postgres-password-file", "", "file with the password (none: "+postgresPasswordEnv+", the URL, PGPASSWORD or ~/.pgpass)")
 	f.DurationVar(&p.history, "postgres-history", pgmeta.DefaultHistory, "how long replaced rows are kept; a running backup keeps its own")
+	f.BoolVar(&p.allowFsyncOff, "postgres-allow-fsync-off", false, "accept fsync=off, for a service whose storage makes commits durable by itself, such as Neon")
 	f.Int64Var(&p.quotaMiB, "postgres-quota-mib", pgmeta.DefaultQuota>>20, "limit on the live rows in MiB, the same in every process; writes are refused near it")
 }
 
@@ -73,7 +75,7 @@ func (p *postgresFlags) open(ctx context.Context, log *slog.Logger) (*pgmeta.Dat
 	defer cancel()
 	return pgmeta.Open(ctx, pgmeta.Config{
 		URL: strings.TrimSpace(p.url), Schema: p.schema, ReadPassword: p.password,
-		Create: p.creates, History: p.history, Quota: p.quota(), Log: log,
+		Create: p.creates, AllowFsyncOff: p.allowFsyncOff, History: p.history, Quota: p.quota(), Log: log,
 	})
 }
 
@@ -121,7 +123,7 @@ func (p primary) Health(ctx context.Context) ([]etcdmeta.Member, error) {
 	if h.Synchronous {
 		name = "primary with a synchronous standby"
 	}
-	return []etcdmeta.Member{{Name: name, Address: h.Address, Answers: true, Leads: true, Bytes: h.Bytes, InUse: h.InUse}}, nil
+	return []etcdmeta.Member{{Name: name, Address: h.Address, Answers: true, Leads: true, Bytes: h.Bytes, InUse: h.InUse, Alarms: h.Problems}}, nil
 }
 
 // bothClasses marks the --bucket that addBucketFlag has added.

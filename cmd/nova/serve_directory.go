@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"nova/cmd/internal/defaults"
-	"nova/core/format"
 	"nova/internal/datadir"
 	"nova/prod/daemon"
 )
@@ -74,9 +73,10 @@ func (*directory) inTurn(_ context.Context, _ *slog.Logger, prepare func() error
 	return prepare()
 }
 
-func (d *directory) refuseCopy(ctx context.Context, cfg daemon.Config, m format.Membership) error {
-	if !d.copied {
-		return nil
+func (d *directory) refuseCopy(ctx context.Context, cfg daemon.Config) error {
+	m, err := storedMembership(ctx, cfg.Meta)
+	if !d.copied || m.ID == "" {
+		return err
 	}
 	if cfg.S3.Backend != nil { // The original has its own objects.
 		return d.server.refuseTorn(ctx, cfg)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,8 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"nova/core"
-	"nova/core/format"
-	"nova/core/keys"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/prod/s3store"
@@ -76,34 +75,55 @@ func isUnanswered(err error) bool {
 
 // prepare does what nova init or nova restore would do, as far as that is needed.
 func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Config) error {
-	row, err := cfg.Meta.Rows(ctx, 0, keys.ClusterKey, keys.ClusterKey+"\x00", 1)
+	m, err := storedMembership(ctx, cfg.Meta)
 	if err != nil {
 		return err
 	}
-	home, made := s.cluster.standard[0], len(row.Rows) > 0
-	o := daemon.InitOptions{Name: home, Within: initWithin}
-	if made {
-		m, err := format.DecodeMembership(row.Rows[0].Val)
-		if err != nil {
-			return nil //nolint:nilerr // Opening refuses a damaged row.
-		}
-		if len(m.Stores) > 0 && !slices.Contains(m.Stores, core.Store(home)) { // A mistyped one must not join the cluster.
-			return fmt.Errorf("bucket %s is none of %s: give --bucket %s, or that as the first --standard-bucket", home, m.Cluster, m.Home())
-		}
-		o.Name = ""
-		if err := s.cluster.served.refuseCopy(ctx, cfg, m); err != nil {
+	home, made := s.cluster.standard[0], len(m.Stores) > 0    // Init withdraws an unfinished cluster if the bucket has another.
+	if made && !slices.Contains(m.Stores, core.Store(home)) { // A mistyped one must not join the cluster.
+		return fmt.Errorf("bucket %s is none of %s: give --bucket %s, or that as the first --standard-bucket", home, m.Cluster, m.Home())
+	}
+	err = s.cluster.served.refuseCopy(ctx, cfg)
+	if err == nil {
+		_, err = daemon.Init(ctx, cfg, daemon.InitOptions{Name: cmp.Or(m.Name, home), Within: initWithin})
+	}
+	o := daemon.RestoreOptions{Cluster: s.which, RefuseAlive: true}
+	switch {
+	case s.restore && (!made && errors.Is(err, daemon.ErrOnlyInBucket) || errors.Is(err, daemon.ErrRestoring)):
+		o.AcceptLoss = s.acceptLoss
+	case s.recovers() && errors.Is(err, daemon.ErrSetBack) && !errors.Is(err, daemon.ErrForked):
+		cfg.Log.Warn("the database is older than the buckets: restoring it from them")
+		o.Cluster, o.ReplaceSetBack = m.ID, true
+	default:
+		return err
+	}
+	for _, bucket := range s.lost {
+		o.Lost = append(o.Lost, core.Store(bucket))
+	}
+	return runRestore(ctx, c, cfg, o, false)
+}
+
+// recovers reports whether the server restores a database that was set back or emptied, as its own
+// failover can do. That happens to a directory only by a person's hand.
+func (s *server) recovers() bool { return s.restore && s.dir == "" }
+
+// runAndRecover starts the server again in this process when its database has changed under it. Only that
+// start decides whether to restore, so a server behaves the same when a supervisor restarts it.
+func (s *server) runAndRecover(ctx context.Context, c *cobra.Command, log *slog.Logger) error {
+	for asksLeft := 0; ; asksLeft-- {
+		s.opened = ""
+		err := s.run(ctx, c, log)
+		changed := errors.Is(err, daemon.ErrSetBack) || errors.Is(err, daemon.ErrReplaced) || errors.Is(err, daemon.ErrSuperseded)
+		switch {
+		case !s.recovers() || ctx.Err() != nil:
+			return err
+		case changed && s.opened != "":
+			s.which, asksLeft = s.opened, 3
+			s.acceptLoss = false // It was given for an earlier loss.
+		case errors.Is(err, daemon.ErrAlive) && asksLeft > 0: // Another server may have noticed the change later.
+		default:
 			return err
 		}
-		made = len(m.Stores) > 0 // Init withdraws an unfinished cluster if the bucket has another.
+		log.Warn("the server starts again, to restore its database", "why", err.Error())
 	}
-	_, err = daemon.Init(ctx, cfg, o)
-	if lost := !made && errors.Is(err, daemon.ErrOnlyInBucket) || errors.Is(err, daemon.ErrRestoring); lost && s.restore {
-		restore := daemon.RestoreOptions{Cluster: s.which, RefuseAlive: true}
-		restore.AcceptLoss = s.acceptLoss
-		for _, bucket := range s.lost {
-			restore.Lost = append(restore.Lost, core.Store(bucket))
-		}
-		return runRestore(ctx, c, cfg, restore, false)
-	}
-	return err
 }

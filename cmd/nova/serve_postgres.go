@@ -12,7 +12,6 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/daemon"
 	"nova/prod/exec"
 	"nova/prod/overview"
 	"nova/prod/pgmeta"
@@ -63,10 +62,10 @@ func (d *sharedDatabase) inTurn(ctx context.Context, log *slog.Logger, prepare f
 		return err
 	}
 	defer turn.Release()
-	return prepare()
-}
-
-func (*sharedDatabase) refuseCopy(context.Context, daemon.Config, format.Membership) error {
+	if err := prepare(); err != nil {
+		return err
+	}
+	markPlace(ctx, d.db, log) // A database that was restored in place has not passed refuseCopy.
 	return nil
 }
 

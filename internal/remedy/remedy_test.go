@@ -20,7 +20,7 @@ func TestAdviceIsRecorded(t *testing.T) {
 		"AllowStatus": AllowStatus, "KeepHistory": KeepHistory, "MakeRoom": MakeRoom, "MoreAuditors": MoreAuditors,
 		"StartAuditor": StartAuditor, "StartStar": StartStar, "NameStars": NameStars, "FindEtcd": FindEtcd,
 		"AgreeOnDials": AgreeOnDials, "FindMetastore": FindMetastore, "MakeCluster": MakeCluster, "OtherMetastore": OtherMetastore,
-		"AddBucket": AddBucket, "ShareBucket": ShareBucket, "Restore": Restore, "RestoreAgain": RestoreAgain,
+		"AddBucket": AddBucket, "ShareBucket": ShareBucket, "Restore": Restore, "RestoreInPlace": RestoreInPlace, "RestoreAgain": RestoreAgain,
 		"StopRunning": StopRunning, "LostBucket": LostBucket, "AfterRestore": AfterRestore,
 	}
 	if source, err := os.ReadFile("table.go"); err != nil || strings.Count(string(source), "= Advice{") != len(all) {

@@ -75,6 +75,11 @@ var (
 		postgres:  "run nova restore into an empty --postgres-schema",
 		directory: restoreDirectory, servePostgres: restoreSchema,
 	}
+	RestoreInPlace = Advice{
+		usual:     Restore.usual,
+		postgres:  "start nova serve with --restore, or " + Restore.postgres,
+		directory: restoreDirectory, servePostgres: "start with --restore",
+	}
 	RestoreAgain = Advice{usual: "run nova restore again", serve: "start with --restore again"}
 	StopRunning  = Advice{usual: "if their metastore is really lost, stop them or give --force", serve: "stop them first, or check --bucket"}
 	LostBucket   = Advice{

@@ -24,6 +24,9 @@ type RestoreOptions struct {
 	// RefuseAlive refuses if a star or an auditor of the cluster runs. Asking takes a little longer
 	// than the dial Confirm. With CheckOnly the restore asks in any case.
 	RefuseAlive bool
+	// ReplaceSetBack restores into a metastore that Open refuses with ErrSetBack, and not with ErrForked.
+	// It refuses if a process runs, or if anything would be lost. CheckOnly overrides it.
+	ReplaceSetBack bool
 	// Progress is called after every step, and must not block; nil: nobody asks.
 	Progress func(restore.Report)
 }
@@ -40,6 +43,7 @@ type Restored struct {
 // the old one. One standard bucket of c is enough: the backups name the others, and the dials. If
 // Restore is interrupted, it can be run again.
 func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err error) {
+	given, replaces := c, o.ReplaceSetBack && !o.CheckOnly
 	losses, err := r.configure(ctx, &c, &o)
 	if err != nil {
 		return r, fmt.Errorf("restore: nothing was changed: %w", err)
@@ -51,11 +55,16 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 	} else if ctx.Err() == nil && isGone(err) {
 		err = remedy.LostBucket.Errorf("%w", err)
 	}
-	if err == nil && (o.RefuseAlive || o.CheckOnly) {
+	if err == nil && !replaces && (o.RefuseAlive || o.CheckOnly) {
 		err = r.lookFirst(ctx, cl, &o)
 	}
 	if err != nil {
 		return r, fmt.Errorf("restore: nothing was changed: %w", err)
+	}
+	if replaces {
+		if err := r.giveUpSetBack(ctx, given, cl, o, losses); err != nil {
+			return r, err
+		}
 	}
 	if o.CheckOnly && len(r.Alive) == 0 {
 		err = r.inMemory(ctx, cl, &o, losses)
@@ -98,6 +107,10 @@ func (r *Restored) lookFirst(ctx context.Context, cl *Cluster, o *RestoreOptions
 	} else if len(first.Rows) > 0 && unfinished == 0 {
 		return errInUse
 	}
+	return r.askWhoRuns(ctx, cl, o)
+}
+
+func (r *Restored) askWhoRuns(ctx context.Context, cl *Cluster, o *RestoreOptions) (err error) {
 	if o.Progress != nil {
 		o.Progress(restore.Report{Phase: restore.Asking})
 	}

@@ -89,12 +89,16 @@ func (c *Cluster) findAlive(ctx context.Context, all bool) (alive []string, err 
 	}
 	before, err := c.lastWrites(ctx, &q)
 	period := gate.CheckEvery(&c.Dials)
-	end := time.Now().Add(period + max(period/4, leastToAnswer))
+	wait := period + max(period/4, leastToAnswer)
+	end := time.Now().Add(wait)
 	for last := false; err == nil && (all || len(alive) == 0) && !last; {
 		select {
 		case <-time.After(min(period/5, time.Until(end))):
 			last = !time.Now().Before(end) // A listing that begins earlier may lack an answer, however late it ends.
 			alive, err = q.answers(ctx)
+			if err == nil && q.laterHasGone(ctx) {
+				end, last = time.Now().Add(wait), false
+			}
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		}
@@ -136,11 +140,13 @@ func (c *Cluster) lastWrites(ctx context.Context, q *question) (w writes, err er
 	return w, nil
 }
 
-// question is one run of findAlive.
+// question is one run of findAlive. Processes answer only the newest question, so the answers to later
+// ones count too.
 type question struct {
 	driver *exec.Driver
 	stores []core.Store
 	asked  core.Ms
+	later  []core.Item // questions, as last listed
 }
 
 func (q *question) list(ctx context.Context, store core.Store, prefix, after string, limit int) (core.Reply, error) {
@@ -151,9 +157,17 @@ func (q *question) list(ctx context.Context, store core.Store, prefix, after str
 	return page, nil
 }
 
+// laterHasGone reports whether a later question was removed, and with it perhaps the only answers.
+func (q *question) laterHasGone(ctx context.Context) bool {
+	page, _ := q.list(ctx, q.stores[0], keys.QuestionsPrefix, keys.Question(q.asked), mostAnswers) // A failure only lengthens the wait.
+	before := q.later
+	q.later = page.Items
+	return slices.ContainsFunc(before, func(item core.Item) bool { return !slices.Contains(q.later, item) })
+}
+
 func (q *question) answers(ctx context.Context) (alive []string, _ error) {
 	for _, store := range q.stores {
-		page, err := q.list(ctx, store, keys.AnswersTo(q.asked), "", mostAnswers)
+		page, err := q.list(ctx, store, keys.AnswersPrefix, keys.AnswersTo(q.asked), mostAnswers)
 		if err != nil {
 			return nil, err
 		}

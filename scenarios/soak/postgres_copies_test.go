@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -24,17 +25,22 @@ func TestPostgresPromotesASynchronousStandby(t *testing.T) {
 	p.Postgres.Kill()
 	standby.Promote()
 	p.awaitServed()
+	added := p.server()
+	p.must(added.Start(p.nova))
+	if log := logOf(added); strings.Contains(log, "copied or moved") {
+		t.Errorf("the database of running servers is taken for a copy:\n%s", log)
+	}
 	stop()
 	judge()
 	p.expectIntact()
 }
 
+// Nobody restarts the servers, neither after the promotion, nor when the database is emptied.
 func TestPostgresPromotesALaggingStandby(t *testing.T) {
 	p := newPair(t, localDials)
 	standby := p.Postgres.Standby(false)
 	p.flags = append(p.flags, "--postgres", pgtest.URL(p.Postgres, standby))
-	p.start()
-	p.churn.patient = false
+	p.start("--restore")
 	stop := p.work()
 	standby.Await("SELECT rev >= "+p.Postgres.SQL("SELECT rev FROM nova.head")+" FROM nova.head", "t")
 	standby.Lag()
@@ -42,9 +48,63 @@ func TestPostgresPromotesALaggingStandby(t *testing.T) {
 	p.awaitServed()
 	p.Postgres.Kill()
 	standby.Promote()
-	p.awaitEnd(olderThanBuckets, p.processes...)
+	p.awaitStarts(2)
+	p.awaitServed()
 	stop()
-	p.restoreBoth()
+	p.expectRestores(1)
+
+	stop = p.work()
+	standby.Await("DROP SCHEMA nova CASCADE", "") // A deadlock with a request may undo it.
+	p.awaitStarts(3)
+	p.awaitServed()
+	stop()
+	p.expectRestores(2)
+}
+
+// awaitStarts returns once each server has begun to serve so often.
+func (p *pair) awaitStarts(n int) {
+	for _, s := range p.processes {
+		await(p.t, s.Name+" serves again", func() bool { return strings.Count(logOf(s), "msg=serving") >= n })
+	}
+}
+
+func TestPostgresIsRestoredInPlaceOnlyIfThatIsSafe(t *testing.T) {
+	p := newPair(t, localDials)
+	p.use(p.server())
+	p.must(p.processes[0].Start(p.nova))
+	p.work()()
+	old := p.Postgres.Clone()
+	p.change("after the copy")
+	const rows = `SELECT count(*) || ' up to ' || max(rev) FROM nova.kv WHERE lease IS NULL`
+	before := old.SQL(rows)
+	refused := func(says string) {
+		t.Helper()
+		p.refused(says, "--postgres", old.URL(), "--restore", "--accept-loss")
+		if after := old.SQL(rows); after != before {
+			t.Fatalf("the rows were %s, and are %s", before, after)
+		}
+	}
+	refused("are running")
+	p.change("still on the original")
+
+	p.processes[0].Kill()
+	parts := map[string][]byte{}
+	for _, file := range p.Objects("nova/part/*") {
+		content, err := os.ReadFile(file)
+		p.must(err)
+		parts[file] = content
+		p.must(os.WriteFile(file, make([]byte, len(content)), 0o600))
+	}
+	refused("a restore would fail")
+	for file, content := range parts {
+		p.must(os.WriteFile(file, content, 0o600))
+	}
+
+	p.must(p.processes[0].Start(p.nova))
+	p.change("in a later term")
+	p.expectIntact()
+	p.processes[0].Stop()
+	refused("has taken over")
 }
 
 func TestPostgresIsSetBack(t *testing.T) {
@@ -73,33 +133,47 @@ func (p *pair) change(name string) {
 
 // restoreBoth follows the advice for a database that is set back, on two servers at once.
 func (p *pair) restoreBoth() {
-	p.refused("start them with --restore and an empty --postgres-schema")
-	p.flags = append(p.flags, "--postgres-schema=restored")
+	p.refused(olderThanBuckets + ": start with --restore")
 	p.start("--restore")
-	if logs := logOf(p.processes[0]) + logOf(p.processes[1]); strings.Count(logs, "lost      nothing") != 1 {
-		p.t.Errorf("want one restore without a loss:\n%s", logs)
+	p.expectRestores(1)
+}
+
+func (p *pair) expectRestores(n int) {
+	p.t.Helper()
+	if logs := logOf(p.processes[0]) + logOf(p.processes[1]); strings.Count(logs, "lost      nothing") != n {
+		p.t.Errorf("want %d restores without a loss:\n%s", n, logs)
 	}
 	p.expectIntact()
 }
 
-// A clone that lacks no change takes over, with the records that its original has acknowledged since.
+// A clone that lacks no change is refused while its original runs. Then it takes over, with
+// the records that its original has acknowledged since.
 func TestPostgresIsCloned(t *testing.T) {
 	p := newPair(t)
 	original := p.server()
 	p.must(original.Start(p.nova))
 	load := p.NewLoad(p.Client(time.Minute, original), 4)
-	appendSome := func() {
-		enough := load.Stats().Acked + 20
-		defer load.Offer(50)()
-		await(t, "appends are acknowledged", func() bool { return load.Stats().Acked >= enough })
-	}
-	appendSome()
-	onClone := "--postgres=" + p.Postgres.Clone().URL()
-	appendSome()
+	appendSome(t, load)
+	onClone := "--postgres=" + p.Postgres.CloneByDump().URL()
+	appendSome(t, load)
 
+	const refusal = "is a copy, and its original still runs"
+	auditor := make(chan string, 1)
+	go func() { // Both ask at once.
+		out, _ := p.Run(p.nova, append([]string{"auditor", onClone}, p.flags...)...)
+		auditor <- out
+	}()
+	p.refused(refusal, onClone, "--restore")
+	if out := <-auditor; !strings.Contains(out, refusal) {
+		t.Errorf("the auditor has ended with:\n%s", out)
+	}
+	appendSome(t, load)
+
+	resume := original.Freeze()
 	p.use(p.server(onClone))
 	p.must(p.processes[0].Start(p.nova))
 	p.change("on the clone")
+	resume()
 	late := p.Client(fleet.NoRetries, original).Stream(client.DefaultBasin, "on the original")
 	if late.Create(t.Context(), s2.StreamConfig{}) == nil {
 		t.Error("both databases acknowledge changes")
@@ -107,7 +181,7 @@ func TestPostgresIsCloned(t *testing.T) {
 	p.awaitEnd("a copy of this metastore", original)
 	p.refused("a copy of this metastore")
 	load.ReadFrom(p.churn.client)
-	appendSome()
+	appendSome(t, load)
 	p.must(load.ReadBack(4))
 	p.operate("", "verify", onClone)
 }

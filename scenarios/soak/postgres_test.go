@@ -25,7 +25,7 @@ import (
 )
 
 // locks counts the servers that have a name, and the one whose turn it is.
-const locks = `SELECT count(*) FROM nova.kv WHERE key > '\xff'`
+const locks = `SELECT count(*) FROM nova.kv WHERE key > '\xff' AND lease IS NOT NULL`
 
 // backdateRetention makes the retention markers due. That of a deleted stream may stay until its date,
 // which is up to a week away.
@@ -53,7 +53,7 @@ func newPair(t *testing.T, flags ...string) *pair {
 func (p *pair) server(flags ...string) *fleet.Process {
 	p.servers++
 	s := p.Server(fmt.Sprint("server-", p.servers), slices.Concat(p.flags, flags)...)
-	p.t.Cleanup(func() { p.hasNoPassword(logOf(s)) })
+	p.t.Cleanup(func() { p.hasNoPassword(logOf(s)); p.namesNoEtcd(logOf(s)) })
 	return s
 }
 

@@ -30,7 +30,7 @@ func (g *Gate) answer(ctx context.Context, store core.Store, asked core.Ms) {
 	}
 	answer := core.Obj{Store: store, Key: keys.AnswersTo(asked) + rand.Text()}
 	if g.checker.Do(ctx, core.Create(answer, core.LiteralBody(running), g.Env.Dials.NotAfter(g.Now()))).Outcome == core.OK {
-		g.Log.Warn("nova restore, or nova serve on a copied directory, has asked whether this cluster runs: it refuses to go on, unless it is a restore with --force")
+		g.Log.Warn("a restore, or a process on a copy of the metastore, has asked whether this cluster runs: it refuses to go on, unless it is a restore with --force")
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.answered[store] = asked

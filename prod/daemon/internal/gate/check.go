@@ -14,9 +14,9 @@ import (
 // Errors that end a process.
 var (
 	ErrSuperseded = remedy.Restore.After("use the restored one, or finish that restore. If it is gone,").Errorf("%s", backup.Superseded)
-	ErrSetBack    = remedy.Restore.Errorf("%s", backup.SetBack)
+	ErrSetBack    = remedy.RestoreInPlace.Errorf("%s", backup.SetBack)
 	ErrForked     = remedy.Restore.After("use that one. If it is gone,").Errorf("%w: %s", ErrSetBack, backup.Forked)
-	ErrReplaced   = remedy.Restore.Errorf("the metastore holds this cluster no more")
+	ErrReplaced   = remedy.RestoreInPlace.Errorf("the metastore holds this cluster no more")
 )
 
 const (

@@ -143,13 +143,22 @@ func (g *Gate) noteConnection(connection uint64) {
 	g.connection = max(g.connection, connection)
 }
 
+// noteError ends the process if a read shows that the metastore has lost its tables.
+func (g *Gate) noteError(err error) {
+	if errors.Is(err, exec.ErrNoDatabase) {
+		g.refuse(ErrReplaced)
+	}
+}
+
 // Get implements exec.Metastore.
 func (s *Session) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
 	ctx, err := s.admit(ctx, false)
 	if err != nil {
 		return slices.Repeat([]core.Reply{unknown}, len(keys)), err
 	}
-	return s.inner().Get(ctx, keys)
+	replies, err := s.inner().Get(ctx, keys)
+	s.gate.noteError(err)
+	return replies, err
 }
 
 // Scan implements exec.Metastore.
@@ -158,7 +167,9 @@ func (s *Session) Scan(ctx context.Context, from, end string, limit int) (core.R
 	if err != nil {
 		return unknown, err
 	}
-	return s.inner().Scan(ctx, from, end, limit)
+	page, err := s.inner().Scan(ctx, from, end, limit)
+	s.gate.noteError(err)
+	return page, err
 }
 
 // Txn implements exec.Metastore.

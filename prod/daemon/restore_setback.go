@@ -1,0 +1,76 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/restore"
+	"nova/internal/remedy"
+)
+
+// CheckMetastore compares the metastore with the buckets, and writes to neither. It returns the error
+// of Open, such as ErrSetBack.
+func CheckMetastore(ctx context.Context, c Config) error {
+	c.Looks = true
+	cl, err := Open(ctx, c)
+	if err == nil {
+		cl.Close()
+	}
+	return err
+}
+
+// giveUpSetBack turns a metastore that is set back into an unfinished restore, whose rows the machine
+// deletes. That is its only write, and needs all of these:
+//   - No process of the cluster runs, on whatever metastore.
+//   - A restore on temporary rows finds no loss. The old rows might help to repair one.
+//   - No other metastore has taken over. Two would otherwise end each other in turns.
+func (r *Restored) giveUpSetBack(ctx context.Context, c Config, cl *Cluster, o RestoreOptions, losses []string) error {
+	o.RefuseAlive, o.AcceptLoss = true, false
+	if err := r.askWhoRuns(ctx, cl, &o); err != nil {
+		return err
+	}
+	asked, trial := time.Now(), o
+	trial.Progress = nil
+	if o.Progress != nil {
+		o.Progress(restore.Report{Phase: restore.Checking})
+	}
+	if err := r.inMemory(ctx, cl, &trial, losses); err != nil {
+		if len(r.Losses) > 0 {
+			return remedy.Restore.After("the old rows are kept. To accept the losses, add --accept-loss, and").Errorf("%w", err)
+		}
+		return err
+	}
+	if time.Since(asked) > leastToAnswer { // The cluster may have started meanwhile.
+		if err := r.askWhoRuns(ctx, cl, &o); err != nil {
+			return err
+		}
+	}
+	meta, err := cl.metastore()
+	if err != nil {
+		return err
+	}
+	// The stamp shows if a newer copy answers the transaction than the one that was checked.
+	rows, err := meta.Get(ctx, []string{keys.ClusterKey, keys.StampKey})
+	if err != nil {
+		return err
+	}
+	if m, err := format.DecodeMembership(rows[0].Val); err != nil || m.ID != r.Cluster.ID {
+		return errInUse
+	}
+	if err := CheckMetastore(ctx, c); !errors.Is(err, ErrSetBack) || errors.Is(err, ErrForked) {
+		return cmp.Or(err, errInUse)
+	}
+	reply, err := meta.Txn(ctx, []core.Write{
+		core.If(rows[0].Row(keys.ClusterKey).Version), core.If(rows[1].Row(keys.StampKey).Version),
+		core.Del(keys.ClusterKey), core.Put(keys.RestoringKey, "set back"),
+	})
+	if reply.Outcome != core.OK {
+		return remedy.RestoreAgain.Errorf("give up the outdated rows: %w", cmp.Or(err, errors.New(reply.Outcome.String())))
+	}
+	return nil
+}
