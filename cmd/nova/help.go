@@ -41,11 +41,11 @@ func mainFlags(c *cobra.Command) string {
 
 // examples are those of the commands with the most flags.
 var examples = map[string]string{
-	"serve": `  # One server on Amazon S3
-  nova serve --data data --bucket my-streams --tokens tokens --listen :7070
+	"serve": `  # On one disk, for clients on this machine
+  nova serve --data data
 
-  # One server on another store, for clients on this machine
-  nova serve --data data --bucket my-streams --s3 https://s3.example.com
+  # One server on a bucket; add --s3 URL unless the store is Amazon's
+  nova serve --data data --bucket my-streams --tokens tokens --listen :7070
 
   # With failover: run this on two machines or more
   nova serve --postgres postgres://nova@db/nova --bucket my-streams --restore --tokens tokens --listen :7070`,
