@@ -1,12 +1,19 @@
-// Package budget bounds how many bytes a process holds for its clients, however many of
+// Package budget shares a process's memory and connections among its clients, however many of
 // them there are and whatever they do. It knows no protocol and no store.
 //
-// Whoever wants to hold bytes takes a loan from a pool first, and waits in line while the
-// pool has none left. A client that is silent holds what it has for as long as it likes,
-// unless others need it: then its loan is recalled, by the end of its context.
+// Whoever wants to hold bytes takes a loan from a pool first. Every pool follows one rule:
 //
-//	ctx, done := budget.Recallable(ctx) // its end must break off whatever the client hangs in
-//	defer done()
+//   - An eighth of the pool is reserved for small requests (BorrowSmall). They never queue behind
+//     large ones while that reserve has room.
+//   - Everybody else waits in order of arrival. While somebody waits, no loan grows, and holders are
+//     asked for the loans that they can do without (Loan.Optional).
+//   - If silent clients keep others waiting, their loans are recalled, the largest first.
+//   - A client's wait ends with ErrBusy at the limit that its context has (Within).
+//
+// A request uses it like this:
+//
+//	ctx, done := budget.Recallable(budget.Within(ctx, budget.MaxWait))
+//	defer done() // The end of ctx must break off whatever the client hangs in.
 //	loan, err := pool.Borrow(ctx, least, most)
 //	if err != nil {
 //		return err
@@ -19,247 +26,254 @@
 package budget
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
-// Patience is how long a silent client's loan may stand still while others want its bytes.
-const Patience = 5 * time.Second
+const (
+	// Small is the most that one loan takes of a pool's reserve.
+	Small = 64 << 10
+	// MaxWait is how long a client waits for one resource.
+	MaxWait = 10 * time.Second
 
-// storePatience replaces Patience while the holder waits for a store. A busy store should get to
-// answer, but one that hangs must not keep the memory from the clients of the others.
-const storePatience = 30 * time.Second
+	// reservePart divides a pool's size into that of its reserve.
+	reservePart = 8
+	// share is the part of what is free that a new loan may have beyond its least.
+	share = 8
+)
 
-// ErrRecalled is the cause of a context's end when a loan under it stood still for too long.
-var ErrRecalled = errors.New("it held memory that others waited for, and nothing moved for seconds")
+// ErrBusy ends a wait that has reached its limit.
+var ErrBusy = errors.New("other clients use all of it: try again")
+
+// Options describe a pool.
+type Options struct {
+	Size     int64
+	Patience time.Duration // replaces the constant Patience, unless it is 0
+	Lasting  bool          // no loan is recalled
+	Meter    *Meter        // or nil; pools may share one
+}
 
 // Pool is a number of bytes from which many draw.
 type Pool struct {
-	size    int64
-	lasting bool // no loan is recalled
+	options Options
 
-	mu      sync.Mutex
-	taken   int64 // more than size only while one loan that is larger than the pool stands alone
-	loans   map[*Loan]struct{}
-	waiting []*request // in the order in which they came
-	looked  time.Time  // for loans that stand still
+	mu sync.Mutex
+	// The common part is overdrawn only by Loan.Resize, or by one loan that could never fit otherwise.
+	common, reserve part
+	optional        map[*Loan]struct{} // whose holders have not been asked for them yet
+
+	waiting, waitingSmall []*request // each in order of arrival
+	arrivals              uint64
+	heldByWaiting         int64     // of the common part
+	served                bool      // the common part has served a waiting request since the last look
+	looked                time.Time // for silent clients
+}
+
+// part is the common part of a pool, or its reserve.
+type part struct {
+	size, taken int64
+	loans       map[*Loan]struct{}
+}
+
+func (p *part) free() int64 { return p.size - p.taken }
+
+// New makes a pool. One whose reserve would be too small to be useful has none.
+func New(o Options) *Pool {
+	o.Patience = cmp.Or(o.Patience, Patience)
+	reserve := o.Size / reservePart
+	if reserve < Small/2 {
+		reserve = 0
+	}
+	return &Pool{
+		options: o, optional: map[*Loan]struct{}{},
+		common:  part{size: o.Size - reserve, loans: map[*Loan]struct{}{}},
+		reserve: part{size: reserve, loans: map[*Loan]struct{}{}},
+	}
 }
 
 // NewPool makes a pool of size bytes.
-func NewPool(size int64) *Pool { return &Pool{size: size, loans: map[*Loan]struct{}{}} }
+func NewPool(size int64) *Pool { return New(Options{Size: size}) }
 
 // NewLasting makes a pool whose loans stand until they are returned: for bytes that wait for
 // something else than their client.
-func NewLasting(size int64) *Pool {
-	p := NewPool(size)
-	p.lasting = true
-	return p
-}
+func NewLasting(size int64) *Pool { return New(Options{Size: size, Lasting: true}) }
 
-// Loan is bytes that somebody holds.
-type Loan struct {
-	pool   *Pool
-	bytes  int64
-	holder *holder // nil: it stands until it is returned
-	moves  atomic.Uint32
-
-	// When the pool last looked, there had been so many moves, and none since a time.
-	seenMoves uint32
-	stillFrom time.Time
-	recalled  bool
-}
-
-// request is somebody who waits for a loan.
+// request is somebody who waits until a loan has at least least bytes.
 type request struct {
 	loan        *Loan
 	least, most int64
+	small       bool // it may use the reserve
+	arrival     uint64
 	granted     chan struct{}
 }
 
 // Borrow waits until at least least bytes are free, and takes up to most: the fuller the pool,
 // the fewer, so that many find something. A loan that is larger than the pool is granted
-// when no other stands. Borrow fails only if ctx ends before, with its cause.
+// when no other stands. Borrow fails with the cause of ctx's end, or with ErrBusy.
 func (p *Pool) Borrow(ctx context.Context, least, most int64) (*Loan, error) {
-	if l := p.TryBorrow(ctx, least, most); l != nil {
-		return l, nil
-	}
-	r := &request{loan: p.loan(ctx), least: least, most: most, granted: make(chan struct{})}
+	return p.obtain(ctx, request{loan: p.NewLoan(ctx), least: least, most: most})
+}
+
+// BorrowSmall is Borrow for a request that needs n bytes in all. Up to Small, it may use the reserve.
+func (p *Pool) BorrowSmall(ctx context.Context, n int64) (*Loan, error) {
+	return p.obtain(ctx, request{loan: p.NewLoan(ctx), least: n, most: n, small: n <= Small})
+}
+
+// TryBorrow is Borrow for those who can do without: nil if they would have to wait.
+func (p *Pool) TryBorrow(ctx context.Context, least, most int64) *Loan {
+	r := request{loan: p.NewLoan(ctx), least: least, most: most}
 	p.mu.Lock()
-	p.waiting = append(p.waiting, r)
-	p.grantToWaiting()
+	defer p.mu.Unlock()
+	if !p.grantAtOnce(&r) {
+		return nil
+	}
+	return r.loan
+}
+
+// NewLoan returns a loan without bytes, for Loan.Extend.
+func (p *Pool) NewLoan(ctx context.Context) *Loan { return &Loan{pool: p, holder: holderOf(ctx)} }
+
+// UsedBytes is how many bytes are lent.
+func (p *Pool) UsedBytes() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.common.taken + p.reserve.taken
+}
+
+// obtain grants a request, at once or after a wait.
+func (p *Pool) obtain(ctx context.Context, wanted request) (*Loan, error) {
+	p.mu.Lock()
+	if p.grantAtOnce(&wanted) {
+		p.mu.Unlock()
+		return wanted.loan, nil
+	}
+	r := new(wanted)
+	p.enqueue(r)
 	p.mu.Unlock()
-	look := time.NewTicker(Patience / 5)
+
+	defer r.loan.holder.beginWait()()
+	wait := p.options.Meter.Begin(ctx)
+	defer wait.End()
+	look := time.NewTicker(lookEvery)
 	defer look.Stop()
 	for {
 		select {
 		case <-r.granted:
 			return r.loan, nil
 		case <-look.C:
-			p.mu.Lock()
-			p.recallStill(0)
-			p.mu.Unlock()
+			p.recallSilent()
+		case <-wait.Limit():
+			if p.giveUp(r) {
+				return nil, wait.Refuse()
+			}
 		case <-ctx.Done():
-			p.giveUp(r)
-			return nil, context.Cause(ctx)
+			if p.giveUp(r) {
+				return nil, context.Cause(ctx)
+			}
 		}
 	}
 }
 
-// TryBorrow is Borrow for those who can do without: nil if they would have to wait.
-func (p *Pool) TryBorrow(ctx context.Context, least, most int64) *Loan {
+// giveUp takes a request out of its queue, unless it has just been granted.
+func (p *Pool) giveUp(r *request) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.waiting) > 0 || !p.hasRoomFor(least) {
-		return nil
+	if !slices.Contains(*p.queueOf(r), r) {
+		return false
 	}
-	l := p.loan(ctx)
-	p.giveBytes(l, least, most)
-	return l
+	p.dequeue(r)
+	p.grantToWaiting() // Smaller requests may have been behind it.
+	return true
 }
 
-func (p *Pool) loan(ctx context.Context) *Loan {
-	return &Loan{pool: p, holder: holderOf(ctx)}
+// The remaining methods need p.mu.
+
+func (p *Pool) queueOf(r *request) *[]*request {
+	if r.small {
+		return &p.waitingSmall
+	}
+	return &p.waiting
 }
 
-// hasRoomFor reports whether so many bytes can be given. p.mu is held.
-func (p *Pool) hasRoomFor(n int64) bool { return p.taken == 0 || p.taken+n <= p.size }
+func (p *Pool) enqueue(r *request) {
+	p.arrivals++
+	r.arrival, r.granted = p.arrivals, make(chan struct{})
+	queue := p.queueOf(r)
+	*queue = append(*queue, r)
+	p.heldByWaiting += r.loan.bytesIn(&p.common)
+	p.askForOptional()
+	p.grantToWaiting()
+}
 
-// grantToWaiting gives those who wait what they can have, in their order. p.mu is held.
+func (p *Pool) dequeue(r *request) {
+	queue := p.queueOf(r)
+	i := slices.Index(*queue, r)
+	*queue = slices.Delete(*queue, i, i+1)
+	p.heldByWaiting -= r.loan.bytesIn(&p.common)
+}
+
+// first returns the request that has waited longest, or nil.
+func (p *Pool) first() (r *request) {
+	for _, queue := range [...][]*request{p.waiting, p.waitingSmall} {
+		if len(queue) > 0 && (r == nil || queue[0].arrival < r.arrival) {
+			r = queue[0]
+		}
+	}
+	return r
+}
+
+func (r *request) fits(in *part) bool { return r.least <= in.free()+r.loan.bytesIn(in) }
+
+func (p *Pool) grantAtOnce(r *request) bool {
+	switch {
+	case r.small && r.fits(&p.reserve):
+		r.loan.set(&p.reserve, r.least)
+	case p.first() == nil && (r.fits(&p.common) || p.common.taken == r.loan.bytesIn(&p.common)):
+		p.grantCommon(r)
+	default:
+		return false
+	}
+	r.loan.Moved()
+	return true
+}
+
+// grantToWaiting serves the waiting requests in their order. If all who hold bytes wait for more,
+// none would ever come back: then the first request overdraws the pool.
 func (p *Pool) grantToWaiting() {
-	for len(p.waiting) > 0 && p.hasRoomFor(p.waiting[0].least) {
-		r := p.waiting[0]
-		p.waiting = slices.Delete(p.waiting, 0, 1)
-		p.giveBytes(r.loan, r.least, r.most)
+	for r := p.first(); r != nil; r = p.first() {
+		switch {
+		case len(p.waitingSmall) > 0 && p.waitingSmall[0].fits(&p.reserve):
+			r = p.waitingSmall[0]
+			p.dequeue(r)
+			r.loan.set(&p.reserve, r.least)
+		case r.fits(&p.common) || p.common.taken == p.heldByWaiting:
+			p.dequeue(r)
+			p.grantCommon(r)
+			p.served = true
+		default:
+			return
+		}
 		close(r.granted)
 	}
 }
 
-// giveUp takes a request out of the line.
-func (p *Pool) giveUp(r *request) {
-	p.mu.Lock()
-	i := slices.Index(p.waiting, r)
-	if i >= 0 {
-		p.waiting = slices.Delete(p.waiting, i, i+1)
-		p.grantToWaiting() // smaller ones may have stood behind it
-	}
-	p.mu.Unlock()
-	if i < 0 {
-		r.loan.Return() // it was granted just now
+func (p *Pool) grantCommon(r *request) {
+	r.loan.set(&p.common, max(r.least, min(r.most, p.common.free()/share)))
+	if r.loan.bytes < r.most/4 { // Others hold what this one could well use.
+		p.askForOptional()
 	}
 }
 
-// share is the part of what is free that one loan may have beyond its least.
-const share = 8
-
-// giveBytes gives a loan its bytes. p.mu is held.
-func (p *Pool) giveBytes(l *Loan, least, most int64) {
-	l.bytes = max(least, min(most, (p.size-p.taken)/share))
-	p.taken += l.bytes
-	p.loans[l] = struct{}{}
-	if l.bytes < most/4 { // others hold what this one could well use
-		p.recallStill(share * min(most, p.size))
-	}
-}
-
-// recallStill recalls loans that have stood still for too long: enough to serve those who wait,
-// and to leave spare bytes free. p.mu is held.
-func (p *Pool) recallStill(spare int64) {
-	now := time.Now()
-	if p.lasting || now.Sub(p.looked) < Patience/5 {
-		return
-	}
-	p.looked = now
-	missing := p.taken + spare - p.size
-	for _, r := range p.waiting {
-		missing += r.least
-	}
-	var still []*Loan
-	for l := range p.loans {
-		if l.holder == nil {
-			continue
-		}
-		turns, patience := l.holder.turns.Load(), Patience
-		if turns%2 == 1 {
-			patience = storePatience
-		}
-		switch moves := l.moves.Load() + turns; {
-		case l.recalled: // It has not come back, and the next may not either.
-			missing += l.bytes
-		case l.stillFrom.IsZero() || moves != l.seenMoves:
-			l.seenMoves, l.stillFrom = moves, now
-		case now.Sub(l.stillFrom) >= patience:
-			still = append(still, l)
+func (p *Pool) askForOptional() {
+	for l := range p.optional {
+		select {
+		case l.holder.wanted <- struct{}{}:
+		default:
 		}
 	}
-	for _, l := range still {
-		if missing <= 0 {
-			return
-		}
-		l.holder.recall(ErrRecalled)
-		l.recalled, missing = true, missing-l.bytes
-	}
-}
-
-// UsedBytes is how many bytes are lent.
-func (p *Pool) UsedBytes() int64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.taken
-}
-
-// Bytes is how many bytes the loan is for.
-func (l *Loan) Bytes() int64 { return l.bytes }
-
-// Moved notes that the client has taken or given something. It may be called on nil.
-func (l *Loan) Moved() {
-	if l != nil {
-		l.moves.Add(1)
-	}
-}
-
-// Return gives the bytes back. It may be called more than once, and on nil.
-func (l *Loan) Return() {
-	if l == nil {
-		return
-	}
-	p := l.pool
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if _, ok := p.loans[l]; ok {
-		delete(p.loans, l)
-		p.taken -= l.bytes
-		p.grantToWaiting()
-	}
-}
-
-// holder is the request to which the loans under one context belong.
-type holder struct {
-	recall context.CancelCauseFunc
-	turns  atomic.Uint32 // between waiting for the client and for a store; odd during the latter
-}
-
-type holderKey struct{}
-
-func holderOf(ctx context.Context) *holder {
-	h, _ := ctx.Value(holderKey{}).(*holder)
-	return h
-}
-
-// AwaitsStore says whether the holder of the loans under ctx now waits for a store, or for its client,
-// as it does at first. A change counts as a move of each loan. Only one goroutine may call it.
-func AwaitsStore(ctx context.Context, store bool) {
-	if h := holderOf(ctx); h != nil && store != (h.turns.Load()%2 == 1) {
-		h.turns.Add(1)
-	}
-}
-
-// Recallable makes a context that ends when a loan under it is recalled. The
-// caller calls done when no loan is left.
-func Recallable(ctx context.Context) (_ context.Context, done context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	return context.WithValue(ctx, holderKey{}, &holder{recall: cancel}), func() { cancel(nil) }
+	clear(p.optional)
 }

@@ -104,7 +104,7 @@ func TestOnlyWhoStandsStillIsRecalled(t *testing.T) {
 		}
 		began := time.Now()
 		take(t, t.Context(), p, 30, 30).Return()
-		if waited := time.Since(began); waited < Patience || waited > 2*Patience {
+		if waited := time.Since(began); waited != lookEvery {
 			t.Errorf("with a silent client before it, a loan was granted after %v", waited)
 		}
 		if !errors.Is(context.Cause(silent), ErrRecalled) || busy.Err() != nil {

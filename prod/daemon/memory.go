@@ -1,11 +1,16 @@
 package daemon
 
-import "nova/prod/budget"
+import (
+	"time"
+
+	"nova/prod/budget"
+	"nova/prod/internal/waits"
+)
 
 // Memory is the bytes that a process may hold for its clients. Each thing that clients do has
 // a pool of its own, so that nobody who reads takes what those need who append.
 type Memory struct {
-	// Requests has what each request needs that brings records, however small they are.
+	// Requests has batches that have arrived, until a star takes them.
 	Requests *budget.Pool
 	// Bodies has long bodies, frames and lines that are arriving.
 	Bodies *budget.Pool
@@ -24,6 +29,10 @@ type Memory struct {
 	ReadCache int64
 	// Process is the whole that was divided.
 	Process int64
+	// Sessions has append sessions and bodies of lines, for as long as they are open.
+	Sessions *budget.Pool
+
+	meters *waits.Meters
 }
 
 // ProcessMemory is the memory of a process that was given no other bound.
@@ -34,9 +43,27 @@ const ProcessMemory = 512 << 20
 // rest.
 func NewMemory(process int64) *Memory {
 	part := process / 16
-	return &Memory{
-		Requests: budget.NewPool(part), Bodies: budget.NewPool(5 * part / 4), Answers: budget.NewPool(part),
-		ForwardedRequests: budget.NewPool(part / 4), ForwardedBodies: budget.NewPool(part / 2),
-		Recent: part, Batches: part, Reads: budget.NewPool(2 * part), ReadCache: part, Process: process,
+	meters := &waits.Meters{}
+	pool := func(r waits.Resource, size int64) *budget.Pool {
+		return budget.New(budget.Options{Size: size, Meter: meters.Of(r)})
 	}
+	m := &Memory{
+		Requests: pool(waits.Appends, part), ForwardedRequests: pool(waits.Appends, part/2),
+		Bodies: pool(waits.Uploads, 2*part), ForwardedBodies: pool(waits.Uploads, part/4),
+		Answers: pool(waits.Answers, part), Reads: pool(waits.Reads, 2*part),
+		Recent: part, Batches: part, ReadCache: part, Process: process, meters: meters,
+	}
+	m.AllowSessions(process)
+	return m
 }
+
+// idleSession is how long a session must be silent before it has to make room for another.
+const idleSession = time.Minute
+
+// AllowSessions sizes Sessions for a process of so many bytes: 4,096 sessions for each GiB.
+func (m *Memory) AllowSessions(process int64) {
+	m.Sessions = budget.New(budget.Options{Size: process / 16, Patience: idleSession, Meter: m.meters.Of(waits.Sessions)})
+}
+
+// ConnectionMeter counts the clients that are refused at the limit on connections.
+func (m *Memory) ConnectionMeter() *budget.Meter { return m.meters.Of(waits.Connections) }

@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/core/transcript"
+	"nova/prod/budget"
 	"nova/prod/daemon/internal/records"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/s2"
@@ -137,13 +139,16 @@ func (s *Session) readRecent(ctx context.Context, u Unabsorbed, from, end uint64
 	return next, nil
 }
 
-// readEvicted reads recent chunks from their slots. It returns only errors of f: a slot may be gone,
-// and then the refs know better.
+// readEvicted reads recent chunks from their slots. It returns only errors of f and of waits: a slot
+// may be gone, and then the refs know better.
 func (s *Session) readEvicted(ctx context.Context, extents []serve.Extent, from, end uint64, f func(*Record) error) (next uint64, stopped error) {
-	next, _ = s.reader.Follow(ctx, serve.ReadPlan{Extents: extents, Until: s.c.now() + s.c.Dials.PlanTTL}, from, end, s2.MaxBatchSize, func(r *Record) error {
+	next, err := s.reader.Follow(ctx, serve.ReadPlan{Extents: extents, Until: s.c.now() + s.c.Dials.PlanTTL}, from, end, s2.MaxBatchSize, func(r *Record) error {
 		stopped = f(r)
 		return stopped
 	})
+	if errors.Is(err, budget.ErrBusy) {
+		return next, err
+	}
 	return next, stopped
 }
 

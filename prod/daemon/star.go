@@ -17,6 +17,7 @@ import (
 	"nova/prod/daemon/internal/ingest"
 	"nova/prod/daemon/internal/tails"
 	"nova/prod/exec"
+	"nova/prod/internal/waits"
 )
 
 // StarConfig says what star to run.
@@ -77,6 +78,7 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	}
 	s.recent = ingest.NewRecent(cfg.ID, c.Memory.Recent)
 	s.batch = ingest.NewBatcher(s.ctx, cfg.Batch, c.now, s.recent, s.giveRequest)
+	s.batch.CountWaits(c.Memory.meters.Of(waits.Slots))
 	s.batch.StoreLatency = c.s3.UnloadedLatency
 	s.retryAfter = time.Duration(c.Dials.BackoffFirst) * time.Millisecond
 	ttl := min(c.Dials.SessionTTL, starTTL)

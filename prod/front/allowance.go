@@ -7,45 +7,56 @@ import (
 	"nova/prod/s2"
 )
 
-// smallAnswer is enough memory for an answer of some small records.
-const smallAnswer = 32 << 10
+const (
+	// A read of at most smallRead records is a small request, and begins with smallAnswer bytes.
+	smallRead, smallAnswer = 16, 16 << 10
+	// longAnswer is what other reads begin with. It also bounds how many of them plan at once.
+	longAnswer = 64 << 10
+)
 
-// allowance is the memory of one answer. It grows with the records, but only by what is free.
+// allowance is the memory of one batch of an answer. It grows with the records, up to a fair share.
 type allowance struct {
-	ctx   context.Context
-	pool  *budget.Pool
-	loans []*budget.Loan
-	free  int64
-	size  int64
+	pool   *budget.Pool
+	shares int64 // see budget.Loan.TryGrow
+	loan   *budget.Loan
+	used   int64
 }
 
-// borrow waits for the memory with which an answer begins.
-func borrow(ctx context.Context, pool *budget.Pool, size int64) (allowance, error) {
-	l, err := pool.Borrow(ctx, size, size)
-	if err != nil {
-		return allowance{}, s2.Errorf(s2.CodeRateLimited, "too many read at the same time: %v", err)
+// borrow waits for the memory with which a batch begins, and at least need bytes.
+func (a *allowance) borrow(ctx context.Context, records uint64, need int64) (err error) {
+	if records <= smallRead {
+		a.loan, err = a.pool.BorrowSmall(ctx, max(need, smallAnswer))
+	} else {
+		a.loan, err = a.pool.Borrow(ctx, max(need, longAnswer), 0)
 	}
-	return allowance{ctx: ctx, pool: pool, loans: []*budget.Loan{l}, free: size, size: size}, nil
+	return refusedFor("memory for answers", err)
 }
 
-// take takes a part of the allowance. It reports whether there was enough.
-func (a *allowance) take(size int64) bool {
-	if size > a.free {
-		l := a.pool.TryBorrow(a.ctx, size, max(size, a.size))
-		if l == nil {
+// take takes the memory for a record without waiting. It reports whether there was enough.
+func (a *allowance) take(ctx context.Context, size int64) bool {
+	switch need := a.used + size; {
+	case a.loan != nil && need <= a.loan.Bytes():
+	case a.used == 0: // One record is a fair share, however large it is.
+		a.loan.Return()
+		if a.loan = a.pool.TryBorrow(ctx, max(need, longAnswer), 0); a.loan == nil {
 			return false
 		}
-		a.loans, a.free, a.size = append(a.loans, l), a.free+l.Bytes(), a.size+l.Bytes()
+	case !a.loan.TryGrow(need, need+need/2, a.shares):
+		return false
 	}
-	a.free -= size
+	a.used += size
 	return true
 }
 
-// sent has the allowance whole again: the client has taken what it was for.
-func (a *allowance) sent() { a.free = a.size }
-
 func (a *allowance) giveBack() {
-	for _, l := range a.loans {
-		l.Return()
+	a.loan.Return()
+	a.loan, a.used = nil, 0
+}
+
+// refusedFor is the answer to a request whose wait for a resource has failed; nil if err is.
+func refusedFor(resource string, err error) error {
+	if err == nil {
+		return nil
 	}
+	return s2.Errorf(s2.CodeRateLimited, "the server has no %s: %v", resource, err)
 }

@@ -32,16 +32,16 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	from, err := h.receiveBatch(w, r)
-	if err != nil {
-		return err
-	}
+	from := h.receive(w, r)
 	defer from.Close()
-	body, err := s2.ReadBody(r, e, from.room)
+	if wasForwarded(r) { // A single batch is the only request that holds memory while it is forwarded.
+		from.requests, from.bodies = h.Memory.ForwardedRequests, h.Memory.ForwardedBodies
+	}
+	body, err := from.readBody(r, e)
 	if err != nil {
 		return err
 	}
-	in, err := s2.DecodeAppendInput(body, e)
+	in, err := from.decode(body, e)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 
+	"nova/prod/budget"
 	"nova/prod/s2"
 )
 
@@ -22,7 +23,7 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address
 	if err != nil {
 		return err
 	}
-	from, err := h.receive(w, r, requestSize)
+	from, err := h.receiveLines(w, r, linesSize)
 	if err != nil {
 		return err
 	}
@@ -74,13 +75,14 @@ func (h *handler) takeLines(r *http.Request, at Address, m s2.Media, from *sende
 		return "", err
 	}
 	defer body.Close()
-	lines := &lineBatches{from: s2.NewLineReader(body, m, from.room)}
+	lines := from.readLines(body, m)
 	for {
 		in, end := lines.next()
 		if len(in.Records) > 0 {
 			if err := h.authorizeBatch(r, at, in); err != nil {
 				return "", err
 			}
+			budget.AwaitsStore(from.ctx, true)
 			promise, err := a.Add(r.Context(), in)
 			if err != nil {
 				return "", err

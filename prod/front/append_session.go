@@ -42,7 +42,7 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Addre
 	if err != nil {
 		return err
 	}
-	from, err := h.receive(w, r, sessionSize)
+	from, err := h.receiveLong(w, r, sessionSize)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Addre
 		return nil // The client has gone.
 	}
 
-	onTheirWay, ended := make(chan pending, maxPending), make(chan struct{})
+	onTheirWay, ended := make(chan *pending, maxPending), make(chan struct{})
 	go func() {
 		defer close(ended)
 		defer close(onTheirWay)
@@ -87,18 +87,18 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Addre
 }
 
 // takeFrames gives the batches of a session to an appender, until one of them is refused.
-func (h *handler) takeFrames(r *http.Request, at Address, from *sender, a Appender, onTheirWay chan<- pending) {
+func (h *handler) takeFrames(r *http.Request, at Address, from *sender, a Appender, onTheirWay chan<- *pending) {
 	body, err := s2.OpenBody(r)
 	for err == nil {
 		var frame s2.Frame
-		if frame, err = s2.ReadFrame(body, from.room); err != nil {
+		if frame, err = from.readFrame(body); err != nil {
 			break
 		}
 		if frame.Status != 0 {
 			return // The client has ended the session.
 		}
 		var in s2.AppendInput
-		if in, err = s2.DecodeAppendInput(frame.Body, s2.Encoding{Media: s2.Session}); err != nil {
+		if in, err = from.decode(frame.Body, s2.Encoding{Media: s2.Session}); err != nil {
 			break
 		}
 		if err = h.authorizeBatch(r, at, &in); err != nil {
@@ -109,9 +109,10 @@ func (h *handler) takeFrames(r *http.Request, at Address, from *sender, a Append
 			break
 		}
 		from.appended()
-		onTheirWay <- pending{promise: promise, records: uint64(len(in.Records))}
+		onTheirWay <- &pending{promise: promise, records: uint64(len(in.Records))}
 	}
+	from.appended()
 	if !errors.Is(err, io.EOF) {
-		onTheirWay <- pending{err: err}
+		onTheirWay <- &pending{err: err}
 	}
 }

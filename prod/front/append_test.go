@@ -225,7 +225,7 @@ func TestLinesThatFailHalfWay(t *testing.T) {
 // gets it.
 func TestSilentClientsGiveWay(t *testing.T) {
 	t.Parallel()
-	s := serve(t, front.Config{Memory: front.Memory{Requests: budget.NewPool(400 << 10), Bodies: budget.NewPool(4 << 20)}})
+	s := serve(t, front.Config{Memory: front.Memory{Sessions: budget.NewPool(400 << 10), Bodies: budget.NewPool(4 << 20)}})
 	s.creates("x")
 	silent := make(chan *http.Response, 2)
 	var senders []io.Closer
@@ -248,7 +248,14 @@ func TestSilentClientsGiveWay(t *testing.T) {
 	for i := range 2 {
 		s.does("GET", fmt.Sprintf("/streams/x/records?seq_num=%d&wait=60", i), "", 200, "line")
 	}
-	s.appends("x", "hello")
+	s.appends("x", "a single batch needs nothing of theirs")
+	for status := 429; status == 429; {
+		more := s.send("POST", "/streams/x/records", strings.Repeat("x", s2.SmallBody), "Content-Type", "text/plain")
+		if status = more.StatusCode; status != 200 && more.Header.Get("Retry-After") == "" {
+			t.Errorf("further lines: %s", more.Status)
+		}
+		_ = more.Body.Close()
+	}
 	if took := time.Since(begun); took < budget.Patience/2 {
 		t.Errorf("there was memory after %v: the silent clients held none", took)
 	}

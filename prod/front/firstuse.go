@@ -109,12 +109,16 @@ func (h *handler) peekBatch(w http.ResponseWriter, r *http.Request, m s2.Media) 
 	peek, body := *r, &peekedBody{ReadCloser: r.Body}
 	peek.Body, r.Body = io.NopCloser(body), body
 	defer body.rewind()
-	from, err := h.receive(w, &peek, requestSize+maxPeek)
+	receive := h.receiveLines
+	if m == s2.Session {
+		receive = h.receiveLong
+	}
+	from, err := receive(w, &peek, linesSize+maxPeek)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = from.Close() }() // It never fails.
-	first, err := readFirstBatch(&peek, m, from.room)
+	first, err := readFirstBatch(&peek, m, from)
 	if errors.Is(err, io.EOF) || err != nil && body.exceeded {
 		return nil, nil
 	}
@@ -156,21 +160,20 @@ func (b *peekedBody) Read(p []byte) (n int, _ error) {
 	return n, b.err
 }
 
-func readFirstBatch(r *http.Request, m s2.Media, room s2.Room) (*s2.AppendInput, error) {
+func readFirstBatch(r *http.Request, m s2.Media, from *sender) (*s2.AppendInput, error) {
 	body, err := s2.OpenBody(r)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = body.Close() }() // Nothing was written.
 	if m != s2.Session {
-		lines := lineBatches{from: s2.NewLineReader(body, m, room)}
-		first, err := lines.next()
+		first, err := from.readLines(body, m).next()
 		if len(first.Records) == 0 {
 			return nil, err
 		}
 		return first, nil
 	}
-	frame, err := s2.ReadFrame(body, room)
+	frame, err := from.readFrame(body)
 	if err != nil || frame.Status != 0 {
 		return nil, err
 	}

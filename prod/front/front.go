@@ -43,12 +43,13 @@ type Config struct {
 // Memory is the pools from which clients draw what they hold. A pool that is nil gets the size
 // that suits a process of 512 MiB.
 type Memory struct {
-	Requests *budget.Pool // what each request needs that sends records, however small they are
-	Bodies   *budget.Pool // long bodies, frames and lines, until they are appended
+	Requests *budget.Pool // batches that have arrived, until they are appended
+	Bodies   *budget.Pool // long bodies, frames and lines that are arriving
 	Answers  *budget.Pool // records on their way to those who read
 	// These replace Requests and Bodies for the single batches that other stars forward. Those stars
 	// hold their own memory meanwhile: with shared pools, two of them could wait for each other.
 	ForwardedRequests, ForwardedBodies *budget.Pool
+	Sessions                           *budget.Pool // append sessions and bodies of lines, for as long as they are open
 }
 
 type handler struct {
@@ -56,6 +57,7 @@ type handler struct {
 	// heartbeat draws how long a client that waits for records hears nothing.
 	heartbeat func() time.Duration
 	unknown   unknownHeaders
+	windows   windows
 	refusals  *rate.Limiter
 	plaintext rate.Sometimes // logs that a key is ignored
 }
@@ -68,8 +70,8 @@ func newHandler(c Config) *handler {
 		pool **budget.Pool
 		size int64
 	}{
-		{&c.Memory.Requests, 32 << 20}, {&c.Memory.Bodies, 40 << 20}, {&c.Memory.Answers, 64 << 20},
-		{&c.Memory.ForwardedRequests, 8 << 20}, {&c.Memory.ForwardedBodies, 16 << 20},
+		{&c.Memory.Requests, 32 << 20}, {&c.Memory.Bodies, 64 << 20}, {&c.Memory.Answers, 64 << 20},
+		{&c.Memory.ForwardedRequests, 16 << 20}, {&c.Memory.ForwardedBodies, 8 << 20}, {&c.Memory.Sessions, 32 << 20},
 	} {
 		if *p.pool == nil {
 			*p.pool = budget.NewPool(p.size)

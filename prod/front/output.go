@@ -9,9 +9,10 @@ import (
 
 // output is the form in which a read is answered.
 type output interface {
-	// batch sends records. tail is in the batch when the read has come so far. If nothing can
-	// follow in this form, complete is true.
-	batch(b *s2.ReadBatch, last s2.EventID) (complete bool, err error)
+	// encode encodes records. The batch has the tail when the read has come so far.
+	encode(b *s2.ReadBatch, last s2.EventID) ([]byte, error)
+	// send sends what encode has returned.
+	send(batch []byte) error
 	// idle says that the read goes on, and waits for records.
 	idle(tail s2.Position) error
 	// end ends the read. tail is nil if the read has not come so far.
@@ -30,17 +31,21 @@ type batchOutput struct {
 	sent     bool
 }
 
-func (o *batchOutput) batch(b *s2.ReadBatch, _ s2.EventID) (bool, error) {
+func (o *batchOutput) encode(b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
+	return b.Encode(o.encoding), nil
+}
+
+func (o *batchOutput) send(batch []byte) error {
 	o.sent = true
-	o.h.answer(o.w, o.r, http.StatusOK, o.encoding.Media, b.Encode(o.encoding))
-	return true, nil
+	o.h.answer(o.w, o.r, http.StatusOK, o.encoding.Media, batch)
+	return nil
 }
 
 func (o *batchOutput) idle(s2.Position) error { return nil }
 
 func (o *batchOutput) end(tail *s2.Position) error {
 	if !o.sent {
-		_, _ = o.batch(&s2.ReadBatch{Tail: tail}, s2.EventID{})
+		return o.send((&s2.ReadBatch{Tail: tail}).Encode(o.encoding))
 	}
 	return nil
 }
@@ -57,8 +62,8 @@ type eventOutput struct {
 
 func (o *eventOutput) started() bool { return o.begun }
 
-func (o *eventOutput) batch(b *s2.ReadBatch, last s2.EventID) (bool, error) {
-	return false, o.send(s2.EncodeBatchEvent(b, o.encoding, last))
+func (o *eventOutput) encode(b *s2.ReadBatch, last s2.EventID) ([]byte, error) {
+	return s2.EncodeBatchEvent(b, o.encoding, last), nil
 }
 
 func (o *eventOutput) idle(tail s2.Position) error {
@@ -78,17 +83,16 @@ type frameOutput struct {
 
 func (o *frameOutput) started() bool { return o.begun }
 
-func (o *frameOutput) batch(b *s2.ReadBatch, _ s2.EventID) (bool, error) {
-	frame, err := s2.EncodeFrame(b.Encode(s2.Encoding{Media: s2.Session}), o.compression, o.reconnect())
-	if err != nil {
-		return false, err
-	}
-	return false, o.send(frame)
+func (o *frameOutput) encode(b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
+	return s2.EncodeFrame(b.Encode(s2.Encoding{Media: s2.Session}), o.compression, o.reconnect())
 }
 
 func (o *frameOutput) idle(tail s2.Position) error {
-	_, err := o.batch(&s2.ReadBatch{Tail: &tail}, s2.EventID{})
-	return err
+	frame, err := o.encode(&s2.ReadBatch{Tail: &tail}, s2.EventID{})
+	if err != nil {
+		return err
+	}
+	return o.send(frame)
 }
 
 func (o *frameOutput) end(*s2.Position) error { return o.send(nil) }
@@ -100,7 +104,7 @@ type lineOutput struct{ *flow }
 
 func (o *lineOutput) started() bool { return o.begun }
 
-func (o *lineOutput) batch(b *s2.ReadBatch, _ s2.EventID) (bool, error) {
+func (o *lineOutput) encode(b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
 	size := 0
 	for i := range b.Records {
 		size += 1 + len(b.Records[i].Body)
@@ -109,7 +113,7 @@ func (o *lineOutput) batch(b *s2.ReadBatch, _ s2.EventID) (bool, error) {
 	for i := range b.Records {
 		lines = b.Records[i].AppendLine(lines, o.media)
 	}
-	return false, o.send(lines)
+	return lines, nil
 }
 
 // idle sends the head, so that the client knows that it follows. Lines have no place for a heartbeat.

@@ -36,7 +36,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 	original := r
 	allowed, stop := h.whileAllowed(r, s2.OpRead)
 	defer stop()
-	ctx, done := budget.Recallable(allowed)
+	ctx, done := budget.Recallable(budget.Within(allowed, budget.MaxWait))
 	defer done()
 	r = r.WithContext(ctx)
 	var out output
@@ -77,6 +77,10 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 	if e.Media == s2.JSON || e.Media == s2.Events || e.Media == s2.Lines {
 		d.cost = 8 // Control characters become six times as long.
 	}
+	d.memory = allowance{pool: h.Memory.Answers, shares: 1}
+	if d.single { // A short page costs another request, so only the encoded batch counts as its share.
+		d.memory.shares = int64(d.cost)
+	}
 	if err = d.run(ctx); errors.Is(err, errClosing) && !h.advisesReconnect(r) {
 		err = errLeaderClosing
 	}
@@ -112,13 +116,14 @@ type reading struct {
 	next     uint64 // records are missing from here on
 	gathered int    // records that bounds has taken and out has not
 	complete bool   // out takes no more
+	tail     uint64 // as it was when the read began
 	memory   allowance
-	sentAt   time.Time // of the last batch, or when the read began to catch up
+	// quota is how many records the next round takes; 0: all. It follows the speed of a client that
+	// had to give memory back, so that little is fetched twice.
+	quota   uint64
+	writing chan error // gets the result of a write that goes on; or nil
+	sentAt  time.Time  // of the last batch, or when the read began to catch up
 }
-
-// gatherFor is after how long a read sends a batch that is not full. Clients take a long silence
-// for a star that has stopped, and would begin the read again and again.
-const gatherFor = 2 * time.Second
 
 func (d *reading) run(ctx context.Context) error {
 	budget.AwaitsStore(ctx, true) // Only send waits for the client while it holds memory.
@@ -126,6 +131,7 @@ func (d *reading) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	d.tail = tail.SeqNum
 	d.next, err = d.ask.Begin(tail, func(timestamp uint64) (uint64, error) { return d.stream.Seek(ctx, timestamp) })
 	if err == nil && d.dataOnly && d.ask.From == s2.FromTail {
 		d.next, err = d.startOfLastData(ctx, tail.SeqNum)
@@ -140,7 +146,7 @@ func (d *reading) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if d.complete || d.bounds.Done() || !d.ask.Follows() {
+		if tail == nil || d.complete || d.bounds.Done() || !d.ask.Follows() {
 			return d.out.end(tail)
 		}
 		now := time.Now()
@@ -197,99 +203,6 @@ func (d *reading) await(ctx context.Context, until time.Time) error {
 		return errClosing
 	case waiting.Err() != nil:
 		return nil
-	}
-	return err
-}
-
-// catchUp sends records until the tail, which it returns, or until the read is complete.
-func (d *reading) catchUp(ctx context.Context) (tail *s2.Position, err error) {
-	need := int64(0)
-	d.sentAt = time.Now()
-	for !d.complete && !d.bounds.Done() {
-		if d.memory, err = borrow(ctx, d.h.Memory.Answers, max(need, smallAnswer)); err != nil {
-			return nil, err
-		}
-		tail, need, err = d.round(ctx)
-		if err != nil || tail != nil {
-			return tail, err
-		}
-	}
-	return nil, nil
-}
-
-// round reads on with the memory there is, and gives it back. If that is too little for a record, it returns how
-// much the record needs. Nothing is held then: who waits for memory while it holds some may wait
-// for others who do the same.
-func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err error) {
-	defer d.memory.giveBack()
-	if p, ok := d.stream.(Pager); ok {
-		p.Expect(d.bounds.Left())
-	}
-	var failed, undecrypted error
-	next, tail, err := d.stream.Read(ctx, d.next, func(r s2.SequencedRecord) bool {
-		if d.dataOnly {
-			if _, isCommand := r.Command(); isCommand {
-				d.next = r.SeqNum + 1
-				return true
-			}
-		}
-		if d.encryption != nil {
-			var ok bool
-			if ok, undecrypted = d.decrypt(&r); !ok {
-				return false
-			}
-		}
-		if d.gathered > 0 && !d.single && time.Since(d.sentAt) >= gatherFor {
-			failed = d.send(ctx, nil)
-		}
-		cost := int64(d.cost * r.MeteredSize())
-		for failed == nil && !d.complete {
-			if !d.memory.take(cost) {
-				if d.gathered == 0 {
-					need = cost
-					return false
-				}
-			} else if d.bounds.Add(r) {
-				d.next, d.gathered = r.SeqNum+1, d.gathered+1
-				return !d.bounds.Done()
-			} else if d.bounds.Done() {
-				return false
-			}
-			failed = d.send(ctx, nil)
-		}
-		return false
-	})
-	if d.single && undecrypted != nil { // As in S2, the whole batch fails.
-		return nil, 0, undecrypted
-	}
-	if err = cmp.Or(err, undecrypted); tail != nil && err == nil {
-		d.next = max(d.next, next) // The last ones may have been trimmed.
-	}
-	if failed == nil && d.gathered > 0 {
-		failed = d.send(ctx, tail)
-	}
-	if failed == nil && (err == nil || !d.complete) {
-		failed = err // A batch that is complete goes out all the same: the next read meets the error.
-	}
-	return tail, need, failed
-}
-
-// send sends what is gathered.
-func (d *reading) send(ctx context.Context, tail *s2.Position) error {
-	if err := lapsed(ctx); err != nil {
-		return err
-	}
-	b, last := d.bounds.Batch()
-	b.Tail = tail
-	d.gathered = 0
-	var err error
-	budget.AwaitsStore(ctx, false)
-	d.complete, err = d.out.batch(&b, last)
-	budget.AwaitsStore(ctx, true)
-	d.memory.sent()
-	d.sentAt = time.Now()
-	if err == nil && !d.complete && d.h.Ending.Err() != nil {
-		err = errClosing
 	}
 	return err
 }

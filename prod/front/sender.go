@@ -3,6 +3,7 @@ package front
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"os"
 	"strings"
@@ -13,19 +14,16 @@ import (
 )
 
 const (
-	// requestSize is what a request costs that sends records, unless it is known to be short:
-	// buffers of its connection and of its body, and the records of a small body.
-	requestSize = 160 << 10
-	// A short batch costs shortSize, and shortCost times its length: an empty record takes two bytes
-	// of protobuf, and over a hundred in memory.
-	shortSize, shortCost = 16 << 10, 64
-	// sessionSize is the same for a session. It may stand idle for hours.
-	sessionSize = 32 << 10
+	// sessionSize is what a session costs beside its connection. It may be idle for hours.
+	sessionSize = 16 << 10
+	// linesSize is the same for a body of lines: its buffer, and the records of one batch.
+	linesSize = 160 << 10
+	// sessionWait is how long either waits for its memory, which others may keep for hours.
+	sessionWait = 500 * time.Millisecond
 	// zstdSize is what unpacking costs besides, where the body is compressed by zstd: its window.
 	zstdSize = 2 << 20
-	// bodyCost is how many times the length of a long body its records take in memory, while
-	// they are decoded.
-	bodyCost = 3
+	// leastMove is how many bytes a client must send so as not to count as silent.
+	leastMove = 4 << 10
 	// lastWords is how long clients may still send when the process ends.
 	lastWords = 500 * time.Millisecond
 )
@@ -38,58 +36,79 @@ type sender struct {
 	body interface{ Read([]byte) (int, error) }
 	interrupter
 
-	bodies *budget.Pool
-	base   *budget.Loan // for as long as the request takes
-	long   *budget.Loan // for a long body, until its records are appended
+	requests, bodies *budget.Pool
+	windows          *windows // nil unless the connection is HTTP/2
+	address          string   // of the client's connection
+
+	base     *budget.Loan // of a session or of lines, for as long as the request takes
+	arriving *budget.Loan // of bodies: the bytes that have come of a body, a frame or a long line
+	decoding *budget.Loan // of requests: a whole batch, until it is appended
+	unmoved  int          // bytes since the last move
+
 	unhook []func() (called bool)
 	done   context.CancelFunc
 }
 
-// receiveBatch is receive for a single batch, the only request that holds memory while it is forwarded.
-func (h *handler) receiveBatch(w http.ResponseWriter, r *http.Request) (*sender, error) {
-	size := int64(requestSize)
-	if r.ContentLength >= 0 && r.ContentLength < size && r.Header.Get("Content-Encoding") == "" {
-		size = min(size, shortSize+shortCost*r.ContentLength)
+// receiveLong is receive for a request that may go on for hours, and holds size bytes meanwhile.
+func (h *handler) receiveLong(w http.ResponseWriter, r *http.Request, size int64) (*sender, error) {
+	s := h.receive(w, r)
+	var err error
+	if s.base, err = h.Memory.Sessions.BorrowSmall(budget.Within(s.ctx, sessionWait), size+unpackingSize(r)); err != nil {
+		_ = s.Close() // It never fails.
+		return nil, refusedFor("memory for more sessions", err)
 	}
-	if wasForwarded(r) {
-		return h.receiveInto(w, r, size, h.Memory.ForwardedRequests, h.Memory.ForwardedBodies)
-	}
-	return h.receive(w, r, size)
+	return s, nil
 }
 
-// receive begins to take a request's body, as soon as there is memory for it. From then on
-// the request's body is the sender.
-func (h *handler) receive(w http.ResponseWriter, r *http.Request, size int64) (*sender, error) {
-	return h.receiveInto(w, r, size, h.Memory.Requests, h.Memory.Bodies)
-}
-
-func (h *handler) receiveInto(w http.ResponseWriter, r *http.Request, size int64, requests, bodies *budget.Pool) (*sender, error) {
-	if strings.EqualFold(strings.TrimSpace(r.Header.Get("Content-Encoding")), "zstd") {
-		size += zstdSize
+// receiveLines is receiveLong, unless the body is short. Such a body is taken whole, like a single batch.
+func (h *handler) receiveLines(w http.ResponseWriter, r *http.Request, size int64) (*sender, error) {
+	if r.ContentLength < 0 || r.ContentLength >= s2.SmallBody || r.Header.Get("Content-Encoding") != "" {
+		return h.receiveLong(w, r, size)
 	}
-	allowed, stop := h.whileAllowed(r, appendOps...)
-	ctx, release := budget.Recallable(allowed)
-	done := func() { release(); stop() }
-	base, err := requests.Borrow(ctx, size, size)
+	s := h.receive(w, r)
+	body, err := s.await(s, r.ContentLength+1, 0)
 	if err != nil {
-		done()
-		return nil, s2.Errorf(s2.CodeRateLimited, "too many requests send records at the same time: %v", err)
+		_ = s.Close() // It never fails.
+		return nil, err
 	}
-	s := &sender{ctx: ctx, body: r.Body, interrupter: interrupter{conn: http.NewResponseController(w)}, bodies: bodies, base: base, done: done}
+	r.Body = io.NopCloser(body)
+	s.base, s.decoding = s.decoding, nil
+	return s, nil
+}
+
+func unpackingSize(r *http.Request) int64 {
+	if strings.EqualFold(strings.TrimSpace(r.Header.Get("Content-Encoding")), "zstd") {
+		return zstdSize
+	}
+	return 0
+}
+
+// receive begins to take a request's body. From then on the request's body is the sender.
+func (h *handler) receive(w http.ResponseWriter, r *http.Request) *sender {
+	allowed, stop := h.whileAllowed(r, appendOps...)
+	ctx, release := budget.Recallable(budget.Within(allowed, budget.MaxWait))
+	s := &sender{
+		ctx: ctx, body: r.Body, interrupter: interrupter{conn: http.NewResponseController(w)},
+		requests: h.Memory.Requests, bodies: h.Memory.Bodies, done: func() { release(); stop() },
+	}
+	if r.ProtoMajor == 2 {
+		s.windows, s.address = &h.windows, r.RemoteAddr
+	}
 	s.unhook = []func() bool{
 		onEnd(h.Ending, func() { _ = s.conn.SetReadDeadline(time.Now().Add(lastWords)) }),
 		onEnd(ctx, s.interrupt),
 	}
 	r.Body = s
-	return s, nil
+	return s
 }
 
 // Read reads what the client sends.
 func (s *sender) Read(p []byte) (int, error) {
 	n, err := s.body.Read(p)
-	if n > 0 {
-		s.base.Moved()
-		s.long.Moved()
+	s.unmoved += n
+	if s.unmoved >= leastMove {
+		s.unmoved = 0
+		budget.Moved(s.ctx)
 	}
 	switch {
 	case err == nil:
@@ -126,20 +145,11 @@ func (s *sender) Close() error {
 	return nil
 }
 
-// room waits for the memory of a long body, a frame or a line. It is an s2.Room.
-func (s *sender) room(bytes int) error {
-	s.appended()
-	need := int64(bytes) * bodyCost
-	var err error
-	if s.long, err = s.bodies.Borrow(s.ctx, need, need); err != nil {
-		return s2.Errorf(s2.CodeRateLimited, "too many long requests at the same time: %v", err)
-	}
-	return nil
-}
-
-// appended gives back the memory of the last long body. Whoever took its records counts them
+// appended gives back the memory of the last batch. Whoever took its records counts them
 // from now on.
 func (s *sender) appended() {
-	s.long.Return()
-	s.long = nil
+	s.arriving.Return()
+	s.decoding.Return()
+	s.arriving, s.decoding = nil, nil
+	budget.AwaitsStore(s.ctx, false)
 }

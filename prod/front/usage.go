@@ -69,13 +69,13 @@ type countedOutput struct {
 	basin string
 }
 
-func (o *countedOutput) batch(b *s2.ReadBatch, last s2.EventID) (bool, error) {
+func (o *countedOutput) encode(b *s2.ReadBatch, last s2.EventID) ([]byte, error) {
 	bytes := 0
 	for i := range b.Records {
 		bytes += b.Records[i].MeteredSize()
 	}
 	o.usage.Count(o.basin, s2.Traffic{ReadBytes: int64(bytes)})
-	return o.output.batch(b, last)
+	return o.output.encode(b, last)
 }
 
 // countFailure counts an error, unless the client has caused it or has gone.

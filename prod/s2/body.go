@@ -1,6 +1,7 @@
 package s2
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"net/http"
@@ -11,6 +12,14 @@ const (
 	maxBody     = 2 << 20
 	maxJSONBody = 8 << 20 // escapes make text longer
 )
+
+// MaxBody is the length of the longest body of a request in this encoding, unpacked.
+func (e Encoding) MaxBody() int {
+	if e.Media == JSON {
+		return maxJSONBody
+	}
+	return maxBody
+}
 
 // Room is asked before a body, a frame or a line takes more than SmallBody bytes, with
 // the most that it can take. It may wait until there is so much memory. Its error ends
@@ -35,26 +44,27 @@ func ReadBody(r *http.Request, e Encoding, room Room) ([]byte, error) {
 		return nil, err
 	}
 	defer u.Close()
-	limit := maxBody
-	if e.Media == JSON {
-		limit = maxJSONBody
-	}
+	limit := e.MaxBody()
 	body, err := io.ReadAll(io.LimitReader(u, SmallBody))
 	if err != nil || len(body) < SmallBody {
 		return body, err
 	}
-	most := limit
+	most, expected := limit, 0
 	if r.ContentLength >= 0 && r.Header.Get("Content-Encoding") == "" {
 		most = int(min(r.ContentLength, int64(limit)))
+		expected = most
 	}
 	if err := room.ask(most); err != nil {
 		return nil, err
 	}
-	rest, err := readAtMost(u, limit-SmallBody)
-	if errors.Is(err, errTooLong) {
+	whole := bytes.NewBuffer(body)
+	if room != nil { // The memory is granted, so it is taken at once.
+		whole.Grow(max(expected-len(body), 0) + bytes.MinRead)
+	}
+	if _, err = whole.ReadFrom(io.LimitReader(u, int64(limit-len(body))+1)); err == nil && whole.Len() > limit {
 		return nil, Errorf(CodeInvalid, "the body is too long: %d bytes are allowed, unpacked", limit)
 	}
-	return append(body, rest...), err
+	return whole.Bytes(), err
 }
 
 // OpenBody returns a reader that unpacks a request's body. It must be closed.

@@ -3,6 +3,7 @@ package s2
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -45,7 +46,8 @@ func LastEventID(h http.Header) (*EventID, error) {
 
 // EncodeBatchEvent returns the event of a batch with at least one record.
 func EncodeBatchEvent(b *ReadBatch, e Encoding, id EventID) []byte {
-	return fmt.Appendf(nil, "event: batch\nid: %v\ndata: %s\n\n", id, b.Encode(Encoding{Base64: e.Base64}))
+	head := fmt.Appendf(nil, "event: batch\nid: %v\ndata: ", id)
+	return slices.Concat(head, b.Encode(Encoding{Base64: e.Base64}), []byte("\n\n"))
 }
 
 // EncodePingEvent returns the event that shows a client that the read goes on. now

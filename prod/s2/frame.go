@@ -87,18 +87,27 @@ func (c *FrameCursor) Between() bool { return c.inHead == 0 && c.left == 0 }
 // Ended reports whether the last frame was whole, and has ended the session.
 func (c *FrameCursor) Ended() bool { return c.Between() && c.head[3]&flagEnd != 0 }
 
-// ReadFrame reads the next frame of a session and unpacks it. Between frames, the
-// end of r is io.EOF.
-func ReadFrame(r io.Reader, room Room) (Frame, error) {
-	var head [frameHead]byte
+// ReadFrameHead reads what precedes the body of a frame, and returns it with the body's length.
+// Between frames, the end of r is io.EOF.
+func ReadFrameHead(r io.Reader) (head [frameHead]byte, body int, _ error) {
 	if n, err := io.ReadFull(r, head[:]); err != nil {
-		return Frame{}, frameReadError(err, n == 0)
+		return head, 0, frameReadError(err, n == 0)
 	}
 	length := frameLength(head)
 	if length == 0 || length > maxFrame {
-		return Frame{}, Errorf(CodeBadFrame, "a frame has length %d: it must be 1 to %d", length, maxFrame)
+		return head, 0, Errorf(CodeBadFrame, "a frame has length %d: it must be 1 to %d", length, maxFrame)
 	}
-	most := length
+	return head, length - 1, nil
+}
+
+// ReadFrame reads the next frame of a session and unpacks it. Between frames, the
+// end of r is io.EOF.
+func ReadFrame(r io.Reader, room Room) (Frame, error) {
+	head, length, err := ReadFrameHead(r)
+	if err != nil {
+		return Frame{}, err
+	}
+	most := length + 1
 	if head[3]&(flagCompression|flagEnd) != 0 {
 		most += maxFrameBody
 	}
@@ -106,7 +115,7 @@ func ReadFrame(r io.Reader, room Room) (Frame, error) {
 		return Frame{}, err
 	}
 	// Where memory is short, a length is only a promise until the first part has arrived.
-	first := length - 1
+	first := length
 	if room != nil {
 		first = min(first, 32<<10)
 	}
@@ -114,7 +123,7 @@ func ReadFrame(r io.Reader, room Room) (Frame, error) {
 	if _, err := io.ReadFull(r, body); err != nil {
 		return Frame{}, frameReadError(err, false)
 	}
-	if rest := length - 1 - first; rest > 0 {
+	if rest := length - first; rest > 0 {
 		body = append(body, make([]byte, rest)...)
 		if _, err := io.ReadFull(r, body[first:]); err != nil {
 			return Frame{}, frameReadError(err, false)

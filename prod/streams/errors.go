@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"nova/core/serve"
+	"nova/prod/budget"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -63,6 +64,8 @@ func tell(err error, purpose front.Purpose, doing string, args ...any) error {
 	switch {
 	case errors.Is(err, daemon.ErrBehind):
 		code = s2.CodeHotServer
+	case errors.Is(err, budget.ErrBusy):
+		code = s2.CodeRateLimited
 	case known:
 	case errors.Is(err, daemon.ErrUndecided) && purpose == front.ToAppend:
 		code = s2.CodeOther

@@ -8,6 +8,7 @@ import (
 
 	"nova/core/format"
 	"nova/core/serve"
+	"nova/prod/budget"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/encrypt"
@@ -256,7 +257,7 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 	<-a.turn
 	waiting, done := a.service.Session.Pressure().UnlessFull(ctx)
 	defer done()
-	pending, err := to.Add(waiting, batch)
+	pending, err := to.Add(budget.Within(waiting, budget.MaxWait), batch)
 	if err != nil {
 		return nil, a.tell(err, front.ToAppend, "append to")
 	}
@@ -321,7 +322,7 @@ func (a *appender) again(ctx context.Context, batch daemon.Batch, refused error)
 			return nil, unopened(err, front.ToAppend)
 		}
 		a.to = star.Appender(a.known.id)
-		return a.to.Add(ctx, batch)
+		return a.to.Add(budget.Within(ctx, budget.MaxWait), batch)
 	}()
 	if err != nil {
 		return acked, err

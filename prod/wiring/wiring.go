@@ -153,7 +153,7 @@ func (p *Process) serveAPI(on *daemon.Cluster, service front.Service, r Roles, o
 	api.Service, api.Ending, api.Log = service, p.Begun(), p.Log
 	api.Usage, api.Headers = on.BasinUsage(), p.Tally
 	api.Memory = front.Memory{
-		Requests: on.Memory.Requests, Bodies: on.Memory.Bodies, Answers: on.Memory.Answers,
+		Requests: on.Memory.Requests, Bodies: on.Memory.Bodies, Answers: on.Memory.Answers, Sessions: on.Memory.Sessions,
 		ForwardedRequests: on.Memory.ForwardedRequests, ForwardedBodies: on.Memory.ForwardedBodies,
 	}
 	if r.Tokens != "" {

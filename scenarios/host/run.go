@@ -269,7 +269,7 @@ func crash(parts *wiring.Process) {
 
 // checkReturned requires that a process without requests holds no memory for them.
 func (r *run) checkReturned(m *daemon.Memory) {
-	for i, pool := range []*budget.Pool{m.Requests, m.Bodies, m.ForwardedRequests, m.ForwardedBodies, m.Answers, m.Reads} {
+	for i, pool := range []*budget.Pool{m.Requests, m.Bodies, m.ForwardedRequests, m.ForwardedBodies, m.Answers, m.Reads, m.Sessions} {
 		if n := pool.UsedBytes(); n > 0 {
 			r.s.blame(fmt.Sprintf("a star has ended, and %d bytes of its pool %d are still lent", n, i))
 		}

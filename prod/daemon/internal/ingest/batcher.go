@@ -55,6 +55,7 @@ type Batcher struct {
 	now      func() core.Ms
 	blobs    *Blobs
 	memory   *budget.Pool
+	meter    *budget.Meter
 	send     Sender
 	recent   *Recent
 	ctx      context.Context
@@ -121,6 +122,11 @@ func (b *Batcher) Overloaded() bool {
 	return len(b.flights) > 0 && late(b.flights[0].since) || len(b.ready) > 0 && late(b.ready[0].batches[0].since)
 }
 
+// CountWaits has a meter count the waits for room. Call it before the first use.
+func (b *Batcher) CountWaits(m *budget.Meter) {
+	b.meter, b.memory = m, budget.New(budget.Options{Size: b.limits.Buffered, Lasting: true, Meter: m})
+}
+
 // Blobs holds the bytes of the chunks that are on their way.
 func (b *Batcher) Blobs() *Blobs { return b.blobs }
 
@@ -153,9 +159,9 @@ func (b *Batcher) loan(ctx context.Context, n int64) (*budget.Loan, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(b.ctx, func() { cancel(fmt.Errorf("the star is gone: %w", context.Cause(b.ctx))) })()
-	loan, err := b.memory.Borrow(ctx, n, n)
+	loan, err := b.memory.BorrowSmall(ctx, n)
 	if err != nil {
-		return nil, fmt.Errorf("no room: %w", err)
+		return nil, fmt.Errorf("no room in a slot: %w", err)
 	}
 	return loan, nil
 }
@@ -163,6 +169,7 @@ func (b *Batcher) loan(ctx context.Context, n int64) (*budget.Loan, error) {
 // place puts a batch into its stream's line, as soon as the line has room: one stream does not
 // take all there is.
 func (b *Batcher) place(ctx context.Context, stream uint64, p *Pending) error {
+	var wait *budget.Wait
 	for {
 		b.mu.Lock()
 		if p.session.broken != nil {
@@ -181,8 +188,14 @@ func (b *Batcher) place(ctx context.Context, stream uint64, p *Pending) error {
 		}
 		room := b.room
 		b.mu.Unlock()
+		if wait == nil {
+			wait = b.meter.Begin(ctx)
+			defer wait.End()
+		}
 		select {
 		case <-room:
+		case <-wait.Limit():
+			return fmt.Errorf("no room in a slot: %w", wait.Refuse())
 		case <-ctx.Done():
 			return fmt.Errorf("no room: %w", context.Cause(ctx))
 		case <-b.ctx.Done():
@@ -246,29 +259,7 @@ func (b *Batcher) launch() {
 
 // launchOne sends one slot. b.mu is held.
 func (b *Batcher) launchOne() {
-	var chunks []*chunk
-	size, lines := int64(0), 0
-	for _, l := range b.ready {
-		n := 0
-		for with := size; n < len(l.batches) && (with == 0 || with+l.batches[n].room <= b.limits.Slot) && len(chunks)+n < serve.MaxChunks; n++ {
-			with += l.batches[n].room
-		}
-		if n == 0 {
-			break
-		}
-		before := l.bytes
-		b.count(l, -1)
-		chunks = append(chunks, l.launch(n, b.sessions.Add(1))...)
-		size += before - l.bytes
-		lines++
-	}
-	launched := b.ready[:lines:lines]
-	b.ready = slices.Clone(b.ready[lines:])
-	for _, l := range launched {
-		if l.isReady() {
-			b.makeReady(l)
-		}
-	}
+	chunks := b.fillSlot()
 	b.pace.launched = time.Now()
 	before, f := b.last, &flight{given: make(chan struct{}), landed: make(chan struct{}), since: chunks[0].batches[0].since}
 	b.last, b.flights = f, append(b.flights, f)

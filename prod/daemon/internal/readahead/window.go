@@ -21,9 +21,8 @@ const (
 	// readWindow is how many bytes of chunks a read has in hand, at most, while as many are on
 	// their way. One chunk may be larger.
 	readWindow = 8 << 20
-	// readOverhead is what a window costs beside its chunks: the plan, and buffers on the way to
-	// the client.
-	readOverhead = 256 << 10
+	// readOverhead is what a window costs beside its chunks.
+	readOverhead = 8 << 10
 	// extentOverhead is what a chunk costs beside its bytes.
 	extentOverhead = 512
 	// requestOverhead is what a request costs while it is in flight or waits for a connection.
@@ -73,10 +72,9 @@ func (r *Reader) follow(ctx context.Context, rest []serve.Extent, until core.Ms,
 	for objects := Width; len(rest) > 0; {
 		if current, ahead = ahead, nil; current == nil {
 			head, _ := inFirstObjects(rest, objects)
-			least, most := windowBytes(head)
-			loan, err := r.Memory.Borrow(ctx, least, most)
+			loan, err := r.borrow(ctx, head)
 			if err != nil {
-				return next, fmt.Errorf("wait for memory: %w", err)
+				return next, fmt.Errorf("no memory for reads: %w", err)
 			}
 			current = r.startWindow(ctx, loan, head, until)
 		}
@@ -159,6 +157,15 @@ func windowBytes(extents []serve.Extent) (least, most int64) {
 	return least, most
 }
 
+// borrow waits for the memory of the next window.
+func (r *Reader) borrow(ctx context.Context, extents []serve.Extent) (*budget.Loan, error) {
+	least, most := windowBytes(extents)
+	if most <= budget.Small {
+		return r.Memory.BorrowSmall(ctx, most)
+	}
+	return r.Memory.Borrow(ctx, least, most)
+}
+
 // tryWindow starts the next window if there are extents left and memory is free. Else it returns nil.
 func (r *Reader) tryWindow(ctx context.Context, extents []serve.Extent, until core.Ms) *window {
 	if len(extents) > 0 {
@@ -172,7 +179,9 @@ func (r *Reader) tryWindow(ctx context.Context, extents []serve.Extent, until co
 
 // startWindow begins to fetch as many extents as a loan has room for.
 func (r *Reader) startWindow(ctx context.Context, loan *budget.Loan, extents []serve.Extent, until core.Ms) *window {
-	n, _ := fit(extents, loan.Bytes())
+	n, need := fit(extents, loan.Bytes())
+	loan.Resize(need)
+	loan.Optional()
 	w := &window{extents: extents[:n], loan: loan, fetched: make(chan struct{})}
 	go func() {
 		defer close(w.fetched)

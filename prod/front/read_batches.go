@@ -1,0 +1,173 @@
+package front
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"nova/prod/budget"
+	"nova/prod/s2"
+)
+
+// A read catches up in rounds, each of which is one Stream.Read. A round holds fetched chunks, so it
+// never waits for memory of answers, and waits for its client only while nobody wants the chunks.
+// Otherwise the round ends, and the next one fetches them again.
+
+const (
+	// gatherFor is after how long a read sends a batch that is not full. Clients take a long silence
+	// for a star that has stopped, and would begin the read again and again.
+	gatherFor = 2 * time.Second
+	// slowWrite is how long a write may take before its round ends for others.
+	slowWrite = 50 * time.Millisecond
+)
+
+// catchUp sends records until the tail, which it returns, or until the read is complete.
+func (d *reading) catchUp(ctx context.Context) (tail *s2.Position, err error) {
+	need := int64(0)
+	d.sentAt = time.Now()
+	waits := d.ask.Follows() && (d.ask.Wait == nil || *d.ask.Wait > 0)
+	for !d.complete && !d.bounds.Done() {
+		records, _ := d.bounds.Left()
+		if d.quota == 0 {
+			records = min(records, d.tail-min(d.next, d.tail))
+		}
+		if err := d.memory.borrow(ctx, records, need); err != nil {
+			return nil, err
+		}
+		tail, need, err = d.round(ctx)
+		if err != nil || tail != nil {
+			d.quota = 0
+			return tail, err
+		}
+		if !waits && d.quota > 0 && d.next >= d.tail { // A slow client might never reach a tail that moves.
+			break
+		}
+	}
+	return nil, nil
+}
+
+// round reads on, and gives all memory back. If it has ended for lack of memory, it returns how much
+// the next record needs.
+func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err error) {
+	defer d.memory.giveBack()
+	if p, ok := d.stream.(Pager); ok {
+		records, bytes := d.bounds.Left()
+		p.Expect(min(records, cmp.Or(d.quota, records)), bytes)
+	}
+	var failed, undecrypted error
+	var taken uint64
+	next, tail, err := d.stream.Read(ctx, d.next, func(r s2.SequencedRecord) (ok bool) {
+		if d.dataOnly {
+			if _, isCommand := r.Command(); isCommand {
+				d.next = r.SeqNum + 1
+				return true
+			}
+		}
+		if d.encryption != nil {
+			if ok, undecrypted = d.decrypt(&r); !ok {
+				return false
+			}
+		}
+		if ok, need, failed = d.gather(ctx, r); !ok {
+			return false
+		}
+		taken++
+		return taken != d.quota && !d.bounds.Done()
+	})
+	if taken == d.quota {
+		d.quota *= 2
+	} else if taken > 0 && tail == nil {
+		d.quota = taken
+	}
+	if d.writing != nil {
+		failed = d.sent(ctx, <-d.writing)
+	}
+	if d.single && undecrypted != nil { // As in S2, the whole batch fails.
+		return nil, 0, undecrypted
+	}
+	if err = cmp.Or(err, undecrypted); tail != nil && err == nil {
+		d.next = max(d.next, next) // The last ones may have been trimmed.
+	}
+	if failed == nil && d.gathered > 0 {
+		failed = d.sendLast(ctx, tail)
+	}
+	if failed == nil && (err == nil || !d.complete) {
+		failed = err // A batch that is complete goes out all the same: the next read meets the error.
+	}
+	return tail, need, failed
+}
+
+// gather adds a record to the batch, after sending that if it is full or old. If the record is not
+// added, the round ends.
+func (d *reading) gather(ctx context.Context, r s2.SequencedRecord) (added bool, need int64, err error) {
+	cost := int64(d.cost * r.MeteredSize())
+	for err == nil && d.writing == nil {
+		old := d.gathered > 0 && !d.single && time.Since(d.sentAt) >= gatherFor
+		switch {
+		case !old && d.memory.take(ctx, cost) && d.bounds.Add(r):
+			d.next, d.gathered = r.SeqNum+1, d.gathered+1
+			return true, 0, nil
+		case d.gathered == 0 || d.single || d.bounds.Done():
+			return false, cost, nil
+		}
+		err = d.sendDuringRound(ctx)
+	}
+	return false, cost, err
+}
+
+// sendDuringRound sends what is gathered. If the client is slow and others want the round's chunks,
+// it returns while d.writing goes on.
+func (d *reading) sendDuringRound(ctx context.Context) error {
+	batch, err := d.encode(ctx, nil)
+	if err != nil {
+		return err
+	}
+	written := make(chan error, 1)
+	go func() { written <- d.out.send(batch) }()
+	slow := time.After(slowWrite)
+	var wanted <-chan struct{}
+	for {
+		select {
+		case err := <-written:
+			return d.sent(ctx, err)
+		case <-slow:
+			wanted = budget.Wanted(ctx)
+		case <-wanted:
+			d.writing = written
+			return nil
+		}
+	}
+}
+
+// sendLast sends what is gathered at the end of a round.
+func (d *reading) sendLast(ctx context.Context, tail *s2.Position) error {
+	batch, err := d.encode(ctx, tail)
+	if err != nil {
+		return err
+	}
+	return d.sent(ctx, d.out.send(batch))
+}
+
+// encode encodes what is gathered. The read keeps only the memory of the result while it waits for its client.
+func (d *reading) encode(ctx context.Context, tail *s2.Position) ([]byte, error) {
+	if err := lapsed(ctx); err != nil {
+		return nil, err
+	}
+	b, last := d.bounds.Batch()
+	b.Tail, d.gathered = tail, 0
+	batch, err := d.out.encode(&b, last)
+	d.memory.loan.Resize(int64(cap(batch)))
+	budget.AwaitsStore(ctx, false)
+	return batch, err
+}
+
+// sent takes the result of a batch's write.
+func (d *reading) sent(ctx context.Context, err error) error {
+	budget.AwaitsStore(ctx, true)
+	d.memory.giveBack()
+	d.writing, d.complete, d.sentAt = nil, d.single, time.Now()
+	if err == nil && !d.complete && d.h.Ending.Err() != nil {
+		err = errClosing
+	}
+	return err
+}
