@@ -1,0 +1,228 @@
+package host
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"nova/core"
+	"nova/prod/daemon"
+	"nova/prod/s2"
+)
+
+const (
+	crowdFor = 3 * time.Second
+	// A slow link carries linkBytes every linkTick.
+	linkBytes, linkTick = 4 << 10, 100 * time.Millisecond
+	// A greedy writer's batch, and each of the stream that is replayed, has so many records of such a size.
+	bulkRecords, bulkBytes = 16, 4000
+)
+
+// crowd is many clients of a few kinds, who need more than the small pools of their stars have. The
+// first star leads all streams, and the second forwards.
+type crowd struct {
+	r       *run
+	until   context.Context
+	clients sync.WaitGroup
+	users   int
+
+	ordinary, history, uploads *topic
+	chats                      []*topic
+}
+
+// crowdKinds start the clients of one kind.
+var crowdKinds = []func(*crowd){
+	(*crowd).slowReaders, (*crowd).slowWriters, (*crowd).idleSessions, (*crowd).stalledReaders,
+	(*crowd).stalledWriters, (*crowd).greedyReaders, (*crowd).greedyWriters, (*crowd).coldReaders,
+}
+
+// runWithACrowd judges the service of an ordinary client beside the nth kind of crowd, and others
+// that the seed draws. No fault is injected.
+func (l Life) runWithACrowd(n uint64) Report {
+	l.shape = drawShape(l.Seed)
+	s := &l.shape
+	s.weather, s.hurried, s.http1, s.staging = calm, true, true, false
+	s.process, s.socketBuffer = 16<<20, 64<<10
+	s.reads, s.answers, s.requests = 0, 0, 0
+	s.batch = daemon.BatchLimits{Slot: 128 << 10, PerSecond: s.batch.PerSecond}
+	l.Dials = func(d *core.Dials) {
+		d.PartMax, d.OutputCap, d.SizeTrigger = 1<<20, 1<<20, 256<<10
+		d.AgeCap[core.Standard], d.SpreadSlots = 60_000, 32
+	}
+	r := l.begin()
+	c := &crowd{r: r}
+	topics := c.createStreams()
+	until, over := context.WithTimeout(context.Background(), crowdFor)
+	defer over()
+	c.until = until
+	for i, start := range crowdKinds {
+		if uint64(i) == n%uint64(len(crowdKinds)) || r.rng.IntN(5) == 0 {
+			start(c)
+		}
+	}
+	c.start(1, func(u *user) {
+		u.work(until, linkTick, func() {
+			if err := u.probe(c.ordinary, pick(u.rng, r.stars...), servedWithin); err != nil {
+				r.s.blame(err.Error())
+			}
+		})
+	})
+	c.clients.Wait()
+	return r.end(topics)
+}
+
+func (c *crowd) createStreams() (topics []*topic) {
+	u, leader := c.r.newUser(0), c.r.stars[0]
+	defer u.over.CloseIdleConnections()
+	for _, name := range []string{"ordinary", "history", "uploads", "chat0", "chat1", "chat2"} {
+		topics = append(topics, &topic{name: name})
+		q := request{method: http.MethodPut, path: streamPath(name), to: leader}
+		if x := call[nothing](u, q, settings{}.json(), nil); x.err != nil {
+			c.r.s.blame("nothing is wrong, and a stream is not created: " + x.err.Error())
+		}
+		u.sendBatch(topics[len(topics)-1], u.plainBatch(1, 1), leader)
+	}
+	c.ordinary, c.history, c.uploads, c.chats = topics[0], topics[1], topics[2], topics[3:]
+	for range 8 {
+		for _, chat := range c.chats {
+			c.start(1, func(u *user) { u.sendBatch(chat, u.plainBatch(1, 100), leader) })
+		}
+		u.sendBatch(c.history, u.plainBatch(bulkRecords, bulkBytes), leader)
+	}
+	c.clients.Wait()
+	return topics
+}
+
+// start runs n clients, each with connections of its own.
+func (c *crowd) start(n int, do func(*user)) {
+	for range n {
+		c.users++
+		u := c.r.newUser(100 + c.users)
+		u.over.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: c.r.shape.socketBuffer}
+		c.clients.Go(func() {
+			defer u.over.CloseIdleConnections()
+			do(u)
+		})
+	}
+}
+
+func (c *crowd) replay(u *user) *exchange {
+	u.pause(linkTick)
+	media := pick(u.rng, s2.Events, s2.Lines, s2.Session)
+	header := []string{"Accept", media.ContentType()}
+	if media == s2.Session {
+		header[0] = "Content-Type"
+	}
+	return u.send(request{method: http.MethodGet, path: streamPath(c.history.name) + "/records?seq_num=0", header: header})
+}
+
+// slowReaders must each get half of what their links take.
+func (c *crowd) slowReaders() {
+	c.start(24, func(u *user) {
+		x := c.replay(u)
+		defer x.close()
+		var busy time.Duration
+		for ; x.err == nil && c.until.Err() == nil; busy += linkTick {
+			_, x.err = io.CopyN(io.Discard, x.body, 2*linkBytes)
+			time.Sleep(linkTick)
+		}
+		if x.err != nil || busy < crowdFor/2 {
+			c.r.s.blame(fmt.Sprintf("%s: a slow reader got records for %v of %v (%v)", x.what, busy, crowdFor, x.err))
+		}
+	})
+}
+
+func (c *crowd) stalledReaders() {
+	c.start(12, func(u *user) {
+		x := c.replay(u)
+		defer x.close()
+		x.judgeRefusal()
+		<-c.until.Done()
+	})
+}
+
+func (c *crowd) greedyReaders() {
+	c.start(8, func(u *user) {
+		u.work(c.until, 5*linkTick, func() { u.read(c.history, nil, s2.Read{From: s2.FromSeqNum}, s2.Protobuf) })
+	})
+}
+
+// coldReaders all come at once for streams that share their slots.
+func (c *crowd) coldReaders() {
+	c.start(40, func(u *user) {
+		time.Sleep(crowdFor / 3)
+		u.read(pick(u.rng, c.chats...), nil, s2.Read{From: s2.FromSeqNum}, s2.JSON)
+	})
+}
+
+// link is a body on a slow link. If stalls is set, its second half does not come before that ends.
+type link struct {
+	rest   *bytes.Reader
+	stalls context.Context
+}
+
+func (l *link) Read(p []byte) (int, error) {
+	if l.stalls != nil && int64(l.rest.Len()) < l.rest.Size()/2 {
+		<-l.stalls.Done()
+	} else {
+		time.Sleep(linkTick)
+	}
+	return l.rest.Read(p[:min(len(p), linkBytes)])
+}
+
+func (c *crowd) upload(u *user, stalls context.Context) {
+	b := u.plainBatch(bulkRecords+2, bulkBytes)
+	var ack s2.AppendAck
+	x := call(u, request{
+		method: http.MethodPost, path: streamPath(c.uploads.name) + "/records",
+		header: []string{"Content-Type", s2.Protobuf.ContentType()}, body: &link{bytes.NewReader(b.EncodeProto()), stalls},
+	}, "", &ack)
+	x.judgeAppend(c.uploads, b, ack, x.err)
+}
+
+// slowWriters must not wait for each other: the bytes that they send fit into the pools.
+func (c *crowd) slowWriters() {
+	c.start(14, func(u *user) {
+		if c.upload(u, nil); c.until.Err() != nil {
+			c.r.s.blame(fmt.Sprintf("an upload that needs two seconds on its link took more than %v", crowdFor))
+		}
+	})
+}
+
+func (c *crowd) stalledWriters() { c.start(8, func(u *user) { c.upload(u, c.until) }) }
+
+func (c *crowd) greedyWriters() {
+	c.start(24, func(u *user) {
+		time.Sleep(crowdFor / 6)
+		u.sendBatch(c.uploads, u.plainBatch(bulkRecords, bulkBytes), nil)
+	})
+}
+
+// idleSessions are more than a star takes. Each must be accepted or refused within a second.
+func (c *crowd) idleSessions() {
+	c.start(80, func(u *user) {
+		began := time.Now()
+		body, to := io.Pipe()
+		context.AfterFunc(c.until, func() { _ = to.Close() })
+		header := []string{"Content-Type", s2.Session.ContentType()}
+		x := u.send(request{method: http.MethodPost, path: streamPath(c.uploads.name) + "/records", header: header, body: body})
+		defer x.close()
+		if took := time.Since(began); took > time.Second {
+			c.r.s.blame(fmt.Sprintf("%s: a session waited %v for its answer", x.what, took))
+		}
+		if x.judgeRefusal(); x.err == nil {
+			_, _ = io.Copy(io.Discard, x.body) // It ends with the crowd.
+		}
+	})
+}
+
+// judgeRefusal requires that a request is served, or refused with 429 and Retry-After.
+func (x *exchange) judgeRefusal() {
+	if x.err != nil && (!s2.HasCode(x.err, s2.CodeRateLimited) || x.header.Get("Retry-After") == "") {
+		x.user.r.s.blame(fmt.Sprintf("%s: it is neither served nor told when to try again: %v", x.what, x.err))
+	}
+}
