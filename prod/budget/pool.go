@@ -171,9 +171,10 @@ func (p *Pool) obtain(ctx context.Context, wanted request) (*Loan, error) {
 				return nil, wait.Refuse()
 			}
 		case <-ctx.Done():
-			if p.giveUp(r) {
-				return nil, context.Cause(ctx)
+			if !p.giveUp(r) {
+				r.loan.Return() // It was granted just now.
 			}
+			return nil, context.Cause(ctx)
 		}
 	}
 }
