@@ -36,6 +36,9 @@ func (s *Shutdown) Ready(ctx context.Context, c *Cluster) error {
 			return err
 		}
 	}
+	if len(s.Stars) > 0 && c.pressure.Full() { // Nor can its auditor register.
+		return nil
+	}
 	for _, a := range s.Auditors {
 		if err := c.registered(ctx, "auditor "+a.id, a.Done(), keys.Auditor(a.host.env.Process), ""); err != nil {
 			return err
@@ -58,7 +61,7 @@ func (c *Cluster) registered(ctx context.Context, what string, done <-chan struc
 		return fmt.Errorf("%s: %w", what, context.Cause(ctx))
 	case err != nil || r.Outcome != core.OK:
 		return fmt.Errorf("%s: read its registration: %w", what, err)
-	case len(r.Rows) == 0 && process != "" && c.pressure.Full(): // A star cannot register now, and serves reads all the same.
+	case process != "" && c.pressure.Full(): // A star cannot register now, and serves reads all the same.
 		return nil
 	case len(r.Rows) == 0:
 		return fmt.Errorf("%s is not registered: its lease is lost, or it has just started", what)

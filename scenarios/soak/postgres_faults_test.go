@@ -42,6 +42,7 @@ func (p *pair) createFails() {
 }
 
 func TestPostgresStatusSaysWhyNothingCommits(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		says   string
 		reads  bool // go on
