@@ -67,6 +67,9 @@ func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page 
 		if p.Next <= next {
 			return next, nil
 		}
+		if page != (Page{}) { // Only clients' reads have pages.
+			s.scattered.Read(id, p.Extents)
+		}
 		planned = max(planChunks, planChunks*((p.Next-next)/uint64(max(1, len(p.Extents)))))
 		at, err := s.reader.Follow(ctx, p, next, end, cmp.Or(page.Bytes, math.MaxUint64), s.unlessExpired(ctx, id, p.MaxAge, p.Extents, f))
 		if tries++; at > next {

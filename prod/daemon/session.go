@@ -15,7 +15,9 @@ import (
 	"nova/core/serve"
 	"nova/core/transcript"
 	"nova/prod/daemon/internal/readahead"
+	"nova/prod/daemon/internal/scattered"
 	"nova/prod/exec"
+	"nova/prod/internal/waits"
 )
 
 // Session runs the verbs of a stream's life and reads streams, one call at a time
@@ -30,7 +32,8 @@ type Session struct {
 	footers knownFooters
 	creates creates
 
-	suspects suspects
+	suspects  suspects
+	scattered *scattered.Streams
 
 	life  context.Context // ends with Close
 	end   context.CancelFunc
@@ -50,12 +53,14 @@ func (c *Cluster) NewSession(tally *Tally) (*Session, error) {
 	s.reader = &readahead.Reader{Memory: memory.Reads, Cache: cache, Plan: s.planRead, Fetch: s.fetchExtents}
 	var err error
 	if s.host, err = c.newHost("session", tally, c.Log, func(o *exec.Options) {
-		o.Sinks, o.Stores, o.Widths.Fetches = s.sinks, cache.Footers(o.Stores), 2*readahead.Width
+		o.Sinks, o.Stores, o.Widths.Fetches = s.sinks, cache.Stores(o.Stores), readConnections(memory)
+		o.FetchWaits = memory.meters.Of(waits.StoreConnections)
 		o.Widths.Gets = 2 // When etcd is slow, more reads share a request.
 	}); err != nil {
 		return nil, fmt.Errorf("make a session: %w", err)
 	}
 	s.host.env.Dials.FootersAbreast = readahead.Width // serve.Fetch takes its width from this dial.
+	s.scattered = &scattered.Streams{Life: s.life, Dials: &s.host.env.Dials, Now: c.now, Rows: s, Plan: s.planRead, Log: c.Log}
 	return s, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/prod/budget"
 )
 
 // gate bounds how many requests are in flight at once.
@@ -36,6 +37,7 @@ type boundedStore struct {
 	logWrites               logWrites
 
 	reads, writes, rewrites, copies, multiDeletes, fetches gate
+	sinkFetches                                            *budget.Pool // see connect
 }
 
 func (d *Driver) newBoundedStore(name core.Store, s ObjectStore) *boundedStore {
@@ -44,6 +46,7 @@ func (d *Driver) newBoundedStore(name core.Store, s ObjectStore) *boundedStore {
 		reads: make(gate, w.Reads), writes: make(gate, w.Writes), rewrites: make(gate, w.Rewrites),
 		copies: make(gate, w.Copies), multiDeletes: make(gate, w.Deletes), fetches: make(gate, w.Fetches)}
 	b.readHedger.off, b.writeHedger.off = d.options.Unhedged, d.options.Unhedged
+	b.sinkFetches = newConnections(w.Fetches, d.options.FetchWaits)
 	b.deletes = &deleteBatcher{driver: d, name: name, store: b, keys: NewBudget(d.options.DeletesPerSecond, 1)}
 	return b
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/prod/budget"
 )
 
 // Options configures a driver. Meta, Stores and Dials are required; every other field
@@ -46,6 +47,8 @@ type Options struct {
 	// key of a multi-delete against the writes that it allows.
 	DeletesPerSecond float64
 	Widths           Widths
+	// FetchWaits counts how fetches into sinks wait for a connection; nil is none.
+	FetchWaits *budget.Meter
 	// Pause is how long to wait before a scan, a read of a footer or a fetch into the cache. All background
 	// work begins with one of these, and so slows down. The branches of a machine then take turns at the
 	// scans. nil is no wait.

@@ -273,10 +273,11 @@ func (d *Driver) fetchBytes(ctx context.Context, store *boundedStore, op *core.O
 		}
 		d.options.Cache.forget(o)
 	}
-	if err := store.fetches.enter(ctx); err != nil {
+	connection, err := store.connect(ctx)
+	if err != nil {
 		return nil, err
 	}
-	defer store.fetches.leave()
+	defer connection.Return()
 	if err := d.options.Bytes.Wait(ctx, op.Len); err != nil {
 		return nil, err
 	}

@@ -20,11 +20,10 @@ type span struct {
 	off, len int64
 	crc      uint32 // of a chunk
 	footer   bool
+	block    bool // its length is that of its entry
 }
 
-func (s *span) cost() int64 { return s.len + int64(len(s.object)) + entryOverhead }
-
-// entry is a chunk or a footer whose checksum was right.
+// entry is a block of a slot, or a chunk or a footer whose checksum was right.
 type entry struct {
 	span    span
 	chunk   []byte
@@ -33,7 +32,11 @@ type entry struct {
 	next    *entry // the next younger one
 }
 
-// Cache holds chunks and footers for all readers of a process. It never decides what a read
+func (e *entry) cost() int64 {
+	return max(e.span.len, int64(len(e.chunk))) + int64(len(e.span.object)) + entryOverhead
+}
+
+// Cache holds chunks, blocks and footers for all readers of a process. It never decides what a read
 // returns: each read makes a fresh plan from the refs, and objects do not change.
 //
 // Entries leave in the order in which they came, when the cache is full or their life is over. So
@@ -66,10 +69,10 @@ func (c *Cache) find(s span, now time.Time) *entry {
 
 // add keeps an entry whose fetch began at a time. c.mu is held.
 func (c *Cache) add(e *entry, began time.Time) {
-	if c.entries[e.span] != nil || e.span.cost() > c.size/2 {
+	if c.entries[e.span] != nil || e.cost() > c.size/2 {
 		return
 	}
-	for c.used+e.span.cost() > c.size {
+	for c.used+e.cost() > c.size {
 		c.evictOldest()
 	}
 	if c.oldest == nil {
@@ -78,7 +81,7 @@ func (c *Cache) add(e *entry, began time.Time) {
 		c.youngest.next = e
 	}
 	e.expires = began.Add(c.life)
-	c.entries[e.span], c.youngest, c.used = e, e, c.used+e.span.cost()
+	c.entries[e.span], c.youngest, c.used = e, e, c.used+e.cost()
 	if c.expiry == nil {
 		c.expiry = time.AfterFunc(c.life, c.expire)
 	}
@@ -87,8 +90,10 @@ func (c *Cache) add(e *entry, began time.Time) {
 // evictOldest drops one entry. c.mu is held.
 func (c *Cache) evictOldest() {
 	e := c.oldest
-	delete(c.entries, e.span)
-	if c.oldest, c.used = e.next, c.used-e.span.cost(); c.oldest == nil {
+	if c.entries[e.span] == e { // A block may have been replaced.
+		delete(c.entries, e.span)
+	}
+	if c.oldest, c.used = e.next, c.used-e.cost(); c.oldest == nil {
 		c.youngest = nil
 	}
 	e.next = nil
@@ -106,21 +111,21 @@ func (c *Cache) expire() {
 	c.expiry = nil
 }
 
-// Footers returns the stores with the cache before their ranged reads of footers.
-func (c *Cache) Footers(stores map[core.Store]exec.ObjectStore) map[core.Store]exec.ObjectStore {
+// Stores returns the stores with the cache before their ranged reads of footers, and of small chunks.
+func (c *Cache) Stores(stores map[core.Store]exec.ObjectStore) map[core.Store]exec.ObjectStore {
 	cached := make(map[core.Store]exec.ObjectStore, len(stores))
 	for name, store := range stores {
-		cached[name] = footerStore{store, c}
+		cached[name] = cachedStore{store, c}
 	}
 	return cached
 }
 
-type footerStore struct {
+type cachedStore struct {
 	exec.ObjectStore
 	cache *Cache
 }
 
-func (s footerStore) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+func (s cachedStore) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
 	if op.Kind != core.KReadRange {
 		return s.ObjectStore.Do(ctx, op, body)
 	}

@@ -63,10 +63,10 @@ func (r *Reader) fetchMissing(ctx context.Context, extents []serve.Extent, until
 		if got[i] != nil {
 			continue
 		}
-		at := spanOf(&extents[i])
-		if e := c.find(at, own.began); e != nil {
-			got[i] = e.chunk
-		} else if f := c.flights[at]; join && f != nil && own.began.Sub(f.began) < joinTimeout {
+		at := flightOf(&extents[i])
+		if chunk := c.findChunk(&extents[i], own.began); chunk != nil {
+			got[i] = chunk
+		} else if f := c.flights[at]; join && f != nil && f != own && own.began.Sub(f.began) < joinTimeout {
 			others[f] = true
 		} else {
 			c.flights[at], missing, places = own, append(missing, extents[i]), append(places, i)
@@ -82,13 +82,12 @@ func (r *Reader) fetchMissing(ctx context.Context, extents []serve.Extent, until
 	defer c.mu.Unlock()
 	defer close(own.done)
 	for k, i := range places {
-		at := spanOf(&extents[i])
-		if c.flights[at] == own {
+		if at := flightOf(&extents[i]); c.flights[at] == own {
 			delete(c.flights, at)
 		}
 		if k < len(fetched) {
 			got[i] = fetched[k]
-			c.add(&entry{span: at, chunk: got[i]}, own.began)
+			c.add(&entry{span: spanOf(&extents[i]), chunk: got[i]}, own.began)
 		}
 	}
 	return missing, others, err

@@ -252,7 +252,7 @@ func (s footerSource) Do(_ context.Context, op core.Op, _ *exec.Body) (core.Repl
 
 func TestReadersShareIntactFooters(t *testing.T) {
 	withStore(t, 1<<20, func(t *testing.T, s *fakeStore) {
-		store := s.Cache.Footers(map[core.Store]exec.ObjectStore{"a": footerSource{gets: &s.gets}})["a"]
+		store := s.Cache.Stores(map[core.Store]exec.ObjectStore{"a": footerSource{gets: &s.gets}})["a"]
 		for key, gets := range map[string]int64{"good": 1, "bad": 8} {
 			var readers sync.WaitGroup
 			for range 8 {
