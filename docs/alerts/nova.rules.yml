@@ -100,3 +100,10 @@ groups:
         annotations:
           summary: "A certificate, a tokens file or the credentials for S3 need attention"
           runbook: docs/alerts/NovaCredentials.md
+      - alert: NovaClientsWait
+        expr: rate(nova_wait_refusals_total[5m]) > 0 or rate(nova_wait_seconds_total[5m]) > rate(nova_waits_total[5m])
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Clients wait for the resource {{ $labels.resource }}: raise {{ $labels.flag }}, or add a server"
+          runbook: docs/alerts/NovaClientsWait.md

@@ -145,3 +145,21 @@ tests:
           - exp_labels: {severity: ticket, instance: a}
             exp_annotations: {summary: "A certificate, a tokens file or the credentials for S3 need attention", runbook: docs/alerts/NovaCredentials.md}
       - {eval_time: 9m, alertname: NovaCredentials}
+  # Sessions are refused, uploads wait for two seconds each, and reads only briefly.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_wait_refusals_total{resource="sessions",flag="--memory-mib"}', values: '0+5x15 75x10'}
+      - {series: 'nova_waits_total{resource="uploads",flag="--memory-mib"}', values: '0+5x15 75x10'}
+      - {series: 'nova_wait_seconds_total{resource="uploads",flag="--memory-mib"}', values: '0+10x15 150x10'}
+      - {series: 'nova_waits_total{resource="reads",flag="--memory-mib"}', values: '0+500x25'}
+      - {series: 'nova_wait_seconds_total{resource="reads",flag="--memory-mib"}', values: '0+10x25'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: NovaClientsWait}
+      - eval_time: 14m
+        alertname: NovaClientsWait
+        exp_alerts:
+          - exp_labels: {severity: ticket, resource: sessions, flag: --memory-mib}
+            exp_annotations: {summary: "Clients wait for the resource sessions: raise --memory-mib, or add a server", runbook: docs/alerts/NovaClientsWait.md}
+          - exp_labels: {severity: ticket, resource: uploads, flag: --memory-mib}
+            exp_annotations: {summary: "Clients wait for the resource uploads: raise --memory-mib, or add a server", runbook: docs/alerts/NovaClientsWait.md}
+      - {eval_time: 23m, alertname: NovaClientsWait}

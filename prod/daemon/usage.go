@@ -25,6 +25,9 @@ func (c *Cluster) ReportUsage() {
 		}
 		c.usage = &usage.Monitor{Meta: meta, Peers: &c.peers, Files: &c.files, Basins: c.BasinUsage(), Space: c.pressure.Space, Requests: c.s3.Requests, Stores: c.s3, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
 		c.usage.Reader, c.usage.BackupOvertaken = c, c.auditing.backupOvertaken.Load
+		if c.Memory != nil {
+			c.usage.Waits = c.Memory.meters
+		}
 		every := max(3*time.Duration(c.Dials.PollEvery)*time.Millisecond, time.Second)
 		c.background.Go(func() {
 			c.usage.Run(c.life, session, processName("process"), every, c.Log)

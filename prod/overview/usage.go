@@ -12,6 +12,7 @@ import (
 	"nova/internal/remedy"
 	"nova/prod/etcdmeta"
 	"nova/prod/internal/usage"
+	"nova/prod/internal/waits"
 	"nova/prod/s3store"
 )
 
@@ -41,7 +42,8 @@ type Usage struct {
 	Unreachable []string `json:"unreachable_stars,omitempty"` // by the reports of other stars
 	Files       []string `json:"unusable_files,omitempty"`    // why stars cannot use their tokens or certificates
 
-	Clients Clients `json:"clients"`
+	Clients Clients         `json:"clients"`
+	Waits   waits.Shortages `json:"waits,omitempty"` // of all stars
 
 	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
 }
@@ -132,6 +134,7 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 		}
 		u.BackupOvertaken = u.BackupOvertaken || r.BackupOvertaken
 		u.Disk = cmp.Or(r.Disk, u.Disk)
+		u.Waits.Add(r.Waits)
 		u.Files = append(u.Files, r.Files...)
 		for kind, rate := range r.Requests {
 			u.Requests[kind] += rate
@@ -174,7 +177,7 @@ func (u *Usage) problems(c *Config) (all []string) {
 	if u.BackupOvertaken {
 		all = append(all, "compaction overtakes the backups, and garbage stays until one succeeds: "+remedy.KeepHistory.For(c.Setup))
 	}
-	return slices.Concat(all, u.Unreachable, u.Files)
+	return slices.Concat(all, u.Unreachable, u.Files, u.Waits.Problems())
 }
 
 // filling names the consequence of etcd's use, its largest cause, and the remedy.
@@ -256,6 +259,9 @@ func (u *Usage) lines(metastore string) []usageLine {
 		{holdsName, strings.Join(holds, ", ")},
 		{name + " history", count(u.Revisions, "revision", "revisions") + ", " + history},
 		{name + " growth", growth},
+	}
+	if waited := u.Waits.Waits(); len(waited) > 0 {
+		lines = append(lines, usageLine{"waits a minute", strings.Join(waited, "; ")})
 	}
 	if u.Disk.Bytes > 0 {
 		return append(lines, usageLine{"disk", u.Disk.String()})

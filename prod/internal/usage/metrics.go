@@ -39,6 +39,7 @@ func (m *Monitor) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, estimated, s3Requests, diskFree, diskReserve, badFiles, credentials, appends, appendedBytes, reads, readBytes, storedBytes} {
 		to <- d
 	}
+	m.Waits.Describe(to)
 }
 
 // Collect implements prometheus.Collector. It waits for no request.
@@ -66,6 +67,7 @@ func (m *Monitor) Collect(to chan<- prometheus.Metric) {
 	for kind, n := range m.Requests() {
 		to <- prometheus.MustNewConstMetric(s3Requests, prometheus.CounterValue, float64(n), kind)
 	}
+	m.Waits.Collect(to)
 	m.Basins.collect(to, m.CountsRows())
 	m.mu.Lock()
 	rows := m.rows

@@ -13,6 +13,7 @@ import (
 	"nova/core"
 	"nova/prod/exec"
 	"nova/prod/internal/streak"
+	"nova/prod/internal/waits"
 	"nova/prod/s3store"
 )
 
@@ -35,7 +36,8 @@ type Monitor struct {
 	Peers      *Peers                  // may be nil
 	Stores     *s3store.Endpoint       // may be nil
 	Basins     *Basins
-	Files      *Files // may be nil
+	Files      *Files        // may be nil
+	Waits      *waits.Meters // may be nil
 
 	Reader          Reader
 	BackupOvertaken func() bool // see Report
@@ -52,6 +54,7 @@ type sample struct {
 	at       time.Time
 	inUse    int64
 	requests map[string]int64
+	waits    waits.Counts
 }
 
 // Run samples and publishes at an interval, until ctx ends. The report goes with the session's lease.
@@ -72,7 +75,7 @@ func (m *Monitor) Run(ctx context.Context, to exec.Metastore, process string, ev
 }
 
 func (m *Monitor) sample() {
-	s := sample{time.Now(), m.Space().InUse, m.Requests()}
+	s := sample{time.Now(), m.Space().InUse, m.Requests(), m.Waits.Counts()}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.samples = append(slices.DeleteFunc(m.samples, func(old sample) bool { return s.at.Sub(old.at) > peakWindow }), s)
@@ -132,6 +135,7 @@ func (m *Monitor) report() Report {
 	for kind, n := range last.requests {
 		r.Requests[kind] = float64(n-first.requests[kind]) / last.at.Sub(first.at).Seconds()
 	}
+	r.Waits = last.waits.Since(&first.waits)
 	r.Observed = core.Ms(last.at.Sub(m.samples[0].at).Milliseconds())
 	if known := slices.DeleteFunc(slices.Clone(m.samples), func(s sample) bool { return s.inUse == 0 }); len(known) > 1 {
 		i := windowStart(known, growthWindow)

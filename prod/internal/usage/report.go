@@ -14,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/prod/exec"
+	"nova/prod/internal/waits"
 	"nova/prod/s2"
 	"nova/prod/s3store"
 )
@@ -36,6 +37,8 @@ type Report struct {
 	Rates   Rates                 `json:"clients,omitzero"`
 	Latency Latency               `json:"append_latency,omitempty"`
 	Basins  map[string]s2.Traffic `json:"basins,omitempty"`
+
+	Waits waits.Shortages `json:"waits,omitempty"`
 }
 
 // reportKey is the row of a process's report. It lies in the audit log, where every release accepts

@@ -1,0 +1,45 @@
+package front_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nova/prod/budget"
+	"nova/prod/front"
+)
+
+// Five uploads of one connection find no memory. Over HTTP/2, only three may keep their windows.
+func TestWaitingUploadsAreRefusedInTime(t *testing.T) {
+	for protocol, want := range map[int][]float64{1: {10, 10, 10, 10, 10}, 2: {1, 1, 10, 10, 10}} {
+		synctest.Test(t, func(t *testing.T) {
+			bodies := budget.NewPool(1)
+			bodies.TryBorrow(t.Context(), 1, 1)
+			h := front.New(front.Config{Service: serviceWith(t, "x"), Memory: front.Memory{Bodies: bodies}})
+			answers, began := make(chan *httptest.ResponseRecorder), time.Now()
+			for range want {
+				go func() {
+					w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/streams/x/records", strings.NewReader(strings.Repeat(" ", 1<<20)))
+					r.Header.Set("S2-Basin", basin)
+					r.ProtoMajor = protocol
+					h.ServeHTTP(w, r)
+					answers <- w
+				}()
+			}
+			var seconds []float64
+			for range want {
+				if w := <-answers; w.Code != http.StatusTooManyRequests || w.Header().Get("Retry-After") == "" {
+					t.Errorf("status %d, %v", w.Code, w.Header())
+				}
+				seconds = append(seconds, time.Since(began).Seconds())
+			}
+			if !slices.Equal(seconds, want) {
+				t.Errorf("HTTP/%d: refused after %v seconds, want %v", protocol, seconds, want)
+			}
+		})
+	}
+}
