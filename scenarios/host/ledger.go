@@ -24,6 +24,7 @@ type ledger struct {
 	streams map[uint64]*journey // by id
 	judged  []law.Change        // what the judge was told, for that of the next metastore
 
+	slots            int // replicas that were written with records
 	doomedBasins     map[string]bool
 	encrypted, onUse bool // see shape
 }
@@ -153,6 +154,7 @@ func (l *ledger) noteSlot(c *world.Change) {
 	if err != nil || badKey != nil {
 		return
 	}
+	l.slots += min(tail.Footer.Len(), 1)
 	for _, f := range tail.Footer.Chunks() {
 		p := place{chain: chain{star, epoch}, first: f.First}
 		p.chunk = law.Ack{Stream: f.Stream, First: f.First, Count: f.Count, CRC: f.CRC}
