@@ -3,8 +3,10 @@ package s2
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/binary"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -73,7 +75,38 @@ func appendBase64(b, value []byte) []byte {
 // JSON allows Unicode's further line ends in a string, but some clients would split an event there.
 var lineEnds = strings.NewReplacer("\u0085", `\u0085`, "\u2028", `\u2028`, "\u2029", `\u2029`)
 
+// plainPrefix returns how many bytes at the start of a value are ASCII that needs no escape. It
+// tests eight bytes at a time.
+func plainPrefix(value []byte) (n int) {
+	const each = 0x0101010101010101
+	for ; n+8 <= len(value); n += 8 {
+		w := binary.LittleEndian.Uint64(value[n:])
+		// A byte gets its top bit from a subtraction if it is a control character, or equals the other.
+		if (w|(w-' '*each)|((w^'"'*each)-each)|((w^'\\'*each)-each))&(0x80*each) != 0 {
+			break
+		}
+	}
+	for n < len(value) && value[n] >= ' ' && value[n] < utf8.RuneSelf && value[n] != '"' && value[n] != '\\' {
+		n++
+	}
+	return n
+}
+
+// appendText appends a JSON string. The library gets only what follows the plain prefix.
 func appendText(b, value []byte) []byte {
+	n := plainPrefix(value)
+	b = append(append(b, '"'), value[:n]...)
+	if n == len(value) {
+		return append(b, '"')
+	}
+	end := len(b) - 1
+	last := b[end]
+	b = appendEscaped(b[:end], value[n:])
+	b[end] = last // in place of the rest's opening quote
+	return b
+}
+
+func appendEscaped(b, value []byte) []byte {
 	quoted, _ := jsontext.AppendQuote(b, value) // The error says that bytes which are no UTF-8 were replaced.
 	if bytes.Contains(value, []byte("\u0085")) || bytes.Contains(value, []byte("\u2028")) || bytes.Contains(value, []byte("\u2029")) {
 		return append(b, lineEnds.Replace(string(quoted[len(b):]))...)

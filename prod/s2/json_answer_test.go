@@ -57,3 +57,15 @@ func FuzzAnswersEqualThoseOfEncodingJSON(f *testing.F) {
 		}
 	})
 }
+
+func TestEveryByteIsEscapedAtEveryPlace(t *testing.T) {
+	for c := range 256 {
+		for at := range 19 {
+			value := []byte("0123456789 abcdefg~")
+			value[at] = byte(c)
+			if got, want := appendText([]byte(":"), value), appendEscaped([]byte(":"), value); string(got) != string(want) {
+				t.Fatalf("%q is written as %s, want %s", value, got, want)
+			}
+		}
+	}
+}
