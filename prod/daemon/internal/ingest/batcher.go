@@ -69,6 +69,7 @@ type Batcher struct {
 	batches  int       // of the ready lines
 	flights  []*flight // on their way, oldest first
 	pace     pace
+	smallAt  time.Time     // when a small line last got a batch
 	requests int           // sessions whose first batch is not answered
 	last     *flight       // the slot that was launched last
 	room     chan struct{} // closed and replaced when a slot has come back
@@ -85,6 +86,7 @@ type flight struct {
 	landed chan struct{} // closed when the answer was heeded
 
 	since time.Time // when the first of its batches came
+	kept  bool      // for small lines
 }
 
 // NewBatcher makes a batcher whose slots go out by send, until ctx ends. What is acknowledged
@@ -218,6 +220,9 @@ func (b *Batcher) enter(stream uint64, p *Pending) {
 	p.session.alone = p.session.alone || p.batch.Condition != (serve.Condition{})
 	was := l.isReady()
 	l.batches, l.bytes = append(l.batches, p), l.bytes+p.room
+	if b.isSmall(l) {
+		b.smallAt = p.since
+	}
 	switch {
 	case was:
 		b.waiting, b.batches = b.waiting+p.room, b.batches+1
@@ -253,15 +258,23 @@ func (b *Batcher) launch() {
 			b.timer.Reset(wait)
 			return
 		}
-		b.launchOne()
+		limit := b.limits.Slot
+		if kept := b.lastFlightKept(); kept > 0 {
+			if !slices.ContainsFunc(b.ready, b.isSmall) {
+				b.timer.Reset(kept)
+				return
+			}
+			limit = 0
+		}
+		b.launchOne(limit)
 	}
 }
 
-// launchOne sends one slot. b.mu is held.
-func (b *Batcher) launchOne() {
-	chunks := b.fillSlot()
+// launchOne sends one slot; see fillSlot. b.mu is held.
+func (b *Batcher) launchOne(limit int64) {
+	chunks := b.fillSlot(limit)
 	b.pace.launched = time.Now()
-	before, f := b.last, &flight{given: make(chan struct{}), landed: make(chan struct{}), since: chunks[0].batches[0].since}
+	before, f := b.last, &flight{given: make(chan struct{}), landed: make(chan struct{}), since: chunks[0].batches[0].since, kept: limit == 0}
 	b.last, b.flights = f, append(b.flights, f)
 	b.wg.Go(func() { b.fly(chunks, before, f) })
 }

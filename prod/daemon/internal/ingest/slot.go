@@ -1,26 +1,47 @@
 package ingest
 
 import (
+	"slices"
+	"time"
+
 	"nova/core/serve"
 	"nova/prod/budget"
 )
 
-// smallPart divides BatchLimits.Slot into what a full slot takes beyond it, of streams that have little to append.
-const smallPart = 8
+// A small append must not wait behind every bulk one. So it joins a slot that is full, and while
+// full slots queue up, one flight is kept for it.
+const (
+	// smallPart divides BatchLimits.Slot into what a slot takes of small lines out of turn.
+	smallPart = 8
+	// keptFor is for how long after a small append a flight is kept for the next.
+	keptFor = time.Second
+	// leastFlights is how many flights there must be for one to be kept.
+	leastFlights = 4
+)
 
-// fillSlot takes the batches of the next slot out of the ready lines, in the order of the lines. Small
-// lines need not wait for their turn, so that a small append does not wait behind every bulk one.
-// b.mu is held.
-func (b *Batcher) fillSlot() (chunks []*chunk) {
+func (b *Batcher) isSmall(l *line) bool { return l.bytes <= min(budget.Small, b.limits.Slot/smallPart) }
+
+// lastFlightKept returns for how long the only free flight is kept for small lines. b.mu is held.
+func (b *Batcher) lastFlightKept() time.Duration {
+	if b.limits.Flying < leastFlights || len(b.flights) < b.limits.Flying-1 || b.waiting < b.limits.Slot ||
+		b.isSmall(b.ready[0]) || slices.ContainsFunc(b.flights, func(f *flight) bool { return f.kept }) {
+		return 0
+	}
+	return keptFor - time.Since(b.smallAt)
+}
+
+// fillSlot takes the batches of the next slot out of the ready lines: up to limit bytes in the order of
+// the lines, and then small lines. b.mu is held.
+func (b *Batcher) fillSlot(limit int64) (chunks []*chunk) {
 	var launched, left []*line
-	size, limit, full := int64(0), b.limits.Slot, false
+	size, full := int64(0), false
 	for _, l := range b.ready {
 		fitting := func() int { return l.fitting(limit-size, serve.MaxChunks-len(chunks), size == 0) }
-		if !full && fitting() == 0 {
+		if !full && (limit == 0 || fitting() == 0) {
 			full, limit = true, size+b.limits.Slot/smallPart
 		}
 		n := 0
-		if !full || l.bytes <= budget.Small {
+		if !full || b.isSmall(l) {
 			n = fitting()
 		}
 		if n == 0 {

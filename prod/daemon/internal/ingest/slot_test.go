@@ -2,7 +2,10 @@ package ingest
 
 import (
 	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestSmallAppendsJoinAFullSlot(t *testing.T) {
@@ -12,7 +15,7 @@ func TestSmallAppendsJoinAFullSlot(t *testing.T) {
 	}
 	for _, want := range [][]uint64{{0, 1, 3, 5, 7}, {2, 4, 6}} {
 		var got []uint64
-		for _, c := range b.fillSlot() {
+		for _, c := range b.fillSlot(b.limits.Slot) {
 			got = append(got, c.line.id)
 		}
 		if !slices.Equal(got, want) {
@@ -22,4 +25,33 @@ func TestSmallAppendsJoinAFullSlot(t *testing.T) {
 	if len(b.ready) != 0 || b.waiting != 0 || b.batches != 0 {
 		t.Errorf("%d lines, %d batches and %d bytes are left", len(b.ready), b.batches, b.waiting)
 	}
+}
+
+func TestAFlightIsKeptForSmallAppends(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, b := batcherOn(t, BatchLimits{Slot: 1 << 10})
+		s.latency = putLatency
+		small := func() time.Duration {
+			began := time.Now()
+			if _, err := mustAppend(t, b, 1000, "small").Wait(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			return time.Since(began)
+		}
+		small()
+		for i := range uint64(200) {
+			mustAppend(t, b, i, strings.Repeat("x", 1<<10))
+		}
+		time.Sleep(time.Millisecond)
+		if took := small(); took != putLatency {
+			t.Errorf("beside 200 full slots, a small append took %v", took)
+		}
+		time.Sleep(keptFor)
+		synctest.Wait()
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if len(b.flights) != 4 {
+			t.Errorf("without small appends, %d slots are in flight", len(b.flights))
+		}
+	})
 }
