@@ -3,7 +3,6 @@ package front
 import (
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"os"
 	"strings"
@@ -18,8 +17,10 @@ const (
 	sessionSize = 16 << 10
 	// linesSize is the same for a body of lines: its buffer, and the records of one batch.
 	linesSize = 160 << 10
+	// shortLines is the length up to which that buffer is nearly all.
+	shortLines = 16 << 10
 	// sessionWait is how long either waits for its memory, which others may keep for hours.
-	sessionWait = 500 * time.Millisecond
+	sessionWait = 300 * time.Millisecond
 	// zstdSize is what unpacking costs besides, where the body is compressed by zstd: its window.
 	zstdSize = 2 << 20
 	// leastMove is how many bytes a client must send so as not to count as silent.
@@ -60,19 +61,17 @@ func (h *handler) receiveLong(w http.ResponseWriter, r *http.Request, size int64
 	return s, nil
 }
 
-// receiveLines is receiveLong, unless the body is short. Such a body is taken whole, like a single batch.
+// receiveLines is receiveLong, unless the body is short. That is a small upload, and no session.
 func (h *handler) receiveLines(w http.ResponseWriter, r *http.Request, size int64) (*sender, error) {
-	if r.ContentLength < 0 || r.ContentLength >= s2.SmallBody || r.Header.Get("Content-Encoding") != "" {
+	if r.ContentLength < 0 || r.ContentLength > shortLines || r.Header.Get("Content-Encoding") != "" {
 		return h.receiveLong(w, r, size)
 	}
 	s := h.receive(w, r)
-	body, err := s.await(s, r.ContentLength+1, 0)
-	if err != nil {
+	var err error
+	if s.base, err = s.bodies.BorrowSmall(s.ctx, s2.SmallBody); err != nil {
 		_ = s.Close() // It never fails.
-		return nil, err
+		return nil, refusedFor("memory for uploads", err)
 	}
-	r.Body = io.NopCloser(body)
-	s.base, s.decoding = s.decoding, nil
 	return s, nil
 }
 

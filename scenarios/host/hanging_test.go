@@ -192,7 +192,7 @@ func readBesideAStall(t *testing.T, start string) {
 		}
 		time.Sleep(5 * time.Second)
 		r.net.hang("std")
-		const stall = 2 * budget.Patience
+		const stall = (budget.Patience + budget.MaxWait) / 2
 		began := time.Now()
 		var readers sync.WaitGroup
 		for _, name := range names {

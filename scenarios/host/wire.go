@@ -57,6 +57,11 @@ func connect(caller, server *process) (near, far *wire) {
 
 // Read takes what has come, or waits for it.
 func (w *wire) Read(p []byte) (int, error) {
+	if w.owner != nil && w.in.capacity > 0 {
+		// httputil.ReverseProxy flushes from a timer, under the mutex of its writes. That must run before
+		// a write blocks: a wait for a mutex stops the bubble's clock.
+		time.Sleep(time.Microsecond)
+	}
 	n, err := w.in.read(p)
 	w.owner.thaw()
 	return n, err
