@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,7 +111,11 @@ so is every write. Two access keys are accepted, from the environment:
 			if cluster != "" {
 				prefix += cluster + "/"
 			}
-			p, err := cache.New(cache.Config{URL: s3.URL, Buckets: slices.Concat(cl.standard, cl.express), Prefix: prefix, Region: s3.Region, RootCAs: s3.RootCAs,
+			buckets := slices.Concat(cl.standard, cl.express)
+			for i, known := range buckets {
+				buckets[i] = cmp.Or(s3.Renamed[known], known)
+			}
+			p, err := cache.New(cache.Config{URL: s3.URL, Buckets: buckets, Prefix: prefix, Region: s3.Region, RootCAs: s3.RootCAs,
 				Credentials: s3.Credentials, Auditors: auditors, Readers: readers, Bytes: cacheMiB << 20, Object: objectMiB << 20, Life: life, Log: log})
 			if err != nil {
 				return usage(c, err)

@@ -29,6 +29,7 @@ func newRoot() *cobra.Command {
 	root.PersistentPreRunE = func(c *cobra.Command, given []string) error {
 		warnOfDeprecated(c)
 		warnOfEmpty(c)
+		warnOfUnknownVariables(c)
 		if err := fromServedDirectory(c); err != nil {
 			return err
 		}

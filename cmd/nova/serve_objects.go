@@ -80,6 +80,8 @@ func (d *directory) openObjects(ctx context.Context, log *slog.Logger, undo *cle
 		return nil
 	case place == datadir.InBucket:
 		return fmt.Errorf("%s was used with a bucket: give --bucket as before, or another --data for a new server without one", s.dir)
+	case place == datadir.Nowhere && s.restore:
+		return fmt.Errorf("%s has no objects to restore from: give --bucket as before, or leave out --restore for a new server", s.dir)
 	case place == datadir.MovedToBucket:
 		return fmt.Errorf("the objects of %s have moved to a bucket: give --bucket local=s3://NAME as before", s.dir)
 	}

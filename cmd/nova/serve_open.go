@@ -81,7 +81,7 @@ func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Confi
 	}
 	home, made := s.cluster.standard[0], len(m.Stores) > 0    // Init withdraws an unfinished cluster if the bucket has another.
 	if made && !slices.Contains(m.Stores, core.Store(home)) { // A mistyped one must not join the cluster.
-		return fmt.Errorf("bucket %s is none of %s: give --bucket %s, or that as the first --standard-bucket", home, m.Cluster, m.Home())
+		return fmt.Errorf("bucket %s is none of %s: give --bucket %s, or that as the first --standard-bucket. If its objects were moved to this bucket, give --bucket %[3]s=s3://%[1]s", home, m.Cluster, m.Home())
 	}
 	err = s.cluster.served.refuseCopy(ctx, cfg)
 	if err == nil {

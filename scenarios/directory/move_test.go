@@ -92,6 +92,7 @@ func moveToBucket(t *testing.T, postgres bool) *moving {
 	m.upload()
 	m.check(m.on(movedBucket, data...), data...)
 	m.refused(m.server("data", m.flags...), "have moved to a bucket: give --bucket")
+	m.refused(m.on("s3://streams/team/nova", data...), "local=s3://")
 	must(t, os.RemoveAll(m.path("data/objects")))
 	m.check(m.on(movedBucket, data...), data...)
 	return m
@@ -105,6 +106,7 @@ func TestTheMoveToABucket(t *testing.T) {
 
 func TestPostgresAfterADirectoryAndABucket(t *testing.T) {
 	m := moveToBucket(t, true)
+	m.refused(m.on("s3://streams/team/nova", "--restore"), "local=s3://")
 	m.check(m.on(movedBucket, "--restore"), "--bucket", movedBucket, localDials)
 	m.refused(m.on(movedBucket, "--data", m.path("data"), "--postgres="), "--restore")
 }

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"nova/internal/human"
+)
+
+// withoutFlag are the variables that hold secrets.
+var withoutFlag = []string{
+	"NOVA_TOKEN", sourceTokenVariable, targetTokenVariable, keyVariable, etcdPasswordEnv, postgresPasswordEnv,
+	cacheKeyEnv, cacheSecretEnv, readerKeyEnv, readerSecretEnv,
+}
+
+// ofKubernetes matches the variables that a pod gets for each service named nova or nova-….
+var ofKubernetes = regexp.MustCompile(`^\w+_(SERVICE_(HOST|PORT\w*)=|PORT=(tcp|udp|sctp)://|PORT_\d+_(TCP|UDP|SCTP)\w*=)`)
+
+// warnOfUnknownVariables names the NOVA_ variables that no command reads. It prints no value, which
+// may be a secret.
+func warnOfUnknownVariables(c *cobra.Command) {
+	known := append(variablesBelow(c.Root()), withoutFlag...)
+	for _, entry := range os.Environ() {
+		name, _, _ := strings.Cut(entry, "=")
+		if !strings.HasPrefix(name, "NOVA_") || strings.HasPrefix(name, "NOVA_TEST_") || slices.Contains(known, name) || ofKubernetes.MatchString(entry) {
+			continue
+		}
+		var meant string
+		for _, other := range known {
+			if (strings.HasPrefix(name, other) || strings.HasPrefix(other, name+"_")) && len(other) > len(meant) {
+				meant = other
+			}
+		}
+		hint := "see " + c.CommandPath() + " --help"
+		if meant != "" {
+			hint = "is " + meant + " meant?"
+		}
+		warn(c, "%s is set, and no command knows it, so it has no effect: %s", human.Quote(name), hint)
+	}
+}
+
+// variablesBelow returns those of the flags of a command and its subcommands.
+func variablesBelow(c *cobra.Command) (names []string) {
+	add := func(f *pflag.Flag) {
+		if hasVariable(f) {
+			names = append(names, variable(f.Name))
+		}
+	}
+	c.Flags().VisitAll(add)
+	c.PersistentFlags().VisitAll(add)
+	for _, sub := range c.Commands() {
+		names = append(names, variablesBelow(sub)...)
+	}
+	return names
+}
