@@ -51,7 +51,7 @@ type Retention struct {
 	stream    row[format.Stream] // every transaction compares it
 	watermark row[uint64]
 	cutoff    core.Ms      // a record of this time or an earlier one has expired
-	from      uint64       // where the next page of refs begins
+	from      uint64       // where the next page of refs begins; 0: no ref was found
 	point     uint64       // every record below has expired
 	straddler format.Entry // in which only some records have expired
 	walk      protocol.Walk
@@ -81,20 +81,22 @@ const (
 
 // Step runs the duty for a marker of due/retention.
 func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
-	if id, onEmpty := due.Emptied(); onEmpty {
+	id, kind := due.Retention()
+	switch kind {
+	case keys.OnEmpty:
 		v := d.empty.run(t, e, due, id)
 		d.why = d.empty.why
 		return v
-	}
-	if id, wakes := due.Woken(); wakes {
+	case keys.OnWake:
 		v := d.wake.run(t, e, due, id)
 		d.why = d.wake.why
 		return v
+	case keys.ByAge, keys.ByTrim:
 	}
-	id, byTrim := due.Trimmed()
+	byTrim := kind == keys.ByTrim
 	for {
 		switch core.AtStep(&t, d.step) {
-		case retentionReadStream: // 1. A deleted stream needs no retention, nor does one without a policy. A policy that was set since has a marker of its own.
+		case retentionReadStream: // A deleted stream needs no retention, nor does one without a policy. A policy that was set since has a marker of its own.
 			stream, v := lookup(&d.task, t, keys.Stream(id), format.DecodeStream)
 			if v != core.Done {
 				return v
@@ -116,7 +118,7 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				return v
 			}
 			d.watermark, d.step = watermark, retentionFindPoint
-		case retentionFindPoint: // 2. Find the first record that has not expired.
+		case retentionFindPoint: // 1. Find the first record that has not expired.
 			page, v := d.scan(t, func() core.Op {
 				from, end := keys.RefRange(id, d.from)
 				return core.Scan(from, end, e.Dials.ScanPage)
@@ -154,14 +156,14 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				return core.Again
 			}
 			d.straddler, d.step = format.Entry{}, retentionRaiseWatermark
-		case retentionRaiseWatermark: // 3. Raise the watermark to the point, if the point is above it.
+		case retentionRaiseWatermark: // 2. Raise the watermark to the point, if the point is above it.
 			if d.point > d.watermark.Val {
 				if v := d.raiseWatermark(t, e, id); v != core.Done {
 					return v
 				}
 			}
 			d.step = retentionRetireRefs
-		case retentionRetireRefs: // 4. Retire the refs that lie wholly below the point, in every pass.
+		case retentionRetireRefs: // 3. Retire the refs that lie wholly below the point, in every pass.
 			refs := protocol.Retire{Bucket: d.stream.Val.Bucket, ID: id, Stream: d.stream.Version, Below: d.point}
 			v := d.walk.Step(t, e, &refs)
 			if v == core.Working {
@@ -172,7 +174,7 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				return v
 			}
 			d.step = retentionShedEntries
-		case retentionShedEntries: // The ref that straddles the point loses its entries below the point, and nothing else.
+		case retentionShedEntries: // 4. The ref that straddles the point loses its entries below the point, and nothing else.
 			kept, below := d.splitRest()
 			if len(below) == 0 {
 				d.step = retentionComeBack

@@ -180,18 +180,38 @@ func DueRetention(shard int, at core.Ms, stream uint64) string {
 	return Due{Queue: Retention, Shard: shard, At: at, Stream: stream}.Key()
 }
 
-// trimBit is above every stream's id.
-const trimBit = 1 << 63
+// RetentionKind says what a retention marker is for. It is stored in the bits above the stream's id.
+type RetentionKind uint64
+
+// The kinds.
+const (
+	ByAge   RetentionKind = 0       // enforces the age policy
+	ByTrim  RetentionKind = 1 << 63 // see TrimOf
+	OnEmpty RetentionKind = 1 << 62 // see EmptyOf
+	OnWake  RetentionKind = 1 << 61 // see WakeOf
+)
+
+// Retention returns the stream and the kind of a retention marker.
+func (d Due) Retention() (stream uint64, kind RetentionKind) {
+	for _, kind := range [...]RetentionKind{OnEmpty, OnWake, ByTrim} {
+		if stream, ok := d.is(kind); ok {
+			return stream, kind
+		}
+	}
+	return d.Stream, ByAge
+}
+
+func (d Due) is(k RetentionKind) (uint64, bool) {
+	return d.Stream &^ uint64(k), d.Stream&uint64(k) != 0
+}
 
 // TrimOf stands in place of a stream's id in the retention marker that a trim arms. So the marker
 // never has the key of the age policy's, and a release that does not know it finds no such stream
 // and resolves it.
-func TrimOf(stream uint64) uint64 { return stream | trimBit }
+func TrimOf(stream uint64) uint64 { return stream | uint64(ByTrim) }
 
 // Trimmed returns the stream of a retention marker, and whether a trim armed the marker.
-func (d Due) Trimmed() (stream uint64, byTrim bool) {
-	return d.Stream &^ trimBit, d.Stream&trimBit != 0
-}
+func (d Due) Trimmed() (stream uint64, byTrim bool) { return d.is(ByTrim) }
 
 // DueGC is the key of a partly dead object's marker; more dead bytes sort first.
 func DueGC(shard int, dead int64, objectKey string) string {

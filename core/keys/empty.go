@@ -1,16 +1,11 @@
 package keys
 
-// emptyBit is above every stream's id, and is not trimBit.
-const emptyBit = 1 << 62
-
 // EmptyOf stands in place of a stream's id in the retention marker of delete-on-empty.
-func EmptyOf(stream uint64) uint64 { return stream | emptyBit }
+func EmptyOf(stream uint64) uint64 { return stream | uint64(OnEmpty) }
 
 // Emptied returns the stream of a retention marker, and whether the marker is one of
 // delete-on-empty.
-func (d Due) Emptied() (stream uint64, onEmpty bool) {
-	return d.Stream &^ emptyBit, d.Stream&emptyBit != 0
-}
+func (d Due) Emptied() (stream uint64, onEmpty bool) { return d.is(OnEmpty) }
 
 // EmptyHint is the row that asks a stream's leader to delete the stream if it is empty. Its
 // value is the leader's epoch.
@@ -22,14 +17,9 @@ func ParseEmptyHint(key string) (id uint64, err error) { return parsePerStreamKe
 // EmptyHintsRange holds every EmptyHint row, by id.
 func EmptyHintsRange() (from, end string) { return prefixRange("empty/") }
 
-// wakeBit is above every stream's id, and is neither emptyBit nor trimBit.
-const wakeBit = 1 << 61
-
 // WakeOf stands in place of a stream's id in the retention marker that wakes the marker of its
 // policy. A release without such markers finds no stream of that id, and resolves it.
-func WakeOf(stream uint64) uint64 { return stream | wakeBit }
+func WakeOf(stream uint64) uint64 { return stream | uint64(OnWake) }
 
 // Woken returns the stream of a retention marker, and whether the marker is one of WakeOf.
-func (d Due) Woken() (stream uint64, wakes bool) {
-	return d.Stream &^ wakeBit, d.Stream&wakeBit != 0
-}
+func (d Due) Woken() (stream uint64, wakes bool) { return d.is(OnWake) }

@@ -149,10 +149,8 @@ func (j *Judge) judgeRetentionPace(s *stream, m *streamMarker) {
 func (j *Judge) judgeMarkers(s *stream, bad []Breach) []Breach {
 	for i := range s.markers {
 		m := &s.markers[i]
-		_, onEmpty := m.due.Emptied()
-		_, wakes := m.due.Woken()
-		switch _, byTrim := m.due.Trimmed(); {
-		case m.damaged, byTrim, onEmpty, wakes:
+		switch _, kind := m.due.Retention(); {
+		case m.damaged, kind != keys.ByAge:
 		case m.due.Queue == keys.Teardown:
 			if !s.desc.ok() || !s.desc.v.Deleted {
 				continue

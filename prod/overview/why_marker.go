@@ -95,16 +95,13 @@ func target(k *keys.Due) string {
 	case keys.Denorm:
 		return fmt.Sprintf("the slots from %d on of star %s, epoch %d", k.Slot, k.Star, k.Epoch)
 	case keys.Teardown, keys.Retention:
-		if stream, byTrim := k.Trimmed(); byTrim {
-			return fmt.Sprintf("the trimmed records of stream number %d", stream)
-		}
-		if stream, wakes := k.Woken(); wakes {
-			return fmt.Sprintf("stream number %d, which has records again after a pause", stream)
-		}
-		if stream, onEmpty := k.Emptied(); onEmpty {
-			return fmt.Sprintf("stream number %d, to be deleted if it is empty", stream)
-		}
-		return fmt.Sprintf("stream number %d", k.Stream)
+		stream, kind := k.Retention()
+		return fmt.Sprintf(map[keys.RetentionKind]string{
+			keys.ByAge:   "stream number %d",
+			keys.ByTrim:  "the trimmed records of stream number %d",
+			keys.OnWake:  "stream number %d, which has records again after a pause",
+			keys.OnEmpty: "stream number %d, to be deleted if it is empty",
+		}[kind], stream)
 	}
 	return "object " + k.Object
 }

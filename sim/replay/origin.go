@@ -236,13 +236,7 @@ func groupOfRow(row core.Row) string {
 	case due.Star != "":
 		return chainGroup(due.Epoch)
 	default:
-		stream, _ := due.Trimmed()
-		if woken, ok := due.Woken(); ok {
-			stream = woken
-		}
-		if emptied, ok := due.Emptied(); ok {
-			stream = emptied
-		}
+		stream, _ := due.Retention()
 		return streamGroup(stream)
 	}
 }

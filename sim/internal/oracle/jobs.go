@@ -295,8 +295,7 @@ func (o *Oracle) checkVerdict(e *sim.Effect, due *keys.Due, c *world.Change) {
 			o.sim.BreakLaw(law.Reader, "%s is confirmed as dead, and has live records", due.Object)
 		}
 	case keys.Retention:
-		_, onEmpty := due.Emptied()
-		if _, byTrim := due.Trimmed(); byTrim || onEmpty { // It enforces no age policy. CheckAbsorbed judges its work.
+		if _, kind := due.Retention(); kind == keys.ByTrim || kind == keys.OnEmpty { // It enforces no age policy. CheckAbsorbed judges its work.
 			return
 		}
 		if j := o.job(e); !e.Ended() && !j.failed && !j.missed && o.damagedReads() == j.damage && !o.harmedObjects() && number(o.row(keys.Trim(due.Stream)).Val) < j.expired {
