@@ -16,6 +16,7 @@ type Options struct {
 	Stragglers     bool `json:",omitzero"` // writes may land after every request lifetime
 	DeleteOnEmpty  bool `json:",omitzero"` // streams may have that policy
 	DamagedOutputs bool `json:",omitzero"` // some new settled objects are lost or damaged
+	Handovers      bool `json:",omitzero"` // flushes wait for a recent listing of the terms, as in production
 
 	Theme        Theme `json:",omitzero"`
 	Format2      bool  `json:",omitzero"` // the cluster gets format 3 only as the faults end
@@ -70,6 +71,7 @@ func drawOptions(choose chooser) Options {
 	o.LedCreates = choose("led creates", 2) == 0
 	o.Stragglers = choose("stragglers", 2) == 0
 	o.DeleteOnEmpty = choose("delete on empty", 4) == 0
+	o.Handovers = keepsBackups(choose) && choose("handovers", 4) == 0
 	o.LosesMetastore = choose("loses metastore", 2) == 0
 	return o
 }

@@ -13,6 +13,7 @@ const MaxWaiting = 1000
 // operations the host sends, and which replies the machines see.
 type Gate struct {
 	confirmed core.Ms // when a store was last asked that knew of no later generation
+	listed    Instant // when a standard store was last asked that knew of no other metastore's term
 	seen      int64   // the highest revision in any reply
 	logged    int64   // every change up to this revision is in the log; at most seen
 	read      int64   // flushes have read every change up to this revision; 0 after one has failed
@@ -99,7 +100,31 @@ func (g *Gate) Divide(f *Flush) {
 	}
 }
 
-// EndFlush takes a flush that has set Logged, or has ended without.
+// Instant is a time by two clocks. The steady one may stop while the machine is suspended, and the wall
+// clock may be set back, so both must agree.
+type Instant struct{ Wall, Steady core.Ms }
+
+// Within reports whether the instant is at most some span before another.
+func (i Instant) Within(span core.Ms, later Instant) bool {
+	return later.Wall-i.Wall <= span && later.Steady-i.Steady <= span
+}
+
+// Listed takes the beginning of a Check that a standard store has confirmed, unless a later one is known.
+func (g *Gate) Listed(began Instant) (taken bool) {
+	taken = began.Steady >= g.listed.Steady && began != g.listed
+	if taken {
+		g.listed = began
+	}
+	return taken
+}
+
+// FlushCounts reports whether the process may act on a log object that a store took at some instant. A
+// metastore that takes a term after the listing waits a Handover, finds that object, and is refused.
+func (g *Gate) FlushCounts(d *core.Dials, logged Instant) bool {
+	return g.listed != Instant{} && g.listed.Within(Handover(d), logged)
+}
+
+// EndFlush takes a flush that has set Logged and counts, or has ended without.
 func (g *Gate) EndFlush(f *Flush) {
 	if !f.Logged {
 		g.read, g.waiting = 0, max(g.waiting, len(f.rows))

@@ -18,7 +18,10 @@ const (
 	branchKeeper
 	branchCheck
 	branchTerm
-	branchFlush // and one for each further flush
+	branchFlush                              // and one for each further flush
+	branchListing = branchFlush + maxFlushes // likewise
+
+	maxFlushes = 2
 )
 
 // checkRetry is after how long a check that failed is repeated.
@@ -42,7 +45,7 @@ type gate struct {
 	rules     backup.Gate
 	held      []held // wait for the log
 	untrusted []held // came after the confirmation ran out, and wait for the next one
-	flushes   [2]flush
+	flushes   [maxFlushes]flush
 	keeper    backup.Keeper
 	sweep     restore.Sweep
 	term      backup.TakeTerm
@@ -63,8 +66,12 @@ type held struct {
 
 type flush struct {
 	backup.Flush
-	running   bool
-	confirmed core.Ms
+	running, ended bool // the machine may end before its listing
+	confirmed      core.Ms
+	logged         backup.Instant
+	listing        backup.Check
+	lists          bool
+	store          core.Store
 }
 
 func (g *gate) OldMetastore() *world.World { return g.fleet.old }
@@ -124,7 +131,7 @@ func (g *gate) Step(t core.Turn) bool {
 	for moved := true; moved; {
 		moved = false
 		for i := range g.flushes {
-			moved = g.stepFlush(t.Branch(branchFlush+core.Branch(i)), &g.flushes[i]) || moved
+			moved = g.stepFlush(t, core.Branch(i)) || moved
 		}
 	}
 	return g.done && !checking && !slices.ContainsFunc(g.flushes[:], func(f flush) bool { return f.running })
@@ -132,19 +139,24 @@ func (g *gate) Step(t core.Turn) bool {
 
 // stepFlush begins a flush if a reply needs one, and releases the replies that the flush decides.
 // It reports whether another may have to begin.
-func (g *gate) stepFlush(t core.Turn, f *flush) (moved bool) {
+func (g *gate) stepFlush(t core.Turn, i core.Branch) (moved bool) {
+	f := &g.flushes[i]
 	if !f.running {
 		if !slices.ContainsFunc(g.held, g.needsFlush) {
 			return false
 		}
-		*f = flush{g.rules.BeginFlush(), true, g.rules.Confirmed()}
+		*f = flush{Flush: g.rules.BeginFlush(), running: true, confirmed: g.rules.Confirmed(), listing: backup.Check{Term: g.check.Term}}
 	}
-	f.running = !f.Step(t, &g.proc.Env, f.confirmed)
+	f.ended = f.ended || f.Step(t.Branch(branchFlush+i), &g.proc.Env, f.confirmed)
 	g.rules.Divide(&f.Flush)
-	if f.running && !f.Logged {
+	confirms := f.Logged && g.cluster.Options.Handovers
+	if !f.ended && !f.Logged || confirms && !g.stepListing(t.Branch(branchListing+i), f) {
 		return false
 	}
-	g.rules.EndFlush(&f.Flush)
+	f.running = !f.ended
+	if !confirms || g.rules.FlushCounts(&g.proc.Env.Dials, f.logged) {
+		g.rules.EndFlush(&f.Flush)
+	}
 	g.held = slices.DeleteFunc(g.held, func(h held) bool {
 		switch {
 		case g.rules.Logged(h.rev):
@@ -159,6 +171,27 @@ func (g *gate) stepFlush(t core.Turn, f *flush) (moved bool) {
 	return !f.running
 }
 
+// stepListing lists the terms once for a logged flush that does not count yet, and reports whether it is done.
+func (g *gate) stepListing(t core.Turn, f *flush) bool {
+	env := &g.proc.Env
+	if f.logged == (backup.Instant{}) {
+		f.logged = backup.Instant{Wall: t.Now, Steady: g.cluster.Now()}
+		f.lists = !g.rules.FlushCounts(&env.Dials, f.logged)
+		f.store = g.checkedStore()
+	}
+	f.lists = f.lists && f.listing.Step(t, env, f.store, backup.CheckGeneration) == core.Working
+	if f.listing.Confirmed != 0 {
+		g.rules.Listed(f.logged)
+	}
+	return !f.lists
+}
+
+// checkedStore changes with each check.
+func (g *gate) checkedStore() core.Store {
+	stores := g.proc.Env.Stores.ByClass[core.Standard]
+	return stores[g.checks%len(stores)]
+}
+
 func (g *gate) needsFlush(h held) bool {
 	return !slices.ContainsFunc(g.flushes[:], func(f flush) bool { return f.running && f.Covers >= h.rev })
 }
@@ -166,7 +199,6 @@ func (g *gate) needsFlush(h held) bool {
 // stepCheck asks one standard store after the other, and reports whether an effect is in flight.
 func (g *gate) stepCheck(t core.Turn) bool {
 	env := &g.proc.Env
-	stores := env.Stores.ByClass[core.Standard]
 	for {
 		if g.restFor > 0 {
 			if g.done && !g.rest.Sent() {
@@ -181,7 +213,7 @@ func (g *gate) stepCheck(t core.Turn) bool {
 		if g.checks%16 == 0 && g.server {
 			depth = backup.CheckRows
 		}
-		v := g.check.Step(t, env, stores[g.checks%len(stores)], depth)
+		v := g.check.Step(t, env, g.checkedStore(), depth)
 		g.rules.Confirm(g.check.Confirmed, t.Now)
 		g.releaseUntrusted(t.Now, v != core.Working && g.check.Confirmed == 0)
 		if v == core.Working {

@@ -112,7 +112,7 @@ func (g *Gate) isStandard(store core.Store) bool {
 // check compares etcd with one store, and reports whether etcd has passed.
 func (g *Gate) check(ctx context.Context, store core.Store, depth backup.Depth) (c backup.Check, ok bool) {
 	g.mu.Lock()
-	losses, began := g.losses, time.Now()
+	losses, began := g.losses, g.instant()
 	c.Term = g.term.known
 	g.mu.Unlock()
 	v, told, answered := core.Working, false, false
@@ -147,15 +147,15 @@ func (g *Gate) refuseFor(f backup.Finding) bool {
 }
 
 // confirm takes the confirmation of a check, unless the connections were lost since it began.
-func (g *Gate) confirm(store core.Store, c *backup.Check, began time.Time, losses int) {
+func (g *Gate) confirm(store core.Store, c *backup.Check, began backup.Instant, losses int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.losses != losses {
 		return
 	}
 	g.term.known = max(g.term.known, c.Term)
-	if l := &g.term.listings; g.isStandard(store) && !began.Before(l.passed) {
-		l.store, l.passed = store, began
+	if g.isStandard(store) && g.rules.Listed(began) { // Only standard stores hold terms, while every store holds the generation.
+		g.term.lister = store
 	}
 	if g.state == checked {
 		g.rules.Confirm(c.Confirmed, g.Now())

@@ -55,7 +55,7 @@ func (g *Gate) commitChange(ctx context.Context, op core.Op, send func(core.Op) 
 		if !logs {
 			return send(op)
 		}
-		if outcome := g.awaitTerm(ctx); outcome != core.OK { // Here the wait does not count as etcd's.
+		if outcome := g.awaitTerm(ctx); outcome != core.OK { // Session.Txn waits too, but there it counts as the metastore's latency.
 			return core.Reply{Outcome: outcome}
 		}
 		return g.sendAdmitted(ctx, op, send)

@@ -131,9 +131,7 @@ func (g *Gate) flush(f *flush) {
 		g.noteStep(ctx, f, &m)
 		if m.Logged && !released {
 			released = true
-			if !g.confirmFlush(ctx) {
-				cancel()
-			}
+			g.confirmFlush(ctx)
 			g.release(ctx, f, &m)
 			timeout.Reset(g.timeFor(1, flushLinger))
 		}
@@ -158,7 +156,7 @@ func (g *Gate) noteStep(ctx context.Context, f *flush, m *backup.Flush) {
 func (g *Gate) release(ctx context.Context, f *flush, m *backup.Flush) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	logged := m.Logged && ctx.Err() == nil // Otherwise its revisions may be those of another etcd.
+	logged := m.Logged && ctx.Err() == nil // Otherwise it is unconfirmed, or its revisions are of another metastore.
 	if logged || !m.Logged {
 		g.rules.EndFlush(m)
 	}

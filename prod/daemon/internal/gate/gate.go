@@ -41,10 +41,14 @@ type Config struct {
 }
 
 // Gate serves all drivers of one process. It implements exec.Interceptor.
+//
+// Invariant: a machine sees no change that a restore would undo, and writes only to a metastore that was
+// checked on this connection. rules decides; the goroutines only fetch what it waits for.
 type Gate struct {
 	Config
 	driver   *exec.Driver // for flushes and the floor
 	checker  *exec.Driver // for checks, which alone may ask an unchecked etcd
+	opened   time.Time
 	life     context.Context
 	end      context.CancelFunc
 	running  sync.WaitGroup
@@ -86,7 +90,7 @@ var unknown = core.Reply{Outcome: core.Unknown}
 // answers, or the check takes longer than checkAtOpen, the gate opens all the same, and lets nothing
 // be written until the check has passed.
 func Open(ctx context.Context, c Config) (*Gate, error) {
-	g := &Gate{Config: c, changed: make(chan struct{}), recheck: make(chan struct{}, 1), tried: make(chan struct{}),
+	g := &Gate{Config: c, opened: time.Now(), changed: make(chan struct{}), recheck: make(chan struct{}, 1), tried: make(chan struct{}),
 		asks: map[core.Store]chan struct{}{}, answered: map[core.Store]core.Ms{}, machines: map[*context.CancelCauseFunc]struct{}{}}
 	var err error
 	if g.driver, err = g.newDriver(false, g.mirrorChanges); err != nil {

@@ -18,9 +18,10 @@ type term struct {
 	taken      bool
 	attempt    *attempt // the last one; or nil
 	failures   int
-	known      int64 // see backup.Check.Term
-	listings   listings
-	unreadable string // see noteUnreadable
+	known      int64          // see backup.Check.Term
+	lister     core.Store     // the standard store that has confirmed last
+	listBegan  backup.Instant // of the last check that was begun for a flush
+	unreadable string         // see noteUnreadable
 }
 
 type attempt struct {
