@@ -43,7 +43,8 @@ func (c *Cluster) ReadMembership(ctx context.Context) (format.Membership, core.V
 }
 
 // WatchFormat returns an ErrUnknownFormat once the cluster has a format of a later release, and
-// another error once it has another home: the process must stop then. It returns nil when the cluster is closed.
+// another error once it has another home or its metastore is refused: the process must stop then, even if
+// it runs no star or auditor. It returns nil when the cluster is closed.
 func (c *Cluster) WatchFormat() error {
 	every := time.Duration(c.Dials.SessionTTL) * time.Millisecond
 	for {
@@ -55,7 +56,7 @@ func (c *Cluster) WatchFormat() error {
 		ctx, cancel := context.WithTimeout(c.life, every)
 		m, _, err := c.ReadMembership(ctx)
 		cancel()
-		if errors.Is(err, ErrUnknownFormat) {
+		if errors.Is(err, ErrUnknownFormat) || errors.Is(err, ErrSetBack) || errors.Is(err, ErrSuperseded) || errors.Is(err, ErrReplaced) {
 			return err
 		}
 		if err == nil && m.Home() != c.identity.Home() {

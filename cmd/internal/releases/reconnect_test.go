@@ -33,7 +33,7 @@ func TestAMigrationEndsAtAReconnection(t *testing.T) {
 		exec.MayUseConnection(*last.ctx.Load(), 2)
 	}
 	err := upgrade.Run(t.Context(), config, o)
-	if err == nil || !strings.Contains(err.Error(), "connections to etcd were lost") || !slices.Equal(before, oldObjects(t, f.dir)) {
+	if err == nil || !strings.Contains(err.Error(), "connections to the metastore were lost") || !slices.Equal(before, oldObjects(t, f.dir)) {
 		t.Fatalf("across a reconnection: %v", err)
 	}
 	f.expireLeases()
