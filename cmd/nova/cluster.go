@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -144,17 +145,19 @@ func (c *clusterFlags) config(ctx context.Context, dials core.Dials, log *slog.L
 	return cfg, done, nil
 }
 
-// withCluster opens the cluster for the work of one command, and closes it afterwards. check
-// looks at the command's own flags first; nil: it has none.
-func (c *clusterFlags) withCluster(ctx context.Context, cmd *cobra.Command, logs *logFlags, check func() error, work func(on *cluster, log *slog.Logger) error) error {
+// parsed returns what the flags say. check looks at the command's own flags first; nil: it has none.
+func (c *clusterFlags) parsed(logs *logFlags, check func() error) (*slog.Logger, core.Dials, error) {
 	log, err := logs.logger()
 	if err == nil && check != nil {
 		err = check()
 	}
-	var dials core.Dials
-	if err == nil {
-		dials, err = c.chosenDials()
-	}
+	dials, badDials := c.chosenDials()
+	return log, dials, cmp.Or(err, badDials)
+}
+
+// withCluster opens the cluster for the work of one command, and closes it afterwards.
+func (c *clusterFlags) withCluster(ctx context.Context, cmd *cobra.Command, logs *logFlags, check func() error, work func(on *cluster, log *slog.Logger) error) error {
+	log, dials, err := c.parsed(logs, check)
 	if err != nil {
 		return usage(cmd, err)
 	}
@@ -168,14 +171,7 @@ func (c *clusterFlags) withCluster(ctx context.Context, cmd *cobra.Command, logs
 
 // withRows connects to the metastore alone, for the work of a command that needs no store.
 func (c *clusterFlags) withRows(ctx context.Context, cmd *cobra.Command, logs *logFlags, check func() error, work func(on *daemon.Cluster) error) error {
-	log, err := logs.logger()
-	if err == nil && check != nil {
-		err = check()
-	}
-	var dials core.Dials
-	if err == nil {
-		dials, err = c.chosenDials()
-	}
+	log, dials, err := c.parsed(logs, check)
 	if err != nil {
 		return usage(cmd, err)
 	}

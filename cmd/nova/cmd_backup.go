@@ -84,9 +84,8 @@ func newBackupReader(use, short string, work func(ctx context.Context, on *daemo
 
 // withConfig connects for the work of a command that opens the cluster in its own way.
 func (c *clusterFlags) withConfig(ctx context.Context, cmd *cobra.Command, logs *logFlags, work func(daemon.Config) error) error {
-	log, err := logs.logger()
-	dials, badDials := c.chosenDials()
-	if err = errors.Join(err, badDials); err != nil {
+	log, dials, err := c.parsed(logs, nil)
+	if err != nil {
 		return usage(cmd, err)
 	}
 	cfg, done, err := c.config(ctx, dials, log)

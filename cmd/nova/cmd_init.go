@@ -33,33 +33,22 @@ A bucket that holds another cluster is refused, unless --beside is given. Cluste
 share a bucket see only their own objects.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			log, err := logs.logger()
-			if err != nil {
-				return usage(c, err)
-			}
-			dials, err := cl.chosenDials()
-			if err != nil {
-				return usage(c, err)
-			}
-			cfg, done, err := cl.config(ctx, dials, log)
-			if err != nil {
+			return cl.withConfig(ctx, c, &logs, func(cfg daemon.Config) error {
+				m, err := daemon.Init(ctx, cfg, o)
+				if err != nil {
+					return err
+				}
+				ctx, cancel := context.WithTimeout(ctx, initWithin)
+				defer cancel()
+				// What the stores cannot do, the operator hears now and not from the first star.
+				on, err := daemon.Open(ctx, cfg)
+				if err != nil {
+					return errors.Join(fmt.Errorf("%s is made, but cannot be used yet", m.Cluster), err)
+				}
+				on.Close()
+				_, err = fmt.Fprintf(c.OutOrStdout(), "%s, in buckets %s\n", m.Cluster, m.Stores)
 				return err
-			}
-			defer func() { _ = done() }()
-			m, err := daemon.Init(ctx, cfg, o)
-			if err != nil {
-				return err
-			}
-			ctx, cancel := context.WithTimeout(ctx, initWithin)
-			defer cancel()
-			// What the stores cannot do, the operator hears now and not from the first star.
-			on, err := daemon.Open(ctx, cfg)
-			if err != nil {
-				return errors.Join(fmt.Errorf("%s is made, but cannot be used yet", m.Cluster), err)
-			}
-			on.Close()
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s, in buckets %s\n", m.Cluster, m.Stores)
-			return err
+			})
 		}),
 	}
 	f := c.Flags()

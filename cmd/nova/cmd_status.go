@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"nova/core"
+	"nova/internal/wait"
 	"nova/prod/overview"
 )
 
@@ -47,9 +48,7 @@ or PostgreSQL does not answer.`,
 				if err != nil || watch <= 0 {
 					return errors.Join(err, statusExit(s.Verdict))
 				}
-				select {
-				case <-time.After(watch):
-				case <-ctx.Done():
+				if wait.Sleep(ctx, watch) != nil {
 					return nil
 				}
 			}

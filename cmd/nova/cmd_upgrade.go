@@ -37,9 +37,8 @@ old objects are deleted only after that.
 ` + aboutFrozen,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			log, err := logs.logger()
-			dials, badDials := cl.chosenDials()
-			if err = errors.Join(err, badDials); err != nil {
+			log, dials, err := cl.parsed(&logs, nil)
+			if err != nil {
 				return usage(c, err)
 			}
 			if data != "" && o.Name != "" {

@@ -12,6 +12,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/wait"
 	"nova/prod/exec"
 	"nova/prod/overview"
 	"nova/prod/pgmeta"
@@ -38,9 +39,7 @@ func (d *sharedDatabase) start(ctx context.Context, log *slog.Logger, serveProbe
 			return err
 		}
 		log.Warn("PostgreSQL does not answer: waiting for it", "err", err)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, pause) != nil {
 			return err
 		}
 	}

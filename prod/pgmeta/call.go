@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"nova/internal/wait"
 	"nova/prod/exec"
 )
 
@@ -94,7 +95,7 @@ func (d *Database) send(repeatable bool, admit func(run uint64) (request, bool))
 	for try := 1; ; try++ {
 		c, err := d.pool.take(d.life)
 		if err != nil {
-			sleep(d.life, reconnectPause)
+			_ = wait.Sleep(d.life, reconnectPause)
 			return nil, err
 		}
 		known := d.run.Load()
@@ -186,12 +187,3 @@ func (d *Database) identify(ctx context.Context, c *conn, known *run) error {
 
 // randomID is never 0.
 func randomID() int64 { return 1 + rand.Int64N(math.MaxInt64) }
-
-// sleep reports whether ctx has outlasted the pause.
-func sleep(ctx context.Context, pause time.Duration) bool {
-	select {
-	case <-time.After(pause):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/wait"
 	"nova/prod/exec"
 )
 
@@ -59,7 +60,7 @@ func (s *session) useLease() bool {
 func (s *session) keepAlive() {
 	held := false
 	renewals := make(lane, 2) // One may be stuck in connecting.
-	for pause := s.ttl / 3; sleep(s.life, pause); {
+	for pause := s.ttl / 3; wait.Sleep(s.life, pause) == nil; {
 		renewed, err := s.renew(renewals)
 		if err != nil {
 			pause = min(s.ttl/10, renewAgainWithin)

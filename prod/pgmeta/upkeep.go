@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"nova/internal/wait"
 )
 
 const (
@@ -26,7 +28,7 @@ const (
 // repeat does a job until the database is closed.
 func (d *Database) repeat(name string, job func() (more bool, err error)) {
 	failures := 0
-	for pause := upkeepEvery; sleep(d.life, pause); {
+	for pause := upkeepEvery; wait.Sleep(d.life, pause) == nil; {
 		more, err := job()
 		pause = upkeepEvery
 		if more {
@@ -64,7 +66,7 @@ func (d *Database) compact() (more bool, err error) {
 
 // watchVacuum names what keeps dead rows in the tables, since only an operator can end it.
 func (d *Database) watchVacuum() {
-	for sleep(d.life, time.Minute) {
+	for wait.Sleep(d.life, time.Minute) == nil {
 		if who, err := d.vacuumBlocker(blockedFor); err == nil && who != "" {
 			d.config.Log.Warn("an old transaction holds up PostgreSQL's vacuum, and requests get slower until it ends: "+
 				"end it, and give Nova an instance of its own", "held_by", who)

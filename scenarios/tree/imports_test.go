@@ -39,6 +39,7 @@ var layers = []layer{
 	{folder: "internal/datadir", may: []string{"core", "core/backup", "core/keys"}, tests: []string{"prod/etcdmeta"}, foreign: []string{"go.etcd.io", "go.uber.org/zap", "golang.org/x/time", "google.golang.org"}},
 	{folder: "internal/reload", foreign: []string{"github.com/aws"}},
 	{folder: "internal/remedy"},
+	{folder: "internal/wait"},
 	{folder: "internal/format0", may: []string{"internal/s2name"}, tests: []string{"prod/client", "prod/s2"}},
 	{folder: "internal/novabin"},
 	{folder: "internal/pgtest", may: []string{"internal/child"}, foreign: []string{"github.com/jackc/pgx"}},
@@ -57,8 +58,8 @@ var layers = []layer{
 	{folder: "sim/coverage", may: []string{"core/...", "faults/...", "sim"}, tests: []string{"sim/clients"}},
 	{folder: "sim/replay", may: []string{"internal/human", "core/...", "core/plain", "faults/...", "sim/..."}},
 	{folder: "sim/...", may: []string{"internal/human", "core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
-	{folder: "prod/pgmeta", may: []string{"core", "internal/remedy", "prod/exec"}, tests: []string{"internal/pgtest"}, foreign: []string{"github.com/jackc/pgx"}},
-	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/reload", "internal/remedy", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/certtest", "internal/model"}, foreign: []string{"*"}},
+	{folder: "prod/pgmeta", may: []string{"core", "internal/remedy", "internal/wait", "prod/exec"}, tests: []string{"internal/pgtest"}, foreign: []string{"github.com/jackc/pgx"}},
+	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/reload", "internal/remedy", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/certtest", "internal/model"}, foreign: []string{"*"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
 }

@@ -16,6 +16,7 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
+	"nova/internal/wait"
 	"nova/prod/exec"
 )
 
@@ -43,7 +44,7 @@ func TakeTurn(ctx context.Context, db exec.Database, log *slog.Logger) (*Lock, e
 			log.Info("another server is opening, making or restoring the cluster: waiting for it")
 		}
 		if try > 0 {
-			sleep(ctx, retryEvery)
+			_ = wait.Sleep(ctx, retryEvery)
 		}
 		return "turn"
 	})
@@ -92,7 +93,7 @@ func (l *Lock) acquire(ctx context.Context) bool {
 			if failures%240 == 20 {
 				l.log.Warn("the server's lock cannot be read or written: waiting for the metastore", "err", err)
 			}
-			sleep(ctx, retryEvery)
+			_ = wait.Sleep(ctx, retryEvery)
 		}
 	}
 	return false
@@ -118,7 +119,7 @@ func (l *Lock) readOrWrite(ctx context.Context) (holder string, err error) {
 
 func (l *Lock) keep(life context.Context) {
 	for l.acquire(life) {
-		sleep(life, ttl/3)
+		_ = wait.Sleep(life, ttl/3)
 	}
 	if life.Err() == nil {
 		l.lost <- fmt.Errorf("this server was stalled or cut off for over %v, and another has taken its name: start it again", ttl)
@@ -134,11 +135,4 @@ func (l *Lock) Release() {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseWithin)
 	defer cancel()
 	_ = l.session.Close(ctx) // If this fails, the lease runs out.
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/wait"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 )
@@ -32,7 +33,7 @@ func awaitNone(ctx context.Context, c daemon.Config, inTheWay func(process strin
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%q are running: %s", found, remedy)
 		}
-		if err := sleep(ctx, 200*time.Millisecond); err != nil {
+		if err := wait.Sleep(ctx, 200*time.Millisecond); err != nil {
 			return err
 		}
 	}

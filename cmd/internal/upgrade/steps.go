@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/wait"
 )
 
 func (r *run) checkStores(ctx context.Context) error {
@@ -60,7 +61,7 @@ func (r *run) awaitRequests(ctx context.Context) error {
 	if r.Offline || !Needed(r.cluster.Identity()) {
 		return nil
 	}
-	return sleep(ctx, time.Duration(r.cluster.Dials.RequestLife)*time.Millisecond)
+	return wait.Sleep(ctx, time.Duration(r.cluster.Dials.RequestLife)*time.Millisecond)
 }
 
 func (r *run) finish(ctx context.Context) error {

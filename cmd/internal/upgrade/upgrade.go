@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"syscall"
-	"time"
 
 	"nova/cmd/internal/format0/migrate"
 	"nova/core/format"
@@ -124,15 +123,6 @@ func runOnce(ctx context.Context, c daemon.Config, o Options) (err error) {
 
 // Needed reports whether Run has something left to do for a cluster.
 func Needed(m format.Membership) bool { return m.Finished() < format.Newest() }
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
 
 // Local prepares the cluster of a data directory, whose stores were just started: it makes the
 // cluster if there is none, and upgrades it if that is needed.

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"nova/core"
+	"nova/internal/wait"
 	"nova/prod/daemon"
 )
 
@@ -49,7 +50,7 @@ func (d *demo) audit(ctx context.Context) error {
 	lives.Go(func() error { return d.runSmallStreams(ctx) })
 	// As soon as there is work to interrupt, one auditor is killed, and another started.
 	for begun := time.Now(); time.Since(begun) < 5*time.Second && d.tally.Of(core.NoteAnnounced) < 2; {
-		if err := sleep(ctx, 5*time.Millisecond); err != nil {
+		if err := wait.Sleep(ctx, 5*time.Millisecond); err != nil {
 			return errors.Join(err, lives.Wait())
 		}
 	}
@@ -101,7 +102,7 @@ func (d *demo) keepReading(ctx context.Context) error {
 				return nil
 			}
 			d.passes.Add(1)
-			if sleep(ctx, max(time.Since(began), 50*time.Millisecond)) != nil {
+			if wait.Sleep(ctx, max(time.Since(began), 50*time.Millisecond)) != nil {
 				return nil
 			}
 		}
@@ -136,7 +137,7 @@ func (d *demo) waitDrained(ctx context.Context, auditors []*daemon.Auditor) erro
 			d.addFailure("no progress for %v, and markers remain: %s", d.cfg.Drain, left)
 			return nil
 		}
-		if err := sleep(ctx, 100*time.Millisecond); err != nil {
+		if err := wait.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return err
 		}
 	}

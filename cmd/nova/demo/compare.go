@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"nova/internal/wait"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 )
@@ -72,7 +73,7 @@ func (d *demo) waitAbsorbed(ctx context.Context, in *input) error {
 		if err != nil {
 			return err
 		}
-		if err := sleep(ctx, 20*time.Millisecond); err != nil {
+		if err := wait.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -103,16 +104,4 @@ func (d *demo) differs(ctx context.Context, in *input, sum *digest) error {
 		return err
 	}
 	return fmt.Errorf("it held %d records with the hash %s, and the input has %d lines with %s", sum.count, sum.sum(), in.report.Records, in.report.SHA256)
-}
-
-// sleep waits, or until ctx ends.
-func sleep(ctx context.Context, t time.Duration) error {
-	timer := time.NewTimer(t)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

@@ -16,6 +16,7 @@ import (
 	"nova/cmd/internal/upgrade"
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/wait"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/etcdmeta"
@@ -187,7 +188,7 @@ const dyingWithin = 5 * time.Second
 func start(ctx context.Context, c embedded.Config) (*embedded.Stack, error) {
 	for deadline := time.Now().Add(dyingWithin); ; {
 		s, err := embedded.Start(ctx, c)
-		if !errors.Is(err, embedded.ErrLocked) || time.Now().After(deadline) || sleep(ctx, 100*time.Millisecond) != nil {
+		if !errors.Is(err, embedded.ErrLocked) || time.Now().After(deadline) || wait.Sleep(ctx, 100*time.Millisecond) != nil {
 			return s, err
 		}
 	}

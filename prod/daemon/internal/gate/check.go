@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/internal/remedy"
+	"nova/internal/wait"
 )
 
 // Errors that end a process.
@@ -44,7 +45,7 @@ func (g *Gate) keepChecked() {
 			case <-g.life.Done():
 			}
 		} else if !g.checkAll(g.life) {
-			sleep(g.life, duration(g.Env.Dials.BackoffFirst))
+			_ = wait.Sleep(g.life, duration(g.Env.Dials.BackoffFirst))
 		}
 	}
 }
@@ -194,7 +195,7 @@ func (g *Gate) watch(store core.Store) {
 			return
 		}
 		if _, ok := g.check(g.life, store, depth); !ok {
-			sleep(g.life, duration(g.Env.Dials.BackoffFirst))
+			_ = wait.Sleep(g.life, duration(g.Env.Dials.BackoffFirst))
 			continue
 		}
 		select {

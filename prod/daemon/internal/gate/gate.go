@@ -23,6 +23,7 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
+	"nova/internal/wait"
 	"nova/prod/exec"
 )
 
@@ -219,7 +220,7 @@ const announcesPerPoll = 125
 // Hold returns a reply once a machine may see it, or Unknown.
 func (g *Gate) Hold(ctx context.Context, op *core.Op, reply core.Reply) core.Reply {
 	if backup.Announces(op) && reply.Outcome == core.OK { // No client waits, so the announces of a moment share a PUT.
-		sleep(ctx, duration(g.Env.Dials.PollEvery)/announcesPerPoll)
+		_ = wait.Sleep(ctx, duration(g.Env.Dials.PollEvery)/announcesPerPoll)
 	}
 	unlogged, trusted := g.judge(op, &reply)
 	if !trusted { // A later confirmation also covers the time of the reply.
@@ -285,13 +286,6 @@ func (g *Gate) latency() time.Duration {
 }
 
 func duration(ms core.Ms) time.Duration { return time.Duration(ms) * time.Millisecond }
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-}
 
 func signal(c chan<- struct{}) {
 	select {

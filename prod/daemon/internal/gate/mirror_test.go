@@ -14,6 +14,7 @@ import (
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/wait"
 )
 
 // followed is an etcd that reports its changes every few milliseconds.
@@ -23,7 +24,7 @@ type followed struct {
 }
 
 func (f *followed) Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row)) {
-	for ; ctx.Err() == nil; sleep(ctx, 7*time.Millisecond) {
+	for ; ctx.Err() == nil; _ = wait.Sleep(ctx, 7*time.Millisecond) {
 		if f.silent.Load() {
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
+	"nova/internal/wait"
 	"nova/prod/exec"
 )
 
@@ -162,6 +163,6 @@ func (s boundedStore) Do(ctx context.Context, op core.Op, body *exec.Body) (core
 		if reply.Outcome != core.Unknown || try == storeTries || ctx.Err() != nil {
 			return reply, err
 		}
-		sleep(ctx, s.pause*time.Duration(try))
+		_ = wait.Sleep(ctx, s.pause*time.Duration(try))
 	}
 }
