@@ -1,7 +1,7 @@
 # Two nova serve on PostgreSQL. Other containers reach both as nova:7070. See docs/metastores.md.
 x-nova: &nova
   build: {context: .., dockerfile: deploy/Dockerfile}
-  command: [serve, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens, --staging-dir=/var/lib/nova]
+  command: [serve, --restore, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens, --staging-dir=/var/lib/nova]
   env_file: nova.env # NOVA_BUCKET, and the store's address and credentials
   environment:
     NOVA_POSTGRES: postgres://nova@postgres/nova

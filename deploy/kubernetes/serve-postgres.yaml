@@ -16,7 +16,7 @@ spec:
       containers:
         - name: serve
           image: registry.example.com/nova:devel
-          args: [serve, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens, --staging-dir=/tmp]
+          args: [serve, --restore, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens, --staging-dir=/tmp]
           env:
             - {name: NOVA_POSTGRES, valueFrom: {secretKeyRef: {name: nova-postgres, key: url}}}
             - {name: NOVA_BUCKET, value: my-streams}
