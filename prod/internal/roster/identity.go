@@ -1,0 +1,134 @@
+package roster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"nova/core/format"
+	"nova/core/keys"
+)
+
+// Every request between servers names both processes. A cluster's id would not do: a copy of the
+// cluster has the same. A copy of the metastore also has the rows of the original's processes for a
+// while, but the original never has those of the copy's. So one of the two names is always wrong.
+const (
+	SenderHeader   = "Nova-Forwarded"
+	receiverHeader = "Nova-Receiver"
+	// Anonymous is the sender in the requests of releases before 0.6.
+	Anonymous = "1"
+)
+
+// The refusals of Admit. They name no address, because clients get them.
+var (
+	errOtherReceiver = errors.New("another process has the address of the stream's leader")
+	errStranger      = errors.New("the server that has forwarded the request is not registered in the receiver's metastore")
+)
+
+// checkedParameter is in the query of each request for a server that has a row. If a server of release
+// 0.5 has taken its address, that one ignores the headers, but refuses a parameter that it does not know.
+const checkedParameter = "nova_forwarded=1&"
+
+// Identify names this process and the server at a URL in a request. If no row has had that URL, only
+// a release before 0.6 accepts the request.
+func (r *Roster) Identify(request *http.Request, url string) {
+	request.Header.Set(SenderHeader, r.config.ID)
+	request.Header.Set(receiverHeader, Anonymous)
+	view := r.View()
+	if view.At(url) == nil && r.isNew(url) && r.Refresh(request.Context()) == nil { // It may have just started.
+		r.rowless.Store(url, true)
+		view = r.View()
+	}
+	if view.At(url) == nil {
+		view = r.remembered()
+	} else {
+		request.URL.RawQuery = checkedParameter + request.URL.RawQuery
+	}
+	if m := view.At(url); m != nil {
+		request.Header.Set(receiverHeader, m.ID)
+	}
+}
+
+// isNew reports whether the rows were not read for a URL's sake lately.
+func (r *Roster) isNew(url string) bool {
+	_, looked := r.rowless.Load(url)
+	return !looked
+}
+
+// Accept takes what Identify has added out of an admitted request's query, and signs the answer.
+func (r *Roster) Accept(request *http.Request, answer http.Header) {
+	if query, named := strings.CutPrefix(request.URL.RawQuery, checkedParameter); named {
+		request.URL.RawQuery = query
+		answer.Set(receiverHeader, r.config.ID)
+	}
+}
+
+// CheckAnswer returns an error if another process than the one named has refused a request.
+func (r *Roster) CheckAnswer(answer *http.Response) error {
+	from := answer.Header.Get(receiverHeader)
+	answer.Header.Del(receiverHeader)
+	if from != "" {
+		r.answered.Store(from, true)
+	} else if answer.StatusCode == http.StatusBadRequest && strings.HasPrefix(answer.Request.URL.RawQuery, checkedParameter) {
+		return errOtherReceiver
+	}
+	return nil
+}
+
+// Admit returns an error if a request comes from a process that may be of another cluster. The
+// requests of clients pass.
+func (r *Roster) Admit(ctx context.Context, header http.Header) error {
+	sender := header.Get(SenderHeader)
+	switch {
+	case r.isForAnother(header):
+		return errOtherReceiver
+	case sender == "" || r.knows(sender):
+		return nil
+	}
+	err := r.Refresh(ctx)
+	if err == nil && sender == Anonymous {
+		err = r.findOldStar(ctx)
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w, or that does not answer", errStranger)
+	case !r.knows(sender):
+		return errStranger
+	}
+	return nil
+}
+
+func (r *Roster) isForAnother(header http.Header) bool {
+	receiver := header.Get(receiverHeader)
+	return receiver != "" && receiver != r.config.ID
+}
+
+func (r *Roster) knows(sender string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if sender == Anonymous {
+		return time.Since(r.oldStar) < currentFor
+	}
+	_, known := r.known[sender]
+	return known
+}
+
+// findOldStar looks for a registered star whose process has no row, as during a rolling upgrade.
+func (r *Roster) findOldStar(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	from, end := keys.StarsRange()
+	stars, err := r.config.Meta.Rows(ctx, 0, from, end, maxMembers)
+	view := r.View()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, row := range stars.Rows {
+		if star, err := format.DecodeStar(row.Val); err == nil && (star.URL == "" || view.At(star.URL) == nil) {
+			r.oldStar = time.Now()
+		}
+	}
+	return err
+}

@@ -1,0 +1,74 @@
+// Package roster lets the processes of a cluster know each other. Each keeps one leased row, a Member,
+// and reads those of the others.
+//
+//	roster.go    writes and reads the rows
+//	identity.go  refuses a request of a process that has no row here
+//	probes.go    finds out which buckets and servers a process reaches
+//	aside.go     decides whether it should leave its work to the others
+//	outcomes.go  counts what becomes of clients' requests
+//	route.go     passes the choice of a leader between the front and the service
+//	problems.go  tells operators
+//
+// Only identity.go protects records. A wrong decision elsewhere costs a failover.
+package roster
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/prod/exec"
+)
+
+// Member is what a process says of itself.
+type Member struct {
+	ID      string  `json:"id"`            // of this start of the process
+	Name    string  `json:"name"`          // of its first star, or of its auditor
+	URL     string  `json:"url,omitempty"` // "": it has no star
+	Audits  bool    `json:"audits,omitempty"`
+	Started core.Ms `json:"started_ms"`
+	Written core.Ms `json:"written_ms"`
+
+	Stopping  bool     `json:"stopping,omitempty"`
+	Aside     string   `json:"stands_aside,omitempty"`    // why it leaves its work to the others
+	Isolated  bool     `json:"-"`                         // it has lost the metastore, and another server has not
+	Failing   []string `json:"failing_buckets,omitempty"` // sorted
+	Lost      int      `json:"lost_buckets,omitempty"`    // how many are failing, once that has lasted
+	Checks    int      `json:"bucket_checks,omitempty"`   // how often it has tried to write to every bucket
+	Unreached []string `json:"unreached,omitempty"`       // IDs of servers
+
+	Leads    int     `json:"led_streams"`
+	Forwards float64 `json:"forwards_per_second"`
+	Failures string  `json:"failures,omitempty"` // of clients' requests, if they last
+
+	Settings map[string]string `json:"settings,omitempty"` // by flag: those on which all servers must agree
+
+	rev int64 // of the row
+}
+
+// IsServer reports whether the process has stars.
+func (m *Member) IsServer() bool { return m.URL != "" }
+
+// Works reports whether the process takes streams or duties.
+func (m *Member) Works() bool { return !m.Stopping && m.Aside == "" }
+
+// memberKey lies in the audit log, where every release accepts pages that it cannot decode.
+func memberKey(id string) string { return keys.Diary("member."+id, 1) }
+
+// maxMembers bounds the rows that are read.
+const maxMembers = 1000
+
+// Read returns the live processes. Those of releases before 0.6 have no row.
+func Read(ctx context.Context, meta exec.Database) (all []Member, err error) {
+	prefix := strings.TrimSuffix(memberKey("x"), "x/01")
+	page, err := meta.Rows(ctx, 0, prefix, keys.PrefixEnd(prefix), maxMembers)
+	for _, row := range page.Rows {
+		m := Member{rev: row.Rev}
+		if json.Unmarshal([]byte(row.Val), &m) == nil { // Otherwise it is a page of an auditor with such a name.
+			all = append(all, m)
+		}
+	}
+	return all, err
+}

@@ -1,0 +1,272 @@
+package roster
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"nova/core"
+	"nova/prod/exec"
+)
+
+const (
+	// readEvery is the time between two reads of the rows. Those on demand are readGap apart.
+	readEvery, readGap = time.Second, 20 * time.Millisecond
+	// requestTimeout bounds a request to the metastore.
+	requestTimeout = 2 * time.Second
+	// A row is written at once if its state has changed, after countsEvery if only its counts have,
+	// and otherwise after rewriteEvery.
+	countsEvery, rewriteEvery = 5 * time.Second, 20 * time.Second
+	// currentFor is how long decisions rest on one read.
+	currentFor = 5 * time.Second
+	// rememberFor is how long a process stays known without its row: it may only have lost its lease.
+	rememberFor = time.Minute
+)
+
+// Config is what a Roster needs of its process.
+type Config struct {
+	ID      string
+	Meta    exec.Database
+	Session exec.Session // holds the row
+	Now     func() core.Ms
+	Buckets Buckets
+	Peers   http.RoundTripper // to other servers
+}
+
+// Roster is one process's part in the roster, and its copy of the rows.
+type Roster struct {
+	config   Config
+	describe func(*Member) // see Join
+	outcomes outcomes
+	rowless  sync.Map // URLs for which Identify has read the rows since the last regular read
+	answered sync.Map // IDs of the servers that have answered a forwarded request since the last probes
+
+	reading chan struct{} // holds a token during a read
+	writing chan struct{} // holds a token during a write, and guards written
+	written Member
+
+	mu        sync.Mutex
+	self      Member
+	others    []Member              // replaced, never changed
+	listed    bool                  // the last read has found the process's own row
+	read      time.Time             // when that read began
+	known     map[string]seenMember // by ID
+	oldStar   time.Time             // when a star without a row was last seen
+	confirmed int                   // checks in a row after which a peer has reached more buckets
+}
+
+// seenMember is the last row that was read of a process.
+type seenMember struct {
+	Member
+	missed time.Time // when a read first lacked the row; zero: the last read had it
+}
+
+// New returns a roster that has read and written nothing.
+func New(c Config) *Roster {
+	return &Roster{
+		config: c, self: Member{ID: c.ID, Started: c.Now()}, known: map[string]seenMember{},
+		reading: make(chan struct{}, 1), writing: make(chan struct{}, 1),
+	}
+}
+
+// Join tries once to write the process's row and to read the others. From now on, describe fills in
+// what the roster cannot know: name, roles, led streams and settings.
+func (r *Roster) Join(ctx context.Context, describe func(*Member)) {
+	r.describe = describe
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	r.update(describe)
+	r.publish(ctx)
+	_ = r.Refresh(ctx) // Run tries again.
+}
+
+// Run keeps the row and the copy current until ctx ends.
+func (r *Roster) Run(ctx context.Context) {
+	var all sync.WaitGroup
+	all.Go(func() { r.checkBuckets(ctx) })
+	all.Go(func() { r.checkServers(ctx) })
+	for range Ticks(ctx, readEvery) {
+		if r.Refresh(ctx) == nil {
+			r.rowless.Clear()
+			r.publish(ctx)
+		}
+	}
+	all.Wait()
+}
+
+// Ticks yields at an interval until ctx ends.
+func Ticks(ctx context.Context, every time.Duration) func(yield func() bool) {
+	return func(yield func() bool) {
+		for tick := time.Tick(every); ; {
+			select {
+			case <-tick:
+			case <-ctx.Done():
+			}
+			if ctx.Err() != nil || !yield() {
+				return
+			}
+		}
+	}
+}
+
+// Close removes the row. If ctx has ended, the row stays until its lease runs out.
+func (r *Roster) Close(ctx context.Context) error { return r.config.Session.Close(ctx) }
+
+// Announce changes the process's row, and tries to write it at once.
+func (r *Roster) Announce(ctx context.Context, change func(*Member)) {
+	r.update(change)
+	r.publish(ctx)
+}
+
+func (r *Roster) update(change func(*Member)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change(&r.self)
+}
+
+// publish writes the row if that is due. After a failure it is still due.
+func (r *Roster) publish(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	select {
+	case r.writing <- struct{}{}:
+		defer func() { <-r.writing }()
+	case <-ctx.Done():
+		return
+	}
+	r.mu.Lock()
+	r.describe(&r.self)
+	r.self.Forwards, r.self.Failures = r.outcomes.summary()
+	r.self.Written = r.config.Now()
+	next, listed := r.self, r.listed
+	r.mu.Unlock()
+	if listed && !isDue(r.written, next) {
+		return
+	}
+	text, _ := json.Marshal(next) // It has only strings and finite numbers.
+	reply, _ := r.config.Session.Txn(ctx, []core.Write{core.PutLeased(memberKey(next.ID), string(text))})
+	if reply.Outcome == core.OK {
+		r.written = next
+	}
+}
+
+func isDue(last, next Member) bool {
+	age := (time.Duration(next.Written-last.Written) * time.Millisecond).Abs()
+	last.Written = next.Written
+	if age < countsEvery {
+		last.Leads, last.Forwards, last.Failures = next.Leads, next.Forwards, next.Failures
+	}
+	return age >= rewriteEvery || !reflect.DeepEqual(last, next)
+}
+
+// Refresh returns once the copy is no older than the call. Concurrent calls share a read.
+func (r *Roster) Refresh(ctx context.Context) error {
+	called := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	select {
+	case r.reading <- struct{}{}:
+		defer func() { <-r.reading }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if !r.read.Before(called) {
+		return nil
+	}
+	time.Sleep(time.Until(r.read.Add(readGap)))
+	began := time.Now()
+	all, err := Read(ctx, r.config.Meta)
+	if err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id, seen := range r.known {
+		if seen.missed.IsZero() {
+			r.known[id] = seenMember{seen.Member, began}
+		} else if began.Sub(seen.missed) > rememberFor {
+			delete(r.known, id)
+		}
+	}
+	for _, m := range all {
+		r.known[m.ID] = seenMember{Member: m}
+	}
+	r.others = slices.DeleteFunc(all, func(m Member) bool { return m.ID == r.config.ID })
+	r.listed, r.read = len(r.others) < len(all), began
+	return nil
+}
+
+// View is the roster at one moment. Nobody may change its slices.
+type View struct {
+	Self    Member
+	Others  []Member
+	Current bool // the rows were read a moment ago
+}
+
+// View returns what the process knows now.
+func (r *Roster) View() View {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return View{r.self, r.others, time.Since(r.read) < currentFor}
+}
+
+// remembered is View with the processes whose rows have gone a short while ago.
+func (r *Roster) remembered() View {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	view := View{Self: r.self}
+	for _, id := range slices.Sorted(maps.Keys(r.known)) {
+		if id != r.self.ID {
+			view.Others = append(view.Others, r.known[id].Member)
+		}
+	}
+	return view
+}
+
+// At returns the server at a URL, or nil. Of a killed process and its successor, it is the latter.
+func (v *View) At(url string) (found *Member) {
+	if url == v.Self.URL {
+		return &v.Self
+	}
+	for i := range v.Others {
+		if m := &v.Others[i]; m.URL == url && (found == nil || m.rev > found.rev) {
+			found = m
+		}
+	}
+	return found
+}
+
+// Reaches reports whether a server answers this process, as far as it knows.
+func (v *View) Reaches(m *Member) bool { return !slices.Contains(v.Self.Unreached, m.ID) }
+
+// TakesStreams reports whether streams may be sent to the server at a URL.
+func (v *View) TakesStreams(url string) bool {
+	m := v.At(url)
+	return m != nil && m.IsServer() && m.Works() && v.Reaches(m)
+}
+
+// HasOtherServer reports whether another server takes streams.
+func (v *View) HasOtherServer() bool {
+	return slices.ContainsFunc(v.Others, func(m Member) bool { return m.URL != v.Self.URL && v.TakesStreams(m.URL) })
+}
+
+// HasOtherAuditor reports whether another process takes duties.
+func (v *View) HasOtherAuditor() bool {
+	return slices.ContainsFunc(v.Others, func(m Member) bool { return m.Audits && m.Works() })
+}
+
+// Peers returns the processes that could do this one's work: servers for a server, and otherwise those
+// with an auditor.
+func (v *View) Peers() []Member {
+	return slices.DeleteFunc(slices.Clone(v.Others), func(m Member) bool {
+		if v.Self.IsServer() {
+			return m.Stopping || !m.IsServer() || m.URL == v.Self.URL
+		}
+		return m.Stopping || !m.Audits
+	})
+}
