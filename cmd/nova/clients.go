@@ -12,6 +12,9 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -32,6 +35,9 @@ type clientFlags struct {
 	connections         uint
 	origins             []string
 	insecure            bool
+
+	spread        bool
+	shutdownDelay time.Duration
 }
 
 func (c *clientFlags) register(f *pflag.FlagSet) {
@@ -46,6 +52,13 @@ func (c *clientFlags) register(f *pflag.FlagSet) {
 	f.UintVar(&c.connections, "max-connections", 0, fmt.Sprintf("maximum number of client connections; further ones get 503 (0: %d for each MiB of --memory-mib)", connectionsPerMiB))
 	f.StringSliceVar(&c.origins, "allow-origin", nil, "origins whose web pages may call the API, such as https://app.example.com (*: all; none: no page may)")
 	f.BoolVar(&c.insecure, "insecure", false, "allow a --listen address beyond loopback without --tokens")
+	f.BoolVar(&c.spread, "spread-streams", true, "spread the streams over the ready servers; with false, a stream without a leader goes to the oldest server, which saves PUTs")
+	f.DurationVar(&c.shutdownDelay, "shutdown-delay", 3*time.Second, "how long clients are still served after SIGTERM while /readyz fails, if another server runs: give the time that the load balancer needs to notice")
+}
+
+// settings are those that make a client's answer depend on the server that it reaches, by flag.
+func (c *clientFlags) settings() map[string]string {
+	return map[string]string{"domain": c.domain, "location": c.location, "allow-origin": strings.Join(slices.Sorted(slices.Values(c.origins)), ",")}
 }
 
 // check refuses to let everybody in by mistake: whoever reaches a star without tokens may trim
@@ -54,6 +67,9 @@ func (c *clientFlags) check() error {
 	host, _, err := net.SplitHostPort(c.listen)
 	if err != nil {
 		return fmt.Errorf("--listen %s: %w", c.listen, err)
+	}
+	if c.shutdownDelay < 0 {
+		return fmt.Errorf("--shutdown-delay is %v: give 0 or more", c.shutdownDelay)
 	}
 	if (c.cert == "") != (c.key == "") {
 		return fmt.Errorf("--tls-cert and --tls-key go together: give both")

@@ -172,10 +172,10 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) er
 	var undo cleanup
 	defer undo.run()
 	s.memory.limit(log, 11) // Less than a star's heap gets: etcd maps its file into the process.
-	probes := newWeb(slog.New(slog.DiscardHandler))
-	stopProbes := sync.OnceFunc(func() { _ = probes.Run() }) // It has no part that could fail.
+	var probes cleanup
+	stopProbes := sync.OnceFunc(probes.run)
 	defer stopProbes()
-	if err := s.cluster.served.start(ctx, log, func() error { return s.serveProbes(probes, log) }, &undo); err != nil {
+	if err := s.cluster.served.start(ctx, log, func() error { return s.serveProbes(log, &probes) }, &undo); err != nil {
 		return err
 	}
 	on, err := s.open(ctx, c, log)

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,9 +19,15 @@ import (
 	"nova/prod/s3store"
 )
 
-// serveProbes tells supervisors that the process lives and is not ready, until w ends. They
+// usualStart is how long a server on PostgreSQL keeps the clients' port closed while it starts. A balancer
+// without probes passes over a closed port, and would pass refusals on to its clients.
+const usualStart = 5 * time.Second
+
+// serveProbes tells supervisors that the process lives and is not ready, until undo runs. They
 // would otherwise kill it during a restore.
-func (s *server) serveProbes(w *web, log *slog.Logger) error {
+func (s *server) serveProbes(log *slog.Logger, undo *cleanup) error {
+	w := newWeb(slog.New(slog.DiscardHandler))
+	undo.add(func() { _ = w.Run() }) // It has no part that could fail.
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("ok\n")) })
 	const why = "not ready: the process is opening or restoring its cluster"
@@ -32,11 +39,27 @@ func (s *server) serveProbes(w *web, log *slog.Logger) error {
 		_, _ = w.Write(body)
 	})
 	secure, err := s.clients.certificate(log, nil)
-	if err == nil {
-		_, err = w.serveWith(secure, defaultConnections, s.clients.listen, "clients", mux)
+	listen := func() error {
+		_, err := w.serveWith(secure, defaultConnections, s.clients.listen, "clients", mux)
+		return err
+	}
+	_, shared := s.cluster.served.(*sharedDatabase)
+	if err == nil && !shared {
+		err = listen()
 	}
 	if err == nil && s.metrics.address != "" {
 		_, err = w.serve(s.metrics.address, "metrics", mux)
+	}
+	if err == nil && shared {
+		var once sync.Once
+		undo.add(func() { once.Do(func() {}) })
+		time.AfterFunc(usualStart, func() {
+			once.Do(func() {
+				if err := listen(); err != nil {
+					log.Error("the start will fail unless the address becomes free", "err", err)
+				}
+			})
+		})
 	}
 	return err
 }

@@ -3,6 +3,8 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"nova/core"
@@ -41,6 +43,37 @@ func (l *ledStreams) use(stream uint64) bool {
 func (l *ledStreams) remove(stream uint64) {
 	delete(l.current, stream)
 	delete(l.previous, stream)
+}
+
+// Led is the number of LedStreams.
+func (s *Star) Led() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.led.current) + len(s.led.previous)
+}
+
+// LedStreams returns, in order, the streams for which Leads is true. It does not count as their use.
+func (s *Star) LedStreams() []uint64 {
+	s.mu.Lock()
+	all := slices.AppendSeq(slices.Collect(maps.Keys(s.led.current)), maps.Keys(s.led.previous))
+	s.mu.Unlock()
+	slices.Sort(all)
+	return all
+}
+
+// LeaveAll wakes the followers of a star that has ended.
+func (s *Star) LeaveAll() {
+	for _, stream := range s.recent.Awaited() {
+		s.Leave(stream)
+	}
+}
+
+// Abandon is Kill that also gives the registration back, so that others take the streams at once. It
+// needs no bucket.
+func (s *Star) Abandon(ctx context.Context) error {
+	s.cancel(errKilled)
+	<-s.done
+	return s.host.releaseLeases(ctx)
 }
 
 // forgetIdle begins a new period if the last is over.

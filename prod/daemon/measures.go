@@ -21,6 +21,7 @@ type measures struct {
 	refScans *prometheus.CounterVec
 	served   *prometheus.HistogramVec // requests of clients
 	unknown  prometheus.Counter       // headers of those
+	roster   []prometheus.Collector   // see NewRoster
 }
 
 // durations are the bounds of all histograms, in seconds.

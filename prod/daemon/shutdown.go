@@ -62,7 +62,7 @@ func (s *Shutdown) Run() error {
 	s.begin()
 	var failed error
 	for _, p := range []phase{
-		{"clients are served", time.Second, s.endClients},
+		{"clients are served", 4 * time.Second, s.endClients},
 		{"stars absorb what they took in, and hand their streams back", 15 * time.Second, s.endStars},
 		{"auditors and sessions give their leases back", 2 * time.Second, s.endLeases},
 	} {

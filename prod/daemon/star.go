@@ -48,6 +48,7 @@ type Star struct {
 	polls  sync.WaitGroup // They use the driver, which may be closed as soon as done is.
 
 	giving  sync.RWMutex // read-locked from a request's entry in waiting until it is queued
+	closing atomic.Bool  // the machine takes no request that is queued from now on
 	lastID  atomic.Uint64
 	mu      sync.Mutex
 	waiting map[uint64]chan serve.Answer
@@ -165,6 +166,9 @@ func (s *Star) sendRequest(ctx context.Context, r serve.Request) (serve.Answer, 
 func (s *Star) giveRequest(ctx context.Context, r serve.Request) (answer func() (serve.Answer, error), err error) {
 	s.giving.RLock()
 	defer s.giving.RUnlock()
+	if s.closing.Load() && r.Verb != serve.VerbClose {
+		return nil, ReasonError(serve.Closing)
+	}
 	var to <-chan serve.Answer
 	r.ID, to = s.expectAnswer()
 	if err := s.queue.Push(ctx, r.Encode()); err != nil {
@@ -320,6 +324,7 @@ func (s *Star) Err() error {
 // gives its registration back. When ctx ends before it has, the star is dropped
 // as it is, like by Kill.
 func (s *Star) Close(ctx context.Context) error {
+	s.refuseRequests(ctx)
 	a, err := s.sendRequest(ctx, serve.Request{Verb: serve.VerbClose})
 	if err == nil && a.Outcome != serve.Closed {
 		err = ReasonError(a.Reason)
@@ -338,6 +343,17 @@ func (s *Star) Close(ctx context.Context) error {
 		return errors.Join(s.Err(), fmt.Errorf("close star %s: %w", s.id, err))
 	}
 	return s.Err()
+}
+
+// refuseRequests returns once no request can be queued behind a close, where it would end as undecided.
+func (s *Star) refuseRequests(ctx context.Context) {
+	s.closing.Store(true)
+	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+		if s.giving.TryLock() { // Lock would outlast ctx if the queue is full.
+			s.giving.Unlock()
+			return
+		}
+	}
 }
 
 var errKilled = errors.New("the star was killed")

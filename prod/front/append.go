@@ -21,12 +21,12 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	}
 	switch e.Media {
 	case s2.Session:
-		return h.appendSession(w, r, at)
+		return h.appendAcrossLeaders(w, r, e.Media, func(w http.ResponseWriter, r *http.Request) error { return h.appendSession(w, r, at) })
 	case s2.Text, s2.Lines:
 		if e.Base64 {
 			return s2.Errorf(s2.CodeBadHeader, `S2-Format does not apply to lines: leave it out, and send {"base64": "…"} as application/x-ndjson`)
 		}
-		return h.appendLines(w, r, at, e.Media)
+		return h.appendAcrossLeaders(w, r, e.Media, func(w http.ResponseWriter, r *http.Request) error { return h.appendLines(w, r, at, e.Media) })
 	}
 	answer, err := s2.AckEncoding(r.Header)
 	if err != nil {
@@ -48,26 +48,28 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	if err := h.authorizeBatch(r, at, &in); err != nil {
 		return err
 	}
-	s, err := h.open(w, r, at, ToAppend, intent{batch: &in}, body)
-	if err != nil {
-		return unlessForwarded(err)
-	}
-	defer s.Close()
-	appender, err := h.appender(r, at, s)
-	if err != nil {
-		return err
-	}
-	promise, err := appender.Add(r.Context(), &in)
-	if err != nil {
-		return err
-	}
-	_ = from.Close() // What waits for the store is no longer the client's to hold.
-	ack, err := promise(r.Context())
-	if err != nil {
-		return err
-	}
-	h.answer(w, r, http.StatusOK, answer.Media, ack.Encode(answer))
-	return nil
+	return h.repeating(w, r, func(w http.ResponseWriter, r *http.Request) error {
+		s, err := h.open(w, r, at, ToAppend, intent{batch: &in}, body)
+		if err != nil {
+			return unlessForwarded(err)
+		}
+		defer s.Close()
+		appender, err := h.appender(r, at, s)
+		if err != nil {
+			return err
+		}
+		promise, err := appender.Add(r.Context(), &in)
+		if err != nil {
+			return err
+		}
+		_ = from.Close() // What waits for the store is no longer the client's to hold.
+		ack, err := promise(r.Context())
+		if err != nil {
+			return err
+		}
+		h.answer(w, r, http.StatusOK, answer.Media, ack.Encode(answer))
+		return nil
+	})
 }
 
 // appender begins the appends of a request. Usage counts their plaintext.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"time"
 
 	"nova/prod/s2"
 )
@@ -67,7 +68,9 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Addre
 	draining, stop := h.untilDrained(r)
 	defer stop()
 	for p := range onTheirWay {
+		began := time.Now()
 		ack, err := p.wait(draining)
+		h.countOutcome(draining, began, err)
 		var frame []byte
 		if err == nil {
 			frame, err = s2.EncodeFrame(ack.Encode(s2.Encoding{Media: s2.Session}), s2.NoCompression, h.advisesReconnect(r))

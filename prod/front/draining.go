@@ -29,7 +29,7 @@ func (h *handler) advisesReconnect(r *http.Request) bool {
 }
 
 // drainWithin bounds how long a closing star waits for the acknowledgements of a session.
-const drainWithin = time.Second
+const drainWithin = 3 * time.Second
 
 // untilDrained returns a context that ends with the request, but later once the process is ending:
 // the read deadline that cuts a body short also ends the context of an HTTP/1 request.

@@ -17,12 +17,13 @@ import (
 	"syscall"
 	"time"
 
+	"nova/prod/internal/roster"
 	"nova/prod/s2"
 )
 
 // forwardedHeader is on requests that another star sent here. Such a request goes no further:
 // two stars that take each other for a stream's server would send it to and fro.
-const forwardedHeader = "Nova-Forwarded"
+const forwardedHeader = roster.SenderHeader
 
 func wasForwarded(r *http.Request) bool { return r.Header.Get(forwardedHeader) != "" }
 
@@ -112,6 +113,8 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 		defer drained()
 		up.ending = h.Ending
 		defer onEnd(h.Ending, func() { up.interruptIn(lastWords) })()
+	} else if r.Method == http.MethodPost && body == nil { // Later than a leader that ends too, which reports the progress.
+		defer onEnd(h.Ending, func() { up.interruptIn(2 * lastWords) })()
 	}
 	ctx, stop := h.whileThere(ctx, to)
 	defer stop()
@@ -127,7 +130,7 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 		ErrorLog:      slog.NewLogLogger(h.Log.Handler(), slog.LevelDebug),
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host = star.Scheme, star.Host
-			p.Out.Header.Set(forwardedHeader, "1")
+			h.identify(p.Out, to)
 			if session && p.Out.Body != nil {
 				p.Out.ContentLength = -1 // It may be cut.
 			}
@@ -137,6 +140,9 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 			}
 		},
 		ModifyResponse: func(answer *http.Response) error {
+			if err := h.takeRefusal(ctx, w, answer); err != nil {
+				return err
+			}
 			w.Header()["Connection"] = connection
 			up.keepConnection(w.Header())
 			if session && answer.StatusCode == http.StatusOK {
@@ -156,6 +162,8 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 	switch {
 	case failed == nil:
 		return errForwarded
+	case didNothing(failed):
+		return failed
 	case !up.sent.Load():
 		err := s2.Errorf(s2.CodeHotServer, "the star that serves the stream cannot be reached: %v", failed)
 		if errors.Is(failed, syscall.ECONNREFUSED) {

@@ -71,8 +71,12 @@ func checkFirstBatch(in *s2.AppendInput, mode s2.TimestampingMode) error {
 	return nil
 }
 
-// wantedID returns the id in If-Match, or "" if any stream of the name will do.
+// wantedID returns the id in If-Match, or "" if any stream of the name will do. A session that
+// goes on at another leader has the id in streamIDHeader, because an append takes no If-Match.
 func wantedID(h http.Header) string {
+	if id := h.Get(streamIDHeader); id != "" {
+		return id
+	}
 	if id := strings.Trim(h.Get("If-Match"), `"`); id != "*" {
 		return id
 	}

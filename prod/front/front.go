@@ -12,11 +12,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
 
 	"nova/prod/budget"
+	"nova/prod/internal/roster"
 	"nova/prod/s2"
 )
 
@@ -38,6 +40,9 @@ type Config struct {
 	Location string
 	// Headers, unless nil, counts each request header that begins with S2- and is not known.
 	Headers interface{ CountUnknownHeader() }
+	// Roster, unless nil, has the processes of the cluster; package wiring sets it. Only they may
+	// forward requests then, and a request goes on when its stream moves.
+	Roster *roster.Roster
 }
 
 // Memory is the pools from which clients draw what they hold. A pool that is nil gets the size
@@ -60,6 +65,8 @@ type handler struct {
 	windows   windows
 	refusals  *rate.Limiter
 	plaintext rate.Sometimes // logs that a key is ignored
+	strangers rate.Sometimes // logs that a forwarded request is refused
+	replayed  atomic.Int64   // see replayAll
 }
 
 // New returns the handler of all requests of clients.
@@ -90,7 +97,7 @@ func newHandler(c Config) *handler {
 	return &handler{
 		Config: c, heartbeat: func() time.Duration { return 5*time.Second + rand.N(10*time.Second) },
 		unknown: unknownHeaders{logged: map[string]bool{}}, refusals: newRefusalLimiter(),
-		plaintext: rate.Sometimes{Interval: logPlaintextEvery},
+		plaintext: rate.Sometimes{Interval: logPlaintextEvery}, strangers: rate.Sometimes{Interval: time.Minute},
 	}
 }
 
@@ -114,7 +121,7 @@ func (h *handler) table() map[string]route {
 		"DELETE /v1/streams/{stream}": h.deleteStream,
 
 		"POST /v1/streams/{stream}/records":     h.append,
-		"GET /v1/streams/{stream}/records":      h.read,
+		"GET /v1/streams/{stream}/records":      h.readAcrossLeaders,
 		"GET /v1/streams/{stream}/records/tail": h.tail,
 
 		"GET /v1/access-tokens":         h.listTokens,
@@ -136,7 +143,11 @@ func (h *handler) routes() http.Handler {
 	for pattern := range routes {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			h.noteUnknownHeaders(r)
-			if err := dispatch(routes, w, r); err != nil {
+			err := h.admit(w, r)
+			if err == nil {
+				err = dispatch(routes, w, r)
+			}
+			if err != nil {
 				h.refuse(w, r, err)
 			}
 		})
@@ -173,7 +184,7 @@ func noRoute(w http.ResponseWriter, r *http.Request) error {
 
 // refuse answers with an error.
 func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
-	status, body := s2.EncodeError(err)
+	status, body := s2.EncodeError(h.explainUnknownToken(r, err))
 	h.logFailure(r, status, err)
 	if status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", "Bearer")
@@ -192,7 +203,10 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 // logFailure tells the operator of an error that is not the client's. The query stays out: a
 // proxy before the star may want a secret there.
 func (h *handler) logFailure(r *http.Request, status int, err error) {
-	h.countFailure(r, status)
+	if h.isHandover(r, err) {
+		return
+	}
+	h.countFailure(r, status, err)
 	if status >= 500 && status != http.StatusNotImplemented && r.Context().Err() == nil {
 		h.Log.Warn("a request failed", "method", r.Method, "path", r.URL.Path, "basin", r.Header.Get("S2-Basin"), "err", err)
 	}
@@ -284,6 +298,10 @@ func (h *handler) tail(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	return h.repeating(w, r, func(w http.ResponseWriter, r *http.Request) error { return h.answerTail(w, r, at) })
+}
+
+func (h *handler) answerTail(w http.ResponseWriter, r *http.Request, at Address) error {
 	s, err := h.open(w, r, at, ToRead, intent{tail: true}, nil)
 	if err != nil {
 		return unlessForwarded(err)

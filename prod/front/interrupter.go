@@ -46,7 +46,7 @@ func fullDuplex(w http.ResponseWriter, r *http.Request) {
 func (i *interrupter) keepConnection(header http.Header) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.over {
+	if i.over && header.Get(drainingHeader) == "" {
 		header.Del("Connection")
 	}
 }

@@ -81,6 +81,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 	if d.single { // A short page costs another request, so only the encoded batch counts as its share.
 		d.memory.shares = int64(d.cost)
 	}
+	began := time.Now()
 	if err = d.run(ctx); errors.Is(err, errClosing) && !h.advisesReconnect(r) {
 		err = errLeaderClosing
 	}
@@ -88,7 +89,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 		err = s2.Errorf(s2.CodeRateLimited, "the read is cut off: %v", budget.ErrRecalled)
 	}
 	if err != nil {
-		err = cmp.Or(lapsed(ctx), err)
+		err = d.handOn(w, r, e.Media, began, cmp.Or(lapsed(ctx), err))
 	}
 	if err == nil || !out.started() {
 		return err
@@ -112,6 +113,8 @@ type reading struct {
 	dataOnly   bool            // commands are neither sent nor counted
 	single     bool            // the answer is one batch
 	encryption *encrypt.Stream // nil: the stream is plain
+
+	positioned bool // the read has found its start
 
 	next     uint64 // records are missing from here on
 	gathered int    // records that bounds has taken and out has not
@@ -139,6 +142,7 @@ func (d *reading) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	d.positioned = true
 	var waiting, heard time.Time // since when there is no new record; when the client heard of the stream last
 	for {
 		before := d.next

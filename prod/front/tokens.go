@@ -15,9 +15,11 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"nova/internal/human"
 	"nova/internal/linefile"
 	"nova/prod/internal/access"
 	"nova/prod/s2"
@@ -86,12 +88,17 @@ func (r Right) check() error {
 // Tokens says who may do what, by a file that is read again when it changes. nil allows
 // everything to everybody.
 type Tokens struct {
-	file *changing[map[string][]access.Grant]
+	file *changing[tokenFile]
+}
+
+type tokenFile struct {
+	grants map[string][]access.Grant // by the token's hash
+	digest string
 }
 
 // ReadTokens reads a file of tokens. If it cannot be read later, what it said last holds on.
 func ReadTokens(path string, log *slog.Logger) (*Tokens, error) {
-	file, err := newChanging(log, func() (map[string][]access.Grant, error) { return readTokens(path) }, path)
+	file, err := newChanging(log, func() (tokenFile, error) { return readTokens(path) }, path)
 	return &Tokens{file}, err
 }
 
@@ -99,13 +106,26 @@ func ReadTokens(path string, log *slog.Logger) (*Tokens, error) {
 // It calls report every time with why the file cannot be used, or with nil.
 func (t *Tokens) Watch(ctx context.Context, report func(error)) { t.file.watch(ctx, report) }
 
-func readTokens(path string) (map[string][]access.Grant, error) {
+// Digest is the same for files that allow the same, whatever their order, names and comments.
+func (t *Tokens) Digest() string {
+	if t == nil {
+		return "no file"
+	}
+	return t.file.get().digest
+}
+
+func readTokens(path string) (tokenFile, error) {
 	rights, err := ReadRights(path)
 	all := map[string][]access.Grant{}
+	var lines []string
 	for _, r := range rights {
 		all[r.SHA256] = append(all[r.SHA256], r.grant())
+		for _, operation := range r.May {
+			lines = append(lines, fmt.Sprintf("%s %q %q %s\n", r.SHA256, r.Basin, r.Prefix, operation))
+		}
 	}
-	return all, err
+	slices.Sort(lines)
+	return tokenFile{all, fmt.Sprintf("%s, digest %.8s", human.Count(int64(len(all)), "token"), hash(strings.Join(slices.Compact(lines), "")))}, err
 }
 
 // ReadRights returns the lines of a file of tokens.
@@ -151,7 +171,7 @@ func (t *Tokens) rights(token string) (Rights, error) {
 	if t == nil {
 		return access.Everything, nil
 	}
-	if grants := t.file.get()[hash(token)]; grants != nil && token != "" {
+	if grants := t.file.get().grants[hash(token)]; grants != nil && token != "" {
 		return Rights{Grants: grants}, nil
 	}
 	return Rights{}, access.ErrUnknown

@@ -3,8 +3,10 @@ package front
 import (
 	"context"
 	"net/http"
+	"strings"
 	"time"
 
+	"nova/prod/budget"
 	"nova/prod/s2"
 )
 
@@ -79,10 +81,14 @@ func (o *countedOutput) encode(b *s2.ReadBatch, last s2.EventID) ([]byte, error)
 }
 
 // countFailure counts an error, unless the client has caused it or has gone.
-func (h *handler) countFailure(r *http.Request, status int) {
+func (h *handler) countFailure(r *http.Request, status int, err error) {
 	failed := status == http.StatusTooManyRequests || status >= 500 && status != http.StatusNotImplemented
 	if failed && h.Usage != nil && r.Context().Err() == nil {
 		h.Usage.CountFailure()
+	}
+	silent := strings.Contains(err.Error(), budget.ErrRecalled.Error()) // An s2.Error keeps only the text of its cause.
+	if failed && !silent && h.Roster != nil && r.Context().Err() == nil {
+		h.Roster.CountFailure(err)
 	}
 }
 

@@ -125,6 +125,9 @@ func (s *Status) printParts(w io.Writer) {
 	if n == 0 {
 		fmt.Fprintf(w, "stars\tnone\n")
 	}
+	for i, server := range s.Servers {
+		_, _ = fmt.Fprintf(w, "%s\t%s  %s\n", head(i, "servers"), human.Quote(server.Name), server.Summary())
+	}
 	for i, a := range s.Auditors {
 		_, _ = fmt.Fprintf(w, "%s\t%s  holds %s of every duty\n", head(i, "auditors"), human.Quote(a.Name), shards(a.Shards))
 	}

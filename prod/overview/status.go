@@ -50,6 +50,8 @@ type Status struct {
 
 	Metastore string `json:"metastore"` // etcd or PostgreSQL; the fields with etcd in their names describe it
 
+	Servers []Server `json:"servers"`
+
 	Backups Backups `json:"backups"`
 	Damage  Damage  `json:"damage"`
 
@@ -134,6 +136,8 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	read("the stores", func() error { s.Stores = o.lookAtStores(ctx); return nil })
 	read("stars and auditors", func() (err error) { s.Stars, s.Auditors, err = o.nodes(ctx); return err })
 	read("the auditors' audit logs", func() (err error) { works, err = o.Works(ctx); return err })
+	var ofServers []string
+	read("the servers", func() (err error) { s.Servers, ofServers, err = o.servers(ctx); return err })
 	read("the backups", func() (err error) { s.Backups, err = o.backups(ctx); return err })
 	read("damage", func() (err error) { s.Damage.Records, s.Damage.Copies, err = o.CountDamage(ctx); return err })
 	read("pauses", func() (err error) { s.Pauses, err = o.Pauses(ctx); return err })
@@ -167,6 +171,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 		g := &s.Space.Garbage[i]
 		g.Late = slices.ContainsFunc(s.Duties, func(d Duty) bool { return d.Name == g.Duty && d.State == Behind })
 	}
+	s.Reasons = append(s.Reasons, ofServers...)
 	s.UnservedClasses = unservedClasses(s.Stars)
 	s.noteFormat(membership)
 	s.judgeBackups(&o.Dials)

@@ -2,12 +2,14 @@ package streams
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/front"
+	"nova/prod/internal/roster"
 )
 
 // growingAtMost bounds firstUses.growing and firstUses.mixed.
@@ -96,11 +98,23 @@ func (s *Service) openNew(ctx context.Context, at front.Address, purpose front.P
 	if b == nil || b.checkFirstUse(ctx, purpose) != nil {
 		return nil, nil
 	}
+	// A name that is probably new goes to its home without a lookup. If another server leads a stream
+	// of that name, the home refuses the request, and the next try reads the rows.
+	if s.places(ctx) {
+		spec, err := s.newSpec(ctx, b, front.NewStreamConfig(ctx))
+		if err != nil || roster.RouteOf(ctx).Repeated {
+			return nil, nil
+		}
+		if err := s.place(ctx, at, spec.Class, ""); errors.As(err, new(*front.Elsewhere)) {
+			return nil, err
+		}
+	}
 	k, err := s.unlessOverloaded(purpose, func() (*known, error) { return s.createShared(ctx, b, at, purpose) })
 	if daemon.Reason(err) == serve.NameTaken {
 		s.firstUses.noteMixed(at.Basin)
 	}
 	if err != nil { // The basin may be stale, or the stream exist. The lookup reports an overload.
+		roster.RouteOf(ctx).Assigns = false
 		return nil, nil
 	}
 	open, err := s.open(ctx, at, k, purpose)
@@ -125,6 +139,11 @@ func (s *Service) createOn(ctx context.Context, at front.Address, purpose front.
 
 // createShared creates a stream for a star of this process, or waits for the request that does.
 func (s *Service) createShared(ctx context.Context, b *basin, at front.Address, purpose front.Purpose) (created *known, err error) {
+	defer func() {
+		if created != nil { // It is claimed for this server.
+			roster.RouteOf(ctx).Assigned = true
+		}
+	}()
 	if use, begun := s.firstUses.join(at); begun {
 		defer func() { s.firstUses.end(at, b, created) }()
 	} else {
@@ -139,7 +158,7 @@ func (s *Service) createShared(ctx context.Context, b *basin, at front.Address, 
 	}
 	id, err := s.createAs(ctx, b, at.Stream, func(current *basin) (serve.Spec, error) {
 		b = current
-		return s.ledSpec(ctx, b, purpose)
+		return s.ledSpec(ctx, b, at, purpose)
 	})
 	if err != nil {
 		return nil, err
@@ -150,12 +169,16 @@ func (s *Service) createShared(ctx context.Context, b *basin, at front.Address, 
 	return s.find(ctx, at)
 }
 
-// ledSpec is the spec of a stream that a star of this process is about to open.
-func (s *Service) ledSpec(ctx context.Context, b *basin, purpose front.Purpose) (serve.Spec, error) {
+// ledSpec is the spec of a stream that a star of this process is about to open. If another server
+// should lead it, that one creates it too, which spares a claim.
+func (s *Service) ledSpec(ctx context.Context, b *basin, at front.Address, purpose front.Purpose) (serve.Spec, error) {
 	if err := b.checkFirstUse(ctx, purpose); err != nil {
 		return serve.Spec{}, err
 	}
 	spec, err := s.newSpec(ctx, b, front.NewStreamConfig(ctx))
+	if err == nil {
+		err = s.place(ctx, at, spec.Class, "")
+	}
 	if own := s.Star(spec.Class); own != nil && s.recentNotices(ctx).Rev != 0 {
 		spec.Leader = own.Leader()
 	}

@@ -10,8 +10,10 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/wait"
 	"nova/prod/daemon"
 	"nova/prod/front"
+	"nova/prod/internal/roster"
 )
 
 const (
@@ -35,8 +37,15 @@ func (s *Service) lead(ctx context.Context, k *known) (*daemon.Star, error) {
 		ctx, done = s.Session.Pressure().UnlessFull(ctx)
 		defer done()
 	}
-	held := false
+	held, ended := false, make(chan struct{})
+	defer func() {
+		k.polling.CompareAndSwap(&ended, nil)
+		close(ended)
+	}()
 	for pause := time.Duration(0); ; pause = min(max(2*pause, firstPause), longestPause) {
+		if err := s.awaitMove(ctx, k); err != nil {
+			return nil, err
+		}
 		star, takeOver, err := s.route(ctx, k, held)
 		if err == nil {
 			err = s.openOn(ctx, star, k.id, takeOver)
@@ -48,14 +57,25 @@ func (s *Service) lead(ctx context.Context, k *known) (*daemon.Star, error) {
 		default:
 			return star, err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		k.awaitTurn(ctx, &ended, pause)
 		if ctx.Err() != nil {
 			return nil, err
 		}
 	}
+}
+
+// awaitTurn pauses the request that polls for a stream's leader. The others wait for its end, because
+// their polls would slow down the settlement that all are waiting for.
+func (k *known) awaitTurn(ctx context.Context, own *chan struct{}, pause time.Duration) {
+	k.polling.CompareAndSwap(nil, own)
+	if other := k.polling.Load(); other != nil && other != own {
+		select {
+		case <-*other:
+		case <-ctx.Done():
+		}
+		return
+	}
+	wait.Sleep(ctx, pause)
 }
 
 func (s *Service) openOn(ctx context.Context, star *daemon.Star, id, takeOver uint64) error {
@@ -74,18 +94,18 @@ func (s *Service) openOn(ctx context.Context, star *daemon.Star, id, takeOver ui
 }
 
 // route chooses the star of this process that opens a stream, and an epoch that it takes over. Or it
-// returns a front.Elsewhere. A stream stays with its leader. One that has none goes to a star of its
-// class, and from format 2 on to any star if there is none.
+// returns a front.Elsewhere. A stream stays with its leader. One that has none goes where place
+// says, or to a star of its class, and from format 2 on to any star if there is none.
 func (s *Service) route(ctx context.Context, k *known, held bool) (star *daemon.Star, takeOver uint64, err error) {
 	own := s.Star(k.stream.Class)
-	if own != nil && !held && k.leader.Load() == nil {
+	if own != nil && !held && k.leader.Load() == nil && !s.places(ctx) {
 		return own, 0, nil
 	}
 	stars, err := s.stars(ctx)
 	if err != nil {
 		return nil, 0, err
 	}
-	at, err := s.leaderOf(ctx, k, stars)
+	at, last, err := s.leaderOf(ctx, k, stars)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -93,6 +113,9 @@ func (s *Service) route(ctx context.Context, k *known, held bool) (star *daemon.
 	leader, led := stars[at.star]
 	switch local := s.Star(leader.Class); {
 	case !led:
+		if err := s.place(ctx, k.address(), k.stream.Class, last); err != nil {
+			return nil, 0, err
+		}
 	case local != nil && local.Process() == leader.Process:
 		if local != own && (own != nil || ofClass != "") && s.handsOver(local, at.epoch) {
 			return nil, 0, fmt.Errorf("the stream is moving to a star of class %s: %w", k.stream.Class, daemon.ReasonError(serve.Held))
@@ -100,6 +123,8 @@ func (s *Service) route(ctx context.Context, k *known, held bool) (star *daemon.
 		return local, 0, nil
 	case s.peers.isEnding(leader.Process, at.epoch):
 		takeOver = at.epoch
+	case s.isUnreached(leader.URL):
+		return nil, 0, fmt.Errorf("star %s leads the stream, and does not answer: %w", at.star, daemon.ReasonError(serve.Held))
 	case leader.URL != "":
 		return nil, 0, &front.Elsewhere{URL: leader.URL}
 	default:
@@ -109,6 +134,7 @@ func (s *Service) route(ctx context.Context, k *known, held bool) (star *daemon.
 	case own != nil:
 		return own, takeOver, nil
 	case ofClass != "":
+		roster.RouteOf(ctx).Assigns = true
 		return nil, 0, &front.Elsewhere{URL: ofClass}
 	case other != nil && s.recentNotices(ctx).Rev != 0:
 		return other, takeOver, nil
@@ -126,8 +152,9 @@ func (s *Service) handsOver(star *daemon.Star, epoch uint64) bool {
 }
 
 // leaderOf returns the open chain of a registered star that has a stream; zero: there is none. A stream
-// stays on a chain while that is open, so its rows are read only once.
-func (s *Service) leaderOf(ctx context.Context, k *known, stars map[string]format.Star) (chain, error) {
+// stays on a chain while that is open, so its rows are read only once. If it has no leader, former
+// is the star that has led it last.
+func (s *Service) leaderOf(ctx context.Context, k *known, stars map[string]format.Star) (_ chain, former string, _ error) {
 	serves := func(c chain) (bool, error) {
 		if _, registered := stars[c.star]; !registered {
 			return false, nil
@@ -136,23 +163,23 @@ func (s *Service) leaderOf(ctx context.Context, k *known, stars map[string]forma
 	}
 	if last := k.leader.Load(); last != nil {
 		if ok, err := serves(*last); ok || err != nil {
-			return *last, err
+			return *last, "", err
 		}
 		k.leader.Store(nil)
 	}
 	rows, err := s.Session.Get(ctx, keys.Notices, keys.Writer(k.id), keys.StreamLease(k.id))
 	if err != nil {
-		return chain{}, err
+		return chain{}, "", err
 	}
 	if rows[0].Rev == 0 {
 		holder, _, _ := strings.Cut(rows[2].Val, "\n")
-		return chain{star: holder}, nil
+		return chain{star: holder}, "", nil
 	}
 	writer, _ := format.DecodeWriter(rows[1].Val) // The open reports a damaged record.
 	c := chain{writer.Star, writer.Epoch}
 	if ok, err := serves(c); !ok {
-		return chain{}, err
+		return chain{}, c.star, err
 	}
 	k.leader.Store(&c)
-	return c, nil
+	return c, "", nil
 }

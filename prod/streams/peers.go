@@ -143,12 +143,38 @@ func (s *Service) Refused(url string) {
 	}
 }
 
-// Gone reports whether the star that had a URL was seen to lose its registration.
+func (p *peers) hasRefused(process string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, refused := p.ended[process]
+	return refused
+}
+
+// Gone reports whether the star that had a URL was seen to lose its registration, or has stopped
+// answering. A server that stops in good order still answers what it has taken.
 func (s *Service) Gone(ctx context.Context, url string) bool {
+	if s.isUnreached(url) {
+		return true
+	}
 	_, err := s.stars(ctx)
 	s.peers.mu.Lock()
-	defer s.peers.mu.Unlock()
-	return err == nil && !s.peers.left[url].IsZero()
+	left := err == nil && !s.peers.left[url].IsZero()
+	s.peers.mu.Unlock()
+	if !left || s.Roster == nil || s.Roster.Refresh(ctx) != nil {
+		return left
+	}
+	view := s.Roster.View()
+	server := view.At(url)
+	return server == nil || !server.Stopping
+}
+
+func (s *Service) isUnreached(url string) bool {
+	if s.Roster == nil {
+		return false
+	}
+	view := s.Roster.View()
+	server := view.At(url)
+	return server != nil && !view.Reaches(server)
 }
 
 // urlOfClass is where some star of a class serves clients, or "". It prefers one that has not

@@ -3,6 +3,7 @@
 //
 //	service.go  finds a stream; notices.go: without reading its rows
 //	lead.go     finds the star that leads it; peers.go: what is known of other stars
+//	place.go    chooses the server for a stream without a leader; move.go gives streams away
 //	stream.go   appends to an open stream, and reads it
 //	pressure.go the same while etcd is full, or nearly, or the star is overloaded
 //	life.go     lists, configures and deletes streams; create.go creates them
@@ -25,6 +26,7 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/access"
+	"nova/prod/internal/roster"
 	"nova/prod/s2"
 )
 
@@ -35,6 +37,15 @@ type Service struct {
 	Star func(core.Class) *daemon.Star
 	// Limits says when appends that wait for the rows of their streams are an overload.
 	Limits daemon.BatchLimits
+
+	// Roster, unless nil, has the servers over which streams are spread.
+	Roster *roster.Roster
+	// Together sends every stream without a leader to the oldest server instead.
+	Together bool
+
+	moves   moves
+	steady  steadiness
+	crowded atomic.Int64 // when the cluster last had enough streams to spread them, in Unix seconds
 
 	tokens *access.Cache
 
@@ -60,6 +71,7 @@ func New(session *daemon.Session, star func(core.Class) *daemon.Star) *Service {
 	s := &Service{Session: session, Star: star, known: map[front.Address]*known{}, marked: make(chan struct{}, 1)}
 	s.tokens = access.NewCache(tokenSource{s})
 	s.peers = peers{reading: make(chan struct{}, 1), open: map[chain]bool{}, ended: map[string]ending{}, left: map[string]time.Time{}}
+	s.moves.pinned = map[uint64]int{}
 	s.notices.Store(&noticeCopy{})
 	return s
 }
@@ -72,6 +84,8 @@ type known struct {
 	read    time.Time
 	version int64                 // of the stream's notice before the read
 	leader  atomic.Pointer[chain] // where another star was last found to lead it
+	// polling is closed when the request ends that is waiting for a leader; nil: none is.
+	polling atomic.Pointer[chan struct{}]
 }
 
 const (
@@ -200,6 +214,7 @@ func (s *Service) unlessDeleted(at front.Address, k *known, purpose front.Purpos
 }
 
 func (s *Service) open(ctx context.Context, at front.Address, k *known, purpose front.Purpose) (*stream, error) {
+	moves := s.moves.count.Load()
 	star, err := s.lead(ctx, k)
 	if own := s.Star(k.stream.Class); err != nil && own != nil && s.admit(core.RefuseTrims) != nil {
 		star, err = own, nil // Reads need no leader now, and appends are refused.
@@ -207,5 +222,9 @@ func (s *Service) open(ctx context.Context, at front.Address, k *known, purpose 
 	if err != nil {
 		return nil, unopened(err, purpose)
 	}
-	return &stream{service: s, star: star, at: at, known: k}, nil
+	pins := roster.RouteOf(ctx).Pins
+	if pins {
+		s.moves.pin(k.id, 1)
+	}
+	return &stream{service: s, star: star, at: at, known: k, moves: moves, pins: pins}, nil
 }

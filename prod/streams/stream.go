@@ -33,11 +33,19 @@ type stream struct {
 	told *s2.Position
 	// awaited is the record of the last Await, until the next Read.
 	awaited *uint64
+	// moves is moves.count from before the star was last found to lead the stream.
+	moves uint64
+	// pins says that the request keeps the stream from moving.
+	pins bool
 }
 
 func (s *stream) ID() string { return strconv.FormatUint(s.known.id, 10) }
 
-func (s *stream) Close() {}
+func (s *stream) Close() {
+	if s.pins {
+		s.service.moves.pin(s.known.id, -1)
+	}
+}
 
 // Cipher implements front.Encryptable.
 func (s *stream) Cipher() string {
@@ -106,7 +114,13 @@ func (s *stream) askTail(ctx context.Context) (s2.Position, error) {
 }
 
 func (s *stream) askLeader(ctx context.Context) (serve.Tail, error) {
+	if err := s.checkLeader(ctx, s.known); err != nil {
+		return serve.Tail{}, err
+	}
 	tail, err := s.star.Tail(ctx, s.known.id)
+	if errors.Is(err, daemon.ErrUndecided) && s.hasMissedAMove() { // The star has closed.
+		return tail, errMoved
+	}
 	if daemon.Reason(err) == serve.NotOpen { // It may have lost its session, and can lead the stream again.
 		s.star.Leave(s.known.id)
 		var star *daemon.Star
@@ -180,6 +194,11 @@ func (s *stream) first() uint64 {
 
 // Await returns once there is a record with this sequence number or a higher one.
 func (s *stream) Await(ctx context.Context, seqNum uint64) error {
+	if s.hasMissedAMove() { // It has woken only those who waited then.
+		if err := s.checkLeader(ctx, s.known); err != nil {
+			return err
+		}
+	}
 	s.awaited = &seqNum
 	return s.star.Await(ctx, s.known.id, seqNum)
 }
@@ -239,6 +258,9 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 	}
 	if err == nil {
 		err = a.service.admitBatch(in)
+	}
+	if err == nil {
+		err = a.checkLeader(ctx, a.config)
 	}
 	if err != nil {
 		return nil, err

@@ -134,7 +134,7 @@ func (s *Service) RevokeToken(ctx context.Context, id string) error {
 	}
 	token, _ := format.DecodeToken(found.Val) // A damaged row is revoked like any other.
 	if found.Rev == 0 || token.Expired(daemon.WallClock()) {
-		return s2.Errorf(s2.CodeTokenNotFound, "there is no token with the id %q", id)
+		return s2.Errorf(s2.CodeTokenNotFound, "there is no token with the id %q among those that the API has issued: to revoke one of a --tokens file, remove its lines from the file of every server", id)
 	}
 	s.tokens.Reject(token.Hash)
 	return nil

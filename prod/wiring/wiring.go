@@ -4,11 +4,11 @@ package wiring
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +16,7 @@ import (
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/front"
+	"nova/prod/internal/roster"
 	"nova/prod/s2"
 	"nova/prod/streams"
 )
@@ -27,8 +28,24 @@ type Process struct {
 	Log   *slog.Logger
 	Tally *daemon.Tally
 
-	failed  chan error
-	started atomic.Bool // Until then the process is not ready.
+	failed   chan error
+	broken   atomic.Bool // A part has failed.
+	started  atomic.Bool // Until then the process is not ready.
+	wasReady atomic.Bool
+
+	// Start sets these.
+	cluster *daemon.Cluster
+	roles   Roles
+	roster  *roster.Roster
+	service *streams.Service // nil without stars
+	tokens  *front.Tokens
+	url     string
+
+	// Start, then the supervisor, and then Run change Stars and Auditors. They hold parts for that.
+	parts                sync.Mutex
+	serving              [core.Classes]atomic.Pointer[daemon.Star]
+	supervisor, reporter task
+	requests             requests // of the API
 }
 
 // New returns a process without parts.
@@ -51,22 +68,8 @@ func (p *Process) Wait(ctx context.Context, storeLost <-chan error) (err error) 
 	case err = <-p.failed:
 	case err = <-storeLost:
 	}
+	p.broken.Store(err != nil)
 	return err
-}
-
-// NewMux returns a mux that answers /healthz and /readyz.
-func (p *Process) NewMux(c *daemon.Cluster) *http.ServeMux {
-	mux, running := http.NewServeMux(), http.NewServeMux()
-	p.Probes(running, c)
-	mux.Handle("GET /healthz", running)
-	mux.HandleFunc("GET /readyz", func(answer http.ResponseWriter, r *http.Request) {
-		if !p.started.Load() {
-			http.Error(answer, "not ready: the process is starting", http.StatusServiceUnavailable)
-			return
-		}
-		running.ServeHTTP(answer, r)
-	})
-	return mux
 }
 
 // NewServer returns a server for a listener. Both end with the process.
@@ -74,7 +77,9 @@ func (p *Process) NewServer(l net.Listener, h http.Handler) *http.Server {
 	s := &http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10}
 	s.ErrorLog = slog.NewLogLogger(p.Log.Handler(), slog.LevelWarn)
 	front.Speak(s)
-	p.Doors, p.Listeners = append(p.Doors, s), append(p.Listeners, l)
+	p.parts.Lock()
+	defer p.parts.Unlock()
+	p.Doors, p.Listeners = append(p.Doors, door{s, &p.requests}), append(p.Listeners, l)
 	return s
 }
 
@@ -84,6 +89,12 @@ type Roles struct {
 	Stars    []daemon.StarConfig // at most one of a class
 	API      front.Config        // Start sets all but Domain, Location and Stars.
 	Tokens   string              // the file of tokens; "": everything is allowed
+	// Together keeps streams on one server; see streams.Service.
+	Together bool
+	// ShutdownDelay is how long a balancer needs to notice that /readyz fails.
+	ShutdownDelay time.Duration
+	// Settings are the values, by flag, that nova status compares between servers.
+	Settings map[string]string
 	// Listen serves the API, and returns the URL at which other stars reach it.
 	Listen func(api *http.ServeMux) (url string, err error)
 	// Declare creates basins and streams before the process is ready.
@@ -93,58 +104,58 @@ type Roles struct {
 // Start starts the roles on an open cluster, and returns the URL of the stars.
 func (p *Process) Start(ctx context.Context, on *daemon.Cluster, r Roles) (url string, err error) {
 	go func() { p.Fail(on.WatchFormat()) }() // It returns nil only once the cluster is closed.
-	if len(r.Stars) > 0 {
-		if url, err = p.startStars(ctx, on, r); err != nil {
-			return "", err
-		}
+	if r.API.Stars == nil {
+		r.API.Stars = front.StarTransport(nil)
 	}
-	for _, cfg := range r.Auditors {
-		cfg.Tally = p.Tally
-		auditor, err := on.StartAuditor(cfg)
-		if err != nil {
-			return "", err
-		}
-		p.Auditors = append(p.Auditors, auditor)
-		go func() { <-auditor.Done(); p.Fail(auditor.Err()) }()
+	p.cluster, p.roles = on, r
+	if p.roster, err = daemon.NewRoster(on, p.Tally, r.name(), r.API.Stars); err != nil {
+		return "", err
+	}
+	if len(r.Stars) == 0 {
+		p.join(ctx)
+	} else if err := p.startServer(ctx, on, r); err != nil {
+		return "", err
+	}
+	if err := p.startAuditors(); err != nil {
+		return "", err
 	}
 	on.ReportUsage()
+	p.supervisor.start(p.supervise)
 	p.started.Store(true)
-	return url, nil
+	return p.url, nil
+}
+
+func (p *Process) join(ctx context.Context) {
+	p.roster.Join(ctx, p.describe)
+	p.reporter.start(p.roster.Run)
 }
 
 // basinsWithin is how long the first requests wait for the default basin and the declared ones. They
 // would otherwise get 404, which clients do not retry.
 const basinsWithin = 3 * time.Second
 
-func (p *Process) startStars(ctx context.Context, on *daemon.Cluster, r Roles) (url string, err error) {
+func (p *Process) startServer(ctx context.Context, on *daemon.Cluster, r Roles) (err error) {
 	p.Session, err = on.NewSession(p.Tally)
 	if err != nil {
-		return "", err
+		return err
 	}
-	var started [core.Classes]atomic.Pointer[daemon.Star]
-	service := streams.New(p.Session, func(c core.Class) *daemon.Star { return started[c].Load() })
-	service.Limits = r.Stars[0].Batch
+	p.service = streams.New(p.Session, func(c core.Class) *daemon.Star { return p.serving[c].Load() })
+	p.service.Limits, p.service.Roster, p.service.Together = r.Stars[0].Batch, p.roster, r.Together
 	starting, hasBasins := context.WithTimeout(ctx, basinsWithin)
 	defer hasBasins()
-	if url, err = p.serveAPI(on, service, r, starting.Done()); err != nil {
-		return "", err
+	if p.url, err = p.serveAPI(on, p.service, r, starting.Done()); err != nil {
+		return err
 	}
-	on.CheckPeers(url, r.API.Stars)
-	for _, cfg := range r.Stars {
-		cfg.URL, cfg.Tally = url, p.Tally
-		star, err := on.StartStar(cfg)
-		if err != nil {
-			return "", err
-		}
-		p.Stars = append(p.Stars, star)
-		started[cfg.Class].Store(star)
-		go func() { <-star.Done(); p.Fail(errors.Join(fmt.Errorf("star %s has ended", cfg.ID), star.Err())) }()
+	on.CheckPeers(p.url, r.API.Stars)
+	p.join(ctx) // Before the stars register: one without a row counts as of an older release.
+	if err := p.startStars(); err != nil {
+		return err
 	}
-	if err := r.Declare(ctx, service); err != nil {
-		return "", err
+	if err := r.Declare(ctx, p.service); err != nil {
+		return err
 	}
-	beginBasins(ctx, service, p.Log)
-	return url, nil
+	beginBasins(ctx, p.service, p.Log)
+	return nil
 }
 
 // serveAPI holds requests until open is closed.
@@ -165,9 +176,12 @@ func (p *Process) serveAPI(on *daemon.Cluster, service front.Service, r Roles, o
 	} else {
 		p.Log.Info("authentication is off: without --tokens, everybody who reaches the server may do everything")
 	}
-	mux := p.NewMux(on)
+	api.Roster, p.tokens = p.roster, api.Tokens
+	mux := p.newMux(on, forClients)
 	handler := p.Tally.Serve(streams.NewHandler(api, p.Session))
 	mux.HandleFunc("/", func(answer http.ResponseWriter, request *http.Request) {
+		p.requests.begun.Add(1)
+		defer p.requests.ended.Add(1)
 		<-open
 		handler.ServeHTTP(answer, request)
 	})

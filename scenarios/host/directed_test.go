@@ -195,7 +195,7 @@ func TestCountingDoesNotWaitForEtcd(t *testing.T) {
 			for _, err = range once.Streams(ctx, basin, "") {
 			}
 		})
-		if err == nil || !strings.Contains(err.Error(), "etcd") {
+		if err == nil || !strings.Contains(err.Error(), "the metastore") {
 			t.Errorf("a listing while etcd does not answer: %v", err)
 		}
 		u.done()

@@ -18,6 +18,7 @@ func TestStreamsThatAreCreatedOnUseShareRequests(t *testing.T) {
 	bubble(t, 1, func(l Life) Report {
 		l.Dials = func(d *core.Dials) { d.AbsorbEvery, d.StreamsPerTxn = 1000, core.SpecDials().StreamsPerTxn }
 		ctx, r := context.Background(), l.begin()
+		r.stop(r.stars[1], starRestarted) // Each server that creates streams has its own flushes.
 		c, over := r.client(r.stars[0])
 		defer over.CloseIdleConnections()
 		if err := c.CreateBasin(ctx, jobs, s2.BasinConfig{CreateStreamOnAppend: true, CreateStreamOnRead: true}); err != nil {

@@ -42,7 +42,7 @@ func (d *database) callAnd(ctx context.Context, op core.Op, lease string, also f
 	if ctx.Err() != nil {
 		return unknown, ctx.Err()
 	}
-	for d.net.silent.Load() {
+	for d.net.silent.Load() || d.net.cuts.between(d.p, toMetastore) == silently {
 		if sleep(ctx, 50*time.Millisecond); ctx.Err() != nil {
 			return unknown, ctx.Err()
 		}

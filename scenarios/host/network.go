@@ -67,6 +67,8 @@ type network struct {
 	silent  atomic.Bool    // the metastore takes requests, and answers none
 	landing sync.WaitGroup // what a server is still at, whoever waits for it
 
+	cuts cuts
+
 	percentFull atomic.Int64           // during metastoreNearlyFull
 	awayBucket  atomic.Pointer[string] // during bucketAway
 
@@ -183,7 +185,7 @@ func (n *network) way() way {
 // metaWay is what happens to one request of a process to the metastore.
 func (n *network) metaWay(p *process) way {
 	w := n.way()
-	w.lost = w.lost || n.lasts(metastoreAway) || time.Now().UnixNano() < p.cut.Load()
+	w.lost = w.lost || n.lasts(metastoreAway) || time.Now().UnixNano() < p.cut.Load() || n.cuts.between(p, toMetastore) != intact
 	return w
 }
 

@@ -70,7 +70,7 @@ func (u *user) follow(t *topic) {
 
 // readPages reads a few pages in a row, so that the star reads ahead.
 func (u *user) readPages(t *topic) {
-	ask, star := s2.Read{From: s2.FromSeqNum, Count: new(2 + u.rng.Uint64N(4))}, pick(u.rng, u.r.stars...)
+	ask, star := s2.Read{From: s2.FromSeqNum, Count: new(2 + u.rng.Uint64N(4))}, u.anyStar()
 	for range 5 {
 		d := u.read(t, star, ask, s2.Protobuf)
 		if len(d.records) == 0 {

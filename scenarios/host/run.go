@@ -70,6 +70,7 @@ type run struct {
 
 	stars    []*node
 	auditors []*node
+	balanced atomic.Pointer[[]*node] // the stars to which users send; nil: all
 
 	outside, serving, auditing group
 
@@ -83,6 +84,7 @@ type node struct {
 	p     atomic.Pointer[process]
 	door  atomic.Pointer[door]
 	star  atomic.Pointer[daemon.Star] // that of the first class it serves
+	down  atomic.Bool                 // no process starts here
 	kill  chan fault                  // ends the process
 }
 
@@ -118,7 +120,7 @@ func (r *run) dialStore(ctx context.Context, p *process, address string) (net.Co
 		return nil, err
 	}
 	r.net.joined(w)
-	return w, nil
+	return r.cuttable(w, p, ""), nil
 }
 
 // serve serves at a door until ctx ends.
@@ -167,6 +169,9 @@ func (r *run) keep(ctx context.Context, n *node, live func(ctx context.Context, 
 			c.Close()
 		}
 		sleep(ctx, 50*time.Millisecond)
+		for n.down.Load() && ctx.Err() == nil {
+			sleep(ctx, 50*time.Millisecond)
+		}
 	}
 }
 
@@ -178,6 +183,9 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	roles := wiring.Roles{API: front.Config{Stars: others}, Tokens: r.tokensFile}
 	for _, class := range n.class {
 		roles.Stars = append(roles.Stars, daemon.StarConfig{ID: n.name + "-" + class.String(), Class: class, Batch: r.shape.batch})
+	}
+	if r.shape.servers > 0 {
+		roles.Auditors = []daemon.AuditorConfig{r.shape.auditorConfig(n.name, r.bytes)}
 	}
 	roles.Listen = func(api *http.ServeMux) (string, error) {
 		d := newDoor(p)
@@ -235,7 +243,7 @@ func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *wirin
 	r.log.Info("a process ends", "process", n.name, "err", parts.Wait(life, nil))
 	stop()
 	if killed.Load() {
-		crash(parts)
+		parts.Kill()
 		return
 	}
 	began := time.Now()
@@ -246,24 +254,6 @@ func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *wirin
 	}
 	if err != nil && !r.refusesMetastore(err) && (r.shape.weather != stormy || !r.net.faulty.Load() && ctx.Err() != nil) {
 		r.s.blame(fmt.Sprintf("process %s did not end in good order: %v", n.name, err))
-	}
-}
-
-// crash ends a process as a kill does.
-func crash(parts *wiring.Process) {
-	for _, d := range parts.Doors {
-		_ = d.Close()
-	}
-	for _, s := range parts.Stars {
-		s.Kill()
-	}
-	for _, a := range parts.Auditors {
-		a.Kill()
-	}
-	if parts.Session != nil {
-		dead, cancel := context.WithCancel(context.Background())
-		cancel()
-		_ = parts.Session.Close(dead)
 	}
 }
 
@@ -299,7 +289,8 @@ func (r *run) toStars(from *process, http1 bool) *http.Transport {
 		host, _, _ := net.SplitHostPort(address)
 		for _, n := range r.stars {
 			if n.name == host {
-				return n.dial(ctx, from)
+				conn, err := n.dial(ctx, from)
+				return r.cuttable(conn, from, host), err
 			}
 		}
 		return nil, fmt.Errorf("no star has the address %s", address)

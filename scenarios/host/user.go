@@ -2,6 +2,7 @@ package host
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,6 +44,8 @@ func (r *run) newUser(number int) *user {
 func (u *user) oneIn(n int) bool { return u.rng.IntN(n) == 0 }
 
 func pick[T any](rng *rand.Rand, of ...T) T { return of[rng.IntN(len(of))] }
+
+func (u *user) anyStar() *node { return pick(u.rng, *cmp.Or(u.r.balanced.Load(), &u.r.stars)...) }
 
 func (u *user) pause(most time.Duration) { time.Sleep(time.Duration(u.rng.Int64N(int64(most)))) }
 
@@ -88,7 +91,7 @@ const patience = 12 * time.Second
 func (u *user) send(q request) *exchange {
 	to, within := q.to, patience
 	if to == nil {
-		to = pick(u.rng, u.r.stars...)
+		to = u.anyStar()
 	}
 	if u.r.net.strikes(clientLeft) {
 		within = time.Duration(1+u.rng.IntN(60)) * time.Millisecond

@@ -1,0 +1,123 @@
+package front
+
+import (
+	"bytes"
+	"net/http"
+	"time"
+
+	"nova/prod/s2"
+)
+
+// appendAcrossLeaders serves a session or a body of lines for a stream that may move meanwhile. After
+// hot_server no batch is appended that was not acknowledged, so the next try begins with the first of them.
+func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, m s2.Media, serve route) error {
+	if h.Roster == nil || r.Body == http.NoBody {
+		return h.repeating(w, r, serve)
+	}
+	body := newReplay(r.Body, &h.replayed, m == s2.Session && r.Header.Get("Content-Encoding") == "" && !wasForwarded(r))
+	defer body.close(http.NewResponseController(w))
+	if wasForwarded(r) {
+		body.limit = 0
+	}
+	out := &appendAnswer{continued: continued{ResponseWriter: w}, body: body, session: m == s2.Session}
+	err := h.tryAppends(out, r, serve)
+	switch {
+	case err == nil:
+		return nil
+	case out.status == 0:
+		h.refuse(w, r, err)
+	default:
+		if h.advisesReconnect(r) && isS2Client(r) && didNothing(err) {
+			err = errClosing // Unlike hot_server, this uses up none of the client's tries.
+			// S2's client for Python 0.13 drops a batch that is submitted just as its session ends. That
+			// is most likely after an acknowledgement, and least likely after another batch.
+			body.discardFor(firstPause)
+			body.awaitMore(lastWords)
+		}
+		status, _ := s2.EncodeError(err)
+		h.logFailure(r, status, err)
+		_ = write(r.Context(), w, s2.EncodeEnd(err)) // An error means that the client has gone.
+	}
+	if s2.HasCode(err, s2.CodeHotServer) || s2.HasCode(err, s2.CodeServerDraining) {
+		body.discardFor(lastWords) // A connection with unread bytes is reset, and its last answer may be lost.
+	}
+	return nil
+}
+
+// tryAppends returns the error that the client is yet to get.
+func (h *handler) tryAppends(out *appendAnswer, r *http.Request, serve route) error {
+	for t := (tries{pins: !out.session}); ; out.nextTry() {
+		try, began, acks := t.begin(r), time.Now(), out.acks
+		try.Body = out.body.reader()
+		resumed := out.status != 0
+		if resumed {
+			try.ContentLength, try.Header = -1, r.Header.Clone()
+			try.Header.Set(streamIDHeader, out.stream)
+		}
+		err := out.failure(serve(out, try))
+		if resumed && (s2.HasCode(err, s2.CodeStreamNotFound) || s2.HasCode(err, s2.CodeBasinDeletionPending)) {
+			return s2.Errorf(s2.CodeHotServer, "the stream has just been deleted, so nothing more was appended")
+		}
+		if !out.session && err == nil || out.session && out.status == 0 {
+			h.countOutcome(r.Context(), t.since, err)
+		}
+		if out.moved != nil {
+			err, out.moved = out.moved, nil
+			if out.acks > acks || !resumed || time.Since(began) > repeatFor {
+				t.progressed()
+			}
+		}
+		if !didNothing(err) || h.Ending.Err() != nil || !out.body.rewind() || !t.await(h, r) {
+			return err
+		}
+	}
+}
+
+// appendAnswer counts the acknowledgements of a session, and holds back an end with hot_server.
+type appendAnswer struct {
+	continued
+	body    *replay
+	session bool
+
+	frame  []byte // that is not whole yet
+	cursor s2.FrameCursor
+	acks   int
+	moved  error // the end that is held back
+}
+
+// SetReadDeadline is for http.ResponseController.
+func (a *appendAnswer) SetReadDeadline(t time.Time) error {
+	a.body.setDeadline(t)
+	return nil
+}
+
+func (a *appendAnswer) Write(b []byte) (int, error) {
+	if !a.session || !a.flows() {
+		return a.continued.Write(b)
+	}
+	for i := range b { // The frames are a few dozen bytes long.
+		a.frame = append(a.frame, b[i])
+		if a.cursor.Skip(b[i : i+1]); !a.cursor.Between() {
+			continue
+		}
+		if err := a.pass(a.frame); err != nil {
+			return i, err
+		}
+		a.frame = a.frame[:0]
+	}
+	return len(b), nil
+}
+
+func (a *appendAnswer) pass(frame []byte) error {
+	if !a.cursor.Ended() {
+		a.acks++
+		a.body.acknowledge()
+	} else if end, err := s2.ReadFrame(bytes.NewReader(frame), nil); err == nil {
+		if refusal := s2.DecodeError(end.Status, end.Body); didNothing(refusal) {
+			a.moved = refusal
+			return nil
+		}
+	}
+	_, err := a.continued.Write(frame)
+	return err
+}

@@ -1,0 +1,241 @@
+package front
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+
+	"nova/prod/s2"
+)
+
+// restHeader has the query for the rest of a read whose stream has moved. It is a trailer if the
+// answer has begun. Clients never see it.
+const restHeader = "Nova-Rest"
+
+// lastEventParameter stands for Last-Event-ID in that query.
+const lastEventParameter = "_last_event"
+
+var errReadMoved = s2.Errorf(s2.CodeHotServer, "the stream has just moved to another star: ask again")
+
+// handOn lets the server that the client has reached go on with a read that has found its start and
+// then lost its leader. It returns the error that is left to report.
+func (d *reading) handOn(w http.ResponseWriter, r *http.Request, m s2.Media, began time.Time, err error) error {
+	moved := didNothing(err) || errors.Is(err, errLeaderClosing)
+	resumes := d.h.Roster != nil && (!wasForwarded(r) || senderRepeats(r))
+	if !moved || !resumes || !d.positioned || d.complete || !d.out.started() && !d.ask.Follows() {
+		return err
+	}
+	rest := d.ask
+	rest.From, rest.Start, rest.Clamp = s2.FromSeqNum, d.next, false
+	if d.single && rest.Wait != nil {
+		rest.Wait = new(max(*rest.Wait-time.Since(began).Truncate(time.Second), time.Second))
+	}
+	count, size := d.bounds.Left()
+	if m != s2.Events && rest.Count != nil {
+		rest.Count = &count
+	}
+	if m != s2.Events && rest.Bytes != nil {
+		rest.Bytes = &size
+	}
+	query := rest.Query()
+	if _, last := d.bounds.Batch(); m == s2.Events && last != (s2.EventID{}) { // Ids count from the read's start.
+		query.Set(lastEventParameter, last.String())
+	}
+	query.Set(streamParameter, d.stream.ID())
+	if d.out.started() {
+		w.Header().Set(http.TrailerPrefix+restHeader, query.Encode())
+		return nil
+	}
+	w.Header().Set(restHeader, query.Encode())
+	return errReadMoved
+}
+
+// streamParameter stands for If-Match in the query of restHeader.
+const streamParameter = "_stream"
+
+// takeRest returns the request for what a try has left of a read, or nil.
+func takeRest(r *http.Request, header http.Header) *http.Request {
+	rest := cmp.Or(header.Get(restHeader), header.Get(http.TrailerPrefix+restHeader))
+	header.Del(restHeader)
+	if rest == "" {
+		return nil
+	}
+	query, _ := url.ParseQuery(rest) // handOn has written it.
+	r = r.Clone(r.Context())
+	r.URL.RawQuery = rest
+	r.Header.Set("If-Match", query.Get(streamParameter))
+	r.Header.Set("Last-Event-ID", query.Get(lastEventParameter))
+	return r
+}
+
+// readAcrossLeaders is read for a stream that may move meanwhile.
+func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) error {
+	var t tries
+	e, err := s2.AnswerEncoding(r.Header)
+	if h.Roster == nil || err != nil || wasForwarded(r) {
+		return h.read(w, t.begin(r))
+	}
+	out := &readAnswer{continued: continued{ResponseWriter: w}, media: e.Media, whole: true}
+	for ; ; out.nextTry() {
+		began := time.Now()
+		err = out.failure(h.tryRead(out, t.begin(r)))
+		if rest := takeRest(r, out.Header()); rest != nil {
+			if rest.URL.RawQuery != r.URL.RawQuery || time.Since(began) > time.Second {
+				t.progressed()
+			}
+			r, err = rest, errReadMoved
+		}
+		if out.cut && out.single() { // It may wait one more second, and so end without an error.
+			r, out.cut = withShortWait(r), false
+			t.progressed()
+			continue
+		}
+		if out.cut {
+			err = errClosing
+		}
+		if !didNothing(err) || !t.await(h, r) {
+			break
+		}
+	}
+	if err == nil || !r.URL.Query().Has("wait") && out.status == 0 {
+		h.countOutcome(r.Context(), t.since, err)
+	}
+	if err == nil || out.status == 0 {
+		return err
+	}
+	if errors.As(err, new(*s2.OutOfRange)) { // The client's own start was in range.
+		err = errReadMoved
+	}
+	status, _ := s2.EncodeError(err)
+	h.logFailure(r, status, err)
+	out.fail(r.Context(), err)
+	return nil
+}
+
+func withShortWait(r *http.Request) *http.Request {
+	query := r.URL.Query()
+	query.Set("wait", "1")
+	r = r.Clone(r.Context())
+	r.URL.RawQuery = query.Encode()
+	return r
+}
+
+// tryRead is one try. Soon after the process begins to end, it cuts a read that may go on for long: a
+// leader elsewhere knows nothing of that end.
+func (h *handler) tryRead(out *readAnswer, r *http.Request) error {
+	if out.single() {
+		if ask, _ := s2.ParseRead(r.URL.Query()); ask.Wait == nil || *ask.Wait <= time.Second {
+			return h.read(out, r)
+		}
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	forget := onEnd(h.Ending, func() {
+		select {
+		case <-time.After(lastWords):
+			out.cutWhenWhole(cancel)
+		case <-ctx.Done():
+		}
+	})
+	defer func() {
+		cancel()
+		forget()
+		out.stop = nil
+		if !out.cut {
+			return
+		}
+		// The proxy aborts the handler when its request is cancelled.
+		if p := recover(); p != nil && p != any(http.ErrAbortHandler) {
+			panic(p)
+		}
+	}()
+	return h.read(out, r.WithContext(ctx))
+}
+
+// readAnswer is the answer to a read, which can be cut between two frames or events.
+type readAnswer struct {
+	continued
+	media s2.Media
+
+	mu     sync.Mutex
+	frames s2.FrameCursor
+	whole  bool   // an error may follow what has been written
+	stop   func() // unless nil, the answer is to be cut; it ends the try
+	cut    bool   // the rest of the try is dropped
+}
+
+func (a *readAnswer) single() bool { return a.media == s2.JSON || a.media == s2.Protobuf }
+
+func (a *readAnswer) cutWhenWhole(stop func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.stop = stop
+	a.cutIfDue()
+}
+
+func (a *readAnswer) cutIfDue() {
+	if a.stop != nil && a.whole {
+		a.cut = true
+		a.stop()
+	}
+}
+
+func (a *readAnswer) WriteHeader(status int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.cut {
+		a.continued.WriteHeader(status)
+		a.whole = a.status == http.StatusOK && !a.single()
+	}
+}
+
+func (a *readAnswer) Write(b []byte) (int, error) {
+	if !a.take(b) {
+		return len(b), nil
+	}
+	return a.continued.Write(b)
+}
+
+// take reports whether the next bytes are to be written.
+func (a *readAnswer) take(b []byte) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.cut || !a.flows() || a.single() || len(b) == 0 {
+		return !a.cut
+	}
+	switch a.media {
+	case s2.Session:
+		a.frames.Skip(b)
+		a.whole = a.frames.Between() && !a.frames.Ended()
+	case s2.Events:
+		a.whole = bytes.HasSuffix(b, []byte("\n\n")) && !bytes.HasSuffix(b, []byte(s2.EventDone))
+	default:
+		a.whole = b[len(b)-1] == '\n'
+	}
+	a.cutIfDue()
+	return true
+}
+
+// FlushError is for http.ResponseController. It sends no header that the cut has dropped.
+func (a *readAnswer) FlushError() error {
+	if a.status == 0 {
+		return nil
+	}
+	return http.NewResponseController(a.ResponseWriter).Flush()
+}
+
+// fail ends an answer that has begun.
+func (a *readAnswer) fail(ctx context.Context, err error) {
+	switch a.media {
+	case s2.Session:
+		_ = write(ctx, a.ResponseWriter, s2.EncodeEnd(err)) // An error means that the client has gone.
+	case s2.Events:
+		_ = write(ctx, a.ResponseWriter, s2.EncodeErrorEvent(err))
+	default:
+		panic(http.ErrAbortHandler) // Lines have no place for an error, and must not look complete.
+	}
+}

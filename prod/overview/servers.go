@@ -1,0 +1,41 @@
+package overview
+
+import (
+	"context"
+	"fmt"
+
+	"nova/prod/daemon"
+	"nova/prod/internal/roster"
+)
+
+// Server is a running process with stars. Those of releases before 0.6 are not listed.
+type Server struct {
+	Name     string  `json:"name"` // of its first star
+	URL      string  `json:"url"`
+	State    string  `json:"state"`               // serving, stopping or aside
+	Leads    int     `json:"led_streams"`         // that were used in the last five to ten minutes
+	Forwards float64 `json:"forwards_per_second"` // in the last minute
+}
+
+// Summary describes what the server does.
+func (s Server) Summary() string {
+	return fmt.Sprintf("%s, leads %s, forwards %.1f requests a second", s.State, count(int64(s.Leads), "active stream", "active streams"), s.Forwards)
+}
+
+// servers returns what the processes say of themselves.
+func (o *Overview) servers(ctx context.Context) (all []Server, problems []string, err error) {
+	members, err := roster.Read(ctx, o.meta)
+	all = []Server{}
+	for _, m := range members {
+		state := "serving"
+		if m.Stopping {
+			state = "stopping"
+		} else if m.Aside != "" {
+			state = "aside"
+		}
+		if m.IsServer() {
+			all = append(all, Server{m.Name, m.URL, state, m.Leads, m.Forwards})
+		}
+	}
+	return all, roster.Problems(members, daemon.WallClock()), err
+}

@@ -1,0 +1,38 @@
+package streams
+
+import (
+	"fmt"
+	"testing"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/prod/front"
+	"nova/prod/internal/roster"
+)
+
+func TestHomesAreEvenAndStable(t *testing.T) {
+	view, stars := roster.View{}, map[string]format.Star{}
+	for _, name := range []string{"serve-1-standard", "serve-2-standard", "serve-3-standard"} {
+		view.Others, stars[name] = append(view.Others, roster.Member{ID: name, URL: name}), format.Star{URL: name}
+	}
+	three := new(Service).candidates(&view, stars, core.Standard)
+	for _, pattern := range []string{"%d", "load/%d", "users/%06d/events", "run-%x"} {
+		shares := map[string]int{}
+		for i := range 600 {
+			at := front.Address{Basin: "nova-default", Stream: fmt.Sprintf(pattern, i)}
+			home := homeOf(three, at)
+			shares[home.name]++
+			if home != three[2] && home != homeOf(three[:2], at) {
+				t.Errorf("%s moves when another star goes", at.Stream)
+			}
+		}
+		for _, c := range three {
+			c.server.Leads = shares[c.name]
+		}
+		for _, c := range three {
+			if isUneven(three, c.server.Leads) {
+				t.Errorf("%s: the shares are %v", pattern, shares)
+			}
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package wiring
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"nova/prod/daemon"
+	"nova/prod/internal/roster"
+)
+
+// Run ends the process in good order. If another server can take its streams, it first
+//
+//  1. fails /readyz, and tells the others to give it no stream,
+//  2. closes its stars, which acknowledge what they have taken, and
+//  3. forwards its clients' requests until Roles.ShutdownDelay is over.
+//
+// Only then do its listeners close; see daemon.Shutdown.
+func (p *Process) Run() (err error) {
+	if p.roster == nil {
+		return p.Shutdown.Run()
+	}
+	p.supervisor.end()
+	if view := p.roster.View(); p.started.Load() && !p.broken.Load() && p.service != nil && view.Current && view.HasOtherServer() {
+		delay := time.After(p.roles.ShutdownDelay)
+		p.roster.Announce(context.Background(), func(m *roster.Member) { m.Stopping = true })
+		p.handOver(func(stars []*daemon.Star) {
+			only := daemon.NewShutdown(p.Log)
+			only.Stars = stars
+			err = only.Run()
+		})
+		time.Sleep(min(p.roles.ShutdownDelay, time.Second)) // for the requests that have waited
+		<-delay
+	}
+	err = errors.Join(err, p.Shutdown.Run())
+	p.reporter.end()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = p.roster.Close(ctx) // If this fails, the lease runs out.
+	return err
+}
+
+// Kill ends the process as a crash would.
+func (p *Process) Kill() {
+	for _, d := range p.Doors {
+		_ = d.Close() // Its connections are gone, whatever it says.
+	}
+	p.supervisor.end()
+	for _, s := range p.Stars {
+		s.Kill()
+	}
+	for _, a := range p.Auditors {
+		a.Kill()
+	}
+	p.reporter.end()
+	dead, cancel := context.WithCancel(context.Background())
+	cancel()
+	if p.Session != nil {
+		_ = p.Session.Close(dead) // It reports that the lease stays.
+	}
+	if p.roster != nil {
+		_ = p.roster.Close(dead)
+	}
+}
+
+// quietFor is how long no request must have run before the connections are closed.
+const quietFor = 50 * time.Millisecond
+
+// door is a server that sends GOAWAY only after the last answer of the API. S2's client for Python
+// handles no frame after a GOAWAY, and would repeat appends whose acknowledgements follow it.
+type door struct {
+	*http.Server
+	requests *requests
+}
+
+type requests struct{ begun, ended atomic.Int64 }
+
+// Shutdown implements daemon.Door.
+func (d door) Shutdown(ctx context.Context) error {
+	ended := d.requests.ended.Load()
+	for range roster.Ticks(ctx, quietFor) {
+		if d.requests.begun.Load() == ended {
+			break
+		}
+		ended = d.requests.ended.Load()
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // A connection that has sent nothing would get five.
+	defer cancel()
+	return d.Server.Shutdown(ctx)
+}

@@ -1,0 +1,160 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/etcdmeta"
+	"nova/prod/overview"
+	"nova/prod/s2"
+)
+
+// serverRuns are the runs of several servers, each with a star and an auditor.
+var serverRuns = []func(Life) Report{
+	Life.runWithALostBucket, Life.runBesideAnotherCluster, Life.runWithMoves, Life.runWithCuts, Life.runWithAGeneralOutage, Life.runWithCuts,
+}
+
+// beginServers starts n servers. The run takes minutes, so they poll less often than in other runs.
+func (l Life) beginServers(n int, w weather) *run {
+	drawn := drawShape(l.Seed)
+	l.shape = shape{servers: n, weather: w, buckets: drawn.buckets, encrypted: drawn.encrypted, skew: drawn.skew, recent: drawn.recent, http1: true, unprobed: true, hurried: true}
+	l.Dials = func(d *core.Dials) {
+		d.Shards, d.PollEvery, d.SessionTTL, d.LiveHeadProbe, d.BackupEvery = 3, 5000, 5000, 10_000, 10_000
+		d.BackoffFirst = 500
+	}
+	r := l.begin()
+	time.Sleep(2 * time.Second) // until they know each other
+	return r
+}
+
+// ledBy creates n streams, and sends their first appends to the servers in turn.
+func (u *user) ledBy(n int, servers ...*node) (topics []*topic) {
+	for i := range n {
+		t := &topic{name: fmt.Sprint("s", i)}
+		err := u.createStream(basin, t.name, settings{})
+		if err == nil {
+			err = u.sendBatch(t, u.plainBatch(1, 10), servers[i%len(servers)]).err
+		}
+		if err != nil {
+			u.r.s.blame("nothing is wrong yet, and a stream is not served: " + err.Error())
+		}
+		topics = append(topics, t)
+	}
+	return topics
+}
+
+// leaders returns the node whose chain has each stream.
+func (r *run) leaders(topics []*topic) (nodes []string) {
+	r.s.locked(func() {
+		for _, t := range topics {
+			row, _ := r.s.world.Meta.Lookup(keys.Writer(r.told.id(t.name)))
+			writer, _ := format.DecodeWriter(row.Val) // No fault damages the row.
+			nodes = append(nodes, strings.TrimSuffix(writer.Star, "-standard"))
+		}
+	})
+	return nodes
+}
+
+// readyServers asks as a balancer does.
+func (u *user) readyServers() []*node {
+	return slices.DeleteFunc(slices.Clone(u.r.stars), func(n *node) bool {
+		answer, err := (&http.Client{Transport: u.over, Timeout: 5 * time.Second}).Get("http://" + n.name + "/readyz")
+		if err != nil {
+			return true
+		}
+		defer func() { _ = answer.Body.Close() }()
+		if text, _ := io.ReadAll(answer.Body); strings.Contains(string(text), "://") || strings.Contains(string(text), errLost.Error()) {
+			u.r.s.blame(fmt.Sprintf("/readyz tells clients about the internal network: %s", text))
+		}
+		return answer.StatusCode != http.StatusOK
+	})
+}
+
+// observed is the metastore as nova status reaches it.
+type observed struct{ *database }
+
+func (observed) Health(context.Context) ([]etcdmeta.Member, error) {
+	return []etcdmeta.Member{{Name: "model", Answers: true}}, nil
+}
+
+// status is that of an operator who reaches the metastore, and does not ask the buckets.
+func (r *run) status() overview.Status {
+	meta := observed{r.config(&process{name: "status"}).Meta.(*database)}
+	return overview.StatusOf(context.Background(), overview.Config{
+		Dials: r.dials, Buckets: r.shape.buckets, NoS3: overview.ErrNotWanted,
+		Postgres: func(context.Context) (overview.Metastore, error) { return meta, nil },
+	})
+}
+
+// stop ends the process at a node. No other starts there until n.down is cleared.
+func (r *run) stop(n *node, how fault) {
+	n.down.Store(true)
+	for r.die(n, how); n.p.Load().runs.Load(); {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// runBesideAnotherCluster gives the address of a killed server to another cluster, which has streams
+// of the same names. The ledger notices an acknowledgement of that one.
+func (l Life) runBesideAnotherCluster() Report {
+	r := l.beginServers(2, stormy)
+	l.Turns, l.Trace = nil, nil
+	other := l.beginServers(1, calm)
+	u, stranger := r.newUser(0), other.newUser(0)
+	defer u.over.CloseIdleConnections()
+	defer stranger.over.CloseIdleConnections()
+	killed, survivor := r.stars[0], r.stars[1]
+	topics, namesakes := u.ledBy(2, killed), stranger.ledBy(2, other.stars...)
+	r.stop(killed, starKilled)
+	killed.door.Store(other.stars[0].door.Load())
+	r.balanced.Store(&[]*node{survivor})
+	stop := r.keepBusy(topics, 4, 200*time.Millisecond)
+	u.sendBatch(topics[0], u.plainBatch(1, 10), survivor)
+	time.Sleep(6 * time.Second)
+	stop()
+	u.expectServed(topics, []*node{survivor})
+	for _, t := range namesakes {
+		if d := stranger.read(t, nil, s2.Read{From: s2.FromSeqNum}, s2.JSON); len(d.records) != 1 {
+			r.s.blame(fmt.Sprintf("the other cluster's stream %s has %d records, and its own client has sent one (%v)", t.name, len(d.records), d.err))
+		}
+	}
+	theirs := other.end(namesakes)
+	killed.down.Store(false)
+	report := r.end(topics)
+	report.Breach = append(report.Breach, theirs.Breach...)
+	return report
+}
+
+// keepBusy has n users send every kind of request for records, until stop is called.
+func (r *run) keepBusy(topics []*topic, n int, pause time.Duration) (stop func()) {
+	var users group
+	until := users.start()
+	for i := range n {
+		u := r.newUser(1 + r.rng.IntN(1<<20))
+		do := []func(*topic){u.append, u.follow, u.append, u.look}[i%4]
+		users.all.Go(func() { u.work(until, pause, func() { do(pick(u.rng, topics...)) }) })
+	}
+	return users.end
+}
+
+// takeoverWithin bounds a request that may have to settle a chain first.
+const takeoverWithin = 2 * time.Second
+
+// expectServed requires that each server serves each stream. No other user may be at work.
+func (u *user) expectServed(topics []*topic, servers []*node) {
+	for _, t := range topics {
+		for _, at := range servers {
+			if err := u.probe(t, at, takeoverWithin); err != nil {
+				u.r.s.blame(err.Error())
+			}
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"nova/prod/s2"
+)
+
+// runWithMoves grows a cluster from one server to three, and then stops one. No request may fail:
+// not the short ones of every kind, and not the sessions and followers that are open meanwhile.
+func (l Life) runWithMoves() Report {
+	r := l.beginServers(3, calm)
+	first, added := r.stars[:1], r.stars[1:]
+	for _, n := range added {
+		r.stop(n, starRestarted)
+	}
+	r.balanced.Store(&first)
+	u := r.newUser(0)
+	defer u.over.CloseIdleConnections()
+	topics := u.ledBy(36, first...)
+	for _, n := range added {
+		n.down.Store(false)
+	}
+	time.Sleep(29 * time.Second) // The move begins 30 to 33 seconds after the start.
+	r.balanced.Store(nil)
+	u.workThrough(topics, func() { time.Sleep(6 * time.Second) })
+	leaders := r.leaders(topics)
+	for _, n := range r.stars {
+		if led := strings.Count(strings.Join(leaders, ""), n.name); led < len(topics)/6 {
+			r.s.blame(fmt.Sprintf("server %s leads %d of %d streams", n.name, led, len(topics)))
+		}
+	}
+
+	stopped := pick(r.rng, r.stars...)
+	r.balanced.Store(new(slices.DeleteFunc(slices.Clone(r.stars), func(n *node) bool { return n == stopped })))
+	u.workThrough(topics, func() {
+		time.Sleep(500 * time.Millisecond)
+		r.stop(stopped, starRestarted)
+		time.Sleep(500 * time.Millisecond)
+	})
+	for i, now := range r.leaders(topics) {
+		if was := leaders[i]; now != was && was != stopped.name {
+			r.s.blame(fmt.Sprintf("stream %s has moved from %s to %s, though only %s has stopped", topics[i].name, was, now, stopped.name))
+		}
+	}
+	if status := r.status(); len(status.Reasons) > 0 {
+		r.s.blame(fmt.Sprintf("no request has failed, and status says %q", status.Reasons))
+	}
+	stopped.down.Store(false)
+	time.Sleep(2 * time.Second)
+	return r.end(topics[:12])
+}
+
+// workThrough keeps requests open during an event of a few seconds, and then uses every stream.
+func (u *user) workThrough(topics []*topic, event func()) {
+	r := u.r
+	var lasting group
+	until := lasting.start()
+	for _, t := range topics[:6] {
+		v := r.newUser(1 + r.rng.IntN(1<<20))
+		lasting.all.Go(func() { v.produceAndFollow(until, t) })
+	}
+	stop := r.keepBusy(topics[6:12], 4, 250*time.Millisecond)
+	event()
+	stop()
+	lasting.end()
+	for _, t := range topics {
+		u.tail(t, nil)
+	}
+}
+
+// produceAndFollow sends batches in one session, without waiting for their acknowledgements, until a
+// context ends. One read must deliver each of them once.
+func (u *user) produceAndFollow(until context.Context, t *topic) {
+	defer u.over.CloseIdleConnections()
+	last := u.read(t, nil, s2.Read{From: s2.FromTail, Start: 1}, s2.JSON)
+	if len(last.records) == 0 {
+		return // The read is blamed.
+	}
+	ask := s2.Read{From: s2.FromSeqNum, Start: last.records[0].SeqNum + 1, Count: new(uint64(1000)), Wait: new(2 * time.Second)}
+	follower, followed := u.r.newUser(1+u.rng.IntN(1<<20)), make(chan *reading)
+	defer follower.over.CloseIdleConnections()
+	go func() { followed <- follower.read(t, nil, ask, pick(follower.rng, s2.Session, s2.Events, s2.Lines)) }()
+
+	body, to := io.Pipe()
+	x := u.send(request{method: http.MethodPost, path: streamPath(t.name) + "/records", header: []string{"Content-Type", s2.Session.ContentType()}, body: body})
+	defer x.close()
+	sent := make(chan *sentBatch, 1000)
+	go func() {
+		defer close(sent)
+		defer func() { _ = to.Close() }()
+		for ; until.Err() == nil; u.pause(300 * time.Millisecond) {
+			b := u.plainBatch(1, 1+u.rng.IntN(200))
+			frame, _ := s2.EncodeFrame(b.EncodeProto(), s2.NoCompression, false) // It is short.
+			sent <- b
+			_, _ = to.Write(frame) // The acknowledgement is judged.
+		}
+	}()
+	n, err := 0, x.err
+	for b := range sent {
+		var message []byte
+		var ack s2.AppendAck
+		if n++; err == nil {
+			message, err = nextMessage(x.body)
+		}
+		if err == nil {
+			ack, err = s2.DecodeAppendAck(message)
+			x.judgeAppend(t, b, ack, err)
+		}
+	}
+	if d := <-followed; err != nil || d.err != nil || len(d.records) != n {
+		u.r.s.blame(fmt.Sprintf("%s: a session has sent %d records, and its follower has got %d: %v", x.what, n, len(d.records), errors.Join(err, d.err)))
+	}
+}
