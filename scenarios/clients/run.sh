@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Runs S2's official client for TypeScript against nova dev, or against another server: SERVE is
 # the command that starts it, and the first address on loopback that it prints is the server's.
-# With arguments it runs that script of this folder instead, and starts no server.
+# With arguments it runs that script of this folder instead, and starts no server. One that ends in .py
+# gets the official client for Python. SERVER_CA is the certificate that the script trusts.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 client=@s2-dev/streamstore@0.27.0
@@ -13,10 +14,15 @@ finish() {
 }
 trap finish EXIT
 
+if [[ ${1:-} == *.py ]]; then
+	PIP_ROOT_USER_ACTION=ignore python3 -m pip install --quiet --no-compile --disable-pip-version-check --target "$dir" s2-sdk==0.13.0 >&2
+	SSL_CERT_FILE=${SERVER_CA:-} PYTHONPATH=$dir python3 "$@"
+	exit
+fi
 cp ./*.mjs "$dir"
 (cd "$dir" && npm install --prefer-offline --fetch-retries=5 --no-audit --no-fund --silent "$client")
 if [ $# -gt 0 ]; then
-	(cd "$dir" && node "$@")
+	(cd "$dir" && NODE_EXTRA_CA_CERTS=${SERVER_CA:-} node "$@")
 	exit
 fi
 

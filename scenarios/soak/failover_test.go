@@ -3,11 +3,7 @@
 package soak
 
 import (
-	"bytes"
-	"context"
 	"fmt"
-	"os"
-	"os/exec"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -78,46 +74,4 @@ func failOver(b *testing.B, nova novabin.Binary, all fleet.Streams, signal sysca
 	}
 	b.ReportMetric(time.Since(began).Seconds(), "all-s")
 	b.ReportMetric(0, "ns/op")
-}
-
-// S2's client for TypeScript, with its default retries, sees no error while each of three stars
-// restarts twice.
-func TestOfficialClientInARollingRestart(t *testing.T) {
-	needsSoak(t, "runs a fleet")
-	if _, err := exec.LookPath("npm"); err != nil {
-		t.Fatalf("S2's client needs npm: install Node: %v", err)
-	}
-	nova := novabin.Current(t)
-	f := fleet.Start(t, nova, fleet.Config{})
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-	client := exec.CommandContext(ctx, "../clients/run.sh", "restart.mjs")
-	var stars []*fleet.Process
-	for i := range 3 {
-		stars = append(stars, f.Star(nova, fmt.Sprint("star-", i)))
-		client.Args = append(client.Args, stars[i].URL)
-	}
-	var out bytes.Buffer
-	client.Stdout, client.Stderr = &out, os.Stderr
-	input, err := client.StdinPipe()
-	if err == nil {
-		err = client.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	for f.Rows("ref/") == 0 && ctx.Err() == nil {
-		time.Sleep(100 * time.Millisecond)
-	}
-	for i := range 2 * len(stars) {
-		stars[i%len(stars)].Restart(nova)
-		time.Sleep(2 * time.Second)
-	}
-	if err := input.Close(); err != nil {
-		t.Error(err)
-	}
-	if err := client.Wait(); err != nil {
-		t.Error(err)
-	}
-	t.Log(&out)
 }

@@ -1,0 +1,97 @@
+package fleet
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"net"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"nova/internal/child"
+)
+
+// Balancer is HAProxy or nginx with the configuration of the manual.
+type Balancer struct {
+	Plain *Process // has only a URL, for Client: HTTP/1.1 without TLS
+	URL   string   // for clients of HTTP/1.1 and HTTP/2
+	CA    string   // the file of its certificate; "": it has no TLS
+}
+
+// HAProxy starts HAProxy before three servers.
+func (f *Fleet) HAProxy(servers []*Process) *Balancer {
+	address := f.freeAddress()
+	config := strings.Replace(f.documented("haproxy", servers), "bind :7070", "bind "+address, 1)
+	f.startBalancer(address, "haproxy", "-db", "-f", f.writeFile("haproxy.cfg", []byte(config)))
+	return &Balancer{Plain: &Process{URL: "http://" + address}, URL: "http://" + address}
+}
+
+// Nginx starts nginx before three servers.
+func (f *Fleet) Nginx(servers []*Process) *Balancer {
+	donor := httptest.NewTLSServer(nil)
+	donor.Close()
+	der, err := x509.MarshalPKCS8PrivateKey(donor.TLS.Certificates[0].PrivateKey)
+	must(f.tb, err)
+	cert := f.writeFile("nova.crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: donor.Certificate().Raw}))
+	f.writeFile("nova.key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+
+	plain, secure := f.freeAddress(), f.freeAddress()
+	config := fmt.Sprintf("daemon off; master_process off; pid %s/nginx.pid; events { worker_connections 4096; }\nhttp { access_log off;\n", f.dir)
+	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
+		config += fmt.Sprintf("%s_temp_path %s;\n", kind, filepath.Join(f.dir, kind))
+	}
+	config += strings.NewReplacer("listen 443", "listen "+plain+"; listen "+secure, "/etc/nginx", f.dir).Replace(f.documented("nginx", servers))
+	f.startBalancer(secure, "nginx", "-e", "stderr", "-c", f.writeFile("nginx.conf", []byte(config+"}\n")))
+	return &Balancer{Plain: &Process{URL: "http://" + plain}, URL: "https://" + secure, CA: cert}
+}
+
+// documented returns a configuration of docs/servers.md, with the addresses of the servers. The
+// test's package lies directly below scenarios.
+func (f *Fleet) documented(language string, servers []*Process) string {
+	page, err := os.ReadFile("../../docs/servers.md")
+	must(f.tb, err)
+	config := string(regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindSubmatch(page)[1])
+	for i, s := range servers {
+		config = strings.Replace(config, fmt.Sprintf("10.0.0.%d:7070", i+1), strings.TrimPrefix(s.URL, "http://"), 1)
+	}
+	if strings.Contains(config, "10.0.0.") {
+		f.tb.Fatalf("the configuration has an address that is not one of the test's servers:\n%s", config)
+	}
+	return config
+}
+
+func (f *Fleet) writeFile(name string, content []byte) (path string) {
+	path = filepath.Join(f.dir, name)
+	must(f.tb, os.WriteFile(path, content, 0o600))
+	return path
+}
+
+func (f *Fleet) startBalancer(address, program string, args ...string) {
+	cmd, log := exec.Command(program, args...), &strings.Builder{}
+	cmd.Stdout, cmd.Stderr = log, log
+	started, err := child.Start(cmd)
+	if err != nil {
+		f.tb.Fatalf("install Debian's package %s: %v", program, err)
+	}
+	f.tb.Cleanup(func() {
+		if started.Kill(); f.tb.Failed() {
+			f.tb.Logf("the log of %s ends:\n%s", program, log.String()[max(0, log.Len()-4096):])
+		}
+	})
+	for {
+		if conn, err := net.Dial("tcp", address); err == nil {
+			must(f.tb, conn.Close())
+			return
+		}
+		select {
+		case <-started.Done():
+			f.tb.Fatalf("%s has ended", program)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
