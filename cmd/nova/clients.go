@@ -125,6 +125,7 @@ func (c *clientFlags) serve(w *web, on *daemon.Cluster, mux *http.ServeMux) (str
 		return "", err
 	}
 	mux.Handle("GET "+ui.Path+"{$}", ui.Handler())
+	w.refused = on.Memory.ConnectionMeter()
 	address, err := w.serveWith(secure, cmp.Or(int(min(c.connections, math.MaxInt32)), connectionsPerMiB*int(on.Memory.Process>>20)), c.listen, "clients", crossOrigin{mux, c.origins})
 	if err != nil {
 		return "", err

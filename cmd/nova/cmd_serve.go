@@ -197,6 +197,7 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) er
 
 	// The rest of the memory is for the auditor's work and for etcd's index.
 	on.Memory, on.Dials.MinReplicas = daemon.NewMemory(s.memory.mib<<20/2), s.slots.minReplicas
+	on.Memory.AllowSessions(s.memory.mib << 20)
 	r := roles{
 		stars:    []daemon.StarConfig{s.slots.star(s.auditor.ID+"-standard", core.Standard)},
 		auditors: []daemon.AuditorConfig{s.auditor},

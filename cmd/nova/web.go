@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"nova/cmd/internal/connlimit"
+	"nova/prod/budget"
 	"nova/prod/daemon"
 	"nova/prod/overview"
 	"nova/prod/wiring"
@@ -27,9 +28,12 @@ const (
 )
 
 // web is a process whose servers listen on sockets.
-type web struct{ *wiring.Process }
+type web struct {
+	*wiring.Process
+	refused *budget.Meter // counts clients beyond the limit on connections; or nil
+}
 
-func newWeb(log *slog.Logger) *web { return &web{wiring.New(log)} }
+func newWeb(log *slog.Logger) *web { return &web{Process: wiring.New(log)} }
 
 // serve serves a handler at an address, and returns the address with its port.
 func (w *web) serve(address, what string, h http.Handler) (string, error) {
@@ -45,7 +49,7 @@ func (w *web) serveWith(secure *tls.Config, connections int, address, what strin
 	}
 	s := w.NewServer(l, guard(h, address, l.Addr()))
 	s.TLSConfig = secure
-	if limit := connlimit.Apply(s, connections, w.Log); limit < connections {
+	if limit := connlimit.Apply(s, connections, w.refused, w.Log); limit < connections {
 		w.Log.Info("the limit on open files lowers the connection limit", "limit", limit, "wanted", connections)
 	}
 	if api, ok := h.(crossOrigin); ok { // Pages must also see the 503 at the limit.

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"nova/prod/budget"
 	"nova/prod/s2"
 )
 
@@ -33,6 +34,7 @@ const (
 type limiter struct {
 	limit    int
 	next     http.Handler
+	refused  *budget.Meter
 	log      *slog.Logger
 	warnings rate.Sometimes
 	spare    chan struct{} // holds a token for each connection beyond the limit
@@ -53,9 +55,9 @@ type beyondKey struct{}
 
 // Apply limits a server to so many connections, or to fewer if the process may not open as many
 // files. It takes the server's ConnContext and ConnState, and returns the limit.
-func Apply(s *http.Server, limit int, log *slog.Logger) int {
+func Apply(s *http.Server, limit int, refused *budget.Meter, log *slog.Logger) int {
 	l := &limiter{
-		limit: min(limit, openFiles()/4*3), next: s.Handler, log: log, warnings: rate.Sometimes{Interval: time.Minute},
+		limit: min(limit, openFiles()/4*3), next: s.Handler, refused: refused, log: log, warnings: rate.Sometimes{Interval: time.Minute},
 		spare: make(chan struct{}, min(spareConns, openFiles()/8)), admitted: map[net.Conn]*list.Element{}, beyond: map[net.Conn]*time.Timer{},
 	}
 	s.Handler, s.ConnContext, s.ConnState = l, l.accept, l.changed
@@ -133,6 +135,7 @@ func (l *limiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		l.next.ServeHTTP(w, r)
 		return
 	}
+	l.refused.CountRefusal()
 	l.warnings.Do(func() {
 		l.log.Warn("clients are refused at the connection limit: add a star, or raise --memory-mib, --max-connections or the limit on open files", "limit", l.limit)
 	})

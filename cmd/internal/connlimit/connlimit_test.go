@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"nova/prod/budget"
 )
 
 // pipes is a listener in memory.
@@ -42,7 +44,8 @@ func TestClientsBeyondTheLimit(t *testing.T) {
 					<-r.Context().Done()
 				}
 			})}
-			Apply(s, 2, slog.New(slog.DiscardHandler))
+			var refused budget.Meter
+			Apply(s, 2, &refused, slog.New(slog.DiscardHandler))
 			go func() { _ = s.Serve(listener) }()
 			defer func() { _ = s.Close(); time.Sleep(time.Minute) }()
 			client := func() *http.Client {
@@ -70,6 +73,9 @@ func TestClientsBeyondTheLimit(t *testing.T) {
 			time.Sleep(time.Minute)
 			expect(idle, "/", 503, 0)
 			expect(client(), "/healthz", 200, 0)
+			if n := refused.Counts().Refusals; n != 2 {
+				t.Errorf("%d refusals are counted", n)
+			}
 
 			for range spareConns { // They send nothing.
 				listener.dial()
