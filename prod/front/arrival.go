@@ -64,9 +64,9 @@ func (a *arrival) fill(from io.Reader, piece []byte) int64 {
 	return int64(filled)
 }
 
-// await takes at most so many bytes, and then waits for the memory to decode them, plus extra bytes.
+// await takes at most so many bytes, and then waits for the memory to unpack and decode them.
 // It returns only errors of the waits. One of the reader follows the bytes in the result.
-func (s *sender) await(from io.Reader, most, extra int64) (_ *arrival, err error) {
+func (s *sender) await(from io.Reader, most, unpacking int64) (_ *arrival, err error) {
 	a := &arrival{}
 	size := a.fill(from, make([]byte, min(most, firstPiece)))
 	for a.err == nil && size < most {
@@ -77,7 +77,7 @@ func (s *sender) await(from io.Reader, most, extra int64) (_ *arrival, err error
 		size += a.fill(from, pieces.Get().(*[pieceSize]byte)[:n])
 	}
 	budget.AwaitsStore(s.ctx, true)
-	s.decoding, err = s.requests.BorrowSmall(s.ctx, batchSize+bodyCost*size+extra)
+	s.decoding, err = s.requests.BorrowSmall(s.ctx, batchSize+bodyCost*size+unpacking)
 	s.arriving.Return()
 	s.arriving = nil
 	return a, refusedFor("memory for appends", err)
@@ -133,7 +133,11 @@ func (s *sender) readFrame(body io.Reader) (s2.Frame, error) {
 		return s2.Frame{}, err
 	}
 	budget.Moved(s.ctx)
-	rest, err := s.await(body, int64(length), 0)
+	var unpacking int64
+	if flags := head[len(head)-1]; flags != 0 { // It may be compressed.
+		unpacking = unpackSize
+	}
+	rest, err := s.await(body, int64(length), unpacking)
 	if err != nil {
 		return s2.Frame{}, err
 	}
@@ -142,6 +146,10 @@ func (s *sender) readFrame(body io.Reader) (s2.Frame, error) {
 
 // decode decodes a batch, and keeps as much memory as that and its body take.
 func (s *sender) decode(body []byte, e s2.Encoding) (s2.AppendInput, error) {
+	if len(body) > s2.SmallBody {
+		s.decoders <- struct{}{}
+		defer func() { <-s.decoders }()
+	}
 	in, err := s2.DecodeAppendInput(body, e)
 	size := batchSize + 2*len(body)
 	for i := range in.Records {

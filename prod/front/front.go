@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -62,6 +63,8 @@ type handler struct {
 	// heartbeat draws how long a client that waits for records hears nothing.
 	heartbeat func() time.Duration
 	unknown   unknownHeaders
+	// decoders has a token for each long batch that is being decoded. They leave one core to small requests.
+	decoders  chan struct{}
 	windows   windows
 	refusals  *rate.Limiter
 	plaintext rate.Sometimes // logs that a key is ignored
@@ -97,6 +100,7 @@ func newHandler(c Config) *handler {
 	return &handler{
 		Config: c, heartbeat: func() time.Duration { return 5*time.Second + rand.N(10*time.Second) },
 		unknown: unknownHeaders{logged: map[string]bool{}}, refusals: newRefusalLimiter(),
+		decoders:  make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1)),
 		plaintext: rate.Sometimes{Interval: logPlaintextEvery}, strangers: rate.Sometimes{Interval: time.Minute},
 	}
 }
@@ -288,6 +292,13 @@ const streamIDHeader = "Nova-Stream-Id"
 func OnlyTail(ctx context.Context) bool {
 	in, ok := ctx.Value(intentKey{}).(*intent)
 	return ok && in.tail
+}
+
+// TailFirst reports whether the stream that is opened with this context will be asked for its tail at
+// once. That tail need only be newer than the call of Open.
+func TailFirst(ctx context.Context) bool {
+	in, ok := ctx.Value(intentKey{}).(*intent)
+	return ok && (in.tail || in.read != nil)
 }
 
 func (h *handler) tail(w http.ResponseWriter, r *http.Request) error {

@@ -21,8 +21,9 @@ const (
 	shortLines = 16 << 10
 	// sessionWait is how long either waits for its memory, which others may keep for hours.
 	sessionWait = 300 * time.Millisecond
-	// zstdSize is what unpacking costs besides, where the body is compressed by zstd: its window.
-	zstdSize = 2 << 20
+	// unpackSize is what unpacking a small body costs besides, and zstdSize the same with zstd's window.
+	// A compressed batch is thus no small request, since it may have to wait for much more.
+	unpackSize, zstdSize = bodyCost * s2.SmallBody, 2 << 20
 	// leastMove is how many bytes a client must send so as not to count as silent.
 	leastMove = 4 << 10
 	// lastWords is how long clients may still send when the process ends.
@@ -38,8 +39,9 @@ type sender struct {
 	interrupter
 
 	requests, bodies *budget.Pool
-	windows          *windows // nil unless the connection is HTTP/2
-	address          string   // of the client's connection
+	decoders         chan struct{} // see handler
+	windows          *windows      // nil unless the connection is HTTP/2
+	address          string        // of the client's connection
 
 	base     *budget.Loan // of a session or of lines, for as long as the request takes
 	arriving *budget.Loan // of bodies: the bytes that have come of a body, a frame or a long line
@@ -76,10 +78,13 @@ func (h *handler) receiveLines(w http.ResponseWriter, r *http.Request, size int6
 }
 
 func unpackingSize(r *http.Request) int64 {
-	if strings.EqualFold(strings.TrimSpace(r.Header.Get("Content-Encoding")), "zstd") {
+	switch strings.ToLower(strings.TrimSpace(r.Header.Get("Content-Encoding"))) {
+	case "", "identity":
+		return 0
+	case "zstd":
 		return zstdSize
 	}
-	return 0
+	return unpackSize
 }
 
 // receive begins to take a request's body. From then on the request's body is the sender.
@@ -88,7 +93,7 @@ func (h *handler) receive(w http.ResponseWriter, r *http.Request) *sender {
 	ctx, release := budget.Recallable(budget.Within(allowed, budget.MaxWait))
 	s := &sender{
 		ctx: ctx, body: r.Body, interrupter: interrupter{conn: http.NewResponseController(w)},
-		requests: h.Memory.Requests, bodies: h.Memory.Bodies, done: func() { release(); stop() },
+		requests: h.Memory.Requests, bodies: h.Memory.Bodies, decoders: h.decoders, done: func() { release(); stop() },
 	}
 	if r.ProtoMajor == 2 {
 		s.windows, s.address = &h.windows, r.RemoteAddr

@@ -157,10 +157,12 @@ func (s *Service) forget(at front.Address) {
 
 // Open finds a stream, and has a star of this process lead it.
 func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
+	var early *earlyTail
 	if k := s.cached(at); k != nil {
 		if open, err := s.openKnown(ctx, at, k, purpose); open != nil || err != nil {
 			return open, err
 		}
+		early = s.askTailEarly(ctx, k)
 	} else if open, err := s.openNew(ctx, at, purpose); open != nil || err != nil {
 		return open, err
 	}
@@ -179,6 +181,7 @@ func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purp
 		}
 		return nil, err
 	}
+	open.early = early
 	return open, nil
 }
 
