@@ -135,7 +135,12 @@ func (p *Pool) TryBorrow(ctx context.Context, least, most int64) *Loan {
 }
 
 // NewLoan returns a loan without bytes, for Loan.Extend.
-func (p *Pool) NewLoan(ctx context.Context) *Loan { return &Loan{pool: p, holder: holderOf(ctx)} }
+func (p *Pool) NewLoan(ctx context.Context) *Loan {
+	if p.options.Lasting {
+		return &Loan{pool: p}
+	}
+	return &Loan{pool: p, holder: holderOf(ctx)}
+}
 
 // UsedBytes is how many bytes are lent.
 func (p *Pool) UsedBytes() int64 {

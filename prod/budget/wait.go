@@ -8,9 +8,21 @@ import (
 
 type limitKey struct{}
 
+type limit struct {
+	longest time.Duration
+	reached atomic.Bool
+}
+
 // Within limits each wait under the returned context. Without it, a wait ends only with its context.
-func Within(ctx context.Context, limit time.Duration) context.Context {
-	return context.WithValue(ctx, limitKey{}, limit)
+func Within(ctx context.Context, longest time.Duration) context.Context {
+	return context.WithValue(ctx, limitKey{}, &limit{longest: longest})
+}
+
+// WasRefused reports whether a wait under ctx has ended with ErrBusy since the last call. It is for
+// callers whom that error cannot reach.
+func WasRefused(ctx context.Context) bool {
+	l, ok := ctx.Value(limitKey{}).(*limit)
+	return ok && l.reached.Swap(false)
 }
 
 // Meter counts the waits for one resource. Its methods may be called on nil.
@@ -42,24 +54,26 @@ func (m *Meter) CountRefusal() {
 type Wait struct {
 	meter *Meter
 	began time.Time
-	limit <-chan time.Time
+	limit *limit
+	timer <-chan time.Time
 }
 
 // Begin begins a wait. The caller calls End.
 func (m *Meter) Begin(ctx context.Context) *Wait {
 	w := &Wait{meter: m, began: time.Now()}
-	if limit, ok := ctx.Value(limitKey{}).(time.Duration); ok {
-		w.limit = time.After(limit)
+	if l, ok := ctx.Value(limitKey{}).(*limit); ok {
+		w.limit, w.timer = l, time.After(l.longest)
 	}
 	return w
 }
 
 // Limit gets a value when the wait has lasted as long as Within allows.
-func (w *Wait) Limit() <-chan time.Time { return w.limit }
+func (w *Wait) Limit() <-chan time.Time { return w.timer }
 
-// Refuse counts a refusal, and returns ErrBusy.
+// Refuse ends a wait that has reached its Limit: it counts a refusal, and returns ErrBusy.
 func (w *Wait) Refuse() error {
 	w.meter.CountRefusal()
+	w.limit.reached.Store(true)
 	return ErrBusy
 }
 

@@ -8,20 +8,14 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/core/transcript"
-	"nova/prod/exec"
+	"nova/prod/budget"
 )
-
-// fewFetches is how many chunks a read may fetch by the connections that are reserved for small reads.
-const fewFetches = 4
 
 // readConnections is how many requests the readers of a process have in flight to each store.
 func readConnections(m *Memory) int { return int(min(max(m.Process/(2<<20), 256), 2048)) }
 
 // fetchExtents gets the bytes of some extents.
 func (s *Session) fetchExtents(ctx context.Context, extents []serve.Extent, until core.Ms) ([][]byte, error) {
-	if len(extents) <= fewFetches {
-		ctx = exec.FewFetches(ctx)
-	}
 	base := s.sinks.reserve(len(extents))
 	var m serve.Fetch
 	err := s.driveMachine(ctx, transcript.Begin{Role: transcript.Fetch, Extents: extents, Until: until, Sink: base}, &m, func(t core.Turn) bool {
@@ -30,6 +24,9 @@ func (s *Session) fetchExtents(ctx context.Context, extents []serve.Extent, unti
 	bytes := s.sinks.takeBytes(base, len(extents))
 	if m.Degraded > 0 {
 		s.suspectReplicas(extents[m.Degraded-1].At)
+	}
+	if budget.WasRefused(ctx) && err == nil && m.Reason == serve.Undecided {
+		err = fmt.Errorf("no connection to a bucket: %w", budget.ErrBusy)
 	}
 	if err == nil && m.Reason != serve.None {
 		x := &extents[m.Failed]

@@ -142,7 +142,7 @@ func (b *Batcher) add(ctx context.Context, s *session, stream uint64, batch Batc
 		p.room += int64(records.Room(&batch.Records[i]))
 	}
 	var err error
-	if p.loan, err = b.loan(ctx, p.room); err == nil {
+	if p.loan, err = b.loan(ctx, stream, p.room); err == nil {
 		if err = b.place(ctx, stream, p); err != nil {
 			p.loan.Return()
 		}
@@ -154,14 +154,23 @@ func (b *Batcher) add(ctx context.Context, s *session, stream uint64, batch Batc
 }
 
 // loan takes memory for records, and waits while too much is on its way to the stores.
-func (b *Batcher) loan(ctx context.Context, n int64) (*budget.Loan, error) {
+func (b *Batcher) loan(ctx context.Context, stream uint64, n int64) (*budget.Loan, error) {
 	if c := b.memory.TryBorrow(ctx, n, n); c != nil {
 		return c, nil
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(b.ctx, func() { cancel(fmt.Errorf("the star is gone: %w", context.Cause(b.ctx))) })()
-	loan, err := b.memory.BorrowSmall(ctx, n)
+	b.mu.Lock()
+	busy := b.lines[stream] != nil && b.lines[stream].bytes >= b.limits.Slot
+	b.mu.Unlock()
+	var loan *budget.Loan
+	var err error
+	if busy { // The many writers of one stream must not take the reserve.
+		loan, err = b.memory.Borrow(ctx, n, n)
+	} else {
+		loan, err = b.memory.BorrowSmall(ctx, n)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("no room in a slot: %w", err)
 	}
@@ -183,7 +192,7 @@ func (b *Batcher) place(ctx context.Context, stream uint64, p *Pending) error {
 			return fmt.Errorf("the star is gone: %w", context.Cause(b.ctx))
 		}
 		l := b.lines[stream]
-		if l == nil || l.bytes == 0 || l.bytes+p.room <= 2*b.limits.Slot {
+		if l == nil || l.bytes < 2*b.limits.Slot { // Its size does not count, or smaller batches would always pass it.
 			defer b.mu.Unlock()
 			b.enter(stream, p)
 			return nil

@@ -55,3 +55,14 @@ func TestABlockServesOnlyIntactChunks(t *testing.T) {
 	fetch(intact[:blockSize+200])
 	expect("a chunk that is cut off", blockSize+150, false)
 }
+
+func TestBlocksLeaveChunksHalfOfTheCache(t *testing.T) {
+	c, chunk := NewCache(1<<20, time.Hour), span{object: "data", len: 500 << 10}
+	c.add(&entry{span: chunk}, time.Now())
+	for i := range int64(100) {
+		c.add(&entry{span: span{off: i, block: true}, chunk: make([]byte, blockSize)}, time.Now())
+	}
+	if c.find(chunk, time.Now()) == nil || c.used > c.size || len(c.entries) != 1+16 {
+		t.Errorf("the cache has %d entries in %d bytes", len(c.entries), c.used)
+	}
+}

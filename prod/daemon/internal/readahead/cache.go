@@ -41,16 +41,23 @@ func (e *entry) cost() int64 {
 //
 // Entries leave in the order in which they came, when the cache is full or their life is over. So
 // what was read ahead outlasts what was read before it, and deleted records leave memory as well.
+// Blocks are mostly other streams' bytes, so they leave first while they take over half of the cache.
 type Cache struct {
 	size int64
 	life time.Duration
 
-	mu               sync.Mutex
-	used             int64 // at most size
-	entries          map[span]*entry
+	mu             sync.Mutex
+	used           int64 // at most size
+	entries        map[span]*entry
+	chunks, blocks queue // Footers are among the chunks.
+	expiry         *time.Timer
+	flights        map[span]*flight // what is being fetched
+}
+
+// queue is entries in the order in which they came.
+type queue struct {
 	oldest, youngest *entry
-	expiry           *time.Timer
-	flights          map[span]*flight // what is being fetched
+	used             int64
 }
 
 // NewCache makes a cache of size bytes. The read grace contract bounds the life of an entry by
@@ -72,29 +79,39 @@ func (c *Cache) add(e *entry, began time.Time) {
 	if c.entries[e.span] != nil || e.cost() > c.size/2 {
 		return
 	}
-	for c.used+e.cost() > c.size {
-		c.evictOldest()
+	q := &c.chunks
+	if e.span.block {
+		q = &c.blocks
 	}
-	if c.oldest == nil {
-		c.oldest = e
+	if q.oldest == nil {
+		q.oldest = e
 	} else {
-		c.youngest.next = e
+		q.youngest.next = e
 	}
 	e.expires = began.Add(c.life)
-	c.entries[e.span], c.youngest, c.used = e, e, c.used+e.cost()
+	c.entries[e.span], q.youngest = e, e
+	c.used, q.used = c.used+e.cost(), q.used+e.cost()
+	for c.used > c.size {
+		if c.blocks.used > c.size/2 || c.blocks.oldest != nil && c.blocks.oldest.expires.Before(c.chunks.oldest.expires) {
+			c.evictOldest(&c.blocks)
+		} else {
+			c.evictOldest(&c.chunks)
+		}
+	}
 	if c.expiry == nil {
 		c.expiry = time.AfterFunc(c.life, c.expire)
 	}
 }
 
 // evictOldest drops one entry. c.mu is held.
-func (c *Cache) evictOldest() {
-	e := c.oldest
+func (c *Cache) evictOldest(q *queue) {
+	e := q.oldest
 	if c.entries[e.span] == e { // A block may have been replaced.
 		delete(c.entries, e.span)
 	}
-	if c.oldest, c.used = e.next, c.used-e.cost(); c.oldest == nil {
-		c.youngest = nil
+	q.oldest, q.used, c.used = e.next, q.used-e.cost(), c.used-e.cost()
+	if q.oldest == nil {
+		q.youngest = nil
 	}
 	e.next = nil
 }
@@ -102,13 +119,20 @@ func (c *Cache) evictOldest() {
 func (c *Cache) expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for now := time.Now(); c.oldest != nil; c.evictOldest() {
-		if left := c.oldest.expires.Sub(now); left > 0 {
-			c.expiry.Reset(left)
-			return
+	next := c.life
+	for _, q := range []*queue{&c.chunks, &c.blocks} {
+		for q.oldest != nil && time.Until(q.oldest.expires) <= 0 {
+			c.evictOldest(q)
+		}
+		if q.oldest != nil {
+			next = min(next, time.Until(q.oldest.expires))
 		}
 	}
-	c.expiry = nil
+	if c.used == 0 {
+		c.expiry = nil
+		return
+	}
+	c.expiry.Reset(next)
 }
 
 // Stores returns the stores with the cache before their ranged reads of footers, and of small chunks.

@@ -13,6 +13,7 @@ import (
 	"nova/core/serve"
 	"nova/prod/budget"
 	"nova/prod/daemon/internal/records"
+	"nova/prod/exec"
 )
 
 const (
@@ -27,6 +28,8 @@ const (
 	extentOverhead = 512
 	// requestOverhead is what a request costs while it is in flight or waits for a connection.
 	requestOverhead = 16 << 10
+	// A small read has at most so many chunks, and bytes in them.
+	smallExtents, smallBytes = 16, 32 << 10
 	// slowWindow is a time for the fetch of a window after which the next one is small again.
 	slowWindow = time.Second
 )
@@ -62,6 +65,9 @@ func (r *Reader) Follow(ctx context.Context, p serve.ReadPlan, from, end, expect
 // there is memory for both. A window gives no record before it is whole. So the first one reads from
 // few objects, and later ones from more only while the store answers quickly.
 func (r *Reader) follow(ctx context.Context, rest []serve.Extent, until core.Ms, next, end uint64, f func(*records.Record) error) (uint64, error) {
+	if isSmall(rest) {
+		ctx = exec.FewFetches(ctx)
+	}
 	ctx, stop := context.WithCancel(ctx)
 	var current, ahead *window
 	defer func() {
@@ -160,10 +166,22 @@ func windowBytes(extents []serve.Extent) (least, most int64) {
 // borrow waits for the memory of the next window.
 func (r *Reader) borrow(ctx context.Context, extents []serve.Extent) (*budget.Loan, error) {
 	least, most := windowBytes(extents)
-	if most <= budget.Small {
-		return r.Memory.BorrowSmall(ctx, most)
+	if loan := r.Memory.TryBorrow(ctx, least, most); loan != nil {
+		return loan, nil
+	}
+	if isSmall(extents) {
+		return r.Memory.BorrowSmall(ctx, min(most, budget.Small))
 	}
 	return r.Memory.Borrow(ctx, least, most)
+}
+
+// isSmall reports whether a read may use the memory and the connections that are reserved for small ones.
+func isSmall(extents []serve.Extent) bool {
+	var size int64
+	for i := range min(len(extents), smallExtents) {
+		size += extents[i].Len
+	}
+	return len(extents) <= smallExtents && size <= smallBytes
 }
 
 // tryWindow starts the next window if there are extents left and memory is free. Else it returns nil.
