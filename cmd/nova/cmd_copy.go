@@ -176,8 +176,8 @@ func (o *copyCommand) run(ctx context.Context, c *cobra.Command, given []string)
 func (o *copyCommand) conclude(c *cobra.Command, failed error) error {
 	p := &o.copier.Progress
 	_, err := fmt.Fprintln(c.OutOrStdout(), "copied", p)
-	if n := p.Grown.Load(); n > 0 {
-		warn(c, "%s got more records meanwhile: stop the producers, and copy again", human.Count(n, "stream"))
+	if failed == nil {
+		c.PrintErrln("If producers ran meanwhile, stop them and copy again.")
 	}
 	switch n := p.Problems.Load(); {
 	case s2.HasCode(failed, s2.CodeAuthn):

@@ -236,6 +236,21 @@ func TestACopyReportsWhatItCannotKeep(t *testing.T) {
 	})
 	copyStream(false, "records 11 to 12 were trimmed or expired before they were copied", "source", "late", "--target", trimming)
 
+	must(t, of(texts(3)).make(ctx, stream("expiring")))
+	copyStream(true, "3 records", "expiring", "kept")
+	r.run(true, "", "stream", "set", "expiring", "--max-age", "1s", "--server", server.URL)
+	await(t, "the records expire", func() bool { return r.run(true, "", "stream", "read", "expiring", "--server", server.URL) == "" })
+	copyStream(true, "keeps its longer retention", "expiring", "kept")
+	r.run(true, "record 0", "stream", "read", "kept", "--server", server.URL)
+
+	var first sync.Once
+	stopping := intercept(t, server.URL, func(answer *http.Response) {
+		if strings.HasSuffix(answer.Request.URL.Path, "/records") {
+			first.Do(func() { _ = answer.Body.Close(); answer.Body = http.NoBody; answer.Header.Del("Content-Length") })
+		}
+	})
+	copyStream(true, "1 stream, 3 records", "kept", "after an empty read", "--source", stopping)
+
 	var key s2.EncryptionKey
 	keyed := clientOf(t, server.URL, client.EncryptionKey(key))
 	must(t, os.WriteFile(r.path("key"), []byte(key.Base64()), 0o600))

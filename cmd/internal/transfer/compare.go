@@ -42,6 +42,8 @@ func (s *streamCopy) compare(ctx context.Context, tail s2.Position) error {
 	defer stop()
 	original, failed, more := nextOriginal()
 	var equal, onlyInSource int
+	fenceMayBeGone := tail.SeqNum > 0 && from == 0 && (!more || original.SeqNum > 0)
+	s.hasOnlyCopy = from > 0
 	passOriginalsBelow := func(seqNum uint64) {
 		for ; more && failed == nil && original.SeqNum < seqNum; original, failed, more = nextOriginal() {
 			onlyInSource++
@@ -51,11 +53,15 @@ func (s *streamCopy) compare(ctx context.Context, tail s2.Position) error {
 		if err != nil {
 			return atTarget(err)
 		}
+		if command, _ := copied.Command(); command.Name == s2.Fence {
+			fenceMayBeGone = false
+		}
 		passOriginalsBelow(copied.SeqNum)
 		switch {
 		case failed != nil:
 			return atSource(failed)
 		case !more || original.SeqNum > copied.SeqNum: // It is gone at the source.
+			s.hasOnlyCopy = s.hasOnlyCopy || !mayBePadding(&copied.Record)
 		case !same(&original, &copied):
 			return refusal("the target has other records, first at number %d", copied.SeqNum)
 		default:
@@ -65,6 +71,9 @@ func (s *streamCopy) compare(ctx context.Context, tail s2.Position) error {
 		}
 	}
 	passOriginalsBelow(tail.SeqNum)
+	if failed == nil && fenceMayBeGone { // An earlier run may have been killed before it reported that it cannot ask.
+		_, failed = s.fencingToken(ctx)
+	}
 	switch {
 	case failed != nil:
 		return atSource(failed)

@@ -13,21 +13,27 @@ import (
 // batchBytes is the metered size at which a batch is sent. Encoded, it fits nginx's default limit.
 const batchBytes = 768 << 10
 
+// emptyReads is how many reads in a row must be empty before the rest of a stream counts as gone. A
+// server that stops may end a read early without an error.
+const emptyReads = 3
+
 // appendMissing brings the target from s.next to s.end.
 func (s *streamCopy) appendMissing(ctx context.Context) error {
-	for s.next < s.end.SeqNum {
+	for empty := 0; s.next < s.end.SeqNum; {
 		before := s.next
 		if err := s.appendOneRead(ctx); err != nil {
 			return err
 		}
-		if s.next == before { // A read that merely ends early does not show that the rest is gone.
-			if err := s.skipTo(ctx, s.end); err != nil {
-				return err
-			}
+		if empty++; s.next > before {
+			empty = 0
+			continue
 		}
-	}
-	if tail, err := s.source.Tail(ctx); err == nil && tail.SeqNum > s.end.SeqNum {
-		s.Progress.Grown.Add(1)
+		if _, err := s.source.Config(ctx); err != nil { // It waits until the server answers.
+			return atSource(err)
+		}
+		if empty == emptyReads {
+			return s.skipTo(ctx, s.end)
+		}
 	}
 	return nil
 }

@@ -29,6 +29,7 @@ type streamCopy struct {
 	next         uint64          // the target's tail
 	config       s2.StreamConfig // the target's
 	hasRecords   bool            // the target has some of the source's
+	hasOnlyCopy  bool            // it may have records that the source has no more
 	retimed      bool            // the target has changed a timestamp
 	tokenUnknown bool            // the last fence may be among the records that are gone
 }
@@ -78,6 +79,10 @@ func (s *streamCopy) attempt(ctx context.Context) error {
 	}
 	if err := s.openTarget(ctx, meanwhile); err != nil {
 		return err
+	}
+	if has, want := s.config.RetentionPolicy, final.RetentionPolicy; s.hasOnlyCopy && want.AgeSecs > 0 && (has.AgeSecs == 0 || has.AgeSecs > want.AgeSecs) {
+		s.note(s.to, "the target keeps its longer retention, since it may have records that the source has no more")
+		final.RetentionPolicy, meanwhile.RetentionPolicy = has, has
 	}
 	if s.next < s.end.SeqNum {
 		if err := s.configure(ctx, meanwhile); err != nil {

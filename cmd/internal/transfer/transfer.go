@@ -52,7 +52,6 @@ type Progress struct {
 	Records, Bytes atomic.Int64 // appended; the bytes are metered
 	Compared       atomic.Int64 // records that the target already had
 	Skipped        atomic.Int64 // sequence numbers without a record
-	Grown          atomic.Int64 // streams whose source got more records meanwhile
 	Problems       atomic.Int64 // reports of something that was not kept
 }
 
@@ -188,6 +187,9 @@ func (c *Copier) ensureBasin(ctx context.Context, from Name, to string) (*s2.Bas
 		return nil, atTarget(err)
 	case errSource != nil:
 		return nil, atSource(errSource)
+	}
+	if want.DefaultStreamConfig == nil || want.DefaultStreamConfig.RetentionPolicy == nil {
+		c.note(Name{Basin: to}, "it sets no retention for streams that are created later, so the target's default counts: for ever on Nova, 7 days on S2")
 	}
 	err = target.CreateBasin(ctx, to, want)
 	if s2.HasCode(err, s2.CodeNotImplemented) && want.StreamCipher != nil && *want.StreamCipher != s2.AES256GCM {
