@@ -75,7 +75,10 @@ func (*directory) inTurn(_ context.Context, _ *slog.Logger, prepare func() error
 
 func (d *directory) refuseCopy(ctx context.Context, cfg daemon.Config) error {
 	m, err := storedMembership(ctx, cfg.Meta)
-	if !d.copied || m.ID == "" {
+	if m.ID == "" {
+		return err
+	}
+	if err := d.server.refuseOtherUpload(ctx, cfg, m); err != nil || !d.copied {
 		return err
 	}
 	if cfg.S3.Backend != nil { // The original has its own objects.
@@ -108,7 +111,7 @@ func (s *server) stageInData(log *slog.Logger) {
 		share = 32
 	}
 	if free, err := datadir.FreeBytes(s.dir); err == nil && free/share < s.auditor.StagingBytes {
-		s.auditor.StagingBytes = free / share >> 20 << 20
+		s.auditor.StagingBytes = max(free/share>>20, 1) << 20
 		log.Info("the free space of --data lowers --staging-mib", "mib", s.auditor.StagingBytes>>20)
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/dirstore"
 	"nova/prod/s2"
+	"nova/prod/s3store"
 )
 
 // The defaults of a server without a bucket.
@@ -105,7 +106,7 @@ func (d *directory) openObjects(ctx context.Context, log *slog.Logger, undo *cle
 		level = slog.LevelWarn
 	}
 	log.Log(ctx, level, "there is no --bucket, so this disk holds the only copy of the records: back it up by snapshots, or while the server is stopped", "dir", s.dir, "disk", owner.Disk().String())
-	return datadir.MarkObjects(s.dir, datadir.InDirectory)
+	return datadir.MarkLocal(s.dir)
 }
 
 // moveToBucket checks the upload, and marks the directory's own objects as stale.
@@ -113,6 +114,9 @@ func (s *server) moveToBucket(ctx context.Context, log *slog.Logger) error {
 	dir := datadir.ObjectsDir(s.dir)
 	if len(s.cluster.standard) == 0 || s.cluster.standard[0] != dirstore.Name {
 		return fmt.Errorf("%s keeps its records itself: leave out --bucket. To move them, upload the files in %s, and give --bucket local=s3://NAME", s.dir, filepath.Join(dir, dirstore.Name))
+	}
+	if copied, err := datadir.IsCopy(s.dir); copied || err != nil {
+		return cmp.Or(err, fmt.Errorf("%s was copied or moved while it was in use, and may be torn: start once without --bucket, stop, and upload again", s.dir))
 	}
 	from, err := dirstore.Open(dir)
 	if err != nil {
@@ -125,14 +129,24 @@ func (s *server) moveToBucket(ctx context.Context, log *slog.Logger) error {
 	var dials core.Dials
 	err = s.cluster.fitParts(&dials, to.URL)
 	to.SinglePut, to.Log = dials.PartCount == 1, log
-	if err := cmp.Or(err, upload.Check(ctx, from, to)); err != nil {
+	move := s3store.NewID()
+	if err := cmp.Or(err, upload.Check(ctx, from, to, move)); err != nil {
 		return fmt.Errorf("nothing has moved, and the server still starts without --bucket: %w", err)
 	}
-	if err := datadir.MarkObjects(s.dir, datadir.MovedToBucket); err != nil {
+	if err := datadir.MarkMoved(s.dir, move); err != nil {
 		return err
 	}
 	log.Info("the bucket has every object, and is used from now on: delete the old files once nova verify passes", "dir", dir)
 	return nil
+}
+
+// refuseOtherUpload refuses a bucket with an earlier upload, such as that of a rehearsal.
+func (s *server) refuseOtherUpload(ctx context.Context, cfg daemon.Config, m format.Membership) error {
+	move, err := datadir.Move(s.dir)
+	if move == "" || s.cluster.standard[0] != dirstore.Name {
+		return err
+	}
+	return upload.CheckReceipt(ctx, cfg.S3, m.Cluster, move)
 }
 
 // refuseTorn refuses a copy whose objects and etcd are of different moments.

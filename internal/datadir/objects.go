@@ -1,10 +1,13 @@
 package datadir
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // ObjectsDir is where a server without a bucket keeps its objects.
@@ -20,8 +23,8 @@ const (
 	MovedToBucket              // ObjectsDir is stale, if it still exists
 )
 
-// marks are empty files, which no crash can tear.
-var marks = map[Place]string{InDirectory: "objects-began-here", MovedToBucket: "objects-moved-to-bucket"}
+// The files that mark a Place.
+const localMark, movedMark = "objects-began-here", "objects-moved-to-bucket"
 
 // PlaceOfObjects goes by the marks. A directory of an older release has none, nor a copy of ObjectsDir alone.
 func PlaceOfObjects(dir string) (Place, error) {
@@ -29,8 +32,8 @@ func PlaceOfObjects(dir string) (Place, error) {
 		path  string
 		place Place
 	}{
-		{filepath.Join(dir, marks[MovedToBucket]), MovedToBucket},
-		{filepath.Join(dir, marks[InDirectory]), InDirectory},
+		{filepath.Join(dir, movedMark), MovedToBucket},
+		{filepath.Join(dir, localMark), InDirectory},
 		{filepath.Join(ObjectsDir(dir), "local"), InDirectory},
 		{EtcdDir(dir), InBucket},
 	} {
@@ -41,14 +44,41 @@ func PlaceOfObjects(dir string) (Place, error) {
 	return Nowhere, nil
 }
 
-// MarkObjects records durably that the objects are InDirectory, or have MovedToBucket.
-func MarkObjects(dir string, p Place) error {
-	if err := os.WriteFile(filepath.Join(dir, marks[p]), nil, 0o600); err != nil {
+// MarkLocal records that the objects are InDirectory. They must share its file system, so that one
+// reserve and one snapshot cover etcd too.
+func MarkLocal(dir string) error {
+	var outer, inner syscall.Stat_t
+	if err := errors.Join(syscall.Stat(dir, &outer), syscall.Stat(ObjectsDir(dir), &inner)); err != nil {
 		return err
 	}
-	folder, err := os.Open(dir)
+	if outer.Dev != inner.Dev {
+		return fmt.Errorf("%s is a volume of its own: put the whole of --data on one", ObjectsDir(dir))
+	}
+	return os.WriteFile(filepath.Join(dir, localMark), nil, 0o600)
+}
+
+// MarkMoved records durably that the objects have MovedToBucket.
+func MarkMoved(dir, move string) error {
+	path := filepath.Join(dir, movedMark)
+	if err := cmp.Or(os.WriteFile(path+".new", []byte(move), 0o600), syncFile(path+".new")); err != nil {
+		return err
+	}
+	return cmp.Or(os.Rename(path+".new", path), syncFile(dir))
+}
+
+// Move returns what MarkMoved was given, or "".
+func Move(dir string) (string, error) {
+	move, err := os.ReadFile(filepath.Join(dir, movedMark))
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return string(move), err
+}
+
+func syncFile(path string) error {
+	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return errors.Join(f.Sync(), f.Close())
 }

@@ -174,9 +174,8 @@ func (r *Restored) configure(ctx context.Context, c *Config, o *RestoreOptions) 
 	if err != nil {
 		return nil, err
 	}
-	const directory = "local" // A cluster that began without a bucket has no bucket of this name.
-	if given := c.Buckets[core.Standard]; m.Home() == directory && !slices.ContainsFunc(given, func(b string) bool { return slices.Contains(m.Stores, core.Store(b)) }) {
-		return nil, fmt.Errorf("%s knows its bucket by the name %s: give it as %[2]s=s3://%s", m.Cluster, directory, given[0])
+	if err := checkUploaded(ctx, cl, c.S3.Renamed, m, o.AcceptLoss); err != nil {
+		return nil, err
 	}
 	o.Lost, o.Retired = slices.DeleteFunc(slices.Clone(o.Lost), m.IsRetired), m.Retired
 	for class, stores := range manifest.Stores.ByClass {

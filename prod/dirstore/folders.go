@@ -56,8 +56,10 @@ func (s *Store) syncName(path string) error {
 	return nil
 }
 
-func (s *Store) syncOpenFolder(f *os.File) error {
-	err := s.calls.sync(f)
+func (s *Store) syncOpenFolder(f *os.File) error { return s.failOn(s.calls.sync(f)) }
+
+// failOn takes the result of a sync of names.
+func (s *Store) failOn(err error) error {
 	if err != nil {
 		err = fmt.Errorf("the disk has failed a write: check it and the kernel's log, and mount it again before the next start: %w", err)
 		s.failed.CompareAndSwap(nil, &err)

@@ -81,7 +81,7 @@ func statOf(info fs.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat
 func Open(dir string) (*Store, error) {
 	s := newStore(dir, nil)
 	if _, err := os.Stat(s.root); err != nil {
-		return nil, fmt.Errorf("open the objects (is their volume mounted?): %w", err)
+		return nil, fmt.Errorf("open the objects: %w", err)
 	}
 	return s, nil
 }

@@ -34,7 +34,7 @@ func (s *Store) Abandoned() (files int, err error) {
 // object that is not durable yet.
 func (o *Owner) sweepTemporary() error {
 	return o.eachAbandoned(func(f *os.File) error {
-		if err := o.calls.syncAll(f); err != nil {
+		if err := o.failOn(o.calls.syncAll(f)); err != nil {
 			return err
 		}
 		return o.calls.unlink(f.Name())

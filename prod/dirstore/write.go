@@ -85,6 +85,9 @@ func (s *Store) withTemporary(body *exec.Body, publish func(path string) error) 
 	if s.readOnly != nil {
 		return definite{s.readOnly, core.Refused}
 	}
+	if failed := s.failed.Load(); failed != nil {
+		return *failed
+	}
 	f, err := os.CreateTemp(s.tmp, "")
 	if err != nil {
 		return err

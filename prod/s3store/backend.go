@@ -36,6 +36,10 @@ type Backend interface {
 	Abandoned() (int, error)
 }
 
+// MovesPrefix begins the key of an empty object which says that the bucket was found to have all
+// objects of a Backend. Nothing else tells a whole upload from one that lacks the last slots.
+const MovesPrefix = Reserved + "moved/"
+
 // Backend returns Config.Backend. It is nil for S3, and without an endpoint.
 func (e *Endpoint) Backend() Backend {
 	if e == nil {

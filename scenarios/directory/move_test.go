@@ -89,8 +89,11 @@ func moveToBucket(t *testing.T, postgres bool) *moving {
 	}
 	m.check(local, data...)
 
-	m.upload()
+	folder := m.upload()
+	must(t, os.CopyFS(folder+"-rehearsal", os.DirFS(folder)))
+	m.refused(m.on(movedBucket, "--data", m.path("new"), "--postgres=", "--restore"), "was never compared with its directory")
 	m.check(m.on(movedBucket, data...), data...)
+	m.refused(m.on(movedBucket+"-rehearsal", data...), "has another upload")
 	m.refused(m.server("data", m.flags...), "have moved to a bucket: give --bucket")
 	m.refused(m.on("s3://streams/team/nova", data...), "local=s3://")
 	must(t, os.RemoveAll(m.path("data/objects")))

@@ -155,6 +155,7 @@ func TestADirectoryIsEnough(t *testing.T) {
 	tool(t, "cp", "-R", r.path("data/etcd"), r.path("torn"))
 	r.refused(r.server("torn"), "is a torn copy")
 	r.refused(r.server("torn"), "use an atomic snapshot")
+	r.refused(r.server("torn", "--bucket", movedBucket), "start once without --bucket")
 
 	must(t, os.Rename(r.path("data/objects"), r.path("objects")))
 	r.refused(r.server("data"), "Put them back")

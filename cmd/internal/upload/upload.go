@@ -5,20 +5,24 @@ package upload
 import (
 	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"path"
 	"strings"
 	"time"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/internal/human"
 	"nova/prod/dirstore"
+	"nova/prod/exec"
 	"nova/prod/s3store"
 )
 
 // Check requires that the bucket has the same keys and sizes as the directory, and can do what Nova
 // needs. A key is never used twice, so equal keys are the same object. Nothing is written to a bucket
-// that differs.
-func Check(ctx context.Context, from *dirstore.Store, to s3store.Config) error {
+// that differs. One that passes gets a receipt with the id of the move.
+func Check(ctx context.Context, from *dirstore.Store, to s3store.Config, move string) error {
 	source, err := connect(s3store.Config{Backend: from})
 	if err != nil {
 		return err
@@ -52,7 +56,32 @@ func Check(ctx context.Context, from *dirstore.Store, to s3store.Config) error {
 		return err
 	}
 	defer guarded.Endpoint().Close()
-	_, err = guarded.Probe(ctx)
+	if _, err := guarded.Probe(ctx); err != nil {
+		return err
+	}
+	empty := &exec.Body{Open: func() io.ReadCloser { return http.NoBody }}
+	_, err = guarded.Do(ctx, core.Create(receipt(move), nil, core.Ms(time.Now().Add(requestWithin).UnixMilli())), empty)
+	return err
+}
+
+func receipt(move string) core.Obj {
+	return core.Obj{Store: dirstore.Name, Key: s3store.MovesPrefix + move}
+}
+
+// CheckReceipt refuses any upload of a cluster but the one to which it has moved.
+func CheckReceipt(ctx context.Context, to s3store.Config, c format.Cluster, move string) error {
+	to.Cluster = c
+	bucket, err := connect(to)
+	if err != nil {
+		return err
+	}
+	defer bucket.Endpoint().Close()
+	ctx, cancel := context.WithTimeout(ctx, requestWithin)
+	defer cancel()
+	reply, err := bucket.Do(ctx, core.Stat(receipt(move)), nil)
+	if reply.Outcome == core.Absent {
+		return fmt.Errorf("bucket %s has another upload than the one to which the server has moved, since it lacks the empty object %s: check --bucket", bucket.Bucket(), path.Join(to.Prefix, c.ID, receipt(move).Key))
+	}
 	return err
 }
 
@@ -72,10 +101,10 @@ type tally struct {
 	example string
 }
 
-// add passes over what is none of the cluster's: probes, hidden files, and markers of folders.
+// add passes over what is none of the cluster's: probes, receipts, hidden files, and markers of folders.
 func (t *tally) add(key string) {
 	_, inCluster, _ := strings.Cut(key, "/")
-	if !strings.HasPrefix(inCluster, s3store.ProbePrefix) && !strings.Contains(key, "/.") && !strings.HasSuffix(key, "/") {
+	if !strings.HasPrefix(inCluster, s3store.ProbePrefix) && !strings.HasPrefix(inCluster, s3store.MovesPrefix) && !strings.Contains(key, "/.") && !strings.HasSuffix(key, "/") {
 		t.n, t.example = t.n+1, key
 	}
 }
@@ -121,13 +150,13 @@ type listing struct {
 	more          bool
 }
 
-const pageWithin = time.Minute
+const requestWithin = time.Minute
 
 // upTo visits the next objects, up to and including a key.
 func (l *listing) upTo(ctx context.Context, last string, visit func(core.Item)) error {
 	for {
 		if len(l.page) == 0 && l.more {
-			ctx, cancel := context.WithTimeout(ctx, pageWithin)
+			ctx, cancel := context.WithTimeout(ctx, requestWithin)
 			reply, err := l.store.Do(ctx, core.List(l.store.Name(), l.prefix, l.after, 999), nil)
 			cancel()
 			if err != nil {
