@@ -146,6 +146,13 @@ func (p streamPage) followsAndAppends() {
 	p.shows(recordCells, "one", "two", "três", "binary, 2 bytes00 ff")
 	p.prints("one\ntwo\ntrês\n\x00\xff\n", "stream read logs/web")
 
+	p.does("", 0, "", "stream create expired --max-age 1s")
+	p.does("gone", 0, "", "stream append expired")
+	p.awaitOutput("have expired", "stream read expired --from 0")
+	p.open("nova-default", "expired")
+	p.says("#reading", "have expired")
+	p.does("", 0, "", "stream delete expired")
+
 	p.does("", 0, "", "stream create doomed")
 	p.open("nova-default", "doomed")
 	p.says("#reading", "no records yet")

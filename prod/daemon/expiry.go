@@ -11,7 +11,7 @@ import (
 )
 
 // pollEmptyHints wakes the star's machine while hints of delete-on-empty exist, until the star ends.
-func (s *Star) pollEmptyHints() {
+func (s *Star) pollEmptyHints(kept *streamsInUse) {
 	from, end := keys.EmptyHintsRange()
 	for {
 		select {
@@ -20,7 +20,7 @@ func (s *Star) pollEmptyHints() {
 		case <-time.After(time.Duration(s.host.env.Dials.PollEvery) * time.Millisecond):
 		}
 		if hints := s.host.driver.Do(s.ctx, core.Scan(from, end, 1)); len(hints.Rows) > 0 {
-			_ = s.queue.Push(s.ctx, serve.Request{Verb: serve.VerbExpire}.Encode()) // It fails only as the star ends.
+			_ = s.queue.Push(s.ctx, serve.Request{Verb: serve.VerbExpire, InUse: kept.sorted()}.Encode()) // It fails only as the star ends.
 		}
 	}
 }

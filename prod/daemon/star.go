@@ -81,6 +81,7 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	s.batch = ingest.NewBatcher(s.ctx, cfg.Batch, c.now, s.recent, s.giveRequest)
 	s.batch.CountWaits(c.Memory.meters.Of(waits.Slots))
 	s.batch.StoreLatency = c.s3.UnloadedLatency
+	s.batch.SlowDownWhile(func() bool { return c.s3.Disk().IsTight() })
 	s.retryAfter = time.Duration(c.Dials.BackoffFirst) * time.Millisecond
 	ttl := min(c.Dials.SessionTTL, starTTL)
 	var err error
@@ -97,7 +98,7 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	c.peers.AddOwn(cfg.ID)
 	go s.tails.Run(s.ctx, s.sendTails)
 	s.polls.Go(func() { s.keepRegistered(time.Duration(ttl) * time.Millisecond / 3) })
-	s.polls.Go(s.pollEmptyHints)
+	s.polls.Go(func() { s.pollEmptyHints(&c.kept) })
 	s.replicas = &replication{c: c, star: s, class: cfg.Class}
 	s.polls.Go(s.replicas.keep)
 	go s.runMachine(func() error {

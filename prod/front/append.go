@@ -23,8 +23,8 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	case s2.Session:
 		return h.appendAcrossLeaders(w, r, e.Media, func(w http.ResponseWriter, r *http.Request) error { return h.appendSession(w, r, at) })
 	case s2.Text, s2.Lines:
-		if e.Base64 {
-			return s2.Errorf(s2.CodeBadHeader, `S2-Format does not apply to lines: leave it out, and send {"base64": "…"} as application/x-ndjson`)
+		if e.Base64 && e.Media == s2.Text {
+			return s2.Errorf(s2.CodeBadHeader, `S2-Format does not apply to text: send lines like {"body": "…"} as application/x-ndjson`)
 		}
 		return h.appendAcrossLeaders(w, r, e.Media, func(w http.ResponseWriter, r *http.Request) error { return h.appendLines(w, r, at, e.Media) })
 	}

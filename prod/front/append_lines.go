@@ -75,7 +75,7 @@ func (h *handler) takeLines(r *http.Request, at Address, m s2.Media, from *sende
 		return "", err
 	}
 	defer body.Close()
-	lines := from.readLines(body, m)
+	lines := from.readLines(body, r.Header, m)
 	for {
 		in, end := lines.next()
 		if len(in.Records) > 0 {

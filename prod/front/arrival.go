@@ -160,9 +160,12 @@ func (s *sender) decode(body []byte, e s2.Encoding) (s2.AppendInput, error) {
 }
 
 // readLines returns the lines of an unpacked body. A long line is charged as it arrives.
-func (s *sender) readLines(body io.Reader, m s2.Media) *lineBatches {
+func (s *sender) readLines(body io.Reader, h http.Header, m s2.Media) *lineBatches {
 	long := &longLine{sender: s, from: body}
-	return &lineBatches{from: s2.NewLineReader(long, m, long.begin)}
+	lines := s2.NewLineReader(long, m, long.begin)
+	e, _ := s2.RequestEncoding(h) // The route has checked it.
+	lines.Base64 = e.Base64
+	return &lineBatches{from: lines}
 }
 
 // longLine charges for the reads of a line that has outgrown its buffer, until it is appended.

@@ -171,7 +171,7 @@ func readFirstBatch(r *http.Request, m s2.Media, from *sender) (*s2.AppendInput,
 	}
 	defer func() { _ = body.Close() }() // Nothing was written.
 	if m != s2.Session {
-		first, err := from.readLines(body, m).next()
+		first, err := from.readLines(body, r.Header, m).next()
 		if len(first.Records) == 0 {
 			return nil, err
 		}

@@ -64,12 +64,13 @@ type handler struct {
 	heartbeat func() time.Duration
 	unknown   unknownHeaders
 	// decoders has a token for each long batch that is being decoded. They leave one core to small requests.
-	decoders  chan struct{}
-	windows   windows
-	refusals  *rate.Limiter
-	plaintext rate.Sometimes // logs that a key is ignored
-	strangers rate.Sometimes // logs that a forwarded request is refused
-	replayed  atomic.Int64   // see replayAll
+	decoders   chan struct{}
+	windows    windows
+	refusals   *rate.Limiter
+	plaintext  rate.Sometimes // logs that a key is ignored
+	lateConfig rate.Sometimes // and that S2-Stream-Config is
+	strangers  rate.Sometimes // logs that a forwarded request is refused
+	replayed   atomic.Int64   // see replayAll
 }
 
 // New returns the handler of all requests of clients.
@@ -101,7 +102,7 @@ func newHandler(c Config) *handler {
 		Config: c, heartbeat: func() time.Duration { return 5*time.Second + rand.N(10*time.Second) },
 		unknown: unknownHeaders{logged: map[string]bool{}}, refusals: newRefusalLimiter(),
 		decoders:  make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1)),
-		plaintext: rate.Sometimes{Interval: logPlaintextEvery}, strangers: rate.Sometimes{Interval: time.Minute},
+		plaintext: rate.Sometimes{Interval: logPlaintextEvery}, lateConfig: rate.Sometimes{Interval: logPlaintextEvery}, strangers: rate.Sometimes{Interval: time.Minute},
 	}
 }
 
@@ -279,9 +280,16 @@ func (h *handler) open(w http.ResponseWriter, r *http.Request, at Address, purpo
 		s.Close()
 		return nil, s2.Errorf(s2.CodeStreamNotFound, "the stream with the id %.20q is deleted: another has its name", id)
 	}
+	if k, ok := s.(keeper); ok && !in.tail {
+		k.Keep()
+	}
 	h.warnOfIgnored(ctx, w, at, purpose, s)
 	return s, nil
 }
+
+// keeper is a Stream that can be spared from delete-on-empty until it is closed, so that a quiet
+// producer or follower does not lose it.
+type keeper interface{ Keep() }
 
 // streamIDHeader tells the stream's id, by which a client can delete this stream and no
 // successor: it sends the id back as If-Match.

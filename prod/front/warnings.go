@@ -2,9 +2,11 @@ package front
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"math"
 	"net/http"
+	"reflect"
 	"time"
 
 	"nova/prod/internal/encrypt"
@@ -22,7 +24,7 @@ const (
 		"PUT replaces the whole configuration, and PATCH changes a part"
 )
 
-// logPlaintextEvery is how often the log reports ignored keys. S2's clients do not show warnings.
+// logPlaintextEvery is how often the log reports ignored keys or configurations. S2's clients do not show warnings.
 const logPlaintextEvery = 10 * time.Minute
 
 // warnOfIgnored warns of the headers that have no effect on the stream that a request has opened.
@@ -30,11 +32,34 @@ func (h *handler) warnOfIgnored(ctx context.Context, w http.ResponseWriter, at A
 	if ctx.Value(configIgnoredKey{}) != nil {
 		w.Header().Add(s2.WarningHeader, configIgnored)
 	}
+	if warning := otherConfig(ctx, s); warning != "" {
+		w.Header().Add(s2.WarningHeader, warning)
+		h.lateConfig.Do(func() { h.Log.Warn("a client's "+warning, "basin", at.Basin, "stream", at.Stream) })
+	}
 	if e, ok := s.(Encryptable); purpose != ToAppend || !HasKey(ctx) || ok && e.Cipher() != "" {
 		return
 	}
 	w.Header().Add(s2.WarningHeader, keyIgnored)
 	h.plaintext.Do(func() { h.Log.Warn("a writer sends a key, but "+keyIgnored, "basin", at.Basin, "stream", at.Stream) })
+}
+
+// configured is a Stream that knows its whole configuration.
+type configured interface{ Config() s2.StreamConfig }
+
+// otherConfig returns a warning if a stream is not as the request's S2-Stream-Config wants it, as when
+// a reader has created it first.
+func otherConfig(ctx context.Context, s Stream) string {
+	wanted := NewStreamConfig(ctx)
+	stream, ok := s.(configured)
+	if !ok || wanted == (s2.StreamConfig{}) {
+		return ""
+	}
+	has := stream.Config()
+	if reflect.DeepEqual(wanted.Over(has), has) {
+		return ""
+	}
+	text, _ := json.Marshal(has) // This type cannot fail.
+	return "S2-Stream-Config is ignored, because the stream exists: PATCH (nova stream set) changes its configuration, which is " + string(text)
 }
 
 // removesCipher reports whether replacing a basin's configuration is known to turn its encryption off.

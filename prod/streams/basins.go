@@ -221,6 +221,7 @@ func (s *Service) DeleteBasin(ctx context.Context, name string) error {
 		return fresh, nil
 	})
 	if err == nil {
+		s.marks.set(name, true)
 		select {
 		case s.marked <- struct{}{}:
 		default:

@@ -8,7 +8,7 @@
 //	pressure.go the same while etcd is full, or nearly, or the star is overloaded
 //	life.go     lists, configures and deletes streams; create.go creates them
 //	firstuse.go creates a stream at its first append or read
-//	basins.go   the same for basins
+//	basins.go   the same for basins; basins_deleted.go: appends to one that is being deleted
 //	tokens.go   issues, checks and revokes access tokens
 //	config.go   configurations, as clients and as rows have them
 //	errors.go   what clients are told
@@ -56,6 +56,7 @@ type Service struct {
 	renewing  sync.Mutex // held while the notices are read
 	tails     atomic.Pointer[tailWait]
 	lookups   lookups
+	marks     basinMarks
 
 	mu     sync.Mutex
 	known  map[front.Address]*known

@@ -35,6 +35,8 @@ type stream struct {
 	told *s2.Position
 	// awaited is the record of the last Await, until the next Read.
 	awaited *uint64
+	// release undoes Keep.
+	release func()
 	// moves is moves.count from before the star was last found to lead the stream.
 	moves uint64
 	// pins says that the request keeps the stream from moving.
@@ -43,7 +45,17 @@ type stream struct {
 
 func (s *stream) ID() string { return strconv.FormatUint(s.known.id, 10) }
 
+// Keep spares the stream from delete-on-empty until Close.
+func (s *stream) Keep() { s.release = s.service.Session.Keep(s.known.id) }
+
+// Config returns the configuration with which the stream was opened.
+func (s *stream) Config() s2.StreamConfig { return configOf(&s.known.stream) }
+
 func (s *stream) Close() {
+	if s.release != nil {
+		s.release()
+		s.release = nil
+	}
 	if s.pins {
 		s.service.moves.pin(s.known.id, -1)
 	}
@@ -258,6 +270,9 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 	batch, err := a.batch(in)
 	if err != nil {
 		batch, err = a.confirmRefusal(ctx, in)
+	}
+	if err == nil {
+		err = a.service.refuseIfDeleting(ctx, a.at.Basin)
 	}
 	if err == nil {
 		err = a.service.admitBatch(in)

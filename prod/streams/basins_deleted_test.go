@@ -1,0 +1,36 @@
+package streams
+
+import (
+	"testing"
+	"time"
+
+	"nova/prod/front"
+	"nova/prod/s2"
+)
+
+// Nothing clears the basin here, so its streams stay, like the last ones of a large basin.
+func TestABasinThatIsBeingDeletedTakesNoAppend(t *testing.T) {
+	f := newFleet(t)
+	here, _ := f.service("here")
+	other, _ := f.service("other")
+	open := func(s *Service, name string) front.Stream {
+		f.create(s, name, s2.StreamConfig{})
+		stream := f.open(s, name, front.ToAppend)
+		f.mustAppend(stream, text("before"))
+		return stream
+	}
+	streams := []front.Stream{open(here, "a"), open(other, "b")}
+	must(t, here.DeleteBasin(t.Context(), basinName))
+	for i, stream := range streams {
+		time.Sleep(time.Duration(i) * knownFor)
+		for range 2 {
+			if _, err := f.append(stream, text("after")); said(err) != s2.CodeBasinDeletionPending {
+				t.Errorf("an append at server %d: %v", i, err)
+			}
+		}
+	}
+	must(t, here.ClearBasin(t.Context(), basinName))
+	_, _, err := here.EnsureBasin(t.Context(), basinName, s2.EnsureBasin{})
+	must(t, err)
+	open(other, "in the new basin")
+}
