@@ -36,9 +36,10 @@ type server struct {
 	lost                        []string // buckets
 	history                     time.Duration
 
-	opened   string // the id of the cluster, once this run has opened it
-	declared initfile.File
-	auditor  daemon.AuditorConfig
+	opened     string // the id of the cluster, once this run has opened it
+	recovering string // the same of an earlier run, whose database has changed under it
+	declared   initfile.File
+	auditor    daemon.AuditorConfig
 }
 
 func newServe() *cobra.Command {

@@ -73,10 +73,16 @@ func (p *postgresFlags) password() (string, error) {
 func (p *postgresFlags) open(ctx context.Context, log *slog.Logger) (*pgmeta.Database, error) {
 	ctx, cancel := context.WithTimeout(ctx, openWithin)
 	defer cancel()
-	return pgmeta.Open(ctx, pgmeta.Config{
+	db, err := pgmeta.Open(ctx, pgmeta.Config{
 		URL: strings.TrimSpace(p.url), Schema: p.schema, ReadPassword: p.password,
 		Create: p.creates, AllowFsyncOff: p.allowFsyncOff, History: p.history, Quota: p.quota(), Log: log,
 	})
+	if err == nil { // Even nova status ends expired leases, which alone show an unmarked copy.
+		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+		defer cancel()
+		_, _ = db.HasMoved(ctx)
+	}
+	return db, err
 }
 
 func (p *postgresFlags) connect(ctx context.Context, log *slog.Logger) (exec.MeasuredDatabase, func() error, error) {

@@ -19,13 +19,26 @@ import (
 func (*postgresFlags) refuseCopy(ctx context.Context, cfg daemon.Config) error {
 	db := cfg.Meta.(*pgmeta.Database) // connect has made it.
 	moved, err := db.HasMoved(ctx)
-	if err == nil && moved {
-		err = refuseIfRunningElsewhere(ctx, cfg, db)
+	if err != nil {
+		return err
 	}
-	if err == nil {
+	m, err := storedMembership(ctx, db)
+	original := !moved || len(m.Stores) == 0
+	if err == nil && !original {
+		original, err = db.IsInUse(ctx, renewalWithin(&cfg.Dials))
+	}
+	switch {
+	case err != nil:
+		return err
+	case original:
 		markPlace(ctx, db, cfg.Log)
+		return nil
 	}
-	return err
+	return refuseIfRunningElsewhere(ctx, cfg, db, m) // Silence earns no mark: the command may not take over.
+}
+
+func renewalWithin(d *core.Dials) time.Duration {
+	return max(time.Duration(d.SessionTTL)*time.Millisecond/2, 3*time.Second)
 }
 
 func markPlace(ctx context.Context, db *pgmeta.Database, log *slog.Logger) {
@@ -34,15 +47,7 @@ func markPlace(ctx context.Context, db *pgmeta.Database, log *slog.Logger) {
 	}
 }
 
-func refuseIfRunningElsewhere(ctx context.Context, cfg daemon.Config, db *pgmeta.Database) error {
-	m, err := storedMembership(ctx, db)
-	if len(m.Stores) == 0 {
-		return err
-	}
-	renewal := max(time.Duration(cfg.Dials.SessionTTL)*time.Millisecond/2, 3*time.Second)
-	if used, err := db.IsInUse(ctx, renewal); err != nil || used {
-		return err
-	}
+func refuseIfRunningElsewhere(ctx context.Context, cfg daemon.Config, db *pgmeta.Database, m format.Membership) error {
 	if err := daemon.CheckMetastore(ctx, cfg); errors.Is(err, daemon.ErrSetBack) || errors.Is(err, daemon.ErrSuperseded) {
 		return err // An outdated database need not wait for its refusal.
 	}
@@ -51,7 +56,7 @@ func refuseIfRunningElsewhere(ctx context.Context, cfg daemon.Config, db *pgmeta
 	if err != nil || len(running) == 0 {
 		return err
 	}
-	if used, err := db.IsInUse(ctx, renewal); err != nil || used { // They may have reconnected only now.
+	if used, err := db.IsInUse(ctx, renewalWithin(&cfg.Dials)); err != nil || used { // They may have reconnected only now.
 		return err
 	}
 	return fmt.Errorf("PostgreSQL (%s) is a copy, and its original still runs as %s: "+

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"nova/core"
+	"nova/internal/wait"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/prod/s3store"
@@ -79,10 +80,7 @@ func (s *server) open(ctx context.Context, c *cobra.Command, log *slog.Logger) (
 			break
 		}
 		log.Warn("the bucket does not answer: waiting for it", "err", err)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		_ = wait.Sleep(ctx, pause)
 	}
 	if err != nil {
 		_ = done() // It reports its own cancellation.
@@ -106,47 +104,23 @@ func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Confi
 	if made && !slices.Contains(m.Stores, core.Store(home)) { // A mistyped one must not join the cluster.
 		return fmt.Errorf("bucket %s is none of %s: give --bucket %s, or that as the first --standard-bucket. If its objects were moved to this bucket, give --bucket %[3]s=s3://%[1]s", home, m.Cluster, m.Home())
 	}
+	if s.recovering != "" && m.ID != s.recovering {
+		return s.restoreEmptied(ctx, c, cfg, m)
+	}
 	err = s.cluster.served.refuseCopy(ctx, cfg)
 	if err == nil {
 		_, err = daemon.Init(ctx, cfg, daemon.InitOptions{Name: cmp.Or(m.Name, home), Within: initWithin})
 	}
-	o := daemon.RestoreOptions{Cluster: s.which, RefuseAlive: true}
-	switch {
-	case s.restore && (!made && errors.Is(err, daemon.ErrOnlyInBucket) || errors.Is(err, daemon.ErrRestoring)):
-		o.AcceptLoss = s.acceptLoss
-	case s.recovers() && errors.Is(err, daemon.ErrSetBack) && !errors.Is(err, daemon.ErrForked):
-		cfg.Log.Warn("the database is older than the buckets: restoring it from them")
-		o.Cluster, o.ReplaceSetBack = m.ID, true
-	default:
+	if s.recovers() && errors.Is(err, daemon.ErrSetBack) && !errors.Is(err, daemon.ErrForked) {
+		return s.restoreSetBack(ctx, c, cfg, m)
+	}
+	if lost := !made && errors.Is(err, daemon.ErrOnlyInBucket) || errors.Is(err, daemon.ErrRestoring); !lost || !s.restore {
 		return err
 	}
+	o := daemon.RestoreOptions{Cluster: s.which, RefuseAlive: true}
+	o.AcceptLoss = s.acceptLoss
 	for _, bucket := range s.lost {
 		o.Lost = append(o.Lost, core.Store(bucket))
 	}
 	return runRestore(ctx, c, cfg, o, false)
-}
-
-// recovers reports whether the server restores a database that was set back or emptied, as its own
-// failover can do. That happens to a directory only by a person's hand.
-func (s *server) recovers() bool { return s.restore && s.dir == "" }
-
-// runAndRecover starts the server again in this process when its database has changed under it. Only that
-// start decides whether to restore, so a server behaves the same when a supervisor restarts it.
-func (s *server) runAndRecover(ctx context.Context, c *cobra.Command, log *slog.Logger) error {
-	for asksLeft := 0; ; asksLeft-- {
-		s.opened = ""
-		err := s.run(ctx, c, log)
-		changed := errors.Is(err, daemon.ErrSetBack) || errors.Is(err, daemon.ErrReplaced) || errors.Is(err, daemon.ErrSuperseded)
-		switch {
-		case !s.recovers() || ctx.Err() != nil:
-			return err
-		case changed && s.opened != "":
-			s.which, asksLeft = s.opened, 3
-			s.acceptLoss = false // It was given for an earlier loss.
-		case errors.Is(err, daemon.ErrAlive) && asksLeft > 0: // Another server may have noticed the change later.
-		default:
-			return err
-		}
-		log.Warn("the server starts again, to restore its database", "why", err.Error())
-	}
 }

@@ -64,7 +64,7 @@ func (d *sharedDatabase) inTurn(ctx context.Context, log *slog.Logger, prepare f
 	if err := prepare(); err != nil {
 		return err
 	}
-	markPlace(ctx, d.db, log) // A database that was restored in place has not passed refuseCopy.
+	markPlace(ctx, d.db, log)
 	return nil
 }
 

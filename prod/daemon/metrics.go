@@ -28,7 +28,7 @@ var counters = []struct {
 }{
 	{"nova.auditor.probe.verdicts", "verdicts of the reap probe", []core.NoteKind{core.NoteProbeStand, core.NoteProbeGCWorthy, core.NoteProbeReapable, core.NoteProbeGone, core.NoteProbeFailed},
 		"verdict", []string{"stand", "gc-worthy", "reapable", "gone", "failed"}},
-	{"nova.auditor.teardown.gated", "teardown walks that waited for a chain to settle", []core.NoteKind{core.NoteTeardownGated}, "", nil},
+	{"nova.auditor.teardown.gated", "teardown walks that waited for a rewrite", []core.NoteKind{core.NoteTeardownGated}, "", nil},
 	{"nova.auditor.slots.trimmed", "chain slots deleted, over all stores of their sets", []core.NoteKind{core.NoteSlotsTrimmed}, "", nil},
 	{"nova.auditor.settle.bytes", "bytes that settle rewrites moved", []core.NoteKind{core.NoteSettleBytes}, "", nil},
 	{"nova.auditor.settle.spans", "spans that settle rewrites moved", []core.NoteKind{core.NoteSettleSpans}, "", nil},

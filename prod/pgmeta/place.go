@@ -30,19 +30,20 @@ func (d *Database) place(ctx context.Context) (string, error) {
 // HasMoved reports whether the tables may be a copy of those on which MarkPlace was called. Tables
 // without a mark, as release 0.5 leaves them, count as moved unless all their processes had stopped.
 func (d *Database) HasMoved(ctx context.Context) (bool, error) {
-	marked, err := d.Rows(ctx, 0, placeKey, placeKey+"\x00", 1)
+	marked, err := d.marked(ctx)
 	if err != nil {
 		return false, err
 	}
-	if len(marked.Rows) > 0 {
+	if marked != "" {
 		place, err := d.place(ctx)
-		return marked.Rows[0].Val != place, err
+		return marked != place, err
 	}
 	leases, err := d.inspect(ctx, d.reads, clusterLeases)
 	if len(leases) == 0 {
 		return false, err
 	}
-	return true, d.mark(ctx, "unknown") // The leases will have expired at the next start.
+	_ = d.mark(ctx, "unknown") // It outlasts the leases. A database that takes no row cannot end them either.
+	return true, nil
 }
 
 // MarkPlace makes later copies of the tables recognisable.
@@ -54,9 +55,30 @@ func (d *Database) MarkPlace(ctx context.Context) error {
 	return d.mark(ctx, place)
 }
 
+// elsewhere is the place of tables whose cluster was seen to run on others.
+const elsewhere = "elsewhere"
+
+// MarkCopy records, until the next MarkPlace, that the cluster runs on another database.
+func (d *Database) MarkCopy(ctx context.Context) error { return d.mark(ctx, elsewhere) }
+
+// IsKnownCopy reports what MarkCopy has recorded.
+func (d *Database) IsKnownCopy(ctx context.Context) (bool, error) {
+	marked, err := d.marked(ctx)
+	return marked == elsewhere, err
+}
+
+// marked returns "" if there is no mark.
+func (d *Database) marked(ctx context.Context) (string, error) {
+	page, err := d.Rows(ctx, 0, placeKey, placeKey+"\x00", 1)
+	if len(page.Rows) == 0 {
+		return "", err
+	}
+	return page.Rows[0].Val, nil
+}
+
 func (d *Database) mark(ctx context.Context, place string) error {
-	marked, err := d.Rows(ctx, 0, placeKey, placeKey+"\x00", 1)
-	if err == nil && (len(marked.Rows) == 0 || marked.Rows[0].Val != place) {
+	marked, err := d.marked(ctx)
+	if err == nil && marked != place {
 		_, err = (&session{db: d, log: d.config.Log}).Txn(ctx, []core.Write{core.Put(placeKey, place)})
 	}
 	return err

@@ -2,6 +2,7 @@ package soak
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -61,6 +62,21 @@ func TestPostgresPromotesALaggingStandby(t *testing.T) {
 	p.expectRestores(2)
 }
 
+func TestPostgresRecoveryMakesNoNewCluster(t *testing.T) {
+	p := newPair(t, localDials)
+	server := p.server("--restore")
+	p.must(server.Start(p.nova))
+	folder := filepath.Dir(filepath.Dir(p.Objects("nova/cluster")[0]))
+	resume := server.Freeze()
+	p.must(os.Rename(folder, filepath.Join(t.TempDir(), "unmounted")))
+	p.Postgres.Await("DROP SCHEMA nova CASCADE", "")
+	resume()
+	p.awaitEnd("nothing was changed", server)
+	if clusters := p.Objects("nova/cluster"); len(clusters) > 0 {
+		t.Errorf("the bucket has %q", clusters)
+	}
+}
+
 // awaitStarts returns once each server has begun to serve so often.
 func (p *pair) awaitStarts(n int) {
 	for _, s := range p.processes {
@@ -75,7 +91,7 @@ func TestPostgresIsRestoredInPlaceOnlyIfThatIsSafe(t *testing.T) {
 	p.work()()
 	old := p.Postgres.Clone()
 	p.change("after the copy")
-	const rows = `SELECT count(*) || ' up to ' || max(rev) FROM nova.kv WHERE lease IS NULL`
+	const rows = `SELECT count(*) || ' up to ' || max(rev) FROM nova.kv WHERE lease IS NULL AND key < '\xff'`
 	before := old.SQL(rows)
 	refused := func(says string) {
 		t.Helper()
@@ -88,6 +104,8 @@ func TestPostgresIsRestoredInPlaceOnlyIfThatIsSafe(t *testing.T) {
 	p.change("still on the original")
 
 	p.processes[0].Kill()
+	refused("was seen to run on another database")
+	old.SQL(`DELETE FROM nova.kv WHERE key > '\xff'`)
 	parts := map[string][]byte{}
 	for _, file := range p.Objects("nova/part/*") {
 		content, err := os.ReadFile(file)
