@@ -47,7 +47,7 @@ func (l Life) runWithACrowd(n uint64) Report {
 	s := &l.shape
 	s.weather, s.hurried, s.http1, s.staging = calm, true, true, false
 	s.process, s.socketBuffer = 16<<20, 64<<10
-	s.reads, s.answers, s.requests = 0, 0, 0
+	s.reads, s.answers, s.requests = 512<<10, 0, 0
 	s.batch = daemon.BatchLimits{Slot: 128 << 10, PerSecond: s.batch.PerSecond}
 	l.Dials = func(d *core.Dials) {
 		d.PartMax, d.OutputCap, d.SizeTrigger = 1<<20, 1<<20, 256<<10
