@@ -29,7 +29,7 @@ import (
 const (
 	// localAgeCap is short, because one quiet stream keeps all later slots on the disk until its rewrite.
 	localAgeCap         = 5 * time.Minute
-	localSlotsPerSecond = 100
+	localSlotsPerSecond = 200
 )
 
 // useNoBucket sets the flags of a server that keeps its objects in --data. It refuses settings which

@@ -16,6 +16,7 @@ import (
 	"nova/core"
 	"nova/internal/wait"
 	"nova/prod/daemon"
+	"nova/prod/dirstore"
 	"nova/prod/s2"
 	"nova/prod/s3store"
 )
@@ -102,7 +103,10 @@ func (s *server) prepare(ctx context.Context, c *cobra.Command, cfg daemon.Confi
 	}
 	home, made := s.cluster.standard[0], len(m.Stores) > 0    // Init withdraws an unfinished cluster if the bucket has another.
 	if made && !slices.Contains(m.Stores, core.Store(home)) { // A mistyped one must not join the cluster.
-		return fmt.Errorf("bucket %s is none of %s: give --bucket %s, or that as the first --standard-bucket. If its objects were moved to this bucket, give --bucket %[3]s=s3://%[1]s", home, m.Cluster, m.Home())
+		if m.Home() == dirstore.Name {
+			return fmt.Errorf("%s knows its bucket by the name local: give --bucket local=s3://NAME", m.Cluster)
+		}
+		return fmt.Errorf("bucket %s is none of %s: give --bucket %s, or that as the first --standard-bucket", home, m.Cluster, m.Home())
 	}
 	if s.recovering != "" && m.ID != s.recovering {
 		return s.restoreEmptied(ctx, c, cfg, m)
