@@ -158,6 +158,11 @@ func (s *Service) forget(at front.Address) {
 
 // Open finds a stream, and has a star of this process lead it.
 func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
+	if purpose == front.ToAppend && s.Roster != nil && len(s.Roster.View().Self.Failing) > 0 {
+		var cancel context.CancelFunc // The lookup may wait for a bucket that another server reaches.
+		ctx, cancel = context.WithTimeout(ctx, 2*s.openTimeout())
+		defer cancel()
+	}
 	var early *earlyTail
 	if k := s.cached(at); k != nil {
 		if open, err := s.openKnown(ctx, at, k, purpose); open != nil || err != nil {

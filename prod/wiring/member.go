@@ -67,6 +67,9 @@ func (p *Process) supervise(ctx context.Context) {
 	for range roster.Ticks(ctx, time.Second) {
 		view := p.roster.View()
 		p.noteIsolation(ctx, &view)
+		if view.Self.Aside != "" || view.Self.Isolated {
+			p.closeIdleConnections()
+		}
 		if view.Current {
 			needed := !slices.ContainsFunc(view.Peers(), func(m roster.Member) bool { return m.Works() })
 			if err := p.standAside(ctx, &view, damper.Next(time.Now(), p.roster.WhyAside(), needed)); err != nil {

@@ -77,6 +77,20 @@ type door struct {
 
 type requests struct{ begun, ended atomic.Int64 }
 
+// closeIdleConnections empties the clients' pools of a server that cannot work. Each connection in them
+// would otherwise fail one request, long after the balancer has noticed.
+func (p *Process) closeIdleConnections() {
+	p.parts.Lock()
+	doors := p.Doors
+	p.parts.Unlock()
+	for _, d := range doors {
+		if server, ok := d.(door); ok {
+			server.SetKeepAlivesEnabled(false)
+			server.SetKeepAlivesEnabled(true) // Otherwise HTTP/2 sends GOAWAY after any answer.
+		}
+	}
+}
+
 // Shutdown implements daemon.Door.
 func (d door) Shutdown(ctx context.Context) error {
 	ended := d.requests.ended.Load()

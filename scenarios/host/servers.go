@@ -116,7 +116,7 @@ func (l Life) runBesideAnotherCluster() Report {
 	r.stop(killed, starKilled)
 	killed.door.Store(other.stars[0].door.Load())
 	r.balanced.Store(&[]*node{survivor})
-	stop := r.keepBusy(topics, 4, 200*time.Millisecond)
+	stop := r.keepBusy(topics, 4, 200*time.Millisecond, (*user).append)
 	u.sendBatch(topics[0], u.plainBatch(1, 10), survivor)
 	time.Sleep(6 * time.Second)
 	stop()
@@ -133,14 +133,14 @@ func (l Life) runBesideAnotherCluster() Report {
 	return report
 }
 
-// keepBusy has n users send every kind of request for records, until stop is called.
-func (r *run) keepBusy(topics []*topic, n int, pause time.Duration) (stop func()) {
+// keepBusy has n users write, and read in every way, until stop is called.
+func (r *run) keepBusy(topics []*topic, n int, pause time.Duration, write func(*user, *topic)) (stop func()) {
 	var users group
 	until := users.start()
 	for i := range n {
 		u := r.newUser(1 + r.rng.IntN(1<<20))
-		do := []func(*topic){u.append, u.follow, u.append, u.look}[i%4]
-		users.all.Go(func() { u.work(until, pause, func() { do(pick(u.rng, topics...)) }) })
+		do := []func(*user, *topic){write, (*user).follow, write, (*user).look}[i%4]
+		users.all.Go(func() { u.work(until, pause, func() { do(u, pick(u.rng, topics...)) }) })
 	}
 	return users.end
 }

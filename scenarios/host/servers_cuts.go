@@ -1,7 +1,10 @@
 package host
 
 import (
+	"context"
 	"fmt"
+	"io"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -62,7 +65,8 @@ func (r *run) surviveCuts(cut func()) Report {
 	u := r.newUser(0)
 	defer u.over.CloseIdleConnections()
 	topics := u.ledBy(len(r.stars), r.stars...)
-	stop := r.keepBusy(topics, pick(r.rng, 0, 4, 4), time.Second)
+	stop := r.keepBusy(topics, pick(r.rng, 0, 4, 4), time.Second, (*user).append)
+	pooled := r.idleConnections()
 	u.pause(4 * time.Second)
 	cut()
 	bound := time.After(asideWithin)
@@ -70,6 +74,13 @@ func (r *run) surviveCuts(cut func()) Report {
 	stop()
 	<-bound
 	ready := u.readyServers()
+	for i, n := range r.stars {
+		_ = pooled[i].SetReadDeadline(time.Now().Add(time.Millisecond)) // A wire's never fails.
+		_, err := io.ReadAll(pooled[i])
+		if _ = pooled[i].Close(); err != nil && !slices.Contains(ready, n) && r.net.cuts.between(n.p.Load(), toMetastore) == intact {
+			r.s.blame(fmt.Sprintf("server %s has stepped aside, and keeps a client's idle connection", n.name))
+		}
+	}
 	if len(ready) == 0 {
 		r.s.blame("one server reaches the buckets and the metastore, and none is ready")
 	}
@@ -90,6 +101,21 @@ func (r *run) surviveCuts(cut func()) Report {
 		r.s.blame("the cuts are the same, and other servers lead")
 	}
 	return u.expectRecovery(topics)
+}
+
+// idleConnections returns a connection to each server, as it lies in a client's pool.
+func (r *run) idleConnections() (all []net.Conn) {
+	for _, n := range r.stars {
+		conn, err := n.dial(context.Background(), nil)
+		if err == nil {
+			_, err = io.WriteString(conn, "GET /healthz HTTP/1.1\r\nHost: server\r\n\r\n")
+		}
+		if err != nil {
+			panic(err)
+		}
+		all = append(all, conn)
+	}
+	return all
 }
 
 // runWithAGeneralOutage takes the same from all servers, for a minute.

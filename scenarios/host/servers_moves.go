@@ -30,7 +30,7 @@ func (l Life) runWithMoves() Report {
 	}
 	time.Sleep(29 * time.Second) // The move begins 30 to 33 seconds after the start.
 	r.balanced.Store(nil)
-	u.workThrough(topics, func() { time.Sleep(6 * time.Second) })
+	u.workThrough(topics, (*user).append, func() { time.Sleep(6 * time.Second) })
 	leaders := r.leaders(topics)
 	for _, n := range r.stars {
 		if led := strings.Count(strings.Join(leaders, ""), n.name); led < len(topics)/6 {
@@ -40,7 +40,9 @@ func (l Life) runWithMoves() Report {
 
 	stopped := pick(r.rng, r.stars...)
 	r.balanced.Store(new(slices.DeleteFunc(slices.Clone(r.stars), func(n *node) bool { return n == stopped })))
-	u.workThrough(topics, func() {
+	// A slow body of lines cannot outlast its leader; see docs/servers.md.
+	batches := func(u *user, t *topic) { pick(u.rng, u.appendBatch, u.appendSession)(t) }
+	u.workThrough(topics, batches, func() {
 		time.Sleep(500 * time.Millisecond)
 		r.stop(stopped, starRestarted)
 		time.Sleep(500 * time.Millisecond)
@@ -59,7 +61,7 @@ func (l Life) runWithMoves() Report {
 }
 
 // workThrough keeps requests open during an event of a few seconds, and then uses every stream.
-func (u *user) workThrough(topics []*topic, event func()) {
+func (u *user) workThrough(topics []*topic, write func(*user, *topic), event func()) {
 	r := u.r
 	var lasting group
 	until := lasting.start()
@@ -67,7 +69,7 @@ func (u *user) workThrough(topics []*topic, event func()) {
 		v := r.newUser(1 + r.rng.IntN(1<<20))
 		lasting.all.Go(func() { v.produceAndFollow(until, t) })
 	}
-	stop := r.keepBusy(topics[6:12], 4, 250*time.Millisecond)
+	stop := r.keepBusy(topics[6:12], 4, 250*time.Millisecond, write)
 	event()
 	stop()
 	lasting.end()

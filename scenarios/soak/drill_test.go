@@ -218,6 +218,7 @@ func BenchmarkSpreading(b *testing.B) {
 	c := newTrio(b)
 	c.start(c.servers[0])
 	balancer := c.HAProxy(c.servers)
+	time.Sleep(balancerRise) // It begins by taking all servers for ready.
 	load := c.NewLoad(c.Client(fleet.NoRetries, balancer.Plain), streams)
 	stop := load.Offer(flagOr("rate", *rate, 60))
 	leaders := func() []string {
