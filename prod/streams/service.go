@@ -160,7 +160,7 @@ func (s *Service) forget(at front.Address) {
 func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
 	if purpose == front.ToAppend && s.Roster != nil && len(s.Roster.View().Self.Failing) > 0 {
 		var cancel context.CancelFunc // The lookup may wait for a bucket that another server reaches.
-		ctx, cancel = context.WithTimeout(ctx, 2*s.openTimeout())
+		ctx, cancel = context.WithTimeout(ctx, s.openTimeout())
 		defer cancel()
 	}
 	var early *earlyTail
