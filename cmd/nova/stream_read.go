@@ -89,16 +89,27 @@ func (g *gapNotes) reach(seqNum uint64) {
 	*g.next = seqNum
 }
 
-// noteIfRestIsGone reports a gap that no record follows. A read beyond the tail shows the tail, also
-// to a token that may only read.
+// noteIfRestIsGone reports a gap that no record follows.
 func (g *gapNotes) noteIfRestIsGone(ctx context.Context, st *client.Stream) {
-	for _, err := range st.Read(ctx, client.From(math.MaxInt64)) {
-		if beyond, ok := errors.AsType[*s2.OutOfRange](err); ok && beyond.Tail.SeqNum > *g.next {
-			if first, err := firstFrom(ctx, st, client.From(*g.next), beyond.Tail.SeqNum); err == nil {
-				g.reach(first)
-			}
+	if tail := tailForReader(ctx, st); tail > *g.next {
+		if first, err := firstFrom(ctx, st, client.From(*g.next), tail); err == nil {
+			g.reach(first)
 		}
 	}
+}
+
+// tailForReader returns the tail, or 0. A token that may only read learns it from a read beyond the
+// tail, which counts in the basin's usage.
+func tailForReader(ctx context.Context, st *client.Stream) uint64 {
+	if tail, err := st.Tail(ctx); err == nil {
+		return tail.SeqNum
+	}
+	for _, err := range st.Read(ctx, client.From(math.MaxInt64)) {
+		if beyond, ok := errors.AsType[*s2.OutOfRange](err); ok {
+			return beyond.Tail.SeqNum
+		}
+	}
+	return 0
 }
 
 // readFlags say which records are read.
