@@ -62,7 +62,11 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
-		_ = from.Close() // What waits for the store is no longer the client's to hold.
+		// The star bounds the records that wait for the store. The body is kept for another try, so it
+		// stays charged if it is much longer than they are.
+		if len(body) <= firstPiece+2*meteredSize(&in) {
+			_ = from.Close()
+		}
 		ack, err := promise(r.Context())
 		if err != nil {
 			return err
@@ -70,6 +74,13 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 		h.answer(w, r, http.StatusOK, answer.Media, ack.Encode(answer))
 		return nil
 	})
+}
+
+func meteredSize(in *s2.AppendInput) (size int) {
+	for i := range in.Records {
+		size += in.Records[i].MeteredSize()
+	}
+	return size
 }
 
 // appender begins the appends of a request. Usage counts their plaintext.

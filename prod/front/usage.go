@@ -38,10 +38,7 @@ type countedAppender struct {
 
 // Add implements Appender.
 func (a *countedAppender) Add(ctx context.Context, batch *s2.AppendInput) (Promise, error) {
-	began, bytes := time.Now(), 0
-	for i := range batch.Records {
-		bytes += batch.Records[i].MeteredSize()
-	}
+	began, bytes := time.Now(), meteredSize(batch)
 	promise, err := a.to.Add(ctx, batch)
 	if err != nil {
 		return nil, err
