@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"nova/core"
+	"nova/internal/remedy"
 	"nova/prod/etcdmeta"
 )
 
@@ -51,7 +52,7 @@ func TestAMemberThatDeniesItsStatusAnswers(t *testing.T) {
 
 func TestACompactedScanNamesTheRemedy(t *testing.T) {
 	r, err := etcdmeta.Database{Client: failingOnce(t, "/Range", rpctypes.ErrGRPCCompacted)}.Rows(t.Context(), 1, "a", "b", 1)
-	if r.Outcome != core.Refused || !strings.Contains(err.Error(), "--auto-compaction-retention") {
+	if r.Outcome != core.Refused || !strings.Contains(remedy.Fleet.Error(err).Error(), "--auto-compaction-retention") {
 		t.Error(r.Outcome, err)
 	}
 }

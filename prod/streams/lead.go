@@ -75,7 +75,7 @@ func (k *known) awaitTurn(ctx context.Context, own *chan struct{}, pause time.Du
 		}
 		return
 	}
-	wait.Sleep(ctx, pause)
+	_ = wait.Sleep(ctx, pause) // The caller checks ctx.
 }
 
 func (s *Service) openOn(ctx context.Context, star *daemon.Star, id, takeOver uint64) error {
