@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/prod/daemon/internal/auditlog"
+	"nova/prod/internal/roster"
 )
 
 // measures are how long things took in a process. The zero value is ready.
@@ -21,7 +22,7 @@ type measures struct {
 	refScans *prometheus.CounterVec
 	served   *prometheus.HistogramVec // requests of clients
 	unknown  prometheus.Counter       // headers of those
-	roster   []prometheus.Collector   // see NewRoster
+	roster   *roster.Roster           // see NewRoster
 }
 
 // durations are the bounds of all histograms, in seconds.

@@ -54,7 +54,9 @@ func Metrics(t *Tally, cl *Cluster) (http.Handler, error) {
 	this := ThisBuild()
 	build.WithLabelValues(this.Version, this.Revision, this.Go).Set(1)
 	registry.MustRegister(of.requests, of.duties, of.refScans, of.served, of.unknown, build)
-	registry.MustRegister(of.roster...)
+	if of.roster != nil {
+		registry.MustRegister(of.roster.Metrics()...)
+	}
 	exporter, err := otelprom.New(otelprom.WithRegisterer(registry), otelprom.WithoutScopeInfo())
 	if err != nil {
 		return nil, fmt.Errorf("make the metrics' exporter: %w", err)

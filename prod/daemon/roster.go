@@ -23,7 +23,7 @@ func NewRoster(c *Cluster, t *Tally, name string, peers http.RoundTripper) (*ros
 		return nil, err
 	}
 	r := roster.New(roster.Config{ID: processName(name), Meta: c.meta, Session: session, Now: c.now, Buckets: bucketProbe{c}, Peers: peers})
-	t.measures.roster = r.Metrics()
+	t.measures.roster = r
 	return r, nil
 }
 
