@@ -290,6 +290,9 @@ func (r *run) toStars(from *process, http1 bool) *http.Transport {
 		for _, n := range r.stars {
 			if n.name == host {
 				conn, err := n.dial(ctx, from)
+				if w, ok := conn.(*wire); ok && !http1 {
+					w.out.writer.Store(from)
+				}
 				return r.cuttable(conn, from, host), err
 			}
 		}
