@@ -96,9 +96,9 @@ func (s slowPages) Rows(ctx context.Context, rev int64, from, end string, limit 
 
 func TestTheBackupsOfInitOutlastItsDeadline(t *testing.T) {
 	withStoppedCluster(t, func(r *run, p *process) {
-		const within = 500 * time.Millisecond
+		const within = 750 * time.Millisecond
 		config, began := r.config(p), time.Now()
-		config.Meta = slowPages{config.Meta, within / 2}
+		config.Meta = slowPages{config.Meta, within / 3}
 		config.Dials.OrphanGrace++ // New dials need new backups.
 		_, err := daemon.Init(context.Background(), config, daemon.InitOptions{Within: within})
 		if took := time.Since(began); err != nil || took < within {

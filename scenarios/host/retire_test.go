@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/admin"
 	"nova/core/keys"
+	"nova/core/law"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/sim/world"
@@ -37,13 +38,16 @@ func TestRetiringABucketThatAnswersWaitsForItsWriters(t *testing.T) {
 		r.s.locked(func() { r.shape.buckets[core.Standard] = []string{home} })
 		r.startProcesses()
 		add(1)
+		// Nobody deletes from a retired bucket, and the command returns only some time after it has retired it.
+		end := r.expect(func(b law.Breach) bool { return b.Law == law.Watched && strings.HasPrefix(b.Key, second+":") })
 		if got, err := retire(); err != nil || !got.Retired {
 			t.Errorf("beside stars without the bucket: %+v, %v", got, err)
 		}
-		resume := r.suspendLaws()
 		time.Sleep(6 * time.Second) // Every process has learnt of it.
+		resume := r.suspendLaws()
 		r.takeObjects(second, "", "")
 		resume()
+		end()
 		if next, err := readAll(t, s, 0); next != 4 || err != nil {
 			t.Errorf("the records are read up to %d: %v", next, err)
 		}

@@ -217,7 +217,7 @@ func (d *disaster) restoreSnapshot(path string, bump uint64) {
 func TestSnapshotsOfEtcd(t *testing.T) {
 	needsSoak(t, "takes a minute, which make test cannot spare")
 	t.Parallel()
-	const refusal = "the metastore is older than the buckets: run nova restore"
+	const refusal = "the metastore is older than the buckets"
 	d := newDisaster(t, novabin.Current(t))
 	for _, bump := range []uint64{0, 1_000_000_000} {
 		stop := d.work()
@@ -234,7 +234,7 @@ func TestSnapshotsOfEtcd(t *testing.T) {
 
 		d.restoreSnapshot(old, 2*bump)
 		for _, p := range d.processes {
-			if log := p.AwaitFailure(); !strings.Contains(log, refusal) {
+			if log := p.AwaitFailure(); !strings.Contains(log, refusal) || !strings.Contains(log, "run nova restore") {
 				t.Fatalf("%s has ended for another reason:\n%s", p.Name, log)
 			}
 		}
