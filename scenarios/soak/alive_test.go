@@ -31,7 +31,7 @@ func TestARestoreBesideLivingProcesses(t *testing.T) {
 	restore(false, "star star-a") // It is idle, and writes nothing of its own.
 	restore(false, "star star-a", "--dry-run")
 	t.Log(restore(true, "star star-a", "--dry-run", "--force"))
-	d.run(false, "prefix is in use", "restore", "--dry-run")
+	d.run(false, "the metastore is in use", "restore", "--dry-run")
 	unchanged()
 	d.churn.each(t, (*churned).check)
 

@@ -190,7 +190,7 @@ func TestTheShippedFilesRun(t *testing.T) {
 		s.finish(c, s.pod("scrub"))
 		s.awaitStatus(c, s.pod("auditor").env, "HEALTHY")
 		restore := s.pod("restore") // Beside a cluster that runs, it gets as far as its first check.
-		if out, _ := c.Command(restore.env, restore.args...).CombinedOutput(); !strings.Contains(string(out), "prefix is in use") {
+		if out, _ := c.Command(restore.env, restore.args...).CombinedOutput(); !strings.Contains(string(out), "the metastore is in use") {
 			t.Errorf("the restore says:\n%s", out)
 		}
 	})

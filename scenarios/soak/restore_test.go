@@ -242,7 +242,7 @@ func TestSnapshotsOfEtcd(t *testing.T) {
 		for _, command := range []string{"star --listen 127.0.0.1:0", "auditor", "init", "upgrade", "backup now"} {
 			d.run(false, refusal, append(strings.Fields(command), localDials)...)
 		}
-		d.run(false, "prefix is in use", "restore")
+		d.run(false, "the metastore is in use", "restore")
 		d.restore()
 	}
 }
