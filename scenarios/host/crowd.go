@@ -48,6 +48,9 @@ func (l Life) runWithACrowd(n uint64) Report {
 	s.weather, s.hurried, s.http1, s.staging = calm, true, true, false
 	s.process, s.socketBuffer = 16<<20, 64<<10
 	s.reads, s.answers, s.requests = 512<<10, 0, 0
+	if n%2 == 1 { // Then readers lack only the memory for chunks, and fetch all of them.
+		s.answers, s.recent = 4<<20, 1
+	}
 	s.batch = daemon.BatchLimits{Slot: 128 << 10, PerSecond: s.batch.PerSecond}
 	l.Dials = func(d *core.Dials) {
 		d.PartMax, d.OutputCap, d.SizeTrigger = 1<<20, 1<<20, 256<<10
@@ -136,7 +139,12 @@ func (c *crowd) slowReaders() {
 	})
 }
 
+// stalledReaders must not keep another reader from the same large chunks.
 func (c *crowd) stalledReaders() {
+	c.start(1, func(u *user) {
+		time.Sleep(crowdFor / 4)
+		u.read(c.history, nil, s2.Read{From: s2.FromSeqNum, Start: bulkRecords, Count: new(uint64(1))}, s2.JSON) // It is judged by promptly.
+	})
 	c.start(12, func(u *user) {
 		x := c.replay(u)
 		defer x.close()
