@@ -51,10 +51,13 @@ const damagedInARow = 3
 
 // sparesRead counts an answer that is to be damaged, and reports whether it must stay intact.
 func (p *Proc) sparesRead(e *Effect) bool {
-	if !strings.HasPrefix(e.Op.Key, "chain/") {
+	inARow := damagedInARow
+	switch {
+	case p.gate == nil && p.Role(e.Path) == "host":
+		inARow = 1 // The check of a snapshot skips a backup that arrives damaged twice (docs/losses.md).
+	case !strings.HasPrefix(e.Op.Key, "chain/"):
 		return false
-	}
-	if p.Sim.Options.LongFooters && e.Op.Kind == core.KReadRange { // It is part of the read of a tail.
+	case p.Sim.Options.LongFooters && e.Op.Kind == core.KReadRange: // It is part of the read of a tail.
 		return true
 	}
 	if p.damagedReads == nil {
@@ -62,7 +65,7 @@ func (p *Proc) sparesRead(e *Effect) bool {
 	}
 	read := slotRead{e.Path, e.Op.Store, e.Op.Key}
 	p.damagedReads[read]++
-	return p.damagedReads[read]%(damagedInARow+1) == 0
+	return p.damagedReads[read]%(inARow+1) == 0
 }
 
 // damageDistance is how many bytes before the end of an answer the damage is at most.
