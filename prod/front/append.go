@@ -32,7 +32,7 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	from := h.receive(w, r)
+	from := h.receiveBatch(w, r)
 	defer from.Close()
 	if wasForwarded(r) { // A single batch is the only request that holds memory while it is forwarded.
 		from.requests, from.bodies = h.Memory.ForwardedRequests, h.Memory.ForwardedBodies

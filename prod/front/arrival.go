@@ -3,6 +3,7 @@ package front
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"io"
 	"net/http"
 	"sync"
@@ -111,6 +112,9 @@ func (s *sender) readBody(r *http.Request, e s2.Encoding) ([]byte, error) {
 	body, err := s.await(s, most, unpackingSize(r))
 	if err != nil {
 		return nil, err
+	}
+	if len(body.pieces) == 1 && errors.Is(body.err, io.EOF) && len(r.Header["Content-Encoding"]) == 0 {
+		return body.pieces[0], nil
 	}
 	body.err = cmp.Or(body.err, errLongBody)
 	whole := http.Request{Header: r.Header, ContentLength: body.size(), Body: io.NopCloser(body)}

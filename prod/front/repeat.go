@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"nova/internal/wait"
 	"nova/prod/internal/roster"
 	"nova/prod/s2"
 )
@@ -56,12 +57,7 @@ func (t *tries) await(h *handler, r *http.Request) bool {
 	if wasForwarded(r) || time.Since(t.since)+t.pause > repeatFor {
 		return false
 	}
-	select {
-	case <-time.After(t.pause):
-		return true
-	case <-r.Context().Done():
-		return false
-	}
+	return wait.Sleep(r.Context(), t.pause) == nil
 }
 
 // repeating serves a request that has one short answer, and whose body has been read.

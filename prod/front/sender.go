@@ -55,8 +55,12 @@ type sender struct {
 // receiveLong is receive for a request that may go on for hours, and holds size bytes meanwhile.
 func (h *handler) receiveLong(w http.ResponseWriter, r *http.Request, size int64) (*sender, error) {
 	s := h.receive(w, r)
+	limit := sessionWait
+	if r.ContentLength >= 0 { // Such bodies end, so a burst of them can take turns.
+		limit = budget.MaxWait
+	}
 	var err error
-	if s.base, err = h.Memory.Sessions.BorrowSmall(budget.Within(s.ctx, sessionWait), size+unpackingSize(r)); err != nil {
+	if s.base, err = h.Memory.Sessions.BorrowSmall(budget.Within(s.ctx, limit), size+unpackingSize(r)); err != nil {
 		_ = s.Close() // It never fails.
 		return nil, refusedFor("memory for more sessions", err)
 	}
@@ -87,21 +91,34 @@ func unpackingSize(r *http.Request) int64 {
 	return unpackSize
 }
 
+// receiveBatch is receive for a single batch. A short one holds no memory while it arrives, so only
+// the end of the process breaks it off.
+func (h *handler) receiveBatch(w http.ResponseWriter, r *http.Request) *sender {
+	if r.ContentLength < 0 || r.ContentLength >= firstPiece {
+		return h.receive(w, r)
+	}
+	return h.newSender(budget.Within(r.Context(), budget.MaxWait), w, r)
+}
+
 // receive begins to take a request's body. From then on the request's body is the sender.
 func (h *handler) receive(w http.ResponseWriter, r *http.Request) *sender {
 	allowed, stop := h.whileAllowed(r, appendOps...)
 	ctx, release := budget.Recallable(budget.Within(allowed, budget.MaxWait))
+	s := h.newSender(ctx, w, r)
+	s.unhook = append(s.unhook, onEnd(ctx, s.interrupt))
+	s.done = func() { release(); stop() }
+	return s
+}
+
+func (h *handler) newSender(ctx context.Context, w http.ResponseWriter, r *http.Request) *sender {
 	s := &sender{
 		ctx: ctx, body: r.Body, interrupter: interrupter{conn: http.NewResponseController(w)},
-		requests: h.Memory.Requests, bodies: h.Memory.Bodies, decoders: h.decoders, done: func() { release(); stop() },
+		requests: h.Memory.Requests, bodies: h.Memory.Bodies, decoders: h.decoders, done: func() {},
 	}
 	if r.ProtoMajor == 2 {
 		s.windows, s.address = &h.windows, r.RemoteAddr
 	}
-	s.unhook = []func() bool{
-		onEnd(h.Ending, func() { _ = s.conn.SetReadDeadline(time.Now().Add(lastWords)) }),
-		onEnd(ctx, s.interrupt),
-	}
+	s.unhook = []func() bool{onEnd(h.Ending, func() { _ = s.conn.SetReadDeadline(time.Now().Add(lastWords)) })}
 	r.Body = s
 	return s
 }
