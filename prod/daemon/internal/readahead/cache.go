@@ -37,7 +37,7 @@ func (e *entry) cost() int64 {
 }
 
 // Cache holds chunks, blocks and footers for all readers of a process. It never decides what a read
-// returns: each read makes a fresh plan from the refs, and objects do not change.
+// returns: each read follows a plan of the refs, and objects do not change.
 //
 // Entries leave in the order in which they came, when the cache is full or their life is over. So
 // what was read ahead outlasts what was read before it, and deleted records leave memory as well.
