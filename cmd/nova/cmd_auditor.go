@@ -106,7 +106,7 @@ type stagingFlags struct {
 
 func (s *stagingFlags) register(f *pflag.FlagSet, byDefault string) {
 	f.StringVar(&s.dir, "staging-dir", "", "directory on a disk for the slots that do not fit into the fetch cache (default: "+byDefault+")")
-	f.Int64Var(&s.mib, "staging-mib", 2048, "disk space for those slots, in MiB; more lets small streams be rewritten less often (0: none)")
+	f.Int64Var(&s.mib, "staging-mib", 2048, "disk space for the slots that rewrites read, in MiB; more lets small streams be rewritten less often (0: none)")
 }
 
 // apply checks the flags, and sets them in an auditor's configuration.

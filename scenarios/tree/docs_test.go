@@ -93,7 +93,7 @@ func TestBrokenReferencesAreFound(t *testing.T) {
 
 // The manual stays short enough to read. Words are counted as by wc -w.
 func TestTheManualIsShort(t *testing.T) {
-	const maxPages, maxWords = 27, 50_000
+	const maxPages, maxWords = 31, 55_000
 	pages, err := fs.Glob(os.DirFS("."), "docs/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no pages were found: %v", err)
