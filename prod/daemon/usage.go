@@ -14,7 +14,10 @@ import (
 // cluster is closed. Metrics calls it too; only the first call counts.
 func (c *Cluster) ReportUsage() {
 	c.usageOnce.Do(func() {
-		meta, ok := c.meta.(exec.MeasuredDatabase) // Otherwise Open has warned.
+		meta, ok := c.meta.(exec.MeasuredDatabase)
+		if !ok { // Only another program can give such a database.
+			c.Log.Warn("the metastore is no exec.MeasuredDatabase, so this process reports no usage and checks no peers")
+		}
 		if !ok || c.s3 == nil || c.looks {
 			return
 		}

@@ -123,15 +123,18 @@ func (d *Database) Close() {
 // String names the user, hosts, database and schema.
 func (d *Database) String() string { return d.name }
 
-// Space returns the size of the live rows; that of the files does not fall after deletes. The alarm
+// MemberSpace returns the size of the live rows; that of the files does not fall after deletes. The alarm
 // says that a call of this process has just failed for lack of space.
-func (d *Database) Space(ctx context.Context) (space core.Space, alarm bool, err error) {
+func (d *Database) MemberSpace(ctx context.Context) (_ uint64, space core.Space, alarm bool, err error) {
 	rows, err := d.call(ctx, d.reads, request{function: "state"})
 	if err != nil {
-		return space, false, fmt.Errorf("ask PostgreSQL for the cluster's size: %w", err)
+		return 0, space, false, fmt.Errorf("ask PostgreSQL for the cluster's size: %w", err)
 	}
-	return core.Space{InUse: max(rows[0].number(2), 1), Quota: d.config.Quota}, d.alarm.isRaised(), nil // 0 means unknown.
+	return 0, core.Space{InUse: max(rows[0].number(2), 1), Quota: d.config.Quota}, d.alarm.isRaised(), nil // 0 means unknown.
 }
+
+// Follow returns at once: PostgreSQL reports no changed rows, so the caller goes on scanning.
+func (*Database) Follow(context.Context, int64, string, string, func([]core.Row)) {}
 
 // History returns the oldest and the newest revision that can be read.
 func (d *Database) History(ctx context.Context, _ int64) (oldest, newest int64, err error) {

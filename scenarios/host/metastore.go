@@ -115,18 +115,18 @@ func (d *database) Count(ctx context.Context, from, end string) (int64, error) {
 	return int64(len(r.Rows)), err
 }
 
-// Space reports how full the metastore is; see pressure.Source.
-func (d *database) Space(context.Context) (space core.Space, alarm bool, err error) {
+// MemberSpace reports how full the metastore is; see exec.MeasuredDatabase.
+func (d *database) MemberSpace(context.Context) (_ uint64, space core.Space, alarm bool, err error) {
 	const quota = 100 << 20
 	if d.net.during(metastoreAway) {
-		return space, false, errLost
+		return 0, space, false, errLost
 	}
 	space.Quota = quota
 	if d.net.lasts(metastoreNearlyFull) {
 		space.InUse = d.net.percentFull.Load() * quota / 100
 	}
 	d.s.locked(func() { alarm = d.s.at(d.address).Meta.NoSpace() })
-	return space, alarm, nil
+	return 0, space, alarm, nil
 }
 
 // History returns the revisions that can be read; see exec.MeasuredDatabase.

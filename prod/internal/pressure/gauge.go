@@ -16,10 +16,8 @@ import (
 	"nova/internal/remedy"
 )
 
-// Source is a metastore that can say how full it is. Quota 0 means that it reports none.
-type Source interface {
-	Space(ctx context.Context) (space core.Space, alarm bool, err error)
-}
+// Source is exec.MeasuredDatabase.MemberSpace.
+type Source func(context.Context) (member uint64, space core.Space, alarm bool, err error)
 
 // DefaultQuota is that of etcd.
 const DefaultQuota = 2 << 30
@@ -55,9 +53,8 @@ type Gauge struct {
 // Run samples until ctx ends. Quota counts where the source reports none; source may be nil.
 func (g *Gauge) Run(ctx context.Context, source Source, quota int64, log *slog.Logger) {
 	quota = cmp.Or(quota, DefaultQuota)
-	g.Record(core.Space{Quota: quota}, false)
 	g.mu.Lock()
-	g.quotaSeen = time.Time{}
+	g.space = core.Space{Quota: quota} // until the first sample
 	g.mu.Unlock()
 	if source == nil {
 		return
@@ -102,13 +99,7 @@ type sample struct {
 
 // fullest asks one member, and returns the use of the fullest that has answered recently.
 func (m members) fullest(ctx context.Context, source Source) (core.Space, bool, error) {
-	several, ok := source.(interface {
-		MemberSpace(context.Context) (uint64, core.Space, bool, error)
-	})
-	if !ok {
-		return source.Space(ctx)
-	}
-	member, space, alarm, err := several.MemberSpace(ctx)
+	member, space, alarm, err := source(ctx)
 	if err != nil {
 		return space, alarm, err
 	}

@@ -19,7 +19,9 @@ type fakeEtcd struct {
 	outcome core.Outcome
 }
 
-func (e fakeEtcd) Space(context.Context) (core.Space, bool, error) { return e.space, false, nil }
+func (e fakeEtcd) MemberSpace(context.Context) (uint64, core.Space, bool, error) {
+	return 0, e.space, false, nil
+}
 
 func (e fakeEtcd) Txn(context.Context, []core.Write) (core.Reply, error) {
 	return core.Reply{Outcome: e.outcome}, nil
@@ -29,7 +31,7 @@ func TestTheFlagCountsOnlyWithoutAReportedQuota(t *testing.T) {
 	for _, c := range []struct{ reported, flag, want int64 }{{0, 0, DefaultQuota}, {0, 100, 100}, {50, 100, 50}, {500, 100, 500}} {
 		synctest.Test(t, func(t *testing.T) {
 			var g Gauge
-			go g.Run(t.Context(), fakeEtcd{space: core.Space{InUse: 7, Quota: c.reported}}, c.flag, slog.New(slog.DiscardHandler))
+			go g.Run(t.Context(), fakeEtcd{space: core.Space{InUse: 7, Quota: c.reported}}.MemberSpace, c.flag, slog.New(slog.DiscardHandler))
 			synctest.Wait()
 			if got := g.Space(); got != (core.Space{InUse: 7, Quota: c.want}) {
 				t.Errorf("%+v: %+v", c, got)
@@ -99,11 +101,6 @@ type trio struct {
 	next  int
 }
 
-func (e *trio) Space(ctx context.Context) (core.Space, bool, error) {
-	_, space, alarm, err := e.MemberSpace(ctx)
-	return space, alarm, err
-}
-
 func (e *trio) MemberSpace(context.Context) (uint64, core.Space, bool, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -115,7 +112,7 @@ func TestTheFullestMemberCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g Gauge
 		e := &trio{inUse: []int64{41, 81, 81}}
-		go g.Run(t.Context(), e, 0, slog.New(slog.DiscardHandler))
+		go g.Run(t.Context(), e.MemberSpace, 0, slog.New(slog.DiscardHandler))
 		becomes := func(want int64, within time.Duration, inUse ...int64) {
 			t.Helper()
 			e.mu.Lock()

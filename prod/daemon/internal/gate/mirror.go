@@ -20,13 +20,6 @@ const (
 	mirrorPatience = 250 * time.Millisecond
 )
 
-// Follower is a database that can report its changes.
-type Follower interface {
-	// Follow calls changed with all writes to [from, end) after a revision: in order, and those of one
-	// transaction together. A deleted row has revision 0. It returns when it cannot go on, or ctx ends.
-	Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row))
-}
-
 // mirrored answers backup.ScanChanges from memory while the process is busy. In etcd that scan visits
 // every copy that was deleted since the last compaction, so it gets slower with each new stream.
 //
@@ -37,7 +30,7 @@ type Follower interface {
 type mirrored struct {
 	exec.Metastore
 	gate   *Gate
-	source Follower
+	source exec.MeasuredDatabase
 
 	// gate.mu guards these, and the mirror.
 	current *mirror // or nil
@@ -52,7 +45,7 @@ type mirror struct {
 }
 
 func (g *Gate) mirrorChanges(o *exec.Options) {
-	if source, ok := g.Meta.(Follower); ok {
+	if source, ok := g.Meta.(exec.MeasuredDatabase); ok { // All of Nova's adapters are.
 		o.Meta = &mirrored{Metastore: o.Meta, gate: g, source: source}
 	}
 }
