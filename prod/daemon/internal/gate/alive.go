@@ -21,7 +21,7 @@ func (g *Gate) answer(ctx context.Context, store core.Store, asked core.Ms) {
 	g.mu.Lock()
 	open := asked != g.answered[store] && g.Now() < asked+QuestionLife
 	g.mu.Unlock()
-	if !open || g.Running == nil {
+	if !open {
 		return
 	}
 	running := g.Running()

@@ -76,7 +76,7 @@ func (g *Gate) checkAll(ctx context.Context) bool {
 	g.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if !g.readCluster(ctx, g.checker) {
+	if g.readCluster(ctx, g.checker).Rev == 0 {
 		return false
 	}
 	var first sync.Once
@@ -116,10 +116,10 @@ func (g *Gate) check(ctx context.Context, store core.Store, depth backup.Depth) 
 	losses, began := g.losses, g.instant()
 	c.Term = g.term.known
 	g.mu.Unlock()
-	v, told, answered := core.Working, false, false
+	v, confirmed, answered := core.Working, false, false
 	g.run(ctx, g.checker, func(t core.Turn) bool {
-		if v = c.Step(t, &g.Env, store, depth); c.Confirmed != 0 && !told { // etcd may take long to answer the rest.
-			told = true
+		if v = c.Step(t, &g.Env, store, depth); c.Confirmed != 0 && !confirmed { // etcd may take long to answer the rest.
+			confirmed = true
 			g.confirm(store, &c, began, losses)
 		}
 		if asked := c.Question; asked != 0 && c.Finding == backup.Sound && !answered {
@@ -147,7 +147,8 @@ func (g *Gate) refuseFor(f backup.Finding) bool {
 	return true
 }
 
-// confirm takes the confirmation of a check, unless the connections were lost since it began.
+// confirm takes a check's listing, unless the connections were lost since it began. One listing shows
+// both the terms, which flushes rely on, and the generation, which requests to stores rely on.
 func (g *Gate) confirm(store core.Store, c *backup.Check, began backup.Instant, losses int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -208,25 +209,27 @@ func (g *Gate) watch(store core.Store) {
 // awaitConfirmation returns once the generation is confirmed recently enough, or after
 // confirmWithin. A write expires with the confirmation, and so needs a more recent one.
 func (g *Gate) awaitConfirmation(ctx context.Context, forWrite bool) {
-	d := &g.Env.Dials
-	usable := d.Admission
+	usable := g.Env.Dials.Admission
 	if forWrite {
-		usable = min(usable, 2*d.Confirm)
+		usable = min(usable, 2*g.Env.Dials.Confirm)
 	}
-	began, everywhere := g.Now(), false
-	fresh := func() bool {
-		age := began - g.rules.Confirmed()
-		if !g.rules.Current(d, g.Now()) {
-			age = usable
+	began := g.Now()
+	if !g.await(ctx, askOthersAfter, func() bool { return g.renewConfirmation(began, usable, false) }) {
+		g.await(ctx, g.timeFor(1, confirmWithin), func() bool { return g.renewConfirmation(began, usable, true) })
+	}
+}
+
+// renewConfirmation asks for another confirmation once three quarters of the usable time have passed.
+// It reports whether an operation that began at some time need not wait for that. g.mu is held.
+func (g *Gate) renewConfirmation(began, usable core.Ms, everywhere bool) bool {
+	age := began - g.rules.Confirmed()
+	if !g.rules.Current(&g.Env.Dials, g.Now()) {
+		age = usable
+	}
+	for store, ask := range g.asks {
+		if age >= usable*3/4 && (everywhere || store == g.confirmer) && g.state == checked {
+			signal(ask)
 		}
-		for store, ask := range g.asks {
-			if age >= usable*3/4 && (everywhere || store == g.confirmer) && g.state == checked {
-				signal(ask)
-			}
-		}
-		return age < usable || g.state == refused
 	}
-	if everywhere = !g.await(ctx, askOthersAfter, fresh); everywhere {
-		g.await(ctx, g.timeFor(1, confirmWithin), fresh)
-	}
+	return age < usable || g.state == refused
 }

@@ -10,28 +10,33 @@ import (
 	"nova/prod/exec"
 )
 
-// format returns what readCluster has found.
-func (g *Gate) format() (cluster core.Version, logs bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.cluster, g.logs
+// clusterState is the cluster's row as it was read. Revision 0: it is not known.
+type clusterState struct {
+	core.Version
+	logs bool // the cluster is in format 2 or later
 }
 
-// readCluster reads the cluster's row, and reports whether that has succeeded.
-func (g *Gate) readCluster(ctx context.Context, d *exec.Driver) bool {
+func (g *Gate) knownCluster() clusterState {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.cluster
+}
+
+// readCluster reads the cluster's row again. It returns revision 0 if that fails.
+func (g *Gate) readCluster(ctx context.Context, d *exec.Driver) clusterState {
 	reply := d.Do(ctx, core.Get(keys.ClusterKey))
 	m, err := format.DecodeMembership(reply.Val)
 	if reply.Outcome == core.Absent || err == nil && m.ID != g.ClusterID {
 		g.refuse(ErrReplaced)
-		return false
+		return clusterState{}
 	}
-	if known, _ := g.format(); err != nil || reply.Rev != known.Rev && !g.isOwnGeneration(ctx, d) {
-		return false
+	if err != nil || reply.Rev != g.knownCluster().Rev && !g.isOwnGeneration(ctx, d) {
+		return clusterState{}
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.cluster, g.logs = reply.Row(keys.ClusterKey).Version, g.logs || m.Format() >= format.Format2
-	return true
+	g.cluster = clusterState{reply.Row(keys.ClusterKey).Version, g.cluster.logs || m.Format() >= format.Format2}
+	return g.cluster
 }
 
 // isOwnGeneration reports whether the prefix is known not to have been emptied and restored.
@@ -50,9 +55,9 @@ func (g *Gate) isOwnGeneration(ctx context.Context, d *exec.Driver) bool {
 // take it for the cluster's. In format 1 it gets no copies and no stamp, which the older release
 // would report as foreign rows.
 func (g *Gate) commitChange(ctx context.Context, op core.Op, send func(core.Op) core.Reply) core.Reply {
-	cluster, logs := g.format()
+	cluster := g.knownCluster()
 	commit := func(op core.Op) core.Reply {
-		if !logs {
+		if !cluster.logs {
 			return send(op)
 		}
 		if outcome := g.awaitTerm(ctx); outcome != core.OK { // Session.Txn waits too, but there it counts as the metastore's latency.
@@ -61,23 +66,21 @@ func (g *Gate) commitChange(ctx context.Context, op core.Op, send func(core.Op) 
 		return g.sendAdmitted(ctx, op, send)
 	}
 	compares := slices.ContainsFunc(op.Txn, func(w core.Write) bool { return w.Verb == core.VIf && w.Version.Key == keys.ClusterKey })
-	for {
-		tried, reply := cluster, unknown
-		if !compares && tried.Rev != 0 {
-			if reply = commit(core.Txn(append(slices.Clip(op.Txn), core.If(tried))...)); reply.Outcome != core.Conflict {
-				return reply
-			}
+	if compares || cluster.Rev == 0 {
+		cluster = g.readCluster(ctx, g.driver)
+	}
+	if compares && cluster.Rev != 0 { // The version that it compares is no newer than the one just read.
+		return commit(op)
+	}
+	for cluster.Rev != 0 {
+		tried := cluster.Version
+		reply := commit(core.Txn(append(slices.Clip(op.Txn), core.If(tried))...))
+		if reply.Outcome == core.Conflict {
+			cluster = g.readCluster(ctx, g.driver)
 		}
-		if !g.readCluster(ctx, g.driver) {
-			return unknown
-		}
-		switch cluster, logs = g.format(); {
-		case cluster.Rev == 0: // The machines were dropped meanwhile.
-			return unknown
-		case compares: // The version that it compares is no newer than the one just read.
-			return commit(op)
-		case cluster == tried:
+		if cluster.Version == tried { // Any conflict is on the machine's own rows.
 			return reply
 		}
 	}
+	return unknown
 }

@@ -3,6 +3,7 @@ package gate
 import (
 	"context"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"nova/core"
@@ -18,16 +19,16 @@ type floor struct {
 	list     backup.List
 	began    time.Time
 	listing  bool
-	expected bool // the cluster keeps backups
+	expected atomic.Bool // the cluster keeps backups
 }
 
 // currentFloor returns the highest revision on whose strength an object may be deleted.
 func (g *Gate) currentFloor(ctx context.Context) int64 {
-	if _, logs := g.format(); !logs {
-		if !g.readCluster(ctx, g.driver) {
+	if !g.knownCluster().logs {
+		switch cluster := g.readCluster(ctx, g.driver); {
+		case cluster.Rev == 0:
 			return 0
-		}
-		if _, logs = g.format(); !logs { // The machine's row is older than any backup will be.
+		case !cluster.logs: // The machine's row is older than any backup will be.
 			return math.MaxInt64
 		}
 	}
@@ -36,20 +37,14 @@ func (g *Gate) currentFloor(ctx context.Context) int64 {
 }
 
 // ExpectBackups says that the cluster keeps backups from now on.
-func (g *Gate) ExpectBackups() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.floor.expected = true
-}
+func (g *Gate) ExpectBackups() { g.floor.expected.Store(true) }
 
 // Backups returns the retained backups by a recent listing, newest first. It reports whether
 // backups are expected, and the stores that answer have none.
 func (g *Gate) Backups(ctx context.Context) (own []keys.Backup, missing bool) {
 	list := g.list(ctx)
 	own = list.Newest(g.Env.Generation)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return own, g.floor.expected && list.Answered > 0 && len(own) == 0
+	return own, g.floor.expected.Load() && list.Answered > 0 && len(own) == 0
 }
 
 func (g *Gate) list(ctx context.Context) (list backup.List) {

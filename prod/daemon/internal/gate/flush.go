@@ -3,6 +3,7 @@ package gate
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -33,15 +34,13 @@ type flushes struct {
 	running []*flush // oldest first
 	next    *flush   // has not read anything yet; or nil
 	closed  bool
-	bound   *rate.Limiter // or nil
+	bound   atomic.Pointer[rate.Limiter] // or nil
 }
 
 // BoundFlushes gives the change log half as many PUTs a second as a star's slots have. 0 changes nothing.
 func (g *Gate) BoundFlushes(slotsPerSecond int) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
 	if slotsPerSecond > 0 {
-		g.flushes.bound = rate.NewLimiter(max(rate.Limit(slotsPerSecond)/2, leastFlushRate), flushBurst)
+		g.flushes.bound.Store(rate.NewLimiter(max(rate.Limit(slotsPerSecond)/2, leastFlushRate), flushBurst))
 	}
 }
 
@@ -92,10 +91,7 @@ func (g *Gate) flushFor(rev int64) *flush {
 
 // awaitTurn returns when another flush may start.
 func (g *Gate) awaitTurn(ctx context.Context) {
-	g.mu.Lock()
-	bound := g.flushes.bound
-	g.mu.Unlock()
-	if bound != nil {
+	if bound := g.flushes.bound.Load(); bound != nil {
 		_ = bound.Wait(ctx) // It fails only with ctx, and so does the flush.
 	}
 	var last time.Time
@@ -124,21 +120,19 @@ func (g *Gate) flush(f *flush) {
 	g.listBesideFlush()
 	g.mu.Unlock()
 
-	released := false
 	g.run(ctx, g.driver, func(t core.Turn) bool {
-		g.noteStep(ctx, f, &m)
+		wasLogged := m.Logged
+		g.noteStep(ctx, f, &m) // A later stamp may spare this step a transaction.
 		ended := m.Step(t, &g.Env, g.confirmed())
 		g.noteStep(ctx, f, &m)
-		if m.Logged && !released {
-			released = true
-			g.confirmFlush(ctx)
-			g.release(ctx, f, &m)
+		if m.Logged && !wasLogged { // The waiters need only the first store.
+			g.release(ctx, f, &m, g.confirmFlush(ctx))
 			timeout.Reset(g.timeFor(1, flushLinger))
 		}
 		return ended
 	})
-	if !released {
-		g.release(ctx, f, &m)
+	if !m.Logged {
+		g.release(ctx, f, &m, false)
 	}
 }
 
@@ -153,18 +147,18 @@ func (g *Gate) noteStep(ctx context.Context, f *flush, m *backup.Flush) {
 }
 
 // release answers the waiters of a flush, and of all slower flushes that it covers.
-func (g *Gate) release(ctx context.Context, f *flush, m *backup.Flush) {
+func (g *Gate) release(ctx context.Context, f *flush, m *backup.Flush, confirmed bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	logged := m.Logged && ctx.Err() == nil // Otherwise it is unconfirmed, or its revisions are of another metastore.
-	if logged || !m.Logged {
+	counts := confirmed && ctx.Err() == nil    // Otherwise its revisions may be those of another metastore.
+	if failed := !m.Logged; counts || failed { // The rules must not learn of an object that does not count.
 		g.rules.EndFlush(m)
 	}
 	g.flushes.running = slices.DeleteFunc(g.flushes.running, func(other *flush) bool {
-		if other != f && (!logged || other.covers > m.Covers) {
+		if other != f && (!counts || other.covers > m.Covers) {
 			return false
 		}
-		other.logged = logged
+		other.logged = counts
 		close(other.done)
 		return true
 	})

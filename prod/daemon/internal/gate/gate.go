@@ -37,14 +37,17 @@ type Config struct {
 	Now       func() core.Ms
 	Log       *slog.Logger
 	Incidents *exec.Incidents
-	Running   func() string        // describes the process's stars and auditors; "" or nil: it has none
-	Latency   func() time.Duration // of a usual request to a store; nil: it is short
+	Running   func() string        // describes the process's stars and auditors; "": it has none
+	Latency   func() time.Duration // of a usual request to a store
 }
 
 // Gate serves all drivers of one process. It implements exec.Interceptor.
 //
 // Invariant: a machine sees no change that a restore would undo, and writes only to a metastore that was
-// checked on this connection. rules decides; the goroutines only fetch what it waits for.
+// checked on this connection. rules decides; the goroutines only fetch what it waits for:
+//  1. A request to a store needs a recent confirmation of the generation (awaitConfirmation).
+//  2. A request to the metastore needs a check (Session.admit), and a change also a term (awaitTerm).
+//  3. A reply that shows a change needs a flush (awaitFlush), and that a listing of the terms (confirmFlush).
 type Gate struct {
 	Config
 	driver   *exec.Driver // for flushes and the floor
@@ -71,8 +74,7 @@ type Gate struct {
 	term       term
 	flushes    flushes
 	floor      floor
-	cluster    core.Version // the cluster's row as read last
-	logs       bool         // the cluster is known to be in format 2
+	cluster    clusterState
 }
 
 // state says what may be sent to etcd.
@@ -239,12 +241,12 @@ func (g *Gate) wake() {
 	g.changed = make(chan struct{})
 }
 
-// await reports whether a condition comes to hold in time. The condition is called under g.mu.
-func (g *Gate) await(ctx context.Context, within time.Duration, holds func() bool) bool {
+// await calls try under g.mu, now and after each wake, and reports whether it succeeds in time.
+func (g *Gate) await(ctx context.Context, within time.Duration, try func() bool) bool {
 	var timeout <-chan time.Time
 	for {
 		g.mu.Lock()
-		ok, changed := holds(), g.changed
+		ok, changed := try(), g.changed
 		g.mu.Unlock()
 		if ok {
 			return true
@@ -275,14 +277,7 @@ const listingRequests = 8
 
 // timeFor returns a timeout, or the time of some listings if the stores are so slow.
 func (g *Gate) timeFor(listings int, timeout time.Duration) time.Duration {
-	return max(timeout, time.Duration(listings)*listingRequests*g.latency())
-}
-
-func (g *Gate) latency() time.Duration {
-	if g.Latency == nil {
-		return 0
-	}
-	return g.Latency()
+	return max(timeout, time.Duration(listings)*listingRequests*g.Latency())
 }
 
 func duration(ms core.Ms) time.Duration { return time.Duration(ms) * time.Millisecond }

@@ -74,6 +74,7 @@ func (r *rig) config() Config {
 	env := core.Env{Dials: core.SpecDials(), Generation: 1}
 	env.Dials.BackupEvery, env.Stores.ByClass[core.Standard] = 60_000, []core.Store{"a", "b"}
 	return Config{
+		Running: func() string { return "" }, Latency: func() time.Duration { return 0 },
 		Env: env, ClusterID: "id", Meta: r.etcd, Now: wallClock, Log: slog.New(slog.NewTextHandler(bugLog{r.T}, nil)),
 		Stores: map[core.Store]exec.ObjectStore{"a": r.buckets[0], "b": r.buckets[1]},
 	}

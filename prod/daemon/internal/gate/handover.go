@@ -35,21 +35,25 @@ func (g *Gate) listTerms(span time.Duration, stores ...core.Store) {
 // listBesideFlush starts the listing that a flush will need after its write. g.mu is held.
 func (g *Gate) listBesideFlush() {
 	handover := duration(backup.Handover(&g.Env.Dials))
-	if g.latency() <= max(handover, listAgainAfter) { // Otherwise it would be too old by then.
+	if g.Latency() <= max(handover, listAgainAfter) { // Otherwise it would be too old by then.
 		g.listTerms(handover/2, g.term.lister)
 	}
 }
 
-// confirmFlush lists the terms until a log object that a store has just taken counts, or ctx ends.
-func (g *Gate) confirmFlush(ctx context.Context) {
+// confirmFlush lists the terms until a log object that a store has just taken counts; false: ctx has ended first.
+func (g *Gate) confirmFlush(ctx context.Context) bool {
 	handover, logged := duration(backup.Handover(&g.Env.Dials)), g.instant()
 	confirmed := func() bool { return g.rules.FlushCounts(&g.Env.Dials, logged) }
 	g.mu.Lock()
 	g.listTerms(handover, g.term.lister)
 	g.mu.Unlock()
-	for pause := max(listAgainAfter, 4*g.latency()); !g.await(ctx, pause, confirmed) && ctx.Err() == nil; pause *= 2 {
+	for pause := max(listAgainAfter, 4*g.Latency()); !g.await(ctx, pause, confirmed); pause *= 2 {
+		if ctx.Err() != nil {
+			return false
+		}
 		g.mu.Lock()
 		g.listTerms(pause/2, g.Env.Stores.ByClass[core.Standard]...)
 		g.mu.Unlock()
 	}
+	return true
 }

@@ -42,7 +42,7 @@ func (g *Gate) dropMachines(cause error) {
 	for cancel := range g.machines {
 		(*cancel)(cause)
 	}
-	g.rules, g.cluster, g.logs, g.term = backup.Gate{}, core.Version{}, false, term{}
+	g.rules, g.cluster, g.term = backup.Gate{}, clusterState{}, term{}
 	g.wake()
 }
 
@@ -170,6 +170,15 @@ func (s *Session) Scan(ctx context.Context, from, end string, limit int) (core.R
 	page, err := s.inner().Scan(ctx, from, end, limit)
 	s.gate.noteError(err)
 	return page, err
+}
+
+// ScanMany implements exec.MultiScanner.
+func (s *Session) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
+	ctx, err := s.admit(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	return exec.ScanMany(ctx, s.inner(), scans)
 }
 
 // Txn implements exec.Metastore.

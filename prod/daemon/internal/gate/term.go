@@ -16,7 +16,6 @@ var errNoTerm = errors.New("the term cannot be recorded in the buckets, which ne
 
 // term is the process's progress with backup.TakeTerm since it connected to etcd.
 type term struct {
-	taken      bool
 	attempt    *attempt // the last one; or nil
 	failures   int
 	known      int64          // see backup.Check.Term
@@ -27,14 +26,14 @@ type term struct {
 
 type attempt struct {
 	done    chan struct{}
-	outcome core.Outcome // once done is closed
+	outcome core.Outcome // Unknown until done is closed
 	retryAt time.Time    // zero while it runs
 }
 
 // BeginTerm starts to take the term that the process needs for its first change. A star calls it,
 // so that this overlaps its wait for the registration of its predecessor.
 func (g *Gate) BeginTerm() {
-	if _, logs := g.format(); logs {
+	if g.knownCluster().logs {
 		g.attemptTerm()
 	}
 }
@@ -57,11 +56,12 @@ func (g *Gate) awaitTerm(ctx context.Context) core.Outcome {
 func (g *Gate) attemptTerm() *attempt {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.term.taken {
+	switch last := g.term.attempt; {
+	case last == nil:
+	case last.outcome == core.OK:
 		return nil
-	}
-	if a := g.term.attempt; a != nil && (a.retryAt.IsZero() || time.Now().Before(a.retryAt)) {
-		return a
+	case last.retryAt.IsZero() || time.Now().Before(last.retryAt):
+		return last
 	}
 	a := &attempt{done: make(chan struct{}), outcome: core.Unknown}
 	if g.flushes.closed {
@@ -78,7 +78,7 @@ func (g *Gate) attemptTerm() *attempt {
 		if g.term.attempt != a { // The connections were lost meanwhile.
 			return
 		}
-		a.outcome, a.retryAt, g.term.taken = outcome, time.Now(), outcome == core.OK
+		a.outcome, a.retryAt = outcome, time.Now()
 		if outcome == core.NoSpace { // Otherwise each refused change would list the stores.
 			a.retryAt = a.retryAt.Add(duration(backup.Handover(&g.Env.Dials)))
 		}
@@ -105,7 +105,7 @@ func (g *Gate) takeTerm(timeout time.Duration) core.Outcome {
 		return core.Unknown
 	}
 	defer driver.Close()
-	if !g.readCluster(ctx, driver) {
+	if g.readCluster(ctx, driver).Rev == 0 {
 		return core.Unknown
 	}
 	var m backup.TakeTerm
