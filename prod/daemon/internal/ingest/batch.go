@@ -34,7 +34,7 @@ type Pending struct {
 	loan    *budget.Loan
 	since   time.Time
 	arrived core.Ms
-	counted *int // Batcher.requests, if that counts the batch
+	opens   bool // it is the first of its session, so Batcher.requests counts it
 
 	// Of the batch within its chunk, once it is written.
 	offset      uint32 // records before it

@@ -5,7 +5,6 @@ package ingest
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -29,24 +28,19 @@ type BatchLimits struct {
 }
 
 func (l BatchLimits) orDefaults() BatchLimits {
-	if l.Linger <= 0 {
-		l.Linger = 4 * time.Millisecond
-	}
-	if l.Slot <= 0 {
-		l.Slot = 4 << 20
-	}
-	if l.Buffered <= 0 {
-		l.Buffered = 32 << 20
-	}
-	if l.Flying <= 0 {
-		l.Flying = 4
-	}
+	l.Linger = cmp.Or(max(l.Linger, 0), 4*time.Millisecond)
+	l.Slot = cmp.Or(max(l.Slot, 0), 4<<20)
+	l.Buffered = cmp.Or(max(l.Buffered, 0), 32<<20)
+	l.Flying = cmp.Or(max(l.Flying, 0), 4)
 	return l
 }
 
 // Batcher gathers the batches of many streams into slots. The batches of a session are
 // acknowledged in the order in which they were given, and when one is not, none that was given
 // after it is either.
+//
+// A batch waits for room (admit.go), waits in its stream's line (enter), leaves in a slot (launch), and
+// gets the star's answer (finish).
 type Batcher struct {
 	// StoreLatency is the time of a PUT without load; nil: it is short. Set it before the first use.
 	StoreLatency func() time.Duration
@@ -99,120 +93,8 @@ func NewBatcher(ctx context.Context, l BatchLimits, now func() core.Ms, recent *
 	return b
 }
 
-const (
-	overloadRequests = 1024
-	overloadAfter    = 500 * time.Millisecond
-	// overloadLatencies is how many latencies of the store an append may wait without any overload:
-	// for its slot to be sent, for a new connection, and for a PUT that is slower than most.
-	overloadLatencies = 6
-)
-
-// Overloaded reports whether so many waiting requests, with such a delay, are an overload. Either alone
-// is none: a store that stalls delays few, and a fast star has many on their way.
-func (l BatchLimits) Overloaded(waiting int, delay time.Duration) bool {
-	return waiting >= cmp.Or(max(l.Overload, 0), overloadRequests) && delay > overloadAfter
-}
-
-// Overloaded reports whether a new batch would wait for long, and make others wait longer.
-func (b *Batcher) Overloaded() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	late := func(since time.Time) bool {
-		delay := time.Since(since)
-		return b.limits.Overloaded(b.requests, delay) && (b.StoreLatency == nil || delay > overloadLatencies*b.StoreLatency())
-	}
-	return len(b.flights) > 0 && late(b.flights[0].since) || len(b.ready) > 0 && late(b.ready[0].batches[0].since)
-}
-
-// CountWaits has a meter count the waits for room. Call it before the first use.
-func (b *Batcher) CountWaits(m *budget.Meter) {
-	b.meter, b.memory = m, budget.New(budget.Options{Size: b.limits.Buffered, Lasting: true, Meter: m})
-}
-
 // Blobs holds the bytes of the chunks that are on their way.
 func (b *Batcher) Blobs() *Blobs { return b.blobs }
-
-// add gives a batch of a session to its stream. It blocks while too much is on its way.
-func (b *Batcher) add(ctx context.Context, s *session, stream uint64, batch Batch) (*Pending, error) {
-	if len(batch.Records) == 0 {
-		return nil, errors.New("append to a stream: the batch has no records")
-	}
-	p := &Pending{session: s, batch: batch, done: make(chan struct{})}
-	for i := range batch.Records {
-		p.room += int64(records.Room(&batch.Records[i]))
-	}
-	var err error
-	if p.loan, err = b.loan(ctx, stream, p.room); err == nil {
-		if err = b.place(ctx, stream, p); err != nil {
-			p.loan.Return()
-		}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("append to stream %d: %w", stream, err)
-	}
-	return p, nil
-}
-
-// loan takes memory for records, and waits while too much is on its way to the stores.
-func (b *Batcher) loan(ctx context.Context, stream uint64, n int64) (*budget.Loan, error) {
-	if c := b.memory.TryBorrow(ctx, n, n); c != nil {
-		return c, nil
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer context.AfterFunc(b.ctx, func() { cancel(fmt.Errorf("the star is gone: %w", context.Cause(b.ctx))) })()
-	b.mu.Lock()
-	busy := b.lines[stream] != nil && b.lines[stream].bytes >= b.limits.Slot
-	b.mu.Unlock()
-	var loan *budget.Loan
-	var err error
-	if busy { // The many writers of one stream must not take the reserve.
-		loan, err = b.memory.Borrow(ctx, n, n)
-	} else {
-		loan, err = b.memory.BorrowSmall(ctx, n)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("no room in a slot: %w", err)
-	}
-	return loan, nil
-}
-
-// place puts a batch into its stream's line, as soon as the line has room: one stream does not
-// take all there is.
-func (b *Batcher) place(ctx context.Context, stream uint64, p *Pending) error {
-	var wait *budget.Wait
-	for {
-		b.mu.Lock()
-		if p.session.broken != nil {
-			defer b.mu.Unlock()
-			return behind(p.session.broken)
-		}
-		if err := b.ctx.Err(); err != nil {
-			defer b.mu.Unlock()
-			return fmt.Errorf("the star is gone: %w", context.Cause(b.ctx))
-		}
-		l := b.lines[stream]
-		if l == nil || l.bytes < 2*b.limits.Slot { // Its size does not count, or smaller batches would always pass it.
-			defer b.mu.Unlock()
-			b.enter(stream, p)
-			return nil
-		}
-		room := b.room
-		b.mu.Unlock()
-		if wait == nil {
-			wait = b.meter.Begin(ctx)
-			defer wait.End()
-		}
-		select {
-		case <-room:
-		case <-wait.Limit():
-			return fmt.Errorf("no room in a slot: %w", wait.Refuse())
-		case <-ctx.Done():
-			return fmt.Errorf("no room: %w", context.Cause(ctx))
-		case <-b.ctx.Done():
-		}
-	}
-}
 
 // enter puts a batch at the end of its stream's line. b.mu is held.
 func (b *Batcher) enter(stream uint64, p *Pending) {
@@ -222,7 +104,7 @@ func (b *Batcher) enter(stream uint64, p *Pending) {
 		b.lines[stream] = l
 	}
 	if !p.session.begun {
-		p.session.begun, p.counted = true, &b.requests
+		p.session.begun, p.opens = true, true
 		b.requests++
 	}
 	p.since, p.arrived = time.Now(), b.now()
@@ -354,7 +236,7 @@ func (b *Batcher) land(l *line, chunks []*chunk) {
 	if was {
 		b.count(l, -1)
 	}
-	l.land(chunks)
+	l.land(chunks, b.tell)
 	switch is := l.isReady(); {
 	case is && was:
 		b.count(l, 1)
@@ -370,14 +252,12 @@ func (b *Batcher) land(l *line, chunks []*chunk) {
 
 func behind(err error) error { return fmt.Errorf("%w: %s", records.ErrBehind, fmt.Sprint(err)) }
 
-// tell ends the wait for a batch, and gives its memory back. An error breaks its session. The
-// batcher's lock is held.
-func (p *Pending) tell(err error) {
-	if p.err = err; err != nil && p.session.broken == nil {
-		p.session.broken = err
-	}
-	if p.counted != nil {
-		*p.counted--
+// tell ends the wait for a batch, and gives its memory back. An error breaks its session. b.mu is held.
+func (b *Batcher) tell(p *Pending, err error) {
+	p.err = err
+	p.session.broken = cmp.Or(p.session.broken, err)
+	if p.opens {
+		b.requests--
 	}
 	p.loan.Return()
 	p.batch = Batch{}
@@ -393,7 +273,7 @@ func (b *Batcher) Wait() {
 	b.timer.Stop()
 	for _, l := range b.lines {
 		for _, p := range l.batches {
-			p.tell(behind(fmt.Errorf("the star is gone: %w", context.Cause(b.ctx))))
+			b.tell(p, behind(fmt.Errorf("the star is gone: %w", context.Cause(b.ctx))))
 		}
 	}
 	clear(b.lines)

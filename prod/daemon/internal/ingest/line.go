@@ -68,13 +68,13 @@ func leading(batches []*Pending, test func(*session) bool) (n int) {
 }
 
 // land takes the answered chunks of one slot. Waiting batches of broken sessions fail.
-func (l *line) land(chunks []*chunk) {
+func (l *line) land(chunks []*chunk, tell func(*Pending, error)) {
 	for _, c := range chunks {
 		for _, p := range c.batches {
 			if p.session.flying--; c.behind && p.session.broken == nil {
 				l.again, l.bytes = append(l.again, p), l.bytes+p.room
 			} else {
-				p.tell(c.err)
+				tell(p, c.err)
 			}
 		}
 	}
@@ -86,7 +86,7 @@ func (l *line) land(chunks []*chunk) {
 			return false
 		}
 		l.bytes -= p.room
-		p.tell(behind(p.session.broken))
+		tell(p, behind(p.session.broken))
 		return true
 	})
 }
