@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -38,6 +37,7 @@ type server struct {
 
 	opened     string // the id of the cluster, once this run has opened it
 	recovering string // the same of an earlier run, whose database has changed under it
+	dials      core.Dials
 	declared   initfile.File
 	auditor    daemon.AuditorConfig
 }
@@ -132,8 +132,8 @@ func (s *server) check(f *pflag.FlagSet) (err error) {
 	if s.dir == "" {
 		s.cluster.served = &sharedDatabase{postgresFlags: &s.cluster.postgres, clients: &s.clients}
 	}
-	_, badDials := s.cluster.chosenDials()
-	s.auditor.Cache = s.memory.mib << 20 / 8
+	dials, badDials := s.cluster.chosenDials()
+	s.dials, s.auditor.Cache = dials, s.memory.mib<<20/8
 	return errors.Join(err, badDials, s.staging.apply(&s.auditor), checkDeletes(&s.auditor),
 		s.slots.check(), s.clients.check(), s.memory.checkShare(s.slots.mib, s.memory.mib/2), s.record.check())
 }
@@ -142,7 +142,7 @@ func (s *server) check(f *pflag.FlagSet) (err error) {
 type servedMetastore interface {
 	metastore
 	// start returns once connect can succeed. It calls serveProbes before anything that takes long.
-	start(ctx context.Context, log *slog.Logger, serveProbes func() error, undo *cleanup) error
+	start(ctx context.Context, log *slog.Logger, serveProbes func(closedFor time.Duration) error, undo *cleanup) error
 	// inTurn runs prepare while no other server does.
 	inTurn(ctx context.Context, log *slog.Logger, prepare func() error) error
 	// join makes the server a member of the open cluster.
@@ -165,18 +165,21 @@ func (c *cleanup) run() {
 	for _, f := range slices.Backward(*c) {
 		f()
 	}
+	*c = nil
 }
+
+// heapSixteenths is less than a star gets of its memory, to leave room for the mapped file of an etcd.
+const heapSixteenths = 11
 
 func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var undo cleanup
+	var undo, probes cleanup
 	defer undo.run()
-	s.memory.limit(log, 11) // Less than a star's heap gets: etcd maps its file into the process.
-	var probes cleanup
-	stopProbes := sync.OnceFunc(probes.run)
-	defer stopProbes()
-	if err := s.cluster.served.start(ctx, log, func() error { return s.serveProbes(log, &probes) }, &undo); err != nil {
+	defer probes.run()
+	s.memory.limit(log, heapSixteenths)
+	serveProbes := func(closedFor time.Duration) error { return s.serveProbes(log, closedFor, &probes) }
+	if err := s.cluster.served.start(ctx, log, serveProbes, &undo); err != nil {
 		return err
 	}
 	on, err := s.open(ctx, c, log)
@@ -213,6 +216,6 @@ func (s *server) run(ctx context.Context, c *cobra.Command, log *slog.Logger) er
 	if !slices.Equal(s.cluster.express, s.cluster.standard) {
 		r.stars = append(r.stars, s.slots.star(s.auditor.ID+"-express", core.Express))
 	}
-	stopProbes()
+	probes.run()
 	return r.run(ctx, on.Cluster, log)
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -27,7 +28,7 @@ type directory struct {
 // check has nothing to refuse: nova serve lacks the flags for reaching an etcd.
 func (*directory) check() error { return nil }
 
-func (d *directory) start(ctx context.Context, log *slog.Logger, serveProbes func() error, undo *cleanup) (err error) {
+func (d *directory) start(ctx context.Context, log *slog.Logger, serveProbes func(time.Duration) error, undo *cleanup) (err error) {
 	s := d.server
 	if s.dir, err = filepath.Abs(s.dir); err != nil {
 		return err
@@ -43,7 +44,7 @@ func (d *directory) start(ctx context.Context, log *slog.Logger, serveProbes fun
 		return err
 	}
 	undo.add(func() { _ = lock.Close() }) // The process's end frees it as well.
-	if err := serveProbes(); err != nil {
+	if err := serveProbes(0); err != nil {
 		return err
 	}
 	s.stageInData(log)

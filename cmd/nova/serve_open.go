@@ -21,13 +21,9 @@ import (
 	"nova/prod/s3store"
 )
 
-// usualStart is how long a server on PostgreSQL keeps the clients' port closed while it starts. A balancer
-// without probes passes over a closed port, and would pass refusals on to its clients.
-const usualStart = 5 * time.Second
-
 // serveProbes tells supervisors that the process lives and is not ready, until undo runs. They
-// would otherwise kill it during a restore.
-func (s *server) serveProbes(log *slog.Logger, undo *cleanup) error {
+// would otherwise kill it during a restore. The clients' port stays closed for some time.
+func (s *server) serveProbes(log *slog.Logger, closedFor time.Duration, undo *cleanup) error {
 	w := newWeb(slog.New(slog.DiscardHandler))
 	undo.add(func() { _ = w.Run() }) // It has no part that could fail.
 	mux := http.NewServeMux()
@@ -45,17 +41,16 @@ func (s *server) serveProbes(log *slog.Logger, undo *cleanup) error {
 		_, err := w.serveWith(secure, defaultConnections, s.clients.listen, "clients", mux)
 		return err
 	}
-	_, shared := s.cluster.served.(*sharedDatabase)
-	if err == nil && !shared {
+	if err == nil && closedFor == 0 {
 		err = listen()
 	}
 	if err == nil && s.metrics.address != "" {
 		_, err = w.serve(s.metrics.address, "metrics", mux)
 	}
-	if err == nil && shared {
+	if err == nil && closedFor > 0 {
 		var once sync.Once
 		undo.add(func() { once.Do(func() {}) })
-		time.AfterFunc(usualStart, func() {
+		time.AfterFunc(closedFor, func() {
 			once.Do(func() {
 				if err := listen(); err != nil {
 					log.Error("the start will fail unless the address becomes free", "err", err)
@@ -68,11 +63,7 @@ func (s *server) serveProbes(log *slog.Logger, undo *cleanup) error {
 
 // open makes, restores or just opens the cluster. It waits for a bucket that does not answer.
 func (s *server) open(ctx context.Context, c *cobra.Command, log *slog.Logger) (*cluster, error) {
-	dials, err := s.cluster.chosenDials()
-	if err != nil {
-		return nil, err
-	}
-	cfg, done, err := s.cluster.config(ctx, dials, log)
+	cfg, done, err := s.cluster.config(ctx, s.dials, log)
 	if err != nil {
 		return nil, err
 	}

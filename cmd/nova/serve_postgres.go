@@ -25,9 +25,13 @@ type sharedDatabase struct {
 	db      *pgmeta.Database // from start on; the console shares it
 }
 
+// usualStart is how long a server on PostgreSQL keeps the clients' port closed while it starts. A balancer
+// without probes passes over a closed port, and would pass refusals on to its clients.
+const usualStart = 5 * time.Second
+
 // start waits for a database that does not answer, which may be starting too.
-func (d *sharedDatabase) start(ctx context.Context, log *slog.Logger, serveProbes func() error, undo *cleanup) (err error) {
-	if err := serveProbes(); err != nil {
+func (d *sharedDatabase) start(ctx context.Context, log *slog.Logger, serveProbes func(time.Duration) error, undo *cleanup) (err error) {
+	if err := serveProbes(usualStart); err != nil {
 		return err
 	}
 	d.creates = true
