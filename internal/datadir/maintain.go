@@ -15,6 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"nova/core"
+	"nova/internal/wait"
 )
 
 // Percentages of the quota.
@@ -83,12 +84,7 @@ func (m *maintenance) start(ctx context.Context) error {
 // run maintains etcd until ctx ends.
 func (m *maintenance) run(ctx context.Context) {
 	rarely := rate.Sometimes{Interval: time.Minute}
-	for rest := maintainEvery; ; {
-		select {
-		case <-time.After(rest):
-		case <-ctx.Done():
-			return
-		}
+	for rest := maintainEvery; wait.Sleep(ctx, rest) == nil; {
 		began := time.Now()
 		if err := m.round(ctx, began); err != nil && ctx.Err() == nil {
 			rarely.Do(func() { m.warn(err) })

@@ -13,6 +13,7 @@ import (
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/wait"
 	"nova/prod/daemon/internal/auditlog"
 	"nova/prod/daemon/internal/gate"
 	"nova/prod/exec"
@@ -137,9 +138,7 @@ func readError(v core.Verdict, key string) error {
 // keepBackups runs an auditor's backup.Keeper and restore.Sweep until ctx ends.
 func (c *Cluster) keepBackups(ctx context.Context, auditor *host, diary *auditlog.Diary, idleEvery time.Duration, log *slog.Logger) {
 	for m := c.identity; !keepsBackups(m); m, _, _ = c.ReadMembership(ctx) { // A failed read is repeated.
-		select {
-		case <-time.After(time.Duration(c.Dials.BackupEvery/backup.Polls) * time.Millisecond):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, time.Duration(c.Dials.BackupEvery/backup.Polls)*time.Millisecond) != nil {
 			return
 		}
 	}

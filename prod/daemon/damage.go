@@ -16,6 +16,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/wait"
 	"nova/prod/exec"
 )
 
@@ -239,9 +240,7 @@ func (s *Session) awaitGiveUp(ctx context.Context, key string, since core.Ms) er
 		if damage, _ := format.DecodeDamagedRecords(row.Val); err == nil && (!damage.Accepted || damage.Since != since) {
 			return nil
 		}
-		select {
-		case <-time.After(time.Duration(s.c.Dials.PollEvery) * time.Millisecond / 2):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, time.Duration(s.c.Dials.PollEvery)*time.Millisecond/2) != nil {
 			return fmt.Errorf("%w: the loss is accepted, and no auditor has given the records up yet: does one run? %w", ErrUndecided, errors.Join(err, ctx.Err()))
 		}
 	}

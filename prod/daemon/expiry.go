@@ -8,17 +8,13 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/wait"
 )
 
 // pollEmptyHints wakes the star's machine while hints of delete-on-empty exist, until the star ends.
 func (s *Star) pollEmptyHints(kept *streamsInUse) {
 	from, end := keys.EmptyHintsRange()
-	for {
-		select {
-		case <-s.ctx.Done():
-			return
-		case <-time.After(time.Duration(s.host.env.Dials.PollEvery) * time.Millisecond):
-		}
+	for wait.Sleep(s.ctx, time.Duration(s.host.env.Dials.PollEvery)*time.Millisecond) == nil {
 		if hints := s.host.driver.Do(s.ctx, core.Scan(from, end, 1)); len(hints.Rows) > 0 {
 			_ = s.queue.Push(s.ctx, serve.Request{Verb: serve.VerbExpire, InUse: kept.sorted()}.Encode()) // It fails only as the star ends.
 		}

@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/internal/format0"
+	"nova/internal/wait"
 	"nova/prod/exec"
 )
 
@@ -48,10 +49,8 @@ func (c *Cluster) ReadMembership(ctx context.Context) (format.Membership, core.V
 func (c *Cluster) WatchFormat() error {
 	every := time.Duration(c.Dials.SessionTTL) * time.Millisecond
 	for {
-		select {
-		case <-c.life.Done():
+		if wait.Sleep(c.life, every) != nil {
 			return nil
-		case <-time.After(every):
 		}
 		ctx, cancel := context.WithTimeout(c.life, every)
 		m, _, err := c.ReadMembership(ctx)

@@ -10,6 +10,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/wait"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -31,10 +32,7 @@ func (i *initialization) checkAlone(ctx context.Context, s *s3store.Store, own f
 		if slices.ContainsFunc(all, func(c format.Cluster) bool { return c.ID < own.ID }) {
 			break
 		}
-		select {
-		case <-time.After(rivalPause):
-		case <-ctx.Done():
-		}
+		_ = wait.Sleep(ctx, rivalPause)
 	}
 	return i.checkUnused(ctx, s, own)
 }

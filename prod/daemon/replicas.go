@@ -14,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/serve"
+	"nova/internal/wait"
 )
 
 const (
@@ -66,12 +67,7 @@ func (r *replication) keep() {
 	r.c.replications.add(r)
 	defer r.c.replications.remove(r)
 	r.trials = map[core.Store]*storeTrial{}
-	for short := false; ; {
-		select {
-		case <-r.star.ctx.Done():
-			return
-		case <-time.After(rejoinEvery):
-		}
+	for short := false; wait.Sleep(r.star.ctx, rejoinEvery) == nil; {
 		chain := r.chain.Load()
 		if chain == nil {
 			continue

@@ -15,6 +15,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/wait"
 )
 
 // Config says which directory a server owns, and what else needs room on its disk.
@@ -61,7 +62,7 @@ func Own(ctx context.Context, c Config) (*Owner, error) {
 			}
 		}
 		report(o.sweepFolders(ctx, ""))
-		for pause(ctx, sweepEvery) {
+		for wait.Sleep(ctx, sweepEvery) == nil {
 			report(errors.Join(o.sweepTemporary(), o.sweepFolders(ctx, "")))
 		}
 	})
@@ -152,7 +153,7 @@ func (o *Owner) watch(ctx context.Context) {
 	log := o.config.Log
 	backups := rate.Sometimes{Interval: time.Minute}
 	ofDisk, ofClock := rate.Sometimes{Interval: 10 * time.Minute}, rate.Sometimes{Interval: 10 * time.Minute}
-	for pause(ctx, sampleEvery) {
+	for wait.Sleep(ctx, sampleEvery) == nil {
 		if failed := o.failed.Load(); failed != nil {
 			o.config.OnFailure(*failed)
 			return
@@ -166,15 +167,5 @@ func (o *Owner) watch(ctx context.Context) {
 				log.Warn("the clock has jumped: after a large jump nothing is deleted for an hour. Correct the clock, or restart the server if it is right", "by", time.Duration(-skew)*time.Millisecond)
 			})
 		}
-	}
-}
-
-// pause reports false if ctx has ended first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

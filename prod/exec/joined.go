@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/wait"
 )
 
 const (
@@ -133,10 +134,7 @@ func (j *joiner) delay(op *core.Op) {
 		return
 	}
 	if delay := d.options.JoinedDelay(op.Txn); delay > 0 {
-		select {
-		case <-time.After(min(delay, d.metastoreTimeout()/2)):
-		case <-j.ctx.Done():
-		}
+		_ = wait.Sleep(j.ctx, min(delay, d.metastoreTimeout()/2))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/wait"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/access"
@@ -168,12 +169,7 @@ const sweepEvery = 10 * time.Second
 func (s *Service) SweepTokens(ctx context.Context, log *slog.Logger) {
 	var cursor string
 	var failures streak.Failures
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(sweepEvery):
-		}
+	for wait.Sleep(ctx, sweepEvery) == nil {
 		var err error
 		if cursor, err = s.Session.SweepTokens(ctx, cursor); ctx.Err() == nil {
 			failures.Log(log, "expired tokens cannot be deleted yet", err) // The host reports outages of etcd.

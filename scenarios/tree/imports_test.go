@@ -36,7 +36,7 @@ var layers = []layer{
 	{folder: "drawing"},
 	{folder: "internal/child"},
 	{folder: "internal/certtest"},
-	{folder: "internal/datadir", may: []string{"core", "core/backup", "core/keys"}, tests: []string{"prod/etcdmeta"}, foreign: []string{"go.etcd.io", "go.uber.org/zap", "golang.org/x/time", "google.golang.org"}},
+	{folder: "internal/datadir", may: []string{"core", "core/backup", "core/keys", "internal/wait"}, tests: []string{"prod/etcdmeta"}, foreign: []string{"go.etcd.io", "go.uber.org/zap", "golang.org/x/time", "google.golang.org"}},
 	{folder: "internal/reload", foreign: []string{"github.com/aws"}},
 	{folder: "internal/remedy"},
 	{folder: "internal/wait"},

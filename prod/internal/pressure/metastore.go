@@ -7,6 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/wait"
 	"nova/prod/exec"
 )
 
@@ -35,10 +36,7 @@ func (m Metastore) Txn(ctx context.Context, ws []core.Write) (core.Reply, error)
 		if deadline, ok := ctx.Deadline(); ok {
 			delay = min(delay, time.Until(deadline)/2)
 		}
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
-		}
+		_ = wait.Sleep(ctx, delay)
 	}
 	reply, err := m.Metastore.Txn(ctx, ws)
 	if reply.Outcome == core.NoSpace {
