@@ -12,10 +12,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"nova/core"
 	"nova/core/backup"
 	"nova/core/keys"
-	"nova/prod/etcdmeta"
 )
 
 func must(t *testing.T, err error) {
@@ -102,7 +100,7 @@ func TestHistoryIsKeptForItsTimeAndForReads(t *testing.T) {
 	s := newStepped(t)
 	unread, read := s.put("nova/a"), s.put("nova/b")
 	s.put("nova/c")
-	_, err := etcdmeta.Database{Client: s.client, Prefix: "nova/"}.Rows(t.Context(), read, "a", "z", 1)
+	_, err := s.client.Get(t.Context(), "nova/a", clientv3.WithRange("nova/z"), clientv3.WithRev(read), clientv3.WithLimit(1))
 	must(t, err)
 	unpinned := time.Now().Add(pinFor)
 	s.pass(s.config.History)
@@ -145,28 +143,26 @@ func TestAFileFullOfRowsIsNotDefragmentedAgainAndAgain(t *testing.T) {
 	}
 }
 
+// TestTheEmbeddedEtcdRecognisesABackup in prod/etcdmeta shows that a backup sends such requests.
 func TestABackupIsSparedInAFullEtcd(t *testing.T) {
-	logged, _ := backup.Amend([]core.Write{core.Put(keys.Token("some"), "row")})
-	stamp := logged[len(logged)-2:]
+	stamp := []clientv3.Op{clientv3.OpPut("nova/"+keys.ChangePrefix+keys.StampKey, ""), clientv3.OpPut("nova/"+keys.StampKey, "")}
+	readRevision := []clientv3.Op{clientv3.OpDelete("nova/" + string(revisionKey))}
 	for name, c := range map[string]struct {
-		begin  []core.Write
+		begin  []clientv3.Op
 		remote bool
-	}{"in the process": {stamp, false}, "by a command": {stamp, true}, "without a stamp": {core.ReadRevision().Txn, false}} {
+	}{"in the process": {stamp, false}, "by a command": {stamp, true}, "without a stamp": {readRevision, false}} {
 		t.Run(name, func(t *testing.T) {
 			s, ctx := newStepped(t), t.Context()
-			db := etcdmeta.Database{Client: s.client, Prefix: "nova/"}
+			client := s.client
 			if c.remote {
 				remote, err := clientv3.New(clientv3.Config{Endpoints: []string{s.etcd.Addr()}, Logger: zap.NewNop()})
 				must(t, err)
 				defer func() { _ = remote.Close() }()
-				db.Client = remote
+				client = remote
 			}
 			older := s.put("nova/a")
 			s.put("nova/b")
-			session, err := db.Session(5000, s.log)
-			must(t, err)
-			defer func() { _ = session.Close(ctx) }()
-			began, err := session.Txn(ctx, c.begin)
+			began, err := client.Txn(ctx).Then(c.begin...).Commit()
 			must(t, err)
 			if err := fill(t, s.etcd, 200); !errors.Is(err, rpctypes.ErrNoSpace) {
 				t.Fatal(err)
@@ -174,11 +170,11 @@ func TestABackupIsSparedInAFullEtcd(t *testing.T) {
 			for _, page := range [][2]string{{backup.FirstKey, "b"}, {"b", backup.EndKey}} {
 				s.pass(2 * s.config.History)
 				s.wantKept(older, false)
-				_, err := db.Rows(ctx, began.Rev, page[0], page[1], 100)
+				_, err := client.Get(ctx, "nova/"+page[0], clientv3.WithRange("nova/"+page[1]), clientv3.WithRev(began.Header.Revision))
 				must(t, err)
 			}
 			s.pass(max(time.Since(s.now), 0) + 2*pinAtEnd)
-			s.wantKept(began.Rev, false)
+			s.wantKept(began.Header.Revision, false)
 			awaitRoom(t, s.etcd, func() { s.pass(maintainEvery) })
 		})
 	}

@@ -98,7 +98,7 @@ func (k pinningKV) Range(ctx context.Context, r *etcdserverpb.RangeRequest) (*et
 }
 
 func (k pinningKV) Txn(ctx context.Context, r *etcdserverpb.TxnRequest) (*etcdserverpb.TxnResponse, error) {
-	if !beginsBackup(r.Success) {
+	if !BeginsBackup(r.Success) {
 		return k.KVServer.Txn(ctx, r)
 	}
 	k.pins.mu.Lock() // No compaction is planned between the commit and the pin.
@@ -113,9 +113,9 @@ func (k pinningKV) Txn(ctx context.Context, r *etcdserverpb.TxnRequest) (*etcdse
 
 var revisionKey = []byte(core.ReadRevision().Txn[0].Version.Key)
 
-// beginsBackup recognises the two writes of a stamp without a change, and core.ReadRevision, which
+// BeginsBackup recognises the two writes of a stamp without a change, and core.ReadRevision, which
 // a backup sends instead while etcd is full.
-func beginsBackup(writes []*etcdserverpb.RequestOp) bool {
+func BeginsBackup(writes []*etcdserverpb.RequestOp) bool {
 	switch len(writes) {
 	case 1:
 		return bytes.HasSuffix(writes[0].GetRequestDeleteRange().GetKey(), revisionKey)

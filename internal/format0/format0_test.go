@@ -5,12 +5,11 @@ import (
 
 	"pgregory.net/rapid"
 
-	"nova/prod/client"
-	"nova/prod/s2"
+	"nova/internal/s2name"
 )
 
 func TestBucketsKeepTheirNames(t *testing.T) {
-	for bucket, basin := range map[string]string{"default": client.DefaultBasin, "telemetry": "telemetry", "logs": "format0-logs", "A_b": "format0x-415f62"} {
+	for bucket, basin := range map[string]string{"default": "nova-default", "telemetry": "telemetry", "logs": "format0-logs", "A_b": "format0x-415f62"} {
 		if Basin(bucket) != basin || Bucket(basin) != bucket {
 			t.Errorf("%q maps to %q, and %q back to %q", bucket, Basin(bucket), basin, Bucket(basin))
 		}
@@ -20,7 +19,7 @@ func TestBucketsKeepTheirNames(t *testing.T) {
 func TestEveryNameBecomesValid(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name := string(rapid.SliceOfN(rapid.Byte(), 1, 1024).Draw(t, "name"))
-		if basin := Basin(name); s2.CheckBasinName(basin) != nil || Basin(Bucket(basin)) != basin || s2.CheckStreamName(Stream(name)) != nil {
+		if basin := Basin(name); s2name.CheckBasin(basin) != nil || Basin(Bucket(basin)) != basin || s2name.CheckStream(Stream(name)) != nil {
 			t.Fatalf("basin %q, stream %q", basin, Stream(name))
 		}
 	})

@@ -36,11 +36,11 @@ var layers = []layer{
 	{folder: "drawing"},
 	{folder: "internal/child"},
 	{folder: "internal/certtest"},
-	{folder: "internal/datadir", may: []string{"core", "core/backup", "core/keys", "internal/wait"}, tests: []string{"prod/etcdmeta"}, foreign: []string{"go.etcd.io", "go.uber.org/zap", "golang.org/x/time", "google.golang.org"}},
+	{folder: "internal/datadir", may: []string{"core", "core/backup", "core/keys", "internal/wait"}, foreign: []string{"go.etcd.io", "go.uber.org/zap", "golang.org/x/time", "google.golang.org"}},
 	{folder: "internal/reload", foreign: []string{"github.com/aws"}},
 	{folder: "internal/remedy"},
 	{folder: "internal/wait"},
-	{folder: "internal/format0", may: []string{"internal/s2name"}, tests: []string{"prod/client", "prod/s2"}},
+	{folder: "internal/format0", may: []string{"internal/s2name"}},
 	{folder: "internal/novabin"},
 	{folder: "internal/pgtest", may: []string{"internal/child"}, foreign: []string{"github.com/jackc/pgx"}},
 	{folder: "internal/s2name"},
@@ -101,6 +101,9 @@ func judge(pkg, imported string, isTest bool) string {
 		inner, ok = ".", true
 	}
 	if ok {
+		if holds("internal/...", pkg) && holds("prod/...", inner) { // Whatever the table says.
+			return fmt.Sprintf("%s serves several layers, so not even its tests may import %s", pkg, imported)
+		}
 		allowed := l.may
 		if isTest {
 			allowed = append(slices.Clone(allowed), append(l.tests, pkg)...)
@@ -234,6 +237,7 @@ func TestTheTableRefuses(t *testing.T) {
 		{"scenarios", "nova/prod/s3store", true, false},
 		{"cmd/nova", "nova/sim", false, false},
 		{"internal/format0", "nova/prod/s2", false, true},
+		{"internal/datadir", "nova/prod/etcdmeta", true, true},
 		{"elsewhere", "fmt", false, true},
 	} {
 		if why := judge(c.pkg, c.imported, c.test); (why != "") != c.refused {
