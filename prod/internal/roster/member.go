@@ -62,13 +62,22 @@ const maxMembers = 1000
 
 // Read returns the live processes. Those of releases before 0.6 have no row.
 func Read(ctx context.Context, meta exec.Database) (all []Member, err error) {
-	prefix := strings.TrimSuffix(memberKey("x"), "x/01")
-	page, err := meta.Rows(ctx, 0, prefix, keys.PrefixEnd(prefix), maxMembers)
+	err = ReadPublished(ctx, meta, memberKey, maxMembers, func(m Member, rev int64) {
+		m.rev = rev
+		all = append(all, m)
+	})
+	return all, err
+}
+
+// ReadPublished decodes the rows that processes keep in the audit log, under keys made of their names.
+func ReadPublished[Row any](ctx context.Context, meta exec.Database, key func(process string) string, limit int, each func(_ Row, rev int64)) error {
+	prefix := strings.TrimSuffix(key("x"), "x/01")
+	page, err := meta.Rows(ctx, 0, prefix, keys.PrefixEnd(prefix), limit)
 	for _, row := range page.Rows {
-		m := Member{rev: row.Rev}
-		if json.Unmarshal([]byte(row.Val), &m) == nil { // Otherwise it is a page of an auditor with such a name.
-			all = append(all, m)
+		var decoded Row
+		if json.Unmarshal([]byte(row.Val), &decoded) == nil { // Otherwise it is a page of an auditor with such a name.
+			each(decoded, row.Rev)
 		}
 	}
-	return all, err
+	return err
 }

@@ -8,12 +8,11 @@ package usage
 
 import (
 	"context"
-	"encoding/json"
-	"strings"
 
 	"nova/core"
 	"nova/core/keys"
 	"nova/prod/exec"
+	"nova/prod/internal/roster"
 	"nova/prod/internal/waits"
 	"nova/prod/s2"
 	"nova/prod/s3store"
@@ -50,13 +49,6 @@ const maxReports = 10_000
 
 // Reports reads the reports of the live processes.
 func Reports(ctx context.Context, meta exec.Database) (all []Report, err error) {
-	prefix := strings.TrimSuffix(reportKey("x"), "x/01")
-	page, err := meta.Rows(ctx, 0, prefix, keys.PrefixEnd(prefix), maxReports)
-	for _, row := range page.Rows {
-		var r Report
-		if json.Unmarshal([]byte(row.Val), &r) == nil { // else it is a page of an auditor with such a name
-			all = append(all, r)
-		}
-	}
+	err = roster.ReadPublished(ctx, meta, reportKey, maxReports, func(r Report, _ int64) { all = append(all, r) })
 	return all, err
 }
