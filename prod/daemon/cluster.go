@@ -20,6 +20,7 @@ import (
 	"nova/prod/daemon/internal/gate"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
+	"nova/prod/internal/inuse"
 	"nova/prod/internal/pressure"
 	"nova/prod/internal/usage"
 	"nova/prod/journal"
@@ -92,7 +93,7 @@ type Cluster struct {
 	incidents exec.Incidents // of all that runs in this process
 	auditing  auditing
 	running   running
-	kept      streamsInUse
+	kept      inuse.Streams
 	pressure  pressure.Gauge
 	peers     usage.Peers
 	basins    *usage.Basins // nil until BasinUsage

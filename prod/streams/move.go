@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/front"
+	"nova/prod/internal/inuse"
 	"nova/prod/internal/roster"
 	"nova/prod/s2"
 )
@@ -37,9 +37,7 @@ var errMoved = s2.Errorf(s2.CodeHotServer, "the stream has just moved to another
 type moves struct {
 	count   atomic.Uint64
 	running atomic.Pointer[chan struct{}] // closed at the end of the move; nil: none runs
-
-	mu     sync.Mutex
-	pinned map[uint64]int // by stream: open requests with roster.Route.Pins
+	pinned  inuse.Streams                 // requests with roster.Route.Pins
 }
 
 // begin starts a move. withdraw makes lead miss the streams. One move runs at a time.
@@ -74,21 +72,6 @@ func (s *Service) awaitMove(ctx context.Context, k *known) error {
 	}
 }
 
-func (m *moves) pin(stream uint64, requests int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.pinned[stream] += requests
-	if m.pinned[stream] == 0 {
-		delete(m.pinned, stream)
-	}
-}
-
-func (m *moves) pinnedStreams() []uint64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Sorted(maps.Keys(m.pinned))
-}
-
 func (s *stream) hasMissedAMove() bool { return s.moves != s.service.moves.count.Load() }
 
 // checkLeader returns an error if the stream was moved away since the request last looked.
@@ -109,7 +92,7 @@ func (s *stream) checkLeader(ctx context.Context, k *known) error {
 func (s *Service) HandOver(withdraw, end func()) {
 	stars := []*daemon.Star{s.Star(core.Standard), s.Star(core.Express)}
 	defer s.moves.begin(withdraw)()
-	for began := time.Now(); len(s.moves.pinnedStreams()) > 0 && time.Since(began) < pinnedFor; {
+	for began := time.Now(); len(s.moves.pinned.Sorted()) > 0 && time.Since(began) < pinnedFor; {
 		time.Sleep(movePoll)
 	}
 	end()
@@ -178,7 +161,7 @@ func (s *Service) misplaced(ctx context.Context, view *roster.View, star *daemon
 	s.mu.Lock()
 	known := maps.Clone(s.known)
 	s.mu.Unlock()
-	led, pinned := star.LedStreams(), s.moves.pinnedStreams()
+	led, pinned := star.LedStreams(), s.moves.pinned.Sorted()
 	for at, k := range known {
 		_, isLed := slices.BinarySearch(led, k.id)
 		_, isPinned := slices.BinarySearch(pinned, k.id)

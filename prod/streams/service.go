@@ -72,7 +72,6 @@ func New(session *daemon.Session, star func(core.Class) *daemon.Star) *Service {
 	s := &Service{Session: session, Star: star, known: map[front.Address]*known{}, marked: make(chan struct{}, 1)}
 	s.tokens = access.NewCache(tokenSource{s})
 	s.peers = peers{reading: make(chan struct{}, 1), open: map[chain]bool{}, ended: map[string]ending{}, left: map[string]time.Time{}}
-	s.moves.pinned = map[uint64]int{}
 	s.notices.Store(&noticeCopy{})
 	return s
 }
@@ -233,7 +232,7 @@ func (s *Service) open(ctx context.Context, at front.Address, k *known, purpose 
 	}
 	pins := roster.RouteOf(ctx).Pins
 	if pins {
-		s.moves.pin(k.id, 1)
+		s.moves.pinned.Add(k.id, 1)
 	}
 	return &stream{service: s, star: star, at: at, known: k, moves: moves, pins: pins}, nil
 }

@@ -57,7 +57,7 @@ func (s *stream) Close() {
 		s.release = nil
 	}
 	if s.pins {
-		s.service.moves.pin(s.known.id, -1)
+		s.service.moves.pinned.Add(s.known.id, -1)
 	}
 }
 
