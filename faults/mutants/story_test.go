@@ -38,6 +38,7 @@ func checkStories(t *testing.T, builds *Builds, results []Result) {
 			continue
 		}
 		writes++
+		story, _, _ = strings.Cut(story, "\nthe last transaction in full:")
 		last := story[strings.LastIndexByte(story, '\n')+1:]
 		key := cmp.Or(storyKey.FindString(last), strings.Fields(last)[3]) // A key may have no slash.
 		key = strings.ReplaceAll(key, "0", "")                            // Stories shorten numbers.

@@ -2,6 +2,7 @@ package story
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -45,7 +46,9 @@ func (s *Story) tellCulprit(e *sim.Event) *Event {
 		c := &e.Changes[0]
 		t = &Event{Verb: changeVerbs[c.Kind], Object: changedName(c), Outcome: e.Reply.Outcome.String()}
 	}
-	if i := slices.IndexFunc(e.Changes, func(c world.Change) bool { return changedName(&c) == t.Object }); i >= 0 {
+	if len(e.Changes) > 1 && e.Op.Kind == core.KTxn { // The row that is named may be an innocent one.
+		t.Why = fmt.Sprintf("it changes %d rows, listed below", len(e.Changes))
+	} else if i := slices.IndexFunc(e.Changes, func(c world.Change) bool { return changedName(&c) == t.Object }); i >= 0 {
 		t.Why = cmp.Or(clip(changedValue(&e.Changes[i]), longestValue), t.Why)
 	}
 	t.Why, t.weight, t.key = strings.TrimSuffix("this write violates the invariant: "+t.Why, ": "), culpritWeight, ""

@@ -5,15 +5,16 @@
 //
 //   - writes the object, or row, that the violation names, or a ref that names it, or a marker or
 //     intent that watches it;
-//   - is the write that caused the violation, which is shown with its value;
+//   - is the write that caused the violation;
 //   - is one of four reads that the same job made before it, and that failed, concern the object or
 //     brought a row that the write compares;
 //   - is a fault that is left, or a cut.
 //
 // Streams are named by their keys, in hexadecimal. Beyond 12, the events least related to the object
-// are dropped. The mutations of the violating job follow the summary in full. A job is one marker's
-// duty, the markers of one chain in a page, or what a branch of another process did since it last
-// waited.
+// are dropped. The mutations of the violating job follow the summary, the last 40 at most. If they
+// end with a transaction, all its compares and writes are shown, with the new and the old values. A
+// job is one marker's duty, the markers of one chain in a page, or what a branch of another process
+// did since it last waited.
 //
 // go test ./faults/mutants -run TestPlantedAreKilled -stories checks for every mutant that the story
 // ends with the violating write in the log. Without the flag it checks a sample.

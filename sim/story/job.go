@@ -72,17 +72,26 @@ func JobOf(all []*sim.Event) (mutations Job, began int) {
 	return mutations, began
 }
 
-// Lines returns a heading and a line for each mutation, which begins with its label.
+// mostMutations is how many of a job's mutations are listed. The job that keeps backups never ends.
+const mostMutations = 40
+
+// Lines returns a heading and a line for each of the last mutations, which begins with its label.
+// If the last is a transaction, its compares and writes follow.
 func (j Job) Lines(label func(*sim.Event) string) []string {
 	if len(j) == 0 {
 		return nil
 	}
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	heading := "every mutation"
+	if len(j) > mostMutations {
+		heading = fmt.Sprintf("each of the last %d of %d mutations", mostMutations, len(j))
+		j = j[len(j)-mostMutations:]
+	}
 	for _, e := range j {
-		key := strconv.Quote(ShortKey(record.KeyOf(e.Op)))
-		_, _ = fmt.Fprintf(w, "\n%s\t%s\t%s\t%s\t%s", label(e), e.Op.Kind, key[1:len(key)-1], e.Reply.Outcome, e.Step)
+		_, _ = fmt.Fprintf(w, "\n%s\t%s\t%s\t%s\t%s", label(e), e.Op.Kind, printableKey(record.KeyOf(e.Op)), e.Reply.Outcome, e.Step)
 	}
 	_ = w.Flush() // It writes to memory.
-	return strings.Split("every mutation of the violating job, with its step:"+b.String(), "\n")
+	lines := strings.Split(heading+" of the violating job, with its step:"+b.String(), "\n")
+	return append(lines, transactionLines(j[len(j)-1])...)
 }

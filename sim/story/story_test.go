@@ -103,9 +103,35 @@ func TestStoryOfAWrite(t *testing.T) {
 	write.Changes = []world.Change{{Kind: world.RowPut, Key: key, Val: val, Was: format.EncodeNumber(9)}}
 	all := []*sim.Event{land(core.Get(key)), land(core.Get(keys.Notices)), land(core.Get(keys.Stream(51))), write}
 	text := story.Tell(all, &law.Breach{Law: law.Cursors, What: "the watermark of stream 50 fell"}).Text()
-	for part, want := range map[string]int{"7, was 9": 1, "of stream/32 fell": 1, "stream 50": 0, "on this it decides": 2, "stream/33": 0} {
+	for part, want := range map[string]int{"invariant: 7, was 9": 1, "of stream/32 fell": 1, "stream 50": 0, "on this it decides": 2, "stream/33": 0} {
 		if got := strings.Count(text, part); got != want {
 			t.Errorf("%q occurs %d times, want %d:\n%s", part, got, want, text)
 		}
+	}
+}
+
+func TestAStoryShowsTheWholeTransaction(t *testing.T) {
+	number := format.EncodeNumber
+	op := core.Txn(core.If(core.Version{Key: keys.Stream(1), Rev: 4}), core.IfMissing(keys.Trim(1)),
+		core.Put(keys.Trim(1), number(7)), core.Put(keys.Trim(2), number(3)),
+		core.Del(keys.Trim(3)), core.DelRange(keys.Trim(4), keys.Trim(9)))
+	write := &sim.Event{Proc: "client-1", What: "land", Op: &op, Reply: &core.Reply{}, Broke: true, Changes: []world.Change{
+		{Kind: world.RowPut, Key: keys.Trim(1), Val: number(7), New: true},
+		{Kind: world.RowPut, Key: keys.Trim(2), Val: number(3), Was: number(9)},
+		{Kind: world.RowDel, Key: keys.Trim(3), Was: number(5)},
+		{Kind: world.RowDel, Key: keys.Trim(6), Was: number(8)},
+	}}
+	const want = `
+the last transaction in full:
+  if   stream/1 has revision 4
+  if   trim/1 is absent
+  put  trim/1 = 7
+  put  trim/2 = 3, was 9
+  del  trim/3, was 5
+  del  from trim/4 to trim/9
+       trim/6, was 8`
+	text := story.Tell([]*sim.Event{write}, &law.Breach{Law: law.Cursors, What: "a watermark fell"}).Text()
+	if !strings.HasSuffix(text, want) || !strings.Contains(text, "it changes 4 rows") {
+		t.Errorf("%s\nwant it to end with:%s", text, want)
 	}
 }
