@@ -56,6 +56,6 @@
 //
 // Lines are followed in order, and each effect waits for its line. A line whose effect is not pending
 // is skipped, but still applies if the effect appears later. An effect without a line runs at once and
-// without faults, preferring the process that ran last, then the oldest. The output gives the number of
-// unmatched choices and the first of them.
+// without faults, preferring the process that ran last, then the oldest. Unless the run is identical,
+// the output gives the number of unmatched choices and the first of them.
 package record

@@ -10,6 +10,8 @@ type Fit struct {
 	Missing []string // that fitted never
 	New     int      // effects that moved without a line that names them
 	News    []string // the first of those
+
+	unused map[*Line]bool
 }
 
 // mostShown is how many of the lines and effects that do not fit are listed.
@@ -17,6 +19,10 @@ const mostShown = 5
 
 // Exact reports whether everything has fitted.
 func (f *Fit) Exact() bool { return f.Late == 0 && len(f.Missing) == 0 && f.New == 0 }
+
+// Unused reports whether a line is about an effect that was never sent, or is a request that could
+// not be made.
+func (f *Fit) Unused(l *Line) bool { return f.unused[l] }
 
 // String returns the fit in a few words, with the first lines that do not fit.
 func (f *Fit) String() string {
@@ -39,6 +45,7 @@ func (f *Fit) String() string {
 
 // addMissing notes a line that did not fit.
 func (pl *player) addMissing(l *Line, why string) {
+	pl.fit.unused[l] = true
 	pl.fit.Missing = append(pl.fit.Missing, fmt.Sprintf("at %d, %s: %s", l.At, l.what(), why))
 }
 
@@ -51,10 +58,11 @@ func (pl *player) finishFit() *Fit {
 		}
 	}
 	for i, l := range pl.Lines {
-		if i >= pl.next || l.Do != DoLand || l.ID.Path == Anywhere {
+		if l.ID == (ID{}) || l.ID.Path == Anywhere || pl.seen[l.ID] != nil {
 			continue
 		}
-		if pl.seen[l.ID] == nil {
+		pl.fit.unused[l] = true
+		if i < pl.next && l.Do == DoLand {
 			pl.addMissing(l, "it never came")
 		}
 	}

@@ -46,6 +46,7 @@ var nowhere = places{nil, -1, -1}
 func newPlayer(r *Record) *player {
 	pl := &player{Record: r, seen: map[ID]*sim.Effect{}, placesOf: map[ID]*places{}, inFlight: map[ID]*Line{},
 		delays: map[ID]int64{}, nudges: map[ID]int64{}, starts: map[string]*Line{}, restarts: map[string]*Line{}, cutAtEnd: map[string]bool{}, deletions: map[string][]*sim.Request{}}
+	pl.fit.unused = map[*Line]bool{}
 	place := func(id ID) *places {
 		p := pl.placesOf[id]
 		if p == nil {

@@ -112,7 +112,8 @@ func TestRecordRealigns(t *testing.T) {
 		if x.Report.Count.Effects < 50 {
 			t.Errorf("%s: %d effects", what, x.Report.Count.Effects)
 		}
-		if what == "lines that nothing fits" && !strings.Contains(x.Says(), "no longer match") {
+		stale := len(x.Report.Fit.Missing) > 0
+		if what == "lines that nothing fits" && !stale || stale && strings.Contains(x.Says(), "no longer match") == x.Identical {
 			t.Errorf("%s: %s", what, x.Says())
 		}
 		if f := x.Report.Fit; what == "an effect that the record does not know" && (len(f.Missing) > f.Lines/2 || f.New == 0) {

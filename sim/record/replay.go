@@ -62,7 +62,7 @@ func (x *Replayed) Says() string {
 	default:
 		fmt.Fprintf(&b, "the invariant holds now: the run went on to its end, %d effects, and violated none", r.Count.Effects)
 	}
-	if r.Fit != nil && !(x.Identical && r.Fit.Exact()) {
+	if r.Fit != nil && !x.Identical { // A shrunk record leaves most effects to the default, and is still identical.
 		b.WriteString("\n" + r.Fit.String())
 	}
 	return b.String()

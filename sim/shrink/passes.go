@@ -2,6 +2,7 @@ package shrink
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -99,6 +100,39 @@ func (s *search) dropFaults() { s.dropHalves(isFault, withoutEvents) }
 // dropRequests drops requests of clients and operators.
 func (s *search) dropRequests() {
 	s.dropHalves(func(l *record.Line) bool { return l.Do == record.DoAsk }, withoutEvents)
+}
+
+func isRequest(kind string) func(*record.Line) bool {
+	return func(l *record.Line) bool { return l.Do == record.DoAsk && l.Ask.Kind == kind }
+}
+
+// dropKinds drops all requests of one kind at a time. The few requests that matter are spread over
+// the run, so that no half or quarter of it can go.
+func (s *search) dropKinds() {
+	byKind := map[string]map[*record.Line]bool{}
+	for _, l := range s.best.Lines {
+		if l.Do != record.DoAsk {
+			continue
+		}
+		if byKind[l.Ask.Kind] == nil {
+			byKind[l.Ask.Kind] = map[*record.Line]bool{}
+		}
+		byKind[l.Ask.Kind][l] = true
+	}
+	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
+		s.try(withoutEvents(s.best.Lines, byKind[kind]), s.best.Actors)
+	}
+}
+
+// dropStreams drops creates, which leaves the requests about those streams to dropUnused.
+func (s *search) dropStreams() { s.dropHalves(isRequest(sim.AskCreate.String()), withoutEvents) }
+
+// dropUnused drops the lines that the replay had no use for. It also runs once the budget is spent,
+// because a later replay would report them as stale.
+func (s *search) dropUnused() {
+	if unused := s.bestReport.Fit.Unused; slices.ContainsFunc(s.best.Lines, unused) {
+		s.keepIfSame(slices.DeleteFunc(slices.Clone(s.best.Lines), unused), s.best.Actors)
+	}
 }
 
 // withoutEvents returns the lines without some faults, requests and restarts. An effect that a

@@ -3,6 +3,7 @@ package shrink
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"nova/core/law"
@@ -31,6 +32,9 @@ func (s *search) findShorterRun(rec *record.Record) *record.Record {
 	for most := 4000; !s.isOver() && s.runs < lastRun && time.Now().Before(until) && most > 100; {
 		p := s.withAims(varyRates(plan, rng))
 		c := sim.Config{Seed: rng.Uint64() >> 32, Plan: &p, Effects: 50 + rng.IntN(most), Scene: s.options.Scene, Instant: rec.Breach.Law != law.Drains}
+		if rng.IntN(4) > 0 {
+			s.resemble(&c, rec)
+		}
 		s.runs++
 		x := sim.Guarded(c)
 		if x.Breach == nil || x.Breach.Law != rec.Breach.Law || BreachKind(x.Breach) != kind || lines > 0 && x.Lines >= lines {
@@ -50,6 +54,14 @@ func (s *search) findShorterRun(rec *record.Record) *record.Record {
 		fmt.Fprintf(s.options.Log, "%6d runs, found a shorter run: %s\n", s.runs, SizeOf(x))
 	}
 	return x
+}
+
+// resemble gives a run the dials and options of a record. Few seeds would draw the same hardship or
+// theme, or lose their metastore within a short run.
+func (s *search) resemble(c *sim.Config, rec *record.Record) {
+	c.Dials, c.Options, c.Dialect = &rec.Dials, rec.Options, &rec.Dialect
+	c.Restores = slices.ContainsFunc(rec.Lines, isRequest(sim.AskDisaster.String())) && s.rng.IntN(2) == 0
+	c.Instant = c.Instant && !reachesCalm(rec)
 }
 
 // varyRates returns a plan with some kinds of fault dropped, and others more or less frequent.

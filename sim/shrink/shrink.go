@@ -1,6 +1,6 @@
 // Package shrink looks for the shortest record of a breach.
 //
-// The search drops lines from a record: whole actors, requests, faults, restarts, and
+// The search drops lines from a record: whole actors, streams, requests, faults, restarts, and
 // the order in which effects moved. It drops large pieces first, then smaller ones.
 // Without a line, the replay takes the default: no fault strikes, a process runs on as
 // long as it can, the oldest effect goes first. A piece stays out if the run without it
@@ -12,9 +12,9 @@
 // verifies its result at the end of each pass.
 //
 // For a seed's record of more than 2,000 lines, it first spends up to a quarter of the budget searching
-// other seeds for a shorter run with the same violation message. Some of these runs have fewer faults,
-// and some target the original's fault sites (--at). It searches again if more than twelve choices
-// remain after a third of the budget.
+// other seeds for a shorter run with the same violation message. Most of these runs have the record's
+// dials and options, some have fewer faults, and some target the original's fault sites (--at). It
+// searches again if more than twelve choices remain, and time is left.
 package shrink
 
 import (
@@ -100,7 +100,6 @@ func Shrink(rec *record.Record, o Options) (*record.Record, *record.Report, int,
 	if hasSeed && len(rec.Lines) > longRecord {
 		from = s.findShorterRun(rec)
 	}
-	s.until = time.Now().Add(time.Until(end) / 3)
 	small, report, err := s.reduce(from)
 	// If the record has not become short, the run of another seed may.
 	for hasSeed && err == nil && SizeOf(small).events() > fewEvents && time.Until(end) > o.Budget/6 && s.runs < o.Runs {
@@ -151,6 +150,10 @@ func (s *search) reduce(rec *record.Record) (*record.Record, *record.Report, err
 		s.pass("actors", s.dropActors)
 		if s.best.Origin != nil {
 			s.pass("origin", s.dropOrigin)
+		}
+		if SizeOf(s.best).Requests > fewEvents {
+			s.pass("kinds", s.dropKinds)
+			s.pass("streams", s.dropStreams)
 		}
 		s.pass("requests", s.dropRequests)
 		s.pass("faults", s.dropFaults)
@@ -248,9 +251,11 @@ func hasAuditor(r *record.Record) bool {
 
 // try makes these lines and actors the best record if they still break the law.
 func (s *search) try(lines []*record.Line, actors []sim.CastMember) bool {
-	if s.isOver() {
-		return false
-	}
+	return !s.isOver() && s.keepIfSame(lines, actors)
+}
+
+// keepIfSame is try, whatever is left of the budget.
+func (s *search) keepIfSame(lines []*record.Line, actors []sim.CastMember) bool {
 	r := *s.best
 	r.Lines, r.Actors = lines, actors
 	x := s.run(&r)
@@ -269,6 +274,7 @@ func (s *search) pass(name string, f func()) {
 	}
 	f()
 	s.dropTail()
+	s.dropUnused()
 	s.verifyBest()
 	if s.options.Log != nil {
 		fmt.Fprintf(s.options.Log, "%6d runs, after %s: %s\n", s.runs, name, SizeOf(s.best))

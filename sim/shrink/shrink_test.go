@@ -2,7 +2,9 @@ package shrink_test
 
 import (
 	"errors"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"nova/core"
@@ -77,7 +79,11 @@ func TestShrink(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if again := record.Replay(text, scene, nil); !again.Identical || !again.Same || again.Report.Sum != r2.Sum {
+		again := record.Replay(text, scene, nil)
+		if says := again.Says(); strings.Contains(says, "match") || slices.ContainsFunc(text.Lines, again.Report.Fit.Unused) {
+			t.Errorf("seed %d: what is left seems stale: %s\n%s", seed, says, again.Report.Fit)
+		}
+		if !again.Identical || !again.Same || again.Report.Sum != r2.Sum {
 			t.Errorf("seed %d: what is left does not repeat: %s", seed, again.Says())
 		}
 		if found == 5 {
