@@ -7,7 +7,6 @@ import (
 
 	"nova/core"
 	"nova/core/duty"
-	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/machinetest"
 	"nova/sim/world"
@@ -42,7 +41,6 @@ func newRig(t *testing.T) *rig {
 			r.lists++
 		}
 	}
-	r.PutRow(keys.GenerationKey, format.EncodeNumber(1))
 	return r
 }
 

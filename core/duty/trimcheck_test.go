@@ -175,10 +175,11 @@ func TestTrimCheckSeesParkedMarkers(t *testing.T) {
 // Spec TC4: If the chain's row is gone, the marker is resolved and nothing else is done
 func TestTrimCheckOfAReapedEpoch(t *testing.T) {
 	l := newLab(t)
+	rows := l.Meta.Len()
 	l.PutRow(keys.DueTrimCheck(0, l.Now-1, "gone", 9), format.TrimCheckMarker{}.Encode())
 	p := l.startProcess(startPass(keys.TrimCheck, runTrimCheck))
 	p.RunUntilWait()
-	if l.Meta.Len() != 0 || p.Notes[core.NoteDutyBackoff] != 0 {
+	if l.Meta.Len() != rows || p.Notes[core.NoteDutyBackoff] != 0 {
 		t.Errorf("left %v", l.Keys(""))
 	}
 }

@@ -109,9 +109,10 @@ func TestPartsAreSmallWhateverTheDials(t *testing.T) {
 	for i := range rows {
 		c.Land(core.Txn(core.Put(keys.Basin(strconv.Itoa(i)), strings.Repeat("v", 1<<20))))
 	}
+	const want = rows + 3 // with those of every cluster
 	var b backup.Backup
-	if c.must(false, b.Step); b.Manifest.Parts != 3 || b.Manifest.Rows != rows+1 {
-		t.Errorf("%d rows are in %d parts, want %d in 3", b.Manifest.Rows, b.Manifest.Parts, rows+1)
+	if c.must(false, b.Step); b.Manifest.Parts != 3 || b.Manifest.Rows != want {
+		t.Errorf("%d rows are in %d parts, want %d in 3", b.Manifest.Rows, b.Manifest.Parts, want)
 	}
 	c.restoreWith()
 	for i := range rows {

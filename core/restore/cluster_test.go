@@ -32,8 +32,6 @@ func newCluster(t *testing.T) *cluster {
 		return core.Unknown, c.fails != nil && c.fails(op)
 	}
 	c.Meta.KeepHistory(16)
-	m := format.Membership{Cluster: format.Cluster{ID: "c"}, Stores: stores, Agreement: format.AgreementOf(&c.Dials), Upgrade: format.Upgrade{To: format.Format2}}
-	c.Land(core.Txn(core.Put(keys.ClusterKey, m.Encode())))
 	c.backUp()
 	return c
 }

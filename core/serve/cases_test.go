@@ -38,8 +38,8 @@ func TestZombieWriter(t *testing.T) {
 	for _, late := range []core.Ms{1000, 60_000, 600_000, 3_600_000} {
 		w := newWorld(t, 3, "a", "b")
 		c := newClient(w)
-		x := w.create("x")
 		p := w.star("p1", "s1")
+		x := w.create("x")
 		c.mustOpen(p, x)
 		c.await(p, c.append(p, x))
 		held := c.append(p, x, x)
@@ -73,8 +73,8 @@ func TestZombieWriter(t *testing.T) {
 func TestStoreAway(t *testing.T) {
 	w := newWorld(t, 5, "a", "b", "c")
 	c := newClient(w)
-	x := w.create("x")
 	p := w.star("p1", "s1")
+	x := w.create("x")
 	c.mustOpen(p, x)
 	c.await(p, c.append(p, x))
 	w.Bucket("b").Down = true
@@ -104,8 +104,8 @@ func TestStoreAway(t *testing.T) {
 func TestEveryStoreAway(t *testing.T) {
 	w := newWorld(t, 5, "a")
 	c := newClient(w)
-	x := w.create("x")
 	p := w.star("p1", "s1")
+	x := w.create("x")
 	c.mustOpen(p, x)
 	w.Bucket("a").Down = true
 	id := c.append(p, x)
@@ -162,8 +162,8 @@ func TestOpenAfterTwoCrashes(t *testing.T) {
 func TestAppendAfterTombstone(t *testing.T) {
 	w := newWorld(t, 11, "a")
 	c := newClient(w)
-	x, y := w.create("x"), w.create("y")
 	p := w.star("p1", "s1")
+	x, y := w.create("x"), w.create("y")
 	c.mustOpen(p, x)
 	c.mustOpen(p, y)
 	c.await(p, c.append(p, x, y))
@@ -230,12 +230,11 @@ func TestRegistrationWaits(t *testing.T) {
 func TestAnIdleStarRegistersAnew(t *testing.T) {
 	w := newWorld(t, 16, "a")
 	c := newClient(w)
-	x := w.create("x")
 	p := w.star("p1", "s1")
+	x := w.create("x")
 	c.mustOpen(p, x)
 	c.await(p, c.append(p, x))
 	w.DeleteRow(keys.Star("s1"))
-	w.DeleteRow(keys.StreamLease(x))
 	w.RunFor(1000)
 	p.Queue = append(p.Queue, Request{Verb: VerbRenew}.Encode())
 	w.Until("it is registered again", func() bool { return w.registered("s1") == "p1" })
@@ -359,8 +358,8 @@ func TestCheckpointComparesTheMarker(t *testing.T) {
 	w := newWorld(t, 21, "a")
 	w.Dials.AbsorbEvery = 1 << 40
 	c := newClient(w)
-	x := w.create("x")
 	p := w.star("p1", "s1")
+	x := w.create("x")
 	c.mustOpen(p, x)
 	c.await(p, c.append(p, x))
 	p.Crash()
@@ -400,7 +399,7 @@ func TestWideAndDeepBatches(t *testing.T) {
 	p := w.star("p1", "s1")
 	var ids []uint64
 	for i := range 300 {
-		ids = append(ids, w.create(fmt.Sprint("n", i)))
+		ids = append(ids, w.createFor(Leader{}, fmt.Sprint("n", i)))
 	}
 	for _, id := range ids {
 		c.open(p, id)
@@ -442,8 +441,8 @@ func TestSettleOverLostSlots(t *testing.T) {
 			w.Dials.AbsorbEvery = 1 << 40
 			w.Dials.SlotsAhead = 0 // as for a settler that finds the cut published: it has kept no footer
 			c := newClient(w)
-			id := w.create("x")
 			p := w.star("p1", "s1")
+			id := w.create("x")
 			c.mustOpen(p, id)
 			for range 6 {
 				c.await(p, c.append(p, id))
@@ -488,8 +487,8 @@ func TestTwoSettlers(t *testing.T) {
 		w := newWorld(t, uint64(k), "a", "b")
 		w.Dials.AbsorbEvery, w.Dials.SettleBatch, w.Dials.Pipeline = 1<<40, 2, 2
 		c := newClient(w)
-		x := w.create("x")
 		p := w.star("p1", "s1")
+		x := w.create("x")
 		c.mustOpen(p, x)
 		for range 5 {
 			c.append(p, x, x)

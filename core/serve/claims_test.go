@@ -9,11 +9,8 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/core/plan"
 	"nova/internal/machinetest"
 )
-
-func (w *world) enableNotices() { w.Edit(plan.EnableNotices().Txn...) }
 
 // count counts, from now on, the effects of a kind whose first key has a prefix.
 func (w *world) count(kind core.Kind, prefix string) *int {
@@ -41,7 +38,6 @@ func (c *client) request(p *proc, r Request) Answer {
 func leaseless(t *testing.T, n int) (w *world, c *client, p *proc, star *Star, ids []uint64) {
 	w, star = newWorld(t, 1), &Star{Name: "s1"}
 	w.Dials.AbsorbEvery = 1 << 40
-	w.enableNotices()
 	for i := range n {
 		ids = append(ids, w.create(fmt.Sprint("x", i)))
 	}

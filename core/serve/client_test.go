@@ -128,7 +128,11 @@ func (c *client) mustOpen(p *proc, stream uint64) Answer {
 }
 
 // star starts a star in a process of its own.
-func (w *world) star(process, name string) *proc { return w.Start(process, (&Star{Name: name}).Step) }
+func (w *world) star(process, name string) *proc {
+	w.lastStar = &Star{Name: name}
+	w.lastProcess = w.Start(process, w.lastStar.Step)
+	return w.lastProcess
+}
 
 // auditor starts a process that settles, for ever, every chain that no live star
 // can be appending to: what the settle duty decides from its markers, it reads
@@ -187,11 +191,21 @@ func (w *world) dead() (star string, epoch uint64, ok bool) {
 	return star, epoch, true
 }
 
+// create creates a stream. If the last star runs, the stream is claimed for it, as at a first append.
 func (w *world) create(name string) uint64 {
+	w.T.Helper()
+	if w.lastStar == nil || w.lastProcess.Over() || !w.HasRow(keys.Notices) {
+		return w.createFor(Leader{}, name)
+	}
+	w.Until("the star has a chain", func() bool { return w.lastStar.chain.Epoch != 0 })
+	return w.createFor(Leader{w.lastStar.Name, w.lastStar.chain.Epoch}, name)
+}
+
+func (w *world) createFor(leader Leader, name string) uint64 {
 	w.T.Helper()
 	var c Create
 	if v := once(w, "creator", func(t core.Turn, e *core.Env) core.Verdict {
-		return c.Step(t, e, Spec{Bucket: "b", Name: name})
+		return c.Step(t, e, Spec{Bucket: "b", Name: name, Leader: leader})
 	}); v != core.Done || c.Reason != None {
 		w.Failf("create %s: %s, %s", name, v, c.Reason)
 	}

@@ -4,16 +4,23 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/internal/machinetest"
 )
 
 // A star is cut at every effect, before it and after it; its streams go on
 // elsewhere. Nothing that was acknowledged is lost or stands twice.
 func TestCutAtEveryEffect(t *testing.T) {
+	t.Run("claims", func(t *testing.T) { cutAtEveryEffect(t, format.Newest()) })
+	t.Run("leases", func(t *testing.T) { cutAtEveryEffect(t, format.Format1) })
+}
+
+func cutAtEveryEffect(t *testing.T, version format.Version) {
 	for _, how := range []machinetest.Fault{machinetest.CrashBefore, machinetest.CrashAfter} {
 		cuts := 0
 		for k := 0; ; k++ {
 			w := newWorld(t, uint64(k), "a", "b")
+			w.InFormat(version)
 			w.Dials.SettleBatch, w.Dials.StreamsPerTxn, w.Dials.SizeTrigger = 2, 1, 200
 			c := newClient(w)
 			x, y := w.create("x"), w.create("y")
@@ -38,8 +45,9 @@ func TestCutAtEveryEffect(t *testing.T) {
 			c.close(p)
 			w.Until("done or cut", func() bool { return p.Done || p.Dead })
 			w.expire("p1")
-			q, r := w.star("p2", "s2"), w.star("p3", "s1")
-			c.mustOpen(q, x)
+			q := w.star("p2", "s2")
+			c.mustOpen(q, x) // Once s1 is registered again, its open chain keeps other stars out.
+			r := w.star("p3", "s1")
 			c.mustOpen(r, y)
 			c.await(q, c.append(q, x, x))
 			c.await(r, c.append(r, y))

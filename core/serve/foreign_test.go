@@ -43,8 +43,8 @@ func TestAnothersSlotIsNotAcknowledged(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, slot %d", at.name, slot), func(t *testing.T) {
 				w := newWorld(t, slot, at.stores...)
 				c := newClient(w)
-				x := w.create("x")
 				p := w.star("p1", "s1")
+				x := w.create("x")
 				c.mustOpen(p, x)
 				// Appends 3, 6 and so on have one record, as the other's slot: the numbers fit.
 				next := uint64(0)

@@ -16,8 +16,8 @@ import (
 func TestADamagedDescriptorAcknowledgesNothing(t *testing.T) {
 	w := newWorld(t, 17, "a")
 	c := newClient(w)
-	x := w.create("x")
 	p := w.star("p1", "s1")
+	x := w.create("x")
 	c.mustOpen(p, x)
 	c.await(p, c.append(p, x))
 	var d Delete
@@ -43,8 +43,8 @@ func TestADamagedDescriptorAcknowledgesNothing(t *testing.T) {
 func TestTimesRiseOverAnOpen(t *testing.T) {
 	w := newWorld(t, 5, "a")
 	c := newClient(w)
-	x := w.create("x")
 	p := w.star("p1", "s1")
+	x := w.create("x")
 	c.mustOpen(p, x)
 	c.await(p, c.append(p, x))
 	c.await(p, c.close(p))
@@ -80,8 +80,8 @@ func TestTimesRiseOverAnOpen(t *testing.T) {
 func TestADamagedWriterRecordOpensNothing(t *testing.T) {
 	w := newWorld(t, 6, "a")
 	c := newClient(w)
-	x := w.create("x")
 	p := w.star("p1", "s1")
+	x := w.create("x")
 	c.mustOpen(p, x)
 	c.await(p, c.append(p, x))
 	c.await(p, c.close(p))
@@ -135,12 +135,11 @@ func TestADecommissionedStarRefuses(t *testing.T) {
 func TestAStarIsDecommissionedUnderItself(t *testing.T) {
 	w := newWorld(t, 2)
 	c := newClient(w)
-	x := w.create("x")
 	p := w.star("p1", "s1")
+	x := w.create("x")
 	c.mustOpen(p, x)
 	epoch := w.Row(keys.CounterEpoch).Val
 	w.DeleteRow(keys.Star("s1"))
-	w.DeleteRow(keys.StreamLease(x))
 	w.goneFor("s1")
 	w.auditor("aud") // settles the chain of a dead star
 	w.RunFor(2 * w.Dials.LiveHeadProbe)

@@ -52,8 +52,8 @@ func shelf(t *testing.T) (w *world, id uint64, all string, mid, end uint64, obj 
 	w = newWorld(t, 31, "a", "b")
 	w.Dials.SettleBatch, w.Dials.SpansPerRow, w.Dials.ScanPage = 2, 2, 2
 	c := newClient(w)
-	id = w.create("x")
 	p := w.star("p1", "s1")
+	id = w.create("x")
 	c.mustOpen(p, id)
 	for range 12 {
 		c.await(p, c.append(p, id, id))
@@ -244,8 +244,8 @@ func TestReadAnyReplica(t *testing.T) {
 func TestAWatermarkNeedsNoLeader(t *testing.T) {
 	w := newWorld(t, 5, "a")
 	c := newClient(w)
-	x := w.create("x")
 	p := w.star("p1", "s1")
+	x := w.create("x")
 	c.mustOpen(p, x)
 	for range 6 {
 		c.await(p, c.append(p, x))

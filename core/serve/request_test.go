@@ -97,8 +97,8 @@ func FuzzDecode(f *testing.F) {
 func TestMalformedRequest(t *testing.T) {
 	w := newWorld(t, 1, "a")
 	c := newClient(w)
-	x := w.create("x")
 	p := w.star("p1", "s1")
+	x := w.create("x")
 	p.Queue = append(p.Queue, "", "nonsense", Request{Verb: VerbAppend, ID: 77}.Encode())
 	c.mustOpen(p, x)
 	if a, ok := answerTo(p, 77); !ok || a.Outcome != Failed || a.Reason != Malformed {

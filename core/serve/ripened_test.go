@@ -20,8 +20,8 @@ func TestACrossingLeavesAMarkerThatIsRipe(t *testing.T) {
 	w := newWorld(t, 22, "a")
 	w.Dials.AbsorbEvery, w.Dials.SizeTrigger = 1<<40, 1
 	c := newClient(w)
-	x := w.create("x")
 	p := w.star("p1", "s1")
+	x := w.create("x")
 	c.mustOpen(p, x)
 	c.await(p, c.append(p, x))
 	p.Crash()

@@ -15,8 +15,11 @@ import (
 func TestLife(t *testing.T) {
 	w := newWorld(t, 1, "a", "b", "c")
 	c := newClient(w)
-	x, y := w.create("x"), w.create("y")
 	p := w.star("p1", "s1")
+	x, y := w.create("x"), w.create("y")
+	if len(w.Keys("writer/")) != 2 {
+		t.Fatal("the streams are not claimed at their creation")
+	}
 	if a := c.mustOpen(p, x); a.Tail.Next != 0 {
 		t.Fatalf("a new stream begins at %d", a.Tail.Next)
 	}

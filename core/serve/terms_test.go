@@ -23,8 +23,8 @@ func fence(token string) Terms { return Terms{Orders: []Order{{Fences: true, Tok
 func ledStream(t *testing.T, seed uint64) (w *world, c *client, p *proc, x uint64) {
 	w = newWorld(t, seed, "a")
 	c = newClient(w)
-	x = w.create("x")
 	p = w.star("p1", "s1")
+	x = w.create("x")
 	c.mustOpen(p, x)
 	return w, c, p, x
 }
@@ -86,8 +86,8 @@ func TestARefusalWaitsForWhatItTellsOf(t *testing.T) {
 func TestARefusalIsSubmittedAgain(t *testing.T) {
 	w := newWorld(t, 1, "a", "b")
 	c := newClient(w)
-	x, y := w.create("x"), w.create("y")
 	p := w.star("p1", "s1")
+	x, y := w.create("x"), w.create("y")
 	c.mustOpen(p, x)
 	c.mustOpen(p, y)
 	w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
@@ -112,8 +112,8 @@ func TestMoreIsSubmittedAgainThanThePipelineHolds(t *testing.T) {
 	for seed := range uint64(20) {
 		w := newWorld(t, seed, "a", "b")
 		c := newClient(w)
-		x, y := w.create("x"), w.create("y")
 		p := w.star("p1", "s1")
+		x, y := w.create("x"), w.createFor(Leader{}, "y")
 		c.mustOpen(p, x)
 		open := false
 		w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {

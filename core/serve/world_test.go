@@ -17,6 +17,9 @@ type world struct {
 	*machinetest.Cluster
 	blobs map[uint64]string // what appends refer to
 	sinks map[int]string    // what fetches have brought
+
+	lastStar    *Star // the last that the method star has started
+	lastProcess *proc // of that star
 }
 
 type proc = machinetest.Process

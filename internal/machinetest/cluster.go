@@ -19,7 +19,9 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/newcluster"
 	"nova/sim/world"
 )
 
@@ -55,16 +57,21 @@ type Cluster struct {
 	trace   []event // the newest
 }
 
-// New returns an empty cluster.
+// New returns a cluster of the newest format, without streams.
 func New(t *testing.T, dials core.Dials, stores core.Stores) *Cluster {
 	dials.DamageEvery = dials.InProduction().DamageEvery
-	return &Cluster{
+	c := &Cluster{
 		World: world.New(world.LimitsOf(&dials), world.Dialect{}, slices.Concat(stores.ByClass[:]...)...),
 		Env:   core.Env{Dials: dials, Stores: stores, Generation: 1},
 		T:     t,
 		Now:   1_000_000,
 	}
+	c.setUp(newcluster.Rows(&dials, &stores))
+	return c
 }
+
+// InFormat gives the cluster another format, for a test whose subject that is.
+func (c *Cluster) InFormat(v format.Version) { c.setUp(newcluster.InFormat(v, &c.Dials, &c.Stores)) }
 
 // Clone copies the stored state and its history, without the processes and the hooks.
 func (c *Cluster) Clone() *Cluster {
