@@ -8,6 +8,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/internal/newcluster"
 	"nova/sim/world"
 )
 
@@ -34,7 +35,6 @@ type builder struct {
 // for the next marker: it never polls.
 func smallDials() core.Dials {
 	d := core.SpecDials()
-	d.TailFillFloor = 0 // Every tail is filled, also beside retention.
 	d.ReadGrace, d.PlanTTL, d.FooterLife = 2400, 1200, 1050
 	d.RequestLife, d.Admission, d.Service, d.Skew = 1100, 500, 300, 150
 	d.Confirm, d.OrphanGrace = 300, 1200
@@ -45,14 +45,13 @@ func smallDials() core.Dials {
 	d.ProbeWidth, d.GCMinDead, d.GCDeadPart, d.ReapBucket, d.DeleteBatch = 1, 8, 4, 150, 1
 	d.GateRetry, d.Quiesce, d.TeardownGroup, d.TeardownWidth = 400, 700, 4, 1
 	d.LiveHeadProbe, d.SettleBatch, d.StreamsPerTxn, d.FootersAbreast = 800, 4, 4, 1
-	d.SlotsAhead = 0
 	d.Pipeline, d.SessionTTL = 1, 300
 	d.Shards, d.DrainWidth, d.ScanPage = 1, 1, 8
 	d.PollEvery, d.BackoffFirst, d.BackoffMax, d.ParkAfter = never, 1500, 1500, 8
 	return d
 }
 
-// newBuilder begins a small world with these actors.
+// newBuilder begins a small world of the newest format with these actors.
 func newBuilder(name, about string, actors ...Actor) *builder {
 	w := &SmallWorld{
 		Name: name, About: about, Dials: smallDials(), Actors: actors, CutSubset: 3, start: startTime, horizon: startTime + 12_000,
@@ -61,6 +60,7 @@ func newBuilder(name, about string, actors ...Actor) *builder {
 	}
 	b := &builder{world: w, now: startTime, nextSeq: map[uint64]uint64{}}
 	w.initial = world.New(world.LimitsOf(&w.Dials), w.Dialect, "std", "exp").Local()
+	b.apply(newcluster.Rows(&w.Dials, &w.Stores))
 	return b
 }
 

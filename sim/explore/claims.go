@@ -14,21 +14,28 @@ import (
 	"nova/sim/world"
 )
 
-// These models run whole stars, which lead streams as format 2 does: by claims and notices. The
-// clock does not move in them, so no star retries after a wait or outlives its write lease.
+// These models run whole stars. The clock does not move in them, so no star retries after a wait or
+// outlives its write lease.
 
 // claimed is the stream that the stars claim.
 const claimed = 1
 
 func claimTwo() *SmallWorld {
 	b := newClaimBuilder("claim-two", "two stars claim one stream, append to it and close",
-		producer("a", 1, 0), producer("b", 2, 0))
+		producer("a", 1, 0, producerOpen), producer("b", 2, 0, producerOpen))
+	return b.finish(FaultBudget{Cuts: 1, Lost: 1}, batchMarkers, batchSchedule, slotObjects, settleMarkers, chainRows)
+}
+
+func claimCreate() *SmallWorld {
+	b := newBuilder("claim-create", "a stream is claimed for one star as it is created, while another star claims it; both append and close",
+		producer("a", 1, 0, producerCreate), producer("b", 2, 0, producerOpen))
+	b.world.horizon = startTime
 	return b.finish(FaultBudget{Cuts: 1, Lost: 1}, batchMarkers, batchSchedule, slotObjects, settleMarkers, chainRows)
 }
 
 func claimSettle() *SmallWorld {
 	b := newClaimBuilder("claim-settle", "a star claims a stream and appends, while an auditor settles the stream's last chain",
-		producer("a", 1, 1), auditor("auditor-a", duty.SettleWork))
+		producer("a", 1, 1, producerOpen), auditor("auditor-a", duty.SettleWork))
 	b.mintChain("star", 1)
 	b.putRow(keys.Writer(claimed), format.Writer{Star: "star", Epoch: 1}.Encode())
 	b.writeSlot(slotPart{claimed, 1})
@@ -38,7 +45,7 @@ func claimSettle() *SmallWorld {
 
 func claimEmpty() *SmallWorld {
 	b := newClaimBuilder("claim-empty", "a star claims an empty stream and appends, while an auditor deletes the stream for being empty",
-		producer("a", 1, 0), auditor("auditor-a", duty.RetentionWork))
+		producer("a", 1, 0, producerOpen), auditor("auditor-a", duty.RetentionWork))
 	const minAge = 1000
 	stream := format.Stream{Bucket: "b", Name: "n1", Birth: startTime - minAge, DeleteOnEmpty: minAge}
 	b.putRow(keys.Stream(claimed), stream.Encode())
@@ -47,13 +54,11 @@ func claimEmpty() *SmallWorld {
 		batchMarkers, batchSchedule, slotObjects, settleMarkers, chainRows, streamRows, teardownMarkers, writerRecords)
 }
 
-// newClaimBuilder begins a model with notices and one stream.
+// newClaimBuilder begins a model with one stream, whose clock does not move.
 func newClaimBuilder(name, about string, actors ...Actor) *builder {
 	b := newBuilder(name, about, actors...)
-	b.world.Dials.SlotsAhead = core.SpecDials().SlotsAhead
 	b.world.horizon = startTime
 	b.createStream(claimed, 0)
-	b.apply(plan.EnableNotices())
 	return b
 }
 
@@ -62,10 +67,11 @@ func (b *builder) apply(op core.Op) {
 }
 
 // producer makes a star with one client, which opens the stream, appends one record whose bytes
-// are a blob, and closes the star. The stream is known to have so many acknowledged records.
-func producer(star string, blob, records uint64) Actor {
+// are a blob, and closes the star. The stream is known to have so many acknowledged records. The client
+// begins in the phase first.
+func producer(star string, blob, records uint64, first producerPhase) Actor {
 	a := newActor(star, func(m *producerMachine, t core.Turn, e *core.Env) bool {
-		m.star.Name = star
+		m.star.Name, m.phase = star, max(m.phase, first)
 		return m.step(t, e, blob)
 	})
 	a = withViolation(a, func(m *producerMachine) string { return m.violation })
@@ -80,6 +86,7 @@ func producer(star string, blob, records uint64) Actor {
 // ref names its acknowledged record, and that the stream still exists.
 type producerMachine struct {
 	star      serve.Star
+	create    serve.Create
 	phase     producerPhase
 	waiting   bool // for the answer to a request
 	acked     bool
@@ -91,7 +98,8 @@ type producerMachine struct {
 type producerPhase uint8
 
 const (
-	producerOpen producerPhase = iota
+	producerCreate producerPhase = iota
+	producerOpen
 	producerAppend
 	producerClose
 	producerReadRef
@@ -106,7 +114,7 @@ func (m *producerMachine) host(op *core.Op, blob, records uint64) (request strin
 		m.waiting = false
 		m.hear(op.Val, records)
 		return "", true
-	case op.Kind != core.KTake || m.waiting || m.phase > producerClose:
+	case op.Kind != core.KTake || m.waiting || m.phase < producerOpen || m.phase > producerClose:
 		return "", false
 	}
 	m.waiting = true
@@ -146,6 +154,12 @@ func (m *producerMachine) hear(encoded string, records uint64) {
 // step never reports the end: the star's absorb timer stays in flight, as the clock does not move.
 func (m *producerMachine) step(t core.Turn, e *core.Env, blob uint64) (done bool) {
 	m.star.Step(t.Branch(0), e)
+	if epoch, _ := m.star.Chain(); m.phase == producerCreate && epoch != 0 {
+		spec := serve.Spec{Bucket: "b", Name: "n1", Leader: serve.Leader{Star: m.star.Name, Epoch: epoch}}
+		if m.create.Step(t.Branch(1), e, spec) != core.Working {
+			m.create, m.phase = serve.Create{}, producerOpen
+		}
+	}
 	if m.phase == producerReadRef {
 		reply, answered := m.call.Await(t.Branch(1), core.Get(keys.Ref(claimed, m.seq)))
 		if !answered {

@@ -10,7 +10,8 @@
 // The laws that need a longer history are left to the runs by seed (package sim): law 3,
 // who asked that records go; law 6, an object stays what it was; law 7, widths; the part
 // of law 8 about clocks and the quiesce; and what reads back in the end. Only the models
-// of claims.go run whole stars, with claims and notices. No model keeps backups.
+// of claims.go run whole stars. No model keeps backups. All have the newest format, except
+// settle-open, whose subject is format 1's open under a lease.
 //
 // # Speed
 //
@@ -31,10 +32,11 @@
 //
 // # Models of stars
 //
-// Three models race a star's claim and append, under a crash and a lost reply, while the clock does not
+// Four models race a star's claim and append, under a crash and a lost reply, while the clock does not
 // move. Of invariant 3 they check the records that a model begins with, or that its stars acknowledge.
 //
 //   - claim-two races another star's. It fails if the claim does not compare the writer record.
+//   - claim-create is the same for a stream that is claimed as it is created.
 //   - claim-settle races the settlement of the stream's last chain. It fails if the claim does not wait
 //     until that chain is swept.
 //   - claim-empty races delete-on-empty. It fails if the deletion does not compare the writer record,
@@ -43,9 +45,7 @@
 // In two more a star absorbs a long batch (decision 0180): long-settle races it with the settlement of
 // its chain, and long-rewrite with its rewrite in two plans.
 //
-// Most other models, like scripts, lack the row notice/any, and so lead streams by format 1's leases.
-// TestEveryCut in scenarios/script also runs with claims and notices. counts.go has each model's number
-// of states.
+// counts.go has each model's number of states.
 //
 // # Reads whose order matters
 //

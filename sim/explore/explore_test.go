@@ -17,6 +17,7 @@ import (
 	"nova/core/law"
 	"nova/core/plain"
 	"nova/faults"
+	"nova/internal/newcluster"
 )
 
 var (
@@ -27,6 +28,26 @@ var (
 // quick bounds the states of the worlds that every test run searches completely.
 const quick = 600_000
 
+// quickResults lets the tests share their searches.
+var quickResults = map[string]*Result{}
+
+// searchQuickly searches a small world completely. Of a large one it visits the first states: some
+// bugs show early. With cuts, those must reach the rows of the crash table.
+func searchQuickly(w *SmallWorld) *Result {
+	var o Options
+	switch {
+	case w.States <= quick || *flagAll:
+	case w.Faults.Cuts > 0:
+		o.Limit = 400_000
+	default:
+		o.Limit = 50_000
+	}
+	if quickResults[w.Name] == nil {
+		quickResults[w.Name] = Search(w, o)
+	}
+	return quickResults[w.Name]
+}
+
 // Every world is searched completely, no law breaks, and the number of states is the same as
 // before. A change of a machine that changes none of its orders changes no count.
 //
@@ -36,18 +57,14 @@ func TestWorlds(t *testing.T) {
 	searched, found := 0, map[string]int{}
 	for _, w := range Worlds() {
 		t.Run(w.Name, func(t *testing.T) {
-			if w.States > quick && !*flagAll {
-				// Of a large world, only the first states: some bugs show early.
-				if r := Search(w, Options{Limit: 50_000}); r.Breach != nil {
-					t.Errorf("%s\n%s", r, strings.Join(r.Trace, "\n"))
-				}
-				return
-			}
-			searched++
-			r := Search(w, Options{})
+			r := searchQuickly(w)
 			if r.Breach != nil {
 				t.Fatalf("%s\n%s", r, strings.Join(r.Trace, "\n"))
 			}
+			if w.States > quick && !*flagAll {
+				return
+			}
+			searched++
 			found[w.Name] = r.States
 			if *flagRewrite && *flagAll {
 				t.Log(r)
@@ -100,7 +117,7 @@ func rewrite(t *testing.T, found map[string]int) {
 func TestReductionAgrees(t *testing.T) {
 	for _, name := range [...]string{"reap-two", "reap-reader", "collect", "orphan-late", "settle-zombie"} {
 		w := FindWorld(name)
-		part, whole := Search(w, Options{}), Search(w, Options{NoReduction: true})
+		part, whole := searchQuickly(w), Search(w, Options{NoReduction: true})
 		if part.Breach != nil || whole.Breach != nil {
 			t.Fatalf("%s\n%s", part, whole)
 		}
@@ -214,7 +231,7 @@ func TestWorldsCoverTheDutiesAndTheCrashTable(t *testing.T) {
 		if w.Faults.Cuts == 0 {
 			continue
 		}
-		r := Search(w, Options{Limit: 400_000})
+		r := searchQuickly(w)
 		if r.Breach != nil {
 			t.Fatalf("%s\n%s", r, strings.Join(r.Trace, "\n"))
 		}
@@ -272,6 +289,19 @@ func TestTheWideWorldIsWide(t *testing.T) {
 	}
 	if most < 3 {
 		t.Errorf("at most %d effects are in flight", most)
+	}
+}
+
+func TestModelsBeginAsANewCluster(t *testing.T) {
+	for _, w := range Worlds() {
+		isNew := true
+		for _, write := range newcluster.Rows(&w.Dials, &w.Stores).Txn {
+			row, exists := w.initial.Meta.Lookup(write.Version.Key)
+			isNew = isNew && exists && row.Val == write.Val
+		}
+		if isNew == strings.HasPrefix(w.About, "in format ") {
+			t.Errorf("%s (%s) has the rows of a new cluster: %t", w.Name, w.About, isNew)
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"nova/core/duty"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/newcluster"
 	"nova/sim/world"
 )
 
@@ -35,7 +36,7 @@ func Worlds() []*SmallWorld {
 		reapTwo(), reapReader(), settleRetry(), settleTwo(), orphanLate(), orphanRetry(), uploadLeft(), trimTwo(), trimRewrite(), collect(), collectTwo(),
 		age(), buryTwo(), buryUnsettled(), settleZombie(), settleOpen(), absorbRewrite(), retire(), settleWide(), basinAgain(),
 		orderTrim(), orderRewrite(), orderRetire(), tokenAgain(), claimTwo(), claimSettle(), claimEmpty(),
-		longSettle(), longRewrite(),
+		claimCreate(), longSettle(), longRewrite(),
 	}
 }
 
@@ -112,8 +113,6 @@ func orphanRetry() *SmallWorld {
 func uploadLeft() *SmallWorld {
 	b := newBuilder("upload-left", "two auditors judge an intent whose upload a cut process left; one of its parts is still on its way",
 		auditor("auditor-a", duty.OrphanWork), auditor("auditor-b", duty.OrphanWork))
-	b.world.Dialect.LateParts = true
-	b.world.initial = world.New(world.LimitsOf(&b.world.Dials), b.world.Dialect, "std", "exp").Local()
 	b.now = startTime - b.world.Dials.OrphanGrace
 	b.createStream(1, 0)
 	b.putSettledObject(1, 2)
@@ -242,8 +241,9 @@ func settleZombie() *SmallWorld {
 }
 
 func settleOpen() *SmallWorld {
-	b := newBuilder("settle-open", "another star opens a stream whose last epoch an auditor settles; its own chain waits beyond the horizon, so none of it comes to rest",
+	b := newBuilder("settle-open", "in format 1, another star opens a stream whose last epoch an auditor settles; its own chain waits beyond the horizon, so none of it comes to rest",
 		auditor("auditor-a", duty.SettleWork), openingStar("other", 2, 1))
+	b.apply(newcluster.InFormat(format.Format1, &b.world.Dials, &b.world.Stores))
 	b.createStream(1, 0)
 	b.mintChain("star", 1)
 	b.putRow(keys.Writer(1), format.Writer{Star: "star", Epoch: 1}.Encode())
