@@ -136,8 +136,25 @@ func (s *Script) printNotes(p *proc) {
 var dutyOrder = []keys.Queue{keys.Settle, keys.Denorm, keys.Teardown, keys.Retention, keys.Reap, keys.GC, keys.TrimCheck, keys.Orphan}
 
 // runRound runs one pass of each duty.
-func (s *Script) runRound() {
+func (s *Script) runRound() { s.runPasses(func(keys.Queue) bool { return true }) }
+
+// hasMarkers reports whether a queue has any row.
+func (s *Script) hasMarkers(q keys.Queue) (found bool) {
+	for _, prefix := range [...]string{"due/" + q.String(), "sched/" + q.String()} {
+		s.W.Meta.Range(prefix, keys.PrefixEnd(prefix), func(core.Row) bool {
+			found = true
+			return false
+		})
+	}
+	return found
+}
+
+// runPasses runs one pass of each duty that is wanted when its turn comes.
+func (s *Script) runPasses(wanted func(keys.Queue) bool) {
 	for _, q := range dutyOrder {
+		if !wanted(q) {
+			continue
+		}
 		p, err := s.startPass(q, "", 0)
 		if err != nil {
 			s.fail("%w", err)
@@ -153,7 +170,7 @@ func (s *Script) converge() error {
 	defer func() { s.brief = false }()
 	const most = 500
 	for range most {
-		if s.runRound(); s.err != nil {
+		if s.runPasses(s.hasMarkers); s.err != nil {
 			return nil
 		}
 		left := law.JudgeAtRest(checks.Snapshot(s.W), &s.Dials)

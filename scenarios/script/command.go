@@ -8,6 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/admin"
+	"nova/core/serve"
 )
 
 // command runs one command.
@@ -90,7 +91,11 @@ func (s *Script) clientVerb(cmd string, w *words, rs []*rule) error {
 		if err != nil {
 			return err
 		}
-		return s.create(w.at(0), classOf(w.flag("express")), age, rs)
+		spec := serve.Spec{Class: classOf(w.flag("express")), MaxAge: age}
+		if !w.flag("unclaimed") {
+			spec.Leader = s.leader(spec.Class)
+		}
+		return s.create(w.at(0), spec, rs)
 	case "open":
 		st, err := s.stream(w.at(1))
 		if err != nil {

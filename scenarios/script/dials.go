@@ -13,8 +13,6 @@ import (
 func base() core.Dials {
 	d := core.SpecDials()
 	d.Shards = 1
-	d.SlotsAhead = 0    // Scripts name the steps of the specification: one slot at a time.
-	d.TailFillFloor = 0 // And they fill every tail.
 	d.PartMin, d.PartMax, d.OutputCap = 500, 2000, 4000
 	d.SizeTrigger, d.WarmSet, d.GCMinDead = 1000, 4000, 50
 	return d
@@ -26,11 +24,7 @@ func dials(args []string) (core.Dials, error) {
 	d := base()
 	for _, a := range args {
 		k, v, ok := strings.Cut(a, "=")
-		if k == "stores" || k == "express" {
-			continue
-		}
-		if a == "notices" {
-			d.SlotsAhead = core.SpecDials().SlotsAhead
+		if k == "stores" || k == "express" || k == "format" || a == "notices" { // Older scripts ask for notices.
 			continue
 		}
 		if !ok || !set(&d, k, v) {

@@ -13,7 +13,7 @@
 // # Scene
 //
 //	scene [stores=a,b] [express=x,y] [dial=number or time ...]   begin; see dials.go
-//	scene notices ...   streams are led by claims and notices (format 2), not by leases
+//	scene format=1 ...   an old format instead of the newest; in format 1, leases lead streams
 //	setup           its lines are commands; nothing of them is printed
 //	log all         print reads as well (log writes: no longer)
 //	tick 10m        time passes: sessions end, what was late lands, who waits wakes
@@ -21,7 +21,8 @@
 // # Who serves
 //
 //	star NAME [express] [clock=10m]       start a star; its clock is so far ahead
-//	create B/N [express] [age=10m]        create a stream
+//	create B/N [express] [age=10m]        create a stream, claimed for the newest running star of its class
+//	  [unclaimed]                         for none: its first open claims it
 //	open STAR B/N                         lead it
 //	append STAR B/N 3x40 [B/M 1x20 ...]   one slot: 3 records in 40 bytes, ...
 //	  [dated=10m]                         the client dates them so far ahead

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"nova/core"
+	"nova/core/serve"
 	"nova/sim/world"
 )
 
@@ -14,6 +15,7 @@ type proc struct {
 	name     string
 	env      core.Env
 	machine  core.Machine
+	star     *serve.Star // the machine, if the command star has started it
 	x        core.Exchange
 	pend     []*pending
 	session  string // "" where it could not be granted one

@@ -2,11 +2,13 @@ package script
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/serve"
 	"nova/sim/world"
@@ -68,13 +70,14 @@ func (r root) Step(t core.Turn) bool { return r(t) }
 
 // star starts a star.
 func (s *Script) star(name string, class core.Class, rs []*rule) error {
+	m := &serve.Star{Name: name, Class: class}
 	p, err := s.start(name, s.skew, func(e *core.Env) core.Machine {
-		m := &serve.Star{Name: name, Class: class}
 		return root(func(t core.Turn) bool { return m.Step(t, e) })
 	})
 	if err != nil {
 		return err
 	}
+	p.star = m
 	p.gave = func(val string) { s.answered(p, val) }
 	s.run(rs, p)
 	s.reportEnd(p, rs)
@@ -212,13 +215,26 @@ func (s *Script) verb(name string, rs []*rule, step func(t core.Turn, e *core.En
 	return nil
 }
 
-func (s *Script) create(at string, class core.Class, age core.Ms, rs []*rule) error {
+// leader returns the chain for which a new stream is claimed: that of the newest running star of its
+// class. Format 1 has no claims.
+func (s *Script) leader(class core.Class) serve.Leader {
+	_, hasClaims := s.W.Meta.Lookup(keys.Notices)
+	for _, name := range slices.Backward(s.order) {
+		if p := s.procs[name]; hasClaims && !p.ended && p.star != nil && p.star.Class == class {
+			epoch, _ := p.star.Chain()
+			return serve.Leader{Star: name, Epoch: epoch}
+		}
+	}
+	return serve.Leader{}
+}
+
+func (s *Script) create(at string, spec serve.Spec, rs []*rule) error {
 	bucket, name, ok := strings.Cut(at, "/")
 	if !ok {
 		return fmt.Errorf("%q is not bucket/name", at)
 	}
 	var m serve.Create
-	spec := serve.Spec{Bucket: bucket, Name: name, Class: class, MaxAge: age}
+	spec.Bucket, spec.Name = bucket, name
 	return s.verb("client", rs, func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, spec) }, func() string {
 		if m.Reason != serve.None {
 			return m.Reason.String()

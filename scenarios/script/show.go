@@ -13,7 +13,7 @@ import (
 )
 
 // dull are the rows that show leaves out unless they are asked for.
-var dull = []string{"counter/", "mint/", "name/", "star/"}
+var dull = []string{keys.ClusterKey, keys.GenerationKey, "counter/", "mint/", "name/", "notice/", "star/"}
 
 // show prints what stands and whose name has one of the prefixes; without any,
 // all but what is dull.

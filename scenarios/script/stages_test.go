@@ -227,10 +227,11 @@ var stages = []stage{
 		return s.converge()
 	}},
 	{name: "create", scene: "", setup: `
+		star a
 		create b/m`, begin: client(func(uint64) verb {
 		m := &serve.Create{}
 		return func(t core.Turn, e *core.Env) core.Verdict {
-			return m.Step(t, e, serve.Spec{Bucket: "b", Name: "n", MaxAge: 3_600_000})
+			return m.Step(t, e, serve.Spec{Bucket: "b", Name: "n", MaxAge: 3_600_000, Leader: serve.Leader{Star: "a", Epoch: 1}})
 		}
 	})},
 	{name: "delete", scene: "", setup: written, begin: client(func(id uint64) verb {

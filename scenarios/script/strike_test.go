@@ -29,7 +29,7 @@ func spends(op *core.Op) bool {
 // cuts are the ways in which a process ends at an effect.
 var cuts = []way{
 	{name: "before", rule: rule{act: cutBefore}, fits: every},                             // it never lands
-	{name: "silent", rule: rule{act: cutSilent}, fits: every},                             // it lands, and its reply is never taken
+	{name: "silent", rule: rule{act: cutSilent}, fits: (*core.Op).Mutates},                // it lands, and its reply is never taken; of a read, that is "before"
 	{name: "after", rule: rule{act: cutAfter}, fits: every},                               // its reply is taken, and nothing of what that brings lands
 	{name: "landing", rule: rule{act: cutSilent}, all: true, fits: (*core.Op).Mutates},    // it lands, and so does whatever else is in flight
 	{name: "late", rule: rule{act: cutLate, wait: 30_000}, fits: (*core.Op).Mutates},      // it lands when others have been at work

@@ -1,6 +1,9 @@
 package script
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // least is how many effects, and how many changes among them, an undisturbed run of
 // a stage has at least: a sweep that covers less has lost something.
@@ -23,44 +26,50 @@ var least = map[string][2]int{
 	"delete":                   {3, 1},
 	"policy":                   {3, 1},
 	"trim":                     {4, 1},
-	"absorb":                   {40, 19},
-	"append":                   {25, 13},
-	"open":                     {59, 23},
+	"absorb":                   {41, 15},
+	"append":                   {28, 12},
+	"open":                     {77, 21},
 	"decommission-settles":     {20, 8},
 	"decommission-ripens":      {23, 10},
 	"decommission-reaps":       {16, 3},
 	"decommission-ends":        {9, 1},
 }
 
-// leastWithNotices replaces least for the stages that write no leases then.
-var leastWithNotices = map[string][2]int{"absorb": {41, 15}, "append": {28, 12}, "open": {77, 21}}
+// leastInFormat1 is the same for the stages whose process does something else in format 1: it takes
+// leases, or writes no notice.
+var leastInFormat1 = map[string][2]int{"absorb": {40, 19}, "append": {25, 13}, "open": {59, 23}, "delete": {3, 1}, "policy": {3, 1}}
 
 // TestEveryCut cuts each stage's process at every effect, in each way, until a run
-// ends uncut: with format 1's leases, and with format 2's claims and notices.
+// ends uncut.
 //
 // Spec D2: Each duty has a marker that arms it, steps, what it arms next, and converges when it is
 // run again after a crash
 // Spec ND1, ND2, ND3, R66, ST5.
-func TestEveryCut(t *testing.T) {
-	t.Run("leases", func(t *testing.T) { strikeEverywhere(t, "", cuts) })
-	t.Run("notices", func(t *testing.T) { strikeEverywhere(t, " notices", cuts) })
-}
+func TestEveryCut(t *testing.T) { strikeEverywhere(t, stages, least, cuts) }
 
 // TestEveryError answers each effect of each stage's process badly, in each way,
 // until a run has no such effect.
 //
 // Spec C5, D2, ND1, ND2, ND3, R66, ST5.
-func TestEveryError(t *testing.T) { strikeEverywhere(t, "", answers) }
+func TestEveryError(t *testing.T) { strikeEverywhere(t, stages, least, answers) }
+
+// A cluster that was never upgraded still leads streams by leases.
+func TestEveryFaultInFormat1(t *testing.T) {
+	var old []stage
+	for _, d := range stages {
+		if _, differs := leastInFormat1[d.name]; differs {
+			d.scene += " format=1"
+			old = append(old, d)
+		}
+	}
+	strikeEverywhere(t, old, leastInFormat1, slices.Concat(cuts, answers))
+}
 
 // strikeEverywhere strikes at every effect. What was struck is run again, and everything comes
-// to rest. Each stage's scene gets more arguments.
-func strikeEverywhere(t *testing.T, scene string, ways []way) {
+// to rest.
+func strikeEverywhere(t *testing.T, stages []stage, least map[string][2]int, ways []way) {
 	for _, d := range stages {
-		d.scene += scene
-		want, known := leastWithNotices[d.name]
-		if scene == "" || !known {
-			want, known = least[d.name]
-		}
+		want, known := least[d.name]
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
 			base := d.playSetup(t)
@@ -150,9 +159,9 @@ var leastPairs = map[string][3]int{
 	"delete":                   {12, 20, 100},
 	"policy":                   {12, 20, 100},
 	"trim":                     {12, 20, 162},
-	"absorb":                   {11860, 15400, 42770},
-	"append":                   {6310, 3000, 7820},
-	"open":                     {10350, 8290, 30460},
+	"absorb":                   {8150, 10390, 40610},
+	"append":                   {5760, 2470, 7820},
+	"open":                     {8470, 6080, 30460},
 	"decommission-settles":     {1000, 800, 3380},
 	"decommission-ripens":      {1450, 1500, 4470},
 	"decommission-reaps":       {108, 112, 1460},
