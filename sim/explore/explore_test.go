@@ -117,7 +117,8 @@ func rewrite(t *testing.T, found map[string]int) {
 func TestReductionAgrees(t *testing.T) {
 	for _, name := range [...]string{"reap-two", "reap-reader", "collect", "orphan-late", "settle-zombie"} {
 		w := FindWorld(name)
-		part, whole := searchQuickly(w), Search(w, Options{NoReduction: true})
+		w.Dials.SlotsAhead = 2 // Without reduction, each concurrent read multiplies the states.
+		part, whole := Search(w, Options{}), Search(w, Options{NoReduction: true})
 		if part.Breach != nil || whole.Breach != nil {
 			t.Fatalf("%s\n%s", part, whole)
 		}
