@@ -11,7 +11,7 @@
 //
 // These check compatibility. All but the first two need the git history, and .ci/run runs all but the last.
 //
-//   - make test: opens a directory written by each release (cmd/internal/releases/testdata), reads,
+//   - make test-all: opens a directory written by each release (cmd/internal/releases/testdata), reads,
 //     appends, drains and verifies; restores etcd from the backups of releases 0.3 to 0.5; judges the
 //     releases' journals, and simulator's records of 0.4 and 0.5, whose directories have an encrypted stream.
 //   - make postgres: opens and restores a cluster that release 0.5 kept in PostgreSQL.
