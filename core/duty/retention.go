@@ -259,7 +259,8 @@ func (d *Retention) afterTrim(now core.Ms, e *core.Env, due *Due) []core.Write {
 
 // expireChunks raises the point over the expired chunks of an entry, and reports whether the
 // answer was definite. A footer that is damaged or gone leaves the point where the entry
-// begins: the whole entry goes when all of it is old.
+// begins: the whole entry goes when all of it is old. The marker of a trim does not come back, so
+// its point is then the watermark itself.
 func (d *Retention) expireChunks(footer *core.Reply, stream uint64, entry *format.Entry, byTrim bool) (definite bool) {
 	switch footer.Outcome {
 	case core.OK:
@@ -267,12 +268,16 @@ func (d *Retention) expireChunks(footer *core.Reply, stream uint64, entry *forma
 		case err != nil:
 		case byTrim:
 			d.point = max(d.point, plan.ChunkStart(f, stream, d.watermark.Val))
+			return true
 		default:
 			d.point = max(d.point, plan.FirstUnexpired(f, stream, max(entry.First, entry.LiveFrom), d.cutoff))
 		}
 	case core.Absent, core.Damaged, core.OutOfRange:
 	default:
 		return false
+	}
+	if byTrim {
+		d.point = d.watermark.Val
 	}
 	return true
 }

@@ -217,6 +217,23 @@ func TestRetentionWithoutSpace(t *testing.T) {
 	}
 }
 
+// The marker of a trim does not come back, so it must free the trimmed chunks without their footer.
+func TestATrimNeedsNoFooter(t *testing.T) {
+	for _, outcome := range []core.Outcome{core.Damaged, core.Absent, core.OK} { // The last brings no bytes.
+		l := newLab(t)
+		l.create(1, 0)
+		l.catalog(1, l.settled(1, []int{2, 2, 2}))
+		l.PutRow(keys.Trim(1), format.EncodeNumber(3))
+		l.armRetention(keys.TrimOf(1))
+		l.deny = func(op *core.Op) (core.Outcome, bool) { return outcome, op.Kind == core.KReadRange }
+		l.retention().RunUntilWait()
+		row, _ := format.DecodeRef(l.Row(l.Keys("ref/")[0]).Val)
+		if from := row.Entries[0].LiveFrom; from != 3 || l.mark(1) != 3 || len(l.Keys("due/reap")) != 1 {
+			t.Errorf("%s: records live from %d, the watermark is %d, and the markers are %v", outcome, from, l.mark(1), l.Keys("due/"))
+		}
+	}
+}
+
 // gcWorld has a stream whose first object is half dead, and a GC marker for it.
 func gcWorld(t *testing.T) (l *lab, source core.Obj) {
 	l = newLab(t)
