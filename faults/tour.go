@@ -14,7 +14,7 @@ import (
 // crash point is in exactly one tour of a round. The next round deals the crash points out anew,
 // so that others are struck in one run, and with other faults.
 //
-// The zero Tour strikes nowhere.
+// Every tour also cuts at every row of the crash table, twice at most. The zero Tour strikes nowhere.
 type Tour uint32
 
 // ToursPerRound is how many tours make a round.

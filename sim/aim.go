@@ -21,7 +21,24 @@ func (s *Sim) faultOfAims(e *Effect) faults.Kind {
 			return k
 		}
 	}
+	for _, r := range crashTable().crashPoints[e.crashPoint] {
+		if s.tourCutsAtRow(r.row) {
+			return r.side.Kind()
+		}
+	}
 	return s.faultOfTour(e)
+}
+
+// tourCutsAtRow draws whether a process is cut as it passes a row of the crash table. Every tour aims
+// at every row. The odds fall with each cut, so that the work goes on to the later rows.
+func (s *Sim) tourCutsAtRow(row int) bool {
+	odds := [...]int{2, 16}
+	if faults.Table[row].Cuts[0].Mark == core.NotePublishLostRace { // Few runs have one.
+		odds[0] = 1
+	}
+	cuts := int(s.Count.TableRows[row])
+	aims := s.Plan.Tour != 0 || s.Options.Theme == Deletions
+	return aims && cuts < len(odds) && s.tape.Chance(1, odds[cuts])
 }
 
 // faultOfAim returns the fault that one aim has for an effect, or None if the aim is at another

@@ -58,7 +58,8 @@
 //
 // Limits without a dial, such as the longest read plan, a page of a listing or a part of a backup,
 // shrink with the page size (Dials.Limit). Names of streams, basins and stars begin with one another.
-// make unreached lists the statements of core/ that no seed executes.
+// make unreached lists the statements of core/ that no seed executes; make sim fails if one of them
+// deletes, skips or acknowledges (internal/unreached).
 //
 // In a third of the runs with faults, stores lose or damage replicas, whole slots and settled objects,
 // also slots that are not absorbed yet, and around a restore. Some slots stay lost or damaged, and an
@@ -88,7 +89,7 @@
 //
 // Two runs in three also have a tour (faults/tour.go), which targets a twelfth of all crash points. It
 // injects a different fault the first, second, fourth and eighth time that a process passes each.
-// Twelve consecutive tours cover every crash point.
+// Twelve consecutive tours cover every crash point. Each tour also cuts at every row of the crash table.
 //
 // # Determinism
 //

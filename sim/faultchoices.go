@@ -94,7 +94,7 @@ func (d *tapeChoices) drawNetworkFault(e *Effect) faults.Kind {
 // FaultForReply strikes only by an aim or a tour.
 func (d *tapeChoices) FaultForReply(e *Effect) faults.Kind { return d.faultOfAims(e) }
 
-// CutsAtMark cuts by an aim at a row of the crash table, or by chance.
+// CutsAtMark cuts at a row of the crash table, by an aim or the tour, or anywhere by chance.
 func (d *tapeChoices) CutsAtMark(p *Proc, _ *Effect) bool {
 	if !d.faulty {
 		return false
@@ -102,6 +102,13 @@ func (d *tapeChoices) CutsAtMark(p *Proc, _ *Effect) bool {
 	for i, aim := range d.Plan.Aims {
 		if aim.Row > 0 && hasCountedMarkOf(aim.Row-1, p) && d.aimStrikes[i].strikesNow(aim.Every) {
 			return true
+		}
+	}
+	for i := range p.exchange.Notes {
+		for _, r := range crashTable().marks[p.exchange.Notes[i].Kind] {
+			if d.tourCutsAtRow(r.row) {
+				return true
+			}
 		}
 	}
 	return d.strikesByChance(faults.CutMark)

@@ -68,7 +68,7 @@ func newChooser(t *Tape) chooser {
 func drawOptions(choose chooser) Options {
 	o := firstOptions(choose)
 	o.Leases = !keepsBackups(choose) && choose("leases", 2) == 0
-	o.LedCreates = choose("led creates", 2) == 0
+	o.LedCreates = likeProduction(choose) || choose("led creates", 4) < 3
 	o.Stragglers = choose("stragglers", 2) == 0
 	o.DeleteOnEmpty = choose("delete on empty", 4) == 0
 	o.Handovers = keepsBackups(choose) && choose("handovers", 4) == 0

@@ -44,6 +44,21 @@ func TestHalfOfTheSeedsAreLikeProduction(t *testing.T) {
 	}
 }
 
+func TestMostSeedsRunAsANewCluster(t *testing.T) {
+	n := 0
+	for seed := range uint64(1000) {
+		s := sim.New(sim.Config{Seed: seed})
+		s.DrawBackups()
+		if o := &s.Options; s.Dials.KeepsBackups() && !o.Leases && !o.Format2 && o.LedCreates {
+			n++
+		}
+	}
+	t.Logf("%d seeds have backups, the newest format throughout, and claims at creation", n)
+	if n < 550 {
+		t.Error("want at least 550")
+	}
+}
+
 func TestARecordKeepsItsOptions(t *testing.T) {
 	options := sim.Options{Leases: true, DeleteOnEmpty: true, Hardship: sim.FullThenSetBack}
 	first := record.Run(sim.Config{Seed: 1, Options: &options, Effects: 500, Instant: true, Scene: clients.Nova})

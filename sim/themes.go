@@ -12,7 +12,7 @@ import (
 // Theme is a feature that a run keeps busy, because chance seldom builds its states. Package clients
 // has the requests of each.
 //
-// Nearly half of the runs have a theme. These runs do not lose their metastore.
+// Half of the runs have a theme. These runs do not lose their metastore.
 //
 //   - damaged objects: A settled object is lost or damaged just as a duty or a reader turns to it. The
 //     damage grows or goes between checks. Trims make work for the GC.
@@ -22,6 +22,7 @@ import (
 //   - dead stars: A star crashes and loses a slot, and its decommission comes before the settle duty.
 //   - late slots: Copies of slots land after their trim.
 //   - bursts: One rare request comes up to eight times at once.
+//   - deletions: Settled streams are deleted early, so that their objects go while faults still strike.
 //
 // With the first two, copies of backups are damaged too, and some clusters get format 3 only as the
 // faults end. In a fifth of all runs no footer fits into the read of a tail. Most runs aim second
@@ -38,6 +39,7 @@ const (
 	DeadStars      Theme = "dead-stars"      // an operator is the first to settle what a crashed star has left
 	LateSlots      Theme = "late-slots"      // copies of slots land after their trim
 	Bursts         Theme = "bursts"          // one rare request comes many times at once
+	Deletions      Theme = "deletions"       // objects are reaped under faults, with cuts at the crash table
 )
 
 // themeEffects is how long the faults last if a theme needs several read graces.
@@ -51,7 +53,7 @@ func (s *Sim) drawTheme() {
 	if s.Restores || o.LosesMetastore && keepsBackups(s.choose) || s.Plan.Quiet() {
 		return
 	}
-	themes := [12]Theme{DamagedObjects, DamagedObjects, DamagedObjects, DamagedSlots, DamagedSlots, ChangingStores, DeadStars, Bursts}
+	themes := [12]Theme{DamagedObjects, DamagedObjects, DamagedObjects, DamagedSlots, DamagedSlots, ChangingStores, DeadStars, Bursts, Deletions}
 	o.Theme = themes[s.choose("theme", len(themes))]
 	if o.Theme == NoTheme && s.Plan.Has(faults.Late) && keepsBackups(s.choose) {
 		o.Theme = LateSlots
@@ -60,10 +62,11 @@ func (s *Sim) drawTheme() {
 	o.Trials = s.choose("trials", 2) == 0
 	hasDamage := o.Theme == DamagedObjects || o.Theme == DamagedSlots
 	o.Format2 = hasDamage && s.choose("format 2", 6) == 0
-	if hasDamage || o.Theme == LateSlots {
+	settlesSoon := hasDamage || o.Theme == LateSlots || o.Theme == Deletions
+	if settlesSoon {
 		d.Linger, d.AgeCap = [core.Classes]core.Ms{150, 150}, [core.Classes]core.Ms{400, 300}
 	}
-	if s.Effects == 0 && (hasDamage || o.Theme == LateSlots || o.Theme == DeadStars) {
+	if s.Effects == 0 && (settlesSoon || o.Theme == DeadStars) {
 		s.Effects = themeEffects
 	}
 	switch o.Theme {
@@ -83,7 +86,12 @@ func (s *Sim) drawTheme() {
 		o.LongFooters = s.choose("long footers", 2) == 0
 		d.AgeCap, d.SizeTrigger = [core.Classes]core.Ms{7000, 7000}, 6000
 		d.AbsorbEvery, d.SettleBatch, d.Pipeline = 1200, max(d.SettleBatch, 8), min(d.Pipeline, 2)
-	case Bursts, NoTheme:
+	case Bursts:
+		if s.choose("busy chains", 2) == 0 { // Teardowns share rounds of rewrites.
+			d.AgeCap, d.SizeTrigger, d.SpreadSlots = [core.Classes]core.Ms{7000, 7000}, 6000, 1
+			d.Linger, d.StagedBytes = [core.Classes]core.Ms{2000, 2000}, 20_000
+		}
+	case Deletions, NoTheme:
 	}
 }
 

@@ -44,6 +44,8 @@ func (w *Workload) fitProfile(s *sim.Sim) {
 	case sim.DamagedSlots, sim.DeadStars, sim.LateSlots:
 		lasting.streams = 1 + s.Tape().Choose(3)
 		w.profile, w.hasBasin, w.mishapEvery = lasting, false, 0
+	case sim.Deletions:
+		w.profile, w.hasBasin = lasting, false
 	case sim.ChangingStores:
 		w.mishapEvery = 0 // A retired store may have had the last intact replica.
 	default:
@@ -63,6 +65,10 @@ func (w *Workload) askByTheme(s *sim.Sim) bool {
 		requests := []func(*sim.Sim){w.trimInside, w.trimInside, w.trimInside, w.trimInside, w.readAsServer, w.readAsServer, w.acceptLate, w.harmSealed}
 		if t.Chance(1, 4) {
 			orEdge(s, 32, requests[t.Choose(len(requests))], w.misdateSome)(s)
+		}
+	case theme == sim.Deletions && s.Count.Effects > int64(s.Effects/3):
+		if t.Chance(1, 8) {
+			orEdge(s, 3, w.readAsServer, w.delete)(s)
 		}
 	case theme == sim.DamagedSlots && t.Chance(1, 6):
 		w.harmSlot(s)

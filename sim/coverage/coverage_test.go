@@ -188,6 +188,31 @@ func TestCoverageFails(t *testing.T) {
 	}
 }
 
+// A row of the crash table needs cuts in 30 of 1,000 seeds, however often each is cut there.
+func TestEachRowNeedsItsShareOfSeeds(t *testing.T) {
+	var reached coverage.Reached
+	for seed := range 1000 {
+		r := &sim.Report{Count: sim.Count{Runs: 1, CrashPoints: make([]sim.CrashPointCount, len(boundaries.CrashPoints()))}}
+		for row := range faults.Rows {
+			if seed < 29+row {
+				r.Count.TableRows[row] = 5
+			}
+		}
+		reached.Add(r)
+	}
+	var b strings.Builder
+	if _, err := reached.End(&b, true); err != nil {
+		t.Fatal(err)
+	}
+	_, gaps, _ := strings.Cut(b.String(), "uncovered: ")
+	if strings.Count(gaps, ", row ") != 1 || !strings.Contains(gaps, ", row "+faults.Table[0].Name) {
+		t.Errorf("only the first row has too few seeds, and these are uncovered: %s", gaps)
+	}
+	if table := reached.CrashTable(); strings.Count(table, "too few: --cover requires 30") != 1 {
+		t.Error(table)
+	}
+}
+
 // Further seeds look for a crash point that many runs have not passed, until one does.
 func TestFurtherSeeds(t *testing.T) {
 	const lucky = coverage.RunsForRareKinds + 2

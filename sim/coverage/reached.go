@@ -16,7 +16,10 @@ type Reached struct {
 	Scout   Scout
 	Effects []int64 // of each run
 
-	nextSeed uint64 // is above those of all runs
+	nextSeed uint64           // is above those of all runs
+	steering bool             // the runs from now on are those of Steer
+	seeds    int              // runs before that
+	cutSeeds [faults.Rows]int // those of them with a cut at each row of the crash table
 }
 
 // Add adds a run. It must have been made with Config.Cover.
@@ -25,13 +28,23 @@ func (c *Reached) Add(r *sim.Report) {
 	c.nextSeed = max(c.nextSeed, r.Seed+1)
 	c.Scout.Remember(r)
 	c.Effects = append(c.Effects, r.Count.Effects)
+	if c.steering {
+		return
+	}
+	c.seeds++
+	for row, cuts := range r.Count.TableRows {
+		if cuts > 0 {
+			c.cutSeeds[row]++
+		}
+	}
 }
 
 // Steer repeats runs that passed crash points where none was cut: see Scout.Steer. The rarest points
 // are passed by a handful of RunsForRareKinds runs, and so at times by none. It then first tries up to
-// as many further seeds. The function run must add its run.
+// three times as many further seeds. The function run must add its run.
 func (c *Reached) Steer(base sim.Config, run func(sim.Config)) {
-	for n := 0; n < RunsForRareKinds && c.Sum.Runs >= RunsForRareKinds && c.missesPoint(); n++ {
+	c.steering = true
+	for n := 0; n < 3*RunsForRareKinds && c.Sum.Runs >= RunsForRareKinds && c.missesPoint(); n++ {
 		base.Seed = c.nextSeed
 		run(base)
 	}
@@ -50,30 +63,17 @@ const RunsForEveryLaw = 100
 
 // End writes what was reached, and reports whether it is enough. If whole is true, everything
 // without an excuse must have been counted, and every crash point without an excuse must have
-// been cut on every side. Otherwise, from RunsForEveryLaw runs on, NeverWorked must list nothing.
+// been cut on every side, and each row of the crash table in its share of the seeds. Otherwise,
+// from RunsForEveryLaw runs on, NeverWorked must list nothing.
 func (c *Reached) End(out io.Writer, whole bool) (ok bool, err error) {
 	var b strings.Builder
 	fmt.Fprintln(&b, Spread(c.Effects))
 	b.WriteString(c.Sum.String())
 	b.WriteString(Cutting(&c.Sum))
-	var left []string
-	switch {
-	case whole:
+	if whole {
 		b.WriteString(NotCut(&c.Sum))
-		left = Uncovered(&c.Sum)
-		points, rows := Uncut(&c.Sum)
-		for _, i := range rows {
-			left = append(left, "row "+faults.Table[i].Name)
-		}
-		if n := len(points); n > 0 {
-			left = append(left, fmt.Sprintf("%d sides of crash points", n))
-		}
-	case c.Sum.Runs >= RunsForEveryLaw:
-		left = NeverWorked(&c.Sum)
 	}
-	for _, point := range c.Sum.Unlisted {
-		left = append(left, point+", which faults/boundaries/list.txt does not have")
-	}
+	left := c.gaps(whole)
 	if len(left) > 0 {
 		fmt.Fprintf(&b, "uncovered: %s\n", strings.Join(left, ", "))
 	} else if whole {
@@ -86,6 +86,29 @@ func (c *Reached) End(out io.Writer, whole bool) (ok bool, err error) {
 	}
 	_, err = io.WriteString(out, b.String())
 	return len(left) == 0, err
+}
+
+// gaps lists what End requires, and the runs have not reached.
+func (c *Reached) gaps(whole bool) (left []string) {
+	switch {
+	case whole:
+		left = Uncovered(&c.Sum)
+		points, rows := Uncut(&c.Sum)
+		for i := range faults.Table {
+			if slices.Contains(rows, i) || c.cutSeeds[i] < c.seedsPerRow() {
+				left = append(left, "row "+faults.Table[i].Name)
+			}
+		}
+		if n := len(points); n > 0 {
+			left = append(left, fmt.Sprintf("%d sides of crash points", n))
+		}
+	case c.Sum.Runs >= RunsForEveryLaw:
+		left = NeverWorked(&c.Sum)
+	}
+	for _, point := range c.Sum.Unlisted {
+		left = append(left, point+", which faults/boundaries/list.txt does not have")
+	}
+	return left
 }
 
 // NeverWorked lists the laws that were never evaluated, the faults that never struck, and the

@@ -75,7 +75,14 @@ func (s *simFlags) config(seed uint64) (sim.Config, error) {
 // repeatCommand is the command that repeats the run of a seed to the byte: with the plan that
 // it had, drawn or given, in which the places to cut at stand, too.
 func repeatCommand(c *sim.Config, plan *faults.Plan) string {
-	s := fmt.Sprintf("nova sim replay %d --plan %s", c.Seed, shellWord(plan.String()))
+	return fmt.Sprintf("nova sim replay %d%s", c.Seed, flagsOf(c, plan))
+}
+
+// flagsOf returns the flags of a run with a plan, which may be nil. A blank precedes each.
+func flagsOf(c *sim.Config, plan *faults.Plan) (s string) {
+	if plan != nil {
+		s = " --plan " + shellWord(plan.String())
+	}
 	if c.Effects > 0 {
 		s += " --effects " + strconv.Itoa(c.Effects)
 	}

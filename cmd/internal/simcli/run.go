@@ -14,7 +14,6 @@ import (
 	"nova/faults"
 	"nova/internal/human"
 	"nova/sim"
-	"nova/sim/coverage"
 	"nova/sim/record"
 )
 
@@ -30,14 +29,16 @@ func newSimRun(standalone bool) *cobra.Command {
 		Short: "Run seeds, and stop at the first that violates an invariant",
 		Long: `Runs seeds in order, and reports what they reached: operations, outcomes, verdicts,
 faults, invariants, requests, each duty's work, the crash table and the crash points.
+It ends with the verdict, the seeds that crashed at each row of the crash table, and the
+command to run next.
 
 It exits with 1 on a violation. With 100 seeds or more under their own plans, it also
 does so if an invariant was never checked, a fault never injected, or a duty never ran.
 
 With --cover it repeats runs that passed a crash point at which no process has crashed,
 and injects the crash there. It exits with 1 if anything without an exemption remains
-uncovered. If 1,000 seeds or more have not passed a crash point, up to 1,000 further
-seeds search for it first.`,
+uncovered. If 1,000 seeds or more have not passed a crash point, up to 3,000 further
+seeds search for it first. Of so many seeds, 3% must crash at each row of the crash table.`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			from, to, err := parseSeeds(seeds)
@@ -123,21 +124,20 @@ func (o *simRun) describeViolation(c *sim.Config, r *sim.Report) string {
 // seeds runs seeds in order.
 func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config, from, to uint64) error {
 	var failed error
-	var shown sim.Config // what the page shows
 	p := newSimProgress(errs, o.progress, to-from)
-	var reached coverage.Reached
-	broken := 0
-	goes := func() bool { return ctx.Err() == nil && failed == nil && (broken == 0 || o.all) }
+	result := rangeResult{from: from, to: to}
+	reached := &result.reached
+	goes := func() bool { return ctx.Err() == nil && failed == nil && (result.broken == 0 || o.all) }
 	took := func(c sim.Config, r *sim.Report) {
 		reached.Add(r)
-		if broken == 0 {
-			shown = c
+		if result.broken == 0 {
+			result.shown, result.report = c, r
 		}
 		if r.Breach != nil {
-			broken++
+			result.broken++
 			failed = o.writeRecord(out, c, r)
 		}
-		p.ran(&reached.Sum, broken)
+		p.ran(&reached.Sum, result.broken)
 	}
 	cfg.Cover = o.cover || !o.terse
 	sim.CollectSeldom()
@@ -162,15 +162,15 @@ func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config,
 		return failed
 	}
 	if o.page != "" && reached.Sum.Runs > 0 {
-		if err := writePage(out, o.page, record.Run(shown).Record); err != nil {
+		if err := writePage(out, o.page, record.Run(result.shown).Record); err != nil {
 			return err
 		}
 	}
 	sum := &reached.Sum
 	summary := fmt.Sprintf("%s, %d effects, %d turns, %d changes; %d broken",
-		human.Count(sum.Runs, "run"), sum.Effects, sum.Turns, sum.Changes, broken)
+		human.Count(sum.Runs, "run"), sum.Effects, sum.Turns, sum.Changes, result.broken)
 	if o.terse {
-		summary = fmt.Sprintf("%s, %d effects, %d broken", human.Count(sum.Runs, "seed"), sum.Effects, broken)
+		summary = fmt.Sprintf("%s, %d effects, %d broken", human.Count(sum.Runs, "seed"), sum.Effects, result.broken)
 	}
 	if cfg.Restores {
 		summary += "\n" + sum.Restores.String()
@@ -181,14 +181,18 @@ func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config,
 	if err := ctx.Err(); err != nil {
 		return errors.New("interrupted")
 	}
-	whole := true
 	if cfg.Cover {
-		var err error
-		if whole, err = reached.End(out, o.cover); err != nil {
+		whole, err := reached.End(out, o.cover)
+		if err != nil {
+			return err
+		}
+		own := cfg.Plan == nil && cfg.Effects == 0 && cfg.At == (faults.Aim{})
+		result.uncovered = !whole && (own || o.cover)
+		if _, err := io.WriteString(out, o.summary(&cfg, &result)); err != nil {
 			return err
 		}
 	}
-	if own := cfg.Plan == nil && cfg.Effects == 0 && cfg.At == (faults.Aim{}); broken > 0 || !whole && (own || o.cover) {
+	if result.broken > 0 || result.uncovered {
 		return cli.Exit(1)
 	}
 	return nil
