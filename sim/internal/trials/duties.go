@@ -125,6 +125,7 @@ func (t *trial) follow() {
 	want := slices.DeleteFunc(keptRecords(t.places), func(r format.Records) bool { return lost.Covers(r.First, r.End) })
 	got := keptRecords(checks.PlacesOf(t.world, &t.env.Stores, t.stream))
 	reported := slices.ContainsFunc(t.notes, func(n core.Note) bool { return n.Kind == core.NoteLost })
+	reported = reported || t.unheard && lost.Ranges != nil // Only a write that is known to have landed is counted.
 	if !slices.Equal(got, want) || reported != (lost.Ranges != nil) {
 		t.wrong(fmt.Sprintf("stream %d keeps the records %v, for %v; a loss is reported: %t", t.stream, got, want, reported))
 	}
@@ -148,7 +149,7 @@ func (t *trial) trim() {
 	c, old := t.addChain(), t.oldFormat()
 	shard := keys.ShardOfChain(c.Star, c.Epoch, t.env.Dials.Shards)
 	states := []string{"held"} // one batch for each slot
-	for range 5 {
+	for range 1 + t.random.IntN(5) {
 		states = append(states, pick(t, []string{"rewritten", "rewritten", "rewritten", "held", "held", "owed"}))
 	}
 	if t.oneIn(6) {

@@ -16,12 +16,14 @@ func (t *trial) read() {
 	at := t.random.IntN(len(t.places))
 	p := t.places[at]
 	_, watermark := checks.StreamState(&t.world.Meta, t.stream)
-	from := max(t.places[max(0, at-t.random.IntN(2))].Chunks[0].First, watermark)
+	first := pick(t, t.places[max(0, at-t.random.IntN(3))].Chunks)
+	from := max(pick(t, []uint64{first.First, first.End() - 1}), watermark)
+	limit := p.End - from + pick(t, []uint64{0, 0, 1, 1000})
 	t.harm(p.Key, p.Stores, p.Chunks)
 	t.retireSome(p.Stores)
 	var plan serve.ReadPlan
 	v := t.run(func(turn core.Turn) core.Verdict {
-		return plan.Step(beforeExpiry(turn), &t.env, t.stream, from, p.End-from)
+		return plan.Step(beforeExpiry(turn), &t.env, t.stream, from, limit)
 	})
 	blocked := !p.Readable(t.world)
 	if fails := blocked && from >= p.First; v != core.Done || fails != (plan.Reason != serve.None) || !fails && blocked && plan.Next > p.First {

@@ -48,7 +48,7 @@ func (t *trial) records() {
 		if want.Since == 0 && want.Ranges != nil {
 			want.Since = check.Found.Since
 		}
-		if v != core.Done || old || suspect.ReadOnly {
+		if v != core.Done && !t.unheard || old || suspect.ReadOnly {
 			wantRow = before
 		} else if want.Ranges != nil {
 			wantRow = want.Encode()

@@ -54,7 +54,7 @@ func (t *trial) addFence(c *protocol.Chain, slot uint64, store core.Store) {
 // fate holds that a settlement gives a slot up only if no store that answers has it or proves it
 // committed, and adopts none without cause.
 func (t *trial) fate() {
-	const slot = 5
+	slot := pick(t, []uint64{0, 1, 5, 0xff}) // After the last, a key differs in two digits.
 	c := t.addChain()
 	stores, key, pipeline := c.Const.Stores, keys.Slot(c.Star, c.Epoch, slot), uint64(c.Const.Pipeline)
 	var evidence, damaged []core.Store
@@ -144,8 +144,9 @@ func (t *trial) end() {
 	}
 	retired := len(stores) > 1 && !harmed && t.oneIn(4)
 	if retired {
-		t.note(string(stores[1]) + " is retired")
-		t.world.Bucket(stores[1]).Retired = true
+		store := pick(t, stores)
+		t.note(string(store) + " is retired")
+		t.world.Bucket(store).Retired = true
 	}
 	if !harmed && !retired {
 		t.overtake(c, end)
@@ -188,7 +189,7 @@ func (t *trial) overtake(c *protocol.Chain, end uint64) {
 // stalled lets machines begin in an earlier world of the run and end in the present one, as after a
 // long pause. What has gone by right meanwhile is no damage, and makes no stream shorter.
 func (t *trial) stalled(earlier *world.World) {
-	if count := &t.sim.Count; earlier == nil || count.RequestsOf(sim.AskLose)+count.RequestsOf(sim.AskDamage) > 0 {
+	if earlier == nil || t.sim.Count.RequestsOf(sim.AskAccept) > 0 { // An accepted loss may shorten a stream.
 		return
 	}
 	present := t.world

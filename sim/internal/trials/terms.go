@@ -58,7 +58,8 @@ func (w *twins) logChange() bool {
 
 func (w *twins) passes(depth backup.Depth) bool {
 	var check backup.Check
-	v := w.run(func(turn core.Turn) core.Verdict { return check.Step(turn, &w.env, w.home().Name, depth) })
+	store := pick(w.trial, w.env.Stores.ByClass[core.Standard])
+	v := w.run(func(turn core.Turn) core.Verdict { return check.Step(turn, &w.env, store, depth) })
 	return v == core.Done && check.Finding == backup.Sound
 }
 

@@ -26,6 +26,8 @@ type trial struct {
 	places []checks.Place // of the stream; at least one
 	steps  []string       // what was done, for the message of a violation
 
+	longFooters bool
+
 	notes  []core.Note       // that the machines have counted
 	before func(op *core.Op) // is called before an operation lands; may be nil
 
@@ -33,6 +35,7 @@ type trial struct {
 	failAt    int
 	failsNext bool      // a request fails soon after the first bad answer of a store
 	garbleAt  int       // this read brings damaged bytes
+	unheard   bool      // the request that failed is a write, and has landed
 	failed    []core.Op // that got no definite answer
 }
 
@@ -70,10 +73,19 @@ func (t *trial) dropRows(prefix string) {
 
 func (t *trial) setFormat(v format.Version) { t.apply(core.Txn(checks.PutFormat(t.sim, v))) }
 
-// tighten gives some trials the shortest pages, and some a watermark inside a chunk.
+// tighten gives some trials the shortest pages, other widths, long footers, or a watermark inside a chunk.
 func (t *trial) tighten() {
+	d := &t.env.Dials
 	if t.oneIn(3) {
-		t.env.Dials.ScanPage = 1
+		d.ScanPage = 1
+	}
+	if t.oneIn(2) {
+		d.FootersAbreast, d.ProbeWidth, d.DeleteBatch = 1+t.random.IntN(4), 1+t.random.IntN(4), 1+t.random.IntN(4)
+		t.note(fmt.Sprintf("FootersAbreast is %d, ProbeWidth %d, DeleteBatch %d", d.FootersAbreast, d.ProbeWidth, d.DeleteBatch))
+	}
+	t.longFooters = t.oneIn(4)
+	if t.longFooters {
+		t.note("no footer fits into the read of a tail")
 	}
 	if t.oneIn(4) {
 		chunk := pick(t, t.places[0].Chunks)
@@ -188,7 +200,7 @@ const mostRequests = 20_000
 
 // run steps a machine until it ends, and answers its requests in any order.
 func (t *trial) run(step func(core.Turn) core.Verdict) core.Verdict {
-	t.failed = nil
+	t.failed, t.unheard = nil, false
 	t.now++
 	x := core.Exchange{Now: t.now}
 	var inFlight []core.Effect
@@ -246,17 +258,30 @@ func (t *trial) answer(n int, op *core.Op) core.Reply {
 	case op.Kind == core.KWait:
 		t.now = max(t.now, op.Until)
 		return core.Reply{}
+	case n == t.failAt && op.Mutates() && t.oneIn(2):
+		t.note(op.String() + " loses its reply")
+		t.unheard = true
+		t.land(op)
+		return core.Reply{Outcome: core.Unknown}
 	case n == t.failAt:
 		t.note(op.String() + " fails")
 		return core.Reply{Outcome: pick(t, []core.Outcome{core.Unknown, core.Refused})}
 	}
-	reply := t.world.Apply(op, world.When{Now: t.now, Admitted: t.now, Session: t.env.Process})
+	reply := t.land(op)
 	if t.failsNext && op.IsStore() && reply.Outcome != core.OK {
 		t.failsNext, t.failAt = false, n+1+t.random.IntN(3)
 	}
 	if n == t.garbleAt && op.IsStore() && reply.Outcome == core.OK && reply.Val != "" {
 		t.note(op.String() + " arrives damaged")
 		reply.Val = reply.Val[:len(reply.Val)-1]
+	}
+	return reply
+}
+
+func (t *trial) land(op *core.Op) core.Reply {
+	reply := t.world.Apply(op, world.When{Now: t.now, Admitted: t.now, Session: t.env.Process})
+	if t.longFooters && op.Kind == core.KReadTail && op.Len >= format.TailRead && reply.Outcome == core.OK && checks.HoldsRecords(op.Key) {
+		reply.Val = reply.Val[max(0, len(reply.Val)-format.TrailerSize):]
 	}
 	return reply
 }

@@ -2,7 +2,7 @@
 //
 // A running cluster bears only so much harm, and while it changes, a judge cannot say exactly what a
 // machine must find. A copy bears any harm. So a trial gives each replica any condition, lets any one
-// request fail, and compares the verdict with what the stores hold.
+// request fail or lose its reply, and compares the verdict with what the stores hold.
 //
 //	trial.go     the copy, its harm, and the host of the machine
 //	records.go   duty.RecordCheck; copies.go: duty.CopyCheck
