@@ -141,6 +141,29 @@ func (s *Sim) isMisdatedBatch(val string) bool {
 	return err == nil && marker.Ready > s.now+s.Dials.FarAhead
 }
 
+// HarmedObject returns the key of an object that the effect names or copies from, and that was lost or
+// damaged in that store as the effect landed. It returns "" if there is none.
+func (e *Effect) HarmedObject() string { return e.harmed }
+
+func (s *Sim) harmedObjectOf(op *core.Op) string {
+	if !op.IsStore() {
+		return ""
+	}
+	isHarmed := func(at core.Obj) bool {
+		b := s.World.Bucket(at.Store)
+		return b != nil && b.IsHarmed(at.Key)
+	}
+	if isHarmed(op.Obj()) {
+		return op.Key
+	}
+	for i := range op.Body {
+		if p := &op.Body[i]; p.Kind == core.Range && (isHarmed(p.From) || slices.ContainsFunc(p.Also, isHarmed)) {
+			return p.From.Key
+		}
+	}
+	return ""
+}
+
 // MetDamage reports whether a store has lost or damaged an object in this run, or damaged an answer.
 func (s *Sim) MetDamage() bool {
 	return s.Count.RequestsOf(AskLose)+s.Count.RequestsOf(AskDamage)+s.Count.Faults[faults.DamagedTail] > 0

@@ -68,7 +68,7 @@ func likeProduction(choose chooser) bool { return choose("like production", 2) =
 // enableExtensions turns on what every run has, and what the seed chooses.
 func enableExtensions(choose chooser, d *core.Dials) {
 	d.DamageEvery = d.PollEvery
-	d.LateSweep, d.LateRows = 2*d.ReadGrace, 1<<20
+	d.LateSweep, d.LateRows = 2*d.ReadGrace, [...]int{1, 2, 8192, 8192}[choose("LateRows", 4)]
 	d.TrimBucket = cmp.Or(d.TrimBucket, 300)
 	d.StreamIdle = [...]core.Ms{100, 3000}[choose("StreamIdle", 2)]
 

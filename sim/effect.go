@@ -26,6 +26,7 @@ type Effect struct {
 	reply      core.Reply // from stageLanded on
 
 	straggles bool
+	harmed    string      // see HarmedObject
 	received  *world.Body // of a straggler: the bytes that the store has already, or nil
 
 	movableIndex  int  // in Sim.movable; -1: the effect cannot move now

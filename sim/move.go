@@ -116,6 +116,7 @@ func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 	if b := s.World.Bucket(op.Store); op.IsStore() && b != nil && b.Down {
 		s.countFault(faults.StoreDown)
 	}
+	e.harmed = s.harmedObjectOf(op)
 	r := s.World.Apply(op, world.When{Now: s.now, Admitted: admitted, Session: e.session, Received: e.received})
 	if s.World.Contract != nil {
 		s.BreakLaw(law.Contract, "%s: %v", p.Name, s.World.Contract)

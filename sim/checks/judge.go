@@ -28,6 +28,9 @@ type Judge struct {
 	trims  trims
 	late   Stragglers
 
+	foundLost   map[string]bool // by the name in a violation: see noteLost
+	droppedLate map[string]bool // by key: see judgeLateRow
+
 	lost   bool           // the metastore is: see Suspend
 	ofGate bool           // the turn under way has a reply for a gate
 	kept   []world.Change // see ofMachines; kept for its memory
@@ -38,6 +41,7 @@ type Judge struct {
 // NewJudge returns a judge of a run whose clients keep this ledger.
 func NewJudge(s *sim.Sim, l *Ledger) *Judge {
 	j := &Judge{law: law.NewJudge(&s.Dials, &s.Stores, s.World.Checksum), ledger: l, sim: s, reads: newReads(), late: Stragglers{}}
+	j.foundLost, j.droppedLate = map[string]bool{}, map[string]bool{}
 	j.law.ExpectAsks()
 	j.law.ExpectSizes()
 	return j
@@ -66,6 +70,7 @@ func (j *Judge) judgeChanges(s *sim.Sim, cs []world.Change) {
 		c := LawChange(&cs[i])
 		j.law.Apply(c)
 		j.late.Changed(s, &cs[i])
+		j.judgeLateRow(&cs[i])
 		j.bodies.changed(s, &cs[i])
 		judgeOnlyCopy(s, &cs[i])
 		if why := PrematureDecommission(&s.World.Meta, &cs[i]); why != "" {
@@ -90,7 +95,7 @@ func (j *Judge) judgeChanges(s *sim.Sim, cs []world.Change) {
 }
 
 func (j *Judge) check(s *sim.Sim) {
-	bs := j.late.Unwatched(&s.World.Meta, j.law.Check())
+	bs := j.unexcused(&s.World.Meta, j.law.Check())
 	ev := j.law.Report().Evaluated
 	for l, n := range ev {
 		s.Count.LawChecks[l] = max(s.Count.LawChecks[l], int64(n))

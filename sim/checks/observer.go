@@ -26,6 +26,7 @@ func (j *Judge) ReplyDelivered(e *sim.Effect, r *core.Reply) {
 	if j.ofGate = !j.judges(e); j.ofGate {
 		return
 	}
+	j.noteLost(e, r)
 	for _, o := range j.observers {
 		if o.Replied != nil {
 			o.Replied(e, r)

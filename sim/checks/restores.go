@@ -62,7 +62,7 @@ func (j *Judge) lawOf(w *world.World, when string) *law.Judge {
 			judge.Apply(c.acknowledged())
 		}
 	}
-	if violations := j.late.Unwatched(&w.Meta, judge.Check()); len(violations) > 0 {
+	if violations := j.unexcused(&w.Meta, judge.Check()); len(violations) > 0 {
 		j.sim.BreakLaw(violations[0].Law, "%s: %s", when, violations[0].Text())
 	}
 	return judge

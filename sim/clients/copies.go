@@ -12,6 +12,7 @@ import (
 	"nova/faults"
 	"nova/sim"
 	"nova/sim/checks"
+	"nova/sim/world"
 )
 
 // loseCopiedSlot is called after a restore. In some runs the stores lose a slot that the restored
@@ -41,6 +42,40 @@ func (w *Workload) loseCopiedSlot(s *sim.Sim) {
 	}
 }
 
+// restoreOrphans puts back, after the faults, the lost objects that the sweep of a restore waits for.
+// Unlike a real store, the model goes on listing what it has lost.
+func restoreOrphans(s *sim.Sim) {
+	home := s.World.Bucket(s.Stores.Home(core.Standard))
+	for _, r := range rowsUnder(s, "restore") {
+		for i := range home.Len() {
+			if key := home.Object(i).Key; home.Served(key) == nil && isOrphanOf(r, key) {
+				home.Restore(key)
+			}
+		}
+	}
+}
+
+// isOrphanOf reports whether the restore of a row has lost the intent of an object.
+func isOrphanOf(r core.Row, key string) bool {
+	generation, _ := keys.ParseRestored(r.Key)
+	restore, _ := format.DecodeRestored(r.Val)
+	object, err := keys.ParseSettled(key)
+	return err == nil && restored.Orphaned(generation, restore, object.Inc)
+}
+
+// mayBeOnlyCopy reports whether an object is harmed, or has live records that readers cannot get.
+func mayBeOnlyCopy(s *sim.Sim, o *world.Object) bool {
+	for _, c := range checks.LiveChunks(&s.World.Meta, o) {
+		isGivenUp := func(other format.Chunk) bool { return other.First == c.First && other.Lost() != c.Lost() }
+		for _, p := range checks.PlacesOf(s.World, &s.Stores, c.Stream) {
+			if slices.ContainsFunc(p.Chunks, isGivenUp) {
+				return true
+			}
+		}
+	}
+	return s.World.Bucket(s.Stores.Home(core.Standard)).IsHarmed(o.Key) || checks.WhyOnlyCopy(s.World, o) != ""
+}
+
 // deleteHeldCopies does after the faults what an operator does with the objects that Nova keeps
 // because they may be the only copies of lost records.
 func (w *Workload) deleteHeldCopies(s *sim.Sim) {
@@ -49,28 +84,22 @@ func (w *Workload) deleteHeldCopies(s *sim.Sim) {
 		_, marker, _ := keys.ParsePark(r.Key)
 		due, _ := keys.ParseDue(marker)
 		advised := strings.Contains(r.Val, "only copy") // It may be parked for another reason.
-		if o := home.Lookup(due.Object); advised && o != nil && checks.WhyOnlyCopy(s.World, o) != "" {
+		if o := home.Lookup(due.Object); advised && o != nil && mayBeOnlyCopy(s, o) {
 			s.Intervene(core.Delete(core.Obj{Store: home.Name, Key: o.Key}))
 		}
 	}
 	rows := rowsUnder(s, "restore")
 	for _, r := range rows[:restored.Held(rows)] {
-		if len(w.slots)+len(w.temporary) == 0 && s.Count.Faults[faults.DamagedTail] == 0 {
+		if len(w.harmed) == 0 && s.Count.Faults[faults.DamagedTail] == 0 {
 			s.BreakLaw(law.Drains, "%s keeps its objects for good, and no store has lost anything", r.Key)
 		}
-		generation, _ := keys.ParseRestored(r.Key)
-		restore, _ := format.DecodeRestored(r.Val)
-		orphaned := func(key string) bool {
-			object, err := keys.ParseSettled(key)
-			return err == nil && restored.Orphaned(generation, restore, object.Inc)
-		}
 		for i := home.Len() - 1; i >= 0; i-- {
-			if key := home.Object(i).Key; orphaned(key) {
+			if key := home.Object(i).Key; isOrphanOf(r, key) {
 				s.Intervene(core.Delete(core.Obj{Store: home.Name, Key: key}))
 			}
 		}
 		for _, u := range slices.Clone(home.Uploads()) {
-			if orphaned(u.Key) {
+			if isOrphanOf(r, u.Key) {
 				s.Intervene(core.Abort(core.Obj{Store: home.Name, Key: u.Key}, u.ID))
 			}
 		}

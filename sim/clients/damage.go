@@ -27,10 +27,6 @@ type damages struct {
 	scrubber      *scrubActor // the last one, or nil
 }
 
-// harmsForGood reports whether objects of a run may stay lost or damaged, whatever their kind. A
-// restore would undo the acceptance.
-func harmsForGood(s *sim.Sim) bool { return !s.LosesMetastore() }
-
 // inSome makes a choice below n that follows from a key. A record repeats it.
 func inSome(key string, n int) int { return int(crc32.ChecksumIEEE([]byte(key)) >> 8 % uint32(n)) }
 
@@ -54,7 +50,7 @@ func (w *Workload) harmsOutputs(s *sim.Sim) bool {
 }
 
 func (w *Workload) objectsMayChange(s *sim.Sim) bool {
-	return s.FoundBreach() == nil && harmsForGood(s) && (w.scrubber == nil || !w.scrubber.exact)
+	return s.FoundBreach() == nil && (w.scrubber == nil || !w.scrubber.exact)
 }
 
 // harmCommitted loses or damages for good some objects that a ref has just come to name.
@@ -225,7 +221,7 @@ func (w *Workload) followHarm(s *sim.Sim, key string) {
 		}
 	})
 	s.CallAfter(after+s.Dials.GateRetry, func() {
-		if !w.stopped && harmsForGood(s) {
+		if !w.stopped && !s.LosesMetastore() { // A restore would undo it: see finishDamage.
 			w.acceptDamage(s)
 		}
 	})

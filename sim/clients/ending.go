@@ -106,6 +106,7 @@ func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 			return left
 		}
 	}
+	restoreOrphans(s)
 	w.deleteHeldCopies(s)
 	if isAnythingParked(s) && (w.unparker == nil || s.Running(w.unparker) == nil) {
 		w.unpark(s, "")
@@ -139,6 +140,9 @@ func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 	if n := registered(s); n < auditors {
 		return fmt.Sprintf("%d of %d auditors are registered", n, auditors)
 	}
+	if n := len(rowsUnder(s, "late")); s.Dials.LateSweep > 0 && n > s.Dials.LateRows {
+		return fmt.Sprintf("late/ has %d rows, and the bound is %d", n, s.Dials.LateRows)
+	}
 	// A cheap look first: the whole judgement reads every row.
 	left := ""
 	s.World.Meta.Range("due/", "due0", func(r core.Row) bool {
@@ -154,6 +158,7 @@ func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 		return left
 	}
 	if bad := law.JudgeAtRest(checks.Snapshot(s.World), &s.Dials); len(bad) > 0 {
+		w.removeLeaks(s, bad)
 		return bad[0].String()
 	}
 	if left = w.unsettled(s); left == "" && w.cluster != nil {

@@ -64,7 +64,7 @@ func unabsorbedSlots(s *sim.Sim) (slots []string) {
 }
 
 // mayHarmUnabsorbed reports whether a slot may be harmed that is not absorbed. The slots that show
-// the harm are then spared from now on.
+// the harm are then spared: see isSpared.
 func (w *Workload) mayHarmUnabsorbed(s *sim.Sim, a *sim.Request) bool {
 	c, slot := chainOf(s, a.Key)
 	open := c.head.State == format.ChainOpen
@@ -83,9 +83,20 @@ func (w *Workload) mayHarmUnabsorbed(s *sim.Sim, a *sim.Request) bool {
 		return false
 	}
 	for _, key := range append(spared, witness) {
-		w.harmed[key] = true
+		w.spared[key] = append(w.spared[key], a.Key)
 	}
 	return true
+}
+
+// isSpared reports whether a request would take away a slot that shows the harm of another, while that
+// one is harmed and not absorbed. Damage that passes leaves the proof. Trials lose such slots too.
+func (w *Workload) isSpared(s *sim.Sim, a *sim.Request) bool {
+	if a.Kind == sim.AskDamage.String() && a.HoldFor > 0 {
+		return false
+	}
+	return slices.ContainsFunc(w.spared[a.Key], func(key string) bool {
+		return !isAbsorbed(s, key) && slices.ContainsFunc(s.World.Buckets(), func(b *world.Bucket) bool { return b.IsHarmed(key) })
+	})
 }
 
 // witnessOf returns the key of the last intact slot that proves another committed, or "".
@@ -173,7 +184,7 @@ func (w *Workload) restoreUnprovable(s *sim.Sim, survivors bool) {
 			return b.Lookup(key) != nil && b.Served(key) == b.Lookup(key) && !checks.IsFence(b.Lookup(key))
 		})
 		witness := w.witnessOf(s, key)
-		w.harmed[witness] = true
+		w.spared[witness] = append(w.spared[witness], key)
 		if survivors || !intact && (witness == "" || !slices.Contains(w.temporary, key)) {
 			restore(s, key)
 		}

@@ -17,10 +17,11 @@ import (
 
 // losses is what the stores of a run have lost or damaged.
 type losses struct {
-	harmed    map[string]bool // keys of the objects; each is harmed once at most
-	slots     []string        // those that are slots
-	temporary []string        // those that are restored when the faults end, if not before
-	acceptor  *acceptActor    // the last operator who accepted a loss, or nil
+	harmed    map[string]bool     // keys of the objects; each is harmed once at most
+	slots     []string            // those that are slots
+	temporary []string            // those that are restored when the faults end, if not before
+	spared    map[string][]string // by slot: the harmed slots that it proves committed, or continues
+	acceptor  *acceptActor        // the last operator who accepted a loss, or nil
 	damages
 }
 
@@ -49,13 +50,13 @@ func (w *Workload) harmObject(s *sim.Sim) {
 	if t.Choose(3) == 2 {
 		a.Part = 1 + t.Choose(everyStore)
 	}
-	if n := t.Choose(4); n == 3 || n == 2 && harmsForGood(s) {
+	if t.Choose(4) >= 2 {
 		a.Kind, a.SeqNum = sim.AskDamage.String(), uint64(t.Choose(damageKinds))
 	}
 	if a.Kind != sim.AskLose.String() || !isAbsorbed(s, a.Key) && w.successorsOf(s, a.Key) == nil || t.Choose(3) == 2 {
 		a.HoldFor = core.Ms(1 + t.Choose(int(3*s.Dials.ReadGrace)))
 	}
-	if harmsForGood(s) && (strings.HasPrefix(a.Key, "data/") || isAbsorbed(s, a.Key) || w.successorsOf(s, a.Key) != nil) && t.Choose(2) == 1 {
+	if (strings.HasPrefix(a.Key, "data/") || isAbsorbed(s, a.Key) || w.successorsOf(s, a.Key) != nil) && t.Choose(2) == 1 {
 		a.HoldFor = 0
 	}
 	if w.harm(s, a) == "" {
@@ -67,9 +68,8 @@ func (w *Workload) harmObject(s *sim.Sim) {
 // harm loses or damages replicas of an object. It returns why it cannot, or "".
 func (w *Workload) harm(s *sim.Sim, a *sim.Request) string {
 	loses := a.Kind == sim.AskLose.String()
-	settled := strings.HasPrefix(a.Key, "data/") && a.HoldFor > 0 && !awaitsProbe(s, a.Key)
-	settled = settled || a.HoldFor == 0 && harmsForGood(s) && strings.HasPrefix(a.Key, "data/") && isNamedLive(s, a.Key)
-	if w.harmed[a.Key] || !settled && !isAbsorbed(s, a.Key) && !w.mayHarmUnabsorbed(s, a) {
+	settled := strings.HasPrefix(a.Key, "data/") && (a.HoldFor > 0 || isNamedLive(s, a.Key))
+	if w.harmed[a.Key] || w.isSpared(s, a) || !settled && !isAbsorbed(s, a.Key) && !w.mayHarmUnabsorbed(s, a) {
 		return "the object cannot be harmed now"
 	}
 	s.TellRequest(a)
@@ -138,23 +138,23 @@ func isAbsorbed(s *sim.Sim, key string) bool {
 	return slot < c.head.Checkpoint
 }
 
-// awaitsProbe reports whether an intent or a reap-check stands for a settled object. A probe
-// rightly forgets an object that is gone, so one that will come back must not be probed meanwhile.
-func awaitsProbe(s *sim.Sim, key string) bool {
-	settled, _ := keys.ParseSettled(key)
-	return slices.ContainsFunc(slices.Concat(rowsUnder(s, "due/orphan"), rowsUnder(s, "due/reap"), rowsUnder(s, "park")), func(r core.Row) bool {
-		return strings.Contains(r.Key, settled.Derived().Key())
-	})
-}
-
-// restoreBeforeProbe restores a settled object for which a reap-check is armed: see awaitsProbe. One
-// that is lost for good is restored only to be deleted, since the invariants still see it.
-func (w *Workload) restoreBeforeProbe(s *sim.Sim, c *world.Change) {
-	if len(w.harmed) > 0 && strings.HasPrefix(c.Key, "due/reap/") {
-		due, _ := keys.ParseDue(c.Key)
-		gone := s.World.Bucket(s.Stores.Home(core.Standard)).Served(due.Object) == nil
-		if slices.Contains(w.temporary, due.Object) || w.harmed[due.Object] && gone && !isNamedLive(s, due.Object) {
-			restore(s, due.Object)
+// removeLeaks does what an operator does with the reported objects that Nova may leak. An object gets
+// a reap-check, which waits for readers and backups. The invariants still see one that is lost for
+// good, so that is put back first.
+func (w *Workload) removeLeaks(s *sim.Sim, reported []law.Breach) {
+	home := s.World.Bucket(s.Stores.Home(core.Standard))
+	for _, b := range reported {
+		if w.judge == nil || !w.judge.MayLeak(b) {
+			continue
+		}
+		key, upload, isUpload := strings.Cut(strings.TrimPrefix(b.Key, string(home.Name)+":"), "?upload=")
+		if isUpload {
+			s.Intervene(core.Abort(core.Obj{Store: home.Name, Key: key}, upload))
+		} else if o := home.Lookup(key); o != nil {
+			home.Restore(key)
+			tail, _ := format.ParseTail(o.Tail(o.Size()), o.Size())
+			marker := keys.DueReap(keys.ShardOfObject(key, s.Dials.Shards), s.Dials.GraceEnd(s.Now()), key)
+			s.Intervene(core.Txn(core.Put(marker, format.ReapMarker{Footer: tail.Window}.Encode())))
 		}
 	}
 }

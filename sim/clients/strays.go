@@ -102,7 +102,6 @@ func (w *Workload) worldChanged(s *sim.Sim, cs []world.Change) {
 		if c := &cs[i]; c.Kind == world.RowPut {
 			w.judgeRef(s, c)
 			w.harmCommitted(s, c)
-			w.restoreBeforeProbe(s, c)
 			w.restoreIfAccepted(s, c)
 			w.leaveStrays(s, c)
 		}

@@ -39,7 +39,6 @@ var CrashPointExcuses = map[string]string{
 	"duty.gcArmTrimCheck:txn":                          "no duty arms a GC of a chain slot; core/duty.TestGCOfAChainSlot",
 	"protocol.publishReadStandingFooter:read-range@gc": "rare: a GC must lose a race for its key, and read too little of the winner; core/protocol.TestRewriteLargeFooter",
 
-	"duty.lateDropRow:txn":                        "runs keep every row of late/, so that every straggler is watched; core/duty.TestLateRowsAreBounded",
 	"protocol.probeReadWindow:read-range@auditor": NeverPassed + "a row of late/ has no footer window: the sweep reads the tail",
 
 	"serve.walkScanTokens:scan":  "runs have no access tokens; the bounded model token-again, and core/serve.TestSweepTokens",

@@ -53,7 +53,7 @@ func (q *End) Found(m *serve.FindEnd, v core.Verdict) {
 		}
 		return
 	case m.Reason != serve.None:
-		harmed := (m.Reason == serve.Missing || m.Reason == serve.Damaged) && q.harmedObjects()
+		harmed := (m.Reason == serve.Missing || m.Reason == serve.Damaged) && q.metHarm(keys.SlotsPrefix)
 		if !harmed && !q.mayRefuse(id, m.Reason) {
 			q.wrong(law.Reader, "a search for the end of stream %d fails without cause: %s", id, m.Reason)
 		}
@@ -64,9 +64,9 @@ func (q *End) Found(m *serve.FindEnd, v core.Verdict) {
 	switch {
 	case !q.wasLive(id):
 		q.wrong(law.Acked, "stream %d is deleted, and is said to end at %d", id, next)
-	case next < q.proven || next < q.least && !q.harmedObjects():
+	case next < q.proven || next < q.least && !q.mayMiss(st.chunks[st.Index(next)]):
 		q.wrong(law.Acked, "stream %d is said to end at %d, and had records up to %d before the request", id, next, q.least)
-	case next != state.Next || m.Tail.Timestamp != state.Timestamp && !q.harmedObjects():
+	case next != state.Next || m.Tail.Timestamp != state.Timestamp:
 		q.wrong(law.Acked, "stream %d is said to end at %+v; what is committed there ends at %d with timestamp %d", id, m.Tail, state.Next, state.Timestamp)
 	}
 	for i := len(m.Extents) - 1; i >= 0; i-- {
@@ -79,6 +79,12 @@ func (q *End) Found(m *serve.FindEnd, v core.Verdict) {
 	if absorbed := writer(q.row(keys.Writer(id)).Val).End; next > absorbed && !st.IsDeleted() {
 		q.wrong(law.Acked, "the end of stream %d has no extent for the records [%d, %d), which are not absorbed", id, absorbed, next)
 	}
+}
+
+// mayMiss reports whether the search has met a harmed slot of a chunk's chain, or the chunk's own slot
+// was given up before it was absorbed.
+func (q *End) mayMiss(c *chunk) bool {
+	return q.metHarm(keys.ChainPrefix(c.slot.Star, c.slot.Epoch)) || q.inHole(c)
 }
 
 // describesSlot reports whether an extent is one chunk, at its place in its slot.

@@ -23,6 +23,7 @@ import (
 type job struct {
 	failed   bool           // an effect failed or lost a race
 	missed   bool           // something that others remove was absent
+	harmed   bool           // it has met a lost or damaged object
 	damage   int64          // damaged reads of the run as the job began
 	replaced []core.Version // the last rows that it has changed itself
 	staged   []string       // slots, since it read the footers of a batch
@@ -266,7 +267,7 @@ func (o *Oracle) checkMarkers(e *sim.Effect, cs []world.Change) {
 		return
 	}
 	j, d := o.job(e), &o.sim.Dials
-	damaged := o.damagedReads() > j.damage || o.harmedObjects() || j.missed
+	damaged := o.damagedReads() > j.damage || j.harmed || j.missed
 	damaged = damaged || next.Queue == keys.Orphan && e.Proc.Env.Generation > 1 // It may wait for a rewrite.
 	wait := min(d.BackoffFirst<<min(is.all-1, 20), d.BackoffMax)
 	if next.Queue == keys.Orphan {
@@ -275,11 +276,21 @@ func (o *Oracle) checkMarkers(e *sim.Effect, cs []world.Change) {
 	switch {
 	case is.all != was.all+1 || is.definite < was.definite:
 		o.sim.BreakLaw(law.Drains, "%s had failed %+v times, and now %+v", next.Key(), was, is)
-	case !damaged && (is.definite > was.definite || !j.failed && o.sim.Count.Faults[faults.Jump] == 0 && !racesUnseen(next.Queue)):
+	case !damaged && (is.definite > was.definite || !j.failed && o.sim.Count.Faults[faults.Jump] == 0 && !racesUnseen(next.Queue) && !o.cameEarly(e, &next)):
 		o.sim.BreakLaw(law.Drains, "%s has failed (%+v times) without cause", next.Key(), is)
 	case next.Queue != keys.GC && next.At != e.SentByClock+wait && o.sim.Count.Faults[faults.Jump] == 0:
 		o.sim.BreakLaw(law.Drains, "%s has failed %d times at %d, and its backoff is %d ms", next.Key(), is.all, e.SentByClock, wait)
 	}
+}
+
+// cameEarly reports whether the orphan duty has found an intent whose grace is not over. A misdated
+// schedule row is corrected to the present, whatever its intent says.
+func (o *Oracle) cameEarly(e *sim.Effect, due *keys.Due) bool {
+	if due.Queue != keys.Orphan || o.sim.Count.RequestsOf(sim.AskMisdate) == 0 {
+		return false
+	}
+	intent := decoded(o.row(keys.DueOrphan(due.Shard, due.Object)).Val, format.DecodeIntent)
+	return e.SentByClock < max(intent.Birth+o.sim.Dials.OrphanGrace, intent.JudgedAt+o.sim.Dials.ReadGrace)
 }
 
 // racesUnseen reports whether a duty can lose a race that only the value of a row shows: another
@@ -298,7 +309,9 @@ func (o *Oracle) checkVerdict(e *sim.Effect, due *keys.Due, c *world.Change) {
 		if _, kind := due.Retention(); kind == keys.ByTrim || kind == keys.OnEmpty { // It enforces no age policy. CheckAbsorbed judges its work.
 			return
 		}
-		if j := o.job(e); !e.Ended() && !j.failed && !j.missed && o.damagedReads() == j.damage && !o.harmedObjects() && number(o.row(keys.Trim(due.Stream)).Val) < j.expired {
+		j, st, watermark := o.job(e), o.stream(due.Stream), number(o.row(keys.Trim(due.Stream)).Val)
+		hindered := j.failed || j.missed || j.harmed || o.damagedReads() > j.damage
+		if !e.Ended() && !hindered && watermark < j.expired && (!st.isWrittenOff(watermark) || !st.isWrittenOff(j.expired-1)) {
 			o.sim.BreakLaw(law.Drains, "%s: a retention pass ends, and has not trimmed the records below %d, which were too old as it began", keys.Trim(due.Stream), j.expired)
 		}
 	default:

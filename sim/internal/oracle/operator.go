@@ -9,7 +9,6 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/sim"
 	"nova/sim/world"
 )
 
@@ -178,14 +177,9 @@ func (c *Call) Decommissioned(order *admin.Order, v core.Verdict, r *admin.Repor
 	case has(admin.NoSuchStar):
 		ok = ok && c.ever(keys.Star(order.Star), isAbsent) && c.ever(keys.Mint(order.Star, core.Standard), isAbsent) && c.ever(keys.Mint(order.Star, core.Express), isAbsent)
 	default:
-		ok = ok && has(admin.Damaged) && (c.metDamage() || c.harmedObjects())
+		ok = ok && has(admin.Damaged) && (c.metDamage() || c.metHarm(keys.StarPrefix(order.Star)))
 	}
 	if !ok {
 		c.wrong(law.Contract, "the decommission %+v ends %s with %+v; it is in phase %d, ripened %d, reaped %d and resolved %d", *order, v, *r, phase, p.batches, p.chains, p.markers+p.parked)
 	}
-}
-
-// harmedObjects reports whether a store has lost or damaged an object in this run.
-func (o *Oracle) harmedObjects() bool {
-	return o.sim.Count.RequestsOf(sim.AskLose)+o.sim.Count.RequestsOf(sim.AskDamage) > 0
 }

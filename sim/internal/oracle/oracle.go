@@ -18,6 +18,7 @@
 //	resolved.go   what is true when a marker goes; passes.go: when a pass ends
 //	versions.go   the versions of notices that stars remember
 //	events.go     what machines count for their operators
+//	harm.go       what a lost or damaged object excuses
 //	restore.go    a metastore that is back after a loss
 //
 // # What is compared
@@ -39,7 +40,8 @@
 //     arrive (2, 3, 4).
 //   - the end of a stream, found without its leader: It is at or above all that was committed before
 //     the request, and not above what is committed. Its extents are the model's chunks. Only a lost or
-//     damaged object excuses a shorter end, and never one below what the rows prove committed (3, 4).
+//     damaged slot that the search has met excuses a shorter end, and never one below what the rows
+//     prove committed (3, 4).
 //   - operators' commands: They change only what the order names, and report what they did (0, 3).
 //
 // Retries hide some mistakes, and others do harm only in a rare race. So the oracle also checks how
@@ -142,6 +144,7 @@ type process struct {
 	call       *Call         // of a client
 	passes     map[lane]pass // of an auditor
 	retries    map[retry]int // indefinite replies since it last waited
+	harmed     []string      // the key of each harmed object that a reply came from
 	unreadSlot bool          // a store has not said what it holds at a slot's key
 	star
 	operator
@@ -200,6 +203,7 @@ func (o *Oracle) sent(e *sim.Effect) {
 
 func (o *Oracle) replied(e *sim.Effect, r *core.Reply) {
 	o.noteReply(e, r)
+	o.noteHarm(e, r)
 	o.noteFooter(e, r)
 	o.checkShards(e, r)
 	o.noteLeaseGone(e, r)
@@ -277,11 +281,12 @@ type Call struct {
 	began    uint64 // the number of changes before the request
 	failures int
 	damage   int64
+	harmed   int // the length of process.harmed at the request
 }
 
 // Begin notes that a process gets a request.
 func (o *Oracle) Begin(p *sim.Proc) Call {
-	c := Call{o, p, o.changes, o.process(p).failures, o.damagedReads()}
+	c := Call{o, p, o.changes, o.process(p).failures, o.damagedReads(), len(o.process(p).harmed)}
 	if strings.HasPrefix(p.Name, "client") {
 		o.process(p).call = new(c)
 	}

@@ -38,7 +38,7 @@ func (o *Oracle) notePass(e *sim.Effect) {
 	if e.Path.Len() != 2 || op.Kind != core.KGet && op.Kind != core.KReadRange || !isAuditor(e.Proc) {
 		return
 	}
-	p := pass{Call: Call{Oracle: o, proc: e.Proc, began: o.changes}, subject: op.Key, clock: e.SentByClock}
+	p := pass{Call: Call{Oracle: o, proc: e.Proc, began: o.changes, harmed: len(o.process(e.Proc).harmed)}, subject: op.Key, clock: e.SentByClock}
 	switch role, ofChain := e.Proc.Role(e.Path), strings.HasSuffix(op.Key, "/"+keys.PartConst); {
 	case role == keys.Settle.String() && ofChain:
 	case role == keys.TrimCheck.String() && ofChain:
@@ -48,7 +48,9 @@ func (o *Oracle) notePass(e *sim.Effect) {
 		id, _ := keys.ParseStream(op.Key)
 		p.gated = o.isGated(id)
 	case role == keys.Reap.String() && op.Kind == core.KReadRange:
-		p.dead = o.object(op.Obj()) != nil && o.judge.IsDead(op.Obj())
+		name, _ := keys.ParseSettled(op.Key)
+		// An object without live bytes is still needed for its marks of lost chunks.
+		p.dead = o.object(op.Obj()) != nil && o.judge.IsDead(op.Obj()) && !o.hasLiveEntry(name.Stream, op.Key)
 	default:
 		return
 	}
@@ -60,9 +62,10 @@ func (o *Oracle) notePass(e *sim.Effect) {
 }
 
 // noteFooter excuses a reap-check that reads a damaged footer while a ref names the object. It cannot
-// tell that the chunks are dead, and whoever drops the ref arms another.
+// tell that the chunks are dead, and whoever drops the ref arms another. It also excuses one that
+// finds a lost object absent.
 func (o *Oracle) noteFooter(e *sim.Effect, r *core.Reply) {
-	if e.Op.Kind != core.KReadRange || r.Outcome != core.OK {
+	if e.Op.Kind != core.KReadRange || r.Outcome != core.OK && e.HarmedObject() == "" {
 		return
 	}
 	passes := o.process(e.Proc).passes
@@ -73,7 +76,7 @@ func (o *Oracle) noteFooter(e *sim.Effect, r *core.Reply) {
 		return
 	}
 	name, _ := keys.ParseSettled(e.Op.Key) // A reap-check reads no other key.
-	if o.anyRef(name.Stream, name.First, func(ref *format.Ref) bool {
+	if r.Outcome == core.Absent || o.anyRef(name.Stream, name.First, func(ref *format.Ref) bool {
 		i, found := plan.FindEntry(ref, &name)
 		return found && ref.Entries[i].LiveFrom < ref.Entries[i].End()
 	}) {
@@ -97,7 +100,7 @@ func (o *Oracle) checkPass(e *sim.Effect, r *resolution) {
 	why := ""
 	switch due := &r.due; due.Queue {
 	case keys.Settle:
-		if p, ok := o.endPass(e, keys.ChainConst(due.Star, due.Epoch)); ok && !o.harmedObjects() { // It may wait for a lost slot.
+		if p, ok := o.endPass(e, keys.ChainConst(due.Star, due.Epoch)); ok && !p.metHarm(keys.ChainPrefix(due.Star, due.Epoch)) { // It may wait for a lost slot.
 			why = p.leftOfSettle(due)
 		}
 	case keys.TrimCheck:
@@ -110,7 +113,7 @@ func (o *Oracle) checkPass(e *sim.Effect, r *resolution) {
 			why = "it waits, and no batch marker closes the gate"
 		}
 	case keys.Reap:
-		if p, ok := o.endPass(e, due.Object); ok && p.dead && !o.harmedObjects() {
+		if p, ok := o.endPass(e, due.Object); ok && p.dead {
 			why = p.leftOfReap(r)
 		}
 	case keys.Orphan:

@@ -180,12 +180,12 @@ func (o *Oracle) checkEntry(key string, id uint64, e format.Entry) {
 // checkTrimResolved holds that the last marker of a trim stays while a span row has trimmed chunks: a
 // rewrite that has read the watermark earlier may still copy them as live.
 func (o *Oracle) checkTrimResolved(c *world.Change) {
-	if c.Kind != world.RowDel || o.landingRole() != keys.Retention.String() || o.harmedObjects() || o.damagedReads() > 0 {
+	if c.Kind != world.RowDel || o.landingRole() != keys.Retention.String() {
 		return
 	}
 	due, _ := keys.ParseDue(c.Key)
 	id, byTrim := due.Trimmed()
-	if !byTrim || o.stream(id).IsDeleted() {
+	if !byTrim || o.stream(id).IsDeleted() || writes(&o.sim.LandingEffect().Op, "park/") { // A parked marker stays.
 		return
 	}
 	unwatched, trimmed := false, min(o.stream(id).freed, number(o.row(keys.Trim(id)).Val))
@@ -213,13 +213,10 @@ func (o *Oracle) CheckAbsorbed(id uint64) {
 	if end := writer(o.row(keys.Writer(id)).Val).End; !st.IsDeleted() && end != st.Tail().Next {
 		o.sim.BreakLaw(law.Acked, "stream %d rests at %d, and records up to %d were committed", id, end, st.Tail().Next)
 	}
-	if o.harmedObjects() || o.damagedReads() > 0 {
-		return
-	}
 	from, end := keys.RefRange(id, 0)
 	o.sim.World.Meta.Range(from, end, func(r core.Row) bool {
 		for _, e := range decoded(r.Val, format.DecodeRef).Entries {
-			if i := st.Index(max(e.First, e.LiveFrom)); e.LiveFrom < e.End() && st.chunks[i].stored.End() <= st.freed {
+			if i := st.Index(max(e.First, e.LiveFrom)); !e.Lost && e.LiveFrom < e.End() && st.chunks[i].stored.End() <= st.freed {
 				o.sim.BreakLaw(law.Drains, "%s keeps records from %d on alive at rest, and a command has trimmed to %d", r.Key, st.chunks[i].stored.First, st.freed)
 			}
 		}

@@ -201,7 +201,7 @@ func (q *request) mayFail(why serve.Reason) bool {
 		return q.leaseless() && q.mayBeHeld() || q.ever(keys.StreamLease(q.Stream), func(val string) bool { return val != "" && !q.holds(val) })
 	case why == serve.Undecided: // A teardown or a decommission may take rows from under a settlement.
 		return q.metFailure() || q.metDamage() || q.deletedEmpty || q.sim.Count.RequestsOf(sim.AskDelete)+q.sim.Count.RequestsOf(sim.AskDecommission) > 0
-	case why == serve.Damaged && q.harmedObjects():
+	case why == serve.Damaged && q.waitsForStream(q.Stream):
 		return true
 	}
 	return q.mayRefuse(q.Stream, why)
@@ -219,7 +219,7 @@ func (q *request) mustLead(stream uint64, v *view) bool {
 // request: it lost its registration, may have found its chain damaged, or has left a chain whose
 // stores did not answer.
 func (q *request) mayHaveAbandoned() bool {
-	return q.ever(keys.Star(q.proc.Actor.Name()), isAbsent) || q.damagedReads() > 0 || q.harmedObjects() ||
+	return q.ever(keys.Star(q.proc.Actor.Name()), isAbsent) || q.damagedReads() > 0 || q.waitsForSlot(keys.StarPrefix(q.proc.Actor.Name())) ||
 		q.process(q.proc).unreadSlot && q.hasRolled()
 }
 
