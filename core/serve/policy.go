@@ -19,6 +19,8 @@ const (
 	SetTimestamps
 	SetClass
 	SetDeleteOnEmpty
+	SetTimestampMode // one half of SetTimestamps
+	SetUncapped      // the other
 )
 
 // Apply returns a descriptor with the fields that s.Change names. Zero stands for MaxAge and
@@ -28,8 +30,11 @@ func (s *Spec) Apply(to format.Stream) format.Stream {
 	if change&SetMaxAge != 0 {
 		to.MaxAge = s.MaxAge
 	}
-	if change&SetTimestamps != 0 {
-		to.Timestamps = s.Timestamps
+	if change&(SetTimestamps|SetTimestampMode) != 0 {
+		to.Timestamps.Mode = s.Timestamps.Mode
+	}
+	if change&(SetTimestamps|SetUncapped) != 0 {
+		to.Timestamps.Uncapped = s.Timestamps.Uncapped
 	}
 	if change&SetClass != 0 {
 		to.Class = s.Class

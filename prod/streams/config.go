@@ -85,7 +85,7 @@ func (s *Service) needFormat(ctx context.Context, need format.Version, feature s
 
 // changedSettings returns the settings in which a spec differs from a descriptor.
 func changedSettings(old format.Stream, spec serve.Spec) (changed serve.Settings) {
-	for spec.Change = serve.SetMaxAge; spec.Change <= serve.SetDeleteOnEmpty; spec.Change <<= 1 {
+	for _, spec.Change = range []serve.Settings{serve.SetMaxAge, serve.SetClass, serve.SetDeleteOnEmpty, serve.SetTimestampMode, serve.SetUncapped} {
 		if spec.Apply(old) != old {
 			changed |= spec.Change
 		}
