@@ -16,8 +16,10 @@ import (
 // failedHandover reports whether a server's log shows that its handover has failed, and not by a stall.
 func failedHandover(log string) bool {
 	before, why, unfinished := strings.Cut(log, "did not finish:")
-	// An etcd in the same process has its own words for a deadline.
-	late := strings.Contains(why, "deadline exceeded") || strings.Contains(why, "etcdserver: request timed out")
+	// A busy machine can exceed the two seconds for the leases. The fifteen for the streams may run out
+	// only if etcd itself reports a stall.
+	leases := strings.Contains(before, "give their leases back") && !strings.Contains(before, "hand their streams back")
+	late := leases && strings.Contains(why, "deadline exceeded") || strings.Contains(why, "etcdserver: request timed out")
 	reconnected := strings.Contains(before, "all connections to the metastore were lost") && strings.Contains(why, ": undecided")
 	return unfinished && !late && !reconnected
 }
