@@ -2,11 +2,14 @@ package host
 
 import (
 	"bytes"
-	"compress/gzip"
+	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"math"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,21 +20,32 @@ import (
 
 // topic is a name that a run's users append to and read. Its stream may be deleted and created again.
 type topic struct {
+	basin   string // "": that of the run's streams
 	name    string
 	class   core.Class
 	maxAge  int  // seconds
 	stamped bool // clients choose the timestamps
 }
 
+func (t *topic) in() string { return cmp.Or(t.basin, basin) }
+
+func (t *topic) settings() settings {
+	return settings{storageClass: fmt.Sprintf("%q", t.class), retention: keepFor(t.maxAge)}
+}
+
+func (u *user) appendTo(t *topic, header ...string) request {
+	return request{method: http.MethodPost, path: u.streamPath(t.name) + "/records", basin: t.basin, header: header}
+}
+
 // endOf is how far answers have shown a topic's stream to be. The lock of the stores is held.
 func (l *ledger) endOf(t *topic) (end uint64) {
-	for _, a := range l.stream(l.id(t.name)).answers {
+	for _, a := range l.stream(l.idOf(t)).answers {
 		end = max(end, a.reaches)
 	}
 	return end
 }
 
-// drawRecord draws a record of text. A timestamp lies in the past, and may fall.
+// drawRecord draws a record whose body is one line. Most timestamps lie in the past, and may fall.
 func (u *user) drawRecord(t *topic) (r s2.AppendRecord) {
 	size := u.rng.IntN(300)
 	switch {
@@ -41,8 +55,26 @@ func (u *user) drawRecord(t *topic) (r s2.AppendRecord) {
 		size = s2.SmallBody + u.rng.IntN(1000)
 	}
 	r.Body = bytes.Repeat([]byte{'a' + byte(u.rng.IntN(26))}, size)
-	if t.stamped {
-		r.Timestamp = new(uint64(now()-u.r.dials.Skew) - u.rng.Uint64N(200))
+	odd := func() []byte {
+		return []byte(pick(u.rng, "name", "trim", " ", "\r", "\x00\"\\<\t", "é\u2028😀", "\xff\xfe\xfb"))
+	}
+	switch u.rng.IntN(12) {
+	case 0:
+		r.Body = nil
+	case 1, 2:
+		r.Body = append(r.Body, odd()...)
+	}
+	for u.oneIn(4) {
+		r.Headers = append(r.Headers, s2.Header{Name: odd(), Value: pick(u.rng, odd(), odd(), []byte("\n\n"), nil)})
+	}
+	switch {
+	case t.stamped == u.oneIn(20):
+	case u.oneIn(200):
+		r.Timestamp = new(pick[uint64](u.rng, 1<<53+1, 1<<63, math.MaxUint64))
+	case u.oneIn(8):
+		r.Timestamp = new(pick(u.rng, 0, uint64(now())+300))
+	default:
+		r.Timestamp = new(uint64(now()) - u.rng.Uint64N(200))
 	}
 	return r
 }
@@ -53,108 +85,114 @@ func (u *user) newBatch(t *topic, previous *sentBatch) (b *sentBatch) {
 	for range 1 + u.rng.IntN(4) {
 		in.Records = append(in.Records, u.drawRecord(t))
 	}
-	if u.oneIn(5) {
-		in.Records[0].Headers = []s2.Header{{Name: []byte("name"), Value: []byte("value")}}
+	var end uint64
+	u.r.s.locked(func() { end = u.r.told.endOf(t) })
+	if u.oneIn(10) {
+		in.MatchSeqNum = new(pick(u.rng, end, end, end, end+1, 0, math.MaxUint64))
 	}
-	command := func(c s2.Command) {
-		r := u.drawRecord(t)
-		r.Record = c.Record()
-		in.Records = append(in.Records, r)
+	if u.oneIn(10) || in.MatchSeqNum != nil && u.oneIn(3) {
+		in.FencingToken = new(pick(u.rng, "", "", "a", "ab"))
 	}
-	u.r.s.locked(func() {
-		l := u.r.told
-		switch end := l.endOf(t); u.rng.IntN(24) {
-		case 0, 1:
-			in.MatchSeqNum = &end
-		case 2, 3:
-			in.FencingToken = new(pick(u.rng, "", "", "a", "ab"))
-		case 4:
-			command(s2.Command{Name: s2.Fence, Token: pick(u.rng, "", "a", "ab")})
-		case 5:
-			command(s2.Command{Name: s2.Trim, First: u.rng.Uint64N(end/2 + 2)})
-		}
-		b = l.sends(in, previous)
-	})
+	for more := u.oneIn(12); more; more = u.oneIn(3) {
+		in.Records = slices.Insert(in.Records, 1+u.rng.IntN(len(in.Records)), u.drawCommand(t, end))
+	}
+	u.r.s.locked(func() { b = u.r.told.sends(in, previous) })
 	return b
+}
+
+func (u *user) drawCommand(t *topic, end uint64) s2.AppendRecord {
+	c := s2.Command{Name: pick(u.rng, s2.Fence, s2.Trim), Token: pick(u.rng, "", "a", "ab"), First: u.rng.Uint64N(end/2 + 2)}
+	if u.oneIn(6) {
+		c.First = pick(u.rng, end, end+3, math.MaxUint64)
+	}
+	return s2.AppendRecord{Timestamp: u.drawRecord(t).Timestamp, Record: c.Record()}
+}
+
+// batchOf notes a batch in the ledger. Its first record must be no command.
+func (u *user) batchOf(records ...s2.AppendRecord) (b *sentBatch) {
+	u.r.s.locked(func() { b = u.r.told.sends(s2.AppendInput{Records: records}, nil) })
+	return b
+}
+
+// appendCommands sends commands behind a record: alone, or as the second batch of a session.
+func (u *user) appendCommands(t *topic) {
+	b := u.batchOf(u.drawRecord(t), u.drawCommand(t, 0), u.drawCommand(t, 0))
+	if u.oneIn(2) {
+		u.sendBatch(t, b, nil)
+		return
+	}
+	s := u.openSession(t)
+	defer s.close()
+	_, _ = s.add(u.batchOf(u.drawRecord(t))), s.add(b) // Both are judged.
 }
 
 // append appends in one of the forms.
 func (u *user) append(t *topic) {
+	if u.oneIn(20) {
+		u.appendManyLines(t, 3)
+		return
+	}
 	pick(u.rng, u.appendBatch, u.appendBatch, u.appendBatch, u.appendSession, u.appendSession, u.appendLines)(t)
-}
-
-// jsonRecord is a record in JSON, with text or with base64.
-type jsonRecord[T string | []byte] struct {
-	SeqNum    uint64  `json:"seq_num,omitempty"`
-	Timestamp *uint64 `json:"timestamp,omitempty"`
-	Headers   [][2]T  `json:"headers,omitempty"`
-	Body      T       `json:"body"`
-}
-
-func encodeJSON[T any](v T) []byte {
-	text, err := json.Marshal(v)
-	if err != nil {
-		panic(err)
-	}
-	return text
-}
-
-func (b *sentBatch) encodeJSON() []byte {
-	in := struct {
-		Records []jsonRecord[[]byte] `json:"records"`
-		Match   *uint64              `json:"match_seq_num"`
-		Token   *string              `json:"fencing_token"`
-	}{Match: b.MatchSeqNum, Token: b.FencingToken}
-	for _, r := range b.Records {
-		j := jsonRecord[[]byte]{Timestamp: r.Timestamp, Body: append([]byte{}, r.Body...)}
-		for _, h := range r.Headers {
-			j.Headers = append(j.Headers, [2][]byte{append([]byte{}, h.Name...), h.Value})
-		}
-		in.Records = append(in.Records, j)
-	}
-	return encodeJSON(in)
 }
 
 func (u *user) appendBatch(t *topic) { u.sendBatch(t, u.newBatch(t, nil), nil) }
 
 // sendBatch sends a batch to a star; nil is any.
 func (u *user) sendBatch(t *topic, b *sentBatch, to *node) *exchange {
-	body, header := b.EncodeProto(), []string{"Content-Type", s2.Protobuf.ContentType()}
-	if u.oneIn(2) {
-		body, header = b.encodeJSON(), []string{"Content-Type", s2.JSON.ContentType(), "S2-Format", "base64"}
+	body, media, format := b.EncodeProto(), s2.Protobuf, ""
+	switch {
+	case u.oneIn(2):
+	case u.oneIn(2) || slices.ContainsFunc(b.Records, isBinary):
+		body, media, format = encodeBatch[[]byte](b), s2.JSON, "base64"
+	default:
+		body, media, format = encodeBatch[string](b), s2.JSON, pick(u.rng, "", "raw")
 	}
-	if u.oneIn(10) {
-		var packed bytes.Buffer
-		w, _ := gzip.NewWriterLevel(&packed, gzip.NoCompression) // The level is valid, and a buffer takes all.
-		_, _ = w.Write(body)
-		_ = w.Close()
-		body, header = packed.Bytes(), append(header, "Content-Encoding", "gzip")
-	}
+	body, packed := u.drawCompression().Compress(body)
+	accept := pick(u.rng, s2.JSON, s2.Protobuf)
+	q := u.appendTo(t, "Content-Type", media.ContentType(), "S2-Format", format, "Content-Encoding", packed.String(), "Accept", accept.ContentType())
+	q.to, q.body = to, bytes.NewReader(body)
+	x := u.send(q)
+	defer x.close()
 	var ack s2.AppendAck
-	x := call(u, request{method: http.MethodPost, path: streamPath(t.name) + "/records", header: header, to: to}, string(body), &ack)
-	x.judgeAppend(t, b, ack, x.err)
+	if x.err == nil {
+		body, x.err = io.ReadAll(x.body)
+	}
+	if x.err == nil && accept == s2.JSON {
+		x.err = malformed(json.Unmarshal(body, &ack))
+	} else if x.err == nil {
+		ack, x.err = s2.DecodeAppendAck(body)
+		x.err = malformed(x.err)
+	}
+	x.judgeAppend(b, ack, x.err)
 	return x
 }
 
 // judgeAppend judges the answer to one batch.
-func (x *exchange) judgeAppend(t *topic, b *sentBatch, ack s2.AppendAck, err error) {
+func (x *exchange) judgeAppend(b *sentBatch, ack s2.AppendAck, err error) {
 	x.judge(func(l *ledger, w window) {
 		own := l.end(b.sent)
+		if x.denied = x.forbids(b); x.denied {
+			b.fate, b.told = refused, errors.New("its token forbids it")
+			if err == nil {
+				l.sayf("%s: batch %d is acknowledged, and %v", x.what, b.id, b.told)
+			}
+		}
 		if err == nil {
 			l.acknowledges(b, x.stream)
-			x.record(l, own, t.name, ackAnswer(b, b, ack))
+			x.record(l, own, ackAnswer(b, b, ack))
 			return
 		}
 		if !s2.Undecided(err) {
 			b.fate, b.told = refused, err
 		}
 		switch a, mismatch := mismatchAnswer(b, err); {
+		case x.lacksTimestamp(l, w, err, b):
 		case !mismatch:
-			x.judgeError(l, w, basin, t.name, err)
+			x.judgeError(l, w, err)
 		case x.stream != 0 && !l.had(keys.Stream(x.stream), own, isLive):
 			l.sayf("batch %d fails a condition of stream %d, which was deleted before it was sent", b.id, x.stream)
 		default:
-			x.record(l, own, t.name, a)
+			x.record(l, own, a)
 		}
 	})
 }
@@ -173,7 +211,7 @@ type upload struct {
 func (u *user) startUpload(next func(u *user, previous *sentBatch) (*sentBatch, []byte), garbage string) *upload {
 	body, to := io.Pipe()
 	up := &upload{done: make(chan struct{}), body: body}
-	writer := &user{r: u.r, rng: newRand(u.rng.Uint64(), 0)}
+	writer := u.as(u.credential)
 	go func() {
 		defer close(up.done)
 		defer func() { _ = to.Close() }()
@@ -222,14 +260,11 @@ func (up *upload) stop() (cutShort bool) {
 func (u *user) appendSession(t *topic) {
 	up := u.startUpload(func(u *user, previous *sentBatch) (*sentBatch, []byte) {
 		b := u.newBatch(t, previous)
-		frame, err := s2.EncodeFrame(b.EncodeProto(), s2.NoCompression, false)
-		if err != nil {
-			panic(err)
-		}
-		return b, frame
+		return b, u.frameOf(b)
 	}, pick(u.rng, "\x00\x00\x09\x00half", "\x00\x00\x02\x00\xff"))
-	header := []string{"Content-Type", s2.Session.ContentType()}
-	x := u.send(request{method: http.MethodPost, path: streamPath(t.name) + "/records", header: header, body: up.body})
+	q := u.appendTo(t, "Content-Type", s2.Session.ContentType())
+	q.body = up.body
+	x := u.send(q)
 	defer x.close()
 	acked, err := 0, x.err
 	for err == nil {
@@ -242,7 +277,7 @@ func (u *user) appendSession(t *topic) {
 			err = malformed(errors.Join(err, errors.New("no batch has this acknowledgement")))
 			break
 		}
-		x.judgeAppend(t, up.batch(acked), ack, nil)
+		x.judgeAppend(up.batch(acked), ack, nil)
 		acked++
 	}
 	x.cutShort = up.stop()
@@ -250,11 +285,11 @@ func (u *user) appendSession(t *topic) {
 	case errors.Is(err, errEnded) && (b != nil || up.spoilt):
 		u.r.s.blame(x.what + ": the session has ended in good order before its last frame was answered")
 	case b != nil:
-		x.judgeAppend(t, b, s2.AppendAck{}, err) // Later batches cannot be in without this one.
+		x.judgeAppend(b, s2.AppendAck{}, err) // Later batches cannot be in without this one.
 	case errors.Is(err, errEnded):
 	case up.spoilt && (s2.HasCode(err, s2.CodeBadFrame) || s2.HasCode(err, s2.CodeBadProto)):
 	default:
-		x.judge(func(l *ledger, w window) { x.judgeError(l, w, basin, t.name, err) })
+		x.judge(func(l *ledger, w window) { x.judgeError(l, w, err) })
 	}
 }
 
@@ -290,67 +325,4 @@ func (b *watchedBody) Read(p []byte) (int, error) {
 		b.broken = errors.New("the answer broke off: " + err.Error())
 	}
 	return n, err
-}
-
-// appendLines sends lines, as somebody does with curl.
-func (u *user) appendLines(t *topic) {
-	media, garbage := s2.Lines, "{\"nothing\":1}\n"
-	if !t.stamped && u.oneIn(2) {
-		media, garbage = s2.Text, ""
-	}
-	up := u.startUpload(func(u *user, previous *sentBatch) (b *sentBatch, line []byte) {
-		in := s2.AppendInput{Records: []s2.AppendRecord{u.drawRecord(t)}}
-		u.r.s.locked(func() { b = u.r.told.sends(in, previous) })
-		r := &b.Records[0]
-		if line = bytes.Clone(r.Body); media == s2.Lines {
-			line = encodeJSON(jsonRecord[string]{Timestamp: r.Timestamp, Body: string(r.Body)})
-		}
-		return b, append(line, '\n')
-	}, garbage)
-	header := []string{"Content-Type", media.ContentType()}
-	x := u.send(request{method: http.MethodPost, path: streamPath(t.name) + "/records", header: header, body: up.body})
-	defer x.close()
-	var told linesAnswer
-	if x.body != nil {
-		if text, err := io.ReadAll(x.body); err != nil {
-			x.err = err
-		} else if err := json.Unmarshal(text, &told); err != nil && x.err == nil {
-			x.err = malformed(err)
-		}
-	}
-	x.cutShort = up.stop()
-	x.judge(func(l *ledger, w window) { x.judgeLines(l, w, t, up, told) })
-}
-
-// linesAnswer is the answer to lines, with or without an error.
-type linesAnswer struct {
-	s2.AppendAck
-	Records   *int // nil: the answer does not count them
-	Undecided int
-}
-
-func (x *exchange) judgeLines(l *ledger, w window, t *topic, up *upload, told linesAnswer) {
-	in, unsure := 0, 0
-	if told.Records != nil {
-		in, unsure = *told.Records, told.Undecided
-	} else if s2.Undecided(x.err) {
-		unsure = len(up.batches)
-	}
-	if in+unsure > len(up.batches) || x.err == nil && (in < len(up.batches) || up.spoilt) {
-		l.sayf("%s: of %d lines, %d are in and %d undecided (%v)", x.what, len(up.batches), in, unsure, x.err)
-		return
-	}
-	for _, b := range up.batches[:in] {
-		l.acknowledges(b, x.stream)
-	}
-	if in > 0 {
-		x.record(l, l.end(up.batches[0].sent), t.name, ackAnswer(up.batches[0], up.batches[in-1], told.AppendAck))
-	}
-	for _, b := range up.batches[in+unsure:] {
-		b.fate, b.told = refused, x.err
-	}
-	atGarbage := up.spoilt && in == len(up.batches) && s2.HasCode(x.err, s2.CodeBadJSON)
-	if x.err != nil && !atGarbage {
-		x.judgeError(l, w, basin, t.name, x.err)
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/admin"
 	"nova/core/keys"
+	"nova/core/law"
 	"nova/prod/daemon"
 	"nova/sim/world"
 )
@@ -38,7 +39,7 @@ const (
 // while its users work.
 func (l Life) runWithBucketFault(f bucketFault) Report {
 	l.shape = drawShape(l.Seed)
-	l.shape.weather, l.shape.hurried, l.shape.unprobed, l.shape.tokens = stormy, false, true, false
+	l.shape.weather, l.shape.unprobed, l.shape.tokens = stormy, true, false
 	l.shape.buckets = [core.Classes][]string{{home, second}, {"exp", "exp2"}}
 	if f == fewReplicas {
 		l.Dials = func(d *core.Dials) { d.MinReplicas = 2 }
@@ -63,6 +64,9 @@ func (l Life) runWithBucketFault(f bucketFault) Report {
 	over()
 	users.Wait()
 	r.s.locked(func() { r.told.checkReplicas(r.dials.MinReplicas) })
+	if f != homeLost && r.rng.IntN(3) == 0 {
+		r.suffer(disaster{pick(r.rng, metastoreDeleted, metastoreOutlived, prefixEmptied), &recoveries{}})
+	}
 	return r.end(topics)
 }
 
@@ -106,13 +110,16 @@ func (r *run) suspendLaws() (resume func()) {
 }
 
 // takeObjects removes the objects under a prefix from a bucket, and puts them into another unless that is "".
-func (r *run) takeObjects(from, to core.Store, prefix string) {
+func (r *run) takeObjects(from, to core.Store, prefix string, notes ...takenObjects) {
 	r.s.locked(func() {
 		b := r.s.world.Bucket(from)
 		for i := b.Len() - 1; i >= 0; i-- {
 			o := b.Object(i)
 			if !strings.HasPrefix(o.Key, prefix) {
 				continue
+			}
+			for _, taken := range notes {
+				taken[o.Key] = true
 			}
 			if to != "" {
 				r.s.applyLocked(core.Create(core.Obj{Store: to, Key: o.Key}, core.LiteralBody(o.Body.Read(0, o.Size())), now()+1), world.When{Admitted: now()})
@@ -145,8 +152,12 @@ func (r *run) giveAnotherHome() {
 // misplaceAndRepair moves the settled objects out of the home, and repairs that under faults once
 // some of them have died.
 func (r *run) misplaceAndRepair() {
-	defer r.suspendLaws()()
-	r.takeObjects(home, second, admin.SettledPrefix)
+	moved := takenObjects{}
+	defer r.expect(func(b law.Breach) bool {
+		_, key, _ := strings.Cut(b.Key, ":")
+		return moved[key] && (b.Law == law.Watched || b.Law == law.Reader) || r.told.lacks(moved, b)
+	})()
+	r.takeObjects(home, second, admin.SettledPrefix, moved)
 	time.Sleep(time.Duration(2*r.dials.ReadGrace) * time.Millisecond)
 	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
 		for try := range 8 {
@@ -211,8 +222,7 @@ func (r *run) appendEverywhere(name string) {
 			if name == newStream {
 				t.name += "x"
 			}
-			var id uint64
-			if r.s.locked(func() { id, r.disturbed[t.name] = r.told.id(t.name), true }); id == 0 && u.createStream(basin, t.name, settings{}) != nil {
+			if r.streamOf(t) == 0 && u.createStream(basin, t.name, settings{}) != nil {
 				return false
 			}
 			b := u.newBatch(t, nil)
@@ -279,8 +289,9 @@ func (r *run) loseHome(stopUsers func()) {
 	r.serving.end()
 	r.auditing.end()
 	time.Sleep(2 * time.Duration(r.dials.SessionTTL) * time.Millisecond)
-	end := r.expect(lacksBytes)
-	r.wipeHome()
+	lost := takenObjects{}
+	end := r.expect(func(b law.Breach) bool { return r.told.lacks(lost, b) })
+	r.wipeHome(lost)
 	r.retire(daemon.RetireOptions{Bucket: home})
 	end()
 	r.startProcesses()
@@ -288,8 +299,8 @@ func (r *run) loseHome(stopUsers func()) {
 }
 
 // wipeHome empties the home. From now on the judge and new processes take the second bucket for it.
-func (r *run) wipeHome() {
+func (r *run) wipeHome(notes ...takenObjects) {
 	defer r.suspendLaws()()
-	r.takeObjects(home, "", "")
+	r.takeObjects(home, "", "", notes...)
 	r.s.locked(func() { r.shape.buckets[core.Standard] = []string{second} })
 }

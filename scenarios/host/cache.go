@@ -2,13 +2,19 @@ package host
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"slices"
 
 	"github.com/aws/aws-sdk-go-v2/credentials"
 
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
 	"nova/prod/cache"
+	"nova/prod/s3store"
+	"nova/sim/world"
 )
 
 // serveCache runs an object cache before the buckets until ctx ends.
@@ -33,4 +39,39 @@ func (r *run) serveCache(ctx context.Context) {
 		r.throughCache.Add(1)
 		proxy.ServeHTTP(w, q)
 	}))
+}
+
+// fillCache reads parts of some objects through the cache. Again repeats that: the cache must return the
+// bytes that the bucket has, and none of an object that auditors have deleted through it.
+func (r *run) fillCache() (again func()) {
+	var reads []core.Op
+	var cluster format.Membership
+	r.s.locked(func() {
+		row, _ := r.s.world.Meta.Lookup(keys.ClusterKey)
+		cluster, _ = format.DecodeMembership(row.Val) // No fault damages the row.
+		for b := r.s.world.Bucket(home); b.Len() > 0 && len(reads) < 24; {
+			o := b.Object(r.rng.IntN(b.Len()))
+			at, from := core.Obj{Store: home, Key: o.Key}, r.rng.Int64N(o.Size())
+			reads = append(reads, core.ReadRange(at, 0, pick(r.rng, from+1, o.Size())), core.ReadRange(at, from, o.Size()-from))
+		}
+	})
+	again = func() {
+		config := r.config(&process{name: "reader"}).S3
+		config.URL = "http://cache"
+		end, err := s3store.Connect(config)
+		if err != nil {
+			panic(err)
+		}
+		defer end.Close()
+		store, _ := end.Store(home, s3store.Bucket{Name: home}) // The name is valid.
+		for _, op := range reads {
+			want := r.s.apply(op, world.When{Admitted: now()})
+			op.Key = cluster.ID + "/" + op.Key
+			if got, err := store.Do(context.Background(), op, nil); got.Outcome != core.Absent && (got.Outcome != want.Outcome || got.Val != want.Val) {
+				r.s.blame(fmt.Sprintf("%v: the bucket answers %v, and the cache %v with other bytes: %v", &op, want.Outcome, got.Outcome, err))
+			}
+		}
+	}
+	again()
+	return again
 }

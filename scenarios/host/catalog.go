@@ -23,6 +23,7 @@ type window struct {
 // version is one value of a row.
 type version struct {
 	from   moment
+	at     core.Ms
 	exists bool
 	val    string
 	rev    int64 // that the change log must have before a client learns of the value
@@ -34,7 +35,8 @@ type catalog struct {
 	now    moment
 	stale  moment // since when processes of a lost metastore run; 0: none do
 	rows   map[string][]version
-	logged int64 // the highest stamp that the change log of this generation has had
+	toldOf map[string]moment // the newest version of each row that an answer has shown
+	logged int64             // the highest stamp that the change log of this generation has had
 }
 
 func isCatalogued(key string) bool {
@@ -63,7 +65,7 @@ func (c *catalog) end(w window) window {
 }
 
 func (c *catalog) add(key string, v version) {
-	v.from = c.tick()
+	v.from, v.at = c.tick(), now()
 	c.rows[key] = append(c.versions(key), v)
 }
 
@@ -120,6 +122,9 @@ func (c *catalog) during(key string, w window) (found []version) {
 func (c *catalog) had(key string, w window, fits func(version) bool) bool {
 	for _, v := range c.during(key, w) {
 		if v.rev <= c.logged && fits(v) {
+			if c.stale == 0 && w.fresh == w.call {
+				c.toldOf[key] = max(c.toldOf[key], v.from)
+			}
 			return true
 		}
 	}

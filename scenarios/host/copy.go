@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/sim/world"
@@ -15,9 +16,6 @@ import (
 // It reports whether one of the two can go on without a restore.
 func (r *run) startCopy() (usable bool) {
 	s, original := r.s, r.s.address
-	// An exception (docs/losses.md): a store that fails while the copy starts.
-	defer r.net.faulty.Store(r.net.faulty.Swap(false))
-	time.Sleep(longestFault)
 	restarted := []*node{pick(r.rng, r.stars...), pick(r.rng, r.auditors...)}[:1+r.rng.IntN(2)]
 	old := r.processes()
 	quiet := time.Duration(r.rng.IntN(500)) * time.Millisecond // A logged change leaves the copy no chance.
@@ -32,6 +30,13 @@ func (r *run) startCopy() (usable bool) {
 	time.Sleep(20 * time.Millisecond)
 
 	copied := &metaAddress{connection: 1}
+	// An exception (docs/losses.md): until it has its term, the copy reaches the log and the terms in the standard buckets.
+	s.spares.Store(new(func(p *process, q *s3Request) (starting bool) {
+		s.locked(func() { starting = p != nil && p.address == copied && copied.unjudged != nil })
+		_, isData := ownKey(q.key)
+		return starting && !isData && slices.Contains(r.shape.buckets[core.Standard], q.bucket)
+	}))
+	defer s.spares.Store(nil)
 	s.locked(func() {
 		copied.unjudged = &world.World{Meta: snapshotFrom(&s.world.Meta, s.world.Meta.Rev())}
 		meta := &copied.unjudged.Meta
@@ -39,6 +44,7 @@ func (r *run) startCopy() (usable bool) {
 		copied.changed = func() {
 			if stamp, _ := meta.Lookup(keys.StampKey); termIn(meta).Current > proposed || stamp.Rev > rev {
 				original.unjudged, copied.unjudged = &world.World{Meta: s.world.Meta}, nil
+				s.address, copied.changed = copied, nil
 				r.follow(*meta)
 			}
 		}
@@ -46,22 +52,24 @@ func (r *run) startCopy() (usable bool) {
 	})
 	time.Sleep(2 * time.Second)
 
-	var won bool
 	s.locked(func() {
-		if won = copied.unjudged == nil; !won {
+		if copied.unjudged != nil { // Its processes may still win.
 			s.address = original
 		}
-		usable = won || s.hasTermOf(&s.world.Meta)
 	})
-	losers := old
-	if !won {
-		losers = slices.DeleteFunc(r.processes(), func(p *process) bool { return slices.Contains(old, p) })
-	}
-	r.log.Info("a copy of the metastore was started", "won", won, "usable", usable)
-	if usable {
-		r.awaitEnd(losers, "the other copy of its metastore took over")
-		s.locked(func() { r.told.stale = 0 })
-	}
+	r.eventually("the processes of one of two metastores have ended", func() (ended bool) {
+		s.locked(func() {
+			ended = !slices.ContainsFunc(slices.Concat(r.stars, r.auditors), func(n *node) bool { return n.p.Load().address != s.address })
+		})
+		return ended
+	})
+	s.locked(func() {
+		copied.down = s.address != copied
+		if usable = !copied.down || s.hasTermOf(&s.world.Meta); usable {
+			r.told.stale = 0
+		}
+	})
+	r.log.Info("a copy of the metastore was started", "won", !copied.down, "usable", usable)
 	return usable
 }
 

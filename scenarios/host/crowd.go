@@ -45,7 +45,7 @@ var crowdKinds = []func(*crowd){
 func (l Life) runWithACrowd(n uint64) Report {
 	l.shape = drawShape(l.Seed)
 	s := &l.shape
-	s.weather, s.hurried, s.http1, s.staging = calm, true, true, false
+	s.weather, s.staging = calm, false
 	s.process, s.socketBuffer = 16<<20, 64<<10
 	s.reads, s.answers, s.requests = 512<<10, 0, 0
 	if n%2 == 1 { // Then readers lack only the memory for chunks, and fetch all of them.
@@ -54,7 +54,7 @@ func (l Life) runWithACrowd(n uint64) Report {
 	s.batch = daemon.BatchLimits{Slot: 128 << 10, PerSecond: s.batch.PerSecond}
 	l.Dials = func(d *core.Dials) {
 		d.PartMax, d.OutputCap, d.SizeTrigger = 1<<20, 1<<20, 256<<10
-		d.AgeCap[core.Standard], d.SpreadSlots = 60_000, 32
+		d.AgeCap[core.Standard], d.SpreadSlots = 6000, 32
 	}
 	r := l.begin()
 	c := &crowd{r: r}
@@ -83,7 +83,7 @@ func (c *crowd) createStreams() (topics []*topic) {
 	defer u.over.CloseIdleConnections()
 	for _, name := range []string{"ordinary", "history", "uploads", "chat0", "chat1", "chat2"} {
 		topics = append(topics, &topic{name: name})
-		q := request{method: http.MethodPut, path: streamPath(name), to: leader}
+		q := request{method: http.MethodPut, path: u.streamPath(name), to: leader}
 		if x := call[nothing](u, q, settings{}.json(), nil); x.err != nil {
 			c.r.s.blame("nothing is wrong, and a stream is not created: " + x.err.Error())
 		}
@@ -120,7 +120,7 @@ func (c *crowd) replay(u *user) *exchange {
 	if media == s2.Session {
 		header[0] = "Content-Type"
 	}
-	return u.send(request{method: http.MethodGet, path: streamPath(c.history.name) + "/records?seq_num=0", header: header})
+	return u.send(request{method: http.MethodGet, path: u.streamPath(c.history.name) + "/records?seq_num=0", header: header})
 }
 
 // slowReaders must each get half of what their links take.
@@ -186,10 +186,10 @@ func (c *crowd) upload(u *user, stalls context.Context) {
 	b := u.plainBatch(bulkRecords+2, bulkBytes)
 	var ack s2.AppendAck
 	x := call(u, request{
-		method: http.MethodPost, path: streamPath(c.uploads.name) + "/records",
+		method: http.MethodPost, path: u.streamPath(c.uploads.name) + "/records",
 		header: []string{"Content-Type", s2.Protobuf.ContentType()}, body: &link{bytes.NewReader(b.EncodeProto()), stalls},
 	}, "", &ack)
-	x.judgeAppend(c.uploads, b, ack, x.err)
+	x.judgeAppend(b, ack, x.err)
 }
 
 // slowWriters must not wait for each other: the bytes that they send fit into the pools.
@@ -217,7 +217,7 @@ func (c *crowd) idleSessions() {
 		body, to := io.Pipe()
 		context.AfterFunc(c.until, func() { _ = to.Close() })
 		header := []string{"Content-Type", s2.Session.ContentType()}
-		x := u.send(request{method: http.MethodPost, path: streamPath(c.uploads.name) + "/records", header: header, body: body})
+		x := u.send(request{method: http.MethodPost, path: u.streamPath(c.uploads.name) + "/records", header: header, body: body})
 		defer x.close()
 		if took := time.Since(began); took > time.Second {
 			c.r.s.blame(fmt.Sprintf("%s: a session waited %v for its answer", x.what, took))

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"nova/core/format"
-	"nova/core/keys"
 	"nova/prod/s2"
 	"nova/sim/world"
 )
@@ -39,39 +38,33 @@ func (l *ledger) judgeSecrecy(c *world.Change) {
 	}
 }
 
-// plaintext returns the bytes of a plain stream's chunk, and the decrypted records of an encrypted
-// one's. It is a second reader of the stored form, written from the documentation of
-// prod/daemon/internal/records and prod/internal/encrypt.
-func (l *ledger) plaintext(stream uint64, chunk string) string {
-	var d format.Stream
-	for _, v := range l.versions(keys.Stream(stream)) {
-		if v.exists {
-			d, _ = format.DecodeStream(v.val) // The laws judge the encoding.
-		}
-	}
-	if d.Cipher == format.Plain {
-		return chunk
-	}
-	var all []byte
+// decodeChunk returns the timestamps and the plain bodies of a chunk's records. It is a second reader of
+// the stored form, written from the documentation of prod/daemon/internal/records and prod/internal/encrypt.
+func (l *ledger) decodeChunk(stream uint64, chunk string) (stamps []uint64, bodies [][]byte) {
+	d := l.descriptor(stream)
 	rest := bytes.NewBufferString(chunk[1:])
 	number := func() int {
 		n, _ := binary.ReadUvarint(rest) // A short chunk fails to decrypt.
 		return int(n)
 	}
-	for rest.Len() > 0 {
-		_, headers := number(), number()
+	for stamp := uint64(0); rest.Len() > 0; {
+		stamp += uint64(number())
+		headers := number()
 		for range 2 * headers {
 			rest.Next(number())
 		}
-		if body := rest.Next(number()); headers == 0 {
+		body := rest.Next(number())
+		if d.Cipher != format.Plain && (headers == 0 || bytes.Contains(body, []byte(mark))) {
 			plain, err := decrypt(body, "nova/1/"+d.Bucket+"/"+d.Name)
-			if err != nil {
-				l.sayf("a record of stream %d is not encrypted with its sender's key: %v", stream, err)
+			nonce := string(body[:min(len(body), 19)])
+			if other, used := l.nonces[nonce]; err != nil || used && !bytes.Equal(other, body) {
+				l.sayf("a record of stream %d is not encrypted with its sender's key and a nonce of its own: %v", stream, err)
 			}
-			all = append(all, plain...)
+			l.nonces[nonce], body = body, plain
 		}
+		stamps, bodies = append(stamps, stamp), append(bodies, body)
 	}
-	return string(all)
+	return stamps, bodies
 }
 
 func decrypt(body []byte, info string) ([]byte, error) {

@@ -13,17 +13,6 @@ import (
 	"nova/prod/s2"
 )
 
-// rowsUnder returns the rows with a prefix.
-func (r *run) rowsUnder(prefix string) (rows []core.Row) {
-	r.s.locked(func() {
-		r.s.world.Meta.Range(prefix, keys.PrefixEnd(prefix), func(row core.Row) bool {
-			rows = append(rows, row)
-			return true
-		})
-	})
-	return rows
-}
-
 // Streams expire together, so that their tombstones share revisions, stamps and notices.
 func TestStreamsDieTogether(t *testing.T) {
 	bubble(t, 1, func(l Life) Report {

@@ -1,8 +1,11 @@
 package host
 
 import (
+	"bytes"
 	"fmt"
+	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -24,9 +27,13 @@ type ledger struct {
 	streams map[uint64]*journey // by id
 	judged  []law.Change        // what the judge was told, for that of the next metastore
 
-	slots            int // replicas that were written with records
-	doomedBasins     map[string]bool
-	encrypted, onUse bool // see shape
+	slots        int // replicas that were written with records
+	doomedBasins map[string]bool
+	encrypted    bool // see shape
+	weather      weather
+	edits        map[string][]*edit // by the key of a name or a basin
+	nonces       map[string][]byte  // the record that each has encrypted
+	drawn        map[string]bool    // see noteDrawn
 }
 
 // sentBatch is a batch that a client has sent once. A line is a batch of one record.
@@ -59,10 +66,12 @@ type chain struct {
 
 // place is where a slot has a batch. The slot may never be committed.
 type place struct {
-	batch *sentBatch
-	chain chain
-	chunk law.Ack
-	first uint64
+	batch  *sentBatch
+	chain  chain
+	chunk  law.Ack
+	first  uint64
+	stamps []uint64 // as stored: a reader raises them to that of the record before
+	at     core.Ms  // when the slot was written
 }
 
 // journey is what is known of one stream.
@@ -78,8 +87,9 @@ type journey struct {
 
 func newLedger(s *stores) *ledger {
 	return &ledger{
-		s: s, catalog: catalog{rows: map[string][]version{}},
+		s: s, catalog: catalog{rows: map[string][]version{}, toldOf: map[string]moment{}},
 		streams: map[uint64]*journey{}, doomedBasins: map[string]bool{},
+		edits: map[string][]*edit{}, nonces: map[string][]byte{}, drawn: map[string]bool{},
 	}
 }
 
@@ -102,7 +112,7 @@ func (l *ledger) sends(in s2.AppendInput, previous *sentBatch) *sentBatch {
 		r := &in.Records[i]
 		if i == 0 {
 			r.Body = fmt.Appendf(nil, "%s%d>%s", mark, b.id, r.Body)
-		} else if _, isCommand := r.Command(); !isCommand {
+		} else if _, isCommand := r.Command(); !isCommand && r.Body != nil {
 			r.Body = fmt.Appendf(nil, "%d.%d %s", b.id, i, r.Body)
 		}
 	}
@@ -119,6 +129,8 @@ func (l *ledger) changed(c *world.Change) {
 	switch {
 	case c.Kind == world.RowPut && strings.HasPrefix(c.Key, "stream/"):
 		l.judgeDescriptor(c)
+	case c.Kind == world.RowPut && strings.HasPrefix(c.Key, "basin/"):
+		l.judgeBasin(c)
 	case c.Kind == world.RowPut && strings.HasPrefix(c.Key, "name/"):
 		if in, _, err := keys.ParseName(c.Key); err == nil && l.doomedBasins[in] {
 			l.asks(law.Ask{Stream: version{val: c.Val}.streamID(), Delete: true})
@@ -156,28 +168,35 @@ func (l *ledger) noteSlot(c *world.Change) {
 	}
 	l.slots += min(tail.Footer.Len(), 1)
 	for _, f := range tail.Footer.Chunks() {
-		p := place{chain: chain{star, epoch}, first: f.First}
+		p := place{chain: chain{star, epoch}, first: f.First, at: now()}
 		p.chunk = law.Ack{Stream: f.Stream, First: f.First, Count: f.Count, CRC: f.CRC}
-		for _, text := range strings.Split(l.plaintext(f.Stream, c.Object.Body.Read(f.Off, f.Len)), mark)[1:] {
-			var id int
-			if _, err := fmt.Sscanf(text, "%d>", &id); err != nil || id < 1 || id > len(l.batches) {
-				l.sayf("slot %s has a record that nobody sent: %.40q", c.Key, text)
+		stamps, bodies := l.decodeChunk(f.Stream, c.Object.Body.Read(f.Off, f.Len))
+		for i, body := range bodies {
+			_, text, marked := bytes.Cut(body, []byte(mark))
+			if !marked {
+				continue
+			}
+			number, _, _ := bytes.Cut(text, []byte(">"))
+			id, err := strconv.Atoi(string(number))
+			if err != nil || id < 1 || id > len(l.batches) || i+len(l.batches[id-1].Records) > len(bodies) {
+				l.sayf("slot %s has a record that nobody sent, or part of a batch: %.40q", c.Key, text)
 				return
 			}
 			p.batch = l.batches[id-1]
+			p.stamps = stamps[i : i+len(p.batch.Records)]
 			p.batch.places = append(p.batch.places, p)
 			l.stream(f.Stream).places[p.first] = append(l.stream(f.Stream).places[p.first], p)
 			p.first += uint64(len(p.batch.Records))
-			l.noteTrims(p.batch, f.Stream)
+			l.noteTrims(p.batch, f.Stream, p.first)
 		}
 	}
 }
 
 // noteTrims tells the judge of a batch's trims. Only its slot shows which stream of the name it has met.
-func (l *ledger) noteTrims(b *sentBatch, stream uint64) {
+func (l *ledger) noteTrims(b *sentBatch, stream, end uint64) {
 	for _, r := range b.Records {
 		if c, ok := r.Command(); ok && c.Name == s2.Trim {
-			l.asks(law.Ask{Stream: stream, Trim: c.First})
+			l.asks(law.Ask{Stream: stream, Trim: min(c.First, end)})
 		}
 	}
 }
@@ -186,6 +205,8 @@ func (l *ledger) noteTrims(b *sentBatch, stream uint64) {
 // not deleted before the batch was sent.
 func (l *ledger) acknowledges(b *sentBatch, stream uint64) {
 	b.fate, b.ackedAt = acknowledged, time.Now()
+	l.noteFields("batch ", reflect.ValueOf(b.AppendInput))
+	l.noteFields("record ", reflect.ValueOf(b.Records[0]))
 	if len(b.places) == 0 {
 		l.sayf("batch %d is acknowledged, and is in no store", b.id)
 		return
@@ -209,9 +230,21 @@ func isLive(v version) bool {
 }
 
 // id is that of the stream with a name; 0: there is none.
-func (l *ledger) id(name string) uint64 {
-	r, _ := l.s.world.Meta.Lookup(keys.Name(basin, name))
+func (l *ledger) id(name string) uint64 { return l.idOf(&topic{name: name}) }
+
+func (l *ledger) idOf(t *topic) uint64 {
+	r, _ := l.s.world.Meta.Lookup(keys.Name(t.in(), t.name))
 	return version{val: r.Val}.streamID()
+}
+
+// descriptor is the last that a stream has had.
+func (l *ledger) descriptor(stream uint64) (d format.Stream) {
+	for _, v := range l.versions(keys.Stream(stream)) {
+		if v.exists {
+			d, _ = format.DecodeStream(v.val) // The laws judge the encoding.
+		}
+	}
+	return d
 }
 
 // lives reports whether a stream exists, and is not deleted.
@@ -248,6 +281,15 @@ func (l *ledger) follow(meta *world.Meta) {
 		seen := len(j.answers) > 0 && id != 0 // Stream 0 has the refusals that created no stream.
 		if lives := l.lives(id); j.deleted && lives || seen && !j.doomed && !lives {
 			l.sayf("stream %d exists: %v; its client was told otherwise", id, lives)
+		}
+	}
+	for key, versions := range l.rows {
+		row, _ := meta.Lookup(key)
+		same := func(v version) bool {
+			return v.val == row.Val || strings.HasPrefix(key, "stream/") && !isLive(v) && !isLive(version{val: row.Val})
+		}
+		if n, told := l.toldOf[key]; told && !slices.ContainsFunc(versions, func(v version) bool { return v.from >= n && same(v) }) {
+			l.sayf("row %s is %q again, and a client was told of a later value", key, row.Val)
 		}
 	}
 	l.catalog.follow(meta)

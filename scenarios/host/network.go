@@ -45,19 +45,20 @@ const (
 	metastoreFull
 	metastoreNearlyFull
 	auditorRestarted     // in good order
+	bodyDamaged          // a byte of a slot or a settled object changes on its way to a reader
 	numFaults        int = iota
 )
 
 var faultNames = [numFaults]string{"slow request", "request lost", "answer lost", "landed late", "keep-alive broke", "process froze",
 	"star killed", "auditor killed", "metastore away", "store away", "store hung", "store empty", "refused once", "busy once", "body broke", "client left", "client cut", "star cut",
 	"star restarted", "slow answer", "key refused", "page cut", "complete failed", "bucket away", "log slow", "cache away",
-	"metastore reconnected", "metastore full", "metastore nearly full", "auditor restarted"}
+	"metastore reconnected", "metastore full", "metastore nearly full", "auditor restarted", "body damaged"}
 
 func (f fault) String() string { return faultNames[f] }
 
 // odds is how often a request is struck, in parts of a thousand.
 var odds = map[fault]int{slowRequest: 20, requestLost: 8, answerLost: 8, landedLate: 6, keepAliveBroke: 15, refusedOnce: 2, busyOnce: 4, bodyBroke: 10, clientCut: 5,
-	clientLeft: 30, slowAnswer: 20, keyRefused: 150, pageCut: 100, completeFailed: 100}
+	clientLeft: 30, slowAnswer: 20, keyRefused: 150, pageCut: 100, completeFailed: 100, bodyDamaged: 15}
 
 // network is what lies between the processes of a run, and what goes wrong there.
 type network struct {
@@ -191,11 +192,12 @@ func (n *network) metaWay(p *process) way {
 
 // process is one process of the cluster, as far as the network sees it.
 type process struct {
-	name   string
-	ahead  core.Ms      // of the true time, by its clock
-	runs   atomic.Bool  // it has opened the cluster, and not ended
-	frozen atomic.Int64 // until this true time, in ns
-	cut    atomic.Int64 // from the metastore, until this true time, in ns
+	name    string
+	address *metaAddress // that it was last given; the lock of the stores guards it
+	ahead   core.Ms      // of the true time, by its clock
+	runs    atomic.Bool  // it has opened the cluster, and not ended
+	frozen  atomic.Int64 // until this true time, in ns
+	cut     atomic.Int64 // from the metastore, until this true time, in ns
 }
 
 // freeze stops a process for a while: nothing goes out of it, and nothing in.

@@ -3,8 +3,11 @@ package host
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
+	"nova/core/keys"
 	"nova/core/law"
 	"nova/prod/daemon"
 )
@@ -57,8 +60,20 @@ func (r *run) expect(caused func(law.Breach) bool) (end func()) {
 	return func() { r.s.locked(func() { r.s.expected = nil; r.follow(r.s.world.Meta) }) }
 }
 
-// lacksBytes reports whether a violation says that records are not where their ref leads.
-func lacksBytes(b law.Breach) bool { return b.Law == law.Bytes || b.Law == law.Acked }
+// takenObjects has the keys of the objects that a run has taken from a bucket.
+type takenObjects map[string]bool
+
+// lacks reports whether a violation is about records whose ref leads to one of some settled objects.
+func (l *ledger) lacks(taken takenObjects, b law.Breach) bool {
+	var first uint64
+	if _, err := fmt.Sscanf(strings.TrimPrefix(b.What, "acknowledged "), "records [%d,", &first); err != nil {
+		return false
+	}
+	return slices.ContainsFunc(l.liveEntries(), func(e settledEntry) bool {
+		named := b.Law == law.Bytes && b.Key == e.row || b.Law == law.Acked && b.Key == keys.Stream(e.stream)
+		return named && e.First <= first && first < e.End() && taken[e.object]
+	})
+}
 
 // retire retires a bucket, which must lose nothing.
 func (r *run) retire(o daemon.RetireOptions) {

@@ -62,7 +62,7 @@ func liveWithAnOperator(t *testing.T, l Life) Report {
 func liveWithTask(t *testing.T, l Life, task func(*operation)) Report {
 	o := &operation{t: t, draw: newRand(l.Seed, 5)}
 	l.shape = drawShape(l.Seed)
-	l.shape.weather, l.shape.hurried, l.shape.unprobed = stormy, false, true
+	l.shape.weather, l.shape.unprobed = stormy, true
 	l.shape.tokens, l.shape.encrypted = false, false
 	l.shape.buckets = [core.Classes][]string{{home, second}, {"exp"}}
 	o.run = l.begin()
@@ -80,6 +80,7 @@ func liveWithTask(t *testing.T, l Life, task func(*operation)) Report {
 	task(o)
 	o.stopUsers()
 	o.readNumbers()
+	o.lossAccepted = len(o.accepted.Ranges) > 0
 	return o.end(topics)
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"nova/core"
 	"nova/internal/model"
 	"nova/prod/s2"
 )
@@ -19,18 +18,8 @@ type answer struct {
 	implies uint64 // the answer is right only if the stream has come so far
 	// batches are those of which the answer shows records without their sequence numbers.
 	batches []int
-	// stamps are the timestamps that the answer gives to records.
-	stamps []s2.Position
 	// judge compares the answer with the model.
 	judge func(*reference, answer) error
-}
-
-// lastRecord turns an end of a stream into the position of the record before it.
-func lastRecord(end s2.Position) []s2.Position {
-	if end.SeqNum == 0 {
-		return nil
-	}
-	return []s2.Position{{SeqNum: end.SeqNum - 1, Timestamp: end.Timestamp}}
 }
 
 // reference is one stream in the reference model, with its batches in the order that the stores show.
@@ -44,14 +33,14 @@ type reference struct {
 }
 
 // judgeAnswers compares all answers with the reference model, and returns their number.
-func (l *ledger) judgeAnswers(skew core.Ms) (judged int) {
+func (l *ledger) judgeAnswers() (judged int) {
 	in := map[*sentBatch]bool{}
 	for id, j := range l.streams {
 		if len(j.answers) == 0 { // Only a directed test has used it.
 			continue
 		}
 		ref := &reference{id: id, l: l, entries: map[*sentBatch]model.Entry{}}
-		if err := ref.build(j, skew); err != nil {
+		if err := ref.build(j); err != nil {
 			l.sayf("stream %d: %v", id, err)
 			return judged
 		}
@@ -73,11 +62,11 @@ func (l *ledger) judgeAnswers(skew core.Ms) (judged int) {
 	return judged
 }
 
-// batchAt returns the batch that a stream has at a sequence number, or nil. If slots have several
+// placeAt returns the batch that begins at a sequence number, if any. If slots have several
 // there, the chain that was absorbed decides, then an acknowledgement, then the later write.
-func (j *journey) batchAt(seq uint64) *sentBatch {
+func (j *journey) placeAt(seq uint64) place {
 	if len(j.places[seq]) == 0 {
-		return nil
+		return place{}
 	}
 	var absorbed chain
 	for _, w := range slices.Backward(j.absorbed) {
@@ -100,12 +89,12 @@ func (j *journey) batchAt(seq uint64) *sentBatch {
 			best = p
 		}
 	}
-	return best.batch
+	return best
 }
 
 // build appends the stream's batches to the model, which must accept each.
-func (ref *reference) build(j *journey, skew core.Ms) error {
-	told, shows, stamps := uint64(0), "an absorb", map[uint64]uint64{}
+func (ref *reference) build(j *journey) error {
+	told, shows := uint64(0), "an absorb"
 	for _, a := range j.answers {
 		if end := max(a.reaches, a.implies); end > told {
 			told, shows = end, a.what
@@ -115,18 +104,15 @@ func (ref *reference) build(j *journey, skew core.Ms) error {
 				continue
 			}
 			for _, p := range ref.l.batches[id-1].places {
-				if p.chunk.Stream == ref.id && j.batchAt(p.first) == p.batch && p.first >= told {
+				if p.chunk.Stream == ref.id && j.placeAt(p.first).batch == p.batch && p.first >= told {
 					told, shows = p.first+1, a.what
 				}
 			}
 		}
-		for _, p := range a.stamps {
-			stamps[p.SeqNum] = p.Timestamp
-		}
 	}
 	end := max(told, j.absorbedEnd())
 	for next := uint64(0); next < end; next = ref.Tail().Next {
-		b := j.batchAt(next)
+		b := j.placeAt(next).batch
 		if b == nil {
 			return fmt.Errorf("it has come to %d, and no slot has a batch at %d", end, next)
 		}
@@ -142,41 +128,37 @@ func (ref *reference) build(j *journey, skew core.Ms) error {
 		case b.previous != nil && !follows:
 			return fmt.Errorf("batch %d is at %d without batch %d of its session before it", b.id, next, b.previous.id)
 		}
-		if err := ref.append(b, stamps, skew); err != nil {
+		if err := ref.append(j.placeAt(ref.Tail().Next)); err != nil {
 			return fmt.Errorf("batch %d at %d: %w", b.id, next, err)
 		}
 	}
 	if !ref.l.lives(ref.id) {
-		ref.addUndecided(j, stamps, skew)
+		ref.addUndecided(j)
 	}
 	return nil
 }
 
 // addUndecided appends the batches that may have been committed just before the stream's deletion.
 // No absorb shows them, but a refusal may tell a fencing token that one of them has set.
-func (ref *reference) addUndecided(j *journey, stamps map[uint64]uint64, skew core.Ms) {
+func (ref *reference) addUndecided(j *journey) {
 	for {
-		b := j.batchAt(ref.Tail().Next)
+		b := j.placeAt(ref.Tail().Next).batch
 		_, twice := ref.entries[b]
-		if b == nil || twice || b.fate != undecided || ref.append(b, stamps, skew) != nil {
+		if b == nil || twice || b.fate != undecided || ref.append(j.placeAt(ref.Tail().Next)) != nil {
 			return
 		}
 	}
 }
 
-// append gives a batch to the model. A record without a timestamp gets the one that clients saw,
-// which must not be from before it was sent.
-func (ref *reference) append(b *sentBatch, stamps map[uint64]uint64, skew core.Ms) error {
-	first := ref.Tail().Next
+// append gives a batch to the model.
+func (ref *reference) append(p place) error {
+	b, first := p.batch, p.first
+	if !ref.l.fitsTimestamps(p, ref.Tail().Timestamp) {
+		return fmt.Errorf("it was sent at %d, and no setting of its stream gives it the timestamps %v", b.sentAt, p.stamps)
+	}
 	batch := b.conditions()
+	batch.Timestamps = p.stamps
 	for i, r := range b.Records {
-		stamp, seen := stamps[first+uint64(i)]
-		if r.Timestamp != nil {
-			stamp = *r.Timestamp
-		} else if seen && (stamp < uint64(b.sentAt-skew) || stamp > uint64(now())) {
-			return fmt.Errorf("it was sent at %d, and has arrived at %d", b.sentAt, stamp)
-		}
-		batch.Timestamps = append(batch.Timestamps, stamp)
 		if c, ok := r.Command(); ok && c.Name == s2.Fence {
 			batch.Commands = append(batch.Commands, model.Command{Record: uint64(i), Fence: &c.Token})
 		} else if ok {
@@ -236,7 +218,7 @@ func (ref *reference) judgeTail(w window, tail s2.Position) error {
 }
 
 func tailAnswer(tail s2.Position) answer {
-	return answer{what: "a tail", reaches: tail.SeqNum, stamps: lastRecord(tail), judge: func(ref *reference, a answer) error {
+	return answer{what: "a tail", reaches: tail.SeqNum, judge: func(ref *reference, a answer) error {
 		return ref.judgeTail(a.window, tail)
 	}}
 }
@@ -246,7 +228,6 @@ func ackAnswer(first, last *sentBatch, ack s2.AppendAck) answer {
 	return answer{
 		what:    fmt.Sprintf("the acknowledgement of batches %d to %d", first.id, last.id),
 		reaches: ack.Tail.SeqNum,
-		stamps:  slices.Concat([]s2.Position{ack.Start}, lastRecord(ack.End), lastRecord(ack.Tail)),
 		judge: func(ref *reference, a answer) error {
 			if _, in := ref.entries[last]; !in {
 				return errors.New("they are not in the stream")

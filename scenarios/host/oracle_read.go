@@ -26,6 +26,11 @@ type reading struct {
 	tails   []s2.Position
 	err     error
 	prompt  bool // nothing is wrong in the cluster, so a follower gets each record soon
+
+	raw       bool       // bytes that are not UTF-8 are replaced
+	resumed   bool       // by Last-Event-ID
+	event     s2.EventID // that follows from the records
+	oversized bool       // a batch was beyond the limits
 }
 
 // promptly is how soon a follower gets an acknowledged record while nothing is wrong.
@@ -40,7 +45,7 @@ func (d *reading) answer() answer {
 	}
 	for _, r := range d.records {
 		if d.media != s2.Text {
-			a.reaches, a.stamps = max(a.reaches, r.SeqNum+1), append(a.stamps, r.Position)
+			a.reaches = max(a.reaches, r.SeqNum+1)
 			continue
 		}
 		var id int
@@ -49,7 +54,7 @@ func (d *reading) answer() answer {
 		}
 	}
 	for _, tail := range d.tails {
-		a.reaches, a.stamps = max(a.reaches, tail.SeqNum), append(a.stamps, lastRecord(tail)...)
+		a.reaches = max(a.reaches, tail.SeqNum)
 	}
 	return a
 }
@@ -57,13 +62,19 @@ func (d *reading) answer() answer {
 // needsARecord reports whether the read is out of range if it begins at the tail.
 func (d *reading) needsARecord() bool {
 	bounded := d.isUnary() || d.ask.Count != nil || d.ask.Bytes != nil || d.ask.Until != nil
-	return bounded && (d.ask.Wait == nil || *d.ask.Wait == 0)
+	return bounded && !d.resumed && (d.ask.Wait == nil || *d.ask.Wait == 0)
 }
 
 func (d *reading) isUnary() bool { return d.media == s2.JSON || d.media == s2.Protobuf }
 
 // judge requires a state of the model in which the read, begun there, brings what it has brought.
 func (d *reading) judge(ref *reference, a answer) error {
+	if d.oversized {
+		return errors.New("a batch has over 1000 records, or over 1 MiB")
+	}
+	if err := d.judgeWait(); err != nil {
+		return err
+	}
 	for _, tail := range d.tails {
 		if err := ref.judgeTail(a.window, tail); err != nil {
 			return err
@@ -82,6 +93,22 @@ func (d *reading) judge(ref *reference, a answer) error {
 		}
 	}
 	return err
+}
+
+// judgeWait requires that a read which no bound has ended waits as long as it was asked to.
+func (d *reading) judgeWait() error {
+	full := d.ask.Count != nil && uint64(len(d.records)) == *d.ask.Count || d.isUnary() && len(d.records) > 0
+	if d.err != nil || full || d.ask.Wait == nil || d.ask.Bytes != nil || d.ask.Until != nil {
+		return nil
+	}
+	quiet := d.ended.Sub(d.began)
+	if d.prompt && len(d.arrived) > 0 {
+		quiet = d.ended.Sub(d.arrived[len(d.arrived)-1])
+	}
+	if quiet < *d.ask.Wait-10*time.Millisecond || d.prompt && quiet > *d.ask.Wait+promptly {
+		return fmt.Errorf("it ends after %v without a record", quiet)
+	}
+	return nil
 }
 
 // expiry returns the end of the records that are too old for the read, and of those that it may
@@ -154,7 +181,7 @@ func (d *reading) judgeFrom(ref *reference, state model.State, gone, mayBeGone u
 	var size uint64
 	fits := func(count int, r *s2.SequencedRecord) bool {
 		return (d.ask.Count == nil || uint64(count) < *d.ask.Count) &&
-			(d.ask.Bytes == nil || size+uint64(r.MeteredSize()) <= *d.ask.Bytes) &&
+			(d.ask.Bytes == nil || size+uint64(meteredSize(r.Record)) <= *d.ask.Bytes) &&
 			(d.ask.Until == nil || r.Timestamp < *d.ask.Until)
 	}
 	next = max(next, gone)
@@ -173,7 +200,7 @@ func (d *reading) judgeFrom(ref *reference, state model.State, gone, mayBeGone u
 		if d.prompt && !acked.IsZero() && d.arrived[i].Sub(acked) > promptly && d.arrived[i].Sub(d.began) > promptly {
 			return fmt.Errorf("record %d came %v after its acknowledgement", next, d.arrived[i].Sub(acked))
 		}
-		size += uint64(ref.records[next].MeteredSize())
+		size += uint64(meteredSize(ref.records[next].Record))
 		next++
 	}
 	if d.err != nil || d.isUnary() && len(d.records) > 0 && len(d.tails) == 0 { // One batch may stop short.
@@ -199,6 +226,9 @@ func (d *reading) same(got, want *s2.SequencedRecord) bool {
 	if d.media == s2.Text {
 		return d.shows(want) && bytes.Equal(got.Body, want.Body)
 	}
-	sameHeader := func(a, b s2.Header) bool { return bytes.Equal(a.Name, b.Name) && bytes.Equal(a.Value, b.Value) }
-	return got.Position == want.Position && bytes.Equal(got.Body, want.Body) && slices.EqualFunc(got.Headers, want.Headers, sameHeader)
+	equal := func(got, want []byte) bool {
+		return bytes.Equal(got, want) || d.raw && bytes.Equal(bytes.ReplaceAll(got, []byte("\ufffd"), nil), bytes.ToValidUTF8(want, nil))
+	}
+	sameHeader := func(a, b s2.Header) bool { return equal(a.Name, b.Name) && equal(a.Value, b.Value) }
+	return got.Position == want.Position && equal(got.Body, want.Body) && slices.EqualFunc(got.Headers, want.Headers, sameHeader)
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"time"
 
@@ -21,42 +22,61 @@ func (u *user) look(t *topic) {
 	case 1:
 		u.readPages(t)
 	default:
-		u.read(t, nil, u.drawRead(t), pick(u.rng, s2.JSON, s2.Protobuf, s2.Session, s2.Events, s2.Lines, s2.Text))
+		u.read(t, nil, u.drawRead(t), u.anyMedia())
 	}
+}
+
+func (u *user) anyMedia() s2.Media {
+	return pick(u.rng, s2.JSON, s2.Protobuf, s2.Session, s2.Events, s2.Lines, s2.Text)
 }
 
 func (u *user) tail(t *topic, at *node) *exchange {
 	var got s2.Tail
-	x := call(u, request{method: http.MethodGet, path: streamPath(t.name) + "/records/tail", to: at}, "", &got)
+	x := call(u, request{method: http.MethodGet, path: u.streamPath(t.name) + "/records/tail", basin: t.basin, to: at}, "", &got)
 	x.judge(func(l *ledger, w window) {
 		if x.err != nil {
-			x.judgeError(l, w, basin, t.name, x.err)
+			x.judgeError(l, w, x.err)
 		} else {
-			x.record(l, w, t.name, tailAnswer(got.Tail))
+			x.record(l, w, tailAnswer(got.Tail))
 		}
 	})
 	return x
 }
 
-// drawRead draws a read that ends by itself.
+// drawRead draws a read that ends by itself. Many of its bounds are at stored records, or just beside them.
 func (u *user) drawRead(t *topic) s2.Read {
-	var end uint64
-	u.r.s.locked(func() { end = u.r.told.endOf(t) })
-	someTime := func() uint64 { return uint64(now()) + 100 - u.rng.Uint64N(2000) }
-	ask := s2.Read{From: s2.FromSeqNum, Start: u.rng.Uint64N(end + 3), Clamp: u.oneIn(3), Wait: new(time.Duration(0))}
+	ask := s2.Read{From: s2.FromSeqNum, Clamp: u.oneIn(3), Wait: new(time.Duration(0))}
+	times, size := []uint64{uint64(now()) + 100 - u.rng.Uint64N(2000)}, 1+u.rng.Uint64N(2000)
+	u.r.s.locked(func() {
+		j, end := u.r.told.stream(u.r.told.idOf(t)), u.r.told.endOf(t)
+		ask.Start = u.rng.Uint64N(end + 3)
+		if p := j.placeAt(ask.Start); p.batch != nil {
+			size = pick(u.rng, size, uint64(meteredSize(p.batch.Records[0].Record)-u.rng.IntN(2)))
+		}
+		for range 8 {
+			times = append(times, j.placeAt(u.rng.Uint64N(end+1)).stamps...)
+		}
+	})
+	someTime := func() uint64 { return pick(u.rng, times...) + pick[uint64](u.rng, 0, 0, 1) }
+	orExtreme := func(n uint64) uint64 {
+		if u.oneIn(10) {
+			return pick[uint64](u.rng, 0, 1<<32, 1<<63, math.MaxUint64)
+		}
+		return n
+	}
 	switch {
 	case u.oneIn(3):
 		ask.From, ask.Start = s2.FromTail, u.rng.Uint64N(8)
-	case t.stamped && u.oneIn(2):
+	case u.oneIn(2):
 		ask.From, ask.Start = s2.FromTimestamp, someTime()
 	}
-	if u.oneIn(3) {
-		ask.Count = new(1 + u.rng.Uint64N(12))
+	if ask.Start = orExtreme(ask.Start); u.oneIn(3) {
+		ask.Count = new(orExtreme(1 + u.rng.Uint64N(12)))
 	}
 	if u.oneIn(5) {
-		ask.Bytes = new(1 + u.rng.Uint64N(2000))
+		ask.Bytes = new(orExtreme(size))
 	}
-	if until := someTime(); t.stamped && until > ask.Start && u.oneIn(4) {
+	if until := orExtreme(someTime()); until > ask.Start && u.oneIn(4) {
 		ask.Until = &until
 	}
 	return ask
@@ -65,7 +85,15 @@ func (u *user) drawRead(t *topic) s2.Read {
 // follow waits at the tail for some records.
 func (u *user) follow(t *topic) {
 	ask := s2.Read{From: s2.FromTail, Start: u.rng.Uint64N(2), Count: new(1 + u.rng.Uint64N(20)), Wait: new(time.Second)}
-	u.read(t, nil, ask, pick(u.rng, s2.JSON, s2.Session, s2.Session, s2.Events, s2.Lines))
+	switch u.rng.IntN(8) {
+	case 0:
+		ask.Bytes = new(u.rng.Uint64N(3000))
+	case 1:
+		ask.Until = new(uint64(now()) + u.rng.Uint64N(500))
+	case 2:
+		ask.From, ask.Start, ask.Clamp = s2.FromSeqNum, 1<<40, true
+	}
+	u.read(t, nil, ask, pick(u.rng, s2.Session, u.anyMedia()))
 }
 
 // readPages reads a few pages in a row, so that the star reads ahead.
@@ -83,11 +111,26 @@ func (u *user) readPages(t *topic) {
 // read reads a stream, and keeps the answer for the reference model.
 func (u *user) read(t *topic, at *node, ask s2.Read, media s2.Media) *reading {
 	d := &reading{ask: ask, media: media, began: time.Now(), prompt: u.r.shape.weather == calm}
-	header := []string{"Accept", media.ContentType(), "S2-Format", "base64"}
-	if media == s2.Session {
-		header = []string{"Content-Type", media.ContentType()}
+	q := request{method: http.MethodGet, basin: t.basin, to: at, header: []string{"Accept", media.ContentType(), "S2-Format", "base64"}}
+	switch {
+	case media == s2.Session:
+		q.header = []string{"Content-Type", media.ContentType()}
+	case media == s2.JSON && u.oneIn(2):
+		d.raw, q.header = true, nil
+	case media == s2.Events && ask.From == s2.FromSeqNum && ask.Start > 0 && u.oneIn(2):
+		ask = d.resume()
+		q.header = append(q.header, "Last-Event-ID", d.lastEvent())
 	}
-	x := u.send(request{method: http.MethodGet, path: streamPath(t.name) + "/records?" + ask.Query().Encode(), header: header, to: at})
+	q.path, q.header = u.streamPath(t.name)+"/records?"+ask.Query().Encode(), append(q.header, "Accept-Encoding", u.drawCompression().String())
+	if ask.Wait != nil && ask.Count == nil {
+		q.patience = *ask.Wait
+	}
+	wanted := pick(u.rng, 0, 0, 0, u.r.streamOf(t))
+	if wanted != 0 {
+		q.header = append(q.header, "If-Match", fmt.Sprint(wanted))
+	}
+	x := u.send(q)
+	u.require(x.err != nil || wanted == 0 || x.stream == wanted, "%s: it names stream %d, and gets %d", x.what, wanted, x.stream)
 	defer x.close()
 	if d.err = x.err; d.err == nil {
 		d.err = d.receive(x.body)
@@ -98,21 +141,42 @@ func (u *user) read(t *topic, at *node, ask s2.Read, media s2.Media) *reading {
 		d.tails = append(d.tails, out.Tail)
 	}
 	x.judge(func(l *ledger, w window) {
-		d.prompt = d.prompt && !u.r.disturbed[t.name]
+		d.prompt = d.prompt && !x.isDisturbed()
 		if d.err != nil && !outOfRange {
-			x.judgeError(l, w, basin, t.name, d.err)
+			x.judgeError(l, w, d.err)
 		}
 		if x.err == nil || outOfRange {
-			x.record(l, w, t.name, d.answer())
+			x.record(l, w, d.answer())
 		}
 	})
 	return d
 }
 
+// resume returns a read of which the reading is the rest, after an event of 2 records and 100 bytes.
+func (d *reading) resume() s2.Read {
+	d.resumed, d.event = true, s2.EventID{SeqNum: d.ask.Start - 1, Count: 2, Bytes: 100}
+	plus := func(bound *uint64, n uint64) *uint64 {
+		if bound == nil {
+			return nil
+		}
+		return new(max(*bound, *bound+n))
+	}
+	whole := d.ask
+	whole.Start, whole.Count, whole.Bytes = 0, plus(whole.Count, d.event.Count), plus(whole.Bytes, d.event.Bytes)
+	return whole
+}
+
+func (d *reading) lastEvent() string {
+	return fmt.Sprintf("%d,%d,%d", d.event.SeqNum, d.event.Count, d.event.Bytes)
+}
+
 func (d *reading) take(b s2.ReadBatch) {
+	before := d.event.Bytes
 	for _, r := range b.Records {
+		d.event = s2.EventID{SeqNum: r.SeqNum, Count: d.event.Count + 1, Bytes: d.event.Bytes + uint64(meteredSize(r.Record))}
 		d.records, d.arrived = append(d.records, r), append(d.arrived, time.Now())
 	}
+	d.oversized = d.oversized || len(b.Records) > 1000 || d.event.Bytes-before > 1<<20
 	if b.Tail != nil {
 		d.tails = append(d.tails, *b.Tail)
 	}
@@ -126,8 +190,10 @@ func (d *reading) receive(body io.Reader) error {
 		if err != nil {
 			return err
 		}
-		if d.media == s2.JSON {
-			return d.takeJSON(text)
+		if d.raw {
+			return takeJSON[string](d, text)
+		} else if d.media == s2.JSON {
+			return takeJSON[[]byte](d, text)
 		}
 		return d.takeMessage(text)
 	case s2.Session:
@@ -153,20 +219,9 @@ func (d *reading) takeMessage(message []byte) error {
 	return malformed(err)
 }
 
-func (j jsonRecord[T]) decoded() (r s2.SequencedRecord) {
-	r.SeqNum, r.Body = j.SeqNum, []byte(j.Body)
-	if j.Timestamp != nil {
-		r.Timestamp = *j.Timestamp
-	}
-	for _, h := range j.Headers {
-		r.Headers = append(r.Headers, s2.Header{Name: []byte(h[0]), Value: []byte(h[1])})
-	}
-	return r
-}
-
-func (d *reading) takeJSON(text []byte) error {
+func takeJSON[T string | []byte](d *reading, text []byte) error {
 	var page struct {
-		Records []jsonRecord[[]byte]
+		Records []jsonRecord[T]
 		Tail    *s2.Position
 	}
 	err := json.Unmarshal(text, &page)
@@ -180,7 +235,7 @@ func (d *reading) takeJSON(text []byte) error {
 
 // receiveLines takes text, lines of JSON, or events.
 func (d *reading) receiveLines(body *bufio.Reader) error {
-	for event := ""; ; {
+	for event, id := "", ""; ; {
 		line, err := body.ReadBytes('\n')
 		switch {
 		case errors.Is(err, io.EOF) && (len(line) > 0 || d.media == s2.Events):
@@ -196,13 +251,17 @@ func (d *reading) receiveLines(body *bufio.Reader) error {
 			err = d.takeLine(line)
 		case string(field) == "event":
 			event = string(value)
+		case string(field) == "id":
+			id = string(value)
 		case string(field) != "data":
 		case string(value) == "[DONE]":
 			return nil
 		case event == "error":
 			err = eventError(value)
 		default:
-			err = d.takeJSON(value)
+			if err = takeJSON[[]byte](d, value); event == "batch" && id != d.lastEvent() {
+				err = malformed(fmt.Errorf("event %s has the id %s", d.lastEvent(), id))
+			}
 		}
 		if err != nil {
 			return err
@@ -225,13 +284,9 @@ func eventError(data []byte) error {
 func (d *reading) takeLine(line []byte) (err error) {
 	r := s2.SequencedRecord{Record: s2.Record{Body: line}}
 	if d.media == s2.Lines {
-		var j struct {
-			jsonRecord[string]
-			Base64 []byte
-		}
+		var j jsonRecord[string]
 		err = json.Unmarshal(line, &j)
 		r = j.decoded()
-		r.Body = append(r.Body, j.Base64...)
 	}
 	d.take(s2.ReadBatch{Records: []s2.SequencedRecord{r}})
 	return malformed(err)

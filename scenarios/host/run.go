@@ -60,13 +60,15 @@ type run struct {
 	turns *journal.Journal
 	rng   *rand.Rand
 
-	told *ledger
-	// disturbed has the names whose streams may be deleted or moved under their requests. The lock
-	// of the stores guards it.
-	disturbed map[string]bool
+	told  *ledger
+	added []*topic // by themes; the lock of the stores guards it
 
-	admin      credential
-	tokensFile string // "": stars allow everything
+	lossAccepted bool // by an operator
+	verifies     bool // see Life
+
+	admin, guest credential
+	adminsLine   []byte // of the file
+	tokensFile   string // "": stars allow everything
 
 	stars    []*node
 	auditors []*node
@@ -95,6 +97,7 @@ const openWithin = 5 * time.Second
 func (r *run) config(p *process) daemon.Config {
 	r.s.mu.Lock()
 	defer r.s.mu.Unlock()
+	p.address = r.s.address
 	c := daemon.Config{
 		Meta: &database{s: r.s, net: r.net, p: p, address: r.s.address}, Dials: r.dials, Buckets: r.shape.buckets,
 		Log: r.log.With("process", p.name), Clock: func() core.Ms { return now() + p.ahead }, Unprobed: r.shape.unprobed,
@@ -123,9 +126,15 @@ func (r *run) dialStore(ctx context.Context, p *process, address string) (net.Co
 	return r.cuttable(w, p, ""), nil
 }
 
+// callerKey leads to the process that has sent a request, or to nil.
+type callerKey struct{}
+
 // serve serves at a door until ctx ends.
 func serve(ctx context.Context, at *door, h http.Handler) {
 	srv := &http.Server{Handler: h, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
+	srv.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		return context.WithValue(ctx, callerKey{}, c.(*wire).caller)
+	}
 	context.AfterFunc(ctx, func() { _ = srv.Close() })
 	_ = srv.Serve(at) // It ends only by Close.
 }
@@ -180,7 +189,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	others := r.toStars(p, r.shape.http1)
 	defer others.CloseIdleConnections()
 	parts, first := wiring.New(c.Log), n.door.Load() == nil
-	roles := wiring.Roles{API: front.Config{Stars: others}, Tokens: r.tokensFile}
+	roles := wiring.Roles{API: front.Config{Stars: others, Domain: domain}, Tokens: r.tokensFile}
 	for _, class := range n.class {
 		roles.Stars = append(roles.Stars, daemon.StarConfig{ID: n.name + "-" + class.String(), Class: class, Batch: r.shape.batch})
 	}
@@ -208,7 +217,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 		return err
 	}
 	r.live(ctx, n, c, parts, roles)
-	if r.shape.weather == calm {
+	if r.shape.weather == calm || r.verifies && ctx.Err() != nil && !r.net.faulty.Load() {
 		r.checkReturned(c.Memory)
 	}
 }

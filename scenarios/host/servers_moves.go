@@ -92,7 +92,7 @@ func (u *user) produceAndFollow(until context.Context, t *topic) {
 	go func() { followed <- follower.read(t, nil, ask, pick(follower.rng, s2.Session, s2.Events, s2.Lines)) }()
 
 	body, to := io.Pipe()
-	x := u.send(request{method: http.MethodPost, path: streamPath(t.name) + "/records", header: []string{"Content-Type", s2.Session.ContentType()}, body: body})
+	x := u.send(request{method: http.MethodPost, path: u.streamPath(t.name) + "/records", header: []string{"Content-Type", s2.Session.ContentType()}, body: body})
 	defer x.close()
 	sent := make(chan *sentBatch, 1000)
 	go func() {
@@ -114,7 +114,7 @@ func (u *user) produceAndFollow(until context.Context, t *topic) {
 		}
 		if err == nil {
 			ack, err = s2.DecodeAppendAck(message)
-			x.judgeAppend(t, b, ack, err)
+			x.judgeAppend(b, ack, err)
 		}
 	}
 	if d := <-followed; err != nil || d.err != nil || len(d.records) != n {

@@ -18,9 +18,10 @@ const servedWithin = 500 * time.Millisecond
 func (u *user) probe(t *topic, at *node, within time.Duration) error {
 	appendOne := func() error { return u.sendBatch(t, u.plainBatch(1, 100), at).err }
 	var next uint64
+	reader := u.as(u.credential)
 	readOne := func(ask s2.Read, media s2.Media) error {
 		ask.Count = new(uint64(1))
-		d := u.read(t, at, ask, media)
+		d := reader.read(t, at, ask, media)
 		if d.err != nil {
 			return d.err
 		}

@@ -31,14 +31,16 @@ type shape struct {
 	buckets   [core.Classes][]string
 	spare     []core.Store // buckets that exist, and are not the cluster's
 	unprobed  bool         // processes start without probing the stores, which costs more than the rest of a run
-	hurried   bool         // the run ends without waiting until the auditors have nothing left to do, which is costly
-	tokens    bool         // stars have a tokens file
-	cache     bool         // auditors delete through the object cache
-	http1     bool         // stars forward by HTTP/1.1, as in production
-	encrypted bool         // the basin of the topics has a cipher, and users send a key
-	onUse     bool         // the basin of the topics creates a stream at its first append or read
-	staging   bool         // auditors keep slots on a bad disk
-	skew      core.Ms      // between the clocks of two processes, at most
+	hurried   bool         // a directed test ends without waiting until the auditors have nothing left to do
+	bulk      bool         // the limits admit the largest batches
+	disasters []disaster
+	tokens    bool    // stars have a tokens file
+	cache     bool    // auditors delete through the object cache
+	http1     bool    // stars forward by HTTP/1.1, as in production
+	encrypted bool    // the basin of the topics has a cipher, and users send a key
+	onUse     bool    // the basin of the topics creates a stream at its first append or read
+	staging   bool    // auditors keep slots on a bad disk
+	skew      core.Ms // between the clocks of two processes, at most
 	batch     daemon.BatchLimits
 
 	process      int64 // bytes that a process divides among its pools; 0 is the default
@@ -59,8 +61,8 @@ func drawShape(seed uint64) shape {
 			core.Standard: []string{"std", "std2", "std22"}[:pick(rng, 1, 1, 2, 2, 3)],
 			core.Express:  []string{"exp", "exp2"}[:pick(rng, 1, 1, 1, 2)],
 		},
-		tokens: pick(rng, false, true), cache: pick(rng, false, false, true), http1: pick(rng, false, true, true),
-		encrypted: seed%7 < 2, unprobed: seed%20 != 19, hurried: pick(rng, false, true, true),
+		tokens: pick(rng, false, true), cache: pick(rng, false, false, true), http1: true,
+		encrypted: seed%7 < 2, unprobed: seed%20 != 19,
 		skew: pick[core.Ms](rng, 0, 40, maxSkew),
 		batch: daemon.BatchLimits{
 			Slot: pick[int64](rng, 0, 0, 600, 4<<10), Buffered: pick[int64](rng, 0, 0, 2<<10, 16<<10),
@@ -87,6 +89,9 @@ func (s *shape) adjust(d *core.Dials) {
 		d.RequestLife = d.Admission + d.Service + 2*d.Skew
 		d.ReadGrace, d.OrphanGrace = 2*d.RequestLife+20, d.RequestLife+100
 		d.PlanTTL, d.FooterLife = d.ReadGrace/2, d.ReadGrace/2-d.Skew-20
+	}
+	if s.bulk {
+		d.PartMax, d.OutputCap = 2<<20, 4<<20
 	}
 	shrink(&d.ScanPage, s.scanPage)
 	shrink(&d.SpansPerRow, s.spansPerRow)

@@ -1,10 +1,15 @@
 package host
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"nova/core/format"
@@ -16,29 +21,92 @@ import (
 // lapseWithin is how soon all stars refuse a token that is revoked or has expired (docs/access.md).
 const lapseWithin = 5 * time.Second
 
-// writeTokens makes the file with the administrator's token.
+// fileOps has what each right of a tokens file allows: always, without a prefix, and also in all basins.
+var fileOps = map[front.Operation][3]string{
+	front.MayRead:   {opGroups["stream.read"] + " list-streams list-basins", "get-basin-config basin-metrics", "account-metrics list-locations get-default-location"},
+	front.MayAppend: {"append fence"},
+	front.MayManage: {opGroups["basin.write"] + " trim", "create-basin reconfigure-basin delete-basin", opGroups["account.write"] + " list-access-tokens"},
+}
+
+// writeTokens makes the file with the administrator's token, and one with drawn rights.
 func (r *run) writeTokens(dir string) error {
 	may := []front.Operation{front.MayRead, front.MayAppend, front.MayManage}
-	token, line, err := front.NewToken(front.Right{Name: "admin", Basin: "*", May: may})
-	if err != nil {
-		return err
+	right := front.Right{Name: "guest", Basin: pick(r.rng, "*", basin, basinNames[0]), Prefix: pick(r.rng, "", "s/")}
+	right.May = pick(r.rng, may[:1], may[1:2], may[2:], may[:2], may)
+	scope, reach := s2.Scope{Basins: exactly(right.Basin), Streams: withPrefix(right.Prefix), AccessTokens: withPrefix("")}, 2
+	if right.Basin == "*" {
+		scope.Basins, reach = withPrefix(""), 3
 	}
-	r.admin, r.tokensFile = credential{token: token}, filepath.Join(dir, "tokens")
-	return os.WriteFile(r.tokensFile, line, 0o600)
+	if right.Prefix != "" {
+		reach = 1
+	}
+	for _, op := range right.May {
+		ops := fileOps[op]
+		scope.Ops = append(scope.Ops, opsNamed(strings.Join(ops[:reach], " "))...)
+	}
+	admin, first, err := front.NewToken(front.Right{Name: "admin", Basin: "*", May: may})
+	guest, last, bad := front.NewToken(right)
+	r.admin, r.guest = credential{token: admin}, credential{token: guest, limits: &s2.TokenInfo{Scope: scope}}
+	r.tokensFile, r.adminsLine = filepath.Join(dir, "tokens"), first
+	return cmp.Or(err, bad, os.WriteFile(r.tokensFile, slices.Concat(first, last), 0o600))
+}
+
+// liveWithFileToken uses the second token of the file, and then removes its line.
+func (u *user) liveWithFileToken(topics []*topic) {
+	if u.r.tokensFile == "" {
+		return
+	}
+	guest := u.as(u.r.guest)
+	guest.tryEverything(topics)
+	u.as(credential{token: pick(u.rng, "", "unknown", guest.token+"x")}).expectUnknown()
+	next := u.r.tokensFile + ".new"
+	if err := cmp.Or(os.WriteFile(next, u.r.adminsLine, 0o600), os.Rename(next, u.r.tokensFile)); err != nil {
+		panic(err)
+	}
+	time.Sleep(followsWithin * time.Millisecond)
+	guest.expectUnknown()
+}
+
+// expectUnknown requires that each star refuses the user's token.
+func (u *user) expectUnknown() {
+	for _, star := range u.r.stars {
+		q := u.sampleOf(pick(u.rng, slices.Sorted(maps.Keys(routeNeeds))...))
+		q.to = star
+		if x := call[nothing](u, q, q.text, nil); x.status != http.StatusUnauthorized && !x.isUnavailable() {
+			u.r.s.blame(x.what + ": a token that is not valid gets " + http.StatusText(x.status))
+		}
+	}
 }
 
 func absentOrExpired(v version) bool {
 	token, err := format.DecodeToken(v.val)
-	return !v.exists || err == nil && token.Expired(now()+maxSkew)
+	return !v.exists || err == nil && token.Expired(now())
 }
 
-// issue issues a token for some operations on the topics. It is empty if that has failed.
-func (u *user) issue(id, ops, more string) credential {
+func (v version) isToken(t s2.TokenInfo) bool {
+	var stored s2.TokenInfo
+	row, err := format.DecodeToken(v.val)
+	return cmp.Or(err, json.Unmarshal([]byte(row.Scope), &stored.Scope)) == nil &&
+		credential{limits: &t}.holds(stored.Scope) && credential{limits: &stored}.holds(t.Scope) &&
+		row.AutoPrefix == t.AutoPrefixStreams && int64(row.ExpiresAt) == cmp.Or(t.ExpiresAt, new(time.UnixMilli(0))).UnixMilli()
+}
+
+// forTopics asks for a token that appends to the topics, and reads them.
+func forTopics(id string) s2.TokenInfo {
+	return s2.TokenInfo{ID: id, Scope: s2.Scope{Basins: withPrefix(basin), Streams: withPrefix("s"), Ops: opsNamed("append trim fence read check-tail")}}
+}
+
+// issue issues a token. It is empty if that has failed.
+func (u *user) issue(t s2.TokenInfo) credential {
 	var got s2.IssuedToken
-	body := fmt.Sprintf(`{"id":%q,"scope":{"basins":{"exact":%q},"streams":{"prefix":"s"},"ops":[%s]}%s}`, id, basin, ops, more)
-	x := call(u, request{method: http.MethodPost, path: "/access-tokens"}, body, &got)
-	x.expectCreate(basin, "", keys.Token(id), func(l *ledger, w window) bool { return l.had(keys.Token(id), w, present) })
-	return credential{got.AccessToken, id}
+	x := call(u, request{method: http.MethodPost, path: "/access-tokens"}, string(encodeJSON(t)), &got)
+	if u.limits != nil {
+		t.ExpiresAt = cmp.Or(t.ExpiresAt, u.limits.ExpiresAt)
+	}
+	x.expectCreate(keys.Token(t.ID), func(l *ledger, w window) bool {
+		return l.had(keys.Token(t.ID), w, func(v version) bool { return v.isToken(t) && !strings.Contains(v.val, got.AccessToken) })
+	})
+	return credential{got.AccessToken, t.ID, &t}
 }
 
 // revoke reports whether a token is known to be revoked.
@@ -48,66 +116,53 @@ func (u *user) revoke(id string) bool {
 	if s2.HasCode(x.err, s2.CodeTokenNotFound) {
 		x.err = nil
 	}
-	x.expect(basin, "", func(l *ledger, w window) bool { return l.had(keys.Token(id), w, absentOrExpired) })
+	x.expect(func(l *ledger, w window) bool { return l.had(keys.Token(id), w, absentOrExpired) })
 	return revoked
 }
 
-// liveWithToken takes a token through its life: it allows what it names and nothing else, and stops
-// working soon after it is revoked or has expired, also for a read that is open.
-func (u *user) liveWithToken(t *topic) {
-	defer u.over.CloseIdleConnections()
-	id, expiry, lapsed := pick(u.rng, "t", "t1"), "", time.Time{}
+// liveWithToken takes a token through its life: it stops working soon after it is revoked or has
+// expired, also for open requests, and although its id is issued again.
+func (u *user) liveWithToken(topics []*topic) {
+	t, asked, lapsed := topics[0], forTopics(pick(u.rng, "t", "t1")), time.Time{}
 	if u.oneIn(3) {
 		lapsed = time.Now().Add(2 * time.Second).Truncate(time.Second)
-		expiry = fmt.Sprintf(`,"expires_at":%q`, lapsed.UTC().Format(time.RFC3339))
+		asked.ExpiresAt = new(lapsed.UTC())
 	}
-	holder := &user{r: u.r, rng: newRand(u.rng.Uint64(), 0), over: u.over, credential: u.issue(id, `"read","check-tail"`, expiry)}
-	u.list("/access-tokens", "", keys.Token, pick(u.rng, "", "t"), pick(u.rng, "", "t"))
+	holder := u.as(u.issue(asked))
 	if holder.token == "" {
-		u.revoke(id)
+		u.revoke(asked.ID)
 		return
 	}
-	following := holder.send(request{method: http.MethodGet, path: streamPath(t.name) + "/records", header: []string{"Content-Type", s2.Session.ContentType()}})
+	following := holder.send(request{method: http.MethodGet, path: u.streamPath(t.name) + "/records", header: []string{"Content-Type", s2.Session.ContentType()}})
 	defer following.close()
+	appending := holder.openSession(t)
+	defer appending.close()
+	_ = appending.add(u.plainBatch(1, 1)) // It is judged.
+	u.as(credential{token: holder.token[:len(holder.token)-1] + "x"}).expectUnknown()
 	if lapsed.IsZero() {
-		holder.tail(t, nil)
-		holder.askBeyondScope()
-		if !u.revoke(id) {
+		u.issue(asked)
+		if !u.revoke(asked.ID) {
 			return
 		}
-		lapsed = time.Now()
+		if lapsed = time.Now(); u.oneIn(2) {
+			u.issue(asked)
+		}
 	}
-	// A frozen star cannot end anything.
 	deadline := lapsed.Add(lapseWithin)
 	if u.r.shape.weather == stormy {
-		deadline = deadline.Add(2 * longestFault)
-	}
-	for err := following.err; err == nil; {
-		if _, err = nextMessage(following.body); time.Now().After(deadline) {
-			u.r.s.blame(following.what + ": the read outlives its token")
-			return
+		if deadline = deadline.Add(2 * longestFault); u.oneIn(4) && len(u.r.shape.disasters) == 0 { // A frozen star cannot end anything.
+			u.anyStar().p.Load().cutOff(lapseWithin + time.Second)
 		}
 	}
-	if u.oneIn(3) { // The wait is costly.
-		time.Sleep(time.Until(lapsed.Add(lapseWithin)))
-		call[nothing](holder, request{method: http.MethodGet, path: streamPath(t.name) + "/records/tail"}, "", nil).expectRefusal(s2.CodeAuthn)
+	for _, open := range []*exchange{following, appending.exchange} {
+		for err := open.err; err == nil; {
+			if _, err = nextMessage(open.body); time.Now().After(deadline) {
+				u.r.s.blame(fmt.Sprintf("%s: the request outlives its token: %v", open.what, err))
+				return
+			}
+		}
 	}
-}
-
-// askBeyondScope sends some requests that a token for reading the topics does not allow.
-func (u *user) askBeyondScope() {
-	for range 4 {
-		q := pick(u.rng,
-			[3]string{"GET", "/streams/other/records"}, [3]string{"GET", "/streams/s"}, [3]string{"PUT", "/streams/s"},
-			[3]string{"PATCH", "/streams/s", "{}"}, [3]string{"DELETE", "/streams/s"}, [3]string{"POST", "/streams", `{"stream":"s"}`},
-			[3]string{"POST", "/streams/s/records", `{"records":[{}]}`}, [3]string{"POST", "/basins", `{"basin":"another-basin"}`},
-			[3]string{"GET", "/basins/" + basin}, [3]string{"PUT", "/basins/" + basin}, [3]string{"PATCH", "/basins/" + basin, "{}"},
-			[3]string{"DELETE", "/basins/" + basin}, [3]string{"DELETE", "/access-tokens/t"})
-		call[nothing](u, request{method: q[0], path: q[1]}, q[2], nil).expectRefusal(s2.CodePermissionDenied)
-	}
-	if u.r.tokensFile != "" {
-		stranger := &user{r: u.r, rng: u.rng, over: u.over, credential: credential{token: "unknown"}}
-		path := pick(u.rng, "/basins", "/basins/"+basin, "/streams", "/streams/s", "/access-tokens")
-		call[nothing](stranger, request{method: http.MethodGet, path: path}, "", nil).expectRefusal(s2.CodeAuthn)
-	}
+	time.Sleep(time.Until(lapsed.Add(lapseWithin)))
+	holder.expectUnknown()
+	u.listTokens()
 }

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,7 +34,15 @@ type user struct {
 }
 
 // credential is a token, with its id if it was issued.
-type credential struct{ token, tokenID string }
+type credential struct {
+	token, tokenID string
+	limits         *s2.TokenInfo // nil: it allows everything
+}
+
+// as returns a user with another token and the same connections, who may work beside this one.
+func (u *user) as(c credential) *user {
+	return &user{r: u.r, rng: newRand(u.rng.Uint64(), 0), over: u.over, credential: c}
+}
 
 func (r *run) newUser(number int) *user {
 	u := &user{r: r, rng: rand.New(rand.NewPCG(r.seed, uint64(100+number))), credential: r.admin}
@@ -60,23 +69,30 @@ func (u *user) work(until context.Context, pause time.Duration, do func()) {
 
 // request is what a user sends.
 type request struct {
-	method, path string // below /v1
-	basin        string // "": that of the run's streams
-	header       []string
+	method, path string        // below /v1
+	basin        string        // "": that of the run's streams
+	header       []string      // names and values; an empty value removes the header
+	text         string        // the body, if it is known
+	old          bool          // for a route of the first release
+	patience     time.Duration // beyond the usual
 	body         io.Reader
 	to           *node // nil: any star
 }
 
-func streamPath(name string) string { return "/streams/" + url.PathEscape(name) }
+func (u *user) streamPath(name string) string { return "/streams/" + url.PathEscape(u.nameOf(name)) }
 
 // exchange is a request and its answer.
 type exchange struct {
 	window
+	meaning
+	edit   *edit
+	status int // 0: there is no answer
 	user   *user
 	what   string
 	err    error // the refusal, or why there is no answer
 	header http.Header
 	body   io.Reader // if err is nil
+	text   []byte    // the body, once call has read it
 	stream uint64    // by the answer's header; or 0
 	close  func()
 	// cutShort says that the answer ended while the body was still sent. A write that fails makes
@@ -89,7 +105,7 @@ const patience = 12 * time.Second
 
 // send sends a request. The caller closes the exchange.
 func (u *user) send(q request) *exchange {
-	to, within := q.to, patience
+	to, within := q.to, patience+q.patience
 	if to == nil {
 		to = u.anyStar()
 	}
@@ -97,62 +113,99 @@ func (u *user) send(q request) *exchange {
 		within = time.Duration(1+u.rng.IntN(60)) * time.Millisecond
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), within)
-	x := &exchange{user: u, what: fmt.Sprintf("%s %s at star %s", q.method, q.path, to.name), close: cancel}
+	x := &exchange{user: u, meaning: u.meaningOf(q), what: fmt.Sprintf("%s %s at star %s", q.method, q.path, to.name), close: cancel}
 	if body, ok := q.body.(io.Closer); ok { // net/http does not give up a request while it waits for its body.
 		context.AfterFunc(ctx, func() { _ = body.Close() })
 	}
-	u.r.s.locked(func() { x.window = u.r.told.begin() })
 	sent, err := http.NewRequestWithContext(ctx, q.method, "http://"+to.name+"/v1"+q.path, q.body)
 	if err != nil {
 		panic(err)
 	}
-	sent.Header.Set("S2-Basin", basin)
-	if q.basin != "" {
-		sent.Header.Set("S2-Basin", q.basin)
-	}
-	if u.token != "" {
-		sent.Header.Set("Authorization", "Bearer "+u.token)
-	}
-	if strings.Contains(q.path, "/records") {
-		if u.r.shape.encrypted {
-			sent.Header.Set(s2.EncryptionKeyHeader, usersKey.Base64())
-		}
-		if q.basin != "" || x.call%4 == 0 {
-			sent.Header.Set(s2.StreamConfigHeader, settings{maxAge: headerAge}.json())
-		}
-	}
-	for i := 0; i < len(q.header); i += 2 {
-		sent.Header.Set(q.header[i], q.header[i+1])
-	}
+	u.setHeaders(sent, q)
+	u.r.s.locked(func() {
+		x.window = u.r.told.begin()
+		x.edit = u.r.told.noteEdit(x, q, sent.Header)
+	})
 	got, err := u.over.RoundTrip(sent)
 	if err != nil {
 		x.err = err
 		return x
 	}
-	x.close = func() { cancel(); _ = got.Body.Close() }
-	x.header, x.body = got.Header, got.Body
-	x.stream, _ = strconv.ParseUint(got.Header.Get("Nova-Stream-Id"), 10, 64) // Not every answer has one.
-	if got.StatusCode >= http.StatusMultipleChoices {
-		text, err := io.ReadAll(got.Body)
-		x.body, x.err = bytes.NewReader(text), err
-		if err == nil {
-			x.err = s2.DecodeError(got.StatusCode, text)
-		}
+	x.close = func() {
+		cancel()
+		_ = got.Body.Close()
+		u.r.s.locked(func() { x.edit.answered = u.r.shape.weather == calm }) // Under faults a transaction can land later.
+	}
+	x.receive(got)
+	if x.err == nil {
+		u.r.s.locked(func() { u.r.told.noteDrawn(x.meaning, sent) })
+	}
+	if x.denied && x.status != http.StatusForbidden && x.status != http.StatusUnauthorized && !x.isUnavailable() {
+		u.r.s.blame(fmt.Sprintf("%s, basin %s: the token %s forbids %s, and the status is %d", x.what, x.basin, encodeJSON(u.limits), q.text, x.status))
 	}
 	return x
+}
+
+// domain is that below which a host name is a basin's.
+const domain = "nova.test"
+
+func (u *user) setHeaders(sent *http.Request, q request) {
+	switch in := cmp.Or(q.basin, basin); {
+	case q.old:
+	case u.oneIn(8):
+		sent.Host = in + "." + domain
+	default:
+		sent.Header.Set("S2-Basin", in)
+	}
+	if u.token != "" {
+		sent.Header.Set("Authorization", "Bearer "+u.token)
+	}
+	if strings.Contains(q.path, "/records") && !q.old {
+		if u.r.shape.encrypted || q.basin != "" {
+			sent.Header.Set(s2.EncryptionKeyHeader, usersKey.Base64())
+		}
+		if u.oneIn(3) {
+			sent.Header.Set(s2.StreamConfigHeader, u.drawSettings(false).json())
+		}
+	}
+	for pair := range slices.Chunk(q.header, 2) {
+		if sent.Header.Set(pair[0], pair[1]); pair[1] == "" {
+			sent.Header.Del(pair[0])
+		}
+	}
+}
+
+func (x *exchange) receive(got *http.Response) {
+	x.status, x.header, x.body = got.StatusCode, got.Header, got.Body
+	x.stream, _ = strconv.ParseUint(got.Header.Get("Nova-Stream-Id"), 10, 64) // Not every answer has one.
+	if encoding := got.Header.Get("Content-Encoding"); encoding != "" {
+		x.body, x.err = decompress(x.body, encoding)
+	}
+	if x.err == nil && x.status >= http.StatusMultipleChoices {
+		text, err := io.ReadAll(x.body)
+		x.body, x.err = bytes.NewReader(text), err
+		if err == nil {
+			x.err = s2.DecodeError(x.status, text)
+		}
+	}
+}
+
+// isUnavailable reports whether a fault has kept a star from deciding.
+func (x *exchange) isUnavailable() bool {
+	return x.user.r.shape.weather != calm && (x.status == 0 || x.status == http.StatusTooManyRequests || x.status >= http.StatusInternalServerError)
 }
 
 // call sends a request with a body of JSON, and decodes the answer into result unless that is nil.
 func call[T any](u *user, q request, body string, result *T) *exchange {
 	if body != "" {
-		q.body = bytes.NewReader([]byte(body))
+		q.body, q.text = strings.NewReader(body), body
 	}
 	x := u.send(q)
 	defer x.close()
 	if x.err == nil && result != nil {
 		var text []byte
 		if text, x.err = io.ReadAll(x.body); x.err == nil {
-			x.err = malformed(json.Unmarshal(text, result))
+			x.text, x.err = text, malformed(json.Unmarshal(text, result))
 		}
 	}
 	return x
@@ -183,21 +236,22 @@ func isTransient(err error) bool {
 	return s2.Undecided(err) && !outOfRange && !errors.Is(err, errMalformed)
 }
 
-// judgeError judges an error that the model of a stream does not explain. The request was about a
-// basin, and about a stream unless the name is empty.
-func (x *exchange) judgeError(l *ledger, w window, basin, name string, err error) {
-	justified := false
+// judgeError judges an error that the model of a stream does not explain.
+func (x *exchange) judgeError(l *ledger, w window, err error) {
+	basin, name, justified := x.basin, x.name, false
 	switch {
 	case s2.HasCode(err, s2.CodeStreamNotFound):
-		justified = l.had(keys.Name(basin, name), w, absent)
+		justified = l.had(keys.Name(basin, name), w, absent) && !x.mustCreate(l, w)
 	case s2.HasCode(err, s2.CodeBasinNotFound):
 		justified = l.had(keys.Basin(basin), w, absent)
 	case s2.HasCode(err, s2.CodeBasinDeletionPending):
 		justified = l.had(keys.Basin(basin), w, isMarked)
 	case s2.HasCode(err, s2.CodeAuthn):
-		justified = x.user.tokenID != "" && l.had(keys.Token(x.user.tokenID), w, absent)
+		justified = x.user.tokenID != "" && l.had(keys.Token(x.user.tokenID), w, absentOrExpired)
+	case s2.HasCode(err, s2.CodePermissionDenied):
+		justified = x.denied
 	case isTransient(err):
-		justified = x.mayFail(name, err)
+		justified = x.mayFail(err)
 	}
 	if !justified {
 		l.sayf("%s: nothing justifies the answer: %v", x.what, err)
@@ -206,7 +260,7 @@ func (x *exchange) judgeError(l *ledger, w window, basin, name string, err error
 
 // mayFail reports whether the run has a cause for a transient error. Without faults a star may send
 // a client elsewhere, but it knows what became of each request.
-func (x *exchange) mayFail(name string, err error) bool {
+func (x *exchange) mayFail(err error) bool {
 	r := x.user.r
 	restarting := r.shape.weather == restarts
 	reading := strings.HasPrefix(x.what, http.MethodGet)
@@ -215,20 +269,33 @@ func (x *exchange) mayFail(name string, err error) bool {
 	case r.shape.weather == stormy, x.cutShort && s2.Undecided(err):
 		return true
 	case s2.HasCode(err, s2.CodeHotServer), reading && !answered: // Lines have no other way to end with an error.
-		return restarting || r.disturbed[name]
+		return restarting || x.isDisturbed()
 	case s2.HasCode(err, s2.CodeUnavailable): // A forwarded read ends so when its leader closes.
 		return restarting && reading
 	}
 	return restarting && (!answered || s2.HasCode(err, s2.CodeServerDraining))
 }
 
+// isDisturbed reports whether the request's name has had a stream that was deleted. A star learns
+// of that only at its next use.
+func (x *exchange) isDisturbed() bool {
+	return slices.ContainsFunc(x.user.r.told.versions(keys.Name(x.basin, x.name))[1:], absent)
+}
+
+// mustCreate reports whether the request is the first use of a name, in a basin that creates streams for such.
+func (x *exchange) mustCreate(l *ledger, w window) bool {
+	return x.edit.needs != "" && !x.isDisturbed() &&
+		!slices.ContainsFunc(l.during(keys.Basin(x.basin), w), func(v version) bool { return v.basinSettings()[x.edit.needs] != "true" })
+}
+
 // record keeps an answer for the reference model. It must be of a stream that had the name.
 // Where streams are created on use, a refusal may be of none: the model's stream 0, which is always empty.
-func (x *exchange) record(l *ledger, w window, name string, a answer) {
+func (x *exchange) record(l *ledger, w window, a answer) {
 	named := x.window
 	named.ret = w.ret
-	fits := func(v version) bool { return (v.exists || l.onUse && x.err != nil) && v.streamID() == x.stream }
-	if !l.had(keys.Name(basin, name), named, fits) {
+	fits := func(v version) bool { return v.exists && v.streamID() == x.stream }
+	ofNone := x.stream == 0 && x.err != nil && x.wouldCreate(l, named, func(settings) bool { return true })
+	if !ofNone && !l.had(keys.Name(x.basin, x.name), named, fits) {
 		l.sayf("%s: %s is of stream %d, which did not have the name", x.what, a.what, x.stream)
 	}
 	a.window = w

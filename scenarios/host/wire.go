@@ -16,6 +16,7 @@ import (
 type wire struct {
 	in, out *lane
 	owner   *process    // whose end it is; nil: of a machine that never freezes
+	caller  *process    // at the other end of a server's
 	loses   func() bool // asked at each write: whether the connection breaks instead; nil: never
 }
 
@@ -56,7 +57,7 @@ func newLane() *lane {
 // connect makes a connection between a process and a server's.
 func connect(caller, server *process) (near, far *wire) {
 	there, back := newLane(), newLane()
-	return &wire{in: back, out: there, owner: caller}, &wire{in: there, out: back, owner: server}
+	return &wire{in: back, out: there, owner: caller}, &wire{in: there, out: back, owner: server, caller: caller}
 }
 
 // Read takes what has come, or waits for it.
