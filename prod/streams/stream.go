@@ -284,7 +284,7 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 		return nil, err
 	}
 	a.turn <- struct{}{}
-	if a.given == 0 && a.star.Overloaded() { // A session that has begun is slowed down instead.
+	if a.given == 0 && a.star.Overloaded() { // A session that has begun waits for room instead.
 		<-a.turn
 		return nil, errOverloaded
 	}
