@@ -27,6 +27,7 @@ func (j *Judge) ReplyDelivered(e *sim.Effect, r *core.Reply) {
 		return
 	}
 	j.noteLost(e, r)
+	j.reads.replied(e, r)
 	for _, o := range j.observers {
 		if o.Replied != nil {
 			o.Replied(e, r)

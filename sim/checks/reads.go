@@ -118,6 +118,13 @@ func (r *reads) sent(s *sim.Sim, e *sim.Effect) {
 	}
 }
 
+// replied forgets a watermark that a teardown has removed before its read landed.
+func (r *reads) replied(e *sim.Effect, reply *core.Reply) {
+	if reply.Outcome == core.Absent && strings.HasPrefix(e.Op.Key, "trim/") {
+		delete(r.floors, place{e.Proc, e.Path})
+	}
+}
+
 // parse parses a key that has a prefix.
 func parse[T any](key, prefix string, parseKey func(string) (T, error)) (v T, err error) {
 	if !strings.HasPrefix(key, prefix) {
