@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"io"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -102,16 +105,37 @@ type stalled struct{ first func() }
 
 func (s stalled) Write(p []byte) (int, error) { s.first(); return len(p), nil }
 
+// breakingProxy returns the URL of a proxy that cuts every response off after some uncompressed bytes.
+func (u terminal) breakingProxy(after int64) string {
+	target, err := url.Parse(u.server)
+	if err != nil {
+		u.Fatal(err)
+	}
+	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		r.SetURL(target)
+		r.Out.Header.Del("Accept-Encoding")
+	}}
+	proxy.Transport = &http.Transport{DisableCompression: true, DisableKeepAlives: true}
+	proxy.ModifyResponse = func(r *http.Response) error {
+		r.Body = http.MaxBytesReader(nil, r.Body, after)
+		return nil
+	}
+	server := httptest.NewServer(proxy)
+	u.Cleanup(server.Close)
+	return server.URL
+}
+
+// slowReader must ask again after the records have expired. An unbroken read may have them all under way by then.
 func (u terminal) slowReader() {
 	u.does("", 0, "", "stream create slow --max-age 1h")
-	u.does(strings.Repeat(strings.Repeat("x", 9999)+"\n", 4000), 0, "", "stream append slow") // more than sockets hold
+	u.does(strings.Repeat(strings.Repeat("x", 9999)+"\n", 400), 0, "", "stream append slow")
 	out := stalled{sync.OnceFunc(func() {
 		u.does("", 0, "", "stream set slow --max-age 1s")
-		u.awaitOutput("0 to 3999", "stream read slow --from 0 --limit 1")
+		u.awaitOutput("0 to 399", "stream read slow --from 0 --limit 1")
 	})}
-	var errs strings.Builder
-	if code := run(u.Context(), []string{"stream", "read", "slow"}, nil, out, &errs); code != 0 || !strings.Contains(errs.String(), "to 3999 were trimmed or have expired") {
-		u.Errorf("exit code %d, %q", code, &errs)
+	var printed, errs strings.Builder
+	if code := run(u.Context(), []string{"stream", "read", "slow", "--server", u.breakingProxy(2 << 20)}, nil, io.MultiWriter(out, &printed), &errs); code != 0 || !strings.Contains(errs.String(), "to 399 were trimmed or have expired") {
+		u.Errorf("exit code %d after %d bytes, %q", code, printed.Len(), &errs)
 	}
 }
 
