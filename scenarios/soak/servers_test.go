@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -40,16 +41,17 @@ func expectAppends(t *testing.T, load *fleet.Load) {
 // A server of another cluster answers at the address of a stream's leader, and has a stream of the same name.
 func TestPostgresPeerAddressLeadsToAnotherCluster(t *testing.T) {
 	t.Parallel()
-	t.Run("this release", func(t *testing.T) { forwardToAnotherCluster(t, novabin.Current(t)) })
+	t.Run("this release", func(t *testing.T) { forwardToAnotherCluster(t, "") })
 	t.Run("the last release", func(t *testing.T) {
 		needsSoak(t, "builds the last release")
 		forwardToAnotherCluster(t, novabin.Release(t, novabin.Postgres))
 	})
 }
 
+// forwardToAnotherCluster runs the other cluster with a release; "": with today's binary.
 func forwardToAnotherCluster(t *testing.T, release novabin.Binary) {
 	other := newTrio(t)
-	other.must(other.servers[0].Start(release))
+	other.must(other.servers[0].Start(cmp.Or(release, other.nova)))
 	theirs := other.NewLoad(other.Client(time.Minute, other.servers[0]), 1)
 	for name, postgres := range map[string]bool{"PostgreSQL": true, "etcd": false} {
 		t.Run(name, func(t *testing.T) {

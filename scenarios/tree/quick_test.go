@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// make test skips by name in all packages, so a name must mean one test. No package may be left without a test.
+// make test skips by name in all packages, so all tests of a name must be listed. No package may be left without a test.
 func TestMakeTestSkipsOnlyWhatIsListed(t *testing.T) {
 	packagesOf, left := map[string][]string{}, map[string]int{}
 	declaration := regexp.MustCompile(`\nfunc (Test\w+)\(\w+ \*testing\.T\)`)
@@ -18,14 +18,20 @@ func TestMakeTestSkipsOnlyWhatIsListed(t *testing.T) {
 			left[pkg]++
 		}
 	})
+	listed := map[string][]string{}
 	for _, m := range matchesIn(t, ".ci/slow-tests", `(?m)^([a-z]\S*) (.*)`) {
 		pkg, name := m[1], m[2]
-		if !slices.Equal(packagesOf[name], []string{pkg}) {
-			t.Errorf(".ci/slow-tests has %s of %s, and tests of that name are in %v", name, pkg, packagesOf[name])
-		}
+		listed[name] = append(listed[name], pkg)
 		left[pkg]--
 		if left[pkg] == 0 {
 			t.Errorf(".ci/slow-tests has every test of %s: leave one to make test", pkg)
+		}
+	}
+	for name, packages := range listed {
+		slices.Sort(packages)
+		slices.Sort(packagesOf[name])
+		if !slices.Equal(packages, packagesOf[name]) {
+			t.Errorf(".ci/slow-tests has %s of %v, and tests of that name are in %v", name, packages, packagesOf[name])
 		}
 	}
 	for _, m := range matchesIn(t, "Makefile", `(?m)^(?:HOST_QUICK|TIMED) +:= \^Test\((.*)\)`) {
