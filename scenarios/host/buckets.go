@@ -55,6 +55,7 @@ func (l Life) runWithBucketFault(f bucketFault) Report {
 		r.giveAnotherHome()
 		r.misplaceAndRepair()
 	case bucketGone:
+		time.AfterFunc(recoverWithin, over) // If the command hangs, minutes of requests would be costly.
 		r.loseSecondBucket()
 	case homeLost:
 		r.loseHome(func() { over(); users.Wait() })
@@ -269,6 +270,8 @@ func (r *run) loseSecondBucket() {
 	r.retire(daemon.RetireOptions{Bucket: second})
 	r.appendEverywhere("after")
 	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
 		s, err := c.NewSession(nil)
 		done := false
 		if err == nil {
