@@ -54,6 +54,7 @@ func (q *End) Found(m *serve.FindEnd, v core.Verdict) {
 		return
 	case m.Reason != serve.None:
 		harmed := (m.Reason == serve.Missing || m.Reason == serve.Damaged) && q.metHarm(keys.SlotsPrefix)
+		harmed = harmed || m.Reason == serve.Missing && q.hadOpenHole()
 		if !harmed && !q.mayRefuse(id, m.Reason) {
 			q.wrong(law.Reader, "a search for the end of stream %d fails without cause: %s", id, m.Reason)
 		}
@@ -85,6 +86,16 @@ func (q *End) Found(m *serve.FindEnd, v core.Verdict) {
 // was given up before it was absorbed.
 func (q *End) mayMiss(c *chunk) bool {
 	return q.metHarm(keys.ChainPrefix(c.slot.Star, c.slot.Epoch)) || q.inHole(c)
+}
+
+// hadOpenHole reports whether the stream's absorbed records ended, during the call, at a chunk whose slot
+// was given up. No ref marks that chunk as lost until a later one is absorbed.
+func (q *End) hadOpenHole() bool {
+	st := q.stream(q.Stream)
+	return q.ever(keys.Writer(q.Stream), func(val string) bool {
+		i := st.Index(writer(val).End)
+		return i < len(st.chunks) && q.inHole(st.chunks[i])
+	})
 }
 
 // describesSlot reports whether an extent is one chunk, at its place in its slot.
