@@ -30,6 +30,7 @@ func withExpiringRecords(t *testing.T, moreSkew core.Ms, test func(r *run, u *ca
 			d.RequestLife += 2 * moreSkew
 			d.OrphanGrace += 2 * moreSkew
 			d.ReadGrace += 4 * moreSkew
+			d.PlanTTL += moreSkew
 			d.FarAhead += 16 * moreSkew
 		}
 		r := l.begin()
@@ -82,7 +83,7 @@ func TestReadsHideExpiredRecords(t *testing.T) {
 }
 
 // withReader adds a session whose clock the test can set ahead.
-func withReader(t *testing.T, moreSkew core.Ms, test func(session *daemon.Session, id uint64, ahead *atomic.Int64)) {
+func withReader(t *testing.T, moreSkew core.Ms, test func(r *run, session *daemon.Session, id uint64, ahead *atomic.Int64)) {
 	withExpiringRecords(t, moreSkew, func(r *run, _ *caller) {
 		r.s.space(true)
 		ctx, config := context.Background(), r.config(&process{name: "reader"})
@@ -101,12 +102,12 @@ func withReader(t *testing.T, moreSkew core.Ms, test func(session *daemon.Sessio
 		defer func() { _ = session.Close(ctx) }()
 		var id uint64
 		r.s.locked(func() { id = r.told.id("s") })
-		test(session, id, &ahead)
+		test(r, session, id, &ahead)
 	})
 }
 
 func TestASlowReaderSeesALongerPolicy(t *testing.T) {
-	withReader(t, 0, func(session *daemon.Session, id uint64, _ *atomic.Int64) {
+	withReader(t, 0, func(_ *run, session *daemon.Session, id uint64, _ *atomic.Int64) {
 		ctx, service := context.Background(), streams.New(session, nil)
 		next, err := session.Read(ctx, id, 0, 0, func(*daemon.Record) error {
 			_, err := service.ChangeStream(ctx, front.Address{Basin: basin, Stream: "s"}, func(c s2.StreamConfig) (s2.StreamConfig, error) {
@@ -123,7 +124,7 @@ func TestASlowReaderSeesALongerPolicy(t *testing.T) {
 }
 
 func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
-	withReader(t, 14_000, func(session *daemon.Session, id uint64, ahead *atomic.Int64) {
+	withReader(t, 14_000, func(_ *run, session *daemon.Session, id uint64, ahead *atomic.Int64) {
 		ctx := context.Background()
 		slowly := func(*daemon.Record) error {
 			time.Sleep(pastPolicy)
@@ -142,6 +143,25 @@ func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
 		next, err := session.Read(ctx, id, 0, 0, slowly)
 		if trimmed, ok := errors.AsType[*daemon.Trimmed](err); !ok || next != 1 || trimmed.First != 2 {
 			t.Errorf("a slow reader has come to %d: %v", next, err)
+		}
+	})
+}
+
+// The first read leaves a plan, which is still valid at the second.
+func TestAKeptPlanHidesExpiredRecords(t *testing.T) {
+	withReader(t, 7_000, func(r *run, session *daemon.Session, id uint64, _ *atomic.Int64) {
+		r.s.space(false)
+		defer r.s.space(true)
+		for _, want := range []int{2, 0} {
+			time.Sleep(pastPolicy / 2)
+			got := 0
+			_, err := session.ReadPage(context.Background(), id, 0, 2, daemon.Page{Records: 2}, func(*daemon.Record) error {
+				got++
+				return nil
+			})
+			if _, expired := errors.AsType[*daemon.Trimmed](err); got != want || expired != (want == 0) {
+				t.Errorf("%d records, want %d: %v", got, want, err)
+			}
 		}
 	})
 }
