@@ -63,8 +63,9 @@ func (r *run) verifyALoss(ctx context.Context, c *daemon.Cluster) {
 			r.s.applyLocked(core.Txn(core.Del(e.row)), at)
 			return
 		}
-		body, chunks := []byte(stored.Body.Read(0, stored.Size())), chunksOf(stored)
-		body[chunks[len(chunks)-1].Off]++
+		tail, _ := format.ParseTail(stored.Tail(stored.Size()), stored.Size()) // The laws judge the encoding.
+		body := []byte(stored.Body.Read(0, stored.Size()))
+		body[tail.Footer.Chunk(tail.Footer.Len()-1).Off]++
 		if r.s.applyLocked(core.Delete(object), at); harm == 1 {
 			r.s.applyLocked(core.Create(object, core.LiteralBody(string(body)), now()+1), at)
 		}
@@ -99,12 +100,4 @@ func (l *ledger) liveEntries() (live []settledEntry) {
 		return true
 	})
 	return live
-}
-
-func chunksOf(o *world.Object) (chunks []format.Chunk) {
-	tail, _ := format.ParseTail(o.Tail(o.Size()), o.Size()) // The laws judge the encoding.
-	for _, c := range tail.Footer.Chunks() {
-		chunks = append(chunks, c)
-	}
-	return chunks
 }
