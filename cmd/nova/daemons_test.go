@@ -17,9 +17,10 @@ import (
 func failedHandover(log string) bool {
 	before, why, unfinished := strings.Cut(log, "did not finish:")
 	// A busy machine can exceed the two seconds for the leases. The fifteen for the streams may run out
-	// only if etcd itself reports a stall.
+	// only if the metastore stalls.
 	leases := strings.Contains(before, "give their leases back") && !strings.Contains(before, "hand their streams back")
-	late := leases && strings.Contains(why, "deadline exceeded") || strings.Contains(why, "etcdserver: request timed out")
+	stalled := strings.Contains(before, "an outage begins: the metastore does not answer")
+	late := (leases || stalled) && strings.Contains(why, "deadline exceeded") || strings.Contains(why, "etcdserver: request timed out")
 	reconnected := strings.Contains(before, "all connections to the metastore were lost") && strings.Contains(why, ": undecided")
 	return unfinished && !late && !reconnected
 }

@@ -131,7 +131,8 @@ func (u terminal) slowReader() {
 	u.does(strings.Repeat(strings.Repeat("x", 9999)+"\n", 400), 0, "", "stream append slow")
 	out := stalled{sync.OnceFunc(func() {
 		u.does("", 0, "", "stream set slow --max-age 1s")
-		u.awaitOutput("0 to 399", "stream read slow --from 0 --limit 1")
+		// A read may still begin at a record that has only just expired, so wait for the last ones.
+		u.awaitOutput("398 to 399", "stream read slow --from 398 --limit 1")
 	})}
 	var printed, errs strings.Builder
 	if code := run(u.Context(), []string{"stream", "read", "slow", "--server", u.breakingProxy(2 << 20)}, nil, io.MultiWriter(out, &printed), &errs); code != 0 || !strings.Contains(errs.String(), "to 399 were trimmed or have expired") {
