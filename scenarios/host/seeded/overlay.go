@@ -55,6 +55,9 @@ func edits() []edit {
 		// The seed decides among ready cases, and among timers of one instant.
 		once("runtime/select.go", "cheaprandn(uint32(norder + 1))", "seededSelect(uint32(norder + 1))"),
 		once("runtime/time.go", "t.rand = cheaprand()", "t.rand = seededTimer()"),
+		// A select starts its timers in the seed's order, and not in that of their addresses.
+		once("runtime/select.go", "\t\tif c.timer != nil {\n\t\t\tblockTimerChan(c)\n\t\t}\n",
+			"}\nfor _, casei := range pollorder {\nc = scases[casei].c\n@"),
 
 		// A mutex starves by the bubble's clock, and another goroutine may run just before Lock.
 		once("runtime/sema.go", "func internal_sync_nanotime() int64 {\n",
