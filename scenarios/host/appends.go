@@ -203,6 +203,7 @@ type upload struct {
 	batches []*sentBatch // that were begun
 	spoilt  bool         // it has ended with something that is no batch
 	cut     bool         // it was not sent whole
+	ended   time.Time
 	done    chan struct{}
 	body    *io.PipeReader
 }
@@ -214,7 +215,7 @@ func (u *user) startUpload(next func(u *user, previous *sentBatch) (*sentBatch, 
 	writer := u.as(u.credential)
 	go func() {
 		defer close(up.done)
-		defer func() { _ = to.Close() }()
+		defer func() { up.ended, _ = time.Now(), to.Close() }()
 		var b *sentBatch
 		pause := pick(writer.rng, time.Millisecond, 20*time.Millisecond, 200*time.Millisecond)
 		for range 1 + writer.rng.IntN(8) {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"strings"
+	"time"
 
 	"nova/prod/s2"
 )
@@ -46,6 +48,7 @@ func (u *user) appendManyLines(t *topic, n int) {
 }
 
 func (u *user) sendLines(q request, up *upload) {
+	began := time.Now()
 	x := u.send(q)
 	defer x.close()
 	var told linesAnswer
@@ -56,8 +59,18 @@ func (u *user) sendLines(q request, up *upload) {
 			x.err = malformed(err)
 		}
 	}
-	x.cutShort = up.body != nil && up.stop()
-	x.judge(func(l *ledger, w window) { x.judgeLines(l, w, up, told) })
+	// A star that stops cuts off the lines which it forwards a second later, perhaps just before their end (docs/servers.md).
+	x.cutShort = up.body != nil && (up.stop() || u.r.shape.weather == restarts && up.ended.Sub(began) >= time.Second)
+	x.judge(func(l *ledger, w window) {
+		x.cutShort = x.cutShort || x.isDisturbed() && x.brokePipe()
+		x.judgeLines(l, w, up, told)
+	})
+}
+
+// brokePipe reports whether a leader has closed the connection while a star forwarded the body. It does
+// so when it refuses lines unread.
+func (x *exchange) brokePipe() bool {
+	return x.route == appendRoute && s2.HasCode(x.err, s2.CodeOther) && strings.Contains(x.err.Error(), "broken pipe")
 }
 
 // linesAnswer is the answer to lines, with or without an error.

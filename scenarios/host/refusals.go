@@ -69,6 +69,7 @@ func (u *user) askWrongly() {
 // expectRefusal requires one code, unless something else has gone wrong first.
 func (x *exchange) expectRefusal(want s2.Code) {
 	if !s2.HasCode(x.err, want) {
+		x.cutShort = x.brokePipe()
 		x.what += fmt.Sprintf(", which must get %s", want)
 		x.expect(func(*ledger, window) bool { return false })
 	}
