@@ -35,9 +35,10 @@ type stepped struct {
 	now  time.Time
 }
 
-func newStepped(t *testing.T) *stepped {
+func newStepped(t *testing.T) *stepped { return newSteppedWith(t, smallEtcd(t)) }
+
+func newSteppedWith(t *testing.T, c EtcdConfig) *stepped {
 	t.Parallel()
-	c := smallEtcd(t)
 	e, err := launch(t.Context(), c)
 	must(t, err)
 	t.Cleanup(e.Close)
@@ -200,7 +201,9 @@ func TestAStartFreesSpace(t *testing.T) {
 }
 
 func TestABackupOfSeveralPartsMayReadItsLastPageAgain(t *testing.T) {
-	s, ctx := newStepped(t), t.Context()
+	c := smallEtcd(t)
+	c.QuotaBytes = 64 << 20 // Each commit between the puts may copy the large rows before it.
+	s, ctx := newSteppedWith(t, c), t.Context()
 	for i := range 10 {
 		_, err := s.client.Put(ctx, fmt.Sprint("nova/", i), strings.Repeat("x", 512<<10))
 		must(t, err)
