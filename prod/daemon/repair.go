@@ -202,8 +202,7 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	switch s := b.salvage(b.answering); {
 	case o.Rebuild:
 		err = s.Mend(ctx, salvage.MendOptions{DryRun: o.DryRun, DropDamaged: o.DropDamaged}, &r.Loss)
-	case !o.AcceptLoss:
-		return r, nil
+	case !o.AcceptLoss: // Only the reap-checks of the dead objects that it has moved are new.
 	case o.DryRun:
 		err = s.Settled(ctx, b.answering, &r.Loss)
 	default:
