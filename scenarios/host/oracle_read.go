@@ -88,7 +88,12 @@ func (d *reading) judge(ref *reference, a answer) error {
 	overdue, expired := d.expiry(ref, a.window)
 	gone, mayBeGone = max(gone, overdue), max(mayBeGone, expired, states[len(states)-1].Trim)
 	for _, state := range slices.Backward(states) {
-		if err = d.judgeFrom(ref, state, gone, mayBeGone); err == nil {
+		err = d.judgeFrom(ref, state, gone, mayBeGone)
+		// Text has no sequence numbers, so an empty line also fits an earlier record that was trimmed.
+		for trimmed := gone + 1; err != nil && d.media == s2.Text && trimmed <= mayBeGone; trimmed++ {
+			err = d.judgeFrom(ref, state, trimmed, mayBeGone)
+		}
+		if err == nil {
 			break
 		}
 	}
