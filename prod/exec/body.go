@@ -123,12 +123,12 @@ func (a *bodyReader) openRange(p *core.Piece) {
 		return
 	}
 	end, n := a.touchingPieces()
-	// A settled object has one reader, and would only push slots out of the cache. Bytes from the
-	// staging file must have a checksum.
-	if n < minDirectRead && !isSettled(p.From) && !p.NoCRC || a.driver.cacheHolds(places) {
+	// A settled object has one reader, and would only push slots out of the cache. Cached bytes must have
+	// a checksum: otherwise damage would stay in the cache, and spoil every try.
+	if !p.NoCRC && (n < minDirectRead && !isSettled(p.From) || a.driver.cacheHolds(places)) {
 		for _, o := range places {
 			if b, ok := a.driver.cachedRange(a.ctx, o, p.Off, p.Len); ok {
-				if a.sum = checksum(b); p.NoCRC || a.sum == p.CRC {
+				if a.sum = checksum(b); a.sum == p.CRC {
 					a.reader, a.place, a.sumKnown = bytes.NewReader(b), o, true
 					return
 				}

@@ -247,6 +247,19 @@ func testCacheSavesReads(t *testing.T) {
 	}
 }
 
+// Nothing would show that the cache has such a piece wrong, so every try of a rewrite would copy it again.
+func TestAPieceWithoutAChecksumComesFromTheStore(t *testing.T) {
+	f := newFixture(t, func(o *Options) { o.Cache = NewCache(400_000) })
+	src := random(1000)
+	f.a.objects["source"] = []byte(src)
+	cached, _ := f.wholeObject(t.Context(), objA)
+	cached[7] ^= 1
+	f.do(t, core.Create(out, []core.Piece{{Kind: core.Range, From: objA, Len: 100, NoCRC: true}}, soonEnough()), core.OK)
+	if string(f.a.objects["out"]) != src[:100] {
+		t.Error("the cache's damage was published")
+	}
+}
+
 func TestCacheBoundsAndSharing(t *testing.T) { synctest.Test(t, testCacheBoundsAndSharing) }
 
 func testCacheBoundsAndSharing(t *testing.T) {
