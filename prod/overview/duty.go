@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -92,6 +93,9 @@ func (d *Duty) follow(now core.Ms, works []daemon.Work, auditors []Auditor, paus
 		d.Clear = core.Ms(float64(d.Due) / perMs)
 	}
 	long := 2 * dials.JobDeadline // the longest that one job takes
+	if slices.Contains([]string{keys.TrimCheck.String(), keys.Reap.String(), keys.Orphan.String()}, d.Name) {
+		long += 2 * cmp.Or(dials.BackupEvery, daemon.DefaultBackupEvery) // Their markers stay due until two backups allow the delete.
+	}
 	switch i := slices.IndexFunc(pauses, func(p daemon.Pause) bool { return p.Duty == d.Name }); {
 	case i >= 0:
 		d.State, d.Why = Paused, pauses[i].Reason

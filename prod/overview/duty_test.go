@@ -47,3 +47,22 @@ func TestABacklogWithoutTimesHasNoOldestMarker(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestADutyThatWaitsForBackupsIsNotStalled(t *testing.T) {
+	const hour = 3_600_000
+	dials := core.SpecDials()
+	dials.BackupEvery = hour
+	for _, c := range []struct {
+		duty   string
+		oldest core.Ms
+		want   DutyState
+	}{
+		{"trimcheck", 2 * hour, AtWork}, {"reap", 2 * hour, AtWork}, {"orphan", 2 * hour, AtWork},
+		{"trimcheck", 3 * hour, Still}, {"denorm", 2 * hour, Still},
+	} {
+		d := Duty{Name: c.duty, Due: 1, Oldest: c.oldest}
+		if d.follow(100*hour, nil, []Auditor{{Name: "a"}}, nil, &dials); d.State != c.want {
+			t.Errorf("%s, due for %d ms: %s, want %s", c.duty, c.oldest, d.State, c.want)
+		}
+	}
+}
