@@ -117,7 +117,8 @@ func (a *absorber) advance(t core.Turn, e *core.Env, c *protocol.Chain, hurry, h
 	}
 	b := protocol.Batch{Chain: c, Slots: a.backlog[:a.batch], Halt: halt && a.long}
 	if a.long && !hurry && !a.fills(e, 3) && !a.outruns(e, headStart/2) {
-		b.Pause = core.Ms(1000 * d.StreamsPerTxn / d.AbsorbRate / pauseShare)
+		// Nothing ends a pause early, though the backlog may fill meanwhile.
+		b.Pause = min(core.Ms(1000*d.StreamsPerTxn/d.AbsorbRate/pauseShare), d.AbsorbEvery)
 	}
 	v := a.absorb.Step(t, e, &b)
 	if v == core.Working {

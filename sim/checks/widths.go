@@ -33,6 +33,9 @@ func (b *Budget) Sent(s *sim.Sim, e *sim.Effect) {
 	if root == keys.Denorm.String() && e.Op.Key == core.SpaceQueue && s.Space().Reaches(core.RewriteSooner) {
 		b.crowded = true
 	}
+	if pause := e.Op.Until - e.SentByClock; e.Op.Kind == core.KWait && root == "star" && e.Path.Branch(0) == starAbsorb && pause > s.Dials.AbsorbEvery {
+		s.BreakLaw(law.Budget, "%s pauses an absorb for %d ms, and appends may wait for it: AbsorbEvery is %d ms", p.Name, pause, s.Dials.AbsorbEvery)
+	}
 	for level := 1; level <= e.Path.Len(); level++ {
 		g := groupAt(s, root, e, level)
 		if g.width == 0 {
