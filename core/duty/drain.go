@@ -246,7 +246,7 @@ func (d *Drain[M]) lane(i int) []Due {
 
 // intoLanes puts the markers of one lane side by side, in the order in which they were found,
 // and says where each lane begins. Markers of one chain share a lane where the first duty
-// does the work of all: in the queues of the settle rewrite and of the settlement. In other
+// does the work of all: in the queues of the settle rewrite, the settlement and the trim-check. In other
 // queues each marker has a lane of its own.
 func intoLanes(q keys.Queue, page []Due) (ordered []Due, begins []int) {
 	ordered = make([]Due, 0, len(page))
@@ -257,7 +257,7 @@ func intoLanes(q keys.Queue, page []Due) (ordered []Due, begins []int) {
 		}
 		begins = append(begins, len(ordered))
 		ordered = append(ordered, page[i])
-		if q != keys.Denorm && q != keys.Settle {
+		if q != keys.Denorm && q != keys.Settle && q != keys.TrimCheck {
 			continue
 		}
 		for j := i + 1; j < len(page); j++ {

@@ -81,8 +81,10 @@ func (j *job[M]) run(t core.Turn, e *core.Env, q keys.Queue, lane []Due, duty Ru
 			j.step = jobTakeNext
 		case jobTakeNext:
 			next := j.marker + 1
+			// The chain's other trim-checks would wait for the same store in turn, and hold up the page.
+			stuck := q == keys.TrimCheck && j.verdict == core.Again
 			*j = job[M]{marker: next}
-			if int(next) >= len(lane) {
+			if stuck || int(next) >= len(lane) {
 				return true
 			}
 		}
