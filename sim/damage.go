@@ -14,6 +14,7 @@ import (
 // end of the bytes is missing. Stores give no checksum for a part of an object: only the checksums
 // in the footer itself show the damage.
 func (s *Sim) answerDamaged(e *Effect) {
+	e.garbled = true
 	form := s.tape.Choose(5)
 	if form < 2 {
 		s.answer(e, core.Reply{Outcome: core.Damaged})
@@ -117,18 +118,18 @@ func isRestorable(key string) bool {
 const undecodable = "?"
 
 // damageReply replaces the values of damaged rows in an answer of the metastore.
-func (s *Sim) damageReply(op *core.Op, r *core.Reply) {
+func (s *Sim) damageReply(e *Effect, r *core.Reply) {
 	if len(s.damagedRows) == 0 || r.Outcome != core.OK {
 		return
 	}
-	if op.Kind == core.KGet && slices.Contains(s.damagedRows, op.Key) && !s.isMisdatedBatch(r.Val) {
-		r.Val = undecodable
+	if e.Op.Kind == core.KGet && slices.Contains(s.damagedRows, e.Op.Key) && !s.isMisdatedBatch(r.Val) {
+		r.Val, e.garbled = undecodable, true
 		s.countFault(faults.DamagedRow)
 	}
 	for i := range r.Rows {
 		if slices.Contains(s.damagedRows, r.Rows[i].Key) {
 			r.Rows = slices.Clone(r.Rows)
-			r.Rows[i].Val = undecodable
+			r.Rows[i].Val, e.garbled = undecodable, true
 			s.countFault(faults.DamagedRow)
 		}
 	}
@@ -140,6 +141,9 @@ func (s *Sim) isMisdatedBatch(val string) bool {
 	marker, err := format.DecodeBatchMarker(val)
 	return err == nil && marker.Ready > s.now+s.Dials.FarAhead
 }
+
+// AnswerDamaged reports whether a row or a footer in the effect's reply was damaged on its way.
+func (e *Effect) AnswerDamaged() bool { return e.garbled }
 
 // HarmedObject returns the key of an object that the effect names or copies from, and that was lost or
 // damaged in that store as the effect landed. It returns "" if there is none.

@@ -27,6 +27,7 @@ type Effect struct {
 
 	straggles bool
 	harmed    string      // see HarmedObject
+	garbled   bool        // see AnswerDamaged
 	received  *world.Body // of a straggler: the bytes that the store has already, or nil
 
 	movableIndex  int  // in Sim.movable; -1: the effect cannot move now

@@ -129,7 +129,7 @@ func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 	}
 	s.shortenTail(op, &r)
 	if !e.OfGate() { // A backup would keep the damage for good.
-		s.damageReply(op, &r)
+		s.damageReply(e, &r)
 	}
 	if op.Kind == core.KFetch && op.Num != core.NoSink {
 		s.tellActorOfFetch(p, op, &r)

@@ -14,7 +14,7 @@ import (
 // which it was sent by the clock of its sender.
 func (j *Judge) judgeMarkers(s *sim.Sim, cs []world.Change) {
 	e := s.LandingEffect()
-	if e == nil || refusesOutput(s, e) {
+	if e == nil || j.reads.refusesOutput(e) {
 		return
 	}
 	j.writes = j.writes[:0]
@@ -43,14 +43,14 @@ func (j *Judge) judgeMarkers(s *sim.Sim, cs []world.Change) {
 }
 
 // refusesOutput reports whether a rewrite condemns the intent of its output, which needs no
-// grace, in a run in which the object may be damaged.
-func refusesOutput(s *sim.Sim, e *sim.Effect) bool {
+// grace once the store has shown that process that this object is lost or damaged.
+func (r *reads) refusesOutput(e *sim.Effect) bool {
 	n := len(e.Op.Txn)
 	if n < 2 || e.Proc.Role(e.Path) == keys.Orphan.String() {
 		return false
 	}
 	due, err := keys.ParseDue(e.Op.Txn[n-2].Version.Key)
-	return err == nil && due.Queue == keys.Orphan && s.MetDamage()
+	return err == nil && due.Queue == keys.Orphan && r.bad[readOf{e.Proc, due.Object}]
 }
 
 // isMarker reports whether a row is a marker, parked or not, or a schedule row.

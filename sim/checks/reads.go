@@ -21,6 +21,12 @@ type reads struct {
 	since   map[string]core.Ms    // by star: since when its row stands
 	probes  map[place]probed      // the object that a reap-check looked at last
 	plans   map[*sim.Proc]*PlanRead
+	bad     map[readOf]bool // a read of a settled object has not brought the right bytes
+}
+
+type readOf struct {
+	proc   *sim.Proc
+	object string
 }
 
 // probed is an object as a reap-check began to look at it.
@@ -46,7 +52,7 @@ type question struct {
 }
 
 func newReads() reads {
-	return reads{map[place]floor{}, map[*sim.Effect]floor{}, map[place]question{}, map[string]core.Ms{}, map[place]probed{}, map[*sim.Proc]*PlanRead{}}
+	return reads{map[place]floor{}, map[*sim.Effect]floor{}, map[place]question{}, map[string]core.Ms{}, map[place]probed{}, map[*sim.Proc]*PlanRead{}, map[readOf]bool{}}
 }
 
 // EffectSent judges a process as it sends an effect.
@@ -118,8 +124,11 @@ func (r *reads) sent(s *sim.Sim, e *sim.Effect) {
 	}
 }
 
-// replied forgets a watermark that a teardown has removed before its read landed.
+// replied notes a bad answer, and forgets a watermark that a teardown has removed before its read landed.
 func (r *reads) replied(e *sim.Effect, reply *core.Reply) {
+	if key := e.Op.Key; strings.HasPrefix(key, "data/") && (reply.Outcome == core.Damaged || e.AnswerDamaged() || e.HarmedObject() == key) {
+		r.bad[readOf{e.Proc, key}] = true
+	}
 	if reply.Outcome == core.Absent && strings.HasPrefix(e.Op.Key, "trim/") {
 		delete(r.floors, place{e.Proc, e.Path})
 	}

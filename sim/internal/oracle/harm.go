@@ -11,10 +11,15 @@ import (
 	"nova/sim/checks"
 )
 
-// A lost or damaged object excuses only the request or the job that has met it while it was harmed.
+// A lost or damaged object excuses only the request or the job that has met it while it was harmed. So
+// does a damaged answer.
 
-// noteHarm notes a reply that comes from a harmed object, or from a copy of its damaged bytes.
+// noteHarm notes a reply that is damaged, or comes from a harmed object, or from a copy of its damaged bytes.
 func (o *Oracle) noteHarm(e *sim.Effect, r *core.Reply) {
+	if e.AnswerDamaged() {
+		o.process(e.Proc).damagedReplies++
+		o.job(e).harmed = true
+	}
 	key := e.HarmedObject()
 	if key == "" && r.Outcome == core.Damaged {
 		key = e.Op.Key

@@ -23,8 +23,7 @@ import (
 type job struct {
 	failed   bool           // an effect failed or lost a race
 	missed   bool           // something that others remove was absent
-	harmed   bool           // it has met a lost or damaged object
-	damage   int64          // damaged reads of the run as the job began
+	harmed   bool           // it has met a lost or damaged object, or a damaged answer
 	replaced []core.Version // the last rows that it has changed itself
 	staged   []string       // slots, since it read the footers of a batch
 	expired  uint64         // of a retention pass: the records below were too old as it began
@@ -64,7 +63,7 @@ func (o *Oracle) job(e *sim.Effect) *job {
 	}
 	j := grownTo(o.lanes(e), lane)
 	if *j == nil {
-		*j = &job{damage: o.damagedReads()}
+		*j = &job{}
 	}
 	return *j
 }
@@ -130,6 +129,13 @@ func (o *Oracle) checkRetries(e *sim.Effect, r *core.Reply) {
 	}
 }
 
+// isInFlightTwice reports whether another lane of an effect's branch is doing the same to the same object.
+func isInFlightTwice(e *sim.Effect) bool {
+	return slices.ContainsFunc(e.Proc.InFlight(), func(x *sim.Effect) bool {
+		return x != e && x.Op.Kind == e.Op.Kind && x.Op.Obj() == e.Op.Obj() && x.Path.Branch(0) == e.Path.Branch(0)
+	})
+}
+
 // checkRequest judges an effect by what its job knows.
 func (o *Oracle) checkRequest(e *sim.Effect) {
 	op := &e.Op
@@ -146,6 +152,8 @@ func (o *Oracle) checkRequest(e *sim.Effect) {
 	switch {
 	case op.Kind == core.KScan && e.Path.Len() == 1 && o.scansTheFuture(e):
 		why = "those markers are not ripe before its next pass"
+	case op.Kind == core.KDelete && e.Proc.Role(e.Path) == keys.TrimCheck.String() && isInFlightTwice(e):
+		why = "another of its trim-checks deletes that slot"
 	case op.Kind == core.KStage:
 		if slices.Contains(j.staged, op.Key) {
 			why = "it has staged the slot for this batch"
@@ -267,7 +275,7 @@ func (o *Oracle) checkMarkers(e *sim.Effect, cs []world.Change) {
 		return
 	}
 	j, d := o.job(e), &o.sim.Dials
-	damaged := o.damagedReads() > j.damage || j.harmed || j.missed
+	damaged := j.harmed || j.missed
 	damaged = damaged || next.Queue == keys.Orphan && e.Proc.Env.Generation > 1 // It may wait for a rewrite.
 	wait := min(d.BackoffFirst<<min(is.all-1, 20), d.BackoffMax)
 	if next.Queue == keys.Orphan {
@@ -310,7 +318,7 @@ func (o *Oracle) checkVerdict(e *sim.Effect, due *keys.Due, c *world.Change) {
 			return
 		}
 		j, st, watermark := o.job(e), o.stream(due.Stream), number(o.row(keys.Trim(due.Stream)).Val)
-		hindered := j.failed || j.missed || j.harmed || o.damagedReads() > j.damage
+		hindered := j.failed || j.missed || j.harmed
 		if !e.Ended() && !hindered && watermark < j.expired && (!st.isWrittenOff(watermark) || !st.isWrittenOff(j.expired-1)) {
 			o.sim.BreakLaw(law.Drains, "%s: a retention pass ends, and has not trimmed the records below %d, which were too old as it began", keys.Trim(due.Stream), j.expired)
 		}

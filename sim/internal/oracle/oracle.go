@@ -95,7 +95,6 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/faults"
 	"nova/internal/model"
 	"nova/sim"
 	"nova/sim/checks"
@@ -138,14 +137,15 @@ type stream struct {
 
 // process is what the oracle knows of one process.
 type process struct {
-	failures   int           // replies that failed, or lost a race
-	peers      string        // the auditors that it saw registered beside itself
-	jobs       [][]*job      // by branch and lane
-	call       *Call         // of a client
-	passes     map[lane]pass // of an auditor
-	retries    map[retry]int // indefinite replies since it last waited
-	harmed     []string      // the key of each harmed object that a reply came from
-	unreadSlot bool          // a store has not said what it holds at a slot's key
+	failures       int // replies that failed, or lost a race
+	damagedReplies int
+	peers          string        // the auditors that it saw registered beside itself
+	jobs           [][]*job      // by branch and lane
+	call           *Call         // of a client
+	passes         map[lane]pass // of an auditor
+	retries        map[retry]int // indefinite replies since it last waited
+	harmed         []string      // the key of each harmed object that a reply came from
+	unreadSlot     bool          // a store has not said what it holds at a slot's key
 	star
 	operator
 	trim *law.Ask // what a trimming client asks for
@@ -280,13 +280,13 @@ type Call struct {
 	proc     *sim.Proc
 	began    uint64 // the number of changes before the request
 	failures int
-	damage   int64
+	damage   int
 	harmed   int // the length of process.harmed at the request
 }
 
 // Begin notes that a process gets a request.
 func (o *Oracle) Begin(p *sim.Proc) Call {
-	c := Call{o, p, o.changes, o.process(p).failures, o.damagedReads(), len(o.process(p).harmed)}
+	c := Call{o, p, o.changes, o.process(p).failures, o.process(p).damagedReplies, len(o.process(p).harmed)}
 	if strings.HasPrefix(p.Name, "client") {
 		o.process(p).call = new(c)
 	}
@@ -296,15 +296,11 @@ func (o *Oracle) Begin(p *sim.Proc) Call {
 // IsJudged reports whether the metastore that answers the call is still the cluster's.
 func (c *Call) IsJudged() bool { return !c.proc.IsOld() }
 
-func (o *Oracle) damagedReads() int64 {
-	return o.sim.Count.Faults[faults.DamagedRow] + o.sim.Count.Faults[faults.DamagedTail]
-}
-
 // metFailure reports whether an effect of the process failed or lost a race during the call.
 func (c *Call) metFailure() bool { return c.process(c.proc).failures > c.failures }
 
-// metDamage reports whether some process read a damaged row or footer during the call.
-func (c *Call) metDamage() bool { return c.damagedReads() > c.damage }
+// metDamage reports whether the process read a damaged row or footer during the call.
+func (c *Call) metDamage() bool { return c.process(c.proc).damagedReplies > c.damage }
 
 // ever reports whether a row's value met a condition at some time of the call.
 func (c *Call) ever(key string, holds func(val string) bool) bool {

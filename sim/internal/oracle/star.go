@@ -219,7 +219,7 @@ func (q *request) mustLead(stream uint64, v *view) bool {
 // request: it lost its registration, may have found its chain damaged, or has left a chain whose
 // stores did not answer.
 func (q *request) mayHaveAbandoned() bool {
-	return q.ever(keys.Star(q.proc.Actor.Name()), isAbsent) || q.damagedReads() > 0 || q.waitsForSlot(keys.StarPrefix(q.proc.Actor.Name())) ||
+	return q.ever(keys.Star(q.proc.Actor.Name()), isAbsent) || q.process(q.proc).damagedReplies > 0 || q.waitsForSlot(keys.StarPrefix(q.proc.Actor.Name())) ||
 		q.process(q.proc).unreadSlot && q.hasRolled()
 }
 
