@@ -252,3 +252,7 @@ func (o Op) String() string {
 	}
 	return fmt.Sprintf("%s %s/%s", o.Kind, o.Store, o.Key)
 }
+
+// DamagedReads is how many reads in a row must bring wrong bytes before the object counts as damaged,
+// and not the answer.
+const DamagedReads = 4

@@ -39,7 +39,7 @@ func (s *Sim) answerDamaged(e *Effect) {
 	s.answer(e, r)
 }
 
-// slotRead is one machine's reads of one replica of a slot.
+// slotRead is one machine's reads of one copy of a slot, or of an object of a backup or the change log.
 type slotRead struct {
 	path  core.Path
 	store core.Store
@@ -52,11 +52,8 @@ const damagedInARow = 3
 
 // sparesRead counts an answer that is to be damaged, and reports whether it must stay intact.
 func (p *Proc) sparesRead(e *Effect) bool {
-	inARow := damagedInARow
 	switch {
-	case p.gate == nil && p.Role(e.Path) == "host":
-		inARow = 1 // The check of a snapshot skips a backup that arrives damaged twice (docs/losses.md).
-	case !strings.HasPrefix(e.Op.Key, "chain/"):
+	case strings.HasPrefix(e.Op.Key, "data/"):
 		return false
 	case p.Sim.Options.LongFooters && e.Op.Kind == core.KReadRange: // It is part of the read of a tail.
 		return true
@@ -66,7 +63,7 @@ func (p *Proc) sparesRead(e *Effect) bool {
 	}
 	read := slotRead{e.Path, e.Op.Store, e.Op.Key}
 	p.damagedReads[read]++
-	return p.damagedReads[read]%(inARow+1) == 0
+	return p.damagedReads[read]%(damagedInARow+1) == 0
 }
 
 // damageDistance is how many bytes before the end of an answer the damage is at most.

@@ -45,7 +45,7 @@ func storesThat(holds func(int) bool, stores []core.Store) (kept []core.Store) {
 type Read struct {
 	call    core.Call
 	store   int
-	retried bool // this store's bytes were damaged once, perhaps on their way
+	damaged uint8 // answers of this store
 	unsure  bool
 }
 
@@ -77,14 +77,14 @@ func read[T any](r *Read, t core.Turn, stores []core.Store, key string, decode f
 				*r = Read{}
 				return decoded, core.Done
 			}
-			if r.retried = !r.retried; r.retried {
+			if r.damaged++; r.damaged < core.DamagedReads {
 				continue
 			}
 		case core.Absent:
 		default:
 			r.unsure = true
 		}
-		r.store, r.retried = r.store+1, false
+		r.store, r.damaged = r.store+1, 0
 	}
 	if v = core.Broken; r.unsure {
 		v = core.Again

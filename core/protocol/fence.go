@@ -37,10 +37,6 @@ func (r replica) answers() bool { return r != replicaUnknown && r != replicaReti
 // between the read and the fence, or because a replica was torn.
 const judgeTries = 8
 
-// tornReads is how many reads in a row must find a slot torn before a settlement takes the object
-// for damaged, and not the answer.
-const tornReads = 4
-
 // JudgeSlot decides one slot of a chain that is being cut (G16). Any replica is adopted, because
 // the others may be lost. So is a slot without a replica that a later slot proves committed. Any
 // other slot was never acknowledged. A fence takes its place, so that it never will be. One fence in
@@ -109,7 +105,7 @@ func (j *JudgeSlot) Step(t core.Turn, e *core.Env, c *Chain, slot uint64, confir
 			j.beyond, j.step = slotsBeyond{}, judgeChooseFate
 		case judgeChooseFate:
 			fate, fence := fateOf(j.replicas.All())
-			if reads := j.countTorn(); fate == FateTorn && reads < tornReads {
+			if reads := j.countTorn(); fate == FateTorn && reads < core.DamagedReads {
 				j.tries++
 				if j.tries == judgeTries {
 					return j.end(FateUnknown)

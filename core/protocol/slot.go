@@ -6,7 +6,8 @@ import (
 )
 
 // ReadSlot reads the footer of one slot from any store of the chain that has it. If a store
-// has a fence, torn bytes or nothing, the next store is asked.
+// has a fence, torn bytes or nothing, the next store is asked. Torn bytes are first read again: see
+// core.DamagedReads.
 //
 // Done: Footer and Window hold what the slot says; or Gone is set, for every store answered
 // and none holds the slot. Again: no store has the slot, and at least one gave no definite
@@ -18,6 +19,7 @@ type ReadSlot struct {
 	step    slotStep
 	call    core.Call
 	replica uint8       // index of the store that is asked
+	damaged uint8       // answers of that store
 	unsure  bool        // a store gave no definite answer
 	torn    bool        // a store holds bytes that are no slot
 	tail    format.Tail // of the replica whose footer is being read
@@ -118,11 +120,14 @@ func (r *ReadSlot) miss(o core.Outcome) slotStep {
 	switch o {
 	case core.Absent:
 	case core.OutOfRange, core.Damaged: // An empty object, or bytes that fail their checksum.
+		if r.damaged++; r.damaged < core.DamagedReads {
+			return slotReadTail
+		}
 		r.torn = true
 	default:
 		r.unsure = true
 	}
-	r.replica, r.tail = r.replica+1, format.Tail{}
+	r.replica, r.damaged, r.tail = r.replica+1, 0, format.Tail{}
 	return slotChooseStore
 }
 

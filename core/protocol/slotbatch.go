@@ -11,15 +11,9 @@ import (
 
 // slotBatch reads the footers of neighbouring slots, abreast.
 type slotBatch struct {
-	reads core.Group[batchRead]
+	reads core.Group[ReadSlot]
 	found core.Results[foundSlot]
 	slots []SlotFooter // of found, once all are read; immutable
-}
-
-// batchRead reads one slot, up to tornReads times.
-type batchRead struct {
-	ReadSlot
-	torn uint8
 }
 
 // foundSlot is one slot of a batch, and how its read ended.
@@ -35,18 +29,13 @@ func (b *slotBatch) read(t core.Turn, e *core.Env, c *Chain, from, end uint64, k
 	if b.found.Len() != n {
 		b.found.Make(n)
 	}
-	return b.reads.Run(t, n, e.Dials.FootersAbreast, func(i int, m *batchRead, t core.Turn) bool {
+	return b.reads.Run(t, n, e.Dials.FootersAbreast, func(i int, m *ReadSlot, t core.Turn) bool {
 		slot := from + uint64(i)
 		if k, ok := slices.BinarySearchFunc(kept, slot, func(s SlotFooter, slot uint64) int { return cmp.Compare(s.Slot, slot) }); ok {
 			b.found.Set(i, foundSlot{slot: kept[k], verdict: core.Done})
 			return true
 		}
-		key := keys.Slot(c.Star, c.Epoch, slot)
-		v := m.Step(t, e, c.Const.Stores, key, format.FooterWindow{})
-		if v == core.Broken && m.torn+1 < tornReads {
-			m.torn++
-			v = m.Step(t, e, c.Const.Stores, key, format.FooterWindow{})
-		}
+		v := m.Step(t, e, c.Const.Stores, keys.Slot(c.Star, c.Epoch, slot), format.FooterWindow{})
 		if v == core.Working {
 			return false
 		}

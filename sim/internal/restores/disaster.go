@@ -159,18 +159,19 @@ func (c *Cluster) operate(role string, begin func() stepper) {
 // order accepts again what a person has accepted before: a backup may have the gap of a lost slot.
 func (c *Cluster) order() *restore.Order { return &restore.Order{AcceptLoss: c.chunks.HasLosses()} }
 
-// startRestore restores the metastore. A fault may make an attempt give up, as a damaged read does.
+// startRestore restores the metastore. An attempt may give up if a fault refuses its writes, but no
+// fault may make it report a loss.
 func (c *Cluster) startRestore() {
 	c.operate(roleRestore, func() stepper {
 		var r restore.Restore
-		mayFail, fleet, order := c.Faulty(), c.next.number, c.order()
-		order.AcceptLoss = order.AcceptLoss && !mayFail // A damaged read would be accepted too.
+		faulty, fleet, order := c.Faulty(), c.next.number, c.order()
 		return func(t core.Turn, e *core.Env) bool {
 			v := r.Step(t, e, order)
 			if r.Report.Phase > restore.Waiting {
 				c.fenced = max(c.fenced, fleet)
 			}
-			if v == core.Broken && !mayFail && c.lost {
+			refused := faulty && (strings.Contains(r.Report.Why, "out of space") || strings.Contains(r.Report.Why, "takes no writes"))
+			if v == core.Broken && !refused && c.lost {
 				c.BreakLaw(law.Acked, "the restore fails: %s %v", r.Report.Why, r.Report.Losses)
 			}
 			return v != core.Working
