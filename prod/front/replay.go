@@ -205,6 +205,9 @@ func (b *replay) setDeadline(t time.Time) {
 // discardFor drops what the client sends, until its body ends or a time has passed.
 func (b *replay) discardFor(d time.Duration) {
 	b.rewind()
+	b.mu.Lock()
+	b.limit = 0
+	b.mu.Unlock()
 	b.setDeadline(time.Now().Add(d))
 	_, _ = io.Copy(io.Discard, b.reader()) // No try follows.
 }

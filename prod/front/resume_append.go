@@ -23,7 +23,6 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, m 
 	err := h.tryAppends(out, r, serve)
 	switch {
 	case err == nil:
-		return nil
 	case out.status == 0:
 		h.refuse(w, r, err)
 	default:
@@ -38,8 +37,10 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, m 
 		h.logFailure(r, status, err)
 		_ = write(r.Context(), w, s2.EncodeEnd(err)) // An error means that the client has gone.
 	}
-	if s2.HasCode(err, s2.CodeHotServer) || s2.HasCode(err, s2.CodeServerDraining) {
-		body.discardFor(lastWords) // A connection with unread bytes is reset, and its last answer may be lost.
+	// A connection that ends with unread bytes is reset, and its last answer may be lost. One of HTTP/1
+	// ends after any answer that comes before the end of the body.
+	if r.ProtoMajor == 1 || s2.HasCode(err, s2.CodeHotServer) || s2.HasCode(err, s2.CodeServerDraining) {
+		body.discardFor(lastWords)
 	}
 	return nil
 }

@@ -281,7 +281,7 @@ func (u *user) appendSession(t *topic) {
 		x.judgeAppend(up.batch(acked), ack, nil)
 		acked++
 	}
-	x.cutShort = up.stop()
+	up.stop()
 	switch b := up.batch(acked); {
 	case errors.Is(err, errEnded) && (b != nil || up.spoilt):
 		u.r.s.blame(x.what + ": the session has ended in good order before its last frame was answered")

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
-	"strings"
 	"time"
 
 	"nova/prod/s2"
@@ -60,17 +59,8 @@ func (u *user) sendLines(q request, up *upload) {
 		}
 	}
 	// A star that stops cuts off the lines which it forwards a second later, perhaps just before their end (docs/servers.md).
-	x.cutShort = up.body != nil && (up.stop() || u.r.shape.weather == restarts && up.ended.Sub(began) >= time.Second)
-	x.judge(func(l *ledger, w window) {
-		x.cutShort = x.cutShort || x.isDisturbed() && x.brokePipe()
-		x.judgeLines(l, w, up, told)
-	})
-}
-
-// brokePipe reports whether a leader has closed the connection while a star forwarded the body. It does
-// so when it refuses lines unread.
-func (x *exchange) brokePipe() bool {
-	return x.route == appendRoute && s2.HasCode(x.err, s2.CodeOther) && strings.Contains(x.err.Error(), "broken pipe")
+	x.cutShort = up.body != nil && (up.stop() || up.ended.Sub(began) >= time.Second) && u.r.shape.weather == restarts
+	x.judge(func(l *ledger, w window) { x.judgeLines(l, w, up, told) })
 }
 
 // linesAnswer is the answer to lines, with or without an error.

@@ -42,7 +42,7 @@ func (r *run) client(stars ...*node) (*client.Client, *http.Transport) {
 	for _, n := range stars {
 		hosts = append(hosts, n.name)
 	}
-	over := r.toStars(nil, false)
+	over := r.toStars(false)
 	return must(client.New(strings.Join(hosts, ","), client.Over(over), client.Patience(3*time.Second))), over
 }
 

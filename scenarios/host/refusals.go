@@ -1,8 +1,13 @@
 package host
 
 import (
+	"bufio"
+	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
+	"time"
 
 	"nova/prod/s2"
 )
@@ -69,8 +74,51 @@ func (u *user) askWrongly() {
 // expectRefusal requires one code, unless something else has gone wrong first.
 func (x *exchange) expectRefusal(want s2.Code) {
 	if !s2.HasCode(x.err, want) {
-		x.cutShort = x.brokePipe()
 		x.what += fmt.Sprintf(", which must get %s", want)
 		x.expect(func(*ledger, window) bool { return false })
 	}
+}
+
+// writeBeforeReading sends all its lines before it reads the answer, as many HTTP libraries do. The
+// first line is refused, and that refusal must arrive.
+func (u *user) writeBeforeReading([]*topic) {
+	t := &topic{name: "refusing"}
+	if u.r.shape.weather != calm || !u.createTopic(t, settings{}) {
+		return
+	}
+	for _, at := range u.r.stars {
+		status, err := u.sendWrongLines(t, at)
+		u.require(status == http.StatusBadRequest, "wrong lines at star %s get status %d: %v", at.name, status, err)
+	}
+}
+
+func (u *user) sendWrongLines(t *topic, at *node) (status int, _ error) {
+	conn, err := at.dial(context.Background(), nil)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = conn.Close() }()
+	body, lines := io.Pipe()
+	defer func() { _ = body.Close() }()
+	go func() {
+		for range 8 {
+			_, _ = io.WriteString(lines, "no JSON\n") // The write of the request fails too.
+			time.Sleep(50 * time.Millisecond)
+		}
+		_ = lines.Close()
+	}()
+	q := u.appendTo(t, "Content-Type", s2.Lines.ContentType())
+	sent, err := http.NewRequestWithContext(context.Background(), q.method, "http://"+at.name+"/v1"+q.path, body)
+	if err != nil {
+		return 0, err
+	}
+	u.setHeaders(sent, q)
+	if err := sent.Write(conn); err != nil {
+		return 0, err
+	}
+	got, err := http.ReadResponse(bufio.NewReader(conn), sent)
+	if err != nil {
+		return 0, err
+	}
+	return got.StatusCode, got.Body.Close()
 }

@@ -66,7 +66,7 @@ func (r *run) appendAlone(t *testing.T) (again, found int64) {
 	var users sync.WaitGroup
 	for i := range 10 {
 		users.Go(func() {
-			over := &counted{Transport: r.toStars(nil, false)}
+			over := &counted{Transport: r.toStars(false)}
 			defer over.CloseIdleConnections()
 			c, err := client.New("a,b", client.Over(over), client.Patience(time.Minute))
 			if err != nil {

@@ -186,7 +186,8 @@ func (r *run) keep(ctx context.Context, n *node, live func(ctx context.Context, 
 
 // star is the life of a star's process.
 func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) {
-	others := r.toStars(p, r.shape.http1)
+	others := front.StarTransport(nil).(*http.Transport)
+	others.DialContext = r.dialStars(p)
 	defer others.CloseIdleConnections()
 	parts, first := wiring.New(c.Log), n.door.Load() == nil
 	roles := wiring.Roles{API: front.Config{Stars: others, Domain: domain}, Tokens: r.tokensFile}
@@ -288,23 +289,25 @@ func (n *node) dial(ctx context.Context, caller *process) (net.Conn, error) {
 	return w, nil
 }
 
-// toStars carries requests of a process to the stars, whose nodes' names are their hosts. A
-// client is no process: nil.
-func (r *run) toStars(from *process, http1 bool) *http.Transport {
+// toStars carries a client's requests to the stars.
+func (r *run) toStars(http1 bool) *http.Transport {
 	var p http.Protocols
 	p.SetHTTP1(http1)
 	p.SetUnencryptedHTTP2(!http1)
-	return &http.Transport{Protocols: &p, DisableCompression: true, IdleConnTimeout: time.Minute, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+	return &http.Transport{Protocols: &p, DisableCompression: true, IdleConnTimeout: time.Minute, DialContext: r.dialStars(nil)}
+}
+
+// dialStars connects a process to the stars, whose nodes' names are their hosts. A client is no
+// process: nil.
+func (r *run) dialStars(from *process) func(ctx context.Context, network, address string) (net.Conn, error) {
+	return func(ctx context.Context, _, address string) (net.Conn, error) {
 		host, _, _ := net.SplitHostPort(address)
 		for _, n := range r.stars {
 			if n.name == host {
 				conn, err := n.dial(ctx, from)
-				if w, ok := conn.(*wire); ok && !http1 {
-					w.out.writer.Store(from)
-				}
 				return r.cuttable(conn, from, host), err
 			}
 		}
 		return nil, fmt.Errorf("no star has the address %s", address)
-	}}
+	}
 }

@@ -25,7 +25,7 @@ var serverRuns = []func(Life) Report{
 // beginServers starts n servers. The run takes minutes, so they poll less often than in other runs.
 func (l Life) beginServers(n int, w weather) *run {
 	drawn := drawShape(l.Seed)
-	l.shape = shape{servers: n, weather: w, buckets: drawn.buckets, encrypted: drawn.encrypted, skew: drawn.skew, recent: drawn.recent, http1: true, unprobed: true}
+	l.shape = shape{servers: n, weather: w, buckets: drawn.buckets, encrypted: drawn.encrypted, skew: drawn.skew, recent: drawn.recent, unprobed: true}
 	l.Dials = func(d *core.Dials) {
 		d.Shards, d.PollEvery, d.SessionTTL, d.LiveHeadProbe, d.BackupEvery = 3, 5000, 5000, 10_000, 10_000
 		d.BackoffFirst = 500

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"nova/prod/s2"
@@ -87,6 +88,12 @@ func (u *user) produceAndFollow(until context.Context, t *topic) {
 		return // The read is blamed.
 	}
 	ask := s2.Read{From: s2.FromSeqNum, Start: last.records[0].SeqNum + 1, Count: new(uint64(1000)), Wait: new(2 * time.Second)}
+	var bounded sync.WaitGroup
+	defer bounded.Wait()
+	for range 2 {
+		reader := u.as(u.credential)
+		bounded.Go(func() { reader.followToABound(t, ask) })
+	}
 	follower, followed := u.r.newUser(1+u.rng.IntN(1<<20)), make(chan *reading)
 	defer follower.over.CloseIdleConnections()
 	go func() { followed <- follower.read(t, nil, ask, pick(follower.rng, s2.Session, s2.Events, s2.Lines)) }()
@@ -120,4 +127,14 @@ func (u *user) produceAndFollow(until context.Context, t *topic) {
 	if d := <-followed; err != nil || d.err != nil || len(d.records) != n {
 		u.r.s.blame(fmt.Sprintf("%s: a session has sent %d records, and its follower has got %d: %v", x.what, n, len(d.records), errors.Join(err, d.err)))
 	}
+}
+
+// followToABound adds a bound that the read may reach only after its stream has moved.
+func (u *user) followToABound(t *topic, ask s2.Read) {
+	if u.oneIn(2) {
+		ask.Bytes = new(1 + u.rng.Uint64N(5000))
+	} else {
+		ask.Count = new(1 + u.rng.Uint64N(40))
+	}
+	u.read(t, nil, ask, pick(u.rng, s2.Session, s2.Events, s2.Lines))
 }

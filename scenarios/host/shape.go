@@ -36,7 +36,6 @@ type shape struct {
 	disasters []disaster
 	tokens    bool    // stars have a tokens file
 	cache     bool    // auditors delete through the object cache
-	http1     bool    // stars forward by HTTP/1.1, as in production
 	encrypted bool    // the basin of the topics has a cipher, and users send a key
 	onUse     bool    // the basin of the topics creates a stream at its first append or read
 	staging   bool    // auditors keep slots on a bad disk
@@ -61,7 +60,7 @@ func drawShape(seed uint64) shape {
 			core.Standard: []string{"std", "std2", "std22"}[:pick(rng, 1, 1, 2, 2, 3)],
 			core.Express:  []string{"exp", "exp2"}[:pick(rng, 1, 1, 1, 2)],
 		},
-		tokens: pick(rng, false, true), cache: pick(rng, false, false, true), http1: true,
+		tokens: pick(rng, false, true), cache: pick(rng, false, false, true),
 		encrypted: seed%7 < 2, unprobed: seed%20 != 19,
 		skew: pick[core.Ms](rng, 0, 40, maxSkew),
 		batch: daemon.BatchLimits{

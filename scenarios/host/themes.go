@@ -18,7 +18,7 @@ import (
 var themes = []func(u *user, topics []*topic){
 	(*user).liveWithToken, (*user).liveWithFileToken, (*user).changeUnderASession, (*user).repeatCreates,
 	(*user).useManyStreams, (*user).useOtherKeys, (*user).touchLimits, (*user).leaveStreamsEmpty,
-	(*user).useOldRoutes, (*user).useGoClient,
+	(*user).useOldRoutes, (*user).useGoClient, (*user).writeBeforeReading,
 }
 
 func (u *user) require(holds bool, format string, args ...any) {
@@ -63,7 +63,7 @@ func (s openAppend) add(b *sentBatch) error {
 	if err == nil {
 		ack, err = s2.DecodeAppendAck(message)
 	}
-	s.err, s.cutShort = err, true
+	s.err = err
 	s.judgeAppend(b, ack, err)
 	return err
 }

@@ -46,7 +46,7 @@ func (u *user) as(c credential) *user {
 
 func (r *run) newUser(number int) *user {
 	u := &user{r: r, rng: rand.New(rand.NewPCG(r.seed, uint64(100+number))), credential: r.admin}
-	u.over = r.toStars(nil, u.oneIn(2))
+	u.over = r.toStars(u.oneIn(2))
 	return u
 }
 
@@ -95,8 +95,7 @@ type exchange struct {
 	text   []byte    // the body, once call has read it
 	stream uint64    // by the answer's header; or 0
 	close  func()
-	// cutShort says that the answer ended while the body was still sent. A write that fails makes
-	// net/http close an HTTP/1 connection, perhaps before the refusal on it is read.
+	// cutShort says that a star may have stopped while it forwarded this body of lines.
 	cutShort bool
 }
 

@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -29,9 +28,6 @@ type lane struct {
 	capacity int   // a write waits while more bytes than this are unread; 0: never
 
 	reads, writes deadline
-	// writer, if set, is a process whose freeze delays the lane's reader instead of its own write. An
-	// HTTP/2 client writes under a mutex, and a wait for a mutex stops the bubble's clock.
-	writer atomic.Pointer[process]
 }
 
 // deadline bounds the reads or the writes of a lane.
@@ -68,16 +64,13 @@ func (w *wire) Read(p []byte) (int, error) {
 		time.Sleep(time.Microsecond)
 	}
 	n, err := w.in.read(p)
-	w.in.writer.Load().thaw()
 	w.owner.thaw()
 	return n, err
 }
 
 // Write sends.
 func (w *wire) Write(p []byte) (int, error) {
-	if w.out.writer.Load() == nil {
-		w.owner.thaw()
-	}
+	w.owner.thaw()
 	if w.loses != nil && w.loses() {
 		w.in.finish(syscall.ECONNRESET)  // First, or the answer to half a request could come back.
 		_, _ = w.out.write(p[:len(p)/2]) // Either way the other end never gets the rest.
