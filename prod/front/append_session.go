@@ -43,7 +43,7 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Addre
 	if err != nil {
 		return err
 	}
-	from, err := h.receiveLong(w, r, sessionSize)
+	from, err := h.receiveSession(w, r, sessionSize)
 	if err != nil {
 		return err
 	}

@@ -115,7 +115,7 @@ func (h *handler) peekBatch(w http.ResponseWriter, r *http.Request, m s2.Media) 
 	defer body.rewind()
 	receive := h.receiveLines
 	if m == s2.Session {
-		receive = h.receiveLong
+		receive = h.receiveSession
 	}
 	from, err := receive(w, &peek, linesSize+maxPeek)
 	if err != nil {

@@ -52,13 +52,15 @@ type sender struct {
 	done   context.CancelFunc
 }
 
-// receiveLong is receive for a request that may go on for hours, and holds size bytes meanwhile.
-func (h *handler) receiveLong(w http.ResponseWriter, r *http.Request, size int64) (*sender, error) {
+// receiveSession is receiveLong for an append session.
+func (h *handler) receiveSession(w http.ResponseWriter, r *http.Request, size int64) (*sender, error) {
+	return h.receiveLong(w, r, size, sessionWait)
+}
+
+// receiveLong is receive for a request that may go on for hours, and holds size bytes meanwhile. limit
+// bounds its wait for them.
+func (h *handler) receiveLong(w http.ResponseWriter, r *http.Request, size int64, limit time.Duration) (*sender, error) {
 	s := h.receive(w, r)
-	limit := sessionWait
-	if r.ContentLength >= 0 { // Such bodies end, so a burst of them can take turns.
-		limit = budget.MaxWait
-	}
 	var err error
 	if s.base, err = h.Memory.Sessions.BorrowSmall(budget.Within(s.ctx, limit), size+unpackingSize(r)); err != nil {
 		_ = s.Close() // It never fails.
@@ -69,8 +71,11 @@ func (h *handler) receiveLong(w http.ResponseWriter, r *http.Request, size int64
 
 // receiveLines is receiveLong, unless the body is short. That is a small upload, and no session.
 func (h *handler) receiveLines(w http.ResponseWriter, r *http.Request, size int64) (*sender, error) {
-	if r.ContentLength < 0 || r.ContentLength > shortLines || r.Header.Get("Content-Encoding") != "" {
-		return h.receiveLong(w, r, size)
+	switch {
+	case r.ContentLength < 0:
+		return h.receiveLong(w, r, size, sessionWait)
+	case r.ContentLength > shortLines || r.Header.Get("Content-Encoding") != "":
+		return h.receiveLong(w, r, size, budget.MaxWait) // Such bodies end, so a burst of them can take turns.
 	}
 	s := h.receive(w, r)
 	var err error
@@ -91,10 +96,10 @@ func unpackingSize(r *http.Request) int64 {
 	return unpackSize
 }
 
-// receiveBatch is receive for a single batch. A short one holds no memory while it arrives, so only
-// the end of the process breaks it off.
+// receiveBatch is receive for a single batch. A short, uncompressed one holds next to no memory, so
+// only the end of the process breaks it off.
 func (h *handler) receiveBatch(w http.ResponseWriter, r *http.Request) *sender {
-	if r.ContentLength < 0 || r.ContentLength >= firstPiece {
+	if r.ContentLength < 0 || r.ContentLength >= firstPiece || unpackingSize(r) > 0 {
 		return h.receive(w, r)
 	}
 	return h.newSender(budget.Within(r.Context(), budget.MaxWait), w, r)

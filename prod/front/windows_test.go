@@ -47,17 +47,24 @@ func TestWaitingUploadsAreRefusedInTime(t *testing.T) {
 // Lines of a known length wait for their turn. Others are sessions, which are refused at once.
 func TestAnUploadOfLinesWaitsForMemory(t *testing.T) {
 	lines := strings.Repeat(strings.Repeat("x", 99)+"\n", 200)
-	for length, want := range map[int]int{len(lines): http.StatusOK, -1: http.StatusTooManyRequests} {
+	for _, c := range []struct {
+		media        string
+		length, want int
+	}{
+		{"text/plain", len(lines), http.StatusOK},
+		{"text/plain", -1, http.StatusTooManyRequests},
+		{"s2s/proto", len(lines), http.StatusTooManyRequests},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			sessions := budget.NewPool(1)
 			defer time.AfterFunc(5*time.Second, sessions.TryBorrow(t.Context(), 1, 1).Return).Stop()
 			w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/streams/x/records", strings.NewReader(lines))
 			r.Header.Set("S2-Basin", basin)
-			r.Header.Set("Content-Type", "text/plain")
-			r.ContentLength = int64(length)
+			r.Header.Set("Content-Type", c.media)
+			r.ContentLength = int64(c.length)
 			front.New(front.Config{Service: serviceWith(t, "x"), Memory: front.Memory{Sessions: sessions}}).ServeHTTP(w, r)
-			if w.Code != want {
-				t.Errorf("length %d: status %d, want %d: %s", length, w.Code, want, w.Body)
+			if w.Code != c.want {
+				t.Errorf("%+v: status %d: %s", c, w.Code, w.Body)
 			}
 		})
 	}
