@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/core/transcript"
+	"nova/internal/wait"
 	"nova/prod/budget"
 	"nova/prod/daemon/internal/records"
 	"nova/prod/daemon/internal/scan"
@@ -70,7 +71,9 @@ func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page 
 			if p, err = s.planRead(ctx, id, next, min(end-next, planned)); err != nil {
 				return next, err
 			}
-			s.reader.Plans.Keep(id, &p)
+			if ofClient {
+				s.reader.Plans.Keep(id, &p)
+			}
 		}
 		if p.Next <= next {
 			return next, nil
@@ -179,10 +182,7 @@ func (s *Session) readEvicted(ctx context.Context, extents []serve.Extent, from,
 
 // Pause is the pause before something that was not answered is tried again.
 func (s *Session) Pause(ctx context.Context) {
-	select {
-	case <-time.After(time.Duration(s.c.Dials.BackoffFirst) * time.Millisecond):
-	case <-ctx.Done():
-	}
+	_ = wait.Sleep(ctx, time.Duration(s.c.Dials.BackoffFirst)*time.Millisecond) // The next try notices the end of ctx.
 }
 
 // planRead plans a read.
