@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"nova/prod/exec"
 	"nova/prod/internal/usage"
 )
 
@@ -14,9 +13,9 @@ import (
 // cluster is closed. Metrics calls it too; only the first call counts.
 func (c *Cluster) ReportUsage() {
 	c.usageOnce.Do(func() {
-		meta, ok := c.meta.(exec.MeasuredDatabase)
+		meta, ok := c.meta.(usage.Metastore)
 		if !ok { // Only another program can give such a database.
-			c.Log.Warn("the metastore is no exec.MeasuredDatabase, so this process reports no usage and checks no peers")
+			c.Log.Warn("the metastore lacks the method History of exec.MeasuredDatabase, so this process reports no usage and checks no peers")
 		}
 		if !ok || c.s3 == nil || c.looks {
 			return

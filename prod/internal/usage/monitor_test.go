@@ -13,7 +13,7 @@ import (
 
 // compactedUntil is an etcd whose compaction stops at a time.
 type compactedUntil struct {
-	exec.MeasuredDatabase
+	exec.Database
 	end time.Time
 }
 

@@ -30,12 +30,19 @@ const (
 type mirrored struct {
 	exec.Metastore
 	gate   *Gate
-	source exec.MeasuredDatabase
+	source follower
 
 	// gate.mu guards these, and the mirror.
 	current *mirror // or nil
 	scanned int     // rows, since the last mirror began
 }
+
+// follower is the part of exec.MeasuredDatabase that a mirror needs. Another program's may have no more.
+type follower interface {
+	Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row))
+}
+
+var _ follower = exec.MeasuredDatabase(nil)
 
 type mirror struct {
 	life context.Context // ends with the connections to etcd
@@ -45,7 +52,7 @@ type mirror struct {
 }
 
 func (g *Gate) mirrorChanges(o *exec.Options) {
-	if source, ok := g.Meta.(exec.MeasuredDatabase); ok { // All of Nova's adapters are.
+	if source, ok := g.Meta.(follower); ok { // All of Nova's adapters are.
 		o.Meta = &mirrored{Metastore: o.Meta, gate: g, source: source}
 	}
 }
