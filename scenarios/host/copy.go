@@ -79,13 +79,17 @@ func termIn(meta *world.Meta) format.Term {
 	return term
 }
 
-// hasTermOf reports whether a metastore has proposed the newest term in the buckets. s.mu is held.
+// hasTermOf reports whether a metastore has proposed the newest term in the buckets, and has begun each
+// term that has a log object. s.mu is held.
 func (s *stores) hasTermOf(meta *world.Meta) bool {
 	row := termIn(meta)
 	for _, b := range s.beside.Buckets() {
 		for i := range b.Len() {
 			object := b.Object(i)
 			_, key, _ := strings.Cut(object.Key, "/")
+			if generation, _, term, err := keys.ParseLogInTerm(key); err == nil && generation == s.generation && keys.LogTermOf(row.Current).Before(term) {
+				return false
+			}
 			generation, term, err := keys.ParseTermObject(key)
 			if err != nil || generation != s.generation {
 				continue
