@@ -1,7 +1,6 @@
 package overview
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -94,7 +93,7 @@ func (d *Duty) follow(now core.Ms, works []daemon.Work, auditors []Auditor, paus
 	}
 	long := 2 * dials.JobDeadline // the longest that one job takes
 	if slices.Contains([]string{keys.TrimCheck.String(), keys.Reap.String(), keys.Orphan.String()}, d.Name) {
-		long += 2 * cmp.Or(dials.BackupEvery, daemon.DefaultBackupEvery) // Their markers stay due until two backups allow the delete.
+		long = max(long, 4*dials.BackupEvery) // Twice the wait for the two backups that allow a delete.
 	}
 	switch i := slices.IndexFunc(pauses, func(p daemon.Pause) bool { return p.Duty == d.Name }); {
 	case i >= 0:

@@ -58,7 +58,7 @@ func TestADutyThatWaitsForBackupsIsNotStalled(t *testing.T) {
 		want   DutyState
 	}{
 		{"trimcheck", 2 * hour, AtWork}, {"reap", 2 * hour, AtWork}, {"orphan", 2 * hour, AtWork},
-		{"trimcheck", 3 * hour, Still}, {"denorm", 2 * hour, Still},
+		{"trimcheck", 5 * hour, Still}, {"denorm", 2 * hour, Still},
 	} {
 		d := Duty{Name: c.duty, Due: 1, Oldest: c.oldest}
 		if d.follow(100*hour, nil, []Auditor{{Name: "a"}}, nil, &dials); d.State != c.want {
