@@ -191,6 +191,7 @@ func Fetch(o Obj, off, n int64, crc uint32, sink int) Op {
 const NoSink = -1
 
 // Check is a Fetch that keeps no bytes, and that no cache answers: it only compares the checksum.
+// Records may be given up on its answer, so a host says Damaged only after DamagedReads reads.
 func Check(o Obj, off, n int64, crc uint32) Op { return Fetch(o, off, n, crc, NoSink) }
 
 // Stage hints that an object of n bytes will soon be read.

@@ -13,14 +13,15 @@ import (
 
 // move moves one object into the home.
 type move struct {
-	step   moveStep
-	calls  fanout.Calls
-	probe  protocol.Probe
-	window format.FooterWindow
-	footer format.Footer
-	unread []format.Chunk // of the copy, without those that have no bytes; immutable
-	seen   uint64         // the refs of the records below it have been read
-	noCopy bool           // a dry run has found no copy in the home, and checks the source instead
+	step    moveStep
+	calls   fanout.Calls
+	probe   protocol.Probe
+	window  format.FooterWindow
+	footer  format.Footer
+	unread  []format.Chunk // of the copy, without those that have no bytes; immutable
+	seen    uint64         // the refs of the records below it have been read
+	damaged uint8          // answers so far; see core.DamagedReads
+	noCopy  bool           // a dry run has found no copy in the home, and checks the source instead
 }
 
 type moveStep uint8
@@ -108,13 +109,19 @@ func (m *move) run(t core.Turn, e *core.Env, from core.Obj, o *RepairOrder, repo
 			return false
 		}
 		if why := m.judge(r); why != "" {
-			return report.leave(from, why)
+			if m.damaged++; why == requestFailed || m.damaged == core.DamagedReads {
+				return report.leave(from, why)
+			}
+			m.step = moveReadTrailer
+			continue
 		}
 		if m.step = m.next(r, &name, e.Generation); o.Keep && m.step == moveDeleteSource {
 			m.step = moveDone
 		}
 	}
 }
+
+const requestFailed = "a request has failed: try again"
 
 // judge takes the reply of a step, and says why the object must stay, if it must.
 func (m *move) judge(r *core.Reply) (why string) {
@@ -132,7 +139,7 @@ func (m *move) judge(r *core.Reply) (why string) {
 		damaged = r.Val != m.tail()
 	case ok, damaged, m.step == moveCreateCopy, r.Outcome == core.Absent && m.step <= moveReadCondemned: // After a create, what stands decides.
 	default:
-		return "a request has failed: try again"
+		return requestFailed
 	}
 	switch {
 	case err == nil && !damaged:

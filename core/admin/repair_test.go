@@ -74,6 +74,23 @@ func TestRepairSurvivesEveryCut(t *testing.T) {
 	}
 }
 
+// An operator is told to delete an object that is reported as damaged.
+func TestRepairTellsADamagedAnswerFromADamagedObject(t *testing.T) {
+	for _, kind := range []core.Kind{core.KReadTail, core.KReadRange, core.KCreate} {
+		m, answers := newMisplaced(t), 0
+		m.Deny = func(_ *machinetest.Process, op *core.Op) (core.Outcome, bool) {
+			if op.Kind != kind {
+				return core.OK, false
+			}
+			answers++
+			return core.Damaged, answers < core.DamagedReads
+		}
+		if r := m.repair(); r.Moved != 1 || m.Object(m.home) != m.body {
+			t.Errorf("after damaged answers to %v: %+v", kind, r)
+		}
+	}
+}
+
 func TestRepairKeepsWhatItCannotCheck(t *testing.T) {
 	for name, c := range map[string]struct {
 		harm func(*misplaced)

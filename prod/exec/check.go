@@ -17,15 +17,19 @@ func (d *Driver) check(ctx context.Context, op *core.Op) core.Reply {
 	if !ok {
 		return d.refuseMissingStore(op)
 	}
-	err := d.compareChecksum(ctx, store, op)
-	reply := core.Reply{Size: op.Len}
-	if se := (*sourceError)(nil); errors.As(err, &se) {
-		reply = core.Reply{Outcome: se.outcome}
-	} else if err != nil {
-		reply = unknown
+	for reads := 1; ; reads++ {
+		err := d.compareChecksum(ctx, store, op)
+		reply := core.Reply{Size: op.Len}
+		if se := (*sourceError)(nil); errors.As(err, &se) {
+			reply = core.Reply{Outcome: se.outcome}
+		} else if err != nil {
+			reply = unknown
+		}
+		d.log.logReply(op, reply, err)
+		if reply.Outcome != core.Damaged || reads == core.DamagedReads {
+			return reply
+		}
 	}
-	d.log.logReply(op, reply, err)
-	return reply
 }
 
 func (d *Driver) compareChecksum(ctx context.Context, store *boundedStore, op *core.Op) error {
