@@ -27,7 +27,8 @@ var errReadMoved = s2.Errorf(s2.CodeHotServer, "the stream has just moved to ano
 func (d *reading) handOn(w http.ResponseWriter, r *http.Request, m s2.Media, began time.Time, err error) error {
 	moved := didNothing(err) || errors.Is(err, errLeaderClosing)
 	resumes := d.h.Roster != nil && (!wasForwarded(r) || senderRepeats(r))
-	if !moved || !resumes || !d.positioned || d.complete || !d.out.started() && !d.ask.Follows() {
+	delivered := d.positioned && d.gathered == 0 // The client has every record below d.next.
+	if !moved || !resumes || !delivered || d.complete || !d.out.started() && !d.ask.Follows() {
 		return err
 	}
 	rest := d.ask

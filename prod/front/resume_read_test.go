@@ -1,0 +1,31 @@
+package front
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"nova/prod/internal/roster"
+	"nova/prod/s2"
+)
+
+type streamOne struct{ Stream }
+
+func (streamOne) ID() string { return "1" }
+
+// A batch is dropped if the token cannot be checked just before it is sent.
+func TestAReadIsNotResumedBeyondUnsentRecords(t *testing.T) {
+	for unsent, wantResumed := range map[int]bool{0: true, 5: false} {
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
+		d := reading{
+			h: &handler{Config: Config{Roster: &roster.Roster{}}}, stream: streamOne{},
+			out: &frameOutput{flow: newFlow(t.Context(), w, s2.Session)}, positioned: true, next: 14, gathered: unsent,
+		}
+		d.bounds = d.ask.Gather()
+		err := d.handOn(w, r, s2.Session, time.Now(), errReadMoved)
+		if resumed := takeRest(r, w.Header()) != nil; resumed != wantResumed || !didNothing(err) {
+			t.Errorf("with %d unsent records: resumed %v, %v", unsent, resumed, err)
+		}
+	}
+}
