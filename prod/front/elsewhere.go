@@ -13,6 +13,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -94,6 +95,9 @@ func (d *download) Close() error {
 	return d.ReadCloser.Close()
 }
 
+// sessionOpensWithin bounds the wait for a leader to accept or refuse an append session.
+const sessionOpensWithin = 30 * time.Second
+
 // forward sends a request on to the star at a URL, and its answer back. body is what has been
 // read of the request, unpacked; nil: nothing.
 func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, body []byte) error {
@@ -118,6 +122,15 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 	}
 	ctx, stop := h.whileThere(ctx, to)
 	defer stop()
+	// net/http reports a cancelled request or a broken connection only once it has stopped reading the
+	// body. A session's client may send nothing before it has the answer's header.
+	answered := func() bool { return false }
+	if session && r.ContentLength < 0 {
+		opening, cancel := context.WithTimeout(ctx, sessionOpensWithin)
+		defer cancel()
+		answered = sync.OnceValue(onEnd(opening, up.interrupt))
+		defer answered()
+	}
 	r = r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		WroteHeaders: func() { up.sent.Store(true) },
 	}))
@@ -140,6 +153,7 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 			}
 		},
 		ModifyResponse: func(answer *http.Response) error {
+			answered()
 			if err := h.takeRefusal(ctx, w, answer); err != nil {
 				return err
 			}

@@ -2,9 +2,13 @@ package front_test
 
 import (
 	"context"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -65,4 +69,33 @@ func TestForwardedSessionsEndWithAnErrorWhenTheirLeaderDies(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The client sends nothing before it has the answer's header.
+func TestAnIdleSessionIsAnsweredWhenItsLeaderDiesFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := overPipes(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+				_ = conn.Close()
+			}
+		}))
+		service := serviceWith(t, "y")
+		service.Elsewhere = func(front.Address) string { return leader.URL }
+		near := serveOverPipes(t, front.Config{Service: service, Stars: &http.Transport{DialContext: leader.dial}})
+		body, frames := io.Pipe()
+		defer func() { _ = frames.Close() }()
+		defer time.AfterFunc(time.Minute, func() { _ = frames.Close() }).Stop()
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, near.URL+"/v1/streams/x/records", body)
+		r.Header.Set("S2-Basin", basin)
+		r.Header.Set("Content-Type", s2.Session.ContentType())
+		began := time.Now()
+		got, err := (&http.Transport{DialContext: near.dial}).RoundTrip(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = got.Body.Close() }()
+		if took := time.Since(began); got.StatusCode != http.StatusInternalServerError || took >= time.Minute {
+			t.Errorf("status %d after %v", got.StatusCode, took)
+		}
+	})
 }

@@ -26,7 +26,7 @@ const (
 	unpackSize, zstdSize = bodyCost * s2.SmallBody, 2 << 20
 	// leastMove is how many bytes a client must send so as not to count as silent.
 	leastMove = 4 << 10
-	// lastWords is how long clients may still send when the process ends.
+	// lastWords is how long clients may still send when the process ends, or after a refusal.
 	lastWords = 500 * time.Millisecond
 )
 
