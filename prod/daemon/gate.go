@@ -96,6 +96,9 @@ func (s *Star) acrossReconnections(run func() error) error {
 		err := run()
 		if errors.Is(err, gate.ErrReconnected) {
 			s.abandonRequests()
+			if s.closing.Load() { // Nobody would ask a successor to close.
+				return nil
+			}
 		}
 		return err
 	})
