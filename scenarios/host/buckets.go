@@ -67,6 +67,9 @@ func (l Life) runWithBucketFault(f bucketFault) Report {
 	r.s.locked(func() { r.told.checkReplicas(r.dials.MinReplicas) })
 	if f != homeLost && r.rng.IntN(3) == 0 {
 		r.suffer(disaster{pick(r.rng, metastoreDeleted, metastoreOutlived, prefixEmptied), &recoveries{}})
+		if len(r.rowsUnder("gone/")) > 0 { // The backup may have it unfinished; see docs/backup.md.
+			r.decommission()
+		}
 	}
 	return r.end(topics)
 }
@@ -248,14 +251,15 @@ func (l *ledger) checkReplicas(least int) {
 	}
 }
 
+const deadStar = "c"
+
 // loseSecondBucket retires a lost bucket under the running processes, and decommissions a star whose
 // chain had it.
 func (r *run) loseSecondBucket() {
-	const dead = "c"
 	r.operate(nil, func(_ context.Context, c *daemon.Cluster) {
-		if star, err := c.StartStar(daemon.StarConfig{ID: dead}); err == nil {
+		if star, err := c.StartStar(daemon.StarConfig{ID: deadStar}); err == nil {
 			r.eventually("a star begins a chain", func() (begun bool) {
-				r.s.locked(func() { _, begun = r.s.world.Meta.Lookup(keys.Mint(dead, core.Standard)) })
+				r.s.locked(func() { _, begun = r.s.world.Meta.Lookup(keys.Mint(deadStar, core.Standard)) })
 				return begun
 			})
 			star.Kill()
@@ -269,13 +273,17 @@ func (r *run) loseSecondBucket() {
 	resume()
 	r.retire(daemon.RetireOptions{Bucket: second})
 	r.appendEverywhere("after")
+	r.decommission()
+}
+
+func (r *run) decommission() {
 	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
 		s, err := c.NewSession(nil)
 		done := false
 		if err == nil {
-			done, _, err = s.Decommission(ctx, admin.Order{Star: dead, Wait: true}, func(admin.Report) {})
+			done, _, err = s.Decommission(ctx, admin.Order{Star: deadStar, Wait: true}, func(admin.Report) {})
 			err = errors.Join(err, s.Close(ctx))
 		}
 		if !done {

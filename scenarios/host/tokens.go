@@ -133,11 +133,12 @@ func (u *user) liveWithToken(topics []*topic) {
 		u.revoke(asked.ID)
 		return
 	}
-	following := holder.send(request{method: http.MethodGet, path: u.streamPath(t.name) + "/records", header: []string{"Content-Type", s2.Session.ContentType()}})
-	defer following.close()
 	appending := holder.openSession(t)
 	defer appending.close()
 	_ = appending.add(u.plainBatch(1, 1)) // It is judged.
+	// Only now, since a fault may delay the append: the frames that wait meanwhile would look late.
+	following := holder.send(request{method: http.MethodGet, path: u.streamPath(t.name) + "/records", header: []string{"Content-Type", s2.Session.ContentType()}})
+	defer following.close()
 	u.as(credential{token: holder.token[:len(holder.token)-1] + "x"}).expectUnknown()
 	if lapsed.IsZero() {
 		u.issue(asked)
