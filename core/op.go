@@ -254,6 +254,6 @@ func (o Op) String() string {
 	return fmt.Sprintf("%s %s/%s", o.Kind, o.Store, o.Key)
 }
 
-// DamagedReads is how many reads in a row must bring wrong bytes before the object counts as damaged,
-// and not the answer.
+// DamagedReads is how many reads in a row must bring wrong bytes before records may be given up.
+// Fewer can have been damaged on their way.
 const DamagedReads = 4

@@ -39,7 +39,7 @@ func (s *Sim) answerDamaged(e *Effect) {
 	s.answer(e, r)
 }
 
-// slotRead is one machine's reads of one copy of a slot, or of an object of a backup or the change log.
+// slotRead is one machine's reads of one copy of an object.
 type slotRead struct {
 	path  core.Path
 	store core.Store
@@ -52,10 +52,8 @@ const damagedInARow = 3
 
 // sparesRead counts an answer that is to be damaged, and reports whether it must stay intact.
 func (p *Proc) sparesRead(e *Effect) bool {
-	switch {
-	case strings.HasPrefix(e.Op.Key, "data/"):
-		return false
-	case p.Sim.Options.LongFooters && e.Op.Kind == core.KReadRange: // It is part of the read of a tail.
+	partOfTail := p.Sim.Options.LongFooters && e.Op.Kind == core.KReadRange && strings.HasPrefix(e.Op.Key, "chain/")
+	if e.spared || partOfTail {
 		return true
 	}
 	if p.damagedReads == nil {
@@ -63,7 +61,8 @@ func (p *Proc) sparesRead(e *Effect) bool {
 	}
 	read := slotRead{e.Path, e.Op.Store, e.Op.Key}
 	p.damagedReads[read]++
-	return p.damagedReads[read]%(damagedInARow+1) == 0
+	e.spared = p.damagedReads[read]%(damagedInARow+1) == 0
+	return e.spared
 }
 
 // damageDistance is how many bytes before the end of an answer the damage is at most.

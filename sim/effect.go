@@ -27,6 +27,7 @@ type Effect struct {
 
 	straggles bool
 	harmed    string      // see HarmedObject
+	spared    bool        // see sparesRead: another fault can make the effect draw again
 	garbled   bool        // see AnswerDamaged
 	received  *world.Body // of a straggler: the bytes that the store has already, or nil
 

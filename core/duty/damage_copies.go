@@ -131,7 +131,7 @@ func (c *CopyCheck) Step(t core.Turn, e *core.Env, key string, stores []core.Sto
 	}
 }
 
-// judge takes what one store has shown, and goes on to the next. A bad copy is read twice.
+// judge takes what one store has shown, and goes on to the next. A bad copy is checked twice.
 func (c *CopyCheck) judge(stores []core.Store, definite, intact bool) {
 	c.step, c.tail, c.footer, c.sums = copyCheckChooseStore, protocol.ReadSlot{}, "", protocol.Checksums{}
 	switch {

@@ -95,7 +95,7 @@ type Inspect struct {
 	call    core.Call
 	replica int
 	unsure  bool
-	reread  bool // the footer was damaged once, perhaps on its way
+	damaged uint8 // reads of the footer; see core.DamagedReads
 	sums    Checksums
 
 	Bad    []format.Records // whole chunks; immutable
@@ -147,10 +147,10 @@ func (m *Inspect) Step(t core.Turn, p *plan.Place, among format.Records) core.Ve
 			switch {
 			case r.Outcome == core.OK && err == nil:
 				m.Footer, m.step = footer, inspectCheckFooter
-			case r.Outcome == core.Absent || m.reread || r.Outcome != core.OK && !IsBad(r.Outcome):
+			case r.Outcome == core.Absent || m.damaged+1 == core.DamagedReads || r.Outcome != core.OK && !IsBad(r.Outcome):
 				return m.withoutFooter(p, r.Outcome)
 			default:
-				m.reread = true
+				m.damaged++
 			}
 		case inspectCheckFooter: // The host may have had the footer in a cache, which other readers lack.
 			r, answered := m.call.AwaitFunc(t, func() core.Op {

@@ -115,7 +115,7 @@ func (r *ReadSlot) pass(reply *core.Reply) slotStep {
 	return r.miss(reply.Outcome)
 }
 
-// miss notes why a store has no slot, and goes on to the next store.
+// miss notes why a store has no slot, and goes on to the next store, unless torn bytes are read again.
 func (r *ReadSlot) miss(o core.Outcome) slotStep {
 	switch o {
 	case core.Absent:

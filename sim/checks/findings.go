@@ -50,9 +50,9 @@ func ObserveFindings(s *sim.Sim, j *Judge) *Findings {
 	return f
 }
 
-// SeemsDamaged reports whether an object's footer has arrived damaged twice. No reader can tell that
-// from a damaged object.
-func (f *Findings) SeemsDamaged(object string) bool { return f.garbled[object] > 1 }
+// SeemsDamaged reports whether an object's footer has arrived damaged so often that a reader may not
+// tell that from a damaged object.
+func (f *Findings) SeemsDamaged(object string) bool { return f.garbled[object] >= core.DamagedReads }
 
 // PutFormat returns the write of the cluster's row with a format.
 func PutFormat(s *sim.Sim, v format.Version) core.Write {

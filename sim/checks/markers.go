@@ -43,7 +43,7 @@ func (j *Judge) judgeMarkers(s *sim.Sim, cs []world.Change) {
 }
 
 // refusesOutput reports whether a rewrite condemns the intent of its output, which needs no
-// grace once the store has shown that process that this object is lost or damaged.
+// grace once the store has shown that process that this object is lost, damaged or another try's.
 func (r *reads) refusesOutput(e *sim.Effect) bool {
 	n := len(e.Op.Txn)
 	if n < 2 || e.Proc.Role(e.Path) == keys.Orphan.String() {

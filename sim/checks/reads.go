@@ -21,7 +21,7 @@ type reads struct {
 	since   map[string]core.Ms    // by star: since when its row stands
 	probes  map[place]probed      // the object that a reap-check looked at last
 	plans   map[*sim.Proc]*PlanRead
-	bad     map[readOf]bool // a read of a settled object has not brought the right bytes
+	bad     map[readOf]bool // a read of a settled object may not have brought the right bytes
 }
 
 type readOf struct {
@@ -126,7 +126,9 @@ func (r *reads) sent(s *sim.Sim, e *sim.Effect) {
 
 // replied notes a bad answer, and forgets a watermark that a teardown has removed before its read landed.
 func (r *reads) replied(e *sim.Effect, reply *core.Reply) {
-	if key := e.Op.Key; strings.HasPrefix(key, "data/") && (reply.Outcome == core.Damaged || e.AnswerDamaged() || e.HarmedObject() == key) {
+	// An earlier try may have left an object at the key that gives up other records.
+	mayDiffer := e.Op.Kind == core.KReadTail && reply.Outcome == core.OK && e.Proc.Sim.MetDamage()
+	if key := e.Op.Key; strings.HasPrefix(key, "data/") && (mayDiffer || reply.Outcome == core.Damaged || e.AnswerDamaged() || e.HarmedObject() == key) {
 		r.bad[readOf{e.Proc, key}] = true
 	}
 	if reply.Outcome == core.Absent && strings.HasPrefix(e.Op.Key, "trim/") {

@@ -11,8 +11,8 @@ import (
 	"nova/sim/checks"
 )
 
-// A lost or damaged object excuses only the request or the job that has met it while it was harmed. So
-// does a damaged answer.
+// A lost or damaged object excuses only the request or the job that has met it while it was harmed. A
+// damaged answer excuses only its job, and requests of its process.
 
 // noteHarm notes a reply that is damaged, or comes from a harmed object, or from a copy of its damaged bytes.
 func (o *Oracle) noteHarm(e *sim.Effect, r *core.Reply) {
