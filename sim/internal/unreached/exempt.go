@@ -21,6 +21,7 @@ var exemptions = map[string]exemption{
 	"core/duty/gcrewrite.go Step":          {1, "no duty arms a GC of a slot"},
 	"core/plan/parts.go addCopied":         {1, "it skips nothing: the piece is sent instead of copied"},
 	"core/restore/settle.go afterGaps":     {1, lostTwice},
+	"core/restore/settle.go chooseBatch":   {1, lostTwice},
 	"core/restore/settle.go readMarkers":   {1, lostTwice},
 	"core/restore/settle.go run":           {2, lostTwice},
 	"core/serve/expiry.go advance":         {1, "only the host says that an empty stream is in use"},
