@@ -100,6 +100,29 @@ func TestStoreAway(t *testing.T) {
 	}
 }
 
+// One store is lost, and the other fails for a moment. A chain in the lost store alone could never be settled.
+func TestNoChainBeginsInALostStoreAlone(t *testing.T) {
+	for _, since := range []core.Ms{0, 10 * 60_000} { // The star remembers the loss, or has forgotten it.
+		w := newWorld(t, 5, "a", "b")
+		c := newClient(w)
+		p := w.star("p1", "s1")
+		x := w.create("x")
+		c.mustOpen(p, x)
+		w.Bucket("b").Down = true
+		c.await(p, c.append(p, x))
+		w.RunFor(since)
+		w.Bucket("a").Down = true
+		c.await(p, c.append(p, x))
+		w.Bucket("a").Down = false
+		c.mustOpen(p, x)
+		id := c.append(p, x)
+		w.RunFor(10 * 60_000)
+		if a, _ := answerTo(p, id); a.Outcome != Acked || len(a.Acks) != 1 || a.Acks[0].Reason != None {
+			t.Errorf("%d ms after the loss, an append gets %+v", since, a)
+		}
+	}
+}
+
 // Every store is away, for a while: appends wait, and nothing is lost.
 func TestEveryStoreAway(t *testing.T) {
 	w := newWorld(t, 5, "a")

@@ -177,21 +177,35 @@ func (f *failures) add(class []core.Store, store core.Store, now core.Ms) {
 	}
 }
 
+// forget is for the stores of a new epoch, which are judged by what they do in it.
+func (f *failures) forget(class, stores []core.Store) {
+	for _, store := range stores {
+		f.add(class, store, 0)
+	}
+}
+
 // storesFor is the stores of a new epoch: those of the class, in order, without those that
 // failed a short while ago; at least one, and at most MaxStores.
 func (f *failures) storesFor(class []core.Store, now, shortly core.Ms) (set []core.Store) {
-	oldest := 0
 	for i, store := range class[:min(len(class), maxFailed)] {
-		if f[i] < f[oldest] {
-			oldest = i
-		}
 		recently := f[i] != 0 && f[i] <= now && now < f[i]+shortly
 		if !recently && len(set) < format.MaxStores {
 			set = append(set, store)
 		}
 	}
-	if len(set) == 0 { // All of them failed: the one that has had the longest to recover.
-		return []core.Store{class[oldest]}
+	if len(set) == 0 {
+		return f.mostStores(class)
+	}
+	return set
+}
+
+// mostStores is as many stores of the class as a chain can have. Those that failed last are left out.
+func (f *failures) mostStores(class []core.Store) []core.Store {
+	set := slices.Clone(class[:min(len(class), maxFailed)])
+	failedAt := slices.Clone(f[:len(set)])
+	for len(set) > format.MaxStores {
+		i := slices.Index(failedAt, slices.Max(failedAt))
+		set, failedAt = slices.Delete(set, i, i+1), slices.Delete(failedAt, i, i+1)
 	}
 	return set
 }

@@ -192,7 +192,7 @@ func (s *Star) register(t core.Turn, e *core.Env) starStep {
 
 // mintEpoch mints the next epoch, and goes on to a step with it.
 func (s *Star) mintEpoch(t core.Turn, e *core.Env, then starStep) starStep {
-	v := s.mint.Step(t, e, s.Name, s.Class, s.registration, s.failures.storesFor(e.Stores.ByClass[s.Class], t.Now, e.Dials.LiveHeadProbe))
+	v := s.mint.Step(t, e, s.Name, s.Class, s.registration, s.nextStores(t.Now, e))
 	if v == core.Working {
 		return s.step
 	}
@@ -201,6 +201,7 @@ func (s *Star) mintEpoch(t core.Turn, e *core.Env, then starStep) starStep {
 	switch {
 	case v == core.Done:
 		s.chain, s.right = mint.Chain, right{confirmed: mint.Confirmed, want: true, notices: s.right.notices, leaseless: s.right.leaseless}
+		s.failures.forget(e.Stores.ByClass[s.Class], s.chain.Const.Stores)
 		if then == starRun {
 			s.beginEpoch()
 		}

@@ -30,6 +30,27 @@ func (s *Star) takeAnswering(now core.Ms, e *core.Env, r *Request) {
 	}
 }
 
+// nextStores chooses the stores of a new epoch. One that has failed to take a slot is left out only
+// if another has taken that slot. Otherwise all others may be lost, and a chain in them alone could
+// never be settled.
+func (s *Star) nextStores(now core.Ms, e *core.Env) []core.Store {
+	class := e.Stores.ByClass[s.Class]
+	set := s.failures.storesFor(class, now, e.Dials.LiveHeadProbe)
+	failed, taken := false, false
+	for k := s.pipeline.first; k < s.pipeline.next && !failed; k++ {
+		taken = false
+		for i, store := range s.chain.Const.Stores {
+			step := s.pipeline.at(k).replicas[i].step
+			failed = failed || step == replicaFailed
+			taken = taken || (step == replicaStands || step == replicaConfirm) && slices.Contains(set, store)
+		}
+	}
+	if failed && !taken {
+		return s.failures.mostStores(class)
+	}
+	return set
+}
+
 // hasOtherStore reports whether the running epoch has a store that an old one lacks.
 func (s *Star) hasOtherStore(old *protocol.Chain) bool {
 	return slices.ContainsFunc(s.chain.Const.Stores, func(store core.Store) bool { return !slices.Contains(old.Const.Stores, store) })
