@@ -452,3 +452,20 @@ func TestDrainOnUnknown(t *testing.T) {
 		}
 	})
 }
+
+// The first trim-check of a chain fails. The others count that failure, and do not wait for the store in turn.
+func TestTrimChecksOfAChainFailTogether(t *testing.T) {
+	l := newLab(t)
+	for i := range core.Ms(3) {
+		l.armMarker(keys.TrimCheck, 1, l.Now-9-i)
+	}
+	runs := 0
+	p := l.startProcess(startPass(keys.TrimCheck, toyRun(func(*Due) core.Verdict { runs++; return core.Again })))
+	for !p.Done {
+		l.Now++
+		p.Answer(nextEffect(p, pickFirst))
+	}
+	if postponed := p.Notes[core.NoteDutyBackoff]; runs != 1 || postponed != 3 {
+		t.Errorf("of 3 markers, %d ran and %d were postponed", runs, postponed)
+	}
+}

@@ -14,6 +14,7 @@ type job[M any] struct {
 	call    core.Call
 	row     core.Row // the marker, read anew; only in a queue with schedule rows
 	verdict core.Verdict
+	stuck   bool // an earlier trim-check of the chain has failed
 	duty    M
 }
 
@@ -52,6 +53,9 @@ func (j *job[M]) run(t core.Turn, e *core.Env, q keys.Queue, lane []Due, duty Ru
 				due.Row = j.row
 			}
 			j.step, j.verdict = admit(t, e, q, &due, found)
+			if j.stuck && j.step == jobRunDuty { // It would wait for the same store, and hold up the page.
+				j.step, j.verdict = jobMoveAway, core.Again
+			}
 		case jobStraighten: // The schedule row is not the one of its marker, as both were read.
 			reply, answered := j.call.AwaitFunc(t, func() core.Op { return straighten(&due) })
 			if !answered {
@@ -81,10 +85,8 @@ func (j *job[M]) run(t core.Turn, e *core.Env, q keys.Queue, lane []Due, duty Ru
 			j.step = jobTakeNext
 		case jobTakeNext:
 			next := j.marker + 1
-			// The chain's other trim-checks would wait for the same store in turn, and hold up the page.
-			stuck := q == keys.TrimCheck && j.verdict == core.Again
-			*j = job[M]{marker: next}
-			if stuck || int(next) >= len(lane) {
+			*j = job[M]{marker: next, stuck: q == keys.TrimCheck && j.verdict == core.Again}
+			if int(next) >= len(lane) {
 				return true
 			}
 		}
