@@ -109,7 +109,8 @@ func (m *move) run(t core.Turn, e *core.Env, from core.Obj, o *RepairOrder, repo
 			return false
 		}
 		if why := m.judge(r); why != "" {
-			if m.damaged++; why == requestFailed || m.damaged == core.DamagedReads {
+			final := why == requestFailed || m.step == moveCheckChunks // A check reads again by itself.
+			if m.damaged++; final || m.damaged == core.DamagedReads {
 				return report.leave(from, why)
 			}
 			m.step = moveReadTrailer

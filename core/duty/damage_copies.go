@@ -22,7 +22,7 @@ type CopyCheck struct {
 	row    core.Row // of damage/copies; Rev 0: there is none
 	store  int      // index of the store that is read
 	absent int      // stores without the object of a backup
-	reread bool     // this store's copy was damaged once, perhaps on its way
+	reads  uint8    // of this store's sealed object; see core.DamagedReads
 	tail   protocol.ReadSlot
 	footer format.Footer
 	sums   protocol.Checksums
@@ -70,11 +70,14 @@ func (c *CopyCheck) Step(t core.Turn, e *core.Env, key string, stores []core.Sto
 				return core.Working
 			}
 			if reply.Outcome == core.Absent {
-				c.absent, c.store, c.reread, c.step = c.absent+1, c.store+1, false, copyCheckChooseStore
+				c.absent, c.store, c.reads, c.step = c.absent+1, c.store+1, 0, copyCheckChooseStore
 				continue
 			}
 			_, err := format.Unseal(key, reply.Val)
-			c.judge(stores, reply.Outcome == core.OK || protocol.IsBad(reply.Outcome), err == nil)
+			definite := reply.Outcome == core.OK || protocol.IsBad(reply.Outcome)
+			if c.reads++; err == nil || !definite || c.reads == core.DamagedReads {
+				c.judge(stores, definite, err == nil)
+			}
 		case copyCheckReadFooter:
 			v := c.tail.Step(t, e, stores[c.store:c.store+1], key, format.FooterWindow{})
 			if v == core.Working {
@@ -131,19 +134,16 @@ func (c *CopyCheck) Step(t core.Turn, e *core.Env, key string, stores []core.Sto
 	}
 }
 
-// judge takes what one store has shown, and goes on to the next. A bad copy is checked twice.
+// judge takes what one store has shown, and goes on to the next.
 func (c *CopyCheck) judge(stores []core.Store, definite, intact bool) {
 	c.step, c.tail, c.footer, c.sums = copyCheckChooseStore, protocol.ReadSlot{}, "", protocol.Checksums{}
 	switch {
 	case !definite:
 		c.Unknown = append(slices.Clip(c.Unknown), stores[c.store])
-	case !intact && !c.reread:
-		c.reread = true
-		return
 	case !intact:
 		c.Bad = append(slices.Clip(c.Bad), stores[c.store])
 	}
-	c.store, c.reread, c.Intact = c.store+1, false, c.Intact || definite && intact
+	c.store, c.reads, c.Intact = c.store+1, 0, c.Intact || definite && intact
 }
 
 // nextValue is what the row must say; "": it must go. Of a store that gave no answer it says what
