@@ -23,7 +23,6 @@ type damages struct {
 	harmedOutputs int
 	aimed         map[string]int // see harmAimed: how often it has acted, by role, row or output
 	judge         *checks.Judge
-	findings      *checks.Findings
 	scrubber      *scrubActor // the last one, or nil
 }
 
@@ -228,7 +227,7 @@ func (w *Workload) followHarm(s *sim.Sim, key string) {
 }
 
 // acceptDamage accepts every row of damage/records. The invariants hear only of the records that are
-// damaged indeed: the others must not be given up, unless their footer arrives damaged.
+// damaged indeed: the others must not be given up.
 func (w *Workload) acceptDamage(s *sim.Sim) {
 	for _, r := range rowsUnder(s, "damage/records") {
 		id, _, _ := keys.ParseDamagedRecords(r.Key)
@@ -237,7 +236,7 @@ func (w *Workload) acceptDamage(s *sim.Sim) {
 			continue
 		}
 		for _, c := range w.heldChunks(s, damage.Object) {
-			if w.judge != nil && c.Stream == id && damage.Covers(c.First, c.End()) && (!c.intact || w.findings.SeemsDamaged(c.object)) {
+			if w.judge != nil && c.Stream == id && damage.Covers(c.First, c.End()) && !c.intact {
 				w.judge.RecordsAccepted(&c.Chunk)
 			}
 		}
@@ -272,14 +271,14 @@ func (w *Workload) heldUp(s *sim.Sim) string {
 	}) {
 		return ""
 	}
-	inBatch := map[string]bool{}
+	inBatch, tied := map[string]bool{}, w.tiedToHarm(s)
 	for _, r := range rowsUnder(s, "due/denorm") {
 		due, _ := keys.ParseDue(r.Key)
 		marker, _ := format.DecodeBatchMarker(r.Val)
 		harmed := false
 		for _, slot := range marker.Slots {
 			key := keys.Slot(due.Star, due.Epoch, slot.Slot)
-			inBatch[key], harmed = true, harmed || w.harmed[key]
+			inBatch[key], harmed = true, harmed || w.harmed[key] || tied[key]
 		}
 		if !harmed || marker.Missing == 0 {
 			return r.Key + " is neither rewritten nor waits for a slot of its own"
@@ -300,6 +299,22 @@ func (w *Workload) heldUp(s *sim.Sim) string {
 		}
 	}
 	return ""
+}
+
+// tiedToHarm returns the slots that share a ref with a harmed one. A ref is replaced whole, and after a
+// restore its slots can be in two batches.
+func (w *Workload) tiedToHarm(s *sim.Sim) map[string]bool {
+	tied := map[string]bool{}
+	for _, r := range rowsUnder(s, "ref") {
+		ref, _ := format.DecodeRef(r.Val)
+		slotOf := func(span format.Span) string { return keys.Slot(ref.Star, ref.Epoch, span.Slot) }
+		if slices.ContainsFunc(ref.Spans, func(span format.Span) bool { return w.harmed[slotOf(span)] }) {
+			for _, span := range ref.Spans {
+				tied[slotOf(span)] = true
+			}
+		}
+	}
+	return tied
 }
 
 // scrub starts a process that checks the live records of an object, and its copies if it has any;

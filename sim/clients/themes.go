@@ -24,7 +24,7 @@ func (w *Workload) beginTheme(s *sim.Sim) {
 	if w.judge == nil {
 		return
 	}
-	w.findings = checks.ObserveFindings(s, w.judge)
+	checks.ObserveFindings(s, w.judge)
 	if s.Options.Trials {
 		trials.Observe(s, w.judge)
 	}

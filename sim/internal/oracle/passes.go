@@ -25,6 +25,7 @@ type pass struct {
 	owed  uint64           // trim-check: the first slot whose rewrite was owed
 	gated bool             // teardown: a batch marker closed the gate
 	dead  bool             // reap-check: the object existed, and no ref named it
+	blind bool             // reap-check: see noteFooter
 }
 
 // lane is where an auditor works on one marker at a time.
@@ -35,7 +36,17 @@ func laneOf(e *sim.Effect) lane { return lane{int(e.Path.Branch(0)), int(e.Path.
 // notePass notes the first read of a pass.
 func (o *Oracle) notePass(e *sim.Effect) {
 	op := &e.Op
-	if e.Path.Len() != 2 || op.Kind != core.KGet && op.Kind != core.KReadRange || !isAuditor(e.Proc) {
+	if e.Path.Len() != 2 || !isAuditor(e.Proc) {
+		return
+	}
+	proc := o.process(e.Proc)
+	if proc.passes[laneOf(e)].blind { // It reads the footer again, and ends with a write of its marker.
+		if op.Kind == core.KTxn && strings.HasPrefix(op.Txn[0].Version.Key, "due/reap/") {
+			delete(proc.passes, laneOf(e))
+		}
+		return
+	}
+	if op.Kind != core.KGet && op.Kind != core.KReadRange {
 		return
 	}
 	p := pass{Call: Call{Oracle: o, proc: e.Proc, began: o.changes, harmed: len(o.process(e.Proc).harmed)}, subject: op.Key, clock: e.SentByClock}
@@ -54,7 +65,6 @@ func (o *Oracle) notePass(e *sim.Effect) {
 	default:
 		return
 	}
-	proc := o.process(e.Proc)
 	if proc.passes == nil {
 		proc.passes = map[lane]pass{}
 	}
@@ -69,7 +79,7 @@ func (o *Oracle) noteFooter(e *sim.Effect, r *core.Reply) {
 		return
 	}
 	passes := o.process(e.Proc).passes
-	if p := passes[laneOf(e)]; !p.dead || p.subject != e.Op.Key {
+	if passes[laneOf(e)].subject != e.Op.Key {
 		return
 	}
 	if _, err := format.DecodeFooter(r.Val); err == nil {
@@ -80,7 +90,7 @@ func (o *Oracle) noteFooter(e *sim.Effect, r *core.Reply) {
 		i, found := plan.FindEntry(ref, &name)
 		return found && ref.Entries[i].LiveFrom < ref.Entries[i].End()
 	}) {
-		delete(passes, laneOf(e))
+		passes[laneOf(e)] = pass{blind: true}
 	}
 }
 
