@@ -48,7 +48,19 @@ func newStars() http.RoundTripper {
 		DialContext:        (&net.Dialer{Timeout: time.Second}).DialContext, // Clients give up after some 5 s.
 		DisableCompression: true,                                            // The answer goes on as it is.
 		IdleConnTimeout:    time.Minute, MaxIdleConnsPerHost: 256,
+		ExpectContinueTimeout: repeatFor,
 	}
+}
+
+// finalAnswers hides a leader's 100 Continue from the proxy, which would pass it on and clear the
+// header of the answer. The proxy listens for it through the request's context.
+type finalAnswers struct {
+	http.RoundTripper
+	ctx context.Context
+}
+
+func (f finalAnswers) RoundTrip(r *http.Request) (*http.Response, error) {
+	return f.RoundTripper.RoundTrip(r.WithContext(f.ctx))
 }
 
 // upload is a request's body on its way to another star.
@@ -136,14 +148,18 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 	}))
 	r.Body = up
 	var failed error
-	connection := w.Header()["Connection"] // The proxy clears the header after a 100 Continue.
 	proxy := &httputil.ReverseProxy{
-		Transport:     h.Stars,
+		Transport:     finalAnswers{h.Stars, r.Context()},
 		FlushInterval: -1, // at once
 		ErrorLog:      slog.NewLogLogger(h.Log.Handler(), slog.LevelDebug),
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host = star.Scheme, star.Host
 			h.identify(p.Out, to)
+			p.Out.Header.Del("Expect")
+			if !session && body == nil && (r.ContentLength < 0 || r.ContentLength > replayLines) {
+				// Long lines cannot be repeated, so they wait until the leader has opened their stream.
+				p.Out.Header.Set("Expect", "100-continue")
+			}
 			if session && p.Out.Body != nil {
 				p.Out.ContentLength = -1 // It may be cut.
 			}
@@ -157,7 +173,6 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 			if err := h.takeRefusal(ctx, w, answer); err != nil {
 				return err
 			}
-			w.Header()["Connection"] = connection
 			up.keepConnection(w.Header())
 			if session && answer.StatusCode == http.StatusOK {
 				answer.Body = &acks{Closer: answer.Body, from: bufio.NewReader(answer.Body), upload: up}
@@ -168,9 +183,7 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 			answer.Body = &download{ReadCloser: answer.Body, upload: up}
 			return nil
 		},
-		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) {
-			failed, w.Header()["Connection"] = err, connection
-		},
+		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { failed = err },
 	}
 	proxy.ServeHTTP(w, r)
 	switch {

@@ -99,3 +99,35 @@ func TestAnIdleSessionIsAnsweredWhenItsLeaderDiesFirst(t *testing.T) {
 		}
 	})
 }
+
+// Long lines cannot be repeated at another leader once they are sent.
+func TestLongLinesWaitUntilTheirLeaderReads(t *testing.T) {
+	for _, status := range []int{http.StatusOK, http.StatusUnauthorized, http.StatusBadGateway} {
+		synctest.Test(t, func(t *testing.T) {
+			lines := strings.NewReader(strings.Repeat("a line\n", 20_000))
+			leader := overPipes(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				time.Sleep(2 * time.Second)
+				if status == http.StatusOK {
+					_, _ = io.Copy(io.Discard, r.Body) // What is unread is checked below.
+				}
+				w.WriteHeader(status)
+			}))
+			service, stars := serviceWith(t, "y"), front.StarTransport(nil).(*http.Transport)
+			service.Elsewhere, stars.DialContext = func(front.Address) string { return leader.URL }, leader.dial
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/streams/x/records", lines)
+			r.Header.Set("S2-Basin", basin)
+			r.Header.Set("Content-Type", s2.Text.ContentType())
+			got := httptest.NewRecorder()
+			got.Header().Set("Access-Control-Allow-Origin", "*")
+			front.New(front.Config{Service: service, Stars: stars}).ServeHTTP(got, r)
+			synctest.Wait()
+			unread := lines.Size()
+			if status == http.StatusOK {
+				unread = 0
+			}
+			if got.Code != status || int64(lines.Len()) != unread || got.Header().Get("Access-Control-Allow-Origin") == "" {
+				t.Errorf("status %d with %v, and %d bytes unread; want %d and %d", got.Code, got.Header(), lines.Len(), status, unread)
+			}
+		})
+	}
+}

@@ -73,7 +73,7 @@ func (h *handler) receiveLong(w http.ResponseWriter, r *http.Request, size int64
 func (h *handler) receiveLines(w http.ResponseWriter, r *http.Request, size int64) (*sender, error) {
 	switch {
 	case r.ContentLength < 0:
-		return h.receiveLong(w, r, size, sessionWait)
+		return h.receiveSession(w, r, size)
 	case r.ContentLength > shortLines || r.Header.Get("Content-Encoding") != "":
 		return h.receiveLong(w, r, size, budget.MaxWait) // Such bodies end, so a burst of them can take turns.
 	}
