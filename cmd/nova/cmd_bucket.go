@@ -283,6 +283,9 @@ func rebuildLines(loss *daemon.BucketLoss, dryRun bool) []string {
 	for _, object := range loss.Objects {
 		lines = append(lines, fmt.Sprintf("  ! %s had further records: if you can, put it back and run this again", object))
 	}
+	for _, object := range loss.Kept {
+		lines = append(lines, fmt.Sprintf("  ! %s was put back damaged, and is kept: replace it and run this again, or delete it", object))
+	}
 	if loss.Passed > 0 {
 		lines = append(lines, fmt.Sprintf("  ! %d have a copy, but their objects have other damage too: run nova verify --report, and give --drop-damaged", loss.Passed))
 	}

@@ -114,6 +114,26 @@ func TestALostObjectIsRebuiltFromSlotsAndFromItself(t *testing.T) {
 	})
 }
 
+func TestAnObjectThatIsPutBackDamagedIsKept(t *testing.T) {
+	withLostObject(t, func(r *rebuilding) {
+		r.awaitReport()
+		r.wantRepair(3, 4)
+		damaged := must(format.ParseTail(string(r.body), int64(len(r.body)))).Footer.Chunk(2).Off
+		r.body[damaged]++
+		r.putBack()
+		r.wantRepair(3, 1)
+		for _, marker := range r.rowsUnder("due/reap/") {
+			if strings.HasSuffix(marker.Key, r.object.Key) {
+				t.Errorf("%s would delete the last bytes of record 2", marker.Key)
+			}
+		}
+		r.body[damaged]--
+		r.takeObjects(home, "", r.object.Key)
+		r.putBack()
+		r.wantRepair(1, 0)
+	})
+}
+
 func TestAScrubEndsAtAStreamWhoseLastRecordIsLost(t *testing.T) {
 	bubble(t, 1, func(l Life) Report {
 		l.Dials = func(d *core.Dials) { d.AbsorbEvery = 400 }

@@ -31,7 +31,8 @@ type mender struct {
 	*Cluster
 	MendOptions
 	loss    *Loss
-	putBack map[string]bool // sources that were put back after their ref had gone
+	putBack map[string]bool           // sources that were put back after their ref had gone
+	lacking map[keys.Incarnation]bool // of objects that keep records without a copy
 }
 
 // Mend rebuilds the settled objects that have a row of damage/records, as far as their records have a
@@ -51,7 +52,7 @@ func (c *Cluster) Mend(ctx context.Context, o MendOptions, loss *Loss) error {
 	}); err != nil || len(damaged) == 0 {
 		return err
 	}
-	m := mender{Cluster: c, MendOptions: o, loss: loss, putBack: map[string]bool{}}
+	m := mender{Cluster: c, MendOptions: o, loss: loss, putBack: map[string]bool{}, lacking: map[keys.Incarnation]bool{}}
 	targets, err := c.findTargets(ctx, func(object string) bool { return damaged[object] != nil })
 	for i := 0; i < len(targets) && err == nil; i++ {
 		err = m.mend(ctx, &targets[i], damaged[targets[i].object().Key()])
@@ -60,6 +61,10 @@ func (c *Cluster) Mend(ctx context.Context, o MendOptions, loss *Loss) error {
 		return err
 	}
 	for _, object := range slices.Sorted(maps.Keys(m.putBack)) { // Every entry has taken what these can give.
+		if name, _ := keys.ParseSettled(object); m.lacking[name.Inc] && !o.DropDamaged {
+			loss.Kept = append(loss.Kept, object)
+			continue
+		}
 		if r := m.Driver.Do(ctx, core.Txn(m.armReap(object))); r.Outcome != core.OK {
 			return fmt.Errorf("schedule the deletion of %s, which is not needed any more: %s: delete it from the bucket", object, r.Outcome)
 		}
@@ -84,6 +89,9 @@ func (m *mender) mend(ctx context.Context, t *target, damage *format.DamagedReco
 	}
 	r := layOut(t, chunks)
 	gaps := listGaps(&r, damage.Since)
+	if gaps != nil {
+		m.lacking[t.object().Inc] = true
+	}
 	// Records that are not listed as damaged may be readable, whatever one look at the object has said.
 	unlisted := slices.ContainsFunc(gaps, func(g format.Records) bool { return !damage.Covers(g.First, g.End) })
 	dropsBytes := gaps != nil && !damage.Absent

@@ -47,6 +47,8 @@ type Loss struct {
 	Passed uint64 `json:"passed,omitempty"`
 	// Objects are the first hundred that Mend has rebuilt in part. They had the other records.
 	Objects []string `json:"objects,omitempty"`
+	// Kept are objects that were put back with damage. Their damaged bytes are the last of some records.
+	Kept []string `json:"kept,omitempty"`
 }
 
 // mostRanges bounds Loss.Ranges.
