@@ -145,7 +145,6 @@ type process struct {
 	passes         map[lane]pass // of an auditor
 	retries        map[retry]int // indefinite replies since it last waited
 	harmed         []string      // the key of each harmed object that a reply came from
-	unreadSlot     bool          // a store has not said what it holds at a slot's key
 	star
 	operator
 	trim *law.Ask // what a trimming client asks for

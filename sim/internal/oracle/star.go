@@ -19,6 +19,8 @@ type star struct {
 	headReads     int              // reads of the heads of chains that it has sent
 	blindAt       uint64           // the last change before a read of one of its own slots brought nothing
 	claimFailedAt uint64           // the last change before an effect of a claim failed
+	damagedChain  cause            // an answer was damaged
+	unreadSlot    cause            // a store has not said what it holds at a slot's key
 	leads         map[uint64]*lead // by stream
 }
 
@@ -219,8 +221,8 @@ func (q *request) mustLead(stream uint64, v *view) bool {
 // request: it lost its registration, may have found its chain damaged, or has left a chain whose
 // stores did not answer.
 func (q *request) mayHaveAbandoned() bool {
-	return q.ever(keys.Star(q.proc.Actor.Name()), isAbsent) || q.process(q.proc).damagedReplies > 0 || q.waitsForSlot(keys.StarPrefix(q.proc.Actor.Name())) ||
-		q.process(q.proc).unreadSlot && q.hasRolled()
+	return q.ever(keys.Star(q.proc.Actor.Name()), isAbsent) || q.began < q.process(q.proc).damagedChain.until || q.waitsForSlot(keys.StarPrefix(q.proc.Actor.Name())) ||
+		q.began < q.process(q.proc).unreadSlot.until && q.hasRolled()
 }
 
 // hasRolled reports whether the star has begun another epoch since the request.
