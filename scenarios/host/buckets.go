@@ -268,6 +268,10 @@ func (r *run) loseSecondBucket() {
 	r.takeAway(second)
 	r.die(pick(r.rng, r.stars...), starKilled)
 	time.Sleep(time.Duration(2+r.rng.IntN(6)) * time.Second)
+	if r.rng.IntN(2) == 0 { // The home fails too, for a moment. No chain may begin in the lost bucket alone.
+		r.net.begin(storeAway, 2*time.Second)
+		time.Sleep(4 * time.Second)
+	}
 	resume := r.suspendLaws()
 	r.takeObjects(second, "", "")
 	resume()
