@@ -9,6 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/sim/world"
 )
 
 // unabsorbedWorld is a chain of a dead star with 12 committed slots, none of them absorbed. Each has
@@ -90,6 +91,22 @@ func TestSettleWaitsAtAHoleUntilTheSlotIsBack(t *testing.T) {
 			if got := l.readStream(id); got != l.want[id] {
 				t.Errorf("class %d: stream %d reads %q, want %q", class, id, got, l.want[id])
 			}
+		}
+	}
+}
+
+func TestAnEmptiedSlotStillProvesAHole(t *testing.T) {
+	for class := range core.Class(core.Classes) {
+		l := unabsorbedWorld(t, class)
+		l.hideSlot(1)
+		for slot := uint64(2); slot < 13; slot++ {
+			for _, o := range l.Objects(keys.Slot("s", 1, slot)) {
+				l.Bucket(o.Store).Damage(o.Key, world.Body{})
+			}
+		}
+		settlePass(l).RunUntilWait()
+		if h := l.head(); h.State != format.ChainCut || h.Cut != 13 {
+			t.Errorf("class %d: the head is %+v, want it cut at 13", class, h)
 		}
 	}
 }

@@ -41,7 +41,9 @@ func (b *slotsBeyond) read(t core.Turn, call *core.Call, c *Chain, obj core.Obj,
 	case !answered:
 	case r.Outcome == core.OK:
 		b.found = b.found || c.isNoFence(slot, r.Size)
-	case r.Outcome != core.Absent && r.Outcome != core.OutOfRange:
+	case r.Outcome == core.OutOfRange: // The object has lost its bytes, but it was written.
+		b.found = true
+	case r.Outcome != core.Absent:
 		b.unsure = true
 	}
 	return answered

@@ -99,6 +99,20 @@ func (w *Workload) isSpared(s *sim.Sim, a *sim.Request) bool {
 	})
 }
 
+// damageProofs sometimes damages, for a while, all the slots that prove a lost one committed.
+func (w *Workload) damageProofs(s *sim.Sim, key string) {
+	c, slot := chainOf(s, key)
+	if c.head.State != format.ChainOpen || slot < oracle.ProvenEnd(s, c.Star, c.Epoch) || s.Tape().Choose(3) == 0 {
+		return
+	}
+	how := uint64(s.Tape().Choose(footerFlipped))
+	for proof, end := slot+uint64(c.Const.Pipeline), c.end(s); proof < end; proof++ {
+		if w.harm(s, &sim.Request{Kind: sim.AskDamage.String(), Key: c.key(proof), Part: everyStore, SeqNum: how, HoldFor: 3 * s.Dials.ReadGrace}) == "" {
+			s.CountRequest(sim.AskDamage)
+		}
+	}
+}
+
 // witnessOf returns the key of the last intact slot that proves another committed, or "".
 func (w *Workload) witnessOf(s *sim.Sim, key string) (witness string) {
 	c, slot := chainOf(s, key)

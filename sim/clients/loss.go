@@ -62,6 +62,9 @@ func (w *Workload) harmObject(s *sim.Sim) {
 	if w.harm(s, a) == "" {
 		kind, _ := sim.RequestKindNamed(a.Kind)
 		s.CountRequest(kind)
+		if kind == sim.AskLose {
+			w.damageProofs(s, a.Key)
+		}
 	}
 }
 
