@@ -30,25 +30,31 @@ func (s *Star) takeAnswering(now core.Ms, e *core.Env, r *Request) {
 	}
 }
 
-// nextStores chooses the stores of a new epoch. One that has failed to take a slot is left out only
-// if another has taken that slot. Otherwise all others may be lost, and a chain in them alone could
-// never be settled.
+// nextStores chooses the stores of a new epoch. One that has failed is left out only if another is
+// known to work. Otherwise all others may be lost, and a chain in them alone could never be settled.
 func (s *Star) nextStores(now core.Ms, e *core.Env) []core.Store {
 	class := e.Stores.ByClass[s.Class]
 	set := s.failures.storesFor(class, now, e.Dials.LiveHeadProbe)
-	failed, taken := false, false
-	for k := s.pipeline.first; k < s.pipeline.next && !failed; k++ {
-		taken = false
-		for i, store := range s.chain.Const.Stores {
-			step := s.pipeline.at(k).replicas[i].step
-			failed = failed || step == replicaFailed
-			taken = taken || (step == replicaStands || step == replicaConfirm) && slices.Contains(set, store)
-		}
+	someFailed, someWork := false, false
+	for i, store := range s.chain.Const.Stores {
+		failed, works := s.pipeline.judgeStore(i)
+		someFailed, someWork = someFailed || failed, someWork || works && slices.Contains(set, store)
 	}
-	if failed && !taken {
+	if someFailed && !someWork {
 		return s.failures.mostStores(class)
 	}
 	return set
+}
+
+// judgeStore reports whether a store of the chain has failed to take a pending slot, and whether it
+// has taken the last one that it was sent.
+func (p *pipeline) judgeStore(i int) (failed, works bool) {
+	for k := p.first; k < p.next; k++ {
+		if r := &p.at(k).replicas[i]; r.writing {
+			failed, works = failed || r.step == replicaFailed, r.step == replicaStands || r.step == replicaConfirm
+		}
+	}
+	return failed, works
 }
 
 // hasOtherStore reports whether the running epoch has a store that an old one lacks.

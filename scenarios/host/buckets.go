@@ -269,8 +269,9 @@ func (r *run) loseSecondBucket() {
 	r.die(pick(r.rng, r.stars...), starKilled)
 	time.Sleep(time.Duration(2+r.rng.IntN(6)) * time.Second)
 	if r.rng.IntN(2) == 0 { // The home fails too, for a moment. No chain may begin in the lost bucket alone.
-		r.net.begin(storeAway, 2*time.Second)
-		time.Sleep(4 * time.Second)
+		r.appendEverywhere("first")
+		r.net.begin(refusedOnce, 300*time.Millisecond)
+		r.appendEverywhere("first")
 	}
 	resume := r.suspendLaws()
 	r.takeObjects(second, "", "")
