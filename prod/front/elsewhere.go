@@ -156,8 +156,8 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 			p.Out.URL.Scheme, p.Out.URL.Host = star.Scheme, star.Host
 			h.identify(p.Out, to)
 			p.Out.Header.Del("Expect")
-			if !session && body == nil && (r.ContentLength < 0 || r.ContentLength > replayLines) {
-				// Long lines cannot be repeated, so they wait until the leader has opened their stream.
+			if r.Method == http.MethodPost && !session && body == nil && (r.ContentLength < 0 || r.ContentLength > replayLines) {
+				// Long lines cannot be repeated, so they wait until the leader begins to read them.
 				p.Out.Header.Set("Expect", "100-continue")
 			}
 			if session && p.Out.Body != nil {

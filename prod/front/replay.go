@@ -202,6 +202,13 @@ func (b *replay) setDeadline(t time.Time) {
 	}
 }
 
+// isUnread reports whether no byte has come from the client yet.
+func (b *replay) isUnread() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.first == 0 && b.kept.Len() == 0
+}
+
 // discardFor drops what the client sends, until its body ends or a time has passed.
 func (b *replay) discardFor(d time.Duration) {
 	b.rewind()

@@ -37,6 +37,9 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, m 
 		h.logFailure(r, status, err)
 		_ = write(r.Context(), w, s2.EncodeEnd(err)) // An error means that the client has gone.
 	}
+	if r.ProtoMajor > 1 && !out.session && body.isUnread() { // A first read could send 100 Continue after the answer.
+		return nil
+	}
 	// A connection that ends with unread bytes is reset, and its last answer may be lost. One of HTTP/1
 	// ends after any answer that comes before the end of the body.
 	if r.ProtoMajor == 1 || s2.HasCode(err, s2.CodeHotServer) || s2.HasCode(err, s2.CodeServerDraining) {
