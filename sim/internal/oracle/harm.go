@@ -17,10 +17,9 @@ import (
 
 // noteHarm notes a reply that is damaged, or comes from a harmed object, or from a copy of its damaged bytes.
 func (o *Oracle) noteHarm(e *sim.Effect, r *core.Reply) {
-	o.process(e.Proc).damagedChain.follow(e, o.changes)
-	o.process(e.Proc).unreadSlot.follow(e, o.changes)
+	o.process(e.Proc).endExcuses(e, o.changes)
 	if e.AnswerDamaged() {
-		o.process(e.Proc).damagedChain = cause{until: math.MaxUint64}
+		o.process(e.Proc).damagedUntil = math.MaxUint64
 		o.process(e.Proc).damagedReplies++
 		o.job(e).harmed = true
 	}
@@ -82,20 +81,4 @@ func (c *Call) metHarmAt(id, record uint64) bool {
 		chunks := checks.FooterOf(object).Chunks()
 		return record < chunks[len(chunks)-1].End()
 	})
-}
-
-// cause is a reply for which a star may give up its streams. It lasts until the star writes to a later epoch.
-type cause struct {
-	until  uint64 // requests that began before this change are excused
-	minted bool
-}
-
-func (c *cause) follow(e *sim.Effect, changes uint64) {
-	switch {
-	case c.until != math.MaxUint64:
-	case slices.ContainsFunc(e.Op.Txn, func(w core.Write) bool { return w.Verb == core.VPut && strings.HasPrefix(w.Version.Key, "mint/") }):
-		c.minted = true
-	case c.minted && e.Op.Kind == core.KCreate && e.Path.Branch(0) >= firstSlotBranch:
-		c.until = changes + 1
-	}
 }

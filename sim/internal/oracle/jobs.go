@@ -74,7 +74,7 @@ func (o *Oracle) noteReply(e *sim.Effect, r *core.Reply) {
 	o.turn = delivery{e, r}
 	o.checkRetries(e, r)
 	if e.Op.Kind == core.KReadTail && r.Outcome != core.OK && r.Outcome != core.Absent {
-		o.process(e.Proc).unreadSlot = cause{until: math.MaxUint64}
+		o.process(e.Proc).unreadUntil = math.MaxUint64
 	}
 	switch op := &e.Op; {
 	case r.Outcome == core.Absent:

@@ -19,9 +19,22 @@ type star struct {
 	headReads     int              // reads of the heads of chains that it has sent
 	blindAt       uint64           // the last change before a read of one of its own slots brought nothing
 	claimFailedAt uint64           // the last change before an effect of a claim failed
-	damagedChain  cause            // an answer was damaged
-	unreadSlot    cause            // a store has not said what it holds at a slot's key
 	leads         map[uint64]*lead // by stream
+
+	// A star may give up its streams after a damaged answer, or if a store does not say what it holds at
+	// a slot's key. That excuses the requests that began before these changes.
+	damagedUntil, unreadUntil uint64
+	minted                    bool // since it last wrote a slot
+}
+
+// endExcuses ends a star's excuses when it first writes to a new epoch.
+func (s *star) endExcuses(e *sim.Effect, changes uint64) {
+	switch {
+	case e.Op.Kind == core.KTxn && writes(&e.Op, "mint/"):
+		s.minted = true
+	case s.minted && e.Op.Kind == core.KCreate && e.Path.Branch(0) >= firstSlotBranch:
+		s.minted, s.damagedUntil, s.unreadUntil = false, min(s.damagedUntil, changes+1), min(s.unreadUntil, changes+1)
+	}
 }
 
 // firstSlotBranch is the branch of a star from which on each belongs to a slot of its pipeline.
@@ -221,8 +234,8 @@ func (q *request) mustLead(stream uint64, v *view) bool {
 // request: it lost its registration, may have found its chain damaged, or has left a chain whose
 // stores did not answer.
 func (q *request) mayHaveAbandoned() bool {
-	return q.ever(keys.Star(q.proc.Actor.Name()), isAbsent) || q.began < q.process(q.proc).damagedChain.until || q.waitsForSlot(keys.StarPrefix(q.proc.Actor.Name())) ||
-		q.began < q.process(q.proc).unreadSlot.until && q.hasRolled()
+	return q.ever(keys.Star(q.proc.Actor.Name()), isAbsent) || q.began < q.process(q.proc).damagedUntil || q.waitsForSlot(keys.StarPrefix(q.proc.Actor.Name())) ||
+		q.began < q.process(q.proc).unreadUntil && q.hasRolled()
 }
 
 // hasRolled reports whether the star has begun another epoch since the request.
