@@ -78,10 +78,16 @@ func backedUpMembership(ctx context.Context, c *Config, endpoint *s3store.Endpoi
 		page, err := store.Do(ctx, core.List(store.Name(), folder+keys.ManifestsPrefix, "", 1000), nil)
 		failed = errors.Join(failed, err)
 		for _, item := range page.Items {
-			read, err := store.Do(ctx, core.ReadTail(core.Obj{Store: store.Name(), Key: item.Key}, format.MaxSealed), nil)
-			failed = errors.Join(failed, err)
-			if m, ok := membershipIn(item.Key[len(folder):], read.Val); ok && m.ID == cluster.ID && item.Key > newestKey {
-				newest, newestKey = m, item.Key
+			for range core.DamagedReads {
+				read, err := store.Do(ctx, core.ReadTail(core.Obj{Store: store.Name(), Key: item.Key}, format.MaxSealed), nil)
+				failed = errors.Join(failed, err)
+				m, intact := membershipIn(item.Key[len(folder):], read.Val)
+				if intact && m.ID == cluster.ID && item.Key > newestKey {
+					newest, newestKey = m, item.Key
+				}
+				if intact || err != nil {
+					break
+				}
 			}
 		}
 	}

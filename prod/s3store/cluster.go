@@ -77,6 +77,9 @@ func (s *Store) askCluster(ctx context.Context, get getter, want format.Cluster)
 		return &WrongStore{Store: s.name, Cluster: want, Found: fmt.Sprintf(format, args...)}
 	}
 	got, err := s.readCluster(ctx, get, want.ID)
+	for reads := 1; err == nil && got != want && reads < core.DamagedReads; reads++ {
+		got, err = s.readCluster(ctx, get, want.ID)
+	}
 	remedy := fmt.Sprintf("if only that object is lost or damaged, run nova bucket repair-identity %s, with --from-backup if the metastore is lost or stopped", s.name)
 	key := s.e.root + want.ID + "/" + clusterKey
 	var f *Fault

@@ -234,6 +234,22 @@ func TestAnExpiredTokenIsNoWrongStore(t *testing.T) {
 	}
 }
 
+func TestADamagedAnswerIsNoWrongStore(t *testing.T) {
+	for _, damaged := range []int64{core.DamagedReads - 1, core.DamagedReads} {
+		var reads atomic.Int64
+		s := fakeStore(t, func(w http.ResponseWriter, _ *http.Request) {
+			id := "id"
+			if reads.Add(1) <= damaged {
+				id = "ix"
+			}
+			_, _ = fmt.Fprintf(w, `{"id": %q}`, id)
+		})
+		if err := s.BelongsTo(t.Context(), format.Cluster{ID: "id"}); (err == nil) != (damaged < core.DamagedReads) {
+			t.Errorf("after %d damaged answers: %v", damaged, err)
+		}
+	}
+}
+
 func TestARedirectNamesTheRegion(t *testing.T) {
 	s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Amz-Bucket-Region", "eu-west-1")
