@@ -81,9 +81,9 @@ func (d *emptyCheck) run(t core.Turn, e *core.Env, due *Due, id uint64) core.Ver
 				hint := core.Put(keys.EmptyHint(id), format.EncodeNumber(writer.Epoch))
 				return due.Resolve(hint, plan.EmptyMarker(&e.Dials, id, plan.NextTick(stream, e.Dials.GateRetry, t.Now)))
 			})
-		case emptyComeBack:
+		case emptyComeBack: // A hint is left if the deadline has moved. No star drops one of an ended epoch.
 			return d.do(t, func() core.Op {
-				return due.Resolve(plan.EmptyMarker(&e.Dials, id, plan.NextEmptyCheck(&e.Dials, stream, d.rows.Deadline(), t.Now)))
+				return due.Resolve(core.Del(keys.EmptyHint(id)), plan.EmptyMarker(&e.Dials, id, plan.NextEmptyCheck(&e.Dials, stream, d.rows.Deadline(), t.Now)))
 			})
 		case emptyResolve: // Whoever empties the stream, or configures it, arms a new marker.
 			return d.do(t, func() core.Op { return due.Resolve(core.Del(keys.EmptyHint(id))) })

@@ -132,7 +132,11 @@ func (o *Oracle) checkPass(e *sim.Effect, r *resolution) {
 		if r.comesBack && was.Look != format.LookNone && !appeared && is.JudgedAt > was.JudgedAt && o.sim.Count.Faults[faults.Jump] == 0 {
 			why = "it takes the first look again"
 		}
-	default: // A rewrite ends only with its marker: see checkResolved. Retention: see checkVerdict.
+	case keys.Retention: // For age policies, see checkVerdict.
+		if id, onEmpty := due.Emptied(); onEmpty && o.row(keys.EmptyHint(id)).Rev != 0 && !writes(&e.Op, keys.EmptyHint(id)) {
+			why = "it leaves the hint of an earlier pass"
+		}
+	default: // A rewrite ends only with its marker: see checkResolved.
 	}
 	if why != "" {
 		o.sim.BreakLaw(law.Drains, "%s ends a pass for %s, and %s", e.Proc.Name, r.due.Key(), why)
