@@ -9,7 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/sim/world"
+	"nova/internal/machinetest"
 )
 
 // unabsorbedWorld is a chain of a dead star with 12 committed slots, none of them absorbed. Each has
@@ -95,18 +95,42 @@ func TestSettleWaitsAtAHoleUntilTheSlotIsBack(t *testing.T) {
 	}
 }
 
-func TestAnEmptiedSlotStillProvesAHole(t *testing.T) {
+// The later slots are emptied, or truncated to the size of a fence.
+func TestADamagedSlotStillProvesAHole(t *testing.T) {
 	for class := range core.Class(core.Classes) {
-		l := unabsorbedWorld(t, class)
-		l.hideSlot(1)
-		for slot := uint64(2); slot < 13; slot++ {
-			for _, o := range l.Objects(keys.Slot("s", 1, slot)) {
-				l.Bucket(o.Store).Damage(o.Key, world.Body{})
+		for fences := range 2 {
+			l := unabsorbedWorld(t, class)
+			l.hideSlot(1)
+			for slot := uint64(2); slot < 13; slot++ {
+				for _, o := range l.Objects(keys.Slot("s", 1, slot)) {
+					b := l.Bucket(o.Store)
+					b.Damage(o.Key, b.Lookup(o.Key).Body.Slice(0, int64(fences*len(format.EncodeFence("s", 1, slot)))))
+				}
+			}
+			settlePass(l).RunUntilWait()
+			if h := l.head(); h.State != format.ChainCut || h.Cut != 13 {
+				t.Errorf("class %d, the size of %d fences: the head is %+v, want it cut at 13", class, fences, h)
 			}
 		}
+	}
+}
+
+// An earlier settler has fenced slots far behind one that was never written.
+func TestAFenceProvesNoHole(t *testing.T) {
+	for class := range core.Class(core.Classes) {
+		l := unabsorbedWorld(t, class)
+		fence, reads := keys.Slot("s", 1, 17), 0
+		l.PutObject(core.Obj{Store: l.Stores.ByClass[class][0], Key: fence}, format.EncodeFence("s", 1, 17))
+		l.Deny = func(_ *machinetest.Process, op *core.Op) (core.Outcome, bool) {
+			if op.Key != fence || op.Len != int64(len(format.EncodeFence("s", 1, 17))) {
+				return core.OK, false
+			}
+			reads++
+			return core.Damaged, reads < core.DamagedReads
+		}
 		settlePass(l).RunUntilWait()
-		if h := l.head(); h.State != format.ChainCut || h.Cut != 13 {
-			t.Errorf("class %d: the head is %+v, want it cut at 13", class, h)
+		if h := l.head(); h.Cut != 13 || reads != core.DamagedReads {
+			t.Errorf("class %d: after %d reads the head is %+v, want it cut at 13", class, reads, h)
 		}
 	}
 }

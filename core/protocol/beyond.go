@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"slices"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -12,9 +14,16 @@ import (
 // Standard stores are listed. An express store may be a directory bucket, whose listing walks the
 // whole chain, so there only the next Dials.FootersAbreast keys are read.
 type slotsBeyond struct {
-	calls  core.Group[core.Call]
+	calls  core.Group[lookBeyond]
 	found  bool
 	unsure bool // a store that answered for the slot has not answered now
+}
+
+// lookBeyond is the listing of one store, or the read of one key.
+type lookBeyond struct {
+	call       core.Call
+	fenceSized []uint64 // slots whose objects have the size of a fence, and are yet to be read; immutable
+	damaged    uint8    // reads of the first; see core.DamagedReads
 }
 
 // look asks the stores that have answered for the slot, and reports whether all have been asked.
@@ -23,24 +32,29 @@ func (b *slotsBeyond) look(t core.Turn, e *core.Env, c *Chain, slot uint64, repl
 	if c.Const.Class == core.Express {
 		n *= e.Dials.FootersAbreast
 	}
-	return b.calls.Run(t, n, max(e.Dials.FootersAbreast, len(replicas)), func(i int, call *core.Call, t core.Turn) bool {
+	return b.calls.Run(t, n, max(e.Dials.FootersAbreast, len(replicas)), func(i int, m *lookBeyond, t core.Turn) bool {
 		if !replicas[i%len(replicas)].answers() {
 			return true
 		}
 		obj, later := c.replica(from, i)
-		if c.Const.Class == core.Express {
-			return b.read(t, call, c, obj, later)
+		answered := true
+		switch {
+		case m.fenceSized != nil:
+		case c.Const.Class == core.Express:
+			answered = b.read(t, m, c, obj, later)
+		default:
+			answered = b.list(t, m, c, obj.Store, from)
 		}
-		return b.list(t, call, c, obj.Store, from)
+		return answered && b.compareFences(t, m, c, i%len(replicas))
 	})
 }
 
-func (b *slotsBeyond) read(t core.Turn, call *core.Call, c *Chain, obj core.Obj, slot uint64) bool {
-	r, answered := call.Await(t, core.ReadTail(obj, format.TrailerSize))
+func (b *slotsBeyond) read(t core.Turn, m *lookBeyond, c *Chain, obj core.Obj, slot uint64) bool {
+	r, answered := m.call.Await(t, core.ReadTail(obj, format.TrailerSize))
 	switch {
 	case !answered:
 	case r.Outcome == core.OK:
-		b.found = b.found || c.isNoFence(slot, r.Size)
+		b.take(m, c, slot, r.Size)
 	case r.Outcome == core.OutOfRange: // The object has lost its bytes, but it was written.
 		b.found = true
 	case r.Outcome != core.Absent:
@@ -50,21 +64,47 @@ func (b *slotsBeyond) read(t core.Turn, call *core.Call, c *Chain, obj core.Obj,
 }
 
 // list lists one key more than a pipeline, because an earlier settler may have left fences first.
-func (b *slotsBeyond) list(t core.Turn, call *core.Call, c *Chain, store core.Store, from uint64) bool {
-	r, answered := call.Await(t, core.List(store, keys.ChainPrefix(c.Star, c.Epoch), keys.Slot(c.Star, c.Epoch, from-1), int(c.Const.Pipeline)+1))
+func (b *slotsBeyond) list(t core.Turn, m *lookBeyond, c *Chain, store core.Store, from uint64) bool {
+	r, answered := m.call.Await(t, core.List(store, keys.ChainPrefix(c.Star, c.Epoch), keys.Slot(c.Star, c.Epoch, from-1), int(c.Const.Pipeline)+1))
 	if !answered {
 		return false
 	}
 	b.unsure = b.unsure || r.Outcome != core.OK
 	for _, item := range r.Items {
-		_, _, slot, err := keys.ParseSlot(item.Key)
-		b.found = b.found || err == nil && c.isNoFence(slot, item.Size)
+		if _, _, slot, err := keys.ParseSlot(item.Key); err == nil {
+			b.take(m, c, slot, item.Size)
+		}
 	}
 	return true
 }
 
-// isNoFence reports whether an object at a slot's key has another size than its fence. A slot that
-// has the size of a fence by chance only proves nothing.
-func (c *Chain) isNoFence(slot uint64, size int64) bool {
-	return size != int64(len(format.EncodeFence(c.Star, c.Epoch, slot)))
+// take judges an object at a slot's key by its size.
+func (b *slotsBeyond) take(m *lookBeyond, c *Chain, slot uint64, size int64) {
+	if size == int64(len(format.EncodeFence(c.Star, c.Epoch, slot))) {
+		m.fenceSized = append(slices.Clip(m.fenceSized), slot)
+	} else {
+		b.found = true
+	}
+}
+
+// compareFences reads the objects that have the size of a fence, as a small or truncated slot can.
+func (b *slotsBeyond) compareFences(t core.Turn, m *lookBeyond, c *Chain, store int) bool {
+	for len(m.fenceSized) > 0 {
+		fence := format.EncodeFence(c.Star, c.Epoch, m.fenceSized[0])
+		r, answered := m.call.Await(t, core.ReadTail(c.Slot(store, m.fenceSized[0]), int64(len(fence))))
+		switch {
+		case !answered:
+			return false
+		case r.Outcome == core.Absent || r.Val == fence:
+		case r.Outcome != core.OK && !IsBad(r.Outcome):
+			b.unsure = true
+		case m.damaged+1 < core.DamagedReads:
+			m.damaged++
+			continue
+		default:
+			b.found = true
+		}
+		m.fenceSized, m.damaged = m.fenceSized[1:], 0
+	}
+	return true
 }

@@ -122,6 +122,9 @@ func damaged(o *world.Object, how uint64, unchecked bool) world.Body {
 	case how == emptied:
 		return world.Body{}
 	case how == truncated:
+		if star, epoch, slot, err := keys.ParseSlot(o.Key); err == nil && epoch%2 == 0 { // Its size does not tell it from a fence.
+			return o.Body.Slice(0, min(o.Size()-1, int64(len(format.EncodeFence(star, epoch, slot)))))
+		}
 		return o.Body.Slice(0, o.Size()/2)
 	case how == recordFlipped && !unchecked:
 		at = 0
