@@ -32,6 +32,6 @@ var counts = map[string]int{
 	"settle-zombie":  12510,
 	"token-again":    2175,
 	"trim-rewrite":   7406670,
-	"trim-two":       823201,
+	"trim-two":       10884132,
 	"upload-left":    508702,
 }
