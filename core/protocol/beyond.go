@@ -21,9 +21,9 @@ type slotsBeyond struct {
 
 // lookBeyond is the listing of one store, or the read of one key.
 type lookBeyond struct {
-	call       core.Call
-	fenceSized []uint64 // slots whose objects have the size of a fence, and are yet to be read; immutable
-	damaged    uint8    // reads of the first; see core.DamagedReads
+	call     core.Call
+	doubtful []uint64 // slots whose objects seem empty or have the size of a fence, and are yet to be read; immutable
+	damaged  uint8    // reads of the first; see core.DamagedReads
 }
 
 // look asks the stores that have answered for the slot, and reports whether all have been asked.
@@ -39,7 +39,7 @@ func (b *slotsBeyond) look(t core.Turn, e *core.Env, c *Chain, slot uint64, repl
 		obj, later := c.replica(from, i)
 		answered := true
 		switch {
-		case m.fenceSized != nil:
+		case m.doubtful != nil:
 		case c.Const.Class == core.Express:
 			answered = b.read(t, m, c, obj, later)
 		default:
@@ -55,8 +55,8 @@ func (b *slotsBeyond) read(t core.Turn, m *lookBeyond, c *Chain, obj core.Obj, s
 	case !answered:
 	case r.Outcome == core.OK:
 		b.take(m, c, slot, r.Size)
-	case r.Outcome == core.OutOfRange: // The object has lost its bytes, but it was written.
-		b.found = true
+	case r.Outcome == core.OutOfRange: // An object without bytes was written too.
+		m.doubtful = []uint64{slot}
 	case r.Outcome != core.Absent:
 		b.unsure = true
 	}
@@ -81,17 +81,17 @@ func (b *slotsBeyond) list(t core.Turn, m *lookBeyond, c *Chain, store core.Stor
 // take judges an object at a slot's key by its size.
 func (b *slotsBeyond) take(m *lookBeyond, c *Chain, slot uint64, size int64) {
 	if size == int64(len(format.EncodeFence(c.Star, c.Epoch, slot))) {
-		m.fenceSized = append(slices.Clip(m.fenceSized), slot)
+		m.doubtful = append(slices.Clip(m.doubtful), slot)
 	} else {
 		b.found = true
 	}
 }
 
-// compareFences reads the objects that have the size of a fence, as a small or truncated slot can.
+// compareFences reads the doubtful objects. One that is no fence is a small, truncated or emptied slot.
 func (b *slotsBeyond) compareFences(t core.Turn, m *lookBeyond, c *Chain, store int) bool {
-	for len(m.fenceSized) > 0 {
-		fence := format.EncodeFence(c.Star, c.Epoch, m.fenceSized[0])
-		r, answered := m.call.Await(t, core.ReadTail(c.Slot(store, m.fenceSized[0]), int64(len(fence))))
+	for len(m.doubtful) > 0 {
+		fence := format.EncodeFence(c.Star, c.Epoch, m.doubtful[0])
+		r, answered := m.call.Await(t, core.ReadTail(c.Slot(store, m.doubtful[0]), int64(len(fence))))
 		switch {
 		case !answered:
 			return false
@@ -104,7 +104,7 @@ func (b *slotsBeyond) compareFences(t core.Turn, m *lookBeyond, c *Chain, store 
 		default:
 			b.found = true
 		}
-		m.fenceSized, m.damaged = m.fenceSized[1:], 0
+		m.doubtful, m.damaged = m.doubtful[1:], 0
 	}
 	return true
 }
