@@ -80,7 +80,8 @@ func (w *Workload) staysAlive(s *sim.Sim, i int) bool {
 	}
 	_, out := s.World.Meta.Lookup(keys.Decommission(w.stars[i].name))
 	// A mistaken takeover that crashes may leave fences on an open chain. They go when the epoch ends.
-	return !out && !slices.ContainsFunc(w.takenOver, func(epoch uint64) bool {
+	// So may a star that has lost a stream's lease while it opened the stream.
+	return !out && !hasFencedOpenChain(s, w.stars[i].name) && !slices.ContainsFunc(w.takenOver, func(epoch uint64) bool {
 		row, _ := s.World.Meta.Lookup(keys.ChainHead(w.stars[i].name, epoch))
 		head, _ := format.DecodeChainHead(row.Val)
 		return head.State == format.ChainOpen
