@@ -158,7 +158,7 @@ func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 	if left != "" {
 		return left
 	}
-	if bad := law.JudgeAtRest(checks.Snapshot(s.World), &s.Dials); len(bad) > 0 {
+	if bad := withoutRetiredStragglers(s, law.JudgeAtRest(checks.Snapshot(s.World), &s.Dials)); len(bad) > 0 {
 		w.removeLeaks(s, bad)
 		return bad[0].String()
 	}

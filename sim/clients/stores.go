@@ -7,6 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/core/law"
 	"nova/core/serve"
 	"nova/sim"
 	"nova/sim/checks"
@@ -112,4 +113,14 @@ func mayRetire(s *sim.Sim, b *world.Bucket) bool {
 		}
 	}
 	return true
+}
+
+// withoutRetiredStragglers leaves out the slots of a retired store, in a run with stragglers. Only a
+// listing finds a straggler, and nobody lists such a store.
+func withoutRetiredStragglers(s *sim.Sim, left []law.Breach) []law.Breach {
+	return slices.DeleteFunc(left, func(breach law.Breach) bool {
+		store, _, isSlot := strings.Cut(breach.Key, ":"+keys.SlotsPrefix)
+		b := s.World.Bucket(core.Store(store))
+		return s.Options.Stragglers && isSlot && b != nil && b.Retired
+	})
 }
