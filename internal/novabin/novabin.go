@@ -28,8 +28,11 @@ const Format3 = "4f3d9da3"
 // Postgres is the commit of the release that introduced PostgreSQL as a metastore. It has format 3.
 const Postgres = "880c36be"
 
+// Directory is the commit of the release that introduced servers without a bucket. It has format 3.
+const Directory = "419e2973"
+
 // Latest is the commit of the last release.
-const Latest = Postgres
+const Latest = Directory
 
 var linking sync.Mutex
 

@@ -17,6 +17,7 @@ func TestRollingUpgrade(t *testing.T) {
 	t.Run(novabin.Format2, func(t *testing.T) { rollAndSwitch(t, novabin.Format2, "is in format 3") })
 	t.Run(novabin.Format3, func(t *testing.T) { rollAndSwitch(t, novabin.Format3, "") })
 	t.Run(novabin.Postgres, func(t *testing.T) { rollAndSwitch(t, novabin.Postgres, "") })
+	t.Run(novabin.Directory, func(t *testing.T) { rollAndSwitch(t, novabin.Directory, "") })
 }
 
 // rollAndSwitch ends with the old release being refused, with a notice. Without one, the release

@@ -70,6 +70,7 @@ func pack(t *testing.T, name, dir string, m *manifest) {
 		must(t, os.Truncate(log, int64(len(bytes.TrimRight(b, "\x00"))/4096+2)*4096))
 	}
 	must(t, os.RemoveAll(filepath.Join(dir, servedDir, "run", "etcd"))) // An archive holds no socket.
+	must(t, os.RemoveAll(filepath.Join(dir, servedDir, "objects", ".ballast")))
 	var archive bytes.Buffer
 	w := zip.NewWriter(&archive)
 	must(t, w.AddFS(os.DirFS(dir)))

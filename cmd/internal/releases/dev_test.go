@@ -29,6 +29,7 @@ const (
 	release2 = novabin.Format2
 	release3 = novabin.Format3
 	release4 = novabin.Postgres
+	release5 = novabin.Directory
 )
 
 var history = flag.Bool("history", false, "run the tests that build old releases from the git history")

@@ -12,10 +12,11 @@
 // These check compatibility. All but the first two need the git history, and .ci/run runs all but the last.
 //
 //   - make test-all: opens a directory written by each release (cmd/internal/releases/testdata), reads,
-//     appends, drains and verifies; restores etcd from the backups of releases 0.3 to 0.5; judges the
-//     releases' journals, and simulator's records of 0.4 and 0.5, whose directories have an encrypted stream.
-//   - make postgres: opens and restores a cluster that release 0.5 kept in PostgreSQL.
-//   - make compat: compares the Go API, flags, routes and metrics with releases 0.2 to 0.5; runs
+//     appends, drains and verifies; restores etcd from the backups of releases 0.3 to 0.6; judges the
+//     releases' journals, and simulator's records of 0.4 to 0.6, whose directories have an encrypted stream.
+//     Release 0.6 also wrote a directory without a bucket.
+//   - make postgres: opens and restores the clusters that releases 0.5 and 0.6 kept in PostgreSQL.
+//   - make compat: compares the Go API, flags, routes and metrics with releases 0.2 to 0.6; runs
 //     the binary of release 0.1 against its migrated directory.
 //   - scenarios/install.sh: runs nova dev and nova demo from make install and from an archive, and the
 //     archive's nova-server serve with S2's client for TypeScript.

@@ -18,6 +18,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/datadir"
 	"nova/internal/format0"
 	"nova/internal/novabin"
 	"nova/prod/client"
@@ -30,10 +31,10 @@ import (
 // The subtests share one build of nova.
 func TestToday(t *testing.T) {
 	nova := novabin.Current(t)
-	for _, name := range []string{release0, mixed, release1, release2, release3, release4} {
+	for _, name := range []string{release0, mixed, release1, release2, release3, release4, release5, withoutBucket} {
 		t.Run("opens "+name, func(t *testing.T) { t.Parallel(); testFixture(t, nova, name) })
 	}
-	for _, name := range []string{release2, release3, release4} {
+	for _, name := range []string{release2, release3, release4, release5, withoutBucket} {
 		t.Run("restores "+name, func(t *testing.T) { t.Parallel(); testRestore(t, nova, name) })
 	}
 	t.Run("serves the old routes", func(t *testing.T) { t.Parallel(); testOldRoutes(t, nova) })
@@ -95,7 +96,7 @@ func testRestore(t *testing.T, nova novabin.Binary, name string) {
 
 // The record is of a seed that passes. It need not fit today's machines, but it must run to its end.
 func TestAReleasedRecordIsJudged(t *testing.T) {
-	for _, release := range []string{release3, release4} {
+	for _, release := range []string{release3, release4, release5} {
 		t.Run(release, func(t *testing.T) { judgeRecord(t, release) })
 	}
 }
@@ -202,9 +203,13 @@ func (s *stream) check(t *testing.T, got []s2.SequencedRecord) {
 
 // objects returns the files of a directory's objects whose keys match.
 func objects(t *testing.T, dir string, match func(key string) bool) (files []string) {
-	must(t, fs.WalkDir(os.DirFS(dir), "s3", func(path string, e fs.DirEntry, err error) error {
-		if parts := strings.SplitN(path, "/", 3); err == nil && !e.IsDir() && len(parts) == 3 && match(parts[2]) {
-			files = append(files, filepath.Join(dir, path))
+	buckets := datadir.ObjectsDir(filepath.Join(dir, servedDir))
+	if _, err := os.Stat(buckets); err != nil {
+		buckets = filepath.Join(dir, "s3")
+	}
+	must(t, fs.WalkDir(os.DirFS(buckets), ".", func(path string, e fs.DirEntry, err error) error {
+		if _, key, ok := strings.Cut(path, "/"); err == nil && !e.IsDir() && ok && match(key) {
+			files = append(files, filepath.Join(buckets, path))
 		}
 		if errors.Is(err, fs.ErrNotExist) { // An auditor is at work.
 			return nil
@@ -219,7 +224,7 @@ func oldObjects(t *testing.T, dir string) []string {
 }
 
 func TestFixturesHoldEveryKindOfState(t *testing.T) {
-	for name, decodeWriter := range map[string]func(string) (format.Writer, error){release0: stored.DecodeWriter, release1: format.DecodeWriter, release2: format.DecodeWriter, release3: format.DecodeWriter, release4: format.DecodeWriter} {
+	for name, decodeWriter := range map[string]func(string) (format.Writer, error){release0: stored.DecodeWriter, release1: format.DecodeWriter, release2: format.DecodeWriter, release3: format.DecodeWriter, release4: format.DecodeWriter, release5: format.DecodeWriter, withoutBucket: format.DecodeWriter} {
 		t.Run(name, func(t *testing.T) {
 			f := openFixture(t, name)
 			rows := stored.Rows{Meta: f.config.Meta}

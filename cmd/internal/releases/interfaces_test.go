@@ -20,8 +20,8 @@ func TestInterfacesRemain(t *testing.T) {
 	nova := novabin.Current(t)
 	t.Run("flags", func(t *testing.T) {
 		today := flags(t, nova)
-		for release, atLeast := range map[string]int{release0: 300, release1: 600, release2: 600, release3: 600, release4: 600} {
-			must(t, missing(flags(t, novabin.Release(t, release)), today, atLeast))
+		for release, atLeast := range map[string]int{release0: 300, release1: 600, release2: 600, release3: 600, release4: 600, release5: 600} {
+			t.Run(release, func(t *testing.T) { must(t, missing(flags(t, novabin.Release(t, release)), today, atLeast)) })
 		}
 		output(t, command(t, nova, "demo", "--brisk", "--help")) // the one hidden flag
 		for _, f := range inSource(t, release1, `fs\.\w+\((?:&[\w.]+, )?"([\w-]+)"`, "cmd/novasim") {
@@ -30,7 +30,7 @@ func TestInterfacesRemain(t *testing.T) {
 			}
 		}
 	})
-	for _, release := range []string{release1, release2, release3, release4} {
+	for _, release := range []string{release1, release2, release3, release4, release5} {
 		t.Run(release, func(t *testing.T) { compareServers(t, release, nova) })
 	}
 }

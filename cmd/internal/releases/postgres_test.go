@@ -12,17 +12,19 @@ import (
 	"nova/internal/pgtest"
 )
 
-// onPostgres is the fixture of `nova serve --postgres`. It has the database as a dump, because
-// PostgreSQL's own files open only with the version that wrote them.
-const onPostgres, dumpFile = release4 + "-postgres", "postgres.sql"
+// onPostgres ends the name of a fixture of `nova serve --postgres`. It has the database as a dump,
+// because PostgreSQL's own files open only with the version that wrote them.
+const onPostgres, dumpFile = "-postgres", "postgres.sql"
 
 func TestPostgresOfARelease(t *testing.T) {
 	if os.Getenv("NOVA_TEST_POSTGRES") == "" {
 		t.Skip("needs PostgreSQL: run make postgres, or set NOVA_TEST_POSTGRES=1")
 	}
 	nova := novabin.Current(t)
-	t.Run("opens", func(t *testing.T) { t.Parallel(); testFixture(t, nova, onPostgres) })
-	t.Run("restores", func(t *testing.T) { t.Parallel(); testRestore(t, nova, onPostgres) })
+	for _, release := range []string{release4, release5} {
+		t.Run("opens "+release, func(t *testing.T) { t.Parallel(); testFixture(t, nova, release+onPostgres) })
+		t.Run("restores "+release, func(t *testing.T) { t.Parallel(); testRestore(t, nova, release+onPostgres) })
+	}
 }
 
 // startPostgres starts a database with a directory's dump, or an empty one if there is none.

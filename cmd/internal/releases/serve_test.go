@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"nova/internal/child"
@@ -17,8 +18,14 @@ import (
 // servedDir is the --data of a fixture of `nova serve`. Its bucket and journal lie beside it.
 const servedDir = "served"
 
+// withoutBucket is the fixture of a `nova serve` that keeps its objects in --data.
+const withoutBucket = release5 + "-directory"
+
 // isServed reports whether a fixture is of `nova serve`. The others are of `nova dev`.
-func isServed(name string) bool { return name == release3 || name == release4 || name == onPostgres }
+func isServed(name string) bool {
+	commit, _, _ := strings.Cut(name, "-")
+	return commit == release3 || commit == release4 || commit == release5
+}
 
 // starter starts a server on a fixture's directory.
 type starter func(nova novabin.Binary, flags ...string) *dev
@@ -28,15 +35,19 @@ func serverOf(t *testing.T, release, dir string) starter {
 	if !isServed(release) {
 		return func(nova novabin.Binary, flags ...string) *dev { return startDev(t, nova, dir, flags...) }
 	}
-	const bucket = "nova-served"
-	store, err := embedded.StartVersityProcess(t.Context(), embedded.ProcessConfig{Dir: dir, Buckets: []string{bucket}, SideCar: true})
-	must(t, err)
-	t.Cleanup(func() { must(t, store.Stop()) })
-	inBucket, journal := []string{"--s3", "http://" + store.Addr, "--bucket", bucket}, []string{"--journal", filepath.Join(dir, "journal")}
-	if release == onPostgres {
+	var inBucket []string
+	if release != withoutBucket {
+		const bucket = "nova-served"
+		store, err := embedded.StartVersityProcess(t.Context(), embedded.ProcessConfig{Dir: dir, Buckets: []string{bucket}, SideCar: true})
+		must(t, err)
+		t.Cleanup(func() { must(t, store.Stop()) })
+		inBucket = []string{"--s3", "http://" + store.Addr, "--bucket", bucket}
+	}
+	journal := []string{"--journal", filepath.Join(dir, "journal")}
+	if strings.HasSuffix(release, onPostgres) {
 		db := startPostgres(t, dir)
 		return func(nova novabin.Binary, flags ...string) *dev {
-			d := startServe(t, nova, append(inBucket, "--postgres", db.URL(), "--local-dials"), append(flags, journal...)...)
+			d := startServe(t, nova, slices.Concat(inBucket, []string{"--postgres", db.URL(), "--local-dials"}), append(flags, journal...)...)
 			d.postgres = db
 			return d
 		}

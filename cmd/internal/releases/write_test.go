@@ -27,7 +27,7 @@ func TestWriteFixtures(t *testing.T) {
 	if !*writeFixtures {
 		t.Skip("overwrites the committed fixtures: pass -write-fixtures to regenerate them")
 	}
-	for _, release := range []string{release1, release2, release3, release4, onPostgres} {
+	for _, release := range []string{release1, release2, release3, release4, release4 + onPostgres, release5, release5 + onPostgres, withoutBucket} {
 		t.Run(release, func(t *testing.T) {
 			dir, m := writeDirectory(t, release)
 			pack(t, release, dir, m)
