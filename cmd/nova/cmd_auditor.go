@@ -23,9 +23,8 @@ func newAuditor() *cobra.Command {
 	var metrics metricsFlag
 	var record journalFlags
 	var cfg daemon.AuditorConfig
-	var cacheMiB int64
+	var budgets budgetFlags
 	var staging stagingFlags
-	var mibPerSecond float64
 	var nice int
 	c := &cobra.Command{
 		Use:   "auditor",
@@ -40,18 +39,14 @@ Give every process of a cluster the same buckets and settings.
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			check := func() error {
-				if cacheMiB < 1 || mibPerSecond < 0 || cfg.RequestsPerSecond < 0 {
-					return fmt.Errorf("--fetch-cache-mib is %d, --rewrite-mib-per-second %g, --requests-per-second %g: the cache has at least 1 MiB, and no rate is below zero", cacheMiB, mibPerSecond, cfg.RequestsPerSecond)
-				}
 				if nice < 0 || nice > 19 {
 					return fmt.Errorf("--nice is %d: give 0 to 19", nice)
 				}
 				if cfg.ID == "" {
 					return errors.New("--auditor is empty: give the auditor a name")
 				}
-				return errors.Join(checkDeletes(&cfg), staging.apply(&cfg), record.check())
+				return errors.Join(budgets.apply(&cfg), staging.apply(&cfg), record.check())
 			}
-			cfg.Cache, cfg.BytesPerSecond = cacheMiB<<20, mibPerSecond*(1<<20)
 			return cl.withCluster(ctx, c, &logs, check, func(on *cluster, log *slog.Logger) error {
 				need := cfg.Cache + cfg.Cache/8 + auditorMemory
 				limitMemory(need)
@@ -73,10 +68,7 @@ Give every process of a cluster the same buckets and settings.
 	host, _ := os.Hostname()
 	f := c.Flags()
 	f.StringVar(&cfg.ID, "auditor", host, "name of the auditor, for logs and placement")
-	f.Int64Var(&cacheMiB, "fetch-cache-mib", 256, "memory for caching the slots that rewrites read, in MiB")
-	f.Float64Var(&mibPerSecond, "rewrite-mib-per-second", 0, "maximum rate of rewrites, in MiB a second (0: no limit)")
-	registerDeletes(f, &cfg)
-	f.Float64Var(&cfg.RequestsPerSecond, "requests-per-second", 0, "maximum requests a second to each bucket, deletes included (0: no limit)")
+	budgets.register(f, 256, "")
 	f.IntVar(&nice, "nice", 10, "lower the processor priority by this much, so that stars and etcd in the same cgroup come first (Linux only)")
 	staging.register(f, "$TMPDIR, /var/tmp or /tmp")
 	metrics.register(f)
@@ -87,14 +79,29 @@ Give every process of a cluster the same buckets and settings.
 	return c
 }
 
-func registerDeletes(f *pflag.FlagSet, cfg *daemon.AuditorConfig) {
-	f.Float64Var(&cfg.DeletesPerSecond, "deletes-per-second", 1000, "maximum keys deleted a second in each bucket (0: no limit)")
+// budgetFlags bound an auditor's rates, and its fetch cache.
+type budgetFlags struct {
+	cacheMiB                      int64
+	rewriteMiB, requests, deletes float64 // a second
 }
 
-func checkDeletes(cfg *daemon.AuditorConfig) error {
-	if cfg.DeletesPerSecond < 0 {
-		return fmt.Errorf("--deletes-per-second is %g: give a rate, or 0 for no bound", cfg.DeletesPerSecond)
+func (b *budgetFlags) register(f *pflag.FlagSet, cacheMiB int64, aboutCache string) {
+	f.Int64Var(&b.cacheMiB, "fetch-cache-mib", cacheMiB, "memory for caching the slots that rewrites read, in MiB"+aboutCache)
+	f.Float64Var(&b.rewriteMiB, "rewrite-mib-per-second", 0, "maximum rate of rewrites, in MiB a second (0: no limit)")
+	f.Float64Var(&b.requests, "requests-per-second", 0, "maximum requests a second of the auditor to each bucket, deletes included (0: no limit)")
+	f.Float64Var(&b.deletes, "deletes-per-second", 1000, "maximum keys deleted a second in each bucket (0: no limit)")
+}
+
+// apply checks the flags, and sets them in an auditor's configuration.
+func (b *budgetFlags) apply(cfg *daemon.AuditorConfig) error {
+	switch {
+	case b.cacheMiB < 1 || b.cacheMiB > 1<<30 || !(b.rewriteMiB >= 0) || !(b.requests >= 0):
+		return fmt.Errorf("--fetch-cache-mib is %d, --rewrite-mib-per-second %g, --requests-per-second %g: the cache has at least 1 MiB and at most 1 PiB, and no rate is below zero", b.cacheMiB, b.rewriteMiB, b.requests)
+	case !(b.deletes >= 0):
+		return fmt.Errorf("--deletes-per-second is %g: give a rate, or 0 for no bound", b.deletes)
 	}
+	cfg.Cache, cfg.BytesPerSecond = b.cacheMiB<<20, b.rewriteMiB*(1<<20)
+	cfg.RequestsPerSecond, cfg.DeletesPerSecond = b.requests, b.deletes
 	return nil
 }
 

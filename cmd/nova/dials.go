@@ -28,7 +28,7 @@ func (d *dialFlags) register(f *pflag.FlagSet) {
 	f.DurationVar(&d.orphanGrace, "auditor-orphan-grace", time.Hour, "age at which an object that never got a ref is deleted; must exceed the slowest write")
 	f.DurationVar(&d.backupEvery, "backup-every", time.Duration(daemon.DefaultBackupEvery)*time.Millisecond, "how often the metastore is backed up to the standard buckets: a longer time loses nothing, but garbage stays longer and a restore takes longer")
 	f.IntVar(&d.markersPerEra, "auditor-markers-per-era", 1, "batches of slots with which a rewrite job begins; it may go on to further ripe ones")
-	f.IntVar(&d.memberParallel, "auditor-member-parallel", 8, "streams that one rewrite job handles in parallel")
+	f.IntVar(&d.memberParallel, "auditor-member-parallel", 8, "streams that one rewrite job handles in parallel; eight times as many small ones once the metastore is half full")
 	f.Int64Var(&d.outputCapMiB, "denorm-output-cap-mib", 256, "maximum size of a settled object, in MiB")
 	f.DurationVar(&d.linger, "denorm-linger", 5*time.Minute, "how long a batch waits to be rewritten, once one of its streams has enough data for an object of its own")
 	f.DurationVar(&d.expressLinger, "express-denorm-linger", 5*time.Minute, "--denorm-linger for the express class")
