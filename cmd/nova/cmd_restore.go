@@ -76,13 +76,17 @@ const progressEvery = 10 * time.Second
 func runRestore(ctx context.Context, c *cobra.Command, cfg daemon.Config, o daemon.RestoreOptions, asJSON bool) error {
 	var mu sync.Mutex
 	var last restore.Report
+	given := o.Progress
 	o.Progress = func(r restore.Report) {
+		if given != nil {
+			given(r)
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		if r.Phase == restore.Fencing && r.Generation == 0 { // The prefix may yet be refused.
 			r.Phase = restore.Checking
 		}
-		if r.Phase != last.Phase && r.Phase != restore.Finished {
+		if (r.Phase != last.Phase || r.Slow != last.Slow) && r.Phase != restore.Finished {
 			c.PrintErrln("restore:", progressOf(&r))
 		}
 		last = r
@@ -115,6 +119,11 @@ func progressOf(r *restore.Report) string {
 	switch r.Phase {
 	case restore.Waiting:
 		line += fmt.Sprintf(": %s left", overview.Span(max(r.WaitUntil-daemon.WallClock(), 0)))
+		if r.Slow != "" {
+			line += ", because " + r.Slow
+		} else if r.Awaited != "" {
+			line += fmt.Sprintf(", because the old star %q could give stale answers until then: it ran without --take-over", r.Awaited)
+		}
 	case restore.Loading:
 		if r.TotalRows > 0 {
 			line += fmt.Sprintf(": %d of %s", r.Rows, human.Count(r.TotalRows, "row"))
@@ -133,7 +142,7 @@ func progressOf(r *restore.Report) string {
 
 // undoneByRestore is what no backup and no log has.
 var undoneByRestore = []string{
-	"all pauses, and the log of nova deletions",
+	"the log of nova deletions, and pauses that no auditor had seen",
 	"nova parked retry, nova lost accept and nova node decommission since the backup: run them again",
 	"expiry since the backup: such records are readable until the next retention pass, or stay if their policy was lifted",
 }

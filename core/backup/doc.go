@@ -17,6 +17,8 @@
 //     machine gets Unknown. So no machine acts on a change that a restore would undo.
 //     While Gate.Backlogged, it also flushes although no reply is held.
 //   - It reads keys.StampKey in that way before it tells a client that something does not exist.
+//   - It renews a ReadLease with each confirmation, and holds the reply to an operation that NeedsLease
+//     until the lease covers it.
 //   - It answers core.FloorQueue with the Floor of a recent List.
 //
 // Auditors also run a Keeper. The machines of this package do not pass the Gate.
@@ -26,9 +28,9 @@
 // All are below {cluster id}/nova/.
 //
 //   - backup/ and part/ are written by one auditor every --backup-every, by any auditor after eight
-//     intervals without one, and by nova init, nova upgrade and nova backup now. The last keeps the
-//     previous backup's order of buckets. They grow with the rows. Two backups are kept, beside the one
-//     being written.
+//     intervals without one, by the last server as it stops, and by nova init, nova upgrade and nova
+//     backup now. That command keeps the previous backup's order of buckets. They grow with the rows. Two
+//     backups are kept, beside the one being written.
 //   - log/ is written before a create, delete, change of settings or token, start or cut of a chain,
 //     first append on a star, or rewrite is acted on. Concurrent changes share an object, which stays
 //     until the older backup has them. Above 1,000 unlogged changes, new ones are not attempted.
@@ -38,6 +40,9 @@
 //     process that answers. The restore deletes them; late answers go with a later restore.
 //   - gen/NUMBER is written to every bucket by each attempt to restore. It has under 100 bytes, and
 //     stays.
+//   - lease/ is written to the first standard bucket for each chain of a star that is not replaceable, and
+//     again when its process ends. Each new chain deletes all but the newest eight of the star's name.
+//   - pause/ has a copy of each pause. The auditors write and delete them there as pauses begin and end.
 //
 // # Requests
 //
@@ -47,4 +52,5 @@
 //     second, which a flush waits for only if its PUT takes over 125 ms. An idle process sends neither.
 //   - Every 30 seconds each process sends two LISTs to each standard bucket and one to each express
 //     bucket.
+//   - A process with a replaceable star sends one LIST every 1.5 seconds while it has requests.
 package backup

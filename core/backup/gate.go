@@ -31,8 +31,8 @@ func (g *Gate) Confirm(asked, now core.Ms) {
 // Confirmed is when the generation was last confirmed.
 func (g *Gate) Confirmed() core.Ms { return g.confirmed }
 
-// Current reports whether no restore can have begun to read the buckets yet. A restore waits one
-// request lifetime after it has written its generation to them.
+// Current reports whether no restore can have finished its full wait yet, which is one request lifetime
+// after it has written its generation to the buckets.
 func (g *Gate) Current(d *core.Dials, now core.Ms) bool {
 	return g.confirmed-d.Skew <= now && now < d.NotAfter(g.confirmed)
 }

@@ -26,6 +26,7 @@ type Keeper struct {
 	ClusterID string // see Backup
 
 	standby bool // another auditor holds shard 0
+	once    bool
 	step    keeperStep
 	calls   fanout.Calls
 	backup  Backup
@@ -57,7 +58,15 @@ const (
 	keeperWait
 )
 
-// Step never finishes.
+// Once takes a backup now and prunes, and reports whether that has ended. It is for a server that stops.
+func (k *Keeper) Once(t core.Turn, e *core.Env) bool {
+	if !k.once {
+		k.backup.ClusterID, k.began, k.step, k.once = k.ClusterID, t.Now, keeperTakeBackup, true
+	}
+	return k.Step(t, e)
+}
+
+// Step never finishes, unless Once calls it.
 func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 	stores := e.Stores.ByClass[core.Standard]
 	for {
@@ -98,8 +107,8 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 			if own := k.list.Newest(e.Generation); len(own) == Retained {
 				oldest = own[Retained-1]
 			}
-			if !k.pruneAll(t, e, stores, oldest) {
-				return false
+			if pruned := k.pruneAll(t, e, stores, oldest); !pruned || k.once {
+				return pruned
 			}
 			k.wait = k.untilDue(e, t.Now)
 			k.prunes, k.list, k.step = core.Group[prune]{}, List{}, keeperWait

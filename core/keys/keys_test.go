@@ -303,6 +303,12 @@ func FuzzParse(f *testing.F) {
 		if g, err := ParseGenerationObject(k); true {
 			try(GenerationObject(g), err)
 		}
+		if span, err := ParseReadLease(ReadLeasesOfChain("s", 1, 2), k); true {
+			try(ReadLease("s", 1, 2, span), err)
+		}
+		if q, until, err := ParsePauseObject(k); true {
+			try(PauseObject(q, until), err)
+		}
 		if asked, err := ParseQuestion(k); true {
 			try(Question(asked), err)
 		}

@@ -14,11 +14,12 @@ import (
 // loadsAbreast is how many transactions of a part are in flight.
 const loadsAbreast = 16
 
-// emptyRows deletes what an earlier attempt or a damaged backup has left.
+// emptyRows deletes what an earlier attempt or a damaged backup has left. Pauses stay: no backup has them.
 func (r *Restore) emptyRows(t core.Turn) core.Verdict {
 	_, v := r.calls.One(t, func() core.Op {
-		return core.Txn(core.If(r.claim.mark), core.IfMissing(keys.ClusterKey),
-			core.DelRange(backup.FirstKey, keys.RestoringKey), core.DelRange(keys.RestoringKey+"\x00", backup.EndKey))
+		pauses, pausesEnd := keys.PausesRange()
+		return core.Txn(core.If(r.claim.mark), core.IfMissing(keys.ClusterKey), core.DelRange(backup.FirstKey, pauses),
+			core.DelRange(pausesEnd, keys.RestoringKey), core.DelRange(keys.RestoringKey+"\x00", backup.EndKey))
 	})
 	r.found, r.Report.Phase, r.Report.Rows, r.Report.Intents = found{}, Loading, 0, 0
 	return v

@@ -217,7 +217,7 @@ func TestARestoreOutlivesAChangeOfGraces(t *testing.T) {
 			}
 			began, lastLoad := c.Now, core.Ms(0)
 			c.fails = func(op *core.Op) bool {
-				if op.Kind == core.KTxn && slices.Contains(op.Txn, core.DelRange(backup.FirstKey, keys.RestoringKey)) {
+				if op.Kind == core.KTxn && slices.Contains(op.Txn, core.DelRange(keys.RestoringKey+"\x00", backup.EndKey)) {
 					lastLoad = c.Now
 				}
 				return false

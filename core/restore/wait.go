@@ -31,3 +31,17 @@ func (w *wait) run(t core.Turn, report *Report) core.Verdict {
 	}
 	return core.Done
 }
+
+// stopwatch measures the time that passes while a machine works, on a clock that may step. As in a wait,
+// the time between two turns counts for at most one piece.
+type stopwatch struct {
+	piece   core.Ms
+	last    core.Ms
+	elapsed core.Ms
+}
+
+func (s *stopwatch) tick(now core.Ms) {
+	s.elapsed, s.last = s.elapsed+min(max(now-s.last, 0), s.piece), now
+}
+
+func (s *stopwatch) atLeast() core.Ms { return max(s.elapsed-s.piece, 0) }

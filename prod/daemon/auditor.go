@@ -72,7 +72,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	if a.diary, err = auditlog.New(c.checkedMeta(), &c.Dials, c.now, cfg.ID, log); err != nil {
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
-	staging := newStaging(&cfg, log)
+	staging, pauses := newStaging(&cfg, log), newPauseCopies()
 	a.host, err = c.newHost(cfg.ID, cfg.Tally, log, func(o *exec.Options) {
 		count := o.OnNote
 		o.OnNote = func(n core.Note) { count(n); a.diary.Note(n); c.auditing.note(a.diary.Process, n, a.diary.While) }
@@ -81,6 +81,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 			measure(e, r, took)
 			jobs.answered(e, r, took)
 			a.diary.Answered(e, r)
+			pauses.answered(&e.Op, &r)
 		}
 		// An era that begins looks up thousands of streams. Few at a time leave etcd to the appends.
 		o.Widths.Gets, o.Widths.Scans = 2, max(4, c.Dials.MemberWidth/2)
@@ -125,6 +126,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 			a.diary.FollowBacklogs(watching, dueCounter(c, a.diary.Process), starsLate(c, a.diary.Process))
 		})
 		watch.Go(func() { c.keepBackups(watching, a.host, a.diary, cfg.IdleBackupEvery, log) })
+		watch.Go(func() { pauses.keep(watching, c, log) })
 		defer watch.Wait()
 		defer stop()
 		a.err = a.host.acrossReconnections(ctx, func() error {

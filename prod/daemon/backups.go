@@ -95,6 +95,30 @@ func (c *Cluster) BeginBackups(ctx context.Context) error {
 	return nil
 }
 
+// LastBackup takes a backup and prunes, for a server that has stopped its stars and auditors. So a restore
+// has nothing to replay. It does nothing if the previous backup took longer than this one may.
+func (c *Cluster) LastBackup(ctx context.Context, within time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	if m, _, err := c.ReadMembership(ctx); err != nil || !keepsBackups(m) {
+		return err
+	}
+	if last, _ := c.newestManifest(ctx); last.Took > core.Ms(within.Milliseconds()) { // Without one, a backup is needed all the more.
+		return nil
+	}
+	k := backup.Keeper{ClusterID: c.identity.ID}
+	_, err := c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict {
+		if k.Once(t, e) {
+			return core.Done
+		}
+		return core.Working
+	})
+	if err == nil && k.Why != "" {
+		return c.incidents.Explain(errors.New(k.Why))
+	}
+	return err
+}
+
 // listBackups lists the whole backups in the standard stores that answer.
 func (c *Cluster) listBackups(ctx context.Context) (list backup.List, err error) {
 	_, err = c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict {

@@ -17,6 +17,9 @@ import (
 // It is a host of its own: it holds settlement claims under its session, and like
 // an auditor it neither deletes nor writes while its clock and the stores' disagree.
 func (s *Session) Decommission(ctx context.Context, o admin.Order, progress func(admin.Report)) (done bool, r admin.Report, err error) {
+	if s.c.gate != nil { // A restore may undo the record, and a star of that name then writes new slots.
+		s.c.gate.ShortenLease()
+	}
 	h, err := s.c.newHost("operator", nil, s.c.Log, func(o *exec.Options) { o.Stores, o.Meta = s.c.guardedByClock(o.Meta) })
 	if err != nil {
 		return false, r, fmt.Errorf("decommission star %s: %w", o.Star, err)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"nova/core"
+	"nova/core/backup"
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/internal/remedy"
@@ -27,6 +28,16 @@ var (
 	// ErrRestoring says that a restore has not finished.
 	ErrRestoring = remedy.RestoreAgain.After("wait for it, or").Errorf("the metastore holds an unfinished restore")
 )
+
+// ReplaceableName, followed by a hyphen and anything, names a star that a restore need not wait for. Its
+// process answers only within two seconds of a confirmation that no restore has begun.
+const ReplaceableName = backup.ReplaceableName
+
+// MayAnswer reports whether the process may answer a request that has just come. One with a replaceable
+// star waits for a confirmation, if the last is too old. Any other checks only its tails in that way.
+func (c *Cluster) MayAnswer(ctx context.Context) bool {
+	return c.gate == nil || c.gate.MayAnswer(ctx)
+}
 
 // openGate checks etcd against the buckets. Whoever only looks needs the gate for nothing more.
 func (c *Cluster) openGate(ctx context.Context) (err error) {

@@ -29,18 +29,22 @@ const MostPause = 7 * 24 * time.Hour
 // they finish. etcd ends the pause, whatever the clocks say. Where etcd elects another leader
 // meanwhile, the time begins anew.
 func (c *Cluster) PauseDuties(ctx context.Context, lasts time.Duration, reason string, queues ...keys.Queue) (until core.Ms, err error) {
-	s, err := c.meta.Session(core.Ms(lasts.Milliseconds()), slog.New(slog.DiscardHandler))
+	now := WallClock()
+	p := format.Pause{Since: now, Until: now + core.Ms(lasts.Milliseconds()), Reason: reason, By: operator()}
+	return p.Until, c.putPause(ctx, p, p.Until-now, queues...)
+}
+
+func (c *Cluster) putPause(ctx context.Context, p format.Pause, lasts core.Ms, queues ...keys.Queue) error {
+	s, err := c.meta.Session(lasts, slog.New(slog.DiscardHandler))
 	if err != nil {
-		return 0, fmt.Errorf("pause: %w", err)
+		return fmt.Errorf("pause: %w", err)
 	}
 	defer func() {
 		gone, cancel := context.WithCancel(context.Background())
 		cancel()
 		_ = s.Close(gone) // the lease is to run out by itself
 	}()
-	now := WallClock()
-	p := format.Pause{Since: now, Until: now + core.Ms(lasts.Milliseconds()), Reason: reason, By: operator()}
-	return p.Until, c.write(ctx, "pause", s.Txn, admin.Pause(p, queues...))
+	return c.write(ctx, "pause", s.Txn, admin.Pause(p, queues...))
 }
 
 // ResumeDuties ends the pauses of some queues.

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 
 	"nova/core"
+	"nova/core/keys"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
 )
@@ -19,10 +21,11 @@ var errRestoreReconnected = errors.New("the metastore was restarted, replaced or
 func (c *Cluster) runRestore(ctx context.Context, step func(core.Turn, *core.Env) core.Verdict) (v core.Verdict, err error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	h, err := c.newHost("backup", nil, c.Log, func(o *exec.Options) {
+	var h *host
+	h, err = c.newHost("backup", nil, c.Log, func(o *exec.Options) {
 		meta := &oneConnection{session: o.Meta, db: c.meta, stop: stop}
 		o.Meta, o.JoinedScans, o.ScanAt = meta, meta, meta.Rows
-		o.Interceptor = stepwiseDeletes{meta}
+		o.Interceptor = beforePublishing{stepwiseDeletes{meta}, func(ctx context.Context) error { return c.restorePauses(ctx, h.driver) }, c.Log}
 		o.Stores, _ = c.guardedByClock(meta)
 	})
 	if err != nil {
@@ -72,6 +75,24 @@ func (o *oneConnection) Txn(ctx context.Context, ws []core.Write) (core.Reply, e
 
 func (o *oneConnection) Rows(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
 	return o.db.Rows(o.checked(ctx), rev, from, end, limit)
+}
+
+// beforePublishing does something before the transaction that writes the cluster's row, and so before any
+// process can start. If that fails, the machine tries again.
+type beforePublishing struct {
+	exec.Interceptor
+	do  func(context.Context) error
+	log *slog.Logger
+}
+
+func (b beforePublishing) Perform(ctx context.Context, op core.Op, send func(core.Op) core.Reply) core.Reply {
+	if slices.ContainsFunc(op.Txn, func(w core.Write) bool { return w.Verb == core.VPut && w.Version.Key == keys.ClusterKey }) {
+		if err := b.do(ctx); err != nil {
+			b.log.Warn("the restore cannot finish yet", "err", err)
+			return core.Reply{Outcome: core.Unknown}
+		}
+	}
+	return b.Interceptor.Perform(ctx, op, send)
 }
 
 // deleteRows is how many rows of a range a restore deletes in one transaction.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
@@ -92,6 +93,9 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	s.queue, s.tails = s.host.driver.QueueNamed(serve.Queue), tails.NewGatherer()
 	c.running.add(s.ctx, "star "+cfg.ID)
 	if c.gate != nil {
+		if backup.IsReplaceable(cfg.ID) {
+			c.gate.ShortenLease()
+		}
 		c.gate.BeginTerm()
 		c.gate.BoundFlushes(cfg.Batch.PerSecond)
 	}
@@ -103,10 +107,14 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	s.polls.Go(s.replicas.keep)
 	go s.runMachine(func() error {
 		s.enableNotices() // If this fails, the star takes leases until keepRegistered succeeds.
-		m := &serve.Star{Name: cfg.ID, Class: cfg.Class, URL: cfg.URL}
+		m, announced := &serve.Star{Name: cfg.ID, Class: cfg.Class, URL: cfg.URL}, uint64(0)
 		return c.runMachine(s.ctx, s.host, transcript.Begin{Role: transcript.Star, Name: m.Name, Class: m.Class, URL: m.URL}, m, func(t core.Turn) bool {
 			done := m.Step(t, &s.host.env)
-			s.replicas.note(m.Chain())
+			epoch, stores := m.Chain()
+			if s.replicas.note(epoch, stores); epoch != announced && c.gate != nil {
+				announced = epoch
+				c.gate.AnnounceLease(cfg.ID, epoch)
+			}
 			return done
 		})
 	})

@@ -17,13 +17,15 @@ import (
 //  2. closes its stars, which acknowledge what they have taken, and
 //  3. forwards its clients' requests until Roles.ShutdownDelay is over.
 //
-// Only then do its listeners close; see daemon.Shutdown.
+// Only then do its listeners close; see daemon.Shutdown. The last server ends with a backup instead, if it
+// has an auditor.
 func (p *Process) Run() (err error) {
 	if p.roster == nil {
 		return p.Shutdown.Run()
 	}
 	p.supervisor.end()
-	if view := p.roster.View(); p.started.Load() && !p.broken.Load() && p.service != nil && view.Current && view.HasOtherServer() {
+	view, serves := p.roster.View(), p.started.Load() && !p.broken.Load() && p.service != nil
+	if serves && view.Current && view.HasOtherServer() {
 		delay := time.After(p.roles.ShutdownDelay)
 		p.roster.Announce(context.Background(), func(m *roster.Member) { m.Stopping = true })
 		p.handOver(func(stars []*daemon.Star) {
@@ -35,12 +37,20 @@ func (p *Process) Run() (err error) {
 		<-delay
 	}
 	err = errors.Join(err, p.Shutdown.Run())
+	if serves && err == nil && len(p.roles.Auditors) > 0 && !view.HasOtherServer() {
+		if err := p.cluster.LastBackup(context.Background(), lastBackupWithin); err != nil {
+			p.Log.Warn("the server stops without a last backup: nothing is lost, but a restore would take longer", "err", err)
+		}
+	}
 	p.reporter.end()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	_ = p.roster.Close(ctx) // If this fails, the lease runs out.
 	return err
 }
+
+// lastBackupWithin keeps a stop within the 30 seconds that supervisors usually allow.
+const lastBackupWithin = 5 * time.Second
 
 // Kill ends the process as a crash would.
 func (p *Process) Kill() {

@@ -182,10 +182,21 @@ func (p *Process) serveAPI(on *daemon.Cluster, service front.Service, r Roles, o
 	mux.HandleFunc("/", func(answer http.ResponseWriter, request *http.Request) {
 		p.requests.begun.Add(1)
 		defer p.requests.ended.Add(1)
-		<-open
+		if <-open; !on.MayAnswer(request.Context()) {
+			refuseUnconfirmed(answer)
+			return
+		}
 		handler.ServeHTTP(answer, request)
 	})
 	return r.Listen(mux)
+}
+
+// refuseUnconfirmed answers with a code after which clients may repeat even an append.
+func refuseUnconfirmed(answer http.ResponseWriter) {
+	status, body := s2.EncodeError(s2.Errorf(s2.CodeHotServer, "the server cannot confirm with its bucket that no other has taken over: try again"))
+	answer.Header().Set("Content-Type", s2.JSON.ContentType())
+	answer.WriteHeader(status)
+	_, _ = answer.Write(body) // The client may be gone.
 }
 
 // beginBasins creates the default basin, and finishes deletions of others and of expired

@@ -156,6 +156,7 @@ func (g *Gate) confirm(store core.Store, c *backup.Check, began backup.Instant, 
 		return
 	}
 	g.term.known = max(g.term.known, c.Term)
+	g.lease.Renew(began)
 	if g.isStandard(store) && g.rules.Listed(began) { // Only standard stores hold terms, while every store holds the generation.
 		g.term.lister = store
 	}

@@ -7,6 +7,7 @@
 //	check.go     compares etcd with the buckets
 //	term.go      makes etcd, and no copy of it, the writer of the change log
 //	handover.go  lets a flush count only while no copy has taken over
+//	lease.go     bounds stale answers after a restore, and tells restores the bound
 //	session.go   keeps requests from an etcd that has not passed that check
 //	alive.go     tells a restore that the process runs
 //	floor.go     answers core.FloorQueue
@@ -73,6 +74,8 @@ type Gate struct {
 	answered   map[core.Store]core.Ms // the last question of a restore
 	term       term
 	flushes    flushes
+	lease      backup.ReadLease
+	chains     map[string][2]uint64 // the newest epochs of the stars whose lease is announced
 	floor      floor
 	cluster    clusterState
 }
@@ -95,6 +98,7 @@ var unknown = core.Reply{Outcome: core.Unknown}
 func Open(ctx context.Context, c Config) (*Gate, error) {
 	g := &Gate{Config: c, opened: time.Now(), changed: make(chan struct{}), recheck: make(chan struct{}, 1), tried: make(chan struct{}),
 		asks: map[core.Store]chan struct{}{}, answered: map[core.Store]core.Ms{}, machines: map[*context.CancelCauseFunc]struct{}{}}
+	g.lease.Span, g.chains = backup.UsualLease(&c.Env.Dials), map[string][2]uint64{}
 	var err error
 	if g.driver, err = g.newDriver(false, g.mirrorChanges); err != nil {
 		return nil, err
@@ -136,12 +140,14 @@ func (g *Gate) newDriver(forChecks bool, change func(*exec.Options)) (*exec.Driv
 	return exec.New(o)
 }
 
-// Close lets the log reach the slower stores, and ends the gate. No driver may use it any more.
+// Close lets the log reach the slower stores, gives up the read lease, and ends the gate. No driver may
+// use it any more.
 func (g *Gate) Close() {
 	g.mu.Lock()
 	g.flushes.closed = true
 	g.mu.Unlock()
 	patience := time.AfterFunc(time.Second, g.end)
+	g.endLease()
 	g.flushing.Wait()
 	patience.Stop()
 	g.end()
@@ -207,7 +213,7 @@ func (g *Gate) admit(op core.Op) (core.Op, bool) {
 // Passes reports whether a machine may see a reply at once.
 func (g *Gate) Passes(op *core.Op, reply *core.Reply) bool {
 	unlogged, trusted := g.judge(op, reply)
-	return unlogged == 0 && trusted || reply.Outcome == core.Unknown
+	return unlogged == 0 && trusted && (!backup.NeedsLease(op) || g.holdsLease()) || reply.Outcome == core.Unknown
 }
 
 func (g *Gate) judge(op *core.Op, reply *core.Reply) (unlogged int64, trusted bool) {
@@ -223,6 +229,9 @@ const announcesPerPoll = 125
 func (g *Gate) Hold(ctx context.Context, op *core.Op, reply core.Reply) core.Reply {
 	if backup.Announces(op) && reply.Outcome == core.OK { // No client waits, so the announces of a moment share a PUT.
 		_ = wait.Sleep(ctx, duration(g.Env.Dials.PollEvery)/announcesPerPoll)
+	}
+	if backup.NeedsLease(op) && !g.awaitLease(ctx) {
+		return unknown
 	}
 	unlogged, trusted := g.judge(op, &reply)
 	if !trusted { // A later confirmation also covers the time of the reply.

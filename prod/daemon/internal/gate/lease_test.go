@@ -1,0 +1,103 @@
+package gate
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/core/keys"
+)
+
+var (
+	readHead  = core.Get(keys.ChainHead("s", 1))
+	listSlots = core.List("a", keys.StarPrefix("s"), "", 1)
+)
+
+func (r *rig) loseBuckets() { r.setAll(func(b *bucket) *atomic.Bool { return &b.unavailable }, true) }
+
+func (r *rig) expectAnswers(want bool) {
+	r.Helper()
+	if got := r.MayAnswer(r.Context()); got != want {
+		r.Errorf("the process may answer: %t", got)
+	}
+}
+
+func (r *rig) leases() []string {
+	synctest.Wait()
+	r.buckets[0].mu.Lock()
+	defer r.buckets[0].mu.Unlock()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.buckets[0].objects)), func(key string) bool { return !strings.HasPrefix(key, keys.ReadLeasesPrefix) })
+}
+
+func TestAHeadIsTrustedOnlyWithinTheUsualLease(t *testing.T) {
+	withGate(t, format.Newest(), nil, func(r *rig) {
+		r.loseBuckets()
+		time.Sleep(80 * time.Second)
+		r.expect(readHead, core.Absent)
+		time.Sleep(time.Millisecond)
+		r.expect(readHead, core.Unknown)
+		r.expectAnswers(true)
+	})
+}
+
+func TestTheShortLeaseIsRenewedOnDemand(t *testing.T) {
+	withGate(t, format.Newest(), nil, func(r *rig) {
+		r.ShortenLease()
+		time.Sleep(10 * time.Second)
+		r.expect(readHead, core.Absent)
+		time.Sleep(10 * time.Second)
+		r.expectAnswers(true)
+		r.loseBuckets()
+		time.Sleep(2 * time.Second)
+		r.expectAnswers(true)
+		time.Sleep(time.Millisecond)
+		r.expectAnswers(false)
+		r.expect(readHead, core.Unknown)
+	})
+}
+
+func TestTheShortLeaseEndsWithTheGeneration(t *testing.T) {
+	for name, ask := range map[string]func(*rig){
+		"a request":       func(r *rig) { r.expectAnswers(false) },
+		"a head":          func(r *rig) { r.expect(readHead, core.Unknown) },
+		"a list of slots": func(r *rig) { r.expect(listSlots, core.Unknown) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withGate(t, format.Newest(), nil, func(r *rig) {
+				r.ShortenLease()
+				for _, b := range r.buckets {
+					b.put(keys.GenerationObject(2), "")
+				}
+				time.Sleep(2*time.Second + time.Millisecond)
+				ask(r)
+				r.expectErr(ErrSuperseded)
+			})
+		})
+	}
+}
+
+func TestLeasesAreAnnouncedPrunedAndGivenUp(t *testing.T) {
+	withGate(t, format.Newest(), nil, func(r *rig) {
+		if r.AnnounceLease(backup.ReplaceableName+"-standard", 1); len(r.leases()) > 0 {
+			r.Errorf("a replaceable star writes %q", r.leases())
+		}
+		var want []string
+		for epoch := range uint64(20) {
+			r.AnnounceLease("s", 1+epoch)
+			synctest.Wait()
+			want = append(want, keys.ReadLease("s", 1, 1+epoch, 80_000))
+		}
+		want = append(want[20-keptLeases:], keys.ReadLease("s", 1, 19, 0), keys.ReadLease("s", 1, 20, 0))
+		slices.Sort(want)
+		if r.endLease(); !slices.Equal(r.leases(), want) {
+			r.Errorf("the leases are %q, want %q", r.leases(), want)
+		}
+	})
+}

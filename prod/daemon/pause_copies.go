@@ -1,0 +1,120 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"sync"
+
+	"nova/core"
+	"nova/core/duty"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/exec"
+)
+
+// pauseCopies keeps a copy of each pause in the first standard bucket, from where a restore brings it
+// back. Pauses are leased rows, which no backup has. It learns of them from an auditor's own scans, and
+// sends no request until they change.
+type pauseCopies struct {
+	scan core.Op
+	due  chan struct{}
+
+	mu     sync.Mutex
+	seen   map[string]string // the values of the rows, by the keys of their copies; immutable
+	copied map[string]string // likewise
+}
+
+func newPauseCopies() *pauseCopies {
+	return &pauseCopies{scan: duty.ScanAuditors(), due: make(chan struct{}, 1)}
+}
+
+// answered is told of each reply to the auditor.
+func (p *pauseCopies) answered(op *core.Op, r *core.Reply) {
+	if op.Kind != core.KScan || op.Key != p.scan.Key || r.Outcome != core.OK {
+		return
+	}
+	seen := map[string]string{}
+	for _, row := range r.Rows {
+		if q, err := keys.ParsePause(row.Key); err == nil {
+			pause, _ := format.DecodePause(row.Val) // A damaged row has no end, and is not restored.
+			seen[keys.PauseObject(q, pause.Until)] = row.Val
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.seen = seen; !maps.Equal(seen, p.copied) {
+		select {
+		case p.due <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// keep runs until ctx ends. What fails is tried again after the next scan.
+func (p *pauseCopies) keep(ctx context.Context, c *Cluster, log *slog.Logger) {
+	h, err := c.newHost("pauses", nil, log, nil)
+	if err != nil {
+		log.Error("pauses will not survive a restore", "err", err)
+		return
+	}
+	defer h.endAsCrash() // It holds no lease.
+	for {
+		select {
+		case <-p.due:
+		case <-ctx.Done():
+			return
+		}
+		p.mu.Lock()
+		seen, stale := p.seen, !maps.Equal(p.seen, p.copied)
+		p.mu.Unlock()
+		if stale && c.copyPauses(ctx, h.driver, seen) {
+			p.mu.Lock()
+			p.copied = seen
+			p.mu.Unlock()
+		}
+	}
+}
+
+// mostPauseCopies is far more than there are queues.
+const mostPauseCopies = 1000
+
+// copyPauses reports whether the bucket now has these copies, and no others.
+func (c *Cluster) copyPauses(ctx context.Context, d *exec.Driver, wanted map[string]string) bool {
+	home := c.Stores.Home(core.Standard)
+	for key, val := range wanted {
+		create := core.Create(core.Obj{Store: home, Key: key}, core.LiteralBody(format.Seal(key, val)), c.Dials.NotAfter(c.now()))
+		if outcome := d.Do(ctx, create).Outcome; outcome != core.OK && outcome != core.Exists {
+			return false
+		}
+	}
+	page := d.Do(ctx, core.List(home, keys.PausesPrefix, "", mostPauseCopies))
+	for _, item := range page.Items {
+		if _, keep := wanted[item.Key]; !keep && d.Do(ctx, core.Delete(core.Obj{Store: home, Key: item.Key})).Outcome == core.Unknown {
+			return false
+		}
+	}
+	return page.Outcome == core.OK
+}
+
+// restorePauses puts back the pauses that have a copy and are not over.
+func (c *Cluster) restorePauses(ctx context.Context, d *exec.Driver) error {
+	home := c.Stores.Home(core.Standard)
+	page := d.Do(ctx, core.List(home, keys.PausesPrefix, "", mostPauseCopies))
+	if page.Outcome != core.OK {
+		return d.Explain(fmt.Errorf("list the pauses in bucket %s: %s", home, page.Outcome))
+	}
+	for _, item := range page.Items {
+		q, until, err := keys.ParsePauseObject(item.Key)
+		if left := until - WallClock(); err == nil && left > 0 {
+			val, _ := format.Unseal(item.Key, d.Do(ctx, core.ReadTail(core.Obj{Store: home, Key: item.Key}, format.MaxSealed)).Val)
+			pause, _ := format.DecodePause(val) // The key alone counts: without the rest, the pause lacks its reason.
+			pause.Until = until
+			if err := c.putPause(ctx, pause, min(left, core.Ms(MostPause.Milliseconds())), q); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
