@@ -77,7 +77,7 @@ type request struct {
 	star   *sim.Proc
 	stream *streamState
 	chunks []*checks.Chunk
-	fenced bool // a restore had waited for the star's last write as the request was made
+	fenced bool // the star was replaced as the request was made
 }
 
 // addStream adds a stream that a client has made.
@@ -208,7 +208,7 @@ func (w *Workload) askStar(p *sim.Proc, r serve.Request, a *request) {
 	}
 	w.serial++
 	r.ID = w.serial
-	a.verb, a.star, a.fenced = r.Verb, p, w.cluster.IsFenced(p)
+	a.verb, a.star, a.fenced = r.Verb, p, w.cluster.IsReplaced(p)
 	if r.Verb == serve.VerbTakeOver {
 		w.takenOver = append(w.takenOver, r.Epoch)
 	}

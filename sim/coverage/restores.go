@@ -31,8 +31,9 @@ func otherRuns(c *sim.Count) string {
 // neverRestored lists what runs with restores are for, and these have not done.
 func neverRestored(c *sim.Count) (out []string) {
 	r := &c.Restores
-	names := [...]string{"restore", "restore beside old processes", "trial restore", "accepted snapshot", "refused snapshot"}
-	for i, n := range [...]int64{r.Restored, r.WithOldProcesses, r.Trials, r.Accepted, r.Refused} {
+	names := [...]string{"restore", "restore beside old processes", "trial restore", "accepted snapshot", "refused snapshot",
+		"quick restore beside old processes", "acknowledgement during a quick restore", "quick restore that waits in full"}
+	for i, n := range [...]int64{r.Restored, r.WithOldProcesses, r.Trials, r.Accepted, r.Refused, r.Outrun, r.LateAcks, r.Slow} {
 		if n == 0 {
 			out = append(out, names[i])
 		}
