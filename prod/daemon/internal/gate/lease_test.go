@@ -91,7 +91,7 @@ func TestLeasesAreAnnouncedPrunedAndGivenUp(t *testing.T) {
 		var want []string
 		for epoch := range uint64(20) {
 			r.AnnounceLease("s", 1+epoch)
-			synctest.Wait()
+			time.Sleep(time.Second)
 			want = append(want, keys.ReadLease("s", 1, 1+epoch, 80_000))
 		}
 		want = append(want[20-keptLeases:], keys.ReadLease("s", 1, 19, 0), keys.ReadLease("s", 1, 20, 0))
