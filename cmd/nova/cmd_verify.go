@@ -26,14 +26,17 @@ func newVerify() *cobra.Command {
 		Use:   "verify [--json]",
 		Short: "Scrub the stored records, and check the invariants on a live cluster",
 		Long: `First the scrub reads every live record and the backups of etcd, in every store that
-should have them, and names what is missing or damaged. With --report it records that
-for nova status, nova lost and the alerts. Otherwise nothing is changed.
+should have them, and names what is missing or damaged.
 
 Then it reads the metastore at one revision, lists every bucket, reads the footer of
 every object, and checks the invariants: no bytes without a watcher, no ref without an
 object that matches it, cursors in order, one entry an object. Other processes may be
 at work meanwhile: a violation counts only when three checks in a row show it. With
---basin, --rate-mib or --resume, only the scrub runs.
+--basin, only the scrub runs.
+
+With --report the findings of both are recorded for nova status, nova lost and the
+alerts. Violations stay there until a later --report finds none, or nova reclaim has
+removed them. Without --report nothing is changed.
 
 It exits with 1 if there are violations, or if something has no intact copy. A bad copy
 beside an intact one is only listed. Give the same settings and
@@ -97,13 +100,26 @@ type verified struct {
 
 // verifyAndScrub runs the scrub and the check of the invariants, as far as the flags ask for them.
 func verifyAndScrub(ctx context.Context, on *daemon.Cluster, o daemon.VerifyOptions, scrub *scrubFlags, progress io.Writer) (v verified, err error) {
+	at, err := scrub.load()
+	if err != nil {
+		return v, err
+	}
 	var unscrubbed error
 	if !o.Quick {
-		v.Scrub, unscrubbed = scrub.run(ctx, on, progress)
+		v.Scrub, unscrubbed = &at.Scrubbed, scrub.run(ctx, on, at, progress)
 	}
-	v.OK, v.Breaches, o.Quick = true, []law.Breach{}, true
+	v.OK, v.Breaches = true, []law.Breach{}
+	o.Quick, o.Report, o.BytesPerSecond = true, scrub.report, scrub.rate.bytesPerSecond()
+	if !scrub.alone() && unscrubbed == nil {
+		if o.Position, err = scrub.beginInvariants(at); err != nil {
+			return v, err
+		}
+	}
 	if !scrub.alone() {
 		v.Verdict, err = on.Verify(ctx, o)
+	}
+	if err == nil && unscrubbed == nil {
+		err = scrub.finish()
 	}
 	if unscrubbed != nil && !v.OK { // The invariants name a row that does not decode.
 		v.Notes, v.Scrub = append(v.Notes, unscrubbed.Error()), nil

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,84 +22,110 @@ import (
 // scrubFlags are the flags of nova verify that shape its scrub.
 type scrubFlags struct {
 	basin, stream, resume string
-	rateMiB               float64
+	rate                  rateFlag
 	report                bool
 	progress              time.Duration
+
+	saved time.Time // when the position was saved last
 }
 
 func (s *scrubFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&s.basin, "basin", "", "scrub only the streams of this basin")
 	f.StringVar(&s.stream, "stream", "", "scrub only this stream of --basin")
-	f.Float64Var(&s.rateMiB, "rate-mib", 0, "read at most this many MiB a second, and send each store at most 64 requests for each; 0: no bound")
-	f.StringVar(&s.resume, "resume", "", "file that keeps the scrub's position: an interrupted scrub resumes from it")
+	s.rate.register(f)
+	f.StringVar(&s.resume, "resume", "", "file that keeps the position: an interrupted run resumes from it")
 	f.BoolVar(&s.report, "report", false, "record what is found, for nova status, nova lost and the alerts")
 	f.DurationVar(&s.progress, "progress", 10*time.Second, "how often to print the position to standard error; 0: never")
 	onlyOnCommandLine(f, "basin") // NOVA_BASIN is set for clients, and must not narrow the check.
 	onlyOnCommandLine(f, "stream")
 }
 
-// alone reports whether the invariants are left out: they need the whole cluster at one revision.
-func (s *scrubFlags) alone() bool { return s.basin != "" || s.resume != "" || s.rateMiB > 0 }
+// alone reports whether the invariants are left out: they are of the whole cluster.
+func (s *scrubFlags) alone() bool { return s.basin != "" }
 
 func (s *scrubFlags) check(quick bool) error {
 	switch {
 	case s.stream != "" && s.basin == "":
 		return errors.New("--stream needs --basin")
-	case !(s.rateMiB >= 0) || s.rateMiB > 1<<30:
+	case quick && (s.alone() || s.resume != ""):
+		return errors.New("--quick leaves the scrub out: give it without --basin and --resume")
+	}
+	return s.rate.check()
+}
+
+// rateFlag is --rate-mib, in MiB a second.
+type rateFlag struct{ mib float64 }
+
+func (r *rateFlag) register(f *pflag.FlagSet) {
+	f.Float64Var(&r.mib, "rate-mib", 0, "read at most this many MiB a second, and send each store at most 64 requests for each; 0: no bound")
+}
+
+func (r *rateFlag) check() error {
+	if !(r.mib >= 0) || r.mib > 1<<30 {
 		return errors.New("--rate-mib is out of range: give MiB a second, or 0 for no bound")
-	case quick && (s.alone() || s.report):
-		return errors.New("--quick leaves the scrub out: give it without --basin, --rate-mib, --resume and --report")
 	}
 	return nil
 }
 
-// run scrubs a cluster, and prints progress.
-func (s *scrubFlags) run(ctx context.Context, on *daemon.Cluster, progress io.Writer) (*daemon.Scrubbed, error) {
-	state, err := s.load()
-	if err != nil {
-		return nil, err
+func (r *rateFlag) bytesPerSecond() float64 { return r.mib * (1 << 20) }
+
+// verifyPosition is the file of --resume.
+type verifyPosition struct {
+	daemon.Scrubbed
+	Invariants *daemon.VerifyPosition `json:"invariants,omitempty"` // nil until the scrub has ended
+}
+
+// run scrubs a cluster from a position on, and prints progress.
+func (s *scrubFlags) run(ctx context.Context, on *daemon.Cluster, at *verifyPosition, progress io.Writer) error {
+	if at.Invariants != nil && !s.alone() {
+		_, _ = fmt.Fprintln(progress, "scrub: going on at the invariants")
+		return nil
 	}
-	if state.Stream != "" {
-		_, _ = fmt.Fprintf(progress, "scrub: going on at %s\n", scrubPosition(state))
+	if at.Stream != "" {
+		_, _ = fmt.Fprintf(progress, "scrub: going on at %s\n", scrubPosition(&at.Scrubbed))
 	}
-	var saved time.Time
 	told := time.Now()
-	err = on.Scrub(ctx, daemon.ScrubOptions{
-		Basin: s.basin, Stream: s.stream, BytesPerSecond: s.rateMiB * (1 << 20), Report: s.report,
+	return on.Scrub(ctx, daemon.ScrubOptions{
+		Basin: s.basin, Stream: s.stream, BytesPerSecond: s.rate.bytesPerSecond(), Report: s.report,
 		Progress: func(now *daemon.Scrubbed) error {
 			if s.progress > 0 && time.Since(told) >= s.progress {
 				told = time.Now()
 				_, _ = fmt.Fprintf(progress, "scrub: %s, at %s\n", scrubCounts(now), scrubPosition(now))
 			}
-			if s.resume == "" || time.Since(saved) < time.Second {
-				return nil
-			}
-			saved = time.Now()
-			return s.save(now)
+			return s.saveSoon(at)
 		},
-	}, state)
-	if err == nil && s.resume != "" {
-		err = os.Remove(s.resume)
-	}
-	return state, err
+	}, &at.Scrubbed)
 }
 
-// load reads where an unfinished scrub has stopped.
-func (s *scrubFlags) load() (*daemon.Scrubbed, error) {
-	state := &daemon.Scrubbed{Missing: []daemon.MissingRange{}, Copies: []daemon.DamagedObject{}}
+// beginInvariants records that the scrub has ended, and returns the position of the check that follows.
+func (s *scrubFlags) beginInvariants(at *verifyPosition) (*daemon.VerifyPosition, error) {
+	at.Invariants = cmp.Or(at.Invariants, &daemon.VerifyPosition{})
+	at.Invariants.Advanced = func() error { return s.saveSoon(at) }
+	s.saved = time.Time{}
+	return at.Invariants, s.saveSoon(at)
+}
+
+// load reads where an unfinished run has stopped.
+func (s *scrubFlags) load() (*verifyPosition, error) {
+	at := &verifyPosition{Scrubbed: daemon.Scrubbed{Missing: []daemon.MissingRange{}, Copies: []daemon.DamagedObject{}}}
 	text, err := os.ReadFile(s.resume)
 	if errors.Is(err, fs.ErrNotExist) {
-		return state, nil
+		return at, nil
 	}
-	if err == nil && (json.Unmarshal(text, state) != nil || state.Scope == "") {
+	if err == nil && (json.Unmarshal(text, at) != nil || at.Scope == "") {
 		err = fmt.Errorf("%s is not the position of a scrub: name another file, or remove it", s.resume)
 	}
-	return state, err
+	return at, err
 }
 
-// save replaces the file as a whole, so that a scrub that is killed leaves a readable one.
-func (s *scrubFlags) save(state *daemon.Scrubbed) error {
-	text, err := json.Marshal(state)
+// saveSoon saves the position at most once a second. It replaces the file as a whole, so that a run
+// that is killed leaves a readable one.
+func (s *scrubFlags) saveSoon(at *verifyPosition) error {
+	if s.resume == "" || time.Since(s.saved) < time.Second {
+		return nil
+	}
+	s.saved = time.Now()
+	text, err := json.Marshal(at)
 	if err == nil {
 		err = os.WriteFile(s.resume+".new", text, 0o600)
 	}
@@ -106,6 +133,14 @@ func (s *scrubFlags) save(state *daemon.Scrubbed) error {
 		err = os.Rename(s.resume+".new", s.resume)
 	}
 	return err
+}
+
+// finish removes the position, so that the next run begins anew.
+func (s *scrubFlags) finish() error {
+	if err := os.Remove(s.resume); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 func scrubPosition(s *daemon.Scrubbed) string {

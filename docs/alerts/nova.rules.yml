@@ -70,6 +70,12 @@ groups:
         annotations:
           summary: "A store has lost or damaged its copy of a slot, a backup or the change log"
           runbook: docs/alerts/NovaCopyDamaged.md
+      - alert: NovaInvariantViolated
+        expr: max(last_over_time(nova_invariant_violations[10m])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "A scrub has found {{ $value }} violations of the invariants"
+          runbook: docs/alerts/NovaInvariantViolated.md
       # The latest forecast counts: a process that has just started has not seen the usual peak yet.
       - alert: NovaEtcdFilling
         expr: >-

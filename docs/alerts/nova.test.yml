@@ -80,6 +80,19 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations: {summary: "A store has lost or damaged its copy of a slot, a backup or the change log", runbook: docs/alerts/NovaCopyDamaged.md}
+  # A scrub finds three leaked objects. Some scrapes lack the metric. Then the objects are reclaimed.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_invariant_violations{instance="a"}', values: '0 0 3x4 stale _x5 3x60 0x5'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: NovaInvariantViolated}
+      - eval_time: 12m
+        alertname: NovaInvariantViolated
+        exp_alerts: &violated
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: "A scrub has found 3 violations of the invariants", runbook: docs/alerts/NovaInvariantViolated.md}
+      - {eval_time: 70m, alertname: NovaInvariantViolated, exp_alerts: *violated}
+      - {eval_time: 75m, alertname: NovaInvariantViolated}
   # etcd grows at 40% (normal), rests at 60%, grows at 60%, and rests at 77%. Its compaction has stopped.
   - interval: 1m
     input_series:

@@ -95,7 +95,7 @@ func TestMetricsAndAlerts(t *testing.T) {
 	told(t, h, `nova_duty_duration_seconds_count{duty="settle"}`)
 	told(t, h, `nova_etcd_rows{kind="streams"} 4`)
 	// A scrape leaves out what etcd or a store has not answered in time.
-	text := told(t, h, "nova_backup_age_seconds", "nova_queue_backlog", "nova_damage_records", "nova_star_replicas")
+	text := told(t, h, "nova_backup_age_seconds", "nova_queue_backlog", "nova_damage_records", "nova_invariant_violations", "nova_star_replicas")
 	for _, want := range []string{
 		"nova_build_info{", `nova_s3_requests_total{kind="copy"}`, `nova_outage{of="nova-standard"} 0`,
 		`nova_http_request_duration_seconds_count{code="200",route="GET /records/{name}"} 1`,

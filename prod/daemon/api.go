@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 
 	"nova/core"
@@ -39,6 +40,8 @@ type (
 	Standing = verify.Standing
 	// VerifyOptions says how thoroughly Verify checks.
 	VerifyOptions = verify.Options
+	// VerifyPosition is how far a Verify has come.
+	VerifyPosition = verify.Position
 	// Work is how the duties of one auditor fare.
 	Work = auditlog.Work
 	// DutyWork is how one duty of one auditor fares.
@@ -89,12 +92,18 @@ func (c *Cluster) Rows(ctx context.Context, rev int64, from, end string, f func(
 // show it, since concurrent work can look like one. Memory is bounded by the largest stream and
 // chain; the rest goes to a temporary file.
 func (c *Cluster) Verify(ctx context.Context, o VerifyOptions) (Verdict, error) {
+	o.Position = cmp.Or(o.Position, &VerifyPosition{})
 	v, err := c.verifier().Verify(ctx, o)
 	if err != nil {
 		return v, err
 	}
 	mixed, err := contradictions(ctx, c)
 	v.OK, v.Breaches = v.OK && len(mixed) == 0, append(v.Breaches, mixed...)
+	if err == nil && o.Report {
+		if unrecorded := c.recordViolations(ctx, &v, o.Position.Revision); unrecorded != nil {
+			v.Notes = append(v.Notes, "nova status does not get this result: "+unrecorded.Error())
+		}
+	}
 	return v, err
 }
 

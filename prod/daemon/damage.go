@@ -256,6 +256,10 @@ func damageMetrics(m metric.Meter, c *Cluster) error {
 	if err != nil {
 		return err
 	}
+	violations, err := m.Int64ObservableGauge("nova.invariant.violations", metric.WithDescription("violations of the invariants that the last nova verify --report has found: the same in every auditor"))
+	if err != nil {
+		return err
+	}
 	_, err = m.RegisterCallback(func(ctx context.Context, o metric.Observer) error {
 		if len(c.auditing.all()) == 0 || slices.Contains(c.incidents.Away(), exec.MetastoreAnswers) {
 			return nil
@@ -266,7 +270,10 @@ func damageMetrics(m metric.Meter, c *Cluster) error {
 			o.ObserveInt64(records, r)
 			o.ObserveInt64(copies, n)
 		}
+		if found, err := c.Violations(ctx); err == nil {
+			o.ObserveInt64(violations, found.Count)
+		}
 		return nil
-	}, records, copies)
+	}, records, copies, violations)
 	return err
 }

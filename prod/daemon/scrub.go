@@ -12,6 +12,7 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/core/protocol"
+	"nova/prod/daemon/internal/verify"
 	"nova/prod/exec"
 )
 
@@ -54,11 +55,9 @@ func (s *Scrubbed) Intact() bool {
 }
 
 const (
-	scrubPage    = 64       // refs of one read, and objects between two reports of progress
-	scrubWidth   = 32       // objects that are read, or streams that are looked up, at the same time
-	scrubRequest = 16 << 10 // a request counts as this many bytes, so a rate bounds requests too
-	scrubBurst   = 8        // requests beyond the rate
-	scrubPlaces  = 1 << 13  // places between two reports of progress
+	scrubPage   = 64      // refs of one read, and objects between two reports of progress
+	scrubWidth  = 32      // objects that are read, or streams that are looked up, at the same time
+	scrubPlaces = 1 << 13 // places between two reports of progress
 )
 
 // scrub is one run of Scrub.
@@ -96,12 +95,9 @@ func (c *Cluster) Scrub(ctx context.Context, o ScrubOptions, state *Scrubbed) er
 		return fmt.Errorf("scrub: the unfinished scrub is of %q, not of %q: give the same basin and stream, or start a new scrub", state.Scope, scope)
 	}
 	state.Scope = scope
+	budgets := verify.NewBudgets(o.BytesPerSecond, c.storeNames())
 	h, err := c.newHost("scrub", nil, c.Log, func(x *exec.Options) {
-		x.OnNote, x.Requests = nil, map[core.Store]*exec.Budget{}
-		x.Bytes = exec.NewBudget(o.BytesPerSecond, int(min(o.BytesPerSecond, 1<<20)))
-		for name := range x.Stores {
-			x.Requests[name] = exec.NewBudget(max(o.BytesPerSecond/scrubRequest, min(o.BytesPerSecond, 16)), scrubBurst)
-		}
+		x.OnNote, x.Bytes, x.Requests = nil, budgets.Bytes, budgets.Requests
 	})
 	if err != nil {
 		return fmt.Errorf("scrub: %w", err)

@@ -27,6 +27,21 @@ func (d *Damage) problems() (reasons []string) {
 	return reasons
 }
 
+func (s *Status) violationProblems() []string {
+	v := &s.Violations
+	if v.Count == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("nova verify found %s of the invariants %s", count(v.Count, "violation", "violations"), ago(v.Found, s.At))
+	if len(v.First) > 0 {
+		text += fmt.Sprintf(", such as %v", v.First[0])
+	}
+	if v.Unwatched > 0 {
+		text += ". nova reclaim removes objects that nothing watches"
+	}
+	return []string{text + ". nova verify --quick --report checks again"}
+}
+
 // mostDamageFacts is how many damaged ranges an explanation names.
 const mostDamageFacts = 10
 

@@ -55,6 +55,8 @@ type Status struct {
 	Backups Backups `json:"backups"`
 	Damage  Damage  `json:"damage"`
 
+	Violations daemon.Violations `json:"violations"`
+
 	Format       format.Version `json:"format"`
 	NeedsUpgrade []string       `json:"needs_upgrade"` // what is unavailable until nova upgrade has finished
 
@@ -140,6 +142,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	read("the servers", func() (err error) { s.Servers, ofServers, err = o.servers(ctx); return err })
 	read("the backups", func() (err error) { s.Backups, err = o.backups(ctx); return err })
 	read("damage", func() (err error) { s.Damage.Records, s.Damage.Copies, err = o.CountDamage(ctx); return err })
+	read("the last check of the invariants", func() (err error) { s.Violations, err = o.Violations(ctx); return err })
 	read("pauses", func() (err error) { s.Pauses, err = o.Pauses(ctx); return err })
 	for q := range keys.Queue(keys.Queues) {
 		read("queue "+q.String(), func() (err error) { s.Duties[q], err = o.duty(ctx, q); return err })
@@ -246,6 +249,7 @@ func (s *Status) judge(c *Config) {
 		look("%s missing in every store: nova lost ls names the records", count(s.Missing, "slot is", "slots are"))
 	}
 	s.Reasons = append(s.Reasons, s.Damage.problems()...)
+	s.Reasons = append(s.Reasons, s.violationProblems()...)
 	for _, what := range s.Unread {
 		look("not read: %s", what)
 	}

@@ -13,6 +13,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/core/restore"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/s3store"
 )
@@ -24,6 +25,7 @@ type look struct {
 	c       *Cluster
 	ctx     context.Context
 	options *Options
+	last    bool   // its breaches count
 	parts   *spill // those of streams first, then those of chains
 
 	shared        []core.Row // rows that bear on many parts: the generation, and irrevocable records
@@ -40,7 +42,7 @@ type look struct {
 	revision  int64
 	standing  Standing
 	notes     []string
-	breaches  []law.Breach
+	found     breaches
 	evaluated [law.Laws]int
 }
 
@@ -50,9 +52,11 @@ type streamRows struct {
 	descriptor, watermark core.Row // Rev 0: there is none
 }
 
-// lookOnce looks at the cluster once, and judges what it has seen.
-func (c *Cluster) lookOnce(ctx context.Context, o *Options) (*look, error) {
-	l := &look{c: c, ctx: ctx, options: o, parts: newSpill(2 * lookParts), latestDate: c.Now() + c.Dials.FarAhead}
+// lookOnce looks at the parts that have not passed, and judges what it has seen. Earlier has the hashes
+// of the breaches that all earlier looks have shown.
+func (c *Cluster) lookOnce(ctx context.Context, o *Options, earlier []uint64, last bool) (*look, error) {
+	l := &look{c: c, ctx: ctx, options: o, last: last, parts: newSpill(2 * lookParts), latestDate: c.Now() + c.Dials.FarAhead}
+	l.found.earlier = earlier
 	defer l.parts.close()
 	l.checksums = checksummer{c: c, ctx: ctx}
 	defer l.checksums.close()
@@ -61,11 +65,16 @@ func (c *Cluster) lookOnce(ctx context.Context, o *Options) (*look, error) {
 			return nil, err
 		}
 	}
-	slices.SortFunc(l.breaches, func(a, b law.Breach) int {
-		return cmp.Or(cmp.Compare(a.Law, b.Law), cmp.Compare(a.Key, b.Key), cmp.Compare(a.What, b.What))
-	})
-	l.breaches = slices.Compact(l.breaches) // a row that several parts have may break a law in each
+	l.found.sort()
 	return l, nil
+}
+
+// put adds a finding to its part, unless that has passed.
+func (l *look) put(part int, f *finding) error {
+	if l.options.Position.hasPassed(part) {
+		return nil
+	}
+	return l.parts.putFinding(part, f)
 }
 
 // listObjects puts every object of every store into its part.
@@ -74,7 +83,7 @@ func (l *look) listObjects() error {
 		var failed error
 		err := l.c.listStore(l.ctx, name, func(it core.Item) {
 			if failed == nil {
-				failed = l.parts.putFinding(partOfObject(it.Key), &finding{kind: findingObject, object: law.Object{Store: name, Key: it.Key, Size: it.Size}})
+				failed = l.put(partOfObject(it.Key), &finding{kind: findingObject, object: law.Object{Store: name, Key: it.Key, Size: it.Size}})
 			}
 		})
 		if err = cmp.Or(err, failed); err != nil {
@@ -95,7 +104,7 @@ func (l *look) listUploads() error {
 		more, err := u.Uploads(l.ctx, func(it core.Item) {
 			if failed == nil && !strings.HasPrefix(it.Key, s3store.Reserved) {
 				l.standing.Uploads++
-				failed = l.parts.putFinding(partOfObject(it.Key), &finding{kind: findingUpload, upload: law.Upload{Store: name, Key: it.Key, ID: it.Upload}})
+				failed = l.put(partOfObject(it.Key), &finding{kind: findingUpload, upload: law.Upload{Store: name, Key: it.Key, ID: it.Upload}})
 			}
 		})
 		if err != nil {
@@ -119,6 +128,7 @@ func (l *look) readRows() (err error) {
 	if l.revision, err = scan.Rows(l.ctx, l.c.Meta, 0, "", refs, l.addRow); err != nil {
 		return err
 	}
+	l.options.Position.Revision = cmp.Or(l.options.Position.Revision, l.revision)
 	l.descriptors, l.watermarks = l.column(keys.StreamsRange()), l.column(keys.TrimsRange())
 	if _, err = scan.Rows(l.ctx, l.c.Meta, l.revision, refs, refsEnd, l.addRef); err != nil {
 		return err
@@ -136,7 +146,18 @@ func (l *look) readRows() (err error) {
 		}
 	}
 	l.judgeOthers()
+	if l.c.Unwatched != nil {
+		l.shared = withoutHeld(l.shared)
+	}
 	return nil
+}
+
+// withoutHeld leaves out the rows of restores that are never swept.
+func withoutHeld(rows []core.Row) []core.Row {
+	from, end := keys.RestoredRange()
+	restores := slices.DeleteFunc(slices.Clone(rows), func(r core.Row) bool { return r.Key < from || r.Key >= end })
+	held := restores[:restore.Held(restores)]
+	return slices.DeleteFunc(rows, func(r core.Row) bool { return slices.Contains(held, r) })
 }
 
 // addRow puts a row into its part. A row without a part is judged with others of its kind.
@@ -145,7 +166,7 @@ func (l *look) addRow(r core.Row) error {
 	l.noteWrongDate(r.Key)
 	part, ok := partOfRow(r)
 	if ok {
-		return l.parts.putFinding(part, &finding{kind: findingRow, row: r})
+		return l.put(part, &finding{kind: findingRow, row: r})
 	}
 	if r.Key == keys.GenerationKey || strings.HasPrefix(r.Key, "gone/") || strings.HasPrefix(r.Key, "star/") || strings.HasPrefix(r.Key, "mint/") || strings.HasPrefix(r.Key, "restore/") {
 		l.shared = append(l.shared, r)
@@ -204,7 +225,7 @@ func (l *look) addRef(r core.Row) error {
 	}
 	for _, g := range []core.Row{l.stream.descriptor, l.stream.watermark, r} {
 		if g.Rev != 0 {
-			if err := l.parts.putFinding(partOfChain(row.Star, row.Epoch), &finding{kind: findingGuest, row: g}); err != nil {
+			if err := l.put(partOfChain(row.Star, row.Epoch), &finding{kind: findingGuest, row: g}); err != nil {
 				return err
 			}
 		}

@@ -15,7 +15,6 @@ import (
 	"nova/core/format"
 	"nova/core/law"
 	"nova/prod/daemon/internal/scan"
-	"nova/prod/exec"
 	"nova/prod/s3store"
 )
 
@@ -31,17 +30,20 @@ type uploader interface {
 }
 
 // readStore does one read of a store until its answer is definite.
-func readStore(ctx context.Context, s exec.ObjectStore, op core.Op) (core.Reply, error) {
+func (c *Cluster) readStore(ctx context.Context, op core.Op) (core.Reply, error) {
 	var r core.Reply
 	var err error
 	for range scan.Tries {
-		if r, err = s.Do(ctx, op, nil); r.Outcome != core.Unknown || ctx.Err() != nil {
+		if err := c.budgets.Requests[op.Store].Wait(ctx, 1); err != nil {
+			return r, err
+		}
+		if r, err = c.Objects[op.Store].Do(ctx, op, nil); r.Outcome != core.Unknown || ctx.Err() != nil {
 			break
 		}
 	}
 	switch r.Outcome {
 	case core.OK, core.Absent, core.OutOfRange:
-		return r, nil
+		return r, c.budgets.Bytes.Wait(ctx, int64(len(r.Val)))
 	}
 	return r, fmt.Errorf("%s: %s: %w", op.String(), r.Outcome, errors.Join(err, ctx.Err()))
 }
@@ -50,7 +52,7 @@ func readStore(ctx context.Context, s exec.ObjectStore, op core.Op) (core.Reply,
 func (c *Cluster) listStore(ctx context.Context, name core.Store, f func(core.Item)) error {
 	after := ""
 	for {
-		r, err := readStore(ctx, c.Objects[name], core.List(name, "", after, listPage))
+		r, err := c.readStore(ctx, core.List(name, "", after, listPage))
 		if err != nil {
 			return err
 		}
@@ -109,7 +111,7 @@ func (c *Cluster) readTails(ctx context.Context, s *law.Snapshot) error {
 func (c *Cluster) readTail(ctx context.Context, o *law.Object) (there bool, err error) {
 	at := core.Obj{Store: o.Store, Key: o.Key}
 	for n := int64(tailFirst); ; n = format.TailRead {
-		r, err := readStore(ctx, c.Objects[o.Store], core.ReadTail(at, n))
+		r, err := c.readStore(ctx, core.ReadTail(at, n))
 		switch {
 		case err != nil:
 			return false, err
@@ -134,7 +136,7 @@ func (c *Cluster) readTail(ctx context.Context, o *law.Object) (there bool, err 
 		case n < format.TailRead:
 			continue
 		}
-		w, err := readStore(ctx, c.Objects[o.Store], core.ReadRange(at, t.Window.Off, t.Window.Len))
+		w, err := c.readStore(ctx, core.ReadRange(at, t.Window.Off, t.Window.Len))
 		if err != nil || w.Outcome != core.OK {
 			return w.Outcome != core.Absent, err
 		}
@@ -171,7 +173,7 @@ func (s *checksummer) checksumOf(o core.Obj, off, n int64) (uint32, bool) {
 		crc, ok := s.tryChecksum(o, off, n)
 		if ok {
 			s.total += n
-			return crc, true
+			return crc, s.c.budgets.Bytes.Wait(s.ctx, n) == nil
 		}
 		s.close()
 		if s.ctx.Err() != nil {
@@ -189,7 +191,7 @@ func (s *checksummer) tryChecksum(o core.Obj, off, n int64) (uint32, bool) {
 	if s.reader == nil || s.object != o || s.offset != off || s.remaining < n {
 		s.close()
 		store, ok := s.c.Objects[o.Store]
-		if !ok {
+		if !ok || s.c.budgets.Requests[o.Store].Wait(s.ctx, 1) != nil {
 			return 0, false
 		}
 		ask := max(n, sumAhead)

@@ -99,7 +99,7 @@ func partOfMarker(key string) (part int, ok bool) {
 // judgeAll judges part after part, as many together as are small enough. A small cluster is
 // judged as a whole.
 func (l *look) judgeAll() error {
-	if l.parts.bytes <= cmp.Or(l.c.Together, judgedTogether) {
+	if l.parts.bytes <= cmp.Or(l.c.Together, judgedTogether) && !l.options.Position.anyPassed() {
 		return l.judgeParts(0, 2*lookParts, law.Whole)
 	}
 	for _, scope := range []law.Scope{law.Streams, law.Chains} {
@@ -126,6 +126,7 @@ func (l *look) judgeAll() error {
 
 // judgeParts judges the parts [from, to) together, and forgets them.
 func (l *look) judgeParts(from, to int, scope law.Scope) error {
+	before := len(l.found.hashes)
 	var s law.Snapshot
 	var guests []core.Row
 	seen := map[core.Obj]bool{}
@@ -166,8 +167,16 @@ func (l *look) judgeParts(from, to int, scope law.Scope) error {
 		l.standing.Objects++
 		l.standing.Bytes += s.Objects[i].Size
 	}
-	l.addVerdict(l.judge(&s, scope, nil))
-	return l.ctx.Err()
+	unwatched := l.addVerdict(l.judge(&s, scope, nil))
+	switch {
+	case l.ctx.Err() != nil:
+		return l.ctx.Err()
+	case len(l.found.hashes) == before:
+		return l.options.Position.pass(from, to)
+	case l.last && l.c.Unwatched != nil:
+		return l.c.Unwatched(unwatched)
+	}
+	return nil
 }
 
 // judge judges a snapshot, and reads the bytes that its rows and its guests name.
@@ -192,10 +201,10 @@ func (l *look) judge(s *law.Snapshot, scope law.Scope, guests []core.Row) (*law.
 	return j, breaches
 }
 
-// addVerdict adds what a judge has found to the look.
-func (l *look) addVerdict(j *law.Judge, breaches []law.Breach) {
-	l.breaches = append(l.breaches, breaches...)
+// addVerdict adds what a judge has found to the look, and returns the objects without a watcher.
+func (l *look) addVerdict(j *law.Judge, breaches []law.Breach) (unwatched []core.Obj) {
 	for i, n := range j.Report().Evaluated {
 		l.evaluated[i] += n
 	}
+	return l.found.add(breaches)
 }

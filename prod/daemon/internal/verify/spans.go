@@ -63,7 +63,7 @@ func (l *look) judgeSpans(chains *law.Snapshot, guests []core.Row) error {
 		}
 		j, breaches := l.judge(&some, law.Chains, group.rows)
 		l.evaluated[law.Bytes] += j.Report().Evaluated[law.Bytes]
-		l.breaches = append(l.breaches, slices.DeleteFunc(breaches, func(b law.Breach) bool { return b.Law != law.Bytes })...)
+		l.found.add(slices.DeleteFunc(breaches, func(b law.Breach) bool { return b.Law != law.Bytes }))
 		for _, slot := range some.Objects {
 			slot.Tail = ""
 			chains.Objects = append(chains.Objects, slot)

@@ -28,6 +28,11 @@ type Cluster struct {
 	Identity format.Cluster
 	Now      func() core.Ms
 	Together int64 // bytes of what was found that are judged together; 0 is judgedTogether
+	// Unwatched, unless nil, gets the settled objects that nothing watches, and the keys of such uploads,
+	// some at a time. Those that a restore keeps for good are then among them.
+	Unwatched func([]core.Obj) error
+
+	budgets Budgets
 }
 
 func (c *Cluster) storeNames() []core.Store { return slices.Sorted(maps.Keys(c.Objects)) }
@@ -65,6 +70,10 @@ func (s *Standing) countRow(key string) {
 type Verdict struct {
 	OK       bool         `json:"ok"`
 	Breaches []law.Breach `json:"breaches"`
+	// Unlisted counts the breaches beyond the 10,000 that are listed.
+	Unlisted int64 `json:"unlisted"`
+	// Unwatched counts the breaches that are settled objects or uploads without a watcher.
+	Unwatched int64 `json:"unwatched"`
 	// Evaluated counts the things on which each law was evaluated. A law that was
 	// evaluated on nothing proves nothing.
 	Evaluated [law.Laws]int `json:"evaluated"`
@@ -80,6 +89,11 @@ type Verdict struct {
 type Options struct {
 	Quick bool          // do not read the chunks' bytes: their checksums are not compared
 	Again time.Duration // pause before the next look at a breach; 0 is 2 s
+	// BytesPerSecond bounds the reads and requests of the stores; 0 is no bound. The metastore is read
+	// a page at a time and without a pause, since it keeps a revision only for minutes.
+	BytesPerSecond float64
+	Position       *Position // from which the check goes on, and which it keeps up to date; may be nil
+	Report         bool      // record the verdict in the metastore
 }
 
 // verifyLooks is in how many looks, one after the other, a breach must be seen to count.
@@ -92,38 +106,37 @@ const verifyLooks = 3
 // counts only when three looks in a row show it.
 //
 // Verify sorts what it finds into parts, by stream and by chain, and judges one part after
-// the other. So the memory that it needs is bounded by a part, and by the rows of the largest stream
-// and chain, whatever the size of the cluster (see lookParts). What does not fit goes to a
-// temporary file: about 250 bytes for each object, and the rows as they are.
+// the other. A part that has passed is left out of later looks. So the memory that it needs is bounded
+// by a part, by the rows of the largest stream and chain (see lookParts), and by 16 bytes for each
+// breach. What does not fit goes to a temporary file: about 250 bytes for each object, and the rows
+// as they are.
 func (c *Cluster) Verify(ctx context.Context, o Options) (Verdict, error) {
 	if o.Again <= 0 {
 		o.Again = 2 * time.Second
 	}
+	if o.Position == nil {
+		o.Position = &Position{}
+	}
+	c.budgets = NewBudgets(o.BytesPerSecond, c.storeNames())
 	began := time.Now()
 	var v Verdict
-	others, err := c.neighbours(ctx)
+	notes, err := c.neighbours(ctx)
 	if err != nil {
 		return v, fmt.Errorf("verify: %w", err)
 	}
-	var suspects map[law.Breach]bool
-	for look := 1; ; look++ {
-		s, err := c.lookOnce(ctx, &o)
+	if o.Position.anyPassed() {
+		notes = append(notes, "the check was resumed: what had passed before is not counted")
+	}
+	var earlier []uint64
+	for {
+		v.Looks++
+		l, err := c.lookOnce(ctx, &o, earlier, v.Looks == verifyLooks)
 		if err != nil {
 			return v, fmt.Errorf("verify: %w", err)
 		}
-		v.Standing, v.Revision, v.Notes = s.standing, s.revision, slices.Concat(others, s.notes)
-		v.Evaluated, v.Looks, v.Summed = s.evaluated, look, v.Summed+s.checksums.total
-		v.Breaches = []law.Breach{}
-		now := map[law.Breach]bool{}
-		for _, b := range s.breaches {
-			if suspects == nil || suspects[b] {
-				now[b] = true
-				v.Breaches = append(v.Breaches, b)
-			}
-		}
-		suspects = now
-		if len(suspects) == 0 || look == verifyLooks {
-			v.OK = len(suspects) == 0
+		v.take(l)
+		v.Notes, earlier = slices.Concat(notes, l.notes), l.found.hashes
+		if v.OK || v.Looks == verifyLooks {
 			v.Seconds = time.Since(began).Seconds()
 			return v, nil
 		}
@@ -133,6 +146,18 @@ func (c *Cluster) Verify(ctx context.Context, o Options) (Verdict, error) {
 			return v, fmt.Errorf("verify: %w", ctx.Err())
 		}
 	}
+}
+
+// take makes a look the verdict. Only the first look reads every object, so its counts stay.
+func (v *Verdict) take(l *look) {
+	if v.Looks == 1 {
+		v.Evaluated, v.Summed = l.evaluated, l.checksums.total
+	} else {
+		l.standing.Objects, l.standing.Bytes = v.Standing.Objects, v.Standing.Bytes
+	}
+	v.Standing, v.Revision = l.standing, l.revision
+	v.OK, v.Breaches = len(l.found.hashes) == 0, append([]law.Breach{}, l.found.listed...)
+	v.Unlisted, v.Unwatched = int64(len(l.found.hashes)-len(v.Breaches)), l.found.unwatched
 }
 
 // neighbours says which other clusters have keys in the cluster's buckets, and counts abandoned files.
@@ -200,10 +225,16 @@ func (v *Verdict) Print(w io.Writer) error {
 	for _, br := range v.Breaches {
 		line += fmt.Sprintf("VIOLATED %s\n", human.EscapeLine(fmt.Sprint(br)))
 	}
+	if v.Unlisted > 0 {
+		line += fmt.Sprintf("verify: %d further violations are not listed\n", v.Unlisted)
+	}
+	if v.Unwatched > 0 {
+		line += "for objects and uploads that nothing watches: run nova reclaim --dry-run, and then nova reclaim\n"
+	}
 	if v.OK {
 		line += "verify: every invariant holds\n"
 	} else {
-		line += fmt.Sprintf("verify: %s\n", human.Count(len(v.Breaches), "violation"))
+		line += fmt.Sprintf("verify: %s\n", human.Count(int64(len(v.Breaches))+v.Unlisted, "violation"))
 	}
 	_, err := io.WriteString(w, line)
 	return err
