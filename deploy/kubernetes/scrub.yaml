@@ -7,7 +7,7 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
-      backoffLimit: 0 # It exits with 1 if it finds damage, which another run would find again.
+      backoffLimit: 0 # It exits with 1 if it finds something, which another run would find again.
       podFailurePolicy:
         rules:
           - {action: Ignore, onPodConditions: [{type: DisruptionTarget, status: "True"}]}
@@ -28,7 +28,9 @@ spec:
               resources: {requests: {cpu: 250m, memory: 512Mi}, limits: {memory: 512Mi}}
               volumeMounts:
                 - {name: state, mountPath: /var/lib/nova-scrub}
+                - {name: tmp, mountPath: /tmp} # The check of the invariants needs about 250 bytes for each object.
           volumes:
+            - {name: tmp, emptyDir: {}}
             - {name: state, persistentVolumeClaim: {claimName: nova-scrub}}
 ---
 apiVersion: v1

@@ -53,3 +53,37 @@ metadata: {name: nova-servers}
 spec:
   maxUnavailable: 1
   selector: {matchLabels: {app: nova-servers}}
+---
+# A weekly scrub. It has no lasting volume, so one that was stopped begins again.
+apiVersion: batch/v1
+kind: CronJob
+metadata: {name: nova-servers-scrub}
+spec:
+  schedule: "17 2 * * 0"
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 0 # It exits with 1 if it finds something, which another run would find again.
+      podFailurePolicy:
+        rules:
+          - {action: Ignore, onPodConditions: [{type: DisruptionTarget, status: "True"}]}
+      template:
+        spec:
+          enableServiceLinks: false
+          securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
+          restartPolicy: Never
+          containers:
+            - name: scrub
+              image: registry.example.com/nova:devel
+              args: [verify, --report, --rate-mib=32, --progress=10m]
+              env:
+                - {name: NOVA_POSTGRES, valueFrom: {secretKeyRef: {name: nova-postgres, key: url}}}
+                - {name: NOVA_BUCKET, value: my-streams}
+              envFrom:
+                - secretRef: {name: nova-credentials, optional: true}
+              securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+              resources: {requests: {cpu: 250m, memory: 512Mi}, limits: {memory: 512Mi}}
+              volumeMounts:
+                - {name: tmp, mountPath: /tmp}
+          volumes:
+            - {name: tmp, emptyDir: {}}

@@ -126,6 +126,7 @@ func (o *Overview) tellSweep(ctx context.Context, e *Explanation, k *keys.Settle
 		e.watched("marker", r.Key, restored.At, 0)
 		if at := restored.At + o.Dials.OrphanGrace; i < restore.Held(rows) {
 			e.is("left over from before a restore: it may hold lost records, and stays until you delete it")
+			e.tell(0, "nova reclaim has it deleted if other settled objects have all its records")
 		} else {
 			e.is("left over from before a restore: it goes %s, unless it is the only copy of live records", When(at, daemon.WallClock()))
 			e.goes(at)

@@ -193,6 +193,9 @@ func (o *Overview) tellStray(ctx context.Context, e *Explanation, key string) (s
 	if stands {
 		e.is("it exists, and the metastore knows nothing of it: do not delete it by hand")
 		e.tell(0, "was the metastore set back, or is this another copy of it? nova verify says more")
+		if _, err := keys.ParseSettled(key); err == nil {
+			e.tell(0, "if not, it has leaked: nova reclaim has it deleted, unless it is an only copy. nova reclaim --dry-run says which")
+		}
 	}
 	return stands
 }
@@ -295,8 +298,12 @@ func (o *Overview) tellWatchers(ctx context.Context, e *Explanation, k *keys.Set
 				o.tellFloor(ctx, e, key, at)
 			}
 			e.is("being written, or left over: the duty orphan judges it %s", When(at, now))
-			e.tell(x.Birth, "a rewrite announced that it would write it: marker %s", key)
-			if x.Condemned {
+			if x.Birth == 0 {
+				e.tell(x.JudgedAt, "nova reclaim or the late sweep found that nothing watched it. A second look deletes it if no ref names it: marker %s", key)
+			} else {
+				e.tell(x.Birth, "a rewrite announced that it would write it: marker %s", key)
+			}
+			if x.Condemned && x.Birth != 0 {
 				e.tell(x.JudgedAt, "it did not come into use in time. A second look decides, and deletes it if no ref names it")
 			}
 			e.tell(at, "the duty orphan checks it")

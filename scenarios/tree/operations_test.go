@@ -26,12 +26,13 @@ var destroyers = map[string][]string{
 	// page at the end of its chain. The read lease only recognises a listing.
 	"core.List": {"core/admin/repair.go", "core/admin/sweep.go", "core/backup/check.go", "core/backup/confirm.go", "core/backup/lease.go", "core/backup/objects.go", "core/backup/prune.go", "core/duty/late_slots.go", "core/internal/fanout/fanout.go", "core/protocol/beyond.go", "core/restore/chains.go", "core/restore/quick.go", "core/restore/replay.go", "core/restore/restore.go", "core/restore/sweep.go"},
 	// Of exactly one key's uploads.
-	"core.ListUploads":      {"core/duty/late_outputs.go", "core/duty/orphan.go"},
+	"core.ListUploads":      {"core/duty/late_outputs.go", "core/duty/orphan.go", "core/reclaim/reclaim.go"},
 	"core.ListUploadsUnder": {"core/restore/sweep.go"},
 	// The trim cursors: made by the mint, moved by the trim-check alone.
 	"keys.ChainTrim": {"core/duty/late_slots.go", "core/duty/teardown_round.go", "core/duty/trimcheck.go", "core/restore/settle.go", "core/serve/mint.go"},
-	// An intent is announced by a publish, and by nothing else: slots have none.
-	"format.Intent": {"core/duty/late_outputs.go", "core/duty/orphan.go", "core/plan/ready.go", "core/protocol/announce.go", "core/protocol/publish.go"},
+	// An intent is announced by a publish, and by nothing else: slots have none. The late sweep
+	// and a reclaim put condemned ones.
+	"format.Intent": {"core/duty/late_outputs.go", "core/duty/orphan.go", "core/plan/ready.go", "core/protocol/announce.go", "core/protocol/publish.go", "core/reclaim/reclaim.go"},
 }
 
 // kinds are those by which an operation could be built without its

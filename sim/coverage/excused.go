@@ -29,6 +29,8 @@ const (
 	rareGiveUp  = "rare: the rewrite of a partly damaged object must fail or lose a race; core/protocol.TestRewriteLife"
 	settledOnly = NeverPassed + "this role checks settled objects, and a settled record never returns to a span"
 	tailOnly    = NeverPassed + "the check of a slot's copies reads tails"
+
+	onlyInTrials = "a reclaim only reads before its one transaction, so a crash is a failed request: trials fail each of them"
 )
 
 // CrashPointExcuses lists the crash points at which no run need be cut, each with the reason. A

@@ -30,6 +30,7 @@ var otherMachines = map[string][]string{
 	"restore":      {"restore.Restore"},
 	"sweep":        {"restore.Sweep"},
 	"repair":       {"admin.Repair"},
+	"reclaim":      {"reclaim.Object"},
 	"scrub":        {"duty.RecordCheck", "duty.CopyCheck"},
 	"accept":       {"admin.AcceptLoss"},
 }

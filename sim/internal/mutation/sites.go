@@ -22,7 +22,7 @@ type target struct {
 
 var (
 	coreTarget = target{switches: "nova/core", packages: []string{
-		"core/admin", "core/backup", "core/duty", "core/plan", "core/protocol", "core/restore", "core/serve",
+		"core/admin", "core/backup", "core/duty", "core/plan", "core/protocol", "core/reclaim", "core/restore", "core/serve",
 	}}
 	hostTarget = target{switches: "nova/" + hostSwitchesFolder, packages: []string{
 		"prod/daemon/internal/gate", "prod/daemon/internal/ingest", "prod/daemon/internal/readahead",

@@ -55,6 +55,10 @@ func (t *trial) sweep() {
 
 // addOrphan adds an object with the records of some neighbouring places.
 func (t *trial) addOrphan() orphan {
+	return t.addOrphanOf(keys.Incarnation{Generation: 1, CreatedRev: backupRev + 1})
+}
+
+func (t *trial) addOrphanOf(inc keys.Incarnation) orphan {
 	from := min(t.random.IntN(len(t.places)), t.random.IntN(len(t.places)))
 	places := t.places[from:min(from+1+t.random.IntN(3), len(t.places))]
 	var body world.Body
@@ -72,8 +76,7 @@ func (t *trial) addOrphan() orphan {
 		}
 	}
 	tail, _ := format.EncodeTail(format.SettledObject, body.Size(), chunks)
-	name := keys.Settled{Bucket: checks.BucketOf(&t.world.Meta, t.stream), Stream: t.stream, Epoch: 1, First: chunks[0].First,
-		Inc: keys.Incarnation{Generation: 1, CreatedRev: backupRev + 1}, HasInc: true}
+	name := keys.Settled{Bucket: checks.BucketOf(&t.world.Meta, t.stream), Stream: t.stream, Epoch: 1, First: chunks[0].First, Inc: inc, HasInc: true}
 	t.world.PutObject(t.home().Name, name.Key(), world.Join(body, world.Literal(tail)), 0)
 	return orphan{name.Key(), places}
 }

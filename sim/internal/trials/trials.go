@@ -12,6 +12,7 @@
 //	settle.go    protocol.Settlement and admin.AcceptLoss
 //	terms.go     backup.TakeTerm, with a copy of the metastore
 //	repair.go    admin.Repair, also as a process under the run's faults
+//	reclaim.go   reclaim.Object, and the orphan duty after it
 //
 // Trials draw nothing from the run's tape: their choices follow from the dials and the stream's rows.
 //
@@ -83,6 +84,9 @@ func (all *Trials) round(id uint64, c *world.Change) {
 	}
 	costly := []func(*trial){(*trial).terms, (*trial).trim, (*trial).follow}
 	kinds = append(kinds, costly[random.IntN(len(costly))])
+	if !spans {
+		kinds = append(kinds, (*trial).reclaim)
+	}
 	for _, try := range kinds {
 		if s.FoundBreach() != nil {
 			return

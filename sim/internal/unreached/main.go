@@ -18,7 +18,7 @@ import (
 
 var (
 	// machines matches the files whose branches count.
-	machines = regexp.MustCompile(`^core/(admin|backup|duty|plan|protocol|restore|serve)/`)
+	machines = regexp.MustCompile(`^core/(admin|backup|duty|plan|protocol|reclaim|restore|serve)/`)
 	// decides matches code that deletes, skips or acknowledges, or that goes to such a step.
 	decides = regexp.MustCompile(`core\.(Del|DelRange|Delete|Abort)\(|\.Resolve\(|\b(continue|Acked)\b|\b[a-z]+(Delete|Drop|Abort|Resolve|Skip)`)
 

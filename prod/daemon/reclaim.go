@@ -1,0 +1,102 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"nova/core"
+	"nova/core/reclaim"
+	"nova/prod/daemon/internal/verify"
+	"nova/prod/exec"
+)
+
+// ReclaimOptions says how Reclaim works.
+type ReclaimOptions struct {
+	DryRun         bool    // change nothing
+	BytesPerSecond float64 // of the stores; 0: no bound
+}
+
+// Reclaimed is what Reclaim has done with the settled objects and uploads that nothing watched.
+type Reclaimed struct {
+	Taken []string     `json:"taken"` // keys that the orphan duty has now; after a dry run, would have
+	Kept  []KeptObject `json:"kept"`
+	// Unlisted counts the kept objects beyond the 10,000 that are listed.
+	Unlisted int64 `json:"unlisted"`
+	// More says that the run has ended early, because it has taken as many keys as one run may.
+	More bool `json:"more"`
+}
+
+// KeptObject is an object or an upload that Reclaim has not taken.
+type KeptObject struct {
+	Store core.Store `json:"bucket"`
+	Key   string     `json:"key"`
+	Why   string     `json:"why"`
+}
+
+const (
+	mostReclaimed = 50_000 // of one run: each takes two rows of the metastore until it is deleted
+	reclaimTries  = 3      // a damaged read or a concurrent trim can look like an only copy
+)
+
+var errEnoughReclaimed = errors.New("enough was taken")
+
+// Reclaim finds the settled objects and uploads that nothing watches, and hands those that are
+// garbage to the orphan duty. It may run beside stars and auditors, and be run again.
+func (c *Cluster) Reclaim(ctx context.Context, o ReclaimOptions) (Reclaimed, error) {
+	r := Reclaimed{Taken: []string{}, Kept: []KeptObject{}}
+	if err := errors.Join(c.CheckHome(), c.awaitFirstCheck(ctx)); err != nil {
+		return r, err
+	}
+	budgets := verify.NewBudgets(o.BytesPerSecond, c.storeNames())
+	h, err := c.newHost("reclaim", nil, c.Log, func(x *exec.Options) {
+		x.OnNote, x.Bytes, x.Requests = nil, budgets.Bytes, budgets.Requests
+	})
+	if err != nil {
+		return r, err
+	}
+	defer h.endAsCrash() // It holds no lease.
+	search, check := c.verifier(), VerifyOptions{Quick: true, BytesPerSecond: o.BytesPerSecond}
+	search.Unwatched = func(objects []core.Obj) error {
+		for _, object := range objects {
+			if r.More = len(r.Taken) == mostReclaimed; r.More {
+				return errEnoughReclaimed
+			}
+			if err := c.reclaimObject(ctx, h, object, o.DryRun, &r); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if _, err := search.Verify(ctx, check); err != nil && !r.More {
+		return r, fmt.Errorf("reclaim: %w", err)
+	}
+	if recorded, err := c.Violations(ctx); err != nil || o.DryRun || recorded.Count == 0 {
+		return r, err
+	}
+	check.Report = true
+	_, err = c.Verify(ctx, check)
+	return r, err
+}
+
+// reclaimObject judges one key, and enters it in r.
+func (c *Cluster) reclaimObject(ctx context.Context, h *host, object core.Obj, dryRun bool, r *Reclaimed) error {
+	var m reclaim.Object
+	v := core.Again
+	for try := 0; try < reclaimTries && v != core.Done; try++ {
+		m = reclaim.Object{}
+		if err := c.runUnrecorded(ctx, h, func(t core.Turn) bool { v = m.Step(t, &h.env, object, dryRun); return v != core.Working }); err != nil {
+			return err
+		}
+	}
+	switch {
+	case m.Taken:
+		r.Taken = append(r.Taken, object.Key)
+	case v == core.Done: // It has gone, or has a watcher by now.
+	case len(r.Kept) < mostDamageRows:
+		r.Kept = append(r.Kept, KeptObject{object.Store, object.Key, m.Why})
+	default:
+		r.Unlisted++
+	}
+	return nil
+}
