@@ -232,7 +232,6 @@ func TestLeaksFailTheShippedScrubAndAreReclaimed(t *testing.T) {
 		if strings.Count(out, run[0]) != len(leaks) || l.markers(committing) != nil || l.markers(onlyCopy) != nil {
 			t.Fatalf("more than the leaks are taken:\n%s", out)
 		}
-		t.Log(out)
 	}
 	l.awaitViolations("1", onlyCopy.key)
 	l.operate(true, "", "resume", "all")
