@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -66,13 +65,20 @@ func (p *Process) supervise(ctx context.Context) {
 	var damper roster.Damper
 	for range roster.Ticks(ctx, time.Second) {
 		view := p.roster.View()
-		p.noteIsolation(ctx, &view)
+		var others roster.Readiness
+		if !view.Current || view.Self.Slow {
+			others = p.roster.CountReady(ctx)
+		}
+		// A server that alone has lost the metastore need not step aside: its leases end by themselves.
+		if isolated := !view.Current && others.Ready > 0; isolated != view.Self.Isolated {
+			p.roster.Announce(ctx, func(m *roster.Member) { m.Isolated = isolated })
+		}
 		if view.Self.Aside != "" || view.Self.Isolated {
 			p.closeIdleConnections()
 		}
-		if view.Current {
-			needed := !slices.ContainsFunc(view.Peers(), func(m roster.Member) bool { return m.Works() })
-			if err := p.standAside(ctx, &view, damper.Next(time.Now(), p.roster.WhyAside(), needed)); err != nil {
+		if view.Current || view.Self.Slow {
+			needed := view.IsNeeded() || !view.Current && others.Ready == 0
+			if err := p.standAside(ctx, &view, damper.Next(time.Now(), p.roster.WhyAside(others), needed)); err != nil {
 				p.Fail(fmt.Errorf("return to work: %w", err))
 				return
 			}
@@ -80,17 +86,6 @@ func (p *Process) supervise(ctx context.Context) {
 		if p.service != nil {
 			p.service.Balance(ctx, p.Log)
 		}
-	}
-}
-
-// noteIsolation finds out whether this server alone has lost the metastore. Its leases end by themselves.
-func (p *Process) noteIsolation(ctx context.Context, view *roster.View) {
-	ready := 0
-	if !view.Current {
-		ready, _ = p.roster.CountReady(ctx)
-	}
-	if isolated := ready > 0; isolated != view.Self.Isolated {
-		p.roster.Announce(ctx, func(m *roster.Member) { m.Isolated = isolated })
 	}
 }
 

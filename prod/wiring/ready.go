@@ -59,7 +59,7 @@ func (p *Process) ready(ctx context.Context) error {
 	if err == nil {
 		p.wasReady.Store(true)
 	} else if p.wasReady.Load() {
-		if ready, unready := p.roster.CountReady(ctx); ready == 0 && unready > 0 {
+		if others := p.roster.CountReady(ctx); others.Ready == 0 && others.Unready > 0 {
 			return nil
 		}
 	}

@@ -9,8 +9,9 @@ import (
 )
 
 // WhyAside says why the process should leave its work to the others, or returns "". Each reason is a
-// comparison with a peer that goes on working, so an outage that hits all is none.
-func (r *Roster) WhyAside() string {
+// comparison with a peer that goes on working, so an outage that hits all is none. others must be
+// counted if the process is slow: it may then be unable to read the rows.
+func (r *Roster) WhyAside(others Readiness) string {
 	r.mu.Lock()
 	failing, confirmed := r.self.Failing, r.confirmed >= confirmAfter
 	r.mu.Unlock()
@@ -18,6 +19,9 @@ func (r *Roster) WhyAside() string {
 		return fmt.Sprintf("it cannot use the bucket %s, and another process can: check its network and its credentials", strings.Join(failing, " and "))
 	}
 	view := r.View()
+	if view.Self.Slow && others.Sound > 0 {
+		return "the metastore answers it slowly, and another server promptly: check its network and its load"
+	}
 	if rival := preferredRival(view.Self, view.Peers()); rival != nil {
 		return fmt.Sprintf("requests cannot be forwarded between it and %s: check the network, --url, --peer-ca and --peer-name", rival.Name)
 	}
@@ -32,10 +36,13 @@ func preferredRival(self Member, peers []Member) *Member {
 	apart := func(a, b Member) bool {
 		return slices.Contains(a.Unreached, b.ID) || slices.Contains(b.Unreached, a.ID)
 	}
-	type rank struct{ rivals, complaints, aside int }
+	type rank struct{ slow, rivals, complaints, aside int }
 	ranks := map[string]rank{}
 	for _, m := range all {
 		of := rank{aside: min(len(m.Aside), 1)}
+		if m.Slow {
+			of.slow = 1
+		}
 		for _, other := range all {
 			if apart(m, other) {
 				of.rivals++
@@ -48,7 +55,7 @@ func preferredRival(self Member, peers []Member) *Member {
 	}
 	slices.SortFunc(all, func(a, b Member) int {
 		x, y := ranks[a.ID], ranks[b.ID]
-		return cmp.Or(a.Lost-b.Lost, x.rivals-y.rivals, x.complaints-y.complaints, x.aside-y.aside,
+		return cmp.Or(a.Lost-b.Lost, x.slow-y.slow, x.rivals-y.rivals, x.complaints-y.complaints, x.aside-y.aside,
 			cmp.Compare(a.Started, b.Started), cmp.Compare(a.ID, b.ID))
 	})
 	var serving []Member

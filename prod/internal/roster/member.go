@@ -34,6 +34,7 @@ type Member struct {
 	Stopping  bool     `json:"stopping,omitempty"`
 	Aside     string   `json:"stands_aside,omitempty"`    // why it leaves its work to the others
 	Isolated  bool     `json:"-"`                         // it has lost the metastore, and another server has not
+	Slow      bool     `json:"slow_metastore,omitempty"`  // its reads of the roster have been slow, so it is not ready
 	Failing   []string `json:"failing_buckets,omitempty"` // sorted
 	Lost      int      `json:"lost_buckets,omitempty"`    // how many are failing, once that has lasted
 	Checks    int      `json:"bucket_checks,omitempty"`   // how often it has tried to write to every bucket
@@ -53,6 +54,11 @@ func (m *Member) IsServer() bool { return m.URL != "" }
 
 // Works reports whether the process takes streams or duties.
 func (m *Member) Works() bool { return !m.Stopping && m.Aside == "" }
+
+// canReplace reports whether the process works, and lacks nothing that another has.
+func (m *Member) canReplace(other *Member) bool {
+	return m.Works() && m.Lost <= other.Lost && (!m.Slow || other.Slow || m.Lost < other.Lost)
+}
 
 // memberKey lies in the audit log, where every release accepts pages that it cannot decode.
 func memberKey(id string) string { return keys.Diary("member."+id, 1) }

@@ -17,6 +17,8 @@ const (
 	readinessTimeout = 2500 * time.Millisecond
 	// readinessHeader asks another server whether it has what it needs, and has its answer.
 	readinessHeader = "Nova-Readiness"
+	// impairedHeader is in the answer of a server that is slow, or has lost a bucket.
+	impairedHeader = "Nova-Impaired"
 )
 
 // Buckets tests the buckets of a process.
@@ -140,6 +142,9 @@ func (r *Roster) AnswerProbes(healthz http.Handler, ready func(context.Context) 
 		}
 		if view := r.View(); request.Header.Get(readinessHeader) != "" && view.Self.Works() {
 			w.Header().Set(readinessHeader, "ready")
+			if view.Self.Slow || view.Self.Lost > 0 {
+				w.Header().Set(impairedHeader, "yes")
+			}
 			if ready(request.Context()) != nil {
 				w.Header().Set(readinessHeader, "unready")
 			}
@@ -148,20 +153,27 @@ func (r *Roster) AnswerProbes(healthz http.Handler, ready func(context.Context) 
 	})
 }
 
-// CountReady asks the servers that were last seen whether they can work. It needs no metastore. Those
-// that stop, stand aside or do not answer are in neither count.
-func (r *Roster) CountReady(ctx context.Context) (ready, unready int) {
+// Readiness counts other servers. Those that stop, stand aside or do not answer are in no count.
+type Readiness struct {
+	Ready, Unready int
+	Sound          int // of the ready ones: neither slow, nor without a bucket
+}
+
+// CountReady asks the servers that were last seen whether they can work. It needs no metastore.
+func (r *Roster) CountReady(ctx context.Context) (n Readiness) {
 	view := r.remembered() // After an outage of the metastore, all rows have expired.
 	if !view.Self.IsServer() {
-		return 0, 0
+		return n
 	}
 	for _, answer := range r.probe(ctx, view.Peers(), readinessTimeout, http.Header{readinessHeader: {"?"}}) {
 		switch answer.Get(readinessHeader) {
 		case "ready":
-			ready++
+			if n.Ready++; answer.Get(impairedHeader) == "" {
+				n.Sound++
+			}
 		case "unready":
-			unready++
+			n.Unready++
 		}
 	}
-	return ready, unready
+	return n
 }

@@ -30,6 +30,8 @@ func Problems(members []Member, now core.Ms) (all []string) {
 			report(m, "has stepped aside, because "+m.Aside)
 		case len(m.Failing) > 0:
 			report(m, "cannot use the bucket "+strings.Join(m.Failing, " and ")+": check the store, the network and the credentials")
+		case m.Slow:
+			report(m, fmt.Sprintf("waits over %v for each read of the metastore: check the network, and the load of both", slowRead))
 		}
 		if m.Failures != "" {
 			report(m, "fails requests of clients: "+m.Failures)

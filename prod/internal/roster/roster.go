@@ -22,6 +22,9 @@ const (
 	// A row is written at once if its state has changed, after countsEvery if only its counts have,
 	// and otherwise after rewriteEvery.
 	countsEvery, rewriteEvery = 5 * time.Second, 20 * time.Second
+	// A process is Member.Slow after slowReads reads in a row that took over slowRead. Its readiness
+	// needs up to three reads in two seconds.
+	slowRead, slowReads = 500 * time.Millisecond, 4
 	// currentFor is how long decisions rest on one read.
 	currentFor = 5 * time.Second
 	// rememberFor is how long a process stays known without its row: it may only have lost its lease.
@@ -90,8 +93,17 @@ func (r *Roster) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	all.Go(func() { r.checkBuckets(ctx) })
 	all.Go(func() { r.checkServers(ctx) })
+	slow := 0
 	for range Ticks(ctx, readEvery) {
-		if r.Refresh(ctx) == nil {
+		began := time.Now()
+		err := r.Refresh(ctx)
+		if time.Since(began) > slowRead {
+			slow++
+		} else if err == nil {
+			slow = 0
+		}
+		r.update(func(m *Member) { m.Slow = slow >= slowReads })
+		if err == nil {
 			r.rowless.Clear()
 			r.publish(ctx)
 		}
@@ -228,13 +240,16 @@ func (r *Roster) remembered() View {
 	return view
 }
 
-// At returns the server at a URL, or nil. Of a killed process and its successor, it is the latter.
+// At returns the server at a URL, or nil. Of two, it is the one that works: a server that was given another's
+// URL steps aside. Of a killed process and its successor, it is the latter.
 func (v *View) At(url string) (found *Member) {
 	if url == v.Self.URL {
 		return &v.Self
 	}
 	for i := range v.Others {
-		if m := &v.Others[i]; m.URL == url && (found == nil || m.rev > found.rev) {
+		switch m := &v.Others[i]; {
+		case m.URL != url:
+		case found == nil, m.Works() && !found.Works(), m.Works() == found.Works() && m.rev > found.rev:
 			found = m
 		}
 	}
@@ -244,10 +259,18 @@ func (v *View) At(url string) (found *Member) {
 // Reaches reports whether a server answers this process, as far as it knows.
 func (v *View) Reaches(m *Member) bool { return !slices.Contains(v.Self.Unreached, m.ID) }
 
-// TakesStreams reports whether streams may be sent to the server at a URL.
+// TakesStreams reports whether streams may be sent to the server at a URL. A slow one gets some only for
+// lack of a better one.
 func (v *View) TakesStreams(url string) bool {
+	takes := func(m *Member) bool { return m != nil && m.IsServer() && m.Works() && v.Reaches(m) }
 	m := v.At(url)
-	return m != nil && m.IsServer() && m.Works() && v.Reaches(m)
+	better := func(other Member) bool { return takes(&other) && !other.Slow && other.canReplace(m) }
+	return takes(m) && (!m.Slow || !better(v.Self) && !slices.ContainsFunc(v.Others, better))
+}
+
+// IsNeeded reports whether no peer can do all that this process can.
+func (v *View) IsNeeded() bool {
+	return !slices.ContainsFunc(v.Peers(), func(m Member) bool { return m.canReplace(&v.Self) })
 }
 
 // HasOtherServer reports whether another server takes streams.
