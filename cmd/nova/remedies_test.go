@@ -106,7 +106,7 @@ var (
 func TestRemediesWorkUnderServe(t *testing.T) {
 	root, serve := newRoot(), newServe().Flags()
 	messages := messagesIn(t, "core", "prod", "internal/datadir", "internal/reload", "cmd/internal/initfile",
-		"cmd/nova/serve_open.go", "cmd/nova/s3.go", "cmd/nova/clients.go", "cmd/nova/memory.go", "cmd/nova/web.go")
+		"cmd/nova/serve_open.go", "cmd/nova/serve_probes.go", "cmd/nova/s3.go", "cmd/nova/clients.go", "cmd/nova/memory.go", "cmd/nova/web.go")
 	for file, texts := range messages {
 		for _, text := range texts {
 			exempt := notOfServe.MatchString(file)

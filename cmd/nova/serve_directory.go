@@ -7,13 +7,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 
 	"nova/cmd/internal/defaults"
+	"nova/core/format"
 	"nova/internal/datadir"
 	"nova/prod/daemon"
+	"nova/prod/wiring"
 )
 
 // directory is the etcd that nova serve runs in --data.
@@ -21,14 +22,13 @@ type directory struct {
 	*etcdFlags
 	server  *server
 	running *datadir.Etcd
-	copied  bool       // see datadir.IsCopy
-	lost    chan error // has room for the failures of etcd and of the objects
+	copied  bool // see datadir.IsCopy
 }
 
 // check has nothing to refuse: nova serve lacks the flags for reaching an etcd.
 func (*directory) check() error { return nil }
 
-func (d *directory) start(ctx context.Context, log *slog.Logger, serveProbes func(time.Duration) error, undo *cleanup) (err error) {
+func (d *directory) start(ctx context.Context, log *slog.Logger, probes *probes, fail context.CancelCauseFunc, undo *cleanup) (err error) {
 	s := d.server
 	if s.dir, err = filepath.Abs(s.dir); err != nil {
 		return err
@@ -44,11 +44,11 @@ func (d *directory) start(ctx context.Context, log *slog.Logger, serveProbes fun
 		return err
 	}
 	undo.add(func() { _ = lock.Close() }) // The process's end frees it as well.
-	if err := serveProbes(0); err != nil {
+	if err := probes.serve(); err != nil {
 		return err
 	}
 	s.stageInData(log)
-	if err := d.openObjects(ctx, log, undo); err != nil {
+	if err := d.openObjects(ctx, log, fail, undo); err != nil {
 		return err
 	}
 	if d.copied, err = datadir.IsCopy(s.dir); err != nil {
@@ -62,42 +62,34 @@ func (d *directory) start(ctx context.Context, log *slog.Logger, serveProbes fun
 	go func() {
 		select {
 		case err := <-d.running.Lost():
-			d.lost <- err
+			fail(asFailure(err))
 		case <-ctx.Done():
 		}
 	}()
 	return d.running.EndLeases(ctx)
 }
 
-// inTurn need not wait, since the directory is locked.
-func (*directory) inTurn(_ context.Context, _ *slog.Logger, prepare func() error) error {
-	return prepare()
+// describe leaves out a copy that has its own objects, since it cannot end its original.
+func (d *directory) describe(c *wiring.Connection) {
+	c.Name, c.Copied = d.server.dir, d.copied && c.S3.Backend == nil
 }
 
-func (d *directory) refuseCopy(ctx context.Context, cfg daemon.Config) error {
-	m, err := storedMembership(ctx, cfg.Meta)
-	if m.ID == "" {
+func (d *directory) vet(ctx context.Context, cfg daemon.Config, m format.Membership) error {
+	if err := d.server.refuseOtherUpload(ctx, cfg, m); err != nil || !d.copied || cfg.S3.Backend == nil {
 		return err
 	}
-	if err := d.server.refuseOtherUpload(ctx, cfg, m); err != nil || !d.copied {
-		return err
-	}
-	if cfg.S3.Backend != nil { // The original has its own objects.
-		return d.server.refuseTorn(ctx, cfg)
-	}
-	cfg.Log.Warn("the directory was copied or moved while it was in use: asking through the bucket whether its original runs")
-	running, err := daemon.FindRunning(ctx, cfg, m)
-	if len(running) > 0 {
-		return fmt.Errorf("%s is a copy, and its original still runs as %s: use that server, or stop it first", d.server.dir, running[0])
-	}
-	d.copied = err != nil
-	return err
+	return d.server.refuseTorn(ctx, cfg)
 }
 
 func (d *directory) join(_ context.Context, _ *slog.Logger, undo *cleanup) (member, error) {
 	unmark, err := datadir.MarkInUse(d.server.dir)
 	undo.add(unmark)
-	return member{"serve", d.lost, slog.String("data", d.server.dir)}, err
+	d.copied = false
+	me := member{name: "serve", metastore: slog.String("data", d.server.dir)}
+	if d.server.takeOver {
+		me.name = daemon.ReplaceableName
+	}
+	return me, err
 }
 
 // stageInData puts the staging file on the one path that is known to be a disk. It leaves room there,

@@ -69,7 +69,7 @@ func (s *server) useNoBucket(f *pflag.FlagSet) (err error) {
 }
 
 // openObjects compares the flags with where the directory's objects are, before anything is changed.
-func (d *directory) openObjects(ctx context.Context, log *slog.Logger, undo *cleanup) error {
+func (d *directory) openObjects(ctx context.Context, log *slog.Logger, fail context.CancelCauseFunc, undo *cleanup) error {
 	s := d.server
 	place, err := datadir.PlaceOfObjects(s.dir)
 	switch hasBucket := s.cluster.objectsDir == ""; {
@@ -91,7 +91,7 @@ func (d *directory) openObjects(ctx context.Context, log *slog.Logger, undo *cle
 		return fmt.Errorf("%w: they are the only copy of the records. Put them back, restore a backup of the whole directory, or give another --data for a new server", err)
 	}
 	config := dirstore.Config{Dir: dir, MetastoreFile: filepath.Join(datadir.EtcdDir(s.dir), "member", "snap", "db"), Log: log}
-	config.OnFailure = func(err error) { d.lost <- err }
+	config.OnFailure = func(err error) { fail(asFailure(err)) }
 	if s.staging.dir == "" {
 		config.StagingBytes = s.auditor.StagingBytes
 	}

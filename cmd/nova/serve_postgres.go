@@ -8,72 +8,61 @@ import (
 	"slices"
 	"time"
 
-	"nova/cmd/internal/locks"
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/wait"
+	"nova/prod/daemon"
 	"nova/prod/exec"
 	"nova/prod/overview"
 	"nova/prod/pgmeta"
+	"nova/prod/wiring"
 )
 
 // sharedDatabase is the PostgreSQL of any number of servers with the same flags.
 type sharedDatabase struct {
 	*postgresFlags
-	clients *clientFlags
-	db      *pgmeta.Database // from start on; the console shares it
+	clients  *clientFlags
+	recovers bool             // the server has --restore
+	db       *pgmeta.Database // of the last connect; the console shares it
 }
 
 // usualStart is how long a server on PostgreSQL keeps the clients' port closed while it starts. A balancer
 // without probes passes over a closed port, and would pass refusals on to its clients.
 const usualStart = 5 * time.Second
 
-// start waits for a database that does not answer, which may be starting too.
-func (d *sharedDatabase) start(ctx context.Context, log *slog.Logger, serveProbes func(time.Duration) error, undo *cleanup) (err error) {
-	if err := serveProbes(usualStart); err != nil {
-		return err
-	}
-	d.creates = true
-	for pause := time.Second; ; pause = min(2*pause, 8*time.Second) {
-		if d.db, err = d.open(ctx, log); err == nil {
-			undo.add(d.db.Close)
-		}
-		if !errors.Is(err, pgmeta.ErrUnavailable) {
-			return err
-		}
-		log.Warn("PostgreSQL does not answer: waiting for it", "err", err)
-		if wait.Sleep(ctx, pause) != nil {
-			return err
-		}
-	}
+func (*sharedDatabase) start(_ context.Context, _ *slog.Logger, probes *probes, _ context.CancelCauseFunc, _ *cleanup) error {
+	probes.closedFor = usualStart
+	return probes.serve()
 }
 
-func (d *sharedDatabase) connect(context.Context, *slog.Logger) (exec.MeasuredDatabase, func() error, error) {
-	return d.db, keepOpen, nil
+// connect makes the schema. A standby is worth waiting for only if the server is meant to outlast failovers.
+func (d *sharedDatabase) connect(ctx context.Context, log *slog.Logger) (_ exec.MeasuredDatabase, _ func() error, err error) {
+	d.creates = true
+	db, err := d.open(ctx, log)
+	if errors.Is(err, pgmeta.ErrUnavailable) || d.recovers && errors.Is(err, pgmeta.ErrStandby) {
+		err = unreachable{err}
+	}
+	d.db = db
+	return db, func() error { db.Close(); return nil }, err
 }
+
+// unreachable is an error of PostgreSQL that a server waits out.
+type unreachable struct{ error }
+
+func (u unreachable) Error() string   { return "PostgreSQL does not answer: " + u.error.Error() }
+func (u unreachable) Unwrap() []error { return []error{u.error, wiring.ErrUnreachable} }
+
+func (d *sharedDatabase) describe(c *wiring.Connection) {
+	c.Name = fmt.Sprintf("PostgreSQL (%s)", d.db)
+}
+
+func (*sharedDatabase) vet(context.Context, daemon.Config, format.Membership) error { return nil }
 
 func (d *sharedDatabase) observe(cfg *overview.Config) (done func(), err error) {
 	cfg.Postgres = func(context.Context) (overview.Metastore, error) { return primary{d.db}, nil }
 	return func() {}, nil
 }
 
-// inTurn keeps two servers with --restore from taking the restore over from each other at every restart.
-func (d *sharedDatabase) inTurn(ctx context.Context, log *slog.Logger, prepare func() error) error {
-	turn, err := locks.TakeTurn(ctx, d.db, log)
-	if err != nil {
-		return err
-	}
-	defer turn.Release()
-	if err := prepare(); err != nil {
-		return err
-	}
-	markPlace(ctx, d.db, log)
-	return nil
-}
-
-// join takes the lowest free number as the name, because the metastore keeps rows for every name, and a
-// pod's is new each time.
 func (d *sharedDatabase) join(ctx context.Context, log *slog.Logger, undo *cleanup) (member, error) {
 	d.awaitPredecessor(ctx)
 	lock, name, err := takeName(ctx, d.db, log)
@@ -85,7 +74,7 @@ func (d *sharedDatabase) join(ctx context.Context, log *slog.Logger, undo *clean
 }
 
 // takeName passes over the names that have a decommissioned star, which could not register.
-func takeName(ctx context.Context, db exec.Database, log *slog.Logger) (*locks.Lock, string, error) {
+func takeName(ctx context.Context, db exec.Database, log *slog.Logger) (wiring.Lock, string, error) {
 	from, end := keys.DecommissionsRange()
 	decommissioned := map[string]bool{}
 	for more := true; more; {
@@ -99,7 +88,7 @@ func takeName(ctx context.Context, db exec.Database, log *slog.Logger) (*locks.L
 		more = page.More
 	}
 	name := func(number int) string { return fmt.Sprint("serve-", number) }
-	lock, number, err := locks.TakeNumber(ctx, db, log, func(n int) bool {
+	lock, number, err := wiring.TakeNumber(ctx, db, log, func(n int) bool {
 		return decommissioned[keys.Decommission(name(n)+"-standard")] || decommissioned[keys.Decommission(name(n)+"-express")]
 	})
 	return lock, name(number), err

@@ -27,6 +27,9 @@ type RestoreOptions struct {
 	// ReplaceSetBack restores into a metastore that Open refuses with ErrSetBack, and not with ErrForked.
 	// It refuses if a process runs, or if anything would be lost. CheckOnly overrides it.
 	ReplaceSetBack bool
+	// Asked has already asked who runs, and stands in for the questions of ReplaceSetBack. A metastore
+	// that Open refuses with ErrForked or ErrSuperseded is then replaced too.
+	Asked *Contender
 	// Progress is called after every step, and must not block; nil: nobody asks.
 	Progress func(restore.Report)
 }
@@ -44,16 +47,9 @@ type Restored struct {
 // Restore is interrupted, it can be run again.
 func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err error) {
 	given, replaces := c, o.ReplaceSetBack && !o.CheckOnly
-	losses, err := r.configure(ctx, &c, &o)
-	if err != nil {
-		return r, fmt.Errorf("restore: nothing was changed: %w", err)
-	}
-	cl, err := openBuckets(ctx, c, r.Cluster)
+	cl, losses, err := r.open(ctx, c, &o)
 	if err == nil {
 		defer cl.Close()
-		err = cl.checkAllAnswer()
-	} else if ctx.Err() == nil && isGone(err) {
-		err = remedy.LostBucket.Errorf("%w", err)
 	}
 	if err == nil && !replaces && (o.RefuseAlive || o.CheckOnly) {
 		err = r.lookFirst(ctx, cl, &o)
@@ -91,6 +87,24 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 		return r, r.checkLog(ctx, cl, &o)
 	}
 	return r, nil
+}
+
+// open opens the buckets that a restore needs. It returns what the lost ones are known to cost.
+func (r *Restored) open(ctx context.Context, c Config, o *RestoreOptions) (cl *Cluster, losses []string, err error) {
+	if losses, err = r.configure(ctx, &c, o); err != nil {
+		return nil, nil, err
+	}
+	if cl, err = openBuckets(ctx, c, r.Cluster); err != nil {
+		if ctx.Err() == nil && isGone(err) {
+			err = remedy.LostBucket.Errorf("%w", err)
+		}
+		return nil, nil, err
+	}
+	if err = cl.checkAllAnswer(); err != nil {
+		cl.Close()
+		return nil, nil, err
+	}
+	return cl, losses, nil
 }
 
 // lookFirst refuses a prefix that is in use, before the wait for the answers of processes.
@@ -147,7 +161,7 @@ func isGone(err error) bool {
 func (c *Cluster) checkAllAnswer() error {
 	for _, name := range c.storeNames() {
 		if _, late := c.objects[name].(*lateStore); late {
-			return remedy.LostBucket.Errorf("bucket %s does not answer", name)
+			return remedy.LostBucket.Errorf("bucket %s does not answer: %w", name, errStoreUnavailable)
 		}
 	}
 	return nil

@@ -15,7 +15,6 @@ import (
 	"nova/internal/human"
 	"nova/internal/remedy"
 	"nova/prod/daemon/internal/gate"
-	"nova/prod/exec"
 )
 
 // ErrAlive is wrapped by the error of a restore that has found running processes.
@@ -70,53 +69,69 @@ func FindRunning(ctx context.Context, c Config, cluster format.Membership) ([]st
 	return cl.findAlive(ctx, false)
 }
 
-// findAlive asks in every standard store which processes run, and waits until each has had time to
-// check the stores or, unless all are wanted, until one answers. Releases before format 3 do not
-// answer, and show only by what they write.
+// findAlive names the processes that run: some or, after the whole wait, all.
 func (c *Cluster) findAlive(ctx context.Context, all bool) (alive []string, err error) {
-	h, err := c.newBackupHost(c.Log)
-	if err != nil {
-		return nil, err
+	heard, _, err := c.ask(ctx, func(answer) bool { return !all })
+	for _, a := range heard {
+		alive = append(alive, a.who)
 	}
-	defer h.endAsCrash()
-	q := question{driver: h.driver, stores: c.Stores.ByClass[core.Standard], asked: c.now()}
+	slices.Sort(alive)
+	return slices.Compact(alive), err
+}
+
+// answer is what one process says in one store.
+type answer struct {
+	who  string
+	kind string // the key after keys.AnswersTo
+}
+
+// unanswered is the kind of answer that stands for a write during the question.
+const unanswered = "wrote"
+
+// ask asks in every standard store which processes run, and waits until each has had time to check the
+// stores, or until an answer suffices. Releases before format 3 do not answer, and show only by what
+// they write.
+func (c *Cluster) ask(ctx context.Context, suffices func(answer) bool) (heard []answer, before writes, err error) {
+	q, err := c.newQuestion()
+	if err != nil {
+		return nil, before, err
+	}
+	defer q.endAsCrash()
 	defer q.remove(ctx)
 	for _, store := range q.stores {
 		create := core.Create(core.Obj{Store: store, Key: keys.Question(q.asked)}, core.LiteralBody(operator()), c.Dials.NotAfter(c.now()))
-		if outcome := h.driver.Do(ctx, create).Outcome; outcome != core.OK {
-			return nil, h.driver.Explain(fmt.Errorf("bucket %s takes no writes (%s)", store, outcome))
+		if outcome := q.driver.Do(ctx, create).Outcome; outcome != core.OK {
+			return nil, before, q.driver.Explain(fmt.Errorf("bucket %s takes no writes (%s): %w", store, outcome, errStoreUnavailable))
 		}
 	}
-	before, err := c.lastWrites(ctx, &q)
+	before, err = c.lastWrites(ctx, q)
 	period := gate.CheckEvery(&c.Dials)
-	wait := period + max(period/4, leastToAnswer)
-	end := time.Now().Add(wait)
-	for last := false; err == nil && (all || len(alive) == 0) && !last; {
+	end := time.Now().Add(period + max(period/4, leastToAnswer))
+	for last := false; err == nil && !last; {
 		select {
 		case <-time.After(min(period/5, time.Until(end))):
 			last = !time.Now().Before(end) // A listing that begins earlier may lack an answer, however late it ends.
-			alive, err = q.answers(ctx)
-			if err == nil && q.laterHasGone(ctx) {
-				end, last = time.Now().Add(wait), false
+			if heard, err = q.answers(ctx); slices.ContainsFunc(heard, suffices) {
+				return heard, before, err
 			}
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		}
 	}
-	if err != nil || len(alive) > 0 {
-		return alive, err
+	if err != nil {
+		return nil, before, err
 	}
-	after, err := c.lastWrites(ctx, &q)
+	after, err := c.lastWrites(ctx, q)
 	if err == nil && after != before {
-		alive = []string{"a process that has just written a backup or the change log"}
+		heard = append(heard, answer{"a process that has just written a backup or the change log", unanswered})
 	}
-	return alive, err
+	return heard, before, err
 }
 
-// writes is the newest backup and the newest object of the change log.
+// writes is the newest backup, object of the change log, generation and term.
 type writes struct {
-	backup keys.Backup
-	log    string
+	backup                keys.Backup
+	log, generation, term string
 }
 
 func (c *Cluster) lastWrites(ctx context.Context, q *question) (w writes, err error) {
@@ -136,69 +151,81 @@ func (c *Cluster) lastWrites(ctx context.Context, q *question) (w writes, err er
 				w.log = page.Items[len(page.Items)-1].Key
 			}
 		}
+		page, err := q.list(ctx, store, keys.GenerationsPrefix, keys.GenerationObject(w.backup.Generation), 1000)
+		if err != nil {
+			return w, err
+		}
+		for _, item := range page.Items {
+			if strings.HasPrefix(item.Key, keys.TermsPrefix) {
+				w.term = max(w.term, item.Key)
+			} else if !strings.HasPrefix(item.Key, keys.QuestionsPrefix) {
+				w.generation = max(w.generation, item.Key)
+			}
+		}
 	}
 	return w, nil
 }
 
-// question is one run of findAlive. Processes answer only the newest question, so the answers to later
-// ones count too.
+// question is one run of ask. Processes answer only the newest question, so the answers to later ones
+// count too.
 type question struct {
-	driver *exec.Driver
+	*host
 	stores []core.Store
 	asked  core.Ms
-	later  []core.Item // questions, as last listed
+}
+
+func (c *Cluster) newQuestion() (*question, error) {
+	h, err := c.newBackupHost(c.Log)
+	return &question{host: h, stores: c.Stores.ByClass[core.Standard], asked: c.now()}, err
 }
 
 func (q *question) list(ctx context.Context, store core.Store, prefix, after string, limit int) (core.Reply, error) {
 	page := q.driver.Do(ctx, core.List(store, prefix, after, limit))
 	if page.Outcome != core.OK {
-		return page, q.driver.Explain(fmt.Errorf("bucket %s cannot be listed (%s)", store, page.Outcome))
+		return page, q.driver.Explain(fmt.Errorf("bucket %s cannot be listed (%s): %w", store, page.Outcome, errStoreUnavailable))
 	}
 	return page, nil
 }
 
-// laterHasGone reports whether a later question was removed, and with it perhaps the only answers.
-func (q *question) laterHasGone(ctx context.Context) bool {
-	page, _ := q.list(ctx, q.stores[0], keys.QuestionsPrefix, keys.Question(q.asked), mostAnswers) // A failure only lengthens the wait.
-	before := q.later
-	q.later = page.Items
-	return slices.ContainsFunc(before, func(item core.Item) bool { return !slices.Contains(q.later, item) })
-}
-
-func (q *question) answers(ctx context.Context) (alive []string, _ error) {
+func (q *question) answers(ctx context.Context) (heard []answer, _ error) {
 	for _, store := range q.stores {
-		page, err := q.list(ctx, store, keys.AnswersPrefix, keys.AnswersTo(q.asked), mostAnswers)
+		page, err := q.list(ctx, store, keys.AnswersPrefix, keys.AnswersTo(q.asked), 1000)
 		if err != nil {
 			return nil, err
 		}
-		for _, item := range page.Items {
-			name := "a process whose answer cannot be read"
-			if r := q.driver.Do(ctx, core.ReadTail(core.Obj{Store: store, Key: item.Key}, answerBytes)); r.Outcome == core.OK {
-				name = human.EscapeLine(r.Val)
+		for i, item := range page.Items {
+			a := answer{who: "a process whose answer was not read"}
+			_, a.kind, _ = strings.Cut(item.Key, "-")
+			if i < mostAnswers {
+				if r := q.driver.Do(ctx, core.ReadTail(core.Obj{Store: store, Key: item.Key}, answerBytes)); r.Outcome == core.OK {
+					a.who = human.EscapeLine(r.Val)
+				}
 			}
-			alive = append(alive, name)
+			heard = append(heard, a)
 		}
 	}
-	slices.Sort(alive)
-	return slices.Compact(alive), nil
+	return heard, nil
 }
 
-// remove deletes the question and its answers, and what earlier restores have left. If that fails,
-// the next restore does it.
+// remove deletes the question, those that have expired, and the answers that no other question needs.
+// If that fails, the next restore does it.
 func (q *question) remove(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	expired := q.asked - gate.QuestionLife
 	for _, store := range q.stores {
-		for _, kind := range []struct{ prefix, own, expired string }{
-			{keys.QuestionsPrefix, keys.Question(q.asked), keys.Question(expired)},
-			{keys.AnswersPrefix, keys.AnswersTo(q.asked), keys.AnswersTo(expired)},
-		} {
-			page, _ := q.list(ctx, store, kind.prefix, "", 1000)
-			for _, item := range page.Items {
-				if strings.HasPrefix(item.Key, kind.own) || item.Key < kind.expired {
-					q.driver.Do(ctx, core.Delete(core.Obj{Store: store, Key: item.Key}))
-				}
+		answers, _ := q.list(ctx, store, keys.AnswersPrefix, "", 1000) // First, so that their questions are listed.
+		questions, err := q.list(ctx, store, keys.QuestionsPrefix, "", 1000)
+		needed := keys.PrefixEnd(keys.AnswersPrefix)
+		for _, item := range questions.Items {
+			if asked, _ := keys.ParseQuestion(item.Key); asked == q.asked || asked < q.asked-gate.QuestionLife {
+				q.driver.Do(ctx, core.Delete(core.Obj{Store: store, Key: item.Key}))
+			} else {
+				needed = min(needed, keys.AnswersTo(asked))
+			}
+		}
+		for _, item := range answers.Items {
+			if err == nil && item.Key < needed {
+				q.driver.Do(ctx, core.Delete(core.Obj{Store: store, Key: item.Key}))
 			}
 		}
 	}

@@ -28,11 +28,13 @@ func CheckMetastore(ctx context.Context, c Config) error {
 // deletes. That is its only write, and needs all of these:
 //   - No process of the cluster runs, on whatever metastore.
 //   - A restore on temporary rows finds no loss. The old rows might help to repair one.
-//   - No other metastore has taken over. Two would otherwise end each other in turns.
+//   - No other metastore has taken over, unless a Contender has asked. Two could otherwise end each other in turns.
 func (r *Restored) giveUpSetBack(ctx context.Context, c Config, cl *Cluster, o RestoreOptions, losses []string) error {
 	o.RefuseAlive, o.AcceptLoss = true, false
-	if err := r.askWhoRuns(ctx, cl, &o); err != nil {
-		return err
+	if o.Asked == nil {
+		if err := r.askWhoRuns(ctx, cl, &o); err != nil {
+			return err
+		}
 	}
 	asked, trial := time.Now(), o
 	trial.Progress = nil
@@ -45,7 +47,11 @@ func (r *Restored) giveUpSetBack(ctx context.Context, c Config, cl *Cluster, o R
 		}
 		return err
 	}
-	if time.Since(asked) > leastToAnswer { // The cluster may have started meanwhile.
+	if o.Asked != nil { // The cluster may have started meanwhile.
+		if err := o.Asked.checkUnopposed(ctx, cl); err != nil {
+			return err
+		}
+	} else if time.Since(asked) > leastToAnswer {
 		if err := r.askWhoRuns(ctx, cl, &o); err != nil {
 			return err
 		}
@@ -62,7 +68,9 @@ func (r *Restored) giveUpSetBack(ctx context.Context, c Config, cl *Cluster, o R
 	if m, err := format.DecodeMembership(rows[0].Val); err != nil || m.ID != r.Cluster.ID {
 		return errInUse
 	}
-	if err := CheckMetastore(ctx, c); !errors.Is(err, ErrSetBack) || errors.Is(err, ErrForked) {
+	err = CheckMetastore(ctx, c)
+	takenOver := errors.Is(err, ErrForked) || errors.Is(err, ErrSuperseded)
+	if takenOver && o.Asked == nil || !takenOver && !errors.Is(err, ErrSetBack) {
 		return cmp.Or(err, errInUse)
 	}
 	reply, err := meta.Txn(ctx, []core.Write{

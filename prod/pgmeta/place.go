@@ -46,6 +46,16 @@ func (d *Database) HasMoved(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
+// HasServed reports whether MarkPlace was last called on these very tables.
+func (d *Database) HasServed(ctx context.Context) (bool, error) {
+	marked, err := d.marked(ctx)
+	if marked == "" {
+		return false, err
+	}
+	place, err := d.place(ctx)
+	return marked == place, err
+}
+
 // MarkPlace makes later copies of the tables recognisable.
 func (d *Database) MarkPlace(ctx context.Context) error {
 	place, err := d.place(ctx)

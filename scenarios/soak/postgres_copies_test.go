@@ -71,7 +71,8 @@ func TestPostgresRecoveryMakesNoNewCluster(t *testing.T) {
 	p.must(os.Rename(folder, filepath.Join(t.TempDir(), "unmounted")))
 	p.Postgres.Await("DROP SCHEMA nova CASCADE", "")
 	resume()
-	p.awaitEnd("nothing was changed", server)
+	p.awaitLog("nothing was changed", server)
+	server.Stop()
 	if clusters := p.Objects("nova/cluster"); len(clusters) > 0 {
 		t.Errorf("the bucket has %q", clusters)
 	}
@@ -122,7 +123,10 @@ func TestPostgresIsRestoredInPlaceOnlyIfThatIsSafe(t *testing.T) {
 	p.change("in a later term")
 	p.expectIntact()
 	p.processes[0].Stop()
-	refused("has taken over")
+	p.refused("has taken over", "--postgres", old.URL())
+	p.flags = append(p.flags, "--postgres", old.URL())
+	p.start("--restore")
+	p.expectRestores(1)
 }
 
 func TestPostgresIsSetBack(t *testing.T) {

@@ -13,26 +13,52 @@ import (
 // that was killed.
 const QuestionLife = core.Ms(time.Hour / time.Millisecond)
 
+// Stranded follows keys.AnswersTo in the answer of a process whose metastore does not work.
+const Stranded = "stranded-"
+
+// metastoreWithin is how long the metastore has to show that it works. The asker waits for longer.
+const metastoreWithin = 2 * time.Second
+
 // CheckEvery is the time between two periodic checks of a store.
 func CheckEvery(d *core.Dials) time.Duration { return max(duration(d.Confirm), minCheckEvery) }
 
-// answer tells a restore, once, which stars and auditors run in this process.
+// given is an answer to a question.
+type given struct {
+	asked core.Ms
+	works bool // the metastore
+}
+
+// answer tells a restore which stars and auditors run in this process, and whether their metastore works.
+// It answers once, and once more if the metastore returns.
 func (g *Gate) answer(ctx context.Context, store core.Store, asked core.Ms) {
 	g.mu.Lock()
-	open := asked != g.answered[store] && g.Now() < asked+QuestionLife
+	last := g.answered[store]
 	g.mu.Unlock()
-	if !open {
-		return
-	}
 	running := g.Running()
-	if running == "" {
+	if last == (given{asked, true}) || g.Now() >= asked+QuestionLife || running == "" {
 		return
 	}
-	answer := core.Obj{Store: store, Key: keys.AnswersTo(asked) + rand.Text()}
+	now := given{asked, g.metastoreWorks(ctx)}
+	if now == last || g.currentState() == refused {
+		return
+	}
+	key := keys.AnswersTo(asked)
+	if !now.works {
+		key, running = key+Stranded, running+", whose metastore does not answer"
+	}
+	answer := core.Obj{Store: store, Key: key + rand.Text()}
 	if g.checker.Do(ctx, core.Create(answer, core.LiteralBody(running), g.Env.Dials.NotAfter(g.Now()))).Outcome == core.OK {
-		g.Log.Warn("a restore, or a process on a copy of the metastore, has asked whether this cluster runs: it refuses to go on, unless it is a restore with --force")
+		g.Log.Warn("a restore, or a process on a copy of the metastore, has asked whether this cluster runs", "answer", running)
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.answered[store] = asked
+		g.answered[store] = now
 	}
+}
+
+// metastoreWorks asks after the question was seen. An earlier reply could be the last of a primary whose
+// promoted standby now asks.
+func (g *Gate) metastoreWorks(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, metastoreWithin)
+	defer cancel()
+	return g.readCluster(ctx, g.checker).Rev != 0 && g.currentState() == checked
 }

@@ -70,8 +70,8 @@ type Gate struct {
 	connection uint64 // see exec.MayUseConnection; 0: none seen yet
 	losses     int    // of all connections to etcd
 	machines   map[*context.CancelCauseFunc]struct{}
-	confirmer  core.Store             // that has confirmed the generation last
-	answered   map[core.Store]core.Ms // the last question of a restore
+	confirmer  core.Store           // that has confirmed the generation last
+	answered   map[core.Store]given // to the last question of a restore
 	term       term
 	flushes    flushes
 	lease      backup.ReadLease
@@ -97,7 +97,7 @@ var unknown = core.Reply{Outcome: core.Unknown}
 // be written until the check has passed.
 func Open(ctx context.Context, c Config) (*Gate, error) {
 	g := &Gate{Config: c, opened: time.Now(), changed: make(chan struct{}), recheck: make(chan struct{}, 1), tried: make(chan struct{}),
-		asks: map[core.Store]chan struct{}{}, answered: map[core.Store]core.Ms{}, machines: map[*context.CancelCauseFunc]struct{}{}}
+		asks: map[core.Store]chan struct{}{}, answered: map[core.Store]given{}, machines: map[*context.CancelCauseFunc]struct{}{}}
 	g.lease.Span, g.chains = backup.UsualLease(&c.Env.Dials), map[string][2]uint64{}
 	var err error
 	if g.driver, err = g.newDriver(false, g.mirrorChanges); err != nil {

@@ -28,6 +28,9 @@ const (
 	releaseWithin = 2 * time.Second
 )
 
+// ErrLost says that another process has the lock.
+var ErrLost = fmt.Errorf("this server was stalled or cut off for over %v, and another has taken its name: start it again", ttl)
+
 // Lock is held until Release. If its lease runs out, it is taken again, or lost.
 type Lock struct {
 	session     exec.Session
@@ -37,11 +40,13 @@ type Lock struct {
 	lost        chan error
 }
 
-// TakeTurn waits until no other server is preparing the cluster.
-func TakeTurn(ctx context.Context, db exec.Database, log *slog.Logger) (*Lock, error) {
+// TakeTurn waits until no other server is preparing the cluster, and tells waits why.
+func TakeTurn(ctx context.Context, db exec.Database, log *slog.Logger, waits func(why string)) (*Lock, error) {
+	const why = "another server is opening, making or restoring the cluster"
 	return take(ctx, db, log, func(try int) string {
 		if try%240 == 1 {
-			log.Info("another server is opening, making or restoring the cluster: waiting for it")
+			waits(why)
+			log.Info(why + ": waiting for it")
 		}
 		if try > 0 {
 			_ = wait.Sleep(ctx, retryEvery)
@@ -122,7 +127,7 @@ func (l *Lock) keep(life context.Context) {
 		_ = wait.Sleep(life, ttl/3)
 	}
 	if life.Err() == nil {
-		l.lost <- fmt.Errorf("this server was stalled or cut off for over %v, and another has taken its name: start it again", ttl)
+		l.lost <- ErrLost
 	}
 }
 

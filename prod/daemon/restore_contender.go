@@ -1,0 +1,175 @@
+package daemon
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/internal/wait"
+	"nova/prod/daemon/internal/gate"
+	"nova/prod/internal/start"
+)
+
+// The kinds of a Contender's answers, which its id follows. The one that sorts last goes first.
+const (
+	contending   = "start-"
+	withoutClaim = contending + "1-"
+	withClaim    = contending + "2-"
+	restoring    = contending + "3-"
+)
+
+// Contender is a starting server that may take the cluster over, for package wiring. It has no gate, so it
+// answers the questions of servers on other metastores itself. Those on its own wait for their turn.
+type Contender struct {
+	config   Config
+	options  RestoreOptions
+	id       string
+	standing atomic.Pointer[string]
+	reached  atomic.Int64 // when a store last answered, in Unix nanoseconds
+	before   writes       // the last question
+
+	end       context.CancelFunc
+	answering sync.WaitGroup
+}
+
+// Contend answers questions until Close. The options name the cluster and its lost buckets.
+func Contend(c Config, o RestoreOptions, hasClaim bool) *Contender {
+	n := &Contender{config: c, options: o, id: rand.Text()}
+	if n.standing.Store(new(withoutClaim)); hasClaim {
+		n.standing.Store(new(withClaim))
+	}
+	n.reached.Store(time.Now().UnixNano())
+	var ctx context.Context
+	ctx, n.end = context.WithCancel(context.Background())
+	n.answering.Go(func() { n.keepAnswering(ctx) })
+	return n
+}
+
+// Close ends the answers.
+func (n *Contender) Close() {
+	n.end()
+	n.answering.Wait()
+}
+
+// BeginRestore makes every other Contender yield.
+func (n *Contender) BeginRestore() { n.standing.Store(new(restoring)) }
+
+// Silence returns for how long no standard bucket has answered.
+func (n *Contender) Silence() time.Duration { return time.Since(time.Unix(0, n.reached.Load())) }
+
+// AnswerEvery is how often a running process looks for questions. A question takes a quarter longer.
+func AnswerEvery(d *core.Dials) time.Duration { return gate.CheckEvery(d) }
+
+func (n *Contender) keepAnswering(ctx context.Context) {
+	c, every := n.config, gate.CheckEvery(&n.config.Dials)/6
+	c.Buckets[core.Standard] = slices.DeleteFunc(slices.Clone(c.Buckets[core.Standard]), func(b string) bool { return slices.Contains(n.options.Lost, core.Store(b)) })
+	cl, err := OpenBackups(ctx, c, n.options.Cluster)
+	for ; err != nil; cl, err = OpenBackups(ctx, c, n.options.Cluster) { // The question or the restore reports the error.
+		if wait.Sleep(ctx, every) != nil {
+			return
+		}
+	}
+	defer cl.Close()
+	q, err := cl.newQuestion()
+	if err != nil {
+		return
+	}
+	defer q.endAsCrash()
+	var stores sync.WaitGroup
+	for _, store := range q.stores {
+		stores.Go(func() {
+			for given := ""; ctx.Err() == nil; _ = wait.Sleep(ctx, every) {
+				given = n.answer(ctx, cl, q, store, given)
+			}
+		})
+	}
+	stores.Wait()
+}
+
+// answer answers the newest question in a store, and returns the key of the last answer that it has given.
+func (n *Contender) answer(ctx context.Context, cl *Cluster, q *question, store core.Store, given string) string {
+	page, err := q.list(ctx, store, keys.QuestionsPrefix, keys.Question(cl.now()-gate.QuestionLife), 1000)
+	if err == nil {
+		n.reached.Store(time.Now().UnixNano())
+	}
+	if len(page.Items) == 0 {
+		return given
+	}
+	asked, _ := keys.ParseQuestion(page.Items[len(page.Items)-1].Key) // An answer to no question is removed with the others.
+	key, who := keys.AnswersTo(asked)+*n.standing.Load()+n.id, "a server that is starting or restoring ("+operator()+")"
+	if key == given || q.driver.Do(ctx, core.Create(core.Obj{Store: store, Key: key}, core.LiteralBody(who), cl.Dials.NotAfter(cl.now()))).Outcome != core.OK {
+		return given
+	}
+	return key
+}
+
+// Ask returns the strongest answer to the question who runs, and who gave it. It ends early at one that is
+// enough. current is the cluster in the metastore, unless that is to be restored.
+func (n *Contender) Ask(ctx context.Context, current format.Membership, enough start.Others) (strongest start.Others, who string, err error) {
+	var cl *Cluster
+	if c, o := n.config, n.options; current.ID == "" {
+		cl, _, err = new(Restored).open(ctx, c, &o) // It refuses before the question what the restore would after it.
+	} else {
+		c.Buckets[core.Standard] = withoutRetired(current, c.Buckets[core.Standard])
+		cl, err = OpenBackups(ctx, c, current.ID)
+	}
+	if err != nil {
+		return start.NotAsked, "", err
+	}
+	defer cl.Close()
+	var heard []answer
+	if heard, n.before, err = cl.ask(ctx, func(a answer) bool { return n.weigh(a) >= enough }); err != nil {
+		return start.NotAsked, "", fmt.Errorf("ask whether stars or auditors still run: %w", err)
+	}
+	strongest = start.Nobody
+	for _, a := range heard {
+		if weight := n.weigh(a); weight > strongest {
+			strongest, who = weight, a.who
+		}
+	}
+	return strongest, who, nil
+}
+
+// weigh takes the answer of a release before 0.7, which has no kind, for that of a working metastore.
+func (n *Contender) weigh(a answer) start.Others {
+	switch {
+	case strings.HasPrefix(a.kind, gate.Stranded):
+		return start.Stranded
+	case strings.HasPrefix(a.kind, contending) && a.kind <= *n.standing.Load()+n.id:
+		return start.Nobody
+	case strings.HasPrefix(a.kind, contending), a.kind == unanswered:
+		return start.Rival
+	}
+	return start.Serving
+}
+
+var errOpposed = errors.New("restore: nothing was changed: another process has written to the buckets since the question who runs")
+
+// checkUnopposed spares a second question: a process that starts, or reaches its metastore again, takes a term.
+func (n *Contender) checkUnopposed(ctx context.Context, cl *Cluster) error {
+	q, err := cl.newQuestion()
+	if err != nil {
+		return err
+	}
+	defer q.endAsCrash()
+	now, err := cl.lastWrites(ctx, q)
+	if err == nil && now != n.before {
+		return errOpposed
+	}
+	return err
+}
+
+// IsTransient reports whether Init, Open, Restore or a Contender has failed for a cause that is known to pass.
+func IsTransient(err error) bool {
+	return errors.Is(err, errStoreUnavailable) || errors.Is(err, errRestoreReconnected) || errors.Is(err, errOpposed) ||
+		errors.Is(err, gate.ErrReconnected) || errors.Is(err, context.DeadlineExceeded)
+}

@@ -1,0 +1,202 @@
+package wiring
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/internal/wait"
+	"nova/prod/daemon"
+	"nova/prod/exec"
+	"nova/prod/internal/locks"
+	"nova/prod/internal/start"
+	"nova/prod/s3store"
+)
+
+// ErrUnreachable is wrapped by an error of Server.Connect that is worth waiting for.
+var ErrUnreachable = errors.New("the metastore does not answer")
+
+// Server is the life of a nova serve. It makes, opens or restores the cluster as package start decides,
+// serves it, and begins again if the metastore changes under it.
+type Server struct {
+	Restore, TakeOver bool // the flags
+	Shared            bool // the metastore is a Database, and not a directory
+	// Options has the flags that say what to restore. Those that accept a loss hold only for a metastore that
+	// is empty when the process starts: they were given for that loss.
+	Options daemon.RestoreOptions
+	Log     *slog.Logger
+
+	// Connect is called for each attempt, since the database may have lost its schema.
+	Connect func(context.Context) (Connection, error)
+	// RunRestore is daemon.Restore with a report for the operator.
+	RunRestore func(context.Context, daemon.Config, daemon.RestoreOptions) error
+	// Serve runs the roles until its context ends, or a part fails.
+	Serve func(context.Context, *daemon.Cluster) error
+	// Unready is told why the server does not serve, in words that clients may read.
+	Unready func(why string)
+
+	served       string // the id of the cluster
+	unexplained  int    // attempts in a row that have failed for no known cause
+	heardServing time.Time
+	heardLost    time.Time // since when the others are stranded
+	rest         time.Duration
+}
+
+// Connection is a metastore and the buckets, for one attempt.
+type Connection struct {
+	daemon.Config
+	Name   string // of the metastore, for messages
+	Copied bool   // it is a directory that was copied while in use
+	// Check refuses flags or files that do not fit the cluster in the metastore; nil: all do.
+	Check func(context.Context, format.Membership) error
+	Close func()
+}
+
+// Database is a metastore that several servers share; see pgmeta.Database.
+type Database interface {
+	HasServed(context.Context) (bool, error)
+	HasMoved(context.Context) (bool, error)
+	IsKnownCopy(context.Context) (bool, error)
+	IsInUse(ctx context.Context, within time.Duration) (bool, error)
+	MarkPlace(context.Context) error
+	MarkCopy(context.Context) error
+}
+
+const (
+	// openWithin bounds the opening of a cluster. initWithin leaves time to compare a large one with its buckets.
+	openWithin, initWithin = time.Minute, 10 * time.Minute
+	// longestPause is between two attempts.
+	longestPause = 5 * time.Second
+)
+
+// Run returns when ctx ends, or with why the server is refused or has failed.
+func (s *Server) Run(ctx context.Context) error {
+	var said start.Reason
+	var saidAt time.Time
+	for pause := time.Duration(0); ; pause = min(max(2*pause, time.Second), longestPause) {
+		d, served, err := s.attempt(ctx)
+		if d.Action != start.Wait || ctx.Err() != nil {
+			return err
+		}
+		s.Unready(string(d.Reason))
+		if served {
+			pause, said = 0, ""
+			s.Log.Warn("the server starts again", "why", err.Error())
+		} else if d.Reason != said || d.Reason == start.Failed || time.Since(saidAt) > time.Minute {
+			said, saidAt = d.Reason, time.Now()
+			s.Log.Warn(string(d.Reason)+": waiting", "err", err.Error())
+		}
+		if err := wait.Sleep(ctx, max(pause, s.rest)); err != nil {
+			return err
+		}
+		s.rest = 0
+	}
+}
+
+// attempt ends with Wait or Refuse and an error, or when ctx ends.
+func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ error) {
+	c, err := s.Connect(ctx)
+	if err != nil {
+		return s.fail(s.unlessRepeated(classify(err))), false, err
+	}
+	defer c.Close()
+	a := &attempt{Server: s, Connection: c}
+	if d, err := a.prepareInTurn(ctx); err != nil {
+		return d, false, err
+	}
+	within, cancel := context.WithTimeout(ctx, openWithin)
+	on, err := daemon.Open(within, c.Config)
+	if cancel(); err != nil {
+		return s.fail(s.unlessRepeated(a.classify(ctx, err))), false, err
+	}
+	defer on.Close()
+	s.served, s.unexplained, s.heardServing, s.heardLost = on.Identity().ID, 0, time.Time{}, time.Time{}
+	if err = s.Serve(ctx, on); err == nil || ctx.Err() != nil || !s.mode().Unattended() {
+		return s.fail(start.Fatal), true, err
+	}
+	return s.fail(cmp.Or(a.classify(ctx, err), start.Fatal)), true, err
+}
+
+func (s *Server) mode() start.Mode {
+	switch {
+	case s.TakeOver:
+		return start.TakeOver
+	case s.Restore && s.Shared:
+		return start.Recover
+	case s.Restore:
+		return start.RestoreOnce
+	}
+	return start.Plain
+}
+
+func (s *Server) fail(how start.Failure) start.Decision {
+	return start.Decide(start.Facts{Mode: s.mode(), Served: s.served != "", Failure: how})
+}
+
+// classify returns start.None for an error without a known cause.
+func classify(err error) start.Failure {
+	fault, ofStore := errors.AsType[*s3store.Fault](err)
+	_, changed := metastoreBy(err)
+	switch {
+	case errors.Is(err, ErrUnreachable), ofStore && (fault.Status == 0 || fault.Status >= http.StatusInternalServerError || fault.Throttled()):
+		return start.Unanswered
+	case changed, errors.Is(err, daemon.ErrReplaced), errors.Is(err, locks.ErrLost), daemon.IsTransient(err):
+		return start.Passing
+	}
+	return start.None
+}
+
+// unlessRepeated lets a failure without a known cause pass once.
+func (s *Server) unlessRepeated(how start.Failure) start.Failure {
+	if how != start.None {
+		s.unexplained = 0
+		return how
+	}
+	if s.unexplained++; s.unexplained > 1 {
+		return start.Lasting
+	}
+	return start.Passing
+}
+
+// metastoreBy returns the state that an error has shown.
+func metastoreBy(err error) (_ start.Metastore, shown bool) {
+	switch {
+	case errors.Is(err, daemon.ErrRestoring):
+		return start.Unfinished, true
+	case errors.Is(err, daemon.ErrSuperseded):
+		return start.Superseded, true
+	case errors.Is(err, daemon.ErrForked):
+		return start.Forked, true
+	}
+	return start.SetBack, errors.Is(err, daemon.ErrSetBack)
+}
+
+// expects notes an answer, and returns start.Facts.Expected. The grace period, four minutes by default,
+// outlasts a restart of the other servers or of their database.
+func (s *Server) expects(heard start.Others, d *core.Dials) bool {
+	switch {
+	case heard == start.Serving:
+		s.heardServing, s.heardLost = time.Now(), time.Time{}
+	case heard == start.Nobody:
+		s.heardLost = time.Time{}
+	case heard == start.Stranded && s.heardLost.IsZero():
+		s.heardLost = time.Now()
+	}
+	return min(time.Since(s.heardServing), time.Since(s.heardLost)) < 8*daemon.AnswerEvery(d)
+}
+
+// Lock is held until Release. Server.Serve should return what Lost receives: another process has it then.
+type Lock interface {
+	Lost() <-chan error
+	Release()
+}
+
+// TakeNumber takes the lowest number from 1 that no other server of a database has, and that is not retired.
+func TakeNumber(ctx context.Context, db exec.Database, log *slog.Logger, retired func(number int) bool) (Lock, int, error) {
+	return locks.TakeNumber(ctx, db, log, retired)
+}

@@ -1,0 +1,255 @@
+package wiring
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/daemon"
+	"nova/prod/internal/locks"
+	"nova/prod/internal/start"
+)
+
+// attempt gathers the facts of one Connection, and acts on them until the cluster can be opened.
+type attempt struct {
+	*Server
+	Connection
+	watchdog watchdog
+
+	facts   start.Facts
+	cluster format.Membership // in the metastore
+	cause   error             // has shown facts.Metastore
+	who     string            // has given facts.Others
+}
+
+// prepareInTurn keeps the servers of one database from taking a restore over from each other. It returns
+// an error, with Wait or Refuse, unless the cluster can be opened.
+func (a *attempt) prepareInTurn(outer context.Context) (d start.Decision, err error) {
+	ctx, stop := a.watchdog.start(outer, &a.Config)
+	defer stop()
+	if a.Shared {
+		turn, err := locks.TakeTurn(ctx, a.Meta, a.Server.Log, a.Unready)
+		if err != nil {
+			return a.fail(start.Unanswered), err
+		}
+		defer turn.Release()
+	}
+	defer a.watchdog.endContender()
+	d, err = a.prepare(ctx)
+	switch {
+	case err == nil && a.Shared:
+		if err := a.database().MarkPlace(ctx); err != nil {
+			a.Server.Log.Warn("the database's place is not recorded, so the next start checks again whether it is a copy", "err", err)
+		}
+	case err == nil:
+	case ctx.Err() != nil && outer.Err() == nil:
+		return a.fail(a.unlessRepeated(start.Unanswered)), context.Cause(ctx)
+	case d.Action == start.Wait || d.Action == start.Refuse:
+		a.unexplained = 0
+	default:
+		how := a.unlessRepeated(a.classify(ctx, err))
+		if how == start.Lasting && d.Action == start.Restore { // Meanwhile a server on another metastore can ask, and meet silence.
+			a.rest = 3 * daemon.AnswerEvery(&a.Dials)
+		}
+		d = a.fail(how)
+	}
+	return d, err
+}
+
+// prepare returns the last decision, and why it was not to serve or has failed.
+func (a *attempt) prepare(ctx context.Context) (d start.Decision, err error) {
+	for err = a.examine(ctx); err == nil; {
+		switch d = start.Decide(a.facts); d.Action {
+		case start.Serve, start.Create:
+			o := daemon.InitOptions{Name: cmp.Or(a.cluster.Name, a.Buckets[core.Standard][0]), Within: initWithin}
+			if _, err = daemon.Init(ctx, a.Config, o); !a.learn(err) {
+				return d, err
+			}
+			err = nil
+		case start.Ask:
+			err = a.ask(ctx, d)
+		case start.Restore:
+			return d, a.restore(ctx, d)
+		case start.Wait, start.Refuse:
+			if d.Mark {
+				err = a.database().MarkCopy(ctx)
+			}
+			return d, errors.Join(a.explain(d), err)
+		}
+	}
+	return d, err
+}
+
+func (a *attempt) database() Database { return a.Meta.(Database) } // See Server.Shared.
+
+// examine gathers the facts that need no question.
+func (a *attempt) examine(ctx context.Context) error {
+	a.facts = start.Facts{Mode: a.mode(), Served: a.served != ""}
+	page, err := a.Meta.Rows(ctx, 0, keys.ClusterKey, keys.ClusterKey+"\x00", 1)
+	if err != nil {
+		return err
+	}
+	if len(page.Rows) > 0 {
+		if m, damaged := format.DecodeMembership(page.Rows[0].Val); damaged == nil { // Whoever opens the cluster refuses a damaged row.
+			a.cluster = m
+		}
+	} else if n, err := a.Meta.Count(ctx, keys.RestoringKey, keys.RestoringKey+"\x00"); err != nil {
+		return err
+	} else if n > 0 {
+		a.learn(daemon.ErrRestoring)
+	}
+	switch {
+	case a.cluster.ID != "" && a.served != "" && a.cluster.ID != a.served:
+		a.facts.Metastore, a.cause = start.Foreign, fmt.Errorf("%s now holds another cluster, %s: check where its address leads", a.Name, a.cluster.Cluster)
+		return nil
+	case len(a.cluster.Stores) > 0: // Init finishes or withdraws a cluster without any.
+		a.facts.Metastore = start.Current
+		if a.Check != nil {
+			err = a.Check(ctx, a.cluster)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if a.facts.Place, err = a.place(ctx); err != nil || !a.mayBeCopy() {
+		return err
+	}
+	if a.learn(daemon.CheckMetastore(ctx, a.Config)) { // Init reports any other error, or removes its cause.
+		return nil
+	}
+	return a.noteUse(ctx)
+}
+
+func (a *attempt) place(ctx context.Context) (start.Place, error) {
+	switch {
+	case !a.Shared && a.Copied:
+		return start.Moved, nil
+	case !a.Shared:
+		return start.Original, nil
+	}
+	db := a.database()
+	if served, err := db.HasServed(ctx); served || err != nil {
+		return start.Original, err
+	}
+	if marked, err := db.IsKnownCopy(ctx); marked || err != nil {
+		return start.Bystander, err
+	}
+	if moved, err := db.HasMoved(ctx); moved || err != nil {
+		return start.Moved, err
+	}
+	return start.Unmarked, nil
+}
+
+func (a *attempt) mayBeCopy() bool {
+	return a.facts.Metastore == start.Current && (a.facts.Place == start.Moved || a.facts.Place == start.Bystander)
+}
+
+// noteUse finds out whether running processes use a database that has moved, as after a failover.
+func (a *attempt) noteUse(ctx context.Context) error {
+	if !a.Shared || !a.mayBeCopy() {
+		return nil
+	}
+	used, err := a.database().IsInUse(ctx, max(time.Duration(a.Dials.SessionTTL)*time.Millisecond/2, 3*time.Second))
+	if used {
+		a.facts.Place = start.Original
+	}
+	return err
+}
+
+// learn reports whether an error has shown another state of the metastore.
+func (a *attempt) learn(err error) bool {
+	state, shown := metastoreBy(err)
+	if a.facts.Metastore == start.Empty && errors.Is(err, daemon.ErrOnlyInBucket) {
+		state, shown = start.Lost, true
+	}
+	if shown {
+		a.facts.Metastore, a.cause = state, err
+	}
+	return shown
+}
+
+// options says what to restore, and what may be missing.
+func (a *attempt) options() daemon.RestoreOptions {
+	switch {
+	case a.served != "":
+		return daemon.RestoreOptions{Cluster: a.served}
+	case len(a.cluster.Stores) > 0:
+		return daemon.RestoreOptions{Cluster: a.cluster.ID}
+	}
+	return a.Options
+}
+
+func (a *attempt) contender() *daemon.Contender {
+	if a.watchdog.contender.Load() == nil {
+		a.watchdog.contender.Store(daemon.Contend(a.Config, a.options(), a.facts.HasClaim()))
+	}
+	return a.watchdog.contender.Load()
+}
+
+func (a *attempt) ask(ctx context.Context, d start.Decision) (err error) {
+	var current format.Membership
+	what := "the metastore is lost or outdated"
+	if a.facts.Metastore == start.Current {
+		current, what = a.cluster, "the metastore may have been copied or moved"
+	}
+	if a.heardServing.IsZero() && a.heardLost.IsZero() { // Otherwise Run has said what the server waits for.
+		a.Unready(string(d.Reason))
+		a.Server.Log.Warn(what + ": asking through the bucket whether the cluster runs on another")
+	}
+	enough := start.Stranded
+	if !a.heardLost.IsZero() { // A stronger answer may follow.
+		enough = start.Rival
+	}
+	if a.facts.Others, a.who, err = a.contender().Ask(ctx, current, enough); err != nil {
+		if current.ID == "" {
+			err = fmt.Errorf("restore: nothing was changed: %w", err)
+		}
+		return err
+	}
+	a.facts.Expected = a.expects(a.facts.Others, &a.Dials)
+	if a.facts.Others == start.Nobody {
+		return nil
+	}
+	return a.noteUse(ctx) // They may have reconnected only now.
+}
+
+func (a *attempt) restore(ctx context.Context, d start.Decision) error {
+	a.Unready("the server is restoring the cluster")
+	a.Server.Log.Warn(string(d.Reason) + ": restoring from the buckets")
+	o := a.options()
+	o.Asked, o.ReplaceSetBack, o.Progress = a.contender(), a.facts.Metastore.Outdated(), a.watchdog.note
+	o.Quick = d.Quick
+	o.Asked.BeginRestore()
+	return a.RunRestore(ctx, a.Config, o)
+}
+
+// explain says why the server waits or is refused, and what a person can do.
+func (a *attempt) explain(d start.Decision) error {
+	const remedies = "check --postgres and --postgres-schema. If the other database is gone, drop this schema, and start again"
+	switch {
+	case d.Reason == start.NeedsPerson || d.Reason == start.OtherCluster:
+		return a.cause
+	case d.Reason == start.SeenElsewhere:
+		return fmt.Errorf("%s has never served the cluster, which was seen to run on another database: %s", a.Name, remedies)
+	case a.facts.Others == start.Nobody:
+		return fmt.Errorf("it was serving %v ago", time.Since(a.heardServing).Round(time.Second))
+	case a.facts.Metastore == start.Current:
+		return fmt.Errorf("%s is a copy, and its original still runs as %s: use that one, or stop its servers first. A copy for tests needs its own copy of the bucket", a.Name, a.who)
+	case d.Mark:
+		return fmt.Errorf("processes of the cluster are running on another database than %s, such as %s: %s", a.Name, a.who, remedies)
+	}
+	return fmt.Errorf("processes of the cluster are running, such as %s: %w", a.who, daemon.ErrAlive)
+}
+
+// classify also blames a metastore that fails now, whatever the error says.
+func (a *attempt) classify(ctx context.Context, err error) start.Failure {
+	if how := classify(err); how != start.None || a.watchdog.probe(ctx, a.Meta) == nil {
+		return how
+	}
+	return start.Passing
+}
