@@ -10,7 +10,6 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/prod/s2"
-	"nova/sim/checks"
 )
 
 // end reads the streams back, closes the stars, waits until the auditors have nothing
@@ -165,7 +164,7 @@ func (r *run) waitForRest() time.Duration {
 	for {
 		time.Sleep(time.Second)
 		r.s.mu.Lock()
-		snapshot := checks.Snapshot(r.s.world)
+		snapshot := r.s.snapshot()
 		snapshot.Rows = slices.DeleteFunc(snapshot.Rows, r.awaitsItsDate)
 		left := law.JudgeAtRest(snapshot, &r.dials)
 		if len(left) > 0 && time.Since(began) > restWithin {

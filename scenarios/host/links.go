@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // The ends of a path that are neither a node nor a bucket.
@@ -27,11 +28,28 @@ const (
 	silently
 )
 
-// cuts are the paths that fail until they are mended.
+// cuts are the paths that fail, or are slow, until they are mended.
 type cuts struct {
 	mu      sync.Mutex
 	kinds   map[path]cutKind
-	stalled []net.Conn // that have lost bytes
+	delays  map[string]time.Duration // of a round trip to the metastore, by node
+	stalled []net.Conn               // that have lost bytes
+}
+
+func (c *cuts) delay(n *node, by time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.delays == nil {
+		c.delays = map[string]time.Duration{}
+	}
+	c.delays[n.name] = by
+}
+
+func (c *cuts) delayOf(from *process) time.Duration {
+	node, _, _ := strings.Cut(from.name, "#")
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.delays[node]
 }
 
 func (c *cuts) set(p path, kind cutKind) {
@@ -48,6 +66,9 @@ func (c *cuts) between(from *process, to string) cutKind {
 	if from == nil {
 		return intact
 	}
+	if from.dead.Load() {
+		return withErrors
+	}
 	node, _, _ := strings.Cut(from.name, "#")
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,7 +81,7 @@ func (c *cuts) mend() {
 	for _, conn := range c.stalled {
 		_ = conn.Close() // A wire's Close never fails.
 	}
-	c.kinds, c.stalled = nil, nil
+	c.kinds, c.delays, c.stalled = nil, nil, nil
 }
 
 // cuttable is a connection that obeys the cuts.

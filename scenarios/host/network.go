@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -187,6 +188,8 @@ func (n *network) way() way {
 func (n *network) metaWay(p *process) way {
 	w := n.way()
 	w.lost = w.lost || n.lasts(metastoreAway) || time.Now().UnixNano() < p.cut.Load() || n.cuts.between(p, toMetastore) != intact
+	delay := n.cuts.delayOf(p)
+	w.there, w.back = w.there+delay/2, w.back+delay/2
 	return w
 }
 
@@ -198,7 +201,17 @@ type process struct {
 	runs    atomic.Bool  // it has opened the cluster, and not ended
 	frozen  atomic.Int64 // until this true time, in ns
 	cut     atomic.Int64 // from the metastore, until this true time, in ns
+
+	kill  chan fault // ends its service
+	ended error      // why that has last ended
+
+	// Of a nova serve:
+	lives atomic.Bool            // it has not exited
+	dead  atomic.Bool            // it was killed during its start, and sends nothing more
+	waits atomic.Pointer[string] // why it is not ready; nil: it does not say
 }
+
+func (p *process) waitsFor() string { return *cmp.Or(p.waits.Load(), new("")) }
 
 // freeze stops a process for a while: nothing goes out of it, and nothing in.
 func (p *process) freeze(d time.Duration) { p.frozen.Store(time.Now().Add(d).UnixNano()) }

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,6 +77,8 @@ type run struct {
 
 	outside, serving, auditing group
 
+	strikesRestorer atomic.Pointer[func(*node)] // once; see runRestore
+
 	throughCache atomic.Int64 // requests
 }
 
@@ -88,6 +91,10 @@ type node struct {
 	star  atomic.Pointer[daemon.Star] // that of the first class it serves
 	down  atomic.Bool                 // no process starts here
 	kill  chan fault                  // ends the process
+
+	// Of a nova serve:
+	address   *metaAddress         // in its flags; the lock of the stores guards it
+	announced atomic.Pointer[node] // whose URL it gives as its own; nil: its own
 }
 
 // openWithin is when a process that has not come up is given up, and begun anew.
@@ -168,9 +175,7 @@ func sleep(ctx context.Context, d time.Duration) {
 // keep runs a process at a node again and again, until ctx ends.
 func (r *run) keep(ctx context.Context, n *node, live func(ctx context.Context, n *node, p *process, c *daemon.Cluster)) {
 	for life := 1; ctx.Err() == nil; life++ {
-		p := &process{name: fmt.Sprintf("%s#%d", n.name, life)}
-		p.ahead = core.Ms(r.net.between(0, time.Duration(r.shape.skew))) - r.shape.skew/2
-		n.p.Store(p)
+		p := r.newProcess(n, life)
 		if c := r.open(ctx, p); c != nil {
 			p.runs.Store(true)
 			live(ctx, n, p, c)
@@ -184,6 +189,13 @@ func (r *run) keep(ctx context.Context, n *node, live func(ctx context.Context, 
 	}
 }
 
+func (r *run) newProcess(n *node, life int) *process {
+	p := &process{name: fmt.Sprintf("%s#%d", n.name, life), kill: n.kill}
+	p.ahead = core.Ms(r.net.between(0, time.Duration(r.shape.skew))) - r.shape.skew/2
+	n.p.Store(p)
+	return p
+}
+
 // star is the life of a star's process.
 func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) {
 	others := front.StarTransport(nil).(*http.Transport)
@@ -191,8 +203,12 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	defer others.CloseIdleConnections()
 	parts, first := wiring.New(c.Log), n.door.Load() == nil
 	roles := wiring.Roles{API: front.Config{Stars: others, Domain: domain}, Tokens: r.tokensFile}
+	name := n.name
+	if r.shape.takesOver {
+		name = daemon.ReplaceableName + "-" + name
+	}
 	for _, class := range n.class {
-		roles.Stars = append(roles.Stars, daemon.StarConfig{ID: n.name + "-" + class.String(), Class: class, Batch: r.shape.batch})
+		roles.Stars = append(roles.Stars, daemon.StarConfig{ID: name + "-" + class.String(), Class: class, Batch: r.shape.batch})
 	}
 	if r.shape.servers > 0 {
 		roles.Auditors = []daemon.AuditorConfig{r.shape.auditorConfig(n.name, r.bytes)}
@@ -204,7 +220,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 		srv := parts.NewServer(d, api)
 		go func() { _ = srv.Serve(d) }() // It ends with the process.
 		n.door.Store(d)
-		return "http://" + n.name, nil
+		return "http://" + cmp.Or(n.announced.Load(), n).name, nil
 	}
 	roles.Declare = func(ctx context.Context, s *streams.Service) (err error) {
 		n.star.Store(parts.Stars[0])
@@ -239,9 +255,10 @@ func (r *run) auditor(ctx context.Context, n *node, _ *process, c *daemon.Cluste
 func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *wiring.Process, roles wiring.Roles) {
 	life, stop := context.WithCancel(ctx)
 	var killed atomic.Bool
+	p := n.p.Load()
 	go func() {
 		select {
-		case how := <-n.kill:
+		case how := <-p.kill:
 			killed.Store(how == starKilled || how == auditorKilled)
 			stop()
 		case <-life.Done():
@@ -250,7 +267,8 @@ func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *wirin
 	if _, err := parts.Start(life, c, roles); err != nil && life.Err() == nil {
 		r.s.blame(fmt.Sprintf("process %s did not start: %v", n.name, err))
 	}
-	r.log.Info("a process ends", "process", n.name, "err", parts.Wait(life, nil))
+	p.ended = parts.Wait(life, nil)
+	r.log.Info("a process ends", "process", n.name, "err", p.ended)
 	stop()
 	if killed.Load() {
 		parts.Kill()
@@ -258,7 +276,7 @@ func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *wirin
 	}
 	began := time.Now()
 	err := parts.Run()
-	wasFrozen := n.p.Load().frozen.Load() > began.UnixNano() // A freeze can outlast the other faults.
+	wasFrozen := p.frozen.Load() > began.UnixNano() // A freeze can outlast the other faults.
 	if wasFrozen && errors.Is(err, context.DeadlineExceeded) {
 		return
 	}

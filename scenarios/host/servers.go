@@ -25,7 +25,8 @@ var serverRuns = []func(Life) Report{
 // beginServers starts n servers. The run takes minutes, so they poll less often than in other runs.
 func (l Life) beginServers(n int, w weather) *run {
 	drawn := drawShape(l.Seed)
-	l.shape = shape{servers: n, weather: w, buckets: drawn.buckets, encrypted: drawn.encrypted, skew: drawn.skew, recent: drawn.recent, unprobed: true}
+	l.shape = shape{servers: n, weather: w, buckets: drawn.buckets, encrypted: drawn.encrypted, skew: drawn.skew, recent: drawn.recent, unprobed: true,
+		recovers: l.shape.recovers || l.Seed/60%2 == 1, takesOver: l.shape.takesOver}
 	l.Dials = func(d *core.Dials) {
 		d.Shards, d.PollEvery, d.SessionTTL, d.LiveHeadProbe, d.BackupEvery = 3, 5000, 5000, 10_000, 10_000
 		d.BackoffFirst = 500
@@ -97,7 +98,7 @@ func (r *run) status() overview.Status {
 // stop ends the process at a node. No other starts there until n.down is cleared.
 func (r *run) stop(n *node, how fault) {
 	n.down.Store(true)
-	for r.die(n, how); n.p.Load().runs.Load(); {
+	for r.die(n, how); n.p.Load().runs.Load() || n.p.Load().lives.Load(); {
 		time.Sleep(10 * time.Millisecond)
 	}
 }

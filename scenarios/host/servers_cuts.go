@@ -86,6 +86,11 @@ func (r *run) surviveCuts(cut func()) Report {
 	}
 	u.expectServed(topics, ready)
 	leaders, slots := r.leaders(topics), r.slots()
+	for i, leader := range leaders {
+		if !slices.ContainsFunc(ready, func(n *node) bool { return n.name == leader }) {
+			r.s.blame(fmt.Sprintf("server %s is not ready, and leads stream %s", leader, topics[i].name))
+		}
+	}
 	r.await(freedWithin, func() string {
 		if !slices.Equal(u.readyServers(), ready) {
 			r.s.blame("the cuts are the same, and other servers are ready")
@@ -196,4 +201,69 @@ func (r *run) slots() (all []string) {
 		}
 	})
 	return all
+}
+
+// runWithASlowLink delays one server's requests to the metastore. Its leases survive that.
+func (l Life) runWithASlowLink() Report {
+	r := l.beginServers(2, stormy)
+	return r.surviveCuts(func() {
+		r.net.cuts.delay(pick(r.rng, r.stars...), pick(r.rng, 700*time.Millisecond, 1200*time.Millisecond, 2500*time.Millisecond))
+	})
+}
+
+// runWithFlapping cuts and mends one server's paths until it stays aside for 80 seconds. Then the other has the mishap.
+func (l Life) runWithFlapping() Report {
+	r := l.beginServers(2, stormy)
+	u := r.newUser(0)
+	defer u.over.CloseIdleConnections()
+	topics, i := u.ledBy(2, r.stars...), r.rng.IntN(2)
+	flapping, other := r.stars[i], r.stars[1-i]
+	awaitReady := func(within time.Duration, want ...*node) {
+		r.await(within, func() string {
+			if !slices.Equal(u.readyServers(), want) {
+				return fmt.Sprintf("%d servers can work, such as %s, and those are not the ready ones", len(want), want[0].name)
+			}
+			return ""
+		})
+	}
+	for flap := range 5 {
+		if flap > 0 {
+			awaitReady(time.Minute, r.stars...)
+		}
+		r.cut(flapping, r.allBuckets()...)
+		awaitReady(asideWithin, other)
+		r.net.cuts.mend()
+	}
+	u.pause(10 * time.Second)
+	if r.rng.IntN(3) > 0 {
+		r.cut(other, r.allBuckets()...)
+	} else {
+		r.net.cuts.delay(other, 700*time.Millisecond)
+	}
+	awaitReady(asideWithin+15*time.Second, flapping)
+	time.Sleep(5 * time.Second) // until the other has handed over
+	u.expectServed(topics, []*node{flapping})
+	return u.expectRecovery(topics)
+}
+
+// runWithASharedURL restarts a server with the URL of another.
+func (l Life) runWithASharedURL() Report {
+	r := l.beginServers(3, stormy)
+	u := r.newUser(0)
+	defer u.over.CloseIdleConnections()
+	sound, wrong := r.stars[:2], r.stars[2]
+	topics := u.ledBy(2, sound...)
+	restartAt := func(n *node) {
+		r.stop(wrong, starRestarted)
+		wrong.announced.Store(n)
+		wrong.down.Store(false)
+	}
+	restartAt(pick(r.rng, sound...))
+	time.Sleep(asideWithin)
+	for range 5 { // Each rewrites its row every 20 seconds.
+		u.expectServed(topics, sound)
+		time.Sleep(4 * time.Second)
+	}
+	restartAt(nil)
+	return u.expectRecovery(topics)
 }

@@ -27,7 +27,9 @@ const maxSkew = 200
 // shape is the configuration of a run's cluster. The zero value is that of the directed tests.
 type shape struct {
 	weather   weather
-	servers   int // processes with a star and an auditor each; 0: two stars and two auditors apart
+	servers   int  // processes with a star and an auditor each; 0: two stars and two auditors apart
+	recovers  bool // servers have --restore
+	takesOver bool // and --take-over
 	buckets   [core.Classes][]string
 	spare     []core.Store // buckets that exist, and are not the cluster's
 	unprobed  bool         // processes start without probing the stores, which costs more than the rest of a run

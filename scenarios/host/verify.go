@@ -12,7 +12,6 @@ import (
 	"nova/core/law"
 	"nova/core/plan"
 	"nova/prod/daemon"
-	"nova/sim/checks"
 	"nova/sim/world"
 )
 
@@ -39,7 +38,7 @@ func (r *run) verify() {
 func (r *run) compareVerdicts(ctx context.Context, c *daemon.Cluster) {
 	got, err := c.Verify(ctx, daemon.VerifyOptions{Again: time.Millisecond})
 	r.s.locked(func() {
-		all, snapshot := storesOf(r.shape.buckets), checks.Snapshot(r.s.world)
+		all, snapshot := storesOf(r.shape.buckets), r.s.snapshot()
 		want := law.JudgeOf(snapshot, &r.dials, &all, r.s.world.Checksum).Check()
 		missed := slices.ContainsFunc(want, func(b law.Breach) bool { return !slices.Contains(got.Breaches, b) })
 		if err != nil || missed || len(got.Breaches) != len(want) || got.OK != (len(want) == 0) || int(got.Standing.Objects) != len(snapshot.Objects) {

@@ -1,0 +1,206 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/core/restore"
+	"nova/prod/daemon"
+	"nova/prod/wiring"
+	"nova/sim/world"
+)
+
+// volume is one database or directory. The lock of the stores guards it.
+type volume struct {
+	name  string
+	world *world.World // nil: the judges follow it
+	mark  string       // of its place: the name of a volume, or elsewhere
+
+	refusable bool // it never served the cluster, and may see it served elsewhere
+	barred    bool // it has had the time to see that
+}
+
+const elsewhere = "elsewhere"
+
+// newVolume returns one with some rows, or an empty one. s.mu is held.
+func (s *stores) newVolume(rows world.Meta) *volume {
+	v := &volume{name: fmt.Sprint("volume ", len(s.volumes)), world: &world.World{Meta: rows}}
+	v.world.Meta.KeepHistory(keptRevisions)
+	s.volumes = append(s.volumes, v)
+	return v
+}
+
+// mount has a volume answer at an address, in a new run of the database. s.mu is held.
+func (r *run) mount(a *metaAddress, v *volume) {
+	if !slices.Contains(r.s.addresses, a) {
+		r.s.addresses = append(r.s.addresses, a)
+	}
+	a.volume, a.unjudged, a.down, a.connection = v, v.world, false, a.connection+1
+	if a.changed = func() { r.followRestored(a) }; v.world == nil {
+		r.s.address = a
+	}
+}
+
+// unfollow leaves the judges a copy of the volume that they follow. s.mu is held.
+func (s *stores) unfollow() {
+	for _, v := range s.volumes {
+		if v.world == nil {
+			v.world = &world.World{Meta: s.world.Meta}
+			s.world.Meta = snapshotFrom(&v.world.Meta, v.world.Meta.Rev())
+		}
+	}
+	s.remount()
+}
+
+func (s *stores) remount() {
+	for _, a := range s.addresses {
+		a.unjudged = a.volume.world
+	}
+}
+
+// noteRestore judges a request that begins or continues a restore into a volume. s.mu is held.
+func (s *stores) noteRestore(v *volume, op *core.Op) {
+	if !slices.ContainsFunc(op.Txn, func(w core.Write) bool { return w.Verb == core.VPut && w.Version.Key == keys.RestoringKey }) {
+		return
+	}
+	if v.barred {
+		s.say(v.name + " has never served the cluster, has seen it served elsewhere, and takes over")
+	}
+	if v.world == nil {
+		s.unfollow()
+	}
+}
+
+// followRestored has the judges follow a volume once a restore has published it. s.mu is held.
+func (r *run) followRestored(a *metaAddress) {
+	s, meta := r.s, &a.volume.world.Meta
+	_, published := meta.Lookup(keys.ClusterKey)
+	if generation := generationIn(meta); published && generation > s.generation {
+		s.unfollow()
+		s.generation, r.told.logged, s.address, a.volume.world = generation, 0, a, nil
+		s.remount()
+		r.follow(*meta)
+	}
+}
+
+// sharedDatabase implements wiring.Database.
+type sharedDatabase struct{ *database }
+
+// onVolume sends a request that runs a function as it lands.
+func (d sharedDatabase) onVolume(ctx context.Context, f func(*volume) bool) (bool, error) {
+	result := make(chan bool, 1)
+	if _, err := d.callAnd(ctx, core.Get(keys.ClusterKey), "", func() { result <- !d.address.down && f(d.address.volume) }); err != nil {
+		return false, err
+	}
+	return <-result, nil
+}
+
+func (d sharedDatabase) HasServed(ctx context.Context) (bool, error) {
+	return d.onVolume(ctx, func(v *volume) bool { return v.mark == v.name })
+}
+
+func (d sharedDatabase) HasMoved(ctx context.Context) (bool, error) {
+	return d.onVolume(ctx, func(v *volume) bool { return v.mark != v.name && v.mark != "" })
+}
+
+func (d sharedDatabase) IsKnownCopy(ctx context.Context) (bool, error) {
+	return d.onVolume(ctx, func(v *volume) bool { return v.mark == elsewhere })
+}
+
+// IsInUse is asked only about a copy that lacks nothing, which no run makes.
+func (sharedDatabase) IsInUse(context.Context, time.Duration) (bool, error) { return false, nil }
+
+func (d sharedDatabase) MarkPlace(ctx context.Context) error {
+	_, err := d.onVolume(ctx, func(v *volume) bool { v.mark = v.name; return true })
+	return err
+}
+
+func (d sharedDatabase) MarkCopy(ctx context.Context) error {
+	_, err := d.onVolume(ctx, func(v *volume) bool { v.mark = elsewhere; return true })
+	return err
+}
+
+// supervise runs nova serve at a node again and again, until ctx ends.
+func (r *run) supervise(ctx context.Context, n *node) {
+	for life := 1; ctx.Err() == nil; life++ {
+		p := r.newProcess(n, life)
+		p.kill = make(chan fault, 1)
+		if r.serveOnce(ctx, n, p) != nil {
+			sleep(ctx, 2*time.Second)
+		}
+		for sleep(ctx, 50*time.Millisecond); n.down.Load() && ctx.Err() == nil; {
+			sleep(ctx, 50*time.Millisecond)
+		}
+	}
+}
+
+// serveOnce is the life of one process. It returns an error if that has ended by itself.
+func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
+	life, end := context.WithCancel(ctx)
+	defer end()
+	p.lives.Store(true)
+	defer p.lives.Store(false)
+	go func() {
+		select {
+		case how := <-n.kill:
+			p.dead.Store(how == starKilled && !p.runs.Load())
+			p.kill <- how
+			end()
+		case <-life.Done():
+		}
+	}()
+	config := r.config(p)
+	r.s.locked(func() { p.address = n.address })
+	config.Meta = sharedDatabase{&database{s: r.s, net: r.net, p: p, address: p.address}}
+	server := wiring.Server{
+		Restore: r.shape.recovers, TakeOver: r.shape.takesOver, Shared: !r.shape.takesOver, Log: config.Log,
+		Connect: func(context.Context) (wiring.Connection, error) {
+			return wiring.Connection{Config: config, Name: "the database", Close: func() {}}, nil
+		},
+		RunRestore: func(ctx context.Context, c daemon.Config, o daemon.RestoreOptions) error {
+			return r.runRestore(ctx, n, c, o)
+		},
+		Serve: func(_ context.Context, c *daemon.Cluster) error {
+			c.Journal, c.Memory = r.turns, r.shape.memory()
+			p.waits.Store(nil)
+			p.runs.Store(true)
+			defer p.runs.Store(false)
+			r.star(ctx, n, p, c)
+			return p.ended
+		},
+		Unready: func(why string) { p.waits.Store(&why) },
+	}
+	err := server.Run(life)
+	if life.Err() != nil {
+		return nil
+	}
+	config.Log.Info("a server exits", "err", err)
+	r.s.locked(func() {
+		if err != nil && !p.address.volume.refusable {
+			r.s.say(fmt.Sprintf("server %s exits, and its state can pass: %v", p.name, err))
+		}
+	})
+	return err
+}
+
+// runRestore lets r.strikesRestorer hit a server that has begun its generation.
+func (r *run) runRestore(ctx context.Context, n *node, c daemon.Config, o daemon.RestoreOptions) error {
+	progress := o.Progress
+	o.Progress = func(report restore.Report) {
+		if progress(report); report.Phase == restore.Waiting {
+			if strike := r.strikesRestorer.Swap(nil); strike != nil {
+				(*strike)(n)
+			}
+		}
+	}
+	report, err := daemon.Restore(ctx, c, o)
+	c.Log.Info("a restore has ended", "generation", report.Generation, "err", err)
+	if len(report.Losses) > 0 {
+		r.s.blame(fmt.Sprintf("a restore reports losses: %q", report.Losses))
+	}
+	return err
+}
