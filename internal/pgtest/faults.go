@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"sync/atomic"
+	"time"
 )
 
 // FillDisk has the tables of rows and history fail as they do when they cannot grow.
@@ -25,7 +26,11 @@ func (s *Server) FillDisk() (free func()) {
 type Proxy struct {
 	URL     string
 	cutNext atomic.Bool
+	delay   atomic.Int64
 }
+
+// Delay adds a time to each round trip.
+func (p *Proxy) Delay(by time.Duration) { p.delay.Store(int64(by)) }
 
 // CutNextWrite drops the message that commits the next write. The server's end of that connection stays
 // open, whatever becomes of the client.
@@ -58,6 +63,7 @@ func (p *Proxy) relay(ctx context.Context, client net.Conn, to string) {
 	for buffer := make([]byte, 1<<16); err == nil; {
 		var n int
 		n, err = client.Read(buffer)
+		time.Sleep(time.Duration(p.delay.Load()))
 		call, whole := bytes.CutSuffix(buffer[:n], []byte(syncMessage))
 		if whole && bytes.Contains(call, []byte(".write(")) && p.cutNext.Swap(false) {
 			_, _ = server.Write(call)
