@@ -91,7 +91,7 @@ func (s *shipped) pod(name string) (c command) {
 	for _, v := range m.Containers[0].Env {
 		c.env = append(c.env, v.Name+"="+v.Value)
 	}
-	if c.args = m.Containers[0].Args; name != "serve" {
+	if c.args = m.Containers[0].Args; !strings.HasPrefix(name, "serve") {
 		c.env = append(s.settings("deploy/kubernetes/kustomization.yaml", " +- "), c.env...)
 	}
 	return c
@@ -197,6 +197,7 @@ func TestTheShippedFilesRun(t *testing.T) {
 	for name, serve := range map[string]func(*shipped) command{
 		"systemd":    func(s *shipped) command { return s.unit("serve", "docs/serve.md") },
 		"Kubernetes": func(s *shipped) command { return s.pod("serve") },
+		"a Deployment": func(s *shipped) command { return s.pod("serve-takeover") },
 		"Compose": func(s *shipped) command {
 			var file struct {
 				Services map[string]struct{ Command []string }
