@@ -39,10 +39,11 @@ func (g *Gate) readCluster(ctx context.Context, d *exec.Driver) clusterState {
 	return g.cluster
 }
 
-// isOwnGeneration reports whether the prefix is known not to have been emptied and restored.
+// isOwnGeneration reports whether the metastore is known to be neither restored since the process began,
+// nor the one from before a restore, whose stamp and term say nothing about this generation's log.
 func (g *Gate) isOwnGeneration(ctx context.Context, d *exec.Driver) bool {
 	reply := d.Do(ctx, core.Get(keys.GenerationKey))
-	if generation, err := format.DecodeNumber(reply.Val); err == nil && generation > uint64(g.Env.Generation) {
+	if generation, err := format.DecodeNumber(reply.Val); err == nil && generation != uint64(g.Env.Generation) {
 		g.refuse(ErrSuperseded)
 		return false
 	}

@@ -253,6 +253,20 @@ func TestALaterGenerationEndsTheProcess(t *testing.T) {
 	})
 }
 
+func TestAMetastoreOfAnEarlierGenerationEndsTheProcess(t *testing.T) {
+	withGate(t, format.Format2, nil, func(r *rig) {
+		r.write(core.Put(keys.GenerationKey, format.EncodeGeneration(2, format.Format2)))
+		restored := r.config()
+		restored.Env.Generation = 2
+		r.must(r.open(restored))
+		r.write(core.Put(keys.GenerationKey, format.EncodeGeneration(1, format.Format2)))
+		r.etcd.connection.Add(1)
+		r.driver.Do(r.Context(), core.Get("other"))
+		synctest.Wait()
+		r.expectErr(ErrSuperseded)
+	})
+}
+
 func TestAChangeComparesTheClustersRow(t *testing.T) {
 	restored := []core.Write{
 		core.Put(keys.ClusterKey, clusterRow(format.Format2)), core.Put(keys.GenerationKey, format.EncodeGeneration(2, format.Format2)),
