@@ -56,6 +56,10 @@ func (d *lateOutputs) Step(t core.Turn, e *core.Env) bool {
 				d.step = lateRestoreIntent
 			case plan.Failed:
 				d.step = lateReadRow
+			case plan.Corrupted: // Unless a ref names the object, a row does not decode, and nothing is known.
+				if d.step = lateReadRow; d.probe.Unreadable {
+					d.step = lateListUploads
+				}
 			default:
 				d.step = lateListUploads
 			}

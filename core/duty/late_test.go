@@ -131,3 +131,23 @@ func TestADeadObjectAtAWatchedKeyGetsItsIntentBack(t *testing.T) {
 		t.Errorf("intents %v, want one", intents)
 	}
 }
+
+// A probe that meets a damaged row has not shown that a ref names the object.
+func TestALateRowStaysWhileItsStreamDoesNotDecode(t *testing.T) {
+	l := newLab(t)
+	l.Dials.LateRows = 0
+	object := keys.Settled{Bucket: "b", Stream: 1}.WithIncarnation(keys.Incarnation{CreatedRev: 1})
+	l.PutRow(keys.Late(object), format.Intent{Store: "std", Condemned: true, CreatedRev: 1}.Encode())
+	l.PutRow(keys.Stream(1), "damaged")
+	tail, _ := format.EncodeTail(format.SettledObject, 1, []format.Chunk{{Stream: 1, Count: 1, Len: 1}})
+	var m lateOutputs
+	lateHost(l, m.Step, func(op *core.Op) (r core.Reply) {
+		if op.Kind == core.KReadTail {
+			r.Val, r.Size = "x"+tail, int64(1+len(tail))
+		}
+		return r
+	})
+	if rows := l.Keys("late/"); len(rows) != 1 {
+		t.Errorf("rows %v, want one", rows)
+	}
+}
