@@ -61,9 +61,7 @@ func (m *Trim) Step(t core.Turn, e *core.Env, id, to uint64) core.Verdict {
 			m.row, m.step = watermark.Version, trimRaiseWatermark
 			m.Watermark = watermark.Val
 		case trimRaiseWatermark:
-			if e.Dials.KeepsBackups() {
-				to = max(to, m.Watermark)
-			}
+			to = max(to, m.Watermark)
 			retry, v := m.commit(t, func() core.Op {
 				writes := []core.Write{core.If(m.stream.Version), core.If(m.row), core.Put(m.row.Key, format.EncodeNumber(to))}
 				if e.Dials.KeepsBackups() { // No slot records this trim.
