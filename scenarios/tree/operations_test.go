@@ -17,14 +17,15 @@ var destroyers = map[string][]string{
 	// it, and with its whole star by decommission; a settled object by the reap-check
 	// and the orphan duty. The absorb never trims. The late sweep repeats deletes of slots.
 	// Backups and the log go by the keeper, and what a restore has orphaned by its sweep.
-	// A misplaced settled object goes by the repair, once its copy in the home is checked.
-	"core.Delete": {"core/admin/move.go", "core/admin/sweep.go", "core/backup/prune.go", "core/backup/term.go", "core/duty/late_slots.go", "core/duty/orphan.go", "core/duty/reapcheck.go", "core/duty/trimcheck.go", "core/protocol/fence.go", "core/restore/sweep.go"},
+	// A misplaced settled object goes by the repair, once its copy in the home is checked. An incident
+	// file goes when newer ones take its place.
+	"core.Delete": {"core/admin/move.go", "core/admin/sweep.go", "core/backup/prune.go", "core/backup/term.go", "core/duty/late_slots.go", "core/duty/orphan.go", "core/duty/reapcheck.go", "core/duty/trimcheck.go", "core/incident/keep.go", "core/protocol/fence.go", "core/restore/sweep.go"},
 	"core.Abort":  {"core/duty/orphan.go", "core/protocol/publish.go", "core/restore/sweep.go"},
 	// A dead star's prefix, and the first slot of each chain: there is no periodic
 	// listing of settled objects.
 	// Backups list their own objects, and a restore lists the rest once. A settlement lists one
 	// page at the end of its chain. The read lease only recognises a listing.
-	"core.List": {"core/admin/repair.go", "core/admin/sweep.go", "core/backup/check.go", "core/backup/confirm.go", "core/backup/lease.go", "core/backup/objects.go", "core/backup/prune.go", "core/duty/late_slots.go", "core/internal/fanout/fanout.go", "core/protocol/beyond.go", "core/restore/chains.go", "core/restore/quick.go", "core/restore/replay.go", "core/restore/restore.go", "core/restore/sweep.go"},
+	"core.List": {"core/admin/repair.go", "core/admin/sweep.go", "core/backup/check.go", "core/backup/confirm.go", "core/backup/lease.go", "core/backup/objects.go", "core/backup/prune.go", "core/duty/late_slots.go", "core/incident/keep.go", "core/internal/fanout/fanout.go", "core/protocol/beyond.go", "core/restore/chains.go", "core/restore/quick.go", "core/restore/replay.go", "core/restore/restore.go", "core/restore/sweep.go"},
 	// Of exactly one key's uploads.
 	"core.ListUploads":      {"core/duty/late_outputs.go", "core/duty/orphan.go", "core/reclaim/reclaim.go"},
 	"core.ListUploadsUnder": {"core/restore/sweep.go"},
@@ -43,8 +44,8 @@ var kinds = map[string]string{"core.KDelete": "core.Delete", "core.KList": "core
 func TestWhoDestroysAndWhoLists(t *testing.T) {
 	found := map[string][]string{}
 	sources(t, func(file, pkg string, src []byte) {
-		if !strings.HasPrefix(pkg, "core/") || strings.HasSuffix(file, "_test.go") {
-			return
+		if !strings.HasPrefix(pkg, "core/") || pkg == "core/guard" || strings.HasSuffix(file, "_test.go") {
+			return // The guard recognises operations, and sends none.
 		}
 		f, err := parser.ParseFile(token.NewFileSet(), file, src, parser.SkipObjectResolution)
 		if err != nil {

@@ -1,0 +1,44 @@
+// Package guard judges each mutation of an auditor before it is sent, by what the same job has
+// read. It sees only effects, replies and the time. It imports only keys and encodings, so it shares
+// no decision with the machines that it judges.
+//
+// # Jobs
+//
+// A job is one lane of a drain: the effects whose paths begin with the same queue and lane. It ends
+// with the turn that leaves it nothing in flight. Its evidence is the replies that it got, and the
+// page of markers that its drain has read. The auditor's loops without a queue begin a job with
+// each page or listing.
+//
+// # Rules
+//
+//  1. A row is replaced only as it was read, and only if it is one that auditors write.
+//  2. An object that loses its ref gets a reap-check in the same transaction.
+//  3. Records lose their ref only below the watermark, or after a person has accepted their loss.
+//     The watermark passes only records that were seen expired.
+//  4. A new entry names an object whose bytes were checked, and which has the chunks that it
+//     replaces. A new span names a slot that a batch marker lists.
+//  5. An object is written under its intent, and a fence under the job's claim, both recently read.
+//  6. A settled object is deleted only if it was seen dead, under a ripe marker that says that an
+//     earlier job saw it dead, and that the backups cover. An object from before a restore also needs
+//     an intact copy of each live chunk.
+//  7. A marker says what the job saw, and grants a whole grace.
+//  8. A marker goes only with a successor, or when its work was seen done.
+//  9. A slot is deleted below rewritten, after the grace and once the backups cover it; or above
+//     the cut.
+//  10. A cursor passes only slots that were seen deleted, rewritten or listed, and the cut is a fence.
+//
+// A mutation needs evidence. Whatever the guard does not know or has forgotten leads to an
+// objection, and so does a panic of the guard itself.
+//
+// # What is trusted
+//
+// One job cannot show that a stored marker or cursor is true: rules 7 and 10 judge the jobs that
+// write them. The clock and the floor are trusted, as the machines trust them. Stars and operators'
+// commands are not judged.
+//
+// # Memory
+//
+// A job keeps the last page of refs that it has read of a stream, or in a settle rewrite the refs of
+// one output. Earlier pages are folded into ranges. A settle rewrite also keeps about 200 bytes for each
+// stream of its batches.
+package guard
