@@ -111,6 +111,7 @@
 //	aim.go, crashpoint.go    faults at one place, and the count of what was cut where
 //	themes.go, pairs.go      runs that keep one feature busy; faults that are aimed at other troubles
 //	request.go       what clients ask for, as data
+//	guard.go         the guard of production, as a second judge of the auditors
 //	laws.go, count.go, report.go       what comes of a run
 //	log.go           what happened, as text and as data
 //

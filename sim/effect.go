@@ -73,6 +73,7 @@ func (s *Sim) addEffect(p *Proc, sent *core.Effect, step uint32) {
 		sentAt: s.now, sentLine: s.lines, session: p.session, step: step, crashPoint: crashPoint, movableIndex: -1, inFlightIndex: len(p.inFlight)}
 	s.Choices.EffectSent(e)
 	p.inFlight = append(p.inFlight, e)
+	s.guardSent(e)
 	s.Laws.EffectSent(s, e)
 	s.Count.Ops[e.Op.Kind]++
 	s.countFullTxn(&e.Op)

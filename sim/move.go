@@ -136,6 +136,9 @@ func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 	}
 	if op.Mutates() {
 		s.landing = e
+		if s.stopsAtObjection && s.objection != nil && s.objection.effect == e {
+			s.failForObjection()
+		}
 		s.judgeChanges(op)
 		if held && s.breach != nil {
 			s.culprit = e
@@ -170,6 +173,7 @@ func (s *Sim) deliverReply(e *Effect) {
 	s.Count.Effects++
 	s.Count.Outcomes[e.Op.Kind][e.reply.Outcome]++
 	s.noteTrouble(e)
+	s.guardReplied(e)
 	if l, ok := s.Laws.(ReplyListener); ok {
 		l.ReplyDelivered(e, &e.reply)
 	}

@@ -7,6 +7,11 @@ import (
 
 // run makes the three phases of a run, one after the other: faulty, healed and still (doc.go).
 func (s *Sim) run() {
+	s.runPhases()
+	s.failForObjection()
+}
+
+func (s *Sim) runPhases() {
 	s.faulty = true
 	// The loop is bounded, because a run without processes delivers no replies.
 	for n := 0; s.breach == nil && !s.isFaultyPhaseOver() && n < 30*s.Config.Effects; n++ {

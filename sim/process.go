@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"nova/core"
+	"nova/core/guard"
 	"nova/core/law"
 	"nova/faults"
 	"nova/faults/boundaries"
@@ -23,6 +24,8 @@ type Proc struct {
 
 	root     core.Machine // nil: the process has ended
 	gate     Gate         // steps root; nil: there is none
+	guard    *guard.Guard // nil: the process has sent no effect of an auditor
+	resumed  bool         // in the middle of its life
 	exchange core.Exchange
 	queues   map[string]*requestQueue // by name
 	inFlight []*Effect                // sent, and no reply delivered yet
@@ -269,7 +272,7 @@ func (s *Sim) BeginIn(now core.Ms, stores core.Stores, w *world.World) {
 func (s *Sim) ResumeProcess(a Actor, name string, m core.Machine, inFlight []core.Effect) *Proc {
 	p := &Proc{Sim: s, Actor: a, queues: map[string]*requestQueue{}}
 	s.nameProcess(p)
-	p.Name = name
+	p.Name, p.resumed = name, true
 	p.Env = core.Env{Dials: s.Dials, Stores: s.Stores, Process: name, Generation: 1}
 	s.processes = append(s.processes, p)
 	s.running[a.Name()] = p

@@ -15,6 +15,7 @@ type Report struct {
 	Seed          uint64
 	Plan          faults.Plan
 	Breach        *law.Breach // nil: every law held
+	Objection     *law.Breach // the guard's first, which came no later than Breach; nil: none
 	Count         Count
 	Lines         int          // of the log
 	Sum           uint64       // the run's fingerprint: runs in which the same happens have the same
@@ -28,7 +29,11 @@ type Report struct {
 
 func (s *Sim) report() *Report {
 	s.Count.Runs = 1
-	return &Report{Seed: s.Seed, Plan: s.Plan, Breach: s.breach, Count: s.Count, Lines: s.lines, Sum: s.fingerprint, Duration: s.now - s.began, FaultsEndedAt: s.faultsEndedAt, Tape: s.tape.DrawnChoices(), StruckAims: s.struckAims, given: s.given}
+	var objection *law.Breach
+	if s.objection != nil {
+		objection = &s.objection.breach
+	}
+	return &Report{Seed: s.Seed, Plan: s.Plan, Breach: s.breach, Objection: objection, Count: s.Count, Lines: s.lines, Sum: s.fingerprint, Duration: s.now - s.began, FaultsEndedAt: s.faultsEndedAt, Tape: s.tape.DrawnChoices(), StruckAims: s.struckAims, given: s.given}
 }
 
 // Again returns the command that makes the run again.

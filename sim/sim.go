@@ -41,11 +41,12 @@ type Config struct {
 	// decides.
 	Chooser func(*Sim, Choices) Choices
 
-	Log    io.Writer    // gets a line for each event; may be nil
-	Watch  func(*Event) // gets each event as data, and must change nothing; may be nil
-	States *bool        // while true, Watch also gets the states of processes; nil: never
-	Cover  bool         // count crash points and rows of the crash table, even if no aim asks for them
-	NoLaws bool         // judge nothing: for benchmarks
+	Log     io.Writer    // gets a line for each event; may be nil
+	Watch   func(*Event) // gets each event as data, and must change nothing; may be nil
+	States  *bool        // while true, Watch also gets the states of processes; nil: never
+	Cover   bool         // count crash points and rows of the crash table, even if no aim asks for them
+	NoLaws  bool         // judge nothing: for benchmarks
+	NoGuard bool         // leave the guard out: see Auditor
 }
 
 // CastMember is an actor that a scene starts first.
@@ -96,6 +97,9 @@ type Sim struct {
 	now     core.Ms     // the true time; each process has a clock of its own
 	began   core.Ms     // the true time at the beginning of the run
 	breach  *law.Breach // ended the run; nil: every law holds so far
+
+	objection        *objection // nil: the guard has none
+	stopsAtObjection bool
 
 	movable       []*Effect // effects that can land now, or whose reply can be delivered now
 	unusedEffects []Effect  // memory for the next effects

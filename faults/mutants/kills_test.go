@@ -77,6 +77,7 @@ func TestPlantedAreKilled(t *testing.T) {
 		t.Logf("killed, but not at the seeds of faults/kills.txt: %v", stale)
 	}
 	t.Logf("%d mutants", len(bugs))
+	t.Run("guard", func(t *testing.T) { checkGuard(t, builds, results) })
 	t.Run("stories", func(t *testing.T) { checkStories(t, builds, results) })
 }
 

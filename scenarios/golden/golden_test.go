@@ -3,6 +3,7 @@
 package golden_test
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,6 +17,8 @@ import (
 	"nova/faults"
 	"nova/scenarios/script"
 )
+
+var noGuard = flag.Bool("no-guard", false, "judge by the scripts and the invariants alone")
 
 // TestCrashTable plays one script for each row of the specification's crash table.
 //
@@ -165,6 +168,7 @@ func playScripts(t *testing.T, pattern string) {
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(file, ".txt"), func(t *testing.T) {
 			s := script.New()
+			s.NoGuard = *noGuard
 			datadriven.RunTest(t, file, func(t *testing.T, d *datadriven.TestData) string {
 				out, err := s.Do(d.Cmd, arguments(d), strings.Split(d.Input, "\n"))
 				if err != nil {

@@ -15,16 +15,23 @@ import (
 
 // drainOf makes a root machine that drains one queue: in one pass, or for ever.
 func drainOf(q keys.Queue, forever bool) func(e *core.Env) core.Machine {
-	return func(e *core.Env) core.Machine {
-		d := &duty.Drains{}
-		return root(func(t core.Turn) bool {
-			if forever {
-				d.Step(t, e, q)
-				return false
-			}
-			return d.Pass(t, e, q)
-		})
+	return func(e *core.Env) core.Machine { return &drain{env: e, queue: q, forever: forever} }
+}
+
+type drain struct {
+	env     *core.Env
+	queue   keys.Queue
+	forever bool
+	drains  duty.Drains
+}
+
+// Step steps the drain.
+func (d *drain) Step(t core.Turn) bool {
+	if d.forever {
+		d.drains.Step(t, d.env, d.queue)
+		return false
 	}
+	return d.drains.Pass(t, d.env, d.queue)
 }
 
 func queueOf(name string) (keys.Queue, error) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"nova/core"
+	"nova/core/guard"
 	"nova/core/serve"
 	"nova/sim/world"
 )
@@ -17,6 +18,7 @@ type proc struct {
 	machine  core.Machine
 	star     *serve.Star // the machine, if the command star has started it
 	x        core.Exchange
+	guard    *guard.Guard // nil: the machine is no drain
 	pend     []*pending
 	session  string // "" where it could not be granted one
 	sessions int
@@ -77,6 +79,7 @@ func (s *Script) session(p *proc) {
 // takeTurn steps a machine, and takes the effects that it sends.
 func (s *Script) takeTurn(p *proc, t core.Turn) {
 	done := p.machine.Step(t)
+	s.guardTurn(p)
 	if !p.x.Consumed() {
 		s.fail("%s: the reply at %s found no call: a branch was dropped in flight", p.name, p.x.Event.Path)
 	}
@@ -290,6 +293,7 @@ func (s *Script) deliver(e *pending, r core.Reply) {
 	p.pend = slices.DeleteFunc(p.pend, func(x *pending) bool { return x == e })
 	e.dead = true
 	p.x.Now = s.now + p.skew
+	s.guardReply(e, &r)
 	s.takeTurn(p, p.x.Deliver(e.at, r))
 }
 

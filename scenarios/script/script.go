@@ -25,6 +25,8 @@ type Script struct {
 	Dials  core.Dials
 	Stores core.Stores
 	W      *world.World
+	// NoGuard leaves the auditors' guard out. Otherwise its objection fails the script.
+	NoGuard bool
 
 	now     core.Ms
 	judge   *law.Judge
@@ -186,7 +188,7 @@ func (s *Script) begin(w *world.World) {
 // Fork is a copy of what stands, without any process: sessions end when their
 // time comes. It is judged by all that has happened.
 func (s *Script) Fork() *Script {
-	f := &Script{Dials: s.Dials, Stores: s.Stores, now: s.now, said: s.now, silent: true, serial: s.serial, asked: s.asked}
+	f := &Script{Dials: s.Dials, Stores: s.Stores, now: s.now, said: s.now, silent: true, serial: s.serial, asked: s.asked, NoGuard: s.NoGuard}
 	f.begin(s.W.Clone())
 	f.clocks = s.clocks
 	f.judge.AllowSpread(f.clocks.Spread())

@@ -5,6 +5,7 @@ import (
 
 	"nova/core"
 	"nova/core/duty"
+	"nova/core/guard"
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/sim"
@@ -104,6 +105,14 @@ func (a *auditActor) Role(at core.Path) string {
 		return "auditor"
 	}
 	return keys.Queue(q).String()
+}
+
+// AuditorPath implements sim.Auditor.
+func (a *auditActor) AuditorPath(at core.Path) (core.Path, bool) {
+	if a.blind {
+		return guard.InQueue(blindQueues[at.Branch(0)-1], at, 1), true
+	}
+	return at, true
 }
 
 // blindQueues lists the queues of a blind auditor by branch, from branch 1 on.

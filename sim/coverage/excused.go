@@ -30,7 +30,7 @@ const (
 	settledOnly = NeverPassed + "this role checks settled objects, and a settled record never returns to a span"
 	tailOnly    = NeverPassed + "the check of a slot's copies reads tails"
 
-	onlyInTrials = "a reclaim only reads before its one transaction, so a crash is a failed request: trials fail each of them"
+	onlyInTrials = "the machine ends at a failed request as it would at a crash, and trials fail each of its requests"
 )
 
 // CrashPointExcuses lists the crash points at which no run need be cut, each with the reason. A

@@ -21,7 +21,7 @@ func (u UncutSide) String() string { return faults.AimAtSide(u.Point, u.Side).St
 
 // excuseForPoint returns the excuse of a crash point, and false if it has none.
 func excuseForPoint(p boundaries.CrashPoint) (why string, yes bool) {
-	if p.Role == "reclaim" {
+	if p.Role == "reclaim" || p.Role == "incident" {
 		return onlyInTrials, true
 	}
 	if why, yes = CrashPointExcuses[boundaries.All()[p.Boundary].Name]; !yes {

@@ -5,7 +5,7 @@
 //
 // Judge checks the invariants on the recorded writes of one or several journals, and a violation
 // can be turned into a record (package record) that needs no journal. PrintKey lists the turns of
-// one key.
+// one key. RecordOfIncident makes a record of an incident file (core/incident).
 //
 // From any turn of a journal, the simulator can also continue: with the machines as they
 // were, the world as far as the journal knows it, and faults of one's choice.
@@ -45,10 +45,12 @@
 // judged if a busy process's journal is left out. A write without a definite reply counts as landed
 // once a later reply shows it.
 //
+// The guard (core/guard) also judges each auditor's jobs. It needs only the turns of the job itself.
+//
 // --key lists the turns that read or write an object or a row, with their time, step and outcome. Part
 // of a key will do, with or without the leading zeros of its numbers. Given an object's whole key, the
-// list includes its intent, the refs that name it and the markers that watch it. Steps are named up to
-// the first divergence.
+// list includes its intent, the refs that were written or read with its name, and the markers that
+// watch it. Steps are named up to the first divergence.
 //
 // # Continuing in the simulator
 //

@@ -2,9 +2,11 @@ package replay
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -45,8 +47,8 @@ func (s *recorder) split(ahead core.Ms, change func(*transcript.Turn)) (dirs []s
 					r.Turn.Serial = serial
 					change(&r.Turn)
 				}
-				if role == transcript.Auditor {
-					r.Turn.Now += ahead
+				if role != transcript.Auditor {
+					r.Turn.Now -= ahead // An auditor's mutations hold times of its own clock, which the guard compares.
 				}
 				out = transcript.AppendFrame(out, r)
 				return nil
@@ -162,6 +164,47 @@ func TestALeakShowsWithoutTheBeginning(t *testing.T) {
 	s.drop(1)
 	if v, text := mustJudge(t, s.dir()); v.PartialFrom == nil || v.Violation == nil || v.Violation.Breach.Key != "std:"+key {
 		t.Errorf("want a leak of %s: %s", key, text)
+	}
+}
+
+// The journal begins when the object is settled. The guard needs only what the job was told.
+func TestALeakOfAnObjectOlderThanTheJournal(t *testing.T) {
+	s := recordStarAndAuditor(t)
+	s.run(60_000)
+	s.beginSegment()
+	for _, m := range s.live {
+		if m.begin.Role == transcript.Auditor {
+			s.state(m)
+		}
+	}
+	s.start(transcript.Begin{Role: transcript.Delete, Stream: 1})
+	s.run(60_000)
+	s.drop(3)
+	if v, text := mustJudge(t, s.dir()); v.Objection != nil {
+		t.Fatal(text)
+	}
+	var key string
+	turn := s.rewrite(func(r *transcript.Record) bool {
+		for i := range r.Turn.Out {
+			op := &r.Turn.Out[i].Op
+			op.Txn = slices.DeleteFunc(op.Txn, func(w core.Write) bool {
+				_, object, arms := strings.Cut(w.Version.Key, "data/")
+				if arms = arms && strings.HasPrefix(w.Version.Key, "due/reap/"); arms {
+					key = "data/" + object
+				}
+				return arms
+			})
+		}
+		return key != ""
+	})
+	v, text := mustJudge(t, s.dir())
+	if o := v.Objection; o == nil || o.Serial != turn || !strings.Contains(text, key+" loses its ref") {
+		t.Fatalf("want an objection to turn %d about %q: %s", turn, key, text)
+	}
+	var b strings.Builder
+	must(t, PrintKey(&b, []string{s.dir()}, 0, key))
+	if !regexp.MustCompile(fmt.Sprintf(`turn %d .*del ref/`, turn)).MatchString(b.String()) {
+		t.Errorf("turn %d has deleted the ref:\n%s", turn, &b)
 	}
 }
 

@@ -27,7 +27,8 @@ func PrintKey(w io.Writer, dirs []string, to uint64, key string) error {
 	if _, object, ok := strings.Cut(key, ":"); ok && (isSlotKey(object) || strings.HasPrefix(object, "data/")) {
 		key = object // A violation names the store too.
 	}
-	subject := story.NewSubject(key)
+	subject := keySubject{Subject: story.NewSubject(key)}
+	subject.findRefs(h)
 	effects := h.effects(func(e *effect) bool { return e.about(&subject) != "" })
 	if len(effects) == 0 {
 		return fmt.Errorf("no recorded turn reads or writes %q: %w", key, ErrNoSuchKey)
@@ -47,11 +48,41 @@ func PrintKey(w io.Writer, dirs []string, to uint64, key string) error {
 	return printLines(w, lines)
 }
 
+// keySubject is a key, and the versions of refs that were seen to name it.
+type keySubject struct {
+	story.Subject
+	refs map[core.Version]bool
+}
+
+func (s *keySubject) findRefs(h history) {
+	s.refs = map[core.Version]bool{}
+	add := func(key string, rev int64, val string) {
+		if relation, _ := s.RelationTo(key, val); relation >= story.Watches && strings.HasPrefix(key, "ref/") {
+			s.refs[core.Version{Key: key, Rev: rev}] = true
+		}
+	}
+	for _, e := range h.effects(func(e *effect) bool { return e.op.IsMeta() && e.reply.Outcome == core.OK }) {
+		for _, row := range e.rowsRead() {
+			add(row.Key, row.Rev, row.Val)
+		}
+		for _, w := range e.op.Txn {
+			if isPut(w) {
+				add(w.Version.Key, e.reply.Rev, w.Val)
+			}
+		}
+	}
+}
+
+// isReplacedBy reports whether a transaction compares a ref at a version that names the subject.
+func (s *keySubject) isReplacedBy(txn []core.Write, key string) bool {
+	return slices.ContainsFunc(txn, func(w core.Write) bool { return w.Verb == core.VIf && w.Version.Key == key && s.refs[w.Version] })
+}
+
 // about says what an effect does to a subject, or returns "".
-func (e *effect) about(s *story.Subject) string {
+func (e *effect) about(s *keySubject) string {
 	concerns := func(key, val string) bool {
 		relation, _ := s.RelationTo(key, val)
-		return relation >= story.Watches || strings.Contains(key, s.Key) || strings.Contains(story.ShortKey(key), s.Key)
+		return relation >= story.Watches || s.isReplacedBy(e.op.Txn, key) || strings.Contains(key, s.Key) || strings.Contains(story.ShortKey(key), s.Key)
 	}
 	var parts []string
 	switch op := &e.op; {

@@ -24,6 +24,7 @@ import (
 // needs no journal.
 const (
 	worldLine   = "world now=%d rev=%d whole=%t clients=%t"
+	guardLine   = "guard"
 	rowLine     = "row %+q rev=%d lease=%+q %+q"
 	objectLine  = "object %+q %+q exists=%t size=%d %+q"
 	uploadLine  = "upload %+q %+q %+q"
@@ -56,6 +57,9 @@ func (x *scene) origin() (lines []sim.OriginLine) {
 		lines = append(lines, sim.OriginLine{Group: group, Text: fmt.Sprintf(format, args...)})
 	}
 	add("", worldLine, x.result.Now, x.known.maxRev, x.options.Whole, x.options.Clients)
+	if x.guarded {
+		add("", guardLine)
+	}
 	for _, c := range x.live {
 		shape, state, pending := c.encode()
 		add("", machineLine, encodeBegin(c.begin), shape, state, pending)
@@ -100,6 +104,8 @@ func (x *scene) readLine(text string, dials *core.Dials) (err error) {
 	switch kind, _, _ := strings.Cut(text, " "); kind {
 	case "world":
 		scan(worldLine, &x.result.Now, &x.known.maxRev, &x.options.Whole, &x.options.Clients)
+	case guardLine:
+		x.guarded = true
 	case "row":
 		f := &rowFact{}
 		scan(rowLine, &f.row.Key, &f.row.Rev, &f.lease, &f.row.Val)

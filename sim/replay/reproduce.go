@@ -3,6 +3,7 @@ package replay
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 
 	"nova/core"
@@ -69,11 +70,7 @@ func (h history) sceneAt(line *timeline, serial uint64, also *life) (*scene, err
 	j.stopsAt = func(l *timeline, m *moment) bool { return l == line && m.serial > serial }
 	j.run()
 	x := newScene(ContinueOptions{From: serial, Whole: j.partialSince == nil}, &Continuation{Now: now}, j.known)
-	for key, f := range j.known.rows {
-		if f.lease != "" || isLeased(key) {
-			delete(j.known.rows, key)
-		}
-	}
+	j.known.dropLeased()
 	for _, l := range h {
 		for _, m := range l.machines {
 			serves := m.begin.Role == transcript.Auditor || m.begin.Role == transcript.Star
@@ -86,6 +83,11 @@ func (h history) sceneAt(line *timeline, serial uint64, also *life) (*scene, err
 		return nil, fmt.Errorf("go on from turn %d: %w", serial, ErrNoMachine)
 	}
 	return x, nil
+}
+
+// dropLeased forgets the rows that go when their processes crash.
+func (k *knowledge) dropLeased() {
+	maps.DeleteFunc(k.rows, func(key string, f *rowFact) bool { return f.lease != "" || isLeased(key) })
 }
 
 // isLeased reports whether a row goes with the session of its process.

@@ -27,6 +27,7 @@ type scene struct {
 	world   *world.World
 	stores  core.Stores
 	laws    *partialLaws
+	guarded bool // the run ends at the guard's first objection
 }
 
 func newScene(o ContinueOptions, result *Continuation, known *knowledge) *scene {
@@ -197,6 +198,9 @@ func (x *scene) pieceBody(p *core.Piece) world.Body {
 func (x *scene) start(s *sim.Sim) {
 	s.BeginIn(x.result.Now, x.stores, x.world)
 	s.Laws = x.laws
+	if x.guarded {
+		s.StopAtObjection()
+	}
 	s.ExpireSessionsAt(x.result.Now + s.Dials.SessionTTL)
 	asking := &clients{scene: x}
 	counts := map[transcript.Role]int{}
@@ -230,6 +234,11 @@ type actor struct {
 
 // Name returns a name that no other machine has.
 func (a *actor) Name() string { return a.name }
+
+// AuditorPath implements sim.Auditor.
+func (a *actor) AuditorPath(at core.Path) (core.Path, bool) {
+	return at, a.begin.Role == transcript.Auditor
+}
 
 // Floor returns the current revision. A journal has no backups, so they count as up to date.
 func (a *actor) Floor(p *sim.Proc) int64 { return p.Sim.World.Meta.Rev() }

@@ -19,6 +19,7 @@ type Verdict struct {
 	// nil. From there on, fewer invariants can be judged.
 	PartialFrom *Turn
 	Violation   *Violation // the first one, or nil
+	Objection   *Objection // the guard's first in any journal, or nil
 }
 
 // Turn names a turn of a journal.
@@ -49,6 +50,11 @@ func Judge(dirs []string, to uint64) (*Verdict, error) {
 		return nil, err
 	}
 	v := &Verdict{}
+	for i := 0; i < len(dirs) && v.Objection == nil; i++ {
+		if v.Objection, err = firstObjection(dirs[i], to); err != nil {
+			return nil, err
+		}
+	}
 	for _, env := range h.generations() {
 		j := newJudge(h, env)
 		j.run()
@@ -108,7 +114,13 @@ func (v *Verdict) Print(w io.Writer) error {
 			"  what   " + x.Breach.Text(),
 		}, x.Job.Lines(func(e *sim.Event) string { return fmt.Sprintf("  turn %d", e.Line) }))
 	}
-	return printLines(w, lines)
+	if v.Objection == nil {
+		return printLines(w, append(lines, "guard: it objects to no mutation of an auditor"))
+	}
+	if err := printLines(w, append(lines, "OBJECTION at "+v.Objection.String())); err != nil {
+		return err
+	}
+	return PrintIncident(w, &v.Objection.Incident)
 }
 
 // printLines prints lines that may hold names of streams and stars.

@@ -40,12 +40,17 @@ func Shrink(out io.Writer, path, into string, budget time.Duration, scene func(*
 	if err != nil {
 		return err
 	}
+	if into == "" {
+		into = strings.TrimSuffix(path, record.Ext) + ".shrunk" + record.Ext
+	}
+	return ShrinkRecord(out, rec, into, budget, scene)
+}
+
+// ShrinkRecord is Shrink for a record that has no file.
+func ShrinkRecord(out io.Writer, rec *record.Record, into string, budget time.Duration, scene func(*sim.Sim)) error {
 	small, _, runs, err := shrink.Shrink(rec, shrink.Options{Scene: scene, Budget: budget, Log: out})
 	if err != nil {
 		return err
-	}
-	if into == "" {
-		into = strings.TrimSuffix(path, record.Ext) + ".shrunk" + record.Ext
 	}
 	if err := os.WriteFile(into, small.Encode(), 0o666); err != nil {
 		return fmt.Errorf("write the record: %w", err)

@@ -28,6 +28,7 @@ type simFlags struct {
 	instant  bool
 	restores bool
 	bare     bool
+	noGuard  bool
 }
 
 func (s *simFlags) register(f *pflag.FlagSet) {
@@ -36,6 +37,7 @@ func (s *simFlags) register(f *pflag.FlagSet) {
 	f.IntVar(&s.effects, "effects", 0, "effects of a run before its faults stop (0: drawn)")
 	f.BoolVar(&s.restores, "restores", false, "lose the metastore or set it back several times in every run")
 	f.BoolVar(&s.bare, "no-backups", false, "keep no backups in any run, so that no delete waits for one")
+	f.BoolVar(&s.noGuard, "no-guard", false, "judge by the invariants alone, without the auditors' guard")
 	f.BoolVar(&s.instant, "instant", false, "end a run where its faults would stop: only immediate violations are found")
 }
 
@@ -45,7 +47,7 @@ const maxEffects = 1 << 24
 
 // config is the run of a seed.
 func (s *simFlags) config(seed uint64) (sim.Config, error) {
-	cfg := sim.Config{Seed: seed, Effects: s.effects, Instant: s.instant, Restores: s.restores, NoBackups: s.bare, Scene: clients.Nova}
+	cfg := sim.Config{Seed: seed, Effects: s.effects, Instant: s.instant, Restores: s.restores, NoBackups: s.bare, NoGuard: s.noGuard, Scene: clients.Nova}
 	if s.restores && s.bare {
 		return cfg, errors.New("--restores needs backups: leave --no-backups out")
 	}

@@ -128,10 +128,17 @@ func (r *recordingFlags) judge(out io.Writer, dirs []string) (holds bool, err er
 	if err != nil {
 		return false, err
 	}
-	if err := verdict.Print(out); err != nil || verdict.Violation == nil || r.record == "" {
-		return verdict.Violation == nil, err
+	holds = verdict.Violation == nil && verdict.Objection == nil
+	if err := verdict.Print(out); err != nil || holds || r.record == "" {
+		return holds, err
 	}
-	rec, err := verdict.Violation.Record()
+	var rec *record.Record
+	if verdict.Violation != nil {
+		rec, err = verdict.Violation.Record()
+	}
+	if rec == nil && verdict.Objection != nil {
+		rec, err = replay.RecordOfIncident(&verdict.Objection.Incident)
+	}
 	if errors.Is(err, replay.ErrNotReproduced) {
 		_, err = fmt.Fprintf(out, "no record: %v\n", err)
 	} else if err == nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"nova/cmd/internal/cli"
+	"nova/core/incident"
 	"nova/internal/human"
 	"nova/sim"
 	"nova/sim/html"
@@ -45,7 +46,9 @@ simulator, and writes a record that can be shrunk. Give the journals of all proc
 of a cluster together. --key lists the turns of one object or row. With --from it
 goes on from a turn in the simulator.
 
-It exits with 1 if an invariant is violated, or a machine diverges.`,
+With an incident file: prints it, and says whether this build repeats it.
+
+It exits with 1 if an invariant is violated, the guard objects, or a machine diverges.`,
 		Args: cli.Args(cobra.MinimumNArgs(1)),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, given []string) error {
 			out := c.OutOrStdout()
@@ -58,6 +61,9 @@ It exits with 1 if an invariant is violated, or a machine diverges.`,
 			}
 			if err := errors.Join(ofJournals.check(c, "a seed or a record"), canWrite("--html", page), canWrite("--picture", picture)); err != nil {
 				return err
+			}
+			if isIncident(given[0]) {
+				return replayIncident(c, given[0])
 			}
 			seed, err := human.ParseUint(given[0])
 			if err != nil {
@@ -171,7 +177,10 @@ func newSimShrink() *cobra.Command {
 		Short: "Shrink the record of a failing run, and summarise it",
 		Long: `Removes faults, actors, requests, restarts and reorderings from the record of a failing
 run, for as long as the same invariant is violated. It writes the smaller record, and
-prints the history of the affected object in at most 20 lines.`,
+prints the history of the affected object in at most 20 lines.
+
+FILE may also be an incident file of nova incident get. Use the build that wrote it: the
+record then fails until the bug is fixed, and is ready for scenarios/regress.`,
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, given []string) error {
 			out, path := c.OutOrStdout(), given[0]
@@ -198,8 +207,12 @@ prints the history of the affected object in at most 20 lines.`,
 			} else if err := ofSeeds.check(c, "a record"); err != nil {
 				return err
 			}
-			err := story.Shrink(out, path, into, budget, replay.Scene)
-			if errors.Is(err, shrink.ErrHolds) {
+			shrinkFile := story.Shrink
+			if isIncident(path) {
+				shrinkFile = shrinkIncident
+			}
+			err := shrinkFile(out, path, into, budget, replay.Scene)
+			if errors.Is(err, shrink.ErrHolds) || errors.Is(err, replay.ErrNotReproduced) || errors.Is(err, incident.ErrDamaged) {
 				return cli.Fail(c, err)
 			}
 			return err

@@ -115,6 +115,9 @@ func (o *simRun) describeViolation(c *sim.Config, r *sim.Report) string {
 		return fmt.Sprintf("seed %d violates invariant %d after %d effects: %s\nagain: %s\n or:   %s\n", c.Seed, r.Breach.Law, r.Count.Effects, r.Breach.What, repeatCommand(c, &r.Plan), r.Again())
 	}
 	text := fmt.Sprintf("broken: law=%d seed=%d effects=%d %s\n", r.Breach.Law, c.Seed, r.Count.Effects, strings.Join(strings.Fields(r.Breach.What), " "))
+	if r.Objection != nil {
+		text += fmt.Sprintf("  objection: %s\n", r.Objection.What)
+	}
 	if c.Plan != nil || c.At != (faults.Aim{}) {
 		text += fmt.Sprintf("  with the plan %q\n", r.Plan.String())
 	}

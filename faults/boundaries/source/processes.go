@@ -31,6 +31,7 @@ var otherMachines = map[string][]string{
 	"sweep":        {"restore.Sweep"},
 	"repair":       {"admin.Repair"},
 	"reclaim":      {"reclaim.Object"},
+	"incident":     {"incident.Keep"},
 	"scrub":        {"duty.RecordCheck", "duty.CopyCheck"},
 	"accept":       {"admin.AcceptLoss"},
 }

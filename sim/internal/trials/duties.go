@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/duty"
 	"nova/core/format"
+	"nova/core/guard"
 	"nova/core/keys"
 	"nova/sim/checks"
 )
@@ -26,7 +27,12 @@ func (t *trial) audit(queue keys.Queue, polls int) {
 	d.LateSweep, d.BackupEvery = 0, 0
 	auditor := duty.Auditor{Queues: duty.Only(queue)}
 	end := t.now + core.Ms(polls)*d.PollEvery
-	t.finish(func(turn core.Turn) bool { return auditor.Step(turn, &t.env) || turn.Now > end })
+	g := guard.New(&t.env, guard.Options{})
+	t.finish(func(turn core.Turn) bool {
+		done := auditor.Step(turn, &t.env)
+		t.sim.GuardTurn(g, turn.Exchange)
+		return done || turn.Now > end
+	})
 }
 
 func (t *trial) hasMarker(queue keys.Queue) bool {

@@ -13,6 +13,7 @@
 //	terms.go     backup.TakeTerm, with a copy of the metastore
 //	repair.go    admin.Repair, also as a process under the run's faults
 //	reclaim.go   reclaim.Object, and the orphan duty after it
+//	incident.go  incident.Keep
 //
 // Trials draw nothing from the run's tape: their choices follow from the dials and the stream's rows.
 //
@@ -86,6 +87,8 @@ func (all *Trials) round(id uint64, c *world.Change) {
 	kinds = append(kinds, costly[random.IntN(len(costly))])
 	if !spans {
 		kinds = append(kinds, (*trial).reclaim)
+	} else if all.rounds[spans] == 1 {
+		kinds = append(kinds, (*trial).incidents)
 	}
 	for _, try := range kinds {
 		if s.FoundBreach() != nil {

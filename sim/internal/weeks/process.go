@@ -39,6 +39,9 @@ func (p *process) Role(at core.Path) string {
 	return p.name
 }
 
+// AuditorPath implements sim.Auditor.
+func (p *process) AuditorPath(at core.Path) (core.Path, bool) { return at, p.name == "auditor" }
+
 // Gave counts what the star has acknowledged. A refusal ends the run.
 func (p *process) Gave(proc *sim.Proc, _, val string) {
 	answer, err := serve.DecodeAnswer(val)
