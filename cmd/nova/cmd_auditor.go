@@ -79,10 +79,11 @@ Give every process of a cluster the same buckets and settings.
 	return c
 }
 
-// budgetFlags bound an auditor's rates, and its fetch cache.
+// budgetFlags bound an auditor's rates, its fetch cache, and by its guard what it may change.
 type budgetFlags struct {
 	cacheMiB                      int64
 	rewriteMiB, requests, deletes float64 // a second
+	guard                         daemon.GuardMode
 }
 
 func (b *budgetFlags) register(f *pflag.FlagSet, cacheMiB int64, aboutCache string) {
@@ -90,6 +91,7 @@ func (b *budgetFlags) register(f *pflag.FlagSet, cacheMiB int64, aboutCache stri
 	f.Float64Var(&b.rewriteMiB, "rewrite-mib-per-second", 0, "maximum rate of rewrites, in MiB a second (0: no limit)")
 	f.Float64Var(&b.requests, "requests-per-second", 0, "maximum requests a second of the auditor to each bucket, deletes included (0: no limit)")
 	f.Float64Var(&b.deletes, "deletes-per-second", 1000, "maximum keys deleted a second in each bucket (0: no limit)")
+	registerGuard(f, &b.guard)
 }
 
 // apply checks the flags, and sets them in an auditor's configuration.
@@ -101,7 +103,7 @@ func (b *budgetFlags) apply(cfg *daemon.AuditorConfig) error {
 		return fmt.Errorf("--deletes-per-second is %g: give a rate, or 0 for no bound", b.deletes)
 	}
 	cfg.Cache, cfg.BytesPerSecond = b.cacheMiB<<20, b.rewriteMiB*(1<<20)
-	cfg.RequestsPerSecond, cfg.DeletesPerSecond = b.requests, b.deletes
+	cfg.RequestsPerSecond, cfg.DeletesPerSecond, cfg.Guard = b.requests, b.deletes, b.guard
 	return nil
 }
 

@@ -22,8 +22,8 @@ import (
 	"nova/prod/overview"
 )
 
-func devAuditor(id string) daemon.AuditorConfig {
-	return daemon.AuditorConfig{ID: id, Cache: 64 << 20, IdleBackupEvery: 30 * time.Second}
+func devAuditor(id string, guard daemon.GuardMode) daemon.AuditorConfig {
+	return daemon.AuditorConfig{ID: id, Cache: 64 << 20, IdleBackupEvery: 30 * time.Second, Guard: guard}
 }
 
 func newDev() *cobra.Command {
@@ -33,6 +33,7 @@ func newDev() *cobra.Command {
 	var memory memoryFlag
 	var prices *overview.Prices
 	var restores, acceptLoss bool
+	var guard daemon.GuardMode
 	c := &cobra.Command{
 		Use:   "dev [--data DIR]",
 		Short: "Run a cluster with embedded etcd and S3, for development",
@@ -73,7 +74,7 @@ The folder journal in --data records the last 64 MiB of activity, for nova sim r
 			shown.Prices = prices
 			r := roles{
 				stars:    []daemon.StarConfig{{ID: "dev-standard", Class: core.Standard}, {ID: "dev-express", Class: core.Express}},
-				auditors: []daemon.AuditorConfig{devAuditor("auditor-a"), devAuditor("auditor-b")},
+				auditors: []daemon.AuditorConfig{devAuditor("auditor-a", guard), devAuditor("auditor-b", guard)},
 				clients:  &clients, console: &shown, lost: stack.Lost(),
 				journal: journal.Config{Dir: filepath.Join(stack.Dir, demo.JournalDir), MaxBytes: demo.JournalCap},
 				beside: func(w *web, console *overview.Console, mux *http.ServeMux) error {
@@ -97,6 +98,7 @@ The folder journal in --data records the last 64 MiB of activity, for nova sim r
 	f.BoolVar(&restores, "restore", false, "rebuild the lost etcd of --data from its buckets first, as nova restore does")
 	f.BoolVar(&acceptLoss, "accept-loss", false, aboutAcceptLoss)
 	clients.register(f)
+	registerGuard(f, &guard)
 	prices = registerPrices(f)
 	f.StringVar(&cfg.EtcdAddr, "etcd-listen", "", "loopback address of etcd (none: a free port)")
 	f.StringVar(&cfg.S3Addr, "s3-listen", "", "loopback address of S3 (none: a free port)")

@@ -51,7 +51,7 @@ func command(t *testing.T, args ...string) *exec.Cmd {
 
 func TestEveryCommandExplainsItself(t *testing.T) {
 	for _, c := range [][]string{
-		nil, {"demo"}, {"dev"}, {"init"}, {"star"}, {"auditor"}, {"cache"}, {"verify"}, {"reclaim"}, {"node"}, {"node", "ls"}, {"node", "decommission"}, {"parked"}, {"parked", "ls"}, {"parked", "retry"}, {"lost"}, {"lost", "ls"}, {"lost", "accept"}, {"bucket"}, {"bucket", "ls"}, {"bucket", "retire"}, {"bucket", "repair"}, {"sim"}, {"sim", "run"}, {"sim", "replay"}, {"sim", "shrink"}, {"sim", "mutants"},
+		nil, {"demo"}, {"dev"}, {"init"}, {"star"}, {"auditor"}, {"cache"}, {"verify"}, {"reclaim"}, {"incident"}, {"incident", "ls"}, {"incident", "get"}, {"node"}, {"node", "ls"}, {"node", "decommission"}, {"parked"}, {"parked", "ls"}, {"parked", "retry"}, {"lost"}, {"lost", "ls"}, {"lost", "accept"}, {"bucket"}, {"bucket", "ls"}, {"bucket", "retire"}, {"bucket", "repair"}, {"sim"}, {"sim", "run"}, {"sim", "replay"}, {"sim", "shrink"}, {"sim", "mutants"},
 		{"stream"}, {"stream", "create"}, {"stream", "ls"}, {"stream", "append"}, {"stream", "read"}, {"stream", "trim"}, {"stream", "delete"},
 	} {
 		code, out, errs := nova(t, "", append(c, "--help")...)

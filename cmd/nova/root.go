@@ -36,7 +36,7 @@ func newRoot() *cobra.Command {
 		return fromEnvironment(c, given)
 	}
 	root.SetUsageTemplate(root.UsageTemplate() + aboutVariables)
-	root.AddCommand(newInit(), newUpgrade(), newBackup(), newRestore(), newStream(), newBasin(), newCopy(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newBucket(), newParked(), newLost(), newVerify(), newReclaim(), newVersion())
+	root.AddCommand(newInit(), newUpgrade(), newBackup(), newRestore(), newStream(), newBasin(), newCopy(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newBucket(), newParked(), newLost(), newVerify(), newReclaim(), newIncident(), newVersion())
 	root.AddCommand(untilStopped(newServe()), untilStopped(newStar()), untilStopped(newAuditor()), untilStopped(newCache()))
 	addDataFlag(root)
 	addAliases(root)

@@ -76,6 +76,12 @@ groups:
         annotations:
           summary: "A scrub has found {{ $value }} violations of the invariants"
           runbook: docs/alerts/NovaInvariantViolated.md
+      - alert: NovaGuardObjects
+        expr: max(max_over_time(nova_auditor_guard_jobs[10m])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "An auditor's guard keeps objecting to a write or delete: this is a bug in Nova"
+          runbook: docs/alerts/NovaGuardObjects.md
       # The latest forecast counts: a process that has just started has not seen the usual peak yet.
       - alert: NovaEtcdFilling
         expr: >-

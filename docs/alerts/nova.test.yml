@@ -93,6 +93,18 @@ tests:
             exp_annotations: {summary: "A scrub has found 3 violations of the invariants", runbook: docs/alerts/NovaInvariantViolated.md}
       - {eval_time: 70m, alertname: NovaInvariantViolated, exp_alerts: *violated}
       - {eval_time: 75m, alertname: NovaInvariantViolated}
+  # The guard objects to a job. Its auditor restarts and objects again. Then a fixed build takes over.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_auditor_guard_jobs{instance="a"}', values: '0 0 1x4 0x3 1x9 0x15'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: NovaGuardObjects}
+      - eval_time: 9m
+        alertname: NovaGuardObjects
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: "An auditor's guard keeps objecting to a write or delete: this is a bug in Nova", runbook: docs/alerts/NovaGuardObjects.md}
+      - {eval_time: 32m, alertname: NovaGuardObjects}
   # etcd grows at 40% (normal), rests at 60%, grows at 60%, and rests at 77%. Its compaction has stopped.
   - interval: 1m
     input_series:

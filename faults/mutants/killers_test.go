@@ -32,7 +32,7 @@ func (c *checks) survives(ctx context.Context, i int, k killer) error {
 	case byModel:
 		return c.model(ctx, i, k.name)
 	case byScript:
-		return c.test(ctx, i, goldenScripts, `Test\w+/`+k.name, nil)
+		return c.test(ctx, i, goldenScripts, `Test\w+/`+k.name, []string{"-no-guard"})
 	case byHost:
 		return c.hostSeeds(ctx, i, k.seeds)
 	case byTest:
@@ -44,7 +44,7 @@ func (c *checks) survives(ctx context.Context, i int, k killer) error {
 // hostSeeds runs seeds of the host until one fails under mutant i.
 func (c *checks) hostSeeds(ctx context.Context, i int, seeds []string) (err error) {
 	for _, seed := range seeds {
-		if err = c.test(ctx, i, seededHost, "TestTheHostKeepsItsWord", []string{"-runs=1", "-first=" + seed}); err == nil {
+		if err = c.test(ctx, i, seededHost, "TestTheHostKeepsItsWord", []string{"-runs=1", "-first=" + seed, "-no-guard"}); err == nil {
 			break
 		}
 	}

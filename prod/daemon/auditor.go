@@ -36,7 +36,8 @@ type AuditorConfig struct {
 	DeletesPerSecond float64
 	// IdleBackupEvery replaces Dials.BackupEvery while the auditors have no work; 0 never does.
 	IdleBackupEvery time.Duration
-	Tally           *Tally // may be shared; nil makes one
+	Guard           GuardMode // "" is GuardRefuses
+	Tally           *Tally    // may be shared; nil makes one
 }
 
 // Auditor runs the eight duties in this process.
@@ -127,11 +128,17 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		})
 		watch.Go(func() { c.keepBackups(watching, a.host, a.diary, cfg.IdleBackupEvery, log) })
 		watch.Go(func() { pauses.keep(watching, c, log) })
+		var guarded *auditorGuard
+		if cfg.Guard != GuardOff {
+			guarded = c.newGuard(cfg.Guard, a, log)
+			watch.Go(func() { guarded.writeIncidents(watching) })
+		}
 		defer watch.Wait()
 		defer stop()
 		a.err = a.host.acrossReconnections(ctx, func() error {
 			m := &duty.Auditor{}
-			return c.runMachine(ctx, a.host, transcript.Begin{Role: transcript.Auditor, Queues: m.Queues}, m, func(t core.Turn) bool { return m.Step(t, &a.host.env) })
+			root := transcript.Root(m, func(t core.Turn) bool { return m.Step(t, &a.host.env) })
+			return c.runGuarded(ctx, a.host, transcript.Begin{Role: transcript.Auditor, Queues: m.Queues}, root, guarded.forMachine())
 		})
 	}()
 	return a, nil

@@ -8,6 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/transcript"
+	"nova/prod/exec"
 	"nova/prod/journal"
 )
 
@@ -16,14 +17,19 @@ import (
 // with the host's environment must boot the very same one, for that is what a
 // replay of the journal does.
 func (c *Cluster) runMachine(ctx context.Context, h *host, b transcript.Begin, state any, step func(core.Turn) bool) error {
+	return c.runGuarded(ctx, h, b, transcript.Root(state, step), nil)
+}
+
+// runGuarded is runMachine under a guard; nil is none.
+func (c *Cluster) runGuarded(ctx context.Context, h *host, b transcript.Begin, m transcript.Machine, g exec.Guard) error {
 	ctx, cancel := c.forMachine(ctx)
 	defer cancel()
-	m := transcript.Root(state, step)
-	if c.Journal == nil {
-		return h.driver.Run(ctx, m)
+	var witness exec.Witness
+	if c.Journal != nil {
+		b.Env = h.env
+		witness = c.Journal.Begin(b, m.State())
 	}
-	b.Env = h.env
-	return h.driver.RunWithWitness(ctx, m, c.Journal.Begin(b, state))
+	return h.driver.RunGuarded(ctx, m, witness, g)
 }
 
 // journalMetrics say how the journal fares, if there is one.

@@ -80,6 +80,9 @@ func Metrics(t *Tally, cl *Cluster) (http.Handler, error) {
 	if err := dutyMetrics(m, t); err != nil {
 		return nil, err
 	}
+	if err := guardMetrics(m, t); err != nil {
+		return nil, err
+	}
 	if cl != nil {
 		if cl.ReportUsage(); cl.usage != nil {
 			registry.MustRegister(cl.usage)

@@ -14,6 +14,8 @@ type Tally struct {
 	notes    [core.NoteKinds]atomic.Int64
 	duties   [keys.Queues]dutyTally
 	measures measures
+
+	objections, objectedJobs atomic.Int64 // of the guards
 }
 
 type dutyTally struct{ runs, backoffs, parked atomic.Int64 }

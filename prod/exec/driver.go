@@ -76,6 +76,7 @@ func (d *Driver) Close() {
 type machineRun struct {
 	driver   *Driver
 	witness  Witness // or nil
+	guard    Guard   // or nil
 	ctx      context.Context
 	exchange core.Exchange
 	machine  core.Machine
@@ -95,7 +96,12 @@ func (d *Driver) Run(ctx context.Context, m core.Machine) error {
 }
 
 // RunWithWitness is Run, with a witness that sees every turn; nil is none.
-func (d *Driver) RunWithWitness(ctx context.Context, m core.Machine, w Witness) (err error) {
+func (d *Driver) RunWithWitness(ctx context.Context, m core.Machine, w Witness) error {
+	return d.RunGuarded(ctx, m, w, nil)
+}
+
+// RunGuarded is RunWithWitness, with a guard that may withhold effects; nil is none.
+func (d *Driver) RunGuarded(ctx context.Context, m core.Machine, w Witness, g Guard) (err error) {
 	if w != nil {
 		defer func() { w.Ended(err) }()
 	}
@@ -103,7 +109,7 @@ func (d *Driver) RunWithWitness(ctx context.Context, m core.Machine, w Witness) 
 	var effects sync.WaitGroup
 	defer effects.Wait()
 	defer cancel()
-	r := &machineRun{driver: d, witness: w, ctx: ctx, machine: m, pending: map[core.Path]core.Kind{}, events: make(chan core.Event, 64)}
+	r := &machineRun{driver: d, witness: w, guard: g, ctx: ctx, machine: m, pending: map[core.Path]core.Kind{}, events: make(chan core.Event, 64)}
 	if d.options.Joins != nil {
 		r.joined = d.withJoiner(ctx, &effects)
 	}
@@ -120,6 +126,9 @@ func (d *Driver) RunWithWitness(ctx context.Context, m core.Machine, w Witness) 
 				continue
 			}
 			delete(r.pending, ev.Path)
+			if g != nil {
+				g.Replied(ev.Path, &ev.Reply)
+			}
 			r.exchange.Now = d.options.Now()
 			if err := r.takeTurn(r.exchange.Deliver(ev.Path, ev.Reply), false, &effects); err != nil {
 				return err
@@ -145,7 +154,7 @@ func (r *machineRun) takeTurn(t core.Turn, first bool, effects *sync.WaitGroup) 
 			return fmt.Errorf("%w: %s and %s are both in flight at %s", ErrBrokenMachine, k, e.Op.Kind, e.Path)
 		}
 		r.pending[e.Path] = e.Op.Kind
-		if !r.answerAtOnce(&e, effects) {
+		if !r.withhold(&e, effects) && !r.answerAtOnce(&e, effects) {
 			r.startEffect(e, effects)
 		}
 	}

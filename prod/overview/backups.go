@@ -74,6 +74,9 @@ const failsFor = core.Ms(60_000)
 func (s *Status) judgeTasks(works []daemon.Work) {
 	for _, w := range works {
 		runs := slices.ContainsFunc(s.Auditors, func(a Auditor) bool { return a.Name == w.Process })
+		if runs {
+			s.judgeObjections(&w)
+		}
 		for _, f := range w.Failures {
 			if runs && s.At-f.Since >= failsFor {
 				s.Reasons = append(s.Reasons, fmt.Sprintf("%s: %s. This began %s, and the log of auditor %s has the cause", f.What, f.Why, ago(f.Since, s.At), w.Process))

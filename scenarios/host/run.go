@@ -52,6 +52,7 @@ type run struct {
 	dials core.Dials
 	shape shape
 	bytes float64 // a second, that pass through each auditor at most
+	guard daemon.GuardMode
 	s     *stores
 	net   *network
 	s3    *door
@@ -211,7 +212,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 		roles.Stars = append(roles.Stars, daemon.StarConfig{ID: name + "-" + class.String(), Class: class, Batch: r.shape.batch})
 	}
 	if r.shape.servers > 0 {
-		roles.Auditors = []daemon.AuditorConfig{r.shape.auditorConfig(n.name, r.bytes)}
+		roles.Auditors = []daemon.AuditorConfig{r.auditorConfig(n.name)}
 	}
 	roles.Listen = func(api *http.ServeMux) (string, error) {
 		d := newDoor(p)
@@ -242,7 +243,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 // auditor is the life of an auditor's process.
 func (r *run) auditor(ctx context.Context, n *node, _ *process, c *daemon.Cluster) {
 	parts := wiring.New(c.Log)
-	r.live(ctx, n, c, parts, wiring.Roles{Auditors: []daemon.AuditorConfig{r.shape.auditorConfig(n.name, r.bytes)}})
+	r.live(ctx, n, c, parts, wiring.Roles{Auditors: []daemon.AuditorConfig{r.auditorConfig(n.name)}})
 	for _, a := range parts.Auditors {
 		if err := a.Err(); err != nil && !r.refusesMetastore(err) {
 			r.s.blame("an auditor has ended: " + err.Error())
@@ -267,6 +268,11 @@ func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *wirin
 	if _, err := parts.Start(life, c, roles); err != nil && life.Err() == nil {
 		r.s.blame(fmt.Sprintf("process %s did not start: %v", n.name, err))
 	}
+	defer func() {
+		if jobs := parts.Tally.Objections(); jobs > 0 {
+			r.s.blame(fmt.Sprintf("the guard of %s has objected to %d jobs, which the log names", p.name, jobs))
+		}
+	}()
 	p.ended = parts.Wait(life, nil)
 	r.log.Info("a process ends", "process", n.name, "err", p.ended)
 	stop()

@@ -36,9 +36,9 @@ func (d *badDisk) ReadAt(b []byte, off int64) (int, error) {
 func (*badDisk) Close() error { return nil }
 
 // auditorConfig gives the auditors of some runs a fetch cache that holds only a few slots.
-func (s *shape) auditorConfig(name string, bytesPerSecond float64) daemon.AuditorConfig {
-	c := daemon.AuditorConfig{ID: name, Cache: 8 << 20, BytesPerSecond: bytesPerSecond}
-	if s.staging {
+func (r *run) auditorConfig(name string) daemon.AuditorConfig {
+	c := daemon.AuditorConfig{ID: name, Cache: 8 << 20, BytesPerSecond: r.bytes, Guard: r.guard}
+	if r.shape.staging {
 		disk := &badDisk{}
 		c.Cache, c.StagingFile, c.StagingBytes = 16<<10, disk, int64(len(disk.bytes))
 	}

@@ -41,7 +41,8 @@ type Diary struct {
 	streams []format.Stream          // taken apart since the last entry
 	names   map[uint64]format.Stream // of streams that are being taken apart
 
-	failures []Failure
+	failures   []Failure
+	objections Objections
 
 	// Only the goroutine that writes uses these.
 	page    int // of the ring, that is being written; 0: not known yet
@@ -213,7 +214,7 @@ func (d *Diary) write(ctx context.Context) {
 		return
 	}
 	now := d.now()
-	work := Work{Process: d.Process, At: now, Duties: map[string]DutyWork{}, Failures: slices.Clone(d.failures)}
+	work := Work{Process: d.Process, At: now, Duties: map[string]DutyWork{}, Failures: slices.Clone(d.failures), Objections: d.objections}
 	for q := range d.work {
 		if d.work[q].LastDone != 0 || d.work[q].Failed != 0 || d.work[q].Oldest != 0 || d.work[q].Growth != (Growth{}) {
 			work.Duties[keys.Queue(q).String()] = d.work[q].at(now)

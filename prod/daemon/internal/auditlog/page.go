@@ -21,7 +21,8 @@ type Work struct {
 	At      core.Ms             `json:"at_ms"`
 	Duties  map[string]DutyWork `json:"duties"`
 
-	Failures []Failure `json:"failures,omitempty"`
+	Failures   []Failure  `json:"failures,omitempty"`
+	Objections Objections `json:"objections,omitzero"`
 }
 
 // DutyWork is how one duty of one auditor fares.

@@ -1,0 +1,121 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"nova/core/incident"
+	"nova/internal/human"
+	"nova/prod/daemon"
+	"nova/prod/overview"
+)
+
+// registerGuard adds --guard.
+func registerGuard(f *pflag.FlagSet, mode *daemon.GuardMode) {
+	*mode = daemon.GuardRefuses
+	f.Var((*guardFlag)(mode), "guard", "what to do with an auditor's write or delete that its own reads do not justify: refuse, report or off")
+}
+
+type guardFlag daemon.GuardMode
+
+func (g *guardFlag) String() string { return string(*g) }
+func (g *guardFlag) Type() string   { return "string" }
+
+func (g *guardFlag) Set(text string) error {
+	if !slices.Contains([]daemon.GuardMode{daemon.GuardRefuses, daemon.GuardReports, daemon.GuardOff}, daemon.GuardMode(text)) {
+		return errors.New("give refuse, report or off")
+	}
+	*g = guardFlag(text)
+	return nil
+}
+
+func newIncident() *cobra.Command {
+	c := &cobra.Command{
+		Use: "incident", Short: "List and save the evidence of jobs that the auditors' guard has refused", Args: args(cobra.NoArgs),
+		Long: fmt.Sprintf(`Each auditor has a guard, which refuses a write or delete that the job's own reads do not
+justify. If it objects to the same job twice, the auditor writes an incident file into the
+bucket. The file has what the job has read: rows, keys and names, but no record data. The
+newest %d are kept. nova sim shrink turns one into a test.`, incident.Kept),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	var output string
+	get := incidentCommand("get [NAME]", "Save an incident file, by default the newest", cobra.MaximumNArgs(1),
+		func(out io.Writer, files []daemon.IncidentFile, names []string) error {
+			return saveIncident(out, files, names, output)
+		})
+	get.Flags().StringVarP(&output, "output", "o", "", "the file to write, or - for standard output (default: its name, in this directory)")
+	c.AddCommand(incidentCommand("ls", "List the incident files", cobra.NoArgs, printIncidents), get)
+	return c
+}
+
+func incidentCommand(use, short string, takes cobra.PositionalArgs, do func(io.Writer, []daemon.IncidentFile, []string) error) *cobra.Command {
+	var cl clusterFlags
+	var logs logFlags
+	c := &cobra.Command{
+		Use: use, Short: short, Args: args(takes),
+		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
+			return cl.withCluster(ctx, c, &logs, nil, func(on *cluster, _ *slog.Logger) error {
+				files, err := on.IncidentFiles(ctx)
+				if err != nil {
+					return err
+				}
+				return do(c.OutOrStdout(), files, given)
+			})
+		}),
+	}
+	cl.register(c.Flags())
+	logs.register(c.Flags(), "warn")
+	return c
+}
+
+func printIncidents(out io.Writer, files []daemon.IncidentFile, _ []string) error {
+	if len(files) == 0 {
+		_, err := fmt.Fprintln(out, "there is no incident file")
+		return err
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "NAME\tWRITTEN\tBUILD\tOBJECTION")
+	for _, file := range files {
+		name := human.EscapeLine(file.Name)
+		if f, err := incident.Decode(file.Bytes); err != nil {
+			fmt.Fprintf(w, "%s\t-\t-\tit is damaged, or of a newer release\n", name)
+		} else {
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", name, overview.Moment(f.Objection.At), human.EscapeLine(f.Build), human.EscapeLine(f.Objection.String()))
+		}
+	}
+	return w.Flush()
+}
+
+func saveIncident(out io.Writer, files []daemon.IncidentFile, names []string, path string) error {
+	if len(files) == 0 {
+		return errors.New("there is no incident file: an auditor writes one when its guard objects to a job twice")
+	}
+	i := len(files) - 1
+	if len(names) > 0 {
+		if i = slices.IndexFunc(files, func(f daemon.IncidentFile) bool { return f.Name == names[0] }); i < 0 {
+			return fmt.Errorf("there is no incident file %q: nova incident ls lists them", names[0])
+		}
+	}
+	switch path {
+	case "-":
+		_, err := io.WriteString(out, files[i].Bytes)
+		return err
+	case "":
+		path = filepath.Base(files[i].Name)
+	}
+	if err := os.WriteFile(path, []byte(files[i].Bytes), 0o600); err != nil {
+		return fmt.Errorf("save the incident file: %w: give another --output, or - for standard output", err)
+	}
+	_, err := fmt.Fprintf(out, "saved %s\n", human.EscapeLine(path))
+	return err
+}

@@ -1,0 +1,171 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+	"golang.org/x/time/rate"
+
+	"nova/core"
+	"nova/core/guard"
+	"nova/core/incident"
+	"nova/prod/daemon/internal/auditlog"
+	"nova/prod/exec"
+)
+
+// GuardMode says what an auditor does with a mutation to which its guard objects (core/guard).
+type GuardMode string
+
+// The modes. The zero value is GuardRefuses.
+const (
+	GuardRefuses GuardMode = "refuse" // it is not sent, and the job is repeated later
+	GuardReports GuardMode = "report" // it is sent, and reported
+	GuardOff     GuardMode = "off"    // nothing is judged
+)
+
+// auditorGuard is the guard of an auditor, and tells the operator of its objections.
+type auditorGuard struct {
+	guard   *guard.Guard
+	refuses bool
+	cluster *Cluster
+	host    *host
+	diary   *auditlog.Diary
+	log     *slog.Logger
+	logs    *rate.Limiter
+	changes uint64                // of the guard, as they were published
+	toWrite chan *guard.Objection // one that finds it full comes again with the job's next attempt
+
+	mu      sync.Mutex
+	lasting []guard.Objection
+	written incident.Written
+}
+
+func (c *Cluster) newGuard(mode GuardMode, a *Auditor, log *slog.Logger) *auditorGuard {
+	return &auditorGuard{
+		guard: guard.New(&a.host.env, guard.Options{Reports: mode == GuardReports}), refuses: mode != GuardReports,
+		cluster: c, host: a.host, diary: a.diary, log: log, logs: rate.NewLimiter(rate.Every(10*time.Second), 10),
+		toWrite: make(chan *guard.Objection, 1), written: incident.Written{},
+	}
+}
+
+// forMachine returns the guard of a machine that begins.
+func (g *auditorGuard) forMachine() exec.Guard {
+	if g == nil {
+		return nil
+	}
+	g.guard.Restart()
+	return g
+}
+
+// Replied implements exec.Guard.
+func (g *auditorGuard) Replied(at core.Path, r *core.Reply) { g.hear(g.guard.Replied(at, r)) }
+
+// Sent implements exec.Guard.
+func (g *auditorGuard) Sent(now core.Ms, e *core.Effect) (core.Reply, bool) {
+	o := g.guard.Sent(now, e.Path, &e.Op)
+	g.hear(o)
+	if o == nil || !g.refuses {
+		return core.Reply{}, false
+	}
+	return o.Answer(), true
+}
+
+// hear takes the guard's answer, which is usually nil.
+func (g *auditorGuard) hear(o *guard.Objection) {
+	if changes := g.guard.Changes(); changes != g.changes {
+		g.changes = changes
+		g.publish(func() { g.setLasting(g.guard.Lasting()) })
+	}
+	if o == nil || o.Times == 0 {
+		return
+	}
+	g.host.tally.objections.Add(1)
+	if g.logs.Allow() {
+		level := slog.LevelWarn
+		if o.Lasting {
+			level = slog.LevelError
+		}
+		g.log.Log(context.Background(), level, "the guard objects to a job's mutation", "job", o.Job, "rule", o.Rule, "why", o.Why, "attempts", o.Times, "refused", g.refuses)
+	}
+	if o.Evidence != nil {
+		select {
+		case g.toWrite <- o:
+		default:
+		}
+	}
+}
+
+func (g *auditorGuard) setLasting(all []guard.Objection) {
+	g.host.tally.objectedJobs.Add(int64(len(all) - len(g.lasting)))
+	g.lasting = all
+}
+
+// shownJobs is how many jobs with a lasting objection an auditor names.
+const shownJobs = 3
+
+// publish makes a change, and gives the audit log the objections as they are then.
+func (g *auditorGuard) publish(change func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	change()
+	all := auditlog.Objections{Jobs: len(g.lasting), Refused: g.refuses && len(g.lasting) > 0}
+	for i := range g.lasting[:min(len(g.lasting), shownJobs)] {
+		o := &g.lasting[i]
+		all.First = append(all.First, auditlog.Objection{Text: o.String(), Incident: g.written.NameFor(o)})
+	}
+	g.diary.SetObjections(all)
+}
+
+// writeIncidents writes incident files until ctx ends. It alone changes written.
+func (g *auditorGuard) writeIncidents(ctx context.Context) {
+	defer g.publish(func() { g.setLasting(nil) })
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case o := <-g.toWrite:
+			if g.written.Wants(o) {
+				g.writeIncident(ctx, o)
+			}
+		}
+	}
+}
+
+func (g *auditorGuard) writeIncident(ctx context.Context, o *guard.Objection) {
+	file := incident.File{Build: ThisBuild().String(), Env: g.host.env, Objection: *o}
+	name, text := incident.Name(o), file.Encode()
+	var keep incident.Keep
+	v, err := g.cluster.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict { return keep.Step(t, e, name, text) })
+	if err != nil || v != core.Done {
+		g.log.Warn("the bucket has not taken an incident file: the job's next attempt writes another", "job", o.Job, "err", err)
+		return
+	}
+	g.log.Info("an incident file is written: nova incident get saves it", "name", name, "job", o.Job)
+	g.publish(func() { g.written.Add(o) })
+}
+
+// Objections is how many attempts of jobs have met an objection of the guard.
+func (t *Tally) Objections() int64 { return t.objections.Load() }
+
+func guardMetrics(m metric.Meter, t *Tally) error {
+	observe := func(of func() int64) metric.Int64ObservableOption {
+		return metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
+			o.Observe(of())
+			return nil
+		})
+	}
+	_, err := m.Int64ObservableCounter("nova.auditor.guard.objections", observe(t.objections.Load),
+		metric.WithDescription("attempts of jobs to whose mutations the guard has objected"))
+	if err == nil {
+		_, err = m.Int64ObservableGauge("nova.auditor.guard.jobs", observe(t.objectedJobs.Load),
+			metric.WithDescription("jobs to which the guard has objected twice, and that have not succeeded since"))
+	}
+	if err != nil {
+		return fmt.Errorf("make the metrics of the guard: %w", err)
+	}
+	return nil
+}
