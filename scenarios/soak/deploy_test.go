@@ -195,8 +195,8 @@ func TestTheShippedFilesRun(t *testing.T) {
 		}
 	})
 	for name, serve := range map[string]func(*shipped) command{
-		"systemd":    func(s *shipped) command { return s.unit("serve", "docs/serve.md") },
-		"Kubernetes": func(s *shipped) command { return s.pod("serve") },
+		"systemd":      func(s *shipped) command { return s.unit("serve", "docs/serve.md") },
+		"Kubernetes":   func(s *shipped) command { return s.pod("serve") },
 		"a Deployment": func(s *shipped) command { return s.pod("serve-takeover") },
 		"Compose": func(s *shipped) command {
 			var file struct {
