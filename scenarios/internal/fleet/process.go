@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -27,6 +28,7 @@ type Process struct {
 	fleet      *Fleet
 	args       []string
 	metricsURL string
+	probe      string // that answers once the process is ready; "": /readyz
 	proxy      *proxy
 	child      *child.Process
 }
@@ -84,7 +86,7 @@ func (f *Fleet) freeAddress() string {
 
 // Start starts a stopped process with a binary, and waits until it is ready. If the process exits
 // instead, the error has the end of its log.
-func (p *Process) Start(nova novabin.Binary) error { return p.start(nova, "/readyz") }
+func (p *Process) Start(nova novabin.Binary) error { return p.start(nova, cmp.Or(p.probe, "/readyz")) }
 
 func (p *Process) start(nova novabin.Binary, probe string) error {
 	log, err := os.OpenFile(p.LogFile(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
