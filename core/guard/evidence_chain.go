@@ -1,8 +1,6 @@
 package guard
 
 import (
-	"strings"
-
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -139,16 +137,19 @@ func (c *chain) slotOf(key string) (uint64, bool) {
 }
 
 // learnFence notes whether a settlement has met a fence. A settlement reads thousands of slots, so only
-// their sizes are compared, and the bytes of those that may be fences.
+// their sizes are compared, and the trailers of those that may be fences.
 func (c *chain) learnFence(op *core.Op, r *core.Reply) {
 	slot, ok := c.slotOf(op.Key)
 	if !ok || op.Kind == core.KReadRange || r.Outcome != core.OK && r.Outcome != core.OutOfRange && r.Outcome != core.Damaged {
 		return
 	}
-	fence := format.EncodeFence(c.star, c.epoch, slot)
+	isFence := r.Outcome == core.OK && op.Kind == core.KCreate
+	if r.Size == int64(len(format.EncodeFence(c.star, c.epoch, slot))) {
+		tail, err := format.ParseTail(r.Val, r.Size)
+		isFence = isFence || err == nil && tail.Kind == format.FenceObject
+	}
 	switch {
-	case r.Outcome == core.OK && op.Kind == core.KCreate,
-		r.Size == int64(len(fence)) && len(r.Val) >= format.TrailerSize && strings.HasSuffix(fence, r.Val):
+	case isFence:
 		c.fenced.add(slot, slot+1)
 	case op.Kind == core.KReadTail && c.head.State >= format.ChainCut && slot >= c.head.Cut:
 		set(&c.noFence, op.Obj(), true)
