@@ -83,15 +83,17 @@ func printIncidents(out io.Writer, files []daemon.IncidentFile, _ []string) erro
 		_, err := fmt.Fprintln(out, "there is no incident file")
 		return err
 	}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tWRITTEN\tBUILD\tOBJECTION")
+	table := "NAME\tWRITTEN\tBUILD\tOBJECTION\n"
 	for _, file := range files {
-		name := human.EscapeLine(file.Name)
-		if f, err := incident.Decode(file.Bytes); err != nil {
-			fmt.Fprintf(w, "%s\t-\t-\tit is damaged, or of a newer release\n", name)
-		} else {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", name, overview.Moment(f.Objection.At), human.EscapeLine(f.Build), human.EscapeLine(f.Objection.String()))
+		about := "-\t-\tit is damaged, or of a newer release"
+		if f, err := incident.Decode(file.Bytes); err == nil {
+			about = fmt.Sprintf("%s\t%s\t%s", overview.Moment(f.Objection.At), human.EscapeLine(f.Build), human.EscapeLine(f.Objection.String()))
 		}
+		table += human.EscapeLine(file.Name) + "\t" + about + "\n"
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	if _, err := io.WriteString(w, table); err != nil {
+		return err
 	}
 	return w.Flush()
 }

@@ -58,7 +58,7 @@ func TestMain(m *testing.M) {
 	if scratch, err = os.MkdirTemp("", "nova-incident-"); err != nil {
 		panic(err)
 	}
-	defer os.RemoveAll(scratch)
+	defer func() { _ = os.RemoveAll(scratch) }() // What stays is among the temporary files.
 	m.Run()
 }
 
