@@ -55,7 +55,7 @@ func measureTakeovers(b *testing.B, f *fleet.Fleet, server *fleet.Process, progr
 	offer(b, server.URL, streams.Creates())
 	offer(b, server.URL, streams.FirstAppends())
 	results := samples{}
-	replace := func(unit string, end func()) {
+	replace := func(how string, end func()) {
 		failed := make(chan error)
 		go func() {
 			_, err := fleet.Unary{Clients: 500, Rate: 1000, For: time.Hour, Request: streams.Append(1, 100)}.Run(server.URL)
@@ -75,12 +75,13 @@ func measureTakeovers(b *testing.B, f *fleet.Fleet, server *fleet.Process, progr
 		offer(b, server.URL, fleet.Unary{Clients: 1, Count: 1, Request: func(i int) fleet.Request {
 			return fleet.Request{Method: http.MethodGet, Path: streams.Records(i) + "?seq_num=0"}
 		}})
-		results.add(unit, time.Since(began).Seconds())
+		results.add(how+"-s", time.Since(began).Seconds())
+		results.add(how+"-cpu-s", f.ProcessorTime(server.PID()).Seconds())
 	}
 	for b.Loop() {
-		replace("killed-s", server.Kill)
+		replace("killed", server.Kill)
 	}
-	replace("stopped-s", server.Stop)
+	replace("stopped", server.Stop)
 	b.Log(results)
 	results.report(b)
 }
