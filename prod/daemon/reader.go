@@ -57,28 +57,18 @@ func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page 
 	end := from + limit
 	tries := 0
 	planned := uint64(planChunks) // records: each may be a chunk of its own
-	ofClient := page != (Page{})
-	reuse := ofClient
 	for next = from; next < end; {
 		if taken := next - from; taken < page.Records {
 			planned = min(planned, page.Records-taken)
 		}
-		var p serve.ReadPlan
-		if reuse {
-			p, reuse = s.keptPlan(ctx, id, next, min(end-next, planned))
-		}
-		if !reuse {
-			if p, err = s.planRead(ctx, id, next, min(end-next, planned)); err != nil {
-				return next, err
-			}
-			if ofClient {
-				s.reader.Plans.Keep(id, &p)
-			}
+		p, err := s.planRead(ctx, id, next, min(end-next, planned))
+		if err != nil {
+			return next, err
 		}
 		if p.Next <= next {
 			return next, nil
 		}
-		if ofClient {
+		if page != (Page{}) { // Only clients read pages. A scrub or an export should not cause rewrites.
 			s.scattered.Read(id, p.Extents)
 		}
 		planned = max(planChunks, planChunks*((p.Next-next)/uint64(max(1, len(p.Extents)))))
@@ -89,27 +79,13 @@ func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page 
 		next = at
 		switch r := Reason(err); {
 		case err == nil || r == serve.Expired: // a new plan
-		case reuse && (r == serve.Missing || r == serve.Damaged): // The refs may name a better copy by now.
 		case r == serve.Undecided && tries < scan.Tries:
 			s.Pause(ctx)
 		default:
 			return next, fmt.Errorf("read stream %d: %w", id, err)
 		}
-		reuse = false
 	}
 	return next, nil
-}
-
-// keptPlan returns a recent plan, if the stream's present rows still allow the read. That takes one
-// request to the metastore instead of three. A new plan reports why they do not.
-func (s *Session) keptPlan(ctx context.Context, id, from, limit uint64) (_ serve.ReadPlan, ok bool) {
-	p, ok := s.reader.Plans.Find(id, from, limit, s.c.now())
-	if !ok {
-		return p, false
-	}
-	info, err := s.Info(ctx, id)
-	p.MaxAge = info.Stream.MaxAge
-	return p, err == nil && !info.Stream.Deleted && from >= info.First
 }
 
 // Seek returns where a read by time begins: every record below is trimmed, or older than the

@@ -162,12 +162,10 @@ func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purp
 		ctx, cancel = context.WithTimeout(ctx, s.openTimeout())
 		defer cancel()
 	}
-	var early *earlyTail
 	if k := s.cached(at); k != nil {
 		if open, err := s.openKnown(ctx, at, k, purpose); open != nil || err != nil {
 			return open, err
 		}
-		early = s.askTailEarly(ctx, k)
 	} else if open, err := s.openNew(ctx, at, purpose); open != nil || err != nil {
 		return open, err
 	}
@@ -186,7 +184,6 @@ func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purp
 		}
 		return nil, err
 	}
-	open.early = early
 	return open, nil
 }
 

@@ -29,8 +29,6 @@ type stream struct {
 	unabsorbed []serve.Extent
 	// tail is what Open has found for a request that asks for nothing else.
 	tail *s2.Position
-	// early is what Open has asked, until the first tail is found.
-	early *earlyTail
 	// told is the last result of Tail, until a Read. That goes by it if it is for a page.
 	told *s2.Position
 	// awaited is the record of the last Await, until the next Read.
@@ -121,7 +119,6 @@ func (s *stream) askTail(ctx context.Context) (s2.Position, error) {
 		return end, nil
 	}
 	tail, err := s.findTail(ctx)
-	s.early = nil
 	if err != nil {
 		return s2.Position{}, s.tell(err, front.ToRead, "ask for the tail of")
 	}
@@ -132,7 +129,7 @@ func (s *stream) askLeader(ctx context.Context) (serve.Tail, error) {
 	if err := s.checkLeader(ctx, s.known); err != nil {
 		return serve.Tail{}, err
 	}
-	tail, err := s.askStar(ctx)
+	tail, err := s.star.Tail(ctx, s.known.id)
 	if errors.Is(err, daemon.ErrUndecided) && s.hasMissedAMove() { // The star has closed.
 		return tail, errMoved
 	}

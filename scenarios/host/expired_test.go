@@ -147,8 +147,8 @@ func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
 	})
 }
 
-// The first read leaves a plan, which is still valid at the second.
-func TestAKeptPlanHidesExpiredRecords(t *testing.T) {
+// The first read leaves the chunks in the cache.
+func TestAPageThatIsReadAgainHidesExpiredRecords(t *testing.T) {
 	withReader(t, 7_000, func(r *run, session *daemon.Session, id uint64, _ *atomic.Int64) {
 		r.s.space(false)
 		defer r.s.space(true)

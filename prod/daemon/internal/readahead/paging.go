@@ -94,7 +94,6 @@ func (r *Reader) prefetch(ctx context.Context, stream, from, limit uint64, room 
 	if err != nil {
 		return from
 	}
-	r.Plans.Keep(stream, &p)
 	rest := p.Extents
 	if n := slices.IndexFunc(rest, func(x serve.Extent) bool {
 		room -= x.Len + extentOverhead

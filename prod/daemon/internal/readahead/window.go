@@ -38,7 +38,6 @@ const (
 type Reader struct {
 	Memory *budget.Pool // for chunks that are being fetched, or in a client's hands
 	Cache  *Cache
-	Plans  Plans
 	// Plan plans a read of at most limit records.
 	Plan func(ctx context.Context, stream, from, limit uint64) (serve.ReadPlan, error)
 	// Fetch gets the bytes of extents of a plan that may be used until a time. With an error
