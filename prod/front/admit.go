@@ -22,9 +22,6 @@ const shedPause = 250 * time.Millisecond
 // admit refuses the requests of another cluster's servers. If this process stops or cannot work, it
 // makes clients give up their connections, which a balancer would keep.
 func (h *handler) admit(w http.ResponseWriter, r *http.Request) error {
-	if h.Roster == nil {
-		return nil
-	}
 	if wasForwarded(r) {
 		if err := h.Roster.Admit(r.Context(), r.Header); err != nil {
 			h.strangers.Do(func() { h.Log.Warn("a forwarded request is refused", "from", r.RemoteAddr, "err", err) })
@@ -62,7 +59,7 @@ func senderRepeats(r *http.Request) bool {
 // explainUnknownToken names this server in the refusal of a token that others may accept.
 func (h *handler) explainUnknownToken(r *http.Request, err error) error {
 	refusal, ok := errors.AsType[*s2.Error](err)
-	if !ok || refusal.Code != s2.CodeAuthn || h.Roster == nil || bearer(r) == "" || errors.As(err, new(*s2.LinesError)) {
+	if !ok || refusal.Code != s2.CodeAuthn || bearer(r) == "" || errors.As(err, new(*s2.LinesError)) {
 		return err
 	}
 	switch view := h.Roster.View(); {

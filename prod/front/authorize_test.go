@@ -53,6 +53,7 @@ func TestAFollowerOutlastsOnlyAShortOutageOfEtcd(t *testing.T) {
 				}
 				w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/v1/streams/x/records?wait=60", nil)
 				r.Header = http.Header{"S2-Basin": {basin}, "Authorization": {"Bearer " + p.token}}
+				r.Header.Set("Nova-Forwarded", "1") // One try: the client's own server would check the token again.
 				front.New(front.Config{Service: p}).ServeHTTP(w, r)
 				if long := outage == time.Hour; long && (w.Code != 502 || time.Since(p.from) > 4*time.Second) || !long && w.Code != 200 {
 					t.Errorf("an outage of %v from %v on: after %v: %d %s", outage, begin, time.Since(p.from), w.Code, w.Body)

@@ -41,8 +41,8 @@ type Config struct {
 	Location string
 	// Headers, unless nil, counts each request header that begins with S2- and is not known.
 	Headers interface{ CountUnknownHeader() }
-	// Roster, unless nil, has the processes of the cluster; package wiring sets it. Only they may
-	// forward requests then, and a request goes on when its stream moves.
+	// Roster has the processes of the cluster, which alone may forward requests; package wiring sets
+	// it. nil: anybody may.
 	Roster *roster.Roster
 }
 
@@ -97,7 +97,7 @@ func newHandler(c Config) *handler {
 	if c.Stars == nil {
 		c.Stars = newStars()
 	}
-	c.Location = cmp.Or(c.Location, DefaultLocation)
+	c.Location, c.Roster = cmp.Or(c.Location, DefaultLocation), cmp.Or(c.Roster, roster.Solitary())
 	return &handler{
 		Config: c, heartbeat: func() time.Duration { return 5*time.Second + rand.N(10*time.Second) },
 		unknown: unknownHeaders{logged: map[string]bool{}}, refusals: newRefusalLimiter(),

@@ -115,6 +115,7 @@ func TestLongLinesWaitUntilTheirLeaderReads(t *testing.T) {
 			service, stars := serviceWith(t, "y"), front.StarTransport(nil).(*http.Transport)
 			service.Elsewhere, stars.DialContext = func(front.Address) string { return leader.URL }, leader.dial
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/streams/x/records", lines)
+			r.ProtoMajor = 2 // Over HTTP/1 the server discards the body after a refusal.
 			r.Header.Set("S2-Basin", basin)
 			r.Header.Set("Content-Type", s2.Text.ContentType())
 			got := httptest.NewRecorder()

@@ -62,9 +62,6 @@ func (t *tries) await(h *handler, r *http.Request) bool {
 
 // repeating serves a request that has one short answer, and whose body has been read.
 func (h *handler) repeating(w http.ResponseWriter, r *http.Request, serve route) error {
-	if h.Roster == nil {
-		return serve(w, r)
-	}
 	for t := (tries{}); ; forgetStream(w.Header()) {
 		err := serve(w, t.begin(r))
 		if !didNothing(err) || !t.await(h, r) {
@@ -90,13 +87,12 @@ func didNothing(err error) bool {
 // server that the client has reached reports it.
 func (h *handler) isHandover(r *http.Request, err error) bool {
 	inTry := roster.HasRoute(r.Context())
-	return h.Roster != nil && (s2.HasCode(err, s2.CodeServerDraining) || didNothing(err) && (inTry || senderRepeats(r) || h.Ending.Err() != nil))
+	return s2.HasCode(err, s2.CodeServerDraining) || didNothing(err) && (inTry || senderRepeats(r) || h.Ending.Err() != nil)
 }
 
 // countOutcome counts a success, or a client that has waited in vain. logFailure counts the refusals.
 func (h *handler) countOutcome(ctx context.Context, began time.Time, err error) {
 	switch {
-	case h.Roster == nil:
 	case err == nil:
 		h.Roster.CountServed()
 	case ctx.Err() != nil && time.Since(began) >= tooLate:
@@ -106,11 +102,7 @@ func (h *handler) countOutcome(ctx context.Context, began time.Time, err error) 
 
 // identify says who forwards a request, to whom, and why.
 func (h *handler) identify(out *http.Request, to string) {
-	out.Header.Set(forwardedHeader, roster.Anonymous)
 	out.Header.Del(assignedHeader)
-	if h.Roster == nil {
-		return
-	}
 	h.Roster.Identify(out, to)
 	h.Roster.CountForward()
 	if roster.RouteOf(out.Context()).Assigns {
@@ -124,9 +116,6 @@ const maxRefusal = 8 << 10
 // takeRefusal returns the error of an answer after which the request can be repeated. It leaves any
 // other answer as it is.
 func (h *handler) takeRefusal(ctx context.Context, w http.ResponseWriter, answer *http.Response) error {
-	if h.Roster == nil {
-		return nil
-	}
 	if err := h.Roster.CheckAnswer(answer); err != nil {
 		return s2.Errorf(s2.CodeHotServer, "%v: ask again", err)
 	}

@@ -11,7 +11,7 @@ import (
 // appendAcrossLeaders serves a session or a body of lines for a stream that may move meanwhile. After
 // hot_server no batch is appended that was not acknowledged, so the next try begins with the first of them.
 func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, m s2.Media, serve route) error {
-	if h.Roster == nil || r.Body == http.NoBody {
+	if r.Body == http.NoBody {
 		return h.repeating(w, r, serve)
 	}
 	body := newReplay(r.Body, &h.replayed, m == s2.Session && r.Header.Get("Content-Encoding") == "" && !wasForwarded(r))

@@ -26,7 +26,7 @@ var errReadMoved = s2.Errorf(s2.CodeHotServer, "the stream has just moved to ano
 // then lost its leader. It returns the error that is left to report.
 func (d *reading) handOn(w http.ResponseWriter, r *http.Request, m s2.Media, began time.Time, err error) error {
 	moved := didNothing(err) || errors.Is(err, errLeaderClosing)
-	resumes := d.h.Roster != nil && (!wasForwarded(r) || senderRepeats(r))
+	resumes := !wasForwarded(r) || senderRepeats(r)
 	delivered := d.positioned && d.gathered == 0 // The client has every record below d.next.
 	if !moved || !resumes || !delivered || d.complete || !d.out.started() && !d.ask.Follows() {
 		return err
@@ -78,7 +78,7 @@ func takeRest(r *http.Request, header http.Header) *http.Request {
 func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) error {
 	var t tries
 	e, err := s2.AnswerEncoding(r.Header)
-	if h.Roster == nil || err != nil || wasForwarded(r) {
+	if err != nil || wasForwarded(r) {
 		return h.read(w, t.begin(r))
 	}
 	out := &readAnswer{continued: continued{ResponseWriter: w}, media: e.Media, whole: true}

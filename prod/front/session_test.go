@@ -184,6 +184,17 @@ func TestReadSessions(t *testing.T) {
 	}
 }
 
+// readInBackground stands in for the buffers of a socket, which a pipe lacks.
+func readInBackground(body io.Reader) io.ReadCloser {
+	r, w := io.Pipe()
+	go func() {
+		all, err := io.ReadAll(body)
+		_, _ = w.Write(all) // An error means that the test has closed r.
+		w.CloseWithError(err)
+	}()
+	return r
+}
+
 // Whoever is served for long hears of the end of the process, and of what is in.
 func TestTheProcessEnds(t *testing.T) {
 	t.Parallel()
@@ -193,6 +204,7 @@ func TestTheProcessEnds(t *testing.T) {
 			s := serveOverPipes(t, front.Config{Service: serviceWith(t, "x"), Ending: ending})
 			a, r := s.session(set, "POST", "x/records"), s.session(set, "GET", "x/records?seq_num=0")
 			events := s.send("GET", "/streams/x/records?seq_num=0", "", "Accept", "text/event-stream")
+			r.answer.Body, events.Body = readInBackground(r.answer.Body), readInBackground(events.Body) // Cleanups close them.
 			a.send(batch("in"))
 			a.acked(0)
 			end()

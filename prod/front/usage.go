@@ -84,7 +84,7 @@ func (h *handler) countFailure(r *http.Request, status int, err error) {
 		h.Usage.CountFailure()
 	}
 	silent := strings.Contains(err.Error(), budget.ErrRecalled.Error()) // An s2.Error keeps only the text of its cause.
-	if failed && !silent && h.Roster != nil && r.Context().Err() == nil {
+	if failed && !silent && r.Context().Err() == nil {
 		h.Roster.CountFailure(err)
 	}
 }

@@ -60,7 +60,8 @@ func (s *Service) awaitMove(ctx context.Context, k *known) error {
 		return nil
 	}
 	_, _, err := s.route(ctx, k, true)
-	if to, ok := errors.AsType[*front.Elsewhere](err); ok && s.Roster != nil && to.URL != s.Roster.View().Self.URL {
+	self := s.Roster.View().Self.URL // "" in a solitary roster: any URL may be this server's.
+	if to, ok := errors.AsType[*front.Elsewhere](err); ok && self != "" && to.URL != self {
 		return err
 	}
 	roster.RouteOf(ctx).Assigns = false

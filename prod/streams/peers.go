@@ -160,7 +160,7 @@ func (s *Service) Gone(ctx context.Context, url string) bool {
 	s.peers.mu.Lock()
 	left := err == nil && !s.peers.left[url].IsZero()
 	s.peers.mu.Unlock()
-	if !left || s.Roster == nil || s.Roster.Refresh(ctx) != nil {
+	if !left || s.Roster.Refresh(ctx) != nil {
 		return left
 	}
 	view := s.Roster.View()
@@ -169,9 +169,6 @@ func (s *Service) Gone(ctx context.Context, url string) bool {
 }
 
 func (s *Service) isUnreached(url string) bool {
-	if s.Roster == nil {
-		return false
-	}
 	view := s.Roster.View()
 	server := view.At(url)
 	return server != nil && !view.Reaches(server)

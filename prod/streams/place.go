@@ -95,7 +95,7 @@ func (s *Service) spreads(view *roster.View) bool {
 
 // places reports whether a stream without a leader may be sent to another server.
 func (s *Service) places(ctx context.Context) bool {
-	if s.Roster == nil || roster.RouteOf(ctx).Assigned {
+	if roster.RouteOf(ctx).Assigned {
 		return false
 	}
 	view := s.Roster.View()

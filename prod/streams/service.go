@@ -38,7 +38,7 @@ type Service struct {
 	// Limits says when appends that wait for the rows of their streams are an overload.
 	Limits daemon.BatchLimits
 
-	// Roster, unless nil, has the servers over which streams are spread.
+	// Roster has the servers over which streams are spread.
 	Roster *roster.Roster
 	// Together sends every stream without a leader to the oldest server instead.
 	Together bool
@@ -69,7 +69,7 @@ var _ front.Service = (*Service)(nil)
 
 // New makes a service.
 func New(session *daemon.Session, star func(core.Class) *daemon.Star) *Service {
-	s := &Service{Session: session, Star: star, known: map[front.Address]*known{}, marked: make(chan struct{}, 1)}
+	s := &Service{Session: session, Star: star, Roster: roster.Solitary(), known: map[front.Address]*known{}, marked: make(chan struct{}, 1)}
 	s.tokens = access.NewCache(tokenSource{s})
 	s.peers = peers{reading: make(chan struct{}, 1), open: map[chain]bool{}, ended: map[string]ending{}, left: map[string]time.Time{}}
 	s.notices.Store(&noticeCopy{})
@@ -157,7 +157,7 @@ func (s *Service) forget(at front.Address) {
 
 // Open finds a stream, and has a star of this process lead it.
 func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
-	if purpose == front.ToAppend && s.Roster != nil && len(s.Roster.View().Self.Failing) > 0 {
+	if purpose == front.ToAppend && len(s.Roster.View().Self.Failing) > 0 {
 		var cancel context.CancelFunc // The lookup may wait for a bucket that another server reaches.
 		ctx, cancel = context.WithTimeout(ctx, s.openTimeout())
 		defer cancel()

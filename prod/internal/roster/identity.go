@@ -36,6 +36,9 @@ const checkedParameter = "nova_forwarded=1&"
 // a release before 0.6 accepts the request.
 func (r *Roster) Identify(request *http.Request, url string) {
 	request.Header.Set(SenderHeader, r.config.ID)
+	if r.isSolitary() {
+		return
+	}
 	request.Header.Set(receiverHeader, Anonymous)
 	view := r.View()
 	if view.At(url) == nil && r.isNew(url) && r.Refresh(request.Context()) == nil { // It may have just started.
@@ -85,7 +88,7 @@ func (r *Roster) Admit(ctx context.Context, header http.Header) error {
 	switch {
 	case r.isForAnother(header):
 		return errOtherReceiver
-	case sender == "" || r.knows(sender):
+	case sender == "" || r.isSolitary() || r.knows(sender):
 		return nil
 	}
 	err := r.Refresh(ctx)

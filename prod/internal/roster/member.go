@@ -3,6 +3,7 @@
 //
 //	roster.go    writes and reads the rows
 //	identity.go  refuses a request of a process that has no row here
+//	solitary.go  is the roster of a process that has no row
 //	probes.go    finds out which buckets and servers a process reaches
 //	aside.go     decides whether it should leave its work to the others
 //	outcomes.go  counts what becomes of clients' requests
