@@ -8,10 +8,7 @@ import (
 
 // append takes a batch, a session of them, or lines.
 func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
-	at, rights, err := h.authorize(r, appendOps...)
-	if err == nil {
-		r, err = withRecordHeaders(r, at, rights)
-	}
+	q, err := h.newRequest(r, ToAppend, appendOps...)
 	if err != nil {
 		return err
 	}
@@ -21,12 +18,12 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	}
 	switch e.Media {
 	case s2.Session:
-		return h.appendAcrossLeaders(w, r, e.Media, func(w http.ResponseWriter, r *http.Request) error { return h.appendSession(w, r, at) })
+		return h.appendAcrossLeaders(w, r, q, e.Media)
 	case s2.Text, s2.Lines:
 		if e.Base64 && e.Media == s2.Text {
 			return s2.Errorf(s2.CodeBadHeader, `S2-Format does not apply to text: send lines like {"body": "…"} as application/x-ndjson`)
 		}
-		return h.appendAcrossLeaders(w, r, e.Media, func(w http.ResponseWriter, r *http.Request) error { return h.appendLines(w, r, at, e.Media) })
+		return h.appendAcrossLeaders(w, r, q, e.Media)
 	}
 	answer, err := s2.AckEncoding(r.Header)
 	if err != nil {
@@ -45,16 +42,12 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := h.authorizeBatch(r, at, &in); err != nil {
+	if err := h.authorizeBatch(r, q.At, &in); err != nil {
 		return err
 	}
-	return h.repeating(w, r, func(w http.ResponseWriter, r *http.Request) error {
-		s, err := h.open(w, r, at, ToAppend, intent{batch: &in}, body)
-		if err != nil {
-			return unlessForwarded(err)
-		}
-		defer s.Close()
-		appender, err := h.appender(r, at, s)
+	q.Batch, q.body = &in, body
+	return h.repeating(w, r, q, func(s openStream) error {
+		appender, err := h.appender(r, q.At, s)
 		if err != nil {
 			return err
 		}
@@ -84,7 +77,7 @@ func meteredSize(in *s2.AppendInput) (size int) {
 }
 
 // appender begins the appends of a request. Usage counts their plaintext.
-func (h *handler) appender(r *http.Request, at Address, s Stream) (Appender, error) {
+func (h *handler) appender(r *http.Request, at Address, s openStream) (Appender, error) {
 	encryption, err := encryptionOf(r, at, s)
 	if err != nil {
 		return nil, err

@@ -12,13 +12,7 @@ import (
 
 // appendLines takes a body of lines, which may go on and on. What has arrived is appended while
 // the client sends more.
-func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address, m s2.Media) error {
-	fullDuplex(w, r) // The client may be told of an error before it has sent everything.
-	s, err := h.openForBody(w, r, at, m)
-	if err != nil {
-		return unlessForwarded(err)
-	}
-	defer s.Close()
+func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address, s openStream, m s2.Media) error {
 	appender, err := h.appender(r, at, s)
 	if err != nil {
 		return err

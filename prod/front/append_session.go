@@ -32,13 +32,7 @@ func (p pending) wait(ctx context.Context) (s2.AppendAck, error) {
 
 // appendSession takes frames of batches and answers each with a frame, in order, while more
 // come in. The first error ends the session.
-func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Address) error {
-	fullDuplex(w, r)
-	s, err := h.openForBody(w, r, at, s2.Session)
-	if err != nil {
-		return unlessForwarded(err)
-	}
-	defer s.Close()
+func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Address, s openStream) error {
 	appender, err := h.appender(r, at, s)
 	if err != nil {
 		return err
@@ -76,8 +70,7 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Addre
 			frame, err = s2.EncodeFrame(ack.Encode(s2.Encoding{Media: s2.Session}), s2.NoCompression, h.advisesReconnect(r))
 		}
 		if err != nil {
-			status, _ := s2.EncodeError(err)
-			h.logFailure(r, status, err)
+			h.logFailureOfTry(r, err)
 			_ = out.send(s2.EncodeEnd(err))
 			return nil
 		}

@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"nova/prod/internal/resolve"
 	"nova/prod/internal/roster"
 	"nova/prod/s2"
 )
@@ -27,16 +28,6 @@ import (
 const forwardedHeader = roster.SenderHeader
 
 func wasForwarded(r *http.Request) bool { return r.Header.Get(forwardedHeader) != "" }
-
-// errForwarded says that another star has answered the request.
-var errForwarded = errors.New("another star has answered the request")
-
-func unlessForwarded(err error) error {
-	if errors.Is(err, errForwarded) {
-		return nil
-	}
-	return err
-}
 
 // newStars returns the transport to other stars. By HTTP/1.1 each request has a connection of its
 // own: a client that takes nothing does not keep up the others.
@@ -110,13 +101,13 @@ func (d *download) Close() error {
 // sessionOpensWithin bounds the wait for a leader to accept or refuse an append session.
 const sessionOpensWithin = 30 * time.Second
 
-// forward sends a request on to the star at a URL, and its answer back. body is what has been
+// forward sends a request on to another star, and its answer back. body is what has been
 // read of the request, unpacked; nil: nothing.
-func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, body []byte) error {
+func (h *handler) forward(w http.ResponseWriter, r *http.Request, to resolve.Destination, body []byte) error {
 	if wasForwarded(r) {
 		return s2.Errorf(s2.CodeHotServer, "the stream has just moved to another star: ask again")
 	}
-	star, err := url.Parse(to)
+	star, err := url.Parse(to.URL)
 	if err != nil {
 		return s2.Errorf(s2.CodeHotServer, "the star that serves the stream has a wrong address: %v", err)
 	}
@@ -132,7 +123,7 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 	} else if r.Method == http.MethodPost && body == nil { // Later than a leader that ends too, which reports the progress.
 		defer onEnd(h.Ending, func() { up.interruptIn(2 * lastWords) })()
 	}
-	ctx, stop := h.whileThere(ctx, to)
+	ctx, stop := h.whileThere(ctx, to.URL)
 	defer stop()
 	// net/http reports a cancelled request or a broken connection only once it has stopped reading the
 	// body. A session's client may send nothing before it has the answer's header.
@@ -187,9 +178,7 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to string, bod
 	}
 	proxy.ServeHTTP(w, r)
 	switch {
-	case failed == nil:
-		return errForwarded
-	case didNothing(failed):
+	case failed == nil || didNothing(failed):
 		return failed
 	case !up.sent.Load():
 		err := s2.Errorf(s2.CodeHotServer, "the star that serves the stream cannot be reached: %v", failed)

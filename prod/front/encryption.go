@@ -17,12 +17,8 @@ type Encryptable interface {
 }
 
 // encryptionOf returns the encryption of a stream under a request's key; nil for a plain stream.
-func encryptionOf(r *http.Request, at Address, s Stream) (*encrypt.Stream, error) {
-	e, ok := s.(Encryptable)
-	if !ok {
-		return nil, nil
-	}
-	key, err := s2.RequestKey(r.Header, e.Cipher())
+func encryptionOf(r *http.Request, at Address, s openStream) (*encrypt.Stream, error) {
+	key, err := s2.RequestKey(r.Header, s.Cipher())
 	if key == nil {
 		return nil, err
 	}

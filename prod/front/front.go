@@ -19,6 +19,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"nova/prod/budget"
+	"nova/prod/internal/resolve"
 	"nova/prod/internal/roster"
 	"nova/prod/s2"
 )
@@ -44,6 +45,11 @@ type Config struct {
 	// Roster has the processes of the cluster, which alone may forward requests; package wiring sets
 	// it. nil: anybody may.
 	Roster *roster.Roster
+	// Resolver opens a stream, or says where to forward its request; streams.NewHandler sets it.
+	// nil: Service.Open does.
+	Resolver interface {
+		Resolve(context.Context, resolve.Request) (openStream, *resolve.Destination, error)
+	}
 }
 
 // Memory is the pools from which clients draw what they hold. A pool that is nil gets the size
@@ -96,6 +102,9 @@ func newHandler(c Config) *handler {
 	}
 	if c.Stars == nil {
 		c.Stars = newStars()
+	}
+	if c.Resolver == nil {
+		c.Resolver = serviceResolver{c.Service}
 	}
 	c.Location, c.Roster = cmp.Or(c.Location, DefaultLocation), cmp.Or(c.Roster, roster.Solitary())
 	return &handler{
@@ -256,79 +265,4 @@ func (h *handler) answerFound(w http.ResponseWriter, r *http.Request, v any, err
 		return err
 	}
 	return h.answerJSON(w, r, http.StatusOK, v)
-}
-
-// open opens the stream that a request is about. If another star serves it, the request goes
-// there, and open returns errForwarded. Body is what has been read of the request; nil: nothing.
-func (h *handler) open(w http.ResponseWriter, r *http.Request, at Address, purpose Purpose, in intent, body []byte) (Stream, error) {
-	in.header = r.Header
-	ctx := context.WithValue(r.Context(), intentKey{}, &in)
-	s, err := h.Service.Open(ctx, at, purpose)
-	var elsewhere *Elsewhere
-	for try := 0; errors.As(err, &elsewhere); try++ {
-		err = h.forward(w, r, elsewhere.URL, body)
-		if peers, ok := h.Service.(Peers); ok && try == 0 && errors.As(err, &refusedError{}) {
-			peers.Refused(elsewhere.URL)
-			s, err = h.Service.Open(ctx, at, purpose)
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	w.Header().Set(streamIDHeader, s.ID())
-	if id := wantedID(r.Header); id != "" && id != s.ID() {
-		s.Close()
-		return nil, s2.Errorf(s2.CodeStreamNotFound, "the stream with the id %.20q is deleted: another has its name", id)
-	}
-	if k, ok := s.(keeper); ok && !in.tail {
-		k.Keep()
-	}
-	h.warnOfIgnored(ctx, w, at, purpose, s)
-	return s, nil
-}
-
-// keeper is a Stream that can be spared from delete-on-empty until it is closed, so that a quiet
-// producer or follower does not lose it.
-type keeper interface{ Keep() }
-
-// streamIDHeader tells the stream's id, by which a client can delete this stream and no
-// successor: it sends the id back as If-Match.
-const streamIDHeader = "Nova-Stream-Id"
-
-// OnlyTail reports whether the stream that is opened with this context will be asked for its tail, once,
-// and for nothing else.
-func OnlyTail(ctx context.Context) bool {
-	in, ok := ctx.Value(intentKey{}).(*intent)
-	return ok && in.tail
-}
-
-// TailFirst reports whether the stream that is opened with this context will be asked for its tail at
-// once. That tail need only be newer than the call of Open.
-func TailFirst(ctx context.Context) bool {
-	in, ok := ctx.Value(intentKey{}).(*intent)
-	return ok && (in.tail || in.read != nil)
-}
-
-func (h *handler) tail(w http.ResponseWriter, r *http.Request) error {
-	at, rights, err := h.authorize(r, s2.OpCheckTail)
-	if err == nil { // A tail may create the stream too.
-		r, err = withStreamConfig(r, at, rights)
-	}
-	if err != nil {
-		return err
-	}
-	return h.repeating(w, r, func(w http.ResponseWriter, r *http.Request) error { return h.answerTail(w, r, at) })
-}
-
-func (h *handler) answerTail(w http.ResponseWriter, r *http.Request, at Address) error {
-	s, err := h.open(w, r, at, ToRead, intent{tail: true}, nil)
-	if err != nil {
-		return unlessForwarded(err)
-	}
-	defer s.Close()
-	tail, err := s.Tail(r.Context())
-	if err == nil {
-		h.answer(w, r, http.StatusOK, s2.JSON, s2.Tail{Tail: tail}.Encode())
-	}
-	return err
 }

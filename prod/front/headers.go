@@ -1,7 +1,6 @@
 package front
 
 import (
-	"context"
 	"net/http"
 	"slices"
 	"strings"
@@ -9,47 +8,6 @@ import (
 
 	"nova/prod/s2"
 )
-
-type streamConfigKey struct{}
-
-// NewStreamConfig returns the configuration that the client wants for a stream, should Service.Open
-// create it with this context. What it leaves out comes from the basin's defaults.
-func NewStreamConfig(ctx context.Context) s2.StreamConfig {
-	c, _ := ctx.Value(streamConfigKey{}).(s2.StreamConfig)
-	return c
-}
-
-type hasKeyKey struct{}
-
-// HasKey reports whether the request that opens a stream with this context has an encryption key.
-func HasKey(ctx context.Context) bool { return ctx.Value(hasKeyKey{}) != nil }
-
-// withRecordHeaders checks the headers of an append or a read, as far as that does not depend on its
-// stream. It returns the request with which to open the stream.
-func withRecordHeaders(r *http.Request, at Address, rights Rights) (*http.Request, error) {
-	if _, err := s2.RequestKey(r.Header, ""); err != nil {
-		return r, err
-	}
-	if r.Header.Get(s2.EncryptionKeyHeader) != "" {
-		r = r.WithContext(context.WithValue(r.Context(), hasKeyKey{}, true))
-	}
-	return withStreamConfig(r, at, rights)
-}
-
-type configIgnoredKey struct{}
-
-// withStreamConfig ignores the configuration of a sender who may neither append nor create: a
-// reader must not decide how long a producer's records are kept.
-func withStreamConfig(r *http.Request, at Address, rights Rights) (*http.Request, error) {
-	c, err := s2.RequestStreamConfig(r.Header)
-	if c == nil || err != nil {
-		return r, err
-	}
-	if rights.Check(at.Basin, at.Stream, s2.OpAppend, s2.OpCreateStream) != nil {
-		return r.WithContext(context.WithValue(r.Context(), configIgnoredKey{}, true)), nil
-	}
-	return r.WithContext(context.WithValue(r.Context(), streamConfigKey{}, *c)), nil
-}
 
 // knownHeaders are S2's request headers that Nova reads.
 var knownHeaders = []string{"S2-Basin", "S2-Format", "S2-Request-Token", s2.EncryptionKeyHeader, s2.StreamConfigHeader}

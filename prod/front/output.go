@@ -22,6 +22,18 @@ type output interface {
 	fail(err error)
 }
 
+func (h *handler) newOutput(w http.ResponseWriter, r *http.Request, e s2.Encoding) output {
+	switch e.Media {
+	case s2.JSON, s2.Protobuf:
+		return &batchOutput{h: h, w: w, r: r, encoding: e}
+	case s2.Events:
+		return &eventOutput{flow: newFlow(r.Context(), w, e.Media), encoding: e}
+	case s2.Session:
+		return &frameOutput{flow: newFlow(r.Context(), w, e.Media), compression: s2.AnswerCompression(r.Header), reconnect: func() bool { return h.advisesReconnect(r) }}
+	}
+	return &lineOutput{flow: newFlow(r.Context(), w, e.Media)}
+}
+
 // batchOutput answers with a single batch.
 type batchOutput struct {
 	h        *handler

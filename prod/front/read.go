@@ -10,15 +10,13 @@ import (
 
 	"nova/prod/budget"
 	"nova/prod/internal/encrypt"
+	"nova/prod/internal/resolve"
 	"nova/prod/s2"
 )
 
-// read answers with records: a batch, events, frames or lines.
-func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
-	at, rights, err := h.authorize(r, s2.OpRead)
-	if err == nil {
-		r, err = withRecordHeaders(r, at, rights)
-	}
+// read is one try to answer with records: a batch, events, frames or lines.
+func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) error {
+	q, err := h.newRequest(r, ToRead, s2.OpRead)
 	if err != nil {
 		return err
 	}
@@ -33,17 +31,9 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 	if e.Media != s2.Events && r.Header.Get("Last-Event-ID") != "" {
 		return s2.Errorf(s2.CodeBadHeader, "Last-Event-ID resumes only events: send Accept: text/event-stream, or begin at seq_num")
 	}
-	original := r
-	allowed, stop := h.whileAllowed(r, s2.OpRead)
-	defer stop()
-	ctx, done := budget.Recallable(budget.Within(allowed, budget.MaxWait))
-	defer done()
-	r = r.WithContext(ctx)
-	var out output
 	switch e.Media {
 	case s2.JSON, s2.Protobuf:
 		ask = ask.Unary()
-		out = &batchOutput{h: h, w: w, r: r, encoding: e}
 	case s2.Events:
 		last, err := s2.LastEventID(r.Header)
 		if err != nil {
@@ -52,21 +42,22 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 		if last != nil {
 			ask = ask.Resume(*last)
 		}
-		out = &eventOutput{flow: newFlow(ctx, w, e.Media), encoding: e}
-	case s2.Session:
-		out = &frameOutput{flow: newFlow(ctx, w, e.Media), compression: s2.AnswerCompression(r.Header), reconnect: func() bool { return h.advisesReconnect(r) }}
-	default:
-		if ask.Wait == nil {
-			ask.Wait = new(time.Duration(0)) // Lines end at the tail, unless the client wants to wait.
-		}
-		out = &lineOutput{flow: newFlow(ctx, w, e.Media)}
+	case s2.Text, s2.Lines:
+		ask.Wait = cmp.Or(ask.Wait, new(time.Duration(0))) // Lines end at the tail, unless the client wants to wait.
 	}
+	q.Try, q.Read = try, &ask
+	allowed, stop := h.whileAllowed(r, s2.OpRead) // This ends only a read that is served here: another star says why it ends one.
+	defer stop()
+	return h.withStream(w, r, q, func(s openStream) error {
+		ctx, done := budget.Recallable(budget.Within(allowed, budget.MaxWait))
+		defer done()
+		return h.readHere(w, r.WithContext(ctx), q.At, s, ask, e)
+	})
+}
 
-	s, err := h.open(w, original, at, ToRead, intent{read: &ask}, nil) // Another star ends the read itself, and says why.
-	if err != nil {
-		return unlessForwarded(err)
-	}
-	defer s.Close()
+// readHere serves a read from a stream that this server leads.
+func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s openStream, ask s2.Read, e s2.Encoding) (err error) {
+	ctx, out := r.Context(), h.newOutput(w, r, e)
 	d := &reading{dataOnly: e.Media == s2.Text, h: h, stream: s, ask: ask, bounds: ask.Gather(), out: h.countRead(at, out), cost: 4}
 	d.single = e.Media == s2.JSON || e.Media == s2.Protobuf
 	if d.encryption, err = encryptionOf(r, at, s); err != nil {
@@ -94,8 +85,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 	if err == nil || !out.started() {
 		return err
 	}
-	status, _ := s2.EncodeError(err)
-	h.logFailure(r, status, err)
+	h.logFailureOfTry(r, err)
 	out.fail(err)
 	return nil
 }
@@ -104,7 +94,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request) error {
 // the records come from.
 type reading struct {
 	h      *handler
-	stream Stream
+	stream openStream
 	ask    s2.Read
 	bounds *s2.Gatherer
 	out    output
@@ -180,9 +170,7 @@ func (d *reading) run(ctx context.Context) error {
 func (d *reading) startOfLastData(ctx context.Context, tail uint64) (uint64, error) {
 	return s2.StartOfLastData(tail, d.ask.Start, func(from, end uint64, visit func(*s2.SequencedRecord)) (err error) {
 		for reached := (*s2.Position)(nil); from < end && reached == nil && err == nil; {
-			if p, ok := d.stream.(Pager); ok {
-				p.Expect(end-from, math.MaxUint64)
-			}
+			d.stream.Expect(end-from, math.MaxUint64)
 			_, reached, err = d.stream.Read(ctx, from, func(r s2.SequencedRecord) bool {
 				if from = r.SeqNum + 1; from <= end {
 					visit(&r)

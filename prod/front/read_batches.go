@@ -50,10 +50,8 @@ func (d *reading) catchUp(ctx context.Context) (tail *s2.Position, err error) {
 // the next record needs.
 func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err error) {
 	defer d.memory.giveBack()
-	if p, ok := d.stream.(Pager); ok {
-		records, bytes := d.bounds.Left()
-		p.Expect(min(records, cmp.Or(d.quota, records)), bytes)
-	}
+	records, bytes := d.bounds.Left()
+	d.stream.Expect(min(records, cmp.Or(d.quota, records)), bytes)
 	var failed, undecrypted error
 	var taken uint64
 	next, tail, err := d.stream.Read(ctx, d.next, func(r s2.SequencedRecord) (ok bool) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"nova/internal/wait"
-	"nova/prod/internal/roster"
+	"nova/prod/internal/resolve"
 	"nova/prod/s2"
 )
 
@@ -25,7 +25,7 @@ const (
 	firstPause, longestPause = 20 * time.Millisecond, 320 * time.Millisecond
 	// tooLate is after how long a client that leaves without an answer counts as a failure.
 	tooLate = 3 * time.Second
-	// assignedHeader carries roster.Route.Assigned.
+	// assignedHeader carries resolve.Destination.Assigns.
 	assignedHeader = "Nova-Assigned"
 )
 
@@ -33,16 +33,16 @@ const (
 type tries struct {
 	since time.Time // of the request, or of its last progress
 	pause time.Duration
-	pins  bool // see roster.Route
+	pins  bool // see resolve.Try
 }
 
-// begin returns the request for the next try.
-func (t *tries) begin(r *http.Request) *http.Request {
+// begin returns the facts of the next try.
+func (t *tries) begin(r *http.Request) resolve.Try {
 	if t.since.IsZero() {
 		t.since = time.Now()
 	}
 	assigned := wasForwarded(r) && (r.Header.Get(assignedHeader) != "" || !senderRepeats(r))
-	return r.WithContext(roster.WithRoute(r.Context(), &roster.Route{Assigned: assigned, Repeated: t.pause > 0, Pins: t.pins}))
+	return resolve.Try{Assigned: assigned, Repeated: t.pause > 0, Pins: t.pins}
 }
 
 // progressed begins the time for tries again.
@@ -61,9 +61,16 @@ func (t *tries) await(h *handler, r *http.Request) bool {
 }
 
 // repeating serves a request that has one short answer, and whose body has been read.
-func (h *handler) repeating(w http.ResponseWriter, r *http.Request, serve route) error {
+func (h *handler) repeating(w http.ResponseWriter, r *http.Request, q request, serve func(openStream) error) error {
+	return h.repeat(w, r, func(try resolve.Try) error {
+		q.Try = try
+		return h.withStream(w, r, q, serve)
+	})
+}
+
+func (h *handler) repeat(w http.ResponseWriter, r *http.Request, try func(resolve.Try) error) error {
 	for t := (tries{}); ; forgetStream(w.Header()) {
-		err := serve(w, t.begin(r))
+		err := try(t.begin(r))
 		if !didNothing(err) || !t.await(h, r) {
 			h.countOutcome(r.Context(), t.since, err)
 			return err
@@ -86,8 +93,14 @@ func didNothing(err error) bool {
 // isHandover reports whether an error only sends a request elsewhere. If it is the last try's, the
 // server that the client has reached reports it.
 func (h *handler) isHandover(r *http.Request, err error) bool {
-	inTry := roster.HasRoute(r.Context())
-	return s2.HasCode(err, s2.CodeServerDraining) || didNothing(err) && (inTry || senderRepeats(r) || h.Ending.Err() != nil)
+	return s2.HasCode(err, s2.CodeServerDraining) || didNothing(err) && (senderRepeats(r) || h.Ending.Err() != nil)
+}
+
+// logFailureOfTry is logFailure for an error that ends an answer which another try may continue.
+func (h *handler) logFailureOfTry(r *http.Request, err error) {
+	if status, _ := s2.EncodeError(err); !didNothing(err) {
+		h.logFailure(r, status, err)
+	}
 }
 
 // countOutcome counts a success, or a client that has waited in vain. logFailure counts the refusals.
@@ -101,11 +114,11 @@ func (h *handler) countOutcome(ctx context.Context, began time.Time, err error) 
 }
 
 // identify says who forwards a request, to whom, and why.
-func (h *handler) identify(out *http.Request, to string) {
+func (h *handler) identify(out *http.Request, to resolve.Destination) {
 	out.Header.Del(assignedHeader)
-	h.Roster.Identify(out, to)
+	h.Roster.Identify(out, to.URL)
 	h.Roster.CountForward()
-	if roster.RouteOf(out.Context()).Assigns {
+	if to.Assigns {
 		out.Header.Set(assignedHeader, "1")
 	}
 }

@@ -5,14 +5,15 @@ import (
 	"net/http"
 	"time"
 
+	"nova/prod/internal/resolve"
 	"nova/prod/s2"
 )
 
 // appendAcrossLeaders serves a session or a body of lines for a stream that may move meanwhile. After
 // hot_server no batch is appended that was not acknowledged, so the next try begins with the first of them.
-func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, m s2.Media, serve route) error {
+func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q request, m s2.Media) error {
 	if r.Body == http.NoBody {
-		return h.repeating(w, r, serve)
+		return h.repeat(w, r, func(try resolve.Try) error { return h.tryAppend(w, *r, q, try, m) })
 	}
 	body := newReplay(r.Body, &h.replayed, m == s2.Session && r.Header.Get("Content-Encoding") == "" && !wasForwarded(r))
 	defer body.close(http.NewResponseController(w))
@@ -20,7 +21,7 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, m 
 		body.limit = 0
 	}
 	out := &appendAnswer{continued: continued{ResponseWriter: w}, body: body, session: m == s2.Session}
-	err := h.tryAppends(out, r, serve)
+	err := h.tryAppends(out, r, q, m)
 	switch {
 	case err == nil:
 	case out.status == 0:
@@ -49,16 +50,16 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, m 
 }
 
 // tryAppends returns the error that the client is yet to get.
-func (h *handler) tryAppends(out *appendAnswer, r *http.Request, serve route) error {
+func (h *handler) tryAppends(out *appendAnswer, r *http.Request, q request, m s2.Media) error {
 	for t := (tries{pins: !out.session}); ; out.nextTry() {
-		try, began, acks := t.begin(r), time.Now(), out.acks
-		try.Body = out.body.reader()
+		try, again, began, acks := t.begin(r), *r, time.Now(), out.acks
+		again.Body = out.body.reader()
 		resumed := out.status != 0
 		if resumed {
-			try.ContentLength, try.Header = -1, r.Header.Clone()
-			try.Header.Set(streamIDHeader, out.stream)
+			again.ContentLength, again.Header = -1, r.Header.Clone()
+			again.Header.Set(streamIDHeader, out.stream)
 		}
-		err := out.failure(serve(out, try))
+		err := out.failure(h.tryAppend(out, again, q, try, m))
 		if resumed && (s2.HasCode(err, s2.CodeStreamNotFound) || s2.HasCode(err, s2.CodeBasinDeletionPending)) {
 			return s2.Errorf(s2.CodeHotServer, "the stream has just been deleted, so nothing more was appended")
 		}
@@ -75,6 +76,18 @@ func (h *handler) tryAppends(out *appendAnswer, r *http.Request, serve route) er
 			return err
 		}
 	}
+}
+
+// tryAppend is one try. It takes a copy of the request, because it replaces the body.
+func (h *handler) tryAppend(w http.ResponseWriter, r http.Request, q request, try resolve.Try, m s2.Media) error {
+	fullDuplex(w, &r) // The client may get an answer before it has sent everything.
+	q.Try = try
+	return h.withStreamForBody(w, &r, q, m, func(s openStream) error {
+		if m == s2.Session {
+			return h.appendSession(w, &r, q.At, s)
+		}
+		return h.appendLines(w, &r, q.At, s, m)
+	})
 }
 
 // appendAnswer counts the acknowledgements of a session, and holds back an end with hot_server.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"nova/prod/internal/resolve"
 	"nova/prod/s2"
 )
 
@@ -79,12 +80,12 @@ func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) erro
 	var t tries
 	e, err := s2.AnswerEncoding(r.Header)
 	if err != nil || wasForwarded(r) {
-		return h.read(w, t.begin(r))
+		return h.read(w, r, t.begin(r))
 	}
 	out := &readAnswer{continued: continued{ResponseWriter: w}, media: e.Media, whole: true}
 	for ; ; out.nextTry() {
 		began := time.Now()
-		err = out.failure(h.tryRead(out, t.begin(r)))
+		err = out.failure(h.tryRead(out, r, t.begin(r)))
 		if rest := takeRest(r, out.Header()); rest != nil {
 			if rest.URL.RawQuery != r.URL.RawQuery || time.Since(began) > time.Second {
 				t.progressed()
@@ -128,10 +129,10 @@ func withShortWait(r *http.Request) *http.Request {
 
 // tryRead is one try. Soon after the process begins to end, it cuts a read that may go on for long: a
 // leader elsewhere knows nothing of that end.
-func (h *handler) tryRead(out *readAnswer, r *http.Request) error {
+func (h *handler) tryRead(out *readAnswer, r *http.Request, try resolve.Try) error {
 	if out.single() {
 		if ask, _ := s2.ParseRead(r.URL.Query()); ask.Wait == nil || *ask.Wait <= time.Second {
-			return h.read(out, r)
+			return h.read(out, r, try)
 		}
 	}
 	ctx, cancel := context.WithCancel(r.Context())
@@ -154,7 +155,7 @@ func (h *handler) tryRead(out *readAnswer, r *http.Request) error {
 			panic(p)
 		}
 	}()
-	return h.read(out, r.WithContext(ctx))
+	return h.read(out, r.WithContext(ctx), try)
 }
 
 // readAnswer is the answer to a read, which can be cut between two frames or events.

@@ -10,7 +10,7 @@ import (
 	"nova/prod/s2"
 )
 
-type streamOne struct{ Stream }
+type streamOne struct{ openStream }
 
 func (streamOne) ID() string { return "1" }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 
+	"nova/prod/internal/resolve"
 	"nova/prod/s2"
 )
 
@@ -21,11 +22,11 @@ type Service interface {
 	Open(ctx context.Context, at Address, purpose Purpose) (Stream, error)
 }
 
-// Address is where a stream stands.
-type Address struct{ Basin, Stream string }
+// Address names a stream by its fields Basin and Stream.
+type Address = resolve.Address
 
 // Purpose is what a stream is opened for.
-type Purpose uint8
+type Purpose = resolve.Purpose
 
 const (
 	ToRead Purpose = iota

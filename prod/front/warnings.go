@@ -28,34 +28,30 @@ const (
 const logPlaintextEvery = 10 * time.Minute
 
 // warnOfIgnored warns of the headers that have no effect on the stream that a request has opened.
-func (h *handler) warnOfIgnored(ctx context.Context, w http.ResponseWriter, at Address, purpose Purpose, s Stream) {
-	if ctx.Value(configIgnoredKey{}) != nil {
+func (h *handler) warnOfIgnored(w http.ResponseWriter, q *request, s openStream) {
+	at := q.At
+	if q.configIgnored {
 		w.Header().Add(s2.WarningHeader, configIgnored)
 	}
-	if warning := otherConfig(ctx, s); warning != "" {
+	if warning := otherConfig(q.NewConfig, s); warning != "" {
 		w.Header().Add(s2.WarningHeader, warning)
 		h.lateConfig.Do(func() { h.Log.Warn("a client's "+warning, "basin", at.Basin, "stream", at.Stream) })
 	}
-	if e, ok := s.(Encryptable); purpose != ToAppend || !HasKey(ctx) || ok && e.Cipher() != "" {
+	if q.Purpose != ToAppend || !q.HasKey || s.Cipher() != "" {
 		return
 	}
 	w.Header().Add(s2.WarningHeader, keyIgnored)
 	h.plaintext.Do(func() { h.Log.Warn("a writer sends a key, but "+keyIgnored, "basin", at.Basin, "stream", at.Stream) })
 }
 
-// configured is a Stream that knows its whole configuration.
-type configured interface{ Config() s2.StreamConfig }
-
 // otherConfig returns a warning if a stream is not as the request's S2-Stream-Config wants it, as when
 // a reader has created it first.
-func otherConfig(ctx context.Context, s Stream) string {
-	wanted := NewStreamConfig(ctx)
-	stream, ok := s.(configured)
-	if !ok || wanted == (s2.StreamConfig{}) {
+func otherConfig(wanted s2.StreamConfig, s openStream) string {
+	if wanted == (s2.StreamConfig{}) {
 		return ""
 	}
-	has := stream.Config()
-	if reflect.DeepEqual(wanted.Over(has), has) {
+	has := s.Config()
+	if has == (s2.StreamConfig{}) || reflect.DeepEqual(wanted.Over(has), has) {
 		return ""
 	}
 	text, _ := json.Marshal(has) // This type cannot fail.
@@ -76,7 +72,7 @@ const keyTestRecords, keyTestWithin = 8, 5 * time.Second
 
 // hasOtherKey reports whether a request's key is known not to fit the last record below a tail.
 // That costs a read, so only an append without records asks.
-func hasOtherKey(r *http.Request, at Address, s Stream, tail uint64) (other bool) {
+func hasOtherKey(r *http.Request, at Address, s openStream, tail uint64) (other bool) {
 	encryption, err := encryptionOf(r, at, s)
 	if encryption == nil {
 		return false
@@ -85,9 +81,7 @@ func hasOtherKey(r *http.Request, at Address, s Stream, tail uint64) (other bool
 	defer cancel()
 	isCommand := true
 	for back := uint64(1); back <= min(tail, keyTestRecords) && isCommand && err == nil; back++ {
-		if p, ok := s.(Pager); ok {
-			p.Expect(1, math.MaxUint64)
-		}
+		s.Expect(1, math.MaxUint64)
 		isCommand = false
 		_, _, err = s.Read(ctx, tail-back, func(last s2.SequencedRecord) bool {
 			_, isCommand = last.Command()

@@ -47,13 +47,12 @@ func unopened(err error, purpose front.Purpose) error {
 // tell is an error as clients are told of it, with what was being done.
 func tell(err error, purpose front.Purpose, doing string, args ...any) error {
 	var (
-		elsewhere *front.Elsewhere
-		told      *s2.Error
-		moved     *s2.SeqNumMismatch
-		fenced    *s2.FencingTokenMismatch
+		told   *s2.Error
+		moved  *s2.SeqNumMismatch
+		fenced *s2.FencingTokenMismatch
 	)
 	switch {
-	case err == nil, errors.As(err, &elsewhere), errors.As(err, &told), errors.As(err, &moved), errors.As(err, &fenced):
+	case err == nil, errors.As(err, new(elsewhere)), errors.As(err, &told), errors.As(err, &moved), errors.As(err, &fenced):
 		return err
 	case errors.As(err, new(*s2.OutOfRange)):
 		return err

@@ -9,7 +9,7 @@ import (
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/front"
-	"nova/prod/internal/roster"
+	"nova/prod/internal/resolve"
 )
 
 // growingAtMost bounds firstUses.growing and firstUses.mixed.
@@ -84,66 +84,64 @@ func (u *firstUses) noteMixed(name string) {
 }
 
 // checkFirstUse returns why a request does not create a missing stream, or nil if it does.
-func (b *basin) checkFirstUse(ctx context.Context, purpose front.Purpose) error {
-	if purpose == front.ToAppend && b.config.CreateStreamOnAppend || purpose == front.ToRead && b.config.CreateStreamOnRead {
-		return front.CheckNewStream(ctx, b.config)
+func (b *basin) checkFirstUse(q *resolve.Request) error {
+	if q.Purpose == front.ToAppend && b.config.CreateStreamOnAppend || q.Purpose == front.ToRead && b.config.CreateStreamOnRead {
+		return q.CheckNew(b.config)
 	}
 	return daemon.ReasonError(serve.NoStream)
 }
 
-// openNew creates and opens a stream that probably does not exist. It returns neither a stream nor
-// an error if the rows must be read.
-func (s *Service) openNew(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
-	b := s.firstUses.growingBasin(at.Basin)
-	if b == nil || b.checkFirstUse(ctx, purpose) != nil {
-		return nil, nil
+// openNew is the shortcut for a stream that probably does not exist: it creates the stream without a lookup.
+func (s *Service) openNew(ctx context.Context, q *resolve.Request) (*stream, error) {
+	b := s.firstUses.growingBasin(q.At.Basin)
+	if b == nil || b.checkFirstUse(q) != nil {
+		return nil, errReadRows
 	}
 	// A name that is probably new goes to its home without a lookup. If another server leads a stream
 	// of that name, the home refuses the request, and the next try reads the rows.
-	if s.places(ctx) {
-		spec, err := s.newSpec(ctx, b, front.NewStreamConfig(ctx))
-		if err != nil || roster.RouteOf(ctx).Repeated {
-			return nil, nil
+	if s.places(ctx, q.Try) {
+		spec, err := s.newSpec(ctx, b, q.NewConfig)
+		if err != nil || q.Repeated {
+			return nil, errReadRows
 		}
-		if err := s.place(ctx, at, spec.Class, ""); errors.As(err, new(*front.Elsewhere)) {
+		if err := s.place(ctx, q.Try, q.At, spec.Class, ""); errors.As(err, new(elsewhere)) {
 			return nil, err
 		}
 	}
-	k, err := s.unlessOverloaded(purpose, func() (*known, error) { return s.createShared(ctx, b, at, purpose) })
+	k, err := s.unlessOverloaded(q.Purpose, func() (*known, error) { return s.createShared(ctx, b, q) })
 	if daemon.Reason(err) == serve.NameTaken {
-		s.firstUses.noteMixed(at.Basin)
+		s.firstUses.noteMixed(q.At.Basin)
 	}
 	if err != nil { // The basin may be stale, or the stream exist. The lookup reports an overload.
-		roster.RouteOf(ctx).Assigns = false
-		return nil, nil
+		return nil, errReadRows
 	}
-	open, err := s.open(ctx, at, k, purpose)
-	return s.unlessDeleted(at, k, purpose, open, err)
+	q.Assigned = true // It is claimed for this server.
+	open, err := s.open(ctx, q, k)
+	return open, s.shortcutError(q, k, err)
 }
 
 // createOn creates a stream that was not found, if its basin wants that.
-func (s *Service) createOn(ctx context.Context, at front.Address, purpose front.Purpose) (*known, error) {
-	b, err := s.basin(ctx, at.Basin)
+func (s *Service) createOn(ctx context.Context, q *resolve.Request) (*known, error) {
+	b, err := s.basin(ctx, q.At.Basin)
 	if err != nil {
 		return nil, err
 	}
-	if err := b.checkFirstUse(ctx, purpose); err != nil {
+	if err := b.checkFirstUse(q); err != nil {
 		return nil, err
 	}
-	k, err := s.createShared(ctx, b, at, purpose)
+	k, err := s.createShared(ctx, b, q)
 	if daemon.Reason(err) == serve.NameTaken {
-		return s.find(ctx, at)
+		return s.find(ctx, q.At)
+	}
+	if err == nil { // It is claimed for this server.
+		q.Assigned = true
 	}
 	return k, err
 }
 
 // createShared creates a stream for a star of this process, or waits for the request that does.
-func (s *Service) createShared(ctx context.Context, b *basin, at front.Address, purpose front.Purpose) (created *known, err error) {
-	defer func() {
-		if created != nil { // It is claimed for this server.
-			roster.RouteOf(ctx).Assigned = true
-		}
-	}()
+func (s *Service) createShared(ctx context.Context, b *basin, q *resolve.Request) (created *known, err error) {
+	at := q.At
 	if use, begun := s.firstUses.join(at); begun {
 		defer func() { s.firstUses.end(at, b, created) }()
 	} else {
@@ -158,7 +156,7 @@ func (s *Service) createShared(ctx context.Context, b *basin, at front.Address, 
 	}
 	id, err := s.createAs(ctx, b, at.Stream, func(current *basin) (serve.Spec, error) {
 		b = current
-		return s.ledSpec(ctx, b, at, purpose)
+		return s.ledSpec(ctx, b, q)
 	})
 	if err != nil {
 		return nil, err
@@ -171,13 +169,13 @@ func (s *Service) createShared(ctx context.Context, b *basin, at front.Address, 
 
 // ledSpec is the spec of a stream that a star of this process is about to open. If another server
 // should lead it, that one creates it too, which spares a claim.
-func (s *Service) ledSpec(ctx context.Context, b *basin, at front.Address, purpose front.Purpose) (serve.Spec, error) {
-	if err := b.checkFirstUse(ctx, purpose); err != nil {
+func (s *Service) ledSpec(ctx context.Context, b *basin, q *resolve.Request) (serve.Spec, error) {
+	if err := b.checkFirstUse(q); err != nil {
 		return serve.Spec{}, err
 	}
-	spec, err := s.newSpec(ctx, b, front.NewStreamConfig(ctx))
+	spec, err := s.newSpec(ctx, b, q.NewConfig)
 	if err == nil {
-		err = s.place(ctx, at, spec.Class, "")
+		err = s.place(ctx, q.Try, q.At, spec.Class, "")
 	}
 	if own := s.Star(spec.Class); own != nil && s.recentNotices(ctx).Rev != 0 {
 		spec.Leader = own.Leader()

@@ -12,8 +12,7 @@ import (
 	"nova/core/serve"
 	"nova/internal/wait"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/internal/roster"
+	"nova/prod/internal/resolve"
 )
 
 const (
@@ -25,7 +24,7 @@ const (
 )
 
 // lead has a star of this process lead a stream. If another one does, the error says where it is.
-func (s *Service) lead(ctx context.Context, k *known) (*daemon.Star, error) {
+func (s *Service) lead(ctx context.Context, k *known, try resolve.Try) (*daemon.Star, error) {
 	own := s.Star(k.stream.Class)
 	if own != nil && own.Leads(k.id) {
 		return own, nil
@@ -43,10 +42,10 @@ func (s *Service) lead(ctx context.Context, k *known) (*daemon.Star, error) {
 		close(ended)
 	}()
 	for pause := time.Duration(0); ; pause = min(max(2*pause, firstPause), longestPause) {
-		if err := s.awaitMove(ctx, k); err != nil {
+		if err := s.awaitMove(ctx, k, try); err != nil {
 			return nil, err
 		}
-		star, takeOver, err := s.route(ctx, k, held)
+		star, takeOver, err := s.route(ctx, k, try, held)
 		if err == nil {
 			err = s.openOn(ctx, star, k.id, takeOver)
 		}
@@ -94,11 +93,11 @@ func (s *Service) openOn(ctx context.Context, star *daemon.Star, id, takeOver ui
 }
 
 // route chooses the star of this process that opens a stream, and an epoch that it takes over. Or it
-// returns a front.Elsewhere. A stream stays with its leader. One that has none goes where place
+// returns an elsewhere. A stream stays with its leader. One that has none goes where place
 // says, or to a star of its class, and from format 2 on to any star if there is none.
-func (s *Service) route(ctx context.Context, k *known, held bool) (star *daemon.Star, takeOver uint64, err error) {
+func (s *Service) route(ctx context.Context, k *known, try resolve.Try, held bool) (star *daemon.Star, takeOver uint64, err error) {
 	own := s.Star(k.stream.Class)
-	if own != nil && !held && k.leader.Load() == nil && !s.places(ctx) {
+	if own != nil && !held && k.leader.Load() == nil && !s.places(ctx, try) {
 		return own, 0, nil
 	}
 	stars, err := s.stars(ctx)
@@ -113,7 +112,7 @@ func (s *Service) route(ctx context.Context, k *known, held bool) (star *daemon.
 	leader, led := stars[at.star]
 	switch local := s.Star(leader.Class); {
 	case !led:
-		if err := s.place(ctx, k.address(), k.stream.Class, last); err != nil {
+		if err := s.place(ctx, try, k.address(), k.stream.Class, last); err != nil {
 			return nil, 0, err
 		}
 	case local != nil && local.Process() == leader.Process:
@@ -126,7 +125,7 @@ func (s *Service) route(ctx context.Context, k *known, held bool) (star *daemon.
 	case s.isUnreached(leader.URL):
 		return nil, 0, fmt.Errorf("star %s leads the stream, and does not answer: %w", at.star, daemon.ReasonError(serve.Held))
 	case leader.URL != "":
-		return nil, 0, &front.Elsewhere{URL: leader.URL}
+		return nil, 0, elsewhere{URL: leader.URL}
 	default:
 		return nil, 0, fmt.Errorf("star %s leads the stream, and says nowhere that it serves clients: %w", at.star, daemon.ReasonError(serve.Held))
 	}
@@ -134,8 +133,7 @@ func (s *Service) route(ctx context.Context, k *known, held bool) (star *daemon.
 	case own != nil:
 		return own, takeOver, nil
 	case ofClass != "":
-		roster.RouteOf(ctx).Assigns = true
-		return nil, 0, &front.Elsewhere{URL: ofClass}
+		return nil, 0, elsewhere{URL: ofClass, Assigns: true}
 	case other != nil && s.recentNotices(ctx).Rev != 0:
 		return other, takeOver, nil
 	}

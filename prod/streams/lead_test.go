@@ -23,7 +23,7 @@ var patientStars = &http.Transport{DisableCompression: true}
 func serveHTTP(s *Service, method, path, body string) *httptest.ResponseRecorder {
 	r, w := httptest.NewRequest(method, "http://127.0.0.1/v1/streams"+path, strings.NewReader(body)), httptest.NewRecorder()
 	r.Header.Set("S2-Basin", basinName)
-	front.New(front.Config{Service: s, Stars: patientStars}).ServeHTTP(w, r)
+	NewHandler(front.Config{Service: s, Stars: patientStars}, s.Session).ServeHTTP(w, r)
 	return w
 }
 

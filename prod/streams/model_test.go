@@ -41,7 +41,7 @@ func TestHTTPAgainstTheModel(t *testing.T) {
 	auditor, err := f.cluster.StartAuditor(daemon.AuditorConfig{ID: "a"})
 	must(t, err)
 	defer auditor.Kill()
-	server := httptest.NewServer(front.New(front.Config{Service: service}))
+	server := httptest.NewServer(NewHandler(front.Config{Service: service}, service.Session))
 	defer server.Close()
 
 	histories := 0

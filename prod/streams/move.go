@@ -14,6 +14,7 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/inuse"
+	"nova/prod/internal/resolve"
 	"nova/prod/internal/roster"
 	"nova/prod/s2"
 )
@@ -37,7 +38,7 @@ var errMoved = s2.Errorf(s2.CodeHotServer, "the stream has just moved to another
 type moves struct {
 	count   atomic.Uint64
 	running atomic.Pointer[chan struct{}] // closed at the end of the move; nil: none runs
-	pinned  inuse.Streams                 // requests with roster.Route.Pins
+	pinned  inuse.Streams                 // requests with resolve.Try.Pins
 }
 
 // begin starts a move. withdraw makes lead miss the streams. One move runs at a time.
@@ -53,18 +54,17 @@ func (m *moves) begin(withdraw func()) (end func()) {
 	}
 }
 
-// awaitMove returns once no move is running, or with a front.Elsewhere if the move is not the stream's.
-func (s *Service) awaitMove(ctx context.Context, k *known) error {
+// awaitMove returns once no move is running, or with an elsewhere if the move is not the stream's.
+func (s *Service) awaitMove(ctx context.Context, k *known, try resolve.Try) error {
 	running := s.moves.running.Load()
 	if running == nil {
 		return nil
 	}
-	_, _, err := s.route(ctx, k, true)
+	_, _, err := s.route(ctx, k, try, true)
 	self := s.Roster.View().Self.URL // "" in a solitary roster: any URL may be this server's.
-	if to, ok := errors.AsType[*front.Elsewhere](err); ok && self != "" && to.URL != self {
+	if to, ok := errors.AsType[elsewhere](err); ok && self != "" && to.URL != self {
 		return err
 	}
-	roster.RouteOf(ctx).Assigns = false
 	select {
 	case <-*running:
 		return nil
@@ -76,12 +76,12 @@ func (s *Service) awaitMove(ctx context.Context, k *known) error {
 func (s *stream) hasMissedAMove() bool { return s.moves != s.service.moves.count.Load() }
 
 // checkLeader returns an error if the stream was moved away since the request last looked.
-func (s *stream) checkLeader(ctx context.Context, k *known) error {
+func (s *stream) checkLeader(ctx context.Context, k *known, try resolve.Try) error {
 	count := s.service.moves.count.Load()
-	if count == s.moves || s.pins {
+	if count == s.moves || s.try.Pins {
 		return nil
 	}
-	if star, err := s.service.lead(ctx, k); err != nil || star != s.star {
+	if star, err := s.service.lead(ctx, k, try); err != nil || star != s.star {
 		return errMoved // The next try reports any other cause.
 	}
 	s.moves = count
@@ -125,7 +125,7 @@ func (s *Service) Balance(ctx context.Context, log *slog.Logger) {
 	if unwell || !slices.Equal(servers, s.steady.servers) {
 		s.steady = steadiness{servers, time.Now()}
 	}
-	if s.Together || time.Since(s.steady.since) < steadyFor || !s.places(ctx) {
+	if s.Together || time.Since(s.steady.since) < steadyFor || !s.places(ctx, resolve.Try{}) {
 		return
 	}
 	s.steady.since = time.Now()

@@ -13,6 +13,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/prod/front"
+	"nova/prod/internal/resolve"
 	"nova/prod/internal/roster"
 )
 
@@ -94,28 +95,28 @@ func (s *Service) spreads(view *roster.View) bool {
 }
 
 // places reports whether a stream without a leader may be sent to another server.
-func (s *Service) places(ctx context.Context) bool {
-	if roster.RouteOf(ctx).Assigned {
+func (s *Service) places(ctx context.Context, try resolve.Try) bool {
+	if try.Assigned {
 		return false
 	}
 	view := s.Roster.View()
 	return view.HasOtherServer() && (s.Together || !view.Self.Works() || s.spreads(&view)) && s.recentNotices(ctx).Rev != 0
 }
 
-// place returns a front.Elsewhere if another server should lead a stream that has no leader. last
+// place returns an elsewhere if another server should lead a stream that has no leader. last
 // names the star that has led it. That one is asked first, since it may only have begun a new chain.
-func (s *Service) place(ctx context.Context, at front.Address, class core.Class, last string) error {
-	if !s.places(ctx) {
+func (s *Service) place(ctx context.Context, try resolve.Try, at front.Address, class core.Class, last string) error {
+	if !s.places(ctx, try) {
 		return nil
 	}
 	stars, err := s.stars(ctx)
-	view, route := s.Roster.View(), roster.RouteOf(ctx)
+	view := s.Roster.View()
 	among := s.candidates(&view, stars, class)
 	if len(among) == 0 {
 		return err
 	}
-	if url := stars[last].URL; !route.Repeated && url != view.Self.URL && slices.ContainsFunc(among, func(c candidate) bool { return c.name == last }) {
-		return &front.Elsewhere{URL: url}
+	if url := stars[last].URL; !try.Repeated && url != view.Self.URL && slices.ContainsFunc(among, func(c candidate) bool { return c.name == last }) {
+		return elsewhere{URL: url}
 	}
 	home := homeOf(among, at)
 	if s.Together {
@@ -124,6 +125,5 @@ func (s *Service) place(ctx context.Context, at front.Address, class core.Class,
 	if home.server.ID == view.Self.ID {
 		return nil
 	}
-	route.Assigns = true
-	return &front.Elsewhere{URL: home.server.URL}
+	return elsewhere{URL: home.server.URL, Assigns: true}
 }

@@ -1,6 +1,7 @@
 // Package streams serves the streams of a cluster to the front of a process, with the stars of
 // this process: it is the Service that package front asks.
 //
+//	open.go     opens the stream of a request, or says which server has to
 //	service.go  finds a stream; notices.go: without reading its rows
 //	lead.go     finds the star that leads it; peers.go: what is known of other stars
 //	place.go    chooses the server for a stream without a leader; move.go gives streams away
@@ -27,7 +28,6 @@ import (
 	"nova/prod/front"
 	"nova/prod/internal/access"
 	"nova/prod/internal/roster"
-	"nova/prod/s2"
 )
 
 // Service serves the streams of a cluster.
@@ -153,83 +153,4 @@ func (s *Service) forget(at front.Address) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.known, at)
-}
-
-// Open finds a stream, and has a star of this process lead it.
-func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
-	if purpose == front.ToAppend && len(s.Roster.View().Self.Failing) > 0 {
-		var cancel context.CancelFunc // The lookup may wait for a bucket that another server reaches.
-		ctx, cancel = context.WithTimeout(ctx, s.openTimeout())
-		defer cancel()
-	}
-	if k := s.cached(at); k != nil {
-		if open, err := s.openKnown(ctx, at, k, purpose); open != nil || err != nil {
-			return open, err
-		}
-	} else if open, err := s.openNew(ctx, at, purpose); open != nil || err != nil {
-		return open, err
-	}
-	k, err := s.unlessOverloaded(purpose, func() (*known, error) { return s.find(ctx, at) })
-	if daemon.Reason(err) == serve.NoStream {
-		k, err = s.createOn(ctx, at, purpose)
-	}
-	var open *stream
-	if err == nil {
-		open, err = s.open(ctx, at, k, purpose)
-	}
-	if err != nil {
-		err = tell(err, purpose, "open stream %s/%s", at.Basin, at.Stream)
-		if purpose == front.ToAppend {
-			err = s.orRetry(ctx, at, k, err)
-		}
-		return nil, err
-	}
-	return open, nil
-}
-
-// openKnown opens a stream for an append or a tail without reading its rows: the star checks for
-// both that the stream is not deleted. It returns neither a stream nor an error if the rows must be read.
-func (s *Service) openKnown(ctx context.Context, at front.Address, k *known, purpose front.Purpose) (front.Stream, error) {
-	// A key that does not fit what is known may be for a newer stream of the name. Its plaintext must
-	// not get into a slot as a record of the old one.
-	forAppend := purpose == front.ToAppend && front.HasKey(ctx) == (k.stream.Cipher != format.Plain) && s.current(ctx, k)
-	forTail := purpose == front.ToRead && front.OnlyTail(ctx) && s.unchanged(ctx, k) && s.admit(core.RefuseAppends) == nil
-	if !forAppend && !forTail {
-		return nil, nil
-	}
-	open, err := s.open(ctx, at, k, purpose)
-	if err == nil && forTail {
-		var tail serve.Tail
-		tail, err = open.findTail(ctx)
-		open.tail = &s2.Position{SeqNum: tail.Next, Timestamp: tail.Timestamp}
-	}
-	return s.unlessDeleted(at, k, purpose, open, err)
-}
-
-// unlessDeleted returns the result of an open, or nothing at all if the stream is deleted.
-func (s *Service) unlessDeleted(at front.Address, k *known, purpose front.Purpose, open *stream, err error) (front.Stream, error) {
-	switch reason := daemon.Reason(err); {
-	case err == nil:
-		return open, nil
-	case reason == serve.Deleted || reason == serve.NoStream: // Another stream may have the name by now.
-		s.forgetDeleted(at, k)
-		return nil, nil
-	}
-	return nil, tell(err, purpose, "open stream %s/%s", at.Basin, at.Stream)
-}
-
-func (s *Service) open(ctx context.Context, at front.Address, k *known, purpose front.Purpose) (*stream, error) {
-	moves := s.moves.count.Load()
-	star, err := s.lead(ctx, k)
-	if own := s.Star(k.stream.Class); err != nil && own != nil && s.admit(core.RefuseTrims) != nil {
-		star, err = own, nil // Reads need no leader now, and appends are refused.
-	}
-	if err != nil {
-		return nil, unopened(err, purpose)
-	}
-	pins := roster.RouteOf(ctx).Pins
-	if pins {
-		s.moves.pinned.Add(k.id, 1)
-	}
-	return &stream{service: s, star: star, at: at, known: k, moves: moves, pins: pins}, nil
 }

@@ -12,6 +12,7 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/encrypt"
+	"nova/prod/internal/resolve"
 	"nova/prod/s2"
 )
 
@@ -37,8 +38,8 @@ type stream struct {
 	release func()
 	// moves is moves.count from before the star was last found to lead the stream.
 	moves uint64
-	// pins says that the request keeps the stream from moving.
-	pins bool
+	// try routes the request if it has to look for the leader again.
+	try resolve.Try
 }
 
 func (s *stream) ID() string { return strconv.FormatUint(s.known.id, 10) }
@@ -54,7 +55,7 @@ func (s *stream) Close() {
 		s.release()
 		s.release = nil
 	}
-	if s.pins {
+	if s.try.Pins {
 		s.service.moves.pinned.Add(s.known.id, -1)
 	}
 }
@@ -68,8 +69,7 @@ func (s *stream) Cipher() string {
 }
 
 func (s *stream) tell(err error, purpose front.Purpose, doing string) error {
-	var elsewhere *front.Elsewhere
-	if errors.As(err, &elsewhere) { // The request has begun: it cannot be sent on any more.
+	if errors.As(err, new(elsewhere)) { // The request has begun: it cannot be sent on any more.
 		return s2.Errorf(s2.CodeHotServer, "%s stream %s/%s: it has just moved to another star: ask again", doing, s.at.Basin, s.at.Stream)
 	}
 	switch daemon.Reason(err) {
@@ -126,7 +126,8 @@ func (s *stream) askTail(ctx context.Context) (s2.Position, error) {
 }
 
 func (s *stream) askLeader(ctx context.Context) (serve.Tail, error) {
-	if err := s.checkLeader(ctx, s.known); err != nil {
+	var fresh resolve.Try // A tail that finds no leader lets the stream be placed anew.
+	if err := s.checkLeader(ctx, s.known, fresh); err != nil {
 		return serve.Tail{}, err
 	}
 	tail, err := s.star.Tail(ctx, s.known.id)
@@ -136,7 +137,7 @@ func (s *stream) askLeader(ctx context.Context) (serve.Tail, error) {
 	if daemon.Reason(err) == serve.NotOpen { // It may have lost its session, and can lead the stream again.
 		s.star.Leave(s.known.id)
 		var star *daemon.Star
-		if star, err = s.service.lead(ctx, s.known); err == nil {
+		if star, err = s.service.lead(ctx, s.known, fresh); err == nil {
 			s.star = star
 			tail, err = star.Tail(ctx, s.known.id)
 		}
@@ -207,7 +208,7 @@ func (s *stream) first() uint64 {
 // Await returns once there is a record with this sequence number or a higher one.
 func (s *stream) Await(ctx context.Context, seqNum uint64) error {
 	if s.hasMissedAMove() { // It has woken only those who waited then.
-		if err := s.checkLeader(ctx, s.known); err != nil {
+		if err := s.checkLeader(ctx, s.known, s.try); err != nil {
 			return err
 		}
 	}
@@ -275,7 +276,7 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 		err = a.service.admitBatch(in)
 	}
 	if err == nil {
-		err = a.checkLeader(ctx, a.config)
+		err = a.checkLeader(ctx, a.config, a.try)
 	}
 	if err != nil {
 		return nil, err
@@ -354,7 +355,7 @@ func (a *appender) again(ctx context.Context, batch daemon.Batch, refused error)
 			return nil, refused
 		}
 		a.star.Leave(a.known.id)
-		star, err := a.service.lead(ctx, a.known)
+		star, err := a.service.lead(ctx, a.known, a.try)
 		if err != nil {
 			return nil, unopened(err, front.ToAppend)
 		}

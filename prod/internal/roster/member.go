@@ -7,7 +7,6 @@
 //	probes.go    finds out which buckets and servers a process reaches
 //	aside.go     decides whether it should leave its work to the others
 //	outcomes.go  counts what becomes of clients' requests
-//	route.go     passes the choice of a leader between the front and the service
 //	problems.go  tells operators
 //
 // Only identity.go protects records. A wrong decision elsewhere costs a failover.

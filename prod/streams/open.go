@@ -1,0 +1,124 @@
+package streams
+
+import (
+	"context"
+	"errors"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/serve"
+	"nova/prod/daemon"
+	"nova/prod/front"
+	"nova/prod/internal/resolve"
+	"nova/prod/s2"
+)
+
+// Open finds a stream, and has a star of this process lead it.
+func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
+	open, to, err := resolver{s}.Resolve(ctx, resolve.Request{At: at, Purpose: purpose, Intent: resolve.IntentOf(ctx)})
+	if to != nil {
+		return nil, &front.Elsewhere{URL: to.URL}
+	}
+	return open, err
+}
+
+// resolver implements front.Config.Resolver.
+type resolver struct{ *Service }
+
+func (r resolver) Resolve(ctx context.Context, q resolve.Request) (interface {
+	front.Stream
+	resolve.Details
+}, *resolve.Destination, error) {
+	open, err := r.findAndOpen(ctx, &q)
+	if to, ok := errors.AsType[elsewhere](err); ok {
+		return nil, (*resolve.Destination)(&to), nil
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return open, nil, nil
+}
+
+// elsewhere ends the opening of a stream that another server has to serve. It does not leave the package.
+type elsewhere resolve.Destination
+
+func (e elsewhere) Error() string { return "the stream is served by " + e.URL }
+
+// errReadRows says that a shortcut to a stream does not apply.
+var errReadRows = errors.New("the stream's rows must be read")
+
+// findAndOpen tries a shortcut, and otherwise reads the stream's rows.
+func (s *Service) findAndOpen(ctx context.Context, q *resolve.Request) (open *stream, err error) {
+	if q.Purpose == front.ToAppend && len(s.Roster.View().Self.Failing) > 0 {
+		var cancel context.CancelFunc // The lookup may wait for a bucket that another server reaches.
+		ctx, cancel = context.WithTimeout(ctx, s.openTimeout())
+		defer cancel()
+	}
+	if k := s.cached(q.At); k != nil {
+		open, err = s.openKnown(ctx, q, k)
+	} else {
+		open, err = s.openNew(ctx, q)
+	}
+	if !errors.Is(err, errReadRows) {
+		return open, err
+	}
+	k, err := s.unlessOverloaded(q.Purpose, func() (*known, error) { return s.find(ctx, q.At) })
+	if daemon.Reason(err) == serve.NoStream {
+		k, err = s.createOn(ctx, q)
+	}
+	if err == nil {
+		if open, err = s.open(ctx, q, k); err == nil {
+			return open, nil
+		}
+	}
+	err = tell(err, q.Purpose, "open stream %s/%s", q.At.Basin, q.At.Stream)
+	if q.Purpose == front.ToAppend {
+		err = s.orRetry(ctx, q.At, k, err)
+	}
+	return nil, err
+}
+
+// openKnown is the shortcut for an append or a tail: the star checks for both that the stream is not deleted.
+func (s *Service) openKnown(ctx context.Context, q *resolve.Request, k *known) (*stream, error) {
+	// A key that does not fit what is known may be for a newer stream of the name. Its plaintext must
+	// not get into a slot as a record of the old one.
+	forAppend := q.Purpose == front.ToAppend && q.HasKey == (k.stream.Cipher != format.Plain) && s.current(ctx, k)
+	forTail := q.Purpose == front.ToRead && q.OnlyTail && s.unchanged(ctx, k) && s.admit(core.RefuseAppends) == nil
+	if !forAppend && !forTail {
+		return nil, errReadRows
+	}
+	open, err := s.open(ctx, q, k)
+	if err == nil && forTail {
+		var tail serve.Tail
+		tail, err = open.findTail(ctx)
+		open.tail = &s2.Position{SeqNum: tail.Next, Timestamp: tail.Timestamp}
+	}
+	return open, s.shortcutError(q, k, err)
+}
+
+// shortcutError is errReadRows if a stream is deleted, since another may have the name by now.
+func (s *Service) shortcutError(q *resolve.Request, k *known, err error) error {
+	if err == nil {
+		return nil
+	}
+	if reason := daemon.Reason(err); reason == serve.Deleted || reason == serve.NoStream {
+		s.forgetDeleted(q.At, k)
+		return errReadRows
+	}
+	return tell(err, q.Purpose, "open stream %s/%s", q.At.Basin, q.At.Stream)
+}
+
+func (s *Service) open(ctx context.Context, q *resolve.Request, k *known) (*stream, error) {
+	moves := s.moves.count.Load()
+	star, err := s.lead(ctx, k, q.Try)
+	if own := s.Star(k.stream.Class); err != nil && own != nil && s.admit(core.RefuseTrims) != nil {
+		star, err = own, nil // Reads need no leader now, and appends are refused.
+	}
+	if err != nil {
+		return nil, unopened(err, q.Purpose)
+	}
+	if q.Pins {
+		s.moves.pinned.Add(k.id, 1)
+	}
+	return &stream{service: s, star: star, at: q.At, known: k, moves: moves, try: q.Try}, nil
+}
