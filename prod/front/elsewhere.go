@@ -105,7 +105,7 @@ const sessionOpensWithin = 30 * time.Second
 // read of the request, unpacked; nil: nothing.
 func (h *handler) forward(w http.ResponseWriter, r *http.Request, to resolve.Destination, body []byte) error {
 	if wasForwarded(r) {
-		return s2.Errorf(s2.CodeHotServer, "the stream has just moved to another star: ask again")
+		return errMoved
 	}
 	star, err := url.Parse(to.URL)
 	if err != nil {
@@ -161,7 +161,7 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to resolve.Des
 		},
 		ModifyResponse: func(answer *http.Response) error {
 			answered()
-			if err := h.takeRefusal(ctx, w, answer); err != nil {
+			if err := h.takeRefusal(ctx, answer); err != nil {
 				return err
 			}
 			up.keepConnection(w.Header())
@@ -177,7 +177,10 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to resolve.Des
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { failed = err },
 	}
 	proxy.ServeHTTP(w, r)
-	switch {
+	switch rest := w.Header().Get(http.TrailerPrefix + restHeader); {
+	case rest != "":
+		w.Header().Del(http.TrailerPrefix + restHeader)
+		return &Rest{rest}
 	case failed == nil || didNothing(failed):
 		return failed
 	case !up.sent.Load():

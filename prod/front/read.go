@@ -80,7 +80,10 @@ func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s
 		err = s2.Errorf(s2.CodeRateLimited, "the read is cut off: %v", budget.ErrRecalled)
 	}
 	if err != nil {
-		err = d.handOn(w, r, e.Media, began, cmp.Or(lapsed(ctx), err))
+		err = d.handOn(r, e.Media, began, cmp.Or(lapsed(ctx), err))
+	}
+	if rest, ok := errors.AsType[*Rest](err); ok {
+		return rest.Return(w, r, out.started())
 	}
 	if err == nil || !out.started() {
 		return err

@@ -128,7 +128,7 @@ const maxRefusal = 8 << 10
 
 // takeRefusal returns the error of an answer after which the request can be repeated. It leaves any
 // other answer as it is.
-func (h *handler) takeRefusal(ctx context.Context, w http.ResponseWriter, answer *http.Response) error {
+func (h *handler) takeRefusal(ctx context.Context, answer *http.Response) error {
 	if err := h.Roster.CheckAnswer(answer); err != nil {
 		return s2.Errorf(s2.CodeHotServer, "%v: ask again", err)
 	}
@@ -150,7 +150,7 @@ func (h *handler) takeRefusal(ctx context.Context, w http.ResponseWriter, answer
 		_ = h.Roster.Refresh(ctx) // Otherwise the next try is refused too.
 	}
 	if rest := answer.Header.Get(restHeader); rest != "" {
-		w.Header().Set(restHeader, rest)
+		return &Rest{rest}
 	}
 	return refusal
 }

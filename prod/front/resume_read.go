@@ -2,7 +2,6 @@ package front
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -14,18 +13,12 @@ import (
 	"nova/prod/s2"
 )
 
-// restHeader has the query for the rest of a read whose stream has moved. It is a trailer if the
-// answer has begun. Clients never see it.
-const restHeader = "Nova-Rest"
+// In the query of a rest, these stand for the headers Last-Event-ID and If-Match.
+const lastEventParameter, streamParameter = "_last_event", "_stream"
 
-// lastEventParameter stands for Last-Event-ID in that query.
-const lastEventParameter = "_last_event"
-
-var errReadMoved = s2.Errorf(s2.CodeHotServer, "the stream has just moved to another star: ask again")
-
-// handOn lets the server that the client has reached go on with a read that has found its start and
-// then lost its leader. It returns the error that is left to report.
-func (d *reading) handOn(w http.ResponseWriter, r *http.Request, m s2.Media, began time.Time, err error) error {
+// handOn turns the error of a read that has found its start, and then lost its leader, into a *Rest.
+// Any other error stays as it is.
+func (d *reading) handOn(r *http.Request, m s2.Media, began time.Time, err error) error {
 	moved := didNothing(err) || errors.Is(err, errLeaderClosing)
 	resumes := !wasForwarded(r) || senderRepeats(r)
 	delivered := d.positioned && d.gathered == 0 // The client has every record below d.next.
@@ -49,27 +42,14 @@ func (d *reading) handOn(w http.ResponseWriter, r *http.Request, m s2.Media, beg
 		query.Set(lastEventParameter, last.String())
 	}
 	query.Set(streamParameter, d.stream.ID())
-	if d.out.started() {
-		w.Header().Set(http.TrailerPrefix+restHeader, query.Encode())
-		return nil
-	}
-	w.Header().Set(restHeader, query.Encode())
-	return errReadMoved
+	return &Rest{Query: query.Encode()}
 }
 
-// streamParameter stands for If-Match in the query of restHeader.
-const streamParameter = "_stream"
-
-// takeRest returns the request for what a try has left of a read, or nil.
-func takeRest(r *http.Request, header http.Header) *http.Request {
-	rest := cmp.Or(header.Get(restHeader), header.Get(http.TrailerPrefix+restHeader))
-	header.Del(restHeader)
-	if rest == "" {
-		return nil
-	}
-	query, _ := url.ParseQuery(rest) // handOn has written it.
+// requestFor returns the request for the rest of a read.
+func requestFor(rest *Rest, r *http.Request) *http.Request {
+	query, _ := url.ParseQuery(rest.Query) // handOn has written it.
 	r = r.Clone(r.Context())
-	r.URL.RawQuery = rest
+	r.URL.RawQuery = rest.Query
 	r.Header.Set("If-Match", query.Get(streamParameter))
 	r.Header.Set("Last-Event-ID", query.Get(lastEventParameter))
 	return r
@@ -86,11 +66,11 @@ func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) erro
 	for ; ; out.nextTry() {
 		began := time.Now()
 		err = out.failure(h.tryRead(out, r, t.begin(r)))
-		if rest := takeRest(r, out.Header()); rest != nil {
-			if rest.URL.RawQuery != r.URL.RawQuery || time.Since(began) > time.Second {
+		if rest, ok := errors.AsType[*Rest](err); ok {
+			if rest.Query != r.URL.RawQuery || time.Since(began) > time.Second {
 				t.progressed()
 			}
-			r, err = rest, errReadMoved
+			r = requestFor(rest, r)
 		}
 		if out.cut && out.single() { // It may wait one more second, and so end without an error.
 			r, out.cut = withShortWait(r), false
@@ -111,7 +91,7 @@ func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) erro
 		return err
 	}
 	if errors.As(err, new(*s2.OutOfRange)) { // The client's own start was in range.
-		err = errReadMoved
+		err = errMoved
 	}
 	status, _ := s2.EncodeError(err)
 	h.logFailure(r, status, err)
@@ -127,7 +107,7 @@ func withShortWait(r *http.Request) *http.Request {
 	return r
 }
 
-// tryRead is one try. Soon after the process begins to end, it cuts a read that may go on for long: a
+// tryRead is one try: it returns nil, a refusal or a *Rest. Soon after the process begins to end, it cuts a read that may go on for long: a
 // leader elsewhere knows nothing of that end.
 func (h *handler) tryRead(out *readAnswer, r *http.Request, try resolve.Try) error {
 	if out.single() {
@@ -143,18 +123,9 @@ func (h *handler) tryRead(out *readAnswer, r *http.Request, try resolve.Try) err
 		case <-ctx.Done():
 		}
 	})
-	defer func() {
-		cancel()
-		forget()
-		out.stop = nil
-		if !out.cut {
-			return
-		}
-		// The proxy aborts the handler when its request is cancelled.
-		if p := recover(); p != nil && p != any(http.ErrAbortHandler) {
-			panic(p)
-		}
-	}()
+	defer out.outlastAbort()
+	defer forget()
+	defer cancel()
 	return h.read(out, r.WithContext(ctx), try)
 }
 
@@ -177,6 +148,17 @@ func (a *readAnswer) cutWhenWhole(stop func()) {
 	defer a.mu.Unlock()
 	a.stop = stop
 	a.cutIfDue()
+}
+
+// outlastAbort is deferred by a try that can be cut. A cut cancels the try, and both the proxy and a
+// read of lines then abort the handler, although the answer is whole.
+func (a *readAnswer) outlastAbort() {
+	a.stop = nil
+	if a.cut {
+		if p := recover(); p != nil && p != any(http.ErrAbortHandler) {
+			panic(p)
+		}
+	}
 }
 
 func (a *readAnswer) cutIfDue() {

@@ -1,12 +1,12 @@
 package front
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 	"time"
 
-	"nova/prod/internal/roster"
 	"nova/prod/s2"
 )
 
@@ -19,12 +19,12 @@ func TestAReadIsNotResumedBeyondUnsentRecords(t *testing.T) {
 	for unsent, wantResumed := range map[int]bool{0: true, 5: false} {
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
 		d := reading{
-			h: &handler{Config: Config{Roster: &roster.Roster{}}}, stream: streamOne{},
+			h: &handler{}, stream: streamOne{},
 			out: &frameOutput{flow: newFlow(t.Context(), w, s2.Session)}, positioned: true, next: 14, gathered: unsent,
 		}
 		d.bounds = d.ask.Gather()
-		err := d.handOn(w, r, s2.Session, time.Now(), errReadMoved)
-		if resumed := takeRest(r, w.Header()) != nil; resumed != wantResumed || !didNothing(err) {
+		err := d.handOn(r, s2.Session, time.Now(), errMoved)
+		if _, resumed := errors.AsType[*Rest](err); resumed != wantResumed || !didNothing(err) {
 			t.Errorf("with %d unsent records: resumed %v, %v", unsent, resumed, err)
 		}
 	}
