@@ -6,15 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"nova/prod/internal/roster"
+	"nova/prod/front/internal/duplex"
+	"nova/prod/front/internal/forward"
 	"nova/prod/s2"
 )
-
-// strangerHeader marks a refusal after which the sender should read the roster again.
-const strangerHeader = "Nova-Stranger"
-
-// drainingHeader marks an answer after which the connection ends, although it could carry more.
-const drainingHeader = "Nova-Draining"
 
 // shedPause slows down clients that connect to the same server again: they do not pause by themselves.
 const shedPause = 250 * time.Millisecond
@@ -22,10 +17,10 @@ const shedPause = 250 * time.Millisecond
 // admit refuses the requests of another cluster's servers. If this process stops or cannot work, it
 // makes clients give up their connections, which a balancer would keep.
 func (h *handler) admit(w http.ResponseWriter, r *http.Request) error {
-	if wasForwarded(r) {
+	if forward.IsForwarded(r) {
 		if err := h.Roster.Admit(r.Context(), r.Header); err != nil {
 			h.strangers.Do(func() { h.Log.Warn("a forwarded request is refused", "from", r.RemoteAddr, "err", err) })
-			w.Header().Set(strangerHeader, "1")
+			w.Header().Set(forward.StrangerHeader, "1")
 			return s2.Errorf(s2.CodeHotServer, "%v: ask again", err)
 		}
 		h.Roster.Accept(r, w.Header())
@@ -37,7 +32,7 @@ func (h *handler) admit(w http.ResponseWriter, r *http.Request) error {
 	case !ending && !unable && (!self.Stopping || r.ProtoMajor > 1):
 	case r.ProtoMajor == 1 || !isS2Client(r) || r.Header.Get("X-Forwarded-For") != "":
 		w.Header().Set("Connection", "close") // In HTTP/2 this sends GOAWAY.
-		w.Header().Set(drainingHeader, "true")
+		w.Header().Set(duplex.DrainingHeader, "true")
 	case ending: // S2's client for Python loses every answer that follows a GOAWAY.
 		return errClosing
 	default:
@@ -51,11 +46,6 @@ func (h *handler) admit(w http.ResponseWriter, r *http.Request) error {
 // that nothing was done, and go on over a new connection.
 func isS2Client(r *http.Request) bool { return strings.HasPrefix(r.UserAgent(), "s2-sdk") }
 
-// senderRepeats reports whether a request comes from a server that repeats it after hot_server.
-func senderRepeats(r *http.Request) bool {
-	return wasForwarded(r) && r.Header.Get(forwardedHeader) != roster.Anonymous
-}
-
 // explainUnknownToken names this server in the refusal of a token that others may accept.
 func (h *handler) explainUnknownToken(r *http.Request, err error) error {
 	refusal, ok := errors.AsType[*s2.Error](err)
@@ -63,7 +53,7 @@ func (h *handler) explainUnknownToken(r *http.Request, err error) error {
 		return err
 	}
 	switch view := h.Roster.View(); {
-	case wasForwarded(r):
+	case forward.IsForwarded(r):
 		return s2.Errorf(s2.CodeAuthn, "%s. Server %s, which leads the stream, refuses a token that another server has accepted: their --tokens files may differ", refusal.Message, view.Self.Name)
 	case view.TokensDiffer():
 		return s2.Errorf(s2.CodeAuthn, "%s. The --tokens file of server %s differs from that of another server", refusal.Message, view.Self.Name)

@@ -3,6 +3,7 @@ package front
 import (
 	"net/http"
 
+	"nova/prod/front/internal/forward"
 	"nova/prod/s2"
 )
 
@@ -31,7 +32,7 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	}
 	from := h.receiveBatch(w, r)
 	defer from.Close()
-	if wasForwarded(r) { // A single batch is the only request that holds memory while it is forwarded.
+	if forward.IsForwarded(r) { // A single batch is the only request that holds memory while it is forwarded.
 		from.requests, from.bodies = h.Memory.ForwardedRequests, h.Memory.ForwardedBodies
 	}
 	body, err := from.readBody(r, e)

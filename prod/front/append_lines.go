@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"nova/prod/budget"
+	"nova/prod/front/internal/duplex"
 	"nova/prod/s2"
 )
 
@@ -24,14 +25,14 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address
 	defer from.Close()
 
 	onTheirWay, counted := make(chan pending, maxPending), make(chan lineCount)
-	draining, stop := h.untilDrained(r)
+	draining, stop := duplex.UntilDrained(h.Ending, r)
 	defer stop()
 	go func() {
 		var c lineCount
 		for p := range onTheirWay {
 			ack, err := p.wait(draining)
 			if c.add(p.records, ack, err); c.err != nil {
-				from.interrupt()
+				from.Interrupt()
 			}
 		}
 		counted <- c
@@ -55,7 +56,7 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address
 			w.Header().Add(s2.WarningHeader, otherKey)
 		}
 	}
-	from.keepConnection(w.Header())
+	from.KeepConnection(w.Header())
 	return h.answerJSON(w, r, http.StatusOK, struct {
 		s2.LinesAck
 		Warning string `json:"warning,omitempty"`

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"nova/prod/front/internal/duplex"
 	"nova/prod/s2"
 )
 
@@ -54,12 +55,12 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Addre
 		h.takeFrames(r, at, from, appender, onTheirWay)
 	}()
 	defer func() {
-		from.interrupt()
+		from.Interrupt()
 		for range onTheirWay { // Whoever gives more is not to wait for ever.
 		}
 		<-ended
 	}()
-	draining, stop := h.untilDrained(r)
+	draining, stop := duplex.UntilDrained(h.Ending, r)
 	defer stop()
 	for p := range onTheirWay {
 		began := time.Now()

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"nova/prod/front/internal/duplex"
 	"nova/prod/s2"
 )
 
@@ -35,28 +36,11 @@ func (f *flow) send(b []byte) error {
 	return write(f.ctx, f.w, b)
 }
 
-// onEnd calls f when ctx ends. forget takes that back, and reports whether f was called. Once it
-// has returned, f does not run any more: no connection may be touched after its handler.
-func onEnd(ctx context.Context, f func()) (forget func() (called bool)) {
-	done := make(chan struct{})
-	stop := context.AfterFunc(ctx, func() {
-		defer close(done)
-		f()
-	})
-	return func() bool {
-		if stop() {
-			return false
-		}
-		<-done
-		return true
-	}
-}
-
 // write writes and flushes. It waits for as long as the client likes, but not for long once ctx
 // has ended.
 func write(ctx context.Context, w http.ResponseWriter, b []byte) (err error) {
 	conn := http.NewResponseController(w)
-	forget := onEnd(ctx, func() { _ = conn.SetWriteDeadline(time.Now().Add(lastWords)) })
+	forget := duplex.OnEnd(ctx, func() { _ = conn.SetWriteDeadline(time.Now().Add(lastWords)) })
 	defer func() {
 		if forget() && err == nil { // HTTP/2 would reset the stream at the deadline, even between writes.
 			_ = conn.SetWriteDeadline(time.Time{})

@@ -43,6 +43,12 @@ func (s foreignStream) Cipher() string {
 	return ""
 }
 
+// noPeers stands in for a Service that does not implement Peers.
+type noPeers struct{}
+
+func (noPeers) Refused(string)                    {}
+func (noPeers) Gone(context.Context, string) bool { return false }
+
 // NewStreamConfig returns the configuration that the client wants for a stream, should Service.Open
 // create it with this context. What it leaves out comes from the basin's defaults.
 func NewStreamConfig(ctx context.Context) s2.StreamConfig { return resolve.IntentOf(ctx).NewConfig }

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"nova/prod/budget"
+	"nova/prod/front/internal/forward"
 	"nova/prod/internal/resolve"
 	"nova/prod/internal/roster"
 	"nova/prod/s2"
@@ -68,6 +69,8 @@ type handler struct {
 	Config
 	// heartbeat draws how long a client that waits for records hears nothing.
 	heartbeat func() time.Duration
+	peers     Peers
+	forwarder forward.Forwarder
 	unknown   unknownHeaders
 	// decoders has a token for each long batch that is being decoded. They leave one core to small requests.
 	decoders   chan struct{}
@@ -101,13 +104,18 @@ func newHandler(c Config) *handler {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
 	if c.Stars == nil {
-		c.Stars = newStars()
+		c.Stars = forward.NewTransport()
 	}
 	if c.Resolver == nil {
 		c.Resolver = serviceResolver{c.Service}
 	}
 	c.Location, c.Roster = cmp.Or(c.Location, DefaultLocation), cmp.Or(c.Roster, roster.Solitary())
+	peers, ok := c.Service.(Peers)
+	if !ok {
+		peers = noPeers{}
+	}
 	return &handler{
+		peers: peers, forwarder: forward.Forwarder{Transport: c.Stars, Roster: c.Roster, Gone: peers.Gone, Ending: c.Ending, Log: c.Log},
 		Config: c, heartbeat: func() time.Duration { return 5*time.Second + rand.N(10*time.Second) },
 		unknown: unknownHeaders{logged: map[string]bool{}}, refusals: newRefusalLimiter(),
 		decoders:  make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1)),

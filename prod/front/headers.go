@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"nova/prod/front/internal/forward"
 	"nova/prod/s2"
 )
 
@@ -35,7 +36,7 @@ func (u *unknownHeaders) add(name string) bool {
 // noteUnknownHeaders tells the operator when clients ask for something by an S2 header that Nova
 // ignores. The value stays out of the log: it may be a secret.
 func (h *handler) noteUnknownHeaders(r *http.Request) {
-	if wasForwarded(r) { // The first star has noted them.
+	if forward.IsForwarded(r) { // The first star has noted them.
 		return
 	}
 	for name := range r.Header {

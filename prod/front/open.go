@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"nova/prod/front/internal/forward"
 	"nova/prod/internal/resolve"
 	"nova/prod/s2"
 )
@@ -53,14 +54,13 @@ func (h *handler) withStream(w http.ResponseWriter, r *http.Request, q request, 
 	q.Header, q.WantedID = r.Header, wantedID(r.Header)
 	s, to, err := h.Resolver.Resolve(r.Context(), q.Request)
 	if to != nil {
-		err = h.forward(w, r, *to, q.body)
-		peers, ok := h.Service.(Peers)
-		if !ok || !errors.As(err, &refusedError{}) {
+		err = h.forwarder.Send(w, r, *to, q.body)
+		if !errors.As(err, &forward.RefusedError{}) {
 			return err
 		}
-		peers.Refused(to.URL)
+		h.peers.Refused(to.URL)
 		if s, to, err = h.Resolver.Resolve(r.Context(), q.Request); to != nil {
-			return h.forward(w, r, *to, q.body)
+			return h.forwarder.Send(w, r, *to, q.body)
 		}
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nova/prod/budget"
+	"nova/prod/front/internal/forward"
 	"nova/prod/internal/encrypt"
 	"nova/prod/internal/resolve"
 	"nova/prod/s2"
@@ -82,7 +83,7 @@ func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s
 	if err != nil {
 		err = d.handOn(r, e.Media, began, cmp.Or(lapsed(ctx), err))
 	}
-	if rest, ok := errors.AsType[*Rest](err); ok {
+	if rest, ok := errors.AsType[*forward.Rest](err); ok {
 		return rest.Return(w, r, out.started())
 	}
 	if err == nil || !out.started() {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"nova/prod/front/internal/forward"
 )
 
 const (
@@ -28,7 +30,7 @@ func newRefusalLimiter() *rate.Limiter {
 // next request at once would otherwise keep the processor busy with refusals, and the appends that
 // were admitted would not finish.
 func (h *handler) delayRefusal(r *http.Request) {
-	if wasForwarded(r) { // The other star holds the batch in its memory meanwhile.
+	if forward.IsForwarded(r) { // The other star holds the batch in its memory meanwhile.
 		return
 	}
 	ctx, cancel := context.WithTimeout(h.Ending, longestRefusal)

@@ -1,16 +1,13 @@
 package front
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"time"
 
 	"nova/internal/wait"
+	"nova/prod/front/internal/forward"
 	"nova/prod/internal/resolve"
 	"nova/prod/s2"
 )
@@ -19,14 +16,10 @@ import (
 // The server that a client has reached hides that. It repeats a single request, and continues a read
 // (resume_read.go) or a session of appends (resume_append.go) where the old leader has stopped.
 const (
-	// repeatFor is how long new tries begin. S2's clients give up after five seconds.
-	repeatFor = 4 * time.Second
 	// The pause between two tries doubles from the first to the longest.
 	firstPause, longestPause = 20 * time.Millisecond, 320 * time.Millisecond
 	// tooLate is after how long a client that leaves without an answer counts as a failure.
 	tooLate = 3 * time.Second
-	// assignedHeader carries resolve.Destination.Assigns.
-	assignedHeader = "Nova-Assigned"
 )
 
 // tries paces the tries of one request.
@@ -41,8 +34,7 @@ func (t *tries) begin(r *http.Request) resolve.Try {
 	if t.since.IsZero() {
 		t.since = time.Now()
 	}
-	assigned := wasForwarded(r) && (r.Header.Get(assignedHeader) != "" || !senderRepeats(r))
-	return resolve.Try{Assigned: assigned, Repeated: t.pause > 0, Pins: t.pins}
+	return resolve.Try{Assigned: forward.IsAssigned(r), Repeated: t.pause > 0, Pins: t.pins}
 }
 
 // progressed begins the time for tries again.
@@ -54,7 +46,7 @@ func (t *tries) await(h *handler, r *http.Request) bool {
 		return false
 	}
 	t.pause = min(max(2*t.pause, firstPause), longestPause)
-	if wasForwarded(r) || time.Since(t.since)+t.pause > repeatFor {
+	if forward.IsForwarded(r) || time.Since(t.since)+t.pause > forward.RepeatFor {
 		return false
 	}
 	return wait.Sleep(r.Context(), t.pause) == nil
@@ -71,7 +63,7 @@ func (h *handler) repeating(w http.ResponseWriter, r *http.Request, q request, s
 func (h *handler) repeat(w http.ResponseWriter, r *http.Request, try func(resolve.Try) error) error {
 	for t := (tries{}); ; forgetStream(w.Header()) {
 		err := try(t.begin(r))
-		if !didNothing(err) || !t.await(h, r) {
+		if !forward.DidNothing(err) || !t.await(h, r) {
 			h.countOutcome(r.Context(), t.since, err)
 			return err
 		}
@@ -84,21 +76,15 @@ func forgetStream(header http.Header) {
 	header.Del(s2.WarningHeader)
 }
 
-// didNothing reports whether an error means that another try may succeed, and repeats nothing.
-func didNothing(err error) bool {
-	lines, ofLines := errors.AsType[*s2.LinesError](err)
-	return s2.HasCode(err, s2.CodeHotServer) && (!ofLines || lines.Done.Records+lines.Undecided == 0)
-}
-
 // isHandover reports whether an error only sends a request elsewhere. If it is the last try's, the
 // server that the client has reached reports it.
 func (h *handler) isHandover(r *http.Request, err error) bool {
-	return s2.HasCode(err, s2.CodeServerDraining) || didNothing(err) && (senderRepeats(r) || h.Ending.Err() != nil)
+	return s2.HasCode(err, s2.CodeServerDraining) || forward.DidNothing(err) && (forward.SenderRepeats(r) || h.Ending.Err() != nil)
 }
 
 // logFailureOfTry is logFailure for an error that ends an answer which another try may continue.
 func (h *handler) logFailureOfTry(r *http.Request, err error) {
-	if status, _ := s2.EncodeError(err); !didNothing(err) {
+	if status, _ := s2.EncodeError(err); !forward.DidNothing(err) {
 		h.logFailure(r, status, err)
 	}
 }
@@ -111,48 +97,6 @@ func (h *handler) countOutcome(ctx context.Context, began time.Time, err error) 
 	case ctx.Err() != nil && time.Since(began) >= tooLate:
 		h.Roster.CountFailure(fmt.Errorf("the client has left after %v without an answer", time.Since(began).Round(time.Second)))
 	}
-}
-
-// identify says who forwards a request, to whom, and why.
-func (h *handler) identify(out *http.Request, to resolve.Destination) {
-	out.Header.Del(assignedHeader)
-	h.Roster.Identify(out, to.URL)
-	h.Roster.CountForward()
-	if to.Assigns {
-		out.Header.Set(assignedHeader, "1")
-	}
-}
-
-// maxRefusal bounds the body of another server's hot_server.
-const maxRefusal = 8 << 10
-
-// takeRefusal returns the error of an answer after which the request can be repeated. It leaves any
-// other answer as it is.
-func (h *handler) takeRefusal(ctx context.Context, answer *http.Response) error {
-	if err := h.Roster.CheckAnswer(answer); err != nil {
-		return s2.Errorf(s2.CodeHotServer, "%v: ask again", err)
-	}
-	if answer.StatusCode != http.StatusBadGateway || answer.ContentLength < 0 || answer.ContentLength > maxRefusal {
-		return nil
-	}
-	body, err := io.ReadAll(answer.Body)
-	if err != nil {
-		return err
-	}
-	_ = answer.Body.Close() // It has been read to its end.
-	answer.Body = io.NopCloser(bytes.NewReader(body))
-	var lines struct{ Records, Undecided uint64 }
-	refusal := s2.DecodeError(answer.StatusCode, body)
-	if json.Unmarshal(body, &lines) != nil || lines.Records+lines.Undecided > 0 || !didNothing(refusal) {
-		return nil
-	}
-	if answer.Header.Get(strangerHeader) != "" {
-		_ = h.Roster.Refresh(ctx) // Otherwise the next try is refused too.
-	}
-	if rest := answer.Header.Get(restHeader); rest != "" {
-		return &Rest{rest}
-	}
-	return refusal
 }
 
 // continued is an answer to which several tries write. Only the first one's header is sent.
@@ -194,7 +138,7 @@ func (c *continued) WriteHeader(status int) {
 
 func (c *continued) Write(b []byte) (int, error) {
 	if c.refused != 0 {
-		c.refusal = append(c.refusal, b[:min(len(b), maxRefusal-len(c.refusal))]...)
+		c.refusal = append(c.refusal, b[:min(len(b), forward.MaxRefusal-len(c.refusal))]...)
 		return len(b), nil
 	}
 	return c.ResponseWriter.Write(b)

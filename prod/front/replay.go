@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"nova/prod/front/internal/forward"
 )
 
 const (
@@ -17,8 +19,6 @@ const (
 	replayFree, replayEach, replayAll = 4 << 10, 4 << 20, 16 << 20
 	// replayFrames bounds the frames without an acknowledgement that are counted.
 	replayFrames = 4 * maxPending
-	// A body of lines can be repeated only while none is appended, which is not known here.
-	replayLines = 64 << 10
 	// One read from the client takes between these numbers of bytes.
 	leastFetch, mostFetch = 2 << 10, 64 << 10
 	// frameLengthBytes begin each frame, and count the bytes after them.
@@ -55,7 +55,7 @@ type replay struct {
 }
 
 func newReplay(source io.Reader, shared *atomic.Int64, framed bool) *replay {
-	b := &replay{source: source, shared: shared, framed: framed, limit: replayLines}
+	b := &replay{source: source, shared: shared, framed: framed, limit: forward.ReplayLines}
 	if framed {
 		b.limit = replayEach
 	}

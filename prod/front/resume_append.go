@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"time"
 
+	"nova/prod/front/internal/duplex"
+	"nova/prod/front/internal/forward"
 	"nova/prod/internal/resolve"
 	"nova/prod/s2"
 )
@@ -15,9 +17,9 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q 
 	if r.Body == http.NoBody {
 		return h.repeat(w, r, func(try resolve.Try) error { return h.tryAppend(w, *r, q, try, m) })
 	}
-	body := newReplay(r.Body, &h.replayed, m == s2.Session && r.Header.Get("Content-Encoding") == "" && !wasForwarded(r))
+	body := newReplay(r.Body, &h.replayed, m == s2.Session && r.Header.Get("Content-Encoding") == "" && !forward.IsForwarded(r))
 	defer body.close(http.NewResponseController(w))
-	if wasForwarded(r) {
+	if forward.IsForwarded(r) {
 		body.limit = 0
 	}
 	out := &appendAnswer{continued: continued{ResponseWriter: w}, body: body, session: m == s2.Session}
@@ -27,7 +29,7 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q 
 	case out.status == 0:
 		h.refuse(w, r, err)
 	default:
-		if h.advisesReconnect(r) && isS2Client(r) && didNothing(err) {
+		if h.advisesReconnect(r) && isS2Client(r) && forward.DidNothing(err) {
 			err = errClosing // Unlike hot_server, this uses up none of the client's tries.
 			// S2's client for Python 0.13 drops a batch that is submitted just as its session ends. That
 			// is most likely after an acknowledgement, and least likely after another batch.
@@ -68,11 +70,11 @@ func (h *handler) tryAppends(out *appendAnswer, r *http.Request, q request, m s2
 		}
 		if out.moved != nil {
 			err, out.moved = out.moved, nil
-			if out.acks > acks || !resumed || time.Since(began) > repeatFor {
+			if out.acks > acks || !resumed || time.Since(began) > forward.RepeatFor {
 				t.progressed()
 			}
 		}
-		if !didNothing(err) || h.Ending.Err() != nil || !out.body.rewind() || !t.await(h, r) {
+		if !forward.DidNothing(err) || h.Ending.Err() != nil || !out.body.rewind() || !t.await(h, r) {
 			return err
 		}
 	}
@@ -80,7 +82,7 @@ func (h *handler) tryAppends(out *appendAnswer, r *http.Request, q request, m s2
 
 // tryAppend is one try. It takes a copy of the request, because it replaces the body.
 func (h *handler) tryAppend(w http.ResponseWriter, r http.Request, q request, try resolve.Try, m s2.Media) error {
-	fullDuplex(w, &r) // The client may get an answer before it has sent everything.
+	duplex.Enable(w, &r) // The client may get an answer before it has sent everything.
 	q.Try = try
 	return h.withStreamForBody(w, &r, q, m, func(s openStream) error {
 		if m == s2.Session {
@@ -130,7 +132,7 @@ func (a *appendAnswer) pass(frame []byte) error {
 		a.acks++
 		a.body.acknowledge()
 	} else if end, err := s2.ReadFrame(bytes.NewReader(frame), nil); err == nil {
-		if refusal := s2.DecodeError(end.Status, end.Body); didNothing(refusal) {
+		if refusal := s2.DecodeError(end.Status, end.Body); forward.DidNothing(refusal) {
 			a.moved = refusal
 			return nil
 		}

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"nova/prod/front/internal/duplex"
+	"nova/prod/front/internal/forward"
 	"nova/prod/internal/resolve"
 	"nova/prod/s2"
 )
@@ -16,11 +18,11 @@ import (
 // In the query of a rest, these stand for the headers Last-Event-ID and If-Match.
 const lastEventParameter, streamParameter = "_last_event", "_stream"
 
-// handOn turns the error of a read that has found its start, and then lost its leader, into a *Rest.
+// handOn turns the error of a read that has found its start, and then lost its leader, into a *forward.Rest.
 // Any other error stays as it is.
 func (d *reading) handOn(r *http.Request, m s2.Media, began time.Time, err error) error {
-	moved := didNothing(err) || errors.Is(err, errLeaderClosing)
-	resumes := !wasForwarded(r) || senderRepeats(r)
+	moved := forward.DidNothing(err) || errors.Is(err, errLeaderClosing)
+	resumes := !forward.IsForwarded(r) || forward.SenderRepeats(r)
 	delivered := d.positioned && d.gathered == 0 // The client has every record below d.next.
 	if !moved || !resumes || !delivered || d.complete || !d.out.started() && !d.ask.Follows() {
 		return err
@@ -42,11 +44,11 @@ func (d *reading) handOn(r *http.Request, m s2.Media, began time.Time, err error
 		query.Set(lastEventParameter, last.String())
 	}
 	query.Set(streamParameter, d.stream.ID())
-	return &Rest{Query: query.Encode()}
+	return &forward.Rest{Query: query.Encode()}
 }
 
 // requestFor returns the request for the rest of a read.
-func requestFor(rest *Rest, r *http.Request) *http.Request {
+func requestFor(rest *forward.Rest, r *http.Request) *http.Request {
 	query, _ := url.ParseQuery(rest.Query) // handOn has written it.
 	r = r.Clone(r.Context())
 	r.URL.RawQuery = rest.Query
@@ -59,14 +61,14 @@ func requestFor(rest *Rest, r *http.Request) *http.Request {
 func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) error {
 	var t tries
 	e, err := s2.AnswerEncoding(r.Header)
-	if err != nil || wasForwarded(r) {
+	if err != nil || forward.IsForwarded(r) {
 		return h.read(w, r, t.begin(r))
 	}
 	out := &readAnswer{continued: continued{ResponseWriter: w}, media: e.Media, whole: true}
 	for ; ; out.nextTry() {
 		began := time.Now()
 		err = out.failure(h.tryRead(out, r, t.begin(r)))
-		if rest, ok := errors.AsType[*Rest](err); ok {
+		if rest, ok := errors.AsType[*forward.Rest](err); ok {
 			if rest.Query != r.URL.RawQuery || time.Since(began) > time.Second {
 				t.progressed()
 			}
@@ -80,7 +82,7 @@ func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) erro
 		if out.cut {
 			err = errClosing
 		}
-		if !didNothing(err) || !t.await(h, r) {
+		if !forward.DidNothing(err) || !t.await(h, r) {
 			break
 		}
 	}
@@ -91,7 +93,7 @@ func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) erro
 		return err
 	}
 	if errors.As(err, new(*s2.OutOfRange)) { // The client's own start was in range.
-		err = errMoved
+		err = forward.ErrMoved
 	}
 	status, _ := s2.EncodeError(err)
 	h.logFailure(r, status, err)
@@ -107,7 +109,7 @@ func withShortWait(r *http.Request) *http.Request {
 	return r
 }
 
-// tryRead is one try: it returns nil, a refusal or a *Rest. Soon after the process begins to end, it cuts a read that may go on for long: a
+// tryRead is one try: it returns nil, a refusal or a *forward.Rest. Soon after the process begins to end, it cuts a read that may go on for long: a
 // leader elsewhere knows nothing of that end.
 func (h *handler) tryRead(out *readAnswer, r *http.Request, try resolve.Try) error {
 	if out.single() {
@@ -116,7 +118,7 @@ func (h *handler) tryRead(out *readAnswer, r *http.Request, try resolve.Try) err
 		}
 	}
 	ctx, cancel := context.WithCancel(r.Context())
-	forget := onEnd(h.Ending, func() {
+	forget := duplex.OnEnd(h.Ending, func() {
 		select {
 		case <-time.After(lastWords):
 			out.cutWhenWhole(cancel)

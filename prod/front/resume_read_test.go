@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/prod/front/internal/forward"
 	"nova/prod/s2"
 )
 
@@ -23,8 +24,8 @@ func TestAReadIsNotResumedBeyondUnsentRecords(t *testing.T) {
 			out: &frameOutput{flow: newFlow(t.Context(), w, s2.Session)}, positioned: true, next: 14, gathered: unsent,
 		}
 		d.bounds = d.ask.Gather()
-		err := d.handOn(r, s2.Session, time.Now(), errMoved)
-		if _, resumed := errors.AsType[*Rest](err); resumed != wantResumed || !didNothing(err) {
+		err := d.handOn(r, s2.Session, time.Now(), forward.ErrMoved)
+		if _, resumed := errors.AsType[*forward.Rest](err); resumed != wantResumed || !forward.DidNothing(err) {
 			t.Errorf("with %d unsent records: resumed %v, %v", unsent, resumed, err)
 		}
 	}

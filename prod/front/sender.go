@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nova/prod/budget"
+	"nova/prod/front/internal/duplex"
 	"nova/prod/s2"
 )
 
@@ -27,7 +28,7 @@ const (
 	// leastMove is how many bytes a client must send so as not to count as silent.
 	leastMove = 4 << 10
 	// lastWords is how long clients may still send when the process ends, or after a refusal.
-	lastWords = 500 * time.Millisecond
+	lastWords = duplex.LastWords
 )
 
 // sender is a client that sends records. It holds memory while it sends. The body breaks off
@@ -36,7 +37,7 @@ const (
 type sender struct {
 	ctx  context.Context // of the loans: it also ends when they are recalled, or the token lapses
 	body interface{ Read([]byte) (int, error) }
-	interrupter
+	duplex.Interrupter
 
 	requests, bodies *budget.Pool
 	decoders         chan struct{} // see handler
@@ -110,20 +111,20 @@ func (h *handler) receive(w http.ResponseWriter, r *http.Request) *sender {
 	allowed, stop := h.whileAllowed(r, appendOps...)
 	ctx, release := budget.Recallable(budget.Within(allowed, budget.MaxWait))
 	s := h.newSender(ctx, w, r)
-	s.unhook = append(s.unhook, onEnd(ctx, s.interrupt))
+	s.unhook = append(s.unhook, duplex.OnEnd(ctx, s.Interrupt))
 	s.done = func() { release(); stop() }
 	return s
 }
 
 func (h *handler) newSender(ctx context.Context, w http.ResponseWriter, r *http.Request) *sender {
 	s := &sender{
-		ctx: ctx, body: r.Body, interrupter: interrupter{conn: http.NewResponseController(w)},
+		ctx: ctx, body: r.Body, Interrupter: duplex.Interrupter{Conn: http.NewResponseController(w)},
 		requests: h.Memory.Requests, bodies: h.Memory.Bodies, decoders: h.decoders, done: func() {},
 	}
 	if r.ProtoMajor == 2 {
 		s.windows, s.address = &h.windows, r.RemoteAddr
 	}
-	s.unhook = []func() bool{onEnd(h.Ending, func() { _ = s.conn.SetReadDeadline(time.Now().Add(lastWords)) })}
+	s.unhook = []func() bool{duplex.OnEnd(h.Ending, func() { _ = s.Conn.SetReadDeadline(time.Now().Add(lastWords)) })}
 	r.Body = s
 	return s
 }
@@ -139,14 +140,14 @@ func (s *sender) Read(p []byte) (int, error) {
 	switch {
 	case err == nil:
 	case !errors.Is(err, os.ErrDeadlineExceeded):
-		s.bodyEnded()
+		s.BodyEnded()
 		s.unhookAll()
 	case lapsed(s.ctx) != nil:
 		err = lapsed(s.ctx)
 	case errors.Is(context.Cause(s.ctx), budget.ErrRecalled):
 		err = s2.Errorf(s2.CodeRateLimited, "the request is cut off: %v: send what is not in again", budget.ErrRecalled)
 	default:
-		err = errCutShort
+		err = duplex.ErrCutShort
 	}
 	return n, err
 }
@@ -156,7 +157,7 @@ func (s *sender) Read(p []byte) (int, error) {
 func (s *sender) unhookAll() {
 	for _, forget := range s.unhook {
 		if forget() {
-			_ = s.conn.SetReadDeadline(time.Time{})
+			_ = s.Conn.SetReadDeadline(time.Time{})
 		}
 	}
 	s.unhook = nil

@@ -38,6 +38,14 @@ type Elsewhere struct{ URL string }
 
 func (e *Elsewhere) Error() string { return fmt.Sprintf("the stream is served by %s", e.URL) }
 
+// Peers is what a Service may implement so that requests do not wait for a star that is dead.
+type Peers interface {
+	// Refused tells that the star at a URL has refused a connection. The stream is opened once more.
+	Refused(url string)
+	// Gone reports whether the star at a URL has left the cluster. Requests forwarded to it end then.
+	Gone(ctx context.Context, url string) bool
+}
+
 // Provision is what became of a request to create or to ensure something.
 type Provision string
 

@@ -1,4 +1,6 @@
-package front
+// Package forward sends a request to the server that leads its stream, and the answer back. It alone
+// knows the headers by which servers continue each other's work.
+package forward
 
 import (
 	"bufio"
@@ -18,20 +20,31 @@ import (
 	"syscall"
 	"time"
 
+	"nova/prod/front/internal/duplex"
 	"nova/prod/internal/resolve"
 	"nova/prod/internal/roster"
 	"nova/prod/s2"
 )
 
-// forwardedHeader is on requests that another star sent here. Such a request goes no further:
-// two stars that take each other for a stream's server would send it to and fro.
-const forwardedHeader = roster.SenderHeader
+const (
+	// RepeatFor is how long new tries of a request begin. S2's clients give up after five seconds.
+	RepeatFor = 4 * time.Second
+	// ReplayLines is how much of a body of lines can be repeated: only while none is appended.
+	ReplayLines = 64 << 10
+)
 
-func wasForwarded(r *http.Request) bool { return r.Header.Get(forwardedHeader) != "" }
+// Forwarder sends requests to other servers.
+type Forwarder struct {
+	Transport http.RoundTripper
+	Roster    *roster.Roster
+	Gone      func(ctx context.Context, url string) bool // see front.Peers
+	Ending    context.Context                            // see front.Config
+	Log       *slog.Logger
+}
 
-// newStars returns the transport to other stars. By HTTP/1.1 each request has a connection of its
+// NewTransport returns the transport to other stars. By HTTP/1.1 each request has a connection of its
 // own: a client that takes nothing does not keep up the others.
-func newStars() http.RoundTripper {
+func NewTransport() *http.Transport {
 	var p http.Protocols
 	p.SetHTTP1(true)
 	return &http.Transport{
@@ -39,7 +52,7 @@ func newStars() http.RoundTripper {
 		DialContext:        (&net.Dialer{Timeout: time.Second}).DialContext, // Clients give up after some 5 s.
 		DisableCompression: true,                                            // The answer goes on as it is.
 		IdleConnTimeout:    time.Minute, MaxIdleConnsPerHost: 256,
-		ExpectContinueTimeout: repeatFor,
+		ExpectContinueTimeout: RepeatFor,
 	}
 }
 
@@ -57,7 +70,7 @@ func (f finalAnswers) RoundTrip(r *http.Request) (*http.Response, error) {
 // upload is a request's body on its way to another star.
 type upload struct {
 	io.ReadCloser
-	*interrupter
+	*duplex.Interrupter
 	sent atomic.Bool
 
 	// An append session's upload is cut soon after ending is over: the leader sees its end, and
@@ -81,7 +94,7 @@ func (u *upload) Read(b []byte) (int, error) {
 		return n, io.EOF
 	}
 	if err != nil {
-		u.bodyEnded()
+		u.BodyEnded()
 	}
 	return n, err
 }
@@ -94,36 +107,39 @@ type download struct {
 }
 
 func (d *download) Close() error {
-	d.upload.interrupt()
+	d.upload.Interrupt()
 	return d.ReadCloser.Close()
 }
 
 // sessionOpensWithin bounds the wait for a leader to accept or refuse an append session.
 const sessionOpensWithin = 30 * time.Second
 
-// forward sends a request on to another star, and its answer back. body is what has been
-// read of the request, unpacked; nil: nothing.
-func (h *handler) forward(w http.ResponseWriter, r *http.Request, to resolve.Destination, body []byte) error {
-	if wasForwarded(r) {
-		return errMoved
+// Send sends a request on to another star, and its answer back. body is what has been
+// read of the request, unpacked; nil: nothing. It returns nil if that star has answered.
+func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Destination, body []byte) error {
+	if IsForwarded(r) {
+		return ErrMoved
 	}
 	star, err := url.Parse(to.URL)
 	if err != nil {
 		return s2.Errorf(s2.CodeHotServer, "the star that serves the stream has a wrong address: %v", err)
 	}
 	ctx := r.Context()
-	up := &upload{ReadCloser: r.Body, interrupter: &interrupter{conn: http.NewResponseController(w), over: r.Body == http.NoBody || body != nil}}
+	up := &upload{ReadCloser: r.Body, Interrupter: &duplex.Interrupter{Conn: http.NewResponseController(w)}}
+	if r.Body == http.NoBody || body != nil {
+		up.BodyEnded()
+	}
 	session := body == nil && isAppendSession(r)
 	if session {
 		var drained func()
-		ctx, drained = h.untilDrained(r)
+		ctx, drained = duplex.UntilDrained(f.Ending, r)
 		defer drained()
-		up.ending = h.Ending
-		defer onEnd(h.Ending, func() { up.interruptIn(lastWords) })()
+		up.ending = f.Ending
+		defer duplex.OnEnd(f.Ending, func() { up.InterruptIn(duplex.LastWords) })()
 	} else if r.Method == http.MethodPost && body == nil { // Later than a leader that ends too, which reports the progress.
-		defer onEnd(h.Ending, func() { up.interruptIn(2 * lastWords) })()
+		defer duplex.OnEnd(f.Ending, func() { up.InterruptIn(2 * duplex.LastWords) })()
 	}
-	ctx, stop := h.whileThere(ctx, to.URL)
+	ctx, stop := f.whileThere(ctx, to.URL)
 	defer stop()
 	// net/http reports a cancelled request or a broken connection only once it has stopped reading the
 	// body. A session's client may send nothing before it has the answer's header.
@@ -131,7 +147,7 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to resolve.Des
 	if session && r.ContentLength < 0 {
 		opening, cancel := context.WithTimeout(ctx, sessionOpensWithin)
 		defer cancel()
-		answered = sync.OnceValue(onEnd(opening, up.interrupt))
+		answered = sync.OnceValue(duplex.OnEnd(opening, up.Interrupt))
 		defer answered()
 	}
 	r = r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -140,14 +156,14 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to resolve.Des
 	r.Body = up
 	var failed error
 	proxy := &httputil.ReverseProxy{
-		Transport:     finalAnswers{h.Stars, r.Context()},
+		Transport:     finalAnswers{f.Transport, r.Context()},
 		FlushInterval: -1, // at once
-		ErrorLog:      slog.NewLogLogger(h.Log.Handler(), slog.LevelDebug),
+		ErrorLog:      slog.NewLogLogger(f.Log.Handler(), slog.LevelDebug),
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host = star.Scheme, star.Host
-			h.identify(p.Out, to)
+			f.identify(p.Out, to)
 			p.Out.Header.Del("Expect")
-			if r.Method == http.MethodPost && !session && body == nil && (r.ContentLength < 0 || r.ContentLength > replayLines) {
+			if r.Method == http.MethodPost && !session && body == nil && (r.ContentLength < 0 || r.ContentLength > ReplayLines) {
 				// Long lines cannot be repeated, so they wait until the leader begins to read them.
 				p.Out.Header.Set("Expect", "100-continue")
 			}
@@ -161,10 +177,10 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to resolve.Des
 		},
 		ModifyResponse: func(answer *http.Response) error {
 			answered()
-			if err := h.takeRefusal(ctx, answer); err != nil {
+			if err := f.takeRefusal(ctx, answer); err != nil {
 				return err
 			}
-			up.keepConnection(w.Header())
+			up.KeepConnection(w.Header())
 			if session && answer.StatusCode == http.StatusOK {
 				answer.Body = &acks{Closer: answer.Body, from: bufio.NewReader(answer.Body), upload: up}
 			}
@@ -181,14 +197,42 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, to resolve.Des
 	case rest != "":
 		w.Header().Del(http.TrailerPrefix + restHeader)
 		return &Rest{rest}
-	case failed == nil || didNothing(failed):
+	case failed == nil || DidNothing(failed):
 		return failed
 	case !up.sent.Load():
 		err := s2.Errorf(s2.CodeHotServer, "the star that serves the stream cannot be reached: %v", failed)
 		if errors.Is(failed, syscall.ECONNREFUSED) {
-			return refusedError{err}
+			return RefusedError{err}
 		}
 		return err
 	}
 	return unanswered(r, failed)
 }
+
+// goneEvery is how often a forwarded request checks that its star is still there.
+const goneEvery = 500 * time.Millisecond
+
+var errStarGone = errors.New("it has lost its registration")
+
+// whileThere returns a context that ends once the star at a URL is gone. A frozen star keeps its
+// connections open, and never answers.
+func (f *Forwarder) whileThere(ctx context.Context, url string) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var check func()
+	check = func() {
+		switch {
+		case ctx.Err() != nil:
+		case f.Gone(ctx, url):
+			cancel(errStarGone)
+		default:
+			time.AfterFunc(goneEvery, check)
+		}
+	}
+	first := time.AfterFunc(goneEvery, check)
+	return ctx, func() { first.Stop(); cancel(nil) }
+}
+
+// RefusedError is the error of a request that was not forwarded, because the star refuses connections.
+type RefusedError struct{ error }
+
+func (e RefusedError) Unwrap() error { return e.error }

@@ -1,0 +1,82 @@
+package forward
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+
+	"nova/prod/internal/resolve"
+	"nova/prod/internal/roster"
+	"nova/prod/s2"
+)
+
+// assignedHeader carries resolve.Destination.Assigns.
+const assignedHeader = "Nova-Assigned"
+
+// StrangerHeader marks a refusal after which the sender should read the roster again.
+const StrangerHeader = "Nova-Stranger"
+
+// IsForwarded reports whether another star has sent a request here. Such a request goes no further:
+// two stars that take each other for a stream's server would send it to and fro.
+func IsForwarded(r *http.Request) bool { return r.Header.Get(roster.SenderHeader) != "" }
+
+// SenderRepeats reports whether a request comes from a server that repeats it after hot_server.
+func SenderRepeats(r *http.Request) bool {
+	return IsForwarded(r) && r.Header.Get(roster.SenderHeader) != roster.Anonymous
+}
+
+// IsAssigned reports whether the sender of a request has chosen this server to lead its stream.
+func IsAssigned(r *http.Request) bool {
+	return IsForwarded(r) && (r.Header.Get(assignedHeader) != "" || !SenderRepeats(r))
+}
+
+// identify says who forwards a request, to whom, and why.
+func (f *Forwarder) identify(out *http.Request, to resolve.Destination) {
+	out.Header.Del(assignedHeader)
+	f.Roster.Identify(out, to.URL)
+	f.Roster.CountForward()
+	if to.Assigns {
+		out.Header.Set(assignedHeader, "1")
+	}
+}
+
+// MaxRefusal bounds the body of another server's hot_server.
+const MaxRefusal = 8 << 10
+
+// takeRefusal returns the error of an answer after which the request can be repeated. It leaves any
+// other answer as it is.
+func (f *Forwarder) takeRefusal(ctx context.Context, answer *http.Response) error {
+	if err := f.Roster.CheckAnswer(answer); err != nil {
+		return s2.Errorf(s2.CodeHotServer, "%v: ask again", err)
+	}
+	if answer.StatusCode != http.StatusBadGateway || answer.ContentLength < 0 || answer.ContentLength > MaxRefusal {
+		return nil
+	}
+	body, err := io.ReadAll(answer.Body)
+	if err != nil {
+		return err
+	}
+	_ = answer.Body.Close() // It has been read to its end.
+	answer.Body = io.NopCloser(bytes.NewReader(body))
+	var lines struct{ Records, Undecided uint64 }
+	refusal := s2.DecodeError(answer.StatusCode, body)
+	if json.Unmarshal(body, &lines) != nil || lines.Records+lines.Undecided > 0 || !DidNothing(refusal) {
+		return nil
+	}
+	if answer.Header.Get(StrangerHeader) != "" {
+		_ = f.Roster.Refresh(ctx) // Otherwise the next try is refused too.
+	}
+	if rest := answer.Header.Get(restHeader); rest != "" {
+		return &Rest{rest}
+	}
+	return refusal
+}
+
+// DidNothing reports whether an error means that another try may succeed, and repeats nothing.
+func DidNothing(err error) bool {
+	lines, ofLines := errors.AsType[*s2.LinesError](err)
+	return s2.HasCode(err, s2.CodeHotServer) && (!ofLines || lines.Done.Records+lines.Undecided == 0)
+}
