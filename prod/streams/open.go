@@ -89,9 +89,8 @@ func (s *Service) openKnown(ctx context.Context, q *resolve.Request, k *known) (
 	}
 	open, err := s.open(ctx, q, k)
 	if err == nil && forTail {
-		var tail serve.Tail
-		tail, err = open.findTail(ctx)
-		open.tail = &s2.Position{SeqNum: tail.Next, Timestamp: tail.Timestamp}
+		open.tail.opened = new(s2.Position)
+		*open.tail.opened, err = open.findTail(ctx)
 	}
 	return open, s.shortcutError(q, k, err)
 }

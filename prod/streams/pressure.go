@@ -2,7 +2,6 @@ package streams
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 
@@ -104,50 +103,8 @@ func (s *Service) await(ctx context.Context, p *daemon.Pending) (daemon.Acked, e
 
 var errDeletedWhileFull = s2.Errorf(s2.CodeOther, "the stream was deleted while the metastore had no room, and it is not known whether the records were appended before that")
 
-// findTail asks the stream's leader for the tail. While etcd is full no star can become the
-// leader, and one that is may be stalled: then the stream's chain is read instead.
-func (s *stream) findTail(ctx context.Context) (tail serve.Tail, err error) {
-	gauge := s.service.Session.Pressure()
-	if s.unabsorbed = nil; !gauge.Full() {
-		waiting := s.service.tailContext()
-		if tail, err = s.askLeader(waiting); err == nil {
-			return tail, nil
-		}
-		if gauge.Admit(core.RefuseTrims) == nil {
-			if errors.Is(waiting.Err(), context.DeadlineExceeded) {
-				err = s2.Errorf(s2.CodeUnavailable, "the star of stream %s/%s has not reported its tail within %v, and may be unable to write to its buckets or to the metastore: try again", s.at.Basin, s.at.Stream, s.service.openTimeout())
-			}
-			return tail, err
-		}
-	}
-	tail, s.unabsorbed, err = s.service.Session.TailWithoutLeader(ctx, s.known.id)
-	return tail, err
-}
-
-// sharedFor is how long new tails join the same tailWait.
-const sharedFor = 250 * time.Millisecond
-
-// tailWait is a context that many tails share, so that none needs a timer of its own.
-type tailWait struct {
-	ctx   context.Context
-	begun time.Time
-}
-
-// tailContext returns a context that ends after about openTimeout, or when etcd becomes full. It
-// does not end with the request: a tail whose client has gone waits as long as the others.
-func (s *Service) tailContext() context.Context {
-	if w := s.tails.Load(); w != nil && time.Since(w.begun) < sharedFor && w.ctx.Err() == nil {
-		return w.ctx
-	}
-	limited, cancel := context.WithTimeout(context.Background(), s.openTimeout()+sharedFor)
-	ctx, done := s.Session.Pressure().UnlessFull(limited)
-	context.AfterFunc(ctx, func() { done(); cancel() })
-	s.tails.Store(&tailWait{ctx, time.Now()})
-	return ctx
-}
-
 // readUnabsorbed reads the records that the refs may not have yet.
 func (s *stream) readUnabsorbed(ctx context.Context, from, end uint64, give func(*daemon.Record) error) (uint64, error) {
-	where := daemon.Unabsorbed{Star: s.star, Stream: s.known.id, MaxAge: s.known.stream.MaxAge, Extents: s.unabsorbed}
+	where := daemon.Unabsorbed{Star: s.star, Stream: s.known.id, MaxAge: s.known.stream.MaxAge, Extents: s.tail.unabsorbed}
 	return s.service.Session.ReadUnabsorbed(ctx, where, from, end, give)
 }

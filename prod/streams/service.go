@@ -5,7 +5,7 @@
 //	service.go  finds a stream; notices.go: without reading its rows
 //	lead.go     finds the star that leads it; peers.go: what is known of other stars
 //	place.go    chooses the server for a stream without a leader; move.go gives streams away
-//	stream.go   appends to an open stream, and reads it
+//	stream.go   appends to an open stream, and reads it; tail.go finds its tail
 //	pressure.go the same while etcd is full, or nearly, or the star is overloaded
 //	life.go     lists, configures and deletes streams; create.go creates them
 //	firstuse.go creates a stream at its first append or read

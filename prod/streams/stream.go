@@ -22,18 +22,8 @@ type stream struct {
 	star    *daemon.Star
 	at      front.Address
 	known   *known
-	// caughtUp says that the request has met the tail. Whoever has come so far gets everything
-	// that follows, trimmed or not.
-	caughtUp bool
-	page     daemon.Page // what the next Read is expected to take
-	// unabsorbed is where the last records are, if the tail was found without the leader.
-	unabsorbed []serve.Extent
-	// tail is what Open has found for a request that asks for nothing else.
-	tail *s2.Position
-	// told is the last result of Tail, until a Read. That goes by it if it is for a page.
-	told *s2.Position
-	// awaited is the record of the last Await, until the next Read.
-	awaited *uint64
+	tail    requestTail
+	page    daemon.Page // what the next Read is expected to take
 	// release undoes Keep.
 	release func()
 	// moves is moves.count from before the star was last found to lead the stream.
@@ -82,69 +72,6 @@ func (s *stream) tell(err error, purpose front.Purpose, doing string) error {
 	return tell(err, purpose, "%s stream %s/%s", doing, s.at.Basin, s.at.Stream)
 }
 
-// lookAgain is how long a request that goes on may not see that its stream was deleted.
-const lookAgain = 2 * time.Second
-
-// Tail is where the stream ends.
-func (s *stream) Tail(ctx context.Context) (s2.Position, error) {
-	s.awaited = nil
-	tail, err := s.askTail(ctx)
-	if s.told = nil; err == nil {
-		s.told = &tail
-	}
-	return tail, err
-}
-
-// tailToRead spares a request's first page the second confirmation of the tail.
-func (s *stream) tailToRead(ctx context.Context) (s2.Position, error) {
-	told := s.told
-	if s.told = nil; told != nil && s.page != (daemon.Page{}) {
-		return *told, nil
-	}
-	return s.askTail(ctx)
-}
-
-func (s *stream) askTail(ctx context.Context) (s2.Position, error) {
-	if s.tail != nil {
-		return *s.tail, nil
-	}
-	if time.Since(s.known.read) > lookAgain && (!s.caughtUp || !s.service.unchanged(ctx, s.known)) {
-		k, err := s.service.read(ctx, s.at, s.known.id)
-		if err != nil {
-			return s2.Position{}, s.tell(err, front.ToRead, "look at")
-		}
-		s.known = k
-	}
-	if end, ok := s.arrived(); ok {
-		return end, nil
-	}
-	tail, err := s.findTail(ctx)
-	if err != nil {
-		return s2.Position{}, s.tell(err, front.ToRead, "ask for the tail of")
-	}
-	return s2.Position{SeqNum: tail.Next, Timestamp: tail.Timestamp}, nil
-}
-
-func (s *stream) askLeader(ctx context.Context) (serve.Tail, error) {
-	var fresh resolve.Try // A tail that finds no leader lets the stream be placed anew.
-	if err := s.checkLeader(ctx, s.known, fresh); err != nil {
-		return serve.Tail{}, err
-	}
-	tail, err := s.star.Tail(ctx, s.known.id)
-	if errors.Is(err, daemon.ErrUndecided) && s.hasMissedAMove() { // The star has closed.
-		return tail, errMoved
-	}
-	if daemon.Reason(err) == serve.NotOpen { // It may have lost its session, and can lead the stream again.
-		s.star.Leave(s.known.id)
-		var star *daemon.Star
-		if star, err = s.service.lead(ctx, s.known, fresh); err == nil {
-			s.star = star
-			tail, err = star.Tail(ctx, s.known.id)
-		}
-	}
-	return tail, err
-}
-
 var errEnough = errors.New("the reader wants no more")
 
 // readWithin bounds how long a read waits for acknowledged records that neither its star nor the
@@ -167,7 +94,7 @@ func (s *stream) Read(ctx context.Context, from uint64, take func(s2.SequencedRe
 		return nil
 	}
 	next, session, deadline := from, s.service.Session, time.Now().Add(readWithin)
-	if !s.caughtUp {
+	if !s.tail.reached {
 		next = max(next, min(s.first(), tail.SeqNum))
 	}
 	for next < tail.SeqNum {
@@ -193,7 +120,7 @@ func (s *stream) Read(ctx context.Context, from uint64, take func(s2.SequencedRe
 			}
 		}
 	}
-	s.caughtUp = true
+	s.tail.reached = true
 	return next, &tail, nil
 }
 
@@ -212,20 +139,8 @@ func (s *stream) Await(ctx context.Context, seqNum uint64) error {
 			return err
 		}
 	}
-	s.awaited = &seqNum
+	s.tail.awaited = &seqNum
 	return s.star.Await(ctx, s.known.id, seqNum)
-}
-
-// arrived returns the tail if the awaited record has come. That record is newer than the request, and
-// its acknowledgement has proved that the star leads the stream.
-func (s *stream) arrived() (tail s2.Position, ok bool) {
-	awaited := s.awaited
-	s.awaited = nil
-	if awaited == nil || !s.caughtUp || !s.star.Leads(s.known.id) {
-		return tail, false
-	}
-	end := s.star.Acknowledged(s.known.id)
-	return s2.Position{SeqNum: end.Next, Timestamp: end.Timestamp}, end.Next > *awaited
 }
 
 // Seek has the core find the chunk that a timestamp falls into. There and behind the refs it reads.
