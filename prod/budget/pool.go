@@ -1,7 +1,8 @@
 // Package budget shares a process's memory and connections among its clients, however many of
 // them there are and whatever they do. It knows no protocol and no store.
 //
-// Whoever wants to hold bytes takes a loan from a pool first. Every pool follows one rule:
+// Whoever wants to hold bytes takes a loan from a pool first. Borrow and BorrowSmall wait for one, and
+// Extend for more. The methods that begin with Try never wait. Resize corrects an estimate. In every pool:
 //
 //   - An eighth of the pool is reserved for small requests (BorrowSmall). They never queue behind
 //     large ones while that reserve has room.
@@ -42,8 +43,8 @@ const (
 
 	// reservePart divides a pool's size into that of its reserve.
 	reservePart = 8
-	// share is the part of what is free that a new loan may have beyond its least.
-	share = 8
+	// newLoanPart divides what is free into the most that a new loan gets beyond its least.
+	newLoanPart = 8
 )
 
 // ErrBusy ends a wait that has reached its limit.
@@ -268,7 +269,7 @@ func (p *Pool) grantToWaiting() {
 }
 
 func (p *Pool) grantCommon(r *request) {
-	r.loan.set(&p.common, max(r.least, min(r.most, p.common.free()/share)))
+	r.loan.set(&p.common, max(r.least, min(r.most, p.common.free()/newLoanPart)))
 	if r.loan.bytes < r.most/4 { // Others hold what this one could well use.
 		p.askForOptional()
 	}

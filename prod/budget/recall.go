@@ -107,9 +107,9 @@ func (p *Pool) recallSilent() {
 	moving := p.served
 	p.looked, p.served = now, false
 
-	missing := -p.common.free() - p.heldByWaiting
+	shortfall := -p.common.free() - p.heldByWaiting // what those who wait need beyond what is free or theirs
 	for _, r := range slices.Concat(p.waiting, p.waitingSmall) {
-		missing += r.least
+		shortfall += r.least
 	}
 	parts := []*part{&p.common}
 	if len(p.waitingSmall) > 0 {
@@ -120,7 +120,7 @@ func (p *Pool) recallSilent() {
 	for _, in := range parts {
 		for l := range in.loans {
 			if l.recalled { // It has not come back, and the next may not either.
-				missing += l.bytes
+				shortfall += l.bytes
 			} else if l.holder.isSilent(now, p.options.Patience) {
 				silent, held = append(silent, l), held+l.bytes
 			}
@@ -131,11 +131,11 @@ func (p *Pool) recallSilent() {
 	}
 	slices.SortFunc(silent, func(a, b *Loan) int { return cmp.Compare(b.bytes, a.bytes) })
 	for _, l := range silent {
-		if missing <= 0 {
+		if shortfall <= 0 {
 			return
 		}
 		l.holder.recall(ErrRecalled)
-		l.recalled, missing = true, missing-l.bytes
+		l.recalled, shortfall = true, shortfall-l.bytes
 		p.options.Meter.CountRefusal()
 	}
 }

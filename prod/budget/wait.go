@@ -19,7 +19,7 @@ func Within(ctx context.Context, longest time.Duration) context.Context {
 }
 
 // WasRefused reports whether a wait under ctx has ended with ErrBusy since the last call. It is for
-// callers whom that error cannot reach.
+// callers of a machine, which sees only that its request has failed and returns no ErrBusy.
 func WasRefused(ctx context.Context) bool {
 	l, ok := ctx.Value(limitKey{}).(*limit)
 	return ok && l.reached.Swap(false)

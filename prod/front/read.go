@@ -112,15 +112,17 @@ type reading struct {
 
 	next     uint64 // records are missing from here on
 	gathered int    // records that bounds has taken and out has not
-	complete bool   // out takes no more
 	tail     uint64 // as it was when the read began
 	memory   allowance
-	// quota is how many records the next round takes; 0: all. It follows the speed of a client that
+	// perRound is how many records the next round takes; 0: all. It follows the speed of a client that
 	// had to give memory back, so that little is fetched twice.
-	quota   uint64
-	writing chan error // gets the result of a write that goes on; or nil
-	sentAt  time.Time  // of the last batch, or when the read began to catch up
+	perRound uint64
+	writing  chan error // gets the result of a write that goes on; or nil
+	sentAt   time.Time  // of the last batch, or when the read began to catch up
 }
+
+// complete reports whether a single batch is out, so that nothing may follow.
+func (d *reading) complete() bool { return d.single && d.out.started() }
 
 func (d *reading) run(ctx context.Context) error {
 	budget.AwaitsStore(ctx, true) // Only send waits for the client while it holds memory.
@@ -144,7 +146,7 @@ func (d *reading) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if tail == nil || d.complete || d.bounds.Done() || !d.ask.Follows() {
+		if tail == nil || d.complete() || d.bounds.Done() || !d.ask.Follows() {
 			return d.out.end(tail)
 		}
 		now := time.Now()

@@ -26,9 +26,9 @@ func (d *reading) catchUp(ctx context.Context) (tail *s2.Position, err error) {
 	need := int64(0)
 	d.sentAt = time.Now()
 	waits := d.ask.Follows() && (d.ask.Wait == nil || *d.ask.Wait > 0)
-	for !d.complete && !d.bounds.Done() {
+	for !d.complete() && !d.bounds.Done() {
 		records, _ := d.bounds.Left()
-		if d.quota == 0 {
+		if d.perRound == 0 {
 			records = min(records, d.tail-min(d.next, d.tail))
 		}
 		if err := d.memory.borrow(ctx, records, need); err != nil {
@@ -36,10 +36,10 @@ func (d *reading) catchUp(ctx context.Context) (tail *s2.Position, err error) {
 		}
 		tail, need, err = d.round(ctx)
 		if err != nil || tail != nil {
-			d.quota = 0
+			d.perRound = 0
 			return tail, err
 		}
-		if !waits && d.quota > 0 && d.next >= d.tail { // A slow client might never reach a tail that moves.
+		if !waits && d.perRound > 0 && d.next >= d.tail { // A slow client might never reach a tail that moves.
 			break
 		}
 	}
@@ -51,10 +51,10 @@ func (d *reading) catchUp(ctx context.Context) (tail *s2.Position, err error) {
 func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err error) {
 	defer d.memory.giveBack()
 	records, bytes := d.bounds.Left()
-	d.stream.Expect(min(records, cmp.Or(d.quota, records)), bytes)
-	var failed, undecrypted error
+	d.stream.Expect(min(records, cmp.Or(d.perRound, records)), bytes)
+	var keyErr, sendErr error
 	var taken uint64
-	next, tail, err := d.stream.Read(ctx, d.next, func(r s2.SequencedRecord) (ok bool) {
+	next, tail, readErr := d.stream.Read(ctx, d.next, func(r s2.SequencedRecord) (ok bool) {
 		if d.dataOnly {
 			if _, isCommand := r.Command(); isCommand {
 				d.next = r.SeqNum + 1
@@ -62,37 +62,38 @@ func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err
 			}
 		}
 		if d.encryption != nil {
-			if ok, undecrypted = d.decrypt(&r); !ok {
+			if ok, keyErr = d.decrypt(&r); !ok {
 				return false
 			}
 		}
-		if ok, need, failed = d.gather(ctx, r); !ok {
+		if ok, need, sendErr = d.gather(ctx, r); !ok {
 			return false
 		}
 		taken++
-		return taken != d.quota && !d.bounds.Done()
+		return taken != d.perRound && !d.bounds.Done()
 	})
-	if taken == d.quota {
-		d.quota *= 2
-	} else if taken > 0 && tail == nil {
-		d.quota = taken
+	if taken == d.perRound {
+		d.perRound *= 2
+	} else if taken > 0 && tail == nil { // The round was cut short.
+		d.perRound = taken
 	}
 	if d.writing != nil {
-		failed = d.sent(ctx, <-d.writing)
+		sendErr = d.sent(ctx, <-d.writing)
 	}
-	if d.single && undecrypted != nil { // As in S2, the whole batch fails.
-		return nil, 0, undecrypted
+	if d.single && keyErr != nil { // As in S2, the whole batch fails.
+		return nil, 0, keyErr
 	}
-	if err = cmp.Or(err, undecrypted); tail != nil && err == nil {
+	readErr = cmp.Or(readErr, keyErr)
+	if tail != nil && readErr == nil {
 		d.next = max(d.next, next) // The last ones may have been trimmed.
 	}
-	if failed == nil && d.gathered > 0 {
-		failed = d.sendLast(ctx, tail)
+	if sendErr == nil && d.gathered > 0 { // The records before an error go out all the same.
+		sendErr = d.sendLast(ctx, tail)
 	}
-	if failed == nil && (err == nil || !d.complete) {
-		failed = err // A batch that is complete goes out all the same: the next read meets the error.
+	if sendErr != nil || d.complete() { // After a single batch, the client's next read meets the error.
+		return tail, need, sendErr
 	}
-	return tail, need, failed
+	return tail, need, readErr
 }
 
 // gather adds a record to the batch, after sending that if it is full or old. If the record is not
@@ -163,8 +164,8 @@ func (d *reading) encode(ctx context.Context, tail *s2.Position) ([]byte, error)
 func (d *reading) sent(ctx context.Context, err error) error {
 	budget.AwaitsStore(ctx, true)
 	d.memory.giveBack()
-	d.writing, d.complete, d.sentAt = nil, d.single, time.Now()
-	if err == nil && !d.complete && d.h.Ending.Err() != nil {
+	d.writing, d.sentAt = nil, time.Now()
+	if err == nil && !d.complete() && d.h.Ending.Err() != nil {
 		err = errClosing
 	}
 	return err
