@@ -30,7 +30,8 @@ func (r *Roster) WhyAside(others Readiness) string {
 
 // preferredRival returns a server that stays in service and cannot exchange requests with self, or nil.
 // Any server may lead a stream, so those in service must all reach each other. Every process picks the
-// same ones from the same rows: in the order of preference, each that fits those before it.
+// same ones from the same rows: in the order of preference, each that fits those before it. That order
+// is by health (buckets, metastore, rivals, complaints), then favours those in service, then the oldest.
 func preferredRival(self Member, peers []Member) *Member {
 	all := append(slices.Clone(peers), self)
 	apart := func(a, b Member) bool {
@@ -93,7 +94,7 @@ func (d *Damper) Next(now time.Time, found string, needed bool) string {
 		wait = d.hold
 	}
 	switch {
-	case (found == "") == (d.reason == ""):
+	case (found == "") == (d.reason == ""): // Nothing changes but the reason's text.
 	case now.Sub(d.agreed) < wait:
 		return d.reason
 	case found == "":

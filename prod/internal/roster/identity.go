@@ -32,6 +32,12 @@ var (
 // 0.5 has taken its address, that one ignores the headers, but refuses a parameter that it does not know.
 const checkedParameter = "nova_forwarded=1&"
 
+// Solitary returns the roster of a program that serves streams without package wiring. It has no row
+// and finds none. It forwards requests as Anonymous, and admits every sender.
+func Solitary() *Roster { return &Roster{config: Config{ID: Anonymous}} }
+
+func (r *Roster) isSolitary() bool { return r.config.ID == Anonymous }
+
 // Identify names this process and the server at a URL in a request. If no row has had that URL, only
 // a release before 0.6 accepts the request.
 func (r *Roster) Identify(request *http.Request, url string) {
@@ -39,26 +45,18 @@ func (r *Roster) Identify(request *http.Request, url string) {
 	if r.isSolitary() {
 		return
 	}
-	request.Header.Set(receiverHeader, Anonymous)
 	view := r.View()
-	if view.At(url) == nil && r.isNew(url) && r.Refresh(request.Context()) == nil { // It may have just started.
+	if _, looked := r.rowless.Load(url); view.At(url) == nil && !looked && r.Refresh(request.Context()) == nil { // It may have just started.
 		r.rowless.Store(url, true)
 		view = r.View()
 	}
-	if view.At(url) == nil {
-		view = r.remembered()
-	} else {
-		request.URL.RawQuery = checkedParameter + request.URL.RawQuery
-	}
+	receiver := Anonymous
 	if m := view.At(url); m != nil {
-		request.Header.Set(receiverHeader, m.ID)
+		receiver, request.URL.RawQuery = m.ID, checkedParameter+request.URL.RawQuery
+	} else if view = r.remembered(); view.At(url) != nil { // It may only have lost its lease.
+		receiver = view.At(url).ID
 	}
-}
-
-// isNew reports whether the rows were not read for a URL's sake lately.
-func (r *Roster) isNew(url string) bool {
-	_, looked := r.rowless.Load(url)
-	return !looked
+	request.Header.Set(receiverHeader, receiver)
 }
 
 // Accept takes what Identify has added out of an admitted request's query, and signs the answer.

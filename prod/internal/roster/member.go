@@ -3,7 +3,6 @@
 //
 //	roster.go    writes and reads the rows
 //	identity.go  refuses a request of a process that has no row here
-//	solitary.go  is the roster of a process that has no row
 //	probes.go    finds out which buckets and servers a process reaches
 //	aside.go     decides whether it should leave its work to the others
 //	outcomes.go  counts what becomes of clients' requests
@@ -77,7 +76,8 @@ func Read(ctx context.Context, meta exec.Database) (all []Member, err error) {
 
 // ReadPublished decodes the rows that processes keep in the audit log, under keys made of their names.
 func ReadPublished[Row any](ctx context.Context, meta exec.Database, key func(process string) string, limit int, each func(_ Row, rev int64)) error {
-	prefix := strings.TrimSuffix(key("x"), "x/01")
+	nameless := key("")
+	prefix := nameless[:strings.LastIndex(nameless, "/")] // without the number of the page
 	page, err := meta.Rows(ctx, 0, prefix, keys.PrefixEnd(prefix), limit)
 	for _, row := range page.Rows {
 		var decoded Row

@@ -35,8 +35,8 @@ type Buckets interface {
 // checkBuckets reads from the buckets at every other turn. While any process has trouble, all of them
 // also write: an idle process that has noticed nothing is no evidence that a bucket works.
 func (r *Roster) checkBuckets(ctx context.Context) {
-	checks, turn := map[string]int{}, 0 // Member.Checks at the last turn, by ID
-	passed := 0                         // the last turn without a failure
+	checks := map[string]int{} // Member.Checks at the last turn, by ID: only a peer that has checked since counts
+	turn, failedTurns := 0, 0  // the latter in a row
 	for range Ticks(ctx, probeEvery) {
 		turn++
 		view := r.View()
@@ -54,9 +54,9 @@ func (r *Roster) checkBuckets(ctx context.Context) {
 		unchecked := r.config.Buckets.Unchecked()
 		r.mu.Lock()
 		r.self.Failing = failing
-		if failing == nil {
-			passed, r.self.Lost = turn, 0
-		} else if turn-passed >= confirmAfter {
+		if failedTurns++; failing == nil {
+			failedTurns, r.self.Lost = 0, 0
+		} else if failedTurns >= confirmAfter {
 			r.self.Lost = len(failing)
 		}
 		if write {

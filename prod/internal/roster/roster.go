@@ -178,6 +178,9 @@ func isDue(last, next Member) bool {
 
 // Refresh returns once the copy is no older than the call. Concurrent calls share a read.
 func (r *Roster) Refresh(ctx context.Context) error {
+	if r.isSolitary() {
+		return nil
+	}
 	called := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -187,7 +190,7 @@ func (r *Roster) Refresh(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if !r.read.Before(called) {
+	if !r.read.Before(called) { // Only the holder of the token writes r.read, so this needs no lock.
 		return nil
 	}
 	time.Sleep(time.Until(r.read.Add(readGap)))
