@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"nova/prod/front/internal/duplex"
+	"nova/prod/front/internal/forward"
 	"nova/prod/s2"
 )
 
@@ -71,7 +72,9 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Addre
 			frame, err = s2.EncodeFrame(ack.Encode(s2.Encoding{Media: s2.Session}), s2.NoCompression, h.advisesReconnect(r))
 		}
 		if err != nil {
-			h.logFailureOfTry(r, err)
+			if !forward.DidNothing(err) { // Otherwise only the last try counts.
+				h.logFailure(r, err)
+			}
 			_ = out.send(s2.EncodeEnd(err))
 			return nil
 		}

@@ -5,11 +5,12 @@ import (
 	"net/http"
 	"time"
 
+	"nova/prod/front/internal/duplex"
 	"nova/prod/s2"
 )
 
 // LastWords is how long a write may take once its flow has ended.
-const LastWords = lastWords
+const LastWords = duplex.LastWords
 
 // NewFlow begins the answer of a session.
 func NewFlow(ctx context.Context, w http.ResponseWriter) (send func([]byte) error) {

@@ -22,6 +22,8 @@ func newFlow(ctx context.Context, w http.ResponseWriter, m s2.Media) *flow {
 	return &flow{ctx: ctx, w: w, media: m}
 }
 
+func (f *flow) started() bool { return f.begun }
+
 // send sends bytes at once. An error means that the client is gone.
 func (f *flow) send(b []byte) error {
 	if !f.begun {
@@ -40,7 +42,7 @@ func (f *flow) send(b []byte) error {
 // has ended.
 func write(ctx context.Context, w http.ResponseWriter, b []byte) (err error) {
 	conn := http.NewResponseController(w)
-	forget := duplex.OnEnd(ctx, func() { _ = conn.SetWriteDeadline(time.Now().Add(lastWords)) })
+	forget := duplex.OnEnd(ctx, func() { _ = conn.SetWriteDeadline(time.Now().Add(duplex.LastWords)) })
 	defer func() {
 		if forget() && err == nil { // HTTP/2 would reset the stream at the deadline, even between writes.
 			_ = conn.SetWriteDeadline(time.Time{})

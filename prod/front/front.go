@@ -207,7 +207,7 @@ func noRoute(w http.ResponseWriter, r *http.Request) error {
 // refuse answers with an error.
 func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	status, body := s2.EncodeError(h.explainUnknownToken(r, err))
-	h.logFailure(r, status, err)
+	h.logFailure(r, err)
 	if status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", "Bearer")
 	}
@@ -224,10 +224,12 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 
 // logFailure tells the operator of an error that is not the client's. The query stays out: a
 // proxy before the star may want a secret there.
-func (h *handler) logFailure(r *http.Request, status int, err error) {
-	if h.isHandover(r, err) {
+func (h *handler) logFailure(r *http.Request, err error) {
+	askedAgain := forward.DidNothing(err) && (forward.SenderRepeats(r) || h.Ending.Err() != nil)
+	if askedAgain || s2.HasCode(err, s2.CodeServerDraining) { // These only send the request elsewhere.
 		return
 	}
+	status, _ := s2.EncodeError(err)
 	h.countFailure(r, status, err)
 	if status >= 500 && status != http.StatusNotImplemented && r.Context().Err() == nil {
 		h.Log.Warn("a request failed", "method", r.Method, "path", r.URL.Path, "basin", r.Header.Get("S2-Basin"), "err", err)

@@ -72,8 +72,6 @@ type eventOutput struct {
 	encoding s2.Encoding
 }
 
-func (o *eventOutput) started() bool { return o.begun }
-
 func (o *eventOutput) encode(b *s2.ReadBatch, last s2.EventID) ([]byte, error) {
 	return s2.EncodeBatchEvent(b, o.encoding, last), nil
 }
@@ -93,8 +91,6 @@ type frameOutput struct {
 	reconnect   func() bool // whether the client is advised to connect elsewhere
 }
 
-func (o *frameOutput) started() bool { return o.begun }
-
 func (o *frameOutput) encode(b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
 	return s2.EncodeFrame(b.Encode(s2.Encoding{Media: s2.Session}), o.compression, o.reconnect())
 }
@@ -113,8 +109,6 @@ func (o *frameOutput) fail(err error) { _ = o.send(s2.EncodeEnd(err)) }
 
 // lineOutput answers with lines, for people.
 type lineOutput struct{ *flow }
-
-func (o *lineOutput) started() bool { return o.begun }
 
 func (o *lineOutput) encode(b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
 	size := 0

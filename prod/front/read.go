@@ -89,7 +89,9 @@ func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s
 	if err == nil || !out.started() {
 		return err
 	}
-	h.logFailureOfTry(r, err)
+	if !forward.DidNothing(err) { // Otherwise only the last try counts.
+		h.logFailure(r, err)
+	}
 	out.fail(err)
 	return nil
 }

@@ -52,17 +52,11 @@ func (t *tries) await(h *handler, r *http.Request) bool {
 	return wait.Sleep(r.Context(), t.pause) == nil
 }
 
-// repeating serves a request that has one short answer, and whose body has been read.
+// repeating makes the tries of a request that has one short answer, and whose body has been read.
 func (h *handler) repeating(w http.ResponseWriter, r *http.Request, q request, serve func(openStream) error) error {
-	return h.repeat(w, r, func(try resolve.Try) error {
-		q.Try = try
-		return h.withStream(w, r, q, serve)
-	})
-}
-
-func (h *handler) repeat(w http.ResponseWriter, r *http.Request, try func(resolve.Try) error) error {
 	for t := (tries{}); ; forgetStream(w.Header()) {
-		err := try(t.begin(r))
+		q.Try = t.begin(r)
+		err := h.withStream(w, r, q, serve)
 		if !forward.DidNothing(err) || !t.await(h, r) {
 			h.countOutcome(r.Context(), t.since, err)
 			return err
@@ -74,19 +68,6 @@ func (h *handler) repeat(w http.ResponseWriter, r *http.Request, try func(resolv
 func forgetStream(header http.Header) {
 	header.Del(streamIDHeader)
 	header.Del(s2.WarningHeader)
-}
-
-// isHandover reports whether an error only sends a request elsewhere. If it is the last try's, the
-// server that the client has reached reports it.
-func (h *handler) isHandover(r *http.Request, err error) bool {
-	return s2.HasCode(err, s2.CodeServerDraining) || forward.DidNothing(err) && (forward.SenderRepeats(r) || h.Ending.Err() != nil)
-}
-
-// logFailureOfTry is logFailure for an error that ends an answer which another try may continue.
-func (h *handler) logFailureOfTry(r *http.Request, err error) {
-	if status, _ := s2.EncodeError(err); !forward.DidNothing(err) {
-		h.logFailure(r, status, err)
-	}
 }
 
 // countOutcome counts a success, or a client that has waited in vain. logFailure counts the refusals.

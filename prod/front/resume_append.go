@@ -7,7 +7,6 @@ import (
 
 	"nova/prod/front/internal/duplex"
 	"nova/prod/front/internal/forward"
-	"nova/prod/internal/resolve"
 	"nova/prod/s2"
 )
 
@@ -15,7 +14,8 @@ import (
 // hot_server no batch is appended that was not acknowledged, so the next try begins with the first of them.
 func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q request, m s2.Media) error {
 	if r.Body == http.NoBody {
-		return h.repeat(w, r, func(try resolve.Try) error { return h.tryAppend(w, *r, q, try, m) })
+		duplex.Enable(w, r)
+		return h.repeating(w, r, q, func(s openStream) error { return h.appendBody(w, new(*r), q.At, s, m) })
 	}
 	body := newReplay(r.Body, &h.replayed, m == s2.Session && r.Header.Get("Content-Encoding") == "" && !forward.IsForwarded(r))
 	defer body.close(http.NewResponseController(w))
@@ -34,10 +34,9 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q 
 			// S2's client for Python 0.13 drops a batch that is submitted just as its session ends. That
 			// is most likely after an acknowledgement, and least likely after another batch.
 			body.discardFor(firstPause)
-			body.awaitMore(lastWords)
+			body.awaitMore(duplex.LastWords)
 		}
-		status, _ := s2.EncodeError(err)
-		h.logFailure(r, status, err)
+		h.logFailure(r, err)
 		_ = write(r.Context(), w, s2.EncodeEnd(err)) // An error means that the client has gone.
 	}
 	if r.ProtoMajor > 1 && !out.session && body.isUnread() { // A first read could send 100 Continue after the answer.
@@ -46,7 +45,7 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q 
 	// A connection that ends with unread bytes is reset, and its last answer may be lost. One of HTTP/1
 	// ends after any answer that comes before the end of the body.
 	if r.ProtoMajor == 1 || s2.HasCode(err, s2.CodeHotServer) || s2.HasCode(err, s2.CodeServerDraining) {
-		body.discardFor(lastWords)
+		body.discardFor(duplex.LastWords)
 	}
 	return nil
 }
@@ -54,14 +53,16 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q 
 // tryAppends returns the error that the client is yet to get.
 func (h *handler) tryAppends(out *appendAnswer, r *http.Request, q request, m s2.Media) error {
 	for t := (tries{pins: !out.session}); ; out.nextTry() {
-		try, again, began, acks := t.begin(r), *r, time.Now(), out.acks
-		again.Body = out.body.reader()
+		q.Try = t.begin(r)
+		try, began, acks := new(*r), time.Now(), out.acks
+		try.Body = out.body.reader()
 		resumed := out.status != 0
 		if resumed {
-			again.ContentLength, again.Header = -1, r.Header.Clone()
-			again.Header.Set(streamIDHeader, out.stream)
+			try.ContentLength, try.Header = -1, r.Header.Clone()
+			try.Header.Set(streamIDHeader, out.stream)
 		}
-		err := out.failure(h.tryAppend(out, again, q, try, m))
+		duplex.Enable(out, try) // The client may get an answer before it has sent everything.
+		err := out.failure(h.withStreamForBody(out, try, q, m, func(s openStream) error { return h.appendBody(out, try, q.At, s, m) }))
 		if resumed && (s2.HasCode(err, s2.CodeStreamNotFound) || s2.HasCode(err, s2.CodeBasinDeletionPending)) {
 			return s2.Errorf(s2.CodeHotServer, "the stream has just been deleted, so nothing more was appended")
 		}
@@ -80,16 +81,12 @@ func (h *handler) tryAppends(out *appendAnswer, r *http.Request, q request, m s2
 	}
 }
 
-// tryAppend is one try. It takes a copy of the request, because it replaces the body.
-func (h *handler) tryAppend(w http.ResponseWriter, r http.Request, q request, try resolve.Try, m s2.Media) error {
-	duplex.Enable(w, &r) // The client may get an answer before it has sent everything.
-	q.Try = try
-	return h.withStreamForBody(w, &r, q, m, func(s openStream) error {
-		if m == s2.Session {
-			return h.appendSession(w, &r, q.At, s)
-		}
-		return h.appendLines(w, &r, q.At, s, m)
-	})
+// appendBody serves one try here. It replaces the request's body.
+func (h *handler) appendBody(w http.ResponseWriter, r *http.Request, at Address, s openStream, m s2.Media) error {
+	if m == s2.Session {
+		return h.appendSession(w, r, at, s)
+	}
+	return h.appendLines(w, r, at, s, m)
 }
 
 // appendAnswer counts the acknowledgements of a session, and holds back an end with hot_server.

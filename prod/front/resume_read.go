@@ -95,8 +95,7 @@ func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) erro
 	if errors.As(err, new(*s2.OutOfRange)) { // The client's own start was in range.
 		err = forward.ErrMoved
 	}
-	status, _ := s2.EncodeError(err)
-	h.logFailure(r, status, err)
+	h.logFailure(r, err)
 	out.fail(r.Context(), err)
 	return nil
 }
@@ -109,8 +108,8 @@ func withShortWait(r *http.Request) *http.Request {
 	return r
 }
 
-// tryRead is one try: it returns nil, a refusal or a *forward.Rest. Soon after the process begins to end, it cuts a read that may go on for long: a
-// leader elsewhere knows nothing of that end.
+// tryRead is one try: it returns nil, a refusal or a *forward.Rest. Soon after the process begins to
+// end, it cuts a read that may go on for long: a leader elsewhere knows nothing of that end.
 func (h *handler) tryRead(out *readAnswer, r *http.Request, try resolve.Try) error {
 	if out.single() {
 		if ask, _ := s2.ParseRead(r.URL.Query()); ask.Wait == nil || *ask.Wait <= time.Second {
@@ -120,7 +119,7 @@ func (h *handler) tryRead(out *readAnswer, r *http.Request, try resolve.Try) err
 	ctx, cancel := context.WithCancel(r.Context())
 	forget := duplex.OnEnd(h.Ending, func() {
 		select {
-		case <-time.After(lastWords):
+		case <-time.After(duplex.LastWords):
 			out.cutWhenWhole(cancel)
 		case <-ctx.Done():
 		}

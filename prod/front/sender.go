@@ -27,8 +27,6 @@ const (
 	unpackSize, zstdSize = bodyCost * s2.SmallBody, 2 << 20
 	// leastMove is how many bytes a client must send so as not to count as silent.
 	leastMove = 4 << 10
-	// lastWords is how long clients may still send when the process ends, or after a refusal.
-	lastWords = duplex.LastWords
 )
 
 // sender is a client that sends records. It holds memory while it sends. The body breaks off
@@ -124,7 +122,7 @@ func (h *handler) newSender(ctx context.Context, w http.ResponseWriter, r *http.
 	if r.ProtoMajor == 2 {
 		s.windows, s.address = &h.windows, r.RemoteAddr
 	}
-	s.unhook = []func() bool{duplex.OnEnd(h.Ending, func() { _ = s.Conn.SetReadDeadline(time.Now().Add(lastWords)) })}
+	s.unhook = []func() bool{duplex.OnEnd(h.Ending, func() { _ = s.Conn.SetReadDeadline(time.Now().Add(duplex.LastWords)) })}
 	r.Body = s
 	return s
 }

@@ -3,6 +3,7 @@ package streams
 import (
 	"context"
 	"errors"
+	"net/http"
 
 	"nova/core"
 	"nova/core/format"
@@ -11,7 +12,16 @@ import (
 	"nova/prod/front"
 	"nova/prod/internal/resolve"
 	"nova/prod/s2"
+	"nova/prod/streams/internal/routes"
 )
+
+// NewHandler returns front.New(config), with the routes of the first release added.
+func NewHandler(config front.Config, session *daemon.Session) http.Handler {
+	if s, ok := config.Service.(*Service); ok { // A type that embeds one may have its own Open.
+		config.Resolver = resolver{s}
+	}
+	return routes.New(config, session)
+}
 
 // Open finds a stream, and has a star of this process lead it.
 func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
@@ -97,9 +107,6 @@ func (s *Service) openKnown(ctx context.Context, q *resolve.Request, k *known) (
 
 // shortcutError is errReadRows if a stream is deleted, since another may have the name by now.
 func (s *Service) shortcutError(q *resolve.Request, k *known, err error) error {
-	if err == nil {
-		return nil
-	}
 	if reason := daemon.Reason(err); reason == serve.Deleted || reason == serve.NoStream {
 		s.forgetDeleted(q.At, k)
 		return errReadRows

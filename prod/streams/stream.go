@@ -95,7 +95,8 @@ func (s *stream) Read(ctx context.Context, from uint64, take func(s2.SequencedRe
 	}
 	next, session, deadline := from, s.service.Session, time.Now().Add(readWithin)
 	if !s.tail.reached {
-		next = max(next, min(s.first(), tail.SeqNum))
+		untrimmed := max(s.known.first, s.star.Trimmed(s.known.id))
+		next = max(next, min(untrimmed, tail.SeqNum))
 	}
 	for next < tail.SeqNum {
 		before := next
@@ -124,14 +125,6 @@ func (s *stream) Read(ctx context.Context, from uint64, take func(s2.SequencedRe
 	return next, &tail, nil
 }
 
-// first is the first record that is not trimmed, as far as this process knows.
-func (s *stream) first() uint64 {
-	if s.star == nil {
-		return s.known.first
-	}
-	return max(s.known.first, s.star.Trimmed(s.known.id))
-}
-
 // Await returns once there is a record with this sequence number or a higher one.
 func (s *stream) Await(ctx context.Context, seqNum uint64) error {
 	if s.hasMissedAMove() { // It has woken only those who waited then.
@@ -149,9 +142,7 @@ func (s *stream) Seek(ctx context.Context, timestamp uint64) (uint64, error) {
 	if err != nil {
 		return 0, s.tell(err, front.ToRead, "seek in")
 	}
-	if s.star != nil {
-		from = max(from, s.star.Seek(s.known.id, timestamp))
-	}
+	from = max(from, s.star.Seek(s.known.id, timestamp))
 	found := *s                          // The request itself has not read anything yet.
 	found.page = daemon.Page{Records: 1} // which fetches one chunk
 	next, tail, err := found.Read(ctx, from, func(r s2.SequencedRecord) bool { return r.Timestamp < timestamp })

@@ -2,7 +2,12 @@
 // stream. A Request goes in, and an open stream or a Destination comes out.
 package resolve
 
-import "nova/prod/s2"
+import (
+	"context"
+	"net/http"
+
+	"nova/prod/s2"
+)
 
 // Address is where a stream stands.
 type Address struct{ Basin, Stream string }
@@ -44,4 +49,74 @@ type Details interface {
 	Keep()
 	// Config returns the stream's complete configuration, or the zero value if that is not known.
 	Config() s2.StreamConfig
+}
+
+// Intent is what a client's request will do with its stream. The zero value is that of a Go caller.
+// Invariant: a request that a new, empty stream would refuse does not create one.
+type Intent struct {
+	Header    http.Header
+	WantedID  string          // "": any stream of the name will do
+	HasKey    bool            // it has an encryption key
+	NewConfig s2.StreamConfig // for a stream that the request creates
+	Read      *s2.Read        // nil: it is no read
+	Batch     *s2.AppendInput // the first one; nil: it is not known, or there is none
+	Unread    bool            // the first batch is yet to be read from the body
+	OnlyTail  bool            // it asks for the tail once, and for nothing else
+}
+
+// ErrUnread asks the front to read the first batch, and to open the stream again. No client sees it.
+var ErrUnread = s2.Errorf(s2.CodeStreamNotFound, "the stream is created only for a valid first batch")
+
+// CheckNew returns the refusal that the request would get from a new stream of a basin.
+func (in Intent) CheckNew(basin s2.BasinConfig) error {
+	if in.WantedID != "" {
+		return s2.Errorf(s2.CodeStreamNotFound, "the stream with the id %.20q is deleted", in.WantedID)
+	}
+	if basin.StreamCipher != nil && in.Header != nil && !in.OnlyTail {
+		if _, err := s2.RequestKey(in.Header, *basin.StreamCipher); err != nil {
+			return err
+		}
+	}
+	switch {
+	case in.Unread:
+		return ErrUnread
+	case in.Batch != nil:
+		config := in.NewConfig
+		if basin.DefaultStreamConfig != nil {
+			config = config.Over(*basin.DefaultStreamConfig)
+		}
+		return checkFirstBatch(in.Batch, *config.Over(s2.DefaultStreamConfig()).Timestamping.Mode)
+	case in.Read != nil && in.Read.From != s2.FromTail && in.Read.Start > 0 && !in.Read.Clamp:
+		// A read from 0 may get this status too. There it means "no records yet", and S2 creates the stream.
+		return &s2.OutOfRange{}
+	}
+	return nil
+}
+
+func checkFirstBatch(in *s2.AppendInput, mode s2.TimestampingMode) error {
+	for i := range in.Records {
+		if mode == s2.ClientRequire && in.Records[i].Timestamp == nil {
+			return s2.Errorf(s2.CodeInvalid, "record %d has no timestamp: the stream requires one", i)
+		}
+	}
+	switch {
+	case in.FencingToken != nil && *in.FencingToken != "":
+		return &s2.FencingTokenMismatch{}
+	case in.MatchSeqNum != nil && *in.MatchSeqNum != 0:
+		return &s2.SeqNumMismatch{}
+	}
+	return nil
+}
+
+type intentKey struct{}
+
+// WithIntent returns the context for front.Service.Open, which has no argument for an intent.
+func WithIntent(ctx context.Context, in Intent) context.Context {
+	return context.WithValue(ctx, intentKey{}, in)
+}
+
+// IntentOf returns what WithIntent has put into a context, or the zero value.
+func IntentOf(ctx context.Context) Intent {
+	in, _ := ctx.Value(intentKey{}).(Intent)
+	return in
 }
