@@ -1,10 +1,11 @@
 package s3store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
-	"net/http"
+	"os"
 	"strings"
 	"time"
 
@@ -84,13 +85,29 @@ func (s *Store) performInBackend(ctx context.Context, op core.Op, body *exec.Bod
 	return reply, err
 }
 
+// place names the bucket or the directory, for messages.
+func (s *Store) place() string {
+	if s.e.backend != nil {
+		return "directory " + s.e.url
+	}
+	return fmt.Sprintf("bucket %s at %q", s.bucket, s.e.url)
+}
+
+// backendError is the cause of a Fault of a Backend, which has neither status nor code.
+type backendError struct {
+	error
+	absent bool
+}
+
+func (e backendError) Unwrap() error { return e.error }
+
 // getFromBackend is the getter of the cluster's object.
 func (s *Store) getFromBackend(ctx context.Context, key string) (*s3.GetObjectOutput, error) {
 	body, reply, err := s.e.backend.Open(ctx, key, 0, -1)
-	if reply.Outcome == core.Absent {
-		return nil, &Fault{Op: core.KFetch, Status: http.StatusNotFound, Code: "NoSuchKey", Err: err}
+	if absent := reply.Outcome == core.Absent; absent || err != nil {
+		return nil, backendError{cmp.Or(err, os.ErrNotExist), absent}
 	}
-	return &s3.GetObjectOutput{Body: body}, err
+	return &s3.GetObjectOutput{Body: body}, nil
 }
 
 // putInBackend writes the cluster's object.

@@ -86,18 +86,20 @@ func (s *Store) askCluster(ctx context.Context, get getter, want format.Cluster)
 	switch {
 	case err == nil && got == want:
 		return nil
+	case err == nil && got.ID == "?" && s.e.backend != nil:
+		return wrong("%s has %q in place of the cluster's name, in %s (%s)", s.place(), got.Name, key, remedy)
 	case err == nil && got.ID == "?":
-		return wrong("bucket %s at %q answers with %q in place of the cluster's name: is this an S3 server? It was asked for %s (%s)", s.bucket, s.e.url, got.Name, key, remedy)
+		return wrong("%s answers with %q in place of the cluster's name: is this an S3 server? It was asked for %s (%s)", s.place(), got.Name, key, remedy)
 	case err == nil:
-		return wrong("bucket %s at %q holds in its place %s, in %s (%s)", s.bucket, s.e.url, got, key, remedy)
+		return wrong("%s holds in its place %s, in %s (%s)", s.place(), got, key, remedy)
 	case !errors.As(err, &f) || outcome(f) == core.Unknown || f.Code == "ExpiredToken" || f.Code == "TokenRefreshRequired":
 		return err
 	case outcome(f) == core.Absent:
-		return wrong("bucket %s at %q has no object %s (%s)", s.bucket, s.e.url, key, remedy)
+		return wrong("%s has no object %s (%s)", s.place(), key, remedy)
 	case f.Code == "NoSuchBucket":
 		return wrong("there is no bucket %s at %q", s.bucket, s.e.url)
 	}
-	return &WrongStore{Store: s.name, Cluster: want, Denied: true, Found: fmt.Sprintf("bucket %s at %q does not let it be seen: %v", s.bucket, s.e.url, f)}
+	return &WrongStore{Store: s.name, Cluster: want, Denied: true, Found: fmt.Sprintf("%s does not let it be seen: %v", s.place(), f)}
 }
 
 // readCluster reads the object of a cluster.
@@ -108,13 +110,13 @@ func (s *Store) readCluster(ctx context.Context, get getter, id string) (c forma
 	// answer from its memory.
 	out, err := get(ctx, &s3.GetObjectInput{Bucket: &s.bucket, Key: &key, IfNoneMatch: stringPointer(`"none"`)})
 	if err != nil {
-		return c, fmt.Errorf("read %s in bucket %s at %q: %w", key, s.bucket, s.e.url, faultOf(core.KFetch, err))
+		return c, fmt.Errorf("read %s in %s: %w", key, s.place(), faultOf(core.KFetch, err))
 	}
 	s.e.reads.add(time.Since(began))
 	defer func() { _ = out.Body.Close() }()
 	text, err := io.ReadAll(io.LimitReader(out.Body, clusterBytes))
 	if err != nil {
-		return c, fmt.Errorf("read %s in bucket %s at %q: %w", key, s.bucket, s.e.url, err)
+		return c, fmt.Errorf("read %s in %s: %w", key, s.place(), err)
 	}
 	if json.Unmarshal(text, &c) != nil || c.ID == "" {
 		return format.Cluster{ID: "?", Name: fmt.Sprintf("%.100s", text)}, nil
@@ -143,7 +145,7 @@ func (s *Store) MarkFormat(ctx context.Context, c format.Cluster, v format.Versi
 // has nothing of the cluster.
 func (s *Store) RewriteCluster(ctx context.Context, c format.Cluster, v format.Version) error {
 	if used, err := s.hasObjectsOf(ctx, c.ID); !used {
-		return cmp.Or(err, fmt.Errorf("bucket %s at %q holds nothing of %s: check the address, the volume and --s3-prefix; if its objects are lost for good, see nova bucket retire --help", s.bucket, s.e.url, c))
+		return cmp.Or(err, fmt.Errorf("%s holds nothing of %s: check the address, the volume and --s3-prefix; if its objects are lost for good, see nova bucket retire --help", s.place(), c))
 	}
 	// A policy that forbids overwrites still lets a missing object be created.
 	if err := s.putCluster(ctx, c, v, nil); err != nil && s.putCluster(ctx, c, v, stringPointer("*")) != nil {
@@ -166,7 +168,7 @@ func (s *Store) hasObjectsOf(ctx context.Context, id string) (bool, error) {
 		for more := true; more; { // A page may be empty.
 			out, err := s.e.client.ListObjectsV2(ctx, in)
 			if err != nil {
-				return false, fmt.Errorf("list %s in bucket %s at %q: %w", *in.Prefix, s.bucket, s.e.url, faultOf(core.KList, err))
+				return false, fmt.Errorf("list %s in %s: %w", *in.Prefix, s.place(), faultOf(core.KList, err))
 			} else if len(out.Contents) > 0 {
 				return true, nil
 			}
@@ -219,7 +221,7 @@ func (s *Store) putCluster(ctx context.Context, c format.Cluster, v format.Versi
 	default:
 		err = fmt.Errorf("%s: %w", writesNeed, err)
 	}
-	return fmt.Errorf("write %s in bucket %s at %q: %w", key, s.bucket, s.e.url, err)
+	return fmt.Errorf("write %s in %s: %w", key, s.place(), err)
 }
 
 // WriteClusterIn is WriteCluster for a cluster in format v.
@@ -235,7 +237,7 @@ func (s *Store) WriteClusterIn(ctx context.Context, c format.Cluster, v format.V
 	case rerr != nil:
 		return errors.Join(err, rerr)
 	case got != c:
-		return fmt.Errorf("write %s in bucket %s at %q: it already holds %s", key, s.bucket, s.e.url, got)
+		return fmt.Errorf("write %s in %s: it already holds %s", key, s.place(), got)
 	}
 	return nil
 }
@@ -276,7 +278,7 @@ func (s *Store) folders(ctx context.Context) (all []string, err error) {
 			if f.Code == "NoSuchBucket" {
 				return nil, fmt.Errorf("there is no bucket %s at %q: create it", s.bucket, s.e.url)
 			}
-			return nil, fmt.Errorf("look for clusters in bucket %s at %q: %w", s.bucket, s.e.url, f)
+			return nil, fmt.Errorf("look for clusters in %s: %w", s.place(), f)
 		}
 		for i := range out.CommonPrefixes {
 			all = append(all, aws.ToString(out.CommonPrefixes[i].Prefix))

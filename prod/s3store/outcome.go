@@ -22,6 +22,9 @@ type Fault struct {
 }
 
 func (f *Fault) Error() string {
+	if errors.As(f.Err, new(backendError)) {
+		return f.Err.Error()
+	}
 	if f.Status == 0 {
 		return fmt.Sprintf("%s: no answer: %v", f.Op, f.Err)
 	}
@@ -78,9 +81,6 @@ func (f *Fault) lacking() bool {
 // and leaves without the query of its address: a mutation is signed there, and who
 // reads the signature in a log could send the request again.
 func faultOf(op core.Kind, err error) *Fault {
-	if ofBackend, ok := err.(*Fault); ok && ofBackend.Op == op { //nolint:errorlint // A wrapped one is of another request.
-		return ofBackend
-	}
 	var address *url.Error
 	if errors.As(err, &address) {
 		address.URL, _, _ = strings.Cut(address.URL, "?")
@@ -108,6 +108,9 @@ func statusCode(status int) string { return strings.ReplaceAll(http.StatusText(s
 func outcome(f *Fault) core.Outcome {
 	if errors.Is(f.Err, errTooLate) {
 		return core.Refused
+	}
+	if b, ok := errors.AsType[backendError](f.Err); ok && b.absent {
+		return core.Absent
 	}
 	if f.Status == 0 || f.Status == http.StatusTooManyRequests {
 		return core.Unknown

@@ -113,7 +113,7 @@ func concurrently[T []check | core.Op](items []T, f func(T) error) error {
 func (p *probe) run(checks []check) error {
 	for _, c := range checks {
 		if err := p.retry(c.run); err != nil {
-			return fmt.Errorf("store %s (bucket %s at %q): %s: %w", p.s.name, p.s.bucket, p.s.e.url, c.name, err)
+			return fmt.Errorf("store %s (%s): %s: %w", p.s.name, p.s.place(), c.name, err)
 		}
 	}
 	return nil
