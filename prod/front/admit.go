@@ -42,6 +42,19 @@ func (h *handler) admit(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
+// A read ends with one of these when the process ends.
+var (
+	errClosing       = s2.Errorf(s2.CodeServerDraining, "this star is closing: ask another")
+	errLeaderClosing = s2.Errorf(s2.CodeUnavailable, "the star that serves the stream is closing: ask again")
+)
+
+// advisesReconnect reports whether a request's client should give up its connection. That of a
+// forwarded request is connected to another star. If it closed that connection, it could cut off the
+// requests that it has just moved there.
+func (h *handler) advisesReconnect(r *http.Request) bool {
+	return h.Ending.Err() != nil && !forward.IsForwarded(r)
+}
+
 // isS2Client reports whether a request is from one of S2's libraries. They take server_draining to mean
 // that nothing was done, and go on over a new connection.
 func isS2Client(r *http.Request) bool { return strings.HasPrefix(r.UserAgent(), "s2-sdk") }

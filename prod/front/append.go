@@ -17,14 +17,15 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	q.media = e.Media
 	switch e.Media {
 	case s2.Session:
-		return h.appendAcrossLeaders(w, r, q, e.Media)
+		return h.appendAcrossLeaders(w, r, q, h.appendSession)
 	case s2.Text, s2.Lines:
 		if e.Base64 && e.Media == s2.Text {
 			return s2.Errorf(s2.CodeBadHeader, `S2-Format does not apply to text: send lines like {"body": "…"} as application/x-ndjson`)
 		}
-		return h.appendAcrossLeaders(w, r, q, e.Media)
+		return h.appendAcrossLeaders(w, r, q, h.appendLines)
 	}
 	answer, err := s2.AckEncoding(r.Header)
 	if err != nil {

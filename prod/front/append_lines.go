@@ -13,8 +13,8 @@ import (
 
 // appendLines takes a body of lines, which may go on and on. What has arrived is appended while
 // the client sends more.
-func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address, s openStream, m s2.Media) error {
-	appender, err := h.appender(r, at, s)
+func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, q request, s openStream) error {
+	appender, err := h.appender(r, q.At, s)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address
 		}
 		counted <- c
 	}()
-	warning, err := h.takeLines(r, at, m, from, appender, onTheirWay)
+	warning, err := h.takeLines(r, q.At, q.media, from, appender, onTheirWay)
 	close(onTheirWay)
 	c := <-counted
 	if c.err == nil {
@@ -52,7 +52,7 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, at Address
 			return err
 		}
 		c.done.AppendAck = s2.AppendAck{Start: tail, End: tail, Tail: tail}
-		if hasOtherKey(r, at, s, tail.SeqNum) {
+		if hasOtherKey(r, q.At, s, tail.SeqNum) {
 			w.Header().Add(s2.WarningHeader, otherKey)
 		}
 	}

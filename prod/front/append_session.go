@@ -34,8 +34,8 @@ func (p pending) wait(ctx context.Context) (s2.AppendAck, error) {
 
 // appendSession takes frames of batches and answers each with a frame, in order, while more
 // come in. The first error ends the session.
-func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Address, s openStream) error {
-	appender, err := h.appender(r, at, s)
+func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, q request, s openStream) error {
+	appender, err := h.appender(r, q.At, s)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, at Addre
 	go func() {
 		defer close(ended)
 		defer close(onTheirWay)
-		h.takeFrames(r, at, from, appender, onTheirWay)
+		h.takeFrames(r, q.At, from, appender, onTheirWay)
 	}()
 	defer func() {
 		from.Interrupt()

@@ -11,16 +11,16 @@ import (
 
 // withStreamForBody is withStream for lines or a session. It creates a stream only once it has seen the
 // first batch, except for a session of unknown length: that client may wait for the answer first.
-func (h *handler) withStreamForBody(w http.ResponseWriter, r *http.Request, q request, m s2.Media, serve func(openStream) error) error {
-	q.Unread = r.ContentLength > 0 || r.ContentLength < 0 && m != s2.Session
+func (h *handler) withStreamForBody(w http.ResponseWriter, r *http.Request, q request, serve func(openStream) error) error {
+	q.Unread = r.ContentLength > 0 || r.ContentLength < 0 && q.media != s2.Session
 	if err := h.withStream(w, r, q, serve); !errors.Is(err, resolve.ErrUnread) {
 		return err
 	}
-	first, err := h.peekBatch(w, r, m)
+	first, err := h.peekBatch(w, r, q.media)
 	if first != nil {
 		err = h.authorizeBatch(r, q.At, first)
 	}
-	if err != nil && m != s2.Session {
+	if err != nil && q.media != s2.Session {
 		err = &s2.LinesError{Err: err}
 	}
 	if err != nil {

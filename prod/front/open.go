@@ -19,8 +19,9 @@ type openStream = interface {
 // request is what an append, a read or a tail asks of its stream.
 type request struct {
 	resolve.Request
-	configIgnored bool   // the sender may not use its S2-Stream-Config
-	body          []byte // what has been read of the body, unpacked; nil: nothing
+	configIgnored bool     // the sender may not use its S2-Stream-Config
+	media         s2.Media // of an append's body
+	body          []byte   // what has been read of the body, unpacked; nil: nothing
 }
 
 // newRequest checks the token and the headers of an append, a read or a tail, as far as that does not

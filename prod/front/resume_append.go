@@ -10,20 +10,23 @@ import (
 	"nova/prod/s2"
 )
 
+// bodyServer serves one try of a session or of lines here. It replaces the request's body.
+type bodyServer func(http.ResponseWriter, *http.Request, request, openStream) error
+
 // appendAcrossLeaders serves a session or a body of lines for a stream that may move meanwhile. After
 // hot_server no batch is appended that was not acknowledged, so the next try begins with the first of them.
-func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q request, m s2.Media) error {
+func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q request, serve bodyServer) error {
 	if r.Body == http.NoBody {
 		duplex.Enable(w, r)
-		return h.repeating(w, r, q, func(s openStream) error { return h.appendBody(w, new(*r), q.At, s, m) })
+		return h.repeating(w, r, q, func(s openStream) error { return serve(w, new(*r), q, s) })
 	}
-	body := newReplay(r.Body, &h.replayed, m == s2.Session && r.Header.Get("Content-Encoding") == "" && !forward.IsForwarded(r))
+	body := newReplay(r.Body, &h.replayed, q.media == s2.Session && r.Header.Get("Content-Encoding") == "" && !forward.IsForwarded(r))
 	defer body.close(http.NewResponseController(w))
 	if forward.IsForwarded(r) {
 		body.limit = 0
 	}
-	out := &appendAnswer{continued: continued{ResponseWriter: w}, body: body, session: m == s2.Session}
-	err := h.tryAppends(out, r, q, m)
+	out := &appendAnswer{continued: continued{ResponseWriter: w}, body: body, session: q.media == s2.Session}
+	err := h.tryAppends(out, r, q, serve)
 	switch {
 	case err == nil:
 	case out.status == 0:
@@ -51,7 +54,7 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q 
 }
 
 // tryAppends returns the error that the client is yet to get.
-func (h *handler) tryAppends(out *appendAnswer, r *http.Request, q request, m s2.Media) error {
+func (h *handler) tryAppends(out *appendAnswer, r *http.Request, q request, serve bodyServer) error {
 	for t := (tries{pins: !out.session}); ; out.nextTry() {
 		q.Try = t.begin(r)
 		try, began, acks := new(*r), time.Now(), out.acks
@@ -62,7 +65,7 @@ func (h *handler) tryAppends(out *appendAnswer, r *http.Request, q request, m s2
 			try.Header.Set(streamIDHeader, out.stream)
 		}
 		duplex.Enable(out, try) // The client may get an answer before it has sent everything.
-		err := out.failure(h.withStreamForBody(out, try, q, m, func(s openStream) error { return h.appendBody(out, try, q.At, s, m) }))
+		err := out.failure(h.withStreamForBody(out, try, q, func(s openStream) error { return serve(out, try, q, s) }))
 		if resumed && (s2.HasCode(err, s2.CodeStreamNotFound) || s2.HasCode(err, s2.CodeBasinDeletionPending)) {
 			return s2.Errorf(s2.CodeHotServer, "the stream has just been deleted, so nothing more was appended")
 		}
@@ -79,14 +82,6 @@ func (h *handler) tryAppends(out *appendAnswer, r *http.Request, q request, m s2
 			return err
 		}
 	}
-}
-
-// appendBody serves one try here. It replaces the request's body.
-func (h *handler) appendBody(w http.ResponseWriter, r *http.Request, at Address, s openStream, m s2.Media) error {
-	if m == s2.Session {
-		return h.appendSession(w, r, at, s)
-	}
-	return h.appendLines(w, r, at, s, m)
 }
 
 // appendAnswer counts the acknowledgements of a session, and holds back an end with hot_server.

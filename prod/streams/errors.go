@@ -46,18 +46,10 @@ func unopened(err error, purpose front.Purpose) error {
 
 // tell is an error as clients are told of it, with what was being done.
 func tell(err error, purpose front.Purpose, doing string, args ...any) error {
-	var (
-		told   *s2.Error
-		moved  *s2.SeqNumMismatch
-		fenced *s2.FencingTokenMismatch
-	)
 	switch {
-	case err == nil, errors.As(err, new(elsewhere)), errors.As(err, &told), errors.As(err, &moved), errors.As(err, &fenced):
-		return err
-	case errors.As(err, new(*s2.OutOfRange)):
-		return err
-	case errors.Is(err, context.Canceled):
-		return err // The client has gone.
+	case err == nil, errors.Is(err, context.Canceled), errors.As(err, new(elsewhere)), errors.As(err, new(*s2.Error)),
+		errors.As(err, new(*s2.SeqNumMismatch)), errors.As(err, new(*s2.FencingTokenMismatch)), errors.As(err, new(*s2.OutOfRange)):
+		return err // The client has gone, or the error is in its terms already.
 	}
 	code, known := codes[daemon.Reason(err)]
 	switch {

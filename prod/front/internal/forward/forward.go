@@ -161,7 +161,11 @@ func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Dest
 		ErrorLog:      slog.NewLogLogger(f.Log.Handler(), slog.LevelDebug),
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host = star.Scheme, star.Host
-			f.identify(p.Out, to)
+			f.Roster.Identify(p.Out, to.URL)
+			f.Roster.CountForward()
+			if p.Out.Header.Del(assignedHeader); to.Assigns {
+				p.Out.Header.Set(assignedHeader, "1")
+			}
 			p.Out.Header.Del("Expect")
 			if r.Method == http.MethodPost && !session && body == nil && (r.ContentLength < 0 || r.ContentLength > ReplayLines) {
 				// Long lines cannot be repeated, so they wait until the leader begins to read them.

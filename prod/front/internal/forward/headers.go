@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 
-	"nova/prod/internal/resolve"
 	"nova/prod/internal/roster"
 	"nova/prod/s2"
 )
@@ -31,16 +30,6 @@ func SenderRepeats(r *http.Request) bool {
 // IsAssigned reports whether the sender of a request has chosen this server to lead its stream.
 func IsAssigned(r *http.Request) bool {
 	return IsForwarded(r) && (r.Header.Get(assignedHeader) != "" || !SenderRepeats(r))
-}
-
-// identify says who forwards a request, to whom, and why.
-func (f *Forwarder) identify(out *http.Request, to resolve.Destination) {
-	out.Header.Del(assignedHeader)
-	f.Roster.Identify(out, to.URL)
-	f.Roster.CountForward()
-	if to.Assigns {
-		out.Header.Set(assignedHeader, "1")
-	}
 }
 
 // MaxRefusal bounds the body of another server's hot_server.
