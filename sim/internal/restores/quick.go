@@ -152,8 +152,11 @@ func (g *gate) stretch(now core.Ms) {
 	}
 	listed := backup.Instant{Wall: now - age, Steady: c.Now() - age}
 	g.rules.Confirm(listed.Wall, now)
-	g.rules.Listed(listed)
 	g.lease.Renew(listed)
+	// The listing moves on with the time that does not count, and must not catch up with a log object.
+	if !slices.ContainsFunc(g.flushes[:], func(f flush) bool { return f.running && f.Logged }) {
+		g.rules.Listed(listed)
+	}
 }
 
 // endRace judges a restore that has just ended.
