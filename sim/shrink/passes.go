@@ -199,11 +199,15 @@ func (s *search) dropPairs() {
 	}
 }
 
-// dropActors drops whole actors with all their lines.
+// dropActors drops whole actors with all their lines. A record that goes on after its faults keeps an
+// auditor, without which it could not pass once the bug is fixed.
 func (s *search) dropActors() {
 	for _, c := range slices.Clone(s.best.Actors) {
 		lines := slices.DeleteFunc(slices.Clone(s.best.Lines), func(l *record.Line) bool { return l.Actor() == c.Name })
-		s.try(lines, slices.DeleteFunc(slices.Clone(s.best.Actors), func(x sim.CastMember) bool { return x == c }))
+		rest := record.Record{Actors: slices.DeleteFunc(slices.Clone(s.best.Actors), func(x sim.CastMember) bool { return x == c })}
+		if hasAuditor(&rest) || !hasAuditor(s.best) || !reachesCalm(s.best) {
+			s.try(lines, rest.Actors)
+		}
 	}
 }
 
