@@ -45,7 +45,7 @@ func TestCanary(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	args := append([]string{"run", "-all", "-seeds", fmt.Sprintf("0..%d", canarySeeds), "-record", dir, "-planted", bugs[at].Name}, bugs[at].With...)
+	args := append([]string{"run", "-no-guard", "-all", "-seeds", fmt.Sprintf("0..%d", canarySeeds), "-record", dir, "-planted", bugs[at].Name}, bugs[at].With...)
 	out, err := mutant.Command(t.Context(), root, args...).Output()
 	broken := strings.Count("\n"+string(out), "\nbroken: law=1 ")
 	if all := strings.Count("\n"+string(out), "\nbroken: "); broken < canaryFewest || broken > canaryMost || all != broken {

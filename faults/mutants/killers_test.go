@@ -128,7 +128,7 @@ func TestKillersExist(t *testing.T) {
 				}
 			case byTest:
 				name, _, _ := strings.Cut(k.name, "/")
-				if !declaresTest(t, filepath.Join(root, k.pkg), name) {
+				if !declaresTest(t, filepath.Join(root, strings.TrimSuffix(k.pkg, "/seeded")), name) {
 					t.Errorf("%s: %s has no %s", bug.Name, k.pkg, name)
 				}
 			default:

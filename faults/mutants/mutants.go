@@ -150,7 +150,7 @@ func (o *Options) load() (root string, bugs []Planted, err error) {
 // args returns the simulator's arguments for a bug and the seeds [from, to). The invariants must
 // kill it without the guard.
 func (p *Planted) args(from, to uint64) []string {
-	return append([]string{"run", "-no-guard", "-seeds", fmt.Sprintf("%d..%d", from, to)}, p.With...)
+	return append([]string{"run", "-seeds", fmt.Sprintf("%d..%d", from, to), "-no-guard"}, p.With...)
 }
 
 // run hunts one bug on each range.
