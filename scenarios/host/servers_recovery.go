@@ -19,8 +19,9 @@ var mishapRuns = []func(Life) Report{
 
 const (
 	// resumesWithin is the manual's bound with the dials of a run: a killed server's turn of 15 s, the grace
-	// period of 40 s, three questions of 10 s with their pauses, and a restore.
-	resumesWithin = 2 * time.Minute
+	// period of 40 s, three questions of 10 s with their pauses, and a restore. After a kill of the restorer
+	// the turn and a question come again.
+	resumesWithin = 150 * time.Second
 	// seenWithin is when a server has asked who runs, and has been answered.
 	seenWithin = 20 * time.Second
 	// turnsWithin is longer than a grace period and a question.

@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"nova/core/keys"
 	"nova/core/restore"
 	"nova/prod/daemon"
+	"nova/prod/exec"
 	"nova/prod/wiring"
 	"nova/sim/world"
 )
@@ -89,6 +91,29 @@ func (r *run) followRestored(a *metaAddress) {
 
 // sharedDatabase implements wiring.Database.
 type sharedDatabase struct{ *database }
+
+// Session begins a session whose Close always gives the lease back. A question is shorter than a lock's
+// life here, unlike in production, so a lock that stayed would leave a server silent for a whole question.
+func (d sharedDatabase) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
+	s, err := d.database.Session(ttl, log)
+	return releasingSession{s.(*session)}, err
+}
+
+type releasingSession struct{ *session }
+
+func (s releasingSession) Close(ctx context.Context) error {
+	s.mu.Lock()
+	id := s.lease
+	s.mu.Unlock()
+	err := s.session.Close(ctx)
+	if err == nil && id != "" && s.net.cuts.between(s.p, toMetastore) == intact {
+		s.s.locked(func() {
+			s.s.at(s.address).Revoke(id)
+			s.s.changed()
+		})
+	}
+	return err
+}
 
 // onVolume sends a request that runs a function as it lands.
 func (d sharedDatabase) onVolume(ctx context.Context, f func(*volume) bool) (bool, error) {
