@@ -314,8 +314,8 @@ func TestAStopEndsTheReadsThatAServerForwards(t *testing.T) {
 	}
 }
 
-// The first read of a body makes net/http send 100 Continue. After the answer, that breaks an HTTP/2
-// stream, and the sender loses the refusal that it could have repeated.
+// The first read of a body makes net/http send 100 Continue, even after a refusal that is not flushed
+// yet. A forwarding server would then send lines that it cannot repeat.
 func TestRefusedLinesGetNoLate100Continue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lines, w := strings.NewReader("one\n"), httptest.NewRecorder()

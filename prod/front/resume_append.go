@@ -25,7 +25,7 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q 
 	if forward.IsForwarded(r) {
 		body.limit = 0
 	}
-	out := &appendAnswer{continued: continued{ResponseWriter: w}, body: body, session: q.media == s2.Session}
+	out := &appendAnswer{continued: continued{ResponseWriter: w}, body: body, session: q.media == s2.Session, expects: duplex.ExpectsContinue(r)}
 	err := h.tryAppends(out, r, q, serve)
 	switch {
 	case err == nil:
@@ -89,6 +89,7 @@ type appendAnswer struct {
 	continued
 	body    *replay
 	session bool
+	expects bool // the client sends nothing before 100 Continue
 
 	frame  []byte // that is not whole yet
 	cursor s2.FrameCursor
@@ -100,6 +101,14 @@ type appendAnswer struct {
 func (a *appendAnswer) SetReadDeadline(t time.Time) error {
 	a.body.setDeadline(t)
 	return nil
+}
+
+// WriteHeader accepts a session before any of its body is read, so net/http has sent no 100 Continue.
+func (a *appendAnswer) WriteHeader(status int) {
+	if a.session && a.expects && a.status == 0 && status == http.StatusOK && a.body.isUnread() {
+		duplex.SendContinue(a.ResponseWriter)
+	}
+	a.continued.WriteHeader(status)
 }
 
 func (a *appendAnswer) Write(b []byte) (int, error) {

@@ -4,7 +4,10 @@ package duplex
 
 import (
 	"context"
+	"maps"
 	"net/http"
+	"reflect"
+	"strings"
 	"sync"
 	"time"
 
@@ -56,6 +59,23 @@ func Enable(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).EnableFullDuplex() // Only a wrapper without Unwrap fails.
 		w.Header().Set("Connection", "close")
 	}
+}
+
+// ExpectsContinue reports whether a client waits for 100 Continue. The body must be net/http's, and unread.
+func ExpectsContinue(r *http.Request) bool {
+	if body := reflect.Indirect(reflect.ValueOf(r.Body)); r.ProtoMajor == 2 && body.Kind() == reflect.Struct {
+		field := body.FieldByName("needsContinue") // The server of HTTP/2 removes the header, and notes it only here.
+		return field.Kind() == reflect.Bool && field.Bool()
+	}
+	return r.ProtoAtLeast(1, 1) && strings.EqualFold(r.Header.Get("Expect"), "100-continue")
+}
+
+// SendContinue sends 100 Continue, without the header of the final answer.
+func SendContinue(w http.ResponseWriter) {
+	final := maps.Clone(w.Header())
+	clear(w.Header())
+	w.WriteHeader(http.StatusContinue)
+	maps.Copy(w.Header(), final)
 }
 
 // KeepConnection takes back what Enable announced, if the body has been read to its end.

@@ -1,0 +1,41 @@
+package front_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestAppendsThatExpect100ContinueGetIt(t *testing.T) {
+	for protocol, set := range protocols {
+		for _, client := range []string{"a", "b"} {
+			for name, u := range everyUse(t) {
+				if u.method != http.MethodPost {
+					continue
+				}
+				runSimulated(t, protocol+"/"+client+"/"+name, func(t *testing.T) {
+					p, began := newPair(t), time.Now()
+					transport := &http.Transport{Protocols: new(http.Protocols), DialContext: p.servers[client].dial, ExpectContinueTimeout: time.Minute}
+					set(transport.Protocols)
+					defer transport.CloseIdleConnections()
+					ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+					defer cancel()
+					r, _ := http.NewRequestWithContext(ctx, u.method, "http://127.0.0.1/v1"+u.path("x"), io.MultiReader(strings.NewReader(u.body)))
+					r.Header = http.Header{"S2-Basin": {basin}, "Expect": {"100-continue"}, u.fields[0]: {u.fields[1]}}
+					answer, err := transport.RoundTrip(r)
+					if err != nil {
+						t.Fatal(err)
+					}
+					defer func() { _ = answer.Body.Close() }()
+					if _, err := io.ReadAll(answer.Body); err != nil || answer.StatusCode != 200 || answer.Header.Get("Nova-Stream-Id") == "" || time.Since(began) >= time.Second {
+						t.Errorf("after %v: status %d, %v, %v", time.Since(began), answer.StatusCode, answer.Header, err)
+					}
+					p.expectStored("x\n")
+				})
+			}
+		}
+	}
+}
