@@ -39,3 +39,31 @@ func TestAppendsThatExpect100ContinueGetIt(t *testing.T) {
 		}
 	}
 }
+
+func TestHeadOfAFollowLeavesItsConnectionFree(t *testing.T) {
+	for _, client := range []string{"a", "b"} {
+		for _, fields := range [][2]string{{"Accept", "text/event-stream"}, {"Accept", "text/plain"}, {"Accept", "application/x-ndjson"}, {"Content-Type", "s2s/proto"}} {
+			runSimulated(t, client+"/"+fields[1], func(t *testing.T) {
+				p, began := newPair(t), time.Now()
+				p.appendToStore("one")
+				transport := &http.Transport{DialContext: p.servers[client].dial, MaxConnsPerHost: 1}
+				defer transport.CloseIdleConnections()
+				for _, c := range []struct {
+					query  string
+					status int
+				}{{"seq_num=0&wait=60", 200}, {"seq_num=0&wait=60", 200}, {"seq_num=9", 416}} {
+					r, _ := http.NewRequestWithContext(t.Context(), http.MethodHead, "http://127.0.0.1/v1/streams/x/records?"+c.query, nil)
+					r.Header = http.Header{"S2-Basin": {basin}, fields[0]: {fields[1]}}
+					answer, err := transport.RoundTrip(r)
+					if err != nil {
+						t.Fatal(err)
+					}
+					_ = answer.Body.Close() // It is empty.
+					if answer.StatusCode != c.status || c.status == 200 && !strings.HasPrefix(answer.Header.Get("Content-Type"), fields[1]) || time.Since(began) >= time.Second {
+						t.Errorf("%s: after %v: status %d, %v", c.query, time.Since(began), answer.StatusCode, answer.Header)
+					}
+				}
+			})
+		}
+	}
+}

@@ -61,6 +61,7 @@ func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s
 	ctx, out := r.Context(), h.newOutput(w, r, e)
 	d := &reading{dataOnly: e.Media == s2.Text, h: h, stream: s, ask: ask, bounds: ask.Gather(), out: h.countRead(at, out), cost: 4}
 	d.single = e.Media == s2.JSON || e.Media == s2.Protobuf
+	d.headOnly = r.Method == http.MethodHead && !d.single // A batch is read all the same, for its length.
 	if d.encryption, err = encryptionOf(r, at, s); err != nil {
 		return err
 	} else if d.encryption != nil {
@@ -108,6 +109,7 @@ type reading struct {
 
 	dataOnly   bool            // commands are neither sent nor counted
 	single     bool            // the answer is one batch
+	headOnly   bool            // the answer ends with its header
 	encryption *encrypt.Stream // nil: the stream is plain
 
 	positioned bool // the read has found its start
@@ -139,6 +141,9 @@ func (d *reading) run(ctx context.Context) error {
 	}
 	if err != nil {
 		return err
+	}
+	if d.headOnly {
+		return d.out.end(nil)
 	}
 	d.positioned = true
 	var waiting, heard time.Time // since when there is no new record; when the client heard of the stream last
