@@ -42,3 +42,12 @@ func TestLocationsNeedTheirOperations(t *testing.T) {
 	s.does("GET", "/locations/default", "", 401, "authn")
 	s.does("PUT", "/locations/default", `"nova"`, 403, "set-default-location", reader...)
 }
+
+func TestABasinShowsTheDefaultClassOfItsLocation(t *testing.T) {
+	t.Parallel()
+	s := serve(t, front.Config{})
+	const standard = `"default_stream_config":{"storage_class":"standard","retention_policy":null,`
+	s.does("GET", "/basins/"+basin, "", 200, standard)
+	s.does("PATCH", "/basins/"+basin, `{"default_stream_config":{"storage_class":"express"}}`, 200, `"storage_class":"express"`)
+	s.does("PATCH", "/basins/"+basin, `{"default_stream_config":{"storage_class":null}}`, 200, standard)
+}

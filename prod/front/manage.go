@@ -152,7 +152,7 @@ func (h *handler) basinConfig(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	c, err := h.Service.BasinConfig(r.Context(), basin)
-	return h.answerFound(w, r, c, err)
+	return h.answerFound(w, r, h.withDefaultClass(c), err)
 }
 
 func (h *handler) changeBasin(w http.ResponseWriter, r *http.Request) error {
@@ -165,7 +165,7 @@ func (h *handler) changeBasin(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	c, err := h.Service.ChangeBasin(r.Context(), basin, func(c s2.BasinConfig) (s2.BasinConfig, error) { return patch.Apply(c), nil })
-	return h.answerFound(w, r, c, err)
+	return h.answerFound(w, r, h.withDefaultClass(c), err)
 }
 
 func (h *handler) deleteBasin(w http.ResponseWriter, r *http.Request) error {
