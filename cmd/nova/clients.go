@@ -126,7 +126,7 @@ func (c *clientFlags) serve(w *web, on *daemon.Cluster, mux *http.ServeMux) (str
 	}
 	mux.Handle("GET "+ui.Path+"{$}", ui.Handler())
 	w.refused = on.Memory.ConnectionMeter()
-	address, err := w.serveWith(secure, cmp.Or(int(min(c.connections, math.MaxInt32)), connectionsPerMiB*int(on.Memory.Process>>20)), c.listen, "clients", crossOrigin{mux, c.origins})
+	address, err := w.serveWith(secure, cmp.Or(int(min(c.connections, math.MaxInt32)), connectionsPerMiB*int(on.Memory.Process>>20)), c.listen, "clients", crossOrigin{s2.RefuseEmptyNames(mux), c.origins})
 	if err != nil {
 		return "", err
 	}

@@ -175,7 +175,7 @@ func (h *handler) routes() http.Handler {
 		})
 	}
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("OK\n")) })
-	return mux
+	return s2.RefuseEmptyNames(mux)
 }
 
 func notHere(_ http.ResponseWriter, r *http.Request) error {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"nova/prod/front"
 )
 
 func TestAppendsThatExpect100ContinueGetIt(t *testing.T) {
@@ -66,4 +68,19 @@ func TestHeadOfAFollowLeavesItsConnectionFree(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAnEmptyNameLeadsToNoOtherResource(t *testing.T) {
+	t.Parallel()
+	s := serve(t, front.Config{})
+	s.creates("records", "x")
+	for _, path := range []string{
+		"/streams//records", "/streams/./records", "/streams/../records", "/streams//records/tail", "/streams/y/../x",
+		"/streams/.", "/streams/./", "/streams//", "/streams//x", "/basins//" + basin, "/access-tokens/./x",
+	} {
+		for _, method := range []string{"GET", "POST", "DELETE"} {
+			s.does(method, path, "", 400, "has an empty name")
+		}
+	}
+	s.does("GET", "/streams", "", 200, `"name":"records"`)
 }

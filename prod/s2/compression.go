@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -45,11 +44,11 @@ func requestCompression(h http.Header) (Compression, error) {
 func AnswerCompression(h http.Header) Compression {
 	best := NoCompression
 	for _, name := range strings.Split(strings.Join(h.Values("Accept-Encoding"), ","), ",") {
-		name, weight, _ := strings.Cut(name, ";")
-		if q, err := strconv.ParseFloat(strings.TrimPrefix(strings.TrimSpace(weight), "q="), 64); err == nil && q == 0 {
+		name, weight := weigh(name)
+		if weight == 0 {
 			continue // Weight 0 means: not this one.
 		}
-		switch strings.ToLower(strings.TrimSpace(name)) {
+		switch name {
 		case "zstd":
 			return Zstd
 		case "gzip":

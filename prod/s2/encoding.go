@@ -2,6 +2,7 @@ package s2
 
 import (
 	"net/http"
+	"strconv"
 	"strings"
 )
 
@@ -51,6 +52,30 @@ func parseMedia(header string) (m Media, known bool) {
 	}
 }
 
+// preferred returns the first of the types with the highest weight, or "" if all have the weight 0.
+func preferred(accept []string) (best string) {
+	most := 0.0
+	for item := range strings.SplitSeq(strings.Join(accept, ","), ",") {
+		if name, weight := weigh(item); name != "" && weight > most {
+			best, most = name, weight
+		}
+	}
+	return best
+}
+
+// weigh splits an item of Accept or Accept-Encoding into its name, in lower case, and its weight.
+func weigh(item string) (name string, weight float64) {
+	name, parameters, _ := strings.Cut(strings.ToLower(item), ";")
+	for p := range strings.SplitSeq(parameters, ";") {
+		if text, ok := strings.CutPrefix(strings.TrimSpace(p), "q="); ok {
+			if q, err := strconv.ParseFloat(text, 64); err == nil {
+				return strings.TrimSpace(name), q
+			}
+		}
+	}
+	return strings.TrimSpace(name), 1
+}
+
 // Encoding is how a body is written. The zero value is JSON with bytes as text.
 type Encoding struct {
 	Media  Media
@@ -75,7 +100,7 @@ func RequestEncoding(h http.Header) (Encoding, error) {
 // its Content-Type, also with GET. What Accept says beside the known types means
 // JSON.
 func AnswerEncoding(h http.Header) (Encoding, error) {
-	m, _ := parseMedia(h.Get("Accept"))
+	m, _ := parseMedia(preferred(h.Values("Accept")))
 	if m == Session {
 		m = JSON
 	}

@@ -26,6 +26,10 @@ func TestWhatHeadersSayOfBodies(t *testing.T) {
 		{headers("Content-Type", "application/protobuf"), Encoding{Media: Protobuf}, Encoding{}},
 		{headers("Accept", "application/x-protobuf;q=1, application/json"), Encoding{}, Encoding{Media: Protobuf}},
 		{headers("Content-Type", "s2s/proto", "Accept", "application/json"), Encoding{Media: Session}, Encoding{Media: Session}},
+		{headers("Accept", "text/plain;q=0, application/json"), Encoding{}, Encoding{}},
+		{headers("Accept", "text/plain; charset=utf-8; Q=0"), Encoding{}, Encoding{}},
+		{headers("Accept", "text/plain;q=0.5, application/protobuf;q=0.8, */*;q=0.1"), Encoding{}, Encoding{Media: Protobuf}},
+		{http.Header{"Accept": {"application/json;q=0.1", "text/plain"}}, Encoding{}, Encoding{Media: Text}},
 		{headers("Accept", "s2s/proto"), Encoding{}, Encoding{}},
 		{headers("Accept", "text/event-stream", "S2-Format", "base64"), Encoding{Base64: true}, Encoding{Media: Events, Base64: true}},
 		{headers("Content-Type", "text/plain;charset=UTF-8", "Accept", "application/x-ndjson", "S2-Format", " json "), Encoding{Media: Text}, Encoding{Media: Lines}},
@@ -54,7 +58,7 @@ func TestWhatHeadersSayOfBodies(t *testing.T) {
 func TestWhichCompressionAClientAccepts(t *testing.T) {
 	for accepted, want := range map[string]Compression{
 		"": NoCompression, "identity, br": NoCompression, "gzip": Gzip, "gzip, ZSTD;q=0.5": Zstd,
-		"zstd;q=0, gzip;q=1.0": Gzip, "gzip; q=0.000": NoCompression,
+		"zstd;q=0, gzip;q=1.0": Gzip, "gzip; q=0.000": NoCompression, "zstd;Q=0": NoCompression,
 	} {
 		if got := AnswerCompression(headers("Accept-Encoding", accepted)); got != want {
 			t.Errorf("%q: %q, want %q", accepted, got, want)

@@ -107,9 +107,25 @@ func appendText(b, value []byte) []byte {
 }
 
 func appendEscaped(b, value []byte) []byte {
-	quoted, _ := jsontext.AppendQuote(b, value) // The error says that bytes which are no UTF-8 were replaced.
+	quoted, err := jsontext.AppendQuote(b, value)
+	if err != nil { // The value is no UTF-8, and the library has replaced each single byte.
+		quoted, _ = jsontext.AppendQuote(b, toUTF8(value))
+	}
 	if bytes.Contains(value, []byte("\u0085")) || bytes.Contains(value, []byte("\u2028")) || bytes.Contains(value, []byte("\u2029")) {
 		return append(b, lineEnds.Replace(string(quoted[len(b):]))...)
 	}
 	return quoted
+}
+
+// toUTF8 puts one U+FFFD in place of each sequence that breaks off, and of each byte that begins none.
+// Unicode recommends that, and browsers and S2 do it.
+func toUTF8(value []byte) (valid []byte) {
+	for len(value) > 0 {
+		r, n := utf8.DecodeRune(value)
+		for r == utf8.RuneError && n < len(value) && !utf8.FullRune(value[:n+1]) {
+			n++
+		}
+		valid, value = utf8.AppendRune(valid, r), value[n:]
+	}
+	return valid
 }

@@ -3,6 +3,8 @@ package s2
 import (
 	"bytes"
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -40,9 +42,14 @@ func FuzzAnswersEqualThoseOfEncodingJSON(f *testing.F) {
 		if shape%3 == 0 {
 			batch.Tail = &at
 		}
+		valid := ReadBatch{Tail: batch.Tail} // encoding/json replaces each byte of a sequence that breaks off.
+		for _, r := range batch.Records {
+			r.Body, r.Headers = toUTF8(r.Body), slices.Repeat([]Header{{Name: toUTF8(name), Value: toUTF8(body)}}, len(r.Headers))
+			valid.Records = append(valid.Records, r)
+		}
 		ack := AppendAck{Start: at, End: Position{SeqNum: 1}, Tail: Position{Timestamp: 2}}
 		for _, pair := range [][2][]byte{
-			{batch.Encode(Encoding{Media: JSON}), answerAsJSON[string](&batch)},
+			{batch.Encode(Encoding{Media: JSON}), answerAsJSON[string](&valid)},
 			{batch.Encode(Encoding{Media: JSON, Base64: true}), answerAsJSON[[]byte](&batch)},
 			{ack.Encode(Encoding{Media: JSON}), encodeJSON(ack)},
 			{Tail{at}.Encode(), encodeJSON(Tail{at})},
@@ -66,6 +73,17 @@ func TestEveryByteIsEscapedAtEveryPlace(t *testing.T) {
 			if got, want := appendText([]byte(":"), value), appendEscaped([]byte(":"), value); string(got) != string(want) {
 				t.Fatalf("%q is written as %s, want %s", value, got, want)
 			}
+		}
+	}
+}
+
+func TestASequenceThatBreaksOffIsReplacedOnce(t *testing.T) {
+	for value, want := range map[string]string{
+		"\xe2\x82": "?", "a\xe2\x82b": "a?b", "\xf0\x9f\x98\xe2\x82\xac": "?€", "\xff\xff": "??", "\x80\x80": "??",
+		"\xed\xa0\x80": "???", "\xc0\xaf": "??", "\xe2\xe2\x82": "??", "\ufffd\x82": "??", "\xe2\x82\u2028": `?\u2028`,
+	} {
+		if got := strings.ReplaceAll(string(appendText(nil, []byte(value))), "\ufffd", "?"); got != `"`+want+`"` {
+			t.Errorf("%q is written as %s, want %s", value, got, want)
 		}
 	}
 }

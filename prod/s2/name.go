@@ -1,6 +1,7 @@
 package s2
 
 import (
+	"io/fs"
 	"net"
 	"net/http"
 	"strings"
@@ -13,6 +14,24 @@ func CheckBasinName(name string) error { return s2name.CheckBasin(name) }
 
 // CheckStreamName says why no stream can have a name.
 func CheckStreamName(name string) error { return s2name.CheckStream(name) }
+
+// RefuseEmptyNames answers bad_path if a path has nothing, "." or ".." in place of the name of a basin, a
+// stream or a token. It goes before any http.ServeMux, which would redirect to another resource.
+func RefuseEmptyNames(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		rest, isAPI := strings.CutPrefix(r.URL.EscapedPath(), "/v1/")
+		kind, name, _ := strings.Cut(rest, "/")
+		named := isAPI && (kind == "streams" || kind == "basins" || kind == "access-tokens")
+		if !named || name == "" || fs.ValidPath(strings.TrimSuffix(name, "/")) && name != "." && name != "./" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		status, body := EncodeError(Errorf(CodeBadPath, `the path %.200q has an empty name, "." or "..": write each / in a name as %%2F`, r.URL.EscapedPath()))
+		w.Header().Set("Content-Type", JSON.ContentType())
+		w.WriteHeader(status)
+		_, _ = w.Write(body) // An error means that the client has gone.
+	})
+}
 
 // RequestBasin finds the basin that a request is about: in its header S2-Basin, or
 // in the first label of its host, below domain. Without a domain the host does not

@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -134,17 +135,14 @@ func (b *basin) create(c *s2.BasinConfig, request string) {
 
 // CreateBasin creates a basin.
 func (s *Service) CreateBasin(ctx context.Context, r s2.CreateBasin, token string) (s2.BasinInfo, error) {
-	request, err := requestName(token, r.Config)
-	if err != nil {
-		return s2.BasinInfo{}, err
-	}
+	request := nameRequest(token, r.Config, normalized(*cmp.Or(r.Config, &s2.BasinConfig{})))
 	b, err := s.edit(ctx, r.Basin, func(b *basin) (bool, error) {
 		if b.version.Rev == 0 {
-			b.create(r.Config, request)
+			b.create(r.Config, request.name)
 			return true, nil
 		}
 		err := b.stands()
-		if err == nil && (request == "" || request != b.row.Request) {
+		if err == nil && !request.is(b.row.Request) {
 			err = s2.Errorf(s2.CodeExists, "the basin %s exists already", b.name)
 		}
 		return false, err

@@ -140,32 +140,51 @@ func (b *basin) complete(c s2.StreamConfig) s2.StreamConfig {
 	return c.Over(s2.DefaultStreamConfig())
 }
 
+// normalizedStream is normalized for a stream's configuration.
+func normalizedStream(c s2.StreamConfig) s2.StreamConfig {
+	if t := c.Timestamping; t != nil && *t == (s2.Timestamping{}) {
+		c.Timestamping = nil
+	}
+	return c
+}
+
 // normalized drops the parts of a basin's defaults that set nothing, so that configurations with the
 // same meaning are equal.
 func normalized(c s2.BasinConfig) s2.BasinConfig {
 	if c.DefaultStreamConfig == nil {
 		return c
 	}
-	defaults := *c.DefaultStreamConfig
-	if t := defaults.Timestamping; t != nil && *t == (s2.Timestamping{}) {
-		defaults.Timestamping = nil
-	}
+	defaults := normalizedStream(*c.DefaultStreamConfig)
 	if c.DefaultStreamConfig = nil; defaults != (s2.StreamConfig{}) {
 		c.DefaultStreamConfig = &defaults
 	}
 	return c
 }
 
-// requestName names a request to create something, so that it is known when it is sent again; "":
-// it has no token. It goes by the configuration as it was sent.
-func requestName(token string, config any) (string, error) {
+// createRequest names a request to create something, so that it is known when it is sent again. It is
+// zero if the request has no token.
+type createRequest struct {
+	name   string // by what the configuration means
+	asSent string // by its text, which releases up to 0.6 have stored
+}
+
+// nameRequest takes a configuration as it was sent, and normalized.
+func nameRequest[C s2.StreamConfig | s2.BasinConfig](token string, sent *C, meant C) createRequest {
 	if token == "" {
-		return "", nil
+		return createRequest{}
 	}
-	sent, err := json.Marshal(config)
-	if err != nil {
-		return "", fmt.Errorf("name the request %s: %w", token, err)
+	name := func(config *C) string {
+		text, _ := json.Marshal(config) // These types cannot fail.
+		sum := sha256.Sum256([]byte(token + "\n" + string(text)))
+		return string(sum[:16])
 	}
-	sum := sha256.Sum256([]byte(token + "\n" + string(sent)))
-	return string(sum[:16]), nil
+	if meant == *new(C) {
+		return createRequest{name(nil), name(sent)}
+	}
+	return createRequest{name(&meant), name(sent)}
+}
+
+// is reports whether a stored name is that of the request.
+func (r createRequest) is(stored string) bool {
+	return stored != "" && (stored == r.name || stored == r.asSent)
 }

@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -27,15 +28,9 @@ func (s *Service) CreateStream(ctx context.Context, basin string, r s2.CreateStr
 }
 
 func (s *Service) createStream(ctx context.Context, basin string, r s2.CreateStream, token string) (s2.StreamInfo, error) {
-	name, err := requestName(token, r.Config)
-	if err != nil {
-		return s2.StreamInfo{}, err
-	}
-	config := s2.StreamConfig{}
-	if r.Config != nil {
-		config = *r.Config
-	}
-	id, err := s.createIn(ctx, basin, r.Stream, config, name)
+	config := *cmp.Or(r.Config, &s2.StreamConfig{})
+	request := nameRequest(token, r.Config, normalizedStream(config))
+	id, err := s.createIn(ctx, basin, r.Stream, config, request.name)
 	if err != nil && daemon.Reason(err) != serve.NameTaken {
 		return s2.StreamInfo{}, err
 	}
@@ -46,7 +41,7 @@ func (s *Service) createStream(ctx context.Context, basin string, r s2.CreateStr
 	switch {
 	case gone != nil:
 		return s2.StreamInfo{}, gone
-	case err != nil && (name == "" || in.Stream.Request != name): // Else this request has created it before.
+	case err != nil && !request.is(in.Stream.Request): // Else this request has created it before.
 		return s2.StreamInfo{}, s2.Errorf(s2.CodeExists, "the stream %s/%s exists already", basin, r.Stream)
 	}
 	info := infoOf(&in.Stream)

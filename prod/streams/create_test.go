@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"testing"
 
@@ -49,5 +50,27 @@ func TestCreatesThatShareABasinFollowItsChanges(t *testing.T) {
 		if _, err := s.CreateStream(t.Context(), basinName, s2.CreateStream{Stream: name}, ""); said(err) != s2.CodeBasinDeletionPending {
 			t.Errorf("stream %s in a deleted basin: %v", name, err)
 		}
+	}
+}
+
+func TestARepeatedCreateIsKnownByWhatItsConfigurationMeans(t *testing.T) {
+	s, _ := newFleet(t).service("one")
+	nothing := &s2.StreamConfig{Timestamping: &s2.Timestamping{}}
+	for i, c := range []*s2.StreamConfig{{}, nil, nothing} {
+		if info, err := s.CreateStream(t.Context(), basinName, s2.CreateStream{Stream: "x", Config: c}, "token"); err != nil || info.Existed != (i > 0) {
+			t.Errorf("stream, create %d: %+v, %v", i, info, err)
+		}
+	}
+	for i, c := range []*s2.BasinConfig{{}, nil, {DefaultStreamConfig: nothing}} {
+		if info, err := s.CreateBasin(t.Context(), s2.CreateBasin{Basin: "repeated", EnsureBasin: s2.EnsureBasin{Config: c}}, "token"); err != nil || info.Existed != (i > 0) {
+			t.Errorf("basin, create %d: %+v, %v", i, info, err)
+		}
+	}
+	if _, err := s.CreateStream(t.Context(), basinName, s2.CreateStream{Stream: "x", Config: &s2.StreamConfig{StorageClass: new(s2.Express)}}, "token"); said(err) != s2.CodeExists {
+		t.Errorf("with another configuration: %v", err)
+	}
+	stored := sha256.Sum256([]byte("token\n" + `{"storage_class":null,"retention_policy":null,"timestamping":null,"delete_on_empty":null}`))
+	if !nameRequest("token", &s2.StreamConfig{}, s2.StreamConfig{}).is(string(stored[:16])) {
+		t.Error("the request that release 0.6 has stored is not known")
 	}
 }

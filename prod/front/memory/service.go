@@ -110,7 +110,7 @@ func request(token string, config any) string {
 func (s *Service) CreateBasin(_ context.Context, r s2.CreateBasin, token string) (s2.BasinInfo, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	created := request(token, r.Config)
+	created := request(token, valueOf(r.Config))
 	if b := s.basins[r.Basin]; b != nil && !s.isGone(b) {
 		if created != "" && b.created == created && b.info.DeletedAt == nil {
 			info := b.info
@@ -223,7 +223,7 @@ func (s *Service) CreateStream(_ context.Context, name string, r s2.CreateStream
 	if err != nil {
 		return s2.StreamInfo{}, err
 	}
-	created := request(token, r.Config)
+	created := request(token, valueOf(r.Config))
 	if st := b.streams[r.Stream]; st != nil {
 		if created != "" && st.created == created {
 			info := st.info
