@@ -19,9 +19,10 @@ const maxPending = 1024
 // pending is a batch that was given to an appender; or the error after which nothing of the
 // request is appended.
 type pending struct {
-	promise Promise
-	records uint64
-	err     error
+	promise      Promise
+	acknowledged func() bool // of a session's batch; see resolve.Details
+	records      uint64
+	err          error
 }
 
 // wait returns what became of the batch.
@@ -53,7 +54,7 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, q reques
 	go func() {
 		defer close(ended)
 		defer close(onTheirWay)
-		h.takeFrames(r, q.At, from, appender, onTheirWay)
+		h.takeFrames(r, q.At, from, s, appender, onTheirWay)
 	}()
 	defer func() {
 		from.Interrupt()
@@ -63,10 +64,24 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, q reques
 	}()
 	draining, stop := duplex.UntilDrained(h.Ending, r)
 	defer stop()
-	for p := range onTheirWay {
+	h.sendAcks(draining, r, onTheirWay, func(frames []byte) error {
+		defer from.base.Moved()
+		return out.send(frames)
+	})
+	return nil
+}
+
+// mostAcks bounds the bytes of acknowledgements that share a write.
+const mostAcks = 4 << 10
+
+// sendAcks answers each batch with a frame, until the first error. Frames that are ready together share
+// a write, and none is held during a wait.
+func (h *handler) sendAcks(ctx context.Context, r *http.Request, onTheirWay <-chan *pending, send func([]byte) error) {
+	var held []byte
+	for p := <-onTheirWay; p != nil; {
 		began := time.Now()
-		ack, err := p.wait(draining)
-		h.countOutcome(draining, began, err)
+		ack, err := p.wait(ctx)
+		h.countOutcome(ctx, began, err)
 		var frame []byte
 		if err == nil {
 			frame, err = s2.EncodeFrame(ack.Encode(s2.Encoding{Media: s2.Session}), s2.NoCompression, h.advisesReconnect(r))
@@ -75,19 +90,29 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, q reques
 			if !forward.DidNothing(err) { // Otherwise only the last try counts.
 				h.logFailure(r, err)
 			}
-			_ = out.send(s2.EncodeEnd(err))
-			return nil
+			_ = send(append(held, s2.EncodeEnd(err)...)) // An error means that the client has gone.
+			return
 		}
-		if out.send(frame) != nil {
-			return nil
+		held = append(held, frame...)
+		select {
+		case p = <-onTheirWay:
+		default:
+			p = nil
 		}
-		from.base.Moved()
+		if p != nil && p.err == nil && len(held) < mostAcks && p.acknowledged() {
+			continue
+		}
+		if send(held) != nil {
+			return
+		}
+		if held = nil; p == nil {
+			p = <-onTheirWay
+		}
 	}
-	return nil
 }
 
 // takeFrames gives the batches of a session to an appender, until one of them is refused.
-func (h *handler) takeFrames(r *http.Request, at Address, from *sender, a Appender, onTheirWay chan<- *pending) {
+func (h *handler) takeFrames(r *http.Request, at Address, from *sender, s openStream, a Appender, onTheirWay chan<- *pending) {
 	body, err := s2.OpenBody(r)
 	for err == nil {
 		var frame s2.Frame
@@ -109,7 +134,7 @@ func (h *handler) takeFrames(r *http.Request, at Address, from *sender, a Append
 			break
 		}
 		from.appended()
-		onTheirWay <- &pending{promise: promise, records: uint64(len(in.Records))}
+		onTheirWay <- &pending{promise: promise, acknowledged: s.LastBatch(), records: uint64(len(in.Records))}
 	}
 	from.appended()
 	if !errors.Is(err, io.EOF) {

@@ -29,6 +29,7 @@ type foreignStream struct{ Stream }
 
 func (foreignStream) Keep()                   {}
 func (foreignStream) Config() s2.StreamConfig { return s2.StreamConfig{} }
+func (foreignStream) LastBatch() func() bool  { return func() bool { return false } }
 
 func (s foreignStream) Expect(records, bytes uint64) {
 	if p, ok := s.Stream.(Pager); ok {

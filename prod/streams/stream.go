@@ -24,6 +24,8 @@ type stream struct {
 	known   *known
 	tail    requestTail
 	page    daemon.Page // what the next Read is expected to take
+	// added is the last batch of the request's appender. Only the goroutine that calls Add uses it.
+	added *daemon.Pending
 	// release undoes Keep.
 	release func()
 	// moves is moves.count from before the star was last found to lead the stream.
@@ -205,6 +207,7 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 	if err != nil {
 		return nil, a.tell(err, front.ToAppend, "append to")
 	}
+	a.added = pending
 	return func(ctx context.Context) (s2.AppendAck, error) {
 		acked, err := a.service.await(ctx, pending)
 		if only != nil && daemon.Reason(err) == serve.NotOpen {
@@ -220,6 +223,21 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 		}
 		return s2.AppendAck{Start: acked.Start, End: acked.End, Tail: acked.Tail}, nil
 	}, nil
+}
+
+// LastBatch implements resolve.Details.
+func (s *stream) LastBatch() (acknowledged func() bool) {
+	p := s.added
+	s.added = nil // An idle session keeps no batch.
+	return func() bool {
+		select {
+		case <-p.Done():
+			_, err := p.Wait(context.Background())
+			return err == nil
+		default:
+			return false
+		}
+	}
 }
 
 // confirmRefusal judges a refused batch by the stream's present rows. No star sees such a batch, so

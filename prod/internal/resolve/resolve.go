@@ -49,6 +49,9 @@ type Details interface {
 	Keep()
 	// Config returns the stream's complete configuration, or the zero value if that is not known.
 	Config() s2.StreamConfig
+	// LastBatch returns a test, which never blocks, of whether the batch that the stream's appender has
+	// just taken is acknowledged. Its promise then returns at once.
+	LastBatch() (acknowledged func() bool)
 }
 
 // Intent is what a client's request will do with its stream. The zero value is that of a Go caller.
