@@ -92,8 +92,9 @@ const (
 	// knownFor is how long an append goes by what is known of its stream. That a stream is
 	// deleted shows at each append anyway: only a change of its configuration may go unseen.
 	knownFor = time.Second
-	// knownAtMost bounds how many streams are known.
-	knownAtMost = 1 << 17
+	// knownAtMost bounds how many streams are known. Each takes about 350 bytes. An append to any other
+	// begins with two requests to the metastore.
+	knownAtMost = 1 << 18
 )
 
 // find reads a stream's rows. The id is looked up only if it is not known: ids are never given
