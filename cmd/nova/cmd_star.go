@@ -90,7 +90,7 @@ type slotFlags struct {
 
 func (s *slotFlags) register(f *pflag.FlagSet, putsPerSecond int) {
 	f.DurationVar(&s.linger, "append-linger", 4*time.Millisecond, "minimum time for which records are batched while another slot is being written")
-	f.IntVar(&s.putsPerSecond, "slot-puts-per-second", putsPerSecond, "maximum PUTs a second to each bucket for slots that are not full; the change log gets half as many more: a lower value costs less, and appends wait longer (0: no limit)")
+	f.IntVar(&s.putsPerSecond, "slot-puts-per-second", putsPerSecond, "maximum PUTs a second to each bucket for slots that are not full, of which unused ones are saved for five seconds; the change log gets half as many more: a lower value costs less, and appends wait longer (0: no limit)")
 	f.Int64Var(&s.mib, "slot-mib", 4, "size at which a slot is full and is written without delay, in MiB")
 	f.IntVar(&s.minReplicas, "min-replicas", 1, "buckets that must hold a record before it is acknowledged; appends are refused while fewer accept writes")
 }

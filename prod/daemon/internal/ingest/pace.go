@@ -12,12 +12,15 @@ const (
 	gapPercent = 64
 	// smallSlot divides BatchLimits.Slot: a slot with more than this part is worth its PUT.
 	smallSlot = 2
+	// savedFor is how long the slots that BatchLimits.PerSecond allows accumulate while they are unused.
+	savedFor = 5 * time.Second
 )
 
 // pace decides when a slot that is not full is sent.
 type pace struct {
 	latencies latency.Window // from the launch of a slot to its answer
 	launched  time.Time      // the last slot
+	allowed   time.Time      // when the bound on PUTs allows the next; in the past while slots are saved
 	isTight   func() bool    // see Batcher.SlowDownWhile
 }
 
@@ -31,13 +34,19 @@ func (b *Batcher) SlowDownWhile(isTight func() bool) {
 	b.pace.isTight = isTight
 }
 
+// launch notes that a slot is sent. A full one may be early, and leaves no debt.
+func (p *pace) launch(l *BatchLimits) {
+	p.launched = time.Now()
+	if l.PerSecond > 0 {
+		saved := min(max(p.launched.Sub(p.allowed), 0), savedFor)
+		p.allowed = p.launched.Add(time.Second/time.Duration(l.PerSecond) - saved)
+	}
+}
+
 // due is when to send so many waiting bytes, of which the oldest came at a time. With no slot in
 // flight, only the bound on PUTs delays them.
 func (p *pace) due(l *BatchLimits, flying int, waiting int64, oldest time.Time) time.Time {
-	var gap time.Duration
-	if l.PerSecond > 0 {
-		gap = time.Second / time.Duration(l.PerSecond)
-	}
+	gap := max(p.allowed.Sub(p.launched), 0)
 	if p.isTight != nil && p.isTight() {
 		gap = max(gap, tightGap)
 	}

@@ -29,6 +29,7 @@ func TestSlotsArePaced(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s, b := batcherOn(t, BatchLimits{PerSecond: c.bound})
 			s.latency = putLatency
+			b.pace.allowed = time.Now() // No slots are saved.
 			var clients sync.WaitGroup
 			took := make([]time.Duration, 2000)
 			for i := range took {
@@ -47,6 +48,30 @@ func TestSlotsArePaced(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A lone client waits for the bound only once it has used the slots of five seconds.
+func TestUnusedSlotsAreSavedForABurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const bound = 20
+		s, b := batcherOn(t, BatchLimits{PerSecond: bound})
+		s.latency = time.Millisecond
+		for _, c := range []struct {
+			idle, busy time.Duration
+			slots      int
+		}{{time.Hour, time.Second, 6 * bound}, {0, time.Minute, 60 * bound}, {2 * time.Second, time.Second, 3 * bound}} {
+			time.Sleep(c.idle)
+			slots := 0
+			for began := time.Now(); time.Since(began) < c.busy; slots++ {
+				if _, err := mustAppend(t, b, 1, "small").Wait(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if slots < c.slots-1 || slots > c.slots+1 {
+				t.Errorf("%d slots in %v after a pause of %v, want %d", slots, c.busy, c.idle, c.slots)
+			}
+		}
+	})
 }
 
 // Full slots are neither paced nor bounded, and sessions that share a stream do not take turns.
@@ -77,6 +102,7 @@ func TestWritersOfOneStreamFailAlone(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s, b := batcherOn(t, BatchLimits{Slot: 300, Linger: time.Millisecond})
 			s.latency = putLatency
+			b.pace.allowed = time.Now() // No slots are saved.
 			var clients sync.WaitGroup
 			var want [writers][]string
 			for w := range uint64(writers) {
