@@ -33,8 +33,9 @@ func (h *handler) newOutput(w http.ResponseWriter, r *http.Request, e s2.Encodin
 		return &eventOutput{flow: newFlow(r.Context(), w, e.Media), encoding: e}
 	case s2.Session:
 		return &frameOutput{flow: newFlow(r.Context(), w, e.Media), compression: s2.AnswerCompression(r.Header), reconnect: func() bool { return h.advisesReconnect(r) }}
+	default:
+		return &lineOutput{flow: newFlow(r.Context(), w, e.Media)}
 	}
-	return &lineOutput{flow: newFlow(r.Context(), w, e.Media)}
 }
 
 // batchOutput answers with a single batch.
