@@ -33,7 +33,7 @@ func (a *attempt) prepareInTurn(outer context.Context) (d start.Decision, err er
 	ctx, stop := a.watchdog.start(outer, &a.Config)
 	defer stop()
 	if a.Shared {
-		turn, err := locks.TakeTurn(ctx, a.Meta, a.Server.Log, a.Unready)
+		turn, err := locks.TakeTurn(ctx, a.Meta, a.Log, a.Unready)
 		if err != nil {
 			return a.fail(start.Unanswered), err
 		}
@@ -44,7 +44,7 @@ func (a *attempt) prepareInTurn(outer context.Context) (d start.Decision, err er
 	switch {
 	case err == nil && a.Shared:
 		if err := a.database().MarkPlace(ctx); err != nil {
-			a.Server.Log.Warn("the database's place is not recorded, so the next start checks again whether it is a copy", "err", err)
+			a.Log.Warn("the database's place is not recorded, so the next start checks again whether it is a copy", "err", err)
 		}
 	case err == nil:
 	case ctx.Err() != nil && outer.Err() == nil:
@@ -199,7 +199,7 @@ func (a *attempt) ask(ctx context.Context, d start.Decision) (err error) {
 	}
 	if a.heardServing.IsZero() && a.heardLost.IsZero() { // Otherwise Run has said what the server waits for.
 		a.Unready(string(d.Reason))
-		a.Server.Log.Warn(what + ": asking through the bucket whether the cluster runs on another")
+		a.Log.Warn(what + ": asking through the bucket whether the cluster runs on another")
 	}
 	enough := start.Stranded
 	if !a.heardLost.IsZero() { // A stronger answer may follow.
@@ -220,7 +220,7 @@ func (a *attempt) ask(ctx context.Context, d start.Decision) (err error) {
 
 func (a *attempt) restore(ctx context.Context, d start.Decision) error {
 	a.Unready("the server is restoring the cluster")
-	a.Server.Log.Warn(string(d.Reason) + ": restoring from the buckets")
+	a.Log.Warn(string(d.Reason) + ": restoring from the buckets")
 	o := a.options()
 	o.Asked, o.ReplaceSetBack, o.Progress = a.contender(), a.facts.Metastore.Outdated(), a.watchdog.note
 	o.Quick = d.Quick

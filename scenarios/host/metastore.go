@@ -257,7 +257,7 @@ func (s *session) keep(id string) {
 			continue
 		}
 		s.s.mu.Lock()
-		ok := !(s.address.down && s.address.volume != nil) && s.s.at(s.address).Meta.Renew(id, now()+s.ttl)
+		ok := (!s.address.down || s.address.volume == nil) && s.s.at(s.address).Meta.Renew(id, now()+s.ttl)
 		s.s.mu.Unlock()
 		if !ok {
 			return
