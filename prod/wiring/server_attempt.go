@@ -116,8 +116,8 @@ func (a *attempt) examine(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if a.facts.Place, err = a.place(ctx); err != nil || !a.mayBeCopy() {
-		return err
+	if a.facts.Place, err = a.place(ctx); err != nil || !a.mayBeCopy() || !a.Shared {
+		return err // The copy of a directory asks even if it is outdated: its refusal would advise a restore.
 	}
 	if a.learn(daemon.CheckMetastore(ctx, a.Config)) { // Init reports any other error, or removes its cause.
 		return nil
