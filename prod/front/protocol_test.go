@@ -4,12 +4,23 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"net/http/httptrace"
+	"net/textproto"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"nova/prod/front"
 )
+
+// remote delays the first byte of a body, as a distant client does.
+type remote struct{}
+
+func (remote) Read([]byte) (int, error) {
+	time.Sleep(300 * time.Millisecond)
+	return 0, io.EOF
+}
 
 func TestAppendsThatExpect100ContinueGetIt(t *testing.T) {
 	for protocol, set := range protocols {
@@ -25,7 +36,12 @@ func TestAppendsThatExpect100ContinueGetIt(t *testing.T) {
 					defer transport.CloseIdleConnections()
 					ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 					defer cancel()
-					r, _ := http.NewRequestWithContext(ctx, u.method, "http://127.0.0.1/v1"+u.path("x"), io.MultiReader(strings.NewReader(u.body)))
+					var continues atomic.Int32
+					ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: func(int, textproto.MIMEHeader) error {
+						continues.Add(1)
+						return nil
+					}})
+					r, _ := http.NewRequestWithContext(ctx, u.method, "http://127.0.0.1/v1"+u.path("x"), io.MultiReader(remote{}, strings.NewReader(u.body)))
 					r.Header = http.Header{"S2-Basin": {basin}, "Expect": {"100-continue"}, u.fields[0]: {u.fields[1]}}
 					answer, err := transport.RoundTrip(r)
 					if err != nil {
@@ -34,6 +50,9 @@ func TestAppendsThatExpect100ContinueGetIt(t *testing.T) {
 					defer func() { _ = answer.Body.Close() }()
 					if _, err := io.ReadAll(answer.Body); err != nil || answer.StatusCode != 200 || answer.Header.Get("Nova-Stream-Id") == "" || time.Since(began) >= time.Second {
 						t.Errorf("after %v: status %d, %v, %v", time.Since(began), answer.StatusCode, answer.Header, err)
+					}
+					if n := continues.Load(); n != 1 {
+						t.Errorf("%d times 100 Continue: a client may send its body for each", n)
 					}
 					p.expectStored("x\n")
 				})

@@ -33,6 +33,7 @@ type replay struct {
 	source io.Reader
 	shared *atomic.Int64 // the bytes of replayAll in use
 	limit  int
+	asked  atomic.Bool // a read from the client has begun, and with it net/http's 100 Continue
 
 	mu           sync.Mutex
 	changed      sync.Cond
@@ -112,6 +113,7 @@ func (b *replay) fetch(wanted bool) {
 	}
 	buffer := pool.Get().(*[]byte)
 	defer pool.Put(buffer)
+	b.asked.Store(true)
 	n, err := b.source.Read(*buffer)
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -103,9 +103,9 @@ func (a *appendAnswer) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// WriteHeader accepts a session before any of its body is read, so net/http has sent no 100 Continue.
+// WriteHeader sends 100 Continue for a session that is accepted before any of its body is read.
 func (a *appendAnswer) WriteHeader(status int) {
-	if a.session && a.expects && a.status == 0 && status == http.StatusOK && a.body.isUnread() {
+	if a.session && a.expects && a.status == 0 && status == http.StatusOK && !a.body.asked.Load() {
 		duplex.SendContinue(a.ResponseWriter)
 	}
 	a.continued.WriteHeader(status)
