@@ -16,7 +16,7 @@ import (
 
 // pauseCopies keeps a copy of each pause in the first standard bucket, from where a restore brings it
 // back. Pauses are leased rows, which no backup has. It learns of them from an auditor's own scans, and
-// sends no request until they change.
+// sends requests only at its start and when they change.
 type pauseCopies struct {
 	scan core.Op
 	due  chan struct{}
@@ -44,13 +44,16 @@ func (p *pauseCopies) answered(op *core.Op, r *core.Reply) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.seen = seen; !maps.Equal(seen, p.copied) {
+	if p.seen = seen; p.isStale() {
 		select {
 		case p.due <- struct{}{}:
 		default:
 		}
 	}
 }
+
+// isStale is true at first: a pause may have been resumed while no auditor ran. p.mu is held.
+func (p *pauseCopies) isStale() bool { return p.copied == nil || !maps.Equal(p.seen, p.copied) }
 
 // keep runs until ctx ends. What fails is tried again after the next scan.
 func (p *pauseCopies) keep(ctx context.Context, c *Cluster, log *slog.Logger) {
@@ -67,7 +70,7 @@ func (p *pauseCopies) keep(ctx context.Context, c *Cluster, log *slog.Logger) {
 			return
 		}
 		p.mu.Lock()
-		seen, stale := p.seen, !maps.Equal(p.seen, p.copied)
+		seen, stale := p.seen, p.isStale()
 		p.mu.Unlock()
 		if stale && c.copyPauses(ctx, h.driver, seen) {
 			p.mu.Lock()
