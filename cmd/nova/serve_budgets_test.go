@@ -31,7 +31,7 @@ func TestServeTakesTheAuditorsBudgets(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := s.check(f)
-		c.want.StagingDir = "unused"
+		c.want.StagingDir, c.want.Guard = "unused", daemon.GuardRefuses
 		switch {
 		case c.refusal != "":
 			if err == nil || !strings.Contains(err.Error(), c.refusal) {
