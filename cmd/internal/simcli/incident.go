@@ -26,7 +26,7 @@ func isIncident(path string) bool {
 	if err != nil {
 		return false
 	}
-	defer func() { _ = file.Close() }() // It was only read.
+	defer func() { _ = file.Close() }()             // It was only read.
 	head, _ := io.ReadAll(io.LimitReader(file, 64)) // Whoever reads it as a record reports the error.
 	return incident.Is(string(head))
 }
