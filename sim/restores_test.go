@@ -10,7 +10,7 @@ import (
 
 func TestRestoresViolateNothing(t *testing.T) {
 	var sum sim.Count
-	for seed := range uint64(16) {
+	for seed := uint64(0); seed < 16 || sum.Restores.LateAcks == 0 && seed < 200; seed++ { // Few runs have one.
 		r := sim.Guarded(sim.Config{Seed: seed, Restores: true, Scene: clients.Nova})
 		if sum.Add(&r.Count); r.Breach != nil {
 			t.Errorf("%s\n%s", r.Breach, r.Again())
