@@ -97,6 +97,7 @@ func (s slowPages) Rows(ctx context.Context, rev int64, from, end string, limit 
 func TestTheBackupsOfInitOutlastItsDeadline(t *testing.T) {
 	withStoppedCluster(t, func(r *run, p *process) {
 		const within = 750 * time.Millisecond
+		time.Sleep(2 * time.Duration(r.dials.SessionTTL) * time.Millisecond) // A process that was stopped during its start stays registered that long.
 		config, began := r.config(p), time.Now()
 		config.Meta = slowPages{config.Meta, within / 3}
 		config.Dials.OrphanGrace++ // New dials need new backups.
