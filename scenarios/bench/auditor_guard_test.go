@@ -34,7 +34,7 @@ func rewriteUnderGuard(b *testing.B, nova novabin.Binary, mode string) float64 {
 	stop()
 	star.Stop() // It absorbs its last slots.
 	f.RipenBatches()
-	auditor := f.Auditor(nova, "auditor", "--guard", mode)
+	auditor := f.Auditor(nova, "auditor", "--guard", mode, "--nice", "0")
 	for f.Rows("due/denorm/") > 0 {
 		time.Sleep(200 * time.Millisecond)
 	}
