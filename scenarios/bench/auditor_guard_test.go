@@ -2,6 +2,11 @@ package bench
 
 import (
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
 	"testing"
 	"time"
 
@@ -9,37 +14,36 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-// BenchmarkAuditorsGuard compares the processor time of an auditor with and without its guard. In each
-// round a new cluster rewrites 40,000 appends to 4,000 streams.
+// BenchmarkAuditorsGuard reports the guard's share of an auditor's processor time, while that rewrites
+// 10,000 appends to 1,000 streams. It takes the share from a profile, because the times of two runs
+// differ by far more.
 func BenchmarkAuditorsGuard(b *testing.B) {
-	nova, total := novabin.Current(b), map[string]float64{}
-	for i, mode := range []string{"off", "refuse", "refuse", "off", "off", "refuse"} {
-		b.Run(fmt.Sprint(i+1, "-", mode), func(b *testing.B) {
-			each := rewriteUnderGuard(b, nova, mode)
-			total[mode] += each
-			b.ReportMetric(each, "µs/span")
-			if i%2 == 1 && total["off"] > 0 {
-				b.ReportMetric(total["refuse"]/total["off"], "guarded/unguarded")
-			}
-		})
-	}
-}
-
-// rewriteUnderGuard returns the microseconds of processor time that an auditor takes for each span.
-func rewriteUnderGuard(b *testing.B, nova novabin.Binary, mode string) float64 {
+	nova := novabin.Current(b)
 	f := fleet.Start(b, nova, fleet.Config{})
 	star := f.Star(nova, "star")
-	stop := f.NewLoad(f.Client(time.Minute, star), 4000).Offer(4000)
+	stop := f.NewLoad(f.Client(time.Minute, star), 1000).Offer(1000)
 	time.Sleep(10 * time.Second)
 	stop()
 	star.Stop() // It absorbs its last slots.
 	f.RipenBatches()
-	auditor := f.Auditor(nova, "auditor", "--guard", mode, "--nice", "0")
-	for f.Rows("due/denorm/") > 0 {
-		time.Sleep(200 * time.Millisecond)
+
+	auditor, dir := f.Auditor(nova, "auditor", "--nice", "0"), b.TempDir()
+	args := []string{"tool", "pprof", "-top", "-nodefraction=0", `-focus=nova/core/guard\.|auditorGuard`}
+	for n := 0; n == 0 || f.Rows("due/denorm/") > 0; n++ {
+		args = append(args, filepath.Join(dir, fmt.Sprint(n)))
+		check(b, os.WriteFile(args[len(args)-1], []byte(auditor.Page("/debug/pprof/profile?seconds=5")), 0o600))
 	}
 	if n := auditor.Metric("nova_auditor_guard_objections_total"); n > 0 {
 		b.Errorf("%g objections", n)
 	}
-	return float64(f.ProcessorTime(auditor.PID()).Microseconds()) / auditor.Metric("nova_auditor_settle_spans_total")
+	out, err := exec.CommandContext(b.Context(), "go", args...).CombinedOutput()
+	share := regexp.MustCompile(`accounting for \S+, ([\d.]+)% of \S+ total`).FindStringSubmatch(string(out))
+	if err != nil || share == nil {
+		b.Fatalf("%v\n%s", err, out)
+	}
+	percent, err := strconv.ParseFloat(share[1], 64)
+	check(b, err)
+	b.Log(share[0])
+	b.ReportMetric(percent, "%guard")
+	b.ReportMetric(auditor.Metric("nova_auditor_settle_spans_total"), "spans")
 }
