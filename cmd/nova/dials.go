@@ -11,7 +11,7 @@ import (
 )
 
 // dialFlags are the dials that have a flag. Names and defaults are those of the specification.
-// What the specification fixes as a constant has no flag; see core.SpecDials.
+// What the specification fixes as a constant has no flag; see daemon.DefaultDials.
 type dialFlags struct {
 	readGrace, orphanGrace        time.Duration
 	linger, expressLinger         time.Duration
@@ -39,7 +39,7 @@ func (d *dialFlags) register(f *pflag.FlagSet) {
 
 // dials is the process's dials, or why the flags break a contract.
 func (d *dialFlags) dials() (core.Dials, error) {
-	v := core.SpecDials()
+	v := daemon.DefaultDials()
 	for _, f := range []struct {
 		name string
 		from time.Duration

@@ -22,7 +22,7 @@ func parseDials(t *testing.T, args ...string) (core.Dials, error) {
 }
 
 // Without a flag a daemon has the specification's dials: every default of a flag
-// is that of core.SpecDials, and nothing else is touched.
+// is that of core.SpecDials, and only the absorb is rarer.
 //
 // Spec SR27.
 func TestDefaultsAreTheSpecifications(t *testing.T) {
@@ -31,7 +31,8 @@ func TestDefaultsAreTheSpecifications(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := core.SpecDials()
-	want.BackupEvery = 300_000 // The specification has no backups.
+	want.AbsorbEvery, want.SettleBatch = 5000, 256 // a departure
+	want.BackupEvery = 300_000                     // The specification has no backups.
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("the flags' defaults differ from the specification's dials:\n%s", d)
 	}
@@ -45,7 +46,7 @@ func TestEveryDialFlagReachesItsDial(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := core.SpecDials()
-	want.BackupEvery = 90_000
+	want.BackupEvery, want.AbsorbEvery, want.SettleBatch = 90_000, 5000, 256
 	want.ReadGrace, want.OrphanGrace = 720_000, 7_200_000
 	want.MarkersPerEra, want.MemberWidth, want.OutputCap = 3, 4, 64<<20
 	want.Linger, want.AgeCap = [2]core.Ms{60_000, 120_000}, [2]core.Ms{10_800_000, 1_800_000}

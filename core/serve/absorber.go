@@ -18,6 +18,7 @@ type absorber struct {
 	backlog []protocol.SlotFooter // committed and not absorbed, ascending from the checkpoint; immutable
 	weight  int64                 // of the backlog: see plan.SlotWeight
 	timer   core.Call             // runs while something waits
+	ticks   core.Ms               // of the timer, since the time last came
 	due     bool                  // the time has come
 	again   bool                  // the last batch brought nothing: the next begins when the time has come
 	batch   int                   // slots of the batch that is being absorbed; 0: none
@@ -31,7 +32,22 @@ type absorber struct {
 
 // room reports whether more slots may be committed: the backlog holds four batches, or two long ones.
 func (a *absorber) room(e *core.Env) bool {
-	return len(a.backlog) < 4*e.Dials.SettleBatch || a.long && !a.fills(e, 4) && !a.outruns(e, headStart)
+	switch n := len(a.backlog); {
+	case n < 4*min(e.Dials.SettleBatch, fewSlots):
+		return true
+	case a.long:
+		return !a.fills(e, 4) && !a.outruns(e, headStart)
+	default:
+		return n < 4*e.Dials.SettleBatch && !a.isHeavy(e, 4)
+	}
+}
+
+// fewSlots is the specification's batch. Beyond it, Dials.BacklogBytes bounds a batch too.
+const fewSlots = 32
+
+// isHeavy reports whether the backlog has so many quarters of Dials.BacklogBytes.
+func (a *absorber) isHeavy(e *core.Env, quarters int64) bool {
+	return e.Dials.AbsorbRate > 0 && 4*a.weight >= quarters*e.Dials.BacklogBytes
 }
 
 // headStart is how far the backlog may be ahead of a long batch, in thousandths of its room.
@@ -68,17 +84,20 @@ func (a *absorber) add(e *core.Env, s protocol.SlotFooter) {
 // forget drops the backlog: whoever settles the chain absorbs it.
 func (a *absorber) forget() { *a = absorber{timer: a.timer} }
 
-// keepTime runs in every phase of the star, since a wait in flight is never abandoned. It
-// reports progress.
+// keepTime runs in every phase of the star, since a wait in flight is never abandoned. So a closing
+// star waits for the timer, which therefore counts AbsorbEvery in ticks of about a second. It reports progress.
 func (a *absorber) keepTime(t core.Turn, e *core.Env) (moved bool) {
 	core.AtStep(&t, starAwaitAbsorb)
 	if !a.timer.Sent() && (len(a.backlog) == 0 || a.due) {
 		return false
 	}
-	if _, answered := a.timer.Await(t, core.Wait(t.Now+e.Dials.AbsorbEvery)); !answered {
+	ticks := max(e.Dials.AbsorbEvery/1000, 1)
+	if _, answered := a.timer.Await(t, core.Wait(t.Now+e.Dials.AbsorbEvery/ticks)); !answered {
 		return false
 	}
-	a.due, a.again = len(a.backlog) > 0 && !a.exceedsRate(t.Now, e), false
+	if a.ticks++; a.ticks >= ticks || a.again {
+		a.ticks, a.due, a.again = 0, len(a.backlog) > 0 && !a.exceedsRate(t.Now, e), false
+	}
 	return true
 }
 
@@ -88,6 +107,8 @@ func (a *absorber) nextBatch(e *core.Env, hurry bool) int {
 	n, full := min(len(a.backlog), e.Dials.SettleBatch), len(a.backlog) >= e.Dials.SettleBatch
 	if a.long {
 		n, full = min(len(a.backlog), e.Dials.BatchSlots()), a.fills(e, 2)
+	} else if n >= fewSlots && a.isHeavy(e, 1) {
+		full = true
 	}
 	if a.again || a.broken || !a.due && !hurry && !full {
 		return 0

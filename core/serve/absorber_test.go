@@ -7,6 +7,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/protocol"
 )
 
 // busyStar appends to each of 40 streams ten times a second, for 20 seconds.
@@ -48,6 +49,46 @@ func TestAStarWithinItsRateAbsorbsEverySecond(t *testing.T) {
 	w, _, _, star, _ := busyStar(t, core.SpecDials().AbsorbRate)
 	if waiting := len(star.absorber.backlog); w.longestBatch() > 12 || waiting > 12 {
 		t.Errorf("a batch of %d slots, and %d wait", w.longestBatch(), waiting)
+	}
+}
+
+// rareAbsorbs gives a star the dials of nova serve.
+func rareAbsorbs(t *testing.T) (w *world, c *client, p *proc, star *Star, ids []uint64) {
+	w, c, p, star, ids = leaseless(t, 4)
+	w.RunFor(2000)
+	p.Env.Dials.AbsorbEvery, p.Env.Dials.SettleBatch = 5000, 256
+	return w, c, p, star, ids
+}
+
+// A move of streams and a stop both close the star.
+func TestACloseDoesNotWaitForTheNextAbsorb(t *testing.T) {
+	w, c, p, star, ids := rareAbsorbs(t)
+	c.await(p, c.append(p, ids...))
+	began := w.Now
+	if w.Until("the slot is absorbed", func() bool { return len(star.absorber.backlog) == 0 }); w.Now-began < 4900 || w.Now-began > 5100 {
+		t.Errorf("a slot is absorbed after %d ms", w.Now-began)
+	}
+	c.await(p, c.append(p, ids...))
+	began = w.Now
+	c.await(p, c.close(p))
+	w.Until("the timer has ended", func() bool { return !star.absorber.timer.Sent() })
+	if c.verify(); w.Now-began > 1000 {
+		t.Errorf("the star ends %d ms after it was closed", w.Now-began)
+	}
+}
+
+func TestBytesBoundTheBacklogOfRareAbsorbs(t *testing.T) {
+	_, c, p, star, ids := rareAbsorbs(t)
+	p.Env.Dials.BacklogBytes = 4 << 10
+	for range 3 * fewSlots {
+		if c.await(p, c.append(p, ids...)); len(star.absorber.backlog) > 2*fewSlots {
+			t.Fatalf("%d heavy slots wait, and no absorb takes them", len(star.absorber.backlog))
+		}
+	}
+	stalled := absorber{backlog: make([]protocol.SlotFooter, 4*fewSlots), weight: p.Env.Dials.BacklogBytes - 1}
+	light := stalled.room(&p.Env)
+	if stalled.weight++; !light || stalled.room(&p.Env) {
+		t.Error("the room of a stalled backlog does not end at BacklogBytes")
 	}
 }
 

@@ -244,7 +244,7 @@ func (o *Overview) whyRecord(ctx context.Context, what string, seq uint64) (Expl
 	switch {
 	case seq >= w.End:
 		e.State = "not absorbed yet, or never written"
-		e.tell(0, "the records below %d are absorbed. Newer ones may be in chain %s, epoch %d, until its star absorbs them, which takes a second, or up to a minute under load", w.End, w.Star, w.Epoch)
+		e.tell(0, "the records below %d are absorbed. Newer ones may be in chain %s, epoch %d, until its star absorbs them, which takes up to five seconds, or up to a minute under load", w.End, w.Star, w.Epoch)
 		return e, nil
 	case seq < mark:
 		s, _, err := decoded(ctx, o, keys.Stream(id), format.DecodeStream)
