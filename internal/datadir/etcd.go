@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
@@ -23,6 +24,8 @@ import (
 	"go.etcd.io/etcd/server/v3/storage"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
+
+	"nova/internal/rowcache"
 )
 
 const (
@@ -59,6 +62,7 @@ type Etcd struct {
 	server *embed.Etcd
 	errors errorLog
 	pins   pins
+	rows   *rowcache.Cache
 	lost   chan error
 
 	endMaintenance func()
@@ -101,6 +105,7 @@ func launch(ctx context.Context, c EtcdConfig) (*Etcd, error) {
 	e := &Etcd{
 		errors: errorLog{log: log, dir: c.Dir, fatal: make(chan error), started: make(chan struct{})},
 		pins:   pins{byRevision: map[int64]*pin{}},
+		rows:   rowcache.New(rowCacheBytes),
 		lost:   make(chan error, 1), endMaintenance: func() {},
 	}
 	ready := make(chan error, 1)
@@ -152,7 +157,7 @@ func (e *Etcd) config(c EtcdConfig) *embed.Config {
 	}
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(e.errors.logger(level))
 	cfg.QuotaBackendBytes, cfg.UnsafeNoFsync, cfg.EnableGRPCGateway = c.QuotaBytes, c.NoFsync, false
-	cfg.GRPCAdditionalServerOptions = []grpc.ServerOption{grpc.ChainUnaryInterceptor(e.pins.intercept)}
+	cfg.GRPCAdditionalServerOptions = []grpc.ServerOption{grpc.ChainUnaryInterceptor(e.intercept)}
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{c.Listen}, []url.URL{c.Listen}
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = nil, []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
@@ -202,11 +207,33 @@ func (e *Etcd) Lost() <-chan error { return e.lost }
 func (e *Etcd) Addr() string { return e.server.Clients[0].Addr().String() }
 
 // NewClient returns a client that calls the server without a socket. The caller closes it.
+// A transaction of point reads may be answered from memory: then the reply has no header, and a row
+// has only its key, value and modification revision.
 func (e *Etcd) NewClient() *clientv3.Client {
 	client := v3client.New(e.server.Server)
-	kv := pinningKV{v3rpc.NewQuotaKVServer(e.server.Server), &e.pins}
+	tracked := trackingKV{v3rpc.NewQuotaKVServer(e.server.Server), e.rows}
+	kv := pinningKV{cachingKV{tracked, e.server.Server.StoppingNotify()}, &e.pins}
 	client.KV = clientv3.NewKVFromKVClient(adapter.KvServerToKvClient(kv), client)
 	return client
+}
+
+// intercept passes the requests of other processes through the pins and the row cache. It must be the
+// last interceptor.
+func (e *Etcd) intercept(ctx context.Context, request any, to *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+	if server, ok := to.Server.(etcdserverpb.KVServer); ok {
+		kv := pinningKV{trackingKV{server, e.rows}, &e.pins}
+		switch r := request.(type) {
+		case *etcdserverpb.RangeRequest:
+			return kv.Range(ctx, r)
+		case *etcdserverpb.TxnRequest:
+			return kv.Txn(ctx, r)
+		case *etcdserverpb.PutRequest:
+			return kv.Put(ctx, r)
+		case *etcdserverpb.DeleteRangeRequest:
+			return kv.DeleteRange(ctx, r)
+		}
+	}
+	return next(ctx, request)
 }
 
 // Close stops the server and frees its directory. Clients that are still connected are first told

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 
 	"nova/core"
 	"nova/core/backup"
@@ -124,17 +123,4 @@ func BeginsBackup(writes []*etcdserverpb.RequestOp) bool {
 		return len(put.GetValue()) == 0 && bytes.HasSuffix(put.GetKey(), []byte(keys.StampKey))
 	}
 	return false
-}
-
-// intercept passes the requests of other processes through pinningKV. It must be the last interceptor.
-func (p *pins) intercept(ctx context.Context, request any, to *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-	if kv, ok := to.Server.(etcdserverpb.KVServer); ok {
-		switch r := request.(type) {
-		case *etcdserverpb.RangeRequest:
-			return pinningKV{kv, p}.Range(ctx, r)
-		case *etcdserverpb.TxnRequest:
-			return pinningKV{kv, p}.Txn(ctx, r)
-		}
-	}
-	return next(ctx, request)
 }

@@ -61,9 +61,13 @@ func (d *database) callAnd(ctx context.Context, op core.Op, lease string, also f
 			return unknown, errLost
 		}
 	}
-	landed := make(chan core.Reply, 1)
+	landed, done, earlier := make(chan core.Reply, 1), make(chan struct{}), d.address.rows.landsAfter(d.s, &op)
 	d.net.landing.Go(func() {
+		defer close(done)
 		time.Sleep(way.there)
+		for _, write := range earlier {
+			<-write
+		}
 		d.s.locked(func() {
 			r := d.s.applyAt(d.address, connection, op, world.When{Admitted: now(), Session: lease})
 			also()
@@ -86,6 +90,7 @@ func (d *database) callAnd(ctx context.Context, op core.Op, lease string, also f
 	case <-ctx.Done():
 		if op.Mutates() {
 			d.net.struck(landedLate)
+			d.address.rows.abandon(d.s, done)
 		}
 		return unknown, ctx.Err()
 	}
@@ -139,7 +144,7 @@ func (d *database) History(ctx context.Context, _ int64) (oldest, newest int64, 
 func (d *database) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
 	s := &session{database: d, ttl: ttl, log: log, name: d.net.name()}
 	s.ctx, s.stop = context.WithCancel(context.Background())
-	return s, nil
+	return s.withRowCache(), nil
 }
 
 // session is a metastore with a lease. As in production, a lease that was lost is

@@ -26,23 +26,25 @@ const maxSkew = 200
 
 // shape is the configuration of a run's cluster. The zero value is that of the directed tests.
 type shape struct {
-	weather   weather
-	servers   int  // processes with a star and an auditor each; 0: two stars and two auditors apart
-	recovers  bool // servers have --restore
-	takesOver bool // and --take-over
-	buckets   [core.Classes][]string
-	spare     []core.Store // buckets that exist, and are not the cluster's
-	unprobed  bool         // processes start without probing the stores, which costs more than the rest of a run
-	hurried   bool         // a directed test ends without waiting until the auditors have nothing left to do
-	bulk      bool         // the limits admit the largest batches
-	disasters []disaster
-	tokens    bool    // stars have a tokens file
-	cache     bool    // auditors delete through the object cache
-	encrypted bool    // the basin of the topics has a cipher, and users send a key
-	onUse     bool    // the basin of the topics creates a stream at its first append or read
-	staging   bool    // auditors keep slots on a bad disk
-	skew      core.Ms // between the clocks of two processes, at most
-	batch     daemon.BatchLimits
+	weather          weather
+	servers          int  // processes with a star and an auditor each; 0: two stars and two auditors apart
+	recovers         bool // servers have --restore
+	takesOver        bool // and --take-over
+	buckets          [core.Classes][]string
+	spare            []core.Store // buckets that exist, and are not the cluster's
+	unprobed         bool         // processes start without probing the stores, which costs more than the rest of a run
+	hurried          bool         // a directed test ends without waiting until the auditors have nothing left to do
+	bulk             bool         // the limits admit the largest batches
+	disasters        []disaster
+	tokens           bool    // stars have a tokens file
+	cache            bool    // auditors delete through the object cache
+	encrypted        bool    // the basin of the topics has a cipher, and users send a key
+	onUse            bool    // the basin of the topics creates a stream at its first append or read
+	staging          bool    // auditors keep slots on a bad disk
+	keepsRows        bool    // the metastore has the row cache of nova serve --data
+	absorbsAsShipped bool    // stars absorb by daemon.DefaultDials
+	skew             core.Ms // between the clocks of two processes, at most
+	batch            daemon.BatchLimits
 
 	process      int64 // bytes that a process divides among its pools; 0 is the default
 	socketBuffer int   // bytes of a star's answer that a connection takes unread; 0: all
@@ -98,7 +100,10 @@ func (s *shape) adjust(d *core.Dials) {
 	shrink(&d.SpansPerRow, s.spansPerRow)
 	shrink(&d.DeleteBatch, s.deleteBatch)
 	shrink(&d.ManySlots, s.manySlots)
-	if s.absorbRate > 0 {
+	if s.absorbsAsShipped {
+		shipped := daemon.DefaultDials()
+		d.AbsorbEvery, d.SettleBatch = shipped.AbsorbEvery, shipped.SettleBatch
+	} else if s.absorbRate > 0 {
 		d.AbsorbRate, d.AbsorbAtMost, d.SettleBatch, d.BacklogSlots = s.absorbRate, 1000, 4, 64
 	}
 }
