@@ -60,6 +60,10 @@ func (s *Star) NoticeVersion(id uint64) int64 {
 	return 0
 }
 
+// Notices returns the star's copy of the notices. Once it has answered a request for a tail, the copy
+// was read after that request came.
+func (s *Star) Notices() plan.Notices { return s.right.notices.last }
+
 // awaitNotices spares a committed slot the reads of descriptors that have not changed. It reports
 // whether the remaining reads may go on: the notices must have been read after the commit.
 func (d *deletions) awaitNotices(r *right, table *openStreams, streams []uint64) bool {

@@ -17,7 +17,7 @@ import (
 func (o *Oracle) leaseless() bool { return o.row(keys.Notices).Rev != 0 }
 
 // checkLeadership holds that a stream leaves only a chain that is swept, and, once there are
-// notices, that each change of a descriptor has one and no stream has a lease.
+// notices, that each change of a descriptor and each Trim has one, and that no stream has a lease.
 func (o *Oracle) checkLeadership(e *sim.Effect, c *world.Change) {
 	if c.Kind != world.RowPut || !o.leaseless() {
 		return
@@ -25,6 +25,10 @@ func (o *Oracle) checkLeadership(e *sim.Effect, c *world.Change) {
 	switch {
 	case strings.HasPrefix(c.Key, "lease/stream/"):
 		o.sim.BreakLaw(law.Cursors, "%s is taken after leases have ended", c.Key)
+	case strings.HasPrefix(c.Key, "trim/") && e.Proc.Role(e.Path) == "trim":
+		if id, _ := keys.ParseTrim(c.Key); !writes(&e.Op, keys.Notices) || !writes(&e.Op, keys.Notice(id)) {
+			o.sim.BreakLaw(law.Cursors, "%s is raised without a notice", c.Key)
+		}
 	case c.New:
 	case strings.HasPrefix(c.Key, "stream/"):
 		if id, _ := keys.ParseStream(c.Key); !descriptor(c.Was).Deleted && (!writes(&e.Op, keys.Notices) || !writes(&e.Op, keys.Notice(id))) {
