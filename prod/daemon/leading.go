@@ -116,6 +116,18 @@ func (s *Star) Leader() serve.Leader {
 // know. Unlike Tail it asks nobody, so another star may have appended since.
 func (s *Star) Acknowledged(stream uint64) serve.Tail { return s.recent.End(stream) }
 
+// Unchanged reports whether the star's notices show no change of a stream since a version. After Tail
+// has returned, they are newer than that call.
+func (s *Star) Unchanged(stream uint64, version int64) bool {
+	return s.notices.Load().Unchanged(stream, version)
+}
+
+// MayHaveExpired reports whether an auditor, whose clock may be ahead, may have trimmed one of the
+// records that the star keeps of a stream with an age policy.
+func (s *Star) MayHaveExpired(stream uint64, maxAge core.Ms) bool {
+	return maxAge != 0 && s.recent.Oldest(stream)+maxAge <= s.c.now()+s.c.Dials.Skew
+}
+
 // Process names this start of the star, as its registration does.
 func (s *Star) Process() string {
 	s.mu.Lock()

@@ -13,6 +13,7 @@ import (
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 	"nova/core/serve"
 	"nova/core/transcript"
 	"nova/prod/daemon/internal/ingest"
@@ -55,6 +56,8 @@ type Star struct {
 	waiting map[uint64]chan serve.Answer
 	led     ledStreams
 	tails   *tails.Gatherer
+	notices atomic.Pointer[plan.Notices] // the machine's, stored before its answers are sent
+	c       *Cluster
 }
 
 // errStarGone is the cause when a star's machine ended.
@@ -73,7 +76,8 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 		return nil, fmt.Errorf("start star %s: --min-replicas is %d, and its chains can have %d: give more buckets of class %s, or a lower number", cfg.ID, c.Dials.MinReplicas, most, cfg.Class)
 	}
 	log := c.Log.With("star", cfg.ID)
-	s := &Star{id: cfg.ID, log: log, done: make(chan struct{}), waiting: map[uint64]chan serve.Answer{}}
+	s := &Star{id: cfg.ID, log: log, done: make(chan struct{}), waiting: map[uint64]chan serve.Answer{}, c: c}
+	s.notices.Store(&plan.Notices{})
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	if cfg.Batch.Buffered <= 0 {
 		cfg.Batch.Buffered = c.Memory.Batches
@@ -110,6 +114,9 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 		m, announced := &serve.Star{Name: cfg.ID, Class: cfg.Class, URL: cfg.URL}, uint64(0)
 		return c.runMachine(s.ctx, s.host, transcript.Begin{Role: transcript.Star, Name: m.Name, Class: m.Class, URL: m.URL}, m, func(t core.Turn) bool {
 			done := m.Step(t, &s.host.env)
+			if notices := m.Notices(); notices.Rev != s.notices.Load().Rev {
+				s.notices.Store(new(notices))
+			}
 			epoch, stores := m.Chain()
 			if s.replicas.note(epoch, stores); epoch != announced && c.gate != nil {
 				announced = epoch

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	"nova/core"
 	"nova/core/format"
@@ -11,7 +12,6 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/resolve"
-	"nova/prod/s2"
 	"nova/prod/streams/internal/routes"
 )
 
@@ -88,21 +88,42 @@ func (s *Service) findAndOpen(ctx context.Context, q *resolve.Request) (open *st
 	return nil, err
 }
 
-// openKnown is the shortcut for an append or a tail: the star checks for both that the stream is not deleted.
+// openKnown is the shortcut for an append, a tail, or a read of a stream that was just written. The
+// star checks for all three that the stream is not deleted.
 func (s *Service) openKnown(ctx context.Context, q *resolve.Request, k *known) (*stream, error) {
 	// A key that does not fit what is known may be for a newer stream of the name. Its plaintext must
 	// not get into a slot as a record of the old one.
 	forAppend := q.Purpose == front.ToAppend && q.HasKey == (k.stream.Cipher != format.Plain) && s.current(ctx, k)
-	forTail := q.Purpose == front.ToRead && q.OnlyTail && s.unchanged(ctx, k) && s.admit(core.RefuseAppends) == nil
-	if !forAppend && !forTail {
+	forTail := q.Purpose == front.ToRead && q.OnlyTail && s.unchanged(ctx, k)
+	forRead := q.Read != nil && knowsTrims(s.Star(k.stream.Class), k)
+	if !forAppend && (!forTail && !forRead || s.admit(core.RefuseAppends) != nil) {
 		return nil, errReadRows
 	}
 	open, err := s.open(ctx, q, k)
-	if err == nil && forTail {
-		open.tail.opened = new(s2.Position)
-		*open.tail.opened, err = open.findTail(ctx)
+	if err != nil || forAppend {
+		return open, s.shortcutError(q, k, err)
 	}
-	return open, s.shortcutError(q, k, err)
+	tail, err := open.findTail(ctx)
+	if err != nil {
+		return nil, s.shortcutError(q, k, err)
+	}
+	if forRead && !(open.tail.ofLeader && knowsTrims(open.star, k) && open.star.Acknowledged(k.id).Next >= tail.SeqNum) {
+		return nil, errReadRows
+	}
+	open.tail.opened = &tail
+	return open, nil
+}
+
+// trustedFor bounds the age of the rows by which a read goes. A trim by the routes of release 0.1 puts
+// no notice if a server before release 0.7 serves it.
+const trustedFor = time.Minute
+
+// knowsTrims reports whether a read may take the records that a star keeps, without reading the stream's
+// rows. If the star has acknowledged the last record, it has seen every trim command that concerns
+// them. Any other trim, and a new policy, put a notice. Older records get a plan, which has the watermark.
+func knowsTrims(star *daemon.Star, k *known) bool {
+	return star != nil && time.Since(k.read) < trustedFor && star.Unchanged(k.id, k.version) && star.Leads(k.id) &&
+		star.Acknowledged(k.id).Next > 0 && !star.MayHaveExpired(k.id, k.stream.MaxAge)
 }
 
 // shortcutError is errReadRows if a stream is deleted, since another may have the name by now.

@@ -17,12 +17,13 @@ import (
 // Invariant: every tail that the request gets was confirmed after the request began. A confirmation
 // takes a request to the metastore, and each of the first three fields spares one.
 type requestTail struct {
-	opened    *s2.Position // found with the stream, for a request that asks for nothing else
+	opened    *s2.Position // found with the stream, until the first Tail
 	confirmed *s2.Position // the last result of Tail, until the next Read
 	awaited   *uint64      // the record of the last Await, until the next Tail or Read
 
 	reached    bool           // a Read has come to the tail, so the request gets all that follows, trimmed or not
-	unabsorbed []serve.Extent // where the last records are, if the tail was found without the leader
+	ofLeader   bool           // the leader has given the last tail
+	unabsorbed []serve.Extent // otherwise: where the last records are
 }
 
 // Tail is where the stream ends.
@@ -49,8 +50,9 @@ func (s *stream) tailToRead(ctx context.Context) (s2.Position, error) {
 const lookAgain = 2 * time.Second
 
 func (s *stream) askTail(ctx context.Context) (s2.Position, error) {
-	if s.tail.opened != nil {
-		return *s.tail.opened, nil
+	if opened := s.tail.opened; opened != nil {
+		s.tail.opened = nil
+		return *opened, nil
 	}
 	if time.Since(s.known.read) > lookAgain && (!s.tail.reached || !s.service.unchanged(ctx, s.known)) {
 		k, err := s.service.read(ctx, s.at, s.known.id)
@@ -78,11 +80,12 @@ func (s *stream) askTail(ctx context.Context) (s2.Position, error) {
 // leader, and one that is may be stalled: then the stream's chain is read instead.
 func (s *stream) findTail(ctx context.Context) (s2.Position, error) {
 	gauge := s.service.Session.Pressure()
-	s.tail.unabsorbed = nil
+	s.tail.ofLeader, s.tail.unabsorbed = false, nil
 	if !gauge.Full() {
 		waiting := s.service.tailContext()
 		tail, err := s.askLeader(waiting)
 		if err == nil {
+			s.tail.ofLeader = true
 			return positionOf(tail), nil
 		}
 		if gauge.Admit(core.RefuseTrims) == nil {

@@ -136,6 +136,16 @@ func (r *Recent) End(stream uint64) serve.Tail {
 	return serve.Tail{}
 }
 
+// Oldest is when the first chunk that is kept of a stream has arrived; 0 if none is kept.
+func (r *Recent) Oldest(stream uint64) core.Ms {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s := r.streams[stream]; s != nil && len(s.chunks) > 0 {
+		return s.chunks[0].Extent.Newest
+	}
+	return 0
+}
+
 // Trimmed is the watermark of a stream by the commands that may not be absorbed yet; 0: none.
 func (r *Recent) Trimmed(stream uint64) uint64 {
 	r.mu.Lock()
