@@ -23,8 +23,9 @@ const (
 	// flushLinger is how long the other stores have once one has the object. It bounds the requests
 	// that a hanging store piles up.
 	flushLinger = 2 * time.Second
-	// flushBurst is how many flushes may exceed their bound after a pause.
-	flushBurst = 32
+	// flushBurst is how many flushes may exceed their bound after a pause. They suffice for some
+	// thousand new streams, each of which waits for one flush to be created and for one to be claimed.
+	flushBurst = 128
 	// leastFlushRate keeps a few changes in a row within the patience of a client.
 	leastFlushRate = 4
 )
