@@ -7,6 +7,7 @@ type Loan struct {
 	pool     *Pool
 	holder   *holder // nil: it stands until it is returned
 	part     *part   // nil: it has no bytes yet, or is returned
+	index    int     // in part.loans
 	bytes    int64
 	recalled bool
 }
@@ -23,14 +24,18 @@ func (l *Loan) bytesIn(p *part) int64 {
 
 // set gives the loan so many bytes of a part, or with nil returns it. The pool's lock is held.
 func (l *Loan) set(in *part, bytes int64) {
-	if l.part != nil {
-		l.part.taken -= l.bytes
-		delete(l.part.loans, l)
+	if from := l.part; from != nil {
+		from.taken -= l.bytes
+		last := len(from.loans) - 1
+		from.loans[last].index = l.index
+		from.loans[l.index] = from.loans[last]
+		from.loans[last] = nil
+		from.loans = from.loans[:last]
 	}
 	l.part, l.bytes = in, bytes
 	if in != nil {
 		in.taken += bytes
-		in.loans[l] = struct{}{}
+		l.index, in.loans = len(in.loans), append(in.loans, l)
 	}
 }
 

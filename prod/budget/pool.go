@@ -77,7 +77,7 @@ type Pool struct {
 // part is the common part of a pool, or its reserve.
 type part struct {
 	size, taken int64
-	loans       map[*Loan]struct{}
+	loans       []*Loan // each at its Loan.index
 }
 
 func (p *part) free() int64 { return p.size - p.taken }
@@ -91,8 +91,8 @@ func New(o Options) *Pool {
 	}
 	return &Pool{
 		options: o, optional: map[*Loan]struct{}{},
-		common:  part{size: o.Size - reserve, loans: map[*Loan]struct{}{}},
-		reserve: part{size: reserve, loans: map[*Loan]struct{}{}},
+		common:  part{size: o.Size - reserve},
+		reserve: part{size: reserve},
 	}
 }
 

@@ -118,7 +118,7 @@ func (p *Pool) recallSilent() {
 	var silent []*Loan
 	var held int64
 	for _, in := range parts {
-		for l := range in.loans {
+		for _, l := range in.loans {
 			if l.recalled { // It has not come back, and the next may not either.
 				shortfall += l.bytes
 			} else if l.holder.isSilent(now, p.options.Patience) {
