@@ -50,21 +50,16 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, q reques
 		return nil // The client has gone.
 	}
 
-	onTheirWay, ended := make(chan *pending, maxPending), make(chan struct{})
-	go func() {
-		defer close(ended)
-		defer close(onTheirWay)
-		h.takeFrames(r, q.At, from, s, appender, onTheirWay)
-	}()
+	in := &frameTaker{h: h, r: r, at: q.At, from: from, stream: s, to: appender, onTheirWay: make(chan *pending, maxPending)}
+	in.begin()
 	defer func() {
 		from.Interrupt()
-		for range onTheirWay { // Whoever gives more is not to wait for ever.
+		for range in.onTheirWay { // Whoever gives more is not to wait for ever.
 		}
-		<-ended
 	}()
 	draining, stop := duplex.UntilDrained(h.Ending, r)
 	defer stop()
-	h.sendAcks(draining, r, onTheirWay, func(frames []byte) error {
+	h.sendAcks(draining, r, in.onTheirWay, func(frames []byte) error {
 		defer from.base.Moved()
 		return out.send(frames)
 	})
@@ -93,7 +88,11 @@ func (h *handler) sendAcks(ctx context.Context, r *http.Request, onTheirWay <-ch
 			_ = send(append(held, s2.EncodeEnd(err)...)) // An error means that the client has gone.
 			return
 		}
-		held = append(held, frame...)
+		if held == nil {
+			held = frame
+		} else {
+			held = append(held, frame...)
+		}
 		select {
 		case p = <-onTheirWay:
 		default:
@@ -111,33 +110,62 @@ func (h *handler) sendAcks(ctx context.Context, r *http.Request, onTheirWay <-ch
 	}
 }
 
-// takeFrames gives the batches of a session to an appender, until one of them is refused.
-func (h *handler) takeFrames(r *http.Request, at Address, from *sender, s openStream, a Appender, onTheirWay chan<- *pending) {
-	body, err := s2.OpenBody(r)
-	for err == nil {
-		var frame s2.Frame
-		if frame, err = from.readFrame(body); err != nil {
-			break
+// frameTaker gives the batches of a session to an appender, until one of them is refused.
+type frameTaker struct {
+	h          *handler
+	r          *http.Request
+	at         Address
+	from       *sender
+	stream     openStream
+	to         Appender
+	onTheirWay chan *pending // is closed at the end
+	body       io.Reader
+}
+
+// begin starts the goroutine that takes the frames.
+func (t *frameTaker) begin() {
+	direct, isDirect := t.from.body.(replayReader)
+	isDirect = isDirect && unpackingSize(t.r) == 0 // An unpacker may hold frames.
+	var run func()
+	run = func() {
+		var err error
+		if t.body == nil {
+			t.body, err = s2.OpenBody(t.r)
 		}
-		if frame.Status != 0 {
-			return // The client has ended the session.
+		for ; err == nil; err = t.take() {
+			if isDirect && !direct.awaitBytes(run) {
+				return
+			}
 		}
-		var in s2.AppendInput
-		if in, err = from.decode(frame.Body, s2.Encoding{Media: s2.Session}); err != nil {
-			break
+		t.from.appended()
+		if !errors.Is(err, io.EOF) {
+			t.onTheirWay <- &pending{err: err}
 		}
-		if err = h.authorizeBatch(r, at, &in); err != nil {
-			break
-		}
-		var promise Promise
-		if promise, err = a.Add(r.Context(), &in); err != nil {
-			break
-		}
-		from.appended()
-		onTheirWay <- &pending{promise: promise, acknowledged: s.LastBatch(), records: uint64(len(in.Records))}
+		close(t.onTheirWay)
 	}
-	from.appended()
-	if !errors.Is(err, io.EOF) {
-		onTheirWay <- &pending{err: err}
+	go run()
+}
+
+// take takes one frame. It returns io.EOF if the client has ended the session.
+func (t *frameTaker) take() error {
+	frame, err := t.from.readFrame(t.body)
+	if err != nil {
+		return err
+	} else if frame.Status != 0 {
+		return io.EOF
 	}
+	in, err := t.from.decode(frame.Body, s2.Encoding{Media: s2.Session})
+	if err != nil {
+		return err
+	}
+	if err := t.h.authorizeBatch(t.r, t.at, &in); err != nil {
+		return err
+	}
+	promise, err := t.to.Add(t.r.Context(), &in)
+	if err != nil {
+		return err
+	}
+	t.from.appended()
+	t.onTheirWay <- &pending{promise: promise, acknowledged: t.stream.LastBatch(), records: uint64(len(in.Records))}
+	return nil
 }

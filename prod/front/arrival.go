@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
 
 	"nova/prod/budget"
@@ -20,6 +21,8 @@ const (
 	// firstPiece is how many bytes of a batch count as a buffer of its connection, and need no loan.
 	firstPiece = 4 << 10
 	pieceSize  = 16 << 10
+	// shortFrame is the longest frame of a session that may also be decoded within firstPiece.
+	shortFrame = 1536
 
 	// Decoding a batch takes batchSize, and bodyCost times its length.
 	batchSize, bodyCost = 16 << 10, 3
@@ -140,12 +143,24 @@ func (s *sender) readFrame(body io.Reader) (s2.Frame, error) {
 	var unpacking int64
 	if flags := head[len(head)-1]; flags != 0 { // It may be compressed.
 		unpacking = unpackSize
+	} else if length <= shortFrame {
+		return s.readShortFrame(body, head, length)
 	}
 	rest, err := s.await(body, int64(length), unpacking)
 	if err != nil {
 		return s2.Frame{}, err
 	}
 	return s2.ReadFrame(io.MultiReader(bytes.NewReader(head[:]), rest), s.room)
+}
+
+// readShortFrame reads the rest of a frame that needs no loan.
+func (s *sender) readShortFrame(body io.Reader, head [4]byte, length int) (s2.Frame, error) {
+	rest := make([]byte, length)
+	if n, err := io.ReadFull(body, rest); err != nil { // ReadFrame explains it.
+		return s2.ReadFrame(&arrival{pieces: [][]byte{slices.Clone(head[:]), rest[:n]}, err: err}, nil)
+	}
+	budget.AwaitsStore(s.ctx, true)
+	return s2.Frame{Body: rest}, nil
 }
 
 // decode decodes a batch, and keeps as much memory as that and its body take.
@@ -155,11 +170,19 @@ func (s *sender) decode(body []byte, e s2.Encoding) (s2.AppendInput, error) {
 		defer func() { <-s.decoders }()
 	}
 	in, err := s2.DecodeAppendInput(body, e)
-	size := batchSize + 2*len(body)
+	size := 2 * len(body)
 	for i := range in.Records {
 		size += recordSize + headerSize*len(in.Records[i].Headers)
 	}
-	s.decoding.Resize(int64(size))
+	switch {
+	case s.decoding != nil:
+		s.decoding.Resize(int64(batchSize + size))
+	case size > firstPiece && err == nil: // A short frame has many records, which are not kept during the wait.
+		if s.decoding, err = s.requests.BorrowSmall(s.ctx, int64(batchSize+size)); err != nil {
+			return s2.AppendInput{}, refusedFor("memory for appends", err)
+		}
+		return s2.DecodeAppendInput(body, e)
+	}
 	return in, err
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"sync"
 	"time"
 
 	"nova/prod/front/internal/duplex"
@@ -136,14 +137,13 @@ func (o *lineOutput) fail(error) { panic(http.ErrAbortHandler) }
 
 // flow is an answer that goes on and on. Its head goes out with the first bytes.
 type flow struct {
-	ctx   context.Context // When it ends, a client that takes nothing is cut off.
-	w     http.ResponseWriter
+	patientWriter
 	media s2.Media
 	begun bool
 }
 
 func newFlow(ctx context.Context, w http.ResponseWriter, m s2.Media) *flow {
-	return &flow{ctx: ctx, w: w, media: m}
+	return &flow{patientWriter: patientWriter{ctx: ctx, w: w}, media: m}
 }
 
 func (f *flow) started() bool { return f.begun }
@@ -159,21 +159,57 @@ func (f *flow) send(b []byte) error {
 		header.Set("X-Accel-Buffering", "no")
 		f.w.WriteHeader(http.StatusOK)
 	}
-	return write(f.ctx, f.w, b)
+	return f.write(b)
 }
 
-// write writes and flushes. It waits for as long as the client likes, but not for long once ctx
-// has ended.
-func write(ctx context.Context, w http.ResponseWriter, b []byte) (err error) {
-	conn := http.NewResponseController(w)
-	forget := duplex.OnEnd(ctx, func() { _ = conn.SetWriteDeadline(time.Now().Add(duplex.LastWords)) })
-	defer func() {
-		if forget() && err == nil { // HTTP/2 would reset the stream at the deadline, even between writes.
-			_ = conn.SetWriteDeadline(time.Time{})
-		}
-	}()
-	if _, err := w.Write(b); err != nil {
-		return err
+// patientWriter writes and flushes. It waits for as long as the client likes, but not for long once ctx
+// has ended. It touches the connection only during a write.
+type patientWriter struct {
+	ctx    context.Context
+	w      http.ResponseWriter
+	forget func() bool // ends the watch on ctx; nil before the first write
+
+	mu               sync.Mutex
+	writing, limited bool
+}
+
+func (p *patientWriter) write(b []byte) error {
+	if p.forget == nil {
+		p.forget = context.AfterFunc(p.ctx, p.limit)
 	}
-	return conn.Flush()
+	p.mu.Lock()
+	p.writing = true
+	p.mu.Unlock()
+	if p.ctx.Err() != nil {
+		p.limit()
+	}
+	conn := http.NewResponseController(p.w)
+	_, err := p.w.Write(b)
+	if err == nil {
+		err = conn.Flush()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.limited && err == nil { // HTTP/2 would reset the stream at the deadline, even between writes.
+		_ = conn.SetWriteDeadline(time.Time{})
+	}
+	p.writing, p.limited = false, false
+	return err
+}
+
+// limit gives a running write its deadline.
+func (p *patientWriter) limit() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.writing && !p.limited {
+		p.limited = true
+		_ = http.NewResponseController(p.w).SetWriteDeadline(time.Now().Add(duplex.LastWords))
+	}
+}
+
+// write is a single write of a patientWriter.
+func write(ctx context.Context, w http.ResponseWriter, b []byte) error {
+	p := patientWriter{ctx: ctx, w: w}
+	defer func() { p.forget() }()
+	return p.write(b)
 }

@@ -123,6 +123,7 @@ type reading struct {
 	perRound uint64
 	writing  chan error // gets the result of a write that goes on; or nil
 	sentAt   time.Time  // of the last batch, or when the read began to catch up
+	alarm    alarm
 }
 
 // complete reports whether a single batch is out, so that nothing may follow.
@@ -146,7 +147,9 @@ func (d *reading) run(ctx context.Context) error {
 		return d.out.end(nil)
 	}
 	d.positioned = true
-	var waiting, heard time.Time // since when there is no new record; when the client heard of the stream last
+	defer d.alarm.stop()
+	var waiting time.Time   // since when there is no new record
+	var pause time.Duration // after which the client hears of the stream again
 	for {
 		before := d.next
 		tail, err := d.catchUp(ctx)
@@ -163,13 +166,13 @@ func (d *reading) run(ctx context.Context) error {
 		if d.ask.Wait != nil && now.Sub(waiting) >= *d.ask.Wait {
 			return d.out.end(tail)
 		}
-		if heard.IsZero() || d.next == before {
+		if pause == 0 || d.next == before {
 			if err := d.out.idle(*tail); err != nil {
 				return err
 			}
+			pause = d.h.heartbeat()
 		}
-		heard = now
-		until := now.Add(d.h.heartbeat())
+		until := now.Add(pause)
 		if d.ask.Wait != nil && waiting.Add(*d.ask.Wait).Before(until) {
 			until = waiting.Add(*d.ask.Wait)
 		}
@@ -197,17 +200,43 @@ func (d *reading) startOfLastData(ctx context.Context, tail uint64) (uint64, err
 
 // await waits for the next record, or for a time.
 func (d *reading) await(ctx context.Context, until time.Time) error {
-	waiting, stop := context.WithDeadline(ctx, until)
-	defer stop()
-	defer context.AfterFunc(d.h.Ending, stop)()
-	err := d.stream.Await(waiting, d.next)
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case d.h.Ending.Err() != nil:
-		return errClosing
-	case waiting.Err() != nil:
-		return nil
+	for {
+		waiting := d.alarm.by(ctx, d.h.Ending, until)
+		err := d.stream.Await(waiting, d.next)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case d.h.Ending.Err() != nil:
+			return errClosing
+		case waiting.Err() == nil:
+			return err
+		case !time.Now().Before(until):
+			return nil
+		}
 	}
-	return err
+}
+
+// alarm is the context of a follower's waits. It serves one wait after the other until it ends, so a
+// busy stream needs no timer for each batch.
+type alarm struct {
+	ctx     context.Context
+	at      time.Time
+	release func()
+}
+
+// by returns a context that ends with either of two others, or at the latest at a time.
+func (a *alarm) by(ctx, ending context.Context, at time.Time) context.Context {
+	if a.ctx == nil || a.ctx.Err() != nil || at.Before(a.at) {
+		a.stop()
+		ctx, cancel := context.WithDeadline(ctx, at)
+		forget := context.AfterFunc(ending, cancel)
+		*a = alarm{ctx, at, func() { forget(); cancel() }}
+	}
+	return a.ctx
+}
+
+func (a *alarm) stop() {
+	if a.release != nil {
+		a.release()
+	}
 }

@@ -48,6 +48,7 @@ type replay struct {
 	err          error // follows kept
 	deadline     time.Time
 	alarm        *time.Timer
+	successor    func() // of the goroutine that is in awaitBytes; nil: none is
 
 	framed         bool    // ends is complete
 	ends           []int64 // of the frames that are not acknowledged
@@ -94,29 +95,53 @@ func (r replayReader) Read(p []byte) (int, error) {
 			return n, b.err
 		case !b.fetching:
 			b.fetching = true
-			go b.fetch(len(p) > leastFetch)
+			go func() {
+				b.fetch(len(p) > leastFetch)
+				b.mu.Unlock()
+			}()
 		}
 	}
 }
 
+// awaitBytes waits for the client in the calling goroutine, which spares Read one of its own. No deadline
+// can end that wait. So if one is set meanwhile, successor is started to go on in the caller's place,
+// and the result is false.
+func (r replayReader) awaitBytes(successor func()) bool {
+	b := r.body
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if r.try != b.try || b.fetching || b.err != nil || !b.deadline.IsZero() || b.position < b.first+int64(b.kept.Len()) {
+		return true
+	}
+	b.fetching, b.successor = true, successor
+	b.mu.Unlock()
+	b.fetch(false)
+	goesOn := b.successor != nil
+	b.successor = nil
+	return goesOn
+}
+
 // The buffers of fetch.
 var (
-	smallFetches = sync.Pool{New: func() any { return new(make([]byte, leastFetch)) }}
-	largeFetches = sync.Pool{New: func() any { return new(make([]byte, mostFetch)) }}
+	smallFetches  = sync.Pool{New: func() any { return new(make([]byte, leastFetch)) }}
+	middleFetches = sync.Pool{New: func() any { return new(make([]byte, pieceSize)) }}
+	largeFetches  = sync.Pool{New: func() any { return new(make([]byte, mostFetch)) }}
 )
 
-// fetch reads from the client once. It waits with a small buffer, unless the last read has filled one.
+// fetch reads from the client once, and returns with b.mu held. It waits with a small buffer, unless the
+// last read has filled one.
 func (b *replay) fetch(wanted bool) {
 	pool := &smallFetches
 	if wanted && b.busy {
 		pool = &largeFetches
+	} else if b.busy {
+		pool = &middleFetches
 	}
 	buffer := pool.Get().(*[]byte)
 	defer pool.Put(buffer)
 	b.asked.Store(true)
 	n, err := b.source.Read(*buffer)
 	b.mu.Lock()
-	defer b.mu.Unlock()
 	b.kept.Write((*buffer)[:n])
 	b.err, b.fetching, b.busy = err, false, n == len(*buffer)
 	b.findFrames()
@@ -152,7 +177,9 @@ func (b *replay) dropBefore(offset int64) {
 		b.kept.Next(int(offset - b.first))
 		b.first = offset
 	}
-	if b.kept.Cap() > replayFree+4*b.kept.Len() {
+	// A busy session would soon need its buffer again.
+	spare := len(b.ends) == 0 || b.limit == 0 || b.shared.Load() > replayAll
+	if spare && b.kept.Cap() > replayFree+4*b.kept.Len() {
 		b.kept = *bytes.NewBuffer(bytes.Clone(b.kept.Bytes()))
 	}
 	charge := max(b.kept.Cap()-replayFree, 0)
@@ -162,14 +189,14 @@ func (b *replay) dropBefore(offset int64) {
 	}
 }
 
-// acknowledge notes that the next frame is appended.
-func (b *replay) acknowledge() {
+// acknowledge notes that the next n frames are appended.
+func (b *replay) acknowledge(n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.ends) == 0 { // Where it ends is not known.
-		b.acknowledged, b.limit = -1, 0
-	} else {
-		b.acknowledged, b.ends = b.ends[0], b.ends[1:]
+	if len(b.ends) < n { // Where they end is not known.
+		b.acknowledged, b.ends, b.limit = -1, nil, 0
+	} else if n > 0 {
+		b.acknowledged, b.ends = b.ends[n-1], b.ends[n:]
 	}
 	b.shrink()
 }
@@ -196,6 +223,10 @@ func (b *replay) setDeadline(t time.Time) {
 		b.alarm.Stop()
 	}
 	if !t.IsZero() {
+		if b.successor != nil {
+			go b.successor()
+			b.successor = nil
+		}
 		b.alarm = time.AfterFunc(time.Until(t), func() {
 			b.mu.Lock()
 			defer b.mu.Unlock()

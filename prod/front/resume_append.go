@@ -91,7 +91,7 @@ type appendAnswer struct {
 	session bool
 	expects bool // the client sends nothing before 100 Continue
 
-	frame  []byte // that is not whole yet
+	held   []byte // the beginning of a frame
 	cursor s2.FrameCursor
 	acks   int
 	moved  error // the end that is held back
@@ -115,29 +115,45 @@ func (a *appendAnswer) Write(b []byte) (int, error) {
 	if !a.session || !a.flows() {
 		return a.continued.Write(b)
 	}
-	for i := range b { // The frames are a few dozen bytes long.
-		a.frame = append(a.frame, b[i])
-		if a.cursor.Skip(b[i : i+1]); !a.cursor.Between() {
-			continue
-		}
-		if err := a.pass(a.frame); err != nil {
-			return i, err
-		}
-		a.frame = a.frame[:0]
+	frames := b
+	if len(a.held) > 0 {
+		frames = append(a.held, b...)
 	}
-	return len(b), nil
+	acks, passed := 0, 0
+	for {
+		frame := firstFrame(frames[passed:])
+		if frame == nil {
+			break
+		}
+		if a.cursor.Skip(frame); !a.cursor.Ended() {
+			acks++
+		} else if refusal := refusalIn(frame); forward.DidNothing(refusal) {
+			a.moved, frames = refusal, frames[:passed]
+			break
+		}
+		passed += len(frame)
+	}
+	a.acks += acks
+	a.body.acknowledge(acks)
+	a.held = append([]byte(nil), frames[passed:]...)
+	_, err := a.continued.Write(frames[:passed])
+	return len(b), err
 }
 
-func (a *appendAnswer) pass(frame []byte) error {
-	if !a.cursor.Ended() {
-		a.acks++
-		a.body.acknowledge()
-	} else if end, err := s2.ReadFrame(bytes.NewReader(frame), nil); err == nil {
-		if refusal := s2.DecodeError(end.Status, end.Body); forward.DidNothing(refusal) {
-			a.moved = refusal
-			return nil
+// firstFrame returns the frame with which b begins, or nil if that is not whole.
+func firstFrame(b []byte) []byte {
+	if len(b) >= frameLengthBytes {
+		if n := frameLengthBytes + (int(b[0])<<16 | int(b[1])<<8 | int(b[2])); n <= len(b) {
+			return b[:n]
 		}
 	}
-	_, err := a.continued.Write(frame)
-	return err
+	return nil
+}
+
+// refusalIn returns the error in the last frame of a session, or nil if the frame is damaged.
+func refusalIn(frame []byte) error {
+	if end, err := s2.ReadFrame(bytes.NewReader(frame), nil); err == nil {
+		return s2.DecodeError(end.Status, end.Body)
+	}
+	return nil
 }

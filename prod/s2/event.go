@@ -22,7 +22,13 @@ type EventID struct {
 	Bytes  uint64 // their metered bytes
 }
 
-func (id EventID) String() string { return fmt.Sprintf("%d,%d,%d", id.SeqNum, id.Count, id.Bytes) }
+func (id EventID) String() string { return string(id.appendTo(nil)) }
+
+func (id EventID) appendTo(b []byte) []byte {
+	b = append(strconv.AppendUint(b, id.SeqNum, 10), ',')
+	b = append(strconv.AppendUint(b, id.Count, 10), ',')
+	return strconv.AppendUint(b, id.Bytes, 10)
+}
 
 // LastEventID returns what a client sends back; nil: it sends nothing.
 func LastEventID(h http.Header) (*EventID, error) {
@@ -46,7 +52,7 @@ func LastEventID(h http.Header) (*EventID, error) {
 
 // EncodeBatchEvent returns the event of a batch with at least one record.
 func EncodeBatchEvent(b *ReadBatch, e Encoding, id EventID) []byte {
-	head := fmt.Appendf(nil, "event: batch\nid: %v\ndata: ", id)
+	head := append(id.appendTo(append(make([]byte, 0, 96), "event: batch\nid: "...)), "\ndata: "...)
 	return slices.Concat(head, b.Encode(Encoding{Base64: e.Base64}), []byte("\n\n"))
 }
 

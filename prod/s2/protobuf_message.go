@@ -66,7 +66,7 @@ func DecodeAppendAck(message []byte) (AppendAck, error) {
 }
 
 func (a *AppendAck) encodeProto() []byte {
-	var dst []byte
+	dst := make([]byte, 0, 3*bytesSize(a.Tail.protoSize()))
 	for i, p := range []Position{a.Start, a.End, a.Tail} {
 		dst = p.appendProto(appendLength(dst, protowire.Number(i+1), p.protoSize()))
 	}

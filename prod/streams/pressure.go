@@ -84,13 +84,17 @@ func (s *Service) admitCreate(ctx context.Context, basin, name string) (taken ui
 
 // await waits for an append. If etcd becomes full meanwhile, the append is undecided.
 func (s *Service) await(ctx context.Context, p *daemon.Pending) (daemon.Acked, error) {
-	select { // This is cheaper than a context of UnlessFull for each append.
-	case <-p.Done():
-	case <-ctx.Done():
-	case <-s.Session.Pressure().Room().Done():
-		var cancel context.CancelCauseFunc
-		ctx, cancel = context.WithCancelCause(ctx)
-		cancel(pressure.ErrFull)
+	select {
+	case <-p.Done(): // Most batches of a session were acknowledged with the one before.
+	default:
+		select { // This is cheaper than a context of UnlessFull for each append.
+		case <-p.Done():
+		case <-ctx.Done():
+		case <-s.Session.Pressure().Room().Done():
+			var cancel context.CancelCauseFunc
+			ctx, cancel = context.WithCancelCause(ctx)
+			cancel(pressure.ErrFull)
+		}
 	}
 	acked, err := p.Wait(ctx)
 	// The star may have learnt of the deletion long after it wrote the slot. While etcd has no room,

@@ -201,11 +201,13 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 		only = &batch
 	}
 	<-a.turn
-	waiting, done := a.service.Session.Pressure().UnlessFull(ctx)
-	defer done()
-	pending, err := to.Add(budget.Within(waiting, budget.MaxWait), batch)
-	if err != nil {
-		return nil, a.tell(err, front.ToAppend, "append to")
+	pending := to.TryAdd(batch)
+	if pending == nil {
+		waiting, done := a.service.Session.Pressure().UnlessFull(ctx)
+		defer done()
+		if pending, err = to.Add(budget.Within(waiting, budget.MaxWait), batch); err != nil {
+			return nil, a.tell(err, front.ToAppend, "append to")
+		}
 	}
 	a.added = pending
 	return func(ctx context.Context) (s2.AppendAck, error) {

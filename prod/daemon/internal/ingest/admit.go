@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"nova/prod/budget"
-	"nova/prod/daemon/internal/records"
 )
 
 const (
@@ -46,10 +45,7 @@ func (b *Batcher) add(ctx context.Context, s *session, stream uint64, batch Batc
 	if len(batch.Records) == 0 {
 		return nil, errors.New("append to a stream: the batch has no records")
 	}
-	p := &Pending{session: s, batch: batch, done: make(chan struct{})}
-	for i := range batch.Records {
-		p.room += int64(records.Room(&batch.Records[i]))
-	}
+	p := newPending(s, batch)
 	var err error
 	if p.loan, err = b.loan(ctx, stream, p.room); err != nil {
 		return nil, fmt.Errorf("append to stream %d: no room in a slot: %w", stream, err)
@@ -78,6 +74,13 @@ func (b *Batcher) loan(ctx context.Context, stream uint64, n int64) (*budget.Loa
 	return b.memory.BorrowSmall(ctx, n)
 }
 
+// hasRoom reports whether a stream's line takes another batch. Its size does not count, or smaller
+// batches would always pass it. b.mu is held.
+func (b *Batcher) hasRoom(stream uint64) bool {
+	l := b.lines[stream]
+	return l == nil || l.bytes < 2*b.limits.Slot
+}
+
 // place puts a batch into its stream's line, as soon as the line has room: one stream does not
 // take all there is.
 func (b *Batcher) place(ctx context.Context, stream uint64, p *Pending) error {
@@ -92,8 +95,7 @@ func (b *Batcher) place(ctx context.Context, stream uint64, p *Pending) error {
 			defer b.mu.Unlock()
 			return fmt.Errorf("the star is gone: %w", context.Cause(b.ctx))
 		}
-		l := b.lines[stream]
-		if l == nil || l.bytes < 2*b.limits.Slot { // Its size does not count, or smaller batches would always pass it.
+		if b.hasRoom(stream) {
 			defer b.mu.Unlock()
 			b.enter(stream, p)
 			return nil

@@ -45,6 +45,14 @@ type Pending struct {
 	err   error
 }
 
+func newPending(s *session, batch Batch) *Pending {
+	p := &Pending{session: s, batch: batch, done: make(chan struct{})}
+	for i := range batch.Records {
+		p.room += int64(records.Room(&batch.Records[i]))
+	}
+	return p
+}
+
 // Done is closed when Wait no longer blocks.
 func (p *Pending) Done() <-chan struct{} { return p.done }
 
@@ -92,6 +100,21 @@ func (b *Batcher) Appender(stream uint64) *Appender {
 // until its append has ended.
 func (a *Appender) Add(ctx context.Context, b Batch) (*Pending, error) {
 	return a.batcher.add(ctx, &a.session, a.stream, b)
+}
+
+// TryAdd is Add for the usual case, in which the batch is taken at once. Otherwise it returns nil.
+func (a *Appender) TryAdd(batch Batch) *Pending {
+	b, p := a.batcher, newPending(&a.session, batch)
+	if p.loan = b.memory.TryBorrow(b.ctx, p.room, p.room); p.loan != nil && len(batch.Records) > 0 {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if p.session.broken == nil && b.ctx.Err() == nil && b.hasRoom(a.stream) {
+			b.enter(a.stream, p)
+			return p
+		}
+	}
+	p.loan.Return()
+	return nil
 }
 
 // chunk is batches of one stream that go to the star as one.
