@@ -56,7 +56,7 @@ func (w *web) serveWith(secure *tls.Config, connections int, address, what strin
 		s.Handler = api.expose(s.Handler)
 	}
 	go func() {
-		serve := s.Serve
+		serve := func(l net.Listener) error { return s.Serve(bufferingListener{l}) }
 		if secure != nil {
 			serve = func(l net.Listener) error { return s.ServeTLS(l, "", "") }
 		}
