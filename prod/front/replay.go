@@ -177,8 +177,8 @@ func (b *replay) dropBefore(offset int64) {
 		b.kept.Next(int(offset - b.first))
 		b.first = offset
 	}
-	// A busy session would soon need its buffer again.
-	spare := len(b.ends) == 0 || b.limit == 0 || b.shared.Load() > replayAll
+	// A session with a whole frame on its way would soon need its buffer again.
+	spare := len(b.ends) == 0 || b.ends[0] > b.first+int64(b.kept.Len()) || b.limit == 0 || b.shared.Load() > replayAll
 	if spare && b.kept.Cap() > replayFree+4*b.kept.Len() {
 		b.kept = *bytes.NewBuffer(bytes.Clone(b.kept.Bytes()))
 	}
