@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"nova/internal/loadgen"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -175,7 +176,8 @@ func (b *benchCommand) measure(ctx context.Context, streams []*client.Stream, ra
 	clients := min(b.clients, len(streams))
 	times, records := make([][]time.Duration, clients), make([]int, clients)
 	all, ctx := errgroup.WithContext(ctx)
-	begun := time.Now()
+	schedule := loadgen.Begin(rate)
+	begun, end := schedule.Began, schedule.Began.Add(b.long)
 	for i := range clients {
 		var own []benchRequest
 		for k := i; k < len(streams); k += clients {
@@ -183,17 +185,17 @@ func (b *benchCommand) measure(ctx context.Context, streams []*client.Stream, ra
 		}
 		all.Go(func() error {
 			for turn := 0; turn == 0 || time.Since(begun) < b.long; turn++ {
-				due := time.Now()
-				if rate > 0 {
-					offset := time.Duration(turn*clients+i) * time.Second / time.Duration(rate)
-					due = begun.Add(min(offset, b.long))
+				due := schedule.Due(turn*clients + i)
+				over := rate > 0 && !due.Before(end)
+				if over {
+					due = end
 				}
 				select {
 				case <-time.After(time.Until(due)):
 				case <-ctx.Done():
 					return ctx.Err()
 				}
-				if rate > 0 && due.Sub(begun) == b.long {
+				if over {
 					break
 				}
 				n, err := own[turn%len(own)]()
@@ -212,12 +214,12 @@ func (b *benchCommand) measure(ctx context.Context, streams []*client.Stream, ra
 	for _, n := range records {
 		m.Records += n
 	}
-	sorted := slices.Sorted(slices.Values(slices.Concat(times...)))
-	m.Requests = len(sorted)
+	latencies := slices.Concat(times...)
+	m.Requests = len(latencies)
 	m.RecordsPerSecond = float64(m.Records) / m.Seconds
 	m.MBPerSecond = m.RecordsPerSecond * float64(b.size) / 1e6
-	m.P50 = milliseconds(sorted[len(sorted)/2])
-	m.P99 = milliseconds(sorted[len(sorted)*99/100])
+	took := loadgen.Summarise(latencies)
+	m.P50, m.P99 = milliseconds(took.P50), milliseconds(took.P99)
 	return m, nil
 }
 

@@ -18,8 +18,8 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-// The benchmarks of this file run real processes with production defaults and cloud latency. Each
-// measures the last release ("old") beside the working tree ("new").
+// The benchmarks of this file run real processes with production defaults and cloud latency. With
+// -old they measure the last release ("old") beside the working tree ("new").
 
 type version struct {
 	name string
@@ -28,7 +28,7 @@ type version struct {
 
 var (
 	newBinary = flag.String("nova", "", "absolute path of a nova binary to measure instead of the working tree")
-	withOld   = flag.Bool("old", true, "also measure the last release")
+	withOld   = flag.Bool("old", false, "also measure the last release")
 	fixed     = flag.Bool("fixed-latency", false, "add exactly 30 ms to each write and 15 ms to each read")
 )
 

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"bufio"
+	"cmp"
 	"flag"
 	"fmt"
 	"net/http"
@@ -31,7 +32,7 @@ func BenchmarkUnansweredPUT(b *testing.B) {
 	for b.Loop() {
 		stalled := star.Requests()[fleet.Stalled]
 		time.AfterFunc(*sampleTime/2, star.StallNextSlot)
-		results.add("slowest-ms", milliseconds(offer(b, star.URL, appends(100, 200, 1, 100)(streams)).Max))
+		results.add("slowest-ms", milliseconds(offer(b, star.URL, appends(100, 200, 3*time.Second, streams.Append(1, 100))).Max))
 		if star.Requests()[fleet.Stalled] != stalled+1 {
 			b.Fatal("no PUT was stalled")
 		}
@@ -39,7 +40,7 @@ func BenchmarkUnansweredPUT(b *testing.B) {
 	results.report(b)
 }
 
-var followedStreams = flag.Int("streams", 100_000, "streams of BenchmarkFollowers, at least 10,000")
+var manyStreams = flag.Int("streams", 0, "streams of BenchmarkSustained, and of BenchmarkFollowers (at least 10,000), instead of their own")
 
 // BenchmarkFollowers gives a star of 1 GiB many streams with a record each, and 10,000 followers on
 // connections of their own. An iteration sends each follower a record. Then more followers come,
@@ -48,7 +49,7 @@ func BenchmarkFollowers(b *testing.B) {
 	const memoryMiB = 1024
 	nova := current(b)
 	star := startFleet(b, nova, fleet.Config{}).Star(nova, "star", "--memory-mib", fmt.Sprint(memoryMiB))
-	all, followed := fleet.Streams{Prefix: "s", Count: *followedStreams}, fleet.Streams{Prefix: "s", Count: 10_000}
+	all, followed := fleet.Streams{Prefix: "s", Count: cmp.Or(*manyStreams, 100_000)}, fleet.Streams{Prefix: "s", Count: 10_000}
 	for _, load := range []fleet.Unary{all.Creates(), all.FirstAppends()} {
 		load.Clients = 1000
 		offer(b, star.URL, load)

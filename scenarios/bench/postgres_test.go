@@ -59,7 +59,7 @@ func BenchmarkPostgresRuns(b *testing.B) {
 		r := <-period
 		failed, firstFailure = failed+r.failed, cmp.Or(firstFailure, r.err)
 		fmt.Printf("%4.0f s: %d runs, %d failures, first record p50 %d ms | %d streams, %d descriptors, %d refs, %d markers | ",
-			time.Since(began).Seconds(), len(r.delays), r.failed, r.delays[len(r.delays)/2].Milliseconds(),
+			time.Since(began).Seconds(), r.runs, r.failed, r.first.P50.Milliseconds(),
 			f.Rows("name/"), f.Rows("stream/"), f.Rows("ref/"), f.Rows("due/"))
 		fmt.Printf("MiB: live %d, kv %d, past %d, head %d, server %d\n",
 			f.EtcdUse().UsedBytes>>20, f.TableBytes("kv")>>20, f.TableBytes("past")>>20, f.TableBytes("head")>>20, server.PeakMiB())

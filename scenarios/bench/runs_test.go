@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"nova/internal/loadgen"
 	"nova/prod/client"
 	"nova/scenarios/internal/fleet"
 )
@@ -53,11 +53,12 @@ func measureRuns(b *testing.B, v version, perSecond int) {
 	for b.Loop() {
 		cpu, puts, etcd := used()
 		began := time.Now()
-		delays := offerRuns(b, star.URL, perSecond)
+		r := startRuns(star.URL, perSecond, *runsTime)
+		check(b, r.err)
 		cpuAfter, putsAfter, etcdAfter := used()
-		runs := len(delays)
-		results.add("first-p50-ms", milliseconds(delays[runs/2]))
-		results.add("first-p99-ms", milliseconds(delays[runs*99/100]))
+		runs := r.runs
+		results.add("first-p50-ms", milliseconds(r.first.P50))
+		results.add("first-p99-ms", milliseconds(r.first.P99))
 		results.add("cpu-ms/run", milliseconds(cpuAfter-cpu)/float64(runs))
 		results.add("etcd-requests/run", (etcdAfter-etcd)/float64(runs))
 		results.add("PUTs/s", rate(putsAfter-puts, time.Since(began)))
@@ -77,23 +78,17 @@ func createOnUse(b *testing.B, url string, age int) {
 	}})
 }
 
-// offerRuns returns how long each first record took to its follower, ascending.
-func offerRuns(b *testing.B, url string, perSecond int) []time.Duration {
-	r := startRuns(url, perSecond, *runsTime)
-	check(b, r.err)
-	return r.delays
-}
-
 type runsResult struct {
-	delays []time.Duration // see offerRuns
-	failed int             // writers and followers
-	err    error           // of the first
+	runs   int
+	first  loadgen.Percentiles // how long a first record took to its follower
+	failed int                 // writers and followers
+	err    error               // of the first
 }
 
 // startRuns starts runs for some time, and waits for their end.
 func startRuns(url string, perSecond int, length time.Duration) runsResult {
 	streams := fleet.Streams{Prefix: rand.Text()[:6] + "-", Count: max(1, int(length.Seconds()*float64(perSecond)))}
-	delays, due := make([]time.Duration, streams.Count), time.Now()
+	delays, schedule := make([]time.Duration, streams.Count), loadgen.Begin(perSecond)
 	var runs errgroup.Group
 	var failed atomic.Int64
 	count := func(err error) error {
@@ -103,17 +98,14 @@ func startRuns(url string, perSecond int, length time.Duration) runsResult {
 		return err
 	}
 	for i := range delays {
-		time.Sleep(time.Until(due))
-		began := time.Now()
+		began := schedule.Await(i)
 		runs.Go(func() error {
 			return count(followRun(url, streams.Records(i), func() { delays[i] = time.Since(began) }))
 		})
 		runs.Go(func() error { return count(writeRun(url, streams.Append(1, 100)(i))) })
-		due = due.Add(time.Second / time.Duration(perSecond))
 	}
 	err := runs.Wait()
-	slices.Sort(delays)
-	return runsResult{delays, int(failed.Load()), err}
+	return runsResult{len(delays), loadgen.Summarise(delays), int(failed.Load()), err}
 }
 
 func writeRun(url string, record fleet.Request) error {

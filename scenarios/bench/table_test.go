@@ -1,65 +1,31 @@
 package bench
 
 import (
-	"cmp"
-	"crypto/rand"
 	"flag"
+	"fmt"
+	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"nova/internal/novabin"
+	"nova/prod/client"
+	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
 
 var (
-	sampleTime = flag.Duration("sample", 3*time.Second, "length of one sample of BenchmarkTable")
-	server     = flag.String("server", "", "BenchmarkTable loads the S2 server at this http://HOST:PORT, which has the basin nova-default, instead of Nova")
-	profiles   = flag.String("profiles", "", "directory for a CPU profile of the new star, for each benchmark of a fleet")
+	sampleTime = flag.Duration("sample", 3*time.Second, "length of a usual sample; all loads of BenchmarkTable scale with it")
+	rounds     = flag.Int("rounds", 1, "how often BenchmarkTable measures each server")
+	onlyWork   = flag.String("rows", "", "regular expression for the kinds of work that BenchmarkTable measures")
+	profiles   = flag.String("profiles", "", "directory for CPU profiles of the working tree's server")
 )
 
-// tableRow is one kind of work.
-type tableRow struct {
-	name    string
-	streams int
-	before  int      // how many of these are done before the timing: create the streams, append to each
-	flags   []string // of the star; the old release does not run such a row
-	load    func(fleet.Streams) fleet.Unary
-}
+const lite = "s2-lite"
 
-const (
-	created  = 1
-	appended = 2
-)
-
-func appends(clients, perSecond, records, size int) func(fleet.Streams) fleet.Unary {
-	return func(s fleet.Streams) fleet.Unary {
-		return fleet.Unary{Clients: clients, Rate: perSecond, For: *sampleTime, Request: s.Append(records, size)}
-	}
-}
-
-var table = []tableRow{
-	{"creates", 2000, 0, nil, fleet.Streams.Creates},
-	{"first-appends", 2000, created, nil, fleet.Streams.FirstAppends},
-	{"one-client", 1, appended, nil, appends(1, 0, 1, 100)},
-	{"one-stream", 1, appended, nil, appends(64, 0, 1, 100)},
-	{"steady", 2000, appended, nil, appends(500, 1000, 1, 100)},
-	{"bounded-20", 2000, appended, []string{"--slot-puts-per-second=20"}, appends(500, 1000, 1, 100)},
-	{"bounded-5", 2000, appended, []string{"--slot-puts-per-second=5"}, appends(500, 1000, 1, 100)},
-	{"many-streams", 20_000, appended, nil, appends(1000, 4000, 1, 100)},
-	{"peak", 2000, appended, nil, appends(1000, 0, 1, 100)},
-	{"tails", 2000, appended, nil, func(s fleet.Streams) fleet.Unary {
-		return fleet.Unary{Clients: 32, For: *sampleTime, Request: s.Tail}
-	}},
-	{"bulk", 8, appended, nil, appends(16, 0, 250, 4000)}, // A request is 1 MB.
-}
-
-// subject is a server under load.
-type subject struct {
-	name, url string
-	star      *fleet.Process // nil: another server than Nova
-	streams   fleet.Streams
-}
+var tableStores = []string{"bucket", "directory"}
 
 // samples is the measured values by their unit.
 type samples map[string][]float64
@@ -81,84 +47,144 @@ func (s samples) report(b *testing.B, ratios ...string) {
 
 func milliseconds(d time.Duration) float64 { return d.Seconds() * 1000 }
 
-// BenchmarkTable measures each kind of work on a fleet of its own. The versions take turns.
+// BenchmarkTable measures nova serve with its defaults, on a bucket and on a directory, and prints the table
+// of docs/figures.md. The servers take turns, and each turn has a new process and a new store.
 func BenchmarkTable(b *testing.B) {
-	var all []version
-	if *server == "" {
-		all = versions(b)
+	all := versions(b)
+	if *s2Program != "" {
+		all = append(all, version{lite, novabin.Binary(*s2Program)})
 	}
-	for _, row := range table {
-		b.Run(row.name, func(b *testing.B) {
-			subjects, results := row.start(b, all), samples{}
+	wanted, err := regexp.Compile(*onlyWork)
+	check(b, err)
+	columns := map[string]samples{} // by store and server
+	for _, store := range tableStores {
+		for range *rounds {
+			for _, v := range all {
+				b.Run(store+"/"+v.name, func(b *testing.B) {
+					results := samples{}
+					for b.Loop() {
+						startTurn(b, v, store, results).run(wanted)
+					}
+					results.report(b)
+					columns[store+v.name] = merged(columns[store+v.name], results)
+				})
+			}
+		}
+	}
+	for _, other := range all {
+		if other.name != "new" {
+			fmt.Print(formatTable(columns, other.name))
+		} else if len(all) == 1 {
+			fmt.Print(formatTable(columns, "none"))
+		}
+	}
+}
+
+func merged(all ...samples) samples {
+	sum := samples{}
+	for _, s := range all {
+		for unit, values := range s {
+			sum[unit] = append(sum[unit], values...)
+		}
+	}
+	return sum
+}
+
+// startTurn starts a server with its defaults, apart from some flags of Nova.
+func startTurn(b *testing.B, v version, store string, results samples, flags ...string) *turn {
+	t, dir := &turn{b: b, version: v, results: results}, newDataDir(b)
+	if store == "bucket" {
+		t.fleet = startFleet(b, v.nova, fleet.Config{NoInit: true})
+		t.fleet.KillEtcd() // Neither server uses it.
+	} else {
+		t.fleet = fleet.WithoutStores(b)
+	}
+	switch {
+	case v.name == lite && store == "bucket":
+		t.server = t.fleet.Lite("nova-standard")
+	case v.name == lite:
+		check(b, os.Mkdir(dir, 0o700))
+		t.server = t.fleet.LiteOnDirectory(dir)
+	case store == "bucket":
+		t.server = t.fleet.Server("serve", append(flags, "--data", dir, "--bucket", "nova-standard")...)
+	default:
+		t.server = t.fleet.OnDirectory("serve", dir, flags...)
+	}
+	check(b, t.server.Start(v.nova))
+	if err := t.fleet.Client(time.Minute, t.server).CreateBasin(b.Context(), client.DefaultBasin, s2.BasinConfig{}); !s2.HasCode(err, s2.CodeExists) {
+		check(b, err)
+	}
+	return t
+}
+
+// formatTable compares the medians of the working tree with those of another server. A ratio above 1 favours
+// the working tree.
+func formatTable(columns map[string]samples, other string) string {
+	var out strings.Builder
+	fmt.Fprintf(&out, "\n| work | row | bucket: Nova | %[1]s | ratio | directory: Nova | %[1]s | ratio |\n%s|\n", other, strings.Repeat("|---", 8))
+	for _, row := range tableRows {
+		cells := ""
+		for _, store := range tableStores {
+			ours, theirs := columns[store+"new"][row.work+"-"+row.unit], columns[store+other][row.work+"-"+row.unit]
+			switch {
+			case ours == nil:
+				cells += " | | |"
+			case theirs == nil:
+				cells += " " + figure(median(ours)) + " | | |"
+			default:
+				ratio := median(theirs) / median(ours)
+				if row.unit == perSecond || row.unit == megabytes {
+					ratio = 1 / ratio
+				}
+				cells += fmt.Sprintf(" %s | %s | %.2f |", figure(median(ours)), figure(median(theirs)), ratio)
+			}
+		}
+		if strings.Trim(cells, " |") != "" {
+			fmt.Fprintf(&out, "| %s | `%s` |%s\n", row.label, row.work, cells)
+		}
+	}
+	return out.String() + "\n"
+}
+
+func figure(v float64) string {
+	switch n := int(v + 0.5); {
+	case v < 10:
+		return fmt.Sprintf("%.1f", v)
+	case n < 1000:
+		return fmt.Sprint(n)
+	default:
+		return fmt.Sprintf("%d,%03d", n/1000, n%1000)
+	}
+}
+
+// BenchmarkBounds gives nova serve the steady load of the table, with several bounds on its PUTs.
+func BenchmarkBounds(b *testing.B) {
+	v := version{"new", current(b)}
+	for _, bound := range []string{"0", "20", "5"} {
+		b.Run(bound, func(b *testing.B) {
+			results := samples{}
 			for b.Loop() {
-				for _, s := range subjects {
-					row.prepare(b, s)
-					row.sample(b, s, results)
+				t := startTurn(b, v, "bucket", samples{}, "--slot-puts-per-second="+bound)
+				t.run(regexp.MustCompile("^(onestream|steady)$")) // The first uses up the PUTs that were saved.
+				for _, unit := range []string{p50, p99, puts} {
+					results.add(unit, t.results["steady-"+unit][0])
 				}
 			}
-			results.report(b, "req/s", "p50-ms", "PUTs/s")
+			results.report(b)
 		})
 	}
 }
 
-func (r *tableRow) start(b *testing.B, all []version) (subjects []*subject) {
-	if *server != "" {
-		if r.flags != nil {
-			b.Skip("the row needs a setting of Nova")
-		}
-		return []*subject{{name: "server", url: *server}}
-	}
-	for _, v := range all {
-		if v.name == "new" || r.flags == nil {
-			f := startFleet(b, v.nova, fleet.Config{})
-			star := f.Star(v.nova, "star", r.flags...)
-			f.Auditor(v.nova, "auditor")
-			subjects = append(subjects, &subject{name: v.name, url: star.URL, star: star})
-		}
-	}
-	return subjects
-}
-
-// prepare gives a subject streams in the state that the row needs.
-func (r *tableRow) prepare(b *testing.B, s *subject) {
-	if r.before < appended || s.streams.Count == 0 {
-		s.streams = fleet.Streams{Prefix: rand.Text()[:6] + "-", Count: r.streams}
-		for _, load := range []fleet.Unary{s.streams.Creates(), s.streams.FirstAppends()}[:r.before] {
-			offer(b, s.url, load)
-		}
-	}
-	time.Sleep(1500 * time.Millisecond) // The stars absorb what came before.
-}
-
-func (r *tableRow) sample(b *testing.B, s *subject, results samples) {
-	load, puts := r.load(s.streams), int64(0)
-	if s.star != nil {
-		puts = s.star.Requests().Sum("PUT")
-	}
-	if s.name == "new" {
-		defer profile(b, s.star, cmp.Or(load.For, time.Second))()
-	}
-	timing := offer(b, s.url, load)
-	results.add(s.name+"-req/s", rate(int64(timing.Requests), timing.Took))
-	results.add(s.name+"-p50-ms", milliseconds(timing.P50))
-	results.add(s.name+"-p99-ms", milliseconds(timing.P99))
-	if s.star != nil {
-		results.add(s.name+"-PUTs/s", rate(s.star.Requests().Sum("PUT")-puts, timing.Took))
-	}
-	if r.flags != nil { // The server's own time comes on top of the added latency.
-		const metric, create = "nova_request_duration_seconds", `operation="create"`
-		results.add("PUT-ms", 1000*s.star.Metric(metric+"_sum", create)/s.star.Metric(metric+"_count", create))
-	}
-}
-
-// profile begins a CPU profile of a process, if profiles are wanted.
+// profile begins a CPU profile of a process, if profiles are wanted. The file has the benchmark's name.
 func profile(b *testing.B, p *fleet.Process, length time.Duration) (wait func()) {
+	return profileAs(b, b.Name()[strings.LastIndexByte(b.Name(), '/')+1:], p, length)
+}
+
+func profileAs(b *testing.B, name string, p *fleet.Process, length time.Duration) (wait func()) {
 	if *profiles == "" {
 		return func() {}
 	}
 	done := make(chan error, 1)
-	go func() {
-		done <- p.Profile(filepath.Join(*profiles, b.Name()[strings.LastIndexByte(b.Name(), '/')+1:]), length)
-	}()
+	go func() { done <- p.Profile(filepath.Join(*profiles, name), length) }()
 	return func() { check(b, <-done) }
 }

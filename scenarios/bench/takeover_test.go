@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	s2Program       = flag.String("s2", "", "path of S2's command-line program: BenchmarkTakeover then also measures s2-lite")
+	s2Program       = flag.String("s2", "", "path of S2's command-line program: BenchmarkTable and BenchmarkTakeover then also measure s2-lite")
 	takeoverStreams = flag.Int("takeover-streams", 20_000, "streams of BenchmarkTakeover")
 	takeoverLoad    = flag.Duration("takeover-load", 50*time.Second, "length of its load before each kill; a backup is due after a minute")
 )

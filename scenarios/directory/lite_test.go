@@ -7,12 +7,10 @@ import (
 	"os/exec"
 	"slices"
 	"testing"
-	"time"
 
 	"nova/internal/child"
 	"nova/prod/client"
 	"nova/prod/s2"
-	"nova/scenarios/internal/fleet"
 )
 
 var s2Program = flag.String("s2", "", "path of S2's command-line program, for the comparisons with s2-lite")
@@ -71,35 +69,4 @@ func isTrimmed(t *testing.T, s *client.Stream) bool {
 		}
 	}
 	return true
-}
-
-// BenchmarkDirectory loads Nova and s2-lite, each with its defaults on a new directory.
-func BenchmarkDirectory(b *testing.B) {
-	for range 3 {
-		b.Run("nova", func(b *testing.B) {
-			r := newRig(b)
-			measure(b, r.start(r.server("data")).URL)
-		})
-		b.Run("s2-lite", func(b *testing.B) { measure(b, newRig(b).startLite("lite")) })
-	}
-}
-
-func measure(b *testing.B, url string) {
-	run := func(load fleet.Unary) fleet.Timing {
-		timing, err := load.Run(url)
-		must(b, err)
-		return timing
-	}
-	small, large := fleet.Streams{Prefix: "s", Count: 500}, fleet.Streams{Prefix: "b", Count: 8}
-	for _, load := range []fleet.Unary{small.Creates(), large.Creates(), small.FirstAppends()} {
-		run(load)
-	}
-	one := run(fleet.Unary{Clients: 1, For: time.Second, Request: small.Append(1, 100)})
-	steady := run(fleet.Unary{Clients: 200, Rate: 1000, For: 4 * time.Second, Request: small.Append(1, 100)})
-	bulk := run(fleet.Unary{Clients: 16, Count: 400, Request: large.Append(250, 4000)})
-	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(one.P50.Seconds()*1000, "one-p50-ms")
-	b.ReportMetric(steady.P50.Seconds()*1000, "steady-p50-ms")
-	b.ReportMetric(steady.P99.Seconds()*1000, "steady-p99-ms")
-	b.ReportMetric(float64(bulk.Requests)/bulk.Took.Seconds(), "bulk-MB/s")
 }

@@ -17,14 +17,16 @@ import (
 )
 
 // BenchmarkFailover kills or freezes a star that leads 200 or 10,000 streams, right after a burst of
-// appends to all of them. It measures the last release ("old") beside the working tree ("new").
+// appends to all of them, and with almost five seconds of slots to absorb. It measures the last release ("old") beside the working tree ("new").
 func BenchmarkFailover(b *testing.B) {
-	versions := map[string]novabin.Binary{"old": novabin.Release(b, novabin.Latest), "new": novabin.Current(b)}
+	versions := map[string]func(testing.TB) novabin.Binary{
+		"old": func(tb testing.TB) novabin.Binary { return novabin.Release(tb, novabin.Latest) }, "new": novabin.Current,
+	}
 	for _, streams := range []int{200, 10_000} {
 		for name, signal := range map[string]syscall.Signal{"killed": syscall.SIGKILL, "frozen": syscall.SIGSTOP} {
 			for version, nova := range versions {
 				b.Run(fmt.Sprintf("%d/%s/%s", streams, name, version), func(b *testing.B) {
-					failOver(b, nova, fleet.Streams{Prefix: "s", Count: streams}, signal)
+					failOver(b, nova(b), fleet.Streams{Prefix: "s", Count: streams}, signal)
 				})
 			}
 		}
@@ -38,7 +40,9 @@ func failOver(b *testing.B, nova novabin.Binary, all fleet.Streams, signal sysca
 	leader, other := f.Star(nova, "leader"), f.Star(nova, "other")
 	burst := all.FirstAppends()
 	burst.Clients = min(1000, all.Count)
-	for _, load := range []fleet.Unary{all.Creates(), all.FirstAppends(), burst} {
+	busy := fleet.Streams{Prefix: "busy", Count: 100}
+	backlog := fleet.Unary{Clients: 100, Rate: 500, For: 4 * time.Second, Request: busy.Append(1, 100)}
+	for _, load := range []fleet.Unary{all.Creates(), busy.Creates(), all.FirstAppends(), backlog, burst} {
 		if _, err := load.Run(leader.URL); err != nil {
 			b.Fatal(err)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"nova/internal/loadgen"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -98,8 +99,7 @@ func (l *Load) eachStream(n int, do func(ctx context.Context, i int) error) erro
 	return group.Wait()
 }
 
-// Offer appends at a fixed rate in the background. Latency counts from when an append was due, so
-// a stalled server cannot hide the queue before it. stop waits for the appends in flight.
+// Offer appends at a fixed rate in the background. stop waits for the appends in flight.
 func (l *Load) Offer(perSecond int) (stop func()) {
 	return l.offer(perSecond, loadRequests, func(n int) (uint64, error) {
 		record := client.Bytes(fmt.Appendf(nil, "%0*d", recordBytes, n))
@@ -111,19 +111,16 @@ func (l *Load) Offer(perSecond int) (stop func()) {
 // offer has some senders send the appends. send returns the sequence number that append n has got.
 func (l *Load) offer(perSecond, senders int, send func(n int) (uint64, error)) (stop func()) {
 	ctx, cancel := context.WithCancel(l.fleet.tb.Context())
-	began, first := time.Now(), l.offered
-	due := func(n int) time.Time {
-		return began.Add(time.Duration(n-first) * time.Second / time.Duration(perSecond))
-	}
+	schedule, first := loadgen.Begin(perSecond), l.offered
 	var running errgroup.Group
 	running.SetLimit(1 + senders)
 	running.Go(func() error {
 		for ; ctx.Err() == nil; l.offered++ {
 			n := l.offered
-			time.Sleep(time.Until(due(n)))
+			due := schedule.Await(n - first)
 			running.Go(func() error {
 				seq, err := send(n)
-				l.note(n, time.Since(due(n)), seq, err)
+				l.note(n, time.Since(due), seq, err)
 				return nil
 			})
 		}
@@ -155,10 +152,10 @@ func (l *Load) note(n int, latency time.Duration, seq uint64, err error) {
 
 // Stats summarises answers to appends.
 type Stats struct {
-	Acked         int
-	Failed        map[string]int // by error code, or "undecided"
-	P50, P99, Max time.Duration  // of all answers
-	end           int            // answers since the load began
+	Acked               int
+	Failed              map[string]int // by error code, or "undecided"
+	loadgen.Percentiles                // of all answers
+	end                 int            // answers since the load began
 }
 
 func (s Stats) String() string {
@@ -182,10 +179,7 @@ func (l *Load) StatsSince(earlier Stats) Stats {
 			s.Failed[failures[r.failure-1]]++
 		}
 	}
-	if n := len(latencies); n > 0 {
-		slices.Sort(latencies)
-		s.P50, s.P99, s.Max = latencies[n/2], latencies[n*99/100], latencies[n-1]
-	}
+	s.Percentiles = loadgen.Summarise(latencies)
 	return s
 }
 

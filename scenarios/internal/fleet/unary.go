@@ -2,11 +2,11 @@ package fleet
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"nova/internal/loadgen"
 	"nova/prod/client"
 )
 
@@ -60,6 +61,8 @@ func (c *Conn) write(r Request, accept string) error {
 	return err
 }
 
+var errRefused = errors.New("429 Too Many Requests")
+
 // Do sends a request, and fails unless the answer is a success.
 func (c *Conn) Do(r Request) error {
 	answer, err := c.Send(r, "application/json")
@@ -68,6 +71,9 @@ func (c *Conn) Do(r Request) error {
 	}
 	if answer.StatusCode/100 != 2 {
 		body, _ := io.ReadAll(answer.Body) // The status is the error.
+		if answer.StatusCode == http.StatusTooManyRequests {
+			return fmt.Errorf("%s %s: %w: %.300s", r.Method, r.Path, errRefused, body)
+		}
 		return fmt.Errorf("%s %s: %s: %.300s", r.Method, r.Path, answer.Status, body)
 	}
 	return answer.Body.Close() // Close reads the rest.
@@ -80,13 +86,16 @@ type Unary struct {
 	For     time.Duration // used if Count is 0
 	Rate    int           // requests a second, each timed from when it was due; 0: as fast as possible
 	Request func(i int) Request
+
+	MayBeRefused bool // 429 is counted, and does not end the load
 }
 
 // Timing is the result of a load.
 type Timing struct {
-	Requests      int
-	Took          time.Duration
-	P50, P99, Max time.Duration
+	Requests int // that have succeeded
+	Refused  int
+	Took     time.Duration
+	loadgen.Percentiles
 }
 
 // Run sends the load to a server. Connections are made before the timing begins.
@@ -101,24 +110,24 @@ func (u Unary) Run(url string) (Timing, error) {
 		conns[i] = c
 	}
 	var (
-		next      atomic.Int64
-		clients   errgroup.Group
-		mu        sync.Mutex
-		latencies []time.Duration
-		began     = time.Now()
+		next, refused atomic.Int64
+		clients       errgroup.Group
+		mu            sync.Mutex
+		latencies     []time.Duration
+		schedule      = loadgen.Begin(u.Rate)
 	)
 	for _, c := range conns {
 		clients.Go(func() error {
 			for {
-				i, due := int(next.Add(1)-1), time.Now()
-				if u.Rate > 0 {
-					due = began.Add(time.Duration(i) * time.Second / time.Duration(u.Rate))
-				}
-				if u.Count > 0 && i >= u.Count || u.Count == 0 && i > 0 && due.Sub(began) > u.For {
+				i := int(next.Add(1) - 1)
+				if u.Count > 0 && i >= u.Count || u.Count == 0 && i > 0 && schedule.Due(i).Sub(schedule.Began) > u.For {
 					return nil
 				}
-				time.Sleep(time.Until(due))
-				if err := c.Do(u.Request(i)); err != nil {
+				due := schedule.Await(i)
+				if err := c.Do(u.Request(i)); u.MayBeRefused && errors.Is(err, errRefused) {
+					refused.Add(1)
+					continue
+				} else if err != nil {
 					return err
 				}
 				mu.Lock()
@@ -130,9 +139,7 @@ func (u Unary) Run(url string) (Timing, error) {
 	if err := clients.Wait(); err != nil {
 		return Timing{}, err
 	}
-	took, n := time.Since(began), len(latencies)
-	slices.Sort(latencies)
-	return Timing{Requests: n, Took: took, P50: latencies[n/2], P99: latencies[n*99/100], Max: latencies[n-1]}, nil
+	return Timing{len(latencies), int(refused.Load()), time.Since(schedule.Began), loadgen.Summarise(latencies)}, nil
 }
 
 // Streams is the streams Prefix0, Prefix1, and so on. Request i of a load goes to stream i mod Count.
