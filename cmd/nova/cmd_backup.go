@@ -19,13 +19,15 @@ const aboutWhichCluster = "name or id of the cluster, if the buckets hold severa
 
 func newBackup() *cobra.Command {
 	c := &cobra.Command{
-		Use: "backup", Short: "List, take and verify backups of the metastore", Args: args(cobra.NoArgs),
+		Use: "backup", Short: "List, take and verify backups of the metastore, or copy the records", Args: args(cobra.NoArgs),
 		Long: `An auditor backs etcd up to the standard buckets every few minutes, and keeps the
 newest two. Either of them, with the change log and the slots, lets nova restore
-bring back everything that was acknowledged. ls and verify work without etcd.`,
+bring back everything that was acknowledged. ls and verify work without etcd.
+
+These backups hold no records. copy makes a second copy of everything.`,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(newBackupNow(),
+	c.AddCommand(newBackupNow(), newBackupCopy(),
 		newBackupReader("ls", "List the backups, newest first", listBackups),
 		newBackupReader("verify", "Read both backups and the change log; exit with 1 if anything is damaged", verifyBackups))
 	return c

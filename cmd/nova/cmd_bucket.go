@@ -24,7 +24,7 @@ func newBucket() *cobra.Command {
 bucket alone, the home: the first --standard-bucket. nova init adds buckets.`,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(newBucketList(), newBucketRetire(), newBucketRepair(), newBucketRepairIdentity())
+	c.AddCommand(newBucketList(), newBucketRetire(), newBucketRepair(), newBucketRepairIdentity(), newBucketFinishMove())
 	return c
 }
 

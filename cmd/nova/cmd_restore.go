@@ -51,7 +51,7 @@ If the buckets are damaged, it lists what is missing and exits with 1.`,
 			for _, bucket := range lost {
 				o.Lost = append(o.Lost, core.Store(bucket))
 			}
-			o.RefuseAlive = !force
+			o.RefuseAlive, o.FromCopy = !force, true
 			cl.postgres.creates, cl.dryRestore = !o.CheckOnly, o.CheckOnly
 			return cl.withConfig(ctx, c, &logs, func(cfg daemon.Config) error { return runRestore(ctx, c, cfg, o, asJSON) })
 		}),

@@ -18,6 +18,9 @@ import (
 // whether the command also takes the directory of nova dev.
 const joinsServed = "joins nova serve"
 
+// servedDir marks a --data that was replaced by the flags of its server. Its value is the directory.
+const servedDir = "directory of nova serve"
+
 // addDataFlag gives --data to each operator's command below c.
 func addDataFlag(c *cobra.Command) {
 	for _, sub := range c.Commands() {
@@ -70,6 +73,8 @@ func fromServedDirectory(c *cobra.Command) error {
 	}
 	if settings[objectsFlag] != "" { // The directory may be a copy.
 		settings[objectsFlag] = datadir.ObjectsDir(dir)
+		// An empty setting for S3 would hide the variable that says where nova backup copy writes.
+		maps.DeleteFunc(settings, func(name, value string) bool { return value == "" && strings.HasPrefix(name, "s3") })
 	}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if flag := f.Lookup(name); flag != nil && !flag.Changed {
@@ -78,6 +83,6 @@ func fromServedDirectory(c *cobra.Command) error {
 			}
 		}
 	}
-	data.Annotations[ofServe] = nil
+	data.Annotations[ofServe], data.Annotations[servedDir] = nil, []string{dir}
 	return f.Set("data", "")
 }

@@ -105,15 +105,15 @@ func (d *directory) openObjects(ctx context.Context, log *slog.Logger, fail cont
 	if place == datadir.Nowhere {
 		level = slog.LevelWarn
 	}
-	log.Log(ctx, level, "there is no --bucket, so this disk holds the only copy of the records: back it up by snapshots, or while the server is stopped", "dir", s.dir, "disk", owner.Disk().String())
+	log.Log(ctx, level, "there is no --bucket, so this disk holds the only copy of the records: back it up with nova backup copy", "dir", s.dir, "disk", owner.Disk().String())
 	return datadir.MarkLocal(s.dir)
 }
 
-// moveToBucket checks the upload, and marks the directory's own objects as stale.
+// moveToBucket completes or checks the upload, and marks the directory's own objects as stale.
 func (s *server) moveToBucket(ctx context.Context, log *slog.Logger) error {
 	dir := datadir.ObjectsDir(s.dir)
 	if len(s.cluster.standard) == 0 || s.cluster.standard[0] != dirstore.Name {
-		return fmt.Errorf("%s keeps its records itself: leave out --bucket. To move them, upload the files in %s, and give --bucket local=s3://NAME", s.dir, filepath.Join(dir, dirstore.Name))
+		return fmt.Errorf("%s keeps its records itself: leave out --bucket. To move them, run nova backup copy --to s3://NAME, and give --bucket local=s3://NAME", s.dir)
 	}
 	if copied, err := datadir.IsCopy(s.dir); copied || err != nil {
 		return cmp.Or(err, fmt.Errorf("%s was copied or moved while it was in use, and may be torn: start once without --bucket, stop, and upload again", s.dir))
@@ -130,13 +130,13 @@ func (s *server) moveToBucket(ctx context.Context, log *slog.Logger) error {
 	err = s.cluster.fitParts(&dials, to.URL)
 	to.SinglePut, to.Log = dials.PartCount == 1, log
 	move := s3store.NewID()
-	if err := cmp.Or(err, upload.Check(ctx, from, to, move)); err != nil {
+	if err := cmp.Or(err, upload.Finish(ctx, from, to, move)); err != nil {
 		return fmt.Errorf("nothing has moved, and the server still starts without --bucket: %w", err)
 	}
 	if err := datadir.MarkMoved(s.dir, move); err != nil {
 		return err
 	}
-	log.Info("the bucket has every object, and is used from now on: delete the old files once nova verify passes", "dir", dir)
+	log.Info("the bucket has every object, and is used from now on: nova bucket finish-move removes the old files", "dir", dir)
 	return nil
 }
 

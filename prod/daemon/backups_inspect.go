@@ -115,7 +115,7 @@ func (c *Cluster) verifyLog(ctx context.Context, store core.Store, since keys.Ba
 	for after, more := keys.LogEnd(since.Generation, since.Rev), true; more; {
 		page, err := c.objects[store].Do(ctx, core.List(store, keys.LogsPrefix, after, 1000), nil)
 		if page.Outcome != core.OK {
-			v.Problems = append(v.Problems, fmt.Sprintf("the change log in bucket %s cannot be listed: %v", store, err))
+			v.Problems = append(v.Problems, fmt.Sprintf("the change log in %s cannot be listed: %v", c.named(store), err))
 			return
 		}
 		var objects []string

@@ -52,7 +52,7 @@ func (b *backupTasks) newSweep(e *core.Env, _ *slog.Logger) exec.StepFunc {
 	return func(t core.Turn) bool {
 		done, why := b.sweep.Step(t, e), ""
 		if b.sweep.Failed {
-			why = fmt.Sprintf("bucket %s fails to list or to delete objects or uploads: check its policy", e.Stores.Home(core.Standard))
+			why = fmt.Sprintf("%s fails to list or to delete objects or uploads: check its policy", b.c.named(e.Stores.Home(core.Standard)))
 		}
 		b.report(sweeping, why)
 		return done
@@ -65,7 +65,7 @@ func (b *backupTasks) blame(stores []core.Store, fault string) string {
 	if i < 0 {
 		return ""
 	}
-	return fmt.Sprintf("bucket %s %s", stores[i], fault)
+	return b.c.named(stores[i]) + " " + fault
 }
 
 // report takes why a task fails; "": it does not.

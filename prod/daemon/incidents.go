@@ -23,7 +23,7 @@ func (c *Cluster) IncidentFiles(ctx context.Context) (all []IncidentFile, err er
 	}
 	defer h.endAsCrash() // It holds no lease.
 	failed := func(op *core.Op) error {
-		return c.incidents.Explain(fmt.Errorf("read the incident files: bucket %s does not answer, or refuses to %s", op.Store, op.Kind))
+		return c.incidents.Explain(fmt.Errorf("read the incident files: %s does not answer, or refuses to %s", c.named(op.Store), op.Kind))
 	}
 	list := incident.List(&h.env)
 	listing := h.driver.Do(ctx, list)

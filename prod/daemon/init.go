@@ -235,7 +235,7 @@ func (i *initialization) checkUnused(ctx context.Context, s *s3store.Store, c fo
 	if len(others) == 0 {
 		return nil
 	}
-	return fmt.Errorf("bucket %s holds %s: %w", s.Bucket(), listClusters(others), ErrOnlyInBucket)
+	return fmt.Errorf("%s holds %s: %w", nameIn(s.Endpoint(), s.Bucket()), listClusters(others), ErrOnlyInBucket)
 }
 
 // ErrOnlyInBucket says that a bucket holds a cluster that the metastore does not.

@@ -65,6 +65,11 @@ func (i *initialization) backUp(ctx, within context.Context, m format.Membership
 	if err != nil {
 		return err
 	}
+	if len(list.Backups) == 0 {
+		if err := c.markBegunInBucket(within); err != nil {
+			return err
+		}
+	}
 	if own := list.Newest(c.Generation); len(own) == backup.Retained {
 		if older, err := c.readManifest(within, own[len(own)-1]); err == nil && older.Cluster == m.Encode() {
 			return nil

@@ -106,7 +106,7 @@ func (c *Cluster) restorePauses(ctx context.Context, d *exec.Driver) error {
 	home := c.Stores.Home(core.Standard)
 	page := d.Do(ctx, core.List(home, keys.PausesPrefix, "", mostPauseCopies))
 	if page.Outcome != core.OK {
-		return d.Explain(fmt.Errorf("list the pauses in bucket %s: %s", home, page.Outcome))
+		return d.Explain(fmt.Errorf("list the pauses in %s: %s", c.named(home), page.Outcome))
 	}
 	for _, item := range page.Items {
 		q, until, err := keys.ParsePauseObject(item.Key)

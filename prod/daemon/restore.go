@@ -30,6 +30,9 @@ type RestoreOptions struct {
 	// Asked has already asked who runs, and stands in for the questions of ReplaceSetBack. A metastore
 	// that Open refuses with ErrForked or ErrSuperseded is then replaced too.
 	Asked *Contender
+	// FromCopy allows the buckets to hold a whole copy by nova backup copy, which lacks later records.
+	FromCopy bool
+	isCopy   bool
 	// Progress is called after every step, and must not block; nil: nobody asks.
 	Progress func(restore.Report)
 }
@@ -65,6 +68,9 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 	if o.CheckOnly && len(r.Alive) == 0 {
 		err = r.inMemory(ctx, cl, &o, losses)
 		return r, err
+	}
+	if err := cl.takeCopy(ctx, &o); err != nil {
+		return r, fmt.Errorf("restore: %w", err)
 	}
 	m := restore.Restore{Report: restore.Report{Losses: losses}}
 	v, err := cl.runRestore(ctx, func(t core.Turn, e *core.Env) core.Verdict {
@@ -161,7 +167,7 @@ func isGone(err error) bool {
 func (c *Cluster) checkAllAnswer() error {
 	for _, name := range c.storeNames() {
 		if _, late := c.objects[name].(*lateStore); late {
-			return remedy.LostBucket.Errorf("bucket %s does not answer: %w", name, errStoreUnavailable)
+			return remedy.LostBucket.Errorf("%s does not answer: %w", c.named(name), errStoreUnavailable)
 		}
 	}
 	return nil
@@ -188,7 +194,7 @@ func (r *Restored) configure(ctx context.Context, c *Config, o *RestoreOptions) 
 	if err != nil {
 		return nil, err
 	}
-	if err := checkUploaded(ctx, cl, c.S3.Renamed, m, o.AcceptLoss); err != nil {
+	if err := checkUploaded(ctx, cl, c.S3.Renamed, m, o); err != nil {
 		return nil, err
 	}
 	o.Lost, o.Retired = slices.DeleteFunc(slices.Clone(o.Lost), m.IsRetired), m.Retired

@@ -1,33 +1,114 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"nova/core"
 	"nova/core/format"
+	"nova/prod/mirror"
 	"nova/prod/s3store"
 )
 
-// checkUploaded refuses to restore a cluster that began in a directory from a bucket that its server
-// has not moved to. Slots that an upload lacks would look like the end of their chain.
-func checkUploaded(ctx context.Context, cl *Cluster, renamed map[string]string, m format.Membership, acceptLoss bool) error {
-	const local = "local" // the name of a directory's store
-	if m.Home() != local {
-		return nil
-	}
+// localStore is the name of a directory's store.
+const localStore = "local"
+
+// checkUploaded refuses to restore from a bucket that is given under a wrong name, or that may lack
+// records: an unfinished copy, or an upload of a directory that its server has not moved to. Slots that
+// these lack would look like the end of their chain.
+func checkUploaded(ctx context.Context, cl *Cluster, renamed map[string]string, m format.Membership, o *RestoreOptions) error {
 	given := cl.storeNames()
 	if !slices.ContainsFunc(given, func(s core.Store) bool { return slices.Contains(m.Stores, s) }) {
-		return fmt.Errorf("%s knows its bucket by the name local: give it as local=s3://%s", m.Cluster, given[0])
+		return cl.misnamed(m, given[0], cmp.Or(renamed[string(given[0])], string(given[0])))
 	}
-	bucket := renamed[local]
-	if bucket == "" || bucket == local || cl.objects[local] == nil || acceptLoss {
-		return nil
+	only, err := cl.onlyStore()
+	if only != nil {
+		var began core.Ms
+		if o.isCopy, began, err = mirror.Look(ctx, only); o.isCopy {
+			return checkCopy(cl, only, began, o)
+		}
 	}
-	receipts, err := cl.objects[local].Do(ctx, core.List(local, s3store.MovesPrefix, "", 1), nil)
+	bucket := renamed[localStore]
+	if err != nil || m.Home() != localStore || bucket == "" || bucket == localStore || cl.objects[localStore] == nil || o.AcceptLoss {
+		return err
+	}
+	receipts, err := cl.objects[localStore].Do(ctx, core.List(localStore, s3store.MovesPrefix, "", 1), nil)
 	if err == nil && len(receipts.Items) == 0 {
 		return fmt.Errorf("the upload in bucket %s was never compared with its directory, and may lack records: first start nova serve on that directory with --bucket local=s3://%[1]s. If the directory is lost, give --accept-loss", bucket)
 	}
 	return err
+}
+
+// misnamed says how to give a store, whose bucket holds a cluster that does not know the store's name.
+func (c *Cluster) misnamed(m format.Membership, given core.Store, bucket string) error {
+	store, err := c.s3.Store(given, s3store.Bucket{Name: string(given)})
+	switch {
+	case err != nil:
+		return err
+	case c.s3.Backend() != nil:
+		return fmt.Errorf("%s lives in a bucket: upload the files in %s/local to an empty one, and give --bucket %s=s3://NAME", m.Cluster, store.Place(), m.Home())
+	case bucket == string(m.Home()):
+		return fmt.Errorf("%s knows its bucket by the name %s: give --bucket %[2]s, or %s, without %s=", m.Cluster, bucket, store.Place(), given)
+	}
+	return fmt.Errorf("%s knows its bucket by the name %s: give it as %[2]s=%s", m.Cluster, m.Home(), store.Place())
+}
+
+func checkCopy(cl *Cluster, s *s3store.Store, began core.Ms, o *RestoreOptions) error {
+	at := time.UnixMilli(int64(began)).UTC().Format(time.RFC3339)
+	switch {
+	case began == 0 && o.AcceptLoss:
+	case began == 0:
+		return fmt.Errorf("%s holds no whole copy, since nova backup copy has never finished there or its state is damaged: run it again. If the source is lost, give --accept-loss", s.Place())
+	case !o.FromCopy && !o.AcceptLoss:
+		return fmt.Errorf("%s holds a copy of %s, without later records. To move a server there, first start it with its --data and this bucket. If it is lost, start once with a new --data and --restore alone, or give --accept-loss", s.Place(), at)
+	default:
+		cl.Log.Warn("this is a copy: it lacks what was acknowledged later, and stops being a copy once it is restored", "in", s.Place(), "of", at)
+	}
+	return nil
+}
+
+// onlyStore is nil unless one bucket is open. Only such a cluster has copies.
+func (c *Cluster) onlyStore() (*s3store.Store, error) {
+	if names := c.storeNames(); len(names) == 1 {
+		return c.s3.Store(names[0], s3store.Bucket{Name: string(names[0])})
+	}
+	return nil, nil
+}
+
+// takeCopy comes before the first write of a restore.
+func (c *Cluster) takeCopy(ctx context.Context, o *RestoreOptions) error {
+	if !o.isCopy || o.CheckOnly {
+		return nil
+	}
+	only, err := c.onlyStore()
+	if only == nil {
+		return err
+	}
+	return mirror.Take(ctx, only, o.AcceptLoss)
+}
+
+// markBegunInBucket spares a new cluster whose bucket is given as local=s3://NAME the check of an upload.
+func (c *Cluster) markBegunInBucket(ctx context.Context) error {
+	if c.identity.Home() != localStore || c.s3.Backend() != nil {
+		return nil
+	}
+	home, err := c.s3.Store(localStore, s3store.Bucket{Name: localStore})
+	if err != nil {
+		return err
+	}
+	return mirror.MarkTaken(ctx, home, "began-here")
+}
+
+// named calls a store "bucket NAME", or "directory DIR", for messages.
+func (c *Cluster) named(store core.Store) string { return nameIn(c.s3, string(store)) }
+
+func nameIn(e *s3store.Endpoint, bucket string) string {
+	if local := e.Backend(); local != nil {
+		_, dir := local.Location()
+		return "directory " + dir
+	}
+	return "bucket " + bucket
 }

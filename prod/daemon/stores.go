@@ -119,7 +119,7 @@ func noClusterError(ctx context.Context, stores []*s3store.Store) error {
 	for _, s := range stores {
 		others, err := s.Clusters(ctx)
 		if len(others) > 0 {
-			return fmt.Errorf("the metastore holds no cluster, and bucket %s holds %s: %w", s.Bucket(), listClusters(others), ErrOnlyInBucket)
+			return fmt.Errorf("the metastore holds no cluster, and %s holds %s: %w", nameIn(s.Endpoint(), s.Bucket()), listClusters(others), ErrOnlyInBucket)
 		}
 		failed = errors.Join(failed, err)
 	}

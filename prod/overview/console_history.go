@@ -15,15 +15,19 @@ type point struct {
 	lag      float64  // milliseconds that the oldest marker is past due
 	etcd     float64  // bytes in use
 	requests float64  // to S3, a second
+	diskFree float64  // bytes
 	clients  *Clients // nil: not known
 }
 
 func pointOf(s *Status) point {
-	p := point{at: s.At, garbage: -1, lag: -1, etcd: -1, requests: -1}
+	p := point{at: s.At, garbage: -1, lag: -1, etcd: -1, requests: -1, diskFree: -1}
 	if s.Verdict == NoAnswer {
 		return p
 	}
 	p.etcd = float64(s.Usage.InUse)
+	if s.Usage.Disk.Bytes > 0 {
+		p.diskFree = float64(s.Usage.Disk.FreeBytes)
+	}
 	if s.Usage.Reports > 0 {
 		p.clients = new(s.Usage.Clients)
 	}

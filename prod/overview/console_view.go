@@ -21,6 +21,7 @@ type statusView struct {
 	*Status
 	Pauses  []string
 	Backups string
+	Copy    string
 	Charts  []chart
 	Clients []chart
 	Usage   []usageLine
@@ -28,12 +29,15 @@ type statusView struct {
 }
 
 func viewOf(s *Status, points []point) statusView {
-	v := statusView{Status: s, Backups: s.backupLine(), Pauses: pausesOf(s.Pauses), Usage: s.Usage.lines(s.Metastore), Charts: []chart{
+	v := statusView{Status: s, Backups: s.metastoreBackupLine(), Copy: s.copyLine(), Pauses: pausesOf(s.Pauses), Usage: s.Usage.lines(s.Metastore), Charts: []chart{
 		chartOf("Garbage, waiting to be deleted", points, s.At, func(p *point) float64 { return p.garbage }, func(v float64) string { return Bytes(v).String() }),
 		chartOf("Oldest work that is due", points, s.At, func(p *point) float64 { return p.lag }, func(v float64) string { return Span(v).String() }),
 		chartOf(s.metastoreName()+" in use", points, s.At, func(p *point) float64 { return p.etcd }, func(v float64) string { return Bytes(v).String() }),
 		chartOf("S3 requests a second", points, s.At, func(p *point) float64 { return p.requests }, func(v float64) string { return fmt.Sprintf("%.1f", v) }),
 	}}
+	if s.Copy.OneDisk { // It sends no requests to S3.
+		v.Charts[len(v.Charts)-1] = chartOf("Free on the disk", points, s.At, func(p *point) float64 { return p.diskFree }, func(v float64) string { return Bytes(v).String() })
+	}
 	v.Clients = clientCharts(points, s.At)
 	for i := range s.Stars {
 		if isWorthALine(&s.Stars[i]) {

@@ -110,6 +110,7 @@ type Store struct {
 	Problem string  `json:"problem,omitempty"`
 	Home    bool    `json:"home,omitempty"`    // of settled objects
 	Retired bool    `json:"retired,omitempty"` // it is not asked
+	Place   string  `json:"place,omitempty"`   // "directory DIR" or "s3://BUCKET/PREFIX", unless the name says all
 }
 
 // storeWithin bounds the look at a store.
@@ -133,6 +134,9 @@ func (o *Overview) lookAtStores(ctx context.Context) []Store {
 		if o.noStores != nil {
 			all[i].Problem = fmt.Sprintf("not asked: %v", o.noStores)
 			continue
+		}
+		if place := o.stores[name].Place(); place != "s3://"+string(name) {
+			all[i].Place = place
 		}
 		looks.Go(func() {
 			ctx, cancel := context.WithTimeoutCause(ctx, storeWithin, fmt.Errorf("no answer for %v", storeWithin))

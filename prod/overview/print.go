@@ -108,9 +108,12 @@ func memberLine(m *etcdmeta.Member) string {
 }
 
 func (s *Status) printParts(w io.Writer) {
-	_, _ = fmt.Fprintf(w, "format\t%s\nbackups\t%s\n", s.formatLine(), s.backupLine()) // The caller's Flush reports errors.
+	_, _ = fmt.Fprintf(w, "format\t%s\nbackups\t%s\n", s.formatLine(), s.metastoreBackupLine()) // The caller's Flush reports errors.
+	if line := s.copyLine(); line != "" {
+		_, _ = fmt.Fprintf(w, "copy\t%s\n", human.EscapeLine(line))
+	}
 	for i, x := range s.Stores {
-		_, _ = fmt.Fprintf(w, "%s\t%s  %s\n", head(i, "stores"), x.Name, x.State())
+		_, _ = fmt.Fprintf(w, "%s\t%s  %s\n", head(i, "stores"), x.Name, strings.TrimSpace(x.State()+"  "+human.EscapeLine(x.Place)))
 	}
 	for _, class := range s.UnservedClasses {
 		_, _ = fmt.Fprintf(w, "classes\tno %s star runs: the other stars serve streams of that class\n", class)

@@ -53,6 +53,7 @@ type Status struct {
 	Servers []Server `json:"servers"`
 
 	Backups Backups `json:"backups"`
+	Copy    Copy    `json:"copy"`
 	Damage  Damage  `json:"damage"`
 
 	Violations daemon.Violations `json:"violations"`
@@ -141,6 +142,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	var ofServers []string
 	read("the servers", func() (err error) { s.Servers, ofServers, err = o.servers(ctx); return err })
 	read("the backups", func() (err error) { s.Backups, err = o.backups(ctx); return err })
+	read("the copy", func() error { s.Copy = o.copyOfRecords(ctx); return nil })
 	read("damage", func() (err error) { s.Damage.Records, s.Damage.Copies, err = o.CountDamage(ctx); return err })
 	read("the last check of the invariants", func() (err error) { s.Violations, err = o.Violations(ctx); return err })
 	read("pauses", func() (err error) { s.Pauses, err = o.Pauses(ctx); return err })

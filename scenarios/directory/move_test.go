@@ -75,7 +75,7 @@ func moveToBucket(t *testing.T, postgres bool) *moving {
 	for says, spoil := range map[string]func(file string) error{
 		"lacks all or part of 1 object": os.Remove,
 		"aws s3 sync":                   func(file string) error { return os.Truncate(file, 1) },
-		"an earlier upload":             func(file string) error { return os.Link(file, file+"0") },
+		"sync --delete " + filepath.Dir(m.files("data/objects/local/*/data")[0]) + " s3://streams/team/nova/" + strings.Split(object, "/")[1]: func(file string) error { return os.Link(file, file+"0") },
 	} {
 		folder := m.upload()
 		must(t, spoil(folder+object))

@@ -1,21 +1,21 @@
-// Package upload checks that the objects of a directory were uploaded whole, before its server moves
-// to the bucket.
+// Package upload opens the two sides of nova backup copy, and makes sure that a bucket has all objects
+// of a directory before its server moves there.
 package upload
 
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"path"
 	"strings"
 	"time"
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/keys"
+	copies "nova/core/mirror"
 	"nova/internal/human"
 	"nova/prod/dirstore"
-	"nova/prod/exec"
+	"nova/prod/mirror"
 	"nova/prod/s3store"
 )
 
@@ -47,7 +47,7 @@ func Check(ctx context.Context, from *dirstore.Store, to s3store.Config, move st
 			return err
 		}
 	}
-	if err := d.explain(path.Join(dir, dirstore.Name), "s3://"+path.Join(bucket.Bucket(), to.Prefix)); err != nil {
+	if err := d.explain(path.Join(dir, dirstore.Name), bucket.Place()); err != nil {
 		return err
 	}
 	to.Cluster = clusters[0]
@@ -59,9 +59,7 @@ func Check(ctx context.Context, from *dirstore.Store, to s3store.Config, move st
 	if _, err := guarded.Probe(ctx); err != nil {
 		return err
 	}
-	empty := &exec.Body{Open: func() io.ReadCloser { return http.NoBody }}
-	_, err = guarded.Do(ctx, core.Create(receipt(move), nil, core.Ms(time.Now().Add(requestWithin).UnixMilli())), empty)
-	return err
+	return mirror.MarkTaken(ctx, guarded, move)
 }
 
 func receipt(move string) core.Obj {
@@ -85,26 +83,32 @@ func CheckReceipt(ctx context.Context, to s3store.Config, c format.Cluster, move
 	return err
 }
 
-func connect(c s3store.Config) (*s3store.Store, error) {
-	endpoint, err := s3store.Connect(c)
-	if err != nil {
-		return nil, err
-	}
-	return endpoint.Store(dirstore.Name, s3store.Bucket{Name: dirstore.Name})
-}
+func connect(c s3store.Config) (*s3store.Store, error) { return connectAs(c, dirstore.Name) }
 
 // difference counts the keys that differ.
-type difference struct{ missing, surplus tally }
+type difference struct {
+	missing, surplus tally
+	served           bool // a server has moved to the bucket, or was restored there
+}
+
+func (d *difference) addSurplus(object core.Item) {
+	_, inCluster, _ := strings.Cut(object.Key, "/")
+	_, noGeneration := keys.ParseGenerationObject(inCluster)
+	d.served = d.served || noGeneration == nil || strings.HasPrefix(inCluster, s3store.MovesPrefix)
+	d.surplus.add(object.Key)
+}
 
 type tally struct {
 	n       int
 	example string
 }
 
-// add passes over what is none of the cluster's: probes, receipts, hidden files, and markers of folders.
+// add passes over what is none of the cluster's: probes, receipts, the state of copies, hidden files, and
+// markers of folders.
 func (t *tally) add(key string) {
 	_, inCluster, _ := strings.Cut(key, "/")
-	if !strings.HasPrefix(inCluster, s3store.ProbePrefix) && !strings.HasPrefix(inCluster, s3store.MovesPrefix) && !strings.Contains(key, "/.") && !strings.HasSuffix(key, "/") {
+	if !strings.HasPrefix(inCluster, s3store.ProbePrefix) && !strings.HasPrefix(inCluster, s3store.MovesPrefix) && !strings.HasPrefix(inCluster, copies.Prefix) &&
+		!strings.Contains(key, "/.") && !strings.HasSuffix(key, "/") {
 		t.n, t.example = t.n+1, key
 	}
 }
@@ -118,7 +122,7 @@ func (d *difference) add(ctx context.Context, from *dirstore.Store, uploaded *li
 		found := false
 		err := uploaded.upTo(ctx, file.Key, func(object core.Item) {
 			if found = object == file; object.Key != file.Key {
-				d.surplus.add(object.Key)
+				d.addSurplus(object)
 			}
 		})
 		if !found {
@@ -129,17 +133,30 @@ func (d *difference) add(ctx context.Context, from *dirstore.Store, uploaded *li
 	if err != nil {
 		return err
 	}
-	return uploaded.upTo(ctx, uploaded.prefix+"\xff", func(object core.Item) { d.surplus.add(object.Key) })
+	return uploaded.upTo(ctx, uploaded.prefix+"\xff", d.addSurplus)
 }
 
 func (d *difference) explain(dir, bucket string) error {
+	folder, _, _ := strings.Cut(d.surplus.example, "/") // Other folders of the bucket are not the cluster's.
 	switch {
-	case d.missing.n > 0:
-		return fmt.Errorf("the upload is incomplete: %s lacks all or part of %s. While the server is stopped, run: aws s3 sync %s %s", bucket, d.missing, dir, bucket)
+	case d.surplus.n > 0 && d.served:
+		return fmt.Errorf("another server has used %s, which has %s, that %s lacks. If that server took records that you need, this directory is stale. Otherwise copy to an empty bucket or folder", bucket, d.surplus, dir)
 	case d.surplus.n > 0:
-		return fmt.Errorf("%s has %s, that %s lacks. If an earlier upload has left them, delete them there, since nothing else would. If files were moved there, copy them back. If another server has used the bucket, this directory is stale", bucket, d.surplus, dir)
+		return fmt.Errorf("%s has %s, that %s lacks. If files were moved there, copy them back. If an earlier upload has left them, run while the server is stopped: aws s3 sync --delete %s %s",
+			bucket, d.surplus, dir, shellWord(dir+"/"+folder), shellWord(bucket+"/"+folder))
+	case d.missing.n > 0:
+		return fmt.Errorf("the upload is incomplete: %s lacks all or part of %s. Run nova backup copy --data %s --to %s into an empty bucket or folder, or finish your upload while the server is stopped: aws s3 sync %s %[4]s",
+			bucket, d.missing, shellWord(path.Dir(path.Dir(dir))), shellWord(bucket), shellWord(dir))
 	}
 	return nil
+}
+
+// shellWord quotes a word for a shell, if it needs that.
+func shellWord(word string) string {
+	if strings.ContainsAny(word, " \t\n'\"\\$`&|;<>()*?[]{}#!~") {
+		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	return word
 }
 
 // listing reads a bucket's keys in order.

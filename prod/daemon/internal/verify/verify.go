@@ -160,12 +160,16 @@ func (v *Verdict) take(l *look) {
 	v.Unlisted, v.Unwatched = int64(len(l.found.hashes)-len(v.Breaches)), l.found.unwatched
 }
 
-// neighbours says which other clusters have keys in the cluster's buckets, and counts abandoned files.
+// neighbours says which other clusters have keys in the cluster's buckets, and where the store local
+// is. It counts abandoned files.
 func (c *Cluster) neighbours(ctx context.Context) (notes []string, err error) {
 	for _, name := range c.storeNames() {
 		s, ok := c.Objects[name].(*s3store.Store)
 		if !ok {
 			continue
+		}
+		if s.Name() == "local" { // The name stays the same when a directory moves to a bucket.
+			notes = append(notes, "the objects that were checked are those in "+s.Place())
 		}
 		if local := s.Endpoint().Backend(); local != nil {
 			if files, err := local.Abandoned(); err != nil {

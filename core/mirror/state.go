@@ -1,0 +1,220 @@
+// Package mirror decides what a copy of a cluster's objects holds, and what may be removed from it
+// (docs/decisions/0280-copies-of-the-objects.md). It is pure: prod/mirror sends the requests.
+//
+// # Objects
+//
+// All are below {cluster id}/nova/copy/.
+//
+//   - state/NUMBER, in the target, is its State. Each change creates the next number, so of two writers
+//     only one goes on. Earlier numbers are then deleted.
+//   - run/ID, in the source, is empty. It is written after the run has listed the source, so a source that
+//     has it descends from what the run has listed.
+//   - done/ID, in the source, says for a status where a run has left a whole copy.
+//   - taken, in the target, says that it is a server's store now, and no copy any more.
+//
+// A source keeps two objects for each target that it was ever copied to, and one more while a run is unfinished.
+package mirror
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"nova/core"
+	"nova/core/incident"
+	"nova/core/keys"
+)
+
+// The keys and prefixes of this package's objects.
+const (
+	Prefix       = keys.OwnPrefix + "copy/"
+	StatesPrefix = Prefix + "state/"
+	RunsPrefix   = Prefix + "run/"
+	DonePrefix   = Prefix + "done/"
+	TakenKey     = Prefix + "taken"
+	MovesPrefix  = keys.OwnPrefix + "moved/" // of a bucket that a server has moved to
+)
+
+// Run names one attempt to copy. Runs sort by the time at which they began.
+type Run string
+
+// NewRun names an attempt that begins now.
+func NewRun(now core.Ms, nonce string) Run { return Run(fmt.Sprintf("%016x-%s", uint64(now), nonce)) }
+
+// Began is the time before which the run's copy has everything that was acknowledged.
+func (r Run) Began() core.Ms {
+	digits, _, _ := strings.Cut(string(r), "-")
+	began, _ := strconv.ParseInt(digits, 16, 64) // 0 for a name that Nova has not made
+	return core.Ms(began)
+}
+
+// State is what a target knows of the copy in it.
+type State struct {
+	Whole   Run      // whose copy can be restored; "": none has finished
+	Objects []uint64 // the sorted hashes of that copy's keys and sizes
+	Pending Run      // which may have added other objects; or ""
+	Servers []string // the objects of generations and terms that runs may have written
+	Closed  bool     // a server is about to take the target, and no run may go on
+	Writer  string   // a nonce, by which a process recognises its own state
+}
+
+// StateKey is the key of a target's n-th state.
+func StateKey(n uint64) string { return fmt.Sprintf("%s%016x", StatesPrefix, n) }
+
+// NewestState returns the highest number of a state in a listing, or 0.
+func NewestState(listed []core.Item) (n uint64) {
+	for _, item := range listed {
+		if digits, ok := strings.CutPrefix(item.Key, StatesPrefix); ok {
+			number, _ := strconv.ParseUint(digits, 16, 64) // 0 for a key that Nova has not made
+			n = max(n, number)
+		}
+	}
+	return n
+}
+
+// Copied reports whether a key is of the objects that a copy has. Nothing else is ever removed from one.
+func Copied(key string) bool {
+	_, _, _, noSlot := keys.ParseSlot(key)
+	_, noSettled := keys.ParseSettled(key)
+	return noSlot == nil || noSettled == nil || !strings.HasSuffix(key, "/") && hasAnyPrefix(key,
+		keys.GenerationsPrefix, keys.ManifestsPrefix, keys.PartsPrefix, keys.LogsPrefix, keys.ReadLeasesPrefix,
+		keys.PausesPrefix, keys.AnswersPrefix, incident.Prefix, RunsPrefix)
+}
+
+func hasAnyPrefix(key string, prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+// isOfServer reports whether a key is one that each restore or start writes before anything else.
+func isOfServer(key string) bool {
+	return strings.HasPrefix(key, keys.GenerationsPrefix) && !strings.HasPrefix(key, keys.QuestionsPrefix)
+}
+
+// IsMarkedInUse reports whether a listing has an object that only a server's own store gets.
+func IsMarkedInUse(listed []core.Item) bool {
+	return slices.ContainsFunc(listed, func(item core.Item) bool { return hasAnyPrefix(item.Key, TakenKey, DonePrefix, MovesPrefix) })
+}
+
+// InUse reports whether a server has used a store, whatever its state says. Releases that know no
+// states leave a generation or a term that no run has announced.
+func (s *State) InUse(listed []core.Item) bool {
+	return IsMarkedInUse(listed) || slices.ContainsFunc(listed, func(item core.Item) bool {
+		return isOfServer(item.Key) && !slices.Contains(s.Servers, item.Key)
+	})
+}
+
+// Why a run must leave a target alone.
+var (
+	ErrNoCopy = errors.New("it has objects of this cluster that nova backup copy has not written, or a server has used it: copy to an empty place")
+	ErrNewer  = errors.New("its copy is of a later state or another history of the cluster, as after a return to an older snapshot. It may have records that the server lacks: keep it, and copy to an empty place")
+)
+
+// Admit says why no run may write to a target. It takes a listing of the whole target, and a later
+// one of the source's runs.
+func (s *State) Admit(target, runs []core.Item) error {
+	switch {
+	case s.Closed, s.InUse(target):
+		return ErrNoCopy
+	case s.Whole == "" && s.Pending == "":
+		if slices.ContainsFunc(target, func(item core.Item) bool { return Copied(item.Key) }) {
+			return ErrNoCopy
+		}
+	case s.Whole != "" && !hasRun(runs, s.Whole), s.Whole == "" && !hasRun(runs, s.Pending):
+		return ErrNewer
+	}
+	return nil
+}
+
+func hasRun(runs []core.Item, r Run) bool {
+	return slices.ContainsFunc(runs, func(item core.Item) bool { return item.Key == RunsPrefix+string(r) })
+}
+
+func hash(item core.Item) uint64 {
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64([]byte(item.Key), uint64(item.Size)))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+func (s *State) has(item core.Item) bool {
+	_, found := slices.BinarySearch(s.Objects, hash(item))
+	return found
+}
+
+// Tidy compares a listing of the target with its whole copy. Surplus is what an interrupted run has
+// added, or has not removed yet: a restore would take it for a sign of lost objects.
+func (s *State) Tidy(target []core.Item) (surplus []string, lacking int) {
+	lacking = len(s.Objects)
+	for _, item := range target {
+		if s.has(item) {
+			lacking--
+		} else if Copied(item.Key) {
+			surplus = append(surplus, item.Key)
+		}
+	}
+	return surplus, lacking
+}
+
+// Plan is the steps of a run, in their order. Until After is written, the earlier copy stays whole.
+type Plan struct {
+	Discard []string    // from the target, once a new state has ended the run that added them
+	Before  State       // is then written
+	Add     []core.Item // to the target
+	Last    []core.Item // the manifests, which follow once those have arrived
+	After   State       // is written once all have arrived
+	Remove  []string    // from the target, after that
+	Bytes   int64       // of the new copy
+}
+
+// Plan takes the arguments of Admit, and what Listings.Select has chosen since.
+func (s *State) Plan(run Run, target, runs, chosen []core.Item) Plan {
+	p := Plan{Before: State{Whole: s.Whole, Objects: s.Objects, Pending: run}, After: State{Whole: run}}
+	wanted := slices.DeleteFunc(slices.Clone(chosen), func(item core.Item) bool {
+		return item.Key == RunsPrefix+string(s.Whole) || item.Key == RunsPrefix+string(s.Pending) // This run deletes them.
+	})
+	wanted = sorted(append(wanted, core.Item{Key: RunsPrefix + string(run)}))
+	// A source that has gone back behind an unfinished run gives the same keys to other objects.
+	trusted := s.Pending == "" || hasRun(runs, s.Pending)
+	present := make([]bool, len(wanted))
+	for _, item := range target {
+		switch i, isWanted := find(wanted, item.Key); {
+		case !Copied(item.Key):
+			continue
+		case isWanted && (s.has(item) || trusted && item == wanted[i]):
+			wanted[i], present[i] = item, true // If the sizes differ, the source's object was damaged since.
+		case s.has(item):
+			p.Remove = append(p.Remove, item.Key)
+		default:
+			p.Discard = append(p.Discard, item.Key)
+		}
+		if isOfServer(item.Key) {
+			p.Before.Servers = append(p.Before.Servers, item.Key)
+		}
+	}
+	for i, item := range wanted {
+		p.After.Objects, p.Bytes = append(p.After.Objects, hash(item)), p.Bytes+item.Size
+		switch {
+		case present[i]:
+		case strings.HasPrefix(item.Key, keys.ManifestsPrefix):
+			p.Last = append(p.Last, item)
+		case isOfServer(item.Key):
+			p.Add, p.Before.Servers = append(p.Add, item), append(p.Before.Servers, item.Key)
+		default:
+			p.Add = append(p.Add, item)
+		}
+	}
+	slices.Sort(p.After.Objects)
+	p.After.Servers = p.Before.Servers
+	return p
+}
+
+func sorted(items []core.Item) []core.Item {
+	slices.SortFunc(items, func(a, b core.Item) int { return strings.Compare(a.Key, b.Key) })
+	return items
+}
+
+func find(items []core.Item, key string) (int, bool) {
+	return slices.BinarySearchFunc(items, key, func(item core.Item, key string) int { return strings.Compare(item.Key, key) })
+}

@@ -1,0 +1,21 @@
+package dirstore
+
+import (
+	"cmp"
+	"errors"
+	"os"
+)
+
+// OpenCopy opens or makes a directory into which objects are copied. No other process may use it
+// meanwhile. Unlike a server's, it has no ballast and no reserve, and may be on any file system with hard links.
+func OpenCopy(dir string) (*Store, error) {
+	o := newOwner(Config{Dir: dir})
+	err := cmp.Or(o.readOnly, os.MkdirAll(o.root, 0o700), os.MkdirAll(o.tmp, 0o700))
+	if err == nil {
+		o.lock, err = os.Open(o.dir)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return o.Store, errors.Join(cmp.Or(o.checkLinks(), o.takeOver()), o.lock.Close())
+}

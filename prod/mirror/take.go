@@ -1,0 +1,82 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"nova/core"
+	"nova/core/mirror"
+	"nova/internal/human"
+	"nova/prod/s3store"
+)
+
+// Look reports whether a store holds a copy that no server has used, and when its last whole run
+// began. That is 0 if none has finished. A copy whose state is damaged counts as such.
+func Look(ctx context.Context, s *s3store.Store) (isCopy bool, began core.Ms, err error) {
+	t, err := openTarget(ctx, s)
+	if err != nil {
+		if isCopy = errors.Is(err, errDamaged); isCopy {
+			err = nil
+		}
+		return isCopy, 0, err
+	}
+	return t.isCopy(), t.state.Whole.Began(), nil
+}
+
+// Take makes a copy the store of a restore. It ends any run that still writes to it, and removes what
+// is no part of the last whole one. With acceptLoss it takes a copy that is not whole, and removes nothing
+// from that. It can be interrupted and repeated.
+func Take(ctx context.Context, s *s3store.Store, acceptLoss bool) error {
+	t, err := openTarget(ctx, s)
+	switch {
+	case errors.Is(err, errDamaged) && acceptLoss:
+		return MarkTaken(ctx, s, "restored")
+	case err != nil || !t.isCopy():
+		return err
+	}
+	closed := t.state
+	closed.Closed = true
+	present, err := t.listAll(ctx)
+	if err != nil {
+		return err
+	}
+	_, lacking := closed.Tidy(present)
+	if _, err := t.checkOwn(ctx); err != nil {
+		return err
+	} else if lacking > 0 && !acceptLoss {
+		return fmt.Errorf("the copy in %s lacks all or part of %s that it had when it was made: bring them back, or give --accept-loss", s.Place(), human.Count(lacking, "object"))
+	}
+	if err := t.advance(ctx, closed); err != nil {
+		return err
+	}
+	if lacking == 0 && closed.Whole != "" {
+		if present, err = t.listAll(ctx); err != nil { // A run may have added more until now.
+			return err
+		}
+		surplus, _ := closed.Tidy(present)
+		if err := t.remove(ctx, surplus); err != nil {
+			return err
+		}
+	}
+	return MarkTaken(ctx, s, "restored")
+}
+
+// MarkTaken records that a store is a server's, so that no run writes to it any more. A bucket also gets a
+// receipt of the given name, which says that it is no partial upload.
+func MarkTaken(ctx context.Context, s *s3store.Store, receipt string) error {
+	t := target{store: store{s}}
+	if s.Endpoint().Backend() == nil {
+		if _, err := t.create(ctx, mirror.MovesPrefix+receipt, ""); err != nil {
+			return err
+		}
+	}
+	states, err := t.list(ctx, mirror.StatesPrefix)
+	if len(states) == 0 {
+		return err
+	}
+	if _, err := t.create(ctx, mirror.TakenKey, ""); err != nil {
+		return err
+	}
+	return t.deleteStates(ctx, states, "")
+}

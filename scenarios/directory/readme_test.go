@@ -1,0 +1,155 @@
+package directory
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"nova/prod/client"
+	"nova/scenarios/internal/fleet"
+)
+
+// reader follows "Run it in production" of README.md. Only the paths, the addresses and the dials are its own.
+type reader struct {
+	*rig
+	stores *fleet.Fleet
+	token  string
+	load   *fleet.Load
+
+	makeToken, copy, finish string
+	serve                   [3]string
+}
+
+func newReader(t *testing.T, postgres bool) *reader {
+	page, err := os.ReadFile("../../README.md")
+	must(t, err)
+	_, section, _ := strings.Cut(string(page), "## Run it in production")
+	section, _, _ = strings.Cut(section, "\n## ")
+	var lines []string
+	for _, found := range regexp.MustCompile("bin/nova ([^`#\n]*)").FindAllStringSubmatch(section, -1) {
+		lines = append(lines, found[1])
+	}
+	if len(lines) != 6 {
+		t.Fatalf("the steps have other commands than this test: %q", lines)
+	}
+	r := &reader{rig: newRig(t), makeToken: lines[0], copy: lines[2], finish: lines[4], serve: [3]string{lines[1], lines[3], lines[5]}}
+	r.stores = fleet.Start(t, r.nova, fleet.Config{NoInit: true, Postgres: postgres, Buckets: []string{"my-streams"}})
+	token, err := r.Command(r.nova, r.args(r.makeToken)...).Output()
+	must(t, err)
+	r.token = strings.TrimSpace(string(token))
+	return r
+}
+
+func (r *reader) args(line string) []string {
+	args := strings.Fields(strings.NewReplacer("'", "", " --listen :7070", "").Replace(line))
+	for i, arg := range args {
+		if arg == "data" || arg == "tokens" {
+			args[i] = r.path(arg)
+		} else if strings.HasPrefix(arg, "postgres://") {
+			args[i] = r.stores.Postgres.URL()
+		}
+	}
+	if slices.Contains(args, "--data") {
+		args = append(args, "--postgres=")
+	}
+	return args
+}
+
+func (r *reader) paste(succeeds bool, says, line string) {
+	r.t.Helper()
+	if out, err := r.commandOn(r.stores, r.args(line)...).CombinedOutput(); (err == nil) != succeeds || !strings.Contains(string(out), says) {
+		r.t.Fatalf("nova %s: %v, want %q:\n%s", line, err, says, out)
+	}
+}
+
+func (r *reader) process(line string) *fleet.Process {
+	if !strings.Contains(line, "--bucket") {
+		return r.OnDirectory("step-1", r.path("data"), append(r.args(line)[1:], localDials)...)
+	}
+	return r.stores.Server(fmt.Sprint("serve-", rand.Uint32()), append(r.args(line)[1:], localDials)...)
+}
+
+// step starts a server, which must have all records so far, and appends more.
+func (r *reader) step(line string) *fleet.Process {
+	r.t.Helper()
+	p := r.start(r.process(line))
+	c, err := client.New(p.URL, client.Token(r.token))
+	must(r.t, err)
+	if r.load == nil {
+		r.load = r.NewLoad(c, loadStreams)
+	}
+	r.load.ReadFrom(c)
+	r.offer(r.load, 20)()
+	must(r.t, r.load.ReadBack(loadStreams))
+	return p
+}
+
+// firstTwoSteps also makes the mistakes that must lose nothing.
+func (r *reader) firstTwoSteps() {
+	local := r.step(r.serve[0])
+	stop := r.offer(r.load, 20)
+	r.paste(true, "s3://my-streams has everything", r.copy)
+	stop()
+	r.offer(r.load, 20)()
+	r.refused(r.process(r.serve[1]), "in use")
+	r.paste(false, "records no move", r.finish)
+	r.paste(true, "are those in directory "+r.path("data/objects"), "verify --data data")
+	r.awaitStatus("data", "in s3://my-streams, made ")
+	local.Stop()
+	r.refused(r.process("serve --data "+r.path("new")+" --bucket local=s3://my-streams --take-over"), "first start it with its --data")
+	if r.stores.Postgres != nil {
+		r.refused(r.process(r.serve[2]), "first start it with its --data")
+	}
+
+	moved := r.step(r.serve[1])
+	r.paste(true, "are those in s3://my-streams", "verify --data data")
+	r.paste(true, "is removed", r.finish)
+	if left := r.files("data/objects"); left != nil {
+		r.t.Errorf("the move is finished, and %s is left", left)
+	}
+	r.paste(false, "a server has used it", r.copy)
+	must(r.t, r.load.ReadBack(loadStreams))
+	moved.Stop()
+}
+
+func TestTheReadmesFirstTwoSteps(t *testing.T) { newReader(t, false).firstTwoSteps() }
+
+func TestAServerThatBeginsInABucketIsRestored(t *testing.T) {
+	r := newReader(t, false)
+	r.step(r.serve[1]).Stop()
+	must(t, os.RemoveAll(r.path("data")))
+	r.step(r.serve[1] + " --take-over").Stop()
+}
+
+func TestARestoreSaysHowToGiveTheBucket(t *testing.T) {
+	r := newReader(t, false)
+	plain := strings.Replace(r.serve[1], "local=s3://", "", 1)
+	r.step(plain).Stop()
+	r.paste(true, "has everything", "backup copy --data data --to s3://nova-standard/copy")
+	r.paste(true, "has everything", "backup copy --data data --to "+r.path("copy"))
+	must(t, os.RemoveAll(r.path("data")))
+	r.refused(r.process(r.serve[1]+" --restore"), "give --bucket my-streams")
+	r.refused(r.server("copy", localDials, "--restore"), "give --bucket my-streams=s3://NAME")
+	r.refused(r.process("serve --data data --bucket s3://nova-standard/copy --restore"), "give it as my-streams=s3://nova-standard/copy")
+	r.step("serve --data data --bucket my-streams=s3://nova-standard/copy --restore --tokens tokens").Stop()
+}
+
+func TestPostgresEndsEachOrderOfTheReadmesSteps(t *testing.T) {
+	for first := range 3 {
+		t.Run(fmt.Sprint("from step ", first+1), func(t *testing.T) {
+			r := newReader(t, true)
+			switch first {
+			case 0:
+				r.firstTwoSteps()
+			case 1:
+				r.step(r.serve[1]).Stop()
+			}
+			r.step(r.serve[2])
+			r.step(r.serve[2]) // on the second machine
+		})
+	}
+}
