@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime/debug"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,6 +31,7 @@ type copyCommand struct {
 	source, target copyEnd
 	all            bool
 	copier         transfer.Copier
+	waits          atomic.Pointer[string] // why a server has held the copy back since the last progress line
 }
 
 // copyEnd is one of the two servers.
@@ -47,12 +49,13 @@ func newCopy() *cobra.Command {
 		Short: "Copy basins or streams between servers of the S2 API",
 		Long: `Copies configurations and records, with their sequence numbers, timestamps and fencing
 tokens. Run it again to resume, or to add newer records. It refuses a target stream with
-other records. The exit code is 1 if anything could not be kept.
+other records, and never shortens the retention of one unasked. It waits while a server
+has no room. The exit code is 1 if anything could not be kept.
 
 The access tokens are ` + sourceTokenVariable + ` and ` + targetTokenVariable + `. NOVA_TOKEN is
 sent only to --server.`,
 		Example: `  nova copy --all --source http://s2-lite:80
-  nova copy my-basin/orders my-basin/orders-copy`,
+  nova copy my-basin/orders my-basin/orders-copy --retention target`,
 		Args: args(cobra.MaximumNArgs(2)),
 		RunE: action(o.run),
 	}
@@ -65,7 +68,8 @@ sent only to --server.`,
 	f.StringVar(&o.copier.Prefix, "prefix", "", "of a whole basin, copy only the streams whose names begin with this")
 	f.IntVar(&o.copier.Parallel, "parallel", 32, "streams that are copied at once; each takes up to 5 MiB of memory")
 	f.BoolVar(&o.copier.Quick, "quick", false, "compare only the last 100 records of a target stream that exists, instead of all")
-	for _, name := range []string{"all", "prefix", "quick"} { // Their variables are meant for other commands.
+	f.Var(&o.copier.Retention, "retention", "whose retention and delete-on-empty a copy gets: longer (the source's, unless the target stream exists and keeps more), source, or target (its own, or its basin's default)")
+	for _, name := range []string{"all", "prefix", "quick", "retention"} { // Their variables are meant for other commands.
 		onlyOnCommandLine(f, name)
 	}
 	return c
@@ -81,14 +85,14 @@ func (o *copyCommand) names(given []string) (from, to transfer.Name, err error) 
 		}
 	}
 	from, to = names[0], cmp.Or(names[1], names[0])
-	switch sameServer := cmp.Or(o.source.url, o.remote.server) == cmp.Or(o.target.url, o.remote.server); {
+	switch {
 	case o.all == (len(given) > 0):
 		err = errors.New("give either a basin or stream, or --all")
 	case from.Stream == "" && to.Stream != "":
 		err = errors.New("a basin cannot be copied into one stream: name a stream of the source, or only a basin of the target")
 	case from.Stream != "" && o.copier.Prefix != "":
 		err = errors.New("--prefix chooses among the streams of a basin: leave out either it or the stream's name")
-	case sameServer && from.Basin == to.Basin && from.Stream == cmp.Or(to.Stream, from.Stream):
+	case from.Basin == to.Basin && from.Stream == cmp.Or(to.Stream, from.Stream) && transfer.SameServer(cmp.Or(o.source.url, o.remote.server), cmp.Or(o.target.url, o.remote.server)):
 		err = errors.New("source and target are the same: give --source, --target or a new name")
 	case o.copier.Parallel < 1 || o.copier.Parallel > 1024:
 		err = fmt.Errorf("--parallel is %d: give 1 to 1024", o.copier.Parallel)
@@ -112,12 +116,13 @@ func (o *copyCommand) connect() error {
 		}
 		options = append(options, client.Authorities(trusted))
 	}
-	server := func(e copyEnd, tokenVariable string) transfer.Server {
+	server := func(e copyEnd, name, tokenVariable string) transfer.Server {
 		url, token := cmp.Or(e.url, o.remote.server), tokenIn(tokenVariable)
 		if url == o.remote.server {
 			token = cmp.Or(token, accessToken())
 		}
-		options := append([]client.Option{client.Token(token)}, options...)
+		held := func(answer error) { o.waits.Store(new(fmt.Sprintf("waiting for the %s: %v", name, answer))) }
+		options := append([]client.Option{client.Token(token), client.OnBackPressure(held)}, options...)
 		account, err := client.New(url, options...)
 		return func(basin string) (*client.Client, error) {
 			if basin == "" || e.basinURL == "" {
@@ -129,7 +134,7 @@ func (o *copyCommand) connect() error {
 			return client.New(strings.ReplaceAll(e.basinURL, "{basin}", basin), options...)
 		}
 	}
-	o.copier.Source, o.copier.Target = server(o.source, sourceTokenVariable), server(o.target, targetTokenVariable)
+	o.copier.Source, o.copier.Target = server(o.source, "source", sourceTokenVariable), server(o.target, "target", targetTokenVariable)
 	return nil
 }
 
@@ -167,6 +172,9 @@ func (o *copyCommand) run(ctx context.Context, c *cobra.Command, given []string)
 			warn(c, "%s", text)
 		case <-tick:
 			c.PrintErrln("so far", &o.copier.Progress)
+			if why := o.waits.Swap(nil); why != nil {
+				c.PrintErrln(*why)
+			}
 		case err := <-ended:
 			return o.conclude(c, err)
 		}
@@ -176,6 +184,9 @@ func (o *copyCommand) run(ctx context.Context, c *cobra.Command, given []string)
 func (o *copyCommand) conclude(c *cobra.Command, failed error) error {
 	p := &o.copier.Progress
 	_, err := fmt.Fprintln(c.OutOrStdout(), "copied", p)
+	if failed == nil && o.copier.Prefix != "" && p.Streams.Load()+p.Problems.Load() == 0 {
+		failed = fmt.Errorf("no stream's name begins with %q: --prefix is plain text, not a pattern", o.copier.Prefix)
+	}
 	if failed == nil {
 		c.PrintErrln("If producers ran meanwhile, stop them and copy again.")
 	}

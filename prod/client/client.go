@@ -30,6 +30,7 @@ type Client struct {
 	key      *s2.EncryptionKey
 	patience time.Duration
 	warn     func(string) // nil: warnings are dropped
+	held     func(error)  // nil: back-pressure is waited out only within the patience
 
 	turn    atomic.Uint64 // which star is asked, modulo their number
 	reached atomic.Bool   // one of them has answered
@@ -61,6 +62,10 @@ func Authorities(pool *x509.CertPool) Option {
 // Patience is how long a request is tried again while no star can do it. It outlasts the lease of
 // a star that has died. To outlast back-pressure, give twice etcd's compaction interval.
 func Patience(d time.Duration) Option { return func(c *Client) { c.patience = d } }
+
+// OnBackPressure makes requests wait for as long as a server answers rate_limited, whatever the
+// patience. It calls held with each such answer. Calls may be concurrent.
+func OnBackPressure(held func(answer error)) Option { return func(c *Client) { c.held = held } }
 
 // New makes a client of stars: their addresses, with commas between them. The scheme http:// may
 // be left out.
@@ -242,11 +247,16 @@ func (a *attempts) again(ctx context.Context, err error) error {
 	if a.count++; a.first.IsZero() || errors.As(err, new(errSilent)) { // A star that is waited for has not failed.
 		a.first = time.Now()
 	}
+	held := a.c.held != nil && s2.HasCode(err, s2.CodeRateLimited)
+	if held {
+		a.first = time.Now()
+		a.c.held(err)
+	}
 	if errors.As(err, new(*unreached)) {
 		a.unreached++
 	}
 	nobody := a.unreached == a.count && !a.c.reached.Load() && a.count >= len(a.c.stars)
-	if !retryable(err) || nobody || time.Since(a.first) > a.c.patience || ctx.Err() != nil {
+	if !retryable(err) || nobody || !held && time.Since(a.first) > a.c.patience || ctx.Err() != nil {
 		return err
 	}
 	a.c.turn.Add(1)

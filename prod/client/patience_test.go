@@ -2,11 +2,14 @@ package client_test
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"net/http/httptrace"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"nova/prod/client"
+	"nova/prod/front"
 	"nova/prod/front/memory"
 	"nova/prod/s2"
 )
@@ -36,5 +39,26 @@ func TestANewClientWaitsOnlyForAStarThatItHasConnectedTo(t *testing.T) {
 		if err := c.Stream(basin, "x").Create(t.Context(), s2.StreamConfig{}); (err == nil) != connected {
 			t.Errorf("connected %t: %v", connected, err)
 		}
+	}
+}
+
+func TestBackPressureOutlastsThePatience(t *testing.T) {
+	t.Parallel()
+	var held atomic.Int64
+	api := front.New(front.Config{Service: memory.New(basin)})
+	full := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if held.Load() > 0 {
+			api.ServeHTTP(w, r)
+			return
+		}
+		status, body := s2.EncodeError(s2.Errorf(s2.CodeRateLimited, "the disk is full"))
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(status)
+		_, _ = w.Write(body)
+	}))
+	defer full.Close()
+	c := connect(t, full.URL, client.Patience(0), client.OnBackPressure(func(error) { held.Add(1) }))
+	if err := c.Stream(basin, "x").Create(t.Context(), s2.StreamConfig{}); err != nil || held.Load() != 1 {
+		t.Errorf("after %d refusals: %v", held.Load(), err)
 	}
 }

@@ -18,17 +18,6 @@ func refusal(format string, args ...any) error {
 	return fmt.Errorf("%s: the target stream is unchanged; delete it, or copy to another name", fmt.Sprintf(format, args...))
 }
 
-// between reads the records of [from, end) that still exist.
-func between(ctx context.Context, s *client.Stream, from, end uint64) iter.Seq2[s2.SequencedRecord, error] {
-	return func(yield func(s2.SequencedRecord, error) bool) {
-		for r, err := range s.Read(ctx, client.From(from), client.Count(end-from)) {
-			if err == nil && r.SeqNum >= end || !yield(r, err) {
-				return
-			}
-		}
-	}
-}
-
 // compare refuses a target that is not an earlier copy of the source.
 func (s *streamCopy) compare(ctx context.Context, tail s2.Position) error {
 	if tail.SeqNum > s.end.SeqNum {
@@ -38,12 +27,44 @@ func (s *streamCopy) compare(ctx context.Context, tail s2.Position) error {
 	if s.Quick {
 		from = tail.SeqNum - min(tail.SeqNum, quickRecords)
 	}
+	err := s.compareFrom(ctx, from, tail)
+	if !s2.HasCode(err, s2.CodeDecryptionFailed) {
+		return err
+	}
+	if err = s.compareFrom(ctx, tail.SeqNum-1, tail); s2.HasCode(err, s2.CodeDecryptionFailed) {
+		err = s.compareLastTimestamp(ctx, tail)
+	}
+	if err == nil {
+		s.hasRecords = true
+		s.note(s.to, "it has records of another key, so not all were compared")
+	}
+	return err
+}
+
+// compareLastTimestamp is for a target whose last record has another key. The source's record of that
+// number must have another key too, and the same timestamp. A read shows that: it fails only if the
+// record is within its bounds.
+func (s *streamCopy) compareLastTimestamp(ctx context.Context, tail s2.Position) error {
+	for _, until := range []uint64{tail.Timestamp, tail.Timestamp + 1} {
+		var failed error
+		for _, failed = range s.source.Read(ctx, client.From(tail.SeqNum-1), client.Count(1), func(r *s2.Read) { r.Until = &until }) {
+			break
+		}
+		if otherKey := s2.HasCode(failed, s2.CodeDecryptionFailed); failed != nil && !otherKey {
+			return atSource(failed)
+		} else if otherKey != (until > tail.Timestamp) {
+			return refusal("the target has another record at number %d", tail.SeqNum-1)
+		}
+	}
+	return nil
+}
+
+func (s *streamCopy) compareFrom(ctx context.Context, from uint64, tail s2.Position) error {
 	nextOriginal, stop := iter.Pull2(between(ctx, s.source, from, tail.SeqNum))
 	defer stop()
 	original, failed, more := nextOriginal()
 	var equal, onlyInSource int
 	fenceMayBeGone := tail.SeqNum > 0 && from == 0 && (!more || original.SeqNum > 0)
-	s.hasOnlyCopy = from > 0
 	passOriginalsBelow := func(seqNum uint64) {
 		for ; more && failed == nil && original.SeqNum < seqNum; original, failed, more = nextOriginal() {
 			onlyInSource++
@@ -61,14 +82,20 @@ func (s *streamCopy) compare(ctx context.Context, tail s2.Position) error {
 		case failed != nil:
 			return atSource(failed)
 		case !more || original.SeqNum > copied.SeqNum: // It is gone at the source.
-			s.hasOnlyCopy = s.hasOnlyCopy || !mayBePadding(&copied.Record)
+			continue
+		case isLost(&original.Record):
+			if mayBePadding(&copied.Record) { // Otherwise it was copied before the loss.
+				s.lost.add(copied.SeqNum)
+			}
+		case isLost(&copied.Record):
+			onlyInSource++
 		case !same(&original, &copied):
 			return refusal("the target has other records, first at number %d", copied.SeqNum)
 		default:
 			equal, s.hasRecords = equal+1, true
 			s.Progress.Compared.Add(1)
-			original, failed, more = nextOriginal()
 		}
+		original, failed, more = nextOriginal()
 	}
 	passOriginalsBelow(tail.SeqNum)
 	if failed == nil && fenceMayBeGone { // An earlier run may have been killed before it reported that it cannot ask.
@@ -82,7 +109,7 @@ func (s *streamCopy) compare(ctx context.Context, tail s2.Position) error {
 	case equal == 0 && tail != s.end:
 		return s.unlessOnlyPadded(ctx, tail.SeqNum)
 	case onlyInSource > 0:
-		s.problem(s.from, "%d of its records were trimmed or have expired at the target", onlyInSource)
+		s.problem(s.from, "%d of its records were trimmed, have expired or are lost at the target", onlyInSource)
 	}
 	return nil
 }

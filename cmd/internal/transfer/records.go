@@ -54,6 +54,11 @@ func (s *streamCopy) appendOneRead(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if isLost(&r.Record) {
+			if r.Record, err = s.replaceLost(ctx, r.SeqNum); err != nil {
+				return atSource(err)
+			}
+		}
 		b.add(r)
 	}
 	return s.flush(ctx, &b)
@@ -83,7 +88,10 @@ func (s *streamCopy) flush(ctx context.Context, b *batch) error {
 	if err != nil {
 		return atTarget(err)
 	}
-	s.retimed = s.retimed || ack.Start.Timestamp != *b.records[0].Timestamp || ack.End.Timestamp != *b.records[len(b.records)-1].Timestamp
+	retimed := func(sent client.Record, got s2.Position) bool { // A lost record has no timestamp.
+		return *sent.Timestamp != got.Timestamp && (*sent.Timestamp != 0 || !mayBePadding(&sent.Record))
+	}
+	s.retimed = s.retimed || retimed(b.records[0], ack.Start) || retimed(b.records[len(b.records)-1], ack.End)
 	s.next, s.hasRecords, s.tokenUnknown = ack.End.SeqNum, true, s.tokenUnknown && !b.hasFence
 	s.Progress.Records.Add(int64(len(b.records)))
 	s.Progress.Bytes.Add(int64(b.bytes))
@@ -121,10 +129,10 @@ func (s *streamCopy) skipTo(ctx context.Context, to s2.Position) error {
 	return nil
 }
 
-// mayBePadding reports whether a record may be one of skipTo. A server may apply a trim late.
+// mayBePadding reports whether a record may be one of skipTo or replaceLost. A server may apply a trim late.
 func mayBePadding(r *s2.Record) bool {
 	_, isCommand := r.Command()
-	return isCommand || len(r.Body) == 0 && len(r.Headers) == 0
+	return isCommand || isLost(r) || len(r.Body) == 0 && len(r.Headers) == 0
 }
 
 // fencingToken asks the source for its token, by an append with two conditions that cannot hold.

@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
-	"time"
 
+	"nova/internal/human"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -14,9 +13,9 @@ import (
 // streamCopy copies one stream, up to the tail that it had at the beginning:
 //
 //  1. Create the target, or compare its records with the source's. A target that differs is not changed.
-//  2. Have it accept any timestamp, and keep it from being deleted while it is empty.
+//  2. Have it accept any timestamp, and postpone its delete-on-empty.
 //  3. Append the missing records, and skip the numbers of those that are gone.
-//  4. Give it the source's configuration.
+//  4. Give it the source's configuration, as far as Copier.Retention allows.
 type streamCopy struct {
 	*Copier
 	from, to       Name
@@ -24,12 +23,15 @@ type streamCopy struct {
 	targetClient   *client.Client
 	targetBasin    *s2.BasinConfig // nil: it is not known
 	encrypted      bool
+	alone          bool // the user has named this stream
 
 	end          s2.Position     // of the source
 	next         uint64          // the target's tail
 	config       s2.StreamConfig // the target's
+	final        s2.StreamConfig // what that will be
 	hasRecords   bool            // the target has some of the source's
-	hasOnlyCopy  bool            // it may have records that the source has no more
+	lost         lostRecords     // at the source
+	ownsDeletion bool            // its delete-on-empty is not the source's
 	retimed      bool            // the target has changed a timestamp
 	tokenUnknown bool            // the last fence may be among the records that are gone
 }
@@ -47,12 +49,17 @@ func (s *streamCopy) run(ctx context.Context) error {
 	if s.retimed {
 		s.problem(s.from, "the target has changed the timestamps of some records")
 	}
+	if s.lost.count > 0 {
+		s.problem(s.from, "the source has lost %s, the first at number %d: in their place the target has empty records with the header %s", human.Count(s.lost.count, "record"), s.lost.first, lostHeader)
+	}
 	if s.tokenUnknown {
-		s.problem(s.from, "if it has a fencing token, that is not kept: its first records are gone, and only an access token that may append at the source can ask for it")
+		s.problem(s.from, "if it has a fencing token, that is not kept: some of its records are gone, and only an access token that may append at the source can ask for it")
 	}
 	switch {
 	case endsAll(ctx, err):
 		return fmt.Errorf("%s: %w", s.from, err)
+	case s2.HasCode(err, s2.CodeDecryptionFailed):
+		s.problem(s.from, "copied only below number %d: run the command again with the key of that record", s.next)
 	case err != nil:
 		s.problem(s.from, "not copied: %v", err)
 	default:
@@ -72,31 +79,24 @@ func (s *streamCopy) attempt(ctx context.Context) error {
 	if err != nil {
 		return atSource(err)
 	}
-	final = final.Over(s2.DefaultStreamConfig())
-	meanwhile := final
-	if s.end.SeqNum > 0 {
-		meanwhile.Timestamping, meanwhile.DeleteOnEmpty = &s2.Timestamping{Mode: new(s2.ClientPrefer), Uncapped: new(true)}, &s2.DeleteOnEmpty{}
-	}
-	if err := s.openTarget(ctx, meanwhile); err != nil {
+	s.final, s.lost, s.ownsDeletion = final.Over(s2.DefaultStreamConfig()), lostRecords{}, false
+	if err := s.openTarget(ctx); err != nil {
 		return err
 	}
-	if has, want := s.config.RetentionPolicy, final.RetentionPolicy; s.hasOnlyCopy && want.AgeSecs > 0 && (has.AgeSecs == 0 || has.AgeSecs > want.AgeSecs) {
-		s.note(s.to, "the target keeps its longer retention, since it may have records that the source has no more")
-		final.RetentionPolicy, meanwhile.RetentionPolicy = has, has
-	}
+	s.chooseRetention()
 	if s.next < s.end.SeqNum {
-		if err := s.configure(ctx, meanwhile); err != nil {
+		if err := s.configure(ctx, s.meanwhile); err != nil {
 			return err
 		}
 		if err := s.appendMissing(ctx); err != nil {
 			return err
 		}
 	}
-	return s.configure(ctx, final)
+	return s.configure(ctx, func() s2.StreamConfig { return s.final })
 }
 
 // openTarget sets s.next and s.config.
-func (s *streamCopy) openTarget(ctx context.Context, ifNew s2.StreamConfig) error {
+func (s *streamCopy) openTarget(ctx context.Context) error {
 	config, err := s.target.Config(ctx)
 	if s2.HasCode(err, s2.CodeStreamNotFound) {
 		if s.targetBasin != nil {
@@ -104,9 +104,8 @@ func (s *streamCopy) openTarget(ctx context.Context, ifNew s2.StreamConfig) erro
 				return err
 			}
 		}
-		config, err = ifNew, s.target.Create(ctx, ifNew)
-		if err == nil && !s.HasKey {
-			s.next, s.config = 0, config
+		if config, err = s.create(ctx); err == nil && !s.HasKey {
+			s.next, s.config = 0, config.Over(s2.DefaultStreamConfig())
 			return nil
 		}
 	}
@@ -135,24 +134,4 @@ func (s *streamCopy) checkCipher(ofTarget *string) error {
 		return errors.New("it is plain, and its copy would be encrypted: copy it to a new stream in a basin without a cipher")
 	}
 	return nil
-}
-
-// configWithin is how long appends may still go by a stream's previous configuration.
-const configWithin = 2 * time.Second
-
-func (s *streamCopy) configure(ctx context.Context, c s2.StreamConfig) error {
-	if reflect.DeepEqual(c, s.config) {
-		return nil
-	}
-	_, err := s.target.Configure(ctx, s2.StreamPatch{
-		StorageClass: s2.To(*c.StorageClass), RetentionPolicy: s2.To(*c.RetentionPolicy),
-		Timestamping:  s2.To(s2.TimestampingPatch{Mode: s2.To(*c.Timestamping.Mode), Uncapped: s2.To(*c.Timestamping.Uncapped)}),
-		DeleteOnEmpty: s2.To(s2.DeleteOnEmptyPatch{MinAgeSecs: s2.To(c.DeleteOnEmpty.MinAgeSecs)}),
-	})
-	wouldRetime := *s.config.Timestamping.Mode == s2.Arrival || s.end.Timestamp > uint64(time.Now().Add(-configWithin).UnixMilli())
-	if err == nil && s.next < s.end.SeqNum && wouldRetime {
-		time.Sleep(configWithin)
-	}
-	s.config = c
-	return atTarget(err)
 }

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"reflect"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -40,6 +39,7 @@ type Copier struct {
 	Parallel       int    // streams at once
 	HasKey         bool   // both clients have an encryption key
 	Quick          bool   // compare only the last records that a target has
+	Retention      Retention
 	// Report is told what was not kept, and what else the user should know. Calls may be concurrent.
 	Report func(text string)
 
@@ -92,6 +92,7 @@ func (c *Copier) All(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	copied := 0
 	for basin, err := range account.Basins(ctx, "") {
 		if err != nil {
 			return atSource(err)
@@ -99,6 +100,7 @@ func (c *Copier) All(ctx context.Context) error {
 		if basin.DeletedAt != nil {
 			continue
 		}
+		copied++
 		name := Name{Basin: basin.Name}
 		if err := c.Copy(ctx, name, name); endsAll(ctx, err) {
 			return err
@@ -106,7 +108,10 @@ func (c *Copier) All(ctx context.Context) error {
 			c.problem(name, "not copied: %v", err)
 		}
 	}
-	return nil
+	if copied == 0 {
+		return errors.New("the source shows no basin: check its address, and what its token may list")
+	}
+	return c.noteSurplusBasins(ctx, account)
 }
 
 // endsAll reports whether the remaining streams would fail in the same way, each after a long wait.
@@ -133,21 +138,26 @@ func (c *Copier) Copy(ctx context.Context, from, to Name) error {
 	if err != nil {
 		return err
 	}
-	group, ctx := errgroup.WithContext(ctx)
+	group, copying := errgroup.WithContext(ctx)
 	group.SetLimit(c.Parallel)
 	for info, err := range streams {
-		if err != nil || ctx.Err() != nil {
-			return cmp.Or(group.Wait(), atSource(err), ctx.Err())
+		if err != nil || copying.Err() != nil {
+			return cmp.Or(group.Wait(), atSource(err), copying.Err())
 		}
 		if info.DeletedAt != nil {
 			continue
 		}
 		s := &streamCopy{Copier: c, from: Name{from.Basin, info.Name}, to: Name{to.Basin, cmp.Or(to.Stream, info.Name)}}
 		s.source, s.target, s.targetClient = source.Stream(from.Basin, info.Name), target.Stream(to.Basin, s.to.Stream), target
-		s.encrypted, s.targetBasin = info.Cipher != nil, basin
-		group.Go(func() error { return s.run(ctx) })
+		s.encrypted, s.targetBasin, s.alone = info.Cipher != nil, basin, from.Stream != ""
+		group.Go(func() error { return s.run(copying) })
 	}
-	return group.Wait()
+	if err := group.Wait(); err != nil || from.Stream != "" {
+		return err
+	}
+	return noteSurplus(c, to.String()+": only the target has", "stream", streams, target.Streams(ctx, to.Basin, c.Prefix), func(s s2.StreamInfo) (string, bool) {
+		return s.Name, s.DeletedAt == nil
+	})
 }
 
 func only(info s2.StreamInfo) iter.Seq2[s2.StreamInfo, error] {
@@ -163,45 +173,4 @@ func describe(ctx context.Context, server *client.Client, name Name) (s2.StreamI
 		break // The name itself would have come first.
 	}
 	return s2.StreamInfo{}, s2.Errorf(s2.CodeStreamNotFound, "there is no stream %s", name)
-}
-
-// ensureBasin creates the target's basin unless it exists. It returns its configuration, or nil if
-// the token may not read that.
-func (c *Copier) ensureBasin(ctx context.Context, from Name, to string) (*s2.BasinConfig, error) {
-	source, errSource := c.Source("")
-	target, errTarget := c.Target("")
-	if err := errors.Join(errSource, errTarget); err != nil {
-		return nil, err
-	}
-	want, errSource := source.BasinConfig(ctx, from.Basin)
-	has, err := target.BasinConfig(ctx, to)
-	switch {
-	case s2.HasCode(err, s2.CodePermissionDenied):
-		return nil, nil
-	case err == nil:
-		if errSource == nil && from.Stream == "" && !reflect.DeepEqual(completed(has), completed(want)) {
-			c.note(Name{Basin: to}, "the target's basin exists with another configuration, which stays")
-		}
-		return &has, nil
-	case !s2.HasCode(err, s2.CodeBasinNotFound):
-		return nil, atTarget(err)
-	case errSource != nil:
-		return nil, atSource(errSource)
-	}
-	if want.DefaultStreamConfig == nil || want.DefaultStreamConfig.RetentionPolicy == nil {
-		c.note(Name{Basin: to}, "it sets no retention for streams that are created later, so the target's default counts: for ever on Nova, 7 days on S2")
-	}
-	err = target.CreateBasin(ctx, to, want)
-	if s2.HasCode(err, s2.CodeNotImplemented) && want.StreamCipher != nil && *want.StreamCipher != s2.AES256GCM {
-		c.note(Name{Basin: to}, "the target lacks the cipher "+*want.StreamCipher+", and uses "+s2.AES256GCM)
-		want.StreamCipher = new(s2.AES256GCM)
-		err = target.CreateBasin(ctx, to, want)
-	}
-	return &want, atTarget(err)
-}
-
-// completed fills in the defaults, which some servers leave out.
-func completed(c s2.BasinConfig) s2.BasinConfig {
-	c.DefaultStreamConfig = new(cmp.Or(c.DefaultStreamConfig, &s2.StreamConfig{}).Over(s2.DefaultStreamConfig()))
-	return c
 }

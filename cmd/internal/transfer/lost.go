@@ -1,0 +1,84 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"regexp"
+
+	"nova/prod/client"
+	"nova/prod/s2"
+)
+
+// lostHeader marks an empty record that takes the number of a lost one. The API has no gaps in the
+// middle of a stream.
+const lostHeader = "nova-lost"
+
+func lostRecord() s2.Record { return s2.Record{Headers: []s2.Header{{Name: []byte(lostHeader)}}} }
+
+func isLost(r *s2.Record) bool {
+	return len(r.Body) == 0 && len(r.Headers) == 1 && string(r.Headers[0].Name) == lostHeader
+}
+
+var lostRange = regexp.MustCompile(`.*: (records \d+ to \d+) of `) // the last match, since a stream's name comes first
+
+// lostIn returns the records that an error names as lost.
+func lostIn(err error) (first, last uint64, ok bool) {
+	if !s2.HasCode(err, s2.CodeLost) {
+		return 0, 0, false
+	}
+	found := lostRange.FindStringSubmatch(err.Error())
+	if found == nil {
+		return 0, 0, false
+	}
+	_, err = fmt.Sscanf(found[1], "records %d to %d", &first, &last)
+	return first, last, err == nil
+}
+
+// between reads the records of [from, end) that still exist, and a lostRecord for each that is lost.
+func between(ctx context.Context, s *client.Stream, from, end uint64) iter.Seq2[s2.SequencedRecord, error] {
+	return func(yield func(s2.SequencedRecord, error) bool) {
+		for next, again := from, true; again && next < end; {
+			again = false
+			for r, err := range s.Read(ctx, client.From(next), client.Count(end-next)) {
+				if first, last, ok := lostIn(err); ok && last >= next {
+					for next, again = max(next, first), true; next <= last && next < end; next++ {
+						if !yield(s2.SequencedRecord{Position: s2.Position{SeqNum: next}, Record: lostRecord()}, nil) {
+							return
+						}
+					}
+					break
+				}
+				if err == nil && r.SeqNum >= end || !yield(r, err) {
+					return
+				}
+				next = r.SeqNum + 1
+			}
+		}
+	}
+}
+
+// lostRecords counts the records that neither server has.
+type lostRecords struct{ count, first, end uint64 }
+
+func (l *lostRecords) add(seqNum uint64) (beginsRange bool) {
+	if l.count == 0 {
+		l.first = seqNum
+	}
+	beginsRange = l.count == 0 || l.end != seqNum
+	l.count, l.end = l.count+1, seqNum+1
+	return beginsRange
+}
+
+// replaceLost returns what takes the number of a lost record. The first of a range sets the source's
+// fencing token, if it has one, since the last fence may be among the lost.
+func (s *streamCopy) replaceLost(ctx context.Context, seqNum uint64) (s2.Record, error) {
+	if !s.lost.add(seqNum) {
+		return lostRecord(), nil
+	}
+	token, err := s.fencingToken(ctx)
+	if token == "" {
+		return lostRecord(), err
+	}
+	return s2.Command{Name: s2.Fence, Token: token}.Record(), nil
+}
