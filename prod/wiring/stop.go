@@ -2,8 +2,11 @@ package wiring
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
+	"net"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -98,6 +101,41 @@ func (p *Process) closeIdleConnections() {
 			server.SetKeepAlivesEnabled(false)
 			server.SetKeepAlivesEnabled(true) // Otherwise HTTP/2 sends GOAWAY after any answer.
 		}
+	}
+	p.idle.close()
+}
+
+// idleConnections knows since when each connection is idle. net/http itself closes none of HTTP/2.
+type idleConnections struct {
+	mu    sync.Mutex
+	since map[net.Conn]time.Time
+}
+
+// flushedWithin is how long the last answer may stay in the buffer of a connection that HTTP/2 calls idle.
+const flushedWithin = time.Second
+
+func (i *idleConnections) track(c net.Conn, state http.ConnState) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.since == nil {
+		i.since = map[net.Conn]time.Time{}
+	}
+	if delete(i.since, c); state == http.StateIdle {
+		i.since[c] = time.Now()
+	}
+}
+
+func (i *idleConnections) close() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for c, since := range i.since {
+		if time.Since(since) < flushedWithin {
+			continue
+		}
+		if secure, ok := c.(*tls.Conn); ok { // The write of its closing alert may block.
+			c = secure.NetConn()
+		}
+		_ = c.Close() // The server notices, and reports the connection as closed.
 	}
 }
 

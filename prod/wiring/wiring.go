@@ -46,6 +46,7 @@ type Process struct {
 	serving              [core.Classes]atomic.Pointer[daemon.Star]
 	supervisor, reporter task
 	requests             requests // of the API
+	idle                 idleConnections
 }
 
 // New returns a process without parts.
@@ -77,6 +78,7 @@ func (p *Process) NewServer(l net.Listener, h http.Handler) *http.Server {
 	s := &http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10}
 	s.ErrorLog = slog.NewLogLogger(p.Log.Handler(), slog.LevelWarn)
 	front.Speak(s)
+	s.ConnState = p.idle.track
 	p.parts.Lock()
 	defer p.parts.Unlock()
 	p.Doors, p.Listeners = append(p.Doors, door{s, &p.requests}), append(p.Listeners, l)

@@ -54,13 +54,17 @@ type idleConn struct {
 type beyondKey struct{}
 
 // Apply limits a server to so many connections, or to fewer if the process may not open as many
-// files. It takes the server's ConnContext and ConnState, and returns the limit.
+// files. It takes the server's ConnContext, adds to its ConnState, and returns the limit.
 func Apply(s *http.Server, limit int, refused *budget.Meter, log *slog.Logger) int {
 	l := &limiter{
 		limit: min(limit, openFiles()/4*3), next: s.Handler, refused: refused, log: log, warnings: rate.Sometimes{Interval: time.Minute},
 		spare: make(chan struct{}, min(spareConns, openFiles()/8)), admitted: map[net.Conn]*list.Element{}, beyond: map[net.Conn]*time.Timer{},
 	}
+	before := s.ConnState
 	s.Handler, s.ConnContext, s.ConnState = l, l.accept, l.changed
+	if before != nil {
+		s.ConnState = func(c net.Conn, state http.ConnState) { l.changed(c, state); before(c, state) }
+	}
 	return l.limit
 }
 
