@@ -25,7 +25,9 @@ newest two. Either of them, with the change log and the slots, lets nova restore
 bring back everything that was acknowledged. ls and verify work without etcd.
 
 These backups hold no records. copy makes a second copy of everything.`,
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+		RunE: func(c *cobra.Command, _ []string) error { // A scheduled job must not pass for a backup.
+			return usage(c, errors.New("no backup was taken: give now, copy, ls or verify"))
+		},
 	}
 	c.AddCommand(newBackupNow(), newBackupCopy(),
 		newBackupReader("ls", "List the backups, newest first", listBackups),

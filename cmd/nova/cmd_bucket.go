@@ -210,7 +210,7 @@ that lack it.
 --rebuild takes the records that nova lost ls lists for a settled object from other
 copies: rewritten slots and replaced objects that are not deleted yet. Run nova pause
 all first, and soon, because auditors delete such copies. Records without a copy stay
-listed. If you put their object back later, run this again.
+listed, and the exit code is then 1. If you put their object back later, run this again.
 
 --accept-loss is for the time after nova restore has replaced a lost home and that is
 retired, before any star or auditor is started. Every bucket in use must answer. It
@@ -227,7 +227,7 @@ their other records as lost.`,
 				default:
 					_, err = io.WriteString(c.OutOrStdout(), repairText(&r, o))
 				}
-				if err == nil && r.Left > 0 {
+				if err == nil && leavesWork(&r, o) {
 					return exit(1)
 				}
 				return err
@@ -243,6 +243,11 @@ their other records as lost.`,
 	cl.register(f)
 	logs.register(f, "warn")
 	return c
+}
+
+// leavesWork reports whether a repair has left objects misplaced, or records that it was to rebuild.
+func leavesWork(r *daemon.Repaired, o daemon.RepairOptions) bool {
+	return r.Left > 0 || o.Rebuild && !o.DryRun && (r.Loss.Records > 0 || r.Loss.Passed > 0)
 }
 
 func repairText(r *daemon.Repaired, o daemon.RepairOptions) string {

@@ -92,7 +92,7 @@ var changingFlags = map[string][]string{
 	"nova lost accept":       {"all"},
 	"nova parked retry":      {"all"},
 	"nova bucket retire":     {"force", "accept-loss"},
-	"nova bucket repair":     {"accept-loss"},
+	"nova bucket repair":     {"accept-loss", "drop-damaged"},
 	"nova node decommission": {"force"},
 	"nova restore":           {"accept-loss", "lost-bucket"},
 	"nova upgrade":           {"accept-lost", "lost-bucket"},

@@ -203,7 +203,10 @@ func TestStoresLoseThingsUnderLoad(t *testing.T) {
 	}
 	out, _ := f.Run(nova, append([]string{"verify", "--report"}, flags...)...) // It exits with 1 if it finds damage.
 	h.run(true, "", "pause", "all", "--for=10m", "--reason=rebuild")
-	t.Log(h.run(true, "rebuilt", append([]string{"bucket", "repair", "--rebuild", "--drop-damaged"}, flags...)...))
+	rebuilt, err := f.Run(nova, append([]string{"bucket", "repair", "--rebuild", "--drop-damaged"}, flags...)...)
+	if t.Log(rebuilt); !strings.Contains(rebuilt, "rebuilt") || (err == nil) != (strings.Contains(rebuilt, "; 0 stay") && !strings.Contains(rebuilt, "other damage too")) {
+		t.Fatalf("the repair: %v", err)
+	}
 	h.run(true, "", "resume", "all")
 	listed := h.listed()
 	for _, star := range h.processes[:2] { // They remember recent records.

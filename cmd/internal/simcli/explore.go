@@ -34,7 +34,10 @@ a model's number of states differs from the recorded one.`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error {
 			out := c.OutOrStdout()
-			if list || len(o.Worlds) == 0 && !all && !standalone {
+			if !list && len(o.Worlds) == 0 && !all && !standalone {
+				return cli.Usage(c, errors.New("nothing was searched: give --all, or --world with some of "+strings.Join(explore.Names(), ", ")))
+			}
+			if list {
 				fmt.Fprintln(out, strings.Join(explore.Names(), "\n"))
 				return nil
 			}
