@@ -4,7 +4,8 @@ kind: StatefulSet
 metadata: {name: nova-serve}
 spec:
   replicas: 1 # A second one would have an empty volume, and refuse to start.
-  podManagementPolicy: Parallel # Otherwise a corrected setting never reaches a pod that is not ready.
+  # Otherwise a corrected setting never reaches a pod that is not ready. If it still does not, as on early Kubernetes 1.35, delete the pod.
+  podManagementPolicy: Parallel
   serviceName: nova-serve
   selector: {matchLabels: {app: nova-serve}}
   template:

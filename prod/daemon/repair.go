@@ -77,7 +77,7 @@ func answers(ctx context.Context, name core.Store, s exec.ObjectStore) bool {
 func (b *allBuckets) probeHome(ctx context.Context) error {
 	probe := core.Obj{Store: b.c.Stores.Home(core.Standard), Key: s3store.ProbePrefix + strings.ToLower(rand.Text())}
 	if r := b.driver.Do(ctx, core.Create(probe, core.LiteralBody("x"), b.c.Dials.NotAfter(b.c.now()))); r.Outcome != core.OK && r.Outcome != core.Exists {
-		return b.driver.Explain(fmt.Errorf("bucket %s takes no writes (%s), and is needed as the home of settled objects", probe.Store, r.Outcome))
+		return b.driver.Explain(fmt.Errorf("%s takes no writes (%s), and is needed as the home of settled objects", b.c.named(probe.Store), r.Outcome))
 	}
 	defer b.driver.Do(ctx, core.Delete(probe)) // If it stays, the next process to start deletes it.
 	for _, other := range without(b.answering, probe.Store) {
@@ -219,7 +219,7 @@ func writeGeneration(ctx context.Context, h *host, now core.Ms, stores []core.St
 		object := core.Obj{Store: store, Key: keys.GenerationObject(h.env.Generation)}
 		r := h.driver.Do(ctx, core.Create(object, core.LiteralBody(h.env.Process), h.env.Dials.NotAfter(now)))
 		if r.Outcome != core.OK && r.Outcome != core.Exists {
-			return h.driver.Explain(fmt.Errorf("write %s to bucket %s: %s: try again", object.Key, store, r.Outcome))
+			return h.driver.Explain(fmt.Errorf("write %s to the store %s: %s: try again", object.Key, store, r.Outcome))
 		}
 	}
 	return nil

@@ -182,7 +182,7 @@ func (c *Cluster) newQuestion() (*question, error) {
 func (q *question) list(ctx context.Context, store core.Store, prefix, after string, limit int) (core.Reply, error) {
 	page := q.driver.Do(ctx, core.List(store, prefix, after, limit))
 	if page.Outcome != core.OK {
-		return page, q.driver.Explain(fmt.Errorf("bucket %s cannot be listed (%s): %w", store, page.Outcome, errStoreUnavailable))
+		return page, q.driver.Explain(fmt.Errorf("the store %s cannot be listed (%s): %w", store, page.Outcome, errStoreUnavailable))
 	}
 	return page, nil
 }

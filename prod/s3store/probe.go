@@ -193,6 +193,8 @@ func explain(r core.Reply, err error, o core.Outcome, doing string) error {
 		return nil
 	case r.Outcome == core.Unknown:
 		return fmt.Errorf("%s: no definite answer: try again, or see the cause: %w", doing, err)
+	case err == nil:
+		return fmt.Errorf("%w: %s was answered %s, not %s", ErrAbility, doing, r.Outcome, o)
 	}
 	return fmt.Errorf("%w: %s was answered %s, not %s (%v)", ErrAbility, doing, r.Outcome, o, err)
 }

@@ -171,7 +171,7 @@ func (c *Cluster) checkChunks(ctx context.Context, chunks []chunkCopy) ([]bool, 
 				intact[i] = true
 				return nil
 			} else if !protocol.IsBad(o) {
-				err = c.Driver.Explain(fmt.Errorf("check %s in bucket %s: %s: try again", x.object, store, o))
+				err = c.Driver.Explain(fmt.Errorf("check %s in the store %s: %s: try again", x.object, store, o))
 			}
 		}
 		return err

@@ -29,7 +29,7 @@ func (c *Cluster) publish(ctx context.Context, s *stream, p *part) (core.Version
 	}
 	tail := p.body[len(p.body)-1].Bytes
 	if c.Driver.Do(ctx, core.ReadTail(object, int64(len(tail)))).Val != tail { // Only the answer may have been lost.
-		return intent, c.Driver.Explain(fmt.Errorf("write %s to bucket %s: %s: try again", object.Key, object.Store, created.Outcome))
+		return intent, c.Driver.Explain(fmt.Errorf("write %s to the store %s: %s: try again", object.Key, object.Store, created.Outcome))
 	}
 	return intent, nil
 }

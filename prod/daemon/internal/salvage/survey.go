@@ -129,7 +129,7 @@ func (c *Cluster) list(ctx context.Context, store core.Store, prefix string, f f
 	for after := ""; ; {
 		page := c.Driver.Do(ctx, core.List(store, prefix, after, listPage))
 		if page.Outcome != core.OK {
-			return c.Driver.Explain(fmt.Errorf("list %s in bucket %s: %s: try again", prefix, store, page.Outcome))
+			return c.Driver.Explain(fmt.Errorf("list %s in the store %s: %s: try again", prefix, store, page.Outcome))
 		}
 		for _, item := range page.Items {
 			f(item)
