@@ -36,6 +36,11 @@ func (d *directory) start(ctx context.Context, log *slog.Logger, probes *probes,
 	if _, err := os.Stat(filepath.Join(s.dir, "s3")); err == nil {
 		return fmt.Errorf("%s is the directory of a nova dev or nova demo: give another --data", s.dir)
 	}
+	if recovers := s.cluster.objectsDir == "" && (s.restore || s.takeOver); !recovers {
+		if err := datadir.CheckNew(s.dir); err != nil {
+			return err
+		}
+	}
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return fmt.Errorf("make the directory of --data: %w", err)
 	}

@@ -44,6 +44,44 @@ func PlaceOfObjects(dir string) (Place, error) {
 	return Nowhere, nil
 }
 
+// searchedFolders bounds the search of CheckNew.
+const searchedFolders = 500
+
+// CheckNew refuses an absolute directory that has no cluster yet if it lies in that of another, or holds
+// one or its objects, as after a backup was unpacked too deep.
+func CheckNew(dir string) error {
+	if place, _ := PlaceOfObjects(dir); place != Nowhere { // The start reports an error.
+		return nil
+	}
+	exists := func(path ...string) bool { _, err := os.Lstat(filepath.Join(path...)); return err == nil }
+	isData := func(d string) bool { return exists(d, localMark) || IsServed(d) && exists(EtcdDir(d)) }
+	for above := dir; above != filepath.Dir(above); {
+		if above = filepath.Dir(above); isData(above) {
+			return fmt.Errorf("%s lies in the directory of another cluster: give --data %s for that one, or a directory outside it for a new one", dir, above)
+		}
+	}
+	for folders, i := []string{dir}, 0; i < len(folders); i++ { // the shallowest first
+		switch folder := folders[i]; {
+		case i > 0 && (isData(folder) || exists(ObjectsDir(folder), "local")):
+			return fmt.Errorf("%s is new, but holds the directory of a cluster: give --data %s for that one, or an empty directory for a new one", dir, folder)
+		case isFile(filepath.Join(folder, "nova", "cluster")):
+			return fmt.Errorf("%s is new, but holds the objects of a cluster: to restore that one, move %s into objects/local of --data and give --restore. For a new one, give an empty directory", dir, folder)
+		}
+		entries, _ := os.ReadDir(folders[i]) // One that cannot be read, such as lost+found, shows nothing.
+		for _, entry := range entries {
+			if entry.IsDir() && len(folders) < searchedFolders {
+				folders = append(folders, filepath.Join(folders[i], entry.Name()))
+			}
+		}
+	}
+	return nil
+}
+
+func isFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
 // MarkLocal records that the objects are InDirectory. They must share its file system, so that one
 // reserve and one snapshot cover etcd too.
 func MarkLocal(dir string) error {

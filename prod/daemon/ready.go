@@ -39,6 +39,9 @@ func (s *Shutdown) Ready(ctx context.Context, c *Cluster) error {
 	if len(s.Stars) > 0 && c.pressure.Full() { // Nor can its auditor register.
 		return nil
 	}
+	if len(s.Stars) > 0 && c.s3.Backend() != nil && newClockGuard(c).checkClock(ctx, "transactions", 1) != nil { // A directory has no other server.
+		return nil
+	}
 	for _, a := range s.Auditors {
 		if err := c.registered(ctx, "auditor "+a.id, a.Done(), keys.Auditor(a.host.env.Process), ""); err != nil {
 			return err

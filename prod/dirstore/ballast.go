@@ -20,6 +20,8 @@ const (
 // ballast is a folder of one large and many empty files. It holds the room that deleting streams
 // needs after another program has filled the disk.
 type ballast struct {
+	allocate func(f *os.File, size int64) error
+
 	dir   string
 	bytes int64 // that this process has made sure of
 }
@@ -53,12 +55,24 @@ func (b *ballast) fill() error {
 	if err != nil {
 		return err
 	}
-	size, err := f.Seek(0, io.SeekEnd)
-	if err == nil {
-		err = allocate(f, b.bytes)
-	}
-	if errors.Is(err, errors.ErrUnsupported) {
-		_, err = io.CopyN(f, rand.Reader, max(b.bytes-size, 0)) // Zeros might be compressed.
-	}
-	return errors.Join(err, f.Close())
+	return errors.Join(b.occupy(f), f.Close())
 }
+
+// occupy gives the file its blocks. ZFS answers an allocation with a sparse file.
+func (b *ballast) occupy(f *os.File) error {
+	before, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if err := b.allocate(f, b.bytes); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	if after, err := f.Stat(); err != nil || allocated(after) >= b.bytes {
+		return err
+	}
+	from := min(before.Size(), allocated(before), b.bytes)
+	_, err = io.CopyN(io.NewOffsetWriter(f, from), rand.Reader, b.bytes-from) // Zeros might be compressed.
+	return err
+}
+
+func allocated(info os.FileInfo) int64 { return statOf(info).Blocks * 512 }

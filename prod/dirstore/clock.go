@@ -1,7 +1,12 @@
 package dirstore
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -10,25 +15,110 @@ import (
 
 const (
 	leastJump core.Ms = 1000
+	// mostSkew is the difference at which an auditor with the default dials stops.
+	mostSkew core.Ms = 28_500
 	// distrustFor is how long after a jump the wall clock counts as wrong.
 	distrustFor core.Ms = 3_600_000
+	// syncWithin is how long after a boot a time service may still correct the clock.
+	syncWithin core.Ms = 300_000
 )
 
-// clock stands in for the clock of a bucket, with which auditors compare theirs before they delete.
-// It counts on from the wall clock at the start by the time since boot, which nobody sets, and
-// follows a jump only after an hour.
-type clock struct {
+// machine is the clocks of the machine.
+type machine struct {
 	now, steady func() core.Ms
-
-	mu            sync.Mutex
-	trusted, last core.Ms // differences of the two clocks
-	jumped        core.Ms // when last was first seen, by steady
+	boot        string // differs after every boot, when steady begins again
+	// synchronised reports whether a time service vouches for a reading of now.
+	synchronised func(core.Ms) bool
 }
 
-func (c *clock) start(now, steady func() core.Ms) {
-	c.now, c.steady = now, steady
-	c.trusted, c.jumped = now()-steady(), steady()
-	c.last = c.trusted
+// clock stands in for the clock of a bucket, with which auditors compare theirs before they delete.
+// It counts on by the time since boot, which nobody sets, and a file carries it over restarts.
+//
+// A record expires early if the wall clock is ahead, or was behind at the record's arrival. So this
+// clock follows a jump forward only after an hour, and a large jump back only on the word of a time
+// service, or of an operator, who removes the file. Until then appends are refused.
+type clock struct {
+	machine
+	file  string
+	saved bool // the owner has written the file
+
+	mu sync.Mutex
+	reckoning
+}
+
+// reckoning is the state of a clock. An offset is a time less the time since boot.
+type reckoning struct {
+	trusted, last core.Ms // offsets: of the directory's clock, and of the wall clock when it was last read
+	jumped        core.Ms // when last was first seen, by steady
+	rebooted      bool    // trusted lacks the time for which the machine was off
+}
+
+// observe takes a reading, and returns how far the directory's clock is ahead of the wall clock.
+func (r *reckoning) observe(now, steady core.Ms, synchronised func(core.Ms) bool) core.Ms {
+	offset := now - steady
+	if isJump(offset - r.last) {
+		r.last, r.jumped = offset, steady
+	}
+	var follow bool
+	switch lead := offset - r.trusted; {
+	case lead < -mostSkew:
+		follow = synchronised(now)
+	case r.rebooted: // A lead may be the time for which the machine was off.
+		follow = lead < distrustFor || steady >= syncWithin || synchronised(now)
+	default:
+		follow = steady-r.jumped >= distrustFor
+	}
+	if follow {
+		r.trusted, r.last, r.rebooted = offset, offset, false
+	}
+	return r.trusted - offset
+}
+
+// savedClock is the form of the file: the boot, the time since then, and the reckoning.
+const savedClock = "%q %d %d %d %d %t"
+
+// start trusts the wall clock unless there is a file that can be read.
+func (c *clock) start(m machine, file string) {
+	c.machine, c.file = m, file
+	c.trust()
+	text, _ := os.ReadFile(file)
+	var r reckoning
+	var boot string
+	var then core.Ms
+	if _, err := fmt.Sscanf(string(text), savedClock, &boot, &then, &r.trusted, &r.last, &r.jumped, &r.rebooted); err != nil {
+		return
+	}
+	if steady := c.steady(); boot == "" || boot != c.boot || steady < then {
+		r = reckoning{trusted: r.trusted + then - steady, last: c.last, jumped: steady, rebooted: true}
+	}
+	c.reckoning = r
+}
+
+func (c *clock) trust() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	steady := c.steady()
+	offset := c.now() - steady
+	c.reckoning = reckoning{trusted: offset, last: offset, jumped: steady}
+}
+
+// save overwrites the file in place, which needs no room on most file systems. It does not sync: an
+// older time is still a lower bound.
+func (c *clock) save() error {
+	if _, err := os.Stat(c.file); c.saved && errors.Is(err, fs.ErrNotExist) {
+		c.saved = false
+		c.trust()
+	}
+	f, err := os.OpenFile(c.file, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	text := fmt.Sprintf(savedClock, c.boot, c.steady(), c.trusted, c.last, c.jumped, c.rebooted)
+	c.saved = true
+	c.mu.Unlock()
+	_, err = fmt.Fprintf(f, "%-159s\n", text)
+	return errors.Join(err, f.Close())
 }
 
 // Skew implements s3store.Backend.
@@ -36,15 +126,21 @@ func (s *Store) Skew() core.Ms {
 	c := &s.clock
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	steady := c.steady()
-	offset := c.now() - steady
-	if isJump(offset - c.last) {
-		c.last, c.jumped = offset, steady
+	return c.observe(c.now(), c.steady(), c.synchronised)
+}
+
+// clockProblem describes a wall clock that is not trusted, or returns "".
+func (s *Store) clockProblem() (problem string, behind bool) {
+	skew := s.Skew()
+	if max(skew, -skew) <= mostSkew {
+		return "", false
 	}
-	if steady-c.jumped >= distrustFor {
-		c.trusted, c.last = offset, offset
+	layout := "the server's clock has jumped forward by %v, so for up to an hour nothing is rewritten or deleted"
+	if skew > 0 {
+		layout = "the server's clock is %v behind its directory's, so appends and new streams are refused, since they would expire early"
 	}
-	return c.trusted - offset
+	by := (time.Duration(max(skew, -skew)) * time.Millisecond).Round(time.Second)
+	return fmt.Sprintf(layout+": correct the clock, or remove %s if it is right", by, s.clock.file), skew > 0
 }
 
 func isJump(by core.Ms) bool { return max(by, -by) >= leastJump }

@@ -2,6 +2,8 @@ package dirstore
 
 import (
 	"errors"
+	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -33,4 +35,56 @@ func TestErrorsSpeakOfADirectory(t *testing.T) {
 	check("a damaged object", true)
 	o.failed.Store(new(errors.New("a sync has failed")))
 	check("a failed disk", false)
+}
+
+func says(t *testing.T, text, want string) {
+	t.Helper()
+	if !strings.Contains(text, want) {
+		t.Errorf("want %q in: %s", want, text)
+	}
+}
+
+func logOf(o *Owner) *strings.Builder {
+	var log strings.Builder
+	o.config.Log = slog.New(slog.NewTextHandler(&log, nil))
+	return &log
+}
+
+func TestADirectoryInMemoryIsWarnedOf(t *testing.T) {
+	o := unsynced(t)
+	log := logOf(o)
+	disk, err := measure(inMemory(t))
+	must(t, err)
+	o.space.record(disk, o.needs)
+	o.warnOfDisk()
+	says(t, log.String(), "a reboot loses every record")
+}
+
+func TestABallastThatFreesNothingNamesSnapshots(t *testing.T) {
+	for _, freed := range []int64{0, 192 << 20} {
+		o := unsynced(t)
+		log := logOf(o)
+		must(t, os.Mkdir(o.ballast.dir, 0o700))
+		o.measure = func(string) (s3store.Disk, error) {
+			if _, err := os.Stat(o.ballast.dir); err != nil {
+				return s3store.Disk{Bytes: 2 << 30, FreeBytes: freed}, nil
+			}
+			return s3store.Disk{Bytes: 2 << 30}, nil
+		}
+		for _, step := range []func(){func() { must(t, o.sample()) }, o.warnOfDisk} { // The second is also that of later starts.
+			log.Reset()
+			step()
+			expect(t, "snapshots in "+log.String(), strings.Contains(log.String(), "snapshots"), freed == 0)
+		}
+	}
+}
+
+func TestARefusalSaysWhetherWaitingIsEnough(t *testing.T) {
+	o := unsynced(t)
+	o.space.slots = 456 << 20
+	refusal := func(freeMiB int64) string {
+		return fmt.Sprint(o.space.record(s3store.Disk{Bytes: 2 << 30, FreeBytes: freeMiB << 20}, o.needs).Admit())
+	}
+	says(t, refusal(900), "wait. Recent appends take 456 MiB")
+	says(t, refusal(500), "delete streams")
 }

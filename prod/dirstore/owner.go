@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -16,6 +18,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/wait"
+	"nova/prod/s3store"
 )
 
 // Config says which directory a server owns, and what else needs room on its disk.
@@ -33,11 +36,14 @@ type Config struct {
 type Owner struct {
 	*Store
 	config  Config
+	measure func(dir string) (s3store.Disk, error)
 	lock    *os.File
 	ballast ballast
 	needs   needs
 	stop    context.CancelFunc
 	running sync.WaitGroup
+
+	ofClockFile rate.Sometimes
 }
 
 const (
@@ -70,8 +76,8 @@ func Own(ctx context.Context, c Config) (*Owner, error) {
 }
 
 func newOwner(c Config) *Owner {
-	o := &Owner{Store: newStore(c.Dir, c.Now), config: c, ballast: ballast{dir: filepath.Join(c.Dir, ".ballast")}}
-	o.folders.durable, o.needs.staging = map[string]bool{}, c.StagingBytes
+	o := &Owner{Store: newStore(c.Dir, c.Now), config: c, measure: measure, ballast: ballast{allocate: allocate, dir: filepath.Join(c.Dir, ".ballast")}}
+	o.folders.durable, o.needs.staging, o.ofClockFile.Interval = map[string]bool{}, c.StagingBytes, time.Hour
 	return o
 }
 
@@ -79,6 +85,7 @@ func newOwner(c Config) *Owner {
 func (o *Owner) Close() {
 	o.stop()
 	o.running.Wait()
+	o.saveClock()
 	_ = o.lock.Close() // Nothing was written to it.
 }
 
@@ -98,10 +105,55 @@ func (o *Owner) prepare(ctx context.Context) (err error) {
 	if err := o.sample(); err != nil {
 		return err
 	}
+	o.warnOfDisk()
 	if err := errors.Join(os.MkdirAll(o.root, 0o700), os.MkdirAll(o.tmp, 0o700)); err != nil {
 		return err
 	}
-	return cmp.Or(o.checkLinks(), o.takeOver())
+	o.saveClock()
+	return cmp.Or(o.checkLinks(), o.checkVolume(), o.takeOver())
+}
+
+// warnOfDisk says at the start what may lose the records, or keep the server from starting.
+func (o *Owner) warnOfDisk() {
+	disk := o.Disk()
+	if disk.Volatile != "" {
+		o.config.Log.Warn("--data "+disk.Volatile+": for records that you need, give it a volume on a disk", "dir", o.dir)
+	}
+	if disk.Lacks(floorBytes, 0) {
+		o.config.Log.Error("the disk is full, and no ballast is left: remove other files, "+snapshotAdvice, "dir", o.dir, "disk", disk.String())
+	}
+}
+
+const snapshotAdvice = "delete the volume's snapshots, which keep the space of the ballast and of deleted records, or enlarge it"
+
+// saveClock only logs a failure: the server works without the file, as on a full disk it must.
+func (o *Owner) saveClock() {
+	if err := o.clock.save(); err != nil {
+		o.ofClockFile.Do(func() {
+			o.config.Log.Warn("the time cannot be recorded, so the next start may not notice a wrong clock", "err", err)
+		})
+	}
+}
+
+// checkVolume refuses folders of objects that are links to another volume, or mounts. No temporary
+// file could be linked into them.
+func (o *Owner) checkVolume() error {
+	tmp, err := os.Stat(o.tmp)
+	if err != nil {
+		return err
+	}
+	for _, pattern := range []string{".", "*", "*/*"} {
+		names, _ := fs.Glob(os.DirFS(o.root), pattern) // The patterns are valid.
+		for _, name := range names {
+			path := filepath.Join(o.root, name)
+			info, err := os.Stat(path)
+			// Linux compares the mounts before it looks for the file, which does not exist.
+			if err == nil && info.IsDir() && (statOf(info).Dev != statOf(tmp).Dev || errors.Is(syscall.Rename(o.tmp+"/absent", path+"/absent"), syscall.EXDEV)) {
+				return fmt.Errorf("%s is on a volume of its own: put the whole of --data on one", path)
+			}
+		}
+	}
+	return nil
 }
 
 // takeOver makes durable what a killed server has left unsynced.
@@ -133,7 +185,7 @@ func (s *Store) bytesUnder(ctx context.Context, prefix string) (sum int64, err e
 
 // sample measures the disk, and fits the ballast to it.
 func (o *Owner) sample() error {
-	disk, err := measure(o.dir)
+	disk, err := o.measure(o.dir)
 	if err != nil {
 		return err
 	}
@@ -144,6 +196,20 @@ func (o *Owner) sample() error {
 		o.config.Log.Warn("the ballast cannot be changed", "err", err)
 	} else if released {
 		o.config.Log.Error("the disk is full, and the ballast was released so that streams can still be deleted: does another program fill the disk?", "dir", o.dir)
+		return o.checkRelease(disk)
+	}
+	return nil
+}
+
+// checkRelease measures the disk again after the ballast was released.
+func (o *Owner) checkRelease(before s3store.Disk) error {
+	_ = o.calls.syncAll(o.lock) // btrfs frees blocks at a commit. On a full disk this may fail.
+	after, err := o.measure(o.dir)
+	if err != nil {
+		return err
+	}
+	if o.space.record(after, o.needs); after.FreeBytes < before.FreeBytes+ballastStep/2 {
+		o.config.Log.Error("releasing the ballast has made no room: unless another program has taken it, "+snapshotAdvice, "dir", o.dir, "disk", after.String())
 	}
 	return nil
 }
@@ -151,7 +217,7 @@ func (o *Owner) sample() error {
 // watch follows the disk and the clock, until ctx ends or the disk fails.
 func (o *Owner) watch(ctx context.Context) {
 	log := o.config.Log
-	backups := rate.Sometimes{Interval: time.Minute}
+	backups, saves := rate.Sometimes{Interval: time.Minute}, rate.Sometimes{Interval: time.Second}
 	ofDisk, ofClock := rate.Sometimes{Interval: 10 * time.Minute}, rate.Sometimes{Interval: 10 * time.Minute}
 	for wait.Sleep(ctx, sampleEvery) == nil {
 		if failed := o.failed.Load(); failed != nil {
@@ -159,13 +225,12 @@ func (o *Owner) watch(ctx context.Context) {
 			return
 		}
 		backups.Do(func() { o.needs.backups, _ = o.bytesUnder(ctx, keys.PartsPrefix) }) // The backups report their own errors.
-		if err := cmp.Or(o.sample(), o.Disk().Admit()); err != nil {
-			ofDisk.Do(func() { log.Warn("the disk needs attention", "dir", o.dir, "err", err) })
+		saves.Do(o.saveClock)
+		if problem, behind := o.clockProblem(); problem != "" && !behind { // Admit reports one that is behind.
+			ofClock.Do(func() { log.Warn(problem) })
 		}
-		if skew := o.Skew(); isJump(skew) {
-			ofClock.Do(func() {
-				log.Warn("the clock has jumped: after a large jump nothing is deleted for an hour. Correct the clock, or restart the server if it is right", "by", time.Duration(-skew)*time.Millisecond)
-			})
+		if err := cmp.Or(o.sample(), o.Disk().Admit()); err != nil {
+			ofDisk.Do(func() { log.Warn("the directory needs attention", "dir", o.dir, "err", err) })
 		}
 	}
 }

@@ -40,8 +40,10 @@ type space struct {
 // Disk implements s3store.Backend.
 func (s *Store) Disk() s3store.Disk {
 	s.space.mu.Lock()
-	defer s.space.mu.Unlock()
-	return s.space.disk
+	disk := s.space.disk
+	s.space.mu.Unlock()
+	disk.ClockProblem, disk.ClockBehind = s.clockProblem() // Not sampled: the next append must meet a jump.
+	return disk
 }
 
 // isUnder reports whether a key has a prefix after its cluster's id.
@@ -87,6 +89,7 @@ func (p *space) record(disk s3store.Disk, n needs) s3store.Disk {
 	defer p.mu.Unlock()
 	disk.ReserveBytes = reserveBytes + 2*n.metastore + n.backups*3/2 + n.staging + p.slots // Two backups exist, or three.
 	disk.ReserveInodes = min(max(disk.Inodes/8, leastReserveInodes), mostReserveInodes)
+	disk.SlotBytes = p.slots
 	p.disk, p.floor, p.written = disk, n.floor(), 0
 	return disk
 }
@@ -102,6 +105,6 @@ func measure(dir string) (s3store.Disk, error) {
 	}
 	return s3store.Disk{
 		Bytes: int64(stat.Blocks) * blockSize(&stat), FreeBytes: int64(stat.Bavail) * blockSize(&stat),
-		Inodes: int64(stat.Files), FreeInodes: int64(stat.Ffree),
+		Inodes: int64(stat.Files), FreeInodes: int64(stat.Ffree), Volatile: volatility(&stat),
 	}, nil
 }

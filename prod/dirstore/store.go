@@ -67,7 +67,7 @@ func newStore(dir string, now func() core.Ms) *Store {
 	if now == nil {
 		now = func() core.Ms { return core.Ms(time.Now().UnixMilli()) }
 	}
-	s.clock.start(now, sinceBoot)
+	s.clock.start(machine{now, sinceBoot, bootID(), isSynchronised}, filepath.Join(dir, ".clock"))
 	if info, err := os.Stat(s.root); err == nil && int(statOf(info).Uid) != os.Geteuid() {
 		s.readOnly = fmt.Errorf("%s belongs to user %d, who could not use the files of user %d: run nova as that user, or change the owner of the whole directory",
 			s.root, statOf(info).Uid, os.Geteuid())

@@ -150,22 +150,6 @@ func TestAnotherUserOnlyReads(t *testing.T) {
 	expect(t, "a read", stat(t, s, "k"), core.OK)
 }
 
-func TestTheClockFollowsAJumpAfterAnHour(t *testing.T) {
-	const hour, year core.Ms = 3_600_000, 365 * 24 * 3_600_000
-	var steady, set core.Ms
-	var s Store
-	s.clock.start(func() core.Ms { return steady + set }, func() core.Ms { return steady })
-	for i, c := range []struct{ passes, set, skew core.Ms }{
-		{5 * hour, 0, 0},
-		{1, year, -year}, {1, 0, 0}, // It is corrected.
-		{1, year, -year}, {hour - 1, year, -year}, {1, year, 0},
-		{1, 0, year}, {hour / 2, -year, 2 * year}, {hour - 1, -year, 2 * year}, // Each jump begins the hour again.
-	} {
-		steady, set = steady+c.passes, c.set
-		expect(t, fmt.Sprint("the skew at step ", i), s.Skew(), c.skew)
-	}
-}
-
 func TestWorkGivesWayAsTheDiskFills(t *testing.T) {
 	o := unsynced(t)
 	for i, c := range []struct {
@@ -194,4 +178,39 @@ func TestWorkGivesWayAsTheDiskFills(t *testing.T) {
 	_, err := o.Delete(t.Context(), []string{"id/chain/1"})
 	must(t, err)
 	expect(t, "the reserve without it", o.space.record(s3store.Disk{}, o.needs).ReserveBytes, reserveBytes)
+}
+
+func TestTheBallastHasBlocksWhereAllocationsAreSparse(t *testing.T) {
+	b := ballast{dir: t.TempDir(), allocate: (*os.File).Truncate}
+	for _, b.bytes = range []int64{1 << 20, 3 << 20} {
+		must(t, b.fill())
+		text, err := os.ReadFile(b.dir + "/bytes")
+		must(t, err)
+		expect(t, "the size", int64(len(text)), b.bytes)
+		expect(t, "a hole", strings.Contains(string(text), string(make([]byte, 64))), false)
+	}
+}
+
+// inMemory returns a new folder on a tmpfs.
+func inMemory(t *testing.T) string {
+	dir, err := os.MkdirTemp("/dev/shm", "nova")
+	if err != nil {
+		t.Skip("needs /dev/shm")
+	}
+	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	return dir
+}
+
+func TestObjectsOnAnotherVolumeAreRefused(t *testing.T) {
+	for _, name := range []string{"", "/id", "/id/data"} {
+		o := unsynced(t)
+		must(t, os.MkdirAll(o.root+"/id/data", 0o700))
+		must(t, o.checkVolume())
+		must(t, os.RemoveAll(o.root+name))
+		must(t, os.Symlink(inMemory(t), o.root+name))
+		if strings.HasPrefix(o.dir, "/dev/shm") {
+			t.Skip("needs two volumes")
+		}
+		expect(t, "the refusal", fmt.Sprint(o.checkVolume()), o.root+name+" is on a volume of its own: put the whole of --data on one")
+	}
 }

@@ -5,9 +5,21 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"nova/core"
 )
 
 const bootClock = unix.CLOCK_MONOTONIC
+
+// bootID is "" if it is not known.
+func bootID() string {
+	id, _ := unix.Sysctl("kern.bootsessionuuid")
+	return id
+}
+
+func isSynchronised(core.Ms) bool { return false }
+
+func volatility(*unix.Statfs_t) string { return "" }
 
 // syncFileSystem ends with the sync of a file, which empties the drive's cache.
 func syncFileSystem(f *os.File) error { return errors.Join(unix.Sync(), f.Sync()) }

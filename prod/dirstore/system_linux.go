@@ -2,17 +2,45 @@ package dirstore
 
 import (
 	"os"
+	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"nova/core"
 )
 
 const bootClock = unix.CLOCK_BOOTTIME
+
+// bootID is "" if it is not known.
+func bootID() string {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	return strings.TrimSpace(string(id))
+}
+
+// isSynchronised asks the kernel, which forgets the word of a time service when the clock is set.
+func isSynchronised(now core.Ms) bool {
+	var t unix.Timex
+	state, err := unix.Adjtimex(&t)
+	seconds, _ := t.Time.Unix()
+	return err == nil && state != unix.TIME_ERROR && max(now/1000-core.Ms(seconds), core.Ms(seconds)-now/1000) <= 1
+}
 
 func syncFileSystem(f *os.File) error { return os.NewSyscallError("syncfs", unix.Syncfs(int(f.Fd()))) }
 
 func allocate(f *os.File, size int64) error { return unix.Fallocate(int(f.Fd()), 0, 0, size) }
 
 func blockSize(disk *unix.Statfs_t) int64 { return disk.Frsize }
+
+// volatility says why a file system may lose synced files, or returns "".
+func volatility(disk *unix.Statfs_t) string {
+	switch uint32(disk.Type) {
+	case unix.TMPFS_MAGIC, unix.RAMFS_MAGIC:
+		return "is in memory, so a reboot loses every record"
+	case unix.OVERLAYFS_SUPER_MAGIC:
+		return "is on an overlay, which goes with its container, and ignores syncs if it is mounted volatile"
+	}
+	return ""
+}
 
 func isNetworked(disk *unix.Statfs_t) bool {
 	switch uint32(disk.Type) {

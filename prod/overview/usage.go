@@ -171,6 +171,9 @@ func (u *Usage) problems(c *Config) (all []string) {
 	if err := u.Disk.Admit(); err != nil {
 		all = append(all, err.Error())
 	}
+	if u.Disk.ClockProblem != "" && !u.Disk.ClockBehind {
+		all = append(all, u.Disk.ClockProblem)
+	}
 	if u.Uncompacted > warnUncompacted {
 		all = append(all, fmt.Sprintf("%s has not been compacted for %s: %s", c.metastoreName(), Span(u.Uncompacted), remedy.StartCompaction.For(c.Setup)))
 	}
@@ -264,7 +267,7 @@ func (u *Usage) lines(metastore string) []usageLine {
 		lines = append(lines, usageLine{"waits a minute", strings.Join(waited, "; ")})
 	}
 	if u.Disk.Bytes > 0 {
-		return append(lines, usageLine{"disk", u.Disk.String()})
+		return append(lines, usageLine{"disk", strings.TrimSuffix(u.Disk.String()+"; it "+u.Disk.Volatile, "; it ")})
 	}
 	return append(lines, usageLine{"S3 requests", s3}, usageLine{"S3 cost", cost})
 }

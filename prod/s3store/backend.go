@@ -31,7 +31,7 @@ type Backend interface {
 	Written(key string) (core.Ms, error)
 	// Skew is how far the store's clock is ahead of the process's.
 	Skew() core.Ms
-	// Disk is zero unless this process watches the disk.
+	// Disk has no sizes unless this process watches the disk.
 	Disk() Disk
 	// Abandoned counts the temporary files of killed writers.
 	Abandoned() (int, error)

@@ -1,6 +1,9 @@
 package s3store
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // Disk is the room of a Backend. The zero value is a store without a limit.
 type Disk struct {
@@ -10,6 +13,11 @@ type Disk struct {
 	Inodes        int64 `json:"inodes"`        // 0: the file system has no limit
 	FreeInodes    int64 `json:"free_inodes"`
 	ReserveInodes int64 `json:"reserve_inodes"`
+	SlotBytes     int64 `json:"slot_bytes,omitempty"` // they count towards the reserve until they are deleted
+
+	Volatile     string `json:"volatile,omitempty"`      // why the disk may lose synced files
+	ClockProblem string `json:"clock_problem,omitempty"` // why the server's clock is not trusted
+	ClockBehind  bool   `json:"clock_behind,omitempty"`  // appends are refused for that reason
 }
 
 // Disk returns the room of the endpoint's Backend, if it has one.
@@ -35,10 +43,16 @@ func (d Disk) Lacks(bytes, inodes int64) bool {
 
 // Admit returns why appends and new streams are refused, or nil.
 func (d Disk) Admit() error {
-	if !d.Lacks(d.ReserveBytes, d.ReserveInodes) {
+	const full = "the server's disk is too full for appends and new streams, with %s: "
+	switch {
+	case d.ClockBehind:
+		return errors.New(d.ClockProblem)
+	case !d.Lacks(d.ReserveBytes, d.ReserveInodes):
 		return nil
+	case !d.Lacks(d.ReserveBytes-d.SlotBytes, d.ReserveInodes): // Even if all of them are yet to be rewritten.
+		return fmt.Errorf(full+"wait. Recent appends take %d MiB until their slots are deleted, by default about half an hour later, and that makes enough room", d, d.SlotBytes>>20)
 	}
-	return fmt.Errorf("the server's disk is too full for appends and new streams, with %s: enlarge it, or delete streams or shorten their retention, which makes room within an hour", d)
+	return fmt.Errorf(full+"the slots of recent appends (%d MiB) are deleted by default about half an hour later. If that is not enough, enlarge the disk, or delete streams or shorten their retention", d, d.SlotBytes>>20)
 }
 
 // IsTight reports whether small slots should be written less often, since each takes a block and an

@@ -141,7 +141,7 @@ func (r *rig) appendUntilFull(server *fleet.Process, recordBytes int) (streams [
 			lastTaken = time.Now()
 			continue
 		}
-		if !s2.HasCode(err, s2.CodeRateLimited) || !strings.Contains(err.Error(), "delete streams") {
+		if !s2.HasCode(err, s2.CodeRateLimited) || !strings.Contains(err.Error(), "delete streams") && !strings.Contains(err.Error(), ": wait. ") {
 			r.t.Fatal(err)
 		}
 		time.Sleep(time.Second)
