@@ -1,13 +1,16 @@
 package core
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // Dials are the numbers that shape the duties: flags of the daemon, and constants of
 // the specification. A process sets them once, at its start; the simulator and the demo
 // use shorter times. Times are in milliseconds, sizes in bytes.
 type Dials struct {
 	// Readers.
-	ReadGrace  Ms // --auditor-read-grace: an object stands at least this long after its last ref has gone
+	ReadGrace  Ms // --auditor-read-grace: an object stands at least this long after its last ref has gone; also the undo window
 	PlanTTL    Ms // a reader may use a read plan for this long; at most half of ReadGrace
 	FooterLife Ms // a reader may use a cached footer for this long; less than half of ReadGrace
 
@@ -90,6 +93,7 @@ type Dials struct {
 	BacklogSlots  int   `json:",omitzero"` // with AbsorbRate: slots that wait for the absorb, and slots of a long batch, at most
 	BacklogBytes  int64 `json:",omitzero"` // with AbsorbRate: the same for their small chunks, see plan.SlotWeight
 	ManySlots     int   `json:",omitzero"` // a rewrite that reads small chunks of this many slots first tries without their footers
+	KeepDropped   Ms    `json:",omitzero"` // intact slots above a cut stay this long after the chain was swept; hosts set it
 }
 
 // MaxEntriesPerRow is the highest Dials.EntriesPerRow: the transaction that deletes a row
@@ -129,14 +133,14 @@ func SpecDials() Dials {
 const DefaultBackupEvery = 5 * minute
 
 // InProduction returns the dials with the periodic work that every host of production runs: backups,
-// the sweep for stragglers, and the poll for damage.
+// the sweep for stragglers, and the poll for damage. Slots that a cut drops are kept for a day.
 func (d *Dials) InProduction() Dials {
 	p := *d
 	if !p.KeepsBackups() {
 		p.BackupEvery = DefaultBackupEvery
 	}
-	p.LateSweep, p.LateRows = 36*d.ReadGrace, 8192 // Six hours by default.
-	p.DamageEvery = d.PollEvery
+	p.LateSweep, p.LateRows = min(36*d.ReadGrace, 6*hour), 8192
+	p.DamageEvery, p.KeepDropped = d.PollEvery, cmp.Or(d.KeepDropped, 24*hour)
 	return p
 }
 

@@ -1,7 +1,7 @@
 package core
 
 // FloorQueue is the queue from which a machine takes the floor, in decimal: the highest revision
-// that both backups of the metastore cover. A host that sets Dials.BackupEvery answers at once.
+// that all kept backups of the metastore cover. A host that sets Dials.BackupEvery answers at once.
 // Anything but a number counts as 0.
 const FloorQueue = "floor"
 

@@ -69,7 +69,7 @@ func likeProduction(choose chooser) bool { return choose("like production", 2) =
 func enableExtensions(choose chooser, d *core.Dials) {
 	d.DamageEvery = d.PollEvery
 	d.LateSweep, d.LateRows = 2*d.ReadGrace, [...]int{1, 2, 8192, 8192}[choose("LateRows", 4)]
-	d.TrimBucket = cmp.Or(d.TrimBucket, 300)
+	d.TrimBucket, d.KeepDropped = cmp.Or(d.TrimBucket, 300), 2*d.RequestLife
 	d.StreamIdle = [...]core.Ms{100, 3000}[choose("StreamIdle", 2)]
 
 	all := likeProduction(choose)

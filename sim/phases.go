@@ -110,7 +110,7 @@ func (s *Sim) drainTime() core.Ms {
 	}
 	d := &s.Dials
 	losses := core.Ms(*s.Count.requests(AskLose)+*s.Count.requests(AskDamage)) * 2 * d.ReadGrace // Each holds up the later batches of its chain.
-	losses += 16 * d.BackupEvery                                                                 // Each delete waits for two backups, and a hardship delays those.
+	losses += 24 * d.BackupEvery                                                                 // Each delete waits for three backups, and a hardship delays those.
 	if d.ScanPage == 1 {                                                                         // A backup, and the write-off of a lost slot, read every row by a request of its own.
 		losses = 8*losses + 100_000
 	}

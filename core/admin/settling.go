@@ -43,6 +43,8 @@ func (s *chainSettling) run(t core.Turn, e *core.Env, d *Decommission, o *Order,
 	case core.Done:
 		if s.settle.State == format.ChainSettled {
 			d.Report.Settled++
+		} else if s.settle.Kept != 0 {
+			d.Report.block(Blocker{Reason: Unsettled, Key: c.head.Key, Until: s.settle.Kept, Detail: "slots that its cut has dropped are kept: see nova lost ls --dropped"})
 		}
 	case core.Broken:
 		d.Report.block(Blocker{Reason: Damaged, Key: c.head.Key, Detail: s.settle.Why})

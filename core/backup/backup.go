@@ -222,7 +222,7 @@ func (b *Backup) confirm(t core.Turn, e *core.Env) core.Verdict {
 	case b.finding != Sound:
 		b.Why = b.finding.String()
 		return core.Broken
-	case b.confirmed > t.Now+e.Dials.Skew:
+	case max(b.confirmed, b.Name.Began) > t.Now+e.Dials.Skew: // A backup that is dated ahead would end the window.
 		b.Why = "the clock went back"
 		return core.Again
 	}

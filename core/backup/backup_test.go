@@ -161,3 +161,16 @@ func TestAWriteExpiresWithTheConfirmation(t *testing.T) {
 		t.Errorf("admitted: %v, until %d, want %d", admitted, op.Until, d.NotAfter(confirmed))
 	}
 }
+
+func TestBackupsAreKeptForTheWindow(t *testing.T) {
+	var l List
+	for _, minute := range []int64{30, 25, 21, 20, 15, 10} {
+		l.Backups = append(l.Backups, keys.Backup{Generation: 2, Rev: minute, Began: core.Ms(minute * 60_000)})
+	}
+	l.Backups = append(l.Backups, keys.Backup{Generation: 1, Rev: 99})
+	for minutes, want := range map[core.Ms]int64{0: 25, 1: 25, 9: 21, 10: 20, 11: 15, 60: 10} {
+		if floor := l.FloorWithin(2, minutes*60_000); floor != want {
+			t.Errorf("with a window of %d minutes the floor is %d, want %d", minutes, floor, want)
+		}
+	}
+}

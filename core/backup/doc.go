@@ -19,7 +19,7 @@
 //   - It reads keys.StampKey in that way before it tells a client that something does not exist.
 //   - It renews a ReadLease with each confirmation, and holds the reply to an operation that NeedsLease
 //     until the lease covers it.
-//   - It answers core.FloorQueue with the Floor of a recent List.
+//   - It answers core.FloorQueue with FloorWithin the read grace, of a recent List.
 //
 // Auditors also run a Keeper. The machines of this package do not pass the Gate.
 //
@@ -29,11 +29,11 @@
 //
 //   - backup/ and part/ are written by one auditor every --backup-every, by any auditor after eight
 //     intervals without one, by the last server as it stops, and by nova init, nova upgrade and nova
-//     backup now. That command keeps the previous backup's order of buckets. They grow with the rows. Two
-//     backups are kept, beside the one being written.
+//     backup now. That command keeps the previous backup's order of buckets. They grow with the rows. They
+//     are kept for the undo window: see List.Kept. By default that is three, beside the one being written.
 //   - log/ is written before a create, delete, change of settings or token, start or cut of a chain,
 //     first append on a star, or rewrite is acted on. Concurrent changes share an object, which stays
-//     until the older backup has them. Above 1,000 unlogged changes, new ones are not attempted.
+//     until the oldest backup has them. Above 1,000 unlogged changes, new ones are not attempted.
 //   - gen/term-… is written to every bucket by each process before its first logged change. The next
 //     term replaces it.
 //   - gen/who-… is written by a restore, or a copied nova serve, that asks who runs, and alive/ by each

@@ -83,7 +83,7 @@ func (f *Flush) write(t core.Turn, e *core.Env, confirmed core.Ms) bool {
 	return f.creates.Run(t, len(stores), len(stores), func(i int, c *core.Call, t core.Turn) bool {
 		reply, answered := c.AwaitFunc(t, func() core.Op {
 			key := keys.LogInTerm(e.Generation, f.stamp.Rev, f.term, len(f.rows))
-			return create(stores[i], key, format.Seal(key, format.EncodeRows(f.rows)), expiry(&e.Dials, confirmed, t.Now))
+			return create(stores[i], key, format.Seal(key, format.EncodeRows(dated(f.rows, t.Now))), expiry(&e.Dials, confirmed, t.Now))
 		})
 		// A restore may have missed an object that landed after the confirmation ran out.
 		if answered && stored(reply) && t.Now <= expiry(&e.Dials, confirmed, t.Now)+e.Dials.Service {

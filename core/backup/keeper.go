@@ -104,8 +104,8 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 			k.step = keeperPrune
 		case keeperPrune:
 			var oldest keys.Backup
-			if own := k.list.Newest(e.Generation); len(own) == Retained {
-				oldest = own[Retained-1]
+			if kept := k.list.Kept(e.Generation, e.Dials.ReadGrace); len(kept) >= Retained {
+				oldest = kept[len(kept)-1]
 			}
 			if pruned := k.pruneAll(t, e, stores, oldest); !pruned || k.once {
 				return pruned

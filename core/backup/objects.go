@@ -137,23 +137,36 @@ func (l *List) Run(t core.Turn, stores []core.Store) bool {
 	})
 }
 
-// Retained is how many backups each restore everything. So one of them may be damaged.
+// Retained is how many backups are kept at least. Each restores everything, so one of them may be damaged.
 const Retained = 2
 
 // Restorable returns the backups that a restore may begin from, of any generation, newest first.
 func (l *List) Restorable() []keys.Backup { return l.Backups[:min(len(l.Backups), Retained)] }
 
-// Newest returns the retained backups of a generation, newest first.
-func (l *List) Newest(generation uint32) []keys.Backup {
+// Newest returns the newest Retained backups of a generation, newest first.
+func (l *List) Newest(generation uint32) []keys.Backup { return l.Kept(generation, 0) }
+
+// Kept returns the backups of a generation that stay, newest first: at least Retained, and back to one
+// that began a whole window before the newest. The window of a cluster is its read grace.
+//
+// Invariant: each of them restores, up to any later time. No clock is read, so a wrong one prunes nothing.
+func (l *List) Kept(generation uint32, window core.Ms) []keys.Backup {
 	own := slices.DeleteFunc(slices.Clone(l.Backups), func(b keys.Backup) bool { return b.Generation != generation })
-	return own[:min(len(own), Retained)]
+	n := min(len(own), Retained)
+	for n < len(own) && window > 0 && own[n-1].Began > own[0].Began-window {
+		n++
+	}
+	return own[:n]
 }
 
-// Floor returns the highest revision that all retained backups of a generation cover. A store
-// that did not answer can only make it lower.
-func (l *List) Floor(generation uint32) int64 {
-	if own := l.Newest(generation); len(own) == Retained {
-		return own[Retained-1].Rev
+// Floor is FloorWithin without a window: no release deletes above it.
+func (l *List) Floor(generation uint32) int64 { return l.FloorWithin(generation, 0) }
+
+// FloorWithin returns the highest revision that all kept backups of a generation cover. A store that
+// did not answer cannot raise it above the Floor.
+func (l *List) FloorWithin(generation uint32, window core.Ms) int64 {
+	if kept := l.Kept(generation, window); len(kept) >= Retained {
+		return kept[len(kept)-1].Rev
 	}
 	return 0
 }

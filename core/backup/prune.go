@@ -8,8 +8,8 @@ import (
 	"nova/core/keys"
 )
 
-// prune deletes from one store what no restore will read: backups older than the retained ones,
-// parts that can never get a manifest, and log objects that the retained backups cover. What it
+// prune deletes from one store what no restore will read: backups older than the kept ones,
+// parts that can never get a manifest, and log objects that the kept backups cover. What it
 // fails to delete waits for the next prune.
 type prune struct {
 	step     pruneStep
@@ -63,7 +63,7 @@ const (
 // prunedPrefixes has manifests first: a backup that has one is whole.
 var prunedPrefixes = [...]string{keys.ManifestsPrefix, keys.PartsPrefix, keys.LogsPrefix}
 
-// run reports whether the prune has ended. Oldest is the older retained backup, or zero.
+// run reports whether the prune has ended. Oldest is the oldest kept backup, or zero.
 func (p *prune) run(t core.Turn, e *core.Env, store core.Store, oldest keys.Backup) bool {
 	for {
 		switch core.AtStep(&t, p.step) {
@@ -93,7 +93,7 @@ func (p *prune) run(t core.Turn, e *core.Env, store core.Store, oldest keys.Back
 				return v == core.Again
 			}
 			p.cursor.deleted = max(p.cursor.deleted, p.replaced)
-			p.step, p.finished = pruneListPage, !p.nextPage()
+			p.step, p.finished = pruneListPage, !p.nextPage(oldest)
 			if p.finished {
 				return true
 			}
@@ -101,11 +101,11 @@ func (p *prune) run(t core.Turn, e *core.Env, store core.Store, oldest keys.Back
 	}
 }
 
-// nextPage reports whether there is another page to list.
-func (p *prune) nextPage() bool {
+// nextPage reports whether there is another page to list. The log of the window is not listed.
+func (p *prune) nextPage(oldest keys.Backup) bool {
 	if p.more && len(p.page) > 0 {
 		p.after = p.page[len(p.page)-1].Key
-		return true
+		return prunedPrefixes[p.prefix] != keys.LogsPrefix || p.after < keys.LogEnd(oldest.Generation, oldest.Rev)
 	}
 	p.prefix, p.after = p.prefix+1, ""
 	if p.prefix == len(prunedPrefixes) {

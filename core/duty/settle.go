@@ -19,7 +19,8 @@ import (
 //  1. If the chain has no const, or is Settled, resolve M.
 //  2. If the epoch is not below mint/{star}/{class}, and star/{star} exists, move M to
 //     now+LiveHeadProbe.
-//  3. Otherwise settle the chain. If it is only Swept, move M to SweptAt+L. If Settled, resolve M.
+//  3. Otherwise settle the chain. If it is only Swept, move M to SweptAt+L, or to now+LiveHeadProbe
+//     while slots that the cut has dropped are kept. If Settled, resolve M.
 type Settle struct {
 	task
 	step       settleStep
@@ -104,7 +105,7 @@ func (d *Settle) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				return v
 			}
 			d.step = settleResolve
-			if d.settlement.State == format.ChainSwept { // The garbage goes once more, when nothing can land any more.
+			if d.settlement.State == format.ChainSwept { // The garbage goes when nothing can land any more.
 				d.comeBack, d.step = d.settlement.Purge, settleComeBack
 			}
 			d.settlement = protocol.Settlement{}

@@ -257,3 +257,32 @@ func TestSettleWaitsForAStore(t *testing.T) {
 	l.drainSettle()
 	settledWell(l, "once they are back")
 }
+
+// The stores lose the third-last slot of a dead star. Nothing proves that it was committed, so the
+// chain is cut there.
+func TestDroppedSlotsStayForADay(t *testing.T) {
+	l := settleWorld(t)
+	l.Dials.KeepDropped = l.Dials.InProduction().KeepDropped
+	l.putUnabsorbedSlot("s", 1, 4, 0, append1{1, 1})
+	l.putUnabsorbedSlot("s", 1, 5, 2, append1{1, 1})
+	l.putUnabsorbedSlot("s", 1, 6, 2, append1{2, 1})
+	behind := func() int { return len(l.Objects(keys.Slot("s", 1, 5))) + len(l.Objects(keys.Slot("s", 1, 6))) }
+	settlePass(l).RunUntilWait()
+	swept := l.head()
+	if swept.State != format.ChainSwept || swept.Cut != 4 {
+		t.Fatalf("after one pass: %+v", swept)
+	}
+	const day = 24 * 3_600_000
+	for _, age := range []core.Ms{l.Dials.RequestLife, day / 2, day - 1} {
+		l.Now = swept.SweptAt + age
+		settlePass(l).RunUntilWait()
+		if markers := l.Keys("due/settle/"); behind() != 4 || len(markers) != 1 {
+			t.Fatalf("after %d ms, %d of 4 replicas stand, watched by %v", age, behind(), markers)
+		}
+	}
+	l.Now++
+	settlePass(l).RunUntilWait()
+	if h := l.head(); behind() != 0 || h.State != format.ChainSettled || len(l.Keys("due/settle/")) != 0 {
+		t.Errorf("after a day, %d replicas stand, and the head is %+v", behind(), h)
+	}
+}

@@ -23,7 +23,7 @@ type chain struct {
 	claimed  core.Ms // when the request was sent that last showed the process's claim
 	fenced   ranges  // slots that have a fence in some store
 	retired  map[core.Store]bool
-	noFence  map[core.Obj]bool // objects above the cut that were read, and are something else
+	noFence  map[core.Obj]bool // objects above the cut of a swept chain that were read, and are something else
 	accepted ranges            // slots whose loss a person has accepted
 	batch    core.Version      // the marker that was decoded last: each span row of a batch asks for it
 	listed   ranges            // its slots
@@ -151,7 +151,7 @@ func (c *chain) learnFence(op *core.Op, r *core.Reply) {
 	switch {
 	case isFence:
 		c.fenced.add(slot, slot+1)
-	case op.Kind == core.KReadTail && c.head.State >= format.ChainCut && slot >= c.head.Cut:
+	case op.Kind == core.KReadTail && c.head.State >= format.ChainSwept && slot >= c.head.Cut:
 		set(&c.noFence, op.Obj(), true)
 	}
 }

@@ -94,7 +94,7 @@ func (e *evidence) mayDeleteSlot(at core.Obj) *Objection {
 	if err != nil {
 		return object(SlotDead, "%s is deleted, and is neither a settled object nor a slot", at.Key)
 	}
-	if e.isTrimmed(star, epoch, slot) || e.chain.is(star, epoch) && e.isGarbage(at, slot) {
+	if e.isTrimmed(star, epoch, slot) || e.chain.is(star, epoch) && e.isGarbage(slot) {
 		return nil
 	}
 	r, _ := e.row(keys.Decommission(star))
@@ -114,14 +114,12 @@ func (e *evidence) isTrimmed(star string, epoch, slot uint64) bool {
 	return ok && e.isBackedUp(r.since) && (slot < cursors.Trimmed || isRipe(cursors.Range()) || isRipe(cursors.Ahead))
 }
 
-// isGarbage reports whether an object above the cut may go. Fences stay until no write of a star can land.
-func (e *evidence) isGarbage(at core.Obj, slot uint64) bool {
-	switch head := &e.chain.head; {
-	case head.State < format.ChainCut || slot < head.Cut:
-		return false
-	case head.State == format.ChainSwept && e.now >= head.SweptAt+e.env.Dials.RequestLife:
-		return true
-	default:
-		return head.State == format.ChainSettled || e.chain.noFence[at]
+// isGarbage reports whether an object above the cut may go. All stay until no write of a star can land,
+// and for Dials.KeepDropped if one was seen that is no fence.
+func (e *evidence) isGarbage(slot uint64) bool {
+	head, wait := &e.chain.head, e.env.Dials.RequestLife
+	if len(e.chain.noFence) > 0 {
+		wait = max(wait, e.env.Dials.KeepDropped)
 	}
+	return slot >= head.Cut && (head.State == format.ChainSettled || head.State == format.ChainSwept && e.now >= head.SweptAt+wait)
 }

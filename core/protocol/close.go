@@ -14,6 +14,9 @@ type CloseChain struct {
 	fences fenceWindow
 
 	End uint64 // the caller sets it to a slot below which all were committed
+	// Passive is for a caller whose fences are not written. It judges only the slot at End, and so does
+	// not chase a living star.
+	Passive bool
 }
 
 type closeStep uint8
@@ -40,6 +43,9 @@ func (m *CloseChain) Step(t core.Turn, e *core.Env, c *Chain) core.Verdict {
 				m.End++
 			default:
 				return core.Again
+			}
+			if m.Passive {
+				return core.Done
 			}
 			if m.step = closeReadAhead; judge.Fate == FateTorn || judge.proven { // A hole is no sign of a living star.
 				m.step = closeJudgeSlot

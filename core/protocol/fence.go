@@ -220,7 +220,7 @@ func (c *Chain) fence(e *core.Env, at core.Obj, slot uint64, confirmed core.Ms) 
 
 // fenceWindow fences every slot of [from, to) in every store that answers, so that nothing
 // that is in flight on the chain lands as a slot (G5). What a store does not take now,
-// the second sweep of the garbage deletes.
+// the purge deletes.
 type fenceWindow struct{ creates core.Group[core.Call] }
 
 // step sends all fences at once, under a claim that its caller found fresh.
@@ -238,47 +238,21 @@ func (f *fenceWindow) step(t core.Turn, e *core.Env, c *Chain, from, to uint64, 
 	})
 }
 
-// sweepWindow deletes garbage of the slots [from, to) in every store.
+// sweepWindow deletes the slots [from, to) in every store.
 type sweepWindow struct {
-	deletes core.Group[sweepReplica]
+	deletes core.Group[core.Call]
 	unsure  uint32 // replicas that may still stand
 }
 
-// sweepReplica deletes one replica, if it is garbage.
-type sweepReplica struct {
-	garbage bool // nothing has to be read before the delete
-	call    core.Call
-}
-
-// step deletes what stands in the slots [from, to), and reports whether every replica was
-// tried. Fences stay, unless they are swept too. Nothing is deleted before a time.
-func (w *sweepWindow) step(t core.Turn, e *core.Env, c *Chain, from, to uint64, fencesToo bool, notBefore core.Ms) bool {
-	return w.deletes.Run(t, c.replicas(from, to), e.Dials.FootersAbreast, func(i int, m *sweepReplica, t core.Turn) bool {
-		obj, slot := c.replica(from, i)
-		if !m.garbage && slot < from+uint64(c.Const.Pipeline) { // Only fences lie further.
-			r, answered := m.call.Await(t, core.ReadTail(obj, format.TailRead))
-			if !answered {
-				return false
-			}
-			switch judgeReplica(r) {
-			case replicaUnknown:
-				w.unsure++
-				return true
-			case replicaAbsent, replicaFence, replicaRetired:
-				if !fencesToo {
-					return true
-				}
-			case replicaSlot:
-				reportDropped(t, obj, r)
-			case replicaTorn:
-			}
-		}
-		m.garbage = true
-		if !m.call.Sent() && t.Now < notBefore { // The clock went back: it is not time after all.
+// step reports whether every replica was tried. Nothing is deleted before a time.
+func (w *sweepWindow) step(t core.Turn, e *core.Env, c *Chain, from, to uint64, notBefore core.Ms) bool {
+	return w.deletes.Run(t, c.replicas(from, to), e.Dials.FootersAbreast, func(i int, call *core.Call, t core.Turn) bool {
+		if !call.Sent() && t.Now < notBefore { // The clock went back: it is not time after all.
 			w.unsure++
 			return true
 		}
-		r, answered := m.call.Await(t, core.Delete(obj))
+		obj, _ := c.replica(from, i)
+		r, answered := call.Await(t, core.Delete(obj))
 		if answered && r.Outcome != core.OK && r.Outcome != core.Absent {
 			w.unsure++
 		}

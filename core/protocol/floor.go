@@ -6,7 +6,7 @@ import (
 	"nova/core"
 )
 
-// BackedUp reports whether both backups of the metastore cover a row as it was read. No object
+// BackedUp reports whether all kept backups of the metastore cover a row as it was read. No object
 // may be deleted on the strength of a newer row: a restore would bring back refs to the object.
 //
 // A duty whose row is not covered must leave that row as it is. A rewrite would give the row a

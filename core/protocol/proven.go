@@ -58,22 +58,3 @@ func (s *Settlement) reportLowCut(t core.Turn) {
 		first, s.Cut, s.Committed-1)
 	t.NoteOf(core.NoteMissing, int64(s.Committed-s.Cut), what)
 }
-
-// droppedChunks bounds how many chunks the report of a dropped slot names.
-const droppedChunks = 32
-
-// reportDropped names a slot above the cut, with its records, before the slot is deleted. It was
-// never acknowledged, unless the stores have lost the slot at the cut. The key tells this note from
-// the one that ends a sweep: core.NoteKinds is the length of exported arrays, and cannot grow.
-func reportDropped(t core.Turn, slot core.Obj, read *core.Reply) {
-	what := fmt.Sprintf("%s in %s", slot.Key, slot.Store)
-	tail, _ := format.ParseTail(read.Val, read.Size) // A long or damaged footer names no records.
-	for i := range min(tail.Footer.Len(), droppedChunks) {
-		c := tail.Footer.Chunk(i)
-		what += fmt.Sprintf("; stream %d, records %d to %d", c.Stream, c.First, c.End()-1)
-	}
-	if more := tail.Footer.Len() - droppedChunks; more > 0 {
-		what += fmt.Sprintf("; %d more chunks", more)
-	}
-	t.NoteOf(core.NoteGarbageSwept, 1, what)
-}

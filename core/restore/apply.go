@@ -136,7 +136,7 @@ func (a *apply) dropEarlier(d *core.Dials, id uint64, stream, other format.Strea
 	} else {
 		kept = nil
 	}
-	report.lose("the log lacks the deletion of " + streamName(id, stream.Bucket, stream.Name) + ": a later stream has its name, so it is deleted")
+	report.logLacks("the deletion of " + streamName(id, stream.Bucket, stream.Name) + ": a later stream has its name, so it is deleted")
 	stream.Deleted, stream.DeletedAt = true, now
 	return append(plan.PutTombstone(d, id, stream, now), kept...)
 }

@@ -62,6 +62,7 @@ func TestAFailingSweepSaysSo(t *testing.T) {
 
 func TestPrunesResumeOnceTheStartOfTheLogIsSlow(t *testing.T) {
 	c := newCluster(t)
+	c.Dials.ReadGrace = c.Dials.BackupEvery // The window needs no third backup.
 	var listings, fromStart int
 	c.fails = func(op *core.Op) bool {
 		if op.Kind == core.KList && op.Store == "a" && op.Key == keys.LogsPrefix {

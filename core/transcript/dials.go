@@ -19,12 +19,13 @@ var ErrDials = errors.New("recorded by a build that has other dials")
 var dialNames = hashDialNames(allDials)
 
 // A journal of an earlier release has only the first dials. The others are zero, which turns them off.
-const format1Dials, format2Dials = 49, 59
+const format1Dials, format2Dials, format3Dials = 49, 59, 66
 
 var (
 	allDials         = reflect.TypeFor[core.Dials]().NumField()
 	format1DialNames = hashDialNames(format1Dials)
 	format2DialNames = hashDialNames(format2Dials)
+	format3DialNames = hashDialNames(format3Dials)
 )
 
 func hashDialNames(fields int) uint64 {
@@ -68,6 +69,8 @@ func (p *reader) dials(d *core.Dials) (known bool) {
 		fields = format1Dials
 	case names == format2DialNames:
 		fields = format2Dials
+	case names == format3DialNames:
+		fields = format3Dials
 	case names != dialNames:
 		return false
 	}

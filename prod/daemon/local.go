@@ -34,7 +34,7 @@ func Local() core.Dials {
 	d.MarkersPerEra, d.WarmSet, d.JobDeadline = 8, 64<<20, 10_000
 	d.PartMax, d.PartWidth = 16<<20, 2
 	d.GCMinDead, d.ReapBucket = 16<<10, 200
-	d.TrimBucket, d.BackupEvery = 200, 2500
+	d.TrimBucket, d.BackupEvery, d.KeepDropped = 200, 2500, 5000
 
 	d.GateRetry, d.Quiesce, d.LiveHeadProbe = 500, 1000, 1000
 	d.AbsorbEvery, d.SessionTTL = 100, 2000
@@ -55,6 +55,6 @@ func Brisk() core.Dials {
 	d.Linger, d.AgeCap = [core.Classes]core.Ms{100, 100}, [core.Classes]core.Ms{500, 400}
 	d.GateRetry, d.Quiesce, d.LiveHeadProbe = 200, 400, 400
 	d.SessionTTL, d.PollEvery, d.ReapBucket = 1000, 100, 50
-	d.BackupEvery = 1250
+	d.BackupEvery, d.KeepDropped = 1250, 2500
 	return d
 }

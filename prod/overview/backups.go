@@ -20,7 +20,7 @@ import (
 type Backups struct {
 	Known  bool    `json:"known"`     // a store has answered
 	Newest core.Ms `json:"newest_ms"` // when it began; 0: there is none
-	Floor  int64   `json:"floor"`     // rows up to this revision are in both retained backups
+	Floor  int64   `json:"floor"`     // rows up to this revision are in all kept backups
 }
 
 // staleBackups is how many intervals old the newest backup may be, as for the alert NovaBackupStale.
@@ -52,7 +52,7 @@ func (o *Overview) backups(ctx context.Context) (b Backups, err error) {
 	if err := exec.Run(ctx, exec.StepFunc(func(t core.Turn) bool { return list.Run(t, inUse) }), options); err != nil && ctx.Err() == nil {
 		return b, err
 	}
-	b.Known, b.Floor = list.Answered == len(inUse), list.Floor(uint32(generation))
+	b.Known, b.Floor = list.Answered == len(inUse), list.FloorWithin(uint32(generation), o.Dials.ReadGrace)
 	if own := list.Newest(uint32(generation)); len(own) > 0 {
 		b.Known, b.Newest = true, own[0].Began
 	}
@@ -109,7 +109,7 @@ func (o *Overview) tellFloor(ctx context.Context, e *Explanation, key string, du
 	if due <= daemon.WallClock() {
 		e.is("garbage: it waits for a backup of the metastore")
 	}
-	e.tell(0, "the object is deleted only once two backups of the metastore know that it is dead, which is not so yet: see nova backup ls")
+	e.tell(0, "the object is deleted only once all backups of the undo window know that it is dead, which is not so yet: see nova backup ls")
 }
 
 // tellSweep reports whether the sweep of a restore watches an object.

@@ -26,6 +26,7 @@ func TestStatusTellsTheAgeOfBackups(t *testing.T) {
 func TestWhyAnObjectWaitsForABackup(t *testing.T) {
 	b := newBench(t)
 	o, slot := b.open(), keys.Slot("star", 1, 0)
+	o.Dials.ReadGrace = 0 // Two backups span the undo window.
 	b.put(core.Put(keys.ChainHead("star", 1), format.ChainHead{State: format.ChainOpen, Checkpoint: 1}.Encode()),
 		core.Put(keys.ChainTrim("star", 1), format.ChainTrim{Rewritten: 1, RewrittenAt: 1}.Encode()))
 	for _, want := range []string{"garbage: it waits for a backup", "garbage: it waits for a backup", "garbage: it goes"} {
@@ -38,6 +39,7 @@ func TestWhyAnObjectWaitsForABackup(t *testing.T) {
 func TestWhyASettledObjectAndItsMarkerWaitForABackup(t *testing.T) {
 	b := newBench(t)
 	o := b.open()
+	o.Dials.ReadGrace = 0 // Two backups span the undo window.
 	object := keys.Settled{Bucket: "b", Stream: 7, Epoch: 1}.WithIncarnation(keys.Incarnation{Generation: 1, CreatedRev: 9}).Key()
 	marker := keys.DueReap(keys.ShardOfObject(object, o.Dials.Shards), daemon.WallClock()-5000, object)
 	b.put(core.Put(marker, format.ReapMarker{Confirmed: true}.Encode()))
@@ -45,7 +47,7 @@ func TestWhyASettledObjectAndItsMarkerWaitForABackup(t *testing.T) {
 		for _, what := range []string{object, marker} {
 			e, err := o.Why(b.ctx, what)
 			b.must(err)
-			if waits := strings.Contains(text(&e), "only once two backups"); waits != (backups < backup.Retained) {
+			if waits := strings.Contains(text(&e), "only once all backups"); waits != (backups < backup.Retained) {
 				t.Errorf("after %d backups:\n%s", backups, text(&e))
 			}
 		}

@@ -93,7 +93,7 @@ func (d *Duty) follow(now core.Ms, works []daemon.Work, auditors []Auditor, paus
 	}
 	long := 2 * dials.JobDeadline // the longest that one job takes
 	if slices.Contains([]string{keys.TrimCheck.String(), keys.Reap.String(), keys.Orphan.String()}, d.Name) {
-		long = max(long, 4*dials.BackupEvery) // Twice the wait for the two backups that allow a delete.
+		long = max(long, 4*dials.BackupEvery) // Twice the wait for the backups that allow a delete.
 	}
 	switch i := slices.IndexFunc(pauses, func(p daemon.Pause) bool { return p.Duty == d.Name }); {
 	case i >= 0:

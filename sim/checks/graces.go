@@ -74,3 +74,25 @@ func movedFrom(cs []world.Change, put *world.Change, object string) (was format.
 	}
 	return was, 0, false
 }
+
+// judgeDropped judges the delete of a slot that a cut has dropped. One that was there when its chain was
+// swept stays for Dials.KeepDropped.
+func judgeDropped(s *sim.Sim, e *sim.Effect) {
+	if e.Op.Kind != core.KDelete {
+		return
+	}
+	star, epoch, slot, notSlot := keys.ParseSlot(e.Op.Key)
+	row, _ := s.World.Meta.Lookup(keys.ChainHead(star, epoch))
+	head, noHead := format.DecodeChainHead(row.Val)
+	if notSlot != nil || noHead != nil || head.State != format.ChainSwept || slot < head.Cut || e.SentByClock >= head.SweptAt+s.Dials.KeepDropped {
+		return
+	}
+	o := s.World.Bucket(e.Op.Store).Lookup(e.Op.Key)
+	if o == nil || o.Born+s.Dials.Skew > head.SweptAt {
+		return
+	}
+	if tail, err := format.ParseTail(o.Tail(o.Size()), o.Size()); err == nil && tail.Kind == format.SlotObject {
+		s.BreakLaw(law.Bytes, "%s deletes the dropped slot %s %d ms after its chain was swept, and such slots stay for %d ms",
+			e.Proc.Name, e.Op.Key, e.SentByClock-head.SweptAt, s.Dials.KeepDropped)
+	}
+}

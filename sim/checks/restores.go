@@ -55,6 +55,22 @@ func (j *Judge) Resume() (committed []*world.Object) {
 // JudgeCopy holds another world to the invariants, and to what was acknowledged in this one.
 func (j *Judge) JudgeCopy(w *world.World, when string) { j.lawOf(w, when) }
 
+// JudgePast holds a world with the rows of an earlier time to the chunks that were acknowledged by
+// then. Each of its refs must have its bytes; the later objects have no watcher.
+func (j *Judge) JudgePast(w *world.World, acked []*Chunk, when string) {
+	judge := law.JudgeOf(Snapshot(w), &j.sim.Dials, &j.sim.Stores, w.Checksum)
+	for _, c := range acked {
+		if live, _ := StreamState(&w.Meta, c.Stream); !c.lost && live {
+			judge.Apply(c.acknowledged())
+		}
+	}
+	for _, v := range judge.Check() {
+		if v.Law == law.Bytes || v.Law == law.Acked {
+			j.sim.BreakLaw(v.Law, "%s: %s", when, v.Text())
+		}
+	}
+}
+
 func (j *Judge) lawOf(w *world.World, when string) *law.Judge {
 	judge := law.JudgeOf(Snapshot(w), &j.sim.Dials, &j.sim.Stores, w.Checksum)
 	for _, c := range j.ledger.chunks {

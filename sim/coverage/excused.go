@@ -98,7 +98,6 @@ var CrashPointExcuses = map[string]string{
 	"protocol.probeReadTail:read-tail@reap":           windowed,
 	"protocol.probeReadWindow:read-range@orphan":      NeverPassed + "an intent knows no footer window: the judge reads the tail",
 	"protocol.settlementPurgeGarbage:delete@star":     halfway,
-	"protocol.settlementPurgeGarbage:read-tail@star":  halfway,
 	"protocol.settlementMarkSettled:txn@star":         halfway,
 	"protocol.slotReadWindow:read-range@decommission": unwindowed,
 	"protocol.slotReadWindow:read-range@restore":      unwindowed,

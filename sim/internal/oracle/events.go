@@ -38,7 +38,7 @@ func compares(op *core.Op, prefix string) bool {
 func (o *Oracle) noted(p *sim.Proc, n *core.Note) {
 	e, ok := o.turn.effect, true
 	switch prefix := reportedWrites[n.Kind]; {
-	case n.Kind == core.NoteGarbageSwept && n.Key != "": // It names a slot that is about to be deleted.
+	case n.Kind == core.NoteGarbageSwept && n.Key != "": // It names a slot that the cut has dropped.
 		ok = o.turn.reply.Outcome == core.OK && strings.HasPrefix(n.Key, e.Op.Key)
 	case prefix != "":
 		ok = e != nil && e.Proc == p && o.turn.reply.Outcome == core.OK && writes(&e.Op, prefix) && n.N > 0

@@ -19,6 +19,7 @@ type trials struct {
 	manifest string                   // the newest that has landed
 	deleted  bool                     // an object has gone since the older backup was last tried
 	unlogged [sim.AskSetting + 1]uint // acknowledgements while some change was not logged
+	past     past
 }
 
 // tryAfter tries the older backup at the last instant at which it is retained. No delete is ever
@@ -26,13 +27,17 @@ type trials struct {
 func (c *Cluster) tryAfter(change *world.Change) {
 	t := &c.trials
 	t.deleted = t.deleted || change.Kind == world.ObjectDel && checks.HoldsRecords(change.Key)
-	if c.lost || change.Store == "" || !c.LosesMetastore() {
+	if !c.LosesMetastore() {
+		return
+	}
+	if c.followPast(); c.lost || change.Store == "" {
 		return
 	}
 	if c.Faulty() && c.Options.TriesEveryChange {
 		c.tryRestore(c.World.Clone(), c.Count.Restores.Trials%2 == 0, "after "+change.String())
 	}
-	if _, err := keys.ParseManifest(change.Key); err == nil && change.Key > t.manifest {
+	if b, err := keys.ParseManifest(change.Key); err == nil && change.Key > t.manifest {
+		c.tryPast(change, b)
 		if t.manifest = change.Key; t.deleted {
 			before := c.World.Clone()
 			before.Bucket(change.Store).Remove(change.Key)

@@ -33,7 +33,7 @@ func (g *Gate) currentFloor(ctx context.Context) int64 {
 		}
 	}
 	list := g.list(ctx)
-	return list.Floor(g.Env.Generation)
+	return list.FloorWithin(g.Env.Generation, g.Env.Dials.ReadGrace)
 }
 
 // ExpectBackups says that the cluster keeps backups from now on.

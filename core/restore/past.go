@@ -1,0 +1,76 @@
+package restore
+
+import (
+	"math"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/core/keys"
+)
+
+// A restore with Order.Until rebuilds the rows as they were at that time, beside the running cluster. Its
+// host gives it a temporary metastore, and must drop its writes to the buckets.
+//
+// It begins from the newest backup that was complete by then, and leaves out each later log object and
+// chunk. A change is dated after it was asked for and before it was acknowledged, so the result has all
+// that was acknowledged by Until and nothing that was asked for later, within the skew of the clocks.
+
+// Outside is why a restore refuses an Order.Until before Report.Earliest.
+const Outside = "the time is outside the undo window"
+
+// instead returns the step to take. The past needs none that takes over from the running cluster.
+func (o *Order) instead(step restoreStep) restoreStep {
+	switch {
+	case o.Until == 0:
+	case step == restoreListGenerations:
+		return restoreListBackups
+	case step == restoreSearchChains: // It would find the later chains.
+		return restoreSettleChains
+	case step == restoreWriteCounters:
+		return restoreDone
+	}
+	return step
+}
+
+// beginPast makes the restore go straight to the claim, with no old request to wait for.
+func (r *Restore) beginPast() {
+	r.step, r.waited, r.Report.past = restoreTakeClaim, math.MaxInt64, true
+}
+
+// choosePast takes the kept backups that began by Until as the candidates, and at least the oldest. Each
+// later one has all changes up to its beginning, and so bounds the log that has to be read.
+func (r *Restore) choosePast(list *backup.List, d *core.Dials, until core.Ms) {
+	r.candidates = list.Kept(list.Backups[0].Generation, d.ReadGrace)
+	for len(r.candidates) > 1 && r.candidates[0].Began > until {
+		if b := r.candidates[0]; b.Began > until+2*d.Skew {
+			r.Report.logEnd = keys.LogEnd(b.Generation, b.Rev)
+		}
+		r.candidates = r.candidates[1:]
+	}
+}
+
+// passLater drops the first candidate, which was complete only at a time after Until.
+func (r *Restore) passLater(complete core.Ms) core.Verdict {
+	if r.candidates = r.candidates[1:]; len(r.candidates) > 0 {
+		return core.Done
+	}
+	r.Report.Earliest = complete
+	return r.Report.refuse(Outside)
+}
+
+// laterStreams returns the streams of which a slot has records from after a time, unless that is 0.
+func laterStreams(footer format.Footer, until core.Ms) (streams []uint64) {
+	for i := 0; until != 0 && i < footer.Len(); i++ {
+		if c := footer.Chunk(i); c.Newest > until {
+			streams = append(streams, c.Stream)
+		}
+	}
+	return streams
+}
+
+// endsPast reports whether the slot at the checkpoint was written after Until. No record is dated more
+// than the skew ahead of its slot.
+func (s *settle) endsPast(d *core.Dials, until core.Ms) bool {
+	return until != 0 && len(s.ahead) > 0 && laterStreams(s.ahead[0].Footer, until+d.Skew) != nil
+}
