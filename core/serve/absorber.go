@@ -47,7 +47,7 @@ const fewSlots = 32
 
 // isHeavy reports whether the backlog has so many quarters of Dials.BacklogBytes.
 func (a *absorber) isHeavy(e *core.Env, quarters int64) bool {
-	return e.Dials.AbsorbRate > 0 && 4*a.weight >= quarters*e.Dials.BacklogBytes
+	return 4*a.weight >= quarters*e.Dials.BacklogBytes
 }
 
 // headStart is how far the backlog may be ahead of a long batch, in thousandths of its room.

@@ -16,14 +16,15 @@ import (
 // trials chooses the instants at which a copy of the buckets is restored. A run with TriesEveryChange
 // takes each change of the buckets. The others take the instants at which a mistake still shows.
 type trials struct {
-	manifest string                   // the newest that has landed
-	deleted  bool                     // an object has gone since the older backup was last tried
-	unlogged [sim.AskSetting + 1]uint // acknowledgements while some change was not logged
-	past     past
+	manifest  string                   // the newest that has landed
+	deleted   bool                     // an object has gone since the older backup was last tried
+	unlogged  [sim.AskSetting + 1]uint // acknowledgements while some change was not logged
+	past      past
+	ofDeletes int // trials so far
 }
 
-// tryAfter tries the older backup at the last instant at which it is retained. No delete is ever
-// undone, so that judges all deletes under its floor.
+// tryAfter tries a backup at the last instant at which it is needed: in turn the oldest of the undo window,
+// and the second newest. No delete is ever undone, so that judges all deletes under its floor.
 func (c *Cluster) tryAfter(change *world.Change) {
 	t := &c.trials
 	t.deleted = t.deleted || change.Kind == world.ObjectDel && checks.HoldsRecords(change.Key)
@@ -42,7 +43,11 @@ func (c *Cluster) tryAfter(change *world.Change) {
 			before := c.World.Clone()
 			before.Bucket(change.Store).Remove(change.Key)
 			t.deleted = false
-			c.tryRestore(before, true, "before "+change.Key)
+			if t.ofDeletes++; t.ofDeletes%2 == 0 {
+				c.tryRestore(before, true, "before "+change.Key)
+			} else {
+				c.tryRestore(before, false, "before "+change.Key+", from "+c.leaveOldest(before).Manifest())
+			}
 		}
 	}
 }
