@@ -47,7 +47,7 @@ func newServed(b *testing.B) served {
 	}
 	stack := embeddedtest.Start(b, bucket, "nova-express")
 	config := daemon.Config{
-		Meta: etcdmeta.Database{Client: stack.Client(), Prefix: "nova/"}, Dials: core.SpecDials(), Log: slog.New(slog.DiscardHandler),
+		Meta: etcdmeta.Database{Client: stack.Client(), Prefix: "nova/"}, Dials: daemon.DefaultDials(), Log: slog.New(slog.DiscardHandler),
 		S3:      configOf(stack.S3),
 		Buckets: [core.Classes][]string{{bucket}, {"nova-express"}},
 	}
