@@ -11,6 +11,7 @@ import (
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/internal/remedy"
+	"nova/internal/wait"
 	"nova/prod/daemon/internal/gate"
 	"nova/prod/exec"
 )
@@ -82,6 +83,28 @@ func (c *Cluster) forMachine(ctx context.Context) (context.Context, context.Canc
 // an older copy of the metastore may be answering, which can lack the commits that are not logged.
 func (s *Session) UntilReconnection(ctx context.Context) (context.Context, context.CancelFunc) {
 	return s.c.forMachine(ctx)
+}
+
+// OnEachConnection calls do in the background once the metastore has passed the comparison with the buckets,
+// and again after each reconnection, until Close. A call that fails is repeated. It is for package wiring.
+func (c *Cluster) OnEachConnection(do func(context.Context) error) {
+	if c.gate == nil {
+		return
+	}
+	c.background.Go(func() {
+		for cause := gate.ErrReconnected; errors.Is(cause, gate.ErrReconnected); {
+			connected, cancel := c.gate.ForMachine(c.life)
+			for connected.Err() == nil {
+				if checked, err := c.gate.Admit(connected); err == nil && do(checked) == nil {
+					break
+				}
+				_ = wait.Sleep(connected, AnswerEvery(&c.Dials)) // The loop sees its end.
+			}
+			<-connected.Done()
+			cause = context.Cause(connected)
+			cancel()
+		}
+	})
 }
 
 // acrossReconnections calls run again, with a new lease, each time that the gate has dropped its

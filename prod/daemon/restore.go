@@ -72,6 +72,9 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 	if err := cl.takeCopy(ctx, &o); err != nil {
 		return r, fmt.Errorf("restore: %w", err)
 	}
+	if o.Asked == nil && !o.CheckOnly {
+		defer contendForOperator(given, o).Close()
+	}
 	m := restore.Restore{Report: restore.Report{Losses: losses}}
 	v, err := cl.runRestore(ctx, func(t core.Turn, e *core.Env) core.Verdict {
 		v := m.Step(t, e, &o.Order)

@@ -25,6 +25,7 @@ const (
 	withoutClaim = contending + "1-"
 	withClaim    = contending + "2-"
 	restoring    = contending + "3-"
+	byOperator   = contending + "4-"
 )
 
 // Contender is a starting server that may take the cluster over, for package wiring. It has no gate, so it
@@ -51,6 +52,14 @@ func Contend(c Config, o RestoreOptions, hasClaim bool) *Contender {
 	var ctx context.Context
 	ctx, n.end = context.WithCancel(context.Background())
 	n.answering.Go(func() { n.keepAnswering(ctx) })
+	return n
+}
+
+// contendForOperator answers for a restore that no server runs. Unattended servers of the old metastore
+// would otherwise meet silence, and take the cluster back.
+func contendForOperator(c Config, o RestoreOptions) *Contender {
+	n := Contend(c, o, true)
+	n.standing.Store(new(byOperator))
 	return n
 }
 
@@ -144,6 +153,8 @@ func (n *Contender) weigh(a answer) start.Others {
 	switch {
 	case strings.HasPrefix(a.kind, gate.Stranded):
 		return start.Stranded
+	case strings.HasPrefix(a.kind, byOperator):
+		return start.Operator
 	case strings.HasPrefix(a.kind, contending) && a.kind <= *n.standing.Load()+n.id:
 		return start.Nobody
 	case strings.HasPrefix(a.kind, contending), a.kind == unanswered:

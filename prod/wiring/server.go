@@ -44,6 +44,8 @@ type Server struct {
 	unexplained  int    // attempts in a row that have failed for no known cause
 	heardServing time.Time
 	heardLost    time.Time // since when the others are stranded
+	superseded   time.Time // when it first saw that a later generation has begun
+	restored     bool      // it has begun a restore since it last served, so it waits for no other's servers
 	rest         time.Duration
 }
 
@@ -115,7 +117,11 @@ func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ 
 		return s.fail(s.unlessRepeated(a.classify(ctx, err))), false, err
 	}
 	defer on.Close()
-	s.served, s.unexplained, s.heardServing, s.heardLost = on.Identity().ID, 0, time.Time{}, time.Time{}
+	s.served, s.unexplained, s.restored = on.Identity().ID, 0, false
+	s.heardServing, s.heardLost, s.superseded = time.Time{}, time.Time{}, time.Time{}
+	if s.Shared { // A standby that is promoted under running servers serves the cluster from then on.
+		on.OnEachConnection(a.database().MarkPlace)
+	}
 	if err = s.Serve(ctx, on); err == nil || ctx.Err() != nil || !s.mode().Unattended() {
 		return s.fail(start.Fatal), true, err
 	}
@@ -177,17 +183,22 @@ func metastoreBy(err error) (_ start.Metastore, shown bool) {
 }
 
 // expects notes an answer, and returns start.Facts.Expected. The grace period, four minutes by default,
-// outlasts a restart of the other servers or of their database.
-func (s *Server) expects(heard start.Others, d *core.Dials) bool {
-	switch {
-	case heard == start.Serving:
+// outlasts a restart of the other servers or of their database, and their first start after a restore.
+// A rival does not start it: two that wait would renew it for each other.
+func (s *Server) expects(f start.Facts, d *core.Dials) bool {
+	if f.Metastore == start.Superseded && s.superseded.IsZero() {
+		s.superseded = time.Now()
+	}
+	switch heard := f.Others; {
+	case heard == start.Serving, heard == start.Operator:
 		s.heardServing, s.heardLost = time.Now(), time.Time{}
 	case heard == start.Nobody:
 		s.heardLost = time.Time{}
 	case heard == start.Stranded && s.heardLost.IsZero():
 		s.heardLost = time.Now()
 	}
-	return min(time.Since(s.heardServing), time.Since(s.heardLost)) < 8*daemon.AnswerEvery(d)
+	grace := 8 * daemon.AnswerEvery(d)
+	return min(time.Since(s.heardServing), time.Since(s.heardLost)) < grace || !s.restored && time.Since(s.superseded) < grace
 }
 
 // Lock is held until Release. Server.Serve should return what Lost receives: another process has it then.

@@ -201,7 +201,7 @@ func (a *attempt) ask(ctx context.Context, d start.Decision) (err error) {
 	if a.facts.Metastore == start.Current {
 		current, what = a.cluster, "the metastore may have been copied or moved"
 	}
-	if a.heardServing.IsZero() && a.heardLost.IsZero() { // Otherwise Run has said what the server waits for.
+	if a.heardServing.IsZero() && a.heardLost.IsZero() && a.superseded.IsZero() { // Otherwise Run has said what the server waits for.
 		a.Unready(string(d.Reason))
 		a.Log.Warn(what + ": asking through the bucket whether the cluster runs on another")
 	}
@@ -215,7 +215,7 @@ func (a *attempt) ask(ctx context.Context, d start.Decision) (err error) {
 		}
 		return err
 	}
-	a.facts.Expected = a.expects(a.facts.Others, &a.Dials)
+	a.facts.Expected = a.expects(a.facts, &a.Dials)
 	if a.facts.Others == start.Nobody {
 		return nil
 	}
@@ -229,6 +229,7 @@ func (a *attempt) restore(ctx context.Context, d start.Decision) error {
 	o.Asked, o.ReplaceSetBack, o.Progress = a.contender(), a.facts.Metastore.Outdated(), a.watchdog.note
 	o.Quick = d.Quick
 	o.Asked.BeginRestore()
+	a.restored = true
 	return a.RunRestore(ctx, a.Config, o)
 }
 
@@ -240,8 +241,10 @@ func (a *attempt) explain(d start.Decision) error {
 		return a.cause
 	case d.Reason == start.SeenElsewhere:
 		return fmt.Errorf("%s has never served the cluster, which was seen to run on another database: %s", a.Name, remedies)
+	case a.facts.Others == start.Nobody && a.heardServing.IsZero():
+		return fmt.Errorf("a restore has replaced %s, and its servers may be about to start", a.Name)
 	case a.facts.Others == start.Nobody:
-		return fmt.Errorf("it was serving %v ago", time.Since(a.heardServing).Round(time.Second))
+		return fmt.Errorf("it was serving or being restored %v ago", time.Since(a.heardServing).Round(time.Second))
 	case a.facts.Metastore == start.Current:
 		return fmt.Errorf("%s is a copy, and its original still runs as %s: use that one, or stop its servers first. A copy for tests needs its own copy of the bucket", a.Name, a.who)
 	case d.Mark:

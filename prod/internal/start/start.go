@@ -67,6 +67,7 @@ const (
 	Nobody
 	Stranded // a process whose metastore does not answer
 	Rival    // a server that restores, or starts with a better claim; or somebody has just written
+	Operator // nova restore, whose servers are yet to be started
 	Serving  // a process whose metastore works
 	answers
 )
@@ -93,7 +94,8 @@ type Facts struct {
 	Place     Place
 	Others    Others
 	// Expected says that another metastore may be about to return: within the grace period, it was heard
-	// to serve, or its processes were first heard to be stranded.
+	// to serve or to be restored by an operator, its processes were first heard to be stranded, or its
+	// generation was first seen.
 	Expected bool
 }
 
@@ -175,7 +177,7 @@ func Decide(f Facts) Decision {
 		d := waitIf(stays || !stranger, ServedElsewhere)
 		d.Mark = stranger
 		return d
-	case f.Others == Rival:
+	case f.Others == Rival, f.Others == Operator:
 		return Decision{Action: Wait, Reason: Contested}
 	case f.Expected && unattended:
 		return Decision{Action: Wait, Reason: MayReturn}

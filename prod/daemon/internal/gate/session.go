@@ -116,6 +116,11 @@ func (s *Session) Renew(ctx context.Context) error {
 	return s.begin()
 }
 
+// Admit waits until the metastore has passed the check. Requests with the returned context reach no other.
+func (g *Gate) Admit(ctx context.Context) (context.Context, error) {
+	return (&Session{gate: g}).admit(ctx, true)
+}
+
 // admit waits until a request may be sent. The returned context stops a request that would be the
 // first on a new connection.
 func (s *Session) admit(ctx context.Context, writes bool) (_ context.Context, err error) {
