@@ -33,7 +33,7 @@ type absorber struct {
 // room reports whether more slots may be committed: the backlog holds four batches, or two long ones.
 func (a *absorber) room(e *core.Env) bool {
 	switch n := len(a.backlog); {
-	case n < 4*min(e.Dials.SettleBatch, fewSlots):
+	case n < 4*protocol.ShortBatch(&e.Dials):
 		return true
 	case a.long:
 		return !a.fills(e, 4) && !a.outruns(e, headStart)
@@ -42,10 +42,8 @@ func (a *absorber) room(e *core.Env) bool {
 	}
 }
 
-// fewSlots is the specification's batch. Beyond it, Dials.BacklogBytes bounds a batch too.
-const fewSlots = 32
-
-// isHeavy reports whether the backlog has so many quarters of Dials.BacklogBytes.
+// isHeavy reports whether the backlog has so many quarters of Dials.BacklogBytes, which bounds any
+// batch that is longer than protocol.ShortBatch.
 func (a *absorber) isHeavy(e *core.Env, quarters int64) bool {
 	return 4*a.weight >= quarters*e.Dials.BacklogBytes
 }
@@ -107,7 +105,7 @@ func (a *absorber) nextBatch(e *core.Env, hurry bool) int {
 	n, full := min(len(a.backlog), e.Dials.SettleBatch), len(a.backlog) >= e.Dials.SettleBatch
 	if a.long {
 		n, full = min(len(a.backlog), e.Dials.BatchSlots()), a.fills(e, 2)
-	} else if n >= fewSlots && a.isHeavy(e, 1) {
+	} else if n >= protocol.ShortBatch(&e.Dials) && a.isHeavy(e, 1) {
 		full = true
 	}
 	if a.again || a.broken || !a.due && !hurry && !full {

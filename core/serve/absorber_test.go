@@ -80,12 +80,13 @@ func TestACloseDoesNotWaitForTheNextAbsorb(t *testing.T) {
 func TestBytesBoundTheBacklogOfRareAbsorbs(t *testing.T) {
 	_, c, p, star, ids := rareAbsorbs(t)
 	p.Env.Dials.BacklogBytes = 4 << 10
-	for range 3 * fewSlots {
-		if c.await(p, c.append(p, ids...)); len(star.absorber.backlog) > 2*fewSlots {
+	short := protocol.ShortBatch(&p.Env.Dials)
+	for range 3 * short {
+		if c.await(p, c.append(p, ids...)); len(star.absorber.backlog) > 2*short {
 			t.Fatalf("%d heavy slots wait, and no absorb takes them", len(star.absorber.backlog))
 		}
 	}
-	stalled := absorber{backlog: make([]protocol.SlotFooter, 4*fewSlots), weight: p.Env.Dials.BacklogBytes - 1}
+	stalled := absorber{backlog: make([]protocol.SlotFooter, 4*short), weight: p.Env.Dials.BacklogBytes - 1}
 	light := stalled.room(&p.Env)
 	if stalled.weight++; !light || stalled.room(&p.Env) {
 		t.Error("the room of a stalled backlog does not end at BacklogBytes")
