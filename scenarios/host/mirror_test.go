@@ -23,7 +23,7 @@ import (
 const mirrorsEvery, mirrorsAt = 50, 47
 
 func TestCopiesOfTheObjectsRestore(t *testing.T) {
-	bubble(t, mirrorsAt, liveWithMirrors)
+	bubble(t, 4*mirrorsEvery+mirrorsAt, liveWithMirrors)
 }
 
 // mirrored is a bucket of another S3 server, into which the cluster is copied.
@@ -40,9 +40,13 @@ type mirrored struct {
 func liveWithMirrors(l Life) Report {
 	l.shape = drawShape(l.Seed)
 	l.shape.buckets, l.shape.hurried, l.verifies = [core.Classes][]string{{home}, {home}}, true, false
+	lasts, pauses, rivals := 8*time.Second, []int{300, 3000, 8000}, 0
+	if l.Seed/mirrorsEvery%8 >= 4 { // Without lost requests more runs finish, and overtake each other.
+		l.shape.weather, lasts, pauses, rivals = restarts, 10*time.Second, []int{100, 500, 2000}, 1
+	}
 	r := l.begin()
 	topics := []*topic{{name: "s", stamped: true}, {name: "s/a", maxAge: 1}, {name: "s1"}}
-	until, over := context.WithTimeout(context.Background(), 8*time.Second)
+	until, over := context.WithTimeout(context.Background(), lasts)
 	defer over()
 	users := r.startUsers(until, topics, true)
 	var copiers sync.WaitGroup
@@ -63,9 +67,9 @@ func liveWithMirrors(l Life) Report {
 		if m.promised < 0 {
 			r.s.blame("nothing is wrong yet, and no copy is made")
 		}
-		for n := range 1 + i/2 {
+		for n := range 1 + max(i/2, rivals) {
 			rng := newRand(l.Seed, uint64(70+2*i+n))
-			copiers.Go(func() { r.keepCopying(until, m, rng) })
+			copiers.Go(func() { r.keepCopying(until, m, rng, pauses) })
 		}
 	}
 	r.net.faulty.Store(r.shape.weather == stormy)
@@ -92,9 +96,9 @@ func liveWithMirrors(l Life) Report {
 
 // keepCopying runs the command again and again. Most runs stall, some for longer than a read grace, and
 // many are interrupted.
-func (r *run) keepCopying(until context.Context, m *mirrored, rng *rand.Rand) {
+func (r *run) keepCopying(until context.Context, m *mirrored, rng *rand.Rand, pauses []int) {
 	some := func(most int) time.Duration { return time.Duration(rng.IntN(most)) * time.Millisecond }
-	for sleep(until, some(1000)); until.Err() == nil; sleep(until, some(pick(rng, 300, 3000, 8000))) {
+	for sleep(until, some(1000)); until.Err() == nil; sleep(until, some(pick(rng, pauses...))) {
 		ctx, interrupt := context.WithTimeout(until, some(pick(rng, 300, 1500, 20_000)))
 		p, stall := &process{name: "copy"}, some(pick(rng, 100, 1000, 6000))
 		stalls := time.AfterFunc(some(pick(rng, 60, 400)), func() { p.freeze(stall) })
