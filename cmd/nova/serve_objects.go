@@ -130,7 +130,10 @@ func (s *server) moveToBucket(ctx context.Context, log *slog.Logger) error {
 	err = s.cluster.fitParts(&dials, to.URL)
 	to.SinglePut, to.Log = dials.PartCount == 1, log
 	move := s3store.NewID()
-	if err := cmp.Or(err, upload.Finish(ctx, from, to, move)); err != nil {
+	if err == nil {
+		err = upload.Finish(ctx, from, to, move)
+	}
+	if err != nil {
 		return fmt.Errorf("nothing has moved, and the server still starts without --bucket: %w", err)
 	}
 	if err := datadir.MarkMoved(s.dir, move); err != nil {

@@ -116,3 +116,27 @@ func TestPlanKeepsTheWholeCopyUntilTheNextIsWhole(t *testing.T) {
 		t.Errorf("the source lacks the killed run, whose slot is kept: %+v", p)
 	}
 }
+
+func TestPlanLeavesOutTheMarkOfARunThatBeganMeanwhile(t *testing.T) {
+	s, target, runs := whole(slot(1))
+	p := s.Plan("next", target, runs, items(slot(1), RunsPrefix+"other"))
+	if !slices.Equal(p.Add, []core.Item{{Key: RunsPrefix + "next"}}) {
+		t.Errorf("added: %v", p.Add)
+	}
+}
+
+func TestARestoreNeedsTheLaterLogAndTheSlotsUpToTheCut(t *testing.T) {
+	row := func(key, val string) core.Row { return core.Row{Version: core.Version{Key: key}, Val: val} }
+	r := NewRecent(keys.Backup{Generation: 1, Rev: 5})
+	r.Take(row(keys.ChainHead("s", 1), format.ChainHead{State: format.ChainOpen, Checkpoint: 3}.Encode()))
+	r.TakeChange(row(keys.ChangePrefix+keys.ChainHead("s", 1), "+"+format.ChainHead{State: format.ChainCut, Checkpoint: 6, Cut: 8}.Encode()))
+	r.TakeChange(row(keys.ChangePrefix+keys.ChainConst("s", 2), "+"))
+	for key, want := range map[string]bool{
+		slot(2): false, slot(3): true, slot(7): true, slot(8): false, keys.Slot("s", 2, 9): true, keys.Slot("reaped", 3, 0): false,
+		log(5): false, log(6): true, manifest(9): false,
+	} {
+		if r.Needs(key) != want {
+			t.Errorf("%s: want %v", key, want)
+		}
+	}
+}

@@ -56,6 +56,7 @@ func (r Run) Began() core.Ms {
 type State struct {
 	Whole   Run      // whose copy can be restored; "": none has finished
 	Objects []uint64 // the sorted hashes of that copy's keys and sizes
+	Damaged []string // the keys of that copy that were damaged in the source
 	Pending Run      // which may have added other objects; or ""
 	Servers []string // the objects of generations and terms that runs may have written
 	Closed  bool     // a server is about to take the target, and no run may go on
@@ -170,8 +171,11 @@ type Plan struct {
 
 // Plan takes the arguments of Admit, and what Listings.Select has chosen since.
 func (s *State) Plan(run Run, target, runs, chosen []core.Item) Plan {
-	p := Plan{Before: State{Whole: s.Whole, Objects: s.Objects, Pending: run}, After: State{Whole: run}}
+	p := Plan{Before: State{Whole: s.Whole, Objects: s.Objects, Damaged: s.Damaged, Pending: run}, After: State{Whole: run}}
 	wanted := slices.DeleteFunc(slices.Clone(chosen), func(item core.Item) bool {
+		if strings.HasPrefix(item.Key, RunsPrefix) && !slices.Contains(runs, item) { // That run may have listed later slots.
+			return true
+		}
 		return item.Key == RunsPrefix+string(s.Whole) || item.Key == RunsPrefix+string(s.Pending) // This run deletes them.
 	})
 	wanted = sorted(append(wanted, core.Item{Key: RunsPrefix + string(run)}))
@@ -196,6 +200,8 @@ func (s *State) Plan(run Run, target, runs, chosen []core.Item) Plan {
 	for i, item := range wanted {
 		p.After.Objects, p.Bytes = append(p.After.Objects, hash(item)), p.Bytes+item.Size
 		switch {
+		case present[i] && slices.Contains(s.Damaged, item.Key):
+			p.After.Damaged = append(p.After.Damaged, item.Key)
 		case present[i]:
 		case strings.HasPrefix(item.Key, keys.ManifestsPrefix):
 			p.Last = append(p.Last, item)

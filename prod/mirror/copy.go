@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,7 +22,6 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/mirror"
-	"nova/internal/human"
 	"nova/prod/s3store"
 )
 
@@ -89,6 +89,9 @@ type copier struct {
 	prepared          bool
 	added, addedBytes atomic.Int64
 	progress          rate.Sometimes
+
+	mu      sync.Mutex
+	damaged []string // see mirror.State.Damaged
 }
 
 func (c *copier) run(ctx context.Context) error {
@@ -114,11 +117,18 @@ func (c *copier) run(ctx context.Context) error {
 		return fmt.Errorf("%s is left as it is, because %w", t.Place(), refused)
 	}
 	run := mirror.NewRun(core.Ms(time.Now().UnixMilli()), s3store.NewID())
-	chosen, err := c.choose(ctx)
+	chosen, recent, err := c.choose(ctx)
 	if err != nil {
 		return err
 	}
+	if present, err = c.dropRepaired(ctx, t, present, chosen); err != nil {
+		return err
+	}
 	earlier, plan := t.state, t.state.Plan(run, present, runs, chosen)
+	if err := c.checkRemovals(ctx, plan.Remove, chosen, recent); err != nil {
+		return err
+	}
+	c.damaged = plan.After.Damaged
 	if len(plan.Discard) > 0 {
 		if err := t.advance(ctx, earlier); err != nil {
 			return err
@@ -141,6 +151,7 @@ func (c *copier) run(ctx context.Context) error {
 			return err
 		}
 	}
+	plan.After.Damaged = c.damaged
 	if err := t.advance(ctx, plan.After); err != nil {
 		return err
 	}
@@ -188,73 +199,6 @@ func (c *copier) prepare(ctx context.Context) error {
 	return err
 }
 
-func (c *copier) manifest(ctx context.Context, listed []core.Item, b keys.Backup) (format.Manifest, error) {
-	val, err := c.from.unseal(ctx, listed, b.Manifest())
-	if err != nil {
-		return format.Manifest{}, err
-	}
-	return format.DecodeManifest(val)
-}
-
-func (c *copier) rows(ctx context.Context, listed []core.Item, key string) ([]core.Row, error) {
-	val, err := c.from.unseal(ctx, listed, key)
-	if err != nil {
-		return nil, c.unlessAccepted(err)
-	}
-	return format.DecodeRows(val)
-}
-
-// unlessAccepted takes the error of a read of the source.
-func (c *copier) unlessAccepted(err error) error {
-	switch {
-	case !errors.Is(err, errDamaged):
-		return err
-	case c.AcceptLoss:
-		c.Log.Warn("the copy lacks something that the source has lost", "err", err)
-		return nil
-	}
-	return fmt.Errorf("%w. An earlier copy is kept, since it may have what is lost: see nova verify, and put the object back or give --accept-loss", err)
-}
-
-// choose lists the source, and returns the objects of the new copy.
-func (c *copier) choose(ctx context.Context) (chosen []core.Item, err error) {
-	var listings mirror.Listings
-	for i, prefix := range mirror.Prefixes {
-		if listings[i], err = c.from.list(ctx, prefix); err != nil {
-			return nil, err
-		}
-	}
-	chosen, newest, ok := listings.Select()
-	if !ok {
-		return nil, errChanged
-	} else if len(chosen) > mostObjects {
-		return nil, fmt.Errorf("%s has %d objects, and a copy at most %d: have the store replicate them", c.from.Place(), len(chosen), mostObjects)
-	}
-	for _, item := range listings.Meanwhile(chosen) {
-		if rows, err := c.rows(ctx, []core.Item{item}, item.Key); err != nil || mirror.CutsChain(rows) {
-			return nil, cmp.Or(err, errChanged)
-		}
-	}
-	manifest, err := c.manifest(ctx, chosen, newest)
-	if err := c.unlessAccepted(err); err != nil {
-		return nil, err
-	}
-	losses := mirror.NewLosses(chosen)
-	for n := range manifest.Parts {
-		rows, err := c.rows(ctx, chosen, newest.Part(n))
-		if err != nil {
-			return nil, err
-		}
-		for _, row := range rows {
-			losses.Take(row)
-		}
-	}
-	if n := len(losses.Keys); n > 0 {
-		return chosen, c.unlessAccepted(fmt.Errorf("%s lacks objects of %s, such as %s: %w", c.from.Place(), human.Count(n, "stream"), losses.Keys[0], errDamaged))
-	}
-	return chosen, nil
-}
-
 // add copies objects. It goes on behind one that is gone, so that the next run has less to do.
 func (c *copier) add(ctx context.Context, t *target, items []core.Item) error {
 	var gone atomic.Bool
@@ -293,6 +237,11 @@ func (c *copier) addOne(ctx context.Context, t *target, item core.Item) error {
 	object, err := c.from.read(ctx, item, mirror.Intact)
 	if err := c.unlessAccepted(err); err != nil {
 		return err
+	}
+	if err != nil {
+		c.mu.Lock()
+		c.damaged = append(c.damaged, item.Key)
+		c.mu.Unlock()
 	}
 	if _, err := t.create(ctx, item.Key, object); err != nil {
 		return err

@@ -70,6 +70,15 @@ func TestABackupCopyHarmsNothing(t *testing.T) {
 	r.start(r.server("other", localDials)).Stop()
 	r.refusesCopy("other", "copy", "it holds another cluster")
 
+	settled := r.files("data/objects/local/*/data/*/*/*/*")[0]
+	intact, err := os.ReadFile(settled)
+	must(t, err)
+	must(t, os.WriteFile(settled, make([]byte, len(intact)), 0o600))
+	r.run(true, "has lost", r.copyArgs("data", "damaged", "--accept-loss")...)
+	r.run(false, "it is damaged", r.copyArgs("data", "damaged")...)
+	must(t, os.WriteFile(settled, intact, 0o600))
+	r.run(true, "copied 2 objects", r.copyArgs("data", "damaged")...)
+
 	must(t, os.Rename(r.files("data/objects/local/*/data")[0], r.path("settled")))
 	r.refusesCopy("data", "copy", "An earlier copy is kept")
 	r.run(true, "has lost", r.copyArgs("data", "lossy", "--accept-loss")...)

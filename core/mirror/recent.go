@@ -1,0 +1,70 @@
+package mirror
+
+import (
+	"math"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/core/keys"
+)
+
+// Recent finds the objects that a restore needs although its backup does not name them: the later log,
+// and the slots from each chain's checkpoint to its cut. A source that lacks one of them has lost it.
+type Recent struct {
+	logEnd string
+	slots  map[uint64]slotRange // by epoch
+}
+
+type slotRange struct{ from, end uint64 }
+
+// NewRecent takes the backup that Select has chosen.
+func NewRecent(b keys.Backup) *Recent {
+	return &Recent{logEnd: keys.LogEnd(b.Generation, b.Rev), slots: map[uint64]slotRange{}}
+}
+
+// Log returns those of the chosen objects that are the log after the backup.
+func (r *Recent) Log(chosen []core.Item) []core.Item {
+	from, _ := find(chosen, r.logEnd)
+	end, _ := find(chosen, keys.PrefixEnd(keys.LogsPrefix))
+	return chosen[from:end]
+}
+
+// Take takes a row of the backup.
+func (r *Recent) Take(row core.Row) {
+	_, epoch, part, _ := keys.ParseChain(row.Key) // Any other key has no part.
+	if head, err := format.DecodeChainHead(row.Val); part == keys.PartHead && err == nil {
+		r.slots[epoch] = slotRange{head.Checkpoint, endOf(head)}
+	}
+}
+
+// TakeChange takes a row of the later log, once Take has had all of the backup.
+func (r *Recent) TakeChange(row core.Row) {
+	change, _ := backup.ChangeOf(row)
+	_, epoch, part, err := keys.ParseChain(change.Key)
+	if err != nil {
+		return
+	}
+	slots, known := r.slots[epoch]
+	if head, err := format.DecodeChainHead(change.Val); part == keys.PartHead && err == nil && head.State != format.ChainOpen {
+		r.slots[epoch] = slotRange{slots.from, head.Cut}
+	} else if part == keys.PartConst && !change.Deleted && !known {
+		r.slots[epoch] = slotRange{0, math.MaxUint64}
+	}
+}
+
+func endOf(head format.ChainHead) uint64 {
+	if head.State == format.ChainOpen {
+		return math.MaxUint64
+	}
+	return head.Cut
+}
+
+// Needs reports whether a restore needs the object with a key.
+func (r *Recent) Needs(key string) bool {
+	if _, epoch, slot, err := keys.ParseSlot(key); err == nil {
+		return r.slots[epoch].from <= slot && slot < r.slots[epoch].end
+	}
+	_, _, err := keys.ParseLog(key)
+	return err == nil && key > r.logEnd
+}
