@@ -23,7 +23,7 @@ type chain struct {
 	claimed  core.Ms // when the request was sent that last showed the process's claim
 	fenced   ranges  // slots that have a fence in some store
 	retired  map[core.Store]bool
-	noFence  map[core.Obj]bool // objects above the cut of a swept chain that were read, and are something else
+	noFence  map[core.Obj]bool // objects above the cut of a swept chain that were something else when last read
 	accepted ranges            // slots whose loss a person has accepted
 	batch    core.Version      // the marker that was decoded last: each span row of a batch asks for it
 	listed   ranges            // its slots
@@ -140,6 +140,9 @@ func (c *chain) slotOf(key string) (uint64, bool) {
 // their sizes are compared, and the trailers of those that may be fences.
 func (c *chain) learnFence(op *core.Op, r *core.Reply) {
 	slot, ok := c.slotOf(op.Key)
+	if ok && op.Kind == core.KReadTail && (r.Outcome == core.OK || r.Outcome == core.Absent || r.Retired()) {
+		delete(c.noFence, op.Obj()) // An earlier read may have damaged it.
+	}
 	if !ok || op.Kind == core.KReadRange || r.Outcome != core.OK && r.Outcome != core.OutOfRange && r.Outcome != core.Damaged {
 		return
 	}
