@@ -49,7 +49,7 @@ func isInteractive(c *cobra.Command) bool {
 
 // askToDrop says at a terminal how many records a command will drop, and fails unless the user
 // agrees. It does not ask if there are none. If count fails, its number is a lower bound.
-func askToDrop(c *cobra.Command, action string, count func(context.Context) (uint64, error)) error {
+func askToDrop(c *cobra.Command, undo *undoable, action string, count func(context.Context) (uint64, error)) error {
 	if !asks(c) {
 		return nil
 	}
@@ -72,7 +72,7 @@ func askToDrop(c *cobra.Command, action string, count func(context.Context) (uin
 	case n == 1:
 		records = "1 record"
 	}
-	c.PrintErrf("%s drops %s. This cannot be undone. ", action, records)
+	c.PrintErrf("%s drops %s. %s ", action, records, undo.prospect())
 	return askToGoOn(c)
 }
 

@@ -20,8 +20,8 @@ const aboutWhichCluster = "name or id of the cluster, if the buckets hold severa
 func newBackup() *cobra.Command {
 	c := &cobra.Command{
 		Use: "backup", Short: "List, take and verify backups of the metastore, or copy the records", Args: args(cobra.NoArgs),
-		Long: `An auditor backs etcd up to the standard buckets every few minutes, and keeps the
-newest two. Either of them, with the change log and the slots, lets nova restore
+		Long: `An auditor backs etcd up to the standard buckets every few minutes, and keeps those
+of the undo window. Either of the newest two, with the change log and the slots, lets nova restore
 bring back everything that was acknowledged. ls and verify work without etcd.
 
 These backups hold no records. copy makes a second copy of everything.`,
@@ -31,7 +31,7 @@ These backups hold no records. copy makes a second copy of everything.`,
 	}
 	c.AddCommand(newBackupNow(), newBackupCopy(),
 		newBackupReader("ls", "List the backups, newest first", listBackups),
-		newBackupReader("verify", "Read both backups and the change log; exit with 1 if anything is damaged", verifyBackups))
+		newBackupReader("verify", "Read the two newest backups and the change log; exit with 1 if anything is damaged", verifyBackups))
 	return c
 }
 

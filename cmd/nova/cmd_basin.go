@@ -16,7 +16,7 @@ func newBasin() *cobra.Command {
 	r := &remote{}
 	c := &cobra.Command{
 		Use:   "basin",
-		Short: "Create, list, configure and delete basins",
+		Short: "Create, list, configure, delete and recover basins",
 		Long: `A basin is a group of streams, with defaults for those that are created in it. Its
 name has 8 to 48 lowercase letters, digits and hyphens.
 
@@ -42,7 +42,7 @@ If the server requires a token, set NOVA_TOKEN.`,
 		}
 		return json.NewEncoder(c.OutOrStdout()).Encode(config)
 	})
-	c.AddCommand(create, r.listBasins(), show, set, mayAsk(r.deleteBasin()))
+	c.AddCommand(create, r.listBasins(), show, set, mayAsk(r.deleteBasin()), r.recoverBasin())
 	return c
 }
 
@@ -89,10 +89,14 @@ func (r *remote) deleteBasin() *cobra.Command {
 					return err
 				}
 			}
-		} else if err := askToDrop(c, "Deleting "+name+" with its streams", func(ctx context.Context) (uint64, error) { return basinRecords(ctx, cl, name) }); err != nil {
+		} else if err := askToDrop(c, &r.undo, "Deleting "+name+" with its streams", func(ctx context.Context) (uint64, error) { return basinRecords(ctx, cl, name) }); err != nil {
 			return err
 		}
-		return confirm(c, cl.DeleteBasin(c.Context(), name), "deleting %s: its name is free once its streams are deleted", name)
+		err := confirm(c, cl.DeleteBasin(c.Context(), name), "deleting %s: its name is free once its streams are deleted", name)
+		if !withStreams {
+			return err
+		}
+		return r.undo.hint(c, err, name, "")
 	})
 	c.Flags().BoolVar(&withStreams, "with-streams", false, "delete the basin even if it has streams")
 	onlyOnCommandLine(c.Flags(), "with-streams")

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"text/tabwriter"
 	"time"
@@ -38,10 +39,14 @@ that its star led are not served until it is put back or its loss is accepted.`,
 func newLostList() *cobra.Command {
 	var cl clusterFlags
 	var logs logFlags
-	var asJSON, copies bool
+	var asJSON, copies, dropped bool
 	c := &cobra.Command{
 		Use: "ls", Short: "List missing records: stream, sequence numbers, object, since when", Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			if dropped {
+				cl.looks, cl.anyHome = true, true
+				return cl.withCluster(ctx, c, &logs, nil, func(on *cluster, _ *slog.Logger) error { return listDropped(ctx, on.Cluster, c.OutOrStdout(), asJSON) })
+			}
 			return cl.withRows(ctx, c, &logs, nil, func(on *daemon.Cluster) error {
 				if copies {
 					return listCopies(ctx, on, c.OutOrStdout(), asJSON)
@@ -71,6 +76,8 @@ func newLostList() *cobra.Command {
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "JSON instead of a table")
 	c.Flags().BoolVar(&copies, "copies", false, "list instead the slots, backups and objects of the change log that lack an intact copy in some store")
+	c.Flags().BoolVar(&dropped, "dropped", false, "list instead the records of intact slots behind the end of a dead star's chain, which are kept for a day")
+	c.MarkFlagsMutuallyExclusive("copies", "dropped")
 	cl.register(c.Flags())
 	logs.register(c.Flags(), "warn")
 	return c
@@ -90,6 +97,26 @@ func listCopies(ctx context.Context, on *daemon.Cluster, out io.Writer, asJSON b
 	}
 	_, err := io.WriteString(out, cmp.Or(text, "no copy is known to be missing or damaged\n"))
 	return err
+}
+
+// listDropped prints the records of the slots that cuts have dropped.
+func listDropped(ctx context.Context, on *daemon.Cluster, out io.Writer, asJSON bool) error {
+	all, err := on.Dropped(ctx)
+	if err != nil {
+		return err
+	} else if asJSON {
+		return printJSON(out, append([]daemon.DroppedRange{}, all...))
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	_, _ = fmt.Fprintln(w, "STREAM\tRECORDS\tSLOT\tBUCKET\tKEPT UNTIL") // Flush reports errors.
+	for _, d := range all {
+		records := "(unknown)\tunknown"
+		if d.Stream != "" {
+			records = fmt.Sprintf("%s\t%d-%d", human.Quote(d.Stream), d.First, d.Last)
+		}
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", records, human.Quote(d.Object), d.Store, timeCell(new(time.UnixMilli(int64(d.Until)))))
+	}
+	return w.Flush()
 }
 
 // streamOf names the stream of a range.
@@ -183,7 +210,7 @@ func askToAccept(c *cobra.Command, count func(context.Context) (missingCount, er
 	if err != nil {
 		return err
 	}
-	if err := askToDrop(c, "Accepting this loss", func(context.Context) (uint64, error) {
+	if err := askToDrop(c, &undoable{}, "Accepting this loss", func(context.Context) (uint64, error) {
 		if shown.unknownRanges > 0 {
 			return shown.records, errors.New("slots were lost before the metastore had their refs")
 		}

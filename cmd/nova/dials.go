@@ -24,7 +24,7 @@ type dialFlags struct {
 
 // register adds the flags to a command's set.
 func (d *dialFlags) register(f *pflag.FlagSet) {
-	f.DurationVar(&d.readGrace, "auditor-read-grace", 10*time.Minute, "how long dead data stays readable before it may be deleted")
+	f.DurationVar(&d.readGrace, "auditor-read-grace", 10*time.Minute, "the undo window: for how long nova stream recover can bring back what was deleted, trimmed or has expired; dead data stays about twice as long")
 	f.DurationVar(&d.orphanGrace, "auditor-orphan-grace", time.Hour, "age at which an object that never got a ref is deleted; must exceed the slowest write")
 	f.DurationVar(&d.backupEvery, "backup-every", time.Duration(daemon.DefaultBackupEvery)*time.Millisecond, "how often the metastore is backed up to the standard buckets: a longer time loses nothing, but garbage stays longer and a restore takes longer")
 	f.IntVar(&d.markersPerEra, "auditor-markers-per-era", 1, "batches of slots with which a rewrite job begins; it may go on to further ripe ones")

@@ -22,7 +22,10 @@ import (
 )
 
 // remote is the stars that a command calls.
-type remote struct{ server, caFile string }
+type remote struct {
+	server, caFile string
+	undo           undoable
+}
 
 func (r *remote) register(f *pflag.FlagSet) {
 	f.StringVar(&r.server, "server", defaultServer, "comma-separated addresses of stars")
@@ -37,7 +40,7 @@ func tokenIn(variable string) string {
 }
 
 func (r *remote) client(options ...client.Option) (*client.Client, error) {
-	options = append(options, client.Token(accessToken()))
+	options = append(options, client.Token(accessToken()), r.undo.option())
 	if r.caFile != "" {
 		pool, err := readAuthorities("--ca-file", r.caFile)
 		if err != nil {

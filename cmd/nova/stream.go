@@ -21,7 +21,7 @@ func newStream() *cobra.Command {
 	s := &streamCommand{}
 	c := &cobra.Command{
 		Use:   "stream",
-		Short: "Create, list, append to, read, trim, fence, configure and delete streams",
+		Short: "Create, list, append to, read, trim, fence, configure, delete and recover streams",
 		Long: `A client for nova serve, nova star and nova dev.
 
 Append reads lines from standard input, each a record; read writes records to
@@ -33,7 +33,7 @@ If the server requires a token, set NOVA_TOKEN.`,
 	}
 	s.register(c.PersistentFlags())
 	s.registerBucket(c)
-	c.AddCommand(s.create(), s.list(), s.show(), s.tail(), s.append(), s.read(), mayAsk(s.trim()), s.fence(), mayAsk(s.set()), mayAsk(s.remove()))
+	c.AddCommand(s.create(), s.list(), s.show(), s.tail(), s.append(), s.read(), mayAsk(s.trim()), s.fence(), mayAsk(s.set()), mayAsk(s.remove()), s.recover())
 	return c
 }
 
@@ -138,7 +138,7 @@ func (s *streamCommand) set() *cobra.Command {
 		}
 		if flags.maxAge > 0 {
 			action := fmt.Sprintf("Within a minute, an age of %v for %s", flags.maxAge, human.Quote(s.basin+"/"+given[0]))
-			if err := askToDrop(c, action, func(ctx context.Context) (uint64, error) { return agedRecords(ctx, st, flags.maxAge) }); err != nil {
+			if err := askToDrop(c, &s.undo, action, func(ctx context.Context) (uint64, error) { return agedRecords(ctx, st, flags.maxAge) }); err != nil {
 				return err
 			}
 		}
@@ -146,7 +146,10 @@ func (s *streamCommand) set() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return json.NewEncoder(c.OutOrStdout()).Encode(config)
+		if err = json.NewEncoder(c.OutOrStdout()).Encode(config); flags.maxAge == 0 {
+			return err
+		}
+		return s.undo.hint(c, err, s.basin, given[0])
 	})
 	flags.register(c.Flags())
 	onlyOnCommandLine(c.Flags(), "class") // NOVA_CLASS may be that of a star.
@@ -189,11 +192,12 @@ func (s *streamCommand) trim() *cobra.Command {
 		if first > end.SeqNum {
 			return fmt.Errorf("%s/%s ends at %d, and %d lies beyond: to drop all of its records, give %d", s.basin, given[0], end.SeqNum, first, end.SeqNum)
 		}
-		if err := askToDrop(c, "Trimming "+human.Quote(s.basin+"/"+given[0]), func(ctx context.Context) (uint64, error) { return recordsBelow(ctx, st, first) }); err != nil {
+		if err := askToDrop(c, &s.undo, "Trimming "+human.Quote(s.basin+"/"+given[0]), func(ctx context.Context) (uint64, error) { return recordsBelow(ctx, st, first) }); err != nil {
 			return err
 		}
 		_, err = st.Command(ctx, s2.Command{Name: s2.Trim, First: first}, token.value)
-		return confirm(c, err, fmt.Sprintf("trimmed %%s: the records below %d go within seconds", first), s.basin+"/"+given[0])
+		err = confirm(c, err, fmt.Sprintf("trimmed %%s: the records below %d go within seconds", first), s.basin+"/"+given[0])
+		return s.undo.hint(c, err, s.basin, given[0])
 	})
 	token.register(c.Flags(), "trim")
 	return c
@@ -225,9 +229,9 @@ func (t *fencingToken) register(f *pflag.FlagSet, verb string) {
 
 func (s *streamCommand) remove() *cobra.Command {
 	return s.verb("delete NAME", "Delete a stream; its name is free at once", 1, func(ctx context.Context, c *cobra.Command, st *client.Stream, given []string) error {
-		if err := askToDrop(c, "Deleting "+human.Quote(s.basin+"/"+given[0]), func(ctx context.Context) (uint64, error) { return allRecords(ctx, st) }); err != nil {
+		if err := askToDrop(c, &s.undo, "Deleting "+human.Quote(s.basin+"/"+given[0]), func(ctx context.Context) (uint64, error) { return allRecords(ctx, st) }); err != nil {
 			return err
 		}
-		return confirm(c, st.Delete(ctx), "deleted %s", s.basin+"/"+given[0])
+		return s.undo.hint(c, confirm(c, st.Delete(ctx), "deleted %s", s.basin+"/"+given[0]), s.basin, given[0])
 	})
 }

@@ -90,3 +90,6 @@ func calendarTime(s string, now time.Time) (time.Time, bool) {
 	}
 	return time.Time{}, false
 }
+
+// Instant writes a time to the millisecond, as ParseTime reads it.
+func Instant(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }

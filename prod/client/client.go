@@ -30,7 +30,8 @@ type Client struct {
 	key      *s2.EncryptionKey
 	patience time.Duration
 	warn     func(string) // nil: warnings are dropped
-	held     func(error)  // nil: back-pressure is waited out only within the patience
+	undo     func(before time.Time, window time.Duration)
+	held     func(error) // nil: back-pressure is waited out only within the patience
 
 	turn    atomic.Uint64 // which star is asked, modulo their number
 	reached atomic.Bool   // one of them has answered
@@ -46,6 +47,16 @@ func Token(token string) Option { return func(c *Client) { c.token = token } }
 // OnWarning calls warn with each warning in a star's answers, such as that a key is ignored. Calls
 // may be concurrent, and repeat a warning.
 func OnWarning(warn func(text string)) Option { return func(c *Client) { c.warn = warn } }
+
+// UndoHeader is Nova's own. A request that has it gets it back with two numbers of milliseconds: the
+// last time before the request took effect, by the server's clock, and the undo window.
+const UndoHeader = "Nova-Undo"
+
+// OnUndo calls undo for each successful request to a Nova that can undo it: with the last time before
+// the request took effect, and for how long that time can be recovered. Calls may be concurrent.
+func OnUndo(undo func(before time.Time, window time.Duration)) Option {
+	return func(c *Client) { c.undo = undo }
+}
 
 // Over sends requests over a transport. Sessions of appends need one that sends and receives at
 // the same time.
@@ -138,6 +149,9 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
+	if c.undo != nil {
+		req.Header.Set(UndoHeader, "?")
+	}
 	answer, err := c.http.Do(req)
 	switch {
 	case ctx.Err() != nil && err != nil:
@@ -157,6 +171,12 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 		if c.warn != nil {
 			for _, text := range answer.Header.Values(s2.WarningHeader) {
 				c.warn(text)
+			}
+		}
+		if c.undo != nil {
+			var before, window int64
+			if _, err := fmt.Sscan(answer.Header.Get(UndoHeader), &before, &window); err == nil {
+				c.undo(time.UnixMilli(before), time.Duration(window)*time.Millisecond)
 			}
 		}
 		return answer, nil

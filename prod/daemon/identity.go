@@ -76,8 +76,16 @@ func backedUpMembership(ctx context.Context, c *Config, endpoint *s3store.Endpoi
 			return newest, err
 		}
 		page, err := store.Do(ctx, core.List(store.Name(), folder+keys.ManifestsPrefix, "", 1000), nil)
+		items := page.Items
+		for page.More && err == nil { // A long undo window keeps many.
+			page, err = store.Do(ctx, core.List(store.Name(), folder+keys.ManifestsPrefix, items[len(items)-1].Key, 1000), nil)
+			items = append(items, page.Items...)
+		}
 		failed = errors.Join(failed, err)
-		for _, item := range page.Items {
+		for _, item := range slices.Backward(items) {
+			if item.Key <= newestKey {
+				break
+			}
 			for range core.DamagedReads {
 				read, err := store.Do(ctx, core.ReadTail(core.Obj{Store: store.Name(), Key: item.Key}, format.MaxSealed), nil)
 				failed = errors.Join(failed, err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/user"
 	"slices"
@@ -178,6 +179,10 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 	if m.ID != "" && m.Agreement != agreed {
 		if err := i.checkNobodyRuns(ctx, m); err != nil {
 			return m, err
+		}
+		if agreed.ReadGrace < m.ReadGrace {
+			cmp.Or(i.Log, slog.Default()).Warn("the undo window shrinks: --auditor-read-grace keeps it",
+				"from", time.Duration(m.ReadGrace)*time.Millisecond, "to", time.Duration(agreed.ReadGrace)*time.Millisecond)
 		}
 	}
 	m.Agreement = agreed

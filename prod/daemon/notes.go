@@ -27,7 +27,7 @@ var loggedNotes = map[core.NoteKind]struct {
 
 // slotDropped is logged for a NoteGarbageSwept with a key.
 const slotDropped = "a cut drops an intact slot: its records were never acknowledged, " +
-	"unless a bucket has lost an object of this chain (see docs/losses.md)"
+	"unless a bucket has lost an object of this chain. It is kept for a day after the cut: see nova lost ls --dropped"
 
 // countAndLog counts a note, and logs it if it is one to be said.
 func countAndLog(t *Tally, log *slog.Logger) func(core.Note) {

@@ -32,7 +32,7 @@ const longestDelivery core.Ms = 6 * 3_600_000
 // a record only after it has expired. The policy may have changed by then, so maxAge only says when
 // to read the descriptor again.
 func (s *Session) unlessExpired(ctx context.Context, id uint64, maxAge core.Ms, extents []serve.Extent, f func(*Record) error) func(*Record) error {
-	if maxAge == 0 || len(extents) == 0 || extents[0].Newest+maxAge > s.c.now()+longestDelivery {
+	if maxAge == 0 || len(extents) == 0 || extents[0].Newest+maxAge > s.now()+longestDelivery {
 		return f
 	}
 	var lead core.Ms
@@ -40,7 +40,7 @@ func (s *Session) unlessExpired(ctx context.Context, id uint64, maxAge core.Ms, 
 		for extents[0].End() <= r.SeqNum {
 			extents = extents[1:]
 		}
-		now := s.c.now() // It is not later than the read of the policy.
+		now := s.now() // It is not later than the read of the policy.
 		skip := func() uint64 { return serve.AgeLimit{MaxAge: maxAge, Now: now - lead}.Skip(extents) }
 		if skip() == 0 {
 			return f(r)

@@ -26,6 +26,7 @@ type Session struct {
 	host   *host
 	c      *Cluster
 	clock  *clockGuard
+	now    func() core.Ms // by which records expire
 	sinks  *sinks
 	reader *readahead.Reader
 
@@ -42,11 +43,13 @@ type Session struct {
 }
 
 // NewSession makes a session.
-func (c *Cluster) NewSession(tally *Tally) (*Session, error) {
+func (c *Cluster) NewSession(tally *Tally) (*Session, error) { return c.newSession(tally, c.now) }
+
+func (c *Cluster) newSession(tally *Tally, now func() core.Ms) (*Session, error) {
 	if err := c.CheckHome(); err != nil {
 		return nil, err
 	}
-	s := &Session{c: c, clock: newClockGuard(c), sinks: &sinks{got: map[int][]byte{}}}
+	s := &Session{c: c, now: now, clock: newClockGuard(c), sinks: &sinks{got: map[int][]byte{}}}
 	s.life, s.end = context.WithCancel(context.Background())
 	memory := cmp.Or(c.Memory, &Memory{}) // OpenMetastore sets none.
 	cache := readahead.NewCache(memory.ReadCache, time.Duration(c.Dials.FooterLife)*time.Millisecond)
@@ -54,7 +57,7 @@ func (c *Cluster) NewSession(tally *Tally) (*Session, error) {
 	var err error
 	if s.host, err = c.newHost("session", tally, c.Log, func(o *exec.Options) {
 		o.Sinks, o.Stores, o.Widths.Fetches = s.sinks, cache.Stores(o.Stores), readConnections(memory)
-		o.FetchWaits = memory.meters.Of(waits.StoreConnections)
+		o.Now, o.FetchWaits = now, memory.meters.Of(waits.StoreConnections)
 		o.Widths.Gets = 2 // When etcd is slow, more reads share a request.
 	}); err != nil {
 		return nil, fmt.Errorf("make a session: %w", err)

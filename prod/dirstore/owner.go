@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -183,6 +184,23 @@ func (s *Store) bytesUnder(ctx context.Context, prefix string) (sum int64, err e
 	return sum, err
 }
 
+// largestBackup returns the bytes of the largest backup. The undo window may keep thousands.
+func (s *Store) largestBackup(ctx context.Context) (largest int64) {
+	clusters, _ := s.Folders("") // The backups report their own errors.
+	for _, cluster := range clusters {
+		var sum int64
+		_ = s.Walk(ctx, cluster+keys.PartsPrefix, "", func(item core.Item) error {
+			if _, n, _ := keys.ParsePart(strings.TrimPrefix(item.Key, cluster)); n == 0 {
+				sum = 0
+			}
+			sum += item.Size
+			largest = max(largest, sum)
+			return nil
+		})
+	}
+	return largest
+}
+
 // sample measures the disk, and fits the ballast to it.
 func (o *Owner) sample() error {
 	disk, err := o.measure(o.dir)
@@ -224,7 +242,7 @@ func (o *Owner) watch(ctx context.Context) {
 			o.config.OnFailure(*failed)
 			return
 		}
-		backups.Do(func() { o.needs.backups, _ = o.bytesUnder(ctx, keys.PartsPrefix) }) // The backups report their own errors.
+		backups.Do(func() { o.needs.backups = 2 * o.largestBackup(ctx) })
 		saves.Do(o.saveClock)
 		if problem, behind := o.clockProblem(); problem != "" && !behind { // Admit reports one that is behind.
 			ofClock.Do(func() { log.Warn(problem) })

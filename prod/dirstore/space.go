@@ -87,7 +87,7 @@ func (n needs) floor() int64 { return floorBytes + n.metastore + n.backups }
 func (p *space) record(disk s3store.Disk, n needs) s3store.Disk {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	disk.ReserveBytes = reserveBytes + 2*n.metastore + n.backups*3/2 + n.staging + p.slots // Two backups exist, or three.
+	disk.ReserveBytes = reserveBytes + 2*n.metastore + n.backups*3/2 + n.staging + p.slots // Room for three more backups.
 	disk.ReserveInodes = min(max(disk.Inodes/8, leastReserveInodes), mostReserveInodes)
 	disk.SlotBytes = p.slots
 	p.disk, p.floor, p.written = disk, n.floor(), 0

@@ -21,6 +21,9 @@ type Backups struct {
 	Known  bool    `json:"known"`     // a store has answered
 	Newest core.Ms `json:"newest_ms"` // when it began; 0: there is none
 	Floor  int64   `json:"floor"`     // rows up to this revision are in all kept backups
+
+	UndoWindow core.Ms `json:"undo_window_ms"`
+	Oldest     core.Ms `json:"oldest_ms"` // when the oldest backup of that window began; 0: there is none
 }
 
 // staleBackups is how many intervals old the newest backup may be, as for the alert NovaBackupStale.
@@ -28,6 +31,7 @@ const staleBackups = 12
 
 // backups lists the backups in the stores that answer in time.
 func (o *Overview) backups(ctx context.Context) (b Backups, err error) {
+	b.UndoWindow = o.Dials.ReadGrace
 	generation, _, err := decoded(ctx, o, keys.GenerationKey, format.DecodeNumber)
 	if err != nil || len(o.stores) == 0 {
 		return b, err
@@ -53,8 +57,8 @@ func (o *Overview) backups(ctx context.Context) (b Backups, err error) {
 		return b, err
 	}
 	b.Known, b.Floor = list.Answered == len(inUse), list.FloorWithin(uint32(generation), o.Dials.ReadGrace)
-	if own := list.Newest(uint32(generation)); len(own) > 0 {
-		b.Known, b.Newest = true, own[0].Began
+	if own := list.Kept(uint32(generation), b.UndoWindow); len(own) > 0 {
+		b.Known, b.Newest, b.Oldest = true, own[0].Began, own[len(own)-1].Began
 	}
 	return b, nil
 }
@@ -95,6 +99,17 @@ func (s *Status) backupLine() string {
 		return "none: " + s.metastoreName() + " is not protected"
 	}
 	return fmt.Sprintf("the newest began %s", ago(s.Backups.Newest, s.At))
+}
+
+// undoLine says how far back nova stream recover can go.
+func (s *Status) undoLine() string {
+	switch {
+	case !s.keepsBackups():
+		return "not possible before nova upgrade"
+	case s.Backups.Oldest == 0:
+		return fmt.Sprintf("the window is %s", Span(s.Backups.UndoWindow))
+	}
+	return fmt.Sprintf("the window is %s: nova stream recover can go back to %s", Span(s.Backups.UndoWindow), Moment(s.Backups.Oldest))
 }
 
 // tellFloor says so if a deletion that is due at a time rests on a row that the backups lack.

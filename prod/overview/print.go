@@ -108,7 +108,7 @@ func memberLine(m *etcdmeta.Member) string {
 }
 
 func (s *Status) printParts(w io.Writer) {
-	_, _ = fmt.Fprintf(w, "format\t%s\nbackups\t%s\n", s.formatLine(), s.metastoreBackupLine()) // The caller's Flush reports errors.
+	_, _ = fmt.Fprintf(w, "format\t%s\nbackups\t%s\nundo\t%s\n", s.formatLine(), s.metastoreBackupLine(), s.undoLine()) // The caller's Flush reports errors.
 	if line := s.copyLine(); line != "" {
 		_, _ = fmt.Fprintf(w, "copy\t%s\n", human.EscapeLine(line))
 	}

@@ -37,7 +37,10 @@ func (o *Overview) whySlot(ctx context.Context, star string, epoch, slot uint64)
 		return e, o.tellDeletion(ctx, &e, key)
 	case c.head.State != format.ChainOpen && slot >= c.head.Cut:
 		e.is("garbage: it never counted")
-		e.tell(c.head.CutAt, "the chain was ended at slot %d. Slots from there on were never acknowledged, and the duty settle deletes it", c.head.Cut)
+		e.tell(c.head.CutAt, "the chain was ended at slot %d. Slots from there on were never acknowledged, unless the buckets have lost that one", c.head.Cut)
+		if c.head.State == format.ChainSwept {
+			e.tell(c.head.SweptAt+o.Dials.InProduction().KeepDropped, "the duty settle deletes it. An intact slot stays until then, and nova lost ls --dropped lists it")
+		}
 		e.watched("marker", "the marker that brings the duty settle to its chain", 0, 0)
 	case slot >= c.head.Checkpoint:
 		e.is("in use, if it exists: the star has not absorbed it yet")

@@ -354,6 +354,8 @@ func (o *Overview) whyStar(ctx context.Context, name string) (Explanation, error
 			if c.trim.Trimmed < c.head.Cut {
 				e.tell(c.head.SweptAt, "epoch %d ended: %s of it wait to be rewritten or deleted", id.epoch, count(int64(c.head.Cut-c.trim.Trimmed), "slot", "slots"))
 			}
+		case format.ChainSwept:
+			e.tell(c.head.CutAt, "epoch %d ended at slot %d. The duty settle deletes what lies behind that, and first keeps intact slots for a day: nova lost ls --dropped", id.epoch, c.head.Cut)
 		default:
 			e.tell(c.head.CutAt, "epoch %d is being ended by the duty settle, which absorbs what was acknowledged", id.epoch)
 		}

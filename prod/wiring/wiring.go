@@ -188,6 +188,7 @@ func (p *Process) serveAPI(on *daemon.Cluster, service front.Service, r Roles, o
 			refuseUnconfirmed(answer)
 			return
 		}
+		tellUndo(on, answer, request)
 		handler.ServeHTTP(answer, request)
 	})
 	return r.Listen(mux)

@@ -5,6 +5,8 @@ package dryrun
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -24,11 +26,11 @@ type Host struct {
 	err   error
 }
 
-// Apply changes the options of a driver, which must have a clock.
+// Apply changes the options of a driver, which must have a clock. No row may be read before.
 func (h *Host) Apply(o *exec.Options) {
 	clock := o.Now
 	h.now = func() core.Ms { return clock() + core.Ms(h.skipped.Load()) }
-	h.table.rows, h.rev = map[string]core.Row{}, 1
+	h.table, h.rev = newTable(), 1
 	o.Meta, o.Interceptor, o.Now = h, h, h.now
 }
 
@@ -62,7 +64,7 @@ func (h *Host) Close() { _ = h.table.file.Close() } // There may be no file.
 // unlessFailed returns a reply, or Unknown from the first error on.
 func (h *Host) unlessFailed(r core.Reply, err error) (core.Reply, error) {
 	if h.err == nil && err != nil {
-		h.err = fmt.Errorf("a dry run keeps the rows of a large cluster in a file: set TMPDIR to a directory with room: %w", err)
+		h.err = fmt.Errorf("this command keeps the rows of a large cluster in a file: set TMPDIR to a directory with room: %w", err)
 	}
 	if h.err != nil {
 		return core.Reply{Outcome: core.Unknown}, h.err
@@ -86,11 +88,11 @@ func (h *Host) Get(_ context.Context, keys []string) ([]core.Reply, error) {
 	return replies, h.err
 }
 
-// Scan reads a range; see exec.Metastore. It walks all rows in memory: a restore scans only a few times for each open chain.
+// Scan reads a range; see exec.Metastore.
 func (h *Host) Scan(_ context.Context, from, end string, limit int) (core.Reply, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	rows, err := h.table.scan(from, end)
+	rows, err := h.table.scan(from, end, limit)
 	return h.unlessFailed(core.Reply{Outcome: core.OK, Rev: h.rev, Rows: rows[:min(limit, len(rows))], More: len(rows) > limit}, err)
 }
 
@@ -114,7 +116,7 @@ func (h *Host) commit(writes []core.Write) (_ core.Reply, err error) {
 	for _, w := range writes {
 		switch key := w.Version.Key; w.Verb {
 		case core.VPut, core.VPutLeased:
-			h.table.rows[key] = core.Row{Version: core.Version{Key: key, Rev: h.rev}, Val: w.Val}
+			h.table.rows.ReplaceOrInsert(core.Row{Version: core.Version{Key: key, Rev: h.rev}, Val: w.Val})
 		case core.VDel:
 			err = h.table.delete(key)
 		case core.VDelRange:
@@ -125,8 +127,27 @@ func (h *Host) commit(writes []core.Write) (_ core.Reply, err error) {
 			return core.Reply{}, err
 		}
 	}
-	if len(h.table.rows) >= rowsInMemory {
+	if h.table.rows.Len() >= rowsInMemory {
 		err = h.table.spill()
 	}
 	return core.Reply{Outcome: core.OK, Rev: h.rev}, err
 }
+
+// Session makes the rows an exec.Database, without leases or history.
+func (h *Host) Session(core.Ms, *slog.Logger) (exec.Session, error) { return session{h}, nil }
+
+// Rows reads the newest rows; see exec.Database.
+func (h *Host) Rows(ctx context.Context, _ int64, from, end string, limit int) (core.Reply, error) {
+	return h.Scan(ctx, from, end, limit)
+}
+
+// Count counts rows; see exec.Database.
+func (h *Host) Count(ctx context.Context, from, end string) (int64, error) {
+	page, err := h.Scan(ctx, from, end, math.MaxInt)
+	return int64(len(page.Rows)), err
+}
+
+type session struct{ *Host }
+
+func (session) Watch(ctx context.Context, _, _ string, _ func(string)) { <-ctx.Done() }
+func (session) Close(context.Context) error                            { return nil }

@@ -3,10 +3,12 @@ package dryrun
 import (
 	"errors"
 	"fmt"
-	"maps"
+	"math"
 	"os"
 	"slices"
 	"strings"
+
+	"k8s.io/utils/third_party/forked/golang/btree"
 
 	"nova/core"
 	"nova/core/format"
@@ -22,11 +24,17 @@ const (
 //
 // Invariant: a row is the version of its key with the highest revision, in memory or in any block.
 type table struct {
-	rows   map[string]core.Row
+	rows   *btree.BTree[core.Row]
 	blocks []block
 	file   *os.File // without a name; nil while the rows are few
 	size   int64
 }
+
+func newTable() table {
+	return table{rows: btree.New(32, func(a, b core.Row) bool { return a.Key < b.Key })}
+}
+
+func at(key string) core.Row { return core.Row{Version: core.Version{Key: key}} }
 
 // block is sorted rows in the file.
 type block struct {
@@ -37,33 +45,32 @@ type block struct {
 
 func (t *table) get(key string) (core.Row, error) {
 	err := t.load(key, key+"\x00")
-	return t.rows[key], err
+	row, _ := t.rows.Get(at(key))
+	return row, err
 }
 
-func (t *table) scan(from, end string) ([]core.Row, error) {
-	err := t.load(from, end)
-	var rows []core.Row
-	for key, row := range t.rows {
-		if from <= key && key < end {
-			rows = append(rows, row)
-		}
-	}
-	slices.SortFunc(rows, byKey)
+// scan returns the first rows of a range, and one more than the limit if there are more.
+func (t *table) scan(from, end string, limit int) (rows []core.Row, err error) {
+	err = t.load(from, end)
+	t.rows.AscendRange(at(from), at(end), func(row core.Row) bool {
+		rows = append(rows, row)
+		return len(rows) <= limit
+	})
 	return rows, err
 }
 
-func byKey(a, b core.Row) int { return strings.Compare(a.Key, b.Key) }
-
 func (t *table) delete(key string) error {
 	_, err := t.get(key)
-	delete(t.rows, key)
+	t.rows.Delete(at(key))
 	return err
 }
 
 func (t *table) deleteRange(from, end string) error {
 	t.blocks = slices.DeleteFunc(t.blocks, func(b block) bool { return from <= b.first && b.last < end })
-	err := t.load(from, end)
-	maps.DeleteFunc(t.rows, func(key string, _ core.Row) bool { return from <= key && key < end })
+	rows, err := t.scan(from, end, math.MaxInt)
+	for _, row := range rows {
+		t.rows.Delete(row)
+	}
 	return err
 }
 
@@ -81,8 +88,8 @@ func (t *table) load(from, end string) error {
 			return fmt.Errorf("read a temporary file: %w", err)
 		}
 		for _, row := range rows {
-			if row.Rev > t.rows[row.Key].Rev {
-				t.rows[row.Key] = row
+			if old, _ := t.rows.Get(row); row.Rev > old.Rev {
+				t.rows.ReplaceOrInsert(row)
 			}
 		}
 		t.blocks = slices.Delete(t.blocks, i, i+1)
@@ -102,7 +109,9 @@ func (t *table) spill() error {
 			return err
 		}
 	}
-	for rows := range slices.Chunk(slices.SortedFunc(maps.Values(t.rows), byKey), len(t.rows)/spillBlocks+1) {
+	all := make([]core.Row, 0, t.rows.Len())
+	t.rows.Ascend(func(row core.Row) bool { all = append(all, row); return true })
+	for rows := range slices.Chunk(all, len(all)/spillBlocks+1) {
 		n, err := t.file.WriteAt([]byte(format.EncodeRows(rows)), t.size)
 		if err != nil {
 			return err
@@ -111,6 +120,6 @@ func (t *table) spill() error {
 		t.blocks = append(t.blocks, block{strings.Clone(rows[0].Key), strings.Clone(rows[len(rows)-1].Key), t.size, n})
 		t.size += int64(n)
 	}
-	clear(t.rows)
+	t.rows.Clear(false)
 	return nil
 }

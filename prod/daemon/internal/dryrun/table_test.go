@@ -50,8 +50,8 @@ func TestManyRowsNeedATemporaryFile(t *testing.T) {
 		many[i] = core.Put(fmt.Sprint(i), "")
 	}
 	h := newHost(t)
-	if _, err := h.Txn(t.Context(), many); err != nil || len(h.table.rows) > 0 {
-		t.Errorf("%d rows are in memory: %v", len(h.table.rows), err)
+	if _, err := h.Txn(t.Context(), many); err != nil || h.table.rows.Len() > 0 {
+		t.Errorf("%d rows are in memory: %v", h.table.rows.Len(), err)
 	}
 	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
 	h = newHost(t)

@@ -1,0 +1,74 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+)
+
+// DroppedRange is records in an intact slot above the cut of its chain. They were never acknowledged,
+// unless the buckets have lost the slot at the cut.
+type DroppedRange struct {
+	Stream string     `json:"stream"` // basin/name; "": it is gone, or the slot's footer is too long to tell
+	First  uint64     `json:"first"`  // sequence numbers, which later records may have too
+	Last   uint64     `json:"last"`
+	Object string     `json:"object"`
+	Store  core.Store `json:"store"`
+	Until  core.Ms    `json:"until_ms"` // when the slot is deleted
+}
+
+// Dropped returns the records of the slots that cuts have dropped, and that are still kept.
+func (c *Cluster) Dropped(ctx context.Context) (all []DroppedRange, err error) {
+	_, err = c.Rows(ctx, 0, "chain/", keys.PrefixEnd("chain/"), func(r core.Row) error {
+		star, epoch, part, _ := keys.ParseChain(r.Key) // nova verify reports foreign and damaged rows.
+		head, _ := format.DecodeChainHead(r.Val)
+		if part != keys.PartHead || head.State != format.ChainSwept {
+			return nil
+		}
+		row, err := c.row(ctx, keys.ChainConst(star, epoch))
+		chain, _ := format.DecodeChainConst(row.Val)
+		for slot := head.Cut; err == nil && slot < head.Cut+uint64(chain.Pipeline); slot++ {
+			var found []DroppedRange
+			found, err = c.droppedIn(ctx, chain.Stores, DroppedRange{Object: keys.Slot(star, epoch, slot), Until: head.SweptAt + c.Dials.KeepDropped})
+			all = append(all, found...)
+		}
+		return err
+	})
+	return all, err
+}
+
+// droppedIn completes a range for each chunk of its slot, by the first store that has the slot intact.
+func (c *Cluster) droppedIn(ctx context.Context, stores []core.Store, in DroppedRange) (all []DroppedRange, _ error) {
+	for _, in.Store = range stores {
+		if c.objects[in.Store] == nil { // It is retired.
+			continue
+		}
+		r, err := c.objects[in.Store].Do(ctx, core.ReadTail(core.Obj{Store: in.Store, Key: in.Object}, format.TailRead), nil)
+		if r.Outcome == core.Unknown || r.Outcome == core.Refused {
+			return nil, fmt.Errorf("read %s from %s: %w", in.Object, in.Store, err)
+		}
+		tail, err := format.ParseTail(r.Val, r.Size)
+		if err != nil || tail.Kind != format.SlotObject {
+			continue
+		}
+		if !tail.Whole {
+			return []DroppedRange{in}, nil
+		}
+		for _, chunk := range tail.Footer.Chunks() {
+			row, err := c.row(ctx, keys.Stream(chunk.Stream))
+			if err != nil {
+				return nil, err
+			}
+			in.Stream, in.First, in.Last = "", chunk.First, chunk.End()-1
+			if s, err := format.DecodeStream(row.Val); err == nil {
+				in.Stream = s.Bucket + "/" + s.Name
+			}
+			all = append(all, in)
+		}
+		break
+	}
+	return all, nil
+}

@@ -1,0 +1,102 @@
+package streams
+
+import (
+	"context"
+	"errors"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/daemon"
+	"nova/prod/front"
+	"nova/prod/s2"
+)
+
+// OfPast returns the service that reads a cluster's past. Its streams show no retention and no
+// delete-on-empty, so that a copy of them stays.
+func OfPast(p *daemon.Past) front.Service {
+	s := New(p.Session, func(core.Class) *daemon.Star { return nil })
+	return pastService{s, s, s}
+}
+
+// pastService embeds only interfaces, so that the front finds none of the optional ones that need a star.
+type pastService struct {
+	front.Basins
+	front.Streams
+	rows *Service
+}
+
+func (p pastService) StreamConfig(ctx context.Context, at front.Address) (s2.StreamConfig, error) {
+	c, err := p.rows.StreamConfig(ctx, at)
+	c.RetentionPolicy, c.DeleteOnEmpty = &s2.RetentionPolicy{}, &s2.DeleteOnEmpty{}
+	return c, err
+}
+
+func (p pastService) Open(ctx context.Context, at front.Address, _ front.Purpose) (front.Stream, error) {
+	k, err := p.rows.standing(ctx, at)
+	var rows []core.Row
+	if err == nil {
+		rows, err = p.rows.Session.Get(ctx, keys.Writer(k.id))
+	}
+	var end format.Writer
+	if err == nil && rows[0].Rev != 0 {
+		end, err = format.DecodeWriter(rows[0].Val)
+	}
+	if err != nil {
+		return nil, tell(err, front.ToRead, "open stream %s/%s", at.Basin, at.Stream)
+	}
+	return &pastStream{&stream{service: p.rows, at: at, known: k}, end}, nil
+}
+
+// pastStream is a stream whose records all have refs, and that never grows.
+type pastStream struct {
+	open *stream
+	end  format.Writer
+}
+
+func (s *pastStream) ID() string                              { return s.open.ID() }
+func (s *pastStream) Cipher() string                          { return s.open.Cipher() }
+func (s *pastStream) Close()                                  {}
+func (s *pastStream) Appender(context.Context) front.Appender { return s }
+
+// Add refuses, with the fencing token: that is how a copy asks for it.
+func (s *pastStream) Add(context.Context, *s2.AppendInput) (front.Promise, error) {
+	return nil, &s2.FencingTokenMismatch{Token: s.end.Token}
+}
+
+func (s *pastStream) Tail(context.Context) (s2.Position, error) {
+	return s2.Position{SeqNum: s.end.End, Timestamp: s.end.Timestamp}, nil
+}
+
+func (s *pastStream) Seek(context.Context, uint64) (uint64, error) {
+	return 0, s2.Errorf(s2.CodeNotImplemented, "the past is read by sequence numbers")
+}
+
+func (s *pastStream) Await(ctx context.Context, _ uint64) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func (s *pastStream) Read(ctx context.Context, next uint64, take func(s2.SequencedRecord) bool) (_ uint64, _ *s2.Position, err error) {
+	tail, _ := s.Tail(ctx) // It never fails.
+	for next < tail.SeqNum {
+		before := next
+		next, err = s.open.service.Session.Read(ctx, s.open.known.id, next, tail.SeqNum-next, func(r *daemon.Record) error {
+			if !take(*r) {
+				return errEnough
+			}
+			return nil
+		})
+		switch trimmed, isTrimmed := errors.AsType[*daemon.Trimmed](err); {
+		case errors.Is(err, errEnough):
+			return next, nil, nil
+		case isTrimmed:
+			next = min(trimmed.First, tail.SeqNum)
+		case err != nil:
+			return next, nil, tell(err, front.ToRead, "read stream %s/%s", s.open.at.Basin, s.open.at.Stream)
+		case next == before:
+			return next, nil, s2.Errorf(s2.CodeStorage, "no ref names record %d, and the stream ends at %d", next, tail.SeqNum)
+		}
+	}
+	return next, &tail, nil
+}

@@ -1,0 +1,63 @@
+package wiring
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+
+	"nova/prod/client"
+	"nova/prod/daemon"
+	"nova/prod/front"
+	"nova/prod/streams"
+)
+
+// tellUndo answers client.UndoHeader. It is called before the request has any effect.
+func tellUndo(on *daemon.Cluster, answer http.ResponseWriter, request *http.Request) {
+	if len(request.Header[client.UndoHeader]) > 0 && on.UndoWindow() > 0 {
+		answer.Header().Set(client.UndoHeader, fmt.Sprint(int64(on.Now()-1), " ", int64(on.UndoWindow())))
+	}
+}
+
+// ServePast serves a cluster's past by the API, and returns its client. No other can connect.
+func ServePast(p *daemon.Past, options ...client.Option) (_ *client.Client, stop func()) {
+	door := &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
+	server := &http.Server{Handler: front.New(front.Config{Service: streams.OfPast(p)})}
+	go func() { _ = server.Serve(door) }() // It ends only by Close.
+	over := &http.Transport{DialContext: door.dial, DisableCompression: true, MaxIdleConnsPerHost: 64}
+	c, _ := client.New("http://past", append(options, client.Over(over))...) // The address is sound.
+	return c, func() {
+		over.CloseIdleConnections()
+		_ = server.Close() // Pipes close without an error.
+	}
+}
+
+// pipes is a listener within the process.
+type pipes struct {
+	conns  chan net.Conn
+	closed chan struct{}
+	once   sync.Once
+}
+
+func (p *pipes) dial(context.Context, string, string) (net.Conn, error) {
+	near, far := net.Pipe()
+	select {
+	case p.conns <- far:
+		return near, nil
+	case <-p.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (p *pipes) Accept() (net.Conn, error) {
+	select {
+	case conn := <-p.conns:
+		return conn, nil
+	case <-p.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (p *pipes) Close() error   { p.once.Do(func() { close(p.closed) }); return nil }
+func (p *pipes) Addr() net.Addr { return &net.UnixAddr{Name: "past", Net: "pipe"} }

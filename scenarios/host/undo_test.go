@@ -1,0 +1,95 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"nova/core"
+	"nova/core/law"
+	"nova/prod/client"
+	"nova/prod/s2"
+	"nova/sim/checks"
+)
+
+func TestMistakesAreUndoneAfter23Hours(t *testing.T) {
+	bubble(t, 1, func(l Life) Report {
+		const hour = 3_600_000
+		l.Dials = func(d *core.Dials) {
+			*d = core.SpecDials()
+			d.ReadGrace, d.AgeCap = 24*hour, d.Linger
+			d.Shards, d.PollEvery, d.BackupEvery, d.SessionTTL = 1, hour/12, hour/2, hour // They make the day cheaper.
+		}
+		r, ctx := l.begin(), context.Background()
+		api, over := r.client(r.stars[0])
+		defer over.CloseIdleConnections()
+		check := func(_ any, err error) {
+			if t.Helper(); err != nil {
+				t.Error(err)
+			}
+		}
+		read := func(st *topic) (all []s2.SequencedRecord) {
+			for record, err := range api.Stream(st.in(), st.name).Read(ctx, client.From(0)) {
+				check(nil, err)
+				all = append(all, record)
+			}
+			return all
+		}
+		deleted, trimmed, expired, inBasin := &topic{name: "deleted"}, &topic{name: "trimmed"}, &topic{name: "expired"}, &topic{basin: "deleted-basin", name: "s"}
+		want := map[*topic][]s2.SequencedRecord{deleted: nil, trimmed: nil, expired: nil, inBasin: nil}
+		check(nil, api.CreateBasin(ctx, inBasin.basin, s2.BasinConfig{}))
+		for _, wait := range []time.Duration{20 * time.Minute, time.Second} { // The first records are rewritten.
+			for st := range want {
+				s := api.Stream(st.in(), st.name)
+				if want[st] == nil {
+					check(nil, s.Create(ctx, s2.StreamConfig{}))
+				}
+				check(s.Append(ctx, batch("one of "+st.name, "another")))
+				want[st] = read(st)
+			}
+			time.Sleep(wait)
+		}
+		before := now()
+		time.Sleep(time.Millisecond)
+		r.s.locked(func() {
+			r.told.asks(law.Ask{Stream: r.told.idOf(deleted), Delete: true})
+			r.told.asks(law.Ask{Stream: r.told.idOf(trimmed), Trim: 4})
+			r.told.doomBasin(inBasin.basin)
+		})
+		check(nil, errors.Join(api.Stream(basin, deleted.name).Delete(ctx), api.DeleteBasin(ctx, inBasin.basin)))
+		check(api.Stream(basin, trimmed.name).Command(ctx, s2.Command{Name: s2.Trim, First: 4}, nil))
+		check(api.Stream(basin, expired.name).Configure(ctx, s2.StreamPatch{RetentionPolicy: s2.To(s2.RetentionPolicy{AgeSecs: 1})}))
+		time.Sleep(time.Minute)
+		if left := len(read(trimmed)) + len(read(expired)); left != 1 {
+			t.Errorf("%d records are left, want only the trim", left)
+		}
+		r.serving.end()
+		r.auditors[1].down.Store(true)
+		r.die(r.auditors[1], auditorRestarted)
+		time.Sleep(23 * time.Hour)
+		r.auditing.end()
+
+		state := func() (s *law.Snapshot) {
+			r.s.locked(func() { s = checks.Snapshot(r.s.world) })
+			return s
+		}
+		was := state()
+		for st, records := range want {
+			if got, err := r.readPast(st.in(), st.name, before); err != nil || len(got) != 4 || !reflect.DeepEqual(got, records) {
+				t.Errorf("%s: %v, %v; want %v", st.name, got, err, records)
+			}
+		}
+		if !reflect.DeepEqual(state(), was) {
+			t.Error("the recoveries have changed rows or objects")
+		}
+		if _, err := r.readPast(basin, deleted.name, before-2*hour); err == nil || !strings.Contains(err.Error(), "the possible times are from") {
+			t.Errorf("before the first backup: %v", err)
+		}
+		r.outside.end()
+		r.net.landing.Wait()
+		return Report{Breach: r.s.breach}
+	})
+}
