@@ -113,7 +113,9 @@ func blockerLines(r *admin.Report) (lines []string) {
 		if x.count > 1 {
 			line = fmt.Sprintf("in the way: %s, and %d like it: %s", x.first.Key, x.count-1, x.first.Reason)
 		}
-		if x.until != 0 {
+		if x.first.Reason == admin.Unsettled && x.until != 0 && x.until < daemon.WallClock() { // Only a settlement sees dropped slots.
+			line += ", for up to a day after its cut if nova lost ls --dropped lists slots of it"
+		} else if x.until != 0 {
 			line += ", until " + overview.Moment(x.until).String()
 		}
 		if x.first.Detail != "" {

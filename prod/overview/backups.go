@@ -23,7 +23,7 @@ type Backups struct {
 	Floor  int64   `json:"floor"`     // rows up to this revision are in all kept backups
 
 	UndoWindow core.Ms `json:"undo_window_ms"`
-	Oldest     core.Ms `json:"oldest_ms"` // when the oldest backup of that window began; 0: there is none
+	Oldest     core.Ms `json:"oldest_ms"` // the earliest whole second that can be recovered; 0: none is known
 }
 
 // staleBackups is how many intervals old the newest backup may be, as for the alert NovaBackupStale.
@@ -58,7 +58,15 @@ func (o *Overview) backups(ctx context.Context) (b Backups, err error) {
 	}
 	b.Known, b.Floor = list.Answered == len(inUse), list.FloorWithin(uint32(generation), o.Dials.ReadGrace)
 	if own := list.Kept(uint32(generation), b.UndoWindow); len(own) > 0 {
-		b.Known, b.Newest, b.Oldest = true, own[0].Began, own[len(own)-1].Began
+		b.Known, b.Newest = true, own[0].Began
+		var read backup.Read
+		_ = exec.Run(ctx, exec.StepFunc(func(t core.Turn) bool { // Without the manifest, Oldest stays unknown.
+			m, v := read.Manifest(t, inUse, own[len(own)-1])
+			if v == core.Done {
+				b.Oldest = (own[len(own)-1].Began + m.Took + 999) / 1000 * 1000
+			}
+			return v != core.Working
+		}), options)
 	}
 	return b, nil
 }

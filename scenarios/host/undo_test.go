@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/law"
 	"nova/prod/client"
+	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/sim/checks"
 )
@@ -20,8 +21,8 @@ func TestMistakesAreUndoneAfter23Hours(t *testing.T) {
 		const hour = 3_600_000
 		l.Dials = func(d *core.Dials) {
 			*d = core.SpecDials()
-			d.ReadGrace, d.AgeCap = 24*hour, d.Linger
-			d.Shards, d.PollEvery, d.BackupEvery, d.SessionTTL = 1, hour/12, hour/2, hour // They make the day cheaper.
+			d.ReadGrace, d.Shards = 24*hour, 1
+			d.Linger, d.AgeCap = [core.Classes]core.Ms{5000, 5000}, [core.Classes]core.Ms{5000, 5000}
 		}
 		r, ctx := l.begin(), context.Background()
 		api, over := r.client(r.stars[0])
@@ -41,7 +42,7 @@ func TestMistakesAreUndoneAfter23Hours(t *testing.T) {
 		deleted, trimmed, expired, inBasin := &topic{name: "deleted"}, &topic{name: "trimmed"}, &topic{name: "expired"}, &topic{basin: "deleted-basin", name: "s"}
 		want := map[*topic][]s2.SequencedRecord{deleted: nil, trimmed: nil, expired: nil, inBasin: nil}
 		check(nil, api.CreateBasin(ctx, inBasin.basin, s2.BasinConfig{}))
-		for _, wait := range []time.Duration{20 * time.Minute, time.Second} { // The first records are rewritten.
+		for _, wait := range []time.Duration{20 * time.Second, time.Second} { // The first records are rewritten.
 			for st := range want {
 				s := api.Stream(st.in(), st.name)
 				if want[st] == nil {
@@ -62,15 +63,22 @@ func TestMistakesAreUndoneAfter23Hours(t *testing.T) {
 		check(nil, errors.Join(api.Stream(basin, deleted.name).Delete(ctx), api.DeleteBasin(ctx, inBasin.basin)))
 		check(api.Stream(basin, trimmed.name).Command(ctx, s2.Command{Name: s2.Trim, First: 4}, nil))
 		check(api.Stream(basin, expired.name).Configure(ctx, s2.StreamPatch{RetentionPolicy: s2.To(s2.RetentionPolicy{AgeSecs: 1})}))
-		time.Sleep(time.Minute)
+		time.Sleep(10 * time.Second)
 		if left := len(read(trimmed)) + len(read(expired)); left != 1 {
 			t.Errorf("%d records are left, want only the trim", left)
 		}
 		r.serving.end()
-		r.auditors[1].down.Store(true)
-		r.die(r.auditors[1], auditorRestarted)
-		time.Sleep(23 * time.Hour)
 		r.auditing.end()
+		for range 23 { // An auditor that ran all day would cost minutes.
+			time.Sleep(time.Hour - 20*time.Second)
+			life := r.auditing.start()
+			r.auditing.all.Go(func() { r.keep(life, r.auditors[0], r.auditor) })
+			time.Sleep(20 * time.Second)
+			r.auditing.end()
+		}
+		if tombstone, backups := r.rowsUnder("due/teardown/"), r.backupsOf(t); len(tombstone) > 0 || backups < 24 {
+			t.Errorf("the auditors have left %v, and %d backups", tombstone, backups)
+		}
 
 		state := func() (s *law.Snapshot) {
 			r.s.locked(func() { s = checks.Snapshot(r.s.world) })
@@ -92,4 +100,15 @@ func TestMistakesAreUndoneAfter23Hours(t *testing.T) {
 		r.net.landing.Wait()
 		return Report{Breach: r.s.breach}
 	})
+}
+
+func (r *run) backupsOf(t *testing.T) int {
+	on, err := daemon.OpenBackups(context.Background(), r.config(&process{name: "ls"}), "")
+	if err != nil {
+		t.Error(err)
+		return 0
+	}
+	defer on.Close()
+	all, _ := on.Backups(context.Background()) // After an error there are too few.
+	return len(all)
 }
