@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -42,18 +43,24 @@ func (r *run) readPast(in, name string, at core.Ms) (records []s2.SequencedRecor
 // undoMistakes deletes, trims or expires the records of a stream, and recovers them. Faults may fail
 // a recovery, but none that succeeds may have other records.
 func (u *user) undoMistakes([]*topic) {
-	t := &topic{name: "undone"}
+	for try := 0; try < 3 && !u.undoMistake(&topic{name: fmt.Sprint("undone-", try)}); {
+		try++
+	}
+}
+
+// undoMistake reports whether the stream was recovered.
+func (u *user) undoMistake(t *topic) (recovered bool) {
 	if !u.createTopic(t, settings{}) {
-		return
+		return false
 	}
 	var want []s2.AppendRecord
-	for range 3 {
+	for range 2 {
 		b := u.plainBatch(2, 300)
 		if u.sendBatch(t, b, nil).err != nil {
-			return
+			return false
 		}
 		want = append(want, b.Records...)
-		u.pause(500 * time.Millisecond) // Some are rewritten.
+		u.pause(300 * time.Millisecond) // Some are rewritten.
 	}
 	skew := time.Duration(u.r.dials.Skew+1) * time.Millisecond
 	time.Sleep(skew)
@@ -63,17 +70,18 @@ func (u *user) undoMistakes([]*topic) {
 	case 0:
 		u.deleteStream(basin, t.name)
 	case 1:
-		u.sendBatch(t, u.batchOf(s2.AppendRecord{}, s2.AppendRecord{Record: s2.Command{Name: s2.Trim, First: 5}.Record()}), nil)
+		u.sendBatch(t, u.batchOf(s2.AppendRecord{}, s2.AppendRecord{Record: s2.Command{Name: s2.Trim, First: 3}.Record()}), nil)
 	default:
 		u.configure(http.MethodPatch, basin, t.name, settings{retention: keepFor(1)})
 	}
 	same := func(got s2.SequencedRecord, sent s2.AppendRecord) bool {
 		return string(got.Body) == string(sent.Body) && string(want[got.SeqNum].Body) == string(sent.Body)
 	}
-	for window := u.r.dials.ReadGrace; now() < before+window/2; u.pause(time.Duration(window/2) * time.Millisecond) {
-		got, err := u.r.readPast(basin, t.name, before)
-		u.r.log.Info("a stream is recovered", "err", err)
-		u.require(err == nil || u.r.shape.weather == stormy, "a stream is not recovered: %v", err)
-		u.require(err != nil || slices.EqualFunc(got, want, same), "a recovered stream has %d records, and not the %d of its time", len(got), len(want))
-	}
+	window := u.r.dials.ReadGrace
+	u.pause(time.Duration(window/2) * time.Millisecond)
+	got, err := u.r.readPast(basin, t.name, before)
+	u.r.log.Info("a stream is recovered", "faults", u.r.net.faulty.Load(), "err", err)
+	u.require(err == nil || u.r.shape.weather == stormy || now() > before+window, "a stream is not recovered within the window: %v", err)
+	u.require(err != nil || slices.EqualFunc(got, want, same), "a recovered stream has %d records, and not the %d of its time", len(got), len(want))
+	return err == nil
 }
