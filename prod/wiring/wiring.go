@@ -73,9 +73,14 @@ func (p *Process) Wait(ctx context.Context, storeLost <-chan error) (err error) 
 	return err
 }
 
+// idleFor is how long a connection may be silent between requests. It also applies before the first one,
+// because clients pool connections that they have not used yet. A request that meets the close gets no
+// answer, and its client cannot repeat it. At the limit on connections, silent ones go sooner.
+const idleFor = 2 * time.Minute
+
 // NewServer returns a server for a listener. Both end with the process.
 func (p *Process) NewServer(l net.Listener, h http.Handler) *http.Server {
-	s := &http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10}
+	s := &http.Server{Handler: h, ReadHeaderTimeout: idleFor, IdleTimeout: idleFor, MaxHeaderBytes: 16 << 10}
 	s.ErrorLog = slog.NewLogLogger(p.Log.Handler(), slog.LevelWarn)
 	front.Speak(s)
 	s.ConnState = p.idle.track
