@@ -183,11 +183,12 @@ func (q *request) mayFailAppend(why serve.Reason) bool {
 	}
 	switch why {
 	case serve.Undecided: // The star could not see whose slot stands below the cut, or that has too few replicas.
+		q.process(q.proc).gaveUpAt = q.changes
 		return q.mayHaveAbandoned() || q.hasRolled() && (q.process(q.proc).blindAt >= q.began || q.sim.Dials.MinReplicas > 1)
 	case serve.FewReplicas:
 		return q.hadFewReplicas()
-	case serve.NotOpen:
-		return q.hasRolled() || q.mayHaveAbandoned()
+	case serve.NotOpen: // A refusal waits for the slot before it, and fails if the star gives that up.
+		return q.hasRolled() || q.mayHaveAbandoned() || q.process(q.proc).gaveUpAt > 0 && q.process(q.proc).gaveUpAt >= q.began
 	case serve.Closing, serve.Gone:
 		return q.mayHaveAbandoned()
 	default:

@@ -18,6 +18,7 @@ type star struct {
 	closing       bool
 	headReads     int              // reads of the heads of chains that it has sent
 	blindAt       uint64           // the last change before a read of one of its own slots brought nothing
+	gaveUpAt      uint64           // when it last answered an append as undecided
 	claimFailedAt uint64           // the last change before an effect of a claim failed
 	leads         map[uint64]*lead // by stream
 
