@@ -140,3 +140,12 @@ func TestARestoreNeedsTheLaterLogAndTheSlotsUpToTheCut(t *testing.T) {
 		}
 	}
 }
+
+func TestALateWriteOfAnOvertakenRunIsNoSignOfAServer(t *testing.T) {
+	s, target, runs := whole(slot(1))
+	term := keys.TermObject(1, 1)
+	overtaken := s.Plan("slow", target, runs, items(slot(1), term)).Before
+	if next := overtaken.Plan("next", target, runs, items(slot(1))).After; next.InUse(items(slot(1), term)) {
+		t.Error("the target counts as a server's store")
+	}
+}

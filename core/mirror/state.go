@@ -169,6 +169,9 @@ type Plan struct {
 	Bytes   int64       // of the new copy
 }
 
+// lateServers bounds the entries of State.Servers whose objects are neither in the target nor wanted.
+const lateServers = 256
+
 // Plan takes the arguments of Admit, and what Listings.Select has chosen since.
 func (s *State) Plan(run Run, target, runs, chosen []core.Item) Plan {
 	p := Plan{Before: State{Whole: s.Whole, Objects: s.Objects, Damaged: s.Damaged, Pending: run}, After: State{Whole: run}}
@@ -212,6 +215,9 @@ func (s *State) Plan(run Run, target, runs, chosen []core.Item) Plan {
 		}
 	}
 	slices.Sort(p.After.Objects)
+	// A run that this one overtakes may still write what it has announced.
+	late := slices.DeleteFunc(slices.Clone(s.Servers), func(key string) bool { return slices.Contains(p.Before.Servers, key) })
+	p.Before.Servers = append(late[max(len(late)-lateServers, 0):], p.Before.Servers...)
 	p.After.Servers = p.Before.Servers
 	return p
 }
