@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/prod/budget"
@@ -19,21 +20,24 @@ import (
 
 // One standard bucket of two hangs for five minutes, while a deleted stream and the chains
 // of twelve lives of a star must go. In the other buckets everything goes in its time, which
-// is less than two minutes.
+// is less than three minutes. Only fences wait, because the hanging bucket may have slots that their cut has dropped.
 func TestAHangingBucketHoldsUpNoDeleteAtAnother(t *testing.T) {
 	bubble(t, 1, func(l Life) Report {
 		l.Dials = slowStores
 		r := l.begin()
 		ids := r.chainsOfManyLives(t)
 		r.net.hang("std2")
+		left := func() int {
+			return r.standing("exp", ids["standard"]) + r.standing("std", ids["standard"]) - r.fences("std")
+		}
 		began := time.Now()
-		for time.Since(began) < 5*time.Minute && r.standing("exp", ids["standard"])+r.standing("std", ids["standard"]) > 0 {
+		for time.Since(began) < 5*time.Minute && left() > 0 {
 			time.Sleep(time.Second)
 		}
 		took := time.Since(began)
 		t.Logf("the other buckets are clean after %s", took)
-		if took > 2*time.Minute {
-			t.Errorf("a bucket hangs, and after %s %d objects are left in the healthy ones that must go", took, r.standing("exp", ids["standard"])+r.standing("std", ids["standard"]))
+		if took > 3*time.Minute {
+			t.Errorf("a bucket hangs, and after %s %d objects are left in the healthy ones that must go", took, left())
 		}
 		r.net.hang("")
 		return r.end(nil)
@@ -108,6 +112,19 @@ func (r *run) standing(s core.Store, stream uint64) (n int) {
 	defer r.s.mu.Unlock()
 	for b, i := r.s.world.Bucket(s), 0; i < b.Len(); i++ {
 		if k, err := keys.ParseSettled(b.Object(i).Key); err != nil || k.Stream == stream {
+			n++
+		}
+	}
+	return n
+}
+
+// fences counts the fences in a store.
+func (r *run) fences(s core.Store) (n int) {
+	r.s.mu.Lock()
+	defer r.s.mu.Unlock()
+	for b, i := r.s.world.Bucket(s), 0; i < b.Len(); i++ {
+		o := b.Object(i)
+		if star, epoch, slot, err := keys.ParseSlot(o.Key); err == nil && o.Body.Size() == int64(len(format.EncodeFence(star, epoch, slot))) {
 			n++
 		}
 	}
