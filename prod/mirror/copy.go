@@ -155,7 +155,7 @@ func (c *copier) run(ctx context.Context) error {
 	if err := t.advance(ctx, plan.After); err != nil {
 		return err
 	}
-	c.Done = Done{To: t.Place(), Began: run.Began(), SameDisk: c.Options.SameDisk, Objects: len(plan.After.Objects), Bytes: plan.Bytes}
+	c.Done = Done{To: t.Place(), Began: run.Began(), SameDisk: c.SameDisk, Objects: len(plan.After.Objects), Bytes: plan.Bytes}
 	c.Removed = len(plan.Remove)
 	return errors.Join(c.record(ctx, run), c.forget(ctx, earlier.Whole), t.remove(ctx, plan.Remove))
 }

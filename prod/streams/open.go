@@ -107,7 +107,7 @@ func (s *Service) openKnown(ctx context.Context, q *resolve.Request, k *known) (
 	if err != nil {
 		return nil, s.shortcutError(q, k, err)
 	}
-	if forRead && !(open.tail.ofLeader && knowsTrims(open.star, k) && open.star.Acknowledged(k.id).Next >= tail.SeqNum) {
+	if forRead && (!open.tail.ofLeader || !knowsTrims(open.star, k) || open.star.Acknowledged(k.id).Next < tail.SeqNum) {
 		return nil, errReadRows
 	}
 	open.tail.opened = &tail

@@ -69,7 +69,7 @@ func (a *attempt) prepare(ctx context.Context) (d start.Decision, err error) {
 			o := daemon.InitOptions{Name: cmp.Or(a.cluster.Name, a.Buckets[core.Standard][0]), Within: initWithin}
 			var m format.Membership
 			if m, err = daemon.Init(ctx, a.Config, o); err == nil && d.Action == start.Create {
-				a.Log.Warn("there was no cluster, so a new, empty one was created", "cluster", m.Cluster.String(), "metastore", a.Name)
+				a.Log.Warn("there was no cluster, so a new, empty one was created", "cluster", m.String(), "metastore", a.Name)
 			}
 			if !a.learn(err) {
 				return d, err

@@ -74,8 +74,9 @@ func (s cachedSession) Txn(ctx context.Context, ws []core.Write) (reply core.Rep
 			return reply.Rev, nil
 		case core.Conflict:
 			return 0, nil
+		default:
+			return 0, errLost
 		}
-		return 0, errLost
 	})
 	return reply, err
 }

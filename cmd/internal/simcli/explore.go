@@ -38,7 +38,7 @@ a model's number of states differs from the recorded one.`,
 				return cli.Usage(c, errors.New("nothing was searched: give --all, or --world with some of "+strings.Join(explore.Names(), ", ")))
 			}
 			if list {
-				fmt.Fprintln(out, strings.Join(explore.Names(), "\n"))
+				_, _ = fmt.Fprintln(out, strings.Join(explore.Names(), "\n"))
 				return nil
 			}
 			var err error

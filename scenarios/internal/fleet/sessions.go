@@ -158,7 +158,7 @@ func (f *Followers) await(write func() error) (Timing, error) {
 	if err == nil {
 		err = f.running.Wait()
 	}
-	if f.close(nil); err != nil {
+	if err := f.close(err); err != nil {
 		return Timing{}, err
 	}
 	delays := slices.Concat(f.delays...)
