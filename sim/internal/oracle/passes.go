@@ -75,7 +75,7 @@ func (o *Oracle) notePass(e *sim.Effect) {
 // tell that the chunks are dead, and whoever drops the ref arms another. It also excuses one that
 // finds a lost object absent.
 func (o *Oracle) noteFooter(e *sim.Effect, r *core.Reply) {
-	if e.Op.Kind != core.KReadRange || r.Outcome != core.OK && e.HarmedObject() == "" {
+	if e.Op.Kind != core.KReadRange || r.Outcome != core.OK && r.Outcome != core.Damaged && r.Outcome != core.OutOfRange && e.HarmedObject() == "" {
 		return
 	}
 	passes := o.process(e.Proc).passes
