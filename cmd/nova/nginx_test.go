@@ -67,8 +67,12 @@ func TestBehindNginx(t *testing.T) {
 	u, ten := newTerminal(t), freeTen(t)
 	at := func(digit int) string { return fmt.Sprintf("127.0.0.1:%d%d", ten, digit) }
 	cert, key := certificateFiles(t)
-	servers := strings.NewReplacer("127.0.0.1:7070", strings.TrimPrefix(u.server, "http://"), "listen 443", "listen "+at(0),
-		"/etc/nginx/nova.crt", cert, "/etc/nginx/nova.key", key).Replace(blocks(t, "../../docs/deploy.md", "nginx"))
+	star := strings.TrimPrefix(u.server, "http://")
+	servers := strings.NewReplacer("10.0.0.1:7070", star, "10.0.0.2:7070", star, "10.0.0.3:7070", star, "listen 443", "listen "+at(0),
+		"/etc/nginx/nova.crt", cert, "/etc/nginx/nova.key", key).Replace(blocks(t, "../../docs/servers.md", "nginx"))
+	if strings.Contains(servers, "10.0.0.") {
+		t.Fatalf("the configuration has an address that is not the test's server:\n%s", servers)
+	}
 	for i, directive := range []string{"proxy_pass " + u.server, "proxy_pass " + u.server + "/", "return 301 " + u.server + "$request_uri"} {
 		servers += fmt.Sprintf("server { listen %s; location / { %s; } }\n", at(1+i), directive)
 	}

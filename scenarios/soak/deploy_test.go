@@ -167,14 +167,14 @@ func (s *shipped) serves(machines ...*fleet.Machine) {
 func TestTheShippedFilesRun(t *testing.T) {
 	t.Run("a fleet under systemd", func(t *testing.T) {
 		s := newShipped(t)
-		a, b, star := s.machine(), s.machine(), s.unit("star", "docs/deploy.md")
+		a, b, star := s.machine(), s.machine(), s.unit("star", "docs/operate.md")
 		s.finish(a, command{star.env, []string{"init", "--name", "prod"}})
 		for _, m := range []*fleet.Machine{a, b} {
 			s.start(m, star)
-			s.start(m, s.unit("auditor", "docs/deploy.md"))
+			s.start(m, s.unit("auditor", "docs/operate.md"))
 		}
 		s.serves(a, b)
-		s.finish(a, s.unit("scrub", "docs/deploy.md"))
+		s.finish(a, s.unit("scrub", "docs/operate.md"))
 		s.awaitStatus(a, star.env, "HEALTHY")
 		s.start(s.machine(), command{append(star.env, "NOVA_URL=http://"+a.IP+":7070"), star.args})
 		s.awaitStatus(a, star.env, "both have the URL")
