@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"flag"
 	"math/rand/v2"
 	"path/filepath"
@@ -54,12 +55,9 @@ func TestDemoSurvivesKills(t *testing.T) {
 	var errs bytes.Buffer
 	c.Stderr = &errs
 	out, err := c.Output()
-	if err != nil {
-		t.Fatalf("the last run: %v\n%s\n%s", err, out, errs.String())
-	}
 	var r demo.Report
-	if err := json.Unmarshal(out, &r); err != nil {
-		t.Fatal(err)
+	if err = errors.Join(err, json.Unmarshal(out, &r)); err != nil {
+		t.Fatalf("the last run: %v\nfailures: %q\n%s", err, r.Failures, errs.String())
 	}
 	t.Log("\n" + errs.String())
 	judge(t, &r, records)

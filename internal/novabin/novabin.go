@@ -60,7 +60,8 @@ func Release(tb testing.TB, commit string) Binary {
 		return Binary(exe)
 	}
 	unfinished := exe + "." + strconv.Itoa(os.Getpid())
-	runTool(tb, sourceOf(tb, cache, commit), "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", unfinished, "./cmd/nova")
+	// The compiler must not starve the servers of other tests.
+	runTool(tb, sourceOf(tb, cache, commit), "nice", "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", unfinished, "./cmd/nova")
 	if err := os.Rename(unfinished, exe); err != nil {
 		tb.Fatal(err)
 	}

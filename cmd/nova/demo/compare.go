@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"nova/core/serve"
 	"nova/internal/wait"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -46,9 +47,11 @@ func (d *demo) compare(ctx context.Context, in *input) error {
 		return err
 	}
 	sum := newDigest()
-	next, err := d.session.Read(ctx, in.id, 0, 0, func(r *daemon.Record) error {
-		sum.add(r.Body)
-		return nil
+	next, err := readPatiently(ctx, 0, func(from uint64) (uint64, error) {
+		return d.session.Read(ctx, in.id, from, 0, func(r *daemon.Record) error {
+			sum.add(r.Body)
+			return nil
+		})
 	})
 	if err != nil {
 		return fmt.Errorf("read back, to record %d of %d: %w", next, in.report.Records, err)
@@ -57,6 +60,22 @@ func (d *demo) compare(ctx context.Context, in *input) error {
 		return nil
 	}
 	return d.differs(ctx, in, sum)
+}
+
+// readPatiently continues a read that a store has not answered, as a client would: a busy machine has
+// lost nothing. It gives up after waitAtMost without a record.
+func readPatiently(ctx context.Context, from uint64, read func(from uint64) (uint64, error)) (uint64, error) {
+	for moved := time.Now(); ; {
+		next, err := read(from)
+		if next > from {
+			from, moved = next, time.Now()
+		}
+		reason := daemon.Reason(err)
+		definite := err == nil || errors.Is(err, daemon.ErrChunk) || reason != serve.None && reason != serve.Undecided
+		if definite || time.Since(moved) > waitAtMost || wait.Sleep(ctx, 100*time.Millisecond) != nil {
+			return from, err
+		}
+	}
 }
 
 // waitAbsorbed waits until all acknowledged records of a stream can be read.
@@ -70,7 +89,7 @@ func (d *demo) waitAbsorbed(ctx context.Context, in *input) error {
 		if err == nil && time.Now().After(deadline) {
 			err = fmt.Errorf("%d of %d records can be read %v after the last was acknowledged", at.End, in.report.Records, absorbWithin)
 		}
-		if err != nil {
+		if err != nil && (!errors.Is(err, daemon.ErrUndecided) || time.Now().After(deadline)) {
 			return err
 		}
 		if err := wait.Sleep(ctx, 20*time.Millisecond); err != nil {
