@@ -42,11 +42,37 @@ func parseChange(c *backup.Change) (r round, id uint64, stream format.Stream) {
 	return roundDescriptors, id, stream
 }
 
-// apply writes one change, with the rows that its verb wrote beside it. Applied again, it writes
-// nothing new.
+// appliedAtOnce bounds the changes of a batch.
+const appliedAtOnce = 1024
+
+// nextBatch returns the first changes that can be applied side by side: they are of one round, and no two
+// of their streams have one name.
+func nextBatch(d *core.Dials, changes []backup.Change) []backup.Change {
+	changes = changes[:min(len(changes), d.Limit(appliedAtOnce))]
+	first, names := roundOf(&changes[0]), map[[2]string]bool{}
+	for i := range changes {
+		kind, _, stream := parseChange(&changes[i])
+		name := [2]string{stream.Bucket, stream.Name}
+		if kind != first || kind == roundDescriptors && names[name] {
+			return changes[:i]
+		}
+		names[name] = true
+	}
+	return changes
+}
+
+// apply writes a batch of changes, each in one transaction with the rows that its verb wrote beside it.
+// Applied again, it writes nothing new.
 type apply struct {
-	step   applyStep
-	calls  fanout.Calls
+	step  applyStep
+	calls fanout.Calls
+	read  []string       // the keys that the step reads; immutable
+	plans []changePlan   // by change; immutable
+	txns  [][]core.Write // immutable
+}
+
+// changePlan is what one change writes.
+type changePlan struct {
 	writes []core.Write // immutable
 	holder uint64       // another stream that has the name
 }
@@ -59,54 +85,77 @@ const (
 	applyWriteRows
 )
 
-func (a *apply) run(t core.Turn, e *core.Env, claim core.Version, c *backup.Change, report *Report) core.Verdict {
-	kind, id, stream := parseChange(c)
+func (a *apply) run(t core.Turn, e *core.Env, claim core.Version, batch []backup.Change, report *Report) core.Verdict {
 	for {
 		switch core.AtStep(&t, a.step) {
 		case applyReadRows:
-			read := []string{keys.Stream(id), keys.Name(stream.Bucket, stream.Name), keys.Writer(id), keys.Trim(id)}
-			if kind == roundSettings {
-				read = nil
+			for i := 0; a.calls.Idle() && i < len(batch); i++ {
+				a.read = append(a.read, rowsOf(&batch[i])...)
 			}
-			rows, v := a.calls.All(t, len(read), func(i int) core.Op { return core.Get(read[i]) })
+			rows, v := a.calls.All(t, len(a.read), func(i int) core.Op { return core.Get(a.read[i]) })
 			if v != core.Done {
 				return v
 			}
-			switch {
-			case c.Deleted:
-				a.writes = []core.Write{core.Del(c.Key)}
-			case kind == roundSettings:
-				a.writes = []core.Write{core.Put(c.Key, c.Val)}
-			case kind == roundWatermarks:
-				a.writes = raiseWatermark(&e.Dials, id, c.Val, rows[0].Val, rows[2].Val, rows[3].Val, t.Now)
-			case rows[0].Val != c.Val:
-				report.compare(c.Row, rows[0].Val)
-				a.writes = a.putDescriptor(&e.Dials, id, &stream, rows[0].Val, rows[1].Row(read[1]), rows[2].Val, t.Now)
+			a.plans, a.read = make([]changePlan, len(batch)), nil
+			for i := range batch {
+				if rows = a.plans[i].make(&e.Dials, &batch[i], rows, t.Now, report); a.plans[i].holder != 0 {
+					a.read = append(a.read, keys.Stream(a.plans[i].holder))
+				}
 			}
-			if a.step = applyWriteRows; a.holder != 0 {
-				a.step = applyReadHolder
-			}
+			a.step = applyReadHolder
 		case applyReadHolder: // The log lacks a tombstone: the name was free when the later stream took it.
-			reply, v := a.calls.One(t, func() core.Op { return core.Get(keys.Stream(a.holder)) })
+			holders, v := a.calls.All(t, len(a.read), func(i int) core.Op { return core.Get(a.read[i]) })
 			if v != core.Done {
 				return v
 			}
-			if other, err := format.DecodeStream(reply.Val); err == nil {
-				a.writes = append(a.dropEarlier(&e.Dials, id, stream, other, t.Now, report), a.writes[0])
+			for i, p := range a.plans {
+				if p.holder != 0 {
+					p.dropEarlier(&e.Dials, &batch[i], holders[0].Val, t.Now, report)
+					holders = holders[1:]
+				}
+				a.txns = appendWhole(a.txns, p.writes)
 			}
 			a.step = applyWriteRows
 		case applyWriteRows:
-			if a.writes == nil {
-				return core.Done
-			}
-			_, v := a.calls.One(t, func() core.Op { return core.Txn(append([]core.Write{core.If(claim)}, a.writes...)...) })
-			return v
+			return writeAll(t, &a.calls, claim, a.txns)
 		}
 	}
 }
 
-// putDescriptor returns the writes for a descriptor or tombstone. The first compares the name.
-func (a *apply) putDescriptor(d *core.Dials, id uint64, stream *format.Stream, before string, name core.Row, writer string, now core.Ms) []core.Write {
+// rowsOf returns the keys of the rows that decide what a change writes.
+func rowsOf(c *backup.Change) []string {
+	switch kind, id, stream := parseChange(c); {
+	case c.Deleted || kind == roundSettings:
+		return nil
+	case kind == roundWatermarks:
+		return []string{keys.Stream(id), keys.Writer(id), keys.Trim(id)}
+	case stream.MaxAge > 0:
+		return []string{keys.Stream(id), keys.Name(stream.Bucket, stream.Name), keys.Writer(id)}
+	default:
+		return []string{keys.Stream(id), keys.Name(stream.Bucket, stream.Name)}
+	}
+}
+
+// make plans a change by the first of the rows, which are those of rowsOf. It returns the others.
+func (p *changePlan) make(d *core.Dials, c *backup.Change, all []core.Reply, now core.Ms, report *Report) []core.Reply {
+	var rows [3]core.Reply
+	n := copy(rows[:len(rowsOf(c))], all)
+	switch kind, id, stream := parseChange(c); {
+	case c.Deleted:
+		p.writes = []core.Write{core.Del(c.Key)}
+	case kind == roundSettings:
+		p.writes = []core.Write{core.Put(c.Key, c.Val)}
+	case kind == roundWatermarks:
+		p.writes = raiseWatermark(d, id, c.Val, rows[0].Val, rows[1].Val, rows[2].Val, now)
+	case rows[0].Val != c.Val:
+		report.compare(c.Row, rows[0].Val)
+		p.writes = p.putDescriptor(d, id, &stream, rows[0].Val, rows[1].Row(keys.Name(stream.Bucket, stream.Name)), rows[2].Val, now)
+	}
+	return all[n:]
+}
+
+// putDescriptor returns the writes for a descriptor or tombstone.
+func (p *changePlan) putDescriptor(d *core.Dials, id uint64, stream *format.Stream, before string, name core.Row, writer string, now core.Ms) []core.Write {
 	// An absent row decodes to the zero value.
 	old, _ := format.DecodeStream(before)
 	named, _ := format.DecodeName(name.Val)
@@ -119,26 +168,30 @@ func (a *apply) putDescriptor(d *core.Dials, id uint64, stream *format.Stream, b
 	case stream.Deleted:
 		return plan.PutTombstone(d, id, *stream, now)
 	case named.ID != id:
-		a.holder = named.ID
+		p.holder = named.ID
 	}
-	writes := []core.Write{core.If(name.Version), core.Put(keys.Stream(id), stream.Encode()), core.Put(name.Key, format.Name{ID: id, Birth: stream.Birth, Cipher: stream.Cipher}.Encode())}
+	writes := []core.Write{core.Put(keys.Stream(id), stream.Encode()), core.Put(name.Key, format.Name{ID: id, Birth: stream.Birth, Cipher: stream.Cipher}.Encode())}
 	if stream.MaxAge > 0 && stream.Policy != old.Policy && record.End > 0 { // Without refs, the first absorb arms retention.
 		writes = append(writes, plan.ArmRetention(d, id, stream, now))
 	}
 	return append(writes, plan.ArmEmpty(d, id, stream, now)...)
 }
 
-// dropEarlier returns the writes that leave a name to the later of two streams, without the compare.
-func (a *apply) dropEarlier(d *core.Dials, id uint64, stream, other format.Stream, now core.Ms, report *Report) []core.Write {
-	kept := a.writes[1:]
+// dropEarlier leaves a name to the later of two streams: that of the change, or the holder.
+func (p *changePlan) dropEarlier(d *core.Dials, c *backup.Change, holder string, now core.Ms, report *Report) {
+	other, err := format.DecodeStream(holder)
+	if err != nil {
+		return
+	}
+	_, id, stream := parseChange(c)
 	if other.Birth <= stream.Birth {
-		id, stream = a.holder, other
+		id, stream = p.holder, other
 	} else {
-		kept = nil
+		p.writes = nil
 	}
 	report.logLacks("the deletion of " + streamName(id, stream.Bucket, stream.Name) + ": a later stream has its name, so it is deleted")
 	stream.Deleted, stream.DeletedAt = true, now
-	return append(plan.PutTombstone(d, id, stream, now), kept...)
+	p.writes = append(plan.PutTombstone(d, id, stream, now), p.writes...)
 }
 
 // raiseWatermark returns the writes for a trim that no slot records.

@@ -7,6 +7,7 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/format"
+	"nova/core/internal/fanout"
 	"nova/core/keys"
 	"nova/core/plan"
 )
@@ -27,19 +28,19 @@ func (r *Restore) emptyRows(t core.Turn) core.Verdict {
 
 // takePart prepares the transactions that load the rows of a part.
 func (r *Restore) takePart(d *core.Dials, rows []core.Row, now core.Ms) {
-	writes := make([]core.Write, 0, len(rows))
+	var writes []core.Write
+	r.writes = nil
 	for _, row := range rows {
 		r.found.note(row)
-		writes = r.appendLoaded(writes, d, row, now)
+		writes = r.appendLoaded(writes[:0], d, row, now)
+		r.writes = appendWhole(r.writes, writes)
 	}
-	r.writes = intoTransactions(writes)
 	r.Report.Rows += int64(len(rows))
 }
 
 func (r *Restore) loadRows(t core.Turn, e *core.Env) (restoreStep, core.Verdict) {
 	n := min(len(r.writes), e.Dials.Limit(loadsAbreast))
-	_, v := r.calls.All(t, n, func(i int) core.Op { return core.Txn(append(r.writes[i], core.If(r.claim.mark))...) })
-	if v != core.Done {
+	if v := writeAll(t, &r.calls, r.claim.mark, r.writes[:n]); v != core.Done {
 		return 0, v
 	}
 	if r.writes = r.writes[n:]; len(r.writes) == 0 {
@@ -48,18 +49,30 @@ func (r *Restore) loadRows(t core.Turn, e *core.Env) (restoreStep, core.Verdict)
 	return restoreLoadRows, core.Done
 }
 
-// intoTransactions splits writes by the limits of a transaction. No slice has spare capacity.
-func intoTransactions(writes []core.Write) (txns [][]core.Write) {
-	for len(writes) > 0 {
-		n, bytes := 0, 0
-		for ; n < min(len(writes), core.TxnOps); n++ {
-			if bytes += len(writes[n].Version.Key) + len(writes[n].Val); n > 0 && bytes > core.TxnBytes/2 {
-				break
-			}
-		}
-		txns, writes = append(txns, writes[:n:n]), writes[n:]
+// writeAll sends transactions side by side, under the claim.
+func writeAll(t core.Turn, calls *fanout.Calls, claim core.Version, txns [][]core.Write) core.Verdict {
+	_, v := calls.All(t, len(txns), func(i int) core.Op { return core.Txn(append(slices.Clip(txns[i]), core.If(claim))...) })
+	return v
+}
+
+// appendWhole adds some writes to the last transaction, or to a new one if they exceed its limits.
+func appendWhole(txns [][]core.Write, writes []core.Write) [][]core.Write {
+	last := len(txns) - 1
+	switch {
+	case len(writes) == 0:
+		return txns
+	case last < 0 || len(txns[last])+len(writes) > core.TxnOps || sizeOf(txns[last])+sizeOf(writes) > core.TxnBytes/2:
+		return append(txns, slices.Clone(writes))
 	}
+	txns[last] = append(txns[last], writes...)
 	return txns
+}
+
+func sizeOf(writes []core.Write) (bytes int) {
+	for i := range writes {
+		bytes += len(writes[i].Version.Key) + len(writes[i].Val)
+	}
+	return bytes
 }
 
 // appendLoaded appends the writes that stand for one row of the backup.
