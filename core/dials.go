@@ -107,7 +107,7 @@ const (
 	mib    = int64(1) << 20
 )
 
-// SpecDials returns the specification's values, which are the daemon's.
+// SpecDials returns the specification's values. The daemon's defaults begin with them.
 func SpecDials() Dials {
 	return Dials{
 		ReadGrace: 10 * minute, PlanTTL: 5 * minute, FooterLife: 4 * minute,

@@ -42,10 +42,6 @@ func (b *Batch) end() uint64   { return b.Slots[len(b.Slots)-1].Slot + 1 }
 
 func (b *Batch) isLong(e *core.Env) bool { return len(b.Slots) > ShortBatch(&e.Dials) }
 
-// ShortBatch is Dials.SettleBatch, up to the specification's value. It sizes what must not grow when a
-// star absorbs less often.
-func ShortBatch(d *core.Dials) int { return min(d.SettleBatch, 32) }
-
 // absorbTries bounds how often a batch starts over.
 const absorbTries = 8
 

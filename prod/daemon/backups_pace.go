@@ -11,7 +11,7 @@ import (
 )
 
 // busyBackups is for how many intervals after a marker backups keep their usual pace. A delete
-// waits for two backups that are newer than its marker.
+// waits until the oldest backup that is kept is newer than its marker.
 const busyBackups = 6
 
 // backupPace spaces backups out while no marker is written. A backup that comes late only keeps

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// ballastStep is what the ballast has above the floor, for rewrites, and the unit by which it grows.
+	// ballastStep is what the ballast has above the minimum, for rewrites, and the unit by which it grows.
 	ballastStep   = 64 << 20
 	ballastInodes = 1024
 )
@@ -27,15 +27,15 @@ type ballast struct {
 }
 
 // adjust releases the ballast of a full disk, and renews it once that refuses no append.
-func (b *ballast) adjust(disk s3store.Disk, floor int64) (released bool, err error) {
-	if disk.Lacks(floor+ballastStep/4, floorInodes) {
+func (b *ballast) adjust(disk s3store.Disk, minFree int64) (released bool, err error) {
+	if disk.Lacks(minFree+ballastStep/4, minFreeInodes) {
 		if _, err := os.Stat(b.dir); err != nil {
 			return false, unlessMissing(err)
 		}
 		b.bytes = 0
 		return true, os.RemoveAll(b.dir)
 	}
-	want := (floor/ballastStep + 2) * ballastStep
+	want := (minFree/ballastStep + 2) * ballastStep
 	if b.bytes >= want || disk.Lacks(disk.ReserveBytes+2*want, disk.ReserveInodes+2*ballastInodes) {
 		return false, nil
 	}

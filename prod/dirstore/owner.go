@@ -120,7 +120,7 @@ func (o *Owner) warnOfDisk() {
 	if disk.Volatile != "" {
 		o.config.Log.Warn("--data "+disk.Volatile+": for records that you need, give it a volume on a disk", "dir", o.dir)
 	}
-	if disk.Lacks(floorBytes, 0) {
+	if disk.Lacks(minFreeBytes, 0) {
 		o.config.Log.Error("the disk is full, and no ballast is left: remove other files, "+snapshotAdvice, "dir", o.dir, "disk", disk.String())
 	}
 }
@@ -210,7 +210,7 @@ func (o *Owner) sample() error {
 	if info, err := os.Stat(o.config.MetastoreFile); err == nil {
 		o.needs.metastore = info.Size()
 	}
-	if released, err := o.ballast.adjust(o.space.record(disk, o.needs), o.needs.floor()); err != nil {
+	if released, err := o.ballast.adjust(o.space.record(disk, o.needs), o.needs.minFree()); err != nil {
 		o.config.Log.Warn("the ballast cannot be changed", "err", err)
 	} else if released {
 		o.config.Log.Error("the disk is full, and the ballast was released so that streams can still be deleted: does another program fill the disk?", "dir", o.dir)

@@ -16,22 +16,22 @@ import (
 // this order as the disk fills:
 //
 //  1. Below the reserve, appends and creates are refused.
-//  2. Below the floor, rewrites wait.
-//  3. Only another program gets far below the floor. The ballast is then released.
+//  2. Below the minimum, rewrites wait.
+//  3. Only another program gets far below the minimum. The ballast is then released.
 const (
 	reserveBytes = 512 << 20
-	floorBytes   = 72 << 20 // etcd allocates its log in files of 64 MB, and ends if it cannot
+	minFreeBytes = 72 << 20 // etcd allocates its log in files of 64 MB, and ends if it cannot
 
 	leastReserveInodes = 2048
 	mostReserveInodes  = 1 << 16
-	floorInodes        = 256
+	minFreeInodes      = 256
 )
 
 // space is what the owner knows of its disk. It is zero in other processes, and admits everything.
 type space struct {
 	mu      sync.Mutex
 	disk    s3store.Disk // at the last sample
-	floor   int64
+	minFree int64
 	slots   int64 // bytes of all slots, which bounds what awaits rewriting
 	writing int64 // bytes of the settled objects that are being written
 	written int64 // and of those that have ended since the last sample
@@ -67,7 +67,7 @@ func (p *space) admit(key string, bytes int64) (done func(), err error) {
 	if p.disk.Bytes == 0 || !isUnder(key, "data/") {
 		return func() {}, nil
 	}
-	if p.disk.Lacks(p.floor+p.writing+p.written+bytes, floorInodes) {
+	if p.disk.Lacks(p.minFree+p.writing+p.written+bytes, minFreeInodes) {
 		return nil, because(core.Refused, "a rewrite waits for room on the disk, which has %s", p.disk)
 	}
 	p.writing += bytes
@@ -81,7 +81,7 @@ func (p *space) admit(key string, bytes int64) (done func(), err error) {
 // needs is the bytes of what grows on the disk beside the records.
 type needs struct{ metastore, backups, staging int64 }
 
-func (n needs) floor() int64 { return floorBytes + n.metastore + n.backups }
+func (n needs) minFree() int64 { return minFreeBytes + n.metastore + n.backups }
 
 // record takes a sample, and returns it with its reserves.
 func (p *space) record(disk s3store.Disk, n needs) s3store.Disk {
@@ -90,7 +90,7 @@ func (p *space) record(disk s3store.Disk, n needs) s3store.Disk {
 	disk.ReserveBytes = reserveBytes + 2*n.metastore + n.backups*3/2 + n.staging + p.slots // Room for three more backups.
 	disk.ReserveInodes = min(max(disk.Inodes/8, leastReserveInodes), mostReserveInodes)
 	disk.SlotBytes = p.slots
-	p.disk, p.floor, p.written = disk, n.floor(), 0
+	p.disk, p.minFree, p.written = disk, n.minFree(), 0
 	return disk
 }
 

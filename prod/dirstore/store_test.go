@@ -165,7 +165,7 @@ func TestWorkGivesWayAsTheDiskFills(t *testing.T) {
 		{4000, 10, false, false, false},
 	} {
 		disk := o.space.record(s3store.Disk{Bytes: 5 << 30, FreeBytes: c.freeMiB << 20, Inodes: 327_680, FreeInodes: c.freeInodes}, o.needs)
-		_, err := o.ballast.adjust(disk, o.needs.floor())
+		_, err := o.ballast.adjust(disk, o.needs.minFree())
 		must(t, err)
 		at := disk.String()
 		expect(t, "appends at "+at, disk.Admit() == nil, c.appends)

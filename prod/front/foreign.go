@@ -68,5 +68,5 @@ func HasKey(ctx context.Context) bool { return resolve.IntentOf(ctx).HasKey }
 func OnlyTail(ctx context.Context) bool { return resolve.IntentOf(ctx).OnlyTail }
 
 // TailFirst reports whether the stream that is opened with this context will be asked for its tail at
-// once. That tail need only be newer than the call of Open.
+// once. That tail need only be newer than the call of Open. Only backends of other programs ask.
 func TailFirst(ctx context.Context) bool { return OnlyTail(ctx) || resolve.IntentOf(ctx).Read != nil }

@@ -77,7 +77,7 @@ func newPair(t *testing.T) *pair {
 	}
 	for _, name := range []string{"a", "b"} {
 		r := roster.New(roster.Config{ID: name, Meta: meta, Session: rosterSession{meta: meta}, Now: func() core.Ms { return 1 }})
-		r.Join(t.Context(), func(m *roster.Member) { m.Name, m.URL = name, "http://"+name })
+		r.Join(t.Context(), func(m *roster.Process) { m.Name, m.URL = name, "http://"+name })
 		defer func() { time.Sleep(time.Millisecond); _ = r.Refresh(t.Context()) }() // rosterRows never fails.
 		ending, stop := context.WithCancel(context.Background())
 		t.Cleanup(stop)

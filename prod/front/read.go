@@ -118,12 +118,12 @@ type reading struct {
 	gathered int    // records that bounds has taken and out has not
 	tail     uint64 // as it was when the read began
 	memory   allowance
-	// perRound is how many records the next round takes; 0: all. It follows the speed of a client that
+	// perPass is how many records the next pass takes; 0: all. It follows the speed of a client that
 	// had to give memory back, so that little is fetched twice.
-	perRound uint64
-	writing  chan error // gets the result of a write that goes on; or nil
-	sentAt   time.Time  // of the last batch, or when the read began to catch up
-	alarm    alarm
+	perPass uint64
+	writing chan error // gets the result of a write that goes on; or nil
+	sentAt  time.Time  // of the last batch, or when the read began to catch up
+	alarm   alarm
 }
 
 // complete reports whether a single batch is out, so that nothing may follow.

@@ -9,15 +9,15 @@ import (
 	"nova/prod/s2"
 )
 
-// A read catches up in rounds, each of which is one Stream.Read. A round holds fetched chunks, so it
+// A read catches up in passes, each of which is one Stream.Read. A pass holds fetched chunks, so it
 // never waits for memory of answers, and waits for its client only while nobody wants the chunks.
-// Otherwise the round ends, and the next one fetches them again.
+// Otherwise the pass ends, and the next one fetches them again.
 
 const (
 	// gatherFor is after how long a read sends a batch that is not full. Clients take a long silence
 	// for a star that has stopped, and would begin the read again and again.
 	gatherFor = 2 * time.Second
-	// slowWrite is how long a write may take before its round ends for others.
+	// slowWrite is how long a write may take before its pass ends for others.
 	slowWrite = 50 * time.Millisecond
 )
 
@@ -28,30 +28,30 @@ func (d *reading) catchUp(ctx context.Context) (tail *s2.Position, err error) {
 	waits := d.ask.Follows() && (d.ask.Wait == nil || *d.ask.Wait > 0)
 	for !d.complete() && !d.bounds.Done() {
 		records, _ := d.bounds.Left()
-		if d.perRound == 0 {
+		if d.perPass == 0 {
 			records = min(records, d.tail-min(d.next, d.tail))
 		}
 		if err := d.memory.borrow(ctx, records, need); err != nil {
 			return nil, err
 		}
-		tail, need, err = d.round(ctx)
+		tail, need, err = d.pass(ctx)
 		if err != nil || tail != nil {
-			d.perRound = 0
+			d.perPass = 0
 			return tail, err
 		}
-		if !waits && d.perRound > 0 && d.next >= d.tail { // A slow client might never reach a tail that moves.
+		if !waits && d.perPass > 0 && d.next >= d.tail { // A slow client might never reach a tail that moves.
 			break
 		}
 	}
 	return nil, nil
 }
 
-// round reads on, and gives all memory back. If it has ended for lack of memory, it returns how much
+// pass reads on, and gives all memory back. If it has ended for lack of memory, it returns how much
 // the next record needs.
-func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err error) {
+func (d *reading) pass(ctx context.Context) (tail *s2.Position, need int64, err error) {
 	defer d.memory.giveBack()
 	records, bytes := d.bounds.Left()
-	d.stream.Expect(min(records, cmp.Or(d.perRound, records)), bytes)
+	d.stream.Expect(min(records, cmp.Or(d.perPass, records)), bytes)
 	var keyErr, sendErr error
 	var taken uint64
 	next, tail, readErr := d.stream.Read(ctx, d.next, func(r s2.SequencedRecord) (ok bool) {
@@ -70,12 +70,12 @@ func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err
 			return false
 		}
 		taken++
-		return taken != d.perRound && !d.bounds.Done()
+		return taken != d.perPass && !d.bounds.Done()
 	})
-	if taken == d.perRound {
-		d.perRound *= 2
-	} else if taken > 0 && tail == nil { // The round was cut short.
-		d.perRound = taken
+	if taken == d.perPass {
+		d.perPass *= 2
+	} else if taken > 0 && tail == nil { // The pass was cut short.
+		d.perPass = taken
 	}
 	if d.writing != nil {
 		sendErr = d.sent(ctx, <-d.writing)
@@ -97,7 +97,7 @@ func (d *reading) round(ctx context.Context) (tail *s2.Position, need int64, err
 }
 
 // gather adds a record to the batch, after sending that if it is full or old. If the record is not
-// added, the round ends.
+// added, the pass ends.
 func (d *reading) gather(ctx context.Context, r s2.SequencedRecord) (added bool, need int64, err error) {
 	cost := int64(d.cost * r.MeteredSize())
 	for err == nil && d.writing == nil {
@@ -109,14 +109,14 @@ func (d *reading) gather(ctx context.Context, r s2.SequencedRecord) (added bool,
 		case d.gathered == 0 || d.single || d.bounds.Done():
 			return false, cost, nil
 		}
-		err = d.sendDuringRound(ctx)
+		err = d.sendDuringPass(ctx)
 	}
 	return false, cost, err
 }
 
-// sendDuringRound sends what is gathered. If the client is slow and others want the round's chunks,
+// sendDuringPass sends what is gathered. If the client is slow and others want the pass's chunks,
 // it returns while d.writing goes on.
-func (d *reading) sendDuringRound(ctx context.Context) error {
+func (d *reading) sendDuringPass(ctx context.Context) error {
 	batch, err := d.encode(ctx, nil)
 	if err != nil {
 		return err
@@ -138,7 +138,7 @@ func (d *reading) sendDuringRound(ctx context.Context) error {
 	}
 }
 
-// sendLast sends what is gathered at the end of a round.
+// sendLast sends what is gathered at the end of a pass.
 func (d *reading) sendLast(ctx context.Context, tail *s2.Position) error {
 	batch, err := d.encode(ctx, tail)
 	if err != nil {

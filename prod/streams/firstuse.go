@@ -97,8 +97,8 @@ func (s *Service) openNew(ctx context.Context, q *resolve.Request) (*stream, err
 	if b == nil || b.checkFirstUse(q) != nil {
 		return nil, errReadRows
 	}
-	// A name that is probably new goes to its home without a lookup. If another server leads a stream
-	// of that name, the home refuses the request, and the next try reads the rows.
+	// A name that is probably new goes to its preferred star without a lookup. If another server leads a stream
+	// of that name, that star refuses the request, and the next try reads the rows.
 	if s.places(ctx, q.Try) {
 		spec, err := s.newSpec(ctx, b, q.NewConfig)
 		if err != nil || q.Repeated {

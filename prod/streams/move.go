@@ -110,8 +110,8 @@ type steadiness struct {
 	since   time.Time
 }
 
-// Balance gives away the streams whose home is elsewhere, if the servers lead very unequal numbers.
-// No stream leaves its home, so moves end once the servers stay the same. Call it every few seconds,
+// Balance gives away the streams whose preferred star is elsewhere, if the servers lead very unequal numbers.
+// No stream leaves that star, so moves end once the servers stay the same. Call it every few seconds,
 // from one goroutine.
 func (s *Service) Balance(ctx context.Context, log *slog.Logger) {
 	view := s.Roster.View()
@@ -166,7 +166,7 @@ func (s *Service) misplaced(ctx context.Context, view *roster.View, star *daemon
 	for at, k := range known {
 		_, isLed := slices.BinarySearch(led, k.id)
 		_, isPinned := slices.BinarySearch(pinned, k.id)
-		if all := among[k.stream.Class]; isLed && !isPinned && all != nil && homeOf(all, at).server.ID != view.Self.ID {
+		if all := among[k.stream.Class]; isLed && !isPinned && all != nil && preferredStar(all, at).server.ID != view.Self.ID {
 			streams = append(streams, k.id)
 		}
 	}

@@ -29,7 +29,7 @@ const (
 type candidate struct {
 	name   string
 	seed   uint64 // of its name, which outlasts a restart
-	server *roster.Member
+	server *roster.Process
 }
 
 // candidates returns the stars that take streams of a class, by name. If no star of the class does,
@@ -57,19 +57,19 @@ func (s *Service) candidates(view *roster.View, stars map[string]format.Star, cl
 	return ofClass
 }
 
-// homeOf chooses a stream's star by rendezvous hashing: all servers choose the same, and a star that
+// preferredStar chooses a stream's star by rendezvous hashing: all servers choose the same, and a star that
 // comes or goes changes the choice for its own share only.
-func homeOf(among []candidate, at front.Address) (home candidate) {
+func preferredStar(among []candidate, at front.Address) (preferred candidate) {
 	name := fnv.New64a()
 	_, _ = name.Write([]byte(at.Basin + "/" + at.Stream)) // A hash takes everything.
 	var best uint64
 	for _, c := range among {
 		high, low := bits.Mul64(name.Sum64()^c.seed, bits.RotateLeft64(name.Sum64(), 32)+c.seed)
 		if score := high ^ low; score >= best {
-			home, best = c, score
+			preferred, best = c, score
 		}
 	}
-	return home
+	return preferred
 }
 
 // Led is the number of streams that the stars of this process lead, and that were used lately.
@@ -118,12 +118,12 @@ func (s *Service) place(ctx context.Context, try resolve.Try, at front.Address, 
 	if url := stars[last].URL; !try.Repeated && url != view.Self.URL && slices.ContainsFunc(among, func(c candidate) bool { return c.name == last }) {
 		return elsewhere{URL: url}
 	}
-	home := homeOf(among, at)
+	preferred := preferredStar(among, at)
 	if s.Together {
-		home = slices.MinFunc(among, func(a, b candidate) int { return int(a.server.Started - b.server.Started) })
+		preferred = slices.MinFunc(among, func(a, b candidate) int { return int(a.server.Started - b.server.Started) })
 	}
-	if home.server.ID == view.Self.ID {
+	if preferred.server.ID == view.Self.ID {
 		return nil
 	}
-	return elsewhere{URL: home.server.URL, Assigns: true}
+	return elsewhere{URL: preferred.server.URL, Assigns: true}
 }

@@ -46,7 +46,7 @@ func (r *Roles) name() string {
 }
 
 // describe fills in the process's row of the roster.
-func (p *Process) describe(m *roster.Member) {
+func (p *Process) describe(m *roster.Process) {
 	m.Name, m.URL, m.Audits = p.roles.name(), p.url, len(p.roles.Auditors) > 0
 	if p.service == nil {
 		return
@@ -71,7 +71,7 @@ func (p *Process) supervise(ctx context.Context) {
 		}
 		// A server that alone has lost the metastore need not step aside: its leases end by themselves.
 		if isolated := !view.Current && others.Ready > 0; isolated != view.Self.Isolated {
-			p.roster.Announce(ctx, func(m *roster.Member) { m.Isolated = isolated })
+			p.roster.Announce(ctx, func(m *roster.Process) { m.Isolated = isolated })
 		}
 		if view.Self.Aside != "" || view.Self.Isolated {
 			p.closeIdleConnections()
@@ -93,7 +93,7 @@ func (p *Process) supervise(ctx context.Context) {
 func (p *Process) standAside(ctx context.Context, view *roster.View, reason string) error {
 	if reason != "" && reason != view.Self.Aside {
 		p.Log.Error("this process steps aside: others take its streams and duties", "because", reason)
-		p.roster.Announce(ctx, func(m *roster.Member) { m.Aside = reason })
+		p.roster.Announce(ctx, func(m *roster.Process) { m.Aside = reason })
 	}
 	if reason != "" && len(p.Stars) > 0 {
 		end := (*daemon.Star).Close // It acknowledges what it has taken, which needs the buckets.
@@ -117,7 +117,7 @@ func (p *Process) standAside(ctx context.Context, view *roster.View, reason stri
 		return nil
 	}
 	p.Log.Warn("this process returns to work")
-	defer p.roster.Announce(ctx, func(m *roster.Member) { m.Aside = "" })
+	defer p.roster.Announce(ctx, func(m *roster.Process) { m.Aside = "" })
 	return p.startStars()
 }
 

@@ -30,7 +30,7 @@ func (p *Process) newMux(c *daemon.Cluster, explain func(error) string) *http.Se
 	p.Probes(probes, c)
 	var healthz http.Handler = probes
 	if p.roster != nil {
-		healthz = p.roster.AnswerProbes(probes, p.canWork)
+		healthz = p.roster.AnswerPings(probes, p.canWork)
 	}
 	mux.Handle("GET /healthz", healthz)
 	mux.HandleFunc("GET /readyz", func(answer http.ResponseWriter, r *http.Request) {

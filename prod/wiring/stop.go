@@ -30,7 +30,7 @@ func (p *Process) Run() (err error) {
 	view, serves := p.roster.View(), p.started.Load() && !p.broken.Load() && p.service != nil
 	if serves && view.Current && view.HasOtherServer() {
 		delay := time.After(p.roles.ShutdownDelay)
-		p.roster.Announce(context.Background(), func(m *roster.Member) { m.Stopping = true })
+		p.roster.Announce(context.Background(), func(m *roster.Process) { m.Stopping = true })
 		p.handOver(func(stars []*daemon.Star) {
 			only := daemon.NewShutdown(p.Log)
 			only.Stars = stars

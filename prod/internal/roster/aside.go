@@ -32,9 +32,9 @@ func (r *Roster) WhyAside(others Readiness) string {
 // Any server may lead a stream, so those in service must all reach each other. Every process picks the
 // same ones from the same rows: in the order of preference, each that fits those before it. That order
 // is by health (buckets, metastore, rivals, complaints), then favours those in service, then the oldest.
-func preferredRival(self Member, peers []Member) *Member {
+func preferredRival(self Process, peers []Process) *Process {
 	all := append(slices.Clone(peers), self)
-	apart := func(a, b Member) bool {
+	apart := func(a, b Process) bool {
 		return slices.Contains(a.Unreached, b.ID) || slices.Contains(b.Unreached, a.ID)
 	}
 	type rank struct{ slow, rivals, complaints, aside int }
@@ -54,14 +54,14 @@ func preferredRival(self Member, peers []Member) *Member {
 		}
 		ranks[m.ID] = of
 	}
-	slices.SortFunc(all, func(a, b Member) int {
+	slices.SortFunc(all, func(a, b Process) int {
 		x, y := ranks[a.ID], ranks[b.ID]
 		return cmp.Or(a.Lost-b.Lost, x.slow-y.slow, x.rivals-y.rivals, x.complaints-y.complaints, x.aside-y.aside,
 			cmp.Compare(a.Started, b.Started), cmp.Compare(a.ID, b.ID))
 	})
-	var serving []Member
+	var serving []Process
 	for _, m := range all {
-		if i := slices.IndexFunc(serving, func(s Member) bool { return apart(m, s) }); i < 0 {
+		if i := slices.IndexFunc(serving, func(s Process) bool { return apart(m, s) }); i < 0 {
 			serving = append(serving, m)
 		} else if m.ID == self.ID {
 			return &serving[i]

@@ -122,7 +122,7 @@ func (r *Roster) findOldStar(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	from, end := keys.StarsRange()
-	stars, err := r.config.Meta.Rows(ctx, 0, from, end, maxMembers)
+	stars, err := r.config.Meta.Rows(ctx, 0, from, end, maxProcesses)
 	view := r.View()
 	r.mu.Lock()
 	defer r.mu.Unlock()

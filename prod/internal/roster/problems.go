@@ -15,14 +15,14 @@ import (
 // staleAfter is rewriteEvery, the 30 seconds by which clocks may differ, and a margin.
 const staleAfter = core.Ms(55_000)
 
-// TokensSetting is the key of Member.Settings for the digest of the tokens file.
+// TokensSetting is the key of Process.Settings for the digest of the tokens file.
 const TokensSetting = "tokens"
 
 // Problems says why an operator must look at the processes.
-func Problems(members []Member, now core.Ms) (all []string) {
-	report := func(m Member, what string) { all = append(all, human.EscapeLine(m.Name+" "+what)) }
-	members = slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Stopping })
-	for _, m := range members {
+func Problems(processes []Process, now core.Ms) (all []string) {
+	report := func(m Process, what string) { all = append(all, human.EscapeLine(m.Name+" "+what)) }
+	processes = slices.DeleteFunc(slices.Clone(processes), func(m Process) bool { return m.Stopping })
+	for _, m := range processes {
 		switch {
 		case now-m.Written > staleAfter:
 			report(m, fmt.Sprintf("runs, and has not reported for %d s: it cannot write to the metastore, or a clock is wrong", (now-m.Written)/1000))
@@ -37,13 +37,13 @@ func Problems(members []Member, now core.Ms) (all []string) {
 			report(m, "fails requests of clients: "+m.Failures)
 		}
 	}
-	return append(all, disagreements(members)...)
+	return append(all, disagreements(processes)...)
 }
 
 // disagreements names each setting that has several values, and the servers that have each.
-func disagreements(members []Member) (all []string) {
+func disagreements(processes []Process) (all []string) {
 	holders := map[string]map[string][]string{} // names by flag and value
-	for _, m := range members {
+	for _, m := range processes {
 		for flag, value := range m.Settings {
 			if holders[flag] == nil {
 				holders[flag] = map[string][]string{}
@@ -65,21 +65,21 @@ func disagreements(members []Member) (all []string) {
 
 // TokensDiffer reports whether another server's tokens file differs from this one's.
 func (v *View) TokensDiffer() bool {
-	return slices.ContainsFunc(v.Peers(), func(m Member) bool { return m.Settings[TokensSetting] != v.Self.Settings[TokensSetting] })
+	return slices.ContainsFunc(v.Peers(), func(m Process) bool { return m.Settings[TokensSetting] != v.Self.Settings[TokensSetting] })
 }
 
 // Metrics returns the metrics of the process's part in the cluster.
 func (r *Roster) Metrics() []prometheus.Collector {
-	gauge := func(name, help string, of func(Member) int) prometheus.Collector {
+	gauge := func(name, help string, of func(Process) int) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(of(r.View().Self)) })
 	}
 	counter := func(name, help string, load func() int64) prometheus.Collector {
 		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(load()) })
 	}
 	return []prometheus.Collector{
-		gauge("nova_led_streams", "Streams that this process leads, and that were used in the last five to ten minutes", func(m Member) int { return m.Leads }),
-		gauge("nova_standing_aside", "1 while this process leaves its streams and duties to others, because it cannot reach a bucket or a peer", func(m Member) int { return min(len(m.Aside), 1) }),
-		gauge("nova_requests_failing", "1 while requests of clients fail often enough for nova status to report it", func(m Member) int { return min(len(m.Failures), 1) }),
+		gauge("nova_led_streams", "Streams that this process leads, and that were used in the last five to ten minutes", func(m Process) int { return m.Leads }),
+		gauge("nova_standing_aside", "1 while this process leaves its streams and duties to others, because it cannot reach a bucket or a peer", func(m Process) int { return min(len(m.Aside), 1) }),
+		gauge("nova_requests_failing", "1 while requests of clients fail often enough for nova status to report it", func(m Process) int { return min(len(m.Failures), 1) }),
 		counter("nova_forwarded_requests_total", "Requests that this process has sent on to the leader of their stream", r.outcomes.forwarded.Load),
 		counter("nova_moved_streams_total", "Streams that this process has given to servers that led fewer", r.outcomes.moved.Load),
 	}

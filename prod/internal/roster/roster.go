@@ -22,7 +22,7 @@ const (
 	// A row is written at once if its state has changed, after countsEvery if only its counts have,
 	// and otherwise after rewriteEvery.
 	countsEvery, rewriteEvery = 5 * time.Second, 20 * time.Second
-	// A process is Member.Slow after slowReads reads in a row that took over slowRead. Its readiness
+	// A process is Process.Slow after slowReads reads in a row that took over slowRead. Its readiness
 	// needs up to three reads in two seconds.
 	slowRead, slowReads = 500 * time.Millisecond, 4
 	// currentFor is how long decisions rest on one read.
@@ -44,42 +44,42 @@ type Config struct {
 // Roster is one process's part in the roster, and its copy of the rows.
 type Roster struct {
 	config   Config
-	describe func(*Member) // see Join
+	describe func(*Process) // see Join
 	outcomes outcomes
 	rowless  sync.Map // URLs for which Identify has read the rows since the last regular read
-	answered sync.Map // IDs of the servers that have answered a forwarded request since the last probes
+	answered sync.Map // IDs of the servers that have answered a forwarded request since the last check
 
 	reading chan struct{} // holds a token during a read
 	writing chan struct{} // holds a token during a write, and guards written
-	written Member
+	written Process
 
 	mu        sync.Mutex
-	self      Member
-	others    []Member              // replaced, never changed
-	listed    bool                  // the last read has found the process's own row
-	read      time.Time             // when that read began
-	known     map[string]seenMember // by ID
-	oldStar   time.Time             // when a star without a row was last seen
-	confirmed int                   // checks in a row after which a peer has reached more buckets
+	self      Process
+	others    []Process              // replaced, never changed
+	listed    bool                   // the last read has found the process's own row
+	read      time.Time              // when that read began
+	known     map[string]seenProcess // by ID
+	oldStar   time.Time              // when a star without a row was last seen
+	confirmed int                    // checks in a row after which a peer has reached more buckets
 }
 
-// seenMember is the last row that was read of a process.
-type seenMember struct {
-	Member
+// seenProcess is the last row that was read of a process.
+type seenProcess struct {
+	Process
 	missed time.Time // when a read first lacked the row; zero: the last read had it
 }
 
 // New returns a roster that has read and written nothing.
 func New(c Config) *Roster {
 	return &Roster{
-		config: c, self: Member{ID: c.ID, Started: c.Now()}, known: map[string]seenMember{},
+		config: c, self: Process{ID: c.ID, Started: c.Now()}, known: map[string]seenProcess{},
 		reading: make(chan struct{}, 1), writing: make(chan struct{}, 1),
 	}
 }
 
 // Join tries once to write the process's row and to read the others. From now on, describe fills in
 // what the roster cannot know: name, roles, led streams and settings.
-func (r *Roster) Join(ctx context.Context, describe func(*Member)) {
+func (r *Roster) Join(ctx context.Context, describe func(*Process)) {
 	r.describe = describe
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -102,7 +102,7 @@ func (r *Roster) Run(ctx context.Context) {
 		} else if err == nil {
 			slow = 0
 		}
-		r.update(func(m *Member) { m.Slow = slow >= slowReads })
+		r.update(func(m *Process) { m.Slow = slow >= slowReads })
 		if err == nil {
 			r.rowless.Clear()
 			r.publish(ctx)
@@ -130,12 +130,12 @@ func Ticks(ctx context.Context, every time.Duration) func(yield func() bool) {
 func (r *Roster) Close(ctx context.Context) error { return r.config.Session.Close(ctx) }
 
 // Announce changes the process's row, and tries to write it at once.
-func (r *Roster) Announce(ctx context.Context, change func(*Member)) {
+func (r *Roster) Announce(ctx context.Context, change func(*Process)) {
 	r.update(change)
 	r.publish(ctx)
 }
 
-func (r *Roster) update(change func(*Member)) {
+func (r *Roster) update(change func(*Process)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change(&r.self)
@@ -161,13 +161,13 @@ func (r *Roster) publish(ctx context.Context) {
 		return
 	}
 	text, _ := json.Marshal(next) // It has only strings and finite numbers.
-	reply, _ := r.config.Session.Txn(ctx, []core.Write{core.PutLeased(memberKey(next.ID), string(text))})
+	reply, _ := r.config.Session.Txn(ctx, []core.Write{core.PutLeased(processKey(next.ID), string(text))})
 	if reply.Outcome == core.OK {
 		r.written = next
 	}
 }
 
-func isDue(last, next Member) bool {
+func isDue(last, next Process) bool {
 	age := (time.Duration(next.Written-last.Written) * time.Millisecond).Abs()
 	last.Written = next.Written
 	if age < countsEvery {
@@ -203,23 +203,23 @@ func (r *Roster) Refresh(ctx context.Context) error {
 	defer r.mu.Unlock()
 	for id, seen := range r.known {
 		if seen.missed.IsZero() {
-			r.known[id] = seenMember{seen.Member, began}
+			r.known[id] = seenProcess{seen.Process, began}
 		} else if began.Sub(seen.missed) > rememberFor {
 			delete(r.known, id)
 		}
 	}
 	for _, m := range all {
-		r.known[m.ID] = seenMember{Member: m}
+		r.known[m.ID] = seenProcess{Process: m}
 	}
-	r.others = slices.DeleteFunc(all, func(m Member) bool { return m.ID == r.config.ID })
+	r.others = slices.DeleteFunc(all, func(m Process) bool { return m.ID == r.config.ID })
 	r.listed, r.read = len(r.others) < len(all), began
 	return nil
 }
 
 // View is the roster at one moment. Nobody may change its slices.
 type View struct {
-	Self    Member
-	Others  []Member
+	Self    Process
+	Others  []Process
 	Current bool // the rows were read a moment ago
 }
 
@@ -237,7 +237,7 @@ func (r *Roster) remembered() View {
 	view := View{Self: r.self}
 	for _, id := range slices.Sorted(maps.Keys(r.known)) {
 		if id != r.self.ID {
-			view.Others = append(view.Others, r.known[id].Member)
+			view.Others = append(view.Others, r.known[id].Process)
 		}
 	}
 	return view
@@ -245,7 +245,7 @@ func (r *Roster) remembered() View {
 
 // At returns the server at a URL, or nil. Of two, it is the one that works: a server that was given another's
 // URL steps aside. Of a killed process and its successor, it is the latter.
-func (v *View) At(url string) (found *Member) {
+func (v *View) At(url string) (found *Process) {
 	if url == v.Self.URL {
 		return &v.Self
 	}
@@ -260,36 +260,36 @@ func (v *View) At(url string) (found *Member) {
 }
 
 // Reaches reports whether a server answers this process, as far as it knows.
-func (v *View) Reaches(m *Member) bool { return !slices.Contains(v.Self.Unreached, m.ID) }
+func (v *View) Reaches(m *Process) bool { return !slices.Contains(v.Self.Unreached, m.ID) }
 
 // TakesStreams reports whether streams may be sent to the server at a URL. A slow one gets some only for
 // lack of a better one.
 func (v *View) TakesStreams(url string) bool {
-	takes := func(m *Member) bool { return m != nil && m.IsServer() && m.Works() && v.Reaches(m) }
+	takes := func(m *Process) bool { return m != nil && m.IsServer() && m.Works() && v.Reaches(m) }
 	m := v.At(url)
-	better := func(other Member) bool { return takes(&other) && !other.Slow && other.canReplace(m) }
+	better := func(other Process) bool { return takes(&other) && !other.Slow && other.canReplace(m) }
 	return takes(m) && (!m.Slow || !better(v.Self) && !slices.ContainsFunc(v.Others, better))
 }
 
 // IsNeeded reports whether no peer can do all that this process can.
 func (v *View) IsNeeded() bool {
-	return !slices.ContainsFunc(v.Peers(), func(m Member) bool { return m.canReplace(&v.Self) })
+	return !slices.ContainsFunc(v.Peers(), func(m Process) bool { return m.canReplace(&v.Self) })
 }
 
 // HasOtherServer reports whether another server takes streams.
 func (v *View) HasOtherServer() bool {
-	return slices.ContainsFunc(v.Others, func(m Member) bool { return m.URL != v.Self.URL && v.TakesStreams(m.URL) })
+	return slices.ContainsFunc(v.Others, func(m Process) bool { return m.URL != v.Self.URL && v.TakesStreams(m.URL) })
 }
 
 // HasOtherAuditor reports whether another process takes duties.
 func (v *View) HasOtherAuditor() bool {
-	return slices.ContainsFunc(v.Others, func(m Member) bool { return m.Audits && m.Works() })
+	return slices.ContainsFunc(v.Others, func(m Process) bool { return m.Audits && m.Works() })
 }
 
 // Peers returns the processes that could do this one's work: servers for a server, and otherwise those
 // with an auditor.
-func (v *View) Peers() []Member {
-	return slices.DeleteFunc(slices.Clone(v.Others), func(m Member) bool {
+func (v *View) Peers() []Process {
+	return slices.DeleteFunc(slices.Clone(v.Others), func(m Process) bool {
 		if v.Self.IsServer() {
 			return m.Stopping || !m.IsServer() || m.URL == v.Self.URL
 		}

@@ -52,7 +52,7 @@ func (s tableSession) Txn(_ context.Context, writes []core.Write) (core.Reply, e
 
 func (t table) start(id, url string) *Roster {
 	r := New(Config{ID: id, Meta: t, Session: tableSession{of: t}, Now: func() core.Ms { return 1 }})
-	r.Join(context.Background(), func(m *Member) { m.URL = url })
+	r.Join(context.Background(), func(m *Process) { m.URL = url })
 	t.put(keys.Star(id), format.Star{Process: id, URL: url}.Encode())
 	time.Sleep(time.Millisecond)
 	return r
@@ -94,10 +94,10 @@ func TestOnlyProcessesOfOneMetastoreAdmitEachOther(t *testing.T) {
 func TestTheServersThatStayReachEachOther(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ids := []string{"a", "b", "c", "d", "e"}[:rapid.IntRange(1, 5).Draw(t, "servers")]
-		var all []Member
+		var all []Process
 		for i, id := range ids {
 			others := append(slices.Delete(slices.Clone(ids), i, i+1), "gone")
-			all = append(all, Member{ID: id, Unreached: rapid.SliceOfN(rapid.SampledFrom(others), 0, 2).Draw(t, id)})
+			all = append(all, Process{ID: id, Unreached: rapid.SliceOfN(rapid.SampledFrom(others), 0, 2).Draw(t, id)})
 		}
 		decide := func() (staying []string) {
 			for i, m := range all {
@@ -166,7 +166,7 @@ func TestOnlyLastingFailuresAreReported(t *testing.T) {
 				}
 			}
 			_, failures := r.outcomes.summary()
-			problems := fmt.Sprint(Problems([]Member{{Failures: failures}}, 0))
+			problems := fmt.Sprint(Problems([]Process{{Failures: failures}}, 0))
 			if strings.Contains(problems, "cause") != phase.reported || strings.Contains(problems, "\x1b") {
 				t.Errorf("after phase %d: %q", i, problems)
 			}
@@ -175,8 +175,8 @@ func TestOnlyLastingFailuresAreReported(t *testing.T) {
 }
 
 func TestAProcessThatCannotWriteItsRowIsReported(t *testing.T) {
-	members := []Member{{Name: "mute"}, {Name: "behind", Written: 10_000}}
-	if got := Problems(members, 60_000); len(got) != 1 || !strings.HasPrefix(got[0], "mute runs, and has not reported") {
+	processes := []Process{{Name: "mute"}, {Name: "behind", Written: 10_000}}
+	if got := Problems(processes, 60_000); len(got) != 1 || !strings.HasPrefix(got[0], "mute runs, and has not reported") {
 		t.Error(got)
 	}
 }

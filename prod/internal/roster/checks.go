@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	probeEvery = 2 * time.Second
-	// confirmAfter is how many probes in a row must agree.
+	checkEvery = 2 * time.Second
+	// confirmAfter is how many checks in a row must agree.
 	confirmAfter = 3
 	// readinessTimeout is longer than a server waits for its metastore before it answers.
 	readinessTimeout = 2500 * time.Millisecond
@@ -35,13 +35,13 @@ type Buckets interface {
 // checkBuckets reads from the buckets at every other turn. While any process has trouble, all of them
 // also write: an idle process that has noticed nothing is no evidence that a bucket works.
 func (r *Roster) checkBuckets(ctx context.Context) {
-	checks := map[string]int{} // Member.Checks at the last turn, by ID: only a peer that has checked since counts
+	checks := map[string]int{} // Process.Checks at the last turn, by ID: only a peer that has checked since counts
 	turn, failedTurns := 0, 0  // the latter in a row
-	for range Ticks(ctx, probeEvery) {
+	for range Ticks(ctx, checkEvery) {
 		turn++
 		view := r.View()
 		peers := view.Peers()
-		write := slices.ContainsFunc(view.Others, func(m Member) bool { return len(m.Failing) > 0 }) ||
+		write := slices.ContainsFunc(view.Others, func(m Process) bool { return len(m.Failing) > 0 }) ||
 			len(peers) > 0 && (len(view.Self.Failing) > 0 || r.config.Buckets.Suspect())
 		var failing []string
 		if write || len(peers) > 0 && turn%2 == 0 {
@@ -50,7 +50,7 @@ func (r *Roster) checkBuckets(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		better := slices.DeleteFunc(peers, func(m Member) bool { return !m.Works() || !isProperSubset(m.Failing, failing) })
+		better := slices.DeleteFunc(peers, func(m Process) bool { return !m.Works() || !isProperSubset(m.Failing, failing) })
 		unchecked := r.config.Buckets.Unchecked()
 		r.mu.Lock()
 		r.self.Failing = failing
@@ -64,7 +64,7 @@ func (r *Roster) checkBuckets(ctx context.Context) {
 		}
 		if len(better) == 0 {
 			r.confirmed = 0
-		} else if unchecked || slices.ContainsFunc(better, func(m Member) bool { return m.Checks > checks[m.ID] }) {
+		} else if unchecked || slices.ContainsFunc(better, func(m Process) bool { return m.Checks > checks[m.ID] }) {
 			r.confirmed++
 		}
 		r.mu.Unlock()
@@ -82,10 +82,10 @@ func isProperSubset(some, all []string) bool {
 	return len(some) < len(all) && !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })
 }
 
-// checkServers keeps Member.Unreached current.
+// checkServers keeps Process.Unreached current.
 func (r *Roster) checkServers(ctx context.Context) {
 	var failures map[string]int // in a row, by ID
-	for range Ticks(ctx, probeEvery) {
+	for range Ticks(ctx, checkEvery) {
 		view := r.View()
 		if !view.Self.IsServer() {
 			return
@@ -93,7 +93,7 @@ func (r *Roster) checkServers(ctx context.Context) {
 		peers, before := view.Peers(), failures
 		failures = map[string]int{}
 		var unreached []string
-		for i, answer := range r.probe(ctx, peers, probeEvery, http.Header{}) {
+		for i, answer := range r.ping(ctx, peers, checkEvery, http.Header{}) {
 			id := peers[i].ID
 			if _, busy := r.answered.Load(id); answer == nil && !busy {
 				failures[id] = before[id] + 1
@@ -103,12 +103,12 @@ func (r *Roster) checkServers(ctx context.Context) {
 			}
 		}
 		r.answered.Clear()
-		r.update(func(m *Member) { m.Unreached = unreached })
+		r.update(func(m *Process) { m.Unreached = unreached })
 	}
 }
 
-// probe returns the header of each server's answer, or nil where that process has not answered.
-func (r *Roster) probe(ctx context.Context, servers []Member, timeout time.Duration, header http.Header) []http.Header {
+// ping returns the header of each server's answer, or nil where that process has not answered.
+func (r *Roster) ping(ctx context.Context, servers []Process, timeout time.Duration, header http.Header) []http.Header {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	answers := make([]http.Header, len(servers))
@@ -132,9 +132,9 @@ func (r *Roster) probe(ctx context.Context, servers []Member, timeout time.Durat
 	return answers
 }
 
-// AnswerProbes adds the answers to other servers to the handler of /healthz. ready says why this
+// AnswerPings adds the answers to other servers to the handler of /healthz. ready says why this
 // process cannot work.
-func (r *Roster) AnswerProbes(healthz http.Handler, ready func(context.Context) error) http.Handler {
+func (r *Roster) AnswerPings(healthz http.Handler, ready func(context.Context) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if r.isForAnother(request.Header) {
 			http.Error(w, "that process does not run here", http.StatusMisdirectedRequest)
@@ -165,7 +165,7 @@ func (r *Roster) CountReady(ctx context.Context) (n Readiness) {
 	if !view.Self.IsServer() {
 		return n
 	}
-	for _, answer := range r.probe(ctx, view.Peers(), readinessTimeout, http.Header{readinessHeader: {"?"}}) {
+	for _, answer := range r.ping(ctx, view.Peers(), readinessTimeout, http.Header{readinessHeader: {"?"}}) {
 		switch answer.Get(readinessHeader) {
 		case "ready":
 			if n.Ready++; answer.Get(impairedHeader) == "" {

@@ -1,9 +1,9 @@
-// Package roster lets the processes of a cluster know each other. Each keeps one leased row, a Member,
+// Package roster lets the processes of a cluster know each other. Each keeps one leased row, a Process,
 // and reads those of the others.
 //
 //	roster.go    writes and reads the rows
 //	identity.go  refuses a request of a process that has no row here
-//	probes.go    finds out which buckets and servers a process reaches
+//	checks.go    finds out which buckets and servers a process reaches
 //	aside.go     decides whether it should leave its work to the others
 //	outcomes.go  counts what becomes of clients' requests
 //	problems.go  tells operators
@@ -21,8 +21,8 @@ import (
 	"nova/prod/exec"
 )
 
-// Member is what a process says of itself.
-type Member struct {
+// Process is what a process says of itself.
+type Process struct {
 	ID      string  `json:"id"`            // of this start of the process
 	Name    string  `json:"name"`          // of its first star, or of its auditor
 	URL     string  `json:"url,omitempty"` // "": it has no star
@@ -49,25 +49,25 @@ type Member struct {
 }
 
 // IsServer reports whether the process has stars.
-func (m *Member) IsServer() bool { return m.URL != "" }
+func (m *Process) IsServer() bool { return m.URL != "" }
 
 // Works reports whether the process takes streams or duties.
-func (m *Member) Works() bool { return !m.Stopping && m.Aside == "" }
+func (m *Process) Works() bool { return !m.Stopping && m.Aside == "" }
 
 // canReplace reports whether the process works, and lacks nothing that another has.
-func (m *Member) canReplace(other *Member) bool {
+func (m *Process) canReplace(other *Process) bool {
 	return m.Works() && m.Lost <= other.Lost && (!m.Slow || other.Slow || m.Lost < other.Lost)
 }
 
-// memberKey lies in the audit log, where every release accepts pages that it cannot decode.
-func memberKey(id string) string { return keys.Diary("member."+id, 1) }
+// processKey lies in the audit log, where every release accepts pages that it cannot decode.
+func processKey(id string) string { return keys.Diary("member."+id, 1) }
 
-// maxMembers bounds the rows that are read.
-const maxMembers = 1000
+// maxProcesses bounds the rows that are read.
+const maxProcesses = 1000
 
 // Read returns the live processes. Those of releases before 0.6 have no row.
-func Read(ctx context.Context, meta exec.Database) (all []Member, err error) {
-	err = ReadPublished(ctx, meta, memberKey, maxMembers, func(m Member, rev int64) {
+func Read(ctx context.Context, meta exec.Database) (all []Process, err error) {
+	err = ReadPublished(ctx, meta, processKey, maxProcesses, func(m Process, rev int64) {
 		m.rev = rev
 		all = append(all, m)
 	})
