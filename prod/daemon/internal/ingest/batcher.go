@@ -164,7 +164,7 @@ func (b *Batcher) launch() {
 // launchOne sends one slot; see fillSlot. b.mu is held.
 func (b *Batcher) launchOne(limit int64) {
 	chunks := b.fillSlot(limit)
-	b.pace.launch(&b.limits)
+	b.pace.launch(&b.limits, len(chunks))
 	before, f := b.last, &flight{given: make(chan struct{}), landed: make(chan struct{}), since: chunks[0].batches[0].since, kept: limit == 0}
 	b.last, b.flights = f, append(b.flights, f)
 	b.wg.Go(func() { b.fly(chunks, before, f) })

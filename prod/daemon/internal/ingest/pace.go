@@ -14,6 +14,9 @@ const (
 	smallSlot = 2
 	// savedFor is how long the slots that BatchLimits.PerSecond allows accumulate while they are unused.
 	savedFor = 5 * time.Second
+	// burstChunks is the most chunks in a slot of a burst. A slot with more belongs to a steady load, for
+	// which the saved slots would only cost more PUTs.
+	burstChunks = 8
 )
 
 // pace decides when a slot that is not full is sent.
@@ -35,10 +38,13 @@ func (b *Batcher) SlowDownWhile(isTight func() bool) {
 }
 
 // launch notes that a slot is sent. A full one may be early, and leaves no debt.
-func (p *pace) launch(l *BatchLimits) {
+func (p *pace) launch(l *BatchLimits, chunks int) {
 	p.launched = time.Now()
 	if l.PerSecond > 0 {
 		saved := min(max(p.launched.Sub(p.allowed), 0), savedFor)
+		if chunks > burstChunks {
+			saved = 0
+		}
 		p.allowed = p.launched.Add(time.Second/time.Duration(l.PerSecond) - saved)
 	}
 }

@@ -24,12 +24,11 @@ func TestSlotsArePaced(t *testing.T) {
 	}{
 		{"many streams", 500, 0, 110, 41 * time.Millisecond},
 		{"many writers of one stream", 1, 0, 110, 41 * time.Millisecond},
-		{"bounded", 500, 20, 41, 56 * time.Millisecond},
+		{"bounded, after a pause", 500, 20, 45, 56 * time.Millisecond}, // The first few slots look like a burst.
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, b := batcherOn(t, BatchLimits{PerSecond: c.bound})
 			s.latency = putLatency
-			b.pace.allowed = time.Now() // No slots are saved.
 			var clients sync.WaitGroup
 			took := make([]time.Duration, 2000)
 			for i := range took {
