@@ -15,9 +15,11 @@ import (
 
 // Bounds of a page.
 const (
-	MostEvents  = 5000     // the last before the breach, or the first of all without one
-	MostObjects = 120      // the objects whose lives are shown
+	MostEvents  = 100_000  // the last before the breach, or the first of all without one
+	MostObjects = 800      // the objects whose lives are shown
 	MostStates  = 12 << 20 // bytes of the states of processes
+
+	eventsWithStates = 5000 // chosen as MostEvents are
 )
 
 // Data is what the page shows. Every From, To and other index of an event counts from the
@@ -34,6 +36,10 @@ type Data struct {
 	Events  []Event  `json:"events"`
 	Objects []Object `json:"objects"`
 	OpensAt int      `json:"opensAt"` // without a breach, the event at which the page opens: the first fault or cut
+
+	Omitted    []string `json:"omitted"`    // what the page lacks, in words
+	StatesFrom int      `json:"statesFrom"` // the events [StatesFrom, StatesTo) have the states of their processes
+	StatesTo   int      `json:"statesTo"`
 }
 
 // Fact is one line at the top of the page.
@@ -104,38 +110,38 @@ type Delta struct {
 type Object struct {
 	Key   string `json:"key"`
 	Named bool   `json:"named"` // the breach names the object
+	// Suspect has the times without a watcher drawn in red. Other objects may have such times
+	// too, as during a restore, but the invariants have allowed them.
+	Suspect bool `json:"suspect"`
 	drawing.Life
 }
 
 // DataOf runs a record again and returns the data of its page.
 func DataOf(rec *record.Record, scene func(*sim.Sim)) *Data {
-	// States are expensive. So the first run finds out which part of the run is shown, and
-	// only the second writes its states.
+	// States are expensive. So the first run finds out which events get them, and only the
+	// second writes them.
 	n := 0
-	first := record.Watched(rec, scene, nil, func(*sim.Event) { n++ }, nil)
-	from, to := 0, n
-	if first.Report.Breach != nil {
-		from = max(0, n-MostEvents)
-	} else {
-		to = min(n, MostEvents)
-	}
+	broken := record.Watched(rec, scene, nil, func(*sim.Event) { n++ }, nil).Report.Breach != nil
+	from, to := part(n, MostEvents, broken)
+	statesFrom, statesTo := part(n, eventsWithStates, broken)
 	var all []*sim.Event
-	states := from == 0
+	var overview story.Overview
+	states := statesFrom == 0
 	x := record.Watched(rec, scene, nil, func(e *sim.Event) {
 		all = append(all, e)
-		states = len(all) >= from && len(all) <= to
+		overview.Watch(e)
+		states = len(all) >= statesFrom && len(all) <= statesTo
 	}, &states)
 	r := x.Report
-	d := &Data{Title: fmt.Sprintf("seed %d", rec.Seed)}
+	d := &Data{Title: fmt.Sprintf("seed %d", rec.Seed), StatesFrom: statesFrom - from, StatesTo: statesTo - from}
 	if rec.Planted != "" {
 		d.Title += ", mutant: " + rec.Planted
 	}
-	d.addFacts(rec, x)
-	d.Window = fmt.Sprintf("events %d to %d of %d", from+1, to, len(all))
-	if r.Breach != nil && from > 0 {
-		d.Window += ", the last before the violation"
-	} else if to < len(all) {
-		d.Window += ", the first"
+	d.addFacts(rec, x, &overview)
+	d.Window = fmt.Sprintf("all %d events", n)
+	if to-from < n {
+		d.Window = fmt.Sprintf("events %d to %d of %d", from+1, to, n)
+		d.Omitted = append(d.Omitted, fmt.Sprintf("%d of the %d events, which nova sim replay --log prints", n-(to-from), n))
 	}
 	d.addEvents(all, from, to)
 	d.OpensAt = max(0, slices.IndexFunc(d.Events, func(e Event) bool { return e.What == "FAULT" || e.What == "cut" }))
@@ -157,18 +163,30 @@ func DataOf(rec *record.Record, scene func(*sim.Sim)) *Data {
 	return d
 }
 
-func (d *Data) addFacts(rec *record.Record, x *record.Replayed) {
+// part returns the events [from, to) of a run with n events, if no more than most are kept: the
+// last of a run that has a breach, and else the first.
+func part(n, most int, breach bool) (from, to int) {
+	if breach {
+		return max(0, n-most), n
+	}
+	return 0, min(n, most)
+}
+
+func (d *Data) addFacts(rec *record.Record, x *record.Replayed, overview *story.Overview) {
 	add := func(name, text string) {
 		if text != "" {
 			d.Facts = append(d.Facts, Fact{name, text})
 		}
 	}
 	r := x.Report
-	add("faults", rec.Plan.String())
+	add("injected", overview.Faults())
+	if rec.Tape != nil { // The plan of a shrunk record injects nothing.
+		add("plan", rec.Plan.String())
+	}
 	add("run", fmt.Sprintf("%d effects, %d changes, %d ms of its own time", r.Count.Effects, r.Count.Changes, r.Duration))
 	says, _, _ := strings.Cut(x.Says(), ": ")
 	add("replay", says)
-	if r.Fit != nil {
+	if r.Fit != nil && !x.Identical {
 		fit, _, _ := strings.Cut(r.Fit.String(), "\n")
 		add("fit", fit)
 	}
@@ -197,7 +215,7 @@ func (d *Data) addEvents(all []*sim.Event, from, to int) {
 			x.Changes = append(x.Changes, clip(e.Changes[c].String(), 300))
 		}
 		x.Lane = lanes.laneOf(e, k)
-		if e.After != "" {
+		if e.After != "" && k >= d.StatesFrom && k < d.StatesTo {
 			if last[e.Proc] == "" {
 				x.Before, last[e.Proc] = strings.ToValidUTF8(e.Before, "·"), e.Before
 				left -= len(x.Before)
@@ -205,13 +223,15 @@ func (d *Data) addEvents(all []*sim.Event, from, to int) {
 			if dt := deltaOf(last[e.Proc], e.After); left > 0 {
 				x.State = &dt
 				left -= len(dt.Text)
+			} else {
+				d.StatesTo = min(d.StatesTo, k)
 			}
 			last[e.Proc] = e.After
 		}
 		d.Events = append(d.Events, x)
 	}
-	if left <= 0 {
-		d.Window += "; the states of the last of them are left out"
+	if d.StatesTo-d.StatesFrom < len(d.Events) {
+		d.Omitted = append(d.Omitted, fmt.Sprintf("the states of processes, except in events %d to %d", from+d.StatesFrom+1, from+d.StatesTo))
 	}
 }
 
@@ -296,7 +316,7 @@ func (l *laneFinder) beginLife(proc, what string, k int) int {
 	actor, _, _ := strings.Cut(proc, "#")
 	role, _, _ := strings.Cut(actor, "-")
 	at, ok := -1, false
-	if role == "client" || role == "operator" {
+	if role == "client" || role == "operator" || role == "scrub" || role == "repair" {
 		for i := range l.data.Lanes {
 			if f := l.data.Lanes[i].Lives; l.data.Lanes[i].Role == "client" && f[len(f)-1].To >= 0 && f[len(f)-1].To+8 < k {
 				at, ok = i, true

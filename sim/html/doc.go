@@ -2,10 +2,13 @@
 // events of each actor, the life of each object with its watchers, and the verdicts of the
 // laws. The file holds the data as JSON, and a script that draws them.
 //
-// An object's life is red where nothing watches it.
+// The life of an object that the violation names is red where nothing watches it.
 //
 // Click an event for its step, and the process's state before and after it. Drag to pan, scroll to
-// zoom, and filter by part of a key. It shows the last 5,000 events before the violation, or the first
-// 5,000 of a passing run, opened at the first fault or cut; the page says which. A key that is deleted
-// and put again has two lives.
+// zoom, and filter by part of a key. The page opens at the violation, or else at the first fault or
+// cut, and lists the objects that exist in the part that is in view. A key that is deleted and put
+// again has two lives.
+//
+// The page holds the whole run, up to MostEvents. It has the states of processes for 5,000 events:
+// the last before the violation, or the first of a passing run. Its header says what it leaves out.
 package html

@@ -3,6 +3,7 @@ package html_test
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,12 +13,15 @@ import (
 	"unicode/utf16"
 
 	"nova/core"
+	"nova/core/keys"
 	"nova/core/law"
 	"nova/faults"
+	"nova/internal/human"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/html"
 	"nova/sim/record"
+	"nova/sim/shrink"
 )
 
 // island returns the data of a page.
@@ -89,8 +93,14 @@ func TestPage(t *testing.T) {
 			t.Errorf("no event %q", what)
 		}
 	}
+	if last := d.Events[len(d.Events)-1]; d.Window != fmt.Sprintf("all %d events", len(d.Events)) || last.N != record.Replay(rec, clients.Nova, nil).Report.Lines {
+		t.Errorf("the page has %s, and ends at line %d", d.Window, last.N)
+	}
 	watched := 0
 	for _, o := range d.Objects {
+		if o.Suspect {
+			t.Errorf("%s may be drawn in red", o.Key)
+		}
 		watched += len(o.Watchers)
 		last := 0
 		for i, l := range o.Lives {
@@ -183,6 +193,58 @@ func TestPageOfTwoLives(t *testing.T) {
 	}
 }
 
+// putting is a run in which objects are put and deleted, and nothing else happens.
+func putting(objects ...string) sim.Config {
+	return sim.Config{Plan: &faults.Plan{}, Effects: 1, Instant: true, Scene: func(s *sim.Sim) {
+		s.Laws = sim.Lawless{}
+		for _, key := range objects {
+			object := core.Obj{Store: s.Stores.Home(core.Standard), Key: key}
+			s.Intervene(core.Create(object, core.LiteralBody("bytes"), s.Now()+500))
+			s.Intervene(core.Delete(object))
+		}
+	}}
+}
+
+func TestPageSaysWhatItLeavesOut(t *testing.T) {
+	objects := []string{keys.Log(1, 2, 3)}
+	for slot := range uint64(html.MostObjects + 2) {
+		objects = append(objects, keys.Slot("star-0", 1, slot))
+	}
+	c := putting(objects...)
+	puts := c.Scene
+	c.Scene = func(s *sim.Sim) {
+		puts(s)
+		for range html.MostEvents {
+			s.Logf(nil, "note", "")
+		}
+	}
+	d := html.DataOf(record.Run(c).Record, c.Scene)
+	if len(d.Events) != html.MostEvents || len(d.Objects) != html.MostObjects || d.Objects[0].Key != objects[3] {
+		t.Errorf("%d events, %d objects", len(d.Events), len(d.Objects))
+	}
+	for _, want := range []string{"--log prints", "except in events 1 to 5000", "1 object without records", "the oldest 2 objects"} {
+		if !strings.Contains(strings.Join(d.Omitted, "\n"), want) {
+			t.Errorf("%q does not say %q", d.Omitted, want)
+		}
+	}
+}
+
+// Shrinking removes a record's tape and faults, and may keep its plan.
+func TestPageCountsTheFaultsThatWereInjected(t *testing.T) {
+	plan := faults.Plan{}
+	plan.Rate[faults.LostReply] = 200_000
+	rec := record.Run(sim.Config{Effects: 300, Instant: true, Plan: &plan, Scene: clients.Nova}).Record
+	rec.Tape = nil
+	for _, lines := range [][]*record.Line{rec.Lines, nil} {
+		rec.Lines = lines
+		want := human.Count(shrink.SizeOf(rec).Faults, "fault")
+		facts := html.DataOf(rec, clients.Nova).Facts
+		if !strings.HasPrefix(facts[0].Text, want) || (want == "0 faults") != (lines == nil) || strings.Contains(fmt.Sprint(facts), plan.String()) {
+			t.Errorf("want %q and no plan: %q", want, facts)
+		}
+	}
+}
+
 // The differences on the page lead to the states that the processes had.
 //
 // Spec I10.
@@ -194,7 +256,7 @@ func TestPageStates(t *testing.T) {
 	d := html.DataOf(rec, clients.Nova)
 	procs := map[string][]string{}
 	for i, e := range all {
-		if i < len(d.Events) && e.After != "" {
+		if i < d.StatesTo && e.After != "" {
 			procs[e.Proc] = append(procs[e.Proc], e.After)
 		}
 	}
@@ -227,17 +289,19 @@ func TestPageOfABreach(t *testing.T) {
 	if d.Breach == nil || d.Events[d.Breach.Event].What != "BREACH" || len(d.Story) == 0 || len(d.Story) > 20 {
 		t.Fatalf("breach %v, story %q", d.Breach, d.Story)
 	}
-	if len(d.Objects) == 0 || !d.Objects[0].Named || !strings.Contains(d.Breach.What, d.Objects[0].Key) {
+	if len(d.Objects) == 0 || !d.Objects[0].Named || !d.Objects[0].Suspect || !strings.Contains(d.Breach.What, d.Objects[0].Key) {
 		t.Errorf("the first object is not the one that the breach names: %q", d.Breach.What)
 	}
 }
 
-// breaks reports a breach about the first object that stands.
+// breaks reports a breach about the first object with records.
 func breaks(s *sim.Sim) {
 	for _, b := range s.World.Buckets() {
 		for i := range b.Len() {
-			s.BreakLaw(law.Watched, "%s:%s: a test says so", b.Name, b.Object(i).Key)
-			return
+			if key := b.Object(i).Key; !strings.HasPrefix(key, keys.OwnPrefix) {
+				s.BreakLaw(law.Watched, "%s:%s: a test says so", b.Name, key)
+				return
+			}
 		}
 	}
 	s.CallAfter(100, func() { breaks(s) })

@@ -1,9 +1,13 @@
 package html
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
+	"nova/core/keys"
 	"nova/drawing"
+	"nova/internal/human"
 	"nova/sim"
 	"nova/sim/story"
 	"nova/sim/world"
@@ -57,10 +61,10 @@ func (d *Data) addObjects(all []*sim.Event, from, to int, st *story.Story) {
 			named[st.Subjects[i].Key] = true
 		}
 	}
-	keys := chooseObjects(all, from, to, named)
-	lives := make([]*objectFollower, len(keys))
-	for i, k := range keys {
-		lives[i] = &objectFollower{Object: Object{Key: k, Named: named[k]}, subject: story.NewSubject(k), open: map[string]int{}}
+	chosen := d.chooseObjects(all, from, to, named)
+	lives := make([]*objectFollower, len(chosen))
+	for i, k := range chosen {
+		lives[i] = &objectFollower{Object: Object{Key: k, Named: named[k], Suspect: named[k] && !isBookkeeping(k)}, subject: story.NewSubject(k), open: map[string]int{}}
 	}
 	for i, e := range all[:to] {
 		k := max(0, i-from)
@@ -86,44 +90,45 @@ func (d *Data) addObjects(all []*sim.Event, from, to int, st *story.Story) {
 	}
 }
 
-// chooseObjects returns the keys of the objects that are shown: those that the breach names, and
-// the last that were written or deleted in the events [from, to).
-func chooseObjects(all []*sim.Event, from, to int, named map[string]bool) (keys []string) {
-	seen := map[string]bool{}
-	for _, first := range []bool{true, false} {
-		for i := to - 1; i >= 0 && len(keys) < MostObjects; i-- {
-			if i < from && !first {
-				break
-			}
-			for c := range all[i].Changes {
-				ch := &all[i].Changes[c]
-				if ch.Kind != world.ObjectPut && ch.Kind != world.ObjectDel || seen[ch.Key] || named[ch.Key] != first || len(keys) == MostObjects {
-					continue
+// isBookkeeping reports whether an object holds no records, as those of backups and of the change log.
+// No row watches these.
+func isBookkeeping(key string) bool { return strings.HasPrefix(key, keys.OwnPrefix) }
+
+// chooseObjects returns the keys of the objects that are shown, and notes what it leaves out. First
+// come those that the breach names. Then follow the objects with records that the events [from, to)
+// write or delete, in the order of their first writes. If they are too many, the last are kept.
+func (d *Data) chooseObjects(all []*sim.Event, from, to int, named map[string]bool) []string {
+	var written []string
+	lastEvent := map[string]int{}
+	for i, e := range all[:to] {
+		for k := range e.Changes {
+			if c := &e.Changes[k]; c.Kind == world.ObjectPut || c.Kind == world.ObjectDel {
+				if _, seen := lastEvent[c.Key]; !seen {
+					written = append(written, c.Key)
 				}
-				seen[ch.Key] = true
-				keys = append(keys, ch.Key)
+				lastEvent[c.Key] = i
 			}
 		}
 	}
-	// Sort them: first those that the breach names, then by the event that wrote them first.
-	born := map[string]int{}
-	for i, e := range all {
-		for c := range e.Changes {
-			if k := e.Changes[c].Key; e.Changes[c].Kind == world.ObjectPut {
-				if _, ok := born[k]; !ok {
-					born[k] = i
-				}
-			}
+	var first, others []string
+	bookkeeping := 0
+	for _, key := range written {
+		switch {
+		case named[key]:
+			first = append(first, key)
+		case lastEvent[key] < from:
+		case isBookkeeping(key):
+			bookkeeping++
+		default:
+			others = append(others, key)
 		}
 	}
-	slices.SortStableFunc(keys, func(a, b string) int {
-		if named[a] != named[b] {
-			if named[a] {
-				return -1
-			}
-			return 1
-		}
-		return born[a] - born[b]
-	})
-	return keys
+	if bookkeeping > 0 {
+		d.Omitted = append(d.Omitted, fmt.Sprintf("the lives of %s without records, such as backups and the change log", human.Count(bookkeeping, "object")))
+	}
+	if excess := min(len(first)+len(others)-MostObjects, len(others)); excess > 0 {
+		d.Omitted = append(d.Omitted, fmt.Sprintf("the lives of the oldest %s with records", human.Count(excess, "object")))
+		others = others[excess:]
+	}
+	return append(first, others...)
 }

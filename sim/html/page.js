@@ -3,7 +3,7 @@ const byId = id => document.getElementById(id);
 const element = (tag, cls, text) => { const e = document.createElement(tag); if (cls) e.className = cls; if (text !== undefined) e.textContent = text; return e; };
 const shortKey = s => (s || "").replace(/\b0{3,}([0-9a-f]+)/g, (_, d) => d.replace(/^0+(?=.)/, ""));
 const eventCount = data.events.length;
-for (const k of ["events", "lanes", "objects", "laws", "facts", "story"]) data[k] = data[k] || [];
+for (const k of ["events", "lanes", "objects", "laws", "facts", "story", "omitted"]) data[k] = data[k] || [];
 
 // The top of the page: verdict, facts, story, laws and legend.
 document.querySelector("h1").textContent = data.title;
@@ -16,6 +16,7 @@ if (data.breach) {
   verdict.append(element("b", "", "Every invariant holds."));
 }
 for (const f of data.facts) byId("facts").append(element("dt", "", f.name), element("dd", "", f.text));
+if (data.omitted.length) byId("facts").append(element("dt", "", "not shown"), element("dd", "", data.omitted.join("\n")));
 byId("story").querySelector("pre").textContent = [...data.story, ...(data.job ? ["", ...data.job] : [])].join("\n");
 byId("story").hidden = !data.story.length;
 byId("story").open = data.story.length > 0;
@@ -26,7 +27,7 @@ for (const l of data.laws) {
 }
 byId("window").textContent = data.window;
 for (const [cls, color, name] of [["", "read", "read"], ["", "write", "write that took effect"], ["", "miss", "write that did not"], ["thin", "soft", "reply"], ["dot", "ask", "request"], ["diamond", "fault", "fault or cut"],
-  ["", "life", "object exists"], ["", "ref", "a ref names it"], ["", "watch", "a marker or intent watches it"], ["", "bare", "nothing does"]]) {
+  ["", "life", "object exists"], ["", "ref", "a ref names it"], ["", "watch", "a marker or intent watches it"], ...(data.objects.some(o => o.suspect) ? [["", "bare", "nothing does"]] : [])]) {
   const s = element("span"), i = element("i", cls);
   i.style.background = "var(--" + color + ")";
   s.append(i, name);
@@ -47,10 +48,17 @@ let width = 800;
 const toPixel = v => left + (v - range.from) / (range.to - range.from) * (width - left - 10);
 const toPosition = px => range.from + (px - left) / (width - left - 10) * (range.to - range.from);
 
+// lineOf returns the line of the log at an event. Some events, such as requests, have none of their own.
+function lineOf(i) {
+  for (i = Math.min(eventCount - 1, i); i >= 0; i--) if (data.events[i].n) return data.events[i].n;
+  return 0;
+}
+
 const hasFilter = text => (text || "").includes(filter) || shortKey(text).includes(filter);
 const matches = e => [e.key, e.proc, e.what, e.text, ...(e.changes || [])].some(hasFilter);
 const applyFilter = () => { matching = filter ? new Set(data.events.flatMap((e, i) => matches(e) ? [i] : [])) : null; };
-const filteredObjects = () => data.objects.filter(o => hasFilter(o.key) || (o.watchers || []).some(w => w.row.includes(filter)));
+const isInView = o => o.lives.some(l => position(l.from) <= range.to && (l.to < 0 || position(l.to) >= range.from));
+const filteredObjects = () => data.objects.filter(o => filter ? hasFilter(o.key) || (o.watchers || []).some(w => w.row.includes(filter)) : o.named || isInView(o));
 
 function chartOf(canvas, height) {
   width = canvas.parentElement.clientWidth;
@@ -63,7 +71,7 @@ function drawAxis(c, height) {
     const px = toPixel(v);
     c.strokeStyle = colors.line; c.beginPath(); c.moveTo(px, axisHeight - 4); c.lineTo(px, height); c.stroke();
     c.fillStyle = colors.soft; c.textAlign = "center";
-    c.fillText(byTime ? v + " ms" : "" + (data.events[Math.min(eventCount - 1, Math.max(0, Math.round(v)))] || {}).n, px, 9);
+    c.fillText(byTime ? v + " ms" : "" + lineOf(Math.round(v)), px, 9);
   }
   if (data.breach) {
     const px = toPixel(position(data.breach.event));
@@ -87,11 +95,12 @@ function drawLanes() {
   clipRight(c);
   drawAxis(c, height);
   data.lanes.forEach((l, i) => {
+    let labelEnd = 0;
     for (const f of l.lives || []) {
       const a = toPixel(position(f.from)), b = f.to < 0 ? toPixel(range.to) : toPixel(position(f.to));
       if (b < left || a > width) continue;
       c.globalAlpha = .28; c.fillStyle = colors[l.role] || colors.soft; c.fillRect(a, laneMiddle(i) - 3, Math.max(2, b - a), 6); c.globalAlpha = 1;
-      if (b - a > 70) { c.fillStyle = colors.soft; c.font = "10px system-ui, sans-serif"; c.textAlign = "left"; c.fillText(f.name, Math.max(a, left) + 3, laneMiddle(i) - 10); }
+      if (b - a > 70 && Math.max(a, left) >= labelEnd) { labelEnd = Math.max(a, left) + 80; c.fillStyle = colors.soft; c.font = "10px system-ui, sans-serif"; c.textAlign = "left"; c.fillText(f.name, Math.max(a, left) + 3, laneMiddle(i) - 10); }
       if (f.cut) { const y = laneMiddle(i); c.strokeStyle = colors.fault; c.lineWidth = 2; c.beginPath(); c.moveTo(b - 4, y - 6); c.lineTo(b + 4, y + 6); c.moveTo(b + 4, y - 6); c.lineTo(b - 4, y + 6); c.stroke(); c.lineWidth = 1; }
     }
   });
@@ -132,11 +141,12 @@ function drawObjects() {
   });
   clipRight(c);
   drawAxis(c, height);
-  os.forEach((o, i) => drawLife(c, colors, o, axisHeight + i * rowHeight, v => toPixel(position(v)), eventCount));
+  const withoutRed = { ...colors, bare: colors.life };
+  os.forEach((o, i) => drawLife(c, o.suspect ? colors : withoutRed, o, axisHeight + i * rowHeight, v => toPixel(position(v)), eventCount));
   c.restore();
   c.textBaseline = "middle"; c.textAlign = "left"; c.font = "10.5px ui-monospace, Menlo, Consolas, monospace";
   os.forEach((o, i) => { c.fillStyle = o.named ? colors.fault : colors.ink; const t = shortKey(o.key).replace(/^(chain|data)\//, ""); c.fillText(t.length > 17 ? "…" + t.slice(-16) : t, 8, axisHeight + i * rowHeight + rowHeight / 2); });
-  if (!os.length) { c.fillStyle = colors.soft; c.fillText("no object or watcher has this text in its key", left + 8, axisHeight + 9); }
+  if (!os.length) { c.fillStyle = colors.soft; c.fillText(filter ? "no object or watcher has this text in its key" : "no object exists in this part of the run", left + 8, axisHeight + 9); }
 }
 function draw() { colors = readColors(); drawLanes(); drawObjects(); }
 
@@ -230,7 +240,7 @@ function pickEvent(i) {
   if (e.changes) { const u = element("ul", "mono"); for (const c of e.changes) u.append(element("li", "", shortKey(c))); d.append(element("h4", "", "it changed"), u); }
   if (e.proc) {
     const s = stateAt(i);
-    if (s.known) {
+    if (s.known && i < data.statesTo) {
       if (e.state && s.before !== s.now) { d.append(element("h4", "", "state before"), highlightDifference(s.before, s.now), element("h4", "", "state after"), highlightDifference(s.now, s.before)); d.querySelectorAll("mark").forEach(m => m.scrollIntoView({ block: "nearest" })); }
       else d.append(element("h4", "", "state"), highlightDifference(s.now, s.now));
     } else if (e.state === undefined) d.append(element("p", "hint", "The state of this process is not known here."));
@@ -242,9 +252,9 @@ function pickObject(o) {
   if (!o) return;
   const d = byId("detail");
   d.replaceChildren(element("h3", "", "object"), element("p", "mono", o.key));
-  for (const l of o.lives) d.append(element("div", "hint", "from line " + data.events[l.from].n + (l.to < 0 ? ", and it still exists" : " to line " + data.events[l.to].n)));
+  for (const l of o.lives) d.append(element("div", "hint", "from line " + lineOf(l.from) + (l.to < 0 ? ", and it still exists" : " to line " + lineOf(l.to))));
   const u = element("ul", "mono");
-  for (const w of o.watchers || []) u.append(element("li", "", w.kind + ": " + shortKey(w.row) + "  (line " + data.events[w.from].n + (w.to < 0 ? " on" : " to " + data.events[Math.min(eventCount - 1, w.to)].n) + ")"));
+  for (const w of o.watchers || []) u.append(element("li", "", w.kind + ": " + shortKey(w.row) + "  (line " + lineOf(w.from) + (w.to < 0 ? " on" : " to " + lineOf(w.to)) + ")"));
   d.append(element("h4", "", "named or watched by"), u);
   const b = element("button", "", "show its events");
   b.onclick = () => { byId("filter").value = filter = shortKey(o.key); applyFilter(); draw(); };
@@ -268,14 +278,15 @@ byId("out").onclick = () => zoom(2);
 byId("end").onclick = showEnd;
 addEventListener("resize", draw);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", draw);
-// The page opens where something goes wrong: at the breach, or else at the first fault.
+// The page opens where something goes wrong: at the breach, or else from the first fault to the first object.
 function open() {
   if (!eventCount) return;
   if (!data.breach) {
     const f = Math.max(0, Math.min(data.opensAt - 100, eventCount - 400));
     picked = data.opensAt;
-    setRange(f, Math.min(eventCount, f + 400));
-    data.objects.length ? pickObject(data.objects[0]) : pickEvent(data.opensAt);
+    const firstObject = data.objects.length ? data.objects[0].lives[0].from : 0;
+    setRange(f, Math.min(eventCount, Math.max(f, firstObject) + 400));
+    pickEvent(data.opensAt);
     return;
   }
   showEnd();

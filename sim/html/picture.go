@@ -2,18 +2,21 @@ package html
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
+	"math"
 	"os"
 	"slices"
+	"strings"
 
 	"nova/core/keys"
+	"nova/internal/human"
 	"nova/sim"
 	"nova/sim/record"
 )
 
 // WritePicture runs a record again, and draws the life of some records in it as an SVG: first in
-// a slot, and then in the settled object that replaces the slot, until both are deleted.
+// a slot, and then in the settled object that replaces the slot. If the run has no such pair, the
+// picture has one object, or says that there is none.
 func WritePicture(path string, rec *record.Record, scene func(*sim.Sim)) error {
 	d := &Data{Title: fmt.Sprintf("Seed %d", rec.Seed)}
 	var all []*sim.Event
@@ -22,11 +25,7 @@ func WritePicture(path string, rec *record.Record, scene func(*sim.Sim)) error {
 		d.Events = append(d.Events, Event{At: e.At})
 	}, nil)
 	d.addObjects(all, 0, len(all), nil)
-	slot, settled := d.replacement()
-	if slot == nil {
-		return errors.New("draw the life of an object: in this run no slot was replaced by a settled object before both were deleted: choose another seed")
-	}
-	if err := os.WriteFile(path, d.picture(slot, settled), 0o666); err != nil {
+	if err := os.WriteFile(path, d.picture(d.choosePictured()), 0o666); err != nil {
 		return fmt.Errorf("write the picture: %w", err)
 	}
 	return nil
@@ -43,29 +42,57 @@ var watchWords = []struct{ kind, text string }{
 	{"gc", "a marker: move what is alive"},
 }
 
-// replacement finds a settled object, and the slot whose ref became the settled object's. Both are
-// deleted in the run. It takes those of which the least is too short to be seen.
-func (d *Data) replacement() (slot, settled *Object) {
-	best := 0
-	for i := range d.Objects {
-		after := &d.Objects[i]
-		if _, err := keys.ParseSettled(after.Key); err != nil || !diedOnce(after) {
-			continue
+// choosePictured returns a slot and the settled object that got its ref, or else one object, or none.
+func (d *Data) choosePictured() (chosen []*Object) {
+	var best []int
+	consider := func(objects ...*Object) {
+		if rank := d.rank(objects); slices.Compare(rank, best) > 0 {
+			chosen, best = objects, rank
 		}
+	}
+	for i := range d.Objects {
+		before := &d.Objects[i]
+		consider(before)
 		for k := range d.Objects {
-			before := &d.Objects[k]
-			if _, _, _, err := keys.ParseSlot(before.Key); err != nil || !diedOnce(before) || !handsOver(before, after) {
-				continue
-			}
-			if seen := d.visible(before, after); seen > best {
-				slot, settled, best = before, after, seen
+			if after := &d.Objects[k]; isSlot(before) && !isSlot(after) && handsOver(before, after) {
+				consider(before, after)
 			}
 		}
 	}
-	return slot, settled
+	return chosen
 }
 
-func diedOnce(o *Object) bool { return len(o.Lives) == 1 && o.Lives[0].To >= 0 }
+// rank says how good a picture some objects make. A pair comes first, then objects that are always
+// watched, then those that are deleted in the run, and then those with most rows to see.
+func (d *Data) rank(objects []*Object) []int {
+	watched, deleted := 0, 0
+	for _, o := range objects {
+		if isAlwaysWatched(o) {
+			watched++
+		}
+		if len(o.Lives) == 1 && o.Lives[0].To >= 0 {
+			deleted++
+		}
+	}
+	return []int{len(objects), watched, deleted, d.visible(objects...)}
+}
+
+func isSlot(o *Object) bool { return strings.HasPrefix(o.Key, keys.SlotsPrefix) }
+
+// isAlwaysWatched reports whether a row names or watches an object throughout its first life.
+func isAlwaysWatched(o *Object) bool {
+	life := o.Lives[0]
+	watchedTo := life.From
+	for _, w := range o.Watchers { // They are in the order of their beginnings.
+		if w.From <= watchedTo {
+			if w.To < 0 {
+				return true
+			}
+			watchedTo = max(watchedTo, w.To)
+		}
+	}
+	return life.To >= 0 && watchedTo >= life.To
+}
 
 // handsOver reports whether a ref left one object in the same event in which a ref came to another.
 func handsOver(before, after *Object) bool {
@@ -112,7 +139,7 @@ func (d *Data) times(objects ...*Object) (from, to float64) {
 	for _, o := range objects {
 		from, to = min(from, d.at(o.Lives[0].From)), max(to, d.at(o.Lives[0].To))
 	}
-	margin := (to - from) / 40
+	margin := max(to-from, 0.001) / 40
 	return from - margin, to + margin
 }
 
@@ -122,8 +149,24 @@ const (
 	pictureStyle                = `text{font:13px system-ui,sans-serif;fill:#1d2126}.title{font-weight:600}.soft{fill:#626b76}.life{fill:#9db4c8}.ref{fill:#2c8f5a}.watch{fill:#d98a1f}`
 )
 
-func (d *Data) picture(slot, settled *Object) []byte {
-	from, to := d.times(slot, settled)
+// caption says where a picture comes from, and what it shows.
+func (d *Data) caption(objects []*Object) string {
+	if len(objects) == 0 {
+		return d.Title + " of the simulator stores no records."
+	}
+	from, to := d.times(objects...)
+	text := fmt.Sprintf("%s of the simulator, %s of it.", d.Title, human.Count(int(math.Ceil(to-from)), "second"))
+	if len(objects) == 1 {
+		return text + " No slot is replaced by a settled object in this run."
+	}
+	if isAlwaysWatched(objects[0]) && isAlwaysWatched(objects[1]) {
+		text += " At every moment something names or watches each object."
+	}
+	return text
+}
+
+func (d *Data) picture(objects []*Object) []byte {
+	from, to := d.times(objects...)
 	x := func(at float64) float64 {
 		at = min(max(at, from), to)
 		return pictureLabels + (at-from)/(to-from)*(pictureWidth-pictureLabels-12)
@@ -137,11 +180,14 @@ func (d *Data) picture(slot, settled *Object) []byte {
 		}
 		y += pictureRow
 	}
-	for _, o := range []struct {
-		*Object
-		title string
-	}{{slot, "A slot: records of many streams, as a star wrote them"}, {settled, "The settled object: the records of one of these streams"}} {
-		fmt.Fprintf(&b, "<text class=\"title\" x=\"12\" y=\"%d\">%s</text>\n", y+14, o.title)
+	for _, o := range objects {
+		title := "The settled object: the records of one of these streams"
+		if isSlot(o) {
+			title = "A slot: records of many streams, as a star wrote them"
+		} else if len(objects) == 1 {
+			title = "A settled object: the records of one stream"
+		}
+		fmt.Fprintf(&b, "<text class=\"title\" x=\"12\" y=\"%d\">%s</text>\n", y+14, title)
 		y += pictureRow
 		row("life", "the object exists", [][2]float64{{d.at(o.Lives[0].From), d.at(o.Lives[0].To)}})
 		for _, w := range watchWords {
@@ -161,7 +207,7 @@ func (d *Data) picture(slot, settled *Object) []byte {
 		}
 		y += 10
 	}
-	fmt.Fprintf(&b, "<text class=\"soft\" x=\"12\" y=\"%d\">%s of the simulator, %.0f seconds of it. At every moment something names or watches each object.</text>\n", y+12, d.Title, to-from)
+	fmt.Fprintf(&b, "<text class=\"soft\" x=\"12\" y=\"%d\">%s</text>\n", y+12, d.caption(objects))
 	y += 28
 	return fmt.Appendf(nil, "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 %d %d\" role=\"img\" aria-label=\"The life of a slot and of the settled object that replaces it\">\n<style>%s</style>\n<rect width=\"100%%\" height=\"100%%\" rx=\"6\" fill=\"#fbfbfa\"/>\n%s</svg>\n", pictureWidth, y, pictureStyle, b.Bytes())
 }

@@ -9,24 +9,19 @@ import (
 	"strings"
 	"testing"
 
+	"nova/core/keys"
+	"nova/faults"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/html"
 	"nova/sim/record"
 )
 
-// A picture shows a slot and the object that replaces it, each with what names and watches it. Not
-// every run has such a pair.
-func TestPicture(t *testing.T) {
+// pictureOf returns the picture of a run, after checking that it is well formed.
+func pictureOf(t *testing.T, c sim.Config) string {
+	t.Helper()
 	path := filepath.Join(t.TempDir(), "life.svg")
-	var err error
-	for seed := range uint64(20) {
-		rec := record.Run(sim.Config{Seed: seed, Scene: clients.Nova}).Record
-		if err = html.WritePicture(path, rec, clients.Nova); err == nil {
-			break
-		}
-	}
-	if err != nil {
+	if err := html.WritePicture(path, record.Run(c).Record, c.Scene); err != nil {
 		t.Fatal(err)
 	}
 	b, err := os.ReadFile(path)
@@ -36,12 +31,37 @@ func TestPicture(t *testing.T) {
 	for d := xml.NewDecoder(strings.NewReader(string(b))); err == nil; {
 		_, err = d.Token()
 	}
-	if !errors.Is(err, io.EOF) {
-		t.Error(err)
+	if !errors.Is(err, io.EOF) || strings.Contains(string(b), "NaN") {
+		t.Errorf("%v:\n%s", err, b)
 	}
-	for _, want := range []string{"A slot", "The settled object", "refs name it", "its intent"} {
-		if !strings.Contains(string(b), want) {
-			t.Errorf("the picture does not say %q", want)
+	return string(b)
+}
+
+// A picture shows a slot and the object that replaces it, each with what names and watches it. Not
+// every run has such a pair.
+func TestPicture(t *testing.T) {
+	for seed := range uint64(20) {
+		picture := pictureOf(t, sim.Config{Seed: seed, Effects: 1000, Plan: &faults.Plan{}, Scene: clients.Nova})
+		if !strings.Contains(picture, "The settled object") {
+			continue
+		}
+		for _, want := range []string{"A slot", "refs name it", "its intent"} {
+			if !strings.Contains(picture, want) {
+				t.Errorf("the picture does not say %q", want)
+			}
+		}
+		return
+	}
+	t.Error("no picture has a pair")
+}
+
+func TestPictureOfARunWithoutARewrite(t *testing.T) {
+	for key, want := range map[string]string{
+		keys.Slot("star-0", 1, 0): "No slot is replaced",
+		keys.Log(1, 2, 3):         "stores no records",
+	} {
+		if picture := pictureOf(t, putting(key)); !strings.Contains(picture, want) || strings.Contains(picture, "At every moment") {
+			t.Errorf("with only %s, want %q:\n%s", key, want, picture)
 		}
 	}
 }

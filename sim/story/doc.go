@@ -1,5 +1,5 @@
 // Package story explains a breach in a few lines. Of all events of a run it picks those that
-// matter to the objects and rows that the breach names.
+// matter to the objects and rows that the breach names. An Overview tells any run as a whole.
 //
 // A summary has at most 20 lines and 12 events. It includes an event that
 //
