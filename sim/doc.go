@@ -3,8 +3,8 @@
 // machines of package core, as production runs them. Only the object stores and the metastore are
 // models (package world).
 //
-//	go test ./sim -seed 17 -v   makes one run, and prints what happened
-//	go test ./sim -runs 1000    makes a thousand runs
+//	go test ./sim -seed 17 -v      makes one run, and prints what happened
+//	go test ./sim -seeds 0..1000   makes a thousand runs
 //
 // # A run
 //

@@ -19,6 +19,7 @@ import (
 
 	"nova/faults"
 	"nova/faults/boundaries"
+	"nova/internal/human"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/coverage"
@@ -28,21 +29,22 @@ import (
 )
 
 var (
-	seedFlag    = flag.Uint64("seed", 0, "the first seed; with one run, its story is printed")
-	runsFlag    = flag.Int("runs", 0, "how many seeds to run (0: one, if -seed is given; else a few)")
+	seedFlag    = flag.Uint64("seed", 0, "the seed to run; -v prints an overview of its run")
+	seedsFlag   = flag.String("seeds", "", "the seeds to run, as A..B: from A up to, not including, B")
+	runsFlag    = flag.Uint64("runs", 0, "how many seeds to run, from -seed on (0: one, if -seed is given; else a few)")
 	effectsFlag = flag.Int("effects", 0, "effects of a run before its faults stop (0: the default)")
 	instantFlag = flag.Bool("instant", false, "end a run where its faults would stop")
 	restoreFlag = flag.Bool("restores", false, "lose the metastore, or set it back, several times in each run")
 	bareFlag    = flag.Bool("no-backups", false, "keep no backups in any run")
 	planFlag    = flag.String("plan", "", "the fault plan, instead of the seed's own")
 	recordFlag  = flag.String("record", "records", "the folder for the record of a run that violates an invariant (empty: none)")
-	linesFlag   = flag.Int("lines", 400, "last lines of the log that -v prints")
+	linesFlag   = flag.Int("lines", 0, "print so many last lines of a seed's log, with its plan and counters")
 )
 
-// TestMain lets -seed and -runs select TestSeed alone, unless -run selects something else.
+// TestMain lets -seed, -seeds and -runs select TestSeed alone, unless -run selects something else.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if (isFlagGiven("seed") || isFlagGiven("runs")) && (!isFlagGiven("test.run") || flag.Lookup("test.run").Value.String() == "TestSeed") {
+	if (isFlagGiven("seed") || isFlagGiven("seeds") || isFlagGiven("runs")) && (!isFlagGiven("test.run") || flag.Lookup("test.run").Value.String() == "TestSeed") {
 		if err := flag.Set("test.run", "^TestSeed$"); err != nil {
 			panic(err)
 		}
@@ -67,24 +69,37 @@ func configOf(t testing.TB, seed uint64) sim.Config {
 	return c
 }
 
+// chosenSeeds returns the seeds that the flags ask for.
+func chosenSeeds(t *testing.T) (first, runs uint64) {
+	switch {
+	case isFlagGiven("seeds"):
+		if isFlagGiven("seed") || isFlagGiven("runs") {
+			t.Fatal("-seeds names all seeds: leave out -seed and -runs")
+		}
+		from, to, err := human.ParseRange(*seedsFlag)
+		if err != nil {
+			t.Fatalf("-seeds: %v", err)
+		}
+		return from, to - from
+	case *runsFlag > 0:
+		return *seedFlag, *runsFlag
+	case isFlagGiven("seed"):
+		return *seedFlag, 1
+	case testing.Short():
+		return 0, 4
+	}
+	return 0, 24
+}
+
 // TestSeed runs a cluster under the faults of each seed.
 //
 // Spec R66: In every order of jobs and crashes, each stored object has a watcher
 // Spec L7: Budgets hold, each group's its own
 // Spec L1, L2, L3, L4, L5, L12, R49.
 func TestSeed(t *testing.T) {
-	runs := *runsFlag
-	if runs == 0 {
-		runs = 24
-		if isFlagGiven("seed") {
-			runs = 1
-		}
-		if testing.Short() {
-			runs = min(runs, 4)
-		}
-	}
+	first, runs := chosenSeeds(t)
 	if runs == 1 {
-		printRun(t, *seedFlag)
+		printRun(t, first)
 		return
 	}
 	var (
@@ -111,7 +126,7 @@ func TestSeed(t *testing.T) {
 		})
 	}
 	for i := range runs {
-		seeds <- *seedFlag + uint64(i)
+		seeds <- first + i
 	}
 	close(seeds)
 	wg.Wait()
@@ -143,20 +158,28 @@ func TestSeedsRepeat(t *testing.T) {
 	}
 }
 
-// printRun runs one seed and prints how it ended, or all of it.
+// printRun runs one seed. With -v it prints an overview, and with -lines the end of the log.
 func printRun(t *testing.T, seed uint64) {
 	var log bytes.Buffer
-	c := configOf(t, seed)
 	var events []*sim.Event
-	c.Log, c.Watch = &log, func(e *sim.Event) { events = append(events, e) }
+	var overview story.Overview
+	c := configOf(t, seed)
+	c.Log, c.Watch = &log, func(e *sim.Event) {
+		events = append(events, e)
+		overview.Watch(e)
+	}
 	r := sim.Guarded(c)
-	if testing.Verbose() || isFlagGiven("lines") {
-		fmt.Fprintln(os.Stdout, tail(log.String(), *linesFlag))
+	if isFlagGiven("lines") {
+		fmt.Println(tail(log.String(), *linesFlag))
 		fmt.Printf("seed %d: a log of %d lines, sum %016x\n", seed, strings.Count(log.String(), "\n"), r.Sum)
 		fmt.Println("plan:", r.Plan)
+		fmt.Print(r.Count.String())
 	}
 	if testing.Verbose() {
-		fmt.Print(r.Count.String())
+		fmt.Print(overview.Text(r))
+		if !isFlagGiven("lines") {
+			fmt.Printf("For the log, add -lines %d. For a page: nova sim replay SEED --html FILE\n", r.Lines)
+		}
 	}
 	if r.Breach != nil {
 		fmt.Println(story.Tell(events, r.Breach).Text())
@@ -308,5 +331,22 @@ func TestSeedFlagRunsOneSeed(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), os.Args[0], "-seed", "7", "-effects", "1500", "-lines", "1000000", "-test.v").Output()
 	if tests := bytes.Count(out, []byte("=== RUN")); err != nil || tests != 1 || slices.Contains(out, 0) || !bytes.Contains(out, []byte("seed 7: a log of")) {
 		t.Errorf("%v: %d tests ran; the first NUL is at %d", err, tests, bytes.IndexByte(out, 0))
+	}
+}
+
+func TestSeedFlagsPrintLittle(t *testing.T) {
+	for flags, want := range map[string]string{
+		"-seed 7":             "\nseed 7: every invariant holds\n",
+		"-seeds 7":            "\nseed 7: every invariant holds\n",
+		"-seeds 7..9":         "\n2 seeds in ",
+		"-seed 7 -runs 2":     "\n2 seeds in ",
+		"-seeds 9..7":         "A below B",
+		"-seeds 7..9 -seed 7": "leave out -seed",
+	} {
+		// The output says whether it has passed.
+		out, _ := exec.CommandContext(t.Context(), os.Args[0], strings.Fields(flags+" -effects 50 -instant -test.v")...).Output()
+		if !bytes.Contains(out, []byte(want)) || bytes.Count(out, []byte("\n")) > 16 {
+			t.Errorf("%s: want %q in at most 16 lines:\n%.2000s", flags, want, out)
+		}
 	}
 }

@@ -59,6 +59,19 @@ func ParseUint(text string) (uint64, error) {
 	return n.Num().Uint64(), nil
 }
 
+// ParseRange parses "A..B", which stands for A up to, but not including, B. "A" stands for A alone.
+func ParseRange(text string) (from, to uint64, err error) {
+	a, b, isRange := strings.Cut(text, "..")
+	from, err = ParseUint(a)
+	if to = from + 1; isRange && err == nil {
+		to, err = ParseUint(b)
+	}
+	if err != nil || to <= from {
+		return 0, 0, fmt.Errorf("%q is no range: give one number, or A..B with A below B", text)
+	}
+	return from, to, nil
+}
+
 // ParseMiB parses a size with a unit, such as "2GiB" or "512 MB", into MiB. All units are powers of 1024.
 func ParseMiB(text string) (mib *big.Rat, hasUnit bool) {
 	n, unit := split(text)

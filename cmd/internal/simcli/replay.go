@@ -30,7 +30,8 @@ func newSimReplay() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "replay SEED|FILE|JOURNAL...",
 		Short: "Replay a seed, the record of a run, or a journal from production",
-		Long: `With a seed: runs it and prints every event of it.
+		Long: `With a seed: runs it and prints every event of it. With --html or --picture it prints
+an overview instead, unless --log is given.
 
 With a record's file, which "nova sim run" writes for every failing run:
 replays it and reports the result. With unchanged code the run is identical. Otherwise
@@ -79,28 +80,43 @@ It exits with 1 if an invariant is violated, the guard objects, or a machine div
 			if err != nil {
 				return cli.Usage(c, err)
 			}
-			if page+picture != "" {
-				if err := writePages(out, page, picture, record.Run(cfg).Record); err != nil {
-					return err
-				}
-			}
-			b := bufio.NewWriter(out)
-			cfg.Log = b
-			r := sim.Guarded(cfg)
-			if err := b.Flush(); err != nil {
-				return err
-			}
-			return verdictOf(out, r)
+			return replaySeed(out, cfg, log, page, picture)
 		}),
 	}
 	f := c.Flags()
-	f.BoolVar(&log, "log", false, "of a record, or beyond --from: print every event too (of a seed, it always does)")
+	f.BoolVar(&log, "log", false, "print every event too (a seed does by default, unless a page or a picture is written)")
 	f.BoolVar(&tell, "story", false, "of a record: tell the story of the violation")
 	f.StringVar(&page, "html", "", "of a seed or a record: write the run as a page, to be looked at in a browser")
 	f.StringVar(&picture, "picture", "", "of a seed or a record: draw the life of a slot, and of the object that replaces it, as an SVG")
 	flags.register(f)
 	recording.register(f)
 	return c
+}
+
+// replaySeed runs a seed. It prints the log, or an overview if the run is written to a file.
+func replaySeed(out io.Writer, cfg sim.Config, log bool, page, picture string) error {
+	if page+picture != "" {
+		var overview story.Overview
+		watched := cfg
+		watched.Watch = overview.Watch
+		r := record.Run(watched)
+		if _, err := io.WriteString(out, overview.Text(r.Report)); err != nil {
+			return err
+		}
+		switch err := writePages(out, page, picture, r.Record); {
+		case err == nil && !log && r.Breach != nil:
+			return cli.Exit(1)
+		case err != nil || !log:
+			return err
+		}
+	}
+	b := bufio.NewWriter(out)
+	cfg.Log = b
+	r := sim.Guarded(cfg)
+	if err := b.Flush(); err != nil {
+		return err
+	}
+	return verdictOf(out, r)
 }
 
 // replayFile runs a record again.
@@ -159,6 +175,9 @@ func writePage(out io.Writer, path string, rec *record.Record) error {
 func writePages(out io.Writer, page, picture string, rec *record.Record) error {
 	if picture != "" {
 		if err := html.WritePicture(picture, rec, replay.Scene); err != nil {
+			return err
+		}
+		if _, err := fmt.Fprintf(out, "picture: %s\n", picture); err != nil {
 			return err
 		}
 	}

@@ -70,12 +70,7 @@ seeds search for it first. Of so many seeds, 3% must crash at each row of the cr
 
 // parseSeeds reads "A..B" or "A".
 func parseSeeds(s string) (from, to uint64, err error) {
-	a, b, isRange := strings.Cut(s, "..")
-	from, err = human.ParseUint(a)
-	if to = from + 1; isRange && err == nil {
-		to, err = human.ParseUint(b)
-	}
-	if err != nil || to <= from {
+	if from, to, err = human.ParseRange(s); err != nil {
 		return 0, 0, fmt.Errorf("--seeds %q: give a seed, or A..B with A below B", s)
 	}
 	return from, to, nil

@@ -43,6 +43,20 @@ func TestSimRecords(t *testing.T) {
 	}
 }
 
+func TestWritingAFilePrintsNoLog(t *testing.T) {
+	for _, flag := range []string{"--html", "--picture"} {
+		path := filepath.Join(t.TempDir(), "file")
+		args := []string{"sim", "replay", "6", "--effects", "50", "--instant", flag, path}
+		code, out, errs := nova(t, "", args...)
+		if _, err := os.Stat(path); err != nil || code != 0 || strings.Count(out, "\n") > 12 || !strings.HasSuffix(out, ": "+path+"\n") {
+			t.Errorf("%s: exit %d, %v:\n%.2000s%s", flag, code, err, out, errs)
+		}
+		if _, out, _ := nova(t, "", append(args, "--log")...); !strings.Contains(out, " reply ") {
+			t.Errorf("%s --log prints no log:\n%s", flag, out)
+		}
+	}
+}
+
 func TestSimProgress(t *testing.T) {
 	var out strings.Builder
 	p := newSimProgress(&out, true, 3)
