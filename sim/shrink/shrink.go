@@ -41,6 +41,10 @@ type Options struct {
 	Budget time.Duration // 0: a minute
 	Runs   int           // 0: 20,000
 	Log    io.Writer     // gets a line after each pass; may be nil
+
+	// Accept says which violations of the record's invariant count as the same failure; nil: see the
+	// package comment.
+	Accept func(*law.Breach) bool
 }
 
 // Size counts the lines of a record by what they say.
@@ -223,7 +227,11 @@ func (s *search) run(r *record.Record) *record.Report {
 	if s.firstEffects > 0 {
 		c.Effects = 2*s.firstEffects + 500
 	}
-	return record.Repeat(r, c)
+	x := record.Repeat(r, c)
+	if x.Breach != nil && s.options.Accept != nil && !s.options.Accept(x.Breach) {
+		x.Breach = nil
+	}
+	return x
 }
 
 // reachesCalm reports whether the record goes on after the faults have stopped.
