@@ -30,6 +30,6 @@ same seed always gives the same run, here and in "go test ./sim -seed N".`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(newSimRun(standalone), newSimExplore(standalone), newSimReplay(), newSimShrink(), newSimMutants(standalone))
+	c.AddCommand(newSimRun(standalone), newSimFuzz(standalone), newSimExplore(standalone), newSimReplay(), newSimShrink(), newSimMutants(standalone))
 	return c
 }

@@ -1,0 +1,255 @@
+package fuzz
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"nova/internal/human"
+	"nova/sim/record"
+)
+
+// The directory has these files, and one for each failure.
+const (
+	stateFile   = "search.json"
+	summaryFile = "failures.txt"
+	partialFile = "search.new" // is renamed once it is written
+	goneFolder  = "gone"       // has the files of failures that a later build did not have
+)
+
+const (
+	stateVersion = 1
+	// mostFailures bounds the failures that are kept, and also those in goneFolder.
+	mostFailures = 50
+)
+
+// run is a seed of the core's simulator, or of the whole program.
+type run struct {
+	Seed uint64
+	Host bool `json:",omitzero"`
+}
+
+func (r run) String() string {
+	if r.Host {
+		return fmt.Sprint("host seed ", r.Seed)
+	}
+	return fmt.Sprint("seed ", r.Seed)
+}
+
+// tally counts runs.
+type tally struct{ Seeds, HostSeeds int64 }
+
+func (t *tally) add(r run) {
+	if r.Host {
+		t.HostSeeds++
+	} else {
+		t.Seeds++
+	}
+}
+
+func (t tally) String() string {
+	if t.HostSeeds == 0 {
+		return human.Count(t.Seeds, "seed")
+	}
+	return human.Count(t.Seeds, "seed") + " and " + human.Count(t.HostSeeds, "host seed")
+}
+
+// failure is the first run that has failed in a certain way.
+type failure struct {
+	run
+	What      string // the message
+	Build     string // under which it has last failed
+	Count     int64  // runs that have failed in this way
+	HasRecord bool   // otherwise its file has the output of the process
+	Shrunk    bool   // or the attempt has failed
+}
+
+func (f *failure) needsShrinking() bool { return f.HasRecord && !f.Shrunk }
+
+func (f *failure) file() string {
+	switch {
+	case f.HasRecord:
+		return fmt.Sprint("seed-", f.Seed, record.Ext)
+	case f.Host:
+		return fmt.Sprint("host-seed-", f.Seed, ".txt")
+	}
+	return fmt.Sprint("seed-", f.Seed, ".txt")
+}
+
+// state is the content of stateFile.
+type state struct {
+	Version                int
+	NextSeed, NextHostSeed uint64
+	Unfinished             []run // begun, and so below the next seeds
+	Finished               tally
+	Failures               []*failure
+	Gone                   []*failure // the oldest first
+	NotKept                int64      // failing runs for which there was no room
+}
+
+// directory is the state of a search and its files. A failure's file is written before the state
+// names it, and each file is replaced atomically, so a search may be killed at any time.
+type directory struct {
+	state
+	path string
+	lock *os.File
+}
+
+// openDirectory locks a directory and reads its state. It creates both if needed.
+func openDirectory(path string, first *uint64) (_ *directory, err error) {
+	d := &directory{path: path}
+	if err := os.MkdirAll(path, 0o777); err != nil {
+		return nil, fmt.Errorf("create the directory of the search: %w", err)
+	}
+	if d.lock, err = os.Open(path); err != nil {
+		return nil, err
+	}
+	switch err = syscall.Flock(int(d.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); {
+	case errors.Is(err, syscall.EWOULDBLOCK):
+		err = fmt.Errorf("another search is running in %s: stop it, or give another --dir", path)
+	case err != nil:
+		err = fmt.Errorf("lock %s (the file system must support flock): %w", path, err)
+	default:
+		err = d.load(first)
+	}
+	if err != nil {
+		return nil, errors.Join(err, d.close())
+	}
+	return d, nil
+}
+
+func (d *directory) close() error { return d.lock.Close() }
+
+func (d *directory) load(first *uint64) error {
+	switch text, err := os.ReadFile(d.pathOf(stateFile)); {
+	case errors.Is(err, fs.ErrNotExist):
+		seed := (1 + rand.Uint64N(1e6)) * 1e7 // Searches on different machines should not overlap.
+		if first != nil {
+			seed = *first
+		}
+		d.state = state{Version: stateVersion, NextSeed: seed, NextHostSeed: seed}
+	case err != nil:
+		return err
+	case json.Unmarshal(text, &d.state) != nil || d.Version != stateVersion || slices.Contains(slices.Concat(d.Failures, d.Gone), nil):
+		return fmt.Errorf("%s is damaged, or of another release: delete it to begin anew, or give another --dir", d.pathOf(stateFile))
+	}
+	// A user dismisses a failure by deleting or moving its file.
+	d.Failures = slices.DeleteFunc(d.Failures, func(f *failure) bool {
+		_, err := os.Stat(d.pathOf(f.file()))
+		return errors.Is(err, fs.ErrNotExist)
+	})
+	return d.save()
+}
+
+func (d *directory) save() error {
+	text, err := json.MarshalIndent(&d.state, "", "\t")
+	if err != nil {
+		return err
+	}
+	return d.write(stateFile, append(text, '\n'))
+}
+
+func (d *directory) pathOf(name string) string { return filepath.Join(d.path, name) }
+
+func (d *directory) write(name string, content []byte) error {
+	f, err := os.Create(d.pathOf(partialFile))
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), d.pathOf(name))
+}
+
+// read returns the file of a failure, or nil if a user has just removed it.
+func (d *directory) read(f *failure) ([]byte, error) {
+	text, err := os.ReadFile(d.pathOf(f.file()))
+	return text, unlessMissing(err)
+}
+
+func unlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// begin takes the next seed.
+func (d *directory) begin(host bool) run {
+	next := &d.NextSeed
+	if host {
+		next = &d.NextHostSeed
+	}
+	r := run{Seed: *next, Host: host}
+	*next++
+	d.Unfinished = append(d.Unfinished, r)
+	return r
+}
+
+func (d *directory) finish(r run) {
+	d.Unfinished = slices.DeleteFunc(d.Unfinished, func(u run) bool { return u == r })
+	d.Finished.add(r)
+}
+
+// keep adds a failure with the message and the file of an outcome. It only counts one of a known kind,
+// or one for which there is no room, and then returns false.
+func (d *directory) keep(f *failure, got outcome) (bool, error) {
+	f.What, f.HasRecord = got.What, got.Record != nil
+	kind := kindOf(f.What)
+	for _, known := range d.Failures {
+		if known.run == f.run || known.Host == f.Host && known.Build == f.Build && kindOf(known.What) == kind {
+			known.Count += f.Count
+			return false, nil
+		}
+	}
+	if len(d.Failures) >= mostFailures {
+		d.NotKept += f.Count
+		return false, nil
+	}
+	content := got.Record
+	if !f.HasRecord {
+		content = []byte(got.Output)
+	}
+	if err := d.write(f.file(), content); err != nil {
+		return false, err
+	}
+	d.Failures = append(d.Failures, f)
+	return true, nil
+}
+
+func (d *directory) forget(f *failure) {
+	d.Failures = slices.DeleteFunc(d.Failures, func(known *failure) bool { return known == f })
+}
+
+// replace keeps the failure that a run has now in the place of its old one.
+func (d *directory) replace(old, now *failure, got outcome) error {
+	d.forget(old)
+	if kept, err := d.keep(now, got); err != nil || kept && now.file() == old.file() {
+		return err
+	}
+	return unlessMissing(os.Remove(d.pathOf(old.file())))
+}
+
+// retire moves a failure to goneFolder, and deletes the oldest there if it is full.
+func (d *directory) retire(f *failure) error {
+	folder := d.pathOf(goneFolder)
+	if err := os.MkdirAll(folder, 0o777); err != nil {
+		return err
+	}
+	if len(d.Gone) >= mostFailures {
+		if err := unlessMissing(os.Remove(filepath.Join(folder, pop(&d.Gone).file()))); err != nil {
+			return err
+		}
+	}
+	d.forget(f)
+	d.Gone = append(d.Gone, f)
+	return unlessMissing(os.Rename(d.pathOf(f.file()), filepath.Join(folder, f.file())))
+}

@@ -1,0 +1,92 @@
+package simcli
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/signal"
+	"runtime"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"nova/cmd/internal/cli"
+	"nova/cmd/internal/fuzz"
+	"nova/sim/clients"
+)
+
+func newSimFuzz(standalone bool) *cobra.Command {
+	o := fuzz.Options{Program: "nova sim", Quote: shellWord}
+	if standalone {
+		o.Program = "go run ./cmd/novasim"
+	}
+	var first uint64
+	var isWorker bool
+	c := &cobra.Command{
+		Use:   "fuzz [--for 8h] [--dir DIR]",
+		Short: "Search new seeds for hours, and keep a shrunk record of each distinct failure",
+		Long: `Runs new seeds on all cores, every fifth with restores, until the time is over or it is
+interrupted. The same command continues where it has stopped, also after a kill.
+
+Failures are the same if their messages differ only in numbers and names. The directory
+gets one shrunk record of each, and of 50 at most. A run that kills its process or never
+ends is a failure too; its output is kept instead. Delete a file to dismiss its failure.
+
+After a change of the program, it first replays each record, and then its seed. A failure
+that neither repeats moves to the folder "gone".
+
+It ends with the command that repeats each failure, and exits with 1 if there is any.`,
+		Args: cli.Args(cobra.NoArgs),
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
+			if isWorker {
+				return fuzz.Serve(clients.Nova)
+			}
+			if err := checkFuzzFlags(&o); err != nil {
+				return cli.Usage(c, err)
+			}
+			if c.Flags().Changed("first") {
+				o.First = &first
+			}
+			self, err := os.Executable()
+			if err != nil {
+				return err
+			}
+			o.Worker = append(strings.Fields(c.CommandPath()), "--as-worker")
+			o.Worker[0], o.Progress = self, c.ErrOrStderr()
+			ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+			defer stop()
+			failures, err := fuzz.Search(ctx, o, c.OutOrStdout())
+			if err == nil && failures > 0 {
+				return cli.Exit(1)
+			}
+			return err
+		}),
+	}
+	f := c.Flags()
+	f.DurationVar(&o.For, "for", 0, "how long to start new seeds; shrinking may go on beyond it (default: until interrupted)")
+	f.Int64Var(&o.Runs, "runs", 0, "stop after this many seeds (default: no limit)")
+	f.StringVar(&o.Dir, "dir", ".nova/fuzz", "the directory for the failures and the state of the search")
+	f.IntVar(&o.Parallel, "parallel", runtime.GOMAXPROCS(0), "seeds to run in parallel")
+	f.Uint64Var(&first, "first", 0, "the seed with which a new directory begins (default: a random one)")
+	f.DurationVar(&o.Shrink.Time, "budget", time.Minute, "time limit for shrinking one record")
+	f.StringVar(&o.Host, "host-binary", "", "also run seeds of the whole program, with the test binary that make hunt builds")
+	f.BoolVar(&isWorker, "as-worker", false, "run the jobs of a search")
+	f.Lookup("as-worker").Hidden = true
+	return c
+}
+
+func checkFuzzFlags(o *fuzz.Options) error {
+	switch {
+	case o.Dir == "":
+		return errors.New("--dir is empty: give a directory, or leave the flag out")
+	case o.For < 0 || o.Runs < 0:
+		return errors.New("--for and --runs cannot be negative: leave them out to search until Ctrl-C")
+	case o.Parallel < 1:
+		return errors.New("--parallel must be at least 1")
+	case o.Shrink.Time <= 0:
+		return errors.New("--budget must be positive, such as 1m")
+	}
+	return nil
+}

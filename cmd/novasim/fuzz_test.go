@@ -1,0 +1,41 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// TestMain lets the test binary stand in for novasim when a search starts its workers.
+func TestMain(m *testing.M) {
+	if slices.Index(os.Args, "fuzz") == 1 {
+		main()
+	}
+	os.Exit(m.Run())
+}
+
+func TestTheFuzzCommand(t *testing.T) {
+	dir := t.TempDir()
+	for _, c := range []struct {
+		flags string
+		code  int
+		says  string
+	}{
+		{"--runs 2 --first 10", 0, "PASS: no failure. Ran 2 seeds"},
+		{"--runs 1 --first 10", 0, "continues from seed 13"},
+		{"--for 1ns", 0, "3 seeds in all"},
+		{"--runs -1", 2, "cannot be negative"},
+		{"--parallel 0", 2, "at least 1"},
+		{"--budget 0", 2, "must be positive"},
+		{"--dir=", 2, "give a directory"},
+		{"--host-binary missing", 2, "make hunt builds"},
+	} {
+		var out bytes.Buffer
+		code := run(append([]string{"fuzz", "--dir", dir}, strings.Fields(c.flags)...), &out, &out)
+		if code != c.code || !strings.Contains(out.String(), c.says) {
+			t.Errorf("%s: exit %d, want %d and %q:\n%s", c.flags, code, c.code, c.says, &out)
+		}
+	}
+}
