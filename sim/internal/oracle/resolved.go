@@ -52,7 +52,7 @@ func (o *Oracle) resolutionOf(e *sim.Effect, cs []world.Change) (r resolution, o
 			if due.Sched {
 				continue
 			}
-			if c.Kind == world.RowDel || !c.New && !ok {
+			if c.Kind == world.RowDel || !c.New && !ok && compares(&e.Op, c.Key) { // A pass may also arm another marker that stands already.
 				r.due, r.was, ok = due, c.Was, true
 			}
 			if c.Kind == world.RowPut {
