@@ -141,7 +141,9 @@ const (
 // timer counts the time that was left as it began.
 func (s *Sim) setClock(p *Proc, ahead core.Ms) {
 	forward := ahead - p.Skew
-	p.Skew = ahead
+	if p.Skew = ahead; forward != 0 {
+		s.recordOfProcess(ClockJump, p, Forever)
+	}
 	for _, e := range p.inFlight {
 		switch {
 		case e.Op.Kind != core.KWait || e.stage != stageWaiting:

@@ -35,6 +35,7 @@ type Count struct {
 	Unlisted    []string           // crash points that runs passed, and that faults/boundaries/list.txt does not have
 
 	pairs         pairCounts
+	excused       [excuses]int64
 	laterRequests [requestKinds - AskRenew]int64 // the length of Requests is part of the API
 }
 
@@ -110,6 +111,9 @@ func (c *Count) Add(o *Count) {
 	}
 	for i := range c.Situations {
 		c.Situations[i] += o.Situations[i]
+	}
+	for x := range c.excused {
+		c.excused[x] += o.excused[x]
 	}
 	c.pairs.add(&o.pairs)
 	c.addCuts(o)
@@ -231,6 +235,11 @@ func (c *Count) String() string {
 		}
 	})
 	line("pairs:", c.pairs.each)
+	line("excuses:", func(add func(string, int64)) {
+		for x, n := range c.excused {
+			add(Excuse(x).String(), n)
+		}
+	})
 	line("duties:", func(add func(string, int64)) {
 		for q, n := range c.Duties {
 			add(keys.Queue(q).String(), n)

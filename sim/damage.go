@@ -14,7 +14,7 @@ import (
 // end of the bytes is missing. Stores give no checksum for a part of an object: only the checksums
 // in the footer itself show the damage.
 func (s *Sim) answerDamaged(e *Effect) {
-	e.garbled = true
+	s.recordOfEffect(DamagedAnswer, e, 0)
 	form := s.tape.Choose(5)
 	if form < 2 {
 		s.answer(e, core.Reply{Outcome: core.Damaged})
@@ -119,16 +119,21 @@ func (s *Sim) damageReply(e *Effect, r *core.Reply) {
 		return
 	}
 	if e.Op.Kind == core.KGet && slices.Contains(s.damagedRows, e.Op.Key) && !s.isMisdatedBatch(r.Val) {
-		r.Val, e.garbled = undecodable, true
-		s.countFault(faults.DamagedRow)
+		r.Val = s.meetDamagedRow(e, e.Op.Key)
 	}
 	for i := range r.Rows {
 		if slices.Contains(s.damagedRows, r.Rows[i].Key) {
 			r.Rows = slices.Clone(r.Rows)
-			r.Rows[i].Val, e.garbled = undecodable, true
-			s.countFault(faults.DamagedRow)
+			r.Rows[i].Val = s.meetDamagedRow(e, r.Rows[i].Key)
 		}
 	}
+}
+
+// meetDamagedRow counts and records that an effect reads a damaged row, and returns what it gets.
+func (s *Sim) meetDamagedRow(e *Effect, key string) string {
+	s.countFault(faults.DamagedRow)
+	e.meet(s.lastingRecord(DamagedRow, "", s.outageEnds["damaged "+key], key), key)
+	return undecodable
 }
 
 // isMisdatedBatch reports whether a value is a batch marker dated by a wrong clock. If it were
@@ -139,11 +144,31 @@ func (s *Sim) isMisdatedBatch(val string) bool {
 }
 
 // AnswerDamaged reports whether a row or a footer in the effect's reply was damaged on its way.
-func (e *Effect) AnswerDamaged() bool { return e.garbled }
+func (e *Effect) AnswerDamaged() bool { return e.Met(DamagedReply) != nil }
 
 // HarmedObject returns the key of an object that the effect names or copies from, and that was lost or
-// damaged in that store as the effect landed. It returns "" if there is none.
-func (e *Effect) HarmedObject() string { return e.harmed }
+// damaged in that store as the effect landed, or had copied such damage. It returns "" if there is none.
+func (e *Effect) HarmedObject() string { return e.lastMet(HarmedObject).key }
+
+// meetHarm records that an effect lands on a lost or damaged object, or copies from one.
+func (s *Sim) meetHarm(e *Effect) {
+	key := s.harmedObjectOf(&e.Op)
+	if key == "" {
+		return
+	}
+	r := s.lastingRecord(HarmedObject, "", Forever, key)
+	if e.meet(r, key); !r.Touched(e.Op.Key) {
+		r.Keys = append(r.Keys, e.Op.Key)
+	}
+}
+
+// meetCopiedHarm records that an effect finds damage in an output that has copied a harmed object.
+func (s *Sim) meetCopiedHarm(e *Effect) {
+	r := s.lastRecord(HarmedObject, func(r *FaultRecord) bool { return slices.Contains(r.Keys[1:], e.Op.Key) })
+	if r != nil && e.Met(HarmedObject) == nil {
+		e.meet(r, e.Op.Key)
+	}
+}
 
 func (s *Sim) harmedObjectOf(op *core.Op) string {
 	if !op.IsStore() {
@@ -165,6 +190,8 @@ func (s *Sim) harmedObjectOf(op *core.Op) string {
 }
 
 // MetDamage reports whether a store has lost or damaged an object in this run, or damaged an answer.
+//
+// Deprecated: It does not say who has met the damage, or where. Use Sim.Excuses.
 func (s *Sim) MetDamage() bool {
 	return s.Count.RequestsOf(AskLose)+s.Count.RequestsOf(AskDamage)+s.Count.Faults[faults.DamagedTail] > 0
 }

@@ -16,6 +16,7 @@ func (s *Sim) pauseProcess(e *Effect) {
 	}
 	p.paused = true
 	p.pauses++
+	s.recordOfProcess(Pause, p, long)
 	s.Logf(p, "pause", "for %d ms", long)
 	s.delayWrites(p)
 	p.hostKeepsSession = s.tape.Choose(4) == 3
@@ -58,6 +59,7 @@ func (s *Sim) delayEffect(e *Effect, most int) {
 	after := s.drawStraggler(e)
 	if after == 0 {
 		after = 1 + s.drawTimeBelow(most)
+		s.recordOfEffect(SlowRequest, e, after)
 	}
 	s.moveAfter(e, after)
 }

@@ -46,6 +46,13 @@
 //	mark          a note that a machine counts (core.Note): a cut may follow the turn
 //	crash table   the cuts that the specification lists, and why each does no harm
 //
+// # Records and excuses
+//
+// Every fault that changes something leaves a FaultRecord: the keys that it touched, the processes
+// that saw it, and until when it acts. Where a judge accepts what would be wrong without a fault, it
+// cites such a record for an Excuse, and the run counts that. A failure that a process was told of, such
+// as a lost race, is a cause by itself and needs no excuse.
+//
 // # What a seed draws
 //
 // The seed determines the dials, the options (sim/options.go), the stores' dialects, the actors, the
@@ -107,6 +114,7 @@
 //	effect.go, move.go       how an effect is sent, lands, and brings its reply
 //	choices.go       what is left open in a run, and how a tape decides it; faultchoices.go: the faults
 //	strike.go        what each fault does; delay.go, damage.go, clock.go: some of them in detail
+//	faultrecords.go, excuses.go   what each fault leaves behind, and what judges accept because of it
 //	gate.go, restores.go     what a run with backups adds to a process, and which runs have them
 //	aim.go, crashpoint.go    faults at one place, and the count of what was cut where
 //	themes.go, pairs.go      runs that keep one feature busy; faults that are aimed at other troubles

@@ -26,9 +26,8 @@ type Effect struct {
 	reply      core.Reply // from stageLanded on
 
 	straggles bool
-	harmed    string      // see HarmedObject
+	met       []sighting  // see meet
 	spared    bool        // see sparesRead: another fault can make the effect draw again
-	garbled   bool        // see AnswerDamaged
 	received  *world.Body // of a straggler: the bytes that the store has already, or nil
 
 	movableIndex  int  // in Sim.movable; -1: the effect cannot move now
@@ -146,6 +145,7 @@ func (s *Sim) sendEffect(e *Effect) {
 		return
 	}
 	if d := s.Choices.DelayOf(e); d > 0 {
+		s.recordOfEffect(SlowRequest, e, d)
 		e.stage = stageWaiting
 		s.CallAfter(d, func() {
 			if !e.ended {

@@ -110,19 +110,22 @@ func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 		return old.Apply(op, world.When{Now: s.now, Session: e.session})
 	}
 	if s.metaDown && op.IsMeta() {
-		s.countFault(faults.MetaDown)
+		s.meetOutage(faults.MetaDown, e, "metastore down")
 		return core.Reply{Outcome: core.Unknown}
 	}
 	if b := s.World.Bucket(op.Store); op.IsStore() && b != nil && b.Down {
-		s.countFault(faults.StoreDown)
+		s.meetOutage(faults.StoreDown, e, "down "+string(b.Name))
 	}
-	e.harmed = s.harmedObjectOf(op)
+	s.meetHarm(e)
 	r := s.World.Apply(op, world.When{Now: s.now, Admitted: admitted, Session: e.session, Received: e.received})
 	if s.World.Contract != nil {
 		s.BreakLaw(law.Contract, "%s: %v", p.Name, s.World.Contract)
 	}
+	if r.Outcome == core.Damaged {
+		s.meetCopiedHarm(e)
+	}
 	if r.Outcome == core.NoSpace {
-		s.countFault(faults.NoSpace)
+		s.meetOutage(faults.NoSpace, e, "no space")
 	}
 	if r.Outcome == core.Refused && !s.faulty && op.Kind == core.KCreate && strings.HasPrefix(op.Key, keys.ManifestsPrefix) {
 		s.slowBackups = true
@@ -172,6 +175,7 @@ func (s *Sim) deliverReply(e *Effect) {
 	s.endEffect(e)
 	s.Count.Effects++
 	s.Count.Outcomes[e.Op.Kind][e.reply.Outcome]++
+	e.showFaults()
 	s.noteTrouble(e)
 	s.guardReplied(e)
 	if l, ok := s.Laws.(ReplyListener); ok {

@@ -42,6 +42,7 @@ type Proc struct {
 	flakyUntil       core.Ms   // the process's network is bad until then
 
 	damagedReads map[slotRead]int // see sparesRead
+	sightings    []sighting       // of its machine, in order
 
 	ChooserNote any // kept for Choices; the engine does not look at it
 }
@@ -59,6 +60,7 @@ func (s *Sim) StartProcess(a Actor) *Proc {
 		case off != 0:
 			s.countFault(faults.Skew)
 		}
+		s.recordOfProcess(ClockSkew, p, Forever)
 		s.Logf(p, "skew", "%d ms", p.Skew)
 	}
 	s.clocks.AddProcess(p.Skew, &s.Dials)

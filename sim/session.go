@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"nova/core"
 )
@@ -41,6 +42,9 @@ func (s *Sim) keepAlive(p *Proc) {
 // expireSessions ends the sessions that nobody has renewed.
 func (s *Sim) expireSessions() {
 	for _, id := range s.World.Expire(s.now) {
+		if i := slices.IndexFunc(s.processes, func(p *Proc) bool { return p.session == id }); i >= 0 {
+			s.recordOfProcess(LostSession, s.processes[i], s.Dials.SessionTTL)
+		}
 		s.Logf(nil, "expired", "session %s", id)
 	}
 	s.judgeChanges(nil)

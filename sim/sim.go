@@ -125,6 +125,7 @@ type Sim struct {
 	metaDown      bool                    // every request to the metastore is lost
 	slowStore     core.Store              // "": none
 	damagedRows   []string                // keys of the rows that do not decode now
+	records       []*FaultRecord          // oldest first
 
 	lines         int            // of the log
 	fingerprint   uint64         // see Report.Sum

@@ -34,6 +34,7 @@ func (s *Sim) drawStraggler(e *Effect) core.Ms {
 
 func (s *Sim) straggle(e *Effect, after core.Ms) {
 	e.straggles, e.received = true, s.World.Receive(&e.Op)
+	s.recordOfEffect(Straggler, e, after)
 	s.lastStraggler = max(s.lastStraggler, s.now+after)
 }
 
@@ -43,6 +44,7 @@ func (s *Sim) suspend(p *Proc) {
 	long := 2*s.Dials.RequestLife + s.drawTimeBelow(int(2*s.Dials.RequestLife))
 	p.paused, p.hostKeepsSession = true, false
 	p.pauses++
+	s.recordOfProcess(Pause, p, long)
 	s.Logf(p, "pause", "for %d ms", long)
 	for _, e := range p.inFlight {
 		if e.stage == stageSent && s.mayStraggle(e) {

@@ -16,6 +16,9 @@ func (s *Sim) applyFault(k faults.Kind, e *Effect) {
 	}
 	s.logFault(k, e)
 	s.countStrike(k, e)
+	if k >= faults.LostReply && k <= faults.KeyNotDeleted {
+		s.recordOfEffect(FailedRequest, e, s.Dials.RequestLife)
+	}
 	switch k {
 	case faults.CutBefore, faults.CutUpload:
 		s.removeMovable(e)
@@ -56,6 +59,7 @@ func (s *Sim) applyFault(k faults.Kind, e *Effect) {
 	case faults.LeaseLost:
 		s.delayWrites(e.Proc)
 		if e.Proc.session != "" {
+			s.recordOfProcess(LostSession, e.Proc, s.Dials.SessionTTL)
 			s.World.Revoke(e.Proc.session)
 			s.judgeChanges(nil)
 		}
@@ -71,6 +75,13 @@ func (s *Sim) applyFault(k faults.Kind, e *Effect) {
 // countFault counts a fault that has changed something: the world, a reply, or when something
 // happens. Law 9 (docs/laws.md) asks that every kind of fault has done so.
 func (s *Sim) countFault(k faults.Kind) { s.Count.Faults[k]++ }
+
+// meetOutage counts and records that an effect meets an outage, which has a name in outageEnds unless
+// a scene has begun it.
+func (s *Sim) meetOutage(k faults.Kind, e *Effect, name string) {
+	s.countFault(k)
+	e.meet(s.lastingRecord(Outage, e.Op.Store, s.outageEnds[name]), e.Op.Key)
+}
 
 // changesSomething reports whether a fault changes something at once by striking an effect. Outages
 // and damaged rows are counted later, when an effect meets them, and a jump when it sets a clock.
@@ -94,7 +105,11 @@ func (s *Sim) changesSomething(k faults.Kind, e *Effect) bool {
 // at once, or later, or never. The actor may start another process.
 func (s *Sim) CutProcess(p *Proc) {
 	s.Logf(p, "cut", "%d effects in flight", len(p.inFlight))
+	var written []string
 	for _, e := range p.inFlight {
+		if e.Op.Mutates() {
+			written = append(written, keysOf(&e.Op)...)
+		}
 		if e.ended || e.stage == stageLanded || e.stage == stageWithheld || !e.Op.Mutates() || s.breach != nil {
 			continue
 		}
@@ -108,6 +123,7 @@ func (s *Sim) CutProcess(p *Proc) {
 		}
 		over()
 	}
+	s.recordOfProcess(Crash, p, s.Dials.RequestLife, written...)
 	s.endProcess(p, true)
 	if s.breach == nil {
 		s.restartActor(p)

@@ -29,9 +29,10 @@ func (im *immutable) changed(s *sim.Sim, c *world.Change) {
 			im.stood = map[string]*world.Object{}
 		}
 		im.stood[c.Key] = c.Object
-	case strings.HasPrefix(c.Key, "data/") && s.LandingEffect() != nil && s.LandingEffect().Straggles():
+	case was.Body.Equal(&c.Object.Body):
+	case strings.HasPrefix(c.Key, "data/") && s.LandingEffect() != nil && s.Cite(sim.StragglerReturns, s.LandingEffect().Met(sim.Straggler)):
 		// Another attempt's object had this key, and was deleted a read grace after its last reader.
-	case !was.Body.Equal(&c.Object.Body):
+	default:
 		s.BreakLaw(law.Immutable, "%s/%s has %d bytes that are not the %d bytes which existed under that key since %d", c.Store, c.Key, c.Object.Size(), was.Size(), was.Born)
 	}
 }

@@ -17,19 +17,20 @@ import (
 // key, what a process has in flight.
 type Judge struct {
 	Budget
-	law    *law.Judge
-	bodies immutable
-	ledger *Ledger
-	sim    *sim.Sim
-	ticks  *law.Ticks     // judges the clocks in the still phase; nil in the others
-	batch  []law.Change   // for ticks; kept for its memory
-	writes []law.RowWrite // of one transaction; kept for its memory
-	reads  reads
-	trims  trims
-	late   Stragglers
+	law     *law.Judge
+	bodies  immutable
+	ledger  *Ledger
+	sim     *sim.Sim
+	ticks   *law.Ticks     // judges the clocks in the still phase; nil in the others
+	batch   []law.Change   // for ticks; kept for its memory
+	writes  []law.RowWrite // of one transaction; kept for its memory
+	reads   reads
+	outputs outputs
+	trims   trims
+	late    Stragglers
 
-	foundLost   map[string]bool // by the name in a violation: see noteLost
-	droppedLate map[string]bool // by key: see judgeLateRow
+	foundLost   map[string]*sim.FaultRecord // by the name in a violation: see noteLost
+	droppedLate map[string]bool             // by key: see judgeLateRow
 
 	lost   bool           // the metastore is: see Suspend
 	ofGate bool           // the turn under way has a reply for a gate
@@ -40,8 +41,8 @@ type Judge struct {
 
 // NewJudge returns a judge of a run whose clients keep this ledger.
 func NewJudge(s *sim.Sim, l *Ledger) *Judge {
-	j := &Judge{law: law.NewJudge(&s.Dials, &s.Stores, s.World.Checksum), ledger: l, sim: s, reads: newReads(), late: Stragglers{}}
-	j.foundLost, j.droppedLate = map[string]bool{}, map[string]bool{}
+	j := &Judge{law: law.NewJudge(&s.Dials, &s.Stores, s.World.Checksum), ledger: l, sim: s, reads: newReads(), outputs: newOutputs(), late: Stragglers{}}
+	j.foundLost, j.droppedLate = map[string]*sim.FaultRecord{}, map[string]bool{}
 	j.law.ExpectAsks()
 	j.law.ExpectSizes()
 	return j

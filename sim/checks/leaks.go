@@ -17,11 +17,11 @@ import (
 
 // noteLost notes a lost object that the probe of a duty finds absent.
 func (j *Judge) noteLost(e *sim.Effect, r *core.Reply) {
-	if r.Outcome != core.Absent || e.HarmedObject() == "" {
+	if r.Outcome != core.Absent || e.Met(sim.HarmedObject) == nil {
 		return
 	}
 	if role := e.Proc.Role(e.Path); role == keys.Reap.String() || role == keys.Orphan.String() {
-		j.foundLost[string(e.Op.Store)+":"+e.Op.Key] = true
+		j.foundLost[string(e.Op.Store)+":"+e.Op.Key] = e.Met(sim.HarmedObject)
 	}
 }
 
@@ -39,9 +39,14 @@ func (j *Judge) judgeLateRow(c *world.Change) {
 }
 
 // MayLeak reports whether a violation names an object or an upload that Nova has rightly stopped watching.
-func (j *Judge) MayLeak(b law.Breach) bool { return j.foundLost[b.Key] || j.droppedLate[j.late[b.Key]] }
+func (j *Judge) MayLeak(b law.Breach) bool {
+	key := j.late[b.Key]
+	return j.sim.Cite(sim.LostObjectLeaks, j.foundLost[b.Key]) || j.droppedLate[key] && j.sim.ExcusesKey(sim.StragglerUnwatched, key)
+}
 
 // unexcused drops the violations of invariant 1 by such objects, and by stragglers that will be swept.
 func (j *Judge) unexcused(m *world.Meta, all []law.Breach) []law.Breach {
-	return slices.DeleteFunc(j.late.Unwatched(m, all), func(b law.Breach) bool { return b.Law == law.Watched && j.MayLeak(b) })
+	return slices.DeleteFunc(all, func(b law.Breach) bool {
+		return j.late.isSwept(m, b) && j.sim.ExcusesKey(sim.StragglerUnwatched, j.late[b.Key]) || b.Law == law.Watched && j.MayLeak(b)
+	})
 }

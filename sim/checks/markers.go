@@ -14,14 +14,14 @@ import (
 // which it was sent by the clock of its sender.
 func (j *Judge) judgeMarkers(s *sim.Sim, cs []world.Change) {
 	e := s.LandingEffect()
-	if e == nil || j.reads.refusesOutput(e) {
+	if e == nil {
 		return
 	}
 	j.writes = j.writes[:0]
 	armed := false
 	for i := range cs {
 		c := &cs[i]
-		if c.Kind != world.RowPut && c.Kind != world.RowDel || !isMarker(c.Key) {
+		if c.Kind != world.RowPut && c.Kind != world.RowDel || !isMarker(c.Key) || j.outputs.refused(s, e, c) {
 			continue
 		}
 		w := law.RowWrite{Was: core.Row{Version: core.Version{Key: c.Key}, Val: c.Was}, Is: core.Row{Version: core.Version{Key: c.Key}}}
@@ -40,17 +40,6 @@ func (j *Judge) judgeMarkers(s *sim.Sim, cs []world.Change) {
 			j.judgeStand(s, e, &due)
 		}
 	}
-}
-
-// refusesOutput reports whether a rewrite condemns the intent of its output, which needs no
-// grace once the store has shown that process that this object is lost, damaged or another try's.
-func (r *reads) refusesOutput(e *sim.Effect) bool {
-	n := len(e.Op.Txn)
-	if n < 2 || e.Proc.Role(e.Path) == keys.Orphan.String() {
-		return false
-	}
-	due, err := keys.ParseDue(e.Op.Txn[n-2].Version.Key)
-	return err == nil && due.Queue == keys.Orphan && r.bad[readOf{e.Proc, due.Object}]
 }
 
 // isMarker reports whether a row is a marker, parked or not, or a schedule row.

@@ -21,12 +21,6 @@ type reads struct {
 	since   map[string]core.Ms    // by star: since when its row stands
 	probes  map[place]probed      // the object that a reap-check looked at last
 	plans   map[*sim.Proc]*PlanRead
-	bad     map[readOf]bool // a read of a settled object may not have brought the right bytes
-}
-
-type readOf struct {
-	proc   *sim.Proc
-	object string
 }
 
 // probed is an object as a reap-check began to look at it.
@@ -52,7 +46,7 @@ type question struct {
 }
 
 func newReads() reads {
-	return reads{map[place]floor{}, map[*sim.Effect]floor{}, map[place]question{}, map[string]core.Ms{}, map[place]probed{}, map[*sim.Proc]*PlanRead{}, map[readOf]bool{}}
+	return reads{map[place]floor{}, map[*sim.Effect]floor{}, map[place]question{}, map[string]core.Ms{}, map[place]probed{}, map[*sim.Proc]*PlanRead{}}
 }
 
 // EffectSent judges a process as it sends an effect.
@@ -62,6 +56,7 @@ func (j *Judge) EffectSent(s *sim.Sim, e *sim.Effect) {
 	}
 	j.Budget.Sent(s, e)
 	j.reads.sent(s, e)
+	j.outputs.sent(e)
 	judgeDropped(s, e)
 	j.tellSent(e)
 	if op := &e.Op; op.Kind == core.KReadRange && strings.HasPrefix(op.Key, "data/") && e.Proc.Role(e.Path) == keys.Reap.String() {
@@ -125,13 +120,8 @@ func (r *reads) sent(s *sim.Sim, e *sim.Effect) {
 	}
 }
 
-// replied notes a bad answer, and forgets a watermark that a teardown has removed before its read landed.
+// replied forgets a watermark that a teardown has removed before its read landed.
 func (r *reads) replied(e *sim.Effect, reply *core.Reply) {
-	// An earlier try may have left an object at the key that gives up other records.
-	mayDiffer := e.Op.Kind == core.KReadTail && reply.Outcome == core.OK && e.Proc.Sim.MetDamage()
-	if key := e.Op.Key; strings.HasPrefix(key, "data/") && (mayDiffer || reply.Outcome == core.Damaged || e.AnswerDamaged() || e.HarmedObject() == key) {
-		r.bad[readOf{e.Proc, key}] = true
-	}
 	if reply.Outcome == core.Absent && strings.HasPrefix(e.Op.Key, "trim/") {
 		delete(r.floors, place{e.Proc, e.Path})
 	}

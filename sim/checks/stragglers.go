@@ -35,10 +35,12 @@ func (st Stragglers) Changed(s *sim.Sim, c *world.Change) {
 
 // Unwatched drops the violations of invariant 1 by stragglers that a row leads the sweep to.
 func (st Stragglers) Unwatched(m *world.Meta, all []law.Breach) []law.Breach {
-	return slices.DeleteFunc(all, func(b law.Breach) bool {
-		key, late := st[b.Key]
-		return late && b.Law == 1 && isSweptLate(m, key)
-	})
+	return slices.DeleteFunc(all, func(b law.Breach) bool { return st.isSwept(m, b) })
+}
+
+func (st Stragglers) isSwept(m *world.Meta, b law.Breach) bool {
+	key, late := st[b.Key]
+	return late && b.Law == law.Watched && isSweptLate(m, key)
 }
 
 func isSweptLate(m *world.Meta, key string) bool {

@@ -175,7 +175,7 @@ func (a *verbActor) ProcessEnded(p *sim.Proc, cut bool) {
 	case v.kind == sim.AskCreate:
 		a.call.Created(v.spec, v.create.ID, v.create.Reason)
 	case v.kind == sim.AskServe:
-		v.read.judge.Ended(&v.read.plan, &v.read.fetch, func(key string) bool { return a.w.harmed[key] })
+		v.read.judge.Ended(&v.read.plan, &v.read.fetch)
 	case v.kind == sim.AskSeek:
 		a.call.Sought(v.stream, v.to, &v.seek)
 	case v.kind == sim.AskDeleteBasin:

@@ -9,7 +9,6 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	restored "nova/core/restore"
-	"nova/faults"
 	"nova/sim"
 	"nova/sim/checks"
 	"nova/sim/world"
@@ -90,7 +89,7 @@ func (w *Workload) deleteHeldCopies(s *sim.Sim) {
 	}
 	rows := rowsUnder(s, "restore")
 	for _, r := range rows[:restored.Held(rows)] {
-		if len(w.harmed) == 0 && s.Count.Faults[faults.DamagedTail] == 0 {
+		if !s.Excuses(sim.HeldRestore, func(f *sim.FaultRecord) bool { return f.Cause == sim.DamagedAnswer || checks.HoldsRecords(f.Keys[0]) }) {
 			s.BreakLaw(law.Drains, "%s keeps its objects for good, and no store has lost anything", r.Key)
 		}
 		for i := home.Len() - 1; i >= 0; i-- {

@@ -271,16 +271,16 @@ func (w *Workload) heldUp(s *sim.Sim) string {
 	}) {
 		return ""
 	}
-	inBatch, tied := map[string]bool{}, w.tiedToHarm(s)
+	inBatch, tied := map[string]bool{}, tiedSlots(s)
 	for _, r := range rowsUnder(s, "due/denorm") {
 		due, _ := keys.ParseDue(r.Key)
 		marker, _ := format.DecodeBatchMarker(r.Val)
-		harmed := false
+		var needed []string
 		for _, slot := range marker.Slots {
 			key := keys.Slot(due.Star, due.Epoch, slot.Slot)
-			inBatch[key], harmed = true, harmed || w.harmed[key] || tied[key]
+			inBatch[key], needed = true, append(append(needed, key), tied[key]...)
 		}
-		if !harmed || marker.Missing == 0 {
+		if marker.Missing == 0 || !s.Excuses(sim.WaitingBatch, func(f *sim.FaultRecord) bool { return slices.ContainsFunc(needed, f.Touched) }) {
 			return r.Key + " is neither rewritten nor waits for a slot of its own"
 		}
 	}
@@ -301,17 +301,18 @@ func (w *Workload) heldUp(s *sim.Sim) string {
 	return ""
 }
 
-// tiedToHarm returns the slots that share a ref with a harmed one. A ref is replaced whole, and after a
+// tiedSlots returns, for each slot, those that share a ref with it. A ref is replaced whole, and after a
 // restore its slots can be in two batches.
-func (w *Workload) tiedToHarm(s *sim.Sim) map[string]bool {
-	tied := map[string]bool{}
+func tiedSlots(s *sim.Sim) map[string][]string {
+	tied := map[string][]string{}
 	for _, r := range rowsUnder(s, "ref") {
 		ref, _ := format.DecodeRef(r.Val)
-		slotOf := func(span format.Span) string { return keys.Slot(ref.Star, ref.Epoch, span.Slot) }
-		if slices.ContainsFunc(ref.Spans, func(span format.Span) bool { return w.harmed[slotOf(span)] }) {
-			for _, span := range ref.Spans {
-				tied[slotOf(span)] = true
-			}
+		var slots []string
+		for _, span := range ref.Spans {
+			slots = append(slots, keys.Slot(ref.Star, ref.Epoch, span.Slot))
+		}
+		for _, slot := range slots {
+			tied[slot] = append(tied[slot], slots...)
 		}
 	}
 	return tied

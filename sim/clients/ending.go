@@ -3,6 +3,7 @@ package clients
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"nova/core"
 	"nova/core/format"
@@ -80,11 +81,12 @@ func (w *Workload) staysAlive(s *sim.Sim, i int) bool {
 	}
 	_, out := s.World.Meta.Lookup(keys.Decommission(w.stars[i].name))
 	// A mistaken takeover that crashes may leave fences on an open chain. They go when the epoch ends.
-	// So may a star that has lost a stream's lease while it opened the stream.
-	return !out && !hasFencedOpenChain(s, w.stars[i].name) && !slices.ContainsFunc(w.takenOver, func(epoch uint64) bool {
-		row, _ := s.World.Meta.Lookup(keys.ChainHead(w.stars[i].name, epoch))
-		head, _ := format.DecodeChainHead(row.Val)
-		return head.State == format.ChainOpen
+	return !out && !s.Excuses(sim.TakeoverEndsStar, func(r *sim.FaultRecord) bool {
+		return slices.ContainsFunc(r.Keys, func(key string) bool {
+			row, _ := s.World.Meta.Lookup(key)
+			head, _ := format.DecodeChainHead(row.Val)
+			return strings.HasPrefix(key, keys.StarPrefix(w.stars[i].name)) && head.State == format.ChainOpen
+		})
 	})
 }
 
@@ -158,7 +160,8 @@ func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 	if left != "" {
 		return left
 	}
-	if bad := withoutRetiredStragglers(s, law.JudgeAtRest(checks.Snapshot(s.World), &s.Dials)); len(bad) > 0 {
+	bad := law.JudgeAtRest(checks.Snapshot(s.World), &s.Dials)
+	if bad = slices.DeleteFunc(bad, func(b law.Breach) bool { return w.mayStay(s, b) }); len(bad) > 0 {
 		w.removeLeaks(s, bad)
 		return bad[0].String()
 	}

@@ -50,24 +50,6 @@ func (c *chain) end(s *sim.Sim) uint64 {
 	}
 }
 
-// hasFencedOpenChain reports whether a fence stands on a star's newest chain, which is open.
-func hasFencedOpenChain(s *sim.Sim, star string) bool {
-	for _, b := range s.World.Buckets() {
-		for i := range b.Len() {
-			o := b.Object(i)
-			if c, _ := chainOf(s, o.Key); c.Star == star && c.head.State == format.ChainOpen && isNewest(s, &c) && checks.IsFence(o) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-func isNewest(s *sim.Sim, c *chain) bool {
-	row, _ := s.World.Meta.Lookup(keys.Mint(c.Star, c.Const.Class))
-	return row.Val == format.EncodeNumber(c.Epoch)
-}
-
 // unabsorbedSlots returns the keys of the slots that are committed and not absorbed.
 func unabsorbedSlots(s *sim.Sim) (slots []string) {
 	for _, r := range rowsUnder(s, "chain") {

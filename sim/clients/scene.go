@@ -150,7 +150,7 @@ func Nova(s *sim.Sim) {
 	w := &Workload{ledger: checks.NewLedger(), byID: map[uint64]*streamState{}, streamsByMaker: map[string]uint64{}, requests: map[uint64]*request{}, unanswered: map[*sim.Proc]int{}}
 	w.copied, w.unchecked, w.aimed = map[string]bool{}, map[string]committer{}, map[string]int{}
 	w.harmed, w.strays, w.foreign = map[string]bool{}, map[string]int{}, map[string]bool{}
-	w.spared = map[string][]string{}
+	w.spared, w.fencedBy = map[string][]string{}, map[*world.Object]*sim.Proc{}
 	w.byID[noStream], w.streamsByMaker[""] = &streamState{id: noStream}, noStream
 	var judge *checks.Judge
 	if !s.NoLaws {

@@ -7,7 +7,6 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/core/law"
 	"nova/core/serve"
 	"nova/sim"
 	"nova/sim/checks"
@@ -83,6 +82,7 @@ func takeAway(s *sim.Sim, r *sim.Request) string {
 	s.Logf(nil, r.Kind, "%s, for %d ms", b.Name, r.HoldFor)
 	if r.HoldFor == 0 {
 		b.Retired = true
+		s.RecordFault(sim.FaultRecord{Cause: sim.RetiredStore, Store: b.Name, Until: sim.Forever})
 		for i := b.Len() - 1; i >= 0; i-- { // Nobody prunes its backups any more.
 			if key := b.Object(i).Key; !checks.HoldsRecords(key) {
 				b.Remove(key)
@@ -113,14 +113,4 @@ func mayRetire(s *sim.Sim, b *world.Bucket) bool {
 		}
 	}
 	return true
-}
-
-// withoutRetiredStragglers leaves out the slots of a retired store, in a run with stragglers. Only a
-// listing finds a straggler, and nobody lists such a store.
-func withoutRetiredStragglers(s *sim.Sim, left []law.Breach) []law.Breach {
-	return slices.DeleteFunc(left, func(breach law.Breach) bool {
-		store, _, isSlot := strings.Cut(breach.Key, ":"+keys.SlotsPrefix)
-		b := s.World.Bucket(core.Store(store))
-		return s.Options.Stragglers && isSlot && b != nil && b.Retired
-	})
 }

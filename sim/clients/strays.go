@@ -47,6 +47,7 @@ func (w *Workload) misdate(s *sim.Sim, key string) string {
 	}
 	s.TellRequest(&sim.Request{Kind: sim.AskMisdate.String(), Key: key})
 	due.At += 2 * year
+	s.RecordFault(sim.FaultRecord{Cause: sim.MisdatedMarker, Keys: []string{due.Key(), due.Object}, Until: due.At})
 	writes := []core.Write{core.Del(key), core.Put(due.Key(), row.Val)}
 	if due.Queue == keys.Denorm {
 		row, _ := s.World.Meta.Lookup(keys.DueDenorm(due.Shard, due.Star, due.Epoch, due.Slot))
@@ -88,6 +89,7 @@ func (w *Workload) leaveStrays(s *sim.Sim, c *world.Change) {
 	s.CallAfter(0, func() {
 		for i := range n {
 			at := core.Obj{Store: s.World.Buckets()[(n+i/3)%len(s.World.Buckets())].Name, Key: keys.Slot(star, strayEpoch, uint64(i))}
+			s.RecordFault(sim.FaultRecord{Cause: sim.Straggler, Store: at.Store, Keys: []string{at.Key}, Until: s.Now()})
 			s.Intervene(core.Create(at, core.LiteralBody(format.EncodeFence(star, strayEpoch, uint64(i))), s.Now()))
 		}
 		marker := keys.DueTrimCheck(keys.ShardOfChain(star, strayEpoch, s.Dials.Shards), s.Now()+2*s.Dials.ReadGrace, star, strayEpoch)
@@ -99,6 +101,7 @@ func (w *Workload) leaveStrays(s *sim.Sim, c *world.Change) {
 func (w *Workload) worldChanged(s *sim.Sim, cs []world.Change) {
 	for i := range cs {
 		w.harmCopy(s, &cs[i])
+		w.noteFence(s, &cs[i])
 		if c := &cs[i]; c.Kind == world.RowPut {
 			w.judgeRef(s, c)
 			w.harmCommitted(s, c)

@@ -10,6 +10,7 @@ import (
 	"nova/sim/checks"
 	"nova/sim/internal/oracle"
 	"nova/sim/internal/restores"
+	"nova/sim/world"
 )
 
 // Workload is the clients of a run. They create, append, read, trim and delete, and remember
@@ -21,21 +22,21 @@ type Workload struct {
 	stars    []*starActor
 	auditors []sim.Actor
 
-	streams        []*streamState          // in the order in which clients made them
-	byID           map[uint64]*streamState // never ranged over
-	streamsByMaker map[string]uint64       // ids by the client that made the stream; never ranged over
-	requests       map[uint64]*request     // to stars, without an answer yet; by id
-	unanswered     map[*sim.Proc]int       // how many of them each star has; never ranged over
-	plans          []*plan                 // whose time is not over
-	planCount      uint64                  // plans that were ever made
-	serial         uint64                  // of the last request or client
-	recent         *streamState            // that the last request was about
-	next           []func(*sim.Sim)        // what clients do before anything else, because of what they were told
-	ended          bool                    // see endWork
-	stopped        bool                    // clients ask for nothing any more
-	takenOver      []uint64                // epochs that some star was asked to take over
-	pollsHints     bool                    // see pollHints
-	acts           int                     // requests that were drawn so far
+	streams        []*streamState              // in the order in which clients made them
+	byID           map[uint64]*streamState     // never ranged over
+	streamsByMaker map[string]uint64           // ids by the client that made the stream; never ranged over
+	requests       map[uint64]*request         // to stars, without an answer yet; by id
+	unanswered     map[*sim.Proc]int           // how many of them each star has; never ranged over
+	plans          []*plan                     // whose time is not over
+	planCount      uint64                      // plans that were ever made
+	serial         uint64                      // of the last request or client
+	recent         *streamState                // that the last request was about
+	next           []func(*sim.Sim)            // what clients do before anything else, because of what they were told
+	ended          bool                        // see endWork
+	stopped        bool                        // clients ask for nothing any more
+	fencedBy       map[*world.Object]*sim.Proc // who has written each fence
+	pollsHints     bool                        // see pollHints
+	acts           int                         // requests that were drawn so far
 
 	// What the run draws for its clients.
 	profile     profile
@@ -210,7 +211,7 @@ func (w *Workload) askStar(p *sim.Proc, r serve.Request, a *request) {
 	r.ID = w.serial
 	a.verb, a.star, a.fenced = r.Verb, p, w.cluster.IsReplaced(p)
 	if r.Verb == serve.VerbTakeOver {
-		w.takenOver = append(w.takenOver, r.Epoch)
+		w.recordTakeover(p, r.Epoch)
 	}
 	if r.Verb != serve.VerbRenew {
 		w.unanswered[p]++

@@ -8,7 +8,6 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/serve"
-	"nova/faults"
 	"nova/sim"
 	"nova/sim/world"
 )
@@ -83,8 +82,8 @@ func (q *request) mustHaveClaim(stream uint64, v *view) bool {
 
 // mayForgetSession reports whether a star may have dropped a stream from memory since a chunk.
 func (q *request) mayForgetSession(c *chunk) bool {
-	return q.leaseless() && (q.sim.Now()-c.askedAt >= q.sim.Dials.StreamIdle || q.sim.Count.Faults[faults.Jump] > 0 ||
-		c.request.claimFailed() && c.request.hasRolled())
+	return q.leaseless() && (q.sim.Now()-c.askedAt >= q.sim.Dials.StreamIdle || c.request.claimFailed() && c.request.hasRolled() ||
+		q.proc.Excuses(sim.ForgottenSession, c.request.seen, nil))
 }
 
 // claimsBranch is the branch of a star in which it claims streams.

@@ -85,7 +85,7 @@ func (q *End) Found(m *serve.FindEnd, v core.Verdict) {
 // mayMiss reports whether the search has met a harmed slot of a chunk's chain, or the chunk's own slot
 // was given up before it was absorbed.
 func (q *End) mayMiss(c *chunk) bool {
-	return q.metHarm(keys.ChainPrefix(c.slot.Star, c.slot.Epoch)) || q.inHole(c)
+	return q.inHole(c) || q.metHarm(keys.ChainPrefix(c.slot.Star, c.slot.Epoch))
 }
 
 // hadOpenHole reports whether the stream's absorbed records ended, during the call, at a chunk whose slot

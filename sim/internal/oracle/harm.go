@@ -2,7 +2,6 @@ package oracle
 
 import (
 	"math"
-	"slices"
 	"strings"
 
 	"nova/core"
@@ -15,35 +14,33 @@ import (
 // A lost or damaged object excuses only the request or the job that has met it while it was harmed. A
 // damaged answer excuses only its job, and requests of its process.
 
-// noteHarm notes a reply that is damaged, or comes from a harmed object, or from a copy of its damaged bytes.
-func (o *Oracle) noteHarm(e *sim.Effect, r *core.Reply) {
-	o.process(e.Proc).endExcuses(e, o.changes)
-	if e.AnswerDamaged() {
-		o.process(e.Proc).damagedUntil = math.MaxUint64
-		o.process(e.Proc).damagedReplies++
-		o.job(e).harmed = true
-	}
-	key := e.HarmedObject()
-	if key == "" && r.Outcome == core.Damaged {
-		key = e.Op.Key
-	}
-	if key == "" {
-		return
-	}
+// noteHarm notes the damage that a reply shows to its job and its star.
+func (o *Oracle) noteHarm(e *sim.Effect) {
 	p := o.process(e.Proc)
-	p.harmed = append(p.harmed, key)
-	o.job(e).harmed = true
+	p.endExcuses(e, o.changes)
+	if r := e.Met(sim.DamagedReply); r != nil {
+		p.damage, p.damagedUntil = r, math.MaxUint64
+	}
+	if r := e.Met(sim.Damage); r != nil {
+		o.job(e).damage = r
+	}
 }
+
+// metDamage reports whether the process read a damaged row or footer during the call.
+func (c *Call) metDamage() bool { return c.proc.Excuses(sim.RequestMetDamage, c.seen, nil) }
+
+// wasPaused reports whether the process was paused during the call.
+func (c *Call) wasPaused() bool { return c.proc.Excuses(sim.ReaderPaused, c.seen, nil) }
 
 // metHarm reports whether the process has met a harmed object during the call, whose key has a prefix.
 func (c *Call) metHarm(prefix string) bool {
-	return slices.ContainsFunc(c.process(c.proc).harmed[c.harmed:], func(key string) bool { return strings.HasPrefix(key, prefix) })
+	return c.proc.Excuses(sim.RequestMetHarm, c.seen, func(key string) bool { return strings.HasPrefix(key, prefix) })
 }
 
 // waitsForSlot is metHarm for a star, whose settlement may have begun before the call. A slot that it
 // has met earlier counts until it is absorbed.
 func (c *Call) waitsForSlot(prefix string) bool {
-	return c.metHarm(prefix) || slices.ContainsFunc(c.process(c.proc).harmed, func(key string) bool {
+	return c.metHarm(prefix) || c.proc.Excuses(sim.RequestMetHarm, 0, func(key string) bool {
 		star, epoch, slot, _ := keys.ParseSlot(key)
 		return strings.HasPrefix(key, prefix) && c.ever(keys.ChainHead(star, epoch), func(val string) bool {
 			return decoded(val, format.DecodeChainHead).Checkpoint <= slot
@@ -69,7 +66,7 @@ func (st *stream) isWrittenOff(record uint64) bool {
 // metHarmAt is metHarm for a settled object that holds a record of a stream. If the object is
 // deleted by now, only its first record is known.
 func (c *Call) metHarmAt(id, record uint64) bool {
-	return slices.ContainsFunc(c.process(c.proc).harmed[c.harmed:], func(key string) bool {
+	return c.proc.Excuses(sim.RequestMetHarm, c.seen, func(key string) bool {
 		name, err := keys.ParseSettled(key)
 		if err != nil || name.Stream != id || name.First > record {
 			return false

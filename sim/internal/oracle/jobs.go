@@ -11,7 +11,6 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/faults"
 	"nova/sim"
 	"nova/sim/world"
 )
@@ -22,12 +21,12 @@ import (
 // job is one lane of a drain while it works on a page of markers, one branch of a star or a create, or the whole
 // of any other process.
 type job struct {
-	failed   bool           // an effect failed or lost a race
-	missed   bool           // something that others remove was absent
-	harmed   bool           // it has met a lost or damaged object, or a damaged answer
-	replaced []core.Version // the last rows that it has changed itself
-	staged   []string       // slots, since it read the footers of a batch
-	expired  uint64         // of a retention pass: the records below were too old as it began
+	failed   bool             // an effect failed or lost a race
+	missed   bool             // something that others remove or replace was absent, or another
+	damage   *sim.FaultRecord // the last lost or damaged object, or damaged answer, that it has met
+	replaced []core.Version   // the last rows that it has changed itself
+	staged   []string         // slots, since it read the footers of a batch
+	expired  uint64           // of a retention pass: the records below were too old as it began
 }
 
 // rememberedWrites bounds job.replaced.
@@ -82,7 +81,10 @@ func (o *Oracle) noteReply(e *sim.Effect, r *core.Reply) {
 			o.job(e).missed = true
 		}
 	case r.Outcome != core.OK:
-		o.job(e).failed = true
+		j := o.job(e)
+		j.failed = true
+		// A fence may stand in the place of a replica.
+		j.missed = j.missed || r.Outcome == core.Damaged && e.Met(sim.Damage) == nil
 	case op.Kind == core.KScan && e.Path.Len() == 1 && len(r.Rows) > 0 && isAuditor(e.Proc) && !strings.HasPrefix(op.Key, "auditor/"):
 		clear(*o.lanes(e)) // A drain fills its next page.
 	case op.Kind == core.KTxn:
@@ -276,8 +278,6 @@ func (o *Oracle) checkMarkers(e *sim.Effect, cs []world.Change) {
 		return
 	}
 	j, d := o.job(e), &o.sim.Dials
-	damaged := j.harmed || j.missed
-	damaged = damaged || next.Queue == keys.Orphan && e.Proc.Env.Generation > 1 // It may wait for a rewrite.
 	wait := min(d.BackoffFirst<<min(is.all-1, 20), d.BackoffMax)
 	if next.Queue == keys.Orphan {
 		wait -= d.OrphanGrace
@@ -285,21 +285,33 @@ func (o *Oracle) checkMarkers(e *sim.Effect, cs []world.Change) {
 	switch {
 	case is.all != was.all+1 || is.definite < was.definite:
 		o.sim.BreakLaw(law.Drains, "%s had failed %+v times, and now %+v", next.Key(), was, is)
-	case !damaged && (is.definite > was.definite || !j.failed && o.sim.Count.Faults[faults.Jump] == 0 && !racesUnseen(next.Queue) && !o.cameEarly(e, &next)):
+	case !j.missed && !o.hadCause(e, &next, is.definite > was.definite):
 		o.sim.BreakLaw(law.Drains, "%s has failed (%+v times) without cause", next.Key(), is)
-	case next.Queue != keys.GC && next.At != e.SentByClock+wait && o.sim.Count.Faults[faults.Jump] == 0:
+	case next.Queue != keys.GC && next.At != e.SentByClock+wait && !clockJumped(e.Proc):
 		o.sim.BreakLaw(law.Drains, "%s has failed %d times at %d, and its backoff is %d ms", next.Key(), is.all, e.SentByClock, wait)
 	}
 }
 
+// hadCause reports whether a job had a cause to fail, or to fail definitely.
+func (o *Oracle) hadCause(e *sim.Effect, due *keys.Due, definitely bool) bool {
+	j := o.job(e)
+	return !definitely && (j.failed || racesUnseen(due.Queue)) || o.sim.Cite(sim.JobMetDamage, j.damage) ||
+		due.Queue == keys.Orphan && e.Proc.Env.Generation > 1 && o.sim.Excuses(sim.OrphanAfterRestore, nil) ||
+		!definitely && (o.cameEarly(e, due) || clockJumped(e.Proc))
+}
+
+// clockJumped reports whether an auditor's own clock has jumped. Its drain may have taken a marker
+// for ripe long before the job began.
+func clockJumped(p *sim.Proc) bool { return p.Excuses(sim.JobAfterJump, 0, nil) }
+
 // cameEarly reports whether the orphan duty has found an intent whose grace is not over. A misdated
 // schedule row is corrected to the present, whatever its intent says.
 func (o *Oracle) cameEarly(e *sim.Effect, due *keys.Due) bool {
-	if due.Queue != keys.Orphan || o.sim.Count.RequestsOf(sim.AskMisdate) == 0 {
+	if due.Queue != keys.Orphan {
 		return false
 	}
 	intent := decoded(o.row(keys.DueOrphan(due.Shard, due.Object)).Val, format.DecodeIntent)
-	return e.SentByClock < max(intent.Birth+o.sim.Dials.OrphanGrace, intent.JudgedAt+o.sim.Dials.ReadGrace)
+	return e.SentByClock < max(intent.Birth+o.sim.Dials.OrphanGrace, intent.JudgedAt+o.sim.Dials.ReadGrace) && o.sim.ExcusesKey(sim.EarlyOrphanCheck, due.Object)
 }
 
 // racesUnseen reports whether a duty can lose a race that only the value of a row shows: another
@@ -319,8 +331,8 @@ func (o *Oracle) checkVerdict(e *sim.Effect, due *keys.Due, c *world.Change) {
 			return
 		}
 		j, st, watermark := o.job(e), o.stream(due.Stream), number(o.row(keys.Trim(due.Stream)).Val)
-		hindered := j.failed || j.missed || j.harmed
-		if !e.Ended() && !hindered && watermark < j.expired && (!st.isWrittenOff(watermark) || !st.isWrittenOff(j.expired-1)) {
+		left := watermark < j.expired && (!st.isWrittenOff(watermark) || !st.isWrittenOff(j.expired-1))
+		if left && !e.Ended() && !j.failed && !j.missed && !o.sim.Cite(sim.JobMetDamage, j.damage) {
 			o.sim.BreakLaw(law.Drains, "%s: a retention pass ends, and has not trimmed the records below %d, which were too old as it began", keys.Trim(due.Stream), j.expired)
 		}
 	default:

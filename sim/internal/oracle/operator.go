@@ -154,7 +154,7 @@ func (c *Call) Unparks(order *admin.Unparking) {
 func (c *Call) Unparked(v core.Verdict, u *admin.Unpark) {
 	wrote := c.process(c.proc).parked
 	ok := v == core.Done && u.Stays == 0 && u.PutBack+u.Moot == wrote
-	if c.metFailure() || c.metDamage() {
+	if !ok && (c.metFailure() || c.metDamage()) {
 		ok = u.PutBack+u.Moot >= wrote && (u.Stays > 0) == (len(u.Stuck) > 0)
 	}
 	if !ok || v == core.Done && c.untouched() > u.Stays {

@@ -137,14 +137,12 @@ type stream struct {
 
 // process is what the oracle knows of one process.
 type process struct {
-	failures       int // replies that failed, or lost a race
-	damagedReplies int
-	peers          string        // the auditors that it saw registered beside itself
-	jobs           [][]*job      // by branch and lane
-	call           *Call         // of a client
-	passes         map[lane]pass // of an auditor
-	retries        map[retry]int // indefinite replies since it last waited
-	harmed         []string      // the key of each harmed object that a reply came from
+	failures int           // replies that failed, or lost a race
+	peers    string        // the auditors that it saw registered beside itself
+	jobs     [][]*job      // by branch and lane
+	call     *Call         // of a client
+	passes   map[lane]pass // of an auditor
+	retries  map[retry]int // indefinite replies since it last waited
 	star
 	operator
 	trim *law.Ask // what a trimming client asks for
@@ -202,7 +200,7 @@ func (o *Oracle) sent(e *sim.Effect) {
 
 func (o *Oracle) replied(e *sim.Effect, r *core.Reply) {
 	o.noteReply(e, r)
-	o.noteHarm(e, r)
+	o.noteHarm(e)
 	o.noteFooter(e, r)
 	o.checkShards(e, r)
 	o.noteLeaseGone(e, r)
@@ -279,13 +277,12 @@ type Call struct {
 	proc     *sim.Proc
 	began    uint64 // the number of changes before the request
 	failures int
-	damage   int
-	harmed   int // the length of process.harmed at the request
+	seen     int // the process's sightings of faults before the request
 }
 
 // Begin notes that a process gets a request.
 func (o *Oracle) Begin(p *sim.Proc) Call {
-	c := Call{o, p, o.changes, o.process(p).failures, o.process(p).damagedReplies, len(o.process(p).harmed)}
+	c := Call{o, p, o.changes, o.process(p).failures, p.Sightings()}
 	if strings.HasPrefix(p.Name, "client") {
 		o.process(p).call = new(c)
 	}
@@ -297,9 +294,6 @@ func (c *Call) IsJudged() bool { return !c.proc.IsOld() }
 
 // metFailure reports whether an effect of the process failed or lost a race during the call.
 func (c *Call) metFailure() bool { return c.process(c.proc).failures > c.failures }
-
-// metDamage reports whether the process read a damaged row or footer during the call.
-func (c *Call) metDamage() bool { return c.process(c.proc).damagedReplies > c.damage }
 
 // ever reports whether a row's value met a condition at some time of the call.
 func (c *Call) ever(key string, holds func(val string) bool) bool {

@@ -8,7 +8,6 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/plan"
-	"nova/faults"
 	"nova/sim"
 )
 
@@ -49,7 +48,7 @@ func (o *Oracle) notePass(e *sim.Effect) {
 	if op.Kind != core.KGet && op.Kind != core.KReadRange {
 		return
 	}
-	p := pass{Call: Call{Oracle: o, proc: e.Proc, began: o.changes, harmed: len(o.process(e.Proc).harmed)}, subject: op.Key, clock: e.SentByClock}
+	p := pass{Call: Call{Oracle: o, proc: e.Proc, began: o.changes, seen: e.Proc.Sightings()}, subject: op.Key, clock: e.SentByClock}
 	switch role, ofChain := e.Proc.Role(e.Path), strings.HasSuffix(op.Key, "/"+keys.PartConst); {
 	case role == keys.Settle.String() && ofChain:
 	case role == keys.TrimCheck.String() && ofChain:
@@ -86,10 +85,11 @@ func (o *Oracle) noteFooter(e *sim.Effect, r *core.Reply) {
 		return
 	}
 	name, _ := keys.ParseSettled(e.Op.Key) // A reap-check reads no other key.
-	if r.Outcome == core.Absent || o.anyRef(name.Stream, name.First, func(ref *format.Ref) bool {
+	blind := r.Outcome == core.Absent || o.anyRef(name.Stream, name.First, func(ref *format.Ref) bool {
 		i, found := plan.FindEntry(ref, &name)
 		return found && ref.Entries[i].LiveFrom < ref.Entries[i].End()
-	}) {
+	})
+	if blind && (!passes[laneOf(e)].dead || o.sim.Cite(sim.JobMetDamage, e.Met(sim.Damage))) {
 		passes[laneOf(e)] = pass{blind: true}
 	}
 }
@@ -110,7 +110,7 @@ func (o *Oracle) checkPass(e *sim.Effect, r *resolution) {
 	why := ""
 	switch due := &r.due; due.Queue {
 	case keys.Settle:
-		if p, ok := o.endPass(e, keys.ChainConst(due.Star, due.Epoch)); ok && !p.metHarm(keys.ChainPrefix(due.Star, due.Epoch)) { // It may wait for a lost slot.
+		if p, ok := o.endPass(e, keys.ChainConst(due.Star, due.Epoch)); ok {
 			why = p.leftOfSettle(due)
 		}
 	case keys.TrimCheck:
@@ -129,7 +129,7 @@ func (o *Oracle) checkPass(e *sim.Effect, r *resolution) {
 	case keys.Orphan:
 		was, is := decoded(r.was, format.DecodeIntent), decoded(r.nextVal, format.DecodeIntent)
 		appeared := was.Look == format.LookNothing && is.Look == format.LookDead
-		if r.comesBack && was.Look != format.LookNone && !appeared && is.JudgedAt > was.JudgedAt && o.sim.Count.Faults[faults.Jump] == 0 {
+		if r.comesBack && was.Look != format.LookNone && !appeared && is.JudgedAt > was.JudgedAt && !clockJumped(e.Proc) {
 			why = "it takes the first look again"
 		}
 	case keys.Retention: // For age policies, see checkVerdict.
@@ -154,6 +154,9 @@ func (p *pass) leftOfSettle(due *keys.Due) string {
 		p.ever(keys.Mint(due.Star, p.chain(due.Star, due.Epoch).Class), isNewest) {
 		return ""
 	}
+	if p.metHarm(keys.ChainPrefix(due.Star, due.Epoch)) { // It may wait for a lost slot.
+		return ""
+	}
 	return "the chain is not swept, and was not the newest open epoch of a live star"
 }
 
@@ -168,10 +171,10 @@ func (p *pass) leftOfTrimCheck(r *resolution) string {
 	switch {
 	case !r.comesBack && is.Trimmed < p.owed:
 		return "it leaves slots that were rewritten as it began, and no marker"
-	case redated || p.sim.Count.Faults[faults.Jump] > 0:
-	case is.Trimmed < was.Rewritten && p.clock >= was.RewrittenAt+p.sim.Dials.ReadGrace:
+	case redated:
+	case is.Trimmed < was.Rewritten && p.clock >= was.RewrittenAt+p.sim.Dials.ReadGrace && !clockJumped(p.proc):
 		return "it leaves slots whose grace was over as it began"
-	case r.raised && is.Rewritten < p.owed:
+	case r.raised && is.Rewritten < p.owed && !clockJumped(p.proc):
 		return "it begins the grace of only some slots that were rewritten as it began"
 	}
 	return ""
@@ -181,7 +184,7 @@ func (p *pass) leftOfTrimCheck(r *resolution) string {
 func (p *pass) leftOfReap(r *resolution) string {
 	was := decoded(r.was, format.DecodeReapMarker)
 	switch object := (core.Obj{Store: p.sim.Stores.Home(was.Class), Key: r.due.Object}); {
-	case p.object(object) == nil || p.sim.Options.Stragglers && !r.comesBack: // A straggler may have brought it back.
+	case p.object(object) == nil || !r.comesBack && p.sim.ExcusesKey(sim.StragglerReturns, object.Key):
 	case was.Confirmed:
 		return "the object was confirmed and dead, and still exists"
 	case !r.comesBack || !decoded(r.nextVal, format.DecodeReapMarker).Confirmed:

@@ -30,7 +30,7 @@ func (r *Read) Planned(p *serve.ReadPlan) {
 	switch good := p.Until - made.Rows; {
 	case p.Reason != serve.None && p.Reason != serve.Trimmed:
 		// What a reader has read may be gone after it has stalled.
-		harmed := (p.Reason == serve.Missing || p.Reason == serve.Damaged) && (made.StoodStill || r.metHarmAt(r.Stream, r.From))
+		harmed := (p.Reason == serve.Missing || p.Reason == serve.Damaged) && (made.StoodStill && r.wasPaused() || r.metHarmAt(r.Stream, r.From))
 		if !harmed && !r.mayRefuse(r.Stream, p.Reason) {
 			r.wrong(law.Reader, "a read of stream %d from %d fails without cause: %s", r.Stream, r.From, p.Reason)
 		}
@@ -91,7 +91,7 @@ func (r *Read) checkExtents(p *serve.ReadPlan) {
 	short := next < wanted && len(p.Extents) < r.sim.Dials.Limit(longestPlan) && !st.IsDeleted() && number(r.row(keys.Trim(r.Stream)).Val) <= next &&
 		!r.ever(keys.Writer(r.Stream), func(val string) bool { return writer(val).End <= next })
 	// A plan ends before an object whose footer it cannot read.
-	short = short && (next == r.From || !r.metHarmAt(r.Stream, next) && !r.metDamage() && r.proc.Pauses() == 0)
+	short = short && (next == r.From || !r.metHarmAt(r.Stream, next) && !r.metDamage() && !r.wasPaused())
 	if short || p.Next != next {
 		r.wrong(law.Acked, "a read of stream %d from %d has records up to %d and ends at %d; the model reads up to %d", r.Stream, r.From, next, p.Next, wanted)
 	}
@@ -127,8 +127,8 @@ func (r *Read) Fetched(p *serve.ReadPlan, op *core.Op, out core.Outcome, body wo
 	}
 }
 
-// Ended judges the end of a fetch. Harmed reports whether a store ever lost or damaged an object.
-func (r *Read) Ended(p *serve.ReadPlan, f *serve.Fetch, harmed func(key string) bool) {
+// Ended judges the end of a fetch.
+func (r *Read) Ended(p *serve.ReadPlan, f *serve.Fetch) {
 	whole := len(p.Extents)
 	if f.Reason != serve.None {
 		whole = f.Failed
@@ -141,7 +141,7 @@ func (r *Read) Ended(p *serve.ReadPlan, f *serve.Fetch, harmed func(key string) 
 		case f.Reason == serve.Undecided:
 			ok = r.metFailure()
 		case f.Reason == serve.Missing || f.Reason == serve.Damaged:
-			ok = harmed(x.At[0].Key) && r.asked[int32(f.Failed)] == len(x.At) && !r.fetched[int32(f.Failed)]
+			ok = r.asked[int32(f.Failed)] == len(x.At) && !r.fetched[int32(f.Failed)] && r.metHarm(x.At[0].Key)
 		}
 		if !ok {
 			r.wrong(law.Reader, "a read of [%d, %d) of stream %d fails without cause: %s", x.First, x.End(), r.Stream, f.Reason)

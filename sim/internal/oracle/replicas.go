@@ -6,6 +6,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/sim"
 	"nova/sim/checks"
 	"nova/sim/world"
 )
@@ -19,7 +20,7 @@ func (o *Oracle) noteReplica(c *world.Change) {
 	star, epoch, slot, _ := keys.ParseSlot(c.Key)
 	o.replicas[law.Loss{Star: star, Epoch: epoch, Slot: slot}]++
 	head, most := o.head(star, epoch), max(4*d.SettleBatch, d.BacklogSlots)+d.Pipeline
-	if head.State != 0 && slot > head.Checkpoint+uint64(most) && !o.sim.LosesMetastore() {
+	if head.State != 0 && slot > head.Checkpoint+uint64(most) && !o.sim.Excuses(sim.BacklogAfterRestore, nil) {
 		o.sim.BreakLaw(law.Budget, "%s is written while more than %d slots are not absorbed", c.Key, most)
 	}
 }

@@ -29,8 +29,7 @@ func (c *Call) Sought(id, timestamp uint64, m *serve.Seek) {
 		ok = ok && c.ever(keys.Trim(id), func(val string) bool { return number(val) >= m.SeqNum })
 	case m.SeqNum < want:
 		atEnd := c.ever(keys.Writer(id), func(val string) bool { return writer(val).End <= m.SeqNum })
-		noFooter := c.metFailure() || c.metDamage() || c.metHarmAt(id, m.SeqNum) || c.proc.Pauses() > 0
-		ok = ok && (atEnd || noFooter || st.isWrittenOff(m.SeqNum))
+		ok = ok && (atEnd || st.isWrittenOff(m.SeqNum) || c.metFailure() || c.metDamage() || c.metHarmAt(id, m.SeqNum) || c.wasPaused())
 	}
 	if !ok {
 		c.wrong(law.Acked, "a seek of timestamp %d in stream %d gives %d; the model's chunk begins at %d", timestamp, id, m.SeqNum, want)

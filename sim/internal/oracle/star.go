@@ -25,7 +25,8 @@ type star struct {
 	// A star may give up its streams after a damaged answer, or if a store does not say what it holds at
 	// a slot's key. That excuses the requests that began before these changes.
 	damagedUntil, unreadUntil uint64
-	minted                    bool // since it last wrote a slot
+	damage                    *sim.FaultRecord // the last damaged answer
+	minted                    bool             // since it last wrote a slot
 }
 
 // endExcuses ends a star's excuses when it first writes to a new epoch.
@@ -91,7 +92,7 @@ func (o *Oracle) Asked(p *sim.Proc, r serve.Request) {
 	q := &request{Call: o.Begin(p), Request: r, view: o.view(p, r.Stream), malformed: isMalformed(&r), headReads: s.headReads, noticed: o.leaseless()}
 	for _, earlier := range s.waiting { // An open may join the settlement of an earlier one, and share its fate.
 		if q.noticed && isOpen(q.Verb) && isOpen(earlier.Verb) {
-			q.failures, q.damage = min(q.failures, earlier.failures), min(q.damage, earlier.damage)
+			q.failures, q.seen = min(q.failures, earlier.failures), min(q.seen, earlier.seen)
 		}
 	}
 	if r.Verb == serve.VerbTail {
@@ -216,7 +217,7 @@ func (q *request) mayFail(why serve.Reason) bool {
 	case why == serve.Held:
 		return q.leaseless() && q.mayBeHeld() || q.ever(keys.StreamLease(q.Stream), func(val string) bool { return val != "" && !q.holds(val) })
 	case why == serve.Undecided: // A teardown or a decommission may take rows from under a settlement.
-		return q.metFailure() || q.metDamage() || q.deletedEmpty || q.sim.Count.RequestsOf(sim.AskDelete)+q.sim.Count.RequestsOf(sim.AskDecommission) > 0
+		return q.metFailure() || q.deletedEmpty || q.sim.Count.RequestsOf(sim.AskDelete)+q.sim.Count.RequestsOf(sim.AskDecommission) > 0 || q.metDamage()
 	case why == serve.Damaged && q.waitsForStream(q.Stream):
 		return true
 	}
@@ -225,18 +226,19 @@ func (q *request) mayFail(why serve.Reason) bool {
 
 // mustLead reports whether the star had said that it leads a stream, and nothing has ended that.
 func (q *request) mustLead(stream uint64, v *view) bool {
-	if v.lead.opened == nil || q.stream(stream).IsDeleted() || v.lead.opened.mayHaveAbandoned() || q.process(q.proc).lead(stream).releasedAt > v.lead.opened.began {
+	if v.lead.opened == nil || q.stream(stream).IsDeleted() || q.process(q.proc).lead(stream).releasedAt > v.lead.opened.began {
 		return false
 	}
-	return q.row(keys.StreamLease(stream)).Rev == v.lead.lease || q.mustHaveClaim(stream, v)
+	return (q.row(keys.StreamLease(stream)).Rev == v.lead.lease || q.mustHaveClaim(stream, v)) && !v.lead.opened.mayHaveAbandoned()
 }
 
 // mayHaveAbandoned reports whether the star had a cause to give up all its streams since the
 // request: it lost its registration, may have found its chain damaged, or has left a chain whose
 // stores did not answer.
 func (q *request) mayHaveAbandoned() bool {
-	return q.ever(keys.Star(q.proc.Actor.Name()), isAbsent) || q.began < q.process(q.proc).damagedUntil || q.waitsForSlot(keys.StarPrefix(q.proc.Actor.Name())) ||
-		q.began < q.process(q.proc).unreadUntil && q.hasRolled()
+	p, name := q.process(q.proc), q.proc.Actor.Name()
+	return q.ever(keys.Star(name), isAbsent) || q.began < p.unreadUntil && q.hasRolled() ||
+		q.began < p.damagedUntil && q.sim.Cite(sim.StarGaveUp, p.damage) || q.waitsForSlot(keys.StarPrefix(name))
 }
 
 // hasRolled reports whether the star has begun another epoch since the request.
