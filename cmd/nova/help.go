@@ -10,6 +10,17 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// commandGroups are the headings of nova --help, the everyday ones first.
+var commandGroups = []struct{ heading, names string }{
+	{"Run a server", "dev|serve"},
+	{"Work with streams", "stream|basin|token|copy"},
+	{"Watch a cluster", "status|why|deletions|verify|incident"},
+	{"Back up and upgrade", "backup|restore|upgrade"},
+	{"Repair", "bucket|lost|parked|reclaim|pause|resume"},
+	{"Run stars and auditors separately", "init|star|auditor|cache|node"},
+	{"Test and measure", "demo|bench|sim"},
+}
+
 // flagGroups are the headings of a long help, after that of its main flags. A flag is under the first
 // whose pattern matches its whole name.
 var flagGroups = []struct{ heading, names string }{
@@ -67,11 +78,19 @@ const shortHelp = 20
 
 func init() { cobra.AddTemplateFunc("groupedFlags", groupedFlags) }
 
-// groupHelp gives the commands below the root their examples, and groups their flags.
+// groupHelp gives the commands below the root their headings and examples, and groups their flags.
 func groupHelp(root *cobra.Command) {
 	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), ".LocalFlags.FlagUsages", "groupedFlags .", 1))
+	for _, group := range commandGroups {
+		root.AddGroup(&cobra.Group{ID: group.heading, Title: group.heading + ":"})
+	}
 	for _, c := range root.Commands() {
 		c.Example = cmp.Or(c.Example, examples[c.Name()])
+		for _, group := range commandGroups {
+			if slices.Contains(strings.Split(group.names, "|"), c.Name()) {
+				c.GroupID = group.heading
+			}
+		}
 	}
 }
 

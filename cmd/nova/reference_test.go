@@ -83,7 +83,7 @@ func TestReferenceOfSettings(t *testing.T) {
 	keepCurrent(t, "settings.md", page.String())
 }
 
-var zeroUnits = regexp.MustCompile(`([hm])(0m)?0s$`)
+var zeroUnits = regexp.MustCompile(`([hm])(0m)?0s\b`)
 
 func defaultOf(f *pflag.Flag) string {
 	value := strings.Trim(f.DefValue, "[]")
@@ -94,6 +94,9 @@ func defaultOf(f *pflag.Flag) string {
 		return ""
 	case f.Value.Type() == "duration":
 		value = zeroUnits.ReplaceAllString(value, "$1")
+	}
+	if usual, other, ok := strings.Cut(value, "; "); ok {
+		return "`" + usual + "`; " + other
 	}
 	return "`" + value + "`"
 }
