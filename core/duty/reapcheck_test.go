@@ -82,6 +82,7 @@ func drainReap(l *lab) {
 // later
 // Spec R48: An object is deleted only if the second probe finds it dead too
 // Spec RC4: An object is deleted when it has been wholly dead for a read grace
+// Spec R46.
 func TestReapTwoPhases(t *testing.T) {
 	l, _, obj := worldWithReapCheck(t, false)
 	p := reapPass(l)
@@ -331,6 +332,7 @@ func TestReapDamaged(t *testing.T) {
 // of two objects of one key, only the one in the class's home is judged and goes.
 //
 // Spec R35: A process has one mapping from storage classes to stores, which all its parts use
+// Spec R34.
 func TestReapResolvesItsClass(t *testing.T) {
 	l := newLab(t)
 	l.create(1, 0)

@@ -45,7 +45,7 @@ func retentionWorld(t *testing.T) *lab {
 // Spec RT10: The next pass is due when the oldest remaining ref expires, or after one age limit if
 // there is none
 // Spec C27: Retention run twice in a row: the second pass writes nothing but its own next marker.
-// Spec G7, RT6, RT8.
+// Spec G7, RT6, RT8, RT4.
 func TestRetentionLife(t *testing.T) {
 	l := retentionWorld(t)
 	l.armRetention(1)

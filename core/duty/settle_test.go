@@ -108,7 +108,7 @@ func (l *lab) drainSettle() {
 // Spec ST13: Probes and deletes the garbage window above the cut
 // Spec ST14: Marks the chain settled
 // Spec ST15: Resolves the marker
-// Spec G17, ST5.
+// Spec G17, ST5, R34, SR3.
 func TestSettleDeadStar(t *testing.T) {
 	l := settleWorld(t)
 	settlePass(l).RunUntilWait()
@@ -136,6 +136,7 @@ func TestSettleDeadStar(t *testing.T) {
 // Spec ST7: A chain is settled without delay if its star, alive or not, has begun a newer one of
 // that class
 // Spec ST8: The newest chain of a live star is left alone, and its marker is put off by 5 minutes
+// Spec ST19.
 func TestSettleDefersTheLiveHead(t *testing.T) {
 	l := settleWorld(t)
 	l.PutRow(keys.Star("s"), format.Star{Process: "p"}.Encode())

@@ -123,6 +123,23 @@ func TestSettleRewriteSplitsByTheCap(t *testing.T) {
 	l.settledCheck("end")
 }
 
+// Spec C32.
+func TestSettleRewriteOfSmallStreamsTakesOnePutEach(t *testing.T) {
+	l := rewriteWorld(t)
+	l.ripe(core.Express)
+	writes := map[core.Kind]int{}
+	l.deny = func(op *core.Op) (core.Outcome, bool) {
+		if op.IsStore() && op.Mutates() {
+			writes[op.Kind]++
+		}
+		return core.OK, false
+	}
+	l.settleRewrite().RunUntilWait()
+	if len(writes) != 1 || writes[core.KCreate] != 3 {
+		t.Errorf("three streams take these writes: %v", writes)
+	}
+}
+
 // Multipart: parts abreast, and no upload left behind.
 //
 // Spec R9.

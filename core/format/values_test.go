@@ -191,8 +191,6 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// Spec R34: A source's class comes from the chain constants (slot), the ref (settled object), the
-// intent (orphan window) or the marker's payload (probe)
 // Spec R46: A reap-check's marker stores the object's class, where its footer is, and whether a
 // probe has found it dead
 // Spec SR2: A batch marker stores its slots with their footers' positions, the class, when it was

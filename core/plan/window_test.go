@@ -100,7 +100,6 @@ func choose(t testing.TB, d *core.Dials, c Candidates) Window {
 
 // Spec R5: One ranged GET fetches the footer of each distinct source
 // Spec R6: A settle rewrite copies all records that the stream still has in the chain's slots
-// Spec R33: Every rewrite output is of standard class, whatever its sources are
 // Spec R4, R35.
 func TestChooseFresh(t *testing.T) {
 	d, l := dials(), newLane(0)

@@ -41,7 +41,7 @@ func (r *rig) setEntry(change func(e *format.Entry)) {
 // Spec R38: It finds the ref of each chunk (one lookup serves all chunks that the ref covers)
 // Spec R39: Chunks of deleted streams are dead without a read of their refs
 // Spec R44: A probe reports an object that is already deleted as gone
-// Spec R2.
+// Spec R2, R41, R42, R43, R45, RC11.
 func TestProbe(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(r *rig, o keys.Settled)

@@ -49,6 +49,7 @@ var scenes = map[string]func(t *testing.T) (*rig, uint64){
 // Spec OR1: `due/orphan/{shard}/{objectKey}`: the intent that every auditor publish arms before
 // its PUT, with class and birth time
 // Spec OR2: Resolved by the publisher after its commit
+// Spec R46, R81, RC3, C42.
 func TestRewriteLife(t *testing.T) {
 	for name, scene := range scenes {
 		t.Run(name, func(t *testing.T) {
