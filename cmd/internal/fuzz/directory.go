@@ -60,12 +60,13 @@ func (t tally) String() string {
 	return human.Count(t.Seeds, "seed") + " and " + human.Count(t.HostSeeds, "host seed")
 }
 
-// failure is the first run that has failed in a certain way.
+// failure is the run that stands for all that have failed in the same way.
 type failure struct {
 	run
 	What      string // the message
 	Build     string // under which it has last failed
 	Count     int64  // runs that have failed in this way
+	Size      int    // of its file
 	HasRecord bool   // otherwise its file has the output of the process
 	Shrunk    bool   // or the attempt has failed
 }
@@ -199,30 +200,50 @@ func (d *directory) finish(r run) {
 	d.Finished.add(r)
 }
 
-// keep adds a failure with the message and the file of an outcome. It only counts one of a known kind,
-// or one for which there is no room, and then returns false.
+// keep adds a failure with the message and the file of an outcome. If there is no room, or its kind is
+// known, keep only counts it and returns false. But some records hardly shrink, so a much shorter run of
+// a known kind takes the place of such a one.
 func (d *directory) keep(f *failure, got outcome) (bool, error) {
 	f.What, f.HasRecord = got.What, got.Record != nil
-	kind := kindOf(f.What)
-	for _, known := range d.Failures {
-		if known.run == f.run || known.Host == f.Host && known.Build == f.Build && kindOf(known.What) == kind {
-			known.Count += f.Count
-			return false, nil
-		}
-	}
-	if len(d.Failures) >= mostFailures {
-		d.NotKept += f.Count
-		return false, nil
-	}
 	content := got.Record
 	if !f.HasRecord {
 		content = []byte(got.Output)
 	}
-	if err := d.write(f.file(), content); err != nil {
+	known := d.sameAs(f)
+	switch {
+	case known == nil && len(d.Failures) >= mostFailures:
+		d.NotKept += f.Count
+		return false, nil
+	case known != nil && (known.run == f.run || !known.Shrunk || !f.HasRecord || 2*len(content) > known.Size):
+		known.Count += f.Count
+		return false, nil
+	}
+	if err := d.writeFileOf(f, content); err != nil {
 		return false, err
 	}
 	d.Failures = append(d.Failures, f)
-	return true, nil
+	if known == nil {
+		return true, nil
+	}
+	f.Count += known.Count
+	d.forget(known)
+	return true, unlessMissing(os.Remove(d.pathOf(known.file())))
+}
+
+// sameAs returns the kept failure of the same run, or of the same kind under the same build, or nil.
+func (d *directory) sameAs(f *failure) *failure {
+	kind := kindOf(f.What)
+	for _, known := range d.Failures {
+		if known.run == f.run || known.Build == f.Build && kindOf(known.What) == kind {
+			return known
+		}
+	}
+	return nil
+}
+
+func (d *directory) writeFileOf(f *failure, content []byte) error {
+	f.Size = len(content)
+	return d.write(f.file(), content)
 }
 
 func (d *directory) forget(f *failure) {

@@ -198,12 +198,14 @@ func (s *search) try(ctx context.Context, w *worker, r run) error {
 	s.printProgress()
 	if got.failed() {
 		f := &failure{run: r, Build: s.buildFor(r), Count: 1}
-		isNew, err := s.dir.keep(f, got)
+		kept, err := s.dir.keep(f, got)
 		if err != nil {
 			return err
 		}
-		if isNew {
-			s.printf("%s fails: %s", r, shorten(f.What))
+		if kept {
+			if f.Count == 1 {
+				s.printf("%s fails: %s", r, shorten(f.What))
+			}
 			if f.needsShrinking() {
 				s.unshrunk = append(s.unshrunk, f)
 			}
@@ -234,7 +236,7 @@ func (s *search) shrink(ctx context.Context, w *worker, f *failure) error {
 		s.printf("the record of %s could not be shrunk, and stays as it is", f.run)
 		return s.dir.save()
 	}
-	if err := s.dir.write(f.file(), got.Record); err != nil {
+	if err := s.dir.writeFileOf(f, got.Record); err != nil {
 		return err
 	}
 	f.What = got.What

@@ -259,6 +259,26 @@ func TestTheDirectoryIsBounded(t *testing.T) {
 	}
 }
 
+func TestAShorterRunReplacesARecordThatDidNotShrink(t *testing.T) {
+	d, err := openDirectory(t.TempDir(), new(uint64(0)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = d.close() }()
+	for seed, size := range []int{100, 10, 90, 40} { // Seed 1 ends while the record of seed 0 is being shrunk.
+		if _, err := d.keep(&failure{run: d.begin(false), Count: 1}, outcome{What: "lost", Record: make([]byte, size)}); err != nil {
+			t.Fatal(err)
+		}
+		if seed == 1 {
+			d.Failures[0].Shrunk = true
+		}
+	}
+	wantFiles(t, d.path, stateFile, "seed-3.record")
+	if f := d.Failures[0]; len(d.Failures) != 1 || f.Count != 4 || !f.needsShrinking() {
+		t.Errorf("the first of %d failures is %+v", len(d.Failures), f)
+	}
+}
+
 func retireAll(d *directory) (err error) {
 	for len(d.Failures) > 0 && err == nil {
 		err = d.retire(d.Failures[0])
