@@ -114,6 +114,9 @@ func newTapeChoices(s *Sim) *tapeChoices {
 // DoNext moves one effect, or, if none can move, lets time go on to the next timer. While faults
 // strike, a client may make a request before.
 func (d *tapeChoices) DoNext() bool {
+	if c, aims := d.clients.(RequestAimer); aims && d.faulty {
+		c.MakeAimedRequest(d.Sim)
+	}
 	if d.faulty && d.clients != nil && d.tape.Choose(100) >= 100-d.clientPercent {
 		d.clients.MakeRequest(d.Sim)
 	}
@@ -230,6 +233,9 @@ func (d *tapeChoices) RestartAfter(*Proc) (after core.Ms, yes bool) {
 
 // DelayOf draws after what time an effect can land.
 func (d *tapeChoices) DelayOf(e *Effect) core.Ms {
+	if held := d.coincide(e); held > 0 {
+		return held
+	}
 	if d.slowStore != "" && e.Op.IsStore() && e.Op.Store == d.slowStore {
 		d.countFault(faults.StoreSlow)
 		return core.Ms(d.tape.Choose(int(d.Dials.Service)))

@@ -253,15 +253,17 @@ func (c *Count) String() string {
 type Situation uint8
 
 const (
-	TimesApart  Situation = iota // a client appends a chunk whose records are further apart than clocks may be
-	TimesFall                    // a client appends a chunk that is older than the one before it in the stream
-	FullTxn                      // a transaction has about as many writes as the metastore takes
-	ClockBehind                  // a clock falls behind all others while its process lives
-	TourStruck                   // a tour strikes an effect
+	TimesApart   Situation = iota // a client appends a chunk whose records are further apart than clocks may be
+	TimesFall                     // a client appends a chunk that is older than the one before it in the stream
+	FullTxn                       // a transaction has about as many writes as the metastore takes
+	ClockBehind                   // a clock falls behind all others while its process lives
+	TourStruck                    // a tour strikes an effect
+	RequestAimed                  // a request is aimed at a passing state
+	FaultAimed                    // a second fault is
 	situations
 )
 
-var situationNames = [situations]string{"times-apart", "times-fall", "full-txn", "clock-behind", "tour-injected"}
+var situationNames = [situations]string{"times-apart", "times-fall", "full-txn", "clock-behind", "tour-injected", "request-aimed", "fault-aimed"}
 
 func (x Situation) String() string {
 	if x < situations {

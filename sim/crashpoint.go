@@ -12,7 +12,9 @@ import (
 )
 
 // namesSteps reports whether the run needs to know which step has sent each effect.
-func (s *Sim) namesSteps() bool { return s.Cover || s.Plan.Aimed() || s.Log != nil || s.Watch != nil }
+func (s *Sim) namesSteps() bool { return s.needsCrashPoints() || s.Log != nil || s.Watch != nil }
+
+func (s *Sim) needsCrashPoints() bool { return s.Cover || s.Plan.Aimed() || s.Options.Coincidences }
 
 // stepOf returns the step that sent an effect of the process's last turn (boundaries.StepNumber),
 // or 0 if that is not known.
@@ -27,7 +29,7 @@ func (p *Proc) stepOf(effect int) uint32 {
 // boundaries.CrashPoints. It returns -1 if no machine of the core has sent the effect, or if the
 // run does not count crash points.
 func (s *Sim) crashPointOf(p *Proc, e *core.Effect, step uint32) int {
-	if step == 0 || !s.Cover && !s.Plan.Aimed() {
+	if step == 0 || !s.needsCrashPoints() {
 		return -1
 	}
 	role := p.Role(e.Path)

@@ -76,6 +76,9 @@ func enableExtensions(choose chooser, d *core.Dials) {
 	if all || choose("reads ahead", 2) == 0 {
 		d.SlotsAhead = [...]int{2, 8}[choose("SlotsAhead", 2)]
 	}
+	if all && choose("seldom absorbs", 12) == 0 { // As in production: timers of several ticks, and batches beyond the specification's.
+		d.AbsorbEvery, d.SettleBatch, d.ScanPage = 2000, 48, max(d.ScanPage, 3)
+	}
 	if all || choose("long batches", 4) == 0 {
 		d.AbsorbRate = [...]int{3, 10}[choose("AbsorbRate", 2)]
 		d.AbsorbAtMost = 2*d.AbsorbEvery + 300
@@ -88,6 +91,18 @@ func enableExtensions(choose chooser, d *core.Dials) {
 		d.DenseStreams = cmp.Or(d.DenseStreams, 4)
 		d.TailFillFloor = cmp.Or(d.TailFillFloor, 3000)
 	}
+}
+
+// drawProductionDials gives one run in thirty the dials of nova serve, with the run's few shards. The
+// graces last for hours, and polls would fill them. So such a run ends with its faults, and is a test of stars.
+func (s *Sim) drawProductionDials() bool {
+	if !likeProduction(s.choose) || s.Restores || s.NoBackups || s.choose("production dials", 15) > 0 {
+		return false
+	}
+	d := core.SpecDials()
+	d.AbsorbEvery, d.SettleBatch, d.StagedBytes, d.Shards = 5000, 256, 1<<30, s.Dials.Shards
+	s.Dials, s.Options.ProductionDials, s.Options.LosesMetastore = d.InProduction(), true, false
+	return true
 }
 
 // Space returns how full the metastore is. The quota follows from the dials, which a record has,

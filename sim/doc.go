@@ -57,7 +57,10 @@
 //
 // The seed determines the dials, the options (sim/options.go), the stores' dialects, the actors, the
 // workload and the fault plan. Half of the runs have everything on that production has. In the others,
-// backups and each tuning threshold may be off. One run in six keeps format 1's leases throughout. In
+// backups and each tuning threshold may be off. Every run with backups, two in three, has the gate's
+// handover. One run in thirty has production's dials, and ends with its faults.
+// TestSeedsDrawEveryInput fails if no seed sets some field of a machine's input.
+// One run in six keeps format 1's leases throughout. In
 // every third run, each concurrency limit and page size is either one or its production value.
 // Workloads (sim/clients/profile.go) include many small streams, a few large ones, gradually expiring
 // records and bursts of deletions. Request fields also take their edge values (empty, zero, greatest,
@@ -94,6 +97,9 @@
 // Each kind of outage in the fault plan (a store down, the metastore down or full) is also held over
 // one duty: it begins as that duty works on a marker, and twice more as soon as the duty works again.
 //
+// The runs with backups also aim at the states that processes soon leave (coincidences.go). They hold an
+// effect up while a client makes a request about its stream or its star, or let a second fault follow a failure.
+//
 // Two runs in three also have a tour (faults/tour.go), which targets a twelfth of all crash points. It
 // injects a different fault the first, second, fourth and eighth time that a process passes each.
 // Twelve consecutive tours cover every crash point. Each tour also cuts at every row of the crash table.
@@ -118,6 +124,7 @@
 //	gate.go, restores.go     what a run with backups adds to a process, and which runs have them
 //	aim.go, crashpoint.go    faults at one place, and the count of what was cut where
 //	themes.go, pairs.go      runs that keep one feature busy; faults that are aimed at other troubles
+//	coincidences.go          requests and second faults that are aimed at passing states
 //	request.go       what clients ask for, as data
 //	guard.go         the guard of production, as a second judge of the auditors
 //	laws.go, count.go, report.go       what comes of a run

@@ -33,6 +33,7 @@ type Effect struct {
 	movableIndex  int  // in Sim.movable; -1: the effect cannot move now
 	inFlightIndex int  // in Proc.inFlight
 	ended         bool // the reply was delivered, or the process has ended
+	meetsFault    bool // see coincide
 	struckByAim   bool // an aim or the tour has struck the effect, and does so only once
 
 	ChooserNote any // kept for Choices; the engine does not look at it

@@ -19,6 +19,9 @@ func (d *tapeChoices) FaultFor(e *Effect) faults.Kind {
 	if k := d.heldOutage(e); k != faults.None {
 		return k
 	}
+	if k := d.coincidingFault(e); k != faults.None {
+		return k
+	}
 	if k := d.secondFault(e); k != faults.None {
 		return k
 	}

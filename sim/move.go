@@ -177,6 +177,7 @@ func (s *Sim) deliverReply(e *Effect) {
 	s.Count.Outcomes[e.Op.Kind][e.reply.Outcome]++
 	e.showFaults()
 	s.noteTrouble(e)
+	p.noteFailure(e)
 	s.guardReplied(e)
 	if l, ok := s.Laws.(ReplyListener); ok {
 		l.ReplyDelivered(e, &e.reply)

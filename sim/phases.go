@@ -19,7 +19,7 @@ func (s *Sim) runPhases() {
 			break
 		}
 	}
-	if s.Instant {
+	if s.Instant || s.Options.ProductionDials {
 		return
 	}
 	s.endFaults()

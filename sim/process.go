@@ -31,6 +31,7 @@ type Proc struct {
 	inFlight []*Effect                // sent, and no reply delivered yet
 	ended    bool
 	trouble  trouble
+	failure  failure
 
 	session      string // under which the metastore keeps the process's leased rows; "": none now
 	sessionCount int    // sessions that the process has had

@@ -21,7 +21,7 @@ type Request struct {
 	Spec      serve.Spec     // create: of the stream; policy: its MaxAge
 	SeqNum    uint64         // trim: the first record that stays; serve-read: the first record to read; open: the epoch to take over; create: streams at once
 	HoldFor   core.Ms        // serve-read: the time between the plan and the fetches; pause: how long it lasts
-	Part      int            // fetch: the index of a part of the plan; pause: the queue
+	Part      int            // fetch: the index of a part of the plan; pause: the queue; tail: streams in one request; decommission: 1 is no waiting
 	CoolDown  bool           // decommission
 	Force     bool           // decommission
 	Successor string         // decommission: the star that starts in place of the other, or ""

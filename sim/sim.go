@@ -43,6 +43,7 @@ type Config struct {
 
 	Log     io.Writer    // gets a line for each event; may be nil
 	Watch   func(*Event) // gets each event as data, and must change nothing; may be nil
+	Input   func(any)    // gets what hosts give to machines: dials, requests and orders; may be nil
 	States  *bool        // while true, Watch also gets the states of processes; nil: never
 	Cover   bool         // count crash points and rows of the crash table, even if no aim asks for them
 	NoLaws  bool         // judge nothing: for benchmarks
@@ -121,6 +122,7 @@ type Sim struct {
 	struckAims    []faults.Aim            // with which another run is struck as this one was
 	outageEnds    map[string]core.Ms      // when each outage ends, by its name; never ranged over
 	outagesHeld   [len(heldOutages)]uint8 // how often each has begun
+	statePasses   []statePasses           // by crash point; see coincide
 	secondFaults  int                     // see secondFault
 	metaDown      bool                    // every request to the metastore is lost
 	slowStore     core.Store              // "": none
@@ -165,7 +167,7 @@ func New(c Config) *Sim {
 	s.Options = drawOptions(s.choose)
 	if c.Options != nil {
 		s.Options = *c.Options
-	} else if c.Dials == nil {
+	} else if c.Dials == nil && !s.drawProductionDials() {
 		s.drawTheme()
 	}
 	if c.Restores {
@@ -202,6 +204,7 @@ func Run(c Config) *Report {
 	if c.Scene != nil {
 		c.Scene(s)
 	}
+	s.NoteInput(s.Dials)
 	s.run()
 	return s.report()
 }
@@ -223,6 +226,13 @@ func (s *Sim) Sum() uint64 { return s.fingerprint }
 
 // Clocks returns how far the clocks of the run's processes differ.
 func (s *Sim) Clocks() *law.Clocks { return &s.clocks }
+
+// NoteInput tells Config.Input of something that a host gives to a machine.
+func (s *Sim) NoteInput(input any) {
+	if s.Input != nil {
+		s.Input(input)
+	}
+}
 
 // Tape returns the tape of the run. The clients draw from it too.
 func (s *Sim) Tape() *Tape { return s.tape }

@@ -59,7 +59,7 @@ func (s *Sim) drawTheme() {
 		o.Theme = LateSlots
 	}
 	o.SecondFaults = o.SecondFaults || o.Theme != NoTheme
-	o.Trials = s.choose("trials", 2) == 0
+	o.Trials = keepsBackups(s.choose) || s.choose("trials", 2) == 0
 	hasDamage := o.Theme == DamagedObjects || o.Theme == DamagedSlots
 	o.Format2 = hasDamage && s.choose("format 2", 6) == 0
 	settlesSoon := hasDamage || o.Theme == LateSlots || o.Theme == Deletions

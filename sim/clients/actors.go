@@ -141,10 +141,13 @@ func (a *verbActor) Timekeeping() sim.Timekeeping {
 
 func (a *verbActor) NewMachine(p *sim.Proc) core.Machine {
 	a.v.env = &p.Env
+	p.Sim.NoteInput(a.v.spec)
 	if v := a.v; a.w.oracle != nil {
 		switch a.call = a.w.oracle.Begin(p); v.kind {
 		case sim.AskTrim:
 			a.call.Trims(v.stream, v.to)
+		case sim.AskPolicy:
+			a.call.Configures(v.spec)
 		case sim.AskServe:
 			v.read.judge = &oracle.Read{Call: a.call, Stream: v.stream, From: v.to, Limit: v.read.records()}
 		case sim.AskEnd:

@@ -2,8 +2,10 @@ package clients
 
 import (
 	"math"
+	"slices"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/sim"
@@ -44,7 +46,7 @@ func (w *Workload) age(s *sim.Sim) core.Ms {
 
 func (w *Workload) open(s *sim.Sim) {
 	p, st := w.star(s), w.stream(s)
-	if st.leader != nil && s.Tape().Choose(4) < 3 {
+	if st.leader != nil && st != w.subject.stream && s.Tape().Choose(4) < 3 {
 		st = w.streams[s.Tape().Choose(len(w.streams))] // rather one that nobody leads
 	}
 	if p == nil {
@@ -79,6 +81,9 @@ func (w *Workload) append(s *sim.Sim) {
 		s.CountRequest(sim.AskOpen)
 		w.askStar(p, serve.Request{Verb: serve.VerbOpen, Stream: st.id}, &request{stream: st})
 		return
+	}
+	if slices.Contains(led, w.subject.stream) {
+		led = []*streamState{w.subject.stream}
 	}
 	w.appendTo(s, p, led)
 }
@@ -125,7 +130,29 @@ func (w *Workload) tail(s *sim.Sim) {
 		return
 	}
 	s.CountRequest(sim.AskTail)
+	if s.Options.AllInputs && s.Tape().Chance(1, 3) {
+		w.askTails(p, st, s.Tape().Between(1, 4))
+		return
+	}
 	w.askTail(s, p, st)
+}
+
+// askTails asks in one request for the tails of n streams: one, and those that were made after it.
+func (w *Workload) askTails(p *sim.Proc, st *streamState, n int) {
+	if w.unanswered[p] >= mostAsked {
+		return
+	}
+	p.Sim.TellRequest(&sim.Request{Kind: sim.AskTail.String(), Serial: w.serial + 1, Star: p.Actor.Name(), Stream: st.maker, Part: n})
+	all, first := serve.Request{Verb: serve.VerbTails}, slices.Index(w.streams, st)
+	for i := range n {
+		if i > 0 && first >= 0 {
+			st = w.streams[(first+i)%len(w.streams)]
+		}
+		r := serve.Request{Verb: serve.VerbTail, Stream: st.id}
+		w.awaitAnswer(p, &r, &request{stream: st})
+		all.Tails = append(all.Tails, serve.TailRequest{ID: r.ID, Stream: st.id})
+	}
+	p.PushRequest(serve.Queue, all.Encode())
 }
 
 func (w *Workload) askTail(s *sim.Sim, p *sim.Proc, st *streamState) {
@@ -193,6 +220,10 @@ func (w *Workload) policy(s *sim.Sim) {
 	}
 	st.hasPolicy = age > 0
 	v := &verb{kind: sim.AskPolicy, stream: st.id, spec: serve.Spec{MaxAge: ageOrEdge(s, age), Timestamps: drawTimestamps(s)}}
+	if s.Options.AllInputs && s.Tape().Chance(2, 3) {
+		v.spec.Change = serve.SetMaxAge | [...]serve.Settings{0, serve.SetTimestamps, serve.SetTimestampMode, serve.SetUncapped}[s.Tape().Choose(4)]
+		v.spec.Timestamps = format.Timestamps{Mode: orEdge(s, 2, format.ClientRequire, format.Arrival), Uncapped: s.Tape().Chance(1, 2)}
+	}
 	if age > 0 && !w.profile.aging && s.Tape().Choose(4) < 3 {
 		// This is to make work for a GC: the retention lets half of an object expire. Then the
 		// policy is lifted, so that the other half stays, and appends stop, so that no tail-fill

@@ -68,7 +68,7 @@ func (w *Workload) pollHints(s *sim.Sim) {
 	})
 	for _, a := range w.stars {
 		if p := s.Running(a); hinted && p != nil && !p.Paused() {
-			p.PushRequest(serve.Queue, serve.Request{Verb: serve.VerbExpire}.Encode())
+			p.PushRequest(serve.Queue, serve.Request{Verb: serve.VerbExpire, InUse: w.streamsInUse(s)}.Encode())
 		}
 	}
 	for _, st := range w.streams {
@@ -78,6 +78,17 @@ func (w *Workload) pollHints(s *sim.Sim) {
 		}
 	}
 	s.CallAfter(s.Dials.GateRetry/2, func() { w.pollHints(s) })
+}
+
+// streamsInUse returns the streams that have a producer or a follower: some of all, while faults strike.
+func (w *Workload) streamsInUse(s *sim.Sim) (ids []uint64) {
+	for _, st := range w.streams {
+		if s.Options.AllInputs && s.Faulty() && st.id%3 == 0 {
+			ids = append(ids, st.id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // raceDeletion opens a stream several times at its leader, and at times appends to it.

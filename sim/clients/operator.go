@@ -28,6 +28,7 @@ func (a *operatorActor) MayRestart() bool { return !a.done && a.w.cluster.Serves
 
 func (a *operatorActor) NewMachine(p *sim.Proc) core.Machine {
 	r := &operatorRoot{env: &p.Env, order: a.order}
+	p.Sim.NoteInput(a.order)
 	if a.w.oracle != nil {
 		r.call = new(a.w.oracle.Begin(p))
 	}
@@ -37,6 +38,15 @@ func (a *operatorActor) NewMachine(p *sim.Proc) core.Machine {
 // ProcessEnded notes that the decommission has ended, whether it succeeded or was refused because the
 // star had come back.
 func (a *operatorActor) ProcessEnded(p *sim.Proc, cut bool) {
+	if !cut && !a.order.Wait { // The operator has seen what is in the way, and now waits for it.
+		a.order.Wait = true
+		p.Sim.CallAfter(0, func() {
+			if a.MayRestart() && p.Sim.Running(a) == nil {
+				p.Sim.StartProcess(a)
+			}
+		})
+		return
+	}
 	if a.done = a.done || !cut; cut {
 		return
 	}
@@ -74,6 +84,9 @@ func (w *Workload) decommission(s *sim.Sim) {
 	x := &sim.Request{Kind: sim.AskDecommission.String(), Star: a.name, CoolDown: s.Tape().Choose(4) == 3, Force: s.Tape().Choose(4) == 3}
 	if !s.LosesMetastore() { // A restore would take them for a chain that the log lacks.
 		x.Strays = s.Tape().Choose(7)
+	}
+	if s.Options.AllInputs {
+		x.Part = s.Tape().Choose(3) / 2
 	}
 	if n := len(w.stars); n < maxStars {
 		x.Successor, x.Class = starName(n), core.Class(s.Tape().Choose(core.Classes))

@@ -119,7 +119,11 @@ func (w *Workload) repeatAboutStar(s *sim.Sim, q sim.RequestKind, id uint64, a *
 	case sim.AskRenew:
 		w.askStar(p, serve.Request{Verb: serve.VerbRenew}, &request{})
 	case sim.AskTail:
-		w.askTail(s, p, w.byID[id])
+		if a.Part > 0 {
+			w.askTails(p, w.byID[id], a.Part)
+		} else {
+			w.askTail(s, p, w.byID[id])
+		}
 	default:
 		r, x := serve.Request{Verb: serve.VerbAppend}, &request{}
 		for _, k := range a.Chunks {
@@ -156,7 +160,7 @@ func (w *Workload) sendOperator(s *sim.Sim, star *starActor, a *sim.Request) {
 	w.serial++
 	a.Serial = w.serial
 	s.TellRequest(a)
-	o := &operatorActor{w: w, name: fmt.Sprintf("operator-%d", w.serial), order: admin.Order{Star: star.name, Wait: true, CoolDown: a.CoolDown, Force: a.Force}}
+	o := &operatorActor{w: w, name: fmt.Sprintf("operator-%d", w.serial), order: admin.Order{Star: star.name, Wait: a.Part == 0, CoolDown: a.CoolDown, Force: a.Force}}
 	w.strays[star.name] = max(w.strays[star.name], a.Strays)
 	w.operators = append(w.operators, o)
 	s.StartProcess(o)

@@ -25,6 +25,7 @@ func (w *Workload) beginTheme(s *sim.Sim) {
 		return
 	}
 	checks.ObserveFindings(s, w.judge)
+	checks.ObserveStars(s, w.judge)
 	if s.Options.Trials {
 		trials.Observe(s, w.judge)
 	}

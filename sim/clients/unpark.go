@@ -50,6 +50,7 @@ func (a *unparkActor) MayRestart() bool { return false }
 
 func (a *unparkActor) NewMachine(p *sim.Proc) core.Machine {
 	r := &unparkRoot{env: &p.Env, order: &a.order}
+	p.Sim.NoteInput(a.order)
 	if a.w.oracle != nil {
 		r.call = new(a.w.oracle.Begin(p))
 		r.call.Unparks(r.order)

@@ -31,6 +31,8 @@ type Workload struct {
 	planCount      uint64                      // plans that were ever made
 	serial         uint64                      // of the last request or client
 	recent         *streamState                // that the last request was about
+	due            subject                     // of the aimed request that is made next
+	subject        subject                     // of the one that is being made
 	next           []func(*sim.Sim)            // what clients do before anything else, because of what they were told
 	ended          bool                        // see endWork
 	stopped        bool                        // clients ask for nothing any more
@@ -166,6 +168,9 @@ const noStream = 0
 // stream draws a stream, mostly one that nobody has asked to delete. Every other time it is the
 // last one again, so that requests to one stream meet.
 func (w *Workload) stream(s *sim.Sim) *streamState {
+	if w.subject.stream != nil {
+		return w.subject.stream
+	}
 	if s.Tape().Chance(1, 128) {
 		return w.byID[noStream]
 	}
@@ -192,6 +197,9 @@ func (w *Workload) anyStream(s *sim.Sim) *streamState {
 // that stands still: otherwise it would find so many requests as it wakes that each question comes
 // too late.
 func (w *Workload) star(s *sim.Sim) *sim.Proc {
+	if w.subject.star != nil {
+		return w.subject.star
+	}
 	p := s.Running(w.stars[s.Tape().Choose(len(w.stars))])
 	if p != nil && p.Paused() && s.Tape().Choose(16) < 15 {
 		return nil
@@ -207,6 +215,13 @@ func (w *Workload) askStar(p *sim.Proc, r serve.Request, a *request) {
 	if w.unanswered[p] >= mostAsked && r.Verb != serve.VerbClose {
 		return // Clients wait for answers. So a star that is paused does not get ever more requests.
 	}
+	w.awaitAnswer(p, &r, a)
+	w.tellStarRequest(p, &r)
+	p.PushRequest(serve.Queue, r.Encode())
+}
+
+// awaitAnswer numbers a request to a star, and tells the judges of it.
+func (w *Workload) awaitAnswer(p *sim.Proc, r *serve.Request, a *request) {
 	w.serial++
 	r.ID = w.serial
 	a.verb, a.star, a.fenced = r.Verb, p, w.cluster.IsReplaced(p)
@@ -218,15 +233,13 @@ func (w *Workload) askStar(p *sim.Proc, r serve.Request, a *request) {
 		w.requests[r.ID] = a
 	}
 	if o := w.oracleOf(p); o != nil {
-		o.Asked(p, r)
+		o.Asked(p, *r)
 	} else if w.oracle != nil {
-		w.oracle.Submitted(p, &r)
+		w.oracle.Submitted(p, r)
 	}
 	if w.cluster != nil {
 		w.noteTrims(r.Chunks)
 	}
-	w.tellStarRequest(p, &r)
-	p.PushRequest(serve.Queue, r.Encode())
 }
 
 // hearer is a judge that also hears what clients ask for and what they are told.

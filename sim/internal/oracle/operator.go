@@ -172,6 +172,8 @@ func (c *Call) Decommissioned(order *admin.Order, v core.Verdict, r *admin.Repor
 	switch {
 	case v == core.Done:
 		ok = ok && phase == format.DecommissionDone && r.Phase == phase && r.Blocked == 0
+	case v == core.Again && !order.Wait:
+		ok = ok && r.Blocked > 0
 	case v == core.Again:
 		ok = ok && !order.Force && has(admin.NotDrained) && c.ever(keys.Star(order.Star), isPresent)
 	case has(admin.NoSuchStar):

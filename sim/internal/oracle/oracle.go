@@ -9,7 +9,7 @@
 //	star.go       answers of stars; append.go: those to appends
 //	replicas.go   how many replicas and unabsorbed slots a star has
 //	claims.go     leadership without leases, and notices
-//	verbs.go      create, trim, policy and delete; read.go: reads
+//	verbs.go      create, trim, policy and delete; settings.go: what a policy changes; read.go: reads
 //	seek.go       seeks by time; basin.go: the deletion of a basin; empty.go: delete-on-empty
 //	end.go        the end of a stream, found without its leader
 //	operator.go   decommission, unpark, and the acceptance of a loss
@@ -95,6 +95,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/core/serve"
 	"nova/internal/model"
 	"nova/sim"
 	"nova/sim/checks"
@@ -145,7 +146,8 @@ type process struct {
 	retries  map[retry]int // indefinite replies since it last waited
 	star
 	operator
-	trim *law.Ask // what a trimming client asks for
+	settings *serve.Spec // what a configuring client asks for
+	trim     *law.Ask    // what a trimming client asks for
 }
 
 // oldValue is what a row held until a change; "": it was absent.
@@ -260,6 +262,8 @@ func (o *Oracle) changed(cs []world.Change) {
 			o.checkDeletedAsEmpty(id)
 			o.stream(id).Delete()
 			o.noteTombstone(id)
+		case kind == "stream":
+			o.checkSettings(c)
 		}
 	}
 	if e := o.sim.LandingEffect(); e != nil && e.Op.Kind == core.KTxn {

@@ -101,11 +101,7 @@ func (c *Call) PolicySet(id uint64, spec serve.Spec, why serve.Reason) {
 	case why == serve.None:
 		ok = c.ever(keys.Stream(id), func(val string) bool {
 			got := descriptor(val)
-			if spec.Change != 0 {
-				return val != "" && !got.Deleted && (spec.Change&serve.SetClass == 0 || got.Class == spec.Class) &&
-					(spec.Change&serve.SetDeleteOnEmpty == 0 || got.DeleteOnEmpty == spec.DeleteOnEmpty)
-			}
-			return val != "" && !got.Deleted && got.MaxAge == spec.MaxAge && got.Timestamps == spec.Timestamps
+			return val != "" && !got.Deleted && got == configured(got, &spec)
 		})
 	}
 	if !ok {

@@ -47,8 +47,7 @@ func (c *Cluster) isOutrun(p *sim.Proc) bool {
 	return c.fleets[p] != nil && c.fleets[p].number < c.outrun && !c.IsFenced(p)
 }
 
-// beginRace is called just before a fleet loses the metastore. Its read lease counts from now on, so
-// that runs without a restore do not depend on it.
+// beginRace is called just before a fleet loses the metastore. From now on its read lease is Options.OldLease.
 func (c *Cluster) beginRace(f *fleet, survivors bool) (objects []core.Op) {
 	if c.race = (race{old: f}); !c.isQuick() {
 		return nil
@@ -57,6 +56,7 @@ func (c *Cluster) beginRace(f *fleet, survivors bool) (objects []core.Op) {
 		objects = c.beginBackups(f)
 	}
 	if c.Options.OldLease == sim.NoLease {
+		f.lease = 0
 		return objects
 	}
 	if f.lease = backup.UsualLease(&c.Dials); c.Options.OldLease == sim.ShortLease {
@@ -152,10 +152,10 @@ func (g *gate) stretch(now core.Ms) {
 	}
 	listed := backup.Instant{Wall: now - age, Steady: c.Now() - age}
 	g.rules.Confirm(listed.Wall, now)
-	g.lease.Renew(listed)
+	g.renewLease(listed)
 	// The listing moves on with the time that does not count, and must not catch up with a log object.
 	if !slices.ContainsFunc(g.flushes[:], func(f flush) bool { return f.running && f.Logged }) {
-		g.rules.Listed(listed)
+		g.noteListing(listed)
 	}
 }
 

@@ -34,6 +34,7 @@ func (c *Cluster) tryAfter(change *world.Change) {
 	if c.followPast(); c.lost || change.Store == "" {
 		return
 	}
+	c.stepCopier()
 	if c.Faulty() && c.Options.TriesEveryChange {
 		c.tryRestore(c.World.Clone(), c.Count.Restores.Trials%2 == 0, "after "+change.String())
 	}
@@ -100,6 +101,7 @@ func (c *Cluster) restoreAlone(w *world.World, order *restore.Order) (restore.Re
 		bucket.Down = false
 	}
 	var r restore.Restore
+	c.NoteInput(*order)
 	v := c.runAlone(w, func(t core.Turn, e *core.Env) core.Verdict { return r.Step(t, e, order) })
 	return r.Report, v
 }

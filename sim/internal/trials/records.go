@@ -40,6 +40,10 @@ func (t *trial) records() {
 		t.disturb(p.Stores, 10)
 		t.garbleAt = pick(t, []int{t.random.IntN(8), t.failAt + 1})
 		t.note("a check begins")
+		if suspect.Record%2 == 0 {
+			suspect.Object = p.Key
+		}
+		t.sim.NoteInput(suspect)
 		var check duty.RecordCheck
 		before := t.row(key).Val
 		v := t.run(func(turn core.Turn) core.Verdict { return check.Step(turn, &t.env, suspect) })

@@ -43,6 +43,7 @@ func (all *Trials) repair(t *trial) {
 	r := &repair{trial: t, order: admin.RepairOrder{Stores: t.env.Stores.ByClass[core.Standard], DryRun: t.oneIn(6), Keep: t.oneIn(8)}}
 	r.order.Check = r.order.DryRun && !t.oneIn(3)
 	t.note(fmt.Sprintf("the order is %+v", r.order))
+	t.sim.NoteInput(r.order)
 	r.misplaceSome()
 	t.before = r.judgeRequest
 	if s := t.sim; s.Faulty() && all.repairs < mostRepairs && len(r.objects) > min(all.repairs, 1) {
@@ -192,7 +193,7 @@ func (r *repair) again() {
 			found++
 		}
 	}
-	r.machine = admin.Repair{}
+	r.machine, r.garbleAt = admin.Repair{}, r.world.Meta.Len()%24
 	r.finish(r.Step)
 	for _, m := range r.objects {
 		switch {

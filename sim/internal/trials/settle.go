@@ -114,6 +114,7 @@ func (s *settling) attempt(cut uint64) bool {
 		s.accepted[waitsAt] = true
 		var accept admin.AcceptLoss
 		order := admin.Loss{Star: c.Star, Epoch: c.Epoch, From: waitsAt, To: waitsAt + 1}
+		s.sim.NoteInput(order)
 		s.run(func(turn core.Turn) core.Verdict { return accept.Step(turn, &s.env, &order) })
 		return false
 	}

@@ -3,6 +3,7 @@ package trials
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"nova/core"
 	"nova/core/duty"
@@ -71,6 +72,11 @@ func (t *trial) fate() {
 			if t.addSlot(c, at, store); at == slot || at >= slot+pipeline {
 				evidence = append(evidence, store)
 			}
+			if n == 2 && t.oneIn(2) {
+				size := pick(t, []int{0, len(format.EncodeFence(c.Star, c.Epoch, at))})
+				t.note(fmt.Sprintf("it has %d bytes", size))
+				t.world.PutObject(store, keys.Slot(c.Star, c.Epoch, at), world.Literal(strings.Repeat("x", size)), 0)
+			}
 		case n == 3:
 			t.addFence(c, slot, store)
 			hasFence = true
@@ -81,7 +87,8 @@ func (t *trial) fate() {
 		}
 	}
 	t.retireSome(stores)
-	t.disturb(stores, 3*len(stores))
+	t.disturb(stores, 5*len(stores))
+	t.garbleAt = t.random.IntN(5 * len(stores))
 	var judge protocol.JudgeSlot
 	t.finish(func(turn core.Turn) bool { return judge.Step(turn, &t.env, c, slot, turn.Now) })
 
@@ -89,12 +96,15 @@ func (t *trial) fate() {
 	answered := func(s core.Store) bool {
 		return inUse(s) && !slices.ContainsFunc(t.failed, func(op core.Op) bool { return op.Store == s && op.Key == key })
 	}
+	shows := func(s core.Store) bool { // Beside a fence, a replica that seems damaged is not read again.
+		return answered(s) && (!hasFence || !slices.Contains(t.garbled, core.Obj{Store: s, Key: key}))
+	}
 	fenced := func(s core.Store) bool {
 		o := t.world.Bucket(s).Lookup(key)
 		return o != nil && checks.IsFence(o)
 	}
 	switch dead := judge.Fate == protocol.FateDead; {
-	case dead && slices.ContainsFunc(evidence, answered), dead && !hasFence && slices.ContainsFunc(damaged, answered):
+	case dead && slices.ContainsFunc(evidence, shows), dead && !hasFence && slices.ContainsFunc(damaged, answered):
 		t.wrong(key + " is given up, and may be committed")
 	case dead && !slices.ContainsFunc(stores, fenced) && slices.ContainsFunc(stores, inUse):
 		t.wrong(key + " is given up without a fence")

@@ -33,8 +33,9 @@ type trial struct {
 
 	// Of one run of a machine. Requests count from 1.
 	failAt    int
-	failsNext bool      // a request fails soon after the first bad answer of a store
-	garbleAt  int       // this read brings damaged bytes
+	failsNext bool // a request fails soon after the first bad answer of a store
+	garbleAt  int  // the first read from this request on brings damaged bytes, and so do the next of the same object
+	garbled   []core.Obj
 	unheard   bool      // the request that failed is a write, and has landed
 	failed    []core.Op // that got no definite answer
 }
@@ -200,7 +201,7 @@ const mostRequests = 20_000
 
 // run steps a machine until it ends, and answers its requests in any order.
 func (t *trial) run(step func(core.Turn) core.Verdict) core.Verdict {
-	t.failed, t.unheard = nil, false
+	t.failed, t.garbled, t.unheard = nil, nil, false
 	t.now++
 	x := core.Exchange{Now: t.now}
 	var inFlight []core.Effect
@@ -250,6 +251,19 @@ func (t *trial) finish(step func(core.Turn) bool) {
 	})
 }
 
+// mostGarbled is how many damaged answers in a row prove nothing.
+const mostGarbled = 3
+
+// garbles reports whether a read arrives damaged. Each copy of a backup's object does, if one does.
+func (t *trial) garbles(n int, op *core.Op) bool {
+	if t.garbled == nil {
+		return t.garbleAt > 0 && n >= t.garbleAt
+	}
+	others := slices.DeleteFunc(slices.Clone(t.garbled), func(o core.Obj) bool { return o == op.Obj() })
+	first := t.garbled[0]
+	return len(t.garbled)-len(others) < mostGarbled && first.Key == op.Key && (first.Store == op.Store || !checks.HoldsRecords(op.Key))
+}
+
 func (t *trial) answer(n int, op *core.Op) core.Reply {
 	if t.before != nil {
 		t.before(op)
@@ -271,7 +285,8 @@ func (t *trial) answer(n int, op *core.Op) core.Reply {
 	if t.failsNext && op.IsStore() && reply.Outcome != core.OK {
 		t.failsNext, t.failAt = false, n+1+t.random.IntN(3)
 	}
-	if n == t.garbleAt && op.IsStore() && reply.Outcome == core.OK && reply.Val != "" {
+	if op.IsStore() && !op.Mutates() && reply.Outcome == core.OK && reply.Val != "" && t.garbles(n, op) {
+		t.garbled = append(t.garbled, op.Obj())
 		t.note(op.String() + " arrives damaged")
 		reply.Val = reply.Val[:len(reply.Val)-1]
 	}

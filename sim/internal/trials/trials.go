@@ -13,11 +13,13 @@
 //	terms.go     backup.TakeTerm, with a copy of the metastore
 //	repair.go    admin.Repair, also as a process under the run's faults
 //	reclaim.go   reclaim.Object, and the orphan duty after it
+//	restore.go   restore.Restore beside old stars, and backup.Keeper.Once
+//	leftovers.go dropped slots, outputs that land late, and trimmed chunks
 //	incident.go  incident.Keep
 //
 // Trials draw nothing from the run's tape: their choices follow from the dials and the stream's rows.
 //
-// A third of the runs make trials. The message of a violation (invariant 3) begins with "on a copy of
+// Half of the runs make trials. The message of a violation (invariant 3) begins with "on a copy of
 // the cluster", and lists the harm.
 package trials
 
@@ -89,6 +91,16 @@ func (all *Trials) round(id uint64, c *world.Change) {
 		kinds = append(kinds, (*trial).reclaim)
 	} else if all.rounds[spans] == 1 {
 		kinds = append(kinds, (*trial).incidents)
+	}
+	if spans {
+		kinds = append(kinds, (*trial).fate, (*trial).purge)
+	} else if all.rounds[spans]%2 == 1 {
+		kinds = append(kinds, (*trial).late, (*trial).shed)
+	}
+	if spans && all.rounds[spans]%2 == 0 {
+		kinds = append(kinds, (*trial).restore)
+	} else if !spans && all.rounds[spans]%4 == 1 {
+		kinds = append(kinds, (*trial).restore, (*trial).lastBackup)
 	}
 	for _, try := range kinds {
 		if s.FoundBreach() != nil {

@@ -1,0 +1,96 @@
+package restores
+
+import (
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/sim/world"
+)
+
+// A wrong decision of package backup does harm only beside a restore or a copy of the metastore. So
+// these rules judge each where it is made, by their own arithmetic.
+
+// isOlder reports whether either clock has counted more than a span from one instant to another.
+func isOlder(from, to backup.Instant, span core.Ms) bool {
+	return max(to.Wall-from.Wall, to.Steady-from.Steady) > span
+}
+
+// renewLease renews the read lease with a check that began at an instant.
+func (g *gate) renewLease(began backup.Instant) {
+	if g.lease.Renew(began); began.Steady >= g.renewed.Steady {
+		g.renewed = began
+	}
+}
+
+// judgeLease is called for a reply that counts.
+func (g *gate) judgeLease(op *core.Op, now backup.Instant) {
+	provesTail := op.Kind == core.KGet && strings.HasPrefix(op.Key, "chain/") && strings.HasSuffix(op.Key, "/"+keys.PartHead)
+	listsSlots := op.Kind == core.KList && strings.HasPrefix(op.Key, "chain/")
+	if span := g.fleet.lease; span != 0 && (provesTail || listsSlots) && isOlder(g.renewed, now, span) {
+		g.cluster.BreakLaw(law.Acked, "%s trusts %s at %+v, and its read lease of %d ms began at %+v", g.proc.Name, op, now, span, g.renewed)
+	}
+}
+
+// noteListing takes a listing of the terms that began at an instant.
+func (g *gate) noteListing(began backup.Instant) {
+	if g.rules.Listed(began); began.Steady >= g.listed.Steady {
+		g.listed = began
+	}
+}
+
+// flushCounts reports whether the gate may act on a log object, and judges that.
+func (g *gate) flushCounts(logged backup.Instant) bool {
+	d := &g.proc.Env.Dials
+	counts := g.rules.FlushCounts(d, logged)
+	if counts && isOlder(g.listed, logged, min(250, d.RequestLife/32)) {
+		g.cluster.BreakLaw(law.Acked, "%s acts on a log object of %+v, and last listed the terms at %+v", g.proc.Name, logged, g.listed)
+	}
+	return counts
+}
+
+// oldestNeeded returns the backup from which the whole undo window is restored, among those of a generation
+// that are given newest first. It is the second newest or an older one, and zero if there is none.
+func (c *Cluster) oldestNeeded(all []keys.Backup, generation uint32) (oldest keys.Backup) {
+	own := slices.DeleteFunc(slices.Clone(all), func(b keys.Backup) bool { return b.Generation != generation })
+	for i := 1; i < len(own); i++ {
+		if oldest = own[i]; own[0].Began-oldest.Began >= c.Dials.ReadGrace {
+			break
+		}
+	}
+	return oldest
+}
+
+// floor returns the floor of a generation, and judges it.
+func (c *Cluster) floor(generation uint32) int64 {
+	list := c.backups(c.World)
+	floor := list.FloorWithin(generation, c.Dials.ReadGrace)
+	if oldest := c.oldestNeeded(list.Backups, generation); floor != oldest.Rev {
+		c.BreakLaw(law.Bytes, "the floor is %d, and the undo window begins with %s", floor, oldest.Manifest())
+	}
+	return floor
+}
+
+// judgePrune holds that a manifest goes only when later backups have covered the undo window.
+func (c *Cluster) judgePrune(change *world.Change) {
+	b, err := keys.ParseManifest(change.Key)
+	if err != nil {
+		return
+	}
+	if change.Kind == world.ObjectPut && !slices.Contains(c.manifests, b) {
+		c.manifests = append(c.manifests, b)
+	}
+	if change.Kind != world.ObjectDel || b.Generation != c.fleet.generation || !c.Serves() {
+		return
+	}
+	later := slices.DeleteFunc(slices.Clone(c.manifests), func(x keys.Backup) bool { return x.Manifest() <= change.Key })
+	spansWindow := func(x keys.Backup) bool {
+		return slices.ContainsFunc(later, func(y keys.Backup) bool { return y.Began-x.Began >= c.Dials.ReadGrace })
+	}
+	if !slices.ContainsFunc(later, spansWindow) {
+		c.BreakLaw(law.Acked, "%s is deleted, and the later backups do not span the undo window", change.Key)
+	}
+}
