@@ -229,7 +229,7 @@ func (u *user) startUpload(next func(u *user, previous *sentBatch) (*sentBatch, 
 					up.cut = true
 					return
 				}
-				writer.pause(pause)
+				writer.pauseForAim(pause)
 			}
 		}
 		if garbage != "" && writer.oneIn(8) {

@@ -2,7 +2,9 @@ package host
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"time"
 
@@ -47,7 +49,6 @@ func (u *user) appendManyLines(t *topic, n int) {
 }
 
 func (u *user) sendLines(q request, up *upload) {
-	began := time.Now()
 	x := u.send(q)
 	defer x.close()
 	var told linesAnswer
@@ -59,8 +60,25 @@ func (u *user) sendLines(q request, up *upload) {
 		}
 	}
 	// A star that stops cuts off the lines which it forwards a second later, perhaps just before their end (docs/servers.md).
-	x.cutShort = up.body != nil && (up.stop() || up.ended.Sub(began) >= time.Second) && u.r.shape.weather == restarts
+	x.slowLines = up.body != nil
+	x.cutShort = x.slowLines && (up.stop() || up.ended.Sub(x.began) >= time.Second)
 	x.judge(func(l *ledger, w window) { x.judgeLines(l, w, up, told) })
+}
+
+// sendBeyondARefusal requires that a star reads on for a moment after it has refused lines. A connection that
+// is closed with unread bytes is reset, and the refusal may be lost.
+func (u *user) sendBeyondARefusal(t *topic) {
+	conn, err := u.anyStar().dial(context.Background(), nil)
+	if err == nil {
+		defer func() { _ = conn.Close() }()
+		const head = "POST /v1%s/records HTTP/1.1\r\nHost: star\r\nS2-Basin: %s\r\nContent-Type: %s\r\nTransfer-Encoding: chunked\r\n\r\n"
+		_, err = fmt.Fprintf(conn, head, u.streamPath(t.name), t.in(), s2.Lines.ContentType())
+	}
+	for i := 0; i < 3 && err == nil; i++ {
+		_, err = io.WriteString(conn, "2\r\n?\n\r\n")
+		time.Sleep(100 * time.Millisecond)
+	}
+	u.require(err == nil, "a client cannot send on while its lines are refused: %v", err)
 }
 
 // linesAnswer is the answer to lines, with or without an error.

@@ -75,10 +75,7 @@ func (l Life) runWithBucketFault(f bucketFault) Report {
 }
 
 // takeAway has a bucket refuse all requests until another is named; "" names none.
-func (r *run) takeAway(bucket string) {
-	r.net.awayBucket.Store(&bucket)
-	r.net.begin(bucketAway, time.Hour)
-}
+func (r *run) takeAway(bucket string) { r.net.beginForGood(bucketAway, bucket) }
 
 // operate opens the cluster for an operator's command.
 func (r *run) operate(change func(*daemon.Config), do func(context.Context, *daemon.Cluster)) {
@@ -108,10 +105,7 @@ func (r *run) eventually(what string, holds func() bool) {
 }
 
 // suspendLaws lets the stores be changed behind the cluster's back. Resume judges them as they are then.
-func (r *run) suspendLaws() (resume func()) {
-	r.s.locked(func() { r.s.lawless = true })
-	return func() { r.s.locked(func() { r.s.lawless = false; r.follow(r.s.world.Meta) }) }
-}
+func (r *run) suspendLaws() (resume func()) { return r.expect(anyViolation) }
 
 // takeObjects removes the objects under a prefix from a bucket, and puts them into another unless that is "".
 func (r *run) takeObjects(from, to core.Store, prefix string, notes ...takenObjects) {

@@ -164,7 +164,8 @@ func TestALostHomeKeepsWhatSlotsHave(t *testing.T) {
 // restoreWithoutHome empties the metastore, restores it, retires the old home, and repairs the new one.
 func (r *run) restoreWithoutHome(t *testing.T) {
 	r.s.locked(func() {
-		r.s.world.Meta, r.s.restores = world.Meta{}, true
+		r.s.world.Meta = world.Meta{}
+		r.net.open(metastoreLost, "")
 		r.s.world.Meta.KeepHistory(keptRevisions)
 		r.s.generation++
 	})

@@ -33,7 +33,7 @@ func (r *run) serveCache(ctx context.Context) {
 		return
 	}
 	serve(ctx, r.cache, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
-		if r.net.lasts(cacheAway) {
+		if r.net.meets(cacheAway, nil, "") {
 			panic(http.ErrAbortHandler)
 		}
 		r.throughCache.Add(1)

@@ -2,6 +2,7 @@ package host
 
 import (
 	"strings"
+	"time"
 
 	"nova/core"
 	"nova/core/format"
@@ -32,6 +33,7 @@ type version struct {
 // catalog is the history of the rows that clients see: names, descriptors, basins, tokens and
 // watermarks. The lock of the stores guards it.
 type catalog struct {
+	faults *faultLog
 	now    moment
 	stale  moment // since when processes of a lost metastore run; 0: none do
 	rows   map[string][]version
@@ -121,7 +123,7 @@ func (c *catalog) during(key string, w window) (found []version) {
 // be in the change log by now: otherwise a restore would undo what a client was told.
 func (c *catalog) had(key string, w window, fits func(version) bool) bool {
 	for _, v := range c.during(key, w) {
-		if v.rev <= c.logged && fits(v) {
+		if v.rev <= c.logged && fits(v) && (w.fresh == w.call || c.faults.excuses(oldRows, since(time.Time{}), of(metastoreLost))) {
 			if c.stale == 0 && w.fresh == w.call {
 				c.toldOf[key] = max(c.toldOf[key], v.from)
 			}

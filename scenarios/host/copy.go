@@ -15,6 +15,7 @@ import (
 // processes go on with the original. The judges follow the copy from its first term or stamp.
 // It reports whether one of the two can go on without a restore.
 func (r *run) startCopy() (usable bool) {
+	defer r.net.open(metastoreLost, "")()
 	s, original := r.s, r.s.address
 	restarted := []*node{pick(r.rng, r.stars...), pick(r.rng, r.auditors...)}[:1+r.rng.IntN(2)]
 	old := r.processes()
@@ -48,7 +49,7 @@ func (r *run) startCopy() (usable bool) {
 				r.follow(*meta)
 			}
 		}
-		s.address, s.restores, r.told.stale = copied, true, r.told.tick()
+		s.address, r.told.stale = copied, r.told.tick()
 	})
 	time.Sleep(2 * time.Second)
 

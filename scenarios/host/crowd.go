@@ -74,7 +74,9 @@ func (l Life) runWithACrowd(n uint64) Report {
 			}
 		})
 	})
-	c.clients.Wait()
+	if c.clients.Wait(); n%3 == 0 {
+		c.outlastSilentUploads()
+	}
 	return r.end(topics)
 }
 
@@ -194,6 +196,14 @@ func (c *crowd) upload(u *user, stalls context.Context) {
 
 // slowWriters must not wait for each other: the bytes that they send fit into the pools.
 func (c *crowd) slowWriters() {
+	c.start(1, func(u *user) { // A fast one does not wait for them either.
+		time.Sleep(3 * linkTick)
+		b, q := u.plainBatch(bulkRecords+2, bulkBytes), u.appendTo(c.uploads, "Content-Type", s2.Protobuf.ContentType())
+		var ack s2.AppendAck
+		x := call(u, q, string(b.EncodeProto()), &ack)
+		x.judgeAppend(b, ack, x.err)
+		u.require(time.Since(x.began) < 2*servedWithin, "beside slow uploads a fast one took %v", time.Since(x.began))
+	})
 	c.start(14, func(u *user) {
 		if c.upload(u, nil); c.until.Err() != nil {
 			c.r.s.blame(fmt.Sprintf("an upload that needs two seconds on its link took more than %v", crowdFor))

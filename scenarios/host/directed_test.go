@@ -170,13 +170,13 @@ func TestCountingDoesNotWaitForEtcd(t *testing.T) {
 			t.Fatal(err)
 		}
 		took := func(what string, most time.Duration, do func()) {
-			r.net.silent.Store(true)
-			end := time.AfterFunc(time.Minute, func() { r.net.silent.Store(false) })
+			r.net.begin(metastoreSilent, forGood)
+			end := time.AfterFunc(time.Minute, func() { r.net.endAll(metastoreSilent) })
 			began := time.Now()
 			do()
 			d := time.Since(began)
 			end.Stop()
-			r.net.silent.Store(false)
+			r.net.endAll(metastoreSilent)
 			t.Logf("%s took %v", what, d)
 			if d > most {
 				t.Errorf("while etcd does not answer, %s took %v", what, d)

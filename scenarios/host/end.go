@@ -23,7 +23,7 @@ func (r *run) end(topics []*topic) Report {
 	}
 	r.serving.end()
 	checkCache := func() {}
-	if r.verifies && r.shape.cache && r.shape.weather != stormy { // Under faults a delete may bypass it.
+	if r.verifies && r.shape.cache && !r.net.excuses(bypassedCache, since(time.Time{}), (*injection).isFailure) { // Under faults a delete may bypass it.
 		checkCache = r.fillCache()
 	}
 	if !r.shape.hurried {
@@ -48,11 +48,10 @@ func (r *run) end(topics []*topic) Report {
 	if r.verifies && len(r.s.breach) == 0 {
 		r.verify()
 	}
+	r.checkReturned()
 	r.outside.end()
 	r.net.landing.Wait()
-	for f := range rep.struck {
-		rep.struck[f] = r.net.strikeN[f].Load()
-	}
+	rep.struck, rep.excused = r.net.counts()
 	copy(rep.Struck[:], rep.struck[:])
 	rep.Operations, rep.Breach = r.s.n, r.s.breach
 	rep.ThroughCache = r.throughCache.Load()

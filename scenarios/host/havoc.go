@@ -27,20 +27,16 @@ func (r *run) inject(f fault) {
 	long := time.Duration(200+r.rng.IntN(2800)) * time.Millisecond
 	switch f {
 	case processFroze:
-		r.net.struck(f)
-		pick(r.rng, star, star, auditor).p.Load().freeze(long)
-	case starKilled, starRestarted:
-		r.die(star, f)
+		r.strike(pick(r.rng, star, star, auditor), f, long)
+	case starKilled, starRestarted, starCut:
+		r.strike(star, f, long)
 	case auditorKilled, auditorRestarted:
 		r.die(auditor, f)
-	case starCut:
-		r.net.struck(f)
-		star.p.Load().cutOff(long)
 	case metastoreReconnected:
-		r.net.struck(f)
+		defer r.net.open(f, "")()
 		r.s.locked(func() { r.s.address.connection++ })
 	case metastoreFull:
-		r.net.struck(f)
+		r.net.open(f, "")
 		r.s.locked(func() { r.s.world.Meta.ExceedQuota(r.rng.IntN(3)) })
 		time.Sleep(long / 2)
 		r.inject(pick(r.rng, starKilled, starCut, metastoreNearlyFull))
@@ -50,10 +46,10 @@ func (r *run) inject(f fault) {
 		r.net.percentFull.Store(pick[int64](r.rng, 77, 85, 96))
 		r.net.begin(f, long)
 	case bucketAway:
-		r.net.awayBucket.Store(new(pick(r.rng, pick(r.rng, r.shape.buckets[:]...)...)))
-		r.net.begin(f, long)
+		r.net.beginAt(f, pick(r.rng, pick(r.rng, r.shape.buckets[:]...)...), long)
 	case storeEmpty: // Afterwards the address leads home again.
 		r.net.begin(f, long)
+		defer r.net.open(f, "every connection")()
 		r.net.cut()
 		time.Sleep(long)
 		r.net.cut()
@@ -62,11 +58,22 @@ func (r *run) inject(f fault) {
 	}
 }
 
-// die ends the process at a node: in good order if f is a restart.
+// strike ends the process at a node, or freezes it or cuts it off for a while.
+func (r *run) strike(n *node, f fault, long time.Duration) {
+	switch f {
+	case processFroze:
+		n.p.Load().freeze(long)
+	case starCut:
+		n.p.Load().cutOff(long)
+	default:
+		r.die(n, f)
+	}
+}
+
+// die ends the process at a node: in good order if f is a restart. That process makes the record.
 func (r *run) die(n *node, f fault) {
 	select {
 	case n.kill <- f:
-		r.net.struck(f)
 	default:
 	}
 }

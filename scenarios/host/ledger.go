@@ -29,8 +29,7 @@ type ledger struct {
 
 	slots        int // replicas that were written with records
 	doomedBasins map[string]bool
-	encrypted    bool // see shape
-	weather      weather
+	encrypted    bool               // see shape
 	edits        map[string][]*edit // by the key of a name or a basin
 	nonces       map[string][]byte  // the record that each has encrypted
 	drawn        map[string]bool    // see noteDrawn
@@ -87,7 +86,7 @@ type journey struct {
 
 func newLedger(s *stores) *ledger {
 	return &ledger{
-		s: s, catalog: catalog{rows: map[string][]version{}, toldOf: map[string]moment{}},
+		s: s, catalog: catalog{faults: s.faults, rows: map[string][]version{}, toldOf: map[string]moment{}},
 		streams: map[uint64]*journey{}, doomedBasins: map[string]bool{},
 		edits: map[string][]*edit{}, nonces: map[string][]byte{}, drawn: map[string]bool{},
 	}
@@ -135,6 +134,8 @@ func (l *ledger) changed(c *world.Change) {
 		if in, _, err := keys.ParseName(c.Key); err == nil && l.doomedBasins[in] {
 			l.asks(law.Ask{Stream: version{val: c.Val}.streamID(), Delete: true})
 		}
+	case c.Kind == world.RowDel && strings.HasPrefix(c.Key, "name/"):
+		l.faults.open(streamDeleted, c.Key)
 	case c.Kind == world.RowPut:
 		l.noteAbsorb(c.Key, c.Val)
 	case c.Kind == world.ObjectPut && strings.HasPrefix(c.Key, "chain/"):

@@ -30,6 +30,7 @@ const (
 
 // cuts are the paths that fail, or are slow, until they are mended.
 type cuts struct {
+	log     *faultLog
 	mu      sync.Mutex
 	kinds   map[path]cutKind
 	delays  map[string]time.Duration // of a round trip to the metastore, by node
@@ -37,6 +38,7 @@ type cuts struct {
 }
 
 func (c *cuts) delay(n *node, by time.Duration) {
+	c.log.open(pathCut, n.name+" to "+toMetastore)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.delays == nil {
@@ -53,6 +55,7 @@ func (c *cuts) delayOf(from *process) time.Duration {
 }
 
 func (c *cuts) set(p path, kind cutKind) {
+	c.log.open(pathCut, p.from+" to "+p.to)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.kinds == nil {
@@ -76,6 +79,7 @@ func (c *cuts) between(from *process, to string) cutKind {
 }
 
 func (c *cuts) mend() {
+	c.log.endAll(pathCut)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, conn := range c.stalled {

@@ -42,7 +42,7 @@ func (d *database) callAnd(ctx context.Context, op core.Op, lease string, also f
 	if ctx.Err() != nil {
 		return unknown, ctx.Err()
 	}
-	for d.net.silent.Load() || d.net.cuts.between(d.p, toMetastore) == silently {
+	for d.net.meets(metastoreSilent, d.p, "") || d.net.cuts.between(d.p, toMetastore) == silently {
 		if sleep(ctx, 50*time.Millisecond); ctx.Err() != nil {
 			return unknown, ctx.Err()
 		}
@@ -52,7 +52,12 @@ func (d *database) callAnd(ctx context.Context, op core.Op, lease string, also f
 	if !exec.MayUseConnection(ctx, connection) {
 		return unknown, errLost
 	}
-	way := d.net.metaWay(d.p)
+	key := op.Key
+	if len(op.Txn) > 0 {
+		key = op.Txn[0].Version.Key
+	}
+	way := d.net.metaWay(d.p, key)
+	d.net.at(d.p, key).aim(kindOf(&op), &way)
 	if way.lost {
 		select {
 		case <-ctx.Done():
@@ -89,7 +94,7 @@ func (d *database) callAnd(ctx context.Context, op core.Op, lease string, also f
 		return r, nil
 	case <-ctx.Done():
 		if op.Mutates() {
-			d.net.struck(landedLate)
+			d.net.note(landedLate, d.p, key, way.there)
 			d.address.rows.abandon(d.s, done)
 		}
 		return unknown, ctx.Err()
@@ -123,11 +128,11 @@ func (d *database) Count(ctx context.Context, from, end string) (int64, error) {
 // MemberSpace reports how full the metastore is; see exec.MeasuredDatabase.
 func (d *database) MemberSpace(context.Context) (_ uint64, space core.Space, alarm bool, err error) {
 	const quota = 100 << 20
-	if d.net.during(metastoreAway) {
+	if d.net.meets(metastoreAway, d.p, "") {
 		return 0, space, false, errLost
 	}
 	space.Quota = quota
-	if d.net.lasts(metastoreNearlyFull) {
+	if d.net.meets(metastoreNearlyFull, d.p, "") {
 		space.InUse = d.net.percentFull.Load() * quota / 100
 	}
 	d.s.locked(func() { alarm = d.s.at(d.address).Meta.NoSpace() })
@@ -229,7 +234,7 @@ func (s *session) hold(ctx context.Context) (string, error) {
 	if s.ctx.Err() != nil {
 		return "", errors.New("the session is closed")
 	}
-	if way := s.net.metaWay(s.p); way.lost || way.unanswered {
+	if way := s.net.metaWay(s.p, s.name); way.lost || way.unanswered {
 		return "", errLost
 	}
 	s.taken++
@@ -255,10 +260,10 @@ func (s *session) keep(id string) {
 			return
 		}
 		s.p.thaw()
-		if s.net.strikes(keepAliveBroke) {
+		if s.net.at(s.p, id).strikes(keepAliveBroke) {
 			return
 		}
-		if way := s.net.metaWay(s.p); way.lost || way.unanswered {
+		if way := s.net.metaWay(s.p, s.name); way.lost || way.unanswered {
 			continue
 		}
 		s.s.mu.Lock()
@@ -290,7 +295,7 @@ func (s *session) Close(ctx context.Context) error {
 	if id == "" || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if way := s.net.metaWay(s.p); way.lost {
+	if way := s.net.metaWay(s.p, s.name); way.lost {
 		return errLost
 	}
 	s.s.mu.Lock()

@@ -55,7 +55,8 @@ func liveWithMirrors(l Life) Report {
 	targets := make([]*mirrored, 3)
 	for i := range targets {
 		m := &mirrored{s: newStores(&r.dials, storesOf(r.shape.buckets)), door: newDoor(nil), promised: -1}
-		targets[i], m.s.lawless = m, true
+		targets[i] = m
+		m.s.expect(anyViolation) // It is judged once it is restored.
 		server, slow := &bucketServer{m.s, r.net, time.Second}, time.Duration(pick(r.rng, 0, 5, 40))*time.Millisecond
 		outside.all.Go(func() {
 			serve(serving, m.door, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
@@ -100,7 +101,7 @@ func (r *run) keepCopying(until context.Context, m *mirrored, rng *rand.Rand, pa
 	some := func(most int) time.Duration { return time.Duration(rng.IntN(most)) * time.Millisecond }
 	for sleep(until, some(1000)); until.Err() == nil; sleep(until, some(pick(rng, pauses...))) {
 		ctx, interrupt := context.WithTimeout(until, some(pick(rng, 300, 1500, 20_000)))
-		p, stall := &process{name: "copy"}, some(pick(rng, 100, 1000, 6000))
+		p, stall := &process{name: "copy", faults: r.net.faultLog}, some(pick(rng, 100, 1000, 6000))
 		stalls := time.AfterFunc(some(pick(rng, 60, 400)), func() { p.freeze(stall) })
 		r.copyOnce(ctx, m, p)
 		stalls.Stop()

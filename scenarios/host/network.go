@@ -45,15 +45,22 @@ const (
 	metastoreReconnected // all connections to it are lost
 	metastoreFull
 	metastoreNearlyFull
-	auditorRestarted     // in good order
-	bodyDamaged          // a byte of a slot or a settled object changes on its way to a reader
-	numFaults        int = iota
+	auditorRestarted // in good order
+	bodyDamaged      // a byte of a slot or a settled object changes on its way to a reader
+	metastoreSilent  // it takes requests, and answers none
+	pathCut          // or slow; see cuts
+	metastoreLost    // or set back, copied or replaced
+	objectsLost      // or damaged, or misplaced
+	streamDeleted    // by a client. Stars learn of that, and of the next, only at the stream's next use
+	classChanged
+	numFaults int = iota
 )
 
 var faultNames = [numFaults]string{"slow request", "request lost", "answer lost", "landed late", "keep-alive broke", "process froze",
 	"star killed", "auditor killed", "metastore away", "store away", "store hung", "store empty", "refused once", "busy once", "body broke", "client left", "client cut", "star cut",
 	"star restarted", "slow answer", "key refused", "page cut", "complete failed", "bucket away", "log slow", "cache away",
-	"metastore reconnected", "metastore full", "metastore nearly full", "auditor restarted", "body damaged"}
+	"metastore reconnected", "metastore full", "metastore nearly full", "auditor restarted", "body damaged",
+	"metastore silent", "path cut", "metastore lost", "objects lost", "stream deleted", "class changed"}
 
 func (f fault) String() string { return faultNames[f] }
 
@@ -63,46 +70,58 @@ var odds = map[fault]int{slowRequest: 20, requestLost: 8, answerLost: 8, landedL
 
 // network is what lies between the processes of a run, and what goes wrong there.
 type network struct {
+	*faultLog
 	faulty  atomic.Bool
-	strikeN [numFaults]atomic.Int64
+	aims    atomic.Pointer[aims] // or nil
 	names   atomic.Int64
-	silent  atomic.Bool    // the metastore takes requests, and answers none
 	landing sync.WaitGroup // what a server is still at, whoever waits for it
 
 	cuts cuts
 
-	percentFull atomic.Int64           // during metastoreNearlyFull
-	awayBucket  atomic.Pointer[string] // during bucketAway
+	percentFull atomic.Int64 // during metastoreNearlyFull
 
 	mu    sync.Mutex
 	rng   *rand.Rand
 	odds  map[fault]int
-	until [numFaults]time.Time // while this fault lasts
-	hung  string               // a bucket that takes requests and answers none, for as long as it stands here
-	wires []*wire              // to the object stores
+	wires []*wire // to the object stores
 }
 
 func newNetwork(seed uint64) *network {
-	return &network{rng: rand.New(rand.NewPCG(seed, 1)), odds: maps.Clone(odds)}
+	log := &faultLog{}
+	return &network{faultLog: log, cuts: cuts{log: log}, rng: rand.New(rand.NewPCG(seed, 1)), odds: maps.Clone(odds)}
 }
 
 func (n *network) name() string { return fmt.Sprintf("lease%04d", n.names.Add(1)) }
 
-// struck counts a fault.
-func (n *network) struck(f fault) { n.strikeN[f].Add(1) }
+// site is where a fault may strike: one request of a process. nil is a client, or the object cache.
+type site struct {
+	net     *network
+	p       *process
+	touched string
+}
 
-// strikes draws whether a request is struck by a fault, and counts it.
-func (n *network) strikes(f fault) bool {
+func (n *network) at(p *process, key string) site { return site{n, p, key} }
+
+func (s site) note(f fault, d time.Duration) *injection { return s.net.note(f, s.p, s.touched, d) }
+
+// meets reports whether the request meets a fault that lasts. A bucket's name begins the key.
+func (s site) meets(f fault) bool { return s.net.meets(f, s.p, firstPart(s.touched)) }
+
+// strikes draws whether the request is struck by a fault, and records that.
+func (s site) strikes(f fault) bool { return s.draw(f) != nil }
+
+// draw is strikes, and returns the record or nil.
+func (s site) draw(f fault) *injection {
+	n := s.net
 	if !n.faulty.Load() {
-		return false
+		return nil
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.rng.IntN(1000) >= n.odds[f] {
-		return false
+		return nil
 	}
-	n.struck(f)
-	return true
+	return s.note(f, 0)
 }
 
 // between draws a time.
@@ -112,41 +131,17 @@ func (n *network) between(least, most time.Duration) time.Duration {
 	return least + time.Duration(n.rng.Int64N(int64(most-least)+1))
 }
 
-// begin has a fault last for a while.
-func (n *network) begin(f fault, d time.Duration) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.until[f] = time.Now().Add(d)
-}
-
-// during says whether a fault lasts now.
-func (n *network) during(f fault) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return time.Now().Before(n.until[f])
-}
+// forGood is longer than any run.
+const forGood = 1000 * time.Hour
 
 // hang has a bucket answer nothing from now on; "" has all of them answer.
-func (n *network) hang(bucket string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.hung = bucket
-}
+func (n *network) hang(bucket string) { n.beginForGood(storeHung, bucket) }
 
-// hangs says whether a bucket answers nothing now.
-func (n *network) hangs(bucket string) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return bucket == n.hung || time.Now().Before(n.until[storeHung])
-}
-
-// lasts says whether a request is struck by a fault that lasts, and counts those.
-func (n *network) lasts(f fault) bool {
-	if !n.during(f) {
-		return false
+// beginForGood has a fault last at one bucket until another is named; "" names none.
+func (n *network) beginForGood(f fault, bucket string) {
+	if n.endAll(f); bucket != "" {
+		n.beginAt(f, bucket, forGood)
 	}
-	n.struck(f)
-	return true
 }
 
 // joined notes a connection to the object stores.
@@ -172,22 +167,23 @@ type way struct {
 	lost, unanswered bool
 }
 
-func (n *network) way() way {
+func (s site) way() way {
+	n := s.net
 	w := way{there: n.between(time.Millisecond, 4*time.Millisecond), back: n.between(time.Millisecond, 4*time.Millisecond)}
-	if n.strikes(slowRequest) {
+	if s.strikes(slowRequest) {
 		w.there += n.between(0, 800*time.Millisecond)
 	}
-	if n.strikes(slowAnswer) {
+	if s.strikes(slowAnswer) {
 		w.back += n.between(0, 300*time.Millisecond)
 	}
-	w.lost, w.unanswered = n.strikes(requestLost), n.strikes(answerLost)
+	w.lost, w.unanswered = s.strikes(requestLost), s.strikes(answerLost)
 	return w
 }
 
 // metaWay is what happens to one request of a process to the metastore.
-func (n *network) metaWay(p *process) way {
-	w := n.way()
-	w.lost = w.lost || n.lasts(metastoreAway) || time.Now().UnixNano() < p.cut.Load() || n.cuts.between(p, toMetastore) != intact
+func (n *network) metaWay(p *process, key string) way {
+	w := n.at(p, key).way()
+	w.lost = w.lost || n.meets(metastoreAway, p, "") || time.Now().UnixNano() < p.cut.Load() || n.cuts.between(p, toMetastore) != intact
 	delay := n.cuts.delayOf(p)
 	w.there, w.back = w.there+delay/2, w.back+delay/2
 	return w
@@ -196,6 +192,9 @@ func (n *network) metaWay(p *process) way {
 // process is one process of the cluster, as far as the network sees it.
 type process struct {
 	name    string
+	node    *node // nil: it is a command
+	faults  *faultLog
+	serves  atomic.Bool  // it has started, and does not stop yet
 	address *metaAddress // that it was last given; the lock of the stores guards it
 	ahead   core.Ms      // of the true time, by its clock
 	runs    atomic.Bool  // it has opened the cluster, and not ended
@@ -211,13 +210,21 @@ type process struct {
 	waits atomic.Pointer[string] // why it is not ready; nil: it does not say
 }
 
+func (p *process) isStar() bool { return p != nil && p.node != nil && len(p.node.class) > 0 }
+
 func (p *process) waitsFor() string { return *cmp.Or(p.waits.Load(), new("")) }
 
 // freeze stops a process for a while: nothing goes out of it, and nothing in.
-func (p *process) freeze(d time.Duration) { p.frozen.Store(time.Now().Add(d).UnixNano()) }
+func (p *process) freeze(d time.Duration) {
+	p.faults.note(processFroze, p, p.name, d)
+	p.frozen.Store(time.Now().Add(d).UnixNano())
+}
 
 // cutOff keeps a process from the metastore for a while.
-func (p *process) cutOff(d time.Duration) { p.cut.Store(time.Now().Add(d).UnixNano()) }
+func (p *process) cutOff(d time.Duration) {
+	p.faults.note(starCut, p, p.name, d)
+	p.cut.Store(time.Now().Add(d).UnixNano())
+}
 
 // thaw returns when the process is not frozen.
 func (p *process) thaw() {

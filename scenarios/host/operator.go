@@ -53,11 +53,10 @@ func (r *run) persist(what string, do command) {
 	r.s.blame(fmt.Sprintf("%s fails %d times: %v", what, allTries, err))
 }
 
-// expect passes over the violations that an injected loss is bound to cause, until end judges the stores
-// as they are then. The lock of the stores is held while caused runs.
+// expect is stores.expect, until end judges the stores as they are then.
 func (r *run) expect(caused func(law.Breach) bool) (end func()) {
-	r.s.locked(func() { r.s.expected = caused })
-	return func() { r.s.locked(func() { r.s.expected = nil; r.follow(r.s.world.Meta) }) }
+	loss := r.s.expect(caused)
+	return func() { r.s.locked(func() { r.net.end(loss); r.follow(r.s.world.Meta) }) }
 }
 
 // takenObjects has the keys of the objects that a run has taken from a bucket.

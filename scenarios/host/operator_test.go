@@ -126,6 +126,7 @@ func (o *operation) amidHavoc(work func()) {
 
 // harm changes a byte that a store serves of an object. The invariants still see the right one.
 func (o *operation) harm(store core.Store, key string, at int64) {
+	o.net.open(objectsLost, key)
 	o.s.locked(func() {
 		b := o.s.world.Bucket(store)
 		if object := b.Served(key); object != nil {
@@ -169,6 +170,7 @@ func (o *operation) retireBesideADeadStar() {
 	if slot, chunk := o.find(keys.SlotsPrefix, record); o.draw.IntN(2) == 0 {
 		o.harm(home, slot, chunk.Off)
 	} else {
+		o.net.open(objectsLost, slot)
 		o.s.locked(func() { o.s.world.Bucket(home).Lose(slot) })
 	}
 	options := daemon.RetireOptions{Bucket: second, Force: true}

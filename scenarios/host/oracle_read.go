@@ -25,12 +25,15 @@ type reading struct {
 	arrived []time.Time          // of each record
 	tails   []s2.Position
 	err     error
-	prompt  bool // nothing is wrong in the cluster, so a follower gets each record soon
+
+	mayBeLate func() bool // whether a fault excuses that a follower does not get each record soon
 
 	raw       bool       // bytes that are not UTF-8 are replaced
 	resumed   bool       // by Last-Event-ID
 	event     s2.EventID // that follows from the records
 	oversized bool       // a batch was beyond the limits
+	reached   uint64     // the furthest that its records and tails have shown the stream to be
+	fell      error      // a tail was below that
 }
 
 // promptly is how soon a follower gets an acknowledged record while nothing is wrong.
@@ -72,7 +75,7 @@ func (d *reading) judge(ref *reference, a answer) error {
 	if d.oversized {
 		return errors.New("a batch has over 1000 records, or over 1 MiB")
 	}
-	if err := d.judgeWait(); err != nil {
+	if err := cmp.Or(d.fell, d.judgeWait()); err != nil {
 		return err
 	}
 	for _, tail := range d.tails {
@@ -107,10 +110,11 @@ func (d *reading) judgeWait() error {
 		return nil
 	}
 	quiet := d.ended.Sub(d.began)
-	if d.prompt && len(d.arrived) > 0 {
+	early := quiet < *d.ask.Wait-10*time.Millisecond
+	if len(d.arrived) > 0 {
 		quiet = d.ended.Sub(d.arrived[len(d.arrived)-1])
 	}
-	if quiet < *d.ask.Wait-10*time.Millisecond || d.prompt && quiet > *d.ask.Wait+promptly {
+	if early || (quiet < *d.ask.Wait-10*time.Millisecond || quiet > *d.ask.Wait+promptly) && !d.mayBeLate() {
 		return fmt.Errorf("it ends after %v without a record", quiet)
 	}
 	return nil
@@ -202,7 +206,7 @@ func (d *reading) judgeFrom(ref *reference, state model.State, gone, mayBeGone u
 			return fmt.Errorf("record %d is beyond its bounds", next)
 		}
 		acked := ref.sources[next].ackedAt
-		if d.prompt && !acked.IsZero() && d.arrived[i].Sub(acked) > promptly && d.arrived[i].Sub(d.began) > promptly {
+		if !acked.IsZero() && d.arrived[i].Sub(acked) > promptly && d.arrived[i].Sub(d.began) > promptly && !d.mayBeLate() {
 			return fmt.Errorf("record %d came %v after its acknowledgement", next, d.arrived[i].Sub(acked))
 		}
 		size += uint64(meteredSize(ref.records[next].Record))

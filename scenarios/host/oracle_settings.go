@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"time"
 
 	"nova/core/format"
 	"nova/core/keys"
@@ -18,7 +19,7 @@ type edit struct {
 	method   string // POST, PUT or PATCH
 	needs    string // for a first use, the basin's setting that permits it
 	settings settings
-	answered bool
+	answered span // from its request to its answer; zero: there is none
 }
 
 func (e *edit) String() string { return e.method + " " + e.settings.json() }
@@ -54,7 +55,8 @@ func (l *ledger) noteEdit(x *exchange, q request, header http.Header) *edit {
 // explains reports whether an edit fits a write. A directed test may write rows without any.
 func (l *ledger) explains(key string, created bool, fits func(*edit) bool) bool {
 	return l.edits[key] == nil || slices.ContainsFunc(l.edits[key], func(e *edit) bool {
-		return !e.answered && (e.method == http.MethodPut || created == (e.method == http.MethodPost)) && fits(e)
+		return (e.method == http.MethodPut || created == (e.method == http.MethodPost)) && fits(e) &&
+			(e.answered == span{} || l.faults.excuses(lateWrite, e.answered, (*injection).delaysStars))
 	})
 }
 
@@ -78,6 +80,9 @@ func (l *ledger) judgeDescriptor(c *world.Change) {
 	old, _ := format.DecodeStream(c.Was)
 	row, _ := l.s.world.Meta.Lookup(keys.Basin(d.Bucket))
 	in, has := version{val: row.Val}.basinSettings(), settingsOf(d)
+	if !c.New && d.Class != old.Class {
+		l.faults.open(classChanged, c.Key)
+	}
 	fits := func(e *edit) bool { return l.turns(e, old, d) && d.Cipher == old.Cipher }
 	switch {
 	case d.Deleted:
@@ -120,10 +125,10 @@ const followsWithin = 1100
 // had lately. A star that cannot read the metastore goes on with an older one.
 func (l *ledger) fitsTimestamps(p place, floor uint64) bool {
 	versions := l.versions(keys.Stream(p.chunk.Stream))
-	for i, v := range versions {
-		outdated := l.weather != stormy && i+1 < len(versions) && versions[i+1].at+followsWithin < p.batch.sentAt
-		if d, err := format.DecodeStream(v.val); err == nil && !outdated && v.at <= p.at && p.follows(d.Timestamps, floor) {
-			return true
+	for i, v := range slices.Backward(versions) {
+		if d, err := format.DecodeStream(v.val); err == nil && v.at <= p.at && p.follows(d.Timestamps, floor) {
+			outdated := i+1 < len(versions) && versions[i+1].at+followsWithin < p.batch.sentAt
+			return !outdated || l.faults.excuses(oldSettings, span{time.UnixMilli(int64(p.batch.sentAt)), time.UnixMilli(int64(p.at))}, (*injection).hindersStars)
 		}
 	}
 	return false

@@ -110,7 +110,7 @@ func (u *user) readPages(t *topic) {
 
 // read reads a stream, and keeps the answer for the reference model.
 func (u *user) read(t *topic, at *node, ask s2.Read, media s2.Media) *reading {
-	d := &reading{ask: ask, media: media, began: time.Now(), prompt: u.r.shape.weather == calm}
+	d := &reading{ask: ask, media: media, began: time.Now()}
 	q := request{method: http.MethodGet, basin: t.basin, to: at, header: []string{"Accept", media.ContentType(), "S2-Format", "base64"}}
 	switch {
 	case media == s2.Session:
@@ -141,7 +141,11 @@ func (u *user) read(t *topic, at *node, ask s2.Read, media s2.Media) *reading {
 		d.tails = append(d.tails, out.Tail)
 	}
 	x.judge(func(l *ledger, w window) {
-		d.prompt = d.prompt && !x.isDisturbed()
+		d.mayBeLate = func() bool {
+			return l.faults.excuses(lateRecords, span{d.began, d.ended}, func(i *injection) bool {
+				return i.hindersStars() || x.isDisturbedBy(i) || i.fault == starRestarted && u.r.shape.weather != calm
+			})
+		}
 		if d.err != nil && !outOfRange {
 			x.judgeError(l, w, d.err)
 		}
@@ -177,7 +181,14 @@ func (d *reading) take(b s2.ReadBatch) {
 		d.records, d.arrived = append(d.records, r), append(d.arrived, time.Now())
 	}
 	d.oversized = d.oversized || len(b.Records) > 1000 || d.event.Bytes-before > 1<<20
+	if n := len(b.Records); n > 0 && d.media != s2.Text {
+		d.reached = max(d.reached, b.Records[n-1].SeqNum+1)
+	}
 	if b.Tail != nil {
+		if b.Tail.SeqNum < d.reached {
+			d.fell = fmt.Errorf("its tail falls from %d to %d", d.reached, b.Tail.SeqNum)
+		}
+		d.reached = max(d.reached, b.Tail.SeqNum)
 		d.tails = append(d.tails, *b.Tail)
 	}
 }

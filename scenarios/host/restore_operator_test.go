@@ -22,7 +22,7 @@ func TestAnUnattendedServerYieldsToAnOperatorsRestore(t *testing.T) {
 				old, p := r.stars[0], &process{name: "nova restore"}
 				config := r.config(p)
 				config.Meta = &database{s: r.s, net: r.net, p: p, address: r.newAddress(r.emptyVolume())}
-				if !running {
+				if r.net.open(metastoreLost, ""); !running {
 					r.stop(old, starKilled)
 				}
 				stall := sync.OnceFunc(func() { time.Sleep(2 * turnsWithin) })

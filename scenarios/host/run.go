@@ -81,6 +81,8 @@ type run struct {
 	strikesRestorer atomic.Pointer[func(*node)] // once; see runRestore
 
 	throughCache atomic.Int64 // requests
+
+	memories []*daemon.Memory // of all processes; the lock of the stores guards it
 }
 
 // node is the place of one process: when that ends, another takes it.
@@ -92,6 +94,8 @@ type node struct {
 	star  atomic.Pointer[daemon.Star] // that of the first class it serves
 	down  atomic.Bool                 // no process starts here
 	kill  chan fault                  // ends the process
+
+	ends []*injection // of its processes, until the next has started; the lock of the stores guards it
 
 	// Of a nova serve:
 	address   *metaAddress         // in its flags; the lock of the stores guards it
@@ -105,7 +109,9 @@ const openWithin = 5 * time.Second
 func (r *run) config(p *process) daemon.Config {
 	r.s.mu.Lock()
 	defer r.s.mu.Unlock()
-	p.address = r.s.address
+	if p.address = r.s.address; p.faults == nil {
+		p.faults = r.net.faultLog
+	}
 	c := daemon.Config{
 		Meta: &database{s: r.s, net: r.net, p: p, address: r.s.address}, Dials: r.dials, Buckets: r.shape.buckets,
 		Log: r.log.With("process", p.name), Clock: func() core.Ms { return now() + p.ahead }, Unprobed: r.shape.unprobed,
@@ -123,7 +129,7 @@ func (r *run) dialStore(ctx context.Context, p *process, address string) (net.Co
 	to := r.s3
 	if strings.HasPrefix(address, "cache:") {
 		to = r.cache
-	} else if r.net.lasts(storeEmpty) {
+	} else if r.net.meets(storeEmpty, p, "") {
 		to = r.empty
 	}
 	w, err := to.dial(ctx, p)
@@ -154,7 +160,7 @@ func (r *run) open(ctx context.Context, p *process) *daemon.Cluster {
 		c, err := daemon.Open(within, r.config(p))
 		cancel()
 		if err == nil {
-			c.Journal, c.Memory = r.turns, r.shape.memory()
+			c.Journal, c.Memory = r.turns, r.newMemory()
 			return c
 		}
 		r.log.Info("a process could not open the cluster", "process", p.name, "err", err)
@@ -191,7 +197,7 @@ func (r *run) keep(ctx context.Context, n *node, live func(ctx context.Context, 
 }
 
 func (r *run) newProcess(n *node, life int) *process {
-	p := &process{name: fmt.Sprintf("%s#%d", n.name, life), kill: n.kill}
+	p := &process{name: fmt.Sprintf("%s#%d", n.name, life), node: n, faults: r.net.faultLog, kill: n.kill}
 	p.ahead = core.Ms(r.net.between(0, time.Duration(r.shape.skew))) - r.shape.skew/2
 	n.p.Store(p)
 	return p
@@ -203,7 +209,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	others.DialContext = r.dialStars(p)
 	defer others.CloseIdleConnections()
 	parts, first := wiring.New(c.Log), n.door.Load() == nil
-	roles := wiring.Roles{API: front.Config{Stars: others, Domain: domain}, Tokens: r.tokensFile}
+	roles := wiring.Roles{API: front.Config{Stars: others, Domain: domain}, Tokens: r.tokensFile, Together: r.shape.together, ShutdownDelay: r.shape.shutdownDelay}
 	name := n.name
 	if r.shape.takesOver {
 		name = daemon.ReplaceableName + "-" + name
@@ -216,7 +222,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	}
 	roles.Listen = func(api *http.ServeMux) (string, error) {
 		d := newDoor(p)
-		d.loses = func() bool { return r.net.strikes(clientCut) }
+		d.loses = func() bool { return r.net.at(p, "a connection").strikes(clientCut) }
 		d.buffer = r.shape.socketBuffer
 		srv := parts.NewServer(d, api)
 		go func() { _ = srv.Serve(d) }() // It ends with the process.
@@ -232,12 +238,12 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 		if first && config != (s2.BasinConfig{}) {
 			_, _, err = s.EnsureBasin(ctx, basin, s2.EnsureBasin{Config: &config})
 		}
+		if err != nil && r.net.excuses(failedCommand, since(time.Now()), (*injection).hindersStars) {
+			return nil // Faults begin once another star has declared it.
+		}
 		return err
 	}
 	r.live(ctx, n, c, parts, roles)
-	if r.shape.weather == calm || r.verifies && ctx.Err() != nil && !r.net.faulty.Load() {
-		r.checkReturned(c.Memory)
-	}
 }
 
 // auditor is the life of an auditor's process.
@@ -257,9 +263,13 @@ func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *wirin
 	life, stop := context.WithCancel(ctx)
 	var killed atomic.Bool
 	p := n.p.Load()
+	var earlier []*injection
+	r.s.locked(func() { earlier, n.ends = n.ends, nil })
 	go func() {
 		select {
 		case how := <-p.kill:
+			end := r.net.add(&injection{fault: how, touched: n.name, seenBy: []*process{p}})
+			r.s.locked(func() { n.ends = append(n.ends, end) })
 			killed.Store(how == starKilled || how == auditorKilled)
 			stop()
 		case <-life.Done():
@@ -268,12 +278,15 @@ func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *wirin
 	if _, err := parts.Start(life, c, roles); err != nil && life.Err() == nil {
 		r.s.blame(fmt.Sprintf("process %s did not start: %v", n.name, err))
 	}
+	r.net.end(earlier...)
+	p.serves.Store(true)
 	defer func() {
 		if jobs := parts.Tally.Objections(); jobs > 0 {
 			r.s.blame(fmt.Sprintf("the guard of %s has objected to %d jobs, which the log names", p.name, jobs))
 		}
 	}()
 	p.ended = parts.Wait(life, nil)
+	p.serves.Store(false)
 	r.log.Info("a process ends", "process", n.name, "err", p.ended)
 	stop()
 	if killed.Load() {
@@ -282,22 +295,34 @@ func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *wirin
 	}
 	began := time.Now()
 	err := parts.Run()
-	wasFrozen := p.frozen.Load() > began.UnixNano() // A freeze can outlast the other faults.
-	if wasFrozen && errors.Is(err, context.DeadlineExceeded) {
-		return
+	hinders := func(i *injection) bool { // A freeze can outlast the other faults.
+		frozen := i.fault == processFroze && i.seenBy[0] == p && i.lasts(began) && errors.Is(err, context.DeadlineExceeded)
+		return frozen || i.isFailure() && (r.net.faulty.Load() || ctx.Err() == nil)
 	}
-	if err != nil && !r.refusesMetastore(err) && (r.shape.weather != stormy || !r.net.faulty.Load() && ctx.Err() != nil) {
+	if err != nil && !r.refusesMetastore(err) && !r.net.excuses(disorderlyEnd, since(began), hinders) {
 		r.s.blame(fmt.Sprintf("process %s did not end in good order: %v", n.name, err))
 	}
 }
 
-// checkReturned requires that a process without requests holds no memory for them.
-func (r *run) checkReturned(m *daemon.Memory) {
-	for i, pool := range []*budget.Pool{m.Requests, m.Bodies, m.ForwardedRequests, m.ForwardedBodies, m.Answers, m.Reads, m.Sessions} {
-		if n := pool.UsedBytes(); n > 0 {
-			r.s.blame(fmt.Sprintf("a star has ended, and %d bytes of its pool %d are still lent", n, i))
+// newMemory returns that of a process, which checkReturned will judge.
+func (r *run) newMemory() *daemon.Memory {
+	m := r.shape.memory()
+	r.s.locked(func() { r.memories = append(r.memories, m) })
+	return m
+}
+
+// checkReturned requires that every process, however it has ended, comes to return its memory for requests.
+func (r *run) checkReturned() {
+	r.eventually("every process that has ended has returned the memory of its requests", func() bool {
+		for _, m := range r.memories {
+			for _, pool := range []*budget.Pool{m.Requests, m.Bodies, m.ForwardedRequests, m.ForwardedBodies, m.Answers, m.Reads, m.Sessions} {
+				if pool.UsedBytes() != 0 {
+					return false
+				}
+			}
 		}
-	}
+		return true
+	})
 }
 
 // dial reaches the star that is at a node now.

@@ -42,7 +42,7 @@ func (b *bucketServer) list(q *s3Request) responder {
 	if most == 0 {
 		most = 1000
 	}
-	if b.net.strikes(pageCut) {
+	if q.strikes(pageCut) {
 		most = 1
 	}
 	after := max(v.Get("start-after"), v.Get("continuation-token"))
@@ -96,7 +96,7 @@ func (b *bucketServer) deleteMany(q *s3Request) responder {
 		Error   []struct{ Key, Code string }
 	}{}
 	for _, o := range in.Object {
-		if b.net.strikes(keyRefused) {
+		if q.strikes(keyRefused) {
 			if b.net.between(0, 1) == 0 {
 				out.Error = append(out.Error, struct{ Key, Code string }{o.Key, "InternalError"})
 			}

@@ -258,6 +258,7 @@ func (l Life) runWithASharedURL() Report {
 		wrong.announced.Store(n)
 		wrong.down.Store(false)
 	}
+	r.net.open(pathCut, "to "+wrong.name)
 	restartAt(pick(r.rng, sound...))
 	time.Sleep(asideWithin)
 	for range 5 { // Each rewrites its row every 20 seconds.

@@ -31,6 +31,9 @@ func (l Life) runWithMoves() Report {
 	}
 	time.Sleep(29 * time.Second) // The move begins 30 to 33 seconds after the start.
 	r.balanced.Store(nil)
+	until, over := context.WithCancel(context.Background())
+	defer over()
+	r.aimUntil(until)
 	u.workThrough(topics, (*user).append, func() { time.Sleep(6 * time.Second) })
 	leaders := r.leaders(topics)
 	for _, n := range r.stars {
@@ -66,11 +69,12 @@ func (u *user) workThrough(topics []*topic, write func(*user, *topic), event fun
 	r := u.r
 	var lasting group
 	until := lasting.start()
-	for _, t := range topics[:6] {
+	n := min(len(topics)/2, 6)
+	for _, t := range topics[:n] {
 		v := r.newUser(1 + r.rng.IntN(1<<20))
 		lasting.all.Go(func() { v.produceAndFollow(until, t) })
 	}
-	stop := r.keepBusy(topics[6:12], 4, 250*time.Millisecond, write)
+	stop := r.keepBusy(topics[n:2*n], 4, 250*time.Millisecond, write)
 	event()
 	stop()
 	lasting.end()
@@ -105,11 +109,14 @@ func (u *user) produceAndFollow(until context.Context, t *topic) {
 	go func() {
 		defer close(sent)
 		defer func() { _ = to.Close() }()
-		for ; until.Err() == nil; u.pause(300 * time.Millisecond) {
-			b := u.plainBatch(1, 1+u.rng.IntN(200))
-			frame, _ := s2.EncodeFrame(b.EncodeProto(), s2.NoCompression, false) // It is short.
-			sent <- b
-			_, _ = to.Write(frame) // The acknowledgement is judged.
+		for ; until.Err() == nil; u.pauseForAim(300 * time.Millisecond) {
+			var frames []byte
+			for range pick(u.rng, 1, 1, 3) {
+				b := u.plainBatch(1, 1+u.rng.IntN(pick(u.rng, 200, 200, 200, 6000)))
+				frames = append(frames, u.frameOf(b)...)
+				sent <- b
+			}
+			_, _ = to.Write(frames) // The acknowledgements are judged.
 		}
 	}()
 	n, err := 0, x.err
@@ -132,7 +139,7 @@ func (u *user) produceAndFollow(until context.Context, t *topic) {
 // followToABound adds a bound that the read may reach only after its stream has moved.
 func (u *user) followToABound(t *topic, ask s2.Read) {
 	if u.oneIn(2) {
-		ask.Bytes = new(1 + u.rng.Uint64N(5000))
+		ask.Bytes = new(1 + u.rng.Uint64N(pick[uint64](u.rng, 12_000, 40_000)))
 	} else {
 		ask.Count = new(1 + u.rng.Uint64N(40))
 	}

@@ -44,7 +44,7 @@ func (l Life) beginRecovery(servers int, takesOver bool) *recovery {
 	r := &recovery{run: l.beginServers(servers, stormy)}
 	r.u = r.newUser(0)
 	r.topics = r.u.ledBy(2, r.stars...)
-	r.s.locked(func() { r.s.restores, r.url = true, r.s.address })
+	r.s.locked(func() { r.url = r.s.address })
 	r.stopClients = r.keepBusy(r.topics, pick(r.rng, 0, 2, 4), 3*time.Second, (*user).append)
 	return r
 }
@@ -68,6 +68,9 @@ func (r *recovery) finish() Report {
 
 // redeploy restarts a server with an address of its database.
 func (r *recovery) redeploy(n *node, a *metaAddress) {
+	if a != n.address {
+		r.net.open(metastoreLost, n.name)
+	}
 	r.stop(n, pick(r.rng, starRestarted, starKilled))
 	r.s.locked(func() { n.address = a })
 	n.down.Store(false)
@@ -110,6 +113,7 @@ func (r *recovery) laggingStandby(serving ...*node) (v *volume) {
 
 // replace takes the database away for a moment, and has another volume answer. It returns the one before.
 func (r *recovery) replace(a *metaAddress, v *volume) (before *volume) {
+	r.net.open(metastoreLost, "")
 	r.s.locked(func() { before, a.down = a.volume, true })
 	r.u.pause(5 * time.Second)
 	r.log.Info("a database is replaced", "from", before.name, "to", v.name)
@@ -137,6 +141,9 @@ func (r *recovery) expectService(servers ...*node) {
 		}
 		return ""
 	})
+	if len(servers) == len(r.stars) {
+		r.net.endAll(metastoreLost)
+	}
 }
 
 // expectNoTakeover requires that servers on another database leave the cluster alone, and say why.
@@ -265,6 +272,7 @@ func (l Life) runWithAWrongDatabase() Report {
 	r.redeploy(wrong, old)
 	r.expectService(r.stars...)
 	standby := r.laggingStandby(r.stars...)
+	r.net.open(metastoreLost, "")
 	r.s.locked(func() { old.down = true })
 	r.scaleToZero(right[:pick(r.rng, 0, 1, 2, 2)], func() { r.replace(r.url, standby) })
 	if r.rng.IntN(2) == 0 {
@@ -287,8 +295,16 @@ func (l Life) runWithAWrongDatabase() Report {
 func (l Life) runWithTakeovers() Report {
 	r := l.beginRecovery(2, true)
 	first, second := r.stars[0], r.stars[1]
+	unaware := r.seed/80%2 == 1
+	if unaware { // Only its read lease keeps it from answering.
+		r.cut(first, r.allBuckets()...)
+	}
 	r.redeploy(second, r.newAddress(r.emptyVolume()))
 	r.expectService(second)
+	if unaware {
+		r.askAfterChanges(second, first)
+		r.net.cuts.mend()
+	}
 	if r.rng.IntN(2) == 0 {
 		r.redeploy(first, first.address)
 	}
@@ -296,4 +312,20 @@ func (l Life) runWithTakeovers() Report {
 	r.stop(second, pick(r.rng, starRestarted, starKilled))
 	r.expectService(first)
 	return r.finish()
+}
+
+// askAfterChanges changes streams through one server, and asks another about them. That one may fail.
+func (r *recovery) askAfterChanges(changer, asked *node) {
+	u := r.u.as(r.u.credential)
+	for _, t := range r.topics {
+		u.staysAt = changer
+		u.sendBatch(t, u.plainBatch(1, 10), nil)
+		_ = u.createStream(basin, t.name+"/new", settings{}) // It is judged.
+		u.staysAt = asked
+		u.showStream(basin, t.name+"/new")
+		u.tail(t, nil)
+		for range 3 {
+			u.listStreams(basin)
+		}
+	}
 }

@@ -36,13 +36,16 @@ type shape struct {
 	hurried          bool         // a directed test ends without waiting until the auditors have nothing left to do
 	bulk             bool         // the limits admit the largest batches
 	disasters        []disaster
-	tokens           bool    // stars have a tokens file
-	cache            bool    // auditors delete through the object cache
-	encrypted        bool    // the basin of the topics has a cipher, and users send a key
-	onUse            bool    // the basin of the topics creates a stream at its first append or read
-	staging          bool    // auditors keep slots on a bad disk
-	keepsRows        bool    // the metastore has the row cache of nova serve --data
-	absorbsAsShipped bool    // stars absorb by daemon.DefaultDials
+	tokens           bool // stars have a tokens file
+	cache            bool // auditors delete through the object cache
+	encrypted        bool // the basin of the topics has a cipher, and users send a key
+	onUse            bool // the basin of the topics creates a stream at its first append or read
+	staging          bool // auditors keep slots on a bad disk
+	keepsRows        bool // the metastore has the row cache of nova serve --data
+	absorbsAsShipped bool // stars absorb by daemon.DefaultDials
+	shippedDials     bool // all dials are daemon.DefaultDials
+	together         bool // see wiring.Roles
+	shutdownDelay    time.Duration
 	skew             core.Ms // between the clocks of two processes, at most
 	batch            daemon.BatchLimits
 

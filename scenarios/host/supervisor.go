@@ -190,7 +190,7 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 			return r.runRestore(ctx, n, c, o)
 		},
 		Serve: func(_ context.Context, c *daemon.Cluster) error {
-			c.Journal, c.Memory = r.turns, r.shape.memory()
+			c.Journal, c.Memory = r.turns, r.newMemory()
 			p.waits.Store(nil)
 			p.runs.Store(true)
 			defer p.runs.Store(false)

@@ -46,7 +46,7 @@ func callOld[T any](u *user, method, path, body string) (lines []T, ok bool) {
 			x.err = json.Unmarshal([]byte(line), &lines[len(lines)-1])
 		}
 	}
-	u.require(x.err == nil || u.r.shape.weather != calm, "%s: %v", x.what, x.err)
+	u.require(x.err == nil || x.excused(failedRequest, func(i *injection) bool { return i.delaysStars() || i == x.left }), "%s: %v", x.what, x.err)
 	return lines, x.err == nil
 }
 
@@ -112,14 +112,15 @@ func (u *user) useGoClient([]*topic) {
 	stream, id := c.Stream(basin, t.name), u.r.streamOf(t)
 	var follower sync.WaitGroup
 	follower.Go(func() { u.r.followByClient(ctx, stream, id, records) })
-	w, sent := stream.Writer(ctx), []*sentBatch{}
+	w, sent, began := stream.Writer(ctx), []*sentBatch{}, time.Now()
 	for ; len(sent) < records && err == nil; u.pause(150 * time.Millisecond) {
 		sent = append(sent, u.plainBatch(1, 50))
 		err = w.Add(sent[len(sent)-1].Records[0])
 	}
 	err = w.Close()
 	done := w.Progress()
-	u.require(err == nil && done.Records == records || err != nil && u.r.shape.weather == stormy, "a writer ends with %+v: %v", done, err)
+	excused := err != nil && u.r.net.excuses(failedCommand, since(began), (*injection).hindersStars)
+	u.require(err == nil && done.Records == records || excused, "a writer ends with %+v: %v", done, err)
 	for i, b := range sent {
 		if n := uint64(i); n < done.Records {
 			u.r.acknowledgedAt(b, id, n)
@@ -148,6 +149,7 @@ func (r *run) followByClient(ctx context.Context, stream *client.Stream, id, cou
 		d.err = err
 	}
 	d.ended = time.Now()
+	d.mayBeLate = func() bool { return r.net.excuses(lateRecords, span{d.began, d.ended}, (*injection).delaysStars) }
 	r.s.locked(func() {
 		a := d.answer()
 		a.window = r.told.end(w)

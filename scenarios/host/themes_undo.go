@@ -79,9 +79,11 @@ func (u *user) undoMistake(t *topic) (recovered bool) {
 	}
 	window := u.r.dials.ReadGrace
 	u.pause(time.Duration(window/2) * time.Millisecond)
+	began := time.Now()
 	got, err := u.r.readPast(basin, t.name, before)
 	u.r.log.Info("a stream is recovered", "faults", u.r.net.faulty.Load(), "err", err)
-	u.require(err == nil || u.r.shape.weather == stormy || now() > before+window, "a stream is not recovered within the window: %v", err)
+	u.require(err == nil || now() > before+window || u.r.net.excuses(failedCommand, since(began), (*injection).isFailure),
+		"a stream is not recovered within the window: %v", err)
 	u.require(err != nil || slices.EqualFunc(got, want, same), "a recovered stream has %d records, and not the %d of its time", len(got), len(want))
 	return err == nil
 }

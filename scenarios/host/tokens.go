@@ -150,14 +150,14 @@ func (u *user) liveWithToken(topics []*topic) {
 		}
 	}
 	deadline := lapsed.Add(lapseWithin)
-	if u.r.shape.weather == stormy {
-		if deadline = deadline.Add(2 * longestFault); u.oneIn(4) && len(u.r.shape.disasters) == 0 { // A frozen star cannot end anything.
-			u.anyStar().p.Load().cutOff(lapseWithin + time.Second)
-		}
+	if u.r.shape.weather == stormy && u.oneIn(4) && len(u.r.shape.disasters) == 0 {
+		u.anyStar().p.Load().cutOff(lapseWithin + time.Second)
 	}
 	for _, open := range []*exchange{following, appending.exchange} {
 		for err := open.err; err == nil; {
-			if _, err = nextMessage(open.body); time.Now().After(deadline) {
+			_, err = nextMessage(open.body)
+			late := time.Since(deadline) // A frozen star cannot end anything.
+			if late > 2*longestFault || late > 0 && !open.excused(lateLapse, (*injection).hindersStars) {
 				u.r.s.blame(fmt.Sprintf("%s: the request outlives its token: %v", open.what, err))
 				return
 			}

@@ -27,9 +27,11 @@ const basin = client.DefaultBasin
 // user is one client of the cluster. It speaks HTTP itself and sends no request twice, so that the
 // judges see every answer.
 type user struct {
-	r    *run
-	rng  *rand.Rand
-	over *http.Transport
+	r       *run
+	rng     *rand.Rand
+	over    *http.Transport
+	staysAt *node // gets all its requests; or nil
+	ofS2    bool  // it says that it is one of S2's libraries
 	credential
 }
 
@@ -41,12 +43,12 @@ type credential struct {
 
 // as returns a user with another token and the same connections, who may work beside this one.
 func (u *user) as(c credential) *user {
-	return &user{r: u.r, rng: newRand(u.rng.Uint64(), 0), over: u.over, credential: c}
+	return &user{r: u.r, rng: newRand(u.rng.Uint64(), 0), over: u.over, staysAt: u.staysAt, ofS2: u.ofS2, credential: c}
 }
 
 func (r *run) newUser(number int) *user {
 	u := &user{r: r, rng: rand.New(rand.NewPCG(r.seed, uint64(100+number))), credential: r.admin}
-	u.over = r.toStars(u.oneIn(2))
+	u.over, u.ofS2 = r.toStars(u.oneIn(2)), (r.seed+uint64(number))%3 == 0
 	return u
 }
 
@@ -54,7 +56,9 @@ func (u *user) oneIn(n int) bool { return u.rng.IntN(n) == 0 }
 
 func pick[T any](rng *rand.Rand, of ...T) T { return of[rng.IntN(len(of))] }
 
-func (u *user) anyStar() *node { return pick(u.rng, *cmp.Or(u.r.balanced.Load(), &u.r.stars)...) }
+func (u *user) anyStar() *node {
+	return cmp.Or(u.staysAt, pick(u.rng, *cmp.Or(u.r.balanced.Load(), &u.r.stars)...))
+}
 
 func (u *user) pause(most time.Duration) { time.Sleep(time.Duration(u.rng.Int64N(int64(most)))) }
 
@@ -62,7 +66,7 @@ func (u *user) pause(most time.Duration) { time.Sleep(time.Duration(u.rng.Int64N
 func (u *user) work(until context.Context, pause time.Duration, do func()) {
 	for until.Err() == nil {
 		do()
-		u.pause(2 * pause)
+		u.pauseForAim(2 * pause)
 	}
 	u.over.CloseIdleConnections()
 }
@@ -76,6 +80,7 @@ type request struct {
 	old          bool          // for a route of the first release
 	patience     time.Duration // beyond the usual
 	body         io.Reader
+	length       int64 // of the body, if net/http cannot tell; or 0
 	to           *node // nil: any star
 }
 
@@ -88,6 +93,9 @@ type exchange struct {
 	edit   *edit
 	status int // 0: there is no answer
 	user   *user
+	to     *node
+	began  time.Time
+	left   *injection // by which its client leaves early; or nil
 	what   string
 	err    error // the refusal, or why there is no answer
 	header http.Header
@@ -95,8 +103,8 @@ type exchange struct {
 	text   []byte    // the body, once call has read it
 	stream uint64    // by the answer's header; or 0
 	close  func()
-	// cutShort says that a star may have stopped while it forwarded this body of lines.
-	cutShort bool
+	// slowLines says that the body is lines with pauses, and cutShort that a stop may have cut them off.
+	slowLines, cutShort bool
 }
 
 // patience is how long a user waits for an answer.
@@ -108,11 +116,12 @@ func (u *user) send(q request) *exchange {
 	if to == nil {
 		to = u.anyStar()
 	}
-	if u.r.net.strikes(clientLeft) {
+	left := u.r.net.at(nil, q.path).draw(clientLeft)
+	if left != nil {
 		within = time.Duration(1+u.rng.IntN(60)) * time.Millisecond
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), within)
-	x := &exchange{user: u, meaning: u.meaningOf(q), what: fmt.Sprintf("%s %s at star %s", q.method, q.path, to.name), close: cancel}
+	x := &exchange{user: u, to: to, began: time.Now(), left: left, meaning: u.meaningOf(q), what: fmt.Sprintf("%s %s at star %s", q.method, q.path, to.name), close: cancel}
 	if body, ok := q.body.(io.Closer); ok { // net/http does not give up a request while it waits for its body.
 		context.AfterFunc(ctx, func() { _ = body.Close() })
 	}
@@ -120,6 +129,7 @@ func (u *user) send(q request) *exchange {
 	if err != nil {
 		panic(err)
 	}
+	sent.ContentLength = max(sent.ContentLength, q.length)
 	u.setHeaders(sent, q)
 	u.r.s.locked(func() {
 		x.window = u.r.told.begin()
@@ -133,7 +143,7 @@ func (u *user) send(q request) *exchange {
 	x.close = func() {
 		cancel()
 		_ = got.Body.Close()
-		u.r.s.locked(func() { x.edit.answered = u.r.shape.weather == calm }) // Under faults a transaction can land later.
+		u.r.s.locked(func() { x.edit.answered = since(x.began) })
 	}
 	x.receive(got)
 	if x.err == nil {
@@ -155,6 +165,9 @@ func (u *user) setHeaders(sent *http.Request, q request) {
 		sent.Host = in + "." + domain
 	default:
 		sent.Header.Set("S2-Basin", in)
+	}
+	if u.ofS2 {
+		sent.Header.Set("User-Agent", "s2-sdk-test")
 	}
 	if u.token != "" {
 		sent.Header.Set("Authorization", "Bearer "+u.token)
@@ -187,11 +200,6 @@ func (x *exchange) receive(got *http.Response) {
 			x.err = s2.DecodeError(x.status, text)
 		}
 	}
-}
-
-// isUnavailable reports whether a fault has kept a star from deciding.
-func (x *exchange) isUnavailable() bool {
-	return x.user.r.shape.weather != calm && (x.status == 0 || x.status == http.StatusTooManyRequests || x.status >= http.StatusInternalServerError)
 }
 
 // call sends a request with a body of JSON, and decodes the answer into result unless that is nil.
@@ -253,38 +261,17 @@ func (x *exchange) judgeError(l *ledger, w window, err error) {
 		justified = x.mayFail(err)
 	}
 	if !justified {
-		l.sayf("%s: nothing justifies the answer: %v", x.what, err)
+		l.sayf("%s: nothing justifies the answer: %v; the last faults: %q", x.what, err, l.faults.lately())
 	}
-}
-
-// mayFail reports whether the run has a cause for a transient error. Without faults a star may send
-// a client elsewhere, but it knows what became of each request.
-func (x *exchange) mayFail(err error) bool {
-	r := x.user.r
-	restarting := r.shape.weather == restarts
-	reading := strings.HasPrefix(x.what, http.MethodGet)
-	_, answered := errors.AsType[*s2.Error](err)
-	switch {
-	case r.shape.weather == stormy, x.cutShort && s2.Undecided(err):
-		return true
-	case s2.HasCode(err, s2.CodeHotServer), reading && !answered: // Lines have no other way to end with an error.
-		return restarting || x.isDisturbed()
-	case s2.HasCode(err, s2.CodeUnavailable): // A forwarded read ends so when its leader closes.
-		return restarting && reading
-	}
-	return restarting && (!answered || s2.HasCode(err, s2.CodeServerDraining))
-}
-
-// isDisturbed reports whether the request's name has had a stream that was deleted. A star learns
-// of that only at its next use.
-func (x *exchange) isDisturbed() bool {
-	return slices.ContainsFunc(x.user.r.told.versions(keys.Name(x.basin, x.name))[1:], absent)
 }
 
 // mustCreate reports whether the request is the first use of a name, in a basin that creates streams for such.
 func (x *exchange) mustCreate(l *ledger, w window) bool {
-	return x.edit.needs != "" && !x.isDisturbed() &&
-		!slices.ContainsFunc(l.during(keys.Basin(x.basin), w), func(v version) bool { return v.basinSettings()[x.edit.needs] != "true" })
+	return x.edit.needs != "" &&
+		!slices.ContainsFunc(l.during(keys.Basin(x.basin), w), func(v version) bool { return v.basinSettings()[x.edit.needs] != "true" }) &&
+		!x.excused(notCreated, func(i *injection) bool {
+			return i.fault == streamDeleted && x.isDisturbedBy(i) || i.fault == metastoreLost
+		})
 }
 
 // record keeps an answer for the reference model. It must be of a stream that had the name.

@@ -24,7 +24,8 @@ func (r *run) verify() {
 		if err := c.Scrub(ctx, daemon.ScrubOptions{}, &found); err != nil || !found.Intact() && !r.lossAccepted {
 			r.s.blame(fmt.Sprintf("nothing is lost, and a scrub finds %+v: %v", found, err))
 		}
-		if r.shape.weather == calm && r.s.generation == 1 { // Faults leave some buckets without a copy.
+		interrupts := func(i *injection) bool { return i.isFailure() || r.shape.weather == restarts && i.delaysStars() }
+		if !r.net.excuses(missingBackups, since(time.Time{}), interrupts) { // Faults leave some buckets without a copy.
 			if got, err := c.VerifyBackups(ctx); err != nil || len(got.Problems) > 0 {
 				r.s.blame(fmt.Sprintf("the backups have problems: %q, %v", got.Problems, err))
 			}
@@ -50,7 +51,8 @@ func (r *run) compareVerdicts(ctx context.Context, c *daemon.Cluster) {
 // verifyALoss removes a ref, or removes or damages a settled object that it names.
 func (r *run) verifyALoss(ctx context.Context, c *daemon.Cluster) {
 	var live []settledEntry
-	r.s.locked(func() { live, r.s.lawless = r.told.liveEntries(), true })
+	r.s.locked(func() { live = r.told.liveEntries() })
+	r.s.expect(anyViolation)
 	if len(live) == 0 {
 		return
 	}

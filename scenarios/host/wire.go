@@ -3,10 +3,12 @@ package host
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -14,6 +16,7 @@ import (
 // wire is one end of a connection in memory. A write blocks only in a lane that has a capacity.
 type wire struct {
 	in, out *lane
+	port    int64       // of the caller
 	owner   *process    // whose end it is; nil: of a machine that never freezes
 	caller  *process    // at the other end of a server's
 	loses   func() bool // asked at each write: whether the connection breaks instead; nil: never
@@ -170,7 +173,7 @@ func (w *wire) SetDeadline(t time.Time) error {
 func (w *wire) LocalAddr() net.Addr { return address("here") }
 
 // RemoteAddr is a name.
-func (w *wire) RemoteAddr() net.Addr { return address("127.0.0.1:1") }
+func (w *wire) RemoteAddr() net.Addr { return address(fmt.Sprint("127.0.0.1:", w.port)) }
 
 type address string
 
@@ -183,6 +186,7 @@ type door struct {
 	loses  func() bool // of the connections that are taken in; see wire
 	buffer int         // the capacity of their lanes to the caller
 	calls  chan net.Conn
+	ports  atomic.Int64
 	once   sync.Once
 	shut   chan struct{}
 }
@@ -195,7 +199,7 @@ func newDoor(server *process) *door {
 func (d *door) dial(ctx context.Context, caller *process) (*wire, error) {
 	near, far := connect(caller, d.server)
 	near.loses, far.loses = d.loses, d.loses
-	far.out.capacity = d.buffer
+	far.out.capacity, far.port = d.buffer, d.ports.Add(1)
 	select {
 	case <-d.shut:
 		return nil, syscall.ECONNREFUSED
