@@ -24,7 +24,6 @@ var exemptions = map[string]exemption{
 	"core/restore/settle.go chooseBatch":   {1, lostTwice},
 	"core/restore/settle.go readMarkers":   {1, lostTwice},
 	"core/restore/settle.go run":           {2, lostTwice},
-	"core/serve/expiry.go advance":         {1, "only the host says that an empty stream is in use"},
 	"core/serve/intake.go takeRequests":    {1, "no take fails in a seed"},
 	"core/serve/tokens.go Step":            {1, noTokens},
 	"core/serve/tokens.go deleteUnchanged": {1, noTokens},
