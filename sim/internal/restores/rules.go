@@ -26,11 +26,24 @@ func (g *gate) renewLease(began backup.Instant) {
 	}
 }
 
+func provesTail(op *core.Op) bool {
+	return op.Kind == core.KGet && strings.HasPrefix(op.Key, "chain/") && strings.HasSuffix(op.Key, "/"+keys.PartHead)
+}
+
+// isConfirmed reports whether the generation was confirmed recently enough for a reply, and judges that.
+func (g *gate) isConfirmed(now core.Ms, op *core.Op) bool {
+	d := &g.proc.Env.Dials
+	trusts := g.rules.Trusts(d, now, op)
+	if age := now - g.rules.Confirmed(); trusts && age > d.Admission && (op.IsStore() || provesTail(op)) {
+		g.cluster.BreakLaw(law.Acked, "%s trusts %s, and has confirmed its generation %d ms ago", g.proc.Name, op, age)
+	}
+	return trusts
+}
+
 // judgeLease is called for a reply that counts.
 func (g *gate) judgeLease(op *core.Op, now backup.Instant) {
-	provesTail := op.Kind == core.KGet && strings.HasPrefix(op.Key, "chain/") && strings.HasSuffix(op.Key, "/"+keys.PartHead)
 	listsSlots := op.Kind == core.KList && strings.HasPrefix(op.Key, "chain/")
-	if span := g.fleet.lease; span != 0 && (provesTail || listsSlots) && isOlder(g.renewed, now, span) {
+	if span := g.fleet.lease; span != 0 && (provesTail(op) || listsSlots) && isOlder(g.renewed, now, span) {
 		g.cluster.BreakLaw(law.Acked, "%s trusts %s at %+v, and its read lease of %d ms began at %+v", g.proc.Name, op, now, span, g.renewed)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/protocol"
+	"nova/sim/checks"
+	"nova/sim/world"
 )
 
 // condition is that of a slot in all stores of its chain.
@@ -154,5 +156,32 @@ func (s *settling) judgeLowCut(cut uint64) {
 	reported := slices.ContainsFunc(s.notes, func(n core.Note) bool { return n.Kind == core.NoteMissing })
 	if reported != (cut < uint64(len(s.slots))) {
 		s.wrong(fmt.Sprintf("a star finds its %d slots cut at %d, and reports a loss: %t", len(s.slots), cut, reported))
+	}
+}
+
+// wide holds that a settlement absorbs every stream of a slot that has many, whatever request fails.
+func (t *trial) wide() {
+	const streams = 16
+	c := t.addChain()
+	t.env.Dials.SlotsAhead, t.env.Dials.StreamsPerTxn = 2, 1
+	var chunks []format.Chunk
+	for i := range uint64(streams) {
+		id := 1<<30 + i
+		t.put(keys.Stream(id), format.Stream{Bucket: "trial", Name: fmt.Sprint(i)}.Encode())
+		t.put(keys.Writer(id), format.Writer{Star: c.Star, Epoch: c.Epoch}.Encode())
+		chunks = append(chunks, format.Chunk{Stream: id, Count: 1, Off: int64(i), Len: 1, CRC: format.CRC([]byte("x"))})
+	}
+	tail, _ := format.EncodeTail(format.SlotObject, streams, chunks)
+	t.world.PutObject(c.Const.Stores[0], keys.Slot(c.Star, c.Epoch, 0), world.Literal(strings.Repeat("x", streams)+tail), 0)
+	t.failAt = t.random.IntN(100)
+	for range 2 {
+		t.dropRows("lease/settle/")
+		var m protocol.Settlement
+		t.run(func(turn core.Turn) core.Verdict { return m.Step(turn, &t.env, c.Star, c.Epoch, false) })
+	}
+	for _, chunk := range chunks {
+		if checks.PlacesOf(t.world, &t.env.Stores, chunk.Stream) == nil {
+			t.wrong(fmt.Sprintf("a settlement leaves out the record of stream %d", chunk.Stream))
+		}
 	}
 }

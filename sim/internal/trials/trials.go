@@ -102,6 +102,9 @@ func (all *Trials) round(id uint64, c *world.Change) {
 	} else if !spans && all.rounds[spans]%4 == 1 {
 		kinds = append(kinds, (*trial).restore, (*trial).lastBackup)
 	}
+	if spans && all.rounds[spans] == 1 {
+		kinds = append(kinds, (*trial).wide)
+	}
 	for _, try := range kinds {
 		if s.FoundBreach() != nil {
 			return
