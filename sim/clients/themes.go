@@ -107,8 +107,15 @@ func (w *Workload) appendInVain(s *sim.Sim) {
 	c := w.ledger.Submit(st.id, 1, 1)
 	c.Terms.Condition.HasNext, c.Terms.Condition.Next = true, math.MaxUint64
 	chunk := serve.AppendChunk{Stream: st.id, Count: 1, CRC: c.CRC, Len: 1, Blob: c.Blob, Oldest: s.Now(), Newest: s.Now(), Terms: c.Terms}
+	r, a := serve.Request{Verb: serve.VerbAppend, Chunks: []serve.AppendChunk{chunk}}, &request{chunks: []*checks.Chunk{c}}
+	i := slices.IndexFunc(w.streams, func(other *streamState) bool { return other != st && other.leader == p && !other.deleted })
+	if s.Options.AllInputs && i >= 0 && s.Tape().Chance(1, 2) { // The refusal is then told with the slot of another chunk.
+		c = w.ledger.Submit(w.streams[i].id, 1, 1)
+		chunk.Stream, chunk.CRC, chunk.Blob, chunk.Terms = c.Stream, c.CRC, c.Blob, c.Terms
+		r.Chunks, a.chunks = append(r.Chunks, chunk), append(a.chunks, c)
+	}
 	s.CountRequest(sim.AskAppend)
-	w.askStar(p, serve.Request{Verb: serve.VerbAppend, Chunks: []serve.AppendChunk{chunk}}, &request{chunks: []*checks.Chunk{c}})
+	w.askStar(p, r, a)
 	if s.Tape().Chance(1, 8) {
 		s.CountRequest(sim.AskRenew)
 		w.askStar(p, serve.Request{Verb: serve.VerbRenew}, &request{})

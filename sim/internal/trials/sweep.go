@@ -103,3 +103,19 @@ func (t *trial) harmOrphan(o *orphan) (harmed, onlyCopy bool) {
 		return harmed || !p.Readable(t.world), harmed && p.Readable(t.world)
 	}
 }
+
+// oldIntent holds that the orphan duty deletes an object of an earlier generation only if its records are
+// intact in other settled objects.
+func (t *trial) oldIntent() {
+	t.dropWork(keys.Orphan)
+	o := t.addOrphan()
+	t.env.Generation = 2
+	t.arm(keys.Orphan, &checks.Place{Key: o.key})
+	_, onlyCopy := t.harmOrphan(&o)
+	onlyCopy = onlyCopy || slices.ContainsFunc(o.places, func(p checks.Place) bool { return p.InSlot() })
+	readable := t.home().Served(o.key) == t.home().Lookup(o.key)
+	t.failAt = t.random.IntN(60)
+	if t.audit(keys.Orphan, 6); onlyCopy && readable && t.home().Lookup(o.key) == nil {
+		t.wrong("the orphan duty deletes " + o.key + ", which may be the only copy of its records")
+	}
+}

@@ -104,6 +104,8 @@ func (all *Trials) round(id uint64, c *world.Change) {
 	}
 	if spans && all.rounds[spans] == 1 {
 		kinds = append(kinds, (*trial).wide)
+	} else if !spans && all.rounds[spans] <= 2 {
+		kinds = append(kinds, (*trial).oldIntent)
 	}
 	for _, try := range kinds {
 		if s.FoundBreach() != nil {
