@@ -174,3 +174,46 @@ func TestBackupsAreKeptForTheWindow(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUnansweredListingDoesNotShortenTheWindow(t *testing.T) {
+	e := &core.Env{Dials: core.SpecDials(), Generation: 2}
+	e.Stores.ByClass[core.Standard] = []core.Store{"a", "b"}
+	at := func(minute int64) keys.Backup {
+		return keys.Backup{Generation: 2, Rev: minute, Began: core.Ms(minute * 60_000)}
+	}
+	manifests := func(minutes ...int64) (page core.Reply) {
+		for _, minute := range minutes {
+			page.Items = append(page.Items, core.Item{Key: at(minute).Manifest()})
+		}
+		return page
+	}
+	for name, test := range map[string]struct {
+		inA   []int64
+		floor int64
+	}{
+		"the other store has the beginning of the window": {[]int64{25, 30}, 0},
+		"the store that answers covers the window":        {[]int64{20, 25, 30}, 20},
+	} {
+		k, x := Keeper{step: keeperListAgain, once: true}, core.Exchange{Now: at(31).Began}
+		k.Step(x.Start(), e)
+		listings := slices.Clone(x.Effects)
+		k.Step(x.Deliver(listings[0].Path, manifests(test.inA...)), e)
+		k.Step(x.Deliver(listings[1].Path, core.Reply{Outcome: core.Refused}), e)
+		if floor := k.list.FloorWithin(2, e.Dials.ReadGrace); floor != test.floor {
+			t.Errorf("%s: the floor is %d, want %d", name, floor, test.floor)
+		}
+		pruned := false // The prunes get an answer from both stores.
+		for waiting := slices.Clone(x.Effects); len(waiting) > 0; waiting = append(waiting[1:], x.Effects...) {
+			var reply core.Reply
+			if op := waiting[0].Op; op.Kind != core.KList {
+				pruned = true
+			} else if op.Key == keys.ManifestsPrefix {
+				reply = manifests(15, 25, 30)
+			}
+			k.Step(x.Deliver(waiting[0].Path, reply), e)
+		}
+		if pruned != (test.floor != 0) {
+			t.Errorf("%s: the backup of minute 15 is deleted: %v", name, pruned)
+		}
+	}
+}

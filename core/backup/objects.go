@@ -97,6 +97,7 @@ func read[T any](r *Read, t core.Turn, stores []core.Store, key string, decode f
 type List struct {
 	stores   core.Group[storeList]
 	pageKeys int // 0: listPage
+	asked    int // stores
 
 	Backups  []keys.Backup // newest first; immutable
 	Answered int           // stores that were listed to the end
@@ -115,6 +116,7 @@ func (l *List) RunWith(t core.Turn, d *core.Dials, stores []core.Store) bool {
 
 // Run reports whether every store has been asked.
 func (l *List) Run(t core.Turn, stores []core.Store) bool {
+	l.asked = len(stores)
 	return l.stores.Run(t, len(stores), max(len(stores), 1), func(i int, s *storeList, t core.Turn) bool {
 		for {
 			page, answered := s.call.Await(t, core.List(stores[i], keys.ManifestsPrefix, s.after, cmp.Or(l.pageKeys, listPage)))
@@ -159,13 +161,19 @@ func (l *List) Kept(generation uint32, window core.Ms) []keys.Backup {
 	return own[:n]
 }
 
+// replaceOlder reports whether the kept backups make all older ones unnecessary. Unless they cover the
+// window, a store that did not answer may have the one that does. Later backups end that doubt.
+func (l *List) replaceOlder(kept []keys.Backup, window core.Ms) bool {
+	return len(kept) >= Retained && (l.Answered >= l.asked || window == 0 || kept[len(kept)-1].Began <= kept[0].Began-window)
+}
+
 // Floor is FloorWithin without a window: no release deletes above it.
 func (l *List) Floor(generation uint32) int64 { return l.FloorWithin(generation, 0) }
 
 // FloorWithin returns the highest revision that all kept backups of a generation cover. A store that
-// did not answer cannot raise it above the Floor.
+// did not answer cannot raise it.
 func (l *List) FloorWithin(generation uint32, window core.Ms) int64 {
-	if kept := l.Kept(generation, window); len(kept) >= Retained {
+	if kept := l.Kept(generation, window); l.replaceOlder(kept, window) {
 		return kept[len(kept)-1].Rev
 	}
 	return 0
