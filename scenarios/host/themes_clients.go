@@ -87,10 +87,13 @@ func (u *user) useOldRoutes([]*topic) {
 		return string(r.Data) == body && int(r.Seq) == slices.Index(bodies, body)
 	}
 	u.require(!ok || slices.EqualFunc(records, bodies[first:first+2], same), "an old client reads %v from %d", records, first)
-	if u.r.shape.weather == calm { // Otherwise the end may be that of the refs.
-		list, _ := callOld[format0.Stream](u, http.MethodGet, "/streams?bucket=default", "")
-		u.require(slices.ContainsFunc(list, func(s format0.Stream) bool { return s.ID == id && s.First == first && s.End == 4 }), "an old client lists %v", list)
-	}
+	list, ok := callOld[format0.Stream](u, http.MethodGet, "/streams?bucket=default", "")
+	u.require(!ok || slices.ContainsFunc(list, func(s format0.Stream) bool {
+		if u.r.shape.weather != calm { // The end may be that of the refs.
+			return s.ID == id && s.End <= 4
+		}
+		return s.ID == id && s.First == first && s.End == 4
+	}), "an old client lists %v", list)
 	u.r.s.locked(func() { u.r.told.asks(law.Ask{Stream: id, Delete: true}) })
 	_, ok = callOld[nothing](u, http.MethodDelete, "/streams"+of, "")
 	u.require(!ok || u.r.streamOf(&topic{name: "old"}) != id, "an old client's stream outlives its deletion")
