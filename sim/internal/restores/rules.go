@@ -81,7 +81,11 @@ func (c *Cluster) oldestNeeded(all []keys.Backup, generation uint32) (oldest key
 func (c *Cluster) floor(generation uint32) int64 {
 	list := c.backups(c.World)
 	floor := list.FloorWithin(generation, c.Dials.ReadGrace)
-	if oldest := c.oldestNeeded(list.Backups, generation); floor != oldest.Rev {
+	oldest := c.oldestNeeded(list.Backups, generation)
+	if own := list.Newest(generation); list.Answered < len(c.Stores.ByClass[core.Standard]) && len(own) > 0 && own[0].Began-oldest.Began < c.Dials.ReadGrace {
+		oldest = keys.Backup{} // A lost store may have the backup with which the window begins.
+	}
+	if floor != oldest.Rev {
 		c.BreakLaw(law.Bytes, "the floor is %d, and the undo window begins with %s", floor, oldest.Manifest())
 	}
 	return floor
