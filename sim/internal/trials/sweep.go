@@ -22,7 +22,8 @@ type orphan struct {
 }
 
 // sweep holds that the sweep after a restore deletes an object if and only if its records are intact
-// in other settled objects, and that the restore's row watches the object until then.
+// in other settled objects, and that the restore's row watches the object until then. The row also
+// watches an unfinished upload to that key.
 func (t *trial) sweep() {
 	o, row := t.addOrphan(), keys.Restored(2)
 	t.env.Generation = 2
@@ -32,6 +33,7 @@ func (t *trial) sweep() {
 	t.put(row, format.Restored{Generation: 1, Rev: backupRev, At: 1}.Encode())
 	settled := !slices.ContainsFunc(o.places, func(p checks.Place) bool { return p.InSlot() })
 	harmed, onlyCopy := t.harmOrphan(&o)
+	t.world.Apply(new(core.CreateUpload(core.Obj{Store: t.home().Name, Key: o.key}, t.now)), world.When{Now: t.now, Admitted: t.now})
 	t.failAt = t.random.IntN(40)
 	waits := 0
 	t.before = func(op *core.Op) {
@@ -48,6 +50,8 @@ func (t *trial) sweep() {
 		t.wrong(fmt.Sprintf("a sweep keeps %s: %t; other settled objects have its records: %t", o.key, kept, kept))
 	case kept != (err == nil) || restored.Swept >= o.key:
 		t.wrong(fmt.Sprintf("a sweep keeps %s: %t, and leaves the row %+v", o.key, kept, restored))
+	case err != nil && slices.ContainsFunc(t.home().Uploads(), func(u *world.Upload) bool { return u.Key == o.key }):
+		t.wrong("a sweep ends, and leaves an upload to " + o.key)
 	case restored.Lossy && !harmed || !restored.Lossy && onlyCopy && settled:
 		t.wrong(fmt.Sprintf("a sweep reports %s as an only copy: %t", o.key, restored.Lossy))
 	}
