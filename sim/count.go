@@ -27,16 +27,25 @@ type Count struct {
 	LawChecks  [law.Laws]int64                  // how often each law was evaluated
 	Requests   [AskRenew]int64                  // of clients, of the kinds up to AskPause; RequestsOf has all
 	Duties     [keys.Queues]int64               // markers that each duty worked on
-	Situations [situations]int64
+	Situations [RequestAimed]int64
 	Restores   RestoreCount
 
 	CrashPoints []CrashPointCount  // by index of boundaries.CrashPoints
 	TableRows   [faults.Rows]int64 // cuts that belong to each row of the crash table
 	Unlisted    []string           // crash points that runs passed, and that faults/boundaries/list.txt does not have
 
-	pairs         pairCounts
-	excused       [excuses]int64
-	laterRequests [requestKinds - AskRenew]int64 // the length of Requests is part of the API
+	pairs           pairCounts
+	excused         [excuses]int64
+	laterRequests   [requestKinds - AskRenew]int64   // the length of Requests is part of the API
+	laterSituations [situations - RequestAimed]int64 // and so is that of Situations
+}
+
+// situation returns the counter of a situation.
+func (c *Count) situation(x Situation) *int64 {
+	if x < RequestAimed {
+		return &c.Situations[x]
+	}
+	return &c.laterSituations[x-RequestAimed]
 }
 
 func (c *Count) requests(q RequestKind) *int64 {
@@ -109,8 +118,8 @@ func (c *Count) Add(o *Count) {
 	for q := range requestKinds {
 		*c.requests(q) += o.RequestsOf(q)
 	}
-	for i := range c.Situations {
-		c.Situations[i] += o.Situations[i]
+	for x := range situations {
+		*c.situation(x) += *o.situation(x)
 	}
 	for x := range c.excused {
 		c.excused[x] += o.excused[x]
@@ -171,7 +180,7 @@ func (c *Count) Missing() []string {
 		}
 	}
 	for x := range situations {
-		if c.Situations[x] == 0 {
+		if *c.situation(x) == 0 {
 			out = append(out, "situation "+x.String())
 		}
 	}
@@ -230,8 +239,8 @@ func (c *Count) String() string {
 		}
 	})
 	line("situations:", func(add func(string, int64)) {
-		for x, n := range c.Situations {
-			add(Situation(x).String(), n)
+		for x := range situations {
+			add(x.String(), *c.situation(x))
 		}
 	})
 	line("pairs:", c.pairs.each)
@@ -273,7 +282,7 @@ func (x Situation) String() string {
 }
 
 // CountSituation counts a situation.
-func (s *Sim) CountSituation(x Situation) { s.Count.Situations[x]++ }
+func (s *Sim) CountSituation(x Situation) { *s.Count.situation(x)++ }
 
 // fullTxn is how many writes a full transaction has at least: as many as arm a reap-check for each
 // object that one row can name.

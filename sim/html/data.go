@@ -15,11 +15,19 @@ import (
 
 // Bounds of a page.
 const (
-	MostEvents  = 100_000  // the last before the breach, or the first of all without one
-	MostObjects = 800      // the objects whose lives are shown
+	PageEvents  = 100_000  // the last before the breach, or the first of all without one
+	PageObjects = 800      // the objects whose lives are shown
 	MostStates  = 12 << 20 // bytes of the states of processes
 
-	eventsWithStates = 5000 // chosen as MostEvents are
+	eventsWithStates = 5000 // chosen as PageEvents are
+)
+
+// Bounds of the pages of earlier releases.
+//
+// Deprecated: pages are bounded by PageEvents and PageObjects.
+const (
+	MostEvents  = 5000
+	MostObjects = 120
 )
 
 // Data is what the page shows. Every From, To and other index of an event counts from the
@@ -122,7 +130,7 @@ func DataOf(rec *record.Record, scene func(*sim.Sim)) *Data {
 	// second writes them.
 	n := 0
 	broken := record.Watched(rec, scene, nil, func(*sim.Event) { n++ }, nil).Report.Breach != nil
-	from, to := part(n, MostEvents, broken)
+	from, to := part(n, PageEvents, broken)
 	statesFrom, statesTo := part(n, eventsWithStates, broken)
 	var all []*sim.Event
 	var overview story.Overview

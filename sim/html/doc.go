@@ -9,6 +9,6 @@
 // cut, and lists the objects that exist in the part that is in view. A key that is deleted and put
 // again has two lives.
 //
-// The page holds the whole run, up to MostEvents. It has the states of processes for 5,000 events:
+// The page holds the whole run, up to PageEvents. It has the states of processes for 5,000 events:
 // the last before the violation, or the first of a passing run. Its header says what it leaves out.
 package html

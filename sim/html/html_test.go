@@ -77,7 +77,7 @@ func TestPage(t *testing.T) {
 		t.Errorf("the page has %d bytes", len(page))
 	}
 	d := island(t, page)
-	if len(d.Events) == 0 || len(d.Events) > html.MostEvents || len(d.Objects) == 0 || len(d.Objects) > html.MostObjects || d.Window == "" || d.Breach != nil {
+	if len(d.Events) == 0 || len(d.Events) > html.PageEvents || len(d.Objects) == 0 || len(d.Objects) > html.PageObjects || d.Window == "" || d.Breach != nil {
 		t.Fatalf("%d events, %d objects, window %q, breach %v", len(d.Events), len(d.Objects), d.Window, d.Breach)
 	}
 	seen := map[string]bool{}
@@ -89,7 +89,7 @@ func TestPage(t *testing.T) {
 		}
 	}
 	for _, what := range []string{"land", "reply", "ask", "start", "calm"} {
-		if !seen[what] && len(d.Events) < html.MostEvents {
+		if !seen[what] && len(d.Events) < html.PageEvents {
 			t.Errorf("no event %q", what)
 		}
 	}
@@ -207,19 +207,19 @@ func putting(objects ...string) sim.Config {
 
 func TestPageSaysWhatItLeavesOut(t *testing.T) {
 	objects := []string{keys.Log(1, 2, 3)}
-	for slot := range uint64(html.MostObjects + 2) {
+	for slot := range uint64(html.PageObjects + 2) {
 		objects = append(objects, keys.Slot("star-0", 1, slot))
 	}
 	c := putting(objects...)
 	puts := c.Scene
 	c.Scene = func(s *sim.Sim) {
 		puts(s)
-		for range html.MostEvents {
+		for range html.PageEvents {
 			s.Logf(nil, "note", "")
 		}
 	}
 	d := html.DataOf(record.Run(c).Record, c.Scene)
-	if len(d.Events) != html.MostEvents || len(d.Objects) != html.MostObjects || d.Objects[0].Key != objects[3] {
+	if len(d.Events) != html.PageEvents || len(d.Objects) != html.PageObjects || d.Objects[0].Key != objects[3] {
 		t.Errorf("%d events, %d objects", len(d.Events), len(d.Objects))
 	}
 	for _, want := range []string{"--log prints", "except in events 1 to 5000", "1 object without records", "the oldest 2 objects"} {

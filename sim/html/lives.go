@@ -126,7 +126,7 @@ func (d *Data) chooseObjects(all []*sim.Event, from, to int, named map[string]bo
 	if bookkeeping > 0 {
 		d.Omitted = append(d.Omitted, fmt.Sprintf("the lives of %s without records, such as backups and the change log", human.Count(bookkeeping, "object")))
 	}
-	if excess := min(len(first)+len(others)-MostObjects, len(others)); excess > 0 {
+	if excess := min(len(first)+len(others)-PageObjects, len(others)); excess > 0 {
 		d.Omitted = append(d.Omitted, fmt.Sprintf("the lives of the oldest %s with records", human.Count(excess, "object")))
 		others = others[excess:]
 	}
