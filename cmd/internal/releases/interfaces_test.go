@@ -77,6 +77,9 @@ func inSource(t *testing.T, release, pattern string, paths ...string) [][]string
 
 var flagLine = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[\w-]+) (\w*)`)
 
+// commandLine matches a subcommand and the start of its description, under any heading.
+var commandLine = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*) +[A-Z]`)
+
 // flags lists the flags of a command and its subcommands, as "command flag type".
 func flags(t *testing.T, nova novabin.Binary, path ...string) (all []string) {
 	_, help, _ := strings.Cut(output(t, command(t, nova, slices.Concat(path, []string{"--help"})...)), "Usage:\n")
@@ -88,10 +91,9 @@ func flags(t *testing.T, nova novabin.Binary, path ...string) (all []string) {
 			}
 		}
 	}
-	_, commands, _ := strings.Cut(help, "Available Commands:\n")
-	commands, _, _ = strings.Cut(commands, "\n\n")
-	for line := range strings.Lines(commands) {
-		all = append(all, flags(t, nova, slices.Concat(path, strings.Fields(line)[:1])...)...)
+	commands, _, _ := strings.Cut(help, "\nFlags:\n")
+	for _, m := range commandLine.FindAllStringSubmatch(commands, -1) {
+		all = append(all, flags(t, nova, slices.Concat(path, m[1:])...)...)
 	}
 	return all
 }
