@@ -76,8 +76,9 @@ var settledKey = regexp.MustCompile(`data/\S+@[0-9a-f-]+`)
 // settled waits until a stream's first record is in a settled object.
 func (l *leaky) settled(stream string) (o savedObject) {
 	await(l.t, stream+" is settled", func() bool {
-		o.key = settledKey.FindString(l.operate(true, "", "why", client.DefaultBasin+"/"+stream+"@0"))
-		return o.key != ""
+		out, err := l.Run(l.nova, "why", client.DefaultBasin+"/"+stream+"@0", "--data", l.data) // It fails until the record is absorbed.
+		o.key = settledKey.FindString(out)
+		return err == nil && o.key != ""
 	})
 	var err error
 	o.body, err = os.ReadFile(filepath.Join(l.objects, o.key))

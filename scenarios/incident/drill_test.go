@@ -115,7 +115,8 @@ func (d *drill) stream(args ...string) string {
 
 func (d *drill) settledObject(stream string) string {
 	return d.await("settled object of "+stream, func() string {
-		return regexp.MustCompile(`data/\S+@[0-9a-f-]+`).FindString(d.run(0, "why", "nova-default/"+stream+"@0", "--data", d.data))
+		out, _ := d.command("why", "nova-default/"+stream+"@0", "--data", d.data).Output() // It exits with 1 until the record is absorbed.
+		return regexp.MustCompile(`data/\S+@[0-9a-f-]+`).FindString(string(out))
 	})
 }
 
