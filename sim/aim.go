@@ -10,7 +10,7 @@ import (
 // None. Choices asks as an effect is about to land, and as the reply of a wait or a take is about
 // to be delivered.
 func (s *Sim) faultOfAims(e *Effect) faults.Kind {
-	if !s.faulty || e.crashPoint < 0 || e.Proc.paused {
+	if !s.drawsFaults() || e.crashPoint < 0 || e.Proc.paused {
 		return faults.None
 	}
 	s.Count.CrashPoints[e.crashPoint].Passed++

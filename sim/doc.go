@@ -33,6 +33,9 @@
 //	still    nothing changes any more, but for the markers that always stand, called clocks: each
 //	         is replaced when it is ripe
 //
+// If no record is acknowledged by the end of the faulty phase, faults are suspended until some are, and
+// the phase goes on.
+//
 // # Where a fault strikes
 //
 // Mostly by chance: the plan has a rate for each kind of fault. But some mistakes show only if the

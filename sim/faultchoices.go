@@ -13,7 +13,7 @@ func (d *tapeChoices) FaultFor(e *Effect) faults.Kind {
 	if k := d.faultOfAims(e); k != faults.None {
 		return k
 	}
-	if !d.faulty || d.Plan.Quiet() || e.Op.Kind == core.KGive || e.Op.Kind == core.KStage {
+	if !d.drawsFaults() || d.Plan.Quiet() || e.Op.Kind == core.KGive || e.Op.Kind == core.KStage {
 		return faults.None
 	}
 	if k := d.heldOutage(e); k != faults.None {
@@ -77,7 +77,7 @@ var (
 
 // strikesByChance draws whether a kind of fault strikes at one of its opportunities (faults.Plan).
 func (d *tapeChoices) strikesByChance(k faults.Kind) bool {
-	if !d.faulty || !d.Plan.Has(k) {
+	if !d.drawsFaults() || !d.Plan.Has(k) {
 		return false
 	}
 	return d.tape.Chance(int(d.Plan.Rate[k]), faults.Million)
@@ -99,7 +99,7 @@ func (d *tapeChoices) FaultForReply(e *Effect) faults.Kind { return d.faultOfAim
 
 // CutsAtMark cuts at a row of the crash table, by an aim or the tour, or anywhere by chance.
 func (d *tapeChoices) CutsAtMark(p *Proc, _ *Effect) bool {
-	if !d.faulty {
+	if !d.drawsFaults() {
 		return false
 	}
 	for i, aim := range d.Plan.Aims {

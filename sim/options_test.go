@@ -59,6 +59,19 @@ func TestMostSeedsRunAsANewCluster(t *testing.T) {
 	}
 }
 
+// A run without records can lose none.
+func TestMostSeedsAcknowledgeRecords(t *testing.T) {
+	var empty []uint64
+	for seed := range uint64(20) {
+		if sim.Run(sim.Config{Seed: seed, Instant: true, Scene: clients.Nova}).Count.Notes[core.NoteAcked] == 0 {
+			empty = append(empty, seed)
+		}
+	}
+	if len(empty) > 3 {
+		t.Errorf("of 20 seeds, %v acknowledge no record", empty)
+	}
+}
+
 func TestARecordKeepsItsOptions(t *testing.T) {
 	options := sim.Options{Leases: true, DeleteOnEmpty: true, Hardship: sim.FullThenSetBack}
 	first := record.Run(sim.Config{Seed: 1, Options: &options, Effects: 500, Instant: true, Scene: clients.Nova})

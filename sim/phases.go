@@ -13,11 +13,9 @@ func (s *Sim) run() {
 
 func (s *Sim) runPhases() {
 	s.faulty = true
-	// The loop is bounded, because a run without processes delivers no replies.
-	for n := 0; s.breach == nil && !s.isFaultyPhaseOver() && n < 30*s.Config.Effects; n++ {
-		if !s.Choices.DoNext() {
-			break
-		}
+	s.runFaulty(func() bool { return false })
+	if s.Options.ExtendsEmptyRuns && s.given.Effects == 0 && s.StartedCast != nil && s.Count.Notes[core.NoteAcked] == 0 {
+		s.extendFaultyPhase()
 	}
 	if s.Instant || s.Options.ProductionDials {
 		return
@@ -31,6 +29,32 @@ func (s *Sim) runPhases() {
 	s.runHealedPhase()
 	s.runStillPhase()
 }
+
+// runFaulty runs until the faulty phase is over, or until enough has happened.
+func (s *Sim) runFaulty(enough func() bool) {
+	// The loop is bounded, because a run without processes delivers no replies.
+	for n := 0; s.breach == nil && !s.isFaultyPhaseOver() && !enough() && n < 30*s.Config.Effects; n++ {
+		if !s.Choices.DoNext() {
+			break
+		}
+	}
+}
+
+// extendFaultyPhase gives a run records that it can lose. Dense faults can keep every star from opening
+// a stream, so they are suspended until some records are acknowledged, and then go on.
+func (s *Sim) extendFaultyPhase() {
+	const enoughRecords, effects = 40, 4000
+	s.Effects, s.faultsSuspended = int(s.Count.Effects)+effects, true
+	s.runFaulty(func() bool { return s.Count.Notes[core.NoteAcked] >= enoughRecords })
+	s.Effects, s.faultsSuspended = int(s.Count.Effects)+effects, false
+	s.runFaulty(func() bool { return false })
+}
+
+// NeedsRecords reports whether faults are suspended until clients have appended some records.
+func (s *Sim) NeedsRecords() bool { return s.faultsSuspended }
+
+// drawsFaults reports whether a new fault may be injected now.
+func (s *Sim) drawsFaults() bool { return s.faulty && !s.faultsSuspended }
 
 // isFaultyPhaseOver reports whether the faults end now.
 func (s *Sim) isFaultyPhaseOver() bool {

@@ -129,6 +129,8 @@ type Sim struct {
 	damagedRows   []string                // keys of the rows that do not decode now
 	records       []*FaultRecord          // oldest first
 
+	faultsSuspended bool // see extendFaultyPhase
+
 	lines         int            // of the log
 	fingerprint   uint64         // see Report.Sum
 	landing       *Effect        // the effect that lands now, or nil

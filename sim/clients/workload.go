@@ -114,6 +114,10 @@ var actions = [actionKinds]action{
 // MakeRequest makes one request.
 func (w *Workload) MakeRequest(s *sim.Sim) {
 	w.followLaws(s)
+	if s.NeedsRecords() && w.cluster.Serves() {
+		w.getRecordsIn(s)
+		return
+	}
 	if w.askAboutBackups(s) || w.switchSometimes(s) {
 		return
 	}
@@ -136,6 +140,17 @@ func (w *Workload) MakeRequest(s *sim.Sim) {
 			actions[i].do(w, s)
 			return
 		}
+	}
+}
+
+// getRecordsIn makes only the requests that an append needs.
+func (w *Workload) getRecordsIn(s *sim.Sim) {
+	switch {
+	case w.replaceDead(s):
+	case len(w.streams) == 0 || s.Tape().Chance(1, 8):
+		w.create(s)
+	default:
+		w.append(s)
 	}
 }
 
