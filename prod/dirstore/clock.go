@@ -105,11 +105,14 @@ func (c *clock) trust() {
 // save overwrites the file in place, which needs no room on most file systems. It does not sync: an
 // older time is still a lower bound.
 func (c *clock) save() error {
-	if _, err := os.Stat(c.file); c.saved && errors.Is(err, fs.ErrNotExist) {
-		c.saved = false
-		c.trust()
+	f, err := os.OpenFile(c.file, os.O_WRONLY, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		if c.saved { // An operator has removed it.
+			c.saved = false
+			c.trust()
+		}
+		f, err = os.OpenFile(c.file, os.O_WRONLY|os.O_CREATE, 0o600)
 	}
-	f, err := os.OpenFile(c.file, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
