@@ -121,7 +121,11 @@ func (d *demo) waitDrained(ctx context.Context, auditors []*daemon.Auditor) erro
 			default:
 			}
 		}
-		all, err := d.cluster.Markers(ctx)
+		var all map[string]int64
+		err := d.untilAnswered(ctx, func() (err error) {
+			all, err = d.cluster.Markers(ctx)
+			return err
+		})
 		if err != nil {
 			return err
 		}

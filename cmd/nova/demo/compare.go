@@ -70,12 +70,16 @@ func readPatiently(ctx context.Context, from uint64, read func(from uint64) (uin
 		if next > from {
 			from, moved = next, time.Now()
 		}
-		reason := daemon.Reason(err)
-		definite := err == nil || errors.Is(err, daemon.ErrChunk) || reason != serve.None && reason != serve.Undecided
-		if definite || time.Since(moved) > waitAtMost || wait.Sleep(ctx, 100*time.Millisecond) != nil {
+		if !isUnanswered(err) || time.Since(moved) > waitAtMost || wait.Sleep(ctx, 100*time.Millisecond) != nil {
 			return from, err
 		}
 	}
+}
+
+// isUnanswered reports whether a request has failed without a definite answer.
+func isUnanswered(err error) bool {
+	reason := daemon.Reason(err)
+	return err != nil && !errors.Is(err, daemon.ErrChunk) && (reason == serve.None || reason == serve.Undecided)
 }
 
 // waitAbsorbed waits until all acknowledged records of a stream can be read.
@@ -89,7 +93,7 @@ func (d *demo) waitAbsorbed(ctx context.Context, in *input) error {
 		if err == nil && time.Now().After(deadline) {
 			err = fmt.Errorf("%d of %d records can be read %v after the last was acknowledged", at.End, in.report.Records, absorbWithin)
 		}
-		if err != nil && (!errors.Is(err, daemon.ErrUndecided) || time.Now().After(deadline)) {
+		if err != nil && (!isUnanswered(err) || time.Now().After(deadline)) {
 			return err
 		}
 		if err := wait.Sleep(ctx, 20*time.Millisecond); err != nil {

@@ -26,7 +26,9 @@ const waitAtMost = 90 * time.Second
 // address of another is used again, the records of a third become too old, and a fourth is trimmed.
 func (d *demo) runSmallStreams(ctx context.Context) error {
 	// Streams that an earlier run has left are deleted first.
-	err := d.session.Streams(ctx, smallBucket, func(in daemon.Info) error { return d.session.Delete(ctx, in.ID) })
+	err := d.untilAnswered(ctx, func() error {
+		return d.session.Streams(ctx, smallBucket, func(in daemon.Info) error { return d.session.Delete(ctx, in.ID) })
+	})
 	if err != nil {
 		return err
 	}
@@ -180,20 +182,31 @@ func (d *demo) ageRecords(ctx context.Context) error {
 	if err := d.session.SetPolicy(ctx, in.id, 0, format.Timestamps{}); err != nil {
 		return err
 	}
-	at, err := d.session.Info(ctx, in.id)
+	return d.checkYoung(ctx, young)
+}
+
+// checkYoung notes a failure unless every record above a stream's watermark is read, and is a young one.
+func (d *demo) checkYoung(ctx context.Context, in *input) error {
+	var first uint64
+	err := d.waitFor(ctx, "the young lines to be absorbed", func() (bool, error) {
+		at, err := d.session.Info(ctx, in.id)
+		first = at.First
+		return at.End >= in.report.Records, err
+	})
 	if err != nil {
 		return err
 	}
-	n := uint64(0)
-	next, err := d.session.Read(ctx, in.id, at.First, 0, func(r *daemon.Record) error {
-		if !strings.HasPrefix(string(r.Body), "this line is young") {
-			return fmt.Errorf("record %d above the watermark is %.40q", r.SeqNum, r.Body)
-		}
-		n++
-		return nil
+	old := 0
+	next, err := readPatiently(ctx, first, func(from uint64) (uint64, error) {
+		return d.session.Read(ctx, in.id, from, 0, func(r *daemon.Record) error {
+			if !strings.HasPrefix(string(r.Body), "this line is young") {
+				old++
+			}
+			return nil
+		})
 	})
-	if err != nil || next != young.report.Records {
-		d.addFailure("%s: read %d records from %d, to %d of %d: %v", in.address(), n, at.First, next, young.report.Records, err)
+	if err != nil || old > 0 || next != in.report.Records {
+		d.addFailure("%s: read from record %d to %d of %d, and %d are not young: %v", in.address(), first, next, in.report.Records, old, err)
 	}
 	return nil
 }
@@ -209,15 +222,21 @@ func (d *demo) waitSettled(ctx context.Context, in *input) error {
 	})
 }
 
-// waitFor waits until holds says that something is so.
+// untilAnswered repeats a request that gets no definite answer.
+func (d *demo) untilAnswered(ctx context.Context, request func() error) error {
+	return d.waitFor(ctx, "an answer", func() (bool, error) { return true, request() })
+}
+
+// waitFor waits until holds says that something is so. It asks again if holds got no definite answer.
 func (d *demo) waitFor(ctx context.Context, what string, holds func() (bool, error)) error {
 	deadline := time.Now().Add(waitAtMost)
 	for {
 		ok, err := holds()
-		if ok || err != nil {
+		late := time.Now().After(deadline)
+		switch {
+		case err == nil && ok, err != nil && (late || !isUnanswered(err)):
 			return err
-		}
-		if time.Now().After(deadline) {
+		case late:
 			all, _ := d.cluster.Markers(ctx)
 			return fmt.Errorf("waited %v for %s; remaining markers: %s", waitAtMost, what, listMarkers(all))
 		}

@@ -217,7 +217,11 @@ func (d *demo) runActs(ctx context.Context) error {
 	}
 	// 5. The laws.
 	d.progress.enter("verifying")
-	v, err := d.cluster.Verify(ctx, daemon.VerifyOptions{})
+	var v daemon.Verdict
+	err := d.untilAnswered(ctx, func() (err error) {
+		v, err = d.cluster.Verify(ctx, daemon.VerifyOptions{})
+		return err
+	})
 	if err != nil {
 		return err
 	}
