@@ -147,14 +147,14 @@ func (l *leaky) awaitViolations(n, inWords string) {
 	await(l.t, "the metric is "+n, func() bool {
 		return strings.Contains(l.server.Page("/metrics"), "\nnova_invariant_violations "+n+"\n")
 	})
-	status, _ := l.Run(l.nova, "status", "--data", l.data)
-	if strings.Contains(status, "of the invariants") != (n != "0") || !strings.Contains(status, inWords) {
-		l.t.Fatalf("with %s violations, status says:\n%s", n, status)
+	agrees := func(text string) bool {
+		return strings.Contains(text, "of the invariants") == (n != "0") && strings.Contains(text, inWords)
 	}
-	await(l.t, "the console agrees", func() bool {
-		page := l.server.Page("/console/status")
-		return strings.Contains(page, "of the invariants") == (n != "0") && strings.Contains(page, inWords)
+	await(l.t, "status agrees", func() bool {
+		status, _ := l.Run(l.nova, "status", "--data", l.data)
+		return agrees(status)
 	})
+	await(l.t, "the console agrees", func() bool { return agrees(l.server.Page("/console/status")) })
 }
 
 // plant leaves four dead objects without a watcher, an only copy of records that were given up, and an

@@ -105,6 +105,15 @@ func (r *rig) awaitStatus(dir, says string) {
 	})
 }
 
+// awaitHealthy also requires that status exits with 0, which it does not while a busy server answers late.
+func (r *rig) awaitHealthy(dir, says string) {
+	r.t.Helper()
+	await(r.t, "a healthy status says "+says, func() bool {
+		out, err := r.Run(r.nova, "status", "--data", r.path(dir))
+		return err == nil && strings.Contains(out, says)
+	})
+}
+
 func (r *rig) client(p *fleet.Process) *client.Client { return r.Client(time.Minute, p) }
 
 const loadStreams = 4

@@ -101,11 +101,11 @@ func TestMistakesAreUndone(t *testing.T) {
 	r := newRig(t)
 	u := undoing{r, r.start(r.server("data")), []string{"--data", r.path("data")}}
 	u.undoFourMistakes(0)
-	r.run(true, "the window is 10m", "status", "--data", r.path("data"))
+	r.awaitHealthy("data", "the window is 10m")
 
 	u.server.Stop()
 	u.server = r.start(r.server("data", "--auditor-read-grace", "7d"))
-	r.run(true, "the window is 7d", "status", "--data", r.path("data"))
+	r.awaitHealthy("data", "the window is 7d")
 	r.run(true, "KEPT UNTIL", "lost", "ls", "--dropped", "--data", r.path("data"))
 	u.server.Stop()
 	tool(t, "grep", "WARN.*the undo window shrinks", r.start(r.server("data")).LogFile())
