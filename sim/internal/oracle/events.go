@@ -47,9 +47,9 @@ func (o *Oracle) noted(p *sim.Proc, n *core.Note) {
 	case n.Kind == core.NoteAbsorbDropped || n.Kind == core.NoteMissing || n.Kind == core.NoteAcked:
 		ok = n.N > 0
 	case n.Kind == core.NoteIntentLeft && p.Role(e.Path) == "denorm": // Only a shared or doubtful intent is left to the orphan duty.
-		ok = o.job(e).failed || o.job(e).missed || o.sharedIntents
+		ok = o.job(e).failed || o.job(e).missed
 	case n.Kind == core.NotePublishTruncated:
-		ok = o.sharedIntents
+		ok = o.sharedIntents && o.job(e).failed
 	}
 	if !ok {
 		o.sim.BreakLaw(law.Contract, "%s counts %d of %s, and nothing of the kind has happened", p.Name, n.N, n.Kind)

@@ -26,6 +26,7 @@ type job struct {
 	damage   *sim.FaultRecord // the last lost or damaged object, or damaged answer, that it has met
 	replaced []core.Version   // the last rows that it has changed itself
 	intent   core.Version     // the last that it has written
+	claim    string           // the key of the settlement's claim that it has taken, and not released
 	staged   []string         // slots, since it read the footers of a batch
 	expired  uint64           // of a retention pass: the records below were too old as it began
 }
@@ -90,8 +91,11 @@ func (o *Oracle) noteReply(e *sim.Effect, r *core.Reply) {
 		clear(*o.lanes(e)) // A drain fills its next page.
 	case op.Kind == core.KGet && op.Key == o.job(e).intent.Key && r.Rev != o.job(e).intent.Rev:
 		o.job(e).failed = true // Another attempt has taken its intent.
+	case op.Kind == core.KGet && o.job(e).claim != "" && !strings.HasPrefix(o.row(o.job(e).claim).Val, e.Proc.Env.Process+"/"):
+		o.job(e).failed = true // It has lost its claim, so the row may show another settler's work.
 	case op.Kind == core.KTxn:
 		j := o.job(e)
+		j.noteClaim(op)
 		if i := slices.IndexFunc(op.Txn, func(w core.Write) bool { return w.Verb == core.VPut && strings.HasPrefix(w.Version.Key, "due/orphan/") }); i >= 0 {
 			j.intent = core.Version{Key: op.Txn[i].Version.Key, Rev: r.Rev}
 		}
@@ -102,6 +106,18 @@ func (o *Oracle) noteReply(e *sim.Effect, r *core.Reply) {
 			if w.Verb == core.VIf && w.Version.Rev != 0 && slices.ContainsFunc(op.Txn, func(x core.Write) bool { return x.Verb != core.VIf && x.Version.Key == w.Version.Key }) {
 				j.replaced = append(j.replaced[max(0, len(j.replaced)-rememberedWrites):], w.Version)
 			}
+		}
+	}
+}
+
+func (j *job) noteClaim(op *core.Op) {
+	for _, w := range op.Txn {
+		switch {
+		case w.Verb == core.VIf || !strings.HasPrefix(w.Version.Key, "lease/settle/"):
+		case w.Verb == core.VDel:
+			j.claim = ""
+		default:
+			j.claim = w.Version.Key
 		}
 	}
 }
@@ -301,7 +317,7 @@ func (o *Oracle) checkMarkers(e *sim.Effect, cs []world.Change) {
 // hadCause reports whether a job had a cause to fail, or to fail definitely.
 func (o *Oracle) hadCause(e *sim.Effect, due *keys.Due, definitely bool) bool {
 	j := o.job(e)
-	return !definitely && (j.failed || racesUnseen(due.Queue)) || o.sim.Cite(sim.JobMetDamage, j.damage) ||
+	return !definitely && j.failed || o.sim.Cite(sim.JobMetDamage, j.damage) ||
 		due.Queue == keys.Orphan && e.Proc.Env.Generation > 1 && o.sim.Excuses(sim.OrphanAfterRestore, nil) ||
 		!definitely && (o.cameEarly(e, due) || clockJumped(e.Proc))
 }
@@ -319,10 +335,6 @@ func (o *Oracle) cameEarly(e *sim.Effect, due *keys.Due) bool {
 	intent := decoded(o.row(keys.DueOrphan(due.Shard, due.Object)).Val, format.DecodeIntent)
 	return e.SentByClock < max(intent.Birth+o.sim.Dials.OrphanGrace, intent.JudgedAt+o.sim.Dials.ReadGrace) && o.sim.ExcusesKey(sim.EarlyOrphanCheck, due.Object)
 }
-
-// racesUnseen reports whether a duty can lose a race that only the value of a row shows: another
-// settler's claim, or a stream that was opened elsewhere.
-func racesUnseen(q keys.Queue) bool { return q == keys.Settle }
 
 // checkVerdict judges a marker that a duty puts when it has done its work.
 func (o *Oracle) checkVerdict(e *sim.Effect, due *keys.Due, c *world.Change) {

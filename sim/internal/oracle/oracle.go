@@ -220,6 +220,7 @@ func (o *Oracle) replied(e *sim.Effect, r *core.Reply) {
 		o.process(e.Proc).failures++
 	case e.Op.Kind == core.KGet && strings.HasPrefix(e.Op.Key, "lease/settle/") && !strings.HasPrefix(r.Val, e.Proc.Env.Process+"/"): // A settler has lost its claim.
 		o.process(e.Proc).failures++
+		o.job(e).failed = true
 	case e.Op.Mutates():
 		o.process(e.Proc).countWrite(&e.Op)
 	}
