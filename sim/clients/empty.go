@@ -3,6 +3,7 @@ package clients
 import (
 	"math"
 	"slices"
+	"strings"
 
 	"nova/core"
 	"nova/core/format"
@@ -66,10 +67,8 @@ func (w *Workload) pollHints(s *sim.Sim) {
 		}
 		return true
 	})
-	for _, a := range w.stars {
-		if p := s.Running(a); hinted && p != nil && !p.Paused() {
-			p.PushRequest(serve.Queue, serve.Request{Verb: serve.VerbExpire, InUse: w.streamsInUse(s)}.Encode())
-		}
+	if hinted {
+		w.askForExpiry(s)
 	}
 	for _, st := range w.streams {
 		if !st.deleted && w.cluster.Serves() {
@@ -78,6 +77,26 @@ func (w *Workload) pollHints(s *sim.Sim) {
 		}
 	}
 	s.CallAfter(s.Dials.GateRetry/2, func() { w.pollHints(s) })
+}
+
+// askForExpiry has each star make a pass over the hints.
+func (w *Workload) askForExpiry(s *sim.Sim) {
+	for _, a := range w.stars {
+		if p := s.Running(a); p != nil && !p.Paused() {
+			p.PushRequest(serve.Queue, serve.Request{Verb: serve.VerbExpire, InUse: w.streamsInUse(s)}.Encode())
+		}
+	}
+}
+
+// repeatExpiry asks for a second pass while one is under way that began just before an auditor's hint.
+func (w *Workload) repeatExpiry(e *sim.Effect) {
+	from, _ := keys.EmptyHintsRange()
+	putsHint := func(x core.Write) bool { return x.Verb == core.VPut && strings.HasPrefix(x.Version.Key, from) }
+	if s := e.Proc.Sim; s.Options.Coincidences && s.Faulty() && slices.ContainsFunc(e.Op.Txn, putsHint) {
+		for range 2 {
+			s.CallAfter(0, func() { w.askForExpiry(s) })
+		}
+	}
 }
 
 // streamsInUse returns the streams that have a producer or a follower: some of all, while faults strike.

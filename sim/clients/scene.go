@@ -157,7 +157,7 @@ func Nova(s *sim.Sim) {
 		judge = checks.NewJudge(s, w.ledger)
 		s.Laws, w.oracle, w.judge = judge, oracle.New(s, judge, w.ledger), judge
 		judge.Observe(checks.Observer{Changed: func(cs []world.Change) { w.worldChanged(s, cs) }, Replied: w.restoreIfUnread})
-		judge.Observe(checks.Observer{Replied: w.harmAdopted})
+		judge.Observe(checks.Observer{Sent: w.repeatExpiry, Replied: w.harmAdopted})
 	}
 	if s.Dials.KeepsBackups() {
 		w.cluster = restores.New(s, fleet{w, s}, judge, w.ledger)

@@ -79,6 +79,9 @@ func (t *trial) restore() {
 			for c := &r.open[i]; c.busy && r.listedLog != 0 && !t.oneIn(pace) && (op.IsStore() || t.oneIn(4)); {
 				r.writeReplica(c)
 			}
+			if pace == 1 {
+				r.writeLastSlot(&r.open[i], op)
+			}
 		}
 		r.follow(op)
 	}
@@ -194,6 +197,22 @@ func (r *restoring) writeReplica(c *openChain) {
 	}
 	if c.replica++; c.replica == len(c.Const.Stores) {
 		c.replica, c.next = 0, c.next+1
+	}
+}
+
+// writeLastSlot has a star acknowledge exactly one more slot, just after the restore has found that slot
+// absent. The restore then looks for a batch marker that lists it.
+func (r *restoring) writeLastSlot(c *openChain, op *core.Op) {
+	if due, _ := keys.ParseDue(op.Key); op.Kind != core.KScan || due.Star != c.Star || due.Epoch != c.Epoch {
+		return
+	}
+	hasSlot := func(s core.Store) bool { return r.world.Bucket(s).Lookup(keys.Slot(c.Star, c.Epoch, c.next)) != nil }
+	for c.busy {
+		existed := slices.ContainsFunc(c.Const.Stores, hasSlot)
+		for range c.Const.Stores {
+			r.writeReplica(c)
+		}
+		c.busy = c.busy && existed
 	}
 }
 
