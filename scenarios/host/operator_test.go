@@ -59,6 +59,28 @@ func liveWithAnOperator(t *testing.T, l Life) Report {
 	return liveWithTask(t, l, operatorTasks[l.Seed/operatorsEvery%uint64(len(operatorTasks))])
 }
 
+// pauseDuringAnOutage requires that the bucket gets its copy of a pause once it is back.
+func (o *operation) pauseDuringAnOutage() {
+	const outage = 3 * time.Second
+	o.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
+		o.net.begin(storeAway, outage)
+		key := keys.PauseObject(keys.GC, must(c.PauseDuties(ctx, time.Minute, "outage", keys.GC)))
+		time.Sleep(outage)
+		o.eventually("a pause has its copy", func() (found bool) {
+			o.s.locked(func() {
+				b := o.s.beside.Bucket(c.Stores.Home(core.Standard))
+				for i := range b.Len() {
+					found = found || strings.HasSuffix(b.Object(i).Key, key)
+				}
+			})
+			return found
+		})
+		if err := c.ResumeDuties(ctx, keys.GC); err != nil {
+			o.t.Error(err)
+		}
+	})
+}
+
 func liveWithTask(t *testing.T, l Life, task func(*operation)) Report {
 	o := &operation{t: t, draw: newRand(l.Seed, 5)}
 	l.shape = drawShape(l.Seed)
@@ -80,6 +102,7 @@ func liveWithTask(t *testing.T, l Life, task func(*operation)) Report {
 	task(o)
 	o.stopUsers()
 	o.readNumbers()
+	o.pauseDuringAnOutage()
 	o.lossAccepted = len(o.accepted.Ranges) > 0
 	return o.end(topics)
 }

@@ -22,6 +22,8 @@ const (
 	// period of 40 s, three questions of 10 s with their pauses, and a restore. After a kill of the restorer
 	// the turn and a question come again.
 	resumesWithin = 150 * time.Second
+	// resumesAsShipped is the manual's bound with production's dials.
+	resumesAsShipped = 7 * time.Minute
 	// seenWithin is when a server has asked who runs, and has been answered.
 	seenWithin = 20 * time.Second
 	// turnsWithin is longer than a grace period and a question.
@@ -71,7 +73,9 @@ func (r *recovery) redeploy(n *node, a *metaAddress) {
 	if a != n.address {
 		r.net.open(metastoreLost, n.name)
 	}
-	r.stop(n, pick(r.rng, starRestarted, starKilled))
+	if how := pick(r.rng, starRestarted, starKilled); !n.down.Load() {
+		r.stop(n, how)
+	}
 	r.s.locked(func() { n.address = a })
 	n.down.Store(false)
 }
@@ -129,7 +133,11 @@ func (r *recovery) newAddress(v *volume) *metaAddress {
 
 // expectService requires that some servers come to take appends.
 func (r *recovery) expectService(servers ...*node) {
-	r.await(resumesWithin, func() string {
+	within := resumesWithin
+	if r.shape.shippedDials {
+		within = resumesAsShipped
+	}
+	r.await(within, func() string {
 		ready := r.u.readyServers()
 		for _, n := range servers {
 			if !slices.Contains(ready, n) {
@@ -293,10 +301,16 @@ func (l Life) runWithAWrongDatabase() Report {
 
 // runWithTakeovers gives one of two supervised servers with --take-over a new directory. In the end it is stopped.
 func (l Life) runWithTakeovers() Report {
+	unaware := l.Seed/80%2 == 1
+	l.shape.shippedDials = unaware // With shorter dials, every lease ends before the takeover does.
 	r := l.beginRecovery(2, true)
 	first, second := r.stars[0], r.stars[1]
-	unaware := r.seed/80%2 == 1
-	if unaware { // Only its read lease keeps it from answering.
+	if unaware { // It leads every stream and has nothing left to write, so only its read lease keeps it from answering.
+		r.stopClients()
+		r.stop(second, starRestarted)
+		time.Sleep(aftermath)
+		r.u.expectServed(r.topics, r.stars[:1])
+		time.Sleep(aftermath)
 		r.cut(first, r.allBuckets()...)
 	}
 	r.redeploy(second, r.newAddress(r.emptyVolume()))

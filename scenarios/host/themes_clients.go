@@ -78,10 +78,13 @@ func (u *user) useOldRoutes([]*topic) {
 		u.r.acknowledgedAt(b, id, acks[0].First)
 	}
 	first := 1 + u.rng.Uint64N(2)
+	readAll := func() { u.read(&topic{name: "old"}, nil, s2.Read{From: s2.FromSeqNum}, s2.JSON) }
+	readAll() // The leader now has the rows and the records in memory, and must still hide what is trimmed.
 	u.r.s.locked(func() { u.r.told.asks(law.Ask{Stream: id, Trim: first}) })
 	if _, ok := callOld[nothing](u, http.MethodPost, fmt.Sprint("/trim", of, "&before=", first), ""); !ok {
 		return
 	}
+	readAll()
 	records, ok := callOld[format0.Record](u, http.MethodGet, fmt.Sprint("/records", of, "&limit=2&from=", first), "")
 	same := func(r format0.Record, body string) bool {
 		return string(r.Data) == body && int(r.Seq) == slices.Index(bodies, body)

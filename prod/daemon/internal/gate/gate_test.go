@@ -282,6 +282,20 @@ func TestAChangeComparesTheClustersRow(t *testing.T) {
 	}
 }
 
+func TestTheFloorCoversTheUndoWindow(t *testing.T) {
+	withGate(t, format.Format2, func(r *rig) {
+		for rev := range int64(5) { // Half a window apart, so the third newest begins the window.
+			b := keys.Backup{Generation: 1, Rev: 1 + rev, Began: wallClock() - core.Ms(4-rev)*core.SpecDials().ReadGrace/2}
+			r.buckets[0].objects[b.Manifest()] = ""
+			r.write(core.Put(keys.StampKey, ""))
+		}
+	}, func(r *rig) {
+		if floor := r.driver.Do(r.Context(), core.Take(core.FloorQueue)).Val; floor != "3" {
+			r.Errorf("the floor is %q, want 3", floor)
+		}
+	})
+}
+
 func TestTheLogAndTheFloorBeginWithFormat2(t *testing.T) {
 	withGate(t, format.Format1, nil, func(r *rig) {
 		floor := func() string { return r.driver.Do(r.Context(), core.Take(core.FloorQueue)).Val }
