@@ -1,12 +1,16 @@
 name: CI
 
-on: [push, pull_request]
+on:
+  push:
+  pull_request:
+  schedule:
+    - cron: "47 0 * * *"
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
@@ -31,4 +35,4 @@ jobs:
             /go/pkg/mod
           key: ci-${{ hashFiles('go.sum', '.ci/lint') }}
       - run: git config --global --add safe.directory '*' # The checkout belongs to the runner's user.
-      - run: .ci/run
+      - run: .ci/run ${{ github.event_name == 'schedule' && 'nightly' || '' }}

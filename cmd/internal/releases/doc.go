@@ -9,7 +9,7 @@
 //	go test ./cmd/internal/releases -history
 //	go test ./cmd/internal/releases -run TestWriteFixtures/COMMIT -write-fixtures
 //
-// These check compatibility. All but the first two need the git history, and .ci/run runs all but the last.
+// These check compatibility. All but the first two need the git history, and CI runs all but the last.
 //
 //   - make test-all: opens a directory written by each release (cmd/internal/releases/testdata), reads,
 //     appends, drains and verifies; restores etcd from the backups of releases 0.3 to 0.6; judges the
