@@ -33,7 +33,7 @@ func (s *Sim) runPhases() {
 // runFaulty runs until the faulty phase is over, or until enough has happened.
 func (s *Sim) runFaulty(enough func() bool) {
 	// The loop is bounded, because a run without processes delivers no replies.
-	for n := 0; s.breach == nil && !s.isFaultyPhaseOver() && !enough() && n < 30*s.Config.Effects; n++ {
+	for n := 0; s.breach == nil && !s.isFaultyPhaseOver() && !enough() && n < 30*s.Effects; n++ {
 		if !s.Choices.DoNext() {
 			break
 		}
