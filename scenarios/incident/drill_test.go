@@ -115,7 +115,10 @@ func (d *drill) stream(args ...string) string {
 
 func (d *drill) settledObject(stream string) string {
 	return d.await("settled object of "+stream, func() string {
-		out, _ := d.command("why", "nova-default/"+stream+"@0", "--data", d.data).Output() // It exits with 1 until the record is absorbed.
+		out, err := d.command("why", "nova-default/"+stream+"@0", "--data", d.data).Output()
+		if err != nil { // It exits with 1 until the record is absorbed.
+			return ""
+		}
 		return regexp.MustCompile(`data/\S+@[0-9a-f-]+`).FindString(string(out))
 	})
 }

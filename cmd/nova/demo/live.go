@@ -213,10 +213,10 @@ func (d *demo) checkYoung(ctx context.Context, in *input) error {
 
 // waitSettled waits until all of a stream's records are in settled objects.
 func (d *demo) waitSettled(ctx context.Context, in *input) error {
+	if err := d.waitAbsorbed(ctx, in); err != nil {
+		return err
+	}
 	return d.waitFor(ctx, in.address()+" to be settled", func() (bool, error) {
-		if err := d.waitAbsorbed(ctx, in); err != nil {
-			return false, err
-		}
 		n, err := d.session.Unsettled(ctx, in.id)
 		return n == 0, err
 	})
