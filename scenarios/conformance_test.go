@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
+	"nova/internal/tier"
 	"nova/prod/embedded"
 	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
@@ -265,12 +266,14 @@ func TestEmbeddedConforms(t *testing.T) {
 
 // The gateway creates nothing over a delete marker, which Nova does not need.
 func TestVersionedBucketsConform(t *testing.T) {
+	tier.Processes(t)
 	stack := embeddedtest.StartWith(t, embedded.Config{Buckets: names[:], Versioned: true})
 	conform(t, newReal(t, stack.Client(), stack.Etcd, config(stack.S3), names), wall, core.SpecDials().PartMin,
 		"delete: what stands, and what does not; then the key is free")
 }
 
 func TestProcessesConform(t *testing.T) {
+	tier.Processes(t)
 	if testing.Short() {
 		t.Skip("builds and runs two servers")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"nova/core"
 	"nova/internal/pgtest"
+	"nova/internal/tier"
 	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
@@ -78,6 +79,7 @@ func (m *metastore) AbandonSession() {
 }
 
 func TestPostgresConforms(t *testing.T) {
+	tier.Tools(t)
 	server := pgtest.Start(t)
 	open := func(url, schema string) exec.Database {
 		db, err := pgmeta.Open(t.Context(), pgmeta.Config{URL: url, Schema: schema, Create: true})

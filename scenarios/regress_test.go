@@ -14,6 +14,7 @@ import (
 	"nova/core/law"
 	"nova/faults"
 	"nova/faults/mutants"
+	"nova/internal/tier"
 	"nova/sim"
 	"nova/sim/record"
 	"nova/sim/replay"
@@ -115,6 +116,7 @@ func inANewCluster(rec record.Record) *record.Record {
 //
 // Spec I9.
 func TestRegressPlanted(t *testing.T) {
+	tier.Mutants(t)
 	root, err := faults.ModuleRoot(".")
 	if err != nil {
 		t.Fatal(err)

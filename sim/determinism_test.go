@@ -19,6 +19,7 @@ import (
 	"nova/core"
 	"nova/core/law"
 	"nova/faults"
+	"nova/internal/tier"
 	"nova/sim"
 	"nova/sim/clients"
 )
@@ -37,10 +38,8 @@ func logOf(seed uint64) string {
 // childEnv is set for a child process of this test: how many seeds' logs the child writes.
 const childEnv = "NOVA_SIM_LOGS_OF"
 
-var racedFlag = flag.Bool("raced", false, "also compare the seeds' logs with those of a build with the race detector")
-
-// The log of a seed is the same to the byte in every run: in this process, in others with one
-// processor and with four, and with -raced under the race detector.
+// The log of a seed is the same to the byte in every run: in this process, and in others with one
+// processor and with four.
 //
 // Spec I11: One seed is one log, in every process, on any number of processors, and under the race
 // detector
@@ -69,8 +68,14 @@ func TestSeedsAreOneEverywhere(t *testing.T) {
 	for _, procs := range []string{"1", "4"} {
 		sameElsewhere(t, first[:], os.Args[0], procs)
 	}
-	if !*racedFlag {
-		return
+}
+
+// Spec I11.
+func TestSeedsAreOneUnderTheRaceDetector(t *testing.T) {
+	tier.Soak(t)
+	var first [comparedSeeds]string
+	for seed := range first {
+		first[seed] = logOf(uint64(seed))
 	}
 	raced := filepath.Join(t.TempDir(), "raced.test")
 	if out, err := exec.Command("go", "test", "-race", "-c", "-o", raced, ".").CombinedOutput(); err != nil {

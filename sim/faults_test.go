@@ -6,6 +6,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/faults"
+	"nova/internal/tier"
 	"nova/sim"
 	"nova/sim/clients"
 )
@@ -39,6 +40,7 @@ func TestFalseAlarms(t *testing.T) {
 // Spec I19: A short or damaged tail is also one that is answered with OK: a byte of it is another,
 // or there are too few, and nothing but the frames of a format notices
 func TestDamagedAnswers(t *testing.T) {
+	tier.Computing(t)
 	plan, err := faults.Parse("damaged-tip=300000")
 	if err != nil {
 		t.Fatal(err)

@@ -3,12 +3,14 @@ package sim_test
 import (
 	"testing"
 
+	"nova/internal/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/record"
 )
 
 func TestRestoresViolateNothing(t *testing.T) {
+	tier.Computing(t)
 	var sum sim.Count
 	for seed := uint64(0); seed < 16 || sum.Restores.LateAcks == 0 && seed < 200; seed++ { // Few runs have one.
 		r := sim.Guarded(sim.Config{Seed: seed, Restores: true, Scene: clients.Nova})
@@ -22,6 +24,7 @@ func TestRestoresViolateNothing(t *testing.T) {
 }
 
 func TestARunWithRestoresReplays(t *testing.T) {
+	tier.Computing(t)
 	for seed := range uint64(3) {
 		first := record.Run(sim.Config{Seed: seed, Restores: true, Scene: clients.Nova})
 		path, err := first.Record.Write(t.TempDir())

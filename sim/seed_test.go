@@ -20,6 +20,7 @@ import (
 	"nova/faults"
 	"nova/faults/boundaries"
 	"nova/internal/human"
+	"nova/internal/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/coverage"
@@ -260,6 +261,7 @@ func BenchmarkNova(b *testing.B) {
 //
 // Spec L9: Every fault that was drawn was seen to strike, every law was evaluated on something
 func TestSeedsReachEverything(t *testing.T) {
+	tier.Computing(t)
 	if testing.Short() {
 		t.Skip("some hundred seeds")
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/tier"
 	"nova/prod/daemon"
 )
 
@@ -14,6 +15,7 @@ import (
 // refused, by the name of the first. Made beside the first, both live, and neither sees
 // the other
 func TestTwoClustersOnOneBucket(t *testing.T) {
+	tier.Processes(t)
 	t.Parallel()
 	_, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--server (\S+)`, `--etcd (\S+)`, `--s3 (\S+)`)
 	first, on := at[0], []string{"--etcd", at[1], "--s3", at[2], "--local-dials"}

@@ -27,15 +27,12 @@ type browser struct {
 	awaiting bool // a script may meet a navigation, and then has no value
 }
 
-// openBrowser starts Chromium, or skips the test where there is none.
+// openBrowser starts Chromium.
 func openBrowser(t *testing.T) *browser {
 	t.Helper()
-	if !*slowPages && *screenshots == "" {
-		t.Skip("it is too slow for make test: give -slow-pages, as .ci/run does")
-	}
 	path, err := exec.LookPath("chromium")
 	if err != nil {
-		t.Skip("there is no chromium: Debian's package has it")
+		t.Fatal("there is no chromium: Debian's package has it")
 	}
 	in, to, err := os.Pipe()
 	if err != nil {

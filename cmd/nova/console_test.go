@@ -7,12 +7,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"nova/internal/tier"
 )
 
 var screenshots = flag.String("screenshots", "", "directory for pictures of the console and of the page for streams")
 
 // The console of a running nova dev, in a browser: it lists a stream, and explains what one types.
 func TestConsoleInABrowser(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	b := openBrowser(t)
 	_, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--server (\S+)`, `console +(\S+)`)

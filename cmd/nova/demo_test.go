@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"testing"
 
 	"nova/cmd/nova/demo"
+	"nova/internal/tier"
 )
 
 // texts writes inputs of every awkward kind, and says how many lines they have.
@@ -68,6 +68,7 @@ func judge(t *testing.T, r *demo.Report, records map[string]uint64) {
 }
 
 func TestDemo(t *testing.T) {
+	tier.Idle(t)
 	t.Parallel()
 	dir := t.TempDir()
 	files, records := texts(t, dir, 2000)
@@ -126,12 +127,8 @@ func (w *watched) String() string {
 	return w.text.String()
 }
 
-var versionedDemo = flag.Bool("versioned-demo", false, "run the demo on versioned buckets")
-
 func TestDemoOnVersionedBuckets(t *testing.T) {
-	if !*versionedDemo {
-		t.Skip("takes half a minute: run make soak, or pass -versioned-demo")
-	}
+	tier.Soak(t)
 	dir := t.TempDir()
 	if out, err := command(t, "demo", "--data", dir, "--versioned").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

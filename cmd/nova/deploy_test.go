@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"sigs.k8s.io/yaml"
+
+	"nova/internal/tier"
 )
 
 func deployFile(t *testing.T, name string) string {
@@ -55,6 +57,7 @@ func containerOf(t *testing.T, role string) container {
 // The containers' command lines and settings start a cluster whose probes succeed. Only addresses
 // and files are replaced.
 func TestTheManifestsRun(t *testing.T) {
+	tier.Processes(t)
 	on := emptyStores(t)
 	for _, m := range regexp.MustCompile(`NOVA_(\w+)=(.*)`).FindAllStringSubmatch(deployFile(t, "kubernetes/kustomization.yaml"), -1) {
 		if m[1] != "ETCD" { // As a flag, a misspelt setting is refused.
@@ -96,6 +99,7 @@ func TestACorrectedManifestReachesItsPods(t *testing.T) {
 }
 
 func TestTheDockerfileFitsTheModule(t *testing.T) {
+	tier.Processes(t)
 	file := deployFile(t, "Dockerfile")
 	if version := regexp.MustCompile(`golang:(\S+)`).FindStringSubmatch(file)[1]; !strings.Contains(deployFile(t, "../go.mod"), "\ngo "+version) {
 		t.Errorf("the image builds with Go %s, and go.mod has another", version)

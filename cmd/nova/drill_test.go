@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/tier"
 	"nova/prod/client"
 )
 
@@ -18,13 +19,11 @@ import (
 // an auditor with the alert rules that come with Nova: the alert of the store fires, no other
 // does, and it ends when the store is back.
 func TestTheStoreIsAwayForAMinute(t *testing.T) {
-	if !*slowPages {
-		t.Skip("it is too slow for make test: give -slow-pages, as .ci/run does")
-	}
+	tier.Tools(t)
 	t.Parallel()
 	prometheus, err := exec.LookPath("prometheus")
 	if err != nil {
-		t.Skip("prometheus (Debian's package of that name) is not installed")
+		t.Fatal("prometheus (Debian's package of that name) is not installed")
 	}
 	_, at := daemonOf(t, []string{"dev", "--data", filepath.Join(t.TempDir(), "data"), "--listen", "127.0.0.1:0"},
 		`--etcd (\S+)`, `--s3 (\S+)`, `AWS_ACCESS_KEY_ID=(\S+)`, `AWS_SECRET_ACCESS_KEY=(\S+)`)

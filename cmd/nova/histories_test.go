@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nova/internal/child"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/history"
@@ -58,6 +59,7 @@ func (m *mortal) stop(d time.Duration) {
 //
 // Spec W7.
 func TestStarsThatAreKilledAndStopped(t *testing.T) {
+	tier.Processes(t)
 	t.Parallel()
 	_, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--etcd (\S+)`, `--s3 (\S+)`)
 	on := []string{"--etcd", at[0], "--s3", at[1], "--local-dials"}

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -69,6 +70,7 @@ func (c *crowd) send(n int, head string, body []byte) {
 // Spec H5: A star stays under 512 MiB of memory whatever its clients do, goes on serving
 // others meanwhile, and ends in good order
 func TestMemoryIsBounded(t *testing.T) { // alone: its clients leave others little of the processors
+	tier.Processes(t)
 	dev, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--etcd (\S+)`, `--s3 (\S+)`)
 	star, at := daemonOf(t, []string{"star", "--star", "beset", "--listen", "127.0.0.1:0", "--local-dials", "--etcd", at[0], "--s3", at[1]}, `for=clients address=(\S+)`)
 	c, err := client.New(at[0])

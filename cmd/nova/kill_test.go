@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"nova/cmd/nova/demo"
+	"nova/internal/tier"
 )
 
 var (
@@ -34,6 +35,7 @@ var instants = []struct {
 // and takes up where it was: at the end no record is missing, none is there
 // twice, and nothing has leaked.
 func TestDemoSurvivesKills(t *testing.T) {
+	tier.Idle(t)
 	t.Parallel()
 	dir := t.TempDir()
 	files, records := texts(t, dir, 200_000)

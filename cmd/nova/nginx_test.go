@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -19,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/tier"
 	"nova/prod/s2"
 )
 
@@ -58,12 +58,8 @@ func startNginx(t *testing.T, servers, address string) {
 	})
 }
 
-var withNginx = flag.Bool("nginx", false, "run TestBehindNginx, which needs nginx")
-
 func TestBehindNginx(t *testing.T) {
-	if !*withNginx {
-		t.Skip("give -nginx")
-	}
+	tier.Tools(t)
 	u, ten := newTerminal(t), freeTen(t)
 	at := func(digit int) string { return fmt.Sprintf("127.0.0.1:%d%d", ten, digit) }
 	cert, key := certificateFiles(t)

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/front"
 	"nova/prod/front/memory"
@@ -75,6 +76,7 @@ func TestOriginsThroughAForwardingStar(t *testing.T) {
 
 // The page of docs/access.md follows a stream beyond its token's expiry, from an allowed origin only.
 func TestTheExamplePageInABrowser(t *testing.T) {
+	tier.Tools(t)
 	site := http.NewServeMux()
 	allowed, other := httptest.NewServer(site), httptest.NewServer(site)
 	defer allowed.Close()

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"nova/internal/tier"
 )
 
 // shell is a command line of a page, in whose path nova is the test's own binary.
@@ -65,6 +67,7 @@ func TestExamplesOfTheReadme(t *testing.T) {
 // The commands of docs/operate.md make a fleet, and those of docs/monitor.md answer an operator's
 // questions, as they are printed.
 func TestFleetOfTheOperatorsPage(t *testing.T) {
+	tier.Processes(t)
 	out := runFleet(t, scriptOf(t, "../../docs/operate.md")+scriptOf(t, "../../docs/monitor.md"))
 	for _, want := range []string{
 		"(?m)^HEALTHY ", "star-1 +alive", "star-2 +alive", "star-3 +alive", "auditor-1-", "auditor-2-", "auditor-3-",

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/tier"
 	"nova/prod/embedded/embeddedtest"
 )
 
@@ -53,6 +54,7 @@ func awaitDefaultBasin(t *testing.T, server string) {
 // One star has a private certificate for a public name alone. A star that knows both forwards to
 // it, and the status names a star that does not. All keys are below a prefix.
 func TestStarsWithAPrivateCertificate(t *testing.T) {
+	tier.Processes(t)
 	public, private, err1 := ed25519.GenerateKey(nil)
 	template := &x509.Certificate{DNSNames: []string{"nova.test"}, NotAfter: time.Now().Add(time.Hour)}
 	certDER, err2 := x509.CreateCertificate(rand.Reader, template, template, public, private)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -51,6 +52,7 @@ func (u terminal) request(method, basin, streamAndQuery, body string, header ...
 }
 
 func TestNothingIsDroppedWithoutAWord(t *testing.T) {
+	tier.Processes(t)
 	u := newTerminal(t)
 	for name, test := range map[string]func(terminal){
 		"quiet clients": terminal.quietClients, "a slow reader": terminal.slowReader,

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/tier"
 	"nova/prod/daemon"
 )
 
@@ -16,6 +17,7 @@ const backupTable = `BEGAN +AGE +GENERATION +REVISION +ROWS +SIZE +TOOK\n(\d{4}-
 
 // The drill of docs/backup.md runs as it is printed.
 func TestDrillOfTheBackupPage(t *testing.T) {
+	tier.Processes(t)
 	out := runFleet(t, scriptOf(t, "../../docs/backup.md"))
 	for _, want := range []string{backupTable, "all intact", "as generation [2-9]", "lost +nothing", "sequence numbers? (from )?1", "(?m)^before\nafter$"} {
 		if !regexp.MustCompile(want).MatchString(out) {
@@ -25,6 +27,7 @@ func TestDrillOfTheBackupPage(t *testing.T) {
 }
 
 func TestDevRestoresItsEtcd(t *testing.T) {
+	tier.Processes(t)
 	t.Parallel()
 	dir := t.TempDir()
 	dev := []string{"dev", "--data", dir, "--listen", "127.0.0.1:0"}

@@ -7,10 +7,12 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/pgtest"
+	"nova/internal/tier"
 	"nova/prod/pgmeta"
 )
 
 func TestPostgresServersSkipDecommissionedNames(t *testing.T) {
+	tier.Tools(t)
 	log := slog.New(slog.DiscardHandler)
 	db, err := pgmeta.Open(t.Context(), pgmeta.Config{URL: pgtest.Start(t).URL(), Create: true, Log: log})
 	if err != nil {

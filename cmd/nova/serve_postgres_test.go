@@ -11,11 +11,13 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"nova/internal/pgtest"
+	"nova/internal/tier"
 )
 
 // One server has the manifest's command line and one Compose's, with other addresses and files. Each
 // serves the same stream, so one forwards, with the client's token.
 func TestPostgresShippedFilesRun(t *testing.T) {
+	tier.Tools(t)
 	url := strings.Replace(pgtest.Start(t).URL(), ":"+pgtest.Password, "", 1)
 	var compose struct {
 		Services map[string]struct{ Command []string }

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"nova/internal/tier"
 )
 
 func TestAServerThatIsStoppedDuringItsStartExitsWithZero(t *testing.T) {
@@ -48,6 +50,7 @@ func TestAServerThatIsStoppedDuringItsStartExitsWithZero(t *testing.T) {
 
 // At the end of a test, daemonOf stops its processes in reverse order, and requires the exit code 0.
 func TestAServerThatIsStoppedWhileEtcdIsFrozenExitsWithZero(t *testing.T) {
+	tier.Processes(t)
 	t.Parallel()
 	stores, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--etcd (\S+)`, `--s3 (\S+)`)
 	t.Cleanup(func() { _ = stores.Process.Signal(syscall.SIGCONT) })

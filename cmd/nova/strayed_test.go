@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 )
@@ -71,6 +72,7 @@ func (p *port) lead(to string) {
 // empty bucket of the same name, for a while. Nothing is given up, one line says what is
 // wrong, and the work goes on when the address leads home. Started so, it refuses
 func TestAnAuditorWhoseStoreStrays(t *testing.T) {
+	tier.Processes(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs three servers")

@@ -7,11 +7,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"nova/internal/tier"
 )
 
 // Under nova dev, a stream without a policy that is trimmed whole leaves none of its settled
 // objects.
 func TestATrimFreesStorage(t *testing.T) {
+	tier.Processes(t)
 	t.Parallel()
 	data := t.TempDir()
 	_, at := daemonOf(t, []string{"dev", "--data", data, "--listen", "127.0.0.1:0"}, `--server (\S+)`)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"flag"
 	"fmt"
 	"io"
 	"log"
@@ -13,10 +12,9 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/tier"
 	"nova/prod/s2"
 )
-
-var slowPages = flag.Bool("slow-pages", false, "run the tests that need Chromium or Prometheus")
 
 // streamPage is the page for streams of a nova dev with tokens.
 type streamPage struct {
@@ -26,6 +24,7 @@ type streamPage struct {
 }
 
 func TestThePageForStreams(t *testing.T) {
+	tier.Tools(t)
 	b := openBrowser(t)
 	p := streamPage{terminal: newTerminal(t), b: b}
 	toStar := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(p.server, "http://")})

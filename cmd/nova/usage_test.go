@@ -6,10 +6,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"nova/internal/tier"
 )
 
 // Two stars each lead a stream, and each forwards requests for the other's.
 func TestUsageByBasin(t *testing.T) {
+	tier.Processes(t)
 	// With the local dials a stall of two seconds would move a stream, or repeat a request.
 	u, tokens := terminal{T: t, cluster: emptyStores(t)}, filepath.Join(t.TempDir(), "tokens")
 	t.Setenv("NOVA_TOKEN", u.does("", 0, "nova_", "token admin --basin * --may read,append,manage --file", tokens))

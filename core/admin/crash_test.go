@@ -9,6 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/machinetest"
+	"nova/internal/tier"
 )
 
 // cuts are the faults that each effect meets. CrashBefore comes first.
@@ -42,6 +43,7 @@ func (r *rig) cutAtEffect(p *machinetest.Process, k int, how machinetest.Fault) 
 //
 // Spec ND3.
 func TestConvergesAfterEveryCut(t *testing.T) {
+	tier.Computing(t)
 	if testing.Short() {
 		t.Skip("a thousand clusters")
 	}
@@ -121,6 +123,7 @@ func TestConvergesAfterEveryCut(t *testing.T) {
 // C5: every kind of answer to any one effect. None of them may let the record, the
 // reap or a sweep come too early; the next run goes on.
 func TestUnderEveryAnswer(t *testing.T) {
+	tier.Computing(t)
 	if testing.Short() {
 		t.Skip("a thousand clusters")
 	}

@@ -7,6 +7,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/tier"
 )
 
 // answered runs a machine and answers its k-th effect with an outcome, as if it
@@ -98,6 +99,7 @@ func TestEveryAnswerOfEveryDuty(t *testing.T) {
 // is deleted, condemned or resolved on the strength of it, and all goes on when
 // it answers again.
 func TestAnHourOfOneAnswer(t *testing.T) {
+	tier.Computing(t)
 	for o := core.OK + 1; int(o) < core.Outcomes; o++ {
 		if o == core.Absent || o == core.Exists {
 			continue

@@ -7,6 +7,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/tier"
 )
 
 func (l *lab) auditor(qs QueueSet) *labProc {
@@ -156,6 +157,7 @@ func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 //
 // Spec ND5: Nothing scans buckets or replicas on a schedule: watchers alone prevent leaks
 func TestAuditorsSendNothingToTheStoresOnTheirOwn(t *testing.T) {
+	tier.Computing(t)
 	l := rewriteWorld(t)
 	l.Dials.PollEvery, l.Dials.DamageEvery = 60_000, 60_000
 	ps := []*labProc{l.auditor(0), l.auditor(0)}

@@ -9,6 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/tier"
 )
 
 // createExpired makes a stream whose only record has expired.
@@ -30,6 +31,7 @@ func (l *lab) startRetention() {
 }
 
 func TestIdleEmptyStreamsWriteSeldom(t *testing.T) {
+	tier.Computing(t)
 	const streams, seconds = 10_000, 6 * 3600
 	const most = seconds * 6 / 10 // The audit log adds up to 0.2 writes a second.
 	l := newLab(t)

@@ -8,6 +8,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/protocol"
+	"nova/internal/tier"
 )
 
 // busyStar appends to each of 40 streams ten times a second, for 20 seconds.
@@ -95,6 +96,7 @@ func TestBytesBoundTheBacklogOfRareAbsorbs(t *testing.T) {
 
 // Whatever ends a star's epoch in the middle of a long batch, the rest takes one row for each stream.
 func TestALongBatchIsTakenOver(t *testing.T) {
+	tier.Computing(t)
 	for _, how := range []string{"crash", "roll", "close"} {
 		t.Run(how, func(t *testing.T) {
 			w, c, p, star, ids := busyStar(t, 8)

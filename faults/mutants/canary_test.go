@@ -12,6 +12,7 @@ import (
 
 	"nova/faults"
 	"nova/faults/mutants"
+	"nova/internal/tier"
 )
 
 // The canary is a bug that breaks a share of the seeds that is known: about a third
@@ -27,6 +28,7 @@ const (
 
 // Spec I7: A canary fails a known share of seeds, so that a silent pipeline shows
 func TestCanary(t *testing.T) {
+	tier.Mutants(t)
 	root, err := faults.ModuleRoot(".")
 	if err != nil {
 		t.Fatal(err)

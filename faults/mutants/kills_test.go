@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"nova/faults"
+	"nova/internal/tier"
 )
 
 var (
@@ -32,6 +33,7 @@ const stalest = 8
 // bytes that never came
 // Spec F3, F4, F9, F10, G11, G12, G21.
 func TestPlantedAreKilled(t *testing.T) {
+	tier.Mutants(t)
 	if testing.Short() {
 		t.Skip("a run of the simulator for every bug")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"nova/faults"
 	"nova/faults/mutants"
+	"nova/internal/tier"
 )
 
 const wellFormed = `breaks: a sentence
@@ -210,6 +211,7 @@ func writeTree(t *testing.T, dir string, files map[string]string) {
 // Every fate, on a toy, and started in a folder below the root: from there a
 // relative path in the overlay would build the program without the bug.
 func TestMutants(t *testing.T) {
+	tier.Computing(t)
 	dir := t.TempDir()
 	writeTree(t, dir, toy)
 	t.Chdir(filepath.Join(dir, "cmd", "deep"))

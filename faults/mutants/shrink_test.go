@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"nova/internal/tier"
 )
 
 var shrinkAll = flag.Duration("shrink", 0, "shrink what kills every planted bug, each for so long, and say to how many events (0: a few, that shrink soon)")
@@ -25,6 +27,7 @@ var soon = []string{"gap03-the-answer-dates-the-right", "reap-deletes-unconfirme
 // What kills a planted bug is written, shrinks to few events, and breaks the same law
 // when it is replayed from its file.
 func TestPlantedShrink(t *testing.T) {
+	tier.Mutants(t)
 	if testing.Short() {
 		t.Skip("minutes of the simulator")
 	}

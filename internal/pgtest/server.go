@@ -28,12 +28,12 @@ type Server struct {
 	process  *child.Process // nil while it is down
 }
 
-// Start starts an empty server with settings such as "fsync=off". It skips the test unless
-// NOVA_TEST_POSTGRES is set, and then fails it if PostgreSQL is not installed.
+// Start starts an empty server with settings such as "fsync=off". It fails a test if PostgreSQL is not
+// installed, and skips a benchmark unless NOVA_TEST_POSTGRES is set.
 func Start(tb testing.TB, settings ...string) *Server {
 	tb.Helper()
-	if os.Getenv("NOVA_TEST_POSTGRES") == "" {
-		tb.Skip("needs PostgreSQL: run make postgres, or set NOVA_TEST_POSTGRES=1")
+	if b, ok := tb.(*testing.B); ok && os.Getenv("NOVA_TEST_POSTGRES") == "" {
+		b.Skip("needs PostgreSQL: set NOVA_TEST_POSTGRES=1")
 	}
 	s := newServer(tb, settings)
 	s.run("initdb", "--pgdata=data", "--username=postgres", "--no-sync", "--no-locale", "--encoding=UTF8",

@@ -20,6 +20,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/tier"
 	"nova/prod/internal/dialtest"
 )
 
@@ -45,6 +46,7 @@ func told(t *testing.T, h http.Handler, texts ...string) string {
 // The metrics of a process that works keep Prometheus' conventions, and are all that the alerts
 // name. Every alert has its page.
 func TestMetricsAndAlerts(t *testing.T) {
+	tier.Processes(t)
 	c := cluster(t)
 	c.Dials = dialtest.Patient(Brisk())
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)

@@ -21,6 +21,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/remedy"
+	"nova/internal/tier"
 	"nova/prod/embedded"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
@@ -220,6 +221,7 @@ func (d dyingSession) Txn(ctx context.Context, ws []core.Write) (core.Reply, err
 // Spec B3: nova init is cut at each of its effects, before and after the effect
 // happened. Run again, it makes one cluster of what is there
 func TestInitIsCutAndRunAgain(t *testing.T) {
+	tier.Processes(t)
 	_, stack := clusterOn(t)
 	pass := leadingTo(t, stack)
 	for _, lands := range []bool{false, true} {

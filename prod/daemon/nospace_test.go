@@ -18,6 +18,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/tier"
 	"nova/prod/embedded"
 	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
@@ -34,6 +35,7 @@ const nospaceQuota = 16 << 20
 //
 // Spec C36.
 func TestOutOfSpace(t *testing.T) {
+	tier.Processes(t)
 	if testing.Short() {
 		t.Skip("it waits for a read grace")
 	}

@@ -17,6 +17,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/tier"
 	"nova/prod/internal/dialtest"
 )
 
@@ -67,6 +68,7 @@ func TestNodesOfRows(t *testing.T) {
 //
 // Spec ST20.
 func TestAStarIsDecommissioned(t *testing.T) {
+	tier.Processes(t)
 	if testing.Short() {
 		t.Skip("it waits for graces")
 	}

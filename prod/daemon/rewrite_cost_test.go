@@ -12,6 +12,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/tier"
 	"nova/prod/exec"
 )
 
@@ -35,6 +36,7 @@ func (s readCounter) Open(ctx context.Context, key string, off, n int64) (io.Rea
 
 // A backlog of ten times the fetch cache is rewritten with requests by slot and object.
 func TestABacklogBeyondTheCacheCostsBySlot(t *testing.T) {
+	tier.Processes(t)
 	const streams, rounds, recordBytes = 48, 640, 100
 	const backlog = streams * rounds * (recordBytes + 80) // with the footers
 	const cache = backlog / 10

@@ -8,10 +8,12 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/tier"
 )
 
 // On a real store, an auditor removes what has landed after the duties had finished with its key.
 func TestStragglersAreRemoved(t *testing.T) {
+	tier.Processes(t)
 	c := cluster(t)
 	c.Dials = Brisk()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)

@@ -23,6 +23,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/internal/tier"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
 )
@@ -268,6 +269,7 @@ const mebi = 1 << 20
 //
 // Spec C33: Five million keys under a prefix: verify and sweep stay under 300 MiB.
 func TestVerifyOfManyKeys(t *testing.T) {
+	tier.Processes(t)
 	v := newVast(2000)
 	c := v.cluster()
 	var got Verdict

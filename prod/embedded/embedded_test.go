@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"io"
 	"net"
 	"os"
@@ -16,6 +15,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"nova/internal/tier"
 )
 
 const testBucket = "nova-standard-0"
@@ -76,6 +77,7 @@ func wantKey(t *testing.T, c *clientv3.Client, key, want string) {
 }
 
 func TestDataOutlivesTheStack(t *testing.T) {
+	tier.Idle(t)
 	for _, sideCar := range []bool{false, true} {
 		name := map[bool]string{false: "attributes", true: "side-car"}[sideCar]
 		t.Run(name, func(t *testing.T) {
@@ -108,8 +110,6 @@ func TestDataOutlivesTheStack(t *testing.T) {
 	}
 }
 
-var timed = flag.Bool("timed", false, "also test how long Close takes")
-
 // closeQuickly fails the test when Close waits for something.
 func closeQuickly(t *testing.T, s *Stack) {
 	t.Helper()
@@ -119,7 +119,7 @@ func closeQuickly(t *testing.T, s *Stack) {
 	}
 	took := time.Since(began)
 	t.Logf("closed in %v", took.Round(time.Millisecond))
-	if *timed && took > 3*time.Second {
+	if tier.Selected("idle") && took > 3*time.Second {
 		t.Errorf("Close took %v", took)
 	}
 	select {
@@ -233,6 +233,7 @@ func TestPartCopyAndLostServer(t *testing.T) {
 // TestSilence keeps `nova demo --json` parseable: nothing but the command itself
 // may write to standard output.
 func TestSilence(t *testing.T) {
+	tier.Idle(t)
 	f, err := os.Create(filepath.Join(t.TempDir(), "stdout"))
 	if err != nil {
 		t.Fatal(err)
@@ -256,6 +257,7 @@ func TestSilence(t *testing.T) {
 }
 
 func TestALostConnectionIsNotPrinted(t *testing.T) {
+	tier.Idle(t)
 	f, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
 	if err != nil {
 		t.Fatal(err)

@@ -11,9 +11,12 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"nova/internal/tier"
 )
 
 func TestEtcdProcess(t *testing.T) {
+	tier.Processes(t)
 	if testing.Short() {
 		t.Skip("builds and runs a server")
 	}
@@ -47,6 +50,7 @@ func TestEtcdProcess(t *testing.T) {
 }
 
 func TestVersityProcess(t *testing.T) {
+	tier.Processes(t)
 	if testing.Short() {
 		t.Skip("builds and runs a server")
 	}
@@ -72,6 +76,7 @@ func TestVersityProcess(t *testing.T) {
 // server process, kills it, and expects the directory to start again with what
 // was acknowledged, and the server process to be gone.
 func TestKilled(t *testing.T) {
+	tier.Processes(t)
 	if dir := os.Getenv("NOVA_TEST_SERVE"); dir != "" {
 		serveUntilKilled(t, dir)
 		return

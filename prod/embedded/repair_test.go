@@ -10,12 +10,15 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/backend/posix"
+
+	"nova/internal/tier"
 )
 
 // TestCutCompletion puts a directory into the state in which a gateway killed
 // inside CompleteMultipartUpload leaves it, before and after the object's
 // appearance, and expects S3's behaviour after the next start.
 func TestCutCompletion(t *testing.T) {
+	tier.Idle(t)
 	for _, sideCar := range []bool{false, true} {
 		for _, landed := range []bool{false, true} {
 			name := map[bool]string{false: "attributes", true: "side-car"}[sideCar] + map[bool]string{false: " before", true: " after"}[landed]

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"nova/core"
+	"nova/internal/tier"
 	"nova/prod/etcdmeta"
 )
 
@@ -79,7 +80,7 @@ func (m *member) carryBytes(to io.Writer, from io.Reader) {
 // The member of three freezes that keeps the session's lease alive. The lease outlives that,
 // and no transaction waits for long.
 func TestAFrozenMemberCostsNoLease(t *testing.T) {
-	needsIdleMachine(t)
+	tier.Idle(t)
 	u, err := url.Parse(stack.Etcd[0])
 	if err != nil {
 		t.Fatal(err)

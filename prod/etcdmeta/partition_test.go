@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"nova/core"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 	"nova/prod/front"
@@ -149,7 +150,7 @@ func (c *trio) longestGaps(t testing.TB, role string, jobs map[string]job) map[s
 // No call waits for etcd's timeout of seven seconds, no write is applied twice, and a short lease
 // survives.
 func TestAMemberIsCutOffFromItsPeers(t *testing.T) {
-	needsIdleMachine(t)
+	tier.Idle(t)
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) {
 			t.Parallel()

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -18,19 +17,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
+	"nova/internal/tier"
 	"nova/prod/embedded"
 	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 )
-
-var timed = flag.Bool("timed", false, "also test what must happen within a lease of seconds")
-
-func needsIdleMachine(t *testing.T) {
-	t.Helper()
-	if !*timed {
-		t.Skip("races etcd's timers: run make timed")
-	}
-}
 
 var (
 	stack     *embedded.Stack
@@ -69,7 +60,7 @@ func open(t *testing.T, c *clientv3.Client, prefix string, log *slog.Logger) *et
 		log = slog.New(slog.DiscardHandler)
 	}
 	ttl := core.Ms(120_000)
-	if *timed {
+	if tier.Selected("idle") {
 		ttl = 2000
 	}
 	s, err := etcdmeta.Open(etcdmeta.Config{Client: c, Prefix: prefix, SessionTTL: ttl, Log: log})
@@ -239,6 +230,7 @@ func TestRacers(t *testing.T) {
 
 // Spec C37.
 func TestSession(t *testing.T) {
+	tier.Idle(t)
 	inProcessAndTCP(t, func(t *testing.T, s *etcdmeta.Store, c *clientv3.Client, prefix string) {
 		txn(t, s, core.OK, core.PutLeased("lease/1", "me"), core.Put("plain", "x"))
 		kv, err := c.Get(t.Context(), prefix+"lease/1")
@@ -257,9 +249,7 @@ func TestSession(t *testing.T) {
 			t.Fatal(r.Outcome)
 		}
 		txn(t, s, core.OK, core.PutLeased("lease/2", "me again"))
-		if *timed { // A session that is kept alive outlives its TTL of two seconds.
-			time.Sleep(2800 * time.Millisecond)
-		}
+		time.Sleep(2800 * time.Millisecond) // A session that is kept alive outlives its TTL of two seconds.
 		if get(t, s, "lease/2").Rev == 0 {
 			t.Error("the session was not kept alive")
 		}

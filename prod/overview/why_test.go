@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 	"nova/prod/internal/dialtest"
@@ -63,6 +64,7 @@ func found(t *testing.T, e *Explanation, prefix string) string {
 // A record is followed from its slot into its stream's object, until its stream is deleted and
 // nothing of it is left. The explanation says at each stop what is true, and writes nothing.
 func TestWhyThroughTheLifeOfARecord(t *testing.T) {
+	tier.Processes(t)
 	t.Parallel()
 	dials := dialtest.Patient(daemon.Brisk()) // The graces must pass, yet a request must outlast a stall.
 	dials.Admission, dials.Service, dials.Skew, dials.RequestLife = 5000, 4000, 5, 9010

@@ -8,6 +8,7 @@ import (
 
 	"nova/core"
 	"nova/internal/pgtest"
+	"nova/internal/tier"
 )
 
 // noticed insists that after an event no request of a client reaches the server unchecked.
@@ -34,6 +35,7 @@ func noticed(t *testing.T, name string, event func(), clients ...client) {
 }
 
 func TestAnotherRunIsNoticed(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	s := pgtest.Start(t)
 	c, pooled := open(t, Config{URL: s.URL()}), open(t, Config{URL: s.Bouncer()})
@@ -64,6 +66,7 @@ func TestAnotherRunIsNoticed(t *testing.T) {
 }
 
 func TestOnlyReplicatedCommitsAreSeen(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	primary := pgtest.Start(t, "synchronous_commit=off")
 	standby := primary.Standby(true)

@@ -7,6 +7,7 @@ import (
 
 	"nova/core"
 	"nova/internal/pgtest"
+	"nova/internal/tier"
 	"nova/prod/exec"
 )
 
@@ -27,6 +28,7 @@ func (c client) awaitPut(want core.Outcome) {
 }
 
 func TestAnAbandonedCallIsRolledBack(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	s := pgtest.Start(t)
 	proxy := s.Proxy()
@@ -40,6 +42,7 @@ func TestAnAbandonedCallIsRolledBack(t *testing.T) {
 }
 
 func TestAReadOnlyDatabaseIsFull(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	s := pgtest.Start(t)
 	c := open(t, Config{URL: s.URL()})
@@ -60,6 +63,7 @@ func TestAReadOnlyDatabaseIsFull(t *testing.T) {
 }
 
 func TestOneBrokenConnectionLeavesTheOthers(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	s := pgtest.Start(t)
 	c := openIdle(t, Config{URL: s.URL()})
@@ -74,6 +78,7 @@ func TestOneBrokenConnectionLeavesTheOthers(t *testing.T) {
 }
 
 func TestFsyncMayBeOffOnRequest(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	s := pgtest.Start(t, "fsync=off")
 	open(t, Config{URL: s.URL(), AllowFsyncOff: true}).txn(core.OK, core.Put("a", "1"))
@@ -81,6 +86,7 @@ func TestFsyncMayBeOffOnRequest(t *testing.T) {
 }
 
 func TestCopiesHaveMoved(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	s := pgtest.Start(t)
 	expect := func(what string, on *pgtest.Server, want bool) {
@@ -107,6 +113,7 @@ func TestCopiesHaveMoved(t *testing.T) {
 }
 
 func TestLostTablesAreNoOutage(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	s := pgtest.Start(t)
 	c := openIdle(t, Config{URL: s.URL()})

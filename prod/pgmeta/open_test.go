@@ -14,6 +14,7 @@ import (
 
 	"nova/core"
 	"nova/internal/pgtest"
+	"nova/internal/tier"
 )
 
 // No connection is made: newDatabase only parses.
@@ -68,6 +69,7 @@ func TestEachHostHasItsPassword(t *testing.T) {
 }
 
 func TestOpen(t *testing.T) {
+	tier.Tools(t)
 	s := pgtest.Start(t)
 	t.Run("server", func(t *testing.T) { testRefusedServers(t, s) })
 	t.Run("schema", func(t *testing.T) { testSchemas(t, s) })

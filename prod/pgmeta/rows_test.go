@@ -11,9 +11,11 @@ import (
 
 	"nova/core"
 	"nova/internal/pgtest"
+	"nova/internal/tier"
 )
 
 func TestRows(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	s := pgtest.Start(t)
 	for schema, test := range map[string]func(*testing.T, *pgtest.Server, Config){

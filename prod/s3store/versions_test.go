@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/internal/tier"
 	"nova/prod/embedded"
 	"nova/prod/s3store"
 )
@@ -68,6 +69,7 @@ func TestProbeOfVersionedBuckets(t *testing.T) {
 
 // The Versity gateway answers 412 to a conditional create over a delete marker.
 func TestADeleteMarkerIsNoObject(t *testing.T) {
+	tier.Processes(t)
 	server, err := embedded.StartVersityProcess(t.Context(), embedded.ProcessConfig{Buckets: []string{"kept"}, Versioned: true})
 	must(t, err)
 	t.Cleanup(func() { must(t, server.Stop()) })

@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -50,6 +51,7 @@ func patchStream(t *testing.T, s *Service, name string, p s2.StreamPatch) (s2.St
 
 // Half of the streams have a living leader, and half a dead one.
 func TestEmptyStreamsLeaveNothing(t *testing.T) {
+	tier.Processes(t)
 	f := newFleet(t, func(c *daemon.Config) {
 		c.Dials = daemon.Brisk() // The test waits for graces, and its appends are retried.
 		c.Dials.SessionTTL = 5000

@@ -18,6 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/internal/model"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -26,6 +27,7 @@ import (
 // Every answer of the HTTP interface, over a real star, auditor, etcd and S3 server, is that of the
 // reference model. -rapid.seed=0 -rapid.checks=N draws other and more histories.
 func TestHTTPAgainstTheModel(t *testing.T) {
+	tier.Processes(t)
 	defaults := map[string]string{"rapid.seed": "1", "rapid.checks": "25", "rapid.steps": "60", "rapid.nofailfile": "true"}
 	flag.Visit(func(f *flag.Flag) { delete(defaults, f.Name) })
 	for name, value := range defaults {

@@ -16,6 +16,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/tier"
 	"nova/prod/front"
 	"nova/prod/s2"
 	"nova/prod/streams/internal/routes"
@@ -287,6 +288,7 @@ func rowChange(key, was, is string, id uint64) string {
 }
 
 func TestATokenChangesOnlyWhatItsDescriptionSays(t *testing.T) {
+	tier.Processes(t)
 	table, all := attempts(t), front.Routes()
 	for _, route := range routes.Patterns() {
 		all = append(all, "old "+route)

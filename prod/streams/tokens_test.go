@@ -17,6 +17,7 @@ import (
 
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/access"
@@ -110,6 +111,7 @@ func (s *secured) issue(id, fields string) string {
 const everyResource = `"basins":{"prefix":""},"streams":{"prefix":""},"access_tokens":{"prefix":""}`
 
 func TestEveryRouteWithEveryScope(t *testing.T) {
+	tier.Processes(t)
 	s := newSecured(t)
 	s.create(s.leader, "t/x", s2.StreamConfig{})
 	s.mustAppend(s.open(s.leader, "t/x", front.ToAppend), text("first"))

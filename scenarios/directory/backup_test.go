@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
@@ -41,6 +42,7 @@ func (r *rig) refusesCopy(from, to, says string) {
 }
 
 func TestABackupCopyHarmsNothing(t *testing.T) {
+	tier.Processes(t)
 	r := newRig(t)
 	server := r.start(r.server("data", localDials))
 	load := r.NewLoad(r.client(server), loadStreams)
@@ -197,9 +199,7 @@ func (c *churn) require(t *testing.T, from *client.Client, want acknowledged) {
 
 // The fifth run is killed once it has added slots behind a gap, since the server has deleted those in between.
 func TestDrillOfFiveCopies(t *testing.T) {
-	if !*soak {
-		t.Skip("give -soak")
-	}
+	tier.Soak(t)
 	for _, toBucket := range []bool{false, true} {
 		t.Run(map[bool]string{false: "directory", true: "bucket"}[toBucket], func(t *testing.T) { drill(t, toBucket) })
 	}

@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"nova/internal/child"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -138,8 +139,9 @@ func requireEqual(t *testing.T, sourceURL, targetURL, targetBasin string, stream
 }
 
 func TestACopyIsKilledTwice(t *testing.T) {
+	tier.Processes(t)
 	r, streams := newRig(t), 100
-	if *soak {
+	if tier.Selected("soak") {
 		streams = 1000
 	}
 	source, target := r.start(r.server("source")), r.start(r.server("target"))
@@ -199,6 +201,7 @@ func intercept(t *testing.T, server string, see func(*http.Response)) string {
 }
 
 func TestACopyReportsWhatItCannotKeep(t *testing.T) {
+	tier.Processes(t)
 	r, ctx := newRig(t), t.Context()
 	server := r.start(r.server("data"))
 	c := r.client(server)
@@ -263,8 +266,9 @@ func TestACopyReportsWhatItCannotKeep(t *testing.T) {
 }
 
 func TestACopyOfAGiBNeedsLittleMemory(t *testing.T) {
-	if !*soak || runtime.GOOS != "linux" {
-		t.Skip("writes 2 GiB: run make soak-directory on Linux")
+	tier.Soak(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("the memory of a process is measured on Linux")
 	}
 	const streams = 32 // all at once
 	r := newRig(t)

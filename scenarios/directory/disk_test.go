@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
@@ -19,8 +20,8 @@ const onDisk = "disk/data"
 
 // newDisk mounts a small ext4 at "disk".
 func newDisk(t *testing.T, mib, inodes int) *rig {
-	if !*soak || os.Geteuid() != 0 {
-		t.Skip("mounts a disk: run make soak-directory as root")
+	if os.Geteuid() != 0 {
+		t.Skip("only root can mount a disk")
 	}
 	r := newRig(t)
 	tool(t, "mkfs.ext4", "-q", "-m", "0", "-N", fmt.Sprint(inodes), "-E", "lazy_itable_init=0", r.path("image"), fmt.Sprint(mib, "M"))
@@ -43,6 +44,7 @@ func (r *rig) cutPower() {
 
 // A cut just after the last answer finds a missing sync, which under load the next one would hide.
 func TestPowerCuts(t *testing.T) {
+	tier.Soak(t)
 	r := newDisk(t, 1536, 50_000)
 	server := r.start(r.server(onDisk, localDials))
 	load := r.NewLoad(r.client(server), loadStreams)
@@ -78,6 +80,7 @@ func (r *rig) fill(bytes int) {
 }
 
 func TestAFullDiskRecovers(t *testing.T) {
+	tier.Soak(t)
 	for name, c := range map[string]struct {
 		inodes, recordBytes int
 		expires, byAnother  bool
@@ -151,6 +154,7 @@ func (r *rig) appendUntilFull(server *fleet.Process, recordBytes int) (streams [
 
 // With short timings, more slots pass than the disk has inodes.
 func TestSlotsPassThroughASmallDisk(t *testing.T) {
+	tier.Soak(t)
 	const inodes = 12_000
 	r := newDisk(t, 1536, inodes)
 	server := r.start(r.server(onDisk, localDials, "--slot-puts-per-second", "100"))

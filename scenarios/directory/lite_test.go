@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"nova/internal/child"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -36,6 +37,7 @@ func (r *rig) startLite(dir string) (url string) {
 }
 
 func TestACopyFromLiteAndBack(t *testing.T) {
+	tier.Soak(t)
 	const streams = 1000
 	r := newRig(t)
 	lite := r.startLite("lite")

@@ -10,12 +10,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
 
 func TestADirectoryNoticesAWrongClockAndAMisplacedBackup(t *testing.T) {
+	tier.Processes(t)
 	r, ctx := newRig(t), t.Context()
 	server := r.start(r.server("outer/data"))
 	tool(t, "grep", "WARN.*a new, empty one was created", server.LogFile())
@@ -61,6 +63,7 @@ func TestADirectoryNoticesAWrongClockAndAMisplacedBackup(t *testing.T) {
 }
 
 func TestACopyPassesAnAcceptedLoss(t *testing.T) {
+	tier.Processes(t)
 	r, ctx := newRig(t), t.Context()
 	server := r.start(r.server("data"))
 	must(t, of(texts(1), texts(2), texts(3)).make(ctx, r.client(server).Stream(client.DefaultBasin, "s")))

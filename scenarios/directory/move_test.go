@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/scenarios/internal/fleet"
 )
@@ -102,12 +103,14 @@ func moveToBucket(t *testing.T, postgres bool) *moving {
 }
 
 func TestTheMoveToABucket(t *testing.T) {
+	tier.Processes(t)
 	m := moveToBucket(t, false)
 	m.start(m.on("nova-standard", "--data", m.path("other"))).Stop()
 	m.refused(m.server("other"), "was used with a bucket: give --bucket")
 }
 
 func TestPostgresAfterADirectoryAndABucket(t *testing.T) {
+	tier.Tools(t)
 	m := moveToBucket(t, true)
 	m.refused(m.on("s3://streams/team/nova", "--restore"), "local=s3://")
 	m.check(m.on(movedBucket, "--restore"), "--bucket", movedBucket, localDials)

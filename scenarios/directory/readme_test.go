@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/scenarios/internal/fleet"
 )
@@ -116,9 +117,13 @@ func (r *reader) firstTwoSteps() {
 	moved.Stop()
 }
 
-func TestTheReadmesFirstTwoSteps(t *testing.T) { newReader(t, false).firstTwoSteps() }
+func TestTheReadmesFirstTwoSteps(t *testing.T) {
+	tier.Processes(t)
+	newReader(t, false).firstTwoSteps()
+}
 
 func TestAServerThatBeginsInABucketIsRestored(t *testing.T) {
+	tier.Processes(t)
 	r := newReader(t, false)
 	r.step(r.serve[1]).Stop()
 	must(t, os.RemoveAll(r.path("data")))
@@ -126,6 +131,7 @@ func TestAServerThatBeginsInABucketIsRestored(t *testing.T) {
 }
 
 func TestARestoreSaysHowToGiveTheBucket(t *testing.T) {
+	tier.Processes(t)
 	r := newReader(t, false)
 	plain := strings.Replace(r.serve[1], "local=s3://", "", 1)
 	r.step(plain).Stop()
@@ -139,6 +145,7 @@ func TestARestoreSaysHowToGiveTheBucket(t *testing.T) {
 }
 
 func TestPostgresEndsEachOrderOfTheReadmesSteps(t *testing.T) {
+	tier.Tools(t)
 	for first := range 3 {
 		t.Run(fmt.Sprint("from step ", first+1), func(t *testing.T) {
 			r := newReader(t, true)

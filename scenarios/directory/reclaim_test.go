@@ -17,6 +17,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/datadir"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/dirstore"
@@ -198,6 +199,7 @@ func (l *leaky) plant(t *testing.T) (leaks []savedObject, onlyCopy, committing s
 }
 
 func TestLeaksFailTheShippedScrubAndAreReclaimed(t *testing.T) {
+	tier.Processes(t)
 	l := newLeaky(t)
 	leaks, onlyCopy, committing := l.plant(t)
 	for _, file := range scrubFiles {

@@ -1,7 +1,6 @@
 package directory
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -12,11 +11,10 @@ import (
 	"time"
 
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/scenarios/internal/fleet"
 )
-
-var soak = flag.Bool("soak", false, "run the long tests, and those that mount disks")
 
 const localDials = "--local-dials"
 
@@ -181,6 +179,7 @@ func TestADirectoryIsEnough(t *testing.T) {
 }
 
 func TestTheObjectsAloneRestoreADirectory(t *testing.T) {
+	tier.Processes(t)
 	r := newRig(t)
 	server := r.start(r.server("data", localDials))
 	load := r.NewLoad(r.client(server), loadStreams)

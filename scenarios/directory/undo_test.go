@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
@@ -98,6 +99,7 @@ func (u *undoing) undoFourMistakes(wait time.Duration) {
 }
 
 func TestMistakesAreUndone(t *testing.T) {
+	tier.Processes(t)
 	r := newRig(t)
 	u := undoing{r, r.start(r.server("data")), []string{"--data", r.path("data")}}
 	u.undoFourMistakes(0)
@@ -112,9 +114,7 @@ func TestMistakesAreUndone(t *testing.T) {
 }
 
 func TestMistakesAreUndoneAfterAMinute(t *testing.T) {
-	if !*soak {
-		t.Skip("it takes over a minute: give -soak")
-	}
+	tier.Soak(t)
 	for _, setup := range []string{"directory", "bucket", "postgres"} {
 		t.Run(setup, func(t *testing.T) {
 			r := newRig(t)
@@ -134,6 +134,7 @@ func TestMistakesAreUndoneAfterAMinute(t *testing.T) {
 
 // A killed server has left an intact slot behind a gap.
 func TestDroppedSlotsAreListed(t *testing.T) {
+	tier.Processes(t)
 	r := newRig(t)
 	server := r.start(r.server("data"))
 	s := r.client(server).Stream(client.DefaultBasin, "orders")

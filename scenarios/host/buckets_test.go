@@ -9,6 +9,7 @@ import (
 
 	"nova/core"
 	"nova/core/admin"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -54,6 +55,7 @@ func (r *run) numbered(t *testing.T, c *client.Client, class s2.StorageClass) (s
 
 // The only express bucket is lost, with slots that are not rewritten and an open chain.
 func TestRetiringTheOnlyBucketOfAChain(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		l.shape.unprobed = true
 		r, ctx := l.begin(), context.Background()
@@ -111,6 +113,7 @@ func TestRetiringTheOnlyBucketOfAChain(t *testing.T) {
 
 // The home is lost when the slots of a stream's first records are gone, and those of the others stand.
 func TestALostHomeKeepsWhatSlotsHave(t *testing.T) {
+	tier.Computing(t)
 	for name, restore := range map[string]bool{"retire": false, "restore": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 1, func(l Life) Report {
@@ -192,6 +195,7 @@ func (r *run) restoreWithoutHome(t *testing.T) {
 // A bucket that nova init adds succeeds the only standard one: with all its objects if that still
 // answers, and without if it is lost.
 func TestANewBucketBecomesTheHome(t *testing.T) {
+	tier.Computing(t)
 	for name, lost := range map[string]bool{"answers": false, "lost": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 1, func(l Life) Report {

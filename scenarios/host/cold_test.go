@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/tier"
 	"nova/prod/s2"
 )
 
@@ -71,6 +72,7 @@ func (r *run) countSlots() int {
 }
 
 func TestColdReadersShareSlots(t *testing.T) {
+	tier.Computing(t)
 	coldCluster(t, func(r *run, u *user) {
 		const records = 10
 		topics := make([]*topic, 200)
@@ -86,6 +88,7 @@ func TestColdReadersShareSlots(t *testing.T) {
 }
 
 func TestAStreamThatIsReadColdIsRewritten(t *testing.T) {
+	tier.Computing(t)
 	coldCluster(t, func(_ *run, u *user) {
 		const records = 1000
 		topics := []*topic{{name: "chat"}}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -23,6 +24,7 @@ import (
 
 // 128 clients create ten streams each, all at the same time.
 func TestManyCreateStreamsAtOnce(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		r := l.begin()
 		var all sync.WaitGroup
@@ -54,6 +56,7 @@ func TestManyCreateStreamsAtOnce(t *testing.T) {
 }
 
 func TestIdleStreamsLeaveTheHost(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		const idle = 4 * time.Second
 		l.Dials = func(d *core.Dials) { d.StreamIdle = core.Ms(idle.Milliseconds()) }
@@ -97,6 +100,7 @@ func TestIdleStreamsLeaveTheHost(t *testing.T) {
 // The only star of the express class is idle while its lease runs out. Nobody but another star
 // asks for it afterwards, and that one goes by the registrations.
 func TestAnIdleStarThatLostItsLeaseIsFound(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		ctx := context.Background()
 		r := l.begin()
@@ -121,6 +125,7 @@ func TestAnIdleStarThatLostItsLeaseIsFound(t *testing.T) {
 // The right to write the output ends after three seconds. Everything is settled in the
 // end all the same.
 func TestASmallByteBudgetIsEnough(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		l.Bytes = 1000
 		l.Dials = func(d *core.Dials) {
@@ -153,6 +158,7 @@ func TestASmallByteBudgetIsEnough(t *testing.T) {
 // Spec H2: Metrics are told at once while etcd does not answer, and a listing ends with an
 // error that says so
 func TestCountingDoesNotWaitForEtcd(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		ctx := context.Background()
 		r := l.begin()
@@ -209,6 +215,7 @@ func TestCountingDoesNotWaitForEtcd(t *testing.T) {
 // Spec H1: Clients that are silent do not keep a star from ending in good order: it takes
 // less than three seconds, and whoever appends is told which of his records are in
 func TestSilentClientsDoNotHoldUpTheEnd(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		ctx := context.Background()
 		r := l.begin()

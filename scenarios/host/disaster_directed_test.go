@@ -20,6 +20,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/restore"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 	"nova/sim/world"
@@ -83,6 +84,7 @@ func must[T any](v T, err error) T {
 
 // A backup of a full metastore has no stamp, so the next start compares all rows with it.
 func TestALongCheckKeepsNoProcessFromStarting(t *testing.T) {
+	tier.Computing(t)
 	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
 		var full atomic.Bool
 		config.Meta = hooked{config.Meta, func(ctx context.Context, from string) {
@@ -124,6 +126,7 @@ func TestALongCheckKeepsNoProcessFromStarting(t *testing.T) {
 // The metastore is set back between a transaction and its flush. The snapshot passes the check, and
 // has no change that waits for the log.
 func TestAChangeThatASnapshotUndidIsNotAcknowledged(t *testing.T) {
+	tier.Computing(t)
 	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
 		var snapshot atomic.Pointer[world.World]
 		config.Meta = hooked{Database: config.Meta, beforeScan: func(_ context.Context, from string) {
@@ -149,6 +152,7 @@ func TestAChangeThatASnapshotUndidIsNotAcknowledged(t *testing.T) {
 
 // A second set-back can draw a revision that the first one has dropped or skipped.
 func TestASnapshotOfARestoredMetastoreHasTheRowsOfItsRevision(t *testing.T) {
+	tier.Computing(t)
 	for _, raise := range []int64{0, 1 << 20} {
 		w := &world.World{}
 		w.Meta.KeepHistory(keptRevisions)
@@ -167,6 +171,7 @@ func TestASnapshotOfARestoredMetastoreHasTheRowsOfItsRevision(t *testing.T) {
 }
 
 func TestABackupWithSomeBucketsKeepsTheLayout(t *testing.T) {
+	tier.Computing(t)
 	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
 		backUpAndRestore := func(order restore.Order, want ...string) {
 			if t.Failed() {
@@ -190,6 +195,7 @@ func TestABackupWithSomeBucketsKeepsTheLayout(t *testing.T) {
 }
 
 func TestErrorsNameTheStoresThatAreAway(t *testing.T) {
+	tier.Computing(t)
 	stopped(t, func(ctx context.Context, r *run, config daemon.Config, _ *metaAddress) {
 		c := must(daemon.Open(ctx, config))
 		defer c.Close()
@@ -209,6 +215,7 @@ func TestErrorsNameTheStoresThatAreAway(t *testing.T) {
 }
 
 func TestTheAgeOfBackupsAcrossAnUpgrade(t *testing.T) {
+	tier.Computing(t)
 	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
 		setUnfinished := func(unfinished bool) {
 			r.s.locked(func() {

@@ -15,6 +15,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/s3store"
 )
@@ -48,6 +49,7 @@ func onlyCluster(ctx context.Context, c s3store.Config) (*s3store.Store, format.
 }
 
 func TestTheProbeOfADistantStoreIsShort(t *testing.T) {
+	tier.Computing(t)
 	const latency = 600 * time.Millisecond
 	behindQuirk(t, func(http.ResponseWriter, *http.Request) int { time.Sleep(latency); return 0 }, func(ctx context.Context, config daemon.Config) {
 		s, _ := onlyCluster(ctx, config.S3)
@@ -66,6 +68,7 @@ func TestTheProbeOfADistantStoreIsShort(t *testing.T) {
 }
 
 func TestTheProbesCreatesRaceAndNeedAWinner(t *testing.T) {
+	tier.Computing(t)
 	var mu sync.Mutex
 	arrivals := map[string][]time.Time{}
 	behindQuirk(t, func(_ http.ResponseWriter, q *http.Request) int {
@@ -101,6 +104,7 @@ func TestTheProbesCreatesRaceAndNeedAWinner(t *testing.T) {
 }
 
 func TestAStoreThatTakesOneWriteASecondToAKey(t *testing.T) {
+	tier.Computing(t)
 	var written sync.Map
 	var refused atomic.Int64
 	behindQuirk(t, func(_ http.ResponseWriter, q *http.Request) int {
@@ -131,6 +135,7 @@ func TestAStoreThatTakesOneWriteASecondToAKey(t *testing.T) {
 }
 
 func TestAStartNamesWhyAStoreCannotBeUsed(t *testing.T) {
+	tier.Computing(t)
 	behindQuirk(t, func(w http.ResponseWriter, _ *http.Request) int { w.Header().Set("Connection", "close"); return 0 }, func(ctx context.Context, config daemon.Config) {
 		if _, err := daemon.Init(ctx, config, daemon.InitOptions{}); !says(err, "keep connections alive") {
 			t.Errorf("without keep-alive: %v", err)
@@ -143,6 +148,7 @@ func TestAStartNamesWhyAStoreCannotBeUsed(t *testing.T) {
 }
 
 func TestAFailingPruneIsReported(t *testing.T) {
+	tier.Computing(t)
 	var fails atomic.Bool
 	behindQuirk(t, func(_ http.ResponseWriter, q *http.Request) int {
 		if query := q.URL.Query(); fails.Load() && strings.HasSuffix(query.Get("prefix"), keys.LogsPrefix) && !query.Has("start-after") {

@@ -13,6 +13,7 @@ import (
 
 	"nova/core"
 	"nova/core/law"
+	"nova/internal/tier"
 	"nova/prod/journal"
 	"nova/prod/s2"
 )
@@ -45,6 +46,7 @@ func settledKeys(r *run) (settled []string) {
 
 // The reference model judges every read. The same life of a plain stream shows that the search can succeed.
 func TestAnEncryptedStreamIsReadBackAndFoundNowhere(t *testing.T) {
+	tier.Computing(t)
 	for name, encrypted := range map[string]bool{"encrypted": true, "plain": false} {
 		t.Run(name, func(t *testing.T) {
 			parallel(t)
@@ -142,6 +144,7 @@ func liveThroughEveryMove(t *testing.T, r *run) {
 
 // A star may still take a name for that of a plain stream, which another star has replaced.
 func TestNoPlaintextIsWrittenForAStreamThatWasReplaced(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		l.shape.unprobed, l.shape.hurried = true, true
 		r := l.begin()

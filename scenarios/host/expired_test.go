@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -52,6 +53,7 @@ func withExpiringRecords(t *testing.T, moreSkew core.Ms, test func(r *run, u *ca
 }
 
 func TestReadsHideExpiredRecords(t *testing.T) {
+	tier.Computing(t)
 	for _, starLives := range []bool{true, false} {
 		withExpiringRecords(t, 0, func(r *run, u *caller) {
 			ctx := context.Background()
@@ -107,6 +109,7 @@ func withReader(t *testing.T, moreSkew core.Ms, test func(r *run, session *daemo
 }
 
 func TestASlowReaderSeesALongerPolicy(t *testing.T) {
+	tier.Computing(t)
 	withReader(t, 0, func(_ *run, session *daemon.Session, id uint64, _ *atomic.Int64) {
 		ctx, service := context.Background(), streams.New(session, nil)
 		next, err := session.Read(ctx, id, 0, 0, func(*daemon.Record) error {
@@ -124,6 +127,7 @@ func TestASlowReaderSeesALongerPolicy(t *testing.T) {
 }
 
 func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
+	tier.Computing(t)
 	withReader(t, 14_000, func(_ *run, session *daemon.Session, id uint64, ahead *atomic.Int64) {
 		ctx := context.Background()
 		slowly := func(*daemon.Record) error {
@@ -149,6 +153,7 @@ func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
 
 // The first read leaves the chunks in the cache.
 func TestAPageThatIsReadAgainHidesExpiredRecords(t *testing.T) {
+	tier.Computing(t)
 	withReader(t, 7_000, func(r *run, session *daemon.Session, id uint64, _ *atomic.Int64) {
 		r.s.space(false)
 		defer r.s.space(true)

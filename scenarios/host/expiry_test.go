@@ -10,11 +10,13 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/tier"
 	"nova/prod/s2"
 )
 
 // Streams expire together, so that their tombstones share revisions, stamps and notices.
 func TestStreamsDieTogether(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		const streams = 200
 		l.Dials = func(d *core.Dials) { d.PollEvery, d.Quiesce, d.ScanPage = 2000, 30_000, 64 }
@@ -62,6 +64,7 @@ func TestStreamsDieTogether(t *testing.T) {
 }
 
 func TestAnAppendWakesRetention(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		ctx := context.Background()
 		r := l.begin()

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
 
 // A hundred streams a second are created by a follower and by an append that come together.
 func TestStreamsThatAreCreatedOnUseShareRequests(t *testing.T) {
+	tier.Computing(t)
 	const streams, apart, jobs = 100, 10 * time.Millisecond, "many-jobs"
 	bubble(t, 1, func(l Life) Report {
 		l.Dials = func(d *core.Dials) { d.AbsorbEvery, d.StreamsPerTxn = 1000, core.SpecDials().StreamsPerTxn }

@@ -14,6 +14,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/internal/tier"
 	"nova/prod/budget"
 	"nova/prod/s2"
 )
@@ -22,6 +23,7 @@ import (
 // of twelve lives of a star must go. In the other buckets everything goes in its time, which
 // is less than three minutes. Only fences wait, because the hanging bucket may have slots that their cut has dropped.
 func TestAHangingBucketHoldsUpNoDeleteAtAnother(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		l.Dials = slowStores
 		r := l.begin()
@@ -133,6 +135,7 @@ func (r *run) fences(s core.Store) (n int) {
 
 // The only bucket of a star's class hangs, so that the star cannot finish its roll.
 func TestReadsEndWhileAStarCannotWrite(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		r := l.begin()
 		c, over := r.client(r.stars[1])
@@ -175,6 +178,7 @@ func TestReadsEndWhileAStarCannotWrite(t *testing.T) {
 // There is memory for one read. It waits for a bucket for longer than a silent client may stand still,
 // and a second read waits for its memory.
 func TestAReadThatWaitsForABucketIsNoSilentClient(t *testing.T) {
+	tier.Computing(t)
 	for _, start := range []string{"seq_num", "timestamp"} {
 		t.Run(start, func(t *testing.T) { readBesideAStall(t, start) })
 	}

@@ -8,10 +8,12 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 )
 
 func TestRepairIdentityReadsADamagedManifestAgain(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		r := l.begin()
 		time.Sleep(2 * time.Duration(r.dials.BackupEvery) * time.Millisecond)

@@ -14,6 +14,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/mirror"
 	"nova/prod/s3store"
@@ -23,6 +24,7 @@ import (
 const mirrorsEvery, mirrorsAt = 50, 47
 
 func TestCopiesOfTheObjectsRestore(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 4*mirrorsEvery+mirrorsAt, liveWithMirrors)
 }
 

@@ -16,6 +16,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -32,6 +33,7 @@ var operatorTasks = []func(*operation){
 
 // The first task is among the ordinary seeds.
 func TestOperatorsTasks(t *testing.T) {
+	tier.Computing(t)
 	for task := 1; task < len(operatorTasks); task++ {
 		seed := uint64(operatorsAt + task*operatorsEvery)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

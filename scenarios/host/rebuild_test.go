@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/admin"
 	"nova/core/format"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -104,6 +105,7 @@ func (r *rebuilding) wantRead(from, to uint64, refusal s2.Code) {
 }
 
 func TestALostObjectIsRebuiltFromSlotsAndFromItself(t *testing.T) {
+	tier.Computing(t)
 	withLostObject(t, func(r *rebuilding) {
 		r.awaitReport()
 		r.wantRepair(3, 4)
@@ -115,6 +117,7 @@ func TestALostObjectIsRebuiltFromSlotsAndFromItself(t *testing.T) {
 }
 
 func TestAnObjectThatIsPutBackDamagedIsKept(t *testing.T) {
+	tier.Computing(t)
 	withLostObject(t, func(r *rebuilding) {
 		r.awaitReport()
 		r.wantRepair(3, 4)
@@ -135,6 +138,7 @@ func TestAnObjectThatIsPutBackDamagedIsKept(t *testing.T) {
 }
 
 func TestAScrubEndsAtAStreamWhoseLastRecordIsLost(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		l.Dials = func(d *core.Dials) { d.AbsorbEvery = 400 }
 		return liveWithTask(t, l, func(o *operation) {
@@ -153,6 +157,7 @@ func TestAScrubEndsAtAStreamWhoseLastRecordIsLost(t *testing.T) {
 }
 
 func TestADamagedChunkIsTakenFromItsSlot(t *testing.T) {
+	tier.Computing(t)
 	withLostObject(t, func(r *rebuilding) {
 		r.body[must(format.ParseTail(string(r.body), int64(len(r.body)))).Footer.Chunk(5).Off]++
 		r.putBack()

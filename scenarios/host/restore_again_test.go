@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 	"nova/sim/world"
@@ -42,6 +43,7 @@ func (a *metaAddress) has(key string) bool {
 }
 
 func TestARestoreNoticesAFailover(t *testing.T) {
+	tier.Computing(t)
 	withStoppedCluster(t, func(r *run, p *process) {
 		config, a := r.restoreInto(p)
 		a.changed = func() { // A standby that has only the claim takes over.
@@ -63,6 +65,7 @@ func TestARestoreNoticesAFailover(t *testing.T) {
 }
 
 func TestARestoreDeletesEarlierRowsInSteps(t *testing.T) {
+	tier.Computing(t)
 	withStoppedCluster(t, func(r *run, p *process) {
 		config, a := r.restoreInto(p)
 		left := []string{keys.RestoringKey}
@@ -95,6 +98,7 @@ func (s slowPages) Rows(ctx context.Context, rev int64, from, end string, limit 
 }
 
 func TestTheBackupsOfInitOutlastItsDeadline(t *testing.T) {
+	tier.Computing(t)
 	withStoppedCluster(t, func(r *run, p *process) {
 		const within = 750 * time.Millisecond
 		time.Sleep(2 * time.Duration(r.dials.SessionTTL) * time.Millisecond) // A process that was stopped during its start stays registered that long.

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"nova/core/restore"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 )
 
 // An operator restores into a new database while a server with --restore runs on the old one, or just
 // before it returns. That server waits until the operator has had the time to start new ones.
 func TestAnUnattendedServerYieldsToAnOperatorsRestore(t *testing.T) {
+	tier.Computing(t)
 	for _, running := range []bool{true, false} {
 		t.Run(fmt.Sprint("running=", running), func(t *testing.T) {
 			bubble(t, 1, func(l Life) Report {
@@ -50,6 +52,7 @@ func TestAnUnattendedServerYieldsToAnOperatorsRestore(t *testing.T) {
 // A synchronous standby is promoted under a running server, and later superseded by the old primary.
 // It has served the cluster, so it takes over when that fails for good.
 func TestADatabaseThatIsPromotedUnderItsServersHasServed(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		r := l.beginRecovery(2, false)
 		first, second, promoted := r.stars[0], r.stars[1], r.url.volume

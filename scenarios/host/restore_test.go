@@ -13,6 +13,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/restore"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -36,6 +37,7 @@ func (s *stores) damageNewest(prefix string) {
 }
 
 func TestRestoreFromDamagedBuckets(t *testing.T) {
+	tier.Computing(t)
 	lost := func(store core.Store) restore.Order { return restore.Order{Lost: []core.Store{store}} }
 	for name, c := range map[string]struct {
 		damage, hang, cluster string
@@ -103,6 +105,7 @@ func expectOneProblem(t *testing.T, config daemon.Config, about string) {
 
 // While a deletion is not in the change log, no star says that the stream is gone.
 func TestAnUnloggedDeletionIsNotTold(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		r, ctx := l.begin(), context.Background()
 		var stars []*client.Client
@@ -145,6 +148,7 @@ func TestAnUnloggedDeletionIsNotTold(t *testing.T) {
 
 // Until their next check, processes do not know that their prefix was emptied.
 func TestNoChangeLandsInAnEmptiedPrefix(t *testing.T) {
+	tier.Computing(t)
 	t.Run("empty", func(t *testing.T) {
 		expectNoChangeAfter(t, func(string) core.Op { return core.Txn(core.DelRange(backup.FirstKey, backup.EndKey)) })
 	})

@@ -12,6 +12,7 @@ import (
 	"nova/core/admin"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/sim/world"
@@ -20,6 +21,7 @@ import (
 func says(err error, text string) bool { return strings.Contains(fmt.Sprint(err), text) }
 
 func TestRetiringABucketThatAnswersWaitsForItsWriters(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		l.shape.unprobed = true
 		r := l.begin()
@@ -56,6 +58,7 @@ func TestRetiringABucketThatAnswersWaitsForItsWriters(t *testing.T) {
 }
 
 func TestTheHomeStaysBesideASilentBucketOrANewProcess(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		l.shape.unprobed = true
 		r, ctx := l.begin(), context.Background()

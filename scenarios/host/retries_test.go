@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -38,6 +39,7 @@ func (c *counted) RoundTrip(r *http.Request) (*http.Response, error) {
 // Spec W8: An append that expects its sequence number is sent again after a lost answer, and its
 // records are in once: none is lost, and none is doubled
 func TestAnAppendIsSentAgain(t *testing.T) {
+	tier.Computing(t)
 	again, found := int64(0), int64(0)
 	for seed := *first; again < int64(*retries); seed++ {
 		bubble(t, seed, func(l Life) Report {

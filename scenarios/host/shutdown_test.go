@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/tier"
 	"nova/prod/daemon"
 )
 
@@ -21,6 +22,7 @@ func (f writerFunc) Write(line []byte) (int, error) {
 
 // A poll that began a read while the star's driver was being closed made the process panic.
 func TestAStarEndsAfterItsPolls(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		r := l.begin()
 		time.Sleep(time.Second) // Until the stars are registered.

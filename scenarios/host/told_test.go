@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -18,6 +19,7 @@ import (
 //
 // Spec W2: A read brings all that was acknowledged, absorbed or not. If it cannot, it says so
 func TestAReadLeavesNothingOut(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		ctx := context.Background()
 		r := l.begin()
@@ -63,6 +65,7 @@ func TestAReadLeavesNothingOut(t *testing.T) {
 //
 // Spec W5: After a line that is refused, the answer says how many are in before it
 func TestARefusedLineHidesNothing(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		ctx := context.Background()
 		r := l.begin()
@@ -82,6 +85,7 @@ func TestARefusedLineHidesNothing(t *testing.T) {
 //
 // Spec W6: A client is told which of its records may be in, and none is acknowledged without the store's answer
 func TestARecordWithoutAnAnswerMayBeIn(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		ctx := context.Background()
 		r := l.begin()

@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/law"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -17,6 +18,7 @@ import (
 )
 
 func TestMistakesAreUndoneAfter23Hours(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		const hour = 3_600_000
 		l.Dials = func(d *core.Dials) {

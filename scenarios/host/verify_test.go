@@ -10,12 +10,14 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/sim/world"
 )
 
 // A restored metastore has no term until a process starts.
 func TestAScrubAfterARestoreMissesNothing(t *testing.T) {
+	tier.Computing(t)
 	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
 		r.s.locked(func() {
 			at.unjudged = &world.World{}
@@ -33,6 +35,7 @@ func TestAScrubAfterARestoreMissesNothing(t *testing.T) {
 
 // Two copies of a metastore under an older release give one id to two streams.
 func TestVerifyReportsTwoHistories(t *testing.T) {
+	tier.Computing(t)
 	stopped(t, func(ctx context.Context, _ *run, config daemon.Config, _ *metaAddress) {
 		c := must(daemon.Open(ctx, config))
 		defer c.Close()

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/scenarios/internal/fleet"
 	"nova/sim/record"
 	"nova/sim/replay"
@@ -27,6 +28,7 @@ type drill struct {
 // A server with a bug starts on older data. Its guard refuses the bug's mutation, status names the
 // job, and the incident file becomes a test. The fixed server then finishes the work.
 func TestTheGuardDrill(t *testing.T) {
+	tier.Mutants(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		bug             bug
@@ -68,6 +70,7 @@ func TestTheGuardDrill(t *testing.T) {
 
 // The ways out of the guard let the leak happen, and only one of them says so.
 func TestTheGuardDrillWithoutRefusals(t *testing.T) {
+	tier.Mutants(t)
 	t.Parallel()
 	for mode, objects := range map[string]bool{"report": true, "off": false} {
 		t.Run(mode, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"nova/internal/tier"
 	"nova/sim/record"
 	"nova/sim/replay"
 	"nova/sim/shrink"
@@ -17,6 +18,7 @@ import (
 
 // Spec I14.
 func TestALeakGoesFromAJournalToARecord(t *testing.T) {
+	tier.Mutants(t)
 	t.Parallel()
 	n := novaWith(t, deletesAnotherObject)
 	journal, leaked := n.runUntilItLeaks()

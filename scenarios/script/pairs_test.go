@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/internal/tier"
 )
 
 var allPairs = flag.Bool("pairs", false, "strike at every pair of effects, not only at a share of them")
@@ -17,16 +18,25 @@ const share = 24
 // TestEveryPairOfCuts cuts a run at a change, and the next run at a change, in each way.
 //
 // Spec D2, GC10, OR8, R66, RT13, SR26, ST18, TC11, TD14.
-func TestEveryPairOfCuts(t *testing.T) { strikeTwice(t, 0, cuts, cuts[:4], changing) }
+func TestEveryPairOfCuts(t *testing.T) {
+	tier.Computing(t)
+	strikeTwice(t, 0, cuts, cuts[:4], changing)
+}
 
 // TestEveryErrorAndCut answers an effect badly, and cuts what comes of it: the same run
 // at any change after that one, or else the next run.
 //
 // Spec D2, ND1, ND2, ND3, R66, ST5.
-func TestEveryErrorAndCut(t *testing.T) { strikeTwice(t, 1, answers, cuts[:4], changing) }
+func TestEveryErrorAndCut(t *testing.T) {
+	tier.Computing(t)
+	strikeTwice(t, 1, answers, cuts[:4], changing)
+}
 
 // TestEveryPairOfErrors answers an effect badly, and then another.
-func TestEveryPairOfErrors(t *testing.T) { strikeTwice(t, 2, answers, answers, every) }
+func TestEveryPairOfErrors(t *testing.T) {
+	tier.Computing(t)
+	strikeTwice(t, 2, answers, answers, every)
+}
 
 // changing: to cut before or after a read is to cut before the next change.
 func changing(op *core.Op) bool { return op.Mutates() }

@@ -3,6 +3,8 @@ package script
 import (
 	"slices"
 	"testing"
+
+	"nova/internal/tier"
 )
 
 // least is how many effects, and how many changes among them, an undisturbed run of
@@ -45,16 +47,23 @@ var leastInFormat1 = map[string][2]int{"absorb": {40, 19}, "append": {25, 13}, "
 // Spec D2: Each duty has a marker that arms it, steps, what it arms next, and converges when it is
 // run again after a crash
 // Spec ND1, ND2, ND3, R66, ST5.
-func TestEveryCut(t *testing.T) { strikeEverywhere(t, stages, least, cuts) }
+func TestEveryCut(t *testing.T) {
+	tier.Computing(t)
+	strikeEverywhere(t, stages, least, cuts)
+}
 
 // TestEveryError answers each effect of each stage's process badly, in each way,
 // until a run has no such effect.
 //
 // Spec C5, D2, ND1, ND2, ND3, R66, ST5.
-func TestEveryError(t *testing.T) { strikeEverywhere(t, stages, least, answers) }
+func TestEveryError(t *testing.T) {
+	tier.Computing(t)
+	strikeEverywhere(t, stages, least, answers)
+}
 
 // A cluster that was never upgraded still leads streams by leases.
 func TestEveryFaultInFormat1(t *testing.T) {
+	tier.Computing(t)
 	var old []stage
 	for _, d := range stages {
 		if _, differs := leastInFormat1[d.name]; differs {

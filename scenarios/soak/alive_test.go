@@ -5,11 +5,12 @@ import (
 	"testing"
 
 	"nova/internal/novabin"
+	"nova/internal/tier"
 )
 
 // A restore into another prefix is what somebody does who rehearses on the production buckets.
 func TestARestoreBesideLivingProcesses(t *testing.T) {
-	needsSoak(t, "waits for answers several times, which make test cannot spare")
+	tier.Soak(t)
 	t.Parallel()
 	d := newDisaster(t, novabin.Current(t))
 	restore := func(succeeds bool, says string, flags ...string) string {
@@ -50,7 +51,7 @@ func TestARestoreBesideLivingProcesses(t *testing.T) {
 }
 
 func TestARestoreBesideAnOlderRelease(t *testing.T) {
-	needsSoak(t, "builds release 296b210 from the git history")
+	tier.Soak(t)
 	t.Parallel()
 	d := newDisaster(t, novabin.Release(t, novabin.Format2))
 	d.nova = novabin.Current(t)

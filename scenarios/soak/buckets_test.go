@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
@@ -34,7 +35,6 @@ type twoBuckets struct {
 
 // newTwoBuckets has one release make the cluster, and runs this one's star.
 func newTwoBuckets(t *testing.T, maker string, starFlags ...string) *twoBuckets {
-	needsSoak(t, "runs a fleet for a minute")
 	nova := novabin.Current(t)
 	first := nova
 	if maker != "" {
@@ -121,6 +121,7 @@ func (b *twoBuckets) awaitRewrite() {
 }
 
 func TestBucketOrder(t *testing.T) {
+	tier.Soak(t)
 	b := newTwoBuckets(t, releaseWithoutHomeCheck)
 	for _, command := range [][]string{{"auditor"}, {"star", "--listen=127.0.0.1:0"}, {"verify"}, {"init"}, {"bucket", "repair"}} {
 		b.run(false, "keeps its settled objects in bucket nova-standard", append(command, localDials, otherOrder)...)
@@ -145,6 +146,7 @@ func TestBucketOrder(t *testing.T) {
 }
 
 func TestReplicasReturn(t *testing.T) {
+	tier.Soak(t)
 	b := newTwoBuckets(t, "")
 	b.Auditor(b.nova, "auditor", localDials, bothBuckets)
 	replicas := func(n float64) {
@@ -174,6 +176,7 @@ func TestReplicasReturn(t *testing.T) {
 }
 
 func TestMinReplicas(t *testing.T) {
+	tier.Soak(t)
 	b := newTwoBuckets(t, "", "--min-replicas=2")
 	b.says(false, "its chains can have 2", "star", "--star=other", "--listen=127.0.0.1:0", "--min-replicas=3")
 	b.add("s", 0, 5)
@@ -194,6 +197,7 @@ func TestMinReplicas(t *testing.T) {
 }
 
 func TestBucketGone(t *testing.T) {
+	tier.Soak(t)
 	b := newTwoBuckets(t, releaseWithoutHomeCheck)
 	auditor := b.Auditor(b.nova, "auditor", localDials, bothBuckets)
 	b.add("kept", 0, 10)
@@ -226,6 +230,7 @@ func TestBucketGone(t *testing.T) {
 }
 
 func TestHomeLost(t *testing.T) {
+	tier.Soak(t)
 	b := newTwoBuckets(t, "")
 	auditor := b.Auditor(b.nova, "auditor", localDials, bothBuckets)
 	b.add("s", 0, 10)

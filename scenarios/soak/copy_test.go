@@ -12,6 +12,7 @@ import (
 	"testing/fstest"
 	"time"
 
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
@@ -42,6 +43,7 @@ func (s *served) readFrozen() fs.FS {
 }
 
 func TestServeRefusesACopyWhileItsOriginalRuns(t *testing.T) {
+	tier.Processes(t)
 	s := newServed(t, localDials)
 	s.must(s.server.Start(s.nova))
 	load := s.load()
@@ -67,6 +69,7 @@ func TestServeRefusesACopyWhileItsOriginalRuns(t *testing.T) {
 // The copy of a whole disk looks like a restart after a crash. Production's settings leave the
 // original 30 seconds between two checks.
 func TestServeOnACopiedDiskTakesOver(t *testing.T) {
+	tier.Processes(t)
 	s := newServed(t)
 	s.must(s.server.Start(s.nova))
 	acknowledged := map[string]map[uint64]string{}
@@ -121,6 +124,7 @@ func TestServeOnACopiedDiskTakesOver(t *testing.T) {
 }
 
 func TestServeMakesOneClusterWhenTwoStart(t *testing.T) {
+	tier.Processes(t)
 	s := newServed(t, localDials)
 	servers := []*fleet.Process{s.server, s.with("--data", s.dir+"2")}
 	ended := make([]error, len(servers))

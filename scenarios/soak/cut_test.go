@@ -11,6 +11,7 @@ import (
 
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -89,6 +90,7 @@ func (l *lossySlots) acceptRecordOne(file string) {
 }
 
 func TestACutKeepsTheSlotsThatAMarkerLists(t *testing.T) {
+	tier.Idle(t)
 	l := newLossySlots(t)
 	slots := l.killDuringAbsorb(true)
 	l.hide(slots[0])
@@ -96,6 +98,7 @@ func TestACutKeepsTheSlotsThatAMarkerLists(t *testing.T) {
 }
 
 func TestADamagedSlotOfADeadStarCanBeGivenUp(t *testing.T) {
+	tier.Idle(t)
 	l := newLossySlots(t)
 	slots := l.killDuringAbsorb(false)
 	content, err := os.ReadFile(slots[0])
@@ -106,6 +109,7 @@ func TestADamagedSlotOfADeadStarCanBeGivenUp(t *testing.T) {
 }
 
 func TestACutNamesTheIntactSlotsThatItDrops(t *testing.T) {
+	tier.Idle(t)
 	l := newLossySlots(t)
 	l.hide(l.killDuringAbsorb(false)[0])
 	l.must(l.star.Start(l.nova))
@@ -121,6 +125,7 @@ func TestACutNamesTheIntactSlotsThatItDrops(t *testing.T) {
 }
 
 func TestAConditionIsNotJudgedByADeletedStream(t *testing.T) {
+	tier.Idle(t)
 	l := newLossySlots(t)
 	other := l.Client(time.Minute, l.Star(l.nova, "other")).Stream(client.DefaultBasin, "numbers")
 	s := l.stream()

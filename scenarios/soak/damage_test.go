@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -32,7 +33,6 @@ type damaged struct {
 var twoReplicas = []string{"--standard-bucket=nova-standard,second"}
 
 func newDamaged(t *testing.T, flags []string, starFlags ...string) *damaged {
-	needsSoak(t, "runs a fleet")
 	nova := novabin.Current(t)
 	t.Parallel() // They mostly wait for graces.
 	flags = append([]string{localDials}, flags...)
@@ -168,6 +168,7 @@ func (d *damaged) awaitHealthy() {
 // A reader meets a settled object that is gone. The operator is told, puts it back, loses it again,
 // and accepts that.
 func TestObjectLost(t *testing.T) {
+	tier.Soak(t)
 	d := newDamaged(t, nil)
 	d.add("logs", 5, 0)
 	d.add("other", 5, 0)
@@ -200,6 +201,7 @@ func TestObjectLost(t *testing.T) {
 // A changed byte in a settled object costs the records of one chunk. One in its footer costs all, and
 // the object is still deleted.
 func TestChangedByteInASettledObject(t *testing.T) {
+	tier.Soak(t)
 	d := newDamaged(t, nil)
 	d.add("logs", 9, 0)
 	d.add("footer", 3, 0)
@@ -231,6 +233,7 @@ func TestChangedByteInASettledObject(t *testing.T) {
 // A damaged last object does not park the rewrites of its stream. It is large enough for the store
 // to copy it, and no such copy replaces it: so putting the byte back repairs everything.
 func TestDamagedTail(t *testing.T) {
+	tier.Soak(t)
 	d := newDamaged(t, nil)
 	d.add("logs", 8, 900<<10)
 	d.add("logs", 1, 0)
@@ -256,6 +259,7 @@ func TestDamagedTail(t *testing.T) {
 // Each replica of a slot that is large enough for a server-side copy has another record damaged.
 // Readers and the rewrite take each record from the replica that has it.
 func TestCopyUnchecked(t *testing.T) {
+	tier.Soak(t)
 	d := newDamaged(t, twoReplicas, "--slot-mib=8", "--append-linger=1s")
 	d.add("logs", 1, 0)
 	d.auditor.Stop()
@@ -290,6 +294,7 @@ func TestCopyUnchecked(t *testing.T) {
 // One slot is gone, one has a damaged record, and one a damaged footer. Only the records of the first
 // two wait: later ones are rewritten, and their slots deleted.
 func TestLostSlotsHoldUpNothing(t *testing.T) {
+	tier.Soak(t)
 	d := newDamaged(t, nil)
 	d.auditor.Stop()
 	for range 5 { // Each in a batch of its own.
@@ -317,6 +322,7 @@ func TestLostSlotsHoldUpNothing(t *testing.T) {
 
 // A scrub keeps to its rate, and one that is killed goes on where it was. It finds a damaged backup.
 func TestScrubResumes(t *testing.T) {
+	tier.Soak(t)
 	d := newDamaged(t, nil)
 	for i := range 6 {
 		d.add(fmt.Sprint("s", i), 1, 512<<10)

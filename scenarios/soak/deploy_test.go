@@ -16,6 +16,7 @@ import (
 
 	"nova/internal/child"
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
@@ -33,7 +34,6 @@ type shipped struct {
 type command struct{ env, args []string }
 
 func newShipped(t *testing.T) *shipped {
-	needsSoak(t, "runs servers in network namespaces")
 	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
 		t.Skip("network namespaces need root on Linux")
 	}
@@ -165,6 +165,7 @@ func (s *shipped) serves(machines ...*fleet.Machine) {
 }
 
 func TestTheShippedFilesRun(t *testing.T) {
+	tier.Soak(t)
 	t.Run("a fleet under systemd", func(t *testing.T) {
 		s := newShipped(t)
 		a, b, star := s.machine(), s.machine(), s.unit("star", "docs/operate.md")

@@ -1,3 +1,3 @@
-// Package soak holds long runs of real processes with production defaults. They are skipped
-// without the flag -soak; `make soak` runs them.
+// Package soak holds long runs of real processes with production defaults. Most are
+// of the tier Soak (internal/tier).
 package soak

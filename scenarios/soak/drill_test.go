@@ -16,11 +16,12 @@ import (
 	"time"
 
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/scenarios/internal/fleet"
 )
 
-var restarts = flag.Int("restarts", 0, "run TestDrill, which restarts each server so many times")
+var restarts = flag.Int("restarts", 1, "how often TestDrill restarts each server")
 
 // trio is three nova serve on PostgreSQL, with default settings.
 type trio struct {
@@ -65,9 +66,7 @@ func (c *trio) restartInTurn() {
 // Three servers behind each balancer of the manual are restarted in turn, and then scaled to one. No
 // client sees an error or a duplicate, and the plain one repeats no append.
 func TestDrill(t *testing.T) {
-	if *restarts == 0 {
-		t.Skip("give -restarts: it needs PostgreSQL, HAProxy, nginx, Python and Node")
-	}
+	tier.Tools(t)
 	t.Run("haproxy", func(t *testing.T) { drill(t, (*fleet.Fleet).HAProxy) })
 	t.Run("nginx", func(t *testing.T) { drill(t, (*fleet.Fleet).Nginx) })
 }

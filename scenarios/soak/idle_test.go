@@ -12,12 +12,16 @@ import (
 	"time"
 
 	"nova/internal/child"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
 
 // After two idle minutes, nova dev still frees the storage of a deleted stream.
-func TestIdleServers(t *testing.T) { idleServers(t) }
+func TestIdleServers(t *testing.T) {
+	tier.Soak(t)
+	idleServers(t)
+}
 
 func idleServers(t testing.TB) {
 	s := newServed(t)

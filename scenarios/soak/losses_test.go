@@ -17,6 +17,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
@@ -167,7 +168,7 @@ func (h *harmed) listed() map[fleet.Place]*daemon.MissingRange {
 // Two stars and two auditors are under load while objects vanish or change, processes are killed, and
 // a bucket is away for a minute.
 func TestStoresLoseThingsUnderLoad(t *testing.T) {
-	needsSoak(t, "takes seven minutes")
+	tier.Soak(t)
 	nova, flags := novabin.Current(t), []string{localDials, "--standard-bucket=" + strings.Join(harmedBuckets, ",")}
 	f := fleet.Start(t, nova, fleet.Config{InitFlags: flags, Buckets: harmedBuckets[1:]})
 	h := &harmed{disaster: &disaster{Fleet: f, t: t, nova: nova}, flags: flags, root: f.BucketsDir(), lastCopy: map[int]bool{}}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/tier"
 	"nova/prod/s2"
 )
 
@@ -168,6 +169,7 @@ func (h *objectLosses) followAdvice(kind *objectKind, file string) {
 }
 
 func TestEveryKindOfObjectIsNamedAndRepaired(t *testing.T) {
+	tier.Idle(t)
 	t.Parallel()
 	h := &objectLosses{twoBuckets: newTwoBuckets(t, "")}
 	h.star.Stop()
@@ -190,6 +192,7 @@ func TestEveryKindOfObjectIsNamedAndRepaired(t *testing.T) {
 }
 
 func TestServeBeginsNoClusterBesideOneThatLostItsObject(t *testing.T) {
+	tier.Idle(t)
 	s := newServed(t, localDials)
 	s.must(s.server.Start(s.nova))
 	b := &twoBuckets{disaster: disaster{Fleet: s.Fleet, t: t, nova: s.nova}, star: s.server, c: s.Client(time.Minute, s.server)}
@@ -216,6 +219,7 @@ func TestServeBeginsNoClusterBesideOneThatLostItsObject(t *testing.T) {
 }
 
 func TestDryRunsSeeTheLastSlotsOfADeadStar(t *testing.T) {
+	tier.Idle(t)
 	l := newLossySlots(t, localDials, bothBuckets)
 	slots := l.killDuringAbsorb(false) // They hold the records 1 to 4.
 	await(t, "the star's lease ends", func() bool { return l.Rows("star/") == 0 })

@@ -9,6 +9,7 @@ import (
 
 	"nova/internal/novabin"
 	"nova/internal/pgtest"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
@@ -17,6 +18,7 @@ import (
 const olderThanBuckets = "the metastore is older than the buckets"
 
 func TestPostgresPromotesASynchronousStandby(t *testing.T) {
+	tier.Tools(t)
 	p := newPair(t)
 	standby := p.Postgres.Standby(true)
 	p.flags = append(p.flags, "--postgres", pgtest.URL(p.Postgres, standby))
@@ -38,6 +40,7 @@ func TestPostgresPromotesASynchronousStandby(t *testing.T) {
 
 // Nobody restarts the servers, neither after the promotion, nor when the database is emptied.
 func TestPostgresPromotesALaggingStandby(t *testing.T) {
+	tier.Tools(t)
 	p := newPair(t, localDials)
 	standby := p.Postgres.Standby(false)
 	p.flags = append(p.flags, "--postgres", pgtest.URL(p.Postgres, standby))
@@ -63,6 +66,7 @@ func TestPostgresPromotesALaggingStandby(t *testing.T) {
 }
 
 func TestPostgresRecoveryMakesNoNewCluster(t *testing.T) {
+	tier.Tools(t)
 	p := newPair(t, localDials)
 	server := p.server("--restore")
 	p.must(server.Start(p.nova))
@@ -86,6 +90,7 @@ func (p *pair) awaitStarts(n int) {
 }
 
 func TestPostgresIsRestoredInPlaceOnlyIfThatIsSafe(t *testing.T) {
+	tier.Tools(t)
 	p := newPair(t, localDials)
 	p.use(p.server())
 	p.must(p.processes[0].Start(p.nova))
@@ -130,7 +135,7 @@ func TestPostgresIsRestoredInPlaceOnlyIfThatIsSafe(t *testing.T) {
 }
 
 func TestPostgresIsSetBack(t *testing.T) {
-	needsSoak(t, "is much like the promotion of a lagging standby")
+	tier.Soak(t)
 	p := newPair(t, localDials)
 	p.start()
 	p.churn.patient = false
@@ -171,6 +176,7 @@ func (p *pair) expectRestores(n int) {
 // A clone that lacks no change is refused while its original runs. Then it takes over, with
 // the records that its original has acknowledged since.
 func TestPostgresIsCloned(t *testing.T) {
+	tier.Tools(t)
 	p := newPair(t)
 	original := p.server()
 	p.must(original.Start(p.nova))
@@ -210,6 +216,7 @@ func TestPostgresIsCloned(t *testing.T) {
 
 // A fleet is killed under load, and restored from etcd into PostgreSQL, and back.
 func TestPostgresTakesAClusterAndGivesItBack(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	postgres := pgtest.Start(t)
 	d := newDisaster(t, novabin.Current(t))
@@ -236,7 +243,7 @@ func TestPostgresTakesAClusterAndGivesItBack(t *testing.T) {
 
 // The drill of TestEtcdIsLost.
 func TestPostgresIsLost(t *testing.T) {
-	needsSoak(t, "restores ten times")
+	tier.Soak(t)
 	t.Parallel()
 	d := newDisasterOn(t, novabin.Current(t), fleet.Config{Postgres: true})
 	for round := range *lossRounds {
@@ -246,5 +253,6 @@ func TestPostgresIsLost(t *testing.T) {
 }
 
 func TestPostgresManySmallStreams(t *testing.T) {
+	tier.Soak(t)
 	manySmallStreamsOf(startLoadRunOn(t, loadShape{*streams, *quotaMiB, 10 * time.Second}, true))
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"nova/internal/pgtest"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
@@ -42,6 +43,7 @@ func (p *pair) createFails() {
 }
 
 func TestPostgresStatusSaysWhyNothingCommits(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	for _, c := range []struct {
 		says   string
@@ -93,6 +95,7 @@ func appendSome(t *testing.T, load *fleet.Load) {
 }
 
 func TestPostgresOutlivesAClientThatVanishesWithTheLock(t *testing.T) {
+	tier.Tools(t)
 	p := newPair(t)
 	proxy := p.Postgres.Proxy()
 	vanishing := p.server("--postgres", proxy.URL)

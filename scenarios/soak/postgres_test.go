@@ -18,6 +18,7 @@ import (
 
 	"nova/internal/novabin"
 	"nova/internal/pgtest"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/history"
@@ -146,6 +147,7 @@ func (p *pair) contend() (judge func()) {
 
 // Two first starts race, with production's settings and the same init file.
 func TestPostgresServes(t *testing.T) {
+	tier.Tools(t)
 	p := newPair(t)
 	initFile, err := filepath.Abs("../../deploy/init.json")
 	p.must(err)
@@ -186,6 +188,7 @@ func TestPostgresServes(t *testing.T) {
 }
 
 func TestPostgresServesTheOfficialClient(t *testing.T) {
+	tier.Tools(t)
 	p := newPair(t)
 	if _, err := exec.LookPath("npm"); err != nil {
 		t.Skip("needs Node and npm, as make clients does")
@@ -202,9 +205,10 @@ func TestPostgresServesTheOfficialClient(t *testing.T) {
 
 // A server waits for PostgreSQL, and is killed while it makes the cluster. Two others finish it.
 func TestPostgresFirstStartIsKilled(t *testing.T) {
+	tier.Tools(t)
 	p := newPair(t)
 	steps := []string{"^PUT .*/nova/cluster$"}
-	if *soak {
+	if tier.Selected("soak") {
 		steps = append(steps, "^PUT .*/nova/part/")
 	}
 	for _, step := range steps {
@@ -225,13 +229,14 @@ func TestPostgresFirstStartIsKilled(t *testing.T) {
 	p.expectIntact()
 }
 
-// The servers are killed in turn under load, and so is PostgreSQL: once, or with -soak ten times.
+// The servers are killed in turn under load, and so is PostgreSQL: once, or in make soak ten times.
 func TestPostgresSurvivesKills(t *testing.T) {
+	tier.Tools(t)
 	p := newPair(t, localDials)
 	p.start()
 	judge, stop := p.contend(), p.work()
 	rounds := 1
-	if *soak {
+	if tier.Selected("soak") {
 		rounds = *lossRounds
 	}
 	for range rounds {
@@ -260,7 +265,7 @@ func TestPostgresSurvivesKills(t *testing.T) {
 		time.Sleep(time.Second)
 		return p.Rows("due/retention/")+p.Rows("due/teardown/")+p.Rows("due/denorm/")+p.Rows("due/reap/") == 0
 	})
-	if *soak { // A backup pins its history for a minute.
+	if tier.Selected("soak") { // A backup pins its history for a minute.
 		older := fmt.Sprint("SELECT count(*) FROM nova.past WHERE gone < ", p.Number("SELECT rev FROM nova.head"))
 		await(t, "the history drains", func() bool { time.Sleep(time.Second); return p.Number(older) == 0 })
 	}
@@ -271,7 +276,7 @@ func TestPostgresSurvivesKills(t *testing.T) {
 
 // A server that has stalled for longer than its locks last keeps its name, unless another has taken it.
 func TestPostgresServerStalls(t *testing.T) {
-	needsSoak(t, "waits twice for a lock to run out")
+	tier.Soak(t)
 	p := newPair(t)
 	p.start()
 	stop, stalled := p.work(), p.processes[1]

@@ -8,6 +8,7 @@ import (
 
 	"nova/internal/novabin"
 	"nova/internal/pgtest"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
@@ -62,6 +63,7 @@ func (p *pair) expectService() {
 
 // The database comes up without its volume. The intact one returns after a restore has begun. Nobody restarts the servers.
 func TestPostgresIntactDatabaseReturns(t *testing.T) {
+	tier.Tools(t)
 	p := newPair(t, localDials)
 	empty := pgtest.Start(t)
 	p.flags = append(p.flags, "--postgres", pgtest.URL(p.Postgres, empty))
@@ -76,7 +78,7 @@ func TestPostgresIntactDatabaseReturns(t *testing.T) {
 }
 
 func TestPostgresFailsBackAfterTheRestore(t *testing.T) {
-	needsSoak(t, "restores twice")
+	tier.Soak(t)
 	p := newPair(t, localDials)
 	standby := p.withStandby()
 	p.start("--restore")
@@ -93,7 +95,7 @@ func TestPostgresFailsBackAfterTheRestore(t *testing.T) {
 }
 
 func TestPostgresMistypedSchemaStaysRefused(t *testing.T) {
-	needsSoak(t, "asks three times who runs")
+	tier.Soak(t)
 	p := newPair(t, localDials)
 	standby := p.withStandby()
 	p.start("--restore")
@@ -115,7 +117,7 @@ func TestPostgresMistypedSchemaStaysRefused(t *testing.T) {
 
 // One server knows only the old primary, and the others are started anew after the failover.
 func TestPostgresServerWithoutADatabaseBarsNobody(t *testing.T) {
-	needsSoak(t, "waits for the old primary")
+	tier.Soak(t)
 	for name, corrected := range map[string]bool{"its URL is corrected": true, "it stays": false} {
 		t.Run(name, func(t *testing.T) {
 			p := newPair(t, localDials)
@@ -150,7 +152,7 @@ func TestPostgresServerWithoutADatabaseBarsNobody(t *testing.T) {
 }
 
 func TestPostgresRestorerWithoutItsBucketGivesUpItsTurn(t *testing.T) {
-	needsSoak(t, "waits for a restore to stall")
+	tier.Soak(t)
 	p := newPair(t, localDials)
 	p.start("--restore")
 	p.work()()
@@ -176,7 +178,7 @@ func (c *trio) expectNoFailure(load *fleet.Load, at *fleet.Process, within time.
 }
 
 func TestPostgresSlowServerGetsNoStreams(t *testing.T) {
-	needsSoak(t, "waits for streams to be spread")
+	tier.Soak(t)
 	t.Parallel()
 	c := newTrio(t)
 	link := c.Postgres.Proxy()
@@ -196,7 +198,7 @@ func TestPostgresSlowServerGetsNoStreams(t *testing.T) {
 }
 
 func TestPostgresSoundServerEndsItsStayAside(t *testing.T) {
-	needsSoak(t, "lets a server step aside six times")
+	tier.Soak(t)
 	t.Parallel()
 	c := newTrio(t)
 	flapping, other := c.servers[0], c.servers[1]
@@ -221,7 +223,7 @@ func TestPostgresSoundServerEndsItsStayAside(t *testing.T) {
 }
 
 func TestPostgresServerWithAnothersURLDoesNoHarm(t *testing.T) {
-	needsSoak(t, "waits for both rows to be rewritten")
+	tier.Soak(t)
 	t.Parallel()
 	c := newTrio(t)
 	c.start(c.servers[:2]...)

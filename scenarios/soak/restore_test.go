@@ -17,12 +17,13 @@ import (
 	"go.uber.org/zap"
 
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
 
-var lossRounds = flag.Int("losses", 10, "with -soak, how often a fleet loses its etcd")
+var lossRounds = flag.Int("losses", 10, "in make soak, how often a fleet loses its etcd")
 
 const localDials = "--local-dials" // Rewrites, deletes and backups happen within seconds.
 
@@ -152,11 +153,12 @@ func (d *disaster) finish() {
 	d.t.Logf("%d acknowledged requests on %d streams", d.churn.acked.Load(), len(d.churn.streams))
 }
 
-// A fleet under load is killed, and etcd's data is deleted: once, or with -soak ten times in a row.
+// A fleet under load is killed, and etcd's data is deleted: once, or in make soak ten times in a row.
 func TestEtcdIsLost(t *testing.T) {
+	tier.Processes(t)
 	t.Parallel()
 	rounds, within := 1, 2*time.Second
-	if *soak {
+	if tier.Selected("soak") {
 		rounds, within = *lossRounds, 12*time.Second
 	}
 	d := newDisaster(t, novabin.Current(t))
@@ -168,7 +170,7 @@ func TestEtcdIsLost(t *testing.T) {
 }
 
 func TestEtcdIsLostAfterAnUpgrade(t *testing.T) {
-	needsSoak(t, "builds release 1876dfd from the git history, which a shallow clone lacks")
+	tier.Soak(t)
 	t.Parallel()
 	nova := novabin.Current(t)
 	d := newDisaster(t, novabin.Release(t, novabin.Format1))
@@ -215,7 +217,7 @@ func (d *disaster) restoreSnapshot(path string, bump uint64) {
 // Processes go on after a restart of etcd, and start on a snapshot that lacks nothing. A snapshot that
 // lacks something ends them, and none starts on it.
 func TestSnapshotsOfEtcd(t *testing.T) {
-	needsSoak(t, "takes a minute, which make test cannot spare")
+	tier.Processes(t)
 	t.Parallel()
 	const refusal = "the metastore is older than the buckets"
 	d := newDisaster(t, novabin.Current(t))

@@ -5,9 +5,12 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"nova/internal/tier"
 )
 
 func TestServeRestoresWithoutALostBucket(t *testing.T) {
+	tier.Soak(t)
 	s := newServed(t, localDials)
 	s.server = s.with("--standard-bucket=served,empty")
 	s.must(s.server.Start(s.nova))

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
@@ -34,7 +35,6 @@ type served struct {
 }
 
 func newServed(t testing.TB, flags ...string) *served {
-	needsSoak(t, "runs servers")
 	if test, ok := t.(*testing.T); ok {
 		test.Parallel()
 	}
@@ -94,6 +94,7 @@ func (s *served) objects(bucket string) map[string]time.Time {
 
 // The first start makes a cluster with production's settings. Later ones refuse what is not theirs.
 func TestServeStarts(t *testing.T) {
+	tier.Processes(t)
 	s := newServed(t)
 	s.refused("runs its own etcd", "--etcd", "localhost:2379")
 	s.refused("give a shorter --data", "--data", filepath.Join(s.dir, strings.Repeat("x", 100)))
@@ -182,6 +183,7 @@ func (s *served) checkPorts() {
 // A first start is killed after each step of making the cluster. The next one finishes that cluster,
 // with the backups that a restore needs.
 func TestServeFinishesAnInit(t *testing.T) {
+	tier.Soak(t)
 	for name, request := range map[string]string{
 		"only etcd has the cluster": "^PUT .*/nova/cluster$",
 		"the row lacks the bucket":  "^GET .*/nova/cluster$",
@@ -217,6 +219,7 @@ func TestServeFinishesAnInit(t *testing.T) {
 func isHidden(entry fs.DirEntry) bool { return strings.HasPrefix(entry.Name(), ".") }
 
 func TestServePricesRequestsByItsFlags(t *testing.T) {
+	tier.Soak(t)
 	s := newServed(t, localDials, "--price-per-1000-puts=7", "--price-per-1000-gets=0.25")
 	s.must(s.server.Start(s.nova))
 	const want = "at $7 for 1,000 PUTs or LISTs and $0.25 for"
@@ -226,6 +229,7 @@ func TestServePricesRequestsByItsFlags(t *testing.T) {
 }
 
 func TestServeAppliesItsInitFile(t *testing.T) {
+	tier.Processes(t)
 	s := newServed(t)
 	example, err := filepath.Abs("../../deploy/init.json")
 	s.must(err)
@@ -258,7 +262,10 @@ func TestServeAppliesItsInitFile(t *testing.T) {
 	}
 }
 
-func TestServeSurvivesKills(t *testing.T) { serveSurvivesKills(t) }
+func TestServeSurvivesKills(t *testing.T) {
+	tier.Soak(t)
+	serveSurvivesKills(t)
+}
 
 func serveSurvivesKills(t testing.TB) {
 	s := newServed(t)
@@ -284,6 +291,7 @@ func serveSurvivesKills(t testing.TB) {
 }
 
 func TestServeRestoresALostDirectory(t *testing.T) {
+	tier.Processes(t)
 	s := newServed(t, localDials)
 	s.must(s.server.Start(s.nova))
 	old := s.dir + ".old"
@@ -334,6 +342,7 @@ func TestServeRestoresALostDirectory(t *testing.T) {
 }
 
 func TestServeGrowsIntoAFleet(t *testing.T) {
+	tier.Processes(t)
 	s := newServed(t, localDials)
 	s.must(s.server.Start(s.nova))
 	load := s.load()
@@ -380,6 +389,7 @@ func (s *served) fill() (err error) {
 }
 
 func TestServeRecoversFromTheSpaceAlarm(t *testing.T) {
+	tier.Processes(t)
 	s := newServed(t, "--etcd-quota-mib=16")
 	s.must(s.server.Start(s.nova))
 	load := s.load()
@@ -403,6 +413,7 @@ func TestServeRecoversFromTheSpaceAlarm(t *testing.T) {
 }
 
 func TestServeOnAFullDisk(t *testing.T) {
+	tier.Soak(t)
 	s := newServed(t)
 	s.must(os.Mkdir(s.dir, 0o700))
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=160m", "tmpfs", s.dir).CombinedOutput(); err != nil {
@@ -424,12 +435,17 @@ func TestServeOnAFullDisk(t *testing.T) {
 }
 
 func TestServeStaysWithinItsMemory(t *testing.T) {
+	tier.Soak(t)
 	s := newServed(t)
 	s.must(s.server.Start(s.nova))
 	load := s.NewLoad(s.Client(fleet.NoRetries, s.server), *streams)
 	t.Logf("%d streams without records: a live heap of %d MiB", *streams, s.server.LiveMiB())
 	stop := load.Offer(*rate)
-	time.Sleep(*duration)
+	length := *duration
+	if testing.Short() {
+		length /= 40
+	}
+	time.Sleep(length)
 	stop()
 	t.Logf("after the load: a live heap of %d MiB, and %.0f MiB in etcd", s.server.LiveMiB(), s.server.Metric("nova_etcd_used_bytes")/(1<<20))
 	s.must(load.ReadBack(*streams))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/scenarios/internal/fleet"
 )
@@ -40,10 +41,10 @@ func expectAppends(t *testing.T, load *fleet.Load) {
 
 // A server of another cluster answers at the address of a stream's leader, and has a stream of the same name.
 func TestPostgresPeerAddressLeadsToAnotherCluster(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	t.Run("this release", func(t *testing.T) { forwardToAnotherCluster(t, "") })
 	t.Run("the last release", func(t *testing.T) {
-		needsSoak(t, "builds the last release")
 		forwardToAnotherCluster(t, novabin.Release(t, novabin.Postgres))
 	})
 }
@@ -72,7 +73,7 @@ func forwardToAnotherCluster(t *testing.T, release novabin.Binary) {
 
 // A copy of the database and of the bucket has the registrations of the original's servers.
 func TestPostgresCopyForStagingKeepsItsRecords(t *testing.T) {
-	needsSoak(t, "waits until a copy may start")
+	tier.Soak(t)
 	t.Parallel()
 	production, staging := newTrio(t), newTrio(t)
 	production.start(production.servers[0])
@@ -92,6 +93,7 @@ func TestPostgresCopyForStagingKeepsItsRecords(t *testing.T) {
 }
 
 func TestPostgresServerWithoutItsBucketStepsAside(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	c := newTrio(t)
 	victim, other := c.servers[0], c.servers[1]
@@ -133,6 +135,7 @@ func get(t *testing.T, url, token string) (status int, body string) {
 }
 
 func TestPostgresServersThatDisagreeAreReported(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	c := newTrio(t)
 	a, b := c.servers[0], c.servers[1]
@@ -180,6 +183,7 @@ func TestPostgresServersThatDisagreeAreReported(t *testing.T) {
 }
 
 func TestPostgresStreamsStayTogetherOnRequest(t *testing.T) {
+	tier.Tools(t)
 	t.Parallel()
 	const streams = 40
 	c := newTrio(t, "--spread-streams=false")
@@ -194,7 +198,7 @@ func TestPostgresStreamsStayTogetherOnRequest(t *testing.T) {
 
 // Servers of the last release name no sender, and check none.
 func TestPostgresForwardsBetweenReleases(t *testing.T) {
-	needsSoak(t, "builds the last release")
+	tier.Soak(t)
 	t.Parallel()
 	c := newTrio(t)
 	old, upgraded := c.servers[0], c.servers[1]

@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
 
 var (
-	soak      = flag.Bool("soak", false, "run the soak tests")
 	streams   = flag.Int("streams", 2000, "streams under load")
 	rate      = flag.Int("rate", 1000, "appends a second, over all streams")
 	duration  = flag.Duration("for", 20*time.Minute, "length of the load; without an auditor, the timeout of each phase")
@@ -33,14 +33,6 @@ func flagOr[T int | int64 | time.Duration](name string, value, own T) T {
 		}
 	})
 	return own
-}
-
-// needsSoak skips a test that make test has no time for. A benchmark runs whenever it is asked for.
-func needsSoak(t testing.TB, why string) {
-	t.Helper()
-	if _, isTest := t.(*testing.T); isTest && !*soak {
-		t.Skip(why + ": run make soak, or pass -soak")
-	}
 }
 
 // loadRun is one star under steady load.
@@ -69,7 +61,9 @@ func startLoadRun(t testing.TB) *loadRun {
 func startLoadRunOf(t testing.TB, shape loadShape) *loadRun { return startLoadRunOn(t, shape, false) }
 
 func startLoadRunOn(t testing.TB, shape loadShape, postgres bool) *loadRun {
-	needsSoak(t, "runs a fleet under load for minutes")
+	if testing.Short() {
+		t.Skip("its bounds hold only for a load of many minutes")
+	}
 	r := &loadRun{t: t, loadShape: shape, nova: novabin.Current(t)}
 	r.Fleet = fleet.Start(t, r.nova, fleet.Config{Postgres: postgres, QuotaBytes: r.quotaMiB << 20, CompactEvery: r.compactEvery})
 	star := r.Star(r.nova, "star", fmt.Sprint("--memory-mib=", *memoryMiB))
@@ -178,7 +172,10 @@ func mib(bytes int64) float64 { return float64(bytes) / (1 << 20) }
 
 // Many small streams run on default settings without filling etcd, and the auditor's requests
 // grow with slots and objects, not with records.
-func TestManySmallStreams(t *testing.T) { manySmallStreams(t) }
+func TestManySmallStreams(t *testing.T) {
+	tier.Soak(t)
+	manySmallStreams(t)
+}
 
 func manySmallStreams(t testing.TB) { manySmallStreamsOf(startLoadRun(t)) }
 
@@ -214,6 +211,7 @@ func manySmallStreamsOf(r *loadRun) {
 // Without an auditor, appends are refused before etcd is full, and reads go on. Once an auditor
 // runs, appends resume.
 func TestBackPressureWithoutAnAuditor(t *testing.T) {
+	tier.Soak(t)
 	const limited = string(s2.CodeRateLimited)
 	r := startLoadRun(t)
 	stop := r.load.Offer(*rate)

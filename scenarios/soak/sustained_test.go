@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/tier"
 	"nova/scenarios/internal/fleet"
 )
 
@@ -46,7 +47,10 @@ func (r *loadRun) expectIntactOnceRewritten() {
 }
 
 // A star holds many small appends while rewrites come round, and etcd stays level.
-func TestSustainedAppends(t *testing.T) { sustainedAppends(t) }
+func TestSustainedAppends(t *testing.T) {
+	tier.Soak(t)
+	sustainedAppends(t)
+}
 
 func sustainedAppends(t testing.TB) {
 	r := startSustained(t)
@@ -79,7 +83,10 @@ func sustainedAppends(t testing.TB) {
 }
 
 // A star that is offered twice the sustained load refuses what it cannot carry, and recovers.
-func TestOverload(t *testing.T) { overload(t) }
+func TestOverload(t *testing.T) {
+	tier.Soak(t)
+	overload(t)
+}
 
 func overload(t testing.TB) {
 	r := startSustained(t)
@@ -113,7 +120,10 @@ func (r *loadRun) awaitLongestBacklog() {
 
 // A star under the sustained load is killed with its longest backlog, and then etcd is lost with that
 // of the next star.
-func TestSustainedLoadSurvives(t *testing.T) { sustainedLoadSurvives(t) }
+func TestSustainedLoadSurvives(t *testing.T) {
+	tier.Soak(t)
+	sustainedLoadSurvives(t)
+}
 
 func sustainedLoadSurvives(t testing.TB) {
 	r := startSustained(t)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/history"
@@ -67,6 +68,7 @@ func (s *served) answersTail(p *fleet.Process, name string) bool {
 
 // Clients use the old and the new server at the same time, through each takeover.
 func TestTwentyTakeovers(t *testing.T) {
+	tier.Soak(t)
 	const rounds, streams = 20, 16
 	s := newServed(t)
 	servers := []*fleet.Process{s.takeOver(0)}
@@ -134,7 +136,7 @@ func (s *served) useBoth(h *history.History, stream string, servers ...*fleet.Pr
 
 // The restore waits as long as the old server could give stale answers.
 func TestATakeoverOfAServerWithoutTheFlag(t *testing.T) {
-	needsSoak(t, "builds releases, and waits for minutes")
+	tier.Soak(t)
 	const outlasts = "it ran without --take-over"
 	for _, test := range []struct {
 		release, commit string
@@ -187,6 +189,7 @@ func TestATakeoverOfAServerWithoutTheFlag(t *testing.T) {
 
 // A server that has stopped leaves nothing to replay or to wait for, even without the flag.
 func TestATakeoverAfterAStopKeepsThePauses(t *testing.T) {
+	tier.Soak(t)
 	s := newServed(t)
 	s.must(s.server.Start(s.nova))
 	load := s.load()

@@ -16,6 +16,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -32,7 +33,6 @@ type lossySlots struct {
 }
 
 func newLossySlots(t *testing.T, flags ...string) *lossySlots {
-	needsSoak(t, "waits for leases and graces")
 	t.Parallel()
 	nova := novabin.Current(t)
 	l := &lossySlots{flags: flags, disaster: &disaster{t: t, nova: nova, Fleet: fleet.Start(t, nova, fleet.Config{InitFlags: flags, Buckets: []string{"second"}})}}
@@ -133,6 +133,7 @@ func (l *lossySlots) verify() {
 }
 
 func TestOneReplicaOfUnabsorbedSlotsIsLost(t *testing.T) {
+	tier.Soak(t)
 	for _, bucket := range []string{"nova-standard", "second"} {
 		t.Run(bucket, func(t *testing.T) {
 			l := newLossySlots(t, "--standard-bucket", "nova-standard,second")
@@ -148,6 +149,7 @@ func TestOneReplicaOfUnabsorbedSlotsIsLost(t *testing.T) {
 }
 
 func TestAHoleInAnUnabsorbedChain(t *testing.T) {
+	tier.Soak(t)
 	for _, end := range []string{"put back", "accepted"} {
 		t.Run(end, func(t *testing.T) {
 			l := newLossySlots(t)
@@ -218,6 +220,7 @@ func (l *lossySlots) keepBackups() (setBack func()) {
 
 // A slot is absorbed, backed up and rewritten, and is then lost with etcd.
 func TestTheSweepOfARestoreKeepsAnOnlyCopy(t *testing.T) {
+	tier.Soak(t)
 	t.Run("put back", func(t *testing.T) { sweepAfterALostSlot(t, false) })
 	t.Run("accepted", func(t *testing.T) { sweepAfterALostSlot(t, true) })
 }

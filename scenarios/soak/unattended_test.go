@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"nova/internal/certtest"
+	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -36,6 +37,7 @@ type unattended struct {
 const unattendedQuotaMiB = 16
 
 func TestServeNeedsNoRestart(t *testing.T) {
+	tier.Processes(t)
 	u := &unattended{served: newServed(t), files: t.TempDir(), trusted: x509.NewCertPool()}
 	u.start()
 	stop := u.load.Offer(50)

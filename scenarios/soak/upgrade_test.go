@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/scenarios/internal/fleet"
 )
 
 // Two stars and two auditors of each release are rolled forward, back and forward, and switched.
 // Meanwhile clients append, and create, trim, configure and delete streams.
 func TestRollingUpgrade(t *testing.T) {
-	needsSoak(t, "runs a fleet under load for minutes")
+	tier.Soak(t)
 	t.Run(novabin.Format1, func(t *testing.T) { rollAndSwitch(t, novabin.Format1, "format 3: upgrade nova") })
 	t.Run(novabin.Format2, func(t *testing.T) { rollAndSwitch(t, novabin.Format2, "is in format 3") })
 	t.Run(novabin.Format3, func(t *testing.T) { rollAndSwitch(t, novabin.Format3, "") })

@@ -40,6 +40,7 @@ var layers = []layer{
 	{folder: "internal/reload", foreign: []string{"github.com/aws"}},
 	{folder: "internal/remedy"},
 	{folder: "internal/rowcache", may: []string{"core"}, foreign: []string{"k8s.io/utils"}},
+	{folder: "internal/tier/...", may: []string{"internal/tier"}},
 	{folder: "internal/wait"},
 	{folder: "internal/format0", may: []string{"internal/s2name"}},
 	{folder: "internal/novabin"},
@@ -110,7 +111,7 @@ func judge(pkg, imported string, isTest bool) string {
 		}
 		allowed := l.may
 		if isTest {
-			allowed = append(slices.Clone(allowed), append(l.tests, pkg)...)
+			allowed = append(slices.Clone(allowed), append(l.tests, pkg, "internal/tier")...)
 		}
 		if inner == "internal/machinetest" && !isTest || !slices.ContainsFunc(allowed, func(f string) bool { return holds(f, inner) }) {
 			return fmt.Sprintf("%s may not import %s", pkg, imported)

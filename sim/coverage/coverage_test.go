@@ -11,6 +11,7 @@ import (
 	"nova/core/law"
 	"nova/faults"
 	"nova/faults/boundaries"
+	"nova/internal/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/coverage"
@@ -21,6 +22,7 @@ import (
 //
 // Spec I1, R67, R68, R69, R70, R71, R72, R73, R74, R75, R76, R77, R78.
 func TestCrashTable(t *testing.T) {
+	tier.Computing(t)
 	for i := range faults.Table {
 		name := faults.Table[i].Name
 		t.Run(name, func(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"nova/core/plain"
 	"nova/faults"
 	"nova/internal/newcluster"
+	"nova/internal/tier"
 )
 
 var (
@@ -54,6 +55,7 @@ func searchQuickly(w *SmallWorld) *Result {
 // Spec I4: Small worlds are searched in every order of effects, cuts, lost and late requests and
 // time; the count of states is asserted; every duty and every row of the crash table is in one
 func TestWorlds(t *testing.T) {
+	tier.Computing(t)
 	searched, found := 0, map[string]int{}
 	for _, w := range Worlds() {
 		t.Run(w.Name, func(t *testing.T) {
@@ -222,6 +224,7 @@ func hastyAuditor() Actor {
 //
 // Spec I4.
 func TestWorldsCoverTheDutiesAndTheCrashTable(t *testing.T) {
+	tier.Computing(t)
 	points, marks, queues := map[string]bool{}, map[string]bool{}, map[keys.Queue]bool{}
 	for _, w := range Worlds() {
 		for i := range w.Actors {

@@ -11,6 +11,7 @@ import (
 
 	"nova/core/keys"
 	"nova/faults"
+	"nova/internal/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/html"
@@ -40,6 +41,7 @@ func pictureOf(t *testing.T, c sim.Config) string {
 // A picture shows a slot and the object that replaces it, each with what names and watches it. Not
 // every run has such a pair.
 func TestPicture(t *testing.T) {
+	tier.Computing(t)
 	for seed := range uint64(20) {
 		picture := pictureOf(t, sim.Config{Seed: seed, Effects: 1000, Plan: &faults.Plan{}, Scene: clients.Nova})
 		if !strings.Contains(picture, "The settled object") {

@@ -8,6 +8,7 @@ import (
 
 	"nova/core"
 	"nova/faults"
+	"nova/internal/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/record"
@@ -127,6 +128,7 @@ func TestRecordRealigns(t *testing.T) {
 //
 // Spec I18.
 func TestRecordOfAnAim(t *testing.T) {
+	tier.Computing(t)
 	for _, at := range []string{"protocol.absorbWriteRows:txn=silent", "serve.replicaCreate:create=pause", "serve.lookReadStream:get=slow", "put-before-commit"} {
 		aim, err := faults.ParseAim(at)
 		if err != nil {

@@ -9,12 +9,13 @@ import (
 	"testing"
 
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	oldclient "nova/prod/format0/client"
 	"nova/prod/s2"
 )
 
 func TestTheFirstReleaseUsesItsMigratedDirectory(t *testing.T) {
-	needHistory(t)
+	tier.Tools(t)
 	old, nova := novabin.Release(t, release0), novabin.Current(t)
 	dir, m := writeDirectory(t, release0)
 	for _, step := range []string{"switch the format", "copy the streams", "read the copies back", "delete format 0"} {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -31,15 +30,6 @@ const (
 	release4 = novabin.Postgres
 	release5 = novabin.Directory
 )
-
-var history = flag.Bool("history", false, "run the tests that build old releases from the git history")
-
-func needHistory(t *testing.T) {
-	t.Helper()
-	if !*history {
-		t.Skip("builds old releases from the git history: run make compat, or pass -history")
-	}
-}
 
 func must(t *testing.T, err error) {
 	t.Helper()

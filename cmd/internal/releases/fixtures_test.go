@@ -21,6 +21,7 @@ import (
 	"nova/internal/datadir"
 	"nova/internal/format0"
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/prod/client"
 	oldclient "nova/prod/format0/client"
 	"nova/prod/s2"
@@ -30,6 +31,7 @@ import (
 
 // The subtests share one build of nova.
 func TestToday(t *testing.T) {
+	tier.Processes(t)
 	nova := novabin.Current(t)
 	for _, name := range []string{release0, mixed, release1, release2, release3, release4, release5, withoutBucket} {
 		t.Run("opens "+name, func(t *testing.T) { t.Parallel(); testFixture(t, nova, name) })

@@ -11,12 +11,13 @@ import (
 	"testing"
 
 	"nova/internal/novabin"
+	"nova/internal/tier"
 	"nova/prod/client"
 )
 
 // .ci/api compares the Go API.
 func TestInterfacesRemain(t *testing.T) {
-	needHistory(t)
+	tier.Tools(t)
 	nova := novabin.Current(t)
 	t.Run("flags", func(t *testing.T) {
 		today := flags(t, nova)

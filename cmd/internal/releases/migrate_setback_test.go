@@ -13,6 +13,7 @@ import (
 	"nova/cmd/internal/format0/stored"
 	"nova/cmd/internal/upgrade"
 	"nova/core"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 )
@@ -60,6 +61,7 @@ func (f *fixture) upgradeAcceptingLoss() error {
 }
 
 func TestASnapshotIsRefusedOnceOldObjectsAreDeleted(t *testing.T) {
+	tier.Processes(t)
 	for _, name := range []string{release0, mixed} {
 		t.Run(name, func(t *testing.T) {
 			f := openFixture(t, name)
@@ -135,6 +137,7 @@ func TestAnOvertakenMigrationKeepsTheCopies(t *testing.T) {
 
 // The runs have different cluster ids, so neither sees the other's change log.
 func TestAMigrationOvertakenByASnapshotIsRefused(t *testing.T) {
+	tier.Processes(t)
 	f := openFixture(t, release0)
 	snapshot := f.copyEtcd()
 	_, err := f.overtake("copy the streams", func() *fixture { return snapshot })

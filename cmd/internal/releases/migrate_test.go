@@ -26,6 +26,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 )
@@ -80,6 +81,7 @@ func (f *fixture) upgradeUntil(n int64, o upgrade.Options) (killed bool) {
 }
 
 func TestAKilledMigrationFinishes(t *testing.T) {
+	tier.Processes(t)
 	t.Run("on a snapshot", killAndSetBack)
 	for _, name := range []string{release0, mixed} {
 		for n, killed := *killEvery, true; killed && !t.Failed(); n += *killEvery {
@@ -119,6 +121,7 @@ func (l *lateAnswer) txn(ctx context.Context, s exec.Session, writes []core.Writ
 }
 
 func TestAStalledMigrationFinishes(t *testing.T) {
+	tier.Processes(t)
 	f := openFixture(t, release0)
 	o, config, late := f.options(), f.config, &lateAnswer{}
 	config.Meta, o.Sync = &intercepted{config.Meta, late.txn}, sync.OnceFunc(f.expireLeases)

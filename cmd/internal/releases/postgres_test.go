@@ -10,6 +10,7 @@ import (
 
 	"nova/internal/novabin"
 	"nova/internal/pgtest"
+	"nova/internal/tier"
 )
 
 // onPostgres ends the name of a fixture of `nova serve --postgres`. It has the database as a dump,
@@ -17,9 +18,7 @@ import (
 const onPostgres, dumpFile = "-postgres", "postgres.sql"
 
 func TestPostgresOfARelease(t *testing.T) {
-	if os.Getenv("NOVA_TEST_POSTGRES") == "" {
-		t.Skip("needs PostgreSQL: run make postgres, or set NOVA_TEST_POSTGRES=1")
-	}
+	tier.Tools(t)
 	nova := novabin.Current(t)
 	for _, release := range []string{release4, release5} {
 		t.Run("opens "+release, func(t *testing.T) { t.Parallel(); testFixture(t, nova, release+onPostgres) })

@@ -1,10 +1,15 @@
 package weeks
 
-import "testing"
+import (
+	"testing"
+
+	"nova/internal/tier"
+)
 
 // A 250th of 4,000 appends a second over 20,000 streams, whose cost the manual calculates
 // from a round of rewrites every 30 minutes.
 func TestBusySmallStreams(t *testing.T) {
+	tier.Computing(t)
 	const streams, share = 80, productionBytes / 250
 	o := run(t, Load{
 		Tick: 5 * second, For: 130 * minute, RecordBytes: 120, Streams: streams,

@@ -4,9 +4,11 @@ import (
 	"testing"
 
 	"nova/core/serve"
+	"nova/internal/tier"
 )
 
 func TestRunsThatAreDeletedBesideOtherStreams(t *testing.T) {
+	tier.Computing(t)
 	const neighbours, hours = 20, 3
 	o := run(t, Load{
 		Tick: second, For: hours * hour, RecordBytes: 100, Streams: neighbours, SkipTicks: 59,
@@ -24,6 +26,7 @@ func TestRunsThatAreDeletedBesideOtherStreams(t *testing.T) {
 
 // Each run is rewritten before it is deleted, a week before its retention marker is due.
 func TestLongRunsThatAreDeleted(t *testing.T) {
+	tier.Computing(t)
 	o := run(t, Load{
 		Tick: minute, For: 12 * hour, RecordBytes: 100, RunEvery: 2 * minute, RunRecords: 15, DeleteRuns: true,
 		Spec: serve.Spec{MaxAge: week}, PollEvery: minute, Shards: 1,
@@ -33,6 +36,7 @@ func TestLongRunsThatAreDeleted(t *testing.T) {
 
 // The quota causes a round of rewrites about as often as 2 GiB do with 100,000 devices.
 func TestDevices(t *testing.T) {
+	tier.Computing(t)
 	o := run(t, Load{
 		Tick: minute, For: 2 * week, RecordBytes: 100, Streams: 2,
 		Spec: serve.Spec{MaxAge: week}, Quota: 64 << 10, PollEvery: 5 * minute, Shards: 1,
@@ -46,6 +50,7 @@ func TestDevices(t *testing.T) {
 
 // Each log reaches the size trigger about once an hour.
 func TestSlowLogs(t *testing.T) {
+	tier.Computing(t)
 	o := run(t, Load{
 		Tick: 5 * minute, For: 2 * week, RecordBytes: 800_000, Streams: 2,
 		Spec: serve.Spec{MaxAge: week}, PollEvery: 10 * minute, Shards: 1,
@@ -59,6 +64,7 @@ func TestSlowLogs(t *testing.T) {
 
 // The same 10 MB an hour come in so many slots that they are rewritten long before the size trigger.
 func TestLogsOfSmallRecords(t *testing.T) {
+	tier.Computing(t)
 	o := run(t, Load{
 		Tick: second, For: 6 * hour, RecordBytes: 2800, Streams: 2,
 		Spec: serve.Spec{MaxAge: week}, PollEvery: minute, Shards: 1,
@@ -69,6 +75,7 @@ func TestLogsOfSmallRecords(t *testing.T) {
 
 // Each log takes 1 MB a second, and a linger holds seven times what the fetch cache does.
 func TestBulkLogs(t *testing.T) {
+	tier.Computing(t)
 	o := run(t, Load{
 		Tick: 200, For: 2 * hour, RecordBytes: 200_000, Streams: 16,
 		Spec: serve.Spec{MaxAge: hour}, Cache: 640 << 20, Shards: 1,
@@ -82,6 +89,7 @@ func TestBulkLogs(t *testing.T) {
 
 // With a long policy, only the size of a tail keeps a rewrite from copying it.
 func TestBulkLogsThatAreKeptForAWeek(t *testing.T) {
+	tier.Computing(t)
 	o := run(t, Load{
 		Tick: 200, For: 30 * minute, RecordBytes: 200_000, Streams: 16,
 		Spec: serve.Spec{MaxAge: week}, Cache: 640 << 20, Shards: 1,
@@ -91,6 +99,7 @@ func TestBulkLogsThatAreKeptForAWeek(t *testing.T) {
 
 // A 250th of 100,000 devices, and of what they have. Each record takes a row, which no batch marker shows.
 func TestManyDevices(t *testing.T) {
+	tier.Computing(t)
 	const quota = productionBytes / 250
 	o := run(t, Load{
 		Tick: minute, For: 2 * hour, RecordBytes: 100, Streams: 400,
