@@ -34,7 +34,7 @@ make -C "$dir/clone" install PREFIX="$dir/prefix"
 if [[ -z ${DIST:-} ]]; then
 	DIST=$dir/dist
 	# With these two settings the packages that are compiled already can be used.
-	CGO_ENABLED=$(go env CGO_ENABLED) TRIMPATH=false make -C "$dir/clone" dist DIST="$DIST" PLATFORMS="$os/$arch"
+	CGO_ENABLED=$(go env CGO_ENABLED) TRIMPATH=$(go env GOFLAGS | grep -qe -trimpath && echo true || echo false) make -C "$dir/clone" dist DIST="$DIST" PLATFORMS="$os/$arch"
 fi
 rm -rf "$dir/clone"
 (cd "$DIST" && if command -v sha256sum >/dev/null; then sha256sum -c SHA256SUMS; else shasum -a 256 -c SHA256SUMS; fi)

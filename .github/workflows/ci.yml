@@ -10,17 +10,18 @@ permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.event_name }}-${{ github.ref }}
+  # Each commit of a branch has a group of its own, because a group keeps only its newest pending run.
+  group: ci-${{ github.event_name }}-${{ github.event_name == 'pull_request' && github.ref || github.run_id }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 120 }}
     container:
       # .ci/run installs Debian's packages as root. Host seeds need this release of Go.
       image: golang:1.26.8-bookworm
-      options: --init --shm-size 1g
+      options: --init --shm-size 1g --privileged # The nightly tests mount disks and make network namespaces.
     steps:
       - uses: actions/checkout@v5
         with:
@@ -34,5 +35,18 @@ jobs:
             ~/.cache
             /go/pkg/mod
           key: ci-${{ hashFiles('go.sum', '.ci/lint') }}
+      - if: github.event_name == 'schedule'
+        uses: mamba-org/setup-micromamba@v2 # It installs SeaweedFS.
+      - if: github.event_name == 'schedule'
+        uses: actions/cache/restore@v4
+        with:
+          path: ~/.cache/go-build/fuzz
+          key: corpus-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: corpus-
       - run: git config --global --add safe.directory '*' # The checkout belongs to the runner's user.
       - run: .ci/run ${{ github.event_name == 'schedule' && 'nightly' || '' }}
+      - if: always() && github.event_name == 'schedule'
+        uses: actions/cache/save@v4
+        with:
+          path: ~/.cache/go-build/fuzz
+          key: corpus-${{ github.run_id }}-${{ github.run_attempt }}
