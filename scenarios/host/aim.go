@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/memstores"
 )
 
 // aims makes events coincide. Every passing state of a process, such as a start, a handover, a create or
@@ -55,7 +56,7 @@ func firstPart(key string) string {
 }
 
 // aim may change what happens to a request. Those of auditors are left to the simulator of the core.
-func (s site) aim(kind string, w *way) {
+func (s site) aim(kind string, w *memstores.Trip) {
 	a := s.net.aims.Load()
 	if a == nil || a.until.Err() != nil || s.p == nil || s.p.node != nil && !s.p.isStar() {
 		return
@@ -72,14 +73,14 @@ func (s site) aim(kind string, w *way) {
 	a.hits[kind]++
 	close(a.now)
 	a.now = make(chan struct{})
-	*pick(a.rng, &w.there, &w.back, &w.back) += time.Duration(a.rng.Int64N(int64(longestHold)))
+	*pick(a.rng, &w.There, &w.Back, &w.Back) += time.Duration(a.rng.Int64N(int64(longestHold)))
 	switch faulty, rarely := s.net.faulty.Load(), a.rng.IntN(16) == 0; {
 	case rarely && s.p.isStar() && faulty:
 		a.r.strike(s.p.node, pick(a.rng, starKilled, starRestarted, processFroze, starCut), s.net.between(0, longestFault))
 	case rarely && a.r.shape.weather == restarts:
 		a.r.die(pick(a.rng, a.r.stars...), starRestarted)
 	case faulty && a.rng.IntN(4) == 0:
-		w.unanswered = true
+		w.Unanswered = true
 		s.note(answerLost, 0)
 	}
 }

@@ -51,7 +51,7 @@ func (u *user) writeSingly(t *testing.T, topics []*topic, rounds int) {
 
 // countGets reads all streams at once from their start, and returns the GETs that this took.
 func (u *user) countGets(t *testing.T, topics []*topic, records int) (gets int) {
-	u.r.s.locked(func() { gets = -u.r.s.gets })
+	u.r.s.locked(func() { gets = -u.r.s.Gets })
 	var readers sync.WaitGroup
 	for _, of := range topics {
 		readers.Go(func() {
@@ -61,7 +61,7 @@ func (u *user) countGets(t *testing.T, topics []*topic, records int) (gets int) 
 		})
 	}
 	readers.Wait()
-	u.r.s.locked(func() { gets += u.r.s.gets })
+	u.r.s.locked(func() { gets += u.r.s.Gets })
 	return gets
 }
 

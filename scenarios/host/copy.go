@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/memstores"
 	"nova/sim/world"
 )
 
@@ -32,10 +33,10 @@ func (r *run) startCopy() (usable bool) {
 
 	copied := &metaAddress{connection: 1}
 	// An exception (docs/losses.md): until it has its term, the copy reaches the log and the terms in the standard buckets.
-	s.spares.Store(new(func(p *process, q *s3Request) (starting bool) {
+	s.spares.Store(new(func(p *process, q *memstores.Request) (starting bool) {
 		s.locked(func() { starting = p != nil && p.address == copied && copied.unjudged != nil })
-		_, isData := ownKey(q.key)
-		return starting && !isData && slices.Contains(r.shape.buckets[core.Standard], q.bucket)
+		_, isData := memstores.OwnKey(q.Key)
+		return starting && !isData && slices.Contains(r.shape.buckets[core.Standard], q.Bucket)
 	}))
 	defer s.spares.Store(nil)
 	s.locked(func() {

@@ -67,7 +67,7 @@ func stopped(t *testing.T, test func(ctx context.Context, r *run, config daemon.
 		r.s.locked(func() { at.unjudged.Meta = r.s.world.Clone().Meta })
 		at.unjudged.Meta.KeepHistory(keptRevisions)
 		config := r.config(p)
-		config.Meta = &database{s: r.s, net: r.net, p: p, address: at}
+		config.Meta = r.s.database(r.net, p, at)
 		test(context.Background(), r, config, at)
 		r.outside.end()
 		r.net.landing.Wait()

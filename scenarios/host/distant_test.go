@@ -26,7 +26,7 @@ func behindQuirk(t *testing.T, quirk func(http.ResponseWriter, *http.Request) in
 	stopped(t, func(ctx context.Context, r *run, config daemon.Config, _ *metaAddress) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		at, buckets := newDoor(&process{name: "store"}), &bucketServer{s: r.s, net: r.net, service: time.Minute}
+		at, buckets := newDoor(&process{name: "store"}), r.s.bucketServer(r.net, time.Minute)
 		go serve(ctx, at, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 			if status := quirk(w, q); status != 0 {
 				w.WriteHeader(status)

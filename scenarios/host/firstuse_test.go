@@ -28,9 +28,9 @@ func TestStreamsThatAreCreatedOnUseShareRequests(t *testing.T) {
 		}
 		must(c.Stream(jobs, "first").Append(ctx, batch("first")))
 		requests := func(load func()) (n int) {
-			r.s.locked(func() { n = -r.s.asked })
+			r.s.locked(func() { n = -r.s.Asked })
 			load()
-			r.s.locked(func() { n += r.s.asked })
+			r.s.locked(func() { n += r.s.Asked })
 			return n
 		}
 		r.auditing.end()

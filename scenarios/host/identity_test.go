@@ -8,6 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/memstores"
 	"nova/internal/tier"
 	"nova/prod/daemon"
 )
@@ -18,13 +19,13 @@ func TestRepairIdentityReadsADamagedManifestAgain(t *testing.T) {
 		r := l.begin()
 		time.Sleep(2 * time.Duration(r.dials.BackupEvery) * time.Millisecond)
 		operator, reads := &process{name: "operator"}, map[core.Obj]int{}
-		r.s.spares.Store(new(func(p *process, q *s3Request) bool {
+		r.s.spares.Store(new(func(p *process, q *memstores.Request) bool {
 			r.s.locked(func() {
-				b := r.s.beside.Bucket(q.obj().Store)
-				if o := b.Lookup(q.key); o != nil && strings.Contains(q.key, keys.ManifestsPrefix) && p == operator {
-					b.Restore(q.key)
-					if reads[q.obj()]++; reads[q.obj()] < core.DamagedReads {
-						b.Damage(q.key, o.Body.Flipped(0))
+				b := r.s.beside.Bucket(q.Obj().Store)
+				if o := b.Lookup(q.Key); o != nil && strings.Contains(q.Key, keys.ManifestsPrefix) && p == operator {
+					b.Restore(q.Key)
+					if reads[q.Obj()]++; reads[q.Obj()] < core.DamagedReads {
+						b.Damage(q.Key, o.Body.Flipped(0))
 					}
 				}
 			})

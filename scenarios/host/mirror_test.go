@@ -59,7 +59,7 @@ func liveWithMirrors(l Life) Report {
 		m := &mirrored{s: newStores(&r.dials, storesOf(r.shape.buckets)), door: newDoor(nil), promised: -1}
 		targets[i] = m
 		m.s.expect(anyViolation) // It is judged once it is restored.
-		server, slow := &bucketServer{m.s, r.net, time.Second}, time.Duration(pick(r.rng, 0, 5, 40))*time.Millisecond
+		server, slow := m.s.bucketServer(r.net, time.Second), time.Duration(pick(r.rng, 0, 5, 40))*time.Millisecond
 		outside.all.Go(func() {
 			serve(serving, m.door, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 				time.Sleep(slow)
@@ -152,7 +152,7 @@ func (r *run) copyOnce(ctx context.Context, m *mirrored, p *process) (whole bool
 func (r *run) restoreMirror(m *mirrored) {
 	p := &process{name: "restore"}
 	config := r.config(p)
-	config.S3, config.Meta = m.reach(config.S3, p), &database{s: m.s, net: r.net, p: p, address: m.s.address}
+	config.S3, config.Meta = m.reach(config.S3, p), m.s.database(r.net, p, m.s.address)
 	if report, err := daemon.Restore(context.Background(), config, daemon.RestoreOptions{FromCopy: true}); err != nil {
 		r.s.blame(fmt.Sprintf("a copy does not restore: %v %q", err, report.Losses))
 		return

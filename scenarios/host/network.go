@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/memstores"
 )
 
 // fault is one kind of thing that goes wrong around a process.
@@ -83,7 +84,7 @@ type network struct {
 	mu    sync.Mutex
 	rng   *rand.Rand
 	odds  map[fault]int
-	wires []*wire // to the object stores
+	wires []*memstores.Conn // to the object stores
 }
 
 func newNetwork(seed uint64) *network {
@@ -145,7 +146,7 @@ func (n *network) beginForGood(f fault, bucket string) {
 }
 
 // joined notes a connection to the object stores.
-func (n *network) joined(w *wire) {
+func (n *network) joined(w *memstores.Conn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.wires = append(n.wires, w)
@@ -156,36 +157,30 @@ func (n *network) cut() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, w := range n.wires {
-		w.breakOff()
+		w.BreakOff()
 	}
 	n.wires = nil
 }
 
-// way is what happens to one request.
-type way struct {
-	there, back      time.Duration
-	lost, unanswered bool
-}
-
-func (s site) way() way {
+func (s site) way() memstores.Trip {
 	n := s.net
-	w := way{there: n.between(time.Millisecond, 4*time.Millisecond), back: n.between(time.Millisecond, 4*time.Millisecond)}
+	w := memstores.Trip{There: n.between(time.Millisecond, 4*time.Millisecond), Back: n.between(time.Millisecond, 4*time.Millisecond)}
 	if s.strikes(slowRequest) {
-		w.there += n.between(0, 800*time.Millisecond)
+		w.There += n.between(0, 800*time.Millisecond)
 	}
 	if s.strikes(slowAnswer) {
-		w.back += n.between(0, 300*time.Millisecond)
+		w.Back += n.between(0, 300*time.Millisecond)
 	}
-	w.lost, w.unanswered = s.strikes(requestLost), s.strikes(answerLost)
+	w.Lost, w.Unanswered = s.strikes(requestLost), s.strikes(answerLost)
 	return w
 }
 
 // metaWay is what happens to one request of a process to the metastore.
-func (n *network) metaWay(p *process, key string) way {
+func (n *network) metaWay(p *process, key string) memstores.Trip {
 	w := n.at(p, key).way()
-	w.lost = w.lost || n.meets(metastoreAway, p, "") || time.Now().UnixNano() < p.cut.Load() || n.cuts.between(p, toMetastore) != intact
+	w.Lost = w.Lost || n.meets(metastoreAway, p, "") || time.Now().UnixNano() < p.cut.Load() || n.cuts.between(p, toMetastore) != intact
 	delay := n.cuts.delayOf(p)
-	w.there, w.back = w.there+delay/2, w.back+delay/2
+	w.There, w.Back = w.There+delay/2, w.Back+delay/2
 	return w
 }
 
@@ -226,8 +221,8 @@ func (p *process) cutOff(d time.Duration) {
 	p.cut.Store(time.Now().Add(d).UnixNano())
 }
 
-// thaw returns when the process is not frozen.
-func (p *process) thaw() {
+// Thaw returns when the process is not frozen.
+func (p *process) Thaw() {
 	for p != nil {
 		left := p.frozen.Load() - time.Now().UnixNano()
 		if left <= 0 {

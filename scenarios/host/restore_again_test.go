@@ -33,7 +33,7 @@ func withStoppedCluster(t *testing.T, test func(*run, *process)) {
 func (r *run) restoreInto(p *process) (daemon.Config, *metaAddress) {
 	config, a := r.config(p), &metaAddress{unjudged: &world.World{}, connection: 1}
 	a.unjudged.Meta.KeepHistory(keptRevisions)
-	config.Meta = &database{s: r.s, net: r.net, p: p, address: a}
+	config.Meta = r.s.database(r.net, p, a)
 	return config, a
 }
 

@@ -23,7 +23,7 @@ func TestAnUnattendedServerYieldsToAnOperatorsRestore(t *testing.T) {
 				r.stopClients()
 				old, p := r.stars[0], &process{name: "nova restore"}
 				config := r.config(p)
-				config.Meta = &database{s: r.s, net: r.net, p: p, address: r.newAddress(r.emptyVolume())}
+				config.Meta = r.s.database(r.net, p, r.newAddress(r.emptyVolume()))
 				if r.net.open(metastoreLost, ""); !running {
 					r.stop(old, starKilled)
 				}

@@ -69,7 +69,7 @@ func TestRestoreFromDamagedBuckets(t *testing.T) {
 				r.auditing.end()
 				p, fresh := &process{name: "restore"}, &world.World{}
 				config := r.config(p)
-				config.Meta = &database{s: r.s, net: r.net, p: p, address: &metaAddress{unjudged: fresh}}
+				config.Meta = r.s.database(r.net, p, &metaAddress{unjudged: fresh})
 				if c.damage != "" {
 					r.s.damageNewest(c.damage)
 					expectOneProblem(t, config, c.damage)
@@ -168,7 +168,7 @@ func expectNoChangeAfter(t *testing.T, replace func(clusterRow string) core.Op) 
 		p, own := &process{name: "client"}, &world.World{}
 		r.s.locked(func() { own.Meta = r.s.world.Clone().Meta })
 		config := r.config(p)
-		config.Meta = &database{s: r.s, net: r.net, p: p, address: &metaAddress{unjudged: own}}
+		config.Meta = r.s.database(r.net, p, &metaAddress{unjudged: own})
 		cluster, err := daemon.Open(ctx, config)
 		if err != nil {
 			panic(err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/memstores"
 	"nova/internal/rowcache"
 	"nova/prod/exec"
 )
@@ -28,7 +29,7 @@ type cachedSession struct {
 
 // Get also judges each row that comes from memory.
 func (s cachedSession) Get(ctx context.Context, keys []string) (replies []core.Reply, err error) {
-	if s.p.thaw(); !s.p.runs.Load() { // It is an operator's command, or the process is still starting.
+	if s.p.Thaw(); !s.p.runs.Load() { // It is an operator's command, or the process is still starting.
 		return s.session.Get(ctx, keys)
 	}
 	rows, err := s.rows.Read(keys, func(bool) ([]rowcache.Row, error) {
@@ -75,7 +76,7 @@ func (s cachedSession) Txn(ctx context.Context, ws []core.Write) (reply core.Rep
 		case core.Conflict:
 			return 0, nil
 		default:
-			return 0, errLost
+			return 0, memstores.ErrLost
 		}
 	})
 	return reply, err

@@ -113,7 +113,7 @@ func (r *run) config(p *process) daemon.Config {
 		p.faults = r.net.faultLog
 	}
 	c := daemon.Config{
-		Meta: &database{s: r.s, net: r.net, p: p, address: r.s.address}, Dials: r.dials, Buckets: r.shape.buckets,
+		Meta: r.s.database(r.net, p, r.s.address), Dials: r.dials, Buckets: r.shape.buckets,
 		Log: r.log.With("process", p.name), Clock: func() core.Ms { return now() + p.ahead }, Unprobed: r.shape.unprobed,
 		S3: s3store.Config{URL: "http://s3", AccessKey: "key", SecretKey: "secret"},
 	}
@@ -138,19 +138,6 @@ func (r *run) dialStore(ctx context.Context, p *process, address string) (net.Co
 	}
 	r.net.joined(w)
 	return r.cuttable(w, p, ""), nil
-}
-
-// callerKey leads to the process that has sent a request, or to nil.
-type callerKey struct{}
-
-// serve serves at a door until ctx ends.
-func serve(ctx context.Context, at *door, h http.Handler) {
-	srv := &http.Server{Handler: h, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
-	srv.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		return context.WithValue(ctx, callerKey{}, c.(*wire).caller)
-	}
-	context.AfterFunc(ctx, func() { _ = srv.Close() })
-	_ = srv.Serve(at) // It ends only by Close.
 }
 
 // open opens the cluster for a process, as long as it takes.
@@ -222,8 +209,8 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	}
 	roles.Listen = func(api *http.ServeMux) (string, error) {
 		d := newDoor(p)
-		d.loses = func() bool { return r.net.at(p, "a connection").strikes(clientCut) }
-		d.buffer = r.shape.socketBuffer
+		d.Loses = func() bool { return r.net.at(p, "a connection").strikes(clientCut) }
+		d.Buffer = r.shape.socketBuffer
 		srv := parts.NewServer(d, api)
 		go func() { _ = srv.Serve(d) }() // It ends with the process.
 		n.door.Store(d)

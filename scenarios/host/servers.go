@@ -12,6 +12,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/memstores"
 	"nova/prod/etcdmeta"
 	"nova/prod/overview"
 	"nova/prod/s2"
@@ -73,7 +74,7 @@ func (u *user) readyServers() []*node {
 			return true
 		}
 		defer func() { _ = answer.Body.Close() }()
-		if text, _ := io.ReadAll(answer.Body); strings.Contains(string(text), "://") || strings.Contains(string(text), errLost.Error()) {
+		if text, _ := io.ReadAll(answer.Body); strings.Contains(string(text), "://") || strings.Contains(string(text), memstores.ErrLost.Error()) {
 			u.r.s.blame(fmt.Sprintf("/readyz tells clients about the internal network: %s", text))
 		}
 		return answer.StatusCode != http.StatusOK

@@ -102,14 +102,12 @@ func (d sharedDatabase) Session(ttl core.Ms, log *slog.Logger) (exec.Session, er
 type releasingSession struct{ *session }
 
 func (s releasingSession) Close(ctx context.Context) error {
-	s.mu.Lock()
-	id := s.lease
-	s.mu.Unlock()
+	id := s.Lease()
 	err := s.session.Close(ctx)
 	if err == nil && id != "" && s.net.cuts.between(s.p, toMetastore) == intact {
 		s.s.locked(func() {
 			s.s.at(s.address).Revoke(id)
-			s.s.changed()
+			s.s.Publish()
 		})
 	}
 	return err
@@ -118,7 +116,7 @@ func (s releasingSession) Close(ctx context.Context) error {
 // onVolume sends a request that runs a function as it lands.
 func (d sharedDatabase) onVolume(ctx context.Context, f func(*volume) bool) (bool, error) {
 	result := make(chan bool, 1)
-	if _, err := d.callAnd(ctx, core.Get(keys.ClusterKey), "", func() { result <- !d.address.down && f(d.address.volume) }); err != nil {
+	if _, err := d.CallAnd(ctx, core.Get(keys.ClusterKey), "", func() { result <- !d.address.down && f(d.address.volume) }); err != nil {
 		return false, err
 	}
 	return <-result, nil
@@ -180,7 +178,7 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 	}()
 	config := r.config(p)
 	r.s.locked(func() { p.address = n.address })
-	config.Meta = sharedDatabase{&database{s: r.s, net: r.net, p: p, address: p.address}}
+	config.Meta = sharedDatabase{r.s.database(r.net, p, p.address)}
 	server := wiring.Server{
 		Restore: r.shape.recovers, TakeOver: r.shape.takesOver, Shared: !r.shape.takesOver, Log: config.Log,
 		Connect: func(context.Context) (wiring.Connection, error) {

@@ -14,6 +14,9 @@ import (
 
 const module = "nova"
 
+// memstores implements interfaces of prod over sim/world. Only tests and scenarios may import it.
+const memstores = "internal/memstores"
+
 // layer says what the packages of one folder may import of this module, and of
 // the world outside. The first layer whose folder holds a package counts.
 type layer struct {
@@ -50,6 +53,7 @@ var layers = []layer{
 	{folder: "internal/linefile"},
 	{folder: "internal/loadgen"},
 	{folder: "internal/machinetest", may: []string{"core", "core/format", "core/keys", "core/law", "internal/newcluster", "sim/world"}},
+	{folder: memstores, may: []string{"core/...", "prod/exec", "prod/s3store", "sim/checks", "sim/world"}},
 	{folder: "internal/newcluster", may: []string{"core", "core/format", "core/keys"}},
 	{folder: "internal/model", pure: true},
 	{folder: "faults/...", may: []string{"core/...", "faults/..."}},
@@ -64,7 +68,7 @@ var layers = []layer{
 	{folder: "sim/...", may: []string{"internal/human", "internal/newcluster", "core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
 	{folder: "prod/internal/start", pure: true},
 	{folder: "prod/pgmeta", may: []string{"core", "internal/remedy", "internal/wait", "prod/exec"}, tests: []string{"internal/pgtest"}, foreign: []string{"github.com/jackc/pgx"}},
-	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/reload", "internal/remedy", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/certtest", "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
+	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/reload", "internal/remedy", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/certtest", memstores, "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
 }
@@ -106,8 +110,11 @@ func judge(pkg, imported string, isTest bool) string {
 		inner, ok = ".", true
 	}
 	if ok {
-		if holds("internal/...", pkg) && holds("prod/...", inner) { // Whatever the table says.
+		if holds("internal/...", pkg) && holds("prod/...", inner) && pkg != memstores { // Whatever the table says.
 			return fmt.Sprintf("%s serves several layers, so not even its tests may import %s", pkg, imported)
+		}
+		if inner == memstores && !isTest && !holds("scenarios/...", pkg) {
+			return fmt.Sprintf("only the tests of %s may import %s", pkg, imported)
 		}
 		allowed := l.may
 		if isTest {
@@ -243,6 +250,8 @@ func TestTheTableRefuses(t *testing.T) {
 		{"cmd/nova", "nova/sim", false, false},
 		{"internal/format0", "nova/prod/s2", false, true},
 		{"internal/datadir", "nova/prod/etcdmeta", true, true},
+		{"prod/daemon", "nova/internal/memstores", true, false},
+		{"cmd/nova", "nova/internal/memstores", false, true},
 		{"elsewhere", "fmt", false, true},
 	} {
 		if why := judge(c.pkg, c.imported, c.test); (why != "") != c.refused {

@@ -1,4 +1,4 @@
-package host
+package memstores
 
 import (
 	"context"
@@ -13,13 +13,13 @@ const followEvery = 40 * time.Millisecond
 
 // Follow reports the changes of a range; see exec.MeasuredDatabase. Like etcd's client, it goes on with
 // whatever metastore answers at the address.
-func (d *database) Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row)) {
+func (d *Database) Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row)) {
 	first, err := d.Rows(ctx, after, from, end, 1<<30)
 	for before := first.Rows; err == nil && ctx.Err() == nil; sleep(ctx, followEvery) {
-		d.p.thaw()
+		d.Faults.Thaw()
 		var rows, changes []core.Row
-		d.s.locked(func() {
-			d.s.at(d.address).Meta.Range(from, end, func(r core.Row) bool { rows = append(rows, r); return true })
+		d.Model.Locked(func() {
+			d.Endpoint.World().Meta.Range(from, end, func(r core.Row) bool { rows = append(rows, r); return true })
 		})
 		for _, row := range before {
 			if !slices.Contains(rows, row) {

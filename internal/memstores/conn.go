@@ -1,11 +1,13 @@
-package host
+package memstores
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -13,12 +15,12 @@ import (
 	"time"
 )
 
-// wire is one end of a connection in memory. A write blocks only in a lane that has a capacity.
-type wire struct {
+// Conn is one end of a connection in memory. A write blocks only in a lane that has a capacity.
+type Conn struct {
 	in, out *lane
 	port    int64       // of the caller
-	owner   *process    // whose end it is; nil: of a machine that never freezes
-	caller  *process    // at the other end of a server's
+	owner   Process     // whose end it is; nil: of a machine that never freezes
+	caller  Process     // at the other end of a server's
 	loses   func() bool // asked at each write: whether the connection breaks instead; nil: never
 }
 
@@ -54,26 +56,32 @@ func newLane() *lane {
 }
 
 // connect makes a connection between a process and a server's.
-func connect(caller, server *process) (near, far *wire) {
+func connect(caller, server Process) (near, far *Conn) {
 	there, back := newLane(), newLane()
-	return &wire{in: back, out: there, owner: caller}, &wire{in: there, out: back, owner: server, caller: caller}
+	return &Conn{in: back, out: there, owner: caller}, &Conn{in: there, out: back, owner: server, caller: caller}
 }
 
 // Read takes what has come, or waits for it.
-func (w *wire) Read(p []byte) (int, error) {
+func (w *Conn) Read(p []byte) (int, error) {
 	if w.owner != nil && w.in.capacity > 0 {
 		// httputil.ReverseProxy flushes from a timer, under the mutex of its writes. That must run before
 		// a write blocks: a wait for a mutex stops the bubble's clock.
 		time.Sleep(time.Microsecond)
 	}
 	n, err := w.in.read(p)
-	w.owner.thaw()
+	w.thaw()
 	return n, err
 }
 
+func (w *Conn) thaw() {
+	if w.owner != nil {
+		w.owner.Thaw()
+	}
+}
+
 // Write sends.
-func (w *wire) Write(p []byte) (int, error) {
-	w.owner.thaw()
+func (w *Conn) Write(p []byte) (int, error) {
+	w.thaw()
 	if w.loses != nil && w.loses() {
 		w.in.finish(syscall.ECONNRESET)  // First, or the answer to half a request could come back.
 		_, _ = w.out.write(p[:len(p)/2]) // Either way the other end never gets the rest.
@@ -84,14 +92,14 @@ func (w *wire) Write(p []byte) (int, error) {
 }
 
 // Close ends the connection in good order: what was written is still read.
-func (w *wire) Close() error {
+func (w *Conn) Close() error {
 	w.out.finish(io.EOF)
 	w.in.finish(net.ErrClosed)
 	return nil
 }
 
-// breakOff ends the connection as a cable does that is cut.
-func (w *wire) breakOff() {
+// BreakOff ends the connection as a cable does that is cut.
+func (w *Conn) BreakOff() {
 	w.out.finish(syscall.ECONNRESET)
 	w.in.finish(syscall.ECONNRESET)
 }
@@ -159,47 +167,48 @@ func (l *lane) until(d *deadline, t time.Time) {
 }
 
 // SetReadDeadline bounds reads.
-func (w *wire) SetReadDeadline(t time.Time) error { w.in.until(&w.in.reads, t); return nil }
+func (w *Conn) SetReadDeadline(t time.Time) error { w.in.until(&w.in.reads, t); return nil }
 
 // SetWriteDeadline bounds writes that block.
-func (w *wire) SetWriteDeadline(t time.Time) error { w.out.until(&w.out.writes, t); return nil }
+func (w *Conn) SetWriteDeadline(t time.Time) error { w.out.until(&w.out.writes, t); return nil }
 
 // SetDeadline bounds both.
-func (w *wire) SetDeadline(t time.Time) error {
+func (w *Conn) SetDeadline(t time.Time) error {
 	return errors.Join(w.SetReadDeadline(t), w.SetWriteDeadline(t))
 }
 
 // LocalAddr is a name.
-func (w *wire) LocalAddr() net.Addr { return address("here") }
+func (w *Conn) LocalAddr() net.Addr { return address("here") }
 
 // RemoteAddr is a name.
-func (w *wire) RemoteAddr() net.Addr { return address(fmt.Sprint("127.0.0.1:", w.port)) }
+func (w *Conn) RemoteAddr() net.Addr { return address(fmt.Sprint("127.0.0.1:", w.port)) }
 
 type address string
 
 func (address) Network() string  { return "memory" }
 func (a address) String() string { return string(a) }
 
-// door is where a server takes connections in.
-type door struct {
-	server *process
-	loses  func() bool // of the connections that are taken in; see wire
-	buffer int         // the capacity of their lanes to the caller
+// Listener is where a server takes connections in.
+type Listener struct {
+	server Process
+	Loses  func() bool // asked at each write of a connection: whether that breaks instead; nil: never
+	Buffer int         // a write to the caller waits while more bytes than this are unread; 0: never
 	calls  chan net.Conn
 	ports  atomic.Int64
 	once   sync.Once
 	shut   chan struct{}
 }
 
-func newDoor(server *process) *door {
-	return &door{server: server, calls: make(chan net.Conn), shut: make(chan struct{})}
+// NewListener returns a listener of a server, which may be nil.
+func NewListener(server Process) *Listener {
+	return &Listener{server: server, calls: make(chan net.Conn), shut: make(chan struct{})}
 }
 
-// dial connects to the server behind the door.
-func (d *door) dial(ctx context.Context, caller *process) (*wire, error) {
+// Dial connects a caller, which may be nil, to the server.
+func (d *Listener) Dial(ctx context.Context, caller Process) (*Conn, error) {
 	near, far := connect(caller, d.server)
-	near.loses, far.loses = d.loses, d.loses
-	far.out.capacity, far.port = d.buffer, d.ports.Add(1)
+	near.loses, far.loses = d.Loses, d.Loses
+	far.out.capacity, far.port = d.Buffer, d.ports.Add(1)
 	select {
 	case <-d.shut:
 		return nil, syscall.ECONNREFUSED
@@ -215,8 +224,21 @@ func (d *door) dial(ctx context.Context, caller *process) (*wire, error) {
 	}
 }
 
+// callerKey leads to the Process that has sent a request, or to nil.
+type callerKey struct{}
+
+// Serve serves HTTP at a listener until ctx ends.
+func Serve(ctx context.Context, at *Listener, h http.Handler) {
+	srv := &http.Server{Handler: h, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
+	srv.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		return context.WithValue(ctx, callerKey{}, c.(*Conn).caller)
+	}
+	context.AfterFunc(ctx, func() { _ = srv.Close() })
+	_ = srv.Serve(at) // It ends only by Close.
+}
+
 // Accept is the next connection.
-func (d *door) Accept() (net.Conn, error) {
+func (d *Listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-d.calls:
 		return c, nil
@@ -225,8 +247,8 @@ func (d *door) Accept() (net.Conn, error) {
 	}
 }
 
-// Close shuts the door; connections that were made stay.
-func (d *door) Close() error { d.once.Do(func() { close(d.shut) }); return nil }
+// Close refuses new connections; those that were made stay.
+func (d *Listener) Close() error { d.once.Do(func() { close(d.shut) }); return nil }
 
 // Addr is a name.
-func (d *door) Addr() net.Addr { return address("door") }
+func (d *Listener) Addr() net.Addr { return address("door") }

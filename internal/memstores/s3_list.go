@@ -1,13 +1,14 @@
-package host
+package memstores
 
 import (
 	"encoding/xml"
 	"net/http"
-	"nova/core"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"nova/core"
 )
 
 type entry struct {
@@ -17,8 +18,8 @@ type entry struct {
 	LastModified string
 }
 
-func (b *bucketServer) list(q *s3Request) responder {
-	v := q.r.URL.Query()
+func (b *S3Server) list(q *Request) responder {
+	v := q.HTTP.URL.Query()
 	out := struct {
 		XMLName               xml.Name `xml:"ListBucketResult"`
 		IsTruncated           bool
@@ -26,10 +27,10 @@ func (b *bucketServer) list(q *s3Request) responder {
 		Contents              []entry
 		CommonPrefixes        []struct{ Prefix string }
 	}{}
-	prefix, _ := ownKey(v.Get("prefix"))
+	prefix, _ := OwnKey(v.Get("prefix"))
 	id := strings.TrimSuffix(v.Get("prefix"), prefix)
 	if v.Get("delimiter") != "" { // whose keys are in the bucket? Each cluster has an object beside its own
-		r := b.apply(q, core.List(core.Store(q.bucket), "", "", 1000))
+		r := b.apply(q, core.List(core.Store(q.Bucket), "", "", 1000))
 		for _, it := range r.Items {
 			id, _, _ := strings.Cut(it.Key, "/")
 			if p := struct{ Prefix string }{id + "/"}; !slices.Contains(out.CommonPrefixes, p) {
@@ -42,12 +43,12 @@ func (b *bucketServer) list(q *s3Request) responder {
 	if most == 0 {
 		most = 1000
 	}
-	if q.strikes(pageCut) {
+	if q.injects(PageCut) {
 		most = 1
 	}
 	after := max(v.Get("start-after"), v.Get("continuation-token"))
-	op := core.List(core.Store(q.bucket), v.Get("prefix"), after, most)
-	if _, own := ownKey(v.Get("prefix")); own {
+	op := core.List(core.Store(q.Bucket), v.Get("prefix"), after, most)
+	if _, own := OwnKey(v.Get("prefix")); own {
 		op.End = strings.TrimPrefix(after, id)
 	} else {
 		id = ""
@@ -64,20 +65,20 @@ func (b *bucketServer) list(q *s3Request) responder {
 	return document(out)
 }
 
-func (b *bucketServer) uploads(q *s3Request) responder {
-	prefix := q.r.URL.Query().Get("prefix")
+func (b *S3Server) uploads(q *Request) responder {
+	prefix := q.HTTP.URL.Query().Get("prefix")
 	out := struct {
 		XMLName     xml.Name `xml:"ListMultipartUploadsResult"`
 		IsTruncated bool
 		Upload      []entry
 	}{}
-	b.s.mu.Lock()
-	defer b.s.mu.Unlock()
-	of, id := b.s.beside, ""
-	if key, own := ownKey(prefix); own {
-		of, id, prefix = b.s.world, strings.TrimSuffix(prefix, key), key
+	b.Model.Mu.Lock()
+	defer b.Model.Mu.Unlock()
+	of, id := b.Model.Beside, ""
+	if key, own := OwnKey(prefix); own {
+		of, id, prefix = b.Model.World, strings.TrimSuffix(prefix, key), key
 	}
-	for _, u := range of.Bucket(core.Store(q.bucket)).Uploads() {
+	for _, u := range of.Bucket(core.Store(q.Bucket)).Uploads() {
 		if strings.HasPrefix(u.Key, prefix) {
 			out.Upload = append(out.Upload, entry{Key: id + u.Key, UploadId: u.ID})
 		}
@@ -85,7 +86,7 @@ func (b *bucketServer) uploads(q *s3Request) responder {
 	return document(out)
 }
 
-func (b *bucketServer) deleteMany(q *s3Request) responder {
+func (b *S3Server) deleteMany(q *Request) responder {
 	var in struct{ Object []struct{ Key string } }
 	if err := xml.Unmarshal([]byte(q.body), &in); err != nil {
 		return q.error(http.StatusBadRequest, "MalformedXML", err.Error())
@@ -96,13 +97,13 @@ func (b *bucketServer) deleteMany(q *s3Request) responder {
 		Error   []struct{ Key, Code string }
 	}{}
 	for _, o := range in.Object {
-		if q.strikes(keyRefused) {
-			if b.net.between(0, 1) == 0 {
+		if q.injects(KeyRefused) {
+			if q.faults.Between(0, 1) == 0 {
 				out.Error = append(out.Error, struct{ Key, Code string }{o.Key, "InternalError"})
 			}
 			continue
 		}
-		if b.apply(q, core.Delete(core.Obj{Store: core.Store(q.bucket), Key: o.Key})).Outcome == core.OK {
+		if b.apply(q, core.Delete(core.Obj{Store: core.Store(q.Bucket), Key: o.Key})).Outcome == core.OK {
 			out.Deleted = append(out.Deleted, struct{ Key string }{o.Key})
 		}
 	}

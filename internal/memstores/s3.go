@@ -1,7 +1,6 @@
-package host
+package memstores
 
 import (
-	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/xml"
@@ -12,6 +11,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"nova/core"
@@ -20,64 +20,59 @@ import (
 	"nova/sim/world"
 )
 
-// bucketServer answers as a plain S3 server does, out of a run's model of the stores.
-// What is not the cluster's own is kept beside it.
-type bucketServer struct {
-	s       *stores
-	net     *network
-	service time.Duration // a request that was admitted lands within this, or not at all
+// S3Server answers as a plain S3 server does, out of a Model. What is not the cluster's own is kept beside it.
+type S3Server struct {
+	Model   *Model
+	Service time.Duration         // a request that was admitted lands within this, or not at all
+	Faults  func(*Request) Faults // is called once for each request
+	Pending *sync.WaitGroup       // counts the requests that have not ended
 }
 
 // ServeHTTP answers one request.
-func (b *bucketServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	b.net.landing.Add(1)
-	defer b.net.landing.Done()
+func (b *S3Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	b.Pending.Add(1)
+	defer b.Pending.Done()
 	admitted := now()
 	began := time.Now()
 	body, err := io.ReadAll(r.Body)
-	if err != nil || time.Since(began) > b.service/2 {
+	if err != nil || time.Since(began) > b.Service/2 {
 		panic(http.ErrAbortHandler) // it came half, or too slowly
 	}
-	q := &s3Request{r: r, body: string(body), admitted: admitted}
-	q.bucket, q.key, _ = strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
-	caller := r.Context().Value(callerKey{}).(*process)
-	if spares := b.s.spares.Load(); spares != nil && (*spares)(caller, q) {
-		b = &bucketServer{b.s, newNetwork(uint64(admitted)), b.service}
-	}
-	q.site = b.net.at(caller, q.bucket+"/"+q.key)
-	way := q.way()
-	_, inCluster, _ := strings.Cut(cmp.Or(q.key, r.URL.Query().Get("prefix")), "/")
-	q.aim(r.Method+" "+firstPart(strings.TrimPrefix(inCluster, s3store.Reserved)), &way)
-	if q.meets(storeHung) { // until whoever runs it has seen that, and begins it anew
-		for r.Context().Err() == nil && q.meets(storeHung) {
+	q := &Request{HTTP: r, body: string(body), Admitted: admitted}
+	q.Bucket, q.Key, _ = strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	q.Caller, _ = r.Context().Value(callerKey{}).(Process)
+	q.faults = b.Faults(q)
+	way := q.faults.StoreTrip(q)
+	if q.meets(StoreHung) { // until whoever runs it has seen that, and begins it anew
+		for r.Context().Err() == nil && q.meets(StoreHung) {
 			time.Sleep(50 * time.Millisecond)
 		}
 		panic(http.ErrAbortHandler)
 	}
-	if way.lost || q.meets(storeAway) || q.meets(bucketAway) {
+	if way.Lost || q.meets(StoreDown) || q.meets(BucketDown) {
 		panic(http.ErrAbortHandler)
 	}
 	switch {
-	case q.strikes(refusedOnce), r.Method == http.MethodPut && strings.Contains(q.key, keys.SlotsPrefix) && q.meets(refusedOnce):
+	case q.injects(Refused), r.Method == http.MethodPut && strings.Contains(q.Key, keys.SlotsPrefix) && q.meets(SlotsRefused):
 		q.refuse(w, http.StatusForbidden, "AccessDenied", "the token has expired")
 		return
-	case q.strikes(busyOnce):
+	case q.injects(Busy):
 		q.refuse(w, http.StatusServiceUnavailable, "SlowDown", "reduce your request rate")
 		return
 	}
-	if r.Method != http.MethodGet && q.strikes(landedLate) {
-		way.there = b.net.between(0, b.service/2-10*time.Millisecond)
+	if r.Method != http.MethodGet && q.injects(LandedLate) {
+		way.There = q.faults.Between(0, b.Service/2-10*time.Millisecond)
 	}
-	if r.Method == http.MethodPut && strings.Contains(q.key, keys.LogsPrefix) && q.meets(logSlow) {
-		way.there = b.service / 4
+	if r.Method == http.MethodPut && strings.Contains(q.Key, keys.LogsPrefix) && q.meets(LogSlow) {
+		way.There = b.Service / 4
 	}
-	time.Sleep(way.there)
+	time.Sleep(way.There)
 	answer := b.answer(q)
-	if way.unanswered {
+	if way.Unanswered {
 		panic(http.ErrAbortHandler)
 	}
-	time.Sleep(way.back)
-	if q.key == "" && q.strikes(bodyBroke) {
+	time.Sleep(way.Back)
+	if q.Key == "" && q.injects(BodyBroke) {
 		w = brokenBody{w}
 	}
 	answer(w)
@@ -92,22 +87,28 @@ func (w brokenBody) Write(p []byte) (int, error) {
 	panic(http.ErrAbortHandler)
 }
 
-// s3Request is a request on its way through the server.
-type s3Request struct {
-	site
-	r           *http.Request
-	bucket, key string
-	body        string
-	admitted    core.Ms
+// Request is a request on its way through the S3 server.
+type Request struct {
+	HTTP        *http.Request
+	Caller      Process // or nil
+	Bucket, Key string
+	Admitted    core.Ms
+
+	body   string
+	faults Faults
 }
 
-func (q *s3Request) obj() core.Obj { return core.Obj{Store: core.Store(q.bucket), Key: q.key} }
+func (q *Request) meets(f Fault) bool   { return q.faults.Meets(f, q.Bucket+"/"+q.Key) }
+func (q *Request) injects(f Fault) bool { return q.faults.Injects(f, q.Bucket+"/"+q.Key) }
+
+// Obj is the object that the request names.
+func (q *Request) Obj() core.Obj { return core.Obj{Store: core.Store(q.Bucket), Key: q.Key} }
 
 // refuse answers with an error.
-func (q *s3Request) refuse(w http.ResponseWriter, status int, code, text string) {
+func (q *Request) refuse(w http.ResponseWriter, status int, code, text string) {
 	w.Header().Set("Content-Type", "application/xml")
 	w.WriteHeader(status)
-	if q.r.Method != http.MethodHead {
+	if q.HTTP.Method != http.MethodHead {
 		_ = xml.NewEncoder(w).Encode(struct {
 			XMLName xml.Name `xml:"Error"`
 			Code    string
@@ -117,8 +118,8 @@ func (q *s3Request) refuse(w http.ResponseWriter, status int, code, text string)
 }
 
 // until is when the request's signature runs out; 0: it has no such time.
-func (q *s3Request) until() core.Ms {
-	v := q.r.URL.Query()
+func (q *Request) until() core.Ms {
+	v := q.HTTP.URL.Query()
 	date, err := time.Parse("20060102T150405Z", v.Get("X-Amz-Date"))
 	life, err2 := strconv.ParseInt(v.Get("X-Amz-Expires"), 10, 64)
 	if err != nil || err2 != nil {
@@ -129,26 +130,25 @@ func (q *s3Request) until() core.Ms {
 
 // apply lands an operation where it belongs. The laws know the cluster's keys as the
 // core does, without the id of the cluster.
-func (b *bucketServer) apply(q *s3Request, op core.Op) core.Reply {
-	if key, own := ownKey(op.Key); own {
+func (b *S3Server) apply(q *Request, op core.Op) core.Reply {
+	b.Model.Mu.Lock()
+	defer b.Model.Mu.Unlock()
+	if key, own := OwnKey(op.Key); own {
 		op.Key = key
-		return b.s.apply(op, world.When{Admitted: q.admitted})
+		return b.Model.Apply(op, world.When{Admitted: q.Admitted})
 	}
 	if op.Until == 0 {
-		op.Until = q.admitted + 1
+		op.Until = q.Admitted + 1
 	}
-	b.s.mu.Lock()
-	defer b.s.mu.Unlock()
-	r := b.s.beside.Apply(&op, world.When{Now: now(), Admitted: q.admitted})
-	b.s.note(&op, world.When{Admitted: q.admitted}, &r)
-	b.s.noteLog(&op, &r)
-	b.s.beside.Changes = nil
+	r := b.Model.Beside.Apply(&op, world.When{Now: now(), Admitted: q.Admitted})
+	b.Model.observer.Applied(&op, world.When{Admitted: q.Admitted}, &r, false)
+	b.Model.Beside.Changes = nil
 	return r
 }
 
-// ownKey is the key that the core gave to an object, if it is one of the cluster's
+// OwnKey is the key that the core gave to an object, if it is one of the cluster's
 // rather than of what stands beside them.
-func ownKey(key string) (string, bool) {
+func OwnKey(key string) (string, bool) {
 	id, rest, _ := strings.Cut(key, "/")
 	return rest, len(id) == 32 && !strings.HasPrefix(rest, s3store.Reserved)
 }
@@ -156,36 +156,38 @@ func ownKey(key string) (string, bool) {
 type responder func(http.ResponseWriter)
 
 // answer does what a request asks, and returns what is to be said.
-func (b *bucketServer) answer(q *s3Request) responder {
-	v := q.r.URL.Query()
-	o, until := q.obj(), q.until()
+func (b *S3Server) answer(q *Request) responder {
+	v := q.HTTP.URL.Query()
+	o, until := q.Obj(), q.until()
 	switch {
-	case q.key == "" && v.Has("delete"):
+	case b.Model.Beside.Bucket(o.Store) == nil:
+		return q.error(http.StatusNotFound, "NoSuchBucket", "there is no such bucket")
+	case q.Key == "" && v.Has("delete"):
 		return b.deleteMany(q)
-	case q.key == "" && v.Has("uploads"):
+	case q.Key == "" && v.Has("uploads"):
 		return b.uploads(q)
-	case q.key == "" && v.Has("list-type"):
+	case q.Key == "" && v.Has("list-type"):
 		return b.list(q)
-	case q.key == "" && v.Has("versioning"):
+	case q.Key == "" && v.Has("versioning"):
 		return document(struct {
 			XMLName xml.Name `xml:"VersioningConfiguration"`
 		}{})
-	case q.key == "":
+	case q.Key == "":
 		return q.error(http.StatusNotFound, "NoSuchLifecycleConfiguration", "there is none")
-	case q.r.Method == http.MethodPut && v.Has("partNumber"):
+	case q.HTTP.Method == http.MethodPut && v.Has("partNumber"):
 		return b.part(q, v, until)
-	case q.r.Method == http.MethodPut:
-		if q.r.Header.Get("If-None-Match") != "*" { // it takes the place of what stands there
-			if _, own := ownKey(q.key); own {
+	case q.HTTP.Method == http.MethodPut:
+		if q.HTTP.Header.Get("If-None-Match") != "*" { // it takes the place of what stands there
+			if _, own := OwnKey(q.Key); own {
 				return q.error(http.StatusNotImplemented, "NotImplemented", "nothing of the cluster's is ever replaced")
 			}
 			b.apply(q, core.Delete(o))
 		}
-		if sum := q.r.Header.Get("X-Amz-Checksum-Crc32c"); sum != "" && sum != checksum(q.body) {
+		if sum := q.HTTP.Header.Get("X-Amz-Checksum-Crc32c"); sum != "" && sum != checksum(q.body) {
 			return q.error(http.StatusBadRequest, "BadDigest", "the body has another checksum")
 		}
 		return q.reply(b.apply(q, core.Create(o, core.LiteralBody(q.body), until)))
-	case q.r.Method == http.MethodPost && v.Has("uploads"):
+	case q.HTTP.Method == http.MethodPost && v.Has("uploads"):
 		r := b.apply(q, core.CreateUpload(o, until))
 		if r.Outcome != core.OK {
 			return q.reply(r)
@@ -194,13 +196,13 @@ func (b *bucketServer) answer(q *s3Request) responder {
 			XMLName  xml.Name `xml:"InitiateMultipartUploadResult"`
 			UploadId string
 		}{UploadId: r.Val})
-	case q.r.Method == http.MethodPost:
+	case q.HTTP.Method == http.MethodPost:
 		return b.complete(q, v.Get("uploadId"), until)
-	case q.r.Method == http.MethodDelete && v.Has("uploadId"):
+	case q.HTTP.Method == http.MethodDelete && v.Has("uploadId"):
 		return q.reply(b.apply(q, core.Abort(o, v.Get("uploadId"))))
-	case q.r.Method == http.MethodDelete:
+	case q.HTTP.Method == http.MethodDelete:
 		return q.reply(b.apply(q, core.Delete(o)))
-	case q.r.Method == http.MethodHead:
+	case q.HTTP.Method == http.MethodHead:
 		r := b.apply(q, core.Stat(o))
 		if r.Outcome != core.OK {
 			return q.reply(r)
@@ -215,17 +217,17 @@ func checksum(body string) string {
 	return base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, sum))
 }
 
-func (q *s3Request) error(status int, code, text string) responder {
+func (q *Request) error(status int, code, text string) responder {
 	return func(w http.ResponseWriter) { q.refuse(w, status, code, text) }
 }
 
 // reply says an outcome that has no answer of its own.
-func (q *s3Request) reply(r core.Reply) responder {
+func (q *Request) reply(r core.Reply) responder {
 	switch r.Outcome {
 	case core.OK:
 		return func(w http.ResponseWriter) { w.Header().Set("ETag", `"`+r.Val+`"`) }
 	case core.Absent:
-		if q.r.URL.Query().Has("uploadId") {
+		if q.HTTP.URL.Query().Has("uploadId") {
 			return q.error(http.StatusNotFound, "NoSuchUpload", "there is no such upload")
 		}
 		return q.error(http.StatusNotFound, "NoSuchKey", "there is no such key")
@@ -253,16 +255,16 @@ func document(v any) responder {
 }
 
 // get answers a GET of a whole object, of a range, or of a suffix.
-func (b *bucketServer) get(q *s3Request) responder {
-	if strings.Contains(q.key, "/chain/") || strings.Contains(q.key, "/data/") {
-		b.s.locked(func() { b.s.gets++ })
+func (b *S3Server) get(q *Request) responder {
+	if strings.Contains(q.Key, "/chain/") || strings.Contains(q.Key, "/data/") {
+		b.Model.Locked(func() { b.Model.Gets++ })
 	}
-	st := b.apply(q, core.Stat(q.obj()))
+	st := b.apply(q, core.Stat(q.Obj()))
 	if st.Outcome != core.OK {
 		return q.reply(st)
 	}
 	from, end := int64(0), st.Size
-	span, ranged := strings.CutPrefix(q.r.Header.Get("Range"), "bytes=")
+	span, ranged := strings.CutPrefix(q.HTTP.Header.Get("Range"), "bytes=")
 	if first, last, _ := strings.Cut(span, "-"); ranged && first == "" {
 		n, _ := strconv.ParseInt(last, 10, 64)
 		from = max(0, st.Size-n)
@@ -276,13 +278,13 @@ func (b *bucketServer) get(q *s3Request) responder {
 	}
 	r := core.Reply{}
 	if end > from {
-		if r = b.apply(q, core.ReadRange(q.obj(), from, end-from)); r.Outcome != core.OK {
+		if r = b.apply(q, core.ReadRange(q.Obj(), from, end-from)); r.Outcome != core.OK {
 			return q.reply(r)
 		}
 	}
-	if _, own := ownKey(q.key); own && r.Val != "" && q.strikes(bodyDamaged) {
+	if _, own := OwnKey(q.Key); own && r.Val != "" && q.injects(BodyDamaged) {
 		damaged := []byte(r.Val)
-		damaged[b.net.between(0, time.Duration(len(damaged)-1))] ^= 2 // Not the bit of world.Body.Flipped, whose damage it could undo.
+		damaged[q.faults.Between(0, time.Duration(len(damaged)-1))] ^= 2 // Not the bit of world.Body.Flipped, whose damage it could undo.
 		r.Val = string(damaged)
 	}
 	return func(w http.ResponseWriter) {
@@ -291,7 +293,7 @@ func (b *bucketServer) get(q *s3Request) responder {
 			w.Header().Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", from, end-1, st.Size))
 			w.WriteHeader(http.StatusPartialContent)
 		}
-		if len(r.Val) > 1 && q.strikes(bodyBroke) {
+		if len(r.Val) > 1 && q.injects(BodyBroke) {
 			w = brokenBody{w}
 		}
 		_, _ = io.WriteString(w, r.Val)
@@ -299,23 +301,23 @@ func (b *bucketServer) get(q *s3Request) responder {
 }
 
 // part stores a part that was sent, or that is copied from another object.
-func (b *bucketServer) part(q *s3Request, v url.Values, until core.Ms) responder {
+func (b *S3Server) part(q *Request, v url.Values, until core.Ms) responder {
 	num, _ := strconv.Atoi(v.Get("partNumber"))
-	source := q.r.Header.Get("X-Amz-Copy-Source")
+	source := q.HTTP.Header.Get("X-Amz-Copy-Source")
 	if source == "" {
-		return q.reply(b.apply(q, core.UploadPart(q.obj(), v.Get("uploadId"), num, core.LiteralBody(q.body), until)))
+		return q.reply(b.apply(q, core.UploadPart(q.Obj(), v.Get("uploadId"), num, core.LiteralBody(q.body), until)))
 	}
 	plain, err := url.PathUnescape(source)
 	bucket, key, ok := strings.Cut(strings.TrimPrefix(plain, "/"), "/")
 	var first, last int64
-	if _, err2 := fmt.Sscanf(q.r.Header.Get("X-Amz-Copy-Source-Range"), "bytes=%d-%d", &first, &last); err != nil || err2 != nil || !ok {
+	if _, err2 := fmt.Sscanf(q.HTTP.Header.Get("X-Amz-Copy-Source-Range"), "bytes=%d-%d", &first, &last); err != nil || err2 != nil || !ok {
 		return q.error(http.StatusBadRequest, "InvalidArgument", "the source does not parse")
 	}
-	if own, ok := ownKey(key); ok {
+	if own, ok := OwnKey(key); ok {
 		key = own
 	}
 	from := core.Piece{Kind: core.Range, NoCRC: true, From: core.Obj{Store: core.Store(bucket), Key: key}, Off: first, Len: last - first + 1}
-	r := b.apply(q, core.CopyPart(q.obj(), v.Get("uploadId"), num, from, until))
+	r := b.apply(q, core.CopyPart(q.Obj(), v.Get("uploadId"), num, from, until))
 	if r.Outcome != core.OK {
 		return q.reply(r)
 	}
@@ -325,7 +327,7 @@ func (b *bucketServer) part(q *s3Request, v url.Values, until core.Ms) responder
 	}{ETag: `"` + r.Val + `"`})
 }
 
-func (b *bucketServer) complete(q *s3Request, upload string, until core.Ms) responder {
+func (b *S3Server) complete(q *Request, upload string, until core.Ms) responder {
 	var in struct {
 		Part []struct {
 			PartNumber int
@@ -339,10 +341,10 @@ func (b *bucketServer) complete(q *s3Request, upload string, until core.Ms) resp
 	for i := range in.Part {
 		tags[i] = strings.Trim(in.Part[i].ETag, `"`)
 	}
-	if q.strikes(completeFailed) {
+	if q.injects(CompleteFailed) {
 		return q.error(http.StatusOK, "InternalError", "please try again")
 	}
-	r := b.apply(q, core.Complete(q.obj(), upload, tags, until))
+	r := b.apply(q, core.Complete(q.Obj(), upload, tags, until))
 	if r.Outcome != core.OK {
 		return q.reply(r)
 	}
