@@ -1,0 +1,27 @@
+package s3store
+
+import (
+	"context"
+
+	"nova/core"
+	"nova/prod/exec"
+)
+
+// Replace writes an object whether or not its key exists or has a delete marker. Only nova backup copy
+// needs it, to mend a copy. The store need not check the body's checksum.
+func (s *Store) Replace(ctx context.Context, key string, body *exec.Body, notAfter core.Ms) error {
+	if _, err := s.guard.admitRequest(ctx); err != nil {
+		return err
+	}
+	if s.e.backend != nil {
+		return s.e.backend.Replace(s.e.prefix+key, body)
+	}
+	r := body.Open()
+	defer func() { _ = r.Close() }()
+	in := s.putInput(s.e.prefix+key, r)
+	in.ContentLength = &body.N
+	if _, err := s.client.PutObject(expireAt(ctx, notAfter), in, expiring); err != nil {
+		return faultOf(core.KCreate, err)
+	}
+	return nil
+}
