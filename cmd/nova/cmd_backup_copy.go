@@ -6,14 +6,18 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"nova/cmd/internal/upload"
+	"nova/core"
 	"nova/internal/datadir"
 	"nova/internal/human"
 	"nova/prod/daemon"
+	"nova/prod/mirror"
 	"nova/prod/overview"
 	"nova/prod/s3store"
 )
@@ -22,13 +26,16 @@ func newBackupCopy() *cobra.Command {
 	cl := clusterFlags{withoutEtcd: true}
 	var logs logFlags
 	var to string
-	var o upload.Order
+	var from mirror.Source
+	var o mirror.Options
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "copy --data DIR --to (DIR | s3://NAME/PREFIX)", Short: "Copy the records and backups to a directory or a bucket", Args: args(cobra.NoArgs),
 		Long: `Copies the objects of a server, which may be running. The copy has everything that was
-acknowledged before the command began. A repeat copies what is new, and removes what is
-gone. If it is interrupted, the earlier copy stays usable.
+acknowledged before the command began. A repeat copies what is new, removes what is gone,
+and mends what is damaged. If it is interrupted, the earlier copy stays usable. nova status
+shows the newest copy, and a run that has failed. To check a copy, give it to nova verify
+as --data.
 
 To restore, run nova serve --restore with the copy as --data, or with a new --data and
 --bucket local=s3://NAME. That server then owns the copy. To move the server to a
@@ -39,46 +46,93 @@ Only a cluster with one bucket, or none, can be copied. The flags for S3 hold fo
 			if o.Log, _, err = cl.parsed(&logs, func() error { return checkTarget(to) }); err != nil {
 				return usage(c, err)
 			}
-			if o.From, err = cl.s3(ctx); err != nil {
+			if from.Config, err = cl.s3(ctx); err != nil {
 				return err
 			}
-			if o.Store, o.ToDir = cl.standard[0], to; strings.Contains(to, "://") {
-				if o.To, err = cl.otherBucket(ctx, o.Store, to); err != nil {
-					return err
-				}
-				o.ToDir = ""
-			}
-			r, err := upload.Copy(ctx, o)
+			from.Store, o.Flags = core.Store(cl.standard[0]), dataFlag(c)
+			r, err := cl.copyTo(ctx, from, to, o)
 			switch {
 			case err != nil:
 				return err
 			case asJSON:
 				return printJSON(c.OutOrStdout(), r)
 			}
-			_, err = io.WriteString(c.OutOrStdout(), escapedLines([]string{
-				fmt.Sprintf("copied %s (%s), and removed %d", human.Count(r.Added, "object"), overview.Bytes(r.AddedBytes), r.Removed),
-				fmt.Sprintf("%s has everything acknowledged before %s, in %s (%s)", r.To, overview.Moment(r.Began), human.Count(r.Objects, "object"), overview.Bytes(r.Bytes)),
-			}))
+			_, err = io.WriteString(c.OutOrStdout(), escapedLines(describeCopy(r, "nova verify --data "+shellWord(to)+bucketFlags(c, to))))
 			return err
 		}),
 	}
 	f := c.Flags()
 	f.StringVar(&to, "to", "", "directory on another disk, or s3://NAME/PREFIX; it must be empty or hold an earlier copy")
-	f.BoolVar(&o.AcceptLoss, "accept-loss", false, "copy although objects of the source are missing or damaged, and replace an earlier copy that may have them")
-	f.StringVar(&o.Cluster, "cluster", "", aboutWhichCluster)
+	f.BoolVar(&o.AcceptLoss, "accept-loss", false, "copy although objects of the source are missing or damaged, or the earlier copy has vanished or is another server's")
+	f.StringVar(&from.Cluster, "cluster", "", aboutWhichCluster)
 	f.BoolVar(&asJSON, "json", false, "JSON instead of text")
 	cl.register(f)
 	logs.register(f, "info")
 	return c
 }
 
+func isURL(place string) bool { return strings.Contains(place, "://") }
+
+// otherTool matches how other tools name a place that is no local directory.
+var otherTool = regexp.MustCompile(`^(~|([\w.-]+@)?[A-Za-z0-9][\w.-]*:([^0-9]|$))`)
+
 func checkTarget(to string) (err error) {
-	if to == "" {
+	switch _, missing := os.Stat(to); {
+	case to == "":
 		return errors.New("give --to, a directory or s3://NAME")
-	} else if strings.Contains(to, "://") {
+	case isURL(to):
 		_, err = parseBucket(to)
+	case missing != nil && otherTool.MatchString(to):
+		return fmt.Errorf("--to %s would be a folder in the working directory: give the full path of a directory on this machine, or s3://NAME", human.Quote(to))
 	}
 	return err
+}
+
+// copyTo copies to what --to names.
+func (c *clusterFlags) copyTo(ctx context.Context, from mirror.Source, to string, o mirror.Options) (mirror.Result, error) {
+	if !isURL(to) {
+		return upload.ToDirectory(ctx, from, to, o)
+	}
+	place := strings.TrimSuffix(to[strings.IndexByte(to[:strings.Index(to, "://")], '=')+1:], "/")
+	open := func(ctx context.Context) (s3store.Config, error) { return c.otherBucket(ctx, string(from.Store), to) }
+	return mirror.Run(ctx, from, mirror.Target{Place: place, Open: open}, o)
+}
+
+// describeCopy claims only what the run has seen. Verify is the command that checks the copy.
+func describeCopy(r mirror.Result, verify string) []string {
+	did := fmt.Sprintf("copied %s (%s), and removed %d", human.Count(r.Added, "object"), overview.Bytes(r.AddedBytes), r.Removed)
+	if r.Mended > 0 {
+		did += "; mended " + human.Count(r.Mended, "damaged object")
+	}
+	has := "has everything acknowledged before"
+	if r.Lossy {
+		has = "lacks what the source has lost, and is otherwise up to date as of"
+	} else if r.Unchecked > 0 {
+		has = "is up to date as of"
+	}
+	lines := []string{did, fmt.Sprintf("%s %s %s, in %s (%s)", r.To, has, overview.Moment(r.Began), human.Count(r.Objects, "object"), overview.Bytes(r.Bytes))}
+	if r.Unchecked > 0 {
+		lines = append(lines, fmt.Sprintf("%d of them were not read back. Runs read each once in 30 days; to read all now, run %s", r.Unchecked, verify))
+	}
+	return lines
+}
+
+// dataFlag spells the --data of a command that works on a nova serve, or returns "".
+func dataFlag(c *cobra.Command) string {
+	if dir := c.Flags().Lookup("data").Annotations[servedDir]; dir != nil {
+		return "--data " + shellWord(dir[0])
+	}
+	return ""
+}
+
+// bucketFlags spells the flags by which this command reaches a place, if that is a bucket.
+func bucketFlags(c *cobra.Command, place string) (flags string) {
+	for _, name := range []string{"s3", "s3-region", "s3-host-style", "s3-prefix"} {
+		if f := c.Flags().Lookup(name); isURL(place) && f.Changed && f.Value.String() != "" {
+			flags += " --" + name + "=" + shellWord(f.Value.String())
+		}
+	}
+	return flags
 }
 
 // otherBucket is how a bucket is reached that stands in for a store of the cluster.
@@ -110,7 +164,7 @@ move is recorded in the directory and in the bucket, and the bucket passes nova 
 			if err != nil {
 				return err
 			} else if move == "" {
-				return fmt.Errorf("nothing is removed: %s records no move to a bucket. Run nova backup copy, stop the server, and start it with --bucket local=s3://NAME", dir[0])
+				return fmt.Errorf("nothing is removed: %s records no move to a bucket. Run nova backup copy %s --to s3://NAME, stop the server, and start it with --bucket local=s3://NAME", dir[0], dataFlag(c))
 			}
 			return cl.withCluster(ctx, c, &logs, nil, func(on *cluster, _ *slog.Logger) error {
 				to, err := cl.s3(ctx)
@@ -118,7 +172,7 @@ move is recorded in the directory and in the bucket, and the bucket passes nova 
 					err = upload.CheckReceipt(ctx, to, on.Identity().Cluster, move)
 				}
 				if err == nil {
-					err = requireIntact(ctx, on.Cluster)
+					err = requireIntact(ctx, on.Cluster, dataFlag(c))
 				}
 				if err != nil {
 					return fmt.Errorf("nothing is removed: %w", err)
@@ -137,10 +191,10 @@ move is recorded in the directory and in the bucket, and the bucket passes nova 
 }
 
 // requireIntact reads every object, and checks the invariants.
-func requireIntact(ctx context.Context, on *daemon.Cluster) error {
+func requireIntact(ctx context.Context, on *daemon.Cluster, flags string) error {
 	v, err := on.Verify(ctx, daemon.VerifyOptions{})
 	if err != nil || v.OK {
 		return err
 	}
-	return fmt.Errorf("the bucket has violations such as %v, and the old files may help to repair them: see nova verify", v.Breaches[0])
+	return fmt.Errorf("the bucket has violations such as %v, and the old files may help to repair them: see nova verify %s", v.Breaches[0], flags)
 }

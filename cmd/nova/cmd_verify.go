@@ -13,6 +13,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/prod/daemon"
+	"nova/prod/mirror"
 )
 
 func newVerify() *cobra.Command {
@@ -41,12 +42,19 @@ removed them. Without --report nothing is changed.
 It exits with 1 if there are violations, or if something has no intact copy. A bad copy
 beside an intact one is only listed. Give the same settings and
 buckets as to the cluster's processes, or --data with the directory of nova demo or
-nova dev while that is not running.`,
+nova dev while that is not running.
+
+--data may also name a copy by nova backup copy: its directory, or s3://NAME/PREFIX. That
+needs no server. Every object is read, and the next nova backup copy mends what is found.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			log, err := logs.logger()
 			if err = errors.Join(err, scrub.check(o.Quick)); err != nil {
 				return usage(c, err)
+			}
+			ofCopy := mirror.VerifyOptions{Quick: o.Quick, BytesPerSecond: scrub.rate.bytesPerSecond(), Log: log}
+			if isCopy, err := cl.verifyCopy(ctx, c, data, ofCopy, asJSON); isCopy {
+				return err
 			}
 			var on *cluster
 			cl.looks = !scrub.report

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"nova/internal/datadir"
+	"nova/prod/dirstore"
 )
 
 // joinsServed marks the --data of a command that can work on a running nova serve. Its value says
@@ -37,6 +38,9 @@ func addDataFlag(c *cobra.Command) {
 		f.String("data", "", "directory of a running nova serve, instead of the flags for etcd, S3, buckets and settings")
 	} else {
 		f.Lookup("data").Usage = "directory of a running nova serve, or of a nova dev or nova demo that is not running"
+		if c.Name() == "verify" {
+			f.Lookup("data").Usage += "; or a copy by nova backup copy"
+		}
 	}
 	f.Lookup("data").Annotations = map[string][]string{joinsServed: also}
 }
@@ -58,6 +62,12 @@ func fromServedDirectory(c *cobra.Command) error {
 		return nil
 	}
 	settings, err := datadir.ReadSettings(dir)
+	if also == nil && errors.Is(err, fs.ErrNotExist) && datadir.HoldsCopy(dir) {
+		if c.CommandPath() != "nova backup ls" && c.CommandPath() != "nova backup verify" {
+			return fmt.Errorf("%s is a copy, on which no server runs. To check it, run nova verify --data %s. To restore it, which ends it as a copy, run nova serve --data %[2]s --restore", dir, shellWord(dir))
+		}
+		settings, err = map[string]string{objectsFlag: dir, "standard-bucket": dirstore.Name, "express-bucket": dirstore.Name}, nil
+	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && (also != nil || !data.Changed):
 		return nil

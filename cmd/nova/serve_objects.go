@@ -113,7 +113,7 @@ func (d *directory) openObjects(ctx context.Context, log *slog.Logger, fail cont
 func (s *server) moveToBucket(ctx context.Context, log *slog.Logger) error {
 	dir := datadir.ObjectsDir(s.dir)
 	if len(s.cluster.standard) == 0 || s.cluster.standard[0] != dirstore.Name {
-		return fmt.Errorf("%s keeps its records itself: leave out --bucket. To move them, run nova backup copy --to s3://NAME, and give --bucket local=s3://NAME", s.dir)
+		return fmt.Errorf("%s keeps its records itself: leave out --bucket. To move them, run nova backup copy --data %s --to s3://NAME, and give --bucket local=s3://NAME", s.dir, shellWord(s.dir))
 	}
 	if copied, err := datadir.IsCopy(s.dir); copied || err != nil {
 		return cmp.Or(err, fmt.Errorf("%s was copied or moved while it was in use, and may be torn: start once without --bucket, stop, and upload again", s.dir))

@@ -50,22 +50,32 @@ const searchedFolders = 500
 // CheckNew refuses an absolute directory that has no cluster yet if it lies in that of another, or holds
 // one or its objects, as after a backup was unpacked too deep.
 func CheckNew(dir string) error {
-	if place, _ := PlaceOfObjects(dir); place != Nowhere { // The start reports an error.
+	switch other, isAbove := Neighbour(dir); {
+	case other == "":
 		return nil
+	case isAbove:
+		return fmt.Errorf("%s lies in the directory of another cluster: give --data %s for that one, or a directory outside it for a new one", dir, other)
+	case isData(other):
+		return fmt.Errorf("%s is new, but holds the directory of a cluster: give --data %s for that one, or an empty directory for a new one", dir, other)
+	default:
+		return fmt.Errorf("%s is new, but holds the objects of a cluster: to restore that one, move %s into objects/local of --data and give --restore. For a new one, give an empty directory", dir, other)
 	}
-	exists := func(path ...string) bool { _, err := os.Lstat(filepath.Join(path...)); return err == nil }
-	isData := func(d string) bool { return exists(d, localMark) || IsServed(d) && exists(EtcdDir(d)) }
+}
+
+// Neighbour returns the directory of a cluster or a copy above a new absolute directory. Without one it
+// returns such a directory below it, or a folder of objects there, or "".
+func Neighbour(dir string) (other string, isAbove bool) {
+	if place, _ := PlaceOfObjects(dir); place != Nowhere { // Whoever opens it reports an error.
+		return "", false
+	}
 	for above := dir; above != filepath.Dir(above); {
 		if above = filepath.Dir(above); isData(above) {
-			return fmt.Errorf("%s lies in the directory of another cluster: give --data %s for that one, or a directory outside it for a new one", dir, above)
+			return above, true
 		}
 	}
 	for folders, i := []string{dir}, 0; i < len(folders); i++ { // the shallowest first
-		switch folder := folders[i]; {
-		case i > 0 && (isData(folder) || exists(ObjectsDir(folder), "local")):
-			return fmt.Errorf("%s is new, but holds the directory of a cluster: give --data %s for that one, or an empty directory for a new one", dir, folder)
-		case isFile(filepath.Join(folder, "nova", "cluster")):
-			return fmt.Errorf("%s is new, but holds the objects of a cluster: to restore that one, move %s into objects/local of --data and give --restore. For a new one, give an empty directory", dir, folder)
+		if folder := folders[i]; i > 0 && isData(folder) || isFile(filepath.Join(folder, "nova", "cluster")) {
+			return folder, false
 		}
 		entries, _ := os.ReadDir(folders[i]) // One that cannot be read, such as lost+found, shows nothing.
 		for _, entry := range entries {
@@ -74,7 +84,13 @@ func CheckNew(dir string) error {
 			}
 		}
 	}
-	return nil
+	return "", false
+}
+
+// isData reports whether a directory is that of a nova serve, or of a copy.
+func isData(dir string) bool {
+	exists := func(path ...string) bool { _, err := os.Lstat(filepath.Join(path...)); return err == nil }
+	return exists(dir, localMark) || exists(ObjectsDir(dir), "local") || IsServed(dir) && exists(EtcdDir(dir))
 }
 
 func isFile(path string) bool {
@@ -119,4 +135,11 @@ func syncFile(path string) error {
 		return err
 	}
 	return errors.Join(f.Sync(), f.Close())
+}
+
+// HoldsCopy reports whether a directory has objects by nova backup copy that no server has taken.
+func HoldsCopy(dir string) bool {
+	objects := os.DirFS(filepath.Join(ObjectsDir(dir), "local"))
+	has := func(pattern string) bool { found, _ := fs.Glob(objects, "*/nova/copy/"+pattern); return found != nil } // The patterns are valid.
+	return dir != "" && has("state/*") && !has("taken")
 }

@@ -29,24 +29,13 @@ func (c *copier) choose(ctx context.Context) (chosen []core.Item, recent *mirror
 		return nil, nil, fmt.Errorf("%s has %d objects, and a copy at most %d: have the store replicate them", c.from.Place(), len(chosen), mostObjects)
 	}
 	for _, item := range listings.Meanwhile(chosen) {
-		if rows, err := c.rows(ctx, []core.Item{item}, item.Key); err != nil || mirror.CutsChain(rows) {
+		if rows, err := c.changes(ctx, item); err != nil || mirror.CutsChain(rows) {
 			return nil, nil, cmp.Or(err, errChanged)
 		}
 	}
-	manifest, err := c.manifest(ctx, chosen, newest)
-	if err := c.unlessAccepted(err); err != nil {
-		return nil, nil, err
-	}
 	losses, recent := mirror.NewLosses(chosen), mirror.NewRecent(newest)
-	for n := range manifest.Parts {
-		rows, err := c.rows(ctx, chosen, newest.Part(n))
-		if err != nil {
-			return nil, nil, err
-		}
-		for _, row := range rows {
-			losses.Take(row)
-			recent.Take(row)
-		}
+	if err := c.unlessAccepted(c.from.visitBackup(ctx, chosen, newest, losses.Take, recent.Take)); err != nil {
+		return nil, nil, err
 	}
 	if n := len(losses.Keys); n > 0 {
 		return chosen, recent, c.unlessAccepted(fmt.Errorf("%s lacks objects of %s, such as %s: %w", c.from.Place(), human.Count(n, "stream"), losses.Keys[0], errDamaged))
@@ -57,7 +46,7 @@ func (c *copier) choose(ctx context.Context) (chosen []core.Item, recent *mirror
 // checkRemovals refuses to remove from a copy what the source should still have.
 func (c *copier) checkRemovals(ctx context.Context, removals []string, chosen []core.Item, recent *mirror.Recent) error {
 	for _, item := range recent.Log(chosen) {
-		rows, err := c.rows(ctx, []core.Item{item}, item.Key)
+		rows, err := c.changes(ctx, item)
 		if err != nil {
 			return err
 		}
@@ -71,38 +60,48 @@ func (c *copier) checkRemovals(ctx context.Context, removals []string, chosen []
 	return nil
 }
 
-// dropRepaired removes the damaged objects of a copy that are intact in the source again, so that they
-// are copied anew. It returns the rest of the target's listing.
-func (c *copier) dropRepaired(ctx context.Context, t *target, present, chosen []core.Item) ([]core.Item, error) {
-	var repaired []string
-	for _, item := range chosen {
-		if !slices.Contains(t.state.Damaged, item.Key) {
-			continue
+// visitBackup passes the rows of a backup to each function. It reports a damaged part once it has read the others.
+func (s store) visitBackup(ctx context.Context, listed []core.Item, b keys.Backup, visit ...func(core.Row)) error {
+	manifest, damage := s.manifest(ctx, listed, b)
+	for n := range manifest.Parts {
+		rows, err := s.rows(ctx, listed, b.Part(n))
+		if err != nil && !errors.Is(err, errDamaged) {
+			return err
 		}
-		if _, err := c.from.read(ctx, item, mirror.Intact); err == nil {
-			repaired = append(repaired, item.Key)
-		} else if err := c.unlessAccepted(err); err != nil {
-			return nil, err
+		damage = cmp.Or(damage, err)
+		for _, row := range rows {
+			for _, f := range visit {
+				f(row)
+			}
 		}
 	}
-	return slices.DeleteFunc(present, func(item core.Item) bool { return slices.Contains(repaired, item.Key) }), t.remove(ctx, repaired)
+	return damage
 }
 
-func (c *copier) manifest(ctx context.Context, listed []core.Item, b keys.Backup) (format.Manifest, error) {
-	val, err := c.from.unseal(ctx, listed, b.Manifest())
+func (s store) manifest(ctx context.Context, listed []core.Item, b keys.Backup) (format.Manifest, error) {
+	val, err := s.unseal(ctx, listed, b.Manifest())
 	if err != nil {
 		return format.Manifest{}, err
 	}
 	return format.DecodeManifest(val)
 }
 
-func (c *copier) rows(ctx context.Context, listed []core.Item, key string) ([]core.Row, error) {
-	val, err := c.from.unseal(ctx, listed, key)
+func (s store) rows(ctx context.Context, listed []core.Item, key string) ([]core.Row, error) {
+	val, err := s.unseal(ctx, listed, key)
 	if err != nil {
-		return nil, c.unlessAccepted(err)
+		return nil, err
 	}
 	return format.DecodeRows(val)
 }
+
+// changes reads an object of the source's change log.
+func (c *copier) changes(ctx context.Context, item core.Item) ([]core.Row, error) {
+	rows, err := c.from.rows(ctx, []core.Item{item}, item.Key)
+	return rows, c.unlessAccepted(err)
+}
+
+// ErrLoss is wrapped by the error of a run whose source has missing or damaged objects.
+var ErrLoss = errors.New("An earlier copy is kept, since it may have what is lost") //nolint:staticcheck // It begins a sentence.
 
 // unlessAccepted takes the error of a read of the source.
 func (c *copier) unlessAccepted(err error) error {
@@ -110,8 +109,9 @@ func (c *copier) unlessAccepted(err error) error {
 	case !errors.Is(err, errDamaged):
 		return err
 	case c.AcceptLoss:
+		c.lossy.Store(true)
 		c.Log.Warn("the copy lacks something that the source has lost", "err", err)
 		return nil
 	}
-	return fmt.Errorf("%w. An earlier copy is kept, since it may have what is lost: see nova verify, and put the object back or give --accept-loss", err)
+	return fmt.Errorf("%w. %w: put the object back, or give --accept-loss. To see what is lost, run %s", err, ErrLoss, c.command("verify"))
 }

@@ -1,11 +1,10 @@
-// Package mirror copies the objects of a running cluster to a directory or a bucket, and hands such a
-// copy to a server. core/mirror decides what is copied and removed.
+// Package mirror copies the objects of a running cluster to a directory or a bucket, checks such a copy,
+// and hands it to a server. core/mirror decides what is copied and removed.
 package mirror
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,136 +13,182 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/keys"
 	"nova/core/mirror"
 	"nova/prod/s3store"
 )
 
 const (
-	abreast     = 32
-	heldBytes   = 64 << 20  // of objects in memory, unless one alone is larger
 	mostObjects = 5_000_000 // keeps a state below format.MaxSealed
 	mostRuns    = 30
 )
 
-// Options are those of Copy.
+// Options are those of Run.
 type Options struct {
-	AcceptLoss bool // copy a source with missing or damaged objects
-	SameDisk   bool // the target is on the source's disk
+	// AcceptLoss copies a source with missing or damaged objects. It also lets a run begin anew where a
+	// copy has vanished, and go on with a copy that another server has made.
+	AcceptLoss bool
+	SameDisk   bool   // the target is on the source's disk, or in its bucket
+	Volatile   bool   // the target does not outlive its machine or container
+	Flags      string // lead another command to the source, such as "--data data"; may be empty
+	Limits     Limits
 	Log        *slog.Logger
 }
 
-// Done describes a whole copy.
-type Done struct {
-	To       string  `json:"to"`
-	Began    core.Ms `json:"began_ms"` // the copy has everything that was acknowledged before
-	SameDisk bool    `json:"same_disk"`
-	Objects  int     `json:"objects"`
-	Bytes    int64   `json:"bytes"`
-}
-
-// Result is what Copy has done.
+// Result is what Run has done.
 type Result struct {
 	Done
 	Added      int64 `json:"added"`
 	AddedBytes int64 `json:"added_bytes"`
 	Removed    int   `json:"removed"`
+	Mended     int   `json:"mended"`    // objects that were damaged in the copy
+	Unchecked  int   `json:"unchecked"` // objects of earlier runs that were not read back
 }
 
-var errChanged = errors.New("the source changes faster than it is copied")
-
-// Copy brings the copy in a target up to date. Both stores must be of endpoints with the source's
-// cluster. It begins again whenever the source has deleted something that it still needs. Each such run
-// copies only what is new, and so is shorter than the one before.
+// Copy is Run for a target that is open, and that the caller has probed. Both stores must be of endpoints with the source's cluster.
 func Copy(ctx context.Context, from, to *s3store.Store, o Options) (Result, error) {
-	c := copier{from: store{from}, to: to, Options: o, progress: rate.Sometimes{Interval: 10 * time.Second}}
-	c.progress.Do(func() {})
-	if source, err := openTarget(ctx, from); err != nil {
-		return Result{}, err
-	} else if source.isCopy() {
-		return Result{}, fmt.Errorf("%s is itself a copy: any tool can copy its files", from.Place())
-	}
-	for n := 1; ; n++ {
-		err := c.run(ctx)
-		if !errors.Is(err, errGone) && !errors.Is(err, errChanged) {
-			c.Added, c.AddedBytes = c.added.Load(), c.addedBytes.Load()
-			return c.Result, err
-		}
-		if n == mostRuns {
-			return Result{}, fmt.Errorf("%w: try again, or choose a faster target. The last of %d attempts: %w", errChanged, n, err)
-		}
-	}
+	c := newCopier(from, to.Place(), o)
+	return c.recorded(ctx, func(m format.Membership) error { return c.copy(ctx, m, to, nil) })
 }
 
 type copier struct {
 	Options
 	Result
-	from              store
-	to                *s3store.Store
-	prepared          bool
-	added, addedBytes atomic.Int64
-	progress          rate.Sometimes
+	from, to store
+	place    string // of the target
+	history  History
+	wasCopy  bool // the source has been a copy itself
+	rebuilt  bool // the target's state is of mirror.Rebuild
+
+	known                      sync.Map // the keys that this command has written, or read back intact
+	added, addedBytes, checked atomic.Int64
+	lossy                      atomic.Bool
+	progress                   rate.Sometimes
+	vanished                   sync.Once
 
 	mu      sync.Mutex
 	damaged []string // see mirror.State.Damaged
 }
 
-func (c *copier) run(ctx context.Context) error {
-	if err := c.prepare(ctx); err != nil {
-		return err
-	}
-	t, err := openTarget(ctx, c.to)
+func newCopier(from *s3store.Store, place string, o Options) *copier {
+	c := &copier{Options: o, from: patient(from, o.Limits, o.Log), place: place, progress: rate.Sometimes{Interval: 10 * time.Second}}
+	c.progress.Do(func() {})
+	return c
+}
+
+// command spells another command that works on the source.
+func (c *copier) command(name string) string {
+	return "nova " + name + " " + cmp.Or(c.Flags, "with the cluster's flags")
+}
+
+// recorded checks the source, does the work, and records a failure.
+func (c *copier) recorded(ctx context.Context, work func(format.Membership) error) (Result, error) {
+	source, err := openTarget(ctx, c.from)
 	if err != nil {
+		return Result{}, err
+	} else if source.isCopy() {
+		return Result{}, fmt.Errorf("%s is itself a copy: any tool can copy its files", c.from.Place())
+	}
+	c.wasCopy = mirror.Has(source.signs, mirror.TakenKey)
+	var m format.Membership
+	if c.history, err = c.from.history(ctx, source.signs); err == nil {
+		m, err = c.membership(ctx)
+	}
+	if err == nil {
+		err = work(m)
+	}
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("the copy was interrupted: %w", err)
+	} else if isFull(err) && !errors.As(err, new(*lackOfRoom)) {
+		err = fmt.Errorf("%w: give it more room", err)
+	}
+	if err != nil && !errors.Is(err, errOvertaken) { // The other run records its own end.
+		c.recordFailure(ctx, err)
+	}
+	c.Added, c.AddedBytes = c.added.Load(), c.addedBytes.Load()
+	return c.Result, err
+}
+
+var errChanged = errors.New("the source changes faster than it is copied")
+
+// copy begins again whenever the source has deleted something that it still needs. Each such run copies
+// only what is new, and so is shorter than the one before.
+func (c *copier) copy(ctx context.Context, m format.Membership, to *s3store.Store, probe func(context.Context) error) error {
+	c.to, c.place = patient(to, c.Limits, c.Log), to.Place()
+	if err := c.prepare(ctx, m, probe); err != nil {
 		return err
 	}
-	present, err := t.listAll(ctx)
-	if err != nil {
-		return err
-	}
-	runs, err := c.from.list(ctx, mirror.RunsPrefix)
-	if err != nil {
-		return err
-	}
-	if refused := t.state.Admit(present, runs); refused != nil {
-		if _, err := t.checkOwn(ctx); t.isCopy() && err != nil {
+	for n := 1; ; n++ {
+		err := c.run(ctx)
+		if !errors.Is(err, errGone) && !errors.Is(err, errChanged) {
 			return err
 		}
-		return fmt.Errorf("%s is left as it is, because %w", t.Place(), refused)
+		if n == mostRuns {
+			return fmt.Errorf("%w: try again, or choose a faster target. The last of %d attempts: %w", errChanged, n, err)
+		}
 	}
-	run := mirror.NewRun(core.Ms(time.Now().UnixMilli()), s3store.NewID())
+}
+
+func (c *copier) run(ctx context.Context) error {
+	t, present, runs, err := c.admit(ctx)
+	if err != nil {
+		return err
+	}
+	run := mirror.NewRun(now(), s3store.NewID())
 	chosen, recent, err := c.choose(ctx)
 	if err != nil {
 		return err
 	}
-	if present, err = c.dropRepaired(ctx, t, present, chosen); err != nil {
+	if present, err = c.readBack(ctx, t, run, present, runs, chosen); err != nil {
 		return err
 	}
 	earlier, plan := t.state, t.state.Plan(run, present, runs, chosen)
 	if err := c.checkRemovals(ctx, plan.Remove, chosen, recent); err != nil {
 		return err
 	}
-	c.damaged = plan.After.Damaged
-	if len(plan.Discard) > 0 {
-		if err := t.advance(ctx, earlier); err != nil {
-			return err
-		}
-		if err := t.remove(ctx, plan.Discard); err != nil {
-			return err
-		}
+	addedBefore := c.addedBytes.Load()
+	if err := c.transfer(ctx, t, &plan); isFull(err) {
+		return &lackOfRoom{c.place, bytesOf(plan.Add, plan.Last) - (c.addedBytes.Load() - addedBefore), plan.Bytes, bytesOf(earlier.Among(present)), err}
+	} else if err != nil {
+		return err
 	}
-	if _, err := c.from.create(ctx, mirror.RunsPrefix+string(run), ""); err != nil {
+	c.Done = Done{
+		To: c.place, Began: run.Began(), SameDisk: c.Options.SameDisk, Volatile: c.Options.Volatile, Lossy: c.lossy.Load(),
+		Objects: len(plan.After.Objects), Bytes: plan.Bytes,
+	}
+	if c.Done.SameDisk {
+		c.Log.Warn("the copy is on the server's own file system, or in its own bucket, and would be lost with it: is the other disk mounted?", "in", c.place)
+	}
+	c.Removed = len(plan.Remove)
+	return errors.Join(createSealed(ctx, c.from, mirror.DonePrefix+string(run), c.Done), c.forget(ctx, earlier.Whole), c.forgetFailures(ctx, ""),
+		t.remove(ctx, append(plan.Remove, keysUnder(t.signs, mirror.SuspectPrefix)...)))
+}
+
+// transfer performs a plan, until the new copy is whole.
+func (c *copier) transfer(ctx context.Context, t *target, plan *mirror.Plan) error {
+	interrupted := t.state.Pending
+	if c.rebuilt { // That run may be another target's.
+		interrupted = ""
+	}
+	if err := t.discard(ctx, plan.Discard); err != nil {
+		return err
+	}
+	if _, err := c.from.create(ctx, mirror.RunsPrefix+string(plan.Before.Pending), ""); err != nil {
 		return err
 	}
 	if err := t.advance(ctx, plan.Before); err != nil {
+		if isFull(err) && t.isDirectory() && t.state.Pending != plan.Before.Pending { // No state names the run, so nobody else would delete its mark.
+			_ = c.forget(ctx, plan.Before.Pending)
+		}
 		return err
 	}
-	if err := c.forget(ctx, earlier.Pending); err != nil {
+	if interrupted != "" {
+		t.abortUploads(ctx)
+	}
+	if err := c.forget(ctx, interrupted); err != nil {
 		return err
 	}
 	for _, items := range [][]core.Item{plan.Add, plan.Last} {
@@ -152,78 +197,24 @@ func (c *copier) run(ctx context.Context) error {
 		}
 	}
 	plan.After.Damaged = c.damaged
-	if err := t.advance(ctx, plan.After); err != nil {
-		return err
-	}
-	c.Done = Done{To: t.Place(), Began: run.Began(), SameDisk: c.SameDisk, Objects: len(plan.After.Objects), Bytes: plan.Bytes}
-	c.Removed = len(plan.Remove)
-	return errors.Join(c.record(ctx, run), c.forget(ctx, earlier.Whole), t.remove(ctx, plan.Remove))
-}
-
-// prepare refuses a cluster with several buckets, and a target with another cluster. It makes an
-// empty target the cluster's.
-func (c *copier) prepare(ctx context.Context) error {
-	if c.prepared {
-		return nil
-	}
-	listed, err := c.from.list(ctx, keys.ManifestsPrefix)
-	backups := mirror.Backups(listed)
-	if len(backups) == 0 {
-		return cmp.Or(err, fmt.Errorf("%s has no backup of the metastore, which a copy needs: run nova backup now", c.from.Place()))
-	}
-	var m format.Membership
-	for _, b := range slices.Backward(backups) {
-		var manifest format.Manifest
-		if manifest, err = c.manifest(ctx, listed, b); err == nil {
-			m, err = format.DecodeMembership(manifest.Cluster)
-			break
-		}
-	}
-	if err != nil {
-		return err
-	}
-	if live := slices.DeleteFunc(slices.Clone(m.Stores), m.IsRetired); len(live) > 1 {
-		return fmt.Errorf("%s has the buckets %q, and only a cluster with one can be copied: have the store replicate them", m.Cluster, live)
-	}
-	var found []format.Cluster
-	if err := retry(ctx, 0, func(ctx context.Context) (err error) { found, err = c.to.Clusters(ctx); return err }); err != nil {
-		return err
-	}
-	if i := slices.IndexFunc(found, func(other format.Cluster) bool { return other.ID != m.ID }); i >= 0 {
-		return fmt.Errorf("%s is left as it is, because it holds another cluster, %s: copy to an empty place", c.to.Place(), found[i])
-	}
-	if len(found) == 0 {
-		err = retry(ctx, 0, func(ctx context.Context) error { return c.to.WriteClusterIn(ctx, m.Cluster, m.Format()) })
-	}
-	c.prepared = err == nil
-	return err
+	return t.advance(ctx, plan.After)
 }
 
 // add copies objects. It goes on behind one that is gone, so that the next run has less to do.
 func (c *copier) add(ctx context.Context, t *target, items []core.Item) error {
 	var gone atomic.Bool
-	memory := semaphore.NewWeighted(heldBytes)
 	for batch := range slices.Chunk(items, page) {
 		if _, err := t.checkOwn(ctx); err != nil {
 			return err
 		}
-		all, ctx := errgroup.WithContext(ctx)
-		all.SetLimit(abreast)
-		for _, item := range batch {
-			all.Go(func() error {
-				if err := memory.Acquire(ctx, min(item.Size, heldBytes)); err != nil {
-					return err
-				}
-				defer memory.Release(min(item.Size, heldBytes))
-				err := c.addOne(ctx, t, item)
-				if errors.Is(err, errGone) {
-					gone.Store(true)
-					return nil
-				}
-				return err
-			})
-		}
-		if err := all.Wait(); err != nil {
+		if err := each(ctx, batch, func(ctx context.Context, item core.Item) error {
+			err := c.addOne(ctx, t, item)
+			if errors.Is(err, errGone) {
+				gone.Store(true)
+				return nil
+			}
+			return err
+		}); err != nil {
 			return err
 		}
 	}
@@ -234,52 +225,47 @@ func (c *copier) add(ctx context.Context, t *target, items []core.Item) error {
 }
 
 func (c *copier) addOne(ctx context.Context, t *target, item core.Item) error {
-	object, err := c.from.read(ctx, item, mirror.Intact)
-	if err := c.unlessAccepted(err); err != nil {
+	object, damage := c.from.load(ctx, item)
+	if err := c.unlessAccepted(damage); err != nil {
 		return err
 	}
-	if err != nil {
+	if err := t.put(ctx, &object); err != nil {
+		return err
+	}
+	if damage == nil {
+		c.known.Store(item.Key, true)
+	} else {
 		c.mu.Lock()
 		c.damaged = append(c.damaged, item.Key)
 		c.mu.Unlock()
-	}
-	if _, err := t.create(ctx, item.Key, object); err != nil {
-		return err
 	}
 	objects, bytes := c.added.Add(1), c.addedBytes.Add(item.Size)
 	c.progress.Do(func() { c.Log.Info("copying", "objects", objects, "mib", bytes>>20) })
 	return nil
 }
 
-func (c *copier) record(ctx context.Context, run mirror.Run) error {
-	val, err := json.Marshal(c.Done)
-	if err == nil {
-		key := mirror.DonePrefix + string(run)
-		_, err = c.from.create(ctx, key, format.Seal(key, string(val)))
-	}
-	return err
+// lackOfRoom is the error of a run whose target is full. Its sizes are bytes.
+type lackOfRoom struct {
+	place                   string
+	missing, alone, earlier int64
+	cause                   error
 }
 
-// forget deletes the source's objects of a run that the target no longer names.
-func (c *copier) forget(ctx context.Context, run mirror.Run) error {
-	if run == "" {
-		return nil
+func (l *lackOfRoom) Unwrap() error { return l.cause }
+
+func (l *lackOfRoom) Error() string {
+	mib := func(bytes int64) int64 { return bytes>>20 + 1 }
+	text := fmt.Sprintf("%s is full: the run needs about %d MiB more. Give it that room, or copy to a larger place", l.place, mib(l.missing))
+	if l.earlier > 0 {
+		text += fmt.Sprintf(". The earlier copy of %d MiB is kept until the new one is whole, which alone takes %d MiB. If you can do without a copy meanwhile, remove the earlier one and run this command again",
+			mib(l.earlier), mib(l.alone))
 	}
-	return c.from.delete(ctx, mirror.DonePrefix+string(run), mirror.RunsPrefix+string(run))
+	return fmt.Sprintf("%s (%v)", text, l.cause)
 }
 
-// Newest returns the newest whole copy of a store, preferably one on another disk, or the zero value.
-func Newest(ctx context.Context, s *s3store.Store) (newest Done, err error) {
-	listed, err := store{s}.list(ctx, mirror.DonePrefix)
-	for _, item := range slices.Backward(listed) {
-		var done Done
-		if val, err := (store{s}).unseal(ctx, listed, item.Key); err != nil || json.Unmarshal([]byte(val), &done) != nil {
-			continue // A later run has replaced it.
-		}
-		if !done.SameDisk {
-			return done, nil
-		}
-		newest = cmp.Or(newest, done)
+func bytesOf(lists ...[]core.Item) (sum int64) {
+	for _, item := range slices.Concat(lists...) {
+		sum += item.Size
 	}
-	return newest, cmp.Or(err, ctx.Err())
+	return sum
 }

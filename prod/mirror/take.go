@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"nova/core"
 	"nova/core/mirror"
@@ -14,7 +15,7 @@ import (
 // Look reports whether a store holds a copy that no server has used, and when its last whole run
 // began. That is 0 if none has finished. A copy whose state is damaged counts as such.
 func Look(ctx context.Context, s *s3store.Store) (isCopy bool, began core.Ms, err error) {
-	t, err := openTarget(ctx, s)
+	t, err := openTarget(ctx, store{Store: s})
 	if err != nil {
 		if isCopy = errors.Is(err, errDamaged); isCopy {
 			err = nil
@@ -24,14 +25,16 @@ func Look(ctx context.Context, s *s3store.Store) (isCopy bool, began core.Ms, er
 	return t.isCopy(), t.state.Whole.Began(), nil
 }
 
+const mendOrAccept = "if its source still exists, repeat the nova backup copy that made it, which mends it. Otherwise use another copy, or give --accept-loss"
+
 // Take makes a copy the store of a restore. It ends any run that still writes to it, and removes what
 // is no part of the last whole one. With acceptLoss it takes a copy that is not whole, and removes nothing
 // from that. It can be interrupted and repeated.
 func Take(ctx context.Context, s *s3store.Store, acceptLoss bool) error {
-	t, err := openTarget(ctx, s)
+	t, err := openTarget(ctx, store{Store: s})
 	switch {
 	case errors.Is(err, errDamaged) && acceptLoss:
-		return MarkTaken(ctx, s, "restored")
+		return MarkTaken(ctx, s, mirror.Restored)
 	case err != nil || !t.isCopy():
 		return err
 	}
@@ -42,10 +45,19 @@ func Take(ctx context.Context, s *s3store.Store, acceptLoss bool) error {
 		return err
 	}
 	_, lacking := closed.Tidy(present)
+	var damaged []string
+	if whole := closed.Among(present); !acceptLoss && t.needsFullCheck(whole) {
+		if damaged, err = t.findDamaged(ctx, whole, nil); err != nil {
+			return err
+		}
+		damaged = slices.DeleteFunc(damaged, func(key string) bool { return slices.Contains(closed.Damaged, key) }) // That loss was accepted.
+	}
 	if _, err := t.checkOwn(ctx); err != nil {
 		return err
 	} else if lacking > 0 && !acceptLoss {
-		return fmt.Errorf("the copy in %s lacks all or part of %s that it had when it was made: bring them back, or give --accept-loss", s.Place(), human.Count(lacking, "object"))
+		return fmt.Errorf("the copy in %s lacks all or part of %s that it had when it was made: %s", s.Place(), human.Count(lacking, "object"), mendOrAccept)
+	} else if len(damaged) > 0 {
+		return fmt.Errorf("the copy in %s has %s, such as %s: %s", s.Place(), human.Count(len(damaged), "damaged object"), damaged[0], mendOrAccept)
 	}
 	if err := t.advance(ctx, closed); err != nil {
 		return err
@@ -59,14 +71,14 @@ func Take(ctx context.Context, s *s3store.Store, acceptLoss bool) error {
 			return err
 		}
 	}
-	return MarkTaken(ctx, s, "restored")
+	return MarkTaken(ctx, s, mirror.Restored)
 }
 
 // MarkTaken records that a store is a server's, so that no run writes to it any more. A bucket also gets a
 // receipt of the given name, which says that it is no partial upload.
 func MarkTaken(ctx context.Context, s *s3store.Store, receipt string) error {
-	t := target{store: store{s}}
-	if s.Endpoint().Backend() == nil {
+	t := store{Store: s}
+	if !t.isDirectory() {
 		if _, err := t.create(ctx, mirror.MovesPrefix+receipt, ""); err != nil {
 			return err
 		}
@@ -78,5 +90,5 @@ func MarkTaken(ctx context.Context, s *s3store.Store, receipt string) error {
 	if _, err := t.create(ctx, mirror.TakenKey, ""); err != nil {
 		return err
 	}
-	return t.deleteStates(ctx, states, "")
+	return t.delete(ctx, keysUnder(states, mirror.StatesPrefix)...)
 }

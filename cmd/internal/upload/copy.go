@@ -7,10 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 
-	"nova/core"
 	"nova/core/format"
 	"nova/internal/datadir"
 	"nova/prod/dirstore"
@@ -18,97 +16,66 @@ import (
 	"nova/prod/s3store"
 )
 
-// Order says what Copy copies.
-type Order struct {
-	From, To s3store.Config
-	ToDir    string // unless empty, the target in place of To: a future --data
-	Store    string // the name by which the cluster knows its store
-	Cluster  string // name or id; may be empty if the source holds only one
-	mirror.Options
-}
-
-// Copy brings the copy of a cluster's objects up to date.
-func Copy(ctx context.Context, o Order) (r mirror.Result, err error) {
-	o.From.Log = o.Log
-	if o.From.Cluster, err = findCluster(ctx, o.From, o.Store, o.Cluster); err != nil {
-		return r, err
-	}
-	from, err := connectAs(o.From, o.Store)
+// ToDirectory brings the copy in a directory up to date, which is a future --data.
+func ToDirectory(ctx context.Context, from mirror.Source, dir string, o mirror.Options) (mirror.Result, error) {
+	dir, err := filepath.Abs(dir)
 	if err != nil {
-		return r, err
+		return mirror.Result{}, err
 	}
-	defer from.Endpoint().Close()
-	if o.ToDir != "" {
-		lock, err := o.openDir()
-		if err != nil {
-			return r, err
+	existing := dir
+	if _, err := os.Stat(dir); err != nil {
+		existing = filepath.Dir(dir)
+	}
+	var served string
+	if from.Config.Backend != nil {
+		_, objects := from.Config.Backend.Location()
+		served, o.SameDisk = filepath.Dir(objects), device(existing) == device(objects)
+	}
+	var lock *os.File
+	defer func() { _ = lock.Close() }() // It may be nil, and the process's end frees it as well.
+	place, unreadable := datadir.PlaceOfObjects(dir)
+	to := mirror.Target{Place: "directory " + datadir.ObjectsDir(dir), Empty: unreadable == nil && place == datadir.Nowhere}
+	to.Open = func(context.Context) (c s3store.Config, err error) {
+		if err := checkDir(dir, served); err != nil {
+			return c, err
 		}
-		defer func() { _ = lock.Close() }() // The process's end frees it as well.
-		o.Store = dirstore.Name
-	}
-	o.To.Cluster, o.To.Log = o.From.Cluster, o.Log
-	to, err := connectAs(o.To, o.Store)
-	if err != nil {
-		return r, err
-	}
-	defer to.Endpoint().Close()
-	if r, err = mirror.Copy(ctx, from, to, o.Options); err == nil && o.SameDisk {
-		o.Log.Warn("the copy is on the server's own file system, and would be lost with it: is the other disk mounted?", "to", o.ToDir)
-	}
-	return r, err
-}
-
-func findCluster(ctx context.Context, c s3store.Config, store, which string) (format.Cluster, error) {
-	source, err := connectAs(c, store)
-	if err != nil {
-		return format.Cluster{}, err
-	}
-	defer source.Endpoint().Close()
-	ctx, cancel := context.WithTimeout(ctx, requestWithin)
-	defer cancel()
-	all, err := source.Clusters(ctx)
-	meant := slices.DeleteFunc(slices.Clone(all), func(c format.Cluster) bool { return which != "" && which != c.ID && which != c.Name })
-	switch {
-	case err != nil:
-		return format.Cluster{}, err
-	case len(all) == 0:
-		return format.Cluster{}, fmt.Errorf("%s holds no cluster: check --data, or --standard-bucket", source.Place())
-	case len(meant) != 1:
-		return format.Cluster{}, fmt.Errorf("%s holds %v: give --cluster with the id of the one that is meant", source.Place(), all)
-	}
-	return meant[0], nil
-}
-
-// openDir makes and locks the target directory. It never makes its parent, which may be a missing mount.
-func (o *Order) openDir() (lock *os.File, err error) {
-	dir, err := filepath.Abs(o.ToDir)
-	if err != nil {
-		return nil, err
-	}
-	if o.From.Backend != nil {
-		_, objects := o.From.Backend.Location()
-		if isWithin(dir, filepath.Dir(objects)) {
-			return nil, fmt.Errorf("%s is within --data: give a directory on another disk", dir)
+		if lock, err = lockDir(dir); err != nil {
+			return c, err
 		}
-		defer func() { o.SameDisk = device(dir) == device(objects) }()
+		c.Backend, err = dirstore.OpenCopy(datadir.ObjectsDir(dir))
+		return c, err
 	}
-	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return nil, fmt.Errorf("make the directory of --to, whose parent must exist: %w", err)
+	return mirror.Run(ctx, from, to, o)
+}
+
+// checkDir refuses a directory that is evidently not meant for a copy. Served is that of the source, or "".
+func checkDir(dir, served string) error {
+	if served != "" && isWithin(dir, served) {
+		return fmt.Errorf("%s is within --data: give a directory on another disk", dir)
 	}
 	for _, used := range []string{datadir.EtcdDir(dir), filepath.Join(dir, "s3")} {
 		if _, err := os.Lstat(used); err == nil && !isCopyDir(dir) {
-			return nil, fmt.Errorf("%s is left as it is, because it is the directory of a server: copy to an empty place", dir)
+			return fmt.Errorf("%s is left as it is, because it is the directory of a server: copy to an empty place", dir)
 		}
 	}
-	if lock, err = datadir.Lock(dir); errors.Is(err, datadir.ErrLocked) {
+	if other, isAbove := datadir.Neighbour(dir); isAbove {
+		return fmt.Errorf("%s lies in %s, which is the directory of a server or a copy: give a directory outside it", dir, other)
+	} else if other != "" {
+		return fmt.Errorf("%s is new, but holds a server or a copy in %s: give an empty directory, or that of the earlier copy", dir, other)
+	}
+	return nil
+}
+
+// lockDir makes and locks a directory. It never makes its parent, which may be a missing mount.
+func lockDir(dir string) (*os.File, error) {
+	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return nil, fmt.Errorf("make the directory of --to, whose parent must exist: %w", err)
+	}
+	lock, err := datadir.Lock(dir)
+	if errors.Is(err, datadir.ErrLocked) {
 		return nil, fmt.Errorf("%s is left as it is, because another nova backup copy, or a server, uses it", dir)
-	} else if err != nil {
-		return nil, err
 	}
-	if o.To.Backend, err = dirstore.OpenCopy(datadir.ObjectsDir(dir)); err != nil {
-		return nil, errors.Join(err, lock.Close())
-	}
-	return lock, nil
+	return lock, err
 }
 
 // isCopyDir reports whether a directory has its own objects, which then show whether it is a copy. A
@@ -141,9 +108,9 @@ func device(path string) string {
 // Finish makes a bucket fit for the move of a stopped server. It copies the rest if the bucket holds
 // a copy, and otherwise requires an exact upload. The bucket then gets a receipt with the id of the move.
 func Finish(ctx context.Context, from *dirstore.Store, to s3store.Config, move string) error {
-	source := s3store.Config{Backend: from}
+	source := mirror.Source{Config: s3store.Config{Backend: from}, Store: dirstore.Name}
 	var err error
-	if to.Cluster, err = findCluster(ctx, source, dirstore.Name, ""); err != nil {
+	if to.Cluster, err = source.Find(ctx); err != nil {
 		return Check(ctx, from, withoutCluster(to), move)
 	}
 	bucket, err := connect(to)
@@ -163,8 +130,10 @@ func Finish(ctx context.Context, from *dirstore.Store, to s3store.Config, move s
 	if _, err := bucket.Probe(ctx); err != nil {
 		return err
 	}
-	if _, err := Copy(ctx, Order{From: source, To: to, Store: dirstore.Name, Options: mirror.Options{Log: to.Log}}); err != nil {
-		if Check(ctx, from, withoutCluster(to), move) == nil { // The operator has accepted a loss, and copied again.
+	_, objects := from.Location()
+	target := mirror.Target{Place: bucket.Place(), Open: func(context.Context) (s3store.Config, error) { return to, nil }}
+	if _, err := mirror.Run(ctx, source, target, mirror.Options{Flags: "--data " + shellWord(filepath.Dir(objects)), Log: to.Log}); err != nil {
+		if errors.Is(err, mirror.ErrLoss) && Check(ctx, from, withoutCluster(to), move) == nil { // The operator has accepted a loss, and copied again.
 			return nil
 		}
 		return fmt.Errorf("the last nova backup copy has failed: %w", err)
@@ -183,12 +152,4 @@ func RemoveFiles(dir string) error {
 		return errors.Join(err, fmt.Errorf("%s records no move to a bucket", dir))
 	}
 	return os.RemoveAll(datadir.ObjectsDir(dir))
-}
-
-func connectAs(c s3store.Config, name string) (*s3store.Store, error) {
-	endpoint, err := s3store.Connect(c)
-	if err != nil {
-		return nil, err
-	}
-	return endpoint.Store(core.Store(name), s3store.Bucket{Name: name})
 }

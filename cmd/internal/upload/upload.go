@@ -1,4 +1,4 @@
-// Package upload opens the two sides of nova backup copy, and makes sure that a bucket has all objects
+// Package upload opens the directory of nova backup copy, and makes sure that a bucket has all objects
 // of a directory before its server moves there.
 package upload
 
@@ -83,7 +83,7 @@ func CheckReceipt(ctx context.Context, to s3store.Config, c format.Cluster, move
 	return err
 }
 
-func connect(c s3store.Config) (*s3store.Store, error) { return connectAs(c, dirstore.Name) }
+func connect(c s3store.Config) (*s3store.Store, error) { return mirror.Connect(c, dirstore.Name) }
 
 // difference counts the keys that differ.
 type difference struct {

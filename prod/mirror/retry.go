@@ -1,0 +1,100 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"nova/core"
+	"nova/internal/wait"
+	"nova/prod/s3store"
+)
+
+const (
+	tries         = 6           // of a request that a store refuses
+	retryFor      = time.Minute // after the first failure of a request to a bucket that is unavailable
+	mostRetrying  = 4
+	requestWithin = 2 * time.Minute
+	slowestRate   = 100 << 10 // bytes a second, at which an object still arrives in time
+)
+
+// patience is shared by a command's requests to one store. Only a few of them are retried at a time,
+// and the others wait. So a store that asks for fewer requests gets fewer.
+type patience struct {
+	log      *slog.Logger
+	retrying chan struct{}
+	warning  rate.Sometimes
+}
+
+func patient(s *s3store.Store, limits Limits, log *slog.Logger) store {
+	return store{s, limits, &patience{cmp.Or(log, slog.Default()), make(chan struct{}, mostRetrying), rate.Sometimes{Interval: 10 * time.Second}}}
+}
+
+// undecided is the error of a request whose outcome is core.Unknown.
+type undecided struct{ error }
+
+func (u undecided) Unwrap() error { return u.error }
+
+// retry sends a request for an object of some size until it succeeds, or its failure is final.
+func (s store) retry(ctx context.Context, size int64, send func(context.Context) error) error {
+	var giveUp time.Time
+	for try := 1; ; try++ {
+		within, cancel := context.WithTimeout(ctx, requestWithin+time.Duration(size/slowestRate)*time.Second)
+		err := send(within)
+		cancel()
+		pause := 25 * time.Millisecond << min(try, 7)
+		switch {
+		case err == nil, ctx.Err() != nil, errors.Is(err, errGone), isFull(err), errors.Is(err, s3store.ErrAbility):
+			return err
+		case errors.Is(err, errDamaged) && try >= core.DamagedReads:
+			return err
+		case s.patience == nil || s.isDirectory() || !isTemporary(err):
+			if try >= tries {
+				return err
+			}
+		case giveUp.IsZero():
+			select {
+			case s.patience.retrying <- struct{}{}:
+				defer func() { <-s.patience.retrying }()
+			case <-ctx.Done():
+				return err
+			}
+			giveUp = time.Now().Add(retryFor)
+		case time.Now().After(giveUp):
+			return err
+		default:
+			s.patience.warning.Do(func() {
+				s.patience.log.Warn("a store is unavailable, and is tried for a minute", "store", s.Place(), "err", err)
+			})
+			pause = pause/2 + rand.N(pause)
+		}
+		if wait.Sleep(ctx, pause) != nil {
+			return err
+		}
+	}
+}
+
+// isTemporary reports whether a bucket may answer the same request differently in a while.
+func isTemporary(err error) bool {
+	if errors.As(err, new(*s3store.WrongStore)) {
+		return false
+	}
+	f, isFault := errors.AsType[*s3store.Fault](err)
+	return errors.As(err, new(undecided)) ||
+		isFault && (f.Status == 0 || f.Throttled() || f.Status >= http.StatusInternalServerError && f.Status != http.StatusNotImplemented)
+}
+
+// isFull reports whether a store has no room for a write.
+func isFull(err error) bool {
+	f, isFault := errors.AsType[*s3store.Fault](err)
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
+		isFault && (f.Status == http.StatusInsufficientStorage || strings.HasSuffix(f.Code, "QuotaExceeded"))
+}
