@@ -105,6 +105,13 @@ groups:
         annotations:
           summary: "etcd is not being backed up: garbage stays"
           runbook: docs/alerts/NovaBackupStale.md
+      - alert: NovaBackupCopy
+        expr: min(nova_backup_copy_age_seconds < +Inf) > 2 * 24 * 3600 or max(nova_backup_copy_failures) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "nova backup copy has failed, or its newest copy is over two days old"
+          runbook: docs/alerts/NovaBackupCopy.md
       - alert: NovaCredentials
         expr: nova_credential_problems > 0 or nova_unusable_files > 0
         for: 2m

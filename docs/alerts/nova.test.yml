@@ -158,6 +158,24 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations: {summary: "etcd is not being backed up: garbage stays", runbook: docs/alerts/NovaBackupStale.md}
+  # There is no copy at first. Then a run fails, one succeeds, and no other follows.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_backup_copy_age_seconds{instance="a"}', values: 'Infx20 172000+60x30'}
+      - {series: 'nova_backup_copy_failures{instance="a"}', values: '0x9 1x9 0x31'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: NovaBackupCopy}
+      - eval_time: 16m
+        alertname: NovaBackupCopy
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: "nova backup copy has failed, or its newest copy is over two days old", runbook: docs/alerts/NovaBackupCopy.md}
+      - {eval_time: 30m, alertname: NovaBackupCopy}
+      - eval_time: 45m
+        alertname: NovaBackupCopy
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: "nova backup copy has failed, or its newest copy is over two days old", runbook: docs/alerts/NovaBackupCopy.md}
   # A certificate nears its expiry, and is replaced.
   - interval: 1m
     input_series:

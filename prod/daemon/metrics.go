@@ -99,6 +99,9 @@ func Metrics(t *Tally, cl *Cluster) (http.Handler, error) {
 		if err := backupMetrics(m, cl); err != nil {
 			return nil, fmt.Errorf("make the metrics of backups: %w", err)
 		}
+		if err := copyMetrics(m, cl); err != nil {
+			return nil, fmt.Errorf("make the metrics of copies: %w", err)
+		}
 		if err := damageMetrics(m, cl); err != nil {
 			return nil, fmt.Errorf("make the metrics of damage: %w", err)
 		}

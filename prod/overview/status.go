@@ -142,7 +142,8 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	var ofServers []string
 	read("the servers", func() (err error) { s.Servers, ofServers, err = o.servers(ctx); return err })
 	read("the backups", func() (err error) { s.Backups, err = o.backups(ctx); return err })
-	read("the copy", func() error { s.Copy = o.copyOfRecords(ctx); return nil })
+	var ofCopies []string
+	read("the copy", func() error { s.Copy, ofCopies = o.copyOfRecords(ctx, s.At); return nil })
 	read("damage", func() (err error) { s.Damage.Records, s.Damage.Copies, err = o.CountDamage(ctx); return err })
 	read("the last check of the invariants", func() (err error) { s.Violations, err = o.Violations(ctx); return err })
 	read("pauses", func() (err error) { s.Pauses, err = o.Pauses(ctx); return err })
@@ -176,7 +177,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 		g := &s.Space.Garbage[i]
 		g.Late = slices.ContainsFunc(s.Duties, func(d Duty) bool { return d.Name == g.Duty && d.State == Behind })
 	}
-	s.Reasons = append(s.Reasons, ofServers...)
+	s.Reasons = append(append(s.Reasons, ofServers...), ofCopies...)
 	s.UnservedClasses = unservedClasses(s.Stars)
 	s.noteFormat(membership)
 	s.judgeBackups(&o.Dials)
