@@ -31,8 +31,11 @@ const Postgres = "880c36be"
 // Directory is the commit of the release that introduced servers without a bucket. It has format 3.
 const Directory = "419e2973"
 
+// Guard is the commit of the release that introduced the guard of auditors. It has format 3.
+const Guard = "fcddb264"
+
 // Latest is the commit of the last release.
-const Latest = Directory
+const Latest = Guard
 
 var linking sync.Mutex
 

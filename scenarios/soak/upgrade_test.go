@@ -16,9 +16,9 @@ func TestRollingUpgrade(t *testing.T) {
 	tier.Soak(t)
 	t.Run(novabin.Format1, func(t *testing.T) { rollAndSwitch(t, novabin.Format1, "format 3: upgrade nova") })
 	t.Run(novabin.Format2, func(t *testing.T) { rollAndSwitch(t, novabin.Format2, "is in format 3") })
-	t.Run(novabin.Format3, func(t *testing.T) { rollAndSwitch(t, novabin.Format3, "") })
-	t.Run(novabin.Postgres, func(t *testing.T) { rollAndSwitch(t, novabin.Postgres, "") })
-	t.Run(novabin.Directory, func(t *testing.T) { rollAndSwitch(t, novabin.Directory, "") })
+	for _, release := range []string{novabin.Format3, novabin.Postgres, novabin.Directory, novabin.Guard} {
+		t.Run(release, func(t *testing.T) { rollAndSwitch(t, release, "") })
+	}
 }
 
 // rollAndSwitch ends with the old release being refused, with a notice. Without one, the release

@@ -21,9 +21,10 @@ const manifestFile, tokensFile = "manifest.json", "tokens"
 
 // manifest is what a directory's clients were told.
 type manifest struct {
-	Streams []*stream
-	Token   string // in the directory's file of tokens, if it has one
-	Issued  []issuedToken
+	Streams  []*stream
+	Token    string // in the directory's file of tokens, if it has one
+	Issued   []issuedToken
+	Incident string // the name of the incident file among the objects, if there is one
 }
 
 // issuedToken is a token that was issued through the API.

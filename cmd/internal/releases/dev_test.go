@@ -29,6 +29,7 @@ const (
 	release3 = novabin.Format3
 	release4 = novabin.Postgres
 	release5 = novabin.Directory
+	release6 = novabin.Guard
 )
 
 func must(t *testing.T, err error) {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -29,16 +30,20 @@ import (
 	"nova/sim/replay"
 )
 
+// ofFormat3 are the fixtures of nova serve that have an etcd.
+var ofFormat3 = []string{release3, release4, release5, release5 + withoutBucket, release6, release6 + withoutBucket}
+
 // The subtests share one build of nova.
 func TestToday(t *testing.T) {
 	tier.Processes(t)
 	nova := novabin.Current(t)
-	for _, name := range []string{release0, mixed, release1, release2, release3, release4, release5, withoutBucket} {
+	for _, name := range append([]string{release0, mixed, release1, release2}, ofFormat3...) {
 		t.Run("opens "+name, func(t *testing.T) { t.Parallel(); testFixture(t, nova, name) })
 	}
-	for _, name := range []string{release2, release3, release4, release5, withoutBucket} {
+	for _, name := range append([]string{release2, backupCopy}, ofFormat3...) {
 		t.Run("restores "+name, func(t *testing.T) { t.Parallel(); testRestore(t, nova, name) })
 	}
+	t.Run("continues "+backupCopy, func(t *testing.T) { t.Parallel(); testCopyContinues(t, nova) })
 	t.Run("serves the old routes", func(t *testing.T) { t.Parallel(); testOldRoutes(t, nova) })
 }
 
@@ -61,6 +66,9 @@ func testFixture(t *testing.T, nova novabin.Binary, name string) {
 	d.awaitRetention(m)
 	d.checkStreams(m)
 	d.checkTokens(m)
+	if m.Incident != "" {
+		d.checkIncident(m.Incident)
+	}
 	for _, s := range m.Streams {
 		batch := client.Batch{Records: []client.Record{client.Text("today")}, Match: client.At(s.end()), Token: new("stranger")}
 		if _, err := d.open(s).Append(t.Context(), batch); !errors.As(err, new(*client.Fenced)) {
@@ -86,6 +94,21 @@ func testFixture(t *testing.T, nova novabin.Binary, name string) {
 // testRestore rebuilds the metastore from the backups, change log and slots that a release wrote.
 func testRestore(t *testing.T, nova novabin.Binary, name string) {
 	dir, m := unpack(t, name)
+	restore(t, nova, name, dir, m)
+}
+
+// testCopyContinues brings a release's backup copy up to date, and restores it.
+func testCopyContinues(t *testing.T, nova novabin.Binary) {
+	const original = release6 + withoutBucket
+	dir, m := unpack(t, original)
+	copied, _ := unpack(t, backupCopy)
+	d := serverOf(t, original, dir)(nova)
+	output(t, d.operate("backup", "copy", "--to", dataOf(backupCopy, copied)))
+	d.child.Kill()
+	restore(t, nova, backupCopy, copied, m)
+}
+
+func restore(t *testing.T, nova novabin.Binary, name, dir string, m *manifest) {
 	must(t, os.RemoveAll(filepath.Join(dataOf(name, dir), "etcd")))
 	must(t, os.RemoveAll(filepath.Join(dir, dumpFile)))
 	d := serverOf(t, name, dir)(nova, "--restore", "--tokens", filepath.Join(dir, tokensFile))
@@ -98,7 +121,7 @@ func testRestore(t *testing.T, nova novabin.Binary, name string) {
 
 // The record is of a seed that passes. It need not fit today's machines, but it must run to its end.
 func TestAReleasedRecordIsJudged(t *testing.T) {
-	for _, release := range []string{release3, release4, release5} {
+	for _, release := range []string{release3, release4, release5, release6} {
 		t.Run(release, func(t *testing.T) { judgeRecord(t, release) })
 	}
 }
@@ -115,6 +138,16 @@ func judgeRecord(t *testing.T, release string) {
 	x := simrecord.Replay(rec, replay.Scene, nil)
 	if x.Report.Breach != nil || x.Report.Count.Effects < 500 {
 		t.Errorf("after %d effects: %s", x.Report.Count.Effects, x.Says())
+	}
+}
+
+// checkIncident requires that the incident file of withBug is listed, saved and simulated.
+func (d *dev) checkIncident(name string) {
+	file := filepath.Join(d.t.TempDir(), "saved.incident")
+	output(d.t, d.operate("incident", "get", name, "--output", file))
+	said := output(d.t, d.operate("incident", "ls")) + output(d.t, command(d.t, d.nova, "sim", "replay", file))
+	if !regexp.MustCompile(name + ` .* reap of data/\S+: rule 6(?s:.*)then +delete(?s:.*)does not repeat it`).MatchString(said) {
+		d.t.Errorf("the incident file is not understood:\n%s", said)
 	}
 }
 
@@ -226,7 +259,11 @@ func oldObjects(t *testing.T, dir string) []string {
 }
 
 func TestFixturesHoldEveryKindOfState(t *testing.T) {
-	for name, decodeWriter := range map[string]func(string) (format.Writer, error){release0: stored.DecodeWriter, release1: format.DecodeWriter, release2: format.DecodeWriter, release3: format.DecodeWriter, release4: format.DecodeWriter, release5: format.DecodeWriter, withoutBucket: format.DecodeWriter} {
+	for _, name := range append([]string{release0, release1, release2}, ofFormat3...) {
+		decodeWriter := format.DecodeWriter
+		if name == release0 {
+			decodeWriter = stored.DecodeWriter
+		}
 		t.Run(name, func(t *testing.T) {
 			f := openFixture(t, name)
 			rows := stored.Rows{Meta: f.config.Meta}
@@ -250,6 +287,9 @@ func TestFixturesHoldEveryKindOfState(t *testing.T) {
 				return err == nil && bytes.HasPrefix(b, []byte("fence "))
 			}) {
 				t.Error("no chain has a fence")
+			}
+			if name == release6+withoutBucket && f.Incident == "" {
+				t.Error("there is no incident file")
 			}
 			for _, kind := range []string{"/nova/backup/", "/nova/part/", "/nova/log/"} {
 				if (name == release2 || isServed(name)) && objects(t, f.dir, func(key string) bool { return strings.Contains(key, kind) }) == nil {

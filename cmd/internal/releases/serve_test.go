@@ -18,13 +18,16 @@ import (
 // servedDir is the --data of a fixture of `nova serve`. Its bucket and journal lie beside it.
 const servedDir = "served"
 
-// withoutBucket is the fixture of a `nova serve` that keeps its objects in --data.
-const withoutBucket = release5 + "-directory"
+// withoutBucket ends the name of a fixture of a `nova serve` that keeps its objects in --data.
+const withoutBucket = "-directory"
+
+// backupCopy is what `nova backup copy` made of the fixture release6 + withoutBucket, before its last appends.
+const backupCopy = release6 + "-copy" + withoutBucket
 
 // isServed reports whether a fixture is of `nova serve`. The others are of `nova dev`.
 func isServed(name string) bool {
 	commit, _, _ := strings.Cut(name, "-")
-	return commit == release3 || commit == release4 || commit == release5
+	return slices.Contains([]string{release3, release4, release5, release6}, commit)
 }
 
 // starter starts a server on a fixture's directory.
@@ -36,7 +39,7 @@ func serverOf(t *testing.T, release, dir string) starter {
 		return func(nova novabin.Binary, flags ...string) *dev { return startDev(t, nova, dir, flags...) }
 	}
 	var inBucket []string
-	if release != withoutBucket {
+	if !strings.HasSuffix(release, withoutBucket) {
 		const bucket = "nova-served"
 		store, err := embedded.StartVersityProcess(t.Context(), embedded.ProcessConfig{Dir: dir, Buckets: []string{bucket}, SideCar: true})
 		must(t, err)

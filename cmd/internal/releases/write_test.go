@@ -2,12 +2,15 @@ package releases
 
 import (
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"net/http"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -27,7 +30,7 @@ func TestWriteFixtures(t *testing.T) {
 	if !*writeFixtures {
 		t.Skip("overwrites the committed fixtures: pass -write-fixtures to regenerate them")
 	}
-	for _, release := range []string{release1, release2, release3, release4, release4 + onPostgres, release5, release5 + onPostgres, withoutBucket} {
+	for _, release := range append([]string{release1, release2, release4 + onPostgres, release5 + onPostgres, release6 + onPostgres}, ofFormat3...) {
 		t.Run(release, func(t *testing.T) {
 			dir, m := writeDirectory(t, release)
 			pack(t, release, dir, m)
@@ -92,9 +95,16 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 		w.readTimes(s)
 	}
 	must(t, w.child.End(syscall.SIGTERM)) // The next start fences the chains.
+	if release == release6+withoutBucket {
+		w.dev = start(withBug(t, commit))
+		w.provokeIncident(path)
+	}
 	w.dev = start(nova)
 	if release == release2 || isServed(release) {
 		w.changeAroundABackup()
+		if release == release6+withoutBucket {
+			w.packCopy(dir)
+		}
 		must(t, w.child.End(syscall.SIGTERM)) // The first fences may be swept by now.
 		w.dev = start(nova)
 	}
@@ -114,6 +124,35 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 		writeDump(t, w.postgres, dir)
 	}
 	return dir, w.manifest
+}
+
+// withBug builds a release whose reap-checks delete without a second probe. Only a bug makes an incident file.
+func withBug(t *testing.T, commit string) novabin.Binary {
+	const script = `git -C ../../.. archive "$1" | tar -x -C "$2" && cd "$2" &&
+		sed -i.sound 's/case confirmed:/case true:/' core/duty/reapcheck.go && go build -buildvcs=false ./cmd/nova`
+	dir := t.TempDir()
+	output(t, exec.CommandContext(t.Context(), "sh", "-c", script, "sh", commit, dir))
+	return novabin.Binary(filepath.Join(dir, "nova"))
+}
+
+// provokeIncident has a server withBug replace a stream's settled object, and stops it.
+func (w *writer) provokeIncident(s *stream) {
+	w.append(s, "replaces an object")
+	eventually(w.t, func() error {
+		if w.Incident = regexp.MustCompile(`\S+\.incident`).FindString(output(w.t, w.operate("incident", "ls"))); w.Incident == "" {
+			return errors.New("there is no incident file")
+		}
+		return nil
+	})
+	must(w.t, w.child.End(syscall.SIGTERM))
+}
+
+// packCopy writes the fixture backupCopy.
+func (w *writer) packCopy(dir string) {
+	to := w.t.TempDir()
+	must(w.t, os.Link(filepath.Join(dir, tokensFile), filepath.Join(to, tokensFile)))
+	output(w.t, w.operate("backup", "copy", "--to", dataOf(backupCopy, to)))
+	pack(w.t, backupCopy, to, w.manifest)
 }
 
 // changeAroundABackup leaves some changes in a backup, and others only in the change log.
