@@ -15,7 +15,7 @@ import (
 )
 
 func TestTheFirstReleaseUsesItsMigratedDirectory(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	old, nova := novabin.Release(t, release0), novabin.Current(t)
 	dir, m := writeDirectory(t, release0)
 	for _, step := range []string{"switch the format", "copy the streams", "read the copies back", "delete format 0"} {

@@ -2,24 +2,19 @@
 //
 // testdata has a data directory of each release, written by that release's own binary, and a
 // manifest of its streams. Those from release 0.4 on are of nova serve, the others are of nova dev.
+// Releases from 0.5 on also wrote a cluster on PostgreSQL, and from 0.6 on one without a bucket. That of
+// release 0.7 has a backup copy, and an incident file, for which the release ran with one bug.
 // A record is what record.Run of its release returns for the seed in its header.
 //
-// Tests that run old binaries build them from the git history:
+// The tests open each directory, read, append, drain and verify. They restore its metastore from its
+// backups, and judge its journal and the records. The flags, routes and metrics of the last release
+// are text files in testdata, and .ci/api compares its Go API. make compat runs these checks.
 //
-//	go test ./cmd/internal/releases -history
-//	go test ./cmd/internal/releases -run TestWriteFixtures/COMMIT -write-fixtures
+// Only nightly tests run old binaries, which they build from the git history. Here release 0.1 uses its
+// migrated directory. In scenarios/soak, a loaded fleet of each release from 0.2 on is rolled forward,
+// back and forward.
 //
-// These check compatibility. All but the first two need the git history, and CI runs all but the last.
+// For a new release, name its commit in internal/novabin and .ci/api, add it to the lists here, and run:
 //
-//   - make test-all: opens a directory written by each release (cmd/internal/releases/testdata), reads,
-//     appends, drains and verifies; restores etcd from the backups of releases 0.3 to 0.6; judges the
-//     releases' journals, and simulator's records of 0.4 to 0.6, whose directories have an encrypted stream.
-//     Release 0.6 also wrote a directory without a bucket.
-//   - make postgres: opens and restores the clusters that releases 0.5 and 0.6 kept in PostgreSQL.
-//   - make compat: compares the Go API, flags, routes and metrics with releases 0.2 to 0.6; runs
-//     the binary of release 0.1 against its migrated directory.
-//   - scenarios/install.sh: runs nova dev and nova demo from make install and from an archive, and the
-//     archive's nova-server serve with S2's client for TypeScript.
-//   - make soak: rolls a loaded fleet of each release from 0.2 on forward, back and forward, and
-//     switches it; kills the migration before each of its writes.
+//	go test ./cmd/internal/releases -run 'TestWriteFixtures/(COMMIT|interfaces)' -write-fixtures
 package releases

@@ -36,6 +36,7 @@ func TestWriteFixtures(t *testing.T) {
 			pack(t, release, dir, m)
 		})
 	}
+	t.Run("interfaces", writeInterfaces)
 	t.Run(release0, func(t *testing.T) {
 		dir, m := writeDirectory(t, release0)
 		must(t, os.RemoveAll(filepath.Join(dir, "journal"))) // Only release 0 replays its journals.
