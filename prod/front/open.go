@@ -52,12 +52,17 @@ func (h *handler) newRequest(r *http.Request, purpose Purpose, anyOf ...s2.Op) (
 // withStream is one try of a request. It calls serve with the open stream, or forwards the request to
 // the server that leads the stream.
 func (h *handler) withStream(w http.ResponseWriter, r *http.Request, q request, serve func(openStream) error) error {
+	_, err := h.withStreamOrRest(w, r, q, func(s openStream) (forward.Rest, error) { return "", serve(s) })
+	return err
+}
+
+// withStreamOrRest is withStream for a read, which may leave a rest for the stream's next leader.
+func (h *handler) withStreamOrRest(w http.ResponseWriter, r *http.Request, q request, serve func(openStream) (forward.Rest, error)) (forward.Rest, error) {
 	q.Header, q.WantedID = r.Header, wantedID(r.Header)
 	s, to, err := h.Resolver.Resolve(r.Context(), q.Request)
 	if to != nil {
-		err = h.forwarder.Send(w, r, *to, q.body)
-		if !errors.As(err, &forward.RefusedError{}) {
-			return err
+		if rest, err := h.forwarder.Send(w, r, *to, q.body); !errors.As(err, &forward.RefusedError{}) {
+			return rest, err
 		}
 		h.peers.Refused(to.URL)
 		if s, to, err = h.Resolver.Resolve(r.Context(), q.Request); to != nil {
@@ -65,12 +70,12 @@ func (h *handler) withStream(w http.ResponseWriter, r *http.Request, q request, 
 		}
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer s.Close()
 	w.Header().Set(streamIDHeader, s.ID())
 	if q.WantedID != "" && q.WantedID != s.ID() {
-		return s2.Errorf(s2.CodeStreamNotFound, "the stream with the id %.20q is deleted: another has its name", q.WantedID)
+		return "", s2.Errorf(s2.CodeStreamNotFound, "the stream with the id %.20q is deleted: another has its name", q.WantedID)
 	}
 	if !q.OnlyTail {
 		s.Keep()

@@ -16,21 +16,21 @@ import (
 )
 
 // read is one try to answer with records: a batch, events, frames or lines.
-func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) error {
+func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) (forward.Rest, error) {
 	q, err := h.newRequest(r, ToRead, s2.OpRead)
 	if err != nil {
-		return err
+		return "", err
 	}
 	ask, err := s2.ParseRead(r.URL.Query())
 	if err != nil {
-		return err
+		return "", err
 	}
 	e, err := s2.AnswerEncoding(r.Header)
 	if err != nil {
-		return err
+		return "", err
 	}
 	if e.Media != s2.Events && r.Header.Get("Last-Event-ID") != "" {
-		return s2.Errorf(s2.CodeBadHeader, "Last-Event-ID resumes only events: send Accept: text/event-stream, or begin at seq_num")
+		return "", s2.Errorf(s2.CodeBadHeader, "Last-Event-ID resumes only events: send Accept: text/event-stream, or begin at seq_num")
 	}
 	switch e.Media {
 	case s2.JSON, s2.Protobuf:
@@ -38,7 +38,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) 
 	case s2.Events:
 		last, err := s2.LastEventID(r.Header)
 		if err != nil {
-			return err
+			return "", err
 		}
 		if last != nil {
 			ask = ask.Resume(*last)
@@ -49,7 +49,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) 
 	q.Try, q.Read = try, &ask
 	allowed, stop := h.whileAllowed(r, s2.OpRead) // This ends only a read that is served here: another star says why it ends one.
 	defer stop()
-	return h.withStream(w, r, q, func(s openStream) error {
+	return h.withStreamOrRest(w, r, q, func(s openStream) (forward.Rest, error) {
 		ctx, done := budget.Recallable(budget.Within(allowed, budget.MaxWait))
 		defer done()
 		return h.readHere(w, r.WithContext(ctx), q.At, s, ask, e)
@@ -57,13 +57,13 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) 
 }
 
 // readHere serves a read from a stream that this server leads.
-func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s openStream, ask s2.Read, e s2.Encoding) (err error) {
+func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s openStream, ask s2.Read, e s2.Encoding) (_ forward.Rest, err error) {
 	ctx, out := r.Context(), h.newOutput(w, r, e)
 	d := &reading{dataOnly: e.Media == s2.Text, h: h, stream: s, ask: ask, bounds: ask.Gather(), out: h.countRead(at, out), cost: 4}
 	d.single = e.Media == s2.JSON || e.Media == s2.Protobuf
 	d.headOnly = r.Method == http.MethodHead && !d.single // A batch is read all the same, for its length.
 	if d.encryption, err = encryptionOf(r, at, s); err != nil {
-		return err
+		return "", err
 	} else if d.encryption != nil {
 		w.Header().Set("Cache-Control", "no-store, no-transform")
 	}
@@ -82,19 +82,19 @@ func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s
 		err = s2.Errorf(s2.CodeRateLimited, "the read is cut off: %v", budget.ErrRecalled)
 	}
 	if err != nil {
-		err = d.handOn(r, e.Media, began, cmp.Or(lapsed(ctx), err))
+		err = cmp.Or(lapsed(ctx), err)
 	}
-	if rest, ok := errors.AsType[*forward.Rest](err); ok {
+	if rest := d.handOn(r, e.Media, began, err); rest != "" {
 		return rest.Return(w, r, out.started())
 	}
 	if err == nil || !out.started() {
-		return err
+		return "", err
 	}
 	if !forward.DidNothing(err) { // Otherwise only the last try counts.
 		h.logFailure(r, err)
 	}
 	out.fail(err)
-	return nil
+	return "", nil
 }
 
 // reading is one read of a stream: from where it begins to where its bounds end it, wherever

@@ -18,14 +18,14 @@ import (
 // In the query of a rest, these stand for the headers Last-Event-ID and If-Match.
 const lastEventParameter, streamParameter = "_last_event", "_stream"
 
-// handOn turns the error of a read that has found its start, and then lost its leader, into a *forward.Rest.
-// Any other error stays as it is.
-func (d *reading) handOn(r *http.Request, m s2.Media, began time.Time, err error) error {
+// handOn returns the rest of a read that has found its start, and then lost its leader. After any other
+// end there is none.
+func (d *reading) handOn(r *http.Request, m s2.Media, began time.Time, err error) forward.Rest {
 	moved := forward.DidNothing(err) || errors.Is(err, errLeaderClosing)
 	resumes := !forward.IsForwarded(r) || forward.SenderRepeats(r)
 	delivered := d.positioned && d.gathered == 0 // The client has every record below d.next.
 	if !moved || !resumes || !delivered || d.complete() || !d.out.started() && !d.ask.Follows() {
-		return err
+		return ""
 	}
 	rest := d.ask
 	rest.From, rest.Start, rest.Clamp = s2.FromSeqNum, d.next, false
@@ -44,14 +44,14 @@ func (d *reading) handOn(r *http.Request, m s2.Media, began time.Time, err error
 		query.Set(lastEventParameter, last.String())
 	}
 	query.Set(streamParameter, d.stream.ID())
-	return &forward.Rest{Query: query.Encode()}
+	return forward.Rest(query.Encode())
 }
 
 // requestFor returns the request for the rest of a read.
-func requestFor(rest *forward.Rest, r *http.Request) *http.Request {
-	query, _ := url.ParseQuery(rest.Query) // handOn has written it.
+func requestFor(rest forward.Rest, r *http.Request) *http.Request {
+	query, _ := url.ParseQuery(string(rest)) // handOn has written it.
 	r = r.Clone(r.Context())
-	r.URL.RawQuery = rest.Query
+	r.URL.RawQuery = string(rest)
 	r.Header.Set("If-Match", query.Get(streamParameter))
 	r.Header.Set("Last-Event-ID", query.Get(lastEventParameter))
 	return r
@@ -62,14 +62,16 @@ func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) erro
 	var t tries
 	e, err := s2.AnswerEncoding(r.Header)
 	if err != nil || forward.IsForwarded(r) {
-		return h.read(w, r, t.begin(r))
+		_, err = h.read(w, r, t.begin(r))
+		return err
 	}
 	out := &readAnswer{continued: continued{ResponseWriter: w}, media: e.Media, whole: true}
 	for ; ; out.nextTry() {
 		began := time.Now()
-		err = out.failure(h.tryRead(out, r, t.begin(r)))
-		if rest, ok := errors.AsType[*forward.Rest](err); ok {
-			if rest.Query != r.URL.RawQuery || time.Since(began) > time.Second {
+		var rest forward.Rest
+		rest, err = h.tryRead(out, r, t.begin(r))
+		if err = out.failure(err); rest != "" {
+			if string(rest) != r.URL.RawQuery || time.Since(began) > time.Second {
 				t.progressed()
 			}
 			r = requestFor(rest, r)
@@ -108,9 +110,9 @@ func withShortWait(r *http.Request) *http.Request {
 	return r
 }
 
-// tryRead is one try: it returns nil, a refusal or a *forward.Rest. Soon after the process begins to
-// end, it cuts a read that may go on for long: a leader elsewhere knows nothing of that end.
-func (h *handler) tryRead(out *readAnswer, r *http.Request, try resolve.Try) error {
+// tryRead is one try. Soon after the process begins to end, it cuts a read that may go on for long: a
+// leader elsewhere knows nothing of that end.
+func (h *handler) tryRead(out *readAnswer, r *http.Request, try resolve.Try) (forward.Rest, error) {
 	if out.single() {
 		if ask, _ := s2.ParseRead(r.URL.Query()); ask.Wait == nil || *ask.Wait <= time.Second {
 			return h.read(out, r, try)

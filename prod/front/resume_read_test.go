@@ -1,7 +1,6 @@
 package front
 
 import (
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -24,9 +23,8 @@ func TestAReadIsNotResumedBeyondUnsentRecords(t *testing.T) {
 			out: &frameOutput{flow: newFlow(t.Context(), w, s2.Session)}, positioned: true, next: 14, gathered: unsent,
 		}
 		d.bounds = d.ask.Gather()
-		err := d.handOn(r, s2.Session, time.Now(), forward.ErrMoved)
-		if _, resumed := errors.AsType[*forward.Rest](err); resumed != wantResumed || !forward.DidNothing(err) {
-			t.Errorf("with %d unsent records: resumed %v, %v", unsent, resumed, err)
+		if rest := d.handOn(r, s2.Session, time.Now(), forward.ErrMoved); (rest != "") != wantResumed {
+			t.Errorf("with %d unsent records, the rest is %q", unsent, rest)
 		}
 	}
 }

@@ -5,6 +5,7 @@ package forward
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -115,14 +116,14 @@ func (d *download) Close() error {
 const sessionOpensWithin = 30 * time.Second
 
 // Send sends a request on to another star, and its answer back. body is what has been
-// read of the request, unpacked; nil: nothing. It returns nil if that star has answered.
-func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Destination, body []byte) error {
+// read of the request, unpacked; nil: nothing. It returns no error if that star has answered in full.
+func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Destination, body []byte) (Rest, error) {
 	if IsForwarded(r) {
-		return ErrMoved
+		return "", ErrMoved
 	}
 	star, err := url.Parse(to.URL)
 	if err != nil {
-		return s2.Errorf(s2.CodeHotServer, "the star that serves the stream has a wrong address: %v", err)
+		return "", s2.Errorf(s2.CodeHotServer, "the star that serves the stream has a wrong address: %v", err)
 	}
 	ctx := r.Context()
 	up := &upload{ReadCloser: r.Body, Interrupter: &duplex.Interrupter{Conn: http.NewResponseController(w)}}
@@ -155,6 +156,7 @@ func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Dest
 	}))
 	r.Body = up
 	var failed error
+	var rest Rest
 	proxy := &httputil.ReverseProxy{
 		Transport:     finalAnswers{f.Transport, r.Context()},
 		FlushInterval: -1, // at once
@@ -181,7 +183,8 @@ func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Dest
 		},
 		ModifyResponse: func(answer *http.Response) error {
 			answered()
-			if err := f.takeRefusal(ctx, answer); err != nil {
+			var err error
+			if rest, err = f.takeRefusal(ctx, answer); err != nil {
 				return err
 			}
 			up.KeepConnection(w.Header())
@@ -197,20 +200,20 @@ func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Dest
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { failed = err },
 	}
 	proxy.ServeHTTP(w, r)
-	switch rest := w.Header().Get(http.TrailerPrefix + restHeader); {
+	switch rest = cmp.Or(rest, Rest(w.Header().Get(http.TrailerPrefix+restHeader))); {
 	case rest != "":
 		w.Header().Del(http.TrailerPrefix + restHeader)
-		return &Rest{rest}
+		return rest, ErrMoved
 	case failed == nil || DidNothing(failed):
-		return failed
+		return "", failed
 	case !up.sent.Load():
 		err := s2.Errorf(s2.CodeHotServer, "the star that serves the stream cannot be reached: %v", failed)
 		if errors.Is(failed, syscall.ECONNREFUSED) {
-			return RefusedError{err}
+			return "", RefusedError{err}
 		}
-		return err
+		return "", err
 	}
-	return unanswered(r, failed)
+	return "", unanswered(r, failed)
 }
 
 // goneEvery is how often a forwarded request checks that its star is still there.

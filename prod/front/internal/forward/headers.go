@@ -37,31 +37,28 @@ const MaxRefusal = 8 << 10
 
 // takeRefusal returns the error of an answer after which the request can be repeated. It leaves any
 // other answer as it is.
-func (f *Forwarder) takeRefusal(ctx context.Context, answer *http.Response) error {
+func (f *Forwarder) takeRefusal(ctx context.Context, answer *http.Response) (Rest, error) {
 	if err := f.Roster.CheckAnswer(answer); err != nil {
-		return s2.Errorf(s2.CodeHotServer, "%v: ask again", err)
+		return "", s2.Errorf(s2.CodeHotServer, "%v: ask again", err)
 	}
 	if answer.StatusCode != http.StatusBadGateway || answer.ContentLength < 0 || answer.ContentLength > MaxRefusal {
-		return nil
+		return "", nil
 	}
 	body, err := io.ReadAll(answer.Body)
 	if err != nil {
-		return err
+		return "", err
 	}
 	_ = answer.Body.Close() // It has been read to its end.
 	answer.Body = io.NopCloser(bytes.NewReader(body))
 	var lines struct{ Records, Undecided uint64 }
 	refusal := s2.DecodeError(answer.StatusCode, body)
 	if json.Unmarshal(body, &lines) != nil || lines.Records+lines.Undecided > 0 || !DidNothing(refusal) {
-		return nil
+		return "", nil
 	}
 	if answer.Header.Get(StrangerHeader) != "" {
 		_ = f.Roster.Refresh(ctx) // Otherwise the next try is refused too.
 	}
-	if rest := answer.Header.Get(restHeader); rest != "" {
-		return &Rest{rest}
-	}
-	return refusal
+	return Rest(answer.Header.Get(restHeader)), refusal
 }
 
 // DidNothing reports whether an error means that another try may succeed, and repeats nothing.
@@ -77,22 +74,19 @@ var ErrMoved = s2.Errorf(s2.CodeHotServer, "the stream has just moved to another
 // if the answer has begun. Clients never see it.
 const restHeader = "Nova-Rest"
 
-// Rest is what is left of a read whose stream has moved. As an error it is ErrMoved.
-type Rest struct{ Query string }
-
-func (*Rest) Error() string { return ErrMoved.Error() }
-func (*Rest) Unwrap() error { return ErrMoved }
+// Rest is the query for what is left of a read whose stream has moved, or "". It comes with ErrMoved.
+type Rest string
 
 // Return hands the rest to the server that the client has reached: in the answer if the request was
 // forwarded, and otherwise as the result.
-func (rest *Rest) Return(w http.ResponseWriter, r *http.Request, begun bool) error {
+func (rest Rest) Return(w http.ResponseWriter, r *http.Request, begun bool) (Rest, error) {
 	switch {
 	case !IsForwarded(r):
-		return rest
+		return rest, ErrMoved
 	case begun:
-		w.Header().Set(http.TrailerPrefix+restHeader, rest.Query)
-		return nil
+		w.Header().Set(http.TrailerPrefix+restHeader, string(rest))
+		return "", nil
 	}
-	w.Header().Set(restHeader, rest.Query)
-	return ErrMoved
+	w.Header().Set(restHeader, string(rest))
+	return "", ErrMoved
 }
