@@ -150,6 +150,13 @@ func (p *Pool) UsedBytes() int64 {
 	return p.common.taken + p.reserve.taken
 }
 
+// FreeBytes is how many bytes are not lent, without the reserve.
+func (p *Pool) FreeBytes() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.common.free()
+}
+
 // obtain grants a request, at once or after a wait.
 func (p *Pool) obtain(ctx context.Context, wanted request) (*Loan, error) {
 	p.mu.Lock()

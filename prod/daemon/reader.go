@@ -13,9 +13,9 @@ import (
 	"nova/core/transcript"
 	"nova/internal/wait"
 	"nova/prod/budget"
+	"nova/prod/daemon/internal/readahead"
 	"nova/prod/daemon/internal/records"
 	"nova/prod/daemon/internal/scan"
-	"nova/prod/s2"
 )
 
 // planChunks is for how many chunks a plan is made, about.
@@ -34,6 +34,9 @@ func (s *Session) Read(ctx context.Context, id, from, limit uint64, f func(*Reco
 // fetched when, and never what a read returns.
 type Page struct{ Records, Bytes uint64 }
 
+func (p Page) records() uint64 { return cmp.Or(p.Records, math.MaxUint64) }
+func (p Page) bytes() uint64   { return cmp.Or(p.Bytes, math.MaxUint64) }
+
 // ReadPage is Read for a reader who stops after a page, by an error of f. Little more than the page
 // is fetched, unless pages follow each other: then the next ones are read ahead.
 func (s *Session) ReadPage(ctx context.Context, id, from, limit uint64, page Page, f func(*Record) error) (next uint64, err error) {
@@ -51,28 +54,35 @@ func (s *Session) ReadPage(ctx context.Context, id, from, limit uint64, page Pag
 
 // readPlanned reads plan after plan.
 func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page Page, f func(*Record) error) (next uint64, err error) {
-	if limit == 0 {
-		limit = 1 << 62
-	}
-	end := from + limit
-	tries := 0
+	end := from + cmp.Or(limit, 1<<62)
 	planned := uint64(planChunks) // records: each may be a chunk of its own
-	for next = from; next < end; {
+	plan := func(planning context.Context, next uint64) (readahead.Part, error) {
 		if taken := next - from; taken < page.Records {
 			planned = min(planned, page.Records-taken)
 		}
-		p, err := s.planRead(ctx, id, next, min(end-next, planned))
-		if err != nil {
-			return next, err
-		}
-		if p.Next <= next {
-			return next, nil
+		p, err := s.planRead(planning, id, next, min(end-next, planned))
+		if err != nil || p.Next <= next {
+			return readahead.Part{}, err
 		}
 		if page != (Page{}) { // Only clients read pages. A scrub or an export should not cause rewrites.
 			s.scattered.Read(id, p.Extents)
 		}
 		planned = max(planChunks, planChunks*((p.Next-next)/uint64(max(1, len(p.Extents)))))
-		at, err := s.reader.Follow(ctx, p, next, end, cmp.Or(page.Bytes, math.MaxUint64), s.unlessExpired(ctx, id, p.MaxAge, p.Extents, f))
+		return readahead.Part{Extents: p.Extents, Until: p.Until, Take: s.unlessExpired(ctx, id, p.MaxAge, p.Extents, f)}, nil
+	}
+	ahead := func(ctx context.Context, next uint64) (part readahead.Part) {
+		if next-from < page.records() {
+			part, _ = plan(ctx, next) // The loop below meets an error again, once the reader has come so far.
+		}
+		return part
+	}
+	tries := 0
+	for next = from; next < end; {
+		part, err := plan(ctx, next)
+		if len(part.Extents) == 0 {
+			return next, err
+		}
+		at, err := s.reader.FollowParts(ctx, part, ahead, next, end, page.bytes())
 		if tries++; at > next {
 			tries = 0
 		}
@@ -107,6 +117,9 @@ func (t *Trimmed) Error() string { return fmt.Sprintf("the stream begins at %d",
 // Unwrap is the machine's reason.
 func (t *Trimmed) Unwrap() error { return ReasonError(serve.Trimmed) }
 
+// FirstInMemory is the record of a stream from which on ReadRecent needs no store; 0 if there is none.
+func (s *Star) FirstInMemory(id uint64) uint64 { return s.recent.FirstInMemory(id) }
+
 // ReadRecent is Read for what a star of this process has acknowledged last, whether it is
 // absorbed or not. It returns where it began if the star does not have that record any more: then
 // Read finds it.
@@ -115,8 +128,7 @@ func (s *Session) ReadRecent(ctx context.Context, star *Star, id, from, end uint
 }
 
 func (s *Session) readRecent(ctx context.Context, u Unabsorbed, from, end uint64, f func(*Record) error) (next uint64, err error) {
-	next = from
-	for fetched := 1; next < end; {
+	for next = from; next < end; {
 		chunks := u.Star.recent.Find(u.Stream, next)
 		if len(chunks) == 0 {
 			return next, nil
@@ -128,10 +140,9 @@ func (s *Session) readRecent(ctx context.Context, u Unabsorbed, from, end uint64
 		give := s.unlessExpired(ctx, u.Stream, u.MaxAge, extents, f)
 		if chunks[0].Bytes == nil {
 			before := next
-			if next, err = s.readEvicted(ctx, extents[:min(fetched, len(extents))], next, end, give); err != nil || next == before {
+			if next, err = s.readEvicted(ctx, extents, next, end, u.Page, give); err != nil || next == before {
 				return next, err
 			}
-			fetched = min(8*fetched, planChunks) // A reader may want a single record.
 			continue
 		}
 		for i := range chunks {
@@ -145,8 +156,12 @@ func (s *Session) readRecent(ctx context.Context, u Unabsorbed, from, end uint64
 
 // readEvicted reads recent chunks from their slots. It returns only errors of f and of waits: a slot
 // may be gone, and then the refs know better.
-func (s *Session) readEvicted(ctx context.Context, extents []serve.Extent, from, end uint64, f func(*Record) error) (next uint64, stopped error) {
-	next, err := s.reader.Follow(ctx, serve.ReadPlan{Extents: extents, Until: s.c.now() + s.c.Dials.PlanTTL}, from, end, s2.MaxBatchSize, func(r *Record) error {
+func (s *Session) readEvicted(ctx context.Context, extents []serve.Extent, from, end uint64, page Page, f func(*Record) error) (next uint64, stopped error) {
+	n := 1
+	for n < len(extents) && extents[n].First-from < page.records() {
+		n++
+	}
+	next, err := s.reader.Follow(ctx, serve.ReadPlan{Extents: extents[:n], Until: s.c.now() + s.c.Dials.PlanTTL}, from, end, page.bytes(), func(r *Record) error {
 		stopped = f(r)
 		return stopped
 	})

@@ -15,6 +15,7 @@ type Unabsorbed struct {
 	Stream  uint64
 	MaxAge  core.Ms        // the stream's policy
 	Extents []serve.Extent // what TailWithoutLeader has returned, if anything
+	Page    Page           // how much the reader expects to take
 }
 
 // ReadUnabsorbed is ReadRecent, or else ReadExtents. Like Read, it ends with Trimmed at expired records.

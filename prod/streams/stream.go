@@ -103,7 +103,11 @@ func (s *stream) Read(ctx context.Context, from uint64, take func(s2.SequencedRe
 	for next < tail.SeqNum {
 		before := next
 		if next, err = s.readUnabsorbed(ctx, next, tail.SeqNum, give); err == nil && next == before {
-			next, err = session.ReadPage(ctx, s.known.id, next, tail.SeqNum-next, s.page, give)
+			end := tail.SeqNum
+			if inMemory := s.star.FirstInMemory(s.known.id); inMemory > next {
+				end = min(end, inMemory)
+			}
+			next, err = session.ReadPage(ctx, s.known.id, next, end-next, s.page, give)
 		}
 		var trimmed *daemon.Trimmed
 		switch {

@@ -201,6 +201,18 @@ func (r *Recent) Find(stream, seq uint64) (chunks []RecentChunk) {
 	return chunks
 }
 
+// FirstInMemory is the first record of a stream whose bytes are kept; 0 if none is.
+func (r *Recent) FirstInMemory(stream uint64) uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s := r.streams[stream]; s != nil {
+		if i := sort.Search(len(s.chunks), func(i int) bool { return s.chunks[i].Bytes != nil }); i < len(s.chunks) {
+			return s.chunks[i].Extent.First
+		}
+	}
+	return 0
+}
+
 // Seek returns a sequence number below which all records of a stream are older than a timestamp.
 func (r *Recent) Seek(stream, timestamp uint64) uint64 {
 	r.mu.Lock()

@@ -101,14 +101,6 @@ func (r *Reader) prefetch(ctx context.Context, stream, from, limit uint64, room 
 	}); n >= 0 {
 		rest = rest[:n]
 	}
-	for end = from; ; {
-		w := r.tryWindow(ctx, rest, p.Until)
-		if w == nil {
-			return end
-		}
-		if w.release(); w.err != nil {
-			return end
-		}
-		end, rest = w.extents[len(w.extents)-1].End(), rest[len(w.extents):]
-	}
+	end, _ = r.newPipeline(Part{Extents: rest, Until: p.Until}, nil).run(ctx, from, from)
+	return end
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -112,39 +111,6 @@ func (s *fakeStore) expectGets(when string, want int64) {
 	}
 }
 
-func TestWindowsGrowWhileTheStoreIsQuick(t *testing.T) {
-	withStore(t, 1, func(t *testing.T, s *fakeStore) {
-		var windows []int
-		s.Fetch = func(ctx context.Context, extents []serve.Extent, until core.Ms) ([][]byte, error) {
-			if windows = append(windows, len(extents)); len(windows) == 2 || len(windows) == 3 {
-				time.Sleep(slowWindow)
-			}
-			return s.fetch(ctx, extents, until)
-		}
-		s.perObject = 2
-		s.read(t.Context(), 1, 0, 2*11*Width)
-		if want := []int{Width, 4 * Width, Width, Width, 4 * Width}; !slices.Equal(windows, want) {
-			t.Errorf("the windows read from %v objects, want %v", windows, want)
-		}
-	})
-}
-
-// Cached chunks come at once, which says nothing about the store.
-func TestWindowsDoNotGrowByCachedChunks(t *testing.T) {
-	withStore(t, 64<<20, func(t *testing.T, s *fakeStore) {
-		s.read(t.Context(), 1, 0, 5*Width)
-		var windows []int
-		s.Fetch = func(ctx context.Context, extents []serve.Extent, until core.Ms) ([][]byte, error) {
-			windows = append(windows, len(extents))
-			return s.fetch(ctx, extents, until)
-		}
-		s.read(t.Context(), 1, 0, 10*Width)
-		if want := []int{Width, 4 * Width}; !slices.Equal(windows, want) {
-			t.Errorf("after the cached chunks, the windows read from %v objects, want %v", windows, want)
-		}
-	})
-}
-
 func TestReadersShareChunks(t *testing.T) {
 	withStore(t, 1<<20, func(t *testing.T, s *fakeStore) {
 		s.perObject = 10
@@ -162,7 +128,7 @@ func TestReadersShareChunks(t *testing.T) {
 		time.Sleep(life / 2)
 		s.read(t.Context(), 1, 0, 110)
 		s.expectGets("after the life, which a hit does not extend", 11)
-		s.read(t.Context(), 2, 0, 12_000) // three windows
+		s.read(t.Context(), 2, 0, 12_000)
 		s.gets.Store(0)
 		s.read(t.Context(), 1, 0, 110)
 		s.expectGets("after others filled the cache", 11)

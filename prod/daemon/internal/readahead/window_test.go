@@ -25,7 +25,6 @@ func TestAWindowIsChargedForChunksAndRequests(t *testing.T) {
 		"room for exactly two":    {chunks(3, 3), readOverhead + requestOverhead + 2*chunk, 2, 1},
 		"a byte less":             {chunks(3, 3), readOverhead + requestOverhead + 2*chunk - 1, 1, 1},
 		"a request an object":     {chunks(6, 2), 1 << 30, 6, 3},
-		"more than run at once":   {chunks(Width+2, 1), 1 << 30, Width + 2, Width},
 	} {
 		want := readOverhead + c.fits*chunk + c.requests*requestOverhead
 		if n, need := fit(c.extents, c.room); int64(n) != c.fits || need != want {
