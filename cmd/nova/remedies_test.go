@@ -74,7 +74,6 @@ var notOfServe = regexp.MustCompile(`^prod/(embedded|format0|client|cache)/|^pro
 var noAdviceToServe = map[string]string{
 	"a new one needs a name":         "nova serve gives one",
 	"has asked whether this cluster": "it reports what another process has done",
-	"another nova restore has begun": "it reports what another process has done",
 	"curl -d removes newlines":       "the flag is curl's",
 }
 

@@ -68,6 +68,10 @@ func (f *found) noteChain(row core.Row) {
 	c := f.takeChain(star, epoch)
 	if consts, err := format.DecodeChainConst(row.Val); err == nil {
 		c.Const, c.unlogged = consts, false
+		end := endOf(star, epoch)
+		if i, known := slices.BinarySearch(f.ends, end); !known {
+			f.ends = slices.Concat(f.ends[:i], []string{end}, f.ends[i:])
+		}
 	}
 	if head, err := format.DecodeChainHead(row.Val); err == nil && head.State != format.ChainOpen {
 		if head.State != format.ChainCut {
@@ -78,51 +82,91 @@ func (f *found) noteChain(row core.Row) {
 	f.putChain(c)
 }
 
-// search lists one slot of each chain in each store, to find chains that the log has lost.
+// endOf returns a key between the slots of a chain and those of the next.
+func endOf(star string, epoch uint64) string { return keys.Slot(star, epoch, math.MaxUint64) }
+
+// search lists one slot of each chain in each store, to find chains that the log has lost. The ends of the known
+// chains divide the keys into ranges, which it searches concurrently: each start of a star leaves a chain.
 type search struct {
-	step  searchStep
-	calls fanout.Calls
-	store int
-	after string
-	star  string
-	epoch uint64
+	step   searchStep
+	calls  fanout.Calls
+	store  int
+	ranges []keyRange // that are left in the store; immutable
+	listed []string   // a slot of each chain that was just found; immutable
 }
+
+// keyRange is the keys after one, up to and including another.
+type keyRange struct{ after, last string }
 
 type searchStep uint8
 
 const (
-	searchListSlot searchStep = iota
-	searchReadChain
+	searchBeginStore searchStep = iota
+	searchListSlots
+	searchReadChains
 )
+
+// searchWidth is how many ranges are listed at once.
+const searchWidth = 128
 
 func (s *search) run(t core.Turn, e *core.Env, o *Order, f *found, report *Report) core.Verdict {
 	for stores := o.all(e); s.store < len(stores); {
 		switch core.AtStep(&t, s.step) {
-		case searchListSlot:
-			page, v := s.calls.One(t, func() core.Op { return core.ListChain(stores[s.store], keys.SlotsPrefix, s.after) })
-			if v != core.Done {
-				return v
+		case searchBeginStore:
+			after := ""
+			for _, last := range append(slices.Clip(f.ends), keys.PrefixEnd(keys.SlotsPrefix)) {
+				s.ranges, after = append(s.ranges, keyRange{after, last}), last
 			}
-			if len(page.Items) == 0 {
-				s.store, s.after = s.store+1, ""
+			s.step = searchListSlots
+		case searchListSlots:
+			if len(s.ranges) == 0 {
+				s.store, s.step = s.store+1, searchBeginStore
 				continue
 			}
-			s.after = page.Items[0].Key
-			if star, epoch, _, err := keys.ParseSlot(s.after); err == nil {
-				s.star, s.epoch, s.after, s.step = star, epoch, keys.Slot(star, epoch, math.MaxUint64), searchReadChain
-			}
-		case searchReadChain:
-			read := [...]string{keys.ChainConst(s.star, s.epoch), keys.Decommission(s.star)}
-			rows, v := s.calls.All(t, len(read), func(i int) core.Op { return core.Get(read[i]) })
+			pages, v := s.calls.All(t, min(len(s.ranges), e.Dials.Limit(searchWidth)), func(i int) core.Op {
+				return core.ListChain(stores[s.store], keys.SlotsPrefix, s.ranges[i].after)
+			})
 			if v != core.Done {
 				return v
 			}
-			if s.step = searchListSlot; rows[0].Outcome == core.Absent && rows[1].Outcome == core.Absent {
-				f.putChain(adopt(f.takeChain(s.star, s.epoch), e, stores[s.store], t.Now, report))
+			s.takePages(pages)
+			s.step = searchReadChains
+		case searchReadChains:
+			rows, v := s.calls.All(t, 2*len(s.listed), func(i int) core.Op {
+				star, epoch, _, _ := keys.ParseSlot(s.listed[i/2])
+				return core.Get([...]string{keys.ChainConst(star, epoch), keys.Decommission(star)}[i%2])
+			})
+			if v != core.Done {
+				return v
 			}
+			for i, slot := range s.listed {
+				if star, epoch, _, _ := keys.ParseSlot(slot); rows[2*i].Outcome == core.Absent && rows[2*i+1].Outcome == core.Absent {
+					f.putChain(adopt(f.takeChain(star, epoch), e, stores[s.store], t.Now, report))
+				}
+			}
+			s.step = searchListSlots
 		}
 	}
 	return core.Done
+}
+
+// takePages takes the listings of the first ranges, and keeps what is left of those.
+func (s *search) takePages(pages []core.Reply) {
+	var left []keyRange
+	s.listed = nil
+	for i, r := range s.ranges[:len(pages)] {
+		if len(pages[i].Items) == 0 || pages[i].Items[0].Key > r.last {
+			continue
+		}
+		r.after = pages[i].Items[0].Key
+		if star, epoch, _, err := keys.ParseSlot(r.after); err == nil {
+			s.listed, r.after = append(s.listed, r.after), endOf(star, epoch)
+		}
+		if r.after < r.last {
+			left = append(left, r)
+		}
+	}
+	s.ranges = append(left, s.ranges[len(pages):]...)
 }
 
 // adopt adds a store that holds slots of a chain to its bucket set, unless the log has said which.

@@ -14,7 +14,8 @@ const InUse = "etcd's prefix is in use: restore into an empty etcd, or choose an
 // NoSpace is why a restore ends on a full metastore.
 const NoSpace = "the metastore is out of space"
 
-const takenOver = "another nova restore has begun since: let that one finish"
+// TakenOver is why a restore ends after another has taken its metastore, or has begun a later generation.
+const TakenOver = "another restore has begun since: let that one finish"
 
 // claim is the row that every transaction of a restore compares. Rewriting it fails all that are
 // still in flight, of this attempt and of earlier ones.
@@ -55,7 +56,7 @@ func (c *claim) renew(t core.Turn, e *core.Env, report *Report) core.Verdict {
 				}
 				return core.Done
 			case held && restoring.Val != c.attempt:
-				return report.refuse(takenOver)
+				return report.refuse(TakenOver)
 			case !held && cluster.Rev != 0:
 				return report.refuse(InUse)
 			case restoring.Rev == 0:

@@ -1,0 +1,72 @@
+package restore
+
+import (
+	"fmt"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/keys"
+)
+
+func (r *Restore) chooseGeneration(t core.Turn, e *core.Env, o *Order) core.Verdict {
+	highest, v := r.newestGeneration(t, o.all(e), max(r.Report.Generation, r.Report.Backup.Generation))
+	if v == core.Done {
+		r.Report.Generation = highest + 1
+		r.begun++
+	}
+	return v
+}
+
+// newestGeneration returns a known generation, or the highest later one in the stores that answer.
+func (r *Restore) newestGeneration(t core.Turn, stores []core.Store, known uint32) (uint32, core.Verdict) {
+	pages, v := r.calls.All(t, len(stores), func(i int) core.Op {
+		return core.List(stores[i], keys.GenerationsPrefix, keys.GenerationObject(known), listPage)
+	})
+	highest := known
+	for _, page := range pages {
+		for _, item := range page.Items {
+			if generation, err := keys.ParseGenerationObject(item.Key); err == nil {
+				highest = max(highest, generation)
+			}
+		}
+	}
+	return highest, v
+}
+
+// listPage is the most keys that S3 lists at once.
+const listPage = 1000
+
+// beginGeneration ends the older generations in every store: a process asks any one of them.
+func (r *Restore) beginGeneration(t core.Turn, e *core.Env, o *Order) core.Verdict {
+	stores := o.all(e)
+	replies, v := r.calls.All(t, len(stores), func(i int) core.Op {
+		return core.Create(core.Obj{Store: stores[i], Key: keys.GenerationObject(r.Report.Generation)}, core.LiteralBody(r.claim.attempt), e.Dials.NotAfter(t.Now))
+	})
+	for i := range replies {
+		if replies[i].Outcome != core.OK && r.begun >= generationTries {
+			return r.Report.refuse(fmt.Sprintf("store %s takes no writes: repair it or name it as lost, and run the restore again", stores[i]))
+		}
+	}
+	if v == core.Done {
+		r.Report.Slow, r.sinceGeneration = o.slow(), stopwatch{piece: backup.ShortLease(&e.Dials) / 8, last: t.Now}
+		r.waitLonger(e)
+	}
+	return v
+}
+
+// generationTries bounds the generations that one attempt begins.
+const generationTries = 8
+
+// checkGeneration ends a restore that another has overtaken. It precedes the first fence, since the search may
+// have found the chains of that one's servers. It also follows any refusal, since what those servers write and
+// delete looks like a loss.
+func (r *Restore) checkGeneration(t core.Turn, e *core.Env, o *Order) core.Verdict {
+	switch newest, v := r.newestGeneration(t, o.standard(e), r.Report.Generation); {
+	case newest > r.Report.Generation:
+		r.Report.Losses, r.Report.MoreLosses, r.Report.Damaged = nil, 0, nil
+		return r.Report.refuse(TakenOver)
+	case r.Report.Why == "", v == core.Working, v == core.Again && len(r.Report.Losses) > 0:
+		return v
+	}
+	return core.Broken
+}
