@@ -28,6 +28,9 @@ func (s *Shutdown) Ready(ctx context.Context, c *Cluster) error {
 		if err := c.gate.Err(); err != nil {
 			return err
 		}
+		if !c.gate.ExpectsToAnswer(ctx) {
+			return errors.New("the bucket is not listed in time, so the server cannot confirm that no other has taken over")
+		}
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, readyWithin, fmt.Errorf("the metastore has not answered for %v", readyWithin))
 	defer cancel()

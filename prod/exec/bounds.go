@@ -33,8 +33,8 @@ type boundedStore struct {
 	deletes  *deleteBatcher
 	backoff  time.Duration
 
-	readHedger, writeHedger hedger
-	logWrites               logWrites
+	readHedger, listHedger, writeHedger hedger
+	logWrites                           logWrites
 
 	reads, writes, rewrites, copies, multiDeletes, fetches gate
 	sinkFetches                                            *budget.Pool // see connect
@@ -45,7 +45,7 @@ func (d *Driver) newBoundedStore(name core.Store, s ObjectStore) *boundedStore {
 	b := &boundedStore{ObjectStore: s, requests: d.options.Requests[name], backoff: d.options.Backoff,
 		reads: make(gate, w.Reads), writes: make(gate, w.Writes), rewrites: make(gate, w.Rewrites),
 		copies: make(gate, w.Copies), multiDeletes: make(gate, w.Deletes), fetches: make(gate, w.Fetches)}
-	b.readHedger.off, b.writeHedger.off = d.options.Unhedged, d.options.Unhedged
+	b.readHedger.off, b.listHedger.off, b.writeHedger.off = d.options.Unhedged, d.options.Unhedged, d.options.Unhedged
 	b.sinkFetches = newConnections(w.Fetches, d.options.FetchWaits)
 	b.deletes = &deleteBatcher{driver: d, name: name, store: b, keys: NewBudget(d.options.DeletesPerSecond, 1)}
 	return b

@@ -181,7 +181,7 @@ func isRepeatable(op *core.Op) bool {
 	return op.Kind == core.KCreate && (isSlot(op.Obj()) || strings.HasPrefix(op.Key, keys.LogsPrefix))
 }
 
-// Do hedges reads of objects and repeatable writes.
+// Do hedges listings, reads of objects and repeatable writes.
 func (s *boundedStore) Do(ctx context.Context, op core.Op, body *Body) (core.Reply, error) {
 	h, r := &s.readHedger, hedged{bytes: op.Len, budget: s.requests, send: func(ctx context.Context) (a attempt) {
 		a.reply, a.err = s.ObjectStore.Do(ctx, op, body)
@@ -190,6 +190,8 @@ func (s *boundedStore) Do(ctx context.Context, op core.Op, body *Body) (core.Rep
 	switch {
 	case isRepeatable(&op):
 		h, r.bytes, r.backoff = &s.writeHedger, body.N, s.backoff
+	case op.Kind == core.KList:
+		h = &s.listHedger
 	case op.Kind != core.KStat && op.Kind != core.KReadTail && op.Kind != core.KReadRange:
 		return s.ObjectStore.Do(ctx, op, body)
 	}

@@ -164,11 +164,27 @@ func (g *guard) lookForAll() {
 		if l == nil {
 			return
 		}
-		ctx, cancel := context.WithTimeout(g.s.e.life, lookWithin)
-		l.err = g.lookForCluster(ctx, g.s.getObject)
-		cancel()
+		l.err = g.lookHedged()
 		close(l.done)
 	}
+}
+
+// lookAgainAfter is when a look is late at the earliest.
+const lookAgainAfter = 200 * time.Millisecond
+
+// lookHedged sends a second look if the first is late, because every listing of the process waits for it.
+func (g *guard) lookHedged() error {
+	ctx, cancel := context.WithTimeout(g.s.e.life, lookWithin)
+	defer cancel()
+	results := make(chan error, 2)
+	look := func() { results <- g.lookForCluster(ctx, g.s.getObject) }
+	second := time.AfterFunc(max(lookAgainAfter, 4*g.s.e.Latency()), look)
+	go look()
+	err := <-results
+	if !second.Stop() && !isAnswer(err) {
+		return <-results
+	}
+	return err
 }
 
 // unsure is the answer that is given in place of one that a wrong store may have given.

@@ -30,6 +30,8 @@ const (
 	minCheckEvery = 5 * time.Second
 	// confirmWithin is how long an operation waits for the generation to be confirmed.
 	confirmWithin = time.Second
+	// lateCheck is when another check of a store may begin. The short lease is renewed 500 ms before its end.
+	lateCheck = 300 * time.Millisecond
 	// askOthersAfter is how long it waits for one store before it asks all.
 	askOthersAfter = 100 * time.Millisecond
 )
@@ -183,7 +185,8 @@ func (g *Gate) refuse(why error) {
 	}
 }
 
-// watch checks one store periodically, and has it confirm the generation when asked.
+// watch checks one store periodically, and has it confirm the generation when asked. A check that is late does not
+// hold up the next, since each confirms only the time at which it began.
 func (g *Gate) watch(store core.Store) {
 	due := time.NewTicker(CheckEvery(&g.Env.Dials))
 	defer due.Stop()
@@ -196,8 +199,15 @@ func (g *Gate) watch(store core.Store) {
 		case <-g.life.Done():
 			return
 		}
-		if _, ok := g.check(g.life, store, depth); !ok {
-			_ = wait.Sleep(g.life, duration(g.Env.Dials.BackoffFirst))
+		passed := make(chan bool, 1)
+		g.running.Go(func() { passed <- g.checkForWatch(store, depth) })
+		select {
+		case ok := <-passed:
+			if !ok {
+				_ = wait.Sleep(g.life, duration(g.Env.Dials.BackoffFirst))
+				continue
+			}
+		case <-time.After(g.timeFor(1, lateCheck)):
 			continue
 		}
 		select {
@@ -205,6 +215,20 @@ func (g *Gate) watch(store core.Store) {
 		default:
 		}
 	}
+}
+
+// checkForWatch bounds a check that was asked for, and so how many are in flight.
+func (g *Gate) checkForWatch(store core.Store, depth backup.Depth) bool {
+	ctx, cancel := g.life, func() {}
+	if depth == backup.CheckGeneration {
+		ctx, cancel = context.WithTimeout(ctx, g.timeFor(1, flushTimeout))
+	}
+	defer cancel()
+	c, ok := g.check(ctx, store, depth)
+	if c.Confirmed == 0 {
+		g.doubtsLease.Store(true)
+	}
+	return ok
 }
 
 // awaitConfirmation returns once the generation is confirmed recently enough, or after

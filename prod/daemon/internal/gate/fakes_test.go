@@ -10,8 +10,10 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"nova/core"
+	"nova/internal/wait"
 	"nova/prod/exec"
 )
 
@@ -116,12 +118,20 @@ func (e *etcd) replace(rows map[string]core.Row) {
 type bucket struct {
 	exec.ObjectStore
 	unavailable, refusesWrites atomic.Bool
+	listings                   atomic.Int64
+	listDelay                  atomic.Int64 // a time.Duration
 
 	mu      sync.Mutex
 	objects map[string]string
 }
 
-func (b *bucket) Do(_ context.Context, op core.Op, body *exec.Body) (r core.Reply, err error) {
+func (b *bucket) Do(ctx context.Context, op core.Op, body *exec.Body) (r core.Reply, err error) {
+	if op.Kind == core.KList {
+		b.listings.Add(1)
+		if delay := time.Duration(b.listDelay.Load()); delay > 0 && wait.Sleep(ctx, delay) != nil {
+			return unknown, ctx.Err()
+		}
+	}
 	if b.unavailable.Load() || op.Kind == core.KCreate && b.refusesWrites.Load() {
 		return unknown, errUnavailable
 	}

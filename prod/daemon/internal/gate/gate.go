@@ -20,6 +20,7 @@ import (
 	"log/slog"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"nova/core"
@@ -61,6 +62,8 @@ type Gate struct {
 	recheck  chan struct{}
 	tried    chan struct{}                // closed when the first check has ended, with any result
 	asks     map[core.Store]chan struct{} // a token has the store confirm the generation
+
+	doubtsLease atomic.Bool // a listing or a wait for the lease has failed, and no wait has succeeded since
 
 	mu         sync.Mutex
 	changed    chan struct{} // closed and replaced whenever a waiter should look again

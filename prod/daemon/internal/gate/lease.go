@@ -30,6 +30,11 @@ func (g *Gate) MayAnswer(ctx context.Context) bool {
 	return !short || g.awaitLease(ctx)
 }
 
+// ExpectsToAnswer is MayAnswer for readiness probes. They cost no listing until one has failed.
+func (g *Gate) ExpectsToAnswer(ctx context.Context) bool {
+	return !g.doubtsLease.Load() || g.MayAnswer(ctx)
+}
+
 func (g *Gate) holdsLease() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -44,6 +49,9 @@ func (g *Gate) awaitLease(ctx context.Context) (covered bool) {
 	}
 	if !g.await(ctx, askOthersAfter, decided(false)) {
 		g.await(ctx, g.timeFor(1, confirmWithin), decided(true))
+	}
+	if ctx.Err() == nil {
+		g.doubtsLease.Store(!covered)
 	}
 	return covered
 }

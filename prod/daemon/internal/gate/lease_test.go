@@ -101,3 +101,53 @@ func TestLeasesAreAnnouncedPrunedAndGivenUp(t *testing.T) {
 		}
 	})
 }
+
+func (r *rig) delayListings(by time.Duration) {
+	for _, b := range r.buckets {
+		b.listDelay.Store(int64(by))
+	}
+}
+
+func TestSlowListingsOverlapToKeepTheShortLease(t *testing.T) {
+	withGate(t, format.Newest(), nil, func(r *rig) {
+		r.ShortenLease()
+		r.delayListings(2500 * time.Millisecond)
+		var refused atomic.Int64
+		for i := range 400 {
+			go func() {
+				if !r.MayAnswer(r.Context()) && i > 100 { // The first listings begin too late.
+					refused.Add(1)
+				}
+			}()
+			time.Sleep(50 * time.Millisecond)
+		}
+		if time.Sleep(2 * time.Second); refused.Load() > 0 {
+			r.Errorf("%d requests are refused", refused.Load())
+		}
+	})
+}
+
+func TestReadinessFollowsTheShortLeaseAndCostsNoListing(t *testing.T) {
+	withGate(t, format.Newest(), nil, func(r *rig) {
+		r.ShortenLease()
+		expect := func(want bool) {
+			r.Helper()
+			if got := r.ExpectsToAnswer(r.Context()); got != want {
+				r.Errorf("the process is ready: %t", got)
+			}
+		}
+		time.Sleep(10 * time.Second)
+		before := r.buckets[0].listings.Load() + r.buckets[1].listings.Load()
+		if expect(true); r.buckets[0].listings.Load()+r.buckets[1].listings.Load() != before {
+			r.Error("a probe of an idle process lists a bucket")
+		}
+		r.delayListings(time.Hour)
+		r.expectAnswers(false)
+		expect(false)
+		r.delayListings(0)
+		expect(true)
+		r.loseBuckets() // No request comes.
+		time.Sleep(2 * CheckEvery(&r.Env.Dials))
+		expect(false)
+	})
+}
