@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"sync"
@@ -108,7 +109,12 @@ func (p *Process) closeIdleConnections() {
 // idleConnections knows since when each connection is idle. net/http itself closes none of HTTP/2.
 type idleConnections struct {
 	mu    sync.Mutex
-	since map[net.Conn]time.Time
+	since map[net.Conn]idle
+}
+
+type idle struct {
+	at     time.Time
+	warned bool // by a GOAWAY at that time
 }
 
 // flushedWithin is how long the last answer may stay in the buffer of a connection that HTTP/2 calls idle.
@@ -118,19 +124,33 @@ func (i *idleConnections) track(c net.Conn, state http.ConnState) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.since == nil {
-		i.since = map[net.Conn]time.Time{}
+		i.since = map[net.Conn]idle{}
 	}
 	if delete(i.since, c); state == http.StateIdle {
-		i.since[c] = time.Now()
+		i.since[c] = idle{at: time.Now()}
 	}
 }
 
+// goAway is the frame that ends an HTTP/2 connection without an error, and refuses no stream (RFC 9113, 6.8).
+const goAway = "\x00\x00\x08\x07\x00\x00\x00\x00\x00" + "\x7f\xff\xff\xff\x00\x00\x00\x00"
+
+// close sends GOAWAY, and closes a connection in a later call, if it has stayed idle. A request that crosses the
+// frame is answered. The server writes no answer meanwhile, since it calls track first. It must have closed those
+// of HTTP/1.
 func (i *idleConnections) close() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	writeBy := time.Now().Add(flushedWithin)
 	for c, since := range i.since {
-		if time.Since(since) < flushedWithin {
+		if time.Since(since.at) < flushedWithin {
 			continue
+		}
+		if !since.warned {
+			_ = c.SetWriteDeadline(writeBy) // The write fails if this does.
+			if _, err := io.WriteString(c, goAway); err == nil && c.SetWriteDeadline(time.Time{}) == nil {
+				i.since[c] = idle{time.Now(), true}
+				continue
+			}
 		}
 		if secure, ok := c.(*tls.Conn); ok { // The write of its closing alert may block.
 			c = secure.NetConn()
