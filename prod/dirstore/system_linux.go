@@ -18,11 +18,13 @@ func bootID() string {
 }
 
 // isSynchronised asks the kernel, which forgets the word of a time service when the clock is set.
+// It goes by the maximum error: chrony without rtcsync reports that, and leaves the status unsynchronised.
 func isSynchronised(now core.Ms) bool {
+	const unknownError = 16_000_000 // microseconds
 	var t unix.Timex
-	state, err := unix.Adjtimex(&t)
+	_, err := unix.Adjtimex(&t)
 	seconds, _ := t.Time.Unix()
-	return err == nil && state != unix.TIME_ERROR && max(now/1000-core.Ms(seconds), core.Ms(seconds)-now/1000) <= 1
+	return err == nil && t.Maxerror < unknownError && max(now/1000-core.Ms(seconds), core.Ms(seconds)-now/1000) <= 1
 }
 
 func syncFileSystem(f *os.File) error { return os.NewSyscallError("syncfs", unix.Syncfs(int(f.Fd()))) }
