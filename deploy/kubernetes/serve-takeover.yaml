@@ -5,7 +5,9 @@ kind: Deployment
 metadata: {name: nova-serve}
 spec:
   replicas: 1 # Of several, the one that started last would serve, and the others stay unready.
-  strategy: {type: Recreate} # A rollback then starts a new pod, instead of keeping one that was replaced.
+  # The old pod goes first, so a rollback starts a new one instead of keeping one that was replaced.
+  # Recreate would wait for ever for the pod of a dead node.
+  strategy: {type: RollingUpdate, rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}
   selector: {matchLabels: {app: nova-serve}}
   template:
     metadata: {labels: {app: nova-serve}}

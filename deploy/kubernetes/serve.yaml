@@ -13,7 +13,12 @@ spec:
     spec:
       serviceAccountName: nova-serve
       enableServiceLinks: false # Their variables would begin with NOVA_, like settings.
-      securityContext: {runAsNonRoot: true, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+        seLinuxOptions: {level: "s0:c707,c708"} # The scrub has the same: another label would take the volume away.
       terminationGracePeriodSeconds: 30
       containers:
         - name: serve
@@ -76,7 +81,7 @@ spec:
         spec:
           serviceAccountName: nova-serve
           enableServiceLinks: false
-          securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
+          securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}, seLinuxOptions: {level: "s0:c707,c708"}}
           restartPolicy: Never
           affinity:
             podAffinity:
