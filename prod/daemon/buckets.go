@@ -21,6 +21,7 @@ func findCluster(ctx context.Context, c *Config, which string) (format.Cluster, 
 	}
 	defer endpoint.Close()
 	var all []format.Cluster
+	var stores []*s3store.Store
 	var failed error
 	for _, name := range c.Buckets[core.Standard] {
 		store, err := endpoint.Store(core.Store(name), s3store.Bucket{Name: name})
@@ -30,7 +31,7 @@ func findCluster(ctx context.Context, c *Config, which string) (format.Cluster, 
 		within, cancel := context.WithTimeout(ctx, admitWithin)
 		found, err := store.Clusters(within)
 		cancel()
-		failed = errors.Join(failed, err)
+		stores, failed = append(stores, store), errors.Join(failed, err)
 		for _, f := range found {
 			if i := slices.IndexFunc(all, func(x format.Cluster) bool { return x.ID == f.ID }); i < 0 {
 				all = append(all, f)
@@ -40,6 +41,13 @@ func findCluster(ctx context.Context, c *Config, which string) (format.Cluster, 
 		}
 	}
 	meant := slices.DeleteFunc(slices.Clone(all), func(f format.Cluster) bool { return which != "" && which != f.ID && which != f.Name })
+	if len(meant) > 1 && failed == nil {
+		within, cancel := context.WithTimeout(ctx, admitWithin)
+		defer cancel()
+		if meant, err = withoutLosers(within, stores, meant); err != nil {
+			return format.Cluster{}, err
+		}
+	}
 	switch {
 	case len(meant) == 1:
 		return meant[0], nil

@@ -40,6 +40,9 @@ func (c *Cluster) MayAnswer(ctx context.Context) bool {
 	return c.gate == nil || c.gate.MayAnswer(ctx)
 }
 
+// IsSuperseded reports whether the process has learned that a restore has begun a later generation.
+func (c *Cluster) IsSuperseded() bool { return c.gate != nil && errors.Is(c.gate.Err(), ErrSuperseded) }
+
 // openGate checks etcd against the buckets. Whoever only looks needs the gate for nothing more.
 func (c *Cluster) openGate(ctx context.Context) (err error) {
 	c.gate, err = gate.Open(ctx, gate.Config{

@@ -41,9 +41,9 @@ func withoutRetired(m format.Membership, buckets []string) []string {
 }
 
 // dropRetired takes the retired buckets out of a configuration, which may go on naming them.
-func (c *Cluster) dropRetired(from *Config) error {
+func dropRetired(m format.Membership, from *Config) error {
 	for class, given := range from.Buckets {
-		if from.Buckets[class] = withoutRetired(c.identity, given); len(given) > 0 && len(from.Buckets[class]) == 0 {
+		if from.Buckets[class] = withoutRetired(m, given); len(given) > 0 && len(from.Buckets[class]) == 0 {
 			return fmt.Errorf("every bucket of class %s is retired (%s): give --%[1]s-bucket one that is in use; nova bucket ls lists them", core.Class(class), strings.Join(given, ", "))
 		}
 	}

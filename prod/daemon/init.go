@@ -173,8 +173,8 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 		}
 	}
 	agreed := format.AgreementOf(&i.Dials)
-	if m.ID != "" && m.Shards != agreed.Shards { // Markers would stand where nobody looks for them.
-		return m, fmt.Errorf("%s has %d shards, and the dials say %d: that never changes. Is --local-dials given here, and was not before, or the other way round?", m.Cluster, m.Shards, agreed.Shards)
+	if err := i.checkShards(m); err != nil {
+		return m, err
 	}
 	if m.ID != "" && m.Agreement != agreed {
 		if err := i.checkNobodyRuns(ctx, m); err != nil {
@@ -212,6 +212,14 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 	return m, nil
 }
 
+// checkShards refuses another number than the cluster's: markers would be where nobody looks for them.
+func (c *Config) checkShards(m format.Membership) error {
+	if m.ID != "" && m.Shards != uint64(c.Dials.Shards) {
+		return fmt.Errorf("%s has %d shards, and the dials say %d: that never changes. Is --local-dials given here, and was not before, or the other way round?", m.Cluster, m.Shards, c.Dials.Shards)
+	}
+	return nil
+}
+
 // checkNobodyRuns refuses a change of what the processes of a cluster agree on while one runs.
 func (i *initialization) checkNobodyRuns(ctx context.Context, m format.Membership) error {
 	for _, nodes := range []func() (from, end string){keys.StarsRange, keys.AuditorsRange} {
@@ -232,8 +240,16 @@ func (i *initialization) checkNobodyRuns(ctx context.Context, m format.Membershi
 
 // checkUnused refuses a bucket that holds another cluster than c, unless Beside allows it.
 func (i *initialization) checkUnused(ctx context.Context, s *s3store.Store, c format.Cluster) error {
+	err := checkUnused(ctx, s, c)
+	if i.Beside && errors.Is(err, ErrOnlyInBucket) {
+		return nil
+	}
+	return err
+}
+
+func checkUnused(ctx context.Context, s *s3store.Store, c format.Cluster) error {
 	others, err := s.Clusters(ctx)
-	if err != nil || i.Beside {
+	if err != nil {
 		return err
 	}
 	others = slices.DeleteFunc(others, func(o format.Cluster) bool { return o.ID == c.ID })

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"nova/core"
@@ -42,14 +43,13 @@ func (i *initialization) checkAlone(ctx context.Context, s *s3store.Store, own f
 // the row is from an old snapshot, and nothing is removed.
 func (i *initialization) withdraw(ctx context.Context, meta exec.Session, own format.Cluster, row core.Version) error {
 	var stores []*s3store.Store
-	object := own.ID + "/" + s3store.Reserved + "cluster"
+	object := own.ID + "/" + identityKey
 	for _, b := range i.buckets() {
 		s, err := i.endpoint.Store(core.Store(b.Name), b)
 		if err != nil {
 			return err
 		}
-		page, err := s.Do(ctx, core.List(s.Name(), own.ID+"/", "", 2), nil)
-		if page.Outcome != core.OK || slices.ContainsFunc(page.Items, func(item core.Item) bool { return item.Key != object }) {
+		if bare, err := isBare(ctx, s, own.ID); !bare {
 			return err
 		}
 		stores = append(stores, s)
@@ -67,4 +67,33 @@ func (i *initialization) withdraw(ctx context.Context, meta exec.Session, own fo
 		}
 	}
 	return err
+}
+
+// identityKey is the object that says whose a bucket is.
+const identityKey = s3store.Reserved + "cluster"
+
+// isBare reports whether a bucket has nothing of a cluster beyond that object.
+func isBare(ctx context.Context, s *s3store.Store, id string) (bool, error) {
+	page, err := s.Do(ctx, core.List(s.Name(), id+"/", "", 2), nil)
+	return page.Outcome == core.OK && !slices.ContainsFunc(page.Items, func(item core.Item) bool { return item.Key != id+"/"+identityKey }), err
+}
+
+// withoutLosers leaves out the clusters of first starts that were killed before they could withdraw. If no
+// cluster has more than its object, the one with the lowest id stays.
+func withoutLosers(ctx context.Context, stores []*s3store.Store, all []format.Cluster) (left []format.Cluster, _ error) {
+	for _, c := range all {
+		for _, s := range stores {
+			bare, err := isBare(ctx, s, c.ID)
+			if err != nil {
+				return nil, err
+			} else if !bare {
+				left = append(left, c)
+				break
+			}
+		}
+	}
+	if len(left) == 0 {
+		left = append(left, slices.MinFunc(all, func(a, b format.Cluster) int { return strings.Compare(a.ID, b.ID) }))
+	}
+	return left, nil
 }

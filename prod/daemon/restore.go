@@ -33,6 +33,9 @@ type RestoreOptions struct {
 	// FromCopy allows the buckets to hold a whole copy by nova backup copy, which lacks later records.
 	FromCopy bool
 	isCopy   bool
+	// Serves says that the process serves the cluster afterwards, with the same Config. The restore first refuses
+	// whatever would keep it from that. It also finishes a cluster whose first start was interrupted.
+	Serves bool
 	// Progress is called after every step, and must not block; nil: nobody asks.
 	Progress func(restore.Report)
 }
@@ -43,6 +46,9 @@ type Restored struct {
 	Buckets [core.Classes][]string // without the lost ones
 	Alive   []string               // the processes that have answered
 	restore.Report
+
+	manifest   format.Manifest   // the newest
+	membership format.Membership // in that
 }
 
 // Restore fills the empty metastore of c from the buckets, and ends every process that still uses
@@ -56,6 +62,9 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 	}
 	if err == nil && !replaces && (o.RefuseAlive || o.CheckOnly) {
 		err = r.lookFirst(ctx, cl, &o)
+	}
+	if err == nil && o.Serves {
+		err = r.probeForServer(ctx, given, cl, &o)
 	}
 	if err != nil {
 		return r, fmt.Errorf("restore: nothing was changed: %w", err)
@@ -85,9 +94,12 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 	})
 	switch r.Report = m.Report; {
 	case err != nil:
+		r.Losses, r.MoreLosses = nil, 0 // Only a restore that ends by itself has checked that nobody overtook it.
 		return r, remedy.RestoreAgain.Errorf("restore: interrupted while %s: %w", r.Phase, cmp.Or(context.Cause(ctx), err))
 	case r.Why == restore.InUse:
 		return r, fmt.Errorf("restore: %w", errInUse)
+	case r.Why == restore.TakenOver:
+		return r, errOvertaken
 	case r.Why == restore.NoSpace:
 		return r, remedy.MakeRoom.After("before the next attempt,").Errorf("restore: %s", r.Why)
 	case v != core.Done:
@@ -100,7 +112,11 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 
 // open opens the buckets that a restore needs. It returns what the lost ones are known to cost.
 func (r *Restored) open(ctx context.Context, c Config, o *RestoreOptions) (cl *Cluster, losses []string, err error) {
-	if losses, err = r.configure(ctx, &c, o); err != nil {
+	given := c
+	if losses, err = r.configure(ctx, &c, o); err == nil && o.Serves {
+		err = r.checkForServer(&given, o)
+	}
+	if err != nil {
 		return nil, nil, err
 	}
 	if cl, err = openBuckets(ctx, c, r.Cluster); err != nil {
@@ -159,7 +175,10 @@ func (r *Restored) checkLog(ctx context.Context, cl *Cluster, o *RestoreOptions)
 	return ctx.Err()
 }
 
-var errInUse = remedy.Restore.Errorf("the metastore is in use")
+var (
+	errInUse     = remedy.Restore.Errorf("the metastore is in use")
+	errOvertaken = errors.New("restore: " + restore.TakenOver)
+)
 
 // isGone reports whether a bucket or its contents are absent. One that denies access may be intact.
 func isGone(err error) bool {
@@ -180,23 +199,13 @@ func (c *Cluster) checkAllAnswer() error {
 // are known to cost.
 func (r *Restored) configure(ctx context.Context, c *Config, o *RestoreOptions) (losses []string, err error) {
 	isLost := func(bucket string) bool { return slices.Contains(o.Lost, core.Store(bucket)) }
-	for class := range c.Buckets {
-		c.Buckets[class] = slices.DeleteFunc(slices.Clone(c.Buckets[class]), isLost)
-	}
-	cl, err := OpenBackups(ctx, *c, o.Cluster)
+	*c = c.without(o.Lost)
+	cl, err := r.openNewest(ctx, *c, o)
 	if err != nil {
 		return nil, err
 	}
 	defer cl.Close()
-	r.Cluster = cl.identity.Cluster
-	manifest, err := cl.newestManifest(ctx)
-	if err != nil {
-		return nil, err
-	}
-	m, err := format.DecodeMembership(manifest.Cluster)
-	if err != nil {
-		return nil, err
-	}
+	manifest, m := r.manifest, r.membership
 	if err := checkUploaded(ctx, cl, c.S3.Renamed, m, o); err != nil {
 		return nil, err
 	}
@@ -224,6 +233,33 @@ func (r *Restored) configure(ctx context.Context, c *Config, o *RestoreOptions) 
 		}
 	}
 	return losses, r.checkMembership(m, slices.Concat(o.Lost, o.Retired))
+}
+
+// openNewest opens the standard buckets, and reads the newest manifest.
+func (r *Restored) openNewest(ctx context.Context, c Config, o *RestoreOptions) (*Cluster, error) {
+	cl, err := OpenBackups(ctx, c, o.Cluster)
+	if err == nil {
+		r.Cluster = cl.identity.Cluster
+		if r.manifest, err = cl.newestManifest(ctx); err == nil {
+			r.membership, err = format.DecodeMembership(r.manifest.Cluster)
+		}
+		if err == nil {
+			return cl, nil
+		}
+		cl.Close()
+	}
+	if errors.Is(err, errNoBackupFound) || isGone(err) {
+		return r.openUnfinished(ctx, c, o, err)
+	}
+	return nil, err
+}
+
+// without returns the configuration without some buckets.
+func (c Config) without(stores []core.Store) Config {
+	for class := range c.Buckets {
+		c.Buckets[class] = slices.DeleteFunc(slices.Clone(c.Buckets[class]), func(b string) bool { return slices.Contains(stores, core.Store(b)) })
+	}
+	return c
 }
 
 // checkMembership refuses early what the restore would refuse after it has ended the old processes.

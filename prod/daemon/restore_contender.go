@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,6 +23,7 @@ const (
 	contending   = "start-"
 	withoutClaim = contending + "1-"
 	withClaim    = contending + "2-"
+	interrupted  = withClaim + "unfinished-" // An id has no small letters.
 	restoring    = contending + "3-"
 	byOperator   = contending + "4-"
 )
@@ -69,6 +69,14 @@ func (n *Contender) Close() {
 	n.answering.Wait()
 }
 
+// NoteInterrupted says that the metastore holds an unfinished restore. If it has a claim, it then goes before the
+// metastore that it has replaced, which would make it yield and yet wait for its grace period.
+func (n *Contender) NoteInterrupted() {
+	if *n.standing.Load() == withClaim {
+		n.standing.Store(new(interrupted))
+	}
+}
+
 // BeginRestore makes every other Contender yield.
 func (n *Contender) BeginRestore() { n.standing.Store(new(restoring)) }
 
@@ -79,8 +87,7 @@ func (n *Contender) Silence() time.Duration { return time.Since(time.Unix(0, n.r
 func AnswerEvery(d *core.Dials) time.Duration { return gate.CheckEvery(d) }
 
 func (n *Contender) keepAnswering(ctx context.Context) {
-	c, every := n.config, gate.CheckEvery(&n.config.Dials)/6
-	c.Buckets[core.Standard] = slices.DeleteFunc(slices.Clone(c.Buckets[core.Standard]), func(b string) bool { return slices.Contains(n.options.Lost, core.Store(b)) })
+	c, every := n.config.without(n.options.Lost), gate.CheckEvery(&n.config.Dials)/6
 	cl, err := OpenBackups(ctx, c, n.options.Cluster)
 	for ; err != nil; cl, err = OpenBackups(ctx, c, n.options.Cluster) { // The question or the restore reports the error.
 		if wait.Sleep(ctx, every) != nil {
@@ -165,22 +172,26 @@ func (n *Contender) weigh(a answer) start.Others {
 
 var errOpposed = errors.New("restore: nothing was changed: another process has written to the buckets since the question who runs")
 
-// checkUnopposed spares a second question: a process that starts, or reaches its metastore again, takes a term.
-func (n *Contender) checkUnopposed(ctx context.Context, cl *Cluster) error {
-	q, err := cl.newQuestion()
-	if err != nil {
-		return err
-	}
-	defer q.endAsCrash()
-	now, err := cl.lastWrites(ctx, q)
-	if err == nil && now != n.before {
+// checkUnwritten spares a second question: a process that starts, or reaches its metastore again, takes a term.
+func (c *Cluster) checkUnwritten(ctx context.Context, before writes) error {
+	now, err := c.readLastWrites(ctx)
+	if err == nil && now != before {
 		return errOpposed
 	}
 	return err
 }
 
+func (c *Cluster) readLastWrites(ctx context.Context) (writes, error) {
+	q, err := c.newQuestion()
+	if err != nil {
+		return writes{}, err
+	}
+	defer q.endAsCrash()
+	return c.lastWrites(ctx, q)
+}
+
 // IsTransient reports whether Init, Open, Restore or a Contender has failed for a cause that is known to pass.
 func IsTransient(err error) bool {
-	return errors.Is(err, errStoreUnavailable) || errors.Is(err, errRestoreReconnected) || errors.Is(err, errOpposed) ||
+	return errors.Is(err, errStoreUnavailable) || errors.Is(err, errRestoreReconnected) || errors.Is(err, errOpposed) || errors.Is(err, errOvertaken) ||
 		errors.Is(err, gate.ErrReconnected) || errors.Is(err, context.DeadlineExceeded)
 }

@@ -21,11 +21,15 @@ func (r *Restored) inMemory(ctx context.Context, cl *Cluster, o *RestoreOptions,
 		return err
 	}
 	defer h.endAsCrash() // It holds no lease.
-	ctx, stop := context.WithCancel(ctx)
+	before, err := cl.readLastWrites(ctx)
+	if err != nil {
+		return fmt.Errorf("restore: nothing was changed: %w", err)
+	}
+	trial, stop := context.WithCancel(ctx)
 	defer stop()
 	m, order := restore.Restore{Report: restore.Report{Losses: losses}}, o.Order
 	order.CheckOnly = false
-	err = cl.runUnrecorded(ctx, h, func(t core.Turn) bool {
+	err = cl.runUnrecorded(trial, h, func(t core.Turn) bool {
 		v := m.Step(t, &h.env, &order)
 		dry.SkipWaits.Store(m.Report.Phase == restore.Waiting)
 		if m.Report.Phase == restore.BackingUp || dry.Err() != nil {
@@ -37,10 +41,18 @@ func (r *Restored) inMemory(ctx context.Context, cl *Cluster, o *RestoreOptions,
 	})
 	r.Report = m.Report
 	r.Generation = 0 // None has begun.
+	if len(r.Losses) > len(losses) {
+		if err := cl.checkUnwritten(ctx, before); err != nil {
+			r.Losses, r.MoreLosses = nil, 0
+			return err
+		}
+	}
 	switch {
 	case r.Phase == restore.BackingUp:
 		r.Phase = restore.Finished
 		return nil
+	case r.Why == restore.TakenOver:
+		return errOvertaken
 	case err != nil:
 		return fmt.Errorf("restore: nothing was changed: %w", cmp.Or(dry.Err(), err))
 	}

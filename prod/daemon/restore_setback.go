@@ -48,7 +48,7 @@ func (r *Restored) giveUpSetBack(ctx context.Context, c Config, cl *Cluster, o R
 		return err
 	}
 	if o.Asked != nil { // The cluster may have started meanwhile.
-		if err := o.Asked.checkUnopposed(ctx, cl); err != nil {
+		if err := cl.checkUnwritten(ctx, o.Asked.before); err != nil {
 			return err
 		}
 	} else if time.Since(asked) > leastToAnswer {

@@ -11,7 +11,6 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
-	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/core/serve"
@@ -72,8 +71,8 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	if err := c.CheckHome(); err != nil {
 		return nil, fmt.Errorf("start star %s: %w", cfg.ID, err)
 	}
-	if most := min(len(c.Stores.ByClass[cfg.Class]), format.MaxStores); c.Dials.MinReplicas > most {
-		return nil, fmt.Errorf("start star %s: --min-replicas is %d, and its chains can have %d: give more buckets of class %s, or a lower number", cfg.ID, c.Dials.MinReplicas, most, cfg.Class)
+	if err := checkReplicas(&c.Dials, cfg.Class, len(c.Stores.ByClass[cfg.Class])); err != nil {
+		return nil, fmt.Errorf("start star %s: %w", cfg.ID, err)
 	}
 	log := c.Log.With("star", cfg.ID)
 	s := &Star{id: cfg.ID, log: log, done: make(chan struct{}), waiting: map[uint64]chan serve.Answer{}, c: c}

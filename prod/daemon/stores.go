@@ -31,7 +31,7 @@ func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
 	if err := c.connectCaches(from); err != nil {
 		return err
 	}
-	if err := c.dropRetired(from); err != nil {
+	if err := dropRetired(c.identity, from); err != nil {
 		return err
 	}
 	for class, buckets := range from.Buckets {
@@ -231,6 +231,16 @@ func (c *Cluster) awaitStore(a *lateStore, s *s3store.Store, why error) {
 			said = true
 		}
 	}
+}
+
+// checkAllNamed is for whoever judges the buckets: one that is not open would look empty.
+func (c *Cluster) checkAllNamed() error {
+	for _, store := range c.identity.Stores {
+		if c.objects[store] == nil && !c.isRetired(store) {
+			return fmt.Errorf("the cluster also has the bucket %s: name it with --standard-bucket or --express-bucket", store)
+		}
+	}
+	return nil
 }
 
 // storeNames is the cluster's stores, in order.

@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"nova/core"
@@ -116,6 +117,23 @@ func Open(c Config) (*Journal, error) {
 	}
 	go j.runWriter()
 	return j, nil
+}
+
+// CheckDir refuses a directory in which Open would fail. It begins no segment.
+func CheckDir(dir string) error {
+	const writable = 2 // W_OK
+	err := os.MkdirAll(dir, 0o755)
+	if err == nil {
+		err = syscall.Access(dir, writable)
+	}
+	var lock *os.File
+	if err == nil {
+		lock, err = lockDir(dir)
+	}
+	if err != nil {
+		return fmt.Errorf("open journal %s: %w", dir, err)
+	}
+	return lock.Close()
 }
 
 // Stats returns the counts of the journal.

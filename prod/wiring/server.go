@@ -31,6 +31,8 @@ type Server struct {
 	Options daemon.RestoreOptions
 	Log     *slog.Logger
 
+	// CheckFiles refuses a file that Serve could not use. It is called before each attempt; nil: there is none.
+	CheckFiles func() error
 	// Connect is called for each attempt, since the database may have lost its schema.
 	Connect func(context.Context) (Connection, error)
 	// RunRestore is daemon.Restore with a report for the operator.
@@ -102,11 +104,19 @@ func (s *Server) Run(ctx context.Context) error {
 
 // attempt ends with Wait or Refuse and an error, or when ctx ends.
 func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ error) {
+	if s.CheckFiles != nil {
+		if err := s.CheckFiles(); err != nil {
+			return s.fail(start.Lasting), false, err
+		}
+	}
 	c, err := s.Connect(ctx)
 	if err != nil {
 		return s.fail(s.unlessRepeated(classify(err))), false, err
 	}
 	defer c.Close()
+	if err := c.CheckReplicas(); err != nil {
+		return s.fail(start.Lasting), false, err
+	}
 	a := &attempt{Server: s, Connection: c}
 	if d, err := a.prepareInTurn(ctx); err != nil {
 		return d, false, err
@@ -122,7 +132,10 @@ func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ 
 	if s.Shared { // A standby that is promoted under running servers serves the cluster from then on.
 		on.OnEachConnection(a.database().MarkPlace)
 	}
-	if err = s.Serve(ctx, on); err == nil || ctx.Err() != nil || !s.mode().Unattended() {
+	if err = s.Serve(ctx, on); ctx.Err() != nil && on.IsSuperseded() { // Its successor absorbs what its stars could not.
+		err = nil
+	}
+	if err == nil || ctx.Err() != nil || !s.mode().Unattended() {
 		return s.fail(start.Fatal), true, err
 	}
 	return s.fail(cmp.Or(a.classify(ctx, err), start.Fatal)), true, err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"nova/core"
@@ -66,9 +67,8 @@ func (a *attempt) prepare(ctx context.Context) (d start.Decision, err error) {
 	for err = a.examine(ctx); err == nil; {
 		switch d = start.Decide(a.facts); d.Action {
 		case start.Serve, start.Create:
-			o := daemon.InitOptions{Name: cmp.Or(a.cluster.Name, a.Buckets[core.Standard][0]), Within: initWithin}
 			var m format.Membership
-			if m, err = daemon.Init(ctx, a.Config, o); err == nil && d.Action == start.Create {
+			if m, err = a.init(ctx); err == nil && d.Action == start.Create {
 				a.Log.Warn("there was no cluster, so a new, empty one was created", "cluster", m.String(), "metastore", a.Name)
 			}
 			if !a.learn(err) {
@@ -78,7 +78,10 @@ func (a *attempt) prepare(ctx context.Context) (d start.Decision, err error) {
 		case start.Ask:
 			err = a.ask(ctx, d)
 		case start.Restore:
-			return d, a.restore(ctx, d)
+			if err = a.restore(ctx, d); err == nil {
+				err = a.applySettings(ctx)
+			}
+			return d, err
 		case start.Wait, start.Refuse:
 			if d.Mark {
 				err = a.database().MarkCopy(ctx)
@@ -91,21 +94,59 @@ func (a *attempt) prepare(ctx context.Context) (d start.Decision, err error) {
 
 func (a *attempt) database() Database { return a.Meta.(Database) } // See Server.Shared.
 
+func (a *attempt) init(ctx context.Context) (format.Membership, error) {
+	return daemon.Init(ctx, a.Config, daemon.InitOptions{Name: cmp.Or(a.cluster.Name, a.Buckets[core.Standard][0]), Within: initWithin})
+}
+
+// applySettings gives a restored cluster the server's grace periods and new buckets, as any other start does.
+func (a *attempt) applySettings(ctx context.Context) error {
+	if _, err := a.readCluster(ctx); err != nil {
+		return err
+	}
+	isNew := func(bucket string) bool { return !slices.Contains(a.cluster.Stores, core.Store(bucket)) }
+	if a.cluster.Agreement == format.AgreementOf(&a.Dials) && !slices.ContainsFunc(slices.Concat(a.Buckets[:]...), isNew) {
+		return nil
+	}
+	_, err := a.init(ctx)
+	return err
+}
+
+// readCluster sets a.cluster, and reports whether the metastore has that row.
+func (a *attempt) readCluster(ctx context.Context) (found bool, _ error) {
+	page, err := a.Meta.Rows(ctx, 0, keys.ClusterKey, keys.ClusterKey+"\x00", 1)
+	if err != nil || len(page.Rows) == 0 {
+		return false, err
+	}
+	if m, damaged := format.DecodeMembership(page.Rows[0].Val); damaged == nil { // Whoever opens the cluster refuses a damaged row.
+		a.cluster = m
+	}
+	return true, nil
+}
+
+// examineEmpty gathers the facts of a metastore without the cluster's row.
+func (a *attempt) examineEmpty(ctx context.Context) error {
+	unfinished, err := a.Meta.Count(ctx, keys.RestoringKey, keys.RestoringKey+"\x00")
+	switch {
+	case err != nil:
+	case unfinished > 0:
+		if a.learn(daemon.ErrRestoring); !a.Shared && a.mode() != start.Plain {
+			a.facts.Attempt, err = daemon.CompareRestore(ctx, a.Config, a.options())
+		}
+	case a.Options.Cluster != "" && a.served == "": // If the buckets lack it, their address is wrong.
+		a.facts.Metastore, a.cause = start.Lost, fmt.Errorf("--cluster names %s, and %s is empty: add --restore, or leave --cluster out to make a new one", a.Options.Cluster, a.Name)
+	}
+	return err
+}
+
 // examine gathers the facts that need no question.
 func (a *attempt) examine(ctx context.Context) error {
 	a.facts = start.Facts{Mode: a.mode(), Served: a.served != ""}
-	page, err := a.Meta.Rows(ctx, 0, keys.ClusterKey, keys.ClusterKey+"\x00", 1)
+	found, err := a.readCluster(ctx)
+	if err == nil && !found {
+		err = a.examineEmpty(ctx)
+	}
 	if err != nil {
 		return err
-	}
-	if len(page.Rows) > 0 {
-		if m, damaged := format.DecodeMembership(page.Rows[0].Val); damaged == nil { // Whoever opens the cluster refuses a damaged row.
-			a.cluster = m
-		}
-	} else if n, err := a.Meta.Count(ctx, keys.RestoringKey, keys.RestoringKey+"\x00"); err != nil {
-		return err
-	} else if n > 0 {
-		a.learn(daemon.ErrRestoring)
 	}
 	switch {
 	case a.cluster.ID != "" && a.served != "" && a.cluster.ID != a.served:
@@ -179,13 +220,15 @@ func (a *attempt) learn(err error) bool {
 
 // options says what to restore, and what may be missing.
 func (a *attempt) options() daemon.RestoreOptions {
+	o := a.Options
 	switch {
 	case a.served != "":
-		return daemon.RestoreOptions{Cluster: a.served}
+		o = daemon.RestoreOptions{Cluster: a.served}
 	case len(a.cluster.Stores) > 0:
-		return daemon.RestoreOptions{Cluster: a.cluster.ID}
+		o = daemon.RestoreOptions{Cluster: a.cluster.ID}
 	}
-	return a.Options
+	o.Serves = true
+	return o
 }
 
 func (a *attempt) contender() *daemon.Contender {
@@ -204,6 +247,9 @@ func (a *attempt) ask(ctx context.Context, d start.Decision) (err error) {
 	if a.heardServing.IsZero() && a.heardLost.IsZero() && a.superseded.IsZero() { // Otherwise Run has said what the server waits for.
 		a.Unready(string(d.Reason))
 		a.Log.Warn(what + ": asking through the bucket whether the cluster runs on another")
+	}
+	if a.facts.Metastore == start.Unfinished {
+		a.contender().NoteInterrupted()
 	}
 	enough := start.Stranded
 	if !a.heardLost.IsZero() { // A stronger answer may follow.
@@ -230,7 +276,11 @@ func (a *attempt) restore(ctx context.Context, d start.Decision) error {
 	o.Quick = d.Quick
 	o.Asked.BeginRestore()
 	a.restored = true
-	return a.RunRestore(ctx, a.Config, o)
+	c := a.Config
+	if a.Shared { // No quota ends a restore into a database.
+		c.EtcdQuota = 0
+	}
+	return a.RunRestore(ctx, c, o)
 }
 
 // explain says why the server waits or is refused, and what a person can do.

@@ -1,12 +1,13 @@
 // Package start decides what a nova serve does before it serves, and after its metastore has changed
 // under it. It is pure: wiring.Server gathers the facts, and performs the action.
 //
-// An unattended server, which has Recover or TakeOver, keeps four rules:
+// An unattended server, which has Recover or TakeOver, keeps five rules:
 //  1. If one metastore and the bucket work, and no other metastore serves the cluster, service resumes.
 //  2. A state that can pass ends no process.
 //  3. Two metastores never end each other in turns: each asks first, and yields to one that serves,
 //     restores or has the better claim.
 //  4. A database that never served the cluster, and has seen it served elsewhere, never takes over unasked.
+//  5. A start that is refused has disturbed nobody: what can be checked without the rows precedes the restore.
 //
 // No record depends on these rules. Generations and terms protect the records, whoever takes over.
 package start
@@ -33,7 +34,7 @@ type Metastore uint8
 // The states of a metastore.
 const (
 	Empty      Metastore = iota
-	Lost                 // it is empty, and the buckets hold a cluster
+	Lost                 // it is empty, and the buckets hold a cluster or the flags name one
 	Unfinished           // it holds an unfinished restore
 	Foreign              // it holds another cluster than the one that this process has served
 	Current              // it holds the cluster
@@ -45,6 +46,17 @@ const (
 
 // Outdated reports whether the metastore holds rows of the cluster that may not be served.
 func (m Metastore) Outdated() bool { return m == SetBack || m == Forked || m == Superseded }
+
+// Attempt is how an unfinished restore compares with the newest generation in the buckets.
+type Attempt uint8
+
+// The results.
+const (
+	Overtaken Attempt = iota // another restore has begun since, or that is not known
+	Later                    // it began later than that generation, and has not written its own
+	Newest                   // that generation is its own, so no server is left that it could end
+	attempts
+)
 
 // Place is what a metastore knows of its own past.
 type Place uint8
@@ -91,6 +103,7 @@ type Facts struct {
 	Served    bool // this process has served the cluster
 	Failure   Failure
 	Metastore Metastore
+	Attempt   Attempt // if Metastore is Unfinished, and a directory: another's restore may be filling a database
 	Place     Place
 	Others    Others
 	// Expected says that another metastore may be about to return: within the grace period, it was heard
@@ -124,6 +137,7 @@ const (
 	OtherCluster    Reason = "the metastore now holds another cluster"
 	NeedsPerson     Reason = "the metastore is lost or outdated, and the flags allow no restore"
 	Told            Reason = "the server takes the cluster over"
+	Resumed         Reason = "the server continues its interrupted restore"
 	Unasked         Reason = "the cluster may run on another metastore"
 	SeenElsewhere   Reason = "this database has never served the cluster, which was seen to run on another database"
 	ServedElsewhere Reason = "the cluster runs on another metastore"
@@ -149,6 +163,7 @@ func Decide(f Facts) Decision {
 	// A metastore that has changed under a process can change back. So can the answers to --take-over,
 	// whose restart on a new directory would take over again.
 	stays := unattended && f.Served
+	told := f.Mode == TakeOver && !f.Served
 	switch {
 	case f.Failure == Unanswered:
 		return Decision{Action: Wait, Reason: NoAnswer}
@@ -162,8 +177,10 @@ func Decide(f Facts) Decision {
 		return Decision{Action: Serve, Reason: HasCluster}
 	case f.Metastore != Current && f.Mode == Plain, f.Metastore.Outdated() && !unattended:
 		return Decision{Action: Refuse, Reason: NeedsPerson}
-	case f.Metastore == Lost && f.Mode == TakeOver && !f.Served:
+	case f.Metastore == Lost && told:
 		return Decision{Action: Restore, Reason: Told, Quick: true}
+	case f.Metastore == Unfinished && f.Mode != Recover && (f.Attempt == Newest || f.Attempt == Later && told):
+		return Decision{Action: Restore, Reason: Resumed, Quick: true}
 	}
 	stranger := f.Mode == Recover && !f.HasClaim()
 	switch {

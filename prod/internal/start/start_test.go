@@ -7,7 +7,7 @@ import (
 
 // everyCase yields every combination of facts, also those that cannot be.
 func everyCase(yield func(Facts, Decision) bool) {
-	for n := range int(modes) * int(failures) * int(metastores) * int(places) * int(answers) * 4 {
+	for n := range int(modes) * int(failures) * int(metastores) * int(places) * int(answers) * int(attempts) * 4 {
 		digit := func(base uint8) (d uint8) {
 			d, n = uint8(n%int(base)), n/int(base)
 			return d
@@ -15,6 +15,7 @@ func everyCase(yield func(Facts, Decision) bool) {
 		f := Facts{
 			Mode: Mode(digit(uint8(modes))), Failure: Failure(digit(uint8(failures))), Metastore: Metastore(digit(uint8(metastores))),
 			Place: Place(digit(uint8(places))), Others: Others(digit(uint8(answers))), Served: digit(2) == 1, Expected: digit(2) == 1,
+			Attempt: Attempt(digit(uint8(attempts))),
 		}
 		if !yield(f, Decide(f)) {
 			return
@@ -31,7 +32,15 @@ func neverServed(f Facts) bool {
 
 func isNew(f Facts) bool   { return f.Metastore == Empty && !f.Served }
 func isPlain(f Facts) bool { return f.Metastore == Current && isAny(f.Place, Unmarked, Original) }
-func isTold(f Facts) bool  { return f.Mode == TakeOver && f.Metastore == Lost && !f.Served }
+func isTold(f Facts) bool {
+	return f.Mode == TakeOver && !f.Served && (f.Metastore == Lost || f.Metastore == Unfinished && f.Attempt == Later)
+}
+
+// endsNobody reports whether a directory's own restore has ended all other metastores already.
+func endsNobody(f Facts) bool {
+	return isAny(f.Mode, RestoreOnce, TakeOver) && f.Metastore == Unfinished && f.Attempt == Newest
+}
+
 func isBarred(f Facts) bool {
 	return neverServed(f) && f.Place == Bystander && !isNew(f)
 }
@@ -72,12 +81,12 @@ func TestEveryCombinationKeepsTheRules(t *testing.T) {
 			func(f Facts, _ Decision) bool { return f.Failure != None },
 			func(_ Facts, d Decision) bool { return isAny(d.Action, Wait, Refuse) && !d.Mark }},
 		{"only a new process with --take-over ends another metastore that is at work",
-			func(f Facts, d Decision) bool { return takesOver(f, d) && !isTold(f) },
+			func(f Facts, d Decision) bool { return takesOver(f, d) && !isTold(f) && !endsNobody(f) },
 			func(f Facts, _ Decision) bool {
 				return f.Others == Nobody && (!f.Expected || !unattended(f)) || f.Others == Stranded && !f.Expected && unattended(f)
 			}},
-		{"--take-over asks nobody",
-			func(f Facts, _ Decision) bool { return isTold(f) && f.Failure == None },
+		{"--take-over asks nobody, and neither does a restore that has the newest generation",
+			func(f Facts, _ Decision) bool { return (isTold(f) || endsNobody(f)) && f.Failure == None },
 			func(_ Facts, d Decision) bool { return d.Action == Restore }},
 		{"a bystander never takes over",
 			func(f Facts, _ Decision) bool { return isBarred(f) },

@@ -1,0 +1,136 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/internal/start"
+	"nova/prod/s3store"
+)
+
+// A restore ends the server that runs the cluster. So the restore of a new server first checks all that Init, Open
+// and StartStar would check after it, unless that needs the rows.
+
+// CheckReplicas refuses a Dials.MinReplicas that the buckets of some class cannot give. It sends nothing.
+func (c *Config) CheckReplicas() error {
+	return cmp.Or(checkReplicas(&c.Dials, core.Standard, len(c.Buckets[core.Standard])), checkReplicas(&c.Dials, core.Express, len(c.Buckets[core.Express])))
+}
+
+func checkReplicas(d *core.Dials, class core.Class, buckets int) error {
+	if most := min(buckets, format.MaxStores); most > 0 && d.MinReplicas > most {
+		return fmt.Errorf("--min-replicas is %d, and its chains can have %d: give more buckets of class %s, or a lower number", d.MinReplicas, most, class)
+	}
+	return nil
+}
+
+// checkForServer compares a server's configuration with the newest backup.
+func (r *Restored) checkForServer(c *Config, o *RestoreOptions) error {
+	m := r.membership
+	if err := cmp.Or(dropRetired(m, c), c.CheckReplicas(), c.checkShards(m)); err != nil {
+		return err
+	}
+	if slices.Contains(o.Lost, m.Home()) { // The restore chooses another.
+		return nil
+	}
+	return checkHome(m, core.Store(c.Buckets[core.Standard][0]))
+}
+
+// probeForServer requires that the rows can fit, that each of a server's buckets can do what Nova needs, and that
+// a new one is unused.
+func (r *Restored) probeForServer(ctx context.Context, c Config, cl *Cluster, o *RestoreOptions) error {
+	if c.EtcdQuota > 0 && r.manifest.Bytes > c.EtcdQuota {
+		return fmt.Errorf("the newest backup has %d MiB, and --etcd-quota-mib is %d: raise it", r.manifest.Bytes>>20, c.EtcdQuota>>20)
+	}
+	c = c.without(slices.Concat(o.Lost, o.Retired))
+	ctx, cancel := context.WithTimeout(ctx, max(admitWithin, admitRequests*cl.s3.Latency()))
+	defer cancel()
+	return together(c.buckets(), func(b s3store.Bucket) (err error) {
+		endpoint, isNew := cl.s3, cl.objects[core.Store(b.Name)] == nil
+		if isNew { // It does not have the cluster's object yet.
+			config := c.S3
+			config.SinglePut = c.Dials.PartCount == 1
+			if endpoint, err = s3store.Connect(config); err != nil {
+				return err
+			}
+			defer endpoint.Close()
+		}
+		s, err := endpoint.Store(core.Store(b.Name), b)
+		if err == nil && isNew {
+			err = checkUnused(ctx, s, r.Cluster)
+		}
+		if err != nil || c.Unprobed {
+			return err
+		}
+		if _, err = s.Probe(ctx); err != nil && !isUnfit(err) {
+			return fmt.Errorf("%w: %w", errStoreUnavailable, err)
+		}
+		return err
+	})
+}
+
+// CompareRestore compares the unfinished restore in a metastore with the newest generation in the buckets, for
+// package wiring. The object of a generation names the attempt that has begun it, as the restore's row does.
+func CompareRestore(ctx context.Context, c Config, o RestoreOptions) (start.Attempt, error) {
+	page, err := c.Meta.Rows(ctx, 0, keys.RestoringKey, keys.RestoringKey+"\x00", 1)
+	if err != nil || len(page.Rows) == 0 {
+		return start.Overtaken, err
+	}
+	cl, err := OpenBackups(ctx, c.without(o.Lost), o.Cluster)
+	if err != nil {
+		return start.Overtaken, err
+	}
+	defer cl.Close()
+	newest, served, err := cl.newestAttempt(ctx)
+	ours, isAttempt := core.AttemptTime(page.Rows[0].Val)
+	theirs, isDated := core.AttemptTime(newest)
+	switch {
+	case err != nil || !isAttempt:
+	case newest == page.Rows[0].Val && !served:
+		return start.Newest, nil
+	case newest == "", isDated && theirs < ours:
+		return start.Later, nil
+	}
+	return start.Overtaken, err
+}
+
+// newestAttempt returns the attempt that has begun the newest generation, or "" if the cluster was never
+// restored. It also reports whether a process has taken a term in that generation.
+func (c *Cluster) newestAttempt(ctx context.Context) (attempt string, served bool, err error) {
+	q, err := c.newQuestion()
+	if err != nil {
+		return "", false, err
+	}
+	defer q.endAsCrash()
+	var object core.Obj
+	var newest, withTerm uint32
+	for _, store := range q.stores {
+		for after, more := "", true; more; {
+			page, err := q.list(ctx, store, keys.GenerationsPrefix, after, 1000)
+			if err != nil {
+				return "", false, err
+			}
+			for _, item := range page.Items {
+				if generation, err := keys.ParseGenerationObject(item.Key); err == nil && generation > newest {
+					newest, object = generation, core.Obj{Store: store, Key: item.Key}
+				} else if generation, _, err := keys.ParseTermObject(item.Key); err == nil {
+					withTerm = max(withTerm, generation)
+				}
+				after = item.Key
+			}
+			more = page.More
+		}
+	}
+	if newest <= 1 {
+		return "", false, nil
+	}
+	read := q.driver.Do(ctx, core.ReadTail(object, answerBytes))
+	if read.Outcome != core.OK {
+		return "", false, q.driver.Explain(fmt.Errorf("%s cannot be read (%s): %w", object.Key, read.Outcome, errStoreUnavailable))
+	}
+	return read.Val, withTerm >= newest, nil
+}
