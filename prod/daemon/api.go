@@ -92,6 +92,9 @@ func (c *Cluster) Rows(ctx context.Context, rev int64, from, end string, f func(
 // show it, since concurrent work can look like one. Memory is bounded by the largest stream and
 // chain; the rest goes to a temporary file.
 func (c *Cluster) Verify(ctx context.Context, o VerifyOptions) (Verdict, error) {
+	if err := c.checkAllNamed(); err != nil {
+		return Verdict{}, err
+	}
 	o.Position = cmp.Or(o.Position, &VerifyPosition{})
 	v, err := c.verifier().Verify(ctx, o)
 	if err != nil {

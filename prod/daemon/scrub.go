@@ -94,6 +94,9 @@ func (c *Cluster) Scrub(ctx context.Context, o ScrubOptions, state *Scrubbed) er
 	if state.Scope != "" && state.Scope != scope {
 		return fmt.Errorf("scrub: the unfinished scrub is of %q, not of %q: give the same basin and stream, or start a new scrub", state.Scope, scope)
 	}
+	if err := c.checkAllNamed(); err != nil {
+		return err
+	}
 	state.Scope = scope
 	budgets := verify.NewBudgets(o.BytesPerSecond, c.storeNames())
 	h, err := c.newHost("scrub", nil, c.Log, func(x *exec.Options) {
