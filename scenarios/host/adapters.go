@@ -49,6 +49,7 @@ func (f faultsOf) StoreTrip(q *memstores.Request) memstores.Trip {
 	way := at.way()
 	_, inCluster, _ := strings.Cut(cmp.Or(q.Key, q.HTTP.URL.Query().Get("prefix")), "/")
 	at.aim(q.HTTP.Method+" "+firstPart(strings.TrimPrefix(inCluster, s3store.Reserved)), &way)
+	f.p.meddle(q, &way)
 	return way
 }
 
@@ -56,6 +57,7 @@ func (f faultsOf) MetaTrip(key string, op *core.Op) memstores.Trip {
 	way := f.net.metaWay(f.p, key)
 	if op != nil {
 		f.net.at(f.p, key).aim(kindOf(op), &way)
+		f.p.meddle(nil, &way)
 	}
 	return way
 }
@@ -75,6 +77,10 @@ func (f faultsOf) PercentFull() int64 {
 func (s *stores) bucketServer(net *network, service time.Duration) http.Handler {
 	return &memstores.S3Server{Model: s.Model, Service: service, Pending: &net.landing, Faults: func(q *memstores.Request) memstores.Faults {
 		caller, _ := q.Caller.(*process) // The object cache is none.
+		if caller != nil && caller.denied != nil && caller.denied(q.HTTP) {
+			return refusing{}
+		}
+		s.noteFence(caller, q)
 		if spares := s.spares.Load(); spares != nil && (*spares)(caller, q) {
 			return faultsOf{newNetwork(uint64(q.Admitted)), caller}
 		}

@@ -92,7 +92,7 @@ func (r *run) expectAppends(topics []*topic) {
 	u := r.newUser(96)
 	defer u.over.CloseIdleConnections()
 	for _, t := range topics {
-		for _, star := range r.stars {
+		for _, star := range r.starsInUse() {
 			r.eventually("star "+star.name+" takes an append to "+t.name, func() bool {
 				err := u.sendBatch(t, u.batchOf(u.drawRecord(t)), star).err
 				return err == nil || !isTransient(err)
@@ -121,7 +121,7 @@ func (r *run) readBack(topics []*topic) {
 	defer u.over.CloseIdleConnections()
 	all, began := s2.Read{From: s2.FromSeqNum, Wait: new(time.Duration(0))}, time.Now()
 	for _, t := range topics {
-		for _, star := range r.stars {
+		for _, star := range r.starsInUse() {
 			for {
 				err := u.read(t, star, all, s2.Session).err
 				if err == nil || !isTransient(err) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -203,6 +204,11 @@ type process struct {
 	lives atomic.Bool            // it has not exited
 	dead  atomic.Bool            // it was killed during its start, and sends nothing more
 	waits atomic.Pointer[string] // why it is not ready; nil: it does not say
+
+	restores   atomic.Uint32 // the generation, while it restores
+	meddler    atomic.Pointer[meddler]
+	tokensFile string                   // in place of the run's
+	denied     func(*http.Request) bool // by the buckets' policy; or nil
 }
 
 func (p *process) isStar() bool { return p != nil && p.node != nil && len(p.node.class) > 0 }

@@ -19,7 +19,7 @@ func TestAnUnattendedServerYieldsToAnOperatorsRestore(t *testing.T) {
 	for _, running := range []bool{true, false} {
 		t.Run(fmt.Sprint("running=", running), func(t *testing.T) {
 			bubble(t, 1, func(l Life) Report {
-				r := l.beginRecovery(1, false)
+				r := l.beginRecovery(1)
 				r.stopClients()
 				old, p := r.stars[0], &process{name: "nova restore"}
 				config := r.config(p)
@@ -54,7 +54,7 @@ func TestAnUnattendedServerYieldsToAnOperatorsRestore(t *testing.T) {
 func TestADatabaseThatIsPromotedUnderItsServersHasServed(t *testing.T) {
 	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
-		r := l.beginRecovery(2, false)
+		r := l.beginRecovery(2)
 		first, second, promoted := r.stars[0], r.stars[1], r.url.volume
 		r.stop(second, starRestarted)
 		r.s.locked(func() { promoted.name, r.url.connection = "the promoted standby", r.url.connection+1 })

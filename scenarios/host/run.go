@@ -100,6 +100,7 @@ type node struct {
 	// Of a nova serve:
 	address   *metaAddress         // in its flags; the lock of the stores guards it
 	announced atomic.Pointer[node] // whose URL it gives as its own; nil: its own
+	change    func(*launch)        // adjusts each of its processes; or nil. The lock of the stores guards it
 }
 
 // openWithin is when a process that has not come up is given up, and begun anew.
@@ -195,8 +196,8 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	others := front.StarTransport(nil).(*http.Transport)
 	others.DialContext = r.dialStars(p)
 	defer others.CloseIdleConnections()
-	parts, first := wiring.New(c.Log), n.door.Load() == nil
-	roles := wiring.Roles{API: front.Config{Stars: others, Domain: domain}, Tokens: r.tokensFile, Together: r.shape.together, ShutdownDelay: r.shape.shutdownDelay}
+	parts, first := wiring.New(c.Log), n.door.Load() == nil || r.shape.deployed
+	roles := wiring.Roles{API: front.Config{Stars: others, Domain: domain}, Tokens: cmp.Or(p.tokensFile, r.tokensFile), Together: r.shape.together, ShutdownDelay: r.shape.shutdownDelay}
 	name := n.name
 	if r.shape.takesOver {
 		name = daemon.ReplaceableName + "-" + name

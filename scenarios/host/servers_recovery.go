@@ -14,7 +14,7 @@ import (
 // mishapRuns are the runs of several servers whose mishaps last, return and repeat.
 var mishapRuns = []func(Life) Report{
 	Life.runWithFailovers, Life.runWithASlowLink, Life.runWithAWrongSchema, Life.runWithFlapping,
-	Life.runWithAWrongDatabase, Life.runWithAFailBack, Life.runWithTakeovers, Life.runWithASharedURL,
+	Life.runWithAWrongDatabase, Life.runWithAFailBack, Life.runWithDeploys, Life.runWithASharedURL,
 }
 
 const (
@@ -30,7 +30,7 @@ const (
 	turnsWithin = time.Minute
 )
 
-// recovery is a run of servers that are meant to come back by themselves. The four rules of package
+// recovery is a run of servers that are meant to come back by themselves. The first four rules of package
 // start are judged by expectService, serveOnce, expectNoTakeover and noteRestore.
 type recovery struct {
 	*run
@@ -41,8 +41,8 @@ type recovery struct {
 	changes     int
 }
 
-func (l Life) beginRecovery(servers int, takesOver bool) *recovery {
-	l.shape.recovers, l.shape.takesOver = true, takesOver
+func (l Life) beginRecovery(servers int) *recovery {
+	l.shape.recovers = true
 	r := &recovery{run: l.beginServers(servers, stormy)}
 	r.u = r.newUser(0)
 	r.topics = r.u.ledBy(2, r.stars...)
@@ -133,11 +133,7 @@ func (r *recovery) newAddress(v *volume) *metaAddress {
 
 // expectService requires that some servers come to take appends.
 func (r *recovery) expectService(servers ...*node) {
-	within := resumesWithin
-	if r.shape.shippedDials {
-		within = resumesAsShipped
-	}
-	r.await(within, func() string {
+	r.await(resumesWithin, func() string {
 		ready := r.u.readyServers()
 		for _, n := range servers {
 			if !slices.Contains(ready, n) {
@@ -198,7 +194,7 @@ func (r *recovery) wrongVolume() *volume {
 
 // runWithFailovers loses the database's last changes twice. The server that restores may be killed, or lose its buckets.
 func (l Life) runWithFailovers() Report {
-	r := l.beginRecovery(2, false)
+	r := l.beginRecovery(2)
 	for range 2 {
 		v, struck := r.wrongVolume(), make(chan *node, 1)
 		strike := pick(r.rng,
@@ -231,7 +227,7 @@ func (l Life) runWithFailovers() Report {
 
 // runWithAFailBack has the intact database return while the other is being restored, or later. They may change again.
 func (l Life) runWithAFailBack() Report {
-	r := l.beginRecovery(2, false)
+	r := l.beginRecovery(2)
 	other := r.replace(r.url, r.wrongVolume())
 	before := r.newestGeneration()
 	for began := time.Now(); r.newestGeneration() == before && time.Since(began) < resumesWithin; {
@@ -247,7 +243,7 @@ func (l Life) runWithAFailBack() Report {
 
 // runWithAWrongSchema has a supervised server on an empty schema while the others are away or recover.
 func (l Life) runWithAWrongSchema() Report {
-	r := l.beginRecovery(3, false)
+	r := l.beginRecovery(3)
 	right, wrong, schema := r.stars[:2], r.stars[2], r.emptyVolume()
 	r.s.locked(func() { schema.refusable = true })
 	if r.rng.IntN(3) == 0 { // It starts while they recover, and has not seen them serve.
@@ -274,7 +270,7 @@ func (l Life) runWithAWrongSchema() Report {
 
 // runWithAWrongDatabase has a server that knows only the old primary. That may return, and outlast the new one.
 func (l Life) runWithAWrongDatabase() Report {
-	r := l.beginRecovery(3, false)
+	r := l.beginRecovery(3)
 	right, wrong := r.stars[:2], r.stars[2]
 	old := r.newAddress(r.url.volume)
 	r.redeploy(wrong, old)
@@ -296,35 +292,6 @@ func (l Life) runWithAWrongDatabase() Report {
 		r.s.locked(func() { r.url.down = true })
 		r.expectService(wrong)
 	}
-	return r.finish()
-}
-
-// runWithTakeovers gives one of two supervised servers with --take-over a new directory. In the end it is stopped.
-func (l Life) runWithTakeovers() Report {
-	unaware := l.Seed/80%2 == 1
-	l.shape.shippedDials = unaware // With shorter dials, every lease ends before the takeover does.
-	r := l.beginRecovery(2, true)
-	first, second := r.stars[0], r.stars[1]
-	if unaware { // It leads every stream and has nothing left to write, so only its read lease keeps it from answering.
-		r.stopClients()
-		r.stop(second, starRestarted)
-		time.Sleep(aftermath)
-		r.u.expectServed(r.topics, r.stars[:1])
-		time.Sleep(aftermath)
-		r.cut(first, r.allBuckets()...)
-	}
-	r.redeploy(second, r.newAddress(r.emptyVolume()))
-	r.expectService(second)
-	if unaware {
-		r.askAfterChanges(second, first)
-		r.net.cuts.mend()
-	}
-	if r.rng.IntN(2) == 0 {
-		r.redeploy(first, first.address)
-	}
-	r.expectNoTakeover(first)
-	r.stop(second, pick(r.rng, starRestarted, starKilled))
-	r.expectService(first)
 	return r.finish()
 }
 

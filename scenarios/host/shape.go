@@ -30,6 +30,7 @@ type shape struct {
 	servers          int  // processes with a star and an auditor each; 0: two stars and two auditors apart
 	recovers         bool // servers have --restore
 	takesOver        bool // and --take-over
+	deployed         bool // the run begins without a cluster, and without a process
 	buckets          [core.Classes][]string
 	spare            []core.Store // buckets that exist, and are not the cluster's
 	unprobed         bool         // processes start without probing the stores, which costs more than the rest of a run

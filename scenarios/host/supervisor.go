@@ -5,13 +5,16 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/restore"
 	"nova/prod/daemon"
 	"nova/prod/exec"
+	"nova/prod/front"
 	"nova/prod/wiring"
 	"nova/sim/world"
 )
@@ -77,11 +80,12 @@ func (s *stores) noteRestore(v *volume, op *core.Op) {
 	}
 }
 
-// followRestored has the judges follow a volume once a restore has published it. s.mu is held.
+// followRestored has the judges follow a volume once a restore or a first start has published it. s.mu is held.
 func (r *run) followRestored(a *metaAddress) {
 	s, meta := r.s, &a.volume.world.Meta
-	_, published := meta.Lookup(keys.ClusterKey)
-	if generation := generationIn(meta); published && generation > s.generation {
+	row, _ := meta.Lookup(keys.ClusterKey)
+	m, _ := format.DecodeMembership(row.Val) // It has no store if the row is missing.
+	if generation := generationIn(meta); len(m.Stores) > 0 && generation > s.generation {
 		s.unfollow()
 		s.generation, r.told.logged, s.address, a.volume.world = generation, 0, a, nil
 		s.remount()
@@ -147,6 +151,32 @@ func (d sharedDatabase) MarkCopy(ctx context.Context) error {
 	return err
 }
 
+// superviseEmptyNodes starts a supervisor at each node, which starts nothing until node.down is cleared.
+func (r *run) superviseEmptyNodes() {
+	serving := r.serving.start()
+	r.auditing.start()
+	r.s.locked(func() { r.s.generation = 0 })
+	for _, n := range r.stars {
+		n.down.Store(true)
+		r.newProcess(n, 0)
+		r.serving.all.Go(func() {
+			n.awaitUse(serving)
+			r.supervise(serving, n)
+		})
+	}
+}
+
+func (n *node) awaitUse(ctx context.Context) {
+	for sleep(ctx, 50*time.Millisecond); n.down.Load() && ctx.Err() == nil; {
+		sleep(ctx, 50*time.Millisecond)
+	}
+}
+
+// starsInUse leaves out the nodes that an operator has given up.
+func (r *run) starsInUse() []*node {
+	return slices.DeleteFunc(slices.Clone(r.stars), func(n *node) bool { return r.shape.deployed && n.down.Load() })
+}
+
 // supervise runs nova serve at a node again and again, until ctx ends.
 func (r *run) supervise(ctx context.Context, n *node) {
 	for life := 1; ctx.Err() == nil; life++ {
@@ -155,9 +185,7 @@ func (r *run) supervise(ctx context.Context, n *node) {
 		if r.serveOnce(ctx, n, p) != nil {
 			sleep(ctx, 2*time.Second)
 		}
-		for sleep(ctx, 50*time.Millisecond); n.down.Load() && ctx.Err() == nil; {
-			sleep(ctx, 50*time.Millisecond)
-		}
+		n.awaitUse(ctx)
 	}
 }
 
@@ -181,6 +209,12 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 	config.Meta = sharedDatabase{r.s.database(r.net, p, p.address)}
 	server := wiring.Server{
 		Restore: r.shape.recovers, TakeOver: r.shape.takesOver, Shared: !r.shape.takesOver, Log: config.Log,
+		CheckFiles: func() (err error) {
+			if p.tokensFile != "" {
+				_, err = front.ReadTokens(p.tokensFile, config.Log)
+			}
+			return err
+		},
 		Connect: func(context.Context) (wiring.Connection, error) {
 			return wiring.Connection{Config: config, Name: "the database", Close: func() {}}, nil
 		},
@@ -197,9 +231,18 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 		},
 		Unready: func(why string) { p.waits.Store(&why) },
 	}
+	var change func(*launch)
+	l := launch{process: p, config: &config, server: &server}
+	if r.s.locked(func() { change = n.change }); change != nil {
+		change(&l)
+	}
 	err := server.Run(life)
 	if life.Err() != nil {
 		return nil
+	}
+	if l.exits != nil {
+		l.exits(err)
+		return err
 	}
 	config.Log.Info("a server exits", "err", err)
 	r.s.locked(func() {
@@ -212,8 +255,10 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 
 // runRestore lets r.strikesRestorer hit a server that has begun its generation.
 func (r *run) runRestore(ctx context.Context, n *node, c daemon.Config, o daemon.RestoreOptions) error {
-	progress := o.Progress
+	progress, p := o.Progress, n.p.Load()
+	defer p.restores.Store(0)
 	o.Progress = func(report restore.Report) {
+		p.restores.Store(report.Generation)
 		if progress(report); report.Phase == restore.Waiting {
 			if strike := r.strikesRestorer.Swap(nil); strike != nil {
 				(*strike)(n)
@@ -222,8 +267,8 @@ func (r *run) runRestore(ctx context.Context, n *node, c daemon.Config, o daemon
 	}
 	report, err := daemon.Restore(ctx, c, o)
 	c.Log.Info("a restore has ended", "generation", report.Generation, "err", err)
-	if len(report.Losses) > 0 {
-		r.s.blame(fmt.Sprintf("a restore reports losses: %q", report.Losses))
+	if len(report.Losses) > 0 || err != nil && strings.Contains(err.Error(), "--accept-loss") {
+		r.s.blame(fmt.Sprintf("a restore reports losses: %q, %v", report.Losses, err))
 	}
 	return err
 }

@@ -1,0 +1,205 @@
+package host
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"nova/core"
+	"nova/internal/memstores"
+	"nova/internal/tier"
+)
+
+// One seed in deploysEvery has deploys.
+const deploysEvery, deploysAt = 10, 5
+
+// severalBuckets is a seed whose shape has several standard buckets.
+var severalBuckets = func() (seed uint64) {
+	for len(drawShape(seed).buckets[core.Standard]) < 2 || drawShape(seed).encrypted {
+		seed++
+	}
+	return seed
+}()
+
+// withAServer runs a test beside a healthy server with --take-over.
+func withAServer(l Life, test func(*deploys)) Report {
+	d := l.beginDeploys()
+	d.startFirst(func(nodes []*node) { d.launch(nodes[0], nil) })
+	test(d)
+	d.expectSameServer()
+	return d.finish()
+}
+
+func TestAServerWithAWrongSettingDisturbsNobody(t *testing.T) {
+	bubble(t, severalBuckets, func(l Life) Report {
+		return withAServer(l, func(d *deploys) { d.deployWith(d.mistakes()...) })
+	})
+}
+
+func TestATakeoverAppliesNewGracePeriodsAtOnce(t *testing.T) {
+	bubble(t, severalBuckets, func(l Life) Report {
+		return withAServer(l, func(d *deploys) {
+			defer d.net.open(metastoreLost, "")()
+			d.launch(d.spare()[0], func(l *launch) {
+				l.config.Dials.OrphanGrace *= 2
+				l.server.Unready = func(why string) {
+					if l.waits.Store(&why); !l.isStarting() {
+						t.Errorf("the server waits: %s", why)
+					}
+				}
+			})
+			d.expectOneServer(takenOverWithin)
+		})
+	})
+}
+
+func TestOneSlowRequestDoesNotStopAServer(t *testing.T) {
+	bubble(t, 1, func(l Life) Report {
+		return withAServer(l, func(d *deploys) {
+			for i, kind := range []func(*memstores.Request) bool{listsGenerations, readsIdentity} {
+				if pause, delayed := d.pauseAfter(kind, 2); pause >= longestPause || !delayed {
+					t.Errorf("request %d was delayed: %t, and the server pauses for %v", i, delayed, pause)
+				}
+			}
+			d.slowListings()
+		})
+	})
+}
+
+// eachStep runs a test for every few requests of a start. Seeds draw the others.
+func eachStep(t *testing.T, steps, stride int, test func(l Life, step int) Report) {
+	for step := 1; step <= steps; step += stride {
+		t.Run(fmt.Sprint(step), func(t *testing.T) {
+			parallel(t)
+			bubble(t, severalBuckets, func(l Life) Report { return test(l, step) })
+		})
+	}
+}
+
+func TestAnInterruptedFirstStartIsFinishedByTheNext(t *testing.T) {
+	tier.Computing(t)
+	eachStep(t, stepsOfAStart/2, 4, func(l Life, step int) Report {
+		d := l.beginDeploys()
+		d.startFirst(func(nodes []*node) {
+			d.replaceAt(step, nodes[0], nodes[1])
+			d.expectOneServer(takenOverWithin)
+		})
+		return d.finish()
+	})
+}
+
+func TestAnInterruptedTakeoverGoesOnWithoutAQuestion(t *testing.T) {
+	tier.Computing(t)
+	eachStep(t, stepsOfAStart, 16, func(l Life, step int) Report {
+		return withAServer(l, func(d *deploys) {
+			defer d.net.open(metastoreLost, "")()
+			next := d.spare()[0]
+			d.killAt(step, next)
+			if d.expectOneServer(takenOverWithin); d.current != next.p.Load() {
+				t.Error("the new server does not serve")
+			}
+		})
+	})
+}
+
+func TestAnOvertakenRestoreLeavesItsSuccessorAlone(t *testing.T) {
+	tier.Computing(t)
+	eachStep(t, stepsOfAStart, 16, func(l Life, step int) Report {
+		return withAServer(l, func(d *deploys) {
+			defer d.net.open(metastoreLost, "")()
+			nodes := d.spare()
+			d.overtakeAt(step, nodes[0], nodes[1])
+			d.expectOneServer(takenOverWithin)
+		})
+	})
+}
+
+// storeLatency is that of a request to S3 in the same region.
+const storeLatency = 26 * time.Millisecond
+
+func distant(l *launch) {
+	l.config.Unprobed = false
+	l.meddler.Store(new(meddler(func(q *memstores.Request, trip *memstores.Trip) {
+		if q != nil {
+			trip.There, trip.Back = storeLatency/2, storeLatency/2
+		} else { // etcd runs in the process.
+			trip.There, trip.Back = time.Millisecond, 0
+		}
+	})))
+}
+
+// timeTakeover returns how long a new server needs until it serves. With a kill, the time counts from the restart.
+func (d *deploys) timeTakeover(killed bool) time.Duration {
+	defer d.net.open(metastoreLost, "")()
+	n := d.spare()[0]
+	if killed {
+		d.strikesRestorer.Store(new(func(n *node) { d.die(n, starKilled) }))
+	}
+	var began time.Time
+	d.launch(n, func(l *launch) { distant(l); began = time.Now() })
+	d.awaitReady(n)
+	took := time.Since(began)
+	d.expectOneServer(takenOverWithin)
+	return took
+}
+
+// restart has the server start again on its directory, and write a slot each time.
+func (d *deploys) restart(times int) {
+	n := d.current.node
+	d.s.locked(func() { n.change = nil }) // Probes are costly.
+	for range times {
+		d.stop(n, starRestarted)
+		n.down.Store(false)
+		d.awaitReady(n)
+		d.eventually("an append succeeds", func() bool { return d.u.sendBatch(d.topics[0], d.u.plainBatch(1, 10), n).err == nil })
+	}
+	d.expectOneServer(takenOverWithin)
+}
+
+func TestRestartsDoNotSlowATakeover(t *testing.T) {
+	tier.Computing(t)
+	bubble(t, 1, func(l Life) Report {
+		return withAServer(l, func(d *deploys) {
+			plain := d.timeTakeover(false)
+			d.restart(30)
+			if took := d.timeTakeover(false); took > plain*5/4 {
+				t.Errorf("a takeover takes %v, and %v after restarts", plain, took)
+			}
+		})
+	})
+}
+
+// BenchmarkTakeover reports simulated time, with production's dials and a bucket at the distance of S3.
+func BenchmarkTakeover(b *testing.B) {
+	for name, measure := range map[string]func(*testing.B, *deploys){
+		"a hanging LIST": func(b *testing.B, d *deploys) {
+			pause, _ := d.pauseAfter(listsGenerations, 2)
+			b.ReportMetric(pause.Seconds(), "s-between-acks")
+		},
+		"killed and restarted": func(b *testing.B, d *deploys) { compare(b, d.timeTakeover(false), d.timeTakeover(true)) },
+		"after 100 restarts": func(b *testing.B, d *deploys) {
+			plain := d.timeTakeover(false)
+			d.restart(100)
+			compare(b, plain, d.timeTakeover(false))
+		},
+	} {
+		b.Run(name, func(b *testing.B) { inBubble(b, func(d *deploys) { measure(b, d) }) })
+	}
+}
+
+func compare(b *testing.B, plain, other time.Duration) {
+	b.ReportMetric(plain.Seconds(), "s-plain")
+	b.ReportMetric(other.Seconds(), "s")
+	b.ReportMetric(other.Seconds()/plain.Seconds(), "times-plain")
+}
+
+// inBubble runs a benchmark as a test, since package synctest takes nothing else.
+func inBubble(b *testing.B, measure func(*deploys)) {
+	test := testing.InternalTest{Name: b.Name(), F: func(t *testing.T) {
+		bubble(t, 1, func(l Life) Report { return withAServer(l, measure) })
+	}}
+	if !testing.RunTests(func(_, _ string) (bool, error) { return true, nil }, []testing.InternalTest{test}) {
+		b.Fail()
+	}
+	b.ReportMetric(0, "ns/op")
+}
