@@ -15,6 +15,7 @@ import (
 
 	"nova/cmd/internal/cli"
 	"nova/core/admin"
+	"nova/internal/novabin"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/front/memory"
@@ -45,18 +46,16 @@ func onTerminal(t *testing.T, typed string, command func(context.Context, *os.Fi
 	check(err)
 	ctx, interrupt := context.WithTimeout(t.Context(), time.Minute)
 	defer interrupt()
-	shown, ended := &watched{want: "[y/N]", seen: make(chan struct{})}, make(chan struct{})
+	shown, ended := &novabin.Output{}, make(chan struct{})
 	go func() {
 		defer close(ended)
 		_, _ = io.Copy(shown, keyboard) // It fails when the terminal is closed.
 	}()
 	go func() {
-		select {
-		case <-shown.seen:
+		if _, asked := shown.Await(ctx, `\[y/N\]`); asked {
 			if _, err := keyboard.WriteString(typed); err != nil || typed == "" {
 				interrupt()
 			}
-		case <-ended:
 		}
 	}()
 	code = command(ctx, terminal)

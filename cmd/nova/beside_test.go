@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/poll"
 	"nova/internal/tier"
 	"nova/prod/daemon"
 )
@@ -17,8 +18,7 @@ import (
 func TestTwoClustersOnOneBucket(t *testing.T) {
 	tier.Processes(t)
 	t.Parallel()
-	_, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--server (\S+)`, `--etcd (\S+)`, `--s3 (\S+)`)
-	first, on := at[0], []string{"--etcd", at[1], "--s3", at[2], "--local-dials"}
+	first, on := devOf(t)
 	second := append([]string{"--etcd-prefix", "second/"}, on...)
 	star := append([]string{"star", "--star", "dev-standard", "--listen", "127.0.0.1:0"}, second...)
 	does := func(stdin string, want int, says string, args ...string) string {
@@ -39,22 +39,20 @@ func TestTwoClustersOnOneBucket(t *testing.T) {
 	t.Log(does("", 1, other+".*run nova init --beside", append([]string{"init", "--name", "other"}, second...)...))
 	does("", 0, `cluster "other"`, append([]string{"init", "--name", "other", "--beside"}, second...)...)
 
-	_, at = daemonOf(t, star, `for=clients address=(\S+)`)
+	_, at := daemonOf(t, star, `for=clients address=(\S+)`)
 	daemonOf(t, append([]string{"auditor", "--auditor", "b"}, second...), `msg=(auditing)`)
 	awaitDefaultBasin(t, at[0])
 	does("", 0, "", "stream", "create", "x", "--server", at[0])
 	does("second\n", 0, "appended 1 record,", "stream", "append", "x", "--server", at[0])
 	for _, where := range [][]string{on, second} { // the auditors settle what they see
-		for deadline := time.Now().Add(2 * time.Minute); ; {
+		poll.Within(2*time.Minute).Until(t, "the auditors have settled all", func() bool {
 			var v daemon.Verdict
 			out, err := command(t, append([]string{"verify", "--quick", "--json"}, where...)...).Output()
-			if err != nil || json.Unmarshal(out, &v) != nil || time.Now().After(deadline) {
-				t.Fatalf("the auditors do not settle: %v\n%s", err, out)
+			if err != nil || json.Unmarshal(out, &v) != nil {
+				t.Fatalf("nova verify: %v\n%s", err, out)
 			}
-			if v.Standing.Markers["denorm"]+v.Standing.Markers["trimcheck"] == 0 {
-				break
-			}
-		}
+			return v.Standing.Markers["denorm"]+v.Standing.Markers["trimcheck"] == 0
+		})
 	}
 	for server, want := range map[string]string{first: "first\n", at[0]: "second\n"} {
 		if got := does("", 0, "", "stream", "read", "x", "--server", server); got != want {

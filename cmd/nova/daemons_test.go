@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -10,6 +9,8 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/novabin"
+	"nova/internal/poll"
 	"nova/prod/s3store"
 )
 
@@ -28,46 +29,26 @@ func failedHandover(log string) bool {
 // daemonOf starts a command, waits until its output has what is looked for, and
 // returns what the expressions' groups matched. It is terminated at the end, and
 // must then end well.
-func daemonOf(t *testing.T, args []string, want ...string) (c *exec.Cmd, found []string) {
+func daemonOf(t *testing.T, args []string, want ...string) (p *novabin.Process, found []string) {
 	t.Helper()
-	c = command(t, args...)
-	text := &watched{want: "\x00", seen: make(chan struct{})}
-	c.Stdout, c.Stderr = text, text
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
+	p = novabin.Start(t, command(t, args...))
+	t.Cleanup(func() {
+		defer time.AfterFunc(2*time.Minute, p.Kill).Stop()
+		if err := p.End(syscall.SIGTERM); err != nil || failedHandover(p.Output.String()) {
+			t.Errorf("nova %s: %v\n%s", args[0], err, &p.Output)
+		}
+	})
+	for _, pattern := range want {
+		found = append(found, p.Await(pattern))
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- c.Wait() }()
-	stop := func() {
-		_ = c.Process.Signal(syscall.SIGTERM)
-		select {
-		case err := <-ended:
-			if err != nil || failedHandover(text.String()) {
-				t.Errorf("nova %s: %v\n%s", args[0], err, text)
-			}
-		case <-time.After(2 * time.Minute):
-			_ = c.Process.Kill()
-			t.Errorf("nova %s did not end\n%s", args[0], text)
-		}
-	}
-	for deadline := time.Now().Add(2 * time.Minute); len(found) < len(want); {
-		found = found[:0]
-		for _, w := range want {
-			if m := regexp.MustCompile(w).FindStringSubmatch(text.String()); m != nil {
-				found = append(found, m[1])
-			}
-		}
-		if len(found) == len(want) {
-			break
-		}
-		if time.Now().After(deadline) {
-			stop()
-			t.Fatalf("nova %s does not say %q:\n%s", args[0], want, text)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	t.Cleanup(stop)
-	return c, found
+	return p, found
+}
+
+// devOf starts a nova dev, and returns its URL and the flags with which others join its cluster.
+func devOf(t *testing.T, flags ...string) (server string, cluster []string) {
+	t.Helper()
+	p, _ := daemonOf(t, append([]string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, flags...))
+	return p.Dev()
 }
 
 // The daemons and the client as processes of their own, over the stores of nova dev.
@@ -99,14 +80,7 @@ func TestDaemons(t *testing.T) {
 	star, at := daemonOf(t, append([]string{"star", "--star", "extra", "--listen", "127.0.0.1:0"}, on...), `for=clients address=(\S+)`)
 	extra := at[0]
 
-	does := func(stdin string, want int, says string, args ...string) string {
-		t.Helper()
-		code, out, errs := nova(t, stdin, args...)
-		if code != want || !strings.Contains(out+errs, says) {
-			t.Errorf("nova %s: %d\n%s%swant %d and %q", strings.Join(args, " "), code, out, errs, want, says)
-		}
-		return out
-	}
+	does := terminal{T: t}.does
 	does("", 0, "created nova-default/a/b", "stream", "create", "a/b", "--server", dev)
 	does("", 1, "the stream nova-default/a/b exists already", "stream", "create", "a/b", "--server", extra)
 	does("one\n\nthree", 0, "appended 3 records, sequence numbers from 0, the next is 3", "stream", "append", "a/b", "--server", extra)
@@ -117,10 +91,7 @@ func TestDaemons(t *testing.T) {
 	does("", 0, `{"seq_num":3,"timestamp":`, "stream", "read", "a/b", "--from", "3", "--json", "--server", dev)
 	does("", 0, "a/b", "stream", "ls", "--server", dev)
 	does("", 0, "", "stream", "trim", "a/b", "2", "--server", dev)
-	eventually(t, "the trimmed records are gone", func() string {
-		_, out, _ := nova(t, "", "stream", "read", "a/b", "--server", dev)
-		return map[string]string{"three\nfour\n": "yes"}[out]
-	})
+	poll.Within(2*time.Minute).Match(t, "^three\nfour\n$", func() string { return does("", -1, "", "stream read a/b --server", dev) })
 	does("x\n", 1, "no such stream", "stream", "append", "none", "--server", dev)
 	does("", 0, "created nova-default/x", "stream", "create", "x", "--class", "express", "--server", extra)
 	does("x\n", 0, "appended 1 record,", "stream", "append", "x", "--server", extra) // The star of that class is elsewhere.
@@ -131,29 +102,29 @@ func TestDaemons(t *testing.T) {
 	}
 	does("", 0, "STREAM  CREATED\n", "stream", "ls", "nova-bench/", "--server", dev) // Nothing is left.
 	does("", 2, "--batch is 1001: give 1 to 1000", "bench", "--batch", "1001", "--server", dev)
-	does("", 0, "every invariant holds", append([]string{"verify"}, on...)...)
-	does("", 0, `"ok": true`, append([]string{"verify", "--json"}, on...)...)
-	does("", 0, "extra ", append([]string{"node", "ls"}, on...)...)
-	does("", 0, "MISSING SINCE", append([]string{"lost", "ls"}, on...)...)
-	does("", 0, "[]", append([]string{"lost", "ls", "--json"}, on...)...)
-	does("", 0, "nothing is missing", append([]string{"lost", "accept", "--all"}, on...)...)
-	does("", 1, "extra/1/0-3: not missing: nothing is given up", append([]string{"lost", "accept", "extra/1/0-3"}, on...)...)
-	does("", 0, "REASON", append([]string{"parked", "ls"}, on...)...)
-	does("", 0, "[]", append([]string{"parked", "ls", "--json", "--duty", "reap"}, on...)...)
-	does("", 1, "no such marker is parked", append([]string{"parked", "retry", "due/reap/x"}, on...)...)
-	does("", 0, "0 stay parked", append([]string{"parked", "retry", "--all"}, on...)...)
-	does("", 1, "no such star", append([]string{"node", "decommission", "--star", "nobody"}, on...)...)
+	does("", 0, "every invariant holds", "verify", on...)
+	does("", 0, `"ok": true`, "verify --json", on...)
+	does("", 0, "extra ", "node ls", on...)
+	does("", 0, "MISSING SINCE", "lost ls", on...)
+	does("", 0, "[]", "lost ls --json", on...)
+	does("", 0, "nothing is missing", "lost accept --all", on...)
+	does("", 1, "extra/1/0-3: not missing: nothing is given up", "lost accept extra/1/0-3", on...)
+	does("", 0, "REASON", "parked ls", on...)
+	does("", 0, "[]", "parked ls --json --duty reap", on...)
+	does("", 1, "no such marker is parked", "parked retry due/reap/x", on...)
+	does("", 0, "0 stay parked", "parked retry --all", on...)
+	does("", 1, "no such star", "node decommission --star nobody", on...)
 
 	// A star that is told to end hands its streams back: another leads them at once.
-	if err := star.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := star.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	does("five\n", 0, "sequence numbers from 5, the next is 6", "stream", "append", "a/b", "--server", dev)
-	does("", 1, "in the way: ", append([]string{"node", "decommission", "--star", "extra", "--json=false"}, on...)...)
+	does("", 1, "in the way: ", "node decommission --star extra --json=false", on...)
 	does("", 0, "", "stream", "delete", "a/b", "--server", dev)
 	does("", 1, "no such stream", "stream", "read", "a/b", "--server", dev)
 	// The cleanup's signal would be the second, which kills a star that is still closing.
-	awaitCondition(t, "the star has ended", func() bool { return star.Process.Signal(syscall.Signal(0)) != nil })
+	awaitCondition(t, "the star has ended", func() bool { return star.Signal(syscall.Signal(0)) != nil })
 }
 
 // The dials are the default ones: with the local ones, a star that stalls for two seconds counts as dead.

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"nova/cmd/nova/demo"
@@ -98,33 +97,6 @@ func TestDemo(t *testing.T) {
 			t.Errorf("no %s", name)
 		}
 	}
-}
-
-// watched is a buffer that tells when a text is written to it.
-type watched struct {
-	want string
-	seen chan struct{}
-
-	mu   sync.Mutex
-	text bytes.Buffer
-	told bool
-}
-
-func (w *watched) Write(p []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	n, err := w.text.Write(p)
-	if !w.told && bytes.Contains(w.text.Bytes(), []byte(w.want)) {
-		w.told = true
-		close(w.seen)
-	}
-	return n, err
-}
-
-func (w *watched) String() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.text.String()
 }
 
 func TestDemoOnVersionedBuckets(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/novabin"
+	"nova/internal/poll"
 	"nova/internal/tier"
 	"nova/prod/client"
 )
@@ -89,12 +91,7 @@ func watch(t *testing.T, prometheus string, targets ...string) func(expression s
 		t.Fatal(err)
 	}
 	address := freeAddress(t)
-	c := exec.Command(prometheus, "--config.file", config, "--storage.tsdb.path", filepath.Join(t.TempDir(), "tsdb"), "--web.listen-address", address, "--log.level", "error")
-	c.Stderr = os.Stderr
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Process.Kill(); _ = c.Wait() })
+	novabin.Start(t, exec.Command(prometheus, "--config.file", config, "--storage.tsdb.path", filepath.Join(t.TempDir(), "tsdb"), "--web.listen-address", address, "--log.level", "error"))
 	ask := func(expression string) (alerts []string, err error) {
 		resp, err := http.Get("http://" + address + "/api/v1/query?query=" + url.QueryEscape(expression))
 		if err != nil {
@@ -114,12 +111,9 @@ func watch(t *testing.T, prometheus string, targets ...string) func(expression s
 		}
 		return alerts, nil
 	}
-	eventually(t, "Prometheus has scraped every process", func() string {
+	poll.Within(2*time.Minute).Until(t, "Prometheus has scraped every process", func() bool {
 		up, err := ask(`up == 1`)
-		if err != nil || len(up) < len(targets) {
-			return ""
-		}
-		return "yes"
+		return err == nil && len(up) >= len(targets)
 	})
 	return func(expression string) []string {
 		t.Helper()

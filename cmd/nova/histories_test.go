@@ -61,8 +61,7 @@ func (m *mortal) stop(d time.Duration) {
 func TestStarsThatAreKilledAndStopped(t *testing.T) {
 	tier.Processes(t)
 	t.Parallel()
-	_, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--etcd (\S+)`, `--s3 (\S+)`)
-	on := []string{"--etcd", at[0], "--s3", at[1], "--local-dials"}
+	_, on := devOf(t)
 	stars := []*mortal{newMortal(t, "left", on), newMortal(t, "right", on)}
 	for _, m := range stars {
 		m.live()

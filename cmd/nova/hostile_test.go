@@ -99,7 +99,7 @@ func TestMemoryIsBounded(t *testing.T) { // alone: its clients leave others litt
 		t.Fatal(err)
 	}
 	told := func(what string) {
-		now, most := memoryOf(t, star.Process.Pid)
+		now, most := memoryOf(t, star.PID())
 		t.Logf("%s: %d MiB, and %d MiB at the most", what, now, most)
 		if most >= 512 {
 			t.Errorf("%s: the star had %d MiB of memory", what, most)
@@ -137,16 +137,16 @@ func TestMemoryIsBounded(t *testing.T) { // alone: its clients leave others litt
 	t.Logf("a small append and a read beside them took %v", time.Since(began).Round(time.Millisecond))
 	time.Sleep(time.Second)
 	told("with fat appends")
-	_, most := memoryOf(t, dev.Process.Pid)
+	_, most := memoryOf(t, dev.PID())
 	t.Logf("nova dev, which has the stores and auditors: %d MiB at the most", most)
 	began = time.Now()
-	_ = star.Process.Signal(syscall.SIGTERM)
-	for syscall.Kill(star.Process.Pid, 0) == nil && time.Since(began) < time.Minute {
+	_ = star.Signal(syscall.SIGTERM)
+	for syscall.Kill(star.PID(), 0) == nil && time.Since(began) < time.Minute {
 		time.Sleep(10 * time.Millisecond)
 	}
 	took := time.Since(began)
 	t.Logf("the star ended in %v", took.Round(time.Millisecond))
-	if log := star.Stderr.(*watched).String(); strings.Contains(log, `phase="stars absorb`) {
+	if log := star.Output.String(); strings.Contains(log, `phase="stars absorb`) {
 		t.Errorf("beset by its clients, the star did not hand its streams back:\n%s", log)
 	}
 }

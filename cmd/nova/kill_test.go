@@ -6,12 +6,14 @@ import (
 	"errors"
 	"flag"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"nova/cmd/nova/demo"
+	"nova/internal/novabin"
 	"nova/internal/tier"
 )
 
@@ -73,23 +75,14 @@ func TestDemoSurvivesKills(t *testing.T) {
 func killAt(t *testing.T, args []string, phase string, after time.Duration) {
 	t.Helper()
 	c := command(t, args...)
-	errs := &watched{want: phase, seen: make(chan struct{})}
-	c.Stderr = errs
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case <-errs.seen:
-	case <-time.After(time.Minute):
-		t.Errorf("the demo never came to %q", phase)
-	}
+	p := novabin.Start(t, c)
+	p.Await(phase)
 	time.Sleep(after)
-	_ = c.Process.Kill()
-	if err := c.Wait(); err == nil {
+	if err := p.End(os.Kill); err == nil {
 		t.Error("the demo ended before it was killed: the instants are too late to prove anything")
 	} else if c.ProcessState.Exited() {
-		t.Fatalf("%v after %q the demo had failed on its own: %v\n%s", after, phase, err, errs)
+		t.Fatalf("%v after %q the demo had failed on its own: %v", after, phase, err)
 	}
-	lines := strings.Split(strings.TrimSpace(errs.String()), "\n")
+	lines := strings.Split(strings.TrimSpace(p.Output.String()), "\n")
 	t.Logf("killed %v after %q: %s", after, phase, lines[len(lines)-1])
 }

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/novabin"
 	"nova/internal/tier"
 	"nova/prod/s2"
 )
@@ -126,14 +127,12 @@ func (u terminal) everyVerb(basin string) {
 	go func() {
 		ended <- run(u.Context(), strings.Fields("stream append"+in), io.MultiReader(strings.NewReader("live\n"), idle), io.Discard, io.Discard)
 	}()
-	printed := &watched{want: "live\n", seen: make(chan struct{})}
+	printed := &novabin.Output{}
 	ctx, stop := context.WithTimeout(u.Context(), time.Minute)
 	go func() {
 		ended <- run(ctx, strings.Fields("stream read --follow --from 400000"+in), nil, printed, io.Discard)
 	}()
-	select {
-	case <-printed.seen:
-	case <-ctx.Done():
+	if _, ok := printed.Await(ctx, "live\n"); !ok {
 		u.Error("a follower does not get the line of a producer whose input goes on")
 	}
 	if stop(); input.Close() != nil || <-ended+<-ended != 0 {
@@ -187,23 +186,20 @@ func (u terminal) delay(c *http.Client, url string, media s2.Media) time.Duratio
 	if media == s2.Session {
 		request.Header.Set("Content-Type", media.ContentType())
 	}
-	got, ended := &watched{want: "the record", seen: make(chan struct{})}, make(chan error, 1)
+	got := &novabin.Output{}
+	following, end := context.WithCancelCause(u.Context())
 	go func() {
 		response, err := c.Do(request)
 		if err == nil {
 			_, err = io.Copy(got, response.Body)
 			_ = response.Body.Close()
 		}
-		ended <- err
+		end(err)
 	}()
 	u.does("the record\n", 0, "appended 1", "stream append followed")
 	appended := time.Now()
-	select {
-	case <-got.seen:
-	case err := <-ended:
-		if !strings.Contains(got.String(), got.want) {
-			u.Fatalf("a follower of %s got %q: %v", media.ContentType(), got, err)
-		}
+	if _, ok := got.Await(following, "the record"); !ok {
+		u.Fatalf("a follower of %s got %q: %v", media.ContentType(), got, context.Cause(following))
 	}
 	return time.Since(appended)
 }

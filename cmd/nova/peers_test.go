@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/poll"
 	"nova/internal/tier"
 	"nova/prod/embedded/embeddedtest"
 )
@@ -33,14 +34,7 @@ func succeed(t *testing.T, stdin string, args ...string) {
 	}
 }
 
-func awaitCondition(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !holds(); time.Sleep(300 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("timeout: ", what)
-		}
-	}
-}
+var awaitCondition = poll.Within(time.Minute).Until
 
 // awaitDefaultBasin waits until the first star of a cluster has created it, which is after it listens.
 func awaitDefaultBasin(t *testing.T, server string) {

@@ -7,36 +7,35 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"nova/internal/novabin"
+	"nova/internal/poll"
 )
 
 // Spec W4: nova stream append sends each line of a live producer without waiting for the next.
 // When the star is killed, the lines go to another, and each is in once
 func TestALiveProducer(t *testing.T) {
 	t.Parallel()
-	_, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--server (\S+)`, `--etcd (\S+)`, `--s3 (\S+)`)
-	dev := at[0]
-	star := newMortal(t, "doomed", []string{"--etcd", at[1], "--s3", at[2], "--local-dials"})
+	dev, on := devOf(t)
+	star := newMortal(t, "doomed", on)
 	star.live()
 	defer star.die()
-	eventually(t, "the star serves clients", func() string {
+	poll.Within(2*time.Minute).Until(t, "the star serves clients", func() bool {
 		code, _, _ := nova(t, "", "stream", "create", "x", "--server", star.address)
-		return map[int]string{0: "yes"}[code]
+		return code == 0
 	})
 	read := func() []string {
 		_, out, _ := nova(t, "", "stream", "read", "x", "--server", dev)
 		return strings.Split(strings.TrimSuffix(out, "\n"), "\n")
 	}
 
-	producer := command(t, "stream", "append", "x", "--server", star.address+","+dev)
-	word := &watched{want: "\x00", seen: make(chan struct{})}
-	producer.Stdout, producer.Stderr = word, word
-	lines, err := producer.StdinPipe()
-	if err == nil {
-		err = producer.Start()
-	}
+	c := command(t, "stream", "append", "x", "--server", star.address+","+dev)
+	lines, err := c.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
+	producer := novabin.Start(t, c)
+	word := &producer.Output
 	sent := 0
 	next := func() {
 		if _, err := io.WriteString(lines, fmt.Sprintln("line", sent)); err != nil {
@@ -66,16 +65,4 @@ func TestALiveProducer(t *testing.T) {
 			t.Errorf("at %d stands %q", i, line)
 		}
 	}
-}
-
-// eventually is what f says as soon as it says anything.
-func eventually(t *testing.T, what string, f func() string) string {
-	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		if s := f(); s != "" {
-			return s
-		}
-	}
-	t.Fatalf("in two minutes it did not happen that %s", what)
-	return ""
 }

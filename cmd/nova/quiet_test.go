@@ -7,12 +7,14 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"nova/internal/poll"
 	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -21,15 +23,10 @@ import (
 // awaitOutput repeats a command until it says something.
 func (u terminal) awaitOutput(says, line string) {
 	u.Helper()
-	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(200 * time.Millisecond) {
+	poll.Within(3*time.Minute).Match(u, regexp.QuoteMeta(says), func() string {
 		_, out, errs := nova(u.T, "", strings.Fields(line)...)
-		if strings.Contains(out+errs, says) {
-			return
-		}
-		if time.Now().After(deadline) {
-			u.Fatalf("nova %s: %q, want %q", line, out+errs, says)
-		}
-	}
+		return out + errs
+	})
 }
 
 // request sends a request for the records of a stream. header has names and values in turn.

@@ -17,6 +17,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/pflag"
+
+	"nova/internal/poll"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write docs/settings.md and docs/metrics.md again")
@@ -121,15 +123,16 @@ func TestReferenceOfMetrics(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	rows := map[string]string{}
-	for deadline := time.Now().Add(2 * time.Minute); len(declared) > 0; time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("nova dev has no sample of %v: give it work that makes one", declared)
-		}
+	poll.Within(2*time.Minute).Check(t, func() error {
 		maps.Copy(rows, metricRows(pageAt(t, at[0]+"/metrics")))
 		declared = slices.DeleteFunc(declared, func(name string) bool {
 			return rows[name] != "" || rows[name+"_total"] != "" || rows[name+"_seconds"] != ""
 		})
-	}
+		if len(declared) > 0 {
+			return fmt.Errorf("nova dev has no sample of %v: give it work that makes one", declared)
+		}
+		return nil
+	})
 	var page strings.Builder
 	page.WriteString(generatedBy + strings.ReplaceAll(aboutMetrics, "~", "`"))
 	for _, name := range slices.Sorted(maps.Keys(rows)) {

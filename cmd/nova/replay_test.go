@@ -242,11 +242,9 @@ func TestDaemonsKeepJournals(t *testing.T) {
 		return []string{"--journal", filepath.Join(dir, name), "--journal-max-mib", "2"}
 	}
 	t.Run("record", func(t *testing.T) {
-		_, at := daemonOf(t, []string{"dev", "--data", filepath.Join(dir, "data"), "--listen", "127.0.0.1:0"},
-			`--server (\S+)`, `--etcd (\S+)`, `--s3 (\S+)`, `AWS_ACCESS_KEY_ID=(\S+)`, `AWS_SECRET_ACCESS_KEY=(\S+)`)
-		on := []string{"--etcd", at[1], "--s3", at[2], "--local-dials"}
-		t.Setenv("AWS_ACCESS_KEY_ID", at[3])
-		t.Setenv("AWS_SECRET_ACCESS_KEY", at[4])
+		_, on := devOf(t, "--data", filepath.Join(dir, "data"))
+		t.Setenv("AWS_ACCESS_KEY_ID", "nova")
+		t.Setenv("AWS_SECRET_ACCESS_KEY", "nova-on-loopback")
 		daemonOf(t, append(append([]string{"auditor", "--auditor", "third"}, on...), mine("auditor")...), `msg=(auditing)`)
 		_, star := daemonOf(t, append(append([]string{"star", "--star", "extra", "--listen", "127.0.0.1:0"}, on...), mine("star")...), `for=clients address=(\S+)`)
 		for _, args := range [][]string{{"stream", "create", "a/b", "--server", star[0]}, {"stream", "append", "a/b", "--server", star[0]}} {

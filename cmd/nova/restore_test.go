@@ -1,13 +1,13 @@
 package main
 
 import (
-	"bufio"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"nova/internal/novabin"
 	"nova/internal/tier"
 	"nova/prod/daemon"
 )
@@ -33,11 +33,7 @@ func TestDevRestoresItsEtcd(t *testing.T) {
 	dev := []string{"dev", "--data", dir, "--listen", "127.0.0.1:0"}
 	restore := append([]string{"dev", "--restore"}, dev[1:]...)
 	stream := func(t *testing.T, in, verb, server string) string {
-		code, out, errs := nova(t, in, "stream", verb, "kept", "--server", server)
-		if code != 0 {
-			t.Fatal(errs)
-		}
-		return out
+		return terminal{T: t}.does(in, 0, "", "stream", verb, "kept", "--server", server)
 	}
 	fails := func(args []string, says string) {
 		t.Helper()
@@ -56,16 +52,9 @@ func TestDevRestoresItsEtcd(t *testing.T) {
 	}
 	fails(dev, "nova dev --restore")
 
-	killed := command(t, restore...)
-	progress, err := killed.StderrPipe()
-	if err != nil || killed.Start() != nil {
-		t.Fatal("nova does not start: ", err)
-	}
-	for lines := bufio.NewScanner(progress); lines.Scan() && !strings.Contains(lines.Text(), "restore: waiting"); {
-		t.Log(lines.Text())
-	}
-	if err := killed.Process.Kill(); err != nil || killed.Wait() == nil {
-		t.Fatal("the restore was not killed: ", err)
+	killed := novabin.Start(t, command(t, restore...))
+	if killed.Await("restore: waiting"); killed.End(os.Kill) == nil {
+		t.Fatal("the restore was not killed")
 	}
 	fails(dev, "nova dev --restore")
 

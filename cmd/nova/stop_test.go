@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"nova/internal/novabin"
 	"nova/internal/tier"
 )
 
@@ -30,20 +31,15 @@ func TestAServerThatIsStoppedDuringItsStartExitsWithZero(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := command(t, strings.Fields(strings.ReplaceAll(line+" --s3 SILENT", "SILENT", "http://"+silent.Addr().String()))...)
-		var out strings.Builder
-		c.Stderr = &out
-		if err := c.Start(); err != nil {
-			t.Fatal(err)
-		}
+		p := novabin.Start(t, command(t, strings.Fields(strings.ReplaceAll(line+" --s3 SILENT", "SILENT", "http://"+silent.Addr().String()))...))
 		go func() {
 			if conn, err := silent.Accept(); err == nil {
-				_ = c.Process.Signal(syscall.SIGTERM)
+				_ = p.Signal(syscall.SIGTERM)
 				context.AfterFunc(t.Context(), func() { _ = conn.Close() })
 			}
 		}()
-		if err := errors.Join(c.Wait(), silent.Close()); err != nil || !strings.Contains(out.String(), "stopped by a signal") {
-			t.Errorf("nova %s: %v\n%s", line, err, &out)
+		if err := errors.Join(p.Wait(), silent.Close()); err != nil || !strings.Contains(p.Output.String(), "stopped by a signal") {
+			t.Errorf("nova %s: %v", line, err)
 		}
 	}
 }
@@ -53,11 +49,11 @@ func TestAServerThatIsStoppedWhileEtcdIsFrozenExitsWithZero(t *testing.T) {
 	tier.Processes(t)
 	t.Parallel()
 	stores, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--etcd (\S+)`, `--s3 (\S+)`)
-	t.Cleanup(func() { _ = stores.Process.Signal(syscall.SIGCONT) })
+	t.Cleanup(func() { _ = stores.Signal(syscall.SIGCONT) })
 	on := []string{"--etcd", at[0], "--s3", at[1], "--local-dials"}
 	daemonOf(t, append([]string{"auditor", "--auditor", "stopped"}, on...), `msg=(auditing)`)
 	daemonOf(t, append([]string{"star", "--star", "stopped", "--listen", "127.0.0.1:0", "--metrics-listen", "127.0.0.1:0"}, on...), `for=(metrics)`)
-	if err := stores.Process.Signal(syscall.SIGSTOP); err != nil {
+	if err := stores.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -12,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/novabin"
+	"nova/internal/poll"
 	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
@@ -107,18 +108,12 @@ func TestAnAuditorWhoseStoreStrays(t *testing.T) {
 	run("", with(home, "init", "--name", "test")...)
 	_, at := daemonOf(t, with(home, "star", "--star", "s", "--listen", "127.0.0.1:0"), `for=clients address=(\S+)`)
 	awaitDefaultBasin(t, at[0])
-	server := []string{"--server", at[0]}
 
 	p := newPort(t, home)
 	auditor, _ := daemonOf(t, with(p.Addr().String(), "auditor", "--auditor", "a"), `msg=(auditing)`)
 	want := map[string]string{}
-	stream := func(stdin string, args ...string) string {
-		t.Helper()
-		code, out, errs := nova(t, stdin, append(append([]string{"stream"}, args...), server...)...)
-		if code != 0 {
-			t.Errorf("nova stream %s: %s", args, errs)
-		}
-		return out
+	stream := func(stdin, verb, name string) string {
+		return terminal{T: t}.does(stdin, 0, "", "stream", verb, name, "--server", at[0])
 	}
 	appendSome := func(of string) {
 		for i := range 10 {
@@ -134,39 +129,27 @@ func TestAnAuditorWhoseStoreStrays(t *testing.T) {
 	appendSome("meanwhile")
 	time.Sleep(time.Until(strayed.Add(*strayFor)))
 
-	refused := command(t, with(p.Addr().String(), "auditor", "--auditor", "b")...)
-	var out bytes.Buffer
-	refused.Stdout, refused.Stderr = &out, &out
-	if err := refused.Start(); err != nil {
-		t.Fatal(err)
+	refused := novabin.Start(t, command(t, with(p.Addr().String(), "auditor", "--auditor", "b")...))
+	refused.Await(`does not belong to cluster "test"`)
+	defer time.AfterFunc(2*time.Minute, refused.Kill).Stop()
+	if err := refused.Wait(); fmt.Sprint(err) != "exit status 1" {
+		t.Errorf("an auditor that is started on the empty store: %v", err)
 	}
-	late := time.AfterFunc(2*time.Minute, func() { _ = refused.Process.Kill() })
-	err = refused.Wait()
-	late.Stop()
-	if refused.ProcessState.ExitCode() != 1 || !strings.Contains(out.String(), `does not belong to cluster "test"`) {
-		t.Errorf("an auditor that is started on the empty store: %v\n%s", err, &out)
-	}
-	t.Log(out.String())
 	p.lead(home)
 
-	for deadline := time.Now().Add(5 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
+	poll.Within(5*time.Minute).Until(t, "the auditor goes on", func() bool {
 		var v daemon.Verdict
 		if out := run("", with(home, "verify", "--json")...); json.Unmarshal([]byte(out), &v) != nil {
 			t.Fatal(out)
 		}
-		if v.Standing.Markers["denorm"]+v.Standing.Markers["trimcheck"]+v.Standing.Markers["reap"]+v.Standing.Markers["orphan"] == 0 {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the auditor does not go on: %+v", v.Standing)
-		}
-	}
+		return v.Standing.Markers["denorm"]+v.Standing.Markers["trimcheck"]+v.Standing.Markers["reap"]+v.Standing.Markers["orphan"] == 0
+	})
 	for name, text := range want {
 		if got := stream("", "read", name); got != text {
 			t.Errorf("stream %s: %d bytes of %d are read", name, len(got), len(text))
 		}
 	}
-	said := auditor.Stderr.(*watched).String()
+	said := auditor.Output.String()
 	if n := strings.Count(said, "treated as down"); n != 1 {
 		t.Errorf("%d lines say that the store is wrong:\n%s", n, said)
 	}

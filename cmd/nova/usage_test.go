@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/poll"
 	"nova/internal/tier"
 )
 
@@ -60,13 +61,5 @@ func TestUsageByBasin(t *testing.T) {
 // lists waits until the output of nova basin ls matches a pattern.
 func (u terminal) lists(pattern string) {
 	u.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		out := u.does("", 0, "", "basin ls")
-		if regexp.MustCompile(pattern).MatchString(out) {
-			return
-		}
-		if u.Failed() || time.Now().After(deadline) {
-			u.Fatalf("nova basin ls does not match %s:\n%s", pattern, out)
-		}
-	}
+	poll.Within(2*time.Minute).Match(u, pattern, func() string { return u.does("", 0, "", "basin ls") })
 }

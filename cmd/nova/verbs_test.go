@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/novabin"
 	"nova/prod/front"
 	"nova/prod/front/memory"
 )
@@ -270,13 +271,10 @@ func TestAnEtcdThatARestoreHasReplaced(t *testing.T) {
 		t.Errorf("a restore into a prefix that is in use: %d, %s", code, errs)
 	}
 	// The old generation has ended once the restore waits.
-	printed := &watched{want: "restore: waiting", seen: make(chan struct{})}
+	printed := &novabin.Output{}
 	ctx, interrupt := context.WithTimeout(t.Context(), time.Minute)
 	go func() {
-		select {
-		case <-printed.seen:
-		case <-ctx.Done():
-		}
+		printed.Await(ctx, "restore: waiting")
 		interrupt()
 	}()
 	if run(ctx, append([]string{"restore", "--force", "--etcd-prefix", "drill/"}, on...), nil, printed, printed); !strings.Contains(printed.String(), "ending the old generation") {

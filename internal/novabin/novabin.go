@@ -1,4 +1,4 @@
-// Package novabin builds nova for tests: from the working tree, or from a release.
+// Package novabin builds nova for tests, from the working tree or from a release, and runs it.
 package novabin
 
 import (

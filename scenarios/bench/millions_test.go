@@ -13,6 +13,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/poll"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
@@ -173,11 +174,7 @@ func (c *populated) backUpBesideLoad() {
 }
 
 func (c *populated) await(what string, done func() bool) {
-	for began := time.Now(); !done(); time.Sleep(200 * time.Millisecond) {
-		if time.Since(began) > 45*time.Minute {
-			c.b.Fatal("waited in vain for " + what)
-		}
-	}
+	poll.Within(45*time.Minute).Until(c.b, what, done)
 }
 
 // restore backs the cluster up, drops its schema, and restores it.

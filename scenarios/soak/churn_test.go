@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/poll"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -162,11 +163,4 @@ func (s *churned) remove(ctx context.Context) error {
 	return nil
 }
 
-func await(t testing.TB, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(6 * time.Minute); !done(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("it never happens that " + what)
-		}
-	}
-}
+var await = poll.Within(6 * time.Minute).Until

@@ -16,6 +16,7 @@ import (
 
 	"nova/internal/child"
 	"nova/internal/novabin"
+	"nova/internal/poll"
 	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -131,13 +132,10 @@ func (s *shipped) finish(m *fleet.Machine, c command) {
 
 func (s *shipped) awaitStatus(m *fleet.Machine, env []string, says string, flags ...string) {
 	s.t.Helper()
-	var out []byte
-	for deadline := time.Now().Add(2 * time.Minute); !strings.Contains(string(out), says); time.Sleep(500 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.t.Fatalf("nova status does not say %q:\n%s", says, out)
-		}
-		out, _ = m.Command(env, append([]string{"status"}, flags...)...).CombinedOutput() // Its text is judged.
-	}
+	poll.Within(2*time.Minute).Match(s.t, regexp.QuoteMeta(says), func() string {
+		out, _ := m.Command(env, append([]string{"status"}, flags...)...).CombinedOutput() // Its text is judged.
+		return string(out)
+	})
 }
 
 // serves appends to one stream through each machine in turn. Only one can lead it, so the others forward.
@@ -146,13 +144,10 @@ func (s *shipped) serves(machines ...*fleet.Machine) {
 	direct := &http.Client{Transport: &http.Transport{}, Timeout: 10 * time.Second}
 	for i, m := range slices.Concat(machines, machines) {
 		url := "http://" + m.IP + ":7070"
-		for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-			if answer, err := direct.Get(url + "/readyz"); err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK {
-				break
-			} else if time.Now().After(deadline) {
-				s.t.Fatalf("%s is not ready: %v", url, err)
-			}
-		}
+		poll.Within(time.Minute).Until(s.t, url+" is ready", func() bool {
+			answer, err := direct.Get(url + "/readyz")
+			return err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
+		})
 		c, err := client.New(url, client.Token(s.token), client.Over(direct.Transport), client.Patience(fleet.NoRetries))
 		s.must(err)
 		stream := c.Stream(client.DefaultBasin, "shipped")

@@ -3,15 +3,13 @@ package soak
 import (
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 	"testing"
 	"time"
 
-	"nova/internal/child"
+	"nova/internal/novabin"
 	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -57,23 +55,10 @@ func idleServers(t testing.TB) {
 	measure(t, time.Since(began).Seconds(), "freed-s")
 }
 
-func (s *served) startDev(dir string) (*child.Process, *client.Client) {
-	out, err := os.Create(filepath.Join(s.t.TempDir(), "dev.txt"))
-	s.must(err)
-	defer func() { s.must(out.Close()) }()
-	cmd := exec.Command(string(s.nova), "dev", "--data", dir, "--listen", "127.0.0.1:0")
-	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"AWS_EC2_METADATA_DISABLED=true"}, out, s.t.Output()
-	dev, err := child.Start(cmd)
-	s.must(err)
-	s.t.Cleanup(dev.Kill)
-	var url []string
-	await(s.t, "nova dev prints its address", func() bool {
-		text, err := os.ReadFile(out.Name())
-		s.must(err)
-		url = regexp.MustCompile(`--server (\S+) `).FindStringSubmatch(string(text))
-		return url != nil
-	})
-	c, err := client.New(url[1])
+func (s *served) startDev(dir string) (*novabin.Process, *client.Client) {
+	dev := novabin.Start(s.t, s.nova.Command(s.t, "dev", "--data", dir, "--listen", "127.0.0.1:0"))
+	url, _ := dev.Dev()
+	c, err := client.New(url)
 	s.must(err)
 	return dev, c
 }

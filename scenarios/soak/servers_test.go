@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"nova/internal/novabin"
+	"nova/internal/poll"
 	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/scenarios/internal/fleet"
@@ -22,13 +23,10 @@ import (
 
 func (c *trio) awaitStatus(says string) {
 	c.tb.Helper()
-	out := ""
-	for deadline := time.Now().Add(3 * time.Minute); !regexp.MustCompile(says).MatchString(out); time.Sleep(time.Second) {
-		if time.Now().After(deadline) {
-			c.tb.Fatalf("nova status does not say %q:\n%s", says, out)
-		}
-		out, _ = c.Run(c.nova, "status", "--bucket=nova-standard") // Its text is judged.
-	}
+	poll.Within(3*time.Minute).Match(c.tb, says, func() string {
+		out, _ := c.Run(c.nova, "status", "--bucket=nova-standard") // Its text is judged.
+		return out
+	})
 }
 
 // expectAppends offers a load until 20 more appends are acknowledged.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"nova/internal/novabin"
+	"nova/internal/poll"
 	"nova/internal/tier"
 	"nova/scenarios/internal/fleet"
 )
@@ -44,11 +45,9 @@ func rollAndSwitch(t *testing.T, release, notice string) {
 	serve := func(after string) {
 		t.Helper()
 		before, changed := load.Stats(), changes.acked.Load()
-		for deadline := time.Now().Add(time.Minute); load.StatsSince(before).Acked < 5*perSecond || changes.acked.Load() < changed+30; time.Sleep(100 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("appends stall after %s: %v", after, load.StatsSince(before))
-			}
-		}
+		poll.Within(time.Minute).Until(t, "appends go on after "+after, func() bool {
+			return load.StatsSince(before).Acked >= 5*perSecond && changes.acked.Load() >= changed+30
+		})
 		t.Logf("after %s: %v", after, load.Stats())
 	}
 	roll := func(direction string, to novabin.Binary, processes []*fleet.Process) {

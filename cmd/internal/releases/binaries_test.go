@@ -1,7 +1,6 @@
 package releases
 
 import (
-	"bufio"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -56,16 +55,14 @@ func TestTheFirstReleaseUsesItsMigratedDirectory(t *testing.T) {
 
 // killUpgradeAt sends SIGKILL as a step is announced. An earlier run may have passed the step already.
 func killUpgradeAt(t *testing.T, nova novabin.Binary, dir, step string) {
-	c := command(t, nova, "upgrade", "--data", dir)
-	progress, err := c.StderrPipe()
-	must(t, err)
-	must(t, c.Start())
-	for lines := bufio.NewScanner(progress); lines.Scan(); {
-		if strings.Contains(lines.Text(), step) {
-			must(t, c.Process.Kill())
+	c := nova.Command(t, "upgrade", "--data", dir)
+	p := novabin.Start(t, c)
+	go func() {
+		if _, announced := p.Output.Await(t.Context(), step); announced {
+			p.Kill()
 		}
-	}
-	if err := c.Wait(); c.ProcessState.Exited() {
+	}()
+	if err := p.Wait(); c.ProcessState.Exited() {
 		must(t, err)
 	}
 	t.Logf("nova upgrade at %q: %s", step, c.ProcessState)

@@ -1,23 +1,20 @@
 package releases
 
 import (
-	"bufio"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"nova/internal/child"
 	"nova/internal/novabin"
 	"nova/internal/pgtest"
+	"nova/internal/poll"
 	"nova/prod/daemon"
 )
 
@@ -39,25 +36,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// eventually waits until check passes.
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(time.Second) {
-		if err := check(); err == nil || time.Now().After(deadline) {
-			must(t, err)
-			return
-		}
-	}
-}
-
-// command prepares a command that sees no settings of the user, and ends with the test.
-func command(t *testing.T, nova novabin.Binary, args ...string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
-	t.Cleanup(cancel)
-	c := exec.CommandContext(ctx, string(nova), args...)
-	c.Env = []string{"AWS_ACCESS_KEY_ID=nova", "AWS_SECRET_ACCESS_KEY=nova-on-loopback", "AWS_EC2_METADATA_DISABLED=true"}
-	return c
-}
+var eventually = poll.Within(3 * time.Minute).Check
 
 // output runs a command that must succeed, and returns its standard output.
 func output(t *testing.T, c *exec.Cmd) string {
@@ -81,45 +60,29 @@ func refused(t *testing.T, c *exec.Cmd, text string) {
 
 // dev is a running `nova dev` or `nova serve`.
 type dev struct {
-	t             *testing.T
-	nova          novabin.Binary
-	cmd           *exec.Cmd
-	child         *child.Process
-	url, etcd, s3 string
-	cluster       []string       // how commands reach a nova serve, in place of etcd and s3
-	postgres      *pgtest.Server // nil on etcd
-	token         string         // sent with every request
+	t        *testing.T
+	nova     novabin.Binary
+	child    *novabin.Process
+	url      string
+	cluster  []string       // the flags with which commands reach it
+	postgres *pgtest.Server // nil on etcd
+	token    string         // sent with every request
 }
 
 func devCommand(t *testing.T, nova novabin.Binary, dir string, flags ...string) *exec.Cmd {
-	return command(t, nova, append([]string{"dev", "--data", dir, "--listen", "127.0.0.1:0"}, flags...)...)
+	return nova.Command(t, append([]string{"dev", "--data", dir, "--listen", "127.0.0.1:0"}, flags...)...)
 }
 
 func startDev(t *testing.T, nova novabin.Binary, dir string, flags ...string) *dev {
 	t.Helper()
-	d := &dev{t: t, nova: nova, cmd: devCommand(t, nova, dir, flags...)}
-	d.cmd.Stderr = t.Output()
-	out, err := d.cmd.StdoutPipe()
-	must(t, err)
-	d.child, err = child.Start(d.cmd)
-	must(t, err)
-	t.Cleanup(d.child.Kill)
-	addresses := map[string]*string{"server": &d.url, "etcd": &d.etcd, "s3": &d.s3}
-	printed := regexp.MustCompile(`--(server|etcd|s3) (?:http://)?(\S+)`)
-	for lines := bufio.NewScanner(out); d.s3 == "" && lines.Scan(); {
-		if m := printed.FindStringSubmatch(lines.Text()); m != nil {
-			*addresses[m[1]] = "http://" + m[2]
-		}
-	}
-	if d.s3 == "" {
-		t.Fatalf("nova dev has not started: %v", d.child.Wait())
-	}
+	d := &dev{t: t, nova: nova, child: novabin.Start(t, devCommand(t, nova, dir, flags...))}
+	d.url, d.cluster = d.child.Dev()
 	return d
 }
 
 // stream prepares `nova stream` of a binary.
 func (d *dev) stream(nova novabin.Binary, stdin string, args ...string) *exec.Cmd {
-	c := command(d.t, nova, slices.Concat([]string{"stream", "--server", d.url}, args)...)
+	c := nova.Command(d.t, slices.Concat([]string{"stream", "--server", d.url}, args)...)
 	c.Env, c.Stdin = append(c.Env, "NOVA_TOKEN="+d.token), strings.NewReader(stdin)
 	return c
 }
@@ -142,10 +105,7 @@ func (d *dev) request(method, path, body string, header ...string) (status int, 
 
 // operate prepares a command of an operator.
 func (d *dev) operate(args ...string) *exec.Cmd {
-	if d.cluster != nil {
-		return command(d.t, d.nova, append(args, d.cluster...)...)
-	}
-	return command(d.t, d.nova, append(args, "--local-dials", "--etcd", d.etcd, "--s3", d.s3)...)
+	return d.nova.Command(d.t, append(args, d.cluster...)...)
 }
 
 // drain waits until the given queues are empty. Every invariant must hold meanwhile.

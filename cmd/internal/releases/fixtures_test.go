@@ -59,7 +59,7 @@ func testFixture(t *testing.T, nova novabin.Binary, name string) {
 			t.Errorf("the journal's writes: %+v, %v", v, err)
 		}
 	} else {
-		refused(t, command(t, nova, "verify", "--data", dir), "streams in format 0")
+		refused(t, nova.Command(t, "verify", "--data", dir), "streams in format 0")
 	}
 	d := serverOf(t, name, dir)(nova, flags...)
 	d.token = m.Token
@@ -145,7 +145,7 @@ func judgeRecord(t *testing.T, release string) {
 func (d *dev) checkIncident(name string) {
 	file := filepath.Join(d.t.TempDir(), "saved.incident")
 	output(d.t, d.operate("incident", "get", name, "--output", file))
-	said := output(d.t, d.operate("incident", "ls")) + output(d.t, command(d.t, d.nova, "sim", "replay", file))
+	said := output(d.t, d.operate("incident", "ls")) + output(d.t, d.nova.Command(d.t, "sim", "replay", file))
 	if !regexp.MustCompile(name + ` .* reap of data/\S+: rule 6(?s:.*)then +delete(?s:.*)does not repeat it`).MatchString(said) {
 		d.t.Errorf("the incident file is not understood:\n%s", said)
 	}

@@ -1,7 +1,6 @@
 package releases
 
 import (
-	"bufio"
 	"errors"
 	"net/http"
 	"path/filepath"
@@ -15,7 +14,7 @@ import (
 func testOldRoutes(t *testing.T, nova novabin.Binary) {
 	tokens := filepath.Join(t.TempDir(), tokensFile)
 	token := func(flags ...string) string {
-		return strings.TrimSpace(output(t, command(t, nova, append([]string{"token", "t", "--file", tokens}, flags...)...)))
+		return strings.TrimSpace(output(t, nova.Command(t, append([]string{"token", "t", "--file", tokens}, flags...)...)))
 	}
 	admin := token("-b", "*", "--may", "read,append,manage")
 	reader, elsewhere := token("-b", "format0-ops"), token("-b", "format0-ops", "--prefix", "other", "--may", "read,append,manage")
@@ -72,21 +71,14 @@ func testOldRoutes(t *testing.T, nova novabin.Binary) {
 	if status, answer := d.request(http.MethodPost, "/v1/streams", `{"stream":"s"}`); status != 400 || !strings.Contains(answer, "bad_header") {
 		t.Errorf("an S2 request without its basin: %d %s", status, answer)
 	}
-	testOldClient(t, d)
+	testOldClient(t, d, tokens)
 	testOldFlags(t, d)
 }
 
 // The client asks a star of the other class, which forwards, and has its token in the URL.
-func testOldClient(t *testing.T, d *dev) {
-	star := d.operate("star", "--star", "second", "--class", "express", "--listen", "127.0.0.1:0", "--tokens", d.cmd.Args[len(d.cmd.Args)-1])
-	log, err := star.StderrPipe()
-	must(t, err)
-	must(t, star.Start())
-	t.Cleanup(func() { _ = star.Wait() }) // The test's context kills it.
-	var address string
-	for lines := bufio.NewScanner(log); address == "" && lines.Scan(); {
-		_, address, _ = strings.Cut(lines.Text(), "for=clients address=")
-	}
+func testOldClient(t *testing.T, d *dev, tokens string) {
+	star := novabin.Start(t, d.operate("star", "--star", "second", "--class", "express", "--listen", "127.0.0.1:0", "--tokens", tokens))
+	address := star.Await(`for=clients address=(\S+)`)
 	c, err := oldclient.New("http://nova:" + d.token + "@" + address)
 	must(t, err)
 	ctx, long := t.Context(), strings.Repeat("y", 100_000)

@@ -1,16 +1,12 @@
 package releases
 
 import (
-	"bufio"
-	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"nova/internal/child"
 	"nova/internal/novabin"
 	"nova/prod/embedded"
 )
@@ -64,36 +60,9 @@ func serverOf(t *testing.T, release, dir string) starter {
 	}
 }
 
-var servingLine = regexp.MustCompile(`serving.*(http://[\d.:]+)`)
-
 func startServe(t *testing.T, nova novabin.Binary, cluster []string, flags ...string) *dev {
 	t.Helper()
 	args := slices.Concat([]string{"serve", "--listen", "127.0.0.1:0", "--local-dials"}, cluster, flags)
-	d := &dev{t: t, nova: nova, cluster: cluster, cmd: command(t, nova, args...)}
-	log, w, err := os.Pipe()
-	must(t, err)
-	d.cmd.Stderr = w
-	d.child, err = child.Start(d.cmd)
-	must(t, err)
-	must(t, w.Close())
-	url := make(chan string, 1)
-	go func() {
-		defer close(url)
-		for lines := bufio.NewScanner(log); lines.Scan(); {
-			_, _ = fmt.Fprintln(t.Output(), lines.Text())
-			if m := servingLine.FindStringSubmatch(lines.Text()); m != nil {
-				url <- m[1]
-			}
-		}
-	}()
-	t.Cleanup(func() {
-		d.child.Kill()
-		<-url
-		must(t, log.Close())
-	})
-	d.url = <-url
-	if d.url == "" {
-		t.Fatalf("nova serve has not started: %v", d.child.Wait())
-	}
-	return d
+	p := novabin.Start(t, nova.Command(t, args...))
+	return &dev{t: t, nova: nova, cluster: cluster, child: p, url: p.Await(`serving.*(http://[\d.:]+)`)}
 }

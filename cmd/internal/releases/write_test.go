@@ -2,7 +2,6 @@ package releases
 
 import (
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"net/http"
@@ -19,6 +18,7 @@ import (
 
 	"nova/internal/format0"
 	"nova/internal/novabin"
+	"nova/internal/poll"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -62,7 +62,7 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 	start := serverOf(t, release, dir)
 	w := &writer{dev: start(nova), manifest: &manifest{}, release: release}
 	if release != release0 {
-		w.Token = strings.TrimSpace(output(t, command(t, nova, "token", "all", "--file", filepath.Join(dir, tokensFile), "-b", "*", "--may", "read,append,manage")))
+		w.Token = strings.TrimSpace(output(t, nova.Command(t, "token", "all", "--file", filepath.Join(dir, tokensFile), "-b", "*", "--may", "read,append,manage")))
 	}
 	const year = 365 * 24 * time.Hour
 	logs := w.create("default", "logs", "standard", 0)
@@ -139,12 +139,8 @@ func withBug(t *testing.T, commit string) novabin.Binary {
 // provokeIncident has a server withBug replace a stream's settled object, and stops it.
 func (w *writer) provokeIncident(s *stream) {
 	w.append(s, "replaces an object")
-	eventually(w.t, func() error {
-		if w.Incident = regexp.MustCompile(`\S+\.incident`).FindString(output(w.t, w.operate("incident", "ls"))); w.Incident == "" {
-			return errors.New("there is no incident file")
-		}
-		return nil
-	})
+	listed := poll.Within(time.Minute).Match(w.t, `\.incident`, func() string { return output(w.t, w.operate("incident", "ls")) })
+	w.Incident = regexp.MustCompile(`\S+\.incident`).FindString(listed)
 	must(w.t, w.child.End(syscall.SIGTERM))
 }
 
@@ -159,7 +155,7 @@ func (w *writer) packCopy(dir string) {
 // changeAroundABackup leaves some changes in a backup, and others only in the change log.
 func (w *writer) changeAroundABackup() {
 	token := func(args ...string) string {
-		c := command(w.t, w.nova, slices.Concat([]string{"token"}, args, []string{"--server", w.url})...)
+		c := w.nova.Command(w.t, slices.Concat([]string{"token"}, args, []string{"--server", w.url})...)
 		return strings.TrimSpace(output(w.t, c))
 	}
 	issue := func(id string) string { return token("issue", id, "--prefix", "logs", "--ops", "check-tail") }
@@ -210,7 +206,7 @@ func (w *writer) create(bucket, name, class string, maxAge time.Duration) *strea
 }
 
 func (w *writer) createEncrypted(basin, name string) *stream {
-	output(w.t, command(w.t, w.nova, "basin", "create", basin, "--cipher", "aes-256-gcm", "--server", w.url))
+	output(w.t, w.nova.Command(w.t, "basin", "create", basin, "--cipher", "aes-256-gcm", "--server", w.url))
 	s := w.create(basin, name, "standard", 0)
 	s.Key = []byte("thirty-two bytes of a test's key")
 	return s
