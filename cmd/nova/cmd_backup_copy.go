@@ -127,7 +127,7 @@ func dataFlag(c *cobra.Command) string {
 
 // bucketFlags spells the flags by which this command reaches a place, if that is a bucket.
 func bucketFlags(c *cobra.Command, place string) (flags string) {
-	for _, name := range []string{"s3", "s3-region", "s3-host-style", "s3-prefix"} {
+	for _, name := range []string{"s3", "s3-region", "s3-host-style"} {
 		if f := c.Flags().Lookup(name); isURL(place) && f.Changed && f.Value.String() != "" {
 			flags += " --" + name + "=" + shellWord(f.Value.String())
 		}

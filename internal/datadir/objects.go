@@ -141,5 +141,7 @@ func syncFile(path string) error {
 func HoldsCopy(dir string) bool {
 	objects := os.DirFS(filepath.Join(ObjectsDir(dir), "local"))
 	has := func(pattern string) bool { found, _ := fs.Glob(objects, "*/nova/copy/"+pattern); return found != nil } // The patterns are valid.
-	return dir != "" && has("state/*") && !has("taken")
+	_, noEtcd := os.Stat(EtcdDir(dir))
+	lacksState := noEtcd != nil && has("run/*") && !has("done/*")
+	return dir != "" && (has("state/*") || lacksState) && !has("taken")
 }

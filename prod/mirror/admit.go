@@ -93,13 +93,16 @@ func (c *copier) admit(ctx context.Context) (t *target, present, runs []core.Ite
 	if runs, err = c.from.list(ctx, mirror.RunsPrefix); err != nil {
 		return nil, nil, nil, err
 	}
-	if c.rebuilt {
+	if last := c.history.lastTo(c.place); c.rebuilt || t.number == 0 && last.To != "" {
 		generations, err := c.from.list(ctx, keys.GenerationsPrefix)
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		c.Log.Warn("the list of the copy's objects is damaged, so all of them are read back", "in", c.place)
-		t.state = mirror.Rebuild(present, generations)
+		// Objects without a state are a copy only if the last run to this place has written them.
+		if state := mirror.Rebuild(present, generations); c.rebuilt || !state.InUse(present) && state.Pending.Began() >= last.Began {
+			c.Log.Warn("the list of the copy's objects is missing or damaged, so all of them are read back", "in", c.place)
+			t.state, c.rebuilt = state, true
+		}
 	}
 	return t, present, runs, c.checkTarget(ctx, t, present, runs)
 }
@@ -122,7 +125,7 @@ func (c *copier) checkTarget(ctx context.Context, t *target, present, runs []cor
 		}
 		return fmt.Errorf("%s is left as it is, because %w", c.place, refused)
 	}
-	if t.number == 0 {
+	if t.number == 0 && !c.rebuilt {
 		return c.checkNew()
 	}
 	if last := c.history.lastTo(c.place); t.state.Whole != "" && t.state.Whole.Began() < last.Began {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/mirror"
 	"nova/internal/human"
 	"nova/internal/wait"
@@ -123,6 +124,8 @@ type Verdict struct {
 // ErrNoCopy is the error of Verify for a store that holds no copy, or one that a server has taken.
 var ErrNoCopy = errors.New("it holds no copy by nova backup copy, or a server has used it")
 
+const wrongIdentity = "the object that names its cluster, nova/cluster, is missing or damaged"
+
 // mostNamed bounds the damaged objects that a Verdict names.
 const mostNamed = 100
 
@@ -137,7 +140,7 @@ func Verify(ctx context.Context, in s3store.Config, name core.Store, o VerifyOpt
 	case len(found) != 1:
 		return Verdict{}, fmt.Errorf("%s: %w", place, ErrNoCopy)
 	case found[0] == s3store.Unidentified(found[0].ID):
-		return Verdict{Place: place, Problems: []string{"the object that names its cluster, nova/cluster, is missing or damaged"}}, nil
+		return Verdict{Place: place, Problems: []string{wrongIdentity}}, nil
 	}
 	in.Cluster = found[0]
 	s, err := Connect(in, name)
@@ -147,14 +150,14 @@ func Verify(ctx context.Context, in s3store.Config, name core.Store, o VerifyOpt
 	defer s.Endpoint().Close()
 	for try := 1; ; try++ {
 		t, err := openTarget(ctx, patient(s, o.Limits, o.Log))
-		if errors.Is(err, errDamaged) {
-			return Verdict{Place: s.Place(), Problems: []string{"the list of its objects, " + mirror.StateKey(t.number) + ", is damaged"}}, nil
+		if errors.Is(err, errDamaged) || err == nil && t.number == 0 && mirror.Has(t.signs, mirror.RunsPrefix) && !mirror.IsMarkedInUse(t.signs) {
+			return Verdict{Place: s.Place(), Problems: []string{"the list of its objects, in " + mirror.StatesPrefix + ", is missing or damaged"}}, nil
 		} else if err != nil {
 			return Verdict{}, err
 		} else if !t.isCopy() {
 			return Verdict{}, fmt.Errorf("%s: %w", s.Place(), ErrNoCopy)
 		}
-		v, err := t.verify(ctx, o)
+		v, err := t.verify(ctx, in.Cluster, o)
 		if err != nil || v.OK {
 			return v, err
 		}
@@ -164,7 +167,7 @@ func Verify(ctx context.Context, in s3store.Config, name core.Store, o VerifyOpt
 	}
 }
 
-func (t *target) verify(ctx context.Context, o VerifyOptions) (v Verdict, err error) {
+func (t *target) verify(ctx context.Context, named format.Cluster, o VerifyOptions) (v Verdict, err error) {
 	v = Verdict{Place: t.Place(), Began: t.state.Whole.Began(), Objects: len(t.state.Objects), Problems: []string{}}
 	problem := func(format string, args ...any) { v.Problems = append(v.Problems, fmt.Sprintf(format, args...)) }
 	if t.state.Whole == "" {
@@ -196,10 +199,13 @@ func (t *target) verify(ctx context.Context, o VerifyOptions) (v Verdict, err er
 	}
 	losses := mirror.NewLosses(whole)
 	if backups := mirror.Backups(whole); len(backups) > 0 {
-		if err := t.visitBackup(ctx, whole, backups[len(backups)-1], losses.Take); t.isDamage(ctx, err) {
+		manifest, err := t.visitBackup(ctx, whole, backups[len(backups)-1], losses.Take)
+		if t.isDamage(ctx, err) {
 			problem("its newest backup of the metastore cannot be read")
 		} else if err != nil {
 			return v, err
+		} else if m, _ := format.DecodeMembership(manifest.Cluster); m.Cluster != named { // That object has no checksum.
+			problem("%s", wrongIdentity)
 		}
 	}
 	if n := len(losses.Keys); n > 0 {

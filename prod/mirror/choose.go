@@ -34,7 +34,8 @@ func (c *copier) choose(ctx context.Context) (chosen []core.Item, recent *mirror
 		}
 	}
 	losses, recent := mirror.NewLosses(chosen), mirror.NewRecent(newest)
-	if err := c.unlessAccepted(c.from.visitBackup(ctx, chosen, newest, losses.Take, recent.Take)); err != nil {
+	_, err = c.from.visitBackup(ctx, chosen, newest, losses.Take, recent.Take)
+	if err := c.unlessAccepted(err); err != nil {
 		return nil, nil, err
 	}
 	if n := len(losses.Keys); n > 0 {
@@ -61,12 +62,12 @@ func (c *copier) checkRemovals(ctx context.Context, removals []string, chosen []
 }
 
 // visitBackup passes the rows of a backup to each function. It reports a damaged part once it has read the others.
-func (s store) visitBackup(ctx context.Context, listed []core.Item, b keys.Backup, visit ...func(core.Row)) error {
+func (s store) visitBackup(ctx context.Context, listed []core.Item, b keys.Backup, visit ...func(core.Row)) (format.Manifest, error) {
 	manifest, damage := s.manifest(ctx, listed, b)
 	for n := range manifest.Parts {
 		rows, err := s.rows(ctx, listed, b.Part(n))
 		if err != nil && !errors.Is(err, errDamaged) {
-			return err
+			return manifest, err
 		}
 		damage = cmp.Or(damage, err)
 		for _, row := range rows {
@@ -75,7 +76,7 @@ func (s store) visitBackup(ctx context.Context, listed []core.Item, b keys.Backu
 			}
 		}
 	}
-	return damage
+	return manifest, damage
 }
 
 func (s store) manifest(ctx context.Context, listed []core.Item, b keys.Backup) (format.Manifest, error) {

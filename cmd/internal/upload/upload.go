@@ -47,7 +47,7 @@ func Check(ctx context.Context, from *dirstore.Store, to s3store.Config, move st
 			return err
 		}
 	}
-	if err := d.explain(path.Join(dir, dirstore.Name), bucket.Place()); err != nil {
+	if err := d.explain(path.Join(dir, dirstore.Name), bucket.Place(), to.URL); err != nil {
 		return err
 	}
 	to.Cluster = clusters[0]
@@ -136,17 +136,22 @@ func (d *difference) add(ctx context.Context, from *dirstore.Store, uploaded *li
 	return uploaded.upTo(ctx, uploaded.prefix+"\xff", d.addSurplus)
 }
 
-func (d *difference) explain(dir, bucket string) error {
+// explain gives commands that reach the same endpoint. Without one they would ask Amazon for a bucket of that name.
+func (d *difference) explain(dir, bucket, endpoint string) error {
+	var ofNova, ofAWS string
+	if endpoint != "" {
+		ofNova, ofAWS = " --s3 "+shellWord(endpoint), " --endpoint-url "+shellWord(endpoint)
+	}
 	folder, _, _ := strings.Cut(d.surplus.example, "/") // Other folders of the bucket are not the cluster's.
 	switch {
 	case d.surplus.n > 0 && d.served:
 		return fmt.Errorf("another server has used %s, which has %s, that %s lacks. If that server took records that you need, this directory is stale. Otherwise copy to an empty bucket or folder", bucket, d.surplus, dir)
 	case d.surplus.n > 0:
-		return fmt.Errorf("%s has %s, that %s lacks. If files were moved there, copy them back. If an earlier upload has left them, run while the server is stopped: aws s3 sync --delete %s %s",
-			bucket, d.surplus, dir, shellWord(dir+"/"+folder), shellWord(bucket+"/"+folder))
+		return fmt.Errorf("%s has %s, that %s lacks. If files were moved there, copy them back. If an earlier upload has left them, run while the server is stopped: aws s3 sync --delete %s %s%s",
+			bucket, d.surplus, dir, shellWord(dir+"/"+folder), shellWord(bucket+"/"+folder), ofAWS)
 	case d.missing.n > 0:
-		return fmt.Errorf("the upload is incomplete: %s lacks all or part of %s. Run nova backup copy --data %s --to %s into an empty bucket or folder, or finish your upload while the server is stopped: aws s3 sync %s %[4]s",
-			bucket, d.missing, shellWord(path.Dir(path.Dir(dir))), shellWord(bucket), shellWord(dir))
+		return fmt.Errorf("the upload is incomplete: %s lacks all or part of %s. If nothing was uploaded yet, run: nova backup copy --data %s --to %s%s; otherwise finish your upload while the server is stopped: aws s3 sync %s %[4]s%[7]s",
+			bucket, d.missing, shellWord(path.Dir(path.Dir(dir))), shellWord(bucket), ofNova, shellWord(dir), ofAWS)
 	}
 	return nil
 }
