@@ -161,7 +161,7 @@ tests:
   # There is no copy at first. Then a run fails, one succeeds, and no other follows.
   - interval: 1m
     input_series:
-      - {series: 'nova_backup_copy_age_seconds{instance="a"}', values: 'Infx20 172000+60x30'}
+      - {series: 'nova_backup_copy_age_seconds{instance="a"}', values: '+Inf+0x20 172000+60x30'}
       - {series: 'nova_backup_copy_failures{instance="a"}', values: '0x9 1x9 0x31'}
     alert_rule_test:
       - {eval_time: 9m, alertname: NovaBackupCopy}
