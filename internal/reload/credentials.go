@@ -27,11 +27,35 @@ const (
 	refusedAfter   = 3 * time.Second
 )
 
-// Access is what AWS's settings give for reaching a store.
+// Access is what a cloud's settings give for reaching a store.
 type Access struct {
-	Keys        aws.Credentials
-	Authorities *x509.CertPool // nil: the system's
+	Keys        aws.Credentials // for S3
+	Signer      *Signer         // for any other store
+	Authorities *x509.CertPool  // nil: the system's
 }
+
+// Signer authorizes requests with a token or a key.
+type Signer struct {
+	Store, Source string    // for messages
+	OfMachine     bool      // it is the account of the machine or container
+	Expires       time.Time // zero: never
+	// Sign changes a request. If the store can check it, the signature ends at notAfter, unless that is zero.
+	Sign func(r *http.Request, notAfter time.Time) error
+}
+
+// terms describes either kind of credentials.
+func (a Access) terms() Signer {
+	if a.Signer != nil {
+		return *a.Signer
+	}
+	s := Signer{Store: "S3", Source: a.Keys.Source, OfMachine: a.Keys.Source == ec2rolecreds.ProviderName || a.Keys.Source == endpointcreds.ProviderName}
+	if a.Keys.CanExpire {
+		s.Expires = a.Keys.Expires
+	}
+	return s
+}
+
+func (s Signer) expired() bool { return !s.Expires.IsZero() && !s.Expires.After(time.Now().Round(0)) }
 
 // Credentials provides a store's credentials, and loads them again before they expire, when the store
 // refuses them, and after Request.
@@ -67,30 +91,46 @@ func NewCredentials(first Access, load func(context.Context) (Access, error)) *C
 
 // Retrieve implements aws.CredentialsProvider.
 func (c *Credentials) Retrieve(ctx context.Context) (aws.Credentials, error) {
-	keys, loading, failure := c.current()
+	access, err := c.valid(ctx)
+	return access.Keys, err
+}
+
+// Sign authorizes a request with the current Signer.
+func (c *Credentials) Sign(r *http.Request, notAfter time.Time) error {
+	access, err := c.valid(r.Context())
+	if err != nil {
+		return err
+	}
+	return access.Signer.Sign(r, notAfter)
+}
+
+// valid waits for a load only if the credentials have expired.
+func (c *Credentials) valid(ctx context.Context) (Access, error) {
+	access, loading, failure := c.current()
+	terms := access.terms()
 	// While EC2's metadata service is down, AWS accepts expired credentials of an instance.
-	if !keys.Expired() || keys.Source == ec2rolecreds.ProviderName && failure != nil {
-		return keys, nil
+	if !terms.expired() || terms.Source == ec2rolecreds.ProviderName && failure != nil {
+		return access, nil
 	}
 	if loading != nil {
 		select {
 		case <-loading:
 		case <-ctx.Done():
-			return aws.Credentials{}, fmt.Errorf("wait for new credentials for S3: %w", ctx.Err())
+			return Access{}, fmt.Errorf("wait for new credentials for %s: %w", terms.Store, ctx.Err())
 		}
-		keys, _, failure = c.current()
+		access, _, failure = c.current()
 	}
 	if failure != nil {
-		return aws.Credentials{}, fmt.Errorf("the credentials for S3 have expired, and cannot be renewed: %w", failure)
+		return Access{}, fmt.Errorf("the credentials for %s have expired, and cannot be renewed: %w", terms.Store, failure)
 	}
-	return keys, nil
+	return access, nil
 }
 
 // current begins a load if one is due.
-func (c *Credentials) current() (_ aws.Credentials, loading <-chan struct{}, failure error) {
+func (c *Credentials) current() (_ Access, loading <-chan struct{}, failure error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	expiring := c.access.Keys.CanExpire && time.Now().After(c.renewAt)
+	expiring := !c.access.terms().Expires.IsZero() && time.Now().After(c.renewAt)
 	wanted := expiring || c.refusedAgain || c.failure != nil
 	if c.loading == nil && (c.requests != Requests() || wanted && time.Since(c.loaded) >= c.pause) {
 		c.loading, c.requests, c.refusedAgain = make(chan struct{}), Requests(), false
@@ -100,7 +140,7 @@ func (c *Credentials) current() (_ aws.Credentials, loading <-chan struct{}, fai
 			c.take(c.load(ctx))
 		}()
 	}
-	return c.access.Keys, c.loading, c.failure
+	return c.access, c.loading, c.failure
 }
 
 // take ends a load.
@@ -111,31 +151,31 @@ func (c *Credentials) take(a Access, err error) {
 		close(c.loading)
 	}
 	if err == nil && !c.loaded.IsZero() {
-		err = checkReplacement(c.access.Keys, a.Keys)
+		err = checkReplacement(c.access.terms(), a.terms())
 	}
 	c.loading, c.loaded, c.failure = nil, time.Now(), err
 	c.pause = min(max(2*c.pause, firstPause), longestPause)
 	if err != nil {
 		return
 	}
-	if a.Keys.SecretAccessKey != c.access.Keys.SecretAccessKey {
+	if a.Signer != nil || a.Keys.SecretAccessKey != c.access.Keys.SecretAccessKey {
 		c.changed = c.loaded
 	}
-	if c.refusals == 0 && (!a.Keys.CanExpire || time.Until(a.Keys.Expires) > lastMinute) {
+	expires := a.terms().Expires
+	if c.refusals == 0 && (expires.IsZero() || time.Until(expires) > lastMinute) {
 		c.pause = firstPause
 	}
 	c.access = a
-	c.renewAt = a.Keys.Expires.Add(-max(lastMinute, min(renewBefore, time.Until(a.Keys.Expires)/2)))
+	c.renewAt = expires.Add(-max(lastMinute, min(renewBefore, time.Until(expires)/2)))
 }
 
-// checkReplacement says why loaded keys must not replace those in use. The SDK falls back on the role
-// of the machine or container while a file is empty or missing.
-func checkReplacement(inUse, loaded aws.Credentials) error {
-	ofMachine := loaded.Source == ec2rolecreds.ProviderName || loaded.Source == endpointcreds.ProviderName
+// checkReplacement says why loaded credentials must not replace those in use. Libraries fall back on the
+// role of the machine or container while a file is empty or missing.
+func checkReplacement(inUse, loaded Signer) error {
 	switch {
-	case ofMachine && loaded.Source != inUse.Source:
-		return errors.New("AWS's files name no credentials any more, and a change to the machine's role needs a restart")
-	case loaded.Expired() && !inUse.Expired():
+	case loaded.OfMachine && loaded.Source != inUse.Source:
+		return errors.New("the files name no credentials any more, and a change to the machine's role needs a restart")
+	case loaded.expired() && !inUse.expired():
 		return fmt.Errorf("the new ones expired at %s", loaded.Expires.UTC().Format(time.RFC3339))
 	}
 	return nil
@@ -183,8 +223,8 @@ func (c *Credentials) Refused() error {
 	if c.refusals < refusalsInARow || time.Since(c.firstRefusal) < refusedAfter {
 		return nil
 	}
-	return Problem(fmt.Sprintf("the store refuses the credentials for S3 (%s): correct them or their policy. "+
-		"Files and roles are read again within seconds, and variables need a restart", c.refusal))
+	return Problem(fmt.Sprintf("the store refuses the credentials for %s (%s): correct them or their policy. "+
+		"Files and roles are read again within seconds, and variables need a restart", c.access.terms().Store, c.refusal))
 }
 
 // Watch keeps the credentials current while no request comes, until ctx ends. It logs when a Problem
@@ -196,7 +236,8 @@ func (c *Credentials) Watch(ctx context.Context, log *slog.Logger, report func(e
 		case <-ctx.Done():
 			return
 		}
-		keys, _, failure := c.current()
+		access, _, failure := c.current()
+		keys := access.terms()
 		problem, state := c.Refused(), ""
 		if failure != nil {
 			problem, state = renewalProblem(keys, failure), "cannot be renewed"
@@ -204,19 +245,19 @@ func (c *Credentials) Watch(ctx context.Context, log *slog.Logger, report func(e
 			state = "are refused"
 		}
 		if state != logged && problem != nil {
-			log.Error("the credentials for S3 "+state, "source", keys.Source, "err", problem)
+			log.Error("the credentials for "+keys.Store+" "+state, "source", keys.Source, "err", problem)
 		} else if state != logged {
-			log.Info("the credentials for S3 work again", "source", keys.Source)
+			log.Info("the credentials for "+keys.Store+" work again", "source", keys.Source)
 		}
 		logged = state
 		report(problem)
 	}
 }
 
-func renewalProblem(keys aws.Credentials, failure error) Problem {
+func renewalProblem(keys Signer, failure error) Problem {
 	left := "stay in use"
-	if keys.CanExpire {
+	if !keys.Expires.IsZero() {
 		left = "are valid until " + keys.Expires.UTC().Format(time.RFC3339)
 	}
-	return Problem(fmt.Sprintf("the credentials for S3 cannot be renewed, and the previous ones %s: repair their source: %v", left, failure))
+	return Problem(fmt.Sprintf("the credentials for %s cannot be renewed, and the previous ones %s: repair their source: %v", keys.Store, left, failure))
 }

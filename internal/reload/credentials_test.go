@@ -147,7 +147,7 @@ func TestWorkingCredentialsAreNotReplacedByWorseOnes(t *testing.T) {
 			s.locked(func() { s.secret, s.provider, s.life = "second", "", 0 })
 			s.after(time.Minute, "second", none)
 		})
-		if same := (aws.Credentials{Source: c.provider}); checkReplacement(same, same) != nil {
+		if same := (Access{Keys: aws.Credentials{Source: c.provider}}).terms(); checkReplacement(same, same) != nil {
 			t.Errorf("%q cannot renew its own credentials", c.provider)
 		}
 	}

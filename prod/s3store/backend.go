@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"math"
 	"os"
 	"strings"
 	"time"
-
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"nova/core"
 	"nova/prod/exec"
@@ -41,7 +40,7 @@ type Backend interface {
 // objects of a Backend. Nothing else tells a whole upload from one that lacks the last slots.
 const MovesPrefix = Reserved + "moved/"
 
-// Backend returns Config.Backend. It is nil for S3, and without an endpoint.
+// Backend returns Config.Backend. It is nil for a server, and without an endpoint.
 func (e *Endpoint) Backend() Backend {
 	if e == nil {
 		return nil
@@ -101,13 +100,13 @@ type backendError struct {
 
 func (e backendError) Unwrap() error { return e.error }
 
-// getFromBackend is the getter of the cluster's object.
-func (s *Store) getFromBackend(ctx context.Context, key string) (*s3.GetObjectOutput, error) {
+// getFromBackend reads the cluster's object.
+func (s *Store) getFromBackend(ctx context.Context, key string) (io.ReadCloser, error) {
 	body, reply, err := s.e.backend.Open(ctx, key, 0, -1)
 	if absent := reply.Outcome == core.Absent; absent || err != nil {
 		return nil, backendError{cmp.Or(err, os.ErrNotExist), absent}
 	}
-	return &s3.GetObjectOutput{Body: body}, nil
+	return body, nil
 }
 
 // putInBackend writes the cluster's object.

@@ -12,8 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-
+	"nova/internal/provider"
 	"nova/prod/exec"
 )
 
@@ -22,17 +21,17 @@ import (
 const maxMD5Body = 8 << 20
 
 // announceChecksum has the server check a PUT's body, by CRC-32C or else by MD5.
-func announceChecksum(in *s3.PutObjectInput, body *exec.Body, useCRC bool) error {
+func announceChecksum(w *provider.Write, body *exec.Body, useCRC bool) error {
 	switch {
 	case useCRC && body.HasCRC:
-		in.ChecksumCRC32C = stringPointer(base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, body.CRC)))
+		w.CRC32C = base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, body.CRC))
 	case !useCRC && body.N <= maxMD5Body:
 		r, sum := body.Open(), md5.New()
 		defer func() { _ = r.Close() }()
 		if _, err := io.Copy(sum, r); err != nil {
 			return err
 		}
-		in.ContentMD5 = stringPointer(base64.StdEncoding.EncodeToString(sum.Sum(nil)))
+		w.MD5 = base64.StdEncoding.EncodeToString(sum.Sum(nil))
 	}
 	return nil
 }

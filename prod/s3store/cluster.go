@@ -13,11 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"nova/core"
 	"nova/core/format"
+	"nova/internal/provider"
 )
 
 // Reserved begins the keys of a cluster that are not the core's: its own object, and
@@ -69,16 +67,16 @@ func (w *WrongStore) Error() string {
 func (s *Store) BelongsTo(ctx context.Context, c format.Cluster) error {
 	ctx, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
-	return s.askCluster(ctx, s.getUnguarded, c)
+	return s.askCluster(ctx, s.e.http, c)
 }
 
-func (s *Store) askCluster(ctx context.Context, get getter, want format.Cluster) error {
+func (s *Store) askCluster(ctx context.Context, via provider.Sender, want format.Cluster) error {
 	wrong := func(format string, args ...any) error {
 		return &WrongStore{Store: s.name, Cluster: want, Found: fmt.Sprintf(format, args...)}
 	}
-	got, err := s.readCluster(ctx, get, want.ID)
+	got, err := s.readCluster(ctx, via, want.ID)
 	for reads := 1; err == nil && got != want && reads < core.DamagedReads; reads++ {
-		got, err = s.readCluster(ctx, get, want.ID)
+		got, err = s.readCluster(ctx, via, want.ID)
 	}
 	remedy := fmt.Sprintf("if only that object is lost or damaged, run nova bucket repair-identity %s, with --from-backup if the metastore is lost or stopped", s.name)
 	key := s.e.root + want.ID + "/" + clusterKey
@@ -89,32 +87,30 @@ func (s *Store) askCluster(ctx context.Context, get getter, want format.Cluster)
 	case err == nil && got.ID == "?" && s.e.backend != nil:
 		return wrong("%s has %q in place of the cluster's name, in %s (%s)", s.place(), got.Name, key, remedy)
 	case err == nil && got.ID == "?":
-		return wrong("%s answers with %q in place of the cluster's name: is this an S3 server? It was asked for %s (%s)", s.place(), got.Name, key, remedy)
+		return wrong("%s answers with %q in place of the cluster's name: is this the store's address? It was asked for %s (%s)", s.place(), got.Name, key, remedy)
 	case err == nil:
 		return wrong("%s holds in its place %s, in %s (%s)", s.place(), got, key, remedy)
 	case !errors.As(err, &f) || outcome(f) == core.Unknown || f.Code == "ExpiredToken" || f.Code == "TokenRefreshRequired":
 		return err
 	case outcome(f) == core.Absent:
 		return wrong("%s has no object %s (%s)", s.place(), key, remedy)
-	case f.Code == "NoSuchBucket":
+	case f.noBucket():
 		return wrong("there is no bucket %s at %q", s.bucket, s.e.url)
 	}
 	return &WrongStore{Store: s.name, Cluster: want, Denied: true, Found: fmt.Sprintf("%s does not let it be seen: %v", s.place(), f)}
 }
 
 // readCluster reads the object of a cluster.
-func (s *Store) readCluster(ctx context.Context, get getter, id string) (c format.Cluster, err error) {
+func (s *Store) readCluster(ctx context.Context, via provider.Sender, id string) (c format.Cluster, err error) {
 	key := s.e.root + id + "/" + clusterKey
 	began := time.Now()
-	// No object has this tag. An object cache sends such a request on, and does not
-	// answer from its memory.
-	out, err := get(ctx, &s3.GetObjectInput{Bucket: &s.bucket, Key: &key, IfNoneMatch: stringPointer(`"none"`)})
+	body, err := s.openFresh(ctx, via, key)
 	if err != nil {
 		return c, fmt.Errorf("read %s in %s: %w", key, s.place(), faultOf(core.KFetch, err))
 	}
 	s.e.reads.add(time.Since(began))
-	defer func() { _ = out.Body.Close() }()
-	text, err := io.ReadAll(io.LimitReader(out.Body, clusterBytes))
+	defer func() { _ = body.Close() }()
+	text, err := io.ReadAll(io.LimitReader(body, clusterBytes))
 	if err != nil {
 		return c, fmt.Errorf("read %s in %s: %w", key, s.place(), err)
 	}
@@ -123,6 +119,15 @@ func (s *Store) readCluster(ctx context.Context, get getter, id string) (c forma
 	}
 	c.Name = format.CutNotice(c.Name)
 	return c, nil
+}
+
+// openFresh reads a whole object, past any cache.
+func (s *Store) openFresh(ctx context.Context, via provider.Sender, key string) (io.ReadCloser, error) {
+	if s.e.backend != nil {
+		return s.getFromBackend(ctx, key)
+	}
+	content, err := s.objects.Get(ctx, via, provider.Read{Key: key, Fresh: true})
+	return content.Body, err
 }
 
 // WriteCluster makes the bucket one of a cluster's, unless it is one already. Any
@@ -138,7 +143,7 @@ func (s *Store) MarkFormat(ctx context.Context, c format.Cluster, v format.Versi
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
-	return s.putCluster(ctx, c, v, nil)
+	return s.putCluster(ctx, c, v, true)
 }
 
 // RewriteCluster replaces the cluster's object, which is missing or damaged. It refuses a bucket that
@@ -148,7 +153,7 @@ func (s *Store) RewriteCluster(ctx context.Context, c format.Cluster, v format.V
 		return cmp.Or(err, fmt.Errorf("%s holds nothing of %s: check the address, the volume and --s3-prefix; if its objects are lost for good, see nova bucket retire --help", s.place(), c))
 	}
 	// A policy that forbids overwrites still lets a missing object be created.
-	if err := s.putCluster(ctx, c, v, nil); err != nil && s.putCluster(ctx, c, v, stringPointer("*")) != nil {
+	if err := s.putCluster(ctx, c, v, true); err != nil && s.putCluster(ctx, c, v, false) != nil {
 		return err
 	}
 	return s.BelongsTo(ctx, c)
@@ -164,16 +169,12 @@ func (s *Store) hasObjectsOf(ctx context.Context, id string) (bool, error) {
 			}
 			continue
 		}
-		in := &s3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: stringPointer(s.e.root + id + "/" + prefix), MaxKeys: aws.Int32(1)}
-		for more := true; more; { // A page may be empty.
-			out, err := s.e.client.ListObjectsV2(ctx, in)
+		for page, err := range s.pages(ctx, s.e.http, provider.Query{Prefix: s.e.root + id + "/" + prefix, Max: 1}) {
 			if err != nil {
-				return false, fmt.Errorf("list %s in %s: %w", *in.Prefix, s.place(), faultOf(core.KList, err))
-			} else if len(out.Contents) > 0 {
+				return false, fmt.Errorf("list %s in %s: %w", s.e.root+id+"/"+prefix, s.place(), faultOf(core.KList, err))
+			} else if len(page.Objects) > 0 {
 				return true, nil
 			}
-			in.ContinuationToken = out.NextContinuationToken
-			more = aws.ToBool(out.IsTruncated) && aws.ToString(in.ContinuationToken) != ""
 		}
 	}
 	return false, nil
@@ -186,7 +187,7 @@ func Unidentified(id string) format.Cluster {
 
 // clusterIn says whose a folder is.
 func (s *Store) clusterIn(ctx context.Context, id string) (_ format.Cluster, found bool, err error) {
-	c, err := s.readCluster(ctx, s.getUnguarded, id)
+	c, err := s.readCluster(ctx, s.e.http, id)
 	if f, ok := errors.AsType[*Fault](err); ok && outcome(f) == core.Absent {
 		found, err = s.hasObjectsOf(ctx, id)
 		return Unidentified(id), found, err
@@ -197,7 +198,7 @@ func (s *Store) clusterIn(ctx context.Context, id string) (_ format.Cluster, fou
 	return c, err == nil, err
 }
 
-func (s *Store) putCluster(ctx context.Context, c format.Cluster, v format.Version, ifNoneMatch *string) error {
+func (s *Store) putCluster(ctx context.Context, c format.Cluster, v format.Version, replace bool) error {
 	c.Name += v.Notice()
 	text, err := json.Marshal(c)
 	if err != nil {
@@ -205,21 +206,21 @@ func (s *Store) putCluster(ctx context.Context, c format.Cluster, v format.Versi
 	}
 	key := s.e.root + c.ID + "/" + clusterKey
 	if s.e.backend != nil {
-		return s.putInBackend(ctx, key, string(text), ifNoneMatch == nil)
+		return s.putInBackend(ctx, key, string(text), replace)
 	}
-	if err = s.putText(ctx, s.e.client, key, string(text), ifNoneMatch); err == nil {
+	if err = s.putText(ctx, s.e.http, key, string(text), replace); err == nil {
 		return nil
 	}
 	switch f := faultOf(core.KCreate, err); {
 	case outcome(f) == core.Unknown:
 		err = f
 	case outcome(f) != core.Refused:
-	case ifNoneMatch == nil:
-		err = fmt.Errorf("policies must allow this one key to be overwritten, without s3:if-none-match; %s: %w", writesNeed, err)
+	case replace && s.e.cloud == nil:
+		err = fmt.Errorf("policies must allow this one key to be overwritten, without s3:if-none-match; %s: %w", s.e.writesNeed(), err)
 	case f.lacking():
 		err = noConditionsError(f)
 	default:
-		err = fmt.Errorf("%s: %w", writesNeed, err)
+		err = fmt.Errorf("%s: %w", s.e.writesNeed(), err)
 	}
 	return fmt.Errorf("write %s in %s: %w", key, s.place(), err)
 }
@@ -227,12 +228,12 @@ func (s *Store) putCluster(ctx context.Context, c format.Cluster, v format.Versi
 // WriteClusterIn is WriteCluster for a cluster in format v.
 func (s *Store) WriteClusterIn(ctx context.Context, c format.Cluster, v format.Version) error {
 	key := s.e.root + c.ID + "/" + clusterKey
-	err := s.putCluster(ctx, c, v, stringPointer("*"))
+	err := s.putCluster(ctx, c, v, false)
 	if errors.Is(err, ErrAbility) {
 		return err
 	}
 	// Whatever was answered, the object that stands is what counts.
-	got, rerr := s.readCluster(ctx, s.getUnguarded, c.ID)
+	got, rerr := s.readCluster(ctx, s.e.http, c.ID)
 	switch {
 	case rerr != nil:
 		return errors.Join(err, rerr)
@@ -270,22 +271,15 @@ func (s *Store) folders(ctx context.Context) (all []string, err error) {
 	if s.e.backend != nil {
 		return s.e.backend.Folders(s.e.root)
 	}
-	in := &s3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: &s.e.root, Delimiter: stringPointer("/")}
-	for {
-		out, err := s.e.client.ListObjectsV2(ctx, in)
+	for page, err := range s.pages(ctx, s.e.http, provider.Query{Prefix: s.e.root, Folders: true}) {
 		if err != nil {
 			f := faultOf(core.KList, err)
-			if f.Code == "NoSuchBucket" {
+			if f.noBucket() {
 				return nil, fmt.Errorf("there is no bucket %s at %q: create it", s.bucket, s.e.url)
 			}
 			return nil, fmt.Errorf("look for clusters in %s: %w", s.place(), f)
 		}
-		for i := range out.CommonPrefixes {
-			all = append(all, aws.ToString(out.CommonPrefixes[i].Prefix))
-		}
-		if !aws.ToBool(out.IsTruncated) || aws.ToString(out.NextContinuationToken) == "" {
-			return all, nil
-		}
-		in.ContinuationToken = out.NextContinuationToken
+		all = append(all, page.Folders...)
 	}
+	return all, nil
 }

@@ -3,13 +3,23 @@ package s3store
 import (
 	"net/http"
 	"sync/atomic"
+
+	"nova/internal/provider"
 )
 
 // requestCounts counts HTTP requests by the kinds that providers price.
-type requestCounts struct{ get, head, list, put, copy, post, delete atomic.Int64 }
+type requestCounts struct {
+	get, head, list, put, copy, post, delete atomic.Int64
+
+	cloud provider.Cloud // nil: S3
+}
 
 func (c *requestCounts) of(r *http.Request) *atomic.Int64 {
 	switch query := r.URL.Query(); {
+	case c.cloud != nil && r.Method == http.MethodPost:
+		return &c.put
+	case c.cloud != nil && c.cloud.IsListing(r):
+		return &c.list
 	case r.Method == http.MethodDelete || query.Has("delete"):
 		return &c.delete
 	case r.Method == http.MethodPost:

@@ -60,7 +60,7 @@ func (s *Store) deleteSome(ctx context.Context, keys []string, replies []core.Re
 		copy(replies, answers)
 		return err
 	}
-	if len(keys) == 1 || s.single.Load() {
+	if len(keys) == 1 || s.single.Load() || s.e.cloud != nil {
 		return s.deleteEach(ctx, keys, replies)
 	}
 	err := s.deleteMany(ctx, keys, replies)
@@ -153,7 +153,7 @@ func (s *Store) deleteEach(ctx context.Context, keys []string, replies []core.Re
 }
 
 func (s *Store) deleteOne(ctx context.Context, key string) (core.Reply, error) {
-	_, err := s.deleteObject(ctx, key)
+	err := withinKeyLimit(ctx, func() error { return s.objects.Delete(ctx, s.http, key) })
 	if err != nil {
 		reply, err := failed(core.KDelete, err)
 		if reply.Outcome == core.OK {
@@ -162,12 +162,4 @@ func (s *Store) deleteOne(ctx context.Context, key string) (core.Reply, error) {
 		return reply, err
 	}
 	return core.Reply{}, nil
-}
-
-func (s *Store) deleteObject(ctx context.Context, key string) (out *s3.DeleteObjectOutput, err error) {
-	err = withinKeyLimit(ctx, func() error {
-		out, err = s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.bucket, Key: &key})
-		return err
-	})
-	return out, err
 }

@@ -1,7 +1,8 @@
-// Package s3store is the object store of production: it maps the core's store
-// operations onto S3, over aws-sdk-go-v2, for any server that speaks enough of
-// it. What is enough, Probe finds out at the start of a process; what a server
-// does differently is bridged here and nowhere else.
+// Package s3store is the object store of production. It maps the core's store
+// operations onto a provider: S3, Google Cloud Storage or Azure Blob Storage (see
+// internal/provider), or a Backend. Whether a server has what Nova needs, Probe finds
+// out at the start of a process. Multipart uploads, copies and batches of deletes are
+// S3's alone.
 //
 // # Outcomes
 //
@@ -40,12 +41,13 @@
 // that a request which was held up on the way is refused by the server (G3).
 // The resolution is one second: a request with less than a second left is not
 // sent. Deletes and aborts name what never returns under its key, carry no bound
-// and are signed in their headers.
+// and are signed in their headers. Azure checks the expiry of a SAS in the same way. Google
+// checks nothing, so the process looks at its clock before it sends a body's last bytes.
 //
 // # Checksums
 //
 // Bodies go unsigned, and a Create announces the CRC-32C of its bytes, which the
-// server checks; if it refuses that header, their MD5. Parts announce none:
+// server checks; if it refuses or ignores that, their MD5. Parts announce none:
 // a server that is given one at a part wants
 // it at the complete as well, and refuses uploads that mix (facts of the field).
 // Without TLS a part's ETag is compared with the MD5 of what was sent, if the probe

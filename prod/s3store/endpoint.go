@@ -22,6 +22,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/internal/provider"
 	"nova/internal/reload"
 )
 
@@ -68,15 +69,18 @@ type Config struct {
 	Now func() core.Ms
 	// Backend, unless nil, holds the objects in place of an S3 server. It implies SinglePut.
 	Backend Backend
+	// Cloud, unless nil, is the provider in place of S3, with its own address and credentials. It
+	// implies SinglePut.
+	Cloud provider.Cloud
 	// Renamed gives the present name of each bucket that the cluster knows by another.
 	Renamed map[string]string
 }
 
-// Endpoint is one S3 endpoint: the stores that it serves share a client, and
-// parts are copied between them inside the server.
+// Endpoint is one server or account. On S3, parts are copied between its stores inside the server.
 type Endpoint struct {
 	renewed *reload.Credentials // nil: the credentials are of another kind
-	backend Backend             // nil: S3
+	backend Backend             // nil: a server
+	cloud   provider.Cloud      // nil: S3, or the backend
 	renamed map[string]string
 
 	url     string
@@ -85,8 +89,9 @@ type Endpoint struct {
 	prefix  string // of every key: the root, then the cluster's id and a slash
 	sse     types.ServerSideEncryption
 	kmsKey  *string
-	options s3.Options // of every client
-	client  *s3.Client // believes every answer: what it asks for is whose a bucket is
+	options s3.Options   // of every client
+	client  *s3.Client   // believes every answer: what it asks for is whose a bucket is
+	http    *http.Client // the client's
 	dial    dialer
 	tls     *tls.Config
 	log     *slog.Logger
@@ -97,7 +102,7 @@ type Endpoint struct {
 	end     context.CancelFunc
 
 	allowVersioning bool
-	singlePut       bool
+	singlePut       flag
 	reads, writes   usualLatency
 	smallWrites     usualLatency
 
@@ -119,6 +124,15 @@ func (c Config) Root() (string, error) {
 	return strings.TrimSuffix(c.Prefix, "/") + "/", nil
 }
 
+// Renewed returns the credentials, if they are of the kind that renews itself.
+func (c Config) Renewed() *reload.Credentials {
+	if c.Cloud != nil {
+		return c.Cloud.About().Credentials
+	}
+	renewed, _ := c.Credentials.(*reload.Credentials)
+	return renewed
+}
+
 // Connect prepares an endpoint. It sends nothing.
 func Connect(c Config) (*Endpoint, error) {
 	root, err := c.Root()
@@ -134,6 +148,8 @@ func Connect(c Config) (*Endpoint, error) {
 	if c.Backend != nil {
 		_, c.URL = c.Backend.Location()
 		c.SinglePut = true
+	} else if c.Cloud != nil {
+		c.URL, c.SinglePut = c.Cloud.About().URL, true
 	} else if c.Credentials == nil {
 		if c.AccessKey == "" || c.SecretKey == "" {
 			return nil, fmt.Errorf("connect to S3 at %q: no credentials: give an access key and a secret key, or a provider", c.URL)
@@ -141,12 +157,12 @@ func Connect(c Config) (*Endpoint, error) {
 		c.Credentials = credentials.NewStaticCredentialsProvider(c.AccessKey, c.SecretKey, "")
 	}
 	if c.Cluster.ID != "" && c.Transport != nil {
-		return nil, fmt.Errorf("connect to S3 at %q: a transport of another's makes connections that have not shown whose the buckets are: give Dial", c.URL)
+		return nil, fmt.Errorf("connect to the store at %q: a transport of another's makes connections that have not shown whose the buckets are: give Dial", c.URL)
 	}
 	if c.Dial == nil {
 		c.Dial = dialTCP
 	}
-	renewed, _ := c.Credentials.(*reload.Credentials)
+	renewed := c.Renewed()
 	if c.Transport == nil {
 		t := newTransport(c.Dial)
 		t.TLSClientConfig = &tls.Config{RootCAs: c.RootCAs}
@@ -167,7 +183,9 @@ func Connect(c Config) (*Endpoint, error) {
 	}
 	e.renewed, e.backend, e.renamed = renewed, c.Backend, c.Renamed
 	e.life, e.end = context.WithCancel(context.Background())
-	e.clock.now, e.allowVersioning, e.singlePut = c.Now, c.AllowVersioning, c.SinglePut
+	e.cloud, e.counts.cloud = c.Cloud, c.Cloud
+	e.clock.now, e.allowVersioning = c.Now, c.AllowVersioning
+	e.singlePut.Store(c.SinglePut)
 	e.options = s3.Options{
 		Region:       c.Region,
 		Credentials:  c.Credentials,
@@ -188,7 +206,7 @@ func Connect(c Config) (*Endpoint, error) {
 	if c.URL != "" {
 		e.options.BaseEndpoint = aws.String(c.URL)
 	}
-	e.client, _ = e.clientOver(c.Transport)
+	e.client, e.http = e.clientOver(c.Transport)
 	return e, nil
 }
 
@@ -231,7 +249,7 @@ func newTransport(dial dialer) *http.Transport {
 
 // Bucket describes one store of an endpoint.
 type Bucket struct {
-	Name string // of the S3 bucket
+	Name string // of the bucket or container
 	// Express marks a directory bucket: its listings are unsorted, and their
 	// prefixes end in "/".
 	Express bool
@@ -253,13 +271,21 @@ func (e *Endpoint) Store(name core.Store, b Bucket) (*Store, error) {
 			return nil, fmt.Errorf("%s holds only the bucket %s, and not %s: move it to S3 before you add buckets", e.url, only, b.Name)
 		}
 	}
+	if e.cloud != nil && b.Express {
+		return nil, fmt.Errorf("%s has no directory buckets: leave out --express-directory", e.cloud.About().Name)
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if old := e.stores[name]; old != nil && old.bucket != b.Name {
 		return nil, fmt.Errorf("make store %s of bucket %s: it is bucket %s already: choose another name", name, b.Name, old.bucket)
 	}
-	s := &Store{e: e, name: name, bucket: b.Name, express: b.Express, client: e.client}
-	s.noCopy.Store(e.singlePut)
+	s := &Store{e: e, name: name, bucket: b.Name, express: b.Express, client: e.client, http: e.http}
+	if e.cloud != nil {
+		s.objects = e.cloud.Bucket(b.Name)
+		s.noCRC.Store(!e.cloud.About().ChecksCRC)
+	} else {
+		s.objects = &s3Bucket{e: e, name: b.Name, express: b.Express}
+	}
 	if e.cluster.ID != "" {
 		s.guard = &guard{s: s, log: e.log}
 		s.client, s.http = e.clientOver(s.guard.transport(e.dial))
@@ -267,6 +293,9 @@ func (e *Endpoint) Store(name core.Store, b Bucket) (*Store, error) {
 	e.stores[name] = s
 	return s, nil
 }
+
+// UseSinglePut turns Config.SinglePut on. The caller must begin no multipart upload from now on.
+func (e *Endpoint) UseSinglePut() { e.singlePut.Store(true) }
 
 // Close closes idle connections. Call it once nothing uses the stores any more.
 func (e *Endpoint) Close() {

@@ -1,6 +1,7 @@
 package s3store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -13,6 +14,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/encoding/httpbinding"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"nova/internal/provider"
 )
 
 // getTemplate is how the SDK addressed and signed a GET of a bucket. The SDK builds its middleware
@@ -34,50 +37,48 @@ func (g *getTemplate) fill(r *http.Request, hash, service, region string, o []fu
 	g.agent, g.hash, g.service, g.region, g.options = r.UserAgent(), hash, service, region, slices.Clip(o)
 }
 
-// getter sends a GET.
-type getter func(context.Context, *s3.GetObjectInput) (*s3.GetObjectOutput, error)
-
-// getObject is GetObject of a key and a range. It gives the body, its length and its range.
-func (s *Store) getObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
-	if s.http == nil || s.e.backend != nil {
-		return s.getUnguarded(ctx, in)
+// Get implements provider.Bucket.
+func (b *s3Bucket) Get(ctx context.Context, via provider.Sender, r provider.Read) (provider.Content, error) {
+	in := &s3.GetObjectInput{Bucket: &b.name, Key: &r.Key}
+	if span := r.Range(); span != "" {
+		in.Range = &span
 	}
-	return s.getOver(ctx, s.http, in)
+	if r.Fresh { // No object has this tag. An object cache sends such a request on.
+		in.IfNoneMatch = stringPointer(`"none"`)
+	}
+	out, err := b.getObject(ctx, via, in)
+	if err != nil {
+		return provider.Content{}, err
+	}
+	return provider.ContentOf(out.Body, *cmp.Or(out.ContentLength, aws.Int64(-1)), aws.ToString(out.ContentRange))
 }
 
-// getUnguarded uses connections that have not shown the cluster's object.
-func (s *Store) getUnguarded(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
-	if s.e.backend != nil {
-		return s.getFromBackend(ctx, *in.Key)
+// getObject is the SDK's GetObject, but gives only the body, its length and its range.
+func (b *s3Bucket) getObject(ctx context.Context, via provider.Sender, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
+	if b.express { // A directory bucket needs the SDK's sessions.
+		return b.e.client.GetObject(ctx, in, over(via))
 	}
-	return s.e.client.GetObject(ctx, in)
-}
-
-func (s *Store) getOver(ctx context.Context, over s3.HTTPClient, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
-	if s.express { // A directory bucket needs the SDK's sessions.
-		return s.client.GetObject(ctx, in, func(o *s3.Options) { o.HTTPClient = over })
-	}
-	path, g := httpbinding.EscapePath(*in.Key, false), s.gets.Load()
+	path, g := httpbinding.EscapePath(*in.Key, false), b.gets.Load()
 	if g == nil {
-		g = &getTemplate{signer: s.e.options.HTTPSignerV4}
-		out, err := s.client.GetObject(context.WithValue(ctx, templateKey{}, g), in, func(o *s3.Options) { o.HTTPClient = over })
+		g = &getTemplate{signer: b.e.options.HTTPSignerV4}
+		out, err := b.e.client.GetObject(context.WithValue(ctx, templateKey{}, g), in, over(via))
 		if base, plain := strings.CutSuffix(g.url, path); err == nil && plain && g.service == "s3" {
 			g.url = base
-			s.gets.Store(g)
+			b.gets.Store(g)
 		}
 		return out, err
 	}
-	request, err := g.request(ctx, s.e.options.Credentials, path, in)
+	request, err := g.request(ctx, b.e.options.Credentials, path, in)
 	if err != nil {
 		return nil, fmt.Errorf("sign a GET of %s: %w", *in.Key, err)
 	}
-	answer, err := over.Do(request)
+	answer, err := via.Do(request)
 	if err != nil {
 		return nil, err
 	}
 	if answer.StatusCode != http.StatusOK && answer.StatusCode != http.StatusPartialContent {
 		defer func() { _ = answer.Body.Close() }()
-		return s.client.GetObject(ctx, in, func(o *s3.Options) { // The SDK decodes the error.
+		return b.e.client.GetObject(ctx, in, func(o *s3.Options) { // The SDK decodes the error.
 			o.HTTPClient = smithyhttp.ClientDoFunc(func(*http.Request) (*http.Response, error) { return answer, nil })
 		})
 	}

@@ -12,9 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"nova/core"
+	"nova/internal/provider"
 	"nova/internal/reload"
 )
 
@@ -49,12 +48,12 @@ type sharedLook struct {
 }
 
 // lookForCluster reads the cluster's object, and remembers what it found.
-func (g *guard) lookForCluster(ctx context.Context, get getter) error {
+func (g *guard) lookForCluster(ctx context.Context, via provider.Sender) error {
 	g.mu.Lock()
 	g.looks++
 	nr := g.looks
 	g.mu.Unlock()
-	err := g.s.askCluster(ctx, get, g.s.e.cluster)
+	err := g.s.askCluster(ctx, via, g.s.e.cluster)
 	var wrong *WrongStore
 	if err == nil || errors.As(err, &wrong) {
 		g.noteFinding(nr, err)
@@ -177,7 +176,7 @@ func (g *guard) lookHedged() error {
 	ctx, cancel := context.WithTimeout(g.s.e.life, lookWithin)
 	defer cancel()
 	results := make(chan error, 2)
-	look := func() { results <- g.lookForCluster(ctx, g.s.getObject) }
+	look := func() { results <- g.lookForCluster(ctx, g.s.http) }
 	second := time.AfterFunc(max(lookAgainAfter, 4*g.s.e.Latency()), look)
 	go look()
 	err := <-results
@@ -246,9 +245,7 @@ func (g *guard) proveConnection(ctx context.Context, conn net.Conn) (net.Conn, e
 	hangUp := context.AfterFunc(own, func() { _ = conn.Close() })
 	g.s.e.counts.get.Add(1) // This request bypasses the transport.
 	over := &oneConn{conn: conn, r: bufio.NewReader(conn), renewed: g.s.e.renewed}
-	err := g.lookForCluster(own, func(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
-		return g.s.getOver(ctx, over, in)
-	})
+	err := g.lookForCluster(own, over)
 	if err == nil && over.isSpent() {
 		err = fmt.Errorf("store %s at %q closes each connection after one answer, and each must first show the cluster's object: let the server keep connections alive (Versity has the option keep-alive)", g.s.name, g.s.e.url)
 	}

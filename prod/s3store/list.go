@@ -3,15 +3,17 @@ package s3store
 import (
 	"container/heap"
 	"context"
+	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"nova/core"
+	"nova/internal/provider"
 )
 
 // listPage is how many keys S3 lists at once, at most.
@@ -27,25 +29,18 @@ func (s *Store) listObjects(ctx context.Context, prefix, after string, limit int
 	if s.express {
 		return s.listUnsorted(ctx, prefix, after, limit)
 	}
-	in := &s3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: &prefix}
-	if after != "" {
-		in.StartAfter = &after
-	}
+	q := provider.Query{Prefix: prefix, After: after}
 	reply := core.Reply{}
 	for len(reply.Items) <= limit {
-		in.MaxKeys = aws.Int32(int32(min(limit+1-len(reply.Items), listPage)))
-		out, err := s.client.ListObjectsV2(ctx, in)
+		q.Max = min(limit+1-len(reply.Items), listPage)
+		page, err := s.objects.List(ctx, s.http, q)
 		if err != nil {
 			return failed(core.KList, err)
 		}
-		reply.Items = append(reply.Items, listedItems(out.Contents, prefix, after)...)
-		if !aws.ToBool(out.IsTruncated) {
+		reply.Items = append(reply.Items, listedItems(page.Objects, prefix, after)...)
+		if q.Token = page.Next; q.Token == "" {
 			break
 		}
-		if aws.ToString(out.NextContinuationToken) == "" {
-			return brokenOff(s.name, prefix)
-		}
-		in.ContinuationToken = out.NextContinuationToken
 	}
 	if len(reply.Items) > limit {
 		reply.Items, reply.More = reply.Items[:limit:limit], true
@@ -53,18 +48,33 @@ func (s *Store) listObjects(ctx context.Context, prefix, after string, limit int
 	return reply, nil
 }
 
+// pages yields the pages of a listing. An error is the last that it yields.
+func (s *Store) pages(ctx context.Context, via provider.Sender, q provider.Query) iter.Seq2[provider.Page, error] {
+	return func(yield func(provider.Page, error) bool) {
+		for {
+			page, err := s.objects.List(ctx, via, q)
+			if !yield(page, err) || err != nil || page.Next == "" {
+				return
+			}
+			q.Token = page.Next
+		}
+	}
+}
+
+var errCutOff = errors.New("the listing is cut off, and names no place to go on from")
+
 // brokenOff is the answer to a listing that says that it is not whole, and does
 // not say how to go on: what it shows is no proof of what it does not (G10).
 func brokenOff(store core.Store, prefix string) (core.Reply, error) {
-	return core.Reply{Outcome: core.Unknown}, fmt.Errorf("list %s/%s*: the listing is cut off, and names no place to go on from", store, prefix)
+	return core.Reply{Outcome: core.Unknown}, fmt.Errorf("list %s/%s*: %w", store, prefix, errCutOff)
 }
 
 // listedItems are the entries of a listing that were asked for.
-func listedItems(from []types.Object, prefix, after string) []core.Item {
+func listedItems(from []provider.Object, prefix, after string) []core.Item {
 	var to []core.Item
-	for i := range from {
-		if key := aws.ToString(from[i].Key); strings.HasPrefix(key, prefix) && key > after {
-			to = append(to, core.Item{Key: key, Size: aws.ToInt64(from[i].Size)})
+	for _, o := range from {
+		if strings.HasPrefix(o.Key, prefix) && o.Key > after {
+			to = append(to, core.Item{Key: o.Key, Size: o.Size})
 		}
 	}
 	return to
@@ -74,14 +84,12 @@ func listedItems(from []types.Object, prefix, after string) []core.Item {
 // nowhere but at their beginning and take only prefixes that end in "/": all of
 // it is walked for each page, and the smallest keys are kept.
 func (s *Store) listUnsorted(ctx context.Context, prefix, after string, limit int) (core.Reply, error) {
-	in := &s3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: stringPointer(prefix[:strings.LastIndexByte(prefix, '/')+1])}
 	var keep keyHeap
-	for {
-		out, err := s.client.ListObjectsV2(ctx, in)
+	for page, err := range s.pages(ctx, s.http, provider.Query{Prefix: prefix[:strings.LastIndexByte(prefix, '/')+1]}) {
 		if err != nil {
 			return failed(core.KList, err)
 		}
-		for _, it := range listedItems(out.Contents, prefix, after) {
+		for _, it := range listedItems(page.Objects, prefix, after) {
 			if len(keep) <= limit {
 				heap.Push(&keep, it)
 			} else if it.Key < keep[0].Key {
@@ -89,13 +97,6 @@ func (s *Store) listUnsorted(ctx context.Context, prefix, after string, limit in
 				heap.Fix(&keep, 0)
 			}
 		}
-		if !aws.ToBool(out.IsTruncated) {
-			break
-		}
-		if aws.ToString(out.NextContinuationToken) == "" {
-			return brokenOff(s.name, prefix)
-		}
-		in.ContinuationToken = out.NextContinuationToken
 	}
 	all := []core.Item(keep)
 	slices.SortFunc(all, func(a, b core.Item) int { return strings.Compare(a.Key, b.Key) })

@@ -6,11 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/provider"
 )
 
 // slotSearch finds the first slot after a key in a directory bucket. It descends by folders, and so
@@ -26,15 +24,13 @@ func (q *slotSearch) run(ctx context.Context, folder string) (core.Reply, error)
 	if _, _, slot, err := q.parse(q.after); err == nil && slot == math.MaxUint64 && q.after[:strings.LastIndexByte(q.after, '/')+1] == folder {
 		return core.Reply{}, nil // No slot follows this key.
 	}
-	in := &s3.ListObjectsV2Input{Bucket: &q.s.bucket, Prefix: &folder, Delimiter: stringPointer("/")}
 	var first core.Item
 	var folders []string
-	for more := true; more; {
-		out, err := q.s.client.ListObjectsV2(ctx, in)
+	for page, err := range q.s.pages(ctx, q.s.http, provider.Query{Prefix: folder, Folders: true}) {
 		if err != nil {
 			return failed(core.KList, err)
 		}
-		for _, it := range listedItems(out.Contents, folder, q.after) {
+		for _, it := range listedItems(page.Objects, folder, q.after) {
 			if _, _, _, err := q.parse(it.Key); err == nil && q.anySlot {
 				return core.Reply{Items: []core.Item{it}, More: true}, nil
 			}
@@ -42,15 +38,11 @@ func (q *slotSearch) run(ctx context.Context, folder string) (core.Reply, error)
 				first = it
 			}
 		}
-		for _, p := range out.CommonPrefixes {
-			if sub := aws.ToString(p.Prefix); len(sub) > len(folder) && (sub > q.after || strings.HasPrefix(q.after, sub)) {
+		for _, sub := range page.Folders {
+			if len(sub) > len(folder) && (sub > q.after || strings.HasPrefix(q.after, sub)) {
 				folders = append(folders, sub)
 			}
 		}
-		if more = aws.ToBool(out.IsTruncated); more && aws.ToString(out.NextContinuationToken) == "" {
-			return brokenOff(q.s.name, folder)
-		}
-		in.ContinuationToken = out.NextContinuationToken
 	}
 	slices.Sort(folders)
 	for _, sub := range folders {

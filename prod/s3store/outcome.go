@@ -11,13 +11,14 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"nova/core"
+	"nova/internal/provider"
 )
 
 // Fault is the error of a call that was not answered OK.
 type Fault struct {
 	Op     core.Kind
 	Status int    // HTTP status, 0 when no answer came
-	Code   string // S3's code, "" when the answer had none
+	Code   string // the provider's code, "" when the answer had none
 	Err    error
 }
 
@@ -58,6 +59,7 @@ func (f *Fault) Throttled() bool {
 var throttling = map[string]bool{
 	"SlowDown": true, "Throttling": true, "ThrottlingException": true, "TooManyRequests": true,
 	"RequestLimitExceeded": true, "BandwidthLimitExceeded": true, "RequestThrottled": true,
+	"rateLimitExceeded": true, "userRateLimitExceeded": true, // Google's, also with status 403
 }
 
 // conflicted reports whether a concurrent request for the same key made the store
@@ -77,6 +79,11 @@ func (f *Fault) lacking() bool {
 	return f.Status == http.StatusNotImplemented || f.Status == http.StatusMethodNotAllowed || f.Code == "NotImplemented"
 }
 
+// noBucket reports whether the answer says that the bucket does not exist.
+func (f *Fault) noBucket() bool {
+	return f.Code == "NoSuchBucket" || provider.Is(f.Err, provider.NoBucket)
+}
+
 // faultOf reads what a call's error says. Every error of the SDK comes through here,
 // and leaves without the query of its address: a mutation is signed there, and who
 // reads the signature in a log could send the request again.
@@ -86,6 +93,10 @@ func faultOf(op core.Kind, err error) *Fault {
 		address.URL, _, _ = strings.Cut(address.URL, "?")
 	}
 	f := &Fault{Op: op, Err: err}
+	if answer, ok := errors.AsType[*provider.Error](err); ok {
+		f.Status, f.Code = answer.Status, answer.Code
+		return f
+	}
 	var resp *smithyhttp.ResponseError
 	if errors.As(err, &resp) {
 		f.Status = resp.HTTPStatusCode()
@@ -115,10 +126,33 @@ func outcome(f *Fault) core.Outcome {
 	if f.Status == 0 || f.Status == http.StatusTooManyRequests {
 		return core.Unknown
 	}
+	if answer, ok := errors.AsType[*provider.Error](f.Err); ok {
+		return byCause(f.Op, answer.Cause)
+	}
 	if o, ok := byCode(f); ok {
 		return o
 	}
 	return byStatus(f)
+}
+
+// byCause judges the answer of a provider.Cloud. A cause that does not fit the operation says nothing.
+func byCause(op core.Kind, c provider.Cause) core.Outcome {
+	reads := op == core.KReadRange || op == core.KReadTail || op == core.KFetch
+	switch {
+	case c == provider.Refused, c == provider.NoBucket:
+		return core.Refused
+	case c == provider.NoObject && (reads || op == core.KStat):
+		return core.Absent
+	case c == provider.NoObject && op == core.KDelete:
+		return core.OK
+	case c == provider.OutOfRange && reads:
+		return core.OutOfRange
+	case c == provider.Exists && op == core.KCreate:
+		return core.Exists
+	case c == provider.BadChecksum && op == core.KCreate:
+		return core.Damaged
+	}
+	return core.Unknown
 }
 
 // byCode judges by S3's code. It counts before the status: an error inside a 200

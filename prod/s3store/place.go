@@ -2,10 +2,14 @@ package s3store
 
 import "path"
 
-// Place says where the objects are, as "directory DIR" or "s3://BUCKET/PREFIX".
+// Place says where the objects are, as "directory DIR" or a URL such as "s3://BUCKET/PREFIX".
 func (s *Store) Place() string {
 	if s.e.backend != nil {
 		return s.place()
 	}
-	return "s3://" + path.Join(s.bucket, s.e.root)
+	scheme := "s3"
+	if s.e.cloud != nil {
+		scheme = s.e.cloud.About().Scheme
+	}
+	return scheme + "://" + path.Join(s.bucket, s.e.root)
 }

@@ -8,17 +8,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"nova/core"
 	"nova/core/format"
+	"nova/internal/provider"
 	"nova/prod/exec"
 )
 
@@ -42,29 +42,30 @@ type Abilities struct {
 // Nova cannot do without.
 var ErrAbility = errors.New("the store lacks an ability")
 
+// ErrUploads is wrapped by Probe's error, beside ErrAbility, when only the store's multipart uploads
+// are missing or unsafe. The store has passed all else, and works after Endpoint.UseSinglePut.
+var ErrUploads = errors.New("--s3-single-put needs no multipart uploads")
+
 // Probe finds out what the store can do, by doing it under ProbePrefix (G12).
 // It refuses, naming what is missing, a store that does not keep create-once
 // promises (on put and on complete, a second writer included), that lets a
 // request in after its expiry, that has no suffix reads, that does not say
-// definitely that an object is absent, or whose bucket keeps versions for ever
-// or expires objects. Every process calls it at its start.
+// definitely that an object is absent, whose listings are wrong, or whose bucket
+// keeps versions for ever or expires objects. Every process calls it at its start.
 func (s *Store) Probe(ctx context.Context) (Abilities, error) {
-	found := &findings{}
-	p := &probe{s: s, ctx: ctx, findings: found}
+	p := &probe{s: s, ctx: ctx, findings: &findings{}}
 	defer p.cleanUp()
-	if s.e.backend != nil {
+	return p.all()
+}
+
+func (p *probe) all() (Abilities, error) {
+	if p.s.e.backend != nil {
 		return Abilities{MultiDelete: true}, p.run(backendChecks)
 	}
-	if err := p.run([]check{{"permission to write", (*probe).writes}}); err != nil {
+	if err := p.run([]check{firstCheck}); err != nil {
 		return Abilities{}, err
 	}
-	sequences := objectChecks
-	if !s.e.singlePut {
-		sequences = slices.Concat(objectChecks, uploadChecks)
-	}
-	if err := concurrently(sequences, func(checks []check) error {
-		return (&probe{s: s, ctx: ctx, findings: found}).run(checks)
-	}); err != nil {
+	if err := concurrently(p.s.sequences(), p.runApart); err != nil {
 		return Abilities{}, err
 	}
 	p.recordCopies()
@@ -79,28 +80,54 @@ type check struct {
 
 // Each sequence of checks is independent of the others, so a probe takes as long as the longest.
 var (
-	objectChecks = [][]check{
-		{
-			{"whether the bucket keeps versions", (*probe).versions},
-			{"a bucket that does not expire objects", (*probe).lifecycle},
-			{"a bucket that frees deleted objects", (*probe).versionsExpire},
-			{"delete markers that hide their objects", (*probe).deleteMarkers},
-		},
-		{{"create-once on put (If-None-Match)", (*probe).createOnce}, {"suffix reads", (*probe).tails}},
-		{{"one winner among concurrent creates", (*probe).raceCreates}},
-		{{"a definite answer for what is absent", (*probe).absence}},
-		{{"expiry of signed requests", (*probe).expiry}},
-		{{"multi-delete", (*probe).multiDelete}, {"what earlier probes left", (*probe).findLeftovers}},
+	firstCheck       = check{"permission to write", (*probe).writes}
+	s3SettingsChecks = []check{
+		{"whether the bucket keeps versions", (*probe).versions},
+		{"a bucket that does not expire objects", (*probe).lifecycle},
+		{"a bucket that frees deleted objects", (*probe).versionsExpire},
+		{"delete markers that hide their objects", (*probe).deleteMarkers},
 	}
-	uploadChecks = [][]check{
-		{{"create-once on complete (If-None-Match), which --s3-single-put does not need", (*probe).completeOnce}},
-		{{"listings of uploads", (*probe).listsUploads}},
-		{{"part copy", (*probe).copies}},
+	cloudSettingsChecks = []check{{"the bucket's settings", (*probe).cloudSettings}}
+	objectChecks        = [][]check{
+		{{"create-once on put", (*probe).createOnce}, {"suffix reads", (*probe).tails}},
+		{raceCheck},
+		{{"a definite answer for what is absent", (*probe).absence}},
+		{{"complete listings, in order", (*probe).listings}},
+		{{"checksums of puts", (*probe).checksums}},
+		{{"deletes", (*probe).deletes}},
+		{leftoversCheck},
+	}
+	expiryCheck    = check{"expiry of signed requests", (*probe).expiry}
+	raceCheck      = check{"one winner among concurrent creates", (*probe).raceCreates}
+	leftoversCheck = check{"what earlier probes left", (*probe).findLeftovers}
+	uploadChecks   = [][]check{
+		{{"create-once on complete (If-None-Match)", ofUploads((*probe).completeOnce)}},
+		{{"listings of uploads", ofUploads((*probe).listsUploads)}},
+		{{"part copy", ofUploads((*probe).copies)}},
 	}
 )
 
+// sequences follow firstCheck. Those of uploads come last, so any other error takes precedence.
+func (s *Store) sequences() [][]check {
+	all := slices.Concat([][]check{s3SettingsChecks}, objectChecks)
+	if s.e.cloud != nil {
+		all[0] = cloudSettingsChecks
+	}
+	if s.e.refusesLateWrites() {
+		all = append(all, []check{expiryCheck})
+	}
+	if !s.e.singlePut.Load() {
+		all = append(all, uploadChecks...)
+	}
+	return all
+}
+
+func (e *Endpoint) refusesLateWrites() bool {
+	return e.cloud == nil || e.cloud.About().RefusesLateWrites
+}
+
 // concurrently calls f for all items at once, and returns the error of the first item that has one.
-func concurrently[T []check | core.Op](items []T, f func(T) error) error {
+func concurrently[T any](items []T, f func(T) error) error {
 	errs := make([]error, len(items))
 	var all sync.WaitGroup
 	for i, item := range items {
@@ -110,9 +137,16 @@ func concurrently[T []check | core.Op](items []T, f func(T) error) error {
 	return cmp.Or(errs...)
 }
 
+// runApart runs a sequence beside others.
+func (p *probe) runApart(checks []check) error {
+	return (&probe{s: p.s, ctx: p.ctx, findings: p.findings}).run(checks)
+}
+
 func (p *probe) run(checks []check) error {
 	for _, c := range checks {
-		if err := p.retry(c.run); err != nil {
+		err := p.retry(c.run)
+		p.results.Store(c.name, Need{c.name, err})
+		if err != nil {
 			return fmt.Errorf("store %s (%s): %s: %w", p.s.name, p.s.place(), c.name, err)
 		}
 	}
@@ -144,6 +178,8 @@ type probe struct {
 
 // findings is shared by the sequences of one Probe.
 type findings struct {
+	results sync.Map // a Need by its name
+
 	mu   sync.Mutex
 	keys []string  // to delete at the end
 	ups  []core.Op // aborts of the uploads that were begun
@@ -238,16 +274,25 @@ func (p *probe) absence() error {
 	o := p.obj("absent")
 	return concurrently([]core.Op{core.Stat(o), core.ReadTail(o, 8), core.ReadRange(o, 0, 8)}, func(op core.Op) error {
 		r, err := p.do(op, "")
-		return explain(r, err, core.Absent, op.Kind.String()+" of a key that was never written")
+		doing := op.Kind.String() + " of a key that was never written"
+		if r.Outcome == core.Refused && faultOf(op.Kind, err).Status == http.StatusForbidden {
+			return fmt.Errorf("%w: %s was answered 403, not 404: allow listing the bucket (on S3, s3:ListBucket)", ErrAbility, doing)
+		}
+		return explain(r, err, core.Absent, doing)
 	})
 }
 
 // expiry sends a put whose signature has been dead for a minute.
 func (p *probe) expiry() error {
 	o := p.obj("late")
-	then := core.Ms(p.s.e.now() - 120_000)
-	ctx := context.WithValue(p.ctx, signedAtKey{}, then)
-	r, err := p.s.Do(ctx, core.Create(o, nil, then+60_000), bodyOf(probeBody))
+	then := p.s.e.now() - 120_000
+	var r core.Reply
+	var err error
+	if p.s.e.backend != nil {
+		r, err = p.do(core.Create(o, nil, then+60_000), probeBody)
+	} else {
+		r, err = p.putDirectly(context.WithValue(p.ctx, signedAtKey{}, then), p.s.writeOf(p.s.e.prefix+o.Key, 0, then+60_000))
+	}
 	if err := explain(r, err, core.Refused, "a put that expired a minute ago"); err != nil {
 		return err
 	}
@@ -255,89 +300,21 @@ func (p *probe) expiry() error {
 	return explain(r, err, core.Absent, "the object of a put that expired a minute ago")
 }
 
-func (p *probe) upload(o core.Obj) (string, error) {
-	r, err := p.do(core.CreateUpload(o, p.soon()), "")
-	if err := explain(r, err, core.OK, "creating an upload"); err != nil {
-		return "", err
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.ups = append(p.ups, core.Abort(o, r.Val))
-	return r.Val, nil
-}
-
-func (p *probe) part(o core.Obj, up string) ([]string, error) {
-	r, err := p.do(core.UploadPart(o, up, 1, nil, p.soon()), probeBody)
-	digest := newPartDigest()
-	_, _ = io.WriteString(digest, probeBody) // A hash never fails.
-	p.s.checkParts.Store(isUnprotected(p.s.e.url) && digest.matches(r.Val))
-	return []string{r.Val}, explain(r, err, core.OK, "uploading a part")
-}
-
-func (p *probe) completeOnce() error {
-	o := p.obj("upload")
-	for i, o2 := range []core.Outcome{core.OK, core.Exists} {
-		up, err := p.upload(o)
-		if err != nil {
-			return err
-		}
-		parts, err := p.part(o, up)
-		if err != nil {
-			return err
-		}
-		r, err := p.do(core.Complete(o, up, parts, p.soon()), "")
-		if err := explain(r, err, o2, fmt.Sprintf("complete number %d of a key", i+1)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (p *probe) listsUploads() error {
-	o := p.obj("unfinished")
-	up, err := p.upload(o)
-	if err != nil {
-		return err
-	}
-	r, err := p.do(core.ListUploads(o), "")
-	if err := explain(r, err, core.OK, "listing a key's uploads"); err != nil {
-		return err
-	}
-	for _, it := range r.Items {
-		if it.Upload == up {
-			return nil
-		}
-	}
-	return fmt.Errorf("%w: an unfinished upload is in no listing of its key", ErrAbility)
-}
-
-// multiDelete finds out what is merely better to have, as copies does.
-func (p *probe) multiDelete() error {
-	replies, err := p.s.Delete(p.ctx, []string{p.key("gone-1"), p.key("gone-2")})
-	for _, r := range replies {
-		if err := explain(r, err, core.OK, "deleting what is absent"); err != nil {
-			return err
-		}
-	}
-	p.can.MultiDelete = !p.s.single.Load()
-	return nil
-}
-
 // findLeftovers finds what killed processes left, and an answer that is too old.
 func (p *probe) findLeftovers() error {
-	out, err := p.s.client.ListObjectsV2(p.ctx, &s3.ListObjectsV2Input{Bucket: &p.s.bucket, Prefix: stringPointer(p.s.e.prefix + ProbePrefix)})
+	page, err := p.s.objects.List(p.ctx, p.s.http, provider.Query{Prefix: p.s.e.prefix + ProbePrefix})
 	if err != nil {
 		return nil // The next probe finds them.
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.UnixMilli(int64(p.s.e.now()))
-	for i := range out.Contents {
-		key, life := strings.TrimPrefix(aws.ToString(out.Contents[i].Key), p.s.e.prefix), probeLeft
+	for _, o := range page.Objects {
+		key, life := strings.TrimPrefix(o.Key, p.s.e.prefix), probeLeft
 		if key == CopiesKey {
 			life = copiesLife
 		}
-		if t := out.Contents[i].LastModified; t != nil && now.Sub(*t) > life {
+		if !o.Written.IsZero() && now.Sub(o.Written) > life {
 			p.keys = append(p.keys, key)
 		}
 	}

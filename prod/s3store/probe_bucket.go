@@ -12,10 +12,16 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"nova/core"
+	"nova/internal/provider"
 )
 
 // writesNeed is the remedy for a write that is denied.
-const writesNeed = "policies must allow s3:PutObject with a signature in the query and an unsigned payload; one that demands SSE-KMS needs --s3-kms-key"
+func (e *Endpoint) writesNeed() string {
+	if e.cloud != nil {
+		return e.cloud.About().Permissions
+	}
+	return "policies must allow s3:PutObject with a signature in the query and an unsigned payload; one that demands SSE-KMS needs --s3-kms-key"
+}
 
 // noConditionsError explains a conditional PUT that the store does not implement. It does not wrap
 // the fault, whose status would pass for an outage.
@@ -23,27 +29,60 @@ func noConditionsError(f *Fault) error {
 	return fmt.Errorf("%w: it does not implement create-once on put (If-None-Match), which Nova needs: use another store (docs/stores.md): %s", ErrAbility, f.Error())
 }
 
-// writes sends a first PUT, and notes the version that the store gives it.
-func (p *probe) writes() error {
+// firstPut notes the version that S3 gives the object.
+func (p *probe) firstPut() error {
 	p.firstKey = p.s.e.prefix + p.key("version")
-	in := p.s.putInput(p.firstKey, strings.NewReader(probeBody))
+	if p.s.e.cloud != nil {
+		return p.s.putText(p.ctx, p.s.http, p.firstKey, probeBody, false)
+	}
+	in := p.s.e.putInput(p.s.bucket, p.firstKey, strings.NewReader(probeBody))
 	in.IfNoneMatch = stringPointer("*") // A policy may demand it.
 	put, err := p.s.client.PutObject(expireAt(p.ctx, p.soon()), in, expiring)
 	if err == nil {
 		p.firstVersion = aws.ToString(put.VersionId)
+	}
+	return err
+}
+
+// writes sends a first PUT.
+func (p *probe) writes() error {
+	err := p.firstPut()
+	if err == nil {
 		return nil
 	}
 	f := faultOf(core.KCreate, err)
 	if f.lacking() {
 		return noConditionsError(f)
 	}
-	switch f.Code {
-	case "NoSuchBucket":
+	switch {
+	case f.noBucket():
 		return fmt.Errorf("%w: there is no such bucket: create it", ErrAbility)
-	case "AccessDenied":
-		return fmt.Errorf("%w: %s: %w", ErrAbility, writesNeed, f)
+	case f.Code == "AccessDenied", provider.Is(err, provider.Refused):
+		return fmt.Errorf("%w: %s: %w", ErrAbility, p.s.e.writesNeed(), f)
 	}
 	return explain(core.Reply{Outcome: outcome(f)}, f, core.OK, "a put")
+}
+
+// cloudSettings refuses or reports what a provider.Cloud finds in the bucket's settings.
+func (p *probe) cloudSettings() error {
+	found, err := p.s.e.cloud.Inspect(p.ctx, p.s.http, p.s.bucket, p.folders(), p.s.e.prefix+p.key("settings"))
+	if err != nil {
+		reply, err := failed(core.KList, err)
+		return explain(reply, err, core.OK, "a request for them")
+	}
+	if found.Versions != "" && !p.s.e.allowVersioning {
+		found.Unsafe = append(found.Unsafe, found.Versions+", or give --s3-allow-versioning")
+	}
+	for _, text := range found.Costly {
+		p.s.e.log.Warn(text, "bucket", p.s.bucket)
+	}
+	for _, text := range found.Unseen {
+		p.s.e.log.Info(text, "bucket", p.s.bucket)
+	}
+	if len(found.Unsafe) > 0 {
+		return fmt.Errorf("%w: %s", ErrAbility, strings.Join(found.Unsafe, "; "))
+	}
+	return nil
 }
 
 // lifecycle refuses a bucket with a rule that takes live objects away. Rules that abort

@@ -49,7 +49,7 @@ func (p *probe) recordCopies() {
 	}
 	_, err := p.do(core.Create(core.Obj{Store: p.s.name, Key: CopiesKey}, nil, p.soon()), p.copiesAnswer)
 	if p.copiesDamaged || errors.Is(err, errUnderMarker) {
-		_ = p.s.putText(p.ctx, p.s.client, p.s.e.prefix+CopiesKey, p.copiesAnswer, nil)
+		_ = p.s.putText(p.ctx, p.s.http, p.s.e.prefix+CopiesKey, p.copiesAnswer, true)
 	}
 }
 

@@ -32,7 +32,11 @@ func (p *probe) versions() error {
 	if p.versioning == types.BucketVersioningStatusEnabled || p.firstVersion == "" || p.firstVersion == "null" {
 		return nil
 	}
-	out, err := p.s.deleteObject(p.ctx, p.firstKey)
+	var out *s3.DeleteObjectOutput
+	err := withinKeyLimit(p.ctx, func() (err error) {
+		out, err = p.s.client.DeleteObject(p.ctx, &s3.DeleteObjectInput{Bucket: &p.s.bucket, Key: &p.firstKey})
+		return err
+	})
 	if err != nil {
 		reply, err := failed(core.KDelete, err)
 		return explain(reply, err, core.OK, "a delete")
@@ -118,6 +122,9 @@ func (p *probe) deleteMarkers() error {
 	}
 	return explain(r, err, core.OK, "a put of a deleted key")
 }
+
+// MarkersBlock reports whether a probe has found that a deleted key cannot be created again.
+func (s *Store) MarkersBlock() bool { return s.markersBlock.Load() }
 
 var errUnderMarker = errors.New("the key has a delete marker, over which this store creates nothing: if somebody deleted the object by mistake, put it back")
 

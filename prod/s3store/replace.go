@@ -18,9 +18,9 @@ func (s *Store) Replace(ctx context.Context, key string, body *exec.Body, notAft
 	}
 	r := body.Open()
 	defer func() { _ = r.Close() }()
-	in := s.putInput(s.e.prefix+key, r)
-	in.ContentLength = &body.N
-	if _, err := s.client.PutObject(expireAt(ctx, notAfter), in, expiring); err != nil {
+	w := s.writeOf(s.e.prefix+key, body.N, notAfter)
+	w.Body, w.Replace = r, true
+	if err := s.objects.Put(ctx, s.http, w); err != nil {
 		return faultOf(core.KCreate, err)
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/internal/provider"
 )
 
 // A jump of the process's clock shows before any answer does, and is gone again
@@ -54,7 +55,7 @@ func FuzzParseRange(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, h string) {
 		m := form.FindStringSubmatch(h)
-		off, size, err := parseRange(h)
+		off, size, err := provider.ParseRange(h)
 		if m == nil {
 			if err == nil {
 				t.Fatalf("%q is taken as from %d of %d", h, off, size)

@@ -45,7 +45,7 @@ func (g *guard) listen() {
 	defer g.listening.Store(false)
 	for g.s.e.life.Err() == nil {
 		ctx, cancel := context.WithTimeout(g.s.e.life, lookWithin)
-		err := g.lookForCluster(ctx, g.s.getObject)
+		err := g.lookForCluster(ctx, g.s.http)
 		cancel()
 		answers := isAnswer(err)
 		if was := g.silent.Swap(!answers); was == answers {

@@ -6,13 +6,13 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/provider"
 	"nova/prod/exec"
 )
 
@@ -23,16 +23,16 @@ type Store struct {
 	name         core.Store
 	bucket       string
 	express      bool
-	client       *s3.Client
-	http         *http.Client // the client's, if the store has one of its own
-	guard        *guard       // nil: the endpoint is nobody's
-	single       flag         // the server has no multi-delete
-	noCopy       flag         // the server copies no parts
-	noCRC        flag         // the server refuses CRC-32C
-	checkParts   flag         // the way to the server has no TLS, and a part's ETag is its MD5
-	partsRefused flag         // that was logged
-	markersBlock flag         // a delete marker fails a conditional create
-	gets         atomic.Pointer[getTemplate]
+	objects      provider.Bucket // unused with a Backend
+	http         *http.Client    // has the guard's connections, if there is a guard
+	client       *s3.Client      // over http, for what only S3 has
+	guard        *guard          // nil: the endpoint is nobody's
+	single       flag            // the server has no multi-delete
+	noCopy       flag            // the server copies no parts
+	noCRC        flag            // the server does not check CRC-32C
+	checkParts   flag            // the way to the server has no TLS, and a part's ETag is its MD5
+	partsRefused flag            // that was logged
+	markersBlock flag            // a delete marker fails a conditional create
 }
 
 var _ exec.ObjectStore = (*Store)(nil)
@@ -40,7 +40,7 @@ var _ exec.ObjectStore = (*Store)(nil)
 // Name is the store's name in the core.
 func (s *Store) Name() core.Store { return s.name }
 
-// Bucket is the name of the S3 bucket.
+// Bucket is the name of the bucket.
 func (s *Store) Bucket() string { return s.bucket }
 
 // Endpoint is the endpoint that serves the store.
@@ -48,7 +48,9 @@ func (s *Store) Endpoint() *Endpoint { return s.e }
 
 // Copies reports whether parts can be copied from a store inside the server: it
 // is at the same endpoint, and Probe did not find that the server copies none.
-func (s *Store) Copies(from core.Store) bool { return !s.noCopy.Load() && s.e.Serves(from) }
+func (s *Store) Copies(from core.Store) bool {
+	return !s.e.singlePut.Load() && !s.noCopy.Load() && s.e.Serves(from)
+}
 
 // Do performs one operation; see exec.ObjectStore. What the core names stands in the
 // bucket behind the cluster's id: here, in Delete, Open and Uploads that is added and
@@ -95,6 +97,26 @@ func (s *Store) perform(ctx context.Context, op core.Op, body *exec.Body) (core.
 		return s.readTail(ctx, op.Key, op.Len)
 	case core.KCreate:
 		return s.create(ctx, &op, body)
+	case core.KList:
+		if s.express && op.Num == 1 && op.Key == s.e.prefix+keys.SlotsPrefix {
+			return (&slotSearch{s: s, after: op.End, anySlot: op.Off == 1}).run(ctx, op.Key)
+		}
+		return s.listObjects(ctx, op.Key, op.End, int(op.Num))
+	case core.KDelete:
+		return s.deleteOne(ctx, op.Key)
+	default:
+		return s.performUpload(ctx, op, body)
+	}
+}
+
+// performUpload performs an operation on multipart uploads, which only S3 has.
+func (s *Store) performUpload(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+	if s.e.cloud != nil && (op.Kind == core.KListUploads || op.Kind == core.KAbort) {
+		return core.Reply{}, nil
+	} else if s.e.cloud != nil {
+		return refuse("store %s has no operation %s", s.name, op.Kind)
+	}
+	switch op.Kind {
 	case core.KCreateUpload:
 		return s.createUpload(ctx, &op)
 	case core.KUploadPart:
@@ -110,15 +132,9 @@ func (s *Store) perform(ctx context.Context, op core.Op, body *exec.Body) (core.
 			return s.listUploadsUnder(ctx, op.Key)
 		}
 		return s.listUploads(ctx, op.Key)
-	case core.KList:
-		if s.express && op.Num == 1 && op.Key == s.e.prefix+keys.SlotsPrefix {
-			return (&slotSearch{s: s, after: op.End, anySlot: op.Off == 1}).run(ctx, op.Key)
-		}
-		return s.listObjects(ctx, op.Key, op.End, int(op.Num))
-	case core.KDelete:
-		return s.deleteOne(ctx, op.Key)
+	default:
+		return refuse("store %s has no operation %s", s.name, op.Kind)
 	}
-	return refuse("store %s has no operation %s", s.name, op.Kind)
 }
 
 // failed is the reply to a call that ended in err.
@@ -161,7 +177,7 @@ const (
 )
 
 // withinKeyLimit sends a write again, over a second later, while the store answers 429 and so has
-// not applied it. R2 takes one write a second to a key. Hedges, fences, probes, and processes that
+// not applied it. R2 and Google take one write a second to a key. Hedges, fences, probes, and processes that
 // share a term or a log object all write a key twice.
 func withinKeyLimit(ctx context.Context, send func() error) error {
 	for try := 1; ; try++ {

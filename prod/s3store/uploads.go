@@ -15,7 +15,7 @@ import (
 // For verify and the sweep of a restore: a duty knows the keys that it asks for.
 func (s *Store) Uploads(ctx context.Context, f func(core.Item)) (more bool, err error) {
 	strays, err := s.guard.admitRequest(ctx)
-	if err != nil || s.e.backend != nil {
+	if err != nil || s.e.backend != nil || s.e.cloud != nil {
 		return false, err
 	}
 	found := false
@@ -62,5 +62,5 @@ func (s *Store) uploads(ctx context.Context, prefix string, f func(core.Item)) (
 // hasNoUploads reports whether a listing has failed because the store lacks multipart uploads, and
 // none are needed. Where it has them, a process without Config.SinglePut may have left some.
 func (s *Store) hasNoUploads(err error) bool {
-	return s.e.singlePut && err != nil && faultOf(core.KListUploads, err).lacking()
+	return s.e.singlePut.Load() && err != nil && faultOf(core.KListUploads, err).lacking()
 }

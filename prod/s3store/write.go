@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"nova/core"
+	"nova/internal/provider"
 	"nova/prod/exec"
 )
 
@@ -32,15 +33,18 @@ func (s *Store) create(ctx context.Context, op *core.Op, body *exec.Body) (core.
 
 func (s *Store) putOnce(ctx context.Context, op *core.Op, body *exec.Body, useCRC bool) error {
 	return conditional(ctx, func() error {
-		in := s.putInput(op.Key, nil)
-		if err := announceChecksum(in, body, useCRC); err != nil {
+		w := s.writeOf(op.Key, body.N, op.Until)
+		if !w.InTime() {
+			return errTooLate
+		}
+		if err := announceChecksum(&w, body, useCRC); err != nil {
 			return err
 		}
 		r := body.Open()
 		defer func() { _ = r.Close() }()
-		in.Body, in.ContentLength, in.IfNoneMatch = r, &body.N, stringPointer("*")
+		w.Body = r
 		began := time.Now()
-		_, err := s.client.PutObject(expireAt(ctx, op.Until), in, expiring)
+		err := s.objects.Put(ctx, s.http, w)
 		if err == nil && !strings.HasPrefix(op.Key[len(s.e.prefix):], "data/") { // Such a body is fetched as it is sent.
 			s.e.notePut(body.N, time.Since(began))
 		}
@@ -48,18 +52,17 @@ func (s *Store) putOnce(ctx context.Context, op *core.Op, body *exec.Body, useCR
 	})
 }
 
-// putInput has what every PUT needs. The key is complete.
-func (s *Store) putInput(key string, body io.Reader) *s3.PutObjectInput {
-	return &s3.PutObjectInput{Bucket: &s.bucket, Key: &key, Body: body, ServerSideEncryption: s.e.sse, SSEKMSKeyId: s.e.kmsKey}
+// writeOf is a create that expires, without its body. The key is complete.
+func (s *Store) writeOf(key string, size int64, notAfter core.Ms) provider.Write {
+	return provider.Write{Key: key, Size: size, NotAfter: notAfter, InTime: func() bool {
+		return s.e.now()/1000 < notAfter/1000 // A signature counts whole seconds.
+	}}
 }
 
 // putText writes a small object without an expiry. The key is complete.
-func (s *Store) putText(ctx context.Context, client *s3.Client, key, text string, ifNoneMatch *string) error {
+func (s *Store) putText(ctx context.Context, via provider.Sender, key, text string, replace bool) error {
 	return withinKeyLimit(ctx, func() error {
-		in := s.putInput(key, strings.NewReader(text))
-		in.IfNoneMatch = ifNoneMatch
-		_, err := client.PutObject(ctx, in)
-		return err
+		return s.objects.Put(ctx, via, provider.Write{Key: key, Body: strings.NewReader(text), Size: int64(len(text)), Replace: replace})
 	})
 }
 
@@ -193,8 +196,8 @@ func (s *Store) complete(ctx context.Context, op *core.Op) (core.Reply, error) {
 		}
 		return failed(op.Kind, err)
 	}
-	if aws.ToString(out.ETag) == "" { // a 200 whose body is no result says nothing
-		return unknown("complete %s/%s: the answer has no tag", s.name, op.Key)
+	if aws.ToString(out.ETag) == "" && aws.ToString(out.Key) != op.Key { // Ceph 16 gives no tag.
+		return unknown("complete %s/%s: the answer has no tag, and does not name the key", s.name, op.Key)
 	}
 	return core.Reply{}, nil
 }

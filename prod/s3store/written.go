@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"nova/core"
 )
 
@@ -16,12 +14,12 @@ func (s *Store) Written(ctx context.Context, key string) (core.Ms, error) {
 	if s.e.backend != nil {
 		return s.e.backend.Written(full)
 	}
-	out, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.bucket, Key: &full})
+	out, err := s.objects.Stat(ctx, s.http, full)
 	if err != nil {
 		return 0, fmt.Errorf("ask store %s when %s was written: %w", s.name, key, err)
 	}
-	if out.LastModified == nil {
+	if out.Written.IsZero() {
 		return 0, fmt.Errorf("store %s does not say when %s was written", s.name, key)
 	}
-	return core.Ms(out.LastModified.UnixMilli()), nil
+	return core.Ms(out.Written.UnixMilli()), nil
 }

@@ -41,6 +41,7 @@ var layers = []layer{
 	{folder: "internal/certtest"},
 	{folder: "internal/datadir", may: []string{"core", "core/backup", "core/keys", "internal/rowcache", "internal/wait"}, foreign: []string{"go.etcd.io", "go.uber.org/zap", "golang.org/x/time", "google.golang.org"}},
 	{folder: "internal/reload", foreign: []string{"github.com/aws"}},
+	{folder: "internal/provider/...", may: []string{"core", "internal/provider", "internal/reload"}, foreign: []string{"github.com/Azure/azure-sdk-for-go", "golang.org/x/oauth2", "golang.org/x/time"}},
 	{folder: "internal/remedy"},
 	{folder: "internal/rowcache", may: []string{"core"}, foreign: []string{"k8s.io/utils"}},
 	{folder: "internal/tier/...", may: []string{"internal/tier"}},
@@ -69,7 +70,7 @@ var layers = []layer{
 	{folder: "sim/...", may: []string{"internal/human", "internal/newcluster", "core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
 	{folder: "prod/internal/start", pure: true},
 	{folder: "prod/pgmeta", may: []string{"core", "internal/remedy", "internal/wait", "prod/exec"}, tests: []string{"internal/pgtest"}, foreign: []string{"github.com/jackc/pgx"}},
-	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/reload", "internal/remedy", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/certtest", memstores, "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
+	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/provider/...", "internal/reload", "internal/remedy", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/certtest", memstores, "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
 }

@@ -1,0 +1,170 @@
+package google
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nova/internal/provider"
+)
+
+const endpoint = "https://store.test"
+
+// stub answers every request in the process, so nothing reaches a network.
+type stub http.HandlerFunc
+
+func (s stub) RoundTrip(r *http.Request) (*http.Response, error) { return s.Do(r) }
+
+func (s stub) Do(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	s(w, r)
+	return w.Result(), nil
+}
+
+func useFile(t *testing.T, text string) {
+	path := filepath.Join(t.TempDir(), "credentials.json")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv(fileVariable, path)
+}
+
+func TestTokensAreRenewedBeforeTheyExpire(t *testing.T) {
+	useFile(t, `{"type": "authorized_user", "client_id": "id", "client_secret": "secret", "refresh_token": "refresh", "token_uri": "https://tokens.test/"}`)
+	synctest.Test(t, func(t *testing.T) {
+		var mu sync.Mutex
+		expiries, down := map[string]time.Time{}, false
+		service := stub(func(w http.ResponseWriter, r *http.Request) {
+			mu.Lock()
+			defer mu.Unlock()
+			switch token := fmt.Sprint("token", len(expiries)); {
+			case r.URL.Host == "tokens.test" && down:
+				w.WriteHeader(http.StatusServiceUnavailable)
+			case r.URL.Host == "tokens.test":
+				expiries["Bearer "+token] = time.Now().Add(time.Hour)
+				w.Header().Set("Content-Type", "application/json")
+				_, _ = fmt.Fprintf(w, `{"access_token": %q, "expires_in": 3600}`, token)
+			case r.URL.Host != "store.test" || !time.Now().Before(expiries[r.Header.Get("Authorization")]):
+				t.Errorf("%s is asked with %q", r.URL, r.Header.Get("Authorization"))
+			}
+		})
+		c, err := Connect(t.Context(), endpoint, service)
+		if err != nil {
+			t.Fatal(err)
+		}
+		work := func(minutes int, isDown bool) (err error) {
+			mu.Lock()
+			down = isDown
+			mu.Unlock()
+			for range minutes {
+				time.Sleep(time.Minute)
+				err = c.Bucket("b").Delete(t.Context(), service, "key")
+				synctest.Wait()
+			}
+			return err
+		}
+		if err := work(180, false); err != nil || len(expiries) != 4 {
+			t.Errorf("%d tokens in three hours: %v", len(expiries), err)
+		}
+		if err := work(60, true); !strings.Contains(fmt.Sprint(err), "credentials for Google Cloud Storage have expired") {
+			t.Error(err)
+		}
+		if err := work(1, false); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestAnEndpointRulesOutMetadataServices(t *testing.T) {
+	nothing := stub(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s is asked", r.URL) })
+	refused := func(endpoint, want string) {
+		t.Helper()
+		if _, err := Connect(t.Context(), endpoint, nothing); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v, want %q", endpoint, err, want)
+		}
+	}
+	t.Setenv(fileVariable, "")
+	metadata := httptest.NewServer(http.HandlerFunc(nothing)) // The library has a client of its own for this.
+	defer metadata.Close()
+	t.Setenv("GCE_METADATA_HOST", metadata.Listener.Addr().String())
+	t.Setenv("HOME", t.TempDir())
+	refused(endpoint, "rules out the machine's account")
+	refused("store.test", "give the store's endpoint as")
+	useFile(t, `{"type": "external_account", "audience": "a", "subject_token_type": "t", "token_url": "https://tokens.test/",
+		"credential_source": {"url": "http://169.254.169.254/token"}}`)
+	refused(endpoint, "no metadata service is asked")
+	refused("http://store.test", "has no TLS")
+}
+
+func TestSettings(t *testing.T) {
+	rule := func(condition string) string {
+		return `"lifecycle": {"rule": [{"action": {"type": "Delete"}, "condition": {` + condition + `}}]}`
+	}
+	const versioned = `"versioning": {"enabled": true}, `
+	for document, want := range map[string]string{
+		`"storageClass": "STANDARD"`:                                        "",
+		rule(`"age": 30`):                                                   "unsafe",
+		rule(`"age": 30, "matchesPrefix": ["team/id/data/x"]`):              "unsafe",
+		rule(`"age": 30, "matchesPrefix": ["other/"]`):                      "",
+		rule(`"daysSinceCustomTime": 0`):                                    "",
+		`"retentionPolicy": {"retentionPeriod": "60"}`:                      "unsafe",
+		`"defaultEventBasedHold": true`:                                     "unsafe",
+		`"softDeletePolicy": {"retentionDurationSeconds": "604800"}`:        "costly",
+		`"softDeletePolicy": {"retentionDurationSeconds": "0"}`:             "",
+		versioned + rule(`"daysSinceNoncurrentTime": 0`):                    "",
+		versioned + rule(`"isLive": false, "age": 7`):                       "",
+		versioned + rule(`"numNewerVersions": 1`):                           "versions",
+		versioned + rule(`"isLive": false, "matchesPrefix": ["team/id/c"]`): "versions",
+		"403": "unseen",
+	} {
+		s, err := inspect(t, func(w http.ResponseWriter, _ *http.Request) {
+			if document == "403" {
+				w.WriteHeader(http.StatusForbidden)
+			}
+			_, _ = fmt.Fprintf(w, "{%s}", document)
+		})
+		got := strings.Repeat("unsafe", len(s.Unsafe)) + strings.Repeat("costly", len(s.Costly)) + strings.Repeat("unseen", len(s.Unseen)) + strings.Repeat("versions", min(len(s.Versions), 1))
+		if err != nil || got != want {
+			t.Errorf("%s: %+v, %v; want %q", document, s, err, want)
+		}
+	}
+	if _, err := inspect(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }); !errors.As(err, new(*provider.Error)) {
+		t.Errorf("an outage passes for harmless settings: %v", err)
+	}
+}
+
+func emulator(t *testing.T) provider.Cloud {
+	t.Setenv(fileVariable, "")
+	c, err := Connect(t.Context(), "http://store.test", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func inspect(t *testing.T, answer stub) (provider.Settings, error) {
+	return emulator(t).Inspect(t.Context(), answer, "b", []string{"team/id/chain/", "team/id/data/"}, "")
+}
+
+func TestDeletesArePaced(t *testing.T) {
+	b := emulator(t)
+	synctest.Test(t, func(t *testing.T) {
+		bucket, began := b.Bucket("b"), time.Now()
+		for range deleteBurst + deletesPerSecond {
+			if err := bucket.Delete(t.Context(), stub(func(http.ResponseWriter, *http.Request) {}), "key"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if took := time.Since(began).Round(time.Millisecond); took != time.Second {
+			t.Error(took)
+		}
+	})
+}

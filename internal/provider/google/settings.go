@@ -1,0 +1,96 @@
+package google
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"nova/internal/provider"
+)
+
+// settings are the fields of a bucket that concern Nova.
+type settings struct {
+	StorageClass                      string
+	DefaultEventBasedHold             bool
+	RetentionPolicy                   *struct{}
+	Versioning, HierarchicalNamespace struct{ Enabled bool }
+	SoftDeletePolicy                  struct{ RetentionDurationSeconds json.Number }
+	Lifecycle                         struct{ Rule []rule }
+}
+
+// Inspect implements provider.Cloud.
+func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string, folders []string, _ string) (found provider.Settings, err error) {
+	s, err := get[settings](ctx, c, via, bucketPath(bucket), url.Values{})
+	if provider.Is(err, provider.Refused) {
+		found.Unseen = []string{"cannot check the bucket's lifecycle rules, retention, versioning and soft delete: allow storage.buckets.get, or make sure that no rule deletes objects"}
+		return found, nil
+	} else if err != nil {
+		return found, err
+	}
+	for i, r := range s.Lifecycle.Rule {
+		if slices.ContainsFunc(folders, r.deletesLive) {
+			found.Unsafe = append(found.Unsafe, fmt.Sprintf("its lifecycle rule %d deletes objects, and would take live data: remove the rule, or limit it to a prefix that is not Nova's", i+1))
+		}
+	}
+	if s.RetentionPolicy != nil {
+		found.Unsafe = append(found.Unsafe, "its retention policy prevents deletes: remove the policy, or use another bucket")
+	}
+	if s.DefaultEventBasedHold {
+		found.Unsafe = append(found.Unsafe, "it puts an event-based hold on every object, which prevents deletes: turn the default hold off")
+	}
+	for _, folder := range folders {
+		if s.Versioning.Enabled && !slices.ContainsFunc(s.Lifecycle.Rule, func(r rule) bool { return r.deletesVersions(folder) }) {
+			found.Versions = fmt.Sprintf("versioning is on, and no lifecycle rule deletes the noncurrent versions under %q, so deleted bytes would stay for ever: add one with daysSinceNoncurrentTime and without numNewerVersions", folder)
+		}
+	}
+	if seconds, _ := s.SoftDeletePolicy.RetentionDurationSeconds.Int64(); seconds > 0 {
+		found.Costly = append(found.Costly, fmt.Sprintf("soft delete is on, so every slot and rewritten object is billed for %d more days: gcloud storage buckets update --clear-soft-delete turns it off", seconds/(24*3600)))
+	}
+	if slices.Contains([]string{"NEARLINE", "COLDLINE", "ARCHIVE"}, s.StorageClass) {
+		found.Costly = append(found.Costly, fmt.Sprintf("the bucket's storage class is %s, so every slot is billed for 30 days or more: use STANDARD", s.StorageClass))
+	}
+	if s.HierarchicalNamespace.Enabled {
+		found.Costly = append(found.Costly, "the bucket has a hierarchical namespace, where requests cost more and empty folders stay: prefer a bucket without one")
+	}
+	return found, nil
+}
+
+// rule is a lifecycle rule. An object must meet all of its conditions.
+type rule struct {
+	Action    struct{ Type string }
+	Condition struct {
+		IsLive                                            *bool
+		NumNewerVersions                                  int
+		DaysSinceNoncurrentTime, DaysSinceCustomTime      *int
+		NoncurrentTimeBefore, CustomTimeBefore            string
+		CreatedBefore                                     string
+		MatchesPrefix, MatchesSuffix, MatchesStorageClass []string
+	}
+}
+
+// deletes is false for a rule that needs a custom time, which none of Nova's objects has.
+func (r rule) deletes() bool {
+	return r.Action.Type == "Delete" && r.Condition.DaysSinceCustomTime == nil && r.Condition.CustomTimeBefore == ""
+}
+
+// deletesLive reports whether the rule may delete a current object in a folder.
+func (r rule) deletesLive(folder string) bool {
+	c := r.Condition
+	onlyVersions := c.IsLive != nil && !*c.IsLive || c.NumNewerVersions > 0 || c.DaysSinceNoncurrentTime != nil || c.NoncurrentTimeBefore != ""
+	return r.deletes() && !onlyVersions && (len(c.MatchesPrefix) == 0 || slices.ContainsFunc(c.MatchesPrefix, func(prefix string) bool {
+		return strings.HasPrefix(folder, prefix) || strings.HasPrefix(prefix, folder)
+	}))
+}
+
+// deletesVersions reports whether the rule deletes every noncurrent version in a folder in the end.
+// A deleted key never gets a newer version.
+func (r rule) deletesVersions(folder string) bool {
+	c := r.Condition
+	limited := c.IsLive != nil && *c.IsLive || c.NumNewerVersions > 0 || c.NoncurrentTimeBefore != "" || c.CreatedBefore != "" || len(c.MatchesSuffix)+len(c.MatchesStorageClass) > 0
+	return r.deletes() && !limited && (len(c.MatchesPrefix) == 0 || slices.ContainsFunc(c.MatchesPrefix, func(prefix string) bool {
+		return strings.HasPrefix(folder, prefix)
+	}))
+}

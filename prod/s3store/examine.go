@@ -1,0 +1,38 @@
+package s3store
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// Need is something that Nova relies on, and what a store has shown of it.
+type Need struct {
+	Name string
+	Err  error // nil: the store has it
+}
+
+// Examine is a thorough Probe of a server, for people. It returns every check that was run, in a fixed
+// order, and repeats the race of creates.
+func (s *Store) Examine(ctx context.Context) (needs []Need) {
+	const lanes, racesPerLane = 10, 10
+	p := &probe{s: s, ctx: ctx, findings: &findings{}}
+	defer p.cleanUp()
+	_, _ = p.all() // The results have each error.
+	for _, c := range slices.Concat([]check{firstCheck}, slices.Concat(s.sequences()...)) {
+		result, ran := p.results.Load(c.name)
+		if !ran || c.name == leftoversCheck.name {
+			continue
+		}
+		need := result.(Need)
+		if c.name == raceCheck.name && need.Err == nil {
+			need.Name += fmt.Sprintf(", %d times", lanes*racesPerLane)
+			need.Err = concurrently(slices.Repeat([][]check{slices.Repeat([]check{c}, racesPerLane)}, lanes), p.runApart)
+		}
+		needs = append(needs, need)
+	}
+	if !s.e.refusesLateWrites() {
+		s.e.log.Info("this store cannot refuse a late write, so that is not checked: Nova checks the time itself, and later removes what still lands late")
+	}
+	return needs
+}
