@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path"
 
@@ -15,6 +16,9 @@ import (
 // endpoints with path-style addresses; they see the credentials of the store, or
 // others of their own.
 func (c *Cluster) connectCaches(from *Config) error {
+	if from.S3.Cloud != nil && len(from.Caches) > 0 {
+		return errors.New("object caches serve only S3")
+	}
 	for _, address := range from.Caches {
 		cfg := from.S3
 		cfg.URL, cfg.HostStyle, cfg.Transport = address, false, nil

@@ -137,6 +137,9 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 	}
 	cl.background.Go(cl.watchOutages)
 	cl.watchCredentials(&c)
+	if cloud := c.S3.Cloud; cloud != nil {
+		cl.Log.Info(cloud.About().Caveat())
+	}
 	if !c.Looks {
 		cl.watchSpace(c.EtcdQuota)
 		every := min(time.Duration(cl.Dials.SessionTTL)*time.Millisecond, outageWithin)

@@ -5,13 +5,12 @@ import (
 	"slices"
 
 	"nova/core"
-	"nova/internal/reload"
 	"nova/prod/exec"
 )
 
 // watchCredentials puts the problems of the store's credentials into the log and the status.
 func (c *Cluster) watchCredentials(from *Config) {
-	c.credentials, _ = from.S3.Credentials.(*reload.Credentials)
+	c.credentials = from.S3.Renewed()
 	if c.credentials != nil {
 		c.WatchFile("credentials", func(ctx context.Context, report func(error)) { c.credentials.Watch(ctx, c.Log, report) })
 	}

@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -66,7 +67,10 @@ func (r *Restored) probeForServer(ctx context.Context, c Config, cl *Cluster, o 
 		if err != nil || c.Unprobed {
 			return err
 		}
-		if _, err = s.Probe(ctx); err != nil && !isUnfit(err) {
+		_, err = s.Probe(ctx)
+		if errors.Is(err, s3store.ErrUploads) { // The server does without them, if its dials allow that.
+			return UseSinglePuts(new(c.Dials))
+		} else if err != nil && !isUnfit(err) {
 			return fmt.Errorf("%w: %w", errStoreUnavailable, err)
 		}
 		return err

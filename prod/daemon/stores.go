@@ -23,6 +23,11 @@ func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
 	if err := from.checkClasses(); err != nil {
 		return err
 	}
+	if from.S3.Cloud != nil {
+		if err := UseSinglePuts(&c.Dials); err != nil {
+			return err
+		}
+	}
 	from.S3.SinglePut = c.Dials.PartCount == 1
 	from.S3.Cluster, from.S3.Log = c.identity.Cluster, c.Log
 	if c.s3, err = s3store.Connect(from.S3); err != nil {
@@ -59,6 +64,7 @@ func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
 	}
 	admitted.Wait()
 	for i, s := range stores {
+		errs[i] = c.avoidUploads(errs[i])
 		if err := errs[i]; isUnfit(err) || ctx.Err() != nil {
 			return errors.Join(err, ctx.Err())
 		}

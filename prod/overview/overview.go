@@ -110,7 +110,7 @@ type Store struct {
 	Problem string  `json:"problem,omitempty"`
 	Home    bool    `json:"home,omitempty"`    // of settled objects
 	Retired bool    `json:"retired,omitempty"` // it is not asked
-	Place   string  `json:"place,omitempty"`   // "directory DIR" or "s3://BUCKET/PREFIX", unless the name says all
+	Place   string  `json:"place,omitempty"`   // "directory DIR" or the bucket's URL, unless the name says all
 }
 
 // storeWithin bounds the look at a store.
@@ -158,7 +158,7 @@ func (o *Overview) lookAtStores(ctx context.Context) []Store {
 			}
 			if err != nil {
 				all[i].Problem = err.Error()
-				if o.config.S3.URL == "" && o.config.S3.Backend == nil {
+				if o.config.S3.URL == "" && o.config.S3.Backend == nil && o.config.S3.Cloud == nil {
 					all[i].Problem += " (AWS was asked, since there is no --s3)"
 				}
 			}
