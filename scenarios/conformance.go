@@ -58,6 +58,9 @@ func Cases() []Case {
 	return append(all, uploadCases...)
 }
 
+// StoreCases are those of Cases that need neither a metastore nor multipart uploads.
+var StoreCases = storeCases
+
 // Setting is where a case runs.
 type Setting struct {
 	Host Host

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// bucketAddress is a bucket as flags give it: NAME, s3://NAME/PREFIX or KNOWN=s3://NAME/PREFIX. The
-// cluster knows a bucket for ever by its first name.
-type bucketAddress struct{ known, name, prefix string }
+// bucketAddress is a bucket as flags give it: NAME, s3://NAME/PREFIX or KNOWN=s3://NAME/PREFIX, with
+// gs or az in place of s3. The cluster knows a bucket for ever by its first name.
+type bucketAddress struct{ known, name, prefix, scheme string }
 
 func parseBucket(text string) (bucketAddress, error) {
 	before, path, isURL := strings.Cut(text, "://")
@@ -23,16 +23,13 @@ func parseBucket(text string) (bucketAddress, error) {
 	if !renamed {
 		known, scheme = name, before
 	}
-	switch {
-	case isURL && (scheme == "gs" || scheme == "az"):
-		return bucketAddress{}, fmt.Errorf("%s:// is not supported: give a bucket of S3 or of a compatible store (docs/stores.md), or run nova serve --data DIR without a bucket", scheme)
-	case scheme != "s3" || name == "" || known == "" || strings.ContainsAny(name, "@:"):
+	if _, ofCloud := clouds[scheme]; scheme != "s3" && !ofCloud || name == "" || known == "" || strings.ContainsAny(name, "@:") {
 		return bucketAddress{}, errBucketForm
 	}
-	return bucketAddress{known, name, strings.TrimSuffix(prefix, "/")}, nil
+	return bucketAddress{known, name, strings.TrimSuffix(prefix, "/"), scheme}, nil
 }
 
-var errBucketForm = errors.New("give a bucket as NAME, s3://NAME/PREFIX or, after a move, local=s3://NAME; the address of its server goes into --s3, and a directory into --data")
+var errBucketForm = errors.New("give a bucket as NAME, s3://NAME/PREFIX, gs://NAME/PREFIX, az://CONTAINER/PREFIX or, after a move, local=s3://NAME; the address of its server goes into --s3 or --cloud-endpoint, and a directory into --data")
 
 // bucketList is a flag of buckets. It prints them as they were given.
 type bucketList struct {
@@ -68,8 +65,11 @@ func (s *s3Flags) locateBuckets() (prefix string, names map[string]string, err e
 	prefix, names = s.keyPrefix, map[string]string{}
 	for _, a := range s.addresses {
 		for _, other := range s.addresses {
+			if a.scheme != other.scheme && a.scheme != "" && other.scheme != "" {
+				return "", nil, fmt.Errorf("%s:// and %s:// are both given: all buckets of a cluster are at one provider", a.scheme, other.scheme)
+			}
 			if (a.known == other.known) != (a.name == other.name) { // One copy must not count as two.
-				return "", nil, fmt.Errorf("%s=s3://%s and %s=s3://%s are both given: write each bucket the same way everywhere", a.known, a.name, other.known, other.name)
+				return "", nil, fmt.Errorf("%s=%[5]s://%[2]s and %s=%[5]s://%[4]s are both given: write each bucket the same way everywhere", a.known, a.name, other.known, other.name, s.scheme())
 			}
 		}
 		if prefix = cmp.Or(prefix, a.prefix); a.prefix != "" && a.prefix != strings.TrimSuffix(prefix, "/") {

@@ -65,7 +65,7 @@ func (c *clusterFlags) registerBuckets(f *pflag.FlagSet) {
 
 // chosenDials returns the dials that the flags give. It fails if a dial or an address is refused.
 func (c *clusterFlags) chosenDials() (core.Dials, error) {
-	if err := errors.Join(c.metastore().check(), withoutPasswords(slices.Concat(c.etcd, c.dials.caches, []string{c.endpoint}))); err != nil {
+	if err := errors.Join(c.metastore().check(), withoutPasswords(slices.Concat(c.etcd, c.dials.caches, []string{c.endpoint, c.cloudEndpoint}))); err != nil {
 		return core.Dials{}, err
 	}
 	if c.local {

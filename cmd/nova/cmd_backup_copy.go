@@ -41,7 +41,7 @@ To restore, run nova serve --restore with the copy as --data, or with a new --da
 --bucket local=s3://NAME. That server then owns the copy. To move the server to a
 bucket, stop it and start it with --bucket local=s3://NAME: it copies the rest itself.
 
-Only a cluster with one bucket, or none, can be copied. The flags for S3 hold for both sides.`,
+Only a cluster with one bucket, or none, can be copied. The flags for the store hold for both sides.`,
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) (err error) {
 			if o.Log, _, err = cl.parsed(&logs, func() error { return checkTarget(to) }); err != nil {
 				return usage(c, err)
@@ -62,7 +62,7 @@ Only a cluster with one bucket, or none, can be copied. The flags for S3 hold fo
 		}),
 	}
 	f := c.Flags()
-	f.StringVar(&to, "to", "", "directory on another disk, or s3://NAME/PREFIX; it must be empty or hold an earlier copy")
+	f.StringVar(&to, "to", "", "directory on another disk, or a bucket as s3://NAME/PREFIX, gs://… or az://…; it must be empty or hold an earlier copy")
 	f.BoolVar(&o.AcceptLoss, "accept-loss", false, "copy although objects of the source are missing or damaged, or the earlier copy has vanished or is another server's")
 	f.StringVar(&from.Cluster, "cluster", "", aboutWhichCluster)
 	f.BoolVar(&asJSON, "json", false, "JSON instead of text")
@@ -127,7 +127,7 @@ func dataFlag(c *cobra.Command) string {
 
 // bucketFlags spells the flags by which this command reaches a place, if that is a bucket.
 func bucketFlags(c *cobra.Command, place string) (flags string) {
-	for _, name := range []string{"s3", "s3-region", "s3-host-style"} {
+	for _, name := range []string{cloudEndpointFlag, "s3", "s3-region", "s3-host-style"} {
 		if f := c.Flags().Lookup(name); isURL(place) && f.Changed && f.Value.String() != "" {
 			flags += " --" + name + "=" + shellWord(f.Value.String())
 		}

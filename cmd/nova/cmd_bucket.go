@@ -19,12 +19,12 @@ import (
 
 func newBucket() *cobra.Command {
 	c := &cobra.Command{
-		Use: "bucket", Short: "List the cluster's buckets, retire one, or repair them", Args: args(cobra.NoArgs),
+		Use: "bucket", Short: "Check a bucket, or list, retire or repair the cluster's", Args: args(cobra.NoArgs),
 		Long: `Slots are written to up to three buckets of a class. Settled objects are in one
 bucket alone, the home: the first --standard-bucket. nova init adds buckets.`,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(newBucketList(), newBucketRetire(), newBucketRepair(), newBucketRepairIdentity(), newBucketFinishMove())
+	c.AddCommand(newBucketCheck(), newBucketList(), newBucketRetire(), newBucketRepair(), newBucketRepairIdentity(), newBucketFinishMove())
 	return c
 }
 

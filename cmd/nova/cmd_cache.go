@@ -84,6 +84,9 @@ so is every write. Two access keys are accepted, from the environment:
 			if err == nil && (cacheMiB < 1 || cacheMiB > 1<<30 || objectMiB < 1 || objectMiB > cacheMiB || life <= 0) {
 				err = fmt.Errorf("--cache-mib is %d, --object-mib %d, --life %v: the memory has at least 1 MiB, an object no more than all of it, and a life is above zero", cacheMiB, objectMiB, life)
 			}
+			if err == nil && cl.scheme() != "s3" {
+				err = errCacheNeedsS3
+			}
 			if err == nil && cl.endpoint == "" {
 				err = errors.New("--s3 is empty: give the address of the store")
 			}

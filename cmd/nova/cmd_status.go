@@ -83,7 +83,7 @@ func (c *clusterFlags) overview(ctx context.Context, stores bool) (cfg overview.
 		return cfg, nil, err
 	}
 	cfg = overview.Config{
-		EtcdQuota: c.metastore().quota(), Prices: c.prices, Dials: dials,
+		EtcdQuota: c.metastore().quota(), Prices: c.shownPrices(), Dials: dials,
 		Buckets: [core.Classes][]string{core.Standard: c.standard, core.Express: c.express}, Directory: c.directory,
 	}
 	if done, err = c.metastore().observe(&cfg); err != nil {

@@ -44,7 +44,7 @@ beside an intact one is only listed. Give the same settings and
 buckets as to the cluster's processes, or --data with the directory of nova demo or
 nova dev while that is not running.
 
---data may also name a copy by nova backup copy: its directory, or s3://NAME/PREFIX. That
+--data may also name a copy by nova backup copy: its directory, or its bucket's URL. That
 needs no server. Every object is read, and the next nova backup copy mends what is found.`,
 		Args: args(cobra.NoArgs),
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {

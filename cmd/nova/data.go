@@ -84,7 +84,7 @@ func fromServedDirectory(c *cobra.Command) error {
 	if settings[objectsFlag] != "" { // The directory may be a copy.
 		settings[objectsFlag] = datadir.ObjectsDir(dir)
 		// An empty setting for S3 would hide the variable that says where nova backup copy writes.
-		maps.DeleteFunc(settings, func(name, value string) bool { return value == "" && strings.HasPrefix(name, "s3") })
+		maps.DeleteFunc(settings, func(name, value string) bool { return value == "" && isOfStore(name) })
 	}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if flag := f.Lookup(name); flag != nil && !flag.Changed {

@@ -10,11 +10,13 @@ import (
 	"nova/prod/overview"
 )
 
+const putPriceFlag, getPriceFlag = "price-per-1000-puts", "price-per-1000-gets"
+
 // registerPrices adds the flags by which status and the console estimate the cost of requests.
 func registerPrices(f *pflag.FlagSet) *overview.Prices {
 	p := overview.DefaultPrices()
-	f.Var((*price)(&p.Put), "price-per-1000-puts", "dollars for 1,000 PUT, COPY, POST or LIST requests, for the cost that status and the console show")
-	f.Var((*price)(&p.Get), "price-per-1000-gets", "dollars for 1,000 GET or HEAD requests, for the cost that status and the console show")
+	f.Var((*price)(&p.Put), putPriceFlag, "dollars for 1,000 PUT, COPY, POST or LIST requests, for the cost that status and the console show; az:// has another default")
+	f.Var((*price)(&p.Get), getPriceFlag, "dollars for 1,000 GET or HEAD requests, for the cost that status and the console show; az:// has another default")
 	return &p
 }
 

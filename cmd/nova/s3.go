@@ -17,6 +17,7 @@ import (
 
 	"nova/core"
 	"nova/internal/reload"
+	"nova/prod/daemon"
 	"nova/prod/dirstore"
 	"nova/prod/s3store"
 )
@@ -26,6 +27,8 @@ const defaultRegion = "us-east-1"
 // s3Flags say how the store is reached. What they leave open comes from AWS's usual settings.
 type s3Flags struct {
 	endpoint, region     string
+	cloudEndpoint        string
+	flags                *pflag.FlagSet // of the command
 	regionFlag           *pflag.Flag
 	keyPrefix, kmsKey    string
 	hostStyle, singlePut bool
@@ -41,10 +44,12 @@ const objectsFlag = "objects-dir"
 
 func (s *s3Flags) register(f *pflag.FlagSet) {
 	s.registerLocation(f, "address of the S3 endpoint (none: AWS_ENDPOINT_URL_S3, or AWS); credentials come from the usual AWS settings")
+	s.flags = f
+	f.StringVar(&s.cloudEndpoint, cloudEndpointFlag, "", "address for gs:// or az://, such as an emulator's or a sovereign cloud's; no metadata service is then asked for credentials (none: the provider's own)")
 	f.BoolVar(&s.hostStyle, "s3-host-style", false, "put the bucket in the host name instead of the path")
 	f.StringVar(&s.kmsKey, "s3-kms-key", "", "KMS key that every write names, for bucket policies that demand one (none: the bucket's default encryption)")
 	f.BoolVar(&s.allowVersioning, "s3-allow-versioning", false, "accept a versioned bucket although no lifecycle rule is seen to expire noncurrent versions: deletes then free no storage by themselves")
-	f.BoolVar(&s.singlePut, "s3-single-put", false, "send each settled object in one request, without server-side copies; always on for Cloudflare R2")
+	f.BoolVar(&s.singlePut, "s3-single-put", false, "send each settled object in one request, without server-side copies; always on for R2, gs:// and az://, and where multipart uploads are found unsafe")
 	f.StringVar(&s.objectsDir, objectsFlag, "", "set by --data")
 	f.Lookup(objectsFlag).Hidden = true
 	onlyOnCommandLine(f, objectsFlag)
@@ -69,6 +74,11 @@ func (c *clusterFlags) s3(ctx context.Context) (s3store.Config, error) {
 	prefix, names, err := c.locateBuckets()
 	if err != nil {
 		return s3store.Config{}, err
+	}
+	if c.scheme() != "s3" {
+		return c.cloudConfig(ctx, prefix, names)
+	} else if c.cloudEndpoint != "" {
+		return s3store.Config{}, fmt.Errorf("--%s is for gs:// and az://: give the bucket as such a URL, or the address of an S3 server as --s3", cloudEndpointFlag)
 	}
 	region := c.region
 	if c.regionFlag != nil && !c.regionFlag.Changed {
@@ -137,15 +147,17 @@ func refusesRegion(ctx context.Context, cfg s3store.Config, bucket string) bool 
 	return errors.As(err, &f) && f.WrongRegion()
 }
 
-// fitParts sets the size of parts for the store at an endpoint. R2 demands parts of equal size.
-// Cutting such parts would split chunks and lose their checksums, so an output goes in one piece.
+// needsSinglePut reports whether objects are known to go in one piece. R2 demands parts of equal
+// size, and cutting such parts would split chunks and lose their checksums.
+func (s *s3Flags) needsSinglePut(endpoint string) bool {
+	_, host := schemeAndHost(endpoint)
+	return s.singlePut || s.scheme() != "s3" || strings.HasSuffix(host, ".r2.cloudflarestorage.com")
+}
+
+// fitParts sets the size of parts for the store at an endpoint.
 func (s *s3Flags) fitParts(d *core.Dials, endpoint string) error {
-	if _, host := schemeAndHost(endpoint); !s.singlePut && !strings.HasSuffix(host, ".r2.cloudflarestorage.com") {
+	if !s.needsSinglePut(endpoint) {
 		return nil
 	}
-	if d.OutputCap > 1<<30 {
-		return fmt.Errorf("--denorm-output-cap-mib is %d: give at most 1024 with --s3-single-put or on R2, where an object is one request", d.OutputCap>>20)
-	}
-	d.PartMin, d.PartMax, d.PartCount = d.OutputCap, 4<<30, 1
-	return nil
+	return daemon.UseSinglePuts(d)
 }

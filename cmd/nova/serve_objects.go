@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -43,7 +42,7 @@ func (s *server) useNoBucket(f *pflag.FlagSet) (err error) {
 	}
 	f.Visit(func(flag *pflag.Flag) {
 		name := flag.Name
-		if hasValue(f, name) && (strings.HasPrefix(name, "s3") || name == "express-bucket" || name == "express-directory" || name == "object-cache-instances") {
+		if hasValue(f, name) && (isOfStore(name) || name == "express-bucket" || name == "express-directory" || name == "object-cache-instances") {
 			ofBucket = fmt.Sprintf("--%s (%s)", name, variable(name))
 		}
 	})
@@ -126,14 +125,9 @@ func (s *server) moveToBucket(ctx context.Context, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	var dials core.Dials
-	err = s.cluster.fitParts(&dials, to.URL)
-	to.SinglePut, to.Log = dials.PartCount == 1, log
+	to.SinglePut, to.Log = true, log // The move needs no multipart uploads.
 	move := s3store.NewID()
-	if err == nil {
-		err = upload.Finish(ctx, from, to, move)
-	}
-	if err != nil {
+	if err := upload.Finish(ctx, from, to, move); err != nil {
 		return fmt.Errorf("nothing has moved, and the server still starts without --bucket: %w", err)
 	}
 	if err := datadir.MarkMoved(s.dir, move); err != nil {

@@ -142,7 +142,7 @@ func TestADirectoryIsEnough(t *testing.T) {
 	r := newRig(t)
 	r.refused(r.server("data", "--s3-region", "eu-west-1"), "is set without a bucket: give --bucket")
 	r.refused(r.server("data", "--bucket", ""), "give --bucket")
-	r.refused(r.server("data", "--bucket", "gs://streams"), "gs:// is not supported: give a bucket of S3")
+	r.refused(r.server("data", "--bucket", "ftp://streams"), "give a bucket as NAME")
 	r.refused(r.server("data", "--restore"), "no objects to restore from: give --bucket")
 	server := r.start(r.server("data"))
 	tool(t, "grep", "WARN.*holds the only copy", server.LogFile())

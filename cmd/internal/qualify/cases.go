@@ -1,0 +1,129 @@
+package qualify
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"nova/core"
+	"nova/prod/exec"
+	"nova/prod/s3store"
+	"nova/scenarios"
+)
+
+// recorded is a store that remembers the keys that it was asked to create.
+type recorded struct {
+	*s3store.Store
+	folder string
+
+	mu   sync.Mutex
+	keys []string
+}
+
+func (s *recorded) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+	if op.Kind == core.KCreate {
+		s.mu.Lock()
+		s.keys = append(s.keys, op.Key)
+		s.mu.Unlock()
+	}
+	return s.Store.Do(ctx, op, body)
+}
+
+func (s *recorded) written() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Compact(slices.Sorted(slices.Values(s.keys)))
+}
+
+func now() core.Ms { return core.Ms(time.Now().UnixMilli()) }
+
+// suite is the host of the conformance cases.
+type suite struct {
+	exec.Metastore // The store cases use none.
+	perform        func(core.Op) core.Reply
+	blob           []byte
+	running        string
+	failures       []error
+}
+
+func (s *suite) Do(op core.Op) core.Reply   { return s.perform(op) }
+func (s *suite) Blob(uint64) ([]byte, bool) { return s.blob, true }
+func (*suite) Put(int, []byte) error        { return nil }
+func (*suite) Helper()                      {}
+
+func (s *suite) Errorf(format string, args ...any) {
+	s.failures = append(s.failures, fmt.Errorf("%q: %s", s.running, fmt.Sprintf(format, args...)))
+}
+
+// runCases runs the store cases through the driver of production.
+func (c *check) runCases(ctx context.Context) error {
+	s := &suite{blob: make([]byte, scenarios.BlobSize)}
+	_, _ = rand.Read(s.blob) // It never fails.
+	first, second := c.stores[0], c.stores[1]
+	driver, err := exec.New(exec.Options{
+		Dials: core.SpecDials(), Meta: s, Blobs: s, Sinks: s, Log: slog.New(slog.DiscardHandler),
+		Stores: map[core.Store]exec.ObjectStore{first.Name(): first, second.Name(): second},
+	})
+	if err != nil {
+		return err
+	}
+	defer driver.Close()
+	s.perform = func(op core.Op) core.Reply { return driver.Do(ctx, op) }
+	for i, one := range scenarios.StoreCases {
+		if first.MarkersBlock() && strings.HasSuffix(one.Name, "the key is free") { // Nova reuses no key.
+			continue
+		}
+		s.running = one.Name
+		one.Run(s, scenarios.Setting{
+			Host: s, Stores: [2]core.Store{first.Name(), second.Name()}, Prefix: fmt.Sprintf("c%02d/", i), Now: now,
+			Blob: func(off, n int64) string { return string(s.blob[off : off+n]) },
+		})
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+	return errors.Join(s.failures...)
+}
+
+// Latency is how long one kind of request takes for a small object.
+type Latency struct {
+	Request  string  `json:"request"`
+	MedianMs float64 `json:"median_ms"`
+	MaxMs    float64 `json:"max_ms"`
+}
+
+// measure sends requests one after the other. A listing and a delete include the read of the cluster's
+// object that confirms them, as in a server.
+func measure(ctx context.Context, s *recorded) (all []Latency, err error) {
+	const requests, size = 15, 4 << 10
+	text := strings.Repeat("n", size)
+	body := &exec.Body{N: size, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader(text)) }}
+	for _, kind := range []struct {
+		name string
+		op   func(core.Obj) core.Op
+	}{
+		{"put", func(o core.Obj) core.Op { return core.Create(o, nil, now()+60_000) }},
+		{"get", func(o core.Obj) core.Op { return core.ReadRange(o, 0, size) }},
+		{"list", func(o core.Obj) core.Op { return core.List(o.Store, "latency/", o.Key, 1) }},
+		{"delete", core.Delete},
+	} {
+		took := make([]float64, requests)
+		for i := range took {
+			began := time.Now()
+			if r, err := s.Do(ctx, kind.op(core.Obj{Store: s.Name(), Key: fmt.Sprint("latency/", i)}), body); r.Outcome != core.OK {
+				return all, fmt.Errorf("a %s was answered %s: %w", kind.name, r.Outcome, err)
+			}
+			took[i] = float64(time.Since(began).Microseconds()) / 1000
+		}
+		slices.Sort(took)
+		all = append(all, Latency{kind.name, took[requests/2], took[requests-1]})
+	}
+	return all, nil
+}
