@@ -1,0 +1,109 @@
+package stores
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob"
+
+	"nova/internal/child"
+	"nova/internal/provider/azure"
+	"nova/internal/provider/google"
+	"nova/internal/tier"
+	"nova/prod/s3store"
+)
+
+const azureAccount, azureKey = "nova", "bm90IGEgc2VjcmV0"
+
+func TestEmulators(t *testing.T) {
+	tier.Tools(t)
+	t.Setenv("AZURE_STORAGE_ACCOUNT", azureAccount)
+	t.Setenv("AZURE_STORAGE_KEY", azureKey)
+	t.Setenv("GOOGLE_APPLICATION_CREDENTIALS", "")
+	for name, start := range map[string]func(*testing.T) server{"Google": startFakeGCS, "Azure": startAzurite} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			exercise(t, start(t))
+		})
+	}
+}
+
+func startFakeGCS(t *testing.T) server {
+	port := freePort(t)
+	url := "http://127.0.0.1:" + port
+	launch(t, exec.Command(installed(t, "fake-gcs-server/fake-gcs-server"),
+		"-scheme", "http", "-host", "127.0.0.1", "-port", port, "-backend", "memory", "-log-level", "error"))
+	awaitPort(t, port)
+	answer, err := http.Post(url+"/storage/v1/b", "application/json", strings.NewReader(`{"name": "`+bucket+`"}`))
+	must(t, err)
+	must(t, answer.Body.Close())
+	cloud, err := google.Connect(t.Context(), url, nil)
+	must(t, err)
+	return server{scheme: "gs", flags: []string{"--cloud-endpoint", url}, config: s3store.Config{Cloud: cloud}, logs: "has run on an emulator only"}
+}
+
+func startAzurite(t *testing.T) server {
+	port := freePort(t)
+	url := "http://127.0.0.1:" + port + "/" + azureAccount
+	azurite := exec.Command(installed(t, "azurite/node_modules/.bin/azurite-blob"),
+		"--blobHost", "127.0.0.1", "--blobPort", port, "--inMemoryPersistence", "--silent", "--disableTelemetry", "--skipApiVersionCheck")
+	azurite.Env = append(os.Environ(), "AZURITE_ACCOUNTS="+azureAccount+":"+azureKey)
+	launch(t, azurite)
+	awaitPort(t, port)
+	key, err := azblob.NewSharedKeyCredential(azureAccount, azureKey)
+	must(t, err)
+	admin, err := azblob.NewClientWithSharedKeyCredential(url, key, nil)
+	must(t, err)
+	_, err = admin.CreateContainer(t.Context(), bucket, nil)
+	must(t, err)
+	cloud, err := azure.Connect(t.Context(), url, nil)
+	must(t, err)
+	return server{scheme: "az", flags: []string{"--cloud-endpoint", url}, config: s3store.Config{Cloud: cloud}, logs: "has run on an emulator only"}
+}
+
+// installed returns a path in the folder of .ci/emulators.
+func installed(t *testing.T, name string) string {
+	home, err := os.UserHomeDir()
+	must(t, err)
+	path := filepath.Join(cmp.Or(os.Getenv("XDG_CACHE_HOME"), filepath.Join(home, ".cache")), "nova", name)
+	if _, err := os.Stat(path); err != nil {
+		t.Fatalf("install it with .ci/emulators: %v", err)
+	}
+	return path
+}
+
+// launch runs a server until the test ends.
+func launch(t *testing.T, cmd *exec.Cmd) {
+	var out bytes.Buffer
+	cmd.Stdout, cmd.Stderr, cmd.Dir = &out, &out, t.TempDir()
+	p, err := child.Start(cmd)
+	must(t, err)
+	t.Cleanup(func() {
+		if p.Kill(); t.Failed() {
+			t.Logf("%s has written:\n%.4000s", cmd.Path, out.String())
+		}
+	})
+}
+
+func freePort(t *testing.T) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	must(t, l.Close())
+	return fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
+}
+
+func awaitPort(t *testing.T, port string) {
+	await(t, "the server listens", func() bool {
+		conn, err := net.DialTimeout("tcp", "127.0.0.1:"+port, time.Second)
+		return err == nil && conn.Close() == nil
+	})
+}
