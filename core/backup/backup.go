@@ -57,6 +57,7 @@ type Backup struct {
 	pages     [][]core.Row // of the next part; immutable
 	bytes     int64        // of pages
 	part      string       // the sealed part that is being written
+	mayExist  bool         // a store has the manifest, or may still get it
 
 	confirmations core.Group[confirmation]
 	passed        core.Results[bool] // by index into stores
@@ -244,6 +245,9 @@ func (b *Backup) write(t core.Turn, key, object string, notAfter core.Ms) core.V
 	replies, answered := b.calls.Run(t, len(b.stores), func(i int) core.Op { return create(b.stores[i], key, object, notAfter) })
 	if !answered {
 		return core.Working
+	}
+	if b.step == backupWriteManifest && slices.ContainsFunc(replies, func(r core.Reply) bool { return r.Outcome != core.Refused }) {
+		b.mayExist = true
 	}
 	return b.keepStores(func(i int) bool { return stored(&replies[i]) }, "no standard store takes "+key)
 }

@@ -10,28 +10,22 @@ import (
 )
 
 func TestPruneKeepsWhatARestoreReads(t *testing.T) {
-	e := &core.Env{Dials: core.SpecDials()}
-	const now = 100_000_000
 	at := func(generation uint32, rev int64, began core.Ms) keys.Backup {
 		return keys.Backup{Generation: generation, Rev: rev, Began: began}
 	}
-	ended, older, abandoned, newest, running := at(1, 90, 1), at(2, 10, 2), at(2, 15, 3), at(2, 20, 4), at(2, 30, now-e.Dials.JobDeadline)
-	for name, test := range map[string]struct {
-		listedAt   core.Ms
-		dead, kept []string
-	}{
-		"manifests":            {now, []string{ended.Manifest()}, []string{older.Manifest(), newest.Manifest(), keys.ManifestsPrefix + "0"}},
-		"parts":                {now, []string{ended.Part(0), abandoned.Part(0)}, []string{older.Part(0), newest.Part(1), running.Part(0)}},
-		"a clock that is back": {2 * now, nil, []string{running.Part(0)}},
-		"logs":                 {now, []string{keys.Log(1, 99, 1), keys.Log(2, 9, 7)}, []string{keys.Log(2, 10, 7), keys.Log(2, 11, 0), keys.Log(2, 21, 0)}},
-		"a void log":           {now, []string{keys.LogInTerm(2, 6, keys.LogTermOf(1), 1)}, []string{keys.LogInTerm(2, 5, keys.LogTermOf(2), 0)}},
-		"the newest log":       {now, []string{keys.Log(2, 4, 1)}, []string{keys.Log(2, 5, 1)}},
+	ended, older, failed, newest, unanswered := at(1, 90, 1), at(2, 10, 2), at(2, 15, 3), at(2, 20, 4), at(2, 30, 5)
+	for name, test := range map[string]struct{ dead, kept []string }{
+		"manifests":      {[]string{ended.Manifest()}, []string{older.Manifest(), newest.Manifest(), keys.ManifestsPrefix + "0"}},
+		"parts":          {[]string{ended.Part(0), failed.Part(0)}, []string{older.Part(0), newest.Part(1), unanswered.Part(0)}},
+		"logs":           {[]string{keys.Log(1, 99, 1), keys.Log(2, 9, 7)}, []string{keys.Log(2, 10, 7), keys.Log(2, 11, 0), keys.Log(2, 21, 0)}},
+		"a void log":     {[]string{keys.LogInTerm(2, 6, keys.LogTermOf(1), 1)}, []string{keys.LogInTerm(2, 5, keys.LogTermOf(2), 0)}},
+		"the newest log": {[]string{keys.Log(2, 4, 1)}, []string{keys.Log(2, 5, 1)}},
 	} {
-		p := prune{listedAt: test.listedAt, list: List{Backups: []keys.Backup{newest, older, ended}}}
+		p := prune{failed: failed, list: List{Backups: []keys.Backup{newest, older, ended}}}
 		for _, key := range slices.Sorted(slices.Values(slices.Concat(test.dead, test.kept))) {
 			p.page = append(p.page, core.Item{Key: key})
 		}
-		if got := p.condemn(e, older, now); !slices.Equal(got, test.dead) {
+		if got := p.condemn(older); !slices.Equal(got, test.dead) {
 			t.Errorf("%s: %q go, want %q", name, got, test.dead)
 		}
 	}

@@ -31,6 +31,8 @@
 //     intervals without one, by the last server as it stops, and by nova init, nova upgrade and nova
 //     backup now. That command keeps the previous backup's order of buckets. They grow with the rows. They
 //     are kept for the undo window: see List.Kept. By default that is three, beside the one being written.
+//     The parts of a failed backup go at once. After a crash, or a manifest without an answer, they stay as
+//     long as the backup would have.
 //   - log/ is written before a create, delete, change of settings or token, start or cut of a chain,
 //     first append on a star, or rewrite is acted on. Concurrent changes share an object, which stays
 //     until the oldest backup has them. Above 1,000 unlogged changes, new ones are not attempted.

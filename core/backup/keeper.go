@@ -33,9 +33,10 @@ type Keeper struct {
 	prunes  core.Group[prune]
 	pruned  core.Results[pruneResult] // by store
 	list    List
-	began   core.Ms // this keeper's last attempt
-	wait    core.Ms // until the next look
-	took    core.Ms // of that attempt
+	failed  keys.Backup // the last attempt, if no store has its manifest or can still get it
+	began   core.Ms     // this keeper's last attempt
+	wait    core.Ms     // until the next look
+	took    core.Ms     // of that attempt
 
 	Why      string       // why the last backup failed; "": it did not
 	Missed   []core.Store // that the last backup had to leave out; immutable
@@ -96,6 +97,10 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 			}
 			k.Why, k.took = k.backup.Why, t.Now-k.began
 			k.Missed = storesThat(func(i int) bool { return !slices.Contains(k.backup.stores, stores[i]) }, stores)
+			k.failed = k.backup.Name
+			if k.backup.mayExist {
+				k.failed = keys.Backup{}
+			}
 			k.backup, k.step = Backup{}, keeperListAgain
 		case keeperListAgain:
 			if !k.list.RunWith(t, &e.Dials, stores) {
@@ -127,7 +132,7 @@ func (k *Keeper) pruneAll(t core.Turn, e *core.Env, stores []core.Store, oldest 
 		k.pruned.Make(len(stores))
 	}
 	if !k.prunes.Run(t, len(stores), len(stores), func(i int, p *prune, t core.Turn) bool {
-		p.cursor = k.pruned.At(i).cursor
+		p.cursor, p.failed = k.pruned.At(i).cursor, k.failed
 		ended := p.run(t, e, stores[i], oldest)
 		k.pruned.Set(i, pruneResult{p.cursor, !p.finished})
 		return ended

@@ -10,13 +10,17 @@ import (
 
 // prune deletes from one store what no restore will read: backups older than the kept ones,
 // parts that can never get a manifest, and log objects that the kept backups cover. What it
-// fails to delete waits for the next prune.
+// fails to delete waits for a later prune.
+//
+// Invariant: no manifest lacks its parts while its backup could be among the kept ones. A manifest may land
+// at any later time, and two without parts would replace the backups that restore. So only the keeper
+// that has given a backup up knows that its parts can go early.
 type prune struct {
 	step     pruneStep
 	calls    fanout.Calls
-	list     List    // of this store alone
-	listedAt core.Ms // before list was sent
-	prefix   int     // index into prunedPrefixes
+	list     List        // of this store alone
+	failed   keys.Backup // that can never get a manifest, or zero
+	prefix   int         // index into prunedPrefixes
 	after    string
 	page     []core.Item // immutable
 	more     bool
@@ -54,8 +58,7 @@ func (c *logCursor) begin() string {
 type pruneStep uint8
 
 const (
-	pruneBegin pruneStep = iota
-	pruneListBackups
+	pruneListBackups pruneStep = iota
 	pruneListPage
 	pruneDeletePage
 )
@@ -67,8 +70,6 @@ var prunedPrefixes = [...]string{keys.ManifestsPrefix, keys.PartsPrefix, keys.Lo
 func (p *prune) run(t core.Turn, e *core.Env, store core.Store, oldest keys.Backup) bool {
 	for {
 		switch core.AtStep(&t, p.step) {
-		case pruneBegin:
-			p.listedAt, p.step = t.Now, pruneListBackups
 		case pruneListBackups:
 			if listed := p.list.RunWith(t, &e.Dials, []core.Store{store}); !listed || p.list.Answered == 0 {
 				return listed
@@ -86,7 +87,7 @@ func (p *prune) run(t core.Turn, e *core.Env, store core.Store, oldest keys.Back
 				return v == core.Again
 			}
 			p.page, p.more, p.step = page.Items, page.More, pruneDeletePage
-			p.dead = p.condemn(e, oldest, t.Now)
+			p.dead = p.condemn(oldest)
 		case pruneDeletePage:
 			_, v := p.calls.All(t, len(p.dead), func(i int) core.Op { return core.Delete(core.Obj{Store: store, Key: p.dead[i]}) })
 			if v != core.Done {
@@ -119,7 +120,11 @@ func (p *prune) nextPage(oldest keys.Backup) bool {
 
 // condemn returns the keys of the page that may go. Keys that Nova does not make stay. A store that
 // has missed the retained backups keeps its newest, and the log since.
-func (p *prune) condemn(e *core.Env, oldest keys.Backup, now core.Ms) (dead []string) {
+func (p *prune) condemn(oldest keys.Backup) (dead []string) {
+	kept := oldest.Manifest()
+	unfinished := func(b keys.Backup) bool {
+		return b == p.failed || b.Manifest() < kept && !slices.Contains(p.list.Backups, b)
+	}
 	if own := p.list.Backups; len(own) > 0 && own[0].Manifest() < oldest.Manifest() {
 		oldest = own[0]
 	}
@@ -127,7 +132,7 @@ func (p *prune) condemn(e *core.Env, oldest keys.Backup, now core.Ms) (dead []st
 		if _, err := keys.ParseManifest(item.Key); err == nil && item.Key < oldest.Manifest() {
 			dead = append(dead, item.Key)
 		}
-		if b, _, err := keys.ParsePart(item.Key); err == nil && (b.Manifest() < oldest.Manifest() || p.abandoned(e, b, now)) {
+		if b, _, err := keys.ParsePart(item.Key); err == nil && (b.Manifest() < oldest.Manifest() || unfinished(b)) {
 			dead = append(dead, item.Key)
 		}
 		if _, _, err := keys.ParseLog(item.Key); err == nil && item.Key < keys.LogEnd(oldest.Generation, oldest.Rev) {
@@ -142,10 +147,4 @@ func (p *prune) condemn(e *core.Env, oldest keys.Backup, now core.Ms) (dead []st
 		}
 	}
 	return dead
-}
-
-// abandoned reports whether the store had no manifest of a backup when none could land any more.
-// A clock that has gone back since was ahead at the listing, and proves nothing.
-func (p *prune) abandoned(e *core.Env, b keys.Backup, now core.Ms) bool {
-	return p.listedAt <= now && p.listedAt > deadline(&e.Dials, b)+e.Dials.RequestLife && !slices.Contains(p.list.Backups, b)
 }
