@@ -92,6 +92,9 @@
 // clock exceeds the allowed skew, because only auditors check theirs. Every third delay, pause and
 // window is just under the contract's limit.
 //
+// In one run in twelve, any create may land after many request lifetimes, also those of backups, the change
+// log and restores. Half of these runs refuse no create for its expiry (straggler.go).
+//
 // In the healed phase, all due work must drain within a bound derived from the dials and the number of
 // lost objects. If backups have missed their deadline meanwhile, the deadline is raised once and the
 // bound begins again. In some runs the metastore stays full at first. Dead objects must still be

@@ -101,6 +101,7 @@ func (s *Sim) admissionTime(e *Effect) core.Ms {
 // reply. The effect's process and session may have ended before.
 func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 	p, op, held := e.Proc, &e.Op, s.breach == nil
+	admitted = s.ignoreExpiry(e, admitted)
 	if a, ok := p.Actor.(Isolated); ok {
 		r := a.Apply(op, world.When{Now: s.now, Admitted: admitted})
 		s.shortenTail(op, &r)

@@ -116,6 +116,7 @@ type Sim struct {
 	faulty        bool                    // the run is in its faulty phase
 	slowBackups   bool                    // after the faults, a backup has missed its deadline
 	lastStraggler core.Ms                 // when it lands
+	stalledKeys   map[string]core.Ms      // see stalls; never ranged over
 	faultsEndedAt core.Ms                 // 0: they have not ended
 	aimStrikes    [2]strikeCount          // of each aim of the plan
 	tourStrikes   []strikeCount           // by crash point; nil: the run has no tour
@@ -144,7 +145,8 @@ const Epoch = core.Ms(1_000_000)
 
 // New prepares a run. Its first choices are the dials and the dialect of the stores.
 func New(c Config) *Sim {
-	s := &Sim{Config: c, given: c, now: Epoch, began: Epoch, running: map[string]*Proc{}, startsByActor: map[string]int{}}
+	s := &Sim{Config: c, given: c, now: Epoch, began: Epoch, running: map[string]*Proc{}, startsByActor: map[string]int{},
+		stalledKeys: map[string]core.Ms{}}
 	s.Count.CrashPoints = make([]CrashPointCount, len(boundaries.CrashPoints()))
 	s.tape = NewTape(c.Seed)
 	if c.Tape != nil {

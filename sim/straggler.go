@@ -14,22 +14,66 @@ import (
 func (e *Effect) Straggles() bool { return e.straggles }
 
 // mayStraggle reports whether an effect writes a slot, a fence or a settled object. Runs with restores
-// leave the last out: a restore can lose its intent (docs/decisions/0120-stragglers.md).
+// leave the last out. With Options.LateCreates it holds for every create.
 func (s *Sim) mayStraggle(e *Effect) bool {
 	op := &e.Op
-	return s.Options.Stragglers && s.Dials.LateSweep > 0 && op.IsStore() && op.Until >= e.sentAt &&
-		(strings.HasPrefix(op.Key, keys.SlotsPrefix) || !s.LosesMetastore() && strings.HasPrefix(op.Key, "data/"))
+	switch {
+	case !s.Options.Stragglers || s.Dials.LateSweep == 0 || !op.IsStore() || op.Until < e.sentAt:
+		return false
+	case s.Options.LateCreates && op.Kind == core.KCreate:
+		return true
+	}
+	return strings.HasPrefix(op.Key, keys.SlotsPrefix) || !s.LosesMetastore() && strings.HasPrefix(op.Key, "data/")
+}
+
+// mayStall reports whether an effect creates an object of a backup, the change log or a restore, and may straggle.
+func (s *Sim) mayStall(e *Effect) bool {
+	return strings.HasPrefix(e.Op.Key, keys.OwnPrefix) && s.mayStraggle(e)
+}
+
+// stalls draws whether such a create straggles. Its key goes to every store, and one copy is enough. So
+// the first request decides, and all later ones land with it, as in a cluster with one bucket.
+func (d *tapeChoices) stalls(e *Effect) bool {
+	if !d.mayStall(e) {
+		return false
+	}
+	key := e.Op.Key
+	if until, seen := d.stalledKeys[key]; seen {
+		return until > d.now
+	}
+	d.stalledKeys[key] = 0
+	if strings.HasPrefix(key, keys.PartsPrefix) || strings.HasPrefix(key, keys.LogsPrefix) { // These are many.
+		return d.tape.Chance(1, 48)
+	}
+	return d.tape.Chance(1, 4)
 }
 
 // drawStraggler makes a straggler of half of the writes, and returns in how many ms it lands, or 0.
 // The longest time outlasts the life of an object.
 func (s *Sim) drawStraggler(e *Effect) core.Ms {
-	if !s.mayStraggle(e) || s.tape.Choose(2) == 0 {
+	if !s.mayStall(e) && (!s.mayStraggle(e) || s.tape.Choose(2) == 0) {
 		return 0
 	}
-	after := s.Dials.RequestLife + s.drawTimeBelow(int(s.Dials.RequestLife)<<s.tape.Between(2, 4))
+	after := s.stalledKeys[e.Op.Key] - s.now
+	if after <= 0 {
+		after = s.Dials.RequestLife + s.drawTimeBelow(int(s.Dials.RequestLife)<<s.tape.Between(2, 4))
+	}
+	if s.mayStall(e) {
+		s.stalledKeys[e.Op.Key] = s.now + after
+	}
 	s.straggle(e, after)
 	return after
+}
+
+// ignoreExpiry returns when a store has admitted a write. With Options.NoExpiry a create is always in time.
+func (s *Sim) ignoreExpiry(e *Effect, admitted core.Ms) core.Ms {
+	if !s.Options.NoExpiry || e.Op.Kind != core.KCreate || admitted <= e.Op.Until {
+		return admitted
+	}
+	if !e.straggles {
+		s.straggle(e, 0)
+	}
+	return e.Op.Until
 }
 
 func (s *Sim) straggle(e *Effect, after core.Ms) {

@@ -50,6 +50,8 @@ func (s *Sim) drawTheme() {
 	o, d := &s.Options, &s.Dials
 	o.LongFooters = s.choose("long footers", 5) == 0
 	o.SecondFaults = s.choose("second faults", 2) == 0
+	o.LateCreates = o.Stragglers && s.Plan.Has(faults.Late) && s.choose("late creates", 3) == 0
+	o.NoExpiry = o.LateCreates && s.choose("no expiry", 2) == 0
 	if s.Restores || o.LosesMetastore && keepsBackups(s.choose) || s.Plan.Quiet() {
 		return
 	}
