@@ -1,6 +1,7 @@
 package dirstore
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"nova/internal/vfs"
 	"nova/prod/s3store"
 )
 
@@ -20,8 +22,7 @@ const (
 // ballast is a folder of one large and many empty files. It holds the room that deleting streams
 // needs after another program has filled the disk.
 type ballast struct {
-	allocate func(f *os.File, size int64) error
-
+	fs    vfs.FS
 	dir   string
 	bytes int64 // that this process has made sure of
 }
@@ -29,11 +30,11 @@ type ballast struct {
 // adjust releases the ballast of a full disk, and renews it once that refuses no append.
 func (b *ballast) adjust(disk s3store.Disk, minFree int64) (released bool, err error) {
 	if disk.Lacks(minFree+ballastStep/4, minFreeInodes) {
-		if _, err := os.Stat(b.dir); err != nil {
+		if _, err := b.fs.Stat(b.dir); err != nil {
 			return false, unlessMissing(err)
 		}
 		b.bytes = 0
-		return true, os.RemoveAll(b.dir)
+		return true, b.release()
 	}
 	want := (minFree/ballastStep + 2) * ballastStep
 	if b.bytes >= want || disk.Lacks(disk.ReserveBytes+2*want, disk.ReserveInodes+2*ballastInodes) {
@@ -43,28 +44,41 @@ func (b *ballast) adjust(disk s3store.Disk, minFree int64) (released bool, err e
 	return false, b.fill()
 }
 
+func (b *ballast) release() error {
+	paths, err := pathsIn(b.fs, b.dir)
+	for _, path := range paths {
+		err = cmp.Or(err, b.fs.Unlink(path))
+	}
+	return cmp.Or(err, b.fs.Rmdir(b.dir))
+}
+
 func (b *ballast) fill() error {
-	err := os.MkdirAll(b.dir, 0o700)
+	err := makeFolders(b.fs, b.dir)
 	for i := 0; i < ballastInodes && err == nil; i++ {
-		err = os.WriteFile(filepath.Join(b.dir, strconv.Itoa(i)), nil, 0o600)
+		err = b.withFile(strconv.Itoa(i), func(vfs.File) error { return nil })
 	}
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(filepath.Join(b.dir, "bytes"), os.O_WRONLY|os.O_CREATE, 0o600)
+	return b.withFile("bytes", b.occupy)
+}
+
+// withFile makes a file unless it exists, and calls write with it.
+func (b *ballast) withFile(name string, write func(vfs.File) error) error {
+	f, err := b.fs.OpenFile(filepath.Join(b.dir, name), os.O_WRONLY|os.O_CREATE)
 	if err != nil {
 		return err
 	}
-	return errors.Join(b.occupy(f), f.Close())
+	return errors.Join(write(f), f.Close())
 }
 
 // occupy gives the file its blocks. ZFS answers an allocation with a sparse file.
-func (b *ballast) occupy(f *os.File) error {
+func (b *ballast) occupy(f vfs.File) error {
 	before, err := f.Stat()
 	if err != nil {
 		return err
 	}
-	if err := b.allocate(f, b.bytes); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+	if err := f.Allocate(b.bytes); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
 	if after, err := f.Stat(); err != nil || allocated(after) >= b.bytes {

@@ -3,14 +3,15 @@ package dirstore
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"math"
 	"os"
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"nova/core"
+	"nova/internal/vfs"
 )
 
 const (
@@ -39,6 +40,7 @@ type machine struct {
 // service, or of an operator, who removes the file. Until then appends are refused.
 type clock struct {
 	machine
+	fs    vfs.FS
 	file  string
 	saved bool // the owner has written the file
 
@@ -78,10 +80,15 @@ func (r *reckoning) observe(now, steady core.Ms, synchronised func(core.Ms) bool
 const savedClock = "%q %d %d %d %d %t"
 
 // start trusts the wall clock unless there is a file that can be read.
-func (c *clock) start(m machine, file string) {
-	c.machine, c.file = m, file
+func (c *clock) start(m machine, in vfs.FS, file string) {
+	c.machine, c.fs, c.file = m, in, file
 	c.trust()
-	text, _ := os.ReadFile(file)
+	f, err := in.OpenFile(file, os.O_RDONLY)
+	if err != nil {
+		return
+	}
+	defer func() { _ = f.Close() }()
+	text, _ := io.ReadAll(io.NewSectionReader(f, 0, math.MaxInt64))
 	var r reckoning
 	var boot string
 	var then core.Ms
@@ -105,13 +112,13 @@ func (c *clock) trust() {
 // save overwrites the file in place, which needs no room on most file systems. It does not sync: an
 // older time is still a lower bound.
 func (c *clock) save() error {
-	f, err := os.OpenFile(c.file, os.O_WRONLY, 0)
+	f, err := c.fs.OpenFile(c.file, os.O_WRONLY)
 	if errors.Is(err, fs.ErrNotExist) {
 		if c.saved { // An operator has removed it.
 			c.saved = false
 			c.trust()
 		}
-		f, err = os.OpenFile(c.file, os.O_WRONLY|os.O_CREATE, 0o600)
+		f, err = c.fs.OpenFile(c.file, os.O_WRONLY|os.O_CREATE)
 	}
 	if err != nil {
 		return err
@@ -120,7 +127,7 @@ func (c *clock) save() error {
 	text := fmt.Sprintf(savedClock, c.boot, c.steady(), c.trusted, c.last, c.jumped, c.rebooted)
 	c.saved = true
 	c.mu.Unlock()
-	_, err = fmt.Fprintf(f, "%-159s\n", text)
+	_, err = f.WriteAt(fmt.Appendf(nil, "%-159s\n", text), 0)
 	return errors.Join(err, f.Close())
 }
 
@@ -147,10 +154,3 @@ func (s *Store) clockProblem() (problem string, behind bool) {
 }
 
 func isJump(by core.Ms) bool { return max(by, -by) >= leastJump }
-
-// sinceBoot includes the time for which the machine was suspended.
-func sinceBoot() core.Ms {
-	var t unix.Timespec
-	_ = unix.ClockGettime(bootClock, &t) // Every supported kernel has this clock.
-	return core.Ms(t.Nano() / 1e6)
-}

@@ -40,7 +40,7 @@ func (c *computer) restart(after, lead core.Ms, reboot bool) {
 	c.clock.start(machine{
 		now: func() core.Ms { return c.time + c.lead }, steady: func() core.Ms { return c.time - c.booted },
 		boot: fmt.Sprint(c.booted), synchronised: func(core.Ms) bool { return c.synchronised },
-	}, c.file)
+	}, system{}, c.file)
 	must(c.t, c.clock.save())
 }
 
@@ -119,7 +119,7 @@ func TestARightClockIsTrusted(t *testing.T) {
 		c.expect("once somebody vouches for it", true, true)
 	}
 	must(t, os.WriteFile(c.file, []byte("damaged"), 0o600))
-	c.clock.start(c.clock.machine, c.file)
+	c.clock.start(c.clock.machine, system{}, c.file)
 	c.expect("with a damaged file", true, true)
 }
 

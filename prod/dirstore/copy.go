@@ -10,9 +10,9 @@ import (
 // meanwhile. Unlike a server's, it has no ballast and no reserve, and may be on any file system with hard links.
 func OpenCopy(dir string) (*Store, error) {
 	o := newOwner(Config{Dir: dir})
-	err := cmp.Or(o.readOnly, os.MkdirAll(o.root, 0o700), os.MkdirAll(o.tmp, 0o700))
+	err := cmp.Or(o.readOnly, makeFolders(o.fs, o.root), makeFolders(o.fs, o.tmp))
 	if err == nil {
-		o.lock, err = os.Open(o.dir)
+		o.lock, err = o.fs.OpenFile(o.dir, os.O_RDONLY)
 	}
 	if err != nil {
 		return nil, err

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+
+	"nova/internal/vfs"
 )
 
 // folders remembers which folders are durable with all their parents, so that most writes sync only
@@ -41,7 +43,7 @@ func (f *folders) remember(folder string, removals int) {
 func (s *Store) syncName(path string) error {
 	folder := filepath.Dir(path)
 	durable, removals := s.folders.lookUp(folder)
-	f, err := os.Open(folder)
+	f, err := s.fs.OpenFile(folder, os.O_RDONLY)
 	if err != nil {
 		return err
 	}
@@ -56,15 +58,18 @@ func (s *Store) syncName(path string) error {
 	return nil
 }
 
-func (s *Store) syncOpenFolder(f *os.File) error { return s.failOn(s.calls.sync(f)) }
+func (s *Store) syncOpenFolder(f vfs.File) error { return s.failOn(f.Sync()) }
 
-// failOn takes the result of a sync of names.
+// failOn takes the result of a sync of names. After one has failed, no success counts.
 func (s *Store) failOn(err error) error {
 	if err != nil {
 		err = fmt.Errorf("the disk has failed a write: check it and the kernel's log, and mount it again before the next start: %w", err)
 		s.failed.CompareAndSwap(nil, &err)
 	}
-	return err
+	if failed := s.failed.Load(); failed != nil {
+		return *failed
+	}
+	return nil
 }
 
 // folderTries bounds the attempts of a write whose empty folder deletions keep removing.
@@ -89,7 +94,7 @@ func (s *Store) makeFolder(folder string) error {
 	if err := s.makeFolder(filepath.Dir(folder)); err != nil {
 		return err
 	}
-	if err := s.calls.mkdir(folder, 0o700); !errors.Is(err, fs.ErrExist) {
+	if err := s.fs.Mkdir(folder); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	return nil
@@ -101,7 +106,7 @@ func (s *Store) removeEmpty(folder string) {
 	f := &s.folders
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for ; f.durable != nil && folder != s.root && s.calls.rmdir(folder) == nil; folder = filepath.Dir(folder) {
+	for ; f.durable != nil && folder != s.root && s.fs.Rmdir(folder) == nil; folder = filepath.Dir(folder) {
 		delete(f.durable, folder)
 		f.removals++
 	}

@@ -54,7 +54,7 @@ func (s *Store) Walk(ctx context.Context, prefix, after string, visit func(core.
 
 func (s *Store) visitFile(key string, visit func(core.Item) error) error {
 	file := s.root + "/" + key
-	info, err := os.Stat(file)
+	info, err := s.fs.Stat(file)
 	if err == nil {
 		err = s.makeDurable(file, info)
 	}
@@ -75,7 +75,7 @@ func (s *Store) keysIn(folder string, wanted func(key string) bool) (keys []stri
 	if _, err := s.pathOf(folder + "name"); err != nil {
 		return nil, err
 	}
-	f, err := os.Open(s.root + "/" + folder)
+	f, err := s.fs.OpenFile(s.root+"/"+folder, os.O_RDONLY)
 	if err != nil {
 		return nil, unlessMissing(err)
 	}

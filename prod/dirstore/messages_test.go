@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"nova/core/format"
+	"nova/internal/vfs"
 	"nova/prod/s3store"
 )
 
@@ -53,7 +54,7 @@ func logOf(o *Owner) *strings.Builder {
 func TestADirectoryInMemoryIsWarnedOf(t *testing.T) {
 	o := unsynced(t)
 	log := logOf(o)
-	disk, err := measure(inMemory(t))
+	disk, err := newOwner(Config{Dir: inMemory(t)}).measure()
 	must(t, err)
 	o.space.record(disk, o.needs)
 	o.warnOfDisk()
@@ -65,11 +66,11 @@ func TestABallastThatFreesNothingNamesSnapshots(t *testing.T) {
 		o := unsynced(t)
 		log := logOf(o)
 		must(t, os.Mkdir(o.ballast.dir, 0o700))
-		o.measure = func(string) (s3store.Disk, error) {
+		o.fs.(*altered).measure = func() vfs.Usage {
 			if _, err := os.Stat(o.ballast.dir); err != nil {
-				return s3store.Disk{Bytes: 2 << 30, FreeBytes: freed}, nil
+				return vfs.Usage{Bytes: 2 << 30, FreeBytes: freed}
 			}
-			return s3store.Disk{Bytes: 2 << 30}, nil
+			return vfs.Usage{Bytes: 2 << 30}
 		}
 		for _, step := range []func(){func() { must(t, o.sample()) }, o.warnOfDisk} { // The second is also that of later starts.
 			log.Reset()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/vfs"
 	"nova/internal/wait"
 	"nova/prod/s3store"
 )
@@ -29,6 +29,7 @@ type Config struct {
 	StagingBytes  int64
 	Log           *slog.Logger
 	Now           func() core.Ms // nil is the wall clock
+	FS            vfs.FS         // nil is that of the operating system
 	// OnFailure is called once if the disk has failed. The process should end.
 	OnFailure func(error)
 }
@@ -37,8 +38,7 @@ type Config struct {
 type Owner struct {
 	*Store
 	config  Config
-	measure func(dir string) (s3store.Disk, error)
-	lock    *os.File
+	lock    vfs.File
 	ballast ballast
 	needs   needs
 	stop    context.CancelFunc
@@ -57,7 +57,9 @@ const (
 func Own(ctx context.Context, c Config) (*Owner, error) {
 	o := newOwner(c)
 	if err := o.prepare(ctx); err != nil {
-		_ = o.lock.Close() // It may be nil.
+		if o.lock != nil {
+			_ = o.lock.Close() // Nothing was written to it.
+		}
 		return nil, err
 	}
 	ctx, o.stop = context.WithCancel(context.WithoutCancel(ctx))
@@ -77,7 +79,8 @@ func Own(ctx context.Context, c Config) (*Owner, error) {
 }
 
 func newOwner(c Config) *Owner {
-	o := &Owner{Store: newStore(c.Dir, c.Now), config: c, measure: measure, ballast: ballast{allocate: allocate, dir: filepath.Join(c.Dir, ".ballast")}}
+	in := cmp.Or[vfs.FS](c.FS, system{})
+	o := &Owner{Store: newStore(in, c.Dir, c.Now), config: c, ballast: ballast{fs: in, dir: filepath.Join(c.Dir, ".ballast")}}
 	o.folders.durable, o.needs.staging, o.ofClockFile.Interval = map[string]bool{}, c.StagingBytes, time.Hour
 	return o
 }
@@ -91,13 +94,13 @@ func (o *Owner) Close() {
 }
 
 func (o *Owner) prepare(ctx context.Context) (err error) {
-	if err := cmp.Or(o.readOnly, os.MkdirAll(o.dir, 0o700)); err != nil {
+	if err := cmp.Or(o.readOnly, makeFolders(o.fs, o.dir)); err != nil {
 		return err
 	}
-	if o.lock, err = os.Open(o.dir); err != nil {
+	if o.lock, err = o.fs.OpenFile(o.dir, os.O_RDONLY); err != nil {
 		return err
 	}
-	if err := tryLock(o.lock); err != nil {
+	if err := o.lock.TryLock(); err != nil {
 		return fmt.Errorf("another server uses %s: stop it first: %w", o.dir, err)
 	}
 	if o.space.slots, err = o.bytesUnder(ctx, keys.SlotsPrefix); err != nil {
@@ -107,11 +110,11 @@ func (o *Owner) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	o.warnOfDisk()
-	if err := errors.Join(os.MkdirAll(o.root, 0o700), os.MkdirAll(o.tmp, 0o700)); err != nil {
+	if err := errors.Join(makeFolders(o.fs, o.root), makeFolders(o.fs, o.tmp)); err != nil {
 		return err
 	}
 	o.saveClock()
-	return cmp.Or(o.checkLinks(), o.checkVolume(), o.takeOver())
+	return cmp.Or(o.checkLinks(), o.checkVolume(o.root, 2), o.takeOver())
 }
 
 // warnOfDisk says at the start what may lose the records, or keep the server from starting.
@@ -136,39 +139,40 @@ func (o *Owner) saveClock() {
 	}
 }
 
-// checkVolume refuses folders of objects that are links to another volume, or mounts. No temporary
-// file could be linked into them.
-func (o *Owner) checkVolume() error {
-	tmp, err := os.Stat(o.tmp)
-	if err != nil {
+// checkVolume refuses folders of objects that are links to another volume, or mounts, down to some depth.
+// No temporary file could be linked into them.
+func (o *Owner) checkVolume(path string, depth int) error {
+	tmp, err := o.fs.Stat(o.tmp)
+	info, _ := o.fs.Stat(path) // A request reports what cannot be read.
+	if err != nil || info == nil || !info.IsDir() {
 		return err
 	}
-	for _, pattern := range []string{".", "*", "*/*"} {
-		names, _ := fs.Glob(os.DirFS(o.root), pattern) // The patterns are valid.
-		for _, name := range names {
-			path := filepath.Join(o.root, name)
-			info, err := os.Stat(path)
-			// Linux compares the mounts before it looks for the file, which does not exist.
-			if err == nil && info.IsDir() && (statOf(info).Dev != statOf(tmp).Dev || errors.Is(syscall.Rename(o.tmp+"/absent", path+"/absent"), syscall.EXDEV)) {
-				return fmt.Errorf("%s is on a volume of its own: put the whole of --data on one", path)
-			}
-		}
+	// Linux compares the mounts before it looks for the file, which does not exist.
+	if statOf(info).Dev != statOf(tmp).Dev || errors.Is(o.fs.Rename(o.tmp+"/absent", path+"/absent"), syscall.EXDEV) {
+		return fmt.Errorf("%s is on a volume of its own: put the whole of --data on one", path)
 	}
-	return nil
+	if depth == 0 {
+		return nil
+	}
+	below, _ := pathsIn(o.fs, path)
+	for _, path := range below {
+		err = cmp.Or(err, o.checkVolume(path, depth-1))
+	}
+	return err
 }
 
 // takeOver makes durable what a killed server has left unsynced.
-func (o *Owner) takeOver() error { return cmp.Or(o.calls.syncAll(o.lock), o.sweepTemporary()) }
+func (o *Owner) takeOver() error { return cmp.Or(o.lock.SyncAll(), o.sweepTemporary()) }
 
 // checkLinks requires hard links, and a true count of them.
 func (o *Owner) checkLinks() error {
-	f, err := os.CreateTemp(o.tmp, "")
+	f, err := o.fs.CreateTemp(o.tmp)
 	if err != nil {
 		return err
 	}
 	second := f.Name() + "-link"
-	defer func() { _ = errors.Join(f.Close(), os.Remove(f.Name()), os.Remove(second)) }() // A sweep removes what stays.
-	failed := o.calls.link(f.Name(), second)
+	defer func() { _ = errors.Join(f.Close(), o.fs.Unlink(f.Name()), o.fs.Unlink(second)) }() // A sweep removes what stays.
+	failed := o.fs.Link(f.Name(), second)
 	if info, err := f.Stat(); err != nil || statOf(info).Nlink != 2 {
 		return fmt.Errorf("hard links do not work in %s: use a file system such as ext4, XFS or APFS, or give --bucket: %w", o.dir, cmp.Or(failed, err, errors.ErrUnsupported))
 	}
@@ -201,13 +205,18 @@ func (s *Store) largestBackup(ctx context.Context) (largest int64) {
 	return largest
 }
 
+func (o *Owner) measure() (s3store.Disk, error) {
+	u, err := o.fs.Measure(o.dir)
+	return s3store.Disk{Bytes: u.Bytes, FreeBytes: u.FreeBytes, Inodes: u.Inodes, FreeInodes: u.FreeInodes, Volatile: u.Volatile}, err
+}
+
 // sample measures the disk, and fits the ballast to it.
 func (o *Owner) sample() error {
-	disk, err := o.measure(o.dir)
+	disk, err := o.measure()
 	if err != nil {
 		return err
 	}
-	if info, err := os.Stat(o.config.MetastoreFile); err == nil {
+	if info, err := o.fs.Stat(o.config.MetastoreFile); err == nil {
 		o.needs.metastore = info.Size()
 	}
 	if released, err := o.ballast.adjust(o.space.record(disk, o.needs), o.needs.minFree()); err != nil {
@@ -221,8 +230,8 @@ func (o *Owner) sample() error {
 
 // checkRelease measures the disk again after the ballast was released.
 func (o *Owner) checkRelease(before s3store.Disk) error {
-	_ = o.calls.syncAll(o.lock) // btrfs frees blocks at a commit. On a full disk this may fail.
-	after, err := o.measure(o.dir)
+	_ = o.lock.SyncAll() // btrfs frees blocks at a commit. On a full disk this may fail.
+	after, err := o.measure()
 	if err != nil {
 		return err
 	}

@@ -11,10 +11,11 @@ import (
 	"strings"
 
 	"nova/core"
+	"nova/internal/vfs"
 )
 
 // open opens the file of a durable object.
-func (s *Store) open(ctx context.Context, key string) (_ *os.File, size int64, err error) {
+func (s *Store) open(ctx context.Context, key string) (_ vfs.File, size int64, err error) {
 	if strings.HasSuffix(key, "/") {
 		return nil, 0, because(core.Absent, "%s names a folder", key)
 	}
@@ -22,7 +23,7 @@ func (s *Store) open(ctx context.Context, key string) (_ *os.File, size int64, e
 	if err != nil {
 		return nil, 0, err
 	}
-	f, err := os.Open(path)
+	f, err := s.fs.OpenFile(path, os.O_RDONLY)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, 0, cmp.Or[error](s.awaitDeletions(ctx), definite{err, core.Absent})
 	} else if err != nil {
@@ -81,7 +82,9 @@ func (s *Store) Open(ctx context.Context, key string, off, n int64) (io.ReadClos
 	}
 	reply, err := s.answer(core.Reply{Size: size}, err)
 	if err != nil {
-		_ = f.Close() // It may be nil.
+		if f != nil {
+			_ = f.Close() // Nothing was written to it.
+		}
 		return nil, reply, err
 	}
 	return r, reply, nil
@@ -89,12 +92,12 @@ func (s *Store) Open(ctx context.Context, key string, off, n int64) (io.ReadClos
 
 // fileRange reads a part of a file. Unlike io.SectionReader, it fails if the file ends early.
 type fileRange struct {
-	file      *os.File
+	file      vfs.File
 	off, left int64
 }
 
 // newRange reads to the end of the file if n is negative.
-func newRange(f *os.File, size, off, n int64) (*fileRange, error) {
+func newRange(f vfs.File, size, off, n int64) (*fileRange, error) {
 	if off < 0 || off > size || off == size && n >= 0 {
 		return nil, because(core.OutOfRange, "%s has %d bytes, and none at %d", f.Name(), size, off)
 	}
@@ -124,7 +127,7 @@ func (s *Store) Written(key string) (core.Ms, error) {
 	if err != nil {
 		return 0, err
 	}
-	info, err := os.Stat(path)
+	info, err := s.fs.Stat(path)
 	if err != nil {
 		return 0, err
 	}

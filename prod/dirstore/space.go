@@ -1,11 +1,8 @@
 package dirstore
 
 import (
-	"fmt"
 	"strings"
 	"sync"
-
-	"golang.org/x/sys/unix"
 
 	"nova/core"
 	"nova/core/keys"
@@ -92,19 +89,4 @@ func (p *space) record(disk s3store.Disk, n needs) s3store.Disk {
 	disk.SlotBytes = p.slots
 	p.disk, p.minFree, p.written = disk, n.minFree(), 0
 	return disk
-}
-
-// measure also refuses a file system whose syncs, links and locks cannot be relied on.
-func measure(dir string) (s3store.Disk, error) {
-	var stat unix.Statfs_t
-	if err := unix.Statfs(dir, &stat); err != nil {
-		return s3store.Disk{}, fmt.Errorf("measure the disk of %s: %w", dir, err)
-	}
-	if isNetworked(&stat) {
-		return s3store.Disk{}, fmt.Errorf("%s is on a network or FUSE file system, which may lose synced files: use a local disk or a block volume, or give --bucket", dir)
-	}
-	return s3store.Disk{
-		Bytes: int64(stat.Blocks) * blockSize(&stat), FreeBytes: int64(stat.Bavail) * blockSize(&stat),
-		Inodes: int64(stat.Files), FreeInodes: int64(stat.Ffree), Volatile: volatility(&stat),
-	}, nil
 }

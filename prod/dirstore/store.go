@@ -30,6 +30,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/vfs"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -41,7 +42,7 @@ const Name = "local"
 type Store struct {
 	dir, root, tmp string
 	readOnly       error // why this process may not write
-	calls          calls
+	fs             vfs.FS
 	clock          clock
 	folders        folders
 	space          space
@@ -52,23 +53,16 @@ type Store struct {
 
 var _ s3store.Backend = (*Store)(nil)
 
-// calls are the system calls that change names or make something durable. Tests cut the power between them.
-type calls struct {
-	mkdir         func(path string, mode fs.FileMode) error
-	link, rename  func(from, to string) error
-	unlink, rmdir func(path string) error
-	sync, syncAll func(*os.File) error
-}
-
-func newStore(dir string, now func() core.Ms) *Store {
+func newStore(in vfs.FS, dir string, now func() core.Ms) *Store {
 	dir = filepath.Clean(dir)
-	s := &Store{dir: dir, root: filepath.Join(dir, Name), tmp: filepath.Join(dir, ".tmp"), deleting: make(chan struct{}, 1)}
-	s.calls = calls{os.Mkdir, os.Link, os.Rename, syscall.Unlink, syscall.Rmdir, (*os.File).Sync, syncFileSystem}
+	s := &Store{fs: in, dir: dir, root: filepath.Join(dir, Name), tmp: filepath.Join(dir, ".tmp"), deleting: make(chan struct{}, 1)}
 	if now == nil {
 		now = func() core.Ms { return core.Ms(time.Now().UnixMilli()) }
 	}
-	s.clock.start(machine{now, sinceBoot, bootID(), isSynchronised}, filepath.Join(dir, ".clock"))
-	if info, err := os.Stat(s.root); err == nil && int(statOf(info).Uid) != os.Geteuid() {
+	boot, _ := in.Boot()
+	sinceBoot := func() core.Ms { _, since := in.Boot(); return core.Ms(since.Milliseconds()) }
+	s.clock.start(machine{now, sinceBoot, boot, isSynchronised}, in, filepath.Join(dir, ".clock"))
+	if info, err := in.Stat(s.root); err == nil && int(statOf(info).Uid) != os.Geteuid() {
 		s.readOnly = fmt.Errorf("%s belongs to user %d, who could not use the files of user %d: run nova as that user, or change the owner of the whole directory",
 			s.root, statOf(info).Uid, os.Geteuid())
 	}
@@ -78,9 +72,12 @@ func newStore(dir string, now func() core.Ms) *Store {
 func statOf(info fs.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat_t) }
 
 // Open opens the directory of a server, for a command. It changes nothing.
-func Open(dir string) (*Store, error) {
-	s := newStore(dir, nil)
-	if _, err := os.Stat(s.root); err != nil {
+func Open(dir string) (*Store, error) { return OpenIn(system{}, dir) }
+
+// OpenIn is Open in a given file system.
+func OpenIn(in vfs.FS, dir string) (*Store, error) {
+	s := newStore(in, dir, nil)
+	if _, err := in.Stat(s.root); err != nil {
 		return nil, fmt.Errorf("open the objects: %w", err)
 	}
 	return s, nil

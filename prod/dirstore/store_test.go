@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 
 	"nova/core"
+	"nova/internal/vfs"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -46,11 +47,49 @@ func expect[T comparable](t *testing.T, what string, got, want T) {
 	}
 }
 
+// altered is the operating system's file system with other syncs. It allocates no blocks, like ZFS, if it is sparse.
+type altered struct {
+	system
+	sync    func() error
+	measure func() vfs.Usage
+	sparse  bool
+}
+
+type alteredFile struct {
+	vfs.File
+	in *altered
+}
+
+func (a *altered) Measure(string) (vfs.Usage, error) { return a.measure(), nil }
+
+func (a *altered) OpenFile(path string, flag int) (vfs.File, error) {
+	return a.opened(a.system.OpenFile(path, flag))
+}
+
+func (a *altered) CreateTemp(dir string) (vfs.File, error) { return a.opened(a.system.CreateTemp(dir)) }
+
+func (a *altered) opened(f vfs.File, err error) (vfs.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	return alteredFile{f, a}, nil
+}
+
+func (f alteredFile) Sync() error    { return f.in.sync() }
+func (f alteredFile) SyncAll() error { return f.in.sync() }
+
+func (f alteredFile) Allocate(size int64) error {
+	if f.in.sparse {
+		return os.Truncate(f.Name(), size)
+	}
+	return f.File.Allocate(size)
+}
+
 // unsynced returns an owner that runs no maintenance and skips the syncs.
 func unsynced(t *testing.T) *Owner {
-	o := newOwner(Config{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
-	o.calls.sync = func(*os.File) error { return nil }
-	o.calls.syncAll = o.calls.sync
+	in := &altered{sync: func() error { return nil }}
+	o := newOwner(Config{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), FS: in})
+	o.lock = alteredFile{in: in}
 	must(t, os.Mkdir(o.root, 0o700))
 	must(t, os.Mkdir(o.tmp, 0o700))
 	return o
@@ -66,7 +105,7 @@ func TestAbsenceWaitsForTheSyncOfADeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o, synced, answers := unsynced(t), make(chan error), make(chan core.Outcome, 3)
 		put(t, o.Store, "a/k", "x")
-		o.calls.sync = func(*os.File) error { return <-synced }
+		o.fs.(*altered).sync = func() error { return <-synced }
 		for _, op := range []core.Op{core.Delete(core.Obj{Key: "a/k"}), core.Stat(core.Obj{Key: "a/k"}), core.List(Name, "a/", "", 1)} {
 			go func() { reply, _ := o.Do(t.Context(), op, nil); answers <- reply.Outcome }()
 			synctest.Wait()
@@ -181,7 +220,7 @@ func TestWorkGivesWayAsTheDiskFills(t *testing.T) {
 }
 
 func TestTheBallastHasBlocksWhereAllocationsAreSparse(t *testing.T) {
-	b := ballast{dir: t.TempDir(), allocate: (*os.File).Truncate}
+	b := ballast{dir: t.TempDir(), fs: &altered{sparse: true}}
 	for _, b.bytes = range []int64{1 << 20, 3 << 20} {
 		must(t, b.fill())
 		text, err := os.ReadFile(b.dir + "/bytes")
@@ -205,12 +244,12 @@ func TestObjectsOnAnotherVolumeAreRefused(t *testing.T) {
 	for _, name := range []string{"", "/id", "/id/data"} {
 		o := unsynced(t)
 		must(t, os.MkdirAll(o.root+"/id/data", 0o700))
-		must(t, o.checkVolume())
+		must(t, o.checkVolume(o.root, 2))
 		must(t, os.RemoveAll(o.root+name))
 		must(t, os.Symlink(inMemory(t), o.root+name))
 		if strings.HasPrefix(o.dir, "/dev/shm") {
 			t.Skip("needs two volumes")
 		}
-		expect(t, "the refusal", fmt.Sprint(o.checkVolume()), o.root+name+" is on a volume of its own: put the whole of --data on one")
+		expect(t, "the refusal", fmt.Sprint(o.checkVolume(o.root, 2)), o.root+name+" is on a volume of its own: put the whole of --data on one")
 	}
 }

@@ -5,20 +5,24 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+
+	"nova/internal/vfs"
 )
 
 // eachAbandoned visits the temporary files that no writer has locked. A writer that is about to lock
 // its file fails, and its request is repeated.
-func (s *Store) eachAbandoned(visit func(*os.File) error) error {
-	entries, failed := os.ReadDir(s.tmp)
-	for _, entry := range entries {
-		f, err := os.Open(filepath.Join(s.tmp, entry.Name()))
-		if err == nil && tryLock(f) == nil {
-			if _, err = os.Lstat(f.Name()); err == nil { // Otherwise its writer has just finished.
-				err = visit(f)
+func (s *Store) eachAbandoned(visit func(vfs.File) error) error {
+	paths, failed := pathsIn(s.fs, s.tmp)
+	for _, path := range paths {
+		f, err := s.fs.OpenFile(path, os.O_RDONLY)
+		if err == nil {
+			if f.TryLock() == nil {
+				if _, err = s.fs.Stat(path); err == nil { // Otherwise its writer has just finished.
+					err = visit(f)
+				}
 			}
+			_ = f.Close() // Nothing was written to it.
 		}
-		_ = f.Close() // It may be nil.
 		failed = errors.Join(failed, unlessMissing(err))
 	}
 	return failed
@@ -26,18 +30,18 @@ func (s *Store) eachAbandoned(visit func(*os.File) error) error {
 
 // Abandoned implements s3store.Backend.
 func (s *Store) Abandoned() (files int, err error) {
-	err = s.eachAbandoned(func(*os.File) error { files++; return nil })
+	err = s.eachAbandoned(func(vfs.File) error { files++; return nil })
 	return files, unlessMissing(err)
 }
 
 // sweepTemporary removes the files of killed writers. Such a file may be the second link of an
 // object that is not durable yet.
 func (o *Owner) sweepTemporary() error {
-	return o.eachAbandoned(func(f *os.File) error {
-		if err := o.failOn(o.calls.syncAll(f)); err != nil {
+	return o.eachAbandoned(func(f vfs.File) error {
+		if err := o.failOn(f.SyncAll()); err != nil {
 			return err
 		}
-		return o.calls.unlink(f.Name())
+		return o.fs.Unlink(f.Name())
 	})
 }
 

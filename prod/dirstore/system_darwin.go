@@ -2,7 +2,6 @@ package dirstore
 
 import (
 	"errors"
-	"os"
 
 	"golang.org/x/sys/unix"
 
@@ -21,10 +20,10 @@ func isSynchronised(core.Ms) bool { return false }
 
 func volatility(*unix.Statfs_t) string { return "" }
 
-// syncFileSystem ends with the sync of a file, which empties the drive's cache.
-func syncFileSystem(f *os.File) error { return errors.Join(unix.Sync(), f.Sync()) }
+// SyncAll ends with the sync of a file, which empties the drive's cache.
+func (f systemFile) SyncAll() error { return errors.Join(unix.Sync(), f.Sync()) }
 
-func allocate(*os.File, int64) error { return errors.ErrUnsupported }
+func (systemFile) Allocate(int64) error { return errors.ErrUnsupported }
 
 func blockSize(disk *unix.Statfs_t) int64 { return int64(disk.Bsize) }
 

@@ -27,9 +27,9 @@ func isSynchronised(now core.Ms) bool {
 	return err == nil && t.Maxerror < unknownError && max(now/1000-core.Ms(seconds), core.Ms(seconds)-now/1000) <= 1
 }
 
-func syncFileSystem(f *os.File) error { return os.NewSyscallError("syncfs", unix.Syncfs(int(f.Fd()))) }
+func (f systemFile) SyncAll() error { return os.NewSyscallError("syncfs", unix.Syncfs(int(f.Fd()))) }
 
-func allocate(f *os.File, size int64) error { return unix.Fallocate(int(f.Fd()), 0, 0, size) }
+func (f systemFile) Allocate(size int64) error { return unix.Fallocate(int(f.Fd()), 0, 0, size) }
 
 func blockSize(disk *unix.Statfs_t) int64 { return disk.Frsize }
 

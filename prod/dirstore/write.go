@@ -11,7 +11,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"nova/core"
 	"nova/prod/exec"
@@ -38,7 +37,7 @@ func (s *Store) create(ctx context.Context, key string, body *exec.Body, notAfte
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			return s.calls.link(temporary, path)
+			return s.fs.Link(temporary, path)
 		})
 		if errors.Is(err, fs.ErrExist) { // Its writer may not have synced it yet.
 			return cmp.Or(s.syncName(path), because(core.Exists, "%s exists", path))
@@ -59,10 +58,10 @@ func (s *Store) Replace(key string, body *exec.Body) error {
 	}
 	return s.withTemporary(body, func(temporary string) error {
 		second := temporary + "-renamed" // The file must have two links until it is durable.
-		if err := s.calls.link(temporary, second); err != nil {
+		if err := s.fs.Link(temporary, second); err != nil {
 			return err
 		}
-		if err := s.inFolder(filepath.Dir(path), func() error { return s.calls.rename(second, path) }); err != nil {
+		if err := s.inFolder(filepath.Dir(path), func() error { return s.fs.Rename(second, path) }); err != nil {
 			return err
 		}
 		return s.syncNewName(path, temporary)
@@ -88,30 +87,26 @@ func (s *Store) withTemporary(body *exec.Body, publish func(path string) error) 
 	if failed := s.failed.Load(); failed != nil {
 		return *failed
 	}
-	f, err := os.CreateTemp(s.tmp, "")
+	f, err := s.fs.CreateTemp(s.tmp)
 	if err != nil {
 		return err
 	}
 	defer func() {
 		if !errors.Is(err, errUnsynced) {
-			_ = s.calls.unlink(f.Name()) // A sweep removes what stays.
+			_ = s.fs.Unlink(f.Name()) // A sweep removes what stays.
 		}
 		_ = f.Close() // The sync has reported errors.
 	}()
-	if err := tryLock(f); err != nil {
+	if err := f.TryLock(); err != nil {
 		return err
 	}
-	if err := copyChecked(f, body); err != nil {
+	if err := copyChecked(io.NewOffsetWriter(f, 0), body); err != nil {
 		return err
 	}
-	if err := s.calls.sync(f); err != nil {
+	if err := f.Sync(); err != nil {
 		return err
 	}
 	return publish(f.Name())
-}
-
-func tryLock(f *os.File) error {
-	return os.NewSyscallError("flock", syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB))
 }
 
 // writeBytes is the size of one write to a file, at most.
@@ -163,7 +158,7 @@ func (s *Store) deleteNeighbours(ctx context.Context, keys []string) []error {
 		if err != nil {
 			return err
 		}
-		folder, err := os.Open(filepath.Dir(path)) // First, since this may fail and the sync must follow.
+		folder, err := s.fs.OpenFile(filepath.Dir(path), os.O_RDONLY) // First, since this may fail and the sync must follow.
 		if err != nil {
 			return unlessMissing(err)
 		}
@@ -188,11 +183,11 @@ func (s *Store) unlink(key string) error {
 	if err != nil {
 		return err
 	}
-	info, err := os.Lstat(path)
+	info, err := s.fs.Stat(path)
 	if err != nil {
 		return err
 	}
-	if err := s.calls.unlink(path); err != nil {
+	if err := s.fs.Unlink(path); err != nil {
 		return fmt.Errorf("delete %s: %w", path, err)
 	}
 	s.space.count(key, -info.Size())

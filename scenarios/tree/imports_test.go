@@ -45,6 +45,7 @@ var layers = []layer{
 	{folder: "internal/remedy"},
 	{folder: "internal/rowcache", may: []string{"core"}, foreign: []string{"k8s.io/utils"}},
 	{folder: "internal/tier/...", may: []string{"internal/tier"}},
+	{folder: "internal/vfs/...", may: []string{"internal/vfs"}},
 	{folder: "internal/wait"},
 	{folder: "internal/format0", may: []string{"internal/s2name"}},
 	{folder: "internal/novabin", may: []string{"internal/child"}},
@@ -70,7 +71,7 @@ var layers = []layer{
 	{folder: "sim/...", may: []string{"internal/human", "internal/newcluster", "core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
 	{folder: "prod/internal/start", pure: true},
 	{folder: "prod/pgmeta", may: []string{"core", "internal/remedy", "internal/wait", "prod/exec"}, tests: []string{"internal/pgtest"}, foreign: []string{"github.com/jackc/pgx"}},
-	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/provider/...", "internal/reload", "internal/remedy", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/certtest", memstores, "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
+	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/provider/...", "internal/reload", "internal/remedy", "internal/vfs", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/vfs/memfs", "internal/certtest", memstores, "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
 }
