@@ -7,6 +7,7 @@
 //	trial.go     the copy, its harm, and the host of the machine
 //	records.go   duty.RecordCheck; copies.go: duty.CopyCheck
 //	duties.go    an auditor of one queue
+//	policies.go  such an auditor, under each policy and with each kind of damage
 //	sweep.go     protocol.Duplicate and restore.Sweep
 //	slots.go     protocol.JudgeSlot and serve.FindEnd; read.go: a read
 //	settle.go    protocol.Settlement and admin.AcceptLoss
@@ -106,6 +107,9 @@ func (all *Trials) round(id uint64, c *world.Change) {
 		kinds = append(kinds, (*trial).wide)
 	} else if !spans && all.rounds[spans] <= 2 {
 		kinds = append(kinds, (*trial).oldIntent)
+	}
+	if !spans {
+		kinds = append(kinds, (*trial).policies)
 	}
 	for _, try := range kinds {
 		if s.FoundBreach() != nil {
