@@ -46,12 +46,11 @@ func (c *Cluster) droppedIn(ctx context.Context, stores []core.Store, in Dropped
 		if c.objects[in.Store] == nil { // It is retired.
 			continue
 		}
-		r, err := c.objects[in.Store].Do(ctx, core.ReadTail(core.Obj{Store: in.Store, Key: in.Object}, format.TailRead), nil)
-		if r.Outcome == core.Unknown || r.Outcome == core.Refused {
-			return nil, fmt.Errorf("read %s from %s: %w", in.Object, in.Store, err)
+		tail, err := c.tailOf(ctx, core.Obj{Store: in.Store, Key: in.Object})
+		if err != nil {
+			return nil, err
 		}
-		tail, err := format.ParseTail(r.Val, r.Size)
-		if err != nil || tail.Kind != format.SlotObject {
+		if tail == nil || tail.Kind != format.SlotObject {
 			continue
 		}
 		if !tail.Whole {
@@ -71,4 +70,21 @@ func (c *Cluster) droppedIn(ctx context.Context, stores []core.Store, in Dropped
 		break
 	}
 	return all, nil
+}
+
+// tailOf returns nil for an object that is absent or damaged. One damaged read proves nothing.
+func (c *Cluster) tailOf(ctx context.Context, object core.Obj) (*format.Tail, error) {
+	for range core.DamagedReads {
+		r, err := c.objects[object.Store].Do(ctx, core.ReadTail(object, format.TailRead), nil)
+		if r.Outcome == core.Unknown || r.Outcome == core.Refused {
+			return nil, fmt.Errorf("read %s from %s: %w", object.Key, object.Store, err)
+		}
+		if tail, err := format.ParseTail(r.Val, r.Size); err == nil {
+			return &tail, nil
+		}
+		if r.Outcome == core.Absent {
+			break
+		}
+	}
+	return nil, nil
 }
