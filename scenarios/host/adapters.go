@@ -39,6 +39,9 @@ func (f faultsOf) Meets(kind memstores.Fault, key string) bool {
 }
 
 func (f faultsOf) Injects(kind memstores.Fault, key string) bool {
+	if kind == memstores.BodyDamaged && f.p != nil && f.p.misreads != nil && f.p.misreads(key) {
+		return true
+	}
 	return f.net.at(f.p, key).strikes(performed[kind])
 }
 

@@ -41,7 +41,7 @@ func of(kinds ...fault) func(*injection) bool {
 
 // isFailure reports whether something has broken. The other records are of things that operators and clients may do.
 func (i *injection) isFailure() bool {
-	return !of(starRestarted, auditorRestarted, streamDeleted, classChanged, clientLeft, landedLate)(i)
+	return !of(starRestarted, auditorRestarted, streamDeleted, classChanged, strayAdded, clientLeft, landedLate)(i)
 }
 
 // hindersStars reports whether a star has seen a failure that can keep it from serving a request.
@@ -75,7 +75,7 @@ func (x *exchange) mayFail(err error) bool {
 	case s2.HasCode(err, s2.CodeRateLimited):
 		waited := x.user.r.shape.batch.Overload > 0 || time.Since(x.began) > time.Second
 		return x.excused(refusedRequest, func(i *injection) bool {
-			return of(metastoreFull, metastoreNearlyFull)(i) || waited && i.hindersStars()
+			return of(metastoreFull, metastoreNearlyFull, diskFull)(i) || waited && i.hindersStars()
 		})
 	case closed && x.excused(sentElsewhere, x.isEndedBy), moved && x.excused(changedStream, x.isDisturbedBy):
 		return true

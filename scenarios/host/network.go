@@ -55,6 +55,10 @@ const (
 	objectsLost      // or damaged, or misplaced
 	streamDeleted    // by a client. Stars learn of that, and of the next, only at the stream's next use
 	classChanged
+	strayAdded // a row or an object that no process has written
+	powerCut
+	syncFailed
+	diskFull
 	numFaults int = iota
 )
 
@@ -62,7 +66,8 @@ var faultNames = [numFaults]string{"slow request", "request lost", "answer lost"
 	"star killed", "auditor killed", "metastore away", "store away", "store hung", "store empty", "refused once", "busy once", "body broke", "client left", "client cut", "star cut",
 	"star restarted", "slow answer", "key refused", "page cut", "complete failed", "bucket away", "log slow", "cache away",
 	"metastore reconnected", "metastore full", "metastore nearly full", "auditor restarted", "body damaged",
-	"metastore silent", "path cut", "metastore lost", "objects lost", "stream deleted", "class changed"}
+	"metastore silent", "path cut", "metastore lost", "objects lost", "stream deleted", "class changed",
+	"stray added", "power cut", "sync failed", "disk full"}
 
 func (f fault) String() string { return faultNames[f] }
 
@@ -196,6 +201,8 @@ type process struct {
 	runs    atomic.Bool  // it has opened the cluster, and not ended
 	frozen  atomic.Int64 // until this true time, in ns
 	cut     atomic.Int64 // from the metastore, until this true time, in ns
+
+	misreads func(key string) bool // picks reads of records that arrive damaged; or nil
 
 	kill  chan fault // ends its service
 	ended error      // why that has last ended

@@ -62,6 +62,8 @@ type run struct {
 	turns *journal.Journal
 	rng   *rand.Rand
 
+	directory *directory // holds the objects in place of the buckets; or nil
+
 	told  *ledger
 	added []*topic // by themes; the lock of the stores guards it
 
@@ -107,13 +109,16 @@ type node struct {
 const openWithin = 5 * time.Second
 
 // config is how a process reaches the cluster.
-func (r *run) config(p *process) daemon.Config {
+func (r *run) config(p *process) (c daemon.Config) {
+	if r.directory != nil {
+		defer func() { c.S3 = r.directory.configOf(p) }() // Without the lock, which the disk takes.
+	}
 	r.s.mu.Lock()
 	defer r.s.mu.Unlock()
 	if p.address = r.s.address; p.faults == nil {
 		p.faults = r.net.faultLog
 	}
-	c := daemon.Config{
+	c = daemon.Config{
 		Meta: r.s.database(r.net, p, r.s.address), Dials: r.dials, Buckets: r.shape.buckets,
 		Log: r.log.With("process", p.name), Clock: func() core.Ms { return now() + p.ahead }, Unprobed: r.shape.unprobed,
 		S3: s3store.Config{URL: "http://s3", AccessKey: "key", SecretKey: "secret"},

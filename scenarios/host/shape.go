@@ -28,6 +28,7 @@ const maxSkew = 200
 type shape struct {
 	weather          weather
 	servers          int  // processes with a star and an auditor each; 0: two stars and two auditors apart
+	directory        bool // the one server has no bucket
 	recovers         bool // servers have --restore
 	takesOver        bool // and --take-over
 	deployed         bool // the run begins without a cluster, and without a process

@@ -30,7 +30,7 @@ func (r *run) verify() {
 				r.s.blame(fmt.Sprintf("the backups have problems: %q, %v", got.Problems, err))
 			}
 		}
-		if r.rng.IntN(2) == 0 && !r.lossAccepted {
+		if r.rng.IntN(2) == 0 && !r.lossAccepted && r.directory == nil {
 			r.verifyALoss(ctx, c)
 		}
 	})
