@@ -19,7 +19,7 @@
 //   - It reads keys.StampKey in that way before it tells a client that something does not exist.
 //   - It renews a ReadLease with each confirmation, and holds the reply to an operation that NeedsLease
 //     until the lease covers it.
-//   - It answers core.FloorQueue with FloorWithin the read grace, of a recent List.
+//   - It answers core.FloorQueue with FloorOf a recent List.
 //
 // Auditors also run a Keeper. The machines of this package do not pass the Gate.
 //
@@ -33,6 +33,8 @@
 //     are kept for the undo window: see List.Kept. By default that is three, beside the one being written.
 //     The parts of a failed backup go at once. After a crash, or a manifest without an answer, they stay as
 //     long as the backup would have.
+//   - backup/hold-… is written by a recovery, twice each time that it renews its hold: see TakeHold. It deletes
+//     its earlier ones, and a prune deletes those that have ended.
 //   - log/ is written before a create, delete, change of settings or token, start or cut of a chain,
 //     first append on a star, or rewrite is acted on. Concurrent changes share an object, which stays
 //     until the oldest backup has them. Above 1,000 unlogged changes, new ones are not attempted.

@@ -109,7 +109,7 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 			k.step = keeperPrune
 		case keeperPrune:
 			var oldest keys.Backup
-			if kept := k.list.Kept(e.Generation, e.Dials.ReadGrace); k.list.replaceOlder(kept, e.Dials.ReadGrace) {
+			if kept := k.list.Kept(e.Generation, e.Dials.ReadGrace); k.list.replaceOlder(ofGeneration(kept, e.Generation), e.Dials.ReadGrace) {
 				oldest = kept[len(kept)-1]
 			}
 			if pruned := k.pruneAll(t, e, stores, oldest); !pruned || k.once {

@@ -100,12 +100,14 @@ type List struct {
 	asked    int // stores
 
 	Backups  []keys.Backup // newest first; immutable
+	Holds    []keys.Hold   // of each store, so one may be there twice; immutable
 	Answered int           // stores that were listed to the end
 }
 
 type storeList struct {
 	call  core.Call
 	after string
+	items []core.Item // of the earlier pages; immutable
 }
 
 // RunWith is Run with the pages that some dials give.
@@ -123,20 +125,31 @@ func (l *List) Run(t core.Turn, stores []core.Store) bool {
 			if !answered || page.Outcome != core.OK {
 				return answered
 			}
-			found := slices.Clone(l.Backups)
-			for _, item := range page.Items {
-				if b, err := keys.ParseManifest(item.Key); err == nil {
-					found = append(found, b)
-				}
-				s.after = item.Key
+			if s.items = slices.Concat(s.items, page.Items); len(s.items) > 0 {
+				s.after = s.items[len(s.items)-1].Key
 			}
-			slices.SortFunc(found, func(a, b keys.Backup) int { return strings.Compare(b.Manifest(), a.Manifest()) })
-			if l.Backups = slices.Compact(found); !page.More {
-				l.Answered++
+			if !page.More {
+				l.take(s.items)
+				s.items = nil
 				return true
 			}
 		}
 	})
+}
+
+// take adds the whole listing of a store. Part of one could have a backup without the holds before it.
+func (l *List) take(items []core.Item) {
+	found := slices.Clone(l.Backups)
+	for _, item := range items {
+		if b, err := keys.ParseManifest(item.Key); err == nil {
+			found = append(found, b)
+		} else if h, err := keys.ParseHold(item.Key); err == nil {
+			l.Holds = append(slices.Clip(l.Holds), h)
+		}
+	}
+	slices.SortFunc(found, func(a, b keys.Backup) int { return strings.Compare(b.Manifest(), a.Manifest()) })
+	l.Backups = slices.Compact(found)
+	l.Answered++
 }
 
 // Retained is how many backups are kept at least. Each restores everything, so one of them may be damaged.
@@ -148,23 +161,62 @@ func (l *List) Restorable() []keys.Backup { return l.Backups[:min(len(l.Backups)
 // Newest returns the newest Retained backups of a generation, newest first.
 func (l *List) Newest(generation uint32) []keys.Backup { return l.Kept(generation, 0) }
 
-// Kept returns the backups of a generation that stay, newest first: at least Retained, and back to one
-// that began a whole window before the newest. The window of a cluster is its read grace.
+// Kept returns the backups that stay, newest first: Retained of a generation, and those back to one that
+// began a whole window before its newest, or that a hold names. These may be of earlier generations. The
+// window of a cluster is its read grace.
 //
-// Invariant: each of them restores, up to any later time. No clock is read, so a wrong one prunes nothing.
+// Invariant: each of Recoverable restores, up to any later time of its generation. No clock is read, so a
+// wrong one prunes nothing.
 func (l *List) Kept(generation uint32, window core.Ms) []keys.Backup {
-	own := slices.DeleteFunc(slices.Clone(l.Backups), func(b keys.Backup) bool { return b.Generation != generation })
-	n := min(len(own), Retained)
-	for n < len(own) && window > 0 && own[n-1].Began > own[0].Began-window {
-		n++
-	}
-	return own[:n]
+	return l.kept(generation, window, false)
 }
 
-// replaceOlder reports whether the kept backups make all older ones unnecessary. Unless they cover the
-// window, a store that did not answer may have the one that does. Later backups end that doubt.
-func (l *List) replaceOlder(kept []keys.Backup, window core.Ms) bool {
-	return len(kept) >= Retained && (l.Answered >= l.asked || window == 0 || kept[len(kept)-1].Began <= kept[0].Began-window)
+// Recoverable is Kept without the backups that only an unconfirmed hold keeps: the floor may have passed them.
+func (l *List) Recoverable(generation uint32, window core.Ms) []keys.Backup {
+	return l.kept(generation, window, true)
+}
+
+func (l *List) kept(generation uint32, window core.Ms, onlyConfirmed bool) []keys.Backup {
+	all := slices.DeleteFunc(slices.Clone(l.Backups), func(b keys.Backup) bool { return b.Generation > generation })
+	n := min(len(ofGeneration(all, generation)), Retained)
+	if n == 0 || window == 0 {
+		return all[:n]
+	}
+	held := l.oldestHeld(all[0], onlyConfirmed)
+	for n < len(all) && (all[n-1].Began > all[0].Began-window || all[n].Manifest() >= held) {
+		n++
+	}
+	return all[:n]
+}
+
+// ofGeneration returns the first backups, up to one of another generation.
+func ofGeneration(all []keys.Backup, generation uint32) []keys.Backup {
+	if i := slices.IndexFunc(all, func(b keys.Backup) bool { return b.Generation != generation }); i >= 0 {
+		return all[:i]
+	}
+	return all
+}
+
+// oldestHeld returns the lowest manifest that a lasting hold names, or that of the newest backup.
+func (l *List) oldestHeld(newest keys.Backup, onlyConfirmed bool) string {
+	oldest := newest.Manifest()
+	for _, h := range l.Holds {
+		if h.Until > newest.Began && (h.Confirmed || !onlyConfirmed) {
+			oldest = min(oldest, h.Backup.Manifest())
+		}
+	}
+	return oldest
+}
+
+// replaceOlder reports whether the kept backups of one generation make all that are not kept unnecessary.
+// Unless they cover the window and the holds, a store that did not answer may have the one that does. Later
+// backups end that doubt.
+func (l *List) replaceOlder(own []keys.Backup, window core.Ms) bool {
+	if len(own) < Retained {
+		return false
+	}
+	newest, oldest := own[0], own[len(own)-1]
+	return l.Answered >= l.asked || window == 0 || oldest.Began <= newest.Began-window && oldest.Manifest() <= l.oldestHeld(newest, false)
 }
 
 // Floor is FloorWithin without a window: no release deletes above it.
@@ -173,8 +225,17 @@ func (l *List) Floor(generation uint32) int64 { return l.FloorWithin(generation,
 // FloorWithin returns the highest revision that all kept backups of a generation cover. A store that
 // did not answer cannot raise it.
 func (l *List) FloorWithin(generation uint32, window core.Ms) int64 {
-	if kept := l.Kept(generation, window); l.replaceOlder(kept, window) {
+	if kept := ofGeneration(l.Kept(generation, window), generation); l.replaceOlder(kept, window) {
 		return kept[len(kept)-1].Rev
 	}
 	return 0
+}
+
+// FloorOf returns what a host answers to core.FloorQueue.
+func (l *List) FloorOf(generation uint32, d *core.Dials) core.Floor {
+	floor := core.Floor{Rev: l.FloorWithin(generation, d.ReadGrace)}
+	if kept := l.Kept(generation, d.ReadGrace); len(kept) > 0 && kept[len(kept)-1].Generation != generation {
+		floor.Before = max(kept[len(kept)-1].Began-d.Skew, 1)
+	}
+	return floor
 }

@@ -8,8 +8,8 @@ import (
 	"nova/core/keys"
 )
 
-// prune deletes from one store what no restore will read: backups older than the kept ones,
-// parts that can never get a manifest, and log objects that the kept backups cover. What it
+// prune deletes from one store what no restore will read: backups older than the kept ones, holds that have
+// ended, parts that can never get a manifest, and log objects that the kept backups cover. What it
 // fails to delete waits for a later prune.
 //
 // Invariant: no manifest lacks its parts while its backup could be among the kept ones. A manifest may land
@@ -130,6 +130,9 @@ func (p *prune) condemn(oldest keys.Backup) (dead []string) {
 	}
 	for _, item := range p.page {
 		if _, err := keys.ParseManifest(item.Key); err == nil && item.Key < oldest.Manifest() {
+			dead = append(dead, item.Key)
+		}
+		if h, err := keys.ParseHold(item.Key); err == nil && len(p.list.Backups) > 0 && h.Until <= p.list.Backups[0].Began {
 			dead = append(dead, item.Key)
 		}
 		if b, _, err := keys.ParsePart(item.Key); err == nil && (b.Manifest() < oldest.Manifest() || unfinished(b)) {

@@ -84,7 +84,7 @@ func (d *lateSlots) Step(t core.Turn, e *core.Env, store core.Store, until core.
 				d.step = d.skipThrough(math.MaxUint64)
 			}
 		case lateAskFloor: // The row is not read again: the cursors of a busy chain are always newer than the backups.
-			covered, v := d.backedUp(t, e, d.proof)
+			covered, v := d.backedUp(t, e, d.proof, 0) // These slots have been deleted once, so no kept backup names them.
 			switch {
 			case v == core.Working:
 				return false

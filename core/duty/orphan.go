@@ -124,7 +124,7 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			d.condemned.Rev, d.step = rev, orphanProbe
 		case orphanAskFloor: // Only the second look deletes, and never what the first found in use.
 			if j.secondLook && j.intent.Look != format.LookVisible {
-				if covered, v := d.backedUp(t, e, j.due.Row.Version); !covered {
+				if covered, v := d.backedUp(t, e, j.due.Row.Version, j.intent.JudgedAt); !covered {
 					return v
 				}
 			}

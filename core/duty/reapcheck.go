@@ -74,7 +74,7 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 		switch core.AtStep(&t, d.step) {
 		case reapAskFloor: // Before the probe, so that waiting for a backup costs no read.
 			if marker.Confirmed {
-				if covered, v := d.backedUp(t, e, due.Row.Version); !covered {
+				if covered, v := d.backedUp(t, e, due.Row.Version, due.At); !covered { // Not a grace earlier: the grace may have been raised since.
 					return v
 				}
 			}
@@ -137,7 +137,7 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			d.deadBy, d.step = core.Version{Rev: rev}, reapAskFloorAgain
 		case reapAskFloorAgain:
-			covered, v := d.backedUp(t, e, d.deadBy)
+			covered, v := d.backedUp(t, e, d.deadBy, d.foundDead)
 			if v != core.Done {
 				return v
 			}

@@ -75,8 +75,8 @@ func (d *task) scan(t core.Turn, op func() core.Op) (page *core.Reply, v core.Ve
 
 // backedUp reports whether the backups cover the row on which a delete would rest. If not, the
 // verdict is the duty's own: the marker stays as it is, and the drain's next pass finds it again.
-func (d *task) backedUp(t core.Turn, e *core.Env, row core.Version) (bool, core.Verdict) {
-	covered, answered := protocol.BackedUp(&d.call, t, e, row)
+func (d *task) backedUp(t core.Turn, e *core.Env, row core.Version, deadAt core.Ms) (bool, core.Verdict) {
+	covered, answered := protocol.DeathBackedUp(&d.call, t, e, row, deadAt)
 	if !answered {
 		return false, core.Working
 	}

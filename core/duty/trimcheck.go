@@ -92,7 +92,7 @@ func (d *TrimCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				d.step = trimAskFloor
 			}
 		case trimAskFloor: // Once a run: each page rewrites the cursors.
-			if covered, v := d.backedUp(t, e, d.cursors.Version); !covered {
+			if covered, v := d.backedUp(t, e, d.cursors.Version, d.cursors.Val.RewrittenAt); !covered {
 				return v
 			}
 			d.step = trimDeleteSlots

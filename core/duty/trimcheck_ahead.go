@@ -55,7 +55,7 @@ func (a *trimAhead) run(t core.Turn, e *core.Env, due *Due, d *TrimCheck) core.V
 				a.step = aheadComeBack
 			}
 		case aheadAskFloor:
-			if covered, v := d.backedUp(t, e, d.cursors.Version); !covered {
+			if covered, v := d.backedUp(t, e, d.cursors.Version, c.RewrittenAt); !covered {
 				return v
 			}
 			a.step = aheadDeleteSlots

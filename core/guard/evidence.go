@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"strconv"
 	"strings"
 
 	"nova/core"
@@ -110,8 +109,8 @@ func (e *evidence) learn(s *sent, r *core.Reply) {
 	case op.Kind == core.KTxn && r.Outcome == core.NoSpace && e.isOf(keys.Reap) && confirmsReap(op.Txn):
 		e.foundDead = s.at
 	case op.Kind == core.KTake && ok && op.Key == core.FloorQueue:
-		floor, _ := strconv.ParseInt(r.Val, 10, 64)
-		e.floor = max(e.floor, floor)
+		floor, _ := core.DecodeFloor(r.Val)
+		e.floor = max(e.floor, floor.Rev)
 	case op.Kind == core.KWait: // What was read before a wait is no second look.
 		for _, x := range e.streams {
 			x.forgetRefs()

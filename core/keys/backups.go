@@ -1,6 +1,10 @@
 package keys
 
-import "nova/core"
+import (
+	"strings"
+
+	"nova/core"
+)
 
 // Prefixes of the objects from which a metastore is restored (docs/backup.md). Within each, keys
 // sort by generation and then by revision.
@@ -100,4 +104,41 @@ func ParsePart(key string) (b Backup, n uint32, err error) {
 	c.literal("-")
 	n = uint32(c.hex(hexWidth32))
 	return b, n, c.finish("backup part", key)
+}
+
+// HoldsPrefix is within ManifestsPrefix and sorts after every manifest. So a listing that has a
+// manifest also has each hold that was written before it.
+const HoldsPrefix = ManifestsPrefix + "hold-"
+
+// Hold keeps a backup and all later ones, until a backup begins at Until or later.
+type Hold struct {
+	Until  core.Ms
+	Owner  uint32
+	Backup Backup
+	// Confirmed says that the backup was still kept after the unconfirmed hold had been written.
+	Confirmed bool
+}
+
+// Key is the hold's object. One that replaces another sorts after it, so that no listing misses both.
+func (h Hold) Key() string {
+	key := appendHex(append(appendHex([]byte(HoldsPrefix), uint64(h.Until), hexWidth64), '-'), uint64(h.Owner), hexWidth32)
+	key = h.Backup.key(string(key) + "-")
+	if h.Confirmed {
+		key = append(key, confirmedHold...)
+	}
+	return string(key)
+}
+
+const confirmedHold = "-confirmed"
+
+// ParseHold is the inverse of Hold.Key.
+func ParseHold(key string) (h Hold, err error) {
+	var c keyReader
+	c.rest, h.Confirmed = strings.CutSuffix(key, confirmedHold)
+	c.literal(HoldsPrefix)
+	h.Until = core.Ms(c.hex(hexWidth64))
+	c.literal("-")
+	h.Owner = uint32(c.hex(hexWidth32))
+	h.Backup = c.backup("-")
+	return h, c.finish("hold", key)
 }

@@ -81,7 +81,7 @@ func NewestState(listed []core.Item) (n uint64) {
 func Copied(key string) bool {
 	_, _, _, noSlot := keys.ParseSlot(key)
 	_, noSettled := keys.ParseSettled(key)
-	return noSlot == nil || noSettled == nil || !strings.HasSuffix(key, "/") && hasAnyPrefix(key,
+	return noSlot == nil || noSettled == nil || !strings.HasSuffix(key, "/") && !strings.HasPrefix(key, keys.HoldsPrefix) && hasAnyPrefix(key,
 		keys.GenerationsPrefix, keys.ManifestsPrefix, keys.PartsPrefix, keys.LogsPrefix, keys.ReadLeasesPrefix,
 		keys.PausesPrefix, keys.AnswersPrefix, incident.Prefix, RunsPrefix)
 }

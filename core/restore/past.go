@@ -38,25 +38,40 @@ func (r *Restore) beginPast() {
 	r.step, r.waited, r.Report.past = restoreTakeClaim, math.MaxInt64, true
 }
 
-// choosePast takes the kept backups that began by Until as the candidates, and at least the oldest. Each
-// later one has all changes up to its beginning, and so bounds the log that has to be read.
+// choosePast takes the recoverable backups that began by Until as the candidates, and at least the oldest.
+// Each later one has all changes up to its beginning, and so bounds the log that has to be read.
 func (r *Restore) choosePast(list *backup.List, d *core.Dials, until core.Ms) {
-	r.candidates = list.Kept(list.Backups[0].Generation, d.ReadGrace)
+	r.candidates = list.Recoverable(list.Backups[0].Generation, d.ReadGrace)
 	for len(r.candidates) > 1 && r.candidates[0].Began > until {
 		if b := r.candidates[0]; b.Began > until+2*d.Skew {
 			r.Report.logEnd = keys.LogEnd(b.Generation, b.Rev)
 		}
-		r.candidates = r.candidates[1:]
+		r.dropLater()
 	}
 }
 
 // passLater drops the first candidate, which was complete only at a time after Until.
 func (r *Restore) passLater(complete core.Ms) core.Verdict {
-	if r.candidates = r.candidates[1:]; len(r.candidates) > 0 {
+	if len(r.candidates) > 1 {
+		r.dropLater()
 		return core.Done
 	}
 	r.Report.Earliest = complete
 	return r.Report.refuse(Outside)
+}
+
+// dropLater goes on with the next candidate. If that is of an earlier generation, nothing had happened in
+// this one by Until. The earlier one's last backup is passed over where possible: it may have landed after
+// the restore had chosen another, and then names objects that the restore's Sweep deletes.
+func (r *Restore) dropLater() {
+	later := r.candidates[0]
+	r.candidates = r.candidates[1:]
+	if last := r.candidates[0]; last.Generation < later.Generation {
+		r.Report.logEnd = keys.LogEnd(last.Generation, math.MaxInt64)
+		if len(r.candidates) > 1 && r.candidates[1].Generation == last.Generation {
+			r.candidates = r.candidates[1:]
+		}
+	}
 }
 
 // laterStreams returns the streams of which a slot has records from after a time, unless that is 0.

@@ -57,7 +57,7 @@ func (o *Overview) backups(ctx context.Context) (b Backups, err error) {
 		return b, err
 	}
 	b.Known, b.Floor = list.Answered == len(inUse), list.FloorWithin(uint32(generation), o.Dials.ReadGrace)
-	if own := list.Kept(uint32(generation), b.UndoWindow); len(own) > 0 {
+	if own := list.Recoverable(uint32(generation), b.UndoWindow); len(own) > 0 {
 		b.Known, b.Newest = true, own[0].Began
 		var read backup.Read
 		_ = exec.Run(ctx, exec.StepFunc(func(t core.Turn) bool { // Without the manifest, Oldest stays unknown.

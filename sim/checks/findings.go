@@ -3,7 +3,6 @@ package checks
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"nova/core"
@@ -104,9 +103,9 @@ func (f *Findings) replied(e *sim.Effect, r *core.Reply) {
 			f.uncovered[job] = r.Row(op.Key).Rev
 		}
 	case op.Kind == core.KTake && op.Key == core.FloorQueue:
-		floor, _ := strconv.ParseInt(r.Val, 10, 64)
-		f.floors[e.Proc] = max(f.floors[e.Proc], floor)
-		if job, ok := trimJobOf(e); ok && floor >= f.uncovered[job] {
+		floor, _ := core.DecodeFloor(r.Val)
+		f.floors[e.Proc] = max(f.floors[e.Proc], floor.Rev)
+		if job, ok := trimJobOf(e); ok && floor.Rev >= f.uncovered[job] {
 			delete(f.uncovered, job)
 		}
 	}

@@ -26,8 +26,9 @@ type past struct {
 func (c *Cluster) followPast() {
 	margin := 2 * c.Dials.Skew // A record may be dated a skew ahead, by a clock that is a skew ahead.
 	switch p := &c.trials.past; {
-	case !c.Serves():
+	case !c.Serves() && p.after == nil: // Otherwise the time outlasts the restore.
 		*p = past{}
+	case !c.Serves():
 	case p.until == 0 && c.Faulty():
 		*p = past{until: c.Now() + margin, latest: c.Now() + 2*margin, before: c.known()}
 		for _, s := range c.streams {
@@ -54,6 +55,9 @@ func (c *Cluster) tryPast(manifest *world.Change, b keys.Backup) {
 		return
 	}
 	c.trials.past = past{}
+	if slices.ContainsFunc(c.manifests, func(x keys.Backup) bool { return x != b && x.Began-c.Dials.ReadGrace > p.until }) {
+		return // The window has ended during a restore.
+	}
 	w := c.World.Clone()
 	w.Bucket(manifest.Store).Remove(manifest.Key)
 	w.RestoreAll()

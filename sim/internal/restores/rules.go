@@ -78,15 +78,15 @@ func (c *Cluster) oldestNeeded(all []keys.Backup, generation uint32) (oldest key
 }
 
 // floor returns the floor of a generation, and judges it.
-func (c *Cluster) floor(generation uint32) int64 {
+func (c *Cluster) floor(generation uint32) core.Floor {
 	list := c.backups(c.World)
-	floor := list.FloorWithin(generation, c.Dials.ReadGrace)
+	floor := list.FloorOf(generation, &c.Dials)
 	oldest := c.oldestNeeded(list.Backups, generation)
 	if own := list.Newest(generation); list.Answered < len(c.Stores.ByClass[core.Standard]) && len(own) > 0 && own[0].Began-oldest.Began < c.Dials.ReadGrace {
 		oldest = keys.Backup{} // A lost store may have the backup with which the window begins.
 	}
-	if floor != oldest.Rev {
-		c.BreakLaw(law.Bytes, "the floor is %d, and the undo window begins with %s", floor, oldest.Manifest())
+	if floor.Rev != oldest.Rev {
+		c.BreakLaw(law.Bytes, "the floor is %d, and the undo window begins with %s", floor.Rev, oldest.Manifest())
 	}
 	return floor
 }
@@ -100,7 +100,7 @@ func (c *Cluster) judgePrune(change *world.Change) {
 	if change.Kind == world.ObjectPut && !slices.Contains(c.manifests, b) {
 		c.manifests = append(c.manifests, b)
 	}
-	if change.Kind != world.ObjectDel || b.Generation != c.fleet.generation || !c.Serves() {
+	if change.Kind != world.ObjectDel || !c.Serves() {
 		return
 	}
 	later := slices.DeleteFunc(slices.Clone(c.manifests), func(x keys.Backup) bool { return x.Manifest() <= change.Key })

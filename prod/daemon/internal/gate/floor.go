@@ -22,18 +22,18 @@ type floor struct {
 	expected atomic.Bool // the cluster keeps backups
 }
 
-// currentFloor returns the highest revision on whose strength an object may be deleted.
-func (g *Gate) currentFloor(ctx context.Context) int64 {
+// currentFloor says on the strength of which rows an object may be deleted.
+func (g *Gate) currentFloor(ctx context.Context) core.Floor {
 	if !g.knownCluster().logs {
 		switch cluster := g.readCluster(ctx, g.driver); {
 		case cluster.Rev == 0:
-			return 0
+			return core.Floor{}
 		case !cluster.logs: // The machine's row is older than any backup will be.
-			return math.MaxInt64
+			return core.Floor{Rev: math.MaxInt64}
 		}
 	}
 	list := g.list(ctx)
-	return list.FloorWithin(g.Env.Generation, g.Env.Dials.ReadGrace)
+	return list.FloorOf(g.Env.Generation, &g.Env.Dials)
 }
 
 // ExpectBackups says that the cluster keeps backups from now on.

@@ -18,7 +18,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -163,7 +162,7 @@ func (g *Gate) Close() {
 func (g *Gate) Perform(ctx context.Context, op core.Op, send func(core.Op) core.Reply) core.Reply {
 	switch {
 	case op.Kind == core.KTake && op.Key == core.FloorQueue:
-		return core.Reply{Val: strconv.FormatInt(g.currentFloor(ctx), 10)}
+		return core.Reply{Val: g.currentFloor(ctx).Encode()}
 	case op.Kind == core.KTxn:
 		if _, stamped := backup.Amend(op.Txn); stamped {
 			return g.commitChange(ctx, op, send)
