@@ -48,13 +48,16 @@ func (c *clusterFlags) register(f *pflag.FlagSet) {
 	c.etcdFlags.register(f)
 	c.postgres.register(f)
 	c.registerWithoutEtcd(f)
+	if c.withoutEtcd {
+		f.Lookup("postgres").Annotations = map[string][]string{notNeeded: nil}
+	}
 }
 
 func (c *clusterFlags) registerWithoutEtcd(f *pflag.FlagSet) {
 	c.s3Flags.register(f)
 	c.registerBuckets(f)
 	f.BoolVar(&c.directory, "express-directory", false, "the express buckets are S3 directory buckets")
-	f.BoolVar(&c.local, "local-dials", false, "use short timings, to join the cluster of nova dev or nova demo; overrides the other timing flags")
+	f.BoolVar(&c.local, "local-dials", false, "use short timings, to join the cluster of nova dev or nova demo; overrides the other timing flags, except --undo-window")
 	c.dials.register(f)
 }
 
@@ -69,7 +72,7 @@ func (c *clusterFlags) chosenDials() (core.Dials, error) {
 		return core.Dials{}, err
 	}
 	if c.local {
-		return daemon.Local(), nil
+		return c.dials.local()
 	}
 	return c.dials.dials()
 }
@@ -121,9 +124,12 @@ func openConfig(ctx context.Context, cfg daemon.Config, done func() error) (*clu
 // config connects to the metastore, and says where the parts of the cluster are. done closes the
 // connection.
 func (c *clusterFlags) config(ctx context.Context, dials core.Dials, log *slog.Logger) (_ daemon.Config, done func() error, err error) {
+	c.noteDefaultBuckets(ctx, log)
+	window, _ := c.dials.chosenWindow()
 	cfg := daemon.Config{
 		Buckets:   [core.Classes][]string{core.Standard: c.standard, core.Express: c.express},
 		Directory: c.directory, Caches: c.dials.caches, Dials: dials, Log: log, Looks: c.looks, EtcdQuota: c.metastore().quota(),
+		KeepsWindow: window == "",
 	}
 	cfg.Meta, done, err = c.database(ctx, log)
 	if err != nil {
@@ -132,6 +138,7 @@ func (c *clusterFlags) config(ctx context.Context, dials core.Dials, log *slog.L
 	within, cancel := context.WithTimeout(ctx, openWithin)
 	defer cancel()
 	if cfg.S3, err = c.s3(within); err == nil {
+		cfg.Where = c.where(cfg.S3)
 		cfg.CacheCredentials, err = cacheCredentials()
 		err = errors.Join(err, c.fitParts(&cfg.Dials, cfg.S3.URL))
 	}

@@ -96,7 +96,7 @@ func (r *remote) deleteBasin() *cobra.Command {
 		if !withStreams {
 			return err
 		}
-		return r.undo.hint(c, err, name, "")
+		return r.hintUndo(c, err, name, "")
 	})
 	c.Flags().BoolVar(&withStreams, "with-streams", false, "delete the basin even if it has streams")
 	onlyOnCommandLine(c.Flags(), "with-streams")

@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"nova/cmd/internal/transfer"
 	"nova/internal/human"
 	"nova/internal/linefile"
+	"nova/internal/transfer"
 	"nova/prod/client"
 	"nova/prod/s2"
 )

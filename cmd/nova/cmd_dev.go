@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"path/filepath"
 	"time"
 
@@ -70,6 +71,7 @@ The folder journal in --data records the last 64 MiB of activity, for nova sim r
 				return err
 			}
 			on.Memory = memory.divide(log)
+			on.Where = url.Values{"s3": {stack.S3.URL}, "standard-bucket": {demo.Buckets[core.Standard][0]}}
 			page, shown := "", localOverview(stack)
 			shown.Prices = prices
 			r := roles{

@@ -70,7 +70,11 @@ func newLostList() *cobra.Command {
 				}); err != nil {
 					return err
 				}
-				return w.Flush()
+				cuts, err := on.CountCuts(ctx)
+				if err = cmp.Or(err, w.Flush()); cuts > 0 {
+					c.PrintErrln(human.Count(cuts, "chain"), "of a dead star ended lately: add --dropped to list records behind the end")
+				}
+				return err
 			})
 		}),
 	}

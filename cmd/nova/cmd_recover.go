@@ -5,29 +5,37 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"net/url"
+	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
-	"nova/cmd/internal/transfer"
-	"nova/core"
 	"nova/core/restore"
+	"nova/internal/datadir"
 	"nova/internal/human"
+	"nova/internal/transfer"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
-	"nova/prod/wiring"
 )
 
 const aboutRecover = `Undoes a deletion, a trim or a retention policy. It rebuilds the state of the time
 --at from the buckets, and appends those records to --to, with their sequence numbers,
-timestamps and headers. The result has no retention policy, and nothing else changes.
+timestamps and headers. The result has no retention policy. No stream that exists changes.
 
-The time must be within the undo window (--auditor-read-grace, ten minutes by default).
-It reads the buckets itself, so give --data, or the bucket as for nova serve. It writes
-through --server, with the token in NOVA_TOKEN. To resume, run it with the same time.`
+The time must be within the undo window (--undo-window, ten minutes by default). Once the
+command has begun, the records stay until it ends, or for an hour after an interruption.
+To resume, run it with the same time.
+
+It reads the buckets itself, so give --data, or --bucket as for nova serve. It writes
+through --server, with the token in NOVA_TOKEN. A server of another cluster is refused,
+unless --server is on the command line.`
 
 // recoverCommand is nova stream recover and nova basin recover.
 type recoverCommand struct {
@@ -38,6 +46,7 @@ type recoverCommand struct {
 	which    string
 	at       string
 	from, to transfer.Name
+	typed    url.Values // the flags on the command line
 }
 
 // command makes the command. Names sets from and to, by its argument and --to.
@@ -48,13 +57,17 @@ func (r *recoverCommand) command(noun string, names func(from, to string) error)
 		Example: "  nova " + noun + " recover my-orders --at 5m --to my-orders-recovered --data data",
 		Args:    args(cobra.ExactArgs(1)),
 		// --bucket is the cluster's here, and not the old name of --basin.
-		PersistentPreRunE: func(c *cobra.Command, given []string) error { return c.Root().PersistentPreRunE(c, given) },
+		PersistentPreRunE: func(c *cobra.Command, given []string) error {
+			r.typed = url.Values{}
+			c.Flags().Visit(func(f *pflag.Flag) { r.typed.Set(f.Name, flagText(f)) })
+			return c.Root().PersistentPreRunE(c, given)
+		},
 		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
 			if r.at == "" || to == "" {
 				return usage(c, errors.New("give --at with a time before the mistake, and --to with the name for the result"))
 			}
 			at, err := human.ParseTime(r.at, time.Now(), human.Past)
-			if err := cmp.Or(err, names(given[0], to)); err != nil {
+			if err := cmp.Or(err, names(given[0], to), r.locate(c)); err != nil {
 				return usage(c, err)
 			}
 			return r.cluster.withConfig(ctx, c, &r.logs, func(cfg daemon.Config) error { return r.run(ctx, c, cfg, at) })
@@ -92,54 +105,85 @@ func (r *remote) recoverBasin() *cobra.Command {
 	return c
 }
 
+// locate takes the server of --data unless another is given. It refuses to look for the default bucket at
+// Amazon, where anybody may own that name.
+func (r *recoverCommand) locate(c *cobra.Command) error {
+	f := c.Flags()
+	if dir := f.Lookup("data").Annotations[servedDir]; dir != nil && !f.Changed("server") {
+		settings, _ := datadir.ReadSettings(dir[0]) // They have just been read.
+		r.server = cmp.Or(settings[urlSetting], r.server)
+	}
+	if !f.Changed("standard-bucket") && cmp.Or(r.cluster.endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")) == "" {
+		return errors.New("a recovery reads the buckets itself: add --data with the directory of the server, or --bucket with its bucket")
+	}
+	return nil
+}
+
 func (r *recoverCommand) run(ctx context.Context, c *cobra.Command, cfg daemon.Config, at time.Time) error {
 	key, err := r.key.key()
-	var options []client.Option
-	if key != nil {
-		options = append(options, client.EncryptionKey(*key))
-	}
-	target, badServer := r.client(append(options, client.Patience(2*time.Minute))...)
+	_, badServer := r.client()
 	if err := cmp.Or(err, badServer); err != nil {
 		return usage(c, err)
 	}
-	copier := &transfer.Copier{Parallel: 16, HasKey: key != nil, Report: func(text string) { warn(c, "%s", text) }}
 	var phase atomic.Uint32
-	defer every(5*time.Second, func() {
+	var printing sync.Mutex
+	say := func(words ...string) {
+		printing.Lock()
+		defer printing.Unlock()
+		c.PrintErrln(strings.Join(words, " "))
+	}
+	recovery := &transfer.Recovery{
+		Config: cfg, Cluster: r.which, At: at, From: r.from, To: r.to, Key: key, HoldFor: transfer.HoldFor, AnyCluster: r.typed.Has("server"),
+		Connect: func(options ...client.Option) (*client.Client, error) {
+			return r.client(append(options, client.Patience(2*time.Minute))...)
+		},
+		OnPhase:   func(p restore.Phase) { phase.Store(uint32(p)) },
+		OnCreated: func(name transfer.Name) { say("created", name.String()) },
+		OnWarning: func(text string) { say("nova: warning:", text) },
+	}
+	stop := every(5*time.Second, func() {
 		if p := restore.Phase(phase.Load()); p != restore.Finished {
-			c.PrintErrln(p)
+			say(p.String())
 		} else {
-			c.PrintErrln("so far", &copier.Progress)
+			say("so far", recovery.Progress().String())
 		}
-	})()
-	o := daemon.RestoreOptions{Cluster: r.which, Progress: func(p restore.Report) { phase.Store(uint32(p.Phase)) }}
-	o.Until = core.Ms(max(at.UnixMilli(), 1))
-	past, err := daemon.OpenPast(ctx, cfg, o)
-	if err != nil {
-		return fmt.Errorf("nothing was changed: %w", err)
+	})
+	elsewhere, err := recovery.Run(ctx)
+	if stop(); err != nil {
+		return r.advise(c, err, at)
 	}
-	defer past.Close()
-	for _, loss := range past.Losses {
-		warn(c, "%s", human.EscapeLine(loss))
+	into := r.to.String()
+	if elsewhere != "" {
+		into += " of the other " + elsewhere
 	}
-	source, stop := wiring.ServePast(past, options...)
-	defer stop()
-	if _, err = source.BasinConfig(ctx, r.from.Basin); err == nil && r.from.Stream != "" {
-		_, err = source.Stream(r.from.Basin, r.from.Stream).Config(ctx)
+	_, err = fmt.Fprintf(c.OutOrStdout(), "recovered %s as of %s into %s: %s\n", r.from, human.Instant(at), into, recovery.Progress())
+	if recovery.Progress().Records.Load() > 0 {
+		say("The recovered records do not expire, until nova stream set --max-age says so.")
 	}
-	if err != nil {
-		return fmt.Errorf("nothing was changed: at %s: %w\nCheck the name, and give a time between its creation and its deletion", human.Instant(at), err)
+	return err
+}
+
+// advise adds to the error of a recovery what to do next.
+func (r *recoverCommand) advise(c *cobra.Command, err error, at time.Time) error {
+	again := func(at time.Time) string {
+		flags := maps.Clone(r.typed)
+		flags.Set("at", human.Instant(at))
+		return recoverLine(r.from, flags)
 	}
-	copier.Source = func(string) (*client.Client, error) { return source, nil }
-	copier.Target = func(string) (*client.Client, error) { return target, nil }
-	err = copier.Copy(ctx, r.from, r.to)
-	switch n := copier.Progress.Problems.Load() + int64(len(past.Losses)); {
-	case err != nil:
-		return fmt.Errorf("%w\nTo resume, run the command with --at %s", withRemedy(err), human.Instant(at))
-	case n > 0:
-		return fmt.Errorf("%s may be incomplete (%s): see the %s above. To try again, give --at %s", r.to, &copier.Progress, human.Count(n, "warning"), human.Instant(at))
+	wrong, _ := errors.AsType[*transfer.WrongTime](err)
+	unfinished, _ := errors.AsType[*transfer.Unfinished](err)
+	switch err = withRemedy(err); {
+	case errors.Is(err, transfer.ErrOtherCluster):
+		return fmt.Errorf("%w\nAdd --server with a server of the buckets' cluster, in place of %s. To write into the other cluster, add --server %[2]s", err, shellWord(r.server))
+	case wrong != nil && !wrong.Better.IsZero():
+		return fmt.Errorf("%w\nTo recover that stream, run:\n  %s", err, again(wrong.Better))
+	case unfinished != nil && unfinished.Held:
+		return fmt.Errorf("%w\nThat time stays recoverable for an hour. To resume, run:\n  %s", err, again(at))
+	case unfinished != nil:
+		return fmt.Errorf("%w\nTo resume, run:\n  %s", err, again(at))
+	case r.at != human.Instant(at):
+		return fmt.Errorf("%w\n--at %s was taken as %s", err, shellWord(r.at), human.Instant(at))
 	}
-	_, err = fmt.Fprintf(c.OutOrStdout(), "recovered %s as of %s into %s: %s\n", r.from, human.Instant(at), r.to, &copier.Progress)
-	c.PrintErrln("The recovered records do not expire, until nova stream set --max-age says so.")
 	return err
 }
 
@@ -157,46 +201,4 @@ func every(interval time.Duration, f func()) (stop func()) {
 		}
 	}()
 	return func() { stopped <- struct{}{} }
-}
-
-// undo is what a server has said about undoing the last request.
-type undo struct {
-	before time.Time
-	window time.Duration
-}
-
-// undoable is the answer of the server that this command calls; nil: it cannot undo anything.
-type undoable struct{ atomic.Pointer[undo] }
-
-func (u *undoable) option() client.Option {
-	return client.OnUndo(func(before time.Time, window time.Duration) { u.Store(&undo{before, window}) })
-}
-
-// prospect says before a change whether it can be undone.
-func (u *undoable) prospect() string {
-	if last := u.Load(); last != nil {
-		return fmt.Sprintf("This can be undone for %v.", last.window)
-	}
-	return "This cannot be undone."
-}
-
-// hint says how to undo a change that has just succeeded. An empty stream means the whole basin.
-func (u *undoable) hint(c *cobra.Command, failed error, basin, stream string) error {
-	if last := u.Load(); last != nil && failed == nil {
-		what := "basin recover " + basin
-		if stream != "" {
-			what = "stream recover --basin " + basin + " " + shellWord(stream)
-		}
-		c.PrintErrf("To undo this, run before %s, with the server's --data or bucket:\n  nova %s --at %s --to NEW\n",
-			timeCell(new(last.before.Add(last.window))), what, human.Instant(last.before))
-	}
-	return failed
-}
-
-// shellWord quotes a name for a shell, unless it is plain.
-func shellWord(name string) string {
-	if strings.Trim(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-") == "" {
-		return name
-	}
-	return "'" + strings.ReplaceAll(human.EscapeLine(name), "'", `'\''`) + "'"
 }

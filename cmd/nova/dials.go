@@ -13,7 +13,10 @@ import (
 // dialFlags are the dials that have a flag. Names and defaults are those of the specification.
 // What the specification fixes as a constant has no flag; see daemon.DefaultDials.
 type dialFlags struct {
-	readGrace, orphanGrace        time.Duration
+	among *pflag.FlagSet
+
+	window, readGrace             time.Duration // two names of one dial
+	orphanGrace                   time.Duration
 	linger, expressLinger         time.Duration
 	ageCap, expressAgeCap         time.Duration
 	backupEvery                   time.Duration
@@ -24,7 +27,9 @@ type dialFlags struct {
 
 // register adds the flags to a command's set.
 func (d *dialFlags) register(f *pflag.FlagSet) {
-	f.DurationVar(&d.readGrace, "auditor-read-grace", 10*time.Minute, "the undo window: for how long nova stream recover can bring back what was deleted, trimmed or has expired; dead data stays about twice as long")
+	d.among = f
+	f.DurationVar(&d.window, windowFlag, 10*time.Minute, "for how long nova stream recover can bring back what was deleted, trimmed or has expired; dead data stays about twice as long. Without the flag a cluster keeps the window that it has")
+	f.DurationVar(&d.readGrace, oldWindowFlag, 10*time.Minute, "the old name of --"+windowFlag)
 	f.DurationVar(&d.orphanGrace, "auditor-orphan-grace", time.Hour, "age at which an object that never got a ref is deleted; must exceed the slowest write")
 	f.DurationVar(&d.backupEvery, "backup-every", time.Duration(daemon.DefaultBackupEvery)*time.Millisecond, "how often the metastore is backed up to the standard buckets: a longer time loses nothing, but garbage stays longer and a restore takes longer")
 	f.IntVar(&d.markersPerEra, "auditor-markers-per-era", 1, "batches of slots with which a rewrite job begins; it may go on to further ripe ones")
@@ -37,15 +42,44 @@ func (d *dialFlags) register(f *pflag.FlagSet) {
 	f.StringSliceVar(&d.caches, "object-cache-instances", nil, "addresses of the object caches (nova cache) that deletes go through, the same list everywhere (comma-separated; none: no cache)")
 }
 
+const windowFlag, oldWindowFlag = "undo-window", "auditor-read-grace"
+
+// chosenWindow returns the flag that gives the undo window, or "" and the default. If both names are
+// given, the command line takes precedence over the environment, and then the new name.
+func (d *dialFlags) chosenWindow() (flag string, _ time.Duration) {
+	_, isVariable := d.among.Lookup(windowFlag).Annotations[fromVariable]
+	_, oldIsVariable := d.among.Lookup(oldWindowFlag).Annotations[fromVariable]
+	switch given := d.among.Changed(windowFlag); {
+	case d.among.Changed(oldWindowFlag) && (!given || isVariable && !oldIsVariable):
+		return oldWindowFlag, d.readGrace
+	case given:
+		return windowFlag, d.window
+	}
+	return "", d.window
+}
+
+// local is dials for --local-dials, which leaves only --undo-window its effect.
+func (d *dialFlags) local() (core.Dials, error) {
+	v := daemon.Local()
+	if flag, window := d.chosenWindow(); flag == windowFlag {
+		v.ReadGrace = core.Ms(window.Milliseconds())
+	}
+	if err := v.Check(); err != nil {
+		return v, fmt.Errorf("--%s is too short: %w", windowFlag, err)
+	}
+	return v, nil
+}
+
 // dials is the process's dials, or why the flags break a contract.
 func (d *dialFlags) dials() (core.Dials, error) {
 	v := daemon.DefaultDials()
+	named, window := d.chosenWindow()
 	for _, f := range []struct {
 		name string
 		from time.Duration
 		to   *core.Ms
 	}{
-		{"auditor-read-grace", d.readGrace, &v.ReadGrace},
+		{named, window, &v.ReadGrace},
 		{"auditor-orphan-grace", d.orphanGrace, &v.OrphanGrace},
 		{"backup-every", d.backupEvery, &v.BackupEvery},
 		{"denorm-linger", d.linger, &v.Linger[core.Standard]},

@@ -135,12 +135,18 @@ func (p primary) Health(ctx context.Context) ([]etcdmeta.Member, error) {
 // bothClasses marks the --bucket that addBucketFlag has added.
 const bothClasses = "both classes"
 
+// notNeeded marks the --postgres of a command that reads no metastore. Its --bucket works alone.
+const notNeeded = "not needed"
+
 // addBucketFlag lets a command take the flags of nova serve --postgres, which has no directory to
 // keep them in.
 func addBucketFlag(f *pflag.FlagSet) {
 	if f.Lookup("postgres") != nil && f.Lookup("bucket") == nil {
 		f.String("bucket", "", "with --postgres: bucket of both storage classes, as for nova serve")
 		f.Lookup("bucket").Annotations = map[string][]string{bothClasses: nil}
+		if _, alone := f.Lookup("postgres").Annotations[notNeeded]; alone {
+			f.Lookup("bucket").Usage = "bucket of both storage classes, as for nova serve"
+		}
 	}
 }
 
@@ -150,10 +156,13 @@ func applyBucketFlag(c *cobra.Command) error {
 	if !hasValue(f, "bucket") {
 		return nil
 	}
-	switch _, added := f.Lookup("bucket").Annotations[bothClasses]; {
-	case added && hasValue(f, "postgres"):
+	if _, added := f.Lookup("bucket").Annotations[bothClasses]; !added {
+		return nil
+	}
+	switch _, alone := f.Lookup("postgres").Annotations[notNeeded]; {
+	case hasValue(f, "postgres") || alone && !setByVariable(c, "bucket"):
 		return defaultBuckets(f, f.Lookup("bucket").Value.String())
-	case added && !setByVariable(c, "bucket"):
+	case !setByVariable(c, "bucket"):
 		return usage(c, errors.New("--bucket needs --postgres: give --standard-bucket and --express-bucket, or the --data of a nova serve"))
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -114,6 +115,9 @@ func (s *server) stageInData(log *slog.Logger) {
 	}
 }
 
+// urlSetting is where a recovery finds a server that does not listen on the default port. It is no flag.
+const urlSetting = "server-url"
+
 // startEtcd starts etcd, and tells other commands how they reach the cluster.
 func (s *server) startEtcd(ctx context.Context, log *slog.Logger) (*datadir.Etcd, error) {
 	socket, err := datadir.MakeSocketDir(s.dir)
@@ -122,12 +126,13 @@ func (s *server) startEtcd(ctx context.Context, log *slog.Logger) (*datadir.Etcd
 	}
 	settings := map[string]string{"etcd": socket.String(), "etcd-prefix": defaults.Prefix}
 	s.shared.VisitAll(func(f *pflag.Flag) {
-		if f.Changed && f.Value.Type() == "stringSlice" { // It prints itself in brackets.
-			settings[f.Name] = strings.TrimSuffix(strings.TrimPrefix(f.Value.String(), "["), "]")
-		} else if f.Changed {
-			settings[f.Name] = f.Value.String()
+		if f.Changed {
+			settings[f.Name] = flagText(f)
 		}
 	})
+	if _, port, _ := net.SplitHostPort(s.clients.listen); port != "0" && !strings.HasSuffix(defaultServer, ":"+port) {
+		settings[urlSetting], _ = s.clients.ownURL(s.clients.listen, s.clients.cert != "") // The start of the stars reports it.
+	}
 	if err := datadir.WriteSettings(s.dir, settings); err != nil {
 		return nil, err
 	}

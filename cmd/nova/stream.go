@@ -149,7 +149,7 @@ func (s *streamCommand) set() *cobra.Command {
 		if err = json.NewEncoder(c.OutOrStdout()).Encode(config); flags.maxAge == 0 {
 			return err
 		}
-		return s.undo.hint(c, err, s.basin, given[0])
+		return s.hintUndo(c, err, s.basin, given[0])
 	})
 	flags.register(c.Flags())
 	onlyOnCommandLine(c.Flags(), "class") // NOVA_CLASS may be that of a star.
@@ -197,7 +197,7 @@ func (s *streamCommand) trim() *cobra.Command {
 		}
 		_, err = st.Command(ctx, s2.Command{Name: s2.Trim, First: first}, token.value)
 		err = confirm(c, err, fmt.Sprintf("trimmed %%s: the records below %d go within seconds", first), s.basin+"/"+given[0])
-		return s.undo.hint(c, err, s.basin, given[0])
+		return s.hintUndo(c, err, s.basin, given[0])
 	})
 	token.register(c.Flags(), "trim")
 	return c
@@ -232,6 +232,6 @@ func (s *streamCommand) remove() *cobra.Command {
 		if err := askToDrop(c, &s.undo, "Deleting "+human.Quote(s.basin+"/"+given[0]), func(ctx context.Context) (uint64, error) { return allRecords(ctx, st) }); err != nil {
 			return err
 		}
-		return s.undo.hint(c, confirm(c, st.Delete(ctx), "deleted %s", s.basin+"/"+given[0]), s.basin, given[0])
+		return s.hintUndo(c, confirm(c, st.Delete(ctx), "deleted %s", s.basin+"/"+given[0]), s.basin, given[0])
 	})
 }

@@ -28,6 +28,7 @@ type Client struct {
 	http     *http.Client
 	token    string
 	key      *s2.EncryptionKey
+	cluster  string // the id that servers must have; "": any
 	patience time.Duration
 	warn     func(string) // nil: warnings are dropped
 	undo     func(before time.Time, window time.Duration)
@@ -120,6 +121,7 @@ type request struct {
 	upload       io.Reader // instead of body, for a single attempt
 	repeatable   bool      // doing it twice is like doing it once
 	want         success
+	onHeader     func(http.Header) // is told of each answer, also of a refusal; or nil
 }
 
 // send sends a request to one star, once. The caller closes the answer's body.
@@ -152,6 +154,9 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	if c.undo != nil {
 		req.Header.Set(UndoHeader, "?")
 	}
+	if c.cluster != "" && r.onHeader == nil {
+		req.Header.Set(ClusterHeader, c.cluster)
+	}
 	answer, err := c.http.Do(req)
 	switch {
 	case ctx.Err() != nil && err != nil:
@@ -164,6 +169,9 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 		return nil, fmt.Errorf("%s %s at %s: %w", r.method, r.path, star, err)
 	}
 	c.reached.Store(true)
+	if r.onHeader != nil {
+		r.onHeader(answer.Header)
+	}
 	if isHalfDuplex(answer.Header) || answer.Request != nil && answer.Request.Response != nil { // A session cannot follow a redirect.
 		c.proxied.Store(true)
 	}

@@ -68,8 +68,14 @@ func (c *Client) call(ctx context.Context, r *request, ask, answer any) (*http.R
 
 // Create creates the stream. What config does not say the basin says.
 func (s *Stream) Create(ctx context.Context, config s2.StreamConfig) error {
+	return s.CreateWithCipher(ctx, config, "")
+}
+
+// CreateWithCipher is Create with another cipher than the basin's; see s2.CreateStream. A server that is
+// no Nova may ignore it.
+func (s *Stream) CreateWithCipher(ctx context.Context, config s2.StreamConfig, cipher string) error {
 	r := &request{method: "POST", path: "/streams", basin: s.basin, repeatable: true, fields: []string{"S2-Request-Token", rand.Text()}, want: created}
-	_, err := s.c.call(ctx, r, s2.CreateStream{Stream: s.name, Config: &config}, nil)
+	_, err := s.c.call(ctx, r, s2.CreateStream{Stream: s.name, Config: &config, Cipher: cipher}, nil)
 	return err
 }
 
@@ -159,6 +165,7 @@ type Batch struct {
 	Records []Record
 	Match   *uint64 // what the first one's sequence number must be; nil: any
 	Token   *string // what the stream's fencing token must be; nil: any
+	Skip    uint32  // see s2.SkipHeader
 }
 
 // At is an expected sequence number.
@@ -167,7 +174,7 @@ func At(seqNum uint64) *uint64 { return &seqNum }
 // Append appends a batch. The error is *Moved or *Fenced if a condition does not hold. With an
 // expected sequence number, an append whose answer was lost is sent again.
 func (s *Stream) Append(ctx context.Context, b Batch) (s2.AppendAck, error) {
-	in := &s2.AppendInput{Records: b.Records, MatchSeqNum: b.Match, FencingToken: b.Token}
+	in := &s2.AppendInput{Records: b.Records, MatchSeqNum: b.Match, FencingToken: b.Token, Skip: b.Skip}
 	if err := in.Check(); err != nil {
 		return s2.AppendAck{}, err
 	}
@@ -211,16 +218,20 @@ func (s *Stream) append(ctx context.Context, in *s2.AppendInput, repeatable bool
 
 func (s *Stream) appendRequest(in *s2.AppendInput) *request {
 	proto := s2.Protobuf.ContentType()
-	return &request{
+	r := &request{
 		method: "POST", path: s.path() + "/records", basin: s.basin, body: in.EncodeProto(),
 		fields: []string{"Content-Type", proto, "Accept", proto}, want: success{media: s2.Protobuf},
 	}
+	if in.Skip > 0 {
+		r.fields = append(r.fields, s2.SkipHeader, fmt.Sprint(in.Skip))
+	}
+	return r
 }
 
 // decodeAck refuses an acknowledgement that is not that of the batch. An empty body is a valid message.
 func decodeAck(answer *http.Response, body []byte, in *s2.AppendInput) (s2.AppendAck, error) {
 	ack, err := s2.DecodeAppendAck(body)
-	if err != nil || ack.End.SeqNum-ack.Start.SeqNum != uint64(len(in.Records)) {
+	if skipped := ack.End.SeqNum - ack.Start.SeqNum - uint64(len(in.Records)); err != nil || skipped != 0 && skipped != uint64(in.Skip) {
 		return s2.AppendAck{}, fmt.Errorf("%w: %s", ErrUndecided, foreign.Describe(answer, nil))
 	}
 	return ack, nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -53,6 +54,11 @@ type Config struct {
 	Clock func() core.Ms
 	// Unprobed skips the probe of what the stores can do. It is for stores that are known to pass.
 	Unprobed bool
+	// KeepsWindow says that nobody has chosen Dials.ReadGrace. It is then only for a new cluster, and an
+	// existing one keeps its undo window.
+	KeepsWindow bool
+	// Where has the flags by which a command finds the buckets, for the commands that undo a change.
+	Where url.Values
 }
 
 // Bucket returns the S3 bucket of a store.
@@ -77,6 +83,7 @@ type Cluster struct {
 	Journal *journal.Journal
 	// Memory is what stars and sessions that are started from now on draw from.
 	Memory *Memory
+	Where  url.Values // see Config
 
 	identity format.Membership // as it was read at the start
 	clock    func() core.Ms    // nil is WallClock
@@ -161,7 +168,7 @@ func newCluster(c *Config) (*Cluster, error) {
 	}
 	c.Dials = c.Dials.InProduction()
 	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks, clock: c.Clock}
-	cl.unprobed = c.Unprobed
+	cl.unprobed, cl.Where = c.Unprobed, c.Where
 	if local := c.S3.Backend; local != nil {
 		cl.pressure.Disk = func() error { return local.Disk().Admit() }
 	}
@@ -222,6 +229,8 @@ func (c *Cluster) open(ctx context.Context, from *Config) error {
 	if c.identity, _, err = readMembership(ctx, meta); err != nil {
 		return err
 	}
+	from.Dials = from.dialsIn(c.identity)
+	c.Dials = from.Dials.InProduction()
 	if err := c.checkAgreement(); err != nil {
 		return err
 	}

@@ -30,6 +30,16 @@ func (c *Cluster) checkAgreement() error {
 		c.identity.Cluster, describe(c.identity.Agreement), describe(mine))
 }
 
+// dialsIn returns the dials with a cluster's undo window, unless another was chosen or does not fit them.
+func (c *Config) dialsIn(m format.Membership) core.Dials {
+	kept := c.Dials
+	kept.ReadGrace = m.ReadGrace
+	if !c.KeepsWindow || m.ID == "" || kept.Check() != nil {
+		return c.Dials
+	}
+	return kept
+}
+
 // describe writes an agreement for people.
 func describe(a format.Agreement) string {
 	t := func(t core.Ms) time.Duration { return time.Duration(t) * time.Millisecond }
@@ -101,6 +111,7 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 		if err != nil {
 			return m, err
 		}
+		i.Dials = i.dialsIn(m)
 		next, err := i.nextMembership(ctx, m)
 		if errors.Is(err, ErrOnlyInBucket) && m.ID != "" && len(m.Stores) == 0 && !i.Migrating {
 			return format.Membership{}, errors.Join(err, i.withdraw(ctx, meta, m.Cluster, at))
@@ -181,7 +192,7 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 			return m, err
 		}
 		if agreed.ReadGrace < m.ReadGrace {
-			cmp.Or(i.Log, slog.Default()).Warn("the undo window shrinks: --auditor-read-grace keeps it",
+			cmp.Or(i.Log, slog.Default()).Warn("the undo window shrinks, as the flags say: what is older can no longer be recovered",
 				"from", time.Duration(m.ReadGrace)*time.Millisecond, "to", time.Duration(agreed.ReadGrace)*time.Millisecond)
 		}
 	}

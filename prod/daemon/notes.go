@@ -20,7 +20,7 @@ var loggedNotes = map[core.NoteKind]struct {
 	core.NoteHeld:                {slog.LevelWarn, "work waits for missing objects: nova lost ls names them"},
 	core.NoteLost:                {slog.LevelError, "records are lost, as an operator has accepted: reads of them say so"},
 	core.NoteDutyParked:          {slog.LevelWarn, "a marker failed for good and is parked: nova parked ls says why"},
-	core.NoteFarAhead:            {slog.LevelWarn, "a marker was dated by a wrong clock, and is rescheduled"},
+	core.NoteFarAhead:            {slog.LevelWarn, "a marker is due too far ahead, and is rescheduled: the undo window or another wait was shortened, or a clock was wrong"},
 	core.NoteStarGone:            {slog.LevelInfo, "a star is taken out of use for good"},
 	core.NoteStarRefused:         {slog.LevelWarn, "a star that was taken out of use for good wants to serve: it is refused"},
 }

@@ -41,6 +41,9 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	in, err := from.decode(body, e)
+	if err == nil {
+		err = in.ApplySkip(r.Header)
+	}
 	if err != nil {
 		return err
 	}

@@ -61,6 +61,9 @@ func (h *handler) authorize(r *http.Request, anyOf ...s2.Op) (at Address, rights
 // authorizeBatch refuses a batch unless the token, as it is now, allows each of its records.
 func (h *handler) authorizeBatch(r *http.Request, at Address, in *s2.AppendInput) error {
 	rights, err := h.Authenticate(r)
+	if err == nil && in.Skip > 0 {
+		err = rights.Check(at.Basin, at.Stream, s2.OpAppend)
+	}
 	var checked s2.Op
 	for i := 0; i < len(in.Records) && err == nil; i++ {
 		op := s2.OpAppend

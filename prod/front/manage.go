@@ -225,6 +225,9 @@ func (h *handler) createStream(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	token, err := s2.RequestToken(r.Header)
+	if err == nil && ask.Cipher != "" {
+		err = rights.Check(basin, "", s2.OpReconfigureBasin)
+	}
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ type countedAppender struct {
 
 // Add implements Appender.
 func (a *countedAppender) Add(ctx context.Context, batch *s2.AppendInput) (Promise, error) {
-	began, bytes := time.Now(), meteredSize(batch)
+	began, bytes := time.Now(), meteredSize(batch)+int(batch.Skip)*s2.SkippedSize
 	promise, err := a.to.Add(ctx, batch)
 	if err != nil {
 		return nil, err

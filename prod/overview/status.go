@@ -55,6 +55,7 @@ type Status struct {
 	Backups Backups `json:"backups"`
 	Copy    Copy    `json:"copy"`
 	Damage  Damage  `json:"damage"`
+	Cuts    int64   `json:"cuts"` // chains that may have dropped slots
 
 	Violations daemon.Violations `json:"violations"`
 
@@ -146,6 +147,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	read("the copy", func() error { s.Copy, ofCopies = o.copyOfRecords(ctx, s.At); return nil })
 	read("damage", func() (err error) { s.Damage.Records, s.Damage.Copies, err = o.CountDamage(ctx); return err })
 	read("the last check of the invariants", func() (err error) { s.Violations, err = o.Violations(ctx); return err })
+	read("the cut chains", func() (err error) { s.Cuts, err = o.CountCuts(ctx); return err })
 	read("pauses", func() (err error) { s.Pauses, err = o.Pauses(ctx); return err })
 	for q := range keys.Queue(keys.Queues) {
 		read("queue "+q.String(), func() (err error) { s.Duties[q], err = o.duty(ctx, q); return err })

@@ -3,7 +3,6 @@ package overview
 import (
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -47,6 +46,9 @@ func (o *Overview) whyStream(ctx context.Context, what string) (Explanation, err
 	}
 	e.is("alive")
 	e.tell(s.Birth, "it was created, with number %d, in class %s", id, s.Class)
+	if err := o.tellPredecessor(ctx, &e, address); err != nil {
+		return e, err
+	}
 	if s.MaxAge > 0 {
 		e.tell(0, "its records are dropped when they are older than %s", Span(s.MaxAge))
 	}
@@ -170,57 +172,6 @@ func (o *Overview) tellRecords(ctx context.Context, e *Explanation, id uint64, s
 		e.tell(0, "the next record after those that are absorbed has number %d; newer ones may be in chain %s, epoch %d", w.End, w.Star, w.Epoch)
 	}
 	return err
-}
-
-// whyGoneStream explains a stream that has no name any more: it is being taken apart, or the
-// diaries may tell of it.
-func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation, error) {
-	e := Explanation{Kind: "stream, star or object", Name: what}
-	means := map[string]bool{}
-	for _, a := range addresses(what) {
-		means[a[0]+"/"+a[1]] = true
-	}
-	for shard := range o.Dials.Shards {
-		from, end := keys.MarkersRange(keys.Teardown, shard)
-		if _, err := o.Rows(ctx, 0, from, end, func(r core.Row) error {
-			due, err := keys.ParseDue(r.Key)
-			if err != nil {
-				return nil
-			}
-			s, found, err := decoded(ctx, o, keys.Stream(due.Stream), format.DecodeStream)
-			if err == nil && found && means[s.Bucket+"/"+s.Name] {
-				e.Kind = "stream"
-				e.is("deleted: its rows are being removed")
-				e.tell(s.DeletedAt, "it was deleted %s", deletedBy(daemon.DeletedByClient(&s)))
-				e.tell(due.At, "the duty teardown goes on with it: marker %s", r.Key)
-			}
-			return err
-		}); err != nil {
-			return e, err
-		}
-	}
-	if e.Found {
-		return e, nil
-	}
-	all, begins, err := o.Deletions(ctx, 0)
-	if err != nil {
-		return e, err
-	}
-	for i := range all {
-		for _, name := range all[i].Streams {
-			if means[name] {
-				e.Kind = "stream"
-				e.is("gone")
-				e.tell(0, "it was deleted %s", deletedBy(slices.Contains(all[i].ByClient, name)))
-				e.tell(all[i].At, "nothing of it was left in the metastore: its objects went, or go, by the duty reap")
-				return e, nil
-			}
-		}
-	}
-	e.State = "there is nothing of this name"
-	e.tell(0, "give a basin, basin/stream, basin/stream@number, the key of an object, a star, or a marker as nova parked ls prints it")
-	tellReach(&e, begins)
-	return e, nil
 }
 
 // whyRecord explains one record, and what it is in.

@@ -16,6 +16,7 @@ type AppendInput struct {
 	Records      []AppendRecord
 	MatchSeqNum  *uint64 // what the first record's sequence number must be; nil: any
 	FencingToken *string // what the stream's fencing token must be; nil: any
+	Skip         uint32  // see SkipHeader, which carries it
 }
 
 // AppendAck says where a batch stands.

@@ -11,10 +11,19 @@ import (
 type CreateStream struct {
 	Stream string        `json:"stream"`
 	Config *StreamConfig `json:"config"`
+	// Cipher is Nova's own: AES256GCM or NoCipher, in place of the basin's. It lets the copy of a stream be
+	// as the stream was, and needs the right to configure the basin.
+	Cipher string `json:"nova_cipher,omitempty"`
 }
+
+// NoCipher is the CreateStream.Cipher of a plain stream.
+const NoCipher = "none"
 
 // Check says which value cannot be.
 func (r CreateStream) Check() error {
+	if r.Cipher != "" && r.Cipher != NoCipher && r.Cipher != AES256GCM {
+		return Errorf(CodeInvalid, "nova_cipher is %q: give %s or %s", r.Cipher, AES256GCM, NoCipher)
+	}
 	if err := CheckStreamName(r.Stream); err != nil {
 		return Errorf(CodeInvalid, "%v", err)
 	}

@@ -30,7 +30,7 @@ func (s *Service) CreateStream(ctx context.Context, basin string, r s2.CreateStr
 func (s *Service) createStream(ctx context.Context, basin string, r s2.CreateStream, token string) (s2.StreamInfo, error) {
 	config := *cmp.Or(r.Config, &s2.StreamConfig{})
 	request := nameRequest(token, r.Config, normalizedStream(config))
-	id, err := s.createIn(ctx, basin, r.Stream, config, request.name)
+	id, err := s.createIn(ctx, basin, r.Stream, s.specIn(ctx, config, r.Cipher, request.name))
 	if err != nil && daemon.Reason(err) != serve.NameTaken {
 		return s2.StreamInfo{}, err
 	}
@@ -53,20 +53,20 @@ func infoOf(s *format.Stream) s2.StreamInfo {
 	return s2.StreamInfo{Name: s.Name, CreatedAt: timeOf(s.Birth), Cipher: cipherName(s.Cipher)}
 }
 
-// createIn is create in a basin that is yet to be read.
-func (s *Service) createIn(ctx context.Context, basin, name string, c s2.StreamConfig, request string) (id uint64, err error) {
+// createIn is createAs in a basin that is yet to be read.
+func (s *Service) createIn(ctx context.Context, in, name string, specIn func(*basin) (serve.Spec, error)) (id uint64, err error) {
 	shared := &s.creating
 	if shared.active.Add(1) == 1 {
 		shared.basin.Store(nil)
 	}
 	defer shared.active.Add(-1)
 	copied := shared.basin.Load()
-	if copied != nil && copied.name == basin {
-		if id, err = s.create(ctx, copied, name, c, request); err == nil {
+	if copied != nil && copied.name == in {
+		if id, err = s.createAs(ctx, copied, name, specIn); err == nil {
 			return id, nil
 		}
 	}
-	b, unusable := s.basin(ctx, basin)
+	b, unusable := s.basin(ctx, in)
 	if err != nil && (b == nil || b.version == copied.version) { // The failure stands unless the copy was stale.
 		return id, err
 	}
@@ -75,22 +75,30 @@ func (s *Service) createIn(ctx context.Context, basin, name string, c s2.StreamC
 		return 0, unusable
 	}
 	shared.basin.Store(b)
-	return s.create(ctx, b, name, c, request)
+	return s.createAs(ctx, b, name, specIn)
 }
 
 // createTries bounds how often a stream is created anew because its basin has changed meanwhile.
 const createTries = 5
 
-// create creates a stream in a basin. If the name is taken, the id is whose it is.
-func (s *Service) create(ctx context.Context, b *basin, name string, c s2.StreamConfig, request string) (id uint64, err error) {
-	return s.createAs(ctx, b, name, func(b *basin) (serve.Spec, error) {
+// specIn makes the spec of a new stream in a basin. The cipher is that of s2.CreateStream.
+func (s *Service) specIn(ctx context.Context, c s2.StreamConfig, cipher, request string) func(*basin) (serve.Spec, error) {
+	return func(b *basin) (serve.Spec, error) {
+		if cipher != "" {
+			b = &basin{config: b.config} // Others share the basin.
+			b.config.StreamCipher = nil
+		}
+		if cipher == s2.AES256GCM {
+			b.config.StreamCipher = &cipher
+		}
 		spec, err := s.newSpec(ctx, b, c)
 		spec.Request = request
 		return spec, err
-	})
+	}
 }
 
-// createAs is create with a spec that is made anew whenever the basin has changed.
+// createAs creates a stream in a basin, with a spec that is made anew whenever the basin has changed. If the
+// name is taken, the id is whose it is.
 func (s *Service) createAs(ctx context.Context, b *basin, name string, specIn func(*basin) (serve.Spec, error)) (id uint64, err error) {
 	if id, err = s.admitCreate(ctx, b.name, name); err != nil {
 		return id, err

@@ -56,7 +56,7 @@ func (s *Service) EnsureStream(ctx context.Context, at front.Address, c s2.Strea
 	b, err := s.basin(ctx, at.Basin)
 	if err == nil {
 		var id uint64
-		switch id, err = s.create(ctx, b, at.Stream, c, ""); {
+		switch id, err = s.createAs(ctx, b, at.Stream, s.specIn(ctx, c, "", "")); {
 		case err == nil:
 			made = front.Created
 		case daemon.Reason(err) == serve.NameTaken:

@@ -63,7 +63,7 @@ func (s *Service) openTimeout() time.Duration {
 // admitBatch lets a trim use the reserve, since it makes room.
 func (s *Service) admitBatch(in *s2.AppendInput) error {
 	for i := range in.Records {
-		if command, ok := in.Records[i].Command(); !ok || command.Name != s2.Trim {
+		if command, ok := in.Records[i].Command(); !ok || command.Name != s2.Trim || in.Skip > 0 {
 			return s.admit(core.RefuseAppends)
 		}
 	}

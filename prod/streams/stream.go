@@ -300,7 +300,7 @@ func (a *appender) again(ctx context.Context, batch daemon.Batch, refused error)
 
 // batch is a batch with the timestamps that the stream's configuration gives it.
 func (a *appender) batch(in *s2.AppendInput) (daemon.Batch, error) {
-	b := daemon.Batch{Records: make([]daemon.Record, len(in.Records))}
+	b := daemon.Batch{Records: make([]daemon.Record, len(in.Records)), Skip: in.Skip}
 	if in.MatchSeqNum != nil {
 		b.Condition.HasNext, b.Condition.Next = true, *in.MatchSeqNum
 	}

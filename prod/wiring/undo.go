@@ -10,6 +10,7 @@ import (
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/front"
+	"nova/prod/s2"
 	"nova/prod/streams"
 )
 
@@ -18,6 +19,29 @@ func tellUndo(on *daemon.Cluster, answer http.ResponseWriter, request *http.Requ
 	if len(request.Header[client.UndoHeader]) > 0 && on.UndoWindow() > 0 {
 		answer.Header().Set(client.UndoHeader, fmt.Sprint(int64(on.Now()-1), " ", int64(on.UndoWindow())))
 	}
+}
+
+// checkCluster answers client.ClusterHeader, and reports whether the request is meant for this cluster.
+func checkCluster(on *daemon.Cluster, api *front.Config, answer http.ResponseWriter, request *http.Request) bool {
+	meant := request.Header.Get(client.ClusterHeader)
+	if meant == "" {
+		return true
+	}
+	is := client.Cluster{ID: on.Identity().ID, Name: on.Identity().Name}
+	if meant != "?" && meant != is.ID {
+		refuse(answer, s2.Errorf(s2.CodeBadHeader, "the request is for the cluster %q, and this server is of another: check its address", meant))
+		return false
+	}
+	if meant != "?" {
+		return true
+	}
+	if rights, err := api.Authenticate(request); err == nil {
+		if rights.Check(client.DefaultBasin, "", s2.OpDeleteBasin) == nil {
+			is.Flags = on.Where
+		}
+		answer.Header().Set(client.ClusterHeader, is.Encode())
+	}
+	return true
 }
 
 // ServePast serves a cluster's past by the API, and returns its client. No other can connect.

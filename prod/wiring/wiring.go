@@ -194,14 +194,20 @@ func (p *Process) serveAPI(on *daemon.Cluster, service front.Service, r Roles, o
 			return
 		}
 		tellUndo(on, answer, request)
-		handler.ServeHTTP(answer, request)
+		if checkCluster(on, &api, answer, request) {
+			handler.ServeHTTP(answer, request)
+		}
 	})
 	return r.Listen(mux)
 }
 
 // refuseUnconfirmed answers with a code after which clients may repeat even an append.
 func refuseUnconfirmed(answer http.ResponseWriter) {
-	status, body := s2.EncodeError(s2.Errorf(s2.CodeHotServer, "the server cannot confirm with its bucket that no other has taken over: try again"))
+	refuse(answer, s2.Errorf(s2.CodeHotServer, "the server cannot confirm with its bucket that no other has taken over: try again"))
+}
+
+func refuse(answer http.ResponseWriter, why error) {
+	status, body := s2.EncodeError(why)
 	answer.Header().Set("Content-Type", s2.JSON.ContentType())
 	answer.WriteHeader(status)
 	_, _ = answer.Write(body) // The client may be gone.

@@ -1,6 +1,8 @@
 package directory
 
 import (
+	"fmt"
+	"net/http"
 	"os"
 	"reflect"
 	"regexp"
@@ -35,7 +37,19 @@ func (u *undoing) records(api *client.Client, basin, name string) (all []s2.Sequ
 	return all
 }
 
-var undoHint = regexp.MustCompile(`To undo this, run before .*\n  nova (.*) NEW\n`)
+var printedCommand = regexp.MustCompile(`(?:To undo this, run before \S+|run):\n  nova (.*)\n`)
+
+// printed returns the arguments of the command that an output advises.
+func printed(t testing.TB, output string) []string {
+	t.Helper()
+	found := printedCommand.FindStringSubmatch(output)
+	if found == nil {
+		t.Fatalf("no command is printed:\n%s", output)
+	}
+	return strings.Fields(found[1])
+}
+
+func valueOf(args []string, flag string) string { return args[slices.Index(args, flag)+1] }
 
 // undoFourMistakes makes each, waits, and runs the command that it has printed.
 func (u *undoing) undoFourMistakes(wait time.Duration) {
@@ -51,10 +65,10 @@ func (u *undoing) undoFourMistakes(wait time.Duration) {
 		want                   []s2.SequencedRecord
 		undo                   []string
 	}{
-		{basin: plain, stream: "deleted", command: "stream delete deleted", toBasin: plain, toStream: "deleted"},
-		{basin: plain, stream: "trimmed", command: "stream trim trimmed 6", toBasin: plain, toStream: "untrimmed"},
-		{basin: plain, stream: "expired", command: "stream set expired --max-age 1s", toBasin: plain, toStream: "unexpired"},
-		{basin: secret, stream: "s", command: "basin delete --with-streams " + secret, toBasin: "recovered-basin", toStream: "s"},
+		{basin: plain, stream: "deleted", command: "stream delete deleted"},
+		{basin: plain, stream: "trimmed", command: "stream trim trimmed 6"},
+		{basin: plain, stream: "expired", command: "stream set expired --max-age 1s"},
+		{basin: secret, stream: "s", command: "basin delete --with-streams " + secret},
 	}
 	for i := range mistakes {
 		m, s := &mistakes[i], api.Stream(mistakes[i].basin, mistakes[i].stream)
@@ -69,16 +83,15 @@ func (u *undoing) undoFourMistakes(wait time.Duration) {
 		}})
 		must(t, err)
 		await(t, "the intended trim is seen", func() bool { m.want = u.records(api, m.basin, m.stream); return len(m.want) == 4 })
-		hint := undoHint.FindStringSubmatch(u.call(true, "To undo this", strings.Fields(m.command)...))
-		m.undo = slices.Concat(strings.Fields(hint[1]), []string{m.toStream, "--encryption-key-file", u.path("key")}, u.cluster)
-		if m.toBasin != m.basin {
-			m.undo[slices.Index(m.undo, "--to")+1] = m.toBasin
+		m.undo = printed(t, u.call(true, "To undo this", strings.Fields(m.command)...))
+		if m.toBasin, m.toStream = m.basin, valueOf(m.undo, "--to"); m.basin == secret {
+			m.toBasin, m.toStream, m.undo = m.toStream, m.stream, append(m.undo, "--encryption-key-file", u.path("key"))
 		}
 	}
 	time.Sleep(wait)
 	for _, m := range mistakes {
-		u.call(true, "4 records", m.undo...)
-		u.call(true, "the target already had 4 records", m.undo...)
+		u.run(true, "4 records", m.undo...)
+		u.run(true, "the target already had 4 records", m.undo...)
 		s := api.Stream(m.toBasin, m.toStream)
 		config, err := s.Config(ctx)
 		must(t, err)
@@ -94,7 +107,9 @@ func (u *undoing) undoFourMistakes(wait time.Duration) {
 	recoverAt := func(name, at string) []string {
 		return append([]string{"stream", "recover", name, "--at", at, "--to", "other"}, u.cluster...)
 	}
-	u.call(false, "the possible times are from", recoverAt("deleted", "30d")...)
+	if out := u.call(false, "the possible times are from", recoverAt("deleted", "30d")...); !strings.Contains(out, "--at 30d was taken as") {
+		t.Error(out)
+	}
 	u.call(false, "between its creation and its deletion", recoverAt("absent", "now")...)
 }
 
@@ -110,7 +125,97 @@ func TestMistakesAreUndone(t *testing.T) {
 	r.awaitHealthy("data", "the window is 7d")
 	r.run(true, "KEPT UNTIL", "lost", "ls", "--dropped", "--data", r.path("data"))
 	u.server.Stop()
-	tool(t, "grep", "WARN.*the undo window shrinks", r.start(r.server("data")).LogFile())
+	u.server = r.start(r.server("data"))
+	r.awaitHealthy("data", "the window is 7d")
+	u.server.Stop()
+	tool(t, "grep", "WARN.*the undo window shrinks", r.start(r.server("data", "--undo-window", "1h")).LogFile())
+	r.awaitHealthy("data", "the window is 1h")
+}
+
+func (r *rig) fillStream(server *fleet.Process, name string, records ...client.Record) *client.Stream {
+	s := r.client(server).Stream(client.DefaultBasin, name)
+	must(r.t, s.Create(r.t.Context(), s2.StreamConfig{}))
+	_, err := s.Append(r.t.Context(), client.Batch{Records: records})
+	must(r.t, err)
+	return s
+}
+
+func TestARecoveryFindsItsClusterAndItsTime(t *testing.T) {
+	tier.Processes(t)
+	r := newRig(t)
+	a, b := r.start(r.server("a")), r.start(r.server("b"))
+	must(t, r.fillStream(b, "mine", texts(3)...).Delete(t.Context()))
+	must(t, r.client(b).Stream(client.DefaultBasin, "mine").Create(t.Context(), s2.StreamConfig{}))
+	r.run(true, "an earlier stream of this name was deleted", "why", "mine", "--data", r.path("b"))
+	again := printed(t, r.run(false, "had no records", "stream", "recover", "mine", "--at", "0s", "--to", "mine2", "--data", r.path("b")))
+
+	astray := r.Command(r.nova, again...)
+	astray.Env = append(astray.Env, "NOVA_SERVER="+a.URL)
+	if out, err := astray.CombinedOutput(); err == nil || !strings.Contains(string(out), "nothing was changed: the server is of another cluster") {
+		t.Errorf("with the other cluster in NOVA_SERVER: %v\n%s", err, out)
+	}
+	r.run(true, "3 records", again...)
+	r.run(true, "mine2", "stream", "ls", "--server", b.URL)
+	r.run(true, "mine2 of the other cluster", append(again, "--server", a.URL)...)
+}
+
+func TestAStreamIsRecoveredAfterTwoTakeovers(t *testing.T) {
+	tier.Processes(t)
+	r := newRig(t)
+	r.Fleet = fleet.Start(t, r.nova, fleet.Config{NoInit: true, Buckets: []string{"streams"}})
+	takeOver := func(dir string, flags ...string) *fleet.Process {
+		p := r.Server(dir, append(flags, "--data", r.path(dir), "--bucket", "streams", "--take-over", "--local-dials")...)
+		must(t, p.Launch(r.nova))
+		await(t, "the server has taken over", func() bool { return p.Probe("/readyz") == http.StatusOK })
+		return p
+	}
+	u := undoing{rig: r, server: takeOver("first", "--undo-window", "1h")}
+	r.fillStream(u.server, "orders", texts(5)...)
+	await(t, "the records are rewritten", func() bool { return len(r.Objects("streams/*/data/*/*")) > 0 })
+	want := u.records(r.client(u.server), client.DefaultBasin, "orders")
+	undo := printed(t, u.call(true, "To undo this", "stream", "delete", "orders"))
+	takeOver("second")
+	u.server = takeOver("third")
+	r.awaitStatus("third", "the window is 1h")
+
+	u.call(true, "5 records", undo...)
+	if got := u.records(r.client(u.server), client.DefaultBasin, valueOf(undo, "--to")); !reflect.DeepEqual(got, want) {
+		t.Errorf("it has %v, want %v", got, want)
+	}
+	u.call(true, "5 records", "stream", "recover", "orders", "--at", valueOf(undo, "--at"), "--to", "orders", "--bucket", "streams")
+}
+
+// BenchmarkRecovery recovers 20,000 records of 1 KB that begin at number 50 million, and compares that
+// with the same records from number 0.
+func BenchmarkRecovery(b *testing.B) {
+	r, ctx := newRig(b), b.Context()
+	u := undoing{rig: r, server: r.start(r.server("data"))}
+	recoverFrom := func(name string, first uint64) time.Duration {
+		s := r.client(u.server).Stream(client.DefaultBasin, name)
+		must(b, s.Create(ctx, s2.StreamConfig{}))
+		for next := uint64(0); next < first; {
+			trim := []client.Record{{Record: s2.Command{Name: s2.Trim, First: next + 1}.Record()}}
+			ack, err := s.Append(ctx, client.Batch{Records: trim, Match: &next, Skip: uint32(min(first-next-1, s2.MaxSkip))})
+			must(b, err)
+			next = ack.End.SeqNum
+		}
+		for range 20_000 / 500 {
+			_, err := s.Append(ctx, client.Batch{Records: slices.Repeat([]client.Record{client.Bytes(make([]byte, 1000))}, 500)})
+			must(b, err)
+		}
+		undo, began := printed(b, u.call(true, "To undo this", "stream", "delete", name)), time.Now()
+		u.run(true, "20000 records", undo...)
+		took := time.Since(began)
+		if got := u.records(r.client(u.server), client.DefaultBasin, valueOf(undo, "--to")); len(got) != 20_000 || got[0].SeqNum != first {
+			b.Fatalf("%d records are recovered", len(got))
+		}
+		return took
+	}
+	for i := 0; b.Loop(); i++ {
+		plain, late := recoverFrom(fmt.Sprint("plain", i), 0), recoverFrom(fmt.Sprint("late", i), 50_000_000)
+		b.ReportMetric(late.Seconds(), "s/recovery")
+		b.ReportMetric(float64(late)/float64(plain), "times-from-0")
+	}
 }
 
 func TestMistakesAreUndoneAfterAMinute(t *testing.T) {
@@ -155,5 +260,7 @@ func TestDroppedSlotsAreListed(t *testing.T) {
 	if out := r.run(true, key, "lost", "ls", "--dropped", "--data", r.path("data")); !strings.Contains(out, "nova-default/orders  0-0") {
 		t.Error(out)
 	}
+	r.run(true, "--dropped", "lost", "ls", "--data", r.path("data"))
+	r.awaitStatus("data", "nova lost ls --dropped")
 	r.run(true, "An intact slot stays until then", "why", key, "--data", r.path("data"))
 }

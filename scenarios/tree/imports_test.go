@@ -17,6 +17,9 @@ const module = "nova"
 // memstores implements interfaces of prod over sim/world. Only tests and scenarios may import it.
 const memstores = "internal/memstores"
 
+// transfer is the work of commands on top of prod, which host seeds run too.
+const transfer = "internal/transfer"
+
 // layer says what the packages of one folder may import of this module, and of
 // the world outside. The first layer whose folder holds a package counts.
 type layer struct {
@@ -46,6 +49,7 @@ var layers = []layer{
 	{folder: "internal/rowcache", may: []string{"core"}, foreign: []string{"k8s.io/utils"}},
 	{folder: "internal/tier/...", may: []string{"internal/tier"}},
 	{folder: "internal/vfs/...", may: []string{"internal/vfs"}},
+	{folder: transfer, may: []string{"core/...", "internal/human", "prod/..."}, tests: []string{memstores}, foreign: []string{"golang.org/x/sync"}},
 	{folder: "internal/wait"},
 	{folder: "internal/format0", may: []string{"internal/s2name"}},
 	{folder: "internal/novabin", may: []string{"internal/child"}},
@@ -113,7 +117,7 @@ func judge(pkg, imported string, isTest bool) string {
 		inner, ok = ".", true
 	}
 	if ok {
-		if holds("internal/...", pkg) && holds("prod/...", inner) && pkg != memstores { // Whatever the table says.
+		if holds("internal/...", pkg) && holds("prod/...", inner) && pkg != memstores && pkg != transfer { // Whatever the table says.
 			return fmt.Sprintf("%s serves several layers, so not even its tests may import %s", pkg, imported)
 		}
 		if inner == memstores && !isTest && !holds("scenarios/...", pkg) {

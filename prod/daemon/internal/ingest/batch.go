@@ -17,6 +17,7 @@ import (
 type Batch struct {
 	Records   []records.Record // their timestamps do not fall; their sequence numbers do not count
 	Condition serve.Condition
+	Skip      uint32 // empty records before the others, which a trim among those must drop
 }
 
 // Acked says where an acknowledged batch stands.
@@ -46,7 +47,7 @@ type Pending struct {
 }
 
 func newPending(s *session, batch Batch) *Pending {
-	p := &Pending{session: s, batch: batch, done: make(chan struct{})}
+	p := &Pending{session: s, batch: batch, room: int64(batch.Skip) * s2.SkippedSize, done: make(chan struct{})}
 	for i := range batch.Records {
 		p.room += int64(records.Room(&batch.Records[i]))
 	}
@@ -180,11 +181,12 @@ func (c *chunk) write(blobs *Blobs) {
 	timestamp := uint64(0)
 	for _, p := range c.batches {
 		p.offset, r.Newest = r.Count, max(r.Newest, p.arrived)
+		c.bytes, r.Count = records.AppendEmpty(c.bytes, p.batch.Skip), r.Count+p.batch.Skip
 		for i := range p.batch.Records {
 			record := &p.batch.Records[i]
 			before := timestamp
 			timestamp = max(timestamp, record.Timestamp)
-			if i == 0 {
+			if i == 0 && p.batch.Skip == 0 {
 				p.first = timestamp
 			}
 			written := records.Record{Position: s2.Position{Timestamp: timestamp}, Record: record.Record}
@@ -211,7 +213,7 @@ func (c *chunk) acknowledge(k *serve.Ack) {
 		first := k.First + uint64(p.offset)
 		p.acked = Acked{
 			Start: s2.Position{SeqNum: first, Timestamp: max(p.first, k.Timestamp)},
-			End:   s2.Position{SeqNum: first + uint64(len(p.batch.Records)), Timestamp: max(p.last, k.Timestamp)},
+			End:   s2.Position{SeqNum: first + uint64(p.batch.Skip) + uint64(len(p.batch.Records)), Timestamp: max(p.last, k.Timestamp)},
 			Tail:  tail,
 		}
 	}

@@ -30,6 +30,9 @@ func Append(b []byte, r *Record, before uint64) []byte {
 	return appendBytes(b, r.Body)
 }
 
+// AppendEmpty appends n records without headers and body, with the timestamp of the record before them.
+func AppendEmpty(b []byte, n uint32) []byte { return append(b, make([]byte, int(n)*s2.SkippedSize)...) }
+
 func appendBytes(b, v []byte) []byte { return append(binary.AppendUvarint(b, uint64(len(v))), v...) }
 
 // Room is the most bytes that a record adds to a chunk.

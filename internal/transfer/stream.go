@@ -33,6 +33,7 @@ type streamCopy struct {
 	lost         lostRecords     // at the source
 	ownsDeletion bool            // its delete-on-empty is not the source's
 	retimed      bool            // the target has changed a timestamp
+	untouchable  bool            // the target exists, and is not an unfinished recovery's
 	tokenUnknown bool            // the last fence may be among the records that are gone
 }
 
@@ -80,10 +81,12 @@ func (s *streamCopy) attempt(ctx context.Context) error {
 		return atSource(err)
 	}
 	s.final, s.lost, s.ownsDeletion = final.Over(s2.DefaultStreamConfig()), lostRecords{}, false
-	if err := s.openTarget(ctx); err != nil {
+	if err := s.openTarget(ctx); err != nil || s.untouchable {
 		return err
 	}
-	s.chooseRetention()
+	if !s.recovers() {
+		s.chooseRetention()
+	}
 	if s.next < s.end.SeqNum {
 		if err := s.configure(ctx, s.meanwhile); err != nil {
 			return err
@@ -99,17 +102,17 @@ func (s *streamCopy) attempt(ctx context.Context) error {
 func (s *streamCopy) openTarget(ctx context.Context) error {
 	config, err := s.target.Config(ctx)
 	if s2.HasCode(err, s2.CodeStreamNotFound) {
-		if s.targetBasin != nil {
-			if err := s.checkCipher(s.targetBasin.StreamCipher); err != nil {
-				return err
-			}
+		var cipher string
+		if cipher, err = s.chooseCipher(ctx); err != nil {
+			return err
 		}
-		if config, err = s.create(ctx); err == nil && !s.HasKey {
+		if config, err = s.create(ctx, cipher); err == nil && !s.HasKey {
 			s.next, s.config = 0, config.Over(s2.DefaultStreamConfig())
 			return nil
 		}
 	}
-	if err == nil && s.HasKey { // Without a key an encrypted target refuses the records by itself.
+	s.untouchable = err == nil && s.recovers() && config.Over(s2.DefaultStreamConfig()).DeleteOnEmpty.MinAgeSecs != unfinishedSecs
+	if err == nil && s.HasKey && !s.untouchable { // Without a key an encrypted target refuses the records by itself.
 		var info s2.StreamInfo
 		if info, err = describe(ctx, s.targetClient, s.to); err == nil {
 			err = s.checkCipher(info.Cipher)
@@ -123,7 +126,28 @@ func (s *streamCopy) openTarget(ctx context.Context) error {
 		return atTarget(err)
 	}
 	s.next, s.config = tail.SeqNum, config.Over(s2.DefaultStreamConfig())
+	switch {
+	case s.untouchable && tail.SeqNum < s.end.SeqNum:
+		return refusal("%s exists and ends at %d, before the %d of that time", s.to, tail.SeqNum, s.end.SeqNum)
+	case s.untouchable || s.recovers() && tail.SeqNum > s.end.SeqNum: // It may have all those records, and newer ones.
+		s.untouchable, tail = true, s.end
+	}
 	return s.compare(ctx, tail)
+}
+
+// chooseCipher returns the s2.CreateStream.Cipher of a new target.
+func (s *streamCopy) chooseCipher(ctx context.Context) (string, error) {
+	if s.targetBasin == nil {
+		return "", nil
+	}
+	switch differs := s.checkCipher(s.targetBasin.StreamCipher); {
+	case differs == nil || !s.mayKeepCiphers(ctx, s.from, s.targetClient, s.targetBasin):
+		return "", differs
+	case s.encrypted:
+		return s2.AES256GCM, nil
+	}
+	s.note(s.to, "it is plain, as its original is, although its basin encrypts new streams")
+	return s2.NoCipher, nil
 }
 
 func (s *streamCopy) checkCipher(ofTarget *string) error {

@@ -101,7 +101,7 @@ func (s *streamCopy) flush(ctx context.Context, b *batch) error {
 
 // skipTo uses up the sequence numbers of records that are gone. The API cannot set a number, so it
 // appends empty records, in batches that trim themselves. They also set the fencing token, since its
-// record may be among those that are gone.
+// record may be among those that are gone. A Nova adds most of the empty records itself: see s2.SkipHeader.
 func (s *streamCopy) skipTo(ctx context.Context, to s2.Position) error {
 	token, err := s.fencingToken(ctx)
 	if err != nil {
@@ -110,8 +110,8 @@ func (s *streamCopy) skipTo(ctx context.Context, to s2.Position) error {
 	if s.hasRecords {
 		s.problem(s.from, "records %d to %d were trimmed or expired before they were copied; the target is trimmed there too", s.next, to.SeqNum-1)
 	}
-	for s.next < to.SeqNum {
-		n := (to.SeqNum-s.next-1)%s2.MaxBatchRecords + 1 // The short batch comes first.
+	for most := uint64(s2.MaxSkip); s.next < to.SeqNum; {
+		n, skip := nextPadding(to.SeqNum-s.next, most)
 		padding := make([]client.Record, n)
 		for i := range padding {
 			padding[i].Timestamp = &to.Timestamp
@@ -120,13 +120,32 @@ func (s *streamCopy) skipTo(ctx context.Context, to s2.Position) error {
 		if token != "" || s.hasRecords && !s.tokenUnknown { // A single record stays, until the source's own trim or policy takes it.
 			padding[0].Record = s2.Command{Name: s2.Fence, Token: token}.Record()
 		}
-		if _, err := s.target.Append(ctx, client.Batch{Records: padding, Match: client.At(s.next)}); err != nil {
+		ack, err := s.target.Append(ctx, client.Batch{Records: padding, Match: client.At(s.next), Skip: uint32(skip)})
+		if err != nil {
 			return atTarget(err)
 		}
-		s.next += n
-		s.Progress.Skipped.Add(int64(n))
+		used := ack.End.SeqNum - s.next
+		if used < n+skip {
+			most = s2.MaxBatchRecords
+		}
+		s.next += used
+		s.Progress.Skipped.Add(int64(used))
 	}
 	return nil
+}
+
+// nextPadding returns how many records the next batch has, and how many numbers the server is asked to skip.
+// A batch needs two records, for the token and the trim. So it never leaves a single number, even if the
+// server skips none.
+func nextPadding(left, most uint64) (records, skip uint64) {
+	n := min(left, most)
+	if left-n == 1 {
+		n--
+	}
+	if most <= s2.MaxBatchRecords || n <= 3 {
+		return n, 0
+	}
+	return 2, n - 2
 }
 
 // mayBePadding reports whether a record may be one of skipTo or replaceLost. A server may apply a trim late.

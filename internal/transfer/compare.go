@@ -15,7 +15,7 @@ import (
 const quickRecords = 100
 
 func refusal(format string, args ...any) error {
-	return fmt.Errorf("%s: the target stream is unchanged; delete it, or copy to another name", fmt.Sprintf(format, args...))
+	return fmt.Errorf("%s: the target stream is unchanged; choose another name for the result", fmt.Sprintf(format, args...))
 }
 
 // compare refuses a target that is not an earlier copy of the source.
@@ -108,6 +108,8 @@ func (s *streamCopy) compareFrom(ctx context.Context, from uint64, tail s2.Posit
 		return refusal("the target has used the numbers below %d, and has none of the source's records there", tail.SeqNum)
 	case equal == 0 && tail != s.end:
 		return s.unlessOnlyPadded(ctx, tail.SeqNum)
+	case onlyInSource > 0 && s.untouchable:
+		return refusal("%s exists, and %d of the records of that time are trimmed, expired or lost there", s.to, onlyInSource)
 	case onlyInSource > 0:
 		s.problem(s.from, "%d of its records were trimmed, have expired or are lost at the target", onlyInSource)
 	}

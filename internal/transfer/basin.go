@@ -34,7 +34,7 @@ func (c *Copier) ensureBasin(ctx context.Context, from Name, to string) (*s2.Bas
 		return nil, nil
 	case err == nil && (errSource != nil || from.Stream != "" || differing == ""):
 		return &has, nil
-	case err == nil && from.Basin != to:
+	case err == nil && (from.Basin != to || c.recovers()):
 		c.note(name, "the target's basin exists, and keeps its own "+differing)
 		return &has, nil
 	case err == nil && (to != client.DefaultBasin || !c.isUnused(ctx, to, has)):
@@ -54,10 +54,32 @@ func (c *Copier) ensureBasin(ctx context.Context, from Name, to string) (*s2.Bas
 	case errSource != nil:
 		return nil, atSource(errSource)
 	}
-	if want.DefaultStreamConfig.RetentionPolicy == nil {
+	if want.DefaultStreamConfig.RetentionPolicy == nil && !c.recovers() {
 		c.note(name, "it sets no retention for new streams, so the target's default counts: for ever on Nova, 7 days on S2")
 	}
-	return &want, c.sendBasin(name, &want, func() error { return target.CreateBasin(ctx, to, want) })
+	err = c.sendBasin(name, &want, func() error { return target.CreateBasin(ctx, to, want) })
+	if err == nil && c.recovers() {
+		c.recovered(name)
+	}
+	return &want, err
+}
+
+// mayKeepCiphers reports whether a stream is copied with its own cipher where the target's basin has another.
+// A recovery returns each stream as it was. So does a copy into a basin that is like the source's, whose
+// cipher has then changed since the stream was created. Only a Nova can be asked for that.
+func (c *Copier) mayKeepCiphers(ctx context.Context, from Name, target *client.Client, basin *s2.BasinConfig) bool {
+	if !c.recovers() {
+		source, err := c.Source("")
+		if err != nil {
+			return false
+		}
+		original, err := source.BasinConfig(ctx, from.Basin)
+		if err != nil || (original.StreamCipher == nil) != (basin.StreamCipher == nil) {
+			return false
+		}
+	}
+	is, _ := target.Cluster(ctx) // Without an answer the stream is refused, with the reason.
+	return is.ID != ""
 }
 
 // sendBasin is substituting for a basin, whose cipher the target may lack too.

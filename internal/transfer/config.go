@@ -73,6 +73,10 @@ func (s *streamCopy) chooseRetention() {
 // number lets the next run tell an interrupted copy from a target with a setting of its own.
 const postponedSecs = 100_003
 
+// unfinishedSecs is the delete-on-empty of a stream until it is recovered whole: ten years and three seconds.
+// The next run resumes only a stream that has it.
+const unfinishedSecs = 10*365*86400 + 3
+
 // meanwhile is the target's configuration while records are appended.
 func (s *streamCopy) meanwhile() s2.StreamConfig {
 	c := s.final
@@ -83,15 +87,21 @@ func (s *streamCopy) meanwhile() s2.StreamConfig {
 	if secs := c.DeleteOnEmpty.MinAgeSecs; secs > 0 && secs <= foreverSecs && !s.ownsDeletion {
 		c.DeleteOnEmpty = &s2.DeleteOnEmpty{MinAgeSecs: secs + postponedSecs}
 	}
+	if s.recovers() {
+		c.DeleteOnEmpty = &s2.DeleteOnEmpty{MinAgeSecs: unfinishedSecs}
+	}
 	return c
 }
 
 // create creates the target, and returns its configuration.
-func (s *streamCopy) create(ctx context.Context) (config s2.StreamConfig, err error) {
+func (s *streamCopy) create(ctx context.Context, cipher string) (config s2.StreamConfig, err error) {
 	err = s.substituting(s.to, &s.final, func() error {
 		config = s.inherited(s.meanwhile())
-		return s.target.Create(ctx, config)
+		return s.target.CreateWithCipher(ctx, config, cipher)
 	})
+	if err == nil && s.recovers() {
+		s.recovered(s.to)
+	}
 	if err == nil && s.Retention == OfTarget {
 		return s.target.Config(ctx)
 	}

@@ -1,4 +1,5 @@
-// Package transfer copies basins and streams between servers of the S2 API: nova copy.
+// Package transfer copies basins and streams between servers of the S2 API, for nova copy, and from a
+// cluster's past, for nova stream recover and nova basin recover (recover.go).
 //
 // It keeps no state. Every append names the sequence number that it expects, so the target itself
 // says how far a copy has come, and no record can arrive twice.
@@ -44,7 +45,13 @@ type Copier struct {
 	Report func(text string)
 
 	Progress Progress
+
+	// recovered is set in a Recovery, which changes no stream or basin that exists. It is told of each that
+	// is created, with the stream's name empty for a basin. Calls may be concurrent.
+	recovered func(Name)
 }
+
+func (c *Copier) recovers() bool { return c.recovered != nil }
 
 // Progress counts the work so far.
 type Progress struct {
@@ -152,7 +159,7 @@ func (c *Copier) Copy(ctx context.Context, from, to Name) error {
 		s.encrypted, s.targetBasin, s.alone = info.Cipher != nil, basin, from.Stream != ""
 		group.Go(func() error { return s.run(copying) })
 	}
-	if err := group.Wait(); err != nil || from.Stream != "" {
+	if err := group.Wait(); err != nil || from.Stream != "" || c.recovers() {
 		return err
 	}
 	return noteSurplus(c, to.String()+": only the target has", "stream", streams, target.Streams(ctx, to.Basin, c.Prefix), func(s s2.StreamInfo) (string, bool) {
