@@ -27,6 +27,7 @@ type ledger struct {
 	streams map[uint64]*journey // by id
 	judged  []law.Change        // what the judge was told, for that of the next metastore
 
+	backups      []landedBackup
 	slots        int // replicas that were written with records
 	doomedBasins map[string]bool
 	encrypted    bool               // see shape
@@ -140,6 +141,8 @@ func (l *ledger) changed(c *world.Change) {
 		l.noteAbsorb(c.Key, c.Val)
 	case c.Kind == world.ObjectPut && strings.HasPrefix(c.Key, "chain/"):
 		l.noteSlot(c)
+	case c.Kind == world.ObjectPut:
+		l.noteBackup(c)
 	}
 }
 
@@ -169,6 +172,9 @@ func (l *ledger) noteSlot(c *world.Change) {
 	}
 	l.slots += min(tail.Footer.Len(), 1)
 	for _, f := range tail.Footer.Chunks() {
+		if l.noteRecovered(f, c.Object.Body.Read(f.Off, f.Len)) {
+			continue
+		}
 		p := place{chain: chain{star, epoch}, first: f.First, at: now()}
 		p.chunk = law.Ack{Stream: f.Stream, First: f.First, Count: f.Count, CRC: f.CRC}
 		stamps, bodies := l.decodeChunk(f.Stream, c.Object.Body.Read(f.Off, f.Len))

@@ -14,6 +14,7 @@ import (
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/wiring"
 	"nova/sim/checks"
 )
 
@@ -113,4 +114,29 @@ func (r *run) backupsOf(t *testing.T) int {
 	defer on.Close()
 	all, _ := on.Backups(context.Background()) // After an error there are too few.
 	return len(all)
+}
+
+// readPast reads a stream as it was at a time, as nova stream recover does.
+func (r *run) readPast(in, name string, at core.Ms) (records []s2.SequencedRecord, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	var o daemon.RestoreOptions
+	o.Until = at
+	past, err := daemon.OpenPast(ctx, r.config(&process{name: "recover"}), o)
+	if err != nil {
+		return nil, err
+	}
+	defer past.Close()
+	if len(past.Losses) > 0 {
+		return nil, errors.New(past.Losses[0])
+	}
+	source, stop := wiring.ServePast(past, client.EncryptionKey(usersKey), client.Patience(time.Second))
+	defer stop()
+	for record, err := range source.Stream(in, name).Read(ctx, client.From(0)) {
+		if err != nil {
+			return nil, err
+		}
+		records = append(records, record)
+	}
+	return records, nil
 }
