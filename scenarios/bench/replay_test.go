@@ -46,7 +46,10 @@ func BenchmarkReplay(b *testing.B) {
 					time.Sleep(2 * time.Second)
 					measure(v.name+"-warm", replay)
 					server.Restart(v.nova)
+					profiled, cpu := profileAs(b, v.name+"-replay", server, *sampleTime), f.ProcessorTime(server.PID())
 					measure(v.name+"-cold", replay)
+					results.add(v.name+"-cold-cpu-ms", milliseconds(f.ProcessorTime(server.PID())-cpu))
+					profiled()
 					server.Stop()
 					measure("store", func() (int64, error) { return f.GetObjects("chain/*/*/*", 64) })
 				}
