@@ -97,7 +97,7 @@ type frameOutput struct {
 }
 
 func (o *frameOutput) encode(b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
-	return s2.EncodeFrame(b.Encode(s2.Encoding{Media: s2.Session}), o.compression, o.reconnect())
+	return b.EncodeFrame(o.compression, o.reconnect())
 }
 
 func (o *frameOutput) idle(tail s2.Position) error {

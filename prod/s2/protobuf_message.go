@@ -106,8 +106,9 @@ func (b *ReadBatch) protoSize() int {
 	return size
 }
 
-func (b *ReadBatch) encodeProto() []byte {
-	dst := make([]byte, 0, b.protoSize())
+func (b *ReadBatch) encodeProto() []byte { return b.appendProto(make([]byte, 0, b.protoSize())) }
+
+func (b *ReadBatch) appendProto(dst []byte) []byte {
 	for i := range b.Records {
 		r := &b.Records[i]
 		dst = r.appendProto(appendLength(dst, 1, r.protoSize()))
