@@ -71,7 +71,11 @@ func printReclaimed(out io.Writer, r *daemon.Reclaimed, dryRun bool) error {
 		fmt.Fprintf(&b, "%s %s\n", taken, human.EscapeLine(key))
 	}
 	for _, kept := range r.Kept {
-		fmt.Fprintf(&b, "KEPT %s\n", human.EscapeLine(fmt.Sprintf("%s:%s: %s", kept.Store, kept.Key, kept.Why)))
+		line := fmt.Sprintf("%s:%s: %s", kept.Store, kept.Key, kept.Why)
+		if kept.Stream != "" {
+			line += ". Its stream is " + kept.Stream
+		}
+		fmt.Fprintf(&b, "KEPT %s\n", human.EscapeLine(line))
 	}
 	if r.Unlisted > 0 {
 		fmt.Fprintf(&b, "reclaim: %d further objects are kept, and not listed\n", r.Unlisted)

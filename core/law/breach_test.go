@@ -59,8 +59,8 @@ var decodeBreaches = []breach{
 	{"parked in another queue", 0, "another queue", func(w *world) {
 		w.put(keys.Park(keys.GC, keys.DueReap(keys.ShardOfObject(oldAt.Key(), 4), 1, oldAt.Key())), format.Parked{}.Encode())
 	}, nil},
-	{"a foreign object", 0, "foreign", func(w *world) { w.bodies[core.Obj{Store: "a", Key: "hello"}] = "" }, nil},
-	{"a foreign object in a chain", 0, "foreign", func(w *world) { w.bodies[core.Obj{Store: "a", Key: "chain/s1/x"}] = "" }, nil},
+	{"a foreign object", 0, "not Nova's: move or delete it", func(w *world) { w.bodies[core.Obj{Store: "a", Key: "hello"}] = "" }, nil},
+	{"a foreign object in a chain", 0, "not Nova's: move or delete it", func(w *world) { w.bodies[core.Obj{Store: "a", Key: "chain/s1/x"}] = "" }, nil},
 	{"an object without an incarnation", 0, "no incarnation", func(w *world) { w.bodies[w.obj(tailAt.Derived())] = "" }, nil},
 	{"a reap marker without an incarnation", 0, "no incarnation", func(w *world) {
 		w.due(keys.Due{Queue: keys.Reap, Object: tailAt.Derived().Key()}, format.ReapMarker{}.Encode())

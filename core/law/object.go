@@ -92,12 +92,15 @@ func (o *object) loadContents(s *slot) {
 	}
 }
 
+// ForeignObject is what a breach says of an object whose key Nova does not make.
+const ForeignObject = "this file is not Nova's: move or delete it"
+
 // addObject adds an object to its chain or its group.
 func (j *Judge) addObject(o *object) {
 	if strings.HasPrefix(o.addr.Key, "chain/") {
 		star, epoch, slot, err := keys.ParseSlot(o.addr.Key)
 		if err != nil {
-			j.standing[o] = []Breach{{0, objectName(o.addr), "foreign: " + err.Error()}}
+			j.standing[o] = []Breach{{0, objectName(o.addr), ForeignObject}}
 			return
 		}
 		o.chain, o.slotNumber = j.chain(star, epoch), slot
@@ -110,11 +113,11 @@ func (j *Judge) addObject(o *object) {
 	}
 	key, err := keys.ParseSettled(o.addr.Key)
 	if err != nil || !key.HasInc {
-		what := "it names no incarnation"
+		what := "foreign: it names no incarnation"
 		if err != nil {
-			what = err.Error()
+			what = ForeignObject
 		}
-		j.standing[o] = []Breach{{0, objectName(o.addr), "foreign: " + what}}
+		j.standing[o] = []Breach{{0, objectName(o.addr), what}}
 		return
 	}
 	o.group, o.key = j.group(groupOf(key)), key

@@ -155,6 +155,6 @@ func (d *Duplicate) takeEntry(page *core.Reply) core.Verdict {
 }
 
 func (d *Duplicate) onlyCopy(c *format.Chunk) core.Verdict {
-	d.Why = fmt.Sprintf("it is the only copy of records %d to %d of %s: save it, then delete it yourself", c.First, c.End()-1, keys.Stream(c.Stream))
+	d.Why = fmt.Sprintf("it is the only copy of at least records %d to %d of %s: save it, then delete it yourself", c.First, c.End()-1, keys.Stream(c.Stream))
 	return core.Broken
 }

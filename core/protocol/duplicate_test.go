@@ -24,8 +24,8 @@ func TestDuplicateNeedsIntactBytesElsewhere(t *testing.T) {
 		why       string
 	}{
 		{"onetwo", 0, false, core.Done, ""},
-		{"onxtwo", 0, false, core.Broken, "only copy of records 0 to 0"},
-		{"onetwx", 0, false, core.Broken, "only copy of records 1 to 2"},
+		{"onxtwo", 0, false, core.Broken, "only copy of at least records 0 to 0"},
+		{"onetwx", 0, false, core.Broken, "only copy of at least records 1 to 2"},
 		{"onxtwo", 1, false, core.Done, ""},
 		{"onetwo", 2, false, core.Done, ""}, // The entry is live from the middle of a chunk.
 		{"onxtwo", 0, true, core.Again, ""},

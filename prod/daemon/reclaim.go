@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"nova/core"
+	"nova/core/law"
 	"nova/core/reclaim"
 	"nova/prod/daemon/internal/verify"
 	"nova/prod/exec"
@@ -32,6 +34,8 @@ type KeptObject struct {
 	Store core.Store `json:"bucket"`
 	Key   string     `json:"key"`
 	Why   string     `json:"why"`
+	// Stream is basin/name of the stream whose records it has, or "" if that is unknown.
+	Stream string `json:"stream,omitempty"`
 }
 
 const (
@@ -68,8 +72,14 @@ func (c *Cluster) Reclaim(ctx context.Context, o ReclaimOptions) (Reclaimed, err
 		}
 		return nil
 	}
-	if _, err := search.Verify(ctx, check); err != nil && !r.More {
+	verdict, err := search.Verify(ctx, check)
+	if err != nil && !r.More {
 		return r, fmt.Errorf("reclaim: %w", err)
+	}
+	for _, b := range verdict.Breaches {
+		if store, key, _ := strings.Cut(b.Key, ":"); b.What == law.ForeignObject {
+			r.keep(KeptObject{Store: core.Store(store), Key: key, Why: b.What})
+		}
 	}
 	if recorded, err := c.Violations(ctx); err != nil || o.DryRun || recorded.Count == 0 {
 		return r, err
@@ -93,10 +103,16 @@ func (c *Cluster) reclaimObject(ctx context.Context, h *host, object core.Obj, d
 	case m.Taken:
 		r.Taken = append(r.Taken, object.Key)
 	case v == core.Done: // It has gone, or has a watcher by now.
-	case len(r.Kept) < mostDamageRows:
-		r.Kept = append(r.Kept, KeptObject{object.Store, object.Key, m.Why})
 	default:
-		r.Unlisted++
+		r.keep(KeptObject{Store: object.Store, Key: object.Key, Why: m.Why, Stream: c.StreamIn(ctx, object.Key)})
 	}
 	return nil
+}
+
+func (r *Reclaimed) keep(o KeptObject) {
+	if len(r.Kept) < mostDamageRows {
+		r.Kept = append(r.Kept, o)
+	} else {
+		r.Unlisted++
+	}
 }

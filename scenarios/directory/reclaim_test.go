@@ -226,11 +226,14 @@ func TestLeaksFailTheShippedScrubAndAreReclaimed(t *testing.T) {
 	l.awaitViolations("5", "nova reclaim")
 
 	for _, run := range [][]string{{"WOULD TAKE ", "--dry-run"}, {"TAKEN "}} {
-		out := l.operate(false, onlyCopy.key+": it is the only copy of records 0 to 0", append([]string{"reclaim"}, run[1:]...)...)
+		out := l.operate(false, onlyCopy.key+": it is the only copy of at least records 0 to 0", append([]string{"reclaim"}, run[1:]...)...)
 		for _, o := range leaks {
 			if !strings.Contains(out, run[0]+o.key+"\n") || (l.markers(o) != nil) != (run[0] == "TAKEN ") || !l.has(o) {
 				t.Fatalf("%s has the markers %q after:\n%s", o.key, l.markers(o), out)
 			}
+		}
+		if !strings.Contains(out, "delete it yourself. Its stream is "+client.DefaultBasin+"/lost\n") {
+			t.Errorf("the stream of the only copy is not named:\n%s", out)
 		}
 		if strings.Count(out, run[0]) != len(leaks) || l.markers(committing) != nil || l.markers(onlyCopy) != nil {
 			t.Fatalf("more than the leaks are taken:\n%s", out)
