@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"nova/core"
 	"nova/core/incident"
 	"nova/internal/human"
 	"nova/prod/daemon"
@@ -45,7 +46,7 @@ func newIncident() *cobra.Command {
 		Long: fmt.Sprintf(`Each auditor has a guard, which refuses a write or delete that the job's own reads do not
 justify. If it objects to the same job twice, the auditor writes an incident file into the
 bucket. The file has what the job has read: rows, keys and names, but no record data. The
-newest %d are kept. nova sim shrink turns one into a test.`, incident.Kept),
+newest %d are kept. nova sim shrink turns one into a test. The server may be stopped.`, incident.Kept),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	var output string
@@ -59,23 +60,49 @@ newest %d are kept. nova sim shrink turns one into a test.`, incident.Kept),
 }
 
 func incidentCommand(use, short string, takes cobra.PositionalArgs, do func(io.Writer, []daemon.IncidentFile, []string) error) *cobra.Command {
-	var cl clusterFlags
+	cl := clusterFlags{looks: true}
 	var logs logFlags
 	c := &cobra.Command{
 		Use: use, Short: short, Args: args(takes),
 		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
-			return cl.withCluster(ctx, c, &logs, nil, func(on *cluster, _ *slog.Logger) error {
-				files, err := on.IncidentFiles(ctx)
-				if err != nil {
-					return err
-				}
-				return do(c.OutOrStdout(), files, given)
-			})
+			log, dials, err := cl.parsed(&logs, nil)
+			if err != nil {
+				return usage(c, err)
+			}
+			on, err := cl.openForIncidents(ctx, dials, log)
+			if err != nil {
+				return err
+			}
+			defer func() { _ = on.close() }() // Nothing was written.
+			files, err := on.IncidentFiles(ctx)
+			if err != nil {
+				return err
+			}
+			return do(c.OutOrStdout(), files, given)
 		}),
 	}
 	cl.register(c.Flags())
 	logs.register(c.Flags(), "warn")
 	return c
+}
+
+// openForIncidents opens the cluster, or its buckets alone if the metastore does not answer. Only the
+// metastore knows which cluster of a shared bucket is meant, and which buckets are retired.
+func (c *clusterFlags) openForIncidents(ctx context.Context, dials core.Dials, log *slog.Logger) (*cluster, error) {
+	cfg, done, unanswered := c.config(ctx, dials, log)
+	if unanswered == nil {
+		return openConfig(ctx, cfg, done)
+	}
+	c.withoutEtcd = true
+	cfg, done, err := c.config(ctx, dials, log)
+	if err != nil {
+		return nil, err
+	}
+	on, err := daemon.OpenBackups(ctx, cfg, "")
+	if err != nil { // Its remedy may be a flag that this command does not have.
+		return nil, errors.Join(fmt.Errorf("the buckets do not show exactly one cluster, so the metastore is needed: %w", unanswered), done())
+	}
+	return &cluster{on, func() error { on.Close(); return done() }}, nil
 }
 
 func printIncidents(out io.Writer, files []daemon.IncidentFile, _ []string) error {

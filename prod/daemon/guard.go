@@ -104,8 +104,8 @@ func (g *auditorGuard) setLasting(all []guard.Objection) {
 	g.lasting = all
 }
 
-// shownJobs is how many jobs with a lasting objection an auditor names.
-const shownJobs = 3
+// shownKinds is of how many kinds of lasting objections an auditor names a job.
+const shownKinds = 3
 
 // publish makes a change, and gives the audit log the objections as they are then.
 func (g *auditorGuard) publish(change func()) {
@@ -113,11 +113,28 @@ func (g *auditorGuard) publish(change func()) {
 	defer g.mu.Unlock()
 	change()
 	all := auditlog.Objections{Jobs: len(g.lasting), Refused: g.refuses && len(g.lasting) > 0}
-	for i := range g.lasting[:min(len(g.lasting), shownJobs)] {
-		o := &g.lasting[i]
-		all.First = append(all.First, auditlog.Objection{Text: o.String(), Incident: g.written.NameFor(o)})
-	}
+	all.First = firstOfEachKind(g.lasting, g.written)
 	g.diary.SetObjections(all)
+}
+
+// firstOfEachKind names one job for each duty and rule, and counts the others.
+func firstOfEachKind(lasting []guard.Objection, written incident.Written) (first []auditlog.Objection) {
+	type kind struct {
+		branch core.Branch
+		rule   guard.Rule
+	}
+	index := map[kind]int{}
+	for i := range lasting {
+		o := &lasting[i]
+		k := kind{o.Effect.Path.Branch(0), o.Rule}
+		if at, named := index[k]; named {
+			first[at].Alike++
+		} else if len(first) < shownKinds {
+			index[k] = len(first)
+			first = append(first, auditlog.Objection{Text: o.String(), Incident: written.NameFor(o)})
+		}
+	}
+	return first
 }
 
 // writeIncidents writes incident files until ctx ends. It alone changes written.

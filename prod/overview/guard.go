@@ -1,27 +1,71 @@
 package overview
 
 import (
+	"context"
 	"fmt"
+	"slices"
 
 	"nova/internal/human"
 	"nova/prod/daemon"
 )
 
+// Works reads how the duties of every auditor fare, and adds the name of its stream to each objection.
+func (o *Overview) Works(ctx context.Context) ([]daemon.Work, error) {
+	works, err := o.Cluster.Works(ctx)
+	for _, w := range works {
+		for i := range w.Objections.First {
+			x := &w.Objections.First[i]
+			if stream := o.StreamIn(ctx, x.Text); stream != "" {
+				x.Text += ". The stream is " + stream
+			}
+		}
+	}
+	return works, err
+}
+
 // judgeObjections reports the jobs of a running auditor to which its guard keeps objecting.
-func (s *Status) judgeObjections(w *daemon.Work) {
+func (s *Status) judgeObjections(w *daemon.Work) { s.Reasons = append(s.Reasons, objectionsOf(w)...) }
+
+// objectionsOf has a line for each kind of objection.
+func objectionsOf(w *daemon.Work) (lines []string) {
 	all := &w.Objections
 	effect := "The mutation was sent, because of --guard=report: run nova verify"
 	if all.Refused {
 		effect = "It is refused and retried, so nothing is lost"
 	}
+	unnamed := all.Jobs
 	for _, o := range all.First {
-		file := "No incident file is written yet"
+		text, file := o.Text, "No incident file is written yet"
+		if o.Alike > 0 {
+			text += ". The same rule is broken by " + human.Count(o.Alike, "more job") + " of this duty"
+		}
 		if o.Incident != "" {
 			file = "nova incident get " + o.Incident + " saves the evidence"
 		}
-		s.Reasons = append(s.Reasons, fmt.Sprintf("the guard of auditor %s objects to the %s. %s. %s", w.Process, o.Text, effect, file))
+		lines = append(lines, fmt.Sprintf("the guard of auditor %s objects to the %s. %s. %s", w.Process, text, effect, file))
+		unnamed -= 1 + o.Alike
 	}
-	if more := all.Jobs - len(all.First); more > 0 {
-		s.Reasons = append(s.Reasons, fmt.Sprintf("the guard of auditor %s objects to %s", w.Process, human.Count(more, "other job")))
+	if unnamed > 0 {
+		lines = append(lines, fmt.Sprintf("the guard of auditor %s objects to %s", w.Process, human.Count(unnamed, "other job")))
 	}
+	return lines
+}
+
+// tellObjections adds the objections of all running auditors, since any may hold up the work that an
+// explanation announces.
+func (o *Overview) tellObjections(ctx context.Context, e *Explanation) error {
+	works, err := o.Works(ctx)
+	works = slices.DeleteFunc(works, func(w daemon.Work) bool { return w.Objections.Jobs == 0 })
+	if err != nil || len(works) == 0 {
+		return err
+	}
+	_, running, err := o.nodes(ctx)
+	for _, w := range works {
+		if slices.ContainsFunc(running, func(a Auditor) bool { return a.Name == w.Process }) {
+			for _, line := range objectionsOf(&w) {
+				e.tell(0, "work may be held up: %s", line)
+			}
+		}
+	}
+	return err
 }

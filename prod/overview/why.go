@@ -79,6 +79,9 @@ func (o *Overview) Why(ctx context.Context, what string) (Explanation, error) {
 	for _, line := range pausesOf(pauses) {
 		e.tell(0, "%s", line)
 	}
+	if err == nil {
+		err = o.tellObjections(ctx, &e)
+	}
 	return e, err
 }
 

@@ -52,11 +52,14 @@ func TestTheGuardDrill(t *testing.T) {
 			}
 			d.checkNothingIsLost()
 
+			d.find(status, `The stream is \S+/victim`)
+			d.find(d.run(0, "why", d.object, "--data", d.data), `held up: the guard .* objects to the `+c.job)
+
 			d.server.Kill()
-			must(t, d.server.Start(novabin.Binary(d.binary)))
 			file := d.find(status, `nova incident get (\S+) saves`)
 			d.find(d.run(0, "incident", "ls", "--data", d.data), regexp.QuoteMeta(file)+` .* `+c.job)
 			d.run(0, "incident", "get", "--data", d.data)
+			must(t, d.server.Start(novabin.Binary(d.binary)))
 			story := d.makeTest(filepath.Join(d.dir, file))
 			d.find(story, regexp.QuoteMeta(c.story))
 			t.Logf("%s\n%s", status, story)
