@@ -36,7 +36,7 @@ func warnOfUnknownVariables(c *cobra.Command) {
 				meant = other
 			}
 		}
-		hint := "see " + c.CommandPath() + " --help"
+		hint := "see " + fullHelp(c)
 		if meant != "" {
 			hint = "is " + meant + " meant?"
 		}

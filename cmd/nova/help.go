@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -94,6 +95,12 @@ func groupHelp(root *cobra.Command) {
 	}
 }
 
+// fullHelp is the command line that lists every flag of a command.
+func fullHelp(c *cobra.Command) string {
+	return "nova help" + strings.TrimPrefix(c.CommandPath(), c.Root().Name())
+}
+
+// groupedFlags lists a command's flags. If they are many, --help lists only the main ones.
 func groupedFlags(c *cobra.Command) string {
 	all := c.LocalFlags().FlagUsages()
 	if strings.Count(all, "\n") <= shortHelp {
@@ -109,6 +116,9 @@ func groupedFlags(c *cobra.Command) string {
 		sets[max(group, 0)].AddFlag(f)
 	})
 	text := sets[0].FlagUsages()
+	if others := strings.Count(all, "\n") - strings.Count(text, "\n"); others > 0 && c.Flags().Changed("help") {
+		return text + fmt.Sprintf("\nThese are the everyday flags. For %d more, run: %s\n", others, fullHelp(c))
+	}
 	for i, group := range flagGroups {
 		if set := &sets[i+1]; set.HasAvailableFlags() {
 			text += "\n" + group.heading + ":\n" + set.FlagUsages()

@@ -50,6 +50,19 @@ func TestHelpBeginsWithFewFlagsAndListsAll(t *testing.T) {
 	}
 }
 
+func TestTheHelpFlagShowsTheEverydayFlags(t *testing.T) {
+	_, short, _ := nova(t, "", "serve", "--help")
+	if !strings.Contains(short, "  --listen ") || strings.Contains(short, "  --guard ") || !strings.Contains(short, " more, run: nova help serve\n") {
+		t.Errorf("nova serve --help:\n%s", short)
+	}
+	_, full, _ := nova(t, "", "help", "serve")
+	newServe().Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden && !strings.Contains(full, " --"+f.Name+" ") {
+			t.Errorf("nova help serve lacks --%s", f.Name)
+		}
+	})
+}
+
 func TestHelpExamplesHaveValidFlags(t *testing.T) {
 	for _, text := range examples {
 		for line := range strings.Lines(text) {

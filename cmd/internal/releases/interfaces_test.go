@@ -84,7 +84,7 @@ var commandLine = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*) +[A-Z]`)
 
 // flags lists the flags of a command and its subcommands, as "command flag type".
 func flags(t *testing.T, nova novabin.Binary, path ...string) (all []string) {
-	_, help, _ := strings.Cut(output(t, nova.Command(t, slices.Concat(path, []string{"--help"})...)), "Usage:\n")
+	_, help, _ := strings.Cut(output(t, nova.Command(t, slices.Concat([]string{"help"}, path)...)), "Usage:\n")
 	for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
 		for _, name := range strings.Fields(m[1] + " " + m[2]) {
 			all = append(all, strings.TrimSpace(strings.Join(path, " ")+" "+name+" "+m[3]))
