@@ -34,6 +34,9 @@ type Count struct {
 	TableRows   [faults.Rows]int64 // cuts that belong to each row of the crash table
 	Unlisted    []string           // crash points that runs passed, and that faults/boundaries/list.txt does not have
 
+	acked, lost       int64 // records
+	injected, crashes int64 // lines FAULT and cut of the log
+
 	pairs           pairCounts
 	excused         [excuses]int64
 	laterRequests   [requestKinds - AskRenew]int64   // the length of Requests is part of the API
@@ -58,6 +61,13 @@ func (c *Count) requests(q RequestKind) *int64 {
 // RequestsOf returns how many requests of a kind were made.
 func (c *Count) RequestsOf(q RequestKind) int64 { return *c.requests(q) }
 
+// Records returns how many records stars have acknowledged, and how many auditors have given up as lost.
+func (c *Count) Records() (acknowledged, lost int64) { return c.acked, c.lost }
+
+// Injected returns how many faults were injected, and how many processes have crashed. Faults counts
+// more: an outage there counts once for each request that meets it.
+func (c *Count) Injected() (faults, crashes int64) { return c.injected, c.crashes }
+
 // CountRequest counts a request.
 func (s *Sim) CountRequest(q RequestKind) { *s.Count.requests(q)++ }
 
@@ -67,8 +77,13 @@ func (s *Sim) countNote(p *Proc, n *core.Note) {
 	if l, ok := s.Laws.(NoteListener); ok {
 		l.NoteCounted(p, n)
 	}
-	if n.Kind == core.NoteDutyRun {
+	switch {
+	case n.Kind == core.NoteDutyRun:
 		s.countDuty(n.Key)
+	case n.Kind == core.NoteAcked:
+		s.Count.acked += n.N
+	case n.Kind == core.NoteLost && n.Key != "": // Without a key, a reader has met lost records.
+		s.Count.lost += n.N
 	}
 	if s.beginLine("note") {
 		s.endLine(p, "note", fmt.Sprintf("%s %d %s", n.Kind, n.N, n.Key))
@@ -100,6 +115,10 @@ func (c *Count) Add(o *Count) {
 	c.Turns += o.Turns
 	c.Changes += o.Changes
 	c.LandedLate += o.LandedLate
+	c.acked += o.acked
+	c.lost += o.lost
+	c.injected += o.injected
+	c.crashes += o.crashes
 	for i := range c.Ops {
 		c.Ops[i] += o.Ops[i]
 		for k := range c.Outcomes[i] {

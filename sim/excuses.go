@@ -43,33 +43,35 @@ const (
 	interruption = Crash | FailedRequest | SlowRequest | Straggler | Outage | Pause | LostSession
 )
 
-// excuseTable has the name of each excuse, and the causes of the records that it may cite.
+// excuseTable has the name of each excuse, the causes of the records that it may cite, and what
+// a passing run says about it.
 var excuseTable = [excuses]struct {
-	name   string
-	causes Cause
+	name    string
+	causes  Cause
+	meaning string
 }{
-	RequestMetDamage:    {"request-met-damage", DamagedReply},
-	RequestMetHarm:      {"request-met-harm", HarmedObject},
-	StarGaveUp:          {"star-gave-up", DamagedReply},
-	ReaderPaused:        {"reader-paused", Pause},
-	ForgottenSession:    {"forgotten-session", ClockJump},
-	JobMetDamage:        {"job-met-damage", Damage},
-	JobAfterJump:        {"job-after-jump", ClockJump},
-	EarlyOrphanCheck:    {"early-orphan-check", MisdatedMarker},
-	OrphanAfterRestore:  {"orphan-after-restore", LostMetastore},
-	BacklogAfterRestore: {"backlog-after-restore", LostMetastore},
-	RefusedOutput:       {"refused-output", DamagedAnswer | HarmedObject},
-	OtherOutput:         {"other-output", HarmedObject},
-	WaitingBatch:        {"waiting-batch", HarmedObject},
-	HeldRestore:         {"held-restore", DamagedAnswer | HarmedObject},
-	RefusedRestore:      {"refused-restore", interruption},
-	LostObjectLeaks:     {"lost-object-leaks", HarmedObject},
-	StragglerUnwatched:  {"straggler-unwatched", Straggler},
-	StragglerReturns:    {"straggler-returns", Straggler},
-	StragglerAfterWait:  {"straggler-after-wait", Straggler},
-	StragglerRetired:    {"straggler-retired", Straggler},
-	AbandonedFence:      {"abandoned-fence", interruption | Damage},
-	TakeoverEndsStar:    {"takeover-ends-star", MistakenTakeover},
+	RequestMetDamage:    {"request-met-damage", DamagedReply, "a request failed or stopped short, because it had read a damaged row or footer"},
+	RequestMetHarm:      {"request-met-harm", HarmedObject, "a request failed or stopped short, because an object that it needed was lost or damaged"},
+	StarGaveUp:          {"star-gave-up", DamagedReply, "a star gave up its streams, because it had got a damaged answer"},
+	ReaderPaused:        {"reader-paused", Pause, "a read failed or stopped short, because its process had stalled for too long"},
+	ForgottenSession:    {"forgotten-session", ClockJump, "a star dropped a stream early, because its clock had jumped"},
+	JobMetDamage:        {"job-met-damage", Damage, "a duty failed or left work for later, because it had met damaged data"},
+	JobAfterJump:        {"job-after-jump", ClockJump, "a duty came early or waited twice, because its clock had jumped"},
+	EarlyOrphanCheck:    {"early-orphan-check", MisdatedMarker, "an orphan check came early and failed, because its marker had a wrong date"},
+	OrphanAfterRestore:  {"orphan-after-restore", LostMetastore, "an orphan check failed, because after a restore it waits for a rewrite"},
+	BacklogAfterRestore: {"backlog-after-restore", LostMetastore, "a star wrote far ahead of its checkpoint, because the metastore had been replaced"},
+	RefusedOutput:       {"refused-output", DamagedAnswer | HarmedObject, "a rewrite abandoned its new object, because that object was damaged"},
+	OtherOutput:         {"other-output", HarmedObject, "a rewrite abandoned its new object, because that lacked other records than planned"},
+	WaitingBatch:        {"waiting-batch", HarmedObject, "slots were not rewritten (invariant 8), because one of them is lost or damaged"},
+	HeldRestore:         {"held-restore", DamagedAnswer | HarmedObject, "objects from before a restore stayed (invariant 8), because they may be only copies"},
+	RefusedRestore:      {"refused-restore", interruption, "a restore gave up, because its writes failed"},
+	LostObjectLeaks:     {"lost-object-leaks", HarmedObject, "nothing watched an object (invariant 1), because it came back after a duty had found it lost"},
+	StragglerUnwatched:  {"straggler-unwatched", Straggler, "at most the sweep watched an object (invariant 1), because its write landed too late"},
+	StragglerReturns:    {"straggler-returns", Straggler, "a deleted object came back, because a write of it landed too late"},
+	StragglerAfterWait:  {"straggler-after-wait", Straggler, "an object appeared after a restore, because its write landed too late"},
+	StragglerRetired:    {"straggler-retired", Straggler, "a slot stayed in a retired bucket (invariant 8), because its write landed too late"},
+	AbandonedFence:      {"abandoned-fence", interruption | Damage, "a fence stayed on a live star's chain, because its writer was interrupted"},
+	TakeoverEndsStar:    {"takeover-ends-star", MistakenTakeover, "a star was stopped before the last check, because another had tried to replace it"},
 }
 
 func (x Excuse) String() string {
@@ -77,6 +79,14 @@ func (x Excuse) String() string {
 		return excuseTable[x].name
 	}
 	return "excuse?"
+}
+
+// Meaning says what was accepted, and why.
+func (x Excuse) Meaning() string {
+	if x < excuses {
+		return excuseTable[x].meaning
+	}
+	return x.String()
 }
 
 // Cite reports whether a record, which may be nil, supports an excuse. If so, it counts the use. A
@@ -116,3 +126,14 @@ func (p *Proc) Excuses(x Excuse, since int, fits func(key string) bool) bool {
 
 // Excused returns how many records were cited for an excuse.
 func (c *Count) Excused(x Excuse) int64 { return c.excused[x] }
+
+// UsedExcuses returns Excused of each excuse that was cited.
+func (c *Count) UsedExcuses() map[Excuse]int64 {
+	used := map[Excuse]int64{}
+	for x, n := range c.excused {
+		if n > 0 {
+			used[Excuse(x)] = n
+		}
+	}
+	return used
+}

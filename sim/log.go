@@ -12,6 +12,12 @@ import (
 	"nova/sim/world"
 )
 
+// LogHeading names the columns of a log, for people.
+const LogHeading = `Each line is an event. An effect (a request of a process) first lands, and then its reply arrives.
+Its details begin with the branch of the process that sent it, such as 3.0. Numbers in keys are hexadecimal.
+  line        ms process        event    details
+`
+
 // Logf writes one line of the log: the time, the process, what happened, and details. The process
 // may be nil.
 func (s *Sim) Logf(p *Proc, what, format string, args ...any) {
@@ -53,7 +59,7 @@ func (s *Sim) logGive(e *Effect) {
 	if !s.beginLine("give") {
 		return
 	}
-	s.writeLine(e.Proc, "give", fmt.Sprintf("%s %s", e.Path, &e.Op))
+	s.writeLine(e.Proc, "give", fmt.Sprintf("%s %s", e.branch(), &e.Op))
 	if s.Watch != nil {
 		s.tellLanding(e, "give", &core.Reply{})
 	}
@@ -66,10 +72,20 @@ func (s *Sim) logLanding(what string, e *Effect, r *core.Reply) {
 	if !s.beginLine(what) {
 		return
 	}
-	s.writeLine(e.Proc, what, fmt.Sprintf("%s %s -> %s%s", e.Path, &e.Op, r, e.inStep()))
+	s.writeLine(e.Proc, what, fmt.Sprintf("%s %s -> %s%s", e.branch(), &e.Op, r, e.inStep()))
 	if s.Watch != nil {
 		s.tellLanding(e, what, r)
 	}
+}
+
+// branch returns the effect's path for the log. The branches that run beside a machine are called
+// host0, host1, and so on.
+func (e *Effect) branch() string {
+	path := e.Path.String()
+	if !e.OfGate() {
+		return path
+	}
+	return fmt.Sprint("host", e.Path.Branch(0)-GateBranch) + strings.TrimLeft(path, "0123456789")
 }
 
 // inStep returns the end of a line that names the step that sent the effect, if that is known.
@@ -82,10 +98,11 @@ func (e *Effect) inStep() string {
 
 // logFault writes that a fault strikes an effect.
 func (s *Sim) logFault(k faults.Kind, e *Effect) {
+	s.Count.injected++
 	if !s.beginLine("FAULT") {
 		return
 	}
-	s.writeLine(e.Proc, "FAULT", fmt.Sprintf("%s at %s %s%s", k, e.Path, &e.Op, e.inStep()))
+	s.writeLine(e.Proc, "FAULT", fmt.Sprintf("%s at %s %s%s", k, e.branch(), &e.Op, e.inStep()))
 	if s.Watch != nil {
 		op := e.Op
 		event := s.newEvent(e.Proc, "FAULT", k.String())
@@ -101,7 +118,7 @@ func (s *Sim) logReply(e *Effect) *Event {
 	if !s.beginLine("reply") {
 		return nil
 	}
-	s.writeLine(e.Proc, "reply", fmt.Sprintf("%s %s %s", e.Path, e.Op.Kind, &e.reply))
+	s.writeLine(e.Proc, "reply", fmt.Sprintf("%s %s %s", e.branch(), e.Op.Kind, &e.reply))
 	if s.Watch == nil {
 		return nil
 	}
@@ -114,11 +131,13 @@ func (s *Sim) logReply(e *Effect) *Event {
 // StateHolder is a root machine whose state can be shown: the machine that it wraps.
 type StateHolder interface{ State() any }
 
+var stageWords = [...]string{stageSent: "has not landed", stageLanded: "has landed", stageWithheld: "its reply is held back", stageWaiting: "waits"}
+
 // logProcesses writes the effects in flight and the state of every process.
 func (s *Sim) logProcesses() {
 	for _, p := range s.processes {
 		for _, e := range p.inFlight {
-			s.Logf(p, "pending", "%s %s sent at %d, stage %d", e.Path, &e.Op, e.sentAt-s.began, e.stage)
+			s.Logf(p, "pending", "%s %s sent at %d ms, %s", e.branch(), &e.Op, e.sentAt-s.began, stageWords[e.stage])
 		}
 		if holder, ok := p.root.(StateHolder); ok && s.beginLine("state") {
 			s.endLine(p, "state", plain.Print(holder.State()))

@@ -105,7 +105,7 @@ func TestSeed(t *testing.T) {
 	}
 	var (
 		mu    sync.Mutex
-		sum   sim.Count
+		sum   story.Totals
 		wg    sync.WaitGroup
 		seeds = make(chan uint64)
 		begin = time.Now()
@@ -115,9 +115,11 @@ func TestSeed(t *testing.T) {
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
 			for seed := range seeds {
-				r := sim.Guarded(configOf(t, seed))
+				c := configOf(t, seed)
+				c.Cover = testing.Verbose()
+				r := sim.Guarded(c)
 				mu.Lock()
-				sum.Add(&r.Count)
+				sum.Add(story.TotalsOf(r))
 				if r.Breach != nil {
 					bad++
 					kinds.add(seed, r)
@@ -136,8 +138,7 @@ func TestSeed(t *testing.T) {
 	}
 	if testing.Verbose() {
 		took := time.Since(begin)
-		fmt.Printf("%d seeds in %v, %.0f effects/s\n%s", runs, took.Round(time.Millisecond), float64(sum.Effects)/took.Seconds(), sum.String())
-		fmt.Println("never:", sum.Missing())
+		fmt.Printf("%d seeds in %v, %.0f effects/s\n%s", runs, took.Round(time.Millisecond), float64(sum.Effects)/took.Seconds(), sum.Text())
 	}
 }
 

@@ -104,6 +104,7 @@ func (s *Sim) changesSomething(k faults.Kind, e *Effect) bool {
 // CutProcess ends a process in the middle of its work, as a crash does. Each write in flight lands
 // at once, or later, or never. The actor may start another process.
 func (s *Sim) CutProcess(p *Proc) {
+	s.Count.crashes++
 	s.Logf(p, "cut", "%d effects in flight", len(p.inFlight))
 	var written []string
 	for _, e := range p.inFlight {

@@ -148,11 +148,11 @@ func TestWrongCommandLinesAreRefused(t *testing.T) {
 }
 
 func TestSimRunsASeed(t *testing.T) {
-	code, out, errs := nova(t, "", "sim", "run", "--seeds", "3..5", "--effects", "300")
-	if code != 0 || !strings.Contains(out, "2 runs, ") || !strings.Contains(out, "; 0 broken") || !strings.Contains(out, "points cut before ") {
+	code, out, errs := nova(t, "", "sim", "run", "--seeds", "3..5", "--effects", "300", "--counters")
+	if code != 0 || !strings.Contains(out, "2 runs, ") || !strings.Contains(out, ", 0 broken") || !strings.Contains(out, "points cut before ") {
 		t.Errorf("%d\n%s%s", code, out, errs)
 	}
-	code, out, errs = nova(t, "", "sim", "run", "--seeds", "0..16", "--effects", "2000", "--at", "intent before put")
+	code, out, errs = nova(t, "", "sim", "run", "--seeds", "0..16", "--effects", "2000", "--at", "intent before put", "--counters")
 	if code != 0 || !strings.Contains(out, "crash table: intent-before-put=") || strings.Contains(out, "intent-before-put=0") {
 		t.Errorf("at a row: %d\n%s%s", code, out, errs)
 	}

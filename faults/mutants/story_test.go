@@ -19,6 +19,8 @@ var (
 	// A write is logged when it has landed, and so right after the violation that it caused.
 	violatingWrite = regexp.MustCompile(`(?m)^ *\d+ +\d+ - +BREACH .*\n *\d+ +(\d+) (\S+) +(?:land|late) +\S+ ((?:txn|create|delete|complete|abort|upload-part|copy-part).*)`)
 	storyKey       = regexp.MustCompile(`\S+/[^\s…]+`)
+	// keyNumber matches what stories write in another way than the log.
+	keyNumber = regexp.MustCompile(`\b(?:[0-9a-f]{24}/|[0-9a-f]+\b)`)
 )
 
 // checkStories checks that each story ends with the write that the log has, after reads of the same process.
@@ -41,8 +43,8 @@ func checkStories(t *testing.T, builds *Builds, results []Result) {
 		story, _, _ = strings.Cut(story, "\nthe last transaction in full:")
 		last := story[strings.LastIndexByte(story, '\n')+1:]
 		key := cmp.Or(storyKey.FindString(last), strings.Fields(last)[3]) // A key may have no slash.
-		key = strings.ReplaceAll(key, "0", "")                            // Stories shorten numbers.
-		if !slices.Equal(strings.Fields(last)[:2], write[1:3]) || key == "" || !strings.Contains(strings.ReplaceAll(write[3], "0", ""), key) {
+		key = keyNumber.ReplaceAllString(key, "")
+		if !slices.Equal(strings.Fields(last)[:2], write[1:3]) || key == "" || !strings.Contains(keyNumber.ReplaceAllString(write[3], ""), key) {
 			t.Errorf("%s: the story does not end with %s:\n%s", r.Bug.Name, write[1:], story)
 		}
 		read := write[2] + " +reads "

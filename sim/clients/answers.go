@@ -2,6 +2,7 @@ package clients
 
 import (
 	"fmt"
+	"strings"
 
 	"nova/core/law"
 	"nova/core/serve"
@@ -43,7 +44,32 @@ func (w *Workload) takeAnswer(s *sim.Sim, p *sim.Proc, val string) {
 	if w.cluster != nil {
 		w.noteAnswer(s, a, &ans)
 	}
-	s.Logf(p, "answer", "%d: outcome %d tail %v acks %v reason %s", ans.ID, ans.Outcome, ans.Tail, ans.Acks, ans.Reason)
+	s.Logf(p, "answer", "to request %d: %s", ans.ID, (*loggedAnswer)(&ans))
+}
+
+// loggedAnswer is an answer in words. They are made only if somebody reads the log.
+type loggedAnswer serve.Answer
+
+func (a *loggedAnswer) String() string {
+	switch a.Outcome {
+	case serve.Opened:
+		return fmt.Sprintf("opened, and the next record is %d", a.Tail.Next)
+	case serve.Tailed:
+		return fmt.Sprintf("the next record is %d", a.Tail.Next)
+	case serve.Closed:
+		return "closed"
+	case serve.Acked:
+		chunks := make([]string, len(a.Acks))
+		for i, k := range a.Acks {
+			chunks[i] = fmt.Sprintf("acknowledged from record %d", k.First)
+			if k.Reason != serve.None {
+				chunks[i] = "refused: " + k.Reason.String()
+			}
+		}
+		return strings.Join(chunks, "; ")
+	default:
+		return "failed: " + a.Reason.String()
+	}
 }
 
 // noteOpened notes that a star leads a stream.

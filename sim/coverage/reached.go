@@ -73,7 +73,7 @@ func (c *Reached) End(out io.Writer, whole bool) (ok bool, err error) {
 	if whole {
 		b.WriteString(NotCut(&c.Sum))
 	}
-	left := c.gaps(whole)
+	left := c.Gaps(whole)
 	if len(left) > 0 {
 		fmt.Fprintf(&b, "uncovered: %s\n", strings.Join(left, ", "))
 	} else if whole {
@@ -88,8 +88,8 @@ func (c *Reached) End(out io.Writer, whole bool) (ok bool, err error) {
 	return len(left) == 0, err
 }
 
-// gaps lists what End requires, and the runs have not reached.
-func (c *Reached) gaps(whole bool) (left []string) {
+// Gaps lists what End requires, and the runs have not reached.
+func (c *Reached) Gaps(whole bool) (left []string) {
 	switch {
 	case whole:
 		left = Uncovered(&c.Sum)

@@ -33,17 +33,18 @@ const (
 // Data is what the page shows. Every From, To and other index of an event counts from the
 // first event that is shown.
 type Data struct {
-	Title   string   `json:"title"`
-	Facts   []Fact   `json:"facts"`
-	Window  string   `json:"window"` // which part of the run is shown
-	Breach  *Breach  `json:"breach,omitempty"`
-	Story   []string `json:"story"`
-	Job     []string `json:"job,omitempty"` // the mutations of the violating job
-	Laws    []Law    `json:"laws"`
-	Lanes   []Lane   `json:"lanes"`
-	Events  []Event  `json:"events"`
-	Objects []Object `json:"objects"`
-	OpensAt int      `json:"opensAt"` // without a breach, the event at which the page opens: the first fault or cut
+	Title    string   `json:"title"`
+	Facts    []Fact   `json:"facts"`
+	Overview string   `json:"overview"` // the lines of story.Overview below its verdict
+	Window   string   `json:"window"`   // which part of the run is shown
+	Breach   *Breach  `json:"breach,omitempty"`
+	Story    []string `json:"story"`
+	Job      []string `json:"job,omitempty"` // the mutations of the violating job
+	Laws     []Law    `json:"laws"`
+	Lanes    []Lane   `json:"lanes"`
+	Events   []Event  `json:"events"`
+	Objects  []Object `json:"objects"`
+	OpensAt  int      `json:"opensAt"` // the first fault or cut, to which a button leads
 
 	Omitted    []string `json:"omitted"`    // what the page lacks, in words
 	StatesFrom int      `json:"statesFrom"` // the events [StatesFrom, StatesTo) have the states of their processes
@@ -157,7 +158,7 @@ func DataOf(rec *record.Record, scene func(*sim.Sim)) *Data {
 	if r.Breach != nil {
 		st = story.Tell(all, r.Breach)
 		d.Story, d.Job = st.Lines(), st.JobLines()
-		d.Breach = &Breach{Law: r.Breach.Law.String(), What: r.Breach.What, Event: len(d.Events) - 1}
+		d.Breach = &Breach{Law: story.Invariant(r.Breach.Law), What: r.Breach.What, Event: len(d.Events) - 1}
 		for i := range d.Events {
 			if d.Events[i].What == "BREACH" {
 				d.Breach.Event = i
@@ -165,7 +166,7 @@ func DataOf(rec *record.Record, scene func(*sim.Sim)) *Data {
 		}
 	}
 	for l := law.Contract; l <= law.Strikes; l++ {
-		d.Laws = append(d.Laws, Law{l.String(), r.Count.LawChecks[l], r.Breach != nil && r.Breach.Law == l})
+		d.Laws = append(d.Laws, Law{story.Invariant(l), r.Count.LawChecks[l], r.Breach != nil && r.Breach.Law == l})
 	}
 	d.addObjects(all, from, to, st)
 	return d
@@ -187,11 +188,11 @@ func (d *Data) addFacts(rec *record.Record, x *record.Replayed, overview *story.
 		}
 	}
 	r := x.Report
+	_, d.Overview, _ = strings.Cut(overview.Text(r.Report), "\n")
 	add("injected", overview.Faults())
 	if rec.Tape != nil { // The plan of a shrunk record injects nothing.
-		add("plan", rec.Plan.String())
+		add("plan", rec.Plan.String()+"\n(the argument of --plan: each kind of fault with its rate, in a million opportunities)")
 	}
-	add("run", fmt.Sprintf("%d effects, %d changes, %d ms of its own time", r.Count.Effects, r.Count.Changes, r.Duration))
 	says, _, _ := strings.Cut(x.Says(), ": ")
 	add("replay", says)
 	if r.Fit != nil && !x.Identical {
@@ -289,10 +290,12 @@ type laneFinder struct {
 	data    *Data
 	byActor map[string]int // the lane of an actor
 	byProc  map[string]int // the lane of a process
+
+	clientLanes int
 }
 
 func newLaneFinder(d *Data) *laneFinder {
-	l := &laneFinder{d, map[string]int{}, map[string]int{}}
+	l := &laneFinder{data: d, byActor: map[string]int{}, byProc: map[string]int{}}
 	l.data.Lanes = append(l.data.Lanes, Lane{Name: "world", Role: "world"})
 	return l
 }
@@ -331,7 +334,10 @@ func (l *laneFinder) beginLife(proc, what string, k int) int {
 				break
 			}
 		}
-		role, actor = "client", "clients"
+		if !ok {
+			l.clientLanes++
+		}
+		role, actor = "client", fmt.Sprint("clients ", l.clientLanes)
 	} else {
 		at, ok = l.byActor[actor]
 	}

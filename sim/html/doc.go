@@ -5,8 +5,8 @@
 // The life of an object that the violation names is red where nothing watches it.
 //
 // Click an event for its step, and the process's state before and after it. Drag to pan, scroll to
-// zoom, and filter by part of a key. The page opens at the violation, or else at the first fault or
-// cut, and lists the objects that exist in the part that is in view. A key that is deleted and put
+// zoom, and filter by part of a key. The page opens at the violation, or else on the whole
+// run, and lists the objects that exist in the part that is in view. A key that is deleted and put
 // again has two lives.
 //
 // The page holds the whole run, up to PageEvents. It has the states of processes for 5,000 events:

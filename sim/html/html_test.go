@@ -116,16 +116,23 @@ func TestPage(t *testing.T) {
 	if watched == 0 {
 		t.Error("nothing watches anything")
 	}
+	lanes := map[string]bool{}
+	for _, l := range d.Lanes {
+		lanes[l.Name] = true
+	}
+	if len(lanes) != len(d.Lanes) || !lanes["clients 2"] || !strings.Contains(d.Overview, "acknowledged") {
+		t.Errorf("%d lanes have the names %v, and the overview is %q", len(d.Lanes), lanes, d.Overview)
+	}
 	if len(d.Laws) != 10 {
 		t.Errorf("%d laws", len(d.Laws))
 	}
 }
 
-// Without a breach the page opens at the first fault or cut. In the run without faults nobody
+// A button of the page leads to the first fault or cut. In the run without faults nobody
 // ends the stars either.
 //
 // Spec I10.
-func TestPageOpensAtTheFirstFault(t *testing.T) {
+func TestPageFindsTheFirstFault(t *testing.T) {
 	plan := faults.Plan{}
 	plan.Rate[faults.CutAfter] = 20_000
 	calm := sim.Config{Effects: 300, Plan: &faults.Plan{}, Scene: clients.Nova}

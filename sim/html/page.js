@@ -1,7 +1,8 @@
 const data = JSON.parse(document.getElementById("data").textContent);
 const byId = id => document.getElementById(id);
 const element = (tag, cls, text) => { const e = document.createElement(tag); if (cls) e.className = cls; if (text !== undefined) e.textContent = text; return e; };
-const shortKey = s => (s || "").replace(/\b0{3,}([0-9a-f]+)/g, (_, d) => d.replace(/^0+(?=.)/, ""));
+// shortKey writes the numbers of keys in decimal, as stories do. Those with 8 or 16 digits are hexadecimal.
+const shortKey = s => (s || "").replace(/([\/~@-])(?:(00[0-9a-f]{14}|00[0-9a-f]{6})|(0\d{18}|0\d{3}))\b/g, (_, before, hex, padded) => before + BigInt(hex ? "0x" + hex : padded));
 const eventCount = data.events.length;
 for (const k of ["events", "lanes", "objects", "laws", "facts", "story", "omitted"]) data[k] = data[k] || [];
 
@@ -10,7 +11,7 @@ document.querySelector("h1").textContent = data.title;
 const verdict = byId("verdict");
 if (data.breach) {
   verdict.className = "broken";
-  verdict.append(element("b", "", "Invariant " + data.breach.law + " is violated: "), shortKey(data.breach.what));
+  verdict.append(element("b", "", "The run violates " + data.breach.law + ": "), shortKey(data.breach.what));
 } else {
   verdict.className = "holds";
   verdict.append(element("b", "", "Every invariant holds."));
@@ -25,7 +26,6 @@ for (const l of data.laws) {
   s.title = "evaluated " + l.evaluated + " times";
   byId("laws").querySelector("div").append(s);
 }
-byId("window").textContent = data.window;
 for (const [cls, color, name] of [["", "read", "read"], ["", "write", "write that took effect"], ["", "miss", "write that did not"], ["thin", "soft", "reply"], ["dot", "ask", "request"], ["diamond", "fault", "fault or cut"],
   ["", "life", "object exists"], ["", "ref", "a ref names it"], ["", "watch", "a marker or intent watches it"], ...(data.objects.some(o => o.suspect) ? [["", "bare", "nothing does"]] : [])]) {
   const s = element("span"), i = element("i", cls);
@@ -39,7 +39,7 @@ let colors = {};
 // A position on the axis is the index of an event or, with byTime, its time. The charts show the
 // positions of range. picked is the index of the chosen event; matching holds the events that the
 // filter accepts, or is null without a filter.
-const left = 118, laneHeight = 30, rowHeight = 18, axisHeight = 20;
+const left = 200, laneHeight = 30, rowHeight = 18, axisHeight = 20;
 let byTime = false, range = { from: 0, to: eventCount }, picked = -1, filter = "", showReplies = true, matching = null;
 const position = i => byTime ? (i >= eventCount ? data.events[eventCount - 1].at + 1 : data.events[Math.max(0, i)].at) : i;
 const fullRange = () => byTime ? [data.events[0].at, data.events[eventCount - 1].at + 1] : [0, eventCount];
@@ -70,8 +70,8 @@ function drawAxis(c, height) {
   for (let v = Math.ceil(range.from / step) * step; v <= range.to; v += step) {
     const px = toPixel(v);
     c.strokeStyle = colors.line; c.beginPath(); c.moveTo(px, axisHeight - 4); c.lineTo(px, height); c.stroke();
-    c.fillStyle = colors.soft; c.textAlign = "center";
-    c.fillText(byTime ? v + " ms" : "" + lineOf(Math.round(v)), px, 9);
+    c.fillStyle = colors.soft; c.textAlign = px < left + 35 ? "left" : px > width - 35 ? "right" : "center";
+    c.fillText(byTime ? v + " ms" : "line " + lineOf(Math.round(v)), px, 9);
   }
   if (data.breach) {
     const px = toPixel(position(data.breach.event));
@@ -145,10 +145,16 @@ function drawObjects() {
   os.forEach((o, i) => drawLife(c, o.suspect ? colors : withoutRed, o, axisHeight + i * rowHeight, v => toPixel(position(v)), eventCount));
   c.restore();
   c.textBaseline = "middle"; c.textAlign = "left"; c.font = "10.5px ui-monospace, Menlo, Consolas, monospace";
-  os.forEach((o, i) => { c.fillStyle = o.named ? colors.fault : colors.ink; const t = shortKey(o.key).replace(/^(chain|data)\//, ""); c.fillText(t.length > 17 ? "…" + t.slice(-16) : t, 8, axisHeight + i * rowHeight + rowHeight / 2); });
+  os.forEach((o, i) => { c.fillStyle = o.named ? colors.fault : colors.ink; const t = shortKey(o.key); c.fillText(t.length > 29 ? "…" + t.slice(-28) : t, 8, axisHeight + i * rowHeight + rowHeight / 2); });
   if (!os.length) { c.fillStyle = colors.soft; c.fillText(filter ? "no object or watcher has this text in its key" : "no object exists in this part of the run", left + 8, axisHeight + 9); }
 }
-function draw() { colors = readColors(); drawLanes(); drawObjects(); }
+function draw() {
+  colors = readColors();
+  drawObjects();
+  drawLanes();
+  const [lo, hi] = fullRange(), from = Math.round(range.from), to = Math.round(range.to);
+  byId("window").textContent = to - from >= hi - lo ? data.window : byTime ? from + " to " + to + " ms" : "lines " + lineOf(from) + " to " + lineOf(to) + " of " + lineOf(eventCount);
+}
 
 // Moving and zooming.
 function zoom(by, around) { const c = around === undefined ? (range.from + range.to) / 2 : around; setRange(c - (c - range.from) * by, c + (range.to - c) * by); }
@@ -225,6 +231,7 @@ function highlightDifference(text, other) {
   p.append(text.slice(0, f)); if (f < text.length - b) p.append(element("mark", "", text.slice(f, text.length - b))); p.append(text.slice(text.length - b));
   return p;
 }
+let showsState = false;
 function pickEvent(i) {
   if (i < 0) return;
   picked = i;
@@ -234,15 +241,20 @@ function pickEvent(i) {
   d.append(element("div", "hint", e.at + " ms" + (e.n ? ", line " + e.n + " of the log" : "")));
   const put = (name, text) => { if (text) d.append(element("h4", "", name), element("p", "mono", text)); };
   put("process", e.proc + (e.path ? "  at " + e.path : ""));
-  put("key", e.key);
+  put("key", shortKey(e.key));
   if (e.step) put("step", e.step);
-  put("what", e.text);
+  put("what", shortKey(e.text));
   if (e.changes) { const u = element("ul", "mono"); for (const c of e.changes) u.append(element("li", "", shortKey(c))); d.append(element("h4", "", "it changed"), u); }
   if (e.proc) {
     const s = stateAt(i);
     if (s.known && i < data.statesTo) {
-      if (e.state && s.before !== s.now) { d.append(element("h4", "", "state before"), highlightDifference(s.before, s.now), element("h4", "", "state after"), highlightDifference(s.now, s.before)); d.querySelectorAll("mark").forEach(m => m.scrollIntoView({ block: "nearest" })); }
-      else d.append(element("h4", "", "state"), highlightDifference(s.now, s.now));
+      const state = element("details");
+      state.append(element("summary", "", "The fields of the process's machine"));
+      if (e.state && s.before !== s.now) state.append(element("h4", "", "before"), highlightDifference(s.before, s.now), element("h4", "", "after"), highlightDifference(s.now, s.before));
+      else state.append(highlightDifference(s.now, s.now));
+      state.open = showsState;
+      state.ontoggle = () => { showsState = state.open; state.querySelectorAll("mark").forEach(m => m.scrollIntoView({ block: "nearest" })); };
+      d.append(state);
     } else if (e.state === undefined) d.append(element("p", "hint", "The state of this process is not known here."));
   }
   d.scrollTop = 0;
@@ -251,7 +263,7 @@ function pickEvent(i) {
 function pickObject(o) {
   if (!o) return;
   const d = byId("detail");
-  d.replaceChildren(element("h3", "", "object"), element("p", "mono", o.key));
+  d.replaceChildren(element("h3", "", "object"), element("p", "mono", shortKey(o.key)));
   for (const l of o.lives) d.append(element("div", "hint", "from line " + lineOf(l.from) + (l.to < 0 ? ", and it still exists" : " to line " + lineOf(l.to))));
   const u = element("ul", "mono");
   for (const w of o.watchers || []) u.append(element("li", "", w.kind + ": " + shortKey(w.row) + "  (line " + lineOf(w.from) + (w.to < 0 ? " on" : " to " + lineOf(w.to)) + ")"));
@@ -275,18 +287,23 @@ byId("axis").onchange = ev => { const f = Math.round(byTime ? 0 : range.from), t
 byId("all").onclick = () => setRange(...fullRange());
 byId("in").onclick = () => zoom(.5);
 byId("out").onclick = () => zoom(2);
+byId("fault").hidden = !data.opensAt;
+byId("fault").onclick = () => { setRange(position(Math.max(0, data.opensAt - 100)), position(data.opensAt + 300)); pickEvent(data.opensAt); };
 byId("end").onclick = showEnd;
 addEventListener("resize", draw);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", draw);
-// The page opens where something goes wrong: at the breach, or else from the first fault to the first object.
+// showOverview puts the overview of the run beside the charts. Each of its lines is a name and a text.
+function showOverview() {
+  const list = element("dl", "overview");
+  for (const [, name, text] of data.overview.matchAll(/^ +(\S+) +(.*)$/gm)) list.append(element("dt", "", name), element("dd", "", text));
+  byId("detail").prepend(element("h3", "", "The run"), list);
+}
+// The page opens at the violation, or else on the whole run.
 function open() {
   if (!eventCount) return;
   if (!data.breach) {
-    const f = Math.max(0, Math.min(data.opensAt - 100, eventCount - 400));
-    picked = data.opensAt;
-    const firstObject = data.objects.length ? data.objects[0].lives[0].from : 0;
-    setRange(f, Math.min(eventCount, Math.max(f, firstObject) + 400));
-    pickEvent(data.opensAt);
+    showOverview();
+    draw();
     return;
   }
   showEnd();

@@ -3,6 +3,7 @@ package html
 import (
 	"bytes"
 	"fmt"
+	"html/template"
 	"math"
 	"os"
 	"slices"
@@ -12,19 +13,25 @@ import (
 	"nova/internal/human"
 	"nova/sim"
 	"nova/sim/record"
+	"nova/sim/story"
 )
 
 // WritePicture runs a record again, and draws the life of some records in it as an SVG: first in
 // a slot, and then in the settled object that replaces the slot. If the run has no such pair, the
-// picture has one object, or says that there is none.
+// picture has one object, or says that there is none. If the run violates an invariant about an object,
+// the picture has that object.
 func WritePicture(path string, rec *record.Record, scene func(*sim.Sim)) error {
 	d := &Data{Title: fmt.Sprintf("Seed %d", rec.Seed)}
 	var all []*sim.Event
-	record.Watched(rec, scene, nil, func(e *sim.Event) {
+	x := record.Watched(rec, scene, nil, func(e *sim.Event) {
 		all = append(all, e)
 		d.Events = append(d.Events, Event{At: e.At})
 	}, nil)
-	d.addObjects(all, 0, len(all), nil)
+	var st *story.Story
+	if b := x.Report.Breach; b != nil {
+		st, d.Breach = story.Tell(all, b), &Breach{Law: story.Invariant(b.Law)}
+	}
+	d.addObjects(all, 0, len(all), st)
 	if err := os.WriteFile(path, d.picture(d.choosePictured()), 0o666); err != nil {
 		return fmt.Errorf("write the picture: %w", err)
 	}
@@ -42,8 +49,12 @@ var watchWords = []struct{ kind, text string }{
 	{"gc", "a marker: move what is alive"},
 }
 
-// choosePictured returns a slot and the settled object that got its ref, or else one object, or none.
+// choosePictured returns the object that the violation names, or a slot and the settled object that got
+// its ref, or else one object, or none.
 func (d *Data) choosePictured() (chosen []*Object) {
+	if i := slices.IndexFunc(d.Objects, func(o Object) bool { return o.Suspect }); i >= 0 {
+		return []*Object{&d.Objects[i]}
+	}
 	var best []int
 	consider := func(objects ...*Object) {
 		if rank := d.rank(objects); slices.Compare(rank, best) > 0 {
@@ -138,6 +149,9 @@ func (d *Data) times(objects ...*Object) (from, to float64) {
 	from = d.at(-1)
 	for _, o := range objects {
 		from, to = min(from, d.at(o.Lives[0].From)), max(to, d.at(o.Lives[0].To))
+		if o.Suspect {
+			to = d.at(-1)
+		}
 	}
 	margin := max(to-from, 0.001) / 40
 	return from - margin, to + margin
@@ -146,7 +160,7 @@ func (d *Data) times(objects ...*Object) (from, to float64) {
 const (
 	pictureWidth, pictureLabels = 900, 290
 	pictureRow                  = 22
-	pictureStyle                = `text{font:13px system-ui,sans-serif;fill:#1d2126}.title{font-weight:600}.soft{fill:#626b76}.life{fill:#9db4c8}.ref{fill:#2c8f5a}.watch{fill:#d98a1f}`
+	pictureStyle                = `text{font:13px system-ui,sans-serif;fill:#1d2126}.title{font-weight:600}.soft{fill:#626b76}.life{fill:#9db4c8}.ref{fill:#2c8f5a}.watch{fill:#d98a1f}line{stroke:#c62f2f;stroke-width:2}`
 )
 
 // caption says where a picture comes from, and what it shows.
@@ -156,6 +170,11 @@ func (d *Data) caption(objects []*Object) string {
 	}
 	from, to := d.times(objects...)
 	text := fmt.Sprintf("%s of the simulator, %s of it.", d.Title, human.Count(int(math.Ceil(to-from)), "second"))
+	if d.Breach != nil && objects[0].Suspect {
+		return text + " It violates " + d.Breach.Law + " at the red line."
+	} else if d.Breach != nil {
+		return text + " It violates " + d.Breach.Law + ", and the violation names no object."
+	}
 	if len(objects) == 1 {
 		return text + " No slot is replaced by a settled object in this run."
 	}
@@ -187,13 +206,22 @@ func (d *Data) picture(objects []*Object) []byte {
 		} else if len(objects) == 1 {
 			title = "A settled object: the records of one stream"
 		}
+		if o.Suspect {
+			title += ". The violation names it: " + template.HTMLEscapeString(story.ShortKey(o.Key))
+		}
 		fmt.Fprintf(&b, "<text class=\"title\" x=\"12\" y=\"%d\">%s</text>\n", y+14, title)
 		y += pictureRow
-		row("life", "the object exists", [][2]float64{{d.at(o.Lives[0].From), d.at(o.Lives[0].To)}})
+		var lives [][2]float64
+		for _, l := range o.Lives {
+			if d.at(l.From) < to {
+				lives = append(lives, [2]float64{d.at(l.From), d.at(l.To)})
+			}
+		}
+		row("life", "the object exists", lives)
 		for _, w := range watchWords {
 			var spans [][2]float64
 			for _, r := range o.Watchers {
-				if r.Kind == w.kind {
+				if r.Kind == w.kind && d.at(r.From) < to {
 					spans = append(spans, [2]float64{d.at(r.From), d.at(r.To)})
 				}
 			}
@@ -204,6 +232,9 @@ func (d *Data) picture(objects []*Object) []byte {
 				}
 				row(class, w.text, spans)
 			}
+		}
+		if o.Suspect {
+			fmt.Fprintf(&b, "<line x1=\"%.1f\" x2=\"%[1].1f\" y1=\"%d\" y2=\"%d\"/>\n", x(d.at(-1)), 12+pictureRow, y)
 		}
 		y += 10
 	}

@@ -67,3 +67,13 @@ func TestPictureOfARunWithoutARewrite(t *testing.T) {
 		}
 	}
 }
+
+func TestPictureOfAViolation(t *testing.T) {
+	picture := pictureOf(t, sim.Config{Seed: 13, Effects: 900, Scene: func(s *sim.Sim) {
+		clients.Nova(s)
+		s.CallAfter(2500, func() { breaks(s) })
+	}})
+	if !strings.Contains(picture, "The violation names it") || !strings.Contains(picture, "It violates invariant 1 ") || strings.Contains(picture, "At every moment") {
+		t.Error(picture)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"nova/core/transcript"
 	"nova/faults"
 	"nova/sim/record"
+	"nova/sim/story"
 )
 
 // RecordOfIncident returns the record of a simulated run in which the guard objects as it did in an
@@ -79,18 +80,35 @@ func withoutWrites(all []guard.Exchange, first int) (reads []guard.Exchange) {
 	return reads
 }
 
-// PrintIncident writes an incident for people.
+// Bounds of what PrintIncident shows of the evidence.
+const mostExchanges, mostLinesOfEach = 40, 20
+
+// PrintIncident writes an incident for people: what the job has read and written, and the mutation
+// to which the guard has objected.
 func PrintIncident(w io.Writer, f *incident.File) error {
 	o := &f.Objection
 	lines := []string{"the guard has objected to the " + o.String(), "  time   " + timeText(o.At), "  build  " + f.Build}
-	const shown = 12
-	if n := len(o.Evidence) - shown; n > 0 {
-		lines = append(lines, fmt.Sprintf("  after %d earlier replies:", n))
+	add := func(exchange []string) {
+		for _, line := range exchange {
+			lines = append(lines, "    "+line)
+		}
 	}
-	for _, x := range o.Evidence[max(0, len(o.Evidence)-shown):] {
-		lines = append(lines, fmt.Sprintf("    %.200s -> %s", x.Op.String(), x.Reply.Outcome))
+	shown := o.Evidence[max(0, len(o.Evidence)-mostExchanges):]
+	if n := len(o.Evidence); n > len(shown) {
+		lines = append(lines, fmt.Sprintf("  the last %d of the job's %d requests, with the numbers of keys in decimal:", len(shown), n))
+	} else if n > 0 {
+		lines = append(lines, "  the job's requests, with the numbers of keys in decimal:")
 	}
-	return printLines(w, append(lines, fmt.Sprintf("  then   %.1000s", o.Effect.Op.String())))
+	for i := range shown {
+		exchange := story.ExchangeLines(&shown[i].Op, &shown[i].Reply)
+		if more := len(exchange) - mostLinesOfEach; more > 1 {
+			exchange = append(exchange[:mostLinesOfEach], fmt.Sprintf("  and %d more", more))
+		}
+		add(exchange)
+	}
+	lines = append(lines, "  the mutation to which the guard has objected:")
+	add(story.ExchangeLines(&o.Effect.Op, nil))
+	return printLines(w, lines)
 }
 
 // Objection is a recorded mutation to which the guard objects.

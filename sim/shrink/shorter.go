@@ -1,7 +1,6 @@
 package shrink
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -50,9 +49,7 @@ func (s *search) findShorterRun(rec *record.Record) *record.Record {
 	}
 	x := record.Run(best).Record
 	x.Planted = rec.Planted
-	if s.options.Log != nil {
-		fmt.Fprintf(s.options.Log, "%6d runs, found a shorter run: %s\n", s.runs, SizeOf(x))
-	}
+	s.logGain(x)
 	return x
 }
 

@@ -40,7 +40,7 @@ type Options struct {
 	Scene  func(*sim.Sim)
 	Budget time.Duration // 0: a minute
 	Runs   int           // 0: 20,000
-	Log    io.Writer     // gets a line after each pass; may be nil
+	Log    io.Writer     // gets a line whenever the record has become smaller, and if the time runs out; may be nil
 
 	// Accept says which violations of the record's invariant count as the same failure; nil: see the
 	// package comment.
@@ -98,6 +98,7 @@ func Shrink(rec *record.Record, o Options) (*record.Record, *record.Report, int,
 	}
 	s := &search{options: o, until: time.Now().Add(o.Budget), rng: rand.New(rand.NewPCG(rec.Seed, 0))}
 	end := s.until
+	s.smallest = SizeOf(rec).lines()
 	s.aims = faultAims(rec, o.Scene)
 	from := rec
 	hasSeed := rec.Origin == nil // Other seeds begin in an empty cluster.
@@ -123,6 +124,9 @@ func Shrink(rec *record.Record, o Options) (*record.Record, *record.Report, int,
 	if err != nil {
 		return nil, report, s.runs, err
 	}
+	if o.Log != nil && time.Now().After(end) {
+		_, _ = fmt.Fprintf(o.Log, "the time of %s has run out: shrink the result again, or give a larger --budget\n", o.Budget)
+	}
 	return small, report, s.runs, nil
 }
 
@@ -131,6 +135,8 @@ const fewEvents = 12
 
 // events counts the lines that make a run differ from the default.
 func (c Size) events() int { return c.Requests + c.Faults + c.Restarts + c.Moves }
+
+func (c Size) lines() int { return c.events() + c.Actors + c.Origin }
 
 // reduce drops lines from a record until no pass finds another one to drop.
 func (s *search) reduce(rec *record.Record) (*record.Record, *record.Report, error) {
@@ -150,23 +156,23 @@ func (s *search) reduce(rec *record.Record) (*record.Record, *record.Report, err
 	s.dropTail()
 	for round := 1; ; round++ {
 		before := SizeOf(s.best)
-		s.pass("order", s.dropAllMoves)
-		s.pass("actors", s.dropActors)
+		s.pass(s.dropAllMoves)
+		s.pass(s.dropActors)
 		if s.best.Origin != nil {
-			s.pass("origin", s.dropOrigin)
+			s.pass(s.dropOrigin)
 		}
 		if SizeOf(s.best).Requests > fewEvents {
-			s.pass("kinds", s.dropKinds)
-			s.pass("streams", s.dropStreams)
+			s.pass(s.dropKinds)
+			s.pass(s.dropStreams)
 		}
-		s.pass("requests", s.dropRequests)
-		s.pass("faults", s.dropFaults)
-		s.pass("restarts", s.dropRestarts)
-		s.pass("names", s.loosenFaults)
-		s.pass("moves", s.dropMoves)
-		s.pass("details", s.simplifyDetails)
+		s.pass(s.dropRequests)
+		s.pass(s.dropFaults)
+		s.pass(s.dropRestarts)
+		s.pass(s.loosenFaults)
+		s.pass(s.dropMoves)
+		s.pass(s.simplifyDetails)
 		if SizeOf(s.best) == before {
-			s.pass("pairs", s.dropPairs)
+			s.pass(s.dropPairs)
 		}
 		if s.isOver() || SizeOf(s.best) == before {
 			break
@@ -193,6 +199,7 @@ type search struct {
 	rng            *rand.Rand   // draws other runs
 	aims           []faults.Aim // make another run strike where the record's run was struck
 	runs           int
+	smallest       int // the lines of the smallest record that was logged
 	firstEffects   int
 	best           *record.Record
 	bestReport     *record.Report // of the replay of best
@@ -276,7 +283,7 @@ func (s *search) keepIfSame(lines []*record.Line, actors []sim.CastMember) bool 
 }
 
 // pass runs one pass of the search, and verifies the result.
-func (s *search) pass(name string, f func()) {
+func (s *search) pass(f func()) {
 	if s.isOver() {
 		return
 	}
@@ -284,8 +291,14 @@ func (s *search) pass(name string, f func()) {
 	s.dropTail()
 	s.dropUnused()
 	s.verifyBest()
-	if s.options.Log != nil {
-		fmt.Fprintf(s.options.Log, "%6d runs, after %s: %s\n", s.runs, name, SizeOf(s.best))
+	s.logGain(s.best)
+}
+
+// logGain logs the size of a record if it is the smallest so far.
+func (s *search) logGain(r *record.Record) {
+	if size := SizeOf(r); s.options.Log != nil && size.lines() < s.smallest {
+		s.smallest = size.lines()
+		_, _ = fmt.Fprintf(s.options.Log, "after %s: %s\n", human.Count(s.runs, "run"), size)
 	}
 }
 

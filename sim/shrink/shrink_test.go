@@ -68,9 +68,15 @@ func TestShrink(t *testing.T) {
 		}
 		found++
 		rec := record.Run(c).Record
-		small, r2, runs, err := shrink.Shrink(rec, shrink.Options{Scene: scene, Runs: 600})
+		var log strings.Builder
+		small, r2, runs, err := shrink.Shrink(rec, shrink.Options{Scene: scene, Runs: 600, Log: &log})
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
+		}
+		for line := range strings.Lines(log.String()) {
+			if _, size, _ := strings.Cut(line, ":"); strings.Count(log.String(), size) != 1 {
+				t.Errorf("seed %d: the log repeats a size:\n%s", seed, &log)
+			}
 		}
 		if n := shrink.SizeOf(small); n.Faults > 1 || n.Moves > 2 {
 			t.Errorf("seed %d: after %d runs: %s became %s", seed, runs, shrink.SizeOf(rec), n)

@@ -1,5 +1,6 @@
 // Package story explains a breach in a few lines. Of all events of a run it picks those that
-// matter to the objects and rows that the breach names. An Overview tells any run as a whole.
+// matter to the objects and rows that the breach names. An Overview tells any run as a whole,
+// and Totals many runs.
 //
 // A summary has at most 20 lines and 12 events. It includes an event that
 //
@@ -10,7 +11,7 @@
 //     brought a row that the write compares;
 //   - is a fault that is left, or a cut.
 //
-// Streams are named by their keys, in hexadecimal. Beyond 12, the events least related to the object
+// Keys have their numbers in decimal. Beyond 12, the events least related to the object
 // are dropped. The mutations of the violating job follow the summary, the last 40 at most. If they
 // end with a transaction, all its compares and writes are shown, with the new and the old values. A
 // job is one marker's duty, the markers of one chain in a page, or what a branch of another process

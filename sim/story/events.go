@@ -85,7 +85,7 @@ func (s *Story) tellChange(t *Subject, c *world.Change) *Event {
 	case world.ObjectPut, world.ObjectDel, world.UploadPut, world.UploadGone:
 		if c.Key != t.Key {
 			if first, end, ok := t.writtenRecords(c); ok {
-				event.Verb, event.Why, event.weight, event.key = "writes", fmt.Sprintf("records [%d, %d) of %s", first, end, ShortKey(keys.Stream(t.stream))), 65, c.Key
+				event.Verb, event.Why, event.weight, event.key = "writes", fmt.Sprintf("%s of stream %d", records(first, end), t.stream), 65, c.Key
 				return event
 			}
 			return nil
@@ -178,11 +178,11 @@ func rowSummary(c *world.Change) string {
 	switch {
 	case strings.HasSuffix(c.Key, "/"+keys.PartHead):
 		if h, err := format.DecodeChainHead(c.Val); err == nil {
-			return fmt.Sprintf("checkpoint %d, cut %d, state %d", h.Checkpoint, h.Cut, h.State)
+			return headWords(&h)
 		}
 	case strings.HasSuffix(c.Key, "/"+keys.PartTrim):
 		if t, err := format.DecodeChainTrim(c.Val); err == nil {
-			return fmt.Sprintf("trimmed %d, rewritten %d", t.Trimmed, t.Rewritten)
+			return trimWords(&t)
 		}
 	case strings.HasPrefix(c.Key, "stream/"):
 		if t, err := format.DecodeStream(c.Val); err == nil && t.Deleted {

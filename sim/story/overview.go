@@ -14,7 +14,7 @@ import (
 	"nova/sim/world"
 )
 
-// Overview tells a whole run in about ten lines, whether or not it violates an invariant. Give
+// Overview tells a whole run in about a dozen lines, whether or not it violates an invariant. Give
 // its Watch every event of the run. The zero value is ready for use.
 type Overview struct {
 	processes, crashes tally // by role
@@ -58,14 +58,9 @@ func (o *Overview) Faults() string { return o.faults.text("fault") }
 
 // Text returns the overview of the run that ended with a report.
 func (o *Overview) Text(r *sim.Report) string {
-	var b strings.Builder
-	if r.Breach == nil {
-		fmt.Fprintf(&b, "seed %d: every invariant holds\n", r.Seed)
-	} else {
-		fmt.Fprintf(&b, "seed %d violates invariant %s: %s\n", r.Seed, r.Breach.Law, r.Breach.What)
-	}
-	line := func(name, format string, args ...any) {
-		fmt.Fprintf(&b, "  %-10s %s\n", name, fmt.Sprintf(format, args...))
+	verdict := fmt.Sprintf("seed %d: every invariant holds\n", r.Seed)
+	if r.Breach != nil {
+		verdict = fmt.Sprintf("seed %d violates %s: %s\n", r.Seed, Invariant(r.Breach.Law), ShortKey(r.Breach.What))
 	}
 	var jobs, checks tally
 	for queue, n := range r.Count.Duties {
@@ -74,20 +69,20 @@ func (o *Overview) Text(r *sim.Report) string {
 	for invariant, n := range r.Count.LawChecks {
 		checks.add(fmt.Sprint(invariant), n)
 	}
-	line("run", "%s in %.1f simulated seconds%s", human.Count(r.Count.Effects, "effect"), seconds(r.Duration), faultsEnd(r))
-	line("started", "%s", o.processes.text("process"))
-	line("asked", "%s", o.requests.text("request"))
-	line("injected", "%s", o.Faults())
-	line("crashed", "%s", o.crashes.text("process"))
-	if n := r.Count.Restores.Restored; n > 0 {
-		line("restored", "the metastore %s", human.Count(n, "time"))
-	}
-	line("stars", "acknowledged %s", human.Count(r.Count.Notes[core.NoteAcked], "record"))
-	line("auditors", "%s", jobs.text("job"))
-	line("buckets", "%s: %d written, %d deleted; %s: %d written, %d deleted",
-		slotKind, o.written[slotKind], o.deleted[slotKind], settledKind, o.written[settledKind], o.deleted[settledKind])
-	line("checked", "%s, %s in all", human.Count(len(checks), "invariant"), human.Count(checks.sum(), "time"))
-	return b.String()
+	totals := TotalsOf(r)
+	return verdict +
+		line("run", "%s in %.1f simulated seconds%s", human.Count(r.Count.Effects, "effect"), seconds(r.Duration), faultsEnd(r)) +
+		line("started", "%s", o.processes.text("process")) +
+		line("asked", "%s", o.requests.text("request")) +
+		line("injected", "%s", o.Faults()) +
+		line("crashed", "%s", o.crashes.text("process")) +
+		totals.restoresLine() +
+		totals.recordLines() +
+		line("auditors", "%s", jobs.text("job")) +
+		line("buckets", "%s: %d written, %d deleted; %s: %d written, %d deleted (each copy counts)",
+			slotKind, o.written[slotKind], o.deleted[slotKind], settledKind, o.written[settledKind], o.deleted[settledKind]) +
+		line("checked", "%s, %s in all", human.Count(len(checks), "invariant"), human.Count(checks.sum(), "time")) +
+		totals.excuseLines()
 }
 
 func seconds(t core.Ms) float64 { return float64(t) / 1000 }

@@ -1,13 +1,19 @@
 package story_test
 
 import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/human"
 	"nova/sim"
+	"nova/sim/clients"
 	"nova/sim/story"
 	"nova/sim/world"
 )
@@ -30,7 +36,7 @@ func TestOverviewCountsEvents(t *testing.T) {
 		o.Watch(&events[i])
 	}
 	r := &sim.Report{Seed: 7, Duration: 9500, FaultsEndedAt: sim.Epoch + 2000}
-	r.Count.Effects, r.Count.Notes[core.NoteAcked], r.Count.Duties[keys.Reap] = 40, 3, 2
+	r.Count.Effects, r.Count.Duties[keys.Reap] = 40, 2
 	r.Count.LawChecks[1], r.Count.LawChecks[3] = 5, 6
 	const want = `seed 7: every invariant holds
   run        40 effects in 9.5 simulated seconds, with faults in the first 2.0
@@ -38,12 +44,63 @@ func TestOverviewCountsEvents(t *testing.T) {
   asked      1 request: 1 append
   injected   7 faults: 2 slow, 1 dropped, 1 flaky, 1 jump, 2 others
   crashed    0 processes
-  stars      acknowledged 3 records
+  stars      acknowledged 0 records
   auditors   2 jobs: 2 reap
-  buckets    slots: 1 written, 1 deleted; settled objects: 1 written, 0 deleted
+  buckets    slots: 1 written, 1 deleted; settled objects: 1 written, 0 deleted (each copy counts)
   checked    2 invariants, 11 times in all
+  excused    nothing
 `
 	if diff := cmp.Diff(want, o.Text(r)); diff != "" {
 		t.Error(diff)
+	}
+}
+
+// sumInLog adds up the lines of a log whose event and details match. A line counts as the number in the
+// pattern's group, or else as one.
+func sumInLog(log, pattern string) (sum int) {
+	for _, m := range regexp.MustCompile(`(?m)^ *\d+ +\d+ \S+ +`+pattern).FindAllStringSubmatch(log, -1) {
+		n, err := strconv.Atoi(m[len(m)-1])
+		if err != nil {
+			n = 1
+		}
+		sum += n
+	}
+	return sum
+}
+
+// Seeds run from README's on, until one has given records up, and one has used an excuse.
+func TestAnOverviewAgreesWithItsLog(t *testing.T) {
+	for seed, lost, excused := uint64(7), false, false; !lost || !excused; seed++ {
+		if seed == 100 {
+			t.Fatalf("records were lost: %t; something was excused: %t", lost, excused)
+		}
+		var o story.Overview
+		var b strings.Builder
+		r := sim.Run(sim.Config{Seed: seed, Scene: clients.Nova, Log: &b, Watch: o.Watch})
+		log, totals := b.String(), story.TotalsOf(r)
+		both := []string{
+			human.Count(sumInLog(log, `reply `), "effect"),
+			"injected   " + human.Count(sumInLog(log, `FAULT `), "fault"),
+			"crashed    " + human.Count(sumInLog(log, `cut `), "process"),
+			"acknowledged " + human.Count(sumInLog(log, `note +acked (\d+)`), "record"),
+			" " + human.Count(sumInLog(log, `note +`+core.NoteDutyRun.String()+` `), "job"),
+		}
+		if n := sumInLog(log, `note +lost (\d+) stream/`); n > 0 {
+			lost, both = true, append(both, "lost       "+human.Count(n, "record")+", which is allowed")
+		}
+		for x, n := range r.Count.UsedExcuses() {
+			excused, both = true, append(both, fmt.Sprint(" ", n, "  ", x.Meaning()))
+		}
+		wantAll(t, totals.Text(), both...)
+		wantAll(t, o.Text(r), append(both, "started    "+human.Count(sumInLog(log, `start `), "process"), "asked      "+human.Count(sumInLog(log, `ask `), "request"))...)
+	}
+}
+
+func wantAll(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%q is not in:\n%s", part, text)
+		}
 	}
 }

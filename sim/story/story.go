@@ -217,17 +217,9 @@ func holdsBlob(o *world.Object, blob uint64) bool {
 	return false
 }
 
-var zerosPattern = regexp.MustCompile(`\b0{3,}([0-9a-f]+)`)
-
-// ShortKey returns a key without the leading zeros of its numbers.
-func ShortKey(key string) string {
-	key = strings.TrimSuffix(key, "\x00") // A scan begins after a key.
-	return zerosPattern.ReplaceAllStringFunc(key, func(s string) string { return cmp.Or(strings.TrimLeft(s, "0"), "0") })
-}
-
 // Lines returns the story in at most MaxLines lines.
 func (s *Story) Lines() []string {
-	out := []string{fmt.Sprintf("invariant %s is violated at %d ms:", s.Breach.Law, s.BrokenAt), "  " + clip(ShortKey(withStreamKeys(s.Breach.What)), 600)}
+	out := []string{fmt.Sprintf("%s is violated at %d ms:", Invariant(s.Breach.Law), s.BrokenAt), "  " + clip(ShortKey(s.Breach.What), 600)}
 	var names []string
 	for i := range s.Subjects {
 		if i == 3 {

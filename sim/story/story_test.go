@@ -92,7 +92,7 @@ func TestThing(t *testing.T) {
 	}
 }
 
-// A story shows the fatal value, has one name for a stream, and leaves unrelated reads out.
+// A story shows the fatal value, has one number for a stream, and leaves unrelated reads out.
 func TestStoryOfAWrite(t *testing.T) {
 	land := func(op core.Op) *sim.Event {
 		return &sim.Event{Proc: "client-1", What: "land", Op: &op, Reply: &core.Reply{}}
@@ -103,7 +103,7 @@ func TestStoryOfAWrite(t *testing.T) {
 	write.Changes = []world.Change{{Kind: world.RowPut, Key: key, Val: val, Was: format.EncodeNumber(9)}}
 	all := []*sim.Event{land(core.Get(key)), land(core.Get(keys.Notices)), land(core.Get(keys.Stream(51))), write}
 	text := story.Tell(all, &law.Breach{Law: law.Cursors, What: "the watermark of stream 50 fell"}).Text()
-	for part, want := range map[string]int{"invariant: 7, was 9": 1, "of stream/32 fell": 1, "stream 50": 0, "on this it decides": 2, "stream/33": 0} {
+	for part, want := range map[string]int{"invariant: 7, was 9": 1, "of stream 50 fell": 1, "the story of stream/50:": 1, "on this it decides": 2, "stream/51": 0} {
 		if got := strings.Count(text, part); got != want {
 			t.Errorf("%q occurs %d times, want %d:\n%s", part, got, want, text)
 		}

@@ -127,7 +127,7 @@ func (s *Subject) markerRelation(key string) (Relation, string) {
 	return Unrelated, ""
 }
 
-// isNamedBy reports whether a ref of a stream names the subject.
+// isNamedBy reports whether a ref of a stream names the subject. A lost entry leads no reader to its object.
 func (s *Subject) isNamedBy(id uint64, val string) bool {
 	if s.isRow || val == "" {
 		return false
@@ -145,7 +145,7 @@ func (s *Subject) isNamedBy(id uint64, val string) bool {
 	}
 	for i := range row.Entries {
 		e := &row.Entries[i]
-		if s.isSettled && id == s.settledKey.Stream && e.Epoch == s.settledKey.Epoch && e.First == s.settledKey.First && e.Revision == s.settledKey.Revision && e.LiveFrom < e.End() &&
+		if s.isSettled && id == s.settledKey.Stream && e.Epoch == s.settledKey.Epoch && e.First == s.settledKey.First && e.Revision == s.settledKey.Revision && e.LiveFrom < e.End() && !e.Lost &&
 			(!s.settledKey.HasInc || e.Generation == s.settledKey.Inc.Generation && e.CreatedRev == s.settledKey.Inc.CreatedRev) {
 			return true
 		}

@@ -16,21 +16,26 @@ func transactionLines(e *sim.Event) []string {
 	if e.Op.Kind != core.KTxn {
 		return nil
 	}
-	lines := []string{"the last transaction in full:"}
+	return append([]string{"the last transaction in full:"}, writeLines(e)...)
+}
+
+// writeLines has a line for each compare and write of an event's operation.
+func writeLines(e *sim.Event) (lines []string) {
 	for _, w := range e.Op.Txn {
 		key := printableKey(w.Version.Key)
 		switch w.Verb {
 		case core.VIf:
 			lines = append(lines, "  if   "+key+" "+comparedWith(w.Version.Rev))
 		case core.VPut, core.VPutLeased:
-			lines = append(lines, "  put  "+key+" = "+rowValue(w.Val)+formerValue(e, w.Version.Key))
+			lines = append(lines, "  put  "+key+" = "+putValue(e, &w))
 		case core.VDel:
-			lines = append(lines, "  del  "+key+formerValue(e, w.Version.Key))
+			was, known := formerValue(e, w.Version.Key)
+			lines = append(lines, "  del  "+key+when(known, ", was %s", RowValue(was)))
 		case core.VDelRange:
 			lines = append(lines, "  del  from "+key+" to "+printableKey(w.Val))
 			for _, c := range e.Changes {
 				if c.Kind == world.RowDel && w.Version.Key <= c.Key && c.Key < w.Val {
-					lines = append(lines, "       "+printableKey(c.Key)+", was "+rowValue(c.Was))
+					lines = append(lines, "       "+printableKey(c.Key)+", was "+RowValue(c.Was))
 				}
 			}
 		}
@@ -45,13 +50,21 @@ func comparedWith(revision int64) string {
 	return fmt.Sprintf("has revision %d", revision)
 }
 
-// formerValue says what a row held before the event changed it. The events of a journal do not know.
-func formerValue(e *sim.Event, key string) string {
+// putValue says what a put has written, and what it has replaced.
+func putValue(e *sim.Event, w *core.Write) string {
+	if was, known := formerValue(e, w.Version.Key); known {
+		return replacedValue(w.Val, was)
+	}
+	return RowValue(w.Val)
+}
+
+// formerValue returns what a row held before the event changed it. The events of a journal do not know.
+func formerValue(e *sim.Event, key string) (was string, known bool) {
 	i := slices.IndexFunc(e.Changes, func(c world.Change) bool { return c.Key == key && !c.New })
 	if i < 0 {
-		return ""
+		return "", false
 	}
-	return ", was " + rowValue(e.Changes[i].Was)
+	return e.Changes[i].Was, true
 }
 
 // printableKey is ShortKey with control characters escaped.

@@ -69,6 +69,7 @@ type failure struct {
 	Size      int    // of its file
 	HasRecord bool   // otherwise its file has the output of the process
 	Shrunk    bool   // or the attempt has failed
+	OutOfTime bool   `json:",omitzero"` // the attempt has ended for lack of time
 }
 
 func (f *failure) needsShrinking() bool { return f.HasRecord && !f.Shrunk }

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"nova/internal/human"
+	"nova/sim/story"
 )
 
 // Options configure a search.
@@ -59,6 +60,7 @@ type search struct {
 	unshrunk  []*failure
 	started   int64 // runs
 	finished  tally
+	tested    story.Totals
 	gone      int // failures that this build no longer has
 	saved     time.Time
 	announced time.Time
@@ -195,6 +197,7 @@ func (s *search) try(ctx context.Context, w *worker, r run) error {
 	defer s.mu.Unlock()
 	s.dir.finish(r)
 	s.finished.add(r)
+	s.tested.Add(got.Tested)
 	s.printProgress()
 	if got.failed() {
 		f := &failure{run: r, Build: s.buildFor(r), Count: 1}
@@ -239,7 +242,7 @@ func (s *search) shrink(ctx context.Context, w *worker, f *failure) error {
 	if err := s.dir.writeFileOf(f, got.Record); err != nil {
 		return err
 	}
-	f.What = got.What
+	f.What, f.OutOfTime = got.What, got.OutOfTime
 	return s.dir.save()
 }
 
@@ -251,6 +254,7 @@ func (s *search) recheck(ctx context.Context, w *worker, f *failure) error {
 	if err == nil && text != nil && f.HasRecord {
 		got, err = w.do(ctx, job{Record: text})
 		again.Shrunk = f.Shrunk && got.Record != nil
+		again.OutOfTime = f.OutOfTime && again.Shrunk
 	}
 	if err == nil && got.Record == nil {
 		got, err = s.execute(ctx, w, f.run)

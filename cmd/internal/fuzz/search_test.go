@@ -128,9 +128,15 @@ func TestASearchKeepsEachFailureOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantSearch(t, t.Context(), options(t, dir, "busy", 3), 1, "seed-1.record --story  # 4 seeds\n", "Moved to gone: 1 failure ")
-	wantSearch(t, t.Context(), options(t, dir, "", 1), 0, "PASS")
+	wantSearch(t, t.Context(), options(t, dir, "", 1), 0, "PASS", "\n  simulated  ", " crash points in the code\n", "\n  excused ")
 	wantFiles(t, dir, summaryFile, goneFolder, stateFile)
 	wantFiles(t, filepath.Join(dir, goneFolder), "seed-1.record", "seed-2.record")
+}
+
+func TestASearchSaysThatShrinkingRanOutOfTime(t *testing.T) {
+	o := options(t, t.TempDir(), "busy", 2)
+	o.Shrink.Time = 1
+	wantSearch(t, t.Context(), o, 1, "# 1 seed; shrinking ran out of time")
 }
 
 // interrupter interrupts a search at its first failure.

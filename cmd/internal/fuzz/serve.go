@@ -14,6 +14,7 @@ import (
 	"nova/sim"
 	"nova/sim/record"
 	"nova/sim/shrink"
+	"nova/sim/story"
 )
 
 // Budget bounds the shrinking of a record. Zero stands for the defaults of package shrink.
@@ -29,11 +30,14 @@ type job struct {
 	Shrink *Budget // nil: only replay the record
 }
 
-// outcome is the result of a job or of a host seed. It is zero if nothing has failed.
+// outcome is the result of a job or of a host seed. What is empty if nothing has failed.
 type outcome struct {
 	What   string
 	Record []byte // that repeats the failure; nil if a process has failed
 	Output string // of that process
+
+	Tested    story.Totals // by a seed of the core's simulator
+	OutOfTime bool         // shrinking has ended for lack of time
 }
 
 func (o *outcome) failed() bool { return o.What != "" }
@@ -89,12 +93,13 @@ func (j *job) do(scene func(*sim.Sim)) outcome {
 }
 
 func runSeed(seed uint64, scene func(*sim.Sim)) outcome {
-	c := sim.Config{Seed: seed, Restores: hasRestores(seed), Scene: scene}
-	breach := sim.Guarded(c).Breach
-	if breach == nil {
-		return outcome{}
+	c := sim.Config{Seed: seed, Restores: hasRestores(seed), Scene: scene, Cover: true}
+	r := sim.Guarded(c)
+	got := outcome{Tested: story.TotalsOf(r)}
+	if r.Breach != nil {
+		got.What, got.Record = r.Breach.String(), record.Run(c).Record.Encode()
 	}
-	return outcome{What: breach.String(), Record: record.Run(c).Record.Encode()}
+	return got
 }
 
 // replay does as nova sim replay. A record that this build cannot read does not fail.
@@ -118,11 +123,14 @@ func shrinkRecord(text []byte, b Budget, scene func(*sim.Sim)) outcome {
 	}
 	kind := kindOf(rec.Breach.String())
 	same := func(b *law.Breach) bool { return kindOf(b.String()) == kind }
+	began := time.Now()
 	small, _, _, err := shrink.Shrink(rec, shrink.Options{Scene: scene, Budget: b.Time, Runs: b.Runs, Accept: same})
 	if err != nil {
 		return outcome{}
 	}
+	outOfTime := b.Time > 0 && time.Since(began) >= b.Time
 	if got := replay(small.Encode(), scene); kindOf(got.What) == kind {
+		got.OutOfTime = outOfTime
 		return got
 	}
 	return outcome{}

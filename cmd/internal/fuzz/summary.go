@@ -5,12 +5,13 @@ import (
 	"strings"
 
 	"nova/internal/human"
+	"nova/sim/story"
 )
 
 // failuresPerScreen keeps a summary within about 24 lines.
 const failuresPerScreen = 6
 
-// summary gives the verdict, and the command that repeats each of the first failures.
+// summary gives the verdict, and what this invocation has tested or the command that repeats each of the first failures.
 func (s *search) summary(most int) string {
 	var b strings.Builder
 	d := s.dir
@@ -23,6 +24,9 @@ func (s *search) summary(most int) string {
 		fmt.Fprintf(&b, "; %s in all", d.Finished)
 	}
 	b.WriteString(".\n")
+	if len(d.Failures) == 0 && s.finished.Seeds > 0 {
+		b.WriteString("\n" + s.tested.Text())
+	}
 	for _, f := range d.Failures[:min(most, len(d.Failures))] {
 		fmt.Fprintf(&b, "\n%s\n  %s\n", shorten(f.What), s.howToRepeat(f))
 	}
@@ -48,6 +52,8 @@ func (s *search) howToRepeat(f *failure) string {
 		note += ", not tried again"
 	case f.needsShrinking():
 		note += ", not yet shrunk"
+	case f.OutOfTime:
+		note += fmt.Sprintf("; shrinking ran out of time, and %s shrink goes on with the file", s.Program)
 	}
 	switch {
 	case f.HasRecord:
@@ -63,7 +69,7 @@ func (s *search) howToRepeat(f *failure) string {
 // shorten makes a message one line of a terminal, or two.
 func shorten(what string) string {
 	const most = 200
-	runes := []rune(human.EscapeLine(what))
+	runes := []rune(human.EscapeLine(story.ShortKey(what)))
 	if len(runes) <= most {
 		return string(runes)
 	}

@@ -74,10 +74,14 @@ func (s *simFlags) config(seed uint64) (sim.Config, error) {
 	return cfg, nil
 }
 
-// repeatCommand is the command that repeats the run of a seed to the byte: with the plan that
-// it had, drawn or given, in which the places to cut at stand, too.
-func repeatCommand(c *sim.Config, plan *faults.Plan) string {
-	return fmt.Sprintf("nova sim replay %d%s", c.Seed, flagsOf(c, plan))
+// seedArguments are the arguments of replay and shrink that repeat a run to the byte. If the run had a
+// target, that is part of the plan in its report.
+func seedArguments(c *sim.Config, r *sim.Report) string {
+	plan := c.Plan
+	if c.At != (faults.Aim{}) {
+		plan = &r.Plan
+	}
+	return fmt.Sprint(c.Seed) + flagsOf(c, plan)
 }
 
 // flagsOf returns the flags of a run with a plan, which may be nil. A blank precedes each.
@@ -93,6 +97,9 @@ func flagsOf(c *sim.Config, plan *faults.Plan) (s string) {
 	}
 	if c.NoBackups {
 		s += " --no-backups"
+	}
+	if c.NoGuard {
+		s += " --no-guard"
 	}
 	if c.Instant {
 		s += " --instant"

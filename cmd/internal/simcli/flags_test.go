@@ -125,7 +125,7 @@ func TestAgainIsTheSame(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := sim.Run(cfg)
-		again := repeatCommand(&cfg, &r.Plan)
+		again := "nova sim replay " + seedArguments(&cfg, r)
 		_, want, _ := nova(t, "", append([]string{"sim", "replay", "11"}, strings.Fields(flags)...)...)
 		_, got, _ := nova(t, "", words(again)[1:]...)
 		if want != got || len(want) < 1000 {
@@ -133,10 +133,10 @@ func TestAgainIsTheSame(t *testing.T) {
 		}
 	}
 	var out strings.Builder
-	cfg := sim.Config{Seed: 4, Effects: 200, Instant: true}
 	plan := faults.Plan{}
+	cfg := sim.Config{Seed: 4, Plan: &plan, Effects: 200, NoGuard: true, Instant: true}
 	r := &sim.Report{Plan: plan, Breach: &law.Breach{}}
-	if err := (&simRun{}).writeRecord(&out, cfg, r); err != nil || !strings.Contains(out.String(), "again: nova sim replay 4 --plan none --effects 200 --instant\n") {
+	if _, err := (&simRun{}).reportViolation(&out, cfg, r); err != nil || !strings.Contains(out.String(), " nova sim replay 4 --plan none --effects 200 --no-guard --instant\n") {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 }

@@ -177,7 +177,7 @@ func (r *recordingFlags) continueInSimulator(c *cobra.Command, dirs []string, s 
 	b := bufio.NewWriter(out)
 	g := replay.ContinueOptions{From: r.from, Seed: r.seed, Plan: cfg.Plan, Effects: s.effects, Whole: r.whole, Clients: r.clients}
 	if log {
-		g.Log = b
+		g.Log = withHeading(b)
 	}
 	on, err := replay.ContinueFleet(dirs, g)
 	if err := errors.Join(err, b.Flush()); err != nil {

@@ -111,7 +111,7 @@ func replaySeed(out io.Writer, cfg sim.Config, log bool, page, picture string) e
 		}
 	}
 	b := bufio.NewWriter(out)
-	cfg.Log = b
+	cfg.Log = withHeading(b)
 	r := sim.Guarded(cfg)
 	if err := b.Flush(); err != nil {
 		return err
@@ -119,12 +119,18 @@ func replaySeed(out io.Writer, cfg sim.Config, log bool, page, picture string) e
 	return verdictOf(out, r)
 }
 
+// withHeading begins a log.
+func withHeading(log *bufio.Writer) *bufio.Writer {
+	_, _ = log.WriteString(sim.LogHeading) // Flush reports the error.
+	return log
+}
+
 // replayFile runs a record again.
 func replayFile(out io.Writer, path string, log, tell bool, page, picture string) error {
 	b := bufio.NewWriter(out)
 	var events io.Writer
 	if log {
-		events = b
+		events = withHeading(b)
 	}
 	if page+picture != "" {
 		rec, err := record.Read(path)
@@ -250,7 +256,7 @@ func verdictOf(out io.Writer, r *sim.Report) error {
 		_, err := fmt.Fprintf(out, "seed %d: %d effects, every invariant holds\n", r.Seed, r.Count.Effects)
 		return err
 	}
-	if _, err := fmt.Fprintf(out, "seed %d violates invariant %d after %d effects: %s\n", r.Seed, r.Breach.Law, r.Count.Effects, r.Breach.What); err != nil {
+	if _, err := fmt.Fprintf(out, "seed %d violates %s after %d effects: %s\n", r.Seed, story.Invariant(r.Breach.Law), r.Count.Effects, r.Breach.What); err != nil {
 		return err
 	}
 	return cli.Exit(1)

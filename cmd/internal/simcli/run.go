@@ -15,6 +15,7 @@ import (
 	"nova/internal/human"
 	"nova/sim"
 	"nova/sim/record"
+	"nova/sim/story"
 )
 
 func newSimRun(standalone bool) *cobra.Command {
@@ -27,10 +28,9 @@ func newSimRun(standalone bool) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "run [--seeds A..B]",
 		Short: "Run seeds, and stop at the first that violates an invariant",
-		Long: `Runs seeds in order, and reports what they reached: operations, outcomes, verdicts,
-faults, invariants, requests, each duty's work, the crash table and the crash points.
-It ends with the verdict, the seeds that crashed at each row of the crash table, and the
-command to run next.
+		Long: `Each seed simulates a whole cluster under faults. If all pass, the command says what they
+have tested, what was excused and why, and how many crashed at each row of the crash table.
+If one fails, it prints the violation, and the commands that explain and shrink it.
 
 It exits with 1 on a violation. With 100 seeds or more under their own plans, it also
 does so if an invariant was never checked, a fault never injected, or a duty never ran.
@@ -59,6 +59,7 @@ seeds search for it first. Of so many seeds, 3% must crash at each row of the cr
 	f.StringVar(&seeds, "seeds", "0..100", "a seed, or A..B: from A up to, not including, B")
 	f.BoolVar(&o.all, "all", false, "continue after a violation")
 	f.BoolVar(&o.cover, "cover", false, "fail where something was not reached")
+	f.BoolVar(&o.counters, "counters", false, "also print every counter, and with --cover every exemption")
 	f.StringVar(&o.record, "record", o.record, "the folder into which the record of a failing run is written (empty: nowhere)")
 	f.StringVar(&o.page, "html", "", "write a run as a page: the first that fails, else the last")
 	f.IntVar(&o.parallel, "parallel", o.parallel, "seeds to run in parallel; the output does not depend on it")
@@ -79,42 +80,39 @@ func parseSeeds(s string) (from, to uint64, err error) {
 // simRun is how seeds are run.
 type simRun struct {
 	all, cover, progress bool
+	counters             bool
 	parallel             int
 	record, page         string
 	planted              string
 	terse                bool // print the lines that faults/mutants reads, and no coverage unless asked
 }
 
-// writeRecord writes the record of a run that has broken a law.
-func (o *simRun) writeRecord(out io.Writer, c sim.Config, r *sim.Report) error {
-	if _, err := io.WriteString(out, o.describeViolation(&c, r)); err != nil || o.record == "" {
-		return err
+// reportViolation prints the violation of a run, and writes its record. It returns the record's path, if any.
+func (o *simRun) reportViolation(out io.Writer, c sim.Config, r *sim.Report) (path string, err error) {
+	if o.record != "" {
+		rec := record.Run(c).Record
+		rec.Planted = o.planted
+		path, err = rec.Write(o.record)
 	}
-	rec := record.Run(c).Record
-	rec.Planted = o.planted
-	path, err := rec.Write(o.record)
-	if err != nil {
-		return err
-	}
-	line := "its record: %s (nova sim replay, nova sim shrink)\n"
+	text := o.failure(&c, r, path)
 	if o.terse {
-		line = "  its record: %s\n"
+		text = brokenLines(&c, r, path)
 	}
-	_, err = fmt.Fprintf(out, line, path)
-	return err
+	_, unwritten := io.WriteString(out, text)
+	return path, errors.Join(err, unwritten)
 }
 
-// describeViolation says which invariant a run violated, and how to repeat the run.
-func (o *simRun) describeViolation(c *sim.Config, r *sim.Report) string {
-	if !o.terse {
-		return fmt.Sprintf("seed %d violates invariant %d after %d effects: %s\nagain: %s\n or:   %s\n", c.Seed, r.Breach.Law, r.Count.Effects, r.Breach.What, repeatCommand(c, &r.Plan), r.Again())
-	}
+// brokenLines describes a violation for programs.
+func brokenLines(c *sim.Config, r *sim.Report, recordPath string) string {
 	text := fmt.Sprintf("broken: law=%d seed=%d effects=%d %s\n", r.Breach.Law, c.Seed, r.Count.Effects, strings.Join(strings.Fields(r.Breach.What), " "))
 	if r.Objection != nil {
 		text += fmt.Sprintf("  objection: %s\n", r.Objection.What)
 	}
 	if c.Plan != nil || c.At != (faults.Aim{}) {
 		text += fmt.Sprintf("  with the plan %q\n", r.Plan.String())
+	}
+	if recordPath != "" {
+		text += fmt.Sprintf("  its record: %s\n", recordPath)
 	}
 	return text
 }
@@ -128,16 +126,20 @@ func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config,
 	goes := func() bool { return ctx.Err() == nil && failed == nil && (result.broken == 0 || o.all) }
 	took := func(c sim.Config, r *sim.Report) {
 		reached.Add(r)
+		result.totals.Add(story.TotalsOf(r))
+		var path string
+		if r.Breach != nil {
+			path, failed = o.reportViolation(out, c, r)
+		}
 		if result.broken == 0 {
-			result.shown, result.report = c, r
+			result.shown, result.report, result.record = c, r, path
 		}
 		if r.Breach != nil {
 			result.broken++
-			failed = o.writeRecord(out, c, r)
 		}
 		p.ran(&reached.Sum, result.broken)
 	}
-	cfg.Cover = o.cover || !o.terse
+	cfg.Cover = o.cover || o.counters || !o.terse
 	sim.CollectSeldom()
 	abreast(o.parallel, from, to, func(seed uint64) func() bool {
 		c := cfg
@@ -164,34 +166,38 @@ func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config,
 			return err
 		}
 	}
-	sum := &reached.Sum
-	summary := fmt.Sprintf("%s, %d effects, %d turns, %d changes; %d broken",
-		human.Count(sum.Runs, "run"), sum.Effects, sum.Turns, sum.Changes, result.broken)
-	if o.terse {
-		summary = fmt.Sprintf("%s, %d effects, %d broken", human.Count(sum.Runs, "seed"), sum.Effects, result.broken)
-	}
-	if cfg.Restores {
-		summary += "\n" + sum.Restores.String()
-	}
-	if _, err := fmt.Fprintln(out, summary); err != nil {
-		return err
+	if o.counters || !cfg.Cover || ctx.Err() != nil {
+		if err := o.printCounters(out, &cfg, &result); err != nil {
+			return err
+		}
 	}
 	if err := ctx.Err(); err != nil {
 		return errors.New("interrupted")
 	}
 	if cfg.Cover {
-		whole, err := reached.End(out, o.cover)
-		if err != nil {
-			return err
+		if own := cfg.Plan == nil && cfg.Effects == 0 && cfg.At == (faults.Aim{}); own || o.cover {
+			result.gaps = reached.Gaps(o.cover)
 		}
-		own := cfg.Plan == nil && cfg.Effects == 0 && cfg.At == (faults.Aim{})
-		result.uncovered = !whole && (own || o.cover)
 		if _, err := io.WriteString(out, o.summary(&cfg, &result)); err != nil {
 			return err
 		}
 	}
-	if result.broken > 0 || result.uncovered {
+	if result.broken > 0 || len(result.gaps) > 0 {
 		return cli.Exit(1)
 	}
 	return nil
+}
+
+// printCounters prints the line of sums that programs read, and with --counters all counters.
+func (o *simRun) printCounters(out io.Writer, cfg *sim.Config, r *rangeResult) error {
+	sum := &r.reached.Sum
+	text := fmt.Sprintf("%s, %d effects, %d broken\n", human.Count(sum.Runs, "seed"), sum.Effects, r.broken)
+	if cfg.Restores {
+		text += sum.Restores.String() + "\n"
+	}
+	if _, err := io.WriteString(out, text); err != nil || !o.counters {
+		return err
+	}
+	_, err := r.reached.End(out, o.cover)
+	return err
 }

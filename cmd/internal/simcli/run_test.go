@@ -29,6 +29,8 @@ func TestSimRecords(t *testing.T) {
 	}{
 		{[]string{"sim", "replay", path}, 0, "identical: every invariant holds"},
 		{[]string{"sim", "replay", path, "--log"}, 0, " reply "},
+		{[]string{"sim", "replay", path, "--log"}, 0, sim.LogHeading + "     1 "},
+		{[]string{"sim", "replay", path, "--log"}, 0, ": acknowledged from record "},
 		{[]string{"sim", "shrink", path}, 1, "the record has no violation"},
 		{[]string{"sim", "shrink", "6", "--effects", "200"}, 0, "there is nothing to shrink"},
 		{[]string{"sim", "run", "--seeds", "6..8", "--effects", "200", "--html", page, "--progress"}, 0, "page: "},
@@ -48,7 +50,7 @@ func TestWritingAFilePrintsNoLog(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "file")
 		args := []string{"sim", "replay", "6", "--effects", "50", "--instant", flag, path}
 		code, out, errs := nova(t, "", args...)
-		if _, err := os.Stat(path); err != nil || code != 0 || strings.Count(out, "\n") > 12 || !strings.HasSuffix(out, ": "+path+"\n") {
+		if _, err := os.Stat(path); err != nil || code != 0 || strings.Count(out, "\n") > 16 || !strings.HasSuffix(out, ": "+path+"\n") {
 			t.Errorf("%s: exit %d, %v:\n%.2000s%s", flag, code, err, out, errs)
 		}
 		if _, out, _ := nova(t, "", append(args, "--log")...); !strings.Contains(out, " reply ") {

@@ -4,35 +4,66 @@ import (
 	"strings"
 	"testing"
 
+	"nova/core/keys"
 	"nova/core/law"
 	"nova/faults"
 	"nova/sim"
 )
 
-func TestARangeEndsWithOneScreen(t *testing.T) {
-	_, out, _ := nova(t, "", "sim", "run", "--seeds", "6..8", "--effects", "200")
-	_, screen, passed := strings.Cut(out, "\nPASS: seeds 6..8")
-	if !passed || strings.Count(screen, "\n") > 24 || !strings.HasSuffix(screen, ": nova sim run --seeds 8..10 --effects 200\n") {
-		t.Errorf("it ends with:\n%s", screen)
+func TestAPassSaysWhatWasTested(t *testing.T) {
+	args := []string{"sim", "run", "--seeds", "6..8", "--effects", "200"}
+	_, out, _ := nova(t, "", args...)
+	if !strings.HasPrefix(out, "PASS: every invariant held in 2 simulated clusters (seeds 6 to 7).\n") || strings.Count(out, "\n") > 30 ||
+		strings.Contains(out, "=") || !strings.HasSuffix(out, ": nova sim run --seeds 8..10 --effects 200\n") {
+		t.Errorf("it says:\n%s", out)
 	}
+	names := []string{"simulated", "injected", "crashed", "stars", "auditors", "excused"}
 	for _, row := range faults.Table {
-		if !strings.Contains(screen, "\n  "+row.Name+" ") {
-			t.Errorf("%s has no line", row.Name)
+		names = append(names, row.Name)
+	}
+	for _, name := range names {
+		if !strings.Contains(out, "\n  "+name+" ") {
+			t.Errorf("%s has no line", name)
+		}
+	}
+	if _, all, _ := nova(t, "", append(args, "--counters")...); !strings.Contains(all, "\noutcomes: ") || !strings.HasSuffix(all, out) {
+		t.Errorf("with --counters it says:\n%s", all)
+	}
+}
+
+func TestAPassExplainsItsExtraRuns(t *testing.T) {
+	result := rangeResult{to: 1000}
+	result.reached.Sum.Runs = 1415
+	got := (&simRun{cover: true}).summary(&sim.Config{}, &result)
+	if !strings.Contains(got, "1000 simulated clusters (seeds 0 to 999).\nThey also held in 415 extra runs") {
+		t.Error(got)
+	}
+}
+
+func TestAFailureIsTheViolationAndTwoCommands(t *testing.T) {
+	report := &sim.Report{Breach: &law.Breach{Law: law.Watched, What: keys.Slot("star-0", 10, 48) + " leaks"}}
+	report.Count.Effects = 12
+	report.Plan.AddAim(faults.Aim{Row: 1})
+	const head = "FAIL: seed 7 violates invariant 1 (no bytes without a watcher) after 12 effects:\n  chain/star-0/10/48 leaks\n"
+	for _, c := range []struct {
+		config                 sim.Config
+		record, replay, shrink string
+	}{
+		{sim.Config{Seed: 7, Restores: true}, "", "7 --restores", "7 --restores"},
+		{sim.Config{Seed: 7, At: faults.Aim{Row: 1}}, "", "7 --plan at=intent-before-put", "7 --plan at=intent-before-put"},
+		{sim.Config{Seed: 7}, "my records/7.record", "'my records/7.record' --story", "'my records/7.record'"},
+	} {
+		var o simRun
+		got := o.failure(&c.config, report, c.record) + o.summary(&c.config, &rangeResult{broken: 1})
+		if want := head + "Repeat it:              nova sim replay " + c.replay + "\nShrink it to its cause: nova sim shrink " + c.shrink + "\n"; got != want {
+			t.Errorf("it says:\n%swant:\n%s", got, want)
 		}
 	}
 }
 
-func TestASummarySaysWhatToDoAboutAFailure(t *testing.T) {
-	report := &sim.Report{Breach: &law.Breach{Law: law.Watched, What: "a leak"}}
-	report.Plan.AddAim(faults.Aim{Row: 1})
-	for next, result := range map[string]*rangeResult{
-		"shrink 7 --restores":                  {broken: 1, report: report, shown: sim.Config{Seed: 7, Restores: true}},
-		"shrink 7 --plan at=intent-before-put": {broken: 1, report: report, shown: sim.Config{Seed: 7, At: faults.Aim{Row: 1}}},
-		"run --seeds 0..1000 --cover":          {to: 10, uncovered: true},
-	} {
-		o := simRun{cover: true}
-		if got := o.summary(&sim.Config{}, result); !strings.HasPrefix(got, "\nFAIL: ") || !strings.HasSuffix(got, ": nova sim "+next+"\n") {
-			t.Errorf("want a failure and %q:%s", next, got)
-		}
+func TestTooFewSeedsFailToCover(t *testing.T) {
+	got := (&simRun{cover: true}).summary(&sim.Config{}, &rangeResult{to: 10, gaps: []string{"duty reap"}})
+	if !strings.HasPrefix(got, "FAIL: ") || !strings.Contains(got, "duty reap") || !strings.HasSuffix(got, ": nova sim run --seeds 0..1000 --cover\n") {
+		t.Error(got)
 	}
 }
