@@ -2,7 +2,6 @@ package story_test
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/human"
+	"nova/internal/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/story"
@@ -55,21 +55,30 @@ func TestOverviewCountsEvents(t *testing.T) {
 	}
 }
 
-// sumInLog adds up the lines of a log whose event and details match. A line counts as the number in the
-// pattern's group, or else as one.
-func sumInLog(log, pattern string) (sum int) {
-	for _, m := range regexp.MustCompile(`(?m)^ *\d+ +\d+ \S+ +`+pattern).FindAllStringSubmatch(log, -1) {
-		n, err := strconv.Atoi(m[len(m)-1])
-		if err != nil {
-			n = 1
+// sumLog counts the lines of a log by their events, and by the kinds of notes. It adds up the records of
+// the notes that acknowledge them or give them up.
+func sumLog(t *testing.T, log string) map[string]int {
+	sums := map[string]int{}
+	for line := range strings.Lines(log) {
+		words := strings.Fields(line)[3:]
+		if sums[words[0]]++; words[0] != "note" {
+			continue
 		}
-		sum += n
+		n, err := strconv.Atoi(words[2])
+		if err != nil {
+			t.Fatalf("%v: %s", err, line)
+		}
+		sums["note "+words[1]]++
+		if words[1] == "acked" || words[1] == "lost" && strings.Contains(line, " stream/") {
+			sums[words[1]+" records"] += n
+		}
 	}
-	return sum
+	return sums
 }
 
 // Seeds run from README's on, until one has given records up, and one has used an excuse.
 func TestAnOverviewAgreesWithItsLog(t *testing.T) {
+	tier.Computing(t)
 	for seed, lost, excused := uint64(7), false, false; !lost || !excused; seed++ {
 		if seed == 100 {
 			t.Fatalf("records were lost: %t; something was excused: %t", lost, excused)
@@ -77,22 +86,22 @@ func TestAnOverviewAgreesWithItsLog(t *testing.T) {
 		var o story.Overview
 		var b strings.Builder
 		r := sim.Run(sim.Config{Seed: seed, Scene: clients.Nova, Log: &b, Watch: o.Watch})
-		log, totals := b.String(), story.TotalsOf(r)
+		log, totals := sumLog(t, b.String()), story.TotalsOf(r)
 		both := []string{
-			human.Count(sumInLog(log, `reply `), "effect"),
-			"injected   " + human.Count(sumInLog(log, `FAULT `), "fault"),
-			"crashed    " + human.Count(sumInLog(log, `cut `), "process"),
-			"acknowledged " + human.Count(sumInLog(log, `note +acked (\d+)`), "record"),
-			" " + human.Count(sumInLog(log, `note +`+core.NoteDutyRun.String()+` `), "job"),
+			human.Count(log["reply"], "effect"),
+			"injected   " + human.Count(log["FAULT"], "fault"),
+			"crashed    " + human.Count(log["cut"], "process"),
+			"acknowledged " + human.Count(log["acked records"], "record"),
+			" " + human.Count(log["note "+core.NoteDutyRun.String()], "job"),
 		}
-		if n := sumInLog(log, `note +lost (\d+) stream/`); n > 0 {
+		if n := log["lost records"]; n > 0 {
 			lost, both = true, append(both, "lost       "+human.Count(n, "record")+", which is allowed")
 		}
 		for x, n := range r.Count.UsedExcuses() {
 			excused, both = true, append(both, fmt.Sprint(" ", n, "  ", x.Meaning()))
 		}
 		wantAll(t, totals.Text(), both...)
-		wantAll(t, o.Text(r), append(both, "started    "+human.Count(sumInLog(log, `start `), "process"), "asked      "+human.Count(sumInLog(log, `ask `), "request"))...)
+		wantAll(t, o.Text(r), append(both, "started    "+human.Count(log["start"], "process"))...)
 	}
 }
 

@@ -30,7 +30,7 @@ func TestSimRecords(t *testing.T) {
 		{[]string{"sim", "replay", path}, 0, "identical: every invariant holds"},
 		{[]string{"sim", "replay", path, "--log"}, 0, " reply "},
 		{[]string{"sim", "replay", path, "--log"}, 0, sim.LogHeading + "     1 "},
-		{[]string{"sim", "replay", path, "--log"}, 0, ": acknowledged from record "},
+		{[]string{"sim", "replay", path, "--log"}, 0, " answer   to request "},
 		{[]string{"sim", "shrink", path}, 1, "the record has no violation"},
 		{[]string{"sim", "shrink", "6", "--effects", "200"}, 0, "there is nothing to shrink"},
 		{[]string{"sim", "run", "--seeds", "6..8", "--effects", "200", "--html", page, "--progress"}, 0, "page: "},
