@@ -46,6 +46,8 @@ Only a cluster with one bucket, or none, can be copied. The flags for the store 
 			if o.Log, _, err = cl.parsed(&logs, func() error { return checkTarget(to) }); err != nil {
 				return usage(c, err)
 			}
+			cl.express = nil // It reads only the first standard bucket.
+			cl.noteDefaultBuckets(ctx, o.Log)
 			if from.Config, err = cl.s3(ctx); err != nil {
 				return err
 			}

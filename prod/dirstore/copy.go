@@ -19,3 +19,10 @@ func OpenCopy(dir string) (*Store, error) {
 	}
 	return o.Store, errors.Join(cmp.Or(o.checkLinks(), o.takeOver()), o.lock.Close())
 }
+
+// Volatility says why the file system of a directory may lose synced files, or returns "". It fails for one
+// that a server refuses.
+func Volatility(dir string) (string, error) {
+	usage, err := system{}.Measure(dir)
+	return usage.Volatile, err
+}

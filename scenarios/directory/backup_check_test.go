@@ -126,6 +126,12 @@ func TestAnUnfitTargetIsRefusedAndReported(t *testing.T) {
 	must(t, os.RemoveAll(r.path("mount/nova")))
 	must(t, os.Rename(r.path("unmounted"), r.path("mount/nova")))
 	r.run(true, "is the right disk mounted?", r.copyArgs("data", "mount/nova")...)
+
+	if memory, err := os.MkdirTemp("/dev/shm", "nova"); err == nil { // Only Linux has it.
+		t.Cleanup(func() { must(t, os.RemoveAll(memory)) })
+		r.run(true, "is in memory", "backup", "copy", "--data", r.path("data"), "--to", memory)
+		r.awaitHealthy("data", "on a file system that goes with its machine")
+	}
 }
 
 // The Versity gateway answers a create over a delete marker as if the object existed.

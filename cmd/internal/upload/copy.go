@@ -31,6 +31,8 @@ func ToDirectory(ctx context.Context, from mirror.Source, dir string, o mirror.O
 		_, objects := from.Config.Backend.Location()
 		served, o.SameDisk = filepath.Dir(objects), device(existing) == device(objects)
 	}
+	volatile, unfit := dirstore.Volatility(existing)
+	o.Volatile = volatile != ""
 	var lock *os.File
 	defer func() { _ = lock.Close() }() // It may be nil, and the process's end frees it as well.
 	place, unreadable := datadir.PlaceOfObjects(dir)
@@ -41,6 +43,11 @@ func ToDirectory(ctx context.Context, from mirror.Source, dir string, o mirror.O
 		}
 		if lock, err = lockDir(dir); err != nil {
 			return c, err
+		}
+		if o.Volatile {
+			o.Log.Warn("--to "+volatile+": for a copy that you need, give a directory on a disk", "to", dir)
+		} else if unfit != nil {
+			o.Log.Warn("no server starts on this file system: to restore the copy, first put its files on a local disk", "err", unfit)
 		}
 		c.Backend, err = dirstore.OpenCopy(datadir.ObjectsDir(dir))
 		return c, err
