@@ -57,9 +57,11 @@ func TestOnlyAHeadInTheLogCutsAChain(t *testing.T) {
 
 func TestIntactSeesAnyFlippedByte(t *testing.T) {
 	for key, object := range map[string]string{log(1): format.Seal(log(1), "rows"), slot(1): format.EncodeFence("s", 1, 1)} {
-		flipped := []byte(object)
-		if flipped[len(flipped)-5]++; !Intact(key, object) || Intact(key, string(flipped)) {
-			t.Errorf("%s is misjudged", key)
+		for at := range len(object) {
+			flipped := []byte(object)
+			if flipped[at]++; !Intact(key, object) || Intact(key, string(flipped)) {
+				t.Errorf("%s is misjudged after a change of byte %d", key, at)
+			}
 		}
 	}
 }

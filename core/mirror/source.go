@@ -112,6 +112,10 @@ func Intact(key, object string) bool {
 		return true
 	}
 	tail, err := format.ParseTail(object, int64(len(object)))
+	if star, epoch, slot, noSlot := keys.ParseSlot(key); err == nil && noSlot == nil && tail.Kind == format.FenceObject {
+		fence := format.EncodeFence(star, epoch, slot) // No checksum covers its body.
+		return len(object) != len(fence) || object == fence
+	}
 	return err == nil && !slices.ContainsFunc(tail.Footer.Chunks(), func(c format.Chunk) bool {
 		return format.CRC([]byte(object[c.Off:c.Off+c.Len])) != c.CRC
 	})

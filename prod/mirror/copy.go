@@ -185,9 +185,7 @@ func (c *copier) transfer(ctx context.Context, t *target, plan *mirror.Plan) err
 		}
 		return err
 	}
-	if interrupted != "" {
-		t.abortUploads(ctx)
-	}
+	t.abortUploads(ctx)
 	if err := c.forget(ctx, interrupted); err != nil {
 		return err
 	}

@@ -171,7 +171,11 @@ func (s store) upload(ctx context.Context, o *object) (reply core.Reply, err err
 		return reply, err
 	}
 	id, tags := reply.Val, make([]string, len(o.parts))
-	defer func() { _, _ = s.Do(ctx, core.Abort(to, id), nil) }() // See abortUploads.
+	defer func() {
+		if reply.Outcome != core.OK || err != nil {
+			_, _ = s.Do(ctx, core.Abort(to, id), nil) // See abortUploads.
+		}
+	}()
 	for i := range tags {
 		part, err := o.part(ctx, i)
 		if err != nil {
@@ -188,7 +192,7 @@ func (s store) upload(ctx context.Context, o *object) (reply core.Reply, err err
 	return reply, err
 }
 
-// abortUploads drops what an interrupted run has left. That may fail: a policy need not allow it.
+// abortUploads drops what earlier runs have left, by an interrupt or a lost answer. That may fail: a policy need not allow it.
 func (s store) abortUploads(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestWithin)
 	defer cancel()

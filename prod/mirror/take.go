@@ -87,6 +87,7 @@ func MarkTaken(ctx context.Context, s *s3store.Store, receipt string) error {
 	if len(states) == 0 {
 		return err
 	}
+	t.abortUploads(ctx) // No duty would watch them.
 	if _, err := t.create(ctx, mirror.TakenKey, ""); err != nil {
 		return err
 	}
