@@ -26,6 +26,8 @@ type S3Server struct {
 	Service time.Duration         // a request that was admitted lands within this, or not at all
 	Faults  func(*Request) Faults // is called once for each request
 	Pending *sync.WaitGroup       // counts the requests that have not ended
+
+	Overwrites bool // it lets a PUT replace a slot or a settled object, as only a backup copy needs
 }
 
 // ServeHTTP answers one request.
@@ -178,7 +180,7 @@ func (b *S3Server) answer(q *Request) responder {
 		return b.part(q, v, until)
 	case q.HTTP.Method == http.MethodPut:
 		if q.HTTP.Header.Get("If-None-Match") != "*" { // it takes the place of what stands there
-			if _, own := OwnKey(q.Key); own {
+			if _, own := OwnKey(q.Key); own && !b.Overwrites {
 				return q.error(http.StatusNotImplemented, "NotImplemented", "nothing of the cluster's is ever replaced")
 			}
 			b.apply(q, core.Delete(o))

@@ -38,6 +38,9 @@ func (r *run) end(topics []*topic) Report {
 	}
 	r.auditing.end()
 	checkCache()
+	if r.mirror != nil {
+		r.mirror.end()
+	}
 	if r.verifies && r.shape.servers == 0 && r.rng.IntN(3) == 0 {
 		r.reopen(topics)
 	}

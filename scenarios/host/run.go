@@ -64,6 +64,8 @@ type run struct {
 
 	directory *directory // holds the objects in place of the buckets; or nil
 
+	mirror *mirrored // or nil
+
 	told  *ledger
 	added []*topic // by themes; the lock of the stores guards it
 
