@@ -209,9 +209,27 @@ func (b *S3Server) answer(q *Request) responder {
 		if r.Outcome != core.OK {
 			return q.reply(r)
 		}
-		return func(w http.ResponseWriter) { w.Header().Set("Content-Length", strconv.FormatInt(r.Size, 10)) }
+		written := b.written(o)
+		return func(w http.ResponseWriter) {
+			w.Header().Set("Content-Length", strconv.FormatInt(r.Size, 10))
+			w.Header().Set("Last-Modified", written.UTC().Format(http.TimeFormat))
+		}
 	}
 	return b.get(q)
+}
+
+// written is when an object landed, or now if it is gone.
+func (b *S3Server) written(o core.Obj) time.Time {
+	b.Model.Mu.Lock()
+	defer b.Model.Mu.Unlock()
+	of := b.Model.Beside
+	if key, own := OwnKey(o.Key); own {
+		of, o.Key = b.Model.World, key
+	}
+	if object := of.Bucket(o.Store).Lookup(o.Key); object != nil {
+		return time.UnixMilli(int64(object.Born))
+	}
+	return time.Now()
 }
 
 func checksum(body string) string {

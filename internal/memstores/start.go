@@ -38,6 +38,13 @@ type Stores struct {
 	servers atomic.Int64
 }
 
+// ForLongWaits returns d for a test in which an auditor waits for graces. It polls one shard instead of
+// many, and rewrites a small batch after five minutes instead of a day.
+func ForLongWaits(d core.Dials) core.Dials {
+	d.Shards, d.AgeCap = 1, d.Linger
+	return d
+}
+
 // tests has those that have stores.
 var tests sync.Map
 
@@ -92,8 +99,8 @@ func (s *Stores) Serve(h http.Handler) (url string, stop func()) {
 }
 
 // DialContext connects to a server of Serve, for an http.Transport. Any other address refuses the connection.
-func (s *Stores) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
-	host, _, _ := strings.Cut(address, ":")
+func (s *Stores) DialContext(ctx context.Context, network, to string) (net.Conn, error) {
+	host, _, _ := strings.Cut(to, ":")
 	err := error(syscall.ECONNREFUSED)
 	if listener, ok := s.hosts.Load(host); ok {
 		var conn *Conn
@@ -101,7 +108,7 @@ func (s *Stores) DialContext(ctx context.Context, network, address string) (net.
 			return conn, nil
 		}
 	}
-	return nil, &net.OpError{Op: "dial", Net: network, Err: err}
+	return nil, &net.OpError{Op: "dial", Net: network, Addr: address(to), Err: err}
 }
 
 // expireLeases polls only while there are leases, so that idle stores cost nothing.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -32,6 +33,10 @@ func (w *flushCounter) Flush() {
 }
 
 func TestAcknowledgementsThatAreReadyShareAWrite(t *testing.T) {
+	synctest.Test(t, testAcknowledgementsThatAreReadyShareAWrite)
+}
+
+func testAcknowledgementsThatAreReadyShareAWrite(t *testing.T) {
 	const batches = 300
 	f := newFleet(t)
 	s, star := f.service("one")

@@ -2,6 +2,7 @@ package streams
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/prod/front"
@@ -10,6 +11,10 @@ import (
 
 // Nothing clears the basin here, so its streams stay, like the last ones of a large basin.
 func TestABasinThatIsBeingDeletedTakesNoAppend(t *testing.T) {
+	synctest.Test(t, testABasinThatIsBeingDeletedTakesNoAppend)
+}
+
+func testABasinThatIsBeingDeletedTakesNoAppend(t *testing.T) {
 	f := newFleet(t)
 	here, _ := f.service("here")
 	other, _ := f.service("other")

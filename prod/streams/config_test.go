@@ -3,17 +3,16 @@ package streams
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
-	"nova/core"
 	"nova/core/format"
-	"nova/core/keys"
-	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/s2"
 )
 
-func TestARepeatedRequestIsANoop(t *testing.T) {
-	s, _ := newFleet(t, func(c *daemon.Config) { c.Dials = core.SpecDials() }).service("one")
+func TestARepeatedRequestIsANoop(t *testing.T) { synctest.Test(t, testARepeatedRequestIsANoop) }
+func testARepeatedRequestIsANoop(t *testing.T) {
+	s, _ := newFleet(t).service("one")
 	for _, again := range []bool{false, true} {
 		basin, err := s.CreateBasin(t.Context(), s2.CreateBasin{Basin: "repeated"}, "token")
 		must(t, err)
@@ -30,6 +29,10 @@ func TestARepeatedRequestIsANoop(t *testing.T) {
 }
 
 func TestAChangeKeepsAConcurrentChangeOfAnotherField(t *testing.T) {
+	synctest.Test(t, testAChangeKeepsAConcurrentChangeOfAnotherField)
+}
+
+func testAChangeKeepsAConcurrentChangeOfAnotherField(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("one")
 	f.create(s, "s", onEmpty(60))
@@ -45,13 +48,14 @@ func TestAChangeKeepsAConcurrentChangeOfAnotherField(t *testing.T) {
 }
 
 func TestFormat1RefusesWhatOlderStarsCannotServe(t *testing.T) {
+	synctest.Test(t, testFormat1RefusesWhatOlderStarsCannotServe)
+}
+
+func testFormat1RefusesWhatOlderStarsCannotServe(t *testing.T) {
 	f := newFleet(t)
-	cluster := f.cluster.Identity()
-	cluster.Upgrade = format.Upgrade{}
 	s, _ := f.service("one")
 	f.create(s, "s", onEmpty(0))
-	_, err := f.stack.Client().Put(t.Context(), "nova/"+keys.ClusterKey, cluster.Encode())
-	must(t, err)
+	f.setFormat(format.Upgrade{})
 	_, create := s.CreateStream(t.Context(), basinName, s2.CreateStream{Stream: "new", Config: new(onEmpty(1))}, "")
 	_, _, basin := s.EnsureBasin(t.Context(), basinName, s2.EnsureBasin{Config: &s2.BasinConfig{DefaultStreamConfig: new(onEmpty(1))}})
 	_, _, ensure := s.EnsureStream(t.Context(), front.Address{Basin: basinName, Stream: "s"}, onEmpty(1))
@@ -63,16 +67,14 @@ func TestFormat1RefusesWhatOlderStarsCannotServe(t *testing.T) {
 	}
 }
 
-func TestFormat2RefusesEncryption(t *testing.T) {
+func TestFormat2RefusesEncryption(t *testing.T) { synctest.Test(t, testFormat2RefusesEncryption) }
+func testFormat2RefusesEncryption(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("one")
 	encrypted := s2.EnsureBasin{Config: &s2.BasinConfig{StreamCipher: new(s2.AES256GCM)}}
-	cluster := f.cluster.Identity()
 	for _, to := range []format.Version{format.Format2, format.Format3} {
-		cluster.Upgrade = format.Upgrade{To: to}
-		_, err := f.stack.Client().Put(t.Context(), "nova/"+keys.ClusterKey, cluster.Encode())
-		must(t, err)
-		_, _, err = s.EnsureBasin(t.Context(), basinName, encrypted)
+		f.setFormat(format.Upgrade{To: to})
+		_, _, err := s.EnsureBasin(t.Context(), basinName, encrypted)
 		if to == format.Format3 {
 			must(t, err)
 		} else if said(err) != s2.CodeNotImplemented || !strings.Contains(err.Error(), "nova upgrade") {

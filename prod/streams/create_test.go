@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"golang.org/x/sync/errgroup"
 
@@ -12,6 +13,10 @@ import (
 )
 
 func TestCreatesThatShareABasinFollowItsChanges(t *testing.T) {
+	synctest.Test(t, testCreatesThatShareABasinFollowItsChanges)
+}
+
+func testCreatesThatShareABasinFollowItsChanges(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("one")
 	other, _ := f.service("two")
@@ -54,6 +59,10 @@ func TestCreatesThatShareABasinFollowItsChanges(t *testing.T) {
 }
 
 func TestARepeatedCreateIsKnownByWhatItsConfigurationMeans(t *testing.T) {
+	synctest.Test(t, testARepeatedCreateIsKnownByWhatItsConfigurationMeans)
+}
+
+func testARepeatedCreateIsKnownByWhatItsConfigurationMeans(t *testing.T) {
 	s, _ := newFleet(t).service("one")
 	nothing := &s2.StreamConfig{Timestamping: &s2.Timestamping{}}
 	for i, c := range []*s2.StreamConfig{{}, nil, nothing} {

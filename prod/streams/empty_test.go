@@ -6,11 +6,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -50,12 +50,9 @@ func patchStream(t *testing.T, s *Service, name string, p s2.StreamPatch) (s2.St
 }
 
 // Half of the streams have a living leader, and half a dead one.
-func TestEmptyStreamsLeaveNothing(t *testing.T) {
-	tier.Processes(t)
-	f := newFleet(t, func(c *daemon.Config) {
-		c.Dials = daemon.Brisk() // The test waits for graces, and its appends are retried.
-		c.Dials.SessionTTL = 5000
-	})
+func TestEmptyStreamsLeaveNothing(t *testing.T) { synctest.Test(t, testEmptyStreamsLeaveNothing) }
+func testEmptyStreamsLeaveNothing(t *testing.T) {
+	f := newFleet(t, func(d *core.Dials) { *d = daemon.Brisk() }) // Production's graces would take a day.
 	living, _ := f.service("living")
 	dying, star := f.service("dying")
 	config := onEmpty(1)
@@ -112,6 +109,10 @@ func (f *fleet) appendByName(s *Service, name string) error {
 }
 
 func TestDeleteOnEmptyFollowsTheCurrentConfiguration(t *testing.T) {
+	synctest.Test(t, testDeleteOnEmptyFollowsTheCurrentConfiguration)
+}
+
+func testDeleteOnEmptyFollowsTheCurrentConfiguration(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("one")
 	_, _, err := s.EnsureBasin(t.Context(), basinName, s2.EnsureBasin{Config: &s2.BasinConfig{DefaultStreamConfig: new(onEmpty(1)), CreateStreamOnAppend: true}})
@@ -143,6 +144,10 @@ func TestDeleteOnEmptyFollowsTheCurrentConfiguration(t *testing.T) {
 
 // A change that is overtaken by another sets all that it names, and nothing else.
 func TestAnOvertakenChangeSetsWhatItNames(t *testing.T) {
+	synctest.Test(t, testAnOvertakenChangeSetsWhatItNames)
+}
+
+func testAnOvertakenChangeSetsWhatItNames(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("a")
 	f.create(s, "s", s2.StreamConfig{StorageClass: new(s2.Standard)})

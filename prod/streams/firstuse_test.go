@@ -2,6 +2,7 @@ package streams
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/core/keys"
@@ -10,6 +11,10 @@ import (
 )
 
 func TestCreatesOnUseFollowTheirBasin(t *testing.T) {
+	synctest.Test(t, testCreatesOnUseFollowTheirBasin)
+}
+
+func testCreatesOnUseFollowTheirBasin(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("one")
 	other, _ := f.service("two")

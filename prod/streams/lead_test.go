@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/core"
@@ -16,14 +17,11 @@ import (
 	"nova/prod/s2"
 )
 
-// patientStars forwards without the dial timeout of a second, which a busy machine can miss.
-var patientStars = &http.Transport{DisableCompression: true}
-
 // serveHTTP gives a request to the front of a service.
-func serveHTTP(s *Service, method, path, body string) *httptest.ResponseRecorder {
+func (f *fleet) serveHTTP(s *Service, method, path, body string) *httptest.ResponseRecorder {
 	r, w := httptest.NewRequest(method, "http://127.0.0.1/v1/streams"+path, strings.NewReader(body)), httptest.NewRecorder()
 	r.Header.Set("S2-Basin", basinName)
-	NewHandler(front.Config{Service: s, Stars: patientStars}, s.Session).ServeHTTP(w, r)
+	NewHandler(front.Config{Service: s, Stars: f.transport}, s.Session).ServeHTTP(w, r)
 	return w
 }
 
@@ -41,40 +39,51 @@ func (f *fleet) starAt(session *daemon.Session, c daemon.StarConfig) (*Service, 
 
 // The leader stays alive and registered, so only its refusing port can explain the takeover.
 func TestAStarThatRefusesConnectionsIsTakenOver(t *testing.T) {
+	synctest.Test(t, testAStarThatRefusesConnectionsIsTakenOver)
+}
+
+func testAStarThatRefusesConnectionsIsTakenOver(t *testing.T) {
 	f := newFleet(t)
 	b, _ := f.service("b")
-	door := httptest.NewServer(http.NotFoundHandler())
-	a, _ := f.starAt(b.Session, daemon.StarConfig{ID: "a", URL: door.URL})
+	url, stop := f.stores.Serve(http.NotFoundHandler())
+	a, _ := f.starAt(b.Session, daemon.StarConfig{ID: "a", URL: url})
 	f.create(a, "x", s2.StreamConfig{})
 	f.mustAppend(f.open(a, "x", front.ToAppend), text("one"))
-	door.Close()
-	if w := serveHTTP(b, "POST", "/x/records", `{"records":[{"body":"two"}],"match_seq_num":1}`); w.Code != http.StatusOK {
+	stop()
+	if w := f.serveHTTP(b, "POST", "/x/records", `{"records":[{"body":"two"}],"match_seq_num":1}`); w.Code != http.StatusOK {
 		t.Fatalf("%d %s", w.Code, w.Body)
 	}
 }
 
 func TestAForwardedRequestEndsWithItsStar(t *testing.T) {
+	synctest.Test(t, testAForwardedRequestEndsWithItsStar)
+}
+
+func testAForwardedRequestEndsWithItsStar(t *testing.T) {
 	f := newFleet(t)
 	b, _ := f.service("b")
 	var star *daemon.Star
 	started := make(chan struct{})
-	door := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	url, stop := f.stores.Serve(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		<-started
 		star.Kill()
-		f.expireLease("a")
 		<-r.Context().Done()
 	}))
-	defer door.Close()
-	a, star := f.starAt(b.Session, daemon.StarConfig{ID: "a", URL: door.URL})
+	defer stop()
+	a, star := f.starAt(b.Session, daemon.StarConfig{ID: "a", URL: url})
 	close(started)
 	f.create(a, "x", s2.StreamConfig{})
 	f.mustAppend(f.open(a, "x", front.ToAppend), text("one"))
 	f.eventually("the tail comes from the other star", func() bool {
-		return strings.Contains(serveHTTP(b, "GET", "/x/records/tail", "").Body.String(), `"seq_num":1`)
+		return strings.Contains(f.serveHTTP(b, "GET", "/x/records/tail", "").Body.String(), `"seq_num":1`)
 	})
 }
 
 func TestCachedStreamsFollowChangesMadeElsewhere(t *testing.T) {
+	synctest.Test(t, testCachedStreamsFollowChangesMadeElsewhere)
+}
+
+func testCachedStreamsFollowChangesMadeElsewhere(t *testing.T) {
 	f := newFleet(t)
 	a, _ := f.service("a")
 	b, _ := f.service("b")
@@ -86,10 +95,10 @@ func TestCachedStreamsFollowChangesMadeElsewhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.create(b, "x", s2.StreamConfig{})
-	if w := serveHTTP(a, "GET", "/x/records/tail", ""); !strings.Contains(w.Body.String(), `"seq_num":0`) {
+	if w := f.serveHTTP(a, "GET", "/x/records/tail", ""); !strings.Contains(w.Body.String(), `"seq_num":0`) {
 		t.Fatalf("the tail of the new stream: %d %s", w.Code, w.Body)
 	}
-	appendStatus := func() int { return serveHTTP(a, "POST", "/x/records", `{"records":[{}]}`).Code }
+	appendStatus := func() int { return f.serveHTTP(a, "POST", "/x/records", `{"records":[{}]}`).Code }
 	f.eventually("appends read no rows", func() bool { return appendStatus() == http.StatusOK && time.Since(a.cached(at).read) > 3*knownFor/2 })
 	if _, _, err := b.EnsureStream(t.Context(), at, s2.StreamConfig{Timestamping: &s2.Timestamping{Mode: new(s2.ClientRequire)}}); err != nil {
 		t.Fatal(err)
@@ -98,6 +107,10 @@ func TestCachedStreamsFollowChangesMadeElsewhere(t *testing.T) {
 }
 
 func TestAStreamMovesToAStarOfItsClass(t *testing.T) {
+	synctest.Test(t, testAStreamMovesToAStarOfItsClass)
+}
+
+func testAStreamMovesToAStarOfItsClass(t *testing.T) {
 	f := newFleet(t)
 	a, _ := f.service("a")
 	f.eventually("notices exist", func() bool { return a.recentNotices(t.Context()).Rev != 0 })
@@ -115,8 +128,11 @@ func TestAStreamMovesToAStarOfItsClass(t *testing.T) {
 }
 
 func TestConcurrentCreatesOfOneNameHaveOneWinner(t *testing.T) {
-	// No answer must be lost to a short timeout: a create that loses one takes an equal stream for its own.
-	f := newFleet(t, func(c *daemon.Config) { c.Dials = core.SpecDials() })
+	synctest.Test(t, testConcurrentCreatesOfOneNameHaveOneWinner)
+}
+
+func testConcurrentCreatesOfOneNameHaveOneWinner(t *testing.T) {
+	f := newFleet(t)
 	a, _ := f.service("a")
 	errs := make([]error, 200)
 	var clients sync.WaitGroup

@@ -9,14 +9,15 @@ import (
 	"io"
 	"math"
 	"net/http"
-	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
+	"nova/core"
 	"nova/internal/model"
 	"nova/internal/tier"
 	"nova/prod/daemon"
@@ -24,32 +25,34 @@ import (
 	"nova/prod/s2"
 )
 
-// Every answer of the HTTP interface, over a real star, auditor, etcd and S3 server, is that of the
+// Every answer of the HTTP interface, over a real star and auditor, is that of the
 // reference model. -rapid.seed=0 -rapid.checks=N draws other and more histories.
 func TestHTTPAgainstTheModel(t *testing.T) {
-	tier.Processes(t)
+	tier.Computing(t)
+	synctest.Test(t, testHTTPAgainstTheModel)
+}
+
+func testHTTPAgainstTheModel(t *testing.T) {
 	defaults := map[string]string{"rapid.seed": "1", "rapid.checks": "25", "rapid.steps": "60", "rapid.nofailfile": "true"}
 	flag.Visit(func(f *flag.Flag) { delete(defaults, f.Name) })
 	for name, value := range defaults {
 		must(t, flag.Set(name, value))
 	}
-	f := newFleet(t)
 	// Few records stay in the star's memory, and slots are rewritten at once: so short histories
 	// read from memory, slots and settled objects.
+	f := newFleet(t, func(d *core.Dials) { d.AbsorbEvery, d.Linger[0], d.AgeCap[0] = 10, 20, 20 })
 	f.cluster.Memory.Recent = 1 << 10
-	d := &f.cluster.Dials
-	d.AbsorbEvery, d.Linger[0], d.AgeCap[0] = 10, 20, 20
 	service, _ := f.service("one")
 	auditor, err := f.cluster.StartAuditor(daemon.AuditorConfig{ID: "a"})
 	must(t, err)
 	defer auditor.Kill()
-	server := httptest.NewServer(NewHandler(front.Config{Service: service}, service.Session))
-	defer server.Close()
+	url, _ := f.stores.Serve(NewHandler(front.Config{Service: service}, service.Session))
 
 	histories := 0
-	rapid.Check(t, func(t *rapid.T) {
+	// The wrapper hides t.Deadline, which a bubble forbids.
+	rapid.Check(struct{ rapid.TB }{t}, func(t *rapid.T) {
 		histories++
-		h := &history{service: service, url: server.URL, name: fmt.Sprint("s", histories)}
+		h := &history{service: service, client: &http.Client{Transport: f.transport}, url: url, name: fmt.Sprint("s", histories)}
 		h.create(t)
 		actions := []func(*rapid.T){h.append, h.read, h.append, h.read, h.append, h.tail, h.settle, h.recreate, h.append, h.read}
 		t.Repeat(map[string]func(*rapid.T){"request": func(t *rapid.T) { actions[rapid.IntRange(0, len(actions)-1).Draw(t, "action")](t) }})
@@ -80,6 +83,7 @@ func refusedWith[E error](t *rapid.T, want E, err error) {
 // history is one stream, on the server and in the model.
 type history struct {
 	service   *Service
+	client    *http.Client
 	url, name string
 	model     model.Stream
 	records   []s2.SequencedRecord // by sequence number, trimmed or not
@@ -89,7 +93,7 @@ func (h *history) send(t *rapid.T, method, path string, media s2.Media, body []b
 	r, err := http.NewRequestWithContext(t.Context(), method, h.url+"/v1/streams/"+h.name+path, bytes.NewReader(body))
 	must(t, err)
 	r.Header = http.Header{"S2-Basin": {basinName}, "S2-Format": {"base64"}, "Content-Type": {media.ContentType()}, "Accept": {media.ContentType()}}
-	answer, err := http.DefaultClient.Do(r)
+	answer, err := h.client.Do(r)
 	must(t, err)
 	body, err = io.ReadAll(answer.Body)
 	must(t, errors.Join(err, answer.Body.Close()))
@@ -230,7 +234,7 @@ func (h *history) await(t *rapid.T, spanRows int) {
 	session := h.service.Session
 	id, err := session.Lookup(t.Context(), basinName, h.name)
 	must(t, err)
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(time.Second) {
 		info, err := session.Info(t.Context(), id)
 		must(t, err)
 		unsettled, err := session.Unsettled(t.Context(), id)

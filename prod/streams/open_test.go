@@ -2,6 +2,7 @@ package streams
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"nova/prod/front"
 	"nova/prod/internal/resolve"
@@ -9,6 +10,10 @@ import (
 )
 
 func TestAReadOfRecentRecordsNeedsOnlyTheTail(t *testing.T) {
+	synctest.Test(t, testAReadOfRecentRecordsNeedsOnlyTheTail)
+}
+
+func testAReadOfRecentRecordsNeedsOnlyTheTail(t *testing.T) {
 	f := newFleet(t)
 	a, star := f.service("a")
 	b, _ := f.service("b")

@@ -1,34 +1,19 @@
 package streams
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
 	"nova/core/serve"
 	"nova/prod/daemon"
-	"nova/prod/etcdmeta"
 	"nova/prod/front"
 	"nova/prod/s2"
 )
-
-// sizedEtcd reports the percentage of its quota that a test chooses.
-type sizedEtcd struct {
-	etcdmeta.Database
-	percent *atomic.Int64
-}
-
-func (e sizedEtcd) MemberSpace(context.Context) (uint64, core.Space, bool, error) {
-	return 1, core.Space{InUse: e.percent.Load() << 20, Quota: 100 << 20}, false, nil
-}
 
 func (f *fleet) eventually(what string, holds func() bool) {
 	f.t.Helper()
@@ -48,12 +33,12 @@ func trimRecord(first uint64) s2.AppendRecord {
 	return s2.AppendRecord{Record: s2.Command{Name: s2.Trim, First: first}.Record()}
 }
 
-func TestBackPressureKeepsAReserve(t *testing.T) {
-	var percent atomic.Int64
-	f := newFleet(t, func(c *daemon.Config) { c.Meta = sizedEtcd{c.Meta.(etcdmeta.Database), &percent} })
+func TestBackPressureKeepsAReserve(t *testing.T) { synctest.Test(t, testBackPressureKeepsAReserve) }
+func testBackPressureKeepsAReserve(t *testing.T) {
+	f := newFleet(t)
 	s, _ := f.service("a")
 	fill := func(p int64) {
-		percent.Store(p)
+		f.stores.SetPercentFull(p)
 		f.eventually("the sample arrives", func() bool { return s.Session.Pressure().Space().InUse == p<<20 })
 	}
 	f.create(s, "kept", s2.StreamConfig{})
@@ -88,6 +73,10 @@ func TestBackPressureKeepsAReserve(t *testing.T) {
 }
 
 func TestAppendsDoNotQueueBehindSlowLookups(t *testing.T) {
+	synctest.Test(t, testAppendsDoNotQueueBehindSlowLookups)
+}
+
+func testAppendsDoNotQueueBehindSlowLookups(t *testing.T) {
 	f := newFleet(t)
 	a, _ := f.service("a")
 	b, _ := f.service("b")
@@ -100,7 +89,7 @@ func TestAppendsDoNotQueueBehindSlowLookups(t *testing.T) {
 	if _, err := b.Open(t.Context(), front.Address{Basin: basinName, Stream: "absent"}, front.ToAppend); isRateLimited(err) {
 		t.Error("a burst alone counts as an overload")
 	}
-	time.Sleep(600*time.Millisecond + changeRequests*b.Session.UnloadedStoreLatency()) // A busy machine has a slow store.
+	time.Sleep(600*time.Millisecond + changeRequests*b.Session.UnloadedStoreLatency())
 	ends[0]()
 	if _, err := b.Open(t.Context(), front.Address{Basin: basinName, Stream: "s"}, front.ToAppend); !isRateLimited(err) {
 		t.Errorf("behind many slow lookups: %v", err)
@@ -112,6 +101,10 @@ func TestAppendsDoNotQueueBehindSlowLookups(t *testing.T) {
 // A reader without a leader sees a slot before its append is answered. So an append that finds its
 // stream deleted must not be told that it had no effect while there may be such readers.
 func TestAnAppendThatMeetsADeletionWhileEtcdIsFull(t *testing.T) {
+	synctest.Test(t, testAnAppendThatMeetsADeletionWhileEtcdIsFull)
+}
+
+func testAnAppendThatMeetsADeletionWhileEtcdIsFull(t *testing.T) {
 	f := newFleet(t)
 	a, _ := f.service("a")
 	b, _ := f.service("b")
@@ -128,10 +121,8 @@ func TestAnAppendThatMeetsADeletionWhileEtcdIsFull(t *testing.T) {
 	if _, err := a.await(t.Context(), pending); daemon.Reason(err) != serve.Deleted {
 		t.Errorf("with room in etcd: %v", err)
 	}
-	for gauge := a.Session.Pressure(); !gauge.Full(); { // A stall can outlast the note.
-		gauge.NoteFull()
-		_, err = a.await(t.Context(), pending)
-	}
+	a.Session.Pressure().NoteFull()
+	_, err = a.await(t.Context(), pending)
 	if !s2.Undecided(open.tell(err, front.ToAppend, "append to")) {
 		t.Errorf("with etcd full: %v", err)
 	}
@@ -139,19 +130,9 @@ func TestAnAppendThatMeetsADeletionWhileEtcdIsFull(t *testing.T) {
 
 // Under etcd's space alarm every acknowledged record can be read: also one that is not absorbed,
 // after its star has died, through a star that cannot open the stream.
-func TestReadsWorkWhileEtcdIsFull(t *testing.T) {
-	f := newFleet(t, func(c *daemon.Config) { c.Dials.AbsorbEvery = 600_000 })
-	etcd, err := clientv3.New(clientv3.Config{Endpoints: f.stack.Etcd})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = etcd.Close() }()
-	alarm := func(action etcdserverpb.AlarmRequest_AlarmAction) {
-		request := &etcdserverpb.AlarmRequest{Action: action, Alarm: etcdserverpb.AlarmType_NOSPACE, MemberID: 1}
-		if _, err := etcdserverpb.NewMaintenanceClient(etcd.ActiveConnection()).Alarm(t.Context(), request); err != nil {
-			t.Fatal(err)
-		}
-	}
+func TestReadsWorkWhileEtcdIsFull(t *testing.T) { synctest.Test(t, testReadsWorkWhileEtcdIsFull) }
+func testReadsWorkWhileEtcdIsFull(t *testing.T) {
+	f := newFleet(t, func(d *core.Dials) { d.AbsorbEvery = 600_000 })
 	a, star := f.service("a")
 	b, _ := f.service("b")
 	f.create(a, "s", s2.StreamConfig{})
@@ -161,7 +142,7 @@ func TestReadsWorkWhileEtcdIsFull(t *testing.T) {
 		want = append(want, fmt.Sprint(i))
 		f.mustAppend(f.open(a, "s", front.ToAppend), text(want[i]))
 	}
-	alarm(etcdserverpb.AlarmRequest_ACTIVATE)
+	f.stores.SetNoSpace(true)
 	f.eventually("the alarm is seen", a.Session.Pressure().Full)
 	for _, s := range []*Service{a, b} {
 		if got := f.read(f.open(s, "s", front.ToRead), 0); !slices.Equal(got, want) {
@@ -175,8 +156,7 @@ func TestReadsWorkWhileEtcdIsFull(t *testing.T) {
 		}
 		star.Kill()
 	}
-	alarm(etcdserverpb.AlarmRequest_DEACTIVATE)
-	f.expireLease("a")
+	f.stores.SetNoSpace(false)
 	f.eventually("appends resume", func() bool {
 		stream, err := b.Open(t.Context(), front.Address{Basin: basinName, Stream: "s"}, front.ToAppend)
 		if err != nil {

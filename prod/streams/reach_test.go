@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
 	"nova/core"
@@ -173,20 +173,16 @@ var onStage = front.Address{Basin: basinName, Stream: target}
 
 // look returns the rows that requests can change. Stars change the others in their own time.
 func (g *stage) look() map[string]string {
-	etcd, ctx := g.stack.Client(), g.t.Context()
-	now, err := etcd.Get(ctx, "none", clientv3.WithSerializable())
-	must(g.t, err)
-	if now.Header.Revision == g.revision {
-		return g.rows
-	}
-	g.revision, g.rows = now.Header.Revision, map[string]string{}
-	for _, kind := range []string{"basin/", "name/", "stream/", "trim/", "token/"} {
-		found, err := etcd.Get(ctx, "nova/"+kind, clientv3.WithPrefix(), clientv3.WithSerializable())
-		must(g.t, err)
-		for _, row := range found.Kvs {
-			g.rows[strings.TrimPrefix(string(row.Key), "nova/")] = string(row.Value)
+	g.stores.Locked(func() {
+		meta := &g.stores.World.Meta
+		if meta.Rev() == g.revision {
+			return
 		}
-	}
+		g.revision, g.rows = meta.Rev(), map[string]string{}
+		for _, kind := range []string{"basin/", "name/", "stream/", "trim/", "token/"} {
+			meta.Range(kind, keys.PrefixEnd(kind), func(row core.Row) bool { g.rows[row.Key] = row.Val; return true })
+		}
+	})
 	return g.rows
 }
 
@@ -288,7 +284,11 @@ func rowChange(key, was, is string, id uint64) string {
 }
 
 func TestATokenChangesOnlyWhatItsDescriptionSays(t *testing.T) {
-	tier.Processes(t)
+	tier.Computing(t)
+	synctest.Test(t, testATokenChangesOnlyWhatItsDescriptionSays)
+}
+
+func testATokenChangesOnlyWhatItsDescriptionSays(t *testing.T) {
 	table, all := attempts(t), front.Routes()
 	for _, route := range routes.Patterns() {
 		all = append(all, "old "+route)

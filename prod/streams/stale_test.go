@@ -3,6 +3,7 @@ package streams
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -12,6 +13,10 @@ var atX = front.Address{Basin: basinName, Stream: "x"}
 
 // Star a has opened a stream for an append by what it knew, and the stream was deleted through b.
 func TestAnAppendToAReplacedStreamIsRetried(t *testing.T) {
+	synctest.Test(t, testAnAppendToAReplacedStreamIsRetried)
+}
+
+func testAnAppendToAReplacedStreamIsRetried(t *testing.T) {
 	f := newFleet(t)
 	a, _ := f.service("a")
 	b, _ := f.service("b")
@@ -48,6 +53,10 @@ func TestAnAppendToAReplacedStreamIsRetried(t *testing.T) {
 }
 
 func TestARefusalGoesByThePresentConfiguration(t *testing.T) {
+	synctest.Test(t, testARefusalGoesByThePresentConfiguration)
+}
+
+func testARefusalGoesByThePresentConfiguration(t *testing.T) {
 	f := newFleet(t)
 	a, _ := f.service("a")
 	b, _ := f.service("b")
@@ -79,6 +88,10 @@ func (f *fleet) add(session front.Appender, records ...s2.AppendRecord) error {
 }
 
 func TestASessionFollowsTheTimestampConfiguration(t *testing.T) {
+	synctest.Test(t, testASessionFollowsTheTimestampConfiguration)
+}
+
+func testASessionFollowsTheTimestampConfiguration(t *testing.T) {
 	f := newFleet(t)
 	a, _ := f.service("a")
 	b, _ := f.service("b")
@@ -91,6 +104,10 @@ func TestASessionFollowsTheTimestampConfiguration(t *testing.T) {
 }
 
 func TestAForwardedReadKeepsTheLeader(t *testing.T) {
+	synctest.Test(t, testAForwardedReadKeepsTheLeader)
+}
+
+func testAForwardedReadKeepsTheLeader(t *testing.T) {
 	f := newFleet(t)
 	a, _ := f.service("a")
 	b, _ := f.service("b")
@@ -117,6 +134,10 @@ func TestAForwardedReadKeepsTheLeader(t *testing.T) {
 // A first batch that met a star without the stream is given again, unless a second has followed it:
 // the client was told that the second is not in, and would send both again.
 func TestOnlyABatchWithoutSuccessorIsGivenAgain(t *testing.T) {
+	synctest.Test(t, testOnlyABatchWithoutSuccessorIsGivenAgain)
+}
+
+func testOnlyABatchWithoutSuccessorIsGivenAgain(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("a")
 	f.create(s, "x", s2.StreamConfig{})

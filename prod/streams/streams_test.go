@@ -5,49 +5,41 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/memstores"
 	"nova/prod/daemon"
-	"nova/prod/embedded"
-	"nova/prod/embedded/embeddedtest"
-	"nova/prod/etcdmeta"
 	"nova/prod/front"
-	"nova/prod/internal/dialtest"
 	"nova/prod/s2"
-	"nova/prod/s3store"
 )
 
 const basinName = "test-basin"
 
-// fleet is a cluster on embedded servers, with services that each have a star of their own.
+// fleet is a cluster on stores in memory, with services that each have a star of their own.
 type fleet struct {
-	t       *testing.T
-	cluster *daemon.Cluster
-	stack   *embedded.Stack
+	t         *testing.T
+	cluster   *daemon.Cluster
+	stores    *memstores.Stores
+	transport *http.Transport // reaches what stores.Serve serves
 }
 
-func newFleet(t *testing.T, changes ...func(*daemon.Config)) *fleet {
+func newFleet(t *testing.T, changes ...func(*core.Dials)) *fleet {
 	t.Helper()
-	stack := embeddedtest.Start(t)
-	config := daemon.Config{
-		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: "nova/"},
-		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
-		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}},
-		Dials:   dialtest.Patient(daemon.Brisk()), Log: slog.New(slog.DiscardHandler),
-	}
+	config := daemon.Config{Dials: daemon.DefaultDials(), Log: slog.New(slog.DiscardHandler), Unprobed: true}
 	for _, change := range changes {
-		change(&config)
+		change(&config.Dials)
 	}
+	stores := memstores.Start(t, config.Dials)
+	config.Meta, config.S3, config.Buckets = stores.Meta, stores.S3, stores.Buckets
 	if _, err := daemon.Init(t.Context(), config, daemon.InitOptions{Name: "test"}); err != nil {
 		t.Fatal(err)
 	}
@@ -56,20 +48,14 @@ func newFleet(t *testing.T, changes ...func(*daemon.Config)) *fleet {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	return &fleet{t, c, stack}
+	return &fleet{t, c, stores, &http.Transport{DialContext: stores.DialContext, DisableCompression: true}}
 }
 
-// expireLease ends the lease of a killed star, as time would.
-func (f *fleet) expireLease(star string) {
-	etcd := f.stack.Client()
-	rows, err := etcd.Get(f.t.Context(), "nova/"+keys.Star(star))
-	must(f.t, err)
-	for _, row := range rows.Kvs {
-		_, err := etcd.Revoke(f.t.Context(), clientv3.LeaseID(row.Lease))
-		if !errors.Is(err, rpctypes.ErrLeaseNotFound) { // It may just have expired.
-			must(f.t, err)
-		}
-	}
+// setFormat rewrites the cluster's row, which nova upgrade alone would do, and only upwards.
+func (f *fleet) setFormat(u format.Upgrade) {
+	cluster := f.cluster.Identity()
+	cluster.Upgrade = u
+	f.stores.Do(core.Txn(core.Put(keys.ClusterKey, cluster.Encode())))
 }
 
 // service starts a star of class standard, and what serves its clients.
@@ -161,7 +147,8 @@ func said(err error) s2.Code {
 }
 
 // What is acknowledged is read at once, by whoever asks, and also once it was absorbed.
-func TestAStreamIsReadToItsTail(t *testing.T) {
+func TestAStreamIsReadToItsTail(t *testing.T) { synctest.Test(t, testAStreamIsReadToItsTail) }
+func testAStreamIsReadToItsTail(t *testing.T) {
 	f := newFleet(t)
 	s, star := f.service("one")
 	f.create(s, "a/b", s2.StreamConfig{})
@@ -187,7 +174,8 @@ func TestAStreamIsReadToItsTail(t *testing.T) {
 
 // A star that does not lead a stream says who does. When that one is gone, it leads the stream
 // itself, and nothing is missing.
-func TestAnyStarKnowsWhoServes(t *testing.T) {
+func TestAnyStarKnowsWhoServes(t *testing.T) { synctest.Test(t, testAnyStarKnowsWhoServes) }
+func testAnyStarKnowsWhoServes(t *testing.T) {
 	f := newFleet(t)
 	one, first := f.service("one")
 	two, _ := f.service("two")
@@ -225,7 +213,8 @@ func TestAnyStarKnowsWhoServes(t *testing.T) {
 
 // Clients choose timestamps, and retention does not go by them: a record of 1970 in a stream that
 // keeps its records for a week stands.
-func TestRecordsOf1970Stand(t *testing.T) {
+func TestRecordsOf1970Stand(t *testing.T) { synctest.Test(t, testRecordsOf1970Stand) }
+func testRecordsOf1970Stand(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("one")
 	f.create(s, "old", s2.StreamConfig{RetentionPolicy: &s2.RetentionPolicy{AgeSecs: 7 * 24 * 3600}})
@@ -244,11 +233,10 @@ func TestRecordsOf1970Stand(t *testing.T) {
 	if _, err := s.Session.Commit(t.Context(), core.Put(due, format.RetentionMarker{}.Encode())); err != nil {
 		t.Fatal(err)
 	}
-	for gone := false; !gone; { // the retention has looked
-		time.Sleep(20 * time.Millisecond)
+	f.eventually("the retention has looked", func() bool {
 		rows, err := s.Session.Get(t.Context(), due)
-		gone = err == nil && rows[0].Rev == 0
-	}
+		return err == nil && rows[0].Rev == 0
+	})
 	reader := f.open(s, "old", front.ToRead)
 	if got := f.read(reader, 0); len(got) != 4 {
 		t.Errorf("a retention of a week has left %v", got)
@@ -263,6 +251,10 @@ func TestRecordsOf1970Stand(t *testing.T) {
 // Who has come to the tail gets what follows, trimmed or not. Who comes later begins at the first
 // record that stands.
 func TestATrimTakesNothingFromWhoIsReading(t *testing.T) {
+	synctest.Test(t, testATrimTakesNothingFromWhoIsReading)
+}
+
+func testATrimTakesNothingFromWhoIsReading(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("one")
 	f.create(s, "x", s2.StreamConfig{})
@@ -277,14 +269,11 @@ func TestATrimTakesNothingFromWhoIsReading(t *testing.T) {
 	if err := <-woken; err != nil {
 		t.Fatal(err)
 	}
-	for mark := uint64(0); mark != 2; {
-		time.Sleep(20 * time.Millisecond)
+	f.eventually("the watermark has risen", func() bool {
 		in, err := s.Session.Info(t.Context(), w.(*stream).known.id)
-		if err != nil {
-			t.Fatal(err)
-		}
-		mark = in.First
-	}
+		must(t, err)
+		return in.First == 2
+	})
 	if got := f.read(follower, 0); len(got) != 2 || got[0] != "last words" {
 		t.Errorf("the follower misses records: %q", got)
 	}
@@ -294,7 +283,8 @@ func TestATrimTakesNothingFromWhoIsReading(t *testing.T) {
 }
 
 // A basin that is deleted takes its streams with it, and takes no new ones.
-func TestABasinIsDeleted(t *testing.T) {
+func TestABasinIsDeleted(t *testing.T) { synctest.Test(t, testABasinIsDeleted) }
+func testABasinIsDeleted(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("one")
 	if _, err := s.ChangeBasin(t.Context(), basinName, func(c s2.BasinConfig) (s2.BasinConfig, error) {
@@ -312,23 +302,19 @@ func TestABasinIsDeleted(t *testing.T) {
 		t.Errorf("a stream in a basin that goes: %v", err)
 	}
 	go s.ClearBasins(t.Context(), slog.New(slog.DiscardHandler))
-	for {
+	f.eventually("the basin is gone", func() bool {
 		list, err := s.ListBasins(t.Context(), s2.List{Limit: 10})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if len(list.Basins) == 0 {
-			break
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+		must(t, err)
+		return len(list.Basins) == 0
+	})
 	if _, err := s.Session.Lookup(t.Context(), basinName, "made of itself"); err == nil {
 		t.Error("its stream stands")
 	}
 }
 
 // A stream is deleted while several clients append to it and one follows it: all of them hear so.
-func TestABusyStreamIsDeleted(t *testing.T) {
+func TestABusyStreamIsDeleted(t *testing.T) { synctest.Test(t, testABusyStreamIsDeleted) }
+func testABusyStreamIsDeleted(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("a")
 	for round := range 5 {
@@ -340,6 +326,7 @@ func TestABusyStreamIsDeleted(t *testing.T) {
 				stream, err := s.Open(t.Context(), front.Address{Basin: basinName, Stream: name}, front.ToAppend)
 				for err == nil {
 					if i == 0 {
+						time.Sleep(time.Millisecond) // A tail from memory takes no time.
 						_, err = stream.Tail(t.Context())
 					} else {
 						_, err = f.append(stream, text("x"))
@@ -358,7 +345,8 @@ func TestABusyStreamIsDeleted(t *testing.T) {
 	}
 }
 
-func TestListsPageFromAnyName(t *testing.T) {
+func TestListsPageFromAnyName(t *testing.T) { synctest.Test(t, testListsPageFromAnyName) }
+func testListsPageFromAnyName(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("one")
 	names := []string{"a", "device/0998", "device/0999", "device/1000", "devices", "e", "ü"}

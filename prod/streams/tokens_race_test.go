@@ -1,9 +1,7 @@
 package streams
 
 import (
-	"context"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -11,48 +9,28 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/daemon"
-	"nova/prod/etcdmeta"
-	"nova/prod/exec"
 	"nova/prod/front"
 	"nova/prod/s2"
 )
 
-// overtakenEtcd runs a function once, just before the next transaction that names a row.
-type overtakenEtcd struct {
-	etcdmeta.Database
-	row   string
-	first *atomic.Pointer[func()]
-}
-
-type overtakenSession struct {
-	exec.Session
-	etcd overtakenEtcd
-}
-
-func (e overtakenEtcd) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
-	s, err := e.Database.Session(ttl, log)
-	return overtakenSession{s, e}, err
-}
-
-func (s overtakenSession) Txn(ctx context.Context, writes []core.Write) (core.Reply, error) {
-	if slices.ContainsFunc(writes, func(w core.Write) bool { return w.Version.Key == s.etcd.row }) {
-		if first := s.etcd.first.Swap(nil); first != nil {
-			(*first)()
-		}
-	}
-	return s.Session.Txn(ctx, writes)
-}
-
 // Another star changes a token between a request's read and its write.
 func TestAnOvertakenRequestLeavesTheNewerToken(t *testing.T) {
+	synctest.Test(t, testAnOvertakenRequestLeavesTheNewerToken)
+}
+
+func testAnOvertakenRequestLeavesTheNewerToken(t *testing.T) {
 	var first atomic.Pointer[func()]
-	f := newFleet(t, func(c *daemon.Config) {
-		database, _ := c.Meta.(etcdmeta.Database)
-		c.Meta = overtakenEtcd{database, keys.Token("app"), &first}
+	f := newFleet(t)
+	f.stores.BeforeMetaRequest(func(op *core.Op) {
+		if slices.ContainsFunc(op.Txn, func(w core.Write) bool { return w.Version.Key == keys.Token("app") }) {
+			if overtake := first.Swap(nil); overtake != nil {
+				(*overtake)()
+			}
+		}
 	})
 	a, _ := f.service("a")
 	b, _ := f.service("b")
@@ -105,6 +83,10 @@ func (b bodyAfter) Read(p []byte) (int, error) {
 }
 
 func TestATokenThatIsRevokedDuringTheBodyChangesNothing(t *testing.T) {
+	synctest.Test(t, testATokenThatIsRevokedDuringTheBodyChangesNothing)
+}
+
+func testATokenThatIsRevokedDuringTheBodyChangesNothing(t *testing.T) {
 	s := newSecured(t)
 	token := s.issue("slow", `"scope":{`+everyResource+`,"ops":["create-stream"]}`)
 	revoke := sync.OnceFunc(func() { must(t, s.leader.RevokeToken(t.Context(), "slow")) })

@@ -6,18 +6,17 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/access"
@@ -52,9 +51,8 @@ func newSecured(t *testing.T) *secured {
 		t.Fatal(err)
 	}
 	listen := func(service front.Service, session *daemon.Session) {
-		server := httptest.NewServer(NewHandler(front.Config{Service: service, Tokens: tokens, Stars: patientStars}, session))
-		t.Cleanup(server.Close)
-		s.urls = append(s.urls, server.URL)
+		url, _ := s.stores.Serve(NewHandler(front.Config{Service: service, Tokens: tokens, Stars: s.transport}, session))
+		s.urls = append(s.urls, url)
 	}
 	s.leader, _ = s.service("a")
 	other, _ := s.service("b")
@@ -76,7 +74,7 @@ func (s *secured) send(star int, token, request string, body io.Reader, media s2
 	if !strings.Contains(path, "bucket=") {
 		r.Header.Set("S2-Basin", basinName)
 	}
-	answer, err := (&http.Client{Timeout: time.Minute}).Do(r)
+	answer, err := (&http.Client{Transport: s.transport, Timeout: time.Minute}).Do(r)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -110,8 +108,8 @@ func (s *secured) issue(id, fields string) string {
 
 const everyResource = `"basins":{"prefix":""},"streams":{"prefix":""},"access_tokens":{"prefix":""}`
 
-func TestEveryRouteWithEveryScope(t *testing.T) {
-	tier.Processes(t)
+func TestEveryRouteWithEveryScope(t *testing.T) { synctest.Test(t, testEveryRouteWithEveryScope) }
+func testEveryRouteWithEveryScope(t *testing.T) {
 	s := newSecured(t)
 	s.create(s.leader, "t/x", s2.StreamConfig{})
 	s.mustAppend(s.open(s.leader, "t/x", front.ToAppend), text("first"))
@@ -212,7 +210,8 @@ func TestEveryRouteWithEveryScope(t *testing.T) {
 	}
 }
 
-func TestLifeOfAToken(t *testing.T) {
+func TestLifeOfAToken(t *testing.T) { synctest.Test(t, testLifeOfAToken) }
+func testLifeOfAToken(t *testing.T) {
 	s := newSecured(t)
 	s.create(s.leader, "other", s2.StreamConfig{})
 	const scope = `"scope":{"basins":{"exact":"test-basin"},"streams":{"prefix":"t/"},"access_tokens":{"exact":"tenant"},"ops":["create-stream","list-streams","list-access-tokens"]}`
@@ -227,7 +226,7 @@ func TestLifeOfAToken(t *testing.T) {
 	}
 	for _, invalid := range []string{
 		`"scope":{}`, `"scope":{"ops":["write"]}`, `"scope":{"ops":["read"],"streams":{}}`, `"scope":{"ops":["read"],"basins":{"prefix":"*"}}`,
-		`"scope":{"ops":["read"]},"auto_prefix_streams":true`, `"scope":{"ops":["read"]},"expires_at":"2001-01-01T00:00:00Z"`,
+		`"scope":{"ops":["read"]},"auto_prefix_streams":true`, `"scope":{"ops":["read"]},"expires_at":"1999-01-01T00:00:00Z"`,
 	} {
 		s.expect(s.admin, "POST /access-tokens", `{"id":"x",`+invalid+`}`, 422, "invalid")
 	}
@@ -260,19 +259,18 @@ func TestLifeOfAToken(t *testing.T) {
 		t.Errorf("verify: %+v, %v", v, err)
 	}
 
-	cluster, _, unread := s.cluster.ReadMembership(t.Context())
-	cluster.Upgrade = format.Upgrade{}
-	if _, err := s.stack.Client().Put(t.Context(), "nova/"+keys.ClusterKey, cluster.Encode()); err != nil || unread != nil {
-		t.Fatal(err, unread)
-	}
+	s.setFormat(format.Upgrade{})
 	s.expect(s.admin, "POST /access-tokens", `{"id":"in format 1",`+scope+`}`, 501, "nova upgrade")
 }
 
 func TestARevocationEndsIdleRequestsOnAnotherStar(t *testing.T) {
+	synctest.Test(t, testARevocationEndsIdleRequestsOnAnotherStar)
+}
+
+func testARevocationEndsIdleRequestsOnAnotherStar(t *testing.T) {
 	s := newSecured(t)
 	s.create(s.leader, "x", s2.StreamConfig{})
 	token := s.issue("t", `"scope":{`+everyResource+`,"ops":["read","append"]}`)
-	trustedUntil := time.Now().Add(4 * time.Second) // at least
 	var open []*http.Response
 	for star := range s.urls {
 		idle, input := io.Pipe()
@@ -284,9 +282,7 @@ func TestARevocationEndsIdleRequestsOnAnotherStar(t *testing.T) {
 	revoked := time.Now()
 	for i, answer := range open {
 		body := s.body(answer)
-		// A star that stalls until its trust in the token is over ends the request without reading why.
-		stalled := time.Now().After(trustedUntil) && strings.Contains(body, "cannot check the token")
-		if answer.StatusCode != 200 || !strings.Contains(body, "revoked") && !stalled {
+		if answer.StatusCode != 200 || !strings.Contains(body, "revoked") {
 			t.Errorf("request %d: %d %q", i, answer.StatusCode, body)
 		}
 	}

@@ -4,15 +4,20 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 
-	"nova/prod/daemon"
+	"nova/core"
 	"nova/prod/front"
 	"nova/prod/s2"
 )
 
 // Reads, seeks and trims do not wait for the absorb, also where the star has kept no record's bytes.
 func TestRequestsDoNotWaitForTheAbsorb(t *testing.T) {
-	f := newFleet(t, func(c *daemon.Config) { c.Dials.AbsorbEvery = 600_000 })
+	synctest.Test(t, testRequestsDoNotWaitForTheAbsorb)
+}
+
+func testRequestsDoNotWaitForTheAbsorb(t *testing.T) {
+	f := newFleet(t, func(d *core.Dials) { d.AbsorbEvery = 600_000 })
 	f.cluster.Memory.Recent = 1
 	s, star := f.service("a")
 	f.create(s, "s", s2.StreamConfig{})
