@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
@@ -20,17 +21,17 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/memstores"
 	"nova/internal/tier"
-	"nova/prod/internal/dialtest"
 )
 
-// alerts is where the rules are. The embedded stores move the working directory.
-var alerts, _ = filepath.Abs("../../docs/alerts")
+// alerts is where the rules are.
+const alerts = "../../docs/alerts"
 
 // told reads the metrics of a process until one scrape has all texts.
 func told(t *testing.T, h http.Handler, texts ...string) string {
 	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Hour); ; time.Sleep(10 * time.Second) {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 		missing := slices.IndexFunc(texts, func(text string) bool { return !strings.Contains(w.Body.String(), text) })
@@ -46,10 +47,13 @@ func told(t *testing.T, h http.Handler, texts ...string) string {
 // The metrics of a process that works keep Prometheus' conventions, and are all that the alerts
 // name. Every alert has its page.
 func TestMetricsAndAlerts(t *testing.T) {
-	tier.Processes(t)
-	c := cluster(t)
-	c.Dials = dialtest.Patient(Brisk())
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	tier.Computing(t)
+	synctest.Test(t, testMetricsAndAlerts)
+}
+
+func testMetricsAndAlerts(t *testing.T) {
+	c, _ := clusterOn(t, memstores.ForLongWaits(DefaultDials()))
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 	defer cancel()
 	tally := &Tally{}
 	stop := NewShutdown(c.Log)
@@ -96,7 +100,6 @@ func TestMetricsAndAlerts(t *testing.T) {
 	}
 	told(t, h, `nova_duty_duration_seconds_count{duty="settle"}`)
 	told(t, h, `nova_etcd_rows{kind="streams"} 4`)
-	// A scrape leaves out what etcd or a store has not answered in time.
 	text := told(t, h, "nova_backup_age_seconds", "nova_queue_backlog", "nova_damage_records", "nova_invariant_violations", "nova_star_replicas")
 	for _, want := range []string{
 		"nova_build_info{", `nova_s3_requests_total{kind="copy"}`, `nova_outage{of="nova-standard"} 0`,
@@ -125,9 +128,6 @@ func TestMetricsAndAlerts(t *testing.T) {
 		t.Fatal(err)
 	}
 	code, text := ask("/readyz")
-	for strings.Contains(text, "the metastore has not answered") && ctx.Err() == nil {
-		code, text = ask("/readyz")
-	}
 	if code != http.StatusServiceUnavailable || !strings.Contains(text, "the name is taken") {
 		t.Errorf("%d %s", code, text)
 	}

@@ -2,9 +2,9 @@ package daemon
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"nova/core"
 	"nova/internal/remedy"
@@ -21,19 +21,21 @@ func TestADirectoryBucketIsKnownByItsName(t *testing.T) {
 }
 
 func TestOnlyAnAbsentBucketIsCalledLost(t *testing.T) {
-	_, stack := clusterOn(t)
+	synctest.Test(t, testOnlyAnAbsentBucketIsCalledLost)
+}
+
+func testOnlyAnAbsentBucketIsCalledLost(t *testing.T) {
+	_, stores := clusterOn(t, DefaultDials())
 	for code, status := range map[string]int{"NoSuchBucket": http.StatusNotFound, "AccessDenied": http.StatusForbidden} {
-		others := leadingTo(t, stack)
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		url, _ := stores.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if !strings.HasPrefix(r.URL.Path, "/nova-express") {
-				others.ServeHTTP(w, r)
+				stores.S3Handler.ServeHTTP(w, r)
 				return
 			}
 			http.Error(w, "<Error><Code>"+code+"</Code></Error>", status)
 		}))
-		defer server.Close()
-		config := clusterAt(t, stack, "restored/", "nova-standard", "nova-express")
-		config.S3.URL = server.URL
+		config := configOf(t, stores)
+		config.Meta, config.S3.URL = emptyMetastore(t), url
 		_, err := Restore(t.Context(), config, RestoreOptions{})
 		if err == nil || !strings.Contains(err.Error(), "nova-express") || strings.Contains(remedy.Fleet.Error(err).Error(), "--lost-bucket") != (code == "NoSuchBucket") {
 			t.Errorf("%s: %v", code, err)

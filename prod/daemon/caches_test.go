@@ -4,16 +4,15 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
-	"net/http/httptest"
+	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/aws/aws-sdk-go-v2/credentials"
 
 	"nova/core"
 	"nova/prod/cache"
-	"nova/prod/etcdmeta"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -47,27 +46,25 @@ func readAll(t *testing.T, r io.ReadCloser) string {
 // Spec R82: A settle rewrite never reads through the shared object caches, only through its own
 // cache
 // Spec R79, R80.
-func TestDeletesGoThroughTheCaches(t *testing.T) {
-	_, stack := clusterOn(t)
-	pair := credentials.NewStaticCredentialsProvider(stack.S3.AccessKey, stack.S3.SecretKey, "")
+func TestDeletesGoThroughTheCaches(t *testing.T) { synctest.Test(t, testDeletesGoThroughTheCaches) }
+func testDeletesGoThroughTheCaches(t *testing.T) {
+	_, stores := clusterOn(t, DefaultDials())
+	config := configOf(t, stores)
+	pair := credentials.NewStaticCredentialsProvider(config.S3.AccessKey, config.S3.SecretKey, "")
 	own := credentials.NewStaticCredentialsProvider("cache", "its secret", "")
-	p, err := cache.New(cache.Config{URL: stack.S3.URL, Buckets: []string{"nova-standard"}, Region: stack.S3.Region, Credentials: pair, Auditors: own, Bytes: 4 << 20})
+	p, err := cache.New(cache.Config{URL: config.S3.URL, Buckets: []string{"nova-standard"}, Region: config.S3.Region, Credentials: pair, Auditors: own, Bytes: 4 << 20,
+		Transport: &http.Transport{DialContext: stores.DialContext}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	front := httptest.NewServer(p)
-	defer front.Close()
-	c, err := Open(t.Context(), Config{
-		Meta: etcdmeta.Database{Client: stack.Client(), Prefix: "nova/"}, Dials: patient(),
-		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, Credentials: pair},
-		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}},
-		Caches:  []string{front.URL}, CacheCredentials: own, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
-	})
+	url, stop := stores.Serve(p)
+	config.Caches, config.CacheCredentials = []string{url}, own
+	c, err := Open(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	reader := s3store.Config{URL: front.URL, Region: stack.S3.Region, Credentials: own, Cluster: c.identity.Cluster}
+	reader := s3store.Config{URL: url, Dial: stores.DialContext, Region: config.S3.Region, Credentials: own, Cluster: c.identity.Cluster}
 	end, err := s3store.Connect(reader)
 	if err != nil {
 		t.Fatal(err)
@@ -77,9 +74,10 @@ func TestDeletesGoThroughTheCaches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stores, _ := c.guardedByClock(nil)
-	audit := stores["nova-standard"]
+	guarded, _ := c.guardedByClock(nil)
+	audit := guarded["nova-standard"]
 	var keys []string
+	stores.AllowDamage() // Nothing watches these objects.
 	for i := range 3 {
 		keys = append(keys, fmt.Sprintf("data/b c/%d@1~%d", i, i))
 		body := &exec.Body{N: 3, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader("val")) }}
@@ -128,6 +126,6 @@ func TestDeletesGoThroughTheCaches(t *testing.T) {
 	if _, r, err := through.Open(t.Context(), keys[0], 0, -1); r.Outcome != core.Absent {
 		t.Error("a copy outlived its object", r, err)
 	}
-	front.Close()
+	stop()
 	deletes(keys[2])
 }

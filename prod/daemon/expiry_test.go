@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"nova/core"
 	"nova/core/format"
@@ -9,6 +10,10 @@ import (
 )
 
 func TestHintsThatNoStarTakesAreABacklog(t *testing.T) {
+	synctest.Test(t, testHintsThatNoStarTakesAreABacklog)
+}
+
+func testHintsThatNoStarTakesAreABacklog(t *testing.T) {
 	c, ctx := cluster(t), t.Context()
 	s, err := c.NewSession(nil)
 	if err != nil {

@@ -4,30 +4,32 @@ import (
 	"math"
 	"strconv"
 	"testing"
+	"testing/synctest"
 
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/memstores"
 )
 
 // A process that started in format 1 logs its first change after the switch, and deletes nothing
 // from then on that the backups do not cover.
-func TestAProcessCannotMissTheSwitch(t *testing.T) {
-	_, stack := clusterOn(t)
-	ctx, config := t.Context(), clusterAt(t, stack, "switch/", "nova-standard", "nova-express")
+func TestAProcessCannotMissTheSwitch(t *testing.T) { synctest.Test(t, testAProcessCannotMissTheSwitch) }
+func testAProcessCannotMissTheSwitch(t *testing.T) {
+	stores := memstores.Start(t, DefaultDials())
+	ctx, config := t.Context(), configOf(t, stores)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	m, err := Init(ctx, config, InitOptions{Name: "switch", Beside: true})
+	m, err := Init(ctx, config, InitOptions{Name: "switch"})
 	must(err)
 	setFormat := func(u format.Upgrade) {
 		m.Upgrade = u
-		_, err := stack.Client().Put(ctx, "switch/"+keys.ClusterKey, m.Encode())
-		must(err)
+		stores.Do(core.Txn(core.Put(keys.ClusterKey, m.Encode())))
 	}
 	setFormat(format.Upgrade{})
 	var processes [2]*Session

@@ -7,48 +7,20 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/memstores"
 	"nova/internal/remedy"
 	"nova/internal/tier"
-	"nova/prod/embedded"
-	"nova/prod/etcdmeta"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
-
-// clusterAt is a cluster at a prefix of the stack's etcd.
-func clusterAt(t *testing.T, stack *embedded.Stack, prefix string, standard, express string) Config {
-	return Config{
-		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: prefix},
-		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
-		Buckets: [core.Classes][]string{{standard}, {express}},
-		Dials:   patient(), Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
-	}
-}
-
-// leadingTo sends requests on to the stack's S3, signed as they are.
-func leadingTo(t *testing.T, stack *embedded.Stack) http.Handler {
-	t.Helper()
-	to, err := url.Parse(stack.S3.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(to); r.Out.Host = r.In.Host }}
-}
-
-func bucketNamed(name string) *s3.CreateBucketInput { return &s3.CreateBucketInput{Bucket: &name} }
 
 // refused fails unless an error says what it should.
 func refused(t *testing.T, err error, says ...string) {
@@ -64,11 +36,10 @@ func refused(t *testing.T, err error, says ...string) {
 
 // A process whose dials others of the cluster do not count on does not start. They change by
 // Init alone, while nobody runs. Who only looks needs no dials.
-func TestProcessesAgreeOnTheirGraces(t *testing.T) {
-	c, stack := clusterOn(t)
-	own, other := clusterAt(t, stack, "nova/", "nova-standard", "nova-express"), clusterAt(t, stack, "nova/", "nova-standard", "nova-express")
-	other.Dials = core.SpecDials()
-	other.Dials.Shards = own.Dials.Shards
+func TestProcessesAgreeOnTheirGraces(t *testing.T) { synctest.Test(t, testProcessesAgreeOnTheirGraces) }
+func testProcessesAgreeOnTheirGraces(t *testing.T) {
+	c, stores := clusterOn(t, DefaultDials())
+	own, other := configOf(t, stores), configOf(t, stores)
 	other.Dials.ReadGrace *= 2
 	_, err := Open(t.Context(), other)
 	refused(t, err, `the processes of cluster "test"`, "a read grace of 10m0s", "a read grace of 20m0s", "nova init")
@@ -84,12 +55,7 @@ func TestProcessesAgreeOnTheirGraces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for n := int64(0); n == 0; time.Sleep(10 * time.Millisecond) {
-		from, end := keys.AuditorsRange()
-		if n, err = c.Count(t.Context(), from, end); err != nil {
-			t.Fatal(err)
-		}
-	}
+	time.Sleep(time.Second) // It registers.
 	_, err = Init(t.Context(), other, InitOptions{})
 	refused(t, err, `cluster "test"`, "runs, with a read grace of 10m0s", "stop its stars and auditors first")
 	if err := a.Close(t.Context()); err != nil {
@@ -105,18 +71,30 @@ func TestProcessesAgreeOnTheirGraces(t *testing.T) {
 	refused(t, err, "have agreed on a read grace of 20m0s")
 	other.Dials.Shards++
 	_, err = Init(t.Context(), other, InitOptions{})
-	refused(t, err, "has 4 shards, and the dials say 5: that never changes")
+	refused(t, err, "has 16 shards, and the dials say 17: that never changes")
 }
 
 // Spec B2: A bucket belongs to a cluster by what both say; whatever does not agree is
 // refused. A bucket that the cluster knows never gets a new object
-func TestABucketBelongsToItsCluster(t *testing.T) {
-	_, stack := clusterOn(t)
-	own := clusterAt(t, stack, "nova/", "nova-standard", "nova-express")
-	if _, err := stack.S3.Client().CreateBucket(t.Context(), bucketNamed("more")); err != nil {
-		t.Fatal(err)
+func TestABucketBelongsToItsCluster(t *testing.T) { synctest.Test(t, testABucketBelongsToItsCluster) }
+func testABucketBelongsToItsCluster(t *testing.T) {
+	stores := memstores.StartWith(t, DefaultDials(), [core.Classes][]string{{"nova-standard"}, {"nova-express"}}, "more")
+	var unmounted atomic.Bool
+	empty := memstores.StartWith(t, DefaultDials(), [core.Classes][]string{{"more"}})
+	url, _ := stores.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if unmounted.Load() && strings.HasPrefix(r.URL.Path, "/more") {
+			empty.S3Handler.ServeHTTP(w, r)
+		} else {
+			stores.S3Handler.ServeHTTP(w, r)
+		}
+	}))
+	clusterAt := func(meta exec.Database, standard, express string) Config {
+		c := configOf(t, stores)
+		c.Meta, c.S3.URL, c.Buckets = meta, url, [core.Classes][]string{{standard}, {express}}
+		return c
 	}
-	more := clusterAt(t, stack, "nova/", "nova-standard", "more")
+	own, more, thief := clusterAt(stores.Meta, "nova-standard", "nova-express"), clusterAt(stores.Meta, "nova-standard", "more"), emptyMetastore(t)
+	opened(t, own)
 
 	// A bucket joins by Init alone.
 	_, err := Open(t.Context(), more)
@@ -131,17 +109,11 @@ func TestABucketBelongsToItsCluster(t *testing.T) {
 	// Init makes one cluster of a prefix.
 	_, err = Init(t.Context(), own, InitOptions{Name: "another"})
 	refused(t, err, `the metastore is that of cluster "test"`)
-	_, err = Init(t.Context(), clusterAt(t, stack, "empty/", "missing", "missing"), InitOptions{Name: "another"})
+	_, err = Init(t.Context(), clusterAt(emptyMetastore(t), "missing", "missing"), InitOptions{Name: "another"})
 	refused(t, err, "there is no bucket missing", "create it")
 
 	// The volume of a bucket is not mounted: it gets no new object, and nothing starts.
-	at := filepath.Join(stack.Dir, "s3", "more")
-	if err := os.Rename(at, at+"-away"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := stack.S3.Client().CreateBucket(t.Context(), bucketNamed("more")); err != nil {
-		t.Fatal(err)
-	}
+	unmounted.Store(true)
 	_, err = Init(t.Context(), more, InitOptions{Name: "test", Beside: true})
 	refused(t, err, `store more does not belong to cluster "test"`, "has no object", "mounted")
 	_, err = Open(t.Context(), more)
@@ -149,16 +121,14 @@ func TestABucketBelongsToItsCluster(t *testing.T) {
 	opened(t, own)
 
 	// Another cluster takes the empty bucket: it is named, to whoever comes.
-	if _, err := Init(t.Context(), clusterAt(t, stack, "thief/", "more", "more"), InitOptions{Name: "thief"}); err != nil {
+	if _, err := Init(t.Context(), clusterAt(thief, "more", "more"), InitOptions{Name: "thief"}); err != nil {
 		t.Fatal(err)
 	}
 	_, err = Open(t.Context(), more)
 	refused(t, err, `store more does not belong to cluster "test"`, `holds cluster "thief"`)
-	_, err = Open(t.Context(), clusterAt(t, stack, "thief/", "nova-standard", "more"))
+	_, err = Open(t.Context(), clusterAt(thief, "nova-standard", "more"))
 	refused(t, err, `bucket nova-standard is none of cluster "thief"`, `holds cluster "test"`)
-	if err := errors.Join(os.RemoveAll(at), os.Rename(at+"-away", at)); err != nil {
-		t.Fatal(err)
-	}
+	unmounted.Store(false)
 	opened(t, more)
 }
 
@@ -221,16 +191,20 @@ func (d dyingSession) Txn(ctx context.Context, ws []core.Write) (core.Reply, err
 // Spec B3: nova init is cut at each of its effects, before and after the effect
 // happened. Run again, it makes one cluster of what is there
 func TestInitIsCutAndRunAgain(t *testing.T) {
-	tier.Processes(t)
-	_, stack := clusterOn(t)
-	pass := leadingTo(t, stack)
+	tier.Computing(t)
+	synctest.Test(t, testInitIsCutAndRunAgain)
+}
+
+func testInitIsCutAndRunAgain(t *testing.T) {
+	_, stores := clusterOn(t, DefaultDials())
+	pass := stores.S3Handler
 	for _, lands := range []bool{false, true} {
 		for n := int64(0); ; n++ {
 			name := fmt.Sprintf("%d-%v", n, lands)
 			life, die := context.WithCancel(t.Context())
 			d := &dying{lands: lands, die: die}
 			d.effects.Store(n)
-			front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			url, stop := stores.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				happens, answered := d.cut(r.Method == http.MethodPut)
 				if happens && answered {
 					pass.ServeHTTP(w, r)
@@ -241,14 +215,15 @@ func TestInitIsCutAndRunAgain(t *testing.T) {
 				}
 				panic(http.ErrAbortHandler)
 			}))
-			cfg := clusterAt(t, stack, name+"/", "nova-standard", "nova-express")
+			cfg := configOf(t, stores)
+			cfg.Meta = emptyMetastore(t)
 			cut := cfg
-			cut.Meta, cut.S3.URL = dyingDatabase{cfg.Meta, d}, front.URL
+			cut.Meta, cut.S3.URL = dyingDatabase{cfg.Meta, d}, url
 			first, err := Init(life, cut, InitOptions{Name: name, Beside: true})
 			die()
-			front.Close()
+			stop()
 			if err == nil {
-				if n < 14 || n > 20 { // A backup repeats steps that time out.
+				if n < 14 || n > 20 {
 					t.Errorf("%d effects: a row, two objects and the row again are four, and each backup has five", n)
 				}
 				break
@@ -257,7 +232,6 @@ func TestInitIsCutAndRunAgain(t *testing.T) {
 			if err != nil || len(m.Stores) != 2 || first.ID != "" && first.ID != m.ID {
 				t.Fatalf("cut at effect %d: %+v, then %+v, %v", n, first, m, err)
 			}
-			cfg.Looks = n >= 4 // Probing the stores takes long.
 			c, err := Open(t.Context(), cfg)
 			if err != nil {
 				t.Fatalf("cut at effect %d: %v", n, err)

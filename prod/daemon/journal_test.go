@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/core/serve"
@@ -13,8 +14,9 @@ import (
 )
 
 // How the journal fares is among the metrics; without one it is not.
-func TestJournalMetrics(t *testing.T) {
-	c, _ := clusterOn(t)
+func TestJournalMetrics(t *testing.T) { synctest.Test(t, testJournalMetrics) }
+func testJournalMetrics(t *testing.T) {
+	c := cluster(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	scrape := func(name string) int64 {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/core"
@@ -103,8 +104,10 @@ func TestTheSpecificationsMetrics(t *testing.T) {
 // due, and by how long the oldest is. What is not ripe is no backlog.
 //
 // Spec SR29.
-func TestQueueMetrics(t *testing.T) {
-	c := cluster(t)
+func TestQueueMetrics(t *testing.T) { synctest.Test(t, testQueueMetrics) }
+func testQueueMetrics(t *testing.T) {
+	c, stores := clusterOn(t, DefaultDials())
+	stores.AllowDamage()                            // The markers name nothing.
 	c.auditing.begin(&auditlog.Diary{Process: "a"}) // it holds every shard: no other is registered
 	m, err := c.metastore()
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"nova/core"
 	"nova/core/format"
@@ -14,7 +15,11 @@ import (
 // A row that nova init or a star's host adds may select another protocol, which scripts, bounded
 // models and tests of machines would then miss.
 func TestDirectedTestsBeginWithTheRowsOfANewCluster(t *testing.T) {
-	c, _ := clusterOn(t)
+	synctest.Test(t, testDirectedTestsBeginWithTheRowsOfANewCluster)
+}
+
+func testDirectedTestsBeginWithTheRowsOfANewCluster(t *testing.T) {
+	c := cluster(t)
 	star, err := c.StartStar(StarConfig{ID: "s"})
 	if err != nil {
 		t.Fatal(err)

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"log/slog"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -11,46 +10,18 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/embedded/embeddedtest"
-	"nova/prod/exec"
-	"nova/prod/internal/dialtest"
 )
-
-// watchedDatabase notes that a watch of one of its sessions has reported a row.
-type watchedDatabase struct {
-	exec.Database
-	reported *atomic.Bool
-}
-
-func (d watchedDatabase) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
-	s, err := d.Database.Session(ttl, log)
-	return watchedSession{s, d.reported}, err
-}
-
-type watchedSession struct {
-	exec.Session
-	reported *atomic.Bool
-}
-
-func (s watchedSession) Watch(ctx context.Context, from, end string, wrote func(string)) {
-	s.Session.Watch(ctx, from, end, func(key string) {
-		s.reported.Store(true)
-		wrote(key)
-	})
-}
 
 // A marker that is armed between two looks is taken when it is ripe, long before
 // the drain would look again; what ripens later is left to polling, and nothing of
 // the duty's work is done twice.
 //
 // Spec ST16.
-func TestAnAuditorIsNudged(t *testing.T) {
-	var watching atomic.Bool
-	config := clusterAt(t, embeddedtest.Start(t), "nova/", "nova-standard", "nova-express")
-	config.Meta = watchedDatabase{config.Meta, &watching}
-	c := opened(t, config)
-	c.Dials = dialtest.Patient(Brisk())
-	c.Dials.PollEvery = 120_000
+func TestAnAuditorIsNudged(t *testing.T) { synctest.Test(t, testAnAuditorIsNudged) }
+func testAnAuditorIsNudged(t *testing.T) {
+	d := DefaultDials()
+	d.PollEvery = 120_000
+	c, _ := clusterOn(t, d)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Second) // before the first poll
 	defer cancel()
 	tally := &Tally{}
@@ -82,11 +53,6 @@ func TestAnAuditorIsNudged(t *testing.T) {
 		t.Fatal(err)
 	}
 	ran(1)
-	for ; !watching.Load(); time.Sleep(10 * time.Millisecond) { // A watch misses what precedes it.
-		if _, err := m.Txn(ctx, []core.Write{core.Put("due/no-marker", "")}); err != nil {
-			t.Fatal(err)
-		}
-	}
 	time.Sleep(200 * time.Millisecond)
 	arm(2, WallClock())
 	ran(2)

@@ -6,10 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/google/go-cmp/cmp"
 
 	"nova/core"
@@ -17,8 +16,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/internal/tier"
-	"nova/prod/internal/dialtest"
+	"nova/internal/memstores"
 )
 
 func TestNodesOfRows(t *testing.T) {
@@ -63,17 +61,14 @@ func TestNodesOfRows(t *testing.T) {
 	}
 }
 
-// A star is decommissioned over real stores: while it lives it is refused; once it
+// A star is decommissioned: while it lives it is refused; once it
 // is closed everything of it goes but the record, and its name serves nobody.
 //
 // Spec ST20.
-func TestAStarIsDecommissioned(t *testing.T) {
-	tier.Processes(t)
-	if testing.Short() {
-		t.Skip("it waits for graces")
-	}
-	c := cluster(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+func TestAStarIsDecommissioned(t *testing.T) { synctest.Test(t, testAStarIsDecommissioned) }
+func testAStarIsDecommissioned(t *testing.T) {
+	c, _ := clusterOn(t, memstores.ForLongWaits(DefaultDials()))
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 	defer cancel()
 	s, err := c.NewSession(nil)
 	if err != nil {
@@ -107,7 +102,6 @@ func TestAStarIsDecommissioned(t *testing.T) {
 	if err := star.Close(ctx); err != nil {
 		t.Fatal(err)
 	}
-	c.Dials = Brisk() // The auditor and the decommission wait for graces.
 	aud, err := c.StartAuditor(AuditorConfig{ID: "aud"})
 	if err != nil {
 		t.Fatal(err)
@@ -152,10 +146,11 @@ func TestAStarIsDecommissioned(t *testing.T) {
 // once the cause is gone an operator puts it back, and the duty works on it.
 //
 // Spec G8.
-func TestAParkedMarkerIsPutBack(t *testing.T) {
-	c := cluster(t)
-	c.Dials = dialtest.Patient(Brisk())
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+func TestAParkedMarkerIsPutBack(t *testing.T) { synctest.Test(t, testAParkedMarkerIsPutBack) }
+func testAParkedMarkerIsPutBack(t *testing.T) {
+	c, stores := clusterOn(t, DefaultDials())
+	stores.AllowDamage()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 	defer cancel()
 	s, err := c.NewSession(nil)
 	if err != nil {
@@ -184,12 +179,7 @@ func TestAParkedMarkerIsPutBack(t *testing.T) {
 		}
 		return all
 	}
-	for len(parked("")) == 0 {
-		if ctx.Err() != nil {
-			t.Fatal("it is never parked")
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	eventually(t, "it is parked", func() bool { return len(parked("")) > 0 })
 	p := parked("retention")
 	if len(p) != 1 || p[0].Duty != "retention" || !strings.Contains(p[0].Reason, keys.Trim(id)) || !strings.HasPrefix(p[0].Key, "due/retention/") {
 		t.Fatalf("parked: %+v", p)
@@ -208,7 +198,7 @@ func TestAParkedMarkerIsPutBack(t *testing.T) {
 	}
 	// The duty takes it and arms its next, a policy from now.
 	from, end := keys.MarkersRange(keys.Retention, keys.ShardOfStream(id, c.Dials.Shards))
-	for {
+	eventually(t, "the next marker is armed", func() bool {
 		var at core.Ms
 		if _, err := c.Rows(ctx, 0, from, end, func(r core.Row) error {
 			d, err := keys.ParseDue(r.Key)
@@ -217,11 +207,8 @@ func TestAParkedMarkerIsPutBack(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if at > WallClock()+3_000_000 {
-			break
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+		return at > WallClock()+3_000_000
+	})
 	if q := parked(""); len(q) != 0 {
 		t.Errorf("still parked: %+v", q)
 	}
@@ -236,10 +223,10 @@ func TestAParkedMarkerIsPutBack(t *testing.T) {
 // Two slots vanish from their store. However often auditors find them absent, nothing is
 // written off; a read says what is missing. One comes back, and is settled. The loss of
 // the other is accepted by a person: only then its records are lost.
-func TestALossIsAcceptedByAPerson(t *testing.T) {
-	c, stack := clusterOn(t)
-	c.Dials = dialtest.Patient(Brisk())
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+func TestALossIsAcceptedByAPerson(t *testing.T) { synctest.Test(t, testALossIsAcceptedByAPerson) }
+func testALossIsAcceptedByAPerson(t *testing.T) {
+	c, stores := clusterOn(t, memstores.ForLongWaits(DefaultDials()))
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 	defer cancel()
 	s, err := c.NewSession(nil)
 	if err != nil {
@@ -253,26 +240,11 @@ func TestALossIsAcceptedByAPerson(t *testing.T) {
 	if err := star.Close(ctx); err != nil {
 		t.Fatal(err)
 	}
-	const bucket = "nova-standard"
-	client := stack.S3.Client()
-	list, err := client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: aws.String(bucket)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	taken := map[string]string{}
-	var slots []string
-	for _, o := range list.Contents {
-		if !strings.Contains(*o.Key, "chain/s1/") {
-			continue
-		}
-		got, err := client.GetObject(ctx, &s3.GetObjectInput{Bucket: aws.String(bucket), Key: o.Key})
-		if err != nil {
-			t.Fatal(err)
-		}
-		slots, taken[*o.Key] = append(slots, *o.Key), readAll(t, got.Body)
-		if _, err := client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: aws.String(bucket), Key: o.Key}); err != nil {
-			t.Fatal(err)
-		}
+	stores.AllowDamage()
+	slots := slotsIn(stores)
+	taken := bodyOf(stores, slots[0])
+	for _, slot := range slots {
+		stores.Do(core.Delete(slot))
 	}
 	if len(slots) != 2 {
 		t.Fatalf("slots: %v", slots)
@@ -284,21 +256,12 @@ func TestALossIsAcceptedByAPerson(t *testing.T) {
 		}
 		return all
 	}
-	until := func(what string, so func() bool) {
-		t.Helper()
-		for !so() {
-			if ctx.Err() != nil {
-				t.Fatalf("never: %s", what)
-			}
-			time.Sleep(20 * time.Millisecond)
-		}
-	}
 	tally := &Tally{}
 	a, err := c.StartAuditor(AuditorConfig{ID: "a", Tally: tally})
 	if err != nil {
 		t.Fatal(err)
 	}
-	until("many looks", func() bool { return tally.Of(core.NoteMissing) > int64(4*c.Dials.ParkAfter) })
+	eventually(t, "many looks", func() bool { return tally.Of(core.NoteMissing) > int64(4*c.Dials.ParkAfter) })
 	if m := missing(); len(m) != 2 || m[0].Stream != "b/one" || m[0].First != 0 || m[0].Last != 9 || m[1].Last != 19 || m[0].Since == 0 || m[0].Accepted {
 		t.Errorf("missing: %+v", m)
 	}
@@ -307,10 +270,8 @@ func TestALossIsAcceptedByAPerson(t *testing.T) {
 		t.Errorf("a read of what is missing: %v", err)
 	}
 
-	if _, err := client.PutObject(ctx, &s3.PutObjectInput{Bucket: aws.String(bucket), Key: &slots[0], Body: strings.NewReader(taken[slots[0]])}); err != nil {
-		t.Fatal(err)
-	}
-	until("one is back", func() bool { return len(missing()) == 1 })
+	replace(stores, slots[0], taken)
+	eventually(t, "one is back", func() bool { return len(missing()) == 1 })
 	if none, err := s.AcceptLost(ctx, admin.Loss{Star: "s1", Epoch: 99, To: 99}); err != nil || len(none) != 0 {
 		t.Errorf("accepted of another epoch: %+v, %v", none, err)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -92,7 +91,8 @@ func testTheClockIsAskedFor(t *testing.T) {
 }
 
 // The stores answer, and a process whose clock is right may write.
-func TestTheStoresShowTheirClock(t *testing.T) {
+func TestTheStoresShowTheirClock(t *testing.T) { synctest.Test(t, testTheStoresShowTheirClock) }
+func testTheStoresShowTheirClock(t *testing.T) {
 	c := cluster(t)
 	c.askClock(t.Context())
 	if _, known := c.s3.Skew(); !known {
@@ -133,8 +133,9 @@ func (s spoken) awaitLine(t *testing.T, text string) {
 
 // Spec B9: A store that is away keeps no process from starting. It is down until it was
 // reached and found to be the cluster's; one that is not stays down, and a line says so
-func TestAStoreThatIsAwayAtTheStart(t *testing.T) {
-	_, stack := clusterOn(t)
+func TestAStoreThatIsAwayAtTheStart(t *testing.T) { synctest.Test(t, testAStoreThatIsAwayAtTheStart) }
+func testAStoreThatIsAwayAtTheStart(t *testing.T) {
+	_, stores := clusterOn(t, DefaultDials())
 	away := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	empty := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/xml")
@@ -143,11 +144,10 @@ func TestAStoreThatIsAwayAtTheStart(t *testing.T) {
 	})
 	var at atomic.Pointer[http.HandlerFunc]
 	at.Store(&away)
-	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { (*at.Load())(w, r) }))
-	defer front.Close()
+	url, _ := stores.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { (*at.Load())(w, r) }))
 
-	cfg := clusterAt(t, stack, "nova/", "nova-standard", "nova-express")
-	cfg.S3.URL = front.URL
+	cfg := configOf(t, stores)
+	cfg.S3.URL = url
 	log := make(spoken, 100)
 	cfg.Log = slog.New(slog.NewTextHandler(log, nil))
 	c, err := Open(t.Context(), cfg)
@@ -173,7 +173,7 @@ func TestAStoreThatIsAwayAtTheStart(t *testing.T) {
 	at.Store(&empty)
 	log.awaitLine(t, "cannot be used, and stays down")
 	ask(core.Unknown)
-	full := http.HandlerFunc(leadingTo(t, stack).ServeHTTP)
+	full := http.HandlerFunc(stores.S3Handler.ServeHTTP)
 	at.Store(&full)
 	log.awaitLine(t, "is here")
 	log.awaitLine(t, "is here") // both of them

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"nova/core"
 	"nova/core/keys"
@@ -36,25 +36,28 @@ func (s readCounter) Open(ctx context.Context, key string, off, n int64) (io.Rea
 
 // A backlog of ten times the fetch cache is rewritten with requests by slot and object.
 func TestABacklogBeyondTheCacheCostsBySlot(t *testing.T) {
-	tier.Processes(t)
+	tier.Computing(t)
+	synctest.Test(t, testABacklogBeyondTheCacheCostsBySlot)
+}
+
+func testABacklogBeyondTheCacheCostsBySlot(t *testing.T) {
 	const streams, rounds, recordBytes = 48, 640, 100
 	const backlog = streams * rounds * (recordBytes + 80) // with the footers
 	const cache = backlog / 10
-	c, ctx := cluster(t), t.Context()
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	shards := c.Dials.Shards
-	c.Dials = core.SpecDials()
-	c.Dials.BackupEvery = DefaultBackupEvery
-	c.Dials.Shards, c.Dials.PollEvery, c.Dials.Linger[core.Standard], c.Dials.SettleBatch = shards, 100, 1, 8
+	d := core.SpecDials()
+	d.Shards, d.PollEvery, d.Linger[core.Standard], d.SettleBatch = 4, 100, 1, 8
 	// A spread check can put its marker back to the age cap while the survey ripens the others. One
 	// marker is no backlog, and would rightly wait for a day.
-	c.Dials.SpreadSlots = 0
-	c.Dials.BacklogBytes = cache / 2 // As in production: the slots of a long batch must fit.
+	d.SpreadSlots = 0
+	d.BacklogBytes = cache / 2 // As in production: the slots of a long batch must fit.
+	c, _ := clusterOn(t, d)
+	ctx := t.Context()
 	s, err := c.NewSession(nil)
 	must(err)
 	defer func() { must(s.Close(ctx)) }()
@@ -88,16 +91,11 @@ func TestABacklogBeyondTheCacheCostsBySlot(t *testing.T) {
 	auditor, err := c.StartAuditor(AuditorConfig{ID: "a", Tally: tally, Cache: cache})
 	must(err)
 	defer auditor.Kill()
-	for deadline := time.Now().Add(5 * time.Minute); ; time.Sleep(50 * time.Millisecond) {
+	eventually(t, "the backlog is rewritten", func() bool {
 		markers, err := c.Markers(ctx)
 		must(err)
-		if markers[keys.Denorm.String()] == 0 {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the backlog stands: %v", markers)
-		}
-	}
+		return markers[keys.Denorm.String()] == 0
+	})
 	slots, outputs := tally.Of(core.NoteSlotCommitted), tally.Of(core.NoteSettleOutput)
 	t.Logf("%d GETs for %d slots, %d outputs and %d records", gets.Load(), slots, outputs, streams*rounds)
 	if gets.Load() > 2*slots+2*outputs || outputs > streams*rounds/16 || tally.Of(core.NoteSettleSpans) != streams*rounds {

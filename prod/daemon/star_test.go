@@ -6,40 +6,44 @@ import (
 	"log/slog"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/core"
 	"nova/core/serve"
-	"nova/prod/embedded"
-	"nova/prod/embedded/embeddedtest"
-	"nova/prod/etcdmeta"
-	"nova/prod/internal/dialtest"
-	"nova/prod/s3store"
+	"nova/internal/memstores"
+	"nova/prod/exec"
 )
-
-// patient is the dials with which tests open a cluster. One that waits for a grace shortens them later.
-func patient() core.Dials { return dialtest.Patient(Local()) }
 
 func cluster(t *testing.T) *Cluster {
 	t.Helper()
-	c, _ := clusterOn(t)
+	c, _ := clusterOn(t, DefaultDials())
 	return c
 }
 
-// clusterOn runs an embedded stack and opens the cluster on it.
-func clusterOn(t *testing.T) (*Cluster, *embedded.Stack) {
+// clusterOn opens a new cluster on stores in memory.
+func clusterOn(t *testing.T, d core.Dials) (*Cluster, *memstores.Stores) {
 	t.Helper()
-	stack := embeddedtest.Start(t)
-	level := slog.LevelError
-	if testing.Verbose() {
-		level = slog.LevelInfo
+	stores := memstores.Start(t, d)
+	return opened(t, configOf(t, stores)), stores
+}
+
+func configOf(t *testing.T, s *memstores.Stores) Config {
+	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
+	return Config{Meta: s.Meta, S3: s.S3, Buckets: s.Buckets, Dials: s.Dials, Log: log, Unprobed: true}
+}
+
+// emptyMetastore returns that of a cluster that does not exist yet.
+func emptyMetastore(t *testing.T) exec.Database { return memstores.Start(t, DefaultDials()).Meta }
+
+// eventually looks once a second, for two hours.
+func eventually(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for began := time.Now(); !holds(); time.Sleep(time.Second) {
+		if time.Since(began) > 2*time.Hour {
+			t.Fatalf("timeout: %s", what)
+		}
 	}
-	return opened(t, Config{
-		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: "nova/"},
-		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
-		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}},
-		Dials:   patient(), Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: level})),
-	}), stack
 }
 
 // opened makes the cluster, if it is not there yet, and opens it.
@@ -66,7 +70,8 @@ func TestLocalDialsKeepTheirContracts(t *testing.T) {
 	}
 }
 
-func TestAStarTakesRecordsIn(t *testing.T) {
+func TestAStarTakesRecordsIn(t *testing.T) { synctest.Test(t, testAStarTakesRecordsIn) }
+func testAStarTakesRecordsIn(t *testing.T) {
 	c := cluster(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
@@ -111,7 +116,8 @@ func TestAStarTakesRecordsIn(t *testing.T) {
 	}
 }
 
-func TestRecordsComeBackInOrder(t *testing.T) {
+func TestRecordsComeBackInOrder(t *testing.T) { synctest.Test(t, testRecordsComeBackInOrder) }
+func testRecordsComeBackInOrder(t *testing.T) {
 	c := cluster(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

@@ -3,19 +3,19 @@ package daemon
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/tier"
 )
 
-// On a real store, an auditor removes what has landed after the duties had finished with its key.
-func TestStragglersAreRemoved(t *testing.T) {
-	tier.Processes(t)
-	c := cluster(t)
-	c.Dials = Brisk()
+// An auditor removes what has landed after the duties had finished with its key.
+func TestStragglersAreRemoved(t *testing.T) { synctest.Test(t, testStragglersAreRemoved) }
+func testStragglersAreRemoved(t *testing.T) {
+	c, stores := clusterOn(t, Brisk()) // Production sweeps once in six hours.
+	stores.AllowDamage()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	h, err := c.newHost("writer", &Tally{}, c.Log, nil)

@@ -269,7 +269,7 @@ const mebi = 1 << 20
 //
 // Spec C33: Five million keys under a prefix: verify and sweep stay under 300 MiB.
 func TestVerifyOfManyKeys(t *testing.T) {
-	tier.Processes(t)
+	tier.Computing(t)
 	v := newVast(2000)
 	c := v.cluster()
 	var got Verdict

@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"nova/core"
 	"nova/core/law"
 	"nova/core/serve"
+	"nova/internal/memstores"
 	"nova/prod/exec"
 )
 
@@ -46,8 +45,27 @@ func fillStream(ctx context.Context, t *testing.T, c *Cluster, s *Session, star 
 	return id
 }
 
-func TestVerifyFindsWhatIsBroken(t *testing.T) {
-	c, stack := clusterOn(t)
+// slotsIn lists the slots in the standard bucket.
+func slotsIn(stores *memstores.Stores) (all []core.Obj) {
+	for _, item := range stores.Do(core.List("nova-standard", "chain/", "", 1000)).Items {
+		all = append(all, core.Obj{Store: "nova-standard", Key: item.Key})
+	}
+	return all
+}
+
+func bodyOf(stores *memstores.Stores, o core.Obj) string {
+	return stores.Do(core.ReadRange(o, 0, stores.Do(core.Stat(o)).Size)).Val
+}
+
+// replace puts an object, whether or not it exists.
+func replace(stores *memstores.Stores, o core.Obj, body string) {
+	stores.Do(core.Delete(o))
+	stores.Do(core.Create(o, core.LiteralBody(body), WallClock()+1))
+}
+
+func TestVerifyFindsWhatIsBroken(t *testing.T) { synctest.Test(t, testVerifyFindsWhatIsBroken) }
+func testVerifyFindsWhatIsBroken(t *testing.T) {
+	c, stores := clusterOn(t, DefaultDials())
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	s, err := c.NewSession(nil)
@@ -89,31 +107,12 @@ func TestVerifyFindsWhatIsBroken(t *testing.T) {
 		t.Fatalf("before anything is broken: %+v", v)
 	}
 
-	const bucket = "nova-standard"
-	own := c.identity.ID + "/" // before every key in the bucket
-	client := stack.S3.Client()
-	list, err := client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: aws.String(bucket), Prefix: aws.String(own + "chain/")})
-	if err != nil || len(list.Contents) != 2 {
-		t.Fatalf("%d slots, %v", len(list.Contents), err)
+	stores.AllowDamage()
+	slots := slotsIn(stores)
+	if len(slots) != 2 {
+		t.Fatalf("slots: %v", slots)
 	}
-	key := *list.Contents[0].Key
-	got, err := client.GetObject(ctx, &s3.GetObjectInput{Bucket: aws.String(bucket), Key: &key})
-	if err != nil {
-		t.Fatal(err)
-	}
-	whole := readAll(t, got.Body)
-	put := func(key, body string) {
-		t.Helper()
-		if _, err := client.PutObject(ctx, &s3.PutObjectInput{Bucket: aws.String(bucket), Key: &key, Body: strings.NewReader(body)}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	drop := func(key string) {
-		t.Helper()
-		if _, err := client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: aws.String(bucket), Key: &key}); err != nil {
-			t.Fatal(err)
-		}
-	}
+	slot, whole := slots[0], bodyOf(stores, slots[0])
 	breaks := func(what string, law law.Law, key string, o VerifyOptions) {
 		t.Helper()
 		v := verify(o)
@@ -128,44 +127,36 @@ func TestVerifyFindsWhatIsBroken(t *testing.T) {
 		t.Errorf("%s: no breach of law %d at %s: %+v", what, law, key, v.Breaches)
 	}
 
-	drop(key)
+	stores.Do(core.Delete(slot))
 	breaks("a slot that a ref names is gone", 2, "ref/", VerifyOptions{})
-	put(key, strings.Replace(whole, "one 5", "one 6", 1))
+	replace(stores, slot, strings.Replace(whole, "one 5", "one 6", 1))
 	breaks("a byte of a record is another", 2, "ref/", VerifyOptions{})
 	if v := verify(VerifyOptions{Quick: true}); !v.OK || v.Summed != 0 {
 		t.Errorf("a quick look reads %d bytes: %+v", v.Summed, v)
 	}
-	put(key, whole[:len(whole)-5])
+	replace(stores, slot, whole[:len(whole)-5])
 	breaks("a slot is cut short", 2, "ref/", VerifyOptions{Quick: true})
-	put(key, whole)
+	replace(stores, slot, whole)
 
-	const stray = "data/b/00000000000000ff/0000000000000001/0000000000000000@00000001-0000000000000001"
-	put(own+stray, whole)
-	breaks("an object that nothing names", 1, stray, VerifyOptions{})
-	drop(own + stray)
-	up, err := client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: aws.String(bucket), Key: aws.String(own + stray)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	breaks("an upload that nothing names", 1, stray, VerifyOptions{})
-	if _, err := client.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: aws.String(bucket), Key: aws.String(own + stray), UploadId: up.UploadId}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := stack.Client().Put(ctx, "nova/ref/0000000000000001/zz", "not a row"); err != nil {
-		t.Fatal(err)
-	}
+	stray := core.Obj{Store: slot.Store, Key: "data/b/00000000000000ff/0000000000000001/0000000000000000@00000001-0000000000000001"}
+	replace(stores, stray, whole)
+	breaks("an object that nothing names", 1, stray.Key, VerifyOptions{})
+	stores.Do(core.Delete(stray))
+	upload := stores.Do(core.CreateUpload(stray, WallClock()+1)).Val
+	breaks("an upload that nothing names", 1, stray.Key, VerifyOptions{})
+	stores.Do(core.Abort(stray, upload))
+	stores.Do(core.Txn(core.Put("ref/0000000000000001/zz", "not a row")))
 	breaks("a row that does not parse", 0, "ref/0000000000000001/zz", VerifyOptions{})
-	if _, err := stack.Client().Delete(ctx, "nova/ref/0000000000000001/zz"); err != nil {
-		t.Fatal(err)
-	}
+	stores.Do(core.Txn(core.Del("ref/0000000000000001/zz")))
 	if v := verify(VerifyOptions{}); !v.OK {
 		t.Errorf("mended: %+v", v.Breaches)
 	}
 }
 
 // What others do while verify looks makes no false alarm.
-func TestVerifyBesideWork(t *testing.T) {
-	c, _ := clusterOn(t)
+func TestVerifyBesideWork(t *testing.T) { synctest.Test(t, testVerifyBesideWork) }
+func testVerifyBesideWork(t *testing.T) {
+	c, _ := clusterOn(t, Local()) // Rewrites and teardowns begin within seconds.
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	s, err := c.NewSession(nil)
@@ -195,7 +186,7 @@ func TestVerifyBesideWork(t *testing.T) {
 		done <- n
 	}()
 	looks := 0
-	for time.Now().Before(stop) {
+	for ; time.Now().Before(stop); time.Sleep(20 * time.Millisecond) {
 		v, err := c.Verify(ctx, VerifyOptions{Again: 50 * time.Millisecond})
 		if err != nil || !v.OK {
 			t.Fatalf("verify: %+v, %v", v.Breaches, err)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"nova/core"
 	"nova/core/backup"
@@ -12,7 +13,8 @@ import (
 	"nova/prod/daemon"
 )
 
-func TestStatusTellsTheAgeOfBackups(t *testing.T) {
+func TestStatusTellsTheAgeOfBackups(t *testing.T) { synctest.Test(t, testStatusTellsTheAgeOfBackups) }
+func testStatusTellsTheAgeOfBackups(t *testing.T) {
 	b := newBench(t)
 	s := StatusOf(b.ctx, b.config)
 	if !strings.Contains(s.backupLine(), "ago") || s.Backups.Floor == 0 || strings.Contains(strings.Join(s.Reasons, ""), "backup") {
@@ -23,7 +25,8 @@ func TestStatusTellsTheAgeOfBackups(t *testing.T) {
 	reasonWith(t, &s, "nova backup now")
 }
 
-func TestWhyAnObjectWaitsForABackup(t *testing.T) {
+func TestWhyAnObjectWaitsForABackup(t *testing.T) { synctest.Test(t, testWhyAnObjectWaitsForABackup) }
+func testWhyAnObjectWaitsForABackup(t *testing.T) {
 	b := newBench(t)
 	o, slot := b.open(), keys.Slot("star", 1, 0)
 	o.Dials.ReadGrace = 0 // Two backups span the undo window.
@@ -37,6 +40,10 @@ func TestWhyAnObjectWaitsForABackup(t *testing.T) {
 }
 
 func TestWhyASettledObjectAndItsMarkerWaitForABackup(t *testing.T) {
+	synctest.Test(t, testWhyASettledObjectAndItsMarkerWaitForABackup)
+}
+
+func testWhyASettledObjectAndItsMarkerWaitForABackup(t *testing.T) {
 	b := newBench(t)
 	o := b.open()
 	o.Dials.ReadGrace = 0 // Two backups span the undo window.
@@ -57,6 +64,10 @@ func TestWhyASettledObjectAndItsMarkerWaitForABackup(t *testing.T) {
 }
 
 func TestWhyAnObjectIsLeftOverFromBeforeARestore(t *testing.T) {
+	synctest.Test(t, testWhyAnObjectIsLeftOverFromBeforeARestore)
+}
+
+func testWhyAnObjectIsLeftOverFromBeforeARestore(t *testing.T) {
 	b := newBench(t)
 	o := b.open()
 	object := keys.Settled{Bucket: "b", Stream: 7, Epoch: 1}.WithIncarnation(keys.Incarnation{Generation: 1, CreatedRev: 9}).Key()

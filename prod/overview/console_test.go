@@ -2,23 +2,20 @@ package overview
 
 import (
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/memstores"
 	"nova/prod/daemon"
-	"nova/prod/etcdmeta"
 )
 
 // get asks a console for a part of its page.
@@ -45,8 +42,8 @@ func console(t *testing.T, cfg Config) *Console {
 }
 
 // The console says what the commands say, and writes nothing. A name is text, whatever is in it.
-func TestConsole(t *testing.T) {
-	t.Parallel()
+func TestConsole(t *testing.T) { synctest.Test(t, testConsole) }
+func testConsole(t *testing.T) {
 	b := newBench(t)
 	const evil = `<script>alert("1")</script>`
 	b.append(evil, "one", "two")
@@ -83,8 +80,8 @@ func TestConsole(t *testing.T) {
 }
 
 // The life of an object that the page draws has no moment at which nothing watches the object.
-func TestConsoleDrawsALife(t *testing.T) {
-	t.Parallel()
+func TestConsoleDrawsALife(t *testing.T) { synctest.Test(t, testConsoleDrawsALife) }
+func testConsoleDrawsALife(t *testing.T) {
 	b := newBench(t)
 	b.append("n", "one")
 	o := b.open()
@@ -133,42 +130,22 @@ func TestConsoleIsForItsOwnPage(t *testing.T) {
 	}
 }
 
-// A store or an etcd that hangs costs seconds, and the page says which it is.
-func TestConsoleWhileSomethingHangs(t *testing.T) {
-	t.Parallel()
+// A store that hangs or refuses costs seconds, and the page says which it is.
+func TestConsoleWhileSomethingHangs(t *testing.T) { synctest.Test(t, testConsoleWhileSomethingHangs) }
+func testConsoleWhileSomethingHangs(t *testing.T) {
 	b := newBench(t)
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // takes connections, and answers nothing
-	b.must(err)
-	t.Cleanup(func() { _ = silent.Close() })
-	noStore, noEtcd, refused := b.config, b.config, b.config
-	refused.S3.URL = "http://127.0.0.1:1"
-	noStore.S3.URL = "http://" + silent.Addr().String()
-	cfg := etcdmeta.ClientConfig([]string{noStore.S3.URL})
-	cfg.Logger = zap.NewNop()
-	frozen, err := clientv3.New(cfg)
-	b.must(err)
-	t.Cleanup(func() { _ = frozen.Close() })
-	noEtcd.Meta.Client = frozen
-	for _, c := range []struct {
-		name   string
-		config Config
-		part   string
-		says   string
-	}{
-		{"store", noStore, "status", "store nova-standard: no answer for 4s"},
-		{"refused", refused, "status", "<li>store nova-standard: no answer: dial tcp 127.0.0.1:1: "},
-		{"etcd", noEtcd, "status", "<h1><i></i>etcd does not answer</h1>"},
-		{"etcd", noEtcd, "why?what=b/n", "There is no answer: "},
-		{"etcd", noEtcd, "streams", "etcd has not answered"},
+	refused := b.config
+	refused.S3.URL = "http://nowhere.invalid"
+	defer b.stores.Inject(memstores.StoreHung)()
+	for says, config := range map[string]Config{
+		"store nova-standard: no answer for 4s":                             b.config,
+		"<li>store nova-standard: no answer: dial tcp nowhere.invalid:80: ": refused,
 	} {
-		t.Run(c.name+" "+c.part, func(t *testing.T) {
-			t.Parallel()
-			began := time.Now()
-			_, text, _ := get(t, console(t, c.config), c.part)
-			if took := time.Since(began); took > time.Minute || !strings.Contains(text, c.says) {
-				t.Errorf("after %v:\n%s", took, text)
-			}
-		})
+		began := time.Now()
+		_, text, _ := get(t, console(t, config), "status")
+		if took := time.Since(began); took > time.Minute || !strings.Contains(text, says) {
+			t.Errorf("after %v:\n%s", took, text)
+		}
 	}
 }
 

@@ -3,63 +3,47 @@ package overview
 import (
 	"context"
 	"log/slog"
-	"net"
 	"strings"
-	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/memstores"
 	"nova/prod/daemon"
-	"nova/prod/embedded"
-	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
-	"nova/prod/internal/dialtest"
-	"nova/prod/s3store"
 )
 
-var stack *embedded.Stack
-
-func TestMain(m *testing.M) {
-	embeddedtest.Main(func(s *embedded.Stack) int {
-		stack = s
-		return m.Run()
-	})
-}
-
-// bench is a cluster of its own on the embedded stores, and how it is looked at.
+// bench is a cluster on stores in memory, and how it is looked at.
 type bench struct {
 	t       *testing.T
 	ctx     context.Context
 	cluster *daemon.Cluster
 	config  Config
+	stores  *memstores.Stores
+}
+
+// healthy is the metastore in memory as an overview needs it.
+type healthy struct{ *memstores.Database }
+
+func (healthy) Health(context.Context) ([]etcdmeta.Member, error) {
+	return []etcdmeta.Member{{Name: "model", Answers: true}}, nil
 }
 
 func newBench(t *testing.T) *bench {
 	t.Helper()
-	return newBenchWith(t, dialtest.Patient(daemon.Brisk()))
-}
-
-func newBenchWith(t *testing.T, dials core.Dials) *bench {
-	t.Helper()
-	b := &bench{t: t, config: Config{
-		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: t.Name() + "/"},
-		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
-		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}}, Dials: dials,
-	}}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	s := memstores.Start(t, memstores.ForLongWaits(daemon.DefaultDials()))
+	b := &bench{t: t, stores: s, config: Config{S3: s.S3, Buckets: s.Buckets, Dials: s.Dials}}
+	b.config.Postgres = func(context.Context) (Metastore, error) { return healthy{s.Meta}, nil }
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Hour)
 	t.Cleanup(cancel)
 	b.ctx = ctx
-	cfg := daemon.Config{Meta: b.config.Meta, S3: b.config.S3, Buckets: b.config.Buckets, Dials: b.config.Dials, Log: slog.New(slog.DiscardHandler)}
-	if _, err := daemon.Init(ctx, cfg, daemon.InitOptions{Name: "test", Beside: true}); err != nil {
-		t.Fatal(err)
-	}
+	cfg := daemon.Config{Meta: s.Meta, S3: s.S3, Buckets: s.Buckets, Dials: s.Dials, Log: slog.New(slog.DiscardHandler), Unprobed: true}
+	_, err := daemon.Init(ctx, cfg, daemon.InitOptions{Name: "test"})
+	b.must(err)
 	cluster, err := daemon.Open(ctx, cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -87,13 +71,10 @@ func (b *bench) must(err error) {
 	}
 }
 
-// put writes rows.
+// put writes rows, which need not fit the others.
 func (b *bench) put(ws ...core.Write) {
-	b.t.Helper()
-	s, err := b.config.Meta.Session(1000, slog.New(slog.DiscardHandler))
-	b.must(err)
-	_, err = s.Txn(b.ctx, ws)
-	b.must(err)
+	b.stores.AllowDamage()
+	b.stores.Do(core.Txn(ws...))
 }
 
 // newest is the newest revision of a row of the cluster.
@@ -135,8 +116,8 @@ func reasonWith(t *testing.T, s *Status, text string) {
 }
 
 // A status says who is missing, what is due, and what waits for a person. It writes nothing.
-func TestStatusSaysWhatIsWrong(t *testing.T) {
-	t.Parallel()
+func TestStatusSaysWhatIsWrong(t *testing.T) { synctest.Test(t, testStatusSaysWhatIsWrong) }
+func testStatusSaysWhatIsWrong(t *testing.T) {
 	b := newBench(t)
 	b.append("n", "one", "two")
 	past := daemon.WallClock() - 3_600_000
@@ -165,33 +146,12 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 	}
 
 	// What does not answer is in the status, and costs a few seconds.
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	b.must(err)
-	defer silent.Close()
-	noStore := b.config
-	noStore.S3.URL = "http://" + silent.Addr().String()
-	cfg := etcdmeta.ClientConfig([]string{noStore.S3.URL})
-	cfg.Logger = zap.NewNop()
-	frozen, err := clientv3.New(cfg)
-	b.must(err)
-	defer frozen.Close()
-	noEtcd := b.config
-	noEtcd.Meta.Client = frozen
-	var withoutStore, withoutEtcd Status
+	defer b.stores.Inject(memstores.StoreHung)()
 	began := time.Now()
-	var both sync.WaitGroup
-	both.Go(func() { withoutStore = StatusOf(b.ctx, noStore) })
-	both.Go(func() { withoutEtcd = StatusOf(b.ctx, noEtcd) })
-	both.Wait()
-	if took := time.Since(began); took > time.Minute || withoutStore.Verdict != Look || withoutEtcd.Verdict != NoAnswer {
-		t.Errorf("with a silent store %s, with a silent etcd %s, after %v", withoutStore.Verdict, withoutEtcd.Verdict, took)
+	if s = StatusOf(b.ctx, b.config); time.Since(began) > time.Minute || s.Verdict != Look {
+		t.Errorf("with a silent store %s, after %v", s.Verdict, time.Since(began))
 	}
-	reasonWith(t, &withoutStore, "store nova-standard: no answer")
-	var text strings.Builder
-	b.must(withoutEtcd.Print(&text))
-	if !strings.HasPrefix(text.String(), "NO ANSWER") || !strings.Contains(text.String(), "does not answer") {
-		t.Errorf("printed:\n%s", &text)
-	}
+	reasonWith(t, &s, "store nova-standard: no answer")
 }
 
 // How a duty fares follows from its backlog and from the diaries of the auditors that live.
@@ -230,8 +190,8 @@ func TestADutyThatStandsStill(t *testing.T) {
 }
 
 // A pause stops the work of a duty, stands in the status, and ends by itself or by a word.
-func TestAPauseStopsAndEnds(t *testing.T) {
-	t.Parallel()
+func TestAPauseStopsAndEnds(t *testing.T) { synctest.Test(t, testAPauseStopsAndEnds) }
+func testAPauseStopsAndEnds(t *testing.T) {
 	b := newBench(t)
 	stands := func(queues ...keys.Queue) bool {
 		t.Helper()

@@ -4,15 +4,14 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/exec"
-	"nova/prod/internal/dialtest"
 	"nova/prod/s3store"
 )
 
@@ -28,7 +27,7 @@ func (b *bench) why(o *Overview, what, want string) Explanation {
 		if strings.Contains(text(&e), want) {
 			return e
 		}
-		time.Sleep(200 * time.Millisecond)
+		time.Sleep(10 * time.Second)
 	}
 }
 
@@ -63,14 +62,9 @@ func found(t *testing.T, e *Explanation, prefix string) string {
 
 // A record is followed from its slot into its stream's object, until its stream is deleted and
 // nothing of it is left. The explanation says at each stop what is true, and writes nothing.
-func TestWhyThroughTheLifeOfARecord(t *testing.T) {
-	tier.Processes(t)
-	t.Parallel()
-	dials := dialtest.Patient(daemon.Brisk()) // The graces must pass, yet a request must outlast a stall.
-	dials.Admission, dials.Service, dials.Skew, dials.RequestLife = 5000, 4000, 5, 9010
-	dials.ReadGrace, dials.PlanTTL, dials.FooterLife, dials.PollEvery = 18_100, 9000, 9000, 500
-	dials.AbsorbEvery = 40_000 // Both records are in one batch, when the star closes.
-	b := newBenchWith(t, dials)
+func TestWhyThroughTheLifeOfARecord(t *testing.T) { synctest.Test(t, testWhyThroughTheLifeOfARecord) }
+func testWhyThroughTheLifeOfARecord(t *testing.T) {
+	b := newBench(t)
 	id := b.append("n", "one", "two")
 	o := b.open()
 	before := b.newest()
@@ -115,8 +109,8 @@ func TestWhyThroughTheLifeOfARecord(t *testing.T) {
 }
 
 // What is parked, condemned or missing is explained by its marker.
-func TestWhyOfMarkers(t *testing.T) {
-	t.Parallel()
+func TestWhyOfMarkers(t *testing.T) { synctest.Test(t, testWhyOfMarkers) }
+func testWhyOfMarkers(t *testing.T) {
 	b := newBench(t)
 	o := b.open()
 	object := keys.Settled{Bucket: "b", Stream: 7, Epoch: 1, First: 3}.WithIncarnation(keys.Incarnation{Generation: 1, CreatedRev: 9}).Key()
@@ -164,8 +158,8 @@ func TestWhyOfMarkers(t *testing.T) {
 }
 
 // Of a large range a few rows are read, and stand for the others.
-func TestASampleStandsForAll(t *testing.T) {
-	t.Parallel()
+func TestASampleStandsForAll(t *testing.T) { synctest.Test(t, testASampleStandsForAll) }
+func testASampleStandsForAll(t *testing.T) {
 	b := newBench(t)
 	o := b.open()
 	for i := range 6 {

@@ -1,4 +1,4 @@
-package exec_test
+package realstores
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/tier"
 	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
@@ -91,6 +92,7 @@ const mib = 1 << 20
 //
 // Spec R10, R12.
 func TestLifeOfBytes(t *testing.T) {
+	tier.Processes(t)
 	r := newReal(t)
 	rnd := rand.New(rand.NewPCG(1, 1))
 	blob := make([]byte, 14*mib)
@@ -211,6 +213,7 @@ func (m *uploader) Step(t core.Turn) bool {
 // Spec C23: The context of a running upload is cancelled at shutdown. The abort does not use the
 // cancelled context, or the intent remains.
 func TestShutdownInTheMiddleOfAnUpload(t *testing.T) {
+	tier.Processes(t)
 	r := newReal(t)
 	r.blobs[1] = make([]byte, 64*mib)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -234,6 +237,7 @@ func TestShutdownInTheMiddleOfAnUpload(t *testing.T) {
 
 // Many reads and deletes at once go through.
 func TestAbreast(t *testing.T) {
+	tier.Processes(t)
 	r := newReal(t)
 	for i := range 40 {
 		r.do(core.Txn(core.Put(fmt.Sprint("k", i), "v")), core.OK)

@@ -1,4 +1,4 @@
-package overview
+package realstores
 
 import (
 	"context"
@@ -20,9 +20,13 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/tier"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
+	"nova/prod/overview"
 )
+
+const minute = 60_000
 
 // countingKV notes a read for which etcd visits many rows. Compaction overtakes each backup.
 type countingKV struct {
@@ -69,16 +73,17 @@ func (b *bench) putStreams(n uint64) {
 }
 
 func TestNothingFrequentVisitsAllStreams(t *testing.T) {
+	tier.Processes(t)
 	const streams = 21_000
 	b := newBench(t)
 	b.putStreams(streams)
 	_, _, err := b.open().Streams(b.ctx, "b/", 10) // A process walks a list once.
 	b.must(err)
 
-	etcd, err := clientv3.New(clientv3.Config{Endpoints: stack.Etcd})
+	etcd, err := clientv3.New(clientv3.Config{Endpoints: b.stack.Etcd})
 	b.must(err)
 	defer func() { _ = etcd.Close() }()
-	kv := &countingKV{KV: etcd.KV, prefix: t.Name() + "/"}
+	kv := &countingKV{KV: etcd.KV, prefix: prefix}
 	etcd.KV = kv
 	meta := etcdmeta.Database{Client: etcd, Prefix: kv.prefix}
 	b.config.Meta = meta
@@ -110,9 +115,9 @@ func TestNothingFrequentVisitsAllStreams(t *testing.T) {
 		page, more, err := b.open().Streams(b.ctx, "b/", 10)
 		return err == nil && more && len(page) == 10
 	})
-	var s Status
+	var s overview.Status
 	visitsFew("a status", func() bool {
-		s = StatusOf(b.ctx, b.config)
+		s = overview.StatusOf(b.ctx, b.config)
 		return len(s.Unread) == 0 && s.Usage.BackupOvertaken
 	})
 

@@ -1,29 +1,27 @@
-package daemon
+package realstores
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
-	"nova/core/duty"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/internal/tier"
+	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/embedded/embeddedtest"
-	"nova/prod/etcdmeta"
 	"nova/prod/exec"
-	"nova/prod/s3store"
 )
 
 const nospaceQuota = 16 << 20
@@ -36,22 +34,25 @@ const nospaceQuota = 16 << 20
 // Spec C36.
 func TestOutOfSpace(t *testing.T) {
 	tier.Processes(t)
-	if testing.Short() {
-		t.Skip("it waits for a read grace")
-	}
 	stack := embeddedtest.StartWith(t, embedded.Config{QuotaBytes: nospaceQuota})
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()
 	n := &outOfSpace{t: t, ctx: ctx, stack: stack}
-	n.c = n.open()
+	config := configOf(stack, daemon.Local())
+	n.c = opened(t, config)
+	meta, err := config.Meta.Session(config.Dials.SessionTTL, config.Log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.meta = meta
 	n.makeStreams()
 	n.fillUp()
 
 	// The auditor's whole process is new: its cluster is opened under the alarm.
-	c := n.open()
-	c.Dials = Local()
-	tally, began := &Tally{}, time.Now()
-	a, err := c.StartAuditor(AuditorConfig{ID: "late", Tally: tally})
+	c := opened(t, config)
+	c.Dials = daemon.Local()
+	tally, began := &daemon.Tally{}, time.Now()
+	a, err := c.StartAuditor(daemon.AuditorConfig{ID: "late", Tally: tally})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +100,7 @@ func TestOutOfSpace(t *testing.T) {
 			t.Errorf("stream %d reads %d bytes, not %d", id, len(got), len(n.want[id]))
 		}
 	}
-	v, err := c.Verify(ctx, VerifyOptions{})
+	v, err := c.Verify(ctx, daemon.VerifyOptions{})
 	if err != nil || !v.OK || v.Standing.Parked != 0 {
 		t.Errorf("verify: %+v, %v", v, err)
 	}
@@ -110,26 +111,13 @@ type outOfSpace struct {
 	t     *testing.T
 	ctx   context.Context
 	stack *embedded.Stack
-	c     *Cluster
-	s     *Session
+	c     *daemon.Cluster
+	s     *daemon.Session
+	meta  exec.Session
 	live  []uint64 // settled streams that stay
 	dead  []uint64 // deleted ones whose objects wait for their reap-checks
 	gone  uint64   // a deleted one whose rows wait for their teardown
 	want  map[uint64]string
-}
-
-func (n *outOfSpace) open() *Cluster {
-	n.t.Helper()
-	level := slog.LevelError
-	if testing.Verbose() {
-		level = slog.LevelInfo
-	}
-	return opened(n.t, Config{
-		Meta:    etcdmeta.Database{Client: n.stack.Client(), Prefix: "nova/"},
-		S3:      s3store.Config{URL: n.stack.S3.URL, Region: n.stack.S3.Region, AccessKey: n.stack.S3.AccessKey, SecretKey: n.stack.S3.SecretKey},
-		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}},
-		Dials:   patient(), Log: slog.New(slog.NewTextHandler(n.t.Output(), &slog.HandlerOptions{Level: level})),
-	})
 }
 
 // makeStreams makes streams of every kind: some settled and live, some deleted and torn
@@ -141,12 +129,12 @@ func (n *outOfSpace) makeStreams() {
 	if n.s, err = n.c.NewSession(nil); err != nil {
 		t.Fatal(err)
 	}
-	star, err := n.c.StartStar(StarConfig{ID: "s1"})
+	star, err := n.c.StartStar(daemon.StarConfig{ID: "s1"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range 12 {
-		id := fillStream(ctx, t, n.c, n.s, star, fmt.Sprint("stream", i), 50)
+		id := fill(ctx, t, n.s, star, fmt.Sprint("stream", i), 50)
 		if i < 4 {
 			n.live = append(n.live, id)
 		} else {
@@ -157,7 +145,7 @@ func (n *outOfSpace) makeStreams() {
 	for _, id := range n.live {
 		n.want[id] = n.readStreams(id)
 	}
-	n.runDuties("everything settles", func() bool {
+	n.runDuty("everything settles", func() bool {
 		for _, id := range append(n.live, n.dead...) {
 			if u, err := n.s.Unsettled(ctx, id); err != nil || u != 0 {
 				return false
@@ -170,8 +158,8 @@ func (n *outOfSpace) makeStreams() {
 			t.Fatal(err)
 		}
 	}
-	n.runDuties("the deleted streams are torn down", func() bool { return n.markers(keys.Teardown) == 0 }, keys.Teardown)
-	n.gone = fillStream(ctx, t, n.c, n.s, star, "gone", 50)
+	n.runDuty("the deleted streams are torn down", func() bool { return n.markers(keys.Teardown) == 0 }, keys.Teardown)
+	n.gone = fill(ctx, t, n.s, star, "gone", 50)
 	if err := star.Close(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +167,7 @@ func (n *outOfSpace) makeStreams() {
 		t.Fatal(err)
 	}
 	// What the chain's own duties do needs puts: their markers stand through the alarm.
-	n.runDuties("the deleted stream's batch is resolved", func() bool { return n.markers(keys.Denorm) == 0 }, keys.Denorm)
+	n.runDuty("the deleted stream's batch is resolved", func() bool { return n.markers(keys.Denorm) == 0 }, keys.Denorm)
 	if r, m := n.countRows(keys.RefRange(n.gone, 0)), n.markers(keys.Reap); r == 0 || m < len(n.dead) || n.objects(n.dead...) != len(n.dead) {
 		t.Fatalf("%d rows wait for their teardown, and %d reap-checks of %d objects for their grace", r, m, len(n.dead))
 	}
@@ -198,10 +186,6 @@ func (n *outOfSpace) fillUp() {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := n.c.metastore()
-	if err != nil {
-		t.Fatal(err)
-	}
 	span, rows, bytes := row.Spans[len(row.Spans)-1], 0, 0
 	for {
 		var ws []core.Write
@@ -214,9 +198,9 @@ func (n *outOfSpace) fillUp() {
 			v := row.Encode()
 			ws, bytes = append(ws, core.Put(keys.Ref(n.gone, row.End-1), v)), bytes+len(v)
 		}
-		r, err := m.Txn(n.ctx, ws)
+		r, err := n.meta.Txn(n.ctx, ws)
 		for try := 0; r.Outcome == core.Unknown && try < 20; try++ { // a busy machine: the same rows again
-			r, err = m.Txn(n.ctx, ws)
+			r, err = n.meta.Txn(n.ctx, ws)
 		}
 		if r.Outcome == core.NoSpace {
 			break
@@ -235,12 +219,8 @@ func (n *outOfSpace) fillUp() {
 // refused reports whether etcd is out of space for the smallest put.
 func (n *outOfSpace) refused() bool {
 	n.t.Helper()
-	m, err := n.c.metastore()
-	if err != nil {
-		n.t.Fatal(err)
-	}
 	for {
-		r, err := m.Txn(n.ctx, []core.Write{core.If(core.Version{Key: "probe", Rev: 1}), core.Put("probe", "x")})
+		r, err := n.meta.Txn(n.ctx, []core.Write{core.If(core.Version{Key: "probe", Rev: 1}), core.Put("probe", "x")})
 		if r.Outcome != core.Unknown {
 			return r.Outcome == core.NoSpace
 		}
@@ -284,27 +264,27 @@ func (n *outOfSpace) repair() {
 	t.Logf("etcd's file had %d KiB and has %d KiB", status.DbSize>>10, after.DbSize>>10)
 }
 
-// runDuties runs some of the duties until something has come about.
-func (n *outOfSpace) runDuties(what string, done func() bool, only ...keys.Queue) {
+// runDuty runs one duty until something has come about.
+func (n *outOfSpace) runDuty(what string, done func() bool, only keys.Queue) {
 	n.t.Helper()
-	h, err := n.c.newHost("builder", nil, n.c.Log, nil)
-	if err != nil {
+	var others []keys.Queue
+	for q := range keys.Queue(keys.Queues) {
+		if q != only {
+			others = append(others, q)
+		}
+	}
+	_, paused := n.c.PauseDuties(n.ctx, time.Hour, "the test", others...)
+	grace := n.c.Dials.ReadGrace
+	n.c.Dials.ReadGrace = daemon.Local().ReadGrace // The test waits for the markers that it dates.
+	a, err := n.c.StartAuditor(daemon.AuditorConfig{ID: "builder"})
+	if err := errors.Join(paused, err); err != nil {
 		n.t.Fatal(err)
 	}
-	h.env.Dials.ReadGrace = Local().ReadGrace // The test waits for the markers that it dates.
-	m := duty.Auditor{Queues: duty.Only(only...)}
-	ctx, cancel := context.WithCancel(n.ctx)
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		_ = h.driver.Run(ctx, exec.StepFunc(func(t core.Turn) bool { return m.Step(t, &h.env) }))
-	}()
 	n.waitUntil(what, done)
-	cancel()
-	<-ended
-	if err := h.releaseLeases(n.ctx); err != nil {
+	if err := errors.Join(a.Close(n.ctx), n.c.ResumeDuties(n.ctx, others...)); err != nil {
 		n.t.Fatal(err)
 	}
+	n.c.Dials.ReadGrace = grace
 }
 
 // waitUntil waits for something, for as long as rows change: how fast they do is the
@@ -359,11 +339,12 @@ func (n *outOfSpace) markers(q keys.Queue) (all int) {
 func (n *outOfSpace) objects(ids ...uint64) (all int) {
 	n.t.Helper()
 	for _, id := range ids {
-		r, err := n.c.objects["nova-standard"].Do(n.ctx, core.List("nova-standard", keys.StreamPrefix("b", id), "", 1), nil)
+		under := n.c.Identity().ID + "/" + keys.StreamPrefix("b", id)
+		r, err := n.stack.S3.Client().ListObjectsV2(n.ctx, &s3.ListObjectsV2Input{Bucket: new("nova-standard"), Prefix: &under})
 		if err != nil {
 			n.t.Fatal(err)
 		}
-		all += len(r.Items)
+		all += min(len(r.Contents), 1)
 	}
 	return all
 }
@@ -371,7 +352,7 @@ func (n *outOfSpace) objects(ids ...uint64) (all int) {
 func (n *outOfSpace) readStreams(id uint64) string {
 	n.t.Helper()
 	var b strings.Builder
-	if _, err := n.s.Read(n.ctx, id, 0, 0, func(r *Record) error { b.Write(r.Body); return nil }); err != nil {
+	if _, err := n.s.Read(n.ctx, id, 0, 0, func(r *daemon.Record) error { b.Write(r.Body); return nil }); err != nil {
 		n.t.Fatal(err)
 	}
 	return b.String()

@@ -1,0 +1,134 @@
+package realstores
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"nova/core"
+	"nova/core/serve"
+	"nova/prod/daemon"
+	"nova/prod/embedded"
+	"nova/prod/embedded/embeddedtest"
+	"nova/prod/etcdmeta"
+	"nova/prod/overview"
+	"nova/prod/s3store"
+)
+
+// bench is a cluster on embedded stores, and how it is looked at.
+type bench struct {
+	t       *testing.T
+	ctx     context.Context
+	cluster *daemon.Cluster
+	config  overview.Config
+	stack   *embedded.Stack
+}
+
+// patient returns d with requests, jobs and leases that outlast any stall of a busy machine.
+func patient(d core.Dials) core.Dials {
+	long := core.SpecDials()
+	d.Admission, d.Service, d.Skew, d.RequestLife = long.Admission, long.Service, long.Skew, long.RequestLife
+	d.ReadGrace, d.PlanTTL, d.FooterLife = long.ReadGrace, long.PlanTTL, long.FooterLife
+	d.OrphanGrace, d.JobDeadline = long.OrphanGrace, long.JobDeadline
+	d.SessionTTL = 120_000
+	return d
+}
+
+const prefix = "nova/"
+
+func configOf(stack *embedded.Stack, d core.Dials) daemon.Config {
+	return daemon.Config{
+		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: prefix},
+		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
+		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}}, Dials: patient(d), Log: slog.New(slog.DiscardHandler),
+	}
+}
+
+// opened creates the cluster unless it exists, and opens it.
+func opened(t *testing.T, cfg daemon.Config) *daemon.Cluster {
+	t.Helper()
+	if _, err := daemon.Init(t.Context(), cfg, daemon.InitOptions{Name: "test"}); err != nil {
+		t.Fatal(err)
+	}
+	c, err := daemon.Open(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+func newBench(t *testing.T) *bench {
+	t.Helper()
+	stack := embeddedtest.Start(t)
+	cfg := configOf(stack, daemon.Brisk())
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	t.Cleanup(cancel)
+	looks := overview.Config{Meta: cfg.Meta.(etcdmeta.Database), S3: cfg.S3, Buckets: cfg.Buckets, Dials: cfg.Dials}
+	return &bench{t, ctx, opened(t, cfg), looks, stack}
+}
+
+// open opens the overview.
+func (b *bench) open() *overview.Overview {
+	b.t.Helper()
+	o, err := overview.Open(b.ctx, b.config)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	b.t.Cleanup(o.Close)
+	return o
+}
+
+func (b *bench) must(err error) {
+	b.t.Helper()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// put writes rows.
+func (b *bench) put(ws ...core.Write) {
+	b.t.Helper()
+	s, err := b.config.Meta.Session(1000, slog.New(slog.DiscardHandler))
+	b.must(err)
+	_, err = s.Txn(b.ctx, ws)
+	b.must(err)
+}
+
+// fill creates a stream with records that are absorbed.
+func fill(ctx context.Context, t *testing.T, s *daemon.Session, star *daemon.Star, name string, records int) uint64 {
+	t.Helper()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	id, err := s.Create(ctx, serve.Spec{Bucket: "b", Name: name})
+	must(err)
+	_, err = star.Open(ctx, id)
+	must(err)
+	var bodies [][]byte
+	for i := range records {
+		bodies = append(bodies, fmt.Appendf(nil, "%s %d", name, i))
+	}
+	_, err = star.Append(ctx, id, daemon.Bodies(bodies...))
+	must(err)
+	for ; ; s.Pause(ctx) {
+		info, err := s.Info(ctx, id)
+		if must(err); info.End == uint64(records) {
+			return id
+		}
+	}
+}
+
+// reasonWith finds a reason that has a text.
+func reasonWith(t *testing.T, s *overview.Status, text string) {
+	t.Helper()
+	if !strings.Contains(strings.Join(s.Reasons, "\n"), text) {
+		t.Errorf("no reason has %q: %q", text, s.Reasons)
+	}
+}
