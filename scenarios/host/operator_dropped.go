@@ -31,7 +31,7 @@ func (o *repairer) dropSlots() command {
 			o.net.note(requestLost, p, key, 0)
 		}
 	})))
-	overtaken := o.await(func() bool {
+	overtaken := o.await(time.Second, func() bool {
 		if lost.Load() == nil {
 			return false
 		}

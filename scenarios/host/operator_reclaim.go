@@ -48,7 +48,7 @@ func (o *repairer) addStray(key string, add, remove core.Op) (undo func()) {
 func (o *repairer) leak() command {
 	var leaks []leak
 	var live []settledEntry
-	o.await(func() bool { live = o.told.liveEntries(); return live != nil })
+	o.await(pick[time.Duration](o.draw, 0, 8, 8, 8, 8)*time.Second, func() bool { live = o.told.liveEntries(); return live != nil })
 	for i := range min(len(live), 1) * (1 + o.draw.IntN(6)) {
 		leaks = append(leaks, o.leakBeside(pick(o.draw, live...), int64(i+1)))
 	}

@@ -25,8 +25,7 @@ import (
 type repairer struct {
 	*run
 	draw    *rand.Rand // run.rng belongs to the havoc
-	until   context.Context
-	disturb func() // the present try; or nil
+	disturb func()     // the present try; or nil
 }
 
 // A repair does its harm, and returns the command, or nil if the seed has no occasion.
@@ -38,7 +37,7 @@ type repair struct {
 }
 
 var repairs = []repair{
-	{"nova reclaim", 4, false, (*repairer).leak},
+	{"nova reclaim", 5, false, (*repairer).leak},
 	{"nova parked", 4, false, (*repairer).park},
 	{"nova incident", 6, false, (*repairer).fileIncidents},
 	{"nova lost ls --dropped", 3, true, (*repairer).dropSlots},
@@ -49,10 +48,10 @@ const triesBesideUsers, triesOfARepair = 2, 20
 
 // startRepairs begins some repairs, each at any moment of a span. The first tries run beside the users. Finish
 // makes the others, once no request meets a fault any more.
-func (r *run) startRepairs(until context.Context, users *sync.WaitGroup, within time.Duration) (finish func()) {
+func (r *run) startRepairs(users *sync.WaitGroup, within time.Duration) (finish func()) {
 	unfinished := make([]func(), len(repairs))
 	for i, kind := range repairs {
-		o := &repairer{run: r, draw: newRand(r.seed, uint64(40+i)), until: until}
+		o := &repairer{run: r, draw: newRand(r.seed, uint64(40+i))}
 		if !o.oneIn(kind.oneIn) || kind.stormy && r.shape.weather != stormy || len(r.shape.disasters) > 0 {
 			continue
 		}
@@ -125,10 +124,10 @@ func (o *repairer) disturbWithin(least, most time.Duration) (stop func() bool) {
 	return time.AfterFunc(least+o.span(most-least), o.disturb).Stop
 }
 
-// await reports whether something has come to hold while users work. The lock of the stores is held for it.
-func (o *repairer) await(holds func() bool) (held bool) {
-	for ; ; time.Sleep(20 * time.Millisecond) {
-		if o.s.locked(func() { held = holds() }); held || o.until.Err() != nil {
+// await reports whether something has come to hold within some time. The lock of the stores is held for it.
+func (o *repairer) await(within time.Duration, holds func() bool) (held bool) {
+	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
+		if o.s.locked(func() { held = holds() }); held || time.Since(began) >= within {
 			return held
 		}
 	}
@@ -144,7 +143,7 @@ func (o *repairer) write(op core.Op) bool {
 func (o *repairer) park() command {
 	var want []daemon.ParkedMarker
 	var queue keys.Queue
-	if o.shape.keepsRows || !o.await(func() bool { // The row cache would miss the write.
+	if o.shape.keepsRows || !o.await(time.Second, func() bool { // The row cache would miss the write.
 		var markers []core.Row
 		o.s.world.Meta.Range("due/", keys.PrefixEnd("due/"), func(row core.Row) bool {
 			if !must(keys.ParseDue(row.Key)).Queue.Scheduled() {
