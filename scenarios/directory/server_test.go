@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"nova/internal/novabin"
+	"nova/internal/poll"
 	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/scenarios/internal/fleet"
@@ -25,14 +26,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func await(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(4 * time.Minute); !holds(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not in time: %s", what)
-		}
-	}
-}
+var await = poll.Within(4 * time.Minute).Until
 
 func tool(t testing.TB, name string, args ...string) string {
 	t.Helper()

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"nova/internal/novabin"
 	"nova/internal/tier"
 	"nova/scenarios/internal/fleet"
 	"nova/sim/record"
@@ -40,7 +39,7 @@ func TestTheGuardDrill(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			d := newDrill(t, c.bug)
-			d.server.Restart(novabin.Binary(d.buggy.binary))
+			d.server.Restart(d.buggy.binary)
 			d.stream("delete", "victim")
 			status := d.awaitStatus(`nova incident get \S+ saves`)
 			d.find(status, `objects to the `+c.job+`: `+regexp.QuoteMeta(d.object)+` `+c.why)
@@ -59,12 +58,12 @@ func TestTheGuardDrill(t *testing.T) {
 			file := d.find(status, `nova incident get (\S+) saves`)
 			d.find(d.run(0, "incident", "ls", "--data", d.data), regexp.QuoteMeta(file)+` .* `+c.job)
 			d.run(0, "incident", "get", "--data", d.data)
-			must(t, d.server.Start(novabin.Binary(d.binary)))
+			must(t, d.server.Start(d.binary))
 			story := d.makeTest(filepath.Join(d.dir, file))
 			d.find(story, regexp.QuoteMeta(c.story))
 			t.Logf("%s\n%s", status, story)
 
-			d.await("end of the object", func() string { return map[bool]string{false: "gone"}[d.hasObject()] })
+			patiently.Until(t, "the object is deleted", func() bool { return !d.hasObject() })
 			d.awaitStatus(`(?m)^HEALTHY`)
 			d.checkNothingIsLost()
 		})
@@ -80,15 +79,12 @@ func TestTheGuardDrillWithoutRefusals(t *testing.T) {
 			t.Parallel()
 			d := newDrill(t, armsTooFew)
 			d.server.Env = append(d.server.Env, "NOVA_GUARD="+mode)
-			d.server.Restart(novabin.Binary(d.buggy.binary))
+			d.server.Restart(d.buggy.binary)
 			d.stream("delete", "victim")
 			if objects {
 				d.awaitStatus(`rule 2: .* The mutation was sent, .* nova incident get`)
 			}
-			d.await("leak", func() string {
-				out, _ := d.command("verify", "--quick", "--data", d.data).CombinedOutput() // It exits with 1 then.
-				return regexp.MustCompile(regexp.QuoteMeta(d.object)).FindString(string(out))
-			})
+			d.awaitOutput(regexp.QuoteMeta(d.object), "verify", "--quick", "--data", d.data)
 			if n := d.server.Metric("nova_auditor_guard_objections_total"); (n > 0) != objects {
 				t.Errorf("%g objections", n)
 			}
@@ -100,7 +96,7 @@ func newDrill(t *testing.T, b bug) *drill {
 	d := &drill{nova: novaWith(t, noBug), buggy: novaWith(t, b)}
 	d.data = filepath.Join(d.dir, "data")
 	d.server = fleet.WithoutStores(t).OnDirectory("serve", d.data, "--local-dials")
-	must(t, d.server.Start(novabin.Binary(d.binary)))
+	must(t, d.server.Start(d.binary))
 	for _, name := range []string{"bystander", "victim"} {
 		d.stream("create", name)
 		d.stream("append", name)
@@ -120,13 +116,8 @@ func (d *drill) stream(args ...string) string {
 }
 
 func (d *drill) settledObject(stream string) string {
-	return d.await("settled object of "+stream, func() string {
-		out, err := d.command("why", "nova-default/"+stream+"@0", "--data", d.data).Output()
-		if err != nil { // It exits with 1 until the record is absorbed.
-			return ""
-		}
-		return regexp.MustCompile(`data/\S+@[0-9a-f-]+`).FindString(string(out))
-	})
+	const key = `data/\S+@[0-9a-f-]+`
+	return d.find(d.awaitOutput(key, "why", "nova-default/"+stream+"@0", "--data", d.data), key)
 }
 
 func (d *drill) hasObject() bool {
@@ -135,13 +126,7 @@ func (d *drill) hasObject() bool {
 }
 
 func (d *drill) awaitStatus(pattern string) string {
-	return d.await("status with "+pattern, func() string {
-		out, _ := d.command("status", "--data", d.data).CombinedOutput() // It exits with 1 while something is wrong.
-		if !regexp.MustCompile(pattern).Match(out) {
-			return ""
-		}
-		return string(out)
-	})
+	return d.awaitOutput(pattern, "status", "--data", d.data)
 }
 
 // checkNothingIsLost also finds an object without a watcher.

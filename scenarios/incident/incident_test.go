@@ -1,7 +1,6 @@
 package incident
 
 import (
-	"bufio"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"nova/internal/novabin"
 	"nova/internal/tier"
 	"nova/sim/record"
 	"nova/sim/replay"
@@ -56,21 +56,13 @@ func TestALeakGoesFromAJournalToARecord(t *testing.T) {
 // returns the journal, and the object that nova verify reports.
 func (n *nova) runUntilItLeaks() (journal, leaked string) {
 	data := filepath.Join(n.dir, "data")
-	dev := n.command("dev", "--data", data, "--listen", "127.0.0.1:0", "--guard", "off")
-	out, err := dev.StdoutPipe()
-	must(n.t, err)
-	must(n.t, dev.Start())
-	addresses, printed := map[string]string{}, regexp.MustCompile(`--(server|etcd|s3) (?:http://)?(\S+)`)
-	for lines := bufio.NewScanner(out); addresses["s3"] == "" && lines.Scan(); {
-		if m := printed.FindStringSubmatch(lines.Text()); m != nil {
-			addresses[m[1]] = "http://" + m[2]
-		}
-	}
-	stream := func(verb, name string) { n.run(0, "stream", "--server", addresses["server"], verb, name) }
+	dev := novabin.Start(n.t, n.command("dev", "--data", data, "--listen", "127.0.0.1:0", "--guard", "off"))
+	server, cluster := dev.Dev()
+	stream := func(verb, name string) { n.run(0, "stream", "--server", server, verb, name) }
 	awaitObject := func(pattern string) {
-		n.await("object "+pattern, func() string {
+		patiently.Until(n.t, "there is an object "+pattern, func() bool {
 			found, _ := fs.Glob(os.DirFS(data), "s3/*/*/data/*/*1/*/"+pattern) // The pattern is valid.
-			return strings.Join(found, "")
+			return found != nil
 		})
 	}
 	stream("create", "victim")
@@ -81,11 +73,8 @@ func (n *nova) runUntilItLeaks() (journal, leaked string) {
 	stream("append", "victim")
 	awaitObject("*~*")
 	stream("delete", "victim")
-	leaked = n.await("leak", func() string {
-		report, _ := n.command("verify", "--local-dials", "--etcd", addresses["etcd"], "--s3", addresses["s3"]).CombinedOutput()
-		return regexp.MustCompile(`data/\S+~[0-9a-f]+@[0-9a-f-]+`).FindString(string(report))
-	})
-	must(n.t, dev.Process.Signal(syscall.SIGTERM))
-	must(n.t, dev.Wait())
+	const revision = `data/\S+~[0-9a-f]+@[0-9a-f-]+`
+	leaked = n.find(n.awaitOutput(revision, append([]string{"verify"}, cluster...)...), revision)
+	must(n.t, dev.End(syscall.SIGTERM))
 	return filepath.Join(data, "journal"), leaked
 }

@@ -13,6 +13,8 @@ import (
 
 	"nova/faults"
 	"nova/faults/mutants"
+	"nova/internal/novabin"
+	"nova/internal/poll"
 )
 
 // bug is the number of one of bugs, from 1.
@@ -95,14 +97,15 @@ var build = sync.OnceValues(func() (binary string, err error) {
 
 // nova is the program with one bug or none, and the directory in which it runs.
 type nova struct {
-	t           *testing.T
-	binary, dir string
+	t      *testing.T
+	binary novabin.Binary
+	dir    string
 }
 
 func novaWith(t *testing.T, b bug) *nova {
 	binary, err := build()
 	must(t, err)
-	return &nova{t, fmt.Sprint(binary, "-", b), t.TempDir()}
+	return &nova{t, novabin.Binary(fmt.Sprint(binary, "-", b)), t.TempDir()}
 }
 
 func must(t *testing.T, err error) {
@@ -113,9 +116,8 @@ func must(t *testing.T, err error) {
 }
 
 func (n *nova) command(args ...string) *exec.Cmd {
-	c := exec.CommandContext(n.t.Context(), n.binary, args...)
+	c := n.binary.Command(n.t, args...)
 	c.Dir, c.Stdin = n.dir, strings.NewReader("a record\n")
-	c.Env = []string{"AWS_ACCESS_KEY_ID=nova", "AWS_SECRET_ACCESS_KEY=nova-on-loopback", "AWS_EC2_METADATA_DISABLED=true"}
 	return c
 }
 
@@ -130,6 +132,15 @@ func (n *nova) run(code int, args ...string) string {
 	return string(out)
 }
 
+// awaitOutput repeats a command until its output matches a pattern, whatever its exit code.
+func (n *nova) awaitOutput(pattern string, args ...string) string {
+	n.t.Helper()
+	return patiently.Match(n.t, pattern, func() string {
+		out, _ := n.command(args...).CombinedOutput()
+		return string(out)
+	})
+}
+
 // find returns the last group of a pattern that must match.
 func (n *nova) find(text, pattern string) string {
 	n.t.Helper()
@@ -140,14 +151,4 @@ func (n *nova) find(text, pattern string) string {
 	return m[len(m)-1]
 }
 
-// await repeats a search until it finds something.
-func (n *nova) await(what string, search func() string) string {
-	n.t.Helper()
-	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
-		if found := search(); found != "" {
-			return found
-		}
-	}
-	n.t.Fatalf("there is no %s", what)
-	return ""
-}
+var patiently = poll.Within(3 * time.Minute)
