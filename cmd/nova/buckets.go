@@ -34,15 +34,15 @@ var errBucketForm = errors.New("give a bucket as NAME, s3://NAME/PREFIX, gs://NA
 // bucketList is a flag of buckets. It prints them as they were given.
 type bucketList struct {
 	pflag.Value
-	given     *[]string
-	known     *[]string
-	addresses *[]bucketAddress // of all such flags
+	given *[]string
+	known *[]string
+	of    *clusterFlags // has the addresses of all such flags
 }
 
-func (s *s3Flags) bucketsVar(f *pflag.FlagSet, known *[]string, name string, defaults []string, usage string) {
+func (c *clusterFlags) bucketsVar(f *pflag.FlagSet, known *[]string, name string, defaults []string, usage string) {
 	given := f.StringSlice(name, defaults, usage)
 	*known = defaults
-	f.Lookup(name).Value = &bucketList{f.Lookup(name).Value, given, known, &s.addresses}
+	f.Lookup(name).Value = &bucketList{f.Lookup(name).Value, given, known, c}
 }
 
 func (l *bucketList) Set(text string) error {
@@ -55,7 +55,7 @@ func (l *bucketList) Set(text string) error {
 		if err != nil {
 			return err
 		}
-		*l.known, *l.addresses = append(*l.known, address.known), append(*l.addresses, address)
+		*l.known, l.of.addresses = append(*l.known, address.known), append(l.of.addresses, address)
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"nova/core"
 	"nova/prod/daemon"
 	"nova/prod/overview"
+	"nova/prod/s3store"
 )
 
 // openWithin bounds the opening of a cluster: every store is probed.
@@ -32,6 +33,7 @@ type clusterFlags struct {
 	s3Flags
 	postgres          postgresFlags
 	served            servedMetastore // only in nova serve
+	given             *givenStores    // nil: the flags name the stores
 	dials             dialFlags
 	standard, express []string
 	directory         bool
@@ -42,6 +44,12 @@ type clusterFlags struct {
 	dryRestore        bool // the command is nova restore --dry-run
 
 	prices *overview.Prices // nil: the command shows no cost
+}
+
+// givenStores replace the metastore and the S3 endpoint that the flags name. Tests give stores in memory.
+type givenStores struct {
+	metastore func(prefix string) metastore
+	s3        s3store.Config
 }
 
 func (c *clusterFlags) register(f *pflag.FlagSet) {

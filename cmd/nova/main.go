@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"nova/cmd/internal/cli"
 )
 
@@ -24,7 +26,10 @@ func main() {
 // run executes one command line and returns the process's exit code: 0 for
 // success, 1 for a failure, 2 for a command line that is wrong.
 func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int {
-	root := newRoot()
+	return execute(ctx, newRoot(), args, in, out, errs)
+}
+
+func execute(ctx context.Context, root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) int {
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)

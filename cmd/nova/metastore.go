@@ -82,6 +82,8 @@ type metastore interface {
 // metastore returns the one that the parsed flags choose.
 func (c *clusterFlags) metastore() metastore {
 	switch {
+	case c.given != nil:
+		return c.given.metastore(c.prefix)
 	case c.served != nil:
 		return c.served
 	case c.postgres.url != "":

@@ -64,6 +64,9 @@ func (s *s3Flags) registerLocation(f *pflag.FlagSet, aboutEndpoint string) {
 
 // s3 resolves the flags and AWS's settings, and makes sure that there are credentials.
 func (c *clusterFlags) s3(ctx context.Context) (s3store.Config, error) {
+	if c.given != nil {
+		return c.given.s3, nil
+	}
 	if c.objects != nil {
 		return s3store.Config{Backend: c.objects}, nil
 	}

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"nova/internal/novabin"
+	"nova/internal/poll"
 	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -33,16 +33,12 @@ type twoBuckets struct {
 	c    *client.Client
 }
 
-// newTwoBuckets has one release make the cluster, and runs this one's star.
-func newTwoBuckets(t *testing.T, maker string, starFlags ...string) *twoBuckets {
-	nova := novabin.Current(t)
-	first := nova
-	if maker != "" {
-		first = novabin.Release(t, maker)
-	}
+// newTwoBuckets has releaseWithoutHomeCheck make the cluster, and runs this one's star.
+func newTwoBuckets(t *testing.T) *twoBuckets {
+	first, nova := novabin.Release(t, releaseWithoutHomeCheck), novabin.Current(t)
 	f := fleet.Start(t, first, fleet.Config{Buckets: []string{secondBucket}, InitFlags: []string{localDials, bothBuckets}, ReadLatency: time.Millisecond})
 	b := &twoBuckets{disaster: disaster{Fleet: f, t: t, nova: nova}, root: filepath.Join(f.Objects("nova")[0], "..", "..", "..")}
-	b.star = f.Star(nova, "star", append([]string{localDials, bothBuckets}, starFlags...)...)
+	b.star = f.Star(nova, "star", localDials, bothBuckets)
 	b.c = f.Client(time.Minute, b.star)
 	return b
 }
@@ -54,21 +50,10 @@ func (b *twoBuckets) says(succeeds bool, text string, args ...string) string {
 
 func (b *twoBuckets) awaitStatus(text string) {
 	b.t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
+	poll.Within(time.Minute).Match(b.t, text, func() string {
 		out, _ := b.Run(b.nova, "status") // Its exit code is the verdict, and it needs no bucket flags.
-		if strings.Contains(out, text) {
-			return
-		}
-		if time.Now().After(deadline) {
-			b.t.Fatalf("status does not come to say %q:\n%s", text, out)
-		}
-	}
-}
-
-func (b *twoBuckets) takeAway(bucket string) (bringBack func()) {
-	here, there := filepath.Join(b.root, bucket), filepath.Join(b.root, "..", bucket+".away")
-	b.must(os.Rename(here, there))
-	return func() { b.must(os.Rename(there, here)) }
+		return out
+	})
 }
 
 // files counts the objects of a bucket whose keys match a pattern.
@@ -122,7 +107,7 @@ func (b *twoBuckets) awaitRewrite() {
 
 func TestBucketOrder(t *testing.T) {
 	tier.Soak(t)
-	b := newTwoBuckets(t, releaseWithoutHomeCheck)
+	b := newTwoBuckets(t)
 	for _, command := range [][]string{{"auditor"}, {"star", "--listen=127.0.0.1:0"}, {"verify"}, {"init"}, {"bucket", "repair"}} {
 		b.run(false, "keeps its settled objects in bucket nova-standard", append(command, localDials, otherOrder)...)
 	}
@@ -145,66 +130,15 @@ func TestBucketOrder(t *testing.T) {
 	b.says(true, "every invariant holds", "verify")
 }
 
-func TestReplicasReturn(t *testing.T) {
-	tier.Soak(t)
-	b := newTwoBuckets(t, "")
-	b.Auditor(b.nova, "auditor", localDials, bothBuckets)
-	replicas := func(n float64) {
-		await(t, fmt.Sprint("the metric shows ", n, " of 2"), func() bool {
-			return b.star.Metric("nova_star_replicas") == n && b.star.Metric("nova_star_replicas_configured") == 2
-		})
-	}
-	b.add("s", 0, 5)
-	back := b.takeAway(secondBucket)
-	b.add("s", 5, 10)
-	replicas(1)
-	b.awaitStatus("star star writes 1 of 2 replicas")
-	back()
-	replicas(2)
-	b.awaitStatus("HEALTHY")
-	// The metric rises as the new chain is minted. Until the old one is settled, which an append waits
-	// for, only the home can say where the stream ends.
-	b.add("s", 10, 11)
-
-	back = b.takeAway(homeBucket)
-	b.add("s", 11, 15)
-	b.add("new", 0, 5)
-	back()
-	replicas(2)
-	b.reads("s", 0, 15, "")
-	b.reads("new", 0, 5, "")
-}
-
-func TestMinReplicas(t *testing.T) {
-	tier.Soak(t)
-	b := newTwoBuckets(t, "", "--min-replicas=2")
-	b.says(false, "its chains can have 2", "star", "--star=other", "--listen=127.0.0.1:0", "--min-replicas=3")
-	b.add("s", 0, 5)
-	back := b.takeAway(secondBucket)
-	s := b.Client(fleet.NoRetries, b.star).Stream(client.DefaultBasin, "s")
-	await(t, "appends are refused", func() bool {
-		_, err := s.Append(t.Context(), client.Batch{Records: []client.Record{client.Text("5")}})
-		if err == nil {
-			t.Fatal("a record in one bucket is acknowledged")
-		}
-		return strings.Contains(err.Error(), "--min-replicas")
-	})
-	tail, err := s.Tail(t.Context()) // The first append was undecided.
-	b.must(err)
-	back()
-	b.add("s", tail.SeqNum, 10)
-	b.reads("s", 0, 10, "")
-}
-
 func TestBucketGone(t *testing.T) {
 	tier.Soak(t)
-	b := newTwoBuckets(t, releaseWithoutHomeCheck)
+	b := newTwoBuckets(t)
 	auditor := b.Auditor(b.nova, "auditor", localDials, bothBuckets)
 	b.add("kept", 0, 10)
 	b.says(true, "no record would be lost", "bucket", "retire", secondBucket, "--dry-run")
 	b.says(true, "paused", "pause", "--reason=test", "--for=1h", "trimcheck")
 	b.add("deleted", 0, 600) // more than a page of the trim-check
-	b.takeAway(secondBucket)
+	b.must(os.Rename(filepath.Join(b.root, secondBucket), filepath.Join(b.root, "..", "away")))
 	b.must(b.c.Stream(client.DefaultBasin, "deleted").Delete(t.Context()))
 	b.add("kept", 10, 20)
 	b.says(false, "run nova upgrade", "bucket", "retire", secondBucket)
@@ -227,30 +161,4 @@ func TestBucketGone(t *testing.T) {
 	b.says(true, "retired", "bucket", "ls")
 	b.star = b.Star(b.nova, "next", localDials, bothBuckets)
 	b.reads("kept", 0, 20, "")
-}
-
-func TestHomeLost(t *testing.T) {
-	tier.Soak(t)
-	b := newTwoBuckets(t, "")
-	auditor := b.Auditor(b.nova, "auditor", localDials, bothBuckets)
-	b.add("s", 0, 10)
-	await(t, "the first slots go", func() bool { return b.files(secondBucket, anySlot) == 0 })
-	b.add("s", 10, 100)
-	b.awaitRewrite()
-	b.takeAway(homeBucket)
-	b.add("s", 100, 110)
-	time.Sleep(20 * time.Second) // Two read graces, after which the slots would be deleted.
-	b.says(false, "would be lost: records 0 to 9 of stream "+client.DefaultBasin+"/s", "bucket", "retire", homeBucket)
-	b.says(false, "stop every star and auditor", "bucket", "retire", homeBucket, "--accept-loss")
-	b.star.Stop()
-	auditor.Stop()
-	b.says(true, "rebuilt from slots: 90 records", "bucket", "retire", homeBucket, "--accept-loss")
-	b.must(b.star.Start(b.nova))
-	b.must(auditor.Start(b.nova))
-	b.add("s", 110, 120)
-	await(t, "all slots are rewritten and go", func() bool { return b.files(secondBucket, anySlot) == 0 })
-	b.reads("s", 0, 0, s2.CodeLost)
-	b.reads("s", 10, 120, "")
-	b.awaitStatus("HEALTHY")
-	b.says(true, "every invariant holds", "verify")
 }

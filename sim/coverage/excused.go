@@ -25,7 +25,7 @@ var KindExcuses = map[string]string{
 }
 
 const (
-	rareDamage  = "rare: this role must be the first to find a damaged object intact again; scenarios/soak.TestObjectLost"
+	rareDamage  = "rare: this role must be the first to find a damaged object intact again; cmd/nova.TestObjectLost"
 	rareGiveUp  = "rare: the rewrite of a partly damaged object must fail or lose a race; core/protocol.TestRewriteLife"
 	settledOnly = NeverPassed + "this role checks settled objects, and a settled record never returns to a span"
 	tailOnly    = NeverPassed + "the check of a slot's copies reads tails"

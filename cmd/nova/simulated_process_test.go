@@ -1,0 +1,240 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"nova/core"
+	"nova/internal/memstores"
+	"nova/internal/novabin"
+	"nova/internal/poll"
+	"nova/prod/client"
+	"nova/prod/daemon"
+	"nova/prod/front"
+	"nova/prod/s2"
+	"nova/prod/streams"
+	"nova/prod/wiring"
+)
+
+// simulatedProcess is a star, or else an auditor, as its name begins. It is nova star or nova auditor
+// without sockets and signals.
+type simulatedProcess struct {
+	c           *simulated
+	name, flags string
+	log         novabin.Output
+	metrics     http.Handler
+	end         context.CancelCauseFunc
+	ended       chan struct{}
+	err         error // valid once ended is closed
+}
+
+var errKilled = errors.New("killed")
+
+// start starts a process, which is killed when the test ends.
+func (c *simulated) start(name string) *simulatedProcess {
+	c.Helper()
+	p := &simulatedProcess{c: c, name: name}
+	c.Cleanup(func() {
+		if p.kill(); c.Failed() {
+			c.Logf("the log of %s ends:\n%s", name, p.log.Tail())
+		}
+	})
+	p.start()
+	return p
+}
+
+func (p *simulatedProcess) start() {
+	p.c.Helper()
+	p.c.must(p.tryStart())
+}
+
+func (p *simulatedProcess) tryStart() error {
+	cl, f := clusterFlags{given: p.c.stores()}, pflag.NewFlagSet(p.name, pflag.ContinueOnError)
+	var slots slotFlags
+	var budgets budgetFlags
+	var staging stagingFlags
+	cl.register(f)
+	slots.register(f, 0)
+	budgets.register(f, 256, "")
+	staging.register(f, "")
+	p.c.must(f.Parse(strings.Fields(p.flags + p.c.flags)))
+	dials, err := cl.chosenDials()
+	p.c.must(err)
+
+	ctx, end := context.WithCancelCause(context.Background())
+	p.end, p.ended = end, make(chan struct{})
+	parts := wiring.New(slog.New(slog.NewTextHandler(&p.log, nil)))
+	on, err := cl.open(ctx, dials, parts.Log)
+	if err != nil {
+		close(p.ended)
+		return err
+	}
+	var roles wiring.Roles
+	if strings.HasPrefix(p.name, "star") {
+		on.Dials.MinReplicas = slots.minReplicas
+		roles = p.starRoles(parts, slots.star(p.name, core.Standard))
+	} else {
+		roles.Auditors = []daemon.AuditorConfig{{ID: p.name}}
+		p.c.must(errors.Join(budgets.apply(&roles.Auditors[0]), staging.apply(&roles.Auditors[0])))
+	}
+	if _, err = parts.Start(ctx, on.Cluster, roles); err == nil {
+		p.metrics, err = daemon.Metrics(parts.Tally, on.Cluster)
+	}
+	if err != nil {
+		parts.Fail(err)
+	}
+	go func() {
+		defer close(p.ended)
+		if p.err = parts.Wait(ctx, nil); errors.Is(context.Cause(ctx), errKilled) {
+			parts.Kill()
+		} else {
+			p.err = errors.Join(p.err, parts.Run())
+		}
+		end(nil)
+		p.err = errors.Join(p.err, on.close())
+	}()
+	return err
+}
+
+func (p *simulatedProcess) starRoles(parts *wiring.Process, star daemon.StarConfig) wiring.Roles {
+	peers := front.StarTransport(nil).(*http.Transport)
+	peers.DialContext = p.c.dialStar
+	return wiring.Roles{
+		Stars: []daemon.StarConfig{star}, API: front.Config{Stars: peers},
+		Declare: func(context.Context, *streams.Service) error { return nil },
+		Listen: func(api *http.ServeMux) (string, error) {
+			listener := memstores.NewListener(nil)
+			server := parts.NewServer(listener, api)
+			go func() { _ = server.Serve(listener) }() // It ends with the process.
+			p.c.listeners.Store(p.name+":80", listener)
+			return "http://" + p.name, nil
+		},
+	}
+}
+
+func (c *simulated) dialStar(ctx context.Context, _, address string) (net.Conn, error) {
+	listener, _ := c.listeners.Load(address)
+	conn, err := listener.(*memstores.Listener).Dial(ctx, nil)
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Err: err}
+	}
+	return conn, nil
+}
+
+func (p *simulatedProcess) kill() {
+	p.end(errKilled)
+	<-p.ended
+}
+
+// stop ends the process in good order.
+func (p *simulatedProcess) stop() {
+	p.c.Helper()
+	p.end(nil)
+	<-p.ended
+	p.c.must(p.err)
+}
+
+// restart also makes a star forget the records that it has in memory.
+func (p *simulatedProcess) restart() {
+	p.c.Helper()
+	p.stop()
+	p.start()
+}
+
+func (p *simulatedProcess) awaitMetric(name string, value int) {
+	p.c.Helper()
+	poll.Within(time.Minute).Match(p.c, fmt.Sprintf(`(?m)^%s(\{.*\})? %d$`, name, value), func() string {
+		time.Sleep(500 * time.Millisecond)
+		page := httptest.NewRecorder()
+		p.metrics.ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+		return page.Body.String()
+	})
+}
+
+// noRetries is the patience of a client that reports every refusal.
+const noRetries time.Duration = -1
+
+// streamAt returns a stream at some stars, whose URLs are http://NAME.
+func (c *simulated) streamAt(urls string, patience time.Duration, name string) *client.Stream {
+	cl, err := client.New(urls, client.Patience(patience), client.Over(&http.Transport{DialContext: c.dialStar, DisableKeepAlives: true, DisableCompression: true}))
+	c.must(err)
+	return cl.Stream(client.DefaultBasin, name)
+}
+
+func (c *simulated) stream(name string) *client.Stream {
+	return c.streamAt("http://star", time.Minute, name)
+}
+
+func bodyOf(stream string, n uint64) string { return fmt.Sprintf("<%s %04d>", stream, n) }
+
+// add appends records one by one, so that each has its own slot. It creates a new stream.
+func (c *simulated) add(stream string, records int) {
+	c.Helper()
+	c.addPadded(stream, records, 0)
+}
+
+// addPadded is add for longer records. The appends have no condition, and must get the next numbers.
+func (c *simulated) addPadded(stream string, records, padding int) {
+	c.Helper()
+	s := c.stream(stream)
+	if _, exists := c.written[stream]; !exists {
+		c.must(s.Create(c.Context(), s2.StreamConfig{}))
+		c.written[stream] = 0
+	}
+	for range records {
+		n := c.written[stream]
+		ack, err := s.Append(c.Context(), client.Batch{Records: []client.Record{client.Text(bodyOf(stream, n) + strings.Repeat(" ", padding))}})
+		if err != nil || ack.Start.SeqNum != n {
+			c.Fatalf("after %d records of %s, an append gets the number %d: %v", n, stream, ack.Start.SeqNum, err)
+		}
+		c.written[stream]++
+	}
+}
+
+// reads requires every record of a stream.
+func (c *simulated) reads(stream string) {
+	c.Helper()
+	c.readsExcept(stream, 0, 0, "")
+}
+
+// readsExcept requires an error for each record in [first, end), and all others: alone, and in one read.
+func (c *simulated) readsExcept(stream string, first, end uint64, code s2.Code) {
+	c.Helper()
+	if tail, err := c.stream(stream).Tail(c.Context()); err != nil || tail.SeqNum != c.written[stream] {
+		c.Fatalf("%s ends at %d, not at %d: %v", stream, tail.SeqNum, c.written[stream], err)
+	}
+	for n := range c.written[stream] {
+		if err := c.read(stream, n, n+1); first <= n && n < end && !s2.HasCode(err, code) || (n < first || n >= end) && err != nil {
+			c.Fatalf("a read of record %d of %s: %v; want %q for [%d, %d)", n, stream, err, code, first, end)
+		}
+	}
+	c.must(errors.Join(c.read(stream, 0, first), c.read(stream, end, c.written[stream])))
+}
+
+func (c *simulated) read(stream string, next, end uint64) error {
+	if next == end {
+		return nil
+	}
+	for r, err := range c.streamAt("http://star", noRetries, stream).Read(c.Context(), client.From(next), client.Count(end-next)) {
+		if err != nil {
+			return err
+		}
+		if r.SeqNum != next || strings.TrimRight(string(r.Body), " ") != bodyOf(stream, next) {
+			return fmt.Errorf("record %d of %s is %.40q, with the number %d", next, stream, r.Body, r.SeqNum)
+		}
+		next++
+	}
+	if next != end {
+		return fmt.Errorf("%s ends at %d, not at %d", stream, next, end)
+	}
+	return nil
+}
