@@ -45,7 +45,7 @@ func (r *Restored) checkForServer(c *Config, o *RestoreOptions) error {
 // a new one is unused.
 func (r *Restored) probeForServer(ctx context.Context, c Config, cl *Cluster, o *RestoreOptions) error {
 	if c.EtcdQuota > 0 && r.manifest.Bytes > c.EtcdQuota {
-		return fmt.Errorf("the newest backup has %d MiB, and --etcd-quota-mib is %d: raise it", r.manifest.Bytes>>20, c.EtcdQuota>>20)
+		return fmt.Errorf("the newest backup has %d MiB, more than the metastore's quota of %d MiB: raise that", r.manifest.Bytes>>20, c.EtcdQuota>>20)
 	}
 	c = c.without(slices.Concat(o.Lost, o.Retired))
 	ctx, cancel := context.WithTimeout(ctx, max(admitWithin, admitRequests*cl.s3.Latency()))

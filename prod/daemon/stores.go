@@ -243,7 +243,7 @@ func (c *Cluster) awaitStore(a *lateStore, s *s3store.Store, why error) {
 func (c *Cluster) checkAllNamed() error {
 	for _, store := range c.identity.Stores {
 		if c.objects[store] == nil && !c.isRetired(store) {
-			return fmt.Errorf("the cluster also has the bucket %s: name it with --standard-bucket or --express-bucket", store)
+			return fmt.Errorf("the cluster also has the bucket %s: name it with --standard-bucket or --express-bucket, or retire it if it is gone", store)
 		}
 	}
 	return nil
