@@ -290,6 +290,7 @@ func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *wirin
 	}
 	began := time.Now()
 	err := parts.Run()
+	p.ended = cmp.Or(p.ended, err)
 	hinders := func(i *injection) bool { // A freeze can outlast the other faults.
 		frozen := i.fault == processFroze && i.seenBy[0] == p && i.lasts(began) && errors.Is(err, context.DeadlineExceeded)
 		return frozen || i.isFailure() && (r.net.faulty.Load() || ctx.Err() == nil)

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// takenOverWithin bounds a takeover that meets no fault, from the last start of its process. It takes three seconds.
+	// takenOverWithin bounds a takeover that meets no fault, from the last start of its process. It takes about four seconds.
 	takenOverWithin = 10 * time.Second
-	// stepsOfAStart is about how many requests a first start or a takeover sends before it serves.
-	stepsOfAStart = 130
+	// stepsOfAStart is more requests than a takeover sends before it serves. A first start needs half as many.
+	stepsOfAStart = 260
 )
 
 // deploys is a run of servers with --take-over and production's dials, which an operator starts again and again.
@@ -93,11 +93,14 @@ func (d *deploys) spare() []*node {
 	return nodes
 }
 
+// drawStep draws from the first half of some steps in 200 seeds, and from the second half in the next 200.
+func (d *deploys) drawStep(steps int) int { return 1 + d.rng.IntN(steps/2) + int(d.seed/200%2)*steps/2 }
+
 // firstStart is how a cluster comes to be: it starts servers, and returns when it has started the last.
 type firstStart func(nodes []*node)
 
 func (d *deploys) drawFirstStart() firstStart {
-	step := 1 + d.rng.IntN(stepsOfAStart/2)
+	step := d.drawStep(stepsOfAStart / 2)
 	return pick[firstStart](d.rng,
 		func(nodes []*node) { d.launch(nodes[0], nil) },
 		func(nodes []*node) { d.killAt(step, nodes[0]) },
@@ -151,7 +154,7 @@ func (d *deploys) deploy() {
 	if d.current == nil {
 		return
 	}
-	old, nodes, step := d.current.node, d.spare(), 1+d.rng.IntN(stepsOfAStart)
+	old, nodes, step := d.current.node, d.spare(), d.drawStep(stepsOfAStart)
 	if d.rng.IntN(6) == 0 {
 		d.deployUnnoticed(old, nodes[0])
 		return
@@ -176,10 +179,11 @@ func (d *deploys) deploy() {
 	pick(d.rng,
 		func() { d.launch(nodes[0], nil) },
 		func() { d.killAt(step, nodes[0]) },
-		func() { d.killAt(step, nodes[0], 1+d.rng.IntN(stepsOfAStart/2)) },
+		func() { d.killAt(step, nodes[0], 1+d.rng.IntN(stepsOfAStart/4)) },
 		func() { d.replaceAt(step, nodes[0], nodes[1]) },
 		func() { d.overtakeAt(step, nodes[0], nodes[1]) },
 		func() { d.overtakeAt(step, nodes[0], nodes[1]) },
+		func() { d.delayAt(step, nodes[0]); within += time.Minute },
 		func() { d.cutAt(step, nodes[0]); within += time.Minute },
 	)()
 	ending.all.Wait()

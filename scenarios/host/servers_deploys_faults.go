@@ -55,7 +55,8 @@ func (d *deploys) launchUntil(n *node, steps []int, happen func(*process, *memst
 		})))
 	})
 	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(10 * time.Millisecond) {
-		if reached = happened.Load() == int64(len(steps)); reached || n.p.Load().serves.Load() {
+		reached = happened.Load() == int64(len(steps))
+		if reached || n.p.Load().serves.Load() {
 			break
 		}
 	}
@@ -102,6 +103,11 @@ func (d *deploys) overtakeAt(step int, first, second *node) {
 		u.sendBatch(d.topics[0], u.plainBatch(1, 10), nil)
 	}
 	<-thawed
+}
+
+// delayAt gives a starting server one answer a minute late.
+func (d *deploys) delayAt(step int, n *node) {
+	d.launchUntil(n, []int{step}, func(_ *process, trip *memstores.Trip) { trip.Back = time.Minute })
 }
 
 // cutAt keeps a starting server from the buckets for longer than its watchdog waits.
@@ -157,7 +163,7 @@ func (d *deploys) mistakes() []mistake {
 		{"--min-replicas", func(l *launch) { l.config.Dials.MinReplicas = len(l.config.Buckets[core.Standard]) + 1 }},
 		{"no bucket mistyped", func(l *launch) { l.config.Buckets[core.Express] = []string{"mistyped"} }},
 		{"shards", func(l *launch) { l.config.Dials.Shards = daemon.Local().Shards }},
-		{"--etcd-quota-mib", func(l *launch) { l.config.EtcdQuota = 1 }},
+		{"quota", func(l *launch) { l.config.EtcdQuota = 1 }},
 		{"lacks an ability", denying(func(r *http.Request) bool { return r.Method == http.MethodDelete || r.URL.Query().Has("delete") })},
 		{"lacks an ability", denying(func(r *http.Request) bool { return r.URL.Query().Has("uploads") })},
 		{"--s3-prefix", func(l *launch) { l.config.S3.Prefix, l.server.Options.Cluster = "mistyped", home }},

@@ -1,13 +1,17 @@
 package host
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"nova/core"
 	"nova/internal/memstores"
 	"nova/internal/tier"
+	"nova/prod/daemon"
 )
 
 // One seed in deploysEvery has deploys.
@@ -53,6 +57,36 @@ func TestATakeoverAppliesNewGracePeriodsAtOnce(t *testing.T) {
 	})
 }
 
+func TestAServerThatIsReplacedWhileItStopsSucceeds(t *testing.T) {
+	bubble(t, 1, func(l Life) Report {
+		return withAServer(l, func(d *deploys) {
+			defer d.net.open(metastoreLost, "")()
+			old := d.current
+			d.strikesRestorer.Store(new(func(*node) { old.node.down.Store(true); d.die(old.node, starRestarted) }))
+			d.launch(d.spare()[0], nil)
+			if d.expectOneServer(takenOverWithin); !errors.Is(old.ended, daemon.ErrSuperseded) { // serveOnce judges its exit.
+				t.Errorf("the old server's stars have not noticed the restore: %v", old.ended)
+			}
+		})
+	})
+}
+
+func TestVerifyRefusesToJudgeWithoutABucket(t *testing.T) {
+	bubble(t, 1, func(l Life) Report {
+		return withAServer(l, func(d *deploys) {
+			forget := func(c *daemon.Config) { c.Buckets[core.Express] = c.Buckets[core.Standard] }
+			d.operate(forget, func(ctx context.Context, c *daemon.Cluster) {
+				_, unverified := c.Verify(ctx, daemon.VerifyOptions{})
+				for _, err := range []error{unverified, c.Scrub(ctx, daemon.ScrubOptions{}, new(daemon.Scrubbed))} {
+					if err == nil || !strings.Contains(err.Error(), "also has the bucket exp") {
+						t.Errorf("without the express bucket: %v", err)
+					}
+				}
+			})
+		})
+	})
+}
+
 func TestOneSlowRequestDoesNotStopAServer(t *testing.T) {
 	bubble(t, 1, func(l Life) Report {
 		return withAServer(l, func(d *deploys) {
@@ -78,7 +112,7 @@ func eachStep(t *testing.T, steps, stride int, test func(l Life, step int) Repor
 
 func TestAnInterruptedFirstStartIsFinishedByTheNext(t *testing.T) {
 	tier.Computing(t)
-	eachStep(t, stepsOfAStart/2, 4, func(l Life, step int) Report {
+	eachStep(t, stepsOfAStart/2, 8, func(l Life, step int) Report {
 		d := l.beginDeploys()
 		d.startFirst(func(nodes []*node) {
 			d.replaceAt(step, nodes[0], nodes[1])
@@ -104,7 +138,7 @@ func TestAnInterruptedTakeoverGoesOnWithoutAQuestion(t *testing.T) {
 
 func TestAnOvertakenRestoreLeavesItsSuccessorAlone(t *testing.T) {
 	tier.Computing(t)
-	eachStep(t, stepsOfAStart, 16, func(l Life, step int) Report {
+	eachStep(t, stepsOfAStart, 24, func(l Life, step int) Report {
 		return withAServer(l, func(d *deploys) {
 			defer d.net.open(metastoreLost, "")()
 			nodes := d.spare()

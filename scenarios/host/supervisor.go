@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -238,6 +239,9 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 	}
 	err := server.Run(life)
 	if life.Err() != nil {
+		if errors.Is(err, daemon.ErrSuperseded) && errors.Is(err, p.ended) {
+			r.s.blame(fmt.Sprintf("server %s is replaced while it stops, and fails: %v", p.name, err))
+		}
 		return nil
 	}
 	if l.exits != nil {
