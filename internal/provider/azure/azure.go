@@ -265,9 +265,13 @@ var causes = map[bloberror.Code]provider.Cause{
 // errorOf reads an answer that is not a success. The code is in a header, so that of a HEAD has one too.
 func errorOf(answer *http.Response) *provider.Error {
 	text, _ := provider.Document(answer) // The body only explains.
-	var document struct{ Code, Message string }
+	var document struct{ Code, Message, AuthenticationErrorDetail string }
 	_ = xml.Unmarshal(text, &document)
 	e := &provider.Error{Status: answer.StatusCode, Code: cmp.Or(answer.Header.Get("X-Ms-Error-Code"), document.Code), Message: cmp.Or(document.Message, answer.Status)}
+	// Only the detail names a cause such as a wrong clock. It may go on to quote what was signed.
+	if detail, _, _ := strings.Cut(document.AuthenticationErrorDetail, ". "); detail != "" && !strings.ContainsAny(detail, `'"`) {
+		e.Message = detail + ". " + e.Message
+	}
 	cause, known := causes[bloberror.Code(e.Code)]
 	switch {
 	case known:

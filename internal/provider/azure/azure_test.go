@@ -178,3 +178,19 @@ func TestBlobNamesKeepKeysAndTheirOrder(t *testing.T) {
 		}
 	})
 }
+
+func TestARefusedSignatureIsExplainedAndNotQuoted(t *testing.T) {
+	for detail, want := range map[string]string{
+		"Signature not valid in the specified time frame: Expiry [then] - Current [now]": "Current [now]. Refused.",
+		"Signature did not match. String to sign used was secret":                        "did not match. Refused.",
+		"The signature 'secret' is wrong.":                                               "Refused.",
+	} {
+		err := withKey(t).Bucket("c").Delete(t.Context(), stub(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusForbidden)
+			_, _ = fmt.Fprintf(w, "<Error><Message>Refused.</Message><AuthenticationErrorDetail>%s</AuthenticationErrorDetail></Error>", detail)
+		}), "key")
+		if text := fmt.Sprint(err); !strings.Contains(text, want) || strings.Contains(text, "secret") {
+			t.Errorf("%s, want %q", text, want)
+		}
+	}
+}

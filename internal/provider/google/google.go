@@ -54,7 +54,10 @@ func (c *cloud) Bucket(name string) provider.Bucket {
 	return &bucket{c, bucketPath(name) + "/o", rate.NewLimiter(deletesPerSecond, deleteBurst)}
 }
 
-func bucketPath(name string) string { return "/storage/v1/b/" + url.PathEscape(name) }
+// escape encodes a part of a path. Google wants more characters encoded than url.PathEscape does, such as a plus.
+func escape(part string) string { return strings.ReplaceAll(url.QueryEscape(part), "+", "%20") }
+
+func bucketPath(name string) string { return "/storage/v1/b/" + escape(name) }
 
 type bucket struct {
 	*cloud
@@ -62,7 +65,7 @@ type bucket struct {
 	deletes *rate.Limiter
 }
 
-func (b *bucket) object(key string) string { return b.objects + "/" + url.PathEscape(key) }
+func (b *bucket) object(key string) string { return b.objects + "/" + escape(key) }
 
 // request makes a request with a token.
 func (c *cloud) request(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Request, error) {
@@ -92,7 +95,10 @@ func decode[T any](via provider.Sender, r *http.Request) (document T, err error)
 		return document, err
 	}
 	text, err := provider.Document(answer)
-	return document, cmp.Or(err, json.Unmarshal(text, &document))
+	if err == nil {
+		err = json.Unmarshal(text, &document)
+	}
+	return document, err
 }
 
 // get asks for some fields of a resource.

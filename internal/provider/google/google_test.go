@@ -123,6 +123,7 @@ func TestSettings(t *testing.T) {
 		versioned + rule(`"isLive": false, "age": 7`):                       "",
 		versioned + rule(`"numNewerVersions": 1`):                           "versions",
 		versioned + rule(`"isLive": false, "matchesPrefix": ["team/id/c"]`): "versions",
+		`"lifecycle": {"rule": [{"action": {"type": "SetStorageClass", "storageClass": "COLDLINE"}, "condition": {"age": 9}}]}`: "costly",
 		"403": "unseen",
 	} {
 		s, err := inspect(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -167,4 +168,15 @@ func TestDeletesArePaced(t *testing.T) {
 			t.Error(took)
 		}
 	})
+}
+
+func TestReservedCharactersOfAKeyAreEncoded(t *testing.T) {
+	err := emulator(t).Bucket("b").Delete(t.Context(), stub(func(_ http.ResponseWriter, r *http.Request) {
+		if got := r.URL.RequestURI(); got != "/storage/v1/b/b/o/a%2F%24%26%2B%3D%3A%40%20~" {
+			t.Error(got)
+		}
+	}), "a/$&+=:@ ~")
+	if err != nil {
+		t.Error(err)
+	}
 }

@@ -21,6 +21,8 @@ type settings struct {
 	Lifecycle                         struct{ Rule []rule }
 }
 
+var coldClasses = []string{"NEARLINE", "COLDLINE", "ARCHIVE"}
+
 // Inspect implements provider.Cloud.
 func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string, folders []string, _ string) (found provider.Settings, err error) {
 	s, err := get[settings](ctx, c, via, bucketPath(bucket), url.Values{})
@@ -31,7 +33,10 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 		return found, err
 	}
 	for i, r := range s.Lifecycle.Rule {
-		if slices.ContainsFunc(folders, r.deletesLive) {
+		switch live := slices.ContainsFunc(folders, r.reachesLive); {
+		case live && r.Action.Type == "SetStorageClass" && slices.Contains(coldClasses, r.Action.StorageClass):
+			found.Costly = append(found.Costly, fmt.Sprintf("lifecycle rule %d moves Nova's objects to class %s, which has retrieval fees and a minimum duration: make sure that this pays", i+1, r.Action.StorageClass))
+		case live && r.Action.Type == "Delete":
 			found.Unsafe = append(found.Unsafe, fmt.Sprintf("its lifecycle rule %d deletes objects, and would take live data: remove the rule, or limit it to a prefix that is not Nova's", i+1))
 		}
 	}
@@ -49,7 +54,7 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 	if seconds, _ := s.SoftDeletePolicy.RetentionDurationSeconds.Int64(); seconds > 0 {
 		found.Costly = append(found.Costly, fmt.Sprintf("soft delete is on, so every slot and rewritten object is billed for %d more days: gcloud storage buckets update --clear-soft-delete turns it off", seconds/(24*3600)))
 	}
-	if slices.Contains([]string{"NEARLINE", "COLDLINE", "ARCHIVE"}, s.StorageClass) {
+	if slices.Contains(coldClasses, s.StorageClass) {
 		found.Costly = append(found.Costly, fmt.Sprintf("the bucket's storage class is %s, so every slot is billed for 30 days or more: use STANDARD", s.StorageClass))
 	}
 	if s.HierarchicalNamespace.Enabled {
@@ -60,7 +65,7 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 
 // rule is a lifecycle rule. An object must meet all of its conditions.
 type rule struct {
-	Action    struct{ Type string }
+	Action    struct{ Type, StorageClass string }
 	Condition struct {
 		IsLive                                            *bool
 		NumNewerVersions                                  int
@@ -71,16 +76,16 @@ type rule struct {
 	}
 }
 
-// deletes is false for a rule that needs a custom time, which none of Nova's objects has.
-func (r rule) deletes() bool {
-	return r.Action.Type == "Delete" && r.Condition.DaysSinceCustomTime == nil && r.Condition.CustomTimeBefore == ""
+// applies is false for a rule that needs a custom time, which none of Nova's objects has.
+func (r rule) applies() bool {
+	return r.Condition.DaysSinceCustomTime == nil && r.Condition.CustomTimeBefore == ""
 }
 
-// deletesLive reports whether the rule may delete a current object in a folder.
-func (r rule) deletesLive(folder string) bool {
+// reachesLive reports whether the rule may apply to a current object in a folder.
+func (r rule) reachesLive(folder string) bool {
 	c := r.Condition
 	onlyVersions := c.IsLive != nil && !*c.IsLive || c.NumNewerVersions > 0 || c.DaysSinceNoncurrentTime != nil || c.NoncurrentTimeBefore != ""
-	return r.deletes() && !onlyVersions && (len(c.MatchesPrefix) == 0 || slices.ContainsFunc(c.MatchesPrefix, func(prefix string) bool {
+	return r.applies() && !onlyVersions && (len(c.MatchesPrefix) == 0 || slices.ContainsFunc(c.MatchesPrefix, func(prefix string) bool {
 		return strings.HasPrefix(folder, prefix) || strings.HasPrefix(prefix, folder)
 	}))
 }
@@ -90,7 +95,7 @@ func (r rule) deletesLive(folder string) bool {
 func (r rule) deletesVersions(folder string) bool {
 	c := r.Condition
 	limited := c.IsLive != nil && *c.IsLive || c.NumNewerVersions > 0 || c.NoncurrentTimeBefore != "" || c.CreatedBefore != "" || len(c.MatchesSuffix)+len(c.MatchesStorageClass) > 0
-	return r.deletes() && !limited && (len(c.MatchesPrefix) == 0 || slices.ContainsFunc(c.MatchesPrefix, func(prefix string) bool {
+	return r.Action.Type == "Delete" && r.applies() && !limited && (len(c.MatchesPrefix) == 0 || slices.ContainsFunc(c.MatchesPrefix, func(prefix string) bool {
 		return strings.HasPrefix(folder, prefix)
 	}))
 }
