@@ -75,13 +75,6 @@ func stopped(t *testing.T, test func(ctx context.Context, r *run, config daemon.
 	})
 }
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // A backup of a full metastore has no stamp, so the next start compares all rows with it.
 func TestALongCheckKeepsNoProcessFromStarting(t *testing.T) {
 	tier.Computing(t)

@@ -84,3 +84,10 @@ func (r *run) retire(o daemon.RetireOptions) {
 		return err
 	})
 }
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
