@@ -72,7 +72,9 @@ func (s *Session) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) 
 	for i := range ws {
 		if ws[i].Verb == core.VPutLeased {
 			var err error
-			if lease, err = s.hold(ctx); err != nil {
+			if lease, err = s.hold(ctx); errors.Is(err, errNoSpace) {
+				return core.Reply{Outcome: core.NoSpace}, err
+			} else if err != nil {
 				return core.Reply{Outcome: core.Unknown}, err
 			}
 			break
@@ -84,6 +86,8 @@ func (s *Session) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) 
 	}
 	return r, err
 }
+
+var errNoSpace = errors.New("the metastore is full, and grants no lease")
 
 // hold is the session's lease, taken if it has none.
 func (s *Session) hold(ctx context.Context) (string, error) {
@@ -104,7 +108,7 @@ func (s *Session) hold(ctx context.Context) (string, error) {
 	ok := s.db.Endpoint.World().Meta.Grant(id, now()+s.ttl)
 	s.db.Model.Mu.Unlock()
 	if !ok {
-		return "", errors.New("no lease was granted")
+		return "", errNoSpace
 	}
 	s.lease = id
 	s.all.Go(func() { s.keep(id) })
