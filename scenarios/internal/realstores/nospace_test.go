@@ -274,8 +274,8 @@ func (n *outOfSpace) runDuty(what string, done func() bool, only keys.Queue) {
 		}
 	}
 	_, paused := n.c.PauseDuties(n.ctx, time.Hour, "the test", others...)
-	grace := n.c.Dials.ReadGrace
-	n.c.Dials.ReadGrace = daemon.Local().ReadGrace // The test waits for the markers that it dates.
+	dials := n.c.Dials
+	n.c.Dials = daemon.Local() // The test waits for the markers that it dates.
 	a, err := n.c.StartAuditor(daemon.AuditorConfig{ID: "builder"})
 	if err := errors.Join(paused, err); err != nil {
 		n.t.Fatal(err)
@@ -284,7 +284,7 @@ func (n *outOfSpace) runDuty(what string, done func() bool, only keys.Queue) {
 	if err := errors.Join(a.Close(n.ctx), n.c.ResumeDuties(n.ctx, others...)); err != nil {
 		n.t.Fatal(err)
 	}
-	n.c.Dials.ReadGrace = grace
+	n.c.Dials = dials
 }
 
 // waitUntil waits for something, for as long as rows change: how fast they do is the
