@@ -326,6 +326,9 @@ func FuzzParse(f *testing.F) {
 		if b, err := ParseManifest(k); true {
 			try(b.Manifest(), err)
 		}
+		if h, err := ParseHold(k); true {
+			try(h.Key(), err)
+		}
 		if b, n, err := ParsePart(k); true {
 			try(b.Part(n), err)
 		}
