@@ -30,6 +30,7 @@ const (
 	settledOnly = NeverPassed + "this role checks settled objects, and a settled record never returns to a span"
 	tailOnly    = NeverPassed + "the check of a slot's copies reads tails"
 
+	onlyOnHosts  = "only a recovery takes a hold, which host seeds draw under their faults"
 	onlyInTrials = "the machine ends at a failed request as it would at a crash, and trials fail each of its requests"
 )
 
@@ -42,6 +43,10 @@ var CrashPointExcuses = map[string]string{
 	"protocol.publishReadStandingFooter:read-range@gc": "rare: a GC must lose a race for its key, and read too little of the winner; core/protocol.TestRewriteLargeFooter",
 
 	"protocol.probeReadWindow:read-range@auditor": NeverPassed + "a row of late/ has no footer window: the sweep reads the tail",
+
+	"backup.holdWrite:create":   onlyOnHosts,
+	"backup.holdCheck:list":     onlyOnHosts,
+	"backup.holdConfirm:create": onlyOnHosts,
 
 	"serve.walkScanTokens:scan":  "runs have no access tokens; the bounded model token-again, and core/serve.TestSweepTokens",
 	"serve.walkDeleteTokens:txn": "runs have no access tokens; the bounded model token-again, and core/serve.TestSweepTokens",

@@ -29,6 +29,7 @@ var otherMachines = map[string][]string{
 	"backup":       {"backup.Keeper"},
 	"restore":      {"restore.Restore"},
 	"sweep":        {"restore.Sweep"},
+	"recover":      {"backup.TakeHold"},
 	"repair":       {"admin.Repair"},
 	"reclaim":      {"reclaim.Object"},
 	"incident":     {"incident.Keep"},
