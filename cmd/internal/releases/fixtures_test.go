@@ -146,7 +146,7 @@ func (d *dev) checkIncident(name string) {
 	file := filepath.Join(d.t.TempDir(), "saved.incident")
 	output(d.t, d.operate("incident", "get", name, "--output", file))
 	said := output(d.t, d.operate("incident", "ls")) + output(d.t, d.nova.Command(d.t, "sim", "replay", file))
-	if !regexp.MustCompile(name + ` .* reap of data/\S+: rule 6(?s:.*)then +delete(?s:.*)does not repeat it`).MatchString(said) {
+	if !regexp.MustCompile(name + ` .* reap of data/\S+: rule 6(?s:.*)has objected:\s+delete local/data/(?s:.*)does not repeat it`).MatchString(said) {
 		d.t.Errorf("the incident file is not understood:\n%s", said)
 	}
 }
