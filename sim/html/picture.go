@@ -211,10 +211,16 @@ func (d *Data) picture(objects []*Object) []byte {
 		}
 		fmt.Fprintf(&b, "<text class=\"title\" x=\"12\" y=\"%d\">%s</text>\n", y+14, title)
 		y += pictureRow
+		span := func(begins, ends int) [2]float64 {
+			if ends < 0 { // What has not ended goes on to the edge, and so beyond a violation.
+				return [2]float64{d.at(begins), to}
+			}
+			return [2]float64{d.at(begins), d.at(ends)}
+		}
 		var lives [][2]float64
 		for _, l := range o.Lives {
 			if d.at(l.From) < to {
-				lives = append(lives, [2]float64{d.at(l.From), d.at(l.To)})
+				lives = append(lives, span(l.From, l.To))
 			}
 		}
 		row("life", "the object exists", lives)
@@ -222,7 +228,7 @@ func (d *Data) picture(objects []*Object) []byte {
 			var spans [][2]float64
 			for _, r := range o.Watchers {
 				if r.Kind == w.kind && d.at(r.From) < to {
-					spans = append(spans, [2]float64{d.at(r.From), d.at(r.To)})
+					spans = append(spans, span(r.From, r.To))
 				}
 			}
 			if spans = joined(spans); len(spans) > 0 {
@@ -234,7 +240,7 @@ func (d *Data) picture(objects []*Object) []byte {
 			}
 		}
 		if o.Suspect {
-			fmt.Fprintf(&b, "<line x1=\"%.1f\" x2=\"%[1].1f\" y1=\"%d\" y2=\"%d\"/>\n", x(d.at(-1)), 12+pictureRow, y)
+			fmt.Fprintf(&b, "<line x1=\"%.1f\" x2=\"%.1[1]f\" y1=\"%d\" y2=\"%d\"/>\n", x(d.at(-1)), 12+pictureRow, y)
 		}
 		y += 10
 	}

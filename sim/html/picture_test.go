@@ -32,7 +32,7 @@ func pictureOf(t *testing.T, c sim.Config) string {
 	for d := xml.NewDecoder(strings.NewReader(string(b))); err == nil; {
 		_, err = d.Token()
 	}
-	if !errors.Is(err, io.EOF) || strings.Contains(string(b), "NaN") {
+	if !errors.Is(err, io.EOF) || strings.Contains(string(b), "NaN") || strings.Contains(string(b), "%!") {
 		t.Errorf("%v:\n%s", err, b)
 	}
 	return string(b)
