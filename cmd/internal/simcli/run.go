@@ -29,8 +29,8 @@ func newSimRun(standalone bool) *cobra.Command {
 		Use:   "run [--seeds A..B]",
 		Short: "Run seeds, and stop at the first that violates an invariant",
 		Long: `Each seed simulates a whole cluster under faults. If all pass, the command says what they
-have tested, what was excused and why, and how many crashed at each row of the crash table.
-If one fails, it prints the violation, and the commands that explain and shrink it.
+have tested, what was allowed because of a fault, and how many crashed at each row of the
+crash table. If one fails, it prints the violation, and commands to repeat and shrink it.
 
 It exits with 1 on a violation. With 100 seeds or more under their own plans, it also
 does so if an invariant was never checked, a fault never injected, or a duty never ran.
