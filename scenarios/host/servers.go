@@ -26,6 +26,9 @@ var serverRuns = []func(Life) Report{
 // beginServers starts n servers. The run takes minutes, so they poll less often than in other runs.
 func (l Life) beginServers(n int, w weather) *run {
 	drawn := drawShape(l.Seed)
+	if l.shape.deployed && l.Seed/10%4 == 3 { // As by default: no other bucket can stand in for a slow one.
+		drawn.buckets = [core.Classes][]string{{home}, {home}}
+	}
 	l.shape = shape{servers: n, weather: w, buckets: drawn.buckets, encrypted: drawn.encrypted, skew: drawn.skew, recent: drawn.recent, unprobed: true,
 		recovers: l.shape.recovers || l.Seed/60%2 == 1, takesOver: l.shape.takesOver, absorbsAsShipped: l.Seed/60%3 == 2,
 		shippedDials: l.shape.shippedDials, hurried: l.shape.shippedDials, together: l.shape.together, shutdownDelay: l.shape.shutdownDelay, onUse: l.shape.onUse,

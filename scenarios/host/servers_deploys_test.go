@@ -25,6 +25,9 @@ var severalBuckets = func() (seed uint64) {
 	return seed
 }()
 
+// oneBucket is a seed whose servers have one bucket for both classes.
+const oneBucket = 35
+
 // withAServer runs a test beside a healthy server with --take-over.
 func withAServer(l Life, test func(*deploys)) Report {
 	d := l.beginDeploys()
@@ -88,10 +91,11 @@ func TestVerifyRefusesToJudgeWithoutABucket(t *testing.T) {
 }
 
 func TestOneSlowRequestDoesNotStopAServer(t *testing.T) {
-	bubble(t, 1, func(l Life) Report {
+	bubble(t, oneBucket, func(l Life) Report {
 		return withAServer(l, func(d *deploys) {
 			for i, kind := range []func(*memstores.Request) bool{listsGenerations, readsIdentity} {
-				if pause, delayed := d.pauseAfter(kind, 2); pause >= longestPause || !delayed {
+				pause, delayed := d.pauseAfter(kind, 2)
+				if t.Log("the longest time between two acknowledgements is", pause); pause >= longestPause || !delayed {
 					t.Errorf("request %d was delayed: %t, and the server pauses for %v", i, delayed, pause)
 				}
 			}
@@ -196,8 +200,9 @@ func TestRestartsDoNotSlowATakeover(t *testing.T) {
 		return withAServer(l, func(d *deploys) {
 			plain := d.timeTakeover(false)
 			d.restart(30)
-			if took := d.timeTakeover(false); took > plain*5/4 {
-				t.Errorf("a takeover takes %v, and %v after restarts", plain, took)
+			took := d.timeTakeover(false)
+			if t.Logf("a takeover takes %v, and %v after restarts", plain, took); took > plain*5/4 {
+				t.Error("restarts slow it")
 			}
 		})
 	})
@@ -230,7 +235,7 @@ func compare(b *testing.B, plain, other time.Duration) {
 // inBubble runs a benchmark as a test, since package synctest takes nothing else.
 func inBubble(b *testing.B, measure func(*deploys)) {
 	test := testing.InternalTest{Name: b.Name(), F: func(t *testing.T) {
-		bubble(t, 1, func(l Life) Report { return withAServer(l, measure) })
+		bubble(t, oneBucket, func(l Life) Report { return withAServer(l, measure) })
 	}}
 	if !testing.RunTests(func(_, _ string) (bool, error) { return true, nil }, []testing.InternalTest{test}) {
 		b.Fail()
