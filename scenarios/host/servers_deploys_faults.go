@@ -165,7 +165,7 @@ func (d *deploys) mistakes() []mistake {
 		{"shards", func(l *launch) { l.config.Dials.Shards = daemon.Local().Shards }},
 		{"quota", func(l *launch) { l.config.EtcdQuota = 1 }},
 		{"lacks an ability", denying(func(r *http.Request) bool { return r.Method == http.MethodDelete || r.URL.Query().Has("delete") })},
-		{"lacks an ability", denying(func(r *http.Request) bool { return r.URL.Query().Has("uploads") })},
+		{"permission to write", denying(func(r *http.Request) bool { return r.Method == http.MethodPut })},
 		{"--s3-prefix", func(l *launch) { l.config.S3.Prefix, l.server.Options.Cluster = "mistyped", home }},
 		{"--cluster", func(l *launch) { l.server.Options.Cluster = "mistyped" }},
 	}
