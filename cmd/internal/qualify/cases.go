@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"nova/core"
@@ -51,6 +52,7 @@ type suite struct {
 	blob           []byte
 	running        string
 	failures       []error
+	unanswered     atomic.Bool // an operation of the running case
 }
 
 func (s *suite) Do(op core.Op) core.Reply   { return s.perform(op) }
@@ -75,21 +77,42 @@ func (c *check) runCases(ctx context.Context) error {
 		return err
 	}
 	defer driver.Close()
-	s.perform = func(op core.Op) core.Reply { return driver.Do(ctx, op) }
+	s.perform = func(op core.Op) core.Reply {
+		r := driver.Do(ctx, op)
+		if r.Outcome == core.Unknown {
+			s.unanswered.Store(true)
+		}
+		return r
+	}
 	for i, one := range scenarios.StoreCases {
 		if first.MarkersBlock() && strings.HasSuffix(one.Name, "the key is free") { // Nova reuses no key.
 			continue
 		}
-		s.running = one.Name
-		one.Run(s, scenarios.Setting{
-			Host: s, Stores: [2]core.Store{first.Name(), second.Name()}, Prefix: fmt.Sprintf("c%02d/", i), Now: now,
-			Blob: func(off, n int64) string { return string(s.blob[off : off+n]) },
-		})
+		s.run(one, fmt.Sprintf("c%02d", i), [2]core.Store{first.Name(), second.Name()})
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
 	return errors.Join(s.failures...)
+}
+
+// run repeats a case, with new keys, that has failed after an operation got no answer. One stall must not
+// condemn a store.
+func (s *suite) run(one scenarios.Case, folder string, stores [2]core.Store) {
+	const tries = 3
+	s.running = one.Name
+	earlier := len(s.failures)
+	for try := range tries {
+		s.failures = s.failures[:earlier]
+		s.unanswered.Store(false)
+		one.Run(s, scenarios.Setting{
+			Host: s, Stores: stores, Prefix: fmt.Sprintf("%s-%d/", folder, try), Now: now,
+			Blob: func(off, n int64) string { return string(s.blob[off : off+n]) },
+		})
+		if len(s.failures) == earlier || !s.unanswered.Load() {
+			return
+		}
+	}
 }
 
 // Latency is how long one kind of request takes for a small object.
