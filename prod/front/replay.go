@@ -33,7 +33,7 @@ type replay struct {
 	source io.Reader
 	shared *atomic.Int64 // the bytes of replayAll in use
 	limit  int
-	asked  atomic.Bool // a read from the client has begun, and with it net/http's 100 Continue
+	asked  sync.Once // sends 100 Continue, unless a read from the client comes first: net/http sends it then
 
 	mu           sync.Mutex
 	changed      sync.Cond
@@ -139,7 +139,7 @@ func (b *replay) fetch(wanted bool) {
 	}
 	buffer := pool.Get().(*[]byte)
 	defer pool.Put(buffer)
-	b.asked.Store(true)
+	b.asked.Do(func() {})
 	n, err := b.source.Read(*buffer)
 	b.mu.Lock()
 	b.kept.Write((*buffer)[:n])

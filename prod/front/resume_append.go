@@ -105,8 +105,8 @@ func (a *appendAnswer) SetReadDeadline(t time.Time) error {
 
 // WriteHeader sends 100 Continue for a session that is accepted before any of its body is read.
 func (a *appendAnswer) WriteHeader(status int) {
-	if a.session && a.expects && a.status == 0 && status == http.StatusOK && !a.body.asked.Load() {
-		duplex.SendContinue(a.ResponseWriter)
+	if a.session && a.expects && a.status == 0 && status == http.StatusOK {
+		a.body.asked.Do(func() { duplex.SendContinue(a.ResponseWriter) })
 	}
 	a.continued.WriteHeader(status)
 }
