@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// createsAbreast bounds the transactions that create streams at the same time.
-	createsAbreast = 16
+	// concurrentCreates bounds the transactions that create streams at the same time.
+	concurrentCreates = 16
 	// createSpacing is the least time between two transactions that are not full.
 	createSpacing = 4 * time.Millisecond
 	// ledSpacing is the same while all waiting streams have a leader. Such streams are created by
@@ -96,7 +96,7 @@ func (s *Session) tryCreate(ctx context.Context, spec serve.Spec) (r serve.Creat
 func (s *Session) beginCreates() {
 	c := &s.creates
 	c.waiting = slices.DeleteFunc(c.waiting, func(p pendingCreate) bool { return p.ctx.Err() != nil })
-	for c.running < createsAbreast && len(c.waiting) > 0 {
+	for c.running < concurrentCreates && len(c.waiting) > 0 {
 		full, spacing := c.limits()
 		n := min(len(c.waiting), full)
 		if wait := spacing - time.Since(c.began); wait > 0 && n < full {

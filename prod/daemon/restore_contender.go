@@ -158,8 +158,8 @@ func (n *Contender) Ask(ctx context.Context, current format.Membership, enough s
 // weigh takes the answer of a release before 0.7, which has no kind, for that of a working metastore.
 func (n *Contender) weigh(a answer) start.Others {
 	switch {
-	case strings.HasPrefix(a.kind, gate.Stranded):
-		return start.Stranded
+	case strings.HasPrefix(a.kind, gate.Disconnected):
+		return start.Disconnected
 	case strings.HasPrefix(a.kind, byOperator):
 		return start.Operator
 	case strings.HasPrefix(a.kind, contending) && a.kind <= *n.standing.Load()+n.id:

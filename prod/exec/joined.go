@@ -15,8 +15,8 @@ const (
 	joinDelay = 3 * time.Millisecond
 	// joinedScans bounds the scans of one request, and so the size of its answer.
 	joinedScans = 64
-	// joinedAbreast bounds the requests of scans in flight, and those of transactions.
-	joinedAbreast = 8
+	// concurrentJoined bounds the requests of scans in flight, and those of transactions.
+	concurrentJoined = 8
 )
 
 // MultiScanner is a Metastore that can read several ranges in one request.
@@ -68,7 +68,7 @@ type joinerKey struct{}
 func (d *Driver) withJoiner(ctx context.Context, running *sync.WaitGroup) context.Context {
 	return context.WithValue(ctx, joinerKey{}, &joiner{
 		driver: d, ctx: ctx, running: running,
-		scansInFlight: make(gate, joinedAbreast), txnsInFlight: make(gate, joinedAbreast),
+		scansInFlight: make(gate, concurrentJoined), txnsInFlight: make(gate, concurrentJoined),
 	})
 }
 

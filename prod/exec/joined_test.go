@@ -118,7 +118,7 @@ func (m slowedMeta) Txn(ctx context.Context, ws []core.Write) (core.Reply, error
 
 func TestJoinedTransactionsAreDelayedOnceAndTogether(t *testing.T) {
 	ops := []core.Op{core.Txn(core.IfMissing("changed"), core.Del("a")), core.Txn(core.Del("b"))}
-	ops = append(ops, slices.Repeat([]core.Op{core.Txn(core.DelRange("c", "d"))}, 3*joinedAbreast)...)
+	ops = append(ops, slices.Repeat([]core.Op{core.Txn(core.DelRange("c", "d"))}, 3*concurrentJoined)...)
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, func(o *Options) {
 			o.Meta = slowedMeta{&strictMeta{written: map[string]int{}}}

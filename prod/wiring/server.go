@@ -45,7 +45,7 @@ type Server struct {
 	served       string // the id of the cluster
 	unexplained  int    // attempts in a row that have failed for no known cause
 	heardServing time.Time
-	heardLost    time.Time // since when the others are stranded
+	heardLost    time.Time // since when the others are disconnected
 	superseded   time.Time // when it first saw that a later generation has begun
 	restored     bool      // it has begun a restore since it last served, so it waits for no other's servers
 	rest         time.Duration
@@ -165,7 +165,7 @@ func classify(err error) start.Failure {
 	case errors.Is(err, ErrUnreachable), ofStore && (fault.Status == 0 || fault.Status >= http.StatusInternalServerError || fault.Throttled()):
 		return start.Unanswered
 	case changed, errors.Is(err, daemon.ErrReplaced), errors.Is(err, locks.ErrLost), daemon.IsTransient(err):
-		return start.Passing
+		return start.Temporary
 	}
 	return start.None
 }
@@ -179,7 +179,7 @@ func (s *Server) unlessRepeated(how start.Failure) start.Failure {
 	if s.unexplained++; s.unexplained > 1 {
 		return start.Lasting
 	}
-	return start.Passing
+	return start.Temporary
 }
 
 // metastoreBy returns the state that an error has shown.
@@ -207,7 +207,7 @@ func (s *Server) expects(f start.Facts, d *core.Dials) bool {
 		s.heardServing, s.heardLost = time.Now(), time.Time{}
 	case heard == start.Nobody:
 		s.heardLost = time.Time{}
-	case heard == start.Stranded && s.heardLost.IsZero():
+	case heard == start.Disconnected && s.heardLost.IsZero():
 		s.heardLost = time.Now()
 	}
 	grace := 8 * daemon.AnswerEvery(d)

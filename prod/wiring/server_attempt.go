@@ -182,7 +182,7 @@ func (a *attempt) place(ctx context.Context) (start.Place, error) {
 		return start.Original, err
 	}
 	if marked, err := db.IsKnownCopy(ctx); marked || err != nil {
-		return start.Bystander, err
+		return start.Excluded, err
 	}
 	if moved, err := db.HasMoved(ctx); moved || err != nil {
 		return start.Moved, err
@@ -191,7 +191,7 @@ func (a *attempt) place(ctx context.Context) (start.Place, error) {
 }
 
 func (a *attempt) mayBeCopy() bool {
-	return a.facts.Metastore == start.Current && (a.facts.Place == start.Moved || a.facts.Place == start.Bystander)
+	return a.facts.Metastore == start.Current && (a.facts.Place == start.Moved || a.facts.Place == start.Excluded)
 }
 
 // noteUse finds out whether running processes use a database that has moved, as after a failover.
@@ -251,7 +251,7 @@ func (a *attempt) ask(ctx context.Context, d start.Decision) (err error) {
 	if a.facts.Metastore == start.Unfinished {
 		a.contender().NoteInterrupted()
 	}
-	enough := start.Stranded
+	enough := start.Disconnected
 	if !a.heardLost.IsZero() { // A stronger answer may follow.
 		enough = start.Rival
 	}
@@ -308,5 +308,5 @@ func (a *attempt) classify(ctx context.Context, err error) start.Failure {
 	if how := classify(err); how != start.None || a.watchdog.probe(ctx, a.Meta) == nil {
 		return how
 	}
-	return start.Passing
+	return start.Temporary
 }

@@ -63,10 +63,10 @@ type Place uint8
 
 // The places.
 const (
-	Unmarked  Place = iota // nothing
-	Original               // servers have used it where it is, or use it now
-	Moved                  // it is a copy, or a promoted standby
-	Bystander              // it has seen the cluster served elsewhere; see Decision.Mark
+	Unmarked Place = iota // nothing
+	Original              // servers have used it where it is, or use it now
+	Moved                 // it is a copy, or a promoted standby
+	Excluded              // it has seen the cluster served elsewhere; see Decision.Mark
 	places
 )
 
@@ -77,10 +77,10 @@ type Others uint8
 const (
 	NotAsked Others = iota
 	Nobody
-	Stranded // a process whose metastore does not answer
-	Rival    // a server that restores, or starts with a better claim; or somebody has just written
-	Operator // nova restore, whose servers are yet to be started
-	Serving  // a process whose metastore works
+	Disconnected // a process whose metastore does not answer
+	Rival        // a server that restores, or starts with a better claim; or somebody has just written
+	Operator     // nova restore, whose servers are yet to be started
+	Serving      // a process whose metastore works
 	answers
 )
 
@@ -91,7 +91,7 @@ type Failure uint8
 const (
 	None       Failure = iota
 	Unanswered         // the metastore or a bucket gives no answer
-	Passing            // another try may end differently
+	Temporary          // another try may end differently
 	Lasting            // it ends only if somebody changes the flags, the buckets or the metastore
 	Fatal              // a part of the running server has failed, and not for its metastore or buckets
 	failures
@@ -138,7 +138,7 @@ const (
 	NeedsPerson     Reason = "the metastore is lost or outdated, and the flags allow no restore"
 	Told            Reason = "the server takes the cluster over"
 	Resumed         Reason = "the server continues its interrupted restore"
-	Unasked         Reason = "the cluster may run on another metastore"
+	MayRunElsewhere Reason = "the cluster may run on another metastore"
 	SeenElsewhere   Reason = "this database has never served the cluster, which was seen to run on another database"
 	ServedElsewhere Reason = "the cluster runs on another metastore"
 	Contested       Reason = "a server on another metastore is starting or restoring the cluster"
@@ -150,7 +150,7 @@ const (
 type Decision struct {
 	Action Action
 	Reason Reason
-	// Mark makes the database a Bystander. Restarts would otherwise ask until the cluster is silent.
+	// Mark makes the database Excluded. Restarts would otherwise ask until the cluster is silent.
 	Mark bool
 	// Quick says that no old process can read the rows while Restore loads them: a directory has only
 	// this one, and a database is set back only by a new run, which they notice at their next request.
@@ -168,7 +168,7 @@ func Decide(f Facts) Decision {
 	case f.Failure == Unanswered:
 		return Decision{Action: Wait, Reason: NoAnswer}
 	case f.Failure != None:
-		return waitIf(f.Failure == Passing && unattended || f.Failure == Lasting && stays, Failed)
+		return waitIf(f.Failure == Temporary && unattended || f.Failure == Lasting && stays, Failed)
 	case f.Metastore == Foreign:
 		return waitIf(stays, OtherCluster)
 	case f.Metastore == Empty && !f.Served:
@@ -184,10 +184,10 @@ func Decide(f Facts) Decision {
 	}
 	stranger := f.Mode == Recover && !f.HasClaim()
 	switch {
-	case stranger && f.Place == Bystander:
+	case stranger && f.Place == Excluded:
 		return waitIf(stays, SeenElsewhere)
 	case f.Others == NotAsked:
-		return Decision{Action: Ask, Reason: Unasked}
+		return Decision{Action: Ask, Reason: MayRunElsewhere}
 	case f.Others != Nobody && !unattended:
 		return Decision{Action: Refuse, Reason: ServedElsewhere}
 	case f.Others == Serving:

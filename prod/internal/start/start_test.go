@@ -42,7 +42,7 @@ func endsNobody(f Facts) bool {
 }
 
 func isBarred(f Facts) bool {
-	return neverServed(f) && f.Place == Bystander && !isNew(f)
+	return neverServed(f) && f.Place == Excluded && !isNew(f)
 }
 
 func takesOver(f Facts, d Decision) bool {
@@ -57,7 +57,7 @@ func TestEveryCombinationKeepsTheRules(t *testing.T) {
 	}{
 		{"a working metastore that nobody opposes comes to serve",
 			func(f Facts, _ Decision) bool {
-				return unattended(f) && f.Failure == None && f.Metastore != Foreign && !isBarred(f) && isAny(f.Others, Nobody, Stranded) && !f.Expected
+				return unattended(f) && f.Failure == None && f.Metastore != Foreign && !isBarred(f) && isAny(f.Others, Nobody, Disconnected) && !f.Expected
 			},
 			func(_ Facts, d Decision) bool { return isAny(d.Action, Serve, Create, Restore) }},
 		{"a question is asked once",
@@ -83,7 +83,7 @@ func TestEveryCombinationKeepsTheRules(t *testing.T) {
 		{"only a new process with --take-over ends another metastore that is at work",
 			func(f Facts, d Decision) bool { return takesOver(f, d) && !isTold(f) && !endsNobody(f) },
 			func(f Facts, _ Decision) bool {
-				return f.Others == Nobody && (!f.Expected || !unattended(f)) || f.Others == Stranded && !f.Expected && unattended(f)
+				return f.Others == Nobody && (!f.Expected || !unattended(f)) || f.Others == Disconnected && !f.Expected && unattended(f)
 			}},
 		{"--take-over asks nobody, and neither does a restore that has the newest generation",
 			func(f Facts, _ Decision) bool { return (isTold(f) || endsNobody(f)) && f.Failure == None },
@@ -95,7 +95,7 @@ func TestEveryCombinationKeepsTheRules(t *testing.T) {
 			func(f Facts, _ Decision) bool {
 				return neverServed(f) && f.Others == Serving && f.Failure == None && f.Metastore != Foreign && !isNew(f) && !isPlain(f)
 			},
-			func(f Facts, d Decision) bool { return d.Mark || f.Place == Bystander }},
+			func(f Facts, d Decision) bool { return d.Mark || f.Place == Excluded }},
 		{"no other is marked",
 			func(_ Facts, d Decision) bool { return d.Mark },
 			func(f Facts, _ Decision) bool { return neverServed(f) && f.Others == Serving }},

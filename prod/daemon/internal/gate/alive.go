@@ -13,8 +13,8 @@ import (
 // that was killed.
 const QuestionLife = core.Ms(time.Hour / time.Millisecond)
 
-// Stranded follows keys.AnswersTo in the answer of a process whose metastore does not work.
-const Stranded = "stranded-"
+// Disconnected follows keys.AnswersTo in the answer of a process whose metastore does not work.
+const Disconnected = "stranded-"
 
 // metastoreWithin is how long the metastore has to show that it works. The asker waits for longer.
 const metastoreWithin = 2 * time.Second
@@ -44,7 +44,7 @@ func (g *Gate) answer(ctx context.Context, store core.Store, asked core.Ms) {
 	}
 	key := keys.AnswersTo(asked)
 	if !now.works {
-		key, running = key+Stranded, running+", whose metastore does not answer"
+		key, running = key+Disconnected, running+", whose metastore does not answer"
 	}
 	answer := core.Obj{Store: store, Key: key + rand.Text()}
 	if g.checker.Do(ctx, core.Create(answer, core.LiteralBody(running), g.Env.Dials.NotAfter(g.Now()))).Outcome == core.OK {

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// flushesAbreast bounds the flushes that somebody waits for.
-	flushesAbreast = 4
+	// concurrentFlushes bounds the flushes that somebody waits for.
+	concurrentFlushes = 4
 	// flushSpacing is the least time between the starts of two such flushes. Without it they would
 	// start together, and the next change would wait for two PUTs.
 	flushSpacing = 10 * time.Millisecond
@@ -101,7 +101,7 @@ func (g *Gate) awaitTurn(ctx context.Context) {
 		if n > 0 {
 			last = g.flushes.running[n-1].began
 		}
-		return n < flushesAbreast
+		return n < concurrentFlushes
 	})
 	g.await(ctx, time.Until(last.Add(flushSpacing)), func() bool { return len(g.flushes.running) == 0 })
 }
