@@ -17,7 +17,7 @@ var public = strings.Fields(`
 	prod/etcdmeta prod/exec prod/format0/client prod/front prod/front/memory prod/journal prod/mirror
 	prod/overview prod/pgmeta prod/s2 prod/s3store prod/streams prod/wiring
 	scenarios scenarios/bench scenarios/clients scenarios/directory scenarios/golden scenarios/history
-	scenarios/host scenarios/host/seeded scenarios/incident scenarios/script scenarios/soak scenarios/stores scenarios/tree
+	scenarios/host scenarios/host/seeded scenarios/incident scenarios/script scenarios/soak scenarios/tree
 	sim sim/checks sim/clients sim/coverage sim/explore sim/html sim/record sim/replay sim/shrink sim/story sim/world
 `)
 
