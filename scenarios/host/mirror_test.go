@@ -138,5 +138,6 @@ func TestALargeCopyIsReadBackWholeOnlyAfterDamageWasFound(t *testing.T) {
 		if mending, next := run(), run(); mending.Mended != 1 || next.Unchecked == 0 {
 			t.Errorf("after nova verify: %+v, and then %+v", mending, next)
 		}
+		m.restore()
 	})
 }
