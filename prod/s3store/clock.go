@@ -1,6 +1,7 @@
 package s3store
 
 import (
+	"io"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -72,6 +73,12 @@ type dated struct {
 // RoundTrip counts and sends a request, and notes the date of its answer.
 func (d *dated) RoundTrip(r *http.Request) (*http.Response, error) {
 	d.counts.of(r).Add(1)
+	if _, ok := r.Body.(io.WriterTo); ok && r.Body != http.NoBody {
+		// The SDK closes a body once the answer begins, and its WriteTo then fails. net/http calls that
+		// to see that nothing is left, and would close the connection under the answer.
+		r = new(*r)
+		r.Body = struct{ io.ReadCloser }{r.Body}
+	}
 	sent := d.clock.mono()
 	resp, err := d.next.RoundTrip(r)
 	d.renewed.Observe(resp, err)
