@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/tier"
 	"nova/prod/mirror"
 	"nova/sim/world"
 )
@@ -46,6 +47,7 @@ func withCopy(t *testing.T, intercept func(http.ResponseWriter, *http.Request) b
 }
 
 func TestACopyWaitsForABusyBucket(t *testing.T) {
+	tier.Computing(t)
 	var busyFor time.Duration
 	var busySince atomic.Pointer[time.Time]
 	var refused atomic.Int64
@@ -78,6 +80,7 @@ func TestACopyWaitsForABusyBucket(t *testing.T) {
 }
 
 func TestACopyRefusesABucketThatExpiresObjects(t *testing.T) {
+	tier.Computing(t)
 	withCopy(t, func(w http.ResponseWriter, q *http.Request) bool {
 		if q.URL.Query().Has("lifecycle") {
 			_, _ = fmt.Fprint(w, "<Configuration><Rule><Status>Enabled</Status><Expiration><Days>30</Days></Expiration></Rule></Configuration>")
@@ -92,6 +95,7 @@ func TestACopyRefusesABucketThatExpiresObjects(t *testing.T) {
 }
 
 func TestALargeObjectIsCopiedInParts(t *testing.T) {
+	tier.Computing(t)
 	for _, hasUploads := range []bool{true, false} {
 		var parts, largest atomic.Int64
 		withCopy(t, func(_ http.ResponseWriter, q *http.Request) bool {
@@ -113,6 +117,7 @@ func TestALargeObjectIsCopiedInParts(t *testing.T) {
 }
 
 func TestALargeCopyIsReadBackWholeOnlyAfterDamageWasFound(t *testing.T) {
+	tier.Computing(t)
 	withCopy(t, func(http.ResponseWriter, *http.Request) bool { return false }, func(m *mirrored, p *process) {
 		m.limits.CheckBytes = 1
 		run := func() mirror.Result {

@@ -38,12 +38,14 @@ func withAServer(l Life, test func(*deploys)) Report {
 }
 
 func TestAServerWithAWrongSettingDisturbsNobody(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, severalBuckets, func(l Life) Report {
 		return withAServer(l, func(d *deploys) { d.deployWith(d.mistakes()...) })
 	})
 }
 
 func TestATakeoverAppliesNewGracePeriodsAtOnce(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, severalBuckets, func(l Life) Report {
 		return withAServer(l, func(d *deploys) {
 			defer d.net.open(metastoreLost, "")()
@@ -61,6 +63,7 @@ func TestATakeoverAppliesNewGracePeriodsAtOnce(t *testing.T) {
 }
 
 func TestAServerThatIsReplacedWhileItStopsSucceeds(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		return withAServer(l, func(d *deploys) {
 			defer d.net.open(metastoreLost, "")()
@@ -75,6 +78,7 @@ func TestAServerThatIsReplacedWhileItStopsSucceeds(t *testing.T) {
 }
 
 func TestVerifyRefusesToJudgeWithoutABucket(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		return withAServer(l, func(d *deploys) {
 			forget := func(c *daemon.Config) { c.Buckets[core.Express] = c.Buckets[core.Standard] }
@@ -91,6 +95,7 @@ func TestVerifyRefusesToJudgeWithoutABucket(t *testing.T) {
 }
 
 func TestOneSlowRequestDoesNotStopAServer(t *testing.T) {
+	tier.Computing(t)
 	bubble(t, oneBucket, func(l Life) Report {
 		return withAServer(l, func(d *deploys) {
 			for i, kind := range []func(*memstores.Request) bool{listsGenerations, readsIdentity} {
