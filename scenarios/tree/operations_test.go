@@ -25,7 +25,7 @@ var destroyers = map[string][]string{
 	// listing of settled objects.
 	// Backups list their own objects, and a restore lists the rest once. A settlement lists one
 	// page at the end of its chain. The read lease only recognises a listing.
-	"core.List": {"core/admin/repair.go", "core/admin/sweep.go", "core/backup/check.go", "core/backup/confirm.go", "core/backup/lease.go", "core/backup/objects.go", "core/backup/prune.go", "core/duty/late_slots.go", "core/incident/keep.go", "core/internal/fanout/fanout.go", "core/protocol/beyond.go", "core/restore/chains.go", "core/restore/quick.go", "core/restore/replay.go", "core/restore/restore.go", "core/restore/sweep.go"},
+	"core.List": {"core/admin/repair.go", "core/admin/sweep.go", "core/backup/check.go", "core/backup/confirm.go", "core/backup/lease.go", "core/backup/objects.go", "core/backup/prune.go", "core/duty/late_slots.go", "core/incident/keep.go", "core/internal/fanout/fanout.go", "core/protocol/beyond.go", "core/restore/chains.go", "core/restore/generation.go", "core/restore/quick.go", "core/restore/replay.go", "core/restore/sweep.go"},
 	// Of exactly one key's uploads.
 	"core.ListUploads":      {"core/duty/late_outputs.go", "core/duty/orphan.go", "core/reclaim/reclaim.go"},
 	"core.ListUploadsUnder": {"core/restore/sweep.go"},
