@@ -81,7 +81,11 @@ func (c *Cluster) tryRestore(w *world.World, fromOlder bool, when string) {
 		when += ", from the older backup"
 		c.damageNewest(w)
 	}
-	switch report, v := c.restoreAlone(w, c.order()); {
+	order := c.order()
+	if row, _ := w.Meta.Lookup(keys.ClusterKey); c.Count.Restores.Trials%3 == 0 {
+		order.NewCluster = row.Val // The backups came after the server had looked for them, and must win.
+	}
+	switch report, v := c.restoreAlone(w, order); {
 	case v != core.Done:
 		c.BreakLaw(law.Acked, "%s fails while %s: %s %v", when, report.Phase, report.Why, report.Losses)
 	case !fromOlder && report.Damaged != nil:
