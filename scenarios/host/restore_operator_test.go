@@ -57,6 +57,7 @@ func TestADatabaseThatIsPromotedUnderItsServersHasServed(t *testing.T) {
 		r := l.beginRecovery(2)
 		first, second, promoted := r.stars[0], r.stars[1], r.url.volume
 		r.stop(second, starRestarted)
+		r.net.open(metastoreReconnected, "")()
 		r.s.locked(func() { promoted.name, r.url.connection = "the promoted standby", r.url.connection+1 })
 		r.expectService(first)
 
