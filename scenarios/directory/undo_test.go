@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
@@ -171,7 +172,10 @@ func TestAStreamIsRecoveredAfterTwoTakeovers(t *testing.T) {
 	}
 	u := undoing{rig: r, server: takeOver("first", "--undo-window", "1h")}
 	r.fillStream(u.server, "orders", texts(5)...)
-	await(t, "the records are rewritten", func() bool { return len(r.Objects("streams/*/data/*/*")) > 0 })
+	await(t, "the records are rewritten", func() bool {
+		settled, _ := filepath.Glob(filepath.Join(r.BucketsDir(), "streams/*/data/*/*"))
+		return len(settled) > 0
+	})
 	want := u.records(r.client(u.server), client.DefaultBasin, "orders")
 	undo := printed(t, u.call(true, "To undo this", "stream", "delete", "orders"))
 	takeOver("second")
