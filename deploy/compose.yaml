@@ -1,4 +1,4 @@
-# nova serve in a container. See docs/serve.md.
+# nova serve in a container. See deploy/README.md.
 services:
   nova:
     build: {context: .., dockerfile: deploy/Dockerfile}

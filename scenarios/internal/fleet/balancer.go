@@ -50,10 +50,10 @@ func (f *Fleet) Nginx(servers []*Process) *Balancer {
 	return &Balancer{Plain: &Process{URL: "http://" + plain}, URL: "https://" + secure, CA: cert}
 }
 
-// documented returns a configuration of docs/servers.md, with the addresses of the servers. The
+// documented returns a configuration of deploy/proxies/README.md, with the addresses of the servers. The
 // test's package lies directly below scenarios.
 func (f *Fleet) documented(language string, servers []*Process) string {
-	page, err := os.ReadFile("../../docs/servers.md")
+	page, err := os.ReadFile("../../deploy/proxies/README.md")
 	must(f.tb, err)
 	config := string(regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindSubmatch(page)[1])
 	for i, s := range servers {
