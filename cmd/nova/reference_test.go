@@ -107,7 +107,7 @@ const aboutMetrics = `# Metrics
 
 Every process serves these for Prometheus, at ~/metrics~ on its ~--metrics-listen~. [Alerts](monitor.md#alerts) has rules for them.
 
-A process reports only its own work, so sum counters over processes. A metric with labels appears with its first sample. Those of backups, damage and stored bytes come only from auditors, and those of the journal need ~--journal~. [Duties](tour.md#the-duties) explains the values of ~queue~ and ~duty~, and [Usage by basin](monitor.md#usage-by-basin) those of ~basin~.
+A process reports only its own work, so sum counters over processes. A metric with labels appears with its first sample. Those of backups, damage and stored bytes come only from auditors, and those of the journal need ~--journal~. [Duties](../ARCHITECTURE.md#the-duties) explains the values of ~queue~ and ~duty~, and [Usage by basin](monitor.md#usage-by-basin) those of ~basin~.
 
 | metric | type | labels | meaning |
 |---|---|---|---|

@@ -149,10 +149,10 @@ func TestRecordNamesItsCommit(t *testing.T) {
 	}
 }
 
-// The record that docs/reproduce.md shows has every fact, one a line, in the order in
+// The record that sim/README.md shows has every fact, one a line, in the order in
 // which they are written.
 func TestTheRecordInTheGuide(t *testing.T) {
-	guide, err := os.ReadFile(filepath.Join("..", "..", "docs", "reproduce.md"))
+	guide, err := os.ReadFile(filepath.Join("..", "README.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
