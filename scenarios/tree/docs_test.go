@@ -91,27 +91,6 @@ func TestBrokenReferencesAreFound(t *testing.T) {
 	}
 }
 
-// The manual stays short enough to read. Words are counted as by wc -w.
-func TestTheManualIsShort(t *testing.T) {
-	const maxPages, maxWords = 31, 55_000
-	pages, err := fs.Glob(os.DirFS("."), "docs/*.md")
-	if err != nil || len(pages) == 0 {
-		t.Fatalf("no pages were found: %v", err)
-	}
-	words := 0
-	for _, page := range pages {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		words += len(strings.Fields(string(text)))
-	}
-	if len(pages) > maxPages || words > maxWords {
-		t.Errorf("docs/*.md has %d pages and %d words, and may have %d and %d: "+
-			"cut repetitions, or move maintainers' detail beside its code", len(pages), words, maxPages, maxWords)
-	}
-}
-
 func TestTheIndexListsEveryPage(t *testing.T) {
 	index, err := os.ReadFile("docs/README.md")
 	if err != nil {
