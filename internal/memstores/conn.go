@@ -147,7 +147,7 @@ func (l *lane) write(p []byte) (int, error) {
 func (l *lane) finish(why error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.end == nil || l.end == io.EOF {
+	if l.end == nil || errors.Is(l.end, io.EOF) {
 		l.end = why
 	}
 	l.reads.stop()

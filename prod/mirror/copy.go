@@ -156,7 +156,7 @@ func (c *copier) run(ctx context.Context) error {
 		return err
 	}
 	c.Done = Done{
-		To: c.place, Began: run.Began(), SameDisk: c.Options.SameDisk, Volatile: c.Options.Volatile, Lossy: c.lossy.Load(),
+		To: c.place, Began: run.Began(), SameDisk: c.SameDisk, Volatile: c.Volatile, Lossy: c.lossy.Load(),
 		Objects: len(plan.After.Objects), Bytes: plan.Bytes,
 	}
 	if c.Done.SameDisk {

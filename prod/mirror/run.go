@@ -62,7 +62,7 @@ func Run(ctx context.Context, source Source, to Target, o Options) (r Result, er
 		if strings.HasPrefix(s.Place()+"/", from.Place()+"/"+m.ID+"/") {
 			return fmt.Errorf("%s is within the cluster's own folder: give another bucket", s.Place())
 		}
-		c.Options.SameDisk = !c.from.isDirectory() && config.URL == source.Config.URL && s.Bucket() == from.Bucket()
+		c.SameDisk = !c.from.isDirectory() && config.URL == source.Config.URL && s.Bucket() == from.Bucket()
 		return c.copy(ctx, m, s, probeOf(config, source.Store))
 	})
 }

@@ -107,7 +107,8 @@ func (p *probe) checksums() error {
 	r, err := p.putDamaged("md5", false)
 	if r.Outcome == core.Unknown {
 		return explain(r, err, core.Damaged, "a put with a wrong MD5")
-	} else if r.Outcome == core.OK {
+	}
+	if r.Outcome == core.OK {
 		p.s.e.log.Warn("a store checks no checksum, so bytes that are damaged on their way to it would be acknowledged: use https", "store", string(p.s.name))
 	}
 	return nil

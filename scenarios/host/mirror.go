@@ -132,7 +132,7 @@ func (m *mirrored) keepCopying(rng *rand.Rand, usersWork time.Duration, most int
 			}
 		}
 		m.aims.Store(p, aim)
-		m.copyAndJudge(ctx, p, false)
+		_, _ = m.copyAndJudge(ctx, p, false) // It has judged the error.
 		interrupt()
 		time.Sleep(upTo(rng, pick(rng, usersWork/4, usersWork, 8*time.Second)))
 	}

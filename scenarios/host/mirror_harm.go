@@ -92,9 +92,9 @@ func (m *mirrored) damage(rng *rand.Rand) {
 		o := pick(rng, kind...)
 		body, bucket := []byte(o.Body.Read(0, o.Size())), o.in.Bucket(home)
 		bucket.Remove(o.Key)
-		switch how := rng.IntN(4); {
-		case how == 0:
-		case how == 1:
+		switch rng.IntN(4) {
+		case 0:
+		case 1:
 			o.in.PutObject(home, o.Key, world.Literal(string(body[:len(body)/2])), o.Born)
 		default:
 			body[rng.IntN(len(body))] ^= 4 // Not the bit of bodyDamaged, which could undo it.
