@@ -25,7 +25,7 @@ func TestEveryTestBelongsToAJob(t *testing.T) {
 		t.Fatal(err)
 	}
 	jobs := map[string]bool{}
-	for _, m := range regexp.MustCompile(`(?m)^\s*step make test-(\w+)`).FindAllSubmatch(script, -1) {
+	for _, m := range regexp.MustCompile(`(?m)^\s*(?:step|whole) make test-(\w+)`).FindAllSubmatch(script, -1) {
 		jobs[string(m[1])] = true
 	}
 	err = walk(".", func(path string, file *ast.File) {
