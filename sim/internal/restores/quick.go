@@ -1,6 +1,7 @@
 package restores
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -18,7 +19,10 @@ type race struct {
 	old       *fleet
 	manifests []core.Op   // of the unfinished backups, until they land
 	chosen    keys.Backup // by the last attempt
-	slow      bool        // an attempt has waited for the whole request lifetime
+	// lastSeen has the backups at the end of the full wait, or is nil. From then on the gate of an old
+	// process admits no delete, so a manifest that lands later raises no floor that is used.
+	lastSeen *backup.List
+	slow     bool // an attempt has waited for the whole request lifetime
 
 	waited core.Ms // by all attempts, until since
 	since  core.Ms // when the wait began that runs; 0: none does
@@ -117,6 +121,9 @@ func (c *Cluster) follow(fleet int, report *restore.Report) {
 	switch slow := report.Slow != ""; {
 	case slow && report.Phase > restore.Waiting:
 		c.fenced = max(c.fenced, fleet)
+		if r.lastSeen == nil {
+			r.lastSeen = c.backups(c.World)
+		}
 	case slow && !r.slow && c.isQuick():
 		r.slow = true
 		c.Count.Restores.Slow++
@@ -165,7 +172,7 @@ func (c *Cluster) endRace() {
 		c.Count.Restores.Outrun++
 	}
 	chosen := c.race.chosen
-	if floor := c.backups(c.World).Floor(chosen.Generation); floor > chosen.Rev {
+	if floor := cmp.Or(c.race.lastSeen, c.backups(c.World)).Floor(chosen.Generation); floor > chosen.Rev {
 		c.BreakLaw(law.Acked, "old processes may delete up to revision %d, and the restore has used the backup of revision %d", floor, chosen.Rev)
 	}
 }
