@@ -67,7 +67,7 @@ func TestCanary(t *testing.T) {
 	}
 	small := filepath.Join(dir, "small")
 	out, err = mutant.Command(t.Context(), root, "shrink", "-budget", "4s", "-o", small, files[0]).CombinedOutput()
-	if err != nil || !bytes.Contains(out, []byte("invariant 1 watched is violated")) {
+	if err != nil || !bytes.Contains(out, []byte("invariant 1 (no bytes without a watcher) is violated")) {
 		t.Errorf("its record does not shrink (%v): %s", err, out)
 	}
 	sound := filepath.Join(dir, "sound")

@@ -30,7 +30,7 @@ const (
 	settledOnly = NeverPassed + "this role checks settled objects, and a settled record never returns to a span"
 	tailOnly    = NeverPassed + "the check of a slot's copies reads tails"
 
-	onlyOnHosts  = "only a recovery takes a hold, which host seeds draw under their faults"
+	onlyOnHosts  = "only a recovery takes a hold, which host seeds draw under their faults; scenarios/host.TestTheHostKeepsItsWord"
 	onlyInTrials = "the machine ends at a failed request as it would at a crash, and trials fail each of its requests"
 )
 
