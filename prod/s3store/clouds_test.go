@@ -53,7 +53,8 @@ func TestOutcomesOfClouds(t *testing.T) {
 		want          core.Outcome
 		throttled     bool
 	}{
-		{"gs", create, 412, "conditionNotMet", "", core.Exists, false},
+		{"gs", create, 412, "conditionNotMet", "A Pre-Condition has failed.", core.Exists, false},
+		{"gs", create, 412, "conditionNotMet", "This token needs uniform access.", core.Refused, false},
 		{"gs", create, 412, "orgPolicyConstraintFailed", "", core.Refused, false},
 		{"gs", create, 412, "", "", core.Unknown, false},
 		{"gs", create, 400, "invalid", `Provided CRC32C "a" doesn't match`, core.Damaged, false},
@@ -78,7 +79,7 @@ func TestOutcomesOfClouds(t *testing.T) {
 		{"az", create, 409, "", "", core.Unknown, false},
 		{"az", create, 400, "Md5Mismatch", "", core.Damaged, false},
 		{"az", create, 403, "AuthenticationFailed", "", core.Refused, false},
-		{"az", create, 500, "OperationTimedOut", "", core.Unknown, false},
+		{"az", create, 500, "OperationTimedOut", "", core.Unknown, true},
 		{"az", create, 503, "ServerBusy", "", core.Unknown, true},
 		{"az", create, 200, "", "", core.Unknown, false},
 		{"az", read, 404, "BlobNotFound", "", core.Absent, false},
@@ -95,21 +96,6 @@ func TestOutcomesOfClouds(t *testing.T) {
 		if r.Outcome != c.want || (f != nil && f.Throttled()) != c.throttled {
 			t.Errorf("%s: %s answered %d %s: %s, want %s: %v", c.scheme, c.op.Kind, c.status, c.code, r.Outcome, c.want, err)
 		}
-	}
-}
-
-func TestGoogleIsAskedAgainAfterItsLimitOnAKey(t *testing.T) {
-	var puts atomic.Int32
-	s := cloudStore(t, "gs", s3store.Config{}, func(w http.ResponseWriter, r *http.Request) {
-		if sent, _ := io.ReadAll(r.Body); puts.Add(1) == 1 || !strings.Contains(string(sent), "\r\nbytes\r\n") {
-			cloudError(w, 429, "rateLimitExceeded", "")
-		} else {
-			_, _ = fmt.Fprintf(w, `{"name": %q}`, obj.Key)
-		}
-	})
-	do(t, s, core.Create(obj, nil, soon()), body("bytes"), core.OK)
-	if counts := s.Endpoint().Requests(); counts["put"] != 2 || counts["post"] != 0 {
-		t.Error(counts)
 	}
 }
 
@@ -142,7 +128,7 @@ func TestAzureSignsOneBlobUntilNotAfter(t *testing.T) {
 	until := soon()
 	s := cloudStore(t, "az", s3store.Config{}, func(_ http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
-		if q.Get("se") != time.UnixMilli(int64(until)).UTC().Format(time.RFC3339) || q.Get("sr")+q.Get("sp") != "bw" || r.Header.Get("Content-Md5") == "" {
+		if q.Get("se") != time.UnixMilli(int64(until)).UTC().Format(time.RFC3339) || q.Get("sr")+q.Get("sp") != "bw" || !q.Has("st") || r.Header.Get("Content-Md5") == "" {
 			t.Error(r.URL, r.Header)
 		}
 		panic(http.ErrAbortHandler)

@@ -60,6 +60,7 @@ var throttling = map[string]bool{
 	"SlowDown": true, "Throttling": true, "ThrottlingException": true, "TooManyRequests": true,
 	"RequestLimitExceeded": true, "BandwidthLimitExceeded": true, "RequestThrottled": true,
 	"rateLimitExceeded": true, "userRateLimitExceeded": true, // Google's, also with status 403
+	"OperationTimedOut": true, // Azure's, with status 500
 }
 
 // conflicted reports whether a concurrent request for the same key made the store

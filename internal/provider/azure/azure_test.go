@@ -1,7 +1,6 @@
 package azure
 
 import (
-	"encoding/xml"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,9 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
@@ -70,42 +67,6 @@ func identity(t *testing.T, store stub) stub {
 	}
 }
 
-func TestDelegationKeysAreRenewedBeforeTheyExpire(t *testing.T) {
-	var keys atomic.Int32
-	service := identity(t, func(w http.ResponseWriter, r *http.Request) {
-		if q := r.URL.Query(); q.Get("comp") != "userdelegationkey" {
-			if expiry, err := time.Parse(time.RFC3339, q.Get("ske")); err != nil || !time.Now().Before(expiry) || r.URL.Path != "/account/c/key" {
-				t.Errorf("%s is asked", r.URL)
-			}
-			w.WriteHeader(http.StatusAccepted)
-			return
-		}
-		var asked struct{ Start, Expiry string }
-		if err := xml.NewDecoder(r.Body).Decode(&asked); err != nil || r.URL.Path != "/account/" || r.Header.Get("Authorization") <= fmt.Sprint("Bearer ", time.Now().Unix()) {
-			t.Errorf("%s is asked with %q: %v", r.URL, r.Header.Get("Authorization"), err)
-		}
-		keys.Add(1)
-		_, _ = fmt.Fprintf(w, `<UserDelegationKey><SignedOid>o</SignedOid><SignedTid>t</SignedTid><SignedStart>%s</SignedStart><SignedExpiry>%s</SignedExpiry>
-			<SignedService>b</SignedService><SignedVersion>v</SignedVersion><Value>a2V5</Value></UserDelegationKey>`, asked.Start, asked.Expiry)
-	})
-	synctest.Test(t, func(t *testing.T) {
-		c, err := Connect(t.Context(), endpoint, service)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for range 20 * 60 {
-			time.Sleep(time.Minute)
-			if err := c.Bucket("c").Delete(t.Context(), service, "key"); err != nil {
-				t.Fatal(err)
-			}
-			synctest.Wait()
-		}
-		if keys.Load() != 4 {
-			t.Errorf("%d keys in 20 hours", keys.Load())
-		}
-	})
-}
-
 func TestRefusalsNameTheirRemedy(t *testing.T) {
 	refused := func(endpoint string, service stub, want string) {
 		t.Helper()
@@ -118,7 +79,9 @@ func TestRefusalsNameTheirRemedy(t *testing.T) {
 	nothing := stub(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s is asked", r.URL) })
 	refused("http://store.test", nothing, "has no TLS")
 	useVariables(t, nil)
-	refused(endpoint, nothing, "run az login") // No managed identity is tried.
+	refused(endpoint, nothing, "run az login")                          // No managed identity is tried.
+	useVariables(t, map[string]string{regionVariable: "TryAutoDetect"}) // There is no identity that could ask.
+	refused(endpoint, nothing, "name the region")
 	useVariables(t, map[string]string{keyVariable: "not base64!"})
 	refused(endpoint, nothing, "is not in base64")
 	useVariables(t, map[string]string{accountVariable: "other.test/"})

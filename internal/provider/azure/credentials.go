@@ -23,6 +23,7 @@ import (
 
 const (
 	accountVariable, keyVariable = "AZURE_STORAGE_ACCOUNT", "AZURE_STORAGE_KEY"
+	regionVariable               = "AZURE_REGIONAL_AUTHORITY_NAME"
 
 	// signatureLife is that of a SAS without a NotAfter, and the longest. It allows for a slow clock.
 	signatureLife = 15 * time.Minute
@@ -77,17 +78,22 @@ func fromKey(address, account, key string) (loader, error) {
 }
 
 func fromIdentity(address, account string, managed bool, options azcore.ClientOptions) (loader, error) {
-	identity, err := findIdentity(managed, options)
+	found, err := findIdentity(managed, options)
 	if err != nil {
 		return nil, err
 	}
 	// The library takes the account's name, which it signs, from the host. An endpoint need not have it there.
-	options.Transport = redirected{address, options.Transport}
-	client, err := service.NewClient("https://"+account+".blob.core.windows.net/", identity, &service.ClientOptions{ClientOptions: options})
-	if err != nil {
-		return nil, err
-	}
+	toAccount := &service.ClientOptions{ClientOptions: options}
+	toAccount.Transport = redirected{address, options.Transport}
 	return func(ctx context.Context) (reload.Access, error) {
+		identity, err := withCurrentCertificate(found, options)
+		if err != nil {
+			return reload.Access{}, err
+		}
+		client, err := service.NewClient("https://"+account+".blob.core.windows.net/", identity, toAccount)
+		if err != nil {
+			return reload.Access{}, err
+		}
 		now := time.Now().UTC()
 		expires := now.Add(delegationLife).Truncate(time.Second)
 		key, err := client.GetUserDelegationCredential(ctx, service.KeyInfo{
@@ -107,6 +113,14 @@ func fromIdentity(address, account string, managed bool, options azcore.ClientOp
 	}, nil
 }
 
+// withCurrentCertificate makes an identity anew if it has a certificate, which the library reads only once.
+func withCurrentCertificate(found azcore.TokenCredential, options azcore.ClientOptions) (azcore.TokenCredential, error) {
+	if os.Getenv("AZURE_CLIENT_CERTIFICATE_PATH") == "" {
+		return found, nil
+	}
+	return azidentity.NewEnvironmentCredential(&azidentity.EnvironmentCredentialOptions{ClientOptions: options})
+}
+
 // isWhole signs with a key. The library hides its fields, and panics if one is missing.
 func isWhole(key *service.UserDelegationCredential) (whole bool) {
 	defer func() { _ = recover() }()
@@ -118,6 +132,9 @@ func isWhole(key *service.UserDelegationCredential) (whole bool) {
 func findIdentity(managed bool, options azcore.ClientOptions) (azcore.TokenCredential, error) {
 	if managed {
 		return azidentity.NewDefaultAzureCredential(&azidentity.DefaultAzureCredentialOptions{ClientOptions: options})
+	}
+	if os.Getenv(regionVariable) == "TryAutoDetect" {
+		return nil, errors.New(regionVariable + "=TryAutoDetect asks the metadata service, which an explicit endpoint rules out: name the region")
 	}
 	if c, err := azidentity.NewEnvironmentCredential(&azidentity.EnvironmentCredentialOptions{ClientOptions: options}); err == nil {
 		return c, nil
@@ -148,7 +165,8 @@ func (t redirected) Do(r *http.Request) (*http.Response, error) {
 func signing(address string, sign func(sas.BlobSignatureValues) (sas.QueryParameters, error)) func(*http.Request, time.Time) error {
 	account, _ := url.Parse(address) // It was checked.
 	return func(r *http.Request, notAfter time.Time) error {
-		v := sas.BlobSignatureValues{ExpiryTime: time.Now().Add(signatureLife).UTC()}
+		now := time.Now().UTC()
+		v := sas.BlobSignatureValues{StartTime: now.Add(-signatureLife), ExpiryTime: now.Add(signatureLife)} // An expiration policy requires the start.
 		if !notAfter.IsZero() && notAfter.Before(v.ExpiryTime) {
 			v.ExpiryTime = notAfter.UTC() // It is cut to the second.
 		}

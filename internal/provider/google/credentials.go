@@ -20,6 +20,7 @@ import (
 
 const (
 	defaultEndpoint = "https://storage.googleapis.com"
+	defaultUniverse = "googleapis.com"
 	fileVariable    = "GOOGLE_APPLICATION_CREDENTIALS"
 	// scope is wide, because impersonation needs it. The account's roles limit what is allowed.
 	scope       = "https://www.googleapis.com/auth/cloud-platform"
@@ -82,11 +83,19 @@ func newSigner(ctx context.Context) (*reload.Signer, error) {
 	if err != nil {
 		return nil, err
 	}
-	token, err := found.TokenSource.Token()
+	source := found.TokenSource
+	if _, notAKey := google.JWTConfigFromJSON(found.JSON); notAKey == nil && found.UniverseDomain() != defaultUniverse {
+		// A sovereign cloud exchanges no key for a token, and accepts one that the key has signed.
+		if source, err = google.JWTAccessTokenSourceWithScope(found.JSON, scope); err != nil {
+			return nil, err
+		}
+	}
+	token, err := source.Token()
 	if err != nil {
 		return nil, err
 	}
-	s := &reload.Signer{Store: name, Source: "file", Expires: token.Expiry, Sign: func(r *http.Request, _ time.Time) error {
+	expires := token.Expiry.Round(0) // The monotonic clock stops while the machine is suspended.
+	s := &reload.Signer{Store: name, Source: "file", Expires: expires, Sign: func(r *http.Request, _ time.Time) error {
 		token.SetAuthHeader(r)
 		return nil
 	}}
@@ -100,8 +109,13 @@ func newSigner(ctx context.Context) (*reload.Signer, error) {
 type withoutMetadata struct{ http.RoundTripper }
 
 func (t withoutMetadata) RoundTrip(r *http.Request) (*http.Response, error) {
-	if host := r.URL.Hostname(); net.ParseIP(host).IsLinkLocalUnicast() || host == "fd00:ec2::254" || host == "metadata.google.internal" {
+	if isMetadataHost(r.URL.Hostname()) || r.URL.Host == os.Getenv("GCE_METADATA_HOST") {
 		return nil, errors.New("no metadata service is asked when the store has an explicit endpoint")
 	}
 	return t.RoundTripper.RoundTrip(r)
+}
+
+func isMetadataHost(host string) bool {
+	host, ip := strings.TrimSuffix(strings.ToLower(host), "."), net.ParseIP(host)
+	return ip.IsLinkLocalUnicast() || ip.Equal(net.ParseIP("fd00:ec2::254")) || host == "metadata.google.internal" || host == "metadata"
 }

@@ -267,7 +267,8 @@ func causeOf(status int, reason, message string) provider.Cause {
 		return provider.NoBucket
 	case status == http.StatusNotFound && reason == "notFound":
 		return provider.NoObject
-	case status == http.StatusPreconditionFailed && reason == "conditionNotMet":
+	case status == http.StatusPreconditionFailed && reason == "conditionNotMet" && strings.Contains(strings.ReplaceAll(message, "-", ""), "precondition"):
+		// Some denials have this reason too, with another message.
 		return provider.Exists
 	case status == http.StatusRequestedRangeNotSatisfiable:
 		return provider.OutOfRange

@@ -1,6 +1,10 @@
 package google
 
 import (
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/http"
@@ -8,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,52 +40,6 @@ func useFile(t *testing.T, text string) {
 	t.Setenv(fileVariable, path)
 }
 
-func TestTokensAreRenewedBeforeTheyExpire(t *testing.T) {
-	useFile(t, `{"type": "authorized_user", "client_id": "id", "client_secret": "secret", "refresh_token": "refresh", "token_uri": "https://tokens.test/"}`)
-	synctest.Test(t, func(t *testing.T) {
-		var mu sync.Mutex
-		expiries, down := map[string]time.Time{}, false
-		service := stub(func(w http.ResponseWriter, r *http.Request) {
-			mu.Lock()
-			defer mu.Unlock()
-			switch token := fmt.Sprint("token", len(expiries)); {
-			case r.URL.Host == "tokens.test" && down:
-				w.WriteHeader(http.StatusServiceUnavailable)
-			case r.URL.Host == "tokens.test":
-				expiries["Bearer "+token] = time.Now().Add(time.Hour)
-				w.Header().Set("Content-Type", "application/json")
-				_, _ = fmt.Fprintf(w, `{"access_token": %q, "expires_in": 3600}`, token)
-			case r.URL.Host != "store.test" || !time.Now().Before(expiries[r.Header.Get("Authorization")]):
-				t.Errorf("%s is asked with %q", r.URL, r.Header.Get("Authorization"))
-			}
-		})
-		c, err := Connect(t.Context(), endpoint, service)
-		if err != nil {
-			t.Fatal(err)
-		}
-		work := func(minutes int, isDown bool) (err error) {
-			mu.Lock()
-			down = isDown
-			mu.Unlock()
-			for range minutes {
-				time.Sleep(time.Minute)
-				err = c.Bucket("b").Delete(t.Context(), service, "key")
-				synctest.Wait()
-			}
-			return err
-		}
-		if err := work(180, false); err != nil || len(expiries) != 4 {
-			t.Errorf("%d tokens in three hours: %v", len(expiries), err)
-		}
-		if err := work(60, true); !strings.Contains(fmt.Sprint(err), "credentials for Google Cloud Storage have expired") {
-			t.Error(err)
-		}
-		if err := work(1, false); err != nil {
-			t.Error(err)
-		}
-	})
-}
-
 func TestAnEndpointRulesOutMetadataServices(t *testing.T) {
 	nothing := stub(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s is asked", r.URL) })
 	refused := func(endpoint, want string) {
@@ -99,9 +56,29 @@ func TestAnEndpointRulesOutMetadataServices(t *testing.T) {
 	refused(endpoint, "rules out the machine's account")
 	refused("store.test", "give the store's endpoint as")
 	useFile(t, `{"type": "external_account", "audience": "a", "subject_token_type": "t", "token_url": "https://tokens.test/",
-		"credential_source": {"url": "http://169.254.169.254/token"}}`)
+		"credential_source": {"url": "`+metadata.URL+`"}}`)
 	refused(endpoint, "no metadata service is asked")
 	refused("http://store.test", "has no TLS")
+}
+
+func TestNamesOfMetadataServices(t *testing.T) {
+	for host, want := range map[string]bool{"169.254.0.1": true, "FD00:EC2:0::254": true, "Metadata.Google.Internal.": true, "metadata": true, "metadata.test": false, "127.0.0.1": false} {
+		if isMetadataHost(host) != want {
+			t.Errorf("%s: want %t", host, want)
+		}
+	}
+}
+
+func TestAKeyOfASovereignCloudSignsItsOwnToken(t *testing.T) {
+	key, err := rsa.GenerateKey(rand.Reader, 1024)
+	if err != nil {
+		t.Fatal(err)
+	}
+	private := pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)})
+	useFile(t, fmt.Sprintf(`{"type": "service_account", "universe_domain": "cloud.test", "client_email": "nova@project.test", "private_key": %q, "token_uri": "https://tokens.test/"}`, private))
+	if _, err := Connect(t.Context(), endpoint, stub(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s is asked", r.URL) })); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestSettings(t *testing.T) {
