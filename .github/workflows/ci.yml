@@ -35,8 +35,7 @@ jobs:
             ~/.cache
             /go/pkg/mod
           key: ci-${{ hashFiles('go.sum', '.ci/lint') }}
-      - if: github.event_name == 'schedule'
-        uses: mamba-org/setup-micromamba@v2 # It installs SeaweedFS.
+      - uses: mamba-org/setup-micromamba@v2 # It installs nginx and SeaweedFS.
       - if: github.event_name == 'schedule'
         uses: actions/cache/restore@v4
         with:

@@ -66,7 +66,7 @@ async def main():
     stop = asyncio.create_task(asyncio.Event().wait())
     loop = asyncio.get_running_loop()
     loop.add_reader(sys.stdin, lambda: (loop.remove_reader(sys.stdin), stop.cancel()))
-    pauses = {f"python-session-{n}": 0.05 for n in range(4)} | {"python-unary": 0.05, "python-idle": None}
+    pauses = {f"python-session-{n}": 0.05 for n in range(4)} | {f"python-idle-{n}": None for n in range(4)} | {"python-unary": 0.05}
     created = asyncio.Barrier(len(pauses))
     await asyncio.gather(*(work(name, pause, created, stop) for name, pause in pauses.items()))
 

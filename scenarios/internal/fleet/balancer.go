@@ -41,13 +41,29 @@ func (f *Fleet) Nginx(servers []*Process) *Balancer {
 	f.writeFile("nova.key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
 
 	plain, secure := f.freeAddress(), f.freeAddress()
-	config := fmt.Sprintf("daemon off; master_process off; pid %s/nginx.pid; events { worker_connections 4096; }\nhttp { access_log off;\n", f.dir)
+	config := fmt.Sprintf("user root root; daemon off; master_process off; pid %s/nginx.pid; events { worker_connections 4096; }\nhttp { access_log off;\n", f.dir)
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		config += fmt.Sprintf("%s_temp_path %s;\n", kind, filepath.Join(f.dir, kind))
 	}
 	config += strings.NewReplacer("listen 443", "listen "+plain+"; listen "+secure, "/etc/nginx", f.dir).Replace(f.documented("nginx", servers))
-	f.startBalancer(secure, "nginx", "-e", "stderr", "-c", f.writeFile("nginx.conf", []byte(config+"}\n")))
+	f.startBalancer(secure, f.findNginx(), "-e", "stderr", "-c", f.writeFile("nginx.conf", []byte(config+"}\n")))
 	return &Balancer{Plain: &Process{URL: "http://" + plain}, URL: "https://" + secure, CA: cert}
+}
+
+// findNginx prefers the nginx of .ci/emulators, and refuses one that holds back the headers of an idle session.
+func (f *Fleet) findNginx() string {
+	cache, err := os.UserCacheDir()
+	must(f.tb, err)
+	program, err := exec.LookPath(filepath.Join(cache, "nova/nginx/env/bin/nginx"))
+	if err != nil {
+		program = "nginx"
+	}
+	var minor int
+	said, _ := exec.Command(program, "-v").CombinedOutput() // A failure says no version.
+	if _, err := fmt.Sscanf(string(said), "nginx version: nginx/1.%d", &minor); err != nil || minor < 23 {
+		f.tb.Fatalf("nginx 1.23 or later is needed, which .ci/emulators installs; nginx -v says %q", said)
+	}
+	return program
 }
 
 // documented returns a configuration of deploy/proxies/README.md, with the addresses of the servers. The
