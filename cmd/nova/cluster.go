@@ -42,6 +42,7 @@ type clusterFlags struct {
 	anyHome           bool // the command touches no settled object
 	withoutEtcd       bool // the command sends nothing to the metastore
 	dryRestore        bool // the command is nova restore --dry-run
+	noted             bool // noteDefaultBuckets has run
 
 	prices *overview.Prices // nil: the command shows no cost
 }
@@ -70,6 +71,7 @@ func (c *clusterFlags) registerWithoutEtcd(f *pflag.FlagSet) {
 }
 
 func (c *clusterFlags) registerBuckets(f *pflag.FlagSet) {
+	c.flags = f
 	c.bucketsVar(f, &c.standard, "standard-bucket", defaults.Buckets[core.Standard], "buckets of the standard class, the same in every process: each slot goes to up to three, and settled objects to the first")
 	c.bucketsVar(f, &c.express, "express-bucket", defaults.Buckets[core.Express], "buckets of the express class")
 }

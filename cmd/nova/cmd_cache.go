@@ -100,6 +100,7 @@ so is every write. Two access keys are accepted, from the environment:
 			if err != nil {
 				return err
 			}
+			cl.noteDefaultBuckets(ctx, log)
 			s3, err := cl.s3(ctx)
 			if err != nil {
 				return err

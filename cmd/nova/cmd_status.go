@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"log/slog"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -90,6 +92,7 @@ func (c *clusterFlags) overview(ctx context.Context, stores bool) (cfg overview.
 		return cfg, nil, err
 	}
 	if cfg.NoS3 = overview.ErrNotWanted; stores {
+		c.noteDefaultBuckets(ctx, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})))
 		within, cancel := context.WithTimeout(ctx, credentialsWithin)
 		defer cancel()
 		cfg.S3, cfg.NoS3 = c.s3(within)

@@ -165,10 +165,14 @@ func (c *clusterFlags) where(s3 s3store.Config) url.Values {
 // noteDefaultBuckets names the buckets that the process is about to use although no flag gives them. A command
 // that finds the cluster by its standard buckets needs no express one.
 func (c *clusterFlags) noteDefaultBuckets(ctx context.Context, log *slog.Logger) {
-	f := c.dials.among
+	f := c.flags
 	if c.withoutEtcd && c.looks && !f.Changed("express-bucket") {
 		c.express = nil
 	}
+	if c.noted {
+		return
+	}
+	c.noted = true
 	level := slog.LevelWarn
 	if _, host := schemeAndHost(c.endpoint); isLoopback(host) && !c.withoutEtcd { // No stranger owns those.
 		level = slog.LevelInfo
