@@ -98,7 +98,7 @@ func (b *benchCommand) run(ctx context.Context, c *client.Client, basin string) 
 			}
 			return streams[i].Delete(uninterrupted)
 		}); left != nil {
-			err = errors.Join(err, fmt.Errorf("streams are left, which nova stream ls %s lists: %w", prefix, left))
+			err = errors.Join(err, fmt.Errorf("streams are left, which nova stream ls -b %s %s lists: %w", shellWord(basin), prefix, left))
 		}
 	}()
 	err = eachIndex(len(streams), func(i int) error {

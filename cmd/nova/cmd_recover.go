@@ -19,6 +19,7 @@ import (
 	"nova/core/restore"
 	"nova/internal/datadir"
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/internal/transfer"
 	"nova/prod/client"
 	"nova/prod/daemon"
@@ -158,7 +159,7 @@ func (r *recoverCommand) run(ctx context.Context, c *cobra.Command, cfg daemon.C
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(), "recovered %s as of %s into %s: %s\n", r.from, human.Instant(at), into, recovery.Progress())
 	if recovery.Progress().Records.Load() > 0 {
-		say("The recovered records do not expire, until nova stream set --max-age says so.")
+		say(fmt.Sprintf("The recovered records do not expire, until nova stream set -b %s --max-age AGE %s says so.", r.to.Basin, remedy.Argument(cmp.Or(r.to.Stream, "STREAM"))))
 	}
 	return err
 }

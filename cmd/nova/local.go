@@ -95,9 +95,9 @@ func openDataDirectory(ctx context.Context, c *cobra.Command, cfg embedded.Confi
 func withLocalRemedy(err error, dir string) error {
 	switch {
 	case errors.Is(err, daemon.ErrOnlyInBucket), errors.Is(err, daemon.ErrRestoring):
-		return fmt.Errorf("%s has the buckets of a cluster, but not its etcd: nova dev --restore rebuilds that from them", dir)
+		return fmt.Errorf("%s has the buckets of a cluster, but not its etcd: nova dev --restore --data %s rebuilds that from them", dir, shellWord(dir))
 	case errors.Is(err, daemon.ErrSetBack), errors.Is(err, daemon.ErrSuperseded):
-		return fmt.Errorf("%s is older than the buckets: move it away, and run nova dev --restore", filepath.Join(dir, "etcd"))
+		return fmt.Errorf("%s is older than the buckets: move it away, and run nova dev --restore --data %s", filepath.Join(dir, "etcd"), shellWord(dir))
 	}
 	return err
 }

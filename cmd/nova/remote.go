@@ -72,7 +72,7 @@ func withRemedy(err error) error {
 	invalid, _ := errors.AsType[x509.CertificateInvalidError](err)
 	switch {
 	case s2.HasCode(err, s2.CodeBasinNotFound):
-		return fmt.Errorf("%w\nnova basin ls lists the basins, and nova basin create makes one", err)
+		return fmt.Errorf("%w\nnova basin ls lists the basins, and nova basin create NAME makes one", err)
 	case s2.HasCode(err, s2.CodeAuthn):
 		return fmt.Errorf("%w\nThis command takes its token from NOVA_TOKEN", err)
 	case s2.HasCode(err, s2.CodeBadHeader) && strings.Contains(err.Error(), s2.AES256GCM):

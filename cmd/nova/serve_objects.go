@@ -104,7 +104,7 @@ func (d *directory) openObjects(ctx context.Context, log *slog.Logger, fail cont
 	if place == datadir.Nowhere {
 		level = slog.LevelWarn
 	}
-	log.Log(ctx, level, "there is no --bucket, so this disk holds the only copy of the records: back it up with nova backup copy", "dir", s.dir, "disk", owner.Disk().String())
+	log.Log(ctx, level, "there is no --bucket, so this disk holds the only copy of the records: back it up with nova backup copy --to DIR", "dir", s.dir, "disk", owner.Disk().String())
 	return datadir.MarkLocal(s.dir)
 }
 
@@ -179,6 +179,6 @@ func warnOfUnlimited(ctx context.Context, on *daemon.Cluster) {
 		return nil
 	})
 	if len(unlimited) > 0 {
-		on.Log.Warn("these basins keep records for ever by default, which fills the disk in the end: nova basin set --max-age limits their new streams", "basins", unlimited)
+		on.Log.Warn("these basins keep records for ever by default, which fills the disk in the end: nova basin set NAME --max-age AGE limits their new streams", "basins", unlimited)
 	}
 }

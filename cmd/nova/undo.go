@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -107,25 +106,6 @@ func recoverLine(from transfer.Name, flags url.Values) string {
 		words = append(words, "--", shellWord(name))
 	}
 	return strings.Join(words, " ")
-}
-
-// shellWord quotes a text for a shell, unless it is plain. What a terminal would not show becomes escapes.
-func shellWord(text string) string {
-	switch {
-	case text != "" && strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-:,") == "":
-		return text
-	case !strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) }):
-		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
-	}
-	word := "$'"
-	for _, b := range []byte(text) {
-		if b < ' ' || b > '~' || b == '\'' || b == '\\' || b == '!' {
-			word += fmt.Sprintf(`\x%02x`, b)
-		} else {
-			word += string(rune(b))
-		}
-	}
-	return word + "'"
 }
 
 // flagText returns a flag's value as a command line gives it.

@@ -46,14 +46,14 @@ var (
 		serve: "give it the flags of the running server, or stop every server and start with the new ones",
 	}
 	FindMetastore = Advice{
-		usual:         "give its --etcd and --etcd-prefix if it is the one that is meant, run nova restore if its etcd is lost, or run nova init --beside for a second cluster in the same bucket",
-		postgres:      "give its --postgres and --postgres-schema if it is the one that is meant, run nova restore if that is lost, or run nova init --beside for a second cluster in the same bucket",
+		usual:         "give its --etcd and --etcd-prefix if it is the one that is meant, run nova restore if its etcd is lost, or run nova init --beside --name NAME for a second cluster in the same bucket",
+		postgres:      "give its --postgres and --postgres-schema if it is the one that is meant, run nova restore if that is lost, or run nova init --beside --name NAME for a second cluster in the same bucket",
 		directory:     "if the directory was lost, and no other nova serve uses the bucket, start with --restore; otherwise check --data and --bucket",
 		servePostgres: "if the database was lost, start with --restore; otherwise check --postgres and --bucket",
 	}
 	MakeCluster = Advice{
-		usual:         "make one with nova init, bring a lost one back with nova restore, or give the --etcd and --etcd-prefix of the one that is meant",
-		postgres:      "make one with nova serve or nova init, bring a lost one back with nova restore, or give the --postgres and --postgres-schema of the one that is meant",
+		usual:         "make one with nova init --name NAME, bring a lost one back with nova restore, or give the --etcd and --etcd-prefix of the one that is meant",
+		postgres:      "make one with nova serve or nova init --name NAME, bring a lost one back with nova restore, or give the --postgres and --postgres-schema of the one that is meant",
 		directory:     "wait until nova serve has made or restored it",
 		servePostgres: "check --postgres, or start with --restore if the database was lost",
 	}

@@ -114,7 +114,7 @@ func (c *Cluster) checkPaused(ctx context.Context) error {
 	}
 	nodes, err := c.Nodes(ctx)
 	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Alive && n.Kind == "auditor" }); i >= 0 {
-		return fmt.Errorf("auditor %s deletes the copies that a rebuild needs: run nova pause all first", nodes[i].Name)
+		return fmt.Errorf("auditor %s deletes the copies that a rebuild needs: run nova pause all --for 1h --reason rebuild first", nodes[i].Name)
 	}
 	return err
 }

@@ -9,7 +9,7 @@ import (
 	"nova/prod/mirror"
 )
 
-// Copy is what is known of copies of the records, which nova backup copy makes.
+// Copy is what is known of copies of the records, which nova backup copy --to DIR makes.
 type Copy struct {
 	OneDisk     bool           `json:"one_disk"`              // the cluster's own objects are in a directory
 	Newest      mirror.Done    `json:"newest,omitzero"`       // one on another disk, if there is any
@@ -43,7 +43,7 @@ func (s *Status) copyLine() string {
 	}
 	switch {
 	case newest.To == "" && s.Copy.OneDisk:
-		line = "none: this disk holds the only copy of the records. nova backup copy makes another"
+		line = "none: this disk holds the only copy of the records. nova backup copy --to DIR makes another"
 	case newest.To == "":
 		line = "none"
 	case s.Copy.OneDisk && newest.SameDisk:

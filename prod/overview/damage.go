@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 )
 
@@ -19,7 +20,7 @@ type Damage struct {
 
 func (d *Damage) problems() (reasons []string) {
 	if d.Records > 0 {
-		reasons = append(reasons, fmt.Sprintf("records in %s have no intact copy: nova lost ls says which. Run nova pause all at once: nova bucket repair --rebuild needs copies that auditors delete", count(d.Records, "place", "places")))
+		reasons = append(reasons, fmt.Sprintf("records in %s have no intact copy: nova lost ls says which. Run nova pause all --for 1h --reason rebuild at once: nova bucket repair --rebuild needs copies that auditors delete", count(d.Records, "place", "places")))
 	}
 	if d.Copies > 0 {
 		reasons = append(reasons, fmt.Sprintf("a copy of %s is missing or damaged: nova lost ls --copies says where", count(d.Copies, "slot or backup object", "slots or backup objects")))
@@ -57,7 +58,7 @@ func (o *Overview) tellDamage(ctx context.Context, e *Explanation, id uint64, wa
 			e.tell(0, "further records have no intact copy: nova lost ls lists all")
 			return errEnough
 		}
-		next := "Put the object back, or give them up: nova lost accept " + m.Handle()
+		next := "Put the object back, or give them up: nova lost accept " + remedy.Argument(m.Handle())
 		if m.Accepted {
 			next = "Their loss is accepted: an auditor checks once more, and gives them up"
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 )
 
@@ -40,7 +41,7 @@ func objectionsOf(w *daemon.Work) (lines []string) {
 			text += ". The same rule is broken by " + human.Count(o.Alike, "more job") + " of this duty"
 		}
 		if o.Incident != "" {
-			file = "nova incident get " + o.Incident + " saves the evidence"
+			file = "nova incident get " + remedy.Argument(o.Incident) + " saves the evidence"
 		}
 		lines = append(lines, fmt.Sprintf("the guard of auditor %s objects to the %s. %s. %s", w.Process, text, effect, file))
 		unnamed -= 1 + o.Alike

@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 )
@@ -158,7 +159,7 @@ func starLine(n *daemon.Node) string {
 	if !n.Alive && n.Unsettled > 0 {
 		line += fmt.Sprintf(". Other stars lead its streams, and the settle duty ends %s of it", count(int64(n.Unsettled), "chain", "chains"))
 		if !isOfServe(n.Name) {
-			line += ". Start it again, or: nova node decommission --star " + n.Name
+			line += ". Start it again, or: nova node decommission --star " + remedy.ShellWord(n.Name)
 		}
 	}
 	return line

@@ -233,7 +233,7 @@ func (s *Status) judge(c *Config) {
 	}
 	for i := range s.Stars {
 		if n := &s.Stars[i]; len(n.Replicas) < n.ConfiguredReplicas {
-			look("star %s writes %s. It takes a bucket back once that accepts writes; for one that is lost: nova bucket retire", n.Name, replicasOf(n))
+			look("star %s writes %s. It takes a bucket back once that accepts writes; for one that is lost: nova bucket retire BUCKET", n.Name, replicasOf(n))
 		}
 	}
 	if s.Auditors == nil && !s.unread("stars and auditors") {

@@ -3,12 +3,14 @@ package overview
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 )
 
@@ -83,12 +85,13 @@ func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation,
 func (o *Overview) tellPredecessor(ctx context.Context, e *Explanation, address string) error {
 	gone, _, err := o.goneStreams(ctx, []string{address})
 	for _, s := range gone {
+		deleted, at, when := core.Ms(0), "TIME", " with a time before that"
 		if s.marker != "" {
-			e.tell(s.deletedAt, "an earlier stream of this name was deleted %s. Within the undo window, nova stream recover brings it back with --at %s",
-				deletedBy(s.byClient), human.Instant(time.UnixMilli(int64(s.deletedAt-1))))
-		} else {
-			e.tell(0, "an earlier stream of this name was deleted %s. Within the undo window, nova stream recover brings it back with a time before that", deletedBy(s.byClient))
+			deleted, at, when = s.deletedAt, human.Instant(time.UnixMilli(int64(s.deletedAt-1))), ""
 		}
+		basin, stream, _ := strings.Cut(address, "/")
+		e.tell(deleted, "an earlier stream of this name was deleted %s. Within the undo window, this brings it back%s: nova stream recover -b %s --at %s --to NEW %s",
+			deletedBy(s.byClient), when, remedy.ShellWord(basin), at, remedy.Argument(stream))
 	}
 	return err
 }

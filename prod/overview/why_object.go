@@ -9,6 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 )
 
@@ -146,7 +147,7 @@ func (o *Overview) whyAbsorbed(ctx context.Context, e *Explanation, c *chain, st
 		}
 		if slot >= end {
 			e.is("garbage: it goes when slot %d of its chain has gone", end)
-			e.tell(0, "all of its records are in objects of their own streams. Slots go in their order, and slot %d still waits for its rewrite: nova why %s", end, keys.Slot(star, epoch, end))
+			e.tell(0, "all of its records are in objects of their own streams. Slots go in their order, and slot %d still waits for its rewrite: nova why %s", end, remedy.Argument(keys.Slot(star, epoch, end)))
 			e.watched("ref", "refs of its streams", 0, now)
 			e.watched("marker", "the marker of its batch, and then that of the trim-check", 0, 0)
 			return nil
@@ -158,7 +159,7 @@ func (o *Overview) whyAbsorbed(ctx context.Context, e *Explanation, c *chain, st
 		e.goes(now + 2*grace)
 	case batch.Parked:
 		e.is("in use, and its rewrite failed for good")
-		e.tell(0, "marker %s is parked: nova why park/denorm/%s", marker, marker)
+		e.tell(0, "marker %s is parked: nova why %s", marker, remedy.Argument("park/denorm/"+marker))
 		e.watched("ref", "refs of its streams", batch.Birth, 0)
 		e.watched("marker", marker, 0, 0)
 	case batch.Missing != 0:
@@ -342,7 +343,7 @@ func (o *Overview) tellWatchers(ctx context.Context, e *Explanation, k *keys.Set
 			if due, err := keys.ParseDue(marker); err == nil && due.Object == k.Key() {
 				found = true
 				e.is("watched by a marker that failed for good")
-				e.tell(0, "nova why %s says why", r.Key)
+				e.tell(0, "nova why %s says why", remedy.Argument(r.Key))
 			}
 		}
 		return nil

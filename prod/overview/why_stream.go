@@ -10,6 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/remedy"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/internal/usage"
@@ -312,7 +313,7 @@ func (o *Overview) whyStar(ctx context.Context, name string) (Explanation, error
 		}
 	}
 	if star.State == "dead" && star.Unsettled == 0 && star.ToTrim == 0 && !isOfServe(name) {
-		e.tell(0, "nothing of it is left to do. nova node decommission --star %s removes what names it", name)
+		e.tell(0, "nothing of it is left to do. nova node decommission --star %s removes what names it", remedy.ShellWord(name))
 	}
 	return e, nil
 }

@@ -148,7 +148,7 @@ func (d *difference) explain(dir, bucket, endpoint string) error {
 	case d.surplus.n > 0 && d.served:
 		return fmt.Errorf("another server has used %s, which has %s, that %s lacks. If that server took records that you need, this directory is stale. Otherwise copy to an empty bucket or folder", bucket, d.surplus, dir)
 	case !strings.HasPrefix(bucket, "s3://") && d.surplus.n+d.missing.n > 0: // The aws program does not reach it.
-		return fmt.Errorf("the upload in %s differs from %s, such as in %s: copy to an empty bucket or folder with nova backup copy",
+		return fmt.Errorf("the upload in %s differs from %s, such as in %s: copy to an empty bucket or folder with nova backup copy --to PLACE",
 			bucket, dir, human.Quote(cmp.Or(d.missing.example, d.surplus.example)))
 	case d.surplus.n > 0:
 		return fmt.Errorf("%s has %s, that %s lacks. If files were moved there, copy them back. If an earlier upload has left them, run while the server is stopped: aws s3 sync --delete %s %s%s",
