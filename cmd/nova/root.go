@@ -27,6 +27,8 @@ func newRoot() *cobra.Command {
 		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	root.PersistentPreRunE = func(c *cobra.Command, given []string) error {
+		markTyped(c.Flags())
+		defer completeOutput(c)
 		warnOfDeprecated(c)
 		warnOfEmpty(c)
 		warnOfUnknownVariables(c)
@@ -72,7 +74,8 @@ func (l *logFlags) logger() (*slog.Logger, error) {
 	if err := level.UnmarshalText([]byte(l.level)); err != nil {
 		return nil, fmt.Errorf("--log-level %q: give debug, info, warn or error", l.level)
 	}
-	o := &slog.HandlerOptions{Level: level, ReplaceAttr: setupOf(l.among).Attr}
+	setup, commands := setupOf(l.among), completerOf(l.among)
+	o := &slog.HandlerOptions{Level: level, ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr { return commands.attr(setup.Attr(groups, a)) }}
 	switch l.format {
 	case "text":
 		return slog.New(slog.NewTextHandler(os.Stderr, o)), nil

@@ -41,7 +41,7 @@ func TestTheGuardDrill(t *testing.T) {
 			d := newDrill(t, c.bug)
 			d.server.Restart(d.buggy.binary)
 			d.stream("delete", "victim")
-			status := d.awaitStatus(`nova incident get \S+ saves`)
+			status := d.awaitStatus(`nova incident get .*\S+ saves`)
 			d.find(status, `objects to the `+c.job+`: `+regexp.QuoteMeta(d.object)+` `+c.why)
 			if jobs, all := d.server.Metric("nova_auditor_guard_jobs"), d.server.Metric("nova_auditor_guard_objections_total"); jobs != 1 || all < 2 {
 				t.Errorf("the metrics have %g jobs and %g objections", jobs, all)
@@ -55,7 +55,7 @@ func TestTheGuardDrill(t *testing.T) {
 			d.find(d.run(0, "why", d.object, "--data", d.data), `held up: the guard .* objects to the `+c.job)
 
 			d.server.Kill()
-			file := d.find(status, `nova incident get (\S+) saves`)
+			file := d.find(status, `nova incident get .*?(\S+) saves`)
 			d.find(d.run(0, "incident", "ls", "--data", d.data), regexp.QuoteMeta(file)+` .* `+c.job)
 			d.run(0, "incident", "get", "--data", d.data)
 			must(t, d.server.Start(d.binary))

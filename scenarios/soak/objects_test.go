@@ -34,7 +34,7 @@ func TestServeBeginsNoClusterBesideOneThatLostItsObject(t *testing.T) {
 	for _, harm := range []func(string) error{os.Remove, flipFirstBit} {
 		s.must(harm(objects[0]))
 		s.refused("this is not its metastore")
-		s.refused("nova bucket repair-identity served, with --from-backup", "--restore")
+		s.refused(" served, with --from-backup", "--restore")
 		s.run(true, "again", repair...)
 	}
 	s.run(true, "nothing was changed", repair...)

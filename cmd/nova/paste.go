@@ -1,0 +1,211 @@
+package main
+
+import (
+	"io"
+	"log/slog"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"nova/internal/datadir"
+	"nova/internal/remedy"
+)
+
+// A message names a command without the flags that lead to the cluster, which its author does not know.
+// They are added here, where the message leaves the process.
+
+// typedAs marks a flag of the command line that leads to a cluster. Its value is the flag, spelled for a
+// shell. Variables are not marked: the same shell still has them.
+const typedAs = "typed as"
+
+// markTyped must run before the environment or --data sets any flag.
+func markTyped(f *pflag.FlagSet) {
+	var leading pflag.FlagSet
+	new(clusterFlags).register(&leading)
+	new(remote).register(&leading)
+	f.Visit(func(flag *pflag.Flag) {
+		leads := leading.Lookup(flag.Name) != nil || flag.Name == "data" || flag.Name == "bucket" || flag.Name == "cluster"
+		if leads && flag.Name != "etcd-password" {
+			_ = f.SetAnnotation(flag.Name, typedAs, []string{spell(flag)}) // The flag exists.
+		}
+	})
+}
+
+// plainPostgres matches a URL that has no password before its host.
+var plainPostgres = regexp.MustCompile(`^postgres(ql)?://([\w.-]+@)?[^@%]*$`)
+
+// spell writes a flag for a shell. An address that may hold a password becomes the placeholder URL.
+func spell(f *pflag.Flag) string {
+	value := flagText(f)
+	mayBeSecret := strings.Contains(value, "://") && strings.Contains(value, "@")
+	if f.Name == "postgres" && value != "" {
+		mayBeSecret = !plainPostgres.MatchString(value) || strings.Contains(strings.ToLower(value), "password")
+	}
+	switch isBool := f.Value.Type() == "bool"; {
+	case mayBeSecret:
+		value = "URL"
+	case isBool && value == "true":
+		return " --" + f.Name
+	case isBool:
+		return " --" + f.Name + "=false"
+	}
+	return " --" + f.Name + " " + shellWord(value)
+}
+
+// flagsOfCommands returns the flags of every command that has no subcommands, by its path. They are only read.
+var flagsOfCommands func() map[string]*pflag.FlagSet
+
+func init() { // An initializer would refer to itself through newRoot.
+	flagsOfCommands = sync.OnceValue(func() map[string]*pflag.FlagSet {
+		all := map[string]*pflag.FlagSet{}
+		for commands := []*cobra.Command{newRoot()}; len(commands) > 0; commands = commands[1:] {
+			c := commands[0]
+			if commands = append(commands, c.Commands()...); !c.HasSubCommands() {
+				c.Flags().AddFlagSet(c.InheritedFlags())
+				all[c.CommandPath()] = c.Flags()
+			}
+		}
+		return all
+	})
+}
+
+// opensCluster reports whether a command reaches a cluster through its metastore and buckets.
+func opensCluster(f *pflag.FlagSet) bool { return f.Lookup("etcd-prefix") != nil }
+
+// completer adds the flags of the running command to the commands that its messages name.
+type completer struct {
+	flags []spelledFlag
+	dir   string // of a nova serve, which knows its own address; may be empty
+}
+
+type spelledFlag struct{ name, text string }
+
+func completerOf(f *pflag.FlagSet) (p completer) {
+	if f == nil {
+		return p
+	}
+	if setupOf(f) == remedy.Directory {
+		if dir := f.Lookup("data").Annotations[servedDir]; dir != nil {
+			p.dir = dir[0]
+		} else if hasValue(f, "data") { // This is the server. Its directory has its flags, and its log is read elsewhere.
+			p.dir, _ = filepath.Abs(f.Lookup("data").Value.String())
+			p.flags = []spelledFlag{{"data", " --data " + shellWord(p.dir)}}
+			return p
+		}
+	}
+	f.VisitAll(func(flag *pflag.Flag) {
+		// The --data of nova dev and the --bucket of a client mean something else.
+		if text := flag.Annotations[typedAs]; text != nil && (isOfClient(flag.Name) || f.Lookup("s3") != nil) {
+			p.flags = append(p.flags, spelledFlag{flag.Name, text[0]})
+		}
+	})
+	return p
+}
+
+func isOfClient(flag string) bool { return flag == "server" || flag == "ca-file" }
+
+// flagsFor spells the flags that another command needs.
+func (p completer) flagsFor(other *pflag.FlagSet) (text string) {
+	needsServer := other.Lookup("server") != nil && !opensCluster(other)
+	for _, f := range p.flags {
+		if other.Lookup(f.name) != nil && (isOfClient(f.name) || opensCluster(other)) {
+			text += f.text
+			needsServer = needsServer && f.name != "server"
+		}
+	}
+	if needsServer && p.dir != "" {
+		if settings, _ := datadir.ReadSettings(p.dir); settings[urlSetting] != "" { // A server that is starting has none.
+			text += " --server " + shellWord(settings[urlSetting])
+		}
+	}
+	return text
+}
+
+var (
+	commandWords = regexp.MustCompile(`(?:^|[\s(])(nova [a-z][a-z-]*)( [a-z][a-z-]*)?`)
+	// These match before and after a command that is spoken of, as in "the last nova backup copy".
+	beforeNoun = regexp.MustCompile(`(?i)\b(a|another|the|last|whole|that|of|by|before) $`)
+	afterNoun  = regexp.MustCompile(`^ (can|found|has changed) `)
+	// An indented line is a whole command, and so is one that says where it works.
+	beforeWhole = regexp.MustCompile(`(^|\n)  $`)
+	afterWhole  = regexp.MustCompile(`^( \S+)?( --\S+( [^-\s]\S*)?)* --(data|server|help)\b`)
+	nextFlag    = regexp.MustCompile(`^ (?:all|--([a-z0-9-]+))\b`)
+)
+
+// advisedCommand is a command that a text advises to run.
+type advisedCommand struct {
+	path       string
+	start, end int // of the path in the text
+}
+
+func advisedIn(text string) (all []advisedCommand) {
+	for _, at := range commandWords.FindAllStringSubmatchIndex(text, -1) {
+		start, end := at[2], at[1]
+		if flagsOfCommands()[text[start:end]] == nil {
+			end = at[3]
+		}
+		if path := text[start:end]; flagsOfCommands()[path] != nil && !beforeNoun.MatchString(text[:start]) && !afterNoun.MatchString(text[end:]) {
+			all = append(all, advisedCommand{path, start, end})
+		}
+	}
+	return all
+}
+
+// complete returns a message whose commands address the same cluster as the running one.
+func (p completer) complete(text string) string {
+	if len(p.flags) == 0 && p.dir == "" || !strings.Contains(text, "nova ") {
+		return text
+	}
+	var b strings.Builder
+	done := 0
+	for _, c := range advisedIn(text) {
+		if beforeWhole.MatchString(text[:c.start]) || afterWhole.MatchString(text[c.end:]) {
+			continue
+		}
+		flags, end := flagsOfCommands()[c.path], c.end
+		// Nothing tells an argument from the rest of the sentence, so the flags go before it.
+		for next := nextFlag.FindStringSubmatch(text[end:]); next != nil; next = nextFlag.FindStringSubmatch(text[end:]) {
+			if f := flags.Lookup(next[1]); next[1] != "" && (f == nil || f.Value.Type() != "bool") {
+				break
+			}
+			end += len(next[0])
+		}
+		b.WriteString(text[done:end] + p.flagsFor(flags))
+		done = end
+	}
+	return b.String() + text[done:]
+}
+
+// attr completes a log's message, errors and advice, after remedy.Setup.Attr has chosen their words.
+func (p completer) attr(a slog.Attr) slog.Attr {
+	if _, isError := a.Value.Any().(error); isError || a.Key == slog.MessageKey || a.Key == "advice" {
+		return slog.String(a.Key, p.complete(a.Value.String()))
+	}
+	return a
+}
+
+// completingWriter completes each write by itself.
+type completingWriter struct {
+	completer
+	to io.Writer
+}
+
+func (w completingWriter) Write(text []byte) (int, error) {
+	if _, err := io.WriteString(w.to, w.complete(string(text))); err != nil {
+		return 0, err
+	}
+	return len(text), nil
+}
+
+// completeOutput completes what a command prints for people. Records, JSON and files stay as they are.
+func completeOutput(c *cobra.Command) {
+	p, root := completerOf(c.Flags()), c.Root()
+	root.SetErr(completingWriter{p, root.ErrOrStderr()})
+	if asJSON, _ := c.Flags().GetBool("json"); opensCluster(c.Flags()) && !asJSON && c.CommandPath() != "nova incident get" {
+		root.SetOut(completingWriter{p, root.OutOrStdout()})
+	}
+}
