@@ -148,11 +148,19 @@ func advisedIn(text string) (all []advisedCommand) {
 		if flagsOfCommands()[text[start:end]] == nil {
 			end = at[3]
 		}
-		if path := text[start:end]; flagsOfCommands()[path] != nil && !beforeNoun.MatchString(text[:start]) && !afterNoun.MatchString(text[end:]) {
+		if path := text[start:end]; flagsOfCommands()[path] != nil && !endsInQuotes(text[:start]) && !beforeNoun.MatchString(text[:start]) && !afterNoun.MatchString(text[end:]) {
 			all = append(all, advisedCommand{path, start, end})
 		}
 	}
 	return all
+}
+
+// quoted matches a name of the user's that a message quotes.
+var quoted = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+
+// endsInQuotes reports whether the last line of a text ends inside such a name.
+func endsInQuotes(text string) bool {
+	return strings.Contains(quoted.ReplaceAllString(text[strings.LastIndexByte(text, '\n')+1:], ""), `"`)
 }
 
 // complete returns a message whose commands address the same cluster as the running one.

@@ -137,6 +137,7 @@ func TestPrintedCommandsAddressTheSameCluster(t *testing.T) {
 		{"status --postgres postgres://db/n?password=secret", "run nova verify", "run nova verify --postgres URL"},
 		{"status --etcd-password secret", "run nova verify", ""},
 		{"status --postgres postgres://db/n --bucket b", "nova stream ls lists", ""},
+		{"status --data DIR", `stream "\"my nova status": see nova verify`, `stream "\"my nova status": see nova verify ` + data},
 		{"status --data DIR", "the last nova backup copy failed: see nova bucket retire --help, or nova verify --data copy", ""},
 		{"serve --data DIR --bucket b", "see nova status", "see nova status " + data},
 		{"dev --data DIR", "see nova status", ""},

@@ -51,7 +51,9 @@ func TestTheGuardDrill(t *testing.T) {
 			}
 			d.checkNothingIsLost()
 
-			d.find(status, `The stream is \S+/victim`)
+			if c.bug == armsTooFew { // Otherwise the teardown has ended, and no row has the stream's name.
+				d.find(status, `The stream is \S+/victim`)
+			}
 			d.find(d.run(0, "why", d.object, "--data", d.data), `held up: the guard .* objects to the `+c.job)
 
 			d.server.Kill()
