@@ -7,6 +7,8 @@
 //
 //   - state/NUMBER, in the target, is its State. Each change creates the next number, so of two writers
 //     only one goes on. Earlier numbers are then deleted.
+//   - target, in the target, is empty, and follows its first state. A copy that has lost its state would
+//     otherwise look like a server's own store.
 //   - run/ID, in the source, is empty. It is written after the run has listed the source, so a source that
 //     has it descends from what the run has listed.
 //   - done/ID, in the source, says for a status where a run has left a whole copy.
@@ -35,6 +37,7 @@ const (
 	StatesPrefix = Prefix + "state/"
 	RunsPrefix   = Prefix + "run/"
 	DonePrefix   = Prefix + "done/"
+	TargetKey    = Prefix + "target"
 	TakenKey     = Prefix + "taken"
 	MovesPrefix  = keys.OwnPrefix + "moved/" // of a bucket that a server has moved to
 )

@@ -83,13 +83,14 @@ func MarkTaken(ctx context.Context, s *s3store.Store, receipt string) error {
 			return err
 		}
 	}
-	states, err := t.list(ctx, mirror.StatesPrefix)
-	if len(states) == 0 {
+	signs, err := t.list(ctx, mirror.Prefix)
+	ofCopy := append(keysUnder(signs, mirror.StatesPrefix), keysUnder(signs, mirror.TargetKey)...)
+	if len(ofCopy) == 0 {
 		return err
 	}
 	t.abortUploads(ctx) // No duty would watch them.
 	if _, err := t.create(ctx, mirror.TakenKey, ""); err != nil {
 		return err
 	}
-	return t.delete(ctx, keysUnder(states, mirror.StatesPrefix)...)
+	return t.delete(ctx, ofCopy...)
 }

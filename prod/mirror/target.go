@@ -22,15 +22,18 @@ type target struct {
 	signs  []core.Item // from which mirror.State.InUse judges
 }
 
-// openTarget returns the target together with errDamaged if its state is damaged.
+// openTarget returns the target together with errDamaged if its state is damaged or missing.
 func openTarget(ctx context.Context, s store) (t *target, err error) {
 	for try := 1; ; try++ {
 		t = &target{store: s}
 		if t.signs, err = t.list(ctx, mirror.Prefix); err != nil {
 			return nil, err
 		}
-		if t.number = mirror.NewestState(t.signs); t.number == 0 || mirror.IsMarkedInUse(t.signs) {
+		switch t.number = mirror.NewestState(t.signs); {
+		case mirror.IsMarkedInUse(t.signs), t.number == 0 && !mirror.Has(t.signs, mirror.TargetKey):
 			return t, nil
+		case t.number == 0:
+			return t, fmt.Errorf("%s lacks %s: %w", t.Place(), mirror.StatesPrefix, errDamaged)
 		}
 		more, err := t.list(ctx, keys.GenerationsPrefix, mirror.MovesPrefix)
 		if err != nil {
