@@ -2,9 +2,13 @@ package host
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
+	"sync/atomic"
 	"time"
 
+	"nova/core/keys"
 	"nova/core/law"
 	"nova/prod/daemon"
 	"nova/prod/mirror"
@@ -17,13 +21,40 @@ func (m *mirrored) end() {
 	time.Sleep(longestFault)
 	ctx, p := context.Background(), &process{name: "last copy"}
 	m.rivals = false
+	for range m.rng.IntN(4) { // The source is at rest, so the copy needs all that is damaged.
+		if m.mendOrRestore(p) {
+			return
+		}
+		if m.rng.IntN(4) == 0 {
+			m.copyMisreading()
+		} else {
+			m.damageNow(m.rng)
+		}
+	}
+	if m.mendOrRestore(p) {
+		return
+	}
+	m.restore()
+	if m.rng.IntN(3) > 0 {
+		return
+	}
+	if _, err := m.copy(ctx, p, false); err == nil {
+		m.r.s.blame("a copy was written over a restored cluster")
+	} else if h := m.history(p); len(h.Failures) != 1 || h.Failures[0].Why != err.Error() {
+		m.r.s.blame(fmt.Sprintf("a run has failed with %q, and the status has %+v", err, h.Failures))
+	}
+}
+
+// mendOrRestore makes the copy whole and intact, unless it is restored as it is.
+func (m *mirrored) mendOrRestore(p *process) (restored bool) {
+	ctx := context.Background()
 	if m.mended < m.harms || m.rng.IntN(4) == 0 {
 		m.verify(p)
 	}
 	if m.promised >= 0 && m.isDamaged() && m.rng.IntN(2) == 0 && m.tryRestore() == nil {
-		return // A restore that is refused must leave it a copy, which the next run mends.
+		return true // A restore that is refused must leave it a copy, which the next run mends.
 	}
-	vanishes := m.promised >= 0 && m.rng.IntN(12) == 0
+	vanishes := m.promised >= 0 && m.rng.IntN(8) == 0
 	if vanishes {
 		m.vanish()
 		h := m.history(p)
@@ -40,14 +71,28 @@ func (m *mirrored) end() {
 			m.r.s.blame("a run after nova verify has not mended the copy")
 		}
 	}
-	m.restore()
-	if m.rng.IntN(3) > 0 {
-		return
+	return false
+}
+
+// copyMisreading has a run find some kind of object damaged, in the source and in the copy. It must not report a
+// whole copy unless it has met none of these, and must leave the earlier one intact unless it accepts the loss.
+func (m *mirrored) copyMisreading() {
+	var met atomic.Bool
+	kind, acceptLoss := pick(m.rng, "data/", keys.SlotsPrefix), m.rng.IntN(2) == 0
+	p := &process{name: "misreading copy", misreads: func(key string) bool {
+		met.CompareAndSwap(false, strings.Contains(key, kind))
+		return strings.Contains(key, kind)
+	}}
+	result, err := m.copy(context.Background(), p, acceptLoss)
+	reported := result.Lossy || err != nil // An upload fails if a part is read differently the second time.
+	if reported != met.Load() || !acceptLoss && met.Load() && !errors.Is(err, mirror.ErrLoss) || m.isDamaged() {
+		m.r.s.blame(fmt.Sprintf("a run has met damage in its source: %t; it accepts that: %t; it ends with %+v and %v", met.Load(), acceptLoss, result, err))
 	}
-	if _, err := m.copy(ctx, p, false); err == nil {
-		m.r.s.blame("a copy was written over a restored cluster")
-	} else if h := m.history(p); len(h.Failures) != 1 || h.Failures[0].Why != err.Error() {
-		m.r.s.blame(fmt.Sprintf("a run has failed with %q, and the status has %+v", err, h.Failures))
+	if reported && acceptLoss { // It may have copied what it has read.
+		m.r.s.locked(func() { m.harms++ })
+		if _, err := m.copyAndJudge(context.Background(), &process{name: "copy"}, false); err != nil {
+			m.r.s.blame("the source is intact again, and no copy is made: " + err.Error())
+		}
 	}
 }
 

@@ -70,6 +70,11 @@ func (m *mirrored) harm(rng *rand.Rand, usersWork time.Duration) {
 		m.full.Store(false)
 		return
 	}
+	m.damageNow(rng)
+}
+
+// damageNow damages the copy, if there is one.
+func (m *mirrored) damageNow(rng *rand.Rand) {
 	m.r.s.locked(func() {
 		if m.promised >= 0 {
 			m.harms++
@@ -84,7 +89,7 @@ func (m *mirrored) damage(rng *rand.Rand) {
 	for range 1 + rng.IntN(4) {
 		prefix := pick(rng, keys.SlotsPrefix, keys.SlotsPrefix, keys.SlotsPrefix, "data/", "data/", keys.ManifestsPrefix, keys.PartsPrefix, keys.LogsPrefix, mirror.StatesPrefix, identity)
 		kind := slices.DeleteFunc(m.objects(), func(o storedObject) bool {
-			return !strings.HasPrefix(o.key, prefix) || slices.ContainsFunc(m.harmed, func(h harmedObject) bool { return h.key == o.key })
+			return !strings.HasPrefix(o.key, prefix) || slices.ContainsFunc(m.harmed, func(h harmedObject) bool { return h.key == o.key && h.left == o.Object })
 		})
 		if len(kind) == 0 {
 			continue

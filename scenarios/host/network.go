@@ -214,6 +214,7 @@ type process struct {
 
 	restores   atomic.Uint32 // the generation, while it restores
 	meddler    atomic.Pointer[meddler]
+	isPlain    bool                     // it has no --take-over, unlike the others
 	tokensFile string                   // in place of the run's
 	denied     func(*http.Request) bool // by the buckets' policy; or nil
 }

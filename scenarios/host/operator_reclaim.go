@@ -52,6 +52,9 @@ func (o *repairer) leak() command {
 	for i := range min(len(live), 1) * (1 + o.draw.IntN(6)) {
 		leaks = append(leaks, o.leakBeside(pick(o.draw, live...), int64(i+1)))
 	}
+	if live != nil {
+		leaks = append(leaks, o.leakOfALostStream(live[0]))
+	}
 	reports, onlyDry := o.oneIn(3), true
 	return o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
 		if reports { // As the scrub does.
@@ -98,14 +101,8 @@ func (o *repairer) leakBeside(e settledEntry, revision int64) leak {
 	case kind == 1 && len(stores) > 1:
 		l.Store, l.garbage = core.Store(stores[1]), false
 	case kind <= 3: // A restore has lost its records.
-		const beyond = 1 << 40
-		chunks := checks.FooterOf(object).Chunks()
-		for i := range chunks {
-			chunks[i].First += beyond
-		}
-		end := chunks[len(chunks)-1].Off + chunks[len(chunks)-1].Len
-		tail, _ := format.EncodeTail(format.SettledObject, end, chunks)
-		name.First, body, l.garbage, l.only = name.First+beyond, body[:end]+tail, false, true
+		body = withChunks(object, func(c *format.Chunk) { c.First += unused })
+		name.First, l.garbage, l.only = name.First+unused, false, true
 	}
 	l.Key = name.Key()
 	add := core.Create(l.Obj, core.LiteralBody(body), now()+1)
@@ -113,6 +110,44 @@ func (o *repairer) leakBeside(e settledEntry, revision int64) leak {
 		add = core.CreateUpload(l.Obj, now()+1)
 	}
 	l.remove = o.addStray(l.Key, add, core.Delete(l.Obj))
+	return l
+}
+
+// unused is beyond the sequence numbers and the stream ids of a run.
+const unused = 1 << 40
+
+// withChunks returns the bytes of a settled object with a changed footer.
+func withChunks(object *world.Object, change func(*format.Chunk)) string {
+	chunks := checks.FooterOf(object).Chunks()
+	for i := range chunks {
+		change(&chunks[i])
+	}
+	end := chunks[len(chunks)-1].Off + chunks[len(chunks)-1].Len
+	tail, _ := format.EncodeTail(format.SettledObject, end, chunks)
+	return object.Body.Read(0, end) + tail
+}
+
+// leakOfALostStream adds an object of an earlier generation, whose stream does not exist. It is garbage unless
+// the restore that ended that generation has lost something, and so perhaps the stream.
+func (o *repairer) leakOfALostStream(like settledEntry) leak {
+	name, store := must(keys.ParseSettled(like.object)), core.Store(o.shape.buckets[core.Standard][0])
+	var body string
+	o.s.locked(func() {
+		body = withChunks(o.s.world.Bucket(store).Lookup(like.object), func(c *format.Chunk) { c.Stream = unused })
+	})
+	restore := keys.Restored(name.Inc.Generation)
+	name.Stream, name.Inc.Generation = unused, name.Inc.Generation-1
+	l := leak{Obj: core.Obj{Store: store, Key: name.Key()}, stream: unused, garbage: o.oneIn(3)}
+	removeRestore := func() {}
+	if !l.garbage {
+		lossy := format.Restored{Generation: name.Inc.Generation, At: now(), Lossy: true}
+		removeRestore = o.addStray(restore, core.Txn(core.Put(restore, lossy.Encode())), core.Txn(core.Del(restore)))
+	}
+	removeObject := o.addStray(l.Key, core.Create(l.Obj, core.LiteralBody(body), now()+1), core.Delete(l.Obj))
+	l.remove = func() {
+		removeObject()
+		removeRestore()
+	}
 	return l
 }
 

@@ -37,10 +37,10 @@ type repair struct {
 }
 
 var repairs = []repair{
-	{"nova reclaim", 5, false, (*repairer).leak},
+	{"nova reclaim", 4, false, (*repairer).leak},
 	{"nova parked", 4, false, (*repairer).park},
 	{"nova incident", 6, false, (*repairer).fileIncidents},
-	{"nova lost ls --dropped", 3, true, (*repairer).dropSlots},
+	{"nova lost ls --dropped", 2, true, (*repairer).dropSlots},
 	{"nova bucket repair-identity", 4, true, (*repairer).harmIdentity},
 }
 
@@ -143,21 +143,34 @@ func (o *repairer) write(op core.Op) bool {
 func (o *repairer) park() command {
 	var want []daemon.ParkedMarker
 	var queue keys.Queue
+	wantsBatch := o.oneIn(2)
 	if o.shape.keepsRows || !o.await(time.Second, func() bool { // The row cache would miss the write.
 		var markers []core.Row
 		o.s.world.Meta.Range("due/", keys.PrefixEnd("due/"), func(row core.Row) bool {
-			if !must(keys.ParseDue(row.Key)).Queue.Scheduled() {
-				markers = append(markers, row)
-			}
+			markers = append(markers, row)
 			return true
 		})
-		if markers == nil {
+		if batches := slices.DeleteFunc(slices.Clone(markers), func(row core.Row) bool { return !strings.HasPrefix(row.Key, "due/denorm/") }); wantsBatch {
+			markers = batches
+		}
+		if len(markers) == 0 {
 			return false
 		}
 		row := pick(o.draw, markers...)
-		queue = must(keys.ParseDue(row.Key)).Queue
+		due := must(keys.ParseDue(row.Key))
+		queue = due.Queue
 		want = []daemon.ParkedMarker{{Key: row.Key, Duty: queue.String(), Reason: "drawn", ParkedAt: now()}}
-		return o.write(core.Txn(core.Del(row.Key), core.Put(keys.Park(queue, row.Key), format.Parked{Reason: "drawn", At: now(), Value: row.Val}.Encode())))
+		writes := []core.Write{core.Put(keys.Park(queue, row.Key), format.Parked{Reason: "drawn", At: now(), Value: row.Val}.Encode())}
+		if !queue.Scheduled() {
+			return o.write(core.Txn(append(writes, core.Del(row.Key))...))
+		}
+		batch, err := format.DecodeBatchMarker(row.Val) // Such a marker stays, and loses its schedule row.
+		if err != nil || queue != keys.Denorm || batch.Parked {
+			return false
+		}
+		batch.Parked = true
+		schedule := keys.SchedDenorm(due.Shard, batch.Ready, due.Star, due.Epoch, due.Slot)
+		return o.write(core.Txn(append(writes, core.Put(row.Key, batch.Encode()), core.Del(schedule))...))
 	}) {
 		return nil
 	}
@@ -170,11 +183,15 @@ func (o *repairer) park() command {
 		defer o.disturbWithin(0, 40*time.Millisecond)()
 		var listed []daemon.ParkedMarker
 		duty, before := pick(o.draw, "", queue.String(), keys.Denorm.String()), o.rowsUnder("park/")
-		if err := c.Parked(ctx, duty, func(m daemon.ParkedMarker) error { m.Bytes, listed = 0, append(listed, m); return nil }); err != nil {
+		if err := c.Parked(ctx, duty, func(m daemon.ParkedMarker) error {
+			m.Bytes = 0
+			listed = append(listed, m)
+			return nil
+		}); err != nil {
 			return err
 		}
 		stays := o.rowsUnder(parked) != nil
-		o.require(!stays || slices.Contains(listed, want[0]) == (duty != keys.Denorm.String()), "of duty %q, the parked markers are %+v; %s is one", duty, listed, parked)
+		o.require(!stays || slices.Contains(listed, want[0]) == (duty == "" || duty == queue.String()), "of duty %q, the parked markers are %+v; %s is one", duty, listed, parked)
 		o.require(!stays || duty != "" || len(listed) == len(before), "%d rows are parked, and the list is %+v", len(before), listed)
 
 		order := pick(o.draw, admin.Unparking{}, admin.Unparking{Key: want[0].Key}, admin.Unparking{OneQueue: true, Queue: queue})

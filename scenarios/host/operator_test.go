@@ -104,6 +104,7 @@ func liveWithTask(t *testing.T, l Life, task func(*operation)) Report {
 	task(o)
 	o.stopUsers()
 	o.readNumbers()
+	o.recoverNumbers()
 	o.pauseDuringAnOutage()
 	o.lossAccepted = len(o.accepted.Ranges) > 0
 	return o.end(topics)

@@ -206,7 +206,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	parts, first := wiring.New(c.Log), n.door.Load() == nil || r.shape.deployed
 	roles := wiring.Roles{API: front.Config{Stars: others, Domain: domain}, Tokens: cmp.Or(p.tokensFile, r.tokensFile), Together: r.shape.together, ShutdownDelay: r.shape.shutdownDelay}
 	name := n.name
-	if r.shape.takesOver {
+	if r.shape.takesOver && !p.isPlain {
 		name = daemon.ReplaceableName + "-" + name
 	}
 	for _, class := range n.class {

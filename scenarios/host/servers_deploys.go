@@ -78,7 +78,11 @@ func (d *deploys) remove(n *node, how fault) {
 // launch starts a server on a new directory. The supervisor gives each of its processes to change first.
 func (d *deploys) launch(n *node, change func(*launch)) {
 	d.remove(n, starKilled)
-	a, before := d.newAddress(d.emptyVolume()), n.p.Load()
+	d.launchOn(n, d.newAddress(d.emptyVolume()), change)
+}
+
+func (d *deploys) launchOn(n *node, a *metaAddress, change func(*launch)) {
+	before := n.p.Load()
 	d.log.Info("a server is deployed", "node", n.name, "on", a.volume.name)
 	d.s.locked(func() { n.address, n.change = a, change })
 	for n.down.Store(false); n.p.Load() == before; {
@@ -155,8 +159,12 @@ func (d *deploys) deploy() {
 		return
 	}
 	old, nodes, step := d.current.node, d.spare(), d.drawStep(stepsOfAStart)
-	if d.rng.IntN(6) == 0 {
+	switch d.rng.IntN(8) {
+	case 0:
 		d.deployUnnoticed(old, nodes[0])
+		return
+	case 1, 2:
+		d.replaceAPlainServer(old, nodes[0])
 		return
 	}
 	defer d.net.open(metastoreLost, "")()
@@ -177,7 +185,7 @@ func (d *deploys) deploy() {
 		func() { old.p.Load().freeze(5 * time.Second) })
 	ending.all.Go(func() { time.Sleep(after); end() })
 	pick(d.rng,
-		func() { d.launch(nodes[0], nil) },
+		func() { d.launch(nodes[0], d.delayFence) },
 		func() { d.killAt(step, nodes[0]) },
 		func() { d.killAt(step, nodes[0], 1+d.rng.IntN(stepsOfAStart/4)) },
 		func() { d.replaceAt(step, nodes[0], nodes[1]) },
@@ -204,6 +212,30 @@ func (d *deploys) deployUnnoticed(old, next *node) {
 	d.awaitReady(next)
 	d.askAfterChanges(next, old)
 	d.net.cuts.mend()
+	d.expectOneServer(time.Minute)
+}
+
+// replaceAPlainServer first restarts the old server without --take-over. It then has the long read lease, and
+// takes appends until its chain has a fence.
+func (d *deploys) replaceAPlainServer(old, next *node) {
+	for _, n := range d.spare() {
+		d.remove(n, starKilled)
+	}
+	defer d.net.open(metastoreLost, "")()
+	d.remove(old, starRestarted)
+	d.launchOn(old, old.address, func(l *launch) {
+		l.server.Restore, l.server.TakeOver, l.isPlain = false, false, true
+		l.exits = func(error) { old.down.Store(true) }
+	})
+	d.awaitReady(old)
+	if d.rng.IntN(3) == 0 {
+		d.deployUnnoticed(old, next)
+		return
+	}
+	stop := d.work(old)
+	d.launch(next, d.delayFence)
+	d.awaitReady(next)
+	stop()
 	d.expectOneServer(time.Minute)
 }
 

@@ -110,6 +110,16 @@ func (d *deploys) delayAt(step int, n *node) {
 	d.launchUntil(n, []int{step}, func(_ *process, trip *memstores.Trip) { trip.Back = time.Minute })
 }
 
+// delayFence lets the old server write some more slots between a restore's last look at its chain and the fence.
+func (d *deploys) delayFence(l *launch) {
+	var delayed atomic.Bool
+	l.meddler.Store(new(meddler(func(q *memstores.Request, trip *memstores.Trip) {
+		if q != nil && q.HTTP.Method == http.MethodPut && strings.Contains(q.Key, keys.SlotsPrefix) && !l.serves.Load() && !delayed.Swap(true) {
+			trip.There += d.net.between(0, 600*time.Millisecond)
+		}
+	})))
+}
+
 // cutAt keeps a starting server from the buckets for longer than its watchdog waits.
 func (d *deploys) cutAt(step int, n *node) {
 	kind := pick(d.rng, withErrors, silently)

@@ -303,6 +303,10 @@ func (r *recovery) askAfterChanges(changer, asked *node) {
 		u.sendBatch(t, u.plainBatch(1, 10), nil)
 		_ = u.createStream(basin, t.name+"/new", settings{}) // It is judged.
 		u.staysAt = asked
+		if asked.p.Load().isPlain { // Only the short lease covers lists; see gate.MayAnswer.
+			u.tail(t, nil)
+			continue
+		}
 		u.showStream(basin, t.name+"/new")
 		u.tail(t, nil)
 		for range 3 {

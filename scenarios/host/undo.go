@@ -63,8 +63,12 @@ type undoOrder struct {
 	upsetAt    int64 // 0: it does not
 	interrupts bool
 	away       time.Duration
-	wrongKey   bool // the first run has another key, or none
+	wrongKey   bool   // the first run has another key, or none
+	stranger   bool   // the first run reaches a server of another cluster
+	oldServer  bool   // the first run reaches servers that do not name their cluster, and skip no numbers
+	damaged    string // the first run misreads the objects that have this in their keys
 
+	misread   atomic.Bool
 	heldUntil time.Time // zero: no run was accepted
 }
 
@@ -86,6 +90,9 @@ func (o *recoverer) recoverSome(n int, topics []*topic) {
 	if x.wrongKey = o.r.shape.encrypted && o.oneIn(2); !x.wrongKey && o.oneIn(2) {
 		x.upsetAt, x.interrupts, x.away = pick[int64](o.rng, 1, 9, 9)+o.rng.Int64N(5), !o.oneIn(3), pick(o.rng, 0, 3*window, 4*window)
 	}
+	if !x.wrongKey && x.upsetAt == 0 {
+		x.stranger, x.oldServer, x.damaged = o.oneIn(6), o.oneIn(4), pick(o.rng, "", "", "data/")
+	}
 	if x.upsetAt > 0 && !x.interrupts { // Only renewals make this last.
 		x.holdFor = 2 * window
 	}
@@ -99,6 +106,9 @@ func (o *recoverer) recoverSome(n int, topics []*topic) {
 	}
 	for _, t := range judged {
 		o.judgeResult(x, t)
+	}
+	if o.oneIn(2) {
+		o.copyResult(x.to, judged)
 	}
 	if x.from.Stream != "" && !o.oneIn(3) {
 		o.recoverOntoResult(x, pick(o.rng, t, t, topics[0]))
@@ -115,6 +125,10 @@ func (o *recoverer) finish(x *undoOrder, judged []*topic) (recovered bool) {
 		began := time.Now()
 		var interrupted bool
 		interrupted, err = o.run(x)
+		if x.misread.Load() && err != nil { // What was lost stays lost in the result, so no run may succeed with it.
+			_, err = o.run(x)
+			return err == nil
+		}
 		unfinished, _ := errors.AsType[*transfer.Unfinished](err)
 		if unfinished != nil && unfinished.Held {
 			x.heldUntil = began.Add(x.holdFor)
@@ -148,26 +162,36 @@ func (o *recoverer) finish(x *undoOrder, judged []*topic) (recovered bool) {
 func (o *recoverer) run(x *undoOrder) (interrupted bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	way := &recoveryWay{recoverer: o}
+	way := &recoveryWay{recoverer: o, stranger: x.stranger, oldServer: x.oldServer}
 	if way.untilUpset.Store(x.upsetAt); x.interrupts {
 		way.upset = cancel
 	} else {
 		way.upset = func() { time.Sleep(x.away) }
 	}
-	x.upsetAt = 0
+	damaged := x.damaged
+	p := &process{name: "recover", misreads: func(key string) bool {
+		hit := damaged != "" && strings.Contains(key, damaged)
+		x.misread.CompareAndSwap(false, hit)
+		return hit
+	}}
+	x.upsetAt, x.stranger, x.oldServer, x.damaged = 0, false, false, ""
+	var lacksCipher atomic.Bool // Such a server gives each stream the cipher of its basin.
 	command := &transfer.Recovery{
-		Config: o.r.config(&process{name: "recover"}), At: time.UnixMilli(int64(x.at.until)), From: x.from, To: x.to, Key: &usersKey, HoldFor: x.holdFor,
+		Config: o.r.config(p), At: time.UnixMilli(int64(x.at.until)), From: x.from, To: x.to, Key: &usersKey, HoldFor: x.holdFor,
 		Connect:   func(options ...client.Option) (*client.Client, error) { return o.connect(way, options...) },
 		OnPhase:   func(restore.Phase) {},
 		OnCreated: func(name transfer.Name) { o.r.log.Info("a recovery has created", "name", name) },
-		OnWarning: func(text string) { o.r.log.Info("a recovery warns", "text", text) },
+		OnWarning: func(text string) {
+			o.r.log.Info("a recovery warns", "text", text)
+			lacksCipher.CompareAndSwap(false, way.oldServer && strings.Contains(text, "its copy would"))
+		},
 	}
 	if interrupted = x.wrongKey; x.wrongKey {
 		command.Key, x.wrongKey = pick(o.rng, nil, &s2.EncryptionKey{1}), false
 	}
 	_, err = command.Run(ctx)
 	o.r.log.Info("a recovery has ended", "from", x.from, "to", x.to, "at", x.at.until, "progress", command.Progress().String(), "err", err)
-	return interrupted || errors.Is(ctx.Err(), context.Canceled), err
+	return interrupted || lacksCipher.Load() || way.stranger && errors.Is(err, transfer.ErrOtherCluster) || errors.Is(ctx.Err(), context.Canceled), err
 }
 
 // recoveryWay carries the requests of one run of the command.
@@ -175,6 +199,8 @@ type recoveryWay struct {
 	*recoverer
 	untilUpset atomic.Int64 // requests
 	upset      func()
+
+	stranger, oldServer bool // see undoOrder
 }
 
 // RoundTrip tells the ledger what the request may do.
@@ -189,7 +215,17 @@ func (w *recoveryWay) RoundTrip(q *http.Request) (*http.Response, error) {
 	if key := keys.Name(q.Header.Get("S2-Basin"), name); reads && q.Method == http.MethodGet && !isRecovered(q.Header.Get("S2-Basin"), name) {
 		w.r.s.locked(func() { firstUse.window, l.edits[key] = l.begin(), append(l.edits[key], firstUse) })
 	}
+	if w.oldServer {
+		q = q.Clone(q.Context())
+		q.Header.Del(s2.SkipHeader)
+	}
+	w.require(!w.stranger || q.Method == http.MethodGet, "a recovery sends %s %s to another cluster", q.Method, q.URL.Path)
 	answer, err := w.over.RoundTrip(q)
+	if err == nil && w.stranger {
+		answer.Header.Set(client.ClusterHeader, "id=another")
+	} else if err == nil && w.oldServer {
+		answer.Header.Del(client.ClusterHeader)
+	}
 	w.r.s.locked(func() {
 		if firstUse.answered = since(began); err == nil && q.Header.Get(s2.SkipHeader) != "" {
 			l.drawn["batch Skip"] = true

@@ -52,13 +52,13 @@ func (c *coverage) add(profile string) error {
 }
 
 // report lists the blocks that no seed has entered, each by its first line, and then the share of
-// the statements of each package that were executed.
+// the statements of each file and package that were executed.
 func (c *coverage) report(w io.Writer, root string) error {
 	var out strings.Builder
 	all, executed := map[string]int{}, map[string]int{}
 	byPlace := func(a, b block) int { return cmp.Or(cmp.Compare(a.file, b.file), a.line-b.line, a.column-b.column) }
 	for _, b := range slices.SortedFunc(maps.Keys(c.entered), byPlace) {
-		for _, part := range []string{path.Dir(b.file), "all"} {
+		for _, part := range []string{b.file, path.Dir(b.file), "all"} {
 			all[part] += b.statements
 			if c.entered[b] {
 				executed[part] += b.statements

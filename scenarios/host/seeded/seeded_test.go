@@ -50,7 +50,7 @@ func TestCoverageIsTheUnionOfTheSeeds(t *testing.T) {
 		}
 	}
 	var out strings.Builder
-	const want = "not entered: x.go:3: if err != nil {\n 75.0% of    4 statements: .\n 75.0% of    4 statements: all\n"
+	const want = "not entered: x.go:3: if err != nil {\n 75.0% of    4 statements: .\n 75.0% of    4 statements: all\n 75.0% of    4 statements: x.go\n"
 	if err := c.report(&out, root); err != nil || out.String() != want {
 		t.Errorf("%v:\n%s", err, &out)
 	}
