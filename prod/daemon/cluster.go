@@ -258,7 +258,7 @@ func (c *Cluster) readGeneration(ctx context.Context, m exec.Session) (uint32, e
 		rows, err := m.Get(ctx, []string{keys.GenerationKey})
 		switch {
 		case err != nil:
-			return 0, fmt.Errorf("read the cluster's generation from the metastore: %w", err)
+			return 0, fmt.Errorf("read the cluster's generation from the metastore: %w", failedRead{err})
 		case rows[0].Outcome == core.OK:
 			n, err := format.DecodeNumber(rows[0].Val)
 			if err != nil || n == 0 || n > 1<<32-1 {

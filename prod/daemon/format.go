@@ -24,7 +24,7 @@ var (
 func checkNotFormat0(ctx context.Context, meta exec.Metastore) error {
 	rows, err := meta.Get(ctx, []string{format0.CounterKey})
 	if err != nil {
-		return fmt.Errorf("read from the metastore which format the cluster has: %w", err)
+		return fmt.Errorf("read from the metastore which format the cluster has: %w", failedRead{err})
 	}
 	if rows[0].Outcome == core.OK {
 		return ErrFormat0

@@ -139,7 +139,7 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 func readMembership(ctx context.Context, meta exec.Session) (m format.Membership, at core.Version, err error) {
 	rows, err := meta.Get(ctx, []string{keys.ClusterKey, keys.RestoringKey})
 	if err != nil {
-		return m, at, fmt.Errorf("read from the metastore which cluster this is: %w", err)
+		return m, at, fmt.Errorf("read from the metastore which cluster this is: %w", failedRead{err})
 	}
 	if rows[1].Outcome == core.OK {
 		return m, at, ErrRestoring
@@ -237,7 +237,7 @@ func (i *initialization) checkNobodyRuns(ctx context.Context, m format.Membershi
 		from, end := nodes()
 		r, err := i.Meta.Rows(ctx, 0, from, end, 100)
 		if err != nil {
-			return fmt.Errorf("ask the metastore whether a star or an auditor runs: %w", err)
+			return fmt.Errorf("ask the metastore whether a star or an auditor runs: %w", failedRead{err})
 		}
 		for _, row := range r.Rows {
 			_, auditor := keys.ParseAuditor(row.Key)

@@ -190,8 +190,13 @@ func (c *Cluster) readLastWrites(ctx context.Context) (writes, error) {
 	return c.lastWrites(ctx, q)
 }
 
+// failedRead is the error of a single read of the metastore.
+type failedRead struct{ error }
+
+func (f failedRead) Unwrap() error { return f.error }
+
 // IsTransient reports whether Init, Open, Restore or a Contender has failed for a cause that is known to pass.
 func IsTransient(err error) bool {
 	return errors.Is(err, errStoreUnavailable) || errors.Is(err, errRestoreReconnected) || errors.Is(err, errOpposed) || errors.Is(err, errOvertaken) ||
-		errors.Is(err, gate.ErrReconnected) || errors.Is(err, context.DeadlineExceeded)
+		errors.Is(err, gate.ErrReconnected) || errors.Is(err, context.DeadlineExceeded) || errors.As(err, new(failedRead))
 }

@@ -63,7 +63,7 @@ func (r *Restored) giveUpSetBack(ctx context.Context, c Config, cl *Cluster, o R
 	// The stamp shows if a newer copy answers the transaction than the one that was checked.
 	rows, err := meta.Get(ctx, []string{keys.ClusterKey, keys.StampKey})
 	if err != nil {
-		return err
+		return failedRead{err}
 	}
 	if m, err := format.DecodeMembership(rows[0].Val); err != nil || m.ID != r.Cluster.ID {
 		return errInUse

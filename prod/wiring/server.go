@@ -21,6 +21,8 @@ import (
 // ErrUnreachable is wrapped by an error of Server.Connect that is worth waiting for.
 var ErrUnreachable = errors.New("the metastore does not answer")
 
+var errFailedRead = errors.New("a read of the metastore has failed")
+
 // Server is the life of a nova serve. It makes, opens or restores the cluster as package start decides,
 // serves it, and begins again if the metastore changes under it.
 type Server struct {
@@ -164,7 +166,7 @@ func classify(err error) start.Failure {
 	switch {
 	case errors.Is(err, ErrUnreachable), ofStore && (fault.Status == 0 || fault.Status >= http.StatusInternalServerError || fault.Throttled()):
 		return start.Unanswered
-	case changed, errors.Is(err, daemon.ErrReplaced), errors.Is(err, locks.ErrLost), daemon.IsTransient(err):
+	case changed, errors.Is(err, daemon.ErrReplaced), errors.Is(err, locks.ErrLost), errors.Is(err, errFailedRead), daemon.IsTransient(err):
 		return start.Temporary
 	}
 	return start.None

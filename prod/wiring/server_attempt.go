@@ -114,8 +114,10 @@ func (a *attempt) applySettings(ctx context.Context) error {
 // readCluster sets a.cluster, and reports whether the metastore has that row.
 func (a *attempt) readCluster(ctx context.Context) (found bool, _ error) {
 	page, err := a.Meta.Rows(ctx, 0, keys.ClusterKey, keys.ClusterKey+"\x00", 1)
-	if err != nil || len(page.Rows) == 0 {
-		return false, err
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", errFailedRead, err)
+	} else if len(page.Rows) == 0 {
+		return false, nil
 	}
 	if m, damaged := format.DecodeMembership(page.Rows[0].Val); damaged == nil { // Whoever opens the cluster refuses a damaged row.
 		a.cluster = m
