@@ -95,18 +95,6 @@ func (c *Copier) sendBasin(name Name, config *s2.BasinConfig, apply func() error
 	}))
 }
 
-// isUnused reports whether a basin of the target has neither settings nor streams.
-func (c *Copier) isUnused(ctx context.Context, basin string, config s2.BasinConfig) bool {
-	target, err := c.Target(basin)
-	if err != nil || len(differences(s2.BasinConfig{}, config)) > 0 {
-		return false
-	}
-	for range target.Streams(ctx, basin, "") { // or an error
-		return false
-	}
-	return true
-}
-
 // differences names the settings of want that a basin lacks, except those that a copy may substitute.
 func differences(has, want s2.BasinConfig) (names []string) {
 	a := defaultsOf(has).Over(s2.DefaultStreamConfig())
@@ -128,16 +116,6 @@ func differences(has, want s2.BasinConfig) (names []string) {
 		}
 	}
 	return names
-}
-
-func (c *Copier) noteSurplusBasins(ctx context.Context, source *client.Client) error {
-	target, err := c.Target("")
-	if err != nil {
-		return err
-	}
-	return noteSurplus(c, "only the target has", "basin", source.Basins(ctx, ""), target.Basins(ctx, ""), func(b s2.BasinInfo) (string, bool) {
-		return b.Name, b.DeletedAt == nil && b.Name != client.DefaultBasin
-	})
 }
 
 // surplusNames is how many of the streams or basins that only the target has are named.

@@ -93,34 +93,6 @@ func at(server string, err error) error {
 	return fmt.Errorf("at the %s: %w", server, err)
 }
 
-// All copies every basin.
-func (c *Copier) All(ctx context.Context) error {
-	account, err := c.Source("")
-	if err != nil {
-		return err
-	}
-	copied := 0
-	for basin, err := range account.Basins(ctx, "") {
-		if err != nil {
-			return atSource(err)
-		}
-		if basin.DeletedAt != nil {
-			continue
-		}
-		copied++
-		name := Name{Basin: basin.Name}
-		if err := c.Copy(ctx, name, name); endsAll(ctx, err) {
-			return err
-		} else if err != nil {
-			c.problem(name, "not copied: %v", err)
-		}
-	}
-	if copied == 0 {
-		return errors.New("the source shows no basin: check its address, and what its token may list")
-	}
-	return c.noteSurplusBasins(ctx, account)
-}
-
 // endsAll reports whether the remaining streams would fail in the same way, each after a long wait.
 func endsAll(ctx context.Context, err error) bool {
 	return err != nil && ctx.Err() != nil || s2.HasCode(err, s2.CodeHotServer) || s2.HasCode(err, s2.CodeRateLimited) || s2.HasCode(err, s2.CodeAuthn)
