@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/keys"
 	"nova/internal/memstores"
 	"nova/prod/mirror"
 	"nova/prod/s3store"
@@ -24,8 +25,9 @@ type mirrored struct {
 	door      *door
 	rng       *rand.Rand // of the run's own goroutine
 	limits    mirror.Limits
-	rivals    bool // two operators copy, so a run may be overtaken
-	singlePut bool // the bucket has no multipart uploads
+	rivals    bool           // two operators copy, so a run may be overtaken
+	singlePut bool           // the bucket has no multipart uploads
+	firstRun  sync.WaitGroup // needs the stars
 	serving   group
 	working   sync.WaitGroup
 	full      atomic.Bool // it refuses writes for lack of room
@@ -37,6 +39,8 @@ type mirrored struct {
 	harms    int // that the copy has suffered
 	mended   int // of those: they came before a successful run that read everything back
 	harmed   []harmedObject
+
+	snapshots []*mirrored // of the copy after successful runs
 }
 
 // aimedWrite has something happen to a run at one of its writes to the copy.
@@ -74,7 +78,16 @@ func (r *run) startCopies(usersWork time.Duration) *mirrored {
 	ctx, server := m.serving.start(), m.server(overwrites, time.Duration(pick(m.rng, 0, 0, 30))*time.Millisecond)
 	m.serving.all.Go(func() { serve(ctx, m.door, server) })
 
-	m.working.Go(func() { m.keepCopying(newRand(r.seed, 72), usersWork, 3) })
+	if rng := newRand(r.seed, 75); rng.IntN(2) == 0 {
+		m.firstRun.Go(func() {
+			p := &process{name: "copy"}
+			p.meddler.Store(m.addStreamsBetweenListings(rng))
+			if _, err := m.copyAndJudge(context.Background(), p, false); err == nil { // It has judged any error.
+				m.keepSnapshot()
+			}
+		})
+	}
+	m.working.Go(func() { m.firstRun.Wait(); m.keepCopying(newRand(r.seed, 72), usersWork, 3) })
 	if m.rivals {
 		m.working.Go(func() { m.keepCopying(newRand(r.seed, 73), usersWork, 2) })
 	}
@@ -132,11 +145,57 @@ func (m *mirrored) keepCopying(rng *rand.Rand, usersWork time.Duration, most int
 			}
 		}
 		m.aims.Store(p, aim)
-		_, _ = m.copyAndJudge(ctx, p, false) // It has judged the error.
+		if _, err := m.copyAndJudge(ctx, p, false); err == nil { // It has judged any error.
+			m.keepSnapshot()
+		}
 		interrupt()
 		time.Sleep(upTo(rng, pick(rng, usersWork/4, usersWork, 8*time.Second)))
 	}
 }
+
+// addStreamsBetweenListings has a client create a stream and append to it before some listings of the source.
+// Only the newest log object explains such a slot.
+func (m *mirrored) addStreamsBetweenListings(rng *rand.Rand) *meddler {
+	var listings atomic.Int64
+	chosen := rng.Uint64()
+	return new(meddler(func(q *memstores.Request, _ *memstores.Trip) {
+		if q == nil || q.HTTP.Host == copiesHost {
+			return
+		}
+		if prefix := q.HTTP.URL.Query().Get("prefix"); !strings.HasSuffix(prefix, keys.SlotsPrefix) && !strings.HasSuffix(prefix, keys.LogsPrefix) {
+			return
+		}
+		if n := listings.Add(1); chosen>>n&1 == 1 {
+			u, t := m.r.newUser(1000+int(n)), &topic{name: fmt.Sprint("between-listings-", n)}
+			defer u.over.CloseIdleConnections()
+			if u.createStream(basin, t.name, settings{}) == nil {
+				u.sendBatch(t, u.plainBatch(1, 10), nil)
+			}
+		}
+	}))
+}
+
+// keepSnapshot keeps an undamaged copy as it is now, since later runs would hide what this one lacks.
+func (m *mirrored) keepSnapshot() {
+	m.r.s.locked(func() {
+		if m.mended < m.harms {
+			return
+		}
+		snapshot := m.r.newMirror()
+		m.s.locked(func() {
+			for _, o := range m.objects() {
+				if o.in == m.s.beside {
+					snapshot.s.beside.PutObject(home, o.Key, o.Body, o.Born)
+				} else {
+					snapshot.s.world.PutObject(home, o.Key, o.Body, o.Born)
+				}
+			}
+		})
+		snapshot.promised, m.snapshots = m.promised, append(m.snapshots, snapshot)
+	})
+}
+
+const copiesHost = "copies"
 
 // reach returns how a process reaches the copy.
 func (m *mirrored) reach(p *process) s3store.Config {
@@ -147,7 +206,7 @@ func (m *mirrored) reach(p *process) s3store.Config {
 		}
 		return w, nil
 	}
-	return s3store.Config{URL: "http://copies", AccessKey: "key", SecretKey: "secret", Dial: dial}
+	return s3store.Config{URL: "http://" + copiesHost, AccessKey: "key", SecretKey: "secret", Dial: dial}
 }
 
 // copy is nova backup copy.

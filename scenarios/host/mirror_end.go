@@ -21,6 +21,12 @@ func (m *mirrored) end() {
 	time.Sleep(longestFault)
 	ctx, p := context.Background(), &process{name: "last copy"}
 	m.rivals = false
+	for _, s := range m.snapshots {
+		ctx := s.serving.start()
+		s.serving.all.Go(func() { serve(ctx, s.door, s.server(true, 0)) })
+		s.restore()
+		s.serving.end()
+	}
 	for range m.rng.IntN(4) { // The source is at rest, so the copy needs all that is damaged.
 		if m.mendOrRestore(p) {
 			return

@@ -204,6 +204,8 @@ type process struct {
 
 	misreads func(key string) bool // picks reads of records that arrive damaged; or nil
 
+	strays bool // its address of the buckets leads to empty ones
+
 	kill  chan fault // ends its service
 	ended error      // why that has last ended
 

@@ -11,6 +11,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/internal/memstores"
 	"nova/prod/daemon"
 	"nova/sim/checks"
 	"nova/sim/world"
@@ -20,9 +21,10 @@ import (
 type leak struct {
 	core.Obj
 	stream  uint64
-	garbage bool   // a reclaim must take it
-	only    bool   // no ref has its records, so it is garbage only once its stream is deleted
-	remove  func() // by hand
+	garbage bool          // a reclaim must take it
+	only    bool          // no ref has its records, so it is garbage only once its stream is deleted
+	copyOf  *settledEntry // whose object it equals; or nil
+	remove  func()        // by hand
 }
 
 // addStray adds a row or an object that violates an invariant, which is no fault for the cluster's work.
@@ -55,7 +57,11 @@ func (o *repairer) leak() command {
 	if live != nil {
 		leaks = append(leaks, o.leakOfALostStream(live[0]))
 	}
-	reports, onlyDry := o.oneIn(3), true
+	tried := o.oneIn(2)
+	if tried {
+		o.reclaimWithoutCopies(leaks)
+	}
+	reports, onlyDry := o.oneIn(3), !tried
 	return o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
 		if reports { // As the scrub does.
 			reports = false
@@ -88,6 +94,31 @@ func (o *repairer) leak() command {
 	})
 }
 
+// reclaimWithoutCopies runs a reclaim that does not find the objects that refs name. For all that it knows, a leak
+// has the only copy of its live records.
+func (o *repairer) reclaimWithoutCopies(leaks []leak) {
+	p := &process{name: "reclaim without copies"}
+	p.meddler.Store(new(meddler(func(q *memstores.Request, _ *memstores.Trip) {
+		if q != nil && strings.Contains(q.Key, "/data/") && !slices.ContainsFunc(leaks, func(l leak) bool { return strings.HasSuffix(q.Key, l.Key) }) {
+			q.Key += "-absent"
+		}
+	})))
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	_ = o.onCluster(func(ctx context.Context, c *daemon.Cluster) error { // It may fail.
+		got, err := c.Reclaim(ctx, daemon.ReclaimOptions{})
+		o.judgeTaken(got, leaks, false)
+		return err
+	})(ctx, p)
+	for _, l := range leaks {
+		var lives bool
+		o.s.locked(func() {
+			lives = l.copyOf != nil && o.told.lives(l.stream) && slices.ContainsFunc(o.told.liveEntries(), func(e settledEntry) bool { return e.object == l.copyOf.object })
+		})
+		o.require(!lives || !o.isTaken(l), "a reclaim has read no other copy of the live records in %s, and takes it", l.Key)
+	}
+}
+
 // leakBeside adds a copy of a settled object under an incarnation that no intent has had.
 func (o *repairer) leakBeside(e settledEntry, revision int64) leak {
 	stores, name := o.shape.buckets[core.Standard], must(keys.ParseSettled(e.object))
@@ -108,6 +139,8 @@ func (o *repairer) leakBeside(e settledEntry, revision int64) leak {
 	add := core.Create(l.Obj, core.LiteralBody(body), now()+1)
 	if kind == 4 {
 		add = core.CreateUpload(l.Obj, now()+1)
+	} else if l.garbage {
+		l.copyOf = &e
 	}
 	l.remove = o.addStray(l.Key, add, core.Delete(l.Obj))
 	return l

@@ -276,6 +276,8 @@ func (o *repairer) harmIdentity() command {
 			_, written, err := daemon.RepairIdentity(ctx, o.config(p), mistyped)
 			o.require(err != nil && !written, "the identity of a bucket that is not the cluster's is repaired")
 		}
+		_, written, err := daemon.RepairIdentity(ctx, o.config(&process{name: "strayed", strays: true}), daemon.IdentityOptions{Bucket: bucket})
+		o.require(err != nil && !written, "an empty bucket of another server is made the cluster's")
 		defer o.disturbWithin(0, 60*time.Millisecond)()
 		for range 1 + o.draw.IntN(2) { // The second finds nothing to do.
 			was := text()

@@ -137,7 +137,7 @@ func (r *run) dialStore(ctx context.Context, p *process, address string) (net.Co
 	to := r.s3
 	if strings.HasPrefix(address, "cache:") {
 		to = r.cache
-	} else if r.net.meets(storeEmpty, p, "") {
+	} else if p != nil && p.strays || r.net.meets(storeEmpty, p, "") {
 		to = r.empty
 	}
 	w, err := to.dial(ctx, p)

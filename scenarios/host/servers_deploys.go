@@ -40,8 +40,8 @@ func (l Life) beginDeploys() *deploys {
 func (l Life) runWithDeploys() Report {
 	d := l.beginDeploys()
 	d.startFirst(d.drawFirstStart())
-	for range 3 {
-		pick(d.rng, d.deploy, d.deploy, d.deploy, d.deployWrongly, d.deployWrongly, d.delayOneRequest, d.slowListings)()
+	for range 4 {
+		pick(d.rng, d.deploy, d.deploy, d.deploy, d.deploy, d.deploy, d.deployWrongly, d.deployWrongly, d.delayOneRequest, d.slowListings)()
 		d.expectSameServer()
 	}
 	switch d.rng.IntN(8) {
@@ -159,12 +159,15 @@ func (d *deploys) deploy() {
 		return
 	}
 	old, nodes, step := d.current.node, d.spare(), d.drawStep(stepsOfAStart)
-	switch d.rng.IntN(8) {
+	switch d.rng.IntN(10) {
 	case 0:
 		d.deployUnnoticed(old, nodes[0])
 		return
 	case 1, 2:
 		d.replaceAPlainServer(old, nodes[0])
+		return
+	case 3, 4:
+		d.replaceASlowServer(old, nodes[0])
 		return
 	}
 	defer d.net.open(metastoreLost, "")()
@@ -186,6 +189,7 @@ func (d *deploys) deploy() {
 	ending.all.Go(func() { time.Sleep(after); end() })
 	pick(d.rng,
 		func() { d.launch(nodes[0], d.delayFence) },
+		func() { d.launch(nodes[0], d.delayFence) },
 		func() { d.killAt(step, nodes[0]) },
 		func() { d.killAt(step, nodes[0], 1+d.rng.IntN(stepsOfAStart/4)) },
 		func() { d.replaceAt(step, nodes[0], nodes[1]) },
@@ -198,45 +202,6 @@ func (d *deploys) deploy() {
 	if d.expectOneServer(within); d.current != nil && d.current.node == old {
 		d.s.blame("a server was deployed, and the old one serves")
 	}
-}
-
-// deployUnnoticed replaces a server that has nothing left to write and cannot reach the buckets. Only its read
-// lease keeps it from giving stale answers.
-func (d *deploys) deployUnnoticed(old, next *node) {
-	time.Sleep(aftermath)
-	d.u.expectServed(d.topics[:2], []*node{old})
-	time.Sleep(aftermath)
-	defer d.net.open(metastoreLost, "")()
-	d.cut(old, d.allBuckets()...)
-	d.launch(next, nil)
-	d.awaitReady(next)
-	d.askAfterChanges(next, old)
-	d.net.cuts.mend()
-	d.expectOneServer(time.Minute)
-}
-
-// replaceAPlainServer first restarts the old server without --take-over. It then has the long read lease, and
-// takes appends until its chain has a fence.
-func (d *deploys) replaceAPlainServer(old, next *node) {
-	for _, n := range d.spare() {
-		d.remove(n, starKilled)
-	}
-	defer d.net.open(metastoreLost, "")()
-	d.remove(old, starRestarted)
-	d.launchOn(old, old.address, func(l *launch) {
-		l.server.Restore, l.server.TakeOver, l.isPlain = false, false, true
-		l.exits = func(error) { old.down.Store(true) }
-	})
-	d.awaitReady(old)
-	if d.rng.IntN(3) == 0 {
-		d.deployUnnoticed(old, next)
-		return
-	}
-	stop := d.work(old)
-	d.launch(next, d.delayFence)
-	d.awaitReady(next)
-	stop()
-	d.expectOneServer(time.Minute)
 }
 
 // loseTheServer stops the one that serves. One that it has replaced must take the cluster back.

@@ -115,7 +115,7 @@ func (d *deploys) delayFence(l *launch) {
 	var delayed atomic.Bool
 	l.meddler.Store(new(meddler(func(q *memstores.Request, trip *memstores.Trip) {
 		if q != nil && q.HTTP.Method == http.MethodPut && strings.Contains(q.Key, keys.SlotsPrefix) && !l.serves.Load() && !delayed.Swap(true) {
-			trip.There += d.net.between(0, 600*time.Millisecond)
+			trip.There += d.net.between(200*time.Millisecond, 900*time.Millisecond)
 		}
 	})))
 }

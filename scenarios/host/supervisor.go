@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/exec"
 	"nova/prod/front"
+	"nova/prod/s3store"
 	"nova/prod/wiring"
 	"nova/sim/world"
 )
@@ -249,8 +251,12 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 		return err
 	}
 	config.Log.Info("a server exits", "err", err)
+	refusal, _ := errors.AsType[*s3store.Fault](err)
+	denied := refusal != nil && refusal.Status == http.StatusForbidden && r.net.excuses(deniedStart, since(time.Now()), func(i *injection) bool {
+		return i.fault == refusedOnce && slices.Contains(i.seenBy, p)
+	})
 	r.s.locked(func() {
-		if err != nil && !p.address.volume.refusable {
+		if err != nil && !denied && !p.address.volume.refusable {
 			r.s.say(fmt.Sprintf("server %s exits, and its state can pass: %v", p.name, err))
 		}
 	})
