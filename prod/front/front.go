@@ -241,6 +241,10 @@ const bufferedAnswer = 1 << 10
 
 // answer sends a whole body, compressed if the client likes that.
 func (h *handler) answer(w http.ResponseWriter, r *http.Request, status int, m s2.Media, body []byte) {
+	_ = sendAnswer(w, r, status, m, body) // An error means that the client has gone.
+}
+
+func sendAnswer(w http.ResponseWriter, r *http.Request, status int, m s2.Media, body []byte) error {
 	packed, header := body, w.Header()
 	if len(body) >= bufferedAnswer {
 		var c s2.Compression
@@ -254,10 +258,10 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request, status int, m s
 	header.Set("Content-Length", strconv.Itoa(len(packed)))
 	w.WriteHeader(status)
 	if status < http.StatusMultipleChoices && len(packed) <= bufferedAnswer {
-		_, _ = w.Write(packed) // It cannot block: the server sends it when the handler has returned.
-		return
+		_, err := w.Write(packed) // It cannot block: the server sends it when the handler has returned.
+		return err
 	}
-	_ = write(r.Context(), w, packed) // An error means that the client has gone.
+	return write(r.Context(), w, packed)
 }
 
 func (h *handler) answerJSON(w http.ResponseWriter, r *http.Request, status int, v any) error {

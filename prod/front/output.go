@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,8 +14,8 @@ import (
 
 // output is the form in which a read is answered.
 type output interface {
-	// encode encodes records. The batch has the tail when the read has come so far.
-	encode(b *s2.ReadBatch, last s2.EventID) ([]byte, error)
+	// encode encodes records, if it can into room, which is empty. The batch has the tail when the read has come so far.
+	encode(room []byte, b *s2.ReadBatch, last s2.EventID) ([]byte, error)
 	// send sends what encode has returned.
 	send(batch []byte) error
 	// idle says that the read goes on, and waits for records.
@@ -29,7 +30,7 @@ type output interface {
 func (h *handler) newOutput(w http.ResponseWriter, r *http.Request, e s2.Encoding) output {
 	switch e.Media {
 	case s2.JSON, s2.Protobuf:
-		return &batchOutput{h: h, w: w, r: r, encoding: e}
+		return &batchOutput{w: w, r: r, encoding: e}
 	case s2.Events:
 		return &eventOutput{flow: newFlow(r.Context(), w, e.Media), encoding: e}
 	case s2.Session:
@@ -41,21 +42,19 @@ func (h *handler) newOutput(w http.ResponseWriter, r *http.Request, e s2.Encodin
 
 // batchOutput answers with a single batch.
 type batchOutput struct {
-	h        *handler
 	w        http.ResponseWriter
 	r        *http.Request
 	encoding s2.Encoding
 	sent     bool
 }
 
-func (o *batchOutput) encode(b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
-	return b.Encode(o.encoding), nil
+func (o *batchOutput) encode(room []byte, b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
+	return b.AppendEncoded(room, o.encoding), nil
 }
 
 func (o *batchOutput) send(batch []byte) error {
 	o.sent = true
-	o.h.answer(o.w, o.r, http.StatusOK, o.encoding.Media, batch)
-	return nil
+	return sendAnswer(o.w, o.r, http.StatusOK, o.encoding.Media, batch)
 }
 
 func (o *batchOutput) idle(s2.Position) error { return nil }
@@ -77,8 +76,8 @@ type eventOutput struct {
 	encoding s2.Encoding
 }
 
-func (o *eventOutput) encode(b *s2.ReadBatch, last s2.EventID) ([]byte, error) {
-	return s2.EncodeBatchEvent(b, o.encoding, last), nil
+func (o *eventOutput) encode(room []byte, b *s2.ReadBatch, last s2.EventID) ([]byte, error) {
+	return s2.AppendBatchEvent(room, b, o.encoding, last), nil
 }
 
 func (o *eventOutput) idle(tail s2.Position) error {
@@ -96,12 +95,12 @@ type frameOutput struct {
 	reconnect   func() bool // whether the client is advised to connect elsewhere
 }
 
-func (o *frameOutput) encode(b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
-	return b.EncodeFrame(o.compression, o.reconnect())
+func (o *frameOutput) encode(room []byte, b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
+	return b.EncodeFrame(room, o.compression, o.reconnect())
 }
 
 func (o *frameOutput) idle(tail s2.Position) error {
-	frame, err := o.encode(&s2.ReadBatch{Tail: &tail}, s2.EventID{})
+	frame, err := o.encode(nil, &s2.ReadBatch{Tail: &tail}, s2.EventID{})
 	if err != nil {
 		return err
 	}
@@ -115,12 +114,12 @@ func (o *frameOutput) fail(err error) { _ = o.send(s2.EncodeEnd(err)) }
 // lineOutput answers with lines, for people.
 type lineOutput struct{ *flow }
 
-func (o *lineOutput) encode(b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
+func (o *lineOutput) encode(room []byte, b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
 	size := 0
 	for i := range b.Records {
 		size += 1 + len(b.Records[i].Body)
 	}
-	lines := make([]byte, 0, size)
+	lines := slices.Grow(room, size)
 	for i := range b.Records {
 		lines = b.Records[i].AppendLine(lines, o.media)
 	}

@@ -3,6 +3,7 @@ package front
 import (
 	"cmp"
 	"context"
+	"sync"
 	"time"
 
 	"nova/prod/budget"
@@ -122,7 +123,7 @@ func (d *reading) sendDuringPass(ctx context.Context) error {
 		return err
 	}
 	written := make(chan error, 1)
-	go func() { written <- d.out.send(batch) }()
+	go func() { written <- d.send(batch) }()
 	slow := time.After(slowWrite)
 	var wanted <-chan struct{}
 	for {
@@ -144,7 +145,7 @@ func (d *reading) sendLast(ctx context.Context, tail *s2.Position) error {
 	if err != nil {
 		return err
 	}
-	return d.sent(ctx, d.out.send(batch))
+	return d.sent(ctx, d.send(batch))
 }
 
 // encode encodes what is gathered. The read keeps only the memory of the result while it waits for its client.
@@ -154,10 +155,29 @@ func (d *reading) encode(ctx context.Context, tail *s2.Position) ([]byte, error)
 	}
 	b, last := d.bounds.Batch()
 	b.Tail, d.gathered = tail, 0
-	batch, err := d.out.encode(&b, last)
+	var room []byte
+	if d.memory.used >= fullBatch {
+		room = fullBatches.Get().(*[fullBatch]byte)[:0]
+	}
+	batch, err := d.out.encode(room, &b, last)
 	d.memory.loan.Resize(int64(cap(batch)))
 	budget.AwaitsStore(ctx, false)
 	return batch, err
+}
+
+// fullBatch is room for the largest batch in most encodings.
+const fullBatch = 3 << 19
+
+// fullBatches spares a long read the first touch of new memory, which costs more than its encoding.
+var fullBatches = sync.Pool{New: func() any { return new([fullBatch]byte) }}
+
+// send sends a batch, and gives its room back. After an error HTTP/2 may still be reading that.
+func (d *reading) send(batch []byte) error {
+	err := d.out.send(batch)
+	if err == nil && cap(batch) == fullBatch {
+		fullBatches.Put((*[fullBatch]byte)(batch[:fullBatch]))
+	}
+	return err
 }
 
 // sent takes the result of a batch's write.

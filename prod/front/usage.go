@@ -68,13 +68,13 @@ type countedOutput struct {
 	basin string
 }
 
-func (o *countedOutput) encode(b *s2.ReadBatch, last s2.EventID) ([]byte, error) {
+func (o *countedOutput) encode(room []byte, b *s2.ReadBatch, last s2.EventID) ([]byte, error) {
 	bytes := 0
 	for i := range b.Records {
 		bytes += b.Records[i].MeteredSize()
 	}
 	o.usage.Count(o.basin, s2.Traffic{ReadBytes: int64(bytes)})
-	return o.output.encode(b, last)
+	return o.output.encode(room, b, last)
 }
 
 // countFailure counts an error, unless the client has caused it or has gone.

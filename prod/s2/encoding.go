@@ -2,6 +2,7 @@ package s2
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -159,13 +160,16 @@ func (a *AppendAck) Encode(e Encoding) []byte {
 
 // Encode returns the batch as a body, or as that of a frame. Bytes that are no
 // UTF-8 are told as U+FFFD, unless the encoding is base64 or protobuf.
-func (b *ReadBatch) Encode(e Encoding) []byte {
+func (b *ReadBatch) Encode(e Encoding) []byte { return b.AppendEncoded(nil, e) }
+
+// AppendEncoded appends what Encode returns.
+func (b *ReadBatch) AppendEncoded(dst []byte, e Encoding) []byte {
 	switch {
 	case e.isProto():
-		return b.encodeProto()
+		return b.appendProto(slices.Grow(dst, b.protoSize()))
 	case e.Base64:
-		return b.encodeJSON(appendBase64)
+		return b.appendJSON(dst, appendBase64)
 	default:
-		return b.encodeJSON(appendText)
+		return b.appendJSON(dst, appendText)
 	}
 }

@@ -52,8 +52,14 @@ func LastEventID(h http.Header) (*EventID, error) {
 
 // EncodeBatchEvent returns the event of a batch with at least one record.
 func EncodeBatchEvent(b *ReadBatch, e Encoding, id EventID) []byte {
-	head := append(id.appendTo(append(make([]byte, 0, 96), "event: batch\nid: "...)), "\ndata: "...)
-	return slices.Concat(head, b.Encode(Encoding{Base64: e.Base64}), []byte("\n\n"))
+	return AppendBatchEvent(nil, b, e, id)
+}
+
+// AppendBatchEvent appends what EncodeBatchEvent returns.
+func AppendBatchEvent(dst []byte, b *ReadBatch, e Encoding, id EventID) []byte {
+	const head = 96
+	dst = append(id.appendTo(append(slices.Grow(dst, head+b.jsonRoom()), "event: batch\nid: "...)), "\ndata: "...)
+	return append(b.AppendEncoded(dst, Encoding{Base64: e.Base64}), "\n\n"...)
 }
 
 // EncodePingEvent returns the event that shows a client that the read goes on. now

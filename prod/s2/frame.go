@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"unicode/utf8"
 )
 
@@ -39,24 +40,24 @@ func EncodeFrame(message []byte, c Compression, reconnect bool) ([]byte, error) 
 		return nil, fmt.Errorf("encode a session's frame: its message has %d bytes, %d are allowed", len(message), maxFrameBody)
 	}
 	body, c := c.Compress(message)
-	return append(beginFrame(len(body), c, reconnect), body...), nil
+	return append(beginFrame(nil, len(body), c, reconnect), body...), nil
 }
 
-// EncodeFrame returns the frame of a batch. Without compression, it copies each record only once.
-func (b *ReadBatch) EncodeFrame(c Compression, reconnect bool) ([]byte, error) {
+// EncodeFrame returns the frame of a batch. Without compression it copies each record only once, into room if that is large enough.
+func (b *ReadBatch) EncodeFrame(room []byte, c Compression, reconnect bool) ([]byte, error) {
 	if size := b.protoSize(); c == NoCompression && size <= maxFrameBody {
-		return b.appendProto(beginFrame(size, c, reconnect)), nil
+		return b.appendProto(beginFrame(room, size, c, reconnect)), nil
 	}
 	return EncodeFrame(b.encodeProto(), c, reconnect)
 }
 
 // beginFrame returns the head of a frame, with room for its body.
-func beginFrame(body int, c Compression, reconnect bool) []byte {
+func beginFrame(room []byte, body int, c Compression, reconnect bool) []byte {
 	flags := byte(c) << 5
 	if reconnect {
 		flags |= flagReconnect
 	}
-	return appendFrameHead(make([]byte, 0, frameHead+body), flags, body)
+	return appendFrameHead(slices.Grow(room[:0], frameHead+body), flags, body)
 }
 
 // EncodeEnd returns the frame that ends a session and tells of err.

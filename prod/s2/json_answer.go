@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/binary"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -33,13 +34,18 @@ func (t Tail) Encode() []byte {
 	return append(t.Tail.appendFields(append(make([]byte, 0, positionRoom), `{"tail":{`...)), "}}"...)
 }
 
-// encodeJSON writes each header and body with appendBytes.
-func (r *ReadBatch) encodeJSON(appendBytes func(b, value []byte) []byte) []byte {
+// jsonRoom is about the length of the batch in JSON, if its records are plain text.
+func (r *ReadBatch) jsonRoom() int {
 	room := positionRoom
 	for i := range r.Records {
 		room += positionRoom + r.Records[i].MeteredSize()
 	}
-	b := append(make([]byte, 0, room), `{"records":[`...)
+	return room
+}
+
+// appendJSON writes each header and body with appendBytes.
+func (r *ReadBatch) appendJSON(b []byte, appendBytes func(b, value []byte) []byte) []byte {
+	b = append(slices.Grow(b, r.jsonRoom()), `{"records":[`...)
 	for i := range r.Records {
 		if i > 0 {
 			b = append(b, ',')

@@ -46,6 +46,7 @@ func BenchmarkReplay(b *testing.B) {
 					time.Sleep(2 * time.Second)
 					measure(v.name+"-warm", replay)
 					server.Restart(v.nova)
+					offer(b, server.URL, fleet.Unary{Clients: 1, Count: 1, Request: stream.Tail}) // It waits until the star leads.
 					profiled, cpu := profileAs(b, v.name+"-replay", server, *sampleTime), f.ProcessorTime(server.PID())
 					measure(v.name+"-cold", replay)
 					results.add(v.name+"-cold-cpu-ms", milliseconds(f.ProcessorTime(server.PID())-cpu))

@@ -25,6 +25,7 @@ type pace struct {
 	launched  time.Time      // the last slot
 	allowed   time.Time      // when the bound on PUTs allows the next; in the past while slots are saved
 	isTight   func() bool    // see Batcher.SlowDownWhile
+	wasTight  bool           // at the last launch; asking takes a system call
 }
 
 // tightGap is the time between small slots on a disk that is short of room.
@@ -39,7 +40,7 @@ func (b *Batcher) SlowDownWhile(isTight func() bool) {
 
 // launch notes that a slot is sent. A full one may be early, and leaves no debt.
 func (p *pace) launch(l *BatchLimits, chunks int) {
-	p.launched = time.Now()
+	p.launched, p.wasTight = time.Now(), p.isTight != nil && p.isTight()
 	if l.PerSecond > 0 {
 		saved := min(max(p.launched.Sub(p.allowed), 0), savedFor)
 		if chunks > burstChunks {
@@ -53,7 +54,7 @@ func (p *pace) launch(l *BatchLimits, chunks int) {
 // flight, only the bound on PUTs delays them.
 func (p *pace) due(l *BatchLimits, flying int, waiting int64, oldest time.Time) time.Time {
 	gap := max(p.allowed.Sub(p.launched), 0)
-	if p.isTight != nil && p.isTight() {
+	if p.wasTight {
 		gap = max(gap, tightGap)
 	}
 	if flying == 0 {
