@@ -101,6 +101,8 @@ func (r *Reader) prefetch(ctx context.Context, stream, from, limit uint64, room 
 	}); n >= 0 {
 		rest = rest[:n]
 	}
-	end, _ = r.newPipeline(Part{Extents: rest, Until: p.Until}, nil).run(ctx, from, from)
+	ahead := r.newPipeline(Part{Extents: rest, Until: p.Until}, nil)
+	ahead.onlyCaches = true
+	end, _ = ahead.run(ctx, from, from)
 	return end
 }

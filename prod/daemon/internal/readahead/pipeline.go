@@ -43,8 +43,8 @@ type Reader struct {
 // Part is the part of a read that one plan covers.
 type Part struct {
 	Extents []serve.Extent
-	Until   core.Ms                     // the end of the plan's life
-	Take    func(*records.Record) error // nil: the chunks are only brought into the cache
+	Until   core.Ms // the end of the plan's life
+	Take    func(*records.Record) error
 }
 
 // Planner returns the part of a read that begins at a record. It has no extents if it cannot be planned.
@@ -84,6 +84,8 @@ type pipeline struct {
 	queue   []*window
 	changed chan struct{} // has a token once a window or a part has come
 
+	onlyCaches bool // the chunks only go into the cache, and the pipeline ends where no memory is spare
+
 	width        int           // objects in flight
 	depth        int64         // bytes in the queue; it grows while the reader is fast
 	waited, busy time.Duration // for the store, and with records
@@ -105,7 +107,9 @@ func (p *pipeline) run(ctx context.Context, next, end uint64) (uint64, error) {
 		switch began := time.Now(); {
 		case len(p.queue) > 0 && p.queue[0].isFetched():
 			w := p.queue[0]
-			if err := w.deliver(&next, end); err != nil {
+			if p.onlyCaches && w.err == nil {
+				next = w.extents[len(w.extents)-1].End()
+			} else if err := w.deliver(&next, end); err != nil {
 				return next, err
 			}
 			p.busy += time.Since(began)
@@ -115,7 +119,7 @@ func (p *pipeline) run(ctx context.Context, next, end uint64) (uint64, error) {
 		case len(p.queue) > 0 || p.planned != nil:
 			<-p.changed
 			p.waited += time.Since(began)
-		case len(p.rest.Extents) == 0 || p.rest.Take == nil:
+		case len(p.rest.Extents) == 0 || p.onlyCaches:
 			return next, nil
 		default:
 			head := nextWindow(p.rest.Extents)

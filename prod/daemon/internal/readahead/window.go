@@ -151,12 +151,8 @@ func (w *window) deliver(next *uint64, end uint64) error {
 		if w.err != nil && w.chunks[i] == nil {
 			return w.err
 		}
-		if w.take != nil {
-			if err := records.ReadChunk(&w.extents[i], w.chunks[i], next, end, w.take); err != nil {
-				return err
-			}
-		} else {
-			*next = w.extents[i].End()
+		if err := records.ReadChunk(&w.extents[i], w.chunks[i], next, end, w.take); err != nil {
+			return err
 		}
 		w.chunks[i] = nil
 	}
