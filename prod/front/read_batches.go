@@ -156,10 +156,13 @@ func (d *reading) encode(ctx context.Context, tail *s2.Position) ([]byte, error)
 	b, last := d.bounds.Batch()
 	b.Tail, d.gathered = tail, 0
 	var room []byte
-	if d.memory.used >= fullBatch {
+	if d.memory.used/int64(d.cost) >= fullBatch/2 {
 		room = fullBatches.Get().(*[fullBatch]byte)[:0]
 	}
 	batch, err := d.out.encode(room, &b, last)
+	if cap(batch) != fullBatch { // It is compressed, or too long.
+		returnRoom(room)
+	}
 	d.memory.loan.Resize(int64(cap(batch)))
 	budget.AwaitsStore(ctx, false)
 	return batch, err
@@ -174,10 +177,16 @@ var fullBatches = sync.Pool{New: func() any { return new([fullBatch]byte) }}
 // send sends a batch, and gives its room back. After an error HTTP/2 may still be reading that.
 func (d *reading) send(batch []byte) error {
 	err := d.out.send(batch)
-	if err == nil && cap(batch) == fullBatch {
-		fullBatches.Put((*[fullBatch]byte)(batch[:fullBatch]))
+	if err == nil {
+		returnRoom(batch)
 	}
 	return err
+}
+
+func returnRoom(room []byte) {
+	if cap(room) == fullBatch {
+		fullBatches.Put((*[fullBatch]byte)(room[:fullBatch]))
+	}
 }
 
 // sent takes the result of a batch's write.
