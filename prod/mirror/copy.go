@@ -185,14 +185,14 @@ func (c *copier) transfer(ctx context.Context, t *target, plan *mirror.Plan) err
 		}
 		return err
 	}
+	t.abortUploads(ctx)
+	if err := c.forget(ctx, interrupted); err != nil {
+		return err
+	}
 	if !mirror.Has(t.signs, mirror.TargetKey) {
 		if _, err := t.create(ctx, mirror.TargetKey, ""); err != nil {
 			return err
 		}
-	}
-	t.abortUploads(ctx)
-	if err := c.forget(ctx, interrupted); err != nil {
-		return err
 	}
 	for _, items := range [][]core.Item{plan.Add, plan.Last} {
 		if err := c.add(ctx, t, items); err != nil {

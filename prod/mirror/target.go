@@ -33,7 +33,7 @@ func openTarget(ctx context.Context, s store) (t *target, err error) {
 		case mirror.IsMarkedInUse(t.signs), t.number == 0 && !mirror.Has(t.signs, mirror.TargetKey):
 			return t, nil
 		case t.number == 0:
-			return t, fmt.Errorf("%s lacks %s: %w", t.Place(), mirror.StatesPrefix, errDamaged)
+			return t, fmt.Errorf("%s lacks %s (if a server uses this store, delete %s): %w", t.Place(), mirror.StatesPrefix, mirror.TargetKey, errDamaged)
 		}
 		more, err := t.list(ctx, keys.GenerationsPrefix, mirror.MovesPrefix)
 		if err != nil {
