@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -129,7 +130,8 @@ func (kind *objectKind) followAdvice(c *simulated, object string) {
 		c.awaitStatus("missing in every store")
 	}
 	for _, command := range kind.advice {
-		if !strings.Contains(out, key) || !strings.Contains(out, "nova "+command) {
+		named := regexp.MustCompile("nova " + strings.Replace(command, " --for", " --local-dials .*--for", 1)) // The user's flags come first.
+		if !strings.Contains(out, key) || !named.MatchString(out) {
 			c.Fatalf("nova %s does not name %s and nova %s:\n%s", kind.namedBy, key, command, out)
 		}
 		c.says(true, "", command)

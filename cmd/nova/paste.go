@@ -106,6 +106,8 @@ func completerOf(f *pflag.FlagSet) (p completer) {
 	return p
 }
 
+func (p completer) addsNothing() bool { return len(p.flags) == 0 && p.dir == "" }
+
 func isOfClient(flag string) bool { return flag == "server" || flag == "ca-file" }
 
 // flagsFor spells the flags that another command needs.
@@ -129,7 +131,7 @@ var (
 	commandWords = regexp.MustCompile(`(?:^|[\s(])(nova [a-z][a-z-]*)( [a-z][a-z-]*)?`)
 	// These match before and after a command that is spoken of, as in "the last nova backup copy".
 	beforeNoun = regexp.MustCompile(`(?i)\b(a|another|the|last|whole|that|of|by|before) $`)
-	afterNoun  = regexp.MustCompile(`^ (can|found|has changed) `)
+	afterNoun  = regexp.MustCompile(`^ (can|found|has changed|into) `)
 	// An indented line is a whole command, and so is one that says where it works.
 	beforeWhole = regexp.MustCompile(`(^|\n)  $`)
 	afterWhole  = regexp.MustCompile(`^( \S+)?( --\S+( [^-\s]\S*)?)* --(data|server|help)\b`)
@@ -165,7 +167,7 @@ func endsInQuotes(text string) bool {
 
 // complete returns a message whose commands address the same cluster as the running one.
 func (p completer) complete(text string) string {
-	if len(p.flags) == 0 && p.dir == "" || !strings.Contains(text, "nova ") {
+	if p.addsNothing() || !strings.Contains(text, "nova ") {
 		return text
 	}
 	var b strings.Builder
@@ -212,6 +214,9 @@ func (w completingWriter) Write(text []byte) (int, error) {
 // completeOutput completes what a command prints for people. Records, JSON and files stay as they are.
 func completeOutput(c *cobra.Command) {
 	p, root := completerOf(c.Flags()), c.Root()
+	if p.addsNothing() { // Progress lines then still see a terminal.
+		return
+	}
 	root.SetErr(completingWriter{p, root.ErrOrStderr()})
 	if asJSON, _ := c.Flags().GetBool("json"); opensCluster(c.Flags()) && !asJSON && c.CommandPath() != "nova incident get" {
 		root.SetOut(completingWriter{p, root.OutOrStdout()})
