@@ -84,7 +84,7 @@ func newSigner(ctx context.Context) (*reload.Signer, error) {
 		return nil, err
 	}
 	source := found.TokenSource
-	if _, notAKey := google.JWTConfigFromJSON(found.JSON); notAKey == nil && found.UniverseDomain() != defaultUniverse {
+	if isSovereignKey(found) {
 		// A sovereign cloud exchanges no key for a token, and accepts one that the key has signed.
 		if source, err = google.JWTAccessTokenSourceWithScope(found.JSON, scope); err != nil {
 			return nil, err
@@ -103,6 +103,14 @@ func newSigner(ctx context.Context) (*reload.Signer, error) {
 		s.Source, s.OfMachine = "metadata service", true
 	}
 	return s, nil
+}
+
+func isSovereignKey(c *google.Credentials) bool {
+	if _, notAKey := google.JWTConfigFromJSON(c.JSON); notAKey != nil {
+		return false
+	}
+	universe, err := c.GetUniverseDomain() // That of a key is in its file, so no metadata service is asked.
+	return err == nil && universe != defaultUniverse
 }
 
 // withoutMetadata refuses requests to metadata services, which a file of federated credentials can name.
