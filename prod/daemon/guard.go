@@ -78,7 +78,9 @@ func (g *auditorGuard) Sent(now core.Ms, e *core.Effect) (core.Reply, bool) {
 func (g *auditorGuard) hear(o *guard.Objection) {
 	if changes := g.guard.Changes(); changes != g.changes {
 		g.changes = changes
-		g.publish(func() { g.setLasting(g.guard.Lasting()) })
+		if lasting := g.guard.Lasting(); g.refuses || len(lasting) > 0 { // The end of a job does not undo a mutation that was sent.
+			g.publish(func() { g.setLasting(lasting) })
+		}
 	}
 	if o == nil || o.Times == 0 {
 		return
