@@ -8,6 +8,7 @@ import (
 	"nova/core/restore"
 	"nova/internal/transfer"
 	"nova/prod/client"
+	"nova/prod/daemon"
 )
 
 // recoverNumbers recovers the stream as it is after the task. The result must have each record at its number,
@@ -15,6 +16,11 @@ import (
 func (o *operation) recoverNumbers() {
 	api, transport := o.client(o.stars...)
 	defer transport.CloseIdleConnections()
+	o.operate(nil, func(ctx context.Context, c *daemon.Cluster) { // The past learns of an accepted loss only from a backup.
+		if err := c.LastBackup(ctx, time.Minute); err != nil {
+			o.t.Error(err)
+		}
+	})
 	to, at := transfer.Name{Basin: basin, Stream: recoveredPrefix + "numbers"}, o.takeInstant(nil)
 	for range 2 {
 		command := &transfer.Recovery{
