@@ -11,6 +11,7 @@ import (
 	"encoding/base64"
 	"encoding/pem"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -110,6 +111,13 @@ func (m *mockCloud) dial(ctx context.Context, network, address string) (net.Conn
 func (m *mockCloud) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set(mockTime, time.Now().UTC().Format(time.RFC3339Nano))
+	if r.Body != nil && r.URL.Host == m.login.Listener.Addr().String() { // Azure's retry rewinds a body that the transport may still read.
+		form, err := io.ReadAll(r.Body)
+		if err = errors.Join(err, r.Body.Close()); err != nil {
+			return nil, err
+		}
+		r.Body, r.GetBody = io.NopCloser(strings.NewReader(string(form))), nil
+	}
 	return m.transport.RoundTrip(r)
 }
 
