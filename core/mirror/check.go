@@ -11,7 +11,7 @@ import (
 const (
 	// FailedPrefix begins the key of a source's object that says why the last run to a target has failed.
 	FailedPrefix = Prefix + "failed/"
-	// SuspectPrefix begins the key of an empty object in a target in which nova verify has found damage.
+	// SuspectPrefix begins the key of an empty object in a target in which damage has been found.
 	SuspectPrefix = Prefix + "suspect/"
 	// Restored is the name under MovesPrefix in a bucket whose copy was restored.
 	Restored = "restored"

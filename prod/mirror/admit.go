@@ -13,6 +13,7 @@ import (
 	"nova/core/keys"
 	"nova/core/mirror"
 	"nova/internal/human"
+	"nova/prod/s3store"
 )
 
 // membership refuses a cluster that cannot be copied.
@@ -60,9 +61,13 @@ func (c *copier) prepare(ctx context.Context, m format.Membership, probe func(co
 		return c.to.retry(ctx, 0, func(ctx context.Context) error { return c.to.WriteClusterIn(ctx, m.Cluster, m.Format()) })
 	case found[0] != m.Cluster:
 		c.Log.Warn("the object that names the copy's cluster is missing or damaged, and is written again", "in", c.place)
-		return c.to.retry(ctx, 0, func(ctx context.Context) error { return c.to.RewriteCluster(ctx, m.Cluster, m.Format()) })
+		if err := c.to.retry(ctx, 0, func(ctx context.Context) error { return c.to.RewriteCluster(ctx, m.Cluster, m.Format()) }); err != nil {
+			return err
+		}
+		// Damage is seldom alone, and nova verify reads no further than that object. So all the others are read back.
+		_, err = c.to.create(ctx, mirror.SuspectPrefix+s3store.NewID(), "")
 	}
-	return nil
+	return err
 }
 
 // checkNew is called for a target without a copy. It refuses one that had a copy, unless that was removed to make room.

@@ -12,6 +12,7 @@ import (
 	"nova/core"
 	"nova/internal/tier"
 	"nova/prod/mirror"
+	"nova/prod/s3store"
 	"nova/sim/world"
 )
 
@@ -144,5 +145,24 @@ func TestALargeCopyIsReadBackWholeOnlyAfterDamageWasFound(t *testing.T) {
 			t.Errorf("after nova verify: %+v, and then %+v", mending, next)
 		}
 		m.restore()
+	})
+}
+
+func TestALargeCopyIsReadBackWholeAfterItsClusterWasNamedAgain(t *testing.T) {
+	tier.Computing(t)
+	withCopy(t, func(http.ResponseWriter, *http.Request) bool { return false }, func(m *mirrored, p *process) {
+		m.limits.CheckBytes = 1
+		_, _ = m.copyAndJudge(context.Background(), p, false) // It judges the error.
+		m.s.locked(func() {
+			for _, o := range m.objects() {
+				if o.key == s3store.Reserved+"cluster" {
+					o.in.Bucket(home).Remove(o.Key)
+				}
+			}
+		})
+		m.harms++
+		if result, err := m.copyAndJudge(context.Background(), p, false); err != nil || result.Unchecked != 0 {
+			t.Errorf("the run has not read all of the copy back: %+v, %v", result, err)
+		}
 	})
 }
