@@ -220,6 +220,11 @@ func (p *process) isStarting() bool {
 	return !p.serves.Load() && (why == "" || strings.Contains(why, "restoring the cluster") && !strings.Contains(why, "another"))
 }
 
+// triesAgain reports whether a process pauses before it repeats a start that has failed.
+func (p *process) triesAgain() bool {
+	return !p.serves.Load() && strings.Contains(p.waitsFor(), "the last attempt has failed")
+}
+
 // expectOneServer waits until exactly one server is ready and no other starts, and makes that the current one.
 // A replaced server that has not noticed yet gets a request.
 func (d *deploys) expectOneServer(within time.Duration) {
@@ -235,7 +240,7 @@ func (d *deploys) expectOneServer(within time.Duration) {
 			}
 			states = append(states, fmt.Sprintf("%s runs: %t, %s", n.name, n.p.Load().runs.Load(), n.p.Load().waitsFor()))
 		}
-		if slices.ContainsFunc(up, func(n *node) bool { return n.p.Load().isStarting() }) {
+		if slices.ContainsFunc(up, func(n *node) bool { return n.p.Load().isStarting() || n.p.Load().triesAgain() }) {
 			continue
 		}
 		for _, n := range serving {
