@@ -63,15 +63,14 @@ func (k *settleClaim) take(t core.Turn, e *core.Env, c *Chain, record core.Versi
 			if !answered {
 				return core.Working
 			}
-			if k.tries++; k.tries > claimTries {
+			switch k.tries++; {
+			case r.Outcome == core.OK && r.Val == k.attempt: // Also at the last try: a claim that is left behind blocks the chain.
+				return k.hold(t, core.Version{Key: key, Rev: r.Rev})
+			case k.tries > claimTries:
 				return core.Again
-			}
-			switch {
 			case r.Outcome == core.Absent:
 				k.step = claimWriteKey
 			case r.Outcome != core.OK: // Nothing definite: read again.
-			case r.Val == k.attempt:
-				return k.hold(t, core.Version{Key: key, Rev: r.Rev})
 			case forgotten(t, e, r.Val):
 				k.stale, k.step = r.Row(key).Version, claimDropStale
 			default:

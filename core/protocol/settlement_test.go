@@ -87,3 +87,22 @@ func settleSlowly(t *testing.T, first core.Reply) {
 	}
 	t.Fatalf("no cut after %d reads of slots: %s", reads, s.Why)
 }
+
+// A claim that its writer leaves behind blocks the chain for other processes.
+func TestASettlerKeepsAClaimThatLandsAtItsLastTry(t *testing.T) {
+	e := &core.Env{Dials: core.SpecDials(), Process: "p"}
+	x, reads := core.Exchange{Now: 1_000_000}, 0
+	var k settleClaim
+	for turn := x.Start(); k.take(turn, e, &Chain{Star: "s", Epoch: 1}, core.Version{Key: keys.ChainConst("s", 1), Rev: 1}) == core.Working; {
+		reply := core.Reply{Outcome: core.Unknown}
+		if x.Effects[0].Op.Kind == core.KGet {
+			if reads++; reads > claimTries {
+				reply = core.Reply{Val: k.attempt, Rev: 7}
+			}
+		}
+		turn = x.Deliver(x.Effects[0].Path, reply)
+	}
+	if k.mark.Rev != 7 {
+		t.Errorf("after %d reads the settler holds %v, want the claim at revision 7", reads, k.mark)
+	}
+}
