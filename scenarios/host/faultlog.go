@@ -102,6 +102,15 @@ func (l *faultLog) meets(f fault, p *process, bucket string) bool {
 	return true
 }
 
+// hasLately reports whether a fault of a kind has touched a key, and its aftermath goes on.
+func (l *faultLog) hasLately(f fault, key string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.records, func(i *injection) bool {
+		return i.fault == f && i.touched == key && i.lasts(time.Now().Add(-aftermath))
+	})
+}
+
 // span is a time in which something has gone wrong.
 type span struct{ from, to time.Time }
 
