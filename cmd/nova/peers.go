@@ -40,7 +40,7 @@ func (p *peerFlags) transport(log *slog.Logger) (http.RoundTripper, error) {
 
 // readAuthorities reads the certificates in the file that a flag names.
 func readAuthorities(flag, path string) (*x509.CertPool, error) {
-	text, err := os.ReadFile(path)
+	text, err := reload.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"nova/prod/front"
 	"nova/prod/journal"
 )
 
@@ -37,5 +40,20 @@ func TestServeChecksItsFilesBeforeAnyRestore(t *testing.T) {
 		if err := s.checkFiles(log); (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("--%s %s: %v, want %q", test.flag, test.path, err, test.want)
 		}
+	}
+}
+
+func TestServeKeepsTheTokensOfAPipeThatItHasChecked(t *testing.T) {
+	r, w, err := os.Pipe()
+	noError(t, err)
+	defer func() { _ = r.Close() }()
+	_, err = fmt.Fprintf(w, `{"sha256":"%064d","basin":"*","may":["read"]}`, 0)
+	noError(t, errors.Join(err, w.Close()))
+	var s server
+	path := fmt.Sprint("/dev/fd/", r.Fd())
+	noError(t, s.command().Flags().Set("tokens", path))
+	noError(t, s.checkFiles(slog.New(slog.DiscardHandler)))
+	if rights, err := front.ReadRights(path); len(rights) != 1 {
+		t.Errorf("after the check, the file has %v: %v", rights, err)
 	}
 }

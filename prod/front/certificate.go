@@ -28,7 +28,7 @@ func Certificate(cert, key string, log *slog.Logger) (*tls.Config, error) {
 func WatchedCertificate(cert, key string, log *slog.Logger) (_ *tls.Config, watch func(context.Context, func(error)), _ error) {
 	var inUse *x509.Certificate
 	files, err := newChanging(log, func() (*tls.Certificate, error) {
-		c, err := tls.LoadX509KeyPair(cert, key)
+		c, err := loadKeyPair(cert, key)
 		if err == nil {
 			c.Leaf, err = x509.ParseCertificate(c.Certificate[0])
 		}
@@ -79,4 +79,17 @@ func whyRenew(c *x509.Certificate) string {
 		return "expires at " + c.NotAfter.Format(time.RFC3339)
 	}
 	return whyInvalid(c)
+}
+
+// loadKeyPair is tls.LoadX509KeyPair, and also reads a pipe again.
+func loadKeyPair(cert, key string) (tls.Certificate, error) {
+	certText, err := reload.ReadFile(cert)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	keyText, err := reload.ReadFile(key)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(certText, keyText)
 }

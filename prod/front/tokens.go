@@ -14,13 +14,13 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"nova/internal/human"
 	"nova/internal/linefile"
+	"nova/internal/reload"
 	"nova/prod/internal/access"
 	"nova/prod/s2"
 )
@@ -130,7 +130,7 @@ func readTokens(path string) (tokenFile, error) {
 
 // ReadRights returns the lines of a file of tokens.
 func ReadRights(path string) (all []Right, _ error) {
-	text, err := os.ReadFile(path)
+	text, err := reload.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
