@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -84,7 +85,7 @@ func (c *Cluster) VerifyBackups(ctx context.Context) (v BackupVerdict, err error
 			c.verifyBackup(ctx, b, &v)
 		}
 		for _, store := range c.Stores.ByClass[core.Standard] {
-			c.verifyLog(ctx, store, retained[len(retained)-1], &v)
+			_ = c.verifyLog(ctx, store, retained[len(retained)-1], &v) // It is among the problems.
 		}
 		slices.Sort(v.Problems) // Several stores list the same log object.
 		if v.Problems = slices.Compact(v.Problems); len(v.Problems) == 0 {
@@ -104,19 +105,20 @@ func (c *Cluster) verifyBackup(ctx context.Context, b keys.Backup, v *BackupVerd
 	for i := range m.Parts {
 		parts[i] = b.Part(i)
 	}
-	rows, problems := c.countRows(ctx, parts, 2)
+	rows, problems, _ := c.countRows(ctx, parts, 2)
 	if problems == nil && rows != m.Rows {
 		problems = []string{fmt.Sprintf("%s counts %d rows, and its parts have %d", b.Manifest(), m.Rows, rows)}
 	}
 	v.Rows, v.Problems = v.Rows+rows, append(v.Problems, problems...)
 }
 
-func (c *Cluster) verifyLog(ctx context.Context, store core.Store, since keys.Backup, v *BackupVerdict) {
+// verifyLog adds to a verdict. It also returns an error if some of the problems are only a lack of answers.
+func (c *Cluster) verifyLog(ctx context.Context, store core.Store, since keys.Backup, v *BackupVerdict) (undecided error) {
 	for after, more := keys.LogEnd(since.Generation, since.Rev), true; more; {
 		page, err := c.objects[store].Do(ctx, core.List(store, keys.LogsPrefix, after, 1000), nil)
 		if page.Outcome != core.OK {
 			v.Problems = append(v.Problems, fmt.Sprintf("the change log in %s cannot be listed: %v", c.named(store), err))
-			return
+			return errors.Join(fmt.Errorf("the change log in %s cannot be listed: %w", c.named(store), errStoreUnavailable), err)
 		}
 		var objects []string
 		for _, item := range page.Items {
@@ -125,19 +127,24 @@ func (c *Cluster) verifyLog(ctx context.Context, store core.Store, since keys.Ba
 			}
 			after = item.Key
 		}
-		_, problems := c.countRows(ctx, objects, 64)
+		_, problems, err := c.countRows(ctx, objects, 64)
 		v.LogObjects, v.Problems, more = v.LogObjects+len(objects), append(v.Problems, problems...), page.More
+		undecided = cmp.Or(undecided, err)
 	}
+	return undecided
 }
 
-// countRows reads parts or log objects.
-func (c *Cluster) countRows(ctx context.Context, objects []string, abreast int) (n int64, problems []string) {
+// countRows reads parts or log objects. undecided is one of the problems that are no damage, or nil.
+func (c *Cluster) countRows(ctx context.Context, objects []string, abreast int) (n int64, problems []string, undecided error) {
 	var reads core.Group[backup.Read]
 	if _, err := c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict {
 		if !reads.Run(t, len(objects), abreast, func(i int, read *backup.Read, t core.Turn) bool {
 			rows, v := read.Rows(t, e.Stores.ByClass[core.Standard], objects[i])
 			if n += int64(len(rows)); v != core.Working && v != core.Done {
-				problems = append(problems, readError(v, objects[i]).Error())
+				err := readError(v, objects[i])
+				if problems = append(problems, err.Error()); v != core.Broken {
+					undecided = err
+				}
 			}
 			return v != core.Working
 		}) {
@@ -145,9 +152,9 @@ func (c *Cluster) countRows(ctx context.Context, objects []string, abreast int) 
 		}
 		return core.Done
 	}); err != nil {
-		problems = append(problems, err.Error())
+		return n, append(problems, err.Error()), err
 	}
-	return n, problems
+	return n, problems, undecided
 }
 
 // backupMetrics are reported by auditors, unless no store answers or the format has no backups.

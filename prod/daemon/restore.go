@@ -166,7 +166,9 @@ func (r *Restored) askWhoRuns(ctx context.Context, cl *Cluster, o *RestoreOption
 func (r *Restored) checkLog(ctx context.Context, cl *Cluster, o *RestoreOptions) error {
 	var v BackupVerdict
 	for _, store := range cl.Stores.ByClass[core.Standard] {
-		cl.verifyLog(ctx, store, r.Backup, &v)
+		if err := cl.verifyLog(ctx, store, r.Backup, &v); err != nil { // That is no loss.
+			return fmt.Errorf("restore: nothing was changed, and the check is incomplete: %w", err)
+		}
 	}
 	slices.Sort(v.Problems) // Several stores list the same log object.
 	if r.Losses = append(r.Losses, slices.Compact(v.Problems)...); len(v.Problems) > 0 && !o.AcceptLoss {

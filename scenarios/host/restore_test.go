@@ -2,8 +2,11 @@ package host
 
 import (
 	"context"
+	"fmt"
+	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -194,5 +197,22 @@ func expectNoChangeAfter(t *testing.T, replace func(clusterRow string) core.Op) 
 		r.outside.end()
 		r.net.landing.Wait()
 		return Report{Breach: r.s.breach}
+	})
+}
+
+func TestADryRunTakesNoFailedListingForALoss(t *testing.T) {
+	tier.Computing(t)
+	bubble(t, 1, func(l Life) Report {
+		return withAServer(l, func(d *deploys) {
+			var asked atomic.Bool // The question to the server lists the log too.
+			p := &process{name: "restore", denied: func(q *http.Request) bool {
+				return asked.Load() && strings.HasSuffix(q.URL.Query().Get("prefix"), keys.LogsPrefix)
+			}}
+			config, options := d.config(p), daemon.RestoreOptions{Progress: func(r restore.Report) { asked.Store(r.Phase != restore.Asking) }}
+			config.Meta, options.CheckOnly = d.s.database(d.net, p, &metaAddress{unjudged: &world.World{}, connection: 1, tooOld: true}), true
+			if got, err := daemon.Restore(context.Background(), config, options); !strings.Contains(fmt.Sprint(err), "the check is incomplete") || len(got.Losses) > 0 {
+				t.Errorf("%v, and it reports the losses %q", err, got.Losses)
+			}
+		})
 	})
 }
