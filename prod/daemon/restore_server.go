@@ -47,6 +47,9 @@ func (r *Restored) probeForServer(ctx context.Context, c Config, cl *Cluster, o 
 	if c.EtcdQuota > 0 && r.manifest.Bytes > c.EtcdQuota {
 		return fmt.Errorf("the newest backup has %d MiB, more than the metastore's quota of %d MiB: raise that", r.manifest.Bytes>>20, c.EtcdQuota>>20)
 	}
+	if err := r.checkLostAreLeftOut(ctx, &c, cl, o); err != nil {
+		return err
+	}
 	c = c.without(slices.Concat(o.Lost, o.Retired))
 	ctx, cancel := context.WithTimeout(ctx, max(admitWithin, admitRequests*cl.s3.Latency()))
 	defer cancel()
@@ -72,6 +75,23 @@ func (r *Restored) probeForServer(ctx context.Context, c Config, cl *Cluster, o 
 			return UseSinglePuts(new(c.Dials))
 		} else if err != nil && !isUnfit(err) {
 			return fmt.Errorf("%w: %w", errStoreUnavailable, err)
+		}
+		return err
+	})
+}
+
+// checkLostAreLeftOut refuses a lost bucket that the server would open after the restore, and then refuse.
+// A server starts without one that does not answer.
+func (r *Restored) checkLostAreLeftOut(ctx context.Context, c *Config, cl *Cluster, o *RestoreOptions) error {
+	ctx, cancel := context.WithTimeout(ctx, admitWithin)
+	defer cancel()
+	return together(c.buckets(), func(b s3store.Bucket) error {
+		if !slices.Contains(o.Lost, core.Store(b.Name)) {
+			return nil
+		}
+		s, err := cl.s3.Store(core.Store(b.Name), b)
+		if err == nil && isUnfit(s.BelongsTo(ctx, r.Cluster)) {
+			return fmt.Errorf("--lost-bucket names %s, which is also one of the server's buckets: remove it from --bucket, --standard-bucket and --express-bucket", b.Name)
 		}
 		return err
 	})

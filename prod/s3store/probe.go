@@ -156,13 +156,21 @@ func (p *probe) run(checks []check) error {
 // probeTries is how often a check is run that gets no definite answer.
 const probeTries = 3
 
+// The first try of a check ends after firstTryWithin, or after so many latencies of a slow store.
+const firstTryWithin, firstTryRequests = 5 * time.Second, 20
+
 // retry runs a check, each time with new keys. One broken connection must not make a store
-// count as unavailable.
+// count as unavailable, and one request that hangs must not hold a start up for long.
 func (p *probe) retry(check func(*probe) error) error {
+	whole := p.ctx
+	first, cancel := context.WithTimeout(whole, max(firstTryWithin, firstTryRequests*p.s.e.Latency()))
+	defer cancel()
+	p.ctx = first
 	for try := 1; ; try++ {
 		p.base = ProbePrefix + strings.ToLower(rand.Text()) + "/"
 		err := check(p)
-		if err == nil || errors.Is(err, ErrAbility) || try == probeTries || p.ctx.Err() != nil {
+		late := p.ctx.Err() != nil && whole.Err() == nil // Its result is no finding.
+		if p.ctx = whole; !late && (err == nil || errors.Is(err, ErrAbility) || try == probeTries || whole.Err() != nil) {
 			return err
 		}
 	}

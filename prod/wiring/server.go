@@ -15,6 +15,7 @@ import (
 	"nova/prod/exec"
 	"nova/prod/internal/locks"
 	"nova/prod/internal/start"
+	"nova/prod/s2"
 	"nova/prod/s3store"
 )
 
@@ -166,7 +167,8 @@ func classify(err error) start.Failure {
 	switch {
 	case errors.Is(err, ErrUnreachable), ofStore && (fault.Status == 0 || fault.Status >= http.StatusInternalServerError || fault.Throttled()):
 		return start.Unanswered
-	case changed, errors.Is(err, daemon.ErrReplaced), errors.Is(err, locks.ErrLost), errors.Is(err, errFailedRead), daemon.IsTransient(err):
+	case changed, errors.Is(err, daemon.ErrReplaced), errors.Is(err, locks.ErrLost), errors.Is(err, errFailedRead), daemon.IsTransient(err),
+		s2.HasCode(err, s2.CodeUnavailable): // From an init file.
 		return start.Temporary
 	}
 	return start.None

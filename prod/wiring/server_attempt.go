@@ -154,6 +154,9 @@ func (a *attempt) examine(ctx context.Context) error {
 	case a.cluster.ID != "" && a.served != "" && a.cluster.ID != a.served:
 		a.facts.Metastore, a.cause = start.Foreign, fmt.Errorf("%s now holds another cluster, %s: check where its address leads", a.Name, a.cluster.Cluster)
 		return nil
+	case a.cluster.ID != "" && a.served == "" && !slices.Contains([]string{"", a.cluster.ID, a.cluster.Name}, a.Options.Cluster):
+		a.facts.Metastore, a.cause = start.Foreign, fmt.Errorf("--cluster names %s, and %s holds %s: correct the flag, or give the metastore of that cluster", a.Options.Cluster, a.Name, a.cluster.Cluster)
+		return nil
 	case len(a.cluster.Stores) > 0: // Init finishes or withdraws a cluster without any.
 		a.facts.Metastore = start.Current
 		if a.Check != nil {

@@ -172,6 +172,9 @@ func (d *deploys) mistakes() []mistake {
 		}},
 		{"--min-replicas", func(l *launch) { l.config.Dials.MinReplicas = len(l.config.Buckets[core.Standard]) + 1 }},
 		{"no bucket mistyped", func(l *launch) { l.config.Buckets[core.Express] = []string{"mistyped"} }},
+		{"--lost-bucket", func(l *launch) {
+			l.config.Buckets[core.Express], l.server.Options.Lost = append(slices.Clone(l.config.Buckets[core.Express]), "gone"), []core.Store{"gone"}
+		}},
 		{"shards", func(l *launch) { l.config.Dials.Shards = daemon.Local().Shards }},
 		{"quota", func(l *launch) { l.config.EtcdQuota = 1 }},
 		{"lacks an ability", denying(func(r *http.Request) bool { return r.Method == http.MethodDelete || r.URL.Query().Has("delete") })},

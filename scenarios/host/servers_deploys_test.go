@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"nova/internal/memstores"
 	"nova/internal/tier"
 	"nova/prod/daemon"
+	"nova/prod/s3store"
 )
 
 // One seed in deploysEvery has deploys.
@@ -41,6 +44,45 @@ func TestAServerWithAWrongSettingDisturbsNobody(t *testing.T) {
 	tier.Computing(t)
 	bubble(t, severalBuckets, func(l Life) Report {
 		return withAServer(l, func(d *deploys) { d.deployWith(d.mistakes()...) })
+	})
+}
+
+func TestAServerRefusesAMetastoreOfAnotherClusterThanTheNamedOne(t *testing.T) {
+	tier.Computing(t)
+	bubble(t, 1, func(l Life) Report {
+		return withAServer(l, func(d *deploys) {
+			n, exits := d.current.node, make(chan error, 1)
+			d.stop(n, starRestarted)
+			d.launchOn(n, n.address, func(l *launch) {
+				l.server.Options.Cluster, l.exits = "mistyped", func(err error) { n.down.Store(true); exits <- err }
+			})
+			if err := <-exits; !strings.Contains(fmt.Sprint(err), "--cluster names mistyped") {
+				t.Errorf("it exits with %v", err)
+			}
+			d.launchOn(n, n.address, func(l *launch) { l.server.Options.Cluster = home })
+			d.expectOneServer(takenOverWithin)
+		})
+	})
+}
+
+func TestAProbeThatHangsDelaysATakeoverOnlyBriefly(t *testing.T) {
+	tier.Computing(t)
+	bubble(t, 1, func(l Life) Report {
+		return withAServer(l, func(d *deploys) {
+			defer d.net.open(metastoreLost, "")()
+			var hung atomic.Bool
+			d.launch(d.spare()[0], func(l *launch) {
+				l.config.Unprobed = false
+				l.meddler.Store(new(meddler(func(q *memstores.Request, trip *memstores.Trip) {
+					if q != nil && q.HTTP.Method == http.MethodGet && strings.Contains(q.Key, s3store.ProbePrefix) && !hung.Swap(true) {
+						trip.Back = time.Minute
+					}
+				})))
+			})
+			if d.expectOneServer(takenOverWithin + 5*time.Second); !hung.Load() {
+				t.Error("no request of a probe has hung")
+			}
+		})
 	})
 }
 
