@@ -176,7 +176,9 @@ func (c *copier) transfer(ctx context.Context, t *target, plan *mirror.Plan) err
 	if err := t.discard(ctx, plan.Discard); err != nil {
 		return err
 	}
-	if _, err := c.from.create(ctx, mirror.RunsPrefix+string(plan.Before.Pending), ""); err != nil {
+	if _, err := c.from.create(ctx, mirror.RunsPrefix+string(plan.Before.Pending), ""); isFull(err) {
+		return fmt.Errorf("nothing is copied, because the source is full, and each run leaves a small record there: make room in %s (%s)", c.from.Place(), err.Error())
+	} else if err != nil {
 		return err
 	}
 	if err := t.advance(ctx, plan.Before); err != nil {

@@ -30,10 +30,11 @@ type Done struct {
 
 // Failure describes the last run to a target, which has failed.
 type Failure struct {
-	To   string  `json:"to"`
-	At   core.Ms `json:"at_ms"`
-	Why  string  `json:"why"`
-	Full bool    `json:"full,omitempty"` // the target had no room
+	To    string  `json:"to"`
+	At    core.Ms `json:"at_ms"`
+	Why   string  `json:"why"`
+	Full  bool    `json:"full,omitempty"`  // the target had no room
+	Unfit bool    `json:"unfit,omitempty"` // the target has failed its probe
 }
 
 const (
@@ -45,8 +46,8 @@ const (
 // History is what a source knows of its copies. Both lists begin with the newest.
 type History struct {
 	Copies []Done
-	// Failures has each target whose last run has failed within two days. If a target never had a copy,
-	// any later copy ends its failure, since its name may have been mistyped.
+	// Failures has each target whose last run has failed within two days. If a target never had a copy, and is
+	// neither full nor unfit, any later copy ends its failure, since its name may have been mistyped.
 	Failures []Failure
 }
 
@@ -67,11 +68,20 @@ func (s store) history(ctx context.Context, listed []core.Item) (h History, err 
 	failures, err := readRecords[Failure](ctx, s, listed, mirror.FailedPrefix)
 	slices.SortFunc(failures, func(a, b Failure) int { return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(a.To, b.To)) })
 	for _, f := range failures {
-		if now()-f.At < failureLife && cmp.Or(h.lastTo(f.To), h.last()).Began <= f.At && h.failureOf(f.To).At == 0 {
+		if h.stands(f) && h.failureOf(f.To).At == 0 {
 			h.Failures = append(h.Failures, f)
 		}
 	}
 	return h, err
+}
+
+// stands reports whether neither time nor a later copy has ended a failure.
+func (h History) stands(f Failure) bool {
+	later := h.lastTo(f.To)
+	if !f.Full && !f.Unfit {
+		later = cmp.Or(later, h.last())
+	}
+	return now()-f.At < failureLife && later.Began <= f.At
 }
 
 // readRecords passes over a record that is damaged, or that a later run has replaced.
@@ -134,7 +144,7 @@ func failureSuffix(place string) string {
 func (c *copier) recordFailure(ctx context.Context, failure error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	f := Failure{To: c.place, At: now(), Why: fmt.Sprintf("%.*s", mostWhy, failure.Error()), Full: isFull(failure)}
+	f := Failure{To: c.place, At: now(), Why: fmt.Sprintf("%.*s", mostWhy, failure.Error()), Full: isFull(failure), Unfit: errors.Is(failure, s3store.ErrAbility)}
 	key := mirror.FailedPrefix + string(mirror.NewRun(f.At, s3store.NewID())) + failureSuffix(c.place)
 	if err := createSealed(ctx, c.from, key, f); err != nil {
 		c.Log.Warn("the failure cannot be recorded, so nova status will not show it", "err", err)

@@ -92,6 +92,9 @@ func TestACopyRefusesABucketThatExpiresObjects(t *testing.T) {
 		if _, left := m.state(); !strings.Contains(fmt.Sprint(err), "expires objects") || left != nil {
 			t.Errorf("%v, and the bucket has %v", err, left)
 		}
+		if failures := m.history(p).Failures; len(failures) != 1 || !failures[0].Unfit {
+			t.Errorf("the status has the failures %+v", failures)
+		}
 	})
 }
 
