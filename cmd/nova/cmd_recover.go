@@ -166,8 +166,8 @@ func (r *recoverCommand) run(ctx context.Context, c *cobra.Command, cfg daemon.C
 
 // advise adds to the error of a recovery what to do next.
 func (r *recoverCommand) advise(c *cobra.Command, err error, at time.Time) error {
+	flags := maps.Clone(r.typed)
 	again := func(at time.Time) string {
-		flags := maps.Clone(r.typed)
 		flags.Set("at", human.Instant(at))
 		return recoverLine(r.from, flags)
 	}
@@ -178,6 +178,11 @@ func (r *recoverCommand) advise(c *cobra.Command, err error, at time.Time) error
 		return fmt.Errorf("%w\nAdd --server with a server of the buckets' cluster, in place of %s. To write into the other cluster, add --server %[2]s", err, shellWord(r.server))
 	case wrong != nil && !wrong.Better.IsZero():
 		return fmt.Errorf("%w\nTo recover that stream, run:\n  %s", err, again(wrong.Better))
+	case unfinished != nil && unfinished.Refused:
+		if flags.Set("to", recoveredName(r.from.Basin, longestBasin, time.Now())); r.from.Stream != "" {
+			flags.Set("to", recoveredName(r.from.Stream, longestStream, time.Now()))
+		}
+		return fmt.Errorf("%w\nTo recover under a new name, run:\n  %s", err, again(at))
 	case unfinished != nil && unfinished.Held:
 		return fmt.Errorf("%w\nThat time stays recoverable for an hour. To resume, run:\n  %s", err, again(at))
 	case unfinished != nil:

@@ -53,8 +53,8 @@ func (r *remote) hintUndo(c *cobra.Command, failed error, basin, stream string) 
 		flags.Set("basin", basin)
 		flags.Set("to", recoveredName(stream, longestStream, last.before))
 	}
-	for _, name := range []string{"server", "ca-file"} {
-		if f := c.Flags().Lookup(name); f.Changed && !setByVariable(c, name) {
+	for _, name := range []string{"server", "ca-file", "encryption-key-file"} {
+		if f := c.Flags().Lookup(name); f != nil && f.Changed && !setByVariable(c, name) {
 			flags.Set(name, f.Value.String())
 		}
 	}

@@ -3,6 +3,7 @@ package transfer
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -14,8 +15,10 @@ import (
 // quickRecords is how many records Copier.Quick compares.
 const quickRecords = 100
 
+var errRefused = errors.New("the target stream is unchanged; choose another name for the result")
+
 func refusal(format string, args ...any) error {
-	return fmt.Errorf("%s: the target stream is unchanged; choose another name for the result", fmt.Sprintf(format, args...))
+	return fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), errRefused)
 }
 
 // compare refuses a target that is not an earlier copy of the source.

@@ -47,10 +47,13 @@ func (r *Recovery) Progress() *Progress { return &r.copier.Progress }
 // Unfinished is the error of a recovery that another run with the same time may finish.
 type Unfinished struct {
 	error
-	Held bool // its source stays for Recovery.HoldFor
+	Held    bool // its source stays for Recovery.HoldFor
+	Refused bool // all that is left was refused, because streams of those names exist: a repeat needs another target
 }
 
 func (u *Unfinished) Unwrap() error { return u.error }
+
+var errIncomplete = errors.New("may be incomplete")
 
 // ErrOtherCluster is wrapped by the refusal of a target that is not the cluster of the buckets.
 var ErrOtherCluster = errors.New("the server is of another cluster than the buckets")
@@ -76,7 +79,8 @@ func (r *Recovery) Run(ctx context.Context) (elsewhere string, err error) {
 	}
 	elsewhere, err = r.copyFrom(ctx, past)
 	if err != nil && !errors.As(err, new(*WrongTime)) {
-		return elsewhere, &Unfinished{err, past.IsHeld()}
+		refused := r.copier.refused.Load()
+		return elsewhere, &Unfinished{err, past.IsHeld(), errors.Is(err, errIncomplete) && refused > 0 && refused == r.copier.Progress.Problems.Load()}
 	}
 	past.Release(ctx)
 	return elsewhere, err
@@ -108,7 +112,7 @@ func (r *Recovery) copyFrom(ctx context.Context, past *daemon.Past) (elsewhere s
 	c.Target = func(string) (*client.Client, error) { return target, nil }
 	err = c.Copy(ctx, r.From, r.To)
 	if n := c.Progress.Problems.Load() + int64(losses); err == nil && n > 0 {
-		err = fmt.Errorf("%s may be incomplete (%s): see the %s above", r.To, &c.Progress, human.Count(n, "warning"))
+		err = fmt.Errorf("%s %w (%s): see the %s above", r.To, errIncomplete, &c.Progress, human.Count(n, "warning"))
 	}
 	return elsewhere, err
 }

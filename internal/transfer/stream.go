@@ -62,7 +62,9 @@ func (s *streamCopy) run(ctx context.Context) error {
 	case s2.HasCode(err, s2.CodeDecryptionFailed):
 		s.problem(s.from, "copied only below number %d: run the command again with the key of that record", s.next)
 	case err != nil:
-		s.problem(s.from, "not copied: %v", err)
+		if s.problem(s.from, "not copied: %v", err); errors.Is(err, errRefused) {
+			s.refused.Add(1)
+		}
 	default:
 		s.Progress.Streams.Add(1)
 	}

@@ -45,6 +45,7 @@ type Copier struct {
 	Report func(text string)
 
 	Progress Progress
+	refused  atomic.Int64 // the problems that are refusals of a target stream
 
 	// recovered is set in a Recovery, which changes no stream or basin that exists. It is told of each that
 	// is created, with the stream's name empty for a basin. Calls may be concurrent.

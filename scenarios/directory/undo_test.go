@@ -52,14 +52,16 @@ func printed(t testing.TB, output string) []string {
 
 func valueOf(args []string, flag string) string { return args[slices.Index(args, flag)+1] }
 
-// undoFourMistakes makes each, waits, and runs the command that it has printed.
-func (u *undoing) undoFourMistakes(wait time.Duration) {
-	const plain, secret = client.DefaultBasin, "secret-basin"
+// undoMistakes makes each, waits, and runs the command that it has printed.
+func (u *undoing) undoMistakes(wait time.Duration) {
+	const plain, secret, private = client.DefaultBasin, "secret-basin", "private-basin"
 	t, ctx, key := u.t, u.t.Context(), s2.EncryptionKey{1}
 	must(t, os.WriteFile(u.path("key"), []byte(key.Base64()), 0o600))
 	api, err := client.New(u.server.URL, client.EncryptionKey(key))
 	must(t, err)
-	must(t, api.CreateBasin(ctx, secret, s2.BasinConfig{StreamCipher: new(s2.AES256GCM)}))
+	for _, basin := range []string{secret, private} {
+		must(t, api.CreateBasin(ctx, basin, s2.BasinConfig{StreamCipher: new(s2.AES256GCM)}))
+	}
 	mistakes := []struct {
 		basin, stream, command string
 		toBasin, toStream      string
@@ -69,6 +71,7 @@ func (u *undoing) undoFourMistakes(wait time.Duration) {
 		{basin: plain, stream: "deleted", command: "stream delete deleted"},
 		{basin: plain, stream: "trimmed", command: "stream trim trimmed 6"},
 		{basin: plain, stream: "expired", command: "stream set expired --max-age 1s"},
+		{basin: private, stream: "one", command: "stream delete one -b " + private + " --encryption-key-file " + u.path("key")},
 		{basin: secret, stream: "s", command: "basin delete --with-streams " + secret},
 	}
 	for i := range mistakes {
@@ -85,7 +88,7 @@ func (u *undoing) undoFourMistakes(wait time.Duration) {
 		must(t, err)
 		await(t, "the intended trim is seen", func() bool { m.want = u.records(api, m.basin, m.stream); return len(m.want) == 4 })
 		m.undo = printed(t, u.call(true, "To undo this", strings.Fields(m.command)...))
-		if m.toBasin, m.toStream = m.basin, valueOf(m.undo, "--to"); m.basin == secret {
+		if m.toBasin, m.toStream = m.basin, valueOf(m.undo, "--to"); strings.HasPrefix(m.command, "basin") {
 			m.toBasin, m.toStream, m.undo = m.toStream, m.stream, append(m.undo, "--encryption-key-file", u.path("key"))
 		}
 	}
@@ -118,7 +121,7 @@ func TestMistakesAreUndone(t *testing.T) {
 	tier.Processes(t)
 	r := newRig(t)
 	u := undoing{r, r.start(r.server("data")), []string{"--data", r.path("data")}}
-	u.undoFourMistakes(0)
+	u.undoMistakes(0)
 	r.awaitHealthy("data", "the window is 10m")
 
 	u.server.Stop()
@@ -156,6 +159,9 @@ func TestARecoveryFindsItsClusterAndItsTime(t *testing.T) {
 		t.Errorf("with the other cluster in NOVA_SERVER: %v\n%s", err, out)
 	}
 	r.run(true, "3 records", again...)
+	taken := slices.Clone(again)
+	taken[slices.Index(taken, "--to")+1] = "mine"
+	r.run(true, "3 records", printed(t, r.run(false, "To recover under a new name", taken...))...)
 	r.run(true, "mine2", "stream", "ls", "--server", b.URL)
 	r.run(true, "mine2 of the other cluster", append(again, "--server", a.URL)...)
 }
@@ -236,7 +242,7 @@ func TestMistakesAreUndoneAfterAMinute(t *testing.T) {
 				u.server, u.cluster = r.Server("server", "--bucket", "streams"), []string{"--bucket", "streams"}
 			}
 			r.start(u.server)
-			u.undoFourMistakes(time.Minute)
+			u.undoMistakes(time.Minute)
 		})
 	}
 }
