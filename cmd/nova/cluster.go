@@ -139,7 +139,7 @@ func (c *clusterFlags) config(ctx context.Context, dials core.Dials, log *slog.L
 	cfg := daemon.Config{
 		Buckets:   [core.Classes][]string{core.Standard: c.standard, core.Express: c.express},
 		Directory: c.directory, Caches: c.dials.caches, Dials: dials, Log: log, Looks: c.looks, EtcdQuota: c.metastore().quota(),
-		KeepsWindow: window == "",
+		KeepsWindow: window == "" || c.local && window == oldWindowFlag, // --local-dials ignores the old name.
 	}
 	cfg.Meta, done, err = c.database(ctx, log)
 	if err != nil {

@@ -66,6 +66,7 @@ Only a cluster with one bucket, or none, can be copied. The flags for the store 
 	f := c.Flags()
 	f.StringVar(&to, "to", "", "directory on another disk, or a bucket as s3://NAME/PREFIX, gs://… or az://…; it must be empty or hold an earlier copy")
 	f.BoolVar(&o.AcceptLoss, "accept-loss", false, "copy although objects of the source are missing or damaged, or the earlier copy has vanished or is another server's")
+	onlyOnCommandLine(f, "accept-loss") // It lets a run delete what only the copy has, and the variable may be a restore's.
 	f.StringVar(&from.Cluster, "cluster", "", aboutWhichCluster)
 	f.BoolVar(&asJSON, "json", false, "JSON instead of text")
 	cl.register(f)

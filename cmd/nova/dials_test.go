@@ -99,6 +99,7 @@ func TestFlagsFromTheEnvironment(t *testing.T) {
 		{"NOVA_ETCD", "http://a:1,http://b:1", "auditor", "[http://a:1,http://b:1]"},
 		{"NOVA_SERVER", "host:1", "stream ls", "host:1"},
 		{"NOVA_ETCD_PREFIX", "x/", "status --etcd-prefix y/", "y/"},
+		{"NOVA_ACCEPT_LOSS", "true", "backup copy", "false"},
 		{"NOVA_STAR", "here", "node decommission", ""},
 	} {
 		if f := flag(c.env, c.value, strings.Fields(c.command)...); f.Value.String() != c.want {

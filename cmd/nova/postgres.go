@@ -150,7 +150,8 @@ func addBucketFlag(f *pflag.FlagSet) {
 	}
 }
 
-// applyBucketFlag ignores NOVA_BUCKET on etcd, where it is meant for a nova serve.
+// applyBucketFlag ignores NOVA_BUCKET on etcd, where it is meant for a nova serve. A command that needs no
+// metastore takes it, unless it has other buckets.
 func applyBucketFlag(c *cobra.Command) error {
 	f := c.Flags()
 	if !hasValue(f, "bucket") {
@@ -160,7 +161,7 @@ func applyBucketFlag(c *cobra.Command) error {
 		return nil
 	}
 	switch _, alone := f.Lookup("postgres").Annotations[notNeeded]; {
-	case hasValue(f, "postgres") || alone && !setByVariable(c, "bucket"):
+	case hasValue(f, "postgres") || alone && (!setByVariable(c, "bucket") || !f.Changed("standard-bucket")):
 		return defaultBuckets(f, f.Lookup("bucket").Value.String())
 	case !setByVariable(c, "bucket"):
 		return usage(c, errors.New("--bucket needs --postgres: give --standard-bucket and --express-bucket, or the --data of a nova serve"))

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"net/url"
 	"strings"
@@ -45,6 +46,19 @@ func TestARecoveryNeedsItsBucket(t *testing.T) {
 	}
 	if refused, unlocated := applyBucketFlag(c), r.locate(c); refused != nil || unlocated != nil || r.cluster.standard[0] != "my-streams" {
 		t.Errorf("with --bucket: %v, %v, %v", refused, unlocated, r.cluster.standard)
+	}
+}
+
+func TestARecoveryTakesItsBucketFromTheEnvironment(t *testing.T) {
+	t.Setenv("NOVA_BUCKET", "my-streams")
+	for flags, want := range map[string]string{"": "my-streams", "--standard-bucket other": "other"} {
+		r := &recoverCommand{remote: &remote{}}
+		c := r.command("stream", nil)
+		addDataFlag(c)
+		noError(t, errors.Join(c.ParseFlags(strings.Fields(flags)), fromEnvironment(c, nil), applyBucketFlag(c)))
+		if r.cluster.standard[0] != want {
+			t.Errorf("with %q it reads %v, want %s", flags, r.cluster.standard, want)
+		}
 	}
 }
 
