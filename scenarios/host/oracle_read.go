@@ -123,25 +123,34 @@ func (d *reading) judgeWait() error {
 // expiry returns the end of the records that are too old for the read, and of those that it may
 // hide. Too old is older than the policy, plus a twentieth and a second.
 func (d *reading) expiry(ref *reference, w window) (overdue, expired uint64) {
-	var policies []core.Ms
-	for _, v := range ref.l.during(keys.Stream(ref.id), w) {
-		if stream, err := format.DecodeStream(v.val); err == nil {
-			policies = append(policies, cmp.Or(stream.MaxAge, forever))
-		}
-	}
-	if len(policies) == 0 {
-		return 0, 0
-	}
-	shortest, longest := slices.Min(policies), slices.Max(policies)
+	shortest, longest := ref.policies(w)
 	for seq, b := range ref.sources {
 		if !b.ackedAt.IsZero() && core.Ms(d.began.Sub(b.ackedAt).Milliseconds()) > longest+longest/20+1000 {
 			overdue = uint64(seq) + 1
 		}
-		if expired == uint64(seq) && b.sentAt+shortest <= core.Ms(d.ended.UnixMilli())+maxSkew {
+		if expired == uint64(seq) && b.mayHaveExpired(shortest, d.ended) {
 			expired++
 		}
 	}
 	return overdue, expired
+}
+
+// policies returns the least and the greatest retention age that the stream has had in a window.
+func (ref *reference) policies(w window) (shortest, longest core.Ms) {
+	var ages []core.Ms
+	for _, v := range ref.l.during(keys.Stream(ref.id), w) {
+		if stream, err := format.DecodeStream(v.val); err == nil {
+			ages = append(ages, cmp.Or(stream.MaxAge, forever))
+		}
+	}
+	if len(ages) == 0 {
+		return forever, forever
+	}
+	return slices.Min(ages), slices.Max(ages)
+}
+
+func (b *sentBatch) mayHaveExpired(age core.Ms, by time.Time) bool {
+	return b.sentAt+age <= core.Ms(by.UnixMilli())+maxSkew
 }
 
 // forever is the policy of a stream that has none.

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -221,7 +222,7 @@ func (a *result) judge(ref *reference, w window, at *instant) error {
 	gone, mayBeGone := max(least.Trim, overdue), max(most.Trim, watermark, expired)
 	if a.tail == nil {
 		a = &result{tail: &s2.Position{SeqNum: least.Next, Timestamp: least.Timestamp}, token: least.Token, encrypted: ref.l.descriptor(ref.id).Cipher != format.Plain}
-		mayBeGone = max(mayBeGone, ref.undecidedTrim(least.Next, w))
+		mayBeGone = ref.undecidedGone(mayBeGone, least.Next, w, at)
 	}
 	records := a.records
 	if len(records) > 0 && records[0].SeqNum == 0 && mayBeGone > 0 && reflect.DeepEqual(records[0].Record, s2.Command{Name: s2.Fence, Token: a.token}.Record()) {
@@ -238,7 +239,7 @@ func (a *result) judge(ref *reference, w window, at *instant) error {
 		}
 	}
 	if !inModel || len(records) == 0 {
-		mayBeGone = max(mayBeGone, ref.undecidedTrim(least.Next, w))
+		mayBeGone = ref.undecidedGone(mayBeGone, least.Next, w, at)
 	}
 	fits := func(s model.State) bool { return endOf(s) == *a.tail && s.Token == a.token }
 	switch {
@@ -276,14 +277,21 @@ func (ref *reference) hasUndecided(got *s2.SequencedRecord, w window) bool {
 	})
 }
 
-// undecidedTrim returns how far those batches may have trimmed.
-func (ref *reference) undecidedTrim(from uint64, w window) (trim uint64) {
-	for _, p := range ref.undecided(from, w) {
+// undecidedGone raises the end of what may be gone by those batches: they may have trimmed, or expired.
+func (ref *reference) undecidedGone(gone, from uint64, w window, at *instant) uint64 {
+	places := ref.undecided(from, w)
+	slices.SortFunc(places, func(a, b place) int { return cmp.Compare(a.first, b.first) })
+	shortest, _ := ref.policies(w)
+	for _, p := range places {
+		end := p.first + uint64(len(p.batch.Records))
 		for _, r := range p.batch.Records {
 			if c, ok := r.Command(); ok && c.Name == s2.Trim {
-				trim = max(trim, min(c.First, p.first+uint64(len(p.batch.Records))))
+				gone = max(gone, min(c.First, end))
 			}
 		}
+		if p.first <= gone && p.batch.mayHaveExpired(shortest, at.ended) {
+			gone = max(gone, end)
+		}
 	}
-	return trim
+	return gone
 }
