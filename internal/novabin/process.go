@@ -62,7 +62,8 @@ func (p *Process) Await(pattern string) string {
 // Dev waits until a nova dev serves. It returns its URL, and the flags with which others join its cluster.
 func (p *Process) Dev() (server string, cluster []string) {
 	p.tb.Helper()
-	return p.Await(`--server (\S+)\s`), []string{"--etcd", p.Await(`--etcd (\S+)\s`), "--s3", p.Await(`--s3 (\S+)\s`), "--local-dials"}
+	server = "http://" + p.Await(`--server (?:http://)?(\S+)\s`) // The first release prints no scheme.
+	return server, []string{"--etcd", p.Await(`--etcd (\S+)\s`), "--s3", p.Await(`--s3 (\S+)\s`), "--local-dials"}
 }
 
 // Output is a buffer that may be read while it is written.
