@@ -13,6 +13,7 @@
 //     connections. It counts a flush only once a standard store has passed a Check that began at most
 //     Handover before Flush.Logged was set.
 //   - It has each transaction that Amend stamps compare the cluster's row: the prefix may be emptied.
+//     For the same reason it reads that row before a star sees that a stream has no descriptor.
 //   - It holds a reply for as long as Gate.Holds says, and runs a Flush meanwhile. If that fails, the
 //     machine gets Unknown. So no machine acts on a change that a restore would undo.
 //     While Gate.Backlogged, it also flushes although no reply is held.

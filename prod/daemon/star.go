@@ -89,7 +89,12 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	s.retryAfter = time.Duration(c.Dials.BackoffFirst) * time.Millisecond
 	ttl := min(c.Dials.SessionTTL, starTTL)
 	var err error
-	s.host, err = c.newHostWithTTL(ttl, cfg.ID, cfg.Tally, log, func(o *exec.Options) { o.Blobs, o.Joins = s.batch.Blobs(), serve.IsExpiry })
+	s.host, err = c.newHostWithTTL(ttl, cfg.ID, cfg.Tally, log, func(o *exec.Options) {
+		o.Blobs, o.Joins = s.batch.Blobs(), serve.IsExpiry
+		if c.gate != nil {
+			o.Interceptor = c.gate.ForStar()
+		}
+	})
 	if err != nil {
 		return nil, fmt.Errorf("start star %s: %w", cfg.ID, err)
 	}

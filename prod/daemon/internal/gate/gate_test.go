@@ -282,6 +282,19 @@ func TestAChangeComparesTheClustersRow(t *testing.T) {
 	}
 }
 
+func TestAnEmptiedPrefixDeletesNoStreamOfAStar(t *testing.T) {
+	withGate(t, format.Format2, nil, func(r *rig) {
+		star, err := r.newDriver(false, func(o *exec.Options) { o.Interceptor = r.ForStar() })
+		r.must(err)
+		defer star.Close()
+		r.driver = star
+		r.expect(core.Get(keys.Stream(1)), core.Absent)
+		r.write(core.Del(keys.ClusterKey))
+		r.expect(core.Get(keys.Stream(1)), core.Unknown)
+		r.expectErr(ErrReplaced)
+	})
+}
+
 func TestTheFloorCoversTheUndoWindow(t *testing.T) {
 	withGate(t, format.Format2, func(r *rig) {
 		for rev := range int64(5) { // Half a window apart, so the third newest begins the window.
