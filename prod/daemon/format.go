@@ -58,6 +58,9 @@ func (c *Cluster) WatchFormat() error {
 		if errors.Is(err, ErrUnknownFormat) || errors.Is(err, ErrSetBack) || errors.Is(err, ErrSuperseded) || errors.Is(err, ErrReplaced) {
 			return err
 		}
+		if err == nil && m.ID == "" {
+			return ErrReplaced
+		}
 		if err == nil && m.Home() != c.identity.Home() {
 			return fmt.Errorf("the home of settled objects is bucket %s now: start the process with it as the first --standard-bucket", m.Home())
 		}
