@@ -44,7 +44,7 @@ func (i *Incidents) Explain(err error) error {
 	defer i.mu.Unlock()
 	for _, what := range slices.Sorted(maps.Keys(i.causes)) {
 		if c := i.causes[what]; time.Since(c.at) < causeLife {
-			err = fmt.Errorf("%w (last failure of %s: %s)", err, what, c.text)
+			err = fmt.Errorf("%w (last failure of %s: %s)", err, subject(what), c.text)
 		}
 	}
 	return err
