@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -48,6 +49,17 @@ func ForLongWaits(d core.Dials) core.Dials {
 // tests has those that have stores.
 var tests sync.Map
 
+var raceDetector bool
+
+// avoidDetectorCrash lets the process run one goroutine at a time under the race detector. All timers of a
+// bubble share one context of the detector, which can abort if two threads fire timers at once
+// (go.dev/issue/78156). It finds races by the order of events, and needs no second thread for that.
+func avoidDetectorCrash() {
+	if raceDetector {
+		runtime.GOMAXPROCS(1)
+	}
+}
+
 // Start returns empty stores with the buckets nova-standard and nova-express. The test fails if a write
 // violates an invariant of core/law. Call it in a bubble; the stores stop with the test.
 func Start(t testing.TB, d core.Dials) *Stores {
@@ -56,6 +68,7 @@ func Start(t testing.TB, d core.Dials) *Stores {
 
 // StartWith is Start for other buckets. Spare ones exist, and belong to no class.
 func StartWith(t testing.TB, d core.Dials, buckets [core.Classes][]string, spare ...core.Store) *Stores {
+	avoidDetectorCrash()
 	s := &Stores{Buckets: buckets, Dials: d, t: t}
 	s.faults.leasing = make(chan struct{}, 1)
 	var classes core.Stores

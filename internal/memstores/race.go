@@ -1,0 +1,5 @@
+//go:build race
+
+package memstores
+
+func init() { raceDetector = true }
