@@ -1,4 +1,4 @@
-# nova serve in a container. See deploy/README.md.
+# nova serve in a container. See docs/operations/install.md.
 services:
   nova:
     build: {context: .., dockerfile: deploy/Dockerfile}

@@ -66,7 +66,7 @@ func TestBehindNginx(t *testing.T) {
 	cert, key := certificateFiles(t)
 	star := strings.TrimPrefix(u.server, "http://")
 	servers := strings.NewReplacer("10.0.0.1:7070", star, "10.0.0.2:7070", star, "10.0.0.3:7070", star, "listen 443", "listen "+at(0),
-		"/etc/nginx/nova.crt", cert, "/etc/nginx/nova.key", key).Replace(blocks(t, "../../deploy/proxies/README.md", "nginx"))
+		"/etc/nginx/nova.crt", cert, "/etc/nginx/nova.key", key).Replace(blocks(t, "../../docs/operations/proxies.md", "nginx"))
 	if strings.Contains(servers, "10.0.0.") {
 		t.Fatalf("the configuration has an address that is not the test's server:\n%s", servers)
 	}

@@ -64,11 +64,11 @@ func TestExamplesOfTheReadme(t *testing.T) {
 	}
 }
 
-// The commands of deploy/fleet/README.md make a fleet, and those of docs/monitor.md answer an operator's
+// The commands of docs/operations/fleet.md make a fleet, and those of docs/monitor.md answer an operator's
 // questions, as they are printed.
 func TestFleetOfTheOperatorsPage(t *testing.T) {
 	tier.Processes(t)
-	out := runFleet(t, scriptOf(t, "../../deploy/fleet/README.md")+scriptOf(t, "../../docs/monitor.md"))
+	out := runFleet(t, scriptOf(t, "../../docs/operations/fleet.md")+scriptOf(t, "../../docs/monitor.md"))
 	for _, want := range []string{
 		"(?m)^HEALTHY ", "star-1 +alive", "star-2 +alive", "star-3 +alive", "auditor-1-", "auditor-2-", "auditor-3-",
 		"(?m)^hello$", "record nova-default/logs@0: alive", "all duties paused by", "no longer paused",

@@ -1,4 +1,4 @@
-# Set the image and the settings, then: kubectl apply -k deploy/kubernetes (see README.md in this folder).
+# Set the image and the settings, then: kubectl apply -k deploy/kubernetes (see docs/operations/kubernetes.md).
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [init.yaml, star.yaml, auditor.yaml, scrub.yaml, restore.yaml]

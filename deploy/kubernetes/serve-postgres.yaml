@@ -1,4 +1,4 @@
-# Two nova serve on your PostgreSQL. Set the image and the bucket, also of the scrub, then: kubectl apply -f (see README.md in this folder).
+# Two nova serve on your PostgreSQL. Set the image and the bucket, also of the scrub, then: kubectl apply -f (see docs/operations/kubernetes.md).
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: nova-servers}

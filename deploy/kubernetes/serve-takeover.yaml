@@ -1,5 +1,5 @@
 # nova serve without a volume: each new pod restores the metastore from the bucket, in seconds.
-# Set the image, the bucket and its region, then: kubectl apply -f (see README.md in this folder).
+# Set the image, the bucket and its region, then: kubectl apply -f (see docs/operations/kubernetes.md).
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: nova-serve}

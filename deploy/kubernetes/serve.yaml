@@ -1,4 +1,4 @@
-# nova serve, instead of a fleet. Set the image, the bucket and its region, also of the scrub, then: kubectl apply -f (see README.md in this folder).
+# nova serve, instead of a fleet. Set the image, the bucket and its region, also of the scrub, then: kubectl apply -f (see docs/operations/kubernetes.md).
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: nova-serve}

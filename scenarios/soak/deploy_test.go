@@ -163,14 +163,14 @@ func TestTheShippedFilesRun(t *testing.T) {
 	tier.Soak(t)
 	t.Run("a fleet under systemd", func(t *testing.T) {
 		s := newShipped(t)
-		a, b, star := s.machine(), s.machine(), s.unit("star", "deploy/fleet/README.md")
+		a, b, star := s.machine(), s.machine(), s.unit("star", "docs/operations/fleet.md")
 		s.finish(a, command{star.env, []string{"init", "--name", "prod"}})
 		for _, m := range []*fleet.Machine{a, b} {
 			s.start(m, star)
-			s.start(m, s.unit("auditor", "deploy/fleet/README.md"))
+			s.start(m, s.unit("auditor", "docs/operations/fleet.md"))
 		}
 		s.serves(a, b)
-		s.finish(a, s.unit("scrub", "deploy/fleet/README.md"))
+		s.finish(a, s.unit("scrub", "docs/operations/fleet.md"))
 		s.awaitStatus(a, star.env, "HEALTHY")
 		s.start(s.machine(), command{append(star.env, "NOVA_URL=http://"+a.IP+":7070"), star.args})
 		s.awaitStatus(a, star.env, "both have the URL")
@@ -191,7 +191,7 @@ func TestTheShippedFilesRun(t *testing.T) {
 		}
 	})
 	for name, serve := range map[string]func(*shipped) command{
-		"systemd":      func(s *shipped) command { return s.unit("serve", "deploy/README.md") },
+		"systemd":      func(s *shipped) command { return s.unit("serve", "docs/operations/install.md") },
 		"Kubernetes":   func(s *shipped) command { return s.pod("serve") },
 		"a Deployment": func(s *shipped) command { return s.pod("serve-takeover") },
 		"Compose": func(s *shipped) command {

@@ -66,10 +66,10 @@ func (f *Fleet) findNginx() string {
 	return program
 }
 
-// documented returns a configuration of deploy/proxies/README.md, with the addresses of the servers. The
+// documented returns a configuration of docs/operations/proxies.md, with the addresses of the servers. The
 // test's package lies directly below scenarios.
 func (f *Fleet) documented(language string, servers []*Process) string {
-	page, err := os.ReadFile("../../deploy/proxies/README.md")
+	page, err := os.ReadFile("../../docs/operations/proxies.md")
 	must(f.tb, err)
 	config := string(regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindSubmatch(page)[1])
 	for i, s := range servers {
