@@ -40,6 +40,30 @@ func seededHash(typ *abi.MapType, key unsafe.Pointer, _ uintptr) uintptr {
 }
 `
 
+// poolStack ends the declaration of sync.Pool. The next Get returns what was put last, so that a use after Put shows.
+const poolStack = `	New func() any
+	stack []any
+	bubble uint64
+}
+
+func (p *Pool) isSeeded() bool {
+	bubble := runtime.SeededBubble()
+	if bubble != 0 && bubble != p.bubble {
+		p.stack, p.bubble = nil, bubble
+	}
+	return bubble != 0
+}
+
+func (p *Pool) pop() (x any) {
+	if n := len(p.stack); n > 0 {
+		x, p.stack = p.stack[n-1], p.stack[:n-1]
+	} else if p.New != nil {
+		x = p.New()
+	}
+	return x
+}
+`
+
 func edits() []edit {
 	once := func(file, anchor, with string) edit { return edit{file: file, anchor: anchor, with: with} }
 	all := []edit{
@@ -59,16 +83,19 @@ func edits() []edit {
 		once("runtime/select.go", "\t\tif c.timer != nil {\n\t\t\tblockTimerChan(c)\n\t\t}\n",
 			"}\nfor _, casei := range pollorder {\nc = scases[casei].c\n@"),
 
+		// The clock goes on while a goroutine waits for a mutex, whose holder may wait for the clock.
+		once("runtime/runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{\n", "@waitReasonSyncMutexLock: true,\n"),
+
 		// A mutex starves by the bubble's clock, and another goroutine may run just before Lock.
 		once("runtime/sema.go", "func internal_sync_nanotime() int64 {\n",
 			"@if seededHere() { return getg().bubble.now }\n"),
 		once("sync/mutex.go", "\tisync \"internal/sync\"\n", "\t\"internal/runtime/sys\"\n@\t\"runtime\"\n"),
 		once("sync/mutex.go", "func (m *Mutex) Lock() {\n", "//go:noinline\n@runtime.SeededYield(sys.GetCallerPC())\n"),
 
-		// What a pool holds depends on the collector and on earlier runs.
-		once("sync/pool.go", "func (p *Pool) Put(x any) {\n", "@if runtime.SeededNoPool() { return }\n"),
-		once("sync/pool.go", "func (p *Pool) Get() any {\n",
-			"@if runtime.SeededNoPool() { if p.New == nil { return nil }; return p.New() }\n"),
+		// What a pool holds depends on the collector and on earlier runs. In a bubble it is a stack instead.
+		once("sync/pool.go", "\tNew func() any\n}\n", poolStack),
+		once("sync/pool.go", "func (p *Pool) Put(x any) {\n", "@if x != nil && p.isSeeded() { p.stack = append(p.stack, x); return }\n"),
+		once("sync/pool.go", "func (p *Pool) Get() any {\n", "@if p.isSeeded() { return p.pop() }\n"),
 
 		once("math/rand/rand.go", "runtime_rand runtime.rand\n", "runtime_rand runtime.seededRand\n"),
 		once("math/rand/v2/rand.go", "runtime_rand runtime.rand\n", "runtime_rand runtime.seededRand\n"),
