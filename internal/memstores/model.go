@@ -21,6 +21,7 @@ type Model struct {
 	World  *world.World // what the cluster wrote
 	Beside *world.World // what else is in its buckets: probes, backups, and whose they are
 	Asked  int          // requests that were sent to a metastore
+	Caller Process      // whose operation is landing; or nil
 	Gets   int          // of slots and settled objects
 
 	observer Observer

@@ -135,6 +135,8 @@ func (q *Request) until() core.Ms {
 func (b *S3Server) apply(q *Request, op core.Op) core.Reply {
 	b.Model.Mu.Lock()
 	defer b.Model.Mu.Unlock()
+	b.Model.Caller = q.Caller
+	defer func() { b.Model.Caller = nil }()
 	if key, own := OwnKey(op.Key); own {
 		op.Key = key
 		return b.Model.Apply(op, world.When{Admitted: q.Admitted})
