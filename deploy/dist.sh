@@ -17,9 +17,11 @@ build() { # OS/ARCH, file, tags
 archives=()
 for platform in "$@"; do
 	name=nova-$version-${platform/\//-}
+	mkdir "$stage/$name"
 	build "$platform" "$stage/$name/nova" ""
 	build "$platform" "$stage/$name/nova-server" server
 	cp -R LICENSE ./*.md docs deploy "$stage/$name"
+	find cmd core faults internal prod scenarios sim -name README.md | tar -cf - -T - | tar -C "$stage/$name" -xf - # The manual links to them.
 	rm "$stage/$name/deploy/dist.sh"
 	tar -C "$stage" -czf "$out/$name.tar.gz" "$name"
 	archives+=("$name.tar.gz")

@@ -4,12 +4,15 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"nova/internal/tier"
 )
 
 var (
@@ -25,8 +28,8 @@ var (
 	alternatives = regexp.MustCompile(`^(.*?)\{(.*?)\}(.*)$`)
 )
 
-// brokenReferences returns the links, anchors and paths of a page that lead nowhere.
-func brokenReferences(tree fs.FS, page, text string) (broken []string) {
+// brokenLinks returns the links and anchors of a page that lead nowhere.
+func brokenLinks(tree fs.FS, page, text string) (broken []string) {
 	for _, m := range link.FindAllStringSubmatch(codeSpan.ReplaceAllString(text, ""), -1) {
 		file, anchor, _ := strings.Cut(m[1], "#")
 		target := page
@@ -37,6 +40,12 @@ func brokenReferences(tree fs.FS, page, text string) (broken []string) {
 			broken = append(broken, m[1])
 		}
 	}
+	return broken
+}
+
+// brokenReferences also returns the paths in code that lead nowhere.
+func brokenReferences(tree fs.FS, page, text string) []string {
+	broken := brokenLinks(tree, page, text)
 	for _, m := range treePath.FindAllStringSubmatch(strings.Join(codeSpan.FindAllString(text, -1), " "), -1) {
 		if !exists(tree, afterPath.ReplaceAllString(m[1], "")) {
 			broken = append(broken, m[1])
@@ -61,24 +70,44 @@ func hasAnchor(tree fs.FS, page, anchor string) bool {
 	})
 }
 
-func TestDocsNameWhatExists(t *testing.T) {
-	tree, pages := os.DirFS("."), 0
+func pagesOf(t *testing.T, tree fs.FS) (pages []string) {
 	err := fs.WalkDir(tree, ".", func(page string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && (page == "dist" || page != "." && page[0] == '.') {
 			return fs.SkipDir
 		}
-		if err != nil || path.Ext(page) != ".md" {
-			return err
-		}
-		pages++
-		text, err := fs.ReadFile(tree, page)
-		for _, reference := range brokenReferences(tree, page, string(text)) {
-			t.Errorf("%s names %s, which does not exist", page, reference)
+		if path.Ext(page) == ".md" {
+			pages = append(pages, page)
 		}
 		return err
 	})
-	if err != nil || pages < 10 {
-		t.Fatalf("%d pages were read: %v", pages, err)
+	if err != nil || len(pages) < 10 {
+		t.Fatalf("%d pages were found: %v", len(pages), err)
+	}
+	return pages
+}
+
+func TestDocsNameWhatExists(t *testing.T) {
+	tree := os.DirFS(".")
+	for _, page := range pagesOf(t, tree) {
+		for _, reference := range brokenReferences(tree, page, pageText(t, page)) {
+			t.Errorf("%s names %s, which does not exist", page, reference)
+		}
+	}
+}
+
+// The archive is made without its binaries.
+func TestTheLinksOfTheArchiveWork(t *testing.T) {
+	tier.Tools(t)
+	dir := t.TempDir()
+	const script = `GO=true deploy/dist.sh v "$0" os/arch && tar -C "$0" -xzf "$0"/*.tar.gz`
+	if out, err := exec.Command("sh", "-c", script, dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	archive := os.DirFS(path.Join(dir, "nova-v-os-arch"))
+	for _, page := range pagesOf(t, archive) {
+		for _, target := range brokenLinks(archive, page, pageText(t, page)) {
+			t.Errorf("%s links to %s, which the archive lacks", page, target)
+		}
 	}
 }
 
@@ -96,12 +125,9 @@ func TestTheIndexListsEveryPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pages, err := fs.Glob(os.DirFS("docs"), "*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range pages {
-		if page != "README.md" && !strings.Contains(string(index), "]("+page+")") {
+	for _, page := range pagesOf(t, os.DirFS("docs")) {
+		hasOwnIndex := path.Dir(page) == "alerts" || path.Dir(page) == "decisions"
+		if page != "README.md" && !hasOwnIndex && !strings.Contains(string(index), "]("+page+")") {
 			t.Errorf("docs/README.md has no link to %s", page)
 		}
 	}
