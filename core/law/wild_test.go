@@ -209,15 +209,15 @@ func TestJudgeAgreesInWildWorlds(t *testing.T) {
 	}
 	// A hundred drawn worlds rarely break law 8: draw more until each law was broken.
 	for n := 0; n == 0 || n < 20 && len(missing()) > 0 && !t.Failed(); n++ {
-		wildWorlds(t, breaches)
+		testJudgeAgreesInWildWorlds(t, breaches)
 	}
 	for _, law := range missing() {
 		t.Errorf("no world broke law %d", law)
 	}
 }
 
-// wildWorlds draws worlds, and counts which laws they break.
-func wildWorlds(t *testing.T, breaches map[Law]int) {
+// testJudgeAgreesInWildWorlds draws worlds, and counts which laws they break.
+func testJudgeAgreesInWildWorlds(t *testing.T, breaches map[Law]int) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := empty()
 		for id := uint64(7); id <= 9; id++ {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,6 +36,9 @@ func TestHTTPAgainstTheModel(t *testing.T) {
 func testHTTPAgainstTheModel(t *testing.T) {
 	defaults := map[string]string{"rapid.seed": "1", "rapid.checks": "25", "rapid.steps": "60", "rapid.nofailfile": "true"}
 	flag.Visit(func(f *flag.Flag) { delete(defaults, f.Name) })
+	if os.Getenv("RAPID_CHECKS") != "" {
+		delete(defaults, "rapid.checks")
+	}
 	for name, value := range defaults {
 		must(t, flag.Set(name, value))
 	}

@@ -63,6 +63,9 @@ func run(args []string) error {
 	if err = errors.Join(r.read(events), cmd.Wait(), r.saveTimes(os.Getenv("NOVA_TEST_TIMES"))); err != nil {
 		return fmt.Errorf("the %s tests have FAILED (%w). To repeat:\n  %s", name, err, strings.Join(r.failures, "\n  "))
 	}
+	if r.passed == 0 {
+		return fmt.Errorf("no %s test has run with the flags %q", name, args[1:])
+	}
 	return nil
 }
 

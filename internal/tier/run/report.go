@@ -25,6 +25,7 @@ type report struct {
 	out      io.Writer
 	repeat   string // the beginning of a command that repeats a failure
 	failures []string
+	passed   int // tests
 	times    bytes.Buffer
 }
 
@@ -60,6 +61,9 @@ func (r *report) read(events io.Reader) error {
 
 func (r *report) endTest(e event, output string) {
 	fmt.Fprintf(&r.times, "%.1f %s %s\n", e.Elapsed, e.Package, e.Test)
+	if e.Action == "pass" {
+		r.passed++
+	}
 	if e.Action == "fail" {
 		r.fail(e.Package, " -run '^"+e.Test+"$'")
 	}
