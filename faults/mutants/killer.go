@@ -3,6 +3,7 @@ package mutants
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -23,7 +24,7 @@ type killer struct {
 	name  string   // of the model, script or test
 	pkg   string   // of the test, as in ./core/duty
 	flags []string // for the test's binary
-	seeds []string // of the host: one of them must fail, since a seed's run changes with the code
+	seeds []uint64 // of the host: one of them, or of their kinds, must fail
 }
 
 // parseKiller parses the value of a killed-by header.
@@ -35,7 +36,11 @@ func parseKiller(text string) (killer, error) {
 	case (k.kind == byModel || k.kind == byScript) && len(args) == 1:
 		k.name = args[0]
 	case k.kind == byHost && len(args) > 0:
-		k.seeds = args
+		seeds, err := parseSeeds(args)
+		if err != nil {
+			return killer{}, fmt.Errorf("killed-by %q: %w", text, err)
+		}
+		k.seeds = seeds
 	case k.kind == byTest && len(args) >= 2 && strings.HasPrefix(args[0], "./"):
 		k.pkg, k.name, k.flags = args[0], args[1], args[2:]
 	default:
@@ -43,6 +48,17 @@ func parseKiller(text string) (killer, error) {
 		return killer{}, fmt.Errorf("killed-by %q: want %s", text, want)
 	}
 	return k, nil
+}
+
+func parseSeeds(words []string) (seeds []uint64, err error) {
+	for _, word := range words {
+		seed, err := strconv.ParseUint(word, 10, 64)
+		if err != nil {
+			return nil, err
+		}
+		seeds = append(seeds, seed)
+	}
+	return seeds, nil
 }
 
 func (p *Planted) names(kind killerKind) bool {

@@ -2,6 +2,7 @@ package mutants
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -18,6 +19,8 @@ const goldenScripts = "./scenarios/golden"
 // seededHost stands for the tests of scenarios/host as make host builds them.
 const seededHost = "./scenarios/host/seeded"
 
+var errSurvives = errors.New("does not fail")
+
 // checks runs the models, scripts and tests that mutants name.
 type checks struct {
 	*Builds
@@ -28,27 +31,15 @@ type checks struct {
 // survives returns an error unless k fails under mutant i.
 func (c *checks) survives(ctx context.Context, i int, k killer) error {
 	switch k.kind {
-	case bySeeds: // Options.kill runs the seeds.
+	case bySeeds, byHost: // See coreSeed and hostSeed.
 	case byModel:
 		return c.model(ctx, i, k.name)
 	case byScript:
 		return c.test(ctx, i, goldenScripts, `Test\w+/`+k.name, []string{"-no-guard"})
-	case byHost:
-		return c.hostSeeds(ctx, i, k.seeds)
 	case byTest:
 		return c.test(ctx, i, k.pkg, k.name, k.flags)
 	}
 	return nil
-}
-
-// hostSeeds runs seeds of the host until one fails under mutant i.
-func (c *checks) hostSeeds(ctx context.Context, i int, seeds []string) (err error) {
-	for _, seed := range seeds {
-		if err = c.test(ctx, i, seededHost, "TestTheHostKeepsItsWord", []string{"-runs=1", "-first=" + seed, "-no-guard"}); err == nil {
-			break
-		}
-	}
-	return err
 }
 
 // model searches a bounded model, which must violate an invariant that mutant i names.
@@ -79,7 +70,7 @@ func (c *checks) test(ctx context.Context, i int, pkg, pattern string, flags []s
 	args := append([]string{"-test.timeout=5m", "-test.run", run}, flags...)
 	out, err := Awake{binary, env}.Command(ctx, filepath.Join(c.root, pkg), args...).CombinedOutput()
 	if err == nil || !regexp.MustCompile("--- FAIL: "+pattern+" ").Match(out) {
-		return fmt.Errorf("%s %s does not fail:\n%s", pkg, pattern, lastLines(string(out), 30))
+		return fmt.Errorf("%s %s %w:\n%s", pkg, pattern, errSurvives, lastLines(string(out), 30))
 	}
 	return nil
 }

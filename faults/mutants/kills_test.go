@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -17,15 +18,12 @@ import (
 )
 
 var (
-	rewrite = flag.Bool("rewrite", false, "write the seeds that kill the mutants into faults/kills.txt")
+	rewrite = flag.Bool("rewrite", false, "write the seeds that kill the mutants into faults/kills.txt and faults/planted")
 	only    = flag.String("only", "", "run only the mutants whose names match this regular expression")
 )
 
-// stalest is how many lines of faults/kills.txt may be missing or out of date. Each costs a search.
-const stalest = 8
-
 // Every mutant is killed by each check that it names. For seeds, kills.txt says which one
-// does it, so that one run is enough.
+// does it, so that one run is enough. A stale seed costs a search.
 //
 // Spec I17: Every planted bug names its law and is killed by it: in every test at a seed that is
 // known, by `nova sim mutants` on three ranges of seeds
@@ -38,47 +36,31 @@ func TestPlantedAreKilled(t *testing.T) {
 		t.Skip("a run of the simulator for every bug")
 	}
 	root, all := loadAll(t)
-	file := filepath.Join(root, "faults", "kills.txt")
-	kills := readKills(t, file)
-	maps.DeleteFunc(kills, func(name string, _ kill) bool {
-		return !slices.ContainsFunc(all, func(p Planted) bool { return p.Name == name && p.killedBySeeds() })
-	})
-	selected := regexp.MustCompile(*only)
-	bugs := slices.DeleteFunc(all, func(p Planted) bool { return !selected.MatchString(p.Name) })
-	if len(bugs) == 0 {
+	if !slices.ContainsFunc(all, isSelected) {
 		t.Fatalf("no mutant matches %q", *only)
 	}
-	asIs, builds, err := buildAll(t.Context(), root, t.TempDir(), bugs)
+	// All are built whichever are selected, so that Go's cache serves the next selection.
+	asIs, builds, err := buildAll(t.Context(), root, t.TempDir(), all)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if builds.blendErr != nil {
 		t.Fatalf("a mutant does not compile: %v", builds.blendErr)
 	}
-	if slices.Contains(builds.alone, false) {
+	others := &checks{Builds: builds, binaries: map[[2]string]func() (string, error){}}
+	var results []Result
+	t.Run("core-seeds", func(t *testing.T) { results = killByCoreSeeds(t, builds, asIs) })
+	t.Run("host-seeds", func(t *testing.T) { killByHostSeeds(t, others) })
+	t.Run("others", func(t *testing.T) {
 		asleepIsAsIs(t, builds, asIs)
-	}
-	results := killAll(t, builds, asIs, kills)
-
-	var stale []string
-	for _, r := range results {
-		if r.Fate != Killed || r.wrongLaw() {
-			continue
-		}
-		if was, ok := kills[r.Bug.Name]; !ok || was.seed != r.Seed {
-			stale = append(stale, r.Bug.Name)
-		}
-		kills[r.Bug.Name] = kill{r.Law, r.Seed}
-	}
-	switch {
-	case *rewrite: // Also after a failure, so that only the survivors need another search.
-		writeKills(t, file, kills)
-	case len(stale) > stalest:
-		t.Errorf("killed, but not at the seeds of faults/kills.txt: run this test with -rewrite: %v", stale)
-	case len(stale) > 0:
-		t.Logf("killed, but not at the seeds of faults/kills.txt: %v", stale)
-	}
-	t.Logf("%d mutants", len(bugs))
+		forSelected(all, func(i int, bug *Planted) {
+			for _, k := range bug.killedBy {
+				if err := others.survives(t.Context(), i, k); err != nil {
+					t.Errorf("%s: %v\n  breaks: %s", bug.Name, err, bug.Breaks)
+				}
+			}
+		})
+	})
 	t.Run("guard", func(t *testing.T) { checkGuard(t, builds, results) })
 	t.Run("stories", func(t *testing.T) { checkStories(t, builds, results) })
 }
@@ -96,70 +78,82 @@ func loadAll(t *testing.T) (root string, bugs []Planted) {
 	return root, bugs
 }
 
-// killAll runs every mutant under its killers, and returns what the seeds did to each.
-func killAll(t *testing.T, builds *Builds, asIs *sound, kills map[string]kill) []Result {
-	var o Options
-	o.setDefaults()
-	others := checks{Builds: builds, binaries: map[[2]string]func() (string, error){}}
-	results := make([]Result, len(builds.bugs))
-	one := func(i int) {
-		bug := &builds.bugs[i]
-		for _, k := range bug.killedBy {
-			if err := others.survives(t.Context(), i, k); err != nil {
-				t.Errorf("%s: %v\n  breaks: %s", bug.Name, err, bug.Breaks)
-			}
-		}
-		if !bug.killedBySeeds() {
-			return
-		}
-		r := o.kill(t, builds, i, asIs, kills)
-		if r.Fate != Killed || r.wrongLaw() {
-			t.Errorf("%s: %s by law %s at seed %d: %s\n  breaks: %s", bug.Name, r.Fate, r.byLaw(), r.Seed, r.Why, bug.Breaks)
-		} else if *rewrite {
-			t.Logf("%s: law %d, seed %d, %s", bug.Name, r.Law, r.Seed, r.Took)
-		}
-		results[i] = r
-	}
+func isSelected(bug Planted) bool { return regexp.MustCompile(*only).MatchString(bug.Name) }
+
+// forSelected calls do for each mutant that -only selects, on all cores.
+func forSelected(bugs []Planted, do func(i int, bug *Planted)) {
 	next := make(chan int)
 	var lanes sync.WaitGroup
-	for range o.Parallel {
+	for range runtime.GOMAXPROCS(0) {
 		lanes.Go(func() {
 			for i := range next {
-				one(i)
+				do(i, &bugs[i])
 			}
 		})
 	}
-	for i := range results {
-		next <- i
+	for i := range bugs {
+		if isSelected(bugs[i]) {
+			next <- i
+		}
 	}
 	close(next)
 	lanes.Wait()
+}
+
+// killByCoreSeeds returns what the seeds did to each mutant. With -rewrite it records each new seed at once,
+// so that an interrupted run loses no search.
+func killByCoreSeeds(t *testing.T, builds *Builds, asIs *sound) []Result {
+	file := filepath.Join(builds.root, "faults", "kills.txt")
+	recorded := readKills(t, file)
+	kills := maps.Clone(recorded)
+	maps.DeleteFunc(kills, func(name string, _ kill) bool {
+		return !slices.ContainsFunc(builds.bugs, func(p Planted) bool { return p.Name == name && p.killedBySeeds() })
+	})
+	var mu sync.Mutex // guards kills and the file
+	var o Options
+	o.setDefaults()
+	results := make([]Result, len(builds.bugs))
+	forSelected(builds.bugs, func(i int, bug *Planted) {
+		if !bug.killedBySeeds() {
+			return
+		}
+		r, runs := o.coreSeed(t.Context(), builds, i, asIs, recorded)
+		results[i] = r
+		if r.Fate != Killed || r.wrongLaw() {
+			t.Errorf("%s: %s by law %s at seed %d, the last of %d: %s\n  breaks: %s", bug.Name, r.Fate, r.byLaw(), r.Seed, runs, r.Why, bug.Breaks)
+			return
+		}
+		if runs > 1 {
+			t.Logf("%s: seed %d kills it, after a search of %d seeds in %s", bug.Name, r.Seed, runs, r.Took)
+		}
+		if *rewrite {
+			mu.Lock()
+			defer mu.Unlock()
+			kills[bug.Name] = kill{r.Law, r.Seed}
+			writeKills(t, file, kills)
+		}
+	})
 	return results
 }
 
-// kill runs a bug at the seed where it is known to be killed; if it lives there,
-// on one range after the other.
-func (o *Options) kill(t *testing.T, builds *Builds, i int, asIs *sound, kills map[string]kill) Result {
-	r := Result{Bug: &builds.bugs[i]}
-	a, fate, err := builds.Wake(t.Context(), i)
-	if err != nil {
-		r.Fate, r.Why = fate, err.Error()
-		return r
-	}
-	if known, ok := kills[r.Bug.Name]; ok {
-		one := *o
-		r.From, one.Seeds = known.seed, 1
-		if one.hunt(t.Context(), a, &r, asIs); r.Fate == Killed && !r.wrongLaw() {
-			return r
+func killByHostSeeds(t *testing.T, c *checks) {
+	forSelected(c.bugs, func(i int, bug *Planted) {
+		for _, k := range bug.killedBy {
+			if k.kind != byHost {
+				continue
+			}
+			seed, err := c.hostSeed(t.Context(), i, k.seeds)
+			if err == nil && seed != k.seeds[0] {
+				t.Logf("%s: host seed %d kills it, and %d no longer does", bug.Name, seed, k.seeds[0])
+				if *rewrite {
+					err = recordHostSeed(filepath.Join(c.root, "faults", "planted", bug.Name+".txt"), k.seeds, seed)
+				}
+			}
+			if err != nil {
+				t.Errorf("%s: %v\n  breaks: %s", bug.Name, err, bug.Breaks)
+			}
 		}
-	}
-	for _, from := range o.From {
-		r = Result{Bug: r.Bug, From: uint64(from)}
-		if o.hunt(t.Context(), a, &r, asIs); r.Fate == Killed && !r.wrongLaw() {
-			break
-		}
-	}
-	return r
+	})
 }
 
 // asleepIsAsIs holds the build with all bugs, none of them awake, to what the program
@@ -179,7 +173,7 @@ func asleepIsAsIs(t *testing.T, builds *Builds, asIs *sound) {
 	}
 }
 
-const killsHead = "# Where each planted bug is killed: its name, the law, the seed.\n# Made by go test ./faults/mutants -run TestPlantedAreKilled -rewrite.\n"
+const killsHead = "# Where each planted bug is killed: its name, the law, the seed.\n# Made by make regenerate.\n"
 
 // kill is a line of faults/kills.txt.
 type kill struct {
@@ -213,6 +207,6 @@ func writeKills(t *testing.T, file string, kills map[string]kill) {
 		text = fmt.Appendf(text, "%s %d %d\n", name, kills[name].law, kills[name].seed)
 	}
 	if err := os.WriteFile(file, text, 0o666); err != nil {
-		t.Fatal(err)
+		t.Error(err)
 	}
 }

@@ -41,7 +41,7 @@ func TestPlantedShrink(t *testing.T) {
 	}
 	kills := readKills(t, filepath.Join(root, "faults", "kills.txt"))
 	_, all := loadAll(t) // The other tests build the same, so Go compiles it once.
-	builds, err := NewBuilds(t.Context(), root, t.TempDir(), all)
+	asIs, builds, err := buildAll(t.Context(), root, t.TempDir(), all)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,8 @@ func TestPlantedShrink(t *testing.T) {
 		lanes.Go(func() {
 			for i := range next {
 				at := slices.IndexFunc(all, func(p Planted) bool { return p.Name == bugs[i].Name })
-				events[i], why[i] = shrinks(t, builds, at, kills[bugs[i].Name].seed, budget)
+				r, _ := o.coreSeed(t.Context(), builds, at, asIs, kills)
+				events[i], why[i] = shrinks(t, builds, at, r.Seed, budget)
 				t.Logf("%s: %d %s", bugs[i].Name, events[i], why[i])
 			}
 		})
@@ -69,7 +70,7 @@ func TestPlantedShrink(t *testing.T) {
 			t.Errorf("%s: %s", bugs[i].Name, why[i])
 		case events[i] > shrunkTo:
 			over++
-			t.Errorf("%s: at seed %d it shrinks to %d events", bugs[i].Name, kills[bugs[i].Name].seed, events[i])
+			t.Errorf("%s: it shrinks to %d events", bugs[i].Name, events[i])
 		}
 	}
 	slices.Sort(events)

@@ -5,22 +5,58 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"nova/core"
 	"nova/internal/tier"
 )
 
-var allPairs = flag.Bool("pairs", false, "strike at every pair of effects, not only at a share of them")
+var night = flag.Int("night", int(time.Now().UTC().Weekday()), "which seventh of the pairs TestPairsOfTheNight plays, from 0")
 
-// share is how many pairs of a stage are played without -pairs.
+// share is how many pairs of a stage each push plays.
 const share = 24
+
+// nights is how many nights play all pairs between them.
+const nights = 7
+
+// pairing is a kind of pairs: the ways of both faults, and the effects that they may hit.
+type pairing struct {
+	name            string
+	firsts, seconds []way
+	at              func(op *core.Op) bool
+}
+
+var (
+	twoCuts     = pairing{"pairs of cuts", cuts, cuts[:4], changing}
+	errorAndCut = pairing{"pairs of an error and a cut", answers, cuts[:4], changing}
+	twoErrors   = pairing{"pairs of errors", answers, answers, every}
+)
+
+func ofAPush(all []pair) []pair { return spread(all, share) }
+
+func TestPairsOfTheNight(t *testing.T) {
+	tier.Soak(t)
+	t.Logf("-night %d plays these pairs again", *night)
+	ofTheNight := func(all []pair) (some []pair) {
+		for i := *night % nights; i < len(all); i += nights {
+			some = append(some, all[i])
+		}
+		if testing.Short() {
+			return ofAPush(some)
+		}
+		return some
+	}
+	for _, kind := range []pairing{twoCuts, errorAndCut, twoErrors} {
+		t.Run(kind.name, func(t *testing.T) { strikeTwice(t, kind, ofTheNight) })
+	}
+}
 
 // TestEveryPairOfCuts cuts a run at a change, and the next run at a change, in each way.
 //
 // Spec D2, GC10, OR8, R66, RT13, SR26, ST18, TC11, TD14.
 func TestEveryPairOfCuts(t *testing.T) {
 	tier.Computing(t)
-	strikeTwice(t, 0, cuts, cuts[:4], changing)
+	strikeTwice(t, twoCuts, ofAPush)
 }
 
 // TestEveryErrorAndCut answers an effect badly, and cuts what comes of it: the same run
@@ -29,13 +65,13 @@ func TestEveryPairOfCuts(t *testing.T) {
 // Spec D2, ND1, ND2, ND3, R66, ST5.
 func TestEveryErrorAndCut(t *testing.T) {
 	tier.Computing(t)
-	strikeTwice(t, 1, answers, cuts[:4], changing)
+	strikeTwice(t, errorAndCut, ofAPush)
 }
 
 // TestEveryPairOfErrors answers an effect badly, and then another.
 func TestEveryPairOfErrors(t *testing.T) {
 	tier.Computing(t)
-	strikeTwice(t, 2, answers, answers, every)
+	strikeTwice(t, twoErrors, ofAPush)
 }
 
 // changing: to cut before or after a read is to cut before the next change.
@@ -55,22 +91,20 @@ func (p *pair) String() string {
 }
 
 // strikeTwice strikes twice; then everything must come to rest, as after one strike.
-func strikeTwice(t *testing.T, kind int, firsts, seconds []way, at func(op *core.Op) bool) {
+func strikeTwice(t *testing.T, kind pairing, choose func([]pair) []pair) {
 	for i := range stages {
 		d := &stages[i]
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
 			base := d.playSetup(t)
-			all := d.pairs(t, base, firsts, seconds, at)
-			if want := leastPairs[d.name][kind]; want == 0 || len(all) < want {
-				t.Errorf("%d pairs: there were %d", len(all), want)
+			all := d.pairs(t, base, kind.firsts, kind.seconds, kind.at)
+			checkCount(t, d.name+": "+kind.name, len(all))
+			if *rewrite {
+				return
 			}
-			ran := all
-			if !*allPairs {
-				ran = spread(all, share)
-			}
+			ran := choose(all)
 			for i := range ran {
-				if err := d.strikeTwice(t, base.Fork(), &ran[i], at); err != nil {
+				if err := d.strikeTwice(t, base.Fork(), &ran[i], kind.at); err != nil {
 					t.Fatalf("%s: %v", &ran[i], err)
 				}
 			}

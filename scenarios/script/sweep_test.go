@@ -7,39 +7,9 @@ import (
 	"nova/internal/tier"
 )
 
-// least is how many effects, and how many changes among them, an undisturbed run of
-// a stage has at least: a sweep that covers less has lost something.
-var least = map[string][2]int{
-	"teardown":                 {12, 3},
-	"teardown-gated-and-final": {11, 4},
-	"settle":                   {40, 15},
-	"settle-again":             {24, 16},
-	"retention":                {9, 3},
-	"reap":                     {17, 5},
-	"trimcheck":                {16, 7},
-	"denorm":                   {43, 18},
-	"gc":                       {16, 9},
-	"orphan-first-look":        {30, 11},
-	"orphan-second-look":       {23, 5},
-	"denorm-residue":           {29, 9},
-	"denorm-lost":              {55, 23},
-	"accept":                   {2, 1},
-	"create":                   {3, 1},
-	"delete":                   {3, 1},
-	"policy":                   {3, 1},
-	"trim":                     {4, 1},
-	"absorb":                   {41, 15},
-	"append":                   {28, 12},
-	"open":                     {77, 21},
-	"decommission-settles":     {20, 8},
-	"decommission-ripens":      {23, 10},
-	"decommission-reaps":       {16, 3},
-	"decommission-ends":        {9, 1},
-}
-
-// leastInFormat1 is the same for the stages whose process does something else in format 1: it takes
-// leases, or writes no notice.
-var leastInFormat1 = map[string][2]int{"absorb": {40, 19}, "append": {25, 13}, "open": {59, 23}, "delete": {3, 1}, "policy": {3, 1}}
+// differInFormat1 are the stages whose process does something else in format 1: it takes leases, or writes
+// no notice.
+var differInFormat1 = []string{"absorb", "append", "open", "delete", "policy"}
 
 // TestEveryCut cuts each stage's process at every effect, in each way, until a run
 // ends uncut.
@@ -49,7 +19,7 @@ var leastInFormat1 = map[string][2]int{"absorb": {40, 19}, "append": {25, 13}, "
 // Spec ND1, ND2, ND3, R66, ST5.
 func TestEveryCut(t *testing.T) {
 	tier.Computing(t)
-	strikeEverywhere(t, stages, least, cuts)
+	strikeEverywhere(t, stages, "", cuts)
 }
 
 // TestEveryError answers each effect of each stage's process badly, in each way,
@@ -58,7 +28,7 @@ func TestEveryCut(t *testing.T) {
 // Spec C5, D2, ND1, ND2, ND3, R66, ST5.
 func TestEveryError(t *testing.T) {
 	tier.Computing(t)
-	strikeEverywhere(t, stages, least, answers)
+	strikeEverywhere(t, stages, "", answers)
 }
 
 // A cluster that was never upgraded still leads streams by leases.
@@ -66,25 +36,26 @@ func TestEveryFaultInFormat1(t *testing.T) {
 	tier.Computing(t)
 	var old []stage
 	for _, d := range stages {
-		if _, differs := leastInFormat1[d.name]; differs {
+		if slices.Contains(differInFormat1, d.name) {
 			d.scene += " format=1"
 			old = append(old, d)
 		}
 	}
-	strikeEverywhere(t, old, leastInFormat1, slices.Concat(cuts, answers))
+	strikeEverywhere(t, old, " in format 1", slices.Concat(cuts, answers))
 }
 
 // strikeEverywhere strikes at every effect. What was struck is run again, and everything comes
 // to rest.
-func strikeEverywhere(t *testing.T, stages []stage, least map[string][2]int, ways []way) {
+func strikeEverywhere(t *testing.T, stages []stage, variant string, ways []way) {
 	for _, d := range stages {
-		want, known := least[d.name]
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
 			base := d.playSetup(t)
 			effects, changes := d.countEffects(t, base.Fork())
-			if !known || effects < want[0] || changes < want[1] {
-				t.Errorf("an undisturbed run has %d effects and %d changes: there were %d and %d", effects, changes, want[0], want[1])
+			checkCount(t, d.name+variant+": effects", effects)
+			checkCount(t, d.name+variant+": changes", changes)
+			if *rewrite {
+				return
 			}
 			ran := 0
 			for i := range ways {
@@ -145,34 +116,4 @@ func (d *stage) fitting(t *testing.T, s *Script, w *way) (n int) {
 		s.deliver(e, s.land(e, ""))
 	}
 	return n
-}
-
-// leastPairs is how many pairs there are at least, with a twentieth of play: of cuts,
-// of an error and a cut, of errors.
-var leastPairs = map[string][3]int{
-	"teardown":                 {108, 200, 1170},
-	"teardown-gated-and-final": {188, 200, 1010},
-	"settle":                   {3290, 2510, 10030},
-	"settle-again":             {4970, 6070, 10310},
-	"retention":                {108, 190, 870},
-	"reap":                     {280, 380, 1975},
-	"trimcheck":                {780, 990, 2710},
-	"denorm":                   {4900, 4370, 14190},
-	"gc":                       {1560, 1680, 3740},
-	"orphan-first-look":        {1080, 1460, 5250},
-	"orphan-second-look":       {280, 360, 2580},
-	"denorm-residue":           {1280, 1200, 5830},
-	"denorm-lost":              {7170, 6560, 21910},
-	"accept":                   {24, 48, 112},
-	"create":                   {12, 20, 102},
-	"delete":                   {12, 20, 100},
-	"policy":                   {12, 20, 100},
-	"trim":                     {12, 20, 162},
-	"absorb":                   {8150, 10390, 40610},
-	"append":                   {5760, 2470, 7820},
-	"open":                     {8470, 6080, 30460},
-	"decommission-settles":     {1000, 800, 3380},
-	"decommission-ripens":      {1450, 1500, 4470},
-	"decommission-reaps":       {108, 112, 1460},
-	"decommission-ends":        {12, 20, 420},
 }

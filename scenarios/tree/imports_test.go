@@ -63,6 +63,7 @@ var layers = []layer{
 	{folder: memstores, may: []string{"core/...", "prod/exec", "prod/s3store", "sim/checks", "sim/world"}},
 	{folder: "internal/newcluster", may: []string{"core", "core/format", "core/keys"}},
 	{folder: "internal/model", pure: true},
+	{folder: "faults/mutants", may: []string{"core/...", "faults/..."}, tests: []string{"sim"}},
 	{folder: "faults/...", may: []string{"core/...", "faults/..."}},
 	{folder: "sim/world", may: []string{"core/..."}, foreign: []string{"github.com/tidwall/btree"}},
 	{folder: "sim", may: []string{"internal/human", "core/...", "core/plain", "faults/...", "sim/world"}, tests: []string{"sim/..."}},

@@ -167,7 +167,7 @@ func (c *Command) searchWorld(w *SmallWorld) (string, *Result, error) {
 	r := Search(w, Options{NoReduction: c.NoReduction, Limit: c.Limit})
 	text, err := c.report(r.String(), w, r.Breach, r.Trace, uint64(r.States), int64(r.Edges))
 	if err == nil && r.Exhausted && !c.NoReduction && r.States != w.States {
-		err = fmt.Errorf("%w: %s has %d states, and had %d: find out what has changed, then correct the count in counts.go", ErrCount, w.Name, r.States, w.States)
+		err = fmt.Errorf("%w: %s has %d states, and had %d: find out what has changed, then run make regenerate", ErrCount, w.Name, r.States, w.States)
 	}
 	return text, r, err
 }

@@ -1,11 +1,11 @@
 package explore
 
 // counts are the numbers of states of the small worlds, with reduction. To write them again,
-// run `go test ./sim/explore -run TestWorlds -all -rewrite`, and explain each difference
+// run `make regenerate PARTS=models`, and explain each difference
 // before you commit it.
 var counts = map[string]int{
 	"absorb-rewrite": 440542,
-	"age":            3287757,
+	"age":            3287842,
 	"basin-again":    740,
 	"bury-two":       1118761,
 	"bury-unsettled": 1685979,

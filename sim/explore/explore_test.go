@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"reflect"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -21,32 +22,17 @@ import (
 	"nova/internal/tier"
 )
 
-var (
-	flagAll     = flag.Bool("all", false, "search every world, however large")
-	flagRewrite = flag.Bool("rewrite", false, "write counts.go anew")
-)
+var flagRewrite = flag.Bool("rewrite", false, "write counts.go anew")
 
-// quick bounds the states of the worlds that every test run searches completely.
-const quick = 600_000
+// results lets the tests share their searches.
+var results = map[string]*Result{}
 
-// quickResults lets the tests share their searches.
-var quickResults = map[string]*Result{}
-
-// searchQuickly searches a small world completely. Of a large one it visits the first states: some
-// bugs show early. With cuts, those must reach the rows of the crash table.
-func searchQuickly(w *SmallWorld) *Result {
-	var o Options
-	switch {
-	case w.States <= quick || *flagAll:
-	case w.Faults.Cuts > 0:
-		o.Limit = 400_000
-	default:
-		o.Limit = 50_000
+func searchOnce(w *SmallWorld) *Result {
+	if results[w.Name] == nil {
+		defer debug.SetGCPercent(debug.SetGCPercent(50)) // The largest worlds keep gigabytes.
+		results[w.Name] = Search(w, Options{})
 	}
-	if quickResults[w.Name] == nil {
-		quickResults[w.Name] = Search(w, o)
-	}
-	return quickResults[w.Name]
+	return results[w.Name]
 }
 
 // Every world is searched completely, no law breaks, and the number of states is the same as
@@ -56,22 +42,17 @@ func searchQuickly(w *SmallWorld) *Result {
 // time; the count of states is asserted; every duty and every row of the crash table is in one
 func TestWorlds(t *testing.T) {
 	tier.Computing(t)
-	searched, found := 0, map[string]int{}
+	found := map[string]int{}
 	for _, w := range Worlds() {
+		found[w.Name] = w.States // -run may leave it out.
 		t.Run(w.Name, func(t *testing.T) {
-			r := searchQuickly(w)
+			r := searchOnce(w)
 			if r.Breach != nil {
 				t.Fatalf("%s\n%s", r, strings.Join(r.Trace, "\n"))
 			}
-			if w.States > quick && !*flagAll {
-				return
-			}
-			searched++
 			found[w.Name] = r.States
-			if *flagRewrite && *flagAll {
-				t.Log(r)
-			} else if !r.Exhausted || r.States != w.States {
-				t.Errorf("%s; it was made with %d states", r, w.States)
+			if !r.Exhausted || r.States != w.States && !*flagRewrite {
+				t.Errorf("%s; it had %d states. If that is intended, run make regenerate PARTS=models", r, w.States)
 			}
 			for _, law := range [...]int{0, 1, 5, 8} {
 				if r.Judged[law] == 0 && (law != 8 || r.Rests > 0) {
@@ -83,10 +64,7 @@ func TestWorlds(t *testing.T) {
 			}
 		})
 	}
-	if searched < 3 {
-		t.Errorf("%d worlds are small enough to be searched every time", searched)
-	}
-	if *flagRewrite && *flagAll && !t.Failed() {
+	if *flagRewrite && !t.Failed() {
 		rewrite(t, found)
 	}
 }
@@ -235,7 +213,7 @@ func TestWorldsCoverTheDutiesAndTheCrashTable(t *testing.T) {
 		if w.Faults.Cuts == 0 {
 			continue
 		}
-		r := searchQuickly(w)
+		r := searchOnce(w)
 		if r.Breach != nil {
 			t.Fatalf("%s\n%s", r, strings.Join(r.Trace, "\n"))
 		}
