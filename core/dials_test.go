@@ -14,7 +14,7 @@ import (
 // Spec SR27: Dials: markers per era (1), member parallel (8), output cap (256 MiB), lingers (5
 // min), age caps (24 h, 1 h)
 // Spec SR28: The warm set (2 GiB a sub-era) and the member plan (2048 a pass) are fixed bounds
-// Spec SR5, TD15.
+// Spec SR5, TD15, SR16.
 func TestSpecDialsKeepTheirContracts(t *testing.T) {
 	d := core.SpecDials()
 	if err := d.Check(); err != nil {

@@ -39,7 +39,7 @@ func TestAnAimTakesEverySide(t *testing.T) {
 // A wait ends when the process's clock says so, and at the latest when it would have ended without
 // a jump.
 //
-// Spec F13.
+// Spec F14.
 func TestAJumpEndsAWait(t *testing.T) {
 	for name, c := range map[string]struct {
 		jump core.Ms
@@ -179,8 +179,6 @@ func TestTimesAreDrawnNearTheBound(t *testing.T) {
 }
 
 // An outage lasts until the last of those with its name ends: a short one does not end a long one.
-//
-// Spec F11.
 func TestALongOutageOutlastsAShortOne(t *testing.T) {
 	for _, c := range []struct{ first, second, over core.Ms }{{100, 20, 100}, {20, 100, 110}, {100, 90, 100}} {
 		s := &Sim{now: Epoch}

@@ -79,6 +79,23 @@ func TestAuditorRunsItsQueuesOnly(t *testing.T) {
 	}
 }
 
+// Spec SR9, D1.
+func TestAnAuditorDrainsEveryQueueOfItsOwnShards(t *testing.T) {
+	eachQueue(t, func(t *testing.T, q keys.Queue) {
+		for _, id := range []string{"a", "b"} {
+			l := newLab(t)
+			l.PutRow(keys.Auditor("a"), format.EncodeNumber(0))
+			l.PutRow(keys.Auditor("b"), format.EncodeNumber(0))
+			l.armMarker(q, 1, l.Now-1)
+			p := l.Start(id, (&Auditor{}).Step)
+			p.RunUntilWait()
+			if ran := p.Notes[core.NoteDutyRun] > 0; ran != holds([]string{"a", "b"}, id, 0) {
+				t.Errorf("auditor %s ran the marker: %v", id, ran)
+			}
+		}
+	})
+}
+
 // An auditor whose session is lost registers again; one that cannot register
 // works all the same.
 func TestAuditorRegisters(t *testing.T) {

@@ -58,7 +58,7 @@ func TestExpressSlotsSettleIntoTheStandardClass(t *testing.T) {
 // Retention finds the object by its ref, and the reap-check by its marker. GC finds it by the ref
 // again, and moves what is alive.
 //
-// Spec R33, R34, R46.
+// Spec R33, R34, R46, R23.
 func TestAnExpressObjectIsCollectedIntoTheStandardClass(t *testing.T) {
 	l, source := expressObjectWorld(t)
 	l.deny = func(op *core.Op) (core.Outcome, bool) {

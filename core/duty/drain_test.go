@@ -59,7 +59,7 @@ func (l *lab) armMarker(q keys.Queue, i int, at core.Ms) (marker string) {
 		l.PutRow(marker, format.ReapMarker{NotBefore: at}.Encode())
 	case keys.Orphan:
 		marker = keys.DueOrphan(0, object)
-		l.PutRow(marker, format.Intent{Birth: at - l.Dials.OrphanGrace}.Encode())
+		l.PutRow(marker, format.Intent{Store: "std", Birth: at - l.Dials.OrphanGrace}.Encode())
 		l.PutRow(keys.SchedOrphan(0, at-l.Dials.OrphanGrace, object), "")
 	}
 	return marker
@@ -205,6 +205,7 @@ func drainForever[M any](q keys.Queue, run Run[M]) machinetest.Step {
 //
 // Spec SR4: The drain finds due batch markers through schedule rows, which sort by time
 // Spec C29: A million markers stand, ten are due: a pass reads tens of keys, not a million.
+// Spec OR4.
 func TestDrainReadsWhatIsRipe(t *testing.T) {
 	eachQueue(t, func(t *testing.T, q keys.Queue) {
 		if q == keys.GC {
@@ -237,6 +238,9 @@ func TestGCIsDrainedBiggestFirst(t *testing.T) {
 	}
 	var order []int64
 	l.startProcess(startPass(keys.GC, toyRun(func(d *Due) core.Verdict { order = append(order, d.Dead); return core.Done }))).RunUntilWait()
+	if len(order) != 5 {
+		t.Errorf("%d of 5 markers were due", len(order))
+	}
 	for i := 1; i < len(order); i++ {
 		if order[i] > order[i-1] {
 			t.Fatalf("order %v", order)
@@ -312,7 +316,7 @@ func TestOneChainRunsInOneLane(t *testing.T) {
 		most = max(most, len(busy))
 		p.Answer(nextEffect(p, pickFirst))
 	}
-	if p.Notes[core.NoteDutyRun] != 5 || len(l.Keys("due/")) != 0 {
+	if p.Notes[core.NoteDutyRun] != 5 || most != 2 || len(l.Keys("due/")) != 0 {
 		t.Errorf("ran %d of 5, left %v", p.Notes[core.NoteDutyRun], l.Keys("due/"))
 	}
 }

@@ -3,6 +3,7 @@ package duty
 import (
 	"fmt"
 	"maps"
+	"strings"
 	"testing"
 
 	"nova/core"
@@ -48,6 +49,23 @@ func (l lab) on(c *machinetest.Cluster) *lab {
 func (l *lab) startProcess(step machinetest.Step) *labProc {
 	l.starts++
 	return l.Start(fmt.Sprint("p", l.starts), step)
+}
+
+// recordOps sets deny, and returns a function that lists the operations since then by kind and key prefix.
+func (l *lab) recordOps() func(kind core.Kind, prefix string) []core.Op {
+	var all []core.Op
+	l.deny = func(op *core.Op) (core.Outcome, bool) {
+		all = append(all, *op)
+		return core.OK, false
+	}
+	return func(kind core.Kind, prefix string) (found []core.Op) {
+		for _, op := range all {
+			if op.Kind == kind && strings.HasPrefix(op.Key, prefix) {
+				found = append(found, op)
+			}
+		}
+		return found
+	}
 }
 
 // startPass is a root machine: one pass of a drain over every shard.

@@ -148,7 +148,6 @@ func (l *lab) onlyIntent() (format.Intent, keys.Settled) {
 // Spec R63: The orphan duty deletes a complete object to which no ref points
 // Spec R64: The orphan duty keeps an object to which a ref points
 // Spec OR5: Every outcome relieves the intent: an aged intent comes to an end
-// Spec OR7: A deleted orphan is logged: reclaim: orphan reclaimed
 func TestOrphanFindings(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -473,6 +472,9 @@ func TestOrphanAnswers(t *testing.T) {
 					what := fmt.Sprintf("%s, second look %v: %s to %s (effect %d)", s.name, second, o, struck, k)
 					if s.name == "visible" && l.settledObjects() != objects {
 						t.Errorf("%s: a visible object was deleted", what)
+					}
+					if struck == core.KReadTail && (o == core.Unknown || o == core.Refused) && l.settledObjects() != objects {
+						t.Errorf("%s: an object was deleted after a failed read", what)
 					}
 					relieved := len(l.Keys("due/orphan/")) == 0
 					if relieved && l.settledObjects() > 0 && s.name == "object" || relieved && len(l.Uploads()) > 0 {

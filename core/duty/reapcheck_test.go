@@ -110,7 +110,7 @@ func TestReapTwoPhases(t *testing.T) {
 // Spec R73: Crash between arming a reap-check and dropping the ref: the probe sees the ref and
 // keeps the object
 // Spec RC6: Any other object is left alone
-// Spec RC10: A reap-check that comes too early costs one read, and deletes nothing
+// Spec RC10.
 func TestReapStands(t *testing.T) {
 	l, _, obj := worldWithReapCheck(t, true)
 	reapPass(l).RunUntilWait()
@@ -199,7 +199,7 @@ func TestReapSweep(t *testing.T) {
 // TestReapAnswers is C5 for this duty: no answer that is not definite deletes,
 // and none loses the marker while the object stands.
 //
-// Spec C5, G10, RC9.
+// Spec C5, G10, RC9, R48, R74.
 func TestReapAnswers(t *testing.T) {
 	for _, confirmed := range []bool{false, true} {
 		for o := core.Absent; int(o) < core.Outcomes; o++ {

@@ -41,7 +41,6 @@ func retentionWorld(t *testing.T) *lab {
 // then on
 // Spec RT7: The below-point walk runs every pass: it retires every ref wholly below the point,
 // each settled object's reap-check armed before its ref goes
-// Spec RT9: An expired ref to slots is dropped without a new marker
 // Spec RT10: The next pass is due when the oldest remaining ref expires, or after one age limit if
 // there is none
 // Spec C27: Retention run twice in a row: the second pass writes nothing but its own next marker.
@@ -179,22 +178,25 @@ func TestExpiredRecordsGoThoughThePolicyIsLifted(t *testing.T) {
 func TestRetentionCrashSweep(t *testing.T) {
 	l := retentionWorld(t)
 	l.armRetention(1)
-	n := sweepCuts(l, func(l *lab) *labProc { return l.retention() },
-		func(l *lab) {
-			for range 3 {
-				l.Now += 2000
-				l.retention().RunUntilWait()
-			}
-		},
-		func(l *lab, at string) {
-			if m := l.Keys("due/retention"); len(m) != 1 {
-				t.Errorf("%s: markers %v", at, m)
-			}
-			if got := l.readStream(1); l.mark(1) < 6 || got != l.want[1][l.mark(1)*recordSize:] {
-				t.Errorf("%s: watermark %d, reads %q", at, l.mark(1), got)
-			}
-		})
-	t.Logf("%d cuts", n)
+	for range 2 {
+		n := sweepCuts(l, func(l *lab) *labProc { return l.retention() },
+			func(l *lab) {
+				for range 3 {
+					l.Now += 2000
+					l.retention().RunUntilWait()
+				}
+			},
+			func(l *lab, at string) {
+				if m := l.Keys("due/retention"); len(m) != 1 || len(l.Keys("ref/")) != 1 {
+					t.Errorf("%s: markers %v, refs %v", at, m, l.Keys("ref/"))
+				}
+				if got := l.readStream(1); l.mark(1) != 11 || got != l.want[1][l.mark(1)*recordSize:] {
+					t.Errorf("%s: watermark %d, reads %q", at, l.mark(1), got)
+				}
+			})
+		t.Logf("%d cuts", n)
+		l.Now += 6 // Now both catalog rows have expired, so a retry does not raise the watermark again.
+	}
 }
 
 // Without space nothing above the standing watermark may go.
@@ -263,16 +265,24 @@ func (l *lab) gc() *labProc { return l.startProcess(startPass(keys.GC, runGC)) }
 // Spec R1, RC2.
 func TestGCLife(t *testing.T) {
 	l, source := gcWorld(t)
+	row, _ := format.DecodeRef(l.Row(l.Keys("ref/")[0]).Val)
+	row.Entries[0].LiveFrom = 2 // Only the watermark says that the second chunk is dead.
+	l.catalog(1, row.Entries...)
+	watcher := format.ReapMarker{Footer: row.Entries[0].Footer}.Encode()
+	sent := l.recordOps()
 	p := l.gc()
 	p.RunUntilWait()
-	row, _ := format.DecodeRef(l.Row(l.Keys("ref/")[0]).Val)
+	if refs := sent(core.KScan, "ref/"); len(refs) != 1 || refs[0].Num != 1 || len(sent(core.KGet, "stream/")) != 1 {
+		t.Errorf("the entry was found by %v and %v", sent(core.KGet, "stream/"), refs)
+	}
+	row, _ = format.DecodeRef(l.Row(l.Keys("ref/")[0]).Val)
 	if e := row.Entries[0]; e.Revision != 1 || e.First != 0 || e.LiveFrom != 4 || e.Count != 7 {
 		t.Errorf("the entry is %+v", e)
 	}
-	if p.Notes[core.NoteGCMoved] == 0 || len(l.Keys("due/gc")) != 0 || len(l.Keys("due/orphan")) != 1 {
+	if p.Notes[core.NoteGCMoved] != 3*recordSize || len(l.Keys("due/gc")) != 0 || len(l.Keys("due/orphan")) != 1 {
 		t.Errorf("moved %d, intents %v", p.Notes[core.NoteGCMoved], l.Keys("due/orphan"))
 	}
-	if ks := l.Keys("due/reap"); len(ks) != 1 {
+	if ks := l.Keys("due/reap"); len(ks) != 1 || l.Row(ks[0]).Val != watcher {
 		t.Errorf("reap-checks: %v", ks)
 	}
 	l.settleDown()
@@ -284,11 +294,15 @@ func TestGCLife(t *testing.T) {
 
 // Spec GC10: Converges: the revision key derives from what does not change until the commit; the
 // marker is the watcher for the whole pass
-// Spec GC8, R28, R31, R73.
+// Spec GC8, R28, R73.
+// Spec R31: Until a rewrite commits, each retry computes the same revision
 func TestGCCrashSweep(t *testing.T) {
 	l, source := gcWorld(t)
 	n := sweepCuts(l, func(l *lab) *labProc { return l.gc() }, (*lab).settleDown, func(l *lab, at string) {
 		l.settledCheck(at)
+		if row, _ := format.DecodeRef(l.Row(l.Keys("ref/")[0]).Val); row.Entries[0].Revision != 1 {
+			t.Errorf("%s: the entry is %+v", at, row.Entries[0])
+		}
 		if l.HasObject(source) {
 			t.Errorf("%s: the husk stands", at)
 		}

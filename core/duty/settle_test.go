@@ -111,7 +111,11 @@ func (l *lab) drainSettle() {
 // Spec G17, ST5, R34, SR3.
 func TestSettleDeadStar(t *testing.T) {
 	l := settleWorld(t)
+	l.Dials.SettleBatch, l.Dials.BacklogSlots = 2, 2
 	settlePass(l).RunUntilWait()
+	if ks := l.Keys("due/denorm/"); len(ks) != 3 {
+		t.Errorf("three slots did not make two more batches: %v", ks)
+	}
 	h := l.head()
 	if h.State != format.ChainSwept || h.Checkpoint != 4 {
 		t.Fatalf("after one pass: %+v", h)

@@ -1,6 +1,7 @@
 package duty
 
 import (
+	"slices"
 	"testing"
 
 	"nova/core"
@@ -11,6 +12,7 @@ import (
 // What an era stages: each slot that is read, once.
 //
 // Spec SR15: The slots that the streams need are prefetched while the copying runs
+// Spec SR28.
 func TestSettleRewriteWarms(t *testing.T) {
 	l := rewriteWorld(t)
 	l.ripe(core.Express)
@@ -21,7 +23,11 @@ func TestSettleRewriteWarms(t *testing.T) {
 		}
 		return 0, false
 	}
-	l.settleRewrite().RunUntilWait()
+	p := l.settleRewrite().RunBefore(core.KStage)
+	if p.Notes[core.NoteCommit] != 0 || !slices.ContainsFunc(p.Pending, func(e core.Effect) bool { return e.Op.Kind != core.KStage }) {
+		t.Error("the slots are not staged while the streams are copied")
+	}
+	p.RunUntilWait()
 	if len(staged) != 5 {
 		t.Errorf("staged %v", staged)
 	}
@@ -40,6 +46,30 @@ func TestSettleRewriteWarms(t *testing.T) {
 		return 0, false
 	}
 	l.settleRewrite().RunUntilWait()
+}
+
+// All streams are copied whole for the first batch, so the other two have empty plans.
+//
+// Spec SR10: Judges before any download: fetches the slots' footers by ranged GET
+// Spec SR12: An era does not look up a stream again for batches that it has already copied
+// Spec SR14: If no stream needs copying, the marker is resolved and only footers were read
+func TestSettleRewriteReadsOnlyWhatItNeeds(t *testing.T) {
+	l := rewriteWorld(t)
+	l.Dials.MarkersPerEra = 3
+	l.ripe(core.Express)
+	p := l.settleRewrite()
+	for len(l.Keys("due/denorm")) == 3 {
+		p.Answer(0)
+	}
+	sent := l.recordOps()
+	p.RunUntilWait()
+	footers := sent(core.KReadRange, "chain/")
+	if len(footers) != 3 || slices.ContainsFunc(footers, func(op core.Op) bool { return op.Off == 0 }) || len(l.Keys("due/denorm")) != 0 {
+		t.Errorf("three slots were read by %v, and %v are left", footers, l.Keys("due/denorm"))
+	}
+	if more := slices.Concat(sent(core.KStage, ""), sent(core.KGet, "stream/"), sent(core.KScan, "ref/")); len(more) != 0 {
+		t.Errorf("beside the footers: %v", more)
+	}
 }
 
 // What the store itself copies is not staged: chunks, or runs of them, as long as a
@@ -200,6 +230,9 @@ func TestSettleRewriteBelowTheWatermark(t *testing.T) {
 	if p.Notes[core.NoteMemberTrimmed] == 0 {
 		t.Errorf("nothing was retired")
 	}
+	if n := p.Notes[core.NoteSettleBytes]; n != 8*recordSize { // Stream 1 from the chunk of record 4 on, and stream 3.
+		t.Errorf("%d bytes were copied", n)
+	}
 	l.settleDown()
 	l.settledCheck("end")
 }
@@ -209,6 +242,7 @@ func TestSettleRewriteBelowTheWatermark(t *testing.T) {
 // Spec SR16: Settles members 8 at a time (`--auditor-member-parallel`)
 func TestSettleRewriteSettlesMembersAbreast(t *testing.T) {
 	l := newLab(t)
+	l.Dials.MemberWidth = 5
 	l.mintChain("s", 1, core.Express)
 	var all []append1
 	for id := range uint64(21) {
@@ -233,7 +267,7 @@ func TestSettleRewriteSettlesMembersAbreast(t *testing.T) {
 		}
 		p.Answer(other)
 	}
-	if most != l.Dials.MemberWidth || l.Dials.MemberWidth != 8 {
+	if most != l.Dials.MemberWidth {
 		t.Errorf("%d members abreast, want %d, which is 8 by the specification", most, l.Dials.MemberWidth)
 	}
 	l.settleDown()

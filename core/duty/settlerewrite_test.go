@@ -30,9 +30,7 @@ func rewriteWorld(t *testing.T) *lab {
 // grace out
 // Spec TC1: A finished settle rewrite arms its chain's trim-check, due a read grace later
 // Spec TC3: One marker for each touched epoch and pass
-// Spec SR10: Judges before any download: fetches the slots' footers by ranged GET
 // Spec SR13: For any other stream, the refs say where its records in slots begin
-// Spec SR14: If no stream needs copying, the marker is resolved and only footers were read
 // Spec SR17: A stream's rewrite also takes its adjoining records from other batches
 // Spec SR23: When all streams of a batch are copied, a trim-check, due a read grace later, replaces
 // its marker
@@ -186,7 +184,6 @@ func TestSettleRewriteWithoutItsLease(t *testing.T) {
 // Cut at every effect, in every way; then everything runs to its end.
 //
 // Spec R28: The duty's own marker resolves last
-// Spec R31: Until a rewrite commits, each retry computes the same revision
 // Spec R71: Crash between the commit and arming the source's watcher: the retry copies nothing, and
 // arms it
 // Spec R72: Crash between arming the next marker and resolving the job's own: the retry repeats
@@ -226,7 +223,6 @@ func TestSettleRewriteCrashSweep(t *testing.T) {
 
 // Two auditors on one shard: their eras interleave as the seed has it.
 //
-// Spec R32: An output that lost a race keeps its intent, so the orphan duty deletes it
 // Spec SR8.
 func TestTwoErasOfOneChain(t *testing.T) {
 	for seed := range 40 {
@@ -334,7 +330,6 @@ func TestSettleRewritePlansNoStreamThatIsRewritten(t *testing.T) {
 // chain
 // Spec SR7: The era extends to the chain's markers that ripen while it runs, for at most half of
 // the job deadline
-// Spec SR12: An era does not look up a stream again for batches that it has already copied
 func TestSettleRewriteExtends(t *testing.T) {
 	half := newLab(t).Dials.JobDeadline / 2
 	for _, c := range []struct {

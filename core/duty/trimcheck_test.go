@@ -166,7 +166,11 @@ func TestTrimCheckSeesParkedMarkers(t *testing.T) {
 	m, _ := format.DecodeBatchMarker(l.Row(a).Val)
 	m.Parked = true
 	l.PutRow(a, m.Encode())
+	sent := l.recordOps()
 	l.drainTrim(1 << 60)
+	if scans := sent(core.KScan, "due/denorm/"); len(scans) != 1 || scans[0].Num != 1 {
+		t.Errorf("the batch markers were read by %v", scans)
+	}
 	if l.slots() != 8 {
 		t.Errorf("%d of 8 slots stand", l.slots())
 	}

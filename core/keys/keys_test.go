@@ -36,6 +36,7 @@ func drawMs(t *rapid.T) core.Ms {
 // confirmed flag
 // Spec SR1: Each absorbed batch gets one batch marker, whether a running star, a closing star or a
 // settler absorbs it
+// Spec SR3.
 func TestGoldenKeys(t *testing.T) {
 	d := Settled{Bucket: "b", Stream: 9, Epoch: 3, First: 7, Revision: 2}
 	o := d.WithIncarnation(Incarnation{1, 77}).Key()

@@ -13,7 +13,6 @@ import (
 // Spec R42: A probe asks for GC if a chunk is live, and at least 64 MiB and half of the object are
 // dead
 // Spec R43: A probe finds an object deletable if no chunk is live
-// Spec RC12: `nova.auditor.probe.verdicts` counts the results of probes
 // Spec RC11.
 func TestFold(t *testing.T) {
 	d := core.SpecDials()

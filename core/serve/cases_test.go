@@ -415,19 +415,19 @@ func TestCheckpointComparesTheMarker(t *testing.T) {
 //
 // Spec C35: A batch with 500 streams; a stream with 100,000 rows deleted. Transactions stay inside
 // 128 operations and 1.5 MiB, and a cut between any two of them converges.
-// Spec G9, ST12.
+// Spec G9.
 func TestWideAndDeepBatches(t *testing.T) {
 	w := newWorld(t, 23, "a")
 	c := newClient(w)
 	p := w.star("p1", "s1")
 	var ids []uint64
-	for i := range 300 {
+	for i := range 500 {
 		ids = append(ids, w.createFor(Leader{}, fmt.Sprint("n", i)))
 	}
 	for _, id := range ids {
 		c.open(p, id)
 	}
-	w.Until("all are open", func() bool { return w.noted(core.NoteOpened) == 300 })
+	w.Until("all are open", func() bool { return w.noted(core.NoteOpened) == 500 })
 	c.append(p, ids...)
 	c.append(p, ids...)
 	deep := make([]uint64, 2000)
@@ -503,7 +503,6 @@ func TestSettleOverLostSlots(t *testing.T) {
 // session has gone: one cut, and every record once.
 //
 // Spec ST10: Takes the settlement claim; another settler's claim leaves the marker standing
-// Spec ST16: Within a process, all who want one chain settled share one settlement
 // Spec G15, ST11.
 func TestTwoSettlers(t *testing.T) {
 	for k := range 120 {
@@ -673,7 +672,7 @@ func TestRetentionFollowsRecordTime(t *testing.T) {
 // ST16: opens of a star that wait for one dead epoch share one walk of it: one
 // claim, none lost, and every one of them is opened.
 //
-// Spec ST16.
+// Spec ST16 (decision 0040): Within a process, all who want one chain settled share one settlement
 func TestOpensShareOneWalk(t *testing.T) {
 	for seed := range uint64(20) {
 		w := newWorld(t, seed, "a")

@@ -72,7 +72,7 @@ const (
 
 // Every kind of answer × every operation (C5, C10 to C13, C39, C41).
 //
-// Spec C5, C41.
+// Spec C5, C41, C13.
 func TestOutcomes(t *testing.T) {
 	table := []struct {
 		status int
@@ -131,9 +131,9 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// C13: a 200 whose body is an error, or no result at all, is no success.
+// A broken connection or a timeout is no answer.
 //
-// Spec C13.
+// Spec C5.
 func TestNoAnswerAtAll(t *testing.T) {
 	s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) {
 		c, _, _ := w.(http.Hijacker).Hijack()

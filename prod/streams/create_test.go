@@ -12,6 +12,7 @@ import (
 	"nova/prod/s2"
 )
 
+// Spec RT14.
 func TestCreatesThatShareABasinFollowItsChanges(t *testing.T) {
 	synctest.Test(t, testCreatesThatShareABasinFollowItsChanges)
 }

@@ -134,6 +134,8 @@ func (r *run) fences(s core.Store) (n int) {
 }
 
 // The only bucket of a star's class hangs, so that the star cannot finish its roll.
+//
+// Spec W2.
 func TestReadsEndWhileAStarCannotWrite(t *testing.T) {
 	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {

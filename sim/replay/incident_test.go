@@ -131,7 +131,7 @@ func TestEffectsAreASet(t *testing.T) {
 	}
 }
 
-// Spec I14.
+// Spec I14, I13.
 func TestDamage(t *testing.T) {
 	s := recordStarAndAuditor(t)
 	whole := mustReplay(t, s.dir(), Options{}).Turns
