@@ -2,14 +2,9 @@ package main
 
 import (
 	"cmp"
-	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
-	"math"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,9 +13,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"nova/cmd/internal/ui"
 	"nova/internal/human"
-	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/s2"
 )
@@ -38,6 +31,8 @@ type clientFlags struct {
 
 	spread        bool
 	shutdownDelay time.Duration
+
+	inherited *os.File // the socket at listen, if a supervisor has opened it
 }
 
 func (c *clientFlags) register(f *pflag.FlagSet) {
@@ -118,21 +113,6 @@ func (c *clientFlags) checkURL() (err error) {
 	return nil
 }
 
-// serve serves the API and the page for streams. It returns the URL at which other stars reach the process.
-func (c *clientFlags) serve(w *web, on *daemon.Cluster, mux *http.ServeMux) (string, error) {
-	secure, err := c.certificate(w.Log, on.WatchFile)
-	if err != nil {
-		return "", err
-	}
-	mux.Handle("GET "+ui.Path+"{$}", ui.Handler())
-	w.refused = on.Memory.ConnectionMeter()
-	address, err := w.serveWith(secure, cmp.Or(int(min(c.connections, math.MaxInt32)), connectionsPerMiB*int(on.Memory.Process>>20)), c.listen, "clients", crossOrigin{s2.RefuseEmptyNames(mux), c.origins})
-	if err != nil {
-		return "", err
-	}
-	return c.ownURL(address, secure != nil)
-}
-
 // ownURL is the URL of a star that listens at an address.
 func (c *clientFlags) ownURL(address string, secure bool) (_ string, err error) {
 	if c.url != "" {
@@ -149,16 +129,4 @@ func (c *clientFlags) ownURL(address string, secure bool) (_ string, err error) 
 		}
 	}
 	return scheme + net.JoinHostPort(host, port), nil
-}
-
-// certificate gives the watcher of its files to run, unless that is nil.
-func (c *clientFlags) certificate(log *slog.Logger, run func(flag string, watch func(context.Context, func(error)))) (*tls.Config, error) {
-	if c.cert == "" {
-		return nil, nil
-	}
-	config, watch, err := front.WatchedCertificate(c.cert, c.key, log)
-	if err == nil && run != nil {
-		run("tls-cert", watch)
-	}
-	return config, err
 }

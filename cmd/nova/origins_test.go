@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -107,10 +108,12 @@ func TestAPageSeesTheConnectionLimit(t *testing.T) {
 	w := newWeb(slog.New(slog.DiscardHandler))
 	defer func() { _ = w.Run() }()
 	const app = "https://app.example"
-	at, err := w.serveWith(nil, 0, "127.0.0.1:0", "clients", crossOrigin{http.NotFoundHandler(), []string{app}})
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	at := l.Addr().String()
+	w.serveOn(l, nil, 0, at, "clients", crossOrigin{http.NotFoundHandler(), []string{app}})
 	for method, status := range map[string]int{"OPTIONS": 204, "POST": 503} {
 		r, err := http.NewRequestWithContext(t.Context(), method, "http://"+at+"/v1/streams", nil)
 		if err != nil {

@@ -22,6 +22,7 @@ type roles struct {
 	stars    []daemon.StarConfig // at most one of a class; run sets URL and Tally
 	auditors []daemon.AuditorConfig
 	clients  *clientFlags // if there are stars
+	port     *clientPort  // for them, if it was opened before the cluster
 	metrics  metricsFlag
 	journal  journal.Config // without a directory, none is kept
 	declared initfile.File
@@ -35,9 +36,13 @@ type roles struct {
 
 // run runs the roles until ctx ends, or one of them does.
 func (r *roles) run(ctx context.Context, on *daemon.Cluster, log *slog.Logger) (err error) {
+	w := newWeb(log)
+	if r.port != nil {
+		w = r.port.web
+	}
 	if r.journal.Log = log; r.journal.Dir != "" {
 		if on.Journal, err = journal.Open(r.journal); err != nil {
-			return err
+			return errors.Join(err, w.Run())
 		}
 		defer func() { err = errors.Join(err, asFailure(on.Journal.Close())) }()
 	}
@@ -46,7 +51,6 @@ func (r *roles) run(ctx context.Context, on *daemon.Cluster, log *slog.Logger) (
 		console = overview.NewConsole(*r.console)
 		defer console.Close()
 	}
-	w := newWeb(log)
 	if err := r.start(ctx, on, w, console); err != nil {
 		return errors.Join(err, w.Run())
 	}
@@ -60,6 +64,9 @@ func (r *roles) start(ctx context.Context, on *daemon.Cluster, w *web, console *
 	parts.Declare = func(ctx context.Context, s *streams.Service) error { return r.declared.Apply(ctx, s, w.Log) }
 	if c := r.clients; c != nil {
 		peers, err := c.peers.transport(w.Log)
+		if err == nil && r.port == nil {
+			r.port, err = c.newPort(w, on.Memory)
+		}
 		if err != nil {
 			return err
 		}
@@ -71,7 +78,7 @@ func (r *roles) start(ctx context.Context, on *daemon.Cluster, w *web, console *
 					return "", err
 				}
 			}
-			return c.serve(w, on, mux)
+			return r.port.serve(on, mux)
 		}
 	}
 	url, err := w.Start(ctx, on, parts)

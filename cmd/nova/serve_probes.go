@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"nova/prod/daemon"
 	"nova/prod/s2"
 )
 
@@ -15,10 +16,18 @@ import (
 type probes struct {
 	server    *server
 	log       *slog.Logger
-	closedFor time.Duration // so long the clients' port stays closed
+	closedFor time.Duration // so long the clients' port stays closed, unless it is inherited
 	why       atomic.Pointer[string]
 	undo      cleanup // empty while the probes are not served
+
+	port      *clientPort // nil after handOver, or if the certificate cannot be read
+	memory    *daemon.Memory
+	hasServed bool
 }
+
+// awaitStart is how long a request waits for the start of the server. S2's clients give up after five
+// seconds, and then do not know that nothing was appended.
+const awaitStart = 4 * time.Second
 
 // unready is wiring.Server.Unready.
 func (p *probes) unready(why string) {
@@ -50,25 +59,47 @@ func (p *probes) handler() http.Handler {
 }
 
 // serve listens until p.undo runs.
-func (p *probes) serve() error {
-	s, w, mux := p.server, newWeb(slog.New(slog.DiscardHandler)), p.handler()
+func (p *probes) serve() (err error) {
+	s, metrics := p.server, newWeb(slog.New(slog.DiscardHandler))
 	p.why.Store(new("not ready: the process is opening its cluster"))
-	p.undo.add(func() { _ = w.Run() }) // It has no part that could fail.
-	secure, err := s.clients.certificate(p.log, nil)
-	listen := func() error {
-		_, err := w.serveWith(secure, defaultConnections, s.clients.listen, "clients", mux)
+	p.undo.add(func() { // Neither has a part that could fail.
+		_ = metrics.Run()
+		if p.port != nil {
+			_ = p.port.web.Run()
+		}
+	})
+	// The rest of the memory is for the auditor's work and for etcd's index.
+	p.memory = daemon.NewMemory(s.memory.mib << 20 / 2)
+	p.memory.AllowSessions(s.memory.mib << 20)
+	if p.port, err = s.clients.newPort(newWeb(p.log), p.memory); err != nil {
 		return err
 	}
-	if err == nil && p.closedFor == 0 {
-		err = listen()
-	}
-	if err == nil && s.metrics.address != "" {
-		_, err = w.serve(s.metrics.address, "metrics", mux)
-	}
-	if err == nil && p.closedFor > 0 {
-		var once sync.Once
-		p.undo.add(func() { once.Do(func() {}) })
-		time.AfterFunc(p.closedFor, func() { once.Do(func() { p.warn(listen()) }) })
+	if err = p.listenForClients(p.port); err == nil && s.metrics.address != "" {
+		_, err = metrics.serve(s.metrics.address, "metrics", p.handler())
 	}
 	return err
+}
+
+// listenForClients lets requests wait only where no other server is likely to answer them. A server that
+// has served before may have been replaced.
+func (p *probes) listenForClients(port *clientPort) error {
+	port.early = p.handler()
+	if p.closedFor > 0 && port.flags.inherited == nil {
+		var once sync.Once
+		p.undo.add(func() { once.Do(func() {}) })
+		time.AfterFunc(p.closedFor, func() { once.Do(func() { p.warn(port.listen()) }) })
+		return nil
+	}
+	if !p.hasServed {
+		port.holdFor = awaitStart
+	}
+	return port.listen()
+}
+
+// handOver ends the probes. The caller has to end the clients' port.
+func (p *probes) handOver() (*clientPort, *daemon.Memory) {
+	port := p.port
+	p.port, p.hasServed = nil, true
+	p.undo.run()
+	return port, p.memory
 }

@@ -37,16 +37,18 @@ func newWeb(log *slog.Logger) *web { return &web{Process: wiring.New(log)} }
 
 // serve serves a handler at an address, and returns the address with its port.
 func (w *web) serve(address, what string, h http.Handler) (string, error) {
-	return w.serveWith(nil, defaultConnections, address, what, h)
-}
-
-// serveWith is serve with TLS, unless secure is nil. All servers of a process are opened here, so
-// that each has a guard before it.
-func (w *web) serveWith(secure *tls.Config, connections int, address, what string, h http.Handler) (string, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return "", fmt.Errorf("listen for %s at %s: %w", what, address, err)
 	}
+	w.serveOn(l, nil, defaultConnections, address, what, h)
+	w.Log.Info("listening", "for", what, "address", l.Addr().String())
+	return l.Addr().String(), nil
+}
+
+// serveOn serves on the listener for an address, with TLS unless secure is nil. All servers of a process
+// are opened here, so that each has a guard before it.
+func (w *web) serveOn(l net.Listener, secure *tls.Config, connections int, address, what string, h http.Handler) {
 	s := w.NewServer(l, guard(h, address, l.Addr()))
 	s.TLSConfig = secure
 	if limit := connlimit.Apply(s, connections, w.refused, w.Log); limit < connections {
@@ -64,8 +66,6 @@ func (w *web) serveWith(secure *tls.Config, connections int, address, what strin
 			w.Fail(fmt.Errorf("serve %s at %s: %w", what, address, err))
 		}
 	}()
-	w.Log.Info("listening", "for", what, "address", l.Addr().String())
-	return l.Addr().String(), nil
 }
 
 // metricsFlag is the address at which a process serves its metrics.

@@ -25,13 +25,22 @@ type Balancer struct {
 
 // HAProxy starts HAProxy before three servers.
 func (f *Fleet) HAProxy(servers []*Process) *Balancer {
+	return f.startHAProxy(f.documented("haproxy", 0, servers))
+}
+
+// HAProxyForOne starts HAProxy before a single server.
+func (f *Fleet) HAProxyForOne(server *Process) *Balancer {
+	return f.startHAProxy(f.documented("haproxy", 1, []*Process{server}))
+}
+
+func (f *Fleet) startHAProxy(config string) *Balancer {
 	address := f.freeAddress()
-	config := strings.Replace(f.documented("haproxy", servers), "bind :7070", "bind "+address, 1)
+	config = strings.Replace(config, "bind :7070", "bind "+address, 1)
 	f.startBalancer(address, "haproxy", "-db", "-f", f.writeFile("haproxy.cfg", []byte(config)))
 	return &Balancer{Plain: &Process{URL: "http://" + address}, URL: "http://" + address}
 }
 
-// Nginx starts nginx before three servers.
+// Nginx starts nginx before up to three servers.
 func (f *Fleet) Nginx(servers []*Process) *Balancer {
 	donor := httptest.NewTLSServer(nil)
 	donor.Close()
@@ -45,7 +54,7 @@ func (f *Fleet) Nginx(servers []*Process) *Balancer {
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		config += fmt.Sprintf("%s_temp_path %s;\n", kind, filepath.Join(f.dir, kind))
 	}
-	config += strings.NewReplacer("listen 443", "listen "+plain+"; listen "+secure, "/etc/nginx", f.dir).Replace(f.documented("nginx", servers))
+	config += strings.NewReplacer("listen 443", "listen "+plain+"; listen "+secure, "/etc/nginx", f.dir).Replace(f.documented("nginx", 0, servers))
 	f.startBalancer(secure, f.findNginx(), "-e", "stderr", "-c", f.writeFile("nginx.conf", []byte(config+"}\n")))
 	return &Balancer{Plain: &Process{URL: "http://" + plain}, URL: "https://" + secure, CA: cert}
 }
@@ -66,15 +75,16 @@ func (f *Fleet) findNginx() string {
 	return program
 }
 
-// documented returns a configuration of docs/operations/proxies.md, with the addresses of the servers. The
+// documented returns the nth configuration of docs/operations/proxies.md, with the addresses of the servers. The
 // test's package lies directly below scenarios.
-func (f *Fleet) documented(language string, servers []*Process) string {
+func (f *Fleet) documented(language string, n int, servers []*Process) string {
 	page, err := os.ReadFile("../../docs/operations/proxies.md")
 	must(f.tb, err)
-	config := string(regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindSubmatch(page)[1])
+	config := string(regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllSubmatch(page, -1)[n][1])
 	for i, s := range servers {
 		config = strings.Replace(config, fmt.Sprintf("10.0.0.%d:7070", i+1), strings.TrimPrefix(s.URL, "http://"), 1)
 	}
+	config = regexp.MustCompile(`(?m)^ *server .*10\.0\.0\.\d:7070.*\n`).ReplaceAllString(config, "")
 	if strings.Contains(config, "10.0.0.") {
 		f.tb.Fatalf("the configuration has an address that is not one of the test's servers:\n%s", config)
 	}

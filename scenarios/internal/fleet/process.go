@@ -31,6 +31,7 @@ type Process struct {
 	probe      string // that answers once the process is ready; "": /readyz
 	proxy      *proxy
 	child      *child.Process
+	socket     *os.File // see HoldPort
 }
 
 // Star starts a star and waits until it is ready.
@@ -84,6 +85,16 @@ func (f *Fleet) freeAddress() string {
 	}
 }
 
+// HoldPort opens the port of a stopped server, and passes it to each of its processes as systemd does.
+func (p *Process) HoldPort() {
+	tb := p.fleet.tb
+	l, err := net.Listen("tcp", strings.TrimPrefix(p.URL, "http://"))
+	must(tb, err)
+	p.socket, err = l.(*net.TCPListener).File()
+	must(tb, cmp.Or(err, l.Close()))
+	tb.Cleanup(func() { must(tb, p.socket.Close()) })
+}
+
 // Start starts a stopped process with a binary, and waits until it is ready. If the process exits
 // instead, the error has the end of its log.
 func (p *Process) Start(nova novabin.Binary) error { return p.start(nova, cmp.Or(p.probe, "/readyz")) }
@@ -96,6 +107,10 @@ func (p *Process) start(nova novabin.Binary, probe string) error {
 	defer func() { _ = log.Close() }() // The child has a descriptor of its own.
 	cmd := p.fleet.command(nova, p.proxy.url, p.args)
 	cmd.Env = append(cmd.Env, p.Env...)
+	if p.socket != nil {
+		cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", `export LISTEN_PID=$$ LISTEN_FDS=1; exec "$0" "$@"`}, cmd.Args...)
+		cmd.ExtraFiles = []*os.File{p.socket}
+	}
 	cmd.Stdout, cmd.Stderr = log, log
 	started, err := child.Start(cmd)
 	if err != nil {
