@@ -268,7 +268,7 @@ func TestSettleRewriteSettlesMembersAbreast(t *testing.T) {
 		p.Answer(other)
 	}
 	if most != l.Dials.MemberWidth {
-		t.Errorf("%d members abreast, want %d, which is 8 by the specification", most, l.Dials.MemberWidth)
+		t.Errorf("%d members abreast, want %d", most, l.Dials.MemberWidth)
 	}
 	l.settleDown()
 	l.settledCheck("end")
