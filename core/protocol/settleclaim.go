@@ -73,6 +73,7 @@ func (k *settleClaim) take(t core.Turn, e *core.Env, c *Chain, record core.Versi
 			case r.Outcome != core.OK: // Nothing definite: read again.
 			case forgotten(t, e, r.Val):
 				k.stale, k.step = r.Row(key).Version, claimDropStale
+				k.attempt = withTakeovers(e.Attempt(t), takeovers(r.Val)+1)
 			default:
 				t.NoteOf(core.NoteClaimLost, 1, key)
 				return core.Again
@@ -81,13 +82,17 @@ func (k *settleClaim) take(t core.Turn, e *core.Env, c *Chain, record core.Versi
 			// A write whose reply was lost may land after its settler gave up. The lease of a
 			// process that lives does not end, so nobody would settle the chain any more. A
 			// settler that holds the claim after all loses its next compare, and comes again.
-			r, answered := k.call.Await(t, core.Txn(core.If(k.stale), core.Del(key)))
-			if !answered {
+			r, answered := k.call.AwaitFunc(t, func() core.Op {
+				k.sentAt = t.Now
+				return core.Txn(core.If(k.stale), core.If(record), core.PutLeased(key, k.attempt))
+			})
+			switch {
+			case !answered:
 				return core.Working
+			case r.Outcome == core.OK:
+				return k.hold(t, core.Version{Key: key, Rev: r.Rev})
 			}
-			if k.step = claimWriteKey; r.Outcome == core.Unknown {
-				k.step = claimReadKey
-			}
+			k.step = claimReadKey
 		case claimHeld:
 			return core.Done
 		}
@@ -118,8 +123,8 @@ func (k *settleClaim) confirm(t core.Turn) core.Verdict {
 }
 
 // release gives the claim back, and reports whether no claim is held any more. It tries
-// until it has a definite answer: a claim that is left behind blocks the chain for as long
-// as the process lives.
+// until it has a definite answer: a claim that is left behind blocks the chain until it is
+// taken over.
 func (k *settleClaim) release(t core.Turn, e *core.Env) bool {
 	for k.mark.Rev != 0 {
 		if k.resting {
@@ -139,12 +144,25 @@ func (k *settleClaim) release(t core.Turn, e *core.Env) bool {
 	return true
 }
 
-// forgotten reports whether nobody works under a claim any more: this very process wrote
-// the claim longer than a request's life ago, or some process wrote it longer ago than a
-// job takes. The settle marker may have moved to another process's shards meanwhile.
+// forgotten reports whether a claim is old enough to be taken over. Clients wait for the chain, so that is soon:
+// after 30 seconds by default. The time doubles with each takeover, so that a slow settler finishes at last.
 func forgotten(t core.Turn, e *core.Env, claim string) bool {
-	if born, ok := core.AttemptTime(claim); ok && strings.HasPrefix(claim, e.Process+"/") {
-		return t.Now-born > e.Dials.RequestLife
-	}
-	return e.Abandoned(t, claim)
+	born, ok := core.AttemptTime(claim)
+	return ok && t.Now-born > (2*e.Dials.SessionTTL)<<takeovers(claim) || e.Abandoned(t, claim)
+}
+
+// A claim's value has one takeoverMark for each takeover. They precede the time, which every release finds at the end.
+const (
+	takeoverMark  = "+"
+	mostTakeovers = 16
+)
+
+func withTakeovers(attempt string, n int) string {
+	i := strings.LastIndexByte(attempt, '/')
+	return attempt[:i] + strings.Repeat(takeoverMark, n) + attempt[i:]
+}
+
+func takeovers(claim string) int {
+	untimed := claim[:max(strings.LastIndexByte(claim, '/'), 0)]
+	return min(len(untimed)-len(strings.TrimRight(untimed, takeoverMark)), mostTakeovers)
 }

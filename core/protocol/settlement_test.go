@@ -106,3 +106,31 @@ func TestASettlerKeepsAClaimThatLandsAtItsLastTry(t *testing.T) {
 		t.Errorf("after %d reads the settler holds %v, want the claim at revision 7", reads, k.mark)
 	}
 }
+
+func TestEachTakeoverOfAClaimWaitsTwiceAsLong(t *testing.T) {
+	e := &core.Env{Dials: core.SpecDials(), Process: "p"}
+	// takeOver returns the value that replaces a claim at a time, or "".
+	takeOver := func(claim string, at core.Ms) (written string) {
+		x := core.Exchange{Now: at}
+		var k settleClaim
+		for turn := x.Start(); k.take(turn, e, &Chain{Star: "s", Epoch: 1}, core.Version{Key: "const", Rev: 1}) == core.Working; {
+			op, reply := x.Effects[0].Op, core.Reply{Outcome: core.Conflict}
+			if op.Kind == core.KGet {
+				reply = core.Reply{Val: claim, Rev: 7}
+			} else if op.Txn[0].Version.Rev == 7 {
+				written, reply = op.Txn[len(op.Txn)-1].Val, core.Reply{Rev: 8}
+			}
+			turn = x.Deliver(x.Effects[0].Path, reply)
+		}
+		return written
+	}
+	claim, born := "other/0/0", core.Ms(0)
+	for _, seconds := range []core.Ms{30, 60, 120, 240, 480, 960, 1920, 2640, 2640} {
+		born += 1000*seconds + 1
+		early, next := takeOver(claim, born-1), takeOver(claim, born)
+		if early != "" || next == "" {
+			t.Fatalf("%s is replaced by %q after %d s, and by %q a moment later", claim, early, seconds, next)
+		}
+		claim = next
+	}
+}
