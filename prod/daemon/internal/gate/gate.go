@@ -12,7 +12,7 @@
 //	alive.go     tells a restore that the process runs
 //	floor.go     answers core.FloorQueue
 //	cluster.go   ties changes to the cluster's row and its format
-//	star.go      keeps a star from taking an emptied prefix for the deletion of its streams
+//	star.go      keeps clients from being told that an emptied prefix has no streams
 package gate
 
 import (

@@ -283,16 +283,21 @@ func TestAChangeComparesTheClustersRow(t *testing.T) {
 }
 
 func TestAnEmptiedPrefixDeletesNoStreamOfAStar(t *testing.T) {
-	withGate(t, format.Format2, nil, func(r *rig) {
-		star, err := r.newDriver(false, func(o *exec.Options) { o.Interceptor = r.ForStar() })
-		r.must(err)
-		defer star.Close()
-		r.driver = star
-		r.expect(core.Get(keys.Stream(1)), core.Absent)
-		r.write(core.Del(keys.ClusterKey))
-		r.expect(core.Get(keys.Stream(1)), core.Unknown)
-		r.expectErr(ErrReplaced)
-	})
+	from, end := keys.BasinsRange()
+	for _, op := range []core.Op{
+		core.Get(keys.Stream(1)), core.Get(keys.Name("b", "s")), core.Get(keys.Basin("b")), core.Get(keys.Token("t")), core.Scan(from, end, 1),
+	} {
+		withGate(t, format.Format2, nil, func(r *rig) {
+			star, err := r.newDriver(false, func(o *exec.Options) { o.Interceptor = r.ForStar() })
+			r.must(err)
+			defer star.Close()
+			r.driver = star
+			r.expect(op, map[core.Kind]core.Outcome{core.KGet: core.Absent, core.KScan: core.OK}[op.Kind])
+			r.write(core.Del(keys.ClusterKey))
+			r.expect(op, core.Unknown)
+			r.expectErr(ErrReplaced)
+		})
+	}
 }
 
 func TestTheFloorCoversTheUndoWindow(t *testing.T) {

@@ -8,24 +8,36 @@ import (
 	"nova/prod/exec"
 )
 
-// ForStar returns the gate for a star's driver. A star takes a stream without a descriptor for deleted,
-// and refuses a batch that is already in a slot. If the prefix was emptied instead, a restore brings that
-// batch back. So the star sees that absence only after the cluster's row was found.
+// ForStar returns the gate for the drivers that answer clients. They take an absent stream, basin or token for
+// deleted, and a star then refuses a batch that is already in a slot. If the prefix was emptied instead, a
+// restore brings all that back. So they see such an absence only after the cluster's row was found.
 func (g *Gate) ForStar() exec.Interceptor { return starGate{g} }
 
 type starGate struct{ *Gate }
 
+func (g starGate) Perform(ctx context.Context, op core.Op, send func(core.Op) core.Reply) core.Reply {
+	reply := g.Gate.Perform(ctx, op, send)
+	if showsAbsence(&op, &reply) && g.readCluster(ctx, g.driver).Rev == 0 {
+		return unknown
+	}
+	return reply
+}
+
 func (g starGate) Passes(op *core.Op, reply *core.Reply) bool {
-	return !lacksDescriptor(op, reply) && g.Gate.Passes(op, reply)
+	return !showsAbsence(op, reply) && g.Gate.Passes(op, reply)
 }
 
 func (g starGate) Hold(ctx context.Context, op *core.Op, reply core.Reply) core.Reply {
-	if lacksDescriptor(op, &reply) && g.readCluster(ctx, g.driver).Rev == 0 {
+	if showsAbsence(op, &reply) && g.readCluster(ctx, g.driver).Rev == 0 {
 		return unknown
 	}
 	return g.Gate.Hold(ctx, op, reply)
 }
 
-func lacksDescriptor(op *core.Op, reply *core.Reply) bool {
-	return reply.Outcome == core.Absent && strings.HasPrefix(op.Key, "stream/")
+func showsAbsence(op *core.Op, reply *core.Reply) bool {
+	switch kind, _, _ := strings.Cut(op.Key, "/"); kind {
+	case "stream", "name", "basin", "token":
+		return reply.Outcome == core.Absent || op.Kind == core.KScan && reply.Outcome == core.OK && len(reply.Rows) == 0
+	}
+	return false
 }
