@@ -45,8 +45,9 @@ type Server struct {
 	// Unready is told why the server does not serve, in words that clients may read.
 	Unready func(why string)
 
-	served       string // the id of the cluster
-	unexplained  int    // attempts in a row that have failed for no known cause
+	served       string            // the id of the cluster
+	unexplained  int               // attempts in a row that have failed for no known cause
+	denied       [core.Kinds]uint8 // attempts since it last served that a bucket has denied, by the kind of request
 	heardServing time.Time
 	heardLost    time.Time // since when the others are disconnected
 	superseded   time.Time // when it first saw that a later generation has begun
@@ -114,7 +115,7 @@ func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ 
 	}
 	c, err := s.Connect(ctx)
 	if err != nil {
-		return s.fail(s.unlessRepeated(classify(err))), false, err
+		return s.fail(s.unlessRepeated(classify(err), err)), false, err
 	}
 	defer c.Close()
 	if err := c.CheckReplicas(); err != nil {
@@ -127,10 +128,11 @@ func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ 
 	within, cancel := context.WithTimeout(ctx, openWithin)
 	on, err := daemon.Open(within, c.Config)
 	if cancel(); err != nil {
-		return s.fail(s.unlessRepeated(a.classify(ctx, err))), false, err
+		return s.fail(s.unlessRepeated(a.classify(ctx, err), err)), false, err
 	}
 	defer on.Close()
 	s.served, s.unexplained, s.restored = on.Identity().ID, 0, false
+	clear(s.denied[:])
 	s.heardServing, s.heardLost, s.superseded = time.Time{}, time.Time{}, time.Time{}
 	if s.Shared { // A standby that is promoted under running servers serves the cluster from then on.
 		on.OnEachConnection(a.database().MarkPlace)
@@ -174,16 +176,35 @@ func classify(err error) start.Failure {
 	return start.None
 }
 
-// unlessRepeated lets a failure without a known cause pass once.
-func (s *Server) unlessRepeated(how start.Failure) start.Failure {
+// lastingDenials is how often a bucket must deny one kind of request before that counts as its policy. Buckets
+// also answer 403 now and then while credentials are renewed.
+const lastingDenials = 4
+
+// unlessRepeated lets a failure without a known cause pass once, and a bucket's denial several times.
+func (s *Server) unlessRepeated(how start.Failure, err error) start.Failure {
 	if how != start.None {
 		s.unexplained = 0
 		return how
+	}
+	if kind, denied := deniedRequest(err); denied {
+		if s.denied[kind] == lastingDenials-1 {
+			return start.Lasting
+		}
+		s.denied[kind]++
+		return start.Temporary
 	}
 	if s.unexplained++; s.unexplained > 1 {
 		return start.Lasting
 	}
 	return start.Temporary
+}
+
+func deniedRequest(err error) (_ core.Kind, denied bool) {
+	if fault, ok := errors.AsType[*s3store.Fault](err); ok {
+		return fault.Op, fault.Status == http.StatusForbidden
+	}
+	wrong, ok := errors.AsType[*s3store.WrongStore](err)
+	return core.KStat, ok && wrong.Denied
 }
 
 // metastoreBy returns the state that an error has shown.

@@ -49,11 +49,11 @@ func (a *attempt) prepareInTurn(outer context.Context) (d start.Decision, err er
 		}
 	case err == nil:
 	case ctx.Err() != nil && outer.Err() == nil:
-		return a.fail(a.unlessRepeated(start.Unanswered)), context.Cause(ctx)
+		return a.fail(a.unlessRepeated(start.Unanswered, err)), context.Cause(ctx)
 	case d.Action == start.Wait || d.Action == start.Refuse:
 		a.unexplained = 0
 	default:
-		how := a.unlessRepeated(a.classify(ctx, err))
+		how := a.unlessRepeated(a.classify(ctx, err), err)
 		if how == start.Lasting && d.Action == start.Restore { // Meanwhile a server on another metastore can ask, and meet silence.
 			a.rest = 3 * daemon.AnswerEvery(&a.Dials)
 		}

@@ -289,3 +289,20 @@ func inBubble(b *testing.B, measure func(*deploys)) {
 	}
 	b.ReportMetric(0, "ns/op")
 }
+
+func TestAStartOutlastsThreeDenials(t *testing.T) {
+	tier.Computing(t)
+	bubble(t, oneBucket, func(l Life) Report {
+		return withAServer(l, func(d *deploys) {
+			defer d.net.open(metastoreLost, "")()
+			var attempts atomic.Int64
+			next := d.spare()[0]
+			d.launch(next, func(l *launch) {
+				l.server.CheckFiles = func() error { attempts.Add(1); return nil }
+				l.denied = func(*http.Request) bool { return attempts.Load() <= 3 }
+			})
+			d.awaitReady(next)
+			d.expectOneServer(time.Minute)
+		})
+	})
+}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +16,6 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/exec"
 	"nova/prod/front"
-	"nova/prod/s3store"
 	"nova/prod/wiring"
 	"nova/sim/world"
 )
@@ -251,12 +249,8 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 		return err
 	}
 	config.Log.Info("a server exits", "err", err)
-	refusal, _ := errors.AsType[*s3store.Fault](err)
-	denied := refusal != nil && refusal.Status == http.StatusForbidden && r.net.excuses(deniedStart, since(time.Now()), func(i *injection) bool {
-		return i.fault == refusedOnce && slices.Contains(i.seenBy, p)
-	})
 	r.s.locked(func() {
-		if err != nil && !denied && !p.address.volume.refusable {
+		if err != nil && !p.address.volume.refusable {
 			r.s.say(fmt.Sprintf("server %s exits, and its state can pass: %v", p.name, err))
 		}
 	})
