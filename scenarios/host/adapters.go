@@ -101,7 +101,7 @@ type database struct {
 }
 
 func (s *stores) database(net *network, p *process, a *metaAddress) *database {
-	return &database{&memstores.Database{Model: s.Model, Endpoint: endpoint{s, net, a}, Faults: faultsOf{net, p}, Pending: &net.landing}, s, net, p, a}
+	return &database{&memstores.Database{Model: s.Model, Endpoint: endpoint{s, net, p, a}, Faults: faultsOf{net, p}, Pending: &net.landing}, s, net, p, a}
 }
 
 // session is a session of a database.
@@ -122,6 +122,7 @@ func (d *database) Session(ttl core.Ms, _ *slog.Logger) (exec.Session, error) {
 type endpoint struct {
 	s       *stores
 	net     *network
+	p       *process
 	address *metaAddress
 }
 
@@ -133,6 +134,8 @@ func (e endpoint) Earlier(op *core.Op) []chan struct{} { return e.address.rows.l
 func (e endpoint) Abandon(landed chan struct{})        { e.address.rows.abandon(e.s, landed) }
 
 func (e endpoint) Apply(connection uint64, op core.Op, at world.When) core.Reply {
+	e.s.Caller = e.p.owner()
+	defer func() { e.s.Caller = nil }()
 	return e.s.applyAt(e.address, connection, op, at)
 }
 

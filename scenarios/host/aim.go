@@ -70,6 +70,9 @@ func (s site) aim(kind string, w *memstores.Trip) {
 	if crc32.ChecksumIEEE(fmt.Append(nil, a.r.seed, kind))%oneIn != 0 || a.hits[kind] == hitsOfAKind || a.rng.IntN(2) == 0 {
 		return
 	}
+	if !s.net.has("aimed requests") {
+		return
+	}
 	a.hits[kind]++
 	close(a.now)
 	a.now = make(chan struct{})

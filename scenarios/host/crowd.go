@@ -3,10 +3,12 @@ package host
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"sync"
+	"testing/iotest"
 	"time"
 
 	"nova/core"
@@ -63,7 +65,7 @@ func (l Life) runWithACrowd(n uint64) Report {
 	defer over()
 	c.until = until
 	for i, start := range crowdKinds {
-		if uint64(i) == n%uint64(len(crowdKinds)) || r.rng.IntN(5) == 0 {
+		if drawn := uint64(i) == n%uint64(len(crowdKinds)) || r.rng.IntN(5) == 0; drawn && r.net.has(fmt.Sprint("crowd ", i)) {
 			start(c)
 		}
 	}
@@ -115,29 +117,44 @@ func (c *crowd) start(n int, do func(*user)) {
 	}
 }
 
-func (c *crowd) replay(u *user) *exchange {
+func (c *crowd) replay(u *user) (*exchange, *reading) {
 	u.pause(linkTick)
 	media := pick(u.rng, s2.Events, s2.Lines, s2.Session)
-	header := []string{"Accept", media.ContentType()}
+	d := &reading{ask: s2.Read{From: s2.FromSeqNum}, media: media, began: time.Now(), mayBeLate: func() bool { return true }}
+	header := []string{"Accept", media.ContentType(), "S2-Format", "base64"}
 	if media == s2.Session {
 		header[0] = "Content-Type"
 	}
-	return u.send(request{method: http.MethodGet, path: u.streamPath(c.history.name) + "/records?seq_num=0", header: header})
+	return u.send(request{method: http.MethodGet, path: u.streamPath(c.history.name) + "/records?seq_num=0", header: header}), d
+}
+
+// judgePart gives the model what a reader has received before it left. It takes its time, so records may be late.
+func (x *exchange) judgePart(d *reading, received io.Reader) {
+	d.err = d.receive(io.MultiReader(received, iotest.ErrReader(context.Canceled)))
+	d.ended = time.Now()
+	x.judge(func(l *ledger, w window) {
+		x.record(l, w, d.answer())
+		if _, told := errors.AsType[*s2.Error](d.err); told || d.err == nil || errors.Is(d.err, errMalformed) {
+			x.fail(fmt.Sprint("it ends before its reader leaves: ", d.err))
+		}
+	})
 }
 
 // slowReaders must each get half of what their links take.
 func (c *crowd) slowReaders() {
 	c.start(24, func(u *user) {
-		x := c.replay(u)
+		x, d := c.replay(u)
 		defer x.close()
+		var received bytes.Buffer
 		var busy time.Duration
 		for ; x.err == nil && c.until.Err() == nil; busy += linkTick {
-			_, x.err = io.CopyN(io.Discard, x.body, 2*linkBytes)
+			_, x.err = io.CopyN(&received, x.body, 2*linkBytes)
 			time.Sleep(linkTick)
 		}
 		if x.err != nil || busy < crowdFor/2 {
 			c.r.s.blame(fmt.Sprintf("%s: a slow reader got records for %v of %v (%v)", x.what, busy, crowdFor, x.err))
 		}
+		x.judgePart(d, &received)
 	})
 }
 
@@ -148,10 +165,13 @@ func (c *crowd) stalledReaders() {
 		u.read(c.history, nil, s2.Read{From: s2.FromSeqNum, Start: bulkRecords, Count: new(uint64(1))}, s2.JSON) // It is judged by promptly.
 	})
 	c.start(12, func(u *user) {
-		x := c.replay(u)
+		x, d := c.replay(u)
 		defer x.close()
 		x.judgeRefusal()
 		<-c.until.Done()
+		if x.err == nil { // It reads on, beyond what the connection has held.
+			x.judgePart(d, io.LimitReader(x.body, 4*bulkRecords*bulkBytes))
+		}
 	})
 }
 

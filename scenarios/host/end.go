@@ -19,7 +19,7 @@ func (r *run) end(topics []*topic) Report {
 	topics = slices.Concat(topics, r.added)
 	r.readBack(topics)
 	if r.verifies {
-		r.expectAppends(topics[:2])
+		r.expectAppends(topics[:min(2, len(topics))]) // A run whose first start has failed has none.
 	}
 	r.serving.end()
 	checkCache := func() {}

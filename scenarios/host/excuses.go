@@ -29,9 +29,7 @@ const (
 	failedCommand   excuse = "a recovery, a declaration or the Go client's writer fails"
 	disorderlyEnd   excuse = "a process does not end in good order"
 	refusedStore    excuse = "a process refuses its metastore"
-	deniedStart     excuse = "a server exits, because a bucket has denied it access in two attempts"
 	bypassedCache   excuse = "the object cache is not judged"
-	missingBackups  excuse = "the backups are not verified"
 	brokenInvariant excuse = "an invariant is violated by lost objects"
 )
 

@@ -1,7 +1,7 @@
 package host
 
 import (
-	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -34,6 +34,7 @@ type faultLog struct {
 	latest  [numFaults]*injection // of those from begin
 	hits    [numFaults]int64
 	uses    map[excuse]int
+	trace   io.Writer // or nil
 }
 
 // add enters a fault that begins now.
@@ -42,6 +43,7 @@ func (l *faultLog) add(i *injection) *injection {
 	defer l.mu.Unlock()
 	i.from, l.records = time.Now(), append(l.records, i)
 	l.hits[i.fault]++
+	l.writeTrace(i.describe())
 	return i
 }
 
@@ -137,14 +139,4 @@ func (l *faultLog) counts() ([numFaults]int64, map[excuse]int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.hits, maps.Clone(l.uses)
-}
-
-// lately describes the last few faults, for the message of a judge that has found no excuse.
-func (l *faultLog) lately() (text []string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, i := range l.records[max(len(l.records)-4, 0):] {
-		text = append(text, fmt.Sprintf("%s %v %.60s", i.from.Format("04:05.000"), i.fault, i.touched))
-	}
-	return text
 }

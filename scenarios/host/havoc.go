@@ -25,6 +25,9 @@ func (r *run) havoc(until time.Time) {
 func (r *run) inject(f fault) {
 	star, auditor := pick(r.rng, r.stars...), pick(r.rng, r.auditors...)
 	long := time.Duration(200+r.rng.IntN(2800)) * time.Millisecond
+	if !r.net.has(f.String()) {
+		return
+	}
 	switch f {
 	case processFroze:
 		r.strike(pick(r.rng, star, star, auditor), f, long)

@@ -123,6 +123,9 @@ func (l *ledger) sends(in s2.AppendInput, previous *sentBatch) *sentBatch {
 // changed takes a change of the world.
 func (l *ledger) changed(c *world.Change) {
 	l.catalog.changed(c)
+	if c.Kind == world.RowPut {
+		l.noteStreamRow(c)
+	}
 	if l.encrypted {
 		l.judgeSecrecy(c)
 	}

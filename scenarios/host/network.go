@@ -78,6 +78,7 @@ var odds = map[fault]int{slowRequest: 20, requestLost: 8, answerLost: 8, landedL
 // network is what lies between the processes of a run, and what goes wrong there.
 type network struct {
 	*faultLog
+	*parts
 	faulty  atomic.Bool
 	aims    atomic.Pointer[aims] // or nil
 	names   atomic.Int64
@@ -125,7 +126,7 @@ func (s site) draw(f fault) *injection {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.rng.IntN(1000) >= n.odds[f] {
+	if n.rng.IntN(1000) >= n.odds[f] || !n.has(f.String()) {
 		return nil
 	}
 	return s.note(f, 0)

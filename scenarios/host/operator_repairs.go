@@ -52,7 +52,7 @@ func (r *run) startRepairs(users *sync.WaitGroup, within time.Duration) (finish 
 	unfinished := make([]func(), len(repairs))
 	for i, kind := range repairs {
 		o := &repairer{run: r, draw: newRand(r.seed, uint64(40+i))}
-		if !o.oneIn(kind.oneIn) || kind.stormy && r.shape.weather != stormy || len(r.shape.disasters) > 0 {
+		if !o.oneIn(kind.oneIn) || kind.stormy && r.shape.weather != stormy || len(r.shape.disasters) > 0 || !r.net.has(kind.name) {
 			continue
 		}
 		users.Go(func() {

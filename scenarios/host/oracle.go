@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"nova/internal/model"
 	"nova/prod/s2"
@@ -14,6 +15,8 @@ import (
 type answer struct {
 	window
 	what    string
+	shows   string // for the history
+	came    time.Time
 	reaches uint64 // the answer says that the stream has come so far
 	implies uint64 // the answer is right only if the stream has come so far
 	// batches are those of which the answer shows records without their sequence numbers.
@@ -41,7 +44,7 @@ func (l *ledger) judgeAnswers() (judged int) {
 		}
 		ref := &reference{id: id, l: l, entries: map[*sentBatch]model.Entry{}}
 		if err := ref.build(j); err != nil {
-			l.sayf("stream %d: %v", id, err)
+			l.s.sayOf(l.nameKeyOf(id), ref.shownAt(j), fmt.Sprintf("stream %d: %v", id, err))
 			return judged
 		}
 		for b := range ref.entries {
@@ -49,7 +52,7 @@ func (l *ledger) judgeAnswers() (judged int) {
 		}
 		for _, a := range j.answers {
 			if err := a.judge(ref, a); err != nil {
-				l.sayf("stream %d: %s: %v", id, a.what, err)
+				l.s.sayOf(l.nameKeyOf(id), cmp.Or(a.came, time.Now()), fmt.Sprintf("stream %d: %s: %v", id, a.what, err))
 			}
 		}
 		judged += len(j.answers)
@@ -60,6 +63,16 @@ func (l *ledger) judgeAnswers() (judged int) {
 		}
 	}
 	return judged
+}
+
+// shownAt returns when a client was first shown more than the model has accepted.
+func (ref *reference) shownAt(j *journey) time.Time {
+	for _, a := range j.answers {
+		if a.reaches > ref.Tail().Next && !a.came.IsZero() {
+			return a.came
+		}
+	}
+	return time.Now()
 }
 
 // placeAt returns the batch that begins at a sequence number, if any. If slots have several
@@ -218,7 +231,7 @@ func (ref *reference) judgeTail(w window, tail s2.Position) error {
 }
 
 func tailAnswer(tail s2.Position) answer {
-	return answer{what: "a tail", reaches: tail.SeqNum, judge: func(ref *reference, a answer) error {
+	return answer{what: "a tail", shows: fmt.Sprint("tail ", tail), reaches: tail.SeqNum, judge: func(ref *reference, a answer) error {
 		return ref.judgeTail(a.window, tail)
 	}}
 }
@@ -227,6 +240,7 @@ func tailAnswer(tail s2.Position) answer {
 func ackAnswer(first, last *sentBatch, ack s2.AppendAck) answer {
 	return answer{
 		what:    fmt.Sprintf("the acknowledgement of batches %d to %d", first.id, last.id),
+		shows:   fmt.Sprintf("batches %d to %d are at [%d, %d)%s", first.id, last.id, ack.Start.SeqNum, ack.End.SeqNum, last.commands()),
 		reaches: ack.Tail.SeqNum,
 		judge: func(ref *reference, a answer) error {
 			if _, in := ref.entries[last]; !in {
@@ -255,6 +269,7 @@ func mismatchAnswer(b *sentBatch, err error) (_ answer, ok bool) {
 	}
 	return answer{
 		what:    fmt.Sprint("the refusal of batch ", b.id),
+		shows:   fmt.Sprintf("batch %d is refused: %v", b.id, err),
 		reaches: cmp.Or(moved, &s2.SeqNumMismatch{}).Next,
 		judge: func(ref *reference, a answer) error {
 			if states := ref.states(a.window); !slices.ContainsFunc(states, explains) {

@@ -41,6 +41,7 @@ const promptly = 2 * time.Second
 
 func (d *reading) answer() answer {
 	a := answer{what: fmt.Sprintf("a read of %s as %s", d.ask.Query().Encode(), d.media.ContentType()), judge: d.judge}
+	a.shows = d.describe()
 	if d.err == nil && d.needsARecord() { // It may show none, and lines do not show the tail.
 		if a.implies = 1; d.ask.From == s2.FromSeqNum {
 			a.implies += d.ask.Start

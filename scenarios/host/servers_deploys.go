@@ -40,8 +40,11 @@ func (l Life) beginDeploys() *deploys {
 func (l Life) runWithDeploys() Report {
 	d := l.beginDeploys()
 	d.startFirst(d.drawFirstStart())
-	for range 4 {
-		pick(d.rng, d.deploy, d.deploy, d.deploy, d.deploy, d.deploy, d.deployWrongly, d.deployWrongly, d.delayOneRequest, d.slowListings)()
+	for i := range 4 {
+		act := pick(d.rng, d.deploy, d.deploy, d.deploy, d.deploy, d.deploy, d.deployWrongly, d.deployWrongly, d.delayOneRequest, d.slowListings)
+		if d.net.has(fmt.Sprint("deploy ", i+1)) {
+			act()
+		}
 		d.expectSameServer()
 	}
 	switch d.rng.IntN(8) {

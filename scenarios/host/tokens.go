@@ -103,6 +103,9 @@ func (u *user) issue(t s2.TokenInfo) credential {
 	if u.limits != nil {
 		t.ExpiresAt = cmp.Or(t.ExpiresAt, u.limits.ExpiresAt)
 	}
+	if s2.HasCode(x.err, s2.CodeInvalid) && t.ExpiresAt != nil && time.Until(*t.ExpiresAt) <= maxSkew*time.Millisecond {
+		return credential{"", t.ID, &t} // It has expired on its way.
+	}
 	x.expectCreate(keys.Token(t.ID), func(l *ledger, w window) bool {
 		return l.had(keys.Token(t.ID), w, func(v version) bool { return v.isToken(t) && !strings.Contains(v.val, got.AccessToken) })
 	})

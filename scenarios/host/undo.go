@@ -30,7 +30,7 @@ type recoverer struct {
 // waits for the last recovery, which may need the faults to end.
 func (r *run) startRecoveries(until context.Context, topics []*topic) (wait func()) {
 	var running sync.WaitGroup
-	if r.seed%2 == 0 {
+	if r.seed%2 == 0 && r.net.has("recoveries") {
 		o := &recoverer{user: r.newUser(70)}
 		running.Go(func() {
 			defer o.over.CloseIdleConnections()

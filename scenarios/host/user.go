@@ -28,6 +28,7 @@ const basin = client.DefaultBasin
 // judges see every answer.
 type user struct {
 	r       *run
+	name    string
 	rng     *rand.Rand
 	over    *http.Transport
 	staysAt *node // gets all its requests; or nil
@@ -43,11 +44,11 @@ type credential struct {
 
 // as returns a user with another token and the same connections, who may work beside this one.
 func (u *user) as(c credential) *user {
-	return &user{r: u.r, rng: newRand(u.rng.Uint64(), 0), over: u.over, staysAt: u.staysAt, ofS2: u.ofS2, credential: c}
+	return &user{r: u.r, name: u.name, rng: newRand(u.rng.Uint64(), 0), over: u.over, staysAt: u.staysAt, ofS2: u.ofS2, credential: c}
 }
 
 func (r *run) newUser(number int) *user {
-	u := &user{r: r, rng: rand.New(rand.NewPCG(r.seed, uint64(100+number))), credential: r.admin}
+	u := &user{r: r, name: fmt.Sprint("client ", number), rng: rand.New(rand.NewPCG(r.seed, uint64(100+number))), credential: r.admin}
 	u.over, u.ofS2 = r.toStars(u.oneIn(2)), (r.seed+uint64(number))%3 == 0
 	return u
 }
@@ -64,7 +65,7 @@ func (u *user) pause(most time.Duration) { time.Sleep(time.Duration(u.rng.Int64N
 
 // work does one thing after another until a context ends.
 func (u *user) work(until context.Context, pause time.Duration, do func()) {
-	for until.Err() == nil {
+	for until.Err() == nil && u.r.net.has(u.name) {
 		do()
 		u.pauseForAim(2 * pause)
 	}
@@ -103,6 +104,7 @@ type exchange struct {
 	text   []byte    // the body, once call has read it
 	stream uint64    // by the answer's header; or 0
 	close  func()
+	noted  bool // the history has its answer
 	// slowLines says that the body is lines with pauses, and cutShort that a stop may have cut them off.
 	slowLines, cutShort bool
 }
@@ -134,16 +136,21 @@ func (u *user) send(q request) *exchange {
 	u.r.s.locked(func() {
 		x.window = u.r.told.begin()
 		x.edit = u.r.told.noteEdit(x, q, sent.Header)
+		u.r.net.writeTrace(fmt.Sprintf("%s sends %s %.100s", u.name, x.what, q.text))
 	})
 	got, err := u.over.RoundTrip(sent)
 	if err != nil {
 		x.err = err
+		u.r.s.locked(x.noteStatus)
 		return x
 	}
 	x.close = func() {
 		cancel()
 		_ = got.Body.Close()
-		u.r.s.locked(func() { x.edit.answered = since(x.began) })
+		u.r.s.locked(func() {
+			x.edit.answered = since(x.began)
+			x.noteStatus()
+		})
 	}
 	x.receive(got)
 	if x.err == nil {
@@ -261,7 +268,7 @@ func (x *exchange) judgeError(l *ledger, w window, err error) {
 		justified = x.mayFail(err)
 	}
 	if !justified {
-		l.sayf("%s: nothing justifies the answer: %v; the last faults: %q", x.what, err, l.faults.lately())
+		x.fail("nothing justifies the answer: " + err.Error())
 	}
 }
 
@@ -277,13 +284,15 @@ func (x *exchange) mustCreate(l *ledger, w window) bool {
 // record keeps an answer for the reference model. It must be of a stream that had the name.
 // Where streams are created on use, a refusal may be of none: the model's stream 0, which is always empty.
 func (x *exchange) record(l *ledger, w window, a answer) {
+	x.noteAnswer(fmt.Sprintf("stream %d: %s", x.stream, cmp.Or(a.shows, a.what)))
 	named := x.window
 	named.ret = w.ret
 	fits := func(v version) bool { return v.exists && v.streamID() == x.stream }
 	ofNone := x.stream == 0 && x.err != nil && x.wouldCreate(l, named, func(settings) bool { return true })
 	if !ofNone && !l.had(keys.Name(x.basin, x.name), named, fits) {
-		l.sayf("%s: %s is of stream %d, which did not have the name", x.what, a.what, x.stream)
+		x.fail(fmt.Sprintf("%s is of stream %d, which did not have the name", a.what, x.stream))
 	}
-	a.window = w
+	a.window, a.came = w, time.Now()
+	a.what += fmt.Sprintf(" at star %s, sent at %s", x.to.name, x.began.Format(clock))
 	l.stream(x.stream).answers = append(l.stream(x.stream).answers, a)
 }

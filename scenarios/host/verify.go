@@ -24,11 +24,8 @@ func (r *run) verify() {
 		if err := c.Scrub(ctx, daemon.ScrubOptions{}, &found); err != nil || !found.Intact() && !r.lossAccepted {
 			r.s.blame(fmt.Sprintf("nothing is lost, and a scrub finds %+v: %v", found, err))
 		}
-		interrupts := func(i *injection) bool { return i.isFailure() || r.shape.weather == restarts && i.delaysStars() }
-		if !r.net.excuses(missingBackups, since(time.Time{}), interrupts) { // Faults leave some buckets without a copy.
-			if got, err := c.VerifyBackups(ctx); err != nil || len(got.Problems) > 0 {
-				r.s.blame(fmt.Sprintf("the backups have problems: %q, %v", got.Problems, err))
-			}
+		if got, err := c.VerifyBackups(ctx); err != nil || len(got.Problems) > 0 {
+			r.s.blame(fmt.Sprintf("the backups have problems: %q, %v", got.Problems, err))
 		}
 		if r.rng.IntN(2) == 0 && !r.lossAccepted && r.directory == nil {
 			r.verifyALoss(ctx, c)

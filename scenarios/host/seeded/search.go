@@ -67,16 +67,26 @@ func (s *search) work(ctx context.Context) {
 		default:
 			s.failed.Add(1)
 			fmt.Printf("host seed %d failed: %v\nrepeat it with:\n\t%s\n", seed, err, s.command(seed))
+			if !s.twice && s.without == "" {
+				fmt.Printf("leave out what the failure does not need with:\n\t%s SHRINK=1\n", s.command(seed))
+			}
 		}
 	}
 }
 
 // command repeats a seed.
 func (s *search) command(seed uint64) string {
+	command := fmt.Sprintf("make host SEED=%d TRACE=host-%[1]d.trace", seed)
 	if s.twice {
-		return fmt.Sprintf("make host SEED=%d TWICE=1", seed)
+		command = fmt.Sprintf("make host SEED=%d TWICE=1", seed)
 	}
-	return fmt.Sprintf("make host SEED=%d TRACE=host-%[1]d.trace", seed)
+	if s.without != "" {
+		command += " WITHOUT=" + s.without
+	}
+	if s.overlay != "" {
+		command += " OVERLAY=" + s.overlay
+	}
+	return command
 }
 
 // check runs a seed once or twice.
@@ -104,8 +114,9 @@ func (s *search) check(ctx context.Context, seed uint64) error {
 }
 
 // runOnce runs a seed in a process of its own, and writes its trace if a file is named.
-func (s *search) runOnce(ctx context.Context, seed uint64, trace string) error {
+func (s *search) runOnce(ctx context.Context, seed uint64, trace string, flags ...string) error {
 	args := []string{"-test.run=^TestTheHostKeepsItsWord$", "-test.timeout=10m", "-runs=1", fmt.Sprint("-first=", seed)}
+	args = append(append(args, "-without="+s.without), flags...)
 	if trace != "" {
 		path, err := filepath.Abs(trace)
 		if err != nil {
@@ -123,7 +134,7 @@ func (s *search) runOnce(ctx context.Context, seed uint64, trace string) error {
 		s.processor.Add(int64(state.UserTime() + state.SystemTime()))
 	}
 	if err != nil {
-		return fmt.Errorf("%w\n%.6000s", err, out)
+		return &failedRun{err, string(out)}
 	}
 	if !s.cover {
 		return nil
@@ -134,6 +145,14 @@ func (s *search) runOnce(ctx context.Context, seed uint64, trace string) error {
 	}
 	return errors.Join(s.coverage.add(string(text)), os.Remove(profile))
 }
+
+// failedRun is the end of a seed's process, and what it has printed.
+type failedRun struct {
+	exit   error
+	output string
+}
+
+func (f *failedRun) Error() string { return fmt.Sprintf("%v\n%.12000s", f.exit, f.output) }
 
 // compareTraces reports the first line in which two traces differ.
 func compareTraces(first, second string) error {
