@@ -4,10 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"sync"
 
 	"nova/core"
+	"nova/core/keys"
+	"nova/core/plan"
 )
 
 // Staging is a temporary file that takes the slots for which a Cache has no memory. The file is a
@@ -20,8 +24,8 @@ type Staging struct {
 
 	mu      sync.RWMutex
 	written int64 // bytes so far, with those that were skipped at the end of the file
-	slots   map[core.Obj]stagedSlot
-	order   []stagedSlot // oldest first
+	swept   int64 // written, when pages without a slot were last dropped
+	pages   map[pageKey]*stagedPage
 }
 
 // StagingFile is what Staging needs of a file.
@@ -31,13 +35,32 @@ type StagingFile interface {
 	io.Closer
 }
 
-type stagedSlot struct {
-	obj     core.Obj
-	at, len int64 // at counts as Staging.written does
+// The index is in memory, and may have millions of small slots. So consecutive slots share a page of it.
+const (
+	pageSlots = 32
+	// pageBytes is what a page counts for in the file, which bounds the index. For each slot that is no more
+	// than a rewrite plans with.
+	pageBytes = pageSlots * plan.StagedOverhead
+)
+
+type pageKey struct {
+	store       core.Store
+	name        string // of the star; or the key of an object that is no slot
+	epoch, page uint64
 }
 
-// leastStaged is what a slot takes in the file at least. It bounds the index, which is in memory.
-const leastStaged = 8 << 10
+type stagedPage struct {
+	at  [pageSlots]int64 // counts as Staging.written does
+	len [pageSlots]int32 // 0: the file lacks the slot
+}
+
+func pageOf(o core.Obj) (_ pageKey, index uint64) {
+	star, epoch, slot, err := keys.ParseSlot(o.Key)
+	if err != nil {
+		return pageKey{store: o.Store, name: o.Key}, 0
+	}
+	return pageKey{o.Store, star, epoch, slot / pageSlots}, slot % pageSlots
+}
 
 // NewStaging makes a file in a directory that grows to at most size bytes. failed is told of each
 // write that fails, and must not block.
@@ -56,7 +79,7 @@ func NewStaging(dir string, size int64, failed func(error)) (*Staging, error) {
 
 // NewStagingIn is NewStaging with the caller's file.
 func NewStagingIn(file StagingFile, size int64, failed func(error)) *Staging {
-	return &Staging{file: file, size: size, failed: failed, slots: map[core.Obj]stagedSlot{}}
+	return &Staging{file: file, size: size, failed: failed, pages: map[pageKey]*stagedPage{}}
 }
 
 // Close frees the file's space.
@@ -68,28 +91,40 @@ func (s *Staging) Close() {
 
 func (s *Staging) add(o core.Obj, slot []byte) {
 	n := int64(len(slot))
-	if s == nil || max(n, leastStaged) > s.size {
+	if s == nil || n > s.size {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.written-s.swept > s.size/8 {
+		maps.DeleteFunc(s.pages, func(_ pageKey, p *stagedPage) bool { return s.isOverwritten(slices.Max(p.at[:])) })
+		s.swept = s.written
+	}
 	at := s.written
 	if left := s.size - at%s.size; left < n {
 		at += left
 	}
-	s.written = at + max(n, leastStaged)
-	for len(s.order) > 0 && s.order[0].at < s.written-s.size {
-		if oldest := s.order[0]; s.slots[oldest.obj] == oldest {
-			delete(s.slots, oldest.obj)
-		}
-		s.order = s.order[1:]
+	s.written = at + n
+	key, i := pageOf(o)
+	if s.pages[key] == nil {
+		s.pages[key], s.written = &stagedPage{}, at+max(n, min(pageBytes, s.size))
 	}
 	if _, err := s.file.WriteAt(slot, at%s.size); err != nil {
 		s.failed(err)
 		return
 	}
-	s.slots[o] = stagedSlot{o, at, n}
-	s.order = append(s.order, s.slots[o])
+	s.pages[key].at[i], s.pages[key].len[i] = at, int32(n)
+}
+
+func (s *Staging) isOverwritten(at int64) bool { return at < s.written-s.size }
+
+// find returns where the file has a slot, or a length of 0. s.mu is held.
+func (s *Staging) find(o core.Obj) (offset, length int64) {
+	key, i := pageOf(o)
+	if p := s.pages[key]; p != nil && !s.isOverwritten(p.at[i]) {
+		return p.at[i] % s.size, int64(p.len[i])
+	}
+	return 0, 0
 }
 
 func (s *Staging) holds(o core.Obj) bool {
@@ -98,8 +133,8 @@ func (s *Staging) holds(o core.Obj) bool {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	_, ok := s.slots[o]
-	return ok
+	_, length := s.find(o)
+	return length > 0
 }
 
 // read returns some bytes of a slot, if the file has them.
@@ -109,12 +144,12 @@ func (s *Staging) read(o core.Obj, off, n int64) ([]byte, bool) {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	slot, ok := s.slots[o]
-	if !ok || off+n > slot.len {
+	at, length := s.find(o)
+	if length == 0 || off+n > length {
 		return nil, false
 	}
 	b := make([]byte, n)
-	_, err := s.file.ReadAt(b, slot.at%s.size+off)
+	_, err := s.file.ReadAt(b, at+off)
 	return b, err == nil
 }
 
@@ -124,5 +159,11 @@ func (s *Staging) forget(o core.Obj) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.slots, o)
+	key, i := pageOf(o)
+	if p := s.pages[key]; p != nil {
+		p.len[i] = 0
+		if slices.Max(p.len[:]) == 0 {
+			delete(s.pages, key)
+		}
+	}
 }

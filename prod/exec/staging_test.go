@@ -10,13 +10,14 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 )
 
 func slotObj(i int) core.Obj { return core.Obj{Key: keys.Slot("s", 1, uint64(i))} }
 
 // The file returns a slot's own bytes or none, keeps the newest, and stays within its size.
 func TestStagingIsARing(t *testing.T) {
-	const size = 10*leastStaged + 100
+	const size = 10*pageBytes + 100
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
 		s, err := NewStaging(dir, size, func(err error) { t.Error(err) })
@@ -25,7 +26,7 @@ func TestStagingIsARing(t *testing.T) {
 		}
 		defer s.Close()
 		var slots [][]byte
-		for i, n := range rapid.SliceOfN(rapid.IntRange(1, 3*leastStaged), 1, 40).Draw(t, "lengths") {
+		for i, n := range rapid.SliceOfN(rapid.IntRange(1, 3*pageBytes), 1, 40).Draw(t, "lengths") {
 			slots = append(slots, bytes.Repeat([]byte{byte(i)}, n))
 			s.add(slotObj(i), slots[i])
 			for k, want := range slots {
@@ -73,5 +74,28 @@ func TestEvictedSlotsAreStaged(t *testing.T) {
 		if _, ok := c.lookUpRange(slotObj(1), 0, 1); ok || failures == 0 {
 			t.Errorf("a file that fails has given a slot: %v, and %d failures were told", ok, failures)
 		}
+	}
+}
+
+func TestStagingHoldsAsManySmallSlotsAsARewritePlans(t *testing.T) {
+	const slots, slotBytes = 100 * pageSlots, 300
+	s, err := NewStaging(t.TempDir(), slots*(slotBytes+plan.StagedOverhead), func(err error) { t.Error(err) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	for i := range slots {
+		s.add(slotObj(i*1237%slots), make([]byte, slotBytes)) // Each stream has slots all over the chain.
+	}
+	for i := range slots {
+		if !s.holds(slotObj(i)) {
+			t.Fatalf("slot %d would be fetched again", i)
+		}
+	}
+	for i := range slots {
+		s.add(slotObj(slots+i*pageSlots), make([]byte, slotBytes))
+	}
+	if most := s.size / pageBytes * 5 / 4; int64(len(s.pages)) > most {
+		t.Errorf("the index of scattered slots has %d pages, want at most %d", len(s.pages), most)
 	}
 }
