@@ -83,7 +83,8 @@ type Dials struct {
 	LateSweep     Ms    `json:",omitzero"` // how often an auditor looks for writes that landed after RequestLife; hosts set it
 	LateRows      int   `json:",omitzero"` // keys of settled objects that stay watched for such writes
 	TrimBucket    Ms    `json:",omitzero"` // a trim brings the retention duty at the next multiple of this; zero: of GateRetry
-	StreamIdle    Ms    `json:",omitzero"` // a star drops a stream from memory that was not used for this long; zero: never
+	StreamIdle    Ms    `json:",omitzero"` // a star may drop a stream from memory that was not used for this long; zero: never
+	KeptStreams   int   `json:",omitzero"` // it drops none while it has no more than these
 	SlotsAhead    int   `json:",omitzero"` // slots that a settlement reads at the same time, at most; zero also has it absorb one transaction at a time
 	BackupEvery   Ms    `json:",omitzero"` // how often the metastore is backed up; a host that keeps the change log sets it, and only then do deletes wait for the floor
 	MinReplicas   int   `json:",omitzero"` // a star acknowledges no slot that is in fewer stores, and refuses appends while its chain has fewer
@@ -124,7 +125,7 @@ func SpecDials() Dials {
 		Shards: 16, DrainWidth: 16, ScanPage: specScanPage, PollEvery: 5 * second,
 		BackoffFirst: second, BackoffMax: 10 * minute, ParkAfter: 3, FarAhead: 400 * 24 * hour,
 		SpreadSlots: 512, DenseStreams: 16, TailFillFloor: mib, TrimBucket: 5 * minute,
-		StreamIdle: 10 * minute, SlotsAhead: 128,
+		StreamIdle: 10 * minute, KeptStreams: 1 << 17, SlotsAhead: 128,
 		AbsorbRate: 500, AbsorbAtMost: 45 * second, BacklogSlots: 4096, BacklogBytes: 128 * mib, ManySlots: 32,
 	}
 }

@@ -58,7 +58,7 @@ func drawExtensions(t *Tape, d *core.Dials) {
 	d.DenseStreams = t.Choose(4)
 	d.TailFillFloor = [...]int64{0, 0, 200, 1500}[t.Choose(4)]
 	d.TrimBucket = [...]core.Ms{0, 150, 600, 1200}[t.Choose(4)]
-	d.StreamIdle, d.SlotsAhead = 0, 0
+	d.StreamIdle, d.KeptStreams, d.SlotsAhead = 0, 0, 0
 	d.AbsorbRate, d.AbsorbAtMost, d.BacklogSlots, d.BacklogBytes, d.ManySlots = 0, 0, 0, 0, 0
 }
 
@@ -86,6 +86,7 @@ func enableExtensions(choose chooser, d *core.Dials) {
 		d.BacklogSlots, d.BacklogBytes = 4*(d.SettleBatch+d.ManySlots), 4*d.WarmSet
 	}
 	if all {
+		d.KeptStreams = [...]int{1, 1, 1, 4}[choose("KeptStreams", 4)]
 		d.StagedBytes = cmp.Or(d.StagedBytes, 20_000)
 		d.SpreadSlots = cmp.Or(d.SpreadSlots, 24)
 		d.DenseStreams = cmp.Or(d.DenseStreams, 4)
@@ -108,7 +109,7 @@ func (s *Sim) drawProductionDials() bool {
 // Space returns how full the metastore is. The quota follows from the dials, which a record has,
 // in the proportion of production's defaults. Only the fault NoSpace refuses puts.
 func (s *Sim) Space() core.Space {
-	return core.Space{InUse: s.World.Meta.InUse(), Quota: 16 * s.Dials.StagedBytes}
+	return core.Space{InUse: s.World.Meta.InUse(), Quota: 16 * s.Dials.StagedBytes, MostRows: s.Options.MostRows}
 }
 
 // drawExtremes sets each width, page and batch to 1, or to what production has. Only with such

@@ -172,6 +172,7 @@ func New(c Config) *Sim {
 	if c.Options != nil {
 		s.Options = *c.Options
 	} else if c.Dials == nil && !s.drawProductionDials() {
+		s.Options.MostRows = [8]int64{12}[s.choose("most rows", 8)]
 		s.drawTheme()
 	}
 	if c.Restores {

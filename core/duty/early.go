@@ -138,7 +138,7 @@ func (d *earlyRewrite) sum(now core.Ms, e *core.Env, page *core.Reply) earlyStep
 			continue
 		}
 		if n := d.backlogs.Len(); n == 0 || d.chain != key.Epoch {
-			d.backlogs.Insert(n, plan.Backlog{})
+			d.backlogs.Insert(n, plan.Backlog{Epoch: key.Epoch})
 			d.chain = key.Epoch
 		}
 		d.backlogs.At(d.backlogs.Len()-1).Add(&e.Dials, row.Key, &marker, now)

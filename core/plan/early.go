@@ -40,6 +40,11 @@ func SpanBudget(s core.Space) int64 {
 	return max(s.Quota/share/spanBytes, 1)
 }
 
+// rowBudget is how many span rows may wait for their age cap in a metastore with Space.MostRows: a third
+// of those. It is more if that would be a small part of the metastore. Each rewrite leaves a reap-check for
+// two undo windows, so with a long window, more frequent rounds would add more rows than they free.
+func rowBudget(s core.Space) int64 { return max(s.MostRows/3, s.InUse/4/spanBytes) }
+
 // SmallChunk is the length below which a chunk is not worth a request of its own.
 func SmallChunk(d *core.Dials) int64 { return d.SizeTrigger / 32 }
 
@@ -72,6 +77,8 @@ type Backlog struct {
 	From, Last string // keys of the first and the last marker
 	Spans      int64  // in rows of one span; often too many, since a rewrite also takes the records of later batches
 	MostSpans  int64  // the same, if each span has a row of its own
+	Rows       int64  // span rows, of any number of spans; as often too many
+	Epoch      uint64 // of the chain
 	Staged     int64  // bytes that the slots of small chunks take in the fetch cache
 	Lingered   bool   // a batch is older than its linger
 }
@@ -97,6 +104,7 @@ func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core
 	}
 	l.Spans += rows + (spans-rows)/spansPerRowCost
 	l.MostSpans += spans
+	l.Rows += rows
 }
 
 // Correct takes each span for a row, if the metastore has grown by a quarter of its quota since the
@@ -108,16 +116,38 @@ func (l *Backlog) Correct(s core.Space, growth int64) {
 }
 
 // ChooseEarly returns the backlogs to rewrite before their age cap: the largest, until the rest
-// is within the span budget, and those that would soon outgrow the fetch cache.
+// is within the span budget, those that would soon outgrow the fetch cache, and those of chooseForMemory.
 func ChooseEarly(d *core.Dials, s core.Space, backlogs []Backlog) (chosen []Backlog) {
 	var spans int64
 	for i := range backlogs {
 		spans += backlogs[i].Spans
 	}
+	var rest []Backlog
 	largestFirst := func(a, b Backlog) int { return cmp.Compare(b.Spans, a.Spans) }
 	for _, l := range slices.SortedStableFunc(slices.Values(backlogs), largestFirst) {
 		if spans >= SpanBudget(s) || l.Lingered && l.Staged >= d.StagedBytes/4*3 {
 			chosen, spans = append(chosen, l), spans-l.Spans
+		} else {
+			rest = append(rest, l)
+		}
+	}
+	return append(chosen, chooseForMemory(s, rest)...)
+}
+
+// chooseForMemory returns the oldest backlogs, until the rest is within the row budget. After a restart
+// a stream has rows in two chains, and its new records can join its last object only after the old ones.
+func chooseForMemory(s core.Space, backlogs []Backlog) (chosen []Backlog) {
+	if s.MostRows == 0 {
+		return nil
+	}
+	var rows int64
+	for i := range backlogs {
+		rows += backlogs[i].Rows
+	}
+	rows = min(rows, s.InUse/spanBytes) // The spans of busy streams share rows, which no marker shows.
+	for _, l := range slices.SortedStableFunc(slices.Values(backlogs), func(a, b Backlog) int { return cmp.Compare(a.Epoch, b.Epoch) }) {
+		if rows >= rowBudget(s) && l.Lingered {
+			chosen, rows = append(chosen, l), rows-l.Rows
 		}
 	}
 	return chosen

@@ -89,6 +89,7 @@ func TestASessionGoesOnOverARollWithoutLeases(t *testing.T) {
 
 func TestIdleStreamsLeaveMemoryOnceAbsorbed(t *testing.T) {
 	w, c, p, star, ids := leaseless(t, 3)
+	p.Env.Dials.KeptStreams = 0
 	for range w.Dials.SettleBatch {
 		c.await(p, c.append(p, ids[0]))
 	}
@@ -106,9 +107,27 @@ func TestIdleStreamsLeaveMemoryOnceAbsorbed(t *testing.T) {
 	}
 }
 
+func TestOnlyTheLongestIdleStreamsLeaveAFullMemory(t *testing.T) {
+	w, c, p, star, ids := leaseless(t, 4)
+	p.Env.Dials.KeptStreams = 3
+	for _, i := range []int{2, 0, 3, 1} {
+		w.Now++
+		c.await(p, c.append(p, ids[i]))
+	}
+	for range w.Dials.SettleBatch - len(ids) {
+		c.await(p, c.append(p, ids[1]))
+	}
+	w.Until("the batch is absorbed", func() bool { return len(star.absorber.backlog) == 0 })
+	w.Now += 2 * w.Dials.StreamIdle
+	c.request(p, Request{Verb: VerbTail, Stream: ids[1]})
+	if star.streams.count() != 3 || star.streams.find(ids[2]) != nil {
+		t.Fatalf("in memory: %+v; want all but stream %d", star.streams.all(), ids[2])
+	}
+}
+
 func TestWithoutStreamIdleNoStreamLeavesMemory(t *testing.T) {
 	w, c, p, star, ids := leaseless(t, 3)
-	p.Env.Dials.StreamIdle = 0
+	p.Env.Dials.StreamIdle, p.Env.Dials.KeptStreams = 0, 0
 	for range w.Dials.SettleBatch {
 		c.await(p, c.append(p, ids...))
 	}

@@ -102,8 +102,16 @@ func (b *openStreams) unclaim() {
 	}
 }
 
-// evictIdle drops the streams that are idle and wholly absorbed. Their writer records stay: a stream
-// leaves a chain only after the chain's cut.
+func (b *openStreams) count() (n int) {
+	for _, page := range b.pages.All() {
+		n += page.Len()
+	}
+	return n
+}
+
+// evictIdle drops streams that are idle and wholly absorbed, the longest idle first, until
+// Dials.KeptStreams are left. It keeps those because claiming one again costs a write of the change log.
+// Writer records stay: a stream leaves a chain only after the chain's cut.
 func (s *Star) evictIdle(now core.Ms, e *core.Env) {
 	b, idle := &s.streams, e.Dials.StreamIdle
 	if e.Dials.StreamIdle == 0 || now >= b.evicted && now-b.evicted < idle/2 || s.intake.claimed {
@@ -114,9 +122,29 @@ func (s *Star) evictIdle(now core.Ms, e *core.Env) {
 		checkpoint = s.absorber.backlog[0].Slot
 	}
 	b.evicted = now
-	b.replace(slices.DeleteFunc(b.all(), func(stream openStream) bool {
-		return now-stream.used >= idle && stream.slotEnd <= checkpoint
-	}))
+	surplus := b.count() - e.Dials.KeptStreams
+	if surplus <= 0 {
+		return
+	}
+	type candidate struct {
+		id   uint64
+		used core.Ms
+	}
+	var candidates []candidate
+	for _, page := range b.pages.All() {
+		for _, stream := range page.All() {
+			if now-stream.used >= idle && stream.slotEnd <= checkpoint {
+				candidates = append(candidates, candidate{stream.id, stream.used})
+			}
+		}
+	}
+	slices.SortFunc(candidates, func(x, y candidate) int { return cmp.Or(cmp.Compare(x.used, y.used), cmp.Compare(x.id, y.id)) })
+	for _, c := range candidates[:min(surplus, len(candidates))] {
+		b.drop(c.id)
+	}
+	if b.pages.Len() > b.count()/(pageStreams/4) { // Pages that are mostly empty keep their memory.
+		b.replace(b.all())
+	}
 }
 
 func resultsOf[T any](values []T) (r core.Results[T]) {

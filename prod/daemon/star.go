@@ -98,6 +98,7 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start star %s: %w", cfg.ID, err)
 	}
+	s.host.env.Dials.KeptStreams = int(int64(c.Dials.KeptStreams) * c.Memory.Process / ProcessMemory)
 	s.queue, s.tails = s.host.driver.QueueNamed(serve.Queue), tails.NewGatherer()
 	c.running.add(s.ctx, "star "+cfg.ID)
 	if c.gate != nil {

@@ -59,7 +59,7 @@ func TestIdleStreamsLeaveTheHost(t *testing.T) {
 	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		const idle = 4 * time.Second
-		l.Dials = func(d *core.Dials) { d.StreamIdle = core.Ms(idle.Milliseconds()) }
+		l.Dials = func(d *core.Dials) { d.StreamIdle, d.KeptStreams = core.Ms(idle.Milliseconds()), 0 }
 		ctx := context.Background()
 		r := l.begin()
 		c, over := r.client(r.stars[0])
