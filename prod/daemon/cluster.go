@@ -50,6 +50,8 @@ type Config struct {
 	Looks            bool  // whoever opens the cluster only looks: nothing is written, not even to find out what a store can do
 	Migrating        bool  // the caller is the migration: streams in format 0 are not refused
 	EtcdQuota        int64 // bytes; counts only if etcd reports no quota; 0 is etcd's default of 2 GiB
+	// SharedMemory is the bytes of memory of a process that runs etcd itself; 0: the metastore has its own.
+	SharedMemory int64
 	// Clock is the clock of the process's stars, auditors and sessions; nil is WallClock.
 	Clock func() core.Ms
 	// Unprobed skips the probe of what the stores can do. It is for stores that are known to pass.
@@ -169,6 +171,7 @@ func newCluster(c *Config) (*Cluster, error) {
 	c.Dials = c.Dials.InProduction()
 	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks, clock: c.Clock}
 	cl.unprobed, cl.Where = c.Unprobed, c.Where
+	cl.pressure.MostRows = c.SharedMemory * rowsPerMiB >> 20
 	if local := c.S3.Backend; local != nil {
 		cl.pressure.Disk = func() error { return local.Disk().Admit() }
 	}

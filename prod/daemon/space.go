@@ -13,6 +13,10 @@ import (
 	"nova/prod/internal/pressure"
 )
 
+// rowsPerMiB is how many rows fit into each MiB of Config.SharedMemory. etcd's index takes about 210 bytes
+// for a row, and buffers and caches leave it 5/16 of the memory.
+const rowsPerMiB = 1536
+
 // Space is how full etcd was a second ago, and whether it refuses puts. It is zero for a cluster
 // that was opened only to look.
 func (c *Cluster) Space() (_ core.Space, full bool) { return c.pressure.Space(), c.pressure.Full() }
@@ -35,6 +39,9 @@ func (c *Cluster) watchSpace(quota int64) {
 		}
 	}
 	c.background.Go(func() { c.pressure.Run(c.life, source, quota, c.Log) })
+	if disk, ok := c.s3.Backend().(reservingBackend); ok {
+		c.background.Go(func() { c.followRewrites(disk) })
+	}
 }
 
 // Pressure says which requests etcd has room for.

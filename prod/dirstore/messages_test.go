@@ -82,7 +82,7 @@ func TestABallastThatFreesNothingNamesSnapshots(t *testing.T) {
 
 func TestARefusalSaysWhetherWaitingIsEnough(t *testing.T) {
 	o := unsynced(t)
-	o.space.slots = 456 << 20
+	o.space.count(slotKey(1), 456<<20)
 	refusal := func(freeMiB int64) string {
 		return fmt.Sprint(o.space.record(s3store.Disk{Bytes: 2 << 30, FreeBytes: freeMiB << 20}, o.needs).Admit())
 	}

@@ -103,7 +103,7 @@ func (o *Owner) prepare(ctx context.Context) (err error) {
 	if err := o.lock.TryLock(); err != nil {
 		return fmt.Errorf("another server uses %s: stop it first: %w", o.dir, err)
 	}
-	if o.space.slots, err = o.bytesUnder(ctx, keys.SlotsPrefix); err != nil {
+	if err := o.countSlots(ctx); err != nil {
 		return err
 	}
 	if err := o.sample(); err != nil {
@@ -179,13 +179,16 @@ func (o *Owner) checkLinks() error {
 	return nil
 }
 
-// bytesUnder adds up the objects that have a prefix after their cluster's id.
-func (s *Store) bytesUnder(ctx context.Context, prefix string) (sum int64, err error) {
+// countSlots counts the slots that earlier servers have left.
+func (s *Store) countSlots(ctx context.Context) error {
 	clusters, err := s.Folders("")
 	for _, cluster := range clusters {
-		err = errors.Join(err, s.Walk(ctx, cluster+prefix, "", func(item core.Item) error { sum += item.Size; return nil }))
+		err = errors.Join(err, s.Walk(ctx, cluster+keys.SlotsPrefix, "", func(item core.Item) error {
+			s.space.count(item.Key, item.Size)
+			return nil
+		}))
 	}
-	return sum, err
+	return err
 }
 
 // largestBackup returns the bytes of the largest backup. The undo window may keep thousands.

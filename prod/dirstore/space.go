@@ -29,9 +29,11 @@ type space struct {
 	mu      sync.Mutex
 	disk    s3store.Disk // at the last sample
 	minFree int64
-	slots   int64 // bytes of all slots, which bounds what awaits rewriting
+	slots   int64 // bytes of all slots
 	writing int64 // bytes of the settled objects that are being written
 	written int64 // and of those that have ended since the last sample
+
+	awaiting awaiting
 }
 
 // Disk implements s3store.Backend.
@@ -54,6 +56,7 @@ func (p *space) count(key string, bytes int64) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.slots = max(p.slots+bytes, 0)
+		p.awaiting.count(key, bytes)
 	}
 }
 
@@ -84,7 +87,7 @@ func (n needs) minFree() int64 { return minFreeBytes + n.metastore + n.backups }
 func (p *space) record(disk s3store.Disk, n needs) s3store.Disk {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	disk.ReserveBytes = reserveBytes + 2*n.metastore + n.backups*3/2 + n.staging + p.slots // Room for three more backups.
+	disk.ReserveBytes = reserveBytes + 2*n.metastore + n.backups*3/2 + n.staging + p.awaiting.bytes // Room for three more backups.
 	disk.ReserveInodes = min(max(disk.Inodes/8, leastReserveInodes), mostReserveInodes)
 	disk.SlotBytes = p.slots
 	p.disk, p.minFree, p.written = disk, n.minFree(), 0

@@ -212,9 +212,9 @@ func TestWorkGivesWayAsTheDiskFills(t *testing.T) {
 		expect(t, "backups at "+at, put(t, o.Store, fmt.Sprint("id/nova/part/", i), "x"), core.OK)
 		expect(t, "ballast at "+at, entries(t, filepath.Join(o.dir, ".ballast")) > 0, c.ballast)
 	}
-	put(t, o.Store, "id/chain/1", "slot")
+	put(t, o.Store, slotKey(1), "slot")
 	expect(t, "the reserve with a slot", o.space.record(s3store.Disk{}, o.needs).ReserveBytes, reserveBytes+4)
-	_, err := o.Delete(t.Context(), []string{"id/chain/1"})
+	_, err := o.Delete(t.Context(), []string{slotKey(1)})
 	must(t, err)
 	expect(t, "the reserve without it", o.space.record(s3store.Disk{}, o.needs).ReserveBytes, reserveBytes)
 }

@@ -30,18 +30,18 @@ func (o *Overview) endOfDead(ctx context.Context, id chainID, c *chain) (end uin
 	return max(end, c.trim.Trimmed), unlessEnough(err)
 }
 
-// deadSlots adds up the slots whose records were all rewritten.
-func (o *Overview) deadSlots(ctx context.Context, now core.Ms, s *Space) (dead Garbage, err error) {
+// deadSlots adds up the slots whose records were all rewritten, and returns the endOfDead of each chain.
+func (o *Overview) deadSlots(ctx context.Context, now core.Ms, s *Space) (dead Garbage, ends map[chainID]uint64, err error) {
 	dead.What, dead.Duty = "slots whose records were rewritten", keys.TrimCheck.String()
 	order, all, err := o.chains(ctx, rangeFrom(keys.ChainsRange()), rangeEnd(keys.ChainsRange()))
 	if err != nil {
-		return dead, err
+		return dead, nil, err
 	}
-	ends := map[chainID]uint64{}
+	ends = map[chainID]uint64{}
 	for _, id := range order {
 		if c := all[id]; c.trim.Trimmed < c.head.Checkpoint {
 			if ends[id], err = o.endOfDead(ctx, id, c); err != nil {
-				return dead, err
+				return dead, nil, err
 			}
 		}
 	}
@@ -72,7 +72,7 @@ func (o *Overview) deadSlots(ctx context.Context, now core.Ms, s *Space) (dead G
 		replicas := int64(max(len(c.consts.Stores), 1))
 		dead.add(n*replicas, max(size*replicas, -1), first, last)
 	}
-	return dead, nil
+	return dead, ends, nil
 }
 
 // missingSlots counts the slots that are in no store. Of very many batches it looks at the oldest of

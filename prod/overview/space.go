@@ -88,7 +88,12 @@ func (o *Overview) space(ctx context.Context, now core.Ms, rows *refRows) (s Spa
 	if err != nil {
 		return s, 0, err
 	}
-	if err := o.refs(ctx, &s, suspects, rows); err != nil {
+	ofSlots := Space{Exact: true}
+	slots, deadEnds, err := o.deadSlots(ctx, now, &ofSlots)
+	if err != nil {
+		return s, 0, err
+	}
+	if err := o.refs(ctx, &s, suspects, deadEnds, rows); err != nil {
 		return s, 0, err
 	}
 	objects, rework := Garbage{What: "objects that no stream names", Duty: keys.Reap.String()}, Garbage{What: "dead parts of objects that will be rewritten", Duty: keys.GC.String()}
@@ -104,10 +109,8 @@ func (o *Overview) space(ctx context.Context, now core.Ms, rows *refRows) (s Spa
 			objects.add(n, size, x.at+o.Dials.ReadGrace, x.at+o.Dials.ReadGrace)
 		}
 	}
-	slots, err := o.deadSlots(ctx, now, &s)
-	if err == nil {
-		missing, err = o.missingSlots(ctx, &s)
-	}
+	s.Exact = s.Exact && ofSlots.Exact
+	missing, err = o.missingSlots(ctx, &s)
 	for _, g := range []Garbage{slots, objects, rework} {
 		if g.Objects > 0 {
 			s.Garbage = append(s.Garbage, g)
@@ -145,7 +148,7 @@ func (o *Overview) suspects(ctx context.Context, s *Space) (map[entryID]*suspect
 }
 
 // refs adds up what refs name. Of many refs it reads a few of each part of the streams.
-func (o *Overview) refs(ctx context.Context, s *Space, suspects map[entryID]*suspect, rows *refRows) error {
+func (o *Overview) refs(ctx context.Context, s *Space, suspects map[entryID]*suspect, deadEnds map[chainID]uint64, rows *refRows) error {
 	ranges, err := o.refRanges(ctx)
 	if err != nil {
 		return err
@@ -165,7 +168,9 @@ func (o *Overview) refs(ctx context.Context, s *Space, suspects map[entryID]*sus
 				rows.catalog.add(r, share)
 			}
 			for i := range ref.Spans {
-				inSlots += float64(ref.Spans[i].Chunk.Len) * share
+				if ref.Spans[i].Slot >= deadEnds[chainID{ref.Star, ref.Epoch}] { // A deleted stream's refs outlast the rewrite.
+					inSlots += float64(ref.Spans[i].Chunk.Len) * share
+				}
 			}
 			for i := range ref.Entries {
 				e := &ref.Entries[i]

@@ -23,6 +23,9 @@ type Usage struct {
 	Rows    []RowUsage `json:"etcd_rows"`         // the largest kind first
 	Partial bool       `json:"etcd_rows_partial"` // some rows could not be read in time
 
+	MostRows int64   `json:"etcd_most_rows,omitempty"` // that fit into the memory of a server with etcd inside
+	window   core.Ms // the cluster's undo window
+
 	Estimated       bool `json:"etcd_rows_estimated"` // the numbers of rows come from a sample of the streams
 	BackupOvertaken bool `json:"backup_overtaken"`    // compaction has ended an auditor's last backup
 
@@ -89,6 +92,7 @@ func (u *Usage) addRows(kind string, sum rowSum) {
 func (o *Overview) usage(ctx context.Context, members []etcdmeta.Member) (Usage, error) {
 	reports, err := usage.Reports(ctx, o.meta)
 	u := usageOf(members, reports, o.config.EtcdQuota)
+	u.window = o.Dials.ReadGrace
 	u.price(o.config.Prices)
 	if err != nil {
 		return u, err
@@ -134,6 +138,7 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 		}
 		u.BackupOvertaken = u.BackupOvertaken || r.BackupOvertaken
 		u.Disk = cmp.Or(r.Disk, u.Disk)
+		u.MostRows = max(u.MostRows, r.MostRows)
 		u.Waits.Add(r.Waits)
 		u.Files = append(u.Files, r.Files...)
 		for kind, rate := range r.Requests {
@@ -180,7 +185,7 @@ func (u *Usage) problems(c *Config) (all []string) {
 	if u.BackupOvertaken {
 		all = append(all, "compaction overtakes the backups, and garbage stays until one succeeds: "+remedy.KeepHistory.For(c.Setup))
 	}
-	return slices.Concat(all, u.Unreachable, u.Files, u.Waits.Problems())
+	return slices.Concat(all, u.memoryProblems(), u.Unreachable, u.Files, u.Waits.Problems())
 }
 
 // filling names the consequence of etcd's use, its largest cause, and the remedy.
@@ -262,6 +267,9 @@ func (u *Usage) lines(metastore string) []usageLine {
 		{holdsName, strings.Join(holds, ", ")},
 		{name + " history", count(u.Revisions, "revision", "revisions") + ", " + history},
 		{name + " growth", growth},
+	}
+	if u.MostRows > 0 {
+		lines = append(lines, usageLine{"etcd rows", fmt.Sprintf("%d of the %d that fit into --memory-mib", u.allRows(), u.MostRows)})
 	}
 	if waited := u.Waits.Waits(); len(waited) > 0 {
 		lines = append(lines, usageLine{"waits a minute", strings.Join(waited, "; ")})

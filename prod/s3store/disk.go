@@ -13,7 +13,7 @@ type Disk struct {
 	Inodes        int64 `json:"inodes"`        // 0: the file system has no limit
 	FreeInodes    int64 `json:"free_inodes"`
 	ReserveInodes int64 `json:"reserve_inodes"`
-	SlotBytes     int64 `json:"slot_bytes,omitempty"` // they count towards the reserve until they are deleted
+	SlotBytes     int64 `json:"slot_bytes,omitempty"` // those that await a rewrite count towards the reserve
 
 	Volatile     string `json:"volatile,omitempty"`      // why the disk may lose synced files
 	ClockProblem string `json:"clock_problem,omitempty"` // why the server's clock is not trusted

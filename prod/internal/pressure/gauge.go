@@ -41,6 +41,8 @@ var ErrFull = errors.New("the metastore is full: retry when it has room again (n
 type Gauge struct {
 	// Disk, unless nil, says why the disk with the objects has no room for appends. Set it before the first use.
 	Disk func() error
+	// MostRows is that of core.Space. Set it before the first use.
+	MostRows int64
 
 	mu        sync.Mutex
 	space     core.Space
@@ -139,7 +141,7 @@ func (g *Gauge) NoteFull() {
 func (g *Gauge) Space() core.Space {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.space
+	return core.Space{InUse: g.space.InUse, Quota: g.space.Quota, MostRows: g.MostRows}
 }
 
 // Full reports whether etcd refuses puts.

@@ -30,6 +30,8 @@ type Report struct {
 
 	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
 
+	MostRows int64 `json:"most_rows,omitempty"` // see core.Space
+
 	BackupOvertaken bool `json:"backup_overtaken,omitempty"` // compaction has ended the last backup of this process
 
 	// What the process's stars have served: in the last minute, and by basin in the last hour.
