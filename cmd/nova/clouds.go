@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"nova/internal/provider"
 	"nova/internal/provider/azure"
@@ -25,14 +24,11 @@ var clouds = map[string]struct {
 	"az": {azure.Connect, overview.Prices{Put: azure.PutPrice, Get: azure.GetPrice}},
 }
 
-// isOfStore reports whether a flag says how the store is reached.
-func isOfStore(flag string) bool { return strings.HasPrefix(flag, "s3") || flag == cloudEndpointFlag }
-
 // scheme is that of the buckets' URLs. A bucket that is given by name alone takes the others'.
 func (s *s3Flags) scheme() string {
 	for _, a := range s.addresses {
-		if a.scheme != "" {
-			return a.scheme
+		if a.Scheme != "" {
+			return a.Scheme
 		}
 	}
 	return "s3"

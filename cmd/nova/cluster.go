@@ -57,9 +57,6 @@ func (c *clusterFlags) register(f *pflag.FlagSet) {
 	c.etcdFlags.register(f)
 	c.postgres.register(f)
 	c.registerWithoutEtcd(f)
-	if c.withoutEtcd {
-		f.Lookup("postgres").Annotations = map[string][]string{notNeeded: nil}
-	}
 }
 
 func (c *clusterFlags) registerWithoutEtcd(f *pflag.FlagSet) {
@@ -140,6 +137,7 @@ func (c *clusterFlags) config(ctx context.Context, dials core.Dials, log *slog.L
 		Buckets:   [core.Classes][]string{core.Standard: c.standard, core.Express: c.express},
 		Directory: c.directory, Caches: c.dials.caches, Dials: dials, Log: log, Looks: c.looks, EtcdQuota: c.metastore().quota(),
 		KeepsWindow: window == "" || c.local && window == oldWindowFlag, // --local-dials ignores the old name.
+		Spell:       spellerOf(c.flags),
 	}
 	cfg.Meta, done, err = c.database(ctx, log)
 	if err != nil {
@@ -202,6 +200,7 @@ func (c *clusterFlags) withRows(ctx context.Context, cmd *cobra.Command, logs *l
 		return err
 	}
 	defer on.Close()
+	on.Spell = spellerOf(c.flags)
 	return work(on)
 }
 

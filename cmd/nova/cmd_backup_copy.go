@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"nova/cmd/internal/target"
 	"nova/cmd/internal/upload"
 	"nova/core"
 	"nova/internal/datadir"
@@ -51,7 +52,10 @@ Only a cluster with one bucket, or none, can be copied. The flags for the store 
 			if from.Config, err = cl.s3(ctx); err != nil {
 				return err
 			}
-			from.Store, o.Flags = core.Store(cl.standard[0]), dataFlag(c)
+			from.Store = core.Store(cl.standard[0])
+			if t := targetOf(c.Flags()); t.Dir != "" {
+				o.Flags = "--data " + shellWord(t.Dir)
+			}
 			r, err := cl.copyTo(ctx, from, to, o)
 			switch {
 			case err != nil:
@@ -84,7 +88,7 @@ func checkTarget(to string) (err error) {
 	case to == "":
 		return errors.New("give --to, a directory or s3://NAME")
 	case isURL(to):
-		_, err = parseBucket(to)
+		_, err = target.ParseBucket(to)
 	case missing != nil && otherTool.MatchString(to):
 		return fmt.Errorf("--to %s would be a folder in the working directory: give the full path of a directory on this machine, or s3://NAME", human.Quote(to))
 	}
@@ -120,14 +124,6 @@ func describeCopy(r mirror.Result, verify string) []string {
 	return lines
 }
 
-// dataFlag spells the --data of a command that works on a nova serve, or returns "".
-func dataFlag(c *cobra.Command) string {
-	if dir := c.Flags().Lookup("data").Annotations[servedDir]; dir != nil {
-		return "--data " + shellWord(dir[0])
-	}
-	return ""
-}
-
 // bucketFlags spells the flags by which this command reaches a place, if that is a bucket.
 func bucketFlags(c *cobra.Command, place string) (flags string) {
 	for _, name := range []string{cloudEndpointFlag, "s3", "s3-region", "s3-host-style"} {
@@ -140,13 +136,13 @@ func bucketFlags(c *cobra.Command, place string) (flags string) {
 
 // otherBucket is how a bucket is reached that stands in for a store of the cluster.
 func (c *clusterFlags) otherBucket(ctx context.Context, store, bucket string) (s3store.Config, error) {
-	address, err := parseBucket(bucket)
+	address, err := target.ParseBucket(bucket)
 	if err != nil {
 		return s3store.Config{}, err
 	}
 	other := clusterFlags{s3Flags: c.s3Flags, standard: []string{store}}
-	address.known = store
-	other.objectsDir, other.keyPrefix, other.addresses = "", "", []bucketAddress{address}
+	address.Known = store
+	other.objectsDir, other.keyPrefix, other.addresses = "", "", []target.Bucket{address}
 	return other.s3(ctx)
 }
 
@@ -159,15 +155,16 @@ func newBucketFinishMove() *cobra.Command {
 --bucket local=s3://NAME. That server must be running. The command refuses unless the
 move is recorded in the directory and in the bucket, and the bucket passes nova verify.`,
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			dir := c.Flags().Lookup("data").Annotations[servedDir]
-			if dir == nil {
+			dir := targetOf(c.Flags()).Dir
+			if dir == "" {
 				return usage(c, errors.New("give --data, the directory of the server"))
 			}
-			move, err := datadir.Move(dir[0])
+			move, err := datadir.Move(dir)
 			if err != nil {
 				return err
 			} else if move == "" {
-				return fmt.Errorf("nothing is removed: %s records no move to a bucket. Run nova backup copy %s --to s3://NAME, stop the server, and start it with --bucket local=s3://NAME", dir[0], dataFlag(c))
+				return fmt.Errorf("nothing is removed: %s records no move to a bucket. Run %s --to s3://NAME, "+
+					"stop the server, and start it with --bucket local=s3://NAME", dir, spell(c, "nova backup copy"))
 			}
 			return cl.withCluster(ctx, c, &logs, nil, func(on *cluster, _ *slog.Logger) error {
 				to, err := cl.s3(ctx)
@@ -175,15 +172,15 @@ move is recorded in the directory and in the bucket, and the bucket passes nova 
 					err = upload.CheckReceipt(ctx, to, on.Identity().Cluster, move)
 				}
 				if err == nil {
-					err = requireIntact(ctx, on.Cluster, dataFlag(c))
+					err = requireIntact(ctx, on.Cluster)
 				}
 				if err != nil {
 					return fmt.Errorf("nothing is removed: %w", err)
 				}
-				if err := upload.RemoveFiles(dir[0]); err != nil {
+				if err := upload.RemoveFiles(dir); err != nil {
 					return err
 				}
-				_, err = io.WriteString(c.OutOrStdout(), escapedLines([]string{"the bucket has every record, and " + datadir.ObjectsDir(dir[0]) + " is removed"}))
+				_, err = io.WriteString(c.OutOrStdout(), escapedLines([]string{"the bucket has every record, and " + datadir.ObjectsDir(dir) + " is removed"}))
 				return err
 			})
 		}),
@@ -194,10 +191,11 @@ move is recorded in the directory and in the bucket, and the bucket passes nova 
 }
 
 // requireIntact reads every object, and checks the invariants.
-func requireIntact(ctx context.Context, on *daemon.Cluster, flags string) error {
+func requireIntact(ctx context.Context, on *daemon.Cluster) error {
 	v, err := on.Verify(ctx, daemon.VerifyOptions{})
 	if err != nil || v.OK {
 		return err
 	}
-	return fmt.Errorf("the bucket has violations such as %v, and the old files may help to repair them: see nova verify %s", v.Breaches[0], flags)
+	return fmt.Errorf("the bucket has violations such as %v, and the old files may help to repair them: see %s",
+		v.Breaches[0], on.Spell.Command("nova verify"))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"nova/cmd/internal/qualify"
+	"nova/cmd/internal/target"
 	"nova/prod/s3store"
 )
 
@@ -27,14 +28,14 @@ It prints each need with its result, dangerous settings of the bucket, the skew 
 clocks, latencies, and the command that starts a server there. The exit code is 1 if a
 need is not met. It cannot see how a store behaves between regions or during a failure.`,
 		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
-			address, err := parseBucket(given[0])
-			if err == nil && address.name == "" {
-				err = errBucketForm
+			address, err := target.ParseBucket(given[0])
+			if err == nil && address.Name == "" {
+				err = target.ErrBucketForm
 			}
 			if err = errors.Join(err, withoutPasswords([]string{cl.endpoint})); err != nil {
 				return usage(c, err)
 			}
-			cl.addresses, cl.standard = []bucketAddress{address}, []string{address.name}
+			cl.addresses, cl.standard = []target.Bucket{address}, []string{address.Name}
 			within, cancel := context.WithTimeout(ctx, openWithin)
 			defer cancel()
 			config, err := cl.s3(within)
@@ -42,7 +43,7 @@ need is not met. It cannot see how a store behaves between regions or during a f
 				return err
 			}
 			config.SinglePut = cl.needsSinglePut(config.URL)
-			report, err := qualify.Check(ctx, config, address.name)
+			report, err := qualify.Check(ctx, config, address.Name)
 			if err != nil {
 				return err
 			}
@@ -69,14 +70,14 @@ need is not met. It cannot see how a store behaves between regions or during a f
 }
 
 // serveCommand starts a server on a bucket, with the flags that reached it.
-func serveCommand(f *pflag.FlagSet, bucket string, address bucketAddress) string {
+func serveCommand(f *pflag.FlagSet, bucket string, address target.Bucket) string {
 	command := "nova serve --data data --bucket "
-	if s3store.NamesDirectory(address.name) {
+	if s3store.NamesDirectory(address.Name) {
 		command += "GENERAL_PURPOSE_BUCKET --express-bucket "
 	}
 	command += shellWord(bucket)
 	f.Visit(func(flag *pflag.Flag) {
-		if isOfStore(flag.Name) && flag.Value.String() != flag.DefValue {
+		if target.IsOfStore(flag.Name) && flag.Value.String() != flag.DefValue {
 			command += " --" + flag.Name
 			if flag.Value.Type() != "bool" {
 				command += " " + shellWord(flag.Value.String())

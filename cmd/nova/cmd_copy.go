@@ -198,5 +198,5 @@ func (o *copyCommand) conclude(c *cobra.Command, failed error) error {
 	case failed == nil && n > 0:
 		return fmt.Errorf("the copy is incomplete: see the %s above", human.Count(n, "warning"))
 	}
-	return cmp.Or(withRemedy(failed), err)
+	return cmp.Or(withRemedy(c, failed), err)
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"nova/core/restore"
-	"nova/internal/datadir"
 	"nova/internal/human"
 	"nova/internal/remedy"
 	"nova/internal/transfer"
@@ -106,14 +105,9 @@ func (r *remote) recoverBasin() *cobra.Command {
 	return c
 }
 
-// locate takes the server of --data unless another is given. It refuses to look for the default bucket at
-// Amazon, where anybody may own that name.
+// locate refuses to look for the default bucket at Amazon, where anybody may own that name.
 func (r *recoverCommand) locate(c *cobra.Command) error {
 	f := c.Flags()
-	if dir := f.Lookup("data").Annotations[servedDir]; dir != nil && !f.Changed("server") {
-		settings, _ := datadir.ReadSettings(dir[0]) // They have just been read.
-		r.server = cmp.Or(settings[urlSetting], r.server)
-	}
 	if !f.Changed("standard-bucket") && cmp.Or(r.cluster.endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")) == "" {
 		return errors.New("a recovery reads the buckets itself: add --data with the directory of the server, or --bucket with its bucket")
 	}
@@ -159,7 +153,8 @@ func (r *recoverCommand) run(ctx context.Context, c *cobra.Command, cfg daemon.C
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(), "recovered %s as of %s into %s: %s\n", r.from, human.Instant(at), into, recovery.Progress())
 	if recovery.Progress().Records.Load() > 0 {
-		say(fmt.Sprintf("The recovered records do not expire, until nova stream set -b %s --max-age AGE %s says so.", r.to.Basin, remedy.Argument(cmp.Or(r.to.Stream, "STREAM"))))
+		say(fmt.Sprintf("The recovered records do not expire, until %s -b %s --max-age AGE %s says so.",
+			spell(c, "nova stream set"), r.to.Basin, remedy.Argument(cmp.Or(r.to.Stream, "STREAM"))))
 	}
 	return err
 }
@@ -173,7 +168,7 @@ func (r *recoverCommand) advise(c *cobra.Command, err error, at time.Time) error
 	}
 	wrong, _ := errors.AsType[*transfer.WrongTime](err)
 	unfinished, _ := errors.AsType[*transfer.Unfinished](err)
-	switch err = withRemedy(err); {
+	switch err = withRemedy(c, err); {
 	case errors.Is(err, transfer.ErrOtherCluster):
 		return fmt.Errorf("%w\nAdd --server with a server of the buckets' cluster, in place of %s. To write into the other cluster, add --server %[2]s", err, shellWord(r.server))
 	case wrong != nil && !wrong.Better.IsZero():

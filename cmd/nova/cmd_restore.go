@@ -105,7 +105,7 @@ func runRestore(ctx context.Context, c *cobra.Command, cfg daemon.Config, o daem
 			c.PrintErrln("restore:", progressOf(&last))
 			mu.Unlock()
 		case err := <-ended:
-			report := reportOf(&r, &o, setupOf(c.Flags()).Error(err))
+			report := reportOf(&r, &o, targetOf(c.Flags()).Setup().Error(err))
 			if asJSON {
 				return errors.Join(err, printJSON(c.OutOrStdout(), report))
 			}
@@ -200,7 +200,7 @@ func afterRestore(c *cobra.Command) string {
 	if c.Name() == "dev" {
 		return "the server starts now"
 	}
-	return remedy.AfterRestore.For(setupOf(c.Flags()))
+	return spellerOf(c.Flags()).Advice(remedy.AfterRestore, targetOf(c.Flags()).Setup())
 }
 
 func (r *restoreReport) print(out io.Writer, next string) error {

@@ -36,7 +36,6 @@ or PostgreSQL does not answer.`,
 				return usage(c, err)
 			}
 			defer done()
-			cfg.Setup = setupOf(c.Flags())
 			for {
 				s := overview.StatusOf(ctx, cfg)
 				if watch > 0 && !asJSON {
@@ -87,6 +86,10 @@ func (c *clusterFlags) overview(ctx context.Context, stores bool) (cfg overview.
 	cfg = overview.Config{
 		EtcdQuota: c.metastore().quota(), Prices: c.shownPrices(), Dials: dials,
 		Buckets: [core.Classes][]string{core.Standard: c.standard, core.Express: c.express}, Directory: c.directory,
+	}
+	cfg.Setup = targetOf(c.flags).Setup()
+	if asJSON, _ := c.flags.GetBool("json"); !asJSON {
+		cfg.Spell = spellerOf(c.flags)
 	}
 	if done, err = c.metastore().observe(&cfg); err != nil {
 		return cfg, nil, err

@@ -41,12 +41,13 @@ old objects are deleted only after that.
 			if err != nil {
 				return usage(c, err)
 			}
-			if data != "" && o.Name != "" {
+			o.Offline = data != "" && targetOf(c.Flags()).Dir == ""
+			if o.Offline && o.Name != "" {
 				return usage(c, errors.New("--name does not go with --data: the cluster of a directory is called "+upgrade.LocalName))
 			}
 			var cfg daemon.Config
 			var done func() error
-			if o.Offline = data != ""; o.Offline {
+			if o.Offline {
 				o.Sync = upgrade.SyncFiles
 				cfg, done, err = dataConfig(ctx, c, data, log)
 			} else {
@@ -67,7 +68,7 @@ old objects are deleted only after that.
 		}),
 	}
 	f := c.Flags()
-	f.StringVar(&data, "data", "", "directory of a demo or of nova dev, instead of an etcd and S3 that run")
+	f.StringVar(&data, "data", "", aboutOfflineData)
 	f.StringVar(&o.Name, "name", "", "from format 0: the name that the cluster gets, for people (none: "+upgrade.LocalName+")")
 	f.StringSliceVar(&o.LostBuckets, "lost-bucket", nil, "a bucket that is gone for good: go on without it, and retire it afterwards with nova bucket retire")
 	f.BoolVar(&o.AcceptLost, "accept-lost", false, "from format 0: give up records whose objects are missing or damaged, instead of stopping")

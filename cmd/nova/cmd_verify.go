@@ -58,7 +58,7 @@ needs no server. Every object is read, and the next nova backup copy mends what 
 			}
 			var on *cluster
 			cl.looks = !scrub.report
-			if data != "" {
+			if data != "" && targetOf(c.Flags()).Dir == "" {
 				cfg, done, derr := dataConfig(ctx, c, data, log)
 				if derr != nil {
 					return derr
@@ -93,7 +93,7 @@ needs no server. Every object is read, and the next nova backup copy mends what 
 	f.BoolVar(&asJSON, "json", false, "one JSON object instead of text")
 	f.BoolVar(&o.Quick, "quick", false, "skip the scrub, and check only the invariants")
 	f.DurationVar(&o.Again, "look-again", 2*time.Second, "pause before a violation is checked again")
-	f.StringVar(&data, "data", "", "directory of a demo or of nova dev, instead of an etcd and S3 that run")
+	f.StringVar(&data, "data", "", aboutOfflineData+"; or a copy by nova backup copy")
 	scrub.register(f)
 	cl.register(f)
 	logs.register(f, "warn")

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"nova/cmd/internal/target"
 	"nova/core"
 	"nova/prod/daemon"
 )
@@ -47,10 +49,9 @@ const windowFlag, oldWindowFlag = "undo-window", "auditor-read-grace"
 // chosenWindow returns the flag that gives the undo window, or "" and the default. If both names are
 // given, the command line takes precedence over the environment, and then the new name.
 func (d *dialFlags) chosenWindow() (flag string, _ time.Duration) {
-	_, isVariable := d.among.Lookup(windowFlag).Annotations[fromVariable]
-	_, oldIsVariable := d.among.Lookup(oldWindowFlag).Annotations[fromVariable]
+	t := targetOf(d.among)
 	switch given := d.among.Changed(windowFlag); {
-	case d.among.Changed(oldWindowFlag) && (!given || isVariable && !oldIsVariable):
+	case d.among.Changed(oldWindowFlag) && (!given || t.Source(oldWindowFlag) > t.Source(windowFlag)):
 		return oldWindowFlag, d.readGrace
 	case given:
 		return windowFlag, d.window
@@ -59,38 +60,48 @@ func (d *dialFlags) chosenWindow() (flag string, _ time.Duration) {
 }
 
 // local is dials for --local-dials, which leaves only --undo-window its effect.
-func (d *dialFlags) local() (core.Dials, error) {
+func (d *dialFlags) local() (_ core.Dials, err error) {
 	v := daemon.Local()
 	if flag, window := d.chosenWindow(); flag == windowFlag {
-		v.ReadGrace = core.Ms(window.Milliseconds())
+		err = d.setTime(flag, window, v.ReadGrace, &v.ReadGrace)
 	}
-	if err := v.Check(); err != nil {
-		return v, fmt.Errorf("--%s is too short: %w", windowFlag, err)
+	return v, cmp.Or(err, v.Check())
+}
+
+// setTime checks the range of a wait. Auditors take a marker that is due after Dials.FarAhead for the work of a
+// wrong clock, and date it again, so a longer wait would never end.
+func (d *dialFlags) setTime(flag string, given time.Duration, least core.Ms, dial *core.Ms) error {
+	const day = 24 * time.Hour
+	from, to := time.Duration(least)*time.Millisecond, time.Duration(core.SpecDials().FarAhead)*time.Millisecond-day
+	isOfServer := targetOf(d.among).Source(flag) == target.Directory // An earlier release may be running with it.
+	if given < from || given > to && !isOfServer {
+		return fmt.Errorf("--%s is %v: give a time of at least %v and at most %dd", flag, given, from, to/day)
 	}
-	return v, nil
+	*dial = core.Ms(given.Milliseconds())
+	return nil
 }
 
 // dials is the process's dials, or why the flags break a contract.
 func (d *dialFlags) dials() (core.Dials, error) {
 	v := daemon.DefaultDials()
 	named, window := d.chosenWindow()
+	if err := d.setTime(named, window, v.ReadGrace, &v.ReadGrace); err != nil { // Readers need the default.
+		return v, err
+	}
 	for _, f := range []struct {
 		name string
 		from time.Duration
 		to   *core.Ms
 	}{
-		{named, window, &v.ReadGrace},
 		{"auditor-orphan-grace", d.orphanGrace, &v.OrphanGrace},
-		{"backup-every", d.backupEvery, &v.BackupEvery},
 		{"denorm-linger", d.linger, &v.Linger[core.Standard]},
 		{"express-denorm-linger", d.expressLinger, &v.Linger[core.Express]},
 		{"denorm-age-cap", d.ageCap, &v.AgeCap[core.Standard]},
 		{"express-denorm-age-cap", d.expressAgeCap, &v.AgeCap[core.Express]},
 	} {
-		if f.from < time.Millisecond {
-			return v, fmt.Errorf("--%s is %v: give a time of at least 1ms", f.name, f.from)
+		if err := d.setTime(f.name, f.from, 1, f.to); err != nil {
+			return v, err
 		}
-		*f.to = core.Ms(f.from.Milliseconds())
 	}
 	for _, f := range []struct {
 		name        string
@@ -106,6 +117,7 @@ func (d *dialFlags) dials() (core.Dials, error) {
 	if d.outputCapMiB < 1 || d.outputCapMiB > 1<<30 {
 		return v, fmt.Errorf("--denorm-output-cap-mib is %d: give a size of 1 MiB or more", d.outputCapMiB)
 	}
+	v.BackupEvery = core.Ms(d.backupEvery.Milliseconds())
 	v.OutputCap = d.outputCapMiB << 20
 	v.MarkersPerEra, v.MemberWidth = d.markersPerEra, d.memberParallel
 	if err := v.Check(); err != nil {

@@ -58,8 +58,11 @@ func TestEveryDialFlagReachesItsDial(t *testing.T) {
 
 func TestDialsThatBreakAContractAreRefused(t *testing.T) {
 	for _, c := range []struct{ arg, says string }{
-		{"--auditor-read-grace=9m", "read-plan TTL is 300000 ms and read grace 540000 ms: the TTL must be at most half"},
-		{"--auditor-read-grace=0s", "--auditor-read-grace is 0s: give a time of at least 1ms"},
+		{"--auditor-read-grace=9m", "--auditor-read-grace is 9m0s: give a time of at least 10m0s and at most 399d"},
+		{"--undo-window=9577h", "--undo-window is 9577h0m0s: give a time of at least 10m0s and at most 399d"},
+		{"--auditor-orphan-grace=9600h", "at least 1ms and at most 399d"},
+		{"--denorm-age-cap=9600h", "at most 399d"},
+		{"--auditor-read-grace=0s", "--auditor-read-grace is 0s: give a time of at least 10m"},
 		{"--auditor-orphan-grace=4m", "orphan grace is 240000 ms and must exceed the request lifetime"},
 		{"--auditor-markers-per-era=0", "a width, page or batch is out of bounds"},
 		{"--auditor-member-parallel=-1", "a width, page or batch is out of bounds"},
@@ -88,7 +91,7 @@ func TestFlagsFromTheEnvironment(t *testing.T) {
 		if err := c.ParseFlags(rest); err != nil {
 			t.Fatal(err)
 		}
-		if err := fromEnvironment(c, nil); err != nil {
+		if err := resolve(c); err != nil {
 			t.Fatal(err)
 		}
 		return c.Flags().Lookup(strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(env, "NOVA_"), "_", "-")))

@@ -1,8 +1,7 @@
 package main
 
 import (
-	"errors"
-	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -10,13 +9,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"nova/cmd/internal/target"
 	"nova/internal/human"
 )
-
-// variable is the name by which a flag is set in the environment.
-func variable(flag string) string {
-	return "NOVA_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
-}
 
 // aboutVariables is the end of every command's help.
 const aboutVariables = `{{if .HasAvailableFlags}}
@@ -50,38 +45,28 @@ func onlyOnCommandLine(f *pflag.FlagSet, name string) {
 	f.Lookup(name).Annotations = map[string][]string{noVariable: {}}
 }
 
-const fromVariable = "from variable"
-
 // setByVariable reports whether a flag has its value from the environment.
 func setByVariable(c *cobra.Command, name string) bool {
-	_, set := c.Flags().Lookup(name).Annotations[fromVariable]
-	return set
+	return targetOf(c.Flags()).Source(name) == target.Variable
 }
 
-// fromEnvironment sets the flags that the command line does not have. A flag that a command
+// variablesFor reads the environment, by flag. A flag that a command
 // requires says what is to be done, and not how things are here: a star's own name in the
 // environment must not decide which star is taken out of use.
-func fromEnvironment(c *cobra.Command, _ []string) error {
-	var failed error
-	var given []string // the flags that the environment has set
-	c.Flags().VisitAll(func(f *pflag.Flag) {
-		name := variable(f.Name)
-		text, set := os.LookupEnv(name)
-		if !set || f.Changed || !hasVariable(f) {
-			return
+func variablesFor(f *pflag.FlagSet) map[string]string {
+	all := map[string]string{}
+	read := func(flag string) {
+		if text, set := os.LookupEnv(variable(flag)); set {
+			all[flag] = text
 		}
-		if err := c.Flags().Set(f.Name, text); err != nil {
-			failed = errors.Join(failed, fmt.Errorf("%s in the environment: %w", name, err))
-		}
-		if given = append(given, f.Name); f.Annotations == nil {
-			f.Annotations = map[string][]string{}
-		}
-		f.Annotations[fromVariable] = nil
-	})
-	if failed != nil {
-		return usage(c, failed)
 	}
-	return confirmVariables(c, given)
+	read("server") // An advised command may need it.
+	f.VisitAll(func(flag *pflag.Flag) {
+		if hasVariable(flag) {
+			read(flag.Name)
+		}
+	})
+	return all
 }
 
 // changingFlags lists, by command, the flags that destroy or change what is stored. Their variables
@@ -111,9 +96,12 @@ func addYesFlags(c *cobra.Command) {
 }
 
 // confirmVariables names the variables that have set changingFlags, and asks at a terminal.
-func confirmVariables(c *cobra.Command, given []string) error {
+func confirmVariables(c *cobra.Command) error {
 	changes := false
-	for _, name := range given {
+	for _, name := range slices.Sorted(maps.Keys(targetOf(c.Flags()).Settings)) {
+		if !setByVariable(c, name) || !c.Flags().Changed(name) {
+			continue
+		}
 		value := c.Flags().Lookup(name).Value.String()
 		isOff := c.Name() != "set" && (value == "false" || value == "[]")
 		changing := slices.Contains(changingFlags[c.CommandPath()], name)

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"nova/cmd/internal/cli"
+	"nova/cmd/internal/target"
 	"nova/internal/remedy"
 )
 
@@ -41,4 +42,4 @@ func execute(ctx context.Context, root *cobra.Command, args []string, in io.Read
 // Short names for what every command uses.
 type exit = cli.Exit
 
-var usage, args, shellWord = cli.Usage, cli.Args, remedy.ShellWord
+var usage, args, shellWord, variable = cli.Usage, cli.Args, remedy.ShellWord, target.VariableOf

@@ -1,15 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"strings"
-
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"nova/core"
 	"nova/core/format"
@@ -19,51 +13,6 @@ import (
 	"nova/prod/overview"
 	"nova/prod/pgmeta"
 )
-
-// chooseMetastore leaves a command one metastore. A flag overrides the variable of another, so that
-// a restore can move a cluster. Any other mixture is refused.
-func chooseMetastore(c *cobra.Command) error {
-	f := c.Flags()
-	if f.Lookup("postgres") == nil {
-		return nil
-	}
-	for _, other := range []string{"data", "etcd"} {
-		if !hasValue(f, "postgres") || !hasValue(f, other) {
-			continue
-		}
-		overridden := other
-		if setByVariable(c, "postgres") {
-			overridden = "postgres"
-		}
-		// Whoever gives a server NOVA_POSTGRES counts on failover.
-		if setByVariable(c, "postgres") == setByVariable(c, other) || overridden == "postgres" && c.Name() == "serve" {
-			return usage(c, fmt.Errorf("--postgres (NOVA_POSTGRES) and --%s (%s) are both set, and a cluster has one metastore: unset one", other, variable(other)))
-		}
-		if err := f.Set(overridden, ""); err != nil {
-			return err
-		}
-	}
-	return cmp.Or(refuseUnusedFlags(c), applyBucketFlag(c))
-}
-
-func hasValue(f *pflag.FlagSet, name string) bool {
-	return f.Changed(name) && strings.Trim(f.Lookup(name).Value.String(), "[]") != ""
-}
-
-// refuseUnusedFlags refuses the flags of the other metastore. An ignored prefix or schema would lead to
-// the wrong cluster.
-func refuseUnusedFlags(c *cobra.Command) (err error) {
-	unused, why := "postgres-", "needs --postgres"
-	if hasValue(c.Flags(), "postgres") {
-		unused, why = "etcd-", "does not apply with --postgres: see the flags that begin with --postgres-"
-	}
-	c.Flags().Visit(func(f *pflag.Flag) {
-		if strings.HasPrefix(f.Name, unused) && !setByVariable(c, f.Name) {
-			err = usage(c, fmt.Errorf("--%s %s", f.Name, why))
-		}
-	})
-	return err
-}
 
 // metastore is where a cluster's rows are: in an etcd, in the one inside nova serve, or in PostgreSQL.
 type metastore interface {

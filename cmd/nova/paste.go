@@ -3,7 +3,6 @@ package main
 import (
 	"io"
 	"log/slog"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
@@ -11,50 +10,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"nova/internal/datadir"
 	"nova/internal/remedy"
 )
 
 // A message names a command without the flags that lead to the cluster, which its author does not know.
 // They are added here, where the message leaves the process.
-
-// typedAs marks a flag of the command line that leads to a cluster. Its value is the flag, spelled for a
-// shell. Variables are not marked: the same shell still has them.
-const typedAs = "typed as"
-
-// markTyped must run before the environment or --data sets any flag.
-func markTyped(f *pflag.FlagSet) {
-	var leading pflag.FlagSet
-	new(clusterFlags).register(&leading)
-	new(remote).register(&leading)
-	f.Visit(func(flag *pflag.Flag) {
-		leads := leading.Lookup(flag.Name) != nil || flag.Name == "data" || flag.Name == "bucket" || flag.Name == "cluster"
-		if leads && flag.Name != "etcd-password" {
-			_ = f.SetAnnotation(flag.Name, typedAs, []string{spell(flag)}) // The flag exists.
-		}
-	})
-}
-
-// plainPostgres matches a URL that has no password before its host.
-var plainPostgres = regexp.MustCompile(`^postgres(ql)?://([\w.-]+@)?[^@%]*$`)
-
-// spell writes a flag for a shell. An address that may hold a password becomes the placeholder URL.
-func spell(f *pflag.Flag) string {
-	value := flagText(f)
-	mayBeSecret := strings.Contains(value, "://") && strings.Contains(value, "@")
-	if f.Name == "postgres" && value != "" {
-		mayBeSecret = !plainPostgres.MatchString(value) || strings.Contains(strings.ToLower(value), "password")
-	}
-	switch isBool := f.Value.Type() == "bool"; {
-	case mayBeSecret:
-		value = "URL"
-	case isBool && value == "true":
-		return " --" + f.Name
-	case isBool:
-		return " --" + f.Name + "=false"
-	}
-	return " --" + f.Name + " " + shellWord(value)
-}
 
 // flagsOfCommands returns the flags of every command that has no subcommands, by its path. They are only read.
 var flagsOfCommands func() map[string]*pflag.FlagSet
@@ -77,55 +37,7 @@ func init() { // An initializer would refer to itself through newRoot.
 func opensCluster(f *pflag.FlagSet) bool { return f.Lookup("etcd-prefix") != nil }
 
 // completer adds the flags of the running command to the commands that its messages name.
-type completer struct {
-	flags []spelledFlag
-	dir   string // of a nova serve, which knows its own address; may be empty
-}
-
-type spelledFlag struct{ name, text string }
-
-func completerOf(f *pflag.FlagSet) (p completer) {
-	if f == nil {
-		return p
-	}
-	if setupOf(f) == remedy.Directory {
-		if dir := f.Lookup("data").Annotations[servedDir]; dir != nil {
-			p.dir = dir[0]
-		} else if hasValue(f, "data") { // This is the server. Its directory has its flags, and its log is read elsewhere.
-			p.dir, _ = filepath.Abs(f.Lookup("data").Value.String())
-			p.flags = []spelledFlag{{"data", " --data " + shellWord(p.dir)}}
-			return p
-		}
-	}
-	f.VisitAll(func(flag *pflag.Flag) {
-		// The --data of nova dev and the --bucket of a client mean something else.
-		if text := flag.Annotations[typedAs]; text != nil && (isOfClient(flag.Name) || f.Lookup("s3") != nil) {
-			p.flags = append(p.flags, spelledFlag{flag.Name, text[0]})
-		}
-	})
-	return p
-}
-
-func (p completer) addsNothing() bool { return len(p.flags) == 0 && p.dir == "" }
-
-func isOfClient(flag string) bool { return flag == "server" || flag == "ca-file" }
-
-// flagsFor spells the flags that another command needs.
-func (p completer) flagsFor(other *pflag.FlagSet) (text string) {
-	needsServer := other.Lookup("server") != nil && !opensCluster(other)
-	for _, f := range p.flags {
-		if other.Lookup(f.name) != nil && (isOfClient(f.name) || opensCluster(other)) {
-			text += f.text
-			needsServer = needsServer && f.name != "server"
-		}
-	}
-	if needsServer && p.dir != "" {
-		if settings, _ := datadir.ReadSettings(p.dir); settings[urlSetting] != "" { // A server that is starting has none.
-			text += " --server " + shellWord(settings[urlSetting])
-		}
-	}
-	return text
-}
+type completer struct{ remedy.Speller }
 
 var (
 	commandWords = regexp.MustCompile(`(?:^|[\s(])(nova [a-z][a-z-]*)( [a-z][a-z-]*)?`)
@@ -167,7 +79,7 @@ func endsInQuotes(text string) bool {
 
 // complete returns a message whose commands address the same cluster as the running one.
 func (p completer) complete(text string) string {
-	if p.addsNothing() || !strings.Contains(text, "nova ") {
+	if !strings.Contains(text, "nova ") {
 		return text
 	}
 	var b strings.Builder
@@ -184,7 +96,10 @@ func (p completer) complete(text string) string {
 			}
 			end += len(next[0])
 		}
-		b.WriteString(text[done:end] + p.flagsFor(flags))
+		b.WriteString(text[done:end])
+		if added := p.Command(remedy.Command(c.path))[len(c.path):]; !strings.HasPrefix(text[end:], added) {
+			b.WriteString(added)
+		}
 		done = end
 	}
 	return b.String() + text[done:]
@@ -213,8 +128,8 @@ func (w completingWriter) Write(text []byte) (int, error) {
 
 // completeOutput completes what a command prints for people. Records, JSON and files stay as they are.
 func completeOutput(c *cobra.Command) {
-	p, root := completerOf(c.Flags()), c.Root()
-	if p.addsNothing() { // Progress lines then still see a terminal.
+	p, root := completer{spellerOf(c.Flags())}, c.Root()
+	if p.Speller("nova stream recover") == nil { // Progress lines then still see a terminal.
 		return
 	}
 	root.SetErr(completingWriter{p, root.ErrOrStderr()})

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"nova/cmd/internal/target"
 	"nova/internal/datadir"
 )
 
@@ -113,7 +114,7 @@ func printedBy(t *testing.T, text string, line ...string) (out, errs, logged str
 	}
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		_, _ = fmt.Fprint(c.OutOrStdout(), text)
-		l.WriteString(completerOf(c.Flags()).attr(slog.String(slog.MessageKey, text)).Value.String())
+		l.WriteString(completer{spellerOf(c.Flags())}.attr(slog.String(slog.MessageKey, text)).Value.String())
 		return errors.New(text)
 	}
 	execute(t.Context(), root, line, strings.NewReader(""), &o, &e)
@@ -122,7 +123,7 @@ func printedBy(t *testing.T, text string, line ...string) (out, errs, logged str
 
 func TestPrintedCommandsAddressTheSameCluster(t *testing.T) {
 	dir := t.TempDir()
-	if err := datadir.WriteSettings(dir, map[string]string{"etcd": "unix:///socket", urlSetting: "http://127.0.0.1:7071"}); err != nil {
+	if err := datadir.WriteSettings(dir, map[string]string{"etcd": "unix:///socket", target.ServerURL: "http://127.0.0.1:7071"}); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("NOVA_S3_REGION", "of-this-shell")

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -10,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"nova/internal/linefile"
@@ -130,55 +128,4 @@ func (p primary) Health(ctx context.Context) ([]etcdmeta.Member, error) {
 		name = "primary with a synchronous standby"
 	}
 	return []etcdmeta.Member{{Name: name, Address: h.Address, Answers: true, Leads: true, Bytes: h.Bytes, InUse: h.InUse, Alarms: h.Problems}}, nil
-}
-
-// bothClasses marks the --bucket that addBucketFlag has added.
-const bothClasses = "both classes"
-
-// notNeeded marks the --postgres of a command that reads no metastore. Its --bucket works alone.
-const notNeeded = "not needed"
-
-// addBucketFlag lets a command take the flags of nova serve --postgres, which has no directory to
-// keep them in.
-func addBucketFlag(f *pflag.FlagSet) {
-	if f.Lookup("postgres") != nil && f.Lookup("bucket") == nil {
-		f.String("bucket", "", "with --postgres: bucket of both storage classes, as for nova serve")
-		f.Lookup("bucket").Annotations = map[string][]string{bothClasses: nil}
-		if _, alone := f.Lookup("postgres").Annotations[notNeeded]; alone {
-			f.Lookup("bucket").Usage = "bucket of both storage classes, as for nova serve"
-		}
-	}
-}
-
-// applyBucketFlag ignores NOVA_BUCKET on etcd, where it is meant for a nova serve. A command that needs no
-// metastore takes it, unless it has other buckets.
-func applyBucketFlag(c *cobra.Command) error {
-	f := c.Flags()
-	if !hasValue(f, "bucket") {
-		return nil
-	}
-	if _, added := f.Lookup("bucket").Annotations[bothClasses]; !added {
-		return nil
-	}
-	switch _, alone := f.Lookup("postgres").Annotations[notNeeded]; {
-	case hasValue(f, "postgres") || alone && (!setByVariable(c, "bucket") || !f.Changed("standard-bucket")):
-		return defaultBuckets(f, f.Lookup("bucket").Value.String())
-	case !setByVariable(c, "bucket"):
-		return usage(c, errors.New("--bucket needs --postgres: give --standard-bucket and --express-bucket, or the --data of a nova serve"))
-	}
-	return nil
-}
-
-// defaultBuckets gives the standard class a bucket, and the express class the same, unless they have some.
-func defaultBuckets(f *pflag.FlagSet, bucket string) (err error) {
-	if _, err := parseBucket(bucket); err != nil {
-		return fmt.Errorf("--bucket: %w", err)
-	}
-	if !f.Changed("standard-bucket") {
-		err = f.Set("standard-bucket", bucket)
-	}
-	if err == nil && !f.Changed("express-bucket") {
-		err = f.Set("express-bucket", strings.Trim(f.Lookup("standard-bucket").Value.String(), "[]"))
-	}
-	return err
 }

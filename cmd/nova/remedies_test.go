@@ -150,13 +150,14 @@ func TestRemediesAndCausesNameEtcdOnlyOnEtcd(t *testing.T) {
 }
 
 func TestRemediesAreFittedInErrorsAndLogs(t *testing.T) {
-	for want, flags := range map[string]*pflag.FlagSet{"start with --restore again": newServe().Flags(), "run nova restore again": newStar().Flags()} {
-		setup := setupOf(flags)
-		if err := setup.Error(daemon.ErrRestoring); !errors.Is(err, daemon.ErrRestoring) || !strings.Contains(err.Error(), want) {
+	for want, line := range map[string]string{"start with --restore again": "serve --data d", "run nova restore --etcd e again": "star --etcd e"} {
+		flags := parsed(t, strings.Fields(line)...).Flags()
+		setup, speller := targetOf(flags).Setup(), spellerOf(flags)
+		if err := speller.Error(daemon.ErrRestoring, setup); !errors.Is(err, daemon.ErrRestoring) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v; want %q", err, want)
 		}
 		var line strings.Builder
-		log := slog.New(slog.NewJSONHandler(&line, &slog.HandlerOptions{ReplaceAttr: setup.Attr}))
+		log := slog.New(slog.NewJSONHandler(&line, &slog.HandlerOptions{ReplaceAttr: speller.Attr(setup)}))
 		log.Warn("a problem", "advice", remedy.RestoreAgain, "err", daemon.ErrRestoring, "stream", "run more auditors")
 		if strings.Count(line.String(), want) != 2 || !strings.Contains(line.String(), "run more auditors") {
 			t.Errorf("%s; want %q twice, and the stream's name unchanged", &line, want)

@@ -62,17 +62,21 @@ func (r *remote) call(use, short string, check func(string) error, run func(c *c
 		if err != nil {
 			return usage(c, err)
 		}
-		return withRemedy(run(c, cl, append(given, "")[0]))
+		return withRemedy(c, run(c, cl, append(given, "")[0]))
 	}
 	return c
 }
 
 // withRemedy adds to a star's refusal what to do about it on the command line.
-func withRemedy(err error) error {
-	invalid, _ := errors.AsType[x509.CertificateInvalidError](err)
+func withRemedy(c *cobra.Command, err error) error {
+	var ofCertificate error
+	if refused, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		ofCertificate = refused
+	}
+	invalid, _ := errors.AsType[x509.CertificateInvalidError](ofCertificate)
 	switch {
 	case s2.HasCode(err, s2.CodeBasinNotFound):
-		return fmt.Errorf("%w\nnova basin ls lists the basins, and nova basin create NAME makes one", err)
+		return fmt.Errorf("%w\n%s lists the basins, and %s NAME makes one", err, spell(c, "nova basin ls"), spell(c, "nova basin create"))
 	case s2.HasCode(err, s2.CodeAuthn):
 		return fmt.Errorf("%w\nThis command takes its token from NOVA_TOKEN", err)
 	case s2.HasCode(err, s2.CodeBadHeader) && strings.Contains(err.Error(), s2.AES256GCM):
@@ -81,9 +85,9 @@ func withRemedy(err error) error {
 		return fmt.Errorf("%w\nA proxy may have changed the path: nginx decodes %%2F if its proxy_pass has a path", err)
 	case invalid.Reason == x509.Expired:
 		return fmt.Errorf("%w\nThe server's certificate must be renewed, unless this machine's clock is wrong", err)
-	case errors.As(err, new(x509.HostnameError)):
+	case errors.As(ofCertificate, new(x509.HostnameError)):
 		return fmt.Errorf("%w\nGive --server a name that the certificate has", err)
-	case errors.As(err, new(*tls.CertificateVerificationError)):
+	case ofCertificate != nil:
 		return fmt.Errorf("%w\nFor a private certificate authority, give --ca-file", err)
 	}
 	return err

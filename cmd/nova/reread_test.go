@@ -154,7 +154,7 @@ func TestRemediesForARefusedCertificate(t *testing.T) {
 		"Give --server":   x509.HostnameError{Certificate: new(x509.Certificate)},
 		"give --ca-file":  x509.UnknownAuthorityError{},
 	} {
-		if err := withRemedy(&tls.CertificateVerificationError{Err: cause}); !strings.Contains(err.Error(), want) {
+		if err := withRemedy(nil, &tls.CertificateVerificationError{Err: cause}); !strings.Contains(err.Error(), want) {
 			t.Errorf("%v; want %q", err, want)
 		}
 	}

@@ -26,21 +26,20 @@ func newRoot() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	root.PersistentPreRunE = func(c *cobra.Command, given []string) error {
-		markTyped(c.Flags())
+	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		defer completeOutput(c)
 		warnOfDeprecated(c)
 		warnOfEmpty(c)
 		warnOfUnknownVariables(c)
-		if err := fromServedDirectory(c); err != nil {
+		if err := resolve(c); err != nil {
 			return err
 		}
-		return fromEnvironment(c, given)
+		return confirmVariables(c)
 	}
 	root.SetUsageTemplate(root.UsageTemplate() + aboutVariables)
 	root.AddCommand(newInit(), newUpgrade(), newBackup(), newRestore(), newStream(), newBasin(), newCopy(), newBench(), newToken(), newStatus(), newWhy(), newDeletions(), newPause(), newResume(), newNode(), newBucket(), newParked(), newLost(), newVerify(), newReclaim(), newIncident(), newVersion())
 	root.AddCommand(untilStopped(newServe()), untilStopped(newStar()), untilStopped(newAuditor()), untilStopped(newCache()))
-	addDataFlag(root)
+	addServeFlags(root)
 	addAliases(root)
 	addYesFlags(root)
 	root.AddCommand(localCommands()...)
@@ -74,8 +73,8 @@ func (l *logFlags) logger() (*slog.Logger, error) {
 	if err := level.UnmarshalText([]byte(l.level)); err != nil {
 		return nil, fmt.Errorf("--log-level %q: give debug, info, warn or error", l.level)
 	}
-	setup, commands := setupOf(l.among), completerOf(l.among)
-	o := &slog.HandlerOptions{Level: level, ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr { return commands.attr(setup.Attr(groups, a)) }}
+	advise, commands := spellerOf(l.among).Attr(targetOf(l.among).Setup()), completer{spellerOf(l.among)}
+	o := &slog.HandlerOptions{Level: level, ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr { return commands.attr(advise(groups, a)) }}
 	switch l.format {
 	case "text":
 		return slog.New(slog.NewTextHandler(os.Stderr, o)), nil

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/spf13/pflag"
 
+	"nova/cmd/internal/target"
 	"nova/core"
 	"nova/internal/reload"
 	"nova/prod/daemon"
@@ -33,14 +34,11 @@ type s3Flags struct {
 	keyPrefix, kmsKey    string
 	hostStyle, singlePut bool
 	allowVersioning      bool
-	addresses            []bucketAddress
+	addresses            []target.Bucket
 
 	objectsDir string          // of a nova serve without a bucket
 	objects    *dirstore.Store // that directory, in the server itself
 }
-
-// objectsFlag is how a nova serve without a bucket leads commands to its files.
-const objectsFlag = "objects-dir"
 
 func (s *s3Flags) register(f *pflag.FlagSet) {
 	s.registerLocation(f, "address of the S3 endpoint (none: AWS_ENDPOINT_URL_S3, or AWS); credentials come from the usual AWS settings")
@@ -50,9 +48,9 @@ func (s *s3Flags) register(f *pflag.FlagSet) {
 	f.StringVar(&s.kmsKey, "s3-kms-key", "", "KMS key that every write names, for bucket policies that demand one (none: the bucket's default encryption)")
 	f.BoolVar(&s.allowVersioning, "s3-allow-versioning", false, "accept a versioned bucket although no lifecycle rule is seen to expire noncurrent versions: deletes then free no storage by themselves")
 	f.BoolVar(&s.singlePut, "s3-single-put", false, "send each settled object in one request, without server-side copies; always on for R2, gs:// and az://, and where multipart uploads are found unsafe")
-	f.StringVar(&s.objectsDir, objectsFlag, "", "set by --data")
-	f.Lookup(objectsFlag).Hidden = true
-	onlyOnCommandLine(f, objectsFlag)
+	f.StringVar(&s.objectsDir, target.ObjectsDir, "", "set by --data")
+	f.Lookup(target.ObjectsDir).Hidden = true
+	onlyOnCommandLine(f, target.ObjectsDir)
 }
 
 func (s *s3Flags) registerLocation(f *pflag.FlagSet, aboutEndpoint string) {

@@ -2,18 +2,22 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"nova/cmd/internal/defaults"
+	"nova/cmd/internal/target"
 	"nova/core/format"
 	"nova/internal/datadir"
+	"nova/internal/reload"
 	"nova/prod/daemon"
 	"nova/prod/wiring"
 )
@@ -115,9 +119,6 @@ func (s *server) stageInData(log *slog.Logger) {
 	}
 }
 
-// urlSetting is where a recovery finds a server that does not listen on the default port. It is no flag.
-const urlSetting = "server-url"
-
 // startEtcd starts etcd, and tells other commands how they reach the cluster.
 func (s *server) startEtcd(ctx context.Context, log *slog.Logger) (*datadir.Etcd, error) {
 	socket, err := datadir.MakeSocketDir(s.dir)
@@ -130,11 +131,37 @@ func (s *server) startEtcd(ctx context.Context, log *slog.Logger) (*datadir.Etcd
 			settings[f.Name] = flagText(f)
 		}
 	})
-	if _, port, _ := net.SplitHostPort(s.clients.listen); port != "0" && !strings.HasSuffix(defaultServer, ":"+port) {
-		settings[urlSetting], _ = s.clients.ownURL(s.clients.listen, s.clients.cert != "") // The start of the stars reports it.
+	if url := s.clients.urlForCommands(); url != "" {
+		settings[target.ServerURL] = url
 	}
 	if err := datadir.WriteSettings(s.dir, settings); err != nil {
 		return nil, err
 	}
 	return datadir.StartEtcd(ctx, datadir.EtcdConfig{Dir: s.dir, Listen: socket, QuotaBytes: s.cluster.quotaMiB << 20, History: s.history, Log: log})
+}
+
+// urlForCommands is where a command on this machine reaches the server. It is empty if that is the default, or not known.
+func (c *clientFlags) urlForCommands() string {
+	host, port, _ := net.SplitHostPort(c.listen)
+	isLocal := slices.Contains([]string{"", "0.0.0.0", "::", "127.0.0.1", "localhost"}, host)
+	if port == "0" || isLocal && c.cert == "" && strings.HasSuffix(defaultServer, ":"+port) {
+		return ""
+	}
+	own, _ := c.ownURL(c.listen, c.cert != "") // The start of the stars reports these errors.
+	cert, _ := reload.ReadFile(c.cert)
+	key, _ := reload.ReadFile(c.key)
+	pair, err := tls.X509KeyPair(cert, key)
+	if _, name := schemeAndHost(own); err != nil || pair.Leaf.VerifyHostname(name) == nil {
+		return own
+	}
+	names := pair.Leaf.DNSNames
+	if isLocal {
+		names = append([]string{"localhost", "127.0.0.1"}, names...)
+	}
+	for _, name := range names {
+		if pair.Leaf.VerifyHostname(name) == nil && !strings.HasPrefix(name, "*") {
+			return "https://" + net.JoinHostPort(name, port)
+		}
+	}
+	return own
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"nova/cmd/internal/target"
 	"nova/cmd/internal/upload"
 	"nova/core"
 	"nova/core/format"
@@ -42,7 +43,7 @@ func (s *server) useNoBucket(f *pflag.FlagSet) (err error) {
 	}
 	f.Visit(func(flag *pflag.Flag) {
 		name := flag.Name
-		if hasValue(f, name) && (isOfStore(name) || name == "express-bucket" || name == "express-directory" || name == "object-cache-instances") {
+		if flagText(flag) != "" && (target.IsOfStore(name) || name == "express-bucket" || name == "express-directory" || name == "object-cache-instances") {
 			ofBucket = fmt.Sprintf("--%s (%s)", name, variable(name))
 		}
 	})
@@ -54,7 +55,9 @@ func (s *server) useNoBucket(f *pflag.FlagSet) (err error) {
 	}
 	s.bucket = dirstore.Name
 	for name, value := range map[string]string{
-		objectsFlag:              datadir.ObjectsDir(s.dir),
+		target.ObjectsDir:        datadir.ObjectsDir(s.dir),
+		"standard-bucket":        dirstore.Name,
+		"express-bucket":         dirstore.Name,
 		"s3-single-put":          "true",
 		"denorm-age-cap":         max(localAgeCap, s.cluster.dials.linger).String(),
 		"express-denorm-age-cap": max(localAgeCap, s.cluster.dials.expressLinger).String(),

@@ -62,7 +62,7 @@ func (s *streamCommand) verb(use, short string, n int, run func(ctx context.Cont
 			if err != nil {
 				return usage(c, err)
 			}
-			return withRemedy(run(ctx, c, cl.Stream(s.basin, given[0]), given))
+			return withRemedy(c, run(ctx, c, cl.Stream(s.basin, given[0]), given))
 		}),
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"nova/cmd/internal/target"
 	"nova/internal/human"
 	"nova/internal/transfer"
 	"nova/prod/client"
@@ -54,8 +55,8 @@ func (r *remote) hintUndo(c *cobra.Command, failed error, basin, stream string) 
 		flags.Set("to", recoveredName(stream, longestStream, last.before))
 	}
 	for _, name := range []string{"server", "ca-file", "encryption-key-file"} {
-		if f := c.Flags().Lookup(name); f != nil && f.Changed && !setByVariable(c, name) {
-			flags.Set(name, f.Value.String())
+		if t := targetOf(c.Flags()); t.Source(name) == target.Typed {
+			flags.Set(name, t.Value(name))
 		}
 	}
 	var is client.Cluster

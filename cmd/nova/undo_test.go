@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"log/slog"
 	"net/url"
 	"strings"
@@ -36,28 +35,17 @@ func TestARecoveryNeedsItsBucket(t *testing.T) {
 	t.Setenv("AWS_ENDPOINT_URL", "")
 	t.Setenv("AWS_ENDPOINT_URL_S3", "")
 	r := &recoverCommand{remote: &remote{}}
-	c := r.command("stream", nil)
-	addDataFlag(c)
-	if err := r.locate(c); err == nil || !strings.Contains(err.Error(), "add --data") {
+	if err := r.locate(parsed(t, "stream", "recover")); err == nil || !strings.Contains(err.Error(), "add --data") {
 		t.Errorf("without a bucket: %v", err)
 	}
-	if err := c.ParseFlags([]string{"--bucket", "my-streams"}); err != nil {
-		t.Fatal(err)
-	}
-	if refused, unlocated := applyBucketFlag(c), r.locate(c); refused != nil || unlocated != nil || r.cluster.standard[0] != "my-streams" {
-		t.Errorf("with --bucket: %v, %v, %v", refused, unlocated, r.cluster.standard)
-	}
+	noError(t, r.locate(parsed(t, "stream", "recover", "--bucket", "my-streams")))
 }
 
 func TestARecoveryTakesItsBucketFromTheEnvironment(t *testing.T) {
 	t.Setenv("NOVA_BUCKET", "my-streams")
 	for flags, want := range map[string]string{"": "my-streams", "--standard-bucket other": "other"} {
-		r := &recoverCommand{remote: &remote{}}
-		c := r.command("stream", nil)
-		addDataFlag(c)
-		noError(t, errors.Join(c.ParseFlags(strings.Fields(flags)), fromEnvironment(c, nil), applyBucketFlag(c)))
-		if r.cluster.standard[0] != want {
-			t.Errorf("with %q it reads %v, want %s", flags, r.cluster.standard, want)
+		if got := flagText(parsed(t, strings.Fields("stream recover "+flags)...).Flag("standard-bucket")); got != want {
+			t.Errorf("with %q it reads %v, want %s", flags, got, want)
 		}
 	}
 }

@@ -21,9 +21,6 @@ import (
 // verifyCopy checks the copy by nova backup copy that --data names. It reports false, and does nothing,
 // if that is the directory of a cluster.
 func (cl *clusterFlags) verifyCopy(ctx context.Context, c *cobra.Command, data string, o mirror.VerifyOptions, asJSON bool) (isCopy bool, err error) {
-	if served := c.Flags().Lookup("data").Annotations[servedDir]; served != nil { // A start that was refused leaves its settings in a copy.
-		data = served[0]
-	}
 	var in s3store.Config
 	switch {
 	case isURL(data):

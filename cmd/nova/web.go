@@ -72,11 +72,9 @@ func (w *web) serveOn(l net.Listener, secure *tls.Config, connections int, addre
 type metricsFlag struct {
 	address string
 	pprof   bool
-	among   *pflag.FlagSet
 }
 
 func (m *metricsFlag) register(f *pflag.FlagSet) {
-	m.among = f
 	f.StringVar(&m.address, "metrics-listen", "", "address for operators, without authentication: /metrics, /healthz, /readyz, and with an auditor /console/ (none: they are not served)")
 	f.BoolVar(&m.pprof, "pprof", false, "serve Go's CPU, heap and goroutine profiles below /debug/pprof/ at --metrics-listen")
 }

@@ -6,9 +6,7 @@ package remedy
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"log/slog"
 )
 
 // Setup is how Nova is run.
@@ -23,6 +21,7 @@ const (
 )
 
 // Advice is what to do about one cause. Each setup gets the most specific field that is set.
+// In these fields, backquotes enclose a Command.
 type Advice struct {
 	usual                    string
 	serve, postgres          string // serve comes first
@@ -36,9 +35,11 @@ func (a Advice) After(lead string) Advice {
 	return a
 }
 
-// For returns the words for a setup.
-func (a Advice) For(s Setup) string {
-	return a.lead + cmp.Or([...]string{
+// For returns the words for a setup, without flags.
+func (a Advice) For(s Setup) string { return Speller(nil).Advice(a, s) }
+
+func (a Advice) template(s Setup) string {
+	return cmp.Or([...]string{
 		Directory:     cmp.Or(a.directory, a.serve),
 		Postgres:      a.postgres,
 		ServePostgres: cmp.Or(a.servePostgres, a.serve, a.postgres),
@@ -60,21 +61,5 @@ type advised struct {
 
 func (a *advised) Unwrap() error { return a.error }
 
-// Error appends the outermost advice that an error carries, if any.
-func (s Setup) Error(err error) error {
-	if cause, ok := errors.AsType[*advised](err); ok {
-		return fmt.Errorf("%w: %s", err, cause.advice.For(s))
-	}
-	return err
-}
-
-// Attr is a slog.HandlerOptions.ReplaceAttr for values that are an Advice, or carry one.
-func (s Setup) Attr(_ []string, a slog.Attr) slog.Attr {
-	switch value := a.Value.Any().(type) {
-	case Advice:
-		return slog.String(a.Key, value.For(s))
-	case error:
-		return slog.Any(a.Key, s.Error(value))
-	}
-	return a
-}
+// Error is Speller.Error without flags.
+func (s Setup) Error(err error) error { return Speller(nil).Error(err, s) }

@@ -33,8 +33,8 @@ var (
 // Processes.
 var (
 	MoreAuditors = Advice{usual: "run more auditors", directory: "lower the load, give the server more processors", postgres: "run more servers or auditors"}
-	StartAuditor = Advice{usual: "Start one: nova auditor", serve: stillStarting, postgres: "Start nova serve, or in a fleet nova auditor"}
-	StartStar    = Advice{usual: "Start one: nova star", serve: stillStarting, postgres: "Start nova serve, or in a fleet nova star"}
+	StartAuditor = Advice{usual: "Start one: `nova auditor`", serve: stillStarting, postgres: "Start nova serve, or in a fleet `nova auditor`"}
+	StartStar    = Advice{usual: "Start one: `nova star`", serve: stillStarting, postgres: "Start nova serve, or in a fleet `nova star`"}
 	NameStars    = Advice{usual: "two stars need two names: see --star", serve: "that takes a few seconds after a crash"}
 	FindEtcd     = Advice{usual: "does it run? --etcd names another", directory: "does nova serve run with this --data?"}
 )
@@ -42,28 +42,28 @@ var (
 // Making a cluster, and finding it.
 var (
 	AgreeOnDials = Advice{
-		usual: "give it the flags that nova init was given, or stop every process and run nova init with the new ones",
+		usual: "give it the flags that nova init was given, or stop every process and run `nova init` with the new ones",
 		serve: "give it the flags of the running server, or stop every server and start with the new ones",
 	}
 	FindMetastore = Advice{
-		usual:         "give its --etcd and --etcd-prefix if it is the one that is meant, run nova restore if its etcd is lost, or run nova init --beside --name NAME for a second cluster in the same bucket",
-		postgres:      "give its --postgres and --postgres-schema if it is the one that is meant, run nova restore if that is lost, or run nova init --beside --name NAME for a second cluster in the same bucket",
+		usual:         "give its --etcd and --etcd-prefix if it is the one that is meant, run `nova restore` if its etcd is lost, or run `nova init --beside` --name NAME for a second cluster in the same bucket",
+		postgres:      "give its --postgres and --postgres-schema if it is the one that is meant, run `nova restore` if that is lost, or run `nova init --beside` --name NAME for a second cluster in the same bucket",
 		directory:     "if the directory was lost, and no other nova serve uses the bucket, start with --restore; otherwise check --data and --bucket",
 		servePostgres: "if the database was lost, start with --restore; otherwise check --postgres and --bucket",
 	}
 	MakeCluster = Advice{
-		usual:         "make one with nova init --name NAME, bring a lost one back with nova restore, or give the --etcd and --etcd-prefix of the one that is meant",
-		postgres:      "make one with nova serve or nova init --name NAME, bring a lost one back with nova restore, or give the --postgres and --postgres-schema of the one that is meant",
+		usual:         "make one with `nova init` --name NAME, bring a lost one back with `nova restore`, or give the --etcd and --etcd-prefix of the one that is meant",
+		postgres:      "make one with nova serve or `nova init` --name NAME, bring a lost one back with `nova restore`, or give the --postgres and --postgres-schema of the one that is meant",
 		directory:     "wait until nova serve has made or restored it",
 		servePostgres: "check --postgres, or start with --restore if the database was lost",
 	}
 	OtherMetastore = Advice{usual: "give another --etcd or --etcd-prefix", directory: "give another --data", postgres: "give another --postgres or --postgres-schema"}
 	AddBucket      = Advice{
-		usual: "add it with nova init, given the same buckets",
+		usual: "add it with `nova init`, given the same buckets",
 		serve: "to add it, start nova serve with it at the end of --standard-bucket or --express-bucket",
 	}
 	ShareBucket = Advice{
-		usual: "give the metastore of the cluster that is meant, or add the bucket with nova init --beside, given the same buckets",
+		usual: "give the metastore of the cluster that is meant, or add the bucket with `nova init --beside`, given the same buckets",
 		serve: "give the buckets of this cluster",
 	}
 )
@@ -80,15 +80,14 @@ var (
 		postgres:  "start nova serve with --restore, or " + Restore.postgres,
 		directory: restoreDirectory, servePostgres: "start with --restore",
 	}
-	RestoreAgain = Advice{usual: "run nova restore again", serve: "start with --restore again"}
+	RestoreAgain = Advice{usual: "run `nova restore` again", serve: "start with --restore again"}
 	StopRunning  = Advice{usual: "if their metastore is really lost, stop them or give --force", serve: "stop them first, or check --bucket"}
 	LostBucket   = Advice{
 		usual: "a bucket that is gone for good needs --lost-bucket",
 		serve: "a bucket that is gone for good goes into --lost-bucket, and out of the other flags",
 	}
 	AfterRestore = Advice{
-		usual:         "start the stars and auditors with this metastore, and run nova verify",
-		directory:     "the server starts now: run nova verify with its --data",
-		servePostgres: "the server starts now: run nova verify with its --postgres and --bucket",
+		usual:         "start the stars and auditors with this metastore, and run `nova verify`",
+serve: "the server starts now: run `nova verify`",
 	}
 )

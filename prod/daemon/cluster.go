@@ -18,6 +18,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/reload"
+	"nova/internal/remedy"
 	"nova/prod/daemon/internal/gate"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
@@ -61,6 +62,8 @@ type Config struct {
 	KeepsWindow bool
 	// Where has the flags by which a command finds the buckets, for the commands that undo a change.
 	Where url.Values
+	// Spell writes the commands that messages advise; may be nil.
+	Spell remedy.Speller
 }
 
 // Bucket returns the S3 bucket of a store.
@@ -85,7 +88,8 @@ type Cluster struct {
 	Journal *journal.Journal
 	// Memory is what stars and sessions that are started from now on draw from.
 	Memory *Memory
-	Where  url.Values // see Config
+	Where  url.Values     // see Config
+	Spell  remedy.Speller // see Config
 
 	identity format.Membership // as it was read at the start
 	clock    func() core.Ms    // nil is WallClock
@@ -170,6 +174,7 @@ func newCluster(c *Config) (*Cluster, error) {
 	}
 	c.Dials = c.Dials.InProduction()
 	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks, clock: c.Clock}
+	cl.Spell = c.Spell
 	cl.unprobed, cl.Where = c.Unprobed, c.Where
 	cl.pressure.MostRows = c.SharedMemory * rowsPerMiB >> 20
 	if local := c.S3.Backend; local != nil {

@@ -33,6 +33,8 @@ type Config struct {
 	Prices *Prices
 	// Setup chooses the advice. The zero value is a fleet on etcd.
 	Setup remedy.Setup
+	// Spell writes the commands that the advice names; may be nil.
+	Spell remedy.Speller
 	// Reword, unless nil, lets another program change the texts of problems.
 	Reword func(string) string
 	// Postgres, unless nil, replaces Meta. It is called for each look, and may connect then.
@@ -47,7 +49,7 @@ func (c *Config) reword(text string) string {
 }
 
 // problem is the text of an error, with its advice.
-func (c *Config) problem(err error) string { return c.reword(c.Setup.Error(err).Error()) }
+func (c *Config) problem(err error) string { return c.reword(c.Spell.Error(err, c.Setup).Error()) }
 
 // ErrNotWanted is the reason why the stores are not asked, if nobody wants to know.
 var ErrNotWanted = errors.New("nobody wants to know")
@@ -73,6 +75,7 @@ func Open(ctx context.Context, c Config) (*Overview, error) {
 	if err != nil {
 		return nil, err
 	}
+	cl.Spell = c.Spell
 	o := &Overview{Cluster: cl, config: c, meta: meta, noStores: c.NoS3, stores: map[core.Store]*s3store.Store{}}
 	if o.noStores != nil {
 		return o, nil
