@@ -20,9 +20,17 @@ type TakeHold struct {
 	calls fanout.Calls
 	list  List
 
+	About string // the caller sets it: the contents of the hold, which no auditor reads
+
 	Held       bool
 	Unanswered bool // a write got no definite answer, so another attempt may hold
 }
+
+// LongestHold is how far ahead a hold may end. A prune deletes one that ends later, which a wrong clock has dated.
+const LongestHold = core.Ms(2 * 60 * 60 * 1000)
+
+// Newest returns when the newest backup began, once the verdict is Done.
+func (m *TakeHold) Newest() core.Ms { return m.list.Backups[0].Began }
 
 type holdStep uint8
 
@@ -69,7 +77,7 @@ func (m *TakeHold) Step(t core.Turn, e *core.Env, h keys.Hold) core.Verdict {
 func (m *TakeHold) write(t core.Turn, e *core.Env, h keys.Hold) bool {
 	stores := e.Stores.ByClass[core.Standard]
 	replies, answered := m.calls.Run(t, len(stores), func(i int) core.Op {
-		return create(stores[i], h.Key(), format.Seal(h.Key(), ""), e.Dials.NotAfter(t.Now))
+		return create(stores[i], h.Key(), format.Seal(h.Key(), m.About), e.Dials.NotAfter(t.Now))
 	})
 	m.Held = answered && !slices.ContainsFunc(replies, func(r core.Reply) bool { return !stored(&r) })
 	m.Unanswered = slices.ContainsFunc(replies, func(r core.Reply) bool { return r.Outcome == core.Unknown })

@@ -63,6 +63,20 @@ func TestAHoldKeepsItsBackupUntilItEnds(t *testing.T) {
 	}
 }
 
+func TestAPruneBoundsHolds(t *testing.T) {
+	all := backupsAt(1, 40, 35)
+	for _, test := range []struct {
+		now, until core.Ms
+		pruned     bool
+	}{{40, 160, false}, {40, 161, true}, {500, 575, false}, {0, 115, false}} {
+		hold := keys.Hold{Until: test.until * minute, Backup: all[1]}
+		p := prune{list: List{Backups: all}, page: []core.Item{{Key: hold.Key()}}, askedAt: test.now * minute}
+		if pruned := p.condemn(all[1]) != nil; pruned != test.pruned {
+			t.Errorf("in minute %d, a hold until minute %d is pruned: %v", test.now, test.until, pruned)
+		}
+	}
+}
+
 func TestPartOfAListingRaisesNoFloor(t *testing.T) {
 	var l List
 	var x core.Exchange

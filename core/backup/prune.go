@@ -132,7 +132,7 @@ func (p *prune) condemn(oldest keys.Backup) (dead []string) {
 		if _, err := keys.ParseManifest(item.Key); err == nil && item.Key < oldest.Manifest() {
 			dead = append(dead, item.Key)
 		}
-		if h, err := keys.ParseHold(item.Key); err == nil && len(p.list.Backups) > 0 && h.Until <= p.list.Backups[0].Began {
+		if h, err := keys.ParseHold(item.Key); err == nil && len(p.list.Backups) > 0 && p.isOver(h) {
 			dead = append(dead, item.Key)
 		}
 		if b, _, err := keys.ParsePart(item.Key); err == nil && (b.Manifest() < oldest.Manifest() || unfinished(b)) {
@@ -150,4 +150,11 @@ func (p *prune) condemn(oldest keys.Backup) (dead []string) {
 		}
 	}
 	return dead
+}
+
+// isOver reports whether a hold has ended, or is too long. The newest backup is old while backups fail, so the
+// auditor's clock must find the hold too long as well.
+func (p *prune) isOver(h keys.Hold) bool {
+	newest := p.list.Backups[0].Began
+	return h.Until <= newest || h.Until > max(newest, p.askedAt)+LongestHold
 }

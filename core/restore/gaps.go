@@ -62,7 +62,8 @@ func (g *gaps) run(t core.Turn, e *core.Env, claim core.Version, c *chain, batch
 				if g.open = !forced && (record.Star != c.Star || record.Epoch != c.Epoch); g.open {
 					return core.Done
 				}
-				report.lose(fmt.Sprintf("records %d to %d of %s are in no slot", record.End, next.First-1, streamName(next.Stream, stream.Bucket, stream.Name)))
+				name := streamName(next.Stream, stream.Bucket, stream.Name)
+				report.loseOf(stream.Bucket, stream.Name, fmt.Sprintf("records %d to %d of %s are in no slot", record.End, next.First-1, name))
 				record.Star, record.Epoch = c.Star, c.Epoch
 				g.writes, g.filled, g.step = lostBefore(&e.Dials, &next, &stream, record, t.Now), true, gapsWriteLoss
 			}
