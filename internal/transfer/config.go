@@ -73,14 +73,15 @@ func (s *streamCopy) chooseRetention() {
 // number lets the next run tell an interrupted copy from a target with a setting of its own.
 const postponedSecs = 100_003
 
-// unfinishedSecs is the delete-on-empty of a stream until it is recovered whole: ten years and three seconds.
-// The next run resumes only a stream that has it.
-const unfinishedSecs = 10*365*86400 + 3
+// isUnfinished reports whether a stream is the result of a recovery that a later run may resume.
+func isUnfinished(c s2.StreamConfig) bool {
+	return c.DeleteOnEmpty != nil && c.DeleteOnEmpty.MinAgeSecs == s2.UnfinishedSecs
+}
 
 // meanwhile is the target's configuration while records are appended.
 func (s *streamCopy) meanwhile() s2.StreamConfig {
 	c := s.final
-	if s.end.SeqNum == 0 {
+	if s.end.SeqNum == 0 && !s.recovers() {
 		return c
 	}
 	c.Timestamping = &s2.Timestamping{Mode: new(s2.ClientPrefer), Uncapped: new(true)}
@@ -88,7 +89,7 @@ func (s *streamCopy) meanwhile() s2.StreamConfig {
 		c.DeleteOnEmpty = &s2.DeleteOnEmpty{MinAgeSecs: secs + postponedSecs}
 	}
 	if s.recovers() {
-		c.DeleteOnEmpty = &s2.DeleteOnEmpty{MinAgeSecs: unfinishedSecs}
+		c.DeleteOnEmpty = &s2.DeleteOnEmpty{MinAgeSecs: s2.UnfinishedSecs}
 	}
 	return c
 }

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"regexp"
 
+	"nova/internal/human"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -81,4 +82,29 @@ func (s *streamCopy) replaceLost(ctx context.Context, seqNum uint64) (s2.Record,
 		return lostRecord(), err
 	}
 	return s2.Command{Name: s2.Fence, Token: token}.Record(), nil
+}
+
+// stopsAtLoss reports whether no record may take the number of a lost one, which the operator may yet bring back.
+func (c *Copier) stopsAtLoss() bool { return c.recovers() && !c.acceptsLoss }
+
+// stopAt reports the lost record at which a recovery stops, and returns errShort.
+func (s *streamCopy) stopAt(ctx context.Context, seqNum uint64) error {
+	cause := "that record is lost"
+	for _, err := range s.source.Read(ctx, client.From(seqNum), client.Count(1)) {
+		if err != nil {
+			cause = err.Error()
+		}
+	}
+	s.short.Store(true)
+	s.problem(s.from, "copied only below number %d: %s", seqNum, cause)
+	return errShort
+}
+
+func (s *streamCopy) reportLost() {
+	if !s.acceptsLoss {
+		s.short.Store(true)
+		s.Progress.Problems.Add(1)
+	}
+	s.note(s.from, fmt.Sprintf("the source has lost %s, the first at number %d: in their place the target has empty records with the header %s",
+		human.Count(s.lost.count, "record"), s.lost.first, lostHeader))
 }

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -53,6 +54,9 @@ func (s *streamCopy) appendOneRead(ctx context.Context) error {
 		}
 		if err != nil {
 			return err
+		}
+		if isLost(&r.Record) && s.stopsAtLoss() {
+			return cmp.Or(s.flush(ctx, &b), s.stopAt(ctx, r.SeqNum))
 		}
 		if isLost(&r.Record) {
 			if r.Record, err = s.replaceLost(ctx, r.SeqNum); err != nil {

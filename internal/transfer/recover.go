@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"nova/core"
 	"nova/core/restore"
 	"nova/internal/human"
 	"nova/prod/client"
@@ -26,17 +24,23 @@ type Recovery struct {
 	Cluster  string        // see daemon.RestoreOptions
 	At       time.Time
 	From, To Name
-	Key      *s2.EncryptionKey // or nil
-	HoldFor  time.Duration
+	// Prefix goes before the names of both streams, or selects the streams of a basin; "": the token's auto-prefix.
+	Prefix  string
+	Key     *s2.EncryptionKey // or nil
+	HoldFor time.Duration
 	// Connect returns a client of the target, with some further options.
 	Connect func(...client.Option) (*client.Client, error)
 	// AnyCluster allows a target that is not the cluster of the buckets.
 	AnyCluster bool
+	// AcceptLoss opens a result that lacks records, or may.
+	AcceptLoss bool
 
 	// These are told of the progress. Calls may be concurrent.
 	OnPhase   func(restore.Phase)
 	OnCreated func(Name) // of a stream or a basin
 	OnWarning func(text string)
+
+	Policies []Policy // after a success
 
 	copier Copier
 }
@@ -47,8 +51,10 @@ func (r *Recovery) Progress() *Progress { return &r.copier.Progress }
 // Unfinished is the error of a recovery that another run with the same time may finish.
 type Unfinished struct {
 	error
-	Held    bool // its source stays for Recovery.HoldFor
-	Refused bool // all that is left was refused, because streams of those names exist: a repeat needs another target
+	Held     bool // its source stays for Recovery.HoldFor
+	Refused  bool // all that is left was refused, because streams of those names exist: a repeat needs another target
+	Short    bool // the buckets lack something: a repeat needs that, or Recovery.AcceptLoss
+	NeedsKey bool // a stream is encrypted, and its key was not given
 }
 
 func (u *Unfinished) Unwrap() error { return u.error }
@@ -67,86 +73,89 @@ type WrongTime struct {
 // Run returns the other cluster into which it has written, or "".
 func (r *Recovery) Run(ctx context.Context) (elsewhere string, err error) {
 	o := daemon.RestoreOptions{Cluster: r.Cluster, Progress: func(p restore.Report) { r.OnPhase(p.Phase) }}
-	o.Until = core.Ms(max(r.At.UnixMilli(), 1))
-	past, err := daemon.HoldPast(ctx, r.Config, o, daemon.Hold{Name: fmt.Sprint(o.Until, r.From, r.To), For: r.HoldFor})
+	typed := r.within(r.Prefix) // The hold must not wait for the server.
+	o.Until = max(typed.At, 1)
+	hold := daemon.Hold{Name: fmt.Sprint(o.Until, r.From, r.To) + r.Prefix, For: r.HoldFor, About: typed}
+	past, err := daemon.HoldPast(ctx, r.Config, o, hold)
 	if err != nil {
-		return "", fmt.Errorf("nothing was changed: %w", err)
+		return "", unchanged(err)
 	}
 	defer past.Close()
 	if !past.IsHeld() {
 		r.OnWarning("the buckets have not taken the hold of this recovery, so its source may be deleted once the time has left the undo window: " +
 			"check that this command may write to them, and that they have room")
 	}
-	elsewhere, err = r.copyFrom(ctx, past)
-	if err != nil && !errors.As(err, new(*WrongTime)) {
-		refused := r.copier.refused.Load()
-		return elsewhere, &Unfinished{err, past.IsHeld(), errors.Is(err, errIncomplete) && refused > 0 && refused == r.copier.Progress.Problems.Load()}
+	s, err := r.begin(ctx, past.Cluster())
+	if err != nil {
+		return "", &Unfinished{error: unchanged(err), Held: past.IsHeld()}
+	}
+	past.Describe(ctx, s.order)
+	err = s.copyFrom(ctx, past)
+	if c := &r.copier; err != nil && !errors.As(err, new(*WrongTime)) {
+		u := &Unfinished{error: err, Held: past.IsHeld(), Short: c.short.Load(), NeedsKey: c.needsKey.Load()}
+		u.Refused = errors.Is(err, errIncomplete) && c.refused.Load() > 0 && c.refused.Load() == c.Progress.Problems.Load()
+		return s.elsewhere, u
 	}
 	past.Release(ctx)
-	return elsewhere, err
-}
-
-func (r *Recovery) copyFrom(ctx context.Context, past *daemon.Past) (elsewhere string, err error) {
-	var options []client.Option
-	if r.Key != nil {
-		options = append(options, client.EncryptionKey(*r.Key))
-	}
-	source, stop := wiring.ServePast(past, options...)
-	defer stop()
-	losses := 0
-	for _, loss := range past.Losses {
-		if r.OnWarning(human.EscapeLine(loss)); r.mayLack(loss) {
-			losses++
-		}
-	}
-	target, elsewhere, err := r.connect(ctx, past, options)
 	if err == nil {
-		err = r.checkTime(ctx, past, source, target)
+		s.endEarlierHolds(ctx, past.Buckets())
+	}
+	return s.elsewhere, err
+}
+
+func unchanged(err error) error { return fmt.Errorf("nothing was changed: %w", err) }
+
+func (s *session) copyFrom(ctx context.Context, past *daemon.Past) error {
+	source, stop := wiring.ServePast(past, s.keyOptions()...)
+	defer stop()
+	c := &s.copier
+	losses := s.reportLosses(past)
+	c.short.Store(losses > 0)
+	target, err := s.connect(s.keyOf(s.order))
+	if err == nil && losses == 0 { // Otherwise the time may be right, although it has no records.
+		err = s.checkTime(ctx, past, source, target)
+	}
+	if err == nil {
+		err = s.checkRoom(ctx, past, target)
 	}
 	if err != nil {
-		return elsewhere, fmt.Errorf("nothing was changed: %w", err)
+		return unchanged(err)
 	}
-	c := &r.copier
-	c.Parallel, c.HasKey, c.Report, c.recovered = 16, r.Key != nil, r.OnWarning, r.OnCreated
+	c.Parallel, c.HasKey, c.Report, c.recovered = 16, s.Key != nil, s.OnWarning, s.OnCreated
+	c.Prefix, c.implied, c.acceptsLoss = s.order.Prefix, s.implied, s.AcceptLoss
 	c.Source = func(string) (*client.Client, error) { return source, nil }
-	c.Target = func(string) (*client.Client, error) { return target, nil }
-	err = c.Copy(ctx, r.From, r.To)
-	if n := c.Progress.Problems.Load() + int64(losses); err == nil && n > 0 {
-		err = fmt.Errorf("%s %w (%s): see the %s above", r.To, errIncomplete, &c.Progress, human.Count(n, "warning"))
-	}
-	return elsewhere, err
-}
-
-// mayLack reports whether a loss of the past may be of what is recovered: it names that, or no stream.
-func (r *Recovery) mayLack(loss string) bool {
-	own := fmt.Sprintf(" of basin %q (id ", r.From.Basin)
-	if r.From.Stream != "" {
-		own = fmt.Sprintf("stream %q", r.From.Stream) + own
-	}
-	return strings.Contains(loss, own) || !strings.Contains(loss, `" of basin "`)
-}
-
-// connect returns a client whose requests only the servers of one cluster take.
-func (r *Recovery) connect(ctx context.Context, past *daemon.Past, options []client.Option) (_ *client.Client, elsewhere string, _ error) {
-	target, err := r.Connect(options...)
-	if err != nil {
-		return nil, "", err
-	}
-	is, err := target.Cluster(ctx)
-	read := past.Cluster()
-	switch {
-	case err != nil:
-		return nil, "", err
-	case is.ID == "":
-		r.OnWarning(fmt.Sprintf("the server is of an older release, or no Nova, so nothing shows that it is of %s", human.EscapeLine(read.String())))
-	case is.ID != read.ID:
-		elsewhere = fmt.Sprintf("cluster %q (id %s)", is.Name, human.Quote(is.ID))
-		both := fmt.Errorf("%w: it serves %s, and they hold %s", ErrOtherCluster, elsewhere, human.EscapeLine(read.String()))
-		if !r.AnyCluster {
-			return nil, "", both
+	c.Target = func(basin string) (*client.Client, error) {
+		if basin == "" && s.order.Stream != "" { // The new basin of a single stream is not closed.
+			return s.connect("")
 		}
-		r.OnWarning(both.Error())
+		return target, nil
 	}
-	target, err = r.Connect(append(slices.Clip(options), client.InCluster(is.ID))...)
-	return target, elsewhere, err
+	if err := c.Copy(ctx, sourceOf(s.order), targetOf(s.order)); err != nil {
+		return err
+	}
+	if n := c.Progress.Problems.Load() + int64(losses); n > 0 {
+		return fmt.Errorf("%s %w (%s): see the %s above", s.To, errIncomplete, &c.Progress, human.Count(n, "warning"))
+	}
+	if s.order.Stream == "" {
+		if err := openBasin(ctx, target, s.order.ToBasin); err != nil {
+			return err
+		}
+	}
+	return s.notePolicies(ctx, past, target)
+}
+
+// reportLosses warns of the losses that may concern the result, and counts them unless they are accepted.
+func (s *session) reportLosses(past *daemon.Past) (n int) {
+	for _, loss := range past.Losses {
+		i := slices.IndexFunc(past.OfStreams, func(l restore.StreamLoss) bool { return l.What == loss })
+		if i >= 0 && !s.covers(Name{past.OfStreams[i].Basin, past.OfStreams[i].Stream}) {
+			continue
+		}
+		s.OnWarning(human.EscapeLine(loss))
+		if !s.AcceptLoss {
+			n++
+			s.copier.endsUnknown = s.copier.endsUnknown || i < 0 // The copy itself meets a gap within a stream.
+		}
+	}
+	return n
 }

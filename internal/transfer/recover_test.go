@@ -32,6 +32,7 @@ type cluster struct {
 	url    string
 	over   *http.Transport
 	api    *client.Client
+	on     *daemon.Cluster
 }
 
 var testKey = s2.EncryptionKey{1}
@@ -50,6 +51,7 @@ func newCluster(t *testing.T) *cluster {
 	must(t, err)
 	on, err := daemon.Open(t.Context(), c.config)
 	must(t, err)
+	c.on = on
 	life, end := context.WithCancel(context.Background())
 	process, stopServing := wiring.New(c.config.Log), func() {}
 	_, err = process.Start(life, on, wiring.Roles{
@@ -127,6 +129,7 @@ type attempt struct {
 	Recovery
 	before func(*http.Request) error // each request to the server; or nil
 	over   http.RoundTripper
+	token  string
 
 	mu   sync.Mutex
 	said []string
@@ -152,7 +155,7 @@ func (c *cluster) recovery(from, to Name, at time.Time) *attempt {
 	a.Config, a.From, a.To, a.At, a.Key, a.HoldFor = c.config, from, to, at, &testKey, time.Minute
 	a.OnPhase, a.OnWarning, a.OnCreated = func(restore.Phase) {}, say, func(n Name) { say("created " + n.String()) }
 	a.Connect = func(options ...client.Option) (*client.Client, error) {
-		return client.New(c.url, append(options, client.Over(a))...)
+		return client.New(c.url, append(options, client.Over(a), client.Token(a.token))...)
 	}
 	return a
 }
@@ -172,7 +175,7 @@ func (c *cluster) interrupt(a *attempt) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	defer cancel()
 	a.before = func(r *http.Request) error {
-		if r.Method == http.MethodPost && !isCreate(r) {
+		if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/records") {
 			cancel()
 		}
 		return ctx.Err()
@@ -210,16 +213,16 @@ func TestAnInterruptedRecoveryResumesUntilItIsAbandoned(t *testing.T) {
 		abandoned := Name{basin, "abandoned"}
 		c.fill(orders, "a b")
 		time.Sleep(5 * time.Second)
-		at := c.remove(orders)
+		earlier, at := moment(), c.remove(orders)
 		c.interrupt(c.recovery(orders, result, at))
-		c.interrupt(c.recovery(orders, abandoned, at))
+		c.interrupt(c.recovery(orders, abandoned, earlier))
 		time.Sleep(time.Minute - time.Second)
 		must(c.t, c.recovery(orders, result, at).run(c.t.Context()))
 		c.want(result, 0, "a b")
 
 		c.remove(result)
 		time.Sleep(time.Minute)
-		if err := c.recovery(orders, abandoned, at).run(c.t.Context()); err == nil || !strings.Contains(err.Error(), "outside the undo window") {
+		if err := c.recovery(orders, abandoned, earlier).run(c.t.Context()); err == nil || !strings.Contains(err.Error(), "outside the undo window") {
 			c.t.Errorf("after the hold has ended: %v", err)
 		}
 		if holds, settled := c.objects(keys.HoldsPrefix), c.objects("data/"); holds+settled != 0 {
@@ -373,14 +376,14 @@ func TestEachStreamKeepsItsCipher(t *testing.T) {
 }
 
 func TestOnlyLossesOfTheResultMakeItIncomplete(t *testing.T) {
-	r := Recovery{From: orders}
-	for loss, counts := range map[string]bool{
-		`records 1 to 2 of stream "orders" of basin "nova-default" (id 7) are in no slot`: true,
-		`records 1 to 2 of stream "other" of basin "nova-default" (id 8) are in no slot`:  false,
-		"slot chain/a/1/2 is missing or damaged in every store":                           true,
-	} {
-		if r.mayLack(loss) != counts {
-			t.Errorf("%s: want %v", loss, counts)
+	for stream, want := range map[string]int{orders.Stream: 1, "other": 0, "": 1} {
+		r := &Recovery{From: orders, OnWarning: func(string) {}}
+		past := &daemon.Past{Losses: []string{"a loss"}}
+		if stream != "" {
+			past.OfStreams = []restore.StreamLoss{{Basin: basin, Stream: stream, What: "a loss"}}
+		}
+		if got := (&session{Recovery: r, order: r.within("")}).reportLosses(past); got != want {
+			t.Errorf("a loss of the stream %q counts %d times, want %d", stream, got, want)
 		}
 	}
 }

@@ -10,31 +10,32 @@ import (
 	"nova/internal/human"
 	"nova/prod/client"
 	"nova/prod/daemon"
-	"nova/prod/s2"
 )
 
 // checkTime warns of a time that evidently brings no record back. It refuses one that brings nothing at
 // all, since the empty result would take the name from the next attempt.
-func (r *Recovery) checkTime(ctx context.Context, past *daemon.Past, source, present *client.Client) error {
-	hadRecords, isGone, err := r.survey(ctx, source, present)
+func (s *session) checkTime(ctx context.Context, past *daemon.Past, source, present *client.Client) error {
+	hadRecords, isGone, err := s.survey(ctx, source, present)
+	from := sourceOf(s.order)
 	var finding string
-	switch absent := s2.HasCode(err, s2.CodeStreamNotFound) || s2.HasCode(err, s2.CodeBasinNotFound) || s2.HasCode(err, s2.CodeBasinDeletionPending); {
-	case absent:
-		finding = fmt.Sprintf("there was no %s at %s: check the name, and give a time between its creation and its deletion", r.From, human.Instant(r.At))
+	switch {
+	case isAbsent(err):
+		finding = fmt.Sprintf("there was no %s at %s: check the name, and give a time between its creation and its deletion", from, human.Instant(s.At))
 	case err != nil || hadRecords && isGone:
 		return atSource(err)
 	case hadRecords:
-		finding = fmt.Sprintf("%s still has all that it had at %s: to undo a mistake, go back further", r.From, human.Instant(r.At))
+		finding = fmt.Sprintf("%s still has all that it had at %s: to undo a mistake, go back further", from, human.Instant(s.At))
 	default:
-		finding = fmt.Sprintf("%s had no records at %s: to undo a mistake, go back further", r.From, human.Instant(r.At))
+		finding = fmt.Sprintf("%s had no records at %s: to undo a mistake, go back further", from, human.Instant(s.At))
 	}
 	wrong := &WrongTime{}
-	if at, _ := past.LastDeletion(ctx, r.From.Basin, r.From.Stream); at != 0 { // The advice is right without it too.
+	if at, _ := past.LastDeletion(ctx, from.Basin, from.Stream); at != 0 { // The advice is right without it too.
 		finding += fmt.Sprintf(". A stream of this name was deleted at %s", human.Instant(timeOf(at)))
 		wrong.Better = timeOf(at - 1)
 	}
 	if hadRecords || isGone {
-		r.OnWarning(finding)
+		s.tooLate = true
+		s.OnWarning(finding)
 		return nil
 	}
 	wrong.error = errors.New(finding)
@@ -45,27 +46,31 @@ func timeOf(at core.Ms) time.Time { return time.UnixMilli(int64(at)) }
 
 // survey reports whether any stream of the source has records, and whether the present lacks one of those
 // streams or records.
-func (r *Recovery) survey(ctx context.Context, source, present *client.Client) (hadRecords, isGone bool, _ error) {
-	streams := source.Streams(ctx, r.From.Basin, "")
-	if r.From.Stream != "" {
-		info, err := describe(ctx, source, r.From)
+func (s *session) survey(ctx context.Context, source, present *client.Client) (hadRecords, isGone bool, _ error) {
+	from := sourceOf(s.order)
+	streams := source.Streams(ctx, from.Basin, s.order.Prefix)
+	if from.Stream != "" {
+		info, err := describe(ctx, source, from)
 		if err != nil {
 			return false, false, err
 		}
 		streams = only(info)
-	} else if _, err := present.BasinConfig(ctx, r.From.Basin); err != nil {
+	} else if _, err := present.BasinConfig(ctx, from.Basin); err != nil {
 		isGone = true
 	}
 	for was, err := range streams {
 		if err != nil {
 			return false, false, err
 		}
-		name := Name{r.From.Basin, was.Name}
+		name := Name{from.Basin, was.Name}
+		if !s.covers(name) {
+			continue
+		}
 		first, has, err := firstRecord(ctx, source, name)
 		if err != nil { // It may need another key. The copy says so.
 			return true, true, nil
 		}
-		hadRecords, isGone = hadRecords || has, isGone || !stillHas(ctx, present, name, was.CreatedAt, first, has)
+		hadRecords, isGone = hadRecords || has, isGone || !stillHas(ctx, present, s.sent(name), was.CreatedAt, first, has)
 		if hadRecords && isGone {
 			break
 		}

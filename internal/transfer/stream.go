@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"nova/internal/human"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -51,7 +50,7 @@ func (s *streamCopy) run(ctx context.Context) error {
 		s.problem(s.from, "the target has changed the timestamps of some records")
 	}
 	if s.lost.count > 0 {
-		s.problem(s.from, "the source has lost %s, the first at number %d: in their place the target has empty records with the header %s", human.Count(s.lost.count, "record"), s.lost.first, lostHeader)
+		s.reportLost()
 	}
 	if s.tokenUnknown {
 		s.problem(s.from, "if it has a fencing token, that is not kept: some of its records are gone, and only an access token that may append at the source can ask for it")
@@ -59,7 +58,12 @@ func (s *streamCopy) run(ctx context.Context) error {
 	switch {
 	case endsAll(ctx, err):
 		return fmt.Errorf("%s: %w", s.from, err)
+	case errors.Is(err, errShort): // The recovery has warned of the cause.
+	case s.recovers() && isClosed(err):
+		s.refused.Add(1)
+		s.problem(s.from, "not copied: %v. Choose another name, or resume or abort that one as nova status says", err)
 	case s2.HasCode(err, s2.CodeDecryptionFailed):
+		s.needsKey.Store(true)
 		s.problem(s.from, "copied only below number %d: run the command again with the key of that record", s.next)
 	case err != nil:
 		if s.problem(s.from, "not copied: %v", err); errors.Is(err, errRefused) {
@@ -73,6 +77,7 @@ func (s *streamCopy) run(ctx context.Context) error {
 
 func (s *streamCopy) attempt(ctx context.Context) error {
 	if s.encrypted && !s.HasKey {
+		s.needsKey.Store(true)
 		return errors.New("it is encrypted: give its key with --encryption-key-file")
 	}
 	final, err := s.source.Config(ctx) // First, because asking for the tail may create a deleted stream again.
@@ -97,7 +102,34 @@ func (s *streamCopy) attempt(ctx context.Context) error {
 			return err
 		}
 	}
+	if s.endsUnknown || s.lost.count > 0 && s.stopsAtLoss() {
+		return errShort
+	}
+	if s.recovers() {
+		s.opened.Store(s.to, true)
+	}
 	return s.configure(ctx, func() s2.StreamConfig { return s.final })
+}
+
+// errShort leaves the result of a recovery closed.
+var errShort = errors.New("the stream may lack records")
+
+// reserve creates the closed result of a recovery, so that no producer takes its name while other streams are copied.
+// It returns only an error that ends the copies of all streams: run meets any other again.
+func (s *streamCopy) reserve(ctx context.Context) error {
+	_, err := s.target.Config(ctx)
+	if s2.HasCode(err, s2.CodeStreamNotFound) {
+		final, errSource := s.source.Config(ctx)
+		cipher, errCipher := s.chooseCipher(ctx)
+		s.final, err = final.Over(s2.DefaultStreamConfig()), errors.Join(errSource, errCipher)
+		if err == nil {
+			_, err = s.create(ctx, cipher)
+		}
+	}
+	if endsAll(ctx, err) {
+		return fmt.Errorf("%s: %w", s.from, atTarget(err))
+	}
+	return nil
 }
 
 // openTarget sets s.next and s.config.
@@ -113,7 +145,7 @@ func (s *streamCopy) openTarget(ctx context.Context) error {
 			return nil
 		}
 	}
-	s.untouchable = err == nil && s.recovers() && config.Over(s2.DefaultStreamConfig()).DeleteOnEmpty.MinAgeSecs != unfinishedSecs
+	s.untouchable = err == nil && s.recovers() && !isUnfinished(config)
 	if err == nil && s.HasKey && !s.untouchable { // Without a key an encrypted target refuses the records by itself.
 		var info s2.StreamInfo
 		if info, err = describe(ctx, s.targetClient, s.to); err == nil {

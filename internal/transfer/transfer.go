@@ -11,6 +11,8 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"strings"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -50,6 +52,14 @@ type Copier struct {
 	// recovered is set in a Recovery, which changes no stream or basin that exists. It is told of each that
 	// is created, with the stream's name empty for a basin. Calls may be concurrent.
 	recovered func(Name)
+
+	// The rest is for a Recovery too.
+	implied     string // the prefix that the target adds to each name
+	acceptsLoss bool
+	endsUnknown bool        // any stream may lack its last records, and so stays closed
+	short       atomic.Bool // see Unfinished
+	needsKey    atomic.Bool
+	opened      sync.Map // has the Name of each result that this run has finished
 }
 
 func (c *Copier) recovers() bool { return c.recovered != nil }
@@ -118,21 +128,30 @@ func (c *Copier) Copy(ctx context.Context, from, to Name) error {
 	if err != nil {
 		return err
 	}
-	group, copying := errgroup.WithContext(ctx)
-	group.SetLimit(c.Parallel)
-	for info, err := range streams {
-		if err != nil || copying.Err() != nil {
-			return cmp.Or(group.Wait(), atSource(err), copying.Err())
+	forEach := func(do func(*streamCopy, context.Context) error) error {
+		group, copying := errgroup.WithContext(ctx)
+		group.SetLimit(c.Parallel)
+		for info, err := range streams {
+			if err != nil || copying.Err() != nil {
+				return cmp.Or(group.Wait(), atSource(err), copying.Err())
+			}
+			sent := strings.TrimPrefix(cmp.Or(to.Stream, info.Name), c.implied)
+			if info.DeletedAt != nil || sent == "" {
+				continue
+			}
+			s := &streamCopy{Copier: c, from: Name{from.Basin, info.Name}, to: Name{to.Basin, sent}}
+			s.source, s.target, s.targetClient = source.Stream(from.Basin, info.Name), target.Stream(to.Basin, sent), target
+			s.encrypted, s.targetBasin, s.alone = info.Cipher != nil, basin, from.Stream != ""
+			group.Go(func() error { return do(s, copying) })
 		}
-		if info.DeletedAt != nil {
-			continue
-		}
-		s := &streamCopy{Copier: c, from: Name{from.Basin, info.Name}, to: Name{to.Basin, cmp.Or(to.Stream, info.Name)}}
-		s.source, s.target, s.targetClient = source.Stream(from.Basin, info.Name), target.Stream(to.Basin, s.to.Stream), target
-		s.encrypted, s.targetBasin, s.alone = info.Cipher != nil, basin, from.Stream != ""
-		group.Go(func() error { return s.run(copying) })
+		return group.Wait()
 	}
-	if err := group.Wait(); err != nil || from.Stream != "" || c.recovers() {
+	if c.recovers() && from.Stream == "" {
+		if err := forEach((*streamCopy).reserve); err != nil {
+			return err
+		}
+	}
+	if err := forEach((*streamCopy).run); err != nil || from.Stream != "" || c.recovers() {
 		return err
 	}
 	return noteSurplus(c, to.String()+": only the target has", "stream", streams, target.Streams(ctx, to.Basin, c.Prefix), func(s s2.StreamInfo) (string, bool) {

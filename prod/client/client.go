@@ -29,6 +29,7 @@ type Client struct {
 	token    string
 	key      *s2.EncryptionKey
 	cluster  string // the id that servers must have; "": any
+	recovery string // see s2.RecoveryHeader
 	patience time.Duration
 	warn     func(string) // nil: warnings are dropped
 	undo     func(before time.Time, window time.Duration)
@@ -140,6 +141,9 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), r.method, address, upload)
 	if err != nil {
 		return nil, s2.Errorf(s2.CodeBadPath, "make a request to %s: %v", star, err)
+	}
+	if c.recovery != "" {
+		req.Header.Set(s2.RecoveryHeader, c.recovery)
 	}
 	for i := 0; i < len(r.fields); i += 2 {
 		req.Header.Set(r.fields[i], r.fields[i+1])

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	"nova/prod/s2"
 )
@@ -17,12 +18,27 @@ type Cluster struct {
 	ID, Name string
 	// Flags lead nova stream recover to the buckets. Only a token that may delete DefaultBasin learns them.
 	Flags url.Values
+	// Prefix is what the server puts before each name of a stream that this token sends. It is nil if the server
+	// is of release 0.8 or older, which also ignores s2.RecoveryHeader.
+	Prefix *string
+	// Room is how many more bytes the server's disk takes before appends are refused; nil: no limit is known.
+	Room *int64
 }
 
 // Encode returns the value of ClusterHeader.
 func (c Cluster) Encode() string {
-	return url.Values{"id": {c.ID}, "name": {c.Name}, "flags": {c.Flags.Encode()}}.Encode()
+	fields := url.Values{"id": {c.ID}, "name": {c.Name}, "flags": {c.Flags.Encode()}}
+	if c.Prefix != nil {
+		fields.Set("prefix", *c.Prefix)
+	}
+	if c.Room != nil {
+		fields.Set("room", strconv.FormatInt(*c.Room, 10))
+	}
+	return fields.Encode()
 }
+
+// AsRecovery sends the key of a recovery with each request: see s2.RecoveryHeader.
+func AsRecovery(key string) Option { return func(c *Client) { c.recovery = key } }
 
 // InCluster has the servers of any other cluster refuse the client's requests. A server that does not answer
 // Client.Cluster does not check.
@@ -34,7 +50,13 @@ func (c *Client) Cluster(ctx context.Context) (is Cluster, err error) {
 	r.onHeader = func(h http.Header) {
 		fields, _ := url.ParseQuery(h.Get(ClusterHeader)) // What is malformed is left out.
 		flags, _ := url.ParseQuery(fields.Get("flags"))
-		is = Cluster{fields.Get("id"), fields.Get("name"), flags}
+		is = Cluster{ID: fields.Get("id"), Name: fields.Get("name"), Flags: flags}
+		if fields.Has("prefix") {
+			is.Prefix = new(fields.Get("prefix"))
+		}
+		if room, err := strconv.ParseInt(fields.Get("room"), 10, 64); err == nil {
+			is.Room = &room
+		}
 	}
 	if _, _, err = c.do(ctx, r); s2.HasCode(err, s2.CodePermissionDenied) { // Any valid token may ask.
 		err = nil

@@ -98,9 +98,10 @@ func (s *Stream) Tail(ctx context.Context) (s2.Position, error) {
 	return tail, err
 }
 
-func (s *Stream) tail(ctx context.Context) (tail s2.Position, id string, err error) {
+func (s *Stream) tail(ctx context.Context, fields ...string) (tail s2.Position, id string, err error) {
 	var t s2.Tail
-	answer, err := s.c.call(ctx, &request{method: "GET", path: s.path() + "/records/tail", basin: s.basin, repeatable: true, want: hasTail}, nil, &t)
+	r := &request{method: "GET", path: s.path() + "/records/tail", basin: s.basin, repeatable: true, fields: fields, want: hasTail}
+	answer, err := s.c.call(ctx, r, nil, &t)
 	if err == nil {
 		id = answer.Header.Get("Nova-Stream-Id")
 	}
@@ -115,7 +116,7 @@ func (s *Stream) Delete(ctx context.Context) error {
 	var id string
 	_, err := s.Config(ctx) // Asking for the tail may create a stream.
 	if err == nil {
-		_, id, err = s.tail(ctx)
+		_, id, err = s.tail(ctx, s2.RecoveryHeader, s2.AnyRecovery) // A closed stream can be deleted too.
 	}
 	if err == nil {
 		r.repeatable, r.fields = true, []string{"If-Match", id}

@@ -20,6 +20,8 @@ import (
 type Past struct {
 	Session *Session // reads as at that time, also by the retention policies
 	Losses  []string // what the buckets lack, of any stream
+	// OfStreams has those of Losses that concern a single stream.
+	OfStreams []restore.StreamLoss
 
 	cluster *Cluster
 	rows    dryrun.Host
@@ -36,14 +38,18 @@ func OpenPast(ctx context.Context, c Config, o RestoreOptions) (*Past, error) {
 }
 
 // HoldPast is OpenPast, and keeps the time recoverable until Release, or for Hold.For after Close.
-func HoldPast(ctx context.Context, c Config, o RestoreOptions, h Hold) (_ *Past, err error) {
-	p, r := &Past{}, &Restored{}
-	c.Meta, c.Looks, o.AcceptLoss = &p.rows, true, true
-	if p.cluster, _, err = r.open(ctx, c, &o); err != nil {
+func HoldPast(ctx context.Context, c Config, o RestoreOptions, h Hold) (*Past, error) {
+	p, err := openPast(ctx, c, &o)
+	if err != nil {
 		return nil, err
 	}
 	p.hold = startHold(p.cluster, h)
-	if err = p.restore(ctx, &o); err == nil {
+	err = p.restore(ctx, &o)
+	for try := 1; try < pastTries && errors.Is(err, errBackupLeft); try++ {
+		p.rows.Close()
+		err = p.restore(ctx, &o)
+	}
+	if err == nil {
 		p.cluster.identity.Stores = p.cluster.Stores.ByClass[core.Standard] // CheckHome wants the home first.
 		p.Session, err = p.cluster.newSession(nil, func() core.Ms { return o.Until })
 	}
@@ -53,6 +59,19 @@ func HoldPast(ctx context.Context, c Config, o RestoreOptions, h Hold) (_ *Past,
 	}
 	return p, nil
 }
+
+func openPast(ctx context.Context, c Config, o *RestoreOptions) (p *Past, err error) {
+	p = &Past{}
+	c.Meta, c.Looks, o.AcceptLoss = &p.rows, true, true
+	p.cluster, _, err = new(Restored).open(ctx, c, o)
+	return p, err
+}
+
+// errBackupLeft says nothing about the time: a later backup may reach it too, and be held.
+var errBackupLeft = errors.New("the backup that was read is no longer kept: try again")
+
+// pastTries is how often a restore begins while it ends with errBackupLeft.
+const pastTries = 3
 
 func (p *Past) restore(ctx context.Context, o *RestoreOptions) error {
 	c := p.cluster
@@ -77,25 +96,41 @@ func (p *Past) restore(ctx context.Context, o *RestoreOptions) error {
 		}
 		return v != core.Working
 	})
-	switch p.Losses = m.Report.Losses; {
+	switch {
 	case err != nil:
 		return fmt.Errorf("interrupted while %s: %w", m.Report.Phase, cmp.Or(p.rows.Err(), context.Cause(ctx), err))
 	case m.Report.Why == restore.Outside:
 		p.Release(ctx)
 		return fmt.Errorf("%s is outside the undo window of %v: the possible times are from %s until now",
 			instant(o.Until), time.Duration(c.Dials.ReadGrace)*time.Millisecond, instant(m.Report.Earliest))
+	case m.Report.Why != "" && m.Report.Damaged == nil:
+		return errors.New(m.Report.Why)
+	}
+	ends, unchecked := p.lostEnds(ctx, h, m.Report.Backup, &o.Order)
+	// Only while the backup is kept are the later ones kept too.
+	switch v, err := p.hold.take(ctx, m.Report.Backup); {
+	case v == core.Broken:
+		return errBackupLeft
+	case v != core.Done:
+		return cmp.Or(err, errors.New(c.whoIsAway()))
 	case m.Report.Why != "":
 		return errors.New(m.Report.Why)
 	}
-	// A slot that was deleted meanwhile may have looked like the end of its chain.
-	switch v, err := p.hold.take(ctx, m.Report.Backup); {
-	case v == core.Broken:
-		p.Release(ctx)
-		return fmt.Errorf("%s has just left the undo window: give a later time", instant(o.Until))
-	case v != core.Done:
-		return cmp.Or(err, errors.New(c.whoIsAway()))
+	p.Losses, p.OfStreams = append(ends, m.Report.Losses...), m.Report.OfStreams
+	if n := m.Report.MoreLosses; n > 0 {
+		p.Losses = append(p.Losses, fmt.Sprintf("the buckets lack more: %d further losses are not listed", n))
 	}
-	return nil
+	return unchecked
+}
+
+// Buckets returns the cluster by which the past reaches its buckets.
+func (p *Past) Buckets() *Cluster { return p.cluster }
+
+// Describe replaces Hold.About.
+func (p *Past) Describe(ctx context.Context, about Recovery) {
+	if old := p.hold.about.Swap(&about); *old != about {
+		_, _ = p.hold.take(ctx, keys.Backup{}) // The earlier hold lasts until a renewal succeeds.
+	}
 }
 
 // Cluster says whose past this is.

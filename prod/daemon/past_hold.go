@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"encoding/json"
 	"math"
 	"slices"
 	"sync"
@@ -19,6 +20,8 @@ import (
 type Hold struct {
 	Name string        // the same in each run of one recovery
 	For  time.Duration // that it outlasts an interruption, at least; 0: nothing is held
+
+	About Recovery // for whoever lists the holds
 }
 
 // renewals is how often a hold is renewed within Hold.For.
@@ -33,16 +36,19 @@ type pastHold struct {
 	c    *Cluster
 	stop func() // ends the renewals
 
-	held atomic.Bool
+	held  atomic.Bool
+	about atomic.Pointer[Recovery]
 
 	turn   chan struct{} // has a token while a hold is being taken
 	backup keys.Backup   // zero: none is chosen yet
+	until  core.Ms       // of the last hold
 }
 
 func startHold(c *Cluster, options Hold) *pastHold {
 	ctx, cancel := context.WithCancel(context.Background())
 	var renewing sync.WaitGroup
 	h := &pastHold{Hold: options, c: c, turn: make(chan struct{}, 1), stop: func() { cancel(); renewing.Wait() }}
+	h.about.Store(&options.About)
 	renewing.Go(func() {
 		for h.For > 0 && wait.Sleep(ctx, h.For/renewals) == nil {
 			_, _ = h.take(ctx, keys.Backup{}) // The next renewal is in time too.
@@ -85,12 +91,19 @@ func (h *pastHold) take(ctx context.Context, b keys.Backup) (v core.Verdict, err
 			return core.Again, err
 		}
 		if h.For > 0 {
-			hold.Until = h.c.now() + core.Ms((h.For + h.For/renewals).Milliseconds())
+			h.until = max(h.c.now()+core.Ms((h.For+h.For/renewals).Milliseconds()), h.until+1)
+			hold.Until = h.until
 		}
-		var m backup.TakeHold
-		v, err = h.c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, hold) })
-		if h.held.Store(m.Held && v == core.Done); h.held.Load() {
-			h.deleteBefore(ctx, hold.Until)
+		var m *backup.TakeHold
+		m, v, err = h.write(ctx, hold)
+		// Auditors delete the hold if this clock is far ahead. It also looks so while backups fail, so both are written.
+		if v == core.Done && m.Held && hold.Until > m.Newest()+backup.LongestHold {
+			hold.Until = m.Newest() + backup.LongestHold
+			m, v, err = h.write(ctx, hold)
+		}
+		h.held.Store(m.Held && v == core.Done)
+		if h.held.Load() {
+			_ = h.c.deleteHolds(ctx, hold.Owner, hold.Until) // What stays ends by itself.
 		}
 		if err != nil || v != core.Again && !m.Unanswered {
 			break
@@ -99,25 +112,16 @@ func (h *pastHold) take(ctx context.Context, b keys.Backup) (v core.Verdict, err
 	return v, err
 }
 
-func (h *pastHold) release(ctx context.Context) {
-	if h.stop(); h.For > 0 {
-		h.deleteBefore(ctx, math.MaxInt64)
-	}
+func (h *pastHold) write(ctx context.Context, hold keys.Hold) (*backup.TakeHold, core.Verdict, error) {
+	about, _ := json.Marshal(h.about.Load()) // This type cannot fail.
+	m := &backup.TakeHold{About: string(about)}
+	v, err := h.c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, hold) })
+	return m, v, err
 }
 
-// deleteBefore deletes the holds of this name that end before a time. What it fails to delete ends by itself.
-func (h *pastHold) deleteBefore(ctx context.Context, until core.Ms) {
-	host, err := h.c.newBackupHost(h.c.Log)
-	if err != nil {
-		return
-	}
-	defer host.endAsCrash() // It holds no lease.
-	for _, store := range h.c.Stores.ByClass[core.Standard] {
-		listed, _ := host.listAll(ctx, []core.Store{store}, keys.HoldsPrefix, "")
-		for _, key := range listed {
-			if old, err := keys.ParseHold(key); err == nil && old.Owner == h.owner() && old.Until < until {
-				host.driver.Do(ctx, core.Delete(core.Obj{Store: store, Key: key}))
-			}
-		}
+func (h *pastHold) release(ctx context.Context) {
+	h.stop()
+	if h.For > 0 {
+		_ = h.c.deleteHolds(ctx, h.owner(), math.MaxInt64) // What stays ends by itself.
 	}
 }

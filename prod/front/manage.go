@@ -95,7 +95,11 @@ func (h *handler) createBasin(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	info, err := h.Service.CreateBasin(r.Context(), ask, token)
+	service := h.Service
+	if rights.Check(ask.Basin, "", s2.OpReconfigureBasin) == nil { // Otherwise a recovery could never open its basin.
+		service = h.serviceFor(r)
+	}
+	info, err := service.CreateBasin(r.Context(), ask, token)
 	if err != nil {
 		return err
 	}
@@ -164,7 +168,7 @@ func (h *handler) changeBasin(w http.ResponseWriter, r *http.Request) error {
 	if err := h.decode(r, false, &patch); err != nil {
 		return err
 	}
-	c, err := h.Service.ChangeBasin(r.Context(), basin, func(c s2.BasinConfig) (s2.BasinConfig, error) { return patch.Apply(c), nil })
+	c, err := h.serviceFor(r).ChangeBasin(r.Context(), basin, func(c s2.BasinConfig) (s2.BasinConfig, error) { return patch.Apply(c), nil })
 	return h.answerFound(w, r, h.withDefaultClass(c), err)
 }
 
@@ -231,7 +235,7 @@ func (h *handler) createStream(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	info, err := h.Service.CreateStream(r.Context(), basin, ask, token)
+	info, err := h.serviceFor(r).CreateStream(r.Context(), basin, ask, token)
 	if err != nil {
 		return err
 	}
@@ -277,7 +281,7 @@ func (h *handler) changeStream(w http.ResponseWriter, r *http.Request) error {
 	if err := h.decode(r, false, &patch); err != nil {
 		return err
 	}
-	c, err := h.Service.ChangeStream(r.Context(), at, func(c s2.StreamConfig) (s2.StreamConfig, error) { return patch.Apply(c), nil })
+	c, err := h.serviceFor(r).ChangeStream(r.Context(), at, func(c s2.StreamConfig) (s2.StreamConfig, error) { return patch.Apply(c), nil })
 	return h.answerFound(w, r, c, err)
 }
 

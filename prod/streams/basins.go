@@ -135,7 +135,10 @@ func (b *basin) create(c *s2.BasinConfig, request string) {
 
 // CreateBasin creates a basin.
 func (s *Service) CreateBasin(ctx context.Context, r s2.CreateBasin, token string) (s2.BasinInfo, error) {
-	request := nameRequest(token, r.Config, normalized(*cmp.Or(r.Config, &s2.BasinConfig{})))
+	return s.createBasin(ctx, r, nameRequest(token, r.Config, normalized(*cmp.Or(r.Config, &s2.BasinConfig{}))))
+}
+
+func (s *Service) createBasin(ctx context.Context, r s2.CreateBasin, request createRequest) (s2.BasinInfo, error) {
 	b, err := s.edit(ctx, r.Basin, func(b *basin) (bool, error) {
 		if b.version.Rev == 0 {
 			b.create(r.Config, request.name)

@@ -11,6 +11,7 @@ import (
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/front"
+	"nova/prod/internal/unfinished"
 	"nova/prod/s2"
 )
 
@@ -23,13 +24,13 @@ type creating struct {
 
 // CreateStream creates a stream.
 func (s *Service) CreateStream(ctx context.Context, basin string, r s2.CreateStream, token string) (s2.StreamInfo, error) {
-	info, err := s.createStream(ctx, basin, r, token)
+	request := nameRequest(token, r.Config, normalizedStream(*cmp.Or(r.Config, &s2.StreamConfig{})))
+	info, err := s.createStream(ctx, basin, r, request)
 	return info, tell(err, front.ToRead, "create stream %s/%s", basin, r.Stream)
 }
 
-func (s *Service) createStream(ctx context.Context, basin string, r s2.CreateStream, token string) (s2.StreamInfo, error) {
+func (s *Service) createStream(ctx context.Context, basin string, r s2.CreateStream, request createRequest) (s2.StreamInfo, error) {
 	config := *cmp.Or(r.Config, &s2.StreamConfig{})
-	request := nameRequest(token, r.Config, normalizedStream(config))
 	id, err := s.createIn(ctx, basin, r.Stream, s.specIn(ctx, config, r.Cipher, request.name))
 	if err != nil && daemon.Reason(err) != serve.NameTaken {
 		return s2.StreamInfo{}, err
@@ -106,6 +107,9 @@ func (s *Service) createAs(ctx context.Context, b *basin, name string, specIn fu
 	for range createTries {
 		var spec serve.Spec
 		if spec, err = specIn(b); err != nil {
+			return 0, err
+		}
+		if err := b.admit(unfinished.In(spec.Request)); err != nil {
 			return 0, err
 		}
 		spec.Bucket, spec.Name, spec.Basin = b.name, name, b.version

@@ -85,6 +85,12 @@ func (u *firstUses) noteMixed(name string) {
 
 // checkFirstUse returns why a request does not create a missing stream, or nil if it does.
 func (b *basin) checkFirstUse(q *resolve.Request) error {
+	if senderOf(q) != "" { // An aborted recovery must not go on in an open stream.
+		return daemon.ReasonError(serve.NoStream)
+	}
+	if err := b.admit(""); err != nil { // The stream may be yet to come back.
+		return err
+	}
 	if q.Purpose == front.ToAppend && b.config.CreateStreamOnAppend || q.Purpose == front.ToRead && b.config.CreateStreamOnRead {
 		return q.CheckNew(b.config)
 	}

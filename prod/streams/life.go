@@ -12,6 +12,7 @@ import (
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/front"
+	"nova/prod/internal/unfinished"
 	"nova/prod/s2"
 )
 
@@ -60,7 +61,7 @@ func (s *Service) EnsureStream(ctx context.Context, at front.Address, c s2.Strea
 		case err == nil:
 			made = front.Created
 		case daemon.Reason(err) == serve.NameTaken:
-			made, err = s.configure(ctx, at, id, func(s2.StreamConfig) (s2.StreamConfig, error) { return b.complete(c), nil })
+			made, err = s.configure(ctx, at, id, "", func(s2.StreamConfig) (s2.StreamConfig, error) { return b.complete(c), nil })
 		}
 		if err == nil {
 			var in daemon.Info
@@ -72,9 +73,12 @@ func (s *Service) EnsureStream(ctx context.Context, at front.Address, c s2.Strea
 }
 
 // configure puts in place what change makes of a stream's configuration.
-func (s *Service) configure(ctx context.Context, at front.Address, id uint64, change func(s2.StreamConfig) (s2.StreamConfig, error)) (front.Provision, error) {
+func (s *Service) configure(ctx context.Context, at front.Address, id uint64, by unfinished.Mark, change streamChange) (front.Provision, error) {
 	in, err := s.Session.Info(ctx, id)
 	if err != nil {
+		return "", err
+	}
+	if err := unfinished.Stream(&in.Stream).Admit(by, at.Stream); err != nil {
 		return "", err
 	}
 	changed, err := change(configOf(&in.Stream))
@@ -87,6 +91,9 @@ func (s *Service) configure(ctx context.Context, at front.Address, id uint64, ch
 	}
 	if spec.Change = changedSettings(in.Stream, spec); err != nil || spec.Change == 0 {
 		return front.Noop, err
+	}
+	if unfinished.Stream(&in.Stream) == "" && unfinished.Stream(new(spec.Apply(in.Stream))) != "" {
+		return "", s2.Errorf(s2.CodeInvalid, "a delete_on_empty of %d seconds marks an unfinished recovery: give another", s2.UnfinishedSecs)
 	}
 	spec.Change |= overwrittenSettings(in.Stream, change)
 	defer s.forget(at)
@@ -115,11 +122,15 @@ func (s *Service) standing(ctx context.Context, at front.Address) (*known, error
 
 // ChangeStream changes a stream's configuration.
 func (s *Service) ChangeStream(ctx context.Context, at front.Address, change func(s2.StreamConfig) (s2.StreamConfig, error)) (s2.StreamConfig, error) {
+	return s.changeStream(ctx, at, "", change)
+}
+
+func (s *Service) changeStream(ctx context.Context, at front.Address, by unfinished.Mark, change streamChange) (s2.StreamConfig, error) {
 	k, err := s.standing(ctx, at)
 	if err == nil {
 		var b *basin
 		if b, err = s.basin(ctx, at.Basin); err == nil {
-			_, err = s.configure(ctx, at, k.id, func(old s2.StreamConfig) (s2.StreamConfig, error) {
+			_, err = s.configure(ctx, at, k.id, by, func(old s2.StreamConfig) (s2.StreamConfig, error) {
 				c, err := change(old)
 				return b.complete(c), err
 			})

@@ -136,6 +136,10 @@ func (s *Service) shortcutError(q *resolve.Request, k *known, err error) error {
 }
 
 func (s *Service) open(ctx context.Context, q *resolve.Request, k *known) (*stream, error) {
+	k, err := s.unlessClosed(ctx, q, k)
+	if err != nil {
+		return nil, err
+	}
 	moves := s.moves.count.Load()
 	star, err := s.lead(ctx, k, q.Try)
 	if own := s.Star(k.stream.Class); err != nil && own != nil && s.admit(core.RefuseTrims) != nil {

@@ -16,7 +16,7 @@ import (
 // delete-on-empty, so that a copy of them stays.
 func OfPast(p *daemon.Past) front.Service {
 	s := New(p.Session, func(core.Class) *daemon.Star { return nil })
-	return pastService{s, s, s}
+	return pastService{s, s, s, p}
 }
 
 // pastService embeds only interfaces, so that the front finds none of the optional ones that need a star.
@@ -24,6 +24,7 @@ type pastService struct {
 	front.Basins
 	front.Streams
 	rows *Service
+	past *daemon.Past
 }
 
 func (p pastService) StreamConfig(ctx context.Context, at front.Address) (s2.StreamConfig, error) {
@@ -45,13 +46,14 @@ func (p pastService) Open(ctx context.Context, at front.Address, _ front.Purpose
 	if err != nil {
 		return nil, tell(err, front.ToRead, "open stream %s/%s", at.Basin, at.Stream)
 	}
-	return &pastStream{&stream{service: p.rows, at: at, known: k}, end}, nil
+	return &pastStream{&stream{service: p.rows, at: at, known: k}, end, p.past}, nil
 }
 
 // pastStream is a stream whose records all have refs, and that never grows.
 type pastStream struct {
 	open *stream
 	end  format.Writer
+	past *daemon.Past
 }
 
 func (s *pastStream) ID() string                              { return s.open.ID() }
@@ -81,7 +83,7 @@ func (s *pastStream) Read(ctx context.Context, next uint64, take func(s2.Sequenc
 	tail, _ := s.Tail(ctx) // It never fails.
 	for next < tail.SeqNum {
 		before := next
-		next, err = s.open.service.Session.Read(ctx, s.open.known.id, next, tail.SeqNum-next, func(r *daemon.Record) error {
+		next, err = s.past.Read(ctx, s.open.known.id, next, tail.SeqNum, func(r *daemon.Record) error {
 			if !take(*r) {
 				return errEnough
 			}

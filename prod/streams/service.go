@@ -10,6 +10,7 @@
 //	life.go     lists, configures and deletes streams; create.go creates them
 //	firstuse.go creates a stream at its first append or read
 //	basins.go   the same for basins; basins_deleted.go: appends to one that is being deleted
+//	recovery.go keeps what is being recovered closed to other clients
 //	tokens.go   issues, checks and revokes access tokens
 //	config.go   configurations, as clients and as rows have them
 //	errors.go   what clients are told

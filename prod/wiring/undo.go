@@ -39,6 +39,7 @@ func checkCluster(on *daemon.Cluster, api *front.Config, answer http.ResponseWri
 		if rights.Check(client.DefaultBasin, "", s2.OpDeleteBasin) == nil {
 			is.Flags = on.Where
 		}
+		is.Prefix, is.Room = &rights.AutoPrefix, on.DiskRoom()
 		answer.Header().Set(client.ClusterHeader, is.Encode())
 	}
 	return true

@@ -18,6 +18,7 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/format0/client"
 	"nova/prod/front"
+	"nova/prod/internal/unfinished"
 	"nova/prod/s2"
 )
 
@@ -102,6 +103,9 @@ func (h *handler) address(r *http.Request, to s2.Op) (front.Address, error) {
 func (h *handler) find(r *http.Request, to s2.Op) (at front.Address, info daemon.Info, err error) {
 	if at, err = h.address(r, to); err == nil {
 		info, err = h.info(r, at)
+	}
+	if err == nil {
+		err = unfinished.Stream(&info.Stream).Admit("", at.Stream)
 	}
 	return at, info, err
 }

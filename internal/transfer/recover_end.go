@@ -1,0 +1,152 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"nova/internal/human"
+	"nova/prod/client"
+	"nova/prod/daemon"
+	"nova/prod/s2"
+)
+
+// endEarlierHolds ends the holds that a success has made useless: those of its source that have its time or its
+// target. Any other may be somebody's only way back to its time, and is only named.
+func (s *session) endEarlierHolds(ctx context.Context, buckets *daemon.Cluster) {
+	all, err := buckets.Holds(ctx)
+	for _, h := range all {
+		own, asTyped := sameSource(h.Recovery, s.order), sameSource(h.Recovery, s.within(s.Prefix)) // That run may have had no token.
+		switch {
+		case (own || asTyped) && h.At == s.order.At, own && targetOf(h.Recovery) == targetOf(s.order) && !s.tooLate:
+			err = errors.Join(err, buckets.EndHold(ctx, h))
+		case own:
+			s.OnWarning(fmt.Sprintf("the unfinished recovery into %s delays all deletion until %s: nova status says how to abort it",
+				targetOf(h.Recovery), human.Instant(timeOf(h.Until))))
+		}
+	}
+	if err != nil {
+		s.OnWarning("a hold may stay, and delay all deletion, until nova status no longer shows it: " + err.Error())
+	}
+}
+
+// ErrNothingToAbort is wrapped by the error of an Abort that finds no hold, and nothing closed.
+var ErrNothingToAbort = errors.New("there is no such unfinished recovery")
+
+// Abort gives up the unfinished recoveries of From: only those at At and into To, unless these are zero. It deletes
+// their closed streams, opens their basins, and ends their holds. Streams that are whole stay. Done is told of each step.
+func (r *Recovery) Abort(ctx context.Context, done func(text string)) error {
+	buckets, err := daemon.OpenBuckets(ctx, r.Config, r.Cluster)
+	if err != nil {
+		return unchanged(err)
+	}
+	defer buckets.Close()
+	s, err := r.begin(ctx, buckets.Identity().Cluster)
+	if err != nil {
+		return unchanged(err)
+	}
+	holds, err := buckets.Holds(ctx)
+	if err != nil {
+		return unchanged(err)
+	}
+	holds = slices.DeleteFunc(holds, func(h daemon.Held) bool {
+		return !sameSource(h.Recovery, s.order) || s.order.At != 0 && h.At != s.order.At ||
+			r.To != Name{} && targetOf(h.Recovery) != targetOf(s.order)
+	})
+	nothing := fmt.Errorf("%s: %w: nova status lists those that there are", sourceOf(s.order), ErrNothingToAbort)
+	report := func(text string) {
+		nothing = nil
+		done(text)
+	}
+	for _, h := range holds {
+		if err := s.removeResult(ctx, h.Recovery, report); err != nil {
+			return err
+		}
+		if err := buckets.EndHold(ctx, h); err != nil {
+			return err
+		}
+		report(fmt.Sprintf("ended the hold on %s as of %s", sourceOf(h.Recovery), human.Instant(timeOf(h.At))))
+	}
+	if r.To != (Name{}) { // Its hold may have ended.
+		err = s.removeResult(ctx, s.order, report)
+	}
+	return cmp.Or(err, nothing)
+}
+
+// removeResult deletes the streams that an order keeps closed, and opens its basin. Only a refusal by the
+// server shows that no client has written to a stream.
+func (s *session) removeResult(ctx context.Context, o daemon.Recovery, done func(string)) error {
+	own, errOwn := s.connect(s.keyOf(o))
+	other, errOther := s.connect("of no recovery")
+	if err := cmp.Or(errOwn, errOther, s.checkScope(o)); err != nil || !s.closes() {
+		return err
+	}
+	streams := own.Streams(ctx, o.ToBasin, strings.TrimPrefix(o.Prefix, s.implied))
+	if o.ToStream != "" {
+		streams = only(s2.StreamInfo{Name: s.sent(targetOf(o)).Stream})
+	}
+	for info, err := range streams {
+		var deleted bool
+		if err == nil {
+			deleted, err = deleteIfClosed(ctx, own.Stream(o.ToBasin, info.Name), other.Stream(o.ToBasin, info.Name))
+		}
+		if deleted {
+			done("deleted the unfinished " + Name{o.ToBasin, info.Name}.String())
+		} else if err != nil && !isAbsent(err) {
+			return atTarget(err)
+		}
+	}
+	if o.ToStream != "" {
+		return nil
+	}
+	if err := openBasin(ctx, other, o.ToBasin); isAbsent(err) {
+		return nil
+	} else if !isClosed(err) {
+		return err
+	}
+	err := openBasin(ctx, own, o.ToBasin)
+	if err == nil {
+		done("opened " + targetOf(o).String() + " to other clients")
+	}
+	return unlessClosed(err)
+}
+
+// deleteIfClosed deletes a stream that only one of two recoveries may use.
+func deleteIfClosed(ctx context.Context, own, other *client.Stream) (deleted bool, _ error) {
+	if config, err := own.Config(ctx); err != nil || !isUnfinished(config) {
+		return false, err
+	}
+	if _, err := own.Tail(ctx); err != nil {
+		return false, unlessClosed(err)
+	}
+	if _, err := other.Tail(ctx); !isClosed(err) {
+		return false, err
+	}
+	err := own.Delete(ctx)
+	return err == nil, err
+}
+
+// openBasin opens a basin that the client's recovery has created. A token that may not do so has not closed it.
+func openBasin(ctx context.Context, server *client.Client, name string) error {
+	if _, err := server.ConfigureBasin(ctx, name, s2.BasinPatch{}); !s2.HasCode(err, s2.CodePermissionDenied) {
+		return atTarget(err)
+	}
+	return nil
+}
+
+// isClosed reports whether a request that creates nothing has met the result of another recovery.
+func isClosed(err error) bool { return s2.HasCode(err, s2.CodeExists) }
+
+func unlessClosed(err error) error {
+	if isClosed(err) {
+		return nil
+	}
+	return err
+}
+
+func isAbsent(err error) bool {
+	return s2.HasCode(err, s2.CodeStreamNotFound) || s2.HasCode(err, s2.CodeBasinNotFound) || s2.HasCode(err, s2.CodeBasinDeletionPending)
+}

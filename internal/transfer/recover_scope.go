@@ -1,0 +1,140 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/internal/human"
+	"nova/prod/client"
+	"nova/prod/daemon"
+	"nova/prod/s2"
+)
+
+// session is one run of a recovery, once its server has answered.
+//
+// Invariant: source and target are in one scope. Their names are made whole once, and the token's prefix is
+// taken off a name only to send it to the server.
+type session struct {
+	*Recovery
+	order     daemon.Recovery // with whole names
+	cluster   string          // the id of the buckets' cluster
+	server    client.Cluster
+	implied   string // the prefix that the server adds
+	elsewhere string // see Run
+	warnedAt  atomic.Int64
+	tooLate   bool // the time may be after the mistake
+}
+
+// within returns the order with a prefix before its names.
+func (r *Recovery) within(prefix string) daemon.Recovery {
+	o := daemon.Recovery{Basin: r.From.Basin, ToBasin: r.To.Basin}
+	if !r.At.IsZero() {
+		o.At = core.Ms(max(r.At.UnixMilli(), 1))
+	}
+	if r.From.Stream == "" {
+		o.Prefix = prefix
+	} else {
+		o.Stream = prefix + r.From.Stream
+	}
+	if r.To.Stream != "" {
+		o.ToStream = prefix + r.To.Stream
+	}
+	return o
+}
+
+func sourceOf(o daemon.Recovery) Name { return Name{o.Basin, o.Stream} }
+func targetOf(o daemon.Recovery) Name { return Name{o.ToBasin, o.ToStream} }
+
+func sameSource(a, b daemon.Recovery) bool { return sourceOf(a) == sourceOf(b) && a.Prefix == b.Prefix }
+
+// begin asks the server for its cluster and for the token's prefix.
+func (r *Recovery) begin(ctx context.Context, read format.Cluster) (*session, error) {
+	s := &session{Recovery: r, cluster: read.ID}
+	server, err := r.Connect()
+	if err == nil {
+		s.server, err = server.Cluster(ctx)
+	}
+	switch is, own := s.server, human.EscapeLine(read.String()); {
+	case err != nil:
+		return nil, err
+	case is.ID == "":
+		r.OnWarning("the server is of an older release, or no Nova, so nothing shows that it is of " + own)
+	case is.ID != read.ID:
+		s.elsewhere = fmt.Sprintf("cluster %q (id %s)", is.Name, human.Quote(is.ID))
+		both := fmt.Errorf("%w: it serves %s, and they hold %s", ErrOtherCluster, s.elsewhere, own)
+		if !r.AnyCluster {
+			return nil, both
+		}
+		r.OnWarning(both.Error())
+	}
+	if s.closes() {
+		s.implied = *s.server.Prefix
+	} else {
+		r.OnWarning("a server of release 0.8 or older neither closes the result to other clients, nor reports a token's auto-prefix: " +
+			"stop the producers, and use a token without one")
+	}
+	s.order = r.within(cmp.Or(r.Prefix, s.implied))
+	return s, s.checkScope(s.order)
+}
+
+// closes reports whether the server knows s2.RecoveryHeader.
+func (s *session) closes() bool { return s.server.Prefix != nil }
+
+// checkScope refuses names that the token cannot reach.
+func (s *session) checkScope(o daemon.Recovery) error {
+	source := cmp.Or(o.Stream, o.Prefix)
+	for _, name := range []string{source, cmp.Or(o.ToStream, source)} {
+		if !strings.HasPrefix(name, s.implied) || o.Stream != "" && name == s.implied {
+			return fmt.Errorf("%s is outside the token's prefix %s: give that as --prefix, or use another token",
+				human.Quote(name), human.Quote(s.implied))
+		}
+	}
+	if o.ToStream != "" {
+		return s2.CheckStreamName(o.ToStream)
+	}
+	return nil
+}
+
+// sent returns a whole name as the server must be sent it.
+func (s *session) sent(n Name) Name { return Name{n.Basin, strings.TrimPrefix(n.Stream, s.implied)} }
+
+// covers reports whether a stream is among those that are recovered.
+func (s *session) covers(n Name) bool {
+	o := &s.order
+	return n == sourceOf(*o) || o.Stream == "" && n.Basin == o.Basin && strings.HasPrefix(n.Stream, o.Prefix) && n.Stream != s.implied
+}
+
+// keyOf returns the value of s2.RecoveryHeader. Recoveries with the same key append the same records.
+func (s *session) keyOf(o daemon.Recovery) string {
+	if o.At == 0 {
+		return s2.AnyRecovery
+	}
+	return url.QueryEscape(fmt.Sprintf("%s %d %s/%s", s.cluster, o.At, o.Basin, o.Stream))
+}
+
+// connect returns a client whose requests only the servers of one cluster take. It waits while they have no room.
+func (s *session) connect(key string) (*client.Client, error) {
+	return s.Connect(append(s.keyOptions(), client.InCluster(s.server.ID), client.AsRecovery(key), client.OnBackPressure(s.warnOfWait))...)
+}
+
+func (r *Recovery) keyOptions() []client.Option {
+	if r.Key == nil {
+		return nil
+	}
+	return []client.Option{client.EncryptionKey(*r.Key)}
+}
+
+// warnOfWait warns once a minute.
+func (s *session) warnOfWait(answer error) {
+	minute := time.Now().Unix() / 60
+	if last := s.warnedAt.Swap(minute); last != minute {
+		s.OnWarning("the recovery waits: " + human.EscapeLine(answer.Error()))
+	}
+}

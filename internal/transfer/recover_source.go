@@ -1,0 +1,112 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"nova/prod/client"
+	"nova/prod/daemon"
+)
+
+// eachStream calls f for each stream of the past that is recovered.
+func (s *session) eachStream(ctx context.Context, past *daemon.Past, f func(daemon.Info) error) error {
+	if s.order.Stream == "" {
+		return past.Session.Streams(ctx, s.order.Basin, func(in daemon.Info) error {
+			if !s.covers(Name{in.Stream.Bucket, in.Stream.Name}) {
+				return nil
+			}
+			return f(in)
+		})
+	}
+	id, err := past.Session.Lookup(ctx, s.order.Basin, s.order.Stream)
+	if err != nil {
+		return err
+	}
+	in, err := past.Session.Info(ctx, id)
+	if err != nil {
+		return err
+	}
+	return f(in)
+}
+
+// resultOf returns the name that the server is sent for the result of a stream.
+func (s *session) resultOf(in *daemon.Info) Name {
+	return s.sent(Name{s.order.ToBasin, cmp.Or(s.order.ToStream, in.Stream.Name)})
+}
+
+// ErrNoRoom is wrapped by the refusal of a recovery that would fill the server's disk.
+var ErrNoRoom = errors.New("the server's disk has too little room")
+
+// checkRoom refuses a recovery that would stop all appends. Each record is written to a slot and rewritten, and
+// the hold keeps both.
+func (s *session) checkRoom(ctx context.Context, past *daemon.Past, target *client.Client) error {
+	if s.server.Room == nil {
+		return nil
+	}
+	var need int64
+	for _, asksTarget := range []bool{false, true} { // What an earlier run has copied needs no room.
+		need = 0
+		err := s.eachStream(ctx, past, func(in daemon.Info) error {
+			if to := s.resultOf(&in); asksTarget {
+				tail, _ := target.Stream(to.Basin, to.Stream).Tail(ctx) // Without an answer all records count.
+				in.First = max(in.First, tail.SeqNum)
+			}
+			bytes, err := past.Bytes(ctx, in.ID, in.First)
+			need += 2 * bytes
+			return err
+		})
+		if err != nil || need <= max(*s.server.Room, 0) {
+			return err
+		}
+	}
+	return fmt.Errorf("%w: the recovery needs %d MiB above the reserve, which is twice its records. Add %d MiB, by enlarging the disk "+
+		"or removing other files from it. Deleting streams frees nothing until the recovery has ended",
+		ErrNoRoom, need>>20+1, (need-*s.server.Room)>>20+1)
+}
+
+// Policy is a retention and a delete-on-empty that some streams had, and that their results lack.
+type Policy struct {
+	MaxAge, DeleteOnEmpty time.Duration
+	Streams               int
+	First                 Name // of the results, as the token names it
+}
+
+// notePolicies sets Recovery.Policies.
+func (s *session) notePolicies(ctx context.Context, past *daemon.Past, target *client.Client) error {
+	s.Policies = nil
+	return s.eachStream(ctx, past, func(in daemon.Info) error {
+		age, empty := wholeSeconds(int64(in.Stream.MaxAge)), wholeSeconds(int64(in.Stream.DeleteOnEmpty))
+		if s.order.Stream != "" {
+			s.warnOfShorterAge(ctx, target, age)
+		}
+		if age == 0 && empty == 0 {
+			return nil
+		}
+		to := s.resultOf(&in)
+		if _, isNew := s.copier.opened.Load(to); !isNew {
+			return nil
+		}
+		if i := slices.IndexFunc(s.Policies, func(p Policy) bool { return p.MaxAge == age && p.DeleteOnEmpty == empty }); i >= 0 {
+			s.Policies[i].Streams++
+		} else {
+			s.Policies = append(s.Policies, Policy{age, empty, 1, to})
+		}
+		return nil
+	})
+}
+
+func wholeSeconds(ms int64) time.Duration { return time.Duration((ms+999)/1000) * time.Second }
+
+// warnOfShorterAge warns if the original goes on dropping records sooner than it did.
+func (s *session) warnOfShorterAge(ctx context.Context, present *client.Client, was time.Duration) {
+	name, secs := s.sent(sourceOf(s.order)), uint64(was/time.Second)
+	is, err := present.Stream(name.Basin, name.Stream).Config(ctx)
+	if err == nil && s.elsewhere == "" && is.RetentionPolicy != nil && outlasts(secs, is.RetentionPolicy.AgeSecs) {
+		s.OnWarning(fmt.Sprintf("%s itself still drops its records after %s: nova stream set with --max-age %ds gives it the retention it had (%s)",
+			name, age(is.RetentionPolicy.AgeSecs), secs, age(secs)))
+	}
+}
