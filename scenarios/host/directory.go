@@ -62,6 +62,7 @@ func (l Life) runOnADirectory() Report {
 		r.directory.injectFault()
 	}
 	stop()
+	r.undoAsTenant(r.directory.fillBriefly)
 	return r.end(topics)
 }
 

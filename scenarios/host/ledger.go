@@ -144,8 +144,6 @@ func (l *ledger) changed(c *world.Change) {
 		l.noteAbsorb(c.Key, c.Val)
 	case c.Kind == world.ObjectPut && strings.HasPrefix(c.Key, "chain/"):
 		l.noteSlot(c)
-	case c.Kind == world.ObjectPut:
-		l.noteBackup(c)
 	}
 }
 

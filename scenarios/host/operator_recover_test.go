@@ -8,32 +8,30 @@ import (
 	"nova/core/restore"
 	"nova/internal/transfer"
 	"nova/prod/client"
-	"nova/prod/daemon"
 )
 
 // recoverNumbers recovers the stream as it is after the task. The result must have each record at its number,
-// and the recovery must fail if and only if a loss was accepted. A second run must come to the same end.
+// and the recovery must fail if and only if a loss was accepted, unless it accepts that too. So must a later run.
 func (o *operation) recoverNumbers() {
 	api, transport := o.client(o.stars...)
 	defer transport.CloseIdleConnections()
-	o.operate(nil, func(ctx context.Context, c *daemon.Cluster) { // The past learns of an accepted loss only from a backup.
-		if err := c.LastBackup(ctx, time.Minute); err != nil {
-			o.t.Error(err)
-		}
-	})
 	to, at := transfer.Name{Basin: basin, Stream: recoveredPrefix + "numbers"}, o.takeInstant(nil)
-	for range 2 {
+	for run, accepts := range []bool{false, true, false} {
 		command := &transfer.Recovery{
 			Config: o.config(&process{name: "recover"}), At: time.UnixMilli(int64(at.until)), HoldFor: time.Minute,
-			From: transfer.Name{Basin: basin, Stream: "numbers"}, To: to,
+			From: transfer.Name{Basin: basin, Stream: "numbers"}, To: to, AcceptLoss: accepts,
 			Connect: func(options ...client.Option) (*client.Client, error) {
 				return client.New("a,b", append(options, client.Over(transport), client.Patience(patience))...)
 			},
 			OnPhase: func(restore.Phase) {}, OnCreated: func(transfer.Name) {},
 			OnWarning: func(text string) { o.log.Info("a recovery warns", "text", text) },
 		}
-		if _, err := command.Run(context.Background()); (err != nil) != (len(o.accepted.Ranges) > 0) {
+		_, err := command.Run(context.Background())
+		if (err != nil) != (len(o.accepted.Ranges) > 0 && !accepts) {
 			o.t.Errorf("the loss of %v is accepted, and a recovery ends with %v", o.accepted.Ranges, err)
+		}
+		if run == 0 && err != nil { // The result is closed.
+			continue
 		}
 		var next uint64
 		for r, err := range api.Stream(to.Basin, to.Stream).Read(context.Background(), client.From(0)) {

@@ -18,7 +18,6 @@ import (
 	"nova/internal/transfer"
 	"nova/prod/client"
 	"nova/prod/s2"
-	"nova/sim/world"
 )
 
 // instant is the time of a recovery, with the span that clocks may take for it.
@@ -59,8 +58,8 @@ type landedBackup struct {
 	at core.Ms
 }
 
-func (l *ledger) noteBackup(c *world.Change) {
-	if b, err := keys.ParseManifest(c.Key); err == nil {
+func (l *ledger) noteBackup(key string) {
+	if b, err := keys.ParseManifest(key); err == nil {
 		l.backups = append(l.backups, landedBackup{b, now()})
 	}
 }
