@@ -79,7 +79,7 @@ type Dials struct {
 	StagedBytes   int64 `json:",omitzero"` // slots that rewrites may count on finding in the fetch cache; an auditor's host sets it, and only then are markers ripened early
 	SpreadSlots   int   `json:",omitzero"` // a stream with records in this many slots is rewritten after the linger
 	DenseStreams  int   `json:",omitzero"` // after a batch of this many streams, an era takes every ripe marker that follows
-	TailFillFloor int64 `json:",omitzero"` // before the age cap, a larger tail object is only filled with a proportionate amount
+	TailFillFloor int64 `json:",omitzero"` // a tail-fill that copies more merges objects by their size
 	LateSweep     Ms    `json:",omitzero"` // how often an auditor looks for writes that landed after RequestLife; hosts set it
 	LateRows      int   `json:",omitzero"` // keys of settled objects that stay watched for such writes
 	TrimBucket    Ms    `json:",omitzero"` // a trim brings the retention duty at the next multiple of this; zero: of GateRetry
@@ -124,7 +124,7 @@ func SpecDials() Dials {
 		Pipeline: 4, AbsorbEvery: second, Confirm: 30 * second, SessionTTL: 15 * second,
 		Shards: 16, DrainWidth: 16, ScanPage: specScanPage, PollEvery: 5 * second,
 		BackoffFirst: second, BackoffMax: 10 * minute, ParkAfter: 3, FarAhead: 400 * 24 * hour,
-		SpreadSlots: 512, DenseStreams: 16, TailFillFloor: mib, TrimBucket: 5 * minute,
+		SpreadSlots: 512, DenseStreams: 16, TailFillFloor: 4 << 10, TrimBucket: 5 * minute,
 		StreamIdle: 10 * minute, KeptStreams: 1 << 17, SlotsAhead: 128,
 		AbsorbRate: 500, AbsorbAtMost: 45 * second, BacklogSlots: 4096, BacklogBytes: 128 * mib, ManySlots: 32,
 	}

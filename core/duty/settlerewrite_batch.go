@@ -63,7 +63,6 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 	for {
 		switch core.AtStep(&t, b.step) {
 		case batchBegin:
-			b.limits.early = t.Now < plan.Ready(&e.Dials, b.marker.Class, b.marker.Birth, false)
 			if plan.RipeByLinger(&e.Dials, &b.marker, t.Now) {
 				b.limits.sizeTrigger = e.Dials.SizeTrigger
 			}

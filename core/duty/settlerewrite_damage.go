@@ -81,7 +81,7 @@ func (m *rewriteStream) avoidDamage(v core.Verdict) core.Verdict {
 			return core.Again
 		}
 	case !p.InSlot():
-		m.noTailFill = true
+		m.mergeFrom = p.End
 	default:
 		rows := m.window.Output.Rows
 		m.stopBefore(&rows[slices.IndexFunc(rows, func(r plan.RefRow) bool { return r.End > p.First })].Ref)
@@ -92,9 +92,8 @@ func (m *rewriteStream) avoidDamage(v core.Verdict) core.Verdict {
 // refOfMissingSlot returns the window's first ref to the slot that its rewrite found missing, or nil.
 func (m *rewriteStream) refOfMissingSlot() *format.Ref {
 	output, source := &m.window.Output, m.rewrite.Source
-	isTail := output.Revise && source == 0
 	i := slices.IndexFunc(output.Chunks, func(c plan.PlannedChunk) bool { return c.Source == source })
-	if m.rewrite.Fault != protocol.SourceGone || isTail || i < 0 {
+	if m.rewrite.Fault != protocol.SourceGone || i < 0 {
 		return nil
 	}
 	return &output.Rows[output.Chunks[i].Row].Ref

@@ -84,6 +84,7 @@ func TestSettleRewriteOfALostTailObject(t *testing.T) {
 			l.DeleteObject(o)
 		}
 	}
+	l.Tolerated = []string{"records [0, 3): the object does not exist"} // Its entry moves to the row's new key.
 	l.addBatch("s", 1, false, []append1{{1, 2}})
 	l.ripe(core.Standard)
 	p := l.settleRewrite()

@@ -32,7 +32,6 @@ type windowLimits struct {
 	// horizon is the slot at which the rewrite stops, once it has leastWindow chunks; 0: none.
 	horizon uint64
 	reach   uint64 // see plan.Candidates.Reach
-	early   bool   // see plan.Candidates.Early
 }
 
 // leastWindow is how many chunks a window takes whatever the horizon: an output costs about as
@@ -77,10 +76,10 @@ type streamProgress struct {
 	// chainEnd is where the stream's refs to the chain ended when they were first read to the end;
 	// 0: not yet. The rewrite stops there: a live star adds refs all the time.
 	chainEnd uint64
-	// noTailFill means that the stream's last settled object is missing or damaged: the next output
-	// does not replace it.
-	noTailFill bool
-	noCopy     bool // see plan.Output.NoCopy
+	// mergeFrom is the end of a settled object that no output may replace: it is missing or damaged, or
+	// another rewrite has the key of its next revision.
+	mergeFrom uint64
+	noCopy    bool // see plan.Output.NoCopy
 	// needsFooters means that a rewrite by the spans alone has failed. Only the slots' footers say why.
 	needsFooters bool
 	// slotMissing means that a slot is missing or damaged. The ref that names it has the records
@@ -120,7 +119,7 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 				m.covered = allRecords
 				return core.Done
 			}
-			m.candidates = plan.Candidates{Bucket: stream.Val.Bucket, ID: job.id, Descriptor: stream.Version, Trigger: job.sizeTrigger, Early: job.early, Reach: job.reach}
+			m.candidates = plan.Candidates{Bucket: stream.Val.Bucket, ID: job.id, Descriptor: stream.Version, Trigger: job.sizeTrigger, Reach: job.reach}
 			m.candidates.MaxAge, m.step = stream.Val.MaxAge, streamReadWatermark
 		case streamReadWatermark:
 			watermark, v := lookup(&m.task, t, keys.Trim(job.id), format.DecodeNumber)
@@ -128,7 +127,7 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 				return v
 			}
 			m.candidates.Watermark, m.step = watermark.Val, streamReadRefs
-		case streamReadRefs: // The refs to the chain, page by page, and the catalog row right before them.
+		case streamReadRefs: // The refs to the chain, page by page, and the catalog rows right before them.
 			reply, answered := m.call.AwaitFunc(t, func() core.Op { return m.scanRefs(e, job) })
 			if !answered {
 				return core.Working
@@ -193,6 +192,8 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 			switch {
 			case v == core.Working:
 				return v
+			case m.rewrite.Fault == protocol.KeyTaken:
+				m.mergeFrom = m.window.Output.Base().End()
 			case v != core.Done && m.bySpans:
 				m.needsFooters = true
 			case v != core.Broken:
@@ -270,10 +271,8 @@ func (m *rewriteStream) addCandidates(page *core.Reply, e *core.Env, job *stream
 		case len(c.Rows) > 0:
 			return true, nil
 		default:
-			m.nextRecord, c.Catalog = ref.End, plan.RefRow{}
-			if ref.Kind == format.CatalogRow {
-				c.Catalog = ref
-			}
+			m.nextRecord = ref.End
+			c.Pass(ref)
 		}
 	}
 	return false, nil
@@ -296,9 +295,7 @@ func (m *rewriteStream) chooseWindow(e *core.Env) (err error) {
 	if m.hasCommitted {
 		c.Trigger = 0
 	}
-	if m.noTailFill {
-		c.Catalog = plan.RefRow{}
-	}
+	c.MergeFrom = m.mergeFrom
 	if n := len(c.Rows); m.reachedLastRef && m.chainEnd == 0 && n > 0 {
 		m.chainEnd = c.Rows[n-1].End
 	}

@@ -11,7 +11,7 @@ import (
 // key of the last. lease is the chain's lease for a settle rewrite, and has no key
 // for GC. intent is compared as the caller last read it.
 //
-// If the output replaces an object, the same transaction arms a reap-check for the
+// If the output replaces objects, the same transaction arms a reap-check for each
 // old one, so that it is watched from the instant at which its last ref goes.
 func CommitWrites(d *core.Dials, o *Output, du *DurableObject, intent, lease core.Version, now core.Ms) []core.Write {
 	row, taken := o.catalogRow(d, du)
@@ -24,6 +24,10 @@ func CommitWrites(d *core.Dials, o *Output, du *DurableObject, intent, lease cor
 	if taken {
 		ws = append(ws, core.If(o.Catalog.Version))
 		from, to = o.Catalog.Key, o.Catalog.Key
+	}
+	for _, merged := range o.mergedRows { // No lease keeps a GC or the retention duty off these rows.
+		ws = append(ws, core.If(merged))
+		to = merged.Key
 	}
 	if rows := o.Rows[:du.Rows]; len(rows) > 0 {
 		first, last := &rows[0], &rows[len(rows)-1]
@@ -40,8 +44,9 @@ func CommitWrites(d *core.Dials, o *Output, du *DurableObject, intent, lease cor
 		ws = append(ws, core.DelRange(from, to))
 	}
 	ws = append(ws, core.Put(to, row.Encode()))
-	if o.Revise {
-		ws = append(ws, ArmReap(d, o.BaseKey().Key(), o.Base(), now))
+	for i := range o.Replaces() {
+		old := o.replaced(i)
+		ws = append(ws, ArmReap(d, o.objectKey(old), old, now))
 	}
 	// Another attempt may have written the object by an older watermark. The reap-check of
 	// its dead records was armed for the object that it replaces: this one needs its own, or
@@ -54,12 +59,15 @@ func CommitWrites(d *core.Dials, o *Output, du *DurableObject, intent, lease cor
 }
 
 // catalogRow is the row that the commit puts. taken reports whether the row takes the
-// place of Catalog: the new entry replaces one of the entries there, or follows them
+// place of Catalog: the new entry replaces some of the entries there, or follows them
 // and the row has room.
 func (o *Output) catalogRow(d *core.Dials, du *DurableObject) (row format.Ref, taken bool) {
 	e := o.Entry(du)
 	var es []format.Entry
 	switch {
+	case len(o.merged) > 0:
+		es = append(append(es, o.Catalog.Entries[:o.Index]...), e)
+		taken = true
 	case o.Revise:
 		es = append(es, o.Catalog.Entries...)
 		es[o.Index], taken = e, true

@@ -67,7 +67,7 @@ func (o *Output) endOf(rows int) uint64 {
 		return o.Rows[rows-1].End
 	}
 	if o.Revise {
-		return o.Base().End()
+		return o.replaced(o.Replaces() - 1).End()
 	}
 	return 0
 }

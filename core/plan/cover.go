@@ -10,9 +10,10 @@ const (
 	MatchMidRow               // the object ends inside a row: corruption
 	MatchOther                // the object was planned from newer or more rows: plan again
 	MatchCovers               // the object holds the whole output, or its first rows
+	MatchShorter              // the object ends among those that the output merges: another rewrite of the first has the key
 )
 
-var matchNames = [...]string{"foreign", "mid-row", "other", "covers"}
+var matchNames = [...]string{"foreign", "mid-row", "other", "covers", "shorter"}
 
 func (m Match) String() string {
 	if int(m) < len(matchNames) {
@@ -47,8 +48,10 @@ func (l *Layout) Compare(f format.Footer) (rows int, m Match) {
 	switch {
 	case from > l.DeadChunks || end > len(l.Chunks):
 		return 0, MatchOther
-	case end < l.BaseChunks:
+	case end < l.BaseChunks-l.mergedChunks:
 		return 0, MatchMidRow
+	case end < l.BaseChunks:
+		return 0, MatchShorter
 	case end == l.BaseChunks && l.BaseChunks > 0:
 		return 0, MatchCovers
 	}

@@ -35,47 +35,6 @@ func TestChooseEarly(t *testing.T) {
 	}
 }
 
-func TestEarlyTailFillsCopyInProportion(t *testing.T) {
-	d := core.SpecDials()
-	for _, c := range []struct {
-		tail, added int64
-		early, want bool
-		watermark   uint64
-	}{
-		{500 << 10, 100, true, true, 0},
-		{3 << 20, 100, true, false, 0},
-		{2 << 20, 100, true, true, 2},
-		{3 << 20, 100 << 10, true, true, 0},
-		{9 << 20, 9 << 20, true, true, 0},
-		{18 << 20, 9 << 20, true, false, 0},
-		{3 << 20, 100, false, true, 0},
-	} {
-		l := newLane(0)
-		tail := l.catalogRow(c.tail)
-		w, err := ChooseWindow(&d, &stores, &Candidates{Bucket: "b", ID: id, Catalog: tail, Rows: []RefRow{l.spanRow(1, c.added)}, Early: c.early, Watermark: c.watermark})
-		if err != nil || w.Output.Revise != c.want {
-			t.Errorf("%+v: tail-fill %v, %v", c, w.Output.Revise, err)
-		}
-	}
-}
-
-func TestATailTakesRecordsForAShareOfThePolicy(t *testing.T) {
-	d := core.SpecDials()
-	for _, c := range []struct {
-		maxAge, later core.Ms
-		fills         uint32
-		want          bool
-	}{
-		{6400, 319, 14, true}, {6400, 320, 0, false}, {6400, 99, 15, true}, {6400, 100, 15, false}, {0, 6400, 15, true},
-	} {
-		rows := []RefRow{{Ref: format.Ref{Spans: []format.Span{{Chunk: format.Chunk{Oldest: c.later}}}}}}
-		stream := Candidates{MaxAge: c.maxAge}
-		if stream.worthFilling(&d, &format.Entry{Revision: c.fills}, rows) != c.want {
-			t.Errorf("%+v", c)
-		}
-	}
-}
-
 func TestTrimRow(t *testing.T) {
 	row := format.Ref{Kind: format.CatalogRow, First: 10, End: 30, Entries: []format.Entry{{First: 10, Count: 10, LiveFrom: 12}, {First: 20, Count: 10, LiveFrom: 20}}}
 	for watermark, want := range map[uint64]Expiry{

@@ -3,6 +3,7 @@ package plan
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"nova/core"
 	"nova/core/format"
@@ -16,16 +17,18 @@ type SourceRead struct {
 }
 
 // Layout says which bytes an output consists of. Chunks has every chunk that the
-// output could hold: first those of the object that it replaces, then those of its rows.
+// output could hold: first those of the objects that it replaces, then those of its rows.
 type Layout struct {
 	Chunks     []format.Chunk      // in order; offsets in their sources
 	DeadChunks int                 // so many of the first Chunks are dead and not copied
-	BaseChunks int                 // so many of the first Chunks are of the replaced object
+	BaseChunks int                 // so many of the first Chunks are of the replaced objects
 	RowEnds    []int               // for each row, the index in Chunks after the row's last chunk
 	Body       []Stretch           // the copied chunks, then footer and trailer
 	Footer     format.Footer       // of the output
 	Window     format.FooterWindow // of the footer
 	Size       int64               // of the output
+
+	mergedChunks int // so many of the BaseChunks follow the first object
 }
 
 // LiveFrom is the sequence number of the output's first live record.
@@ -74,13 +77,14 @@ func candidates(o *Output, reads []SourceRead) (l Layout, from []int, err error)
 	if len(reads) != len(o.Sources) {
 		return l, nil, fmt.Errorf("lay out %s: %d footers of %d sources: %w", o.Key.Key(), len(reads), len(o.Sources), ErrContradiction)
 	}
-	if o.Revise {
-		l.Chunks = reads[0].Footer.Chunks()
-		l.BaseChunks = len(l.Chunks)
-		from = make([]int, l.BaseChunks, l.BaseChunks+len(o.Chunks))
-		if err := checkBase(o, l.Chunks); err != nil {
+	for source := range o.Replaces() {
+		chunks := reads[source].Footer.Chunks()
+		if err := checkBase(o, o.replaced(source), chunks); err != nil {
 			return l, nil, err
 		}
+		l.Chunks, from = append(l.Chunks, chunks...), append(from, slices.Repeat([]int{source}, len(chunks))...)
+		l.BaseChunks = len(l.Chunks)
+		l.mergedChunks = l.BaseChunks - reads[0].Footer.Len()
 	}
 	l.RowEnds = make([]int, len(o.Rows))
 	for i := range o.Chunks {
@@ -101,9 +105,8 @@ func candidates(o *Output, reads []SourceRead) (l Layout, from []int, err error)
 	return l, from, nil
 }
 
-// checkBase checks the replaced object's footer against its entry.
-func checkBase(o *Output, cs []format.Chunk) error {
-	e := o.Base()
+// checkBase checks a replaced object's footer against its entry.
+func checkBase(o *Output, e *format.Entry, cs []format.Chunk) error {
 	for i := range cs {
 		if cs[i].Stream != o.Key.Stream {
 			return fmt.Errorf("lay out %s: the object that it replaces holds stream %d: %w", o.Key.Key(), cs[i].Stream, ErrContradiction)

@@ -60,7 +60,7 @@ type PlannedChunk struct {
 // same rows gives the same output.
 //
 // Three rewrites make outputs. The settle rewrite replaces the span rows Rows. The
-// tail-fill replaces the last entry of the row Catalog as well. The GC rewrite replaces
+// tail-fill replaces the last entries before them as well. The GC rewrite replaces
 // one entry of the row Catalog, and no span row.
 type Output struct {
 	Key        keys.Settled // the derived key, without an incarnation
@@ -68,7 +68,7 @@ type Output struct {
 	Home       core.Store   // where the output goes, unless its intent names another store
 	Descriptor core.Version // the stream's descriptor, as it was read
 	Floor      uint64       // chunks that end at or below Floor are dead and not copied
-	Catalog    RefRow       // the catalog row right before Rows; for GC, the row of the entry; Rev 0: none
+	Catalog    RefRow       // the catalog row right before Rows; with Revise, the row of Base; Rev 0: none
 	Revise     bool         // the output replaces entry Index of Catalog; that entry's object is source 0
 	Index      int
 	Rows       []RefRow // the span rows that the output replaces; they ascend and touch
@@ -76,12 +76,35 @@ type Output struct {
 
 	Sources []Source
 	Chunks  []PlannedChunk // the chunks of Rows, in order
+
+	merged     []format.Entry // all entries between Base and Rows; their objects are the sources from 1 on
+	mergedRows []core.Version // the catalog rows between Catalog and Rows
 }
 
-// Base is the entry that the output replaces. Only with Revise.
+// Replaces is the number of settled objects that the output replaces. They are its first sources.
+func (o *Output) Replaces() int {
+	if !o.Revise {
+		return 0
+	}
+	return 1 + len(o.merged)
+}
+
+// replaced is the entry of a source below Replaces.
+func (o *Output) replaced(source int) *format.Entry {
+	if source == 0 {
+		return o.Base()
+	}
+	return &o.merged[source-1]
+}
+
+func (o *Output) objectKey(e *format.Entry) string {
+	return ObjectOf(o.Key.Bucket, o.Key.Stream, e).Key()
+}
+
+// Base is the first entry that the output replaces. Only with Revise.
 func (o *Output) Base() *format.Entry { return &o.Catalog.Entries[o.Index] }
 
-// BaseKey is the key of the object that the output replaces. Only with Revise.
+// BaseKey is the key of the first object that the output replaces. Only with Revise.
 func (o *Output) BaseKey() keys.Settled { return ObjectOf(o.Key.Bucket, o.Key.Stream, o.Base()) }
 
 // Bytes is the number of bytes that the output copies from slots.

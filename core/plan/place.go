@@ -44,12 +44,14 @@ func Places(st *core.Stores, bucket string, id uint64, ref *format.Ref, watermar
 	return live
 }
 
-// Places returns what an output copies: the entry that it replaces, and then its live spans. With
+// Places returns what an output copies: the entries that it replaces, and then its live spans. With
 // a source of 0 or more it returns only the places in that source.
 func (o *Output) Places(source int) (places []Place) {
-	if o.Revise && source <= 0 {
-		e := o.Base()
-		places = append(places, Place{Records: format.Records{First: e.First, End: e.End()}, LiveFrom: o.Floor, Replicas: o.Sources[0].Replicas, Footer: e.Footer})
+	for i := range o.Replaces() {
+		if e := o.replaced(i); source < 0 || source == i {
+			records := format.Records{First: e.First, End: e.End()}
+			places = append(places, Place{Records: records, LiveFrom: max(o.Floor, e.First), Replicas: o.Sources[i].Replicas, Footer: e.Footer})
+		}
 	}
 	for i := range o.Chunks {
 		if c := &o.Chunks[i]; c.Source >= 0 && (source < 0 || source == c.Source) {

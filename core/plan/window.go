@@ -17,7 +17,7 @@ type Candidates struct {
 	Catalog    RefRow   // the catalog row right before Rows; Rev 0: none
 	Rows       []RefRow // span rows of one chain, ascending, from the first that stands
 	Trigger    int64    // rows with fewer live bytes wait for the age cap; 0: take everything
-	Early      bool     // the batch is younger than its age cap
+	Early      bool     // has no effect any more
 	// Reach is how many slots of the chain fit into the fetch cache; 0: no bound. Rows that lie
 	// further apart are not rewritten for their spread, which would cost a request each. Such a chain
 	// is ripened as a whole.
@@ -25,6 +25,10 @@ type Candidates struct {
 	// Staged is how many of Rows a window takes at most; 0: all. The others count towards Trigger.
 	Staged int
 	MaxAge core.Ms // the stream's age policy; 0: none
+	// MergeFrom keeps the objects that begin below this record out of a tail-fill.
+	MergeFrom uint64
+
+	earlier []RefRow // the last catalog rows before Catalog, as far as they touch; see Pass
 }
 
 // Action is what to do with a window.
@@ -87,18 +91,14 @@ func ChooseWindow(d *core.Dials, st *core.Stores, c *Candidates) (Window, error)
 		Class: core.Standard, Home: st.Home(core.Standard), Descriptor: c.Descriptor, Floor: c.Watermark,
 		Key: keys.Settled{Bucket: c.Bucket, Stream: c.ID, Epoch: rows[0].Epoch, First: firstLive(&rows[0], c.Watermark)},
 	}
-	// Tail-fill: the output replaces the stream's last settled object if one more whole
-	// row fits. Dead bytes of the object count, so that a second run chooses the same.
-	bytes, chunks := int64(0), 0
 	if endsAt(&c.Catalog, o.Key.First) {
 		o.Catalog = c.Catalog
-		if e := &c.Catalog.Entries[len(c.Catalog.Entries)-1]; canFill(e, c.Watermark) && c.worthFilling(d, e, rows) {
-			standing := chunkCount(e.Footer)
-			if e.Bytes+liveRowBytes(&rows[0], c.Watermark) <= d.OutputCap && standing+len(rows[0].Spans) <= d.OutputChunks {
-				o.revise(st, len(c.Catalog.Entries)-1)
-				bytes, chunks = e.Bytes, standing
-			}
-		}
+		c.fillTail(d, st, &o, rows)
+	}
+	bytes, chunks := int64(0), 0
+	for i := range o.Replaces() {
+		bytes += o.replaced(i).Bytes
+		chunks += chunkCount(o.replaced(i).Footer)
 	}
 	for n = 0; n < len(rows); n++ {
 		bytes += liveRowBytes(&rows[n], c.Watermark)
@@ -120,17 +120,20 @@ func GCOutput(st *core.Stores, bucket string, id uint64, stream core.Version, wa
 	return o
 }
 
-// revise makes the output replace entry i of Catalog. The key gets the next revision;
-// its epoch and first record stay, even if those records are dead.
+// revise makes the output replace entry i of Catalog, and the merged ones. The key gets the revision
+// after their highest; the first one's epoch and first record stay, even if those records are dead.
 func (o *Output) revise(st *core.Stores, i int) {
 	o.Revise, o.Index = true, i
-	e := o.Base()
-	o.Key.Epoch, o.Key.First, o.Key.Revision = e.Epoch, e.First, e.Revision+1
-	o.Floor = max(o.Floor, e.LiveFrom)
-	o.Sources = append(o.Sources, Source{
-		Replicas: []core.Obj{{Store: st.Home(e.Class), Key: o.BaseKey().Key()}},
-		Footer:   e.Footer,
-	})
+	o.Key.Epoch, o.Key.First = o.Base().Epoch, o.Base().First
+	o.Floor = max(o.Floor, o.Base().LiveFrom)
+	for k := range o.Replaces() {
+		e := o.replaced(k)
+		o.Key.Revision = max(o.Key.Revision, e.Revision+1)
+		o.Sources = append(o.Sources, Source{
+			Replicas: []core.Obj{{Store: st.Home(e.Class), Key: o.objectKey(e)}},
+			Footer:   e.Footer,
+		})
+	}
 }
 
 // addRow adds one whole row to the output.

@@ -20,9 +20,12 @@ const (
 	MidRow              // an output that ends inside a row stands at the key
 	NothingLives        // no chunk outlives the watermark: there is nothing to publish
 	OutputDamaged       // what stands at the key is damaged, or not the output; a source may be the cause
+	KeyTaken            // a rewrite of only some of the objects that the output merges has its key
 )
 
-var faultNames = [...]string{"none", "source-gone", "source-damaged", "contradiction", "foreign-object", "mid-row", "nothing-lives", "output-damaged"}
+var faultNames = [...]string{
+	"none", "source-gone", "source-damaged", "contradiction", "foreign-object", "mid-row", "nothing-lives", "output-damaged", "key-taken",
+}
 
 func (f Fault) String() string {
 	if int(f) < len(faultNames) {
@@ -209,7 +212,7 @@ func (p *Publish) layOut(e *core.Env, o *plan.Output) publishStep {
 		switch f := p.footers.At(i); {
 		case f.unsure && f.read.Footer == "":
 			return p.leave(core.Again)
-		case f.read.Footer == "" && f.fault == SourceDamaged && (i > 0 || !o.Revise):
+		case f.read.Footer == "" && f.fault == SourceDamaged && i >= o.Replaces():
 			// The spans say where a slot's chunks are, and their checksums whether they are intact.
 			f.read.Footer = o.FooterOfSpans(i)
 			reads[i], noCopy = f.read, true

@@ -47,6 +47,8 @@ func (p *Publish) cover(t core.Turn, o *plan.Output, footer format.Footer) publi
 	case plan.MatchMidRow:
 		t.NoteOf(core.NotePublishMidRow, 1, p.Durable.Obj.Key)
 		return p.fail(MidRow, -1)
+	case plan.MatchShorter:
+		return p.fail(KeyTaken, -1)
 	case plan.MatchOther:
 		return p.leave(core.Again)
 	}

@@ -179,6 +179,22 @@ var stages = []stage{
 		append a b/n 5x90
 		tick 1s
 		tick 24h`},
+	{name: "denorm-merge", queue: keys.Denorm, scene: "part-min=5000 part-max=10000 output-cap=40000 trigger=20000 entries=1", setup: `
+		star a
+		create b/n
+		open a b/n
+		append a b/n 5x6000
+		tick 1s
+		tick 24h
+		run denorm
+		append a b/n 5x3000
+		tick 1s
+		tick 24h
+		run denorm
+		expect rows ref/ 2
+		append a b/n 5x3000
+		tick 1s
+		tick 24h`},
 	{name: "gc", queue: keys.GC, scene: "part-min=100 part-max=250 part-parallel=2", setup: `
 		star a
 		create b/n age=48h

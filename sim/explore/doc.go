@@ -45,6 +45,9 @@
 // In two more a star absorbs a long batch (decision 0180): long-settle races it with the settlement of
 // its chain, and long-rewrite with its rewrite in two plans.
 //
+// Three merge two settled objects with a slot: merge-retry under faults, merge-first and merge-last
+// beside a GC rewrite of one of the objects.
+//
 // counts.go has each model's number of states.
 //
 // # Reads whose order matters

@@ -36,7 +36,7 @@ func Worlds() []*SmallWorld {
 		reapTwo(), reapReader(), settleRetry(), settleTwo(), orphanLate(), orphanRetry(), uploadLeft(), trimTwo(), trimRewrite(), collect(), collectTwo(),
 		age(), buryTwo(), buryUnsettled(), settleZombie(), settleOpen(), absorbRewrite(), retire(), settleWide(), basinAgain(),
 		orderTrim(), orderRewrite(), orderRetire(), tokenAgain(), claimTwo(), claimSettle(), claimEmpty(),
-		claimCreate(), longSettle(), longRewrite(),
+		claimCreate(), longSettle(), longRewrite(), mergeRetry(), mergeFirst(), mergeLast(),
 	}
 }
 
