@@ -44,6 +44,6 @@ func (u *Usage) memoryProblems() []string {
 	case most == "tokens":
 		advice = "revoke tokens"
 	}
-	return []string{fmt.Sprintf("etcd has %d%% of the %d rows that fit into the server's memory, and more slow down the server and its start. "+
+	return []string{fmt.Sprintf("the metastore has %d%% of the %d rows that fit into the server's memory, and more make it slow. "+
 		"%s: raise --memory-mib, %s, or move to PostgreSQL", 100*rows/u.MostRows, u.MostRows, cause, advice)}
 }
