@@ -115,8 +115,12 @@ func (t *tokenCommand) addToFile(c *cobra.Command, name string) error {
 	if err != nil {
 		return usage(c, err)
 	}
-	if err := appendLine(t.file, line); err != nil {
+	earlier, err := appendLine(t.file, line)
+	if err != nil {
 		return fmt.Errorf("no token was made: %w", err)
+	}
+	if slices.ContainsFunc(earlier, func(r front.Right) bool { return r.Name == name }) {
+		warn(c, "an earlier token named %s stays valid: to revoke it, delete its line in %s", human.Quote(name), human.Quote(t.file))
 	}
 	warnOfScope(c)
 	describeToken(c, name, commaList(right.May), right.Scope(), "is valid until its line is deleted")
@@ -142,13 +146,14 @@ func (t *tokenCommand) listFile(c *cobra.Command, prefix string) error {
 }
 
 // appendLine appends a line to a tokens file, unless stars would refuse that file. Only its owner
-// may read a new one.
-func appendLine(path string, line []byte) error {
+// may read a new one. It returns the earlier lines.
+func appendLine(path string, line []byte) (earlier []front.Right, _ error) {
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
-		_, invalid := front.ReadRights(path)
+		var invalid error
+		earlier, invalid = front.ReadRights(path)
 		text, err := os.ReadFile(path)
 		if err := cmp.Or(err, invalid); err != nil {
-			return err
+			return nil, err
 		}
 		if !bytes.HasSuffix(text, []byte("\n")) {
 			line = append([]byte("\n"), line...)
@@ -156,8 +161,8 @@ func appendLine(path string, line []byte) error {
 	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	_, err = f.Write(line)
-	return errors.Join(err, f.Close())
+	return earlier, errors.Join(err, f.Close())
 }

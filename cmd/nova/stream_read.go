@@ -37,6 +37,11 @@ func (s *streamCommand) read() *cobra.Command {
 		if asJSON && which.limit > 0 { // The star counts commands too, so it cannot bound text.
 			options = append(options, client.Count(which.limit))
 		}
+		if which.follow {
+			var stop context.CancelFunc
+			ctx, stop = whileRead(ctx, c.OutOrStdout())
+			defer stop()
+		}
 		gaps := gapNotes{c: c}
 		if c.Flags().Changed("from") {
 			gaps.next = new(which.from)
