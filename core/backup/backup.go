@@ -68,6 +68,8 @@ type Backup struct {
 	Why      string
 }
 
+const whyOvertaken = "the metastore compacted the revision before it was read: it must keep its history longer"
+
 type backupStep uint8
 
 const (
@@ -257,7 +259,7 @@ func (b *Backup) readRows(t core.Turn, e *core.Env) (backupStep, core.Verdict) {
 	page, v := b.calls.One(t, func() core.Op { return core.ScanAt(b.from, EndKey, pageRows(&e.Dials), b.Name.Rev) })
 	if v != core.Done {
 		if b.Why = "the metastore is unavailable"; v == core.Again && page.Outcome == core.Refused {
-			b.Why = "the metastore compacted the revision before it was read: it must keep its history longer"
+			b.Why = whyOvertaken
 		}
 		return 0, v
 	}

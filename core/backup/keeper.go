@@ -43,6 +43,9 @@ type Keeper struct {
 	Unpruned []core.Store // whose last prune failed; immutable
 }
 
+// Overtaken reports whether a compaction has made the last backup fail.
+func (k *Keeper) Overtaken() bool { return k.Why == whyOvertaken }
+
 type pruneResult struct {
 	cursor logCursor
 	failed bool

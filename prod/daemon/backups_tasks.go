@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 
 	"nova/core"
 	"nova/core/backup"
@@ -39,7 +38,7 @@ func (b *backupTasks) newKeeper(e *core.Env, _ *slog.Logger) exec.StepFunc {
 	*k = backup.Keeper{ClusterID: b.c.identity.ID, Why: k.Why, Missed: k.Missed, Unpruned: k.Unpruned}
 	return func(t core.Turn) bool {
 		done := k.Step(t, e)
-		b.c.auditing.backupOvertaken.Store(strings.Contains(k.Why, "compacted the revision"))
+		b.c.auditing.backupOvertaken.Store(k.Overtaken())
 		b.report(takingBackups, k.Why)
 		b.report(copyingBackups, b.blame(k.Missed, "cannot be listed or written"))
 		b.report(pruningBackups, b.blame(k.Unpruned, "fails to list or to delete them: check its policy, and that it expires delete markers"))
