@@ -50,6 +50,10 @@ func newBackupNow() *cobra.Command {
 				case asJSON:
 					return printJSON(c.OutOrStdout(), b)
 				}
+				if cl.objectsDir != "" {
+					c.PrintErrf("This backup holds no records, and stays on the server's own disk. %s --to DIR copies everything.\n",
+						spell(c, "nova backup copy"))
+				}
 				return printBackups(c.OutOrStdout(), b)
 			})
 		}),

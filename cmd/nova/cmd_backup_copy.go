@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"regexp"
+	"runtime/debug"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,7 @@ import (
 	"nova/core"
 	"nova/internal/datadir"
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 	"nova/prod/mirror"
 	"nova/prod/overview"
@@ -53,8 +55,11 @@ Only a cluster with one bucket, or none, can be copied. The flags for the store 
 				return err
 			}
 			from.Store = core.Store(cl.standard[0])
-			if t := targetOf(c.Flags()); t.Dir != "" {
-				o.Flags = "--data " + shellWord(t.Dir)
+			if t := targetOf(c.Flags()); t.Value("etcd")+t.Value("postgres") != "" {
+				o.Flags = remedy.ShellWords(t.Args(needsOfAdvised("nova verify")))
+			}
+			if os.Getenv("GOGC") == "" { // It may share the memory of a server's container.
+				defer debug.SetGCPercent(debug.SetGCPercent(20))
 			}
 			r, err := cl.copyTo(ctx, from, to, o)
 			switch {
@@ -83,16 +88,19 @@ func isURL(place string) bool { return strings.Contains(place, "://") }
 // otherTool matches how other tools name a place that is no local directory.
 var otherTool = regexp.MustCompile(`^(~|([\w.-]+@)?[A-Za-z0-9][\w.-]*:([^0-9]|$))`)
 
-func checkTarget(to string) (err error) {
+func checkTarget(to string) error {
 	switch _, missing := os.Stat(to); {
 	case to == "":
 		return errors.New("give --to, a directory or s3://NAME")
 	case isURL(to):
-		_, err = target.ParseBucket(to)
+		if _, err := target.ParseBucket(to); err != nil {
+			return errors.New("--to is no bucket: give the directory's path without a scheme, or s3://NAME/PREFIX, gs://… or az://…; " +
+				"the address of a store goes into --s3 or --cloud-endpoint")
+		}
 	case missing != nil && otherTool.MatchString(to):
 		return fmt.Errorf("--to %s would be a folder in the working directory: give the full path of a directory on this machine, or s3://NAME", human.Quote(to))
 	}
-	return err
+	return nil
 }
 
 // copyTo copies to what --to names.

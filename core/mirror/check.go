@@ -70,7 +70,7 @@ func Rebuild(target, generations []core.Item) (s State) {
 		if Copied(item.Key) {
 			s.Objects = append(s.Objects, hash(item))
 		}
-		if run, ok := strings.CutPrefix(item.Key, RunsPrefix); ok {
+		if run, ok := strings.CutPrefix(item.Key, RunsPrefix); ok && !IsForeign(item.Key) {
 			s.Pending = Run(run)
 		}
 		if isOfServer(item.Key) && slices.ContainsFunc(generations, func(reached core.Item) bool {
@@ -99,7 +99,7 @@ func (s *State) IsInherited(target, source []core.Item) bool {
 	return s.Whole != "" && Has(source, TakenKey) && !slices.ContainsFunc(source, isOwn) && generation(source) > generation(target)
 }
 
-// Has reports whether a listing has a key with a prefix.
+// Has reports whether a listing has a key of Nova's with a prefix.
 func Has(listed []core.Item, prefix string) bool {
-	return slices.ContainsFunc(listed, func(item core.Item) bool { return strings.HasPrefix(item.Key, prefix) })
+	return slices.ContainsFunc(listed, func(item core.Item) bool { return strings.HasPrefix(item.Key, prefix) && !IsForeign(item.Key) })
 }

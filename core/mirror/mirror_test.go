@@ -151,3 +151,42 @@ func TestALateWriteOfAnOvertakenRunIsNoSignOfAServer(t *testing.T) {
 		t.Error("the target counts as a server's store")
 	}
 }
+
+func TestMissingTellsALostSlotFromAGap(t *testing.T) {
+	open, cut := format.ChainHead{State: format.ChainOpen, Checkpoint: 2}, format.ChainHead{State: format.ChainCut, Checkpoint: 2, Cut: 4}
+	for _, c := range []struct {
+		head       format.ChainHead
+		chosen     []core.Item
+		lost, gaps []string
+	}{
+		{open, items(slot(0), slot(2), keys.Slot("t", 2, 9)), nil, nil},
+		{open, items(slot(2), slot(4)), nil, []string{slot(3)}},
+		{open, items(slot(3)), nil, []string{slot(2)}},
+		{cut, items(slot(2), slot(3), slot(5)), nil, nil},
+		{cut, items(slot(2)), []string{slot(3)}, nil},
+	} {
+		r := NewRecent(keys.Backup{})
+		r.Take(core.Row{Version: core.Version{Key: keys.ChainHead("s", 1)}, Val: c.head.Encode()})
+		if lost, gaps := r.Missing(c.chosen); !slices.Equal(lost, c.lost) || !slices.Equal(gaps, c.gaps) {
+			t.Errorf("%+v: lost %v, gaps %v", c, lost, gaps)
+		}
+	}
+}
+
+func TestForeignFilesAreNeitherCopiedNorSignsOfAServer(t *testing.T) {
+	run := string(NewRun(1, "x"))
+	for _, own := range []string{
+		slot(1), log(1), manifest(1), keys.Backup{}.Part(0), keys.GenerationObject(1), keys.TermObject(1, 1), keys.Question(1),
+		keys.AnswersTo(1) + "X", keys.ReadLease("a.b", 1, 1, 1), keys.PauseObject(keys.Reap, 1), keys.Hold{}.Key(),
+		StateKey(1), RunsPrefix + run, DonePrefix + run, TakenKey, MovesPrefix + Restored,
+	} {
+		if IsForeign(own) {
+			t.Errorf("%s is foreign", own)
+		}
+		for _, key := range []string{folder(own), folder(own) + "Thumbs.db", folder(own) + "@eaDir/index", own + " (1)", own + ".tmp"} {
+			if !IsForeign(key) || Copied(key) || new(State).InUse(items(key)) {
+				t.Errorf("%s is taken for Nova's", key)
+			}
+		}
+	}
+}

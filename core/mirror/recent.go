@@ -14,6 +14,12 @@ import (
 type Recent struct {
 	logEnd string
 	slots  map[uint64]slotRange // by epoch
+	chains []chain              // that the backup has, or the log begins
+}
+
+type chain struct {
+	star  string
+	epoch uint64
 }
 
 type slotRange struct{ from, end uint64 }
@@ -32,16 +38,17 @@ func (r *Recent) Log(chosen []core.Item) []core.Item {
 
 // Take takes a row of the backup.
 func (r *Recent) Take(row core.Row) {
-	_, epoch, part, _ := keys.ParseChain(row.Key) // Any other key has no part.
+	star, epoch, part, _ := keys.ParseChain(row.Key) // Any other key has no part.
 	if head, err := format.DecodeChainHead(row.Val); part == keys.PartHead && err == nil {
 		r.slots[epoch] = slotRange{head.Checkpoint, endOf(head)}
+		r.chains = append(r.chains, chain{star, epoch})
 	}
 }
 
 // TakeChange takes a row of the later log, once Take has had all of the backup.
 func (r *Recent) TakeChange(row core.Row) {
 	change, _ := backup.ChangeOf(row)
-	_, epoch, part, err := keys.ParseChain(change.Key)
+	star, epoch, part, err := keys.ParseChain(change.Key)
 	if err != nil {
 		return
 	}
@@ -50,6 +57,7 @@ func (r *Recent) TakeChange(row core.Row) {
 		r.slots[epoch] = slotRange{slots.from, head.Cut}
 	} else if part == keys.PartConst && !change.Deleted && !known {
 		r.slots[epoch] = slotRange{0, math.MaxUint64}
+		r.chains = append(r.chains, chain{star, epoch})
 	}
 }
 
@@ -67,4 +75,26 @@ func (r *Recent) Needs(key string) bool {
 	}
 	_, _, err := keys.ParseLog(key)
 	return err == nil && key > r.logEnd
+}
+
+// Missing returns the first needed slot of each chain that is not among the chosen objects. One below a cut is lost.
+// A gap before a later slot of an open chain may also be a write that is under way, or that a crash has ended.
+func (r *Recent) Missing(chosen []core.Item) (lost, gaps []string) {
+	for _, c := range r.chains {
+		slots := r.slots[c.epoch]
+		for slot := slots.from; slot < slots.end; slot++ {
+			key := keys.Slot(c.star, c.epoch, slot)
+			next, found := find(chosen, key)
+			if found {
+				continue
+			}
+			if slots.end != math.MaxUint64 {
+				lost = append(lost, key)
+			} else if next < len(chosen) && folder(chosen[next].Key) == folder(key) {
+				gaps = append(gaps, key)
+			}
+			break
+		}
+	}
+	return lost, gaps
 }

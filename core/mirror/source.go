@@ -125,6 +125,7 @@ func Intact(key, object string) bool {
 // must not replace one that may still have their records.
 type Losses struct {
 	settled map[keys.Settled]bool // without their basins, which refs do not name
+	named   map[keys.Settled]bool // by a ref
 	chosen  []core.Item
 	lacking map[uint64]func(basin string) string // gives the key of one object of each stream
 
@@ -134,6 +135,7 @@ type Losses struct {
 // NewLosses takes the result of Select.
 func NewLosses(chosen []core.Item) *Losses {
 	l := &Losses{settled: map[keys.Settled]bool{}, chosen: chosen, lacking: map[uint64]func(string) string{}}
+	l.named = map[keys.Settled]bool{}
 	for _, item := range chosen {
 		if object, err := keys.ParseSettled(item.Key); err == nil {
 			object.Bucket = ""
@@ -162,8 +164,17 @@ func (l *Losses) Take(row core.Row) {
 		}
 	}
 	for _, entry := range ref.Entries {
+		l.named[plan.ObjectOf("", id, &entry)] = true
 		if !entry.Lost && !l.settled[plan.ObjectOf("", id, &entry)] {
 			l.lacking[id] = func(basin string) string { return plan.ObjectOf(basin, id, &entry).Key() }
 		}
 	}
+}
+
+// IsSpare reports whether a key is that of a settled object which no ref names, once Take has had the whole backup.
+// Its records are dead, or in other chosen objects.
+func (l *Losses) IsSpare(key string) bool {
+	object, err := keys.ParseSettled(key)
+	object.Bucket = ""
+	return err == nil && !l.named[object]
 }

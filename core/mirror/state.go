@@ -82,9 +82,7 @@ func NewestState(listed []core.Item) (n uint64) {
 
 // Copied reports whether a key is of the objects that a copy has. Nothing else is ever removed from one.
 func Copied(key string) bool {
-	_, _, _, noSlot := keys.ParseSlot(key)
-	_, noSettled := keys.ParseSettled(key)
-	return noSlot == nil || noSettled == nil || !strings.HasSuffix(key, "/") && !strings.HasPrefix(key, keys.HoldsPrefix) && hasAnyPrefix(key,
+	return !IsForeign(key) && !strings.HasPrefix(key, keys.HoldsPrefix) && hasAnyPrefix(key, keys.SlotsPrefix, "data/",
 		keys.GenerationsPrefix, keys.ManifestsPrefix, keys.PartsPrefix, keys.LogsPrefix, keys.ReadLeasesPrefix,
 		keys.PausesPrefix, keys.AnswersPrefix, incident.Prefix, RunsPrefix)
 }
@@ -95,12 +93,12 @@ func hasAnyPrefix(key string, prefixes ...string) bool {
 
 // isOfServer reports whether a key is one that each restore or start writes before anything else.
 func isOfServer(key string) bool {
-	return strings.HasPrefix(key, keys.GenerationsPrefix) && !strings.HasPrefix(key, keys.QuestionsPrefix)
+	return strings.HasPrefix(key, keys.GenerationsPrefix) && !strings.HasPrefix(key, keys.QuestionsPrefix) && !IsForeign(key)
 }
 
 // IsMarkedInUse reports whether a listing has an object that only a server's own store gets.
 func IsMarkedInUse(listed []core.Item) bool {
-	return slices.ContainsFunc(listed, func(item core.Item) bool { return hasAnyPrefix(item.Key, TakenKey, DonePrefix, MovesPrefix) })
+	return Has(listed, TakenKey) || Has(listed, DonePrefix) || Has(listed, MovesPrefix)
 }
 
 // InUse reports whether a server has used a store, whatever its state says. Releases that know no

@@ -142,6 +142,6 @@ func HoldsCopy(dir string) bool {
 	objects := os.DirFS(filepath.Join(ObjectsDir(dir), "local"))
 	has := func(pattern string) bool { found, _ := fs.Glob(objects, "*/nova/copy/"+pattern); return found != nil } // The patterns are valid.
 	_, noEtcd := os.Stat(EtcdDir(dir))
-	lacksState := noEtcd != nil && has("run/*") && !has("done/*")
-	return dir != "" && (has("state/*") || lacksState) && !has("taken")
+	lacksState := noEtcd != nil && has("run/0*") && !has("done/0*")
+	return dir != "" && (has("state/0*") || lacksState) && !has("taken")
 }

@@ -16,13 +16,10 @@ type Speller func(Command) []string
 
 // Command writes a command for a shell.
 func (s Speller) Command(c Command) string {
-	text := string(c)
-	if s != nil {
-		for _, word := range s(c) {
-			text += " " + ShellWord(word)
-		}
+	if s == nil {
+		return string(c)
 	}
-	return text
+	return ShellWords(append(strings.Fields(string(c)), s(c)...))
 }
 
 // Advice returns the words for a setup.

@@ -25,6 +25,15 @@ func ShellWord(text string) string {
 	return word + "'"
 }
 
+// ShellWords joins the ShellWord of each text.
+func ShellWords(texts []string) string {
+	words := make([]string, len(texts))
+	for i, text := range texts {
+		words[i] = ShellWord(text)
+	}
+	return strings.Join(words, " ")
+}
+
 // Argument is ShellWord for the last word of a command, which must not be taken for a flag.
 func Argument(text string) string {
 	if strings.HasPrefix(text, "-") {

@@ -18,7 +18,7 @@ import (
 
 // membership refuses a cluster that cannot be copied.
 func (c *copier) membership(ctx context.Context) (m format.Membership, err error) {
-	listed, err := c.from.list(ctx, keys.ManifestsPrefix)
+	listed, err := c.from.listOwn(ctx, keys.ManifestsPrefix)
 	backups := mirror.Backups(listed)
 	if len(backups) == 0 {
 		return m, cmp.Or(err, fmt.Errorf("%s has no backup of the metastore, which a copy needs: run %s", c.from.Place(), c.command("backup now")))
@@ -95,11 +95,11 @@ func (c *copier) admit(ctx context.Context) (t *target, present, runs []core.Ite
 	if present, err = t.listAll(ctx); err != nil {
 		return nil, nil, nil, err
 	}
-	if runs, err = c.from.list(ctx, mirror.RunsPrefix); err != nil {
+	if runs, err = c.from.listOwn(ctx, mirror.RunsPrefix); err != nil {
 		return nil, nil, nil, err
 	}
 	if last := c.history.lastTo(c.place); c.rebuilt || t.number == 0 && last.To != "" {
-		generations, err := c.from.list(ctx, keys.GenerationsPrefix)
+		generations, err := c.from.listOwn(ctx, keys.GenerationsPrefix)
 		if err != nil {
 			return nil, nil, nil, err
 		}
@@ -117,7 +117,7 @@ var errInherited = errors.New("its copy is of the server from whose copy this on
 func (c *copier) checkTarget(ctx context.Context, t *target, present, runs []core.Item) error {
 	refused := t.state.Admit(present, runs)
 	if refused == nil && c.wasCopy && !c.AcceptLoss {
-		source, err := c.from.list(ctx, keys.ManifestsPrefix, mirror.Prefix, mirror.MovesPrefix)
+		source, err := c.from.listOwn(ctx, keys.ManifestsPrefix, mirror.Prefix, mirror.MovesPrefix)
 		if err != nil {
 			return err
 		} else if t.state.IsInherited(present, source) {

@@ -85,16 +85,22 @@ func (c *copier) readBack(ctx context.Context, t *target, run mirror.Run, presen
 		return nil, err
 	}
 	c.Unchecked, c.damaged = len(unread)-len(due), nil
+	hasSpared := false
 	for _, item := range due {
 		if _, found := slices.BinarySearch(damaged, item.Key); !found {
 			c.known.Store(item.Key, true)
 		} else if _, err := c.from.load(ctx, inSource[item.Key]); err == nil {
 			again[item.Key] = true
+		} else if c.spares(item.Key, err) {
+			hasSpared = true
 		} else if err := c.unlessAccepted(err); err != nil {
 			return nil, err
 		} else { // Each of the two may have records that the other lacks.
 			c.damaged = append(c.damaged, item.Key)
 		}
+	}
+	if hasSpared {
+		return nil, errChanged
 	}
 	if len(again) > 0 {
 		c.Log.Warn("objects of the copy are damaged, and are copied again: check its disk", "in", t.Place(), "objects", len(again))

@@ -18,7 +18,7 @@ import (
 func (c *copier) choose(ctx context.Context) (chosen []core.Item, recent *mirror.Recent, err error) {
 	var listings mirror.Listings
 	for i, prefix := range mirror.Prefixes {
-		if listings[i], err = c.from.list(ctx, prefix); err != nil {
+		if listings[i], err = c.from.listOwn(ctx, prefix); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -34,12 +34,17 @@ func (c *copier) choose(ctx context.Context) (chosen []core.Item, recent *mirror
 		}
 	}
 	losses, recent := mirror.NewLosses(chosen), mirror.NewRecent(newest)
-	_, err = c.from.visitBackup(ctx, chosen, newest, losses.Take, recent.Take)
-	if err := c.unlessAccepted(err); err != nil {
+	_, damage := c.from.visitBackup(ctx, chosen, newest, losses.Take, recent.Take)
+	if err := c.unlessAccepted(damage); err != nil {
 		return nil, nil, err
 	}
+	c.isSpare = func(key string) bool { return damage == nil && losses.IsSpare(key) }
+	chosen = slices.DeleteFunc(chosen, func(item core.Item) bool {
+		_, isDamaged := c.spared.Load(item.Key)
+		return isDamaged && c.isSpare(item.Key)
+	})
 	if n := len(losses.Keys); n > 0 {
-		return chosen, recent, c.unlessAccepted(fmt.Errorf("%s lacks objects of %s, such as %s: %w", c.from.Place(), human.Count(n, "stream"), losses.Keys[0], errDamaged))
+		return chosen, recent, c.lacks(fmt.Sprintf("objects of %s, such as %s", human.Count(n, "stream"), losses.Keys[0]))
 	}
 	return chosen, recent, nil
 }
@@ -99,20 +104,4 @@ func (s store) rows(ctx context.Context, listed []core.Item, key string) ([]core
 func (c *copier) changes(ctx context.Context, item core.Item) ([]core.Row, error) {
 	rows, err := c.from.rows(ctx, []core.Item{item}, item.Key)
 	return rows, c.unlessAccepted(err)
-}
-
-// ErrLoss is wrapped by the error of a run whose source has missing or damaged objects.
-var ErrLoss = errors.New("An earlier copy is kept, since it may have what is lost") //nolint:staticcheck // It begins a sentence.
-
-// unlessAccepted takes the error of a read of the source.
-func (c *copier) unlessAccepted(err error) error {
-	switch {
-	case !errors.Is(err, errDamaged):
-		return err
-	case c.AcceptLoss:
-		c.lossy.Store(true)
-		c.Log.Warn("the copy lacks something that the source has lost", "err", err)
-		return nil
-	}
-	return fmt.Errorf("%w. %w: put the object back, or give --accept-loss. To see what is lost, run %s", err, ErrLoss, c.command("verify"))
 }

@@ -63,6 +63,12 @@ type copier struct {
 	wasCopy  bool // the source has been a copy itself
 	rebuilt  bool // the target's state is of mirror.Rebuild
 
+	hasEarlier bool                  // the target has a copy to keep
+	incomplete error                 // with which the run ends, once it has copied the rest
+	gaps       []string              // the slots that have not appeared
+	isSpare    func(key string) bool // see mirror.Losses.IsSpare
+	spared     sync.Map              // the keys of such objects that are damaged
+
 	known                      sync.Map // the keys that this command has written, or read back intact
 	added, addedBytes, checked atomic.Int64
 	lossy                      atomic.Bool
@@ -137,6 +143,7 @@ func (c *copier) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	c.hasEarlier, c.incomplete = len(t.state.Objects) > 0, nil
 	run := mirror.NewRun(now(), s3store.NewID())
 	chosen, recent, err := c.choose(ctx)
 	if err != nil {
@@ -147,6 +154,9 @@ func (c *copier) run(ctx context.Context) error {
 	}
 	earlier, plan := t.state, t.state.Plan(run, present, runs, chosen)
 	if err := c.checkRemovals(ctx, plan.Remove, chosen, recent); err != nil {
+		return err
+	}
+	if err := c.checkSlots(ctx, chosen, recent); err != nil {
 		return err
 	}
 	addedBefore := c.addedBytes.Load()
@@ -164,7 +174,7 @@ func (c *copier) run(ctx context.Context) error {
 	}
 	c.Removed = len(plan.Remove)
 	return errors.Join(createSealed(ctx, c.from, mirror.DonePrefix+string(run), c.Done), c.forget(ctx, earlier.Whole), c.forgetFailures(ctx, ""),
-		t.remove(ctx, append(plan.Remove, keysUnder(t.signs, mirror.SuspectPrefix)...)))
+		t.remove(ctx, append(plan.Remove, keysUnder(t.signs, mirror.SuspectPrefix)...)), c.incomplete)
 }
 
 // transfer performs a plan, until the new copy is whole.
@@ -231,6 +241,9 @@ func (c *copier) add(ctx context.Context, t *target, items []core.Item) error {
 
 func (c *copier) addOne(ctx context.Context, t *target, item core.Item) error {
 	object, damage := c.from.load(ctx, item)
+	if c.spares(item.Key, damage) {
+		return errGone
+	}
 	if err := c.unlessAccepted(damage); err != nil {
 		return err
 	}

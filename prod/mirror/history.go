@@ -53,7 +53,7 @@ type History struct {
 
 // ReadHistory reads what runs have recorded in their source.
 func ReadHistory(ctx context.Context, s *s3store.Store) (History, error) {
-	listed, err := store{Store: s}.list(ctx, mirror.Prefix)
+	listed, err := store{Store: s}.listOwn(ctx, mirror.Prefix)
 	if err != nil {
 		return History{}, err
 	}
@@ -155,7 +155,7 @@ func (c *copier) recordFailure(ctx context.Context, failure error) {
 
 // forgetFailures deletes the records of this target's failures, and those that have expired.
 func (c *copier) forgetFailures(ctx context.Context, except string) error {
-	listed, err := c.from.list(ctx, mirror.FailedPrefix)
+	listed, err := c.from.listOwn(ctx, mirror.FailedPrefix)
 	return cmp.Or(err, c.from.delete(ctx, slices.DeleteFunc(keysUnder(listed, mirror.FailedPrefix), func(key string) bool {
 		at := mirror.Run(strings.TrimPrefix(key, mirror.FailedPrefix)).Began()
 		return key == except || !strings.HasSuffix(key, failureSuffix(c.place)) && now()-at < failureLife

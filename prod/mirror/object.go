@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"syscall"
 
 	"nova/core"
 	"nova/core/format"
@@ -221,7 +222,8 @@ func (s store) holds(ctx context.Context, o *object) (bool, error) {
 
 // isDamage reports whether the error of a read is about the object, and not about the way to the store.
 func (s store) isDamage(ctx context.Context, err error) bool {
-	return errors.Is(err, errDamaged) || errors.Is(err, errGone) || err != nil && s.isDirectory() && ctx.Err() == nil
+	unreadable := errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EBADMSG) // A bad sector, and no lack of permission.
+	return errors.Is(err, errDamaged) || errors.Is(err, errGone) || unreadable && s.isDirectory() && ctx.Err() == nil
 }
 
 // replace overwrites an object. It deletes and creates one where that is refused, by a policy or for its size.

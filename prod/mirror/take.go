@@ -83,7 +83,7 @@ func MarkTaken(ctx context.Context, s *s3store.Store, receipt string) error {
 			return err
 		}
 	}
-	signs, err := t.list(ctx, mirror.Prefix)
+	signs, err := t.listOwn(ctx, mirror.Prefix)
 	ofCopy := append(keysUnder(signs, mirror.StatesPrefix), keysUnder(signs, mirror.TargetKey)...)
 	if len(ofCopy) == 0 {
 		return err

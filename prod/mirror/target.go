@@ -26,7 +26,7 @@ type target struct {
 func openTarget(ctx context.Context, s store) (t *target, err error) {
 	for try := 1; ; try++ {
 		t = &target{store: s}
-		if t.signs, err = t.list(ctx, mirror.Prefix); err != nil {
+		if t.signs, err = t.listOwn(ctx, mirror.Prefix); err != nil {
 			return nil, err
 		}
 		switch t.number = mirror.NewestState(t.signs); {
@@ -35,7 +35,7 @@ func openTarget(ctx context.Context, s store) (t *target, err error) {
 		case t.number == 0:
 			return t, fmt.Errorf("%s lacks %s (if a server uses this store, delete %s): %w", t.Place(), mirror.StatesPrefix, mirror.TargetKey, errDamaged)
 		}
-		more, err := t.list(ctx, keys.GenerationsPrefix, mirror.MovesPrefix)
+		more, err := t.listOwn(ctx, keys.GenerationsPrefix, mirror.MovesPrefix)
 		if err != nil {
 			return nil, err
 		}
@@ -53,7 +53,7 @@ func (t *target) isCopy() bool { return t.number > 0 && !t.state.InUse(t.signs) 
 
 // checkOwn fails once another process has written a state.
 func (t *target) checkOwn(ctx context.Context) (listed []core.Item, err error) {
-	if listed, err = t.list(ctx, mirror.Prefix); err == nil && (mirror.NewestState(listed) != t.number || mirror.IsMarkedInUse(listed)) {
+	if listed, err = t.listOwn(ctx, mirror.Prefix); err == nil && (mirror.NewestState(listed) != t.number || mirror.IsMarkedInUse(listed)) {
 		err = fmt.Errorf("%s: %w", t.Place(), errOvertaken)
 	}
 	return listed, err
@@ -109,4 +109,10 @@ func (t *target) discard(ctx context.Context, keys []string) error {
 		return err
 	}
 	return t.remove(ctx, keys)
+}
+
+// listOwn leaves out other programs' files. listAll does not: an earlier release may have made them part of a copy.
+func (s store) listOwn(ctx context.Context, prefixes ...string) ([]core.Item, error) {
+	all, err := s.list(ctx, prefixes...)
+	return slices.DeleteFunc(all, func(item core.Item) bool { return mirror.IsForeign(item.Key) }), err
 }

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"nova/core"
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/prod/daemon"
@@ -84,13 +87,22 @@ func (m *mirrored) mendOrRestore(p *process) (restored bool) {
 // whole copy unless it has met none of these, and must leave the earlier one intact unless it accepts the loss.
 func (m *mirrored) copyMisreading() {
 	var met atomic.Bool
+	var misread sync.Map
 	kind, acceptLoss := pick(m.rng, "data/", keys.SlotsPrefix), m.rng.IntN(2) == 0
 	p := &process{name: "misreading copy", misreads: func(key string) bool {
-		met.CompareAndSwap(false, strings.Contains(key, kind))
+		if i := strings.Index(key, kind); i >= 0 {
+			met.Store(true)
+			misread.Store(key[i:], true)
+		}
 		return strings.Contains(key, kind)
 	}}
 	result, err := m.copy(context.Background(), p, acceptLoss)
-	reported := result.Lossy || err != nil // An upload fails if a part is read differently the second time.
+	reported := result.Lossy || err != nil          // An upload fails if a part is read differently the second time.
+	if !reported && met.Load() && kind == "data/" { // It may leave out those that no ref names, which nova verify judges.
+		state, listed := m.state()
+		met.Store(slices.ContainsFunc(state.Among(listed), func(item core.Item) bool { _, ok := misread.Load(item.Key); return ok }))
+		m.verify(&process{name: "verify"})
+	}
 	if reported != met.Load() || !acceptLoss && met.Load() && !errors.Is(err, mirror.ErrLoss) || m.isDamaged() {
 		m.r.s.blame(fmt.Sprintf("a run has met damage in its source: %t; it accepts that: %t; it ends with %+v and %v", met.Load(), acceptLoss, result, err))
 	}

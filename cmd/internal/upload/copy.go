@@ -41,6 +41,9 @@ func ToDirectory(ctx context.Context, from mirror.Source, dir string, o mirror.O
 		if err := checkDir(dir, served); err != nil {
 			return c, err
 		}
+		if other := otherFile(dir); to.Empty && other != "" {
+			o.Log.Warn("--to has other files, which stay as they are: a copy is best kept in a directory of its own", "such_as", other)
+		}
 		if lock, err = lockDir(dir); err != nil {
 			return c, err
 		}
@@ -71,6 +74,17 @@ func checkDir(dir, served string) error {
 		return fmt.Errorf("%s is new, but holds a server or a copy in %s: give an empty directory, or that of the earlier copy", dir, other)
 	}
 	return nil
+}
+
+// otherFile returns something visible in a directory, or "". A new file system counts as empty.
+func otherFile(dir string) string {
+	entries, _ := os.ReadDir(dir) // Whoever writes there reports an error.
+	for _, entry := range entries {
+		if name := entry.Name(); name != "lost+found" && name[0] != '.' {
+			return filepath.Join(dir, name)
+		}
+	}
+	return ""
 }
 
 // lockDir makes and locks a directory. It never makes its parent, which may be a missing mount.

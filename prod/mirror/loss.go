@@ -1,0 +1,100 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"nova/core"
+	"nova/core/mirror"
+	"nova/internal/wait"
+)
+
+// ErrLoss is wrapped by the error of a run whose source has missing or damaged objects.
+var ErrLoss = errors.New("A whole copy cannot be made") //nolint:staticcheck // It begins a sentence.
+
+func (c *copier) lossError(cause error, outcome string) error {
+	return fmt.Errorf("%w. %w%s: put the object back, or give --accept-loss. To see what is lost, run %s",
+		cause, ErrLoss, outcome, c.command("verify"))
+}
+
+// unlessAccepted takes the error of a read of the source.
+func (c *copier) unlessAccepted(err error) error {
+	switch {
+	case !errors.Is(err, errDamaged):
+		return err
+	case c.AcceptLoss:
+		c.lossy.Store(true)
+		c.Log.Warn("the copy lacks something that the source has lost", "err", err)
+		return nil
+	case c.hasEarlier:
+		return c.lossError(err, ". An earlier copy is kept, since it may have what is lost")
+	}
+	return c.lossError(err, "")
+}
+
+// lacks takes something that the source has lost. Where there is no copy to keep, the rest is better than none.
+func (c *copier) lacks(what string) error {
+	if c.hasEarlier || c.AcceptLoss {
+		return c.unlessAccepted(fmt.Errorf("%s lacks %s: %w", c.from.Place(), what, errDamaged))
+	}
+	c.lossy.Store(true)
+	c.failAtEnd(what)
+	return nil
+}
+
+func (c *copier) failAtEnd(lacking string) {
+	c.incomplete = c.lossError(fmt.Errorf("%s lacks %s", c.from.Place(), lacking), ", and the rest is copied")
+}
+
+// spares reports whether a read of the source has found damage in an object that the copy does not need.
+// The next run leaves that out.
+func (c *copier) spares(key string, err error) bool {
+	if !errors.Is(err, errDamaged) || !c.isSpare(key) {
+		return false
+	}
+	c.Log.Warn("a damaged object is left out, because no ref names it in the copy", "key", key)
+	c.spared.Store(key, true)
+	return true
+}
+
+// checkSlots looks for missing slots that the backup does not know.
+func (c *copier) checkSlots(ctx context.Context, chosen []core.Item, recent *mirror.Recent) error {
+	lost, gaps := recent.Missing(chosen)
+	if len(lost) > 0 {
+		return c.lacks(lost[0])
+	}
+	for _, gap := range gaps {
+		switch {
+		case !slices.Contains(c.gaps, gap):
+			if !c.appears(ctx, gap) { // The chain may have been cut there meanwhile.
+				c.gaps = append(c.gaps, gap)
+				return errChanged
+			}
+		case c.AcceptLoss:
+			return c.lacks(gap)
+		default: // An earlier copy lacks it too, or checkRemovals would have refused.
+			c.failAtEnd(gap + ", and has later slots (after a crash that is no loss: start the server, and copy again)")
+		}
+	}
+	return nil
+}
+
+// gapWait is how long a slot may take after a later one. It also lets an auditor cut the chain of a dead star.
+const gapWait = 10 * time.Second
+
+// appears waits for a slot. One that comes now was not acknowledged when the run began.
+func (c *copier) appears(ctx context.Context, key string) bool {
+	ctx, cancel := context.WithTimeout(ctx, gapWait)
+	defer cancel()
+	for {
+		if reply, err := c.from.do(ctx, core.Stat(c.from.obj(key)), nil); err == nil && reply.Outcome == core.OK {
+			return true
+		}
+		if wait.Sleep(ctx, gapWait/50) != nil {
+			return false
+		}
+	}
+}
