@@ -24,6 +24,8 @@ type Model struct {
 	Caller Process      // whose operation is landing; or nil
 	Gets   int          // of slots and settled objects
 
+	deleted  deletedKeys
+	owners   map[string]bool // the folders in which objects of World were written over S3
 	observer Observer
 	watchers map[*watcher]bool
 }
@@ -40,7 +42,7 @@ type Observer interface {
 
 // NewModel returns an empty one.
 func NewModel(d *core.Dials, buckets []core.Store, o Observer) *Model {
-	m := &Model{observer: o, watchers: map[*watcher]bool{}}
+	m := &Model{observer: o, owners: map[string]bool{}, watchers: map[*watcher]bool{}}
 	limits, dialect := world.LimitsOf(d), world.Dialect{RepeatComplete: core.Exists}
 	m.World = world.New(limits, dialect, slices.Clone(buckets)...)
 	m.World.Meta.KeepHistory(KeptRevisions)

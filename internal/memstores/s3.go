@@ -137,7 +137,13 @@ func (b *S3Server) apply(q *Request, op core.Op) core.Reply {
 	defer b.Model.Mu.Unlock()
 	b.Model.Caller = q.Caller
 	defer func() { b.Model.Caller = nil }()
+	if op.Kind == core.KDelete {
+		b.Model.deleted.add(op.Store, op.Key, 1)
+	}
 	if key, own := OwnKey(op.Key); own {
+		if op.Kind == core.KCreate {
+			b.Model.owners[strings.TrimSuffix(op.Key, key)] = true
+		}
 		op.Key = key
 		return b.Model.Apply(op, world.When{Admitted: q.Admitted})
 	}
