@@ -276,7 +276,13 @@ func (d *Driver) sendBody(ctx context.Context, op *core.Op) core.Reply {
 			return refusal
 		}
 		d.stageSources(op.Body)
+		return d.sendRewrite(ctx, s, op)
 	}
+	return d.sendIntact(ctx, s, op)
+}
+
+// sendIntact sends a body, from the places at which its pieces are intact.
+func (d *Driver) sendIntact(ctx context.Context, s *boundedStore, op *core.Op) core.Reply {
 	damaged := bodyDamage{}
 	for {
 		reply, failed := d.trySendBody(ctx, s, op, damaged)

@@ -34,6 +34,7 @@ type boundedStore struct {
 	backoff  time.Duration
 
 	readHedger, listHedger, writeHedger hedger
+	uplink                              uplink
 	logWrites                           logWrites
 
 	reads, writes, rewrites, copies, multiDeletes, fetches gate

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"nova/internal/retry"
 )
 
 // Budget bounds a rate, of bytes or of requests. A budget of requests also learns: when
@@ -95,7 +97,7 @@ func (b *Budget) noteAnswer(definite bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
-	if !isThrottled(err) {
+	if !retry.IsThrottled(err) {
 		b.windowCount++
 	}
 	elapsed := now.Sub(b.windowStart)
@@ -107,7 +109,7 @@ func (b *Budget) noteAnswer(definite bool, err error) {
 	limit := b.limiter.Limit()
 	quiet := now.Sub(b.changedAt) >= budgetWindow
 	switch {
-	case isThrottled(err) && quiet: // otherwise the request was sent before the limit was lowered
+	case retry.IsThrottled(err) && quiet: // otherwise the request was sent before the limit was lowered
 		b.setLimit(max(min(limit, rate.Limit(seen))*budgetLowerFactor, budgetMinRate), now)
 		b.loweredAt = now
 	case definite && limit < b.max && quiet:

@@ -9,6 +9,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/retry"
 	"nova/prod/internal/latency"
 )
 
@@ -210,7 +211,7 @@ func (s *boundedStore) Do(ctx context.Context, op core.Op, body *Body) (core.Rep
 // asks for the rest.
 func (s *boundedStore) Open(ctx context.Context, key string, off, n int64) (io.ReadCloser, core.Reply, error) {
 	a, cancel := s.readHedger.do(ctx, hedged{budget: s.requests, send: func(ctx context.Context) (a attempt) {
-		a.body, a.reply, a.err = s.ObjectStore.Open(ctx, key, off, n)
+		a.body, a.reply, a.err = s.ObjectStore.Open(retry.Once(ctx), key, off, n) // The caller turns to the next replica.
 		return a
 	}})
 	if a.reply.Outcome != core.OK {

@@ -65,8 +65,9 @@ type MeasuredDatabase interface {
 }
 
 // ObjectStore is what the driver needs of one bucket; prod/s3store implements it.
-// The rules of Metastore hold here too, with one exception: a mutation that was
-// refused because of a concurrent request (409) may be sent again.
+// The rules of Metastore hold here too, with two exceptions: a mutation that was
+// refused because of a concurrent request (409) may be sent again, and a long listing
+// bounds and retries its pages itself.
 type ObjectStore interface {
 	// Do performs one operation other than KDelete and KFetch. body is set for
 	// KCreate and KUploadPart. The store must refuse a request that reaches it after
@@ -117,12 +118,6 @@ const (
 	// has not answered definitely.
 	SourceUnavailable = "source unavailable"
 )
-
-// isThrottled reports whether a store has asked for fewer requests (503 SlowDown).
-func isThrottled(err error) bool {
-	var t interface{ Throttled() bool }
-	return errors.As(err, &t) && t.Throttled()
-}
 
 // isConflict reports whether a store refused a write because another one of the key was in progress.
 func isConflict(err error) bool {

@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"nova/core"
-	"nova/core/keys"
+	"nova/internal/retry"
 )
 
 // unknown is the reply to an effect that was not answered. An effect whose context
@@ -121,9 +120,14 @@ func (d *Driver) readWithRetry(ctx context.Context, op *core.Op, g gate, timeout
 		d.pause(ctx)
 	}
 	reply := unknown
-	err := d.tryUntilDone(ctx, b, timeout, func(ctx context.Context) (bool, error) {
+	policy := d.policy(b, timeout)
+	if op.Kind == core.KList {
+		policy.Longest = retry.LongestPage
+	}
+	err := policy.Do(ctx, func(ctx context.Context) (bool, error) {
 		var err error
 		reply, err = try(ctx)
+		b.noteAnswer(reply.Outcome != core.Unknown, err)
 		return reply.Outcome != core.Unknown, err
 	})
 	d.log.logReply(op, reply, err)
@@ -136,50 +140,26 @@ func (d *Driver) readStore(ctx context.Context, op *core.Op) core.Reply {
 	if !ok {
 		return d.refuseMissingStore(op)
 	}
-	timeout := d.readTimeout()
-	if op.Kind == core.KList && strings.HasPrefix(op.Key, keys.SlotsPrefix) { // In a directory bucket a page takes a walk of the whole chain.
-		timeout = 10 * d.serviceTime()
-	}
-	if op.Kind == core.KList && op.Key == keys.LogsPrefix && op.End == "" { // In a versioned bucket it passes every delete marker.
-		timeout = d.serviceTime()
-	}
-	return d.readWithRetry(ctx, op, s.reads, timeout, s.requests, func(ctx context.Context) (core.Reply, error) {
+	return d.readWithRetry(ctx, op, s.reads, d.readTimeout(), s.requests, func(ctx context.Context) (core.Reply, error) {
 		return s.Do(ctx, *op, nil)
 	})
 }
 
-// maxBackoff bounds the pause between two tries.
-const maxBackoff = 2 * time.Second
-
-// tryUntilDone calls try until try reports done, at most Tries times, with a growing pause in
-// between. Each try is charged to the budget, which learns from the answer, and has
-// the whole timeout. While the time in service lasts, a try that the store turned away
-// because of too many requests does not count. retry returns the last error.
-func (d *Driver) tryUntilDone(ctx context.Context, b *Budget, timeout time.Duration, try func(context.Context) (done bool, err error)) error {
-	var err error
-	began := time.Now()
-	for n, pauses := 0, 0; ; pauses++ {
-		if pauses > 0 && sleepAbout(ctx, min(d.options.Backoff<<min(pauses-1, 16), maxBackoff)) != nil {
-			return err
-		}
-		if werr := b.Wait(ctx, 1); werr != nil {
-			return errors.Join(err, werr)
-		}
-		var done bool
-		tctx, cancel := context.WithTimeout(ctx, timeout)
-		done, err = try(tctx)
-		cancel()
-		b.noteAnswer(done, err)
-		if done || ctx.Err() != nil {
-			return err
-		}
-		if !isThrottled(err) || time.Since(began) > d.serviceTime() {
-			n++
-		}
-		if n >= d.options.Tries {
-			return err
-		}
+// policy has the driver's limits for a request that may be sent again. Each try is charged to the budget.
+func (d *Driver) policy(b *Budget, timeout time.Duration) retry.Policy {
+	return retry.Policy{
+		Tries: d.options.Tries, Backoff: d.options.Backoff, Throttled: d.serviceTime(), Within: timeout,
+		Admit: func(ctx context.Context) error { return b.Wait(ctx, 1) },
 	}
+}
+
+// tryUntilDone repeats a request within those limits, and the budget learns from each answer.
+func (d *Driver) tryUntilDone(ctx context.Context, b *Budget, timeout time.Duration, try retry.Try) error {
+	return d.policy(b, timeout).Do(ctx, func(ctx context.Context) (bool, error) {
+		done, err := try(ctx)
+		b.noteAnswer(done, err)
+		return done, err
+	})
 }
 
 // pause waits for as long as Options.Pause says. The caller holds a place among the requests in flight.
