@@ -31,6 +31,14 @@ func ParseReadLease(prefix, key string) (span core.Ms, err error) {
 	return span, c.finish("read lease", key)
 }
 
+// StarOfReadLease returns the star of a key that begins with a ReadLeasesOf.
+func StarOfReadLease(key string) (star string, ok bool) {
+	c := keyReader{rest: key}
+	c.literal(ReadLeasesPrefix)
+	star = c.name('/')
+	return star, !c.bad
+}
+
 // PauseObject is the copy of a Pause row that ends at a time.
 func PauseObject(q Queue, until core.Ms) string {
 	return string(appendHex([]byte(PausesPrefix+q.String()+"/"), uint64(until), hexWidth64))

@@ -85,23 +85,24 @@ func (f *found) noteChain(row core.Row) {
 // endOf returns a key between the slots of a chain and those of the next.
 func endOf(star string, epoch uint64) string { return keys.Slot(star, epoch, math.MaxUint64) }
 
-// search lists one slot of each chain in each store, to find chains that the log has lost. The ends of the known
-// chains divide the keys into ranges, which it searches concurrently: each start of a star leaves a chain.
+// search lists one slot of each chain in each store, to find chains that the log has lost. It searches the
+// ranges of found.rangesToSearch concurrently.
 type search struct {
 	step   searchStep
 	calls  fanout.Calls
+	leased []string   // the stars that have read leases; immutable
+	lease  string     // the last that is listed
+	all    []keyRange // of each store; immutable
 	store  int
 	ranges []keyRange // that are left in the store; immutable
 	listed []string   // a slot of each chain that was just found; immutable
 }
 
-// keyRange is the keys after one, up to and including another.
-type keyRange struct{ after, last string }
-
 type searchStep uint8
 
 const (
-	searchBeginStore searchStep = iota
+	searchListStars searchStep = iota
+	searchBeginStore
 	searchListSlots
 	searchReadChains
 )
@@ -112,19 +113,22 @@ const searchWidth = 128
 func (s *search) run(t core.Turn, e *core.Env, o *Order, f *found, report *Report) core.Verdict {
 	for stores := o.all(e); s.store < len(stores); {
 		switch core.AtStep(&t, s.step) {
-		case searchBeginStore:
-			after := ""
-			for _, last := range append(slices.Clip(f.ends), keys.PrefixEnd(keys.SlotsPrefix)) {
-				s.ranges, after = append(s.ranges, keyRange{after, last}), last
+		case searchListStars:
+			if v := s.listStars(t, e, o); v != core.Done {
+				return v
 			}
-			s.step = searchListSlots
+		case searchBeginStore:
+			if s.store == 0 {
+				s.all = f.rangesToSearch(s.leased)
+			}
+			s.ranges, s.step = s.all, searchListSlots
 		case searchListSlots:
 			if len(s.ranges) == 0 {
 				s.store, s.step = s.store+1, searchBeginStore
 				continue
 			}
 			pages, v := s.calls.All(t, min(len(s.ranges), e.Dials.Limit(searchWidth)), func(i int) core.Op {
-				return core.ListChain(stores[s.store], keys.SlotsPrefix, s.ranges[i].after)
+				return core.ListChain(stores[s.store], s.ranges[i].prefix, s.ranges[i].after)
 			})
 			if v != core.Done {
 				return v
@@ -146,6 +150,30 @@ func (s *search) run(t core.Turn, e *core.Env, o *Order, f *found, report *Repor
 			}
 			s.step = searchListSlots
 		}
+	}
+	return core.Done
+}
+
+// listStars reads one page of the read leases. A lost store may have had them, or others.
+func (s *search) listStars(t core.Turn, e *core.Env, o *Order) core.Verdict {
+	if len(o.Lost) > 0 {
+		s.step = searchBeginStore
+		return core.Done
+	}
+	page, v := s.calls.One(t, func() core.Op { return core.List(o.standard(e)[0], keys.ReadLeasesPrefix, s.lease, listPage) })
+	if v != core.Done {
+		return v
+	}
+	stars := slices.Clone(s.leased)
+	for _, item := range page.Items {
+		s.lease = item.Key
+		if star, ok := keys.StarOfReadLease(item.Key); ok {
+			stars = append(stars, star)
+		}
+	}
+	s.leased = slices.Compact(stars)
+	if !page.More {
+		s.step = searchBeginStore
 	}
 	return core.Done
 }

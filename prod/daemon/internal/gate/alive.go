@@ -47,7 +47,7 @@ func (g *Gate) answer(ctx context.Context, store core.Store, asked core.Ms) {
 		key, running = key+Disconnected, running+", whose metastore does not answer"
 	}
 	answer := core.Obj{Store: store, Key: key + rand.Text()}
-	if g.checker.Do(ctx, core.Create(answer, core.LiteralBody(running), g.Env.Dials.NotAfter(g.Now()))).Outcome == core.OK {
+	if g.checker.Ensure(ctx, core.Create(answer, core.LiteralBody(running), g.Env.Dials.NotAfter(g.Now()))).Outcome == core.OK {
 		g.Log.Warn("a restore, or a process on a copy of the metastore, has asked whether this cluster runs", "answer", running)
 		g.mu.Lock()
 		defer g.mu.Unlock()

@@ -69,14 +69,16 @@ func (g *Gate) renewLease(at backup.Instant, everywhere bool) bool {
 }
 
 // AnnounceLease tells later restores the lease under which a star serves its new chain. The name of a
-// replaceable star says that already.
+// replaceable star says that already, but a restore also learns from these objects which stars there are.
 func (g *Gate) AnnounceLease(star string, epoch uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if epoch == 0 || backup.IsReplaceable(star) || g.flushes.closed || !g.cluster.logs {
+	if epoch == 0 || g.flushes.closed || !g.cluster.logs {
 		return
 	}
-	g.chains[star] = [2]uint64{epoch, g.chains[star][0]}
+	if !backup.IsReplaceable(star) {
+		g.chains[star] = [2]uint64{epoch, g.chains[star][0]}
+	}
 	span, store := g.lease.Span, g.Env.Stores.Home(core.Standard)
 	g.running.Go(func() {
 		g.writeLease(star, epoch, span)
@@ -109,5 +111,5 @@ func (g *Gate) endLease() {
 
 func (g *Gate) writeLease(star string, epoch uint64, span core.Ms) {
 	lease := core.Obj{Store: g.Env.Stores.Home(core.Standard), Key: keys.ReadLease(star, g.Env.Generation, epoch, span)}
-	g.checker.Do(g.life, core.Create(lease, core.LiteralBody("read lease"), g.Env.Dials.NotAfter(g.Now())))
+	g.checker.Ensure(g.life, core.Create(lease, core.LiteralBody("read lease"), g.Env.Dials.NotAfter(g.Now())))
 }

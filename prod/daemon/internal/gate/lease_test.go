@@ -85,9 +85,8 @@ func TestTheShortLeaseEndsWithTheGeneration(t *testing.T) {
 
 func TestLeasesAreAnnouncedPrunedAndGivenUp(t *testing.T) {
 	withGate(t, format.Newest(), nil, func(r *rig) {
-		if r.AnnounceLease(backup.ReplaceableName+"-standard", 1); len(r.leases()) > 0 {
-			r.Errorf("a replaceable star writes %q", r.leases())
-		}
+		const replaceable = backup.ReplaceableName + "-standard"
+		r.AnnounceLease(replaceable, 1)
 		var want []string
 		for epoch := range uint64(20) {
 			r.AnnounceLease("s", 1+epoch)
@@ -95,6 +94,7 @@ func TestLeasesAreAnnouncedPrunedAndGivenUp(t *testing.T) {
 			want = append(want, keys.ReadLease("s", 1, 1+epoch, 80_000))
 		}
 		want = append(want[20-keptLeases:], keys.ReadLease("s", 1, 19, 0), keys.ReadLease("s", 1, 20, 0))
+		want = append(want, keys.ReadLease(replaceable, 1, 1, 80_000)) // It only names the star, so it is not given up.
 		slices.Sort(want)
 		if r.endLease(); !slices.Equal(r.leases(), want) {
 			r.Errorf("the leases are %q, want %q", r.leases(), want)
