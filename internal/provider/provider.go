@@ -35,19 +35,24 @@ type Cloud interface {
 	About() About
 	Bucket(name string) Bucket
 	// Inspect reads a bucket's settings, as far as they concern the keys in some folders. It may write
-	// and delete the key scratch.
+	// and delete the key scratch, unless that is empty.
 	Inspect(ctx context.Context, via Sender, bucket string, folders []string, scratch string) (Settings, error)
 	// IsListing reports whether one of its requests is priced as a listing.
 	IsListing(*http.Request) bool
 }
 
-// About describes a Cloud.
+// About says what a store can do.
 type About struct {
 	Name, Scheme string // such as "Google Cloud Storage" and "gs"
 	URL          string
 	Credentials  *reload.Credentials
 	Permissions  string // that Nova needs, for messages
+	ToOverwrite  string // goes before Permissions if the object exists
 
+	Networked         bool // it is not on this machine's disk: requests are billed, and a copy of a slow one may be faster
+	KeepsDeleted      bool // it may keep deleted keys, which listings then have to pass
+	Multipart         bool // it has multipart uploads
+	BatchDeletes      bool // one request can delete many keys
 	RefusesLateWrites bool // the store itself checks Write.NotAfter
 	ChecksCRC         bool // otherwise it checks an MD5
 }
@@ -63,6 +68,8 @@ type Settings struct {
 	Versions string   // unless empty: deleted bytes may be kept for ever
 	Costly   []string
 	Unseen   []string // what could not be checked
+
+	RulesUnseen bool // so Versions stays, even after its remedy
 }
 
 // Write is a whole object.

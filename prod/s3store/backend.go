@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/provider"
 	"nova/prod/exec"
 )
 
@@ -75,7 +76,7 @@ func (p *probe) findLeftoversInBackend() error {
 	return nil
 }
 
-func (s *Store) performInBackend(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+func (s local) perform(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
 	began := time.Now()
 	reply, err := s.e.backend.Do(ctx, op, body)
 	if op.Kind == core.KCreate && err == nil && !strings.HasPrefix(op.Key, s.e.prefix+"data/") {
@@ -84,12 +85,41 @@ func (s *Store) performInBackend(ctx context.Context, op core.Op, body *exec.Bod
 	return reply, err
 }
 
-// place names the bucket or the directory, for messages.
-func (s *Store) place() string {
-	if s.e.backend != nil {
-		return "directory " + s.e.url
-	}
-	return fmt.Sprintf("bucket %s at %q", s.bucket, s.e.url)
+func (s local) openObject(ctx context.Context, _ core.Kind, key string, off, n int64) (io.ReadCloser, core.Reply, error) {
+	return s.e.backend.Open(ctx, key, off, n)
+}
+
+func (s local) deleteSome(ctx context.Context, keys []string, replies []core.Reply) error {
+	answers, err := s.e.backend.Delete(ctx, keys)
+	copy(replies, answers)
+	return err
+}
+
+func (s local) overwrite(_ context.Context, key string, body *exec.Body, _ core.Ms) error {
+	return s.e.backend.Replace(key, body)
+}
+
+func (s local) writtenAt(_ context.Context, key string) (core.Ms, error) {
+	return s.e.backend.Written(key)
+}
+
+func (s local) listKeys(l *listing, op core.Op) (core.Reply, error) {
+	return repeatOp(l.ctx, func(ctx context.Context) (core.Reply, error) { return s.e.backend.Do(ctx, op, nil) })
+}
+
+func (s local) hasKeys(l *listing, prefix string) (bool, error) {
+	found, err := s.listKeys(l, core.List(s.name, prefix, "", 1))
+	return len(found.Items) > 0, err
+}
+
+func (s local) folders(*listing) ([]string, error) { return s.e.backend.Folders(s.e.root) }
+
+func (local) runChecks(p *probe) (Abilities, error) {
+	return Abilities{MultiDelete: true}, p.run(backendChecks)
+}
+
+func (local) putExpired(p *probe, o core.Obj, then core.Ms) (core.Reply, error) {
+	return p.do(core.Create(o, nil, then+60_000), probeBody)
 }
 
 // backendError is the cause of a Fault of a Backend, which has neither status nor code.
@@ -100,8 +130,7 @@ type backendError struct {
 
 func (e backendError) Unwrap() error { return e.error }
 
-// getFromBackend reads the cluster's object.
-func (s *Store) getFromBackend(ctx context.Context, key string) (io.ReadCloser, error) {
+func (s local) openFresh(ctx context.Context, _ provider.Sender, key string) (io.ReadCloser, error) {
 	body, reply, err := s.e.backend.Open(ctx, key, 0, -1)
 	if absent := reply.Outcome == core.Absent; absent || err != nil {
 		return nil, backendError{cmp.Or(err, os.ErrNotExist), absent}
@@ -109,8 +138,7 @@ func (s *Store) getFromBackend(ctx context.Context, key string) (io.ReadCloser, 
 	return body, nil
 }
 
-// putInBackend writes the cluster's object.
-func (s *Store) putInBackend(ctx context.Context, key, text string, replace bool) error {
+func (s local) putIdentity(ctx context.Context, key, text string, replace bool) error {
 	if replace {
 		return s.e.backend.Replace(key, bodyOf(text))
 	}

@@ -14,6 +14,7 @@ import (
 	"nova/core"
 	"nova/internal/provider/azure"
 	"nova/internal/provider/google"
+	"nova/internal/retry"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -91,7 +92,7 @@ func TestOutcomesOfClouds(t *testing.T) {
 		{"az", list, 200, "", "", core.Unknown, false},
 	} {
 		s := cloudStore(t, c.scheme, s3store.Config{}, func(w http.ResponseWriter, _ *http.Request) { cloudError(w, c.status, c.code, c.message) })
-		r, err := s.Do(t.Context(), c.op, body("x"))
+		r, err := s.Do(retry.Once(t.Context()), c.op, body("x"))
 		f, _ := errors.AsType[*s3store.Fault](err)
 		if r.Outcome != c.want || (f != nil && f.Throttled()) != c.throttled {
 			t.Errorf("%s: %s answered %d %s: %s, want %s: %v", c.scheme, c.op.Kind, c.status, c.code, r.Outcome, c.want, err)

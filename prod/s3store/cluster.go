@@ -67,7 +67,7 @@ func (w *WrongStore) Error() string {
 func (s *Store) BelongsTo(ctx context.Context, c format.Cluster) error {
 	ctx, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
-	return s.askCluster(ctx, s.e.http, c)
+	return repeat(ctx, core.KFetch, func(ctx context.Context) error { return s.askCluster(ctx, s.e.http, c) })
 }
 
 func (s *Store) askCluster(ctx context.Context, via provider.Sender, want format.Cluster) error {
@@ -84,7 +84,7 @@ func (s *Store) askCluster(ctx context.Context, via provider.Sender, want format
 	switch {
 	case err == nil && got == want:
 		return nil
-	case err == nil && got.ID == "?" && s.e.backend != nil:
+	case err == nil && got.ID == "?" && !s.e.about.Networked:
 		return wrong("%s has %q in place of the cluster's name, in %s (%s)", s.place(), got.Name, key, remedy)
 	case err == nil && got.ID == "?":
 		return wrong("%s answers with %q in place of the cluster's name: is this the store's address? It was asked for %s (%s)", s.place(), got.Name, key, remedy)
@@ -104,7 +104,7 @@ func (s *Store) askCluster(ctx context.Context, via provider.Sender, want format
 func (s *Store) readCluster(ctx context.Context, via provider.Sender, id string) (c format.Cluster, err error) {
 	key := s.e.root + id + "/" + clusterKey
 	began := time.Now()
-	body, err := s.openFresh(ctx, via, key)
+	body, err := s.medium.openFresh(ctx, via, key)
 	if err != nil {
 		return c, fmt.Errorf("read %s in %s: %w", key, s.place(), faultOf(core.KFetch, err))
 	}
@@ -121,11 +121,18 @@ func (s *Store) readCluster(ctx context.Context, via provider.Sender, id string)
 	return c, nil
 }
 
-// openFresh reads a whole object, past any cache.
-func (s *Store) openFresh(ctx context.Context, via provider.Sender, key string) (io.ReadCloser, error) {
-	if s.e.backend != nil {
-		return s.getFromBackend(ctx, key)
-	}
+// readClusterDirectly is readCluster past the guard, with retries.
+func (s *Store) readClusterDirectly(ctx context.Context, id string) (c format.Cluster, err error) {
+	policy := usual
+	policy.Within = pageWithin
+	err = policy.ByDefault(ctx, func(ctx context.Context) (_ bool, err error) {
+		c, err = s.readCluster(ctx, s.e.http, id)
+		return isFinal(core.KFetch, err), err
+	})
+	return c, err
+}
+
+func (s remote) openFresh(ctx context.Context, via provider.Sender, key string) (io.ReadCloser, error) {
 	content, err := s.objects.Get(ctx, via, provider.Read{Key: key, Fresh: true})
 	return content.Body, err
 }
@@ -149,7 +156,7 @@ func (s *Store) MarkFormat(ctx context.Context, c format.Cluster, v format.Versi
 // RewriteCluster replaces the cluster's object, which is missing or damaged. It refuses a bucket that
 // has nothing of the cluster.
 func (s *Store) RewriteCluster(ctx context.Context, c format.Cluster, v format.Version) error {
-	if used, err := s.hasObjectsOf(ctx, c.ID); !used {
+	if used, err := s.hasObjectsOf(s.newListing(ctx, s.e.http), c.ID); !used {
 		return cmp.Or(err, fmt.Errorf("%s holds nothing of %s: check the address, the volume and --s3-prefix; if its objects are lost for good, see nova bucket retire --help", s.place(), c))
 	}
 	// A policy that forbids overwrites still lets a missing object be created.
@@ -161,20 +168,10 @@ func (s *Store) RewriteCluster(ctx context.Context, c format.Cluster, v format.V
 
 // hasObjectsOf reports whether a folder has an object where a cluster keeps them. Other programs may
 // have folders with such names too.
-func (s *Store) hasObjectsOf(ctx context.Context, id string) (bool, error) {
+func (s *Store) hasObjectsOf(l *listing, id string) (bool, error) {
 	for _, prefix := range []string{Reserved, "chain/", "data/"} {
-		if s.e.backend != nil {
-			if found, err := s.e.backend.Do(ctx, core.List(s.name, s.e.root+id+"/"+prefix, "", 1), nil); err != nil || len(found.Items) > 0 {
-				return err == nil, err
-			}
-			continue
-		}
-		for page, err := range s.pages(ctx, s.e.http, provider.Query{Prefix: s.e.root + id + "/" + prefix, Max: 1}) {
-			if err != nil {
-				return false, fmt.Errorf("list %s in %s: %w", s.e.root+id+"/"+prefix, s.place(), faultOf(core.KList, err))
-			} else if len(page.Objects) > 0 {
-				return true, nil
-			}
+		if found, err := s.medium.hasKeys(l, s.e.root+id+"/"+prefix); found || err != nil {
+			return found, err
 		}
 	}
 	return false, nil
@@ -186,10 +183,10 @@ func Unidentified(id string) format.Cluster {
 }
 
 // clusterIn says whose a folder is.
-func (s *Store) clusterIn(ctx context.Context, id string) (_ format.Cluster, found bool, err error) {
-	c, err := s.readCluster(ctx, s.e.http, id)
+func (s *Store) clusterIn(l *listing, id string) (_ format.Cluster, found bool, err error) {
+	c, err := s.readClusterDirectly(l.ctx, id)
 	if f, ok := errors.AsType[*Fault](err); ok && outcome(f) == core.Absent {
-		found, err = s.hasObjectsOf(ctx, id)
+		found, err = s.hasObjectsOf(l, id)
 		return Unidentified(id), found, err
 	}
 	if c.ID != id {
@@ -204,23 +201,25 @@ func (s *Store) putCluster(ctx context.Context, c format.Cluster, v format.Versi
 	if err != nil {
 		return fmt.Errorf("write down %s: %w", c, err)
 	}
-	key := s.e.root + c.ID + "/" + clusterKey
-	if s.e.backend != nil {
-		return s.putInBackend(ctx, key, string(text), replace)
-	}
-	if err = s.putText(ctx, s.e.http, key, string(text), replace); err == nil {
+	return s.medium.putIdentity(ctx, s.e.root+c.ID+"/"+clusterKey, string(text), replace)
+}
+
+func (s remote) putIdentity(ctx context.Context, key, text string, replace bool) error {
+	// Whoever writes this object writes the same text, so the request may be repeated.
+	err := repeat(ctx, core.KCreate, func(ctx context.Context) error { return s.putText(ctx, s.e.http, key, text, replace) })
+	if err == nil {
 		return nil
 	}
 	switch f := faultOf(core.KCreate, err); {
 	case outcome(f) == core.Unknown:
 		err = f
 	case outcome(f) != core.Refused:
-	case replace && s.e.cloud == nil:
-		err = fmt.Errorf("policies must allow this one key to be overwritten, without s3:if-none-match; %s: %w", s.e.writesNeed(), err)
+	case replace:
+		err = fmt.Errorf("%s%s: %w", s.e.about.ToOverwrite, s.e.about.Permissions, err)
 	case f.lacking():
 		err = noConditionsError(f)
 	default:
-		err = fmt.Errorf("%s: %w", s.e.writesNeed(), err)
+		err = fmt.Errorf("%s: %w", s.e.about.Permissions, err)
 	}
 	return fmt.Errorf("write %s in %s: %w", key, s.place(), err)
 }
@@ -233,7 +232,7 @@ func (s *Store) WriteClusterIn(ctx context.Context, c format.Cluster, v format.V
 		return err
 	}
 	// Whatever was answered, the object that stands is what counts.
-	got, rerr := s.readCluster(ctx, s.e.http, c.ID)
+	got, rerr := s.readClusterDirectly(ctx, c.ID)
 	switch {
 	case rerr != nil:
 		return errors.Join(err, rerr)
@@ -246,7 +245,8 @@ func (s *Store) WriteClusterIn(ctx context.Context, c format.Cluster, v format.V
 // Clusters names every cluster that has keys in the bucket, whoever the endpoint's
 // is, by name. One whose object is missing or damaged is Unidentified.
 func (s *Store) Clusters(ctx context.Context) ([]format.Cluster, error) {
-	folders, err := s.folders(ctx)
+	l := s.newListing(ctx, s.e.http)
+	folders, err := s.medium.folders(l)
 	if err != nil {
 		return nil, err
 	}
@@ -256,30 +256,12 @@ func (s *Store) Clusters(ctx context.Context) ([]format.Cluster, error) {
 		if !isID(id) {
 			continue
 		}
-		if c, found, err := s.clusterIn(ctx, id); err != nil {
+		if c, found, err := s.clusterIn(l, id); err != nil {
 			return nil, err
 		} else if found {
 			all = append(all, c)
 		}
 	}
 	slices.SortFunc(all, func(a, b format.Cluster) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
-	return all, nil
-}
-
-// folders lists the folders in the root.
-func (s *Store) folders(ctx context.Context) (all []string, err error) {
-	if s.e.backend != nil {
-		return s.e.backend.Folders(s.e.root)
-	}
-	for page, err := range s.pages(ctx, s.e.http, provider.Query{Prefix: s.e.root, Folders: true}) {
-		if err != nil {
-			f := faultOf(core.KList, err)
-			if f.noBucket() {
-				return nil, fmt.Errorf("there is no bucket %s at %q: create it", s.bucket, s.e.url)
-			}
-			return nil, fmt.Errorf("look for clusters in %s: %w", s.place(), f)
-		}
-		all = append(all, page.Folders...)
-	}
 	return all, nil
 }

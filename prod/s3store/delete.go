@@ -27,6 +27,15 @@ const (
 // Delete removes objects, up to a thousand a request, and answers each key on
 // its own (C39). On a server without multi-delete it sends single deletes (C38).
 func (s *Store) Delete(ctx context.Context, keys []string) ([]core.Reply, error) {
+	var replies []core.Reply
+	err := usual.ByDefault(ctx, func(ctx context.Context) (_ bool, err error) {
+		replies, err = s.deleteOnce(ctx, keys)
+		return isHopeless(err) || !slices.ContainsFunc(replies, func(r core.Reply) bool { return r.Outcome == core.Unknown }), err
+	})
+	return replies, err
+}
+
+func (s *Store) deleteOnce(ctx context.Context, keys []string) ([]core.Reply, error) {
 	replies := make([]core.Reply, len(keys))
 	strays, wrong := s.guard.admitRequest(ctx)
 	var first error
@@ -38,7 +47,7 @@ func (s *Store) Delete(ctx context.Context, keys []string) ([]core.Reply, error)
 		answered := s.guard.expectAnswer()
 		for from := 0; from < len(keys); from += deleteBatch {
 			to := min(from+deleteBatch, len(keys))
-			first = cmp.Or(first, s.deleteSome(ctx, standing[from:to], replies[from:to]))
+			first = cmp.Or(first, s.medium.deleteSome(ctx, standing[from:to], replies[from:to]))
 		}
 		answered()
 		if slices.ContainsFunc(replies, func(r core.Reply) bool { return missing(core.KDelete, r.Outcome) }) {
@@ -54,13 +63,8 @@ func (s *Store) Delete(ctx context.Context, keys []string) ([]core.Reply, error)
 	return replies, first
 }
 
-func (s *Store) deleteSome(ctx context.Context, keys []string, replies []core.Reply) error {
-	if s.e.backend != nil {
-		answers, err := s.e.backend.Delete(ctx, keys)
-		copy(replies, answers)
-		return err
-	}
-	if len(keys) == 1 || s.single.Load() || s.e.cloud != nil {
+func (s remote) deleteSome(ctx context.Context, keys []string, replies []core.Reply) error {
+	if len(keys) == 1 || s.single.Load() {
 		return s.deleteEach(ctx, keys, replies)
 	}
 	err := s.deleteMany(ctx, keys, replies)

@@ -12,6 +12,8 @@
 // by an answer about the request itself; everything else is Unknown (C5, C12,
 // C13).
 //
+// Reads, deletes and pages of listings are repeated until their answer is definite (retry.go, listing.go).
+//
 // # Whose a bucket is
 //
 // The cluster's id stands before every key, so no key of a cluster can hold another's

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
@@ -78,6 +77,8 @@ type Config struct {
 
 // Endpoint is one server or account. On S3, parts are copied between its stores inside the server.
 type Endpoint struct {
+	protocol
+	about   provider.About
 	renewed *reload.Credentials // nil: the credentials are of another kind
 	backend Backend             // nil: a server
 	cloud   provider.Cloud      // nil: S3, or the backend
@@ -125,13 +126,7 @@ func (c Config) Root() (string, error) {
 }
 
 // Renewed returns the credentials, if they are of the kind that renews itself.
-func (c Config) Renewed() *reload.Credentials {
-	if c.Cloud != nil {
-		return c.Cloud.About().Credentials
-	}
-	renewed, _ := c.Credentials.(*reload.Credentials)
-	return renewed
-}
+func (c Config) Renewed() *reload.Credentials { return c.About().Credentials }
 
 // Connect prepares an endpoint. It sends nothing.
 func Connect(c Config) (*Endpoint, error) {
@@ -145,17 +140,8 @@ func Connect(c Config) (*Endpoint, error) {
 	if c.Now == nil {
 		c.Now = func() core.Ms { return core.Ms(time.Now().UnixMilli()) }
 	}
-	if c.Backend != nil {
-		_, c.URL = c.Backend.Location()
-		c.SinglePut = true
-	} else if c.Cloud != nil {
-		c.URL, c.SinglePut = c.Cloud.About().URL, true
-	} else if c.Credentials == nil {
-		if c.AccessKey == "" || c.SecretKey == "" {
-			return nil, fmt.Errorf("connect to S3 at %q: no credentials: give an access key and a secret key, or a provider", c.URL)
-		}
-		c.Credentials = credentials.NewStaticCredentialsProvider(c.AccessKey, c.SecretKey, "")
-	}
+	about := c.About()
+	c.URL = about.URL
 	if c.Cluster.ID != "" && c.Transport != nil {
 		return nil, fmt.Errorf("connect to the store at %q: a transport of another's makes connections that have not shown whose the buckets are: give Dial", c.URL)
 	}
@@ -181,41 +167,23 @@ func Connect(c Config) (*Endpoint, error) {
 	if c.KMSKey != "" {
 		e.sse, e.kmsKey = types.ServerSideEncryptionAwsKms, &c.KMSKey
 	}
-	e.renewed, e.backend, e.renamed = renewed, c.Backend, c.Renamed
-	e.life, e.end = context.WithCancel(context.Background())
-	e.cloud, e.counts.cloud = c.Cloud, c.Cloud
+	e.renewed, e.about, e.renamed = renewed, about, c.Renamed
 	e.clock.now, e.allowVersioning = c.Now, c.AllowVersioning
-	e.singlePut.Store(c.SinglePut)
-	e.options = s3.Options{
-		Region:       c.Region,
-		Credentials:  c.Credentials,
-		UsePathStyle: c.URL != "" && !c.HostStyle,
-		// The driver alone decides what is sent twice.
-		Retryer:                    aws.NopRetryer{},
-		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
-		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
-		HTTPSignerV4:               newSigner(c.Now),
-		ExpressCredentials:         &sessions{e: e, byBucket: map[string]*session{}},
+	e.singlePut.Store(c.SinglePut || !about.Multipart)
+	e.http = e.clientOver(c.Transport)
+	if err := e.chooseProtocol(&c); err != nil {
+		return nil, err
 	}
-	if c.URL == "" && c.FIPS {
-		e.options.EndpointOptions.UseFIPSEndpoint = aws.FIPSEndpointStateEnabled
-	}
-	if c.URL == "" && c.DualStack {
-		e.options.EndpointOptions.UseDualStackEndpoint = aws.DualStackEndpointStateEnabled
-	}
-	if c.URL != "" {
-		e.options.BaseEndpoint = aws.String(c.URL)
-	}
-	e.client, e.http = e.clientOver(c.Transport)
+	e.life, e.end = context.WithCancel(context.Background())
 	return e, nil
 }
 
 // clientOver makes a client whose requests a transport sends. The caller holds mu, or is
 // alone.
-func (e *Endpoint) clientOver(t http.RoundTripper) (*s3.Client, *http.Client) {
+func (e *Endpoint) clientOver(t http.RoundTripper) *http.Client {
 	h := &http.Client{Transport: &dated{next: t, clock: &e.clock, counts: &e.counts, renewed: e.renewed}, CheckRedirect: noRedirect}
 	e.idle = append(e.idle, h)
-	return s3.New(e.options, func(o *s3.Options) { o.HTTPClient = h }), h
+	return h
 }
 
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
@@ -266,29 +234,20 @@ func (e *Endpoint) Store(name core.Store, b Bucket) (*Store, error) {
 		return nil, errors.New("make a store: it needs a name and a bucket")
 	}
 	b.Name = cmp.Or(e.renamed[b.Name], b.Name)
-	if e.backend != nil {
-		if only, _ := e.backend.Location(); b.Name != only {
-			return nil, fmt.Errorf("%s holds only the bucket %s, and not %s: move it to S3 before you add buckets", e.url, only, b.Name)
-		}
-	}
-	if e.cloud != nil && b.Express {
-		return nil, fmt.Errorf("%s has no directory buckets: leave out --express-directory", e.cloud.About().Name)
-	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if old := e.stores[name]; old != nil && old.bucket != b.Name {
 		return nil, fmt.Errorf("make store %s of bucket %s: it is bucket %s already: choose another name", name, b.Name, old.bucket)
 	}
-	s := &Store{e: e, name: name, bucket: b.Name, express: b.Express, client: e.client, http: e.http}
-	if e.cloud != nil {
-		s.objects = e.cloud.Bucket(b.Name)
-		s.noCRC.Store(!e.cloud.About().ChecksCRC)
-	} else {
-		s.objects = &s3Bucket{e: e, name: b.Name, express: b.Express}
-	}
+	s := &Store{e: e, name: name, bucket: b.Name, express: b.Express, http: e.http}
+	s.noCRC.Store(!e.about.ChecksCRC)
+	s.single.Store(!e.about.BatchDeletes)
 	if e.cluster.ID != "" {
 		s.guard = &guard{s: s, log: e.log}
-		s.client, s.http = e.clientOver(s.guard.transport(e.dial))
+		s.http = e.clientOver(s.guard.transport(e.dial))
+	}
+	if err := e.attach(s); err != nil {
+		return nil, err
 	}
 	e.stores[name] = s
 	return s, nil

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"nova/core/format"
 )
 
 // Need is something that Nova relies on, and what a store has shown of it.
@@ -14,11 +16,14 @@ type Need struct {
 
 // Examine is a thorough Probe of a server, for people. It returns every check that was run, in a fixed
 // order, and repeats the race of creates.
-func (s *Store) Examine(ctx context.Context) (needs []Need) {
+func (s *Store) Examine(ctx context.Context) (needs []Need) { return s.ExamineFor(ctx, nil) }
+
+// ExamineFor is Examine, but judges the bucket's rules by what they do to some clusters, if any are given.
+func (s *Store) ExamineFor(ctx context.Context, clusters []format.Cluster) (needs []Need) {
 	const lanes, racesPerLane = 10, 10
-	p := &probe{s: s, ctx: ctx, findings: &findings{}}
+	p := &probe{s: s, ctx: ctx, findings: &findings{judged: clusters}}
 	defer p.cleanUp()
-	_, _ = p.all() // The results have each error.
+	_, _ = s.medium.runChecks(p) // The results have each error.
 	for _, c := range slices.Concat([]check{firstCheck}, slices.Concat(s.sequences()...)) {
 		result, ran := p.results.Load(c.name)
 		if !ran || c.name == leftoversCheck.name {
@@ -31,7 +36,7 @@ func (s *Store) Examine(ctx context.Context) (needs []Need) {
 		}
 		needs = append(needs, need)
 	}
-	if !s.e.refusesLateWrites() {
+	if !s.e.about.RefusesLateWrites {
 		s.e.log.Info("this store cannot refuse a late write, so that is not checked: Nova checks the time itself, and later removes what still lands late")
 	}
 	return needs

@@ -112,6 +112,8 @@ func (g *guard) admitRequest(ctx context.Context) (strays int64, err error) {
 	return g.strays, nil
 }
 
+var errStrayed = errors.New("was not the cluster's for a while, and may have answered then")
+
 // confirm says why an answer must not be believed that says that something is missing.
 // It looks at the cluster's object after the answer. And no look may have found a wrong
 // store since the request was admitted: one that is right again may have been wrong when
@@ -126,7 +128,7 @@ func (g *guard) confirm(ctx context.Context, strays int64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.strays != strays {
-		return fmt.Errorf("store %s was not the cluster's for a while, and may have answered then", g.s.name)
+		return fmt.Errorf("store %s %w", g.s.name, errStrayed)
 	}
 	return nil
 }
@@ -249,7 +251,7 @@ func (g *guard) proveConnection(ctx context.Context, conn net.Conn) (net.Conn, e
 	if err == nil && over.isSpent() {
 		err = fmt.Errorf("store %s at %q closes each connection after one answer, and each must first show the cluster's object: let the server keep connections alive (Versity has the option keep-alive)", g.s.name, g.s.e.url)
 	}
-	if !hangUp() && err == nil {
+	if !hangUp() && (err == nil || !isAnswer(err)) {
 		err = fmt.Errorf("look whether store %s is the cluster's: %w", g.s.name, own.Err())
 	}
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 
@@ -13,27 +12,46 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"nova/core"
+	"nova/core/keys"
 	"nova/internal/provider"
 )
 
 // listPage is how many keys S3 lists at once, at most.
 const listPage = 1000
 
+func (s remote) listKeys(l *listing, op core.Op) (core.Reply, error) {
+	if s.express && op.Num == 1 && (op.Key == s.e.prefix+keys.SlotsPrefix || op.Off == 1) {
+		return (&slotSearch{listing: l, after: op.End, anySlot: op.Off == 1}).run(op.Key)
+	}
+	return s.listObjects(l, op.Key, op.End, int(op.Num))
+}
+
+func (s remote) hasKeys(l *listing, prefix string) (bool, error) {
+	for page, err := range l.pages(provider.Query{Prefix: prefix, Max: 1}) {
+		if err != nil {
+			return false, fmt.Errorf("list %s in %s: %w", prefix, s.place(), faultOf(core.KList, err))
+		} else if len(page.Objects) > 0 {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
 // listObjects lists at most limit objects under prefix, after a key. It asks for one
 // more than it needs, because servers do not agree on what they say of the rest
 // when they were asked for exactly what there is.
-func (s *Store) listObjects(ctx context.Context, prefix, after string, limit int) (core.Reply, error) {
+func (s *Store) listObjects(l *listing, prefix, after string, limit int) (core.Reply, error) {
 	if limit < 1 {
 		return refuse("list %s/%s*: a limit of %d", s.name, prefix, limit)
 	}
 	if s.express {
-		return s.listUnsorted(ctx, prefix, after, limit)
+		return s.listUnsorted(l, prefix, after, limit)
 	}
 	q := provider.Query{Prefix: prefix, After: after}
 	reply := core.Reply{}
 	for len(reply.Items) <= limit {
 		q.Max = min(limit+1-len(reply.Items), listPage)
-		page, err := s.objects.List(ctx, s.http, q)
+		page, err := l.page(q)
 		if err != nil {
 			return failed(core.KList, err)
 		}
@@ -46,19 +64,6 @@ func (s *Store) listObjects(ctx context.Context, prefix, after string, limit int
 		reply.Items, reply.More = reply.Items[:limit:limit], true
 	}
 	return reply, nil
-}
-
-// pages yields the pages of a listing. An error is the last that it yields.
-func (s *Store) pages(ctx context.Context, via provider.Sender, q provider.Query) iter.Seq2[provider.Page, error] {
-	return func(yield func(provider.Page, error) bool) {
-		for {
-			page, err := s.objects.List(ctx, via, q)
-			if !yield(page, err) || err != nil || page.Next == "" {
-				return
-			}
-			q.Token = page.Next
-		}
-	}
 }
 
 var errCutOff = errors.New("the listing is cut off, and names no place to go on from")
@@ -83,9 +88,9 @@ func listedItems(from []provider.Object, prefix, after string) []core.Item {
 // listUnsorted lists a directory bucket, whose listings are in no order, begin
 // nowhere but at their beginning and take only prefixes that end in "/": all of
 // it is walked for each page, and the smallest keys are kept.
-func (s *Store) listUnsorted(ctx context.Context, prefix, after string, limit int) (core.Reply, error) {
+func (s *Store) listUnsorted(l *listing, prefix, after string, limit int) (core.Reply, error) {
 	var keep keyHeap
-	for page, err := range s.pages(ctx, s.http, provider.Query{Prefix: prefix[:strings.LastIndexByte(prefix, '/')+1]}) {
+	for page, err := range l.pages(provider.Query{Prefix: prefix[:strings.LastIndexByte(prefix, '/')+1]}) {
 		if err != nil {
 			return failed(core.KList, err)
 		}

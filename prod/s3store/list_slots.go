@@ -1,7 +1,6 @@
 package s3store
 
 import (
-	"context"
 	"math"
 	"slices"
 	"strings"
@@ -14,19 +13,19 @@ import (
 // slotSearch finds the first slot after a key in a directory bucket. It descends by folders, and so
 // walks one chain and not all of them.
 type slotSearch struct {
-	s       *Store
+	*listing
 	after   string
 	anySlot bool // of the chain will do, which needs no walk
 }
 
 // run answers a listing of one key. More is set without a look.
-func (q *slotSearch) run(ctx context.Context, folder string) (core.Reply, error) {
+func (q *slotSearch) run(folder string) (core.Reply, error) {
 	if _, _, slot, err := q.parse(q.after); err == nil && slot == math.MaxUint64 && q.after[:strings.LastIndexByte(q.after, '/')+1] == folder {
 		return core.Reply{}, nil // No slot follows this key.
 	}
 	var first core.Item
 	var folders []string
-	for page, err := range q.s.pages(ctx, q.s.http, provider.Query{Prefix: folder, Folders: true}) {
+	for page, err := range q.pages(provider.Query{Prefix: folder, Folders: true}) {
 		if err != nil {
 			return failed(core.KList, err)
 		}
@@ -49,7 +48,7 @@ func (q *slotSearch) run(ctx context.Context, folder string) (core.Reply, error)
 		if first.Key != "" && first.Key < sub {
 			break
 		}
-		if reply, err := q.run(ctx, sub); reply.Outcome != core.OK || len(reply.Items) > 0 {
+		if reply, err := q.run(sub); reply.Outcome != core.OK || len(reply.Items) > 0 {
 			return reply, err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/retry"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -115,7 +116,7 @@ func TestOutcomes(t *testing.T) {
 			if c.want[i] == nil_ {
 				continue
 			}
-			ctx, cancel := context.WithCancel(t.Context())
+			ctx, cancel := context.WithCancel(retry.Once(t.Context()))
 			if c.status == http.StatusTooManyRequests { // A write would be repeated for seconds.
 				time.AfterFunc(100*time.Millisecond, cancel)
 			}
@@ -209,7 +210,7 @@ func TestThrottled(t *testing.T) {
 		code   string
 	}{{503, "SlowDown"}, {503, ""}, {429, ""}, {500, "InternalError"}} {
 		s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) { problem(w, r, c.status, c.code) })
-		_, err := s.Do(t.Context(), core.Stat(obj), nil)
+		_, err := s.Do(retry.Once(t.Context()), core.Stat(obj), nil)
 		f, ok := err.(*s3store.Fault)
 		if !ok || f.Throttled() != (c.status != 500) {
 			t.Errorf("%d %s: %v", c.status, c.code, err)

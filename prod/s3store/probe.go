@@ -55,13 +55,10 @@ var ErrUploads = errors.New("--s3-single-put needs no multipart uploads")
 func (s *Store) Probe(ctx context.Context) (Abilities, error) {
 	p := &probe{s: s, ctx: ctx, findings: &findings{}}
 	defer p.cleanUp()
-	return p.all()
+	return s.medium.runChecks(p)
 }
 
-func (p *probe) all() (Abilities, error) {
-	if p.s.e.backend != nil {
-		return Abilities{MultiDelete: true}, p.run(backendChecks)
-	}
+func (remote) runChecks(p *probe) (Abilities, error) {
 	if err := p.run([]check{firstCheck}); err != nil {
 		return Abilities{}, err
 	}
@@ -109,21 +106,14 @@ var (
 
 // sequences follow firstCheck. Those of uploads come last, so any other error takes precedence.
 func (s *Store) sequences() [][]check {
-	all := slices.Concat([][]check{s3SettingsChecks}, objectChecks)
-	if s.e.cloud != nil {
-		all[0] = cloudSettingsChecks
-	}
-	if s.e.refusesLateWrites() {
+	all := slices.Concat([][]check{s.e.settings}, objectChecks)
+	if s.e.about.RefusesLateWrites {
 		all = append(all, []check{expiryCheck})
 	}
 	if !s.e.singlePut.Load() {
 		all = append(all, uploadChecks...)
 	}
 	return all
-}
-
-func (e *Endpoint) refusesLateWrites() bool {
-	return e.cloud == nil || e.cloud.About().RefusesLateWrites
 }
 
 // concurrently calls f for all items at once, and returns the error of the first item that has one.
@@ -186,7 +176,8 @@ type probe struct {
 
 // findings is shared by the sequences of one Probe.
 type findings struct {
-	results sync.Map // a Need by its name
+	results sync.Map         // a Need by its name
+	judged  []format.Cluster // whose folders the settings must suit; none: the endpoint's own
 
 	mu   sync.Mutex
 	keys []string  // to delete at the end
@@ -293,19 +284,16 @@ func (p *probe) absence() error {
 // expiry sends a put whose signature has been dead for a minute.
 func (p *probe) expiry() error {
 	o := p.obj("late")
-	then := p.s.e.now() - 120_000
-	var r core.Reply
-	var err error
-	if p.s.e.backend != nil {
-		r, err = p.do(core.Create(o, nil, then+60_000), probeBody)
-	} else {
-		r, err = p.putDirectly(context.WithValue(p.ctx, signedAtKey{}, then), p.s.writeOf(p.s.e.prefix+o.Key, 0, then+60_000))
-	}
+	r, err := p.s.medium.putExpired(p, o, p.s.e.now()-120_000)
 	if err := explain(r, err, core.Refused, "a put that expired a minute ago"); err != nil {
 		return err
 	}
 	r, err = p.do(core.Stat(o), "")
 	return explain(r, err, core.Absent, "the object of a put that expired a minute ago")
+}
+
+func (s remote) putExpired(p *probe, o core.Obj, then core.Ms) (core.Reply, error) {
+	return p.putDirectly(context.WithValue(p.ctx, signedAtKey{}, then), s.writeOf(s.e.prefix+o.Key, 0, then+60_000))
 }
 
 // findLeftovers finds what killed processes left, and an answer that is too old.

@@ -2,6 +2,7 @@ package s3store
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -15,26 +16,18 @@ import (
 	"nova/internal/provider"
 )
 
-// writesNeed is the remedy for a write that is denied.
-func (e *Endpoint) writesNeed() string {
-	if e.cloud != nil {
-		return e.cloud.About().Permissions
-	}
-	return "policies must allow s3:PutObject with a signature in the query and an unsigned payload; one that demands SSE-KMS needs --s3-kms-key"
-}
-
 // noConditionsError explains a conditional PUT that the store does not implement. It does not wrap
 // the fault, whose status would pass for an outage.
 func noConditionsError(f *Fault) error {
 	return fmt.Errorf("%w: it does not implement create-once on put (If-None-Match), which Nova needs: use another store (docs/stores.md): %s", ErrAbility, f.Error())
 }
 
+func (p *probe) firstPlainPut() error {
+	return p.s.putText(p.ctx, p.s.http, p.firstKey, probeBody, false)
+}
+
 // firstPut notes the version that S3 gives the object.
 func (p *probe) firstPut() error {
-	p.firstKey = p.s.e.prefix + p.key("version")
-	if p.s.e.cloud != nil {
-		return p.s.putText(p.ctx, p.s.http, p.firstKey, probeBody, false)
-	}
 	in := p.s.e.putInput(p.s.bucket, p.firstKey, strings.NewReader(probeBody))
 	in.IfNoneMatch = stringPointer("*") // A policy may demand it.
 	put, err := p.s.client.PutObject(expireAt(p.ctx, p.soon()), in, expiring)
@@ -46,7 +39,8 @@ func (p *probe) firstPut() error {
 
 // writes sends a first PUT.
 func (p *probe) writes() error {
-	err := p.firstPut()
+	p.firstKey = p.s.e.prefix + p.key("version")
+	err := p.s.e.firstPut(p)
 	if err == nil {
 		return nil
 	}
@@ -58,7 +52,7 @@ func (p *probe) writes() error {
 	case f.noBucket():
 		return fmt.Errorf("%w: there is no such bucket: create it", ErrAbility)
 	case f.Code == "AccessDenied", provider.Is(err, provider.Refused):
-		return fmt.Errorf("%w: %s: %w", ErrAbility, p.s.e.writesNeed(), f)
+		return fmt.Errorf("%w: %s: %w", ErrAbility, p.s.e.about.Permissions, f)
 	}
 	return explain(core.Reply{Outcome: outcome(f)}, f, core.OK, "a put")
 }
@@ -71,7 +65,11 @@ func (p *probe) cloudSettings() error {
 		return explain(reply, err, core.OK, "a request for them")
 	}
 	if found.Versions != "" && !p.s.e.allowVersioning {
-		found.Unsafe = append(found.Unsafe, found.Versions+", or give --s3-allow-versioning")
+		conjunction := "or"
+		if found.RulesUnseen {
+			conjunction = "and then"
+		}
+		found.Unsafe = append(found.Unsafe, found.Versions+", "+conjunction+" give --s3-allow-versioning")
 	}
 	for _, text := range found.Costly {
 		p.s.e.log.Warn(text, "bucket", p.s.bucket)
@@ -89,7 +87,7 @@ func (p *probe) cloudSettings() error {
 // incomplete uploads may stay: the shortest gives them a day, Nova's take minutes, and
 // one that is gone begins anew.
 func (p *probe) lifecycle() error {
-	out, err := p.s.e.client.GetBucketLifecycleConfiguration(p.ctx, &s3.GetBucketLifecycleConfigurationInput{Bucket: &p.s.bucket})
+	dangers, err := p.readRules()
 	if err != nil {
 		// Other answers are those of a bucket without rules, or of a server without any.
 		f := faultOf(core.KList, err)
@@ -102,17 +100,32 @@ func (p *probe) lifecycle() error {
 		}
 		return nil
 	}
+	if len(dangers) > 0 {
+		return fmt.Errorf("%w: %s", ErrAbility, strings.Join(dangers, "; "))
+	}
+	return nil
+}
+
+// readRules sets p.rules, and describes those that take live objects away.
+func (p *probe) readRules() (dangers []string, _ error) {
+	out, err := repeatFor(p.ctx, core.KList, func(ctx context.Context) (*s3.GetBucketLifecycleConfigurationOutput, error) {
+		return p.s.e.client.GetBucketLifecycleConfiguration(ctx, &s3.GetBucketLifecycleConfigurationInput{Bucket: &p.s.bucket})
+	})
+	if err != nil {
+		return nil, err
+	}
 	for i := range out.Rules {
 		r := &out.Rules[i]
 		if r.Status != types.ExpirationStatusEnabled || !p.touches(r) {
 			continue
 		}
 		if does := ruleEffect(r); does != "" {
-			return fmt.Errorf("%w: its lifecycle rule %q %s, and would take live data: remove the rule, or limit it to a prefix that is not Nova's", ErrAbility, aws.ToString(r.ID), does)
+			dangers = append(dangers, fmt.Sprintf("its lifecycle rule %q %s, and would take live data: "+
+				"remove the rule, or limit it to a prefix that is not Nova's", aws.ToString(r.ID), does))
 		}
 		p.rules = append(p.rules, r)
 	}
-	return nil
+	return dangers, nil
 }
 
 // readableClasses need no restore before a read. An unknown class may be an archive, and
@@ -151,9 +164,16 @@ func filterOf(r *types.LifecycleRule) ruleFilter {
 	return out
 }
 
-// folders hold all of the cluster's objects.
-func (p *probe) folders() []string {
-	return []string{p.s.e.prefix + "chain/", p.s.e.prefix + "data/", p.s.e.prefix + Reserved}
+// folders hold all objects of the clusters that are judged.
+func (p *probe) folders() (all []string) {
+	under := func(prefix string) []string { return []string{prefix + "chain/", prefix + "data/", prefix + Reserved} }
+	if len(p.judged) == 0 {
+		return under(p.s.e.prefix)
+	}
+	for _, c := range p.judged {
+		all = append(all, under(p.s.e.root+c.ID+"/")...)
+	}
+	return all
 }
 
 // touches reports whether a rule may be about an object of the cluster's. None has a tag.

@@ -45,7 +45,7 @@ func (p *probe) listInPages() error {
 	const doing = "a listing in pages of one"
 	folder := p.s.e.prefix + p.base
 	var got []string
-	for page, err := range p.s.pages(p.ctx, p.s.http, provider.Query{Prefix: folder, Max: 1}) {
+	for page, err := range p.s.newListing(p.ctx, p.s.http).pages(provider.Query{Prefix: folder, Max: 1}) {
 		if err != nil {
 			r, err := failed(core.KList, err)
 			return explain(r, err, core.OK, doing)
@@ -83,7 +83,7 @@ func (p *probe) deletes() error {
 			return err
 		}
 	}
-	p.can.MultiDelete = p.s.e.cloud == nil && !p.s.single.Load()
+	p.can.MultiDelete = !p.s.single.Load()
 	r, err = p.do(core.List(p.s.name, p.base, "", 1), "")
 	if len(r.Items) > 0 {
 		return fmt.Errorf("%w: a listing shows a deleted key", ErrAbility)

@@ -24,7 +24,9 @@ import (
 // another host, which serves no objects.
 func (p *probe) versions() error {
 	if !p.s.express {
-		out, err := p.s.e.client.GetBucketVersioning(p.ctx, &s3.GetBucketVersioningInput{Bucket: &p.s.bucket})
+		out, err := repeatFor(p.ctx, core.KList, func(ctx context.Context) (*s3.GetBucketVersioningOutput, error) {
+			return p.s.e.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &p.s.bucket})
+		})
 		if err == nil {
 			p.versioning = out.Status
 		}

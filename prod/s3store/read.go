@@ -24,7 +24,7 @@ func (s *Store) headObject(ctx context.Context, key string) (core.Reply, error) 
 
 // readRange reads bytes of an object; past its end there are fewer.
 func (s *Store) readRange(ctx context.Context, key string, off, n int64) (core.Reply, error) {
-	r, reply, err := s.openObject(ctx, core.KReadRange, key, off, n)
+	r, reply, err := s.medium.openObject(ctx, core.KReadRange, key, off, n)
 	if reply.Outcome != core.OK {
 		return reply, err
 	}
@@ -81,13 +81,22 @@ func (s *Store) readTail(ctx context.Context, key string, n int64) (core.Reply, 
 // Open begins to read a range, or all of an object for n < 0; see
 // exec.ObjectStore.
 func (s *Store) Open(ctx context.Context, key string, off, n int64) (io.ReadCloser, core.Reply, error) {
+	var body io.ReadCloser
+	reply, err := repeatOp(ctx, func(ctx context.Context) (reply core.Reply, err error) {
+		body, reply, err = s.openOnce(ctx, key, off, n)
+		return reply, err
+	})
+	return body, reply, err
+}
+
+func (s *Store) openOnce(ctx context.Context, key string, off, n int64) (io.ReadCloser, core.Reply, error) {
 	strays, err := s.guard.admitRequest(ctx)
 	if err != nil {
 		reply, err := unsure(err)
 		return nil, reply, err
 	}
 	answered := s.guard.expectAnswer()
-	r, reply, err := s.openObject(ctx, core.KFetch, s.e.prefix+key, off, n)
+	r, reply, err := s.medium.openObject(ctx, core.KFetch, s.e.prefix+key, off, n)
 	answered()
 	if missing(core.KFetch, reply.Outcome) {
 		if err := s.guard.confirm(ctx, strays); err != nil {
@@ -98,10 +107,7 @@ func (s *Store) Open(ctx context.Context, key string, off, n int64) (io.ReadClos
 	return r, reply, err
 }
 
-func (s *Store) openObject(ctx context.Context, kind core.Kind, key string, off, n int64) (io.ReadCloser, core.Reply, error) {
-	if s.e.backend != nil {
-		return s.e.backend.Open(ctx, key, off, n)
-	}
+func (s remote) openObject(ctx context.Context, kind core.Kind, key string, off, n int64) (io.ReadCloser, core.Reply, error) {
 	if n == 0 { // a range of no bytes cannot be written down
 		reply, err := s.headObject(ctx, key)
 		if reply.Outcome == core.OK && off >= reply.Size {

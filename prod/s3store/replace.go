@@ -13,12 +13,13 @@ func (s *Store) Replace(ctx context.Context, key string, body *exec.Body, notAft
 	if _, err := s.guard.admitRequest(ctx); err != nil {
 		return err
 	}
-	if s.e.backend != nil {
-		return s.e.backend.Replace(s.e.prefix+key, body)
-	}
+	return s.medium.overwrite(ctx, s.e.prefix+key, body, notAfter)
+}
+
+func (s remote) overwrite(ctx context.Context, key string, body *exec.Body, notAfter core.Ms) error {
 	r := body.Open()
 	defer func() { _ = r.Close() }()
-	w := s.writeOf(s.e.prefix+key, body.N, notAfter)
+	w := s.writeOf(key, body.N, notAfter)
 	w.Body, w.Replace = r, true
 	if err := s.objects.Put(ctx, s.http, w); err != nil {
 		return faultOf(core.KCreate, err)

@@ -11,7 +11,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"nova/core"
-	"nova/core/keys"
 	"nova/internal/provider"
 	"nova/prod/exec"
 )
@@ -23,6 +22,7 @@ type Store struct {
 	name         core.Store
 	bucket       string
 	express      bool
+	medium       medium
 	objects      provider.Bucket // unused with a Backend
 	http         *http.Client    // has the guard's connections, if there is a guard
 	client       *s3.Client      // over http, for what only S3 has
@@ -53,19 +53,26 @@ func (s *Store) Copies(from core.Store) bool {
 }
 
 // Do performs one operation; see exec.ObjectStore. What the core names stands in the
-// bucket behind the cluster's id: here, in Delete, Open and Uploads that is added and
+// bucket behind the cluster's id: here, in list, Delete, Open and Uploads that is added and
 // taken away, and nowhere else but for the source of a copy.
 func (s *Store) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+	switch {
+	case op.Kind == core.KList:
+		return s.list(ctx, op)
+	case isRepeatable(op.Kind):
+		return repeatOp(ctx, func(ctx context.Context) (core.Reply, error) { return s.doOnce(ctx, op, body) })
+	}
+	return s.doOnce(ctx, op, body)
+}
+
+func (s *Store) doOnce(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
 	strays, err := s.guard.admitRequest(ctx)
 	if err != nil {
 		return unsure(err)
 	}
 	op.Key = s.e.prefix + op.Key
-	if op.Kind == core.KList && op.End != "" {
-		op.End = s.e.prefix + op.End
-	}
 	answered := s.guard.expectAnswer()
-	reply, err := s.perform(ctx, op, body)
+	reply, err := s.medium.perform(ctx, op, body)
 	if op.Kind == core.KListUploads && s.hasNoUploads(err) {
 		reply, err = core.Reply{}, nil
 	}
@@ -78,16 +85,17 @@ func (s *Store) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply
 			return unsure(err)
 		}
 	}
+	return s.withoutPrefix(reply), err
+}
+
+func (s *Store) withoutPrefix(reply core.Reply) core.Reply {
 	for i := range reply.Items {
 		reply.Items[i].Key = strings.TrimPrefix(reply.Items[i].Key, s.e.prefix)
 	}
-	return reply, err
+	return reply
 }
 
-func (s *Store) perform(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
-	if s.e.backend != nil {
-		return s.performInBackend(ctx, op, body)
-	}
+func (s remote) perform(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
 	switch op.Kind {
 	case core.KStat:
 		return s.headObject(ctx, op.Key)
@@ -97,11 +105,6 @@ func (s *Store) perform(ctx context.Context, op core.Op, body *exec.Body) (core.
 		return s.readTail(ctx, op.Key, op.Len)
 	case core.KCreate:
 		return s.create(ctx, &op, body)
-	case core.KList:
-		if s.express && op.Num == 1 && op.Key == s.e.prefix+keys.SlotsPrefix {
-			return (&slotSearch{s: s, after: op.End, anySlot: op.Off == 1}).run(ctx, op.Key)
-		}
-		return s.listObjects(ctx, op.Key, op.End, int(op.Num))
 	case core.KDelete:
 		return s.deleteOne(ctx, op.Key)
 	default:
@@ -111,9 +114,9 @@ func (s *Store) perform(ctx context.Context, op core.Op, body *exec.Body) (core.
 
 // performUpload performs an operation on multipart uploads, which only S3 has.
 func (s *Store) performUpload(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
-	if s.e.cloud != nil && (op.Kind == core.KListUploads || op.Kind == core.KAbort) {
+	if !s.e.about.Multipart && (op.Kind == core.KListUploads || op.Kind == core.KAbort) {
 		return core.Reply{}, nil
-	} else if s.e.cloud != nil {
+	} else if !s.e.about.Multipart {
 		return refuse("store %s has no operation %s", s.name, op.Kind)
 	}
 	switch op.Kind {

@@ -14,8 +14,8 @@ import (
 // set when the server lists only the first of them (one refuses a second page).
 // For verify and the sweep of a restore: a duty knows the keys that it asks for.
 func (s *Store) Uploads(ctx context.Context, f func(core.Item)) (more bool, err error) {
-	strays, err := s.guard.admitRequest(ctx)
-	if err != nil || s.e.backend != nil || s.e.cloud != nil {
+	strays, err := repeatFor(ctx, core.KFetch, s.guard.admitRequest)
+	if err != nil || !s.e.about.Multipart {
 		return false, err
 	}
 	found := false
@@ -29,13 +29,15 @@ func (s *Store) Uploads(ctx context.Context, f func(core.Item)) (more bool, err 
 			return more, err
 		}
 	}
-	return more, s.guard.confirm(ctx, strays)
+	return more, repeat(ctx, core.KFetch, func(ctx context.Context) error { return s.guard.confirm(ctx, strays) })
 }
 
 func (s *Store) uploads(ctx context.Context, prefix string, f func(core.Item)) (more bool, err error) {
 	in := &s3.ListMultipartUploadsInput{Bucket: &s.bucket, Prefix: &prefix, MaxUploads: aws.Int32(listPage)}
 	for page := 0; ; page++ {
-		out, err := s.client.ListMultipartUploads(ctx, in)
+		out, err := repeatFor(ctx, core.KListUploads, func(ctx context.Context) (*s3.ListMultipartUploadsOutput, error) {
+			return s.client.ListMultipartUploads(ctx, in)
+		})
 		if err != nil {
 			r, err := failed(core.KListUploads, err)
 			switch {

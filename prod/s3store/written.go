@@ -5,16 +5,17 @@ import (
 	"fmt"
 
 	"nova/core"
+	"nova/internal/provider"
 )
 
 // Written is when an object was written, by the store's clock and to the second. It is for people:
 // whether the object stands is for Do to say.
 func (s *Store) Written(ctx context.Context, key string) (core.Ms, error) {
-	full := s.e.prefix + key
-	if s.e.backend != nil {
-		return s.e.backend.Written(full)
-	}
-	out, err := s.objects.Stat(ctx, s.http, full)
+	return s.medium.writtenAt(ctx, s.e.prefix+key)
+}
+
+func (s remote) writtenAt(ctx context.Context, key string) (core.Ms, error) {
+	out, err := repeatFor(ctx, core.KStat, func(ctx context.Context) (provider.Object, error) { return s.objects.Stat(ctx, s.http, key) })
 	if err != nil {
 		return 0, fmt.Errorf("ask store %s when %s was written: %w", s.name, key, err)
 	}

@@ -37,7 +37,7 @@ type cloud struct {
 // About implements provider.Cloud.
 func (c *cloud) About() provider.About {
 	return provider.About{
-		Name: name, Scheme: "az", URL: c.url, Credentials: c.credentials, RefusesLateWrites: true,
+		Name: name, Scheme: "az", URL: c.url, Credentials: c.credentials, Networked: true, KeepsDeleted: true, RefusesLateWrites: true,
 		Permissions: "the identity needs the role Storage Blob Data Contributor on the container, and the account's firewall must admit this machine",
 	}
 }
@@ -212,7 +212,7 @@ func (c *container) List(ctx context.Context, via provider.Sender, q provider.Qu
 	if q.Prefix != "" {
 		query.Set("prefix", blobName(q.Prefix))
 	}
-	if q.After > q.Prefix {
+	if q.After > q.Prefix && q.Token == "" { // A marker is further on, and Azure does not document both together.
 		query.Set("startFrom", blobName(q.After))
 	}
 	if q.Max > 0 {

@@ -101,16 +101,35 @@ func TestSettings(t *testing.T) {
 	for header, want := range map[[2]string]string{
 		{"X-Ms-Is-Hns-Enabled", "false"}:        "",
 		{"X-Ms-Is-Hns-Enabled", "true"}:         "unsafe",
+		{"X-Ms-Access-Tier", "Hot"}:             "",
+		{"X-Ms-Access-Tier", "Cool"}:            "costly",
 		{"X-Ms-Version-Id", "1"}:                "versions",
 		{"X-Ms-Delete-Type-Permanent", "false"}: "costly",
 	} {
 		s, err := withKey(t).Inspect(t.Context(), stub(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set(header[0], header[1])
-			w.WriteHeader(map[string]int{http.MethodGet: 200, http.MethodPut: 201, http.MethodDelete: 202}[r.Method])
+			w.WriteHeader(map[string]int{http.MethodGet: 200, http.MethodHead: 200, http.MethodPut: 201, http.MethodDelete: 202}[r.Method])
 		}), "c", nil, "scratch")
 		got := strings.Repeat("unsafe", len(s.Unsafe)) + strings.Repeat("costly", len(s.Costly)) + strings.Repeat("versions", min(len(s.Versions), 1))
 		if err != nil || got != want || len(s.Unseen) != 1 {
 			t.Errorf("%s: %+v, %v; want %q", header, s, err, want)
+		}
+	}
+}
+
+// The version follows the library. Accounts may refuse a new one for months, so accept it here only once all regions have it.
+func TestListingsNameADeployedVersionAndOnePlaceToBegin(t *testing.T) {
+	const deployed = "2026-06-06"
+	for token, startFrom := range map[string]string{"": "key", "marker": ""} {
+		_, err := withKey(t).Bucket("c").List(t.Context(), stub(func(w http.ResponseWriter, r *http.Request) {
+			q, version := r.URL.Query(), r.Header.Get("X-Ms-Version")
+			if version != deployed || q.Get("sv") != deployed || q.Get("marker") != token || q.Get("startFrom") != startFrom {
+				t.Errorf("version %s, query %v", version, q)
+			}
+			_, _ = io.WriteString(w, "<EnumerationResults/>")
+		}), provider.Query{After: "key", Token: token})
+		if err != nil {
+			t.Error(err)
 		}
 	}
 }

@@ -23,16 +23,30 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 		found.Unsafe = []string{"its account has a hierarchical namespace, which lists in another order and keeps empty folders: use an account without one"}
 		return found, nil
 	}
+	if scratch == "" {
+		return found, nil
+	}
 	written, err := in.put(ctx, via, provider.Write{Key: scratch})
 	if err != nil {
 		return found, err
 	}
 	if written.Get("X-Ms-Version-Id") != "" {
-		found.Versions = "blob versioning is on, so deleted bytes stay until a lifecycle policy deletes previous versions, and Nova cannot see such policies: turn versioning off"
+		found.Versions = "blob versioning is on, so deleted bytes stay until a lifecycle policy deletes previous versions, " +
+			"and Nova cannot see such policies: add one for this container"
+		found.RulesUnseen = true
+	}
+	properties, _, err := in.call(ctx, via, http.MethodHead, scratch, nil, http.StatusOK)
+	if err != nil {
+		return found, err
+	}
+	if tier := properties.Get("X-Ms-Access-Tier"); tier == "Cool" || tier == "Cold" {
+		found.Costly = append(found.Costly, "the account's default access tier is "+tier+", so every slot is billed for 30 days or more: "+
+			"give Nova an account of its own, with the tier Hot")
 	}
 	deleted, err := in.remove(ctx, via, scratch)
 	if deleted.Get("X-Ms-Delete-Type-Permanent") == "false" {
-		found.Costly = []string{"soft delete for blobs is on, so every slot and rewritten object is billed for its retention period: az storage account blob-service-properties update --enable-delete-retention false turns it off"}
+		found.Costly = append(found.Costly, "soft delete for blobs is on, so a mistaken delete can be undone, "+
+			"and every deleted object is kept and billed for the retention period of the whole storage account")
 	}
 	return found, err
 }

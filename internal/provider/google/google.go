@@ -38,8 +38,9 @@ type cloud struct {
 // About implements provider.Cloud.
 func (c *cloud) About() provider.About {
 	return provider.About{
-		Name: name, Scheme: "gs", URL: c.url, Credentials: c.credentials, ChecksCRC: true,
-		Permissions: "the account needs storage.objects.create, get, list and delete on the bucket, which roles/storage.objectUser has",
+		Name: name, Scheme: "gs", URL: c.url, Credentials: c.credentials, Networked: true, KeepsDeleted: true, ChecksCRC: true,
+		Permissions: "the account needs storage.objects.create, get, list and delete on the bucket, which roles/storage.objectUser has; " +
+			"a VM also needs the access scope cloud-platform, since its default scope only reads",
 	}
 }
 

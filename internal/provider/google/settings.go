@@ -52,7 +52,8 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 		}
 	}
 	if seconds, _ := s.SoftDeletePolicy.RetentionDurationSeconds.Int64(); seconds > 0 {
-		found.Costly = append(found.Costly, fmt.Sprintf("soft delete is on, so every slot and rewritten object is billed for %d more days: gcloud storage buckets update --clear-soft-delete turns it off", seconds/(24*3600)))
+		found.Costly = append(found.Costly, fmt.Sprintf("soft delete is on, so a mistaken delete can be undone, "+
+			"and every deleted object is kept and billed for %d more days", seconds/(24*3600)))
 	}
 	if slices.Contains(coldClasses, s.StorageClass) {
 		found.Costly = append(found.Costly, fmt.Sprintf("the bucket's storage class is %s, so every slot is billed for 30 days or more: use STANDARD", s.StorageClass))

@@ -55,7 +55,7 @@ func startAzurite(t *testing.T) server {
 	port := freePort(t)
 	url := "http://127.0.0.1:" + port + "/" + azureAccount
 	azurite := exec.Command(installed(t, "azurite/node_modules/.bin/azurite-blob"),
-		"--blobHost", "127.0.0.1", "--blobPort", port, "--inMemoryPersistence", "--silent", "--disableTelemetry", "--skipApiVersionCheck")
+		"--blobHost", "127.0.0.1", "--blobPort", port, "--inMemoryPersistence", "--silent", "--disableTelemetry")
 	azurite.Env = append(os.Environ(), "AZURITE_ACCOUNTS="+azureAccount+":"+azureKey)
 	launch(t, azurite)
 	awaitPort(t, port)
