@@ -28,6 +28,9 @@ func inSecond(object string) string { return secondBucket + "/" + keyOf(object) 
 func (c *simulated) serveBuckets() {
 	c.s3 = c.buckets.S3
 	c.s3.URL, _ = c.buckets.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if quirk := c.quirk.Load(); quirk != nil && (*quirk)(w, r) {
+			return
+		}
 		if _, away := c.away.Load(strings.Split(r.URL.Path, "/")[1]); !away {
 			c.buckets.S3Handler.ServeHTTP(w, r)
 			return

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,6 +41,7 @@ type simulated struct {
 	metastores map[string]*memstores.Stores // by --etcd-prefix; a new one is empty
 	s3         s3store.Config
 	away       sync.Map // names of buckets
+	quirk      atomic.Pointer[quirk]
 	listeners  sync.Map // by address, the *memstores.Listener of a star
 	star       *simulatedProcess
 	written    map[string]uint64 // records, by stream

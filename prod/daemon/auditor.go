@@ -128,6 +128,9 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		})
 		watch.Go(func() { c.keepBackups(watching, a.host, a.diary, cfg.IdleBackupEvery, log) })
 		watch.Go(func() { pauses.keep(watching, c, log) })
+		for _, store := range c.storeNames() {
+			watch.Go(func() { c.watchBucket(watching, store) })
+		}
 		var guarded *auditorGuard
 		if cfg.Guard != GuardOff {
 			guarded = c.newGuard(cfg.Guard, a, log)

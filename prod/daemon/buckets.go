@@ -12,10 +12,17 @@ import (
 	"nova/prod/s3store"
 )
 
+// connectPlainly returns an endpoint of no cluster, which logs the progress of its listings.
+func (c *Config) connectPlainly() (*s3store.Endpoint, error) {
+	config := c.S3
+	config.Log = cmp.Or(config.Log, c.Log)
+	return s3store.Connect(config)
+}
+
 // findCluster returns the cluster with a name or id, or else the only one, in the standard buckets
 // that answer.
 func findCluster(ctx context.Context, c *Config, which string) (format.Cluster, error) {
-	endpoint, err := s3store.Connect(c.S3)
+	endpoint, err := c.connectPlainly()
 	if err != nil {
 		return format.Cluster{}, err
 	}
@@ -28,9 +35,7 @@ func findCluster(ctx context.Context, c *Config, which string) (format.Cluster, 
 		if err != nil {
 			return format.Cluster{}, err
 		}
-		within, cancel := context.WithTimeout(ctx, admitWithin)
-		found, err := store.Clusters(within)
-		cancel()
+		found, err := store.Clusters(ctx)
 		stores, failed = append(stores, store), errors.Join(failed, err)
 		for _, f := range found {
 			if i := slices.IndexFunc(all, func(x format.Cluster) bool { return x.ID == f.ID }); i < 0 {
@@ -42,9 +47,7 @@ func findCluster(ctx context.Context, c *Config, which string) (format.Cluster, 
 	}
 	meant := slices.DeleteFunc(slices.Clone(all), func(f format.Cluster) bool { return which != "" && which != f.ID && which != f.Name })
 	if len(meant) > 1 && failed == nil {
-		within, cancel := context.WithTimeout(ctx, admitWithin)
-		defer cancel()
-		if meant, err = withoutLosers(within, stores, meant); err != nil {
+		if meant, err = withoutLosers(ctx, stores, meant); err != nil {
 			return format.Cluster{}, err
 		}
 	}

@@ -36,7 +36,7 @@ func copyMetrics(m metric.Meter, c *Cluster) error {
 			return nil
 		}
 		known := last.Load()
-		if known == nil || c.s3.Backend() != nil || time.Since(known.at) >= copiesReadEvery {
+		if known == nil || !c.s3.About().Networked || time.Since(known.at) >= copiesReadEvery {
 			if h, err := c.copyHistory(ctx); err == nil {
 				known = &reading{h, time.Now()}
 				last.Store(known)

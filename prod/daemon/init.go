@@ -65,7 +65,7 @@ type InitOptions struct {
 // row names has had its object, and never gets a new one. If the object is missing, this is
 // not the bucket that it was.
 func Init(ctx context.Context, c Config, o InitOptions) (format.Membership, error) {
-	i := initialization{Config: c, InitOptions: o}
+	i := initialization{Config: c, InitOptions: o, whole: ctx}
 	within := ctx
 	if o.Within > 0 {
 		var cancel context.CancelFunc
@@ -87,13 +87,14 @@ type initialization struct {
 	Config
 	InitOptions
 	endpoint *s3store.Endpoint // of no cluster yet: it asks whose the buckets are
+	whole    context.Context   // is not bounded by Within
 }
 
 func (i *initialization) run(ctx context.Context) (m format.Membership, err error) {
 	if err := i.checkClasses(); err != nil {
 		return m, err
 	}
-	if i.endpoint, err = s3store.Connect(i.S3); err != nil {
+	if i.endpoint, err = i.connectPlainly(); err != nil {
 		return m, err
 	}
 	defer i.endpoint.Close()
@@ -175,7 +176,7 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 		}
 		if !slices.Contains(m.Stores, s.Name()) {
 			fresh = append(fresh, s)
-			err = i.checkUnused(ctx, s, m.Cluster)
+			err = i.checkUnused(i.whole, s, m.Cluster) // It may have to pass deleted keys.
 		} else if err = s.BelongsTo(ctx, m.Cluster); errors.As(err, new(*s3store.WrongStore)) {
 			err = strayedError(ctx, s, err)
 		}

@@ -74,7 +74,10 @@ const identityKey = s3store.Reserved + "cluster"
 
 // isBare reports whether a bucket has nothing of a cluster beyond that object.
 func isBare(ctx context.Context, s *s3store.Store, id string) (bool, error) {
-	page, err := s.Do(ctx, core.List(s.Name(), id+"/", "", 2), nil)
+	page, err := s.Do(ctx, core.List(s.Name(), id+"/"+keys.ManifestsPrefix, "", 1), nil) // This passes no deleted slot.
+	if page.Outcome == core.OK && len(page.Items) == 0 {
+		page, err = s.Do(ctx, core.List(s.Name(), id+"/", "", 2), nil)
+	}
 	return page.Outcome == core.OK && !slices.ContainsFunc(page.Items, func(item core.Item) bool { return item.Key != id+"/"+identityKey }), err
 }
 

@@ -10,6 +10,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/retry"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -38,7 +39,7 @@ func (c *Cluster) watchOutages() {
 
 // askWhetherBack sends a harmless request. Its answer is heard as any other is.
 func (c *Cluster) askWhetherBack(what string) {
-	ctx, cancel := context.WithTimeout(c.life, outageWithin)
+	ctx, cancel := context.WithTimeout(retry.Once(c.life), outageWithin)
 	defer cancel()
 	var op core.Op
 	var r core.Reply

@@ -12,6 +12,7 @@ import (
 	"nova/core"
 	"nova/core/admin"
 	"nova/core/keys"
+	"nova/internal/retry"
 	"nova/prod/daemon/internal/salvage"
 	"nova/prod/exec"
 	"nova/prod/s3store"
@@ -61,22 +62,20 @@ const answerTries = 3
 
 // answers reports whether a store gives a definite answer, which it does only as the cluster's.
 func answers(ctx context.Context, name core.Store, s exec.ObjectStore) bool {
-	for range answerTries {
-		asking, cancel := context.WithTimeout(ctx, outageWithin)
-		r, _ := directStore(s).Do(asking, core.Stat(core.Obj{Store: name, Key: keys.GenerationKey}), nil) // It need not be there.
-		cancel()
-		if _, definite := r.Found(); definite {
-			return true
-		}
-	}
-	return false
+	var definite bool
+	_ = retry.Policy{Tries: answerTries, Within: outageWithin}.Do(ctx, func(ctx context.Context) (bool, error) {
+		r, err := directStore(s).Do(ctx, core.Stat(core.Obj{Store: name, Key: keys.GenerationKey}), nil) // It need not be there.
+		_, definite = r.Found()
+		return definite, err
+	})
+	return definite
 }
 
 // probeHome refuses a home that does not take writes, or that is another bucket under a second name:
 // its objects would pass for their own copies.
 func (b *allBuckets) probeHome(ctx context.Context) error {
 	probe := core.Obj{Store: b.c.Stores.Home(core.Standard), Key: s3store.ProbePrefix + strings.ToLower(rand.Text())}
-	if r := b.driver.Do(ctx, core.Create(probe, core.LiteralBody("x"), b.c.Dials.NotAfter(b.c.now()))); r.Outcome != core.OK && r.Outcome != core.Exists {
+	if r := b.driver.Ensure(ctx, core.Create(probe, core.LiteralBody("x"), b.c.Dials.NotAfter(b.c.now()))); r.Outcome != core.OK && r.Outcome != core.Exists {
 		return b.driver.Explain(fmt.Errorf("%s takes no writes (%s), and is needed as the home of settled objects", b.c.named(probe.Store), r.Outcome))
 	}
 	defer b.driver.Do(ctx, core.Delete(probe)) // If it stays, the next process to start deletes it.
@@ -217,7 +216,7 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 func writeGeneration(ctx context.Context, h *host, now core.Ms, stores []core.Store) error {
 	for _, store := range stores {
 		object := core.Obj{Store: store, Key: keys.GenerationObject(h.env.Generation)}
-		r := h.driver.Do(ctx, core.Create(object, core.LiteralBody(h.env.Process), h.env.Dials.NotAfter(now)))
+		r := h.driver.Ensure(ctx, core.Create(object, core.LiteralBody(h.env.Process), h.env.Dials.NotAfter(now)))
 		if r.Outcome != core.OK && r.Outcome != core.Exists {
 			return h.driver.Explain(fmt.Errorf("write %s to the store %s: %s: try again", object.Key, store, r.Outcome))
 		}

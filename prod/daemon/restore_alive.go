@@ -100,7 +100,7 @@ func (c *Cluster) ask(ctx context.Context, suffices func(answer) bool) (heard []
 	defer q.remove(ctx)
 	for _, store := range q.stores {
 		create := core.Create(core.Obj{Store: store, Key: keys.Question(q.asked)}, core.LiteralBody(operator()), c.Dials.NotAfter(c.now()))
-		if outcome := q.driver.Do(ctx, create).Outcome; outcome != core.OK {
+		if outcome := q.driver.Ensure(ctx, create).Outcome; outcome != core.OK {
 			return nil, before, q.driver.Explain(fmt.Errorf("%s takes no writes (%s): %w", c.named(store), outcome, errStoreUnavailable))
 		}
 	}

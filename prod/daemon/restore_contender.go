@@ -36,6 +36,7 @@ type Contender struct {
 	id       string
 	standing atomic.Pointer[string]
 	reached  atomic.Int64 // when a store last answered, in Unix nanoseconds
+	searched atomic.Bool  // the first search for the cluster has ended; it may be long while a store answers
 	before   writes       // the last question
 
 	end       context.CancelFunc
@@ -81,7 +82,12 @@ func (n *Contender) NoteInterrupted() {
 func (n *Contender) BeginRestore() { n.standing.Store(new(restoring)) }
 
 // Silence returns for how long no standard bucket has answered.
-func (n *Contender) Silence() time.Duration { return time.Since(time.Unix(0, n.reached.Load())) }
+func (n *Contender) Silence() time.Duration {
+	if !n.searched.Load() {
+		return 0
+	}
+	return time.Since(time.Unix(0, n.reached.Load()))
+}
 
 // AnswerEvery is how often a running process looks for questions. A question takes a quarter longer.
 func AnswerEvery(d *core.Dials) time.Duration { return gate.CheckEvery(d) }
@@ -89,6 +95,10 @@ func AnswerEvery(d *core.Dials) time.Duration { return gate.CheckEvery(d) }
 func (n *Contender) keepAnswering(ctx context.Context) {
 	c, every := n.config.without(n.options.Lost), gate.CheckEvery(&n.config.Dials)/6
 	cl, err := OpenBackups(ctx, c, n.options.Cluster)
+	if err == nil {
+		n.reached.Store(time.Now().UnixNano())
+	}
+	n.searched.Store(true)
 	for ; err != nil; cl, err = OpenBackups(ctx, c, n.options.Cluster) { // The question or the restore reports the error.
 		if wait.Sleep(ctx, every) != nil {
 			return

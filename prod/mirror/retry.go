@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
+	"math"
 	"net/http"
 	"strings"
 	"syscall"
@@ -14,7 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"nova/core"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/s3store"
 )
 
@@ -45,41 +45,37 @@ func (u undecided) Unwrap() error { return u.error }
 
 // retry sends a request for an object of some size until it succeeds, or its failure is final.
 func (s store) retry(ctx context.Context, size int64, send func(context.Context) error) error {
-	var giveUp time.Time
-	for try := 1; ; try++ {
-		within, cancel := context.WithTimeout(ctx, requestWithin+time.Duration(size/slowestRate)*time.Second)
-		err := send(within)
-		cancel()
-		pause := 25 * time.Millisecond << min(try, 7)
+	var giveUp time.Time // unless zero, the request is among those that are retried
+	defer func() {
+		if !giveUp.IsZero() {
+			<-s.patience.retrying
+		}
+	}()
+	try, within := 0, requestWithin+time.Duration(size/slowestRate)*time.Second
+	policy := retry.Policy{Tries: math.MaxInt, Backoff: 100 * time.Millisecond, Within: within, Longest: retry.LongestPage}
+	return policy.Do(ctx, func(bounded context.Context) (done bool, _ error) {
+		try++
+		err := send(bounded)
 		switch {
-		case err == nil, ctx.Err() != nil, errors.Is(err, errGone), isFull(err), errors.Is(err, s3store.ErrAbility):
-			return err
+		case err == nil, errors.Is(err, errGone), isFull(err), errors.Is(err, s3store.ErrAbility):
+			return true, err
 		case errors.Is(err, errDamaged) && try >= core.DamagedReads:
-			return err
+			return true, err
 		case s.patience == nil || s.isDirectory() || !isTemporary(err):
-			if try >= tries {
-				return err
-			}
+			return try >= tries, err
 		case giveUp.IsZero():
 			select {
 			case s.patience.retrying <- struct{}{}:
-				defer func() { <-s.patience.retrying }()
+				giveUp = time.Now().Add(retryFor)
 			case <-ctx.Done():
-				return err
 			}
-			giveUp = time.Now().Add(retryFor)
-		case time.Now().After(giveUp):
-			return err
-		default:
-			s.patience.warning.Do(func() {
-				s.patience.log.Warn("a store is unavailable, and is tried for a minute", "store", s.Place(), "err", err)
-			})
-			pause = pause/2 + rand.N(pause)
+			return false, err
 		}
-		if wait.Sleep(ctx, pause) != nil {
-			return err
-		}
-	}
+		s.patience.warning.Do(func() {
+			s.patience.log.Warn("a store is unavailable, and is tried for a minute", "store", s.Place(), "err", err)
+		})
+		return time.Now().After(giveUp), err
+	})
 }
 
 // isTemporary reports whether a bucket may answer the same request differently in a while.

@@ -46,7 +46,7 @@ type store struct {
 	patience *patience // nil: each request gets a few tries
 }
 
-func (s store) isDirectory() bool { return s.Endpoint().Backend() != nil }
+func (s store) isDirectory() bool { return !s.Endpoint().About().Networked }
 
 func (s store) obj(key string) core.Obj { return core.Obj{Store: s.Name(), Key: key} }
 

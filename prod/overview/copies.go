@@ -18,7 +18,7 @@ type Copy struct {
 
 // copyOfRecords also returns a reason for each target whose last run has failed.
 func (o *Overview) copyOfRecords(ctx context.Context, at core.Ms) (c Copy, failures []string) {
-	c.OneDisk = o.config.S3.Backend != nil
+	c.OneDisk = !o.config.S3.About().Networked
 	home := o.stores[o.Identity().Home()]
 	if home == nil {
 		return c, nil

@@ -202,7 +202,8 @@ func TestServeFinishesAnInit(t *testing.T) {
 			load := s.load()
 			s.operate("every invariant holds", "verify")
 			s.server.Kill()
-			if clusters, err := os.ReadDir(filepath.Join(s.BucketsDir(), "served")); err != nil || len(slices.DeleteFunc(clusters, isHidden)) != 1 {
+			isNoFolder := func(e fs.DirEntry) bool { return isHidden(e) || !e.IsDir() }
+			if clusters, err := os.ReadDir(filepath.Join(s.BucketsDir(), "served")); err != nil || len(slices.DeleteFunc(clusters, isNoFolder)) != 1 {
 				t.Errorf("the bucket has %v, %v; want one cluster", clusters, err)
 			}
 			s.must(os.RemoveAll(s.dir))

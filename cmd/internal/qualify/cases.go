@@ -123,9 +123,13 @@ type Latency struct {
 }
 
 // measure sends requests one after the other. A listing and a delete include the read of the cluster's
-// object that confirms them, as in a server.
+// object that confirms them, as in a server. A few requests of each kind may go without an answer.
 func measure(ctx context.Context, s *recorded) (all []Latency, err error) {
-	const requests, size = 15, 4 << 10
+	const requests, mostSkipped, size = 15, 3, 4 << 10
+	objects := make([]core.Obj, requests)
+	for i := range objects {
+		objects[i] = core.Obj{Store: s.Name(), Key: fmt.Sprint("latency/", i)}
+	}
 	text := strings.Repeat("n", size)
 	body := &exec.Body{N: size, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader(text)) }}
 	for _, kind := range []struct {
@@ -137,16 +141,19 @@ func measure(ctx context.Context, s *recorded) (all []Latency, err error) {
 		{"list", func(o core.Obj) core.Op { return core.List(o.Store, "latency/", o.Key, 1) }},
 		{"delete", core.Delete},
 	} {
-		took := make([]float64, requests)
-		for i := range took {
+		var took []float64
+		var answered []core.Obj
+		for i, o := range objects {
 			began := time.Now()
-			if r, err := s.Do(ctx, kind.op(core.Obj{Store: s.Name(), Key: fmt.Sprint("latency/", i)}), body); r.Outcome != core.OK {
+			switch r, err := s.Do(ctx, kind.op(o), body); {
+			case r.Outcome == core.OK:
+				took, answered = append(took, float64(time.Since(began).Microseconds())/1000), append(answered, o)
+			case r.Outcome != core.Unknown || i-len(answered) == mostSkipped:
 				return all, fmt.Errorf("a %s was answered %s: %w", kind.name, r.Outcome, err)
 			}
-			took[i] = float64(time.Since(began).Microseconds()) / 1000
 		}
 		slices.Sort(took)
-		all = append(all, Latency{kind.name, took[requests/2], took[requests-1]})
+		objects, all = answered, append(all, Latency{kind.name, took[len(took)/2], took[len(took)-1]})
 	}
 	return all, nil
 }

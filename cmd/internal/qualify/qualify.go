@@ -55,10 +55,11 @@ const (
 // check is one run. Its two stores are folders of the bucket, each with a cluster's object, so that
 // requests take the same way as a server's. Their names are no ids, so no server takes them for clusters.
 type check struct {
-	config s3store.Config
-	bucket s3store.Bucket
-	plain  *s3store.Store // has the whole bucket
-	stores []*recorded
+	config   s3store.Config
+	bucket   s3store.Bucket
+	plain    *s3store.Store // has the whole bucket
+	stores   []*recorded
+	clusters []format.Cluster // that the bucket holds
 
 	mu     sync.Mutex // for the report's warnings and notes
 	report Report
@@ -75,8 +76,6 @@ func Check(ctx context.Context, config s3store.Config, bucket string) (Report, e
 	}
 	defer c.plain.Endpoint().Close()
 	c.report = Report{Bucket: c.plain.Place(), Passed: true, Warnings: []string{}, Notes: []string{}, Latencies: []Latency{}}
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
-	defer cancel()
 	if c.need("access to the bucket", c.prepare(ctx)) {
 		c.examine(ctx)
 	}
@@ -112,14 +111,14 @@ func (c *check) need(name string, err error) bool {
 	return n.Result != Failed
 }
 
-func (c *check) prepare(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, firstAnswerWithin)
-	defer cancel()
-	clusters, err := c.plain.Clusters(ctx)
+func (c *check) prepare(ctx context.Context) (err error) {
+	c.clusters, err = c.plain.Clusters(ctx)
 	if err != nil {
 		return err
 	}
-	for _, cluster := range clusters {
+	ctx, cancel := context.WithTimeout(ctx, firstAnswerWithin)
+	defer cancel()
+	for _, cluster := range c.clusters {
 		c.config.Log.Info(fmt.Sprintf("the bucket holds %s: a server without its metastore needs --restore, or another prefix", cluster))
 	}
 	for _, name := range []core.Store{"first", "second"} {
@@ -137,8 +136,10 @@ func (c *check) prepare(ctx context.Context) error {
 }
 
 func (c *check) examine(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	defer cancel()
 	first := c.stores[0]
-	for _, n := range first.Examine(ctx) {
+	for _, n := range first.ExamineFor(ctx, c.clusters) {
 		c.need(n.Name, n.Err)
 	}
 	if ahead, known := first.Endpoint().Skew(); known {

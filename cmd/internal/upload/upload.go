@@ -182,9 +182,7 @@ const requestWithin = time.Minute
 func (l *listing) upTo(ctx context.Context, last string, visit func(core.Item)) error {
 	for {
 		if len(l.page) == 0 && l.more {
-			ctx, cancel := context.WithTimeout(ctx, requestWithin)
 			reply, err := l.store.Do(ctx, core.List(l.store.Name(), l.prefix, l.after, 999), nil)
-			cancel()
 			if err != nil {
 				return fmt.Errorf("list bucket %s: %w", l.store.Bucket(), err)
 			}

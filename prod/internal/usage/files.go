@@ -5,15 +5,18 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"nova/internal/reload"
 )
 
-// Files has the state of the files that a process reads again when they change. The zero value has none.
+// Files has the state of the files that a process reads again when they change, and of the buckets' settings.
+// The zero value has none.
 type Files struct {
-	mu     sync.Mutex
-	errors map[string]error // by the flag that names the file
+	mu      sync.Mutex
+	errors  map[string]error    // by the flag that names the file
+	dangers map[string][]string // by bucket
 }
 
 // Set notes why the file of a flag cannot be used; nil: it can.
@@ -26,11 +29,37 @@ func (f *Files) Set(flag string, err error) {
 	f.errors[flag] = err
 }
 
-// problems describes the files that cannot be used.
+// SetDangers notes the unsafe settings of a bucket.
+func (f *Files) SetDangers(bucket string, dangers []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.dangers == nil {
+		f.dangers = map[string][]string{}
+	}
+	f.dangers[bucket] = dangers
+}
+
+// unsafeBuckets describes each bucket that has unsafe settings.
+func (f *Files) unsafeBuckets() (all []string) {
+	if f == nil {
+		return nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, bucket := range slices.Sorted(maps.Keys(f.dangers)) {
+		if dangers := f.dangers[bucket]; len(dangers) > 0 {
+			all = append(all, fmt.Sprintf("bucket %s is unsafe: %.1000s", bucket, strings.Join(dangers, "; ")))
+		}
+	}
+	return all
+}
+
+// problems describes the unsafe buckets, and the files that cannot be used.
 func (f *Files) problems(host string) (all []string) {
 	if f == nil {
 		return nil
 	}
+	all = f.unsafeBuckets()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, flag := range slices.Sorted(maps.Keys(f.errors)) {

@@ -19,6 +19,7 @@ var (
 	diskFree    = prometheus.NewDesc("nova_disk_free", "Free bytes and inodes on the disk of a server without a bucket; +Inf without a limit", []string{"unit"}, nil)
 	diskReserve = prometheus.NewDesc("nova_disk_reserve", "The value of nova_disk_free below which appends are refused", []string{"unit"}, nil)
 	badFiles    = prometheus.NewDesc("nova_unusable_files", "Files of --tokens and --tls-cert that have changed and cannot be used, so that their previous contents apply", nil, nil)
+	badBuckets  = prometheus.NewDesc("nova_unsafe_buckets", "Buckets whose settings would delete records, or prevent deletes", nil, nil)
 	credentials = prometheus.NewDesc("nova_credential_problems", "Certificates in use that are invalid or about to expire, and credentials for S3 that are refused or cannot be renewed", nil, nil)
 )
 
@@ -36,7 +37,7 @@ func SecondsLeft(s core.Space, growth float64) float64 {
 
 // Describe implements prometheus.Collector.
 func (m *Monitor) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, estimated, s3Requests, diskFree, diskReserve, badFiles, credentials, appends, appendedBytes, reads, readBytes, storedBytes} {
+	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, estimated, s3Requests, diskFree, diskReserve, badFiles, badBuckets, credentials, appends, appendedBytes, reads, readBytes, storedBytes} {
 		to <- d
 	}
 	m.Waits.Describe(to)
@@ -64,6 +65,7 @@ func (m *Monitor) Collect(to chan<- prometheus.Metric) {
 	unusable, others := m.Files.count()
 	gauge(badFiles, unusable)
 	gauge(credentials, others)
+	gauge(badBuckets, float64(len(m.Files.unsafeBuckets())))
 	for kind, n := range m.Requests() {
 		to <- prometheus.MustNewConstMetric(s3Requests, prometheus.CounterValue, float64(n), kind)
 	}

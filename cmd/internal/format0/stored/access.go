@@ -12,6 +12,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/internal/retry"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 	"nova/prod/s3store"
@@ -31,19 +32,11 @@ func IsLoss(err error) bool { return errors.Is(err, ErrAbsent) || errors.Is(err,
 
 // Retry sends an idempotent request, with a timeout, until it has a definite answer or has failed a few times.
 func Retry(ctx context.Context, request func(context.Context) error) error {
-	for try := 1; ; try++ {
-		within, cancel := context.WithTimeout(ctx, requestWithin)
-		err := request(within)
-		cancel()
-		if err == nil || IsLoss(err) || try == tries {
-			return err
-		}
-		select {
-		case <-time.After(50 * time.Millisecond << try):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	policy := retry.Policy{Tries: tries, Backoff: 100 * time.Millisecond, Within: requestWithin}
+	return policy.Do(ctx, func(ctx context.Context) (bool, error) {
+		err := request(ctx)
+		return err == nil || IsLoss(err), err
+	})
 }
 
 // Rows reads a metastore in which nobody else writes.

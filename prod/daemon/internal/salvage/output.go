@@ -3,11 +3,13 @@ package salvage
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/retry"
 )
 
 // revisionStride keeps a rebuilt object's key apart from the next revisions of the old one. An auditor
@@ -17,21 +19,32 @@ const revisionStride = 1 << 10
 // publish writes a part's object, and completes its entry. It returns the object's intent.
 // Invariant: the intent exists before the object, and only the orphan duty resolves it. So the object
 // goes if it never gets a ref, and a commit that compares the intent fails once it may have gone.
-func (c *Cluster) publish(ctx context.Context, s *stream, p *part) (core.Version, error) {
-	intent, sent, err := c.announce(ctx, s, &p.Entry)
-	if err != nil {
-		return intent, err
-	}
+// An undecided write is not repeated: the next try has another intent and another key.
+func (c *Cluster) publish(ctx context.Context, s *stream, p *part) (intent core.Version, err error) {
+	err = retry.Policy{Tries: 3, Backoff: time.Second}.Do(ctx, func(context.Context) (done bool, err error) {
+		var sent core.Ms
+		intent, sent, err = c.announce(ctx, s, &p.Entry)
+		if err != nil {
+			return true, err
+		}
+		outcome, err := c.writePart(ctx, s, p, sent)
+		return outcome != core.Unknown, err
+	})
+	return intent, err
+}
+
+func (c *Cluster) writePart(ctx context.Context, s *stream, p *part, sent core.Ms) (core.Outcome, error) {
 	object := core.Obj{Store: c.Env.Stores.Home(core.Standard), Key: plan.ObjectOf(s.Bucket, s.id, &p.Entry).Key()}
 	created := c.Driver.Do(ctx, core.Create(object, p.body, c.Env.Dials.NotAfter(sent)))
 	if created.Outcome == core.OK {
-		return intent, nil
+		return core.OK, nil
 	}
 	tail := p.body[len(p.body)-1].Bytes
 	if c.Driver.Do(ctx, core.ReadTail(object, int64(len(tail)))).Val != tail { // Only the answer may have been lost.
-		return intent, c.Driver.Explain(fmt.Errorf("write %s to the store %s: %s: try again", object.Key, object.Store, created.Outcome))
+		err := fmt.Errorf("write %s to the store %s: %s: try again", object.Key, object.Store, created.Outcome)
+		return created.Outcome, c.Driver.Explain(err)
 	}
-	return intent, nil
+	return core.OK, nil
 }
 
 // announce creates an intent, and gives an entry its revision and incarnation. It shares no intent with

@@ -29,18 +29,12 @@ type uploader interface {
 	Uploads(ctx context.Context, f func(core.Item)) (more bool, err error)
 }
 
-// readStore does one read of a store until its answer is definite.
+// readStore does one read of a store, and requires a definite answer.
 func (c *Cluster) readStore(ctx context.Context, op core.Op) (core.Reply, error) {
-	var r core.Reply
-	var err error
-	for range scan.Tries {
-		if err := c.budgets.Requests[op.Store].Wait(ctx, 1); err != nil {
-			return r, err
-		}
-		if r, err = c.Objects[op.Store].Do(ctx, op, nil); r.Outcome != core.Unknown || ctx.Err() != nil {
-			break
-		}
+	if err := c.budgets.Requests[op.Store].Wait(ctx, 1); err != nil {
+		return core.Reply{}, err
 	}
+	r, err := c.Objects[op.Store].Do(ctx, op, nil)
 	switch r.Outcome {
 	case core.OK, core.Absent, core.OutOfRange:
 		return r, c.budgets.Bytes.Wait(ctx, int64(len(r.Val)))
