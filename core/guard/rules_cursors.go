@@ -12,17 +12,24 @@ import (
 func (t *txn) judgeCursors(w *core.Write) *Objection {
 	key := w.Version.Key
 	star, epoch, part, _ := keys.ParseChain(key)
-	if w.Verb == core.VPut && t.chain.is(star, epoch) {
-		if was, ok := oldAs(t, key, format.DecodeChainHead); ok && part == keys.PartHead {
-			is, _ := format.DecodeChainHead(w.Val)
-			return t.judgeHead(key, &was, &is)
-		}
-		if was, ok := oldAs(t, key, format.DecodeChainTrim); ok && part == keys.PartTrim {
-			is, _ := format.DecodeChainTrim(w.Val)
-			return t.judgeTrim(key, &was, &is)
-		}
+	_, compared := t.old(key)
+	switch {
+	case !compared:
+		return t.objectToBlindWrite(key)
+	case w.Verb != core.VPut:
+		return object(Compared, "%s is deleted or leased, and a duty may only put it", key)
+	case !t.chain.is(star, epoch):
+		return object(Compared, "%s is replaced, and the job has not read %s", key, keys.ChainHead(star, epoch))
 	}
-	return object(Compared, "%s is replaced, and not compared", key)
+	if was, ok := oldAs(t, key, format.DecodeChainHead); ok && part == keys.PartHead {
+		is, _ := format.DecodeChainHead(w.Val)
+		return t.judgeHead(key, &was, &is)
+	}
+	if was, ok := oldAs(t, key, format.DecodeChainTrim); ok && part == keys.PartTrim {
+		is, _ := format.DecodeChainTrim(w.Val)
+		return t.judgeTrim(key, &was, &is)
+	}
+	return object(Compared, "%s is put, and the job has read no cursors there", key)
 }
 
 func (t *txn) judgeHead(key string, was, is *format.ChainHead) *Objection {

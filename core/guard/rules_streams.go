@@ -65,7 +65,7 @@ func (t *txn) judgeDescriptor(w *core.Write) *Objection {
 	id := streamOf(key)
 	descriptor, known := oldAs(t, key, format.DecodeStream)
 	if !known {
-		return object(Compared, "%s is replaced, and not compared", key)
+		return t.objectToBlindWrite(key)
 	}
 	if w.Verb == core.VDel {
 		for i := range t.dropped {

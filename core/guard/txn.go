@@ -125,7 +125,7 @@ func (t *txn) judgeRow(w *core.Write) *Objection {
 		return t.judgeLateRow(w)
 	case kind == "writer" && t.isOf(keys.Settle), kind == "name" && w.Verb == core.VDel:
 		if _, compared := t.old(w.Version.Key); !compared {
-			return object(Compared, "%s is replaced, and not compared", w.Version.Key)
+			return t.objectToBlindWrite(w.Version.Key)
 		}
 		return nil
 	case kind == "park" && w.Verb == core.VDel: // Only an absorb ends a parking: it schedules the marker again.
@@ -159,6 +159,14 @@ func (t *txn) old(key string) (row, bool) {
 		return r, true
 	}
 	return row{}, false
+}
+
+// objectToBlindWrite says why the value that a write replaces is not known.
+func (t *txn) objectToBlindWrite(key string) *Objection {
+	if rev, compared := t.compared(key); compared {
+		return object(Compared, "%s is compared with revision %d, at which the job has read no valid row", key, rev)
+	}
+	return object(Compared, "%s is replaced, and not compared", key)
 }
 
 // oldAs decodes a row that the transaction compares, and reports whether it exists.
