@@ -124,7 +124,9 @@ func TestReapStands(t *testing.T) {
 // marker
 func TestReapHandsToGC(t *testing.T) {
 	l, e, obj := worldWithReapCheck(t, true)
-	e.LiveFrom = e.First + 8
+	l.Stores.ByClass[core.Express] = []core.Store{obj.Store}
+	e.Class, e.LiveFrom = core.Express, e.First+8 // Standard is the zero value.
+	l.armReap(&e, l.Now)
 	l.catalog(1, e)
 	l.PutRow(keys.Trim(1), format.EncodeNumber(e.LiveFrom))
 	reapPass(l).RunUntilWait()
@@ -132,7 +134,7 @@ func TestReapHandsToGC(t *testing.T) {
 	if ks := l.Keys("due/"); len(ks) != 1 || ks[0] != want {
 		t.Fatalf("%v, want %s", ks, want)
 	}
-	if m, err := format.DecodeReapMarker(l.Row(want).Val); err != nil || m.Dead != 8*recordSize || m.Footer != e.Footer {
+	if m, err := format.DecodeReapMarker(l.Row(want).Val); err != nil || m.Dead != 8*recordSize || m.Footer != e.Footer || m.Class != e.Class {
 		t.Errorf("%+v %v", m, err)
 	}
 }

@@ -2,6 +2,7 @@ package duty
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -323,11 +324,31 @@ func TestSettleRewritePlansNoStreamThatIsRewritten(t *testing.T) {
 	l.settledCheck("end")
 }
 
+// Spec SR6: One job, an era, takes at most `--auditor-markers-per-era` consecutive due markers of a
+// chain
+func TestAnEraTakesSoManyMarkers(t *testing.T) {
+	for most := 1; most <= 3; most++ {
+		l := rewriteWorld(t)
+		l.Dials.MarkersPerEra = most
+		l.Now += l.Dials.AgeCap[core.Express] + 1 // All three are ripe.
+		markers := l.Keys("due/denorm")
+		var leftByEra [][]string
+		l.startProcess(startPass(keys.Denorm, func(m *SettleRewrite, turn core.Turn, e *core.Env, due *Due) core.Verdict {
+			v := m.Step(turn, e, due)
+			if v != core.Working {
+				leftByEra = append(leftByEra, l.Keys("due/denorm"))
+			}
+			return v
+		})).RunUntilWait()
+		if left := leftByEra[0]; !slices.Equal(left, markers[most:]) {
+			t.Errorf("an era of %d leaves %v of %v", most, left, markers)
+		}
+	}
+}
+
 // Markers that ripen while the job runs are taken along; those that were ripe
 // beyond MarkersPerEra are the next job's.
 //
-// Spec SR6: One job, an era, takes at most `--auditor-markers-per-era` consecutive due markers of a
-// chain
 // Spec SR7: The era extends to the chain's markers that ripen while it runs, for at most half of
 // the job deadline
 func TestSettleRewriteExtends(t *testing.T) {

@@ -83,7 +83,6 @@ func (l *lab) drainTrim(until core.Ms) {
 // passes the checkpoint
 // Spec R56: [trimmed, rewritten) is deleted from every bucket of the epoch's set, then the trimmed
 // cursor moves by compare
-// Spec TC5: The chain's row says which buckets hold its slots
 // Spec TC6: One limited read finds the chain's oldest batch marker, and so how far the rewritten
 // cursor may move
 // Spec TC8: Rewritten slots are deleted in all buckets of the chain, and only then does the trimmed
@@ -110,6 +109,24 @@ func TestTrimCheckLife(t *testing.T) {
 	}
 	if ks := l.Keys("due/"); len(ks) != 0 {
 		t.Errorf("left: %v", ks)
+	}
+}
+
+// Spec TC5: The chain's row says which buckets hold its slots
+func TestTrimCheckTakesTheBucketsOfTheChain(t *testing.T) {
+	l, a, b := trimWorld(t)
+	l.Stores.ByClass[core.Express] = []core.Store{"xp1", "std"} // The class has changed since the chain began.
+	l.deny = func(op *core.Op) (core.Outcome, bool) {
+		if op.Store == "std" {
+			t.Errorf("the chain does not use the bucket of %s", op)
+		}
+		return core.OK, false
+	}
+	l.complete(a)
+	l.complete(b)
+	l.drainTrim(1 << 60)
+	if l.slots() != 0 {
+		t.Errorf("%d slots are left", l.slots())
 	}
 }
 
