@@ -39,6 +39,14 @@ type Turn struct {
 	step uint32 // the step that the turn stands at is told[step-1]; 0: none was told
 }
 
+// PassedSteps returns the numbers of all steps that machines have told in this turn. It is for hosts that set Number.
+func (x *Exchange) PassedSteps() (numbers []uint32) {
+	for _, step := range x.told {
+		numbers = append(numbers, x.Number(step))
+	}
+	return numbers
+}
+
 // Start begins the first turn of a machine: no event.
 func (x *Exchange) Start() Turn {
 	x.has, x.Effects, x.Steps, x.told, x.Notes = false, x.Effects[:0], x.Steps[:0], x.told[:0], x.Notes[:0]

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -81,13 +82,24 @@ func (s *Sim) countNote(p *Proc, n *core.Note) {
 	case n.Kind == core.NoteDutyRun:
 		s.countDuty(n.Key)
 	case n.Kind == core.NoteAcked:
-		s.Count.acked += n.N
+		s.Count.acked += writtenRecords(n.N)
 	case n.Kind == core.NoteLost && n.Key != "": // Without a key, a reader has met lost records.
-		s.Count.lost += n.N
+		s.Count.lost += writtenRecords(n.N)
 	}
 	if s.beginLine("note") {
 		s.endLine(p, "note", fmt.Sprintf("%s %d %s", n.Kind, n.N, n.Key))
 	}
+}
+
+// writtenRecords returns how many records some sequence numbers stand for. To test overflows, clients let a rare
+// chunk of a few bytes take 2³²-1 numbers. Such a chunk, or what a trim has left of it, counts as one record.
+func writtenRecords(numbers int64) int64 {
+	const mostOfARun = 1 << 20
+	chunks, rest := numbers/math.MaxUint32, numbers%math.MaxUint32
+	if rest > mostOfARun {
+		rest = 1
+	}
+	return chunks + rest
 }
 
 // countDuty counts a marker that a duty works on. Queues have the names of their duties.

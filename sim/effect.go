@@ -25,6 +25,7 @@ type Effect struct {
 	stage      stage      // what the next move is
 	reply      core.Reply // from stageLanded on
 
+	told      *Event // its landing, if somebody watches
 	straggles bool
 	met       []sighting  // see meet
 	spared    bool        // see sparesRead: another fault can make the effect draw again

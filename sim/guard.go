@@ -20,6 +20,7 @@ type Auditor interface {
 type objection struct {
 	breach law.Breach
 	effect *Effect
+	reason string
 }
 
 // protected is the invariant that each rule of the guard protects most directly.
@@ -82,7 +83,18 @@ func (s *Sim) noteObjection(o *guard.Objection, e *Effect) {
 		where = "in " + e.Proc.Name
 	}
 	what := fmt.Sprintf("the guard objects to the %s (%s, at %d ms)", o, where, s.now-s.began)
-	s.objection = &objection{law.Breach{Law: protected[o.Rule], What: printable(what)}, e}
+	s.objection = &objection{law.Breach{Law: protected[o.Rule], What: printable(what)}, e, printable(o.String())}
+	switch {
+	case e == nil && s.trial != nil:
+		s.trial.objected = &o.Effect
+	case e == nil || s.Watch == nil:
+	case e.told != nil:
+		e.told.Objection = s.objection.reason
+	default: // It may never land.
+		event := s.effectEvent(e, "objection", s.objection.reason)
+		event.Line, event.Objection = 0, s.objection.reason
+		s.tellWatcher(event)
+	}
 }
 
 // failForObjection makes an objection the breach of a run that has no other.

@@ -104,10 +104,7 @@ func (s *Sim) logFault(k faults.Kind, e *Effect) {
 	}
 	s.writeLine(e.Proc, "FAULT", fmt.Sprintf("%s at %s %s%s", k, e.branch(), &e.Op, e.inStep()))
 	if s.Watch != nil {
-		op := e.Op
-		event := s.newEvent(e.Proc, "FAULT", k.String())
-		event.Path, event.Op, event.Step = e.Path.String(), &op, boundaries.StepName(e.step)
-		s.tellWatcher(event)
+		s.tellWatcher(s.effectEvent(e, "FAULT", k.String()))
 	}
 }
 
@@ -122,9 +119,8 @@ func (s *Sim) logReply(e *Effect) *Event {
 	if s.Watch == nil {
 		return nil
 	}
-	op, reply := e.Op, e.reply
-	event := s.newEvent(e.Proc, "reply", fmt.Sprintf("%s %s", e.Op.Kind, &e.reply))
-	event.Path, event.Op, event.Reply, event.Before = e.Path.String(), &op, &reply, s.processState(e.Proc)
+	event := s.effectEvent(e, "reply", fmt.Sprintf("%s %s", e.Op.Kind, &e.reply))
+	event.Step, event.Reply, event.Before = "", new(e.reply), s.processState(e.Proc)
 	return s.tellWatcher(event)
 }
 
@@ -186,6 +182,13 @@ type Event struct {
 	SentLine int  // of "land", "late", "give": the last line of the log before the effect was sent
 	Broke    bool // of the same: this write or answer broke a law; of "reply": the turn did
 	Damaged  bool // of "land": a row of the reply does not decode
+
+	Env       *core.Env // of the process, or nil
+	Role      string    // of the process at Path: see Proc.Role
+	Met       Cause     // the faults that the effect has met
+	Objection string    // of the guard to the effect, if it is the run's first
+	Passed    []string  // of "reply", and in a trial: the steps that machines passed in the turn with the reply
+	Trial     []*Event  // of "trial": the effects on the copy of the world
 }
 
 // tellWatcher hands an event to Config.Watch, if it is set.
@@ -202,9 +205,27 @@ func (s *Sim) tellWatcher(e *Event) *Event {
 func (s *Sim) newEvent(p *Proc, what, text string) *Event {
 	e := &Event{Line: s.lines, What: what, Text: printable(text)}
 	if p != nil {
-		e.Proc, e.Actor = p.Name, p.Actor.Name()
+		e.Proc, e.Actor, e.Env = p.Name, p.Actor.Name(), &p.Env
 	}
 	return e
+}
+
+// effectEvent is newEvent for a line about an effect.
+func (s *Sim) effectEvent(of *Effect, what, text string) *Event {
+	e := s.newEvent(of.Proc, what, text)
+	e.Path, e.Op, e.Step, e.Role = of.Path.String(), new(of.Op), boundaries.StepName(of.step), of.Proc.Role(of.Path)
+	for _, seen := range of.met {
+		e.Met |= seen.record.Cause
+	}
+	return e
+}
+
+// passedSteps names the steps of the last turn, also those that leave their effects to another machine.
+func passedSteps(x *core.Exchange) (names []string) {
+	for _, step := range x.PassedSteps() {
+		names = append(names, boundaries.StepName(step))
+	}
+	return names
 }
 
 // tellChanges keeps what an operation has changed, for the event of its landing. Changes that no
@@ -222,11 +243,11 @@ func (s *Sim) tellChanges(op *core.Op) {
 
 // tellLanding tells the watcher that an operation has landed, and what it has changed.
 func (s *Sim) tellLanding(landed *Effect, what string, r *core.Reply) {
-	p, at, op := landed.Proc, landed.Path, &landed.Op
-	o, x := *op, *r
-	e := s.newEvent(p, what, fmt.Sprintf("%s -> %s", op, r))
-	e.Path, e.Op, e.Reply, e.Changes = at.String(), &o, &x, s.landedChanges
-	e.Step = boundaries.StepName(landed.step)
+	e := s.effectEvent(landed, what, fmt.Sprintf("%s -> %s", &landed.Op, r))
+	e.Reply, e.Changes, landed.told = new(*r), s.landedChanges, e
+	if s.objection != nil && s.objection.effect == landed {
+		e.Objection = s.objection.reason
+	}
 	e.SentLine, e.Broke = landed.sentLine, landed == s.culprit
 	e.Damaged = r.Val == undecodable || slices.ContainsFunc(r.Rows, func(row core.Row) bool { return row.Val == undecodable })
 	s.landedChanges = nil

@@ -67,7 +67,7 @@ func (s *Sim) landEffect(e *Effect) {
 		if g, ok := e.Proc.Actor.(AnswerListener); ok {
 			g.Gave(e.Proc, e.Op.Key, e.Op.Val)
 		}
-		if s.breach != nil && s.lastLanding != nil {
+		if s.isBrokenInRun() && s.lastLanding != nil {
 			s.lastLanding.Broke = true
 		}
 		e.stage = stageLanded
@@ -144,7 +144,7 @@ func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 			s.failForObjection()
 		}
 		s.judgeChanges(op)
-		if held && s.breach != nil {
+		if held && s.isBrokenInRun() {
 			s.culprit = e
 		}
 		s.landing = nil
@@ -187,7 +187,7 @@ func (s *Sim) deliverReply(e *Effect) {
 	p.exchange.Now = p.Clock()
 	s.takeTurn(p, p.exchange.Deliver(e.Path, e.reply))
 	if told != nil {
-		told.After, told.Broke = s.processState(p), s.breach != nil
+		told.After, told.Passed, told.Broke = s.processState(p), passedSteps(&p.exchange), s.isBrokenInRun()
 	}
 	if s.cutsAtMark(p, e) {
 		s.cutAtMark(p, e)

@@ -26,6 +26,9 @@ type Config struct {
 	Restores  bool         // the cluster keeps backups, and its metastore is lost or set back again and again
 	NoBackups bool         // the cluster keeps none, whatever the seed says
 
+	// Orderly moves effects in the order that a replay takes by default, and without time between them. The
+	// record of such a run needs only its requests, faults and delays.
+	Orderly bool
 	// Patience is how long work may take to drain after the faults; 0: as long as the dials ask
 	// for.
 	Patience core.Ms
@@ -101,6 +104,8 @@ type Sim struct {
 
 	objection        *objection // nil: the guard has none
 	stopsAtObjection bool
+	trial            *trial // nil: none runs, or nobody watches
+	brokenInTrial    bool
 
 	movable       []*Effect // effects that can land now, or whose reply can be delivered now
 	unusedEffects []Effect  // memory for the next effects
@@ -191,7 +196,11 @@ func New(c Config) *Sim {
 	}
 	all := slices.Concat(s.Stores.ByClass[0], s.Stores.ByClass[1])
 	s.World, s.Laws = world.New(world.LimitsOf(&s.Dials), dialect, all...), Lawless{}
-	s.Choices = newTapeChoices(s)
+	drawn := newTapeChoices(s)
+	s.Choices = drawn
+	if c.Orderly {
+		s.Choices = &orderlyChoices{tapeChoices: drawn}
+	}
 	if c.Chooser != nil {
 		s.Choices = c.Chooser(s, s.Choices)
 	}

@@ -24,11 +24,20 @@ const (
 // PlantedPassed counts how often a planted bug was reached.
 var PlantedPassed uint64
 
+// PlantedHook is called each time, unless it is nil.
+var PlantedHook func()
+
 // Planted marks a planted bug as reached; it is true, so that a condition can
 // pass it.
 //
 //go:noinline
-func Planted() bool { PlantedPassed++; return true }
+func Planted() bool {
+	PlantedPassed++
+	if PlantedHook != nil {
+		PlantedHook()
+	}
+	return true
+}
 `
 	exitFile = Simulator + "/planted.go"
 	exitText = `package main
@@ -36,14 +45,41 @@ func Planted() bool { PlantedPassed++; return true }
 import (
 	"fmt"
 	"os"
+	"runtime"
+	"strings"
 
 	"nova/core"
 )
 
 func init() {
 	atExit = append(atExit, func() { fmt.Fprintln(os.Stderr, "planted passed:", core.PlantedPassed) })
+	if os.Getenv("` + stacksVariable + `") != "" {
+		core.PlantedHook = printStack
+	}
+}
+
+var printedStacks = map[[32]uintptr]bool{}
+
+func printStack() {
+	var stack [32]uintptr
+	n := runtime.Callers(3, stack[:])
+	if printedStacks[stack] {
+		return
+	}
+	printedStacks[stack] = true
+	line := "planted in:"
+	for frames, more := runtime.CallersFrames(stack[:n]), true; more; {
+		var f runtime.Frame
+		f, more = frames.Next()
+		if at := strings.LastIndex(f.File, "/core/"); at >= 0 && strings.HasPrefix(f.Function, "nova/core") {
+			line += " " + f.File[at+1:] + ":" + f.Function
+		}
+	}
+	fmt.Fprintln(os.Stderr, line)
 }
 `
+	// stacksVariable lets the simulator print the core's files and functions on each stack that reaches the mark.
+	stacksVariable = "NOVA_PLANTED_STACKS"
 	// markSymbol is the mark's name in the table of functions of a binary that
 	// calls it; the linker drops it from one that does not.
 	markSymbol = "nova/core.Planted\x00"

@@ -54,6 +54,9 @@ func TestPlantedShrink(t *testing.T) {
 				at := slices.IndexFunc(all, func(p Planted) bool { return p.Name == bugs[i].Name })
 				r, _ := o.coreSeed(t.Context(), builds, at, asIs, kills)
 				events[i], why[i] = shrinks(t, builds, at, r.Seed, budget)
+				if why[i] == "" && !checkCause(t, builds, at, shrunkFile(builds, at)) {
+					why[i] = "its story does not name the mutated machine"
+				}
 				t.Logf("%s: %d %s", bugs[i].Name, events[i], why[i])
 			}
 		})
@@ -79,6 +82,10 @@ func TestPlantedShrink(t *testing.T) {
 
 var shrunkCounts = regexp.MustCompile(`to \d+ actors?, (\d+) requests?, (\d+) faults?, (\d+) restarts?, (\d+) moves?`)
 
+func shrunkFile(builds *Builds, i int) string {
+	return filepath.Join(builds.scratch, "records", builds.bugs[i].Name, "small")
+}
+
 // shrinks is to how many events the run of a seed shrinks that breaks a law with bug i;
 // or why it does not.
 func shrinks(t *testing.T, builds *Builds, i int, seed uint64, budget time.Duration) (events int, why string) {
@@ -86,14 +93,14 @@ func shrinks(t *testing.T, builds *Builds, i int, seed uint64, budget time.Durat
 	if err != nil {
 		return 0, err.Error()
 	}
-	dir := filepath.Join(builds.scratch, "records", builds.bugs[i].Name)
+	dir := filepath.Dir(shrunkFile(builds, i))
 	args := append(builds.bugs[i].args(seed, seed+1), "-record", dir)
 	out, _ := a.Command(t.Context(), builds.root, args...).Output()
 	files, err := filepath.Glob(filepath.Join(dir, "*.record"))
 	if err != nil || len(files) != 1 {
 		return 0, fmt.Sprintf("seed %d leaves %d records (%v): %s", seed, len(files), err, out)
 	}
-	small := filepath.Join(dir, "small")
+	small := shrunkFile(builds, i)
 	out, err = a.Command(t.Context(), builds.root, "shrink", "-budget", budget.String(), "-o", small, files[0]).CombinedOutput()
 	counts := shrunkCounts.FindSubmatch(out)
 	if err != nil || counts == nil {

@@ -23,7 +23,8 @@ var (
 	keyNumber = regexp.MustCompile(`\b(?:[0-9a-f]{24}/|[0-9a-f]+\b)`)
 )
 
-// checkStories checks that each story ends with the write that the log has, after reads of the same process.
+// checkStories checks that no story blames a correct job. Unless it is that of an objection or a trial, it
+// must end with the write that the log has, after reads of the same process.
 func checkStories(t *testing.T, builds *Builds, results []Result) {
 	told, writes := 0, 0
 	for i, r := range results {
@@ -32,6 +33,9 @@ func checkStories(t *testing.T, builds *Builds, results []Result) {
 		}
 		told++
 		log, story := replayWithStory(t, builds, i, r.Seed)
+		if r.Bug.Name != damagedDescriptor && (strings.Contains(story, "\nthe guilty job") || strings.Contains(story, "\nit shows in the result")) {
+			continue // The log's last write may be correct. checkCause has judged the story's.
+		}
 		write := violatingWrite.FindStringSubmatch(log[max(0, strings.Index(log, " BREACH ")-64):])
 		if write == nil {
 			if r.Bug.Name == damagedDescriptor || strings.Contains(story, "this write") {
@@ -49,7 +53,7 @@ func checkStories(t *testing.T, builds *Builds, results []Result) {
 		}
 		read := write[2] + " +reads "
 		if r.Bug.Name == damagedDescriptor {
-			read += ` *get stream/\w+ +damaged`
+			read = write[2] + ` +(reads|meets a FAULT) +get stream/\w+ +damaged`
 			t.Log(story)
 		}
 		// A star registers before it has read anything.
@@ -72,6 +76,7 @@ func replayWithStory(t *testing.T, builds *Builds, i int, seed uint64) (log, sto
 	if err != nil || len(files) != 1 {
 		t.Fatalf("%s leaves no record: %v %s", bug.Name, err, run.why)
 	}
+	checkCause(t, builds, i, filepath.Join(dir, files[0].Name()))
 	out, err := a.Command(t.Context(), builds.root, "replay", "-log", "-story", filepath.Join(dir, files[0].Name())).Output()
 	at := strings.LastIndex(string(out), "\n\ninvariant ")
 	if at < 0 || slices.Contains(out, 0) {

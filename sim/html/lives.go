@@ -40,15 +40,21 @@ func (f *objectFollower) follow(c *world.Change, event int) {
 		}
 	case world.RowPut, world.RowDel:
 		rel, kind := f.subject.RelationTo(c.Key, c.Val)
-		watches := c.Kind == world.RowPut && (rel == story.Names || rel == story.Watches)
-		w, stands := f.open[c.Key]
-		if watches && !stands {
-			f.open[c.Key] = len(f.Watchers)
-			f.Watchers = append(f.Watchers, drawing.Watch{Kind: kind, Row: c.Key, From: event, To: -1})
-		} else if !watches && stands {
-			f.Watchers[w].To = event
-			delete(f.open, c.Key)
+		if rel != story.Watches {
+			f.setWatcher(c.Key, kind, c.Kind == world.RowPut && rel == story.Names, event)
 		}
+	}
+}
+
+// setWatcher says whether a row names or watches the object from an event on.
+func (f *objectFollower) setWatcher(row, kind string, watches bool, event int) {
+	w, isOpen := f.open[row]
+	if watches && !isOpen {
+		f.open[row] = len(f.Watchers)
+		f.Watchers = append(f.Watchers, drawing.Watch{Kind: kind, Row: row, From: event, To: -1})
+	} else if !watches && isOpen {
+		f.Watchers[w].To = event
+		delete(f.open, row)
 	}
 }
 
@@ -66,8 +72,12 @@ func (d *Data) addObjects(all []*sim.Event, from, to int, st *story.Story) {
 	for i, k := range chosen {
 		lives[i] = &objectFollower{Object: Object{Key: k, Named: named[k], Suspect: named[k] && !isBookkeeping(k)}, subject: story.NewSubject(k), open: map[string]int{}}
 	}
+	watchers := story.NewWatchers(all, chosen)
 	for i, e := range all[:to] {
 		k := max(0, i-from)
+		for _, c := range watchers.Follow(e) {
+			lives[slices.Index(chosen, c.Object)].setWatcher(c.Marker, c.Queue, c.Begins, k)
+		}
 		for c := range e.Changes {
 			for _, l := range lives {
 				l.follow(&e.Changes[c], k)

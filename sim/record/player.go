@@ -166,20 +166,6 @@ func (pl *player) isNamedLater(e *sim.Effect) bool {
 	return len(at.land) > 0 && at.land[0] >= pl.next
 }
 
-// nextUnnamed returns the next effect to move of those that no later line names, or nil. It prefers
-// the process that moved last, and then the oldest effect.
-func (pl *player) nextUnnamed() (best *sim.Effect) {
-	for _, e := range pl.sim.MovableEffects() {
-		if pl.isNamedLater(e) {
-			continue
-		}
-		if best == nil || (e.Proc == pl.lastMoved) != (best.Proc == pl.lastMoved) && e.Proc == pl.lastMoved || (e.Proc == pl.lastMoved) == (best.Proc == pl.lastMoved) && e.Serial < best.Serial {
-			best = e
-		}
-	}
-	return best
-}
-
 // FaultsEndNow reports whether the next line ends the faulty phase, or no line is left.
 func (pl *player) FaultsEndNow() bool {
 	l := pl.nextLine()
@@ -214,7 +200,7 @@ func (pl *player) DoNext() bool {
 		return true
 	}
 	s.RunTimers()
-	if e := pl.nextUnnamed(); e != nil {
+	if e := s.NextInOrder(pl.lastMoved, pl.isNamedLater); e != nil {
 		pl.moveUnnamed(e)
 		return true
 	}

@@ -12,10 +12,40 @@ import (
 	"nova/sim/record"
 )
 
-// dropAllMoves drops every move at once.
-func (s *search) dropAllMoves() {
-	if slices.ContainsFunc(s.best.Lines, isMove) {
-		s.try(slices.DeleteFunc(slices.Clone(s.best.Lines), isMove), s.best.Actors)
+// dropOrder drops the order of all effects at once, or else of those after the faults. While a record fixes
+// the order, hardly any other line can go, because all later effects then shift.
+func (s *search) dropOrder() {
+	lines := s.best.Lines
+	if !slices.ContainsFunc(lines, isOrder) {
+		return
+	}
+	without := func(drop func(*record.Line) bool) []*record.Line { return slices.DeleteFunc(slices.Clone(lines), drop) }
+	calm := slices.IndexFunc(lines, func(l *record.Line) bool { return l.Do == record.DoCalm })
+	candidates := [][]*record.Line{
+		without(func(l *record.Line) bool { return isMove(l) || isFault(l) }),
+		loosened(without(isOrder), isFault), without(isMove), loosened(without(isMove), isFault), without(isOrder),
+	}
+	if calm >= 0 {
+		candidates = append(candidates, without(func(l *record.Line) bool { return isMove(l) && l.At > lines[calm].At }))
+	}
+	for _, rest := range candidates {
+		if len(rest) < len(lines) && s.try(rest, s.best.Actors) {
+			return
+		}
+	}
+}
+
+// isOrder reports whether a line is a move, but neither a delay nor the fate of a write after a crash.
+func isOrder(l *record.Line) bool {
+	return isMove(l) && l.Do != record.DoSlow && l.Do != record.DoInFlight
+}
+
+// dropTrials turns the trials off, which take much of a replay's time.
+func (s *search) dropTrials() {
+	if x := *s.best; x.Options != nil && x.Options.Trials {
+		x.Options = new(*x.Options)
+		x.Options.Trials = false
+		s.keepRecordIfSame(&x)
 	}
 }
 
@@ -28,7 +58,7 @@ func (s *search) dropHalves(pick func(*record.Line) bool, without func(lines []*
 			items = append(items, l)
 		}
 	}
-	for size := len(items); size > 0; size /= 2 {
+	for size := len(items); size > 0 && len(items)/size <= s.pieces; size /= 2 {
 		for from := 0; from < len(items) && !s.isOver(); {
 			end := min(len(items), from+size)
 			gone := map[*record.Line]bool{}
@@ -106,21 +136,27 @@ func isRequest(kind string) func(*record.Line) bool {
 	return func(l *record.Line) bool { return l.Do == record.DoAsk && l.Ask.Kind == kind }
 }
 
-// dropKinds drops all requests of one kind at a time. The few requests that matter are spread over
-// the run, so that no half or quarter of it can go.
+// dropKinds drops whole kinds of requests and faults, the most frequent first. The few lines that matter are
+// spread over the run, so that no half or quarter of it can go.
 func (s *search) dropKinds() {
-	byKind := map[string]map[*record.Line]bool{}
+	byKind := map[string][]*record.Line{}
 	for _, l := range s.best.Lines {
-		if l.Do != record.DoAsk {
-			continue
+		if l.Do == record.DoAsk {
+			byKind[l.Ask.Kind] = append(byKind[l.Ask.Kind], l)
+		} else if isFault(l) {
+			byKind["fault "+l.Fault.String()] = append(byKind["fault "+l.Fault.String()], l)
 		}
-		if byKind[l.Ask.Kind] == nil {
-			byKind[l.Ask.Kind] = map[*record.Line]bool{}
-		}
-		byKind[l.Ask.Kind][l] = true
 	}
-	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
-		s.try(withoutEvents(s.best.Lines, byKind[kind]), s.best.Actors)
+	kinds := slices.Sorted(maps.Keys(byKind))
+	slices.SortStableFunc(kinds, func(a, b string) int { return len(byKind[b]) - len(byKind[a]) })
+	for _, kind := range kinds {
+		gone := map[*record.Line]bool{}
+		for _, l := range byKind[kind] {
+			gone[l] = true
+		}
+		if len(gone)*s.pieces*fewEvents >= SizeOf(s.best).events() { // A rare kind waits for a later round.
+			s.try(withoutEvents(s.best.Lines, gone), s.best.Actors)
+		}
 	}
 }
 
@@ -161,14 +197,18 @@ func withoutEvents(lines []*record.Line, gone map[*record.Line]bool) (out []*rec
 // effect by its place among others. That place changes whenever an earlier line is dropped.
 func (s *search) loosenFaults() {
 	s.dropHalves(func(l *record.Line) bool { return isFault(l) && l.ID.Path != record.Anywhere }, func(lines []*record.Line, gone map[*record.Line]bool) []*record.Line {
-		out := slices.Clone(lines)
-		for i, l := range out {
-			if gone[l] {
-				out[i] = l.Loosen()
-			}
-		}
-		return out
+		return loosened(lines, func(l *record.Line) bool { return gone[l] })
 	})
+}
+
+func loosened(lines []*record.Line, pick func(*record.Line) bool) []*record.Line {
+	out := slices.Clone(lines)
+	for i, l := range out {
+		if pick(l) {
+			out[i] = l.Loosen()
+		}
+	}
+	return out
 }
 
 // maxForPairs bounds the events of a record for dropPairs, which tries every pair.
@@ -267,9 +307,6 @@ func (s *search) simplifyDetails() {
 	// In a replay, the plan only says which damage a reader may meet.
 	if x := *s.best; !x.Plan.Quiet() && !s.isOver() {
 		x.Plan = faults.Plan{}
-		if r := s.run(&x); isSameBreach(r, s.best) {
-			x.Breach = r.Breach
-			s.best, s.bestReport = &x, r
-		}
+		s.keepRecordIfSame(&x)
 	}
 }

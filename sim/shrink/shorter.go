@@ -3,6 +3,7 @@ package shrink
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"nova/core/law"
@@ -16,41 +17,80 @@ func faultAims(rec *record.Record, scene func(*sim.Sim)) []faults.Aim {
 	return record.Repeat(rec, sim.Config{Scene: scene, Cover: true, Instant: !reachesCalm(rec)}).StruckAims
 }
 
-// longRecord is the number of lines from which a record is not reduced itself, because each
-// replay costs too much. The search first looks for a shorter run with the same breach.
-const longRecord = 2000
-
-// findShorterRun draws other runs and returns the record of the shortest with the same kind of
-// breach, or rec itself. The runs have fewer kinds of fault, which strike more often, or strike
-// where the record's faults strike. findShorterRun takes a quarter of the time and of the runs at
-// most, so that some are left to reduce what it finds.
-func (s *search) findShorterRun(rec *record.Record) *record.Record {
-	until, kind, rng := time.Now().Add(s.options.Budget/4), BreachKind(rec.Breach), s.rng
-	best, plan, lines := sim.Config{}, rec.Plan, 0
-	lastRun := s.runs + s.options.Runs/4
-	for most := 4000; !s.isOver() && s.runs < lastRun && time.Now().Before(until) && most > 100; {
-		p := s.withAims(varyRates(plan, rng))
-		c := sim.Config{Seed: rng.Uint64() >> 32, Plan: &p, Effects: 50 + rng.IntN(most), Scene: s.options.Scene, Instant: rec.Breach.Law != law.Drains}
-		if rng.IntN(4) > 0 {
-			s.resemble(&c, rec)
+// reduceBestRun reduces the record, and then other runs with the same breach until one has become short. It
+// leaves the smallest as the best record, and a sixth of the budget to reduce that further.
+func (s *search) reduceBestRun(rec *record.Record) {
+	end, budget := s.until, s.options.Budget
+	lastStart := end.Add(-budget / 6)
+	best, others := s.reduction, otherRuns{rec: rec, plan: rec.Plan, effects: 500}
+	for found := true; ; found = s.beginOtherRun(&others) {
+		if found {
+			s.until = time.Now().Add(min(budget/5, time.Until(end)))
+			s.reduce()
+			if SizeOf(s.best).events() <= SizeOf(best.best).events() {
+				best = s.reduction
+			}
 		}
-		s.runs++
-		x := sim.Guarded(c)
-		if x.Breach == nil || x.Breach.Law != rec.Breach.Law || BreachKind(x.Breach) != kind || lines > 0 && x.Lines >= lines {
-			continue
-		}
-		best, plan, lines, most = c, p, x.Lines, max(100, min(most, c.Effects))
-		if lines < 400 {
+		s.until = lastStart
+		if s.isOver() || SizeOf(best.best).events() <= fewEvents {
 			break
 		}
 	}
-	if lines == 0 {
-		return rec
+	s.reduction, s.until = best, end
+}
+
+// otherRuns says how to draw runs that resemble a record's.
+type otherRuns struct {
+	rec     *record.Record
+	plan    faults.Plan
+	effects int // at most, before the faults end: it grows until runs have the breach
+}
+
+// beginOtherRun draws a run, and begins with its record if it has the same kind of breach. The run has fewer
+// kinds of fault, which strike more often, or strike where the record's faults strike. Most runs are
+// orderly, so that their records need no order.
+func (s *search) beginOtherRun(o *otherRuns) bool {
+	const mostEffects = 12_000
+	if s.rng.IntN(6) == 0 {
+		return s.begin(s.thinned(o.rec))
 	}
-	x := record.Run(best).Record
-	x.Planted = rec.Planted
-	s.logGain(x)
-	return x
+	if s.aims == nil {
+		s.aims = append([]faults.Aim{}, faultAims(o.rec, s.options.Scene)...)
+	}
+	plan := o.plan
+	if s.rng.IntN(4) > 0 {
+		plan = s.withAims(varyRates(plan, s.rng))
+	}
+	c := sim.Config{Seed: s.rng.Uint64() >> 32, Plan: &plan, Effects: 50 + s.rng.IntN(o.effects), Scene: s.options.Scene,
+		Instant: !reachesCalm(o.rec), Orderly: s.rng.IntN(5) > 0}
+	if s.rng.IntN(8) > 0 {
+		s.resemble(&c, o.rec)
+	}
+	s.runs++
+	if b := sim.Guarded(c).Breach; b == nil || b.Law != o.rec.Breach.Law || opening(b) != opening(o.rec.Breach) {
+		o.effects = min(mostEffects, o.effects+o.effects/16)
+		return false
+	}
+	o.plan, o.effects = plan, max(100, c.Effects)
+	other := record.Run(c).Record
+	other.Planted = o.rec.Planted
+	return s.begin(other)
+}
+
+// thinned returns a record without its order, and without a random share of its other choices.
+func (s *search) thinned(rec *record.Record) *record.Record {
+	x, percent := *rec, s.rng.IntN(50)
+	x.Lines = slices.DeleteFunc(loosened(rec.Lines, isFault), func(l *record.Line) bool {
+		return isOrder(l) || (isMove(l) || isFault(l) || l.Do == record.DoAsk) && s.rng.IntN(100) < percent
+	})
+	return &x
+}
+
+// opening returns the first plain words of a breach. What follows them may list all that a trial has done.
+func opening(b *law.Breach) string {
+	const most = 10
+	words := slices.DeleteFunc(strings.Fields(b.What), func(word string) bool { return strings.ContainsAny(word, "0123456789/-") })
+	return strings.Join(words[:min(len(words), most)], " ")
 }
 
 // resemble gives a run the dials and options of a record. Few seeds would draw the same hardship or
@@ -58,7 +98,13 @@ func (s *search) findShorterRun(rec *record.Record) *record.Record {
 func (s *search) resemble(c *sim.Config, rec *record.Record) {
 	c.Dials, c.Options, c.Dialect = &rec.Dials, rec.Options, &rec.Dialect
 	c.Restores = slices.ContainsFunc(rec.Lines, isRequest(sim.AskDisaster.String())) && s.rng.IntN(2) == 0
-	c.Instant = c.Instant && !reachesCalm(rec)
+	if s.rng.IntN(3) > 0 { // The first choices are the actors, and how often clients ask for what.
+		const shared, all = 300, 1 << 18
+		c.Tape = append(make([]uint32, 0, all), rec.Tape[:min(len(rec.Tape), shared)]...)
+		for len(c.Tape) < all {
+			c.Tape = append(c.Tape, s.rng.Uint32())
+		}
+	}
 }
 
 // varyRates returns a plan with some kinds of fault dropped, and others more or less frequent.

@@ -11,10 +11,8 @@
 // removing pairs and moving faults. For invariant 8 it waits only a sixth of the drain period, and
 // verifies its result at the end of each pass.
 //
-// For a seed's record of more than 2,000 lines, it first spends up to a quarter of the budget searching
-// other seeds for a shorter run with the same violation message. Most of these runs have the record's
-// dials and options, some have fewer faults, and some target the original's fault sites (--at). It
-// searches again if more than twelve choices remain, and time is left.
+// A long record shrinks well only once the order of its effects is gone. If the breach needs that order, or
+// more than twelve choices remain, the search looks for the same breach in other runs (shorter.go).
 package shrink
 
 import (
@@ -99,31 +97,26 @@ func Shrink(rec *record.Record, o Options) (*record.Record, *record.Report, int,
 	s := &search{options: o, until: time.Now().Add(o.Budget), rng: rand.New(rand.NewPCG(rec.Seed, 0))}
 	end := s.until
 	s.smallest = SizeOf(rec).lines()
-	s.aims = faultAims(rec, o.Scene)
-	from := rec
-	hasSeed := rec.Origin == nil // Other seeds begin in an empty cluster.
-	if hasSeed && len(rec.Lines) > longRecord {
-		from = s.findShorterRun(rec)
+	if !s.begin(rec) {
+		return nil, s.bestReport, s.runs, ErrHolds
 	}
-	small, report, err := s.reduce(from)
-	// If the record has not become short, the run of another seed may.
-	for hasSeed && err == nil && SizeOf(small).events() > fewEvents && time.Until(end) > o.Budget/6 && s.runs < o.Runs {
-		s.until = end
-		from := s.findShorterRun(rec)
-		if from == rec {
-			continue
+	if rec.Origin == nil { // Other seeds begin in an empty cluster.
+		s.reduceBestRun(rec)
+	}
+	s.reduce()
+	small, report := s.best, s.bestReport
+	if !reachesCalm(small) {
+		// The search has ended each run with its faults. So must the replay if no auditor is there to drain the
+		// work, or if the run would go on from the guard's objection to another violation.
+		whole := record.Repeat(small, sim.Config{Scene: o.Scene})
+		if hasAuditor(small) && isSameBreach(whole, small) {
+			report = whole
+		} else {
+			small.Instant = true
 		}
-		s.until = time.Now().Add(time.Until(end) / 3)
-		if x, r, err := s.reduce(from); err == nil && SizeOf(x).events() < SizeOf(small).events() {
-			small, report = x, r
-		}
 	}
-	if s.until = end; err == nil && SizeOf(small).events() > fewEvents && !s.isOver() {
-		small, report, err = s.reduce(small)
-	}
-	if err != nil {
-		return nil, report, s.runs, err
-	}
+	// The record must announce the checksum and the breach of its own replay.
+	small.Sum, small.Breach = report.Sum, report.Breach
 	if o.Log != nil && time.Now().After(end) {
 		_, _ = fmt.Fprintf(o.Log, "the time of %s has run out: shrink the result again, or give a larger --budget\n", o.Budget)
 	}
@@ -138,53 +131,59 @@ func (c Size) events() int { return c.Requests + c.Faults + c.Restarts + c.Moves
 
 func (c Size) lines() int { return c.events() + c.Actors + c.Origin }
 
-// reduce drops lines from a record until no pass finds another one to drop.
-func (s *search) reduce(rec *record.Record) (*record.Record, *record.Report, error) {
-	s.firstEffects, s.patience = 0, 0
+// begin makes a record the best one, and reports whether its replay has its breach.
+func (s *search) begin(rec *record.Record) bool {
+	s.reduction = reduction{pieces: firstPieces}
 	r := *rec
 	r.Tape, r.Lines = nil, slices.Clone(rec.Lines)
 	first := s.run(&r)
+	s.best, s.bestReport, s.verified, s.verifiedReport = &r, first, &r, first
 	if !isSameBreach(first, rec) {
-		return nil, first, ErrHolds
+		return false
 	}
 	r.Breach = first.Breach
-	s.best, s.bestReport, s.firstEffects = &r, first, int(first.Count.Effects)
-	s.verified, s.verifiedReport = s.best, s.bestReport
 	if r.Breach.Law == law.Drains && strings.Contains(r.Breach.What, sim.WorkLeft) {
 		s.patience = (sim.Epoch + first.Duration - first.FaultsEndedAt) / hasteFactor
 	}
 	s.dropTail()
-	for round := 1; ; round++ {
+	s.pass(s.dropOrder)
+	s.verifyBest()
+	return true
+}
+
+// firstPieces is into how many pieces the first round cuts the lines of a kind. Each round allows more, so
+// that no pass tries single lines while another could still drop half of the run.
+const firstPieces = 4
+
+// reduce drops lines from the best record until no pass finds another one to drop.
+func (s *search) reduce() {
+	for !s.isOver() && !s.isMinimal {
 		before := SizeOf(s.best)
-		s.pass(s.dropAllMoves)
+		s.pass(s.dropTrials)
+		s.pass(s.dropOrder)
 		s.pass(s.dropActors)
 		if s.best.Origin != nil {
 			s.pass(s.dropOrigin)
 		}
-		if SizeOf(s.best).Requests > fewEvents {
+		s.pass(s.dropFaults)
+		s.pass(s.dropMoves)
+		if SizeOf(s.best).events() > fewEvents {
 			s.pass(s.dropKinds)
 			s.pass(s.dropStreams)
 		}
 		s.pass(s.dropRequests)
-		s.pass(s.dropFaults)
-		s.pass(s.dropRestarts)
 		s.pass(s.loosenFaults)
-		s.pass(s.dropMoves)
+		if s.pieces < SizeOf(s.best).events() {
+			s.pieces *= 4
+			continue
+		}
+		s.pass(s.dropRestarts)
 		s.pass(s.simplifyDetails)
 		if SizeOf(s.best) == before {
 			s.pass(s.dropPairs)
-		}
-		if s.isOver() || SizeOf(s.best) == before {
-			break
+			s.isMinimal = SizeOf(s.best) == before && !s.isOver()
 		}
 	}
-	// Without an auditor no work drains, so the replay must not wait for it.
-	if !hasAuditor(s.best) && !reachesCalm(s.best) {
-		s.best.Instant = true
-	}
-	// The record must announce the checksum and the breach of its own replay.
-	s.best.Sum, s.best.Breach = s.bestReport.Sum, s.bestReport.Breach
-	return s.best, s.bestReport, nil
 }
 
 // hasteFactor divides the time that work has to drain, for breaches of law 8. A run with the
@@ -194,13 +193,19 @@ const hasteFactor = 6
 
 // search holds the best record so far, and how to look for a better one.
 type search struct {
-	options        Options
-	until          time.Time
-	rng            *rand.Rand   // draws other runs
-	aims           []faults.Aim // make another run strike where the record's run was struck
-	runs           int
-	smallest       int // the lines of the smallest record that was logged
-	firstEffects   int
+	options  Options
+	until    time.Time
+	rng      *rand.Rand   // draws other runs
+	aims     []faults.Aim // make another run strike where the record's run was struck
+	runs     int
+	smallest int // the lines of the smallest record that was logged
+	reduction
+}
+
+// reduction is how far the record of one run has been reduced.
+type reduction struct {
+	pieces         int // see firstPieces
+	isMinimal      bool
 	best           *record.Record
 	bestReport     *record.Report // of the replay of best
 	patience       core.Ms        // how long work may take to drain; 0: the full time
@@ -231,9 +236,6 @@ func (s *search) isOver() bool { return s.runs >= s.options.Runs || time.Now().A
 func (s *search) run(r *record.Record) *record.Report {
 	s.runs++
 	c := sim.Config{Scene: s.options.Scene, Instant: !reachesCalm(r), Patience: s.patience}
-	if s.firstEffects > 0 {
-		c.Effects = 2*s.firstEffects + 500
-	}
 	x := record.Repeat(r, c)
 	if x.Breach != nil && s.options.Accept != nil && !s.options.Accept(x.Breach) {
 		x.Breach = nil
@@ -273,12 +275,16 @@ func (s *search) try(lines []*record.Line, actors []sim.CastMember) bool {
 func (s *search) keepIfSame(lines []*record.Line, actors []sim.CastMember) bool {
 	r := *s.best
 	r.Lines, r.Actors = lines, actors
-	x := s.run(&r)
-	if !isSameBreach(x, &r) {
+	return s.keepRecordIfSame(&r)
+}
+
+func (s *search) keepRecordIfSame(r *record.Record) bool {
+	x := s.run(r)
+	if !isSameBreach(x, r) {
 		return false
 	}
 	r.Breach = x.Breach
-	s.best, s.bestReport = &r, x
+	s.best, s.bestReport = r, x
 	return true
 }
 
@@ -287,8 +293,11 @@ func (s *search) pass(f func()) {
 	if s.isOver() {
 		return
 	}
+	before := s.best
 	f()
-	s.dropTail()
+	if s.best != before {
+		s.dropTail()
+	}
 	s.dropUnused()
 	s.verifyBest()
 	s.logGain(s.best)
@@ -303,7 +312,7 @@ func (s *search) logGain(r *record.Record) {
 }
 
 // dropTail drops the lines that the replay had not reached when the law broke, and sets the end
-// of the record to that time.
+// of the record a little after that time: without some line, the law may break later.
 func (s *search) dropTail() {
 	lines := s.best.Lines
 	kept := slices.Clone(lines[:min(len(lines), s.bestReport.Fit.Reached)])
@@ -313,7 +322,7 @@ func (s *search) dropTail() {
 		}
 	}
 	kept = slices.DeleteFunc(kept, func(l *record.Line) bool { return l.Do == record.DoEnd })
-	kept = append(kept, &record.Line{Do: record.DoEnd, At: s.bestReport.Duration})
+	kept = append(kept, &record.Line{Do: record.DoEnd, At: s.bestReport.Duration*5/4 + s.best.Dials.PollEvery})
 	s.try(kept, s.best.Actors)
 }
 

@@ -16,7 +16,14 @@ import (
 // Weights of the events with which a story ends. They outweigh all others.
 const (
 	culpritWeight = 100
+	failureWeight = 96
 	readWeight    = 95
+)
+
+// Weights of what may have misled the job.
+const (
+	sourceWeight   = 66 // an earlier write that it has read
+	disasterWeight = 79 // harm to the metastore or to a subject, and the deletion of its stream
 )
 
 // mostReads is how many reads of the culprit a story has.
@@ -31,17 +38,17 @@ func findCulprit(all []*sim.Event) int {
 	return slices.IndexFunc(all, func(e *sim.Event) bool { return e.Broke })
 }
 
-// tellCulprit makes the last event of a story.
+// tellCulprit makes the event at which the guard objects, or the violation shows.
 func (s *Story) tellCulprit(e *sim.Event) *Event {
 	if e.What == "reply" {
-		return &Event{Verb: "hears", Object: e.Op.Kind.String() + " " + ShortKey(record.KeyOf(e.Op)), Outcome: e.Reply.Outcome.String(), Why: "this turn violates the invariant", weight: culpritWeight}
+		return &Event{Verb: "hears", Object: e.Op.Kind.String() + " " + ShortKey(record.KeyOf(e.Op)), Outcome: e.Reply.Outcome.String(), Why: "the violation shows in this turn", weight: culpritWeight}
 	}
 	if e.Op.Kind == core.KGive {
-		return &Event{Verb: "answers", Object: "a client", Why: "this answer violates the invariant", weight: culpritWeight}
+		return &Event{Verb: "answers", Object: "a client", Why: "the violation shows in this answer", weight: culpritWeight}
 	}
 	t := s.tellChanges(e)
 	if len(e.Changes) == 0 { // The store has refused it.
-		t = &Event{Verb: "sends", Object: ShortKey(record.KeyOf(e.Op)), Outcome: e.Reply.Outcome.String()}
+		t = &Event{Verb: "sends", Object: ShortKey(record.KeyOf(e.Op)), Outcome: outcomeOf(e)}
 	} else if t == nil {
 		c := &e.Changes[0]
 		t = &Event{Verb: changeVerbs[c.Kind], Object: changedName(c), Outcome: e.Reply.Outcome.String()}
@@ -51,7 +58,11 @@ func (s *Story) tellCulprit(e *sim.Event) *Event {
 	} else if i := slices.IndexFunc(e.Changes, func(c world.Change) bool { return changedName(&c) == t.Object }); i >= 0 {
 		t.Why = cmp.Or(clip(changedValue(&e.Changes[i]), longestValue), t.Why)
 	}
-	t.Why, t.weight, t.key = strings.TrimSuffix("this write violates the invariant: "+t.Why, ": "), culpritWeight, ""
+	verdict := "the violation shows at this write: "
+	if isObjected(e) {
+		verdict = "the guard objects to this write: "
+	}
+	t.Why, t.weight, t.key = strings.TrimSuffix(verdict+t.Why, ": "), culpritWeight, ""
 	return t
 }
 

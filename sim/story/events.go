@@ -20,7 +20,10 @@ var faultMeanings = map[faults.Kind]string{
 	faults.LostReply: "it lands, and its answer is lost", faults.Dropped: "it never lands, and nobody knows",
 	faults.Late: "it lands later, after it was given up", faults.Refusal: "it is refused", faults.KeyNotDeleted: "this key alone is refused",
 	faults.DamagedTail: "the bytes arrive damaged", faults.Pause: "the process stalls", faults.LeaseLost: "its session ends",
-	faults.Flaky: "its network is bad for a while",
+	faults.Flaky: "its network is bad for a while", faults.Slow: "it lands late", faults.Jump: "its clock is wrong for a while",
+	faults.StoreDown: "an outage of a store begins", faults.MetaDown: "an outage of the metastore begins",
+	faults.StoreSlow: "a store becomes slow", faults.NoSpace: "the metastore becomes full",
+	faults.DamagedRow: "a row does not decode for a while", faults.CutMark: "the process ends after its turn",
 }
 
 // faultEvent makes an event of a fault.
@@ -37,8 +40,18 @@ func faultEvent(e *sim.Event) *Event {
 	return t
 }
 
+// tellHarm makes an event of a request that loses or damages a subject, or returns nil.
+func (s *Story) tellHarm(r *sim.Request) *Event {
+	harms := r.Kind == sim.AskLose.String() || r.Kind == sim.AskDamage.String()
+	if !harms || !slices.ContainsFunc(s.Subjects, func(t Subject) bool { return strings.HasSuffix(r.Key, t.Key) }) {
+		return nil
+	}
+	return &Event{Verb: "FAULT " + r.Kind, Object: ShortKey(r.Key), Why: "in the store", weight: disasterWeight}
+}
+
 // tellChanges returns the heaviest change that an event made to a subject, or nil.
 func (s *Story) tellChanges(e *sim.Event) (best *Event) {
+	best = tellWatchers(e, s.watchChanges[e])
 	for i := range e.Changes {
 		c := &e.Changes[i]
 		for k := range s.Subjects {
@@ -49,17 +62,6 @@ func (s *Story) tellChanges(e *sim.Event) (best *Event) {
 	}
 	if best == nil {
 		return nil
-	}
-	// If the same event arms another marker of the same queue, the subject is still watched.
-	if queue := strings.TrimSuffix(best.Why, " watches it no longer"); queue != best.Why && best.weight == 70 {
-		for i := range e.Changes {
-			for k := range s.Subjects {
-				c := &e.Changes[i]
-				if rel, what := s.Subjects[k].RelationTo(c.Key, c.Val); rel == Watches && what == queue && c.Kind == world.RowPut {
-					best.Verb, best.Object, best.Why, best.weight = "puts", ShortKey(c.Key), queue+" will come again", 30
-				}
-			}
-		}
 	}
 	switch {
 	case e.Reply != nil:
@@ -96,6 +98,7 @@ func (s *Story) tellChange(t *Subject, c *world.Change) *Event {
 			event.Verb, event.Why = "writes", "the bytes are stored"
 		case world.ObjectDel:
 			event.Verb, event.Why = "deletes", "the bytes are gone"
+			event.weight++
 		case world.UploadPut:
 			event.Verb, event.Why, event.weight = "uploads", "parts of an unfinished upload exist", 55
 		default:
@@ -119,13 +122,11 @@ func (s *Story) tellChange(t *Subject, c *world.Change) *Event {
 		event.weight, event.Why = 78, "no such ref names it any more"
 	case rel == Names:
 		event.weight, event.Why = 40, "a ref that names it changes"
-	case rel == Watches && put:
-		event.weight, event.Why = 60, "watched by "+what
-	case rel == Watches:
-		event.weight, event.Why = 70, what+" watches it no longer"
 	case rel == Governs && what == "stream" && !put:
 		event.weight, event.Why = 50, "the stream's tombstone goes"
-	case rel == Governs:
+	case rel == Governs && what == "stream" && rowSummary(c) != "":
+		event.weight, event.Why = disasterWeight, rowSummary(c)
+	case rel == Governs, rel == Watches:
 		event.weight, event.Why = 20, "beside it: "+cmp.Or(rowSummary(c), what)
 		if what == "stream" || strings.HasPrefix(what, "chain ") || what == "trim" {
 			event.weight = 45

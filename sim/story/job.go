@@ -64,7 +64,7 @@ func JobOf(all []*sim.Event) (mutations Job, began int) {
 		if e != last && (last.SentLine == 0 || e.Line <= last.SentLine) && j.beginsAfter(e) {
 			break
 		}
-		if j.has(e) && e.Op.Mutates() && (e.What == "land" || e.What == "late") {
+		if j.has(e) && e.Op.Mutates() && (e.What == "land" || e.What == "late" || e == last && isObjected(e)) {
 			mutations = append(mutations, e)
 		}
 	}
@@ -78,6 +78,10 @@ const mostMutations = 40
 // Lines returns a heading and a line for each of the last mutations, which begins with its label.
 // If the last is a transaction, its compares and writes follow.
 func (j Job) Lines(label func(*sim.Event) string) []string {
+	return j.lines("the violating job", label)
+}
+
+func (j Job) lines(name string, label func(*sim.Event) string) []string {
 	if len(j) == 0 {
 		return nil
 	}
@@ -89,9 +93,9 @@ func (j Job) Lines(label func(*sim.Event) string) []string {
 		j = j[len(j)-mostMutations:]
 	}
 	for _, e := range j {
-		_, _ = fmt.Fprintf(w, "\n%s\t%s\t%s\t%s\t%s", label(e), e.Op.Kind, printableKey(record.KeyOf(e.Op)), e.Reply.Outcome, e.Step)
+		_, _ = fmt.Fprintf(w, "\n%s\t%s\t%s\t%s\t%s", label(e), e.Op.Kind, printableKey(record.KeyOf(e.Op)), outcomeOf(e), e.Step)
 	}
 	_ = w.Flush() // It writes to memory.
-	lines := strings.Split(heading+" of the violating job, with its step:"+b.String(), "\n")
+	lines := strings.Split(heading+" of "+name+", with its step:"+b.String(), "\n")
 	return append(lines, transactionLines(j[len(j)-1])...)
 }

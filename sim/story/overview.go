@@ -75,6 +75,7 @@ func (o *Overview) Text(r *sim.Report) string {
 		line("started", "%s", o.processes.text("process")) +
 		line("asked", "%s", o.requests.text("request")) +
 		line("injected", "%s", o.Faults()) +
+		totals.lossLine() +
 		line("crashed", "%s", o.crashes.text("process")) +
 		totals.restoresLine() +
 		totals.recordLines() +

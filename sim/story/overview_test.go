@@ -2,6 +2,7 @@ package story_test
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"testing"
@@ -70,13 +71,13 @@ func sumLog(t *testing.T, log string) map[string]int {
 		}
 		sums["note "+words[1]]++
 		if words[1] == "acked" || words[1] == "lost" && strings.Contains(line, " stream/") {
-			sums[words[1]+" records"] += n
+			sums[words[1]+" records"] += n/math.MaxUint32 + n%math.MaxUint32 // A chunk with the largest count is one.
 		}
 	}
 	return sums
 }
 
-// Seeds run from README's on, until one has given records up, and one has used an excuse.
+// Seeds run until one has given records up, and one has used an excuse.
 func TestAnOverviewAgreesWithItsLog(t *testing.T) {
 	tier.Computing(t)
 	for seed, lost, excused := uint64(7), false, false; !lost || !excused; seed++ {
@@ -95,7 +96,7 @@ func TestAnOverviewAgreesWithItsLog(t *testing.T) {
 			" " + human.Count(log["note "+core.NoteDutyRun.String()], "job"),
 		}
 		if n := log["lost records"]; n > 0 {
-			lost, both = true, append(both, "lost       "+human.Count(n, "record")+", which is allowed")
+			lost, both = true, append(both, "every copy of "+human.Count(n, "record")+", whose loss")
 		}
 		for x, n := range r.Count.UsedExcuses() {
 			excused, both = true, append(both, fmt.Sprint(" ", n, "  ", x.Meaning()))

@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/keys"
 	"nova/core/law"
 	"nova/sim"
 	"nova/sim/record"
@@ -29,7 +30,10 @@ type Story struct {
 	Subjects []Subject
 	Events   []Event // those that matter, in the order in which they happened
 	Omitted  int     // how many events about the subjects were left out
-	Job      Job     // of the write, answer or turn that caused the breach
+	Job      Job     // to which the guard has objected, or at which the breach shows
+
+	lead         lead
+	watchChanges map[*sim.Event][]WatchChange
 }
 
 // Event is one event of a story.
@@ -40,6 +44,7 @@ type Event struct {
 	Object  string
 	Outcome string
 	Why     string
+	Step    string // that has sent the effect, or ""
 	key     string // of an object, without its store; otherwise empty
 	index   int
 	weight  int
@@ -57,14 +62,19 @@ func OfRecord(rec *record.Record, scene func(*sim.Sim)) (*Story, *record.Report)
 
 // Tell tells the story of a breach.
 func Tell(all []*sim.Event, b *law.Breach) *Story {
-	s := &Story{Breach: b, Subjects: findSubjects(all, b)}
+	s := &Story{Breach: b}
+	if i := slices.IndexFunc(all, func(e *sim.Event) bool { return e.Broke || e.What == "BREACH" }); i >= 0 {
+		s.BrokenAt = all[i].At
+	}
+	all, trial := withTrial(all)
+	s.followSubjects(all)
 	var events []Event
 	add := func(i int, t *Event) {
 		if t == nil {
 			return
 		}
 		e := all[i]
-		t.At, t.index = e.At, i
+		t.At, t.Step, t.index = e.At, e.Step, i
 		if t.Proc == "" {
 			t.Proc = cmp.Or(e.Proc, "-")
 		}
@@ -79,33 +89,34 @@ func Tell(all []*sim.Event, b *law.Breach) *Story {
 		}
 		events = append(events, *t)
 	}
-	last, culprit := -1, findCulprit(all)
-	if culprit >= 0 {
-		all = all[:culprit+1]
-		s.Job, _ = JobOf(all)
+	last, culprit := s.findLead(all, trial), findCulprit(all)
+	if culprit >= 0 || s.lead.finding == byObjection {
+		all = all[:max(culprit, last)+1]
 	}
+	lostAt := core.Ms(-1) // All processes may end with their metastore.
 	for i, e := range all {
 		switch {
-		case i == culprit:
-			last, s.BrokenAt = i, e.At
+		case i == culprit, i == last && isObjected(e):
 			add(i, s.tellCulprit(e))
-		case e.What == "BREACH":
-			s.BrokenAt = e.At
 		case e.What == "FAULT":
 			add(i, faultEvent(e))
-		case e.What == "cut":
+		case e.What == "disaster":
+			lostAt = e.At
+			add(i, &Event{Verb: "FAULT", Object: e.Text, Why: "the metastore is lost, set back or full", weight: disasterWeight})
+		case e.What == "ask":
+			add(i, s.tellHarm(e.Request))
+		case e.What == "cut" && e.At != lostAt:
 			add(i, &Event{Verb: "is cut", Outcome: e.Text, Why: "the process ends here", weight: 85})
 		case len(e.Changes) > 0:
-			if t := s.tellChanges(e); t != nil {
-				last = i
-				add(i, t)
-			}
+			add(i, s.tellChanges(e))
 		}
 	}
 	if last >= 0 {
 		s.addReads(all, last, add)
 	}
-	s.weakenDistantFaults(all, events)
+	s.lead.addFailures(all, add)
+	s.lead.addSources(all, add)
+	events = s.dropDistantFaults(all, events)
 	slices.SortStableFunc(events, func(a, b Event) int {
 		return cmp.Or(cmp.Compare(a.index, b.index), cmp.Compare(b.weight, a.weight))
 	})
@@ -118,35 +129,38 @@ func Tell(all []*sim.Event, b *law.Breach) *Story {
 	return s
 }
 
-// weakenDistantFaults lowers the weight of faults that struck nothing related to the subjects.
+// followSubjects finds what the breach and the guard name, and who has watched it when.
+func (s *Story) followSubjects(all []*sim.Event) {
+	named := *s.Breach
+	if i := lastIndex(all, isObjected); i >= 0 {
+		named.What += " " + all[i].Objection
+	}
+	s.Subjects, s.watchChanges = findSubjects(all, &named), map[*sim.Event][]WatchChange{}
+	var objects []string
+	for i := range s.Subjects {
+		objects = append(objects, s.Subjects[i].Key)
+	}
+	watchers := NewWatchers(all, objects)
+	for _, e := range all {
+		if changes := watchers.Follow(e); changes != nil {
+			s.watchChanges[e] = changes
+		}
+	}
+}
+
+// dropDistantFaults drops the faults that have hit neither the job nor anything related to the subjects.
 // It does so only if there are many: a run that was not shrunk is full of them.
-func (s *Story) weakenDistantFaults(all []*sim.Event, events []Event) {
-	faults := 0
-	for i := range events {
-		if events[i].weight >= 85 && events[i].weight <= 90 {
-			faults++
-		}
+func (s *Story) dropDistantFaults(all []*sim.Event, events []Event) []Event {
+	isFault := func(t Event) bool { return t.weight >= 85 && t.weight <= 90 }
+	if len(events)-len(slices.DeleteFunc(slices.Clone(events), isFault)) <= MaxEvents/3 {
+		return events
 	}
-	if faults <= MaxEvents/3 {
-		return
-	}
-	for i := range events {
-		e := all[events[i].index]
-		if events[i].weight < 85 || events[i].weight > 90 {
-			continue
-		}
-		near := false
-		for k := range s.Subjects {
-			t := &s.Subjects[k]
-			if e.Op != nil {
-				rel, _ := t.RelationTo(record.KeyOf(e.Op), "")
-				near = near || rel > Governs || e.Op.IsStore() && e.Op.Key == t.Key
-			}
-		}
-		if !near {
-			events[i].weight = 35
-		}
-	}
+	return slices.DeleteFunc(events, func(t Event) bool {
+		op := all[t.index].Op
+		return isFault(t) && (op == nil || !slices.ContainsFunc(s.Subjects, func(subject Subject) bool {
+			return op.Key == subject.Key || record.KeyOf(op) == subject.Key
+		}))
+	})
 }
 
 // heaviestEvents returns the n heaviest events in their order. Of equally heavy events it takes
@@ -169,7 +183,8 @@ var (
 )
 
 // findSubjects returns what a breach names: objects and rows by their keys, a client's blob by
-// the objects that hold its bytes, and a stream by its row.
+// the objects that hold its bytes and by its stream's writer, and a stream by its row. A ref brings the objects
+// that it names and that were deleted.
 func findSubjects(all []*sim.Event, b *law.Breach) (ts []Subject) {
 	add := func(key string) {
 		key = storePattern.ReplaceAllString(strings.TrimRight(key, ".;"), "")
@@ -184,8 +199,13 @@ func findSubjects(all []*sim.Event, b *law.Breach) (ts []Subject) {
 		blob, err := strconv.ParseUint(m[1], 10, 64)
 		for _, e := range all {
 			for i := range e.Changes {
-				if c := &e.Changes[i]; err == nil && c.Kind == world.ObjectPut && holdsBlob(c.Object, blob) {
+				c := &e.Changes[i]
+				if err != nil || c.Kind != world.ObjectPut {
+					continue
+				}
+				if stream := streamOfBlob(c.Object, blob); stream != 0 {
 					add(c.Key)
+					add(keys.Writer(stream))
 				}
 			}
 		}
@@ -195,14 +215,38 @@ func findSubjects(all []*sim.Event, b *law.Breach) (ts []Subject) {
 			add(fmt.Sprintf("stream/%016x", id))
 		}
 	}
+	for _, subject := range slices.Clone(ts) {
+		for _, key := range deletedUnder(all, subject.Key) {
+			add(key)
+		}
+	}
 	return ts
 }
 
-// holdsBlob reports whether an object holds a client's blob.
-func holdsBlob(o *world.Object, blob uint64) bool {
+// deletedUnder returns the deleted objects that the last value of a ref names.
+func deletedUnder(all []*sim.Event, ref string) (objects []string) {
+	stream, _, err := keys.ParseRef(ref)
+	if err != nil {
+		return nil
+	}
+	var value string
+	for _, e := range all {
+		for i := range e.Changes {
+			if c := &e.Changes[i]; c.Kind == world.ObjectDel {
+				objects = append(objects, c.Key)
+			} else if c.Kind == world.RowPut && c.Key == ref {
+				value = c.Val
+			}
+		}
+	}
+	return slices.DeleteFunc(objects, func(key string) bool { return !new(NewSubject(key)).isNamedBy(stream, value) })
+}
+
+// streamOfBlob returns the stream of a client's blob if an object holds it, and else 0.
+func streamOfBlob(o *world.Object, blob uint64) uint64 {
 	t, err := format.ParseTail(o.Tail(o.Size()), o.Size())
 	if err != nil {
-		return false
+		return 0
 	}
 	for i := range t.Footer.Len() {
 		c := t.Footer.Chunk(i)
@@ -211,15 +255,16 @@ func holdsBlob(o *world.Object, blob uint64) bool {
 		}
 		b := o.Body.Slice(c.Off, c.Len)
 		if n, _, _, ok := b.Blob(); ok && n == blob {
-			return true
+			return c.Stream
 		}
 	}
-	return false
+	return 0
 }
 
 // Lines returns the story in at most MaxLines lines.
 func (s *Story) Lines() []string {
 	out := []string{fmt.Sprintf("%s is violated at %d ms:", Invariant(s.Breach.Law), s.BrokenAt), "  " + clip(ShortKey(s.Breach.What), 600)}
+	out = append(out, s.lead.verdictLines(s.Breach.What)...)
 	var names []string
 	for i := range s.Subjects {
 		if i == 3 {
@@ -241,17 +286,18 @@ func (s *Story) Lines() []string {
 		}
 	}
 	for _, e := range s.Events {
-		out = append(out, strings.TrimRight(fmt.Sprintf("%8d  %-*s  %-*s  %-*s  %-*s  %s", e.At, w[0], e.Proc, w[1], e.Verb, w[2], clip(e.Object, 64), w[3], e.Outcome, e.Why), " "))
+		why := e.Why + when(e.Step != "", " [%s]", e.Step)
+		out = append(out, strings.TrimRight(fmt.Sprintf("%8d  %-*s  %-*s  %-*s  %-*s  %s", e.At, w[0], e.Proc, w[1], e.Verb, w[2], clip(e.Object, 64), w[3], e.Outcome, why), " "))
 	}
 	return out
 }
 
-// JobLines lists the mutations of the violating job, or nothing if it has none.
+// JobLines lists the steps and the mutations of the story's job, or nothing if it has none.
 func (s *Story) JobLines() []string {
-	return s.Job.Lines(func(e *sim.Event) string { return fmt.Sprintf("%8d  %s", e.At, e.Proc) })
+	return append(s.lead.stepLines(), s.Job.lines("that job", func(e *sim.Event) string { return fmt.Sprintf("%8d  %s", e.At, e.Proc) })...)
 }
 
-// Text returns the story, and then the mutations of the violating job.
+// Text returns the story, and then the steps and mutations of its job.
 func (s *Story) Text() string {
 	return strings.TrimSpace(strings.Join(slices.Concat(s.Lines(), []string{""}, s.JobLines()), "\n"))
 }

@@ -103,7 +103,7 @@ func TestStoryOfAWrite(t *testing.T) {
 	write.Changes = []world.Change{{Kind: world.RowPut, Key: key, Val: val, Was: format.EncodeNumber(9)}}
 	all := []*sim.Event{land(core.Get(key)), land(core.Get(keys.Notices)), land(core.Get(keys.Stream(51))), write}
 	text := story.Tell(all, &law.Breach{Law: law.Cursors, What: "the watermark of stream 50 fell"}).Text()
-	for part, want := range map[string]int{"invariant: 7, was 9": 1, "of stream 50 fell": 1, "the story of stream/50:": 1, "on this it decides": 2, "stream/51": 0} {
+	for part, want := range map[string]int{"this write: 7, was 9": 1, "of stream 50 fell": 1, "the story of stream/50:": 1, "on this it decides": 2, "stream/51": 0} {
 		if got := strings.Count(text, part); got != want {
 			t.Errorf("%q occurs %d times, want %d:\n%s", part, got, want, text)
 		}

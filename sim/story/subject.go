@@ -55,7 +55,7 @@ type Relation uint8
 const (
 	Unrelated Relation = iota
 	Governs            // a descriptor, a cursor or a lease on which decisions about the subject depend
-	Watches            // a marker or an intent that will bring a duty to the subject
+	Watches            // a marker or an intent for the subject or its chain; Watchers says when it really watches
 	Names              // a ref that names the subject
 	Itself
 )

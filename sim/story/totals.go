@@ -80,6 +80,7 @@ func (t *Totals) Text() string {
 	simulated := (time.Duration(t.Simulated) * time.Millisecond).Round(time.Second)
 	return line("simulated", "%s, in %s (requests and timers), with the invariants checked after each", simulated, human.Count(t.Effects, "effect")) +
 		line("injected", "%s, such as lost replies, late writes, outages and wrong clocks", human.Count(t.Faults, "fault")) +
+		t.lossLine() +
 		line("crashed", "%s, at %d of the %d crash points in the code", human.Count(t.Crashes, "process"), len(t.CrashedAt), len(boundaries.CrashPoints())) +
 		t.restoresLine() + t.recordLines() + line("auditors", "ran %s", human.Count(t.Jobs, "job")) + t.excuseLines()
 }
@@ -97,11 +98,15 @@ func (t *Totals) restoresLine() string {
 }
 
 func (t *Totals) recordLines() string {
-	text := line("stars", "acknowledged %s", human.Count(t.Acknowledged, "record"))
-	if t.Lost > 0 {
-		text += line("lost", "%s, which is allowed: faults destroyed every copy, and an operator accepted the loss", human.Count(t.Lost, "record"))
+	return line("stars", "acknowledged %s", human.Count(t.Acknowledged, "record"))
+}
+
+// lossLine continues the line of the injected faults.
+func (t *Totals) lossLine() string {
+	if t.Lost == 0 {
+		return ""
 	}
-	return text
+	return line("", "and the destruction of every copy of %s, whose loss an operator accepted", human.Count(t.Lost, "record"))
 }
 
 // excuseLines lists the excuses, the most frequent first.

@@ -49,6 +49,7 @@ func (c *Cluster) stepCopier() {
 	}
 	// The runs are spread over the time of the faults.
 	if m := c.copier; m.tried < mostCopies && c.Count.Effects > int64((1+m.tried)*c.Effects/8) {
+		defer c.BeginTrial()()
 		for m.pause--; m.pause < 0 && m.tried < mostCopies; {
 			if m.step(); m.random.IntN(4) == 0 {
 				m.pause = m.random.IntN(64)

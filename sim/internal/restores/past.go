@@ -58,6 +58,7 @@ func (c *Cluster) tryPast(manifest *world.Change, b keys.Backup) {
 	if slices.ContainsFunc(c.manifests, func(x keys.Backup) bool { return x != b && x.Began-c.Dials.ReadGrace > p.until }) {
 		return // The window has ended during a restore.
 	}
+	defer c.BeginTrial()()
 	w := c.World.Clone()
 	w.Bucket(manifest.Store).Remove(manifest.Key)
 	w.RestoreAll()

@@ -35,7 +35,7 @@ func (g *gate) isConfirmed(now core.Ms, op *core.Op) bool {
 	d := &g.proc.Env.Dials
 	trusts := g.rules.Trusts(d, now, op)
 	if age := now - g.rules.Confirmed(); trusts && age > d.Admission && (op.IsStore() || provesTail(op)) {
-		g.cluster.BreakLaw(law.Acked, "%s trusts %s, and has confirmed its generation %d ms ago", g.proc.Name, op, age)
+		g.cluster.BreakLaw(law.Acked, "the gate of %s trusts %s, and has confirmed its generation %d ms ago", g.proc.Name, op, age)
 	}
 	return trusts
 }
@@ -44,7 +44,7 @@ func (g *gate) isConfirmed(now core.Ms, op *core.Op) bool {
 func (g *gate) judgeLease(op *core.Op, now backup.Instant) {
 	listsSlots := op.Kind == core.KList && strings.HasPrefix(op.Key, "chain/")
 	if span := g.fleet.lease; span != 0 && (provesTail(op) || listsSlots) && isOlder(g.renewed, now, span) {
-		g.cluster.BreakLaw(law.Acked, "%s trusts %s at %+v, and its read lease of %d ms began at %+v", g.proc.Name, op, now, span, g.renewed)
+		g.cluster.BreakLaw(law.Acked, "the gate of %s trusts %s at %+v, and its read lease of %d ms began at %+v", g.proc.Name, op, now, span, g.renewed)
 	}
 }
 

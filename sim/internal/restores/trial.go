@@ -62,7 +62,7 @@ func (c *Cluster) TryAcknowledged(q sim.RequestKind) {
 	if _, waits := c.World.Meta.Lookup(keys.ChangePrefix + keys.StampKey); waits {
 		c.trials.unlogged[q]++
 		if bits.OnesCount(c.trials.unlogged[q]) == 1 {
-			c.tryRestore(c.World.Clone(), false, "at an acknowledgement")
+			c.tryRestore(c.World.Clone(), false, "at an acknowledgement, which the gate has let pass while a change is not logged")
 		}
 	}
 }
@@ -75,6 +75,7 @@ func (c *Cluster) tryRestore(w *world.World, fromOlder bool, when string) {
 	if c.FoundBreach() != nil || c.judge == nil || !c.LosesMetastore() {
 		return
 	}
+	defer c.BeginTrial()()
 	w.RestoreAll()
 	c.Count.Restores.Trials++
 	if when = "a restore " + when; fromOlder {
@@ -150,9 +151,10 @@ const mostAlone = 100_000
 // for one that does not end.
 func (c *Cluster) runAlone(w *world.World, step func(core.Turn, *core.Env) core.Verdict) core.Verdict {
 	env := &core.Env{Dials: c.Dials, Stores: c.Stores, Process: "alone", Generation: 1}
-	x := core.Exchange{Now: c.Now()}
+	x := c.TrialExchange(c.Now())
 	var inFlight []core.Effect
 	v := step(x.Start(), env)
+	c.TrialTurn(&x, "", nil)
 	for n := 0; v == core.Working && n < mostAlone; n++ {
 		inFlight = append(inFlight, x.Effects...)
 		effect, reply := &inFlight[len(inFlight)-1], core.Reply{}
@@ -162,6 +164,7 @@ func (c *Cluster) runAlone(w *world.World, step func(core.Turn, *core.Env) core.
 			reply = w.Apply(&effect.Op, world.When{Now: x.Now, Admitted: x.Now})
 		}
 		v = step(x.Deliver(effect.Path, reply), env)
+		c.TrialTurn(&x, "", nil)
 	}
 	return v
 }

@@ -27,6 +27,7 @@ func (t *trial) audit(queue keys.Queue, polls int) {
 	d.LateSweep, d.BackupEvery = 0, 0
 	auditor := duty.Auditor{Queues: duty.Only(queue)}
 	end := t.now + core.Ms(polls)*d.PollEvery
+	t.duty = queue.String()
 	g := guard.New(&t.env, guard.Options{})
 	t.finish(func(turn core.Turn) bool {
 		done := auditor.Step(turn, &t.env)

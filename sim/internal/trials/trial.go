@@ -32,6 +32,8 @@ type trial struct {
 	before func(op *core.Op) // is called before an operation lands; may be nil
 
 	// Of one run of a machine. Requests count from 1.
+	duty      string         // the queue, if it is an auditor
+	changes   []world.Change // of the last request
 	failAt    int
 	failsNext bool // a request fails soon after the first bad answer of a store
 	garbleAt  int  // the first read from this request on brings damaged bytes, and so do the next of the same object
@@ -203,9 +205,10 @@ const mostRequests = 20_000
 func (t *trial) run(step func(core.Turn) core.Verdict) core.Verdict {
 	t.failed, t.garbled, t.unheard = nil, nil, false
 	t.now++
-	x := core.Exchange{Now: t.now}
+	x := t.sim.TrialExchange(t.now)
 	var inFlight []core.Effect
 	v := step(x.Start())
+	t.sim.TrialTurn(&x, t.duty, nil)
 	for n := 1; v == core.Working; n++ {
 		if inFlight = append(inFlight, x.Effects...); n == mostRequests || len(inFlight) == 0 {
 			t.wrong("a machine does not end")
@@ -214,15 +217,17 @@ func (t *trial) run(step func(core.Turn) core.Verdict) core.Verdict {
 		i := t.next(inFlight)
 		e := inFlight[i]
 		inFlight = slices.Delete(inFlight, i, i+1)
+		t.changes = nil
 		reply := t.answer(n, &e.Op)
 		x.Now = t.now
 		if reply.Outcome == core.Refused || reply.Outcome == core.Unknown && !reply.Retired() {
 			t.failed = append(t.failed, e.Op)
 		}
 		v = step(x.Deliver(e.Path, reply))
+		t.sim.TrialTurn(&x, t.duty, t.changes)
 		t.notes = append(t.notes, x.Notes...)
 	}
-	t.failAt, t.garbleAt, t.failsNext = 0, 0, false
+	t.failAt, t.garbleAt, t.failsNext, t.duty = 0, 0, false, ""
 	return v
 }
 
@@ -294,7 +299,9 @@ func (t *trial) answer(n int, op *core.Op) core.Reply {
 }
 
 func (t *trial) land(op *core.Op) core.Reply {
+	before := len(t.world.Changes)
 	reply := t.world.Apply(op, world.When{Now: t.now, Admitted: t.now, Session: t.env.Process})
+	t.changes = t.world.Changes[before:]
 	if t.longFooters && op.Kind == core.KReadTail && op.Len >= format.TailRead && reply.Outcome == core.OK && checks.HoldsRecords(op.Key) {
 		reply.Val = reply.Val[max(0, len(reply.Val)-format.TrailerSize):]
 	}

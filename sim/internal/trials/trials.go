@@ -122,7 +122,9 @@ func (all *Trials) round(id uint64, c *world.Change) {
 		t.dropRows("damage/")
 		t.setFormat(format.Format3)
 		t.tighten()
+		end := s.BeginTrial()
 		try(t)
+		end()
 	}
 	all.earlier[id] = healthy
 }

@@ -1,0 +1,91 @@
+package story_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/sim"
+	"nova/sim/clients"
+	"nova/sim/story"
+	"nova/sim/world"
+)
+
+// leakedSlot is a run in which a trim-check passes a slot that it has failed to delete.
+func leakedSlot() (slot string, all []*sim.Event) {
+	env := &core.Env{Dials: core.SpecDials(), Stores: core.Stores{ByClass: [core.Classes][]core.Store{{"std-a"}}}}
+	land := func(step string, op core.Op) *sim.Event {
+		e := &sim.Event{Proc: "auditor-0#1", Env: env, Role: "trimcheck", Path: "1.0", Step: step, What: "land", Op: &op, Reply: &core.Reply{}}
+		for _, w := range op.Txn {
+			e.Changes = append(e.Changes, world.Change{Kind: world.RowPut, Key: w.Version.Key, Val: w.Val, Rev: int64(len(all) + 1)})
+		}
+		all = append(all, e)
+		return e
+	}
+	slot = keys.Slot("s", 1, 0)
+	land("setup", core.Txn(
+		core.Put(keys.ChainConst("s", 1), format.ChainConst{Stores: []core.Store{"std-a"}, Pipeline: 1}.Encode()),
+		core.Put(keys.ChainHead("s", 1), format.ChainHead{State: format.ChainOpen, Checkpoint: 2}.Encode()),
+		core.Put(keys.ChainTrim("s", 1), format.ChainTrim{Rewritten: 1}.Encode()),
+		core.Put(keys.DueSettle(0, 5, "s", 1), format.SettleMarker{}.Encode()),
+		core.Put(keys.DueTrimCheck(0, 5, "s", 1), format.TrimCheckMarker{}.Encode())))
+	failed := land("duty.trimDeleteSlots", core.Delete(core.Obj{Store: "std-a", Key: slot}))
+	failed.Met, failed.Reply.Outcome = sim.Outage, core.Unknown
+	land("duty.trimRaiseTrimmed", core.Txn(core.Put(keys.ChainTrim("s", 1), format.ChainTrim{Rewritten: 1, Trimmed: 1}.Encode())))
+	return slot, all
+}
+
+func TestASlotBelowTrimmedHasNoWatcher(t *testing.T) {
+	slot, all := leakedSlot()
+	watchers, marker := story.NewWatchers(all, []string{slot}), keys.DueTrimCheck(0, 5, "s", 1)
+	for i, want := range [][]story.WatchChange{
+		{{Object: slot, Marker: marker, Queue: "trimcheck", Begins: true}}, nil, {{Object: slot, Marker: marker, Queue: "trimcheck"}},
+	} {
+		if got := watchers.Follow(all[i]); !slices.Equal(got, want) {
+			t.Errorf("%s changes %v, want %v", all[i].Step, got, want)
+		}
+	}
+}
+
+func TestOnlyAnObjectionMakesAJobGuilty(t *testing.T) {
+	slot, all := leakedSlot()
+	breach := &law.Breach{Law: law.Watched, What: slot + ": the slot is below trimmed"}
+	if text := story.Tell(all, breach).Text(); !strings.Contains(text, "the guilty step is not known") || strings.Contains(text, "this write") {
+		t.Error(text)
+	}
+	all[2].Objection = "trimmed passes slots that were not seen deleted"
+	later := &sim.Event{Proc: "star-0#2", What: "land", Op: new(core.Txn(core.Put("x", ""))), Reply: &core.Reply{}, Broke: true}
+	wantAll(t, story.Tell(append(all, later), breach).Text(), all[2].Objection, "an outage of std-a",
+		"the guilty job is that of auditor-0#1 (trimcheck) in duty.trimRaiseTrimmed: txn chain/s/1/trim", "put  chain/s/1/trim")
+}
+
+// failingTrial makes a trial fail while a correct write lands.
+type failingTrial struct{ sim.Laws }
+
+func (failingTrial) WorldChanged(s *sim.Sim, _ *core.Op, _ []world.Change) {
+	defer s.BeginTrial()()
+	var call core.Call
+	x, op := s.TrialExchange(s.Now()), core.Txn(core.Del("in/trial"))
+	call.Await(x.Start(), op)
+	s.TrialTurn(&x, "gc", nil)
+	call.Await(x.Deliver(x.Effects[0].Path, core.Reply{}), op)
+	s.TrialTurn(&x, "gc", nil)
+	s.BreakLaw(law.Acked, "the trial has a wrong result")
+}
+
+func TestATrialIsNotBlamedOnTheWriteThatBeganIt(t *testing.T) {
+	var all []*sim.Event
+	r := sim.Run(sim.Config{Watch: func(e *sim.Event) { all = append(all, e) }, Scene: func(s *sim.Sim) {
+		clients.Nova(s)
+		s.Laws = failingTrial{s.Laws}
+	}})
+	text := story.Tell(all, r.Breach).Text()
+	wantAll(t, text, "trial#1 (gc), on a copy of the cluster", "del  in/trial")
+	if slices.ContainsFunc(all, func(e *sim.Event) bool { return e.Broke }) {
+		t.Errorf("an effect of the run is blamed:\n%s", text)
+	}
+}
