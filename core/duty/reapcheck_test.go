@@ -134,7 +134,8 @@ func TestReapHandsToGC(t *testing.T) {
 	if ks := l.Keys("due/"); len(ks) != 1 || ks[0] != want {
 		t.Fatalf("%v, want %s", ks, want)
 	}
-	if m, err := format.DecodeReapMarker(l.Row(want).Val); err != nil || m.Dead != 8*recordSize || m.Footer != e.Footer || m.Class != e.Class {
+	m, err := format.DecodeReapMarker(l.Row(want).Val)
+	if err != nil || m.Dead != 8*recordSize || m.Footer != e.Footer || m.Class != e.Class {
 		t.Errorf("%+v %v", m, err)
 	}
 }

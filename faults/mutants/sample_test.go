@@ -62,7 +62,7 @@ func TestASampleShrinksAndNamesItsCause(t *testing.T) {
 			named++
 		}
 	})
-	t.Logf("-sample %d: of %d mutants, %d shrink to at most %d choices, and %d are named", *sampleSeed, len(sample), short, mostChoices, named)
+	t.Logf("-sample %d: of %d mutants, %d shrink to %d choices, and %d are named", *sampleSeed, len(sample), short, mostChoices, named)
 	if len(sample) == 0 || 10*min(short, named) < 9*len(sample) {
 		t.Error("both must be nine in ten")
 	}

@@ -33,7 +33,8 @@ func checkStories(t *testing.T, builds *Builds, results []Result) {
 		}
 		told++
 		log, story := replayWithStory(t, builds, i, r.Seed)
-		if r.Bug.Name != damagedDescriptor && (strings.Contains(story, "\nthe guilty job") || strings.Contains(story, "\nit shows in the result")) {
+		isOfAnotherJob := strings.Contains(story, "\nthe guilty job") || strings.Contains(story, "\nit shows in the result")
+		if isOfAnotherJob && r.Bug.Name != damagedDescriptor {
 			continue // The log's last write may be correct. checkCause has judged the story's.
 		}
 		write := violatingWrite.FindStringSubmatch(log[max(0, strings.Index(log, " BREACH ")-64):])

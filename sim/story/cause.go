@@ -204,7 +204,8 @@ func (l *lead) addSources(all []*sim.Event, add func(int, *Event)) {
 			c := &e.Changes[k]
 			if read[c.Key] && e.Step != "" && !steps[e.Step] && len(steps) < mostSources {
 				steps[e.Step] = true
-				add(i, &Event{Verb: changeVerbs[c.Kind], Object: changedName(c), Outcome: outcomeOf(e), Why: "the job reads this", weight: sourceWeight})
+				add(i, &Event{Verb: changeVerbs[c.Kind], Object: changedName(c), Outcome: outcomeOf(e),
+					Why: "the job reads this", weight: sourceWeight})
 			}
 			delete(read, c.Key)
 		}

@@ -54,7 +54,8 @@ func TestASlotBelowTrimmedHasNoWatcher(t *testing.T) {
 func TestOnlyAnObjectionMakesAJobGuilty(t *testing.T) {
 	slot, all := leakedSlot()
 	breach := &law.Breach{Law: law.Watched, What: slot + ": the slot is below trimmed"}
-	if text := story.Tell(all, breach).Text(); !strings.Contains(text, "the guilty step is not known") || strings.Contains(text, "this write") {
+	text := story.Tell(all, breach).Text()
+	if !strings.Contains(text, "the guilty step is not known") || strings.Contains(text, "this write") {
 		t.Error(text)
 	}
 	all[2].Objection = "trimmed passes slots that were not seen deleted"

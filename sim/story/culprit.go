@@ -41,7 +41,7 @@ func findCulprit(all []*sim.Event) int {
 // tellCulprit makes the event at which the guard objects, or the violation shows.
 func (s *Story) tellCulprit(e *sim.Event) *Event {
 	if e.What == "reply" {
-		return &Event{Verb: "hears", Object: e.Op.Kind.String() + " " + ShortKey(record.KeyOf(e.Op)), Outcome: e.Reply.Outcome.String(), Why: "the violation shows in this turn", weight: culpritWeight}
+		return &Event{Verb: "hears", Object: effectName(e), Outcome: outcomeOf(e), Why: "the violation shows in this turn", weight: culpritWeight}
 	}
 	if e.Op.Kind == core.KGive {
 		return &Event{Verb: "answers", Object: "a client", Why: "the violation shows in this answer", weight: culpritWeight}

@@ -44,7 +44,8 @@ func (g *gate) isConfirmed(now core.Ms, op *core.Op) bool {
 func (g *gate) judgeLease(op *core.Op, now backup.Instant) {
 	listsSlots := op.Kind == core.KList && strings.HasPrefix(op.Key, "chain/")
 	if span := g.fleet.lease; span != 0 && (provesTail(op) || listsSlots) && isOlder(g.renewed, now, span) {
-		g.cluster.BreakLaw(law.Acked, "the gate of %s trusts %s at %+v, and its read lease of %d ms began at %+v", g.proc.Name, op, now, span, g.renewed)
+		g.cluster.BreakLaw(law.Acked, "the gate of %s trusts %s at %+v, and its read lease of %d ms began at %+v",
+			g.proc.Name, op, now, span, g.renewed)
 	}
 }
 
