@@ -51,7 +51,7 @@ func TestASampleShrinksAndNamesItsCause(t *testing.T) {
 			t.Errorf("%s: %s", bug.Name, why)
 			return
 		}
-		isNamed := checkCause(t, builds, i, shrunkFile(builds, i))
+		_, isNamed := checkCause(t, builds, i, shrunkFile(builds, i))
 		t.Logf("%s: %d choices; its machine is named: %t", bug.Name, choices, isNamed)
 		mu.Lock()
 		defer mu.Unlock()
@@ -76,18 +76,18 @@ var (
 	guiltyJob     = regexp.MustCompile(`(?s)the guilty job .*(the steps of that job:.*)`)
 )
 
-// checkCause reports whether the story of a record names the machine that has run mutant i, or its duty. It
-// fails the test if the story calls another job guilty.
-func checkCause(t *testing.T, builds *Builds, i int, record string) (isNamed bool) {
+// checkCause replays a record, and reports whether the story names the machine that has run mutant i, or its
+// duty. It fails the test if the story calls another job guilty.
+func checkCause(t *testing.T, builds *Builds, i int, args ...string) (story []byte, isNamed bool) {
 	a, _, err := builds.Wake(t.Context(), i)
 	if err != nil {
 		t.Error(err)
-		return false
+		return nil, false
 	}
 	var stacks strings.Builder
-	cmd := a.Command(t.Context(), builds.root, "replay", "-story", record)
+	cmd := a.Command(t.Context(), builds.root, append([]string{"replay", "-story"}, args...)...)
 	cmd.Env, cmd.Stderr = append(cmd.Environ(), stacksVariable+"=1"), &stacks
-	story, _ := cmd.Output() // It exits with 1.
+	story, _ = cmd.Output() // It exits with 1.
 	var names []string
 	for _, stack := range markStack.FindAllStringSubmatch(stacks.String(), -1) {
 		names = append(names, machineNames(t, builds.root, stack[1])...)
@@ -96,9 +96,9 @@ func checkCause(t *testing.T, builds *Builds, i int, record string) (isNamed boo
 		return names != nil && regexp.MustCompile(`\b(`+strings.Join(names, "|")+`)[\s:\])]`).Match(text)
 	}
 	if job := guiltyJob.FindSubmatch(story); job != nil && !hasName(job[1]) {
-		t.Errorf("%s: the story blames a job that has not run the mutant:\n%s", builds.bugs[i].Name, story)
+		t.Errorf("%s: the story blames a job that has not run the mutant:\n%s", builds.bugs[i].Name, job[0])
 	}
-	return hasName(story)
+	return story, hasName(story)
 }
 
 // machineNames returns the steps of the machines on a stack. Those that run all duties, or all parts of a

@@ -54,7 +54,7 @@ func TestPlantedShrink(t *testing.T) {
 				at := slices.IndexFunc(all, func(p Planted) bool { return p.Name == bugs[i].Name })
 				r, _ := o.coreSeed(t.Context(), builds, at, asIs, kills)
 				events[i], why[i] = shrinks(t, builds, at, r.Seed, budget)
-				if why[i] == "" && !checkCause(t, builds, at, shrunkFile(builds, at)) {
+				if _, isNamed := checkCause(t, builds, at, shrunkFile(builds, at)); why[i] == "" && !isNamed {
 					why[i] = "its story does not name the mutated machine"
 				}
 				t.Logf("%s: %d %s", bugs[i].Name, events[i], why[i])

@@ -77,11 +77,10 @@ func replayWithStory(t *testing.T, builds *Builds, i int, seed uint64) (log, sto
 	if err != nil || len(files) != 1 {
 		t.Fatalf("%s leaves no record: %v %s", bug.Name, err, run.why)
 	}
-	checkCause(t, builds, i, filepath.Join(dir, files[0].Name()))
-	out, err := a.Command(t.Context(), builds.root, "replay", "-log", "-story", filepath.Join(dir, files[0].Name())).Output()
+	out, _ := checkCause(t, builds, i, "-log", filepath.Join(dir, files[0].Name()))
 	at := strings.LastIndex(string(out), "\n\ninvariant ")
 	if at < 0 || slices.Contains(out, 0) {
-		t.Fatalf("%s: no story, or a NUL byte: %v", bug.Name, err)
+		t.Fatalf("%s: no story, or a NUL byte", bug.Name)
 	}
 	return string(out[:at]), strings.TrimSpace(string(out[at:]))
 }

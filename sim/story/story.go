@@ -148,7 +148,7 @@ func (s *Story) followSubjects(all []*sim.Event) {
 	}
 }
 
-// dropDistantFaults drops the faults that have hit neither the job nor anything related to the subjects.
+// dropDistantFaults drops the faults that have hit neither the job nor a write of a subject.
 // It does so only if there are many: a run that was not shrunk is full of them.
 func (s *Story) dropDistantFaults(all []*sim.Event, events []Event) []Event {
 	isFault := func(t Event) bool { return t.weight >= 85 && t.weight <= 90 }
@@ -157,7 +157,7 @@ func (s *Story) dropDistantFaults(all []*sim.Event, events []Event) []Event {
 	}
 	return slices.DeleteFunc(events, func(t Event) bool {
 		op := all[t.index].Op
-		return isFault(t) && (op == nil || !slices.ContainsFunc(s.Subjects, func(subject Subject) bool {
+		return isFault(t) && (op == nil || !op.Mutates() || !slices.ContainsFunc(s.Subjects, func(subject Subject) bool {
 			return op.Key == subject.Key || record.KeyOf(op) == subject.Key
 		}))
 	})
