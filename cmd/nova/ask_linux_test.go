@@ -162,7 +162,7 @@ func TestLostAcceptAsksAtATerminal(t *testing.T) {
 		{"a/1/3", "", "", 0, 4},
 		{"a/1/1-3", "y\n", "more records were found missing", 1, 1},
 	} {
-		losses, err := parseLosses([]string{c.slots}, false)
+		losses, err := parseLosses([]string{c.slots}, false, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

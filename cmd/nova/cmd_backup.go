@@ -137,7 +137,8 @@ func verifyBackups(ctx context.Context, on *daemon.Cluster, out io.Writer, asJSO
 	text, verdict := fmt.Sprintf("read %s with %s, and %s of the change log\n",
 		human.Count(v.Backups, "backup"), human.Count(v.Rows, "row"), human.Count(v.LogObjects, "object")), "all intact"
 	for _, problem := range v.Problems {
-		text, verdict = text+"  ! "+human.EscapeLine(problem)+"\n", "while the metastore is there, running nova backup now twice replaces all of these"
+		text, verdict = text+"  ! "+human.EscapeLine(problem)+"\n", "while the metastore is there, running "+
+			on.Spell.Command("nova backup now")+" twice replaces all of these"
 	}
 	if asJSON {
 		err = printJSON(out, v)

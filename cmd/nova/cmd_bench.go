@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"nova/internal/loadgen"
+	"nova/internal/remedy"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -46,7 +47,7 @@ If the server requires a token, set NOVA_TOKEN.`,
 			if err = errors.Join(err, b.check()); err != nil {
 				return usage(c, err)
 			}
-			appends, reads, err := b.run(ctx, cl, s.basin)
+			appends, reads, err := b.run(ctx, cl, s.basin, spellerOf(c.Flags()))
 			if err != nil {
 				return err
 			}
@@ -88,7 +89,7 @@ func (b *benchCommand) records() []client.Record {
 }
 
 // run makes the streams, measures, and deletes them.
-func (b *benchCommand) run(ctx context.Context, c *client.Client, basin string) (appends, reads measure, err error) {
+func (b *benchCommand) run(ctx context.Context, c *client.Client, basin string, spell remedy.Speller) (appends, reads measure, err error) {
 	streams, prefix := make([]*client.Stream, cmp.Or(b.streams, b.clients)), "nova-bench/"+rand.Text()
 	uninterrupted := context.WithoutCancel(ctx) // An interrupt must leave no stream behind.
 	defer func() {
@@ -98,7 +99,8 @@ func (b *benchCommand) run(ctx context.Context, c *client.Client, basin string) 
 			}
 			return streams[i].Delete(uninterrupted)
 		}); left != nil {
-			err = errors.Join(err, fmt.Errorf("streams are left, which nova stream ls -b %s %s lists: %w", shellWord(basin), prefix, left))
+			err = errors.Join(err, fmt.Errorf("streams are left, which %s -b %s %s lists: %w",
+				spell.Command("nova stream ls"), shellWord(basin), prefix, left))
 		}
 	}()
 	err = eachIndex(len(streams), func(i int) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 	"nova/prod/overview"
 )
@@ -53,7 +54,7 @@ outside the home, which nobody can read: nova bucket repair moves them.`,
 			case asJSON:
 				return printJSON(c.OutOrStdout(), all)
 			default:
-				return printBuckets(c.OutOrStdout(), all)
+				return printBuckets(c.OutOrStdout(), all, spellerOf(c.Flags()))
 			}
 		}),
 	}
@@ -62,7 +63,7 @@ outside the home, which nobody can read: nova bucket repair moves them.`,
 	return c
 }
 
-func printBuckets(out io.Writer, all []overview.Bucket) error {
+func printBuckets(out io.Writer, all []overview.Bucket, spell remedy.Speller) error {
 	table, notes := "BUCKET\tHOME\tSTATE\tCHAINS\tMISPLACED\tSTARS\n", ""
 	for _, b := range all {
 		home, state, misplaced := "-", b.State(), "-"
@@ -77,7 +78,8 @@ func printBuckets(out io.Writer, all []overview.Bucket) error {
 		if b.Problem != "" {
 			notes += "  ! " + human.EscapeLine(b.Name+": "+b.Problem) + "\n"
 		} else if b.Misplaced > 0 {
-			notes += "  ! " + human.EscapeLine(b.Name) + " has settled objects that nobody can read there: run nova bucket repair\n"
+			notes += "  ! " + human.EscapeLine(b.Name) + " has settled objects that nobody can read there: run " +
+				spell.Command("nova bucket repair") + "\n"
 		}
 		table += fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\n", human.EscapeLine(b.Name), home, state, b.Chains, misplaced, human.EscapeLine(cmp.Or(strings.Join(b.Stars, " "), "-")))
 	}
@@ -117,7 +119,7 @@ home, put its data/ folder into the new one beforehand.`,
 				case asJSON:
 					return errors.Join(printJSON(c.OutOrStdout(), r), err)
 				}
-				_, unwritten := io.WriteString(c.OutOrStdout(), retirementText(&r))
+				_, unwritten := io.WriteString(c.OutOrStdout(), retirementText(c, &r))
 				return errors.Join(unwritten, err)
 			})
 		}),
@@ -132,7 +134,7 @@ home, put its data/ folder into the new one beforehand.`,
 	return c
 }
 
-func retirementText(r *daemon.Retirement) string {
+func retirementText(c *cobra.Command, r *daemon.Retirement) string {
 	var lines []string
 	for _, silent := range r.Silent {
 		lines = append(lines, fmt.Sprintf("bucket %s does not answer either: its copies do not count", silent))
@@ -148,7 +150,8 @@ func retirementText(r *daemon.Retirement) string {
 		lines = append(lines, fmt.Sprintf("bucket %s is retired", r.Bucket))
 	}
 	if r.Retired && r.Loss.Any() {
-		lines = append(lines, "slots that were only there appear in nova lost ls once their rewrite is due: accept them there")
+		lines = append(lines, "slots that were only there appear in "+spell(c, "nova lost ls")+
+			" once their rewrite is due: accept them there")
 	}
 	return escapedLines(lines)
 }
@@ -225,7 +228,7 @@ their other records as lost.`,
 				case asJSON:
 					err = printJSON(c.OutOrStdout(), r)
 				default:
-					_, err = io.WriteString(c.OutOrStdout(), repairText(&r, o))
+					_, err = io.WriteString(c.OutOrStdout(), repairText(c, &r, o))
 				}
 				if err == nil && leavesWork(&r, o) {
 					return exit(1)
@@ -250,7 +253,7 @@ func leavesWork(r *daemon.Repaired, o daemon.RepairOptions) bool {
 	return r.Left > 0 || o.Rebuild && !o.DryRun && (r.Loss.Records > 0 || r.Loss.Passed > 0)
 }
 
-func repairText(r *daemon.Repaired, o daemon.RepairOptions) string {
+func repairText(c *cobra.Command, r *daemon.Repaired, o daemon.RepairOptions) string {
 	lines := []string{fmt.Sprintf("found %s (%s) outside the home, and moved %d",
 		human.Count(r.Found, "settled object"), overview.Bytes(r.Bytes), r.Moved)}
 	for _, bucket := range r.Generations {
@@ -273,18 +276,18 @@ func repairText(r *daemon.Repaired, o daemon.RepairOptions) string {
 	case o.AcceptLoss:
 		lines = append(lines, lossLines(&r.Loss, !o.DryRun)...)
 	case o.Rebuild:
-		lines = append(lines, rebuildLines(&r.Loss, o.DryRun)...)
+		lines = append(lines, rebuildLines(c, &r.Loss, o.DryRun)...)
 	}
 	return escapedLines(append(lines, refusalLines(r.Refusal)...))
 }
 
-func rebuildLines(loss *daemon.BucketLoss, dryRun bool) []string {
+func rebuildLines(c *cobra.Command, loss *daemon.BucketLoss, dryRun bool) []string {
 	did := "rebuilt"
 	if dryRun {
 		did = "would rebuild"
 	}
-	lines := []string{fmt.Sprintf("%s %s of settled objects from other copies; %d stay in nova lost ls",
-		did, human.Count(loss.Rebuilt, "record"), loss.Records)}
+	lines := []string{fmt.Sprintf("%s %s of settled objects from other copies; %d stay in %s",
+		did, human.Count(loss.Rebuilt, "record"), loss.Records, spell(c, "nova lost ls"))}
 	for _, object := range loss.Objects {
 		lines = append(lines, fmt.Sprintf("  ! %s had further records: if you can, put it back and run this again", object))
 	}
@@ -292,7 +295,8 @@ func rebuildLines(loss *daemon.BucketLoss, dryRun bool) []string {
 		lines = append(lines, fmt.Sprintf("  ! %s was put back damaged, and is kept: replace it and run this again, or delete it", object))
 	}
 	if loss.Passed > 0 {
-		lines = append(lines, fmt.Sprintf("  ! %d have a copy, but their objects have other damage too: run nova verify --report, and give --drop-damaged", loss.Passed))
+		lines = append(lines, fmt.Sprintf("  ! %d have a copy, but their objects have other damage too: run %s, and give --drop-damaged",
+			loss.Passed, spell(c, "nova verify --report")))
 	}
 	return lines
 }

@@ -41,7 +41,7 @@ holds nothing of the cluster is refused. Run nova verify afterwards.`,
 				}
 				result := "already: nothing was changed"
 				if written {
-					result = "again: nova verify says whether it has lost more"
+					result = "again: " + spell(c, "nova verify") + " says whether it has lost more"
 				}
 				_, err = io.WriteString(c.OutOrStdout(), escapedLines([]string{fmt.Sprintf("bucket %s names %s %s", o.Bucket, cluster, result)}))
 				return err

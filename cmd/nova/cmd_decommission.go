@@ -48,7 +48,7 @@ If something blocks the removal, the command names it and exits with 1, or waits
 				if asJSON {
 					err = decommissionJSON(c.OutOrStdout(), o.Star, done, &report, &left)
 				} else {
-					err = decommissionText(c.OutOrStdout(), o.Star, done, &report, &left)
+					err = decommissionText(c, o.Star, done, &report, &left)
 				}
 				if err == nil && !done {
 					err = exit(1)
@@ -91,7 +91,7 @@ func printWaits(w io.Writer) func(admin.Report) {
 
 // blockerLines says what is in the way: each reason once, with the first thing of its kind, how
 // many there are, and when the last of them may be over.
-func blockerLines(r *admin.Report) (lines []string) {
+func blockerLines(c *cobra.Command, r *admin.Report) (lines []string) {
 	var all [admin.Reasons]struct {
 		first admin.Blocker
 		count int
@@ -114,7 +114,7 @@ func blockerLines(r *admin.Report) (lines []string) {
 			line = fmt.Sprintf("in the way: %s, and %d like it: %s", x.first.Key, x.count-1, x.first.Reason)
 		}
 		if x.first.Reason == admin.Unsettled && x.until != 0 && x.until < daemon.WallClock() { // Only a settlement sees dropped slots.
-			line += ", for up to a day after its cut if nova lost ls --dropped lists slots of it"
+			line += ", for up to a day after its cut if " + spell(c, "nova lost ls --dropped") + " lists slots of it"
 		} else if x.until != 0 {
 			line += ", until " + overview.Moment(x.until).String()
 		}
@@ -129,7 +129,8 @@ func blockerLines(r *admin.Report) (lines []string) {
 	return lines
 }
 
-func decommissionText(w io.Writer, star string, done bool, r *admin.Report, left *daemon.Left) error {
+func decommissionText(c *cobra.Command, star string, done bool, r *admin.Report, left *daemon.Left) error {
+	w := c.OutOrStdout()
 	_, _ = fmt.Fprintf(w, "settled %s, ripened %s, resolved %s, removed %s, swept %s\n",
 		human.Count(r.Settled, "epoch"), human.Count(r.Ripened, "batch"), human.Count(r.Resolved, "marker"),
 		human.Count(r.Reaped, "chain record"), human.Count(r.Swept, "object"))
@@ -148,7 +149,7 @@ func decommissionText(w io.Writer, star string, done bool, r *admin.Report, left
 			human.Count(left.Slots, "slot"), overview.Bytes(left.Bytes),
 			overview.When(left.By, daemon.WallClock()))
 	}
-	for _, line := range blockerLines(r) {
+	for _, line := range blockerLines(c, r) {
 		fmt.Fprintln(w, line)
 	}
 	if r.Phase != 0 {

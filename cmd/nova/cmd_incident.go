@@ -17,6 +17,7 @@ import (
 	"nova/core"
 	"nova/core/incident"
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 	"nova/prod/overview"
 )
@@ -50,9 +51,10 @@ newest %d are kept. nova sim shrink turns one into a test. The server may be sto
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	var output string
-	get := incidentCommand("get [NAME]", "Save an incident file, by default the newest", cobra.MaximumNArgs(1),
+	var get *cobra.Command
+	get = incidentCommand("get [NAME]", "Save an incident file, by default the newest", cobra.MaximumNArgs(1),
 		func(out io.Writer, files []daemon.IncidentFile, names []string) error {
-			return saveIncident(out, files, names, output)
+			return saveIncident(out, files, names, output, spellerOf(get.Flags()))
 		})
 	get.Flags().StringVarP(&output, "output", "o", "", "the file to write, or - for standard output (default: its name, in this directory)")
 	c.AddCommand(incidentCommand("ls", "List the incident files", cobra.NoArgs, printIncidents), get)
@@ -125,14 +127,14 @@ func printIncidents(out io.Writer, files []daemon.IncidentFile, _ []string) erro
 	return w.Flush()
 }
 
-func saveIncident(out io.Writer, files []daemon.IncidentFile, names []string, path string) error {
+func saveIncident(out io.Writer, files []daemon.IncidentFile, names []string, path string, spell remedy.Speller) error {
 	if len(files) == 0 {
 		return errors.New("there is no incident file: an auditor writes one when its guard objects to a job twice")
 	}
 	i := len(files) - 1
 	if len(names) > 0 {
 		if i = slices.IndexFunc(files, func(f daemon.IncidentFile) bool { return f.Name == names[0] }); i < 0 {
-			return fmt.Errorf("there is no incident file %q: nova incident ls lists them", names[0])
+			return fmt.Errorf("there is no incident file %q: %s lists them", names[0], spell.Command("nova incident ls"))
 		}
 	}
 	switch path {

@@ -16,6 +16,7 @@ import (
 	"nova/core/admin"
 	"nova/core/keys"
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 )
 
@@ -164,7 +165,7 @@ them, and their sequence numbers are given out again.
 The command waits until an auditor has looked, and says what was given up.
 At a terminal it first says how many records that can be, and asks.`,
 		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
-			losses, err := parseLosses(given, all)
+			losses, err := parseLosses(given, all, spellerOf(c.Flags()))
 			if err != nil {
 				return usage(c, err)
 			}
@@ -224,7 +225,7 @@ func askToAccept(c *cobra.Command, count func(context.Context) (missingCount, er
 	}
 	now, err := count(c.Context())
 	if err == nil && (now.records > shown.records || now.unknownRanges > shown.unknownRanges) {
-		err = fmt.Errorf("more records were found missing meanwhile, so %w: see nova lost ls", errDeclined)
+		err = fmt.Errorf("more records were found missing meanwhile, so %w: see %s", errDeclined, spell(c, "nova lost ls"))
 	}
 	return err
 }
@@ -243,14 +244,14 @@ func (l loss) covers(m *daemon.MissingRange) bool {
 }
 
 // parseLosses reads what a command line accepts as lost.
-func parseLosses(given []string, all bool) (losses []loss, err error) {
+func parseLosses(given []string, all bool, spell remedy.Speller) (losses []loss, err error) {
 	switch {
 	case all && len(given) > 0:
 		return nil, errors.New("give slots or --all, not both")
 	case all:
 		return []loss{{}}, nil
 	case len(given) == 0:
-		return nil, errors.New("which? Give slots as nova lost ls prints them, or --all")
+		return nil, fmt.Errorf("which? Give slots as %s prints them, or --all", spell.Command("nova lost ls"))
 	}
 	for _, text := range given {
 		if object, err := keys.ParseSettled(text); err == nil && object.HasInc {
@@ -290,11 +291,15 @@ func acceptLost(ctx context.Context, c *cobra.Command, s *daemon.Session, l loss
 		r := &ranges[i]
 		switch n := r.Last - r.First + 1; {
 		case r.Unabsorbed:
-			_, _ = fmt.Fprintf(c.OutOrStdout(), "%s: accepted: the streams of its chain are served again once nova lost ls lists no more of its slots\n", r.Slots)
+			_, _ = fmt.Fprintf(c.OutOrStdout(), "%s: accepted: "+
+				"the streams of its chain are served again once %s lists no more of its slots\n",
+				r.Slots, spell(c, "nova lost ls"))
 		case r.Stream == "":
 			fmt.Fprintf(c.OutOrStdout(), "%s: no stream had records there any more\n", r.Slots)
 		case r.Lost == 0:
-			_, _ = fmt.Fprintf(c.OutOrStdout(), "%s: records %s: nothing is given up: they are back or were trimmed, unless nova lost ls lists more of their object\n", human.Quote(r.Stream), recordRange(&r.MissingRange))
+			_, _ = fmt.Fprintf(c.OutOrStdout(), "%s: records %s: nothing is given up: they are back or were trimmed, "+
+				"unless %s lists more of their object\n",
+				human.Quote(r.Stream), recordRange(&r.MissingRange), spell(c, "nova lost ls"))
 		default:
 			_, _ = fmt.Fprintf(c.OutOrStdout(), "%s: records %s: %d of %d are given up\n", human.Quote(r.Stream), recordRange(&r.MissingRange), r.Lost, n)
 		}

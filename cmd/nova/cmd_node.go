@@ -63,7 +63,9 @@ is being decommissioned has the state draining, and then swept.`,
 				fmt.Fprintln(w, "NODE\tKIND\tSTATE\tCLASSES\tEPOCHS\tLEFT TO DO\tIN THE WAY")
 				for i := range all {
 					n := &all[i]
-					_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", human.Quote(n.Name), n.Kind, n.State, orDash(strings.Join(n.Classes, ",")), epochs(&n.Node), leftToDo(&n.Node, &n.Left), orDash(n.Left.Hindrance()))
+					_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", human.Quote(n.Name), n.Kind, n.State,
+						orDash(strings.Join(n.Classes, ",")),
+						epochs(&n.Node), leftToDo(&n.Node, &n.Left), orDash(n.Left.HindranceFor(spellerOf(c.Flags()))))
 				}
 				return w.Flush()
 			})

@@ -14,6 +14,7 @@ import (
 	"nova/core/admin"
 	"nova/core/keys"
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 	"nova/prod/overview"
 )
@@ -68,7 +69,7 @@ func newParkedList() *cobra.Command {
 				if asJSON {
 					return printJSON(c.OutOrStdout(), all)
 				}
-				return printParked(c.OutOrStdout(), all)
+				return printParked(c.OutOrStdout(), all, spellerOf(c.Flags()))
 			})
 		}),
 	}
@@ -80,7 +81,7 @@ func newParkedList() *cobra.Command {
 }
 
 // printParked writes each reason once, with what waits for it, and then the keys.
-func printParked(to io.Writer, all []daemon.ParkedMarker) error {
+func printParked(to io.Writer, all []daemon.ParkedMarker, spell remedy.Speller) error {
 	type group struct {
 		duty, reason string
 	}
@@ -111,7 +112,7 @@ func printParked(to io.Writer, all []daemon.ParkedMarker) error {
 	if err := w.Flush(); err != nil || len(all) == 0 {
 		return err
 	}
-	fmt.Fprintln(to, "\nOnce the cause is gone: nova parked retry --all, or these keys:")
+	_, _ = fmt.Fprintln(to, "\nOnce the cause is gone: "+spell.Command("nova parked retry --all")+", or these keys:")
 	for _, m := range all {
 		if _, err := fmt.Fprintf(to, "  %s\n", human.Quote(m.Key)); err != nil {
 			return err
@@ -134,7 +135,7 @@ work fails permanently again is parked again.
 The exit code is 1 if a marker stays parked.`,
 		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
 			var orders []admin.Unparking
-			check := func() (err error) { orders, err = unparkingOrders(given, all, duty); return err }
+			check := func() (err error) { orders, err = unparkingOrders(c, given, all, duty); return err }
 			return cl.withSession(ctx, c, &logs, check, func(s *daemon.Session) error { return retryParked(ctx, c, s, orders) })
 		}),
 	}
@@ -146,7 +147,7 @@ The exit code is 1 if a marker stays parked.`,
 }
 
 // unparkingOrders reads which markers a command line wants to be tried again.
-func unparkingOrders(given []string, all bool, duty string) ([]admin.Unparking, error) {
+func unparkingOrders(c *cobra.Command, given []string, all bool, duty string) ([]admin.Unparking, error) {
 	q, one, err := checkDuty(duty)
 	switch {
 	case err != nil:
@@ -154,7 +155,7 @@ func unparkingOrders(given []string, all bool, duty string) ([]admin.Unparking, 
 	case all && len(given) > 0:
 		return nil, errors.New("give keys or --all, not both")
 	case !all && len(given) == 0:
-		return nil, errors.New("which? Give keys as nova parked ls prints them, or --all")
+		return nil, fmt.Errorf("which? Give keys as %s prints them, or --all", spell(c, "nova parked ls"))
 	case !all && one:
 		return nil, errors.New("--duty goes with --all")
 	case all:

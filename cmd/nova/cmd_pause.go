@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"nova/core/keys"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 	"nova/prod/overview"
 )
@@ -81,7 +82,8 @@ Duties: all, ` + dutyNames() + `.`,
 				if asJSON {
 					return printPauses(ctx, c, on)
 				}
-				_, err = fmt.Fprintf(c.OutOrStdout(), "%s: paused until %s; nova resume %s ends it earlier\n", given[0], time.UnixMilli(int64(until)).UTC().Format(time.RFC3339), given[0])
+				_, err = fmt.Fprintf(c.OutOrStdout(), "%s: paused until %s; %s ends it earlier\n", given[0],
+					time.UnixMilli(int64(until)).UTC().Format(time.RFC3339), spell(c, "nova resume "+remedy.Command(given[0])))
 				return err
 			})
 		}),

@@ -105,7 +105,7 @@ func runRestore(ctx context.Context, c *cobra.Command, cfg daemon.Config, o daem
 			c.PrintErrln("restore:", progressOf(&last))
 			mu.Unlock()
 		case err := <-ended:
-			report := reportOf(&r, &o, targetOf(c.Flags()).Setup().Error(err))
+			report := reportOf(&r, &o, spellerOf(c.Flags()).Error(err, targetOf(c.Flags()).Setup()))
 			if asJSON {
 				return errors.Join(err, printJSON(c.OutOrStdout(), report))
 			}

@@ -81,6 +81,7 @@ needs no server. Every object is read, and the next nova backup copy mends what 
 			if asJSON {
 				err = printJSON(c.OutOrStdout(), v)
 			} else {
+				v.Spell = spellerOf(c.Flags())
 				err = v.print(c.OutOrStdout(), &scrub)
 			}
 			if err == nil && !v.OK {
@@ -149,8 +150,8 @@ func verifyAndScrub(ctx context.Context, on *daemon.Cluster, o daemon.VerifyOpti
 
 func (v *verified) print(out io.Writer, scrub *scrubFlags) (err error) {
 	if v.Scrub != nil {
-		err = scrub.print(out, v.Scrub)
-		_, unwritten := io.WriteString(out, escapedLines(adviceFor(v.Scrub)))
+		err = scrub.print(out, v.Scrub, v.Spell)
+		_, unwritten := io.WriteString(out, escapedLines(adviceFor(v.Scrub, v.Spell)))
 		err = cmp.Or(err, unwritten)
 	}
 	if err == nil && !scrub.alone() {

@@ -87,7 +87,8 @@ func (s *streamCommand) testKey(ctx context.Context, c *cobra.Command, st *clien
 	cl, err := s.client()
 	if err == nil && isPlain(ctx, cl, s.basin, name) {
 		warn(c, "%s is not encrypted, so the key is ignored and the records are stored in plaintext: "+
-			"nova basin set %s --cipher %s encrypts the basin's new streams", human.Quote(s.basin+"/"+name), s.basin, s2.AES256GCM)
+			"%s %s --cipher %s encrypts the basin's new streams",
+			human.Quote(s.basin+"/"+name), spell(c, "nova basin set"), s.basin, s2.AES256GCM)
 	}
 	return err
 }

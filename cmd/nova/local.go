@@ -63,6 +63,7 @@ func dataConfig(ctx context.Context, c *cobra.Command, dir string, log *slog.Log
 		return cfg, nil, err
 	}
 	cfg = demo.LocalConfig(stack, daemon.Local(), log)
+	cfg.Spell = spellerOf(c.Flags())
 	// The directory may have other dials, or a cluster that was left half made.
 	if _, err := daemon.Init(ctx, cfg, daemon.InitOptions{Name: upgrade.LocalName}); err != nil && !errors.Is(err, daemon.ErrFormat0) {
 		return cfg, nil, errors.Join(withLocalRemedy(err, stack.Dir), stack.Close())

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -25,15 +27,37 @@ import (
 // sourceRoot is found before a test changes the working directory.
 var sourceRoot, _ = filepath.Abs("../..")
 
-// textOf returns the text of a string literal, or of a sum. Other operands are left out.
+// textOf returns the text of a string literal, of a sum, or of a format with its advised commands. Other operands are left out.
 func textOf(n ast.Node) string {
 	switch n := n.(type) {
 	case *ast.BasicLit:
-		text, _ := strconv.Unquote(n.Value) // A number has none.
-		return text
+		text, _ := strconv.Unquote(n.Value)      // A number has none.
+		return strings.ReplaceAll(text, "`", "") // See remedy.Advice.
 	case *ast.BinaryExpr:
 		if n.Op == token.ADD {
 			return textOf(n.X) + textOf(n.Y)
+		}
+	case *ast.CallExpr:
+		if !slices.ContainsFunc(n.Args, func(arg ast.Expr) bool { return commandIn(arg) != "" }) {
+			return commandIn(n)
+		}
+		if i := slices.IndexFunc(n.Args, func(arg ast.Expr) bool { return formatVerb.MatchString(textOf(arg)) }); i >= 0 {
+			return formatVerb.ReplaceAllStringFunc(textOf(n.Args[i]), func(verb string) string {
+				i = min(i+1, len(n.Args)-1)
+				return cmp.Or(commandIn(n.Args[i]), verb)
+			})
+		}
+	}
+	return ""
+}
+
+var formatVerb = regexp.MustCompile(`%[a-z]`)
+
+// commandIn returns the command that a call spells, or "".
+func commandIn(e ast.Expr) string {
+	if call, ok := e.(*ast.CallExpr); ok && len(call.Args) > 0 {
+		if name := types.ExprString(call.Fun); name == "spell" || strings.HasSuffix(name, ".Command") {
+			return textOf(call.Args[len(call.Args)-1])
 		}
 	}
 	return ""

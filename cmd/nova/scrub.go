@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/daemon"
 	"nova/prod/overview"
 )
@@ -154,7 +155,7 @@ func scrubCounts(s *daemon.Scrubbed) string {
 }
 
 // print writes what a scrub has found.
-func (s *scrubFlags) print(out io.Writer, found *daemon.Scrubbed) error {
+func (s *scrubFlags) print(out io.Writer, found *daemon.Scrubbed, spell remedy.Speller) error {
 	var b strings.Builder
 	for i := range found.Missing {
 		m := &found.Missing[i]
@@ -168,7 +169,8 @@ func (s *scrubFlags) print(out io.Writer, found *daemon.Scrubbed) error {
 		what string
 	}{
 		{found.Unlisted, "further findings are not listed"},
-		{found.Unrecorded, "findings are not recorded: that needs format 3 (nova upgrade), and the metastore takes 10,000 at most"},
+		{found.Unrecorded, "findings are not recorded: that needs format 3 (" + spell.Command("nova upgrade") +
+			"), and the metastore takes 10,000 at most"},
 		{found.Unanswered, "copies were not read: their store did not answer"},
 		{found.Unchecked, "objects were not checked: a store or the metastore did not answer"},
 	} {
@@ -179,7 +181,7 @@ func (s *scrubFlags) print(out io.Writer, found *daemon.Scrubbed) error {
 	verdict := "every record has an intact copy"
 	switch {
 	case len(found.Missing) > 0 && s.report:
-		verdict = "some records have no intact copy: see nova lost ls"
+		verdict = "some records have no intact copy: see " + spell.Command("nova lost ls")
 	case len(found.Missing) > 0:
 		verdict = "some records have no intact copy: --report records that for nova lost"
 	case !found.Intact():

@@ -107,7 +107,8 @@ func (d *directory) openObjects(ctx context.Context, log *slog.Logger, fail cont
 	if place == datadir.Nowhere {
 		level = slog.LevelWarn
 	}
-	log.Log(ctx, level, "there is no --bucket, so this disk holds the only copy of the records: back it up with nova backup copy --to DIR", "dir", s.dir, "disk", owner.Disk().String())
+	log.Log(ctx, level, "there is no --bucket, so this disk holds the only copy of the records: back it up with "+
+		spellerOf(s.cluster.flags).Command("nova backup copy")+" --to DIR", "dir", s.dir, "disk", owner.Disk().String())
 	return datadir.MarkLocal(s.dir)
 }
 
@@ -136,7 +137,8 @@ func (s *server) moveToBucket(ctx context.Context, log *slog.Logger) error {
 	if err := datadir.MarkMoved(s.dir, move); err != nil {
 		return err
 	}
-	log.Info("the bucket has every object, and is used from now on: nova bucket finish-move removes the old files", "dir", dir)
+	log.Info("the bucket has every object, and is used from now on: "+spellerOf(s.cluster.flags).Command("nova bucket finish-move")+
+		" removes the old files", "dir", dir)
 	return nil
 }
 
@@ -182,6 +184,7 @@ func warnOfUnlimited(ctx context.Context, on *daemon.Cluster) {
 		return nil
 	})
 	if len(unlimited) > 0 {
-		on.Log.Warn("these basins keep records for ever by default, which fills the disk in the end: nova basin set NAME --max-age AGE limits their new streams", "basins", unlimited)
+		on.Log.Warn("these basins keep records for ever by default, which fills the disk in the end: "+
+			on.Spell.Command("nova basin set")+" NAME --max-age AGE limits their new streams", "basins", unlimited)
 	}
 }

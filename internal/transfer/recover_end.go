@@ -24,12 +24,13 @@ func (s *session) endEarlierHolds(ctx context.Context, buckets *daemon.Cluster) 
 		case (own || asTyped) && h.At == s.order.At, own && targetOf(h.Recovery) == targetOf(s.order) && !s.tooLate:
 			err = errors.Join(err, buckets.EndHold(ctx, h))
 		case own:
-			s.OnWarning(fmt.Sprintf("the unfinished recovery into %s delays all deletion until %s: nova status says how to abort it",
-				targetOf(h.Recovery), human.Instant(timeOf(h.Until))))
+			s.OnWarning(fmt.Sprintf("the unfinished recovery into %s delays all deletion until %s: %s says how to abort it",
+				targetOf(h.Recovery), human.Instant(timeOf(h.Until)), s.Config.Spell.Command("nova status")))
 		}
 	}
 	if err != nil {
-		s.OnWarning("a hold may stay, and delay all deletion, until nova status no longer shows it: " + err.Error())
+		s.OnWarning("a hold may stay, and delay all deletion, until " + s.Config.Spell.Command("nova status") +
+			" no longer shows it: " + err.Error())
 	}
 }
 
@@ -56,7 +57,8 @@ func (r *Recovery) Abort(ctx context.Context, done func(text string)) error {
 		return !sameSource(h.Recovery, s.order) || s.order.At != 0 && h.At != s.order.At ||
 			r.To != Name{} && targetOf(h.Recovery) != targetOf(s.order)
 	})
-	nothing := fmt.Errorf("%s: %w: nova status lists those that there are", sourceOf(s.order), ErrNothingToAbort)
+	nothing := fmt.Errorf("%s: %w: %s lists those that there are",
+		sourceOf(s.order), ErrNothingToAbort, s.Config.Spell.Command("nova status"))
 	report := func(text string) {
 		nothing = nil
 		done(text)

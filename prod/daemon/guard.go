@@ -13,6 +13,7 @@ import (
 	"nova/core"
 	"nova/core/guard"
 	"nova/core/incident"
+	"nova/internal/remedy"
 	"nova/prod/daemon/internal/auditlog"
 	"nova/prod/exec"
 )
@@ -163,7 +164,7 @@ func (g *auditorGuard) writeIncident(ctx context.Context, o *guard.Objection) {
 		g.log.Warn("the bucket has not taken an incident file: the job's next attempt writes another", "job", o.Job, "err", err)
 		return
 	}
-	g.log.Info("an incident file is written: nova incident get saves it", "name", name, "job", o.Job)
+	g.log.Info("an incident file is written", "name", name, "job", o.Job, "save", remedy.Command("nova incident get"))
 	g.publish(func() { g.written.Add(o) })
 }
 

@@ -44,7 +44,8 @@ func withoutRetired(m format.Membership, buckets []string) []string {
 func dropRetired(m format.Membership, from *Config) error {
 	for class, given := range from.Buckets {
 		if from.Buckets[class] = withoutRetired(m, given); len(given) > 0 && len(from.Buckets[class]) == 0 {
-			return fmt.Errorf("every bucket of class %s is retired (%s): give --%[1]s-bucket one that is in use; nova bucket ls lists them", core.Class(class), strings.Join(given, ", "))
+			return fmt.Errorf("every bucket of class %s is retired (%s): give --%[1]s-bucket one that is in use; %s lists them",
+				core.Class(class), strings.Join(given, ", "), from.Spell.Command("nova bucket ls"))
 		}
 	}
 	return nil

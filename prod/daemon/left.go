@@ -8,6 +8,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/human"
+	"nova/internal/remedy"
 )
 
 // Left is what the slots of a star, or a parked marker, still wait for.
@@ -20,12 +21,15 @@ type Left struct {
 }
 
 // Hindrance says what keeps the work from being done, or "".
-func (l *Left) Hindrance() string {
+func (l *Left) Hindrance() string { return l.HindranceFor(nil) }
+
+// HindranceFor is Hindrance with a command that reaches the cluster.
+func (l *Left) HindranceFor(spell remedy.Speller) string {
 	switch {
 	case l.Missing > 0:
-		return fmt.Sprintf("%s missing: nova lost ls", human.Count(l.Missing, "slot"))
+		return fmt.Sprintf("%s missing: %s", human.Count(l.Missing, "slot"), spell.Command("nova lost ls"))
 	case l.Parked > 0:
-		return fmt.Sprintf("%s failed for good: nova parked ls", human.Count(l.Parked, "batch"))
+		return fmt.Sprintf("%s failed for good: %s", human.Count(l.Parked, "batch"), spell.Command("nova parked ls"))
 	}
 	return ""
 }

@@ -251,7 +251,9 @@ func (s *Session) AcceptLost(ctx context.Context, loss admin.Loss) (ranges []Acc
 		}
 	}
 	if len(accepted) == 0 && !slices.ContainsFunc(ranges, func(r AcceptedRange) bool { return r.Row != "" }) {
-		return nil, errors.New("accept a loss: no marker of these slots waits for them any more: list again what is missing; nova parked ls names markers that are parked")
+		return nil, fmt.Errorf("accept a loss: no marker of these slots waits for them any more: "+
+			"list again what is missing; %s names markers that are parked",
+			s.c.Spell.Command("nova parked ls"))
 	}
 	for waiting := true; waiting; {
 		var err error

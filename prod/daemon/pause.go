@@ -67,7 +67,7 @@ func (c *Cluster) write(ctx context.Context, what string, send func(context.Cont
 		case r.Outcome == core.OK:
 			return nil
 		case r.Outcome == core.NoSpace:
-			return fmt.Errorf("%s: the metastore has no space: nova status says how much it has: %w", what, err)
+			return fmt.Errorf("%s: the metastore has no space: %s says how much it has: %w", what, c.Spell.Command("nova status"), err)
 		case r.Outcome != core.Unknown || ctx.Err() != nil:
 			return fmt.Errorf("%s: %s: %w", what, r.Outcome, err)
 		}

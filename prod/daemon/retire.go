@@ -40,7 +40,10 @@ var (
 	ErrOnlyCopies   = errors.New("it has the only copy of records: bring it back, or give --accept-loss")
 )
 
-var errRetireNeedsFormat = errors.New("retiring a bucket needs format 3: run nova upgrade, with --lost-bucket if the bucket is gone, and then this command again")
+func (c *Cluster) retireNeedsFormat() error {
+	return fmt.Errorf("retiring a bucket needs format 3: run %s, with --lost-bucket if the bucket is gone, and then this command again",
+		c.Spell.Command("nova upgrade"))
+}
 
 // RetireBucket takes a bucket out of use for good. From then on no process sends it a request, and
 // nothing waits for it. If it is the home, the first other standard bucket of c succeeds it, and no
@@ -67,13 +70,13 @@ func (c *Cluster) retire(ctx context.Context, o *RetireOptions, r *Retirement) e
 	m, gone, home := c.identity, core.Store(o.Bucket), c.Stores.Home(core.Standard)
 	switch {
 	case !slices.Contains(m.Stores, gone):
-		return fmt.Errorf("it is none of %s: nova bucket ls lists them", m.Cluster)
+		return fmt.Errorf("it is none of %s: %s lists them", m.Cluster, c.Spell.Command("nova bucket ls"))
 	case gone == m.Home():
 		r.NewHome = home
 	case home != m.Home():
 		return c.CheckHome()
 	case m.Format() < format.Format3 && !o.DryRun:
-		return errRetireNeedsFormat
+		return c.retireNeedsFormat()
 	}
 	if r.Retired = m.IsRetired(gone); !r.Retired {
 		b, err := c.openAllBuckets(ctx)
@@ -106,7 +109,7 @@ func (c *Cluster) retire(ctx context.Context, o *RetireOptions, r *Retirement) e
 		return fmt.Errorf("%w: run this command again", err)
 	}
 	if !r.Retired {
-		return fmt.Errorf("bucket %s is the home now, but %w", home, errRetireNeedsFormat)
+		return fmt.Errorf("bucket %s is the home now, but %w", home, c.retireNeedsFormat())
 	}
 	return nil
 }
@@ -126,7 +129,8 @@ func (b *allBuckets) survey(ctx context.Context, gone core.Store, r *Retirement)
 	}
 	misplaced, err := b.moveHome(ctx, admin.RepairOrder{Stores: []core.Store{gone}, DryRun: true})
 	if err == nil && misplaced.Found+misplaced.Left > 0 {
-		err = errors.New("it has settled objects that belong in the home, or cannot be listed: run nova bucket repair first")
+		err = fmt.Errorf("it has settled objects that belong in the home, or cannot be listed: run %s first",
+			b.c.Spell.Command("nova bucket repair"))
 	}
 	return err
 }
@@ -151,7 +155,7 @@ func (b *allBuckets) checkRetire(ctx context.Context, o *RetireOptions, r *Retir
 // foresee returns for a dry run what a retirement would meet on its way.
 func (b *allBuckets) foresee(ctx context.Context, r *Retirement) (refused error) {
 	if b.c.identity.Format() < format.Format3 {
-		refused = errRetireNeedsFormat
+		refused = b.c.retireNeedsFormat()
 	}
 	if r.NewHome == "" {
 		return refused

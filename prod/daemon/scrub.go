@@ -150,7 +150,8 @@ func (s *scrub) readStreams(ctx context.Context) (err error) {
 	}
 	if o := s.options; s.Total == 0 && o.Basin != "" {
 		if basin, err := s.c.row(ctx, keys.Basin(o.Basin)); err != nil || basin.Rev == 0 || o.Stream != "" {
-			return cmp.Or(err, fmt.Errorf("there is no basin or stream %q: nova basin ls and nova stream ls list them", s.Scope))
+			return cmp.Or(err, fmt.Errorf("there is no basin or stream %q: %s and %s list them",
+				s.Scope, s.c.Spell.Command("nova basin ls"), s.c.Spell.Command("nova stream ls")))
 		}
 	}
 	if s.Stream != "" {

@@ -135,7 +135,7 @@ func (s *Session) runUntilDefinite(ctx context.Context, doing string, b transcri
 		case v == core.Done:
 			return nil
 		case v == core.Broken:
-			return fmt.Errorf("%s: %w: see the log, and nova verify", doing, ReasonError(serve.Damaged))
+			return fmt.Errorf("%s: %w: see the log, and %s", doing, ReasonError(serve.Damaged), s.c.Spell.Command("nova verify"))
 		case try == verbTries && (b.Role == transcript.ReadPlan || b.Role == transcript.Seek):
 			return fmt.Errorf("%s: %s", doing, s.c.whoIsAway())
 		case try == verbTries:

@@ -32,7 +32,8 @@ func (c *Cluster) Violations(ctx context.Context) (found Violations, err error) 
 		return found, err
 	}
 	if err := json.Unmarshal([]byte(row.Val), &found); err != nil {
-		return Violations{}, fmt.Errorf("row %s does not decode, and nova verify --quick --report replaces it: %w", row.Key, err)
+		return Violations{}, fmt.Errorf("row %s does not decode, and %s replaces it: %w",
+			row.Key, c.Spell.Command("nova verify --quick --report"), err)
 	}
 	return found, nil
 }

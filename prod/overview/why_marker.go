@@ -40,7 +40,7 @@ func (o *Overview) whyMarker(ctx context.Context, key string) (Explanation, erro
 	if stands {
 		e.is("parked: it failed for good, and waits for an operator")
 		e.tell(parked.At, "%s", parked.Reason)
-		e.tell(0, "remove the cause, then: nova parked retry %s", remedy.Argument(marker))
+		e.tell(0, "remove the cause, then: %s %s", o.Spell.Command("nova parked retry"), remedy.Argument(marker))
 	}
 	row, stands, err := o.value(ctx, marker)
 	if err != nil {

@@ -40,7 +40,9 @@ func (o *Overview) whySlot(ctx context.Context, star string, epoch, slot uint64)
 		e.is("garbage: it never counted")
 		e.tell(c.head.CutAt, "the chain was ended at slot %d. Slots from there on were never acknowledged, unless the buckets have lost that one", c.head.Cut)
 		if c.head.State == format.ChainSwept {
-			e.tell(c.head.SweptAt+o.Dials.InProduction().KeepDropped, "the duty settle deletes it. An intact slot stays until then, and nova lost ls --dropped lists it")
+			e.tell(c.head.SweptAt+o.Dials.InProduction().KeepDropped, "the duty settle deletes it. "+
+				"An intact slot stays until then, and %s lists it",
+				o.Spell.Command("nova lost ls --dropped"))
 		}
 		e.watched("marker", "the marker that brings the duty settle to its chain", 0, 0)
 	case slot >= c.head.Checkpoint:
@@ -147,7 +149,9 @@ func (o *Overview) whyAbsorbed(ctx context.Context, e *Explanation, c *chain, st
 		}
 		if slot >= end {
 			e.is("garbage: it goes when slot %d of its chain has gone", end)
-			e.tell(0, "all of its records are in objects of their own streams. Slots go in their order, and slot %d still waits for its rewrite: nova why %s", end, remedy.Argument(keys.Slot(star, epoch, end)))
+			e.tell(0, "all of its records are in objects of their own streams. Slots go in their order, "+
+				"and slot %d still waits for its rewrite: %s %s",
+				end, o.Spell.Command("nova why"), remedy.Argument(keys.Slot(star, epoch, end)))
 			e.watched("ref", "refs of its streams", 0, now)
 			e.watched("marker", "the marker of its batch, and then that of the trim-check", 0, 0)
 			return nil
@@ -159,12 +163,13 @@ func (o *Overview) whyAbsorbed(ctx context.Context, e *Explanation, c *chain, st
 		e.goes(now + 2*grace)
 	case batch.Parked:
 		e.is("in use, and its rewrite failed for good")
-		e.tell(0, "marker %s is parked: nova why %s", marker, remedy.Argument("park/denorm/"+marker))
+		e.tell(0, "marker %s is parked: %s %s", marker, o.Spell.Command("nova why"), remedy.Argument("park/denorm/"+marker))
 		e.watched("ref", "refs of its streams", batch.Birth, 0)
 		e.watched("marker", marker, 0, 0)
 	case batch.Missing != 0:
 		e.is("in use, and slots of its batch are missing or damaged")
-		e.tell(batch.Missing, "slots of the same batch are in no store, or damaged: nova lost ls names them. They are looked for again %s", When(batch.Ready, now))
+		e.tell(batch.Missing, "slots of the same batch are in no store, or damaged: %s names them. They are looked for again %s",
+			o.Spell.Command("nova lost ls"), When(batch.Ready, now))
 		e.watched("ref", "refs of its streams", batch.Birth, 0)
 		e.watched("marker", marker, 0, 0)
 	default:
@@ -196,9 +201,10 @@ func (o *Overview) tellStray(ctx context.Context, e *Explanation, key string) (s
 	}
 	if stands {
 		e.is("it exists, and the metastore knows nothing of it: do not delete it by hand")
-		e.tell(0, "was the metastore set back, or is this another copy of it? nova verify says more")
+		e.tell(0, "was the metastore set back, or is this another copy of it? %s says more", o.Spell.Command("nova verify"))
 		if _, err := keys.ParseSettled(key); err == nil {
-			e.tell(0, "if not, it has leaked: nova reclaim has it deleted, unless it is an only copy. nova reclaim --dry-run says which")
+			e.tell(0, "if not, it has leaked: %s has it deleted, unless it is an only copy. %s says which",
+				o.Spell.Command("nova reclaim"), o.Spell.Command("nova reclaim --dry-run"))
 		}
 	}
 	return stands
@@ -343,7 +349,7 @@ func (o *Overview) tellWatchers(ctx context.Context, e *Explanation, k *keys.Set
 			if due, err := keys.ParseDue(marker); err == nil && due.Object == k.Key() {
 				found = true
 				e.is("watched by a marker that failed for good")
-				e.tell(0, "nova why %s says why", remedy.Argument(r.Key))
+				e.tell(0, "%s %s says why", o.Spell.Command("nova why"), remedy.Argument(r.Key))
 			}
 		}
 		return nil

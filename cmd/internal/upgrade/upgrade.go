@@ -115,7 +115,8 @@ func runOnce(ctx context.Context, c daemon.Config, o Options) (err error) {
 	for _, step := range steps {
 		o.Report(step.name)
 		if err := step.do(r, connected); err != nil {
-			return fmt.Errorf("%s: %w; then run nova upgrade again", step.name, cmp.Or(context.Cause(connected), err))
+			return fmt.Errorf("%s: %w; then run %s again",
+				step.name, cmp.Or(context.Cause(connected), err), c.Spell.Command("nova upgrade"))
 		}
 	}
 	return nil

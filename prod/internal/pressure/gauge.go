@@ -78,7 +78,8 @@ func (g *Gauge) Run(ctx context.Context, source Source, quota int64, log *slog.L
 		switch space = g.Space(); {
 		case !refusing && space.Reaches(core.RefuseAppends):
 			refusing = true
-			log.Warn("the metastore is nearly full: appends are refused until auditors have made room; see nova status", "in_use", space.InUse, "quota", space.Quota)
+			log.Warn("the metastore is nearly full: appends are refused until auditors have made room",
+				"in_use", space.InUse, "quota", space.Quota, "see", remedy.Command("nova status"))
 		case refusing && !space.Reaches(core.RefuseCreates):
 			refusing = false
 			log.Info("the metastore has room again", "in_use", space.InUse, "quota", space.Quota)

@@ -15,6 +15,7 @@ import (
 	"nova/core/format"
 	"nova/core/law"
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -68,6 +69,8 @@ func (s *Standing) countRow(key string) {
 
 // Verdict is what Verify found.
 type Verdict struct {
+	Spell remedy.Speller `json:"-"` // for Print; may be nil
+
 	OK       bool         `json:"ok"`
 	Breaches []law.Breach `json:"breaches"`
 	// Unlisted counts the breaches beyond the 10,000 that are listed.
@@ -233,7 +236,8 @@ func (v *Verdict) Print(w io.Writer) error {
 		line += fmt.Sprintf("verify: %d further violations are not listed\n", v.Unlisted)
 	}
 	if v.Unwatched > 0 {
-		line += "for objects and uploads that nothing watches: run nova reclaim --dry-run, and then nova reclaim\n"
+		line += "for objects and uploads that nothing watches: run " + v.Spell.Command("nova reclaim --dry-run") + ", and then " +
+			v.Spell.Command("nova reclaim") + "\n"
 	}
 	if v.OK {
 		line += "verify: every invariant holds\n"
