@@ -178,7 +178,7 @@ func newCluster(c *Config) (*Cluster, error) {
 	cl.unprobed, cl.Where = c.Unprobed, c.Where
 	cl.pressure.MostRows = c.SharedMemory * rowsPerMiB >> 20
 	if local := c.S3.Backend; local != nil {
-		cl.pressure.Disk = func() error { return local.Disk().Admit() }
+		cl.pressure.Disk = func() error { return cl.admitToDisk(local.Disk()) }
 	}
 	if c.S3.Now == nil {
 		c.S3.Now = cl.now

@@ -1,5 +1,27 @@
 package daemon
 
+import (
+	"fmt"
+
+	"nova/core/backup"
+	"nova/prod/internal/erasure"
+	"nova/prod/s3store"
+)
+
+// admitToDisk is Disk.Admit, and says when there will be room.
+func (c *Cluster) admitToDisk(disk s3store.Disk) error {
+	err := disk.Admit()
+	if err == nil || disk.ClockBehind {
+		return err
+	}
+	var list backup.List
+	if c.gate != nil {
+		list = c.gate.LastListing()
+	}
+	outlook := erasure.Of(&c.Dials, &list, c.now())
+	return fmt.Errorf("%w. %s", err, outlook.ForFullDisk())
+}
+
 // DiskRoom returns how many more bytes the server's disk takes before appends are refused, or nil if it has buckets.
 func (c *Cluster) DiskRoom() *int64 {
 	disk := c.s3.Disk()

@@ -37,7 +37,8 @@ type Held struct {
 // ReadHolds describes the holds of a listing that have not ended, the longest first. Run drives a machine over the stores.
 func ReadHolds(list *backup.List, stores []core.Store, run func(exec.StepFunc)) (all []Held) {
 	for _, h := range slices.SortedFunc(slices.Values(list.Holds), func(a, b keys.Hold) int { return cmp.Compare(b.Until, a.Until) }) {
-		if len(list.Backups) == 0 || h.Until <= list.Backups[0].Began || slices.ContainsFunc(all, func(x Held) bool { return x.owner == h.Owner }) {
+		ended := len(list.Backups) == 0 || h.Until <= list.Backups[0].Began
+		if ended || slices.ContainsFunc(all, func(x Held) bool { return x.owner == h.Owner }) {
 			continue
 		}
 		held := Held{Since: h.Backup.Began, Until: h.Until, owner: h.Owner}

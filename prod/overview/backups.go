@@ -12,8 +12,10 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/restore"
+	"nova/internal/human"
 	"nova/prod/daemon"
 	"nova/prod/exec"
+	"nova/prod/internal/erasure"
 )
 
 // Backups is how well etcd is backed up.
@@ -30,19 +32,20 @@ type Backups struct {
 const staleBackups = 12
 
 // backups lists the backups in the stores that answer in time.
-func (o *Overview) backups(ctx context.Context) (b Backups, err error) {
+func (o *Overview) backups(ctx context.Context) (b Backups, all outlook, err error) {
+	all.Outlook = erasure.Of(&o.Dials, &backup.List{}, daemon.WallClock())
 	b.UndoWindow = o.Dials.ReadGrace
 	generation, _, err := decoded(ctx, o, keys.GenerationKey, format.DecodeNumber)
 	if err != nil || len(o.stores) == 0 {
-		return b, err
+		return b, all, err
 	}
 	options := exec.Options{Dials: core.SpecDials(), Stores: map[core.Store]exec.ObjectStore{}, Log: slog.New(slog.DiscardHandler), Tries: 1}
 	if options.Meta, err = o.meta.Session(options.Dials.SessionTTL, options.Log); err != nil {
-		return b, err
+		return b, all, err
 	}
 	m, _, err := o.ReadMembership(ctx) // A console outlives a retirement.
 	if err != nil {
-		return b, err
+		return b, all, err
 	}
 	var inUse []core.Store
 	for name, store := range o.stores {
@@ -54,7 +57,7 @@ func (o *Overview) backups(ctx context.Context) (b Backups, err error) {
 	defer cancel()
 	var list backup.List
 	if err := exec.Run(ctx, exec.StepFunc(func(t core.Turn) bool { return list.Run(t, inUse) }), options); err != nil && ctx.Err() == nil {
-		return b, err
+		return b, all, err
 	}
 	b.Known, b.Floor = list.Answered == len(inUse), list.FloorWithin(uint32(generation), o.Dials.ReadGrace)
 	if own := list.Recoverable(uint32(generation), b.UndoWindow); len(own) > 0 {
@@ -68,7 +71,11 @@ func (o *Overview) backups(ctx context.Context) (b Backups, err error) {
 			return v != core.Working
 		}), options)
 	}
-	return b, nil
+	all.Outlook = erasure.Of(&o.Dials, &list, all.Now)
+	all.holds = daemon.ReadHolds(&list, inUse, func(step exec.StepFunc) {
+		_ = exec.Run(ctx, step, options) // A hold that is not read has no name.
+	})
+	return b, all, nil
 }
 
 // judgeBackups follows noteFormat.
@@ -109,8 +116,17 @@ func (s *Status) backupLine() string {
 	return fmt.Sprintf("the newest began %s", ago(s.Backups.Newest, s.At))
 }
 
-// undoLine says how far back nova stream recover can go.
+// undoLine is windowLine, and then a row for each thing that delays deletion.
 func (s *Status) undoLine() string {
+	line := s.windowLine()
+	for i, delay := range s.Delays {
+		line += "\n" + head(i, "delays") + "\t" + human.EscapeLine(delay)
+	}
+	return line
+}
+
+// windowLine says how far back nova stream recover can go.
+func (s *Status) windowLine() string {
 	switch {
 	case !s.keepsBackups():
 		return "not possible before nova upgrade"
@@ -126,7 +142,7 @@ func (o *Overview) tellFloor(ctx context.Context, e *Explanation, key string, du
 	if err != nil || o.Identity().Format() < format.Format2 {
 		return
 	}
-	if b, err := o.backups(ctx); err != nil || !b.Known || row.Rev <= b.Floor {
+	if b, _, err := o.backups(ctx); err != nil || !b.Known || row.Rev <= b.Floor {
 		return
 	}
 	if due <= daemon.WallClock() {

@@ -57,6 +57,10 @@ type Status struct {
 	Damage  Damage  `json:"damage"`
 	Cuts    int64   `json:"cuts"` // chains that may have dropped slots
 
+	Holds  []daemon.Held `json:"holds,omitempty"`          // of unfinished recoveries
+	Closed []Closed      `json:"closed,omitempty"`         // their results
+	Delays []string      `json:"garbage_delays,omitempty"` // what keeps the garbage, and the remedies
+
 	Violations daemon.Violations `json:"violations"`
 
 	Format       format.Version `json:"format"`
@@ -142,7 +146,9 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	read("the auditors' audit logs", func() (err error) { works, err = o.Works(ctx); return err })
 	var ofServers []string
 	read("the servers", func() (err error) { s.Servers, ofServers, err = o.servers(ctx); return err })
-	read("the backups", func() (err error) { s.Backups, err = o.backups(ctx); return err })
+	var ofGarbage outlook
+	read("the backups", func() (err error) { s.Backups, ofGarbage, err = o.backups(ctx); return err })
+	read("the closed streams", func() (err error) { s.Closed, err = o.closed(ctx); return err })
 	var ofCopies []string
 	read("the copy", func() error { s.Copy, ofCopies = o.copyOfRecords(ctx, s.At); return nil })
 	read("damage", func() (err error) { s.Damage.Records, s.Damage.Copies, err = o.CountDamage(ctx); return err })
@@ -168,13 +174,9 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	for q := range s.Duties {
 		s.Duties[q].follow(s.At, works, s.Auditors, s.Pauses, &o.Dials)
 	}
-	for _, p := range s.Pauses {
-		for i := range s.Space.Garbage {
-			if g := &s.Space.Garbage[i]; g.Duty == p.Duty {
-				g.First, g.Last = max(g.First, p.Until), max(g.Last, p.Until)
-			}
-		}
-	}
+	s.Holds = ofGarbage.holds
+	s.estimateGarbage(ofGarbage)
+	o.judgeRecoveries(&s)
 	for i := range s.Space.Garbage {
 		g := &s.Space.Garbage[i]
 		g.Late = slices.ContainsFunc(s.Duties, func(d Duty) bool { return d.Name == g.Duty && d.State == Behind })

@@ -71,6 +71,9 @@ func (o *Overview) Why(ctx context.Context, what string) (Explanation, error) {
 	if err == nil {
 		err = o.tellCopies(ctx, &e, o.ownKey(what))
 	}
+	if err == nil {
+		err = o.tellDelayed(ctx, &e)
+	}
 	e.order()
 	if err != nil || !e.Found {
 		return e, err

@@ -13,6 +13,7 @@ import (
 	"nova/internal/remedy"
 	"nova/prod/client"
 	"nova/prod/daemon"
+	"nova/prod/internal/unfinished"
 	"nova/prod/internal/usage"
 )
 
@@ -56,7 +57,9 @@ func (o *Overview) whyStream(ctx context.Context, what string) (Explanation, err
 	if s.Cipher != format.Plain {
 		e.tell(0, "its records are encrypted with keys that only its clients have")
 	}
-	if s.DeleteOnEmpty > 0 {
+	if unfinished.Stream(&s) != "" {
+		e.tell(0, "%s", o.closedLine(Closed{s.Bucket, s.Name}))
+	} else if s.DeleteOnEmpty > 0 {
 		e.tell(0, "it is deleted once it is empty and has had no append for %s", Span(s.DeleteOnEmpty))
 	}
 	if star, err := o.leader(ctx, id); err != nil {
@@ -83,6 +86,9 @@ func (o *Overview) whyBasin(ctx context.Context, what string) (Explanation, erro
 	if b.DeletedAt != 0 {
 		e.is("being deleted")
 		e.tell(b.DeletedAt, "a client deleted it: the stars delete its streams, and then its name is free")
+	}
+	if b.DeletedAt == 0 && unfinished.In(b.Request) != "" {
+		e.tell(0, "%s", o.closedLine(Closed{Basin: e.Name}))
 	}
 	e.is("alive")
 	n, estimated, err := usage.StreamsIn(ctx, o, e.Name)
@@ -205,6 +211,9 @@ func (o *Overview) whyRecord(ctx context.Context, what string, seq uint64) (Expl
 		}
 		e.is("dead: it was %s", droppedBy(&s))
 		e.tell(0, "the stream begins at %d", mark)
+		if err := o.tellDeadRecord(ctx, &e, id, seq, mark, w.Newest); err != nil {
+			return e, err
+		}
 	}
 	if damaged, err := o.tellDamage(ctx, &e, id, func(m *daemon.MissingRange) bool { return m.First <= seq && seq <= m.Last }); err != nil || damaged {
 		e.is("unreadable: no store has an intact copy")

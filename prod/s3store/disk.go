@@ -50,9 +50,10 @@ func (d Disk) Admit() error {
 	case !d.Lacks(d.ReserveBytes, d.ReserveInodes):
 		return nil
 	case !d.Lacks(d.ReserveBytes-d.SlotBytes, d.ReserveInodes): // Even if all of them are yet to be rewritten.
-		return fmt.Errorf(full+"wait. Recent appends take %d MiB until their slots are deleted, by default about half an hour later, and that makes enough room", d, d.SlotBytes>>20)
+		return fmt.Errorf(full+"wait. Recent appends take %d MiB until their slots are deleted, and that makes enough room", d, d.SlotBytes>>20)
 	}
-	return fmt.Errorf(full+"the slots of recent appends (%d MiB) are deleted by default about half an hour later. If that is not enough, enlarge the disk, or delete streams or shorten their retention", d, d.SlotBytes>>20)
+	return fmt.Errorf(full+"the slots of recent appends (%d MiB) will be deleted. "+
+		"If that is not enough, enlarge the disk, or delete streams or shorten their retention", d, d.SlotBytes>>20)
 }
 
 // IsTight reports whether small slots should be written less often, since each takes a block and an

@@ -73,7 +73,9 @@ func (s *Service) EnsureStream(ctx context.Context, at front.Address, c s2.Strea
 }
 
 // configure puts in place what change makes of a stream's configuration.
-func (s *Service) configure(ctx context.Context, at front.Address, id uint64, by unfinished.Mark, change streamChange) (front.Provision, error) {
+func (s *Service) configure(
+	ctx context.Context, at front.Address, id uint64, by unfinished.Mark, change streamChange,
+) (front.Provision, error) {
 	in, err := s.Session.Info(ctx, id)
 	if err != nil {
 		return "", err

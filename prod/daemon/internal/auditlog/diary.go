@@ -39,6 +39,7 @@ type Diary struct {
 	deleted []deletedKey
 	unnamed [keys.Queues]int64       // deleted since the last entry, beyond mostDeleted
 	streams []format.Stream          // taken apart since the last entry
+	ids     []uint64                 // of those streams
 	names   map[uint64]format.Stream // of streams that are being taken apart
 
 	failures   []Failure
@@ -170,7 +171,7 @@ func (d *Diary) purgeStream(ws []core.Write) {
 	for i := range ws {
 		if id, err := keys.ParseStream(ws[i].Version.Key); err == nil && ws[i].Verb == core.VDel && d.names[id].Deleted {
 			if len(d.streams) < mostDeleted {
-				d.streams = append(d.streams, d.names[id])
+				d.streams, d.ids = append(d.streams, d.names[id]), append(d.ids, id)
 			}
 			delete(d.names, id)
 		}
@@ -220,14 +221,14 @@ func (d *Diary) write(ctx context.Context) {
 			work.Duties[keys.Queue(q).String()] = d.work[q].at(now)
 		}
 	}
-	deleted, unnamed, streams := d.deleted, d.unnamed, d.streams
-	d.deleted, d.unnamed, d.streams, d.changed = nil, [keys.Queues]int64{}, nil, false
+	deleted, unnamed, streams, ids := d.deleted, d.unnamed, d.streams, d.ids
+	d.deleted, d.unnamed, d.streams, d.ids, d.changed = nil, [keys.Queues]int64{}, nil, nil, false
 	d.mu.Unlock()
 
 	ctx, cancel := context.WithTimeout(ctx, writeWithin)
 	defer cancel()
 	ws := []core.Write{core.PutLeased(keys.Diary(d.auditor, 0), encodePage(work))}
-	if entries := newDeletions(now, deleted, unnamed, streams); len(entries) > 0 && d.turnPage(ctx, now) {
+	if entries := newDeletions(now, deleted, unnamed, streams, ids...); len(entries) > 0 && d.turnPage(ctx, now) {
 		d.entries = append(d.entries, entries...)
 		ws = append(ws, core.PutLeased(keys.Diary(d.auditor, d.page), encodePage(d.entries)))
 	}
@@ -352,7 +353,7 @@ func (r *lately) sum(now core.Ms) (n int64, span core.Ms) {
 }
 
 // newDeletions makes the entries of what was deleted: one for each duty.
-func newDeletions(now core.Ms, deleted []deletedKey, unnamed [keys.Queues]int64, streams []format.Stream) []Deletions {
+func newDeletions(now core.Ms, deleted []deletedKey, unnamed [keys.Queues]int64, streams []format.Stream, ids ...uint64) []Deletions {
 	slices.SortFunc(deleted, func(a, b deletedKey) int {
 		return cmp.Or(cmp.Compare(a.duty, b.duty), cmp.Compare(a.key, b.key))
 	})
@@ -366,6 +367,7 @@ func newDeletions(now core.Ms, deleted []deletedKey, unnamed [keys.Queues]int64,
 			}
 		}
 		if q == keys.Teardown {
+			e.IDs = ids
 			for i := range streams {
 				name := streams[i].Bucket + "/" + streams[i].Name
 				if e.Streams = append(e.Streams, name); DeletedByClient(&streams[i]) {

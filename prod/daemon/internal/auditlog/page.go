@@ -48,6 +48,8 @@ type Deletions struct {
 	Streams []string   `json:"streams,omitempty"` // bucket/name of deleted streams of which nothing is left
 	// ByClient has those of Streams that delete-on-empty cannot have deleted.
 	ByClient []string `json:"deleted_by_client,omitempty"`
+	// IDs has the number of each of Streams, by which their objects are known. Releases up to 0.8 wrote none.
+	IDs []uint64 `json:"stream_ids,omitempty"`
 }
 
 // KeyRange is an object's key, or those of neighbouring slots.
@@ -86,7 +88,7 @@ func (d *Deletions) add(key string) {
 // pageSize is about how long entries are as text.
 func pageSize(entries []Deletions) (n int) {
 	for i := range entries {
-		n += 100
+		n += 100 + 10*len(entries[i].IDs)
 		for _, name := range slices.Concat(entries[i].Streams, entries[i].ByClient) {
 			n += len(name) + 3
 		}

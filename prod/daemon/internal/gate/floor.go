@@ -47,6 +47,13 @@ func (g *Gate) Backups(ctx context.Context) (own []keys.Backup, missing bool) {
 	return own, g.floor.expected.Load() && list.Answered > 0 && len(own) == 0
 }
 
+// LastListing returns the last listing of the backups without waiting. If that is old, another begins.
+func (g *Gate) LastListing() backup.List {
+	ended, cancel := context.WithCancel(g.life)
+	cancel()
+	return g.list(ended)
+}
+
 func (g *Gate) list(ctx context.Context) (list backup.List) {
 	g.mu.Lock()
 	if !g.floor.listing && !g.flushes.closed && time.Since(g.floor.began) >= duration(g.Env.Dials.BackupEvery/backup.Polls) {
