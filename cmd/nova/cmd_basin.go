@@ -29,9 +29,16 @@ If the server requires a token, set NOVA_TOKEN.`,
 		return confirm(c, cl.CreateBasin(c.Context(), name, p.Apply(s2.BasinConfig{})), "created %s", name)
 	})
 	set := r.configureBasin("set NAME", "Change a basin's configuration, and show it; existing streams keep theirs", func(c *cobra.Command, cl *client.Client, name string, p s2.BasinPatch) error {
+		was, err := readable(cl.BasinConfig(c.Context(), name))
+		if err != nil {
+			return err
+		}
 		config, err := cl.ConfigureBasin(c.Context(), name, p)
 		if err != nil {
 			return err
+		}
+		if p.DefaultStreamConfig.Sent {
+			noteFormerDefaults(c, name, config, was)
 		}
 		return json.NewEncoder(c.OutOrStdout()).Encode(config)
 	})

@@ -3,6 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,7 +20,6 @@ import (
 
 	"nova/core/restore"
 	"nova/internal/human"
-	"nova/internal/remedy"
 	"nova/internal/transfer"
 	"nova/prod/client"
 	"nova/prod/daemon"
@@ -31,7 +32,8 @@ timestamps and headers. The result has no retention policy. No stream that exist
 
 The time must be within the undo window (--undo-window, ten minutes by default). Once the
 command has begun, the records stay until it ends, or for an hour after an interruption.
-To resume, run it with the same time.
+To resume, run it with the same time. Until it has finished or is aborted, other clients
+of the result get status 429, and the cluster deletes no garbage.
 
 It reads the buckets itself, so give --data, or --bucket as for nova serve. It writes
 through --server, with the token in NOVA_TOKEN. A server of another cluster is refused,
@@ -47,6 +49,9 @@ type recoverCommand struct {
 	at       string
 	from, to transfer.Name
 	typed    url.Values // the flags on the command line
+
+	prefix              string
+	aborts, acceptsLoss bool
 }
 
 // command makes the command. Names sets from and to, by its argument and --to.
@@ -63,12 +68,22 @@ func (r *recoverCommand) command(noun string, names func(from, to string) error)
 			return c.Root().PersistentPreRunE(c, given)
 		},
 		RunE: action(func(ctx context.Context, c *cobra.Command, given []string) error {
-			if r.at == "" || to == "" {
+			if (r.at == "" || to == "") && !r.aborts {
 				return usage(c, errors.New("give --at with a time before the mistake, and --to with the name for the result"))
 			}
-			at, err := human.ParseTime(r.at, time.Now(), human.Past)
-			if err := cmp.Or(err, names(given[0], to), r.locate(c)); err != nil {
+			var at time.Time
+			var err error
+			if r.at != "" {
+				at, err = human.ParseTime(r.at, time.Now(), human.Past)
+			}
+			if r.aborts && r.acceptsLoss {
+				err = errors.New("--abort deletes the unfinished result, and --accept-loss keeps it: give one of them")
+			}
+			if err := cmp.Or(err, names(given[0], cmp.Or(to, given[0])), r.locate(c)); err != nil {
 				return usage(c, err)
+			}
+			if to == "" {
+				r.to = transfer.Name{}
 			}
 			return r.cluster.withConfig(ctx, c, &r.logs, func(cfg daemon.Config) error { return r.run(ctx, c, cfg, at) })
 		}),
@@ -77,8 +92,16 @@ func (r *recoverCommand) command(noun string, names func(from, to string) error)
 	f.StringVar(&r.at, "at", "", "`time` to go back to: a date such as 2026-01-31T12:00:00Z, or an age such as 5m")
 	f.StringVar(&to, "to", "", "`name` of the new "+noun)
 	f.StringVar(&r.which, "cluster", "", aboutWhichCluster)
-	onlyOnCommandLine(f, "at")
-	onlyOnCommandLine(f, "to")
+	aboutPrefix := "`prefix` that goes before both names"
+	if noun == "basin" {
+		aboutPrefix = "recover only the streams with this `prefix`"
+	}
+	f.StringVar(&r.prefix, "prefix", "", aboutPrefix+" (none: the token's auto-prefix)")
+	f.BoolVar(&r.aborts, "abort", false, "give up the recoveries of NAME, or that of --at and --to: end holds, and delete closed streams")
+	f.BoolVar(&r.acceptsLoss, "accept-loss", false, "finish although the buckets lack some records")
+	for _, name := range []string{"at", "to", "prefix", "abort", "accept-loss"} {
+		onlyOnCommandLine(f, name)
+	}
 	r.cluster = clusterFlags{looks: true, withoutEtcd: true}
 	r.cluster.register(f)
 	r.logs.register(f, "warn")
@@ -129,12 +152,17 @@ func (r *recoverCommand) run(ctx context.Context, c *cobra.Command, cfg daemon.C
 	}
 	recovery := &transfer.Recovery{
 		Config: cfg, Cluster: r.which, At: at, From: r.from, To: r.to, Key: key, HoldFor: transfer.HoldFor, AnyCluster: r.typed.Has("server"),
+		Prefix: r.prefix, AcceptLoss: r.acceptsLoss,
 		Connect: func(options ...client.Option) (*client.Client, error) {
 			return r.client(append(options, client.Patience(2*time.Minute))...)
 		},
 		OnPhase:   func(p restore.Phase) { phase.Store(uint32(p)) },
 		OnCreated: func(name transfer.Name) { say("created", name.String()) },
 		OnWarning: func(text string) { say("nova: warning:", text) },
+	}
+	if r.aborts {
+		done := func(text string) { _, _ = fmt.Fprintln(c.OutOrStdout(), text) } // A closed pipe must not stop it halfway.
+		return withRemedy(c, recovery.Abort(ctx, done))
 	}
 	stop := every(5*time.Second, func() {
 		if p := restore.Phase(phase.Load()); p != restore.Finished {
@@ -147,27 +175,39 @@ func (r *recoverCommand) run(ctx context.Context, c *cobra.Command, cfg daemon.C
 	if stop(); err != nil {
 		return r.advise(c, err, at)
 	}
-	into := r.to.String()
+	into := recovery.Result.String()
 	if elsewhere != "" {
 		into += " of the other " + elsewhere
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(), "recovered %s as of %s into %s: %s\n", r.from, human.Instant(at), into, recovery.Progress())
-	if recovery.Progress().Records.Load() > 0 {
-		say(fmt.Sprintf("The recovered records do not expire, until %s -b %s --max-age AGE %s says so.",
-			spell(c, "nova stream set"), r.to.Basin, remedy.Argument(cmp.Or(r.to.Stream, "STREAM"))))
-	}
+	noteDroppedPolicies(c, recovery)
 	return err
 }
 
 // advise adds to the error of a recovery what to do next.
 func (r *recoverCommand) advise(c *cobra.Command, err error, at time.Time) error {
-	flags := maps.Clone(r.typed)
+	flags, variables := maps.Clone(r.typed), ""
 	again := func(at time.Time) string {
 		flags.Set("at", human.Instant(at))
-		return recoverLine(r.from, flags)
+		return variables + recoverLine(r.from, flags)
 	}
 	wrong, _ := errors.AsType[*transfer.WrongTime](err)
 	unfinished, _ := errors.AsType[*transfer.Unfinished](err)
+	certificate, _ := errors.AsType[*tls.CertificateVerificationError](err)
+	switch { // A line that retries has what was missing.
+	case s2.HasCode(err, s2.CodeAuthn):
+		variables = "NOVA_TOKEN=TOKEN "
+	case unfinished != nil && unfinished.NeedsKey:
+		flags.Set("encryption-key-file", "FILE")
+	case certificate != nil && errors.As(certificate, new(x509.UnknownAuthorityError)):
+		flags.Set("ca-file", "FILE")
+	case certificate != nil && errors.As(certificate, new(x509.HostnameError)):
+		flags.Set("server", "URL")
+	}
+	if unfinished != nil && unfinished.Held {
+		err = fmt.Errorf("%w\nThat time stays recoverable for an hour, and no garbage is deleted meanwhile. "+
+			"Any unfinished result stays closed to other clients. To give up, add --abort", err)
+	}
 	switch err = withRemedy(c, err); {
 	case errors.Is(err, transfer.ErrOtherCluster):
 		return fmt.Errorf("%w\nAdd --server with a server of the buckets' cluster, in place of %s. To write into the other cluster, add --server %[2]s", err, shellWord(r.server))
@@ -175,11 +215,13 @@ func (r *recoverCommand) advise(c *cobra.Command, err error, at time.Time) error
 		return fmt.Errorf("%w\nTo recover that stream, run:\n  %s", err, again(wrong.Better))
 	case unfinished != nil && unfinished.Refused:
 		if flags.Set("to", recoveredName(r.from.Basin, longestBasin, time.Now())); r.from.Stream != "" {
-			flags.Set("to", recoveredName(r.from.Stream, longestStream, time.Now()))
+			flags.Set("to", recoveredName(r.from.Stream, longestStream-len(r.prefix), time.Now()))
 		}
 		return fmt.Errorf("%w\nTo recover under a new name, run:\n  %s", err, again(at))
-	case unfinished != nil && unfinished.Held:
-		return fmt.Errorf("%w\nThat time stays recoverable for an hour. To resume, run:\n  %s", err, again(at))
+	case unfinished != nil && unfinished.Short:
+		resume := again(at)
+		flags.Set("accept-loss", "true")
+		return fmt.Errorf("%w\nIf you can put back what is missing, do so, and run:\n  %s\nTo finish without it:\n  %s", err, resume, again(at))
 	case unfinished != nil:
 		return fmt.Errorf("%w\nTo resume, run:\n  %s", err, again(at))
 	case r.at != human.Instant(at):

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"nova/internal/human"
+	"nova/internal/transfer"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -142,11 +143,17 @@ func (s *streamCommand) set() *cobra.Command {
 				return err
 			}
 		}
+		was, err := readable(st.Config(ctx))
+		if err != nil {
+			return err
+		}
 		config, err := st.Configure(ctx, p)
 		if err != nil {
 			return err
 		}
-		if err = json.NewEncoder(c.OutOrStdout()).Encode(config); flags.maxAge == 0 {
+		err = json.NewEncoder(c.OutOrStdout()).Encode(config)
+		noteFormerSettings(c, transfer.Name{Basin: s.basin, Stream: given[0]}, config, was)
+		if flags.maxAge == 0 {
 			return err
 		}
 		return s.hintUndo(c, err, s.basin, given[0])

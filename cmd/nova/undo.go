@@ -50,10 +50,6 @@ func (r *remote) hintUndo(c *cobra.Command, failed error, basin, stream string) 
 		return failed
 	}
 	flags := url.Values{"at": {human.Instant(last.before)}, "to": {recoveredName(basin, longestBasin, last.before)}}
-	if stream != "" {
-		flags.Set("basin", basin)
-		flags.Set("to", recoveredName(stream, longestStream, last.before))
-	}
 	for _, name := range []string{"server", "ca-file", "encryption-key-file"} {
 		if t := targetOf(c.Flags()); t.Source(name) == target.Typed {
 			flags.Set(name, t.Value(name))
@@ -62,6 +58,13 @@ func (r *remote) hintUndo(c *cobra.Command, failed error, basin, stream string) 
 	var is client.Cluster
 	if cl, err := r.client(client.Patience(time.Second)); err == nil {
 		is, _ = cl.Cluster(c.Context()) // Without an answer the user adds the flags.
+	}
+	if stream != "" {
+		if is.Prefix != nil && *is.Prefix != "" { // The line then means the same with an operator's token.
+			flags.Set("prefix", *is.Prefix)
+		}
+		flags.Set("basin", basin)
+		flags.Set("to", recoveredName(stream, longestStream-len(flags.Get("prefix")), last.before))
 	}
 	lacking := ", with the server's --data or --bucket"
 	for name := range is.Flags {
@@ -83,7 +86,7 @@ const longestBasin, longestStream = 48, 512
 // recoveredName returns a name for the result of a recovery that is unlikely to be taken.
 func recoveredName(name string, longest int, at time.Time) string {
 	suffix := "-recovered-" + at.UTC().Format("150405")
-	return strings.ToValidUTF8(name[:min(len(name), longest-len(suffix))], "") + suffix
+	return strings.ToValidUTF8(name[:min(len(name), max(longest-len(suffix), 0))], "") + suffix
 }
 
 // recoverLine writes the command that recovers a stream or a basin, for a shell.

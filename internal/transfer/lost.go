@@ -105,6 +105,7 @@ func (s *streamCopy) reportLost() {
 		s.short.Store(true)
 		s.Progress.Problems.Add(1)
 	}
-	s.note(s.from, fmt.Sprintf("the source has lost %s, the first at number %d: in their place the target has empty records with the header %s",
+	s.note(s.from, fmt.Sprintf("the source has lost %s, the first at number %d: "+
+		"in their place the target has empty records with the header %s",
 		human.Count(s.lost.count, "record"), s.lost.first, lostHeader))
 }

@@ -40,7 +40,9 @@ type Recovery struct {
 	OnCreated func(Name) // of a stream or a basin
 	OnWarning func(text string)
 
-	Policies []Policy // after a success
+	// A success sets these.
+	Result   Name // as the token names it
+	Policies []Policy
 
 	copier Copier
 }
@@ -90,6 +92,9 @@ func (r *Recovery) Run(ctx context.Context) (elsewhere string, err error) {
 		return "", &Unfinished{error: unchanged(err), Held: past.IsHeld()}
 	}
 	past.Describe(ctx, s.order)
+	if s.order.Prefix != typed.Prefix {
+		r.OnWarning("only the streams with the token's prefix " + human.Quote(s.order.Prefix) + " are recovered")
+	}
 	err = s.copyFrom(ctx, past)
 	if c := &r.copier; err != nil && !errors.As(err, new(*WrongTime)) {
 		u := &Unfinished{error: err, Held: past.IsHeld(), Short: c.short.Load(), NeedsKey: c.needsKey.Load()}
@@ -141,6 +146,7 @@ func (s *session) copyFrom(ctx context.Context, past *daemon.Past) error {
 			return err
 		}
 	}
+	s.Result = s.sent(targetOf(s.order))
 	return s.notePolicies(ctx, past, target)
 }
 

@@ -268,7 +268,7 @@ func TestARecoveryNamesThePolicyThatItDrops(t *testing.T) {
 		a := c.recovery(orders, result, moment())
 		_, err := s.Configure(ctx, patchTo(keeping(2, 0)))
 		must(c.t, errors.Join(err, a.run(ctx)))
-		if len(a.Policies) != 1 || a.Policies[0] != (Policy{time.Hour, 0, 1, result}) || !a.says("--max-age 3600s") {
+		if len(a.Policies) != 1 || a.Policies[0] != (Policy{3600, 0, 1, result}) || !a.says("--max-age 1h") {
 			c.t.Errorf("it gives %v, and has said %q", a.Policies, a.said)
 		}
 	})

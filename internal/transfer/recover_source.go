@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
+	"nova/internal/human"
 	"nova/prod/client"
 	"nova/prod/daemon"
 )
@@ -70,16 +70,16 @@ func (s *session) checkRoom(ctx context.Context, past *daemon.Past, target *clie
 
 // Policy is a retention and a delete-on-empty that some streams had, and that their results lack.
 type Policy struct {
-	MaxAge, DeleteOnEmpty time.Duration
-	Streams               int
-	First                 Name // of the results, as the token names it
+	AgeSecs, EmptySecs uint64
+	Streams            int
+	First              Name // of the results, as the token names it
 }
 
 // notePolicies sets Recovery.Policies.
 func (s *session) notePolicies(ctx context.Context, past *daemon.Past, target *client.Client) error {
 	s.Policies = nil
 	return s.eachStream(ctx, past, func(in daemon.Info) error {
-		age, empty := wholeSeconds(int64(in.Stream.MaxAge)), wholeSeconds(int64(in.Stream.DeleteOnEmpty))
+		age, empty := uint64(in.Stream.MaxAge+999)/1000, uint64(in.Stream.DeleteOnEmpty+999)/1000
 		if s.order.Stream != "" {
 			s.warnOfShorterAge(ctx, target, age)
 		}
@@ -90,7 +90,7 @@ func (s *session) notePolicies(ctx context.Context, past *daemon.Past, target *c
 		if _, isNew := s.copier.opened.Load(to); !isNew {
 			return nil
 		}
-		if i := slices.IndexFunc(s.Policies, func(p Policy) bool { return p.MaxAge == age && p.DeleteOnEmpty == empty }); i >= 0 {
+		if i := slices.IndexFunc(s.Policies, func(p Policy) bool { return p.AgeSecs == age && p.EmptySecs == empty }); i >= 0 {
 			s.Policies[i].Streams++
 		} else {
 			s.Policies = append(s.Policies, Policy{age, empty, 1, to})
@@ -99,14 +99,12 @@ func (s *session) notePolicies(ctx context.Context, past *daemon.Past, target *c
 	})
 }
 
-func wholeSeconds(ms int64) time.Duration { return time.Duration((ms+999)/1000) * time.Second }
-
 // warnOfShorterAge warns if the original goes on dropping records sooner than it did.
-func (s *session) warnOfShorterAge(ctx context.Context, present *client.Client, was time.Duration) {
-	name, secs := s.sent(sourceOf(s.order)), uint64(was/time.Second)
+func (s *session) warnOfShorterAge(ctx context.Context, present *client.Client, secs uint64) {
+	name := s.sent(sourceOf(s.order))
 	is, err := present.Stream(name.Basin, name.Stream).Config(ctx)
 	if err == nil && s.elsewhere == "" && is.RetentionPolicy != nil && outlasts(secs, is.RetentionPolicy.AgeSecs) {
-		s.OnWarning(fmt.Sprintf("%s itself still drops its records after %s: nova stream set with --max-age %ds gives it the retention it had (%s)",
-			name, age(is.RetentionPolicy.AgeSecs), secs, age(secs)))
+		s.OnWarning(fmt.Sprintf("%s itself still drops its records after %s: at that time it had --max-age %s",
+			name, human.Seconds(is.RetentionPolicy.AgeSecs), human.Seconds(secs)))
 	}
 }

@@ -20,7 +20,8 @@ func (s *session) checkTime(ctx context.Context, past *daemon.Past, source, pres
 	var finding string
 	switch {
 	case isAbsent(err):
-		finding = fmt.Sprintf("there was no %s at %s: check the name, and give a time between its creation and its deletion", from, human.Instant(s.At))
+		finding = fmt.Sprintf("there was no %s at %s: check the name, and give a time between its creation and its deletion",
+			from, human.Instant(s.At))
 	case err != nil || hadRecords && isGone:
 		return atSource(err)
 	case hadRecords:
