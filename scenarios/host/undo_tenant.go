@@ -88,7 +88,8 @@ func (o *tenantsUndo) connect(as credential, options ...client.Option) (*client.
 	for _, n := range o.r.stars {
 		stars = append(stars, n.name)
 	}
-	return client.New(strings.Join(stars, ","), append(options, client.Over(o.over), client.Token(as.token), client.Patience(2*time.Second))...)
+	options = append(options, client.Over(o.over), client.Token(as.token), client.Patience(2*time.Second))
+	return client.New(strings.Join(stars, ","), options...)
 }
 
 func (o *tenantsUndo) stream() *client.Stream {

@@ -5,11 +5,15 @@ import (
 	"errors"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"nova/core"
+	"nova/core/keys"
 	"nova/core/law"
+	"nova/core/restore"
+	"nova/internal/memstores"
 	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
@@ -102,6 +106,41 @@ func TestMistakesAreUndoneAfter23Hours(t *testing.T) {
 		r.outside.end()
 		r.net.landing.Wait()
 		return Report{Breach: r.s.breach}
+	})
+}
+
+// A run may read an older backup than the one that its recovery holds, and lose that meanwhile.
+func TestAHeldTimeOutlastsTheBackupThatWasRead(t *testing.T) {
+	tier.Computing(t)
+	bubble(t, 1, func(l Life) Report {
+		r, ctx := l.begin(), context.Background()
+		time.Sleep(100 * time.Millisecond)
+		var o daemon.RestoreOptions
+		var held keys.Backup
+		o.Until, o.Progress = now(), func(p restore.Report) { held = p.Backup }
+		first := must(daemon.HoldPast(ctx, r.config(&process{name: "first"}), o, daemon.Hold{For: time.Minute}))
+		var stalled atomic.Bool
+		o.Progress = func(p restore.Report) {
+			if p.Phase == restore.Finished && p.Backup != held && !stalled.Swap(true) {
+				time.Sleep(3 * time.Duration(r.dials.ReadGrace) * time.Millisecond)
+			}
+		}
+		p := &process{name: "second"}
+		p.meddler.Store(new(meddler(func(q *memstores.Request, _ *memstores.Trip) {
+			if q != nil && !stalled.Load() && strings.HasSuffix(q.Key, held.Part(0)) {
+				q.Key += "-absent"
+			}
+		})))
+		second, err := daemon.OpenPast(ctx, r.config(p), o)
+		if err == nil {
+			second.Close()
+		}
+		if err != nil || !stalled.Load() {
+			t.Errorf("it has read an older backup: %v, and ends with %v", stalled.Load(), err)
+		}
+		first.Release(ctx)
+		first.Close()
+		return r.end(nil)
 	})
 }
 
