@@ -28,6 +28,7 @@ type clientFlags struct {
 	connections         uint
 	origins             []string
 	insecure            bool
+	limits              tenantLimits
 
 	spread        bool
 	shutdownDelay time.Duration
@@ -42,6 +43,7 @@ func (c *clientFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&c.domain, "domain", "", "lets clients name a basin by the host BASIN.DOMAIN, instead of by the header S2-Basin")
 	f.StringVar(&c.location, "location", front.DefaultLocation, "name of the cluster in S2's API of locations; give all stars the same")
 	f.StringVar(&c.tokens, "tokens", "", "file of access tokens, written by nova token (default: no authentication)")
+	f.Var(&c.limits, "tenant-limits", "what the issued tokens of one scope may use, such as "+tenantLimitsExample+" (default: no limits)")
 	f.StringVar(&c.cert, "tls-cert", "", "file with the TLS certificate for --listen (default: no TLS)")
 	f.StringVar(&c.key, "tls-key", "", "file with the certificate's key")
 	f.UintVar(&c.connections, "max-connections", 0, fmt.Sprintf("maximum number of client connections; further ones get 503 (0: %d for each MiB of --memory-mib)", connectionsPerMiB))
@@ -53,7 +55,10 @@ func (c *clientFlags) register(f *pflag.FlagSet) {
 
 // settings are those that make a client's answer depend on the server that it reaches, by flag.
 func (c *clientFlags) settings() map[string]string {
-	return map[string]string{"domain": c.domain, "location": c.location, "allow-origin": strings.Join(slices.Sorted(slices.Values(c.origins)), ",")}
+	return map[string]string{
+		"domain": c.domain, "location": c.location, "tenant-limits": c.limits.String(),
+		"allow-origin": strings.Join(slices.Sorted(slices.Values(c.origins)), ","),
+	}
 }
 
 // check refuses to let everybody in by mistake: whoever reaches a star without tokens may trim

@@ -25,7 +25,7 @@ var commandGroups = []struct{ heading, names string }{
 // flagGroups are the headings of a long help, after that of its main flags. A flag is under the first
 // whose pattern matches its whole name.
 var flagGroups = []struct{ heading, names string }{
-	{"Flags for clients", "listen|tokens|insecure|tls-.*|allow-origin|domain|location|max-connections|init-file"},
+	{"Flags for clients", "listen|tokens|tenant-limits|insecure|tls-.*|allow-origin|domain|location|max-connections|init-file"},
 	{"Flags for several servers", "url|peer-.*|spread-streams|shutdown-delay"},
 	{"Flags for buckets", "bucket|(standard|express)-bucket|express-directory|s3|s3-.*|min-replicas|object-cache-instances"},
 	{"Flags for PostgreSQL", "postgres.*"},

@@ -72,6 +72,7 @@ func (r *roles) start(ctx context.Context, on *daemon.Cluster, w *web, console *
 		}
 		parts.API, parts.Tokens = front.Config{Domain: c.domain, Location: c.location, Stars: peers}, c.tokens
 		parts.Together, parts.ShutdownDelay, parts.Settings = !c.spread, c.shutdownDelay, c.settings()
+		parts.TenantLimits = front.TenantLimits(c.limits)
 		parts.Listen = func(mux *http.ServeMux) (string, error) {
 			if r.beside != nil {
 				if err := r.beside(w, console, mux); err != nil {

@@ -2,10 +2,12 @@ package front
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"time"
 
 	"nova/prod/internal/access"
+	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -16,6 +18,11 @@ type AccessTokens interface {
 	RevokeToken(ctx context.Context, id string) error
 	// TokenRights returns what an issued token allows. It is called for every request and batch.
 	TokenRights(ctx context.Context, token string) (Rights, error)
+}
+
+// tenantTokens is an AccessTokens whose tokens can belong to their issuer's tenant.
+type tenantTokens interface {
+	IssueTokenWithin(ctx context.Context, info s2.TokenInfo, issuer *tenant.ID) (token string, err error)
 }
 
 // tokenStore returns the store of tokens, and the rights of a request's sender.
@@ -40,11 +47,16 @@ func (h *handler) issueToken(w http.ResponseWriter, r *http.Request) error {
 	if ask, err = rights.Delegate(ask, time.Now()); err != nil {
 		return err
 	}
-	token, err := store.IssueToken(r.Context(), ask)
+	var token string
+	if within, ok := store.(tenantTokens); ok && rights.Tenant != nil {
+		token, err = within.IssueTokenWithin(r.Context(), ask, rights.Tenant)
+	} else {
+		token, err = store.IssueToken(r.Context(), ask)
+	}
+	rights.Audit(h.Log, r, s2.OpIssueToken, err, slog.String("id", ask.ID))
 	if err != nil {
 		return err
 	}
-	h.Log.Info("issued an access token", "id", ask.ID)
 	if warning := ask.Scope.Warning(); warning != "" {
 		w.Header().Add(s2.WarningHeader, warning)
 	}
@@ -82,10 +94,11 @@ func (h *handler) revokeToken(w http.ResponseWriter, r *http.Request) error {
 	if err := rights.CheckToken(id, s2.OpRevokeToken); err != nil {
 		return err
 	}
-	if err := store.RevokeToken(r.Context(), id); err != nil {
+	err = store.RevokeToken(r.Context(), id)
+	rights.Audit(h.Log, r, s2.OpRevokeToken, err, slog.String("id", id))
+	if err != nil {
 		return err
 	}
-	h.Log.Info("revoked an access token", "id", id)
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }

@@ -2,6 +2,7 @@ package front
 
 import (
 	"context"
+	"errors"
 
 	"nova/prod/budget"
 	"nova/prod/s2"
@@ -58,5 +59,14 @@ func refusedFor(resource string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return s2.Errorf(s2.CodeRateLimited, "the server has no %s: %v", resource, err)
+	refusal := s2.Errorf(s2.CodeRateLimited, "the server has no %s: %v", resource, err)
+	if errors.Is(err, budget.ErrRecalled) {
+		return recalled{refusal}
+	}
+	return refusal
 }
+
+// recalled is the refusal of a silent client whose memory others needed.
+type recalled struct{ error }
+
+func (r recalled) Unwrap() error { return r.error }

@@ -31,6 +31,11 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if r.ContentLength < 0 || r.ContentLength > s2.SmallBody || unpackingSize(r) > 0 { // It would take memory and time from others.
+		if err := h.Tenants.CheckRate(q.rights.Tenant); err != nil {
+			return h.refuseUnread(w, r, err)
+		}
+	}
 	from := h.receiveBatch(w, r)
 	defer from.Close()
 	if forward.IsForwarded(r) { // A single batch is the only request that holds memory while it is forwarded.
@@ -52,7 +57,7 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	}
 	q.Batch, q.body = &in, body
 	return h.repeating(w, r, q, func(s openStream) error {
-		appender, err := h.appender(r, q.At, s)
+		appender, err := h.appender(r, &q, s)
 		if err != nil {
 			return err
 		}
@@ -82,8 +87,8 @@ func meteredSize(in *s2.AppendInput) (size int) {
 }
 
 // appender begins the appends of a request. Usage counts their plaintext.
-func (h *handler) appender(r *http.Request, at Address, s openStream) (Appender, error) {
-	encryption, err := encryptionOf(r, at, s)
+func (h *handler) appender(r *http.Request, q *request, s openStream) (Appender, error) {
+	encryption, err := encryptionOf(r, q.At, s)
 	if err != nil {
 		return nil, err
 	}
@@ -91,5 +96,9 @@ func (h *handler) appender(r *http.Request, at Address, s openStream) (Appender,
 	if encryption != nil {
 		a = encryptingAppender{a, encryption}
 	}
-	return h.countAppends(at, a), nil
+	a = &auditedAppender{h.countAppends(q.At, a), h, r, q.rights, q.At}
+	if q.rights.Tenant != nil {
+		a = &tenantAppender{a, h.Tenants, q.rights.Tenant}
+	}
+	return a, nil
 }

@@ -36,7 +36,7 @@ func (p pending) wait(ctx context.Context) (s2.AppendAck, error) {
 // appendSession takes frames of batches and answers each with a frame, in order, while more
 // come in. The first error ends the session.
 func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, q request, s openStream) error {
-	appender, err := h.appender(r, q.At, s)
+	appender, err := h.appender(r, &q, s)
 	if err != nil {
 		return err
 	}

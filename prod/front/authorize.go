@@ -37,13 +37,7 @@ func (c *Config) Authenticate(r *http.Request) (Rights, error) {
 // appendOps are the operations that append a record.
 var appendOps = []s2.Op{s2.OpAppend, s2.OpTrim, s2.OpFence}
 
-// address returns the stream that a request is about, if its sender may do one of the operations.
-func (h *handler) address(r *http.Request, anyOf ...s2.Op) (Address, error) {
-	at, _, err := h.authorize(r, anyOf...)
-	return at, err
-}
-
-// authorize is address that also returns the sender's rights.
+// authorize returns the stream that a request is about, and its sender's rights, if those allow one of the operations.
 func (h *handler) authorize(r *http.Request, anyOf ...s2.Op) (at Address, rights Rights, err error) {
 	if rights, err = h.Authenticate(r); err != nil {
 		return at, rights, err

@@ -20,6 +20,7 @@ import (
 
 	"nova/prod/budget"
 	"nova/prod/front/internal/forward"
+	"nova/prod/internal/access"
 	"nova/prod/internal/resolve"
 	"nova/prod/internal/roster"
 	"nova/prod/s2"
@@ -46,6 +47,8 @@ type Config struct {
 	// Roster has the processes of the cluster, which alone may forward requests; package wiring sets
 	// it. nil: anybody may.
 	Roster *roster.Roster
+	// Tenants counts and limits the holders of issued tokens; package wiring sets it. nil: no limits.
+	Tenants *access.Tenants
 	// Resolver opens a stream, or says where to forward its request; streams.NewHandler sets it.
 	// nil: Service.Open does.
 	Resolver interface {
@@ -110,6 +113,7 @@ func newHandler(c Config) *handler {
 		c.Resolver = serviceResolver{c.Service}
 	}
 	c.Location, c.Roster = cmp.Or(c.Location, DefaultLocation), cmp.Or(c.Roster, roster.Solitary())
+	c.Tenants = cmp.Or(c.Tenants, &access.Tenants{})
 	peers, ok := c.Service.(Peers)
 	if !ok {
 		peers = noPeers{}
@@ -125,6 +129,8 @@ func newHandler(c Config) *handler {
 
 // Routes returns the patterns of the API's routes, as http.ServeMux reads them.
 func Routes() []string { return slices.Sorted(maps.Keys(new(handler).table())) }
+
+const readPattern = "GET /v1/streams/{stream}/records"
 
 func (h *handler) table() map[string]route {
 	return map[string]route{
@@ -143,7 +149,7 @@ func (h *handler) table() map[string]route {
 		"DELETE /v1/streams/{stream}": h.deleteStream,
 
 		"POST /v1/streams/{stream}/records":     h.append,
-		"GET /v1/streams/{stream}/records":      h.readAcrossLeaders,
+		readPattern:                             h.readAcrossLeaders,
 		"GET /v1/streams/{stream}/records/tail": h.tail,
 
 		"GET /v1/access-tokens":         h.listTokens,
@@ -162,7 +168,10 @@ func (h *handler) table() map[string]route {
 
 func (h *handler) routes() http.Handler {
 	mux, routes := http.NewServeMux(), h.table()
-	for pattern := range routes {
+	for pattern, serve := range routes {
+		if !strings.HasPrefix(pattern, "/") && pattern != readPattern { // A read checks its token anew for each try, and counts then.
+			routes[pattern] = h.counted(serve)
+		}
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			h.noteUnknownHeaders(r)
 			err := h.admit(w, r)
@@ -215,7 +224,10 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 		w.Header().Set("Connection", "close")
 	}
 	var lines *s2.LinesError
-	if partly := errors.As(err, &lines) && lines.Done.Records > 0; status == http.StatusTooManyRequests && !partly {
+	partly := errors.As(err, &lines) && lines.Done.Records > 0
+	if limit, ok := errors.AsType[*access.LimitError](err); ok && !partly {
+		paceTenant(w, r, limit.Refusal)
+	} else if status == http.StatusTooManyRequests && !partly {
 		w.Header().Set("Retry-After", "1")
 		h.delayRefusal(r)
 	}

@@ -1,7 +1,6 @@
 package front
 
 import (
-	"cmp"
 	"net/http"
 
 	"nova/prod/s2"
@@ -15,14 +14,6 @@ func (h *handler) location() s2.Location {
 		Name: h.Location, IsPrivate: true,
 		StorageClasses: []s2.StorageClass{s2.Standard, s2.Express}, DefaultStorageClass: *s2.DefaultStreamConfig().StorageClass,
 	}
-}
-
-// withDefaultClass is a basin's configuration as it is shown. S2's tools expect the location's default
-// class in a basin that sets none.
-func (h *handler) withDefaultClass(c s2.BasinConfig) s2.BasinConfig {
-	class := s2.StreamConfig{StorageClass: new(h.location().DefaultStorageClass)}
-	c.DefaultStreamConfig = new(cmp.Or(c.DefaultStreamConfig, &s2.StreamConfig{}).Over(class))
-	return c
 }
 
 // checkLocation refuses any location but the cluster's. nil asks for the default.

@@ -43,11 +43,11 @@ func TestLocationsNeedTheirOperations(t *testing.T) {
 	s.does("PUT", "/locations/default", `"nova"`, 403, "set-default-location", reader...)
 }
 
-func TestABasinShowsTheDefaultClassOfItsLocation(t *testing.T) {
+// S2's provider for Terraform replaces a basin that shows a class which it has not asked for.
+func TestABasinShowsOnlyAClassThatWasSet(t *testing.T) {
 	t.Parallel()
 	s := serve(t, front.Config{})
-	const standard = `"default_stream_config":{"storage_class":"standard","retention_policy":null,`
-	s.does("GET", "/basins/"+basin, "", 200, standard)
+	s.does("GET", "/basins/"+basin, "", 200, `"default_stream_config":null`)
 	s.does("PATCH", "/basins/"+basin, `{"default_stream_config":{"storage_class":"express"}}`, 200, `"storage_class":"express"`)
-	s.does("PATCH", "/basins/"+basin, `{"default_stream_config":{"storage_class":null}}`, 200, standard)
+	s.does("PATCH", "/basins/"+basin, `{"default_stream_config":{"storage_class":null}}`, 200, `"storage_class":null`)
 }

@@ -39,19 +39,19 @@ func CheckChange(_, _ s2.StreamConfig) error {
 }
 
 // basin returns the basin that a request's path names, if its sender may do so with it.
-func (h *handler) basin(r *http.Request, allOf ...s2.Op) (string, error) {
+func (h *handler) basin(r *http.Request, allOf ...s2.Op) (string, Rights, error) {
 	rights, err := h.Authenticate(r)
 	if err != nil {
-		return "", err
+		return "", rights, err
 	}
 	basin := r.PathValue("basin")
 	if err := s2.CheckBasinName(basin); err != nil {
-		return "", s2.Errorf(s2.CodeBadPath, "%v", err)
+		return "", rights, s2.Errorf(s2.CodeBadPath, "%v", err)
 	}
 	for _, op := range allOf {
 		err = cmp.Or(err, rights.Check(basin, "", op))
 	}
-	return basin, err
+	return basin, rights, err
 }
 
 func (h *handler) listBasins(w http.ResponseWriter, r *http.Request) error {
@@ -126,7 +126,7 @@ func (h *handler) answerProvision(w http.ResponseWriter, r *http.Request, p Prov
 }
 
 func (h *handler) ensureBasin(w http.ResponseWriter, r *http.Request) error {
-	basin, err := h.basin(r, s2.OpCreateBasin, s2.OpReconfigureBasin)
+	basin, rights, err := h.basin(r, s2.OpCreateBasin, s2.OpReconfigureBasin)
 	if err != nil {
 		return err
 	}
@@ -139,6 +139,9 @@ func (h *handler) ensureBasin(w http.ResponseWriter, r *http.Request) error {
 	}
 	removesCipher := h.removesCipher(r.Context(), basin, ask.Config)
 	info, became, err := h.Service.EnsureBasin(r.Context(), basin, ask)
+	if err != nil || became == Updated {
+		h.audit(r, rights, s2.OpReconfigureBasin, Address{Basin: basin}, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -151,16 +154,16 @@ func (h *handler) ensureBasin(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) basinConfig(w http.ResponseWriter, r *http.Request) error {
-	basin, err := h.basin(r, s2.OpGetBasinConfig)
+	basin, _, err := h.basin(r, s2.OpGetBasinConfig)
 	if err != nil {
 		return err
 	}
 	c, err := h.Service.BasinConfig(r.Context(), basin)
-	return h.answerFound(w, r, h.withDefaultClass(c), err)
+	return h.answerFound(w, r, c, err)
 }
 
 func (h *handler) changeBasin(w http.ResponseWriter, r *http.Request) error {
-	basin, err := h.basin(r, s2.OpReconfigureBasin)
+	basin, rights, err := h.basin(r, s2.OpReconfigureBasin)
 	if err != nil {
 		return err
 	}
@@ -169,13 +172,15 @@ func (h *handler) changeBasin(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	c, err := h.serviceFor(r).ChangeBasin(r.Context(), basin, func(c s2.BasinConfig) (s2.BasinConfig, error) { return patch.Apply(c), nil })
-	return h.answerFound(w, r, h.withDefaultClass(c), err)
+	h.audit(r, rights, s2.OpReconfigureBasin, Address{Basin: basin}, err)
+	return h.answerFound(w, r, c, err)
 }
 
 func (h *handler) deleteBasin(w http.ResponseWriter, r *http.Request) error {
-	basin, err := h.basin(r, s2.OpDeleteBasin)
+	basin, rights, err := h.basin(r, s2.OpDeleteBasin)
 	if err == nil {
 		err = h.Service.DeleteBasin(r.Context(), basin)
+		h.audit(r, rights, s2.OpDeleteBasin, Address{Basin: basin}, err)
 	}
 	if err == nil {
 		w.WriteHeader(http.StatusAccepted)
@@ -235,6 +240,9 @@ func (h *handler) createStream(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := h.AdmitStream(r.Context(), rights, Address{Basin: basin, Stream: ask.Stream}); err != nil {
+		return err
+	}
 	info, err := h.serviceFor(r).CreateStream(r.Context(), basin, ask, token)
 	if err != nil {
 		return err
@@ -255,7 +263,13 @@ func (h *handler) ensureStream(w http.ResponseWriter, r *http.Request) error {
 	if err := h.decode(r, true, &config); err != nil {
 		return err
 	}
+	if err := h.AdmitStream(r.Context(), rights, at); err != nil {
+		return err
+	}
 	info, became, err := h.Service.EnsureStream(r.Context(), at, config)
+	if err != nil || became == Updated {
+		h.audit(r, rights, s2.OpReconfigureStream, at, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -264,7 +278,7 @@ func (h *handler) ensureStream(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) streamConfig(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, s2.OpGetStreamConfig)
+	at, _, err := h.authorize(r, s2.OpGetStreamConfig)
 	if err != nil {
 		return err
 	}
@@ -273,7 +287,7 @@ func (h *handler) streamConfig(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) changeStream(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, s2.OpReconfigureStream)
+	at, rights, err := h.authorize(r, s2.OpReconfigureStream)
 	if err != nil {
 		return err
 	}
@@ -282,13 +296,15 @@ func (h *handler) changeStream(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	c, err := h.serviceFor(r).ChangeStream(r.Context(), at, func(c s2.StreamConfig) (s2.StreamConfig, error) { return patch.Apply(c), nil })
+	h.audit(r, rights, s2.OpReconfigureStream, at, err)
 	return h.answerFound(w, r, c, err)
 }
 
 func (h *handler) deleteStream(w http.ResponseWriter, r *http.Request) error {
-	at, err := h.address(r, s2.OpDeleteStream)
+	at, rights, err := h.authorize(r, s2.OpDeleteStream)
 	if err == nil {
 		err = h.Service.DeleteStream(r.Context(), at, strings.Trim(r.Header.Get("If-Match"), `"`))
+		h.audit(r, rights, s2.OpDeleteStream, at, err)
 	}
 	if err == nil {
 		w.WriteHeader(http.StatusAccepted)

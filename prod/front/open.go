@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync"
 
 	"nova/prod/front/internal/forward"
 	"nova/prod/internal/resolve"
@@ -19,6 +20,7 @@ type openStream = interface {
 // request is what an append, a read or a tail asks of its stream.
 type request struct {
 	resolve.Request
+	rights        Rights   // as they were when the request began
 	configIgnored bool     // the sender may not use its S2-Stream-Config
 	media         s2.Media // of an append's body
 	body          []byte   // what has been read of the body, unpacked; nil: nothing
@@ -32,6 +34,10 @@ func (h *handler) newRequest(r *http.Request, purpose Purpose, anyOf ...s2.Op) (
 		return q, err
 	}
 	q.At, q.Purpose, q.OnlyTail = at, purpose, anyOf[0] == s2.OpCheckTail
+	q.rights = rights
+	if id := rights.Tenant; h.Tenants.LimitsCreates(id) {
+		q.AdmitNew = sync.OnceValue(func() error { return h.Tenants.Create(id) })
+	}
 	if !q.OnlyTail {
 		if _, err := s2.RequestKey(r.Header, ""); err != nil {
 			return q, err

@@ -21,6 +21,10 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) 
 	if err != nil {
 		return "", err
 	}
+	if err := h.Tenants.Open(q.rights.Tenant); err != nil {
+		return "", err
+	}
+	defer h.Tenants.Close(q.rights.Tenant)
 	ask, err := s2.ParseRead(r.URL.Query())
 	if err != nil {
 		return "", err
@@ -79,7 +83,7 @@ func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s
 		err = errLeaderClosing
 	}
 	if errors.Is(context.Cause(ctx), budget.ErrRecalled) {
-		err = s2.Errorf(s2.CodeRateLimited, "the read is cut off: %v", budget.ErrRecalled)
+		err = recalled{s2.Errorf(s2.CodeRateLimited, "the read is cut off: %v", budget.ErrRecalled)}
 	}
 	if err != nil {
 		err = cmp.Or(lapsed(ctx), err)

@@ -143,7 +143,7 @@ func (s *sender) Read(p []byte) (int, error) {
 	case lapsed(s.ctx) != nil:
 		err = lapsed(s.ctx)
 	case errors.Is(context.Cause(s.ctx), budget.ErrRecalled):
-		err = s2.Errorf(s2.CodeRateLimited, "the request is cut off: %v: send what is not in again", budget.ErrRecalled)
+		err = recalled{s2.Errorf(s2.CodeRateLimited, "the request is cut off: %v: send what is not in again", budget.ErrRecalled)}
 	default:
 		err = duplex.ErrCutShort
 	}

@@ -92,7 +92,7 @@ type Tokens struct {
 }
 
 type tokenFile struct {
-	grants map[string][]access.Grant // by the token's hash
+	rights map[string]Rights // by the token's hash
 	digest string
 }
 
@@ -116,10 +116,11 @@ func (t *Tokens) Digest() string {
 
 func readTokens(path string) (tokenFile, error) {
 	rights, err := ReadRights(path)
-	all := map[string][]access.Grant{}
+	all := map[string]Rights{}
 	var lines []string
 	for _, r := range rights {
-		all[r.SHA256] = append(all[r.SHA256], r.grant())
+		earlier := all[r.SHA256]
+		all[r.SHA256] = Rights{Grants: append(earlier.Grants, r.grant()), Name: cmp.Or(earlier.Name, r.Name, "sha256:"+r.SHA256[:8])}
 		for _, operation := range r.May {
 			lines = append(lines, fmt.Sprintf("%s %q %q %s\n", r.SHA256, r.Basin, r.Prefix, operation))
 		}
@@ -171,8 +172,8 @@ func (t *Tokens) rights(token string) (Rights, error) {
 	if t == nil {
 		return access.Everything, nil
 	}
-	if grants := t.file.get().grants[hash(token)]; grants != nil && token != "" {
-		return Rights{Grants: grants}, nil
+	if rights, found := t.file.get().rights[hash(token)]; found && token != "" {
+		return rights, nil
 	}
 	return Rights{}, access.ErrUnknown
 }

@@ -2,11 +2,11 @@ package front
 
 import (
 	"context"
+	"errors"
 	"net/http"
-	"strings"
 	"time"
 
-	"nova/prod/budget"
+	"nova/prod/internal/access"
 	"nova/prod/s2"
 )
 
@@ -83,8 +83,8 @@ func (h *handler) countFailure(r *http.Request, status int, err error) {
 	if failed && h.Usage != nil && r.Context().Err() == nil {
 		h.Usage.CountFailure()
 	}
-	silent := strings.Contains(err.Error(), budget.ErrRecalled.Error()) // An s2.Error keeps only the text of its cause.
-	if failed && !silent && r.Context().Err() == nil {
+	ofClient := errors.As(err, new(recalled)) || errors.As(err, new(*access.LimitError))
+	if failed && !ofClient && r.Context().Err() == nil {
 		h.Roster.CountFailure(err)
 	}
 }

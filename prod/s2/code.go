@@ -9,6 +9,7 @@ type Code string
 const (
 	CodeAuthn                Code = "authn"
 	CodePermissionDenied     Code = "permission_denied"
+	CodeQuotaExhausted       Code = "quota_exhausted"
 	CodeBadPath              Code = "bad_path"
 	CodeBadQuery             Code = "bad_query"
 	CodeBadHeader            Code = "bad_header"
@@ -38,6 +39,7 @@ const (
 var statuses = map[Code]int{
 	CodeAuthn:                http.StatusUnauthorized,
 	CodePermissionDenied:     http.StatusForbidden,
+	CodeQuotaExhausted:       http.StatusForbidden,
 	CodeBadPath:              http.StatusBadRequest,
 	CodeBadQuery:             http.StatusBadRequest,
 	CodeBadHeader:            http.StatusBadRequest,

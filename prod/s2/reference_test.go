@@ -22,6 +22,7 @@ const (
 var codeMeanings = map[Code]string{
 	CodeAuthn:                "The token is missing, unknown, expired or revoked.",
 	CodePermissionDenied:     "The token does not allow the request.",
+	CodeQuotaExhausted:       "The tenant [stores too much](access.md#limits-for-each-tenant).",
 	CodeBadPath:              "The route or method is unknown, or a name in the path is invalid.",
 	CodeBadQuery:             "A query parameter is invalid, or the route does not read it.",
 	CodeBadHeader:            "A header is missing or invalid.",
@@ -37,7 +38,7 @@ var codeMeanings = map[Code]string{
 	CodeExists:               "The name is taken.",
 	CodeBasinDeletionPending: "The basin is being deleted.",
 	CodeTransactionConflict:  "S2 defines this code. Nova does not send it.",
-	CodeRateLimited:          "The server is overloaded, or its metastore or disk is nearly full. The request had no effect.",
+	CodeRateLimited:          "Overload, a nearly full metastore or disk, or a tenant's limit. The request had no effect.",
 	CodeNotImplemented: "Nova lacks S2's metrics and ~aegis-256~. ~stream_cipher~ needs format 3. " +
 		"~delete_on_empty~ and a change of storage class need format 2.",
 	CodeHotServer:      "This server cannot take the request now. The request had no effect.",

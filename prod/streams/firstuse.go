@@ -100,7 +100,7 @@ func (b *basin) checkFirstUse(q *resolve.Request) error {
 // openNew is the shortcut for a stream that probably does not exist: it creates the stream without a lookup.
 func (s *Service) openNew(ctx context.Context, q *resolve.Request) (*stream, error) {
 	b := s.firstUses.growingBasin(q.At.Basin)
-	if b == nil || b.checkFirstUse(q) != nil {
+	if b == nil || q.AdmitNew != nil || b.checkFirstUse(q) != nil {
 		return nil, errReadRows
 	}
 	// A name that is probably new goes to its preferred star without a lookup. If another server leads a stream
@@ -182,6 +182,9 @@ func (s *Service) ledSpec(ctx context.Context, b *basin, q *resolve.Request) (se
 	spec, err := s.newSpec(ctx, b, q.NewConfig)
 	if err == nil {
 		err = s.place(ctx, q.Try, q.At, spec.Class, "")
+	}
+	if err == nil && q.AdmitNew != nil {
+		err = q.AdmitNew()
 	}
 	if own := s.Star(spec.Class); own != nil && s.recentNotices(ctx).Rev != 0 {
 		spec.Leader = own.Leader()

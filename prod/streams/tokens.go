@@ -17,6 +17,7 @@ import (
 	"nova/prod/front"
 	"nova/prod/internal/access"
 	"nova/prod/internal/streak"
+	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -31,7 +32,20 @@ func (t tokenSource) ReadToken(ctx context.Context, id string) (string, access.R
 		return "", access.Rights{}, err
 	}
 	stored, info, err := decodeToken(rows[0])
-	return stored.Hash, access.RightsOf(info), err
+	if err != nil {
+		return "", access.Rights{}, err
+	}
+	var scope storedScope
+	err = json.Unmarshal([]byte(stored.Scope), &scope)
+	rights := access.RightsOf(info)
+	rights.Tenant = cmp.Or(scope.Tenant, rights.Tenant)
+	return stored.Hash, rights, err
+}
+
+// storedScope is format.Token.Scope. Releases without tenants ignore the added field.
+type storedScope struct {
+	s2.Scope
+	Tenant *tenant.ID `json:"tenant,omitempty"` // of the issuer; nil: the scope is the tenant
 }
 
 func (t tokenSource) ReadRevocation(ctx context.Context) (int64, error) {
@@ -62,8 +76,13 @@ func (s *Service) TokenRights(ctx context.Context, token string) (front.Rights, 
 
 // IssueToken makes a token and stores its hash. The id of an expired token is free.
 func (s *Service) IssueToken(ctx context.Context, info s2.TokenInfo) (string, error) {
+	return s.IssueTokenWithin(ctx, info, nil)
+}
+
+// IssueTokenWithin is IssueToken for a token that shares the limits of its issuer, unless that is nil.
+func (s *Service) IssueTokenWithin(ctx context.Context, info s2.TokenInfo, issuer *tenant.ID) (string, error) {
 	info.Scope.Ops = s2.Scope{Ops: info.Scope.Ops}.Allowed() // Repetitions would let the row grow.
-	scope, err := json.Marshal(info.Scope)
+	scope, err := json.Marshal(storedScope{info.Scope, issuer})
 	if err != nil {
 		return "", err
 	}
@@ -94,7 +113,19 @@ func (s *Service) planIssue(ctx context.Context, id string, token format.Token) 
 	case rows[0].Rev != 0 && !old.Expired(daemon.WallClock()):
 		return nil, s2.Errorf(s2.CodeExists, "a token with the id %q exists: revoke it, or choose another id", id)
 	}
-	return []core.Write{core.If(rows[0].Version), core.If(rows[1].Version), core.Put(keys.Token(id), token.Encode())}, s.admit(core.RefuseCreates)
+	return []core.Write{core.If(rows[0].Version), core.If(rows[1].Version), core.Put(keys.Token(id), token.Encode())}, s.admitToken(token)
+}
+
+// shortLived is the life up to which a token's row soon makes room again.
+const shortLived = core.Ms(25 * time.Hour / time.Millisecond)
+
+// admitToken lets tokens use the disk's reserve, and short-lived ones that of the metastore: readers need them.
+func (s *Service) admitToken(token format.Token) error {
+	lasts := token.ExpiresAt == 0 || token.ExpiresAt > daemon.WallClock()+shortLived
+	if lasts && s.Session.Pressure().Space().Reaches(core.RefuseCreates) {
+		return s2.Errorf(s2.CodeRateLimited, "the metastore is nearly full (see nova status): retry later, or let the token expire within a day")
+	}
+	return s.admit(core.SlowRewrites)
 }
 
 // commitRetrying commits what plan returns, until that is applied or is empty.

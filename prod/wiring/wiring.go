@@ -17,6 +17,8 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/roster"
+	"nova/prod/internal/tenant"
+	"nova/prod/internal/usage"
 	"nova/prod/s2"
 	"nova/prod/streams"
 )
@@ -96,6 +98,8 @@ type Roles struct {
 	Stars    []daemon.StarConfig // at most one of a class
 	API      front.Config        // Start sets all but Domain, Location and Stars.
 	Tokens   string              // the file of tokens; "": everything is allowed
+	// TenantLimits bound what the holders of issued tokens use of this process.
+	TenantLimits front.TenantLimits
 	// Together keeps streams on one server; see streams.Service.
 	Together bool
 	// ShutdownDelay is how long a balancer needs to notice that /readyz fails.
@@ -148,6 +152,9 @@ func (p *Process) startServer(ctx context.Context, on *daemon.Cluster, r Roles) 
 	}
 	p.service = streams.New(p.Session, func(c core.Class) *daemon.Star { return p.serving[c].Load() })
 	p.service.Limits, p.service.Roster, p.service.Together = r.Stars[0].Batch, p.roster, r.Together
+	r.API.Tenants = &on.BasinUsage().Tenants
+	measure := func(ctx context.Context, id tenant.ID) (int64, error) { return usage.MeasureTenant(ctx, on, id) }
+	r.API.Tenants.Limit(ctx, r.TenantLimits, measure, p.Log)
 	starting, hasBasins := context.WithTimeout(ctx, basinsWithin)
 	defer hasBasins()
 	if p.url, err = p.serveAPI(on, p.service, r, starting.Done()); err != nil {

@@ -48,6 +48,7 @@ func (l Life) runWithACrowd(n uint64) Report {
 	l.shape = drawShape(l.Seed)
 	s := &l.shape
 	s.weather, s.staging = calm, false
+	s.tenants = drawTenantLimits(l.Seed)
 	s.process, s.socketBuffer = 16<<20, 64<<10
 	s.reads, s.answers, s.requests = 512<<10, 0, 0
 	if n%2 == 1 { // Then readers lack only the memory for chunks, and fetch all of them.
@@ -79,6 +80,7 @@ func (l Life) runWithACrowd(n uint64) Report {
 	if c.clients.Wait(); n%3 == 0 {
 		c.outlastSilentUploads()
 	}
+	c.floodAsATenant()
 	return r.end(topics)
 }
 

@@ -204,8 +204,7 @@ func (u *user) configureBasin(method, name string, s settings) error {
 	x := call(u, q, map[string]string{"POST": whole.json(), "PUT": whole.json(), "PATCH": s.json()}[method], &got)
 	fits := func(v version) bool {
 		has := v.basinSettings()
-		withClass := settings{storageClass: `"standard"`}.within(streamDefaults).with(has)
-		shown := maps.Equal(withClass, got.ofBasin()) || got["name"] == strconv.Quote(name)
+		shown := maps.Equal(has, got.ofBasin()) || got["name"] == strconv.Quote(name)
 		return has != nil && shown && (method == http.MethodGet || maps.Equal(has, x.edit.result(has).ofBasin()))
 	}
 	err, holds := x.err, func(l *ledger, w window) bool { return l.had(keys.Basin(name), w, fits) }

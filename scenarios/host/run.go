@@ -205,6 +205,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	defer others.CloseIdleConnections()
 	parts, first := wiring.New(c.Log), n.door.Load() == nil || r.shape.deployed
 	roles := wiring.Roles{API: front.Config{Stars: others, Domain: domain}, Tokens: cmp.Or(p.tokensFile, r.tokensFile), Together: r.shape.together, ShutdownDelay: r.shape.shutdownDelay}
+	roles.TenantLimits = r.shape.tenants
 	name := n.name
 	if r.shape.takesOver && !p.isPlain {
 		name = daemon.ReplaceableName + "-" + name

@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/prod/budget"
 	"nova/prod/daemon"
+	"nova/prod/front"
 )
 
 func newRand(seed, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, stream)) }
@@ -50,6 +51,7 @@ type shape struct {
 	shutdownDelay    time.Duration
 	skew             core.Ms // between the clocks of two processes, at most
 	batch            daemon.BatchLimits
+	tenants          front.TenantLimits
 
 	process      int64 // bytes that a process divides among its pools; 0 is the default
 	socketBuffer int   // bytes of a star's answer that a connection takes unread; 0: all

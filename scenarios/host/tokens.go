@@ -104,12 +104,12 @@ func (u *user) issue(t s2.TokenInfo) credential {
 		t.ExpiresAt = cmp.Or(t.ExpiresAt, u.limits.ExpiresAt)
 	}
 	if s2.HasCode(x.err, s2.CodeInvalid) && t.ExpiresAt != nil && time.Until(*t.ExpiresAt) <= maxSkew*time.Millisecond {
-		return credential{"", t.ID, &t} // It has expired on its way.
+		return credential{tokenID: t.ID, limits: &t} // It has expired on its way.
 	}
 	x.expectCreate(keys.Token(t.ID), func(l *ledger, w window) bool {
 		return l.had(keys.Token(t.ID), w, func(v version) bool { return v.isToken(t) && !strings.Contains(v.val, got.AccessToken) })
 	})
-	return credential{got.AccessToken, t.ID, &t}
+	return credential{token: got.AccessToken, tokenID: t.ID, limits: &t, tenant: u.tenant}
 }
 
 // revoke reports whether a token is known to be revoked.

@@ -40,6 +40,7 @@ type user struct {
 type credential struct {
 	token, tokenID string
 	limits         *s2.TokenInfo // nil: it allows everything
+	tenant         *flood        // nil: no limit may refuse it
 }
 
 // as returns a user with another token and the same connections, who may work beside this one.
@@ -264,6 +265,8 @@ func (x *exchange) judgeError(l *ledger, w window, err error) {
 		justified = x.user.tokenID != "" && l.had(keys.Token(x.user.tokenID), w, absentOrExpired)
 	case s2.HasCode(err, s2.CodePermissionDenied):
 		justified = x.denied
+	case x.user.tenant != nil && x.user.tenant.explains(err):
+		justified = true
 	case isTransient(err):
 		justified = x.mayFail(err)
 	}

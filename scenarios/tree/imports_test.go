@@ -76,6 +76,7 @@ var layers = []layer{
 	{folder: "sim/replay", may: []string{"internal/human", "core/...", "core/plain", "faults/...", "sim/..."}},
 	{folder: "sim/...", may: []string{"internal/human", "internal/newcluster", "core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
 	{folder: "prod/internal/start", pure: true},
+	{folder: "prod/internal/tenant", pure: true, may: []string{"core"}},
 	{folder: "prod/pgmeta", may: []string{"core", "internal/remedy", "internal/wait", "prod/exec"}, tests: []string{"internal/pgtest"}, foreign: []string{"github.com/jackc/pgx"}},
 	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/provider/...", "internal/reload", "internal/remedy", "internal/retry", "internal/vfs", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/vfs/memfs", "internal/certtest", memstores, "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},

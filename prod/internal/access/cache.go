@@ -17,8 +17,8 @@ const (
 	freshFor  = 2 * time.Second        // a token is accepted without a read
 	trustFor  = 4 * time.Second        // open requests end; also the timeout of a read
 
-	maxBytes   = 32 << 20 // of valid tokens
-	entryBytes = 290      // of a token, without the names in its scope
+	maxBytes   = 40 << 20 // of valid tokens
+	entryBytes = 360      // of a token, without the names in its scope
 	maxInvalid = 10_000   // tokens that are remembered as invalid
 
 	// readsPerSecond bounds first reads, and separately the reads of cached tokens after a
@@ -62,7 +62,7 @@ type entry struct {
 
 func (e *entry) size() int {
 	g := e.rights.Grants[0]
-	return entryBytes + len(g.Basins.Name) + len(g.Streams.Name) + len(g.Tokens.Name)
+	return entryBytes + len(g.Basins.Name) + len(g.Streams.Name) + len(g.Tokens.Name) + len(e.rights.Name)
 }
 
 // NewCache returns an empty cache. It reads nothing while it is not used.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -61,6 +62,9 @@ type Rights struct {
 	ExpiresAt  time.Time // zero: never
 	// TrustedUntil is when an issued token must have been checked again. It is zero for others.
 	TrustedUntil time.Time
+
+	Name   string     // the id of an issued token, or the name of one in the file
+	Tenant *tenant.ID // nil unless the token was issued
 }
 
 // Everything allows every operation.
@@ -69,7 +73,8 @@ var Everything = Rights{Grants: []Grant{{OpsOf(allOps...), All, All, All}}}
 // RightsOf returns the rights of an issued token.
 func RightsOf(t s2.TokenInfo) Rights {
 	g := Grant{OpsOf(t.Scope.Allowed()...), setOf(t.Scope.Basins), setOf(t.Scope.Streams), setOf(t.Scope.AccessTokens)}
-	r := Rights{Grants: []Grant{g}}
+	r := Rights{Grants: []Grant{g}, Name: t.ID}
+	r.Tenant = &tenant.ID{Basin: g.Basins.Name, BasinIsPrefix: g.Basins.IsPrefix, Stream: g.Streams.Name, StreamIsPrefix: g.Streams.IsPrefix}
 	if t.AutoPrefixStreams {
 		r.AutoPrefix = g.Streams.Name
 	}

@@ -65,6 +65,8 @@ type Intent struct {
 	Batch     *s2.AppendInput // the first one; nil: it is not known, or there is none
 	Unread    bool            // the first batch is yet to be read from the body
 	OnlyTail  bool            // it asks for the tail once, and for nothing else
+	// AdmitNew, unless nil, is asked before a stream is created that is known to be missing.
+	AdmitNew func() error
 }
 
 // ErrUnread asks the front to read the first batch, and to open the stream again. No client sees it.

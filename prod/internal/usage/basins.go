@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"nova/prod/exec"
+	"nova/prod/internal/access"
 	"nova/prod/s2"
 )
 
@@ -16,7 +17,14 @@ import (
 type Basins struct {
 	Meter
 	Storage Storage
+	Tenants access.Tenants
 	Etcd    exec.Database
+}
+
+// report adds the traffic and the busiest tenants to a process's report.
+func (b *Basins) report(r *Report) {
+	b.Meter.report(r)
+	r.Tenants = b.Tenants.Busiest()
 }
 
 // ByBasin returns the usage of any basin: its size, and its traffic on all running stars.

@@ -25,7 +25,8 @@ type Stored struct {
 	At        time.Time // zero: nothing was measured
 	Bytes     map[string]int64
 	Estimated bool // from a sample, which may miss a basin
-	rows      int  // that were read
+	Largest   Largest
+	rows      int // that were read
 
 	small  map[string]size // by basin, also from earlier measurements; immutable
 	resume string          // the key of the next basin to measure by its names; "": the first
@@ -126,8 +127,10 @@ func (m *measurement) addWindow(ctx context.Context, w Window) error {
 		return err
 	}
 	err = m.read(ctx, firstRef(w.From), firstRef(w.End), func(r core.Row) bool {
-		if id, _, err := keys.ParseRef(r.Key); err == nil && byStream[id] != nil {
-			*byStream[id] += refBytes(r.Val)
+		id, _, badKey := keys.ParseRef(r.Key)
+		if ref, err := format.DecodeRef(r.Val); err == nil && badKey == nil && byStream[id] != nil {
+			*byStream[id] += refBytes(&ref)
+			m.Largest.Add(id, &ref)
 		}
 		return true
 	})
@@ -179,7 +182,9 @@ func (m *measurement) measureIfSmall(ctx context.Context, basin string) error {
 	m.Bytes[basin] = 0
 	for _, id := range ids {
 		if err := m.read(ctx, firstRef(id), firstRef(id+1), func(r core.Row) bool {
-			m.Bytes[basin] += refBytes(r.Val)
+			if ref, err := format.DecodeRef(r.Val); err == nil {
+				m.Bytes[basin] += refBytes(&ref)
+			}
 			return true
 		}); err != nil {
 			return err
@@ -189,11 +194,7 @@ func (m *measurement) measureIfSmall(ctx context.Context, basin string) error {
 	return nil
 }
 
-func refBytes(value string) (bytes int64) {
-	ref, err := format.DecodeRef(value)
-	if err != nil {
-		return 0
-	}
+func refBytes(ref *format.Ref) (bytes int64) {
 	for i := range ref.Spans {
 		bytes += ref.Spans[i].Chunk.Len
 	}

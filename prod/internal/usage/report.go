@@ -1,6 +1,6 @@
 // Package usage tells operators what a cluster consumes: what fills etcd, how fast it grows, whether
 // it is compacted, how many S3 requests are made, and what each basin stores and serves. Nothing but
-// displays and alerts depends on it.
+// displays, alerts and the tenants' limit on stored bytes depends on it.
 //
 // Rates need a past, which a command that has just started lacks. So every star and auditor runs a
 // Monitor, and keeps its latest Report in one leased row.
@@ -13,6 +13,7 @@ import (
 	"nova/core/keys"
 	"nova/prod/exec"
 	"nova/prod/internal/roster"
+	"nova/prod/internal/tenant"
 	"nova/prod/internal/waits"
 	"nova/prod/s2"
 	"nova/prod/s3store"
@@ -38,6 +39,8 @@ type Report struct {
 	Rates   Rates                 `json:"clients,omitzero"`
 	Latency Latency               `json:"append_latency,omitempty"`
 	Basins  map[string]s2.Traffic `json:"basins,omitempty"`
+
+	Tenants []tenant.Use `json:"tenants,omitempty"` // the busiest
 
 	Waits waits.Shortages `json:"waits,omitempty"`
 }

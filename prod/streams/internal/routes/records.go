@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"strings"
 	"time"
@@ -158,8 +159,14 @@ func (h *handler) trim(w http.ResponseWriter, r *http.Request) error {
 	if err := h.session.Pressure().Admit(core.RefuseTrims); err != nil {
 		return s2.Errorf(s2.CodeUnavailable, "%v", err)
 	}
+	rights, err := h.authenticate(r)
+	if err != nil {
+		return err
+	}
 	for deadline := time.Now().Add(absorbWithin); ; h.session.Pause(r.Context()) {
 		if _, err = h.session.Trim(r.Context(), info.ID, before); daemon.Reason(err) != serve.BeyondEnd {
+			rights.Audit(h.config.Log, r, s2.OpTrim, err,
+				slog.String("basin", at.Basin), slog.String("stream", at.Stream), slog.Uint64("before", before))
 			return noContent(w, err)
 		}
 		if end, failed := h.tail(w, r, at, info.ID); failed == nil && before > end {

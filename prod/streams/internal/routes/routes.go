@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net/http"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/format0/client"
 	"nova/prod/front"
+	"nova/prod/internal/access"
 	"nova/prod/internal/unfinished"
 	"nova/prod/s2"
 )
@@ -28,13 +30,30 @@ type handler struct {
 	session *daemon.Session
 }
 
-var routes = map[string]func(*handler, http.ResponseWriter, *http.Request) error{
-	"GET /v1/streams":    (*handler).list,
-	"POST /v1/streams":   (*handler).create,
+type route = func(*handler, http.ResponseWriter, *http.Request) error
+
+var routes = map[string]route{
+	"GET /v1/streams":    counted((*handler).list),
+	"POST /v1/streams":   counted((*handler).create),
 	"DELETE /v1/streams": (*handler).remove,
 	"GET /v1/records":    (*handler).read,
 	"POST /v1/records":   (*handler).append,
-	"POST /v1/trim":      (*handler).trim,
+	"POST /v1/trim":      counted((*handler).trim),
+}
+
+// counted is a route that is not relayed, and so must count its requests as open for their tenant.
+func counted(serve route) route {
+	return func(h *handler, w http.ResponseWriter, r *http.Request) error {
+		rights, err := h.authenticate(r)
+		if err == nil {
+			err = h.config.Tenants.Open(rights.Tenant)
+		}
+		if err != nil {
+			return err
+		}
+		defer h.config.Tenants.Close(rights.Tenant)
+		return serve(h, w, r)
+	}
 }
 
 // Patterns returns the method and path of each old route.
@@ -42,6 +61,7 @@ func Patterns() []string { return slices.Sorted(maps.Keys(routes)) }
 
 // New returns front.New(config) with the old routes added.
 func New(config front.Config, session *daemon.Session) http.Handler {
+	config.Tenants, config.Log = cmp.Or(config.Tenants, &access.Tenants{}), cmp.Or(config.Log, slog.New(slog.DiscardHandler))
 	h := &handler{config: config, today: front.New(config), session: session}
 	honoured := map[string][]string{"GET /v1/records": {"from", "limit"}, "POST /v1/trim": {"before"}}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

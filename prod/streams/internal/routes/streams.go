@@ -66,9 +66,6 @@ func (h *handler) list(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) create(w http.ResponseWriter, r *http.Request) error {
-	if _, err := h.authenticate(r); err != nil {
-		return err // The body of a stranger is not read.
-	}
 	var s struct {
 		client.Stream
 		S2Name   string          `json:"stream"`
@@ -90,6 +87,9 @@ func (h *handler) create(w http.ResponseWriter, r *http.Request) error {
 	at := front.Address{Basin: format0.Basin(s.Bucket), Stream: format0.Stream(s.Name)}
 	rights, err := h.authenticate(r)
 	if err := cmp.Or(err, rights.Check(at.Basin, at.Stream, s2.OpCreateStream)); err != nil {
+		return err
+	}
+	if err := h.config.AdmitStream(r.Context(), rights, at); err != nil {
 		return err
 	}
 	if err := h.ensureBasin(r, rights, at.Basin); err != nil {

@@ -1,0 +1,88 @@
+// Package tenant counts what each tenant does on one server, and decides what it may do. It is pure:
+// access.Tenants adds the clock, the lock and the measurements.
+package tenant
+
+import (
+	"cmp"
+	"slices"
+
+	"nova/core"
+)
+
+// ID names a tenant: the basins and streams of an issued token's scope. The row of a token has it in this form.
+type ID struct {
+	Basin          string `json:"basin"`
+	Stream         string `json:"stream"`
+	BasinIsPrefix  bool   `json:"basin_is_prefix,omitempty"`
+	StreamIsPrefix bool   `json:"stream_is_prefix,omitempty"`
+}
+
+// String is BASIN/STREAM, with * after a prefix.
+func (id ID) String() string {
+	if id.BasinIsPrefix {
+		id.Basin += "*"
+	}
+	if id.StreamIsPrefix {
+		id.Stream += "*"
+	}
+	return id.Basin + "/" + id.Stream
+}
+
+// Limits apply to each tenant. Zero is no limit.
+type Limits struct{ OpenRequests, BytesPerSecond, StreamsPerMinute, StoredBytes int64 }
+
+// Limit is the name of one of the Limits, as the flag has it.
+type Limit string
+
+const (
+	OpenRequests     Limit = "open-requests"
+	BytesPerSecond   Limit = "bytes-per-second"
+	StreamsPerMinute Limit = "streams-per-minute"
+	StoredBytes      Limit = "stored-bytes"
+)
+
+// Refusal is a limit that a tenant has reached.
+type Refusal struct {
+	Limit   Limit
+	Value   int64
+	RetryIn core.Ms // 0: time alone does not end it
+	// Insistent says that the tenant is refused many times a second, so its clients do not pause by themselves.
+	Insistent bool
+}
+
+// Use is a tenant's open requests, and what it has done in this minute and the one before.
+type Use struct {
+	Tenant        string `json:"tenant"`
+	Open          int64  `json:"open_requests"`
+	Requests      int64  `json:"requests"`
+	AppendedBytes int64  `json:"appended_bytes"`
+	Refused       int64  `json:"refused"`
+}
+
+func (u Use) plus(v Use) Use {
+	return Use{u.Tenant, u.Open + v.Open, u.Requests + v.Requests, u.AppendedBytes + v.AppendedBytes, u.Refused + v.Refused}
+}
+
+// mostNamed bounds the result of Busiest.
+const mostNamed = 10
+
+// Busiest adds up the uses of each tenant, and returns those with the largest shares of the four counts.
+func Busiest(uses []Use) (sums []Use) {
+	var total Use
+	places := map[string]int{}
+	for _, u := range uses {
+		total = total.plus(u)
+		if i, found := places[u.Tenant]; found {
+			sums[i] = sums[i].plus(u)
+		} else {
+			places[u.Tenant], sums = len(sums), append(sums, u)
+		}
+	}
+	share := func(part, whole int64) float64 { return float64(part) / float64(max(whole, 1)) }
+	weight := func(u Use) float64 {
+		return share(u.Open, total.Open) + share(u.Requests, total.Requests) +
+			share(u.AppendedBytes, total.AppendedBytes) + share(u.Refused, total.Refused)
+	}
+	slices.SortFunc(sums, func(a, b Use) int { return cmp.Or(cmp.Compare(weight(b), weight(a)), cmp.Compare(a.Tenant, b.Tenant)) })
+	return slices.Clone(sums[:min(len(sums), mostNamed)])
+}

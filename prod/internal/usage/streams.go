@@ -1,0 +1,135 @@
+package usage
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/prod/internal/tenant"
+)
+
+// liveBytes is about what one copy of a ref's live records takes, from a sequence number on.
+func liveBytes(ref *format.Ref, from uint64) (sum int64) {
+	add := func(bytes int64, first, count, live uint64) {
+		if dead := max(first, live) - first; dead < count {
+			sum += bytes - int64(float64(bytes)*float64(dead)/float64(count))
+		}
+	}
+	for i := range ref.Spans {
+		c := &ref.Spans[i].Chunk
+		add(c.Len, c.First, uint64(c.Count), from)
+	}
+	for i := range ref.Entries {
+		if e := &ref.Entries[i]; !e.Lost {
+			add(e.Bytes, e.First, e.Count, max(from, e.LiveFrom))
+		}
+	}
+	return sum
+}
+
+// MeasureTenant adds up the live bytes of the streams in a tenant's scope. It makes two requests for each stream.
+func MeasureTenant(ctx context.Context, meta Reader, t tenant.ID) (bytes int64, err error) {
+	basins := []string{t.Basin}
+	if t.BasinIsPrefix {
+		basins, err = collect(ctx, meta, keys.Basin(t.Basin), true, func(r core.Row) (string, error) { return keys.ParseBasin(r.Key) })
+	}
+	if err != nil {
+		return 0, err
+	}
+	for _, basin := range basins {
+		ids, err := collect(ctx, meta, keys.Name(basin, t.Stream), t.StreamIsPrefix, func(r core.Row) (uint64, error) {
+			name, err := format.DecodeName(r.Val)
+			return name.ID, err
+		})
+		for i := 0; i < len(ids) && err == nil; i++ {
+			var size int64
+			size, err = measureStream(ctx, meta, ids[i])
+			bytes += size
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	return bytes, nil
+}
+
+// measureStream goes by the watermark, since the refs of trimmed records stay for minutes.
+func measureStream(ctx context.Context, meta Reader, id uint64) (bytes int64, _ error) {
+	marks, err := collect(ctx, meta, keys.Trim(id), false, func(r core.Row) (uint64, error) { return format.DecodeNumber(r.Val) })
+	if err != nil {
+		return 0, err
+	}
+	first := cmp.Or(marks...)
+	_, err = meta.Rows(ctx, 0, keys.Ref(id, first), firstRef(id+1), func(r core.Row) error {
+		if ref, err := format.DecodeRef(r.Val); err == nil {
+			bytes += liveBytes(&ref, first)
+		}
+		return nil
+	})
+	return bytes, err
+}
+
+// collect decodes the row with a key, or those with a prefix. nova verify reports the damaged ones.
+func collect[T any](ctx context.Context, meta Reader, key string, isPrefix bool, decode func(core.Row) (T, error)) (all []T, _ error) {
+	end := key + "\x00"
+	if isPrefix {
+		end = keys.PrefixEnd(key)
+	}
+	_, err := meta.Rows(ctx, 0, key, end, func(r core.Row) error {
+		if v, err := decode(r); err == nil {
+			all = append(all, v)
+		}
+		return nil
+	})
+	return all, err
+}
+
+// mostLargest bounds the streams that Largest keeps.
+const mostLargest = 10
+
+// StreamSize is the live bytes of a stream.
+type StreamSize struct {
+	Name  string `json:"name"` // BASIN/STREAM
+	Bytes int64  `json:"bytes"`
+	id    uint64
+}
+
+// Largest finds the largest streams among refs that come stream by stream. The zero value is ready.
+type Largest struct {
+	kept []StreamSize // the largest first
+	last StreamSize   // whose refs may go on
+}
+
+// Add counts a ref of a stream.
+func (l *Largest) Add(stream uint64, ref *format.Ref) {
+	if stream != l.last.id {
+		l.kept, l.last = withSize(l.kept, l.last), StreamSize{id: stream}
+	}
+	l.last.Bytes += liveBytes(ref, 0)
+}
+
+func withSize(sorted []StreamSize, s StreamSize) []StreamSize {
+	i, _ := slices.BinarySearchFunc(sorted, s, func(a, b StreamSize) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	if s.Bytes == 0 {
+		return sorted
+	}
+	return slices.Insert(sorted, i, s)[:min(len(sorted)+1, mostLargest)]
+}
+
+// Named returns those of the largest streams that still exist.
+func (l *Largest) Named(ctx context.Context, meta Reader) (all []StreamSize, _ error) {
+	for _, size := range withSize(slices.Clone(l.kept), l.last) {
+		if _, err := meta.Rows(ctx, 0, keys.Stream(size.id), keys.Stream(size.id+1), func(r core.Row) error {
+			if _, s, live := liveStream(r); live {
+				all = append(all, StreamSize{Name: s.Bucket + "/" + s.Name, Bytes: size.Bytes})
+			}
+			return nil
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
