@@ -43,6 +43,7 @@ func clientCharts(points []point, now core.Ms) []chart {
 // basinTable is the basins that are shown.
 type basinTable struct {
 	Rows      []basinRow
+	Largest   []usage.StreamSize
 	More      int
 	Measured  core.Ms // 0: not yet
 	Partial   bool    // see s2.BasinUsage
@@ -85,7 +86,12 @@ func (p *Console) serveBasins(w http.ResponseWriter, r *http.Request) {
 	var t basinTable
 	err := p.ask(r.Context(), func(ctx context.Context, o *Overview) error {
 		reports, err := usage.Reports(ctx, o.meta)
-		t = basinTableOf(p.storage.Recent(ctx), usage.LastHour(reports))
+		if err != nil {
+			return err
+		}
+		stored := p.storage.Recent(ctx)
+		t = basinTableOf(stored, usage.LastHour(reports))
+		t.Largest, err = stored.Largest.Named(ctx, o)
 		return err
 	})
 	if t.Now = Moment(nowMs()); err != nil {

@@ -50,7 +50,7 @@ func (s *Status) Print(to io.Writer) error {
 			return err
 		}
 		b.WriteByte('\n')
-		for _, line := range s.Usage.lines(s.Metastore) {
+		for _, line := range append(s.Usage.lines(s.Metastore), s.userLines()...) {
 			fmt.Fprintf(&b, "%-14s%s\n", line.Name, line.Text)
 		}
 	}

@@ -19,6 +19,9 @@ type Space struct {
 	Garbage []Garbage `json:"garbage"`
 	Stays   int64     `json:"stays"` // dead bytes in objects that are mostly alive: not worth a rewrite
 	Exact   bool      `json:"exact"` // every row was read, and the size of every dead slot
+
+	Largest        []usage.StreamSize `json:"largest_streams,omitempty"`
+	LargestSampled bool               `json:"largest_streams_sampled,omitempty"` // others may be larger
 }
 
 // Garbage is one kind of garbage, and when it goes.
@@ -153,6 +156,7 @@ func (o *Overview) refs(ctx context.Context, s *Space, suspects map[entryID]*sus
 	if err != nil {
 		return err
 	}
+	var largest usage.Largest
 	settled, inSlots, stays := 0.0, 0.0, 0.0
 	for _, part := range ranges {
 		exact, err := o.sample(ctx, part.From, part.End, mostRefs/len(ranges), func(r core.Row, share float64) {
@@ -167,6 +171,7 @@ func (o *Overview) refs(ctx context.Context, s *Space, suspects map[entryID]*sus
 			} else {
 				rows.catalog.add(r, share)
 			}
+			largest.Add(id, &ref)
 			for i := range ref.Spans {
 				if ref.Spans[i].Slot >= deadEnds[chainID{ref.Star, ref.Epoch}] { // A deleted stream's refs outlast the rewrite.
 					inSlots += float64(ref.Spans[i].Chunk.Len) * share
@@ -194,10 +199,12 @@ func (o *Overview) refs(ctx context.Context, s *Space, suspects map[entryID]*sus
 		if err != nil {
 			return err
 		}
-		s.Exact = s.Exact && exact && part.Share == 1
+		s.LargestSampled = s.LargestSampled || !exact || part.Share != 1
 	}
 	s.Settled, s.InSlots, s.Stays = int64(settled), int64(inSlots), int64(stays)
-	return nil
+	s.Exact = s.Exact && !s.LargestSampled
+	s.Largest, err = largest.Named(ctx, o)
+	return err
 }
 
 // refRanges returns the refs of a sample of many streams. Of fewer it returns all refs, in sections if

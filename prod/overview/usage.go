@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/internal/remedy"
 	"nova/prod/etcdmeta"
+	"nova/prod/internal/tenant"
 	"nova/prod/internal/usage"
 	"nova/prod/internal/waits"
 	"nova/prod/s3store"
@@ -47,6 +48,8 @@ type Usage struct {
 
 	Clients Clients         `json:"clients"`
 	Waits   waits.Shortages `json:"waits,omitempty"` // of all stars
+
+	Tenants []tenant.Use `json:"busiest_tenants,omitempty"`
 
 	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
 }
@@ -140,6 +143,7 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 		u.Disk = cmp.Or(r.Disk, u.Disk)
 		u.MostRows = max(u.MostRows, r.MostRows)
 		u.Waits.Add(r.Waits)
+		u.Tenants = append(u.Tenants, r.Tenants...)
 		u.Files = append(u.Files, r.Files...)
 		for kind, rate := range r.Requests {
 			u.Requests[kind] += rate
@@ -148,6 +152,7 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 			longest = r
 		}
 	}
+	u.Tenants = tenant.Busiest(u.Tenants)
 	for _, m := range members {
 		if u.InUse = max(u.InUse, m.InUse); m.Quota > 0 {
 			u.Quota = min(m.Quota, cmp.Or(u.Quota, m.Quota))
@@ -269,7 +274,7 @@ func (u *Usage) lines(metastore string) []usageLine {
 		{name + " growth", growth},
 	}
 	if u.MostRows > 0 {
-		lines = append(lines, usageLine{"etcd rows", fmt.Sprintf("%d of the %d that fit into --memory-mib", u.allRows(), u.MostRows)})
+		lines = append(lines, usageLine{name + " rows", fmt.Sprintf("%d of the %d that fit into --memory-mib", u.allRows(), u.MostRows)})
 	}
 	if waited := u.Waits.Waits(); len(waited) > 0 {
 		lines = append(lines, usageLine{"waits a minute", strings.Join(waited, "; ")})
