@@ -1,0 +1,58 @@
+package main
+
+import (
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"nova/internal/tier"
+)
+
+func TestTheRecipesOfTheManual(t *testing.T) {
+	tier.Tools(t)
+	u := newTerminal(t)
+	t.Setenv("NOVA_TOKEN", strings.TrimSpace(os.Getenv("NOVA_TOKEN")))
+	recipe := func(page, language string) string {
+		return strings.ReplaceAll(blocks(t, "../../docs/"+page, language), "http://127.0.0.1:7070", u.server)
+	}
+	u.eraseAUser(recipe("deleting.md", "bash"))
+	u.shipLogs(recipe("reference/http.md", "syslog-ng"))
+}
+
+func (u terminal) eraseAUser(script string) {
+	for _, name := range []string{"users/42/a", "users/42/it's users/420/a", "users/42/../420/a?", "users/420/a"} {
+		u.does("", 0, "", "stream create", name)
+		u.does("", 0, "", "token issue --prefix users/ --ops append", name)
+	}
+	if out, err := shell(u.Context(), u.T, "set -e\n"+script).CombinedOutput(); err != nil {
+		u.Fatalf("%v: %s", err, out)
+	}
+	for _, list := range []string{"stream ls --json", "token ls --json"} {
+		if left := u.does("", 0, `"users/420/a"`, list); strings.Contains(left, "users/42/") {
+			u.Errorf("nova %s: %s", list, left)
+		}
+	}
+}
+
+// shipLogs sends a batch as syslog-ng does with a configuration: the last line has no end.
+func (u terminal) shipLogs(config string) {
+	const lines = `{"MESSAGE":"one"}` + "\n" + `{"MESSAGE":"two"}`
+	u.does("", 0, "", "stream create logs")
+	token := u.does("", 0, "", "token issue shipper --stream logs --ops append")
+	url := regexp.MustCompile(`url\("(.*?)"`).FindStringSubmatch(config)[1]
+	r, err := http.NewRequestWithContext(u.Context(), http.MethodPost, url, strings.NewReader(lines))
+	if err != nil {
+		u.Fatal(err)
+	}
+	for _, header := range regexp.MustCompile(`"([\w-]+): (.*?)"`).FindAllStringSubmatch(config, -1) {
+		r.Header.Set(header[1], strings.Replace(header[2], "TOKEN", strings.TrimSpace(token), 1))
+	}
+	answer, err := http.DefaultClient.Do(r)
+	if err != nil {
+		u.Fatal(err)
+	}
+	_ = answer.Body.Close()
+	u.does("", 0, lines, "stream read logs")
+}
