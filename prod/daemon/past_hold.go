@@ -30,6 +30,9 @@ const renewals = 4
 // holdTries is how often a hold is begun while a store does not answer.
 const holdTries = 5
 
+// shortenedHold is how long after the newest backup a hold ends that auditors would otherwise delete.
+const shortenedHold = backup.LongestHold * 3 / 4
+
 // pastHold renews the hold of a Past; see backup.TakeHold.
 type pastHold struct {
 	Hold
@@ -41,7 +44,8 @@ type pastHold struct {
 
 	turn   chan struct{} // has a token while a hold is being taken
 	backup keys.Backup   // zero: none is chosen yet
-	until  core.Ms       // of the last hold
+	// The ends of the last holds. They rise, because only a new key replaces a hold and its description.
+	until, shortened core.Ms
 }
 
 func startHold(c *Cluster, options Hold) *pastHold {
@@ -98,7 +102,8 @@ func (h *pastHold) take(ctx context.Context, b keys.Backup) (v core.Verdict, err
 		m, v, err = h.write(ctx, hold)
 		// Auditors delete the hold if this clock is far ahead. It also looks so while backups fail, so both are written.
 		if v == core.Done && m.Held && hold.Until > m.Newest()+backup.LongestHold {
-			hold.Until = m.Newest() + backup.LongestHold
+			h.shortened = max(m.Newest()+shortenedHold, h.shortened+1)
+			hold.Until = h.shortened
 			m, v, err = h.write(ctx, hold)
 		}
 		h.held.Store(m.Held && v == core.Done)

@@ -48,7 +48,8 @@ func (r *run) undoAsTenant(fillDisk func()) {
 	defer o.over.CloseIdleConnections()
 	o.api = must(o.connect(r.admin))
 	o.prepare()
-	defer o.abort()
+	defer o.abort(tenantsPrefix)
+	defer o.abort("") // A run that has reached no server has not learnt its prefix.
 	if !o.abandonOne() {
 		return
 	}
@@ -265,14 +266,14 @@ func (o *tenantsUndo) holds() (own []daemon.Held) {
 }
 
 // abort aborts the abandoned recovery, whose stream must go.
-func (o *tenantsUndo) abort() {
+func (o *tenantsUndo) abort(prefix string) {
 	o.eventually("an abandoned recovery is aborted", func() bool {
 		command := o.command("abandoned", &process{name: "recover"})
-		command.Prefix = tenantsPrefix
+		command.Prefix = prefix
 		command.Connect = func(options ...client.Option) (*client.Client, error) { return o.connect(o.r.admin, options...) }
 		o.mayDelete("abandoned")
 		err := command.Abort(context.Background(), func(string) {})
-		return (err == nil || errors.Is(err, transfer.ErrNothingToAbort)) && o.mayDelete("abandoned") == 0
+		return (err == nil || errors.Is(err, transfer.ErrNothingToAbort)) && (prefix == "" || o.mayDelete("abandoned") == 0)
 	})
 }
 
