@@ -17,11 +17,16 @@ const cloudEndpointFlag = "cloud-endpoint"
 
 // clouds are the providers other than S3, by the scheme of their URLs.
 var clouds = map[string]struct {
-	connect func(ctx context.Context, endpoint string, forTokens http.RoundTripper) (provider.Cloud, error)
+	connect func(ctx context.Context, account, endpoint string, forTokens http.RoundTripper) (provider.Cloud, error)
 	prices  overview.Prices
 }{
-	"gs": {google.Connect, overview.Prices{Put: google.PutPrice, Get: google.GetPrice}},
-	"az": {azure.Connect, overview.Prices{Put: azure.PutPrice, Get: azure.GetPrice}},
+	"gs": {connectGoogle, overview.Prices{Put: google.PutPrice, Get: google.GetPrice}},
+	"az": {azure.ConnectTo, overview.Prices{Put: azure.PutPrice, Get: azure.GetPrice}},
+}
+
+// connectGoogle needs no account: the names of Google's buckets are global.
+func connectGoogle(ctx context.Context, _, endpoint string, forTokens http.RoundTripper) (provider.Cloud, error) {
+	return google.Connect(ctx, endpoint, forTokens)
 }
 
 // scheme is that of the buckets' URLs. A bucket that is given by name alone takes the others'.
@@ -48,7 +53,7 @@ func (c *clusterFlags) cloudConfig(ctx context.Context, prefix string, names map
 		return cfg, errCacheNeedsS3
 	}
 	cfg = s3store.Config{Prefix: prefix, Renamed: names, AllowVersioning: c.allowVersioning}
-	cfg.Cloud, err = clouds[c.scheme()].connect(ctx, c.cloudEndpoint, http.DefaultTransport)
+	cfg.Cloud, err = clouds[c.scheme()].connect(ctx, c.account, c.cloudEndpoint, http.DefaultTransport)
 	return cfg, err
 }
 

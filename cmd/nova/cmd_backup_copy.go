@@ -44,7 +44,9 @@ To restore, run nova serve --restore with the copy as --data, or with a new --da
 --bucket local=s3://NAME. That server then owns the copy. To move the server to a
 bucket, stop it and start it with --bucket local=s3://NAME: it copies the rest itself.
 
-Only a cluster with one bucket, or none, can be copied. The flags for the store hold for both sides.`,
+Only a cluster with one bucket, or none, can be copied. The flags for the store hold for
+both sides, unless --to has options: endpoint; for s3:// also region, profile, kmskeyid and
+use_path_style; for az:// storage_account. An example: --to 's3://NAME?region=eu-west-1'.`,
 		RunE: action(func(ctx context.Context, c *cobra.Command, _ []string) (err error) {
 			if o.Log, _, err = cl.parsed(&logs, func() error { return checkTarget(to) }); err != nil {
 				return usage(c, err)
@@ -93,7 +95,7 @@ func checkTarget(to string) error {
 	case to == "":
 		return errors.New("give --to, a directory or s3://NAME")
 	case isURL(to):
-		if _, err := target.ParseBucket(to); err != nil {
+		if _, err := target.ParseCopy(to); err != nil {
 			return errors.New("--to is no bucket: give the directory's path without a scheme, or s3://NAME/PREFIX, gs://… or az://…; " +
 				"the address of a store goes into --s3 or --cloud-endpoint")
 		}
@@ -108,9 +110,12 @@ func (c *clusterFlags) copyTo(ctx context.Context, from mirror.Source, to string
 	if !isURL(to) {
 		return upload.ToDirectory(ctx, from, to, o)
 	}
-	place := strings.TrimSuffix(to[strings.IndexByte(to[:strings.Index(to, "://")], '=')+1:], "/")
+	address, err := target.ParseCopy(to)
+	if err != nil {
+		return mirror.Result{}, err
+	}
 	open := func(ctx context.Context) (s3store.Config, error) { return c.otherBucket(ctx, string(from.Store), to) }
-	return mirror.Run(ctx, from, mirror.Target{Place: place, Open: open}, o)
+	return mirror.Run(ctx, from, mirror.Target{Place: address.Place(), Open: open}, o)
 }
 
 // describeCopy claims only what the run has seen. Verify is the command that checks the copy.
@@ -134,8 +139,11 @@ func describeCopy(r mirror.Result, verify string) []string {
 
 // bucketFlags spells the flags by which this command reaches a place, if that is a bucket.
 func bucketFlags(c *cobra.Command, place string) (flags string) {
+	if address, err := target.ParseCopy(place); err != nil || address.Apart {
+		return ""
+	}
 	for _, name := range []string{cloudEndpointFlag, "s3", "s3-region", "s3-host-style"} {
-		if f := c.Flags().Lookup(name); isURL(place) && f.Changed && f.Value.String() != "" {
+		if f := c.Flags().Lookup(name); f.Changed && f.Value.String() != "" {
 			flags += " --" + name + "=" + shellWord(f.Value.String())
 		}
 	}
@@ -144,14 +152,31 @@ func bucketFlags(c *cobra.Command, place string) (flags string) {
 
 // otherBucket is how a bucket is reached that stands in for a store of the cluster.
 func (c *clusterFlags) otherBucket(ctx context.Context, store, bucket string) (s3store.Config, error) {
-	address, err := target.ParseBucket(bucket)
+	address, err := target.ParseCopy(bucket)
 	if err != nil {
 		return s3store.Config{}, err
 	}
 	other := clusterFlags{s3Flags: c.s3Flags, standard: []string{store}}
+	if address.Apart {
+		other.s3Flags = c.apart(address)
+	}
 	address.Known = store
-	other.objectsDir, other.keyPrefix, other.addresses = "", "", []target.Bucket{address}
+	other.objectsDir, other.keyPrefix, other.addresses = "", "", []target.Bucket{address.Bucket}
 	return other.s3(ctx)
+}
+
+// apart returns the options of a copy's URL in place of the flags that say how a store is reached.
+func (s *s3Flags) apart(to target.Copy) s3Flags {
+	own := s3Flags{
+		region: to.Region, profile: to.Profile, account: to.Account, kmsKey: to.KMSKey, hostStyle: to.HostStyle,
+		allowVersioning: s.allowVersioning,
+	}
+	if to.Scheme == "s3" {
+		own.endpoint = to.Endpoint
+	} else {
+		own.cloudEndpoint = to.Endpoint
+	}
+	return own
 }
 
 func newBucketFinishMove() *cobra.Command {

@@ -29,6 +29,7 @@ const defaultRegion = "us-east-1"
 type s3Flags struct {
 	endpoint, region     string
 	cloudEndpoint        string
+	profile, account     string         // of AWS and of Azure, from the URL of a copy
 	flags                *pflag.FlagSet // of the command
 	regionFlag           *pflag.Flag
 	keyPrefix, kmsKey    string
@@ -85,12 +86,12 @@ func (c *clusterFlags) s3(ctx context.Context) (s3store.Config, error) {
 	if c.regionFlag != nil && !c.regionFlag.Changed {
 		region = ""
 	}
-	loaded, access, err := loadAWS(ctx, region)
+	loaded, access, err := loadAWS(ctx, region, c.profile)
 	if err != nil {
 		return s3store.Config{}, err
 	}
 	renewed := reload.NewCredentials(access, func(ctx context.Context) (reload.Access, error) {
-		_, access, err := loadAWS(ctx, region)
+		_, access, err := loadAWS(ctx, region, c.profile)
 		return access, cmp.Or(errors.Unwrap(err), err) // A running process cannot be given variables.
 	})
 	o := s3.NewFromConfig(loaded).Options()
@@ -111,9 +112,10 @@ func (c *clusterFlags) s3(ctx context.Context) (s3store.Config, error) {
 }
 
 // loadAWS reads AWS's settings and their files anew, and asks the provider that they name.
-func loadAWS(ctx context.Context, region string) (loaded aws.Config, access reload.Access, err error) {
+func loadAWS(ctx context.Context, region, profile string) (loaded aws.Config, access reload.Access, err error) {
 	trueExpiry := config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 0 })
-	loaded, err = config.LoadDefaultConfig(ctx, config.WithRegion(region), config.WithDefaultRegion(defaultRegion), trueExpiry)
+	loaded, err = config.LoadDefaultConfig(ctx, config.WithRegion(region), config.WithDefaultRegion(defaultRegion), trueExpiry,
+		config.WithSharedConfigProfile(profile))
 	if err != nil {
 		return loaded, access, fmt.Errorf("read the configuration of AWS: %w", err)
 	}

@@ -25,7 +25,7 @@ func ParseBucket(text string) (Bucket, error) {
 	if !renamed {
 		known, scheme = name, before
 	}
-	if !slices.Contains([]string{"s3", "gs", "az"}, scheme) || name == "" || known == "" || strings.ContainsAny(name, "@:") {
+	if !slices.Contains([]string{"s3", "gs", "az"}, scheme) || name == "" || known == "" || strings.ContainsAny(name, "@:?") {
 		return Bucket{}, ErrBucketForm
 	}
 	return Bucket{known, name, strings.TrimSuffix(prefix, "/"), scheme}, nil

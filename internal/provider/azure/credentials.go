@@ -38,7 +38,16 @@ var validAccount = regexp.MustCompile(`^[a-z0-9]{3,24}$`)
 //
 // With an endpoint the chain lacks the managed identity, so no metadata service is asked.
 func Connect(ctx context.Context, endpoint string, transport http.RoundTripper) (provider.Cloud, error) {
-	account := os.Getenv(accountVariable)
+	return ConnectTo(ctx, "", endpoint, transport)
+}
+
+// ConnectTo is Connect for another account, unless that is empty. It does not use the key of the usual one there.
+func ConnectTo(ctx context.Context, account, endpoint string, transport http.RoundTripper) (provider.Cloud, error) {
+	if account != "" && !validAccount.MatchString(account) {
+		return nil, errors.New("give storage_account as 3 to 24 lower-case letters and digits")
+	}
+	usual := cmp.Or(os.Getenv(accountVariable), account)
+	account = cmp.Or(account, usual)
 	if !validAccount.MatchString(account) {
 		return nil, fmt.Errorf("set %s to the name of the container's storage account: 3 to 24 lower-case letters and digits", accountVariable)
 	}
@@ -47,7 +56,7 @@ func Connect(ctx context.Context, endpoint string, transport http.RoundTripper) 
 		return nil, err
 	}
 	var load loader
-	if key := os.Getenv(keyVariable); key != "" {
+	if key := os.Getenv(keyVariable); key != "" && account == usual {
 		load, err = fromKey(address, account, key)
 	} else if private {
 		load, err = fromIdentity(address, account, endpoint == "", azcore.ClientOptions{Transport: &http.Client{Transport: transport}})
@@ -58,7 +67,9 @@ func Connect(ctx context.Context, endpoint string, transport http.RoundTripper) 
 	if err == nil {
 		first, err = load(ctx)
 	}
-	if err != nil {
+	if err != nil && account != usual {
+		return nil, fmt.Errorf("find credentials for the account %s: use a workload or managed identity, or run az login: %w", account, err)
+	} else if err != nil {
 		return nil, fmt.Errorf("find credentials for %s: use a workload or managed identity, run az login, or set %s: %w", name, keyVariable, err)
 	}
 	return &cloud{address, reload.NewCredentials(first, load)}, nil
