@@ -337,7 +337,7 @@ func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog
 	}
 	o := exec.Options{Dials: c.Dials, Meta: pressure.Metastore{Metastore: meta, Gauge: &c.pressure}, Space: c.pressure.Space, Stores: c.objects, Retired: c.isRetired, Now: c.now, OnNote: countAndLog(tally, log), OnAnswer: tally.measures.answered, Log: log, Incidents: &c.incidents}
 	o.JoinedScans, o.JoinedDelay = meta, c.pressure.Delay
-	o.Unhedged = c.s3.Backend() != nil
+	o.Unhedged = !c.s3.About().Networked
 	if c.gate != nil {
 		o.Interceptor = c.gate
 	}

@@ -7,6 +7,16 @@ import (
 	"nova/prod/internal/usage"
 )
 
+func TestADirectoryHasNoCostEvenBeforeItsFirstReport(t *testing.T) {
+	u := usageOf(nil, nil, 0)
+	u.unbilled = true
+	for _, line := range u.lines(etcdName) {
+		if strings.HasPrefix(line.Name, "S3") {
+			t.Error(line)
+		}
+	}
+}
+
 func TestTheMonthlyCostOfRequests(t *testing.T) {
 	type rates = map[string]float64
 	for _, c := range []struct {

@@ -161,7 +161,7 @@ func (o *Overview) lookAtStores(ctx context.Context) []Store {
 			}
 			if err != nil {
 				all[i].Problem = err.Error()
-				if o.config.S3.URL == "" && o.config.S3.Backend == nil && o.config.S3.Cloud == nil {
+				if o.config.S3.About().URL == "" {
 					all[i].Problem += " (AWS was asked, since there is no --s3)"
 				}
 			}

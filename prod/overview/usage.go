@@ -52,6 +52,8 @@ type Usage struct {
 	Tenants []tenant.Use `json:"busiest_tenants,omitempty"`
 
 	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
+
+	unbilled bool // the store charges for no request
 }
 
 // Clients is what the clients of all stars have done in the last minute.
@@ -97,6 +99,7 @@ func (o *Overview) usage(ctx context.Context, members []etcdmeta.Member) (Usage,
 	u := usageOf(members, reports, o.config.EtcdQuota)
 	u.window = o.Dials.ReadGrace
 	u.price(o.config.Prices)
+	u.unbilled = !o.config.S3.About().Networked
 	if err != nil {
 		return u, err
 	}
@@ -281,6 +284,9 @@ func (u *Usage) lines(metastore string) []usageLine {
 	}
 	if u.Disk.Bytes > 0 {
 		return append(lines, usageLine{"disk", strings.TrimSuffix(u.Disk.String()+"; it "+u.Disk.Volatile, "; it ")})
+	}
+	if u.unbilled {
+		return lines
 	}
 	return append(lines, usageLine{"S3 requests", s3}, usageLine{"S3 cost", cost})
 }
