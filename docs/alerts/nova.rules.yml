@@ -112,6 +112,13 @@ groups:
         annotations:
           summary: "nova backup copy has failed, or its newest copy is over two days old"
           runbook: docs/alerts/NovaBackupCopy.md
+      - alert: NovaBucketUnsafe
+        expr: max(nova_unsafe_buckets) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "A bucket's settings would delete records, or prevent deletes"
+          runbook: docs/alerts/NovaBucketUnsafe.md
       - alert: NovaCredentials
         expr: nova_credential_problems > 0 or nova_unusable_files > 0
         for: 2m

@@ -176,6 +176,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations: {summary: "nova backup copy has failed, or its newest copy is over two days old", runbook: docs/alerts/NovaBackupCopy.md}
+  # A lifecycle rule is added, and removed again.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_unsafe_buckets{instance="a"}', values: '0 1x5 0x5'}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: NovaBucketUnsafe
+        exp_alerts:
+          - exp_labels: {severity: page}
+            exp_annotations: {summary: "A bucket's settings would delete records, or prevent deletes", runbook: docs/alerts/NovaBucketUnsafe.md}
+      - {eval_time: 9m, alertname: NovaBucketUnsafe}
   # A certificate nears its expiry, and is replaced.
   - interval: 1m
     input_series:
