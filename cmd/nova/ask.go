@@ -33,9 +33,6 @@ func mayAsk(c *cobra.Command) *cobra.Command {
 }
 
 func isTerminal(stream any) bool {
-	if w, ok := stream.(completingWriter); ok {
-		stream = w.to
-	}
 	file, ok := stream.(*os.File)
 	return ok && isatty.IsTerminal(file.Fd())
 }

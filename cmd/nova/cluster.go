@@ -146,7 +146,7 @@ func (c *clusterFlags) config(ctx context.Context, dials core.Dials, log *slog.L
 	within, cancel := context.WithTimeout(ctx, openWithin)
 	defer cancel()
 	if cfg.S3, err = c.s3(within); err == nil {
-		cfg.Where = c.where(cfg.S3)
+		cfg.Where, cfg.S3.Spell = c.where(cfg.S3), cfg.Spell
 		cfg.CacheCredentials, err = cacheCredentials()
 		err = errors.Join(err, c.fitParts(&cfg.Dials, cfg.S3.URL))
 	}

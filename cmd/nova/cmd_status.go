@@ -99,6 +99,7 @@ func (c *clusterFlags) overview(ctx context.Context, stores bool) (cfg overview.
 		within, cancel := context.WithTimeout(ctx, credentialsWithin)
 		defer cancel()
 		cfg.S3, cfg.NoS3 = c.s3(within)
+		cfg.S3.Spell = cfg.Spell
 	}
 	return cfg, done, nil
 }

@@ -14,6 +14,6 @@ func (m *metricsFlag) console(ctx context.Context, on *clusterFlags) (_ *overvie
 		return nil, func() {}, nil
 	}
 	cfg, done, err := on.overview(ctx, true)
-	cfg.Spell = nil // A page shows none of the server's flags.
+	cfg.Spell, cfg.S3.Spell = nil, nil // A page shows none of the server's flags.
 	return &cfg, done, err
 }

@@ -49,7 +49,7 @@ const aboutSettings = `# Settings
 
 Every flag of the commands that run a server, under the commands that have it. [Tuning](sizing.md#tuning) says which to change, and when.
 
-Each flag can also be set in the environment: ~--etcd-prefix~ is ~NOVA_ETCD_PREFIX~. The command line takes precedence. [The command line](commands.md#values) lists the accepted forms of durations, sizes and addresses. Credentials for S3 come from [AWS's usual sources](stores.md#connection-settings).
+Each flag can also be set in the environment: ~--etcd-prefix~ is ~NOVA_ETCD_PREFIX~. The command line takes precedence, and the settings in a server's directory come last. But no variable replaces the metastore or buckets of ~--data~. Two flags, or two variables, that name different clusters are refused. [The command line](commands.md#values) lists the accepted forms of durations, sizes and addresses. Credentials for S3 come from [AWS's usual sources](stores.md#connection-settings).
 `
 
 // docs/settings.md has every flag of the servers. A flag whose default or meaning differs between

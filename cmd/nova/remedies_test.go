@@ -99,6 +99,7 @@ var noAdviceToServe = map[string]string{
 	"a new one needs a name":         "nova serve gives one",
 	"has asked whether this cluster": "it reports what another process has done",
 	"curl -d removes newlines":       "the flag is curl's",
+	"without --abort resumes":        "the flag is of the command that follows",
 }
 
 // wrongUnderServe returns the commands of a fleet in a text, and the flags that are neither of nova serve

@@ -27,7 +27,6 @@ func newRoot() *cobra.Command {
 		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
-		defer completeOutput(c)
 		warnOfDeprecated(c)
 		warnOfEmpty(c)
 		warnOfUnknownVariables(c)
@@ -73,8 +72,7 @@ func (l *logFlags) logger() (*slog.Logger, error) {
 	if err := level.UnmarshalText([]byte(l.level)); err != nil {
 		return nil, fmt.Errorf("--log-level %q: give debug, info, warn or error", l.level)
 	}
-	advise, commands := spellerOf(l.among).Attr(targetOf(l.among).Setup()), completer{spellerOf(l.among)}
-	o := &slog.HandlerOptions{Level: level, ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr { return commands.attr(advise(groups, a)) }}
+	o := &slog.HandlerOptions{Level: level, ReplaceAttr: spellerOf(l.among).Attr(targetOf(l.among).Setup())}
 	switch l.format {
 	case "text":
 		return slog.New(slog.NewTextHandler(os.Stderr, o)), nil

@@ -165,7 +165,7 @@ func needsOfAdvised(advised remedy.Command) target.Needs {
 	if n, ok := advisedNeeds.Load(advised); ok {
 		return n.(target.Needs)
 	}
-	c, _, _ := newRoot().Find(strings.Fields(string(advised))[1:]) // A test checks that each exists.
+	c, _, _ := newRoot().Find(strings.Fields(string(advised))[1:]) // An unknown one has no flags.
 	var leading pflag.FlagSet
 	new(clusterFlags).register(&leading)
 	new(remote).register(&leading)

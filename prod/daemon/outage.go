@@ -86,7 +86,7 @@ func (c *Cluster) tryToWrite(ctx context.Context, store core.Store) (core.Op, co
 func (c *Cluster) whoIsAway() string {
 	away := c.incidents.Away()
 	if len(away) == 0 {
-		return "do the metastore and the stores answer? nova status says more"
+		return "do the metastore and the stores answer? " + c.Spell.Command("nova status") + " says more"
 	}
 	for i, what := range away {
 		away[i] = exec.DescribeOutage(what)

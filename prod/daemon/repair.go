@@ -102,7 +102,7 @@ func (b *allBuckets) moveHome(ctx context.Context, o admin.RepairOrder) (admin.R
 }
 
 func (b *allBuckets) salvage(stores []core.Store) *salvage.Cluster {
-	return &salvage.Cluster{Meta: b.c.checkedMeta(), Driver: b.driver, Env: &b.env, Stores: stores, Now: b.c.now}
+	return &salvage.Cluster{Meta: b.c.checkedMeta(), Driver: b.driver, Env: &b.env, Stores: stores, Now: b.c.now, Spell: b.c.Spell}
 }
 
 // checkPaused refuses while auditors are at work. A rebuild is safe beside them, but they delete its sources.
@@ -113,7 +113,8 @@ func (c *Cluster) checkPaused(ctx context.Context) error {
 	}
 	nodes, err := c.Nodes(ctx)
 	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Alive && n.Kind == "auditor" }); i >= 0 {
-		return fmt.Errorf("auditor %s deletes the copies that a rebuild needs: run nova pause all --for 1h --reason rebuild first", nodes[i].Name)
+		return fmt.Errorf("auditor %s deletes the copies that a rebuild needs: run %s --for 1h --reason rebuild first",
+			nodes[i].Name, c.Spell.Command("nova pause all"))
 	}
 	return err
 }
@@ -168,7 +169,8 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	}
 	switch {
 	case o.Rebuild && o.AcceptLoss:
-		return r, errors.New("--rebuild gives no record up: run it without --accept-loss, and then nova lost accept")
+		return r, fmt.Errorf("--rebuild gives no record up: run it without --accept-loss, and then %s",
+			c.Spell.Command("nova lost accept"))
 	case o.DropDamaged && !o.Rebuild:
 		return r, errors.New("--drop-damaged needs --rebuild")
 	}

@@ -82,7 +82,8 @@ func (o *Overview) backups(ctx context.Context) (b Backups, all outlook, err err
 func (s *Status) judgeBackups(d *core.Dials) {
 	stale := max(staleBackups*cmp.Or(d.BackupEvery, daemon.DefaultBackupEvery), 60_000)
 	if s.keepsBackups() && s.Backups.Known && s.At-s.Backups.Newest > stale {
-		s.Reasons = append(s.Reasons, "backups of the metastore: "+s.backupLine()+". Garbage stays until there are new ones: nova backup now takes one, or says why it cannot")
+		s.Reasons = append(s.Reasons, "backups of the metastore: "+s.backupLine()+". Garbage stays until there are new ones: "+
+			s.spell.Command("nova backup now")+" takes one, or says why it cannot")
 	}
 }
 
@@ -148,7 +149,8 @@ func (o *Overview) tellFloor(ctx context.Context, e *Explanation, key string, du
 	if due <= daemon.WallClock() {
 		e.is("garbage: it waits for a backup of the metastore")
 	}
-	e.tell(0, "the object is deleted only once all backups of the undo window know that it is dead, which is not so yet: see nova backup ls")
+	e.tell(0, "the object is deleted only once all backups of the undo window know that it is dead, which is not so yet: see %s",
+		o.Spell.Command("nova backup ls"))
 }
 
 // tellSweep reports whether the sweep of a restore watches an object.
@@ -168,7 +170,7 @@ func (o *Overview) tellSweep(ctx context.Context, e *Explanation, k *keys.Settle
 		e.watched("marker", r.Key, restored.At, 0)
 		if at := restored.At + o.Dials.OrphanGrace; i < restore.Held(rows) {
 			e.is("left over from before a restore: it may hold lost records, and stays until you delete it")
-			e.tell(0, "nova reclaim has it deleted if other settled objects have all its records")
+			e.tell(0, "%s has it deleted if other settled objects have all its records", o.Spell.Command("nova reclaim"))
 		} else {
 			e.is("left over from before a restore: it goes %s, unless it is the only copy of live records", When(at, daemon.WallClock()))
 			e.goes(at)

@@ -61,7 +61,7 @@ var words = template.FuncMap{
 	"moment":  func(at core.Ms) string { return Moment(at).String() },
 	"short":   short,
 	"span":    func(n core.Ms) string { return Span(n).String() },
-	"star":    func(n daemon.Node) string { return strings.TrimPrefix(starLine(&n), n.Name+"  ") },
+	"star":    func(n daemon.Node) string { return strings.TrimPrefix(starLine(&n, nil), n.Name+"  ") },
 	"when":    When,
 	"number":  number,
 	"count":   func(n int64) string { return number(uint64(n)) },

@@ -43,7 +43,7 @@ func (s *Status) copyLine() string {
 	}
 	switch {
 	case newest.To == "" && s.Copy.OneDisk:
-		line = "none: this disk holds the only copy of the records. nova backup copy --to DIR makes another"
+		line = "none: this disk holds the only copy of the records. " + s.spell.Command("nova backup copy") + " --to DIR makes another"
 	case newest.To == "":
 		line = "none"
 	case s.Copy.OneDisk && newest.SameDisk:

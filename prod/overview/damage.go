@@ -18,12 +18,16 @@ type Damage struct {
 	Copies  int64 `json:"copies"`  // slots and objects of backups or the change log that lack a copy
 }
 
-func (d *Damage) problems() (reasons []string) {
+func (d *Damage) problems(spell remedy.Speller) (reasons []string) {
 	if d.Records > 0 {
-		reasons = append(reasons, fmt.Sprintf("records in %s have no intact copy: nova lost ls says which. Run nova pause all --for 1h --reason rebuild at once: nova bucket repair --rebuild needs copies that auditors delete", count(d.Records, "place", "places")))
+		reasons = append(reasons, fmt.Sprintf("records in %s have no intact copy: %s says which. "+
+			"Run %s --for 1h --reason rebuild at once: %s needs copies that auditors delete",
+			count(d.Records, "place", "places"), spell.Command("nova lost ls"), spell.Command("nova pause all"),
+			spell.Command("nova bucket repair --rebuild")))
 	}
 	if d.Copies > 0 {
-		reasons = append(reasons, fmt.Sprintf("a copy of %s is missing or damaged: nova lost ls --copies says where", count(d.Copies, "slot or backup object", "slots or backup objects")))
+		reasons = append(reasons, fmt.Sprintf("a copy of %s is missing or damaged: %s says where",
+			count(d.Copies, "slot or backup object", "slots or backup objects"), spell.Command("nova lost ls --copies")))
 	}
 	return reasons
 }
@@ -38,9 +42,9 @@ func (s *Status) violationProblems() []string {
 		text += fmt.Sprintf(", such as %v", v.First[0])
 	}
 	if v.Unwatched > 0 {
-		text += ". nova reclaim removes objects that nothing watches"
+		text += ". " + s.spell.Command("nova reclaim") + " removes objects that nothing watches"
 	}
-	return []string{text + ". nova verify --quick --report checks again"}
+	return []string{text + ". " + s.spell.Command("nova verify --quick --report") + " checks again"}
 }
 
 // mostDamageFacts is how many damaged ranges an explanation names.
@@ -55,10 +59,10 @@ func (o *Overview) tellDamage(ctx context.Context, e *Explanation, id uint64, wa
 			return nil
 		}
 		if told++; told > mostDamageFacts {
-			e.tell(0, "further records have no intact copy: nova lost ls lists all")
+			e.tell(0, "further records have no intact copy: %s lists all", o.Spell.Command("nova lost ls"))
 			return errEnough
 		}
-		next := "Put the object back, or give them up: nova lost accept " + remedy.Argument(m.Handle())
+		next := "Put the object back, or give them up: " + o.Spell.Command("nova lost accept") + " " + remedy.Argument(m.Handle())
 		if m.Accepted {
 			next = "Their loss is accepted: an auditor checks once more, and gives them up"
 		}

@@ -146,7 +146,8 @@ func (o *Overview) remainsInObjects(ctx context.Context, all *outlook, isIn func
 		}
 		at, failures := o.ripe(&due, r)
 		if notParked == nil || failures > 0 {
-			all.Stalls = append(all.Stalls, "the duty "+due.Queue.String()+" has failed at one of its objects: see nova status")
+			all.Stalls = append(all.Stalls, "the duty "+due.Queue.String()+" has failed at one of its objects: see "+
+				o.Spell.Command("nova status"))
 			all.Stalls = slices.Compact(all.Stalls)
 		}
 		if m, _ := format.DecodeReapMarker(r.Val); due.Queue == keys.GC {
@@ -206,7 +207,8 @@ func (o *Overview) remainsInSlots(ctx context.Context, all *outlook, writtenBy c
 				return errEnough
 			}
 			if m.Parked || m.Missing != 0 {
-				all.Stalls = slices.Compact(append(all.Stalls, "slots of that time cannot be rewritten: see nova lost ls and nova parked ls"))
+				all.Stalls = slices.Compact(append(all.Stalls, "slots of that time cannot be rewritten: see "+
+					o.Spell.Command("nova lost ls")+" and "+o.Spell.Command("nova parked ls")))
 			}
 			note(all.Slots(m.Ready))
 			return nil

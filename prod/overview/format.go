@@ -35,7 +35,8 @@ func (s *Status) noteFormat(m format.Membership) {
 		s.NeedsUpgrade = append(s.NeedsUpgrade, needs[v]...)
 	}
 	if m.Upgrade.Unfinished {
-		s.Reasons = append(s.Reasons, "the upgrade to format "+m.Format().String()+" is not finished: run nova upgrade again, unless it is running")
+		s.Reasons = append(s.Reasons, "the upgrade to format "+m.Format().String()+" is not finished: run "+
+			s.spell.Command("nova upgrade")+" again, unless it is running")
 	}
 }
 
@@ -47,5 +48,6 @@ func (s *Status) formatLine() string {
 	if len(s.NeedsUpgrade) == 0 {
 		return s.Format.String()
 	}
-	return s.Format.String() + "; format " + format.Newest().String() + " (nova upgrade) is needed for " + strings.Join(s.NeedsUpgrade, ", and for ")
+	return s.Format.String() + "; format " + format.Newest().String() + " (" + s.spell.Command("nova upgrade") +
+		") is needed for " + strings.Join(s.NeedsUpgrade, ", and for ")
 }

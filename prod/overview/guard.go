@@ -25,12 +25,14 @@ func (o *Overview) Works(ctx context.Context) ([]daemon.Work, error) {
 }
 
 // judgeObjections reports the jobs of a running auditor to which its guard keeps objecting.
-func (s *Status) judgeObjections(w *daemon.Work) { s.Reasons = append(s.Reasons, objectionsOf(w)...) }
+func (s *Status) judgeObjections(w *daemon.Work) {
+	s.Reasons = append(s.Reasons, objectionsOf(w, s.spell)...)
+}
 
 // objectionsOf has a line for each kind of objection.
-func objectionsOf(w *daemon.Work) (lines []string) {
+func objectionsOf(w *daemon.Work, spell remedy.Speller) (lines []string) {
 	all := &w.Objections
-	effect := "The mutation was sent, because of --guard=report: run nova verify"
+	effect := "The mutation was sent, because of --guard=report: run " + spell.Command("nova verify")
 	if all.Refused {
 		effect = "It is refused and retried, so nothing is lost"
 	}
@@ -41,7 +43,7 @@ func objectionsOf(w *daemon.Work) (lines []string) {
 			text += ". The same rule is broken by " + human.Count(o.Alike, "more job") + " of this duty"
 		}
 		if o.Incident != "" {
-			file = "nova incident get " + remedy.Argument(o.Incident) + " saves the evidence"
+			file = spell.Command("nova incident get") + " " + remedy.Argument(o.Incident) + " saves the evidence"
 		}
 		lines = append(lines, fmt.Sprintf("the guard of auditor %s objects to the %s. %s. %s", w.Process, text, effect, file))
 		unnamed -= 1 + o.Alike
@@ -63,7 +65,7 @@ func (o *Overview) tellObjections(ctx context.Context, e *Explanation) error {
 	_, running, err := o.nodes(ctx)
 	for _, w := range works {
 		if slices.ContainsFunc(running, func(a Auditor) bool { return a.Name == w.Process }) {
-			for _, line := range objectionsOf(&w) {
+			for _, line := range objectionsOf(&w, o.Spell) {
 				e.tell(0, "work may be held up: %s", line)
 			}
 		}

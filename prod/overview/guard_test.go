@@ -19,7 +19,7 @@ func TestLikeObjectionsAreOneLine(t *testing.T) {
 			"It is refused and retried, so nothing is lost. nova incident get f saves the evidence",
 		"the guard of auditor a objects to 2 other jobs",
 	}
-	if got := objectionsOf(&w); !slices.Equal(got, want) {
+	if got := objectionsOf(&w, nil); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

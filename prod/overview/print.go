@@ -111,7 +111,8 @@ func memberLine(m *etcdmeta.Member) string {
 func (s *Status) printParts(w io.Writer) {
 	_, _ = fmt.Fprintf(w, "format\t%s\nbackups\t%s\nundo\t%s\n", s.formatLine(), s.metastoreBackupLine(), s.undoLine()) // The caller's Flush reports errors.
 	if s.Cuts > 0 {
-		_, _ = fmt.Fprintf(w, "cuts\t%s of a dead star ended lately: nova lost ls --dropped lists records behind the end\n", count(s.Cuts, "chain", "chains"))
+		_, _ = fmt.Fprintf(w, "cuts\t%s of a dead star ended lately: %s lists records behind the end\n",
+			count(s.Cuts, "chain", "chains"), s.spell.Command("nova lost ls --dropped"))
 	}
 	if line := s.copyLine(); line != "" {
 		_, _ = fmt.Fprintf(w, "copy\t%s\n", human.EscapeLine(line))
@@ -125,7 +126,7 @@ func (s *Status) printParts(w io.Writer) {
 	n := 0
 	for i := range s.Stars {
 		if x := &s.Stars[i]; isWorthALine(x) {
-			_, _ = fmt.Fprintf(w, "%s\t%s\n", head(n, "stars"), human.EscapeLine(starLine(x)))
+			_, _ = fmt.Fprintf(w, "%s\t%s\n", head(n, "stars"), human.EscapeLine(starLine(x, s.spell)))
 			n++
 		}
 	}
@@ -148,7 +149,7 @@ func isWorthALine(n *daemon.Node) bool {
 	return n.Alive || n.ToAbsorb > 0 || n.ToTrim > 0 || n.Unsettled > 0
 }
 
-func starLine(n *daemon.Node) string {
+func starLine(n *daemon.Node, spell remedy.Speller) string {
 	line := n.Name + "  " + n.State
 	if len(n.Classes) > 0 {
 		line += ", " + strings.Join(n.Classes, " and ")
@@ -159,7 +160,7 @@ func starLine(n *daemon.Node) string {
 	if !n.Alive && n.Unsettled > 0 {
 		line += fmt.Sprintf(". Other stars lead its streams, and the settle duty ends %s of it", count(int64(n.Unsettled), "chain", "chains"))
 		if !isOfServe(n.Name) {
-			line += ". Start it again, or: nova node decommission --star " + remedy.ShellWord(n.Name)
+			line += ". Start it again, or: " + spell.Command("nova node decommission") + " --star " + remedy.ShellWord(n.Name)
 		}
 	}
 	return line

@@ -67,6 +67,8 @@ type Status struct {
 	NeedsUpgrade []string       `json:"needs_upgrade"` // what is unavailable until nova upgrade has finished
 
 	UnservedClasses []string `json:"unserved_classes"` // their streams are served by stars of another class
+
+	spell remedy.Speller
 }
 
 // Auditor is an auditor that lives, and the part of every queue that it works on.
@@ -103,15 +105,15 @@ func StatusOf(ctx context.Context, c Config) Status {
 func statusOf(ctx context.Context, c Config) Status {
 	meta, err := c.metastore(ctx)
 	if err != nil {
-		return NoAnswerOf(nil, c.Setup.Error(err))
+		return NoAnswerOf(nil, c.Spell.Error(err, c.Setup))
 	}
 	members, err := meta.Health(ctx)
 	if err != nil {
-		return NoAnswerOf(members, c.Setup.Error(err))
+		return NoAnswerOf(members, c.Spell.Error(err, c.Setup))
 	}
 	o, err := Open(ctx, c)
 	if err != nil {
-		return NoAnswerOf(members, c.Setup.Error(err))
+		return NoAnswerOf(members, c.Spell.Error(err, c.Setup))
 	}
 	defer o.Close()
 	return o.status(ctx, members)
@@ -121,6 +123,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	ctx, cancel := context.WithTimeout(ctx, readWithin)
 	defer cancel()
 	s := Status{At: daemon.WallClock(), Name: o.Identity().Name, ID: o.Identity().ID, Etcd: members, Reasons: []string{}, Unread: []string{}, Duties: make([]Duty, keys.Queues)}
+	s.spell = o.Spell
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	read := func(what string, f func() error) {
@@ -189,7 +192,8 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	s.judge(&o.config)
 	if len(s.Auditors) == 0 && !errors.Is(o.noStores, ErrNotWanted) { // They would have ended.
 		if err := o.Outdated(ctx); err != nil { // Then no other remedy applies.
-			s.Verdict, s.Reasons = Look, []string{"no star or auditor starts on this metastore, and the rest of this status is out of date: " + o.config.Setup.Error(err).Error()}
+			s.Verdict, s.Reasons = Look, []string{"no star or auditor starts on this metastore, and the rest of this status is out of date: " +
+				o.config.Spell.Error(err, o.config.Setup).Error()}
 		}
 	}
 	return s
@@ -235,14 +239,15 @@ func (s *Status) judge(c *Config) {
 	}
 	for i := range s.Stars {
 		if n := &s.Stars[i]; len(n.Replicas) < n.ConfiguredReplicas {
-			look("star %s writes %s. It takes a bucket back once that accepts writes; for one that is lost: nova bucket retire BUCKET", n.Name, replicasOf(n))
+			look("star %s writes %s. It takes a bucket back once that accepts writes; for one that is lost: %s BUCKET",
+				n.Name, replicasOf(n), s.spell.Command("nova bucket retire"))
 		}
 	}
 	if s.Auditors == nil && !s.unread("stars and auditors") {
-		look("no auditor runs: nothing is rewritten, and no garbage goes. %s", remedy.StartAuditor.For(c.Setup))
+		look("no auditor runs: nothing is rewritten, and no garbage goes. %s", c.Spell.Advice(remedy.StartAuditor, c.Setup))
 	}
 	if !slices.ContainsFunc(s.Stars, func(n daemon.Node) bool { return n.Alive }) && !s.unread("stars and auditors") {
-		look("no star runs: nobody can append or read. %s", remedy.StartStar.For(c.Setup))
+		look("no star runs: nobody can append or read. %s", c.Spell.Advice(remedy.StartStar, c.Setup))
 	}
 	for i := range s.Duties {
 		if d := &s.Duties[i]; d.State == Still || d.State == Failing || d.State == Behind {
@@ -250,12 +255,13 @@ func (s *Status) judge(c *Config) {
 		}
 	}
 	if s.Parked > 0 {
-		look("%s failed for good: nova parked ls says why", human.Count(s.Parked, "marker"))
+		look("%s failed for good: %s says why", human.Count(s.Parked, "marker"), s.spell.Command("nova parked ls"))
 	}
 	if s.Missing > 0 {
-		look("%s missing in every store: nova lost ls names the records", count(s.Missing, "slot is", "slots are"))
+		look("%s missing in every store: %s names the records",
+			count(s.Missing, "slot is", "slots are"), s.spell.Command("nova lost ls"))
 	}
-	s.Reasons = append(s.Reasons, s.Damage.problems()...)
+	s.Reasons = append(s.Reasons, s.Damage.problems(s.spell)...)
 	s.Reasons = append(s.Reasons, s.violationProblems()...)
 	for _, what := range s.Unread {
 		look("not read: %s", what)

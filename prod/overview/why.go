@@ -161,7 +161,7 @@ func decoded[T any](ctx context.Context, o *Overview, key string, decode func(st
 		return v, false, err
 	}
 	if v, err = decode(r.Val); err != nil {
-		return v, true, fmt.Errorf("row %s: %w: nova verify says more", key, err)
+		return v, true, fmt.Errorf("row %s: %w: %s says more", key, err, o.Spell.Command("nova verify"))
 	}
 	return v, true, nil
 }

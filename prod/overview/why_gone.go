@@ -94,7 +94,8 @@ func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation,
 	}
 	if gone == nil {
 		e.State = "there is nothing of this name"
-		e.tell(0, "give a basin, basin/stream, basin/stream@number, the key of an object, a star, or a marker as nova parked ls prints it")
+		e.tell(0, "give a basin, basin/stream, basin/stream@number, the key of an object, a star, or a marker as %s prints it",
+			o.Spell.Command("nova parked ls"))
 		e.tell(0, "this confirms no erasure: the bytes of a deleted stream can outlast its entry in the audit logs")
 		tellReach(&e, begins)
 		return e, nil
@@ -169,8 +170,10 @@ func (o *Overview) tellPredecessor(ctx context.Context, e *Explanation, address 
 			deleted, at, when = s.deletedAt, human.Instant(time.UnixMilli(int64(s.deletedAt-1))), ""
 		}
 		basin, stream, _ := strings.Cut(address, "/")
-		e.tell(deleted, "an earlier stream of this name was deleted %s. Within the undo window, this brings it back%s: nova stream recover -b %s --at %s --to NEW %s",
-			deletedBy(s.byClient), when, remedy.ShellWord(basin), at, remedy.Argument(stream))
+		e.tell(deleted, "an earlier stream of this name was deleted %s. Within the undo window, this brings it back%s: "+
+			"%s -b %s --at %s --to NEW %s",
+			deletedBy(s.byClient), when, o.Spell.Command("nova stream recover"), remedy.ShellWord(basin), at,
+			remedy.Argument(stream))
 	}
 	remains, err := o.tellRemains(ctx, e, o.recordsOf(gone))
 	if err == nil {

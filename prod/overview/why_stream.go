@@ -96,7 +96,7 @@ func (o *Overview) whyBasin(ctx context.Context, what string) (Explanation, erro
 	if estimated {
 		streams = "an estimated " + streams
 	}
-	e.tell(0, "it has %s, which nova stream ls -b %s lists", streams, e.Name)
+	e.tell(0, "it has %s, which %s -b %s lists", streams, o.Spell.Command("nova stream ls"), e.Name)
 	return e, err
 }
 
@@ -265,7 +265,7 @@ func (o *Overview) tellPlace(ctx context.Context, e *Explanation, id, seq uint64
 		return err
 	}
 	if in.Name == "" {
-		e.tell(0, "no ref covers it any more: nova deletions lists which objects went, and why")
+		e.tell(0, "no ref covers it any more: %s lists which objects went, and why", o.Spell.Command("nova deletions"))
 		return nil
 	}
 	e.tell(0, "it is in %s %s: %s", in.Kind, in.Name, in.State)
@@ -288,7 +288,7 @@ func (o *Overview) whyStar(ctx context.Context, name string) (Explanation, error
 		case n.Kind == "auditor" && (n.Name == name || strings.HasPrefix(n.Name, name+"-")):
 			e.Kind = "auditor"
 			e.is("%s", n.State)
-			e.tell(0, "process %s: nova status says which shards of the duties it holds", n.Name)
+			e.tell(0, "process %s: %s says which shards of the duties it holds", n.Name, o.Spell.Command("nova status"))
 		}
 	}
 	if star == nil {
@@ -316,13 +316,16 @@ func (o *Overview) whyStar(ctx context.Context, name string) (Explanation, error
 				e.tell(c.head.SweptAt, "epoch %d ended: %s of it wait to be rewritten or deleted", id.epoch, count(int64(c.head.Cut-c.trim.Trimmed), "slot", "slots"))
 			}
 		case format.ChainSwept:
-			e.tell(c.head.CutAt, "epoch %d ended at slot %d. The duty settle deletes what lies behind that, and first keeps intact slots for a day: nova lost ls --dropped", id.epoch, c.head.Cut)
+			e.tell(c.head.CutAt, "epoch %d ended at slot %d. The duty settle deletes what lies behind that, "+
+				"and first keeps intact slots for a day: %s",
+				id.epoch, c.head.Cut, o.Spell.Command("nova lost ls --dropped"))
 		default:
 			e.tell(c.head.CutAt, "epoch %d is being ended by the duty settle, which absorbs what was acknowledged", id.epoch)
 		}
 	}
 	if star.State == "dead" && star.Unsettled == 0 && star.ToTrim == 0 && !isOfServe(name) {
-		e.tell(0, "nothing of it is left to do. nova node decommission --star %s removes what names it", remedy.ShellWord(name))
+		e.tell(0, "nothing of it is left to do. %s --star %s removes what names it",
+			o.Spell.Command("nova node decommission"), remedy.ShellWord(name))
 	}
 	return e, nil
 }

@@ -78,7 +78,8 @@ func (s *Store) askCluster(ctx context.Context, via provider.Sender, want format
 	for reads := 1; err == nil && got != want && reads < core.DamagedReads; reads++ {
 		got, err = s.readCluster(ctx, via, want.ID)
 	}
-	remedy := fmt.Sprintf("if only that object is lost or damaged, run nova bucket repair-identity %s, with --from-backup if the metastore is lost or stopped", s.name)
+	remedy := fmt.Sprintf("if only that object is lost or damaged, run %s %s, with --from-backup if the metastore is lost or stopped",
+		s.e.spell.Command("nova bucket repair-identity"), s.name)
 	key := s.e.root + want.ID + "/" + clusterKey
 	var f *Fault
 	switch {

@@ -23,6 +23,7 @@ import (
 	"nova/core/format"
 	"nova/internal/provider"
 	"nova/internal/reload"
+	"nova/internal/remedy"
 )
 
 // Config says how an endpoint is reached.
@@ -73,6 +74,8 @@ type Config struct {
 	Cloud provider.Cloud
 	// Renamed gives the present name of each bucket that the cluster knows by another.
 	Renamed map[string]string
+	// Spell writes the commands that errors advise; may be nil.
+	Spell remedy.Speller
 }
 
 // Endpoint is one server or account. On S3, parts are copied between its stores inside the server.
@@ -83,6 +86,7 @@ type Endpoint struct {
 	backend Backend             // nil: a server
 	cloud   provider.Cloud      // nil: S3, or the backend
 	renamed map[string]string
+	spell   remedy.Speller
 
 	url     string
 	cluster format.Cluster
@@ -167,7 +171,7 @@ func Connect(c Config) (*Endpoint, error) {
 	if c.KMSKey != "" {
 		e.sse, e.kmsKey = types.ServerSideEncryptionAwsKms, &c.KMSKey
 	}
-	e.renewed, e.about, e.renamed = renewed, about, c.Renamed
+	e.renewed, e.about, e.renamed, e.spell = renewed, about, c.Renamed, c.Spell
 	e.clock.now, e.allowVersioning = c.Now, c.AllowVersioning
 	e.singlePut.Store(c.SinglePut || !about.Multipart)
 	e.http = e.clientOver(c.Transport)

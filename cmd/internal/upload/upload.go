@@ -15,6 +15,7 @@ import (
 	"nova/core/keys"
 	copies "nova/core/mirror"
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/dirstore"
 	"nova/prod/mirror"
 	"nova/prod/s3store"
@@ -160,13 +161,7 @@ func (d *difference) explain(dir, bucket, endpoint string) error {
 	return nil
 }
 
-// shellWord quotes a word for a shell, if it needs that.
-func shellWord(word string) string {
-	if strings.ContainsAny(word, " \t\n'\"\\$`&|;<>()*?[]{}#!~") {
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return word
-}
+var shellWord = remedy.ShellWord
 
 // listing reads a bucket's keys in order.
 type listing struct {

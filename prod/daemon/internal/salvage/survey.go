@@ -11,6 +11,7 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/core/protocol"
+	"nova/internal/remedy"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
 )
@@ -22,6 +23,7 @@ type Cluster struct {
 	Env    *core.Env    // its home is the one that remains
 	Stores []core.Store // that remain, and answer
 	Now    func() core.Ms
+	Spell  remedy.Speller
 
 	streams map[uint64]*stream
 }
@@ -88,7 +90,7 @@ func (c *Cluster) eachRef(ctx context.Context, kind format.RowKind, f func(*stre
 	_, err := scan.Rows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
 		ref, err := plan.DecodeRefRow(r)
 		if err != nil {
-			return fmt.Errorf("%w: see nova verify", err)
+			return fmt.Errorf("%w: see %s", err, c.Spell.Command("nova verify"))
 		}
 		id, _, err := keys.ParseRef(r.Key)
 		if s := c.streams[id]; err == nil && s != nil && ref.Kind == kind {
@@ -161,7 +163,7 @@ func (c *Cluster) readChains(ctx context.Context) (all []chain, err error) {
 			}
 		}
 		if err != nil {
-			return fmt.Errorf("row %s: %w: see nova verify", r.Key, err)
+			return fmt.Errorf("row %s: %w: see %s", r.Key, err, c.Spell.Command("nova verify"))
 		}
 		return nil
 	})

@@ -1,9 +1,6 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-	"log/slog"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,12 +11,13 @@ import (
 
 	"nova/cmd/internal/target"
 	"nova/internal/datadir"
+	"nova/internal/remedy"
 )
 
 var (
 	// printedArgument matches a placeholder, or the place of a value that is added to the text.
 	printedArgument = regexp.MustCompile(`^([A-Z]{2,}|%.*|all|)$`)
-	// requiredInUse matches the flags in a command's usage line that complete does not add.
+	// requiredInUse matches the flags in a command's usage line that no target gives.
 	requiredInUse = regexp.MustCompile(`--(at|to)\b`)
 )
 
@@ -65,14 +63,42 @@ func wrongInCommand(c *cobra.Command, after string, isReference bool) (wrong []s
 	return wrong
 }
 
+var (
+	commandWords = regexp.MustCompile(`(?:^|[\s(])(nova [a-z][a-z-]*)( [a-z][a-z-]*)?`)
+	// These match before and after a command that is spoken of, as in "the last nova backup copy".
+	beforeNoun = regexp.MustCompile(`(?i)\b(a|another|the|last|whole|that|of|by|before) $`)
+	afterNoun  = regexp.MustCompile(`^ (can|found|has changed|into) `)
+)
+
+// advisedCommand is a command that a text advises to run.
+type advisedCommand struct {
+	path       string
+	start, end int // of the path in the text
+}
+
+func advisedIn(text string, isPath map[string]bool) (all []advisedCommand) {
+	for _, at := range commandWords.FindAllStringSubmatchIndex(text, -1) {
+		start, end := at[2], at[1]
+		if !isPath[text[start:end]] {
+			end = at[3]
+		}
+		if path := text[start:end]; isPath[path] && !beforeNoun.MatchString(text[:start]) && !afterNoun.MatchString(text[end:]) {
+			all = append(all, advisedCommand{path, start, end})
+		}
+	}
+	return all
+}
+
 // onlyNamed are parts of messages that name a command without advising a command line.
 var onlyNamed = []string{"since the backup: run them again", "holds no whole copy, since", "nova copy keeps the numbers", "nova token issue, ls or revoke"}
 
 // Every text is checked, whether or not a test can provoke it.
 func TestPrintedCommandsExistAndHaveTheirArguments(t *testing.T) {
 	root, help, checked := newRoot(), "", 0
+	isPath := map[string]bool{}
 	for commands := []*cobra.Command{root}; len(commands) > 0; commands = commands[1:] {
 		commands = append(commands, commands[0].Commands()...)
+		isPath[commands[0].CommandPath()] = !commands[0].HasSubCommands()
 		help += commands[0].Long + commands[0].UsageString()
 	}
 	imperative := regexp.MustCompile(`(?:\b(?:[Rr]un|[Ss]ee|then):? |^  |\n  )nova((?: [a-z][a-z-]*){1,2})`)
@@ -84,9 +110,9 @@ func TestPrintedCommandsExistAndHaveTheirArguments(t *testing.T) {
 					t.Errorf("%s: there is no nova%s, in %q", file, m[1], text)
 				}
 			}
-			isProse := strings.Contains(help, text) || strings.Count(text, "\n") > 1 || flagsOfCommands()[text] != nil ||
+			isProse := strings.Contains(help, text) || strings.Count(text, "\n") > 1 || isPath[text] ||
 				slices.ContainsFunc(onlyNamed, func(part string) bool { return strings.Contains(text, part) })
-			for _, a := range advisedIn(text) {
+			for _, a := range advisedIn(text, isPath) {
 				c, _, _ := root.Find(strings.Fields(a.path)[1:])
 				inParentheses := strings.HasSuffix(text[:a.start], "(") || strings.HasSuffix(text[:a.start], "(see ")
 				if checked++; strings.HasPrefix(a.path, "nova sim ") { // These print their commands in pieces.
@@ -103,65 +129,53 @@ func TestPrintedCommandsExistAndHaveTheirArguments(t *testing.T) {
 	}
 }
 
-// printedBy runs a command line whose command only prints a text: to standard output, as its error, and in a log.
-func printedBy(t *testing.T, text string, line ...string) (out, errs, logged string) {
-	t.Helper()
-	var o, e, l strings.Builder
-	root := newRoot()
-	c, _, err := root.Find(line)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		_, _ = fmt.Fprint(c.OutOrStdout(), text)
-		l.WriteString(completer{spellerOf(c.Flags())}.attr(slog.String(slog.MessageKey, text)).Value.String())
-		return errors.New(text)
-	}
-	execute(t.Context(), root, line, strings.NewReader(""), &o, &e)
-	return o.String(), e.String(), l.String()
-}
-
 func TestPrintedCommandsAddressTheSameCluster(t *testing.T) {
 	dir := t.TempDir()
-	if err := datadir.WriteSettings(dir, map[string]string{"etcd": "unix:///socket", target.ServerURL: "http://127.0.0.1:7071"}); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, datadir.WriteSettings(dir, map[string]string{"etcd": "unix:///socket", target.ServerURL: "https://127.0.0.1:7071"}))
 	t.Setenv("NOVA_S3_REGION", "of-this-shell")
-	data := "--data " + shellWord(dir)
-	for _, c := range []struct{ line, text, want string }{
-		{"status", "see nova lost ls", ""},
-		{"status --data DIR", "see nova lost ls --dropped, then nova resume all.", "see nova lost ls --dropped " + data + ", then nova resume all " + data + "."},
-		{"why x --data DIR", "nova stream ls -b b lists", "nova stream ls --server http://127.0.0.1:7071 -b b lists"},
-		{"status --etcd http://a:1,http://b:1 --etcd-prefix it's --local-dials --no-stores", "nova why KEY", `nova why --etcd http://a:1,http://b:1 --etcd-prefix 'it'\''s' --local-dials KEY`},
-		{"status --postgres postgres://u@db:5/n --bucket b", "nova verify, nova reclaim", "nova verify --bucket b --postgres 'postgres://u@db:5/n', nova reclaim --bucket b --postgres 'postgres://u@db:5/n'"},
-		{"status --postgres postgres://u:secret@db/n", "run nova verify", "run nova verify --postgres URL"},
-		{"status --postgres postgres://db/n?password=secret", "run nova verify", "run nova verify --postgres URL"},
-		{"status --etcd-password secret", "run nova verify", ""},
-		{"status --postgres postgres://db/n --bucket b", "nova stream ls lists", ""},
-		{"status --data DIR", `stream "\"my nova status": see nova verify`, `stream "\"my nova status": see nova verify ` + data},
-		{"status --data DIR", "the last nova backup copy failed: see nova bucket retire --help, or nova verify --data copy", ""},
-		{"serve --data DIR --bucket b", "see nova status", "see nova status " + data},
-		{"dev --data DIR", "see nova status", ""},
-		{"stream ls --server b:1 --bucket old", "nova basin ls, nova upgrade", "nova basin ls --server b:1, nova upgrade"},
-		{"stream ls --server b:1", "run:\n  nova stream recover 'my nova' --at T", ""},
+	for _, c := range []struct{ line, advised, want string }{
+		{"status", "lost ls", ""},
+		{"status --data DIR --json", "lost ls --dropped", "--data DIR"},
+		{"NOVA_DATA=DIR status", "resume all", "--data DIR"},
+		{"why x --data DIR", "stream ls", "--server https://127.0.0.1:7071"},
+		{"NOVA_SERVER=https://localhost:7071 stream recover s --data DIR", "stream set", "--server https://localhost:7071"},
+		{"NOVA_SERVER=other:1 why x --data DIR", "stream recover", "--data DIR"},
+		{"status --etcd a:1,b:1 --etcd-prefix it's --local-dials", "why", `--etcd a:1,b:1 --etcd-prefix 'it'\''s' --local-dials`},
+		{"status --postgres postgres://u@db:5/n --bucket b", "verify", "--bucket b --postgres 'postgres://u@db:5/n'"},
+		{"status --postgres postgres://u:secret@db/n", "verify", "--postgres URL"},
+		{"status --postgres postgres://db/n?password=secret", "verify", "--postgres URL"},
+		{"NOVA_POSTGRES=postgres://u:secret@db/n status", "verify", ""},
+		{"status --etcd-password secret", "verify", ""},
+		{"status --postgres postgres://db/n --bucket b", "stream ls", ""},
+		{"serve --data DIR --bucket b", "status", "--data DIR"},
+		{"serve --data DIR", "basin set", "--server https://127.0.0.1:7071"},
+		{"dev --data DIR", "status", ""},
+		{"stream ls --server b:1 --bucket old", "basin ls", "--server b:1"},
+		{"stream ls --server b:1 --bucket old", "upgrade", ""},
 	} {
-		line := strings.Fields(c.line)
-		if i := slices.Index(line, "DIR"); i >= 0 {
-			line[i] = dir
-		}
-		if c.want == "" {
-			c.want = c.text
-		}
-		out, errs, logged := printedBy(t, c.text, line...)
-		wantOut := c.want
-		if line[0] == "stream" || line[0] == "serve" { // Standard output may hold records.
-			wantOut = c.text
-		}
-		if out != wantOut || !strings.HasSuffix(errs, "nova: "+c.want+"\n") || logged != c.want {
-			t.Errorf("nova %s prints %q, %q and %q; want %q", c.line, out, errs, logged, c.want)
-		}
+		t.Run(c.line, func(t *testing.T) {
+			line := strings.Fields(strings.ReplaceAll(c.line, "DIR", dir))
+			if name, value, isVariable := strings.Cut(line[0], "="); isVariable {
+				t.Setenv(name, value)
+				line = line[1:]
+			}
+			want := strings.TrimSpace("nova " + c.advised + " " + strings.ReplaceAll(c.want, "DIR", shellWord(dir)))
+			if got := spell(parsed(t, line...), remedy.Command("nova "+c.advised)); got != want {
+				t.Errorf("%s, want %s", got, want)
+			}
+		})
 	}
-	if out, _, _ := printedBy(t, "see nova lost ls", "status", "--data", dir, "--json"); out != "see nova lost ls" {
-		t.Errorf("JSON became %q", out)
-	}
+}
+
+func TestEverySwitchIsPrintedWithoutAnArgument(t *testing.T) {
+	var all pflag.FlagSet
+	new(clusterFlags).register(&all)
+	all.VisitAll(func(f *pflag.Flag) {
+		if f.Value.Type() != "bool" {
+			return
+		}
+		if got := spell(parsed(t, "status", "--postgres=p", "--"+f.Name+"=false"), "nova why"); !strings.Contains(got, f.Name+"=false") {
+			t.Error(got)
+		}
+	})
 }
