@@ -37,6 +37,7 @@ var (
 type Limits struct {
 	PartBytes  int64 // a larger object is read and written in parts of this size
 	CheckBytes int64 // a copy up to this size is read back whole by each run; see mirror.Fits
+	PageKeys   int   // of a listing of a bucket
 }
 
 // store is a source or a target.
@@ -60,22 +61,25 @@ func (s store) do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply,
 }
 
 func (s store) list(ctx context.Context, prefixes ...string) (all []core.Item, err error) {
-	limit := page
+	// A store asks for one more key, which would take a second request after a full page.
+	limit := cmp.Or(s.limits.PageKeys, page-1)
 	if s.isDirectory() { // Each page would read whole folders.
 		limit = math.MaxInt32
 	}
+	l := lister{requests: make(chan struct{}, abreast)}
+	l.page = func(ctx context.Context, prefix, after string) (reply core.Reply, err error) {
+		err = s.retry(ctx, 0, func(ctx context.Context) (err error) {
+			reply, err = s.do(ctx, core.List(s.Name(), prefix, after, limit), nil)
+			return err
+		})
+		return reply, err
+	}
 	for _, prefix := range prefixes {
-		for reply, after := (core.Reply{More: true}), ""; reply.More; {
-			if err := s.retry(ctx, 0, func(ctx context.Context) (err error) {
-				reply, err = s.do(ctx, core.List(s.Name(), prefix, after, limit), nil)
-				return err
-			}); err != nil {
-				return nil, fmt.Errorf("list %s: %w", s.Place(), err)
-			}
-			if all = append(all, reply.Items...); len(reply.Items) > 0 {
-				after = all[len(all)-1].Key
-			}
+		listed, err := l.list(ctx, keyRange{prefix: prefix})
+		if err != nil {
+			return nil, fmt.Errorf("list %s: %w", s.Place(), err)
 		}
+		all = append(all, listed...)
 	}
 	return all, nil
 }
