@@ -16,6 +16,9 @@ func (d *tapeChoices) FaultFor(e *Effect) faults.Kind {
 	if !d.drawsFaults() || d.Plan.Quiet() || e.Op.Kind == core.KGive || e.Op.Kind == core.KStage {
 		return faults.None
 	}
+	if k := d.mergeFault(e); k != faults.None || d.sparesForMerges() {
+		return k
+	}
 	if d.stalls(e) {
 		return faults.Late
 	}

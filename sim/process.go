@@ -33,6 +33,8 @@ type Proc struct {
 	trouble  trouble
 	failure  failure
 
+	settledSources map[core.Path]int // that each rewrite has read: see followMerge; never ranged over
+
 	session      string // under which the metastore keeps the process's leased rows; "": none now
 	sessionCount int    // sessions that the process has had
 

@@ -179,6 +179,7 @@ func New(c Config) *Sim {
 	} else if c.Dials == nil && !s.drawProductionDials() {
 		s.Options.MostRows = [8]int64{12}[s.choose("most rows", 8)]
 		s.drawTheme()
+		s.drawMerges()
 	}
 	if c.Restores {
 		s.enableRestores()

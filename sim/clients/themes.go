@@ -51,6 +51,10 @@ func (w *Workload) fitProfile(s *sim.Sim) {
 		w.mishapEvery = 0 // A retired store may have had the last intact replica.
 	default:
 	}
+	if s.Options.Merges {
+		lasting.streams, lasting.bundle, lasting.fat = 4, 3, false
+		w.profile, w.hasBasin, w.deletesMuch, w.mishapEvery = lasting, false, false, 0
+	}
 }
 
 // askByTheme takes the place of some requests, and reports whether it has.
@@ -58,6 +62,8 @@ func (w *Workload) askByTheme(s *sim.Sim) bool {
 	switch t, theme := s.Tape(), s.Options.Theme; {
 	case w.oracle == nil:
 		return false
+	case s.Options.Merges && t.Chance(3, 4): // Appends trickle until the faults end, so that each rewrite adds little.
+		return t.Chance(3, 4)
 	case theme != sim.NoTheme && t.Chance(1, 32) && isAnythingParked(s):
 		w.unparkSome(s)
 	case theme == sim.DamagedObjects && s.Count.Effects > int64(s.Effects/4),
