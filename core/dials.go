@@ -84,7 +84,6 @@ type Dials struct {
 	LateRows      int   `json:",omitzero"` // keys of settled objects that stay watched for such writes
 	TrimBucket    Ms    `json:",omitzero"` // a trim brings the retention duty at the next multiple of this; zero: of GateRetry
 	StreamIdle    Ms    `json:",omitzero"` // a star may drop a stream from memory that was not used for this long; zero: never
-	KeptStreams   int   `json:",omitzero"` // it drops none while it has no more than these
 	SlotsAhead    int   `json:",omitzero"` // slots that a settlement reads at the same time, at most; zero also has it absorb one transaction at a time
 	BackupEvery   Ms    `json:",omitzero"` // how often the metastore is backed up; a host that keeps the change log sets it, and only then do deletes wait for the floor
 	MinReplicas   int   `json:",omitzero"` // a star acknowledges no slot that is in fewer stores, and refuses appends while its chain has fewer
@@ -95,6 +94,8 @@ type Dials struct {
 	BacklogBytes  int64 `json:",omitzero"` // with AbsorbRate: the same for their small chunks, see plan.SlotWeight
 	ManySlots     int   `json:",omitzero"` // a rewrite that reads small chunks of this many slots first tries without their footers
 	KeepDropped   Ms    `json:",omitzero"` // intact slots above a cut stay this long after the chain was swept; hosts set it
+	KeptStreams   int   `json:",omitzero"` // a star drops no idle stream while it has no more than these
+	// A new dial goes last: journals hold the dials by position.
 }
 
 // MaxEntriesPerRow is the highest Dials.EntriesPerRow: the transaction that deletes a row
