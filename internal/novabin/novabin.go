@@ -34,8 +34,11 @@ const Directory = "419e2973"
 // Guard is the commit of the release that introduced the guard of auditors. It has format 3.
 const Guard = "fcddb264"
 
+// Undo is the commit of the release that introduced the recovery of streams. It has format 3.
+const Undo = "25f18df4"
+
 // Latest is the commit of the last release.
-const Latest = Guard
+const Latest = Undo
 
 var linking sync.Mutex
 

@@ -25,6 +25,7 @@ type manifest struct {
 	Token    string // in the directory's file of tokens, if it has one
 	Issued   []issuedToken
 	Incident string // the name of the incident file among the objects, if there is one
+	HeldAt   string `json:",omitempty"` // the --at of an unfinished recovery, if there is one
 }
 
 // issuedToken is a token that was issued through the API.

@@ -27,6 +27,7 @@ const (
 	release4 = novabin.Postgres
 	release5 = novabin.Directory
 	release6 = novabin.Guard
+	release7 = novabin.Undo
 )
 
 func must(t *testing.T, err error) {

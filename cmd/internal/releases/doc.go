@@ -4,6 +4,7 @@
 // manifest of its streams. Those from release 0.4 on are of nova serve, the others are of nova dev.
 // Releases from 0.5 on also wrote a cluster on PostgreSQL, and from 0.6 on one without a bucket. That of
 // release 0.7 has a backup copy, and an incident file, for which the release ran with one bug.
+// Release 0.8 also left a deleted stream that only the hold of an unfinished recovery keeps.
 // A record is what record.Run of its release returns for the seed in its header.
 //
 // The tests open each directory, read, append, drain and verify. They restore its metastore from its

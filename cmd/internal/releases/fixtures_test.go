@@ -31,7 +31,9 @@ import (
 )
 
 // ofFormat3 are the fixtures of nova serve that have an etcd.
-var ofFormat3 = []string{release3, release4, release5, release5 + withoutBucket, release6, release6 + withoutBucket}
+var ofFormat3 = []string{
+	release3, release4, release5, release5 + withoutBucket, release6, release6 + withoutBucket, release7, release7 + withoutBucket,
+}
 
 // The subtests share one build of nova.
 func TestToday(t *testing.T) {
@@ -44,6 +46,7 @@ func TestToday(t *testing.T) {
 		t.Run("restores "+name, func(t *testing.T) { t.Parallel(); testRestore(t, nova, name) })
 	}
 	t.Run("continues "+backupCopy, func(t *testing.T) { t.Parallel(); testCopyContinues(t, nova) })
+	t.Run("recovers from "+withHold, func(t *testing.T) { t.Parallel(); testHold(t, nova) })
 	t.Run("serves the old routes", func(t *testing.T) { t.Parallel(); testOldRoutes(t, nova) })
 }
 
@@ -121,7 +124,7 @@ func restore(t *testing.T, nova novabin.Binary, name, dir string, m *manifest) {
 
 // The record is of a seed that passes. It need not fit today's machines, but it must run to its end.
 func TestAReleasedRecordIsJudged(t *testing.T) {
-	for _, release := range []string{release3, release4, release5, release6} {
+	for _, release := range []string{release3, release4, release5, release6, release7} {
 		t.Run(release, func(t *testing.T) { judgeRecord(t, release) })
 	}
 }

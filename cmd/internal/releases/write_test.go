@@ -30,12 +30,14 @@ func TestWriteFixtures(t *testing.T) {
 	if !*writeFixtures {
 		t.Skip("overwrites the committed fixtures: pass -write-fixtures to regenerate them")
 	}
-	for _, release := range append([]string{release1, release2, release4 + onPostgres, release5 + onPostgres, release6 + onPostgres}, ofFormat3...) {
+	ofPostgres := []string{release4 + onPostgres, release5 + onPostgres, release6 + onPostgres, release7 + onPostgres}
+	for _, release := range slices.Concat([]string{release1, release2}, ofPostgres, ofFormat3) {
 		t.Run(release, func(t *testing.T) {
 			dir, m := writeDirectory(t, release)
 			pack(t, release, dir, m)
 		})
 	}
+	t.Run(withHold, writeHold)
 	t.Run("interfaces", writeInterfaces)
 	t.Run(release0, func(t *testing.T) {
 		dir, m := writeDirectory(t, release0)
