@@ -19,13 +19,14 @@ var ErrDials = errors.New("recorded by a build that has other dials")
 var dialNames = hashDialNames(allDials)
 
 // A journal of an earlier release has only the first dials. The others are zero, which turns them off.
-const format1Dials, format2Dials, format3Dials = 49, 59, 66
+const format1Dials, format2Dials, format3Dials, release08Dials = 49, 59, 66, 67
 
 var (
-	allDials         = reflect.TypeFor[core.Dials]().NumField()
-	format1DialNames = hashDialNames(format1Dials)
-	format2DialNames = hashDialNames(format2Dials)
-	format3DialNames = hashDialNames(format3Dials)
+	allDials           = reflect.TypeFor[core.Dials]().NumField()
+	format1DialNames   = hashDialNames(format1Dials)
+	format2DialNames   = hashDialNames(format2Dials)
+	format3DialNames   = hashDialNames(format3Dials)
+	release08DialNames = hashDialNames(release08Dials)
 )
 
 func hashDialNames(fields int) uint64 {
@@ -71,6 +72,8 @@ func (p *reader) dials(d *core.Dials) (known bool) {
 		fields = format2Dials
 	case names == format3DialNames:
 		fields = format3Dials
+	case names == release08DialNames:
+		fields = release08Dials
 	case names != dialNames:
 		return false
 	}
