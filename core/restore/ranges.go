@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"nova/core/backup"
 	"nova/core/keys"
 )
 
@@ -25,6 +26,7 @@ func (f *found) rangesToSearch(leased []string) (ranges []keyRange) {
 	if !announced || slices.ContainsFunc(f.chains, func(c chain) bool { return c.unlogged }) {
 		return f.divide(keys.SlotsPrefix, "")
 	}
+	stars = append(stars, backup.ReplaceableName+"-standard") // Up to release 0.8 it has written no read lease.
 	slices.Sort(stars)
 	for _, star := range slices.Compact(stars) {
 		ranges = append(ranges, f.divide(keys.StarPrefix(star), endOf(star, f.oldEpochs))...)
