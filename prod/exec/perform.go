@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"nova/core"
+	"nova/core/keys"
 	"nova/internal/retry"
 )
 
@@ -121,7 +123,7 @@ func (d *Driver) readWithRetry(ctx context.Context, op *core.Op, g gate, timeout
 	}
 	reply := unknown
 	policy := d.policy(b, timeout)
-	if op.Kind == core.KList {
+	if op.Kind == core.KList && !strings.HasPrefix(op.Key, keys.GenerationsPrefix) { // Requests wait for that one, and it is short.
 		policy.Longest = retry.LongestPage
 	}
 	err := policy.Do(ctx, func(ctx context.Context) (bool, error) {
