@@ -90,9 +90,9 @@ func (t Target) hasTypedBuckets() bool {
 
 // chooseMetastore leaves one metastore, and only its flags: an ignored prefix or schema would lead to the wrong cluster.
 func (t Target) chooseMetastore() error {
-if t.hasTypedBuckets() && t.rank(t.withPrefix("etcd-")...) == Typed {
-t.ignoreVariables("postgres")
-}
+	if t.hasTypedBuckets() && t.rank(t.withPrefix("etcd-")...) == Typed {
+		t.ignoreVariables("postgres")
+	}
 	all := []string{"postgres", "data", "etcd"}
 	slices.SortStableFunc(all, func(a, b string) int { return cmp.Compare(t.rank(b), t.rank(a)) })
 	chosen := all[0]
