@@ -21,6 +21,10 @@ func TestALateClaimDelaysItsStreamsBriefly(t *testing.T) {
 		defer u.over.CloseIdleConnections()
 		dead, survivor := r.stars[0], r.stars[1]
 		topics := u.ledBy(1, dead)
+		time.Sleep(aftermath) // Until the append is absorbed.
+		if r.leaders(topics)[0] != dead.name {
+			dead, survivor = survivor, dead
+		}
 		r.s.locked(func() { r.s.world.Meta.Grant("late", now()+core.Ms(forGood.Milliseconds())) })
 		claim := core.PutLeased(keys.SettleClaim(dead.name+"-standard", 1), "late/0/"+strconv.FormatInt(int64(now()+r.dials.Skew), 36))
 		r.s.apply(core.Txn(claim), world.When{Admitted: now(), Session: "late"})
