@@ -3,6 +3,7 @@ package front
 import (
 	"context"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"time"
@@ -19,8 +20,9 @@ import (
 // and StoredBytes. Zero is no limit.
 type TenantLimits = tenant.Limits
 
-// insistentPause delays the refusals of a tenant whose clients do not pause by themselves.
-const insistentPause = 250 * time.Millisecond
+// The refusals of a tenant whose clients do not pause by themselves wait one to two times insistentPause. After
+// equal pauses they would all come back at once.
+const insistentPause = 500 * time.Millisecond
 
 // counted is a route whose requests count as open for their tenant.
 func (h *handler) counted(serve route) route {
@@ -60,7 +62,7 @@ func paceTenant(w http.ResponseWriter, r *http.Request, refusal tenant.Refusal) 
 		w.Header().Set("Retry-After", strconv.FormatInt(max(1, int64(refusal.RetryIn+999)/1000), 10))
 	}
 	if refusal.Insistent && !forward.IsForwarded(r) {
-		_ = wait.Sleep(r.Context(), insistentPause) // An error means that the client has gone.
+		_ = wait.Sleep(r.Context(), insistentPause+rand.N(insistentPause)) // An error means that the client has gone.
 	}
 }
 

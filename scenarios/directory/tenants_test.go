@@ -73,13 +73,15 @@ func (t *tenant) holdSession(ctx context.Context) error {
 	return t.post(ctx, "/1/records", s2.Session, body)
 }
 
-// flood has clients send requests without a pause.
+// flood has clients send requests without a pause. They begin within a second: all at once, they would stall
+// the process that also measures.
 func (t *tenant) flood(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var clients sync.WaitGroup
 	for n, send := range map[int]func(context.Context) error{32: t.appender(256 << 10), 64: t.holdSession, 16: t.create} {
-		for range n {
+		for i := range n {
 			clients.Go(func() {
+				time.Sleep(time.Second * time.Duration(i) / time.Duration(n))
 				for ctx.Err() == nil {
 					_ = send(ctx) // Refusals are counted.
 				}
