@@ -31,7 +31,7 @@ func (c *checks) hostSeed(ctx context.Context, i int, recorded []uint64) (uint64
 		return 0, err
 	}
 	withoutMutant := func(args ...string) ([]byte, error) {
-		return Awake{Binary: asleep}.Command(ctx, filepath.Join(c.root, seededHost), args...).Output()
+		return Awake{Binary: asleep}.Command(ctx, testDir(c.root, seededHost), args...).Output()
 	}
 	kinds, err := withoutMutant("-test.v", "-test.run=^TestEveryKindOfSeedRecurs$")
 	if err != nil {
@@ -39,7 +39,7 @@ func (c *checks) hostSeed(ctx context.Context, i int, recorded []uint64) (uint64
 	}
 	seeds := slices.Concat(recorded, similarHostSeeds(string(kinds), recorded))
 	for n, seed := range seeds {
-		err := c.test(ctx, i, seededHost, hostTest, hostFlags(seed))
+		err := c.test(ctx, i, seededHost, hostTest+"/seeds", hostFlags(seed)) // A failure before the seed runs is no kill.
 		if errors.Is(err, errSurvives) {
 			continue
 		}

@@ -19,6 +19,9 @@ const goldenScripts = "./scenarios/golden"
 // seededHost stands for the tests of scenarios/host as make host builds them.
 const seededHost = "./scenarios/host/seeded"
 
+// testDir returns the folder that has the tests of a package, and in which they must run.
+func testDir(root, pkg string) string { return filepath.Join(root, strings.TrimSuffix(pkg, "/seeded")) }
+
 var errSurvives = errors.New("does not fail")
 
 // checks runs the models, scripts and tests that mutants name.
@@ -68,7 +71,7 @@ func (c *checks) test(ctx context.Context, i int, pkg, pattern string, flags []s
 	}
 	run := "^" + strings.ReplaceAll(pattern, "/", "$/^") + "$"
 	args := append([]string{"-test.timeout=5m", "-test.run", run}, flags...)
-	out, err := Awake{binary, env}.Command(ctx, filepath.Join(c.root, pkg), args...).CombinedOutput()
+	out, err := Awake{binary, env}.Command(ctx, testDir(c.root, pkg), args...).CombinedOutput()
 	if err == nil || !regexp.MustCompile("--- FAIL: "+pattern+" ").Match(out) {
 		return fmt.Errorf("%s %s %w:\n%s", pkg, pattern, errSurvives, lastLines(string(out), 30))
 	}
@@ -119,7 +122,7 @@ func TestKillersExist(t *testing.T) {
 				}
 			case byTest:
 				name, _, _ := strings.Cut(k.name, "/")
-				if !declaresTest(t, filepath.Join(root, strings.TrimSuffix(k.pkg, "/seeded")), name) {
+				if !declaresTest(t, testDir(root, k.pkg), name) {
 					t.Errorf("%s: %s has no %s", bug.Name, k.pkg, name)
 				}
 			default:
