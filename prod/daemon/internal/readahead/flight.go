@@ -2,6 +2,7 @@ package readahead
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -38,18 +39,23 @@ func spanOf(x *serve.Extent) span {
 
 // chunks returns the bytes of each extent: from the cache, by waiting for another reader who
 // fetches them, or from a store. It also returns those that it asked a store for at once. An error is
-// always that of the caller's own fetch.
+// always that of the caller's own fetch, of the first chunk that is missing.
 func (r *Reader) chunks(ctx context.Context, extents []serve.Extent, until core.Ms) (got [][]byte, asked []serve.Extent, err error) {
 	got = make([][]byte, len(extents))
 	asked, others, err := r.fetchMissing(ctx, extents, until, got, true)
-	if err != nil || len(others) == 0 {
+	if len(others) == 0 {
 		return got, asked, err
+	}
+	for i := 0; err != nil && i < len(extents); i++ { // What precedes the failure is still delivered.
+		if got[i] == nil && slices.ContainsFunc(asked, func(x serve.Extent) bool { return x.First == extents[i].First }) {
+			extents = extents[:i]
+		}
 	}
 	for f := range others {
 		f.await(ctx)
 	}
-	_, _, err = r.fetchMissing(ctx, extents, until, got, false)
-	return got, asked, err
+	_, _, earlier := r.fetchMissing(ctx, extents, until, got, false)
+	return got, asked, cmp.Or(earlier, err)
 }
 
 // fetchMissing fills the empty places of got, and returns the extents that it asked a store for. With
