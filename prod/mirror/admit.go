@@ -18,6 +18,16 @@ import (
 
 // membership refuses a cluster that cannot be copied.
 func (c *copier) membership(ctx context.Context) (m format.Membership, err error) {
+	for range mostRuns {
+		m, err = c.readMembership(ctx)
+		if !errors.Is(err, errGone) { // Otherwise newer backups have replaced the listed ones.
+			break
+		}
+	}
+	return m, err
+}
+
+func (c *copier) readMembership(ctx context.Context) (m format.Membership, err error) {
 	listed, err := c.from.listOwn(ctx, keys.ManifestsPrefix)
 	backups := mirror.Backups(listed)
 	if len(backups) == 0 {
