@@ -4,16 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"pgregory.net/rapid"
 
 	"nova/core"
 )
 
 // store is a metastore whose requests a test interleaves.
 type store struct {
-	rng       *rand.Rand
+	t         *rapid.T
 	rows      map[string]Row
 	rev       int64
 	abandoned [][]core.Write // They land before any later write.
@@ -44,11 +45,12 @@ func (s *store) landAbandoned() {
 }
 
 func (s *store) write(c *Cache, key string, pause func()) {
-	put := core.Put(key, fmt.Sprint(s.rng.Uint32()))
-	writes := []core.Write{put, put, put, core.PutLeased(key, "x"), core.Del(key), core.DelRange(key, "c1"), core.DelRange(key, "")}[s.rng.IntN(7):][:1]
+	put := core.Put(key, fmt.Sprint(s.draw(1000)))
+	writes := []core.Write{core.PutLeased(key, "x"), core.Del(key), core.DelRange(key, "c1"), core.DelRange(key, ""), put, put, put}
+	writes = writes[s.draw(len(writes)):][:1]
 	c.Write(writes, func() (rev int64, err error) {
 		defer pause()
-		switch pause(); s.rng.IntN(8) {
+		switch pause(); s.draw(8) {
 		case 0:
 			s.abandoned = append(s.abandoned, writes)
 			return 0, errors.New("cancelled")
@@ -62,7 +64,7 @@ func (s *store) write(c *Cache, key string, pause func()) {
 	})
 }
 
-func (s *store) read(t *testing.T, c *Cache, keys []string, pause func()) {
+func (s *store) read(t *rapid.T, c *Cache, keys []string, pause func()) {
 	current := func() (rows []Row) {
 		for _, key := range keys {
 			rows = append(rows, s.rows[key])
@@ -76,7 +78,7 @@ func (s *store) read(t *testing.T, c *Cache, keys []string, pause func()) {
 			t.Error("a read is called quiet while a write is undecided")
 		}
 		defer pause()
-		if pause(); s.rng.IntN(8) == 0 {
+		if pause(); s.draw(8) == 0 {
 			return nil, errors.New("cancelled")
 		}
 		return current(), nil
@@ -90,47 +92,63 @@ func (s *store) read(t *testing.T, c *Cache, keys []string, pause func()) {
 
 // Every row that the cache returns is the store's at that moment, in any order of the requests' steps.
 func TestKeptRowsAreCurrent(t *testing.T) {
-	hits := 0
-	for seed := range uint64(200) {
-		s := &store{rng: rand.New(rand.NewPCG(seed, 0)), rows: map[string]Row{}}
-		c := New([]int{1 << 20, 2*entryOverhead + 20}[seed%2])
-		var clients []func() (struct{}, bool)
-		for range 1 + seed%4 {
-			step, _ := iter.Pull(func(yield func(struct{}) bool) {
-				pause := func() { yield(struct{}{}) }
-				for range 200 {
-					switch i := s.rng.IntN(len(someKeys)); s.rng.IntN(12) {
-					case 0, 1, 2:
-						s.write(c, someKeys[i], pause)
-					case 3:
-						if s.landAbandoned(); s.rows[someKeys[i]].Leased {
-							delete(s.rows, someKeys[i])
-						}
-					default:
-						s.read(t, c, someKeys[i:min(i+1+s.rng.IntN(2), len(someKeys))], pause)
-					}
-				}
-			})
-			clients = append(clients, step)
-		}
-		for len(clients) > 0 {
-			i := s.rng.IntN(len(clients))
-			if _, more := clients[i](); !more {
-				clients = slices.Delete(clients, i, i+1)
+	cases, hits := 0, 0
+	rapid.Check(t, func(t *rapid.T) {
+		s := &store{t: t, rows: map[string]Row{}}
+		c := New([]int{1 << 20, 2*entryOverhead + 20}[s.draw(2)])
+		running := make([]func() (struct{}, bool), 1+s.draw(4)) // the request of each client, or nil
+		step := func(client int) {
+			if _, more := running[client](); !more {
+				running[client] = nil
+			}
+			bytes := 0
+			for _, e := range c.entries {
+				bytes += e.size()
+			}
+			if bytes != c.bytes || bytes > c.limit {
+				t.Fatalf("%d bytes are counted as %d", bytes, c.bytes)
 			}
 		}
-		bytes := 0
-		for _, e := range c.entries {
-			bytes += e.size()
+		for range 40 { // of about 30 steps each
+			t.Repeat(map[string]func(*rapid.T){"step": func(*rapid.T) {
+				client := s.draw(len(running))
+				if running[client] == nil {
+					running[client], _ = iter.Pull(func(yield func(struct{}) bool) { s.request(c, func() { yield(struct{}{}) }) })
+				}
+				step(client)
+			}})
 		}
-		if hits += s.hits; t.Failed() || bytes != c.bytes || bytes > c.limit || len(c.writing)+len(c.deleting) > 0 {
-			t.Fatalf("seed %d: %d bytes are counted as %d; %v and %v are left running", seed, bytes, c.bytes, c.writing, c.deleting)
+		for client := range running {
+			for running[client] != nil {
+				step(client)
+			}
 		}
-	}
-	if hits < 5000 {
-		t.Errorf("only %d reads were answered from memory", hits)
+		if len(c.writing)+len(c.deleting) > 0 {
+			t.Fatalf("%v and %v are left running", c.writing, c.deleting)
+		}
+		cases, hits = cases+1, hits+s.hits
+	})
+	if cases >= 100 && hits < 25*cases {
+		t.Errorf("only %d reads of %d cases were answered from memory", hits, cases)
 	}
 }
+
+func (s *store) request(c *Cache, pause func()) {
+	switch i := s.draw(len(someKeys)); s.draw(12) {
+	case 0, 1, 2:
+		s.write(c, someKeys[i], pause)
+	case 3:
+		s.landAbandoned()
+		if s.rows[someKeys[i]].Leased {
+			delete(s.rows, someKeys[i])
+		}
+	default:
+		s.read(s.t, c, someKeys[i:min(i+1+s.draw(2), len(someKeys))], pause)
+	}
+}
+
+// draw returns a number in [0, n). It prefers high ones, which are the usual cases.
+func (s *store) draw(n int) int { return n - 1 - rapid.IntRange(0, n-1).Draw(s.t, "choice") }
 
 func TestAHotRowOutlastsColdOnesAndItsOwnWrites(t *testing.T) {
 	c, fetches := New(100*entryOverhead), 0

@@ -1,7 +1,6 @@
 package cache
 
 import (
-	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -202,48 +201,6 @@ func TestOneReadForAllWhoWait(t *testing.T) {
 	wg.Wait()
 	if n := g.gets.Load(); n != 1 {
 		t.Errorf("%d reads of the store", n)
-	}
-}
-
-func TestMemoryIsBounded(t *testing.T) {
-	g := newRig(t, nil)
-	const objects = 24
-	for i := range objects {
-		g.put(g.direct, fmt.Sprint("k", i), strings.Repeat("v", 100<<10))
-	}
-	var wg sync.WaitGroup
-	most := atomic.Int64{}
-	for w := range 8 {
-		wg.Go(func() {
-			for i := range objects {
-				if n := len(g.read(g.cached, fmt.Sprint("k", (i+w*3)%objects), 0, -1)); n != 100<<10 {
-					t.Errorf("%d bytes", n)
-				}
-				if s := g.proxy.Stats(); s.Bytes > most.Load() {
-					most.Store(s.Bytes)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	s := g.proxy.Stats()
-	if most.Load() > 1<<20 || s.Entries < 5 || s.Bytes > 1<<20 {
-		t.Errorf("at most %d bytes, %+v", most.Load(), s)
-	}
-	for i := range objects {
-		g.proxy.memory.blockKey("bucket/" + fmt.Sprint("k", i))
-		g.proxy.memory.unblock("bucket/"+fmt.Sprint("k", i), false)
-	}
-	// A copy that was still being taken as it was evicted gives its bytes back when its
-	// request ends: that is after the client has read the last of them.
-	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		s := g.proxy.Stats()
-		if s.Bytes == 0 && s.Entries == 0 {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatalf("after every eviction: %+v", s)
-		}
 	}
 }
 

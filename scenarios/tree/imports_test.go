@@ -52,6 +52,7 @@ var layers = []layer{
 	{folder: "internal/vfs/...", may: []string{"internal/vfs"}},
 	{folder: transfer, may: []string{"core/...", "internal/human", "prod/..."}, tests: []string{memstores}, foreign: []string{"golang.org/x/sync"}},
 	{folder: "internal/wait"},
+	{folder: "internal/steptest", may: []string{"internal/wait"}, foreign: []string{"pgregory.net/rapid"}},
 	{folder: "internal/format0", may: []string{"internal/s2name"}},
 	{folder: "internal/novabin", may: []string{"internal/child"}},
 	{folder: "internal/poll"},
@@ -78,7 +79,7 @@ var layers = []layer{
 	{folder: "prod/internal/start", pure: true},
 	{folder: "prod/internal/tenant", pure: true, may: []string{"core"}},
 	{folder: "prod/pgmeta", may: []string{"core", "internal/remedy", "internal/wait", "prod/exec"}, tests: []string{"internal/pgtest"}, foreign: []string{"github.com/jackc/pgx"}},
-	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/provider/...", "internal/reload", "internal/remedy", "internal/retry", "internal/vfs", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/vfs/memfs", "internal/certtest", memstores, "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
+	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/provider/...", "internal/reload", "internal/remedy", "internal/retry", "internal/vfs", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/steptest", "internal/vfs/memfs", "internal/certtest", memstores, "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
 }

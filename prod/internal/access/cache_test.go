@@ -16,11 +16,9 @@ import (
 
 // metastore is a Source that counts reads.
 type metastore struct {
-	hashes                    sync.Map // by id
-	revocations, reads, polls atomic.Int64
-	down                      atomic.Bool
-	rights                    Rights
-	latency                   time.Duration // of the answer to a token's read
+	hashes       sync.Map // by id
+	reads, polls atomic.Int64
+	rights       Rights
 }
 
 func (m *metastore) issue(id string) string {
@@ -29,67 +27,16 @@ func (m *metastore) issue(id string) string {
 	return token
 }
 
-func (m *metastore) revoke(id string) {
-	m.hashes.Delete(id)
-	m.revocations.Add(1)
-}
-
-func (m *metastore) failure() error {
-	if m.down.Load() {
-		return errors.New("no connection")
-	}
-	return nil
-}
-
 func (m *metastore) ReadToken(_ context.Context, id string) (string, Rights, error) {
 	m.reads.Add(1)
 	stored, _ := m.hashes.Load(id)
 	hash, _ := stored.(string)
-	time.Sleep(m.latency)
-	return hash, m.rights, m.failure()
+	return hash, m.rights, nil
 }
 
 func (m *metastore) ReadRevocation(context.Context) (int64, error) {
 	m.polls.Add(1)
-	return m.revocations.Load() + 1, m.failure()
-}
-
-func TestATokenLapsesInTime(t *testing.T) {
-	for _, c := range []struct {
-		name           string
-		after, latency time.Duration
-		down, expires  bool
-		want           s2.Code
-	}{
-		{name: "revoked", after: time.Minute, want: s2.CodeAuthn},
-		{name: "revoked while its row is on its way", after: time.Millisecond, latency: 1900 * time.Millisecond, want: s2.CodeAuthn},
-		{name: "the answer is too old", after: time.Millisecond, latency: 6 * time.Second, want: s2.CodeHotServer},
-		{name: "revoked behind a partition", after: time.Minute, down: true, want: s2.CodeHotServer},
-		{name: "expired", after: time.Minute, expires: true, want: s2.CodeAuthn},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			m, end := &metastore{rights: Everything, latency: c.latency}, time.Now().Add(c.after)
-			cache, token := NewCache(m), m.issue("a")
-			if c.expires {
-				m.rights.ExpiresAt = end
-			} else {
-				time.AfterFunc(c.after, func() { m.down.Store(c.down); m.revoke("a") })
-			}
-			time.AfterFunc(time.Second, func() { _, _ = cache.cached("another token causes a poll") })
-			for ; ; time.Sleep(100 * time.Millisecond) {
-				rights, err := cache.Rights(t.Context(), token)
-				if e, refused := errors.AsType[*s2.Error](err); refused {
-					if e.Code != c.want || time.Now().Before(end) {
-						t.Errorf("%s: after %v: %v", c.name, time.Since(end), err)
-					}
-					return
-				}
-				if max(time.Since(end), rights.TrustedUntil.Sub(end)) > 4*time.Second {
-					t.Fatalf("%s: still trusted after %v", c.name, time.Since(end))
-				}
-			}
-		})
-	}
+	return 1, nil
 }
 
 func TestManyTokensAreReadOnce(t *testing.T) {

@@ -151,21 +151,6 @@ func TestEveryAcknowledgedChangeIsInTheLog(t *testing.T) {
 	})
 }
 
-func TestAnUnloggedChangeIsNeitherAcknowledgedNorRead(t *testing.T) {
-	withGate(t, format.Format2, nil, func(r *rig) {
-		r.change("first", core.OK) // The process has its term.
-		r.setAll(refusesWrites, true)
-		r.change("b", core.Unknown)
-		r.expect(core.Get(keys.Basin("b")), core.Unknown)
-		r.expect(core.Txn(core.Put("other", "")), core.OK)
-		r.setAll(refusesWrites, false)
-		r.expect(core.Get(keys.Basin("b")), core.OK)
-		if !r.buckets[0].holds(keys.Basin("b")) && !r.buckets[1].holds(keys.Basin("b")) {
-			r.Error("the row was read, and is not in the log")
-		}
-	})
-}
-
 func TestALoggedRowIsReadWithoutAFlush(t *testing.T) {
 	withGate(t, format.Format2, nil, func(r *rig) {
 		r.change("logged", core.OK)

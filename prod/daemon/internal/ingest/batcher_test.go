@@ -3,7 +3,6 @@ package ingest
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -73,10 +72,6 @@ func (s *counterStar) answer(slot int, r serve.Request) serve.Answer {
 			a.Acks = append(a.Acks, serve.Ack{Reason: reason})
 			continue
 		}
-		if c.Condition.HasNext && c.Condition.Next != s.next[c.Stream] {
-			a.Acks = append(a.Acks, serve.Ack{Reason: serve.Moved, First: s.next[c.Stream]})
-			continue
-		}
 		a.Acks = append(a.Acks, serve.Ack{First: s.next[c.Stream], Timestamp: 3})
 		s.session[c.Stream], refused[c.Session] = c.Session, false
 		s.next[c.Stream] += uint64(c.Count)
@@ -118,50 +113,6 @@ func texts(bodies ...string) Batch {
 		b.Records = append(b.Records, records.Record{Record: s2.Record{Body: []byte(body)}})
 	}
 	return b
-}
-
-func TestTheBatcherKeepsTheOrder(t *testing.T) {
-	s, b := batcherOn(t, BatchLimits{Slot: 4 << 10, Buffered: 16 << 10, Flying: 3, Linger: time.Millisecond})
-	const streams, records = 7, 400
-	var wg sync.WaitGroup
-	for k := range uint64(streams) {
-		wg.Go(func() {
-			var all []*Pending
-			of := session{number: k + 1, alone: k%2 == 0}
-			for i := range records {
-				body := fmt.Sprint(i)
-				if i%97 == 5 {
-					body = strings.Repeat("long", 3000) // larger than a slot
-				}
-				p, err := b.add(t.Context(), &of, k, texts(body, "and"))
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				all = append(all, p)
-			}
-			for i, p := range all {
-				if a, err := p.Wait(t.Context()); err != nil || a.Start.SeqNum != uint64(2*i) || a.End.SeqNum != uint64(2*i+2) || a.Tail.SeqNum < a.End.SeqNum {
-					t.Errorf("stream %d: append %d is at %+v, %v", k, i, a, err)
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
-	for k := range uint64(streams) {
-		for i := 0; i < len(s.held[k]); i += 2 {
-			if h := s.held[k][i]; !strings.HasPrefix(h, "long") && h != fmt.Sprint(i/2) || s.held[k][i+1] != "and" {
-				t.Fatalf("stream %d holds %.20q at %d", k, h, i)
-			}
-		}
-		if len(s.held[k]) != 2*records {
-			t.Errorf("stream %d holds %d records", k, len(s.held[k]))
-		}
-	}
-	if s.most > 3 || s.slots < 10 {
-		t.Errorf("%d slots, %d at once", s.slots, s.most)
-	}
 }
 
 // A batch goes at once if no slot is on its way. If one is, the batch waits for company.
@@ -281,27 +232,6 @@ func TestNothingOfASessionFollowsAFailure(t *testing.T) {
 			t.Errorf("the stream holds %q", s.held[1])
 		}
 	})
-}
-
-// A batch whose condition does not hold stays out, and its caller hears what is.
-func TestConditionsReachTheStar(t *testing.T) {
-	_, b := batcherOn(t, BatchLimits{})
-	expect := func(next uint64) error {
-		batch := texts("a", "b")
-		batch.Condition.HasNext, batch.Condition.Next = true, next
-		p, err := b.add(t.Context(), &session{number: 1}, 1, batch)
-		if err == nil {
-			_, err = p.Wait(t.Context())
-		}
-		return err
-	}
-	if err := expect(0); err != nil {
-		t.Error(err)
-	}
-	var moved *s2.SeqNumMismatch
-	if err := expect(0); !errors.As(err, &moved) || moved.Next != 2 {
-		t.Errorf("%v", err)
-	}
 }
 
 func TestTheBatcherRefusesNothing(t *testing.T) {

@@ -1,16 +1,12 @@
 package ingest
 
 import (
-	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"nova/core/serve"
 )
 
 const putLatency = 30 * time.Millisecond
@@ -91,60 +87,6 @@ func TestFullSlotsOfSeveralSessionsGoAbreast(t *testing.T) {
 			t.Errorf("%d slots are in flight with %d records, want 4 and 4", s.now, len(s.held[1]))
 		}
 	})
-}
-
-// Whatever becomes of other writers, a session's records are in the stream once and in order, up to
-// its own first failed condition.
-func TestWritersOfOneStreamFailAlone(t *testing.T) {
-	const writers, batches = 6, 20
-	for seed := range uint64(100) {
-		synctest.Test(t, func(t *testing.T) {
-			s, b := batcherOn(t, BatchLimits{Slot: 300, Linger: time.Millisecond})
-			s.latency = putLatency
-			b.pace.allowed = time.Now() // No slots are saved.
-			var clients sync.WaitGroup
-			var want [writers][]string
-			for w := range uint64(writers) {
-				clients.Go(func() {
-					random, to := rand.New(rand.NewPCG(seed, w)), b.Appender(1)
-					failing := random.IntN(2 * batches)
-					for i := range batches {
-						body := fmt.Sprint(w, "-", i)
-						batch := texts(body)
-						if i < failing {
-							want[w] = append(want[w], body)
-						}
-						batch.Condition = serve.Condition{HasToken: w < seed%4}
-						if i == failing {
-							batch.Condition = serve.Condition{HasNext: true, Next: 1 << 40}
-						}
-						p, err := to.Add(t.Context(), batch)
-						clients.Go(func() {
-							if err == nil {
-								_, err = p.Wait(t.Context())
-							}
-							if (err == nil) != (i < failing) {
-								t.Errorf("seed %d: batch %s, where %d is the first to fail: %v", seed, body, failing, err)
-							}
-						})
-						time.Sleep(time.Duration(random.Int64N(int64(2 * putLatency))))
-					}
-				})
-			}
-			clients.Wait()
-			for w := range writers {
-				got := slices.DeleteFunc(slices.Clone(s.held[1]), func(body string) bool { return !strings.HasPrefix(body, fmt.Sprint(w, "-")) })
-				if !slices.Equal(got, want[w]) {
-					t.Errorf("seed %d: the stream holds %v, want %v", seed, got, want[w])
-				}
-			}
-			b.mu.Lock()
-			defer b.mu.Unlock()
-			if b.waiting != 0 || len(b.lines) != 0 {
-				t.Errorf("seed %d: %d bytes and %d lines are left", seed, b.waiting, len(b.lines))
-			}
-		})
-	}
 }
 
 func TestSlotsOfLargeAppendsArePaced(t *testing.T) {

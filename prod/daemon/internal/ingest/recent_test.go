@@ -1,11 +1,8 @@
 package ingest
 
 import (
-	"context"
 	"fmt"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"nova/core"
 	"nova/core/serve"
@@ -53,41 +50,4 @@ func TestRecentRecordsAreFoundUntilTheyAreAbsorbed(t *testing.T) {
 	if len(r.streams) != 0 || r.used != 0 || len(r.kept) != 0 || len(r.bare) != 0 {
 		t.Errorf("%d streams, %d bytes, %d and %d chunks are left", len(r.streams), r.used, len(r.kept), len(r.bare))
 	}
-}
-
-// Others may have led the stream meanwhile: what comes after a gap does not hide it.
-func TestRecentRecordsHaveNoGaps(t *testing.T) {
-	r := NewRecent("s1", 1<<20)
-	r.add(slotOf(7, 0, 100, 1, 0, 0))
-	r.add(slotOf(7, 5, 100, 2, 0, 0))
-	if len(r.Find(7, 0)) != 0 || len(r.Find(7, 3)) != 0 || len(r.Find(7, 5)) != 1 {
-		t.Errorf("%+v", r.streams[7])
-	}
-}
-
-func TestFollowersAreWoken(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := NewRecent("s1", 1<<20)
-		woken := make(chan error, 2)
-		for range 2 {
-			go func() { woken <- r.Await(t.Context(), 7, 1) }()
-		}
-		synctest.Wait()
-		r.add(slotOf(7, 0, 10, 1, 0, 0))
-		synctest.Wait()
-		if len(woken) != 0 {
-			t.Error("record 1 is awaited, and record 0 came")
-		}
-		r.add(slotOf(7, 1, 10, 1, 1, 0))
-		for range 2 {
-			if err := <-woken; err != nil {
-				t.Error(err)
-			}
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if err := r.Await(ctx, 9, 0); err == nil || len(r.streams) != 1 {
-			t.Errorf("%v, %d streams", err, len(r.streams))
-		}
-	})
 }

@@ -1,0 +1,115 @@
+// Package steptest runs one component through steps that rapid draws, in simulated time. Only tests use it.
+//
+// A test gives the component neighbours in memory, which answer through Call. It adds its steps, and calls
+// Run with its invariants. The order of goroutines within a step is not drawn. So an invariant must hold in
+// every order, and a rare failure may need several runs to show again.
+package steptest
+
+import (
+	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing/synctest"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// Case is one run. Its mutex guards the test's model and the neighbours. It is held during steps,
+// invariants and the effects of calls, so none of them may wait.
+type Case struct {
+	*rapid.T
+	sync.Mutex
+	Latency time.Duration // of a call, each way; set it before the first
+
+	actions   map[string]func(*rapid.T)
+	clients   atomic.Int64 // that have not returned
+	faults    []*fault
+	disturbed time.Time
+}
+
+// Property returns what to give to rapid.Check. When test returns, the case's context ends, and every
+// goroutine must then end by itself.
+func Property(test func(*Case)) func(*rapid.T) {
+	return func(t *rapid.T) {
+		// On one thread most failures repeat, and the race detector survives the bubble's timers (go.dev/issue/78156).
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+		rapid.SyncTest(t, func(t *rapid.T) {
+			c := &Case{T: t, actions: map[string]func(*rapid.T){}}
+			t.Cleanup(func() {
+				time.Sleep(time.Hour)
+				synctest.Wait()
+			})
+			defer c.EndFaults()
+			test(c)
+		})
+	}
+}
+
+// Pick draws one of some values. It shrinks toward the first.
+func Pick[V any](c *Case, label string, values ...V) V {
+	return rapid.SampledFrom(values).Draw(c.T, label)
+}
+
+// Below draws a number in [0, n).
+func (c *Case) Below(label string, n int) int { return rapid.IntRange(0, n-1).Draw(c.T, label) }
+
+// Locked calls do with the mutex held.
+func (c *Case) Locked(do func()) {
+	c.Lock()
+	defer c.Unlock()
+	do()
+}
+
+// Step adds a step, which is drawn about in proportion to its weight. Earlier steps are a little more likely.
+func (c *Case) Step(name string, weight int, do func()) { c.add(name, weight, func() { c.Locked(do) }) }
+
+// Pauses adds the step in which time passes.
+func (c *Case) Pauses(weight int, lengths ...time.Duration) {
+	c.add("pause", weight, func() { time.Sleep(Pick(c, "nanoseconds", lengths...)) })
+}
+
+func (c *Case) add(name string, weight int, do func()) {
+	for i := range weight { // rapid sorts the names.
+		c.actions[fmt.Sprintf("%02d.%03d %s", (2*i+1)*50/weight, len(c.actions), name)] = func(*rapid.T) { do() }
+	}
+}
+
+// Go starts a client, which must return once the faults have ended.
+func (c *Case) Go(client func()) {
+	c.clients.Add(1)
+	go func() {
+		defer c.clients.Add(-1)
+		client()
+	}()
+}
+
+// Run draws about 90 steps, ends the faults, and waits for the clients. It checks the invariants after
+// each step, when every goroutine waits.
+func (c *Case) Run(invariants func()) {
+	c.actions[""] = func(*rapid.T) {
+		synctest.Wait()
+		c.ageFaults(1)
+		synctest.Wait()
+		c.Locked(invariants)
+	}
+	for range 3 { // A single sequence is often very short.
+		c.Repeat(c.actions)
+	}
+	c.EndFaults()
+	c.AwaitClients()
+	c.Locked(invariants)
+}
+
+// AwaitClients fails if a client takes over an hour.
+func (c *Case) AwaitClients() {
+	synctest.Wait()
+	for pause := 10 * time.Millisecond; c.clients.Load() > 0; pause *= 2 {
+		if pause > time.Hour {
+			c.Fatalf("%d clients still wait, an hour after the last fault", c.clients.Load())
+		}
+		time.Sleep(pause)
+		synctest.Wait()
+	}
+}
