@@ -81,7 +81,8 @@ type process struct {
 func newSeed(c *steptest.Case, log *slog.Logger) *seed {
 	s := &seed{Case: c, written: make(chan struct{})}
 	s.disaster = steptest.Pick(c, "disaster", noDisaster, rollback, fork, restore, emptying)
-	c.Latency = steptest.Pick(c, "latency", 0, time.Millisecond, 15*time.Millisecond)
+	// Never 0: after the clock is set back, a request that waits for the lease lists until its time is up.
+	c.Latency = steptest.Pick(c, "latency", time.Millisecond, 2*time.Millisecond, 15*time.Millisecond)
 	s.config = Config{
 		Env: core.Env{Dials: core.SpecDials(), Generation: 1}, ClusterID: "id", Log: log, Stores: map[core.Store]exec.ObjectStore{},
 		Running: func() string { return "a star" }, Latency: func() time.Duration { return 2 * c.Latency },
