@@ -12,6 +12,7 @@ import (
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/front"
+	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -53,6 +54,12 @@ func testBackPressureKeepsAReserve(t *testing.T) {
 		t.Errorf("ensure a stream that exists: %v, %v", made, err)
 	}
 	f.mustAppend(stream, text("a"))
+	brief := s2.TokenInfo{ID: "brief", ExpiresAt: new(time.Now().Add(24 * time.Hour))}
+	_, byTenant := s.IssueTokenWithin(t.Context(), brief, &tenant.ID{Basin: basinName})
+	_, byAdministrator := s.IssueToken(t.Context(), brief)
+	if !isRateLimited(byTenant) || byAdministrator != nil {
+		t.Errorf("a token for a day: a tenant gets %v, and an administrator %v", byTenant, byAdministrator)
+	}
 
 	fill(core.RefuseAppends)
 	if _, err := f.append(stream, trimRecord(1), text("refused")); !isRateLimited(err) {

@@ -91,13 +91,13 @@ func (s *Service) IssueTokenWithin(ctx context.Context, info s2.TokenInfo, issue
 	if info.ExpiresAt != nil {
 		row.ExpiresAt = core.Ms(info.ExpiresAt.UnixMilli())
 	}
-	if err := s.commitRetrying(ctx, func() ([]core.Write, error) { return s.planIssue(ctx, info.ID, row) }); err != nil {
+	if err := s.commitRetrying(ctx, func() ([]core.Write, error) { return s.planIssue(ctx, info.ID, row, issuer) }); err != nil {
 		return "", tell(err, front.ToRead, "issue token %q", info.ID)
 	}
 	return token, nil
 }
 
-func (s *Service) planIssue(ctx context.Context, id string, token format.Token) ([]core.Write, error) {
+func (s *Service) planIssue(ctx context.Context, id string, token format.Token, issuer *tenant.ID) ([]core.Write, error) {
 	rows, err := s.Session.Get(ctx, keys.Token(id), keys.ClusterKey)
 	if err != nil {
 		return nil, err
@@ -113,16 +113,21 @@ func (s *Service) planIssue(ctx context.Context, id string, token format.Token) 
 	case rows[0].Rev != 0 && !old.Expired(daemon.WallClock()):
 		return nil, s2.Errorf(s2.CodeExists, "a token with the id %q exists: revoke it, or choose another id", id)
 	}
-	return []core.Write{core.If(rows[0].Version), core.If(rows[1].Version), core.Put(keys.Token(id), token.Encode())}, s.admitToken(token)
+	return []core.Write{core.If(rows[0].Version), core.If(rows[1].Version), core.Put(keys.Token(id), token.Encode())}, s.admitToken(token, issuer)
 }
 
 // shortLived is the life up to which a token's row soon makes room again.
 const shortLived = core.Ms(25 * time.Hour / time.Millisecond)
 
 // admitToken lets tokens use the disk's reserve, and short-lived ones that of the metastore: readers need them.
-func (s *Service) admitToken(token format.Token) error {
+// A tenant's do not get the latter, or one tenant could stop the appends of all.
+func (s *Service) admitToken(token format.Token, issuer *tenant.ID) error {
+	nearlyFull := s.Session.Pressure().Space().Reaches(core.RefuseCreates)
+	if issuer != nil && nearlyFull {
+		return s2.Errorf(s2.CodeRateLimited, "the metastore is nearly full (see nova status): retry later, or ask an administrator")
+	}
 	lasts := token.ExpiresAt == 0 || token.ExpiresAt > daemon.WallClock()+shortLived
-	if lasts && s.Session.Pressure().Space().Reaches(core.RefuseCreates) {
+	if lasts && nearlyFull {
 		return s2.Errorf(s2.CodeRateLimited, "the metastore is nearly full (see nova status): retry later, or let the token expire within a day")
 	}
 	return s.admit(core.SlowRewrites)
