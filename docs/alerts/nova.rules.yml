@@ -133,3 +133,10 @@ groups:
         annotations:
           summary: "Clients wait for the resource {{ $labels.resource }}: raise {{ $labels.flag }}, or add a server"
           runbook: docs/alerts/NovaClientsWait.md
+      - alert: NovaRecoveryUnfinished
+        expr: sum(rate(nova_recovery_refusals_total[5m])) > 0
+        for: 15m
+        labels: {severity: page}
+        annotations:
+          summary: "An unfinished recovery keeps refusing clients: resume or abort it"
+          runbook: docs/alerts/NovaRecoveryUnfinished.md

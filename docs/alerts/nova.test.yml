@@ -217,3 +217,18 @@ tests:
           - exp_labels: {severity: ticket, resource: uploads, flag: --memory-mib}
             exp_annotations: {summary: "Clients wait for the resource uploads: raise --memory-mib, or add a server", runbook: docs/alerts/NovaClientsWait.md}
       - {eval_time: 23m, alertname: NovaClientsWait}
+  # A producer is refused for twenty minutes, first by one server and then by another.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_recovery_refusals_total{instance="a"}', values: '0+5x10 50x20'}
+      - {series: 'nova_recovery_refusals_total{instance="b"}', values: '0x9 0+5x10 50x10'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: NovaRecoveryUnfinished}
+      - eval_time: 19m
+        alertname: NovaRecoveryUnfinished
+        exp_alerts:
+          - exp_labels: {severity: page}
+            exp_annotations:
+              summary: "An unfinished recovery keeps refusing clients: resume or abort it"
+              runbook: docs/alerts/NovaRecoveryUnfinished.md
+      - {eval_time: 28m, alertname: NovaRecoveryUnfinished}

@@ -8,6 +8,8 @@ import (
 	"crypto/sha256"
 	"strings"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"nova/core/format"
 	"nova/prod/s2"
 )
@@ -42,6 +44,11 @@ func Stream(s *format.Stream) Mark {
 	return In(s.Request)
 }
 
+// Refusals counts how often Admit has told a client of this process to retry.
+var Refusals = prometheus.NewCounter(prometheus.CounterOpts{
+	Name: "nova_recovery_refusals_total", Help: "Refusals of clients by a stream or basin that an unfinished recovery keeps closed",
+})
+
 // Admit refuses a sender the use of the stream or basin of a name, if the mark keeps that closed.
 func (m Mark) Admit(sender Mark, name string) error {
 	switch {
@@ -50,6 +57,7 @@ func (m Mark) Admit(sender Mark, name string) error {
 	case sender != "": // It would wait for ever.
 		return s2.Errorf(s2.CodeExists, "%s is the unfinished result of another recovery", name)
 	}
+	Refusals.Inc()
 	return s2.Errorf(s2.CodeRateLimited, "%s is being recovered, and is closed until it is whole: retry later. "+
-		"If the recovery has stopped, nova status says how to resume or abort it", name)
+		"If the recovery has stopped, nova why says how to resume or abort it", name)
 }
