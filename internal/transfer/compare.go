@@ -87,12 +87,12 @@ func (s *streamCopy) compareFrom(ctx context.Context, from uint64, tail s2.Posit
 		case !more || original.SeqNum > copied.SeqNum: // It is gone at the source.
 			continue
 		case isLost(&original.Record):
-			if mayBePadding(&copied.Record) { // Otherwise it was copied before the loss.
+			if original.lost && mayBePadding(&copied.Record) { // Any other record was copied before the loss.
 				s.lost.add(copied.SeqNum)
 			}
 		case isLost(&copied.Record):
 			onlyInSource++
-		case !same(&original, &copied):
+		case !same(&original.SequencedRecord, &copied.SequencedRecord):
 			return refusal("the target has other records, first at number %d", copied.SeqNum)
 		default:
 			equal, s.hasRecords = equal+1, true

@@ -36,21 +36,27 @@ func lostIn(err error) (first, last uint64, ok bool) {
 	return first, last, err == nil
 }
 
+// readRecord is a record of a stream, or stands for a lost one.
+type readRecord struct {
+	s2.SequencedRecord
+	lost bool // not set for a lostRecord that an earlier copy has stored
+}
+
 // between reads the records of [from, end) that still exist, and a lostRecord for each that is lost.
-func between(ctx context.Context, s *client.Stream, from, end uint64) iter.Seq2[s2.SequencedRecord, error] {
-	return func(yield func(s2.SequencedRecord, error) bool) {
+func between(ctx context.Context, s *client.Stream, from, end uint64) iter.Seq2[readRecord, error] {
+	return func(yield func(readRecord, error) bool) {
 		for next, again := from, true; again && next < end; {
 			again = false
 			for r, err := range s.Read(ctx, client.From(next), client.Count(end-next)) {
 				if first, last, ok := lostIn(err); ok && last >= next {
 					for next, again = max(next, first), true; next <= last && next < end; next++ {
-						if !yield(s2.SequencedRecord{Position: s2.Position{SeqNum: next}, Record: lostRecord()}, nil) {
+						if !yield(readRecord{s2.SequencedRecord{Position: s2.Position{SeqNum: next}, Record: lostRecord()}, true}, nil) {
 							return
 						}
 					}
 					break
 				}
-				if err == nil && r.SeqNum >= end || !yield(r, err) {
+				if err == nil && r.SeqNum >= end || !yield(readRecord{r, false}, err) {
 					return
 				}
 				next = r.SeqNum + 1

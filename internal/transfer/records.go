@@ -55,15 +55,15 @@ func (s *streamCopy) appendOneRead(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if isLost(&r.Record) && s.stopsAtLoss() {
+		if r.lost && s.stopsAtLoss() {
 			return cmp.Or(s.flush(ctx, &b), s.stopAt(ctx, r.SeqNum))
 		}
-		if isLost(&r.Record) {
+		if r.lost {
 			if r.Record, err = s.replaceLost(ctx, r.SeqNum); err != nil {
 				return atSource(err)
 			}
 		}
-		b.add(r)
+		b.add(r.SequencedRecord)
 	}
 	return s.flush(ctx, &b)
 }

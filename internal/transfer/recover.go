@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,7 +78,12 @@ func (r *Recovery) Run(ctx context.Context) (elsewhere string, err error) {
 	o := daemon.RestoreOptions{Cluster: r.Cluster, Progress: func(p restore.Report) { r.OnPhase(p.Phase) }}
 	typed := r.within(r.Prefix) // The hold must not wait for the server.
 	o.Until = max(typed.At, 1)
-	hold := daemon.Hold{Name: fmt.Sprint(o.Until, r.From, r.To) + r.Prefix, For: r.HoldFor, About: typed}
+	typed.Provisional = r.Prefix == ""
+	name := fmt.Sprint(o.Until, r.From, r.To)
+	hold := daemon.Hold{Name: name + r.Prefix, For: r.HoldFor, About: typed}
+	if typed.Provisional { // It must not replace the hold of a run without a prefix.
+		hold.Name = "provisional " + name
+	}
 	past, err := daemon.HoldPast(ctx, r.Config, o, hold)
 	if err != nil {
 		return "", unchanged(err)
@@ -91,7 +97,7 @@ func (r *Recovery) Run(ctx context.Context) (elsewhere string, err error) {
 	if err != nil {
 		return "", &Unfinished{error: unchanged(err), Held: past.IsHeld()}
 	}
-	past.Describe(ctx, s.order)
+	past.Describe(ctx, name+cmp.Or(r.Prefix, s.implied), s.order)
 	if s.order.Prefix != typed.Prefix {
 		r.OnWarning("only the streams with the token's prefix " + human.Quote(s.order.Prefix) + " are recovered")
 	}

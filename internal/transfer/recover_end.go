@@ -11,6 +11,7 @@ import (
 	"nova/internal/human"
 	"nova/prod/client"
 	"nova/prod/daemon"
+	"nova/prod/overview"
 	"nova/prod/s2"
 )
 
@@ -19,10 +20,13 @@ import (
 func (s *session) endEarlierHolds(ctx context.Context, buckets *daemon.Cluster) {
 	all, err := buckets.Holds(ctx)
 	for _, h := range all {
-		own, asTyped := sameSource(h.Recovery, s.order), sameSource(h.Recovery, s.within(s.Prefix)) // That run may have had no token.
+		own, asTyped := sameSource(h.Recovery, s.order), h.Provisional && sameSource(h.Recovery, s.within(s.Prefix))
 		switch {
 		case (own || asTyped) && h.At == s.order.At, own && targetOf(h.Recovery) == targetOf(s.order) && !s.tooLate:
 			err = errors.Join(err, buckets.EndHold(ctx, h))
+			if !h.Provisional && targetOf(h.Recovery) != targetOf(s.order) {
+				s.warnIfLeftClosed(ctx, h.Recovery)
+			}
 		case own:
 			s.OnWarning(fmt.Sprintf("the unfinished recovery into %s delays all deletion until %s: %s says how to abort it",
 				targetOf(h.Recovery), human.Instant(timeOf(h.Until)), s.Config.Spell.Command("nova status")))
@@ -34,11 +38,27 @@ func (s *session) endEarlierHolds(ctx context.Context, buckets *daemon.Cluster) 
 	}
 }
 
+// warnIfLeftClosed warns of the target of an earlier order, unless that is known to be open or absent.
+func (s *session) warnIfLeftClosed(ctx context.Context, o daemon.Recovery) {
+	whole := targetOf(o)
+	server, err := s.connect("")
+	if err == nil && o.Stream != "" && s.checkScope(o) == nil {
+		o.Prefix, o.Stream, o.ToStream = s.implied, s.sent(sourceOf(o)).Stream, s.sent(whole).Stream
+		config, err := server.Stream(o.ToBasin, o.ToStream).Config(ctx)
+		if isAbsent(err) || err == nil && !isUnfinished(config) {
+			return
+		}
+	}
+	s.OnWarning(fmt.Sprintf("an earlier run may have left %s unfinished, and closed to clients. To give that up, run: %s",
+		whole, overview.AbortCommand(s.Config.Spell, o)))
+}
+
 // ErrNothingToAbort is wrapped by the error of an Abort that finds no hold, and nothing closed.
 var ErrNothingToAbort = errors.New("there is no such unfinished recovery")
 
 // Abort gives up the unfinished recoveries of From: only those at At and into To, unless these are zero. It deletes
 // their closed streams, opens their basins, and ends their holds. Streams that are whole stay. Done is told of each step.
+// If From is To and At is zero, it gives up all recoveries into To: a closed stream does not tell its source.
 func (r *Recovery) Abort(ctx context.Context, done func(text string)) error {
 	buckets, err := daemon.OpenBuckets(ctx, r.Config, r.Cluster)
 	if err != nil {
@@ -53,7 +73,11 @@ func (r *Recovery) Abort(ctx context.Context, done func(text string)) error {
 	if err != nil {
 		return unchanged(err)
 	}
+	anySource := r.From == r.To && s.order.At == 0
 	holds = slices.DeleteFunc(holds, func(h daemon.Held) bool {
+		if anySource && !h.Provisional && targetOf(h.Recovery) == targetOf(s.order) {
+			return !strings.HasPrefix(h.Prefix, s.order.Prefix) || s.checkScope(h.Recovery) != nil
+		}
 		return !sameSource(h.Recovery, s.order) || s.order.At != 0 && h.At != s.order.At ||
 			r.To != Name{} && targetOf(h.Recovery) != targetOf(s.order)
 	})
@@ -72,7 +96,7 @@ func (r *Recovery) Abort(ctx context.Context, done func(text string)) error {
 		}
 		report(fmt.Sprintf("ended the hold on %s as of %s", sourceOf(h.Recovery), human.Instant(timeOf(h.At))))
 	}
-	if r.To != (Name{}) { // Its hold may have ended.
+	if anySource || r.To != (Name{}) && s.order.At != 0 { // Its hold may have ended.
 		err = s.removeResult(ctx, s.order, report)
 	}
 	return cmp.Or(err, nothing)

@@ -175,7 +175,7 @@ func TestABasinIsClosedUntilItIsWholeOrAborted(t *testing.T) {
 			}
 		}
 		must(c.t, c.recovery(from, Name{Basin: "finished"}, at).run(ctx))
-		must(c.t, c.recovery(from, Name{Basin: "given-up"}, time.Time{}).Abort(ctx, func(string) {}))
+		must(c.t, c.recovery(from, Name{Basin: "given-up"}, at).Abort(ctx, func(string) {}))
 		c.want(Name{"finished", "27"}, 0, "a")
 		c.wantAbsent(Name{"given-up", "27"})
 		c.fill(Name{"finished", "new"}, "b")

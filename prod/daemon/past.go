@@ -126,10 +126,10 @@ func (p *Past) restore(ctx context.Context, o *RestoreOptions) error {
 // Buckets returns the cluster by which the past reaches its buckets.
 func (p *Past) Buckets() *Cluster { return p.cluster }
 
-// Describe replaces Hold.About.
-func (p *Past) Describe(ctx context.Context, about Recovery) {
-	if old := p.hold.about.Swap(&about); *old != about {
-		_, _ = p.hold.take(ctx, keys.Backup{}) // The earlier hold lasts until a renewal succeeds.
+// Describe replaces the hold with one of another name and description, unless it has that name.
+func (p *Past) Describe(ctx context.Context, name string, about Recovery) {
+	if name != p.hold.Name {
+		p.hold.rename(ctx, name, about)
 	}
 }
 

@@ -39,11 +39,11 @@ type pastHold struct {
 	c    *Cluster
 	stop func() // ends the renewals
 
-	held  atomic.Bool
-	about atomic.Pointer[Recovery]
+	held atomic.Bool
 
 	turn   chan struct{} // has a token while a hold is being taken
 	backup keys.Backup   // zero: none is chosen yet
+	former []uint32      // the owners that it had before a rename, until their holds are deleted
 	// The ends of the last holds. They rise, because only a new key replaces a hold and its description.
 	until, shortened core.Ms
 }
@@ -52,7 +52,6 @@ func startHold(c *Cluster, options Hold) *pastHold {
 	ctx, cancel := context.WithCancel(context.Background())
 	var renewing sync.WaitGroup
 	h := &pastHold{Hold: options, c: c, turn: make(chan struct{}, 1), stop: func() { cancel(); renewing.Wait() }}
-	h.about.Store(&options.About)
 	renewing.Go(func() {
 		for h.For > 0 && wait.Sleep(ctx, h.For/renewals) == nil {
 			_, _ = h.take(ctx, keys.Backup{}) // The next renewal is in time too.
@@ -109,6 +108,7 @@ func (h *pastHold) take(ctx context.Context, b keys.Backup) (v core.Verdict, err
 		h.held.Store(m.Held && v == core.Done)
 		if h.held.Load() {
 			_ = h.c.deleteHolds(ctx, hold.Owner, hold.Until) // What stays ends by itself.
+			h.deleteFormer(ctx)
 		}
 		if err != nil || v != core.Again && !m.Unanswered {
 			break
@@ -117,8 +117,22 @@ func (h *pastHold) take(ctx context.Context, b keys.Backup) (v core.Verdict, err
 	return v, err
 }
 
+func (h *pastHold) rename(ctx context.Context, name string, about Recovery) {
+	h.turn <- struct{}{}
+	h.former = append(h.former, h.owner())
+	h.Name, h.About = name, about
+	<-h.turn
+	wasHeld := h.held.Load()
+	_, _ = h.take(ctx, keys.Backup{}) // The earlier hold lasts until a renewal succeeds.
+	h.held.CompareAndSwap(false, wasHeld)
+}
+
+func (h *pastHold) deleteFormer(ctx context.Context) {
+	h.former = slices.DeleteFunc(h.former, func(owner uint32) bool { return h.c.deleteHolds(ctx, owner, math.MaxInt64) == nil })
+}
+
 func (h *pastHold) write(ctx context.Context, hold keys.Hold) (*backup.TakeHold, core.Verdict, error) {
-	about, _ := json.Marshal(h.about.Load()) // This type cannot fail.
+	about, _ := json.Marshal(h.About) // This type cannot fail.
 	m := &backup.TakeHold{About: string(about)}
 	v, err := h.c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, hold) })
 	return m, v, err
@@ -128,5 +142,6 @@ func (h *pastHold) release(ctx context.Context) {
 	h.stop()
 	if h.For > 0 {
 		_ = h.c.deleteHolds(ctx, h.owner(), math.MaxInt64) // What stays ends by itself.
+		h.deleteFormer(ctx)
 	}
 }

@@ -23,6 +23,8 @@ type Recovery struct {
 	Prefix   string  `json:"prefix,omitempty"`
 	ToBasin  string  `json:"to_basin"`
 	ToStream string  `json:"to_stream,omitempty"`
+	// Provisional says that the names are as typed, since no server has yet told the token's prefix.
+	Provisional bool `json:"provisional,omitempty"`
 }
 
 // Held is the holds of one recovery, as the buckets have them.

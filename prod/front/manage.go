@@ -237,6 +237,9 @@ func (h *handler) createStream(w http.ResponseWriter, r *http.Request) error {
 	if err == nil && ask.Cipher != "" {
 		err = rights.Check(basin, "", s2.OpReconfigureBasin)
 	}
+	if err == nil && r.Header.Get(s2.RecoveryHeader) != "" { // Only that opens the stream.
+		err = rights.Check(basin, ask.Stream, s2.OpReconfigureStream)
+	}
 	if err != nil {
 		return err
 	}

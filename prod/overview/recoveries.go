@@ -80,12 +80,13 @@ func (o *Overview) holdLine(h daemon.Held) string {
 		return fmt.Sprintf("a recovery that does not name its stream holds all garbage until %s, or until it has finished", Moment(h.Until))
 	}
 	return fmt.Sprintf("the unfinished recovery of %s holds all garbage until %s. This ends the hold, or without --abort resumes: %s",
-		nameOf(h.Basin, h.Stream), Moment(h.Until), o.abortCommand(h.Recovery))
+		nameOf(h.Basin, h.Stream), Moment(h.Until), AbortCommand(o.config.Spell, h.Recovery))
 }
 
 func (o *Overview) closedLine(c Closed) string {
+	ontoItself := daemon.Recovery{Basin: c.Basin, Stream: c.Stream, ToBasin: c.Basin, ToStream: c.Stream}
 	return fmt.Sprintf("%s is closed to clients until its recovery has finished. If that has stopped, run it again, or give it up: %s",
-		nameOf(c.Basin, c.Stream), o.abortCommand(daemon.Recovery{Basin: c.Basin, Stream: c.Stream, ToBasin: c.Basin, ToStream: c.Stream}))
+		nameOf(c.Basin, c.Stream), AbortCommand(o.config.Spell, ontoItself))
 }
 
 func nameOf(basin, stream string) string {
@@ -95,15 +96,16 @@ func nameOf(basin, stream string) string {
 	return human.Quote(basin + "/" + stream)
 }
 
-func (o *Overview) abortCommand(r daemon.Recovery) string {
-	words := []string{o.config.Spell.Command("nova basin recover"), "--abort"}
+// AbortCommand returns the command that gives up a recovery. Its prefix goes before the names of its streams.
+func AbortCommand(spell remedy.Speller, r daemon.Recovery) string {
+	words := []string{spell.Command("nova basin recover"), "--abort"}
 	flag := func(name, value string) {
 		if value != "" {
 			words = append(words, name, remedy.ShellWord(value))
 		}
 	}
 	if r.Stream != "" {
-		words[0] = o.config.Spell.Command("nova stream recover")
+		words[0] = spell.Command("nova stream recover")
 		flag("--basin", r.Basin)
 		if r.ToBasin != r.Basin {
 			flag("--to-basin", r.ToBasin)

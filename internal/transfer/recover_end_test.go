@@ -1,0 +1,128 @@
+package transfer
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"testing"
+	"time"
+
+	"nova/prod/client"
+	"nova/prod/daemon"
+	"nova/prod/s2"
+)
+
+func TestATenantsSuccessLeavesTheOperatorsHold(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		ctx, all, acme := c.t.Context(), Name{Basin: basin}, c.tenant("acme/")
+		c.fill(orders, "a")
+		c.fill(Name{basin, "acme/events"}, "own")
+		at := c.remove(Name{basin, "acme/events"})
+		c.remove(orders)
+		c.interrupt(c.recovery(all, all, at))
+		c.interrupt(c.recovery(all, Name{Basin: "elsewhere"}, at))
+		unconnected := c.recovery(all, Name{Basin: "unconnected"}, at)
+		unconnected.Connect = func(...client.Option) (*client.Client, error) { return nil, errors.New("no token") }
+		_ = unconnected.run(ctx) // It leaves a provisional hold.
+		c.wantHolds(3)
+		a := c.recovery(all, all, at)
+		a.token = acme
+		must(c.t, a.run(ctx))
+		for _, h := range c.wantHolds(2) {
+			if h.Provisional || h.Prefix != "" {
+				c.t.Errorf("%+v stays", h)
+			}
+		}
+	})
+}
+
+func TestASuccessNamesTheTargetThatStaysClosed(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		acme, source := c.tenant("acme/"), Name{basin, "acme/orders"}
+		c.fill(source, "a")
+		at := c.remove(source)
+		into := func(name string) *attempt {
+			a := c.recovery(orders, Name{basin, name}, at)
+			a.token = acme
+			return a
+		}
+		c.interrupt(into("first"))
+		c.interrupt(into("removed"))
+		c.remove(Name{basin, "acme/removed"})
+		a := into("second")
+		must(c.t, a.run(c.t.Context()))
+		if !a.says("recover --abort --basin "+basin+" --at ") || !a.says("--prefix acme/ --to first orders") || a.says("removed") {
+			c.t.Errorf("it has said %q", a.said)
+		}
+		a = into("first")
+		a.Prefix = "acme/"
+		must(c.t, a.Abort(c.t.Context(), func(string) {}))
+		c.wantAbsent(Name{basin, "acme/first"})
+	})
+}
+
+func TestAnAbortWithoutATimeGoesBySourceOrByTarget(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		c.fill(orders, "a")
+		c.interrupt(c.recovery(orders, result, c.remove(orders)))
+		err := c.recovery(Name{Basin: "unrelated"}, Name{Basin: basin}, time.Time{}).Abort(c.t.Context(), func(string) {})
+		if !errors.Is(err, ErrNothingToAbort) {
+			c.t.Errorf("the abort of another source ends with %v", err)
+		}
+		c.wantClosed(result)
+		must(c.t, c.recovery(result, result, time.Time{}).Abort(c.t.Context(), func(string) {})) // as nova status prints it
+		c.wantAbsent(result)
+		c.wantHolds(0)
+	})
+}
+
+func TestRefusalsByAClosedStreamAreCounted(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		metrics, err := daemon.Metrics(&daemon.Tally{}, nil)
+		must(c.t, err)
+		sample := func() string {
+			w := httptest.NewRecorder()
+			metrics.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+			return regexp.MustCompile(`(?m)^nova_recovery_refusals_total .*`).FindString(w.Body.String())
+		}
+		c.fill(orders, "a")
+		c.interrupt(c.recovery(orders, result, c.remove(orders)))
+		before := sample()
+		c.wantClosed(result)
+		if sample() == before {
+			c.t.Errorf("the sample stays %q", before)
+		}
+	})
+}
+
+func TestATokenThatCannotOpenAResultCreatesNone(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		all := &s2.ResourceSet{Prefix: new("")}
+		ops := []s2.Op{s2.OpListStreams, s2.OpCreateStream, s2.OpGetStreamConfig, s2.OpAppend, s2.OpRead, s2.OpCheckTail}
+		token, err := c.api.IssueToken(c.t.Context(), s2.TokenInfo{ID: "t", Scope: s2.Scope{Basins: all, Streams: all, Ops: ops}})
+		must(c.t, err)
+		c.fill(orders, "a")
+		a := c.recovery(orders, result, c.remove(orders))
+		a.token = token
+		err = a.run(c.t.Context())
+		if err == nil || !a.says("reconfigure-stream") {
+			c.t.Errorf("it ends with %v, and has said %q", err, a.said)
+		}
+		c.wantAbsent(result)
+	})
+}
+
+func TestAnEarlierLossDoesNotStopARecovery(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		c.fill(orders, "a")
+		batch := client.Batch{Records: []client.Record{{Record: lostRecord()}, client.Text("c")}}
+		_, err := c.api.Stream(basin, orders.Stream).Append(c.t.Context(), batch)
+		must(c.t, err)
+		at := c.remove(orders)
+		for range 2 { // The second run compares.
+			must(c.t, c.recovery(orders, result, at).run(c.t.Context()))
+		}
+		c.want(result, 0, "a  c")
+	})
+}
