@@ -270,7 +270,7 @@ func TestAChangeComparesTheClustersRow(t *testing.T) {
 func TestAnEmptiedPrefixDeletesNoStreamOfAStar(t *testing.T) {
 	from, end := keys.BasinsRange()
 	for _, op := range []core.Op{
-		core.Get(keys.Stream(1)), core.Get(keys.Name("b", "s")), core.Get(keys.Basin("b")), core.Get(keys.Token("t")), core.Scan(from, end, 1),
+		core.Get(keys.Stream(1)), core.Scan("name/", "name0", 1), core.Get(keys.Basin("b")), core.Get(keys.Token("t")), core.Scan(from, end, 1),
 	} {
 		withGate(t, format.Format2, nil, func(r *rig) {
 			star, err := r.newDriver(false, func(o *exec.Options) { o.Interceptor = r.ForStar() })

@@ -35,9 +35,12 @@ func (g starGate) Hold(ctx context.Context, op *core.Op, reply core.Reply) core.
 }
 
 func showsAbsence(op *core.Op, reply *core.Reply) bool {
+	emptyPage := op.Kind == core.KScan && reply.Outcome == core.OK && len(reply.Rows) == 0
 	switch kind, _, _ := strings.Cut(op.Key, "/"); kind {
-	case "stream", "name", "basin", "token":
-		return reply.Outcome == core.Absent || op.Kind == core.KScan && reply.Outcome == core.OK && len(reply.Rows) == 0
+	case "stream", "basin", "token":
+		return emptyPage || reply.Outcome == core.Absent
+	case "name": // Whoever finds no name reads its basin next.
+		return emptyPage
 	}
 	return false
 }

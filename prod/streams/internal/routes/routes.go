@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 
+	"nova/core/keys"
 	"nova/core/serve"
 	"nova/internal/format0"
 	"nova/prod/daemon"
@@ -132,6 +133,10 @@ func (h *handler) find(r *http.Request, to s2.Op) (at front.Address, info daemon
 
 func (h *handler) info(r *http.Request, at front.Address) (daemon.Info, error) {
 	id, err := h.session.Lookup(r.Context(), at.Basin, at.Stream)
+	if daemon.Reason(err) == serve.NoStream { // The read of the basin fails if the metastore was emptied.
+		_, unread := h.session.Get(r.Context(), keys.Basin(at.Basin))
+		err = cmp.Or(unread, err)
+	}
 	if err != nil {
 		return daemon.Info{}, err
 	}
