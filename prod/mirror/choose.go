@@ -18,12 +18,15 @@ import (
 func (c *copier) choose(ctx context.Context) (chosen []core.Item, recent *mirror.Recent, err error) {
 	var listings mirror.Listings
 	for i, prefix := range mirror.Prefixes {
-		if listings[i], err = c.from.listOwn(ctx, prefix); err != nil {
+		if listings[i], err = c.listSource(ctx, prefix); err != nil {
 			return nil, nil, err
 		}
 	}
 	chosen, newest, ok := listings.Select()
 	if !ok {
+		if !c.from.isDirectory() {
+			c.listedChains = chainsOf(listings[slices.Index(mirror.Prefixes[:], keys.SlotsPrefix)])
+		}
 		return nil, nil, errChanged
 	} else if len(chosen) > mostObjects {
 		return nil, nil, fmt.Errorf("%s has %d objects, and a copy at most %d: have the store replicate them", c.from.Place(), len(chosen), mostObjects)
@@ -47,6 +50,18 @@ func (c *copier) choose(ctx context.Context) (chosen []core.Item, recent *mirror
 		return chosen, recent, c.lacks(fmt.Sprintf("objects of %s, such as %s", human.Count(n, "stream"), losses.Keys[0]))
 	}
 	return chosen, recent, nil
+}
+
+// removals returns the keys that a plan takes from the copy for good. An unfinished first copy counts as one.
+func removals(plan *mirror.Plan) []string {
+	if plan.Before.Whole != "" {
+		return plan.Remove
+	}
+	replaced := keysUnder(plan.Add, "")
+	return slices.DeleteFunc(slices.Concat(plan.Remove, plan.Discard), func(key string) bool {
+		_, found := slices.BinarySearch(replaced, key)
+		return found
+	})
 }
 
 // checkRemovals refuses to remove from a copy what the source should still have.

@@ -63,11 +63,13 @@ type copier struct {
 	wasCopy  bool // the source has been a copy itself
 	rebuilt  bool // the target's state is of mirror.Rebuild
 
-	hasEarlier bool                  // the target has a copy to keep
+	hasEarlier bool                  // the target has a copy to keep, or a part of one
 	incomplete error                 // with which the run ends, once it has copied the rest
 	gaps       []string              // the slots that have not appeared
 	isSpare    func(key string) bool // see mirror.Losses.IsSpare
 	spared     sync.Map              // the keys of such objects that are damaged
+
+	listedChains chainStarts // nil until the listings of a run have been too slow
 
 	known                      sync.Map // the keys that this command has written, or read back intact
 	added, addedBytes, checked atomic.Int64
@@ -133,7 +135,8 @@ func (c *copier) copy(ctx context.Context, m format.Membership, to *s3store.Stor
 			return err
 		}
 		if n == mostRuns {
-			return fmt.Errorf("%w: try again, or choose a faster target. The last of %d attempts: %w", errChanged, n, err)
+			return fmt.Errorf("%w: try again, choose a faster target, or give the server a longer --backup-every. The last of %d attempts: %w",
+				errChanged, n, err)
 		}
 	}
 }
@@ -143,7 +146,8 @@ func (c *copier) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.hasEarlier, c.incomplete = len(t.state.Objects) > 0, nil
+	c.hasEarlier = len(t.state.Objects) > 0 || slices.ContainsFunc(present, func(item core.Item) bool { return mirror.Copied(item.Key) })
+	c.incomplete = nil
 	run := mirror.NewRun(now(), s3store.NewID())
 	chosen, recent, err := c.choose(ctx)
 	if err != nil {
@@ -153,7 +157,7 @@ func (c *copier) run(ctx context.Context) error {
 		return err
 	}
 	earlier, plan := t.state, t.state.Plan(run, present, runs, chosen)
-	if err := c.checkRemovals(ctx, plan.Remove, chosen, recent); err != nil {
+	if err := c.checkRemovals(ctx, removals(&plan), chosen, recent); err != nil {
 		return err
 	}
 	if err := c.checkSlots(ctx, chosen, recent); err != nil {

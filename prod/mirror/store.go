@@ -60,7 +60,7 @@ func (s store) do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply,
 	return reply, err
 }
 
-func (s store) list(ctx context.Context, prefixes ...string) (all []core.Item, err error) {
+func (s store) lister() lister {
 	// A store asks for one more key, which would take a second request after a full page.
 	limit := cmp.Or(s.limits.PageKeys, page-1)
 	if s.isDirectory() { // Each page would read whole folders.
@@ -72,12 +72,20 @@ func (s store) list(ctx context.Context, prefixes ...string) (all []core.Item, e
 			reply, err = s.do(ctx, core.List(s.Name(), prefix, after, limit), nil)
 			return err
 		})
+		if err != nil {
+			err = fmt.Errorf("list %s: %w", s.Place(), err)
+		}
 		return reply, err
 	}
+	return l
+}
+
+func (s store) list(ctx context.Context, prefixes ...string) (all []core.Item, err error) {
+	l := s.lister()
 	for _, prefix := range prefixes {
 		listed, err := l.list(ctx, keyRange{prefix: prefix})
 		if err != nil {
-			return nil, fmt.Errorf("list %s: %w", s.Place(), err)
+			return nil, err
 		}
 		all = append(all, listed...)
 	}
