@@ -8,10 +8,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/mirror"
 	"nova/internal/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -41,6 +45,33 @@ func (r *rig) refusesCopy(from, to, says string) {
 	}
 }
 
+// namedObjects returns the files of the settled objects that a ref of the newest backup names. A copy can do without the others.
+func (r *rig) namedObjects(dir string) []string {
+	r.t.Helper()
+	root := filepath.Dir(r.files(dir + "/objects/local/*/nova")[0]) + "/"
+	newest, err := keys.ParseManifest(strings.TrimPrefix(slices.Max(r.files(dir+"/objects/local/*/"+keys.ManifestsPrefix+"*")), root))
+	must(r.t, err)
+	unseal := func(key string) string {
+		object, err := os.ReadFile(root + key)
+		must(r.t, err)
+		val, err := format.Unseal(key, string(object))
+		must(r.t, err)
+		return val
+	}
+	manifest, err := format.DecodeManifest(unseal(newest.Manifest()))
+	must(r.t, err)
+	refs := mirror.NewLosses(nil)
+	for n := range manifest.Parts {
+		rows, err := format.DecodeRows(unseal(newest.Part(n)))
+		must(r.t, err)
+		for _, row := range rows {
+			refs.Take(row)
+		}
+	}
+	settled := r.files(dir + "/objects/local/*/data/*/*/*/*")
+	return slices.DeleteFunc(settled, func(file string) bool { return refs.IsSpare(strings.TrimPrefix(file, root)) })
+}
+
 func TestABackupCopyHarmsNothing(t *testing.T) {
 	tier.Processes(t)
 	r := newRig(t)
@@ -59,6 +90,10 @@ func TestABackupCopyHarmsNothing(t *testing.T) {
 	r.run(true, "on the server's own file system", r.copyArgs("data", "copy")...)
 	r.awaitStatus("data", "on the same file system: this disk holds the only copy")
 	await(t, "records are rewritten", func() bool { return len(r.files("data/objects/local/*/data/*/*/*/*")) >= loadStreams })
+	await(t, "a backup names a settled object", func() bool {
+		r.run(true, "", "backup", "now", "--data", r.path("data"))
+		return len(r.namedObjects("data")) > 0
+	})
 	server.Stop()
 	tool(t, "cp", "-R", r.path("data"), r.path("snapshot"))
 	r.start(server)
@@ -72,7 +107,7 @@ func TestABackupCopyHarmsNothing(t *testing.T) {
 	r.start(r.server("other", localDials)).Stop()
 	r.refusesCopy("other", "copy", "it holds another cluster")
 
-	settled := r.files("data/objects/local/*/data/*/*/*/*")[0]
+	settled := r.namedObjects("data")[0]
 	intact, err := os.ReadFile(settled)
 	must(t, err)
 	must(t, os.WriteFile(settled, make([]byte, len(intact)), 0o600))
@@ -86,7 +121,7 @@ func TestABackupCopyHarmsNothing(t *testing.T) {
 	r.run(true, "has lost", r.copyArgs("data", "lossy", "--accept-loss")...)
 
 	tool(t, "cp", "-R", r.path("copy"), r.path("torn"))
-	must(t, os.Remove(r.files("torn/objects/local/*/data/*/*/*/*")[0]))
+	must(t, os.Remove(r.namedObjects("torn")[0]))
 	r.refused(r.server("torn", localDials, "--restore"), "lacks all or part of 1 object")
 
 	r.refused(r.server("copy", localDials), "directory "+r.path("copy/objects")+" holds")
