@@ -115,25 +115,28 @@ func TestChangedByteInASettledObject(t *testing.T) {
 // to copy it, and no such copy replaces it: so putting the byte back repairs everything.
 func TestDamagedTail(t *testing.T) {
 	tier.Computing(t)
-	simulate(t, localDials, func(c *simulated) {
+	simulate(t, "", func(c *simulated) { // The local dials merge no object of this size.
+		const rewritten, trimmed = 6 * time.Minute, 36 * time.Minute
 		c.start("auditor")
-		c.addPadded("logs", 8, 900<<10)
-		c.add("logs", 1)
-		object := c.settled("logs", 8)
+		c.addPadded("logs", 10, 900<<10)
+		time.Sleep(trimmed)
+		object := c.settled("logs", 9)
 		if c.settled("logs", 0) != object {
 			c.Fatal("the stream has several objects")
 		}
 		undo := c.flipRecord(object, "logs", 2)
 		c.star.restart()
-		c.addPadded("logs", 1, 900<<10) // A rewrite fills a large object only with less than the size trigger.
+		c.addPadded("logs", 11, 900<<10) // A rewrite merges an object once as much again follows it.
+		time.Sleep(rewritten)
 		c.awaitLost("logs 2-2")
-		c.addPadded("logs", 5, 900<<10)
-		c.settled("logs", 14)
+		time.Sleep(trimmed - rewritten)
+		c.settled("logs", 20)
 		if parked := c.rows("park/"); parked != nil || c.settled("logs", 1) != object {
 			c.Fatalf("the markers %v are parked, or the damaged object was replaced", parked)
 		}
 		c.readsExcept("logs", 2, 3, s2.CodeUnavailable)
 		undo()
+		time.Sleep(rewritten)
 		c.awaitLost()
 		c.reads("logs")
 		c.awaitHealthy()
