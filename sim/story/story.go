@@ -120,6 +120,11 @@ func Tell(all []*sim.Event, b *law.Breach) *Story {
 	slices.SortStableFunc(events, func(a, b Event) int {
 		return cmp.Or(cmp.Compare(a.index, b.index), cmp.Compare(b.weight, a.weight))
 	})
+	for i := 1; i < len(events); i++ { // A write that has met a fault still says what it has done.
+		if first := &events[i-1]; first.index == events[i].index && first.weight == failureWeight && len(all[first.index].Changes) > 0 {
+			first.Why += "; " + events[i].Why
+		}
+	}
 	events = slices.CompactFunc(events, func(a, b Event) bool { return a.index == b.index })
 	if n := len(events); n > 0 {
 		events[n-1].weight = culpritWeight
