@@ -104,6 +104,13 @@ func (l *faultLog) meets(f fault, p *process, bucket string) bool {
 	return true
 }
 
+// isOngoing reports whether a fault of a kind lasts now.
+func (l *faultLog) isOngoing(f fault) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.records, func(i *injection) bool { return i.fault == f && i.lasts(time.Now()) })
+}
+
 // hasLately reports whether a fault of a kind has touched a key, and its aftermath goes on.
 func (l *faultLog) hasLately(f fault, key string) bool {
 	l.mu.Lock()
