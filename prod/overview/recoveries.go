@@ -24,7 +24,7 @@ type Closed struct {
 
 const (
 	// closedSearch is how many basins, and of the newest streams, a status reads at least. nova why tells of any other.
-	closedSearch = 2000
+	closedSearch = 1000
 	// mostClosed is how many it names.
 	mostClosed = 5
 )
