@@ -270,8 +270,9 @@ func (q *Request) reply(r core.Reply) responder {
 			return q.error(http.StatusNotFound, "NoSuchKey", r.Val)
 		}
 		return q.error(http.StatusForbidden, "AccessDenied", r.Val)
+	default:
+		return q.error(http.StatusInternalServerError, "InternalError", r.Outcome.String())
 	}
-	return q.error(http.StatusInternalServerError, "InternalError", r.Outcome.String())
 }
 
 // document is an answer in XML.

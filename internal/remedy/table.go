@@ -87,7 +87,7 @@ var (
 		serve: "a bucket that is gone for good goes into --lost-bucket, and out of the other flags",
 	}
 	AfterRestore = Advice{
-		usual:         "start the stars and auditors with this metastore, and run `nova verify`",
-serve: "the server starts now: run `nova verify`",
+		usual: "start the stars and auditors with this metastore, and run `nova verify`",
+		serve: "the server starts now: run `nova verify`",
 	}
 )
