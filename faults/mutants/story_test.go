@@ -34,7 +34,10 @@ func checkStories(t *testing.T, builds *Builds, results []Result) {
 		told++
 		log, story := replayWithStory(t, builds, i, r.Seed)
 		isOfAnotherJob := strings.Contains(story, "\nthe guilty job") || strings.Contains(story, "\nit shows in the result")
-		if isOfAnotherJob && r.Bug.Name != damagedDescriptor {
+		if isOfAnotherJob {
+			if r.Bug.Name == damagedDescriptor && !showsGuiltyRead(story) {
+				t.Errorf("%s: the story lacks the guilty job's read of the descriptor:\n%s", r.Bug.Name, story)
+			}
 			continue // The log's last write may be correct. checkCause has judged the story's.
 		}
 		write := violatingWrite.FindStringSubmatch(log[max(0, strings.Index(log, " BREACH ")-64):])
@@ -54,7 +57,7 @@ func checkStories(t *testing.T, builds *Builds, results []Result) {
 		}
 		read := write[2] + " +reads "
 		if r.Bug.Name == damagedDescriptor {
-			read = write[2] + ` +(reads|meets a FAULT) +get stream/\w+ +damaged`
+			read = write[2] + damagedRead
 			t.Log(story)
 		}
 		// A star registers before it has read anything.
@@ -63,6 +66,13 @@ func checkStories(t *testing.T, builds *Builds, results []Result) {
 		}
 	}
 	t.Logf("%d of %d mutants violate an invariant by a write", writes, told)
+}
+
+const damagedRead = ` +(reads|meets a FAULT) +get stream/\w+ +damaged`
+
+func showsGuiltyRead(story string) bool {
+	guilty := regexp.MustCompile(`the guilty job is that of (\S+)`).FindStringSubmatch(story)
+	return guilty != nil && regexp.MustCompile(guilty[1]+damagedRead).MatchString(story)
 }
 
 // replayWithStory returns the log and the story of a seed that kills mutant i.
