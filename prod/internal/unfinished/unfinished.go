@@ -59,5 +59,5 @@ func (m Mark) Admit(sender Mark, name string) error {
 	}
 	Refusals.Inc()
 	return s2.Errorf(s2.CodeRateLimited, "%s is being recovered, and is closed until it is whole: retry later. "+
-		"If the recovery has stopped, this says how to resume or abort it: nova why BASIN/STREAM", name)
+		"If the recovery has stopped, an operator can resume or abort it (see nova why)", name)
 }
