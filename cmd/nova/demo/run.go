@@ -155,7 +155,9 @@ func Run(ctx context.Context, cfg Config) (report *Report, err error) {
 		defer d.cache.close()
 		caches = []string{d.cache.at}
 	}
-	if d.cluster, err = OpenLocal(ctx, stack, cfg.Dials, cfg.Log, caches...); err != nil {
+	dials := cfg.Dials
+	dials.TailFillFloor = 1 << 20 // The small streams each have one object, so that GC has something to move.
+	if d.cluster, err = OpenLocal(ctx, stack, dials, cfg.Log, caches...); err != nil {
 		return nil, err
 	}
 	defer d.cluster.Close()
