@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"nova/internal/sizes"
 )
 
 // Case is one run. Its mutex guards the test's model and the neighbours. It is held during steps,
@@ -30,11 +32,14 @@ type Case struct {
 }
 
 // Property returns what to give to rapid.Check. When test returns, the case's context ends, and every
-// goroutine must then end by itself.
+// goroutine must then end by itself. The test must not be parallel: half of the cases shrink the size limits.
 func Property(test func(*Case)) func(*rapid.T) {
 	return func(t *rapid.T) {
 		// On one thread most failures repeat, and the race detector survives the bubble's timers (go.dev/issue/78156).
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+		if rapid.Bool().Draw(t, "small size limits") {
+			defer sizes.Shrink()()
+		}
 		rapid.SyncTest(t, func(t *rapid.T) {
 			c := &Case{T: t, actions: map[string]func(*rapid.T){}}
 			t.Cleanup(func() {

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"slices"
 
+	"nova/internal/sizes"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -28,7 +29,7 @@ func (s *streamCopy) compare(ctx context.Context, tail s2.Position) error {
 	}
 	var from uint64
 	if s.Quick {
-		from = tail.SeqNum - min(tail.SeqNum, quickRecords)
+		from = tail.SeqNum - min(tail.SeqNum, sizes.Limit[uint64](quickRecords, 3))
 	}
 	err := s.compareFrom(ctx, from, tail)
 	if !s2.HasCode(err, s2.CodeDecryptionFailed) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"math"
 
+	"nova/internal/sizes"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -46,7 +47,7 @@ func (s *streamCopy) appendOneRead(ctx context.Context) error {
 			return errors.Join(atSource(err), s.flush(ctx, &b))
 		}
 		followsGap := r.SeqNum > s.next+uint64(len(b.records))
-		if followsGap || b.closed || b.bytes+r.MeteredSize() > batchBytes {
+		if followsGap || b.closed || b.bytes+r.MeteredSize() > sizes.Limit(batchBytes, 4<<10) {
 			err = s.flush(ctx, &b)
 		}
 		if err == nil && followsGap {

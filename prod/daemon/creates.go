@@ -12,6 +12,7 @@ import (
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/core/transcript"
+	"nova/internal/sizes"
 )
 
 const (
@@ -96,7 +97,7 @@ func (s *Session) tryCreate(ctx context.Context, spec serve.Spec) (r serve.Creat
 func (s *Session) beginCreates() {
 	c := &s.creates
 	c.waiting = slices.DeleteFunc(c.waiting, func(p pendingCreate) bool { return p.ctx.Err() != nil })
-	for c.running < concurrentCreates && len(c.waiting) > 0 {
+	for c.running < sizes.Limit(concurrentCreates, 2) && len(c.waiting) > 0 {
 		full, spacing := c.limits()
 		n := min(len(c.waiting), full)
 		if wait := spacing - time.Since(c.began); wait > 0 && n < full {

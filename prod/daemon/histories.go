@@ -24,7 +24,7 @@ func contradictions(ctx context.Context, c *Cluster) ([]law.Breach, error) {
 	var all []law.Breach
 	stores := c.Stores.ByClass[core.Standard]
 	log, _ := h.listAll(ctx, stores, keys.LogsPrefix, keys.Log(c.Generation, 0, 0))
-	for objects := range slices.Chunk(slices.DeleteFunc(log, new(backup.History).Void), scrubPage) {
+	for objects := range slices.Chunk(slices.DeleteFunc(log, new(backup.History).Void), scrubPage()) {
 		found, err := contradictionsIn(ctx, h, stores, objects)
 		if err != nil {
 			return nil, err

@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/core/transcript"
+	"nova/internal/sizes"
 	"nova/internal/wait"
 	"nova/prod/budget"
 	"nova/prod/daemon/internal/readahead"
@@ -19,7 +20,7 @@ import (
 )
 
 // planChunks is for how many chunks a plan is made, about.
-const planChunks = 4096
+func planChunks() uint64 { return sizes.Limit[uint64](4096, 12) }
 
 // Read calls f for the records of a stream from a sequence number on, in order,
 // at most limit of them (0: all), and returns the sequence number after the last.
@@ -46,7 +47,7 @@ func (s *Session) ReadPage(ctx context.Context, id, from, limit uint64, page Pag
 		return stopped
 	})
 	s.suspectRecord(id, next, err)
-	if stopped != nil && page.Records > 1 && page.Records <= planChunks {
+	if stopped != nil && page.Records > 1 && page.Records <= planChunks() {
 		s.reader.PageRead(s.life, id, from, next)
 	}
 	return next, err
@@ -55,7 +56,7 @@ func (s *Session) ReadPage(ctx context.Context, id, from, limit uint64, page Pag
 // readPlanned reads plan after plan.
 func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page Page, f func(*Record) error) (next uint64, err error) {
 	end := from + cmp.Or(limit, 1<<62)
-	planned := uint64(planChunks) // records: each may be a chunk of its own
+	planned := planChunks() // records: each may be a chunk of its own
 	plan := func(planning context.Context, next uint64) (readahead.Part, error) {
 		if taken := next - from; taken < page.Records {
 			planned = min(planned, page.Records-taken)
@@ -67,7 +68,7 @@ func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page 
 		if page != (Page{}) { // Only clients read pages. A scrub or an export should not cause rewrites.
 			s.scattered.Read(id, p.Extents)
 		}
-		planned = max(planChunks, planChunks*((p.Next-next)/uint64(max(1, len(p.Extents)))))
+		planned = max(planChunks(), planChunks()*((p.Next-next)/uint64(max(1, len(p.Extents)))))
 		return readahead.Part{Extents: p.Extents, Until: p.Until, Take: s.unlessExpired(ctx, id, p.MaxAge, p.Extents, f)}, nil
 	}
 	ahead := func(ctx context.Context, next uint64) (part readahead.Part) {

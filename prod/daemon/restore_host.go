@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/sizes"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
 )
@@ -113,7 +114,7 @@ func (s stepwiseDeletes) Perform(ctx context.Context, op core.Op, send func(core
 		for rest[i].Verb == core.VDelRange {
 			from, end := rest[i].Version.Key, rest[i].Val
 			within, cancel := context.WithTimeout(ctx, scan.Timeout)
-			page, err := s.meta.Rows(within, 0, from, end, deleteRows)
+			page, err := s.meta.Rows(within, 0, from, end, sizes.Limit(deleteRows, 5))
 			cancel()
 			if err != nil {
 				return core.Reply{Outcome: core.Unknown}

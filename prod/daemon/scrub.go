@@ -12,6 +12,7 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/core/protocol"
+	"nova/internal/sizes"
 	"nova/prod/daemon/internal/verify"
 	"nova/prod/exec"
 )
@@ -55,10 +56,12 @@ func (s *Scrubbed) Intact() bool {
 }
 
 const (
-	scrubPage   = 64      // refs of one read, and objects between two reports of progress
 	scrubWidth  = 32      // objects that are read, or streams that are looked up, at the same time
 	scrubPlaces = 1 << 13 // places between two reports of progress
 )
+
+// scrubPage is how many refs one read has, and how many objects lie between two reports of progress.
+func scrubPage() int { return sizes.Limit(64, 2) }
 
 // scrub is one run of Scrub.
 type scrub struct {
@@ -187,8 +190,8 @@ func (s *scrub) add(ctx context.Context, p scrubbedPlace) error {
 }
 
 func (b *scrubBatch) isFull(rate float64) bool {
-	return len(b.slots)+b.settled == scrubPage ||
-		len(b.pending)+b.skipped == scrubPlaces ||
+	return len(b.slots)+b.settled == scrubPage() ||
+		len(b.pending)+b.skipped == sizes.Limit(scrubPlaces, 8) ||
 		rate > 0 && b.bytes > max(int64(rate)*2, 1)
 }
 

@@ -57,7 +57,7 @@ func (s *scrub) loggedRows(ctx context.Context, since keys.Backup) (logged map[c
 // absentLogs returns a key for each revision of which the whole log lacks a row. The lost object's own
 // key may have had a later revision, and another last field.
 func (s *scrub) absentLogs(ctx context.Context, log []string, logged map[core.Version]bool) (absent []string, err error) {
-	for page := range slices.Chunk(log, scrubPage) {
+	for page := range slices.Chunk(log, scrubPage()) {
 		if len(logged) == 0 {
 			break
 		}

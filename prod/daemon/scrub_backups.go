@@ -35,7 +35,7 @@ func (s *scrub) readBackups(ctx context.Context) error {
 		return slices.Contains(absent, key) || s.c.isRetained(ctx, key) || slices.Contains(s.termObject(ctx), key)
 	}
 	slices.Sort(objects)
-	for page := range slices.Chunk(slices.Compact(objects), scrubPage) {
+	for page := range slices.Chunk(slices.Compact(objects), scrubPage()) {
 		copies := make([][]core.Obj, len(page))
 		for i, key := range page {
 			for _, store := range stores {

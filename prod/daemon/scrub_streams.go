@@ -10,6 +10,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/sizes"
 )
 
 const (
@@ -81,9 +82,9 @@ func (s *scrub) isAt(l *streamLookup) bool { return l.basin == s.Basin && l.name
 // readFrom replaces the places by those from a record on.
 func (l *streamLookup) readFrom(ctx context.Context, c *Cluster, record uint64) {
 	l.placePage = placePage{more: true}
-	for l.err == nil && l.more && len(l.places) < scrubAhead {
+	for l.err == nil && l.more && len(l.places) < sizes.Limit(scrubAhead, 2) {
 		var page placePage
-		page, l.err = c.placesAt(ctx, l.id, record, scrubPage)
+		page, l.err = c.placesAt(ctx, l.id, record, scrubPage())
 		l.more = page.more
 		if n := len(page.places); n > 0 {
 			l.stream, l.places = page.stream, append(l.places, page.places...)

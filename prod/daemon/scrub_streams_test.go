@@ -233,13 +233,13 @@ func TestAScrubLooksAheadNeitherFarNorLong(t *testing.T) {
 // A rewrite may move records while the scrub is still at earlier ones of the same stream.
 func TestASlowScrubReadsAStreamsRefsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const records = 4 * scrubPage
+		records := 4 * scrubPage()
 		c := newSlottedCluster(1, records, 1)
 		c.getTakes = scrubFresh / 2
-		last, _ := keys.RefRange(1, records-scrubPage)
+		last, _ := keys.RefRange(1, uint64(records-scrubPage()))
 		var found Scrubbed
 		err := c.scrub(t, ScrubOptions{}, &found)
-		if err != nil || found.Bytes != records || c.reads[last] < 2 {
+		if err != nil || found.Bytes != int64(records) || c.reads[last] < 2 {
 			t.Errorf("%d bytes, and the last refs are read %d times: %v", found.Bytes, c.reads[last], err)
 		}
 	})

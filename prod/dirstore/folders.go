@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"nova/internal/sizes"
 	"nova/internal/vfs"
 )
 
@@ -31,7 +32,7 @@ func (f *folders) lookUp(folder string) (durable bool, removals int) {
 func (f *folders) remember(folder string, removals int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.durable) >= rememberedFolders {
+	if len(f.durable) >= sizes.Limit(rememberedFolders, 16) {
 		clear(f.durable)
 	}
 	if f.durable != nil && f.removals == removals {

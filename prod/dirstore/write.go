@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 
 	"nova/core"
+	"nova/internal/sizes"
 	"nova/prod/exec"
 )
 
@@ -115,7 +116,7 @@ const writeBytes = 256 << 10
 func copyChecked(to io.Writer, body *exec.Body) error {
 	from, sum := body.Open(), crc32.New(castagnoli)
 	defer func() { _ = from.Close() }()
-	buffered := bufio.NewWriterSize(io.MultiWriter(to, sum), int(min(body.N+1, writeBytes))) // A body has many small pieces.
+	buffered := bufio.NewWriterSize(io.MultiWriter(to, sum), int(min(body.N+1, sizes.Limit[int64](writeBytes, 256)))) // A body has many small pieces.
 	n, err := buffered.ReadFrom(from)
 	switch err = cmp.Or(err, buffered.Flush()); {
 	case err != nil:
@@ -135,7 +136,7 @@ const deletedTogether = 64
 func (s *Store) Delete(ctx context.Context, keys []string) (replies []core.Reply, first error) {
 	for len(keys) > 0 {
 		n := 1
-		for n < min(len(keys), deletedTogether) && filepath.Dir(keys[n]) == filepath.Dir(keys[0]) {
+		for n < min(len(keys), sizes.Limit(deletedTogether, 2)) && filepath.Dir(keys[n]) == filepath.Dir(keys[0]) {
 			n++
 		}
 		for _, failed := range s.deleteNeighbours(ctx, keys[:n]) {

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"nova/core"
+	"nova/internal/sizes"
 )
 
 // minDirectRead is the length from which touching pieces are read with a request of
@@ -125,7 +126,7 @@ func (a *bodyReader) openRange(p *core.Piece) {
 	end, n := a.touchingPieces()
 	// A settled object has one reader, and would only push slots out of the cache. Cached bytes must have
 	// a checksum: otherwise damage would stay in the cache, and spoil every try.
-	if !p.NoCRC && (n < minDirectRead && !isSettled(p.From) || a.driver.cacheHolds(places)) {
+	if !p.NoCRC && (n < sizes.Limit[int64](minDirectRead, 1<<10) && !isSettled(p.From) || a.driver.cacheHolds(places)) {
 		for _, o := range places {
 			if b, ok := a.driver.cachedRange(a.ctx, o, p.Off, p.Len); ok {
 				if a.sum = checksum(b); a.sum == p.CRC {

@@ -8,6 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/plan"
+	"nova/internal/sizes"
 )
 
 // Cache holds whole objects, so that their small pieces need no request each: a slot
@@ -84,7 +85,7 @@ func (c *Cache) touch(o core.Obj) *cachedObject {
 }
 
 func (c *Cache) listOf(e *cachedObject) *list.List {
-	if len(e.bytes) >= largeBytes {
+	if isLarge(int64(len(e.bytes))) {
 		return c.large
 	}
 	return c.recency
@@ -153,7 +154,7 @@ func (c *Cache) reserve(o core.Obj, n int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if n > c.maxObject {
-		if len(c.tooLarge) >= maxTooLarge {
+		if len(c.tooLarge) >= sizes.Limit(maxTooLarge, 2) {
 			clear(c.tooLarge)
 		}
 		c.tooLarge[o] = struct{}{}

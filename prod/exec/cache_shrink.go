@@ -7,6 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/internal/sizes"
 )
 
 // A slot may hold megabytes of one stream beside a few bytes each of many others. The large
@@ -18,6 +19,8 @@ const (
 	// staleAfter is how long an unread small object is kept in preference to large ones.
 	staleAfter = time.Minute
 )
+
+func isLarge(bytes int64) bool { return bytes >= sizes.Limit[int64](largeBytes, 1<<10) }
 
 // keptRange is some bytes of a shrunk object.
 type keptRange struct {
@@ -78,7 +81,7 @@ func smallChunks(slot []byte) (kept []keptRange, size int64) {
 		return nil, 0
 	}
 	for i := range footer.Len() {
-		if c := footer.Chunk(i); c.Len < largeBytes && c.Off+c.Len <= w.Off {
+		if c := footer.Chunk(i); !isLarge(c.Len) && c.Off+c.Len <= w.Off {
 			kept, size = append(kept, keptRange{c.Off, slot[c.Off : c.Off+c.Len]}), size+c.Len
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/internal/sizes"
 )
 
 // footerCache holds footers that were read. Every member of an era reads the footers of
@@ -95,7 +96,7 @@ func (d *Driver) readRange(ctx context.Context, op *core.Op) core.Reply {
 		return r
 	}
 	b, ok := c.lookUpRange(op.Obj(), op.Off, op.Len)
-	if !ok && op.Off+op.Len <= smallSlot && isSlot(op.Obj()) {
+	if !ok && op.Off+op.Len <= sizes.Limit[int64](smallSlot, 1<<10) && isSlot(op.Obj()) {
 		within, cancel := context.WithTimeout(ctx, d.readTimeout())
 		b, ok = d.cachedRange(within, op.Obj(), op.Off, op.Len)
 		cancel()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/sizes"
 	"nova/internal/wait"
 )
 
@@ -115,7 +116,7 @@ func (j *joiner) get(request keyRequest) {
 func (j *joiner) scan(op *core.Op) core.Reply {
 	w := waitingOp{op, make(chan core.Reply, 1)}
 	j.scans.add(w, j.running, func(all []waitingOp) {
-		for batch := range slices.Chunk(all, joinedScans) {
+		for batch := range slices.Chunk(all, sizes.Limit(joinedScans, 2)) {
 			j.start(j.scansInFlight, batch, j.sendScans)
 		}
 	})

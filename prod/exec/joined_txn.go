@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"nova/core"
+	"nova/internal/sizes"
 )
 
 // joinedBytes bounds the keys and values of transactions that are sent as one.
@@ -95,7 +96,7 @@ func (g *txnGroup) takes(txn []core.Write) bool {
 		}
 		bytes += len(use.key) + len(w.Val)
 	}
-	return bytes <= joinedBytes
+	return bytes <= sizes.Limit(joinedBytes, 1<<10)
 }
 
 func (g *txnGroup) add(member waitingOp) {

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"nova/core"
+	"nova/internal/sizes"
 )
 
 // rememberedLogs is how many objects of the change log a store remembers: more than a process
@@ -53,7 +54,7 @@ func (l *logWrites) find(key string) (_ *logWrite, own bool) {
 		return l.recent[i], false
 	}
 	w := &logWrite{key: key, done: make(chan struct{})}
-	l.recent = append(l.recent[max(0, len(l.recent)-rememberedLogs+1):], w)
+	l.recent = append(l.recent[max(0, len(l.recent)-sizes.Limit(rememberedLogs, 2)+1):], w)
 	return w, true
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"nova/internal/sizes"
 	"nova/prod/front/internal/duplex"
 	"nova/prod/front/internal/forward"
 	"nova/prod/s2"
@@ -98,7 +99,7 @@ func (h *handler) sendAcks(ctx context.Context, r *http.Request, onTheirWay <-ch
 		default:
 			p = nil
 		}
-		if p != nil && p.err == nil && len(held) < mostAcks && p.acknowledged() {
+		if p != nil && p.err == nil && len(held) < sizes.Limit(mostAcks, 64) && p.acknowledged() {
 			continue
 		}
 		if send(held) != nil {

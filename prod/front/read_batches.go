@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"nova/internal/sizes"
 	"nova/prod/budget"
 	"nova/prod/s2"
 )
@@ -156,11 +157,11 @@ func (d *reading) encode(ctx context.Context, tail *s2.Position) ([]byte, error)
 	b, last := d.bounds.Batch()
 	b.Tail, d.gathered = tail, 0
 	var room []byte
-	if d.memory.used/int64(d.cost) >= fullBatch/2 {
-		room = fullBatches.Get().(*[fullBatch]byte)[:0]
+	if d.memory.used/int64(d.cost) >= int64(fullBatch()/2) {
+		room = *fullBatches.Get().(*[]byte)
 	}
 	batch, err := d.out.encode(room, &b, last)
-	if cap(batch) != fullBatch { // It is compressed, or too long.
+	if cap(batch) != fullBatch() { // It is compressed, or too long.
 		returnRoom(room)
 	}
 	d.memory.loan.Resize(int64(cap(batch)))
@@ -169,10 +170,10 @@ func (d *reading) encode(ctx context.Context, tail *s2.Position) ([]byte, error)
 }
 
 // fullBatch is room for the largest batch in most encodings.
-const fullBatch = 3 << 19
+func fullBatch() int { return sizes.Limit(3<<19, 6<<10) }
 
 // fullBatches spares a long read the first touch of new memory, which costs more than its encoding.
-var fullBatches = sync.Pool{New: func() any { return new([fullBatch]byte) }}
+var fullBatches = sync.Pool{New: func() any { return new(make([]byte, 0, fullBatch())) }}
 
 // send sends a batch, and gives its room back. After an error HTTP/2 may still be reading that.
 func (d *reading) send(batch []byte) error {
@@ -184,8 +185,8 @@ func (d *reading) send(batch []byte) error {
 }
 
 func returnRoom(room []byte) {
-	if cap(room) == fullBatch {
-		fullBatches.Put((*[fullBatch]byte)(room[:fullBatch]))
+	if cap(room) == fullBatch() {
+		fullBatches.Put(new(room[:0]))
 	}
 }
 

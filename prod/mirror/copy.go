@@ -18,6 +18,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/mirror"
+	"nova/internal/sizes"
 	"nova/prod/s3store"
 )
 
@@ -222,7 +223,7 @@ func (c *copier) transfer(ctx context.Context, t *target, plan *mirror.Plan) err
 // add copies objects. It goes on behind one that is gone, so that the next run has less to do.
 func (c *copier) add(ctx context.Context, t *target, items []core.Item) error {
 	var gone atomic.Bool
-	for batch := range slices.Chunk(items, page) {
+	for batch := range slices.Chunk(items, sizes.Limit(page, 5)) {
 		if _, err := t.checkOwn(ctx); err != nil {
 			return err
 		}

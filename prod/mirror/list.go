@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"nova/core"
+	"nova/internal/sizes"
 )
 
 // A run must list its source before two more backups are made, and a day's slots can fill thousands of
@@ -50,7 +51,7 @@ func (l lister) list(ctx context.Context, r keyRange) (all []core.Item, err erro
 		if !reply.More || r.last != "" && r.after == r.last {
 			return all, nil
 		}
-		if pages < serialPages {
+		if pages < sizes.Limit(serialPages, 2) {
 			continue
 		}
 		parts := r.divide(reply.Items, width)

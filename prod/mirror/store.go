@@ -17,6 +17,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/sizes"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -173,7 +174,7 @@ func createSealed[T Done | Failure](ctx context.Context, s store, key string, va
 }
 
 func (s store) delete(ctx context.Context, keys ...string) error {
-	for batch := range slices.Chunk(keys, page) {
+	for batch := range slices.Chunk(keys, sizes.Limit(page, 5)) {
 		if err := s.retry(ctx, 0, func(ctx context.Context) error {
 			replies, err := s.Delete(ctx, batch)
 			if err != nil && slices.ContainsFunc(replies, func(r core.Reply) bool { return r.Outcome == core.Unknown }) {

@@ -11,6 +11,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/mirror"
+	"nova/internal/sizes"
 	"nova/prod/s3store"
 )
 
@@ -88,7 +89,7 @@ func (t *target) advance(ctx context.Context, next mirror.State) error {
 
 // remove deletes objects, for as long as the state is this process's.
 func (t *target) remove(ctx context.Context, keys []string) error {
-	for batch := range slices.Chunk(keys, page) {
+	for batch := range slices.Chunk(keys, sizes.Limit(page, 5)) {
 		if _, err := t.checkOwn(ctx); err != nil {
 			return err
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"nova/internal/sizes"
 )
 
 // basinMarks remembers which basins are being deleted. Their streams go one by one, and those that
@@ -40,7 +42,7 @@ func (m *basinMarks) set(name string, marked bool) {
 }
 
 func (m *basinMarks) setLocked(name string, marked bool) {
-	if m.basins == nil || len(m.basins) >= rememberedBasins {
+	if m.basins == nil || len(m.basins) >= sizes.Limit(rememberedBasins, 2) {
 		m.basins = map[string]basinMark{}
 	}
 	m.basins[name] = basinMark{marked, time.Now()}

@@ -14,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/sizes"
 	"nova/prod/exec"
 	"nova/prod/internal/streak"
 )
@@ -260,7 +261,7 @@ func (d *Diary) turnPage(ctx context.Context, now core.Ms) bool {
 				last, d.page = entries[0].At, page
 			}
 		}
-	} else if size := pageSize(d.entries); len(d.entries) == 0 || size < pageBytes && now-d.entries[0].At < pageLife {
+	} else if size := pageSize(d.entries); len(d.entries) == 0 || size < sizes.Limit(pageBytes, 1<<10) && now-d.entries[0].At < pageLife {
 		return true
 	}
 	d.page, d.entries = d.page%(keys.DiaryPages-1)+1, nil

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"nova/core"
+	"nova/internal/sizes"
 	"nova/prod/exec"
 )
 
@@ -127,7 +128,7 @@ func (h *Host) commit(writes []core.Write) (_ core.Reply, err error) {
 			return core.Reply{}, err
 		}
 	}
-	if h.table.rows.Len() >= rowsInMemory {
+	if h.table.rows.Len() >= sizes.Limit(rowsInMemory, 20) {
 		err = h.table.spill()
 	}
 	return core.Reply{Outcome: core.OK, Rev: h.rev}, err

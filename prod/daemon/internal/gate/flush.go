@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
+	"nova/internal/sizes"
 )
 
 const (
@@ -101,7 +102,7 @@ func (g *Gate) awaitTurn(ctx context.Context) {
 		if n > 0 {
 			last = g.flushes.running[n-1].began
 		}
-		return n < concurrentFlushes
+		return n < sizes.Limit(concurrentFlushes, 2)
 	})
 	g.await(ctx, time.Until(last.Add(flushSpacing)), func() bool { return len(g.flushes.running) == 0 })
 }

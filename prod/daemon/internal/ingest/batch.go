@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/serve"
+	"nova/internal/sizes"
 	"nova/prod/budget"
 	"nova/prod/daemon/internal/records"
 	"nova/prod/s2"
@@ -148,7 +149,7 @@ func chunksOf(l *line, batches []*Pending) (chunks []*chunk) {
 	var began core.Ms // when its first batch arrived
 	for _, p := range batches {
 		alone := p.session.alone || p.isCommand()
-		if !joins || alone || size+p.room > joinedBytes || p.arrived-began > joinedSpan {
+		if !joins || alone || size+p.room > sizes.Limit[int64](joinedBytes, 2<<10) || p.arrived-began > joinedSpan {
 			size, began = 0, p.arrived
 			chunks = append(chunks, &chunk{line: l, alone: p.session.alone})
 		}

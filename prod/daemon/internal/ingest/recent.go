@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/sizes"
 )
 
 // Recent is what a star has acknowledged last. Readers find records here that no ref names yet,
@@ -193,7 +194,8 @@ func (r *Recent) Find(stream, seq uint64) (chunks []RecentChunk) {
 	}
 	first := sort.Search(len(s.chunks), func(i int) bool { return s.chunks[i].Extent.End() > seq })
 	for _, c := range s.chunks[first:] {
-		if c.Extent.First > seq && len(chunks) == 0 || len(chunks) > 0 && (c.Bytes == nil) != (chunks[0].Bytes == nil) || len(chunks) == findAtMost {
+		if c.Extent.First > seq && len(chunks) == 0 || len(chunks) > 0 && (c.Bytes == nil) != (chunks[0].Bytes == nil) ||
+			len(chunks) == sizes.Limit(findAtMost, 3) {
 			break
 		}
 		chunks = append(chunks, *c)

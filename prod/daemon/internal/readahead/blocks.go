@@ -11,21 +11,21 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/sizes"
 )
 
 // A slot of small appends holds chunks of many streams, whose readers often come together. So the
 // fetch of a small chunk brings the whole block of the slot in which the chunk begins, and other
 // readers take their chunks from that. A block has no checksum: each chunk is checked when it is taken.
-const (
-	blockSize = 32 << 10
-	// smallChunk is the longest chunk that is read by blocks. Blocks overlap by as much, so that
-	// one of them holds the whole chunk.
-	smallChunk = 8 << 10
-)
+func blockSize() int64 { return sizes.Limit[int64](32<<10, 2<<10) }
+
+// smallChunk is the longest chunk that is read by blocks. Blocks overlap by as much, so that
+// one of them holds the whole chunk.
+func smallChunk() int64 { return sizes.Limit[int64](8<<10, 512) }
 
 // blockOf names the block that has some bytes of an object, if they are read by blocks.
 func blockOf(object string, off, n int64) (_ span, ok bool) {
-	return span{object: object, off: off - off%blockSize, block: true}, n > 0 && n <= smallChunk && strings.HasPrefix(object, keys.SlotsPrefix)
+	return span{object: object, off: off - off%blockSize(), block: true}, n > 0 && n <= smallChunk() && strings.HasPrefix(object, keys.SlotsPrefix)
 }
 
 // flightOf names what the fetch of an extent brings.
@@ -67,12 +67,12 @@ func (s cachedStore) Open(ctx context.Context, key string, off, n int64) (io.Rea
 		return s.ObjectStore.Open(ctx, key, off, n)
 	}
 	began := time.Now()
-	body, reply, err := s.ObjectStore.Open(ctx, key, at.off, blockSize+smallChunk)
+	body, reply, err := s.ObjectStore.Open(ctx, key, at.off, blockSize()+smallChunk())
 	if reply.Outcome != core.OK {
 		return body, reply, err
 	}
 	defer func() { _ = body.Close() }() // It was only read.
-	block := make([]byte, min(max(reply.Size-at.off, 0), blockSize+smallChunk))
+	block := make([]byte, min(max(reply.Size-at.off, 0), blockSize()+smallChunk()))
 	if _, err := io.ReadFull(body, block); err != nil {
 		return nil, core.Reply{Outcome: core.Unknown}, err
 	}

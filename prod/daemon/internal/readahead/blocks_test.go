@@ -26,14 +26,14 @@ func (s oneSlot) Open(_ context.Context, _ string, off, n int64) (io.ReadCloser,
 }
 
 func TestABlockServesOnlyIntactChunks(t *testing.T) {
-	key, intact := keys.Slot("a", 1, 1), make([]byte, 3*blockSize)
+	key, intact := keys.Slot("a", 1, 1), make([]byte, 3*blockSize())
 	_, _ = rand.NewChaCha8([32]byte{}).Read(intact) // It never fails.
 	damaged := bytes.Clone(intact)
-	damaged[blockSize+5000]++
+	damaged[blockSize()+5000]++
 	c := NewCache(1<<20, time.Hour)
 	fetch := func(slot []byte) {
-		body, _, err := cachedStore{oneSlot{bytes: slot}, c}.Open(t.Context(), key, blockSize+10, 100)
-		if got, _ := io.ReadAll(body); err != nil || !bytes.Equal(got, intact[blockSize+10:][:100]) {
+		body, _, err := cachedStore{oneSlot{bytes: slot}, c}.Open(t.Context(), key, blockSize()+10, 100)
+		if got, _ := io.ReadAll(body); err != nil || !bytes.Equal(got, intact[blockSize()+10:][:100]) {
 			t.Fatalf("the fetch has %d bytes, %v", len(got), err)
 		}
 	}
@@ -45,22 +45,22 @@ func TestABlockServesOnlyIntactChunks(t *testing.T) {
 		}
 	}
 	fetch(damaged)
-	expect("a chunk across the block's end", 2*blockSize-1, true)
-	expect("a chunk of the next block", 2*blockSize, false)
-	expect("the damaged chunk", blockSize+4950, false)
-	expect("its neighbour afterwards", blockSize, false)
+	expect("a chunk across the block's end", 2*blockSize()-1, true)
+	expect("a chunk of the next block", 2*blockSize(), false)
+	expect("the damaged chunk", blockSize()+4950, false)
+	expect("its neighbour afterwards", blockSize(), false)
 	fetch(damaged)
 	fetch(intact)
-	expect("the same from another replica", blockSize+4950, true)
-	fetch(intact[:blockSize+200])
-	expect("a chunk that is cut off", blockSize+150, false)
+	expect("the same from another replica", blockSize()+4950, true)
+	fetch(intact[:blockSize()+200])
+	expect("a chunk that is cut off", blockSize()+150, false)
 }
 
 func TestBlocksLeaveChunksHalfOfTheCache(t *testing.T) {
 	c, chunk := NewCache(1<<20, time.Hour), span{object: "data", len: 500 << 10}
 	c.add(&entry{span: chunk}, time.Now())
 	for i := range int64(100) {
-		c.add(&entry{span: span{off: i, block: true}, chunk: make([]byte, blockSize)}, time.Now())
+		c.add(&entry{span: span{off: i, block: true}, chunk: make([]byte, blockSize())}, time.Now())
 	}
 	if c.find(chunk, time.Now()) == nil || c.used > c.size || len(c.entries) != 1+16 {
 		t.Errorf("the cache has %d entries in %d bytes", len(c.entries), c.used)

@@ -5,10 +5,11 @@ import (
 
 	"nova/core/format"
 	"nova/core/serve"
+	"nova/internal/sizes"
 )
 
 // mergeAtMost bounds the bytes that are fetched by one request because they are neighbours.
-const mergeAtMost = 4 << 20
+func mergeAtMost() int64 { return sizes.Limit[int64](4<<20, 2<<10) }
 
 // piece is neighbouring chunks of one object, which are fetched together. Records that were
 // appended one by one are chunks of their own for ever.
@@ -35,7 +36,7 @@ func mergeExtents(extents []serve.Extent) (pieces []piece) {
 }
 
 func touch(a, b *serve.Extent) bool {
-	return !a.Lost && !b.Lost && a.End() == b.First && a.Off+a.Len == b.Off && a.Len+b.Len <= mergeAtMost && slices.Equal(a.At, b.At)
+	return !a.Lost && !b.Lost && a.End() == b.First && a.Off+a.Len == b.Off && a.Len+b.Len <= mergeAtMost() && slices.Equal(a.At, b.At)
 }
 
 // each calls f for the bytes of each chunk.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"nova/core/serve"
+	"nova/internal/sizes"
 )
 
 const (
@@ -45,7 +46,7 @@ func (cs *cursors) advance(stream, from, next uint64) (c *cursor, pages uint64, 
 		}
 		return o == c || now.Sub(o.seen) > cursorLife
 	})
-	if len(cs.all) == maxCursors {
+	if len(cs.all) == sizes.Limit(maxCursors, 2) {
 		cs.all = slices.Delete(cs.all, 0, 1)
 	}
 	if c == nil {
@@ -73,7 +74,7 @@ func (r *Reader) PageRead(ctx context.Context, stream, from, next uint64) {
 	go func() {
 		defer c.prefetching.Store(false)
 		defer r.prefetches.Add(-1)
-		if r.prefetches.Add(1) > maxPrefetches {
+		if int(r.prefetches.Add(1)) > sizes.Limit(maxPrefetches, 1) {
 			return
 		}
 		ctx, cancel := context.WithTimeout(ctx, cursorLife)

@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/internal/sizes"
 	"nova/prod/budget"
 	"nova/prod/daemon/internal/records"
 	"nova/prod/exec"
@@ -18,13 +19,14 @@ import (
 const (
 	// Width is how many requests a read has in flight at first. It doubles while the store is quick.
 	Width = 128
-	// firstDepth is how many bytes a read holds at first, in hand and on their way.
-	firstDepth = 8 << 20
 	// slowWindow is a time for the fetch of a window after which the store counts as slow.
 	slowWindow = time.Second
 	// A reader is fast if it has waited for the store for this part of the time that it took for its records.
 	fastPart = 8
 )
+
+// firstDepth is how many bytes a read holds at first, in hand and on their way.
+func firstDepth() int64 { return sizes.Limit[int64](8<<20, 64<<10) }
 
 // Reader serves the reads of one process. Many goroutines may use it at the same time.
 type Reader struct {
@@ -92,7 +94,7 @@ type pipeline struct {
 }
 
 func (r *Reader) newPipeline(first Part, plan Planner) *pipeline {
-	return &pipeline{Reader: r, rest: first, plan: plan, changed: make(chan struct{}, 1), width: Width, depth: firstDepth}
+	return &pipeline{Reader: r, rest: first, plan: plan, changed: make(chan struct{}, 1), width: Width, depth: firstDepth()}
 }
 
 func (p *pipeline) run(ctx context.Context, next, end uint64) (uint64, error) {
@@ -150,7 +152,7 @@ func (p *pipeline) fill(ctx context.Context, end uint64) {
 		}
 		p.start(ctx, loan, head)
 	}
-	if p.plan == nil || p.planned != nil || len(p.queue) == 0 || p.depth == firstDepth {
+	if p.plan == nil || p.planned != nil || len(p.queue) == 0 || p.depth == firstDepth() {
 		return
 	}
 	last := p.queue[len(p.queue)-1].extents
@@ -178,7 +180,7 @@ func (p *pipeline) trySpare(ctx context.Context, extents []serve.Extent) *budget
 		return p.Memory.TryBorrow(ctx, least, most)
 	}
 	share := (held + p.Memory.FreeBytes()) / 4
-	if p.depth > firstDepth {
+	if p.depth > firstDepth() {
 		share *= 2
 	}
 	if flying >= p.width || held >= p.depth || held+most > share {

@@ -60,7 +60,7 @@ func (s *seed) addObject(number int) {
 		}
 		m, off := &s.streams[stream], len(object)
 		x := serve.Extent{First: uint64(len(m.bodies)), Count: uint64(1 + len(m.chunks)%2), At: at, Off: int64(off)}
-		size := steptest.Pick(s.Case, "bytes", 20, 20, 500, 500, smallChunk-100, blockSize-400) / int(x.Count)
+		size := steptest.Pick(s.Case, "bytes", 20, 20, 500, 500, int(smallChunk())-100, int(blockSize())-400) / int(x.Count)
 		object = append(object, records.ChunkVersion)
 		for range x.Count {
 			body := noise()[2*len(m.bodies)+int(stream):][:size]

@@ -8,6 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/internal/sizes"
 	"nova/prod/budget"
 	"nova/prod/daemon/internal/records"
 )
@@ -49,8 +50,8 @@ func nextWindow(extents []serve.Extent) []serve.Extent {
 		if beginsObject(extents, i) {
 			objects++
 		}
-		if i == 0 || !touch(&extents[i-1], x) || request+x.Len > mergeAtMost {
-			if request = 0; size >= windowBytes || objects > windowObjects {
+		if i == 0 || !touch(&extents[i-1], x) || request+x.Len > mergeAtMost() {
+			if request = 0; size >= sizes.Limit[int64](windowBytes, 1<<10) || objects > sizes.Limit(windowObjects, 2) {
 				return extents[:i]
 			}
 		}
@@ -105,7 +106,7 @@ func isSmall(extents []serve.Extent) bool {
 	for i := range min(len(extents), smallExtents) {
 		size += extents[i].Len
 	}
-	return len(extents) <= smallExtents && size <= smallBytes
+	return len(extents) <= sizes.Limit(smallExtents, 2) && size <= smallBytes
 }
 
 // startWindow begins to fetch as many extents as a loan has room for. It signals the end to done.

@@ -12,6 +12,7 @@ import (
 	"nova/core/plan"
 	"nova/core/protocol"
 	"nova/internal/remedy"
+	"nova/internal/sizes"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
 )
@@ -129,7 +130,7 @@ const listPage = 1000
 
 func (c *Cluster) list(ctx context.Context, store core.Store, prefix string, f func(core.Item)) error {
 	for after := ""; ; {
-		page := c.Driver.Do(ctx, core.List(store, prefix, after, listPage))
+		page := c.Driver.Do(ctx, core.List(store, prefix, after, sizes.Limit(listPage, 5)))
 		if page.Outcome != core.OK {
 			return c.Driver.Explain(fmt.Errorf("list %s in the store %s: %s: try again", prefix, store, page.Outcome))
 		}

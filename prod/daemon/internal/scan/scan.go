@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/sizes"
 	"nova/prod/exec"
 )
 
@@ -62,7 +63,7 @@ func (p *Pages) Done() bool { return p.done }
 func (p *Pages) Next(ctx context.Context) ([]core.Row, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, Timeout, ErrTimeout)
 	defer cancel()
-	r, err := p.meta.Rows(ctx, p.rev, p.from, p.end, PageRows)
+	r, err := p.meta.Rows(ctx, p.rev, p.from, p.end, sizes.Limit(PageRows, 5))
 	if cause := context.Cause(ctx); err != nil && cause != nil {
 		err = cause
 	}

@@ -14,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/law"
+	"nova/internal/sizes"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/s3store"
 )
@@ -46,7 +47,7 @@ func (c *Cluster) readStore(ctx context.Context, op core.Op) (core.Reply, error)
 func (c *Cluster) listStore(ctx context.Context, name core.Store, f func(core.Item)) error {
 	after := ""
 	for {
-		r, err := c.readStore(ctx, core.List(name, "", after, listPage))
+		r, err := c.readStore(ctx, core.List(name, "", after, sizes.Limit(listPage, 5)))
 		if err != nil {
 			return err
 		}
@@ -104,7 +105,7 @@ func (c *Cluster) readTails(ctx context.Context, s *law.Snapshot) error {
 // readTail reads an object's footer and trailer, as law.Object wants them.
 func (c *Cluster) readTail(ctx context.Context, o *law.Object) (there bool, err error) {
 	at := core.Obj{Store: o.Store, Key: o.Key}
-	for n := int64(tailFirst); ; n = format.TailRead {
+	for n := int64(sizes.Limit(tailFirst, 128)); ; n = format.TailRead {
 		r, err := c.readStore(ctx, core.ReadTail(at, n))
 		switch {
 		case err != nil:

@@ -9,16 +9,18 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/internal/sizes"
 )
 
 const (
 	// lookParts is how many parts there are for streams, and again for chains. Of five million
 	// objects each then has ten thousand.
 	lookParts = 512
-	// judgedTogether is how many bytes of findings are judged together. With footers, and what
-	// a judge makes of them, they need fifteen times as much memory.
-	judgedTogether = 4 << 20
 )
+
+// judgedTogether is how many bytes of findings are judged together. With footers, and what
+// a judge makes of them, they need fifteen times as much memory.
+func judgedTogether() int64 { return sizes.Limit[int64](4<<20, 1<<10) }
 
 // partOfStream is the part of everything that belongs to a stream.
 func partOfStream(id uint64) int { return keys.ShardOfStream(id, lookParts) }
@@ -99,7 +101,7 @@ func partOfMarker(key string) (part int, ok bool) {
 // judgeAll judges part after part, as many together as are small enough. A small cluster is
 // judged as a whole.
 func (l *look) judgeAll() error {
-	if l.parts.bytes <= cmp.Or(l.c.Together, judgedTogether) && !l.options.Position.anyPassed() {
+	if l.parts.bytes <= cmp.Or(l.c.Together, judgedTogether()) && !l.options.Position.anyPassed() {
 		return l.judgeParts(0, 2*lookParts, law.Whole)
 	}
 	for _, scope := range []law.Scope{law.Streams, law.Chains} {
@@ -109,7 +111,7 @@ func (l *look) judgeAll() error {
 		}
 		for from < end {
 			to, bytes := from+1, l.parts.parts[from].bytes
-			for to < end && bytes+l.parts.parts[to].bytes <= cmp.Or(l.c.Together, judgedTogether) {
+			for to < end && bytes+l.parts.parts[to].bytes <= cmp.Or(l.c.Together, judgedTogether()) {
 				bytes += l.parts.parts[to].bytes
 				to++
 			}

@@ -53,7 +53,7 @@ func (l *look) judgeSpans(chains *law.Snapshot, guests []core.Row) error {
 	left := chains.Objects
 	slices.SortFunc(left, func(a, b law.Object) int { return strings.Compare(a.Key, b.Key) })
 	chains.Objects = nil
-	groups := groupBySlots(guests, cmp.Or(l.c.Together, judgedTogether))
+	groups := groupBySlots(guests, cmp.Or(l.c.Together, judgedTogether()))
 	for i, group := range groups {
 		n := sort.Search(len(left), func(k int) bool { return left[k].Key > group.last && i+1 < len(groups) })
 		some := law.Snapshot{Rows: chains.Rows, Objects: slices.Clone(left[:n])}

@@ -7,6 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/law"
+	"nova/internal/sizes"
 )
 
 // spillBlock is how much of a part is held in memory before it goes to the file.
@@ -78,7 +79,7 @@ func (s *spill) putFinding(part int, f *finding) error {
 	p.tail = append(p.tail, b...)
 	p.bytes += int64(len(b))
 	s.bytes += int64(len(b))
-	if len(p.tail) < spillBlock {
+	if len(p.tail) < sizes.Limit(spillBlock, 256) {
 		return nil
 	}
 	return s.flush(p)
