@@ -97,6 +97,11 @@ func edits() []edit {
 		once("sync/pool.go", "func (p *Pool) Put(x any) {\n", "@if x != nil && p.isSeeded() { p.stack = append(p.stack, x); return }\n"),
 		once("sync/pool.go", "func (p *Pool) Get() any {\n", "@if p.isSeeded() { return p.pop() }\n"),
 
+		// Each request to a store has a new goroutine, and growing their stacks would take a fifth of a run.
+		once("runtime/stack.go", "startingStackSize uint32 = fixedStack", "startingStackSize uint32 = 32 << 10"),
+		once("runtime/stack.go", "debug.adaptivestackstart == 0", "true"),
+		once("runtime/stack.go", "debug.gcshrinkstackoff > 0", "true"),
+
 		once("math/rand/rand.go", "runtime_rand runtime.rand\n", "runtime_rand runtime.seededRand\n"),
 		once("math/rand/v2/rand.go", "runtime_rand runtime.rand\n", "runtime_rand runtime.seededRand\n"),
 
