@@ -59,11 +59,11 @@ func newAgedServer(t *testing.T, flags string, scale int64) *agedServer {
 	a.config = daemon.Config{
 		Meta: &agedMetastore{Database: a.stores.Meta, of: a}, Dials: s.dials, SharedMemory: s.sharedMemory() / scale,
 		Buckets: [core.Classes][]string{s.cluster.standard, s.cluster.express},
-		Log:     slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+		Log:     slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: a.failOnError})),
 	}
 	if s.bucket == dirstore.Name {
 		a.disk = memfs.New(1 << 40)
-		a.disk.Changed, a.config.S3.SinglePut = a.meter.fileChanged, true
+		a.disk.Changed = a.meter.fileChanged
 	} else {
 		a.config.S3 = a.stores.S3
 		a.config.S3.URL, _ = a.stores.Serve(a.meter.before(a.stores.S3Handler))
@@ -71,6 +71,14 @@ func newAgedServer(t *testing.T, flags string, scale int64) *agedServer {
 	a.start()
 	t.Cleanup(func() { a.stop() })
 	return a
+}
+
+// failOnError fails the test if the server logs an error, since no fault is injected.
+func (a *agedServer) failOnError(_ []string, attr slog.Attr) slog.Attr {
+	if attr.Key == slog.LevelKey && attr.Value.String() == slog.LevelError.String() {
+		a.Fail()
+	}
+	return attr
 }
 
 func (a *agedServer) must(err error) {

@@ -231,3 +231,20 @@ func TestDeletingAFloodAdmitsAppendsBeforeItsSlotsGo(t *testing.T) {
 		}
 	})
 }
+
+// A bucket would get an object of this size in parts.
+func TestADirectoryTakesALargeRewrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const records, recordBytes = 12, 512 << 10
+		a := newAgedServer(t, "", 1)
+		a.must(a.stream("large").Create(a.Context(), s2.StreamConfig{}))
+		for range records {
+			_, err := a.append("large", strings.Repeat("x", recordBytes))
+			a.must(err)
+		}
+		time.Sleep(20 * time.Minute)
+		if _, objects, bytes := a.settled("large"); objects != 1 || bytes < records*recordBytes {
+			t.Errorf("%d settled objects have %d bytes", objects, bytes)
+		}
+	})
+}

@@ -23,7 +23,7 @@ func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
 	if err := from.checkClasses(); err != nil {
 		return err
 	}
-	if about := from.S3.About(); about.Networked && !about.Multipart {
+	if !from.S3.About().Multipart {
 		if err := UseSinglePuts(&c.Dials); err != nil {
 			return err
 		}
