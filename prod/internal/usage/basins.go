@@ -5,9 +5,11 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"nova/internal/retry"
 	"nova/prod/exec"
 	"nova/prod/internal/access"
 	"nova/prod/s2"
@@ -27,9 +29,16 @@ func (b *Basins) report(r *Report) {
 	r.Tenants = b.Tenants.Busiest()
 }
 
+// readTries are those of any other read for which a client waits.
+var readTries = retry.Policy{Tries: 4, Backoff: 50 * time.Millisecond}
+
 // ByBasin returns the usage of any basin: its size, and its traffic on all running stars.
 func (b *Basins) ByBasin(ctx context.Context) (func(basin string) s2.BasinUsage, error) {
-	reports, err := Reports(ctx, b.Etcd)
+	var reports []Report
+	err := readTries.Do(ctx, func(ctx context.Context) (done bool, err error) {
+		reports, err = Reports(ctx, b.Etcd)
+		return err == nil, err
+	})
 	if err != nil {
 		return nil, err
 	}
