@@ -34,7 +34,7 @@ type faultsOf struct {
 func (f faultsOf) Thaw() { f.p.Thaw() }
 
 func (f faultsOf) Meets(kind memstores.Fault, key string) bool {
-	return f.net.at(f.p, key).meets(performed[kind]) ||
+	return f.net.at(f.p, noHop, key).meets(performed[kind]) ||
 		kind == memstores.MetastoreSilent && f.net.cuts.between(f.p, toMetastore) == silently
 }
 
@@ -42,13 +42,16 @@ func (f faultsOf) Injects(kind memstores.Fault, key string) bool {
 	if kind == memstores.BodyDamaged && f.p != nil && f.p.misreads != nil && f.p.misreads(key) {
 		return true
 	}
-	return f.net.at(f.p, key).strikes(performed[kind])
+	if kind == memstores.KeepAliveBroke {
+		return f.net.at(f.p, toLease, key).strikes(keepAliveBroke)
+	}
+	return f.net.at(f.p, toObject, key).strikes(performed[kind])
 }
 
 func (f faultsOf) Between(least, most time.Duration) time.Duration { return f.net.between(least, most) }
 
 func (f faultsOf) StoreTrip(q *memstores.Request) memstores.Trip {
-	at := f.net.at(f.p, q.Bucket+"/"+q.Key)
+	at := f.net.at(f.p, toObject, q.Bucket+"/"+q.Key)
 	way := at.way()
 	_, inCluster, _ := strings.Cut(cmp.Or(q.Key, q.HTTP.URL.Query().Get("prefix")), "/")
 	at.aim(q.HTTP.Method+" "+firstPart(strings.TrimPrefix(inCluster, s3store.Reserved)), &way)
@@ -57,11 +60,16 @@ func (f faultsOf) StoreTrip(q *memstores.Request) memstores.Trip {
 }
 
 func (f faultsOf) MetaTrip(key string, op *core.Op) memstores.Trip {
-	way := f.net.metaWay(f.p, key)
-	if op != nil {
-		f.net.at(f.p, key).aim(kindOf(op), &way)
-		f.p.meddle(nil, &way)
+	if op == nil {
+		return f.net.at(f.p, toLease, key).metaWay()
 	}
+	at := f.net.at(f.p, toReadRows, key)
+	if op.Kind == core.KTxn {
+		at.hop = toWriteRows
+	}
+	way := at.metaWay()
+	at.aim(kindOf(op), &way)
+	f.p.meddle(nil, &way)
 	return way
 }
 

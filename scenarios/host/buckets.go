@@ -105,7 +105,10 @@ func (r *run) eventually(what string, holds func() bool) {
 }
 
 // suspendLaws lets the stores be changed behind the cluster's back. Resume judges them as they are then.
-func (r *run) suspendLaws() (resume func()) { return r.expect(anyViolation) }
+func (r *run) suspendLaws() (resume func()) {
+	r.net.use(suspendedInvariants)
+	return r.expect(anyViolation)
+}
 
 // takeObjects removes the objects under a prefix from a bucket, and puts them into another unless that is "".
 func (r *run) takeObjects(from, to core.Store, prefix string, notes ...takenObjects) {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/credentials"
 
@@ -44,15 +45,16 @@ func (r *run) serveCache(ctx context.Context) {
 // fillCache reads parts of some objects through the cache. Again repeats that: the cache must return the
 // bytes that the bucket has, and none of an object that auditors have deleted through it.
 func (r *run) fillCache() (again func()) {
+	rng, began := newRand(r.seed, 91), time.Now()
 	var reads []core.Op
 	var cluster format.Membership
 	r.s.locked(func() {
 		row, _ := r.s.world.Meta.Lookup(keys.ClusterKey)
 		cluster, _ = format.DecodeMembership(row.Val) // No fault damages the row.
 		for b := r.s.world.Bucket(home); b.Len() > 0 && len(reads) < 24; {
-			o := b.Object(r.rng.IntN(b.Len()))
-			at, from := core.Obj{Store: home, Key: o.Key}, r.rng.Int64N(o.Size())
-			reads = append(reads, core.ReadRange(at, 0, pick(r.rng, from+1, o.Size())), core.ReadRange(at, from, o.Size()-from))
+			o := b.Object(rng.IntN(b.Len()))
+			at, from := core.Obj{Store: home, Key: o.Key}, rng.Int64N(o.Size())
+			reads = append(reads, core.ReadRange(at, 0, pick(rng, from+1, o.Size())), core.ReadRange(at, from, o.Size()-from))
 		}
 	})
 	again = func() {
@@ -67,7 +69,12 @@ func (r *run) fillCache() (again func()) {
 		for _, op := range reads {
 			want := r.s.apply(op, world.When{Admitted: now()})
 			op.Key = cluster.ID + "/" + op.Key
-			if got, err := store.Do(context.Background(), op, nil); got.Outcome != core.Absent && (got.Outcome != want.Outcome || got.Val != want.Val) {
+			got, err := store.Do(context.Background(), op, nil)
+			if got.Outcome == core.Absent || got.Outcome == want.Outcome && got.Val == want.Val {
+				continue
+			}
+			otherBytes := got.Outcome == core.OK && want.Outcome == core.OK
+			if otherBytes || !r.net.excuses(bypassedCache, since(began), (*injection).isFailure) {
 				r.s.blame(fmt.Sprintf("%v: the bucket answers %v, and the cache %v with other bytes: %v", &op, want.Outcome, got.Outcome, err))
 			}
 		}

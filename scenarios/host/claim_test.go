@@ -30,12 +30,12 @@ func TestALateClaimDelaysItsStreamsBriefly(t *testing.T) {
 		r.s.apply(core.Txn(claim), world.When{Admitted: now(), Session: "late"})
 		dead.down.Store(true)
 		r.die(dead, starKilled)
-		began, over := time.Now(), r.net.open(answerLost, claim.Version.Key)
+		began, late := time.Now(), r.net.add(&injection{fault: answerLost, touched: claim.Version.Key, blocks: dead.name + "-standard"})
 		for served := false; !served && time.Since(began) <= 90*time.Second; {
 			time.Sleep(time.Second)
 			served = u.sendBatch(topics[0], u.plainBatch(1, 10), survivor).err == nil
 		}
-		over()
+		r.net.end(late)
 		if took := time.Since(began); took < time.Minute || took > 90*time.Second {
 			t.Errorf("the stream has waited for %v, want 60 to 90 s", took)
 		}

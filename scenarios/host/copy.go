@@ -36,7 +36,7 @@ func (r *run) startCopy() (usable bool) {
 	s.spares.Store(new(func(p *process, q *memstores.Request) (starting bool) {
 		s.locked(func() { starting = p != nil && p.address == copied && copied.unjudged != nil })
 		_, isData := memstores.OwnKey(q.Key)
-		return starting && !isData && slices.Contains(r.shape.buckets[core.Standard], q.Bucket)
+		return r.net.allows(sparedCopy, starting && !isData && slices.Contains(r.shape.buckets[core.Standard], q.Bucket))
 	}))
 	defer s.spares.Store(nil)
 	s.locked(func() {

@@ -122,7 +122,8 @@ func (c *crowd) start(n int, do func(*user)) {
 func (c *crowd) replay(u *user) (*exchange, *reading) {
 	u.pause(linkTick)
 	media := pick(u.rng, s2.Events, s2.Lines, s2.Session)
-	d := &reading{ask: s2.Read{From: s2.FromSeqNum}, media: media, began: time.Now(), mayBeLate: func() bool { return true }}
+	d := &reading{ask: s2.Read{From: s2.FromSeqNum}, media: media, began: time.Now()}
+	d.mayBeLate = func() bool { return c.r.net.allows(slowReader, true) }
 	header := []string{"Accept", media.ContentType(), "S2-Format", "base64"}
 	if media == s2.Session {
 		header[0] = "Content-Type"

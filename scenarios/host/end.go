@@ -23,10 +23,10 @@ func (r *run) end(topics []*topic) Report {
 	}
 	r.serving.end()
 	checkCache := func() {}
-	if r.verifies && r.shape.cache && !r.net.excuses(bypassedCache, since(time.Time{}), (*injection).isFailure) { // Under faults a delete may bypass it.
+	if r.verifies && r.shape.cache {
 		checkCache = r.fillCache()
 	}
-	if !r.shape.hurried {
+	if !r.net.allows(noRest, r.shape.hurried) {
 		if r.shape.servers > 0 { // Their auditors have ended with them.
 			ctx := r.auditing.start()
 			r.auditing.all.Go(func() { r.keep(ctx, &node{name: "auditor"}, r.auditor) })
@@ -167,6 +167,7 @@ func (r *run) waitForRest() time.Duration {
 		time.Sleep(time.Second)
 		r.s.mu.Lock()
 		snapshot := r.s.snapshot()
+		rows := len(snapshot.Rows)
 		snapshot.Rows = slices.DeleteFunc(snapshot.Rows, r.awaitsItsDate)
 		left := law.JudgeAtRest(snapshot, &r.dials)
 		if len(left) > 0 && time.Since(began) > restWithin {
@@ -177,6 +178,7 @@ func (r *run) waitForRest() time.Duration {
 		over := len(left) == 0 || len(r.s.breach) > 0
 		r.s.mu.Unlock()
 		if over {
+			r.net.allows(distantMarker, len(snapshot.Rows) < rows)
 			return time.Since(began)
 		}
 	}

@@ -11,26 +11,75 @@ import (
 	"nova/prod/s2"
 )
 
-// excuse is something that would fail a run, unless the record of a fault explains it. None covers a wrong answer.
-type excuse string
+// exemption is something that a judge lets pass. A run counts the uses of each, and make host the seeds that use it.
+type exemption struct {
+	What       string
+	SkipsCheck bool
+}
 
-const (
-	failedRequest   excuse = "a request fails"
-	refusedRequest  excuse = "a request gets 429"
-	sentElsewhere   excuse = "a request ends because a star stops"
-	cutLines        excuse = "lines end undecided because their star stops"
-	changedStream   excuse = "a request ends because a stream was deleted or has changed its class"
-	notCreated      excuse = "the first use of a deleted stream's name creates none"
-	lateRecords     excuse = "a follower gets records or its end at the wrong time"
-	lateWrite       excuse = "a setting is written after its request was answered"
-	oldSettings     excuse = "an append follows outdated settings"
-	oldRows         excuse = "an answer may be from the rows of a lost metastore"
-	lateLapse       excuse = "a request outlives its token for a while"
-	failedCommand   excuse = "a recovery, a declaration or the Go client's writer fails"
-	disorderlyEnd   excuse = "a process does not end in good order"
-	refusedStore    excuse = "a process refuses its metastore"
-	bypassedCache   excuse = "the object cache is not judged"
-	brokenInvariant excuse = "an invariant is violated by lost objects"
+func (e exemption) String() string { return e.What }
+
+// exemptions lists all that follow.
+var exemptions []exemption
+
+func enlist(e exemption) exemption {
+	exemptions = append(exemptions, e)
+	return e
+}
+
+func accepting(what string) exemption { return enlist(exemption{What: what}) }
+func skipping(check string) exemption { return enlist(exemption{What: check, SkipsCheck: true}) }
+
+// Excuses: these fail a run, unless the record of a fault explains them. See faultLog.excuses.
+var (
+	failedRequest   = accepting("a request fails")
+	refusedRequest  = accepting("a request gets 429")
+	sentElsewhere   = accepting("a request ends because a star stops")
+	cutLines        = accepting("lines end undecided because their star stops")
+	changedStream   = accepting("a request ends because a stream was deleted or has changed its class")
+	notCreated      = accepting("the first use of a deleted stream's name creates none")
+	lateRecords     = accepting("a follower gets records or its end at the wrong time")
+	lateWrite       = accepting("a setting is written after its request was answered")
+	oldSettings     = accepting("an append follows outdated settings")
+	oldRows         = accepting("an answer may be from the rows of a lost metastore")
+	oldEnd          = accepting("a list of the first release has a stream's end by its refs")
+	lateLapse       = accepting("a request outlives its token for a while")
+	failedCommand   = accepting("a command, a declaration or the Go client fails")
+	disorderlyEnd   = accepting("a process does not end in good order")
+	refusedStore    = accepting("a process refuses its metastore")
+	bypassedCache   = accepting("the object cache fails, or has an object whose delete has bypassed it")
+	brokenInvariant = accepting("a lost or stray object or row violates an invariant")
+)
+
+// Allowances: the judge itself knows their cause. See faultLog.allows.
+var (
+	hinderedCopy     = accepting("a backup copy fails beside a rival, or is interrupted, damaged or without room")
+	unnamedLeftOut   = accepting("a backup copy leaves out a damaged object that no ref names")
+	hinderedCommand  = accepting("a command fails that was interrupted, or was shown damaged or missing objects")
+	earlyCommand     = accepting("a command asks to be run again later")
+	occupiedTarget   = accepting("a recovery into an earlier result fails")
+	blurredInstant   = accepting("a recovery may have any state within two clock skews of its time")
+	undecidedPast    = accepting("a recovery has a batch that was never acknowledged")
+	tenantWaits      = accepting("a tenant's recovery waits during faults, or while the metastore is lost")
+	refusedInDeleted = accepting("a deleted stream has a refused batch, which a 412 may count")
+	blurredExpiry    = accepting("a read may show or hide records that are about as old as their policy")
+	shortRead        = accepting("a read of one batch ends before the tail")
+	expiredOnItsWay  = accepting("a token is not issued, because it has expired on its way")
+	strangerExits    = accepting("a server exits on a database that has never served the cluster")
+	distantMarker    = accepting("a retention marker of a later date stays at rest")
+	sparedCopy       = accepting("a server that starts on a copy of the metastore is spared faults of the change log")
+)
+
+// Checks that a run leaves out. A search fails if most of its seeds skip one.
+var (
+	suspendedInvariants = skipping("the invariants, while the run itself removes objects or cuts the power")
+	otherMetastore      = skipping("the invariants, in a metastore that is not the cluster's")
+	unrestoredCopy      = skipping("the invariants, in a backup copy until it is restored")
+	noRest              = skipping("the state at rest, which takes hours with production's dials")
+	noLossToVerify      = skipping("nova verify of a new loss, on a directory or after an accepted one")
+	slowReader          = skipping("the delay of a slow reader's single records")
+	noBasinRemoval      = skipping("the time until a deleted basin is gone, unless the run is calm")
+	noDeleteOnEmpty     = skipping("the times of delete-on-empty, unless the run is calm")
 )
 
 // of picks the records of some kinds of fault.
@@ -45,43 +94,55 @@ func (i *injection) isFailure() bool {
 
 // hindersStars reports whether a star has seen a failure that can keep it from serving a request.
 func (i *injection) hindersStars() bool {
-	return i.isFailure() && !of(keyRefused, pageCut, logSlow)(i) && (i.seenByAll || slices.ContainsFunc(i.seenBy, (*process).isStar))
+	seen := i.seenByAll || i.blocks != "" || slices.ContainsFunc(i.seenBy, (*process).isStar)
+	return seen && i.isFailure() && !of(keyRefused, pageCut, logSlow)(i)
 }
 
 // delaysStars is hindersStars, or a stop of one.
 func (i *injection) delaysStars() bool { return i.hindersStars() || i.fault == starRestarted }
 
+// movesStreams is delaysStars, or a change of class.
+func (i *injection) movesStreams() bool { return i.delaysStars() || i.fault == classChanged }
+
 // excused reports whether a fitting fault, or its aftermath, has met the request.
-func (x *exchange) excused(e excuse, fits func(*injection) bool) bool {
+func (x *exchange) excused(e exemption, fits func(*injection) bool) bool {
 	return x.user.r.net.excuses(e, since(x.began), fits)
 }
 
 // isUnavailable reports whether a fault has kept a star from deciding.
-func (x *exchange) isUnavailable() bool {
-	undecided := x.status == 0 || x.status == http.StatusTooManyRequests || x.status >= http.StatusInternalServerError
-	return undecided && x.mayFail(x.err)
+func (x *exchange) isUnavailable() (excused bool) {
+	if x.status == 0 || x.status == http.StatusTooManyRequests || x.status >= http.StatusInternalServerError {
+		x.user.r.s.locked(func() { excused = x.mayFail(x.err) })
+	}
+	return excused
 }
 
 // mayFail reports whether a fault explains a transient error. Without faults a star may send a client
-// elsewhere, but it knows what became of each request.
+// elsewhere, but it knows what became of each request. The lock of the stores is held.
 func (x *exchange) mayFail(err error) bool {
 	reading := strings.HasPrefix(x.what, http.MethodGet)
 	_, answered := errors.AsType[*s2.Error](err)
 	moved := s2.HasCode(err, s2.CodeHotServer) || reading && !answered // Lines have no other way to end with an error.
 	// A forwarded read gets unavailable when its leader closes.
 	closed := moved || !answered || s2.HasCode(err, s2.CodeServerDraining) || reading && s2.HasCode(err, s2.CodeUnavailable)
+	f := x.failure()
+	f.moved, f.broken = moved && x.status != 0, !answered && time.Since(x.began) < patience
+	stops := func(i *injection) bool { return x.isEndedBy(i) && (f.needsLeader() || f.involves(i)) }
+	disturbs := func(i *injection) bool {
+		return x.isDisturbedBy(i) && (f.needsLeader() || answered && i.fault == streamDeleted)
+	}
 	switch {
 	case s2.HasCode(err, s2.CodeRateLimited):
 		waited := x.user.r.shape.batch.Overload > 0 || time.Since(x.began) > time.Second
 		return x.excused(refusedRequest, func(i *injection) bool {
-			return of(metastoreFull, metastoreNearlyFull, diskFull)(i) || waited && i.hindersStars()
+			return of(metastoreFull, metastoreNearlyFull, diskFull)(i) || waited && f.isQueuedBy(i)
 		})
-	case closed && x.excused(sentElsewhere, x.isEndedBy), moved && x.excused(changedStream, x.isDisturbedBy):
+	case closed && x.excused(sentElsewhere, stops), moved && x.excused(changedStream, disturbs):
 		return true
 	case x.cutShort && s2.Undecided(err) && x.excused(cutLines, x.meetsStop):
 		return true
 	}
-	return x.excused(failedRequest, func(i *injection) bool { return i.hindersStars() || i == x.left && !answered })
+	return !answered && x.excused(failedRequest, func(i *injection) bool { return i == x.left }) || x.user.r.net.explains(f)
 }
 
 // meetsStop reports whether the request's own star has been stopping during it.

@@ -20,6 +20,8 @@ type injection struct {
 	touched    string     // a key, a bucket, a path or a node; "": all that this kind of fault can touch
 	seenBy     []*process // so far
 	seenByAll  bool
+	hop        hop
+	blocks     string                // the star whose chain a late claim keeps from being settled; or ""
 	from, over time.Time             // over is zero while it lasts
 	causes     func(law.Breach) bool // picks the violations that it is bound to cause while it lasts; or nil
 }
@@ -27,13 +29,13 @@ type injection struct {
 // lasts reports whether the fault itself goes on at a time.
 func (i *injection) lasts(at time.Time) bool { return i.over.IsZero() || at.Before(i.over) }
 
-// faultLog has the records of a run's faults, and counts how often each excuse has cited one.
+// faultLog has the records of a run's faults, and counts the uses of each exemption.
 type faultLog struct {
 	mu      sync.Mutex
 	records []*injection
 	latest  [numFaults]*injection // of those from begin
 	hits    [numFaults]int64
-	uses    map[excuse]int
+	uses    map[exemption]int
 	trace   io.Writer // or nil
 }
 
@@ -126,23 +128,43 @@ type span struct{ from, to time.Time }
 func since(t time.Time) span { return span{t, time.Now()} }
 
 // excuses reports whether a fitting fault, or its aftermath, falls into a span. It counts that as a use.
-func (l *faultLog) excuses(e excuse, s span, fits func(*injection) bool) bool {
+func (l *faultLog) excuses(e exemption, s span, fits func(*injection) bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, i := range slices.Backward(l.records) {
 		if !i.from.After(s.to) && i.lasts(s.from.Add(-aftermath)) && fits(i) {
-			if l.uses == nil {
-				l.uses = map[excuse]int{}
-			}
-			l.uses[e]++
+			l.count(e)
 			return true
 		}
 	}
 	return false
 }
 
-// counts returns how often each fault was injected, and each excuse used.
-func (l *faultLog) counts() ([numFaults]int64, map[excuse]int) {
+// allows returns whether an exemption that cites no fault applies. It counts that as a use.
+func (l *faultLog) allows(e exemption, applies bool) bool {
+	if applies {
+		l.use(e)
+	}
+	return applies
+}
+
+// use counts a use of an exemption.
+func (l *faultLog) use(e exemption) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.count(e)
+}
+
+// count is use while l.mu is held.
+func (l *faultLog) count(e exemption) {
+	if l.uses == nil {
+		l.uses = map[exemption]int{}
+	}
+	l.uses[e]++
+}
+
+// counts returns how often each fault was injected, and each exemption used.
+func (l *faultLog) counts() ([numFaults]int64, map[exemption]int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.hits, maps.Clone(l.uses)

@@ -60,7 +60,8 @@ func (s *shape) drawsCopies(seed uint64) bool {
 
 func (r *run) newMirror() *mirrored {
 	m := &mirrored{r: r, s: newStores(&r.dials, storesOf(r.shape.buckets)), door: newDoor(nil), rng: newRand(r.seed, 71), promised: -1}
-	m.s.expect(anyViolation) // It is judged once it is restored.
+	m.s.expect(anyViolation)
+	r.net.use(unrestoredCopy)
 	return m
 }
 
@@ -225,7 +226,7 @@ func (m *mirrored) copyAndJudge(ctx context.Context, p *process, acceptLoss bool
 	result, err := m.copy(ctx, p, acceptLoss)
 	r.s.locked(func() {
 		hindered := ctx.Err() != nil || m.rivals || wasFull || m.harms > harms
-		if err != nil && !hindered && !r.net.excuses(failedCommand, since(began), (*injection).isFailure) {
+		if err != nil && !r.net.allows(hinderedCopy, hindered) && !r.net.excuses(failedCommand, since(began), (*injection).isFailure) {
 			r.s.say("nothing is wrong, and no copy is made: " + err.Error())
 		}
 		if err == nil {

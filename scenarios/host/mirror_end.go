@@ -101,6 +101,7 @@ func (m *mirrored) copyMisreading() {
 	if !reported && met.Load() && kind == "data/" { // It may leave out those that no ref names, which nova verify judges.
 		state, listed := m.state()
 		met.Store(slices.ContainsFunc(state.Among(listed), func(item core.Item) bool { _, ok := misread.Load(item.Key); return ok }))
+		m.r.net.use(unnamedLeftOut)
 		m.verify(&process{name: "verify"})
 	}
 	if reported != met.Load() || !acceptLoss && met.Load() && !errors.Is(err, mirror.ErrLoss) || m.isDamaged() {

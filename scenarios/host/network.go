@@ -105,12 +105,15 @@ func (n *network) name() string { return fmt.Sprintf("lease%04d", n.names.Add(1)
 type site struct {
 	net     *network
 	p       *process
+	hop     hop
 	touched string
 }
 
-func (n *network) at(p *process, key string) site { return site{n, p, key} }
+func (n *network) at(p *process, h hop, key string) site { return site{n, p, h, key} }
 
-func (s site) note(f fault, d time.Duration) *injection { return s.net.note(f, s.p, s.touched, d) }
+func (s site) note(f fault, d time.Duration) *injection {
+	return s.net.add(&injection{fault: f, hop: s.hop, touched: s.touched, seenBy: []*process{s.p}, over: time.Now().Add(d)})
+}
 
 // meets reports whether the request meets a fault that lasts. A bucket's name begins the key.
 func (s site) meets(f fault) bool { return s.net.meets(f, s.p, firstPart(s.touched)) }
@@ -169,22 +172,31 @@ func (n *network) cut() {
 	n.wires = nil
 }
 
+// delay draws whether the request is delayed, and by how much. The fault lasts for that long.
+func (s site) delay(f fault, most time.Duration) time.Duration {
+	i := s.draw(f)
+	if i == nil {
+		return 0
+	}
+	d := s.net.between(0, most)
+	s.net.faultLog.mu.Lock()
+	defer s.net.faultLog.mu.Unlock()
+	i.over = i.from.Add(d)
+	return d
+}
+
 func (s site) way() memstores.Trip {
 	n := s.net
 	w := memstores.Trip{There: n.between(time.Millisecond, 4*time.Millisecond), Back: n.between(time.Millisecond, 4*time.Millisecond)}
-	if s.strikes(slowRequest) {
-		w.There += n.between(0, 800*time.Millisecond)
-	}
-	if s.strikes(slowAnswer) {
-		w.Back += n.between(0, 300*time.Millisecond)
-	}
+	w.There += s.delay(slowRequest, 800*time.Millisecond)
+	w.Back += s.delay(slowAnswer, 300*time.Millisecond)
 	w.Lost, w.Unanswered = s.strikes(requestLost), s.strikes(answerLost)
 	return w
 }
 
 // metaWay is what happens to one request of a process to the metastore.
-func (n *network) metaWay(p *process, key string) memstores.Trip {
-	w := n.at(p, key).way()
+func (s site) metaWay() memstores.Trip {
+	n, p, w := s.net, s.p, s.way()
 	w.Lost = w.Lost || n.meets(metastoreAway, p, "") || time.Now().UnixNano() < p.cut.Load() || n.cuts.between(p, toMetastore) != intact
 	delay := n.cuts.delayOf(p)
 	w.There, w.Back = w.There+delay/2, w.Back+delay/2

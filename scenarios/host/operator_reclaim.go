@@ -105,11 +105,12 @@ func (o *repairer) reclaimWithoutCopies(leaks []leak) {
 	})))
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	_ = o.onCluster(func(ctx context.Context, c *daemon.Cluster) error { // It may fail.
+	err := o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
 		got, err := c.Reclaim(ctx, daemon.ReclaimOptions{})
 		o.judgeTaken(got, leaks, false)
 		return err
 	})(ctx, p)
+	o.net.allows(hinderedCommand, err != nil)
 	for _, l := range leaks {
 		var lives bool
 		o.s.locked(func() {

@@ -110,7 +110,8 @@ func (o *repairer) try(name string, do command, tries int) (err error) {
 		if o.log.Info("an operator's command has ended", "command", name, "try", try, "err", err); err == nil {
 			return nil
 		}
-		o.require(interrupted || errors.Is(err, errTooEarly) || o.net.excuses(failedCommand, since(began), (*injection).isFailure), "%s fails without a fault: %v", name, err)
+		allowed := o.net.allows(hinderedCommand, interrupted) || o.net.allows(earlyCommand, errors.Is(err, errTooEarly))
+		o.require(allowed || o.net.excuses(failedCommand, since(began), (*injection).isFailure), "%s fails without a fault: %v", name, err)
 		time.Sleep(o.span(600 * time.Millisecond))
 	}
 	return err

@@ -132,7 +132,7 @@ func (ref *reference) build(j *journey) error {
 		_, twice := ref.entries[b]
 		_, follows := ref.entries[b.previous]
 		switch {
-		case next >= told && !ref.l.lives(ref.id) && b.fate == refused:
+		case ref.l.faults.allows(refusedInDeleted, next >= told && !ref.l.lives(ref.id) && b.fate == refused):
 			return nil // It came after the deletion, and no client has seen it.
 		case twice:
 			return fmt.Errorf("batch %d is in twice, the second time at %d", b.id, next)

@@ -133,6 +133,7 @@ func (d *reading) expiry(ref *reference, w window) (overdue, expired uint64) {
 			expired++
 		}
 	}
+	ref.l.faults.allows(blurredExpiry, overdue < expired)
 	return overdue, expired
 }
 
@@ -222,7 +223,7 @@ func (d *reading) judgeFrom(ref *reference, state model.State, gone, mayBeGone u
 		size += uint64(meteredSize(ref.records[next].Record))
 		next++
 	}
-	if d.err != nil || d.isUnary() && len(d.records) > 0 && len(d.tails) == 0 { // One batch may stop short.
+	if d.err != nil {
 		return nil
 	}
 	owed := state.Next
@@ -234,7 +235,10 @@ func (d *reading) judgeFrom(ref *reference, state model.State, gone, mayBeGone u
 		case !d.shows(r):
 		case !fits(len(d.records), r):
 			return nil
-		case next >= mayBeGone:
+		case next < mayBeGone:
+		case ref.l.faults.allows(shortRead, d.isUnary() && len(d.records) > 0 && len(d.tails) == 0):
+			return nil
+		default:
 			return fmt.Errorf("it ends at %d as if that were all, and there are records to %d", next, owed)
 		}
 	}

@@ -83,12 +83,16 @@ func (x *exchange) expectRefusal(want s2.Code) {
 // first line is refused, and that refusal must arrive.
 func (u *user) writeBeforeReading([]*topic) {
 	t := &topic{name: "refusing"}
-	if u.r.shape.weather != calm || !u.createTopic(t, settings{}) {
+	if !u.createTopic(t, settings{}) {
 		return
 	}
 	for _, at := range u.r.stars {
+		began := time.Now()
 		status, err := u.sendWrongLines(t, at)
-		u.require(status == http.StatusBadRequest, "wrong lines at star %s get status %d: %v", at.name, status, err)
+		undecided := status == 0 || status == http.StatusTooManyRequests || status >= http.StatusInternalServerError
+		excused := undecided && u.r.net.excuses(failedRequest, since(began), (*injection).movesStreams) ||
+			status == http.StatusNotFound && u.r.net.excuses(oldRows, since(began), of(metastoreLost))
+		u.require(status == http.StatusBadRequest || excused, "wrong lines at star %s get status %d: %v", at.name, status, err)
 	}
 }
 
@@ -98,6 +102,7 @@ func (u *user) sendWrongLines(t *topic, at *node) (status int, _ error) {
 		return 0, err
 	}
 	defer func() { _ = conn.Close() }()
+	defer time.AfterFunc(patience, func() { _ = conn.Close() }).Stop()
 	body, lines := io.Pipe()
 	defer func() { _ = body.Close() }()
 	go func() {

@@ -218,7 +218,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	}
 	roles.Listen = func(api *http.ServeMux) (string, error) {
 		d := newDoor(p)
-		d.Loses = func() bool { return r.net.at(p, "a connection").strikes(clientCut) }
+		d.Loses = func() bool { return r.net.at(p, toStar, "a connection").strikes(clientCut) }
 		d.Buffer = r.shape.socketBuffer
 		srv := parts.NewServer(d, api)
 		go func() { _ = srv.Serve(d) }() // It ends with the process.

@@ -250,7 +250,7 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 	}
 	config.Log.Info("a server exits", "err", err)
 	r.s.locked(func() {
-		if err != nil && !p.address.volume.refusable {
+		if err != nil && !r.net.allows(strangerExits, p.address.volume.refusable) {
 			r.s.say(fmt.Sprintf("server %s exits, and its state can pass: %v", p.name, err))
 		}
 	})

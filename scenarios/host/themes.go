@@ -133,14 +133,20 @@ func (u *user) useManyStreams([]*topic) {
 	s := u.openSession(topics[8])
 	defer s.close()
 	star := u.anyStar()
-	if u.oneIn(3) || s.add(u.plainBatch(1, 1)) != nil || u.deleteBasin(in, star) != nil || u.r.shape.weather != calm {
+	if u.oneIn(3) || s.add(u.plainBatch(1, 1)) != nil || u.deleteBasin(in, star) != nil {
 		return
 	}
+	deleted := time.Now()
+	excused := func() bool { return u.r.net.excuses(oldSettings, since(deleted), (*injection).movesStreams) }
 	if u.r.leaders(topics[9:10])[0] == star.name {
-		u.require(u.sendBatch(topics[9], u.plainBatch(1, 1), star).err != nil, "the star that has deleted a basin takes an append to it")
+		err := u.sendBatch(topics[9], u.plainBatch(1, 1), star).err
+		u.require(err != nil || excused(), "the star that has deleted a basin takes an append to it")
 	}
 	time.Sleep(followsWithin * time.Millisecond)
-	u.require(s.add(u.plainBatch(1, 1)) != nil, "a session appends a second after the deletion of its basin")
+	u.require(s.add(u.plainBatch(1, 1)) != nil || excused(), "a session appends a second after the deletion of its basin")
+	if u.r.net.allows(noBasinRemoval, u.r.shape.weather != calm) {
+		return
+	}
 	u.r.eventually("a deleted basin is gone", func() bool { return len(u.r.rowsUnder(keys.Basin(in))) == 0 })
 	u.require(len(u.r.rowsUnder(keys.Name(in, ""))) == 0, "streams have outlived their basin")
 }
@@ -201,7 +207,7 @@ func (u *user) touchLimits([]*topic) {
 // leaveStreamsEmpty requires that delete-on-empty takes an unused stream within 15 s, and spares one
 // with a session or a follower, who gets heartbeats meanwhile.
 func (u *user) leaveStreamsEmpty([]*topic) {
-	if u.r.shape.weather != calm {
+	if u.r.net.allows(noDeleteOnEmpty, u.r.shape.weather != calm) {
 		return
 	}
 	unused, written, followed := &topic{name: "unused"}, &topic{name: "written"}, &topic{name: "followed"}

@@ -90,12 +90,11 @@ func (u *user) useOldRoutes([]*topic) {
 		return string(r.Data) == body && int(r.Seq) == slices.Index(bodies, body)
 	}
 	u.require(!ok || slices.EqualFunc(records, bodies[first:first+2], same), "an old client reads %v from %d", records, first)
+	began := time.Now()
 	list, ok := callOld[format0.Stream](u, http.MethodGet, "/streams?bucket=default", "")
 	u.require(!ok || slices.ContainsFunc(list, func(s format0.Stream) bool {
-		if u.r.shape.weather != calm { // The end may be that of the refs.
-			return s.ID == id && s.End <= 4
-		}
-		return s.ID == id && s.First == first && s.End == 4
+		exact := s.First == first && s.End == 4
+		return s.ID == id && (exact || s.End <= 4 && u.r.net.excuses(oldEnd, since(began), (*injection).movesStreams))
 	}), "an old client lists %v", list)
 	u.r.s.locked(func() { u.r.told.asks(law.Ask{Stream: id, Delete: true}) })
 	_, ok = callOld[nothing](u, http.MethodDelete, "/streams"+of, "")
@@ -139,6 +138,7 @@ func (u *user) useGoClient([]*topic) {
 		if _, err = stream.Append(ctx, client.Batch{Records: b.Records, Match: pick(u.rng, nil, &next)}); err == nil {
 			u.r.acknowledgedAt(b, id, next)
 		}
+		u.require(err == nil || u.r.net.excuses(failedCommand, since(began), (*injection).delaysStars), "an append fails: %v", err)
 	}
 	if err != nil {
 		cancel()

@@ -104,7 +104,8 @@ func (u *user) issue(t s2.TokenInfo) credential {
 		t.ExpiresAt = cmp.Or(t.ExpiresAt, u.limits.ExpiresAt)
 	}
 	if s2.HasCode(x.err, s2.CodeInvalid) && t.ExpiresAt != nil && time.Until(*t.ExpiresAt) <= maxSkew*time.Millisecond {
-		return credential{tokenID: t.ID, limits: &t} // It has expired on its way.
+		u.r.net.use(expiredOnItsWay)
+		return credential{tokenID: t.ID, limits: &t}
 	}
 	x.expectCreate(keys.Token(t.ID), func(l *ledger, w window) bool {
 		return l.had(keys.Token(t.ID), w, func(v version) bool { return v.isToken(t) && !strings.Contains(v.val, got.AccessToken) })

@@ -148,7 +148,7 @@ func (o *recoverer) finish(x *undoOrder, judged []*topic) (recovered bool) {
 			o.require(!time.Now().Before(x.heldUntil), "an accepted recovery of %s is refused: %v", x.from, err)
 			o.r.s.locked(func() { o.r.told.judgeOutside(x.at.until, &o.r.dials, err) })
 			return false
-		case interrupted:
+		case o.r.net.allows(hinderedCommand, interrupted):
 			time.Sleep(x.away)
 		case !o.r.net.excuses(failedCommand, since(began), func(i *injection) bool { return i.isFailure() || i.fault == starRestarted }):
 			o.r.s.blame(fmt.Sprintf("nothing justifies the failure of a recovery of %s: %v", x.from, err))
@@ -249,7 +249,8 @@ func (o *recoverer) recoverOntoResult(earlier *undoOrder, t *topic) {
 		x.at = &instant{until: now() - core.Ms(o.rng.IntN(3000))}
 	}
 	if err == nil {
-		_, _ = o.run(x) // It may be refused, or find all its records there.
+		_, refusal := o.run(x) // It may also find all its records there.
+		o.r.net.allows(occupiedTarget, refusal != nil)
 		after, err := o.readResult(earlier.to)
 		o.require(err != nil || after.equal(before), "a recovery has changed %s, which existed", x.to)
 	}

@@ -215,6 +215,7 @@ func (a *result) judge(ref *reference, w window, at *instant) error {
 	if len(states) == 0 {
 		return errors.New("the model has no state for it")
 	}
+	ref.l.faults.allows(blurredInstant, len(states) > 1)
 	least, most := states[0], states[len(states)-1]
 	_, watermark := ref.l.watermarks(ref.id, w)
 	overdue, expired := (&reading{began: at.began, ended: at.ended}).expiry(ref, w)
@@ -233,7 +234,7 @@ func (a *result) judge(ref *reference, w window, at *instant) error {
 		if seq < most.Next && new(reading).same(got, &ref.records[seq]) {
 			continue
 		}
-		if inModel = false; got.SeqNum != seq || seq < least.Next || !ref.hasUndecided(got, w) {
+		if inModel = false; got.SeqNum != seq || seq < least.Next || !ref.l.faults.allows(undecidedPast, ref.hasUndecided(got, w)) {
 			return fmt.Errorf("it has %v %.30q at %d, which the stream did not have by then", got.Position, got.Body, seq)
 		}
 	}

@@ -98,6 +98,7 @@ type exchange struct {
 	to     *node
 	began  time.Time
 	left   *injection // by which its client leaves early; or nil
+	led    leadership // of its stream, when it began
 	what   string
 	err    error // the refusal, or why there is no answer
 	header http.Header
@@ -119,7 +120,7 @@ func (u *user) send(q request) *exchange {
 	if to == nil {
 		to = u.anyStar()
 	}
-	left := u.r.net.at(nil, q.path).draw(clientLeft)
+	left := u.r.net.at(nil, toStar, q.path).draw(clientLeft)
 	if left != nil {
 		within = time.Duration(1+u.rng.IntN(60)) * time.Millisecond
 	}
@@ -135,7 +136,7 @@ func (u *user) send(q request) *exchange {
 	sent.ContentLength = max(sent.ContentLength, q.length)
 	u.setHeaders(sent, q)
 	u.r.s.locked(func() {
-		x.window = u.r.told.begin()
+		x.window, x.led = u.r.told.begin(), u.r.told.leadershipOf(x.target)
 		x.edit = u.r.told.noteEdit(x, q, sent.Header)
 		u.r.net.writeTrace(fmt.Sprintf("%s sends %s %.100s", u.name, x.what, q.text))
 	})

@@ -21,13 +21,13 @@ func (r *run) verify() {
 	r.operate(func(c *daemon.Config) { c.Unprobed = true }, func(ctx context.Context, c *daemon.Cluster) {
 		r.compareVerdicts(ctx, c)
 		var found daemon.Scrubbed
-		if err := c.Scrub(ctx, daemon.ScrubOptions{}, &found); err != nil || !found.Intact() && !r.lossAccepted {
+		if err := c.Scrub(ctx, daemon.ScrubOptions{}, &found); err != nil || !found.Intact() {
 			r.s.blame(fmt.Sprintf("nothing is lost, and a scrub finds %+v: %v", found, err))
 		}
 		if got, err := c.VerifyBackups(ctx); err != nil || len(got.Problems) > 0 {
 			r.s.blame(fmt.Sprintf("the backups have problems: %q, %v", got.Problems, err))
 		}
-		if r.rng.IntN(2) == 0 && !r.lossAccepted && r.directory == nil {
+		if r.rng.IntN(2) == 0 && !r.net.allows(noLossToVerify, r.lossAccepted || r.directory != nil) {
 			r.verifyALoss(ctx, c)
 		}
 	})
@@ -49,13 +49,18 @@ func (r *run) compareVerdicts(ctx context.Context, c *daemon.Cluster) {
 func (r *run) verifyALoss(ctx context.Context, c *daemon.Cluster) {
 	var live []settledEntry
 	r.s.locked(func() { live = r.told.liveEntries() })
-	r.s.expect(anyViolation)
 	if len(live) == 0 {
 		return
 	}
 	e, harm := pick(r.rng, live...), r.rng.IntN(3)
 	object := core.Obj{Store: core.Store(r.shape.buckets[core.Standard][0]), Key: e.object}
+	harming, harmed := true, map[string]bool{}
+	r.s.expect(func(b law.Breach) bool { // compareVerdicts requires that nova verify reports these.
+		harmed[b.Key] = harmed[b.Key] || harming
+		return harmed[b.Key]
+	})
 	r.s.locked(func() {
+		defer func() { harming = false }()
 		at, stored := world.When{Admitted: now()}, r.s.world.Bucket(object.Store).Lookup(object.Key)
 		if harm == 0 {
 			r.s.applyLocked(core.Txn(core.Del(e.row)), at)

@@ -23,6 +23,7 @@ type search struct {
 	taken, passed, failed atomic.Uint64
 	processor             atomic.Int64 // nanoseconds of all runs
 	coverage              coverage
+	exemptions            exemptions
 }
 
 // runSeeds prints each failure with the command that repeats it, and then a summary.
@@ -32,11 +33,14 @@ func (s *search) runSeeds(ctx context.Context) error {
 		workers.Go(func() { s.work(ctx) })
 	}
 	workers.Wait()
+	skipped := s.exemptions.report(os.Stdout)
 	switch {
 	case ctx.Err() != nil:
 		return fmt.Errorf("interrupted after %d seeds", s.passed.Load()+s.failed.Load())
 	case s.failed.Load() > 0:
 		return fmt.Errorf("%d seeds failed, %d passed", s.failed.Load(), s.passed.Load())
+	case skipped != nil:
+		return skipped
 	}
 	if s.cover {
 		if err := s.coverage.report(os.Stdout, s.root); err != nil {
@@ -116,7 +120,8 @@ func (s *search) check(ctx context.Context, seed uint64) error {
 // runOnce runs a seed in a process of its own, and writes its trace if a file is named.
 func (s *search) runOnce(ctx context.Context, seed uint64, trace string, flags ...string) error {
 	args := []string{"-test.run=^TestTheHostKeepsItsWord$", "-test.timeout=10m", "-runs=1", fmt.Sprint("-first=", seed)}
-	args = append(append(args, "-without="+s.without), flags...)
+	used := filepath.Join(s.scratch, fmt.Sprint(seed, ".exemptions"))
+	args = append(append(args, "-without="+s.without, "-exemptions="+used), flags...)
 	if trace != "" {
 		path, err := filepath.Abs(trace)
 		if err != nil {
@@ -136,14 +141,20 @@ func (s *search) runOnce(ctx context.Context, seed uint64, trace string, flags .
 	if err != nil {
 		return &failedRun{err, string(out)}
 	}
-	if !s.cover {
-		return nil
+	err = consume(used, func(text []byte) error { return s.exemptions.add(seed, text) })
+	if err != nil || !s.cover {
+		return err
 	}
-	text, err := os.ReadFile(profile)
+	return consume(profile, func(text []byte) error { return s.coverage.add(string(text)) })
+}
+
+// consume passes on the contents of a file that a seed has written, and removes it.
+func consume(path string, take func([]byte) error) error {
+	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	return errors.Join(s.coverage.add(string(text)), os.Remove(profile))
+	return errors.Join(take(text), os.Remove(path))
 }
 
 // failedRun is the end of a seed's process, and what it has printed.
