@@ -115,7 +115,7 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 		i.Dials = i.dialsIn(m)
 		next, err := i.nextMembership(ctx, m)
 		if errors.Is(err, ErrOnlyInBucket) && m.ID != "" && len(m.Stores) == 0 && !i.Migrating {
-			return format.Membership{}, errors.Join(err, i.withdraw(ctx, meta, m.Cluster, at))
+			return format.Membership{}, errors.Join(err, i.withdraw(ctx, meta, m, at))
 		}
 		if err != nil || m.ID != "" && len(next.Stores) == len(m.Stores) && next.Agreement == m.Agreement {
 			return m, err

@@ -41,7 +41,7 @@ func (i *initialization) checkAlone(ctx context.Context, s *s3store.Store, own f
 // withdraw removes a cluster whose row names no bucket yet. The row goes first, so that no other
 // Init on this etcd finishes the cluster. If a bucket has more of the cluster than its one object,
 // the row is from an old snapshot, and nothing is removed.
-func (i *initialization) withdraw(ctx context.Context, meta exec.Session, own format.Cluster, row core.Version) error {
+func (i *initialization) withdraw(ctx context.Context, meta exec.Session, own format.Membership, row core.Version) error {
 	var stores []*s3store.Store
 	object := own.ID + "/" + identityKey
 	for _, b := range i.buckets() {
@@ -64,6 +64,22 @@ func (i *initialization) withdraw(ctx context.Context, meta exec.Session, own fo
 	for _, s := range stores {
 		if _, failed := s.Delete(ctx, []string{object}); failed != nil {
 			err = errors.Join(err, fmt.Errorf("the unused object %s stays in bucket %s, and can be deleted: %w", object, s.Bucket(), failed))
+		}
+	}
+	return errors.Join(err, keepIfAdopted(i.whole, stores, own))
+}
+
+// keepIfAdopted writes a withdrawn cluster's objects again if a takeover has begun to finish it meanwhile. That writes
+// its generation and then reads the cluster's object, so it serves only if its generation has preceded the deletes.
+func keepIfAdopted(ctx context.Context, stores []*s3store.Store, m format.Membership) (err error) {
+	adopted := slices.ContainsFunc(stores, func(s *s3store.Store) bool {
+		bare, unlisted := isBare(ctx, s, m.ID)
+		err = errors.Join(err, unlisted)
+		return !bare && unlisted == nil
+	})
+	if adopted {
+		for _, s := range stores {
+			err = errors.Join(err, s.WriteClusterIn(ctx, m.Cluster, m.Format()))
 		}
 	}
 	return err
