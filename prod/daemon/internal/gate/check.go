@@ -247,7 +247,7 @@ func (g *Gate) awaitConfirmation(ctx context.Context, forWrite bool) {
 // renewConfirmation asks for another confirmation once three quarters of the usable time have passed.
 // It reports whether an operation that began at some time need not wait for that. g.mu is held.
 func (g *Gate) renewConfirmation(began, usable core.Ms, everywhere bool) bool {
-	age := began - g.rules.Confirmed()
+	age := min(began, g.Now()) - g.rules.Confirmed() // The clock may have been set back.
 	if !g.rules.Current(&g.Env.Dials, g.Now()) {
 		age = usable
 	}

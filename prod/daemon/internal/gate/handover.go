@@ -16,6 +16,14 @@ func (g *Gate) instant() backup.Instant {
 	return backup.Instant{Wall: g.Now(), Steady: core.Ms(time.Since(g.opened).Milliseconds())}
 }
 
+// advanceIfSetBack moves the instant at which a wait began to the present, if the wall clock was set back meanwhile.
+// No new listing would cover the old instant, and one that covers a later instant covers that too.
+func (g *Gate) advanceIfSetBack(began *backup.Instant) {
+	if now := g.instant(); now.Wall < began.Wall {
+		*began = now
+	}
+}
+
 // listTerms starts a check of some stores, unless one has begun within a span. g.mu is held.
 func (g *Gate) listTerms(span time.Duration, stores ...core.Store) {
 	now := g.instant()
@@ -43,7 +51,10 @@ func (g *Gate) listBesideFlush() {
 // confirmFlush lists the terms until a log object that a store has just taken counts; false: ctx has ended first.
 func (g *Gate) confirmFlush(ctx context.Context) bool {
 	handover, logged := duration(backup.Handover(&g.Env.Dials)), g.instant()
-	confirmed := func() bool { return g.rules.FlushCounts(&g.Env.Dials, logged) }
+	confirmed := func() bool {
+		g.advanceIfSetBack(&logged)
+		return g.rules.FlushCounts(&g.Env.Dials, logged)
+	}
 	g.mu.Lock()
 	g.listTerms(handover, g.term.lister)
 	g.mu.Unlock()

@@ -45,7 +45,11 @@ func (g *Gate) holdsLease() bool {
 func (g *Gate) awaitLease(ctx context.Context) (covered bool) {
 	at := g.instant()
 	decided := func(everywhere bool) func() bool {
-		return func() bool { covered = g.renewLease(at, everywhere); return covered || g.state == refused }
+		return func() bool {
+			g.advanceIfSetBack(&at)
+			covered = g.renewLease(at, everywhere)
+			return covered || g.state == refused
+		}
 	}
 	if !g.await(ctx, askOthersAfter, decided(false)) {
 		g.await(ctx, g.timeFor(1, confirmWithin), decided(true))
