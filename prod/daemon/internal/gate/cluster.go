@@ -39,6 +39,14 @@ func (g *Gate) readCluster(ctx context.Context, d *exec.Driver) clusterState {
 	return g.cluster
 }
 
+func (g *Gate) namesAnotherCluster(row core.Row) bool {
+	if row.Key != keys.ClusterKey {
+		return false
+	}
+	m, err := format.DecodeMembership(row.Val)
+	return err == nil && m.ID != g.ClusterID
+}
+
 // isOwnGeneration reports whether the metastore is known to be neither restored since the process began,
 // nor the one from before a restore, whose stamp and term say nothing about this generation's log.
 func (g *Gate) isOwnGeneration(ctx context.Context, d *exec.Driver) bool {

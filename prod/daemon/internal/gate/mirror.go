@@ -62,6 +62,15 @@ func (s *mirrored) Scan(ctx context.Context, from, end string, limit int) (core.
 	if op := backup.ScanChanges(); from != op.Key || end != op.End {
 		return s.Metastore.Scan(ctx, from, end, limit)
 	}
+	reply, err := s.scanChanges(ctx, from, end, limit)
+	if slices.ContainsFunc(reply.Rows, s.gate.namesAnotherCluster) { // The flush would take the missing copies for logged.
+		s.gate.refuse(ErrReplaced)
+		return unknown, ErrReplaced
+	}
+	return reply, err
+}
+
+func (s *mirrored) scanChanges(ctx context.Context, from, end string, limit int) (core.Reply, error) {
 	if m, rows, rev := s.snapshot(); rev != 0 {
 		if rows, ok := s.update(ctx, m, rows, rev); ok {
 			slices.SortFunc(rows, func(a, b core.Row) int { return strings.Compare(a.Key, b.Key) })

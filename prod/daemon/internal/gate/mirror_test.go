@@ -97,3 +97,21 @@ func TestTheBoundOnPUTsCoversTheLog(t *testing.T) {
 		}
 	})
 }
+
+func TestAFlushDoesNotCountInAnotherCluster(t *testing.T) {
+	withGate(t, format.Format2, nil, func(r *rig) {
+		other, err := format.DecodeMembership(clusterRow(format.Format2))
+		r.must(err)
+		other.ID = "other"
+		reply := r.Perform(r.Context(), core.Txn(core.Put(keys.Basin("b"), "")), func(op core.Op) core.Reply {
+			reply, err := r.etcd.Txn(r.Context(), op.Txn)
+			r.must(err)
+			r.etcd.replace(map[string]core.Row{})
+			r.write(core.Put(keys.ClusterKey, other.Encode()))
+			return reply
+		})
+		if reply.Outcome != core.Unknown || r.Err() == nil {
+			r.Errorf("a change that no log has is answered with %v, and the process has the error %v", reply.Outcome, r.Err())
+		}
+	})
+}
