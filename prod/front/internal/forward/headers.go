@@ -52,7 +52,9 @@ func (f *Forwarder) takeRefusal(ctx context.Context, answer *http.Response) (Res
 	answer.Body = io.NopCloser(bytes.NewReader(body))
 	var lines struct{ Records, Undecided uint64 }
 	refusal := s2.DecodeError(answer.StatusCode, body)
-	if json.Unmarshal(body, &lines) != nil || lines.Records+lines.Undecided > 0 || !DidNothing(refusal) {
+	if answer.Request.Method == http.MethodHead { // Its refusal has no body, and it can always be repeated.
+		refusal = ErrMoved
+	} else if json.Unmarshal(body, &lines) != nil || lines.Records+lines.Undecided > 0 || !DidNothing(refusal) {
 		return "", nil
 	}
 	if answer.Header.Get(StrangerHeader) != "" {
