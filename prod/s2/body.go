@@ -87,13 +87,15 @@ type bodyReader struct {
 
 func (r *bodyReader) Read(b []byte) (int, error) {
 	n, err := r.ReadCloser.Read(b)
-	var coded *Error // The request's own reader may have one.
-	if err != nil && err != io.EOF && r.c != NoCompression && !errors.As(err, &coded) {
+	if err != nil && err != io.EOF && r.c != NoCompression {
 		err = unpackError(r.c, err)
 	}
 	return n, err
 }
 
 func unpackError(c Compression, err error) error {
+	if errors.As(err, new(*Error)) { // It is from the request's own reader.
+		return err
+	}
 	return Errorf(CodeBadHeader, "the body cannot be unpacked as %s, which its Content-Encoding names: %v", c, err)
 }
