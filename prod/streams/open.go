@@ -142,8 +142,14 @@ func (s *Service) open(ctx context.Context, q *resolve.Request, k *known) (*stre
 	}
 	moves := s.moves.count.Load()
 	star, err := s.lead(ctx, k, q.Try)
-	if own := s.Star(k.stream.Class); err != nil && own != nil && s.admit(core.RefuseTrims) != nil {
-		star, err = own, nil // Reads need no leader now, and appends are refused.
+	if err != nil && s.admit(core.RefuseTrims) != nil {
+		own := s.Star(k.stream.Class)
+		if own == nil && !errors.As(err, new(elsewhere)) { // No server has a star of the class.
+			own = s.Star((k.stream.Class + 1) % core.Classes)
+		}
+		if own != nil {
+			star, err = own, nil // Reads need no leader now, and appends are refused.
+		}
 	}
 	if err != nil {
 		return nil, unopened(err, q.Purpose)
