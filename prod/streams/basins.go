@@ -107,10 +107,14 @@ var errChanging = errors.New("others change the basin at the same time: try agai
 // edit reads a basin and writes what change makes of it, until nobody has come between. Change
 // returns false if there is nothing to write.
 func (s *Service) edit(ctx context.Context, name string, change func(*basin) (bool, error)) (*basin, error) {
+	var undecided *basin
 	for range createTries {
 		b, err := s.look(ctx, name)
 		if err != nil {
 			return nil, err
+		}
+		if undecided != nil && b.row == undecided.row { // Only its reply was lost.
+			return undecided, nil
 		}
 		write, err := change(b)
 		if err != nil || !write {
@@ -119,6 +123,9 @@ func (s *Service) edit(ctx context.Context, name string, change func(*basin) (bo
 		written, err := s.put(ctx, b)
 		if err != nil && !errors.Is(err, daemon.ErrUndecided) || written {
 			return b, err
+		}
+		if err != nil {
+			undecided = b
 		}
 		s.Session.Pause(ctx)
 	}
