@@ -77,7 +77,7 @@ func (s *Service) orRetry(ctx context.Context, at front.Address, k *known, err e
 	}
 	id, missing := s.Session.Lookup(ctx, at.Basin, at.Stream)
 	if daemon.Reason(missing) == serve.NoStream || missing == nil && id == k.id {
-		if b, gone := s.basin(ctx, at.Basin); gone != nil || !b.config.CreateStreamOnAppend {
+		if b, unread := s.look(ctx, at.Basin); unread == nil && (b.stands() != nil || !b.config.CreateStreamOnAppend) {
 			return err
 		}
 	}
