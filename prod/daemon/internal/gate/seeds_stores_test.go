@@ -47,7 +47,11 @@ func (l *link) Watch(ctx context.Context, _, _ string, _ func(string)) { <-ctx.D
 // send takes a request to the metastore whose connection the gate has allowed, however late it arrives.
 func send[R any](ctx context.Context, l *link, name string, failed R, do func(link) (R, error)) (R, error) {
 	var used link
-	l.seed.Locked(func() { used = *l })
+	var dropped bool
+	l.seed.Locked(func() { used, dropped = *l, l.seed.dropped })
+	if dropped {
+		return failed, exec.ErrNoDatabase
+	}
 	if !exec.MayUseConnection(ctx, used.number) {
 		return failed, errUnavailable
 	}
@@ -137,6 +141,9 @@ func (b remoteBucket) Do(ctx context.Context, op core.Op, body *exec.Body) (core
 	})
 	if err != nil {
 		return unknown, err
+	}
+	if op.Kind == core.KList {
+		b.seed.Locked(b.seed.noteListing)
 	}
 	return reply, nil
 }

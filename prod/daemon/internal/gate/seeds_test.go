@@ -34,8 +34,14 @@ func TestSeedsOfTheGate(t *testing.T) {
 		c.Step("write without the log", 3, s.writeUnlogged)
 		c.Pauses(1, 11*time.Second, 81*time.Second, 121*time.Second)
 		c.Step("disturb a process", 2, s.disturbProcess)
+		c.Step("ask for the floor", 3, s.askFloor)
+		c.Step("back up", 2, s.backUp)
+		c.Step("announce a lease", 1, s.announce)
+		c.Step("ask who runs", 1, s.askWhoRuns)
+		c.Step("upgrade", 1, s.upgrade)
 		s.addDisaster()
 		c.Run(s.checkInvariants)
+		c.Locked(s.upgrade)
 		s.checkAtRest()
 	}))
 }
@@ -63,6 +69,13 @@ type seed struct {
 	changes  []string        // the keys that were sent, each once
 	shown    []string        // those that a machine has seen
 	restored map[string]bool // the keys that a restore would have; nil after a write to the log
+
+	logsFrom int64 // the revision that has ended format 1
+	dropped  bool  // the metastore's tables
+	backups  []keys.Backup
+	backedUp time.Time
+	chains   map[string]*process // by the prefix of their leases
+	listings []time.Time
 }
 
 type process struct {
@@ -79,9 +92,8 @@ type process struct {
 }
 
 func newSeed(c *steptest.Case, log *slog.Logger) *seed {
-	s := &seed{Case: c, written: make(chan struct{})}
+	s := &seed{Case: c, written: make(chan struct{}), chains: map[string]*process{}}
 	s.disaster = steptest.Pick(c, "disaster", noDisaster, rollback, fork, restore, emptying)
-	// Never 0: after the clock is set back, a request that waits for the lease lists until its time is up.
 	c.Latency = steptest.Pick(c, "latency", time.Millisecond, 2*time.Millisecond, 15*time.Millisecond)
 	s.config = Config{
 		Env: core.Env{Dials: core.SpecDials(), Generation: 1}, ClusterID: "id", Log: log, Stores: map[core.Store]exec.ObjectStore{},
@@ -99,6 +111,9 @@ func newSeed(c *steptest.Case, log *slog.Logger) *seed {
 		env.Stores.ByClass[class] = append(env.Stores.ByClass[class], name)
 	}
 	e, v := &etcd{rows: map[string]core.Row{}}, format.Newest()
+	if s.disaster == noDisaster && steptest.Pick(c, "format 1", false, true) {
+		v, s.logsFrom = format.Format1, math.MaxInt64
+	}
 	s.write(e, core.Put(keys.ClusterKey, clusterRow(v)), core.Put(keys.GenerationKey, format.EncodeGeneration(1, v)))
 	c.Locked(func() {
 		for range steptest.Pick(c, "processes", 1, 2, 2, 3) {
@@ -188,10 +203,21 @@ func (s *seed) addDisaster() {
 			for key := range s.processes[0].link.to.rows {
 				all = append(all, core.Del(key))
 			}
+			switch steptest.Pick(s.Case, "leaves", "no rows", "another cluster", "no tables") {
+			case "another cluster":
+				other, _ := format.DecodeMembership(clusterRow(format.Newest())) // It was just encoded.
+				other.ID = "other"
+				all = append(all, core.Put(keys.ClusterKey, other.Encode()))
+			case "no tables":
+				s.dropped = true
+			}
 			s.write(s.processes[0].link.to, all...)
 		case restore:
 			for _, b := range s.buckets {
 				b.put(keys.GenerationObject(2), "")
+			}
+			if v := format.Newest(); steptest.Pick(s.Case, "in place", false, false, true) {
+				s.write(s.pick().link.to, core.Put(keys.ClusterKey, clusterRow(v)), core.Put(keys.GenerationKey, format.EncodeGeneration(2, v)))
 			}
 		}
 		snapshot = nil
@@ -267,7 +293,8 @@ func (s *seed) read() {
 func (s *seed) writeUnlogged() {
 	op := core.Txn(core.Put("other", ""))
 	if steptest.Pick(s.Case, "an object", false, true) {
-		op = core.Create(core.Obj{Store: "a", Key: keys.Slot("s", 1, s.slots)}, core.LiteralBody("x"), math.MaxInt64/2)
+		until := steptest.Pick(s.Case, "until", math.MaxInt64/2, wallClock()+1000)
+		op = core.Create(core.Obj{Store: "a", Key: keys.Slot("s", 1, s.slots)}, core.LiteralBody("x"), until)
 		s.slots++
 	}
 	s.request(s.pick(), op, func(core.Reply) {})
@@ -276,6 +303,7 @@ func (s *seed) writeUnlogged() {
 // noteCreate requires that no slot or log object can land after a restore's wait.
 func (s *seed) noteCreate(op core.Op) {
 	s.restored = nil
+	s.checkAnnouncement(op.Key)
 	late := op.Until - core.Ms(s.happened.UnixMilli()) - s.config.Env.Dials.Admission
 	if s.isSuperseded() && late > 0 && (strings.HasPrefix(op.Key, keys.SlotsPrefix) || strings.HasPrefix(op.Key, keys.LogsPrefix)) {
 		s.Errorf("the write of %s expires %d ms too late for the restore", op.Key, late)
@@ -284,11 +312,16 @@ func (s *seed) noteCreate(op core.Op) {
 
 func (s *seed) isSuperseded() bool { return s.disaster == restore && !s.happened.IsZero() }
 
-func (s *seed) useLease() {
-	p, began, lease := s.pick(), time.Now(), 80*time.Second
+func (p *process) lease() time.Duration {
 	if p.shortLease {
-		lease = 2 * time.Second
+		return 2 * time.Second
 	}
+	return 80 * time.Second
+}
+
+func (s *seed) useLease() {
+	p := s.pick()
+	began, lease := time.Now(), p.lease()
 	judge := func(core.Reply) {
 		if age := began.Sub(s.happened); s.isSuperseded() && age > lease {
 			s.Errorf("a process with a lease of %v answers what it is asked %v after a restore", lease, age)
