@@ -51,6 +51,12 @@ func TestChunksComeBackAsTheyWere(t *testing.T) {
 		if d := cmp.Diff(records, got, cmpopts.EquateEmpty()); d != "" {
 			t.Fatal(d)
 		}
+		cut := b[:rapid.IntRange(0, len(b)-1).Draw(t, "cut")]
+		for _, damaged := range [][]byte{cut, append(b, 0), append([]byte{ChunkVersion + 1}, b[1:]...)} {
+			if err := DecodeChunk(damaged, 7, uint32(len(records)), floor, func(*Record) error { return nil }); !errors.Is(err, ErrChunk) {
+				t.Fatalf("%x instead of %x: %v, want ErrChunk", damaged, b, err)
+			}
+		}
 	})
 }
 
@@ -60,9 +66,6 @@ func TestADamagedChunkIsRefused(t *testing.T) {
 		bytes []byte
 		count uint32
 	}{
-		"empty":                    {nil, 1},
-		"of another version":       {[]byte{9, 0}, 0},
-		"cut short":                {whole[:len(whole)-1], 2},
 		"with more than its count": {whole, 1},
 		"with less than its count": {whole, 3},
 		"with a body beyond it":    {[]byte{ChunkVersion, 0, 0, 0xff, 0xff, 0x7f}, 1},
