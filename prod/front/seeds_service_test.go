@@ -1,0 +1,201 @@
+package front_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"strings"
+	"time"
+
+	"nova/internal/steptest"
+	"nova/prod/front"
+	"nova/prod/internal/access"
+	"nova/prod/internal/tenant"
+	"nova/prod/s2"
+)
+
+// seedService is one server's view of the store.
+type seedService struct {
+	front.Service
+	front.AccessTokens // Only TokenRights is called.
+	seed               *seed
+	index              int
+}
+
+// ask is a call to the service that changes nothing.
+func (s *seed) ask(ctx context.Context, name string) error {
+	if _, err := steptest.Call(ctx, s.Case, name, func() bool { return true }); err != nil {
+		return s2.Errorf(s2.CodeUnavailable, "%v", err)
+	}
+	return nil
+}
+
+func (v seedService) TokenRights(ctx context.Context, token string) (front.Rights, error) {
+	rights, err := access.Everything, v.seed.ask(ctx, "token")
+	rights.Tenant, rights.TrustedUntil = &tenant.ID{Basin: basin}, time.Now().Add(4*time.Second)
+	v.seed.Lock()
+	defer v.seed.Unlock()
+	if !v.seed.revoked[token].IsZero() {
+		return front.Rights{}, access.ErrUnknown
+	}
+	return rights, err
+}
+
+func (v seedService) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
+	s := v.seed
+	s.Lock()
+	defer s.Unlock()
+	if s.leader != v.index {
+		return nil, &front.Elsewhere{URL: "http://" + string(rune('a'+s.leader))}
+	}
+	stream, err := v.Service.Open(ctx, at, purpose)
+	if err != nil {
+		return nil, err
+	}
+	s.open++
+	open := &seedStream{Stream: ledStream{stream, s.term}, seed: s, name: at.Stream, term: s.term}
+	if s.key != nil {
+		return encryptedStream{open}, nil
+	}
+	return open, nil
+}
+
+type seedStream struct {
+	front.Stream
+	seed   *seed
+	name   string
+	term   context.Context
+	broken error // of an earlier batch
+}
+
+type encryptedStream struct{ *seedStream }
+
+func (encryptedStream) Cipher() string { return s2.AES256GCM }
+
+func (o *seedStream) Close()                                  { o.seed.Locked(func() { o.seed.open-- }) }
+func (o *seedStream) Appender(context.Context) front.Appender { return o }
+
+func (o *seedStream) Tail(ctx context.Context) (s2.Position, error) {
+	if err := o.seed.ask(ctx, "tail"); err != nil {
+		return s2.Position{}, err
+	}
+	return o.Stream.Tail(ctx)
+}
+
+// Read may be slow, fail or lose its stream at each record.
+func (o *seedStream) Read(ctx context.Context, from uint64, take func(s2.SequencedRecord) bool) (uint64, *s2.Position, error) {
+	var failed error
+	next, tail, err := o.Stream.Read(ctx, from, func(r s2.SequencedRecord) bool {
+		failed = o.seed.ask(ctx, "read")
+		if o.term.Err() != nil {
+			failed = errTestMove
+		}
+		return failed == nil && take(r)
+	})
+	if failed != nil {
+		return next, nil, failed
+	}
+	return next, tail, err
+}
+
+func (o *seedStream) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, error) {
+	if o.broken != nil {
+		return nil, o.broken
+	}
+	promise, err := steptest.Call(ctx, o.seed.Case, "append", func() (p front.Promise) {
+		p, o.broken = o.Stream.Appender(ctx).Add(ctx, in)
+		if o.broken == nil {
+			o.seed.tails[o.name] += len(in.Records)
+		}
+		return p
+	})
+	if err != nil {
+		o.broken = errTestMove
+		return func(context.Context) (s2.AppendAck, error) { return s2.AppendAck{}, s2.Errorf(s2.CodeOther, "%v", err) }, nil
+	}
+	return promise, o.broken
+}
+
+// slowHeader says how long a client takes for each write to it.
+const slowHeader = "Test-Slow"
+
+type slowWriter struct {
+	http.ResponseWriter
+	pause time.Duration
+}
+
+func (w *slowWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w *slowWriter) WriteHeader(status int) {
+	if status != http.StatusOK { // The proxy may be about to flush it, and a wait for its mutex would stop the clock.
+		w.pause = 0
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+func (w *slowWriter) Write(b []byte) (int, error) {
+	time.Sleep(w.pause)
+	return w.ResponseWriter.Write(b)
+}
+
+// linkFault is what happens to a forwarded request.
+type linkFault struct {
+	breaks int // after so many reads of the answer, plus 1; 0: never
+	// Something else answers in place of the server: a proxy with 502, or another program with 400.
+	status  int
+	page    string
+	chunked bool
+}
+
+func (s *seed) disturbLink() {
+	s.link = linkFault{breaks: s.Below("breaks at read", 4)}
+	if s.link.breaks == 0 || s.rarely("both") {
+		s.link.status, s.link.chunked = steptest.Pick(s.Case, "status", 502, 502, 400), s.rarely("chunked")
+		s.link.page = steptest.Pick(s.Case, "page", "<html>", `{"error":"no upstream"}`, strings.Repeat("<p>", 3000))
+	}
+}
+
+// RoundTrip is the link between the servers.
+func (s *seed) RoundTrip(r *http.Request) (answer *http.Response, err error) {
+	var f linkFault
+	s.Locked(func() {
+		f, s.link = s.link, linkFault{}
+		if f != s.link {
+			s.Disturb()
+		}
+	})
+	if s.ask(r.Context(), "dial") != nil {
+		return nil, steptest.ErrFault
+	}
+	if f.status != 0 {
+		httptrace.ContextClientTrace(r.Context()).WroteHeaders()
+		answer = &http.Response{StatusCode: f.status, Header: http.Header{}, Request: r, Body: io.NopCloser(strings.NewReader(f.page))}
+		answer.ContentLength = map[bool]int64{false: int64(len(f.page)), true: -1}[f.chunked]
+	} else {
+		answer, err = s.stars.RoundTrip(r)
+	}
+	if err == nil {
+		answer.Body = &linkBody{ReadCloser: answer.Body, piece: s.piece, breaks: f.breaks}
+	}
+	return answer, err
+}
+
+type linkBody struct {
+	io.ReadCloser
+	piece, breaks, reads int
+}
+
+func (b *linkBody) Read(p []byte) (int, error) {
+	b.reads++
+	if b.reads == 1 {
+		time.Sleep(time.Microsecond) // See memstores.Conn.Read.
+	}
+	if b.breaks > 0 && b.reads >= b.breaks {
+		return 0, io.ErrUnexpectedEOF
+	}
+	if b.reads < 4 {
+		p = p[:min(len(p), b.piece)]
+	}
+	return b.ReadCloser.Read(p)
+}

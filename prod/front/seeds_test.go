@@ -1,0 +1,360 @@
+package front_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"nova/core"
+	"nova/internal/memstores"
+	"nova/internal/steptest"
+	"nova/prod/budget"
+	"nova/prod/front"
+	"nova/prod/front/memory"
+	"nova/prod/internal/access"
+	"nova/prod/internal/encrypt"
+	"nova/prod/internal/roster"
+	"nova/prod/s2"
+)
+
+// Clients append and read in every encoding, over HTTP/1 and HTTP/2, through two servers between which the streams
+// move. Servers stop and run out of memory, their link and their service fail, and tokens are revoked. At the end
+// each client's answer is compared with what is stored, and nothing may be held any more.
+func TestSeedsOfTheFront(t *testing.T) {
+	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
+		s := newSeed(c)
+		c.Step("append", 5, s.append)
+		c.Pauses(10, time.Millisecond, 30*time.Millisecond, 400*time.Millisecond, 1100*time.Millisecond, 4100*time.Millisecond)
+		c.Step("read", 4, s.read)
+		c.Step("move", 3, s.move)
+		c.Step("another stream", 1, func() { s.stream += "x" })
+		c.Step("revoke", 1, func() { s.revoked[s.token], s.token = time.Now(), access.NewToken("t") })
+		if s.either("servers stop") {
+			c.Step("stop", 2, s.stop)
+		}
+		if s.either("memory runs out") {
+			c.Step("take memory", 2, s.takeMemory)
+		}
+		if s.either("faults") {
+			c.FaultsIn(2, []string{"append", "read", "tail", "token", "dial"}, steptest.LostRequest, steptest.LostReply, steptest.SlowReply)
+			c.Step("disturb the link", 3, s.disturbLink)
+		}
+		c.Run(func() {})
+		time.Sleep(15 * time.Second)
+		c.Locked(s.checkAtRest)
+	}))
+}
+
+type seed struct {
+	*steptest.Case
+	store   *memory.Service
+	servers [2]*seedServer
+	clients [2]*http.Transport // of HTTP/1 and HTTP/2
+	stars   *http.Transport
+	key     *s2.EncryptionKey // nil: the streams are plain
+	limited bool              // the tenant
+
+	stream, token string // that new clients use
+	revoked       map[string]time.Time
+	tails         map[string]int
+	leader, moves int
+	term          context.Context // ends with the next move
+	endTerm       func()
+	impaired      time.Time // until when a server stops, or lacks memory
+	link          linkFault // for the next forwarded request
+	piece         int       // the most bytes that the link delivers at once
+	open          int       // streams
+	calls         []*call
+}
+
+type seedServer struct {
+	config   front.Config
+	listener *memstores.Listener
+	handler  http.Handler
+	stop     func()
+}
+
+const poolSize = 32 << 20
+
+func (s *seed) either(label string) bool { return s.Below(label, 2) == 1 }
+func (s *seed) rarely(label string) bool { return s.Below(label, 8) == 5 }
+
+func (s *seed) must(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+func newSeed(c *steptest.Case) *seed {
+	s := &seed{Case: c, store: memory.New(), stream: "x", token: access.NewToken("t")}
+	s.revoked, s.tails = map[string]time.Time{}, map[string]int{}
+	s.term, s.endTerm = context.WithCancel(c.Context())
+	s.store.Latency = steptest.Pick(c, "latency", 0, 50*time.Millisecond)
+	s.piece, s.limited = steptest.Pick(c, "piece", 1<<20, 19), s.Below("a limited tenant", 3) == 2
+	config := s2.BasinConfig{CreateStreamOnAppend: true, CreateStreamOnRead: true}
+	if s.Below("encrypted", 3) == 2 {
+		s.key, config.StreamCipher = &s2.EncryptionKey{1}, new(s2.AES256GCM)
+	}
+	_, _, err := s.store.EnsureBasin(c.Context(), basin, s2.EnsureBasin{Config: &config})
+	s.must(err)
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+		return s.servers[address[0]-'a'].listener.Dial(ctx, nil)
+	}
+	s.stars = front.StarTransport(nil).(*http.Transport)
+	s.stars.DialContext = dial
+	meta := &rosterRows{}
+	for i, name := range []string{"a", "b"} {
+		s.clients[i] = &http.Transport{DialContext: dial, Protocols: new(http.Protocols), DisableCompression: true}
+		s.clients[i].ExpectContinueTimeout = time.Minute
+		s.clients[i].Protocols.SetHTTP1(i == 0)
+		s.clients[i].Protocols.SetUnencryptedHTTP2(i == 1)
+		r := roster.New(roster.Config{ID: name, Meta: meta, Session: rosterSession{meta: meta}, Now: func() core.Ms { return 1 }})
+		r.Join(c.Context(), func(m *roster.Process) { m.Name, m.URL = name, "http://"+name })
+		s.servers[i] = s.serve(front.Config{Service: seedService{Service: s.store, seed: s, index: i}, Roster: r, Stars: s})
+	}
+	time.Sleep(time.Millisecond)
+	s.must(errors.Join(s.servers[0].config.Roster.Refresh(c.Context()), s.servers[1].config.Roster.Refresh(c.Context())))
+	return s
+}
+
+func (s *seed) serve(c front.Config) *seedServer {
+	v := &seedServer{config: c, listener: memstores.NewListener(nil)}
+	for _, pool := range v.pools() {
+		*pool = budget.NewPool(poolSize)
+	}
+	v.config.Tenants = &access.Tenants{}
+	if s.limited {
+		v.config.Tenants.Limit(s.Context(), front.TenantLimits{OpenRequests: 1, BytesPerSecond: 50}, nil, nil)
+	}
+	v.start()
+	server := &http.Server{ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer func() {
+			if p := recover(); p == any(http.ErrAbortHandler) {
+				panic(p)
+			} else if p != nil {
+				s.Errorf("the handler panics: %v", p)
+			}
+		}()
+		if pause, err := time.ParseDuration(r.Header.Get(slowHeader)); err == nil {
+			r.Header.Del(slowHeader)
+			w = &slowWriter{w, pause}
+		}
+		var h http.Handler
+		s.Locked(func() { h = v.handler })
+		h.ServeHTTP(w, r)
+	})
+	front.Speak(server)
+	go func() { _ = server.Serve(v.listener) }()                  // It ends only by Close,
+	context.AfterFunc(s.Context(), func() { _ = server.Close() }) // which cannot fail in memory.
+	return v
+}
+
+func (v *seedServer) pools() []**budget.Pool {
+	m := &v.config.Memory
+	return []**budget.Pool{&m.Bodies, &m.Requests, &m.Answers, &m.Sessions, &m.ForwardedRequests, &m.ForwardedBodies}
+}
+
+func (v *seedServer) start() {
+	v.config.Ending, v.stop = context.WithCancel(context.Background())
+	v.handler = front.NewWithHeartbeat(v.config, 5*time.Second)
+}
+
+func (s *seed) move() {
+	s.endTerm()
+	s.leader, s.moves = s.Below("to", 2), s.moves+1
+	s.term, s.endTerm = context.WithCancel(s.Context())
+}
+
+func (s *seed) impair(d time.Duration, end func()) {
+	if until := time.Now().Add(d); until.After(s.impaired) {
+		s.impaired = until
+	}
+	time.AfterFunc(d, func() { s.Locked(end) })
+}
+
+func (s *seed) stop() {
+	if v := s.servers[s.Below("server", 2)]; v.config.Ending.Err() == nil {
+		v.stop()
+		s.impair(time.Second, v.start)
+	}
+}
+
+// takeMemory empties one pool of each server for a while.
+func (s *seed) takeMemory() {
+	kind := s.Below("pool", 6)
+	var loans []*budget.Loan
+	for _, v := range s.servers {
+		pool := *v.pools()[kind]
+		if all := pool.TryBorrow(context.Background(), 1, 0); all != nil {
+			all.Resize(poolSize)
+			loans = append(loans, all)
+		}
+		go func() { // This takes the reserve for small requests.
+			for size := int64(64 << 10); size >= 4<<10; {
+				loan, err := pool.BorrowSmall(budget.Within(context.Background(), time.Nanosecond), size)
+				if err != nil {
+					size /= 4
+				}
+				s.Locked(func() { loans = append(loans, loan) })
+			}
+		}()
+	}
+	s.impair(steptest.Pick(s.Case, "for", 14*time.Second, time.Second), func() {
+		for _, loan := range loans {
+			loan.Return()
+		}
+	})
+}
+
+func (s *seed) checkAtRest() {
+	stored := map[string][]s2.SequencedRecord{}
+	for name := range s.tails {
+		stream, err := s.store.Open(s.Context(), front.Address{Basin: basin, Stream: name}, front.ToRead)
+		s.must(err)
+		_, _, err = stream.Read(s.Context(), 0, func(r s2.SequencedRecord) bool {
+			if s.key != nil {
+				r.Record, err = encrypt.New(s.key, basin, name).Decrypt(r.Record)
+				s.must(err)
+			}
+			stored[name] = append(stored[name], r)
+			return true
+		})
+		s.must(err)
+	}
+	for i, c := range s.calls {
+		if err := errors.Join(c.checkEnd(), c.judge(stored[c.stream])); err != nil {
+			s.Errorf("client %d: %v\n%s %v %v ends after %v with: %v", i, err, c.Method, c.URL, c.Header, c.ended.Sub(c.began), c.err)
+		}
+	}
+	for _, v := range s.servers {
+		for i, pool := range v.pools() {
+			if used := (*pool).UsedBytes(); used != 0 || s.open != 0 {
+				s.Errorf("at rest, %d bytes of pool %d are in use, and %d streams are open", used, i, s.open)
+			}
+		}
+		for _, use := range v.config.Tenants.Busiest() {
+			if use.Open != 0 {
+				s.Errorf("at rest, a tenant has %d open requests", use.Open)
+			}
+		}
+	}
+}
+
+// call is one request of a client.
+type call struct {
+	*http.Request
+	stream, token string
+	mistaken      bool // it must be refused
+	repeatable    bool // a move must not show
+	patience      time.Duration
+	judge         func(stored []s2.SequencedRecord) error
+
+	began, ended, revoked time.Time
+	tailBefore, tailAfter int
+	moves                 int
+	disturbed, limited    bool
+	left                  bool // the client, without the end of its answer
+	err                   error
+}
+
+func (s *seed) newCall(method string) *call {
+	r, err := http.NewRequest(method, "http://"+steptest.Pick(s.Case, "server", "a", "b")+"/v1/streams/"+s.stream+"/records", nil)
+	s.must(err)
+	c := &call{Request: r, stream: s.stream, repeatable: true, began: time.Now(), tailBefore: s.tails[s.stream], patience: time.Minute}
+	r.Header = http.Header{"S2-Basin": {basin}, "User-Agent": {steptest.Pick(s.Case, "agent", "s2-sdk", "curl")}}
+	if s.either("a tenant") {
+		c.token, c.limited = s.token, s.limited
+		r.Header.Set("Authorization", "Bearer "+s.token)
+	}
+	if s.rarely("through a proxy") {
+		r.Header.Set("X-Forwarded-For", "client")
+	}
+	if s.rarely("an unknown header") {
+		r.Header.Set("S2-New", "1")
+	}
+	if s.rarely("impatient") {
+		c.patience = steptest.Pick(s.Case, "patience", 10*time.Millisecond, 700*time.Millisecond)
+	}
+	c.mistaken = s.key != nil && s.rarely("without the key")
+	if s.key != nil && !c.mistaken {
+		r.Header.Set(s2.EncryptionKeyHeader, s.key.Base64())
+	}
+	return c
+}
+
+// send has take read the answer, as far as it has come, and return the error in it.
+func (s *seed) send(c *call, take func(answer *http.Response, body []byte) error) {
+	version, moves := s.Below("HTTP/2", 2), s.moves
+	c.Header.Set("Test-Protocol", fmt.Sprint(version+1))
+	s.calls = append(s.calls, c)
+	s.Go(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), c.patience)
+		defer cancel()
+		answer, err := s.clients[version].RoundTrip(c.WithContext(ctx))
+		if err == nil {
+			body, broken := io.ReadAll(answer.Body)
+			err = errors.Join(take(answer, body), broken)
+			_ = answer.Body.Close() // It was read to its end.
+			if answer.StatusCode != http.StatusOK && broken == nil {
+				err = s2.DecodeError(answer.StatusCode, body)
+			}
+		}
+		s.Lock()
+		defer s.Unlock()
+		c.err, c.ended, c.tailAfter, c.moves, c.revoked = err, time.Now(), s.tails[c.stream], s.moves-moves, s.revoked[c.token]
+		c.disturbed, c.left = s.DisturbedSince(c.began) || !c.began.After(s.impaired), ctx.Err() != nil && c.patience < time.Minute
+	})
+}
+
+// checkEnd requires a cause for every failure, and a refusal for every mistake.
+func (c *call) checkEnd() error {
+	refusal, answered := errors.AsType[*s2.Error](c.err)
+	mayMove := c.moves > 0 && !c.repeatable || c.moves > 3
+	switch {
+	case c.err == nil && c.mistaken:
+		return errors.New("a mistake is not refused")
+	case c.err == nil || c.left || c.isOutOfRange(): // The read's judge takes the last.
+	case c.disturbed && (!answered || refusal.Retryable()):
+	case !answered || refusal.Code == s2.CodeOther: // A refusal may break a connection on which bytes are unread.
+		if !c.mistaken && !c.limited && !mayMove && c.revoked.IsZero() {
+			return errors.New("no answer, without a fault")
+		}
+	case refusal.Status == http.StatusUnauthorized && !c.revoked.IsZero():
+	case refusal.Status == http.StatusTooManyRequests && c.limited:
+	case refusal.Status == http.StatusBadGateway && mayMove:
+	case !c.mistaken || refusal.Retryable():
+		return errors.New("a refusal without a cause")
+	}
+	return nil
+}
+
+// outlivesToken reports whether a record is too new for a client whose token was revoked.
+func (c *call) outlivesToken(r *s2.SequencedRecord) bool {
+	return !c.revoked.IsZero() && !c.disturbed && time.UnixMilli(int64(r.Timestamp)).Sub(c.revoked) > 1100*time.Millisecond
+}
+
+// messages returns those of a session's answer, and the error that ends it.
+func messages(body []byte) (all [][]byte, _ error) {
+	for rest := strings.NewReader(string(body)); rest.Len() > 0; {
+		f, err := s2.ReadFrame(rest, nil)
+		if err != nil {
+			return all, io.ErrUnexpectedEOF
+		}
+		if f.Status != 0 {
+			return all, s2.DecodeError(f.Status, f.Body)
+		}
+		all = append(all, f.Body)
+	}
+	return all, nil
+}
