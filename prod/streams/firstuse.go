@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"nova/core/serve"
+	"nova/internal/sizes"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/resolve"
@@ -57,7 +58,7 @@ func (u *firstUses) end(at front.Address, b *basin, created *known) {
 	close(u.running[at].done)
 	delete(u.running, at)
 	delete(u.growing, at.Basin)
-	if u.growing == nil || len(u.growing) == growingAtMost {
+	if u.growing == nil || len(u.growing) >= sizes.Limit(growingAtMost, 1) {
 		u.growing = map[string]*basin{}
 	}
 	if created != nil {
@@ -77,7 +78,7 @@ func (u *firstUses) growingBasin(name string) *basin {
 func (u *firstUses) noteMixed(name string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.mixed == nil || len(u.mixed) == growingAtMost {
+	if u.mixed == nil || len(u.mixed) >= sizes.Limit(growingAtMost, 1) {
 		u.mixed = map[string]time.Time{}
 	}
 	u.mixed[name] = time.Now()

@@ -282,36 +282,6 @@ func testATrimTakesNothingFromWhoIsReading(t *testing.T) {
 	}
 }
 
-// A basin that is deleted takes its streams with it, and takes no new ones.
-func TestABasinIsDeleted(t *testing.T) { synctest.Test(t, testABasinIsDeleted) }
-func testABasinIsDeleted(t *testing.T) {
-	f := newFleet(t)
-	s, _ := f.service("one")
-	if _, err := s.ChangeBasin(t.Context(), basinName, func(c s2.BasinConfig) (s2.BasinConfig, error) {
-		c.CreateStreamOnAppend = true
-		return c, nil
-	}); err != nil {
-		t.Fatal(err)
-	}
-	f.mustAppend(f.open(s, "made of itself", front.ToAppend), text("x"))
-	if err := s.DeleteBasin(t.Context(), basinName); err != nil {
-		t.Fatal(err)
-	}
-	_, err := s.CreateStream(t.Context(), basinName, s2.CreateStream{Stream: "late"}, "")
-	if said(err) != s2.CodeBasinDeletionPending {
-		t.Errorf("a stream in a basin that goes: %v", err)
-	}
-	go s.ClearBasins(t.Context(), slog.New(slog.DiscardHandler))
-	f.eventually("the basin is gone", func() bool {
-		list, err := s.ListBasins(t.Context(), s2.List{Limit: 10})
-		must(t, err)
-		return len(list.Basins) == 0
-	})
-	if _, err := s.Session.Lookup(t.Context(), basinName, "made of itself"); err == nil {
-		t.Error("its stream stands")
-	}
-}
-
 // A stream is deleted while several clients append to it and one follows it: all of them hear so.
 func TestABusyStreamIsDeleted(t *testing.T) { synctest.Test(t, testABusyStreamIsDeleted) }
 func testABusyStreamIsDeleted(t *testing.T) {

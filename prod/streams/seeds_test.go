@@ -1,0 +1,257 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/serve"
+	"nova/internal/memstores"
+	"nova/internal/steptest"
+	"nova/prod/daemon"
+	"nova/prod/front"
+	"nova/prod/internal/access"
+	"nova/prod/s2"
+	"nova/prod/s3store"
+)
+
+// Clients use basins, streams and tokens through two servers, one request at a time, by today's routes and by those
+// of the first release. They make mistakes, the metastore fills up, and a fault hits a drawn call of a request.
+// Each request is repeated until it has a definite answer, which must be that of the model.
+func TestSeedsOfTheService(t *testing.T) {
+	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
+		s := newSeed(c)
+		defer s.start()()
+		commands := map[string]func(){
+			"append": s.append, "append again": s.append, "append as of old": s.oldAppend, "browse": s.read, "browse as of old": s.oldRead,
+			"create": s.createStream, "create as of old": s.oldCreate, "configure": s.configureStream, "delete": s.deleteStream,
+			"list": s.list, "list as of old": s.oldList, "trim as of old": s.oldTrim, "show": s.showStream, "a session": s.useSession,
+			"create a basin": s.createBasin, "edit a basin": s.configureBasin, "remove a basin": s.deleteBasin, "sweep basins": s.clearBasins,
+			"issue": s.issue, "revoke": s.revoke, "fill": s.fill, "spoil a row": s.damage, "stray": s.stray,
+			"pause": func() { time.Sleep(steptest.Pick(c, "for", 300*time.Millisecond, 2100*time.Millisecond)) },
+		}
+		actions := map[string]func(*rapid.T){}
+		for name, command := range commands {
+			actions[name] = func(*rapid.T) {
+				if s.rarely("another stream") {
+					s.at.Basin = steptest.Pick(c, "basin", basinName, basinName, "test-other")
+					s.at.Stream = steptest.Pick(c, "stream", "a", "a/b", "c")
+				}
+				command()
+				s.checkRows()
+			}
+		}
+		s.createBasin()
+		s.createStream()
+		s.issue()
+		c.Repeat(actions)
+		s.read()
+	}))
+}
+
+type seed struct {
+	*steptest.Case
+	meta     *memstores.Table
+	services [2]*Service
+	handlers [2]http.Handler
+	session  *daemon.Session // of the judge
+	fault    atomic.Pointer[fault]
+	failed   time.Time // when a fault last hit
+
+	format            format.Version
+	faulty, recovers  bool  // the case has faults; and recoveries
+	limited           bool  // a tenant may create one stream a minute
+	percent           int64 // of the metastore that is in use
+	at                front.Address
+	basins            map[string]*modelBasin
+	tokens            map[string]*modelToken
+	held              *heldSession
+	counted, appended atomic.Int64 // unknown headers; records that were sent
+}
+
+func newSeed(c *steptest.Case) *seed {
+	s := &seed{Case: c, at: front.Address{Basin: basinName, Stream: "a"}, basins: map[string]*modelBasin{}, tokens: map[string]*modelToken{}}
+	s.format = steptest.Pick(c, "format", format.Newest(), format.Newest(), format.Format2, format.Format1)
+	s.faulty, s.recovers, s.limited = !s.rarely("no faults"), s.rarely("recoveries"), s.rarely("tenants are limited")
+	return s
+}
+
+func (s *seed) rarely(label string) bool { return s.Below(label, 4) == 3 }
+func (s *seed) either(label string) bool { return s.Below(label, 2) == 1 }
+func (s *seed) CountUnknownHeader()      { s.counted.Add(1) }
+
+func (s *seed) start() (stop func()) {
+	dials := daemon.DefaultDials()
+	dials.Shards, dials.AbsorbEvery = 1, 500
+	s.meta = memstores.NewTable(&dials, s.call)
+	config := daemon.Config{
+		Meta: s.meta, Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true, Buckets: [core.Classes][]string{{"std"}, {"std"}},
+		S3: s3store.Config{Backend: &memstores.Directory{Name: "std", Call: s.call, Objects: map[string]string{}}},
+	}
+	_, err := daemon.Init(s.Context(), config, daemon.InitOptions{Name: "test"})
+	must(s, err)
+	row, err := format.DecodeMembership(s.apply(core.Get(keys.ClusterKey)).Val)
+	must(s, err)
+	row.Upgrade.To = s.format
+	if s.format == format.Format1 {
+		row.Upgrade = format.Upgrade{}
+		s.apply(core.Txn(core.Del(keys.Notices)))
+	}
+	s.apply(core.Txn(core.Put(keys.ClusterKey, row.Encode())))
+	cluster, err := daemon.Open(s.Context(), config)
+	must(s, err)
+	s.session, err = cluster.NewSession(nil)
+	must(s, err)
+	for i, name := range serverNames {
+		session, err := cluster.NewSession(nil)
+		must(s, err)
+		star, err := cluster.StartStar(daemon.StarConfig{ID: name, URL: "http://" + name})
+		must(s, err)
+		s.services[i] = New(session, func(c core.Class) *daemon.Star { return [core.Classes]*daemon.Star{core.Standard: star}[c] })
+		c := front.Config{Service: s.services[i], Stars: s, Headers: s, Tenants: &access.Tenants{}}
+		if s.rarely("another program embeds the service") {
+			c.Service = struct{ *Service }{s.services[i]}
+		}
+		if s.limited {
+			c.Tenants.Limit(s.Context(), front.TenantLimits{StreamsPerMinute: 1}, nil, config.Log)
+		}
+		s.handlers[i] = NewHandler(c, session)
+	}
+	synctest.Wait() // The gauge of the metastore learns its quota.
+	return func() {
+		for _, service := range s.services {
+			service.Star(core.Standard).Kill()
+			must(s, service.Session.Close(s.Context()))
+		}
+		must(s, s.session.Close(s.Context()))
+		cluster.Close()
+	}
+}
+
+var serverNames = []string{"one", "two"}
+
+func (s *seed) apply(op core.Op) (r core.Reply) {
+	s.Locked(func() { r = s.meta.Apply(op) })
+	return r
+}
+
+// fault hits some consecutive calls to the stores. The case's mutex guards it.
+type fault struct {
+	prefix      string
+	skip, calls int
+	applies     bool   // the first call takes effect
+	cancel      func() // of the client, if that leaves at the first call
+}
+
+func (s *seed) call(ctx context.Context, name string, effect func() core.Reply) (core.Reply, error) {
+	s.Lock()
+	defer s.Unlock()
+	switch f := s.fault.Load(); {
+	case ctx.Err() != nil:
+		return core.Reply{}, ctx.Err()
+	case f == nil || f.calls == 0 || !strings.HasPrefix(name, f.prefix):
+	case f.skip > 0:
+		f.skip--
+	default:
+		if f.applies {
+			effect()
+		}
+		f.calls, f.applies, s.failed = f.calls-1, false, time.Now()
+		f.cancel()
+		return core.Reply{}, steptest.ErrFault
+	}
+	return effect(), nil
+}
+
+// withFault may inject a fault while do runs.
+func (s *seed) withFault(do func(context.Context)) {
+	ctx, cancel := context.WithTimeout(s.Context(), 6*time.Second)
+	defer cancel()
+	if s.faulty && s.either("fault") {
+		f := &fault{prefix: steptest.Pick(s.Case, "of", "meta", "meta", "meta write", "std"), cancel: func() {}}
+		f.skip, f.calls, f.applies = s.Below("after calls", 8), steptest.Pick(s.Case, "for calls", 1000, 1), s.either("takes effect")
+		if s.either("the client leaves") {
+			f.cancel = cancel
+		}
+		if f.prefix != "meta" {
+			f.skip /= 4
+		}
+		s.fault.Store(f)
+		defer s.fault.Store(nil)
+	}
+	do(ctx)
+}
+
+// isShaken reports whether a request may still fail because of a fault.
+func (s *seed) isShaken() bool {
+	s.Lock()
+	defer s.Unlock()
+	return time.Since(s.failed) < 20*time.Second
+}
+
+// stored returns the rows of the current stream, past the servers' caches.
+func (s *seed) stored() (_ daemon.Info, exists bool) {
+	id, err := s.session.Lookup(s.Context(), s.at.Basin, s.at.Stream)
+	if daemon.Reason(err) == serve.NoStream {
+		return daemon.Info{}, false
+	}
+	info, unread := s.session.Info(s.Context(), id)
+	must(s, errors.Join(err, unread))
+	return info, true
+}
+
+func (s *seed) checkRows() {
+	b, m := s.current()
+	info, exists := s.stored()
+	if hasBasin := s.apply(core.Get(keys.Basin(s.at.Basin))).Rev != 0; hasBasin != b.exists || exists != m.exists {
+		s.Fatalf("%v: the basin exists: %v, and the stream: %v; the model has %+v and %+v", s.at, hasBasin, exists, b, m)
+	}
+	if exists {
+		s.same("the stored configuration", m.config, configOf(&info.Stream))
+		if info.First != m.first || info.End > m.end() || (info.Stream.Cipher != format.Plain) != m.encrypted {
+			s.Fatalf("the rows say %+v, and the model %+v", info, m)
+		}
+	}
+}
+
+func (s *seed) fill() {
+	s.percent = steptest.Pick[int64](s.Case, "percent", 0, core.RefuseCreates+1, core.RefuseAppends+1, core.RefuseTrims+1)
+	quota := s.session.Pressure().Space().Quota
+	s.session.Pressure().Record(core.Space{InUse: quota * s.percent / 100, Quota: quota}, false)
+}
+
+// damage requires that a damaged row is not taken for an absent or a deleted one, and hides no other.
+func (s *seed) damage() {
+	ctx, service := s.Context(), s.services[0]
+	key := steptest.Pick(s.Case, "row", keys.Basin("zz-damaged"), keys.Name(s.at.Basin, "zz"), keys.Star("zz"), keys.Token("zz"))
+	s.apply(core.Txn(core.Put(key, "\xff")))
+	var err error
+	switch key {
+	case keys.Basin("zz-damaged"):
+		s.clearBasins()
+		s.list()
+		_, _, err = service.EnsureBasin(ctx, "zz-damaged", s2.EnsureBasin{})
+	case keys.Token("zz"):
+		_, err = service.TokenRights(ctx, access.NewToken("zz"))
+	default:
+		s.list()
+		s.append()
+		_, err = service.StreamConfig(ctx, front.Address{Basin: s.at.Basin, Stream: "zz"})
+	}
+	isFailure := said(err) == s2.CodeUnavailable || said(err) == s2.CodeHotServer
+	if key != keys.Star("zz") && !isFailure || s.apply(core.Get(key)).Val != "\xff" {
+		s.Fatalf("the damaged row %s is changed, or reported as %v", key, err)
+	}
+	s.apply(core.Txn(core.Del(key)))
+}
