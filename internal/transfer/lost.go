@@ -42,24 +42,35 @@ type readRecord struct {
 	lost bool // not set for a lostRecord that an earlier copy has stored
 }
 
+// emptyReads is how many reads in a row must be empty before the rest of a stream counts as gone. A
+// server that stops may end a read early without an error.
+const emptyReads = 3
+
 // between reads the records of [from, end) that still exist, and a lostRecord for each that is lost.
 func between(ctx context.Context, s *client.Stream, from, end uint64) iter.Seq2[readRecord, error] {
 	return func(yield func(readRecord, error) bool) {
-		for next, again := from, true; again && next < end; {
-			again = false
+		for next, empty := from, 0; next < end && empty < emptyReads; {
+			before := next
 			for r, err := range s.Read(ctx, client.From(next), client.Count(end-next)) {
 				if first, last, ok := lostIn(err); ok && last >= next {
-					for next, again = max(next, first), true; next <= last && next < end; next++ {
+					for next = max(next, first); next <= last && next < end; next++ {
 						if !yield(readRecord{s2.SequencedRecord{Position: s2.Position{SeqNum: next}, Record: lostRecord()}, true}, nil) {
 							return
 						}
 					}
 					break
 				}
-				if err == nil && r.SeqNum >= end || !yield(readRecord{r, false}, err) {
+				if err == nil && r.SeqNum >= end || !yield(readRecord{r, false}, err) || err != nil {
 					return
 				}
 				next = r.SeqNum + 1
+			}
+			empty++
+			if next > before {
+				empty = 0
+			} else if _, err := s.Config(ctx); err != nil { // It waits until the server answers.
+				yield(readRecord{}, err)
+				return
 			}
 		}
 	}

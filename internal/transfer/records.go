@@ -15,32 +15,8 @@ import (
 // batchBytes is the metered size at which a batch is sent. Encoded, it fits nginx's default limit.
 const batchBytes = 768 << 10
 
-// emptyReads is how many reads in a row must be empty before the rest of a stream counts as gone. A
-// server that stops may end a read early without an error.
-const emptyReads = 3
-
 // appendMissing brings the target from s.next to s.end.
 func (s *streamCopy) appendMissing(ctx context.Context) error {
-	for empty := 0; s.next < s.end.SeqNum; {
-		before := s.next
-		if err := s.appendOneRead(ctx); err != nil {
-			return err
-		}
-		if empty++; s.next > before {
-			empty = 0
-			continue
-		}
-		if _, err := s.source.Config(ctx); err != nil { // It waits until the server answers.
-			return atSource(err)
-		}
-		if empty == emptyReads {
-			return s.skipTo(ctx, s.end)
-		}
-	}
-	return nil
-}
-
-func (s *streamCopy) appendOneRead(ctx context.Context) error {
 	var b batch
 	for r, err := range between(ctx, s.source, s.next, s.end.SeqNum) {
 		if err != nil {
@@ -66,7 +42,10 @@ func (s *streamCopy) appendOneRead(ctx context.Context) error {
 		}
 		b.add(r.SequencedRecord)
 	}
-	return s.flush(ctx, &b)
+	if err := s.flush(ctx, &b); err != nil || s.next == s.end.SeqNum {
+		return err
+	}
+	return s.skipTo(ctx, s.end)
 }
 
 // batch is records that wait to be appended.
