@@ -107,6 +107,9 @@ func (s *Store) withTemporary(body *exec.Body, publish func(path string) error) 
 	if err := f.Sync(); err != nil {
 		return err
 	}
+	if failed := s.failed.Load(); failed != nil { // After a failure meanwhile, that success may be false.
+		return *failed
+	}
 	return publish(f.Name())
 }
 
