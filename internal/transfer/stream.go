@@ -44,7 +44,11 @@ const attempts = 4
 func (s *streamCopy) run(ctx context.Context) error {
 	err := s.attempt(ctx)
 	for try := 1; try < attempts && (errors.Is(err, client.ErrUndecided) || errors.As(err, new(*client.Moved)) || s2.HasCode(err, s2.CodeExists)); try++ {
+		lost := s.lost
 		err = s.attempt(ctx)
+		if lost.count > s.lost.count { // This attempt need not have compared those records.
+			s.lost = lost
+		}
 	}
 	if s.retimed {
 		s.problem(s.from, "the target has changed the timestamps of some records")
