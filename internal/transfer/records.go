@@ -94,6 +94,7 @@ func (s *streamCopy) skipTo(ctx context.Context, to s2.Position) error {
 	if s.hasRecords {
 		s.problem(s.from, "records %d to %d were trimmed or expired before they were copied; the target is trimmed there too", s.next, to.SeqNum-1)
 	}
+	mayHaveToken := s.next > 0 // An earlier run may have set one with its padding.
 	for most := uint64(s2.MaxSkip); s.next < to.SeqNum; {
 		n, skip := nextPadding(to.SeqNum-s.next, most)
 		padding := make([]client.Record, n)
@@ -101,7 +102,7 @@ func (s *streamCopy) skipTo(ctx context.Context, to s2.Position) error {
 			padding[i].Timestamp = &to.Timestamp
 		}
 		padding[n-1].Record = s2.Command{Name: s2.Trim, First: s.next + n}.Record()
-		if token != "" || s.hasRecords && !s.tokenUnknown { // A single record stays, until the source's own trim or policy takes it.
+		if token != "" || mayHaveToken && !s.tokenUnknown { // A single record stays, until the source's own trim or policy takes it.
 			padding[0].Record = s2.Command{Name: s2.Fence, Token: token}.Record()
 		}
 		ack, err := s.target.Append(ctx, client.Batch{Records: padding, Match: client.At(s.next), Skip: uint32(skip)})
