@@ -17,13 +17,17 @@ import (
 	"nova/prod/s2"
 )
 
-// tenant issues a token with an auto-prefix.
-func (c *cluster) tenant(prefix string) string {
-	token, err := c.api.IssueToken(c.t.Context(), s2.TokenInfo{ID: prefix, AutoPrefixStreams: true, Scope: s2.Scope{
+func tenantToken(prefix string) s2.TokenInfo {
+	return s2.TokenInfo{ID: prefix, AutoPrefixStreams: true, Scope: s2.Scope{
 		Basins: &s2.ResourceSet{Prefix: new("")}, Streams: &s2.ResourceSet{Prefix: &prefix},
 		Ops: []s2.Op{s2.OpListStreams, s2.OpCreateStream, s2.OpDeleteStream, s2.OpGetStreamConfig, s2.OpReconfigureStream,
 			s2.OpAppend, s2.OpRead, s2.OpCheckTail},
-	}})
+	}}
+}
+
+// tenant issues a token with an auto-prefix.
+func (c *cluster) tenant(prefix string) string {
+	token, err := c.api.IssueToken(c.t.Context(), tenantToken(prefix))
 	must(c.t, err)
 	return token
 }

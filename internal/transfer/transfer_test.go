@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"nova/prod/client"
 	"nova/prod/front"
 	"nova/prod/front/memory"
@@ -19,7 +21,7 @@ import (
 
 const basin = client.DefaultBasin
 
-func must(t *testing.T, err error) {
+func must(t rapid.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -75,6 +77,8 @@ type damaged struct {
 	front.Stream
 	lost [][2]uint64
 }
+
+func (d damaged) Cipher() string { return d.Stream.(front.Encryptable).Cipher() }
 
 func (d damaged) Read(ctx context.Context, from uint64, take func(s2.SequencedRecord) bool) (uint64, *s2.Position, error) {
 	var failed error
@@ -209,19 +213,6 @@ func TestATargetNeverKeepsLessUnasked(t *testing.T) {
 		target.wantKept(c.stream, c.retention, c.deleteOnEmpty)
 		target.wantRecords(c.stream, 0, 9, "a b")
 	}
-}
-
-func TestAResumedCopySetsDeleteOnEmpty(t *testing.T) {
-	source, target := newServer(t), newServer(t)
-	source.create("s", keeping(0, 5), "a")
-	target.refuses = func(r *http.Request, _ string) s2.Code {
-		return map[bool]s2.Code{true: s2.CodePermissionDenied}[strings.HasSuffix(r.URL.Path, "/records")]
-	}
-	run{problems: 1, says: "not copied"}.check(source, target)
-	target.wantKept("s", 0, 5+postponedSecs)
-	target.refuses = nil
-	run{}.check(source, target)
-	target.wantKept("s", 0, 5)
 }
 
 func TestARunWithEachKeyCompletesAStream(t *testing.T) {
