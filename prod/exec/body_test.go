@@ -85,36 +85,6 @@ func TestAssemble(t *testing.T) {
 	})
 }
 
-func TestDamagedPiece(t *testing.T) {
-	bodies(t, func(t *testing.T, f *fixture, src string) {
-		for name, p := range map[string]core.Piece{
-			"off":   {Kind: core.Range, From: objA, Off: 100_000, Len: 1, NoCRC: true},
-			"first": {Kind: core.Range, From: objA, Off: 5, Len: 100, CRC: 1},
-			"short": {Kind: core.Range, From: objA, Off: 99_000, Len: 2000, CRC: 1},
-		} {
-			f.do(t, core.Create(out, []core.Piece{piece(objA, src, 0, 500), p, {Kind: core.Literal, Bytes: "end"}}, soonEnough()), core.Damaged)
-			f.do(t, core.Create(out, []core.Piece{piece(objA, src, 0, 500), p}, soonEnough()), core.Damaged)
-			if _, ok := f.a.objects["out"]; ok {
-				t.Fatal(name, "piece: something was published")
-			}
-		}
-	})
-}
-
-func TestReplicaHealsDamage(t *testing.T) {
-	bodies(t, func(t *testing.T, f *fixture, src string) {
-		f.b.objects["source"] = []byte(src)
-		damaged := []byte(src)
-		damaged[50] ^= 1
-		f.a.objects["source"] = damaged
-		body := []core.Piece{piece(objA, src, 0, 10, objB), piece(objA, src, 40, 60, objB), piece(objA, src, 200, 99_000, objB)}
-		f.do(t, core.Create(out, body, soonEnough()), core.OK)
-		if string(f.a.objects["out"]) != src[:10]+src[40:100]+src[200:99_200] {
-			t.Error("the object is not its pieces")
-		}
-	})
-}
-
 func TestAbsentSource(t *testing.T) {
 	bodies(t, func(t *testing.T, f *fixture, src string) {
 		gone := core.Obj{Store: "a", Key: "gone"}
@@ -153,15 +123,6 @@ func TestCopyWithoutTheServer(t *testing.T) {
 		p.From.Key = "gone"
 		if r := f.do(t, core.CopyPart(out, "u", 1, p, soonEnough()), core.Refused); r.Val != SourceAbsent {
 			t.Errorf("%+v", r)
-		}
-	})
-}
-
-func TestDroppedBlob(t *testing.T) {
-	bodies(t, func(t *testing.T, f *fixture, _ string) {
-		r := f.do(t, core.Create(out, []core.Piece{{Kind: core.Blob, Blob: 1, Len: 3}}, soonEnough()), core.Refused)
-		if r.Val != "" {
-			t.Errorf("%q", r.Val)
 		}
 	})
 }
@@ -244,19 +205,6 @@ func testCacheSavesReads(t *testing.T) {
 	f.do(t, core.Create(core.Obj{Store: "a", Key: "o4"}, body, soonEnough()), core.OK)
 	if string(f.a.objects["o4"]) != string(f.a.objects["o1"]) {
 		t.Error("damage was published")
-	}
-}
-
-// Nothing would show that the cache has such a piece wrong, so every try of a rewrite would copy it again.
-func TestAPieceWithoutAChecksumComesFromTheStore(t *testing.T) {
-	f := newFixture(t, func(o *Options) { o.Cache = NewCache(400_000) })
-	src := random(1000)
-	f.a.objects["source"] = []byte(src)
-	cached, _ := f.wholeObject(t.Context(), objA)
-	cached[7] ^= 1
-	f.do(t, core.Create(out, []core.Piece{{Kind: core.Range, From: objA, Len: 100, NoCRC: true}}, soonEnough()), core.OK)
-	if string(f.a.objects["out"]) != src[:100] {
-		t.Error("the cache's damage was published")
 	}
 }
 

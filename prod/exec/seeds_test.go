@@ -1,0 +1,296 @@
+package exec
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/internal/steptest"
+)
+
+// A driver with a small cache reads, rewrites and deletes objects whose replicas may be missing or damaged, while
+// its stores fail. No wrong byte is passed on, each definite answer is true, and what can be done is done.
+func TestSeedsOfObjects(t *testing.T) {
+	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
+		s := newObjectSeed(c)
+		defer s.driver.Close()
+		c.Step("write", 6, s.write)
+		c.Pauses(6, 10*time.Millisecond, time.Millisecond, time.Second, 2*time.Minute)
+		c.Step("read", 6, s.read)
+		c.Step("new object", 3, s.add)
+		c.Step("delete", 1, s.delete)
+		c.Faults(steptest.Pick(c, "faults", 1, 0, 3), "open a", "write", "open", "delete", "read")
+		c.Step("harm a body", 1, func() { s.nextBody = steptest.Pick(c, "it", "breaks", "is garbled") })
+		c.Run(func() { s.checkCache(false) })
+		time.Sleep(time.Hour)
+		s.checkCache(true)
+		if l := &s.driver.stores["a"].uplink; s.openBodies.Load() != 0 || l.flying != 0 {
+			c.Fatalf("at rest, %d bodies are open, and %d bytes count as being sent", s.openBodies.Load(), l.flying)
+		}
+	}))
+}
+
+type objectSeed struct {
+	*steptest.Case
+	driver     *Driver
+	sinks      fakeSinks
+	fetches    int
+	originals  []original
+	stored     map[core.Obj]string
+	doomed     []core.Obj
+	writes     map[string]*seedWrite
+	failure    error // with which the stores fail
+	nextBody   string
+	openBodies atomic.Int64
+}
+
+// original is an object as it was written.
+type original struct {
+	key, text string
+	chunks    []format.Chunk
+	footer    format.FooterWindow
+	unharmed  bool
+}
+
+type seedWrite struct {
+	want            string
+	landed, refused bool
+}
+
+const seedBlob = "bytes of a client"
+
+func newObjectSeed(c *steptest.Case) *objectSeed {
+	s := &objectSeed{Case: c, sinks: fakeSinks{by: map[int][]byte{}}, stored: map[core.Obj]string{}, writes: map[string]*seedWrite{}}
+	c.Latency = steptest.Pick(c, "latency", time.Millisecond, 0)
+	s.failure = steptest.Pick[error](c, "failure", steptest.ErrFault, conflictError{}, nil)
+	width := steptest.Pick(c, "width", 0, 1, 2)
+	o := Options{
+		Dials: core.SpecDials(), Meta: &fakeMeta{}, Sinks: &s.sinks, Blobs: fakeBlobs{1: []byte(seedBlob)},
+		Log:     slog.New(slog.DiscardHandler),
+		Stores:  map[core.Store]ObjectStore{"a": seedStore{s, "a"}, "b": seedStore{s, "b"}, "retired": nil},
+		Retired: func(name core.Store) bool { return name == "retired" },
+		Widths:  Widths{Reads: width, Writes: width, Rewrites: 2 * width, Deletes: width, Fetches: width},
+		Buffer:  steptest.Pick[int64](c, "buffer", 1, 0), Unhedged: steptest.Pick(c, "unhedged", false, true),
+		Bytes: NewBudget(steptest.Pick[float64](c, "bytes a second", 0, 100_000), 1000),
+	}
+	o.Dials.DeleteBatch, o.Dials.ManySlots = steptest.Pick(c, "deletes", 1000, 1, 2), steptest.Pick(c, "many slots", 0, 2)
+	if size := steptest.Pick[int64](c, "cache", 7000, 0, 3000, 12_000); size > 0 {
+		o.Cache = NewCache(size)
+		if file := steptest.Pick[int64](c, "staging", 0, 1000, 8000); file > 0 {
+			o.Cache.StageIn(NewStagingIn(make(memoryFile, file), file, func(err error) { c.Error(err) }))
+		}
+	}
+	if steptest.Pick(c, "intercepted", false, true) {
+		o.Interceptor = passThrough{}
+	}
+	var err error
+	s.driver, err = New(o)
+	if err != nil {
+		c.Fatal(err)
+	}
+	s.driver.stores["a"].uplink.window = steptest.Pick[int64](c, "window", 0, 1)
+	s.add()
+	return s
+}
+
+func (s *objectSeed) add() {
+	o := original{key: keys.Slot("s", 1, uint64(len(s.originals))), unharmed: true}
+	if steptest.Pick(s.Case, "settled", false, false, false, true) {
+		o.key = fmt.Sprint("data/", len(s.originals))
+	}
+	for i, n := range steptest.Pick(s.Case, "chunks", []int{20, 1400, 30}, []int{20, 20, 300}, []int{700, 700}, []int{1100}) {
+		text := strings.Repeat(fmt.Sprintf("%4d.%4d,", len(s.originals), i), n/10)
+		chunk := format.Chunk{Stream: uint64(i + 1), Count: 1, Off: int64(len(o.text)), Len: int64(n), CRC: checksum([]byte(text))}
+		o.chunks, o.text = append(o.chunks, chunk), o.text+text
+	}
+	tail, window := format.EncodeTail(format.SlotObject, int64(len(o.text)), o.chunks)
+	o.text, o.footer = o.text+tail, window
+	for _, store := range []core.Store{"a", "b"} {
+		at, text := core.Obj{Store: store, Key: o.key}, []byte(o.text)
+		switch steptest.Pick(s.Case, "replica", "intact", "intact", "wrong byte", "absent", "short") {
+		case "intact":
+			s.stored[at] = o.text
+		case "wrong byte":
+			text[steptest.Pick(s.Case, "at", 5, o.footer.Off-1, o.footer.Off+1)] ^= 0x80
+			s.stored[at], o.unharmed = string(text), false
+		case "short":
+			s.stored[at], o.unharmed = o.text[:steptest.Pick(s.Case, "at", 10, o.footer.Off+1)], false
+		}
+	}
+	s.originals = append(s.originals, o)
+}
+
+func (s *objectSeed) pick() (original, core.Obj) {
+	o := s.originals[max(len(s.originals)-1-s.Below("age", 8), 0)]
+	return o, core.Obj{Store: steptest.Pick[core.Store](s.Case, "store", "a", "a", "b", "a", "b", "unknown", "retired", "a"), Key: o.key}
+}
+
+// stateOf returns OK, Absent or Damaged for some bytes of a replica, or Unknown if its store cannot be asked.
+func (s *objectSeed) stateOf(at core.Obj, off, n int64) core.Outcome {
+	text, exists := s.stored[at]
+	o := s.originals[slices.IndexFunc(s.originals, func(o original) bool { return o.key == at.Key })]
+	switch {
+	case at.Store != "a" && at.Store != "b":
+		return core.Unknown
+	case !exists && (o.unharmed || !slices.Contains(s.doomed, at)):
+		return core.Absent
+	case len(text) != len(o.text) || text[off:off+n] != o.text[off:off+n]:
+		return core.Damaged
+	}
+	return core.OK
+}
+
+func (s *objectSeed) isAbsent(at core.Obj) bool {
+	return s.stored[at] == "" && (at.Store == "a" || at.Store == "b")
+}
+
+// do performs an operation, and fails unless isTrue accepts the reply. Calm says that no fault has come between.
+func (s *objectSeed) do(op core.Op, isTrue func(r core.Reply, calm bool) bool) {
+	began := time.Now()
+	ctx, cancel := context.WithCancel(s.Context())
+	if steptest.Pick(s.Case, "is dropped", false, false, true) {
+		time.AfterFunc(time.Millisecond, cancel)
+	}
+	s.Go(func() {
+		defer cancel()
+		r := s.driver.Do(ctx, op)
+		s.Lock()
+		defer s.Unlock()
+		if calm := ctx.Err() == nil && !s.DisturbedSince(began); !isTrue(r, calm) {
+			s.Errorf("%s of %+v gets %s %.40q; without a fault: %t", op, op.Body, r.Outcome, r.Val, calm)
+		}
+	})
+}
+
+func (s *objectSeed) read() {
+	o, at := s.pick()
+	c := steptest.Pick(s.Case, "chunk", o.chunks...)
+	s.fetches++
+	op := steptest.Pick(s.Case, "read", core.Stage(at, 0), core.Fetch(at, c.Off, c.Len, c.CRC, s.fetches),
+		core.ReadRange(at, o.footer.Off, o.footer.Len), core.Check(at, c.Off, c.Len, c.CRC),
+		core.ReadRange(at, c.Off, c.Len), core.ReadRange(at, o.footer.Off, 8))
+	stored := seedStore{s, at.Store}.read(at.Key, op.Off, op.Len)
+	s.do(op, func(r core.Reply, calm bool) bool {
+		s.sinks.mu.Lock()
+		defer s.sinks.mu.Unlock()
+		want, state := o.text[op.Off:op.Off+op.Len], s.stateOf(at, op.Off, op.Len)
+		switch {
+		case op.Kind == core.KStage:
+			return true
+		case r.Outcome == core.Absent:
+			return s.isAbsent(at)
+		case r.Outcome == core.Damaged, r.Outcome == core.OutOfRange:
+			return state == core.Damaged
+		case r.Outcome != core.OK:
+			return state == core.Unknown || !calm && r.Outcome == core.Unknown
+		case op.Kind == core.KReadRange: // The cache may answer for a deleted object.
+			return r.Val == want || r.Val == stored.Val && stored.Outcome == core.OK
+		case op.Num == core.NoSink:
+			return stored.Val == want
+		}
+		return string(s.sinks.by[int(op.Num)]) == want
+	})
+}
+
+func (s *objectSeed) delete() {
+	for range 1 + s.Below("keys", 3) {
+		_, at := s.pick()
+		s.doomed = append(s.doomed, at)
+		s.do(core.Delete(at), func(r core.Reply, calm bool) bool {
+			if at.Store == "unknown" {
+				return r.Outcome != core.OK
+			}
+			return r.Outcome == core.OK && s.stored[at] == "" || r.Outcome == core.Unknown && !calm
+		})
+	}
+}
+
+func (s *objectSeed) drawBody() (body []core.Piece, want string) {
+	for range 1 + s.Below("sources", 3) {
+		switch steptest.Pick(s.Case, "piece", "chunks", "chunks", "literal", "blob") {
+		case "literal":
+			body, want = slices.Concat(body, core.LiteralBody(""), core.LiteralBody("text")), want+"text"
+		case "blob": // Only the first of these exists.
+			b := steptest.Pick(s.Case, "blob", [][3]int64{{1, 2, 5}, {1, 2, 5}, {2, 2, 5}, {1, -1, 5}, {1, 2, 99}}...)
+			p := core.Piece{Kind: core.Blob, Blob: uint64(b[0]), Off: b[1], Len: b[2], CRC: checksum([]byte(seedBlob[2:7]))}
+			body, want = append(body, p), want+seedBlob[2:7]
+		default:
+			o, at := s.pick()
+			p := core.Piece{Kind: core.Range, From: at, NoCRC: steptest.Pick(s.Case, "no checksum", false, false, true) && o.unharmed}
+			if other := steptest.Pick[core.Store](s.Case, "also in", "b", "a"); other != at.Store {
+				p.Also = []core.Obj{{Store: other, Key: o.key}}
+			}
+			for _, c := range o.chunks[s.Below("first", len(o.chunks)):] {
+				p.Off, p.Len, p.CRC = c.Off, c.Len, c.CRC
+				body, want = append(body, p), want+o.text[c.Off:c.Off+c.Len]
+			}
+		}
+	}
+	return body, want
+}
+
+func (s *objectSeed) write() {
+	body, want := s.drawBody()
+	w, n := &seedWrite{want: want}, len(s.writes)
+	to := core.Obj{Key: steptest.Pick(s.Case, "key", fmt.Sprint("data/new", n), keys.Slot("new", 1, uint64(n)))}
+	to.Store = steptest.Pick[core.Store](s.Case, "to", "a", "a", "a", "a", "unknown", "a")
+	op := core.Create(to, body, wallClock()+steptest.Pick[core.Ms](s.Case, "lease", 1<<30, 1<<30, 3, 0, 1<<30))
+	if len(body) == 1 && body[0].Kind == core.Range && !isSlot(to) {
+		op = core.CopyPart(to, "upload", 1, body[0], op.Until)
+	}
+	s.writes[to.Key] = w
+	s.do(op, func(r core.Reply, calm bool) bool {
+		var absent, damaged, unreadable, invalid bool // some piece is
+		for _, p := range body {
+			invalid = invalid || p.Kind == core.Blob && (p.Blob != 1 || p.Off != 2 || p.Len != 5)
+			if places := append([]core.Obj{p.From}, p.Also...); p.Kind == core.Range {
+				has := func(state core.Outcome) bool {
+					return slices.ContainsFunc(places, func(at core.Obj) bool { return s.stateOf(at, p.Off, p.Len) == state })
+				}
+				unreadable, damaged = unreadable || !has(core.OK), damaged || has(core.Damaged)
+				absent = absent || !slices.ContainsFunc(places, func(at core.Obj) bool { return !s.isAbsent(at) })
+			}
+		}
+		w.refused = r.Outcome == core.Refused || r.Outcome == core.Damaged
+		switch {
+		case r.Outcome == core.Unknown:
+			return !calm
+		case !w.refused || w.landed:
+			return !w.refused && w.landed
+		case r.Outcome == core.Damaged: // A read that has gone on at another replica cannot tell which was wrong.
+			return damaged && (unreadable || !calm)
+		case r.Val == SourceAbsent:
+			return absent
+		case r.Val == SourceUnavailable:
+			return unreadable || !calm
+		}
+		return invalid || to.Store == "unknown" || wallClock() >= op.Until
+	})
+}
+
+func (s *objectSeed) checkCache(atRest bool) {
+	c := s.driver.options.Cache
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var held int64
+	for _, e := range c.objects {
+		held += max(e.size, int64(len(e.bytes)))
+	}
+	if held != c.smallBytes+c.largeBytes || held > c.usedBytes || atRest && held != c.usedBytes || c.usedBytes > c.maxBytes {
+		s.Fatalf("a cache of %d bytes holds %d, and counts %d: %d small and %d large",
+			c.maxBytes, held, c.usedBytes, c.smallBytes, c.largeBytes)
+	}
+}
