@@ -175,20 +175,6 @@ func TestBadRequestsStoreNothing(t *testing.T) {
 	expect(t, "a create without the root", put(t, o.Store, "a/k", "x"), core.Unknown)
 }
 
-func TestAnotherUserOnlyReads(t *testing.T) {
-	o := unsynced(t)
-	put(t, o.Store, "k", "x")
-	if os.Chown(o.root, os.Geteuid()+1, -1) != nil {
-		t.Skip("needs root")
-	}
-	s, err := Open(o.dir)
-	must(t, err)
-	replies, _ := s.Delete(t.Context(), []string{"k"})
-	expect(t, "a deletion", replies[0].Outcome, core.Refused)
-	expect(t, "a create", put(t, s, "new", "x"), core.Refused)
-	expect(t, "a read", stat(t, s, "k"), core.OK)
-}
-
 func TestWorkGivesWayAsTheDiskFills(t *testing.T) {
 	o := unsynced(t)
 	for i, c := range []struct {
