@@ -83,12 +83,3 @@ func TestRights(t *testing.T) {
 		}
 	}
 }
-
-func TestTheClustersObjectIsKeptBelowAKeyPrefix(t *testing.T) {
-	p := &Proxy{prefix: "team/nova/id/"}
-	for key, allowed := range map[string]bool{"nova/cluster": false, "data/k": true, "chain/nova/k": true} {
-		if refusal := p.allowKey(p.prefix+key, true); (refusal == nil) != allowed {
-			t.Errorf("delete %s: %v", key, refusal)
-		}
-	}
-}

@@ -88,6 +88,8 @@ func (o *storedObject) remove() {
 
 func (o *storedObject) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/plain")
+	w.Header().Set("X-Amz-Id-2", "of one request")
+	w.Header().Set("X-Amz-Checksum-Crc32c", "of one range")
 	http.ServeContent(w, r, "", time.Time{}, strings.NewReader(o.text))
 }
 
@@ -160,15 +162,18 @@ func newRequest(method, key string, body io.Reader) *http.Request {
 func (s *seed) read() {
 	o, want := s.pick(), httptest.NewRecorder()
 	r := newRequest(steptest.Pick(s.Case, "method", "GET", "GET", "GET", "HEAD"), o.key, nil)
-	span := steptest.Pick(s.Case, "range", "", "0-0", "2-5", "7-", "8-", "3-9999", "-3", "-9999")
+	span := steptest.Pick(s.Case, "range", "", "0-0", "2-5", "7-", "8-", "3-9999", "-3", "-9999", "5", "x-", "5-2")
 	if span != "" {
-		r.Header.Set("Range", "bytes="+span)
+		r.Header.Set("Range", steptest.Pick(s.Case, "unit", "bytes=", "bytes=", "bytes=", "")+span)
 	}
+	r.Header.Set(steptest.Pick(s.Case, "header", "Accept", "Accept", "Accept", "If-None-Match", "X-Amz-Request-Payer", "Accept"), "*")
 	o.serve(want, r)
 	isGone := o.evicted || !o.deleted.IsZero() && time.Since(o.deleted) > fillWithin+seedLife
 	s.request(r, func(got *httptest.ResponseRecorder) {
 		switch {
 		case got.Code == http.StatusNotFound && !o.deleted.IsZero():
+		case got.Header().Get(cacheHeader) == "hit" && got.Header().Get("X-Amz-Id-2")+got.Header().Get("X-Amz-Checksum-Crc32c") != "":
+			s.Errorf("a read gets the headers of another: %v", got.Header())
 		case isGone:
 			s.Errorf("object %s is deleted, and a read gets %d (%s)", o.key, got.Code, got.Header().Get(cacheHeader))
 		case got.Code != want.Code || got.Header().Get("Content-Range") != want.Header().Get("Content-Range") ||

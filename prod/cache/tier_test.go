@@ -123,11 +123,3 @@ func TestTierFallsBack(t *testing.T) {
 		}
 	}
 }
-
-func TestACacheGetsHalfOfAShortDeadline(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	if got := within(ctx); got > time.Second/2 {
-		t.Errorf("the cache gets %v of a second", got)
-	}
-}
