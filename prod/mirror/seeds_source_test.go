@@ -72,8 +72,14 @@ func (m *modelServer) writeSlot() {
 	m.end.slots++
 }
 
+// sealChange returns an object of the log that puts one row.
+func sealChange(object, key, val string) string {
+	rows := []core.Row{{Version: core.Version{Key: keys.ChangePrefix + key, Rev: 1}, Val: "+" + val}}
+	return format.Seal(object, format.EncodeRows(rows))
+}
+
 func (m *modelServer) writeLog() {
-	m.put(logKey(m.end.logs), format.Seal(logKey(m.end.logs), format.EncodeRows(nil)))
+	m.put(logKey(m.end.logs), sealChange(logKey(m.end.logs), keys.ChainConst("idle", 2), ""))
 	m.end.logs++
 }
 
@@ -86,8 +92,13 @@ func (m *modelServer) backUp() {
 
 	row := func(key, val string) core.Row { return core.Row{Version: core.Version{Key: key, Rev: 1}, Val: val} }
 	ref := format.Ref{Kind: format.CatalogRow, First: m.entries[0].First, End: entry.End(), Entries: m.entries}
+	var trimmed uint64
+	if n := len(m.backups) - backup.Retained; n >= 0 {
+		trimmed = uint64(m.backups[n].slots)
+	}
 	part := format.EncodeRows([]core.Row{
 		row(keys.ChainHead("s", 1), format.ChainHead{State: format.ChainOpen, Checkpoint: uint64(m.end.slots)}.Encode()),
+		row(keys.ChainTrim("s", 1), format.ChainTrim{Trimmed: trimmed, Rewritten: trimmed}.Encode()),
 		row(keys.Ref(1, ref.End-1), ref.Encode()),
 		row(keys.Stream(1), format.Stream{Bucket: "b", Name: "s"}.Encode()),
 	})
