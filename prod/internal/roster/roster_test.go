@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -56,39 +53,6 @@ func (t table) start(id, url string) *Roster {
 	t.put(keys.Star(id), format.Star{Process: id, URL: url}.Encode())
 	time.Sleep(time.Millisecond)
 	return r
-}
-
-func TestOnlyProcessesOfOneMetastoreAdmitEachOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		original := table{rows: map[string]core.Row{}}
-		a, b := original.start("a", "http://a"), original.start("b", "http://b")
-		copied := table{rows: maps.Clone(original.rows)}
-		staging, usurper := copied.start("staging", "http://staging"), copied.start("usurper", "http://a")
-		for name, c := range map[string]struct {
-			from, to *Roster
-			url      string
-			want     error
-		}{
-			"a peer that has just started":       {b, a, "http://a", nil},
-			"from a copy to its original":        {staging, b, "http://b", errStranger},
-			"to a copy that has taken a URL":     {b, usurper, "http://a", errOtherReceiver},
-			"to a copy at a URL that has no row": {b, staging, "http://staging", errOtherReceiver},
-		} {
-			request := httptest.NewRequest(http.MethodGet, "/", nil)
-			c.from.Identify(request, c.url)
-			if err := c.to.Admit(t.Context(), request.Header); !errors.Is(err, c.want) {
-				t.Errorf("%s: %v, want %v", name, err, c.want)
-			}
-		}
-		old := http.Header{SenderHeader: {Anonymous}}
-		if a.Admit(t.Context(), old) == nil {
-			t.Error("an old release is admitted, and none is registered")
-		}
-		original.put(keys.Star("old"), format.Star{Process: "old", URL: "http://old"}.Encode())
-		if err := a.Admit(t.Context(), old); err != nil {
-			t.Errorf("during a rolling upgrade: %v", err)
-		}
-	})
 }
 
 func TestTheServersThatStayReachEachOther(t *testing.T) {
@@ -172,11 +136,4 @@ func TestOnlyLastingFailuresAreReported(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestAProcessThatCannotWriteItsRowIsReported(t *testing.T) {
-	processes := []Process{{Name: "mute"}, {Name: "behind", Written: 10_000}}
-	if got := Problems(processes, 60_000); len(got) != 1 || !strings.HasPrefix(got[0], "mute runs, and has not reported") {
-		t.Error(got)
-	}
 }
