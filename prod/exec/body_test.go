@@ -41,7 +41,6 @@ func piece(o core.Obj, of string, off, n int, also ...core.Obj) core.Piece {
 
 var (
 	objA = core.Obj{Store: "a", Key: "source"}
-	objB = core.Obj{Store: "b", Key: "source"}
 	out  = core.Obj{Store: "a", Key: "out"}
 )
 
