@@ -193,11 +193,8 @@ func (m *memory) keepOut(key string) {
 	}
 }
 
-// insert adds an entry whose cost is taken. m.mu is held.
+// insert adds an entry whose cost is taken. Its key has none: it was just evicted, or its fetch is not stale. m.mu is held.
 func (m *memory) insert(e *entry) {
-	if old := m.entries[e.key]; old != nil {
-		m.dropEntry(old)
-	}
 	e.expires = m.now().Add(m.life)
 	e.element = m.recency.PushFront(e)
 	m.entries[e.key] = e
