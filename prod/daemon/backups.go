@@ -145,7 +145,10 @@ func (c *Cluster) readManifest(ctx context.Context, b keys.Backup) (m format.Man
 	return m, cmp.Or(err, readError(v, b.Manifest()))
 }
 
-var errStoreUnavailable = errors.New("a store is unavailable")
+var (
+	errStoreUnavailable = errors.New("a store is unavailable")
+	errNoIntactCopy     = errors.New("missing or damaged in every standard store")
+)
 
 // readError explains the verdict of a backup.Read.
 func readError(v core.Verdict, key string) error {
@@ -153,7 +156,7 @@ func readError(v core.Verdict, key string) error {
 	case core.Done:
 		return nil
 	case core.Broken:
-		return fmt.Errorf("%s is missing or damaged in every standard store", key)
+		return fmt.Errorf("%s is %w", key, errNoIntactCopy)
 	default:
 		return fmt.Errorf("%s cannot be read: %w", key, errStoreUnavailable)
 	}

@@ -286,7 +286,7 @@ func (s *scrub) checkCopies(ctx context.Context, objects [][]core.Obj, needed fu
 		if m.Intact {
 			s.intact.add(key)
 		}
-		if needed != nil && len(m.Unknown) == len(stores) {
+		if needed != nil && m.Unknown != nil && len(m.Unknown)+len(m.Bad) == len(stores) {
 			s.Unchecked++
 		}
 		if m.Bad == nil || needed != nil && !needed(key) || slices.ContainsFunc(s.Copies, func(d DamagedObject) bool { return d.Object == key }) {
@@ -297,6 +297,9 @@ func (s *scrub) checkCopies(ctx context.Context, objects [][]core.Obj, needed fu
 			if err := s.c.runUnrecorded(ctx, s.host, func(t core.Turn) bool { v = m.Step(t, &s.host.env, key, stores, false); return v != core.Working }); err != nil {
 				return err
 			}
+		}
+		if len(m.Unknown) > len(checks[i].Unknown) { // A lack of answers does not refute the first check.
+			m.Bad = checks[i].Bad
 		}
 		if m.Bad != nil && s.admit(len(s.Copies), m.Recorded, &s.room[1]) {
 			s.Copies = append(s.Copies, describeCopies(key, format.DamagedCopies{Stores: stores, Bad: m.Bad, Since: WallClock()}))

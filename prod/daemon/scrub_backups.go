@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -12,9 +13,8 @@ import (
 // readBackups checks the objects of the retained backups, and of the change log since the older one.
 func (s *scrub) readBackups(ctx context.Context) error {
 	s.checkGeneration(ctx)
-	list, err := s.c.listBackups(ctx)
-	retained := list.Restorable()
-	if err != nil || len(retained) == 0 { // nova status says so.
+	retained := s.retainedBackups(ctx)
+	if len(retained) == 0 { // nova status says so.
 		return ctx.Err()
 	}
 	objects, err := s.logObjects(ctx, retained[len(retained)-1])
@@ -25,14 +25,17 @@ func (s *scrub) readBackups(ctx context.Context) error {
 	objects = slices.Concat(objects, absent, s.termObject(ctx))
 	for _, b := range retained {
 		objects = append(objects, b.Manifest())
-		manifest, _ := s.c.readManifest(ctx, b) // The check reports a manifest that cannot be read.
+		manifest, err := s.c.readManifest(ctx, b) // The check reports a damaged one.
+		if err != nil && !errors.Is(err, errNoIntactCopy) {
+			s.Unchecked++
+		}
 		for i := range manifest.Parts {
 			objects = append(objects, b.Part(i))
 		}
 	}
 	stores := s.c.Stores.ByClass[core.Standard]
 	needed := func(key string) bool {
-		return slices.Contains(absent, key) || s.c.isRetained(ctx, key) || slices.Contains(s.termObject(ctx), key)
+		return slices.Contains(absent, key) || s.isRetained(ctx, key) || slices.Contains(s.termObject(ctx), key)
 	}
 	slices.Sort(objects)
 	for page := range slices.Chunk(slices.Compact(objects), scrubPage()) {
@@ -73,6 +76,9 @@ func (s *scrub) logObjects(ctx context.Context, since keys.Backup) ([]string, er
 func (s *scrub) listOwn(ctx context.Context, prefix, start string) (all []string, complete bool) {
 	all, unanswered := s.host.listAll(ctx, s.c.Stores.ByClass[core.Standard], prefix, start)
 	s.Unanswered += unanswered
+	if int(unanswered) == len(s.c.Stores.ByClass[core.Standard]) {
+		s.Unchecked++
+	}
 	return all, unanswered == 0
 }
 
@@ -93,10 +99,18 @@ func (h *host) listAll(ctx context.Context, stores []core.Store, prefix, start s
 	return slices.Compact(all), unanswered
 }
 
+// retainedBackups counts the backups as unchecked if no store lists them.
+func (s *scrub) retainedBackups(ctx context.Context) []keys.Backup {
+	list, err := s.c.listBackups(ctx)
+	if err != nil {
+		s.Unchecked++
+	}
+	return list.Restorable()
+}
+
 // isRetained reports whether a restore may still need an object of a backup or of the change log.
-func (c *Cluster) isRetained(ctx context.Context, key string) bool {
-	list, _ := c.listBackups(ctx) // Without a listing nothing is known to be needed.
-	return slices.ContainsFunc(list.Restorable(), func(b keys.Backup) bool {
+func (s *scrub) isRetained(ctx context.Context, key string) bool {
+	return slices.ContainsFunc(s.retainedBackups(ctx), func(b keys.Backup) bool {
 		of, _, _ := keys.ParsePart(key)
 		_, _, notLog := keys.ParseLog(key)
 		return key == b.Manifest() || of == b || notLog == nil && key >= keys.LogEnd(b.Generation, b.Rev)
