@@ -58,6 +58,7 @@ func (c chunkSums) read(l *look) (right bool) {
 			defer mu.Unlock()
 			right = right && same
 			l.checksums.total += reader.total
+			l.checksums.failed = cmp.Or(l.checksums.failed, reader.failed)
 		})
 	}
 	workers.Wait()

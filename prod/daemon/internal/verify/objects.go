@@ -152,6 +152,8 @@ type checksummer struct {
 	buffer    []byte
 
 	total int64 // how many were read
+	// failed is the first read without a definite answer. A judge takes it for missing bytes, so its verdict is void.
+	failed error
 }
 
 // sumAhead is how many bytes of an object one request asks for, at least.
@@ -164,21 +166,26 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // checksumOf is the CRC-32C of bytes [off, off+n) of an object; see law.Checksum.
 func (s *checksummer) checksumOf(o core.Obj, off, n int64) (uint32, bool) {
-	for range scan.Tries {
-		crc, ok := s.tryChecksum(o, off, n)
-		if ok {
+	var err error
+	for try := 0; try < scan.Tries && s.ctx.Err() == nil && s.failed == nil; try++ {
+		var crc uint32
+		crc, err = s.tryChecksum(o, off, n)
+		if err == nil {
 			s.total += n
-			return crc, s.c.budgets.Bytes.Wait(s.ctx, n) == nil
+			s.failed = s.c.budgets.Bytes.Wait(s.ctx, n)
+			return crc, true
 		}
 		s.close()
-		if s.ctx.Err() != nil {
-			break
-		}
+	}
+	if err != nil && !errors.Is(err, errNoBytes) {
+		s.failed = fmt.Errorf("read %s from store %s: %w", o.Key, o.Store, err)
 	}
 	return 0, false
 }
 
-func (s *checksummer) tryChecksum(o core.Obj, off, n int64) (uint32, bool) {
+var errNoBytes = errors.New("the store does not have these bytes")
+
+func (s *checksummer) tryChecksum(o core.Obj, off, n int64) (uint32, error) {
 	if gap := off - s.offset; s.reader != nil && s.object == o && gap > 0 && gap <= min(sumSkip, s.remaining) {
 		skipped, _ := io.CopyN(io.Discard, s.reader, gap) // If that fails, the read begins again below.
 		s.offset, s.remaining = s.offset+skipped, s.remaining-skipped
@@ -186,13 +193,18 @@ func (s *checksummer) tryChecksum(o core.Obj, off, n int64) (uint32, bool) {
 	if s.reader == nil || s.object != o || s.offset != off || s.remaining < n {
 		s.close()
 		store, ok := s.c.Objects[o.Store]
-		if !ok || s.c.budgets.Requests[o.Store].Wait(s.ctx, 1) != nil {
-			return 0, false
+		if !ok {
+			return 0, errNoBytes
+		}
+		if err := s.c.budgets.Requests[o.Store].Wait(s.ctx, 1); err != nil {
+			return 0, err
 		}
 		ask := max(n, sumAhead)
 		r, reply, err := store.Open(s.ctx, o.Key, off, ask)
-		if err != nil || reply.Outcome != core.OK {
-			return 0, false
+		if reply.Outcome == core.Unknown || reply.Outcome == core.Refused {
+			return 0, cmp.Or(err, errors.New(reply.Outcome.String()))
+		} else if err != nil || reply.Outcome != core.OK {
+			return 0, errNoBytes
 		}
 		s.reader, s.object, s.offset, s.remaining = r, o, off, min(ask, reply.Size-off)
 	}
@@ -202,13 +214,15 @@ func (s *checksummer) tryChecksum(o core.Obj, off, n int64) (uint32, bool) {
 	crc := uint32(0)
 	for n > 0 {
 		k, err := io.ReadFull(s.reader, s.buffer[:min(n, int64(len(s.buffer)))])
-		if err != nil {
-			return 0, false
+		if err != nil && s.remaining < n {
+			return 0, errNoBytes
+		} else if err != nil {
+			return 0, err
 		}
 		crc = crc32.Update(crc, castagnoli, s.buffer[:k])
 		s.offset, s.remaining, n = s.offset+int64(k), s.remaining-int64(k), n-int64(k)
 	}
-	return crc, true
+	return crc, nil
 }
 
 func (s *checksummer) close() {

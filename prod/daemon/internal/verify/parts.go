@@ -173,6 +173,8 @@ func (l *look) judgeParts(from, to int, scope law.Scope) error {
 	switch {
 	case l.ctx.Err() != nil:
 		return l.ctx.Err()
+	case l.checksums.failed != nil:
+		return l.checksums.failed
 	case len(l.found.hashes) == before:
 		return l.options.Position.pass(from, to)
 	case l.last && l.c.Unwatched != nil:
